@@ -90,6 +90,7 @@ linters:
           files: ["${config-path}/codec/*.go"]
           allow:
             - github.com/mpreg/mpreg/codec
+            - github.com/mpreg/mpreg/internal/bulk
             - github.com/mpreg/mpreg/internal/jsontext
             - github.com/mpreg/mpreg/internal/nearest
           deny:

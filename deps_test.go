@@ -55,7 +55,7 @@ func TestDependencies(t *testing.T) {
 				}
 			}
 			ours, ok := strings.CutPrefix(dep, module)
-			shared := ours == "/internal/nearest" || ours == "/internal/jsontext" // they use none, and codec uses them
+			shared := ours == "/internal/bulk" || ours == "/internal/nearest" || ours == "/internal/jsontext" // they use none, and codec uses them
 			if ok && !shared && !slices.Contains(row.mayUse, ours) {
 				t.Errorf("%s depends on %s", row.pkg, dep)
 			}

@@ -11,6 +11,8 @@ import (
 	"sync"
 
 	"github.com/fxamacker/cbor/v2"
+
+	"github.com/mpreg/mpreg/internal/bulk"
 )
 
 // CBOR is the codec "cbor": RFC 8949, as fxamacker/cbor reads and writes it,
@@ -107,7 +109,7 @@ func decodeCBORFast(data []byte, v any) (done bool, err error) {
 		if err := checkCBOR(data, MaxDepth); err != nil {
 			return false, err
 		}
-		*dst = Value{CBOR{}, bytes.Clone(data)}
+		*dst = Value{CBOR{}, bulk.Clone(data)}
 		return true, nil
 	}
 	p, dst := plainTarget(v)
@@ -181,7 +183,7 @@ func appendLibCBOR(dst []byte, v any, left int) ([]byte, error) {
 	if err := checkCBOR(buf.Bytes(), left); err != nil {
 		return dst, err
 	}
-	return append(dst, buf.Bytes()...), nil
+	return bulk.Append(dst, buf.Bytes()), nil
 }
 
 // keptCBOR bounds the buffers that are used again. To write into a buffer and copy the

@@ -1,11 +1,12 @@
 package codec
 
 import (
-	"bytes"
 	"fmt"
 	"math"
 	"math/big"
 	"time"
+
+	"github.com/mpreg/mpreg/internal/bulk"
 )
 
 // parseCBOR decodes data into the types of the package documentation. The library
@@ -59,10 +60,10 @@ func (p *cborParser) value(i int) (any, int) {
 		return -1 - int64(n), next
 	case cborBytes:
 		end := next + int(n)
-		return bytes.Clone(p.data[next:end]), end
+		return bulk.Clone(p.data[next:end]), end
 	case cborText:
 		end := next + int(n)
-		return string(p.data[next:end]), end
+		return bulk.String(p.data[next:end]), end
 	case cborArray:
 		s := make([]any, n)
 		end := walkCBOR(p.data, next, MaxDepth, major, n, func(k, i int) int {

@@ -11,6 +11,8 @@ import (
 	"strings"
 	"time"
 	"unicode/utf8"
+
+	"github.com/mpreg/mpreg/internal/bulk"
 )
 
 // appendCBOR appends v, which may nest at most left levels. It encodes any trees
@@ -106,10 +108,10 @@ func appendCBORBytes(dst, v []byte) []byte {
 	if v == nil {
 		return append(dst, cborNull)
 	}
-	if len(v) < keptBuffer { // for more, Grow would clear the memory before it is written: append does not
-		dst = slices.Grow(dst, headSize(len(v))+len(v))
+	if len(v) < keptBuffer { // for more, Grow would clear the memory before it is written
+		dst = bulk.Grow(dst, headSize(len(v))+len(v))
 	}
-	return append(appendHead(dst, cborBytes, uint64(len(v))), v...)
+	return bulk.Append(appendHead(dst, cborBytes, uint64(len(v))), v)
 }
 
 func appendCBORInt(dst []byte, n int64) []byte {
@@ -144,7 +146,7 @@ func appendCBORString(dst []byte, s string) ([]byte, error) {
 	if !utf8.ValidString(s) {
 		return dst, errUTF8
 	}
-	return append(appendHead(slices.Grow(dst, headSize(len(s))+len(s)), cborText, uint64(len(s))), s...), nil
+	return bulk.Append(appendHead(bulk.Grow(dst, headSize(len(s))+len(s)), cborText, uint64(len(s))), s), nil
 }
 
 // appendCBORTime appends t with tag 0. That includes the zero time, which the library
@@ -165,7 +167,7 @@ func appendCBORValue(dst []byte, v Value) ([]byte, error) {
 	if err != nil {
 		return dst, err
 	}
-	return append(dst, in.Bytes()...), nil
+	return bulk.Append(dst, in.Bytes()), nil
 }
 
 // The following functions append the elements of the slices and maps that appendCBOR

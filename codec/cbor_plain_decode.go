@@ -1,11 +1,12 @@
 package codec
 
 import (
-	"bytes"
 	"math"
 	"reflect"
 	"time"
 	"unicode/utf8"
+
+	"github.com/mpreg/mpreg/internal/bulk"
 )
 
 // decodeCBOR reads data into v, which has the type p. It reports false if data differs
@@ -80,9 +81,9 @@ func (d *plainCBOR) time(p *plainType, i int, tag uint64, v reflect.Value) int {
 func setPlainContent(p *plainType, major byte, content []byte, v reflect.Value) bool {
 	switch {
 	case p.kind == reflect.String && major == cborText && utf8.Valid(content):
-		v.SetString(string(content))
+		v.SetString(bulk.String(content))
 	case p.kind == reflect.Slice && major == cborBytes && p.elem == nil:
-		v.SetBytes(bytes.Clone(content))
+		v.SetBytes(bulk.Clone(content))
 	case p.kind == reflect.Array && major == cborBytes && len(content) == v.Len():
 		copy(v.Bytes(), content)
 	default:

@@ -1,7 +1,6 @@
 package codec
 
 import (
-	"bytes"
 	"encoding/json"
 	"errors"
 	"reflect"
@@ -9,6 +8,7 @@ import (
 
 	"github.com/fxamacker/cbor/v2"
 
+	"github.com/mpreg/mpreg/internal/bulk"
 	"github.com/mpreg/mpreg/internal/jsontext"
 )
 
@@ -66,7 +66,7 @@ func (d *decoder) value(t *target, i int, v reflect.Value) (int, error) {
 		if d.inCBOR {
 			c = CBOR{}
 		}
-		*v.Addr().Interface().(*Value) = Value{c, bytes.Clone(d.data[i:end])} //nolint:forcetypeassert // as the form says
+		*v.Addr().Interface().(*Value) = Value{c, bulk.Clone(d.data[i:end])} //nolint:forcetypeassert // as the form says
 		return end, nil
 	case formAny:
 		return d.any(t, i, v)

@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/mpreg/mpreg/internal/bulk"
 	"github.com/mpreg/mpreg/internal/jsontext"
 )
 
@@ -111,7 +112,7 @@ func (it *item) text(data []byte) string {
 	if it.json {
 		return jsontext.Unquote(data[it.start:it.end])
 	}
-	return string(data[it.start:it.end])
+	return bulk.String(data[it.start:it.end])
 }
 
 // content returns what a text or bytes stand for where bytes are wanted. JSON writes

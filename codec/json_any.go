@@ -1,9 +1,9 @@
 package codec
 
 import (
-	"bytes"
 	"reflect"
 
+	"github.com/mpreg/mpreg/internal/bulk"
 	"github.com/mpreg/mpreg/internal/jsontext"
 )
 
@@ -43,7 +43,7 @@ func decodeJSONFast(data []byte, v any) (done bool, err error) {
 		if dst == nil || end < 0 || jsontext.SkipSpace(data, end) != len(data) {
 			return false, nil
 		}
-		*dst = Value{JSON{}, bytes.Clone(data[start:end])}
+		*dst = Value{JSON{}, bulk.Clone(data[start:end])}
 		return true, nil
 	}
 	return false, nil

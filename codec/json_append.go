@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strconv"
 
+	"github.com/mpreg/mpreg/internal/bulk"
 	"github.com/mpreg/mpreg/internal/jsontext"
 )
 
@@ -120,7 +121,7 @@ func appendJSONValue(dst []byte, v Value) ([]byte, error) {
 	if err != nil {
 		return dst, err
 	}
-	return append(dst, in.Bytes()...), nil
+	return bulk.Append(dst, in.Bytes()), nil
 }
 
 // The following functions append the elements of the slices and maps that appendJSON

@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/mpreg/mpreg/internal/bulk"
 	"github.com/mpreg/mpreg/internal/jsontext"
 )
 
@@ -85,7 +86,7 @@ func (p *plainType) appendJSONElements(dst []byte, v reflect.Value) (out []byte,
 }
 
 func appendBase64(dst, data []byte) []byte {
-	dst = append(slices.Grow(dst, base64.StdEncoding.EncodedLen(len(data))+len(`""`)), '"')
+	dst = append(bulk.Grow(dst, base64.StdEncoding.EncodedLen(len(data))+len(`""`)), '"')
 	return append(base64.StdEncoding.AppendEncode(dst, data), '"')
 }
 

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/mpreg/mpreg/internal/bulk"
 	"github.com/mpreg/mpreg/internal/jsontext"
 )
 
@@ -94,7 +95,7 @@ func (d plainJSON) text(i int, v reflect.Value) int {
 	case !d.ends(end) || d.data[i] != '"':
 		return -1
 	case simple:
-		v.SetString(string(d.data[i+1 : end-1]))
+		v.SetString(bulk.String(d.data[i+1 : end-1]))
 	case jsontext.Broken(d.data[i:end]) != "":
 		return -1 // which some callers refuse
 	default:

@@ -1,13 +1,13 @@
 package codec
 
 import (
-	"bytes"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"reflect"
 	"unicode/utf8"
 
+	"github.com/mpreg/mpreg/internal/bulk"
 	"github.com/mpreg/mpreg/internal/jsontext"
 )
 
@@ -292,6 +292,6 @@ func (v *Value) set(c Codec, data []byte) error {
 	if v == nil {
 		return errors.New("unmarshal into a nil *Value")
 	}
-	*v = Value{c, bytes.Clone(data)}
+	*v = Value{c, bulk.Clone(data)}
 	return nil
 }

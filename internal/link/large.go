@@ -3,6 +3,7 @@ package link
 import (
 	"bytes"
 	"io"
+	"runtime"
 	"sync"
 )
 
@@ -57,6 +58,9 @@ func (f *Large) Join() []byte {
 	} else {
 		for i, p := range f.pieces {
 			copy(data[i*segmentBytes:], p)
+			if i%4 == 3 {
+				runtime.Gosched() // the runtime can hardly interrupt a loop of copies, and other calls wait for that
+			}
 		}
 	}
 	f.release()
