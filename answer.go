@@ -86,8 +86,8 @@ func (r *pendingRequest) settle() bool {
 	s := r.session
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.pending[r.key] == r { // an auth message is not in pending, but a request with the same u may be
-		delete(s.pending, r.key)
+	if s.pending.get(r.key) == r { // an auth message is not in pending, but a request with the same u may be
+		s.pending.remove(r.key)
 	}
 	return true
 }

@@ -117,9 +117,12 @@ type pace struct {
 }
 
 const (
-	// wakeUp is about what a caller waits for the goroutine to which its call is handed. A call that
-	// takes longer is long.
+	// wakeUp is about what a caller waits for the goroutine to which its call is handed.
 	wakeUp = 20 * time.Microsecond
+
+	// longCall is the time above which a call is long. An interrupt or a cold cache makes any call take some
+	// tens of microseconds, and says nothing of its function.
+	longCall = 100 * time.Microsecond
 
 	// mostTypical bounds what the calls behind it wait for a brief function that the goroutine runs
 	// which reads the link. That goroutine then gets through 100,000 calls a second at least.
@@ -142,7 +145,7 @@ func (p *pace) add(took time.Duration) {
 	default:
 		p.typical.Store(max(before-step, 1))
 	}
-	if took > wakeUp {
+	if took > longCall {
 		p.steady.Store(max(steady-minSteady, 0))
 	} else if steady < maxSteady {
 		p.steady.Store(steady + 1)
@@ -152,7 +155,11 @@ func (p *pace) add(took time.Duration) {
 // brief reports whether the goroutine that reads a link should call the function. alone says that no
 // other call of the link is there to be delayed.
 func (f *Function) brief(alone bool) bool {
-	return f.pace.steady.Load() >= minSteady && (alone || f.pace.typical.Load() < int64(mostTypical)) &&
+	most := mostTypical
+	if alone {
+		most = wakeUp
+	}
+	return f.pace.steady.Load() >= minSteady && f.pace.typical.Load() < int64(most) &&
 		f.foreign == nil && f.turns == nil && !f.lists && !f.typed.Streams()
 }
 

@@ -63,7 +63,7 @@ func (n *node) openSession(dialed bool) (*session, *Error) {
 	}
 	session := &session{
 		node: n, ctx: n.base, nodeLink: nodeLink{cluster: &n.cluster, dialed: dialed},
-		pending: make(map[requestKey]*pendingRequest),
+		pending: newRequestTable(),
 		ended:   make(chan struct{}),
 		writing: make(chan struct{}, 1),
 	}

@@ -203,9 +203,10 @@ func (t *times) finish(index int) {
 }
 
 // succeeded notes when the attempt ended that gave the command its result.
-func (c *callContext) succeeded(at time.Time) {
+func (c *callContext) succeeded(clock int64) {
 	if c.job.times != nil && c.outcome != nil {
-		c.job.times.commands[c.index].end = at
+		s := &c.job.times.commands[c.index]
+		s.end = s.start.Add(time.Duration(clock - c.job.self.clockAt(s.start)))
 	}
 }
 

@@ -196,10 +196,13 @@ func (own *ownOffers) eachLocs(function string, visit func(locs []string)) {
 // everywhere reports whether every node has the function.
 func (own *ownOffers) match(function string, locs []string) (o *offer, everywhere bool) {
 	common := own.common()
-	if o = own.builtins.match(function, locs, common); o == nil {
-		o = own.registry.match(function, locs, common)
+	if o := own.registry.match(function, locs, common); o != nil {
+		return o, false // the registry refuses the names of builtins
 	}
-	return o, own.builtins.has(function)
+	if !own.builtins.has(function) {
+		return nil, false
+	}
+	return own.builtins.match(function, locs, common), true
 }
 
 // locsOf returns all locs of an offer, with the common ones. The slice must not be modified.

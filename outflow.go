@@ -117,7 +117,7 @@ func (r *pendingRequest) openFlow(request *wire.Request) {
 // because its last item may have been sent.
 func (s *session) allow(key requestKey, items, bytes uint64) {
 	s.mu.Lock()
-	r := s.pending[key]
+	r := s.pending.get(key)
 	var flow *outflow
 	if r != nil {
 		flow = r.flow

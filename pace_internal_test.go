@@ -49,3 +49,17 @@ func TestPace(t *testing.T) {
 		})
 	}
 }
+
+// TestPaceInterrupted: a brief function stays so although the machine often delays it a little.
+func TestPaceInterrupted(t *testing.T) {
+	f := Func(func() {})
+	for i := range 1000 {
+		took := 3 * time.Microsecond
+		if i%10 == 9 {
+			took = 60 * time.Microsecond
+		}
+		if f.pace.add(took); i >= minSteady && !f.brief(false) {
+			t.Fatalf("not brief after call %d", i)
+		}
+	}
+}

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"errors"
-	"time"
 
 	"github.com/mpreg/mpreg/internal/link"
 	"github.com/mpreg/mpreg/internal/route"
@@ -26,7 +25,7 @@ type passage struct {
 	to      *member
 	over    *nodeLink // the link that leads there
 	id      uint64    // of the request on that link
-	start   time.Time
+	start   int64     // by the node's clock
 
 	// What the other node has answered, if it is no plain answer.
 	frame []byte
@@ -117,7 +116,7 @@ func (s *session) pass(r *pendingRequest, p *passage, of *share) bool {
 		r.expireIn(d)
 	}
 	p.to.InFlight.Add(1)
-	p.start = time.Now()
+	p.start = p.router.self.clock()
 	r.passed.Store(passing) // before the answer can come, which is an error if the link is lost now
 	var err error
 	if p.id, err = p.over.peer.Expect(&p.Passage, r); err != nil {

@@ -24,6 +24,50 @@ func (k requestKey) String() string {
 	return strconv.FormatUint(k.id, 10)
 }
 
+// requestTable has requests by their keys. A map with requestKey as its key would take several times as long
+// for each of the four steps of a call.
+type requestTable struct {
+	byID map[uint64]*pendingRequest
+	byU  map[string]*pendingRequest
+}
+
+func newRequestTable() requestTable {
+	return requestTable{make(map[uint64]*pendingRequest), make(map[string]*pendingRequest)}
+}
+
+func (t *requestTable) get(k requestKey) *pendingRequest {
+	if k.u != "" {
+		return t.byU[k.u]
+	}
+	return t.byID[k.id]
+}
+
+func (t *requestTable) add(r *pendingRequest) {
+	if r.key.u != "" {
+		t.byU[r.key.u] = r
+	} else {
+		t.byID[r.key.id] = r
+	}
+}
+
+func (t *requestTable) remove(k requestKey) {
+	if k.u != "" {
+		delete(t.byU, k.u)
+	} else {
+		delete(t.byID, k.id)
+	}
+}
+
+// each calls f for all requests.
+func (t *requestTable) each(f func(*pendingRequest)) {
+	for _, r := range t.byID {
+		f(r)
+	}
+	for _, r := range t.byU {
+		f(r)
+	}
+}
+
 // pendingRequest is a request that came in on a session and has not been answered yet. The goroutine
 // that runs it owns it, and recycles it. All others find it in the session's table, and use it only
 // while they hold the session's mu.
@@ -124,7 +168,7 @@ func (s *session) admit(kind link.Kind, key requestKey, size int, from requestKi
 		return nil, inFlightError("in_flight_per_link", int64(s.node.config.MaxInFlightPerLink), "requests are running on this connection")
 	}
 	s.mu.Lock()
-	_, taken := s.pending[key]
+	taken := s.pending.get(key) != nil
 	by := s.standing
 	s.mu.Unlock()
 	switch {
@@ -153,7 +197,7 @@ func (s *session) admit(kind link.Kind, key requestKey, size int, from requestKi
 	r.admission, r.session, r.key, r.kind, r.by = place, s, key, kind, by
 	r.values = s.ctx
 	s.mu.Lock()
-	s.pending[key] = r
+	s.pending.add(r)
 	over := s.over
 	s.mu.Unlock()
 	if over != nil {

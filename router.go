@@ -136,32 +136,33 @@ func (rt *router) try(ctx context.Context, call *callContext, q *query, f choice
 		return trial{choice: f, err: e}
 	}
 	a := trial{choice: f, err: errGoexit} // stays if the function ends its goroutine
-	start := time.Now()
+	start := rt.self.clock()
 	defer func() {
-		end := rt.learn(f, q.Function, start, q.Hops, a.err)
+		took := rt.learn(f, q.Function, start, q.Hops, a.err)
 		if call.fn != nil {
-			call.fn.pace.add(end.Sub(start))
+			call.fn.pace.add(took)
 		}
 		if call.tally != nil && f.Place.Node == &rt.self.here {
-			call.tally.add(end.Sub(start), a.err)
+			call.tally.add(took, a.err)
 		}
 		if a.err == nil {
-			call.succeeded(end)
+			call.succeeded(start + int64(took))
 		}
 	}()
 	a.value, a.err = f.Place.Run(ctx, call, *q)
 	return a
 }
 
-// learn adds the outcome of an attempt, which ends now, to the health of its place.
-func (rt *router) learn(f choice, function string, start time.Time, hops int, err error) (end time.Time) {
-	end = time.Now()
-	took := end.Sub(start)
-	f.Place.Health.Add(int64(end.Sub(rt.self.started))+1, took, judge(err), f.Probe)
+// learn adds the outcome of an attempt, which ends now, to the health of its place. start is by the node's
+// clock, which costs half as much as the time of day.
+func (rt *router) learn(f choice, function string, start int64, hops int, err error) (took time.Duration) {
+	end := rt.self.clock()
+	took = time.Duration(end - start)
+	f.Place.Health.Add(end, took, judge(err), f.Probe)
 	if err == nil && hops == 0 {
 		rt.durations.Add(function, took)
 	}
-	return end
+	return took
 }
 
 // errGoexit is the error of an attempt whose function has ended its goroutine.

@@ -90,6 +90,9 @@ func (s *self) maxValue() int { return int(min(s.config.MaxMessageBytes, math.Ma
 // clock returns the time since the node was started, in nanoseconds. It is never 0.
 func (s *self) clock() int64 { return int64(time.Since(s.started)) + 1 }
 
+// clockAt returns what clock returned at a time.
+func (s *self) clockAt(t time.Time) int64 { return int64(t.Sub(s.started)) + 1 }
+
 // awaitOpen waits until the node takes requests from outside. A node that drains does not, but the
 // functions that still run can make calls: awaitReady is for these.
 func (s *self) awaitOpen(ctx context.Context) error {

@@ -28,13 +28,13 @@ type session struct {
 	writing  chan struct{}  // has room for the one large JSON answer that is written at a time: each needs memory for a copy
 
 	mu       sync.Mutex
-	open     *link.Link                     // the same as link, once that is up
-	closing  string                         // the reason to close the link, once there is one
-	pending  map[requestKey]*pendingRequest // requests that were not answered yet
-	over     error                          // why the contexts of all requests have ended; nil if they have not
-	standing *standing                      // of the other end; nil until a token was accepted, if the node asks for one, and when that has expired
-	lapsed   bool                           // a token has expired
-	expiry   *time.Timer                    // acts when the token expires; nil if it does not
+	open     *link.Link   // the same as link, once that is up
+	closing  string       // the reason to close the link, once there is one
+	pending  requestTable // requests that were not answered yet
+	over     error        // why the contexts of all requests have ended; nil if they have not
+	standing *standing    // of the other end; nil until a token was accepted, if the node asks for one, and when that has expired
+	lapsed   bool         // a token has expired
+	expiry   *time.Timer  // acts when the token expires; nil if it does not
 
 	stranger       bool                   // it counts among those that have shown no token yet; guarded by the node's mu
 	door           door                   // nil if the authenticator is asked about tokens; set before the session serves
@@ -142,9 +142,7 @@ func (s *session) endRequests(cause error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.over = cause
-	for _, r := range s.pending {
-		r.requestContext.end(context.Canceled, cause)
-	}
+	s.pending.each(func(r *pendingRequest) { r.requestContext.end(context.Canceled, cause) })
 }
 
 // expectIdentity ends the link if no token was accepted on it: it takes the place of a link
@@ -187,7 +185,7 @@ func (s *session) abort(why error) {
 func (s *session) cancelRequest(key requestKey) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if r := s.pending[key]; r != nil {
+	if r := s.pending.get(key); r != nil {
 		r.requestContext.end(context.Canceled, nil)
 	}
 }

@@ -129,6 +129,9 @@ func (t *trace) headers(headers map[string]string) map[string]string {
 // liftTrace moves a trace from the headers of a call, where programs that know HTTP put it, to
 // the context. It does not change the map. A tracestate without a trace stays a header.
 func liftTrace(ctx context.Context, headers map[string]string) (context.Context, map[string]string) {
+	if len(headers) == 0 {
+		return ctx, headers
+	}
 	var parent, state string
 	found := false
 	for key, value := range headers {

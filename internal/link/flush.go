@@ -73,7 +73,7 @@ func (l *Link) beforeRead() {
 		l.mu.Unlock()
 		return
 	}
-	l.flushHere()
+	l.flushRead()
 }
 
 func (l *Link) startFlusher() bool {
@@ -93,6 +93,21 @@ func (l *Link) flushHere() {
 		return
 	}
 	l.yield()
+	l.flushTurns()
+}
+
+// flushRead is flushHere for a reader that has handled all that came. It does not yield: it has made the
+// batch itself, and to yield would wake another thread for nothing.
+func (l *Link) flushRead() {
+	if !l.startFlusher() {
+		l.mu.Unlock()
+		return
+	}
+	l.flushTurns()
+}
+
+// flushTurns is the rest of flushHere, for the goroutine that has become the flusher.
+func (l *Link) flushTurns() {
 	for range hereTurns {
 		if l.err != nil || l.queue.empty() {
 			l.stopFlusher()

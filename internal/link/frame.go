@@ -89,7 +89,7 @@ func (l *Link) writeLeft() {
 	for i, other := range l.reading.left {
 		l.reading.left[i] = nil
 		other.mu.Lock()
-		other.flushHere()
+		other.flushRead()
 	}
 	l.reading.left = l.reading.left[:0]
 }

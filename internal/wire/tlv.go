@@ -161,6 +161,9 @@ func (f *Frame) textTLV(tag uint64, s string) {
 }
 
 func (f *Frame) headerTLVs(headers map[string]string) {
+	if len(headers) == 0 {
+		return // to sort no keys takes time too
+	}
 	var few [8]string
 	for _, key := range appendSortedKeys(few[:0], headers) {
 		value := validText(headers[key])
@@ -301,5 +304,5 @@ func (d *frameReader) unknownTag(tag uint64) {
 // isDecimal reports whether s is id in decimal digits.
 func isDecimal(s string, id uint64) bool {
 	var digits [20]byte
-	return s == string(strconv.AppendUint(digits[:0], id, 10))
+	return s != "" && s == string(strconv.AppendUint(digits[:0], id, 10))
 }
