@@ -146,6 +146,10 @@ type argumentEncoder struct {
 // encode encodes the argument at a place. If the application's own codec encodes the others, an
 // argument with references becomes CBOR, in which their places can be found.
 func (e *argumentEncoder) encode(place string, arg any) (Value, error) {
+	if c, ok := arg.(*Command); ok && c != nil && c.request == e.command.request { // most references need no search
+		e.refer(place, Ref{command: c})
+		return nullIn(e.codec), nil
+	}
 	switch e.codec.(type) {
 	case codec.JSON, codec.CBOR:
 		before := marks.Load()
@@ -164,6 +168,22 @@ func (e *argumentEncoder) encode(place string, arg any) (Value, error) {
 		return Value{}, fmt.Errorf("with a command in it, it is sent as CBOR: %w", err)
 	}
 	return e.references(place, v)
+}
+
+// refer notes the reference at a place.
+func (e *argumentEncoder) refer(place string, ref Ref) {
+	if e.refs == nil {
+		e.refs = make(map[string]wire.Ref)
+	}
+	e.refs[place] = wire.Ref{Command: e.names[ref.command.index], Path: ref.path}
+}
+
+// nullIn returns what stands in the place of a reference: null in JSON, or in CBOR for all other codecs.
+func nullIn(c codec.Codec) Value {
+	if _, ok := c.(codec.JSON); ok {
+		return codec.Raw(c, []byte("null"))
+	}
+	return codec.Raw(codec.CBOR{}, []byte{0xf6})
 }
 
 // hasPlaceholder reports whether there is a placeholder in an argument. Of a placeholder's
@@ -196,20 +216,17 @@ func (e *argumentEncoder) references(place string, arg Value) (Value, error) {
 		if !ok || err != nil {
 			return err
 		}
-		if e.refs == nil {
-			e.refs = make(map[string]wire.Ref)
-		}
-		e.refs[place+plan.FormatPointer(path...)] = wire.Ref{Command: e.names[ref.command.index], Path: ref.path}
+		e.refer(place+plan.FormatPointer(path...), ref)
 		paths = append(paths, slices.Clone(path))
 		return nil
 	})
 	if err != nil || len(paths) == 0 {
 		return arg, err
 	}
-	data, null := arg.Bytes(), []byte("null")
+	data, null := arg.Bytes(), nullIn(arg.Codec()).Bytes()
 	var spans []codec.Span
 	if _, ok := arg.Codec().(codec.CBOR); ok {
-		spans, null = codec.CBOR{}.FindAll(data, paths), []byte{0xf6}
+		spans = codec.CBOR{}.FindAll(data, paths)
 	} else {
 		spans = codec.JSON{}.FindAll(data, paths)
 	}
