@@ -77,6 +77,16 @@ func Func(fn any, opts ...FuncOption) *Function {
 	return f
 }
 
+// Typed is [Func] for a function of one argument and one result, which the node then calls without
+// reflection. That saves a few percent of the time of a small call, and changes nothing else.
+func Typed[A, R any](fn func(A) R, opts ...FuncOption) *Function {
+	f := Func(fn, opts...)
+	if f.err == nil {
+		gofunc.Direct(f.typed, fn)
+	}
+	return f
+}
+
 // String returns the function's Go signature without its name and context. A
 // stream is written as "(int) stream of string".
 func (f *Function) String() string { return f.typed.String() }

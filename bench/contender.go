@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"io"
 	"sync/atomic"
+
+	"github.com/mpreg/mpreg"
 )
 
 // contender is a way to make calls over one connection on loopback. To add one
@@ -41,6 +43,7 @@ const baseline = "net/rpc"
 
 var contenders = []contender{
 	mpregEcho("mpreg cbor", echoMessage, cbor),
+	mpregEcho("mpreg cbor, Typed", mpreg.Typed(echoMessage), cbor),
 	mpregEcho("mpreg json", echoMessage),
 	mpregText,
 	mpregOptions,

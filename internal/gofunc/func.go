@@ -28,6 +28,8 @@ type Func struct {
 	keywords *keywordParam // nil: takes none
 	checks   []check       // per parameter; nil: nothing to validate
 	frames   sync.Pool     // of *frame
+
+	direct func(argument any) reflect.Value // calls fn with what argument points to; nil: reflect does
 }
 
 // New prepares fn, a func([ctx,] A...) ([R,] [error]). kwargs is a map type: a last
@@ -39,6 +41,18 @@ func New(fn any, kwargs reflect.Type) (*Func, error) {
 		return nil, err
 	}
 	return f, nil
+}
+
+// Direct has f, which was made of fn, call it without reflection. It leaves f as it is if A is a context,
+// or R an interface such as error: these have rules of their own.
+func Direct[A, R any](f *Func, fn func(A) R) {
+	if f.context || reflect.TypeFor[R]().Kind() == reflect.Interface {
+		return
+	}
+	f.direct = func(argument any) reflect.Value {
+		a, _ := argument.(*A)
+		return reflect.ValueOf(fn(*a))
+	}
 }
 
 // Keeps reports whether the function gets something that it may keep after its end: its context; the
@@ -209,6 +223,11 @@ func (f *Func) call(ctx context.Context, fr *frame) (result reflect.Value, err e
 	}
 	ended := false
 	defer caught(&ended, &err)
+	if f.direct != nil {
+		result = f.direct(fr.ptrs[0])
+		ended = true
+		return result, nil
+	}
 	var out []reflect.Value
 	if f.variadic {
 		out = f.fn.CallSlice(fr.args)
