@@ -11,21 +11,35 @@ import (
 // namedOffers are the offers of a registry under one name. There may be one for each of many thousand
 // datasets, so that no step goes through all of them but to list them.
 type namedOffers struct {
-	all    []*offer            // the one with the fewest locs first, otherwise in the order in which they came
+	all []*offer // the one with the fewest locs first, otherwise in the order in which they came
+
+	// Both are nil until there are more than fewOffers.
 	byLocs map[string]*offer   // by the key of exactly their locs
 	having map[string][]*offer // by one of their locs, in the same order
 }
+
+// fewOffers need no index. Most names have one offer, and its index would take more memory than the offer.
+const fewOffers = 2
 
 // locsKey returns a text that only an equal list of locs has: a loc has no control characters.
 func locsKey(locs []string) string { return strings.Join(locs, "\x00") }
 
 // add adds an offer whose locs no other one has.
 func (n *namedOffers) add(o *offer) {
-	if n.byLocs == nil {
-		n.byLocs, n.having = make(map[string]*offer), make(map[string][]*offer)
-	}
-	n.byLocs[locsKey(o.locs)] = o
 	n.all = inserted(n.all, o)
+	switch {
+	case n.byLocs != nil:
+		n.index(o)
+	case len(n.all) > fewOffers:
+		n.byLocs, n.having = make(map[string]*offer), make(map[string][]*offer)
+		for _, o := range n.all {
+			n.index(o)
+		}
+	}
+}
+
+func (n *namedOffers) index(o *offer) {
+	n.byLocs[locsKey(o.locs)] = o
 	for _, loc := range o.locs {
 		n.having[loc] = inserted(n.having[loc], o)
 	}
@@ -33,13 +47,29 @@ func (n *namedOffers) add(o *offer) {
 
 // remove removes an offer.
 func (n *namedOffers) remove(o *offer) {
-	delete(n.byLocs, locsKey(o.locs))
 	n.all = without(n.all, o)
+	if n.byLocs == nil {
+		return
+	}
+	delete(n.byLocs, locsKey(o.locs))
 	for _, loc := range o.locs {
 		if n.having[loc] = without(n.having[loc], o); len(n.having[loc]) == 0 {
 			delete(n.having, loc)
 		}
 	}
+}
+
+// exactly returns the offer with these locs and no others, or nil.
+func (n *namedOffers) exactly(locs []string) *offer {
+	if n.byLocs != nil {
+		return n.byLocs[locsKey(locs)]
+	}
+	for _, o := range n.all {
+		if slices.Equal(o.locs, locs) {
+			return o
+		}
+	}
+	return nil
 }
 
 // compare orders offers by the number of their locs, and then by their age.
@@ -65,7 +95,7 @@ func without(list []*offer, o *offer) []*offer {
 func (n *namedOffers) match(locs, common []string) *offer {
 	candidates := n.all
 	for _, loc := range locs {
-		if slices.Contains(common, loc) {
+		if n.having == nil || slices.Contains(common, loc) {
 			continue
 		}
 		if with := n.having[loc]; len(with) < len(candidates) {

@@ -184,7 +184,7 @@ func (r *Registry) register(name string, fn any, locs []string, replace bool) er
 // is held.
 func (r *Registry) exactly(name string, locs []string) *offer {
 	if n := r.offers[name]; n != nil {
-		return n.byLocs[locsKey(locs)]
+		return n.exactly(locs)
 	}
 	return nil
 }

@@ -79,6 +79,10 @@ func (o *DialOptions) addresses(ctx context.Context, text string) ([]string, err
 	return addresses, err
 }
 
+// dialBuffers has the write buffers of the links that nodes dial, most of which are idle. A client keeps the buffer
+// of its one link: to borrow it costs an allocation for each write.
+var dialBuffers sync.Pool
+
 // dialAt is Dial for one address of the host.
 func dialAt(ctx context.Context, url, address string, opts DialOptions, cfg Config) (*Link, error) {
 	cfg = cfg.withDefaults()
@@ -91,6 +95,9 @@ func dialAt(ctx context.Context, url, address string, opts DialOptions, cfg Conf
 		WriteBufferSize:   cfg.dialBuffer(),
 		Subprotocols:      cfg.protocols(),
 		EnableCompression: cfg.Compression,
+	}
+	if cfg.Framed != "" && !cfg.Lend {
+		dialer.WriteBufferPool = &dialBuffers
 	}
 	ws, resp, err := dialer.DialContext(ctx, url, opts.Header)
 	if d.unwatch != nil && !d.unwatch() && err == nil {
