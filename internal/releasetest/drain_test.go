@@ -1,6 +1,7 @@
 package releasetest_test
 
 import (
+	"slices"
 	"testing"
 )
 
@@ -32,8 +33,10 @@ func TestDrain(t *testing.T) {
 							start(t, "", client.program, "hold", n.url, n.name))
 					}
 				}
-				running(t, held[leaves])
-				running(t, held[stays])
+				for n, clients := range held {
+					running(t, clients)
+					running(t, slices.Repeat([]*process{n.process}, len(clients)))
+				}
 				leaves.leave()
 				answered(t, leaves, held[leaves])
 				for _, p := range callers {

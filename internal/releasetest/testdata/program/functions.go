@@ -60,6 +60,7 @@ func register(r *mpreg.Registry, stopping <-chan struct{}) error {
 
 		// hold ends when the node drains.
 		"hold": func(ctx context.Context) (string, error) {
+			fmt.Println("running") // the caller hears of the start before the call has come here
 			select {
 			case <-stopping:
 				return mpreg.InfoFromContext(ctx).Node, nil
