@@ -24,6 +24,8 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 var pictures = flag.String("page.pictures", "", "directory for new pictures of the page; ../docs for those of docs/PAGE.md")
 
+var many = flag.Int("page.nodes", 20, "how many nodes TestManyReal runs; the picture of docs/PAGE.md has 300")
+
 // searched are the keyword arguments of search.query.
 type searched struct {
 	Limit  int  `json:"limit,omitempty"`
@@ -319,5 +321,25 @@ func TestMany(t *testing.T) {
 	b.sees("#picture", "1,192 links between 300 nodes")
 	b.sees("#members tbody tr:first-child", "worker-41")
 	b.sees("#functions", "At worker-7")
+}
+
+// TestManyReal: the page gets to know every node of a cluster in which most pairs have no link.
+func TestManyReal(t *testing.T) {
+	b := openBrowser(t)
+	c := mpregtest.NewCluster(t, *many, mpregtest.Seeds(2), mpregtest.Setup(func(i int, s *mpreg.Server) error {
+		shop(t, s, fmt.Sprintf("shard=%d", i%4))
+		return nil
+	}))
+	s := c.Node(0).Server()
+	page.Add(s)
+	web := httptest.NewServer(s.HTTP())
+	defer web.Close()
+	c.Node(11).Kill()
+	b.size(1280, 800, "light")
+	b.open(web.URL + "/#node/" + c.Node(7).Server().ID())
+	b.sees("#members tbody tr:first-child", "dead since")
+	b.sees("#functions", "At node-7")
+	b.sees("#members tbody tr:last-child td:last-child", "") // the last node has answered
 	shoot(b, "page-many")
+	b.open("about:blank") // so that its websocket ends
 }

@@ -64,9 +64,9 @@ const example = `{"cmds": [
 ]}`;
 
 /** Returns the form of a request of several commands, which takes what mpreg run takes. */
-export function runConsole(cluster, nodes) {
+export function runConsole(cluster, nodes, request = example) {
   const text = el("textarea", { rows: 14, spellcheck: "false", autofocus: true });
-  text.value = example;
+  text.value = request;
   const read = () => {
     try {
       return JSON.parse(text.value);
@@ -75,15 +75,21 @@ export function runConsole(cluster, nodes) {
       throw new Error(`The request is no JSON: ${e.message}`);
     }
   };
+  const hint = request === example ? "An argument that is the name of another command stands for the result of that command."
+    : "The refs of a command say which results go into its arguments. mpreg run takes this text too.";
+  return el("div", {}, heading("Run a request"), el("p", { class: "hint" }, hint),
+    requestRunner(cluster, nodes, [labelled("Request", "in JSON", text)], read));
+}
+
+/** Returns a form that runs the request which read returns. others are further buttons, by their texts. */
+export function requestRunner(cluster, nodes, fields, read, others = {}) {
   const run = (settings) => cluster.with(settings).execute(read());
   const places = async (_, out) => {
     const list = await cluster.with({ timeout: 5000 }).call("mpreg.explain", read());
     out.replaceChildren(el("table", {}, el("thead", {}, el("tr", {}, ["Command", "Node", "Why"].map((t) => el("th", {}, t)))),
       el("tbody", {}, list.map((p) => el("tr", {}, [p.command, p.node ?? "", p.why].map((t) => el("td", {}, t)))))));
   };
-  return el("div", {}, heading("Run a request"), el("p", { class: "hint" },
-    "An argument that is the name of another command stands for the result of that command."),
-  runner("Run", [labelled("Request", "in JSON", text)], run, nodes, { "Where would it run?": places }));
+  return runner("Run", fields, run, nodes, { "Where would it run?": places, ...others });
 }
 
 // runner returns a form with a button that runs something, and shows its outcome and how it came about.
@@ -107,6 +113,7 @@ function runner(verb, fields, run, nodes, others = {}) {
     }
     if (events.length > 0) steps.replaceChildren(waterfall(events, nodes()));
     stop.hidden = true;
+    (events.length > 0 ? steps : out).scrollIntoView({ block: "nearest" });
   };
   const form = el("form", { submit: (e) => { e.preventDefault(); start(run); } }, fields,
     el("div", { class: "actions" }, el("button", { class: "main" }, verb),
@@ -128,7 +135,7 @@ function value(result) {
 
 const ran = { no: "The function did not run.", yes: "The function ran.", maybe: "The function may have run." };
 
-function failure(e) {
+export function failure(e) {
   const { command, node } = e.details ?? {};
   const where = command === undefined ? "" : `Command ${command}${node === undefined ? "" : ` at ${node}`}. `;
   return el("div", { role: "alert" }, el("p", { class: "failure" }, e.message),

@@ -5,17 +5,22 @@ import { Keywords } from "./mpreg.mjs";
 
 const typeOf = (schema) => [schema?.type ?? []].flat().filter((t) => t !== "null");
 
-/** Returns {element, read}: read returns the arguments, and throws an Error that says what is wrong. */
-export function argumentForm({ params, variadic, keywords, signature }) {
+/**
+ * Returns {element, read}: read returns the arguments, and throws an Error that says what is wrong. earlier are the
+ * commands of a request whose results may be arguments: [{title, result}].
+ */
+export function argumentForm({ params, variadic, keywords, signature }, earlier = []) {
+  const argument = (name, ...rest) => orResult(name, field(name, ...rest), earlier);
   const fields = [];
   const types = /^\((.*?)\)(?: |$)/.exec(signature)?.[1].split(", ") ?? [];
   const positional = (keywords ? params.slice(0, variadic ? undefined : -1) : params).slice(0, variadic ? -1 : undefined);
   const offered = Object.entries(keywords?.properties ?? {});
   positional.forEach((schema, i) => {
-    fields.push(field(`Argument ${i + 1}`, types.length === params.length ? types[i] : "", schema, schema?.default === undefined));
+    fields.push(argument(`Argument ${i + 1}`, types.length === params.length ? types[i] : "", schema, schema?.default === undefined));
   });
   if (variadic) fields.push(jsonField(positional.length > 0 ? "Further arguments" : "Arguments", "a list in JSON", "[]"));
-  const named = offered.map(([name, schema]) => [name, field(name, typeOf(schema).join(" or "), schema, false)]);
+  const appended = variadic ? earlier.map(appendedResult) : [];
+  const named = offered.map(([name, schema]) => [name, argument(name, typeOf(schema).join(" or "), schema, false)]);
   const open = keywords && offered.length === 0 ? jsonField("Keyword arguments", "an object in JSON", "{}") : undefined;
   const read = () => {
     const args = positional.map((_, i) => fields[i].read());
@@ -23,14 +28,39 @@ export function argumentForm({ params, variadic, keywords, signature }) {
     if (variadic) {
       const more = fields.at(-1).read() ?? [];
       if (!Array.isArray(more)) throw new Error("The arguments have to be a list, such as [1, 2].");
-      args.push(...more);
+      args.push(...more, ...appended.flatMap((f) => f.read()));
     }
     const given = Object.fromEntries(named.map(([name, f]) => [name, f.read()]).filter(([, value]) => value !== undefined));
     Object.assign(given, open?.read());
     if (Object.keys(given).length > 0) args.push(new Keywords(given));
     return args;
   };
-  return { element: [fields, named.map(([, f]) => f), open ?? []].flat().map((f) => f.element), read };
+  return { element: [fields, appended, named.map(([, f]) => f), open ?? []].flat().map((f) => f.element), read };
+}
+
+// orResult lets the result of an earlier command, or a part of it, take the place of what is typed into a field.
+function orResult(name, typed, earlier) {
+  if (earlier.length === 0) return typed;
+  const path = el("input", { type: "text", autocomplete: "off", spellcheck: "false", placeholder: "all, or a part: items/0/id" });
+  const part = labelled(name, "of the result", path);
+  part.hidden = true;
+  const source = el("select", {
+    "aria-label": `Where ${name} comes from`,
+    change: () => {
+      part.hidden = source.value === "";
+      typed.element.hidden = !part.hidden;
+    },
+  }, el("option", { value: "" }, "this value"), earlier.map((c, i) => el("option", { value: i }, `result of ${c.title}`)));
+  return {
+    element: el("div", { class: "argument" }, typed.element, part, source),
+    read: () => (source.value === "" ? typed.read() : earlier[source.value].result.field(...path.value.trim().split("/").filter(Boolean))),
+  };
+}
+
+// appendedResult lets the result of an earlier command be a further argument of a variadic function.
+function appendedResult(command) {
+  const box = el("input", { type: "checkbox" });
+  return { element: el("label", { class: "check" }, box, `and the result of ${command.title}`), read: () => (box.checked ? [command.result] : []) };
 }
 
 // field returns an input for a value with this schema. One that is not required may stay empty.

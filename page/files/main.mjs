@@ -1,6 +1,7 @@
 // The page: it connects to the node that it came from, with a token if the node asks for one.
 
 import { Cluster, codes } from "./mpreg.mjs";
+import { composeConsole } from "./compose.mjs";
 import { callConsole, cancel, runConsole } from "./console.mjs";
 import { el, show } from "./dom.mjs";
 import { overview } from "./overview.mjs";
@@ -86,6 +87,7 @@ function openConsole() {
   const signal = cancel();
   const forms = {
     call: () => callConsole(cluster, nodes, name),
+    compose: () => composeConsole(cluster, nodes),
     run: () => runConsole(cluster, nodes),
     requests: () => requestList(cluster, nodes, signal),
   };
@@ -111,7 +113,8 @@ at("console").addEventListener("close", () => {
   at("console").replaceChildren();
   history.replaceState(null, "", behind || "#");
 });
-at("console").addEventListener("click", (e) => { if (e.target === at("console")) at("console").close(); });
+// Only a press beside the form closes it. A click on its empty parts, or a selection that ends outside, loses nothing.
+at("console").addEventListener("mousedown", (e) => { if (e.target === at("console") && e.offsetX < 0) at("console").close(); });
 addEventListener("hashchange", () => {
   openConsole();
   if (watch) draw();
