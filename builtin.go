@@ -85,6 +85,8 @@ func (s *Server) registerBuiltins() error {
 			Doc("Describes the offers of a function, with JSON Schemas of its parameters and its result.")),
 		"mpreg.status": Func(s.Status, Idempotent(),
 			Doc("Tells the condition of the node that answers.")),
+		"mpreg.drain": Func(s.drainFor, Idempotent(), guardedBy(s.drainAuthorizer()),
+			Doc("Stops the node that answers, if it has this id. The node finishes its requests first.")),
 		"mpreg.activity": Func(s.own.registry.activity, Idempotent(), lists,
 			Doc("Counts the calls that ran on the node that answers, by function and time.")),
 		"mpreg.requests": Func(s.requests, Idempotent(), lists,

@@ -19,6 +19,31 @@ var (
 	errStopped       = newError(Unavailable, ExecutedMaybe, "the node stopped before the call ended")
 )
 
+// drainAuthorizer returns what decides about calls of mpreg.drain. An authorizer of all calls can't: it may
+// allow every function that it does not know.
+func (s *Server) drainAuthorizer() Authorizer {
+	if a := s.options.mayDrain; a != nil {
+		return a
+	}
+	return func(context.Context, *Invocation) error {
+		return errors.New("this node lets no caller drain it: that takes an access file at this node which names mpreg.drain, or the option WithDrainAuthorizer")
+	}
+}
+
+// drainFor is the function mpreg.drain. It returns when the node takes no new requests. The caller names
+// the node by its id, so that a call which is sent again can't stop another node, or the next one at the
+// same address.
+func (s *Server) drainFor(ctx context.Context, id string) error {
+	if id != s.id {
+		return Errorf(InvalidArgument, "no node was drained: the call names %q, and came to the node with the id %s", id, s.id)
+	}
+	info := InfoFromContext(ctx)
+	s.log.Warn("a caller drains the node", "caller", info.Identity.Name, "peer", info.Peer)
+	s.stop()
+	<-s.drains
+	return nil
+}
+
 // drain stops the node within the drain deadline. The order matters: first the node
 // admits no further requests, then it answers the requests that it has admitted, and then
 // it closes each link behind the last answer on it.

@@ -198,3 +198,39 @@ func TestDrainWithoutALog(t *testing.T) {
 	}
 	testkit.Must(t, stop())
 }
+
+// TestDrainByCaller: only the authorizer for drains allows one, the call has to name the node, and the node
+// answers what it runs.
+func TestDrainByCaller(t *testing.T) {
+	all := func(context.Context, *mpreg.Invocation) error { return nil }
+	entry := testkit.Serve(t, mpreg.Config{}, mpreg.WithAuthorizer(all), mpreg.WithEntryAuthorizer(all))
+	s := testkit.NewServer(t, mpreg.Config{Peers: []string{entry.URL()}}, mpreg.WithDrainAuthorizer(all))
+	started, release := make(chan struct{}), make(chan struct{})
+	testkit.Must(t, s.Register("hold", func() { started <- struct{}{}; <-release }))
+	served := make(chan error, 1)
+	go func() { served <- s.Serve(t.Context()) }()
+	testkit.Must(t, s.Ready(t.Context()))
+	testkit.Acquainted(t, entry, s)
+	client := testkit.Connect(t, entry.URL())
+	_, err := client.Call(t.Context(), "mpreg.drain", entry.ID())
+	if e := testkit.AsError(t, err); e.Code != mpreg.PermissionDenied || e.Executed != mpreg.ExecutedNo {
+		t.Errorf("without the option: %v", err)
+	}
+	client = client.With(mpreg.OnNode(s.ID()))
+	if _, err := client.Call(t.Context(), "mpreg.drain", entry.ID()); !errors.Is(err, mpreg.InvalidArgument) {
+		t.Errorf("with the id of another node: %v", err)
+	}
+	held := make(chan error, 1)
+	go func() {
+		_, err := client.Call(t.Context(), "hold")
+		held <- err
+	}()
+	testkit.Within(t, "the call starts", started)
+	_, err = client.Call(t.Context(), "mpreg.drain", s.ID())
+	if err != nil || s.Status().State != "draining" || entry.Status().State != "running" {
+		t.Errorf("%v; the node is %s, the other one %s", err, s.Status().State, entry.Status().State)
+	}
+	close(release)
+	testkit.Must(t, testkit.Within(t, "the answer", held))
+	testkit.Must(t, testkit.Within(t, "the end of Serve", served))
+}

@@ -25,12 +25,13 @@ type Function struct {
 
 	doc           string
 	idempotent    bool
-	maxConcurrent int    // of the option
-	maxQueued     int    // of the option
-	turns         *turns // nil: any number may run
-	lists         bool   // it makes a list that may be long: see listings
-	pace          pace   // of its calls at this node
-	err           error  // why it can't be registered
+	maxConcurrent int        // of the option
+	maxQueued     int        // of the option
+	turns         *turns     // nil: any number may run
+	lists         bool       // it makes a list that may be long: see listings
+	guard         Authorizer // is asked after those of the node; may be nil
+	pace          pace       // of its calls at this node
+	err           error      // why it can't be registered
 }
 
 // FuncOption sets a property of a [Function].
@@ -43,6 +44,9 @@ func (o funcOption) applyFunc(f *Function) { o(f) }
 // Doc describes the function to its callers, in mpreg.describe. It has at most
 // 1,048,576 characters.
 func Doc(text string) FuncOption { return funcOption(func(f *Function) { f.doc = text }) }
+
+// guardedBy gives a function an authorizer of its own.
+func guardedBy(a Authorizer) FuncOption { return funcOption(func(f *Function) { f.guard = a }) }
 
 // IdempotentOption is what [Idempotent] returns: it fits functions and calls.
 type IdempotentOption struct{}

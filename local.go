@@ -19,7 +19,7 @@ func (rt *router) runHere(ctx context.Context, call *callContext, o *offer) (v V
 	call.fn, call.tally = o.fn, &o.tally
 	inv, given := &call.invocation, call.invocation
 	options := &rt.self.options
-	if options.authorize != nil || options.authorizeIn != nil || len(options.interceptors) > 0 {
+	if options.authorize != nil || options.authorizeIn != nil || o.fn.guard != nil || len(options.interceptors) > 0 {
 		inv.OfferLocs = rt.own.locsOf(o)
 	}
 	if len(options.interceptors) > 0 { // they may change the invocation
@@ -79,6 +79,9 @@ func (rt *router) runLocal(ctx context.Context, call *callContext) (v Value, err
 		}
 	}
 	if e := call.authorized(ctx, rt.self.options.authorize); e != nil {
+		return Value{}, e
+	}
+	if e := call.authorized(ctx, call.fn.guard); e != nil {
 		return Value{}, e
 	}
 	return rt.invoker(ctx, &call.invocation)

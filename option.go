@@ -65,6 +65,7 @@ type serverOptions struct {
 	authenticate Authenticator
 	authorize    Authorizer // for commands that run here
 	authorizeIn  Authorizer // for commands that clients send here
+	mayDrain     Authorizer // for calls of mpreg.drain; nil refuses all
 	observers    []Observer
 
 	// lookup resolves host names in tests. If it is nil, the system's resolver does.
@@ -234,6 +235,13 @@ func WithAuthorizer(a Authorizer) ServerOption {
 // too, with OfferLocs nil, before the call waits or fails.
 func WithEntryAuthorizer(a Authorizer) ServerOption {
 	return serverOption(func(o *serverOptions) { o.authorizeIn = a })
+}
+
+// WithDrainAuthorizer sets the function that decides which caller may stop this node by a call of
+// mpreg.drain. The node then drains, and [Server.Serve] returns, as if its context had ended. The
+// other authorizers are asked first. Default: no caller may.
+func WithDrainAuthorizer(a Authorizer) ServerOption {
+	return serverOption(func(o *serverOptions) { o.mayDrain = a })
 }
 
 // WithObserver adds a function that is told of every request that the node executes or

@@ -25,7 +25,8 @@ type Server struct {
 
 	life     sync.Mutex // held while the state changes
 	stopBase context.CancelCauseFunc
-	pages    http.ServeMux // what Handle has added to the answers of HTTP
+	stop     context.CancelFunc // begins the drain; set before the node serves
+	pages    http.ServeMux      // what Handle has added to the answers of HTTP
 
 	webShares webShares
 	staff     staff
@@ -162,7 +163,7 @@ func (s *Server) Ready(ctx context.Context) error { return s.awaitOpen(ctx) }
 // Then Serve returns nil. If Config.DrainTimeout passes before that, Serve cancels the
 // requests that still run and returns an error, without waiting for functions that ignore
 // their context. If the node can't listen, Serve returns an error at once. A Server
-// serves once.
+// serves once. With [WithDrainAuthorizer], a caller can begin the drain too.
 func (s *Server) Serve(ctx context.Context) (err error) {
 	if !s.configured() { // the default server
 		cfg, err := ConfigFromEnv()
@@ -177,6 +178,8 @@ func (s *Server) Serve(ctx context.Context) (err error) {
 		return err
 	}
 	defer func() { s.finish(err) }()
+	ctx, s.stop = context.WithCancel(ctx)
+	defer s.stop()
 	web, err := s.listen(ctx)
 	if err != nil {
 		return err

@@ -54,6 +54,7 @@ func (f *File) Options(log *slog.Logger) []mpreg.ServerOption {
 	return []mpreg.ServerOption{
 		mpreg.WithAuthenticator(g.authenticate),
 		mpreg.WithEntryAuthorizer(g.authorize),
+		mpreg.WithDrainAuthorizer(g.mayDrain),
 		mpreg.WithInterceptors(g.onlyAllowed),
 	}
 }

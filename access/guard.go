@@ -77,6 +77,18 @@ func (g *guard) authorize(ctx context.Context, inv *mpreg.Invocation) error {
 	return nil
 }
 
+// mayDrain decides whether a caller may stop this node. The call may have entered the cluster at a node
+// with another file, or with none.
+func (g *guard) mayDrain(ctx context.Context, inv *mpreg.Invocation) error {
+	info := mpreg.InfoFromContext(ctx)
+	v := g.file.source.Latest(g.log).decide(info.Identity.Name, inv.Function, inv.OfferLocs)
+	if !v.allowed {
+		g.audit.write(ctx, "call refused", &info, inv.Function, v.why)
+		return mpreg.Errorf(mpreg.PermissionDenied, "%s", v.why)
+	}
+	return nil
+}
+
 // withinRate counts a call, and reports whether the caller's rate has room for it.
 func (g *guard) withinRate(c *caller) bool {
 	if c.Rate == 0 {

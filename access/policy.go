@@ -114,8 +114,8 @@ func (p *policy) decide(name, function string, locs []string) verdict {
 		return lookup
 	case pattern == "" && len(c.Call) == 0:
 		return verdict{why: fmt.Sprintf("%q may call nothing: its entry has no call", name)}
-	case pattern == "" && function == othersRequests:
-		return verdict{why: fmt.Sprintf("%s shows the requests of all callers, and the entry of %q does not name it", function, name)}
+	case pattern == "" && byNameOnly[function] != "":
+		return verdict{why: fmt.Sprintf("%s %s, and the entry of %q does not name it", function, byNameOnly[function], name)}
 	case pattern == "":
 		return verdict{why: fmt.Sprintf("%q may call only %s", name, strings.Join(c.Call, ", "))}
 	}
@@ -127,13 +127,16 @@ func (p *policy) decide(name, function string, locs []string) verdict {
 	return verdict{allowed: true, caller: name, pattern: pattern}
 }
 
-// othersRequests is a function that shows what other callers do. A pattern such as mpreg.* is there for a
-// caller that looks at the cluster, and does not grant it.
-const othersRequests = "mpreg.requests"
+// byNameOnly has the functions that no pattern grants, with the reason. A pattern such as mpreg.* is there
+// for a caller that looks at the cluster.
+var byNameOnly = map[string]string{
+	"mpreg.requests": "shows the requests of all callers",
+	"mpreg.drain":    "stops a node",
+}
 
 // grant returns what allows the caller to call a function, or "".
 func (c *caller) grant(function string) string {
-	if function != othersRequests {
+	if byNameOnly[function] == "" {
 		return firstMatch(c.Call, function)
 	}
 	if slices.Contains(c.Call, function) {

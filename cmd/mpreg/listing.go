@@ -126,7 +126,7 @@ type functionsCommand struct {
 
 // builtins are the functions that every node has, and none lists.
 var builtins = []string{
-	"echo", "echos", "list_peers", "mpreg.activity", "mpreg.describe", "mpreg.explain", "mpreg.functions",
+	"echo", "echos", "list_peers", "mpreg.activity", "mpreg.describe", "mpreg.drain", "mpreg.explain", "mpreg.functions",
 	"mpreg.peers", "mpreg.providers", "mpreg.requests", "mpreg.status",
 }
 
