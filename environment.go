@@ -30,7 +30,7 @@ const envPrefix = "MPREG_"
 const dotEnv = ".env"
 
 // clientVariables are the variables that the commands read which call a node.
-var clientVariables = []string{envPrefix + "URL", envPrefix + "TOKEN", envPrefix + "CA"}
+var clientVariables = []string{envPrefix + "URL", envPrefix + "TOKEN", envPrefix + "CA", envPrefix + "CONTEXT", envPrefix + "CONTEXT_FILE"}
 
 // ConfigFromEnv reads a Config from the variables MPREG_HOST, MPREG_PORT and so
 // on, named as the env tags of Config say, and from a file .env in the working

@@ -19,6 +19,8 @@ import (
 type stdio struct {
 	in       io.Reader
 	out, err io.Writer
+
+	outDisplay, errDisplay *display // the terminals behind out and err; nil for a pipe or a file
 }
 
 // app is the command line.
@@ -30,9 +32,13 @@ type app struct {
 	Functions  functionsCommand  `cmd:"" help:"List the functions of the cluster; --all adds those that every node has, such as echo and echos."`
 	Describe   describeCommand   `cmd:"" help:"Show how a function is called, and which nodes offer it."`
 	Status     statusCommand     `cmd:"" help:"Show the condition of one node: that of --url or --node."`
+	Top        topCommand        `cmd:"" help:"Show nodes and functions while they work: calls, errors and times."`
 	Watch      watchCommand      `cmd:"" help:"Tell of nodes and functions as they come, change and go, one line each."`
 	Ping       pingCommand       `cmd:"" help:"Measure round trips to a node, and sum them up."`
+	Bench      benchCommand      `cmd:"" help:"Put load on a function, and show how many calls it serves and how long they take."`
+	Drain      drainCommand      `cmd:"" help:"Stop a node gently, if its access file allows you that."`
 	Doctor     doctorCommand     `cmd:"" help:"Find out why a node can't be reached or used: what works, what does not, and what to do."`
+	Context    contextCommand    `cmd:"" help:"Keep the URLs, tokens and CAs of clusters under names."`
 	Cert       certCommand       `cmd:"" help:"Make a certificate for a node or a caller, and a CA for the cluster if there is none."`
 	Token      tokenCommand      `cmd:"" help:"Make a token for a cluster or a caller."`
 	Access     accessCommand     `cmd:"" help:"Work with files that say which callers may do what."`

@@ -17,14 +17,19 @@ import (
 )
 
 type callCommand struct {
+	callFlags
+	Stream bool `help:"If the function returns a stream, print each item on its own line as it comes, instead of a list of all items at the end."`
+	target
+	Fun  string   `arg:"" help:"The function's name."`
+	Args []string `arg:"" optional:"" name:"arg" help:"The arguments, each JSON or else a string."`
+}
+
+// callFlags say where a call goes, and what its keyword arguments are.
+type callFlags struct {
 	Loc    []string `sep:"none" placeholder:"L" help:"Call a node that offers the function with this loc, a label of the data or device that it runs against; may be repeated."`
 	Kw     []string `sep:"none" placeholder:"K=JSON" help:"A keyword argument; may be repeated. A value that is not JSON is a string."`
 	Prefer []string `sep:"none" placeholder:"L" help:"Call a node that offers the function with this loc if one is up and not overloaded, and another one if not; may be repeated."`
 	Key    string   `placeholder:"KEY" help:"Calls with the same key go to the same node, while that is up."`
-	Stream bool     `help:"If the function returns a stream, print each item on its own line as it comes, instead of a list of all items at the end."`
-	target
-	Fun  string   `arg:"" help:"The function's name."`
-	Args []string `arg:"" optional:"" name:"arg" help:"The arguments, each JSON or else a string."`
 }
 
 // Help shows what the flags don't.
@@ -39,22 +44,11 @@ func (*callCommand) Help() string {
 
 // Run makes the call.
 func (c *callCommand) Run(ctx context.Context, std stdio) error {
-	if err := checkName(c.Fun); err != nil {
-		return err
-	}
-	if slices.Contains(c.Loc, "") {
-		return usageError{errors.New("--loc: a loc must not be empty; without --loc, any node that offers the function may run it")}
-	}
-	args, err := c.arguments()
-	if err != nil {
-		return usageError{err}
-	}
-	client, err := c.client()
+	client, args, err := c.prepare(&c.target, c.Fun, c.Args)
 	if err != nil {
 		return err
 	}
 	defer client.Close()
-	client = client.With(mpreg.At(c.Loc...), mpreg.Prefer(c.Prefer...), mpreg.Key(c.Key))
 	printing := c.printValue
 	results := func(ctx context.Context) iter.Seq2[mpreg.Value, error] {
 		return func(yield func(mpreg.Value, error) bool) { yield(client.Call(ctx, c.Fun, args...)) }
@@ -76,6 +70,22 @@ func (c *callCommand) Run(ctx context.Context, std stdio) error {
 	})
 }
 
+// prepare returns the client and the arguments for calls of a function. The caller closes the client.
+func (c *callFlags) prepare(t *target, function string, words []string) (*mpreg.Client, []any, error) {
+	if err := checkName(function); err != nil {
+		return nil, nil, err
+	}
+	if slices.Contains(c.Loc, "") {
+		return nil, nil, usageError{errors.New("--loc: a loc must not be empty; without --loc, any node that offers the function may run it")}
+	}
+	args, err := c.arguments(words)
+	if err != nil {
+		return nil, nil, usageError{err}
+	}
+	client, err := t.client(mpreg.At(c.Loc...), mpreg.Prefer(c.Prefer...), mpreg.Key(c.Key))
+	return client, args, err
+}
+
 // checkName refuses an empty name of a function, as an unset variable of a shell gives it.
 func checkName(function string) error {
 	if function == "" {
@@ -86,9 +96,9 @@ func checkName(function string) error {
 
 // arguments returns the arguments of the call: the positional ones and, last,
 // the keyword arguments if there are any.
-func (c *callCommand) arguments() ([]any, error) {
-	args := make([]any, 0, len(c.Args)+1)
-	for _, arg := range c.Args {
+func (c *callFlags) arguments(words []string) ([]any, error) {
+	args := make([]any, 0, len(words)+1)
+	for _, arg := range words {
 		args = append(args, argument(arg))
 	}
 	if len(c.Kw) == 0 {

@@ -28,6 +28,7 @@ type certCommand struct {
 	Names  []string `arg:"" optional:"" help:"Host names and addresses of the node. Default: those of this machine."`
 	Client bool     `help:"Make a certificate for a caller, which is not to be a node. The first name says which caller."`
 	Dir    string   `default:"." placeholder:"DIR" help:"Directory of the files. [the current one]"`
+	format
 }
 
 // Help shows how the output is used.
@@ -78,7 +79,7 @@ func (c *certCommand) Run(std stdio) error {
 	if !c.Client {
 		variables = append(variables, "MPREG_URL", "wss://"+net.JoinHostPort(host, strconv.Itoa(mpreg.DefaultPort)))
 	}
-	return setVariables(std.out, variables...)
+	return c.setVariables(std.out, variables...)
 }
 
 // template says what the certificate is for.
@@ -209,13 +210,14 @@ func replace(name, kind string, der []byte, mode fs.FileMode) error {
 }
 
 // setVariables prints lines for a file .env: names and values in turn.
-func setVariables(w io.Writer, pairs ...string) error {
-	var lines strings.Builder
+func (f format) setVariables(w io.Writer, pairs ...string) error {
+	var lines []string
+	values := make(map[string]string)
 	for pair := range slices.Chunk(pairs, 2) {
-		fmt.Fprintf(&lines, "%s=%s\n", pair[0], quotedValue(pair[len(pair)-1]))
+		name, value := pair[0], pair[len(pair)-1]
+		lines, values[name] = append(lines, name+"="+quotedValue(value)), value
 	}
-	_, err := io.WriteString(w, lines.String())
-	return err
+	return f.print(w, values, strings.Join(lines, "\n"))
 }
 
 // quotedValue returns a value as a file .env and a shell read it.

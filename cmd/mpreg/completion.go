@@ -78,7 +78,7 @@ type typedLine struct {
 type suggestion struct{ word, help string }
 
 // accessFlags are needed to ask the cluster for names.
-var accessFlags = []string{"url", "token", "token-file", "ca", "tls-cert", "tls-key"}
+var accessFlags = []string{"context", "url", "token", "token-file", "ca", "tls-cert", "tls-key"}
 
 // take reads a word that is complete.
 func (l *typedLine) take(word string) {
@@ -177,6 +177,12 @@ func (l *typedLine) values(ctx context.Context, v *kong.Value) []suggestion {
 		}
 	case v.Name == "fun":
 		list = l.ask(ctx, "functions", "--all")
+	case v.Name == "context":
+		if file, err := readContexts(); err == nil {
+			for _, name := range file.names() {
+				list = append(list, suggestion{name, printable(file.Contexts[name].URL)})
+			}
+		}
 	case v.Name == "node":
 		list = l.ask(ctx, "peers")
 	}

@@ -33,6 +33,13 @@ type description struct {
 	Stream     bool              `json:"stream"` // the function returns a stream of results
 }
 
+// Help shows an example.
+func (*describeCommand) Help() string {
+	return `With -o json the answer has JSON Schemas of the parameters and the result.
+
+  mpreg describe echo`
+}
+
 // Run prints a paragraph for each offer.
 func (c *describeCommand) Run(ctx context.Context, std stdio) error {
 	if err := checkName(c.Fun); err != nil {

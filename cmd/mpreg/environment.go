@@ -50,13 +50,16 @@ func withoutQuotes(value string) string {
 }
 
 // AfterApply refuses variables that can't be read, and tells in the target's format which
-// ones may have been overlooked.
-func (t *target) AfterApply(std stdio, v *variables) error {
+// ones may have been overlooked. It then applies the context.
+func (t *target) AfterApply(std stdio, v *variables, line *kong.Context) error {
 	for _, text := range v.warnings {
 		t.warn(std.err, "warning: "+text)
 	}
 	v.warnings = nil
-	return v.wrong
+	if v.wrong != nil {
+		return v.wrong
+	}
+	return t.applyContext(line)
 }
 
 // inEnvironment returns what a flag is if only the environment says so, in the first of these

@@ -62,6 +62,8 @@ func (f *callFailure) refusalHint(e *mpreg.Error) string {
 		}
 	case mpreg.Unauthenticated:
 		switch {
+		case f.target.implied != nil && f.target.Token != "" && f.target.Token == f.target.implied.Token:
+			return "is the token for the context " + f.target.Context + " the right one?"
 		case f.target.Token != "":
 			return "is the token of --token or MPREG_TOKEN the right one?"
 		case f.target.TokenFile != "":
@@ -135,26 +137,24 @@ func (f *callFailure) repeatHint(e *mpreg.Error) string {
 }
 
 // commandLine returns another command line for the same cluster. It has flags
-// for everything that differs from the environment.
+// for everything that differs from the context, or from the environment.
 func (t *target) commandLine(command string, args ...string) string {
 	line := []string{"mpreg", command}
-	if t.URL != cmp.Or(inEnvironment("MPREG_URL"), defaultURL()) {
-		line = append(line, "--url", t.URL)
+	implied := &savedContext{
+		URL: cmp.Or(inEnvironment("MPREG_URL"), defaultURL()), CA: inEnvironment("MPREG_CA", "MPREG_TLS_CA"),
+		Token: inEnvironment("MPREG_TOKEN"), TokenFile: inEnvironment("MPREG_TOKEN_FILE"),
+		TLSCert: inEnvironment("MPREG_TLS_CERT"), TLSKey: inEnvironment("MPREG_TLS_KEY"),
 	}
-	if t.Token != inEnvironment("MPREG_TOKEN") {
-		line = append(line, "--token", "TOKEN") // a secret must not get into logs
+	if t.implied != nil {
+		line, implied = append(line, "--context", t.Context), t.implied
 	}
-	for _, file := range []struct {
-		flag, value string
-		variables   []string
-	}{
-		{"--token-file", t.TokenFile, []string{"MPREG_TOKEN_FILE"}},
-		{"--ca", t.CA, []string{"MPREG_CA", "MPREG_TLS_CA"}},
-		{"--tls-cert", t.TLSCert, []string{"MPREG_TLS_CERT"}},
-		{"--tls-key", t.TLSKey, []string{"MPREG_TLS_KEY"}},
-	} {
-		if file.value != inEnvironment(file.variables...) {
-			line = append(line, file.flag, file.value)
+	for _, s := range t.settings(implied) {
+		switch {
+		case *s.value == s.saved:
+		case s.flag == "token":
+			line = append(line, "--token", "TOKEN") // a secret must not get into logs
+		default:
+			line = append(line, "--"+s.flag, *s.value)
 		}
 	}
 	line = append(line, args...)

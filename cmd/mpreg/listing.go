@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"slices"
 	"strconv"
@@ -65,6 +66,14 @@ func (o offer) String() string {
 func (m *member) offers() bool { return m.State != "left" && m.State != "dead" }
 
 type peersCommand struct{ listing }
+
+// Help shows an example.
+func (*peersCommand) Help() string {
+	return `Nodes that have left or died stay in the list for some minutes.
+
+  mpreg peers --wide
+  mpreg peers -o json | jq -r '.[].name'`
+}
 
 // Run prints a line for each member.
 func (c *peersCommand) Run(ctx context.Context, std stdio) error {
@@ -130,6 +139,13 @@ var builtins = []string{
 	"mpreg.peers", "mpreg.providers", "mpreg.requests", "mpreg.status",
 }
 
+// Help shows an example.
+func (*functionsCommand) Help() string {
+	return `A function has a line for each set of locs with which it is offered.
+
+  mpreg functions --all`
+}
+
 // Run prints a line for each offer.
 func (c *functionsCommand) Run(ctx context.Context, std stdio) error {
 	if c.All {
@@ -148,10 +164,6 @@ func (c *functionsCommand) Run(ctx context.Context, std stdio) error {
 func (c *functionsCommand) listAll(ctx context.Context, std stdio) error {
 	request := mpreg.NewRequest()
 	functions, peers := request.Add("mpreg.functions"), request.Add("mpreg.peers")
-	described := make([]*mpreg.Command, len(builtins))
-	for i, name := range builtins {
-		described[i] = request.Add("mpreg.describe", name)
-	}
 	response, err := c.do(ctx, request, false)
 	if err != nil {
 		return err
@@ -165,19 +177,17 @@ func (c *functionsCommand) listAll(ctx context.Context, std stdio) error {
 		return err
 	}
 	list := offerings(members)
-	for _, command := range described {
-		offers, err := mpreg.Get[[]offer](response, command)
+	common, err := c.describeBuiltins(ctx)
+	if err != nil {
+		return err
+	}
+	for _, o := range common {
+		data, err := json.Marshal(o)
 		if err != nil {
 			return err
 		}
-		for _, o := range offers {
-			data, err := json.Marshal(o)
-			if err != nil {
-				return err
-			}
-			listed = append(listed, data)
-			list = append(list, offering{o, []string{"all"}})
-		}
+		listed = append(listed, data)
+		list = append(list, offering{o, []string{"all"}})
 	}
 	if c.Output == "json" {
 		data, err := json.Marshal(listed)
@@ -187,6 +197,23 @@ func (c *functionsCommand) listAll(ctx context.Context, std stdio) error {
 		return writeIndented(std.out, data)
 	}
 	return functionsTable(list).write(std.out, c.Wide)
+}
+
+// describeBuiltins leaves out those that an older node lacks, and those that the caller may not call.
+func (c *functionsCommand) describeBuiltins(ctx context.Context) (list []offer, err error) {
+	client, err := c.client(mpreg.Timeout(time.Duration(c.Timeout)))
+	if err != nil {
+		return nil, err
+	}
+	defer client.Close()
+	for _, name := range builtins {
+		offers, err := mpreg.Call[[]offer](ctx, client, "mpreg.describe", name)
+		if err != nil && !errors.Is(err, mpreg.NotFound) && !errors.Is(err, mpreg.PermissionDenied) {
+			return nil, c.failed(err, false)
+		}
+		list = append(list, offers...)
+	}
+	return list, nil
 }
 
 // offering is an offer, and the names of the nodes that have it.

@@ -23,7 +23,10 @@ func main() {
 		signal.Notify(signals, syscall.SIGHUP)
 	}
 	go interrupt(signals, cancel, os.Exit) // runs until the process ends
-	status := run(ctx, os.Args[1:], stdio{in: os.Stdin, out: shown(os.Stdout), err: shown(os.Stderr)})
+	status := run(ctx, os.Args[1:], stdio{
+		in: os.Stdin, out: shown(os.Stdout), err: shown(os.Stderr),
+		outDisplay: displayOf(os.Stdout), errDisplay: displayOf(os.Stderr),
+	})
 	os.Exit(status)
 }
 

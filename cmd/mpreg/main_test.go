@@ -3,9 +3,16 @@ package main
 import (
 	"bytes"
 	"context"
+	"crypto/sha256"
+	"encoding/json"
 	"errors"
+	"fmt"
+	"io"
 	"log/slog"
 	"os"
+	"regexp"
+	"runtime"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -14,10 +21,15 @@ import (
 
 	"go.uber.org/goleak"
 
+	"github.com/alecthomas/kong"
+
 	"github.com/mpreg/mpreg"
 )
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+func TestMain(m *testing.M) {
+	os.Setenv("MPREG_CONTEXT_FILE", os.DevNull) // the user's own contexts lead to real clusters
+	goleak.VerifyTestMain(m)
+}
 
 // outcome is the exit status and the output of a command line.
 type outcome struct {
@@ -163,4 +175,64 @@ func eventually(t *testing.T, what string, ok func() bool) {
 			t.Fatalf("never: %s", what)
 		}
 	}
+}
+
+// TestEveryCommand: the help of each command has an example, each example is a valid command line, and programs
+// can have JSON.
+func TestEveryCommand(t *testing.T) {
+	std := stdio{out: io.Discard, err: io.Discard}
+	line, err := parse(t.Context(), []string{"version"}, std)
+	if err != nil {
+		t.Fatal(err)
+	}
+	example := regexp.MustCompile(`(?m)^  mpreg ([^|>#\n]*)`)
+	for _, command := range line.Model.Leaves(true) {
+		examples := example.FindAllStringSubmatch(command.Detail, -1)
+		if len(examples) == 0 {
+			t.Errorf("the help of %s has no example", command.Path())
+		}
+		for _, match := range examples {
+			if _, err := parse(t.Context(), strings.Fields(match[1]), std); err != nil && !strings.Contains(err.Error(), "there is no context") {
+				t.Errorf("%s: %v", match[0], err)
+			}
+		}
+		if command.Name != "completion" && !slices.ContainsFunc(command.Flags, func(f *kong.Flag) bool { return f.Short == 'o' }) {
+			t.Errorf("%s has no -o", command.Path())
+		}
+	}
+}
+
+// decoded runs a command line that has to succeed, with -o json, and decodes its output.
+func decoded[T any](t *testing.T, args ...string) (v T) {
+	t.Helper()
+	got := execute(t.Context(), "", append(args, "-o", "json")...)
+	if err := json.Unmarshal([]byte(got.out), &v); err != nil || got.status != exitOK {
+		t.Fatalf("mpreg %q: %v: %+v", args, err, got)
+	}
+	return v
+}
+
+// expect runs a command line that has to end with a status, and to say something in either output.
+func expect(t *testing.T, status int, text string, args ...string) {
+	t.Helper()
+	if got := execute(t.Context(), "", args...); got.status != status || !strings.Contains(got.out+got.err, text) {
+		t.Errorf("mpreg %q: %+v\nwant status %d and %q", args, got, status, text)
+	}
+}
+
+func TestJSONWithoutNode(t *testing.T) {
+	t.Chdir(t.TempDir())
+	token := decoded[map[string]string](t, "token")
+	if want := fmt.Sprintf("sha256:%x", sha256.Sum256([]byte(token["token"]))); token["hash"] != want {
+		t.Errorf("token: %v, want the hash %s", token, want)
+	}
+	if got := decoded[map[string]string](t, "cert", "db1"); got["MPREG_TLS_KEY"] != "db1-key.pem" {
+		t.Errorf("cert: %v", got)
+	}
+	if got := decoded[map[string]any](t, "version"); got["go"] != runtime.Version() {
+		t.Errorf("version: %v", got)
+	}
+	file := accessFile(t, map[string]string{"a": `call = ["f"]`})
+	expect(t, exitOK, `{"allowed":true,`, "access", "check", file, "--as", "a", "f", "-o", "json")
+	expect(t, exitFailed, `{"allowed":false,`, "access", "check", file, "--as", "a", "g", "-o", "json")
 }

@@ -16,6 +16,25 @@ import (
 	"github.com/mpreg/mpreg/codec"
 )
 
+// format is the flag -o of the commands that call no node.
+type format struct {
+	Output string `short:"o" enum:"text,json" default:"text" placeholder:"FORMAT" help:"text, for people, or json, for programs. [${default}]"`
+}
+
+// print prints a line for people, or the value as a line of JSON.
+func (f format) print(w io.Writer, value any, text string) error {
+	if f.Output == "json" {
+		return encoder(w).Encode(value)
+	}
+	_, err := fmt.Fprintln(w, text)
+	return err
+}
+
+func (t *target) print(w io.Writer, value any, text string) error {
+	f := format{t.Output}
+	return f.print(w, value, text)
+}
+
 // printValue writes a result and a newline. As JSON these are the bytes that
 // came. As text a string is written as it is and anything else indented, with
 // unchanged numbers.

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"math"
 	"strings"
 	"time"
@@ -111,15 +110,6 @@ func tick(ctx context.Context, ticks <-chan time.Time) bool {
 	case <-ctx.Done():
 		return false
 	}
-}
-
-// print prints a line for people, or the value as a line of JSON.
-func (t *target) print(w io.Writer, value any, text string) error {
-	if t.Output == "json" {
-		return encoder(w).Encode(value)
-	}
-	_, err := fmt.Fprintln(w, text)
-	return err
 }
 
 func milliseconds(d time.Duration) float64 { return float64(d.Microseconds()) / 1e3 }

@@ -9,6 +9,8 @@ import (
 	"io"
 	"os"
 	"strings"
+	"sync"
+	"time"
 	"unicode/utf8"
 
 	"github.com/mpreg/mpreg"
@@ -19,6 +21,7 @@ type runCommand struct {
 	File string `arg:"" placeholder:"FILE" help:"A JSON file with {\"cmds\":[...]} as on the wire; - is standard input."`
 
 	Explain  bool   `help:"Run nothing: tell where each command would run now, and why."`
+	Quiet    bool   `short:"q" help:"Show no progress on a terminal."`
 	Timeline string `placeholder:"FILE" help:"Write to this file when and where each command ran, for ui.perfetto.dev and chrome://tracing."`
 }
 
@@ -30,6 +33,11 @@ func (*runCommand) Help() string {
     {"name": "data", "fun": "load", "args": ["2024"], "locs": ["disk"]},
     {"name": "model", "fun": "train", "args": ["data"], "kwargs": {"lr": 0.1}}
   ]}
+
+If standard error is a terminal, it shows where and when each command runs.
+
+  mpreg run request.json
+  mpreg run --explain request.json
 
 docs/PROTOCOL.md has all fields of a request, docs/REQUESTS.md what they are good for.`
 }
@@ -53,7 +61,7 @@ func (c *runCommand) Run(ctx context.Context, std stdio) error {
 	if c.Explain {
 		return c.explain(ctx, std.out, request)
 	}
-	response, err := c.run(ctx, std.err, request)
+	response, err := c.run(ctx, std, request)
 	if err != nil {
 		if e, ok := errors.AsType[*mpreg.Error](err); ok && isWrongRequest(e) {
 			return usageError{err} // the node found what parseRequest does not look for, such as a circle
@@ -66,25 +74,52 @@ func (c *runCommand) Run(ctx context.Context, std stdio) error {
 	return c.printResponse(std.out, response)
 }
 
-// run runs the request, and writes its timeline if that is wanted, also if the request fails.
-func (c *runCommand) run(ctx context.Context, stderr io.Writer, request *mpreg.Request) (*mpreg.Response, error) {
-	if c.Timeline == "" {
+// run runs the request. It shows its progress and writes its timeline if these are wanted, also if the
+// request fails.
+func (c *runCommand) run(ctx context.Context, std stdio, request *mpreg.Request) (*mpreg.Response, error) {
+	shows := std.errDisplay != nil && c.Output == "text" && !c.Quiet
+	if !shows && c.Timeline == "" {
 		return c.do(ctx, request, true)
 	}
 	var t timeline
-	c.onEvent = t.note
-	response, err := c.do(ctx, request, true)
-	c.onEvent = nil
-	names := make(map[string]string)
-	if members, err := ask[[]mpreg.Member](ctx, &c.target, "mpreg.peers"); err == nil { // else the ids have to do
-		for _, m := range members {
-			names[m.ID] = m.Name
+	fall := &waterfall{}
+	followed := c.target
+	followed.onEvent = func(e mpreg.Event) {
+		t.note(e)
+		fall.note(e)
+	}
+	var beside sync.WaitGroup
+	var names map[string]string
+	beside.Go(func() {
+		names = c.nodeNames(ctx)
+		fall.name(names)
+	})
+	stop := func() {}
+	if shows {
+		stop = fall.show(std.errDisplay)
+	}
+	response, err := followed.do(ctx, request, true)
+	fall.end(time.Now())
+	beside.Wait()
+	stop()
+	if c.Timeline != "" {
+		if failure := t.save(c.Timeline, names); failure != nil {
+			c.warn(std.err, fmt.Sprintf("the timeline is not written: %v", failure))
 		}
 	}
-	if failure := t.save(c.Timeline, names); failure != nil {
-		c.warn(stderr, fmt.Sprintf("the timeline is not written: %v", failure))
-	}
 	return response, err
+}
+
+// nodeNames returns the names of nodes by their ids. If the cluster does not tell them soon, the ids have to do.
+func (c *runCommand) nodeNames(ctx context.Context) map[string]string {
+	ctx, cancel := context.WithTimeout(ctx, c.limit())
+	defer cancel()
+	members, _ := ask[[]member](ctx, &c.target, "mpreg.peers")
+	names := make(map[string]string, len(members))
+	for _, m := range members {
+		names[m.ID] = m.Name
+	}
+	return names
 }
 
 // explain prints where the commands of a request would run.

@@ -37,13 +37,17 @@ type serveCommand struct {
 	OpenMetrics bool     `help:"Show /metrics to every program that reaches the node, not only to those that may call functions."`
 	LogFormat   string   `aliases:"log" enum:"text,json" default:"text" placeholder:"FORMAT" help:"How log lines are written: text or json. [${default}]"`
 	LogLevel    level    `default:"info" placeholder:"LEVEL" help:"The least level that is logged: debug, info, warn or error. PUT /log/level changes it while the node runs. [${default}]"`
+	format
 }
 
 // Help shows what the flags don't.
 func (*serveCommand) Help() string {
 	return `The node offers the functions that every node has, such as echo. Workers in other languages can connect to it and offer more. To offer functions in Go, write a program that imports the library.
 
-Flags override the environment. A file .env in the current directory counts as part of the environment.`
+Flags override the environment. A file .env in the current directory counts as part of the environment.
+
+  mpreg serve
+  mpreg serve --port 6748 --name second --peers ws://127.0.0.1:6747`
 }
 
 // Run serves until ctx ends and the drain is over.
@@ -90,7 +94,8 @@ func (c *serveCommand) Run(ctx context.Context, std stdio) error {
 		ended <- server.Serve(ctx)
 	}()
 	if server.Ready(ctx) == nil {
-		if _, err := fmt.Fprintln(std.out, server.URL()); err != nil {
+		node := map[string]string{"url": server.URL(), "node": server.Name(), "node_id": server.ID()}
+		if err := c.print(std.out, node, server.URL()); err != nil {
 			// The program that started the node waits for this line, and will
 			// not get it.
 			stop()

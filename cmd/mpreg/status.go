@@ -45,6 +45,13 @@ type seed struct {
 	NextMS float64 `json:"next_attempt_ms"`
 }
 
+// Help shows an example.
+func (*statusCommand) Help() string {
+	return `With -o json the answer has all that the node counts.
+
+  mpreg status --node trainer-2`
+}
+
 // Run prints a line for each fact, and a table of the seeds.
 func (c *statusCommand) Run(ctx context.Context, std stdio) error {
 	if c.Output == "json" {

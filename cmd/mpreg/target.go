@@ -18,12 +18,14 @@ import (
 // target is the node to call, how long to wait, and how to print the answer.
 type target struct {
 	URL     string  `default:"${url}" env:"MPREG_URL" placeholder:"URL" help:"URL of a node of the cluster; several, separated by commas, are tried in turn. [${default}, $$${env}]"`
+	Context string  `env:"MPREG_CONTEXT" placeholder:"NAME" help:"Take URL, token and certificates from this context; see mpreg context. [$$${env}]"`
 	Node    string  `placeholder:"NODE" help:"Id or name of the node that must execute the call; --url only says which node to connect to."`
 	Timeout timeout `placeholder:"TIME" help:"Give up after this time, such as 1.5s or 2m; 0 is never. If no node listens, a call gives up after 2s at most. [0]"`
 	Output  string  `short:"o" enum:"text,json" default:"text" placeholder:"FORMAT" help:"text, for people: strings without quotes, and lists and objects indented; or json, for programs: byte for byte what was returned, and errors as JSON. [${default}]"`
 
 	credentials
 
+	implied *savedContext     // what the context has set; nil if none counts
 	onEvent func(mpreg.Event) // nil if the command wants no events
 }
 
@@ -64,7 +66,7 @@ func (t *target) failed(err error, graph bool) error {
 
 // client returns a client of the target. It logs nothing: all that matters is
 // in the errors of calls.
-func (t *target) client() (*mpreg.Client, error) {
+func (t *target) client(more ...mpreg.ClientOption) (*mpreg.Client, error) {
 	opts, err := t.options()
 	if err != nil {
 		return nil, err
@@ -76,7 +78,7 @@ func (t *target) client() (*mpreg.Client, error) {
 	if t.Node != "" {
 		opts = append(opts, mpreg.OnNode(t.Node))
 	}
-	return mpreg.NewClient(t.URL, opts...), nil
+	return mpreg.NewClient(t.URL, append(opts, more...)...), nil
 }
 
 // do runs a request and returns its results. graph is as for failed.

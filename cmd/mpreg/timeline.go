@@ -35,8 +35,7 @@ type traceEvent struct {
 // write writes the timeline. Each node is a process, with as many threads as commands ran there at a time.
 // names has the names of nodes by their ids.
 func (t *timeline) write(w io.Writer, names map[string]string) error {
-	begin := func(e mpreg.Event) time.Time { return e.Time.Add(-e.Duration) }
-	slices.SortStableFunc(t.ended, func(a, b mpreg.Event) int { return begin(a).Compare(begin(b)) })
+	slices.SortStableFunc(t.ended, byStart)
 	events := []traceEvent{}
 	var nodes []string
 	busy := make(map[string][]time.Time) // by node: when each of its threads is free
@@ -54,7 +53,7 @@ func (t *timeline) write(w io.Writer, names map[string]string) error {
 			events = append(events, traceEvent{Name: "process_name", Phase: "M", Process: process + 1, Args: map[string]any{"name": name}})
 		}
 		threads := busy[e.NodeID]
-		thread := slices.IndexFunc(threads, func(free time.Time) bool { return !free.After(begin(e)) })
+		thread := slices.IndexFunc(threads, func(free time.Time) bool { return !free.After(startOf(e)) })
 		if thread < 0 {
 			thread, threads = len(threads), append(threads, time.Time{})
 		}
@@ -65,7 +64,7 @@ func (t *timeline) write(w io.Writer, names map[string]string) error {
 			args["error"] = e.Err.Error()
 		}
 		events = append(events, traceEvent{
-			Name: e.Command, Category: string(e.Kind), Phase: "X", Start: begin(e).Sub(begin(t.ended[0])).Microseconds(),
+			Name: e.Command, Category: string(e.Kind), Phase: "X", Start: startOf(e).Sub(startOf(t.ended[0])).Microseconds(),
 			Duration: max(e.Duration.Microseconds(), 1), Process: process + 1, Thread: thread + 1, Args: args,
 		})
 	}

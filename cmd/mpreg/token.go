@@ -11,6 +11,7 @@ import (
 
 type tokenCommand struct {
 	File string `arg:"" optional:"" help:"A new file for the token. The output is then the variable that names the file."`
+	format
 }
 
 // Help shows how the output is used.
@@ -26,14 +27,16 @@ Without FILE the token itself is printed, and its hash on standard error.`
 func (c *tokenCommand) Run(std stdio) error {
 	token := rand.Text()
 	if c.File == "" {
-		fmt.Fprintf(std.err, "sha256:%x\n", sha256.Sum256([]byte(token)))
-		_, err := fmt.Fprintln(std.out, token)
-		return err
+		hash := fmt.Sprintf("sha256:%x", sha256.Sum256([]byte(token)))
+		if c.Output != "json" {
+			fmt.Fprintln(std.err, hash)
+		}
+		return c.print(std.out, map[string]string{"token": token, "hash": hash}, token)
 	}
 	if err := writeNew(c.File, []byte(token+"\n")); err != nil {
 		return usageError{err}
 	}
-	return setVariables(std.out, "MPREG_TOKEN_FILE", c.File)
+	return c.setVariables(std.out, "MPREG_TOKEN_FILE", c.File)
 }
 
 // writeNew writes a file that only this user can read. A file that exists stays.

@@ -7,24 +7,43 @@ import (
 	"runtime/debug"
 )
 
-type versionCommand struct{}
+type versionCommand struct{ format }
+
+// Help shows an example.
+func (*versionCommand) Help() string {
+	return `This is the version of the command. mpreg doctor shows that of a node.
+
+  mpreg version -o json`
+}
 
 // Run prints the module's version, the commit if the build knows it, the Go
 // version and the platform.
-func (versionCommand) Run(std stdio) error {
-	info, ok := debug.ReadBuildInfo()
-	if !ok {
-		info = &debug.BuildInfo{}
-	}
-	_, err := fmt.Fprintln(std.out, versionLine(info))
-	return err
+func (c *versionCommand) Run(std stdio) error {
+	info := buildInfo()
+	settings := settingsOf(info)
+	return c.print(std.out, map[string]any{
+		"version": version(), "commit": settings["vcs.revision"], "modified": settings["vcs.modified"] == "true",
+		"go": runtime.Version(), "os": runtime.GOOS, "arch": runtime.GOARCH,
+	}, versionLine(info))
 }
 
-func versionLine(info *debug.BuildInfo) string {
+func buildInfo() *debug.BuildInfo {
+	if info, ok := debug.ReadBuildInfo(); ok {
+		return info
+	}
+	return &debug.BuildInfo{}
+}
+
+func settingsOf(info *debug.BuildInfo) map[string]string {
 	settings := make(map[string]string, len(info.Settings))
 	for _, s := range info.Settings {
 		settings[s.Key] = s.Value
 	}
+	return settings
+}
+
+func versionLine(info *debug.BuildInfo) string {
+	settings := settingsOf(info)
 	line := "mpreg " + cmp.Or(info.Main.Version, "(devel)")
 	if commit := settings["vcs.revision"]; commit != "" {
 		line += " commit " + commit
@@ -36,10 +55,4 @@ func versionLine(info *debug.BuildInfo) string {
 }
 
 // version returns the version that this command was built from.
-func version() string {
-	info, ok := debug.ReadBuildInfo()
-	if !ok {
-		info = &debug.BuildInfo{}
-	}
-	return cmp.Or(info.Main.Version, "(devel)")
-}
+func version() string { return cmp.Or(buildInfo().Main.Version, "(devel)") }

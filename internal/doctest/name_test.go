@@ -124,7 +124,7 @@ func TestVariables(t *testing.T) {
 	if diff := cmp.Diff(want, got); diff != "" {
 		t.Errorf("variables and fields (-Config +docs/CONFIGURATION.md):\n%s", diff)
 	}
-	commandLine := []string{"MPREG_URL", "MPREG_TOKEN", "MPREG_CA", "MPREG_ACCESS", "MPREG_SUPERVISED"}
+	commandLine := []string{"MPREG_URL", "MPREG_TOKEN", "MPREG_CA", "MPREG_ACCESS", "MPREG_CONTEXT", "MPREG_CONTEXT_FILE", "MPREG_SUPERVISED"}
 	for _, d := range documents(t) {
 		for _, variable := range regexp.MustCompile(`MPREG_\w+`).FindAllString(d.text, -1) {
 			if want[variable] == "" && !slices.Contains(commandLine, variable) && !strings.HasPrefix(variable, "MPREG_TEST_") {

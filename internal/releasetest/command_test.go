@@ -23,6 +23,9 @@ func TestCommandLine(t *testing.T) {
 				s.calls()
 				s.fails()
 				s.lists()
+				if v == today {
+					s.asksForMore()
+				}
 				served.leave()
 				offers.leave()
 			})
@@ -126,6 +129,18 @@ func (s script) lists() {
 			if !strings.Contains(out, part) {
 				s.t.Errorf("mpreg %s: no %q in\n%s", args, part, out)
 			}
+		}
+	}
+}
+
+// asksForMore runs commands that ask for functions which a released node lacks.
+func (s script) asksForMore() {
+	for want, args := range map[string][]string{
+		"mpreg.status": {"functions", "--all"},
+		"2 alive":      {"top", "-c", "1", "-i", "1ms"},
+	} {
+		if out, complaint, status := s.command("", args...); status != 0 || !strings.Contains(out, want) {
+			s.t.Errorf("mpreg %q: status %d, %s%s", args, status, out, complaint)
 		}
 	}
 }

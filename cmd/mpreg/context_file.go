@@ -1,0 +1,206 @@
+package main
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"maps"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/alecthomas/kong"
+)
+
+// contextFile has the contexts of a user. Users keep this file, so every later version has to read it:
+// testdata/contexts.json holds that.
+type contextFile struct {
+	Current  string                  `json:"current,omitempty"`
+	Contexts map[string]savedContext `json:"contexts"`
+
+	path string // empty if the user has no directory for it
+}
+
+// savedContext says how a cluster is reached. Names of files are relative to the context file.
+type savedContext struct {
+	URL       string `json:"url"`
+	Token     string `json:"token,omitempty"`
+	TokenFile string `json:"token_file,omitempty"`
+	CA        string `json:"ca,omitempty"`
+	TLSCert   string `json:"tls_cert,omitempty"`
+	TLSKey    string `json:"tls_key,omitempty"`
+}
+
+// within returns the name of a file, which may be relative to a directory. An empty name stays empty.
+func within(directory, name string) string {
+	if name == "" || filepath.IsAbs(name) {
+		return name
+	}
+	return filepath.Join(directory, name)
+}
+
+// contextName fits names that need no quotes in a shell.
+var contextName = regexp.MustCompile(`^[\pL\pN][\pL\pN._-]*$`)
+
+// readContexts reads the user's contexts. A file that does not exist has none.
+func readContexts() (*contextFile, error) {
+	f := &contextFile{path: inEnvironment("MPREG_CONTEXT_FILE")}
+	named := f.path != ""
+	if directory, err := os.UserConfigDir(); !named && err == nil {
+		f.path = filepath.Join(directory, "mpreg", "contexts.json")
+	}
+	if _, err := os.Stat(f.path); errors.Is(err, fs.ErrNotExist) || err != nil && !named {
+		return f, nil // the account of a service may have a home that it can't enter
+	}
+	data, err := plainText(os.ReadFile(f.path))
+	if err == nil && len(bytes.TrimSpace(data)) > 0 {
+		err = f.decode(data)
+	}
+	if err != nil {
+		return nil, usageError{fmt.Errorf("the contexts in %s can't be read: %w; mend the file, or name a node with --url", f.path, err)}
+	}
+	return f, nil
+}
+
+// decode refuses fields that it does not know, because the next change of the file would drop them.
+func (f *contextFile) decode(data []byte) error {
+	if syntax, ok := errors.AsType[*json.SyntaxError](json.Unmarshal(data, new(json.RawMessage))); ok {
+		line, column := position(data, int(syntax.Offset))
+		return fmt.Errorf("malformed JSON in line %d, column %d", line, column) // the text there may be a token
+	}
+	decoder := json.NewDecoder(bytes.NewReader(data))
+	decoder.DisallowUnknownFields()
+	if err := decoder.Decode(f); err != nil {
+		return err
+	}
+	for _, name := range f.names() {
+		if err := checkContext(name, f.Contexts[name].URL); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// checkContext refuses a context that no command could use.
+func checkContext(name, urls string) error {
+	if !contextName.MatchString(name) {
+		return fmt.Errorf("%q is no name for a context: use letters, digits, and . _ - between them", name)
+	}
+	for url := range strings.SplitSeq(urls, ",") {
+		if !nodeURL.MatchString(url) {
+			return fmt.Errorf("the context %s needs a URL such as wss://db1.example.com:6747, without a user or a password", name)
+		}
+	}
+	return nil
+}
+
+var nodeURL = regexp.MustCompile(`^\s*(dns\+)?wss?://[^\s/@]+(/\S*)?\s*$`)
+
+func (f *contextFile) names() []string { return slices.Sorted(maps.Keys(f.Contexts)) }
+
+// find returns the context with a name. Its error lists those that there are.
+func (f *contextFile) find(name string) (savedContext, error) {
+	c, ok := f.Contexts[name]
+	switch {
+	case ok:
+		return c, nil
+	case len(f.Contexts) == 0:
+		return c, usageError{fmt.Errorf("there is no context %q, and no other: mpreg context set makes one", name)}
+	}
+	return c, usageError{fmt.Errorf("there is no context %q: %s has %s", name, f.path, strings.Join(f.names(), ", "))}
+}
+
+// save replaces the file at once, so that a full disk loses nothing. Only its owner can read it.
+func (f *contextFile) save() error {
+	path := f.path
+	if target, err := filepath.EvalSymlinks(path); err == nil {
+		path = target
+	}
+	if info, err := os.Stat(path); f.path == "" || err == nil && !info.Mode().IsRegular() {
+		return usageError{errors.New("there is no place for contexts: let MPREG_CONTEXT_FILE name a file")}
+	}
+	data, err := json.MarshalIndent(f, "", "  ")
+	if err != nil {
+		return err
+	}
+	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
+		return err
+	}
+	next, err := os.CreateTemp(filepath.Dir(path), ".contexts-")
+	if err != nil {
+		return err
+	}
+	if err = errors.Join(writeLine(next, data), next.Sync(), next.Close()); err == nil {
+		err = os.Rename(next.Name(), path)
+	}
+	if err != nil {
+		return errors.Join(err, os.Remove(next.Name()))
+	}
+	return nil
+}
+
+// setting is a flag for which a context has a value.
+type setting struct {
+	flag  string
+	value *string
+	saved string
+}
+
+func (t *target) settings(c *savedContext) []setting {
+	return []setting{
+		{"url", &t.URL, c.URL}, {"token", &t.Token, c.Token}, {"token-file", &t.TokenFile, c.TokenFile},
+		{"ca", &t.CA, c.CA}, {"tls-cert", &t.TLSCert, c.TLSCert}, {"tls-key", &t.TLSKey, c.TLSKey},
+	}
+}
+
+// applyContext gives the flags that were not typed the values of the context. A URL from elsewhere sets the whole
+// context aside, unless --context was typed: the token of one cluster must not go to another.
+func (t *target) applyContext(line *kong.Context) error {
+	typed := func(flag string) bool {
+		return slices.ContainsFunc(line.Path, func(p *kong.Path) bool { return p.Flag != nil && p.Flag.Name == flag && !p.Resolved })
+	}
+	switch variable := inEnvironment("MPREG_URL") != ""; {
+	case t.implied != nil: // kong calls the hook of an embedded struct twice
+		return nil
+	case typed("context") && t.Context == "":
+		return errors.New("--context is empty; is a variable not set?")
+	case typed("context"):
+	case typed("url"), variable && t.Context == "":
+		return nil
+	case variable:
+		return errors.New("MPREG_CONTEXT and MPREG_URL are both set, in the environment or in .env: choose with --context or --url")
+	}
+	file, err := readContexts()
+	if err != nil {
+		return err
+	}
+	if t.Context == "" {
+		if t.Context = file.Current; t.Context == "" {
+			return nil
+		}
+	}
+	c, err := file.find(t.Context)
+	if err != nil {
+		return err
+	}
+	for _, name := range []*string{&c.TokenFile, &c.CA, &c.TLSCert, &c.TLSKey} {
+		*name = within(filepath.Dir(file.path), *name)
+	}
+	switch {
+	case typed("token-file"):
+		c.Token = ""
+	case c.Token == "" && c.TokenFile == "": // tokens that expire soon are not saved
+		c.Token = inEnvironment("MPREG_TOKEN")
+	}
+	for _, s := range t.settings(&c) {
+		if !typed(s.flag) {
+			*s.value = s.saved
+		}
+	}
+	t.implied = &c
+	return nil
+}

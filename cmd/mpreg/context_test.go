@@ -1,0 +1,103 @@
+package main
+
+import (
+	"bytes"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/mpreg/mpreg"
+)
+
+// TestWhichContext: which URL and credentials count. The command lines are only parsed.
+func TestWhichContext(t *testing.T) {
+	const (
+		prod    = "wss://db1.example.com:6747,wss://db2.example.com:6747"
+		staging = "dns+wss://staging.example.com:6747 { testdata/staging.token  testdata/me.pem testdata/me-key.pem}"
+	)
+	for _, row := range []struct{ variables, flags, want string }{
+		{"", "", prod + " {secret  /etc/mpreg/ca.pem  }"},
+		{"MPREG_TOKEN=local MPREG_TLS_CERT=node.pem", "", prod + " {secret  /etc/mpreg/ca.pem  }"},
+		{"", "--token-file mine", prod + " { mine /etc/mpreg/ca.pem  }"},
+		{"", "--url ws://other", "ws://other {    }"},
+		{"MPREG_URL=ws://other", "", "ws://other {    }"},
+		{"MPREG_CONTEXT=prod", "--url ws://other", "ws://other {    }"},
+		{"", "--context prod --url wss://db3", "wss://db3 {secret  /etc/mpreg/ca.pem  }"},
+		{"MPREG_CONTEXT=staging", "", staging},
+		{"MPREG_URL=ws://other MPREG_TOKEN=local MPREG_CA=ca.pem", "--context staging", staging},
+		{"MPREG_TOKEN=brief", "--context login", "wss://login.example.com {brief    }"},
+		{"MPREG_URL=ws://other MPREG_CONTEXT=prod", "", "are both set"},
+		{"", "--context prud", `there is no context "prud": testdata/contexts.json has login, prod, staging`},
+		{"", "--context=", "--context is empty"},
+	} {
+		t.Run(row.variables+" "+row.flags, func(t *testing.T) {
+			t.Setenv("MPREG_CONTEXT_FILE", "testdata/contexts.json")
+			for variable := range strings.FieldsSeq(row.variables) {
+				name, value, _ := strings.Cut(variable, "=")
+				t.Setenv(name, value)
+			}
+			line, err := parse(t.Context(), strings.Fields("peers "+row.flags), stdio{})
+			got := fmt.Sprint(err)
+			if err == nil {
+				c := line.Selected().Target.Interface().(peersCommand)
+				got = fmt.Sprint(c.URL, " ", c.credentials)
+			}
+			if !strings.Contains(got, row.want) {
+				t.Errorf("got  %s\nwant %s", got, row.want)
+			}
+		})
+	}
+}
+
+func TestContexts(t *testing.T) {
+	url := startNode(t, nil, mpreg.WithAuthenticator(mpreg.TokenHolder(mpreg.Identity{Name: "staff"}, "secret")))
+	file := filepath.Join(t.TempDir(), "new", "contexts.json")
+	t.Setenv("MPREG_CONTEXT_FILE", file)
+	t.Chdir(t.TempDir())
+	must(t, os.WriteFile("token", []byte("secret\n"), 0o600))
+	expect(t, exitUsage, "needs a URL", "context", "set", "a")
+	expect(t, exitUsage, "needs a URL", "context", "set", "a", "--url", "wss://me:secret@host")
+	expect(t, exitUsage, "no name for a context", "context", "set", "a b", "--url", url)
+	expect(t, exitUsage, "not changed", "context", "set", "a", "--url", url, "--ca", "missing")
+	expect(t, exitUsage, "and no other", "context", "use", "a")
+	expect(t, exitOK, "(saved)", "context", "set", "a", "--url", url, "--token", "wrong")
+	expect(t, exitOK, `"token":"(saved)"`, "context", "-o", "json")
+	expect(t, exitNotExecuted, "is the token for the context a the right one?", "peers", "--context", "a")
+	expect(t, exitOK, url, "context", "set", "a", "--token-file", "token")
+	expect(t, exitOK, "a*", "context", "use", "a")
+	t.Chdir(t.TempDir())
+	expect(t, exitOK, "hello", "call", "echo", "hello")
+	expect(t, exitNotExecuted, "mpreg functions --context a lists", "call", "nothing")
+	expect(t, exitOK, "a\t"+url, "complete", "peers", "--context", "")
+	if info, err := os.Stat(file); err != nil || info.Mode().Perm() != 0o600 {
+		t.Errorf("others can read the file: %v, %v", info, err)
+	}
+	expect(t, exitOK, `"current":false`, "context", "use", "--none", "-o", "json")
+	expect(t, exitOK, "[]", "context", "remove", "a", "-o", "json")
+}
+
+// TestContextFileKept: a change keeps all else that the file has, and a file that can't be read stays as it is.
+func TestContextFileKept(t *testing.T) {
+	whole, err := os.ReadFile("testdata/contexts.json")
+	must(t, err)
+	file, url := filepath.Join(t.TempDir(), "contexts.json"), startNode(t, nil)
+	t.Setenv("MPREG_CONTEXT_FILE", file)
+	for _, row := range []struct {
+		content []byte
+		status  int
+		says    string
+	}{
+		{whole, exitOK, "prod*"},
+		{whole[:30], exitUsage, "malformed JSON in line 3"},
+		{bytes.Replace(whole, []byte(`"ca"`), []byte(`"cas"`), 1), exitUsage, `unknown field "cas"`},
+	} {
+		must(t, os.WriteFile(file, row.content, 0o600))
+		expect(t, row.status, row.says, "context", "use", "prod")
+		expect(t, exitOK, "node-1", "peers", "--url", url)
+		if now, _ := os.ReadFile(file); !bytes.Equal(now, row.content) {
+			t.Errorf("the file has become\n%s", now)
+		}
+	}
+}

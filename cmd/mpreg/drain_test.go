@@ -1,0 +1,73 @@
+package main
+
+import (
+	"crypto/sha256"
+	"fmt"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/mpreg/mpreg"
+	"github.com/mpreg/mpreg/access"
+)
+
+// accessFile writes an access file with the rights of callers whose tokens are their names.
+func accessFile(t *testing.T, rights map[string]string) string {
+	t.Helper()
+	var text strings.Builder
+	for name, right := range rights {
+		fmt.Fprintf(&text, "[[caller]]\nname = %q\ntoken = \"sha256:%x\"\n%s\n", name, sha256.Sum256([]byte(name)), right)
+	}
+	file := filepath.Join(t.TempDir(), "access.toml")
+	must(t, os.WriteFile(file, []byte(text.String()), 0o600))
+	return file
+}
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// TestDrain: the node at which the call enters and the node that would stop both have to grant it by name.
+func TestDrain(t *testing.T) {
+	const granted = `call = ["mpreg.peers", "mpreg.drain"]`
+	var peers []string
+	start := func(name, ops string) *mpreg.Server {
+		file, err := access.Open(accessFile(t, map[string]string{"nodes": "node = true", "ops": ops, "admin": `call = ["*"]`}))
+		must(t, err)
+		log := slog.New(slog.DiscardHandler)
+		s, err := mpreg.NewServer(mpreg.Config{Name: name, Peers: peers}, append(file.Options(log), mpreg.WithLogger(log), mpreg.WithToken("nodes"))...)
+		must(t, err)
+		served := make(chan error, 1)
+		go func() { served <- s.Serve(t.Context()) }()
+		t.Cleanup(func() { must(t, <-served) })
+		must(t, s.Ready(t.Context()))
+		peers = append(peers, s.URL())
+		return s
+	}
+	entry, strict, twin, other := start("entry", granted), start("strict", `call = ["mpreg.*"]`), start("twin", granted), start("twin", granted)
+	eventually(t, "four nodes", func() bool { return entry.Status().Members.Alive == 4 })
+	t.Setenv("MPREG_URL", entry.URL())
+	t.Setenv("MPREG_TOKEN", "ops")
+	expect(t, exitNotExecuted, `the entry of "admin" does not name it`, "drain", "entry", "--token", "admin")
+	expect(t, exitNotExecuted, `the entry of "ops" does not name it`, "drain", "strict")
+	expect(t, exitNotExecuted, `the cluster has no node ""`, "drain", "")
+	expect(t, exitUsage, twin.ID(), "drain", "twin")
+	expect(t, exitUsage, "different nodes", "drain", "entry", "--node", "strict")
+	expect(t, exitOK, "mpreg.drain", "functions", "--all") // the caller may not see all that every node has
+	expect(t, exitOK, "twin drains", "drain", twin.ID())
+	for s, want := range map[*mpreg.Server]string{entry: "running", strict: "running", twin: "draining", other: "running"} {
+		if got := s.Status().State; got != want {
+			t.Errorf("%s is %s, want %s", s.Name(), got, want)
+		}
+	}
+	eventually(t, "three nodes", func() bool { return entry.Status().Members.Left == 1 })
+	expect(t, exitNotExecuted, "drains already", "drain", twin.ID())
+	if got := decoded[map[string]string](t, "drain", "entry"); got["node_id"] != entry.ID() || entry.Status().State != "draining" {
+		t.Errorf("the node of the URL: %v, and it is %s", got, entry.Status().State)
+	}
+}

@@ -1,0 +1,147 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/mpreg/mpreg"
+)
+
+// waterfall shows the commands of a request on a common time line, while they run. Its methods may be called
+// concurrently.
+type waterfall struct {
+	mu     sync.Mutex
+	latest []mpreg.Event     // of each command, in the order of their starts
+	index  map[string]int    // in latest, by command
+	names  map[string]string // of nodes, by id
+	ended  time.Time         // zero while the request runs
+}
+
+// note takes an event of the request.
+func (w *waterfall) note(e mpreg.Event) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if i, ok := w.index[e.Command]; ok {
+		w.latest[i] = e
+		return
+	}
+	if w.index == nil {
+		w.index = make(map[string]int)
+	}
+	w.index[e.Command], w.latest = len(w.latest), append(w.latest, e)
+}
+
+// name takes the names of nodes.
+func (w *waterfall) name(names map[string]string) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.names = names
+}
+
+// end notes that the request is over. Commands that have not ended were canceled.
+func (w *waterfall) end(now time.Time) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.ended = now
+}
+
+// show draws the waterfall until stop is called. The last picture stays.
+func (w *waterfall) show(d *display) (stop func()) {
+	draw := func() {
+		columns, rows := d.size()
+		d.draw(w.picture(time.Now(), columns, rows-1))
+	}
+	ctx, cancel := context.WithCancel(context.Background())
+	var drawing sync.WaitGroup
+	drawing.Go(func() {
+		for ticks := time.Tick(100 * time.Millisecond); tick(ctx, ticks); {
+			draw()
+		}
+	})
+	return func() {
+		cancel()
+		drawing.Wait()
+		draw()
+	}
+}
+
+// startOf returns when the command of an event started.
+func startOf(e mpreg.Event) time.Time { return e.Time.Add(-e.Duration) }
+
+// picture returns a row for each command that fits, and a summary. It is empty before a command has started.
+func (w *waterfall) picture(now time.Time, columns, rows int) []row {
+	w.mu.Lock()
+	steps, names, ended := slices.Clone(w.latest), w.names, w.ended
+	w.mu.Unlock()
+	if len(steps) == 0 {
+		return nil
+	}
+	unfinished := "running"
+	if !ended.IsZero() {
+		now, unfinished = ended, "canceled"
+	}
+	start := startOf(slices.MinFunc(steps, byStart))
+	whole, counts := time.Duration(1), make(map[mpreg.EventKind]int)
+	for i := range steps {
+		e := &steps[i]
+		if e.Kind == mpreg.CommandStarted && now.After(e.Time) {
+			e.Time, e.Duration = now, now.Sub(e.Time)
+		}
+		whole = max(whole, e.Time.Sub(start))
+		counts[e.Kind]++
+	}
+	shown := notable(steps, max(rows-2, 1))
+	lines := []row{titles("COMMAND", "FUNCTION", "NODE", "", "TOOK", "RESULT")}
+	for _, e := range shown {
+		result, colour := plain.of(byteSize(int64(e.Bytes))), cyan
+		switch e.Kind {
+		case mpreg.CommandStarted:
+			result, colour = yellow.of(unfinished), yellow
+		case mpreg.CommandFailed:
+			result, colour = red.of("failed"), red
+		}
+		lines = append(lines, row{
+			bold.of(e.Command), plain.of(e.Function), plain.of(cmp.Or(names[e.NodeID], e.NodeID, "-")),
+			colour.of(bar(startOf(e).Sub(start), e.Time.Sub(start), whole, max(min(columns*2/5, 60), 1))), plain.of(brief(e.Duration)), result,
+		})
+	}
+	summary := fmt.Sprintf("%s: %d finished", brief(whole), counts[mpreg.CommandFinished]) + also(counts[mpreg.CommandFailed], "failed") +
+		also(counts[mpreg.CommandStarted], unfinished) + also(len(steps)-len(shown), "not shown")
+	return append(grid("lllrrr", lines, columns), row{faint.of(summary)})
+}
+
+// also continues a list of counts, unless n is 0.
+func also(n int, what string) string {
+	if n == 0 {
+		return ""
+	}
+	return fmt.Sprintf(", %d %s", n, what)
+}
+
+func byStart(a, b mpreg.Event) int { return startOf(a).Compare(startOf(b)) }
+
+// notable returns at most n commands, by their starts: those that failed, those that run, and the longest.
+func notable(steps []mpreg.Event, n int) []mpreg.Event {
+	if len(steps) > n {
+		rank := map[mpreg.EventKind]int{mpreg.CommandFailed: 2, mpreg.CommandStarted: 1}
+		slices.SortStableFunc(steps, func(a, b mpreg.Event) int {
+			return cmp.Or(rank[b.Kind]-rank[a.Kind], cmp.Compare(b.Duration, a.Duration))
+		})
+		steps = steps[:n]
+	}
+	slices.SortStableFunc(steps, byStart)
+	return steps
+}
+
+// bar returns width cells that stand for the whole time. At least one of them is filled.
+func bar(from, to, whole time.Duration, width int) string {
+	at := func(d time.Duration) int { return int(float64(width)*float64(d)/float64(whole) + 0.5) }
+	first := min(max(at(from), 0), width-1)
+	last := min(max(at(to), first+1), width)
+	return strings.Repeat(" ", first) + strings.Repeat("▆", last-first) + strings.Repeat(" ", width-last)
+}

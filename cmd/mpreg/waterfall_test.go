@@ -1,0 +1,68 @@
+package main
+
+import (
+	"io"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/google/go-cmp/cmp"
+
+	"github.com/mpreg/mpreg"
+)
+
+func displayIn(w io.Writer) *display {
+	return &display{w: w, size: func() (int, int) { return 80, 24 }}
+}
+
+// TestDisplay: a picture replaces the one before, and no line of it wraps.
+func TestDisplay(t *testing.T) {
+	var out strings.Builder
+	d := display{w: &out, colour: true, size: func() (int, int) { return 5, 24 }}
+	d.draw([]row{nil, nil})
+	out.Reset()
+	d.draw([]row{{red.of("日本語"), plain.of("x")}})
+	if got, want := out.String(), "\x1b[2A\x1b[2K\x1b[31m日本…\x1b[0m\r\n\x1b[J"; got != want {
+		t.Errorf("%q, want %q", got, want)
+	}
+}
+
+func TestWaterfall(t *testing.T) {
+	var w waterfall
+	at := func(ms int) time.Time { return time.UnixMilli(int64(ms)) }
+	note := func(name string, kind mpreg.EventKind, from, to int) {
+		w.note(mpreg.Event{Kind: kind, Command: name, Function: "f", NodeID: "1", Time: at(to), Duration: at(to).Sub(at(from)), Bytes: 2048})
+	}
+	w.name(map[string]string{"1": "anna"})
+	note("load", mpreg.CommandStarted, 0, 0)
+	note("load", mpreg.CommandFinished, 0, 100)
+	note("train", mpreg.CommandStarted, 100, 100)
+	note("check", mpreg.CommandFailed, 200, 201)
+	want := `COMMAND  FUNCTION  NODE                                     TOOK   RESULT
+load     f         anna  ▆▆▆▆▆▆▆▆                          100ms  2.0 KiB
+train    f         anna          ▆▆▆▆▆▆▆▆▆▆▆▆▆▆▆▆▆▆▆▆▆▆▆▆  300ms  running
+check    f         anna                  ▆                 1.0ms   failed
+400ms: 1 finished, 1 failed, 1 running`
+	if diff := cmp.Diff(want, plainPicture(w.picture(at(400), 80, 24))); diff != "" {
+		t.Errorf("(-want +got):\n%s", diff)
+	}
+	w.end(at(201))
+	if got := plainPicture(w.picture(at(400), 1, 3)); !strings.Contains(got, "\ncheck ") || !strings.HasSuffix(got, "\n201ms: 1 finished, 1 failed, 1 canceled, 2 not shown") {
+		t.Errorf("after the end, in three rows:\n%s", got)
+	}
+}
+
+// TestRunOnTerminal: the waterfall is for people, and stays out of the results.
+func TestRunOnTerminal(t *testing.T) {
+	url := startNode(t, nil)
+	for flag, shows := range map[string]bool{"--output=text": true, "--output=json": false, "--quiet": false} {
+		var out, drawn strings.Builder
+		in := strings.NewReader(`{"cmds":[{"name":"a","fun":"echo","args":[1]},{"name":"b","fun":"echo","args":["a"]}]}`)
+		status := run(t.Context(), []string{"run", "-", "--url", url, flag}, stdio{in: in, out: &out, err: &drawn, errDisplay: displayIn(&drawn)})
+		text := drawn.String()
+		if status != exitOK || strings.Join(strings.Fields(out.String()), "") != `{"b":1}` ||
+			strings.Contains(text, "node-1") != shows || strings.Contains(text, "2 finished") != shows {
+			t.Errorf("%s: status %d, %q and %q", flag, status, &out, text)
+		}
+	}
+}
