@@ -3,6 +3,7 @@ name: ci
 on:
   push:
     branches: [main]
+    tags: ["v*"]
   pull_request:
 
 permissions:
@@ -28,3 +29,23 @@ jobs:
           go-version-file: go.mod
       # As root, who may install what is missing, and build networks of hosts.
       - run: sudo env "PATH=$PATH" "HOME=$HOME" .ci/run
+
+  dist:
+    needs: ci
+    if: github.event_name == 'push'
+    runs-on: ubuntu-24.04
+    timeout-minutes: 15
+    steps:
+      - uses: actions/checkout@v6
+        with:
+          persist-credentials: false
+          fetch-depth: 0 # the version is that of the last tag
+      - uses: actions/setup-go@v6
+        with:
+          go-version: stable # a program carries the standard library, and so its last fixes
+      - run: .ci/dist dist
+      - uses: actions/upload-artifact@v4
+        with:
+          name: mpreg
+          path: dist
+          if-no-files-found: error
