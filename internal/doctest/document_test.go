@@ -21,7 +21,7 @@ type document struct {
 // own.
 func documents(t *testing.T) []document {
 	t.Helper()
-	names := []string{"README.md", "CONTRIBUTING.md", "SECURITY.md", "clients/README.md"}
+	names := []string{"README.md", "CONTRIBUTING.md", "SECURITY.md", "clients/README.md", "examples/service/README.md"}
 	found, err := filepath.Glob(filepath.Join(root, "docs", "*.md"))
 	if err != nil || len(found) == 0 {
 		t.Fatalf("no docs: %v", err)

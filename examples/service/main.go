@@ -1,0 +1,68 @@
+// Service is a small shop of three processes, to start a service of your own from. Two stores keep the orders
+// of a region each, and a third process makes reports of them. README.md shows how to run it.
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"os/signal"
+	"syscall"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/prometheus/client_golang/prometheus/promhttp"
+
+	"github.com/mpreg/mpreg"
+	"github.com/mpreg/mpreg/mpregprom"
+	"github.com/mpreg/mpreg/page"
+)
+
+func main() {
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	err := run(ctx, os.Args[1:])
+	stop()
+	if err != nil {
+		fmt.Fprintln(os.Stderr, "service:", err)
+		os.Exit(1)
+	}
+}
+
+func run(ctx context.Context, args []string) error {
+	switch {
+	case len(args) == 2 && args[0] == "store":
+		return serve(ctx, "store-"+args[1], newStore(args[1]).register)
+	case len(args) == 1 && args[0] == "reports":
+		return serve(ctx, "reports", registerReports)
+	case len(args) == 1 && args[0] == "tour":
+		client, err := connect()
+		if err != nil {
+			return err
+		}
+		defer client.Close()
+		return tour(ctx, client, os.Stdout)
+	}
+	return errors.New(`say "store REGION", "reports" or "tour"; examples/service/README.md has the steps`)
+}
+
+// serve runs a node until ctx ends and the node has answered its last call. Port, peers, certificate and token
+// come from the environment.
+func serve(ctx context.Context, name string, register func(*mpreg.Server) error) error {
+	cfg, err := mpreg.ConfigFromEnv()
+	if err != nil {
+		return err
+	}
+	if cfg.Name == "" {
+		cfg.Name = name
+	}
+	server, err := mpreg.NewServer(cfg)
+	if err != nil {
+		return err
+	}
+	if err := errors.Join(register(server), mpregprom.Register(prometheus.DefaultRegisterer, server)); err != nil {
+		return err
+	}
+	server.Handle("GET /metrics", promhttp.Handler()) // for callers that have the token
+	page.Add(server)
+	return server.Serve(ctx)
+}
