@@ -101,7 +101,7 @@ func sample(r *rand.Rand, s *jsonschema.Schema) any {
 	case "integer", "number":
 		least := 0.0
 		if s.Minimum != nil {
-			least = *s.Minimum
+			least = max(*s.Minimum, 0) // an int of 32 bits has a minimum, and a schema says nothing of validate tags
 		}
 		return least + float64(r.IntN(4)) + 1
 	case "string":

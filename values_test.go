@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"iter"
 	"log/slog"
+	"math"
 	"math/rand/v2"
 	"net/url"
 	"reflect"
@@ -111,7 +112,7 @@ func TestArguments(t *testing.T) {
 		{"int", `[2.0]`, `2`},
 		{"int", `[-3e2]`, `-300`},
 		{"int", `[2.5]`, `argument 0 does not fit int: it is the number 2.5, and must be a whole number`},
-		{"int", `[9223372036854775808]`, `it is the number 9223372036854775808, and must be a whole number from -9223372036854775808 to 9223372036854775807`},
+		{"int", `[9223372036854775808]`, fmt.Sprintf(`it is the number 9223372036854775808, and must be a whole number from %d to %d`, math.MinInt, math.MaxInt)},
 		{"int", `[null]`, `argument 0 does not fit int: it is null, and must be a whole number`},
 		{"int", `["7"]`, `argument 0 does not fit int: it is the string "7", and must be a whole number`},
 		{"two", `[1,null]`, `argument 1 does not fit int: it is null`},
