@@ -118,12 +118,12 @@ func writeModule(dir, tree string) error {
 	return os.WriteFile(filepath.Join(dir, "go.mod"), []byte(text), 0o600)
 }
 
-// compile builds without paths, so that Go's cache knows what it built before, in
-// another directory.
+// compile builds with the flags of the other tests, so that Go's cache has the standard
+// library and all modules already.
 func compile(dir, binary, pkg string) error {
-	cmd := exec.Command("go", "build", "-trimpath", "-buildvcs=false", "-mod=mod", "-o", binary, pkg)
+	cmd := exec.Command("go", "build", "-buildvcs=false", "-mod=mod", "-o", binary, pkg)
 	cmd.Dir = dir
-	cmd.Env = append(os.Environ(), "GOFLAGS=", "GOWORK=off")
+	cmd.Env = append(os.Environ(), "GOWORK=off")
 	_, err := output(cmd)
 	return err
 }
