@@ -161,6 +161,12 @@ func (r *pendingRequest) speakFor(from *origin, request *wire.Request) (stop fun
 	case !r.by.speaks:
 		return nil, r.session.node.notAllowed("call on behalf of others", "Worker")
 	}
+	for i := range request.Commands {
+		// An operator who calls a function of a worker does not lend it these rights.
+		if f := request.Commands[i].Function; f == "mpreg.drain" || f == "mpreg.requests" {
+			return nil, newError(PermissionDenied, ExecutedNo, "%s can't be called on behalf of another caller", f)
+		}
+	}
 	from.within, from.own, from.identity, from.share = true, c.job.origin.own, c.job.origin.identity, c.job.origin.share
 	shareHeaders(c.job.request.Headers, request)
 	return context.AfterFunc(c.ctx, func() { r.requestContext.end(c.ctx.Err(), context.Cause(c.ctx)) }), nil

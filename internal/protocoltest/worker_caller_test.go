@@ -64,6 +64,12 @@ func TestWorkerForCaller(t *testing.T) {
 		return `{"role":"rpc","u":"1",` + behalf + `"cmds":[{"name":"a","fun":"caller","locs":["` + loc + `"]}]}`
 	}
 	for _, loc := range []string{"a", "b"} {
+		for _, function := range []string{"mpreg.drain", "mpreg.requests"} {
+			w.Send(`{"role":"rpc","u":"1","on_behalf_of":"` + j.U + `","cmds":[{"name":"a","fun":"` + function + `"}]}`)
+			if a := w.refusal(); !strings.Contains(a.Error.Message, "on behalf of another caller") {
+				t.Errorf("%s for the caller: %+v", function, a)
+			}
+		}
 		if got := w.Results(ask(`"on_behalf_of":"`+j.U+`",`, loc)); got != `{"a":"ann of the house (blue)"}` {
 			t.Errorf("for the caller, at %s: %s", loc, got)
 		}
