@@ -89,7 +89,11 @@ func (c *benchCommand) load(ctx context.Context, call func(context.Context) erro
 		})
 	}
 	callers.Wait()
-	result.close(time.Since(start))
+	elapsed := time.Since(start)
+	if c.Rate > 0 { // the last call has its interval too
+		elapsed = max(elapsed, seconds(float64(result.Calls)/c.Rate))
+	}
+	result.close(elapsed)
 	return result
 }
 

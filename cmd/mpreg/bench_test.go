@@ -30,6 +30,9 @@ func TestLoad(t *testing.T) {
 				<-time.After(10 * time.Millisecond)
 				return nil
 			})
+			if row.Rate > 0 && r.Rate != float64(row.calls) {
+				t.Errorf("%s: %v calls a second, want %d", name, r.Rate, row.calls)
+			}
 			counted := int64(0)
 			for _, b := range r.Histogram {
 				counted += b.Calls

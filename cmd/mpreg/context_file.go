@@ -14,6 +14,8 @@ import (
 	"strings"
 
 	"github.com/alecthomas/kong"
+
+	"github.com/mpreg/mpreg"
 )
 
 // contextFile has the contexts of a user. Users keep this file, so every later version has to read it:
@@ -48,8 +50,11 @@ var contextName = regexp.MustCompile(`^[\pL\pN][\pL\pN._-]*$`)
 
 // readContexts reads the user's contexts. A file that does not exist has none.
 func readContexts() (*contextFile, error) {
-	f := &contextFile{path: inEnvironment("MPREG_CONTEXT_FILE")}
-	named := f.path != ""
+	path, set, err := mpreg.LookupEnv("MPREG_CONTEXT_FILE")
+	if set && err != nil {
+		return nil, usageError{err}
+	}
+	f, named := &contextFile{path: withoutQuotes(path)}, path != ""
 	if directory, err := os.UserConfigDir(); !named && err == nil {
 		f.path = filepath.Join(directory, "mpreg", "contexts.json")
 	}
@@ -182,6 +187,9 @@ func (t *target) applyContext(line *kong.Context) error {
 		if t.Context = file.Current; t.Context == "" {
 			return nil
 		}
+		if err := meansCurrent(t.Context); err != nil {
+			return err
+		}
 	}
 	c, err := file.find(t.Context)
 	if err != nil {
@@ -193,8 +201,8 @@ func (t *target) applyContext(line *kong.Context) error {
 	switch {
 	case typed("token-file"):
 		c.Token = ""
-	case c.Token == "" && c.TokenFile == "": // tokens that expire soon are not saved
-		c.Token = inEnvironment("MPREG_TOKEN")
+	case c.Token == "" && c.TokenFile == "" && inEnvironment("MPREG_URL") == "":
+		c.Token = inEnvironment("MPREG_TOKEN") // tokens that expire soon are not saved
 	}
 	for _, s := range t.settings(&c) {
 		if !typed(s.flag) {
@@ -203,4 +211,21 @@ func (t *target) applyContext(line *kong.Context) error {
 	}
 	t.implied = &c
 	return nil
+}
+
+// meansCurrent returns an error if the environment may have been meant to name another cluster than the current
+// context. That context may be the one of production.
+func meansCurrent(current string) error {
+	for _, name := range []string{"MPREG_CONTEXT", "MPREG_URL"} {
+		if _, set, err := mpreg.LookupEnv(name); set || err != nil {
+			return fmt.Errorf("%s is empty or can't be read, and nothing was sent: mend it, or say --url or --context %s", name, current)
+		}
+	}
+	return nil
+}
+
+// hasContext reports whether a command without flags may use a context.
+func hasContext() bool {
+	file, err := readContexts()
+	return err != nil || file.Current != "" || inEnvironment("MPREG_CONTEXT") != ""
 }

@@ -30,6 +30,9 @@ func TestWhichContext(t *testing.T) {
 		{"MPREG_TOKEN=brief", "--context login", "wss://login.example.com {brief    }"},
 		{"MPREG_URL=ws://other MPREG_CONTEXT=prod", "", "are both set"},
 		{"", "--context prud", `there is no context "prud": testdata/contexts.json has login, prod, staging`},
+		{"MPREG_URL=ws://other MPREG_TOKEN=local", "--context login", "wss://login.example.com {    }"},
+		{"MPREG_URL=", "", "MPREG_URL is empty"},
+		{"MPREG_CONTEXT=", "", "MPREG_CONTEXT is empty"},
 		{"", "--context=", "--context is empty"},
 	} {
 		t.Run(row.variables+" "+row.flags, func(t *testing.T) {
@@ -71,6 +74,9 @@ func TestContexts(t *testing.T) {
 	expect(t, exitOK, "hello", "call", "echo", "hello")
 	expect(t, exitNotExecuted, "mpreg functions --context a lists", "call", "nothing")
 	expect(t, exitOK, "a\t"+url, "complete", "peers", "--context", "")
+	if got := (&target{URL: defaultURL()}).commandLine("peers"); got != "mpreg peers --url "+defaultURL() {
+		t.Errorf("a hint for the default URL leads to the current context: %s", got)
+	}
 	if info, err := os.Stat(file); err != nil || info.Mode().Perm() != 0o600 {
 		t.Errorf("others can read the file: %v, %v", info, err)
 	}

@@ -56,7 +56,7 @@ func (d *display) draw(picture []row) {
 func (d *display) paint(move string, picture []row) {
 	columns, _ := d.size()
 	var text strings.Builder
-	text.WriteString(move)
+	text.WriteString("\r" + move) // the terminal may have echoed a key
 	for _, r := range picture {
 		text.WriteString(eraseLine + r.text(columns, d.colour) + "\r\n")
 	}

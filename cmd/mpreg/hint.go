@@ -147,6 +147,8 @@ func (t *target) commandLine(command string, args ...string) string {
 	}
 	if t.implied != nil {
 		line, implied = append(line, "--context", t.Context), t.implied
+	} else if hasContext() {
+		implied.URL = ""
 	}
 	for _, s := range t.settings(implied) {
 		switch {

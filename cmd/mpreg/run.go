@@ -74,6 +74,10 @@ func (c *runCommand) Run(ctx context.Context, std stdio) error {
 	return c.printResponse(std.out, response)
 }
 
+// namesAfter is when a request that still runs has the names of nodes looked up. The request goes first, because
+// the caller's rate may have room for only one of them.
+const namesAfter = time.Second
+
 // run runs the request. It shows its progress and writes its timeline if these are wanted, also if the
 // request fails.
 func (c *runCommand) run(ctx context.Context, std stdio, request *mpreg.Request) (*mpreg.Response, error) {
@@ -90,8 +94,12 @@ func (c *runCommand) run(ctx context.Context, std stdio, request *mpreg.Request)
 	}
 	var beside sync.WaitGroup
 	var names map[string]string
+	asking, forgo := context.WithCancel(ctx)
+	defer forgo()
+	early, over := context.WithTimeout(asking, namesAfter)
 	beside.Go(func() {
-		names = c.nodeNames(ctx)
+		<-early.Done()
+		names = c.nodeNames(asking)
 		fall.name(names)
 	})
 	stop := func() {}
@@ -100,6 +108,10 @@ func (c *runCommand) run(ctx context.Context, std stdio, request *mpreg.Request)
 	}
 	response, err := followed.do(ctx, request, true)
 	fall.end(time.Now())
+	if err != nil && len(t.ended) == 0 {
+		forgo() // no node may be there to ask
+	}
+	over()
 	beside.Wait()
 	stop()
 	if c.Timeline != "" {

@@ -141,6 +141,9 @@ func (s *survey) compare(members []member, readings []reading) *overview {
 	for i, m := range members {
 		before, now := s.last[m.ID], readings[i]
 		next[m.ID], o.Cluster = now, cmp.Or(o.Cluster, now.status.Cluster)
+		if now.at.IsZero() {
+			next[m.ID] = before // so that the next answer has rates
+		}
 		node := nodeLoad{ID: m.ID, Name: m.Name, State: m.State, Links: now.status.Links, InFlight: max(now.status.InFlight-1, 0)} // less the question
 		if e, ok := errors.AsType[*mpreg.Error](now.err); ok {
 			node.Error = e.Message

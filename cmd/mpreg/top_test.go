@@ -29,6 +29,7 @@ func TestOverview(t *testing.T) {
 	if o := s.compare(members, []reading{counted(0, 1000, 7), counted(0, 500, 0), {}, {}}); o.Calls != 0 {
 		t.Errorf("%v calls a second at the first look", o.Calls)
 	}
+	s.compare(members, make([]reading, len(members))) // no node answers
 	o := s.compare(members, []reading{
 		counted(2*time.Second, 1040, 10), counted(2*time.Second, 100, 0), // bert has offered the function anew
 		{}, {err: mpreg.Errorf(mpreg.Unavailable, "no link")},

@@ -106,7 +106,7 @@ func (w *waterfall) picture(now time.Time, columns, rows int) []row {
 			result, colour = red.of("failed"), red
 		}
 		lines = append(lines, row{
-			bold.of(e.Command), plain.of(e.Function), plain.of(cmp.Or(names[e.NodeID], e.NodeID, "-")),
+			bold.of(e.Command), plain.of(e.Function), plain.of(cmp.Or(names[e.NodeID], e.NodeID[max(len(e.NodeID)-6, 0):], "-")),
 			colour.of(bar(startOf(e).Sub(start), e.Time.Sub(start), whole, max(min(columns*2/5, 60), 1))), plain.of(brief(e.Duration)), result,
 		})
 	}

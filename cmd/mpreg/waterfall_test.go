@@ -22,7 +22,7 @@ func TestDisplay(t *testing.T) {
 	d.draw([]row{nil, nil})
 	out.Reset()
 	d.draw([]row{{red.of("日本語"), plain.of("x")}})
-	if got, want := out.String(), "\x1b[2A\x1b[2K\x1b[31m日本…\x1b[0m\r\n\x1b[J"; got != want {
+	if got, want := out.String(), "\r\x1b[2A\x1b[2K\x1b[31m日本…\x1b[0m\r\n\x1b[J"; got != want {
 		t.Errorf("%q, want %q", got, want)
 	}
 }
