@@ -57,12 +57,13 @@ func prints(t *testing.T, block string) {
 
 // TestService follows the README of examples/service.
 func TestService(t *testing.T) {
-	d, ports, home := read(t, "examples/service/README.md"), freePorts(t), t.TempDir()
+	d, home := read(t, "examples/service/README.md"), t.TempDir()
 	clone, err := filepath.Abs(root)
 	testkit.Must(t, err)
 	testkit.Must(t, os.Symlink(clone, filepath.Join(home, "mpreg")))
 	run(t, "go", "build", "-C", clone, "-buildvcs=false", "-o", home+"/shop/", "./cmd/mpreg", "./examples/service")
 	t.Chdir(home + "/shop")
+	ports := freePorts(t)
 	t.Setenv("MPREG_URL", ports.Replace("wss://localhost:6747"))
 	section := d.section(t, "Run it")
 	parts := strings.Split(ports.Replace(section.block(t, "sh")), "\n\n")
@@ -76,11 +77,11 @@ func TestService(t *testing.T) {
 
 // TestFirstCluster follows the README to a cluster of three.
 func TestFirstCluster(t *testing.T) {
-	ports := freePorts(t)
-	nodes, calls, _ := strings.Cut(ports.Replace(read(t, "README.md").section(t, "A cluster in five minutes").block(t, "sh")), "\n\n")
 	program := filepath.Join(t.TempDir(), "program")
 	run(t, "go", "build", "-C", root, "-buildvcs=false", "-o", program, "./examples/curl")
 	install(t)
+	ports := freePorts(t)
+	nodes, calls, _ := strings.Cut(ports.Replace(read(t, "README.md").section(t, "A cluster in five minutes").block(t, "sh")), "\n\n")
 	t.Chdir(t.TempDir())
 	t.Setenv("MPREG_URL", ports.Replace("ws://127.0.0.1:6747"))
 	terminals(t, strings.Replace(nodes, "go run ./examples/curl", program, 1))
