@@ -136,6 +136,11 @@ func readResponse(data []byte) (*Response, error) {
 	case in.R == nil:
 		return nil, Errorf(InvalidRequest, "the response has neither %q nor %q", "r", "error")
 	}
+	for i := range in.LeftOut {
+		if in.LeftOut[i].Error == nil {
+			return nil, Errorf(InvalidRequest, "entry %d of %q has no %q", i, "left_out", "error")
+		}
+	}
 	r := &Response{U: in.U, Intermediate: in.Intermediate, Summary: in.Summary, LeftOut: in.LeftOut, Results: make([]Result, 0, len(in.R))}
 	if in.Items != nil {
 		r.Streamed, r.Items = true, *in.Items
