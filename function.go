@@ -82,7 +82,7 @@ func Func(fn any, opts ...FuncOption) *Function {
 }
 
 // Typed is [Func] for a function of one argument and one result, which the node then calls without
-// reflection. That saves a few percent of the time of a small call, and changes nothing else.
+// reflection. That saves an allocation and a fraction of a microsecond, and changes nothing else.
 func Typed[A, R any](fn func(A) R, opts ...FuncOption) *Function {
 	f := Func(fn, opts...)
 	if f.err == nil {
