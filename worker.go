@@ -162,7 +162,7 @@ func (r *pendingRequest) speakFor(from *origin, request *wire.Request) (stop fun
 		return nil, r.session.node.notAllowed("call on behalf of others", "Worker")
 	}
 	for i := range request.Commands {
-		// An operator who calls a function of a worker does not lend it these rights.
+		// A caller gets these two rights only by name, so a call must not lend them to the worker.
 		if f := request.Commands[i].Function; f == "mpreg.drain" || f == "mpreg.requests" {
 			return nil, newError(PermissionDenied, ExecutedNo, "%s can't be called on behalf of another caller", f)
 		}
