@@ -22,17 +22,21 @@ func TestCallEnds(t *testing.T) {
 	const briefCalls = 100
 	far := testkit.NewServer(t, mpreg.Config{Name: "far"})
 	var client *mpreg.Client // the one that calls
-	started, over := make(chan struct{}, 1), make(chan error, 1)
+	const turns = 32         // each call has its own channels, so that a late function misleads no later row
+	started, over, turn := [turns]chan struct{}{}, [turns]chan error{}, 0
+	for i := range turns {
+		started[i], over[i] = make(chan struct{}, 1), make(chan error, 1)
+	}
 	release := make(chan struct{})
-	testkit.Must(t, far.Register("act", func(ctx context.Context, how string) (string, error) {
+	testkit.Must(t, far.Register("act", func(ctx context.Context, how string, turn int) (string, error) {
 		switch how {
 		case "waits for its context":
-			started <- struct{}{}
+			started[turn] <- struct{}{}
 			<-ctx.Done()
-			over <- ctx.Err()
+			over[turn] <- ctx.Err()
 			return "", ctx.Err()
 		case "ignores its context":
-			started <- struct{}{}
+			started[turn] <- struct{}{}
 			<-release
 		case "panics":
 			panic("out of order")
@@ -41,7 +45,7 @@ func TestCallEnds(t *testing.T) {
 		case "fails":
 			return "", mpreg.Errorf(2001, "out of paper")
 		case "calls back":
-			return mpreg.Call[string](ctx, client, "act", "is called back")
+			return mpreg.Call[string](ctx, client, "act", "is called back", 0)
 		}
 		return how, nil
 	}))
@@ -53,7 +57,7 @@ func TestCallEnds(t *testing.T) {
 		client = testkit.Connect(t, url)
 		brief := func(t *testing.T) {
 			for range briefCalls {
-				if got, err := mpreg.Call[string](t.Context(), client, "act", "is brief"); err != nil || got != "is brief" {
+				if got, err := mpreg.Call[string](t.Context(), client, "act", "is brief", 0); err != nil || got != "is brief" {
 					t.Errorf("a brief call: %q, %v", got, err)
 					return
 				}
@@ -75,22 +79,29 @@ func TestCallEnds(t *testing.T) {
 			{how: "calls back"},
 		} {
 			t.Run(fmt.Sprintf("%s/%s/deadline=%t", way, row.how, row.deadline), func(t *testing.T) {
-				brief(t)
-				ctx, cancel := context.WithCancel(t.Context())
-				defer cancel()
-				if row.deadline {
-					ctx, cancel = context.WithTimeout(ctx, 20*time.Millisecond)
+				try := func(timeout time.Duration) testkit.Outcome[string] {
+					brief(t)
+					ctx, cancel := context.WithCancel(t.Context())
 					defer cancel()
+					if row.deadline {
+						ctx, cancel = context.WithTimeout(ctx, timeout)
+						defer cancel()
+					}
+					var other sync.WaitGroup
+					defer other.Wait()
+					other.Go(func() { brief(t) })
+					turn++
+					call := testkit.Later(func() (string, error) { return mpreg.Call[string](ctx, client, "act", row.how, turn) })
+					if errors.Is(row.want, context.Canceled) {
+						testkit.Within(t, "the start of the function", started[turn])
+						cancel()
+					}
+					return testkit.Within(t, "the end of the call", call)
 				}
-				var other sync.WaitGroup
-				other.Go(func() { brief(t) })
-				call := testkit.Later(func() (string, error) { return mpreg.Call[string](ctx, client, "act", row.how) })
-				if errors.Is(row.want, context.Canceled) {
-					testkit.Within(t, "the start of the function", started)
-					cancel()
+				got := try(20 * time.Millisecond)
+				if row.deadline && len(started[turn]) == 0 { // the machine was so busy that the time was over before the start
+					got = try(3 * time.Second)
 				}
-				got := testkit.Within(t, "the end of the call", call)
-				other.Wait()
 				if row.want == nil {
 					if got.Err != nil || got.Value != "is called back" {
 						t.Errorf("got %q, %v", got.Value, got.Err)
@@ -102,13 +113,9 @@ func TestCallEnds(t *testing.T) {
 					t.Errorf("got %v, want %v and executed: %s", got.Err, row.want, row.executed)
 				}
 				if row.how == "waits for its context" {
-					if err := testkit.Within(t, "the end of the function's context", over); err == nil {
+					if err := testkit.Within(t, "the end of the function's context", over[turn]); err == nil {
 						t.Error("the context has no error")
 					}
-				}
-				select { // of a call whose deadline passed
-				case <-started:
-				default:
 				}
 			})
 		}

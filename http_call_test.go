@@ -10,6 +10,7 @@ import (
 	"net/http"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/google/go-cmp/cmp"
@@ -296,8 +297,11 @@ func TestDrainAnswersHTTP(t *testing.T) {
 
 // TestLongCallByHTTP: the times that bound handshakes don't bound a call, and items come as soon as
 // they are made.
-func TestLongCallByHTTP(t *testing.T) {
-	s := testkit.NewServer(t, mpreg.Config{HandshakeTimeout: 50 * time.Millisecond})
+func TestLongCallByHTTP(t *testing.T) { synctest.Test(t, testLongCallByHTTP) }
+
+func testLongCallByHTTP(t *testing.T) {
+	network := testkit.NewNetwork("node")
+	s := testkit.NewServer(t, mpreg.Config{HandshakeTimeout: 50 * time.Millisecond}, mpreg.WithListener(network["node"]))
 	more := make(chan bool)
 	testkit.Must(t, s.Register("late", func() iter.Seq2[int, error] {
 		return func(yield func(int, error) bool) {
@@ -310,7 +314,12 @@ func TestLongCallByHTTP(t *testing.T) {
 	}))
 	testkit.Run(t, s)
 	time.AfterFunc(200*time.Millisecond, func() { more <- true })
-	response, err := post(t, t.Context(), s.URL(), "/call/late", "", "Accept", "application/x-ndjson")
+	request, err := http.NewRequestWithContext(t.Context(), http.MethodPost, "http://node/call/late", http.NoBody)
+	testkit.Must(t, err)
+	request.Header.Set("Accept", "application/x-ndjson")
+	transport := &http.Transport{DialContext: network.Dial}
+	defer transport.CloseIdleConnections()
+	response, err := transport.RoundTrip(request)
 	testkit.Must(t, err)
 	defer response.Body.Close()
 	lines := bufio.NewScanner(response.Body)

@@ -13,11 +13,14 @@ import (
 // TestLargeResultsAreLetGo: a node keeps the memory of a call for the next one, but not a large result with it.
 func TestLargeResultsAreLetGo(t *testing.T) {
 	const tries, size = 20, 1 << 20
-	freed := make(chan int, tries)
+	var freed [tries]chan struct{} // one for each try, so that a late result does not stand before the next
+	for try := range freed {
+		freed[try] = make(chan struct{})
+	}
 	s := testkit.Serve(t, mpreg.Config{})
 	testkit.Must(t, s.Register("large", func(try int) (mpreg.Value, error) {
 		data, err := codec.CBOR{}.Append(nil, make([]byte, size))
-		runtime.AddCleanup(&data[0], func(try int) { freed <- try }, try)
+		runtime.AddCleanup(&data[0], func(try int) { close(freed[try]) }, try)
 		return codec.Raw(codec.CBOR{}, data), err
 	}))
 	c := testkit.Connect(t, s.URL(), mpreg.WithCodec(codec.CBOR{}))
@@ -27,10 +30,8 @@ func TestLargeResultsAreLetGo(t *testing.T) {
 		}
 		runtime.GC() // only one: what a sync.Pool holds outlives it
 		select {
-		case last := <-freed:
-			if last == try {
-				return
-			}
+		case <-freed[try]:
+			return
 		case <-time.After(100 * time.Millisecond):
 		}
 	}

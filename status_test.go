@@ -72,10 +72,11 @@ func TestStatusLinks(t *testing.T) {
 	if got := text.Results(testkit.Request(`{"name":"a","fun":"echo","args":[1]}`)); got != `{"a":1}` {
 		t.Error(got)
 	}
-	after := testkit.Status(t, s)
-	if diff := cmp.Diff(mpreg.LinkCounts{Clients: 1, JSONClients: 1, Workers: 1, Nodes: 2}, after.LinkKinds); diff != "" {
-		t.Errorf("(-want +got):\n%s", diff)
-	}
+	var after mpreg.Status
+	testkit.Eventually(t, "the node has one link to each of the others", func() bool { // two nodes may have dialed each other
+		after = testkit.Status(t, s)
+		return after.LinkKinds == mpreg.LinkCounts{Clients: 1, JSONClients: 1, Workers: 1, Nodes: 2}
+	})
 	for name, grew := range map[string]int64{
 		"read": after.LinkBytes.In - before.LinkBytes.In, "written": after.LinkBytes.Out - before.LinkBytes.Out,
 	} {

@@ -185,7 +185,7 @@ func TestTracerSteps(t *testing.T) {
 		t.Errorf("the client calls %q", url)
 	}
 	s.tree(t)
-	_, err = mpreg.Call[[]string](t.Context(), testkit.Connect(t, near.URL()+","+far.URL(), opt), "f")
+	_, err = mpreg.Call[[]string](t.Context(), testkit.Connect(t, near.URL()+","+testkit.Nowhere, opt), "f")
 	testkit.Must(t, err)
 	for i, want := range []mpreg.Step{
 		{Kind: mpreg.StepCall, Command: "f", Function: "f"},

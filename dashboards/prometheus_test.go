@@ -6,7 +6,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"net"
 	"net/http"
 	"net/url"
 	"os"
@@ -62,10 +61,7 @@ func runPrometheus(t *testing.T, rules string, nodes []*mpreg.Server) *scraper {
 	testkit.Must(t, errors.Join(
 		os.WriteFile(filepath.Join(dir, "alerts.yml"), []byte(rules), 0o600),
 		os.WriteFile(filepath.Join(dir, "prometheus.yml"), []byte(readConfig(t, nodes)), 0o600)))
-	l, err := new(net.ListenConfig).Listen(t.Context(), "tcp", "127.0.0.1:0")
-	testkit.Must(t, err)
-	free := l.Addr().String()
-	testkit.Must(t, l.Close())
+	free := "127.0.0.1:" + testkit.FreePort(t)
 
 	var log bytes.Buffer
 	cmd := exec.CommandContext(t.Context(), path, "--config.file="+filepath.Join(dir, "prometheus.yml"),

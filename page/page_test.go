@@ -292,12 +292,16 @@ func TestLastRequests(t *testing.T) {
 	r.Add("prices.quote", "pen", r.Add("search.shard", "blue pen").At("shard=2"))
 	_, err = client.Do(t.Context(), r)
 	testkit.Must(t, err)
-	b.sees("#console details:nth-child(2)", "failed, code 4001")
-	b.sees("#console details:nth-child(1)", "search.shard, prices.quote")
-	b.sees("#console details:nth-child(1)", "at bert")
-	b.eval("(document.querySelector('#console details summary').focus(), 1)")
+	b.sees("#console", "failed, code 4001")
+	b.sees("#console", "search.shard, prices.quote")
+	// On a busy machine the page's own calls are slow, and have rows too.
+	const rows = "[...document.querySelectorAll('#console details summary')].filter(row => row.innerText.includes('prices.quote'))"
+	if latest := b.eval(rows + "[0].innerText"); !strings.Contains(latest, "search.shard, prices.quote") || !strings.Contains(latest, "at bert") {
+		t.Errorf("the first row is %s", latest)
+	}
+	b.eval("(" + rows + "[0].focus(), 1)")
 	b.press("Enter", 13)
-	b.sees("#console details:nth-child(1) .waterfall", "carla")
+	b.sees("#console details[open] .waterfall", "carla")
 	shoot(b, "page-requests")
 	if text := b.eval("document.getElementById('console').innerText"); strings.Contains(text, "pieces of pen") {
 		t.Errorf("the page shows a value: %s", text)

@@ -11,10 +11,12 @@ import (
 	"os"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/mpreg/mpreg"
+	"github.com/mpreg/mpreg/internal/testkit"
 )
 
 // functions registers what the tests call besides echo and echos.
@@ -199,7 +201,12 @@ func stuck(started chan<- struct{}) func(func(string, any, ...string)) {
 func TestCallTimesOut(t *testing.T) {
 	started := make(chan struct{})
 	url := startNode(t, stuck(started))
-	got := parseFailure(t, exitFailed, execute(t.Context(), "", "call", "-o", "json", "--timeout", "100ms", "--url", url, "stuck"))
+	ended := outcome{status: exitNotExecuted}
+	// On a busy machine the time may be over before the call is sent.
+	for timeout := 100 * time.Millisecond; ended.status == exitNotExecuted && timeout < testkit.Patience; timeout *= 2 {
+		ended = execute(t.Context(), "", "call", "-o", "json", "--timeout", timeout.String(), "--url", url, "stuck")
+	}
+	got := parseFailure(t, exitFailed, ended)
 	if got.Error.Name != "deadline_exceeded" || got.Error.Hint != "give it more time with --timeout" {
 		t.Errorf("got %+v, want deadline_exceeded", got)
 	}

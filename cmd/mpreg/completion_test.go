@@ -8,6 +8,8 @@ import (
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
+
+	"github.com/mpreg/mpreg/internal/testkit"
 )
 
 func TestComplete(t *testing.T) {
@@ -39,7 +41,7 @@ func TestComplete(t *testing.T) {
 		{"call --url " + url + " -- ec", "echo echos"},
 		{"ping --url " + url + " n", "node-1"},
 		{"call --url " + url + " --node ", "node-1"},
-		{"call --url ws://127.0.0.1:" + unusedPort(t) + " ", ""},
+		{"call --url ws://127.0.0.1:" + testkit.FreePort(t) + " ", ""},
 		{"nonsense --nonsense ", ""},
 	} {
 		got := execute(t.Context(), "", append([]string{"complete"}, strings.Split(test.typed, " ")...)...)

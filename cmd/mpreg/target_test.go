@@ -15,6 +15,7 @@ import (
 	"testing"
 
 	"github.com/mpreg/mpreg"
+	"github.com/mpreg/mpreg/internal/testkit"
 )
 
 func TestToken(t *testing.T) {
@@ -108,22 +109,6 @@ func TestBadURL(t *testing.T) {
 	}
 }
 
-// unusedPort returns a port on which no process listens.
-func unusedPort(t *testing.T) string {
-	t.Helper()
-	var lc net.ListenConfig
-	l, err := lc.Listen(t.Context(), "tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer l.Close()
-	_, port, err := net.SplitHostPort(l.Addr().String())
-	if err != nil {
-		t.Fatal(err)
-	}
-	return port
-}
-
 // TestCallWaitsForNode: if no node listens, a call reaches the node that
 // listens a moment later. A request to the second URL tells that the first has
 // been tried.
@@ -134,7 +119,7 @@ func TestCallWaitsForNode(t *testing.T) {
 		http.Error(w, "no node here", http.StatusNotFound)
 	}))
 	defer other.Close()
-	port := unusedPort(t)
+	port := testkit.FreePort(t)
 	urls := "ws://127.0.0.1:" + port + "," + strings.Replace(other.URL, "http", "ws", 1)
 
 	ended := make(chan outcome, 1)

@@ -4,7 +4,6 @@ import (
 	"bufio"
 	"bytes"
 	"encoding/json"
-	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -47,7 +46,7 @@ func TestCurl(t *testing.T) {
 	program := filepath.Join(t.TempDir(), "program")
 	run(t, "go", "build", "-buildvcs=false", "-o", program, filepath.Join(root, strings.Fields(start)[2]))
 	t.Chdir(t.TempDir())
-	port := freePort(t)
+	port := testkit.FreePort(t)
 	url := "127.0.0.1:" + port
 	t.Setenv("MPREG_PORT", port)
 	cmd := exec.Command(program)
@@ -65,17 +64,6 @@ func TestCurl(t *testing.T) {
 			t.Errorf("%s\nprints %s, the README says %s", match[1], got, match[2])
 		}
 	}
-}
-
-// freePort returns a port on which nothing listens.
-func freePort(t *testing.T) string {
-	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	testkit.Must(t, err)
-	defer l.Close()
-	_, port, err := net.SplitHostPort(l.Addr().String())
-	testkit.Must(t, err)
-	return port
 }
 
 // TestSafeOnNetwork runs the commands that make a cluster safe, as the README shows them.

@@ -34,9 +34,7 @@ func freePorts(t *testing.T) *strings.Replacer {
 	t.Helper()
 	var pairs []string
 	for _, port := range []string{"6747", "6748", "6749"} {
-		l, _ := testkit.Listen(t)
-		defer l.Close() // not earlier, or the next one might get the same port
-		pairs = append(pairs, port, strings.TrimPrefix(l.Addr().String(), "127.0.0.1:"))
+		pairs = append(pairs, port, testkit.FreePort(t))
 	}
 	return strings.NewReplacer(pairs...)
 }

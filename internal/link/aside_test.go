@@ -35,7 +35,7 @@ func packOf(frames ...string) []byte {
 // TestAside lets the reading goroutine work on tasks that end in every possible way, between
 // others that answer at once. Each frame is handled, in order, whatever the task before it does.
 func TestAside(t *testing.T) {
-	const frames = 12
+	const frames, asking = 12, "waits for an answer over the same link"
 	for name, act := range map[string]func(l *link.Link, over <-chan struct{}, reply <-chan string){
 		"brief": func(*link.Link, <-chan struct{}, <-chan string) {},
 		"ends its goroutine": func(*link.Link, <-chan struct{}, <-chan string) {
@@ -46,7 +46,7 @@ func TestAside(t *testing.T) {
 			<-over
 			runtime.Goexit()
 		},
-		"waits for an answer over the same link": func(l *link.Link, _ <-chan struct{}, reply <-chan string) {
+		asking: func(l *link.Link, _ <-chan struct{}, reply <-chan string) {
 			if err := l.SendParts(context.Background(), [][]byte{[]byte("\x00\x00ask")}, nil); err != nil {
 				t.Error(err)
 			}
@@ -57,7 +57,7 @@ func TestAside(t *testing.T) {
 	} {
 		for _, memory := range []bool{true, false} {
 			t.Run(fmt.Sprintf("%s/memory=%t", name, memory), func(t *testing.T) {
-				run := func(t *testing.T) { testAside(t, memory, frames, act) }
+				run := func(t *testing.T) { testAside(t, memory, name == asking, frames, act) }
 				if memory {
 					synctest.Test(t, run)
 				} else {
@@ -68,16 +68,18 @@ func TestAside(t *testing.T) {
 	}
 }
 
-func testAside(t *testing.T, memory bool, frames int, act func(*link.Link, <-chan struct{}, <-chan string)) {
+func testAside(t *testing.T, memory, asks bool, frames int, act func(*link.Link, <-chan struct{}, <-chan string)) {
 	server, peer := framedPeer(t, newHost(t, link.Config{Framed: framed}, memory))
 	over, reply := make(chan struct{}), make(chan string, frames)
 	var tasks sync.WaitGroup
+	var handled []string
 	ended := serve(t, server, handler(func(_ link.Kind, data []byte) {
 		if data[0] == 0 {
 			reply <- string(data)
 			return
 		}
 		want := string(data)
+		handled = append(handled, want)
 		tasks.Add(1)
 		server.Aside(task(func() {
 			defer tasks.Done()
@@ -103,9 +105,14 @@ func testAside(t *testing.T, memory bool, frames int, act func(*link.Link, <-cha
 		}
 	}
 	want = append(want, want...)
-	for len(got) < len(want) {
+	unasked := 0
+	if asks {
+		unasked = len(want) / 3
+	}
+	for len(got) < len(want) || unasked > 0 {
 		for _, f := range readFrames(t, peer) {
 			if f == "\x00\x00ask" {
+				unasked--
 				if err := peer.WriteMessage(websocket.BinaryMessage, packOf("\x00\x00reply")); err != nil {
 					t.Fatal(err)
 				}
@@ -114,13 +121,23 @@ func testAside(t *testing.T, memory bool, frames int, act func(*link.Link, <-cha
 			got = append(got, f)
 		}
 	}
-	if !slices.Equal(got, want) {
-		t.Errorf("got %.40q, want %.40q", got, want)
+	if asks {
+		tasks.Wait() // for the last reply
 	}
 	_ = peer.Close()
 	<-ended // though tasks may still wait
 	close(over)
 	tasks.Wait()
+	if !slices.Equal(handled, want) {
+		t.Errorf("the link handled %.40q, want %.40q", handled, want)
+	}
+	if !memory { // in real time a busy machine may hold up any task, and then the next one answers first
+		slices.Sort(got)
+		slices.Sort(want)
+	}
+	if !slices.Equal(got, want) {
+		t.Errorf("the answers are %.40q, want %.40q", got, want)
+	}
 }
 
 // each makes a websocket message of each frame.
@@ -190,7 +207,11 @@ func TestAsideAfterTheEnd(t *testing.T) {
 // TestAnswersTogether checks that the answers to requests that came in one message go out in
 // one message.
 func TestAnswersTogether(t *testing.T) {
-	server, peer := framedPeer(t, newHost(t, link.Config{Framed: framed}, false))
+	synctest.Test(t, testAnswersTogether) // in real time a task may take so long that the reader goes on without it
+}
+
+func testAnswersTogether(t *testing.T) {
+	server, peer := framedPeer(t, newHost(t, link.Config{Framed: framed}, true))
 	serve(t, server, handler(func(_ link.Kind, data []byte) {
 		server.Aside(task(func() {
 			if err := server.SendSoon(t.Context(), [][]byte{data[:1], data[1:]}, nil); err != nil {

@@ -160,18 +160,21 @@ func TestFlushNow(t *testing.T) {
 	}
 	got := make(chan []byte)
 	go func() {
-		b, _ := io.ReadAll(there)
+		b, _ := io.ReadAll(io.LimitReader(there, int64(len(want))))
+		got <- b
+		b, _ = io.ReadAll(there)
 		got <- b
 	}()
 	if err := c.flush(); err != nil {
 		t.Fatal(err)
 	}
+	first := <-got // now the socket has room
 	c.clearDeadline()
 	if _, err := c.Write([]byte("end")); err != nil || !c.flushNow() {
 		t.Errorf("flushNow after flush failed: %v", err)
 	}
 	_ = here.Close()
-	if b := <-got; !bytes.Equal(b, append(want, "end"...)) {
+	if b := slices.Concat(first, <-got); !bytes.Equal(b, append(want, "end"...)) {
 		t.Errorf("%d bytes arrived, want %d", len(b), len(want)+3)
 	}
 }

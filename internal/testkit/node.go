@@ -6,8 +6,11 @@ import (
 	"io"
 	"log/slog"
 	"net"
+	"os"
 	"reflect"
 	"slices"
+	"strconv"
+	"sync/atomic"
 	"testing"
 
 	"github.com/mpreg/mpreg"
@@ -83,6 +86,24 @@ func Listen(t testing.TB) (l net.Listener, url string) {
 	Must(t, err)
 	return l, "ws://" + l.Addr().String()
 }
+
+// FreePort returns a port of the loopback interface for a program that binds it later. The system
+// does not hand out such low ports by itself, so no connection of another test takes it meanwhile.
+func FreePort(t testing.TB) string {
+	t.Helper()
+	const first, count = 10_000, 20_000
+	for range count {
+		port := strconv.FormatInt(first+(int64(os.Getpid())*101+portsTried.Add(1))%count, 10)
+		if l, err := new(net.ListenConfig).Listen(t.Context(), "tcp", "127.0.0.1:"+port); err == nil {
+			Must(t, l.Close())
+			return port
+		}
+	}
+	t.Fatal("no port is free")
+	return ""
+}
+
+var portsTried atomic.Int64
 
 // Status returns the node's answer to mpreg.status.
 func Status(t testing.TB, s *mpreg.Server) mpreg.Status {
