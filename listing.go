@@ -85,8 +85,15 @@ func memberState(s gossip.State) MemberState {
 
 func functionInfos(c *wire.Catalog) []FunctionInfo {
 	list := make([]FunctionInfo, len(c.Functions))
-	for i, o := range c.Functions {
-		list[i] = FunctionInfo{Name: o.Name, Locs: append([]string{}, o.Locs...), Signature: o.Signature, Doc: o.Doc}
+	count := 0
+	for i := range c.Functions {
+		count += len(c.Functions[i].Locs)
+	}
+	locs := make([]string, 0, count) // one allocation, because the cluster's mu is held
+	for i := range c.Functions {
+		o, from := &c.Functions[i], len(locs)
+		locs = append(locs, o.Locs...)
+		list[i] = FunctionInfo{Name: o.Name, Locs: slices.Clip(locs[from:]), Signature: o.Signature, Doc: o.Doc}
 	}
 	return list
 }

@@ -91,14 +91,17 @@ func (m *Machine) Take() Output {
 // packSmall packs everything but bodies. Records come before reports, which may be
 // about them. The tick comes last, since its hash covers all the rest.
 func (m *Machine) packSmall(p *packer, l *link) {
-	for _, id := range slices.Sorted(maps.Keys(l.news)) {
+	var few [32]string
+	ids := slices.AppendSeq(few[:0], maps.Keys(l.news))
+	slices.Sort(ids)
+	for i, id := range ids {
 		r := m.view.byID[id]
 		if r == nil {
 			continue
 		}
 		h := r.header(l.news[id])
 		g := p.room(40 + len(h.ID) + len(h.Name) + size(h.URLs) + 2*len(h.URLs) + size(h.Deltas) + 2*len(h.Deltas))
-		g.Records = append(g.Records, h)
+		g.Records = append(slices.Grow(g.Records, min(len(ids)-i, len(few))), h)
 	}
 	for _, r := range l.reports {
 		g := p.room(20 + len(r.Subject) + len(r.By))

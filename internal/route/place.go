@@ -51,8 +51,7 @@ func (p *Place[R]) failsAlone(o *Place[R]) bool {
 // placeOf returns the place of a node for an offer. It returns before if the offer has
 // not changed, because choices may be reading that place. before is nil if the node had
 // none.
-func placeOf[R any](n *Node, run R, o *wire.Offer, before *Place[R]) *Place[R] {
-	shape := ShapeOf(o.Signature)
+func placeOf[R any](n *Node, run R, o *wire.Offer, shape Shape, before *Place[R]) *Place[R] {
 	if before != nil && before.Idempotent == o.Idempotent && before.Shape == shape {
 		return before
 	}

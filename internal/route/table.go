@@ -91,7 +91,7 @@ func (t *Table[R]) Apply(n *Node, run R, before *wire.Catalog, d *wire.Delta) {
 		o := &d.Added[i]
 		s := t.set(o.Name, o.Locs)
 		p := s.place(resources, n)
-		t.put(s, p, placeOf(n, run, o, p), resources, resources)
+		t.put(s, p, placeOf(n, run, o, ShapeOf(o.Signature), p), resources, resources)
 		t.Arrivals.wake(o.Name)
 	}
 	t.release(resources)
@@ -114,6 +114,7 @@ func (t *Table[R]) exchange(n *Node, run R, before, after *wire.Catalog) {
 		}
 	}
 	if after != nil {
+		known := make(shapes)
 		for i := range after.Functions {
 			o := &after.Functions[i]
 			s := t.set(o.Name, o.Locs)
@@ -121,7 +122,7 @@ func (t *Table[R]) exchange(n *Node, run R, before, after *wire.Catalog) {
 			if ok && p == nil || s.endsWith(to, n) && !ok {
 				continue // the catalog has it twice
 			}
-			t.put(s, p, placeOf(n, run, o, p), from, to)
+			t.put(s, p, placeOf(n, run, o, known.of(o.Signature), p), from, to)
 			if ok {
 				had[s] = nil
 			}
