@@ -68,8 +68,8 @@ const (
 // takes the one where the call would wait less. This node wins ties. Choose leaves out
 // the nodes in tried.
 func (t *Table[R]) Choose(q *Query, tried []*Node) (Choice[R], Miss) {
-	a := t.known.find(q)
-	if a == nil {
+	a, room := t.known.find(q)
+	if a == nil && room {
 		a = t.learn(q)
 	}
 	if a == nil {
@@ -172,7 +172,7 @@ func (t *Table[R]) chooseUnusual(p, local *Place[R], q *Query, tried []*Node) Ch
 // Differ reports whether the offers that fit a query have different signatures. Only then can a call
 // whose arguments were refused go to another node.
 func (t *Table[R]) Differ(q *Query) bool {
-	if a := t.known.find(q); a != nil {
+	if a, _ := t.known.find(q); a != nil {
 		return a.rival.mixed
 	}
 	var few [8]group[R]

@@ -119,7 +119,7 @@ func rivalOf[R any](own Own[R], c *candidates[R], locs []string) rival[R] {
 	return r
 }
 
-// known remembers the candidates for the most frequent queries: those with one loc or
+// known remembers the candidates for the most frequent queries: those with few locs or
 // none, for functions that were called. Choices read it without a lock. A change drops
 // the answers that it makes wrong, and the next call of the function learns them again.
 // The zero known is empty.
@@ -143,10 +143,10 @@ type answers[R any] struct {
 	at         []answerAt[R]
 }
 
-// answerAt is the answer for one loc. There are so few of them that a search is quicker
+// answerAt is the answer for some locs. There are so few of them that a search is quicker
 // than a map.
 type answerAt[R any] struct {
-	loc    string
+	locs   []string
 	answer *answer[R]
 }
 
@@ -158,34 +158,40 @@ type answer[R any] struct {
 
 const (
 	maxKnown     = 1024    // functions. If more are in use, now and then all are forgotten
-	maxKnownLocs = 16      // for each function
+	maxKnownLocs = 16      // lists of locs, for each function
+	maxKnownList = 4       // locs in such a list
 	maxLearned   = 4096    // groups and sets of a function: among more of them each choice searches
 	maxCopied    = 1 << 20 // places: 8 MiB
 )
 
-// find returns the remembered answer to a query, or nil.
-func (k *known[R]) find(q *Query) *answer[R] {
+// find returns the remembered answer to a query, or nil and whether the function has room for it.
+func (k *known[R]) find(q *Query) (found *answer[R], room bool) {
+	if len(q.Locs) > maxKnownList {
+		return nil, false
+	}
 	functions := k.functions.Load()
-	if functions == nil || len(q.Locs) > 1 {
-		return nil
+	if functions == nil {
+		return nil, true
 	}
 	f := (*functions)[q.Function]
 	if f == nil {
-		return nil
+		return nil, true
 	}
 	a := f.answers.Load()
 	if a == nil || a.ownVersion != k.ownVersion.Load() {
-		return nil
+		return nil, true
 	}
-	return a.find(q.Locs)
+	return a.find(q.Locs), a.hasRoom(q.Locs)
 }
+
+func (a *answers[R]) hasRoom(locs []string) bool { return len(locs) == 0 || len(a.at) < maxKnownLocs }
 
 func (a *answers[R]) find(locs []string) *answer[R] {
 	if len(locs) == 0 {
 		return a.plain
 	}
 	for i := range a.at {
-		if a.at[i].loc == locs[0] {
+		if slices.Equal(a.at[i].locs, locs) {
 			return a.at[i].answer
 		}
 	}
@@ -212,7 +218,7 @@ func (k *known[R]) add(q *Query, own uint64, found *answer[R], copied int) {
 	}
 	next := &answers[R]{ownVersion: own}
 	if a := f.answers.Load(); a != nil && a.ownVersion >= own {
-		if a.ownVersion > own || a.find(q.Locs) != nil || len(q.Locs) > 0 && len(a.at) >= maxKnownLocs {
+		if a.ownVersion > own || a.find(q.Locs) != nil || !a.hasRoom(q.Locs) {
 			return // another call was first, or there is no room
 		}
 		next.plain, next.at = a.plain, slices.Clip(a.at)
@@ -220,7 +226,7 @@ func (k *known[R]) add(q *Query, own uint64, found *answer[R], copied int) {
 	if len(q.Locs) == 0 {
 		next.plain = found
 	} else {
-		next.at = append(next.at, answerAt[R]{strings.Clone(q.Locs[0]), found}) // a clone, since the loc is part of a whole message
+		next.at = append(next.at, answerAt[R]{cloned(q.Locs), found}) // clones, since the locs are part of a whole message
 	}
 	f.answers.Store(next)
 }
@@ -257,9 +263,6 @@ func (k *known[R]) function(name string, copied int) *knownFunction[R] {
 // returns nil if there are so many places that it is better to choose from a few of
 // them.
 func (t *Table[R]) learn(q *Query) *answer[R] {
-	if len(q.Locs) > 1 {
-		return nil
-	}
 	version := t.known.ownVersion.Load() // read first, so that a later change of this node's offers makes the answer void
 	own := t.home.Offer(q.Function, q.Locs)
 	t.mu.RLock() // held until the answer is remembered, so that a later change of the table drops it

@@ -244,8 +244,8 @@ func checkMatching(d drawn, r *table, nodes []*Node, now []*wire.Catalog) {
 func checkKnown(d drawn, r *table, locs, want []string) {
 	q := &Query{Function: "f", Locs: locs}
 	for range 2 { // the second time the answer is remembered
-		a := r.known.find(q)
-		if a == nil && len(locs) <= 1 {
+		a, _ := r.known.find(q)
+		if a == nil && len(locs) <= maxKnownList {
 			a = r.learn(q)
 		}
 		got := []string{}
@@ -253,7 +253,7 @@ func checkKnown(d drawn, r *table, locs, want []string) {
 			for i := range a.candidates.n {
 				got = append(got, a.candidates.at(i).Run)
 			}
-		} else if len(locs) > 1 {
+		} else if len(locs) > maxKnownList {
 			return
 		}
 		slices.Sort(got)
