@@ -147,7 +147,7 @@ func (s *session) authenticate(kind link.Kind, u string, data []byte) {
 	s.running.Go(func() {
 		next := sync.OnceFunc(func() { s.authenticating.Store(false) }) // once: by the second call the next message may be under way
 		defer next()
-		r := &pendingRequest{session: s, key: requestKey{u: auth.U}, kind: kind}
+		r := &pendingRequest{requestState: requestState{session: s, key: requestKey{u: auth.U}, kind: kind}}
 		if refusal := s.logIn(auth.Token); refusal != nil {
 			r.fail(refusal, next)
 			return

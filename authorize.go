@@ -17,6 +17,10 @@ func (c *callContext) authorized(ctx context.Context, ask Authorizer) *Error {
 	if ask == nil {
 		return nil
 	}
+	return c.ask(ctx, ask)
+}
+
+func (c *callContext) ask(ctx context.Context, ask Authorizer) *Error {
 	shown := c.show()
 	shown.Function = nameOf(shown.Function)
 	err := ask(ctx, shown)

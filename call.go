@@ -79,6 +79,7 @@ type callContext struct {
 	*scope
 	job        *job
 	invocation Invocation
+	query      query
 	fn         *Function   // the function that the call was routed to, if it is one of this node
 	tally      *tally      // of the offer of that function
 	started    atomic.Bool // the function was called
@@ -196,7 +197,7 @@ type trial struct {
 }
 
 // runFunc runs a command at a place: with an offer of this node, or at another node.
-type runFunc func(ctx context.Context, call *callContext, q query) (Value, error)
+type runFunc func(ctx context.Context, call *callContext, q *query) (Value, error)
 
 // InfoFromContext returns what a function may know about the call that it serves. ctx is
 // the context that the function was given. Outside of a call the Info is zero.

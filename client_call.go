@@ -209,7 +209,10 @@ func (core *clientCore) sendIn(ctx context.Context, inv *Invocation, x *exchange
 	} else {
 		x.setSingle(inv)
 	}
-	ctx, headers := liftTrace(ctx, inv.Headers) // an interceptor may have added it
+	headers := inv.Headers
+	if inv.exchange == nil {
+		ctx, headers = liftTrace(ctx, headers) // an interceptor may have added it
+	}
 	call := &inv.view.call
 	if call.stream != nil {
 		if call.stream.count > 0 {
@@ -246,10 +249,9 @@ func (core *clientCore) sendIn(ctx context.Context, inv *Invocation, x *exchange
 
 // setSingle makes the request that the invocation of a function stands for.
 func (x *exchange) setSingle(inv *Invocation) {
-	x.command[0] = wire.Command{
-		Name: inv.Command, Function: inv.Function, Args: inv.Args, Kwargs: inv.Kwargs, Locs: inv.Locs,
-		Manner: inv.view.call.manner,
-	}
+	cmd := &x.command[0]
+	cmd.Name, cmd.Function, cmd.Locs = inv.Command, inv.Function, inv.Locs
+	cmd.Args, cmd.Kwargs, cmd.Manner = inv.Args, inv.Kwargs, inv.view.call.manner
 	x.single.Commands = x.command[:]
 	x.request = &x.single
 }

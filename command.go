@@ -7,13 +7,9 @@ import (
 	"github.com/mpreg/mpreg/internal/route"
 )
 
-// command runs a command whose inputs are ready.
+// command runs a command of a graph whose inputs are ready.
 func (e *execution) command(ctx context.Context, index int) outcome {
-	o := &e.only
-	if len(e.request.Commands) > 1 {
-		o = new(outcome)
-	}
-	o.index = index
+	o := &outcome{index: index}
 	e.perform(ctx, o)
 	return *o
 }
@@ -117,10 +113,11 @@ func (e *execution) newCall(ctx context.Context, o *outcome) (*callContext, erro
 	if len(e.self.options.interceptors) > 0 { // they may change the locs, but other nodes are asked for those that the caller wants
 		locs = slices.Clone(locs)
 	}
-	*call = callContext{job: &e.job, index: int32(o.index), outcome: o, splices: splices, invocation: Invocation{
-		Function: cmd.Function, Command: cmd.Name, Locs: slices.Clip(locs),
-		Args: args, Kwargs: kwargs, Headers: e.request.Headers,
-	}}
+	*call = callContext{}
+	call.job, call.index, call.outcome, call.splices = &e.job, int32(o.index), o, splices
+	inv := &call.invocation
+	inv.Function, inv.Command, inv.Locs = cmd.Function, cmd.Name, slices.Clip(locs)
+	inv.Args, inv.Kwargs, inv.Headers = args, kwargs, e.request.Headers
 	if e.scope == nil || e.graph != nil {
 		new(scope).begin(ctx, call)
 	} else {
@@ -142,14 +139,12 @@ func (e *execution) runOnce(call *callContext, o *outcome, again bool) (Value, e
 		return e.list(call, call)
 	}
 	r, cmd := e.request, call.command()
-	q := query{
-		Query: route.Query{
-			Function: cmd.Function, Locs: cmd.Locs,
-			From: e.origin.node, Hops: int(e.origin.hops), Here: r.Node != "",
-			Again: again || o.again || r.Again,
-		},
-		node: r.Node, wait: r.WaitForRoute && !o.again, hedge: r.Hedge, after: r.HedgeAfter(),
-	}
+	q := &call.query
+	q.Function, q.Locs = cmd.Function, cmd.Locs
+	q.From, q.Hops = e.origin.node, int(e.origin.hops)
+	q.node, q.Here = r.Node, r.Node != ""
+	q.Again, q.wait = again || o.again || r.Again, r.WaitForRoute && !o.again
+	q.hedge, q.after = r.Hedge, r.HedgeAfter()
 	if cmd.Manner != nil {
 		q.wish(cmd.Manner)
 	}
@@ -174,7 +169,7 @@ func (e *execution) runOnce(call *callContext, o *outcome, again bool) (Value, e
 	call.impatient = e.optional != nil && call.emit == nil && fallbackOf(cmd) != nil
 	v, err := e.router.run(call.scope, call, q)
 	if err == nil && e.graph != nil {
-		idempotent := e.router.idempotent(&q, call.ran)
+		idempotent := e.router.idempotent(q, call.ran)
 		e.mu.Lock()
 		e.graph.intermediates[index].idempotent = idempotent
 		e.mu.Unlock()

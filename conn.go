@@ -230,8 +230,8 @@ func (c *conn) release(x *exchange) {
 		encoded = nil
 	}
 	answer.Forget()
-	*x = exchange{answer: answer}
-	x.invocation.encoded = encoded[:0]
+	*x = exchange{}
+	x.answer, x.invocation.encoded = answer, encoded[:0]
 	c.exchanges.Put(x)
 }
 

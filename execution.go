@@ -79,7 +79,9 @@ func newExecution(to *router, from origin, r *wire.Request, c codec.Codec, in *s
 		r.Headers = maps.Clone(r.Headers) // an authorizer may change them, and other requests share them
 	}
 	e := &in.execution
-	*e = execution{job: job{self: self, origin: from, request: r, codec: c}, router: to, plan: p}
+	*e = execution{} // a literal with fields would be built elsewhere, and copied
+	e.self, e.origin, e.request, e.codec = self, from, r, c
+	e.router, e.plan = to, p
 	if manners(r) {
 		e.parts = parts
 		if e.optional = newOptional(p, r.Commands, leftOut); e.optional != nil {
@@ -97,6 +99,9 @@ func newExecution(to *router, from origin, r *wire.Request, c codec.Codec, in *s
 		e.call = &in.call
 	}
 	observers := self.observers.all()
+	if observers == nil && !r.Events && !r.ReturnIntermediate && !r.IncludeSummary {
+		return e, nil
+	}
 	reports := r.Events || observers.hears(CommandStarted) || observers.hears(CommandFinished) || observers.hears(CommandFailed)
 	if reports || r.ReturnIntermediate || r.IncludeSummary || observers.hears(RequestStarted) || observers.hears(RequestEnded) {
 		r.U = r.Key() // all events have it
@@ -142,9 +147,10 @@ func (e *execution) run(ctx context.Context, to replyTo) {
 	if err := e.expect(ctx, e.expected()); err != nil {
 		failure = asError(err).at("", "", e.self.name())
 	} else if len(e.request.Commands) == 1 {
-		o := e.command(ctx, 0)
-		e.spare(ctx, &o)
-		e.only.value, failure = o.value, o.err
+		o := &e.only
+		e.perform(ctx, o)
+		e.spare(ctx, o)
+		failure = o.err
 		size := int64(len(o.value.Bytes()))
 		if size >= notableResult {
 			e.keepBytes(size)

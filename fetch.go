@@ -286,7 +286,7 @@ func (rt *router) fetch(ctx context.Context, f *wire.Fetch, hops int, via string
 	if m == nil { // the node has just joined, or is gone
 		err = newError(Unavailable, ExecutedNo, "node %s is not known here", f.Node)
 	} else {
-		response, err = rt.do(ctx, m, r, query{Query: route.Query{From: via, Hops: hops}}, nil)
+		response, err = rt.do(ctx, m, r, &query{Query: route.Query{From: via, Hops: hops}}, nil)
 	}
 	if err != nil && ctx.Err() == nil && elsewhere(err) && hops < maxRelays {
 		if other := rt.byID(via); other != nil && other != m {

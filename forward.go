@@ -14,7 +14,7 @@ import (
 
 // forwarder returns the function that has m run commands. All places at m share it.
 func (rt *router) forwarder(m *member) runFunc {
-	return func(ctx context.Context, call *callContext, q query) (v Value, err error) {
+	return func(ctx context.Context, call *callContext, q *query) (v Value, err error) {
 		if tracer := rt.self.options.tracer; tracer != nil {
 			var end func(error)
 			if ctx, end = tracer(ctx, rt.hop(call, m)); end != nil {
@@ -39,7 +39,7 @@ func (rt *router) hop(call *callContext, m *member) Step {
 }
 
 // forward has m run a command, and returns the result.
-func (rt *router) forward(ctx context.Context, call *callContext, m *member, q query) (Value, error) {
+func (rt *router) forward(ctx context.Context, call *callContext, m *member, q *query) (Value, error) {
 	m.InFlight.Add(1)
 	defer m.InFlight.Add(-1)
 	call.job.forwarded.Add(1)
@@ -92,7 +92,7 @@ func (p *itemRelay) Event(*wire.Event) {}
 
 // do has m answer a request: over the link to m, over a link that is made for the request, or
 // through another node that has a link to m.
-func (rt *router) do(ctx context.Context, m *member, r *wire.Request, q query, to rpc.Receiver) (*wire.Response, error) {
+func (rt *router) do(ctx context.Context, m *member, r *wire.Request, q *query, to rpc.Receiver) (*wire.Response, error) {
 	if m.best.Load() != nil {
 		response, err := m.do(ctx, r, to)
 		if !errors.Is(err, errNoLink) {
@@ -140,7 +140,7 @@ const maxRelays = 2
 
 // relays returns the nodes that should have a link to m because they observe it. Nodes to
 // which this node has a link come first; apart from that the order is random.
-func (rt *router) relays(m *member, q query) []*member {
+func (rt *router) relays(m *member, q *query) []*member {
 	if q.Hops >= maxRelays {
 		return nil
 	}
@@ -192,7 +192,7 @@ func (m *member) do(ctx context.Context, r *wire.Request, to rpc.Receiver) (*wir
 // forwardRequest returns the request that has another node run the command. It has the
 // arguments that the caller sent, even if interceptors have changed them in an attempt at
 // this node.
-func (c *callContext) forwardRequest(t *trace, q query) *wire.Request {
+func (c *callContext) forwardRequest(t *trace, q *query) *wire.Request {
 	from, cmd, inv := c.job.request, c.command(), &c.invocation
 	locs := q.Locs
 	if c.allowed != nil {

@@ -93,7 +93,7 @@ func (rt *router) attempt(ctx context.Context, call *callContext, q *query, f ch
 	if !call.impatient || f.Place.Node != &rt.self.here {
 		return rt.try(ctx, call, q, f)
 	}
-	own := *q // else the query of every call would be on the heap
+	own := *q // the attempt may outlive this one, and later attempts change the query
 	r := race{router: rt, call: call, query: &own, ended: make(chan trial, 1)}
 	r.begin(0, f, &own)
 	defer r.racers[0].cancel()

@@ -17,18 +17,19 @@ import (
 // another node.
 func (rt *router) runHere(ctx context.Context, call *callContext, o *offer) (v Value, err error) {
 	call.fn, call.tally = o.fn, &o.tally
-	inv, given := &call.invocation, call.invocation
+	inv := &call.invocation
+	args, kwargs, headers := inv.Args, inv.Kwargs, inv.Headers
 	options := &rt.self.options
 	if options.authorize != nil || options.authorizeIn != nil || o.fn.guard != nil || len(options.interceptors) > 0 {
 		inv.OfferLocs = rt.own.locsOf(o)
 	}
 	if len(options.interceptors) > 0 { // they may change the invocation
-		inv.Args, inv.Kwargs = slices.Clip(slices.Clone(given.Args)), maps.Clone(given.Kwargs)
-		inv.Headers = maps.Clone(given.Headers)
+		inv.Args, inv.Kwargs = slices.Clip(slices.Clone(args)), maps.Clone(kwargs)
+		inv.Headers = maps.Clone(headers)
 	}
 	defer func() {
 		if err != nil { // only these fields: goroutines that the function left behind may still read the others
-			inv.Args, inv.Kwargs, inv.Headers = given.Args, given.Kwargs, given.Headers
+			inv.Args, inv.Kwargs, inv.Headers = args, kwargs, headers
 		}
 	}()
 	if call.inner {
@@ -84,6 +85,9 @@ func (rt *router) runLocal(ctx context.Context, call *callContext) (v Value, err
 	if e := call.authorized(ctx, call.fn.guard); e != nil {
 		return Value{}, e
 	}
+	if len(rt.self.options.interceptors) == 0 {
+		return call.invoke(ctx, &call.invocation)
+	}
 	return rt.invoker(ctx, &call.invocation)
 }
 
@@ -94,16 +98,20 @@ func invokeFunction(ctx context.Context, inv *Invocation) (Value, error) {
 	if call == nil {
 		return Value{}, newError(Internal, ExecutedNo, "an interceptor replaced the context of the call instead of deriving from it")
 	}
-	if call.emitted.Load() > 0 {
-		return Value{}, cmp.Or(call.cut, errStreamAgain) // the caller must not get the items again
+	return call.invoke(ctx, inv)
+}
+
+func (c *callContext) invoke(ctx context.Context, inv *Invocation) (Value, error) {
+	if c.emitted.Load() > 0 {
+		return Value{}, cmp.Or(c.cut, errStreamAgain) // the caller must not get the items again
 	}
-	v, err := call.fn.invoke(ctx, inv, call)
-	call.whole = err == nil
-	if call.emitted.Load() > 0 {
-		call.cut = err
+	v, err := c.fn.invoke(ctx, inv, c)
+	c.whole = err == nil
+	if c.emitted.Load() > 0 {
+		c.cut = err
 	}
 	if err != nil {
-		call.limited(ctx, err)
+		c.limited(ctx, err)
 	}
 	return v, err
 }

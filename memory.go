@@ -46,21 +46,21 @@ func (r *pendingRequest) recycle() {
 	case r.passed.Load() != notPassed:
 		seen = leavings{} // only other nodes have seen it
 	}
-	contexts, call, buffer, result := r.contextMemory, r.callMemory, clipped(r.buffer), clipped(r.result)
+	r.buffer, r.result = clipped(r.buffer), clipped(r.result)
 	if r.scope.live.Store(nil); seen.context || !r.reset() {
-		contexts = nil
+		r.contextMemory = nil
 	}
 	if seen.call || len(r.message) > keptBuffer || r.exec != nil && len(r.exec.only.value.Bytes()) > keptBuffer {
-		call = nil // an idle node must not hold the values that it refers to
+		r.callMemory = nil // an idle node must not hold the values that it refers to
 	}
 	if seen.arguments {
-		buffer = nil
+		r.buffer = nil
 	}
 	if seen.result {
-		result = nil
+		r.result = nil
 	}
 	n := r.session.node
-	*r = pendingRequest{contextMemory: contexts, callMemory: call, passage: r.passage, texts: r.texts, buffer: buffer, result: result}
+	r.requestState = requestState{}
 	n.spare.Put(r)
 }
 

@@ -54,6 +54,24 @@ func (o *observers) all() *audience { return o.now.Load() }
 // heardKinds are the kinds of events, in the order of an [audience].
 var heardKinds = [...]EventKind{CommandFinished, CommandStarted, CommandFailed, RequestStarted, RequestEnded, RequestRefused}
 
+// index returns the place of k in heardKinds. For a constant the compiler finds it.
+func (k EventKind) index() int {
+	switch k {
+	case CommandFinished:
+		return 0
+	case CommandStarted:
+		return 1
+	case CommandFailed:
+		return 2
+	case RequestStarted:
+		return 3
+	case RequestEnded:
+		return 4
+	default:
+		return 5
+	}
+}
+
 // audience has the observers for each kind of events. It never changes. nil is none.
 type audience struct {
 	heard   [len(heardKinds)][]Observer
@@ -65,7 +83,7 @@ func (a *audience) of(kind EventKind) []Observer {
 	if a == nil {
 		return nil
 	}
-	return a.heard[slices.Index(heardKinds[:], kind)]
+	return a.heard[kind.index()]
 }
 
 // hears reports whether events of a kind are wanted.

@@ -156,7 +156,7 @@ type ownOffers struct {
 func placeAt(node *route.Node, run func(context.Context, *callContext, *offer) (Value, error)) func(*offer) {
 	return func(o *offer) {
 		o.place.Node, o.place.Idempotent, o.place.Shape = node, o.fn.idempotent, route.ShapeOf(o.fn.String())
-		o.place.Run = func(ctx context.Context, call *callContext, q query) (Value, error) {
+		o.place.Run = func(ctx context.Context, call *callContext, q *query) (Value, error) {
 			call.again = q.Again
 			return run(ctx, call, o)
 		}

@@ -82,8 +82,8 @@ func (s *session) passOn(r *pendingRequest) bool {
 // passesUnseen reports whether the application wants to know nothing of the calls that the node passes on.
 func (n *node) passesUnseen() bool {
 	heard := n.observers.all()
-	return n.options.tracer == nil && n.options.authorizeIn == nil && !heard.hears(CommandStarted) && !heard.hears(CommandFinished) &&
-		!heard.hears(CommandFailed) && !heard.hears(RequestStarted) && !heard.hears(RequestEnded)
+	return n.options.tracer == nil && n.options.authorizeIn == nil && (heard == nil || !heard.hears(CommandStarted) && !heard.hears(CommandFinished) &&
+		!heard.hears(CommandFailed) && !heard.hears(RequestStarted) && !heard.hears(RequestEnded))
 }
 
 // linked returns the member that a place belongs to, or nil if that is this node.

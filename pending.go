@@ -72,9 +72,18 @@ func (t *requestTable) each(f func(*pendingRequest)) {
 // that runs it owns it, and recycles it. All others find it in the session's table, and use it only
 // while they hold the session's mu.
 type pendingRequest struct {
-	admission
+	requestState
 	*contextMemory
 	*callMemory
+	passage *passage       // memory for a call that only other nodes can run; nil if none was passed on
+	texts   wire.CallTexts // of the call that used this memory before
+	buffer  []byte         // for message
+	result  []byte         // for the encoded result of a plain call
+}
+
+// requestState is the part of a pendingRequest that begins anew with each request.
+type requestState struct {
+	admission
 	session *session
 	key     requestKey
 	kind    link.Kind // of the JSON message
@@ -87,14 +96,8 @@ type pendingRequest struct {
 	exec     *execution
 	flow     *outflow // items and events before the answer; nil if the request asks for neither
 	answered atomic.Bool
-	aside    bool // the reader of the link runs it
-
-	passage *passage     // memory for a call that only other nodes can run; nil if none was passed on
-	passed  atomic.Int32 // notPassed, or how far it is
-
-	texts  wire.CallTexts // of the call that used this memory before
-	buffer []byte         // for message
-	result []byte         // for the encoded result of a plain call
+	aside    bool         // the reader of the link runs it
+	passed   atomic.Int32 // notPassed, or how far it is
 }
 
 // begin admits a request and hands it to a goroutine that decodes it, so that the read loop

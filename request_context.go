@@ -157,7 +157,8 @@ func (c *requestContext) reset() bool {
 	if expires {
 		return false
 	}
-	*c = requestContext{timer: timer}
+	*c = requestContext{}
+	c.timer = timer
 	return true
 }
 

@@ -26,18 +26,18 @@ type router struct {
 // run runs a command at a node that offers its function with all locs. If the command did
 // not start there, another node is tried. If it may have started and the node is gone,
 // another node is tried only if the function is idempotent at both nodes.
-func (rt *router) run(ctx context.Context, call *callContext, q query) (Value, error) {
+func (rt *router) run(ctx context.Context, call *callContext, q *query) (Value, error) {
 	if q.Hops > 0 {
-		return rt.attempts(ctx, call, &q)
+		return rt.attempts(ctx, call, q)
 	}
 	q.Arguments = route.Arguments{List: call.invocation.Args, Keywords: len(call.invocation.Kwargs) > 0}
 	if call.job.first == nil {
 		rt.earn(call.job.origin.share)
 	}
 	if q.wait {
-		return rt.await(ctx, call, q)
+		return rt.await(ctx, call, *q)
 	}
-	return rt.attempts(ctx, call, &q)
+	return rt.attempts(ctx, call, q)
 }
 
 // earn adds to what may be spent on further attempts. It is called once for each call.
@@ -149,7 +149,7 @@ func (rt *router) try(ctx context.Context, call *callContext, q *query, f choice
 			call.succeeded(start + int64(took))
 		}
 	}()
-	a.value, a.err = f.Place.Run(ctx, call, *q)
+	a.value, a.err = f.Place.Run(ctx, call, q)
 	return a
 }
 

@@ -181,7 +181,7 @@ func (j *job) tryExpect(size int64) bool {
 
 // countUnread replaces what was expected of the results of a request by what they are.
 func (j *job) countUnread(size int64) {
-	if j.takesResults() {
+	if j.takesResults() && size != j.unread.Load() {
 		j.origin.share.unread.add(size-j.unread.Swap(size), j.mostUnread())
 	}
 }

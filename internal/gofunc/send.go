@@ -22,26 +22,19 @@ func EncodeArgument(c codec.Codec, arg any) (codec.Value, error) {
 // to dst, and the Value shares the memory of the result, except where the argument is a Value or
 // has to be sent in another codec: then dst stays as it is.
 func AppendArgument(dst []byte, c codec.Codec, arg any) ([]byte, codec.Value, error) {
-	dst, v, err := appendPart(dst, c, arg)
-	switch arg.(type) {
-	case nil, bool, int, int64, float64, string, codec.Value:
-		return dst, v, err
-	}
-	if err != nil || lossless(reflect.TypeOf(arg)) {
-		return dst, v, err
-	}
-	return dst, withNumbers(v, arg), nil
+	return appendValue(dst, c, arg, asSent)
 }
 
 // EncodePart is EncodeArgument for the argument of a command, whose result may become part of
 // another value. It leaves each json.Number within arg as the codec writes it: in CBOR that is
 // text, which keeps all digits wherever it goes.
 func EncodePart(c codec.Codec, arg any) (codec.Value, error) {
-	_, v, err := appendPart(nil, c, arg)
+	_, v, err := appendValue(nil, c, arg, checked)
 	return v, err
 }
 
-func appendPart(dst []byte, c codec.Codec, arg any) ([]byte, codec.Value, error) {
+// appendValue appends arg. check looks at values that may arrive as others.
+func appendValue(dst []byte, c codec.Codec, arg any, check func(codec.Value, error, any) (codec.Value, error)) ([]byte, codec.Value, error) {
 	if arg, ok := arg.(codec.Value); ok {
 		switch arg.Codec().(type) {
 		case codec.JSON, codec.CBOR:
@@ -63,7 +56,7 @@ func appendPart(dst []byte, c codec.Codec, arg any) ([]byte, codec.Value, error)
 	if err == nil && lossless(reflect.TypeOf(arg)) {
 		return dst, v, checkText(v, arg)
 	}
-	v, err = checked(v, err, arg)
+	v, err = check(v, err, arg)
 	return dst, v, err
 }
 

@@ -186,7 +186,9 @@ func (p *Plan) single(cmds []wire.Command, mode Mode, wanted []string) bool {
 			return false
 		}
 	}
-	*p = Plan{Steps: oneStep[:], Levels: 1, Results: oneRoot[:], cmds: cmds, mode: mode, roots: oneRoot[:]}
+	*p = Plan{}
+	p.Steps, p.Levels, p.Results = oneStep[:], 1, oneRoot[:]
+	p.cmds, p.mode, p.roots = cmds, mode, oneRoot[:]
 	return true
 }
 

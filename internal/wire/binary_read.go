@@ -83,8 +83,23 @@ func (d *frameReader) uv(field string) uint64 {
 	return n
 }
 
+// none reads the next byte if it is 0, which stands for most fields of most frames. The compiler puts
+// this check in the place of its call, which it can't do with the methods that may fail.
+func (d *frameReader) none() bool {
+	if len(d.rest) == 0 || d.rest[0] != 0 {
+		return false
+	}
+	d.rest = d.rest[1:]
+	return true
+}
+
 // bytes reads a length and that many bytes, which share the memory of the frame.
 func (d *frameReader) bytes(field string) []byte {
+	if rest := d.rest; len(rest) > 0 && rest[0] < 0x80 && int(rest[0]) < len(rest) {
+		end := 1 + int(rest[0])
+		d.rest = rest[end:]
+		return rest[1:end:end]
+	}
 	n := d.uv(field)
 	if n > uint64(len(d.rest)) {
 		d.fail(field, "is cut off: %d bytes are announced, and %d are there", n, len(d.rest))
@@ -136,7 +151,7 @@ func (d *frameReader) within(content []byte, read func()) {
 // that can't be there.
 func (d *frameReader) count(field string, least int) int {
 	n := d.uv(field)
-	if n > uint64(len(d.rest)/least) {
+	if left := uint64(len(d.rest)); n > left || n*uint64(least) > left {
 		d.fail(field, "is cut off: %d entries are announced, and %d bytes are there", n, len(d.rest))
 		return 0
 	}

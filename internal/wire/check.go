@@ -104,6 +104,9 @@ func (c *Command) ordinary() bool {
 	if !ordinaryName(c.Name) || !ordinaryName(c.Function) || !ordinaryNames(c.Locs) || !c.Manner.ordinary() {
 		return false
 	}
+	if c.Kwargs == nil && c.Refs == nil {
+		return true // even a loop over an empty map takes time
+	}
 	for key := range c.Kwargs {
 		if len(key) > ordinarySize {
 			return false

@@ -168,8 +168,7 @@ func (f *Frame) count(n int) { f.uv(uint64(n)) }
 
 func (f *Frame) str(s string) {
 	s = validText(s)
-	f.count(len(s))
-	f.buf = append(f.buf, s...)
+	f.buf = append(binary.AppendUvarint(f.buf, uint64(len(s))), s...)
 }
 
 func (f *Frame) strs(list []string) {

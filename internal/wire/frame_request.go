@@ -1,6 +1,7 @@
 package wire
 
 import (
+	"encoding/binary"
 	"time"
 )
 
@@ -25,20 +26,27 @@ func (r *Request) IsCall() bool {
 // if r can be one, and otherwise a REQUEST. If a value can't be sent, the error is an
 // *Error.
 func (f *Frame) Request(id uint64, r *Request) error {
-	write, kind := f.request, KindRequest
+	var err error
 	switch {
 	case r.IsCall():
-		write, kind = f.call, KindCall
+		f.beginRequest(KindCall, id, r)
+		err = f.call(id, r)
 	case r.Fetch != nil:
-		write, kind = f.fetch, KindFetch
+		f.beginRequest(KindFetch, id, r)
+		err = f.fetch(id, r)
+	default:
+		f.beginRequest(KindRequest, id, r)
+		err = f.request(id, r)
 	}
-	f.begin(kind, id)
-	f.buf = append(f.buf, r.Hops)
-	f.uv(microseconds(r.Timeout()))
-	if err := write(id, r); err != nil {
+	if err != nil {
 		return f.drop(err)
 	}
 	return nil
+}
+
+func (f *Frame) beginRequest(kind FrameKind, id uint64, r *Request) {
+	f.begin(kind, id)
+	f.buf = binary.AppendUvarint(append(f.buf, r.Hops), microseconds(r.Timeout()))
 }
 
 // microseconds rounds a timeout. It does not round to 0, which would be no timeout.

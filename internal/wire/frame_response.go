@@ -12,12 +12,14 @@ import (
 // be sent, if a level can't be encoded in CBOR, or if the frame has more than limit
 // bytes (0: no limit).
 func (f *Frame) Response(id uint64, r *Response, limit int64) error {
-	write, kind := f.result, KindResult
+	var err error
 	if r.Error != nil {
-		write, kind = f.failure, KindError
+		f.begin(KindError, id)
+		err = f.error(r.Error)
+	} else {
+		f.begin(KindResult, id)
+		err = f.result(r, limit)
 	}
-	f.begin(kind, id)
-	err := write(r, limit)
 	if err == nil && limit > 0 && int64(f.Size()) > limit {
 		err = responseTooLarge(limit)
 	}
@@ -54,8 +56,6 @@ func (f *Frame) result(r *Response, limit int64) error {
 	}
 	return nil
 }
-
-func (f *Frame) failure(r *Response, _ int64) error { return f.error(r.Error) }
 
 // error writes e. If e can't be sent, it returns an *Error.
 func (f *Frame) error(e *Error) error {

@@ -1,6 +1,7 @@
 package wire
 
 import (
+	"cmp"
 	"slices"
 	"time"
 	"unicode/utf8"
@@ -38,12 +39,12 @@ type CallRoom struct {
 // have the same ones more often than not, and then share them.
 type CallTexts struct {
 	function, accept string
-	name             string // of the command, in a JSON message
+	name             string // of the command
 	locs             []string
 	headers          earlierHeaders
 }
 
-// text returns data as a text: before, if it is the same.
+// same returns data as a text: before, if it is the same.
 func (d *frameReader) same(before *string, field string, data []byte) string {
 	if *before != string(data) {
 		*before = d.text(field, data)
@@ -93,15 +94,20 @@ func (d *frameReader) call(room *CallRoom) *Request {
 	if c.Function = d.same(&d.before.function, "fun", d.bytes("fun")); c.Function == "" {
 		d.fail("fun", "is empty")
 	}
-	if c.Name = d.str("name"); c.Name == "" {
-		c.Name = c.Function
+	c.Name = c.Function
+	if !d.none() {
+		c.Name = cmp.Or(d.same(&d.before.name, "name", d.bytes("name")), c.Function)
 	}
-	c.Locs = d.locs()
+	if !d.none() {
+		c.Locs = d.locs()
+	}
 	d.command = 0
 	d.requestTLVs(r)
 	d.command = 1
 	d.args(c, room.args[:0])
-	d.kwargs(c)
+	if !d.none() {
+		d.kwargs(c)
+	}
 	if len(r.Splices) > 0 {
 		d.checkSplices(r)
 	}
@@ -135,7 +141,9 @@ func (d *frameReader) sameLocs(locs []string) bool {
 // the request on can rewrite them.
 func (d *frameReader) prefix(r *Request) {
 	r.Hops = d.u8("hops")
-	r.TimeoutMS = milliseconds(d.micros("timeout_us"))
+	if !d.none() {
+		r.TimeoutMS = milliseconds(d.micros("timeout_us"))
+	}
 }
 
 // milliseconds returns a whole number of microseconds.

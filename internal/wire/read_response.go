@@ -47,12 +47,18 @@ func (m *ResponseMemory) Reset() { *m = ResponseMemory{} }
 func (d *frameReader) result(m *ResponseMemory) *Response {
 	m.Reset()
 	r := &m.response
-	d.resultTLVs(r)
+	if !d.none() {
+		d.resultTLVs(r)
+	}
 	d.leases = true
 	const least = 2 // the length of the name, and null
 	n := d.count("r", least)
 	if n > MaxCommands {
 		d.refuse(limitError("r_entries", MaxCommands, "field %q has more than %d entries", "r", MaxCommands))
+		return r
+	}
+	if n == 1 && d.none() { // the result of a CALL has no name
+		r.Results, m.results[0].Value = m.results[:], d.value("r")
 		return r
 	}
 	var names map[string]bool

@@ -11,19 +11,7 @@ import (
 // resultTLVs writes the reports on the execution, if there are any, and the number of
 // items if the result was a stream. The error is an *Error.
 func (f *Frame) resultTLVs(r *Response, limit int64) error {
-	count := 0
-	if r.Intermediate != nil {
-		count++
-	}
-	if r.Summary != nil {
-		count++
-	}
-	if r.Streamed {
-		count++
-	}
-	if len(r.LeftOut) > 0 {
-		count++
-	}
+	count := one(r.Intermediate != nil) + one(r.Summary != nil) + one(r.Streamed) + one(len(r.LeftOut) > 0)
 	f.count(count)
 	if r.Intermediate != nil {
 		data, err := appendLevels(r.Intermediate, limit)

@@ -44,22 +44,15 @@ const (
 func (f *Frame) requestTLVs(id uint64, r *Request) error {
 	u := r.U
 	switch {
-	case isDecimal(u, id):
+	case u != "" && isDecimal(u, id):
 		u = "" // a reader takes the digits of the id for a missing u
 	case u == "" && r.ID != 0 && r.ID != id:
 		var digits [20]byte
 		u = string(strconv.AppendUint(digits[:0], r.ID, 10))
 	}
-	count := len(r.Headers)
-	for _, s := range [...]string{r.Traceparent, r.Node, r.ClusterID, r.Accept, u} {
-		if s != "" {
-			count++
-		}
-	}
-	if r.Caller != nil {
-		count++
-	}
-	count += r.wishes()
+	wishes := r.wishes()
+	count := len(r.Headers) + wishes + one(r.Caller != nil) +
+		one(r.Traceparent != "") + one(r.Node != "") + one(r.ClusterID != "") + one(r.Accept != "") + one(u != "")
 	f.count(count)
 	if count == 0 {
 		return nil
@@ -81,18 +74,24 @@ func (f *Frame) requestTLVs(id uint64, r *Request) error {
 	}
 	f.textTLV(tagAccept, r.Accept)
 	f.textTLV(tagU, u)
+	if wishes == 0 {
+		return nil
+	}
 	return f.wishTLVs(r)
+}
+
+// one counts a part if it is there.
+func one(there bool) int {
+	if there {
+		return 1
+	}
+	return 0
 }
 
 // wishes returns how many tlvs wishTLVs writes: none for nearly all requests.
 func (r *Request) wishes() int {
-	count := len(r.Splices)
-	for _, wish := range [...]bool{r.Stream, r.Events, r.WaitForRoute, r.Hedge, r.Keep > 0, r.Again, r.manner() != nil} {
-		if wish {
-			count++
-		}
-	}
-	return count
+	return len(r.Splices) + one(r.Stream) + one(r.Events) + one(r.WaitForRoute) + one(r.Hedge) +
+		one(r.Keep > 0) + one(r.Again) + one(r.manner() != nil)
 }
 
 // manner returns the manner of a request that is a CALL. A REQUEST has those of its commands behind them.
@@ -153,9 +152,9 @@ func (f *Frame) numbersTLV(tag uint64, numbers ...uint64) {
 }
 
 // textTLV writes a tlv with s, unless s is empty.
-func (f *Frame) textTLV(tag uint64, s string) {
+func (f *Frame) textTLV(tag byte, s string) {
 	if s != "" {
-		f.uv(tag)
+		f.buf = append(f.buf, tag)
 		f.str(s)
 	}
 }
@@ -304,5 +303,5 @@ func (d *frameReader) unknownTag(tag uint64) {
 // isDecimal reports whether s is id in decimal digits.
 func isDecimal(s string, id uint64) bool {
 	var digits [20]byte
-	return s != "" && s == string(strconv.AppendUint(digits[:0], id, 10))
+	return s == string(strconv.AppendUint(digits[:0], id, 10))
 }
