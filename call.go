@@ -305,6 +305,13 @@ func (j *job) starts(index int) bool {
 	}
 }
 
+// resume makes the job go on with a command whose first attempt has ended before the job was made. The
+// command has started then, however soon the context ends.
+func (j *job) resume(first func() trial) {
+	j.first = first
+	j.starts(0)
+}
+
 // waits notes that a command waits because of missing, until goesOn is called with the
 // same error. Both report whether the command may go on.
 func (j *job) waits(missing *Error) bool {

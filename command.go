@@ -61,7 +61,7 @@ func (e *execution) invoke(ctx context.Context, o *outcome) (Value, error) {
 	var before error // the failure of the tries so far
 	var lost losses
 	for {
-		if ctx.Err() != nil {
+		if ctx.Err() != nil && e.first == nil {
 			return Value{}, following(before, endError(ctx, ExecutedNo))
 		}
 		if e.graph != nil {

@@ -165,9 +165,9 @@ func (e *execution) run(ctx context.Context, to replyTo) {
 
 // expected returns how large the result of a single command probably is, as far as that is known and
 // notable. Of several commands, each counts while it runs: if the request counted too, its commands
-// would wait for its end.
+// would wait for its end. A call that has run at another node has its result here already.
 func (e *execution) expected() int64 {
-	if e.graph != nil || !e.takesResults() {
+	if e.graph != nil || e.first != nil || !e.takesResults() {
 		return 0
 	}
 	return e.self.sizes.of(e.request.Commands[0].Function)

@@ -260,7 +260,7 @@ func (r *pendingRequest) execute() {
 	}
 	r.exec.scope = &r.scope
 	if passed {
-		r.exec.first = r.passage.settle
+		r.exec.resume(r.passage.settle)
 	}
 	if r.aside {
 		r.exec.reader = r.session.link

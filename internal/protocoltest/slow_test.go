@@ -226,3 +226,41 @@ func TestWaitingAnswersAreCounted(t *testing.T) {
 		}
 	})
 }
+
+// TestPassedCallsThatWaitForTheirReader: calls have run at another node, and their deadline passes while
+// their large results wait for a client that does not read. No answer may say that a call has not run.
+func TestPassedCallsThatWaitForTheirReader(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const calls, size = 3, 200 << 10
+		m := testkit.NewNetwork("near", "far")
+		far := testkit.Serve(t, mpreg.Config{}, mpreg.WithListener(m["far"]), mpreg.WithDialer(m.Dial))
+		next := make(chan struct{})
+		testkit.Must(t, far.Register("large", func() string { <-next; return strings.Repeat("x", size) }))
+		near := testkit.Serve(t, mpreg.Config{Peers: []string{far.URL()}, MaxInFlightBytes: 8 * size}, mpreg.WithListener(m["near"]), mpreg.WithDialer(m.Dial))
+		testkit.Acquainted(t, near, far)
+		testkit.Pass(time.Second)
+		p := dialFrames(t, "ws://near", websocket.Dialer{NetDialContext: m.Dial})
+		p.greet(clientHello())
+		request := &wire.Request{TimeoutMS: 1000, Commands: []wire.Command{{Name: "large", Function: "large"}}}
+		for id := range uint64(calls) {
+			p.send(written(t, func(f *wire.Frame) error { return f.Request(id+1, request) }))
+		}
+		for range calls {
+			synctest.Wait()
+			next <- struct{}{}
+		}
+		testkit.Pass(2 * time.Second)
+		for answered := 0; answered < calls; {
+			h, body, err := p.next()
+			testkit.Must(t, err)
+			if h.Kind != wire.KindChunk {
+				response, err := wire.DecodeFrameResponse(h, body, nil)
+				testkit.Must(t, err)
+				t.Fatalf("call %d has its result in time, and is answered with %+v", h.ID, *response.Error)
+			}
+			if h.Flags&wire.FlagLast != 0 {
+				answered++
+			}
+		}
+	})
+}
