@@ -29,6 +29,7 @@
 // # Files
 //
 //	table.go      what nodes offer: replaced, or changed by a delta
+//	batch.go      what the offers of one catalog share there
 //	set.go        how the table keeps that: function → sets of locs → groups of places
 //	locs.go       lists of locs, and the resources of nodes
 //	search.go     the equals for a query, or some of them if there are many

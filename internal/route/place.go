@@ -5,8 +5,6 @@ import (
 	"slices"
 	"sync/atomic"
 	"time"
-
-	"github.com/mpreg/mpreg/internal/wire"
 )
 
 // Node is what a choice has to know about a node. The zero Node runs nothing and is
@@ -46,24 +44,6 @@ func (p *Place[R]) may(q *Query) bool {
 // failsAlone reports whether most calls fail at p, and far fewer at o, which may be nil.
 func (p *Place[R]) failsAlone(o *Place[R]) bool {
 	return o != nil && p.Health.failing.Load()-o.Health.failing.Load() > always/2
-}
-
-// placeOf returns the place of a node for an offer. It returns before if the offer has
-// not changed, because choices may be reading that place. before is nil if the node had
-// none.
-func placeOf[R any](n *Node, run R, o *wire.Offer, shape Shape, before *Place[R]) *Place[R] {
-	if before != nil && before.Idempotent == o.Idempotent && before.Shape == shape {
-		return before
-	}
-	p := &Place[R]{Node: n, Run: run, Idempotent: o.Idempotent, Shape: shape}
-	if before != nil {
-		p.Health.ns.Store(before.Health.ns.Load())
-		p.Health.averagedAt.Store(before.Health.averagedAt.Load())
-		if before.Shape == shape { // else it is another function
-			p.Health.failing.Store(before.Health.failing.Load())
-		}
-	}
-	return p
 }
 
 // Health is what recent calls say about a place: how long they took, and whether the

@@ -151,7 +151,8 @@ func (s *set[R]) remove(resources *resourceSet, n *Node) {
 	switch {
 	case i < 0:
 	case len(g.places) > 1:
-		g.places = slices.Concat(g.places[:i], g.places[i+1:])
+		left := make([]*Place[R], 0, min(cap(g.places), 2*len(g.places))) // with room for nodes that come back
+		g.places = append(append(left, g.places[:i]...), g.places[i+1:]...)
 		first := g.places[0].Shape
 		g.mixed = g.mixed && slices.ContainsFunc(g.places, func(p *Place[R]) bool { return p.Shape != first })
 	default:

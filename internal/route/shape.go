@@ -54,19 +54,6 @@ func ShapeOf(signature string) Shape {
 	return s
 }
 
-// shapes has the shapes of the signatures in one catalog. Many offers have the same signature, and
-// when a partition heals, a node reads the catalogs of half a cluster at once.
-type shapes map[string]Shape
-
-func (known shapes) of(signature string) Shape {
-	s, ok := known[signature]
-	if !ok {
-		s = ShapeOf(signature)
-		known[signature] = s
-	}
-	return s
-}
-
 // parameters returns the types between the first parenthesis of a signature and the one that
 // closes it.
 func parameters(signature string) (list []string, ok bool) {

@@ -87,11 +87,12 @@ func (t *Table[R]) Apply(n *Node, run R, before *wire.Catalog, d *wire.Delta) {
 			t.remove(s, resources, n)
 		}
 	}
+	b := newBatch(n, run)
 	for i := range d.Added {
 		o := &d.Added[i]
-		s := t.set(o.Name, o.Locs)
+		s := t.set(b, o.Name, o.Locs)
 		p := s.place(resources, n)
-		t.put(s, p, placeOf(n, run, o, ShapeOf(o.Signature), p), resources, resources)
+		t.put(s, p, b.placeOf(o, p), resources, resources)
 		t.Arrivals.wake(o.Name)
 	}
 	t.release(resources)
@@ -114,15 +115,16 @@ func (t *Table[R]) exchange(n *Node, run R, before, after *wire.Catalog) {
 		}
 	}
 	if after != nil {
-		known := make(shapes)
+		b := newBatch(n, run)
+		b.fresh = len(after.Functions) - len(had)
 		for i := range after.Functions {
 			o := &after.Functions[i]
-			s := t.set(o.Name, o.Locs)
+			s := t.set(b, o.Name, o.Locs)
 			p, ok := had[s]
 			if ok && p == nil || s.endsWith(to, n) && !ok {
 				continue // the catalog has it twice
 			}
-			t.put(s, p, placeOf(n, run, o, known.of(o.Signature), p), from, to)
+			t.put(s, p, b.placeOf(o, p), from, to)
 			if ok {
 				had[s] = nil
 			}
@@ -178,7 +180,7 @@ func (t *Table[R]) find(function string, locs []string) *set[R] {
 // set returns the set of a function with these locs. If it is new, it has no places
 // yet. Then set copies the strings, which are part of a whole catalog: the catalog
 // would stay in memory as long as any other node has the function. The caller holds mu.
-func (t *Table[R]) set(function string, locs []string) *set[R] {
+func (t *Table[R]) set(b *batch[R], function string, locs []string) *set[R] {
 	f := t.functions[function]
 	if f == nil {
 		if t.functions == nil {
@@ -193,7 +195,7 @@ func (t *Table[R]) set(function string, locs []string) *set[R] {
 	key := appendKey(buffer[:0], own)
 	s := f.sets[string(key)]
 	if s == nil {
-		s = &set[R]{function: f, key: string(key), own: cloned(own)}
+		s = b.newSet(f, key, own)
 		f.insert(s)
 	}
 	return s
