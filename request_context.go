@@ -204,7 +204,8 @@ type keyProbe struct {
 
 func (p *keyProbe) Value(key any) any { p.key = key; return nil }
 
-func (p *keyProbe) Err() error { return nil }
+// Err says that the context has ended: only then is it asked.
+func (p *keyProbe) Err() error { return context.Canceled }
 
 // standard returns a value of causeKey: a standard context that has ended for the same reason, or
 // nil while c goes on. The caller's own context, from which c has its values, says nothing of c.

@@ -66,3 +66,20 @@ func TestCausesOfContexts(t *testing.T) {
 		t.Errorf("a call with a deadline of its own: %v", got.call)
 	}
 }
+
+// TestCauseStays: the cause of a context that has ended does not change when its link ends later.
+func TestCauseStays(t *testing.T) {
+	s := testkit.NewServer(t, mpreg.Config{})
+	kept := make(chan context.Context, 1)
+	testkit.Must(t, s.Register("keep", func(ctx context.Context) { kept <- ctx }))
+	stop := testkit.Run(t, s)
+	_, err := testkit.Connect(t, s.URL()).Call(t.Context(), "keep")
+	testkit.Must(t, err)
+	ctx := <-kept
+	<-ctx.Done()
+	before := context.Cause(ctx).Error()
+	testkit.Must(t, stop())
+	if after := context.Cause(ctx).Error(); after != before {
+		t.Errorf("the cause was %q, and is %q", before, after)
+	}
+}
