@@ -44,7 +44,7 @@ type job struct {
 
 	reader *link.Link // whose reading goroutine runs the request; nil if another one does
 
-	first func() trial // takes the first attempt, if that was made before the request ran here
+	first func(context.Context) trial // takes the first attempt, if that was made before the request ran here
 
 	times *times // nil if neither the observers nor the caller ask for them
 
@@ -307,7 +307,7 @@ func (j *job) starts(index int) bool {
 
 // resume makes the job go on with a command whose first attempt has ended before the job was made. The
 // command has started then, however soon the context ends.
-func (j *job) resume(first func() trial) {
+func (j *job) resume(first func(context.Context) trial) {
 	j.first = first
 	j.starts(0)
 }

@@ -59,6 +59,7 @@ func (r *pendingRequest) recycle() {
 	if seen.result {
 		r.result = nil
 	}
+	r.passage.forget()
 	n := r.session.node
 	r.requestState = requestState{}
 	n.spare.Put(r)

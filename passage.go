@@ -26,6 +26,7 @@ type passage struct {
 	over    *nodeLink // the link that leads there
 	id      uint64    // of the request on that link
 	start   int64     // by the node's clock
+	unsent  bool      // the link was lost before the request was sent
 
 	// What the other node has answered, if it is no plain answer.
 	frame []byte
@@ -46,7 +47,7 @@ func (s *session) passOn(r *pendingRequest) bool {
 	rt, request := &s.node.router, r.read
 	if s.peer == nil || !s.node.passesUnseen() || request.Node != "" || request.OnBehalfOf != "" ||
 		request.WaitForRoute || request.Hedge || request.Stream || request.Events || len(request.Splices) > 0 ||
-		request.Commands[0].Manner != nil || s.node.checkCluster(request) != nil {
+		request.Commands[0].Manner != nil || s.node.checkCluster(request) != nil || r.Err() != nil {
 		return false
 	}
 	from, cmd := s.from(request, r.by), &request.Commands[0]
@@ -122,11 +123,11 @@ func (s *session) pass(r *pendingRequest, p *passage, of *share) bool {
 	if p.id, err = p.over.peer.Expect(&p.Passage, r); err != nil {
 		return s.stay(r, p)
 	}
-	r.attend(r)
-	if err := p.over.peer.Pass(&p.Passage, p.id, &p.request, s.link); err != nil && p.over.peer.Withdraw(p.id, false) {
-		r.unattend()
+	p.unsent = p.over.peer.Pass(&p.Passage, p.id, &p.request, s.link) != nil
+	if p.unsent && p.over.peer.Withdraw(p.id, false) {
 		return s.stay(r, p)
 	}
+	r.attend(r) // only now, so that a CANCEL comes behind its CALL
 	if p.hops == 0 {
 		p.router.earn(of)
 	}
@@ -166,7 +167,7 @@ func (r *pendingRequest) Answered(frame []byte, large *link.Large, err error) {
 		return
 	}
 	r.settle()
-	p.ended(nil)
+	p.ended(&r.requestContext, nil)
 	if s.peer.PassBack(&p.Passage, r.key.id, frame, p.over.peer.Link, r.leave) != nil {
 		late := s.peer.NewFrame()
 		_ = late.Answer(r.key.id, frame) // its head was read before
@@ -190,27 +191,39 @@ func (r *pendingRequest) giveUp() {
 	p.to.InFlight.Add(-1)
 	cmd := &p.request.Commands[0]
 	e := endError(&r.requestContext, ExecutedMaybe).at(cmd.Name, cmd.Function, p.router.self.name())
-	p.ended(e)
+	p.ended(&r.requestContext, e)
 	r.fail(e, nil)
 	go r.endPart() // which waits until giveUp has returned
 }
 
 // ended adds the outcome to the health of the place.
-func (p *passage) ended(err error) {
-	p.router.learn(p.choice, p.request.Commands[0].Function, p.start, p.hops, err)
+func (p *passage) ended(ctx context.Context, err error) {
+	p.router.learn(ctx, p.choice, p.request.Commands[0].Function, p.start, p.hops, err)
 }
 
 // settle returns the attempt, in the goroutine that goes on with the call.
-func (p *passage) settle() trial {
+func (p *passage) settle(ctx context.Context) trial {
 	a := trial{choice: p.choice, err: p.err}
+	if p.unsent {
+		a.err = errNoLink
+	}
 	if a.err == nil {
 		a.value, a.err = p.read()
 	} else {
-		a.err = asError(fromPeer(p.err)).at("", "", p.router.nameOf(p.to)).onHop(p.hops + 1)
+		a.err = asError(fromPeer(a.err)).at("", "", p.router.nameOf(p.to)).onHop(p.hops + 1)
 	}
 	p.frame, p.large, p.err = nil, nil, nil
-	p.ended(a.err)
+	p.ended(ctx, a.err)
 	return a
+}
+
+// forget drops what a passage refers to, except its memory. p may be nil.
+func (p *passage) forget() {
+	if p != nil && p.router != nil {
+		p.Forget()
+		p.request, p.caller = wire.Request{}, wire.Caller{}
+		p.router, p.choice, p.to, p.over = nil, choice{}, nil, nil
+	}
 }
 
 // read decodes an answer that is not plain.

@@ -59,7 +59,7 @@ func (rt *router) attempts(ctx context.Context, call *callContext, q *query) (Va
 	}
 	if first := call.job.first; first != nil {
 		call.job.first = nil
-		a := first()
+		a := first(ctx)
 		if a.err == nil {
 			call.ran = a.choice
 			return a.value, nil
@@ -67,7 +67,7 @@ func (rt *router) attempts(ctx context.Context, call *callContext, q *query) (Va
 		if failure = a.err; ctx.Err() != nil || !rt.again(call, q, a) {
 			return Value{}, failure
 		}
-		tried = append(tried, a.choice.Place.Node)
+		tried, most = append(tried, a.choice.Place.Node), most-1
 		q.refused(a)
 	}
 	for n := range most {
@@ -138,7 +138,7 @@ func (rt *router) try(ctx context.Context, call *callContext, q *query, f choice
 	a := trial{choice: f, err: errGoexit} // stays if the function ends its goroutine
 	start := rt.self.clock()
 	defer func() {
-		took := rt.learn(f, q.Function, start, q.Hops, a.err)
+		took := rt.learn(ctx, f, q.Function, start, q.Hops, a.err)
 		if call.fn != nil {
 			call.fn.pace.add(took)
 		}
@@ -155,10 +155,14 @@ func (rt *router) try(ctx context.Context, call *callContext, q *query, f choice
 
 // learn adds the outcome of an attempt, which ends now, to the health of its place. start is by the node's
 // clock, which costs half as much as the time of day.
-func (rt *router) learn(f choice, function string, start int64, hops int, err error) (took time.Duration) {
+func (rt *router) learn(ctx context.Context, f choice, function string, start int64, hops int, err error) (took time.Duration) {
 	end := rt.self.clock()
 	took = time.Duration(end - start)
-	f.Place.Health.Add(end, took, judge(err), f.Probe)
+	verdict := judge(err)
+	if verdict == route.Faulty && ctx.Err() != nil && asError(err).Code == Unavailable {
+		verdict = route.GivenUp // the caller has lost its link, and not this node the one to the place
+	}
+	f.Place.Health.Add(end, took, verdict, f.Probe)
 	if err == nil && hops == 0 {
 		rt.durations.Add(function, took)
 	}

@@ -194,3 +194,64 @@ func TestPassedCallsInDisorder(t *testing.T) {
 		}
 	})
 }
+
+// bothWays runs a test with calls that the reader passes on, and with calls that a goroutine forwards because
+// their caller asks for events.
+func bothWays(t *testing.T, test func(*testing.T, ...mpreg.CallOption)) {
+	for way, options := range map[string][]mpreg.CallOption{"passed on": nil, "forwarded": {mpreg.OnEvent(func(mpreg.Event) {})}} {
+		t.Run(way, func(t *testing.T) { synctest.Test(t, func(t *testing.T) { test(t, options...) }) })
+	}
+}
+
+// TestAttemptsOfOneCall checks that a call is tried at four nodes, and not at all that have its function.
+func TestAttemptsOfOneCall(t *testing.T) {
+	bothWays(t, func(t *testing.T, options ...mpreg.CallOption) {
+		const full = 6
+		hold := make(chan struct{})
+		defer close(hold)
+		c := mpregtest.NewCluster(t, 1+full, elsewhere("work", func() { <-hold }, mpreg.MaxConcurrent(1), mpreg.MaxQueued(-1)))
+		client := c.Node(0).Client()
+		for i := range full {
+			there := client.With(mpreg.OnNode(c.Node(1 + i).Name()))
+			testkit.Later(func() (mpreg.Value, error) { return there.Call(t.Context(), "work") })
+		}
+		testkit.Pass(time.Second)
+		if _, err := client.With(options...).Call(t.Context(), "work"); !errors.Is(err, mpreg.ResourceExhausted) {
+			t.Errorf("all nodes are full: %v", err)
+		}
+		if n := c.Node(0).Server().Status().Retries; n != 3 {
+			t.Errorf("the call was tried again %d times, want 3", n)
+		}
+	})
+}
+
+// TestLostCallerEjectsNoNode checks that a node is not blamed for the calls of a client that goes away.
+func TestLostCallerEjectsNoNode(t *testing.T) {
+	bothWays(t, func(t *testing.T, options ...mpreg.CallOption) {
+		c := mpregtest.NewCluster(t, 3, mpregtest.Setup(func(i int, s *mpreg.Server) error {
+			where := func(ctx context.Context, wait bool) int {
+				if wait {
+					<-ctx.Done()
+				}
+				return i
+			}
+			switch i {
+			case 1:
+				return s.Register("where", where) // fits best, and gets all calls while it is sound
+			case 2:
+				return s.Register("where", where, "spare")
+			}
+			return nil
+		}))
+		leaving := c.Node(0).Client()
+		for range 10 {
+			testkit.Later(func() (mpreg.Value, error) { return leaving.With(options...).Call(t.Context(), "where", true) })
+		}
+		synctest.Wait()
+		testkit.Must(t, leaving.Close())
+		testkit.Pass(time.Millisecond)
+		if at, err := mpreg.Call[int](t.Context(), c.Node(0).Server().Client(), "where", false); at != 1 || err != nil {
+			t.Errorf("the next call ran at node %d: %v", at, err)
+		}
+	})
+}

@@ -21,6 +21,9 @@ type Passage struct {
 	frame wire.Frame
 }
 
+// Forget drops the answer.
+func (x *Passage) Forget() { x.reply = reply{} }
+
 // Expect makes to take the answer to the request that Pass sends under the id which Expect returns.
 func (p *Peer) Expect(x *Passage, to Relay) (id uint64, err error) {
 	x.reply = reply{relay: to}
