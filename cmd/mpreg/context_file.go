@@ -24,7 +24,8 @@ type contextFile struct {
 	Current  string                  `json:"current,omitempty"`
 	Contexts map[string]savedContext `json:"contexts"`
 
-	path string // empty if the user has no directory for it
+	path    string // empty if the user has no directory for it
+	missing bool   // MPREG_CONTEXT_FILE names it, and it does not exist
 }
 
 // savedContext says how a cluster is reached. Names of files are relative to the context file.
@@ -59,6 +60,7 @@ func readContexts() (*contextFile, error) {
 		f.path = filepath.Join(directory, "mpreg", "contexts.json")
 	}
 	if _, err := os.Stat(f.path); errors.Is(err, fs.ErrNotExist) || err != nil && !named {
+		f.missing = named
 		return f, nil // the account of a service may have a home that it can't enter
 	}
 	data, err := plainText(os.ReadFile(f.path))
@@ -183,6 +185,9 @@ func (t *target) applyContext(line *kong.Context) error {
 	if err != nil {
 		return err
 	}
+	if file.missing { // the default URL may lead to another cluster than the one that was meant
+		return fmt.Errorf("MPREG_CONTEXT_FILE names %s, which does not exist, and nothing was sent: mend it, or say --url", file.path)
+	}
 	if t.Context == "" {
 		if t.Context = file.Current; t.Context == "" {
 			return nil
@@ -227,5 +232,5 @@ func meansCurrent(current string) error {
 // hasContext reports whether a command without flags may use a context.
 func hasContext() bool {
 	file, err := readContexts()
-	return err != nil || file.Current != "" || inEnvironment("MPREG_CONTEXT") != ""
+	return err != nil || file.missing || file.Current != "" || inEnvironment("MPREG_CONTEXT") != ""
 }

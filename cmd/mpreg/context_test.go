@@ -60,6 +60,7 @@ func TestContexts(t *testing.T) {
 	t.Setenv("MPREG_CONTEXT_FILE", file)
 	t.Chdir(t.TempDir())
 	must(t, os.WriteFile("token", []byte("secret\n"), 0o600))
+	expect(t, exitUsage, "which does not exist, and nothing was sent", "peers")
 	expect(t, exitUsage, "needs a URL", "context", "set", "a")
 	expect(t, exitUsage, "needs a URL", "context", "set", "a", "--url", "wss://me:secret@host")
 	expect(t, exitUsage, "no name for a context", "context", "set", "a b", "--url", url)
