@@ -16,7 +16,6 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/mpreg/mpreg"
-	"github.com/mpreg/mpreg/internal/testkit"
 )
 
 // functions registers what the tests call besides echo and echos.
@@ -203,7 +202,7 @@ func TestCallTimesOut(t *testing.T) {
 	url := startNode(t, stuck(started))
 	ended := outcome{status: exitNotExecuted}
 	// On a busy machine the time may be over before the call is sent.
-	for timeout := 100 * time.Millisecond; ended.status == exitNotExecuted && timeout < testkit.Patience; timeout *= 2 {
+	for timeout := 100 * time.Millisecond; ended.status == exitNotExecuted && timeout < time.Minute; timeout *= 2 {
 		ended = execute(t.Context(), "", "call", "-o", "json", "--timeout", timeout.String(), "--url", url, "stuck")
 	}
 	got := parseFailure(t, exitFailed, ended)

@@ -8,8 +8,6 @@ import (
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
-
-	"github.com/mpreg/mpreg/internal/testkit"
 )
 
 func TestComplete(t *testing.T) {
@@ -41,7 +39,7 @@ func TestComplete(t *testing.T) {
 		{"call --url " + url + " -- ec", "echo echos"},
 		{"ping --url " + url + " n", "node-1"},
 		{"call --url " + url + " --node ", "node-1"},
-		{"call --url ws://127.0.0.1:" + testkit.FreePort(t) + " ", ""},
+		{"call --url ws://127.0.0.1:" + unusedPort(t) + " ", ""},
 		{"nonsense --nonsense ", ""},
 	} {
 		got := execute(t.Context(), "", append([]string{"complete"}, strings.Split(test.typed, " ")...)...)

@@ -13,7 +13,6 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/mpreg/mpreg"
-	"github.com/mpreg/mpreg/internal/testkit"
 )
 
 // examine returns the findings of mpreg doctor, as "step" or "step: FAILED".
@@ -38,7 +37,7 @@ func TestDoctor(t *testing.T) {
 	token := mpreg.WithAuthenticator(mpreg.TokenHolder(mpreg.Identity{Name: "me"}, "secret"))
 	plain, guarded := startNode(t, nil), startNode(t, nil, token)
 	secure, ca := startTLSNode(t)
-	closed := "ws://127.0.0.1:" + testkit.FreePort(t)
+	closed := "ws://127.0.0.1:" + unusedPort(t)
 	for name, test := range map[string]struct {
 		status int
 		args   []string

@@ -11,8 +11,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-
-	"github.com/mpreg/mpreg/internal/testkit"
 )
 
 // serve starts "mpreg serve ARGS" in this process. It returns the node's URL
@@ -114,7 +112,7 @@ func TestServeReadsFlagsAsVariables(t *testing.T) {
 // them is printed.
 func TestServeAdvertises(t *testing.T) {
 	t.Setenv("MPREG_ADVERTISED_URLS", "ws://from.the.environment:1")
-	port := testkit.FreePort(t)
+	port := unusedPort(t)
 	advertised := []string{"wss://nodes.example.com/one", "ws://127.0.0.1:" + port}
 	first, stop := serve(t, "--port", port, "--name", "one", "--advertise", strings.Join(advertised, ","), "--log-level", "error")
 	if first != advertised[0] {
