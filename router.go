@@ -160,7 +160,7 @@ func (rt *router) learn(ctx context.Context, f choice, function string, start in
 	took = time.Duration(end - start)
 	verdict := judge(err)
 	if verdict == route.Faulty && ctx.Err() != nil && asError(err).Code == Unavailable {
-		verdict = route.GivenUp // the caller has lost its link, and not this node the one to the place
+		verdict = route.GivenUp // a caller that has lost its link says nothing about the place
 	}
 	f.Place.Health.Add(end, took, verdict, f.Probe)
 	if err == nil && hops == 0 {
