@@ -55,8 +55,9 @@
 //
 // # Costs
 //
-// Among a thousand nodes, a choice for no loc or one loc takes some 50 ns. Most of that
-// are cache misses and a random number. For several locs the table searches for the
-// equals each time, in some 300 ns. Neither choice allocates. The cost of a delta depends
-// on the size of the delta alone. An offer takes about a hundred bytes.
+// Among a thousand nodes, a choice whose equals are remembered takes some 50 ns. Most of
+// that are cache misses and a random number. The table remembers 16 lists of up to four locs
+// for each function. For other lists it searches each time, in some 300 ns. Neither choice
+// allocates. The cost of a delta depends on the size of the delta alone. An offer takes
+// about a hundred bytes.
 package route
