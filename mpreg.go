@@ -98,6 +98,8 @@ package mpreg
 import (
 	"context"
 	"sync"
+
+	"github.com/mpreg/mpreg/codec"
 )
 
 var defaultServer = sync.OnceValue(newServer)
@@ -130,3 +132,14 @@ func Serve(ctx context.Context, opts ...ServerOption) error {
 	}
 	return Default().Serve(ctx)
 }
+
+// Value is an encoded argument or result. A function that has a parameter or result of
+// this type gets or returns the encoded bytes, and no node on the way decodes them. A
+// Value may be a part of the message that it came in. While you keep the Value, the whole
+// message stays in memory. See [codec.Value].
+type Value = codec.Value
+
+// Kwargs are keyword arguments. As the last argument of a call, a Kwargs is sent as the
+// call's keyword arguments. As the last parameter of a function, it receives all keyword
+// arguments.
+type Kwargs map[string]any

@@ -1,13 +1,16 @@
 package mpreg
 
 import (
+	"errors"
 	"fmt"
+	"reflect"
 	"slices"
 	"strconv"
 	"sync/atomic"
 	"time"
 
 	"github.com/mpreg/mpreg/codec"
+	"github.com/mpreg/mpreg/internal/gofunc"
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
@@ -207,103 +210,149 @@ func (r *Request) names() []string {
 
 var errForeign = newError(InvalidRequest, ExecutedNo, "an argument or Return has a command of another request")
 
-// Response holds the results of a [Request]. Several goroutines may read it.
-type Response struct {
-	// Results has the results of the leaves, and of the commands given to
-	// [Request.Return], by the names of the commands.
-	Results map[string]Value
-
-	// Levels has the results level by level. It is empty unless the request asked for
-	// it.
-	Levels []Level
-
-	// Summary says how the execution went. It is nil unless the request asked for it.
-	Summary *Summary
-
-	// LeftOut has the optional commands that failed, for which a fallback stands. [Response.Err] and
-	// [Response.Missing] look there.
-	LeftOut []LeftOut
-
-	request *Request
-	names   []string
+// keyText returns a key as it is sent: a text, or the digits of an integer.
+func keyText(key any) (text string, ok bool) {
+	switch v := reflect.ValueOf(key); {
+	case v.Kind() == reflect.String:
+		return v.String(), true
+	case v.CanInt():
+		return strconv.FormatInt(v.Int(), 10), true
+	case v.CanUint():
+		return strconv.FormatUint(v.Uint(), 10), true
+	}
+	return "", false
 }
 
-// Level has the results of the commands of one level. The level of a command is the
-// length of the longest path to it from a command without inputs. Commands start when
-// their own inputs are ready, so levels overlap in time.
-type Level struct {
-	Index    int
-	Results  map[string]Value // by the names of the commands
-	Ended    time.Time        // when the last command ended, by the node's clock
-	Duration time.Duration    // from the start of the first command to Ended
+// Prefer is [Prefer] for this command alone.
+func (c *Command) Prefer(locs ...string) *Command {
+	c.manner().Prefer = append(c.manner().Prefer, locs...)
+	return c
 }
 
-// Summary says how the execution of a request went.
-type Summary struct {
-	Duration         time.Duration   // of the execution, without the time that messages travel between client and node
-	Levels           []time.Duration // how long each level took
-	SlowestLevel     int             // the index of the level that took longest
-	ParallelCommands int             // commands that ran while another one did
-	Hops             int             // commands that ran on another node than the one that the client asked
+// Key is [Key] for this command alone. key is a text, an integer, or the result of another command or
+// a part of it, which must be a text or a number:
+//
+//	r.Add("cart", id).Key(user.Field("id"))
+//
+// The node that received the request gets the result that a key is taken from, however large it is.
+func (c *Command) Key(key any) *Command {
+	c.key = key
+	return c
 }
 
-// Get decodes the result of a command. A response has only the results of leaves and of
-// commands given to [Request.Return]. For other commands the error is an *[Error] with
-// [NotFound].
-func Get[T any](r *Response, c *Command) (T, error) {
-	var out T
-	v, err := r.Value(c)
+// encodeKey adds the key to a command that is encoded but for it.
+func (e *argumentEncoder) encodeKey(out *wire.Command) error {
+	if m := out.Manner; m != nil && m.Each != nil && len(m.Each) == 0 {
+		return newError(InvalidArgument, ExecutedNo, "AtEach was given no loc: leave the command out if there is none")
+	}
+	switch key := e.command.key.(type) {
+	case nil:
+	case Source:
+		from, ok := key.ref()
+		if !ok || from.command.request != e.command.request {
+			return errForeign
+		}
+		if e.refs == nil {
+			e.refs = make(map[string]wire.Ref)
+		}
+		e.refs[wire.PlaceKey] = wire.Ref{Command: e.names[from.command.index], Path: from.path}
+	default:
+		text, ok := keyText(key)
+		if !ok || text == "" {
+			return newError(InvalidArgument, ExecutedNo, "Key(%v): a key is a text that is not empty, an integer, or a result", key)
+		}
+		m := wire.Manner{}
+		if out.Manner != nil {
+			m = *out.Manner
+		}
+		m.Key = text
+		out.Manner = &m
+	}
+	return nil
+}
+
+// manner returns the manner of the command, which it makes if there is none.
+func (c *Command) manner() *wire.Manner {
+	if c.how == nil {
+		c.how = new(wire.Manner)
+	}
+	return c.how
+}
+
+// spread gives the commands of a request the manner of the client's view. What a command says itself
+// counts.
+func spread(m *wire.Manner, commands []wire.Command) {
+	if m == nil {
+		return
+	}
+	for i := range commands {
+		c := &commands[i]
+		own := wire.Manner{}
+		if c.Manner != nil {
+			own = *c.Manner
+		}
+		own.Prefer = slices.Concat(m.Prefer, own.Prefer)
+		if _, refers := c.Refs[wire.PlaceKey]; !refers && own.Key == "" {
+			own.Key = m.Key
+		}
+		c.Manner = &own
+	}
+}
+
+// AtEach has the function called once for each of these locs, at the same time, and each time on any node
+// that offers the function there. The result is the list of the results, in this order. The function reads
+// its loc from [Info].Locs, which has those of [Command.At] before it. An offer with several of the locs is
+// called for each of them.
+//
+// A loc that ends with "*" stands for all that are offered when the request comes in and that begin so, in
+// the order of texts: "shard=*". If there is none, the command fails with [NotFound]. No loc is called
+// twice, however often it is meant.
+//
+// [Command.Optional] is about each of the calls: the list then has the fallback in place of a result, and
+// [Response.Missing] names the locs.
+func (c *Command) AtEach(locs ...string) *Command {
+	c.manner().Each = append(slices.Grow(c.manner().Each, 1), locs...) // never nil, so that no loc is a mistake that is found
+	return c
+}
+
+// spare is what stands for the result of a command that is optional.
+type spare struct {
+	after time.Duration
+	value any
+}
+
+// Optional has fallback take the place of the command's result if the command fails, or takes longer than
+// after, counted from its start. 0 is no limit. The request goes on without the command, also if its
+// function ignores that its context has ended. [Response.Err] says why there is a fallback.
+//
+// If another command uses a [Command.Field] that the fallback lacks, it gets null. A command whose result
+// only optional commands use is optional, too: if it fails, these have their fallback. Its time counts
+// for itself, so give it a limit of its own if it can be slow.
+//
+// The deadline of the request stays: when it has passed, the request fails.
+func (c *Command) Optional(after time.Duration, fallback any) *Command {
+	c.spare = &spare{max(after, 0), fallback}
+	return c
+}
+
+// encodeFallback adds the fallback to a command that is encoded but for it.
+func (e *argumentEncoder) encodeFallback(out *wire.Command) error {
+	f := e.command.spare
+	if f == nil {
+		return nil
+	}
+	v, err := gofunc.EncodePart(e.codec, f.value)
+	if err == nil && hasPlaceholder(v) {
+		err = errors.New("a result can't be a fallback")
+	}
 	if err != nil {
-		return out, err
+		return unencodable("the fallback", err)
 	}
-	err = decodeResult(v, &out, r.names[c.index], c.function)
-	return out, err
+	m := wire.Manner{}
+	if out.Manner != nil {
+		m = *out.Manner
+	}
+	m.Optional = &wire.Optional{AfterMS: float64(f.after) / float64(time.Millisecond), Fallback: v}
+	out.Manner = &m
+	return nil
 }
-
-// Value returns the encoded result of a command. Its errors are those of [Get].
-func (r *Response) Value(c *Command) (Value, error) {
-	if c.request != r.request || c.index >= len(r.names) {
-		return Value{}, newError(NotFound, ExecutedYes, "the command was not part of the request when it was sent").
-			at("", c.function, "")
-	}
-	v, ok := r.Results[r.names[c.index]]
-	if !ok {
-		return Value{}, newError(NotFound, ExecutedYes, "the result was not returned, as other commands use it: ask for it with Return").
-			at(r.names[c.index], c.function, "")
-	}
-	return v, nil
-}
-
-func newResponse(request *Request, names []string, w *wire.Response) *Response {
-	r := &Response{request: request, names: names, Results: make(map[string]Value, len(w.Results))}
-	for _, result := range w.Results {
-		r.Results[result.Name] = result.Value
-	}
-	for _, out := range w.LeftOut {
-		r.LeftOut = append(r.LeftOut, LeftOut{Command: out.Name, Loc: out.Loc, Err: fromWire(out.Error)})
-	}
-	for _, l := range w.Intermediate {
-		r.Levels = append(r.Levels, Level{
-			Index: l.Index, Results: l.Results,
-			Ended:    time.UnixMicro(int64(l.Timestamp * 1e6)),
-			Duration: fromMilliseconds(l.ExecutionTimeMS),
-		})
-	}
-	if s := w.Summary; s != nil {
-		r.Summary = &Summary{
-			Duration:         fromMilliseconds(s.TotalExecutionTimeMS),
-			SlowestLevel:     s.BottleneckLevelIndex,
-			ParallelCommands: s.ParallelCommandsExecuted,
-			Hops:             s.CrossClusterHops,
-		}
-		for _, ms := range s.LevelExecutionTimes {
-			r.Summary.Levels = append(r.Summary.Levels, fromMilliseconds(ms))
-		}
-	}
-	return r
-}
-
-// fromMilliseconds returns a time of the protocol as a Duration.
-func fromMilliseconds(ms float64) time.Duration { return time.Duration(ms * float64(time.Millisecond)) }
-
-func milliseconds(d time.Duration) float64 { return float64(d.Microseconds()) / 1e3 }

@@ -1,0 +1,187 @@
+package cluster
+
+import (
+	"log/slog"
+	"math/rand/v2"
+	"runtime"
+	"slices"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/mpreg/mpreg/internal/config"
+	"github.com/mpreg/mpreg/internal/gossip"
+	"github.com/mpreg/mpreg/internal/invoke"
+	"github.com/mpreg/mpreg/internal/nodestate"
+	"github.com/mpreg/mpreg/internal/registry"
+	"github.com/mpreg/mpreg/internal/resultstore"
+	"github.com/mpreg/mpreg/internal/route"
+	"github.com/mpreg/mpreg/internal/rpc"
+	"github.com/mpreg/mpreg/internal/rpcerr"
+	"github.com/mpreg/mpreg/internal/wire"
+)
+
+func newTestCluster(t *testing.T) *Cluster {
+	t.Helper()
+	c := new(Cluster)
+	c.Init(&nodestate.State{ID: "self", Started: time.Now(), Config: config.Config{}.WithDefaults(), Log: slog.Default()}, &registry.Local{Registry: new(registry.Registry)}, new(resultstore.Store))
+	c.RunAt = func(*Member) invoke.RunFunc { return nil }
+	c.Routes = route.New(route.Home[invoke.RunFunc]{Node: &c.Self.Local, Clock: c.Self.Clock})
+	return c
+}
+
+// TestUnreadableDelta checks that no change of a catalog is applied if one of several
+// can't be decoded. So the routes and the catalog agree, and both end with the node.
+func TestUnreadableDelta(t *testing.T) {
+	c := newTestCluster(t)
+	m := c.Member("A")
+	m.name, m.Offers.Catalog = "a", &wire.Catalog{Functions: []wire.Offer{{Name: "f"}}}
+	c.addRoutes(m)
+	good, err := wire.AppendDelta(nil, &wire.Delta{Added: []wire.Offer{{Name: "ghost"}}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	c.load(m, nil, []string{string(good), "\xff"})
+	if got := c.Routes.Holders("ghost"); len(got) > 0 {
+		t.Errorf("ghost is at %q, and the catalog has %v", got, m.Offers.Catalog.Functions)
+	}
+	m.state = gossip.Dead
+	c.addRoutes(m)
+	if got := c.Routes.Holders("f"); len(got) > 0 {
+		t.Errorf("routes to a dead node: %q", got)
+	}
+}
+
+// TestWatcherMerges checks which single event a slow watcher gets after several events
+// about one node.
+func TestWatcherMerges(t *testing.T) {
+	for _, test := range []struct {
+		events []gossip.EventKind
+		want   MemberEventKind
+	}{
+		{[]gossip.EventKind{gossip.Joined, gossip.Updated}, MemberJoined},
+		{[]gossip.EventKind{gossip.Joined, gossip.Suspected}, MemberJoined},
+		{[]gossip.EventKind{gossip.Joined, gossip.Suspected, gossip.Recovered}, MemberJoined},
+		{[]gossip.EventKind{gossip.Joined, gossip.Died}, MemberDied},
+		{[]gossip.EventKind{gossip.Suspected, gossip.Updated}, MemberSuspected},
+		{[]gossip.EventKind{gossip.Suspected, gossip.Recovered}, MemberRecovered},
+		{[]gossip.EventKind{gossip.Updated, gossip.Suspected}, MemberSuspected},
+		{[]gossip.EventKind{gossip.Died, gossip.Joined}, MemberJoined},
+		{[]gossip.EventKind{gossip.Joined, gossip.Departed}, MemberDeparted},
+	} {
+		c := newTestCluster(t)
+		w := c.watch()
+		m := c.Member("A")
+		m.Known = true
+		for _, kind := range test.events {
+			c.publish(kind, m)
+		}
+		if e, ok := c.nextEvent(w); !ok || e.Kind != test.want {
+			t.Errorf("%v: got %q, want %q", test.events, e.Kind, test.want)
+		}
+	}
+}
+
+// TestWatcherForgets checks that waiting events are removed when the cluster forgets
+// their node.
+func TestWatcherForgets(t *testing.T) {
+	c := newTestCluster(t)
+	w := c.watch()
+	for _, id := range []string{"A", "B"} {
+		m := c.Member(id)
+		m.Known = true
+		c.publish(gossip.Died, m)
+	}
+	c.event(gossip.Event{Kind: gossip.Forgotten, ID: "A"}, new(effects))
+	if want := []string{"B"}; !slices.Equal(w.order, want) || len(w.events) != 1 {
+		t.Errorf("%q wait, want %q", w.order, want)
+	}
+}
+
+// TestSharedAddress checks that an address stays a seed as long as one of two names leads
+// to it.
+func TestSharedAddress(t *testing.T) {
+	const shared = "wss://10.0.0.1:1"
+	s := &seeds{
+		names: []string{"wss://a:1", "wss://b:1"}, resolved: make(map[string][]string), hosts: make(map[string]string),
+		outcomes: make(map[string]seedOutcome), failures: make(map[string]error),
+	}
+	s.found("wss://a:1", []string{shared}, nil)
+	s.found("wss://b:1", []string{shared}, nil)
+	s.dialed(shared, "A", nil)
+	s.found("wss://b:1", []string{"wss://10.0.0.2:1"}, nil)
+	if got := s.hosts[shared]; got != "wss://a:1" || s.outcomes[shared].node != "A" {
+		t.Errorf("it is of %q, and led to %q", got, s.outcomes[shared].node)
+	}
+	s.found("wss://a:1", nil, nil)
+	if got, ok := s.hosts[shared]; ok || len(s.outcomes) > 0 {
+		t.Errorf("it is of %q, and led to %v", got, s.outcomes)
+	}
+}
+
+// TestUnusedOfTwoLinks checks that gossip moves to another link to the node when an
+// unused link is given up.
+func TestUnusedOfTwoLinks(t *testing.T) {
+	c := newTestCluster(t)
+	c.machine = gossip.New(0, gossip.Config{ID: c.Self.ID, Rand: rand.New(rand.NewPCG(1, 1))})
+	m := c.Member("zz")
+	first, second := &fakeSession{Link: Link{Cluster: c, member: m, gossiped: true, number: 1}}, &fakeSession{Link: Link{Cluster: c, member: m, gossiped: true, number: 2}}
+	for _, s := range []*fakeSession{first, second} {
+		s.Peer = rpc.New(nil, "", nil, rpcerr.EndedWire)
+	}
+	first.End, second.End = first, second
+	m.sessions = []*Link{&first.Link, &second.Link}
+	m.chooseBest(c.Self.ID)
+	m.linked = m.Best.Load()
+	c.machine.Up(0, m.ID, false)
+	c.unused(m.ID, new(effects))
+	if m.Best.Load() != &first.Link || m.linked != &first.Link || !second.given {
+		t.Errorf("gossip goes over link %d, calls over %d", m.linked.number, m.Best.Load().number)
+	}
+}
+
+// TestJoinedIsAccepted checks that a link is accepted before other goroutines can see it.
+// If a link were given up before that, it would stay for ever.
+func TestJoinedIsAccepted(t *testing.T) {
+	c := newTestCluster(t)
+	m := c.Member("A")
+	m.process = 1
+	old := &fakeSession{Link: Link{Cluster: c, member: m}}
+	old.End = old
+	m.sessions = []*Link{&old.Link}
+	s := &fakeSession{Link: Link{Cluster: c, Dialed: true}}
+	s.End = s
+	s.Peer = rpc.New(nil, "", nil, rpcerr.EndedWire)
+	old.mu.Lock() // join has to end old, and waits for this lock
+	joined := make(chan *rpcerr.Error)
+	go func() { joined <- c.Join(&s.Link, &wire.Hello{Node: "A", Incarnation: 2}) }()
+	for m.Best.Load() != &s.Link {
+		runtime.Gosched()
+	}
+	c.mu.Lock() // join has released it
+	if !s.Peer.Accepted() {
+		t.Error("the link is used, and can't be given up")
+	}
+	c.mu.Unlock()
+	old.mu.Unlock()
+	if err := <-joined; err != nil {
+		t.Error(err)
+	}
+}
+
+// fakeSession is a link whose abort blocks while mu is held.
+type fakeSession struct {
+	Link
+	mu sync.Mutex
+}
+
+func (s *fakeSession) Abort(error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+}
+
+func (*fakeSession) Retire(wire.GoawayReason, string) {}
+
+func (*fakeSession) CloseIfIdle() {}
+
+func (*fakeSession) PendingCalls() int { return 0 }

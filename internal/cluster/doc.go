@@ -1,0 +1,2 @@
+// Package cluster maintains the member list and the links to other nodes.
+package cluster

@@ -1,0 +1,189 @@
+package cluster
+
+import (
+	"log/slog"
+	"strings"
+
+	"github.com/mpreg/mpreg/internal/gossip"
+	"github.com/mpreg/mpreg/internal/wire"
+)
+
+// event handles a change of a node that the machine reports. It adds the node's functions
+// to the routes or removes them, logs the change, and tells the watchers. mu is held.
+func (c *Cluster) event(e gossip.Event, t *effects) {
+	if e.ID == c.Self.ID {
+		return
+	}
+	m := c.Member(e.ID)
+	if e.Kind == gossip.Forgotten {
+		c.removeRoutes(m)
+		c.unpublish(m)
+		m.Known = false
+		if len(m.sessions) == 0 {
+			delete(c.members, m.ID)
+		}
+		return
+	}
+	now, ok := c.machine.Member(e.ID)
+	if !ok {
+		return
+	}
+	m.name, m.urls = now.Name, now.URLs
+	m.SetName(m.name)
+	live := now.State == gossip.Alive || now.State == gossip.Suspect
+	if live && now.BodyVersion == 0 {
+		return // for calls and watchers, a node joins when its catalog is known
+	}
+	if live && (!m.Known || m.state != gossip.Alive && m.state != gossip.Suspect) {
+		e.Kind = gossip.Joined
+	}
+	m.Known, m.state = true, now.State
+	if live && (e.BodyChanged || e.Kind == gossip.Joined) {
+		if e.Kind == gossip.Joined {
+			e.Deltas = nil // this node has no catalog to which it could apply them
+		}
+		c.load(m, now.Parts, e.Deltas)
+	}
+	c.addRoutes(m)
+	if e.Kind == gossip.Died {
+		t.died = append(t.died, m.ID)
+		for _, s := range m.sessions {
+			if s.silent {
+				t.ended = append(t.ended, s)
+			}
+		}
+	}
+	if e.Kind == gossip.Departed {
+		t.left = append(t.left, m.ID)
+	}
+	c.logEvent(e, m)
+	c.publish(e.Kind, m)
+}
+
+// addRoutes adds the functions of m to the routes. If m is dead or has left, it removes
+// them instead. mu is held.
+func (c *Cluster) addRoutes(m *Member) {
+	m.Suspect.Store(m.state == gossip.Suspect)
+	if m.state != gossip.Alive && m.state != gossip.Suspect {
+		c.removeRoutes(m)
+		m.Offers = memberOffers{}
+		return
+	}
+	if !m.routed {
+		c.Routes.Replace(&m.Node, m.Run, nil, m.Offers.all())
+		m.routed = true
+	}
+}
+
+// removeRoutes removes the functions of m from the routes. mu is held.
+func (c *Cluster) removeRoutes(m *Member) {
+	if m.routed {
+		c.Routes.Replace(&m.Node, m.Run, m.Offers.all(), nil)
+		m.routed = false
+	}
+}
+
+// load updates the catalog of m, and the routes if they have it. If there are deltas,
+// they are the changes since the catalog that m has. Otherwise parts has the whole
+// catalog, followed by changes of it. mu is held.
+func (c *Cluster) load(m *Member, parts, deltas []string) {
+	from := deltas
+	var next *wire.Catalog
+	if len(deltas) == 0 && len(parts) > 0 {
+		catalog, err := wire.DecodeCatalogText(parts[0])
+		if err != nil {
+			c.unreadable(m, err)
+			return
+		}
+		next, from = catalog, parts[1:]
+	}
+	// All changes are decoded before the first is applied. Otherwise, after an error, the
+	// routes could have functions that the catalog lacks, and these would never be
+	// removed.
+	changes := make([]*wire.Delta, len(from))
+	for i, text := range from {
+		d, err := wire.DecodeDelta(text)
+		if err != nil {
+			c.unreadable(m, err)
+			return
+		}
+		changes[i] = d
+	}
+	if next == nil {
+		for _, d := range changes {
+			before := m.Offers.known() // the routes need no more than the resources, unless these change
+			if d.SetsResources {
+				before = m.Offers.all()
+			}
+			if m.routed {
+				c.Routes.Apply(&m.Node, m.Run, before, d)
+			}
+			m.Offers.apply(d)
+		}
+		return
+	}
+	if len(changes) > 0 {
+		next = next.Apply(wire.Merge(changes))
+	}
+	if m.routed {
+		c.Routes.Replace(&m.Node, m.Run, m.Offers.all(), next)
+	}
+	m.Offers = memberOffers{Catalog: next}
+}
+
+// unreadable logs that the catalog of m can't be decoded, which no node of this version
+// causes. m keeps its earlier catalog, which is better than none. mu is held.
+func (c *Cluster) unreadable(m *Member, err error) {
+	if c.Self.Logged.First("unreadable catalog " + m.ID) {
+		name, id := m.name, m.ID
+		c.say(func() {
+			c.Self.Log.Warn("the list of a node's functions can't be read: its earlier list is used", "peer_name", name, "peer_id", id, "err", err)
+		})
+	}
+}
+
+// logEvent logs a change of m. mu is held.
+func (c *Cluster) logEvent(e gossip.Event, m *Member) {
+	level, text := slog.LevelInfo, ""
+	switch e.Kind {
+	case gossip.Joined:
+		text = "node joined"
+	case gossip.Suspected:
+		text = "node suspected: it is avoided"
+	case gossip.Recovered:
+		text = "node recovered"
+	case gossip.Departed:
+		text = "node left"
+	case gossip.Died:
+		level, text = slog.LevelWarn, "node died"
+	default:
+		return
+	}
+	name, id, urls := m.name, m.ID, strings.Join(m.urls, ",")
+	namesake := e.Kind == gossip.Joined && c.namesake(m)
+	c.say(func() {
+		if c.Self.Draining() {
+			level = slog.LevelDebug // a node that drains loses sight of the others: that is no news
+		}
+		c.Self.Log.Log(c.Self.Base, level, text, "peer_name", name, "peer_id", id, "url", urls)
+		if namesake {
+			c.Self.Log.Warn("two nodes have the same name: OnNode with this name calls the one that was started last", "peer_name", name, "peer_id", id)
+		}
+	})
+}
+
+// note logs something rare that the machine reports: each kind once an hour for a node.
+// mu is held.
+func (c *Cluster) note(n gossip.Note) {
+	if c.Self.Logged.First("gossip " + n.Kind.String() + " " + n.ID) {
+		c.say(func() { c.Self.Log.Warn(notes[n.Kind], "peer_id", n.ID, "reported_by", n.From) })
+	}
+}
+
+// notes are the texts of these log lines.
+var notes = map[gossip.NoteKind]string{
+	gossip.ForeignClaim:   "another process uses this node's id, or has used it: this node contradicts what it says",
+	gossip.TooManyMembers: "the cluster has more nodes than this one can keep track of: it ignores the rest",
+	gossip.Malformed:      "gossip that contradicts itself is ignored",
+	gossip.Exhausted:      "this node can't contradict what other nodes say of it any more: restart it",
+}

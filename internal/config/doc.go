@@ -1,0 +1,2 @@
+// Package config loads, validates and completes a node's settings.
+package config

@@ -1,0 +1,2 @@
+// Package coordinator executes the call graph of a request.
+package coordinator

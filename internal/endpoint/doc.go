@@ -1,0 +1,2 @@
+// Package endpoint parses and checks node URLs and web origins.
+package endpoint

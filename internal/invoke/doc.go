@@ -1,0 +1,2 @@
+// Package invoke holds the state of one call and invokes its function.
+package invoke

@@ -1,0 +1,43 @@
+package logging
+
+import (
+	"fmt"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+// TestLogOnce checks that failures that strangers cause keep no other failure out of the
+// log, and that one further line shows that there are more texts than logOnce remembers.
+func TestLogOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var s Throttle
+		hour := func() (lines int) {
+			for i := range 2 * maxLogged {
+				for range 2 {
+					if s.OnceOf(fmt.Sprint("stranger ", i)) {
+						lines++
+					}
+				}
+				<-time.After(time.Millisecond)
+			}
+			return lines
+		}
+		if n := hour(); n != maxLogged+1 {
+			t.Errorf("%d lines about strangers, want %d and one for all others", n, maxLogged)
+		}
+		if !s.First("ours") || s.First("ours") {
+			t.Error("a text of the node is not logged exactly once")
+		}
+		if s.OnceOf("ours") || s.First("stranger 0") {
+			t.Error("a text that was logged as one kind is logged again as the other")
+		}
+		<-time.After(logAgain + time.Second)
+		if n := hour(); n != maxLogged+1 {
+			t.Errorf("an hour later there are %d lines about strangers", n)
+		}
+		if !s.First("ours") {
+			t.Error("a text of the node is not logged again after an hour")
+		}
+	})
+}

@@ -1,0 +1,2 @@
+// Package nodestate holds a node's identity, settings and lifecycle state.
+package nodestate

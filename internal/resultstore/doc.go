@@ -1,0 +1,2 @@
+// Package resultstore keeps intermediate results for commands on other nodes.
+package resultstore

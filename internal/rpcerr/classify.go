@@ -1,0 +1,160 @@
+package rpcerr
+
+import (
+	"errors"
+	"slices"
+
+	"github.com/mpreg/mpreg/internal/link"
+	"github.com/mpreg/mpreg/internal/wire"
+)
+
+// ErrStreamAgain is what an interceptor gets that repeats a stream which has ended well.
+var ErrStreamAgain error = New(Internal, ExecutedYes, "an interceptor sends a stream again of which items have come")
+
+// These are names of details of an [Error], besides those of package wire.
+const (
+	DetailLostResult  = "lost_result"  // the name of the command whose result is needed, but held by no node any more
+	DetailIdempotent  = "idempotent"   // false if the worker that ran the call had not declared its function idempotent, though other workers had
+	detailRetryBudget = "retry_budget" // "exhausted" if a call was not tried again because the budget was spent
+	DetailAttempts    = "attempts"     // how often a client has sent the request
+	DetailCluster     = "cluster"      // the cluster id of the node that refuses a link
+	DetailReason      = "reason"       // reasonSelf, or absent
+	ReasonSelf        = "self"         // a link leads from a node to itself
+)
+
+// LimitLargeFrames is the value of the detail "limit" for the large messages that arrive
+// on a link at the same time.
+const LimitLargeFrames = "large_frames"
+
+// DrainedReason is the reason in the close frame of a node that has answered all requests
+// of a link. So a client knows that the node never began a request that it still waits
+// for.
+const DrainedReason = "drained"
+
+// AfterAttempt returns failure, the error of an attempt that followed one with the error
+// before. If the function may have run in the earlier attempt, the returned error says
+// that it may have run.
+func AfterAttempt(before, failure error) error {
+	if before == nil || From(before).Executed == ExecutedNo {
+		return failure
+	}
+	e := From(failure)
+	if e.Executed != ExecutedNo {
+		return failure
+	}
+	return e.WithExecuted(ExecutedMaybe)
+}
+
+// MayHaveRun reports whether a function may have run in an attempt that ended with err.
+func MayHaveRun(err error) bool { return err != nil && From(err).Executed != ExecutedNo }
+
+// AtLeastExecuted returns e, the final error of a command. said is Executed of an earlier
+// attempt: if the function may have run then, the returned error does not deny it. An
+// error that names a command is about another one, whose result was to be made again, and
+// is returned as it is.
+func AtLeastExecuted(e *Error, said Executed) *Error {
+	if e.Command != "" || e.Executed != ExecutedNo || said == ExecutedNo {
+		return e
+	}
+	return e.WithExecuted(said)
+}
+
+// Retryable reports whether a failed call did not start, and may start at another node.
+func Retryable(err error) bool {
+	e := From(err)
+	if e.Executed != ExecutedNo {
+		return false
+	}
+	switch e.Code {
+	case Unavailable, NotFound:
+		return true
+	case ResourceExhausted:
+		limit, _ := e.Details[wire.DetailLimit].(string)
+		return LoadLimit(limit)
+	default:
+		return false
+	}
+}
+
+// LoadLimit reports whether a limit is one that is hit because much is going on at a node.
+func LoadLimit(limit string) bool {
+	return slices.Contains([]string{"in_flight", "in_flight_per_link", "in_flight_bytes", "max_concurrent", "calls_per_link", LimitLargeFrames}, limit)
+}
+
+// IsLost reports whether a call may have run, on a node that is gone.
+func IsLost(err error) bool {
+	e := From(err)
+	return e.Code == Unavailable && e.Executed == ExecutedMaybe
+}
+
+// NotStarted is elsewhere for a call that ended with err, or with the response r.
+func NotStarted(r *wire.Response, err error) bool {
+	if err != nil {
+		return Retryable(err)
+	}
+	return r.Error != nil && Retryable(FromWire(r.Error))
+}
+
+// LostError returns the error of the calls that waited on a lost link. cause is why the
+// link ended.
+func LostError(cause error) *Error {
+	if closed, ok := errors.AsType[*link.CloseError](cause); ok && closed.Code == link.StatusGoingAway && closed.Reason == DrainedReason {
+		// The node closed the link behind its last answer: it never began the other
+		// requests.
+		return New(Unavailable, ExecutedNo, "the node stopped before it took the request: %w", cause)
+	}
+	return New(Unavailable, ExecutedMaybe, "the link was lost before the answer came: %w", cause)
+}
+
+// LimitError returns an error that names the limit that was reached, and its value.
+func LimitError(limit string, most int64, executed Executed, format string, args ...any) *Error {
+	e := New(ResourceExhausted, executed, format, args...)
+	e.Details = map[string]any{wire.DetailLimit: limit, wire.DetailMax: most}
+	return e
+}
+
+// InFlightError returns the error of a request or call that is refused because there are
+// too many. what says of what, such as "requests are running on this node".
+func InFlightError(limit string, most int64, what string) *Error {
+	return LimitError(limit, most, ExecutedNo, "%d %s already, which is the limit: try again later", most, what)
+}
+
+var ErrExpired = errors.New("the token has expired")
+
+// MaxHeld bounds the results that a node holds for one request until it has answered the
+// request. All of them together may be this many times as large as the largest message.
+const MaxHeld = 4
+
+// TooMuchHeld returns the error of a request whose results, or of a command whose inputs, are larger
+// than most together, in bytes.
+func TooMuchHeld(what string, most int64) *Error {
+	return LimitError("result_bytes", most, ExecutedNo,
+		"%s have more than %d bytes, which is %d times Config.MaxMessageBytes: raise that, or ask for less at a time", what, most, MaxHeld)
+}
+
+// ClientBudgetExhausted returns the error of a request that a client does not send again because
+// its retry budget is spent.
+func ClientBudgetExhausted(failure *Error) *Error {
+	e := failure.WithDetail(detailRetryBudget, "exhausted")
+	e.Message += "; it was not tried again, because the client's retry budget is exhausted: too many calls fail"
+	return e
+}
+
+// NodeBudgetExhausted returns the error of a call that a node does not try elsewhere because the
+// node's retry budget is spent.
+func NodeBudgetExhausted(e *Error) *Error {
+	c := e.WithDetail(detailRetryBudget, "exhausted")
+	c.Message += "; it was not tried elsewhere, because the retry budget is exhausted: too many calls fail"
+	return c
+}
+
+// RefusalKey returns the key under which the refusal of a link is logged, whichever end
+// refuses. Refusals with the same key are logged once an hour.
+func RefusalKey(e *Error, cluster string) string {
+	if e.Code == WrongCluster {
+		return "foreign cluster " + cluster
+	}
+	return e.Code.String() + e.Message
+}
+
+var ErrNotServing = New(Unavailable, ExecutedNo, "the node does not serve yet")

@@ -1,0 +1,2 @@
+// Package rpcerr is the engine's error type, and classifies failures for retries.
+package rpcerr

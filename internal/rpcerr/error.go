@@ -1,0 +1,317 @@
+package rpcerr
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"strings"
+
+	"github.com/mpreg/mpreg/internal/wire"
+)
+
+// Code is documented at mpreg.Code.
+type Code int
+
+// These have the values of the constants of package mpreg.
+const (
+	NotFound          Code = 1001
+	Internal          Code = 1002
+	Failed            Code = 1003
+	InvalidRequest    Code = 1004
+	WrongCluster      Code = 1005
+	InvalidArgument   Code = 1006
+	DeadlineExceeded  Code = 1007
+	Canceled          Code = 1008
+	Unauthenticated   Code = 1009
+	PermissionDenied  Code = 1010
+	ResourceExhausted Code = 1011
+	Unavailable       Code = 1012
+)
+
+var CodeNames = map[Code]string{
+	NotFound: "not_found", Internal: "internal", Failed: "failed", InvalidRequest: "invalid_request",
+	WrongCluster: "wrong_cluster", InvalidArgument: "invalid_argument", DeadlineExceeded: "deadline_exceeded",
+	Canceled: "canceled", Unauthenticated: "unauthenticated", PermissionDenied: "permission_denied",
+	ResourceExhausted: "resource_exhausted", Unavailable: "unavailable",
+}
+
+// String is documented at mpreg.Code.String.
+func (c Code) String() string {
+	if name, ok := CodeNames[c]; ok {
+		return name
+	}
+	return fmt.Sprintf("code %d", int(c))
+}
+
+// Error is documented at mpreg.Code.Error.
+func (c Code) Error() string { return "mpreg: " + c.String() }
+
+// Executed is documented at mpreg.Executed.
+type Executed uint8
+
+// These have the values of the constants of package mpreg.
+const (
+	ExecutedMaybe Executed = iota
+	ExecutedNo
+	ExecutedYes
+)
+
+// String is documented at mpreg.Executed.String.
+func (e Executed) String() string {
+	switch e {
+	case ExecutedNo:
+		return "no"
+	case ExecutedYes:
+		return "yes"
+	default:
+		return "maybe"
+	}
+}
+
+func parseExecuted(s any) Executed {
+	switch s {
+	case "no":
+		return ExecutedNo
+	case "yes":
+		return ExecutedYes
+	default:
+		return ExecutedMaybe
+	}
+}
+
+// Error is documented at mpreg.Error.
+type Error struct {
+	Code     Code
+	Message  string
+	Command  string
+	Function string
+	Node     string
+	Executed Executed
+	Details  map[string]any
+	Cause    error
+}
+
+// Errorf is documented at mpreg.Errorf.
+func Errorf(code Code, format string, args ...any) *Error {
+	err := fmt.Errorf(format, args...)
+	cause := errors.Unwrap(err)
+	if _, several := err.(interface{ Unwrap() []error }); several {
+		cause = err
+	}
+	return &Error{Code: code, Message: err.Error(), Cause: cause}
+}
+
+// Error is documented at mpreg.Error.Error.
+func (e *Error) Error() string {
+	var b strings.Builder
+	fmt.Fprintf(&b, "mpreg: %s: %s", e.Code.String(), e.Message)
+	sep := " ("
+	part := func(format string, args ...any) {
+		b.WriteString(sep)
+		fmt.Fprintf(&b, format, args...)
+		sep = ", "
+	}
+	if e.Command != "" && e.Command != e.Function {
+		part("command %q", e.Command)
+	}
+	if e.Function != "" {
+		part("function %q", e.Function)
+	}
+	if e.Node != "" {
+		part("node %q", e.Node)
+	}
+	if hop, ok := e.Details[wire.DetailHop].(int64); ok && hop > 0 {
+		part("hop %d", hop)
+	}
+	switch e.Executed {
+	case ExecutedNo:
+		part("not executed")
+	case ExecutedYes:
+		part("executed")
+	case ExecutedMaybe:
+		if sep != " (" {
+			part("may have been executed")
+		}
+	}
+	if sep != " (" {
+		b.WriteString(")")
+	}
+	return b.String()
+}
+
+// Is is documented at mpreg.Error.Is.
+func (e *Error) Is(target error) bool {
+	switch target {
+	case context.DeadlineExceeded:
+		return e.Code == DeadlineExceeded
+	case context.Canceled:
+		return e.Code == Canceled
+	}
+	code, ok := target.(Code)
+	if _, wraps := target.(interface{ Unwrap() error }); !ok && !wraps && Public.Bare(target) {
+		code, ok = Public.FindCode(target)
+	}
+	return ok && code == e.Code
+}
+
+// Unwrap is documented at mpreg.Error.Unwrap.
+func (e *Error) Unwrap() error { return e.Cause }
+
+// ErrClosed is documented at mpreg.ErrClosed.
+var ErrClosed = errors.New("mpreg: client is closed")
+
+// New is like Errorf, for errors that mpreg itself makes: they say from the start
+// whether the function may have run.
+func New(code Code, executed Executed, format string, args ...any) *Error {
+	e := Errorf(code, format, args...)
+	e.Executed = executed
+	return e
+}
+
+// ContextError returns the Error for err, the error of a context that has ended.
+func ContextError(err error, executed Executed) *Error {
+	code, message := Canceled, "the caller gave up"
+	if errors.Is(err, context.DeadlineExceeded) {
+		code, message = DeadlineExceeded, "the deadline passed before the call ended"
+	}
+	return &Error{Code: code, Message: message, Executed: executed, Cause: err}
+}
+
+// CancelCause is the cause of a context that mpreg itself has ended. It tells such a cause
+// from one that an application has set, which may be the Error of another call.
+type CancelCause struct{ Err *Error }
+
+func (r *CancelCause) Error() string { return r.Err.Error() }
+
+func (r *CancelCause) Unwrap() error { return r.Err }
+
+// FromContext returns the Error for a context that has ended. If mpreg ended it, the Error
+// has the reason; otherwise it is that of contextError.
+func FromContext(ctx context.Context, executed Executed) *Error {
+	if reason, ok := errors.AsType[*CancelCause](context.Cause(ctx)); ok {
+		c := *reason.Err
+		c.Executed = executed
+		return &c
+	}
+	return ContextError(ctx.Err(), executed)
+}
+
+// From returns the *Error that err is or wraps. Any other err becomes one with the
+// code Internal.
+func From(err error) *Error {
+	if e, ok := Find(err); ok {
+		return e
+	}
+	if w, ok := errors.AsType[*wire.Error](err); ok {
+		return FromWire(w)
+	}
+	return &Error{Code: Internal, Message: err.Error(), Cause: err}
+}
+
+// At returns a copy of e in which the command, function and node are filled in, unless e
+// has them already.
+func (e *Error) At(command, function, node string) *Error {
+	c := *e
+	if c.Command == "" {
+		c.Command = command
+	}
+	if c.Function == "" {
+		c.Function = function
+	}
+	if c.Node == "" {
+		c.Node = node
+	}
+	return &c
+}
+
+// WithHop returns e with the number of nodes that had passed the command on, unless e has
+// it already.
+func (e *Error) WithHop(n int) *Error {
+	if n == 0 || e.Details[wire.DetailHop] != nil {
+		return e
+	}
+	return e.WithDetail(wire.DetailHop, int64(n))
+}
+
+// WithExecuted returns a copy of e with another Executed. It does not change e, which calls may
+// share.
+func (e *Error) WithExecuted(executed Executed) *Error {
+	c := *e
+	c.Executed = executed
+	return &c
+}
+
+// WithDetail returns a copy of e with one more detail. It does not change e, which calls may
+// share.
+func (e *Error) WithDetail(key string, value any) *Error {
+	c := *e
+	c.Details = maps.Clone(e.Details)
+	if c.Details == nil {
+		c.Details = make(map[string]any, 1)
+	}
+	c.Details[key] = value
+	return &c
+}
+
+// PlaceDetails are the details of a wire.Error that are fields of an Error.
+var PlaceDetails = []string{wire.DetailCommand, wire.DetailFunction, wire.DetailNode, wire.DetailExecuted}
+
+// ToWire returns e in the form in which it is sent.
+func (e *Error) ToWire() *wire.Error {
+	w := &wire.Error{Code: wire.Code(e.Code), Message: e.Message, Details: maps.Clone(e.Details), Cause: e.Cause}
+	if w.Details == nil {
+		w.Details = make(map[string]any, len(PlaceDetails))
+	}
+	for i, value := range []string{e.Command, e.Function, e.Node} {
+		if value != "" {
+			w.Details[PlaceDetails[i]] = value
+		}
+	}
+	w.Details[wire.DetailExecuted] = e.Executed.String()
+	return w
+}
+
+// CodeOf returns the code of an error that came. A code that an int of this machine can't hold is
+// [Failed].
+func CodeOf(w *wire.Error) Code {
+	if code := Code(w.Code); wire.Code(code) == w.Code {
+		return code
+	}
+	return Failed
+}
+
+// FromPeer turns a *wire.Error, which package rpc returns, into an *Error.
+func FromPeer(err error) error {
+	if w, ok := err.(*wire.Error); ok { //nolint:errorlint // a wrapped wire.Error is only a cause
+		return FromWire(w)
+	}
+	return err
+}
+
+// EndedWire is endError in the form that package rpc needs.
+func EndedWire(ctx context.Context, executed string) *wire.Error {
+	return FromContext(ctx, parseExecuted(executed)).ToWire()
+}
+
+// FromWire turns an error that came from another node or client into an Error.
+func FromWire(w *wire.Error) *Error {
+	e := Decode(w)
+	return &e
+}
+
+// Decode is FromWire without the allocation.
+func Decode(w *wire.Error) Error {
+	e := Error{Code: CodeOf(w), Message: w.Message, Details: maps.Clone(w.Details), Cause: w.Cause}
+	e.Command, _ = e.Details[wire.DetailCommand].(string)
+	e.Function, _ = e.Details[wire.DetailFunction].(string)
+	e.Node, _ = e.Details[wire.DetailNode].(string)
+	e.Executed = parseExecuted(e.Details[wire.DetailExecuted])
+	for _, key := range PlaceDetails {
+		delete(e.Details, key)
+	}
+	if len(e.Details) == 0 {
+		e.Details = nil
+	}
+	return e
+}

@@ -1,0 +1,2 @@
+// Package supervisor starts worker processes and authenticates them.
+package supervisor

@@ -1,0 +1,2 @@
+// Package tracing propagates W3C trace context.
+package tracing

@@ -1,0 +1,2 @@
+// Package worker runs functions in external worker processes.
+package worker
