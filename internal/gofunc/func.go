@@ -16,18 +16,19 @@ import (
 // Func is a Go function whose type was checked once. It can be called with encoded
 // arguments any number of times, concurrently.
 type Func struct {
-	fn       reflect.Value
-	params   []reflect.Type // without the context; the last is []T of a variadic T
-	result   reflect.Type   // nil: no result; of a stream: the type of its items
-	lossless bool           // results arrive as they are; see lossless
-	kwargs   reflect.Type   // the map type that takes all keywords
-	stream   bool           // it returns an iteration
-	context  bool
-	failing  bool // its last result is an error
-	variadic bool
-	keywords *keywordParam // nil: takes none
-	checks   []check       // per parameter; nil: nothing to validate
-	frames   sync.Pool     // of *frame
+	fn         reflect.Value
+	params     []reflect.Type // without the context; the last is []T of a variadic T
+	result     reflect.Type   // nil: no result; of a stream: the type of its items
+	lossless   bool           // results arrive as they are; see lossless
+	kwargs     reflect.Type   // the map type that takes all keywords
+	stream     bool           // it returns an iteration
+	context    bool
+	failing    bool // its last result is an error
+	variadic   bool
+	takesValue bool          // a parameter contains a codec.Value
+	keywords   *keywordParam // nil: takes none
+	checks     []check       // per parameter; nil: nothing to validate
+	frames     sync.Pool     // of *frame
 
 	direct func(argument any) reflect.Value // calls fn with what argument points to; nil: reflect does
 }
@@ -55,13 +56,27 @@ func Direct[A, R any](f *Func, fn func(A) R) {
 	}
 }
 
-// Keeps reports whether the function gets something that it may keep after its end: its context; the
-// memory of its encoded arguments. Arguments that are decoded have memory of their own.
-func (f *Func) Keeps() (context, arguments bool) {
-	for _, p := range f.params {
-		arguments = arguments || p == valueType || p.Kind() == reflect.Slice && p.Elem() == valueType
+// Keeps reports what the function can retain after it returns: its context, and the memory of its
+// encoded arguments. Only a [codec.Value] can share that memory; other types are decoded into their own.
+func (f *Func) Keeps() (context, arguments bool) { return f.context, f.takesValue }
+
+// containsValue reports whether t has a [codec.Value] at any depth.
+func containsValue(t reflect.Type, seen map[reflect.Type]bool) bool {
+	if t == valueType || seen[t] {
+		return t == valueType
 	}
-	return f.context, arguments
+	seen[t] = true
+	switch t.Kind() {
+	case reflect.Pointer, reflect.Slice, reflect.Array, reflect.Map:
+		return containsValue(t.Elem(), seen)
+	case reflect.Struct:
+		for field := range t.Fields() {
+			if containsValue(field.Type, seen) {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 // Streams reports whether the function returns a stream.
@@ -96,6 +111,7 @@ func (f *Func) compile(fn any) error {
 			return fmt.Errorf("parameter %d of %s: %w", i, t, err)
 		}
 		f.params = append(f.params, in)
+		f.takesValue = f.takesValue || containsValue(in, map[reflect.Type]bool{})
 	}
 	if err := f.compileResults(t); err != nil {
 		return err

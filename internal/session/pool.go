@@ -49,7 +49,7 @@ func (r *pendingRequest) recycle() {
 		seen = coordinator.Retained{} // only other nodes have seen it
 	}
 	r.buffer, r.result = clipped(r.buffer), clipped(r.result)
-	if r.scope.Live.Store(nil); seen.Context || !r.Reset() {
+	if r.scope.Live.Store(nil); seen.Context || r.delegated || !r.Reset() {
 		r.contextMemory = nil
 	}
 	if seen.Call || len(r.message) > keptBuffer || r.exec != nil && len(r.exec.Only.Value.Bytes()) > keptBuffer {

@@ -99,11 +99,12 @@ type requestState struct {
 	by      *nodestate.Principal // of the other end when the request came
 	hops    int                  // how many nodes have passed the request on
 
-	exec     *coordinator.Execution
-	flow     *sendWindow // items and events before the answer; nil if the request asks for neither
-	answered atomic.Bool
-	aside    bool         // the reader of the link runs it
-	passed   atomic.Int32 // notPassed, or how far it is
+	exec      *coordinator.Execution
+	flow      *sendWindow // items and events before the answer; nil if the request asks for neither
+	answered  atomic.Bool
+	delegated bool         // a worker's nested call: its parent may cancel the context at any time, so that is not reused
+	aside     bool         // the reader of the link runs it
+	passed    atomic.Int32 // notPassed, or how far it is
 }
 
 // begin admits a request and hands it to a goroutine that decodes it, so that the read loop
