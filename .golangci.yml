@@ -118,8 +118,8 @@ linters:
               desc: "link may import wire and codec only"
         dotenv:
           list-mode: lax
-          files: ["${config-path}/internal/dotenv/*.go"]
-          allow: [github.com/mpreg/mpreg/internal/dotenv, github.com/mpreg/mpreg/internal/textfile]
+          files: ["${config-path}/internal/config/dotenv/*.go"]
+          allow: [github.com/mpreg/mpreg/internal/config/dotenv, github.com/mpreg/mpreg/internal/textfile]
           deny:
             - pkg: github.com/mpreg/mpreg
               desc: "dotenv reads text, and knows nothing of nodes"
@@ -127,11 +127,11 @@ linters:
               desc: "dotenv does no I/O"
         lease:
           list-mode: lax
-          files: ["${config-path}/internal/lease/*.go"]
+          files: ["${config-path}/internal/resultstore/lease/*.go"]
           allow:
             - github.com/mpreg/mpreg/codec
             - github.com/mpreg/mpreg/internal/wire
-            - github.com/mpreg/mpreg/internal/lease
+            - github.com/mpreg/mpreg/internal/resultstore/lease
           deny:
             - pkg: github.com/mpreg/mpreg
               desc: "lease may import wire and codec only"

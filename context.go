@@ -5,8 +5,7 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/mpreg/mpreg/internal/invoke"
-	"github.com/mpreg/mpreg/internal/wire"
+	"github.com/mpreg/mpreg/internal/engine"
 )
 
 // Info describes a call to the function that runs for it; see [InfoFromContext].
@@ -26,20 +25,20 @@ type Info struct {
 // InfoFromContext returns what a function may know about the call that it serves. ctx is
 // the context that the function was given. Outside of a call the Info is zero.
 func InfoFromContext(ctx context.Context) Info {
-	s := invoke.ScopeOf(ctx)
-	if s == nil {
+	s, ok := engine.InfoFromContext(ctx)
+	if !ok {
 		return Info{}
 	}
 	traceparent, _ := TraceFromContext(ctx)
 	identity := *s.Origin.Identity
 	identity.Claims = maps.Clone(identity.Claims) // later calls have the same
 	return Info{
-		Request:  (&wire.Request{U: s.U, ID: s.ID}).Key(),
-		Command:  s.Named,
-		Function: s.Calls,
+		Request:  s.Request,
+		Command:  s.Command,
+		Function: s.Function,
 		Locs:     slices.Clone(s.Locs), // later calls have the same
-		Node:     s.Self.Name(),
-		NodeID:   s.Self.ID,
+		Node:     s.Node.Name(),
+		NodeID:   s.Node.ID,
 		Peer:     s.Origin.Peer,
 		Identity: Identity(identity),
 		Headers:  s.Headers,
@@ -53,9 +52,9 @@ func InfoFromContext(ctx context.Context) Info {
 // node's [WithCodec] says. The client is never nil; outside of a function its calls fail
 // with [Unavailable].
 func FromContext(ctx context.Context) *Client {
-	s := invoke.ScopeOf(ctx)
-	if s == nil {
+	caller := engine.NestedCaller(ctx)
+	if caller == nil {
 		return newClient(failedTransport{errNowhere}, nil, callOptions{})
 	}
-	return newClient(s.Self.ClientOf(ctx), nil, callOptions{})
+	return newClient(localTransport{caller}, nil, callOptions{})
 }

@@ -3,7 +3,6 @@ package mpreg
 import (
 	"context"
 	"crypto/tls"
-	"errors"
 	"log/slog"
 	"maps"
 	"net"
@@ -13,6 +12,7 @@ import (
 	"github.com/mpreg/mpreg/codec"
 	"github.com/mpreg/mpreg/internal/clientconn"
 	"github.com/mpreg/mpreg/internal/config"
+	"github.com/mpreg/mpreg/internal/hook"
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
@@ -116,9 +116,9 @@ func (f commonOption) applyServer(o *serverSettings) { f(&o.node.CommonOptions) 
 
 func (f commonOption) applyClient(o *clientOptions) { f(&o.CommonOptions) }
 
-type serverOption func(*config.ServerOptions)
+type serverOption func(*serverSettings)
 
-func (f serverOption) applyServer(o *serverSettings) { f(&o.node) }
+func (f serverOption) applyServer(o *serverSettings) { f(o) }
 
 type clientOption func(*clientOptions)
 
@@ -141,14 +141,7 @@ func WithLogger(l *slog.Logger) Option {
 // must have a certificate for a node, unless that is mounted. Clients, and nodes that dial
 // their peers, use it for wss:// URLs. They don't need this option if the system's root
 // certificates are enough.
-func WithTLS(c *tls.Config) Option {
-	return commonOption(func(o *config.CommonOptions) {
-		o.TLS, o.AsksCertificate = nil, false
-		if c != nil {
-			o.TLS = config.GivenTLS{Config: c}
-		}
-	})
-}
+func WithTLS(c *tls.Config) Option { return commonOption(config.WithTLS(c)) }
 
 // WithCodec sets the codec in which a client sends arguments and asks for results. For a
 // node, it is the codec of the node's own client; see [Server.Client]. Default: JSON.
@@ -184,26 +177,26 @@ func WithDialer(dial DialFunc) Option {
 // WithListener makes the node accept connections from l instead of listening on the host
 // and port of its [Config]. [Server.Serve] closes l.
 func WithListener(l net.Listener) ServerOption {
-	return serverOption(func(o *config.ServerOptions) { o.Listener = l })
+	return serverOption(func(o *serverSettings) { o.node.Listener = l })
 }
 
 // WithMount makes the node part of your own HTTP server. The node does not listen: your
 // server passes requests for the path of url to [Server.ServeHTTP]. Clients and other
 // nodes reach the node at url, such as wss://api.example.com/mpreg.
 func WithMount(url string) ServerOption {
-	return serverOption(func(o *config.ServerOptions) { o.Mounted, o.MountURL = true, url })
+	return serverOption(func(o *serverSettings) { o.node.Mounted, o.node.MountURL = true, url })
 }
 
 // WithAuthenticator sets the function that decides who may connect. Default: every
 // program that can reach the node may.
 func WithAuthenticator(a Authenticator) ServerOption {
-	return serverOption(func(o *config.ServerOptions) { o.Authenticate = importAuthenticator(a) })
+	return serverOption(func(o *serverSettings) { o.node.Authenticate = importAuthenticator(a) })
 }
 
 // WithAuthorizer sets the function that decides which caller may run which function of this
 // node, wherever the call came in. Default: every caller may run every function.
 func WithAuthorizer(a Authorizer) ServerOption {
-	return serverOption(func(o *config.ServerOptions) { o.Authorize = importAuthorizer(a) })
+	return serverOption(func(o *serverSettings) { o.node.Authorize = importAuthorizer(a) })
 }
 
 // WithEntryAuthorizer sets the function that decides about each command that a client or a
@@ -214,20 +207,20 @@ func WithAuthorizer(a Authorizer) ServerOption {
 // Authorizer was told, or to one that has more. If no node offers the function now, it is asked
 // too, with OfferLocs nil, before the call waits or fails.
 func WithEntryAuthorizer(a Authorizer) ServerOption {
-	return serverOption(func(o *config.ServerOptions) { o.AuthorizeIn = importAuthorizer(a) })
+	return serverOption(func(o *serverSettings) { o.node.AuthorizeIn = importAuthorizer(a) })
 }
 
 // WithDrainAuthorizer sets the function that decides which caller may stop this node by a call of
 // mpreg.drain. The node then drains, and [Server.Serve] returns, as if its context had ended. The
 // other authorizers are asked first. Default: no caller may.
 func WithDrainAuthorizer(a Authorizer) ServerOption {
-	return serverOption(func(o *config.ServerOptions) { o.MayDrain = importAuthorizer(a) })
+	return serverOption(func(o *serverSettings) { o.authorizeDrain = importAuthorizer(a) })
 }
 
 // WithObserver adds a function that is told of every request that the node executes or
 // refuses, and of the request's commands. [Server.Observe] does so later.
 func WithObserver(obs Observer) ServerOption {
-	return serverOption(func(o *config.ServerOptions) { o.Observers = append(o.Observers, importObserver(obs)) })
+	return serverOption(func(o *serverSettings) { o.observers = append(o.observers, obs) })
 }
 
 // WithPeers sets a function that returns the URLs of nodes, besides those of [Config].Peers or of
@@ -245,9 +238,7 @@ func WithPeers(f func(context.Context) (urls []string, err error)) Option {
 //
 // A node with a token and without an [Authenticator] lets only programs that show the same
 // token join as nodes. Clients and workers need none.
-func WithToken(token string) Option {
-	return commonOption(func(o *config.CommonOptions) { o.Token, o.Tokens = token, nil })
-}
+func WithToken(token string) Option { return commonOption(config.WithToken(token)) }
 
 // WithMaxMessageBytes sets the size of the largest answer that a client accepts, in bytes
 // after decompression. 0 means the default, 64 MiB; a negative n means no limit. The
@@ -345,8 +336,10 @@ func OnEvent(f func(Event)) CallOption {
 }
 
 type serverSettings struct {
-	node config.ServerOptions
 	middleware
+	node           config.ServerOptions
+	observers      []Observer
+	authorizeDrain hook.Authorizer // for mpreg.drain; nil rejects all callers
 }
 
 // middleware is the application code that wraps calls, on both clients and servers.
@@ -360,28 +353,3 @@ type middlewareOption func(*middleware)
 func (f middlewareOption) applyServer(o *serverSettings) { f(&o.middleware) }
 
 func (f middlewareOption) applyClient(o *clientOptions) { f(&o.middleware) }
-
-// readFiles adds what the files say that the configuration names.
-func (o *serverSettings) readFiles(c *config.Config) error {
-	if files := (TLSFiles{c.TLSCert, c.TLSKey, c.TLSCA, c.TLSClientCA}); files != (TLSFiles{}) {
-		if o.node.TLS != nil {
-			return errors.New("mpreg: the program sets TLS itself, so that the files of " + config.EnvVar("TLSCert") + " and its kin would have no effect")
-		}
-		option, err := TLSFromFiles(files)
-		if err != nil {
-			return err
-		}
-		option.applyServer(o)
-	}
-	if c.TokenFile != "" {
-		if o.node.Token != "" || o.node.Tokens != nil {
-			return errors.New("mpreg: the program sets the token itself, so that the file of " + config.EnvVar("TokenFile") + " would have no effect")
-		}
-		option, err := TokenFromFile(c.TokenFile)
-		if err != nil {
-			return err
-		}
-		option.applyServer(o)
-	}
-	return nil
-}

@@ -12,23 +12,23 @@ const maxIdle = 256
 // that has grown its stack before. The pool has as many goroutines as requests run, and some
 // that are idle. The zero pool is ready.
 type pool struct {
-	Running sync.WaitGroup
+	running sync.WaitGroup
 
 	mu     sync.Mutex
-	idle   []chan task // the goroutine that became idle last is used first: its stack is in the cache
+	idle   []chan Task // the goroutine that became idle last is used first: its stack is in the cache
 	closed bool
 }
 
-// task is what a goroutine of a pool runs.
-type task interface{ Work() }
+// Task is what a goroutine of a pool runs.
+type Task interface{ Work() }
 
-// Do runs t in a goroutine of the pool. It never waits.
-func (w *pool) Do(t task) {
+// do runs t in a goroutine of the pool. It never waits.
+func (w *pool) do(t Task) {
 	w.mu.Lock()
 	n := len(w.idle)
 	if n == 0 {
 		w.mu.Unlock()
-		w.Running.Go(func() { w.work(t) })
+		w.running.Go(func() { w.work(t) })
 		return
 	}
 	tasks := w.idle[n-1]
@@ -40,8 +40,8 @@ func (w *pool) Do(t task) {
 // work is the life of a goroutine of the pool: it runs t and then the tasks that it gets. A
 // task that ends its goroutine ends all of this. That does no harm, because the goroutine
 // is not idle at that time.
-func (w *pool) work(t task) {
-	tasks := make(chan task, 1)
+func (w *pool) work(t Task) {
+	tasks := make(chan Task, 1)
 	for t != nil {
 		t.Work()
 		if !w.idles(tasks) {
@@ -53,7 +53,7 @@ func (w *pool) work(t task) {
 
 // idles makes the goroutine that reads tasks idle, and reports whether it did. It does not if
 // enough others are idle, or if the pool is closed.
-func (w *pool) idles(tasks chan task) bool {
+func (w *pool) idles(tasks chan Task) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.closed || len(w.idle) >= maxIdle {
@@ -63,9 +63,9 @@ func (w *pool) idles(tasks chan task) bool {
 	return true
 }
 
-// Close ends the goroutines that are idle, and lets the others end after their task. The
+// close ends the goroutines that are idle, and lets the others end after their task. The
 // pool gets no more tasks.
-func (w *pool) Close() {
+func (w *pool) close() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.closed = true

@@ -12,7 +12,8 @@ import (
 // less well than on the way to the URLs that it was given.
 func TestLearnedURLs(t *testing.T) {
 	told := []string{"ws://a", "wss://b", "http://c", "ws://user:secret@d", "", "ws://127.0.0.1:7", "wss://localhost:8"}
-	token := Options{CommonOptions: config.CommonOptions{Token: "secret"}}
+	var token Options
+	config.WithToken("secret")(&token.CommonOptions)
 	for _, row := range []struct {
 		given string
 		opts  Options

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/mpreg/mpreg/internal/link"
-	"github.com/mpreg/mpreg/internal/logging"
 	"github.com/mpreg/mpreg/internal/rpc"
 	"github.com/mpreg/mpreg/internal/wire"
 )
@@ -38,7 +37,7 @@ func (cl *clientLink) abandon() {
 }
 
 // gone reports whether leave was called.
-func (cl *clientLink) gone() bool { return logging.IsClosed(cl.leaving) }
+func (cl *clientLink) gone() bool { return isClosed(cl.leaving) }
 
 // Hello implements [rpc.Owner].
 func (cl *clientLink) Hello(*wire.Hello) { cl.Accept() }
@@ -86,3 +85,12 @@ func (cl *clientLink) Idle() {
 
 // Spoke implements [rpc.Owner]: serve looks for silence itself.
 func (cl *clientLink) Spoke() {}
+
+func isClosed(c <-chan struct{}) bool {
+	select {
+	case <-c:
+		return true
+	default:
+		return false
+	}
+}

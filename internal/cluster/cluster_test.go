@@ -1,21 +1,17 @@
 package cluster
 
 import (
-	"log/slog"
 	"math/rand/v2"
 	"runtime"
 	"slices"
 	"sync"
 	"testing"
-	"time"
 
 	"github.com/mpreg/mpreg/internal/config"
 	"github.com/mpreg/mpreg/internal/gossip"
-	"github.com/mpreg/mpreg/internal/invoke"
 	"github.com/mpreg/mpreg/internal/nodestate"
 	"github.com/mpreg/mpreg/internal/registry"
 	"github.com/mpreg/mpreg/internal/resultstore"
-	"github.com/mpreg/mpreg/internal/route"
 	"github.com/mpreg/mpreg/internal/rpc"
 	"github.com/mpreg/mpreg/internal/rpcerr"
 	"github.com/mpreg/mpreg/internal/wire"
@@ -23,10 +19,13 @@ import (
 
 func newTestCluster(t *testing.T) *Cluster {
 	t.Helper()
-	c := new(Cluster)
-	c.Init(&nodestate.State{ID: "self", Started: time.Now(), Config: config.Config{}.WithDefaults(), Log: slog.Default()}, &registry.Local{Registry: new(registry.Registry)}, new(resultstore.Store))
-	c.RunAt = func(*Member) invoke.RunFunc { return nil }
-	c.Routes = route.New(route.Home[invoke.RunFunc]{Node: &c.Self.Local, Clock: c.Self.Clock})
+	cfg, err := config.Resolve(config.Config{}, new(config.ServerOptions))
+	if err != nil {
+		t.Fatal(err)
+	}
+	node := nodestate.New("self")
+	node.Configure(cfg, config.ServerOptions{})
+	c := New(node, registry.NewLocal(new(registry.Registry), &node.Local, nil), new(resultstore.Store))
 	return c
 }
 

@@ -10,7 +10,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/mpreg/mpreg/internal/endpoint"
+	"github.com/mpreg/mpreg/internal/config"
 	"github.com/mpreg/mpreg/internal/gossip"
 	"github.com/mpreg/mpreg/internal/link"
 	"github.com/mpreg/mpreg/internal/rpcerr"
@@ -42,16 +42,18 @@ var ErrSlowDial = rpcerr.New(rpcerr.Unavailable, rpcerr.ExecutedNo, "there is no
 // errNoReply ends a dial to a node that has taken too long to answer.
 var errNoReply = errors.New("the node does not answer")
 
+const reasonSelf = "self"
+
 // errSelf ends a link that leads from a node to itself. Either end may notice it; the
 // other end recognizes the error by its details.
 var errSelf = &rpcerr.Error{
 	Code: rpcerr.InvalidRequest, Message: "the URL leads back to this node", Executed: rpcerr.ExecutedNo,
-	Details: map[string]any{rpcerr.DetailReason: rpcerr.ReasonSelf},
+	Details: map[string]any{rpcerr.DetailReason: reasonSelf},
 }
 
 func IsSelf(err error) bool {
 	e, ok := rpcerr.Find(err)
-	return ok && e.Details[rpcerr.DetailReason] == rpcerr.ReasonSelf
+	return ok && e.Details[rpcerr.DetailReason] == reasonSelf
 }
 
 var (
@@ -222,7 +224,7 @@ func (c *Cluster) reach(d gossip.Dial) error {
 	switch result.Outcome {
 	case gossip.Self:
 		if d.Seed != "" && c.Self.Logged.First("self "+d.Seed) {
-			c.Self.Log.Info("a peer's URL leads to the node itself", "url", endpoint.WithoutQuery(d.Seed, d.Seed))
+			c.Self.Log.Info("a peer's URL leads to the node itself", "url", config.WithoutQuery(d.Seed, d.Seed))
 		}
 	case gossip.Other:
 		err = fmt.Errorf("another node answers at its URL: %s (%s)", s.Peer.Theirs().Name, s.Peer.Theirs().Node)
@@ -300,7 +302,7 @@ var errNoURL = errors.New("the node has no URL")
 // node was, any program may be now.
 func (c *Cluster) logFailure(d gossip.Dial, url string, err error) {
 	_, coded := rpcerr.Find(err)
-	shown, why := endpoint.WithoutQuery(url, url), endpoint.WithoutQuery(err.Error(), url)
+	shown, why := config.WithoutQuery(url, url), config.WithoutQuery(err.Error(), url)
 	switch {
 	case IsSelf(err), c.Self.Draining():
 	case (d.Seed != "" || coded && d.Node != "") && c.Self.Logged.First(dialKey(url, err)):
@@ -357,5 +359,5 @@ func (c *Cluster) openURL(ctx context.Context, url string) (*Link, error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, c.replyTimeout(), errNoReply)
 	defer cancel()
 	target, connect := c.target(url)
-	return c.Open(ctx, url, target, connect)
+	return c.network.Dial(ctx, url, target, link.DialOptions{NetDial: connect, Names: c.names, ConnectTimeout: DialTimeout})
 }

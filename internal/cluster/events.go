@@ -70,7 +70,7 @@ func (c *Cluster) addRoutes(m *Member) {
 		return
 	}
 	if !m.routed {
-		c.Routes.Replace(&m.Node, m.Run, nil, m.Offers.all())
+		c.Routes.Replace(&m.Node, nil, nil, m.Offers.all())
 		m.routed = true
 	}
 }
@@ -78,7 +78,7 @@ func (c *Cluster) addRoutes(m *Member) {
 // removeRoutes removes the functions of m from the routes. mu is held.
 func (c *Cluster) removeRoutes(m *Member) {
 	if m.routed {
-		c.Routes.Replace(&m.Node, m.Run, m.Offers.all(), nil)
+		c.Routes.Replace(&m.Node, nil, m.Offers.all(), nil)
 		m.routed = false
 	}
 }
@@ -116,7 +116,7 @@ func (c *Cluster) load(m *Member, parts, deltas []string) {
 				before = m.Offers.all()
 			}
 			if m.routed {
-				c.Routes.Apply(&m.Node, m.Run, before, d)
+				c.Routes.Apply(&m.Node, nil, before, d)
 			}
 			m.Offers.apply(d)
 		}
@@ -126,7 +126,7 @@ func (c *Cluster) load(m *Member, parts, deltas []string) {
 		next = next.Apply(wire.Merge(changes))
 	}
 	if m.routed {
-		c.Routes.Replace(&m.Node, m.Run, m.Offers.all(), next)
+		c.Routes.Replace(&m.Node, nil, m.Offers.all(), next)
 	}
 	m.Offers = memberOffers{Catalog: next}
 }
@@ -165,7 +165,7 @@ func (c *Cluster) logEvent(e gossip.Event, m *Member) {
 		if c.Self.Draining() {
 			level = slog.LevelDebug // a node that drains loses sight of the others: that is no news
 		}
-		c.Self.Log.Log(c.Self.Base, level, text, "peer_name", name, "peer_id", id, "url", urls)
+		c.Self.Log.Log(c.Self.Context(), level, text, "peer_name", name, "peer_id", id, "url", urls)
 		if namesake {
 			c.Self.Log.Warn("two nodes have the same name: OnNode with this name calls the one that was started last", "peer_name", name, "peer_id", id)
 		}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/mpreg/mpreg/internal/gossip"
 	"github.com/mpreg/mpreg/internal/link"
+	"github.com/mpreg/mpreg/internal/observe"
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
@@ -23,7 +24,8 @@ const changeDelay = time.Millisecond
 
 // Begin makes the node a member of a cluster in which it knows only itself. The node's
 // URLs must be settled.
-func (c *Cluster) Begin() {
+func (c *Cluster) Begin(network Network) {
+	c.network = network
 	s := c.Self
 	urls := s.Advertised()
 	_ = c.Own.Registry.Change() // before the catalog is made: what changes meanwhile is told again
@@ -37,7 +39,7 @@ func (c *Cluster) Begin() {
 	c.began = time.Now()
 	c.resources, c.catalogBytes, c.dirty = catalog.Resources, len(body), true // dirty, because functions may have been registered meanwhile
 	c.machine = gossip.New(0, gossip.Config{
-		ID: s.ID, Name: s.Config.Name, URLs: urls, Incarnation: s.Started.UnixMilli(), Body: string(body),
+		ID: s.ID, Name: s.Name(), URLs: urls, Incarnation: s.Started.UnixMilli(), Body: string(body),
 		Rand: rand.New(rand.NewPCG(rand.Uint64(), rand.Uint64())),
 	})
 	c.timer = time.AfterFunc(atOnce, c.wake)
@@ -225,7 +227,7 @@ func (s *Link) sendGossip(g *wire.Gossip) {
 	}
 	c, size := s.Cluster, f.Size()
 	if size <= link.LargeMessage {
-		c.Self.Counts.Gossip.Out.Add(int64(size))
+		c.Self.Counts.Add(observe.GossipBytesOut, int64(size))
 		s.Peer.TryFrame(f)
 		s.Peer.Recycle(f)
 		return
@@ -239,7 +241,7 @@ func (s *Link) sendGossip(g *wire.Gossip) {
 	if c.closed {
 		return
 	}
-	c.Self.Counts.Gossip.Out.Add(int64(size))
+	c.Self.Counts.Add(observe.GossipBytesOut, int64(size))
 	c.running.Go(func() {
 		defer s.bulky.Add(-1)
 		_ = s.Peer.Write(context.Background(), f, nil) // if the link has ended, its reader notices
@@ -253,7 +255,7 @@ const maxEarly = 8
 // Gossip implements [rpc.Owner].
 func (s *Link) Gossip(g *wire.Gossip, size int) {
 	c := s.Cluster
-	c.Self.Counts.Gossip.In.Add(int64(size))
+	c.Self.Counts.Add(observe.GossipBytesIn, int64(size))
 	c.mu.Lock()
 	if s.member == nil { // this end has yet to join
 		if len(s.early) < maxEarly && s.Peer.Theirs().Node != "" {
@@ -361,6 +363,7 @@ func (c *Cluster) LeaveCluster() {
 
 // Close ends everything that the cluster has started. No link can join afterwards.
 func (c *Cluster) Close() {
+	c.stopDialing()
 	c.mu.Lock()
 	c.closed = true
 	c.machine = nil

@@ -56,7 +56,7 @@ func (c *Cluster) tellClients() {
 	c.mu.Lock()
 	c.telling = false
 	c.mu.Unlock()
-	c.Tell()
+	c.network.SendReferrals()
 }
 
 // Others returns the URLs that clients are told.

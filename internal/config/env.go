@@ -19,19 +19,18 @@ import (
 
 	"github.com/sethvargo/go-envconfig"
 
-	"github.com/mpreg/mpreg/internal/dotenv"
-	"github.com/mpreg/mpreg/internal/endpoint"
+	"github.com/mpreg/mpreg/internal/config/dotenv"
 	"github.com/mpreg/mpreg/internal/nearest"
 )
 
-// EnvPrefix stands before the names of the env tags.
-const EnvPrefix = "MPREG_"
+// envPrefix stands before the names of the env tags.
+const envPrefix = "MPREG_"
 
 // dotEnv is the file that stands in for variables that are not set.
 const dotEnv = ".env"
 
 // clientVariables are the variables that the commands read which call a node.
-var clientVariables = []string{EnvPrefix + "URL", EnvPrefix + "TOKEN", EnvPrefix + "CA", EnvPrefix + "CONTEXT", EnvPrefix + "CONTEXT_FILE"}
+var clientVariables = []string{envPrefix + "URL", envPrefix + "TOKEN", envPrefix + "CA", envPrefix + "CONTEXT", envPrefix + "CONTEXT_FILE"}
 
 // FromEnv is documented at mpreg.ConfigFromEnv.
 func FromEnv() (Config, error) {
@@ -48,7 +47,7 @@ func FromEnv() (Config, error) {
 			return Config{}, err
 		}
 	}
-	Noticed.set(env.useless())
+	noticed.set(env.useless())
 	return cfg, nil
 }
 
@@ -75,9 +74,9 @@ func LookupEnv(name string) (value string, ok bool, err error) {
 	return "", false, nil
 }
 
-// Noticed has what the last ConfigFromEnv found to have no effect, until a node logs it
+// noticed has what the last ConfigFromEnv found to have no effect, until a node logs it
 // with its own logger. Config has no place for it: a field more would be one more setting.
-var Noticed notices
+var noticed notices
 
 type notices struct {
 	mu   sync.Mutex
@@ -90,7 +89,7 @@ func (n *notices) set(list []string) {
 	n.list = list
 }
 
-func (n *notices) Take() []string {
+func (n *notices) take() []string {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	list := n.list
@@ -147,7 +146,7 @@ func linked(name, value string) bool {
 }
 
 // mentioned is a variable of mpreg in a line that can't be read, but not a reference to it.
-var mentioned = regexp.MustCompile(`(?:^|[^$\w{])(` + EnvPrefix + `\w+)`)
+var mentioned = regexp.MustCompile(`(?:^|[^$\w{])(` + envPrefix + `\w+)`)
 
 // unreadable returns an error if the variable would come from a line of the file .env
 // that can't be read, or that has a note of at least this kind.
@@ -178,18 +177,18 @@ func isSet(name string) bool {
 	return ok
 }
 
-// VariableSupervised tells a process that a node has started it; see [Server.Supervise].
-const VariableSupervised = EnvPrefix + "SUPERVISED"
+// variableSupervised tells a process that a node has started it; see [Server.Supervise].
+const variableSupervised = envPrefix + "SUPERVISED"
 
 // variableAccess names the file of the package access. Only a program that uses that package reads it.
-const variableAccess = EnvPrefix + "ACCESS"
+const variableAccess = envPrefix + "ACCESS"
 
-// Unguarded is logged by a node that does not follow an access file, although there is one.
-const Unguarded = variableAccess + " has no effect in this program, and callers may do everything: use the package access"
+// unguarded is logged by a node that does not follow an access file, although there is one.
+const unguarded = variableAccess + " has no effect in this program, and callers may do everything: use the package access"
 
 // known returns the names of all variables that mpreg reads.
 func known() []string {
-	return slices.Concat(variables(), clientVariables, []string{variableAccess, VariableSupervised})
+	return slices.Concat(variables(), clientVariables, []string{variableAccess, variableSupervised})
 }
 
 // unknown returns the variables that are named as if they were for mpreg, but are not.
@@ -206,7 +205,7 @@ func (e environment) unknown() []string {
 		values[name] = value
 	}
 	maps.DeleteFunc(values, func(name, value string) bool {
-		return !strings.HasPrefix(strings.ToUpper(name), EnvPrefix) || slices.Contains(known(), name) || linked(name, value)
+		return !strings.HasPrefix(strings.ToUpper(name), envPrefix) || slices.Contains(known(), name) || linked(name, value)
 	})
 	return slices.Sorted(maps.Keys(values))
 }
@@ -226,7 +225,7 @@ func (e environment) useless() []string {
 		list = append(list, misspelt(name))
 	}
 	if file, _ := e.Lookup(variableAccess); file != "" {
-		list = append(list, Unguarded)
+		list = append(list, unguarded)
 	}
 	for _, note := range e.file.Notes {
 		if slices.Contains(known(), note.Name) && !isSet(note.Name) {
@@ -246,18 +245,18 @@ func (e environment) useless() []string {
 }
 
 func configFrom(lookuper envconfig.Lookuper) (Config, error) {
-	cfg := Config{Port: endpoint.DefaultPort}
+	cfg := Config{Port: DefaultPort}
 	err := envconfig.ProcessWith(context.Background(), &envconfig.Config{
 		Target:           &cfg,
-		Lookuper:         envconfig.PrefixLookuper(EnvPrefix, lookuper),
+		Lookuper:         envconfig.PrefixLookuper(envPrefix, lookuper),
 		DefaultOverwrite: true,
 		Mutators:         []envconfig.Mutator{envconfig.MutatorFunc(plainly)},
 	})
 	if err != nil {
 		return Config{}, fmt.Errorf("mpreg: %w", nameVariable(err))
 	}
-	cfg = cfg.Normalized()
-	if err := cfg.Validate(); err != nil {
+	cfg = cfg.normalized()
+	if err := cfg.validate(); err != nil {
 		return Config{}, err
 	}
 	return cfg, nil
@@ -282,14 +281,14 @@ func EnvVar(field string) string {
 	if !ok {
 		return ""
 	}
-	return EnvPrefix + f.Tag.Get("env")
+	return envPrefix + f.Tag.Get("env")
 }
 
 // variables returns the names of the environment variables of Config.
 func variables() []string {
 	var names []string
 	for f := range reflect.TypeFor[Config]().Fields() {
-		names = append(names, EnvPrefix+f.Tag.Get("env"))
+		names = append(names, envPrefix+f.Tag.Get("env"))
 	}
 	return names
 }
@@ -416,7 +415,7 @@ func plainNumber(text string, kind reflect.Type, size bool) (string, error) {
 	if size {
 		return "", fmt.Errorf("%q is no number of bytes: it looks like 67108864 or 64MiB", text)
 	}
-	return "", fmt.Errorf("%q is no whole number: it looks like %d", text, endpoint.DefaultPort)
+	return "", fmt.Errorf("%q is no whole number: it looks like %d", text, DefaultPort)
 }
 
 // wholeNumber returns the product of a decimal number, such as 6.7108864e+07, and a
@@ -427,4 +426,13 @@ func wholeNumber(text string, unit float64, bits int) string {
 		return ""
 	}
 	return strconv.FormatFloat(f, 'f', -1, 64)
+}
+
+// WorkerEnv returns the environment of a supervised worker: env plus what it needs to connect. A nil
+// env stands for that of this process, without the node's settings and secrets.
+func WorkerEnv(env []string, url, token, clusterID string) []string {
+	if env == nil {
+		env = slices.DeleteFunc(os.Environ(), func(v string) bool { return strings.HasPrefix(v, envPrefix) })
+	}
+	return append(env, envPrefix+"URL="+url, envPrefix+"TOKEN="+token, envPrefix+"CLUSTER_ID="+clusterID, variableSupervised+"=1")
 }

@@ -8,7 +8,6 @@ import (
 	"net"
 
 	"github.com/mpreg/mpreg/codec"
-	"github.com/mpreg/mpreg/internal/endpoint"
 	"github.com/mpreg/mpreg/internal/hook"
 	"github.com/mpreg/mpreg/internal/textfile"
 )
@@ -19,9 +18,9 @@ type DialFunc func(ctx context.Context, network, addr string) (net.Conn, error)
 // CommonOptions are the settings that nodes and clients share.
 type CommonOptions struct {
 	Logger *slog.Logger
-	TLS    tlsSource // nil if there is none
-	Token  string
-	Tokens *textfile.Source[[]string] // instead of token, if it is not nil
+	tls    tlsSource // nil if there is none
+	token  string
+	tokens *textfile.Source[[]string] // instead of token, if it is not nil
 	Codec  codec.Codec
 	Dial   DialFunc
 	Peers  func(context.Context) ([]string, error) // see WithPeers
@@ -37,17 +36,13 @@ type ServerOptions struct {
 	Authenticate hook.Authenticator
 	Authorize    hook.Authorizer // for commands that run here
 	AuthorizeIn  hook.Authorizer // for commands that clients send here
-	MayDrain     hook.Authorizer // for calls of mpreg.drain; nil refuses all
-	Observers    []hook.Observer
 	Tracer       hook.Tracer
 	Invoker      hook.Invoker // the interceptor chain; nil if there are no interceptors
 
-	// Lookup resolves host names in tests. If it is nil, the system's resolver does.
-	Lookup func(ctx context.Context, host string) ([]string, error)
 }
 
-// Validate refuses options with which the node would fail later, without a clear error.
-func (o *ServerOptions) Validate() error {
+// validate refuses options with which the node would fail later, without a clear error.
+func (o *ServerOptions) validate() error {
 	if c := o.ListenTLS(slog.Default()); !o.Mounted && c != nil && len(c.Certificates) == 0 && c.GetCertificate == nil && c.GetConfigForClient == nil {
 		return errors.New("mpreg: WithTLS: a server needs a certificate in its tls.Config")
 	}
@@ -60,7 +55,7 @@ func (o *ServerOptions) Validate() error {
 	if o.AsksCertificate {
 		return errors.New("mpreg: WithMount: the server that a node is mounted on asks for certificates, and not the node: leave out the CA of callers")
 	}
-	if err := endpoint.CheckURLs([]string{o.MountURL}); err != nil {
+	if err := CheckURLs([]string{o.MountURL}); err != nil {
 		return fmt.Errorf("mpreg: WithMount: %s", err.Message)
 	}
 	return nil

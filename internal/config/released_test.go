@@ -56,7 +56,7 @@ func TestReleasedEnvironment(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	unset = unset.WithDefaults()
+	unset = unset.withDefaults()
 	variables := make(map[string]string)
 	for _, r := range released {
 		variables[r.variable] = r.text

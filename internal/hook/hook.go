@@ -80,21 +80,3 @@ type Event struct {
 
 // Observer is documented at mpreg.Observer.
 type Observer func(context.Context, Event)
-
-// Index returns the place of k in heardKinds. For a constant the compiler finds it.
-func (k EventKind) Index() int {
-	switch k {
-	case CommandFinished:
-		return 0
-	case CommandStarted:
-		return 1
-	case CommandFailed:
-		return 2
-	case RequestStarted:
-		return 3
-	case RequestEnded:
-		return 4
-	default:
-		return 5
-	}
-}

@@ -2,33 +2,35 @@ package httpapi
 
 import (
 	"net/http"
-	"net/url"
-	"slices"
 	"strings"
 
 	"github.com/gorilla/websocket"
 
-	"github.com/mpreg/mpreg/internal/config"
-	"github.com/mpreg/mpreg/internal/endpoint"
-	"github.com/mpreg/mpreg/internal/invoke"
-	"github.com/mpreg/mpreg/internal/logging"
+	"github.com/mpreg/mpreg/internal/admission"
+	"github.com/mpreg/mpreg/internal/cluster"
+	"github.com/mpreg/mpreg/internal/engine"
 	"github.com/mpreg/mpreg/internal/nodestate"
-	"github.com/mpreg/mpreg/internal/rpcerr"
 	"github.com/mpreg/mpreg/internal/session"
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
 // Handler answers the HTTP requests of a node.
 type Handler struct {
-	*session.Node
+	node     *nodestate.State
+	gate     *admission.Controller
+	cluster  *cluster.Cluster
+	engine   *engine.Engine
+	sessions *session.Manager
+
 	pages     http.ServeMux // routes added by the application
 	webShares hostQuotas
 	render    func(*wire.Response) ([]byte, error)
 }
 
 // NewHandler returns the handler of n. render encodes the response to POST /run.
-func NewHandler(n *session.Node, render func(*wire.Response) ([]byte, error)) *Handler {
-	return &Handler{Node: n, render: render}
+func NewHandler(n *nodestate.State, gate *admission.Controller, members *cluster.Cluster, eng *engine.Engine, sessions *session.Manager,
+	render func(*wire.Response) ([]byte, error)) *Handler {
+	return &Handler{node: n, gate: gate, cluster: members, engine: eng, sessions: sessions, render: render}
 }
 
 // HTTP implements mpreg.Server.HTTP.
@@ -62,7 +64,7 @@ func (s *Handler) serveWeb(w http.ResponseWriter, r *http.Request) {
 // Handle implements mpreg.Server.Handle.
 func (s *Handler) Handle(pattern string, h http.Handler) {
 	s.pages.Handle(pattern, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		by, status, refusal := s.mayRead(r)
+		by, status, refusal := s.sessions.Authenticate(r)
 		if refusal != nil {
 			if status == http.StatusUnauthorized {
 				w.Header().Set("WWW-Authenticate", "Bearer")
@@ -70,7 +72,7 @@ func (s *Handler) Handle(pattern string, h http.Handler) {
 			http.Error(w, refusal.Message, status)
 			return
 		}
-		if refusal := invoke.AuthorizeHTTP(&s.Node.State, r, by); refusal != nil {
+		if refusal := s.engine.AuthorizeHTTP(r, by); refusal != nil {
 			http.Error(w, refusal.Message, http.StatusForbidden)
 			return
 		}
@@ -81,48 +83,9 @@ func (s *Handler) Handle(pattern string, h http.Handler) {
 // HandlePublic implements mpreg.Server.HandlePublic.
 func (s *Handler) HandlePublic(pattern string, h http.Handler) { s.pages.Handle(pattern, h) }
 
-// mayRead returns what the node grants the sender of a request, if that may see more than the
-// node's health. If not, it returns why, and the HTTP status that says so.
-func (s *Handler) mayRead(r *http.Request) (by *nodestate.Principal, status int, refusal *rpcerr.Error) {
-	if !s.Configured() {
-		return nil, http.StatusServiceUnavailable, rpcerr.ErrNotServing
-	}
-	if !s.originAllowed(r) {
-		return nil, http.StatusForbidden, rpcerr.New(rpcerr.PermissionDenied, rpcerr.ExecutedNo, "%s", refusedOrigin(r.Header.Get("Origin")))
-	}
-	by, refusal = s.Identify(r)
-	switch {
-	case refusal != nil:
-		return nil, unidentified(refusal), refusal
-	case by == nil:
-		return nil, http.StatusUnauthorized, rpcerr.New(rpcerr.Unauthenticated, rpcerr.ExecutedNo, "this node asks for a token: send it in the Authorization header")
-	case s.Options.Authenticate == nil && !s.ownHost(r.Host):
-		return nil, http.StatusMisdirectedRequest, rpcerr.New(rpcerr.PermissionDenied, rpcerr.ExecutedNo,
-			"this node does not know %s as a name of its own: %s or %s can have it, or ask by IP address",
-			logging.Truncate(r.Host), config.EnvVar("AdvertisedURLs"), config.EnvVar("AllowedOrigins"))
-	}
-	return by, http.StatusOK, nil
-}
-
-// ownHost reports whether the host that a request asks for surely leads to this node on
-// purpose; see [Server.ownOrigin]. A page of a name that was made to lead here sends no
-// origin when it reads from that name, and neither does an image.
-func (s *Handler) ownHost(asked string) bool {
-	host := endpoint.OriginOf(&url.URL{Host: asked}).Host
-	if endpoint.IsFixed(host) || slices.Contains(s.Config.AllowedOrigins, "*") {
-		return true
-	}
-	known := func(text string) bool {
-		u, err := url.Parse(text)
-		return err == nil && endpoint.Origin{Host: endpoint.OriginOf(u).Host}.Allows(endpoint.Origin{Host: host})
-	}
-	return slices.ContainsFunc(append(s.Advertised(), s.Options.MountURL), known) ||
-		slices.ContainsFunc(s.Config.AllowedOrigins, known)
-}
-
 // ServeHealth implements mpreg.Server.ServeHealth.
 func (s *Handler) ServeHealth(w http.ResponseWriter, _ *http.Request) {
-	tell(w, s.Reached(nodestate.StateServing) && !s.Reached(nodestate.StateStopped), "the node does not serve")
+	tell(w, s.node.Reached(nodestate.Serving) && !s.node.Reached(nodestate.Stopped), "the node does not serve")
 }
 
 // ServeReady implements mpreg.Server.ServeReady.
@@ -134,11 +97,11 @@ func (s *Handler) ServeReady(w http.ResponseWriter, _ *http.Request) {
 // Unready says why no calls should be sent to this node. It is empty if they should.
 func (s *Handler) Unready() string {
 	switch {
-	case !s.Reached(nodestate.StateServing):
+	case !s.node.Reached(nodestate.Serving):
 		return "the node does not serve yet"
-	case s.Draining():
+	case s.node.Draining():
 		return "the node drains"
-	case !s.Cluster.Met():
+	case !s.cluster.Met():
 		return "the node has not met its cluster yet"
 	default:
 		return ""
@@ -153,4 +116,18 @@ func tell(w http.ResponseWriter, fine bool, otherwise string) {
 	}
 	w.Header().Set("Content-Type", "text/plain; charset=utf-8")
 	_, _ = w.Write([]byte("ok\n")) // fails if the other end has gone
+}
+
+// ServeHTTP implements mpreg.Server.ServeHTTP.
+func (s *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	if !websocket.IsWebSocketUpgrade(r) {
+		status := http.StatusBadRequest
+		if r.ProtoMajor < 2 { // a field Upgrade would make a message of HTTP/2 malformed, and 426 demands one
+			status = http.StatusUpgradeRequired
+			w.Header().Set("Upgrade", "websocket")
+		}
+		http.Error(w, "this is an mpreg node: connect with a websocket", status)
+		return
+	}
+	s.sessions.Accept(w, r, nil)
 }

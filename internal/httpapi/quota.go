@@ -7,7 +7,6 @@ import (
 
 	"github.com/mpreg/mpreg/internal/admission"
 	"github.com/mpreg/mpreg/internal/logging"
-	"github.com/mpreg/mpreg/internal/quota"
 )
 
 // hostQuotas has the shares of callers that come by HTTP. Such a caller has no link, so the host that
@@ -18,25 +17,25 @@ type hostQuotas struct {
 }
 
 type hostQuota struct {
-	quota.Client
+	quota *admission.Quota
 
 	calls int // that have it; guarded by the mu of webShares
 }
 
 // of returns the share of a host, until release is called.
-func (w *hostQuotas) of(host string, most int) (s *quota.Client, release func()) {
+func (w *hostQuotas) of(host string, gate *admission.Controller) (s *admission.Quota, release func()) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	found := w.hosts[host]
 	if found == nil {
-		found = &hostQuota{Client: quota.Client{Listing: &quota.Semaphore{Limit: 1, MaxQueued: most}}}
+		found = &hostQuota{quota: gate.NewQuota()}
 		if w.hosts == nil {
 			w.hosts = make(map[string]*hostQuota)
 		}
 		w.hosts[host] = found
 	}
 	found.calls++
-	return &found.Client, func() {
+	return found.quota, func() {
 		w.mu.Lock()
 		defer w.mu.Unlock()
 		if found.calls--; found.calls == 0 {
@@ -51,19 +50,16 @@ type countedBody struct {
 	io.Reader
 
 	gate  *admission.Controller
-	share *quota.Client
+	share *admission.Quota
 	held  int64
 }
 
 func (b *countedBody) Read(p []byte) (n int, err error) {
 	n, err = b.Reader.Read(p)
-	if b.gate.Running.Load() > 0 {
-		if e := b.gate.Full(b.share, int64(n)); e != nil {
-			return n, e
-		}
+	if e := b.gate.ReceiveBytes(b.share, int64(n)); e != nil {
+		return n, e
 	}
 	b.held += int64(n)
-	b.gate.HoldBytes(b.share, int64(n))
 	return n, err
 }
 
@@ -72,9 +68,9 @@ func (b *countedBody) release() { b.gate.HoldBytes(b.share, -b.held) }
 
 // begin gives the call its share of the node. end has to be called when the call has ended.
 func (c *httpCall) begin() (end func()) {
-	of, release := c.server.webShares.of(logging.HostOf(c.r.RemoteAddr), c.server.Config.MaxInFlightPerLink)
+	of, release := c.server.webShares.of(logging.HostOf(c.r.RemoteAddr), c.server.gate)
 	c.share = of
-	c.body = &countedBody{Reader: http.MaxBytesReader(c.w, c.r.Body, c.server.Config.MaxMessageBytes), gate: &c.server.Gate, share: of}
+	c.body = &countedBody{Reader: http.MaxBytesReader(c.w, c.r.Body, c.server.node.Config.MaxMessageBytes), gate: c.server.gate, share: of}
 	return func() {
 		c.body.release()
 		release()

@@ -91,7 +91,7 @@ const answerPiece = 64 << 10
 // given up.
 func (c *httpCall) send(data []byte) error {
 	deadline := time.Time{}
-	if d := c.server.Config.WriteTimeout; d > 0 {
+	if d := c.server.node.Config.WriteTimeout; d > 0 {
 		deadline = time.Now().Add(d)
 	}
 	_ = http.NewResponseController(c.w).SetWriteDeadline(deadline) // the server of an application may have none
@@ -152,7 +152,7 @@ func (c *httpCall) endStream() {
 // event or the last line, and the connection is cut: the answer is not whole.
 func (c *httpCall) fail(e *rpcerr.Error) {
 	if c.items > 0 {
-		_ = c.writeLine("error", errorBody(e.At("", "", c.server.Name())))
+		_ = c.writeLine("error", errorBody(e.At("", "", c.server.node.Name())))
 		panic(http.ErrAbortHandler)
 	}
 	c.refuse(statusOf(e), e)
@@ -160,7 +160,7 @@ func (c *httpCall) fail(e *rpcerr.Error) {
 
 // refuse answers with an error and a status, before anything else was written.
 func (c *httpCall) refuse(status int, e *rpcerr.Error) {
-	body := errorBody(e.At("", "", c.server.Name()))
+	body := errorBody(e.At("", "", c.server.node.Name()))
 	h := c.w.Header()
 	h.Set("Content-Type", typeJSON)
 	switch status {

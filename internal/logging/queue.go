@@ -96,7 +96,7 @@ func (q *logQueue) add(line logLine) (stalled bool) {
 func (q *logQueue) stall(line logLine) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	q.stalled = q.writing && !IsClosed(line.written)
+	q.stalled = q.writing && !isClosed(line.written)
 }
 
 // write writes lines until there are none.
@@ -127,9 +127,9 @@ func (l *logLine) write() {
 	_ = l.handler.Handle(l.ctx, l.record) // there is nowhere to log that
 }
 
-// IsClosed reports whether c is closed. Nothing may be sent on c. A nil channel is never
+// isClosed reports whether c is closed. Nothing may be sent on c. A nil channel is never
 // closed.
-func IsClosed(c <-chan struct{}) bool {
+func isClosed(c <-chan struct{}) bool {
 	select {
 	case <-c:
 		return true

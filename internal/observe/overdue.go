@@ -17,15 +17,18 @@ const (
 
 // Overdue knows the calls whose context has ended while their function still runs, and
 // logs those that do not return soon. Calls that end before their context cost nothing
-// here. The zero value is ready to use once log is set. It is safe for concurrent use.
+// here.  It is safe for concurrent use.
 type Overdue struct {
-	Log *slog.Logger
+	log *slog.Logger
 
 	mu        sync.Mutex
 	functions map[string]*overdueFunction // by name
 	timer     *time.Timer                 // calls look every overdueAfter; nil while functions is empty
 	closed    bool
 }
+
+// NewOverdue returns an Overdue that logs to log.
+func NewOverdue(log *slog.Logger) *Overdue { return &Overdue{log: log} }
 
 // overdueFunction is a function with calls whose context has ended, now or a short time
 // ago.
@@ -92,7 +95,7 @@ func (o *Overdue) returned(call *overdueCall) {
 	f.told, f.late, f.longest = false, 0, 0
 	o.mu.Unlock()
 	if tell {
-		o.Log.Info("function returned after its context had ended", "function", call.function, "calls", late,
+		o.log.Info("function returned after its context had ended", "function", call.function, "calls", late,
 			"request", call.request, "longest", longest)
 	}
 }
@@ -109,7 +112,7 @@ func (o *Overdue) look() {
 		case n > 0 && now.Sub(f.warned) >= overdueAgain:
 			f.warned, f.told = now, true
 			lines = append(lines, func() {
-				o.Log.Warn("function ignores the end of its context", "function", name, "calls", n,
+				o.log.Warn("function ignores the end of its context", "function", name, "calls", n,
 					"request", oldest.request, "for", now.Sub(oldest.since))
 			})
 		case len(f.calls) == 0 && now.Sub(f.warned) >= overdueAgain:

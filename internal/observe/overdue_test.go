@@ -38,7 +38,7 @@ func (l *logText) take() string {
 func newOverdue() (o *Overdue, log *logText) {
 	log = new(logText)
 	start := time.Now()
-	return &Overdue{Log: slog.New(slog.NewTextHandler(log, &slog.HandlerOptions{
+	return &Overdue{log: slog.New(slog.NewTextHandler(log, &slog.HandlerOptions{
 		ReplaceAttr: func(_ []string, a slog.Attr) slog.Attr {
 			if a.Key == slog.TimeKey {
 				return slog.String("at", a.Value.Time().Sub(start).String())

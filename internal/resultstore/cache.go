@@ -8,7 +8,6 @@ import (
 
 	"github.com/mpreg/mpreg/codec"
 	"github.com/mpreg/mpreg/internal/admission"
-	"github.com/mpreg/mpreg/internal/invoke"
 	"github.com/mpreg/mpreg/internal/plan"
 	"github.com/mpreg/mpreg/internal/rpcerr"
 	"github.com/mpreg/mpreg/internal/wire"
@@ -27,22 +26,22 @@ type cache struct {
 
 	mu     sync.Mutex
 	closed bool
-	of     map[wire.Token]map[string]*CacheEntry // by result, and by the pointer to the part
+	of     map[wire.Token]map[string]*cacheEntry // by result, and by the pointer to the part
 	idle   list.List                             // the copies that no command uses; the one that was used last is at the back
 	bytes  int64                                 // of these
 	timer  *time.Timer                           // drops idle copies; nil if there are none
 }
 
-// CacheEntry is a result, or a part of it, that was fetched.
-type CacheEntry struct {
+// cacheEntry is a result, or a part of it, that was fetched.
+type cacheEntry struct {
 	token   wire.Token
 	pointer string
 	ready   chan struct{} // closed when it was fetched, or when that has failed
 
 	// Set before ready is closed.
-	Value codec.Value
+	value codec.Value
 	parts *codec.Index // of value
-	Found bool         // false: the result has no such part
+	found bool         // false: the result has no such part
 	size  int64
 	err   error
 	ended bool // it was not fetched because the context of that call has ended
@@ -56,9 +55,9 @@ type CacheEntry struct {
 // fetchFunc fetches a result or a part of it, and counts its bytes.
 type fetchFunc func() (v codec.Value, found bool, size int64, err error)
 
-// Use returns the copy of a part of a result. If there is none, it fetches the part, or waits until
+// use returns the copy of a part of a result. If there is none, it fetches the part, or waits until
 // another call has fetched it. The caller has to call done when it needs the copy no more.
-func (c *cache) Use(ctx context.Context, t wire.Token, path []string, fetch fetchFunc) (*CacheEntry, error) {
+func (c *cache) use(ctx context.Context, t wire.Token, path []string, fetch fetchFunc) (*cacheEntry, error) {
 	pointer := plan.FormatPointer(path...)
 	for {
 		s, first := c.find(t, pointer)
@@ -68,7 +67,7 @@ func (c *cache) Use(ctx context.Context, t wire.Token, path []string, fetch fetc
 		select {
 		case <-s.ready:
 		case <-ctx.Done():
-			c.Done(s)
+			c.done(s)
 			return nil, rpcerr.FromContext(ctx, rpcerr.ExecutedNo)
 		}
 		if s.err == nil {
@@ -81,7 +80,7 @@ func (c *cache) Use(ctx context.Context, t wire.Token, path []string, fetch fetc
 }
 
 // find returns a copy for one more user. first says that the caller has to fetch it.
-func (c *cache) find(t wire.Token, pointer string) (s *CacheEntry, first bool) {
+func (c *cache) find(t wire.Token, pointer string) (s *cacheEntry, first bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	parts := c.of[t]
@@ -89,27 +88,27 @@ func (c *cache) find(t wire.Token, pointer string) (s *CacheEntry, first bool) {
 		s.users++
 		if s.place != nil {
 			c.unidle(s)
-			c.gate.Bytes.Add(s.size)
+			c.gate.HoldBytes(nil, s.size)
 		}
 		return s, false
 	}
 	if c.of == nil {
-		c.of = make(map[wire.Token]map[string]*CacheEntry)
+		c.of = make(map[wire.Token]map[string]*cacheEntry)
 	}
 	if parts == nil {
-		parts = make(map[string]*CacheEntry)
+		parts = make(map[string]*cacheEntry)
 		c.of[t] = parts
 	}
-	s = &CacheEntry{token: t, pointer: pointer, ready: make(chan struct{}), users: 1}
+	s = &cacheEntry{token: t, pointer: pointer, ready: make(chan struct{}), users: 1}
 	parts[pointer] = s
 	return s, true
 }
 
 // fill fetches a copy. If that fails, the next call tries anew.
-func (c *cache) fill(ctx context.Context, s *CacheEntry, fetch fetchFunc) {
+func (c *cache) fill(ctx context.Context, s *cacheEntry, fetch fetchFunc) {
 	defer close(s.ready)
-	s.Value, s.Found, s.size, s.err = fetch()
-	s.parts = codec.NewIndex(s.Value)
+	s.value, s.found, s.size, s.err = fetch()
+	s.parts = codec.NewIndex(s.value)
 	if s.err != nil {
 		s.ended = ctx.Err() != nil
 		c.mu.Lock()
@@ -118,15 +117,15 @@ func (c *cache) fill(ctx context.Context, s *CacheEntry, fetch fetchFunc) {
 	}
 }
 
-// Done is called when a user needs a copy no more. If no other user is left, the copy is idle, and
+// done is called when a user needs a copy no more. If no other user is left, the copy is idle, and
 // stays as long as there is room for it.
-func (c *cache) Done(s *CacheEntry) {
+func (c *cache) done(s *cacheEntry) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if s.users--; s.users > 0 {
 		return
 	}
-	c.gate.Bytes.Add(-s.size)
+	c.gate.HoldBytes(nil, -s.size)
 	if c.of[s.token][s.pointer] != s {
 		return // it was released meanwhile, or could not be fetched
 	}
@@ -139,19 +138,19 @@ func (c *cache) Done(s *CacheEntry) {
 	}
 	c.shrink()
 	if c.timer == nil && c.idle.Len() > 0 {
-		c.timer = time.AfterFunc(invoke.LeaseTime, c.expire)
+		c.timer = time.AfterFunc(LeaseTime, c.expire)
 	}
 }
 
 // unidle takes a copy out of the idle ones. mu is held, as in the functions below.
-func (c *cache) unidle(s *CacheEntry) {
+func (c *cache) unidle(s *cacheEntry) {
 	c.idle.Remove(s.place)
 	s.place = nil
 	c.bytes -= s.size
 }
 
 // forget drops a copy. Calls that use it keep it until their end.
-func (c *cache) forget(s *CacheEntry) {
+func (c *cache) forget(s *cacheEntry) {
 	if s.place != nil {
 		c.unidle(s)
 	}
@@ -180,9 +179,9 @@ func (c *cache) shrink() {
 }
 
 // oldest returns the idle copy that was not used for the longest time, or nil.
-func (c *cache) oldest() *CacheEntry {
+func (c *cache) oldest() *cacheEntry {
 	if first := c.idle.Front(); first != nil {
-		s, _ := first.Value.(*CacheEntry)
+		s, _ := first.Value.(*cacheEntry)
 		return s
 	}
 	return nil
@@ -194,7 +193,7 @@ func (c *cache) expire() {
 	defer c.mu.Unlock()
 	c.timer = nil
 	for s := c.oldest(); s != nil; s = c.oldest() {
-		if left := invoke.LeaseTime - time.Since(s.last); left > 0 {
+		if left := LeaseTime - time.Since(s.last); left > 0 {
 			c.timer = time.AfterFunc(left, c.expire)
 			return
 		}

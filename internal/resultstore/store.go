@@ -9,8 +9,8 @@ import (
 
 	"github.com/mpreg/mpreg/codec"
 	"github.com/mpreg/mpreg/internal/admission"
-	"github.com/mpreg/mpreg/internal/lease"
 	"github.com/mpreg/mpreg/internal/nodestate"
+	"github.com/mpreg/mpreg/internal/resultstore/lease"
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
@@ -22,11 +22,11 @@ const UntilReleased = lease.Unlimited
 // their values and times. This type knows for which coordinator each result is held, and
 // keeps the node from stopping before all leases have ended. It has its own lock.
 type Store struct {
-	*lease.Store
-	Self   *nodestate.State
-	Gate   *admission.Controller
-	Copies cache // of results that other nodes hold, or that are in a file
-	Dead   func(node string) bool
+	leases *lease.Store
+	node   *nodestate.State
+	gate   *admission.Controller
+	cache  cache // of results that other nodes hold, or that are in a file
+	dead   func(node string) bool
 
 	mu   sync.Mutex
 	held map[*heldResult]struct{}
@@ -42,51 +42,80 @@ type heldResult struct {
 	token wire.Token // guarded by the mu of leases
 }
 
-// Init prepares the leases of a node that has no configuration yet.
-func (l *Store) Init(s *nodestate.State, g *admission.Controller) {
-	l.Self, l.Gate, l.Copies.gate = s, g, g
-	l.Copies.room = func() int64 { return s.Config.LeaseMemoryBytes - l.Stats().Memory }
+// New returns the result store of a node. dead reports whether another node has been declared dead.
+func New(node *nodestate.State, gate *admission.Controller, dead func(node string) bool) *Store {
+	l := &Store{node: node, gate: gate, dead: dead}
+	l.cache.gate = gate
+	l.cache.room = func() int64 { return node.Config.LeaseMemoryBytes - l.leases.Stats().Memory }
+	return l
+}
+
+// Open applies the node's limits. It must be called once the node has its settings.
+func (l *Store) Open() {
+	cfg := &l.node.Config
+	l.leases = lease.New(lease.Config{Memory: cfg.LeaseMemoryBytes, Total: cfg.MaxLeaseBytes, Logger: l.node.Log})
+}
+
+// ErrGone reports that a lease has expired or was released.
+var ErrGone = lease.ErrGone
+
+// Stats returns the number of held results, and their bytes in memory and on disk.
+func (l *Store) Stats() (count int, memory, disk int64) {
+	s := l.leases.Stats()
+	return s.Leases, s.Memory, s.Disk
+}
+
+// Renew extends a lease to d from now.
+func (l *Store) Renew(t wire.Token, d time.Duration) { l.leases.Renew(t, d) }
+
+// ReadRemote is Read for a result that another node holds. It calls fetch unless the part is cached
+// or already being fetched. fetch must reserve the size that it returns with the admission controller.
+func (l *Store) ReadRemote(ctx context.Context, t wire.Token, path []string, fetch fetchFunc) (v codec.Value, found bool, release func(), err error) {
+	s, err := l.cache.use(ctx, t, path, fetch)
+	if err != nil {
+		return codec.Value{}, false, nil, err
+	}
+	return s.value, s.found, func() { l.cache.done(s) }, nil
 }
 
 // Release ends a lease, and drops the copies of its result. One node has the lease, others may have
 // copies.
 func (l *Store) Release(t wire.Token) {
-	l.Copies.release(t)
-	l.Store.Release(t)
+	l.cache.release(t)
+	l.leases.Release(t)
 }
 
-// Read returns a part of a result that is held here; see [lease.Store.Get]. If the result is in a file,
-// s is the copy that was made of it: the file is read once for all that need it at a time. The caller has
-// to give s back to copies.done when it needs the part no more. s is nil if there is none.
-func (l *Store) Read(ctx context.Context, t wire.Token, path []string) (v codec.Value, found bool, s *CacheEntry, err error) {
-	if l.InMemory(t) {
-		v, found, err = l.Get(t, path)
-		return v, found, nil, err
+// Read returns a part of a result that is held here; see [lease.Store.Get]. A result on disk is read once
+// for all concurrent users. On success the caller must call release when it is done with the part.
+func (l *Store) Read(ctx context.Context, t wire.Token, path []string) (v codec.Value, found bool, release func(), err error) {
+	if l.leases.InMemory(t) {
+		v, found, err = l.leases.Get(t, path)
+		return v, found, func() {}, err
 	}
-	s, err = l.Copies.Use(ctx, t, nil, func() (v codec.Value, found bool, size int64, err error) {
-		if v, found, err = l.Get(t, nil); err == nil {
+	s, err := l.cache.use(ctx, t, nil, func() (v codec.Value, found bool, size int64, err error) {
+		if v, found, err = l.leases.Get(t, nil); err == nil {
 			size = int64(len(v.Bytes()))
-			err = l.Gate.Reserve(size)
+			err = l.gate.Reserve(size)
 		}
 		if err != nil {
 			return codec.Value{}, false, 0, err
 		}
 		return v, found, size, nil
 	})
-	switch {
-	case err != nil:
+	if err != nil {
 		return codec.Value{}, false, nil, err
-	case len(path) == 0:
-		return s.Value, s.Found, s, nil
 	}
-	v, found = s.parts.Get(path...)
-	return v, found, s, nil
+	v, found = s.value, s.found
+	if len(path) > 0 {
+		v, found = s.parts.Get(path...)
+	}
+	return v, found, func() { l.cache.done(s) }, nil
 }
 
 // Close ends all leases.
 func (l *Store) Close() error {
-	l.Copies.close()
-	return l.Store.Close()
+	l.cache.close()
+	return l.leases.Close()
 }
 
 // Hold keeps a result for d, for the node with the id to, and returns the lease that stands
@@ -98,7 +127,7 @@ func (l *Store) Hold(v codec.Value, d time.Duration, to string) codec.Value {
 		l.mu.Lock()
 		delete(l.held, result)
 		l.mu.Unlock()
-		l.Gate.Release()
+		l.gate.Release()
 	}
 	l.mu.Lock()
 	if l.held == nil {
@@ -106,8 +135,8 @@ func (l *Store) Hold(v codec.Value, d time.Duration, to string) codec.Value {
 	}
 	l.held[result] = struct{}{}
 	l.mu.Unlock()
-	l.Gate.Hold()
-	token, err := l.Put(v, d, ended)
+	l.gate.Hold()
+	token, err := l.leases.Put(v, d, ended)
 	if err != nil {
 		ended()
 		return v
@@ -115,11 +144,11 @@ func (l *Store) Hold(v codec.Value, d time.Duration, to string) codec.Value {
 	l.mu.Lock()
 	result.token = token
 	l.mu.Unlock()
-	l.Copies.makeRoom()
-	if to != "" && l.Dead(to) { // dropOf may have been called just before the token was known
+	l.cache.makeRoom()
+	if to != "" && l.dead(to) { // dropOf may have been called just before the token was known
 		l.Release(token)
 	}
-	return (&wire.Lease{Node: l.Self.ID, Token: token, Size: size}).Value()
+	return (&wire.Lease{Node: l.node.ID, Token: token, Size: size}).Value()
 }
 
 // DropOf ends the leases of a coordinator that is dead, and so will not release them.
@@ -163,3 +192,9 @@ func (l *Store) Left(node string) {
 		d.left(node)
 	}
 }
+
+// LeaseTime is how long a node holds a result that is not renewed. The coordinator renews it
+// three times as often, so that two lost renewals do no harm. If the coordinator is gone, or never
+// learned of the lease because the answer crossed a cancel, this is all that it costs the holder,
+// whatever the deadline.
+const LeaseTime = 30 * time.Second

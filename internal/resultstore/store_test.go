@@ -5,8 +5,6 @@ import (
 
 	"github.com/mpreg/mpreg/codec"
 	"github.com/mpreg/mpreg/internal/admission"
-	"github.com/mpreg/mpreg/internal/invoke"
-	"github.com/mpreg/mpreg/internal/lease"
 	"github.com/mpreg/mpreg/internal/nodestate"
 )
 
@@ -14,23 +12,23 @@ import (
 // it, the result is dropped at once.
 func TestLeaseOfADyingCoordinator(t *testing.T) {
 	var s nodestate.State
-	s.Config.LeaseMemoryBytes = 100
-	l := Store{Store: lease.New(lease.Config{Memory: 100, Total: 100})}
-	l.Init(&s, new(admission.Controller))
+	s.Config.LeaseMemoryBytes, s.Config.MaxLeaseBytes = 100, 100
+	l := New(&s, admission.New(&s), nil)
+	l.Open()
 	defer func() { _ = l.Close() }()
 	dead := map[string]bool{}
-	l.Dead = func(node string) bool {
+	l.dead = func(node string) bool {
 		if node == "dies" {
 			l.DropOf(node) // as the cluster does it, just before the lease is known
 			dead[node] = true
 		}
 		return dead[node]
 	}
-	l.Gate.Requests.Add(1)
+
 	for _, node := range []string{"dies", "dies", "lives"} {
-		l.Hold(codec.Raw(codec.JSON{}, []byte(`"x"`)), invoke.LeaseTime, node)
+		l.Hold(codec.Raw(codec.JSON{}, []byte(`"x"`)), LeaseTime, node)
 	}
-	if n := l.Stats().Leases; n != 1 {
+	if n, _, _ := l.Stats(); n != 1 {
 		t.Errorf("%d results are held, want only that of the node that lives", n)
 	}
 }

@@ -14,6 +14,8 @@ type Node struct {
 	InFlight atomic.Int64 // calls that wait for an answer of the node; for this node, commands that it runs
 	Suspect  atomic.Bool  // calls go to other nodes if they can
 
+	Owner any // what the node stands for; the table never looks at it
+
 	name atomic.Uint64 // a hash of the node's name; see SetName
 }
 

@@ -13,13 +13,10 @@ var ErrStreamAgain error = New(Internal, ExecutedYes, "an interceptor sends a st
 
 // These are names of details of an [Error], besides those of package wire.
 const (
-	DetailLostResult  = "lost_result"  // the name of the command whose result is needed, but held by no node any more
 	DetailIdempotent  = "idempotent"   // false if the worker that ran the call had not declared its function idempotent, though other workers had
 	detailRetryBudget = "retry_budget" // "exhausted" if a call was not tried again because the budget was spent
-	DetailAttempts    = "attempts"     // how often a client has sent the request
 	DetailCluster     = "cluster"      // the cluster id of the node that refuses a link
 	DetailReason      = "reason"       // reasonSelf, or absent
-	ReasonSelf        = "self"         // a link leads from a node to itself
 )
 
 // LimitLargeFrames is the value of the detail "limit" for the large messages that arrive
@@ -30,34 +27,6 @@ const LimitLargeFrames = "large_frames"
 // of a link. So a client knows that the node never began a request that it still waits
 // for.
 const DrainedReason = "drained"
-
-// AfterAttempt returns failure, the error of an attempt that followed one with the error
-// before. If the function may have run in the earlier attempt, the returned error says
-// that it may have run.
-func AfterAttempt(before, failure error) error {
-	if before == nil || From(before).Executed == ExecutedNo {
-		return failure
-	}
-	e := From(failure)
-	if e.Executed != ExecutedNo {
-		return failure
-	}
-	return e.WithExecuted(ExecutedMaybe)
-}
-
-// MayHaveRun reports whether a function may have run in an attempt that ended with err.
-func MayHaveRun(err error) bool { return err != nil && From(err).Executed != ExecutedNo }
-
-// AtLeastExecuted returns e, the final error of a command. said is Executed of an earlier
-// attempt: if the function may have run then, the returned error does not deny it. An
-// error that names a command is about another one, whose result was to be made again, and
-// is returned as it is.
-func AtLeastExecuted(e *Error, said Executed) *Error {
-	if e.Command != "" || e.Executed != ExecutedNo || said == ExecutedNo {
-		return e
-	}
-	return e.WithExecuted(said)
-}
 
 // Retryable reports whether a failed call did not start, and may start at another node.
 func Retryable(err error) bool {
@@ -87,14 +56,6 @@ func IsLost(err error) bool {
 	return e.Code == Unavailable && e.Executed == ExecutedMaybe
 }
 
-// NotStarted is elsewhere for a call that ended with err, or with the response r.
-func NotStarted(r *wire.Response, err error) bool {
-	if err != nil {
-		return Retryable(err)
-	}
-	return r.Error != nil && Retryable(FromWire(r.Error))
-}
-
 // LostError returns the error of the calls that waited on a lost link. cause is why the
 // link ended.
 func LostError(cause error) *Error {
@@ -120,17 +81,6 @@ func InFlightError(limit string, most int64, what string) *Error {
 }
 
 var ErrExpired = errors.New("the token has expired")
-
-// MaxHeld bounds the results that a node holds for one request until it has answered the
-// request. All of them together may be this many times as large as the largest message.
-const MaxHeld = 4
-
-// TooMuchHeld returns the error of a request whose results, or of a command whose inputs, are larger
-// than most together, in bytes.
-func TooMuchHeld(what string, most int64) *Error {
-	return LimitError("result_bytes", most, ExecutedNo,
-		"%s have more than %d bytes, which is %d times Config.MaxMessageBytes: raise that, or ask for less at a time", what, most, MaxHeld)
-}
 
 // ClientBudgetExhausted returns the error of a request that a client does not send again because
 // its retry budget is spent.

@@ -29,7 +29,7 @@ const (
 	Unavailable       Code = 1012
 )
 
-var CodeNames = map[Code]string{
+var codeNames = map[Code]string{
 	NotFound: "not_found", Internal: "internal", Failed: "failed", InvalidRequest: "invalid_request",
 	WrongCluster: "wrong_cluster", InvalidArgument: "invalid_argument", DeadlineExceeded: "deadline_exceeded",
 	Canceled: "canceled", Unauthenticated: "unauthenticated", PermissionDenied: "permission_denied",
@@ -38,7 +38,7 @@ var CodeNames = map[Code]string{
 
 // String is documented at mpreg.Code.String.
 func (c Code) String() string {
-	if name, ok := CodeNames[c]; ok {
+	if name, ok := codeNames[c]; ok {
 		return name
 	}
 	return fmt.Sprintf("code %d", int(c))
@@ -92,8 +92,8 @@ type Error struct {
 	Cause    error
 }
 
-// Errorf is documented at mpreg.Errorf.
-func Errorf(code Code, format string, args ...any) *Error {
+// errorf is documented at mpreg.Errorf.
+func errorf(code Code, format string, args ...any) *Error {
 	err := fmt.Errorf(format, args...)
 	cause := errors.Unwrap(err)
 	if _, several := err.(interface{ Unwrap() []error }); several {
@@ -149,8 +149,8 @@ func (e *Error) Is(target error) bool {
 		return e.Code == Canceled
 	}
 	code, ok := target.(Code)
-	if _, wraps := target.(interface{ Unwrap() error }); !ok && !wraps && Public.Bare(target) {
-		code, ok = Public.FindCode(target)
+	if _, wraps := target.(interface{ Unwrap() error }); !ok && !wraps && public.Bare(target) {
+		code, ok = public.FindCode(target)
 	}
 	return ok && code == e.Code
 }
@@ -164,7 +164,7 @@ var ErrClosed = errors.New("mpreg: client is closed")
 // New is like Errorf, for errors that mpreg itself makes: they say from the start
 // whether the function may have run.
 func New(code Code, executed Executed, format string, args ...any) *Error {
-	e := Errorf(code, format, args...)
+	e := errorf(code, format, args...)
 	e.Executed = executed
 	return e
 }
@@ -178,19 +178,28 @@ func ContextError(err error, executed Executed) *Error {
 	return &Error{Code: code, Message: message, Executed: executed, Cause: err}
 }
 
-// CancelCause is the cause of a context that mpreg itself has ended. It tells such a cause
+// cancelCause is the cause of a context that mpreg itself has ended. It tells such a cause
 // from one that an application has set, which may be the Error of another call.
-type CancelCause struct{ Err *Error }
+type cancelCause struct{ err *Error }
 
-func (r *CancelCause) Error() string { return r.Err.Error() }
+func (r *cancelCause) Error() string { return r.err.Error() }
 
-func (r *CancelCause) Unwrap() error { return r.Err }
+func (r *cancelCause) Unwrap() error { return Export(r.err) }
+
+// AsCause returns a context cancellation cause from which [FromContext] recovers e.
+func (e *Error) AsCause() error { return &cancelCause{e} }
+
+// HasCause reports whether ctx was canceled with a cause from [Error.AsCause].
+func HasCause(ctx context.Context) bool {
+	_, ok := errors.AsType[*cancelCause](context.Cause(ctx))
+	return ok
+}
 
 // FromContext returns the Error for a context that has ended. If mpreg ended it, the Error
 // has the reason; otherwise it is that of contextError.
 func FromContext(ctx context.Context, executed Executed) *Error {
-	if reason, ok := errors.AsType[*CancelCause](context.Cause(ctx)); ok {
-		c := *reason.Err
+	if reason, ok := errors.AsType[*cancelCause](context.Cause(ctx)); ok {
+		c := *reason.err
 		c.Executed = executed
 		return &c
 	}
@@ -254,27 +263,27 @@ func (e *Error) WithDetail(key string, value any) *Error {
 	return &c
 }
 
-// PlaceDetails are the details of a wire.Error that are fields of an Error.
-var PlaceDetails = []string{wire.DetailCommand, wire.DetailFunction, wire.DetailNode, wire.DetailExecuted}
+// fieldDetails are the details of a wire.Error that are fields of an Error.
+var fieldDetails = []string{wire.DetailCommand, wire.DetailFunction, wire.DetailNode, wire.DetailExecuted}
 
 // ToWire returns e in the form in which it is sent.
 func (e *Error) ToWire() *wire.Error {
 	w := &wire.Error{Code: wire.Code(e.Code), Message: e.Message, Details: maps.Clone(e.Details), Cause: e.Cause}
 	if w.Details == nil {
-		w.Details = make(map[string]any, len(PlaceDetails))
+		w.Details = make(map[string]any, len(fieldDetails))
 	}
 	for i, value := range []string{e.Command, e.Function, e.Node} {
 		if value != "" {
-			w.Details[PlaceDetails[i]] = value
+			w.Details[fieldDetails[i]] = value
 		}
 	}
 	w.Details[wire.DetailExecuted] = e.Executed.String()
 	return w
 }
 
-// CodeOf returns the code of an error that came. A code that an int of this machine can't hold is
+// codeOf returns the code of an error that came. A code that an int of this machine can't hold is
 // [Failed].
-func CodeOf(w *wire.Error) Code {
+func codeOf(w *wire.Error) Code {
 	if code := Code(w.Code); wire.Code(code) == w.Code {
 		return code
 	}
@@ -302,12 +311,12 @@ func FromWire(w *wire.Error) *Error {
 
 // Decode is FromWire without the allocation.
 func Decode(w *wire.Error) Error {
-	e := Error{Code: CodeOf(w), Message: w.Message, Details: maps.Clone(w.Details), Cause: w.Cause}
+	e := Error{Code: codeOf(w), Message: w.Message, Details: maps.Clone(w.Details), Cause: w.Cause}
 	e.Command, _ = e.Details[wire.DetailCommand].(string)
 	e.Function, _ = e.Details[wire.DetailFunction].(string)
 	e.Node, _ = e.Details[wire.DetailNode].(string)
 	e.Executed = parseExecuted(e.Details[wire.DetailExecuted])
-	for _, key := range PlaceDetails {
+	for _, key := range fieldDetails {
 		delete(e.Details, key)
 	}
 	if len(e.Details) == 0 {

@@ -7,9 +7,9 @@ import (
 	"sync"
 
 	"github.com/mpreg/mpreg/codec"
+	"github.com/mpreg/mpreg/internal/link"
 	"github.com/mpreg/mpreg/internal/rpcerr"
 	"github.com/mpreg/mpreg/internal/wire"
-	"github.com/mpreg/mpreg/internal/worker"
 )
 
 // sendWindow is what goes to the caller of a request before the response: events, and the items of
@@ -132,11 +132,11 @@ func (s *session) allow(key requestKey, items, bytes uint64) {
 }
 
 // Item implements [replyTo].
-func (r *pendingRequest) Item(ctx context.Context, v codec.Value) error {
+func (r *pendingRequest) Item(ctx context.Context, command string, seq int64, v codec.Value) error {
 	if err := r.flow.take(ctx, int64(len(v.Bytes()))); err != nil {
 		return err
 	}
-	err := r.flow.send(ctx, func() error { return r.session.sendItem(ctx, r, v) })
+	err := r.flow.send(ctx, func() error { return r.session.sendItem(ctx, r, command, seq, v) })
 	if _, told := rpcerr.Find(err); err == nil || told {
 		return err
 	}
@@ -148,13 +148,12 @@ func (r *pendingRequest) Item(ctx context.Context, v codec.Value) error {
 }
 
 // sendItem writes an item of a stream.
-func (s *session) sendItem(ctx context.Context, r *pendingRequest, v codec.Value) error {
-	name, n := r.exec.Request.Commands[r.exec.Plan.Results[0]].Name, r.exec.Items.Load()
+func (s *session) sendItem(ctx context.Context, r *pendingRequest, command string, seq int64, v codec.Value) error {
 	if s.Peer == nil {
-		buf, _ := worker.Messages.Get().(*[]byte)
-		defer worker.Recycle(buf)
+		buf := link.GetBuffer()
+		defer link.PutBuffer(buf)
 		var err error
-		if *buf, err = wire.AppendItem((*buf)[:0], r.key.u, name, n-1, v, s.node.Config.MaxMessageBytes); err != nil {
+		if *buf, err = wire.AppendItem((*buf)[:0], r.key.u, command, seq, v, s.node.Config.MaxMessageBytes); err != nil {
 			return err
 		}
 		return s.link.SendThen(ctx, r.kind, *buf, nil)

@@ -8,26 +8,22 @@ import (
 
 	"github.com/mpreg/mpreg/internal/admission"
 	"github.com/mpreg/mpreg/internal/cluster"
-	"github.com/mpreg/mpreg/internal/config"
 	"github.com/mpreg/mpreg/internal/link"
 	"github.com/mpreg/mpreg/internal/logging"
-	"github.com/mpreg/mpreg/internal/nodestate"
 	"github.com/mpreg/mpreg/internal/rpc"
 	"github.com/mpreg/mpreg/internal/rpcerr"
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
-// dial opens a link to the node at target, whose URL is url, and settles whether the two ends
-// belong together.
-func (n *Node) dial(ctx context.Context, url, target string, connect config.DialFunc) (*cluster.Link, error) {
+// Dial implements [cluster.Network].
+func (n *Manager) Dial(ctx context.Context, url, target string, o link.DialOptions) (*cluster.Link, error) {
 	s, refusal := n.OpenSession(true)
 	if refusal != nil {
 		return nil, refusal
 	}
-	s.Principal = nodestate.Chosen
-	l, err := link.Dial(ctx, target, link.DialOptions{
-		Header: n.Options.Bearer(n.Log), TLS: n.Options.DialTLS(n.Log), NetDial: connect, Names: n.Cluster.Names, ConnectTimeout: cluster.DialTimeout,
-	}, s.LinkConfig())
+	s.Principal = Chosen
+	o.Header, o.TLS = n.node.Options.Bearer(n.node.Log), n.node.Options.DialTLS(n.node.Log)
+	l, err := link.Dial(ctx, target, o, s.LinkConfig())
 	if err != nil {
 		n.CloseSession(s)
 		return nil, err
@@ -46,7 +42,7 @@ func (n *Node) dial(ctx context.Context, url, target string, connect config.Dial
 		l.Abort(err)
 		<-s.Ended
 	}
-	return &s.Link, err
+	return s.member, err
 }
 
 // A session whose link carries frames is the [rpc.Owner] of its peer.
@@ -103,7 +99,7 @@ func (s *session) acceptHello(h *wire.Hello) {
 		return
 	}
 	if s.Dialed {
-		if err := s.node.Cluster.Join(&s.Link, h); err != nil {
+		if err := s.manager.cluster.Join(s.member, h); err != nil {
 			s.turnAway(h, err)
 			return
 		}
@@ -121,8 +117,8 @@ func (s *session) acceptHello(h *wire.Hello) {
 	s.leaveIfDraining()
 }
 
-// refer tells all clients of other nodes.
-func (n *Node) refer() {
+// SendReferrals implements [cluster.Network].
+func (n *Manager) SendReferrals() {
 	for _, s := range n.OpenSessions() {
 		s.refer()
 	}
@@ -136,7 +132,7 @@ func (s *session) refer() {
 	if !up || s.Peer == nil || !s.Peer.Accepted() || s.Peer.Theirs().Node != "" {
 		return
 	}
-	if urls := s.node.Cluster.Others(); len(urls) > 0 {
+	if urls := s.manager.cluster.Others(); len(urls) > 0 {
 		var f wire.Frame
 		f.Others(urls)
 		_ = s.link.TrySend(link.Binary, bytes.Join(f.Parts(nil), nil)) // a client that reads slowly can do without
@@ -156,7 +152,7 @@ func (s *session) join(h *wire.Hello) {
 	if h.Node == "" {
 		return
 	}
-	if err := s.node.Cluster.Join(&s.Link, h); err != nil {
+	if err := s.manager.cluster.Join(s.member, h); err != nil {
 		s.turnAway(h, err)
 	}
 }
@@ -173,12 +169,12 @@ func (s *session) vet(h *wire.Hello) *rpcerr.Error {
 	case h.Node == "":
 		return nil
 	case !s.known().Node:
-		return node.NotAllowed("join as a node", "Node")
+		return s.manager.NotAllowed("join as a node", "Node")
 	}
 	if node.Draining() && !s.Dialed { // functions that still run may need other nodes
 		return rpcerr.New(rpcerr.Unavailable, rpcerr.ExecutedNo, "the node is draining")
 	}
-	return node.Cluster.Vet(h)
+	return s.manager.cluster.Vet(h)
 }
 
 // turnAway rejects the other end. The log has a warning only if both the address and the reason
@@ -225,7 +221,7 @@ func (s *session) numbered(h wire.FrameHead) bool {
 		s.refuse(link.Binary, requestKey{}, rpcerr.New(rpcerr.InvalidRequest, rpcerr.ExecutedNo, "the id of a request must not be 0"))
 		return false
 	}
-	s.Used.Add(1)
+	s.member.MarkUsed()
 	return true
 }
 
@@ -246,16 +242,22 @@ func (s *session) Cancel(id uint64) { s.cancelRequest(requestKey{id: id}) }
 func (s *session) Others([]string) {}
 
 // Goaway implements [rpc.Owner].
-func (s *session) Goaway(g *wire.Goaway) { s.node.Cluster.GoneAway(&s.Link, g) }
+func (s *session) Goaway(g *wire.Goaway) { s.manager.cluster.GoneAway(s.member, g) }
+
+// Gossip implements [rpc.Owner].
+func (s *session) Gossip(g *wire.Gossip, size int) { s.member.Gossip(g, size) }
+
+// Spoke implements [rpc.Owner].
+func (s *session) Spoke() { s.member.Spoke() }
 
 // Credit implements [rpc.Owner].
 func (s *session) Credit(id uint64, items, bytes uint64) { s.allow(requestKey{id: id}, items, bytes) }
 
 // Renew implements [rpc.Owner].
-func (s *session) Renew(t wire.Token, d time.Duration) { s.node.Leases.Renew(t, d) }
+func (s *session) Renew(t wire.Token, d time.Duration) { s.manager.results.Renew(t, d) }
 
 // Release implements [rpc.Owner].
-func (s *session) Release(t wire.Token) { s.node.Leases.Release(t) }
+func (s *session) Release(t wire.Token) { s.manager.results.Release(t) }
 
 // Idle implements [rpc.Owner].
 func (s *session) Idle() { s.CloseIfIdle() }
@@ -272,7 +274,7 @@ func (s *session) Retire(reason wire.GoawayReason, message string) {
 	}
 	if reason != wire.GoawayDraining {
 		s.Peer.Seal()
-		s.sealed.Store(true)
+		s.sealed.Store(&wire.Goaway{Reason: reason, Message: message})
 		s.CloseIfIdle()
 		return
 	}
@@ -286,17 +288,18 @@ func (s *session) CloseIfIdle() {
 		s.link.BeginClose(link.StatusGoingAway, rpcerr.DrainedReason)
 		return
 	}
-	if s.Peer == nil || !s.sealed.Load() || s.Peer.Pending() > 0 || s.node.Draining() {
+	goaway := s.sealed.Load()
+	if s.Peer == nil || goaway == nil || s.Peer.Pending() > 0 || s.node.Draining() {
 		return
 	}
 	// GOAWAY must wait until the last call has its answer. A small GOAWAY overtakes a
 	// large CALL, and the other end would close the link before the CALL has arrived.
 	if s.parting.CompareAndSwap(false, true) {
 		s.Peer.Try(func(f *wire.Frame) {
-			f.Goaway(&wire.Goaway{Reason: s.Reason, Message: cluster.Partings[s.Reason]})
+			f.Goaway(goaway)
 		})
 	}
-	if s.Alone() && s.inFlight.Load() == 0 {
-		s.link.BeginClose(link.StatusGoingAway, cluster.Partings[s.Reason])
+	if s.member.Alone() && s.inFlight.Load() == 0 {
+		s.link.BeginClose(link.StatusGoingAway, goaway.Message)
 	}
 }

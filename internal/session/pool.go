@@ -1,29 +1,28 @@
 package session
 
 import (
-	"github.com/mpreg/mpreg/internal/coordinator"
-	"github.com/mpreg/mpreg/internal/invoke"
+	"github.com/mpreg/mpreg/internal/engine"
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
 // contextMemory is the context of a request, and of its call if it has only one. A function may keep
 // it. If none has seen it, the next request takes the memory again.
 type contextMemory struct {
-	invoke.RequestContext
-	scope invoke.Scope
+	RequestContext
+	scope engine.Scope
 }
 
 // callMemory is all else that a plain call needs.
 type callMemory struct {
 	room wire.CallRoom
-	coordinator.SingleRun
+	engine.Memory
 }
 
 // keptBuffer bounds the messages and the results whose buffers are used again.
 const keptBuffer = 16 << 10
 
 // newPendingRequest returns a request with all the memory that a plain call needs.
-func (n *Node) newPendingRequest() *pendingRequest {
+func (n *Manager) newPendingRequest() *pendingRequest {
 	r, ok := n.spare.Get().(*pendingRequest)
 	if !ok {
 		r = new(pendingRequest)
@@ -40,19 +39,19 @@ func (n *Node) newPendingRequest() *pendingRequest {
 // recycle gives back the memory of a request that has ended and that its session has forgotten, as
 // far as nothing can have kept it.
 func (r *pendingRequest) recycle() {
-	seen := coordinator.RetainAll
+	seen := engine.RetainAll
 	switch {
 	case r.flow != nil:
 	case r.exec != nil:
-		seen = r.exec.Retains()
+		seen = r.exec.Retains(keptBuffer)
 	case r.passed.Load() != notPassed:
-		seen = coordinator.Retained{} // only other nodes have seen it
+		seen = engine.Retained{} // only other nodes have seen it
 	}
 	r.buffer, r.result = clipped(r.buffer), clipped(r.result)
-	if r.scope.Live.Store(nil); seen.Context || r.delegated || !r.Reset() {
+	if r.scope.Detach(); seen.Context || r.delegated || !r.Reset() {
 		r.contextMemory = nil
 	}
-	if seen.Call || len(r.message) > keptBuffer || r.exec != nil && len(r.exec.Only.Value.Bytes()) > keptBuffer {
+	if seen.Call || len(r.message) > keptBuffer {
 		r.callMemory = nil // an idle node must not hold the values that it refers to
 	}
 	if seen.Arguments {
@@ -61,8 +60,8 @@ func (r *pendingRequest) recycle() {
 	if seen.Result {
 		r.result = nil
 	}
-	r.passage.forget()
-	n := r.session.node
+	r.passage.Reset()
+	n := r.session.manager
 	r.requestState = requestState{}
 	n.spare.Put(r)
 }

@@ -7,10 +7,8 @@ import (
 
 	"github.com/mpreg/mpreg/codec"
 	"github.com/mpreg/mpreg/internal/admission"
-	"github.com/mpreg/mpreg/internal/coordinator"
-	"github.com/mpreg/mpreg/internal/invoke"
+	"github.com/mpreg/mpreg/internal/engine"
 	"github.com/mpreg/mpreg/internal/link"
-	"github.com/mpreg/mpreg/internal/nodestate"
 	"github.com/mpreg/mpreg/internal/rpcerr"
 	"github.com/mpreg/mpreg/internal/tracing"
 	"github.com/mpreg/mpreg/internal/wire"
@@ -81,7 +79,7 @@ type pendingRequest struct {
 	requestState
 	*contextMemory
 	*callMemory
-	passage *relay         // memory for a call that only other nodes can run; nil if none was passed on
+	passage *engine.Relay  // memory for a call that only other nodes can run; nil if none was passed on
 	texts   wire.CallTexts // of the call that used this memory before
 	buffer  []byte         // for message
 	result  []byte         // for the encoded result of a plain call
@@ -94,12 +92,12 @@ type requestState struct {
 	key     requestKey
 	kind    link.Kind // of the JSON message
 	message []byte
-	read    *wire.Request        // what the message says; nil if it was not decoded yet
-	large   *link.Large          // the pieces of a large frame, instead of message, until they are decoded
-	by      *nodestate.Principal // of the other end when the request came
-	hops    int                  // how many nodes have passed the request on
+	read    *wire.Request // what the message says; nil if it was not decoded yet
+	large   *link.Large   // the pieces of a large frame, instead of message, until they are decoded
+	by      *Principal    // of the other end when the request came
+	hops    int           // how many nodes have passed the request on
 
-	exec      *coordinator.Execution
+	exec      *engine.Execution
 	flow      *sendWindow // items and events before the answer; nil if the request asks for neither
 	answered  atomic.Bool
 	delegated bool         // a worker's nested call: its parent may cancel the context at any time, so that is not reused
@@ -116,7 +114,7 @@ func (s *session) begin(kind link.Kind, key requestKey, message []byte, owned bo
 		return
 	}
 	r.take(message, owned)
-	s.node.Gate.Pool.Do(r)
+	s.manager.gate.Go(r)
 }
 
 // mostAside is the size up to which the reader of a link reads a call itself: the calls behind it wait
@@ -139,7 +137,7 @@ func (s *session) beginCall(kind link.Kind, key requestKey, message []byte, owne
 	r.take(message, owned)
 	if r.decodeCall() {
 		cmd := &r.read.Commands[0]
-		switch o, everywhere := s.node.Own.Match(cmd.Function, cmd.Locs); {
+		switch o, everywhere := s.manager.offers.Match(cmd.Function, cmd.Locs); {
 		case o != nil && o.Fn.Inlinable(s.inFlight.Load() == 1):
 			r.aside = true
 			s.link.Aside(r)
@@ -148,7 +146,7 @@ func (s *session) beginCall(kind link.Kind, key requestKey, message []byte, owne
 			return
 		}
 	}
-	s.node.Gate.Pool.Do(r)
+	s.manager.gate.Go(r)
 }
 
 // take takes the message of a request, and copies it unless it is owned.
@@ -168,7 +166,7 @@ func (s *session) beginLarge(key requestKey, f *link.Large) {
 		return
 	}
 	r.large = f
-	s.node.Gate.Pool.Do(r)
+	s.manager.gate.Go(r)
 }
 
 // admit gives a request its place, if there is room for it. finish takes back what admit has
@@ -187,11 +185,11 @@ func (s *session) admit(kind link.Kind, key requestKey, size int, from admission
 	case taken:
 		return nil, rpcerr.New(rpcerr.InvalidRequest, rpcerr.ExecutedNo, "another request with the id %q is running on this connection", key)
 	}
-	of := &s.share
+	of := s.share
 	if s.ofNode() {
 		of = nil
 	}
-	place, err := s.node.Gate.Admit(from, of, size)
+	place, err := s.manager.gate.Admit(from, of, size)
 	if err != nil {
 		return nil, err
 	}
@@ -203,7 +201,7 @@ func (s *session) admit(kind link.Kind, key requestKey, size int, from admission
 		return nil, rpcerr.New(rpcerr.Unavailable, rpcerr.ExecutedNo, "the token of this link has expired: connect again")
 	}
 	s.running.Add(1)
-	r := s.node.newPendingRequest()
+	r := s.manager.newPendingRequest()
 	r.Ticket, r.session, r.key, r.kind, r.by = place, s, key, kind, by
 	r.Values = s.ctx
 	s.mu.Lock()
@@ -238,10 +236,7 @@ func (r *pendingRequest) execute() {
 	}
 	from := r.session.from(request, r.by)
 	r.hops = int(from.Hops)
-	if request.Traceparent != "" {
-		t := tracing.NewTrace(request.Traceparent, request.Headers[tracing.HeaderTracestate])
-		r.Trace = &t
-	}
+	r.Trace = tracing.FromRequest(request)
 	if request.OnBehalfOf != "" {
 		stop, err := r.speakFor(&from, request)
 		if err != nil {
@@ -265,12 +260,12 @@ func (r *pendingRequest) execute() {
 		r.refuse(rpcerr.From(err))
 		return
 	}
-	r.exec.Scope = &r.scope
+	r.exec.Reuse(&r.scope, &r.result)
 	if passed {
-		r.exec.Resume(r.passage.settle)
+		r.exec.Resume(r.passage)
 	}
 	if r.aside {
-		r.exec.Reader = r.session.link
+		r.exec.SetInline(r.session.link)
 	}
 	r.Attend(r)
 	r.exec.Run(&r.RequestContext, r)
@@ -317,7 +312,7 @@ func (r *pendingRequest) decodeCall() bool {
 }
 
 // prepare makes the execution of a request. An error says why nothing of the request may run.
-func (r *pendingRequest) prepare(from invoke.Origin, request *wire.Request) (err error) {
+func (r *pendingRequest) prepare(from engine.Origin, request *wire.Request) (err error) {
 	s := r.session
 	if from.Node == "" {
 		request.Keep = 0 // a client has no use for a lease
@@ -328,12 +323,10 @@ func (r *pendingRequest) prepare(from invoke.Origin, request *wire.Request) (err
 	if err := s.node.CheckCluster(request); err != nil {
 		return err
 	}
-	if r.exec, err = coordinator.New(&s.node.Router, from, request, s.resultCodec(request), &r.SingleRun); err != nil {
+	if r.exec, err = s.manager.engine.Prepare(from, request, s.resultCodec(request), &r.Memory); err != nil {
 		return err
 	}
-	if s.node.Options.Invoker == nil && r.exec.Graph == nil { // an interceptor may keep a result, and commands that run at the same time can't share memory
-		r.exec.Buffer = &r.result
-	}
+
 	if request.Stream || request.Events {
 		r.openFlow(request)
 	}
@@ -378,7 +371,7 @@ func (s *session) finish(r *pendingRequest) {
 
 // leave gives the request's place to other requests; see [admission.leave].
 func (r *pendingRequest) leave() {
-	if r.Counted {
+	if r.Active() {
 		r.session.inFlight.Add(-1)
 	}
 	r.Ticket.Leave()

@@ -4,45 +4,28 @@ import (
 	"context"
 
 	"github.com/mpreg/mpreg/internal/cluster"
-	"github.com/mpreg/mpreg/internal/coordinator"
-	"github.com/mpreg/mpreg/internal/quota"
+	"github.com/mpreg/mpreg/internal/link"
 	"github.com/mpreg/mpreg/internal/rpcerr"
 	"github.com/mpreg/mpreg/internal/wire"
-	"github.com/mpreg/mpreg/internal/worker"
 )
 
 // Answer implements [replyTo].
-func (r *pendingRequest) Answer(e *coordinator.Execution, response *wire.Response, failure *rpcerr.Error) {
+func (r *pendingRequest) Answer(response *wire.Response, failure *rpcerr.Error, idle bool) {
 	var leave func()
-	if e.AtRest {
+	if idle {
 		leave = r.leave
 	}
 	switch {
 	case failure != nil:
 		r.fail(failure, leave)
 	case r.Err() != nil: // a result that comes too late is not sent, even if interrupt has not answered yet
-		r.session.node.Router.ReleaseLeases(response)
-		r.fail(e.Interrupted(&r.RequestContext), leave)
+		r.session.manager.engine.ReleaseLeases(response)
+		r.fail(r.exec.Interrupted(&r.RequestContext), leave)
 	default:
-		if r.session.Peer != nil && e.Request.IsCall() {
-			response.Results[0].Name = "" // the caller knows the name
-			r.hold(e, &response.Results[0])
+		if r.session.Peer != nil && r.exec.Compact(response) {
+			r.result = nil // the lease owns the buffer
 		}
 		r.respond(response, leave)
-	}
-}
-
-// hold leaves a large result at this node, under a lease, if the node that sent the request
-// allows that.
-func (r *pendingRequest) hold(e *coordinator.Execution, result *wire.Result) {
-	keep := e.Request.Keep
-	if keep > 0 && int64(len(result.Value.Bytes())) > keep && e.Origin.Node != "" && e.Forwarded.Load() == 0 {
-		to := e.Origin.Node
-		if e.Origin.Hops > 1 {
-			to = "" // the node that passed the request on does not coordinate it
-		}
-		result.Value = r.session.node.Leases.Hold(result.Value, e.Request.KeepFor, to)
-		r.result = nil // the lease has it
 	}
 }
 
@@ -60,7 +43,7 @@ func (r *pendingRequest) fail(e *rpcerr.Error, queued func()) {
 func (r *pendingRequest) respond(response *wire.Response, queued func()) {
 	s := r.session
 	if !r.settle() {
-		s.node.Router.ReleaseLeases(response)
+		s.manager.engine.ReleaseLeases(response)
 		return
 	}
 	if r.flow != nil {
@@ -76,7 +59,7 @@ func (r *pendingRequest) respond(response *wire.Response, queued func()) {
 	// lost the link, and knows that.
 	if err != nil {
 		s.log.Debug("answer not sent", "request", r.key.String(), "err", err)
-		s.node.Router.ReleaseLeases(response)
+		s.manager.engine.ReleaseLeases(response)
 	}
 }
 
@@ -121,7 +104,7 @@ func (s *session) answerLimit() int64 {
 
 // answerJSON sends an answer as a JSON message.
 func (s *session) answerJSON(r *pendingRequest, response *wire.Response, queued func()) error {
-	if response.Error == nil && r.exec != nil && r.exec.Held >= quota.NotableResult { // an error may come while commands still run
+	if response.Error == nil && r.exec != nil && r.exec.HasLargeResult() { // an error may come while commands still run
 		if r.aside {
 			s.link.Relieve()
 		}
@@ -132,8 +115,8 @@ func (s *session) answerJSON(r *pendingRequest, response *wire.Response, queued 
 			return s.link.Err()
 		}
 	}
-	buf, _ := worker.Messages.Get().(*[]byte)
-	defer worker.Recycle(buf)
+	buf := link.GetBuffer()
+	defer link.PutBuffer(buf)
 	var err error
 	if *buf, err = wire.AppendResponse((*buf)[:0], response, s.node.Config.MaxMessageBytes); err != nil {
 		*buf, _ = wire.AppendResponse((*buf)[:0], s.unsendable(r, err), 0)
@@ -161,7 +144,7 @@ func (r *pendingRequest) answerFetch(f *wire.Fetch) {
 		r.fail(rpcerr.New(rpcerr.Unavailable, rpcerr.ExecutedNo, "the request for a held result was passed on %d times", r.hops), r.leave)
 		return
 	}
-	v, ok, err := s.Router.Fetch(&r.RequestContext, f, r.hops, "")
+	v, ok, err := r.session.manager.engine.Fetch(&r.RequestContext, f, r.hops, "")
 	response := &wire.Response{U: r.key.u}
 	switch {
 	case err != nil:

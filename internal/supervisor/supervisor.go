@@ -7,18 +7,14 @@ import (
 	"fmt"
 	"net"
 	"net/http"
-	"os"
 	"os/exec"
-	"slices"
-	"strings"
 	"sync"
 	"time"
 
 	"github.com/mpreg/mpreg/internal/config"
-	"github.com/mpreg/mpreg/internal/crew"
-	"github.com/mpreg/mpreg/internal/hook"
-	"github.com/mpreg/mpreg/internal/httpapi"
 	"github.com/mpreg/mpreg/internal/nodestate"
+	"github.com/mpreg/mpreg/internal/session"
+	"github.com/mpreg/mpreg/internal/supervisor/process"
 )
 
 // leaveTime is how long the processes may take to end after the last request.
@@ -35,51 +31,62 @@ type Spec struct {
 // each. So they need neither a certificate nor a way to the node's other port, and a token is of no use
 // anywhere else.
 type Supervisor struct {
+	node   *nodestate.State
+	accept AcceptFunc
+
 	mu      sync.Mutex
-	pending []Spec     // that begin when the node serves
-	crew    *crew.Crew // nil before the first process is started
+	pending []Spec        // that begin when the node serves
+	crew    *process.Pool // nil before the first process is started
 	port    *http.Server
 	serving sync.WaitGroup
 	url     string
-	over    bool                            // no process is started any more
-	tokens  map[string]*nodestate.Principal // of the processes that run
+	over    bool                // no process is started any more
+	tokens  map[string][]string // the locs of each running process, by its token
+}
+
+// AcceptFunc serves a worker's websocket, whose token it checks with lookup.
+type AcceptFunc func(w http.ResponseWriter, r *http.Request, lookup session.TokenLookup)
+
+// New returns a supervisor without processes.
+func New(node *nodestate.State, accept AcceptFunc) *Supervisor {
+	return &Supervisor{node: node, accept: accept}
 }
 
 // Add starts processes, or notes them for begin.
-func (t *Supervisor) Add(s *httpapi.Handler, q Spec) error {
+func (t *Supervisor) Add(n int, command func() *exec.Cmd, locs []string) error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if t.over || s.Draining() {
+	if t.over || t.node.Draining() {
 		return errors.New("mpreg: Supervise: the node is draining or has stopped")
 	}
-	t.pending = append(t.pending, q)
-	if !s.Reached(nodestate.StateServing) {
+	t.pending = append(t.pending, Spec{n, command, locs})
+	if !t.node.Reached(nodestate.Serving) {
 		return nil
 	}
-	return t.start(s)
+	return t.start()
 }
 
 // Begin starts the processes that were added before the node served.
-func (t *Supervisor) Begin(s *httpapi.Handler) error {
+func (t *Supervisor) Begin() error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	return t.start(s)
+	return t.start()
 }
 
 // start starts the processes that wait for it. mu is held.
-func (t *Supervisor) start(s *httpapi.Handler) error {
+func (t *Supervisor) start() error {
 	if len(t.pending) == 0 {
 		return nil
 	}
 	if t.crew == nil {
-		if err := t.listen(s); err != nil {
+		if err := t.listen(); err != nil {
 			return err
 		}
-		t.crew = crew.New(s.Log)
+		t.crew = process.New(t.node.Log)
 	}
 	for _, q := range t.pending {
 		for range q.N {
-			t.crew.Keep(func() (*exec.Cmd, func()) { return t.prepare(q, s.Config.ClusterID) })
+			t.crew.Keep(func() (*exec.Cmd, func()) { return t.prepare(q, t.node.Config.ClusterID) })
 		}
 	}
 	t.pending = nil
@@ -87,26 +94,27 @@ func (t *Supervisor) start(s *httpapi.Handler) error {
 }
 
 // listen opens the port of the processes.
-func (t *Supervisor) listen(s *httpapi.Handler) error {
-	l, err := new(net.ListenConfig).Listen(s.Base, "tcp", "127.0.0.1:0")
+func (t *Supervisor) listen() error {
+	l, err := new(net.ListenConfig).Listen(t.node.Context(), "tcp", "127.0.0.1:0")
 	if err != nil {
-		return fmt.Errorf("mpreg: node %s can't listen for the workers that it starts: %w", s.Config.Name, err)
+		return fmt.Errorf("mpreg: node %s can't listen for the workers that it starts: %w", t.node.Name(), err)
 	}
-	t.url, t.tokens = "ws://"+l.Addr().String(), make(map[string]*nodestate.Principal)
+	t.url, t.tokens = "ws://"+l.Addr().String(), make(map[string][]string)
 	t.port = &http.Server{
-		Handler:           http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { s.Accept(w, r, t.known) }),
-		ReadHeaderTimeout: s.Config.HandshakeTimeout,
-		BaseContext:       func(net.Listener) context.Context { return s.Base },
+		Handler:           http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { t.accept(w, r, t.known) }),
+		ReadHeaderTimeout: t.node.Config.HandshakeTimeout,
+		BaseContext:       func(net.Listener) context.Context { return t.node.Context() },
 	}
 	t.serving.Go(func() { _ = t.port.Serve(l) })
 	return nil
 }
 
 // known is the door of the port.
-func (t *Supervisor) known(token string) *nodestate.Principal {
+func (t *Supervisor) known(token string) (locs []string, ok bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	return t.tokens[token]
+	locs, ok = t.tokens[token]
+	return locs, ok
 }
 
 // prepare returns the command of a process that is about to be started.
@@ -116,12 +124,9 @@ func (t *Supervisor) prepare(q Spec, cluster string) (cmd *exec.Cmd, ended func(
 	}
 	token := rand.Text()
 	t.mu.Lock()
-	t.tokens[token] = &nodestate.Principal{Identity: hook.Identity{Name: "worker"}, MayOffer: true, MayDelegate: true, DelegateOnly: true, Locs: q.Locs}
+	t.tokens[token] = q.Locs
 	t.mu.Unlock()
-	if cmd.Env == nil { // the settings of the node, and its secrets, are not for the process
-		cmd.Env = slices.DeleteFunc(os.Environ(), func(v string) bool { return strings.HasPrefix(v, config.EnvPrefix) })
-	}
-	cmd.Env = append(cmd.Env, config.EnvPrefix+"URL="+t.url, config.EnvPrefix+"TOKEN="+token, config.EnvPrefix+"CLUSTER_ID="+cluster, config.VariableSupervised+"=1")
+	cmd.Env = config.WorkerEnv(cmd.Env, t.url, token, cluster)
 	return cmd, func() {
 		t.mu.Lock()
 		defer t.mu.Unlock()

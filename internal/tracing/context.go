@@ -21,13 +21,13 @@ type Trace struct {
 // TraceKey is the key for which a context returns its *trace.
 type TraceKey struct{}
 
-// Context is a context with a trace of its own.
-type Context struct {
+// traceContext is a context with a trace of its own.
+type traceContext struct {
 	context.Context
 	Trace Trace
 }
 
-func (c *Context) Value(key any) any {
+func (c *traceContext) Value(key any) any {
 	if _, ok := key.(TraceKey); ok {
 		return &c.Trace
 	}
@@ -42,13 +42,13 @@ func FromContext(ctx context.Context) *Trace {
 
 // ContextWithTrace is documented at mpreg.ContextWithTrace.
 func ContextWithTrace(ctx context.Context, traceparent string, tracestate ...string) context.Context {
-	t := NewTrace(traceparent, strings.Join(tracestate, ","))
+	t := newTrace(traceparent, strings.Join(tracestate, ","))
 	if t.Parent != "" && t.state == "" {
 		if before := FromContext(ctx); before != nil && before.id() == t.id() {
 			t.state = before.state
 		}
 	}
-	return &Context{ctx, t}
+	return &traceContext{ctx, t}
 }
 
 // TraceFromContext is documented at mpreg.TraceFromContext.
@@ -59,8 +59,8 @@ func TraceFromContext(ctx context.Context) (traceparent, tracestate string) {
 	return "", ""
 }
 
-// NewTrace returns the trace that a caller names. A malformed traceparent names none.
-func NewTrace(parent, state string) Trace {
+// newTrace returns the trace that a caller names. A malformed traceparent names none.
+func newTrace(parent, state string) Trace {
 	switch {
 	case !validTraceparent(parent):
 		return Trace{}
@@ -80,7 +80,7 @@ func (t *Trace) id() string {
 
 const (
 	headerTraceparent = "traceparent"
-	HeaderTracestate  = "tracestate"
+	headerTracestate  = "tracestate"
 )
 
 // Inject writes a trace, which may be nil, into a request that goes out.
@@ -93,19 +93,19 @@ func (t *Trace) Inject(r *wire.Request) {
 
 // Headers returns the headers with the tracestate. It does not change the map.
 func (t *Trace) Headers(headers map[string]string) map[string]string {
-	if t.Parent == "" || headers[HeaderTracestate] == t.state {
+	if t.Parent == "" || headers[headerTracestate] == t.state {
 		return headers
 	}
 	headers = maps.Clone(headers)
 	if t.state == "" {
-		delete(headers, HeaderTracestate)
+		delete(headers, headerTracestate)
 		return headers
 	}
 	if headers == nil {
 		headers = make(map[string]string, 1)
 	}
-	if _, has := headers[HeaderTracestate]; has || len(headers) < wire.MaxHeaders { // a trace must not be why a call is refused
-		headers[HeaderTracestate] = t.state
+	if _, has := headers[headerTracestate]; has || len(headers) < wire.MaxHeaders { // a trace must not be why a call is refused
+		headers[headerTracestate] = t.state
 	}
 	return headers
 }
@@ -121,7 +121,7 @@ func Extract(ctx context.Context, headers map[string]string) (context.Context, m
 	for key, value := range headers {
 		if strings.EqualFold(key, headerTraceparent) {
 			parent, found = value, true
-		} else if strings.EqualFold(key, HeaderTracestate) {
+		} else if strings.EqualFold(key, headerTracestate) {
 			state = value
 		}
 	}
@@ -133,7 +133,7 @@ func Extract(ctx context.Context, headers map[string]string) (context.Context, m
 	}
 	headers = maps.Clone(headers)
 	maps.DeleteFunc(headers, func(key, _ string) bool {
-		return strings.EqualFold(key, headerTraceparent) || strings.EqualFold(key, HeaderTracestate)
+		return strings.EqualFold(key, headerTraceparent) || strings.EqualFold(key, headerTracestate)
 	})
 	return ContextWithTrace(ctx, parent, state), headers
 }
@@ -178,4 +178,20 @@ func validTracestate(s string) bool {
 		}
 	}
 	return len(s) <= most
+}
+
+// FromRequest returns the trace that an incoming request names, or nil.
+func FromRequest(r *wire.Request) *Trace {
+	if r.Traceparent == "" {
+		return nil
+	}
+	return new(newTrace(r.Traceparent, r.Headers[headerTracestate]))
+}
+
+// NewContext returns a context that carries t.
+func NewContext(ctx context.Context, t *Trace) context.Context { return &traceContext{ctx, *t} }
+
+// ContextWithRequest is ContextWithTrace for the trace that r names.
+func ContextWithRequest(ctx context.Context, r *wire.Request) context.Context {
+	return ContextWithTrace(ctx, r.Traceparent, r.Headers[headerTracestate])
 }

@@ -9,9 +9,8 @@ import (
 	"sync"
 
 	"github.com/mpreg/mpreg/codec"
-	"github.com/mpreg/mpreg/internal/gofunc"
-	"github.com/mpreg/mpreg/internal/hook"
-	"github.com/mpreg/mpreg/internal/invoke"
+	"github.com/mpreg/mpreg/internal/observe"
+	"github.com/mpreg/mpreg/internal/registry"
 	"github.com/mpreg/mpreg/internal/route"
 	"github.com/mpreg/mpreg/internal/rpcerr"
 )
@@ -20,7 +19,7 @@ import (
 const (
 	maxWorkerOffers = 1 << 10 // of one worker
 	maxWorkerGroups = 1 << 13 // of all workers of the node
-	MaxOfferBytes   = 8 << 20 // of all workers of the node
+	maxOfferBytes   = 8 << 20 // of all workers of the node
 )
 
 // maxWorkerAttempts bounds how many workers of a node are tried for one call.
@@ -33,9 +32,10 @@ type group struct {
 	locs []string // sorted
 
 	retries *route.Budget // for all calls of the node
+	counts  *observe.Counters
 
 	// size is that of the largest offer that the group has had. The room for it is kept,
-	// so that a worker can make the same offer again. Guarded by the registry's mu.
+	// so that a worker can make the same offer again. Guarded by the pool's mu.
 	size int64
 
 	mu      sync.Mutex
@@ -54,15 +54,15 @@ type groupMember struct {
 // run runs a call at the worker that runs the fewest calls. If the call certainly did not
 // start there, run tries another worker. If the call may have started, run does so only if
 // both workers promise that the function may run twice.
-func (c *group) run(ctx context.Context, inv *hook.Invocation, call *invoke.Call, idempotent bool) (codec.Value, error) {
-	if call.Job.Origin.Hops > 0 {
+func (c *group) run(ctx context.Context, call *callState, idempotent bool) (codec.Value, *rpcerr.Error) {
+	if call.Forwarded {
 		c.retries.Earn() // the router of this node has done so for the calls that begin here
 	}
 	var failure *rpcerr.Error
 	var tried []*Worker
-	before := call.Invoked.Load() // an interceptor may have called the function before
+
 	for range maxWorkerAttempts {
-		at := c.choose(ctx, slotRequest{tried, call.Again || failure != nil && failure.Executed == rpcerr.ExecutedMaybe}, &call.Job.Self.Counts.Queued)
+		at := c.choose(ctx, slotRequest{tried, call.MayHaveRun || failure != nil && failure.Executed == rpcerr.ExecutedMaybe}, c.counts)
 		if at.refusal != nil {
 			failure = cmp.Or(failure, at.refusal)
 			break
@@ -73,9 +73,9 @@ func (c *group) run(ctx context.Context, inv *hook.Invocation, call *invoke.Call
 			break
 		}
 		if failure != nil {
-			call.Job.Self.Counts.Retries.Add(1)
+			c.counts.Add(observe.Retries, 1)
 		}
-		v, err := at.member.worker.call(ctx, at.offer, inv, call)
+		v, err := at.member.worker.call(ctx, at.offer, call)
 		c.leave(at.member)
 		if err == nil {
 			return v, nil
@@ -89,13 +89,11 @@ func (c *group) run(ctx context.Context, inv *hook.Invocation, call *invoke.Call
 			break
 		}
 		again := rpcerr.Retryable(err) || rpcerr.IsLost(err) && idempotent
-		if !again || ctx.Err() != nil || call.Emitted.Load() > 0 {
+		if !again || ctx.Err() != nil || call.emitted {
 			break
 		}
 	}
-	if before && failure.Executed == rpcerr.ExecutedNo {
-		return codec.Value{}, failure.WithExecuted(rpcerr.ExecutedMaybe)
-	}
+
 	return codec.Value{}, failure
 }
 
@@ -142,22 +140,19 @@ func (c *group) describe() (doc string, idempotent, empty bool) {
 	return doc, idempotent, len(c.members) == 0
 }
 
-// untyped describes the function of a group. Only its workers know the types, so it takes
-// and returns anything.
-var untyped = sync.OnceValue(func() *gofunc.Func {
-	f, err := gofunc.New(func(...any) any { return nil }, nil)
-	if err != nil {
-		panic(err) // can't happen: none of its types is refused
-	}
-	return f
-})
-
 // function returns the group as a function of the node.
-func (c *group) function(doc string, idempotent bool) *invoke.Function {
-	return &invoke.Function{
-		Typed: untyped(), Doc: doc, Idempotent: idempotent,
-		External: func(ctx context.Context, inv hook.Invocation, call *invoke.Call) (codec.Value, error) {
-			return c.run(ctx, &inv, call, idempotent)
-		},
-	}
+func (c *group) function(doc string, idempotent bool) *registry.Function {
+	return registry.NewExternal(func(ctx context.Context, external *registry.ExternalCall) (codec.Value, bool, *rpcerr.Error) {
+		call := &callState{ExternalCall: external}
+		v, err := c.run(ctx, call, idempotent)
+		return v, call.streamed, err
+	}, registry.Options{Doc: doc, Idempotent: idempotent})
+}
+
+// callState is a call's progress across its attempts at different workers.
+type callState struct {
+	*registry.ExternalCall
+	undoStart func() // of the latest attempt
+	emitted   bool   // the caller has received an item
+	streamed  bool   // the result was a stream
 }

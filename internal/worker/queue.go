@@ -3,9 +3,9 @@ package worker
 import (
 	"context"
 	"slices"
-	"sync/atomic"
 
-	"github.com/mpreg/mpreg/internal/quota"
+	"github.com/mpreg/mpreg/internal/admission"
+	"github.com/mpreg/mpreg/internal/observe"
 	"github.com/mpreg/mpreg/internal/registry"
 	"github.com/mpreg/mpreg/internal/rpcerr"
 )
@@ -32,14 +32,14 @@ type slotRequest struct {
 // choose takes a place for a call at the worker that runs the fewest calls and has room. If all workers
 // run as many calls of the function as they take, the call waits for its turn, as it does for a function in
 // Go. The refusal says why no worker takes the call. Another node may still have one.
-func (c *group) choose(ctx context.Context, a slotRequest, queued *atomic.Int64) slot {
+func (c *group) choose(ctx context.Context, a slotRequest, counts *observe.Counters) slot {
 	c.mu.Lock()
 	found, busy := c.find(a, false)
 	if found.member != nil || busy == 0 {
 		c.mu.Unlock()
 		return found
 	}
-	if room := quota.QueueFactor * busy; c.waiting.Len() >= room {
+	if room := admission.QueueFactor * busy; c.waiting.Len() >= room {
 		c.mu.Unlock()
 		e := rpcerr.LimitError("max_concurrent", int64(busy), rpcerr.ExecutedNo,
 			"the workers of the function run %d calls already and %d wait, which are their bounds: try again, or elsewhere", busy, room)
@@ -48,8 +48,8 @@ func (c *group) choose(ctx context.Context, a slotRequest, queued *atomic.Int64)
 	w := &waitingCall{a, make(chan slot, 1)}
 	e := c.waiting.PushBack(w)
 	c.mu.Unlock()
-	queued.Add(1)
-	defer queued.Add(-1)
+	counts.Add(observe.Queued, 1)
+	defer counts.Add(observe.Queued, -1)
 	select {
 	case found = <-w.found:
 		return found

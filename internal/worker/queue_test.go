@@ -10,6 +10,7 @@ import (
 
 	"github.com/mpreg/mpreg/internal/config"
 	"github.com/mpreg/mpreg/internal/nodestate"
+	"github.com/mpreg/mpreg/internal/observe"
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
@@ -27,7 +28,8 @@ func TestWorkerQueueUnderLoad(t *testing.T) {
 		running[workers[i]] = new(atomic.Int64)
 	}
 	c.join(workers[0], offer(most)) // and stays, so that no call is refused for want of a worker
-	var queued, refused atomic.Int64
+	var queued observe.Counters
+	var refused atomic.Int64
 	var callersDone, changer sync.WaitGroup
 	over := make(chan struct{})
 	changer.Go(func() {
@@ -70,8 +72,8 @@ func TestWorkerQueueUnderLoad(t *testing.T) {
 	callersDone.Wait()
 	close(over)
 	changer.Wait()
-	if queued.Load() != 0 || c.waiting.Len() != 0 || refused.Load() == callers*calls {
-		t.Errorf("%d calls are counted as waiting, %d wait, %d of %d were refused", queued.Load(), c.waiting.Len(), refused.Load(), callers*calls)
+	if queued.Load(observe.Queued) != 0 || c.waiting.Len() != 0 || refused.Load() == callers*calls {
+		t.Errorf("%d calls are counted as waiting, %d wait, %d of %d were refused", queued.Load(observe.Queued), c.waiting.Len(), refused.Load(), callers*calls)
 	}
 	for i, w := range workers {
 		if w.InFlight.Load() != 0 {

@@ -9,7 +9,8 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"pgregory.net/rapid"
 
-	"github.com/mpreg/mpreg/internal/invoke"
+	"github.com/mpreg/mpreg/internal/config"
+	"github.com/mpreg/mpreg/internal/nodestate"
 	"github.com/mpreg/mpreg/internal/registry"
 	"github.com/mpreg/mpreg/internal/rpcerr"
 	"github.com/mpreg/mpreg/internal/wire"
@@ -100,8 +101,9 @@ func TestRegistryOfWorkers(t *testing.T) {
 	})
 	rapid.Check(t, func(t *rapid.T) {
 		told := 0
-		r := &registry.Registry{Changed: func() { told++ }}
-		all := &Pool{Registry: r}
+		r := new(registry.Registry)
+		registry.NewLocal(r, nil, func() { told++ })
+		all := newPool(r, maxOfferBytes)
 		model := &payroll{own: map[string]bool{}}
 		workers := make([]*Worker, 3)
 		for i := range workers {
@@ -131,7 +133,7 @@ func TestRegistryOfWorkers(t *testing.T) {
 				i := rapid.IntRange(0, 2).Draw(t, "worker")
 				offers := rapid.SliceOfN(drawOffer, 0, 4).Draw(t, "offers")
 				step(func() {
-					if err := all.Register(workers[i], offers, MaxOfferBytes); (err == nil) != model.join(i, offers) {
+					if err := all.Register(workers[i], offers, 0); (err == nil) != model.join(i, offers) {
 						t.Fatalf("got %v", err)
 					}
 				})
@@ -152,7 +154,7 @@ func TestRegistryOfWorkers(t *testing.T) {
 				key := offerKey(o.Function, o.Locs)
 				step(func() {
 					_, taken := model.offers()[key]
-					if err := r.Register(o.Function, new(invoke.Function).Bind(func() {}, nil), o.Locs...); (err == nil) == taken {
+					if err := r.Register(o.Function, registry.NewFunction(func() {}, nil, registry.Options{}), o.Locs...); (err == nil) == taken {
 						t.Fatalf("got %v", err)
 					}
 					if !taken {
@@ -181,7 +183,7 @@ func TestRegistryOfWorkers(t *testing.T) {
 
 // TestCrewsBound: the offers of all workers together have a bound.
 func TestCrewsBound(t *testing.T) {
-	all := &Pool{Registry: new(registry.Registry)}
+	all := newPool(new(registry.Registry), maxOfferBytes)
 	offers := func(from, n int) []wire.WorkerOffer {
 		list := make([]wire.WorkerOffer, n)
 		for i := range list {
@@ -191,22 +193,22 @@ func TestCrewsBound(t *testing.T) {
 	}
 	for i := range maxWorkerGroups / maxWorkerOffers {
 		w := &Worker{groups: make(map[*group]struct{})}
-		if err := all.Register(w, offers(i*maxWorkerOffers, maxWorkerOffers), MaxOfferBytes); err != nil {
+		if err := all.Register(w, offers(i*maxWorkerOffers, maxWorkerOffers), 0); err != nil {
 			t.Fatal(err)
 		}
-		if err := all.Register(w, offers(0, 1), MaxOfferBytes); (err == nil) != (i == 0) {
+		if err := all.Register(w, offers(0, 1), 0); (err == nil) != (i == 0) {
 			t.Fatalf("one more of worker %d: %v", i, err)
 		}
 	}
 	more := &Worker{groups: make(map[*group]struct{})}
-	err := all.Register(more, offers(maxWorkerGroups, 1), MaxOfferBytes)
+	err := all.Register(more, offers(maxWorkerGroups, 1), 0)
 	if err == nil || err.Code != rpcerr.ResourceExhausted || err.Details[wire.DetailLimit] != "offers_of_workers" || err.Details[wire.DetailMax] != int64(maxWorkerGroups) {
 		t.Errorf("got %v", err)
 	}
-	if err := all.Register(more, offers(0, maxWorkerOffers), MaxOfferBytes); err != nil {
+	if err := all.Register(more, offers(0, maxWorkerOffers), 0); err != nil {
 		t.Errorf("what others offer too: %v", err)
 	}
-	if n := all.Registry.Count(); n != maxWorkerGroups {
+	if n := all.registry.Count(); n != maxWorkerGroups {
 		t.Errorf("%d offers", n)
 	}
 }
@@ -214,11 +216,11 @@ func TestCrewsBound(t *testing.T) {
 // TestCrewsRoom: the bytes of names, locs and docs of all workers' offers have a bound. A
 // worker that leaves makes room for others.
 func TestCrewsRoom(t *testing.T) {
-	all := &Pool{Registry: new(registry.Registry)}
 	offer := func(name string, doc int, locs ...string) []wire.WorkerOffer {
 		return []wire.WorkerOffer{{Function: name, Doc: strings.Repeat("x", doc), Locs: locs}}
 	}
 	const room = 100 // bytes; an offer takes 8 besides its text, a loc 4
+	all := newPool(new(registry.Registry), room)
 	a := &Worker{groups: make(map[*group]struct{})}
 	b := &Worker{groups: make(map[*group]struct{})}
 	for i, step := range []struct {
@@ -236,7 +238,7 @@ func TestCrewsRoom(t *testing.T) {
 		{a, offer("f", 42), false},                         // 101
 		{a, append(offer("f", 41), offer("h", 0)...), false},
 	} {
-		err := all.Register(step.worker, step.offers, room)
+		err := all.Register(step.worker, step.offers, 0)
 		if (err == nil) != step.taken {
 			t.Fatalf("step %d: got %v", i, err)
 		}
@@ -245,7 +247,12 @@ func TestCrewsRoom(t *testing.T) {
 		}
 	}
 	all.Unregister(b, nil)
-	if err := all.Register(a, append(offer("f", 41), offer("h", 41)...), room); err != nil {
+	if err := all.Register(a, append(offer("f", 41), offer("h", 41)...), 0); err != nil {
 		t.Errorf("when a worker has gone: %v", err)
 	}
+}
+
+// newPool returns a pool whose offers may take capacity bytes.
+func newPool(r *registry.Registry, capacity int64) *Pool {
+	return NewPool(&nodestate.State{Config: config.Config{MaxMessageBytes: 2 * capacity}}, r, nil)
 }

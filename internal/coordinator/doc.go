@@ -1,2 +1,0 @@
-// Package coordinator executes the call graph of a request.
-package coordinator

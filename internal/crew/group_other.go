@@ -1,9 +1,0 @@
-//go:build !unix
-
-package crew
-
-import "os/exec"
-
-func alone(*exec.Cmd) {}
-
-func kill(cmd *exec.Cmd) { _ = cmd.Process.Kill() }

@@ -1,2 +1,0 @@
-// Package endpoint parses and checks node URLs and web origins.
-package endpoint

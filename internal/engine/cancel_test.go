@@ -1,0 +1,68 @@
+package engine
+
+import (
+	"context"
+	"testing"
+
+	"github.com/mpreg/mpreg/codec"
+	"github.com/mpreg/mpreg/internal/registry"
+	"github.com/mpreg/mpreg/internal/rpcerr"
+	"github.com/mpreg/mpreg/internal/wire"
+)
+
+// TestNothingStartsOnceDenied checks that no command starts after the caller was told
+// that none has started, because the caller may then send the request to another node.
+// That is also true for a command whose own context ends a moment after that of the
+// request. If a command has started, the caller is not told that none has.
+func TestNothingStartsOnceDenied(t *testing.T) {
+	for _, commands := range []int{1, 2} {
+		for _, first := range []string{"told", "started"} {
+			e, runs := executing(t, commands, false)
+			rc, cancel := context.WithCancelCause(t.Context())
+			var o Outcome
+			if first == "started" {
+				o = e.command(t.Context(), 0)
+			}
+			cancel(rpcerr.New(rpcerr.Unavailable, rpcerr.ExecutedMaybe, "stopped").AsCause()) // as at the deadline of a drain
+			told := e.Interrupted(rc)
+			if first == "told" {
+				o = e.command(t.Context(), 0) // as in a graph, whose context has not ended yet
+			}
+			wantRuns, want := 0, rpcerr.ExecutedNo
+			if first == "started" {
+				wantRuns, want = 1, rpcerr.ExecutedMaybe
+			}
+			if *runs != wantRuns || told.Executed != want || (o.Err == nil) != (wantRuns == 1) {
+				t.Errorf("%d commands, %s first: it ran %d times (%v), and its caller was told %v", commands, first, *runs, o.Err, told)
+			}
+		}
+	}
+}
+
+// executing returns an execution whose commands all call the function "late", and a
+// counter of its runs. If the commands are to wait for the function, the node does not
+// offer it yet.
+func executing(t *testing.T, commands int, wait bool) (e *Execution, runs *int) {
+	t.Helper()
+	s := newEngine(t)
+	runs = new(int)
+	if !wait {
+		offerLate(t, s.Own.Registry, runs)
+	}
+	r := &wire.Request{U: "1", WaitForRoute: wait}
+	for _, name := range []string{"a", "b"}[:commands] {
+		r.Commands = append(r.Commands, wire.Command{Name: name, Function: "late"})
+	}
+	e, err := s.Prepare(Origin{Own: true}, r, codec.JSON{}, new(Memory))
+	if err != nil {
+		t.Fatal(err)
+	}
+	return e, runs
+}
+
+func offerLate(t *testing.T, r *registry.Registry, runs *int) {
+	t.Helper()
+	if err := r.Register("late", registry.NewFunction(func() { *runs++ }, nil, registry.Options{})); err != nil {
+		t.Fatal(err)
+	}
+}

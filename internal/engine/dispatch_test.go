@@ -1,0 +1,308 @@
+package engine
+
+import (
+	"errors"
+	"fmt"
+	"strconv"
+	"testing"
+	"time"
+
+	"github.com/mpreg/mpreg/internal/cluster"
+	"github.com/mpreg/mpreg/internal/registry"
+	"github.com/mpreg/mpreg/internal/route"
+	"github.com/mpreg/mpreg/internal/rpcerr"
+	"github.com/mpreg/mpreg/internal/wire"
+)
+
+// choosing is a cluster in which this node is one of several that offer f.
+func choosing(t testing.TB, others int) (*Engine, []*cluster.Member) {
+	t.Helper()
+	s := newEngine(t)
+	if err := s.Own.AddBuiltin("echo", registry.NewFunction(func() {}, nil, registry.Options{})); err != nil {
+		t.Fatal(err)
+	}
+	if err := s.Own.Registry.Register("f", registry.NewFunction(func() {}, nil, registry.Options{})); err != nil {
+		t.Fatal(err)
+	}
+	members := make([]*cluster.Member, others)
+	for i := range members {
+		members[i] = offering(s, fmt.Sprint(i), &wire.Catalog{Functions: []wire.Offer{{Name: "f"}}})
+	}
+	return s, members
+}
+
+// offering adds a member that offers the functions in a catalog.
+func offering(c *Engine, id string, catalog *wire.Catalog) *cluster.Member {
+	if err := c.cluster.Join(c.cluster.NewLink(nil, nil, false), &wire.Hello{Node: id}); err != nil {
+		panic(err)
+	}
+	m := c.cluster.ByID(id)
+	c.cluster.Routes.Replace(&m.Node, nil, nil, catalog)
+	return m
+}
+
+// asking returns a query for a function with some locs.
+func asking(function string, locs ...string) *Query {
+	return &Query{Query: route.Query{Function: function, Locs: locs}}
+}
+
+// TestOwnChangesCountAtOnce checks that the next choice knows a function that this node
+// has just registered or withdrawn.
+func TestOwnChangesCountAtOnce(t *testing.T) {
+	s, _ := choosing(t, 1)
+	c := s
+	check := func(want bool, locs ...string) {
+		t.Helper()
+		for range 3 {
+			f, err := c.Choose(asking("g", locs...), nil)
+			if want != (err == nil && f.Place.Node == &s.Self.Local) {
+				t.Fatalf("at %q: got %+v, %v", locs, f.Place, err)
+			}
+		}
+	}
+	for range 3 {
+		check(false)
+		check(false, "x")
+		if err := s.Own.Registry.Register("g", registry.NewFunction(func() {}, nil, registry.Options{}), "x"); err != nil {
+			t.Fatal(err)
+		}
+		check(true)
+		check(true, "x")
+		check(false, "gpu")
+		if err := s.Own.SetCommon([]string{"gpu"}); err != nil {
+			t.Fatal(err)
+		}
+
+		check(true, "gpu")
+		if err := s.Own.SetCommon(nil); err != nil {
+			t.Fatal(err)
+		}
+
+		check(false, "gpu")
+		s.Own.Registry.Unregister("g")
+	}
+}
+
+// TestChoiceSaysWhatMayRunTwice checks that a choice says whether the function is
+// idempotent: at this node, at another one, and at a node that the call names.
+func TestChoiceSaysWhatMayRunTwice(t *testing.T) {
+	s, _ := choosing(t, 0)
+	c := s
+	if err := s.Own.Registry.Register("once", registry.NewFunction(func() {}, nil, registry.Options{})); err != nil {
+		t.Fatal(err)
+	}
+	if err := s.Own.Registry.Register("twice", registry.NewFunction(func() {}, nil, registry.Options{Idempotent: true})); err != nil {
+		t.Fatal(err)
+	}
+	m := offering(c, "m", &wire.Catalog{Functions: []wire.Offer{{Name: "there"}, {Name: "there twice", Idempotent: true}}})
+
+	named := asking("echo")
+	named.Node, named.Here = "m", true
+	for _, row := range []struct {
+		query  *Query
+		member *cluster.Member // nil: this node
+		twice  bool
+	}{
+		{asking("once"), nil, false},
+		{asking("twice"), nil, true},
+		{asking("echo"), nil, true},
+		{asking("there"), m, false},
+		{asking("there twice"), m, true},
+		{named, m, true},
+	} {
+		f, err := c.Choose(row.query, nil)
+		if err != nil {
+			t.Errorf("%s: %v", row.query.Function, err)
+			continue
+		}
+		want := &c.Self.Local
+		if row.member != nil {
+			want = &row.member.Node
+		}
+		if f.Place.Node != want || cluster.MemberOf(f) != row.member || (f.Place.Run == nil) != (row.member != nil) {
+			t.Errorf("%s: got %+v", row.query.Function, f.Place)
+		}
+		if got := c.Idempotent(row.query, f); got != row.twice {
+			t.Errorf("%s may run twice: %v", row.query.Function, got)
+		}
+	}
+}
+
+// TestChoosingAllocatesNothing checks that a choice allocates no memory, whether its
+// answer is known already or has to be searched because of several locs.
+func TestChoosingAllocatesNothing(t *testing.T) {
+	s, members := choosing(t, 10)
+	c := s
+	for _, m := range members {
+		c.cluster.Routes.Apply(&m.Node, nil, &wire.Catalog{Functions: []wire.Offer{{Name: "f"}}}, &wire.Delta{Added: []wire.Offer{{Name: "f", Locs: []string{"gpu", "x"}}}})
+	}
+	for _, locs := range [][]string{nil, {"gpu"}, {"gpu", "x"}} {
+		q := asking("f", locs...)
+		for _, tried := range [][]*route.Node{nil, {&c.Self.Local}} {
+			if allocs := testing.AllocsPerRun(100, func() {
+				f, _ := c.Choose(q, tried)
+				f.Place.Health.Add(1, time.Millisecond, route.Fine, false)
+			}); allocs != 0 {
+				t.Errorf("at %q: %v allocations", locs, allocs)
+			}
+		}
+	}
+}
+
+// BenchmarkChooseOf1000 chooses among a thousand nodes.
+func BenchmarkChooseOf1000(b *testing.B) {
+	for _, row := range []struct {
+		name      string
+		locs      []string // the locs that the call asks for
+		resources bool     // each node has a resource of its own
+		local     bool     // this node offers the function too
+	}{
+		{"without_locs", nil, false, false},
+		{"one_loc", []string{"gpu"}, false, false},
+		{"two_locs", []string{"gpu", "x"}, false, false},
+		{"resources/without_locs", nil, true, false},
+		{"resources/one_loc", []string{"gpu"}, true, false},
+		{"local", nil, false, true},
+	} {
+		b.Run(row.name, func(b *testing.B) {
+			s, _ := choosing(b, 0)
+			c := s
+			for i := range 1000 {
+				catalog := &wire.Catalog{Functions: []wire.Offer{{Name: "f"}, {Name: "f", Locs: []string{"gpu", "x"}}}}
+				if row.resources {
+					catalog.Resources = []string{fmt.Sprint("host-", i)}
+				}
+				offering(c, fmt.Sprint(i), catalog)
+			}
+			for i := range 500 {
+				_ = s.Own.Registry.Register(fmt.Sprint("service.other-function-", i), registry.NewFunction(func() {}, nil, registry.Options{}))
+			}
+			tried := []*route.Node{&c.Self.Local}
+			if row.local {
+				tried = nil
+			}
+			q := asking("f", row.locs...)
+			for range 50_000 { // until the durations of all nodes are known
+				f, err := c.Choose(q, tried)
+				if err != nil {
+					b.Fatal(err)
+				}
+				took := time.Microsecond
+				if i, err := strconv.Atoi(f.Place.Node.ID); err == nil {
+					took += time.Duration(i*7919%1000) * time.Microsecond
+				}
+				f.Place.Health.Add(1, took, route.Fine, false)
+			}
+			b.ReportAllocs()
+			for b.Loop() {
+				if _, err := c.Choose(q, tried); err != nil {
+					b.Fatal(err)
+				}
+			}
+		})
+	}
+}
+
+func TestWhatIsTriedElsewhere(t *testing.T) {
+	s, _ := choosing(t, 0)
+	c := s
+	lostInput := rpcerr.New(rpcerr.Unavailable, rpcerr.ExecutedNo, "gone")
+	lostInput.Details = map[string]any{detailLostResult: "a"}
+	for _, row := range []struct {
+		name          string
+		err           *rpcerr.Error
+		emitted       int64
+		once, running bool // whether the call is tried again if its function is not idempotent, and if it is
+	}{
+		{"refused", rpcerr.New(rpcerr.Unavailable, rpcerr.ExecutedNo, "drains"), 0, true, true},
+		{"not its own any more", rpcerr.New(rpcerr.NotFound, rpcerr.ExecutedNo, "not mine"), 0, true, true},
+		{"full", rpcerr.InFlightError("in_flight", 1, ""), 0, true, true},
+		{"too large", rpcerr.InFlightError("result_bytes", 1, ""), 0, false, false},
+		{"lost", rpcerr.New(rpcerr.Unavailable, rpcerr.ExecutedMaybe, "link lost"), 0, false, true},
+		{"lost in mid-stream", rpcerr.New(rpcerr.Unavailable, rpcerr.ExecutedMaybe, "link lost"), 1, false, false},
+		{"refused in mid-stream", rpcerr.New(rpcerr.Unavailable, rpcerr.ExecutedNo, "drains"), 1, false, false},
+		{"an input is gone", lostInput, 0, false, false},
+		{"failed", rpcerr.New(rpcerr.Failed, rpcerr.ExecutedYes, "boom"), 0, false, false},
+		{"what a function says", rpcerr.New(rpcerr.Unavailable, rpcerr.ExecutedYes, "no tape"), 0, false, false},
+	} {
+		call := new(Call)
+		call.Emitted.Store(row.emitted)
+		for _, idempotent := range []bool{false, true} {
+			want := row.once
+			if idempotent {
+				want = row.running
+			}
+			f := registry.NewFunction(func() {}, nil, registry.Options{})
+			f.Idempotent = idempotent
+			if err := s.Own.Registry.Replace("f", f); err != nil {
+				t.Fatal(err)
+			}
+			here, _ := s.Own.Match("f", nil)
+			for _, p := range []*route.Place[*registry.Offer]{{Node: new(route.Node), Idempotent: idempotent}, &here.Place} {
+				if got := c.again(call, &Query{Query: route.Query{Function: "f"}}, Attempt{Choice: cluster.Choice{Place: p}, Err: row.err}); got != want {
+					t.Errorf("%s, idempotent %v, here %v: got %v", row.name, idempotent, p == &here.Place, got)
+				}
+			}
+		}
+	}
+}
+
+func TestJudge(t *testing.T) {
+	lostInput := rpcerr.New(rpcerr.Unavailable, rpcerr.ExecutedNo, "gone")
+	lostInput.Details = map[string]any{detailLostResult: "a"}
+	for _, row := range []struct {
+		err  error
+		want route.Verdict
+	}{
+		{nil, route.Fine},
+		{rpcerr.New(rpcerr.Failed, rpcerr.ExecutedYes, "boom"), route.Failing},
+		{rpcerr.New(2001, rpcerr.ExecutedYes, "its own"), route.Failing},
+		{errors.New("not an Error"), route.Faulty}, // counts as internal
+		{rpcerr.New(rpcerr.Internal, rpcerr.ExecutedYes, "a panic"), route.Faulty},
+		{rpcerr.New(rpcerr.Unavailable, rpcerr.ExecutedNo, "drains"), route.Faulty},
+		{rpcerr.New(rpcerr.Unavailable, rpcerr.ExecutedMaybe, "link lost"), route.Faulty},
+		{rpcerr.New(rpcerr.Unavailable, rpcerr.ExecutedYes, "what the function says of others"), route.Failing},
+		{rpcerr.New(rpcerr.ResourceExhausted, rpcerr.ExecutedNo, "full"), route.Full},
+		{rpcerr.New(rpcerr.ResourceExhausted, rpcerr.ExecutedYes, "the function's disk is"), route.Failing},
+		{rpcerr.New(rpcerr.NotFound, rpcerr.ExecutedNo, "not mine"), route.NoVerdict}, // the function did not run
+		{rpcerr.New(rpcerr.Canceled, rpcerr.ExecutedMaybe, "a hedge that lost"), route.GivenUp},
+		{rpcerr.New(rpcerr.DeadlineExceeded, rpcerr.ExecutedMaybe, "slow"), route.GivenUp},
+		{rpcerr.New(rpcerr.InvalidArgument, rpcerr.ExecutedNo, "want a number"), route.Failing},
+		{rpcerr.New(rpcerr.PermissionDenied, rpcerr.ExecutedNo, "no"), route.Failing},
+		{lostInput, route.NoVerdict},
+	} {
+		if got := classify(row.err); got != row.want {
+			t.Errorf("%v: got %d, want %d", row.err, got, row.want)
+		}
+	}
+}
+
+// TestJudgeBlamesThePlace checks that a place is judged only by what happened there. If a
+// function passes on the panic of another function that it has called, the fault is of
+// that function's place. Otherwise one bad function would get its callers ejected, and
+// their callers too. A function that was withdrawn did not run, and proves nothing about
+// the place.
+func TestJudgeBlamesThePlace(t *testing.T) {
+	panicked := rpcerr.New(rpcerr.Internal, rpcerr.ExecutedYes, "the function panicked").At("g", "g", "node-2")
+	for name, row := range map[string]struct {
+		err  error
+		want route.Verdict
+	}{
+		"its own panic":     {panicked, route.Faulty},
+		"another's panic":   {rpcerr.Propagate(panicked, panicked), route.Failing},
+		"withdrawn":         {rpcerr.New(rpcerr.NotFound, rpcerr.ExecutedNo, "withdrawn"), route.NoVerdict},
+		"it found nothing":  {rpcerr.New(rpcerr.NotFound, rpcerr.ExecutedYes, "no such row"), route.Failing},
+		"a result was lost": {lostResult(), route.NoVerdict},
+		"its node is lost":  {rpcerr.New(rpcerr.Unavailable, rpcerr.ExecutedMaybe, "connection lost"), route.Faulty},
+	} {
+		if got := classify(row.err); got != row.want {
+			t.Errorf("%s: got verdict %v, want %v", name, got, row.want)
+		}
+	}
+}
+
+func lostResult() *rpcerr.Error {
+	e := rpcerr.New(rpcerr.Unavailable, rpcerr.ExecutedNo, "the result was lost")
+	e.Details = map[string]any{detailLostResult: "make"}
+	return e
+}

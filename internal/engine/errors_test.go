@@ -1,0 +1,36 @@
+package engine
+
+import (
+	"testing"
+
+	"github.com/mpreg/mpreg/internal/rpcerr"
+)
+
+// TestFollowing checks that a call that may have run in its first attempt may have run,
+// even if it did not run in the second.
+func TestFollowing(t *testing.T) {
+	no, maybe, yes := rpcerr.New(rpcerr.Unavailable, rpcerr.ExecutedNo, "no"), rpcerr.New(rpcerr.Unavailable, rpcerr.ExecutedMaybe, "maybe"), rpcerr.New(rpcerr.Failed, rpcerr.ExecutedYes, "yes")
+	for _, row := range []struct {
+		before  error
+		failure *rpcerr.Error
+		want    rpcerr.Executed
+	}{
+		{nil, no, rpcerr.ExecutedNo},
+		{nil, maybe, rpcerr.ExecutedMaybe},
+		{no, no, rpcerr.ExecutedNo},
+		{no, maybe, rpcerr.ExecutedMaybe},
+		{no, yes, rpcerr.ExecutedYes},
+		{maybe, no, rpcerr.ExecutedMaybe},
+		{maybe, maybe, rpcerr.ExecutedMaybe},
+		{maybe, yes, rpcerr.ExecutedYes},
+		{yes, no, rpcerr.ExecutedMaybe},
+	} {
+		got := rpcerr.From(afterAttempt(row.before, row.failure))
+		if got.Executed != row.want || got.Code != row.failure.Code || got.Message != row.failure.Message {
+			t.Errorf("%v after %v: got %v", row.failure, row.before, got)
+		}
+	}
+	if no.Executed != rpcerr.ExecutedNo {
+		t.Error("the error itself was changed")
+	}
+}

@@ -1,0 +1,32 @@
+package engine
+
+import (
+	"testing"
+
+	"github.com/mpreg/mpreg/internal/admission"
+)
+
+// TestHedgesOfClients checks that a client can't take the second attempts that others have earned.
+func TestHedgesOfClients(t *testing.T) {
+	var eng Engine
+	var greedy, other admission.Quota
+	calls := func(of *admission.Quota, n int) (hedges int) {
+		for range n {
+			eng.hedges.Earn()
+			of.Hedges.Earn()
+			if eng.mayHedge(of) {
+				hedges++
+			}
+		}
+		return hedges
+	}
+	if n := calls(&greedy, 2000); n != 299 {
+		t.Errorf("%d second attempts for 2,000 calls, want 100 and a tenth of those that follow the first", n)
+	}
+	if n := calls(&other, 100); n != 10 {
+		t.Errorf("another client has %d second attempts for 100 calls, want a tenth", n)
+	}
+	if !eng.Retries.Spend() || eng.Retries.Left() != 99 {
+		t.Error("second attempts have cost retries")
+	}
+}

@@ -1,0 +1,42 @@
+package engine
+
+import (
+	"context"
+	"testing"
+
+	"github.com/mpreg/mpreg/internal/admission"
+	"github.com/mpreg/mpreg/internal/cluster"
+	"github.com/mpreg/mpreg/internal/config"
+	"github.com/mpreg/mpreg/internal/nodestate"
+	"github.com/mpreg/mpreg/internal/registry"
+	"github.com/mpreg/mpreg/internal/resultstore"
+	"github.com/mpreg/mpreg/internal/wire"
+)
+
+// newCall returns a call of a job that has none, within ctx.
+func newCall(ctx context.Context, j *Job) *Call {
+	if j.Request == nil {
+		j.Request = new(wire.Request)
+	}
+	j.Request.Commands = make([]wire.Command, 1)
+	call := &Call{Job: j}
+	new(Scope).Begin(ctx, call)
+	return call
+}
+
+// newEngine returns the engine of a configured node that knows no other nodes.
+func newEngine(t testing.TB) *Engine {
+	t.Helper()
+	cfg, err := config.Resolve(config.Config{}, new(config.ServerOptions))
+	if err != nil {
+		t.Fatal(err)
+	}
+	node := nodestate.New("self")
+	node.Configure(cfg, config.ServerOptions{})
+	var members *cluster.Cluster
+	gate := admission.New(node)
+	offers := registry.NewLocal(new(registry.Registry), &node.Local, func() { members.Changed() })
+	results := resultstore.New(node, gate, func(string) bool { return false })
+	members = cluster.New(node, offers, results)
+	return New(node, gate, offers, results, members)
+}

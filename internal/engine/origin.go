@@ -1,0 +1,53 @@
+package engine
+
+import (
+	"context"
+	"maps"
+
+	"github.com/mpreg/mpreg/internal/admission"
+	"github.com/mpreg/mpreg/internal/hook"
+	"github.com/mpreg/mpreg/internal/wire"
+)
+
+// anonymous is the identity of callers that have none.
+var anonymous = new(hook.Identity)
+
+// Origin describes the sender of a request. Its fields are read-only.
+type Origin struct {
+	Peer     string         // the remote address; empty for an in-process request
+	Node     string         // the id of the node that forwarded the request; empty if a client sent it
+	Identity *hook.Identity // shared between requests
+	Hops     uint8          // how many nodes have forwarded the request
+
+	Own     bool             // the node sent it on its own behalf
+	Within  bool             // a function that runs on this node sent it
+	Entered bool             // a client or worker sent it to this node
+	Quota   *admission.Quota // may be nil
+}
+
+// ClientOrigin returns the origin of a request from a client or worker.
+func ClientOrigin(peer string, identity *hook.Identity, quota *admission.Quota) Origin {
+	return Origin{Peer: peer, Identity: identity, Entered: true, Quota: quota}
+}
+
+// NodeOrigin returns the origin of a request that another node forwarded. Nodes are trusted to name
+// the caller; a node's own requests are anonymous.
+func NodeOrigin(peer, node string, r *wire.Request) Origin {
+	o := Origin{Peer: peer, Node: node, Hops: r.Hops, Identity: anonymous}
+	if r.Caller != nil && (r.Caller.Name != "" || len(r.Caller.Claims) > 0) {
+		o.Identity = &hook.Identity{Name: r.Caller.Name, Claims: r.Caller.Claims}
+	}
+	return o
+}
+
+// Nest makes r a nested request of the call that the context parent belongs to. It inherits that
+// call's identity, quota and headers; headers of its own take precedence.
+func (o *Origin) Nest(parent context.Context, r *wire.Request) {
+	s := ScopeOf(parent)
+	o.Within, o.Own, o.Identity, o.Quota = true, s.Origin.Own, s.Origin.Identity, s.Origin.Quota
+	if len(s.Headers) > 0 {
+		headers := maps.Clone(s.Headers)
+		maps.Copy(headers, r.Headers)
+		r.Headers = headers
+	}
+}

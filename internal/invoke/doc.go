@@ -1,2 +1,0 @@
-// Package invoke holds the state of one call and invokes its function.
-package invoke

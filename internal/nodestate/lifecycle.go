@@ -1,0 +1,99 @@
+package nodestate
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/mpreg/mpreg/internal/rpcerr"
+)
+
+// Phase is a stage in a node's life.
+type Phase uint32
+
+// A node enters the phases in this order. One that fails to listen skips to Stopped.
+const (
+	Configured     Phase = iota + 1
+	starting             // Serve was called
+	Serving              // links and requests are accepted
+	Ready                // startup is complete
+	Draining             // new requests are rejected
+	DrainAnnounced       // peers and clients were sent GOAWAY
+	Stopped
+)
+
+// Enter moves the node to a later phase.
+func (s *State) Enter(p Phase) {
+	s.phase.Store(uint32(p))
+	close(s.entered[p])
+}
+
+// Entered returns a channel that is closed when the node enters p.
+func (s *State) Entered(p Phase) <-chan struct{} { return s.entered[p] }
+
+// Reached reports whether the node is in phase p or a later one.
+func (s *State) Reached(p Phase) bool { return Phase(s.phase.Load()) >= p }
+
+// Configured reports whether the node has its settings.
+func (s *State) Configured() bool { return s.Reached(Configured) }
+
+// Draining reports whether the node is draining or has stopped.
+func (s *State) Draining() bool { return s.Reached(Draining) }
+
+// Start begins the startup of a configured node. It reports false if the node was started before.
+// Requests inherit the values of ctx, but not its cancellation.
+func (s *State) Start(ctx context.Context) bool {
+	if !s.phase.CompareAndSwap(uint32(Configured), uint32(starting)) {
+		return false
+	}
+	s.base, s.abort = context.WithCancelCause(context.WithoutCancel(ctx))
+	return true
+}
+
+// Context returns the parent of all request contexts.
+func (s *State) Context() context.Context { return s.base }
+
+// Abort cancels all running requests, whose callers receive cause.
+func (s *State) Abort(cause *rpcerr.Error) { s.abort(cause.AsCause()) }
+
+// Stop enters the phase Stopped. result is what Serve returns.
+func (s *State) Stop(result error) {
+	s.Ignored.Close()
+	s.result = result
+	s.Abort(rpcerr.New(rpcerr.Unavailable, rpcerr.ExecutedMaybe, "the node has stopped"))
+	s.Enter(Stopped)
+}
+
+// AwaitOpen waits until the node takes requests from outside. A node that drains does not, but the
+// functions that still run can make calls: awaitReady is for these.
+func (s *State) AwaitOpen(ctx context.Context) error {
+	if err := s.AwaitReady(ctx); err != nil {
+		return err
+	}
+	if s.Draining() {
+		return errors.New("mpreg: the node is draining")
+	}
+	return nil
+}
+
+// AwaitReady waits until the node serves. It returns an error if ctx ends first, or if
+// Serve has ended.
+func (s *State) AwaitReady(ctx context.Context) error {
+	select {
+	case <-s.entered[Stopped]: // first, because ready is closed too when Serve has ended
+	default:
+		select {
+		case <-s.entered[Ready]:
+			return nil
+		case <-s.entered[Stopped]:
+		case <-ctx.Done():
+		}
+	}
+	if err := ctx.Err(); err != nil { // even if the node has ended at the same time
+		return fmt.Errorf("mpreg: waiting for the node: %w", err)
+	}
+	if s.result != nil {
+		return fmt.Errorf("mpreg: the node has stopped: %w", s.result)
+	}
+	return errors.New("mpreg: the node has stopped")
+}

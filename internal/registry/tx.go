@@ -1,0 +1,43 @@
+package registry
+
+// Tx is exclusive access to a registry, valid during [Registry.Update]. All locs must come from [LocSet].
+type Tx struct {
+	registry *Registry
+	changed  bool
+}
+
+// Update runs f, whose changes become visible together.
+func (r *Registry) Update(f func(*Tx)) {
+	tx := &Tx{registry: r}
+	r.mu.Lock()
+	f(tx)
+	r.mu.Unlock()
+	if tx.changed {
+		r.notify()
+	}
+}
+
+// Get returns the function that is offered with exactly these locs, or nil.
+func (tx *Tx) Get(name string, locs []string) *Function {
+	if o := tx.registry.exactly(name, locs); o != nil {
+		return o.Fn
+	}
+	return nil
+}
+
+// Set adds or replaces an offer, or removes it if f is nil.
+func (tx *Tx) Set(name string, locs []string, f *Function) {
+	r := tx.registry
+	if o := r.exactly(name, locs); o != nil {
+		r.remove(o)
+	}
+	if f != nil {
+		r.add(r.newOffer(name, locs, f))
+	}
+	tx.changed = true
+}
+
+// CheckCapacity returns an error if the node's catalog cannot take this many more offers and locs.
+func (tx *Tx) CheckCapacity(offers, locs int) error {
+	return tx.registry.size.room(catalogSize{offers, locs})
+}
