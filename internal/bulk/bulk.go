@@ -1,8 +1,8 @@
-// Package bulk copies large values without holding up the process.
+// Package bulk copies large values without stalling other goroutines.
 //
-// The runtime can't interrupt a copy. A large allocation starts the garbage collector, which stops all
-// goroutines and then waits for the one that copies: for 100 MiB of new memory, a tenth of a second. So
-// large values are copied in pieces, and other goroutines get their turn between the pieces.
+// The runtime cannot preempt a copy. A large allocation triggers the garbage collector,
+// which stops the world and then waits for the copying goroutine: about 100 ms for 100 MiB
+// of fresh memory. This package copies large values in chunks and yields between them.
 package bulk
 
 import (
@@ -12,8 +12,8 @@ import (
 )
 
 const (
-	// large is the size above which a value is copied in pieces. Its memory is cleared first, which a copy
-	// in one piece saves.
+	// chunkThreshold is the size above which a value is copied in chunks. A chunked copy
+	// has to zero the destination first, which a single copy avoids.
 	large = 2 << 20
 
 	piece = 128 << 10
@@ -29,7 +29,7 @@ func Append[S string | []byte](dst []byte, src S) []byte {
 	return dst
 }
 
-// Grow returns dst with room for n more bytes.
+// Grow returns dst with capacity for n more bytes.
 func Grow(dst []byte, n int) []byte {
 	switch {
 	case n <= cap(dst)-len(dst):
@@ -37,8 +37,8 @@ func Grow(dst []byte, n int) []byte {
 	case len(dst)+n <= large:
 		return append(dst, make([]byte, n)...)[:len(dst)]
 	}
-	// Unlike append, make can be interrupted. The spare room is for what follows the value, and keeps many
-	// appends linear.
+	// Unlike append, make is preemptible. The extra capacity holds whatever follows the
+	// value and keeps repeated appends linear.
 	return Append(make([]byte, 0, len(dst)+n+max(len(dst)/4, piece)), dst)
 }
 

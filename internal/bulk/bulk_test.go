@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-// TestCopies holds each function against the one that it stands for, at the sizes where it changes its way.
+// Each function matches its standard equivalent at sizes around the thresholds.
 func TestCopies(t *testing.T) {
 	random := make([]byte, 2*large)
 	rand.NewChaCha8([32]byte{}).Read(random)

@@ -1,10 +1,9 @@
-// Package jsontext reads JSON text part by part: it finds where the parts stand, and reads and
-// writes strings. Package codec and package wire build on it. They decode values and messages
-// in one pass.
+// Package jsontext scans JSON text and quotes and unquotes JSON strings. Packages codec
+// and wire use it to decode values and messages in a single pass.
 //
-// The skip functions read text from index i of data. They return the index behind the text that
-// they have read, or -1 if it is malformed. Together they accept the same data as json.Valid, up
-// to the levels of nesting that they are given.
+// The Skip functions scan data from index i. They return the index after the scanned text,
+// or -1 if it is malformed. Together they accept the same input as json.Valid, up to the
+// given nesting depth.
 package jsontext
 
 import (
@@ -13,7 +12,7 @@ import (
 	"unicode/utf8"
 )
 
-// SkipSpace skips white space, if there is any.
+// SkipSpace skips optional whitespace.
 func SkipSpace(data []byte, i int) int {
 	for i < len(data) && data[i] <= ' ' && (data[i] == ' ' || data[i] == '\n' || data[i] == '\r' || data[i] == '\t') {
 		i++
@@ -21,7 +20,7 @@ func SkipSpace(data []byte, i int) int {
 	return i
 }
 
-// SkipWord skips a word such as null.
+// SkipWord skips a literal such as null.
 func SkipWord(data []byte, i int, word string) int {
 	if len(data)-i < len(word) || string(data[i:i+len(word)]) != word {
 		return -1
@@ -35,8 +34,8 @@ func SkipString(data []byte, i int) int {
 	return end
 }
 
-// ScanString is SkipString. It also reports whether the string is simple: whether all that
-// stands between its quotes is ASCII without escapes.
+// ScanString is like SkipString but also reports whether the string is simple: ASCII only,
+// without escapes.
 func ScanString(data []byte, i int) (end int, simple bool) {
 	i, ascii := skipPlain(data, i+1)
 	for simple = true; i < len(data); {
@@ -59,9 +58,9 @@ func ScanString(data []byte, i int) (end int, simple bool) {
 	return -1, false
 }
 
-// skipPlain skips eight bytes at a time, up to the first quote, backslash or control character.
-// Most of the work for long strings is done here. Less than eight bytes may be left at the end of
-// data.
+// skipUnescaped advances eight bytes at a time to the first quote, backslash or control
+// character. It does most of the work for long strings, and may leave up to seven bytes at
+// the end of data unscanned.
 func skipPlain(data []byte, i int) (end int, ascii bool) {
 	const (
 		ones  = 0x0101010101010101
@@ -70,10 +69,9 @@ func skipPlain(data []byte, i int) (end int, ascii bool) {
 	seen := uint64(0)
 	for ; i+8 <= len(data); i += 8 {
 		w := binary.LittleEndian.Uint64(data[i:])
-		// x-ones sets the high bit of each byte that is zero in x, by a borrow. &^x
-		// drops the bytes whose high bit was set before. With ' ' instead of 1 the
-		// same finds the bytes that are less than ' '. A borrow reaches only the bytes
-		// behind such a byte, so the first one is right.
+		// x-ones borrows into the high bit of each zero byte of x, and &^x discards bytes
+		// whose high bit was already set. Subtracting ' ' instead of 1 finds bytes below '
+		// '. A borrow only affects later bytes, so the first match is exact.
 		quote, slash := w^(ones*'"'), w^(ones*'\\')
 		if found := ((quote-ones)&^quote | (slash-ones)&^slash | (w-ones*' ')&^w) & highs; found != 0 {
 			bit := bits.TrailingZeros64(found)
@@ -149,7 +147,7 @@ func SkipNumber(data []byte, i int) int {
 	return i
 }
 
-// SkipValue skips any value that nests at most left levels.
+// SkipValue skips any value nested at most maxDepth levels deep.
 func SkipValue(data []byte, i, left int) int {
 	if i >= len(data) {
 		return -1
@@ -169,8 +167,8 @@ func SkipValue(data []byte, i, left int) int {
 	return SkipNumber(data, i)
 }
 
-// skipParts skips an object or an array. It takes half the time of WalkObject and WalkArray, which
-// call a function for each part.
+// skipContainer skips an object or array. It is twice as fast as WalkObject and WalkArray,
+// which invoke a callback per element.
 func skipParts(data []byte, i, left int) int {
 	if left == 0 {
 		return -1
@@ -209,10 +207,8 @@ func skipParts(data []byte, i, left int) int {
 	return -1
 }
 
-// WalkObject calls member for each member of the object at i. The arguments of member
-// are the key, in its quotes, and the index of the value. member returns the index
-// behind the value, or
-// -1 to end the walk.
+// WalkObject calls member for each member of the object at i, passing the quoted key and
+// the index of the value. member returns the index after the value, or -1 to abort.
 func WalkObject(data []byte, i, left int, member func(key []byte, i int) int) int {
 	if left == 0 {
 		return -1
@@ -246,9 +242,9 @@ func WalkObject(data []byte, i, left int, member func(key []byte, i int) int) in
 	return -1
 }
 
-// WalkArray calls element for each element of the array at i. The arguments of
-// element are the number of the element, counted from 0, and its index. element
-// returns the index behind the element, or -1 to end the walk.
+// WalkArray calls element for each element of the array at i, passing its zero-based
+// position in the array and its index in data. element returns the index after the
+// element, or -1 to abort.
 func WalkArray(data []byte, i, left int, element func(n, i int) int) int {
 	if left == 0 {
 		return -1

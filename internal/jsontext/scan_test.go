@@ -15,7 +15,7 @@ var texts = []string{
 	`"eight by` + `tes\"`, "\"seven b\u00e9\"",
 }
 
-// walk passes over a value with WalkObject and WalkArray.
+// walk skips a value using WalkObject and WalkArray.
 func walk(data []byte, i, left int) int {
 	switch {
 	case i < len(data) && data[i] == '{':
@@ -26,7 +26,7 @@ func walk(data []byte, i, left int) int {
 	return jsontext.SkipValue(data, i, left)
 }
 
-// FuzzSkip compares the ways to pass over a value with each other and with encoding/json.
+// FuzzSkip compares skipping, walking and encoding/json.
 func FuzzSkip(f *testing.F) {
 	for _, text := range texts {
 		f.Add([]byte(text))

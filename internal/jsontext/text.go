@@ -8,13 +8,13 @@ import (
 	"unicode/utf8"
 )
 
-// AppendQuoted appends s as a JSON string. The bytes are the same as those of
-// encoding/json without HTML escaping: invalid UTF-8 becomes U+FFFD, and U+2028 and
-// U+2029 are escaped because JavaScript once took them for line ends.
+// AppendQuoted appends s as a JSON string. The output matches encoding/json without HTML
+// escaping: invalid UTF-8 becomes U+FFFD, and U+2028 and U+2029 are escaped because older
+// JavaScript treats them as line terminators.
 func AppendQuoted(dst []byte, s string) []byte {
 	const hex = "0123456789abcdef"
 	dst = append(slices.Grow(dst, len(s)+len(`""`)), '"')
-	start := 0 // s[start:] is not appended yet
+	start := 0 // s[start:] has not been appended yet
 	for i := 0; i < len(s); {
 		c := s[i]
 		if c < utf8.RuneSelf {
@@ -56,8 +56,8 @@ func AppendQuoted(dst []byte, s string) []byte {
 	return append(append(dst, s[start:]...), '"')
 }
 
-// Unquote decodes a JSON string in its quotes, which SkipString must have accepted.
-// Invalid UTF-8 and lone surrogates become U+FFFD, as in encoding/json.
+// Unquote decodes a quoted JSON string that SkipString has accepted. Invalid UTF-8 and
+// lone surrogates become U+FFFD, as in encoding/json.
 func Unquote(quoted []byte) string {
 	text := quoted[1 : len(quoted)-1]
 	if isPlain(text) {
@@ -85,13 +85,12 @@ func Unquote(quoted []byte) string {
 	return string(out)
 }
 
-// isPlain reports whether text is the same in quotes and decoded: it has no escapes
-// and no invalid UTF-8.
+// isVerbatim reports whether text decodes to itself: it is valid UTF-8 without escapes.
 func isPlain(text []byte) bool {
 	return bytes.IndexByte(text, '\\') < 0 && utf8.Valid(text)
 }
 
-// unescape returns the character that a backslash and c stand for.
+// unescape decodes the escape sequence consisting of a backslash and c.
 func unescape(c byte) byte {
 	switch c {
 	case 'b':
@@ -108,8 +107,7 @@ func unescape(c byte) byte {
 	return c // a quote, a slash or a backslash
 }
 
-// unescapeRune decodes the escape \uXXXX at the beginning of text, or the surrogate
-// pair of two such escapes.
+// unescapeRune decodes the \uXXXX escape or surrogate pair at the start of text.
 func unescapeRune(text []byte) (r rune, size int) {
 	const escape = len(`\uXXXX`)
 	r = hexRune(text[2:escape])
@@ -133,8 +131,8 @@ func hexRune(digits []byte) rune {
 	return rune(n)
 }
 
-// Broken returns what Unquote would replace in the strings of data, which is JSON: bytes that
-// are no UTF-8, or half of a character. It returns "" if there is no such thing.
+// InvalidUnicode describes the invalid UTF-8 or lone surrogate that Unquote would replace
+// in the JSON text data. It returns "" if there is none.
 func Broken(data []byte) string {
 	if !utf8.Valid(data) {
 		return "bytes that are no UTF-8"
@@ -147,7 +145,7 @@ func Broken(data []byte) string {
 		}
 		i += next
 		if slashes := len(data[:i]) - len(bytes.TrimRight(data[:i], `\`)); slashes%2 == 1 {
-			i += len(escape) // the first of the two is the end of an escaped backslash
+			i += len(escape) // the backslash is itself escaped
 			continue
 		}
 		r, size := unescapeRune(data[i:])
@@ -158,8 +156,8 @@ func Broken(data []byte) string {
 	}
 }
 
-// UnquoteKey decodes a string in its quotes. It makes a copy only if the string has
-// escapes or invalid UTF-8.
+// UnquoteKey is like Unquote, but the result aliases quoted unless it contains escapes or
+// invalid UTF-8.
 func UnquoteKey(quoted []byte) []byte {
 	if text := quoted[1 : len(quoted)-1]; isPlain(text) {
 		return text

@@ -1,5 +1,4 @@
-// Package nearest finds the name that was meant by a name that does not exist, for
-// messages that say "did you mean".
+// Package nearest finds the closest match for an unknown name, for "did you mean" suggestions.
 package nearest
 
 import (
@@ -10,28 +9,28 @@ import (
 	"github.com/agnivade/levenshtein"
 )
 
-// maxLetters bounds the names that are compared: the time grows with the product of their
-// lengths, and names come from strangers.
+// maxLength limits the names that are compared. Names are untrusted input, and the cost of
+// a comparison is the product of their lengths.
 const maxLetters = 64
 
-// Name returns the name that a caller who wrote name probably meant, or "". Case and the
-// characters between words do not count: maxItems is near max_items.
+// Name returns the element of names closest to name, or "" if none is close. It ignores
+// case and word separators, so maxItems matches max_items.
 func Name(name string, names []string) string {
 	name = letters(name)
 	if name == "" || len(name) > maxLetters {
 		return ""
 	}
-	best, least := "", min(len(name), 2+len(name)/4) // two letters that changed places make a distance of 2
+	best, least := "", min(len(name), 2+len(name)/4) // a transposition has distance 2
 	for _, other := range names {
 		text := letters(other)
 		if len(text) > maxLetters {
 			continue
 		}
 		distance := levenshtein.ComputeDistance(name, text)
-		if distance > 1 && len(name) > 2 && strings.HasPrefix(text, name) { // the first word of several
+		if distance > 1 && len(name) > 2 && strings.HasPrefix(text, name) { // a prefix counts as a close match
 			distance = 1
 		}
-		if distance == 2 && len(name) <= 4 && !sameLetters(name, text) { // half of the word is another
+		if distance == 2 && len(name) <= 4 && !sameLetters(name, text) { // half of the name differs
 			continue
 		}
 		if distance < least {
@@ -41,7 +40,7 @@ func Name(name string, names []string) string {
 	return best
 }
 
-// sameLetters reports whether two texts have the same letters, in any order.
+// isAnagram reports whether a and b contain the same letters in any order.
 func sameLetters(a, b string) bool {
 	x, y := []rune(a), []rune(b)
 	slices.Sort(x)
@@ -49,7 +48,7 @@ func sameLetters(a, b string) bool {
 	return slices.Equal(x, y)
 }
 
-// letters returns name in lower case, without the characters that separate words.
+// normalize lowercases name and removes word separators.
 func letters(name string) string {
 	return strings.ToLower(strings.Map(func(r rune) rune {
 		if unicode.IsLetter(r) || unicode.IsDigit(r) {

@@ -7,7 +7,7 @@ import (
 	"github.com/mpreg/mpreg/internal/nearest"
 )
 
-// TestName checks which misspelt names lead to a name, and that foreign ones lead to none.
+// Misspelled names find a match, and unrelated names do not.
 func TestName(t *testing.T) {
 	names := []string{"max_items", "name", "cluster_id", "size", strings.Repeat("x", 1000)}
 	for name, want := range map[string]string{

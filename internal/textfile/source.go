@@ -8,27 +8,28 @@ import (
 	"time"
 )
 
-// recheck is how long a look at the files counts. A storm of connections must not become a
-// storm of system calls.
+// checkInterval is the minimum time between checks for changed files, so that a burst of
+// connections does not cause a burst of system calls.
 const recheck = time.Second
 
-// Source has a value that is made of files, and makes it again when they have changed. So a
-// certificate or a token can be replaced while a program runs.
+// Source holds a value loaded from files and reloads it when they change, so that a
+// certificate or token can be rotated without a restart. It is safe for concurrent use.
 type Source[T any] struct {
 	names   []string
 	load    func() (T, error)
 	current atomic.Pointer[version[T]]
-	busy    atomic.Bool // one goroutine looks at the files, and the others don't wait for it
+	busy    atomic.Bool // set while one goroutine checks the files; others do not wait
 }
 
-// version is the value as of some look at the files.
+// snapshot is the value and the state of the files at the time of one check.
 type version[T any] struct {
 	value  T
 	looked time.Time
-	files  []os.FileInfo // nil for a file that is missing
+	files  []os.FileInfo // nil entries are missing files
 }
 
-// Open calls load, which makes the value of the files with these names.
+// Open returns a Source whose value load builds from the named files. It calls load once
+// and returns its error.
 func Open[T any](load func() (T, error), names ...string) (*Source[T], error) {
 	s := &Source[T]{names: names, load: load}
 	v := &version[T]{looked: time.Now(), files: s.look()}
@@ -38,9 +39,9 @@ func Open[T any](load func() (T, error), names ...string) (*Source[T], error) {
 	return s, err
 }
 
-// Latest returns the value, after a look at the files if the last one is long ago. If the files
-// can't be used, for example because only one of two was replaced so far, the earlier value
-// stays, and the log says so once.
+// Latest returns the current value, checking the files for changes at most once per
+// second. If a reload fails, for example because only one of two files has been replaced
+// so far, Latest keeps the previous value and logs one warning.
 func (s *Source[T]) Latest(log *slog.Logger) T {
 	v := s.current.Load()
 	if time.Since(v.looked) < recheck || !s.busy.CompareAndSwap(false, true) {
@@ -70,8 +71,8 @@ func (s *Source[T]) look() []os.FileInfo {
 	return files
 }
 
-// same reports whether a file has not changed. One that was replaced can have the size and the
-// time of the earlier one.
+// unchanged reports whether a and b describe the same version of a file. It also compares
+// identity, because a replacement can have the same size and modification time.
 func same(a, b os.FileInfo) bool {
 	if a == nil || b == nil {
 		return a == nil && b == nil

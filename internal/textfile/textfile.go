@@ -1,4 +1,5 @@
-// Package textfile reads text that people have saved, whatever their editor makes of it.
+// Package textfile reads user-edited text files in UTF-8 or UTF-16 and reloads them when
+// they change.
 package textfile
 
 import (
@@ -10,7 +11,7 @@ import (
 	"golang.org/x/text/transform"
 )
 
-// Read returns the text of a file; see [Decode].
+// Read returns the contents of the named file as UTF-8; see [Decode].
 func Read(name string) ([]byte, error) {
 	data, err := os.ReadFile(name)
 	if err != nil {
@@ -22,8 +23,8 @@ func Read(name string) ([]byte, error) {
 	return data, nil
 }
 
-// Decode returns text as UTF-8. Editors of Windows write a byte order mark, and its PowerShell
-// writes UTF-16, with or without a mark.
+// Decode converts data to UTF-8 without a byte order mark (BOM). Windows editors write a
+// BOM, and PowerShell writes UTF-16 with or without one.
 func Decode(data []byte) ([]byte, error) {
 	data = bytes.TrimPrefix(data, []byte("\ufeff"))
 	unmarked := transform.Transformer(transform.Nop)

@@ -10,9 +10,8 @@ import (
 	"github.com/mpreg/mpreg/internal/jsontext"
 )
 
-// The append functions write the parts of a JSON message. They copy the bytes of
-// values into the message as they are. encoding/json can't do that: it would
-// re-format every raw value.
+// The append functions build JSON messages and copy encoded values verbatim. encoding/json
+// would reformat every raw value.
 
 func appendString(dst []byte, s string) []byte {
 	for i := range len(s) {
@@ -22,7 +21,7 @@ func appendString(dst []byte, s string) []byte {
 			return dst
 		}
 	}
-	// Most names and ids need no escapes. To pass one as an any would allocate.
+	// Most names and IDs need no escaping, and converting s to an interface would allocate.
 	dst = append(dst, '"')
 	dst = append(dst, s...)
 	return append(dst, '"')
@@ -39,8 +38,7 @@ func appendStrings(dst []byte, list []string) []byte {
 	return append(dst, ']')
 }
 
-// appendFloat writes f, which must be finite, with as many digits as it takes to
-// read the same f again.
+// appendFloat appends the shortest decimal that round-trips to f, which must be finite.
 func appendFloat(dst []byte, f float64) []byte {
 	return strconv.AppendFloat(dst, f, 'f', -1, 64)
 }
@@ -67,8 +65,8 @@ func appendValue(dst []byte, v codec.Value) ([]byte, error) {
 
 var errNoJSON = errors.New("it says that it is JSON, and is not")
 
-// appendChecked is appendValue for a value that nothing has checked: it may come
-// from another process, or an application may have made its bytes.
+// appendChecked is like appendValue for unvalidated bytes, which may come from another
+// process or from the application.
 func appendChecked(dst []byte, v codec.Value) ([]byte, error) {
 	v, err := checkedJSON(v)
 	if err != nil {
@@ -77,9 +75,9 @@ func appendChecked(dst []byte, v codec.Value) ([]byte, error) {
 	return append(dst, v.Bytes()...), nil
 }
 
-// checkedJSON returns v in JSON. If v is in JSON already, it checks the bytes:
-// malformed bytes could pass for other parts of the message, and a text message
-// that is not UTF-8 would end the websocket.
+// checkedJSON converts v to JSON, or validates it if it already is JSON. Malformed bytes
+// could inject fields into the enclosing message, and invalid UTF-8 in a text message
+// would close the WebSocket.
 func checkedJSON(v codec.Value) (codec.Value, error) {
 	in, err := v.In(codec.JSON{})
 	if err == nil && v.Codec().Name() == in.Codec().Name() && !isJSON(v.Bytes()) {
@@ -96,12 +94,12 @@ func isJSON(data []byte) bool {
 	return end >= 0 && jsontext.SkipSpace(data, end) == len(data) && utf8.Valid(data)
 }
 
-// sortedKeys gives objects an order, so that equal messages are equal bytes.
+// sortedKeys returns the keys of m in order, which makes the encoding deterministic.
 func sortedKeys[V any](m map[string]V) []string {
 	return appendSortedKeys(make([]string, 0, len(m)), m)
 }
 
-// appendSortedKeys is sortedKeys, with the memory of keys, which is empty.
+// appendSortedKeys is like sortedKeys but reuses keys, which must be empty.
 func appendSortedKeys[V any](keys []string, m map[string]V) []string {
 	for key := range m {
 		keys = append(keys, key)
@@ -110,8 +108,7 @@ func appendSortedKeys[V any](keys []string, m map[string]V) []string {
 	return keys
 }
 
-// clip shortens a text that a stranger sent, so that an error can quote it without
-// sending a megabyte back.
+// truncate shortens untrusted input so that an error quoting it stays small.
 func clip(s string) string {
 	const shown = 128
 	if len(s) <= shown {

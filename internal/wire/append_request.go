@@ -2,11 +2,11 @@ package wire
 
 import "strconv"
 
-// AppendRequest appends r as a JSON message. If a value of another codec does not
-// fit into JSON, it returns an *Error and a nil slice.
+// AppendRequest appends r as a JSON message. If a value cannot be converted to JSON, it
+// returns nil and an *Error.
 func AppendRequest(dst []byte, r *Request) ([]byte, error) {
 	dst = append(dst, `{"role":"rpc",`...)
-	if r.U != "" { // else it is a file's
+	if r.U != "" { // requests stored in files have no ID
 		dst = append(appendString(append(dst, `"u":`...), r.U), ',')
 	}
 	dst = append(dst, `"cmds":[`...)
@@ -58,7 +58,7 @@ func AppendRequest(dst []byte, r *Request) ([]byte, error) {
 	return append(appendWishes(dst, r), '}'), nil
 }
 
-// appendWishes appends the options that say how r is run and reported.
+// appendExecOptions appends the options that control how r is executed and reported.
 func appendWishes(dst []byte, r *Request) []byte {
 	if r.Stream {
 		dst = append(dst, `,"stream":true`...)

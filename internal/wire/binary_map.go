@@ -8,16 +8,15 @@ import (
 	"github.com/fxamacker/cbor/v2"
 )
 
-// Limits of the CBOR maps that are parts of the protocol, such as HELLO. Values
-// have the limits of package codec.
+// Limits on the protocol's own CBOR maps, such as HELLO. Package codec limits user values.
 const (
 	maxMapDepth    = 32
 	maxMapElements = 1 << 16
 	maxMapPairs    = 1 << 12
 )
 
-// mapReader reads the CBOR maps of the protocol. Keys are case-sensitive, and
-// unknown keys are skipped.
+// mapDecoder decodes the protocol's CBOR maps. Keys are case-sensitive, and unknown keys
+// are ignored.
 var mapReader = func() cbor.DecMode {
 	mode, err := cbor.DecOptions{
 		DupMapKey:         cbor.DupMapKeyEnforcedAPF,
@@ -29,13 +28,13 @@ var mapReader = func() cbor.DecMode {
 		UTF8:              cbor.UTF8RejectInvalid,
 	}.DecMode()
 	if err != nil {
-		panic(err) // the options are constants: the first test would find it
+		panic(err) // unreachable: the options are constant
 	}
 	return mode
 }()
 
-// readMap decodes a CBOR map into one of this package's structs. The text of the
-// error is for the sender, and has no names of Go types.
+// decodeMap decodes a CBOR map into one of this package's structs. The error is meant for
+// the sender, so it mentions no Go types.
 func readMap(data []byte, into any) error {
 	if !isCBORMap(data) {
 		return errors.New("it must be a CBOR map")
@@ -47,15 +46,15 @@ func readMap(data []byte, into any) error {
 	return mapFault(err)
 }
 
-// isCBORMap looks at the first byte only.
+// isCBORMap checks only the first byte.
 func isCBORMap(data []byte) bool { return len(data) > 0 && data[0]>>5 == 5 }
 
-// mapFault returns an error that says what is wrong with a CBOR map.
+// mapError translates a CBOR decoding error into protocol terms.
 func mapFault(err error) error {
 	if wrong, ok := errors.AsType[*cbor.UnmarshalTypeError](err); ok {
 		where := "it"
 		if parts := strings.SplitN(wrong.StructFieldName, ".", 3); len(parts) == 3 {
-			where = fmt.Sprintf("field %q", parts[2]) // without the package and the type
+			where = fmt.Sprintf("field %q", parts[2]) // strip the package and type names
 		}
 		return fmt.Errorf("%s can't be made of a CBOR %s", where, wrong.CBORType)
 	}
@@ -63,7 +62,7 @@ func mapFault(err error) error {
 		error
 		Place() string
 		Reason() string
-	}](err); ok { // of package codec, for the maps that have values in them
+	}](err); ok { // from package codec, which decodes maps that contain user values
 		return fmt.Errorf("field %q %s", wrong.Place(), wrong.Reason())
 	}
 	if twice, ok := errors.AsType[*cbor.DupMapKeyError](err); ok {
@@ -72,7 +71,7 @@ func mapFault(err error) error {
 	return errors.New("malformed CBOR: " + clip(strings.TrimPrefix(err.Error(), "cbor: ")))
 }
 
-// inFrame adds to an error in which kind of frame it was found.
+// frameError prefixes err with the kind of the malformed frame.
 func inFrame(kind FrameKind, err error) *Error {
 	e, ok := errors.AsType[*Error](err)
 	if !ok {

@@ -7,22 +7,21 @@ import (
 	"unicode/utf8"
 )
 
-// frameReader reads the body of a frame. It keeps the first failure in err. From
-// then on its methods read nothing and return zero values, so a caller needs to
-// look at err only at the end, and in loops.
+// frameReader decodes a frame body. Errors are sticky: after the first one, all methods
+// return zero values, so callers need to check err only in loops and at the end.
 type frameReader struct {
 	kind   FrameKind
 	rest   []byte
 	codecs Codecs
-	before *CallTexts // of the call before, in a CALL
+	before *CallTexts // set when decoding a request
 	err    *Error
 
-	leases  bool   // a lease may stand where a value is expected
-	entries uint64 // the sum of all counts so far
-	command int    // the command that is being read, counted from 1; 0: none
+	leases  bool   // whether a lease may replace a value
+	entries uint64 // total list entries so far
+	command int    // one-based index of the current command, or 0
 }
 
-// fail notes what is wrong with a field.
+// fail records an error in the given field.
 func (d *frameReader) fail(field, format string, args ...any) {
 	if d.err == nil {
 		d.err = Errorf(InvalidRequest, "malformed %v frame: field %q %s", d.kind, d.path(field), fmt.Sprintf(format, args...))
@@ -30,7 +29,7 @@ func (d *frameReader) fail(field, format string, args ...any) {
 	d.rest = nil
 }
 
-// refuse ends the reading with err, to whose text it adds nothing.
+// reject records err unchanged and stops decoding.
 func (d *frameReader) refuse(err *Error) {
 	if d.err == nil {
 		d.err = err
@@ -38,7 +37,7 @@ func (d *frameReader) refuse(err *Error) {
 	d.rest = nil
 }
 
-// path returns the name that a field has in a JSON message.
+// path returns the field's path in the equivalent JSON message.
 func (d *frameReader) path(field string) string {
 	if d.command > 0 {
 		return fmt.Sprintf("cmds[%d].%s", d.command-1, field)
@@ -46,8 +45,7 @@ func (d *frameReader) path(field string) string {
 	return field
 }
 
-// end refuses bytes behind the last field. Later versions of a frame may have
-// more tlvs (tagged parts), but no more fields.
+// end rejects trailing bytes. Later protocol versions may add TLVs but not fields.
 func (d *frameReader) end() {
 	if d.err == nil && len(d.rest) > 0 {
 		d.refuse(Errorf(InvalidRequest, "malformed %v frame: %d bytes are behind its last field", d.kind, len(d.rest)))
@@ -83,8 +81,8 @@ func (d *frameReader) uv(field string) uint64 {
 	return n
 }
 
-// none reads the next byte if it is 0, which stands for most fields of most frames. The compiler puts
-// this check in the place of its call, which it can't do with the methods that may fail.
+// skipZero consumes the next byte if it is 0, as most fields are. Unlike the methods that
+// can fail, it is small enough to be inlined.
 func (d *frameReader) none() bool {
 	if len(d.rest) == 0 || d.rest[0] != 0 {
 		return false
@@ -93,7 +91,7 @@ func (d *frameReader) none() bool {
 	return true
 }
 
-// bytes reads a length and that many bytes, which share the memory of the frame.
+// bytes reads a length-prefixed byte string. The result aliases the frame.
 func (d *frameReader) bytes(field string) []byte {
 	if rest := d.rest; len(rest) > 0 && rest[0] < 0x80 && int(rest[0]) < len(rest) {
 		end := 1 + int(rest[0])
@@ -112,7 +110,7 @@ func (d *frameReader) bytes(field string) []byte {
 
 func (d *frameReader) str(field string) string { return d.text(field, d.bytes(field)) }
 
-// text turns bytes that were read into a string.
+// toString validates data as UTF-8 and copies it to a string.
 func (d *frameReader) text(field string, data []byte) string {
 	if !utf8.Valid(data) {
 		d.fail(field, "is not valid UTF-8")
@@ -121,7 +119,7 @@ func (d *frameReader) text(field string, data []byte) string {
 	return string(data)
 }
 
-// most reads a number, and fails if it is above limit.
+// uvarintMax reads a uvarint and fails if it exceeds limit.
 func (d *frameReader) most(field string, limit uint64) uint64 {
 	n := d.uv(field)
 	if n > limit {
@@ -131,12 +129,12 @@ func (d *frameReader) most(field string, limit uint64) uint64 {
 	return n
 }
 
-// micros reads a time in microseconds, and returns at most maxTimeout.
+// micros reads a duration in microseconds, capped at maxTimeout.
 func (d *frameReader) micros(field string) time.Duration {
 	return time.Duration(min(d.uv(field), uint64(maxTimeout/time.Microsecond))) * time.Microsecond
 }
 
-// within calls read to read the content of a tlv. read must read all of it.
+// nested runs read on the content of a TLV. read must consume all of it.
 func (d *frameReader) within(content []byte, read func()) {
 	rest := d.rest
 	d.rest = content
@@ -146,9 +144,8 @@ func (d *frameReader) within(content []byte, read func()) {
 	}
 }
 
-// count reads how many entries a list has. An entry takes no fewer than least bytes.
-// If fewer bytes are there, count fails, so that nothing is allocated for entries
-// that can't be there.
+// count reads the length of a list whose entries take at least minSize bytes each. It
+// fails if the remaining input is too short, so a bogus length causes no allocation.
 func (d *frameReader) count(field string, least int) int {
 	n := d.uv(field)
 	if left := uint64(len(d.rest)); n > left || n*uint64(least) > left {
@@ -162,7 +159,7 @@ func (d *frameReader) count(field string, least int) int {
 	return int(n)
 }
 
-// strs reads a list of texts.
+// strs reads a list of UTF-8 strings.
 func (d *frameReader) strs(field string) []string {
 	list := d.opaques(field)
 	for _, s := range list {
@@ -174,7 +171,7 @@ func (d *frameReader) strs(field string) []string {
 	return list
 }
 
-// names reads a list of texts, and fails if one of them is empty.
+// names reads a list of non-empty strings.
 func (d *frameReader) names(field string) []string {
 	list := d.strs(field)
 	for i, name := range list {
@@ -186,7 +183,7 @@ func (d *frameReader) names(field string) []string {
 	return list
 }
 
-// name reads a text, and fails if it is empty.
+// name reads a non-empty string.
 func (d *frameReader) name(field string) string {
 	s := d.str(field)
 	if s == "" {

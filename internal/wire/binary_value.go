@@ -8,7 +8,7 @@ import (
 	"github.com/mpreg/mpreg/codec"
 )
 
-// The first byte of a value: the number of its codec.
+// The first byte of an encoded value identifies its codec.
 const (
 	valueNull  = 0
 	valueJSON  = 1
@@ -17,31 +17,31 @@ const (
 	valueLease = 4 // see [Lease]
 )
 
-// maxCodecName bounds the name of a codec, in bytes.
+// maxCodecName is the maximum length of a codec name, in bytes.
 const maxCodecName = 32
 
-// Codecs returns the application's codec with a name, or nil if there is none.
+// CodecLookup returns the application codec with the given name, or nil if there is none.
 type Codecs func(name string) codec.Codec
 
-// Opaque stands for a codec that this process does not have. Its values can be
-// passed on, but not decoded.
+// UnknownCodec is a placeholder for a codec that is not registered in this process. Its
+// values can be relayed but not decoded.
 type Opaque struct{ name string }
 
-// Name returns the name of the codec that is missing.
+// Name returns the name of the missing codec.
 func (o Opaque) Name() string { return o.name }
 
-// Append fails: the error says what is missing.
+// Append always returns an error that names the missing codec.
 func (o Opaque) Append(dst []byte, _ any) ([]byte, error) { return dst, o.missing() }
 
-// Decode fails: the error says what is missing.
+// Decode always returns an error that names the missing codec.
 func (o Opaque) Decode([]byte, any) error { return o.missing() }
 
 func (o Opaque) missing() error {
 	return fmt.Errorf("the codec %q is not known here: pass it to WithCodec at this end too", o.name)
 }
 
-// value writes v in its own codec. It refuses a lease: the reader of an argument
-// or an item has no way to fetch the value.
+// value writes v in its own codec. It rejects leases, because the receiver of an argument
+// or stream item cannot fetch them.
 func (f *Frame) value(v codec.Value) error {
 	data := v.Bytes()
 	switch name := v.Codec().Name(); name {
@@ -67,7 +67,7 @@ func (f *Frame) value(v codec.Value) error {
 	return nil
 }
 
-// args writes arguments. The error is an *Error.
+// args writes the positional arguments of c.
 func (f *Frame) args(c *Command) error {
 	f.count(len(c.Args))
 	for i, arg := range c.Args {
@@ -78,13 +78,13 @@ func (f *Frame) args(c *Command) error {
 	return nil
 }
 
-// kwargs writes keyword arguments. The error is an *Error.
+// kwargs writes the keyword arguments of c.
 func (f *Frame) kwargs(c *Command) error {
 	f.count(len(c.Kwargs))
 	if len(c.Kwargs) == 0 {
-		return nil // most calls have no keywords, and to look for keys takes a tenth of the time of a call
+		return nil // the common case; collecting keys would add 10% to a call
 	}
-	var few [8]string // most calls need no memory for their keywords
+	var few [8]string // avoids an allocation for most calls
 	for _, key := range appendSortedKeys(few[:0], c.Kwargs) {
 		f.str(key)
 		if err := f.value(c.Kwargs[key]); err != nil {
@@ -94,7 +94,7 @@ func (f *Frame) kwargs(c *Command) error {
 	return nil
 }
 
-// value reads a value, which shares the memory of the frame.
+// value reads a value. The result aliases the frame.
 func (d *frameReader) value(field string) codec.Value {
 	switch number := d.u8(field); number {
 	case valueNull:
@@ -114,7 +114,7 @@ func (d *frameReader) value(field string) codec.Value {
 	}
 }
 
-// encoded reads the bytes of a JSON or CBOR value, which can't be empty.
+// encoded reads the bytes of a JSON or CBOR value, which must not be empty.
 func (d *frameReader) encoded(field string) []byte {
 	data := d.bytes(field)
 	if len(data) == 0 {
@@ -123,7 +123,7 @@ func (d *frameReader) encoded(field string) []byte {
 	return data
 }
 
-// codec reads the name of a codec and finds it.
+// codec reads a codec name and looks it up.
 func (d *frameReader) codec(field string) codec.Codec {
 	name := string(d.bytes(field))
 	switch {
@@ -153,8 +153,8 @@ func isCodecName(name string) bool {
 	return name != "" && len(name) <= maxCodecName
 }
 
-// validText returns s with U+FFFD for invalid UTF-8, as in JSON messages: any
-// string can be sent.
+// toValidUTF8 replaces invalid UTF-8 with U+FFFD, as in JSON messages, so that any string
+// can be sent.
 func validText(s string) string {
 	if utf8.ValidString(s) {
 		return s

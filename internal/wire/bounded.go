@@ -2,18 +2,17 @@ package wire
 
 import "github.com/mpreg/mpreg/codec"
 
-// bounded writes a message with a limit. When the message would exceed the limit,
-// or when a part fails, it appends nothing more. Accumulated intermediate results
-// grow with the square of the request, so the bound must hold while a response is
-// written, not only afterwards.
+// limitedWriter builds a JSON message of limited size. It stops appending once the limit
+// is reached or a value fails to encode. Accumulated intermediate results grow
+// quadratically with the request, so checking the size afterwards would be too late.
 type bounded struct {
 	buf   []byte
-	start int   // where the message begins in buf
-	limit int64 // 0: none
-	err   error // an *Error: nothing is appended any more
+	start int   // offset of the message in buf
+	limit int64 // 0 means unlimited
+	err   error // the first error; always an *Error
 }
 
-// room reports whether n more bytes fit.
+// reserve reports whether n more bytes fit, and records an error if they do not.
 func (b *bounded) room(n int) bool {
 	if b.err == nil && b.limit > 0 && int64(len(b.buf)-b.start+n) > b.limit {
 		b.err = responseTooLarge(b.limit)
@@ -44,7 +43,7 @@ func (b *bounded) string(s string) {
 	}
 }
 
-// any appends a number or one of this package's own structs.
+// encode appends a number or one of this package's structs.
 func (b *bounded) any(v any) {
 	if b.err != nil {
 		return
@@ -75,10 +74,10 @@ func (b *bounded) member(i int, name string, v codec.Value) {
 	b.bytes(v.Bytes())
 }
 
-// levels appends the intermediate results. It keeps the accumulated results
-// encoded, so that each result is encoded once.
+// levels appends the intermediate results. It accumulates them in encoded form so that
+// each is encoded only once.
 func (b *bounded) levels(levels []Level) {
-	var accumulated []byte // the members of an object
+	var accumulated []byte // object members, without braces
 	b.text(`,"intermediate_results":[`)
 	for i := range levels {
 		if b.err != nil {

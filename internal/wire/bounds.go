@@ -5,17 +5,16 @@ import (
 	"unicode/utf8"
 )
 
-// bounds checks the parts of messages that come often. The validator, which checks
-// other messages, takes longer than decoding them does. bounds keeps the first
-// failure in err; later failures change nothing.
+// fieldChecker validates frequent messages by hand, because the tag-based validator is
+// slower than decoding itself. It keeps only the first error.
 type bounds struct {
-	list  string // the list whose entry is checked; empty: fields of the message itself
+	list  string // the list being checked, or "" for top-level fields
 	index int
-	locs  int // the number of locs of all offers so far
+	locs  int // total locs of all offers so far
 	err   *Error
 }
 
-// at sets the entry of a list that the following checks are about.
+// at selects the list entry that subsequent checks refer to.
 func (b *bounds) at(list string, index int) { b.list, b.index = list, index }
 
 func (b *bounds) path(field string) string {
@@ -31,21 +30,21 @@ func (b *bounds) fail(field, format string, args ...any) {
 	}
 }
 
-// most refuses a field if n, which counts units such as bytes, is above limit.
+// atMost rejects a field whose size n, measured in unit, exceeds limit.
 func (b *bounds) most(field string, n, limit int, unit string) {
 	if n > limit && b.err == nil {
 		b.err = limitError(fieldName(field)+"_"+unit, int64(limit), "field %q has more than %d %s", b.path(field), limit, unit)
 	}
 }
 
-// chars bounds a text in characters.
+// chars limits the length of s in characters.
 func (b *bounds) chars(field, s string, limit int) {
-	if len(s) > limit { // a shorter text can't have too many characters
+	if len(s) > limit { // otherwise there is no need to count runes
 		b.most(field, utf8.RuneCountInString(s), limit, "characters")
 	}
 }
 
-// name checks that a text has 1 to MaxName characters.
+// name checks that s has 1 to MaxName characters.
 func (b *bounds) name(field, s string) {
 	if s == "" {
 		b.fail(field, "is empty")
@@ -66,8 +65,8 @@ func (b *bounds) names(field string, list []string, limit int) {
 	}
 }
 
-// text bounds a text in bytes. It refuses text that is not UTF-8: a repaired text
-// would name another node.
+// str limits the length of s in bytes. It rejects invalid UTF-8, because a sanitized
+// string would identify a different node.
 func (b *bounds) text(field, s string, limit int) {
 	b.most(field, len(s), limit, "bytes")
 	if !utf8.ValidString(s) {
@@ -75,7 +74,7 @@ func (b *bounds) text(field, s string, limit int) {
 	}
 }
 
-// id checks the id of a node.
+// id checks a node ID.
 func (b *bounds) id(field, s string) {
 	if s == "" {
 		b.fail(field, "is empty")
@@ -83,7 +82,7 @@ func (b *bounds) id(field, s string) {
 	b.text(field, s, MaxNodeID)
 }
 
-// number checks that n is from 1 to limit.
+// number checks that n is in [1, limit].
 func (b *bounds) number(field string, n, limit uint64) {
 	if n == 0 || n > limit {
 		b.fail(field, "is %d: it must be from 1 to %d", n, limit)

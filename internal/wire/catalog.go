@@ -1,35 +1,32 @@
 package wire
 
-// Catalog is what a node offers. Gossip takes it to the other nodes: [AppendCatalog]
-// encodes a catalog for [Body.Parts], and a [Delta] is a change of a catalog. The
-// zero value offers nothing.
+// Catalog lists what a node offers. Gossip distributes it in [Metadata.Parts], encoded by
+// [AppendCatalog], and a [Delta] updates it. The zero value is an empty catalog.
 type Catalog struct {
-	Resources []string // locs (labels of data or devices) that all functions of the node have
+	Resources []string // locs (labels) shared by all of the node's functions
 	Functions []Offer
 }
 
-// Offer is a function under one set of locs. A function with several sets of locs
-// has an offer for each set.
+// Offer is a function registered under one set of locs. A function has one offer per set.
 type Offer struct {
 	Name       string
 	Locs       []string
-	Signature  string // for people, like Doc; while nodes differ in it, it also tells where a call fits
+	Signature  string // human-readable; also guides routing while nodes disagree on it
 	Doc        string
 	Idempotent bool // whether the function may run twice for one call
 }
 
-// Bounds of what a node offers, besides the bounds of names. If one offer exceeds a
-// bound, the whole catalog of the node can't be sent, so such a function must not be
-// registered.
+// Catalog limits, in addition to MaxName. A single oversized offer makes the node's whole
+// catalog unsendable, so registration must enforce them.
 const (
 	MaxOffers    = 1 << 16
-	MaxLocs      = 1 << 10 // of an offer, and of a node's resources
+	MaxLocs      = 1 << 10 // per offer, and for a node's resources
 	MaxSignature = 1 << 16 // characters
 	MaxDoc       = 1 << 20 // characters
 )
 
-// check checks the bounds of a catalog. It is called before a catalog is written
-// and after a catalog was read, so both ends refuse the same catalogs.
+// validate enforces the catalog limits. It runs before encoding and after decoding, so
+// both peers reject the same catalogs.
 func (c *Catalog) check() *Error {
 	var b bounds
 	b.names("resources", c.Resources, MaxLocs)
@@ -37,7 +34,7 @@ func (c *Catalog) check() *Error {
 	return b.err
 }
 
-// check does for a change what Catalog.check does for a catalog.
+// validate applies the catalog limits to a delta.
 func (d *Delta) check() *Error {
 	var b bounds
 	b.names("resources", d.Resources, MaxLocs)
@@ -67,9 +64,9 @@ func (b *bounds) offers(field string, list []Offer) {
 	}
 }
 
-// key bounds the name and the locs of an offer, and the number of locs of all offers
-// together. Many offers can share one encoded set of locs, and a reader that goes
-// through the locs of each offer must not take hours.
+// key checks an offer's name and locs, and the total number of locs across offers. Many
+// offers can share one encoded loc set, so a small message could otherwise take hours to
+// iterate over.
 func (b *bounds) key(name string, locs []string) {
 	if b.locs += len(locs); b.locs > MaxEntries && b.err == nil {
 		b.err = limitError("locs_entries", MaxEntries, "the functions have more than %d locs, taken together", MaxEntries)
@@ -81,10 +78,10 @@ func (b *bounds) key(name string, locs []string) {
 	b.names("locs", locs, MaxLocs)
 }
 
-// AppendCatalog appends c in the encoding of gossip. Names, locs and signatures that
-// are repeated cost a byte or two. Invalid UTF-8 is repaired. If c exceeds the bounds
-// that a reader checks, AppendCatalog returns dst as it was and an *Error. It is safe
-// for concurrent use as long as c does not change.
+// AppendCatalog appends the gossip encoding of c. Repeated names, locs and signatures take
+// one or two bytes, and invalid UTF-8 is replaced. If c exceeds a limit, AppendCatalog
+// returns dst unchanged and an *Error. It is safe for concurrent use while c is not
+// modified.
 func AppendCatalog(dst []byte, c *Catalog) ([]byte, error) {
 	if err := c.check(); err != nil {
 		return dst, inText(catalogText, err)
@@ -95,9 +92,9 @@ func AppendCatalog(dst []byte, c *Catalog) ([]byte, error) {
 	return t.appendTo(dst), nil
 }
 
-// DecodeCatalogText reads and checks a catalog that AppendCatalog wrote. The strings
-// of the catalog share the memory of text. Offers with equal locs share one slice of
-// locs, so the locs must not be changed. The error is an *Error.
+// DecodeCatalog decodes and validates the output of [AppendCatalog]. Strings in the result
+// alias text. Offers with equal locs share one slice, which must not be modified. Errors
+// are of type *Error.
 func DecodeCatalogText(text string) (*Catalog, error) {
 	d := tableReader{textReader: textReader{what: catalogText, rest: text}}
 	d.tables()

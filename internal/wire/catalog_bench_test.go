@@ -7,8 +7,7 @@ import (
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
-// largeCatalog is that of a node with 250 functions: each has a name of its own,
-// and they share 20 signatures and 40 sets of locs.
+// largeCatalog returns 250 distinct functions that share 20 signatures and 40 loc sets.
 func largeCatalog() *wire.Catalog {
 	c := &wire.Catalog{Resources: []string{"gpu", "zone-a"}}
 	for i := range 250 {

@@ -11,7 +11,7 @@ import (
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
-// fataler is what a test, a benchmark and a property have in common.
+// fataler is implemented by tests, benchmarks and property tests.
 type fataler interface {
 	Helper()
 	Fatal(args ...any)
@@ -35,7 +35,7 @@ func deltaText(t fataler, d *wire.Delta) string {
 	return string(text)
 }
 
-// list returns n texts that differ.
+// distinctStrings returns n distinct strings.
 func list(n int) []string {
 	out := make([]string, n)
 	for i := range out {
@@ -55,17 +55,16 @@ func offersWith(n int, change func(*wire.Offer)) []wire.Offer {
 	return out
 }
 
-// one returns a catalog of one function.
+// catalogOf returns a catalog with one function.
 func one(change func(*wire.Offer)) *wire.Catalog {
 	return &wire.Catalog{Functions: offersWith(1, change)}
 }
 
-// TestCatalogTextBounds: what is as large as it may be is written and read; of
-// what is larger, both ends say which bound it is.
+// A catalog at a limit round-trips. Above it, both peers name the exceeded limit.
 func TestCatalogTextBounds(t *testing.T) {
 	for name, row := range map[string]struct {
 		catalog *wire.Catalog
-		limit   string // empty: it is within all bounds
+		limit   string // empty if valid
 	}{
 		"a name of 256 characters":    {one(func(o *wire.Offer) { o.Name = strings.Repeat("é", 256) }), ""},
 		"a name of 257":               {one(func(o *wire.Offer) { o.Name = strings.Repeat("é", 257) }), "name_characters"},
@@ -103,7 +102,7 @@ func TestCatalogTextBounds(t *testing.T) {
 	}
 }
 
-// sharing returns n offers of the same locs.
+// offersSharingLocs returns n offers with the same locs.
 func sharing(n int, locs []string) []wire.Offer {
 	return offersWith(n, func(o *wire.Offer) { o.Locs = locs })
 }
@@ -137,8 +136,7 @@ func TestDeltaBounds(t *testing.T) {
 	}
 }
 
-// TestCatalogTextSharedLocs: many offers that share a large set take few bytes,
-// and a reader refuses those whose locs nobody could look at.
+// Offers that share a large loc set encode compactly, so the decoder must limit the total.
 func TestCatalogTextSharedLocs(t *testing.T) {
 	text := []byte{1, 1, 1, 'f', 1, 0x80, 8} // a set of 1,024 locs
 	text = append(text, slices.Repeat([]byte{1}, 1024)...)
@@ -151,7 +149,7 @@ func TestCatalogTextSharedLocs(t *testing.T) {
 	}
 }
 
-// TestCatalogTextSize: what is there again costs a byte or two.
+// Repeated strings and sets take one or two bytes.
 func TestCatalogTextSize(t *testing.T) {
 	c := one(func(o *wire.Offer) {
 		o.Name, o.Locs, o.Signature, o.Doc = "function", []string{"dataset", "gpu"}, "(int) string", "Does it."
@@ -163,7 +161,7 @@ func TestCatalogTextSize(t *testing.T) {
 	}
 }
 
-// TestCatalogTextRepairs: text that is no UTF-8 is sent as far as it is.
+// Invalid UTF-8 is replaced rather than rejected.
 func TestCatalogTextRepairs(t *testing.T) {
 	c := one(func(o *wire.Offer) { o.Doc, o.Signature = "a\xffb", "\xc3" })
 	got, err := wire.DecodeCatalogText(catalogText(t, c))
@@ -175,8 +173,7 @@ func TestCatalogTextRepairs(t *testing.T) {
 	}
 }
 
-// TestCatalogTextAllocations: the strings of a catalog are parts of its text, and
-// its offers share their locs.
+// Decoded strings alias the input, and offers share their locs.
 func TestCatalogTextAllocations(t *testing.T) {
 	text := catalogText(t, largeCatalog())
 	n := testing.AllocsPerRun(100, func() {
@@ -190,7 +187,7 @@ func TestCatalogTextAllocations(t *testing.T) {
 	}
 }
 
-// TestTextMemoryIsBounded is TestFrameMemoryIsBounded for what is no frame.
+// Like TestFrameMemoryIsBounded, for catalogs and deltas.
 func TestTextMemoryIsBounded(t *testing.T) {
 	const n, multiple, slack = 60_000, 64, 64 << 10
 	count := string([]byte{n&0x7f | 0x80, n>>7&0x7f | 0x80, n >> 14})

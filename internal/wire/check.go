@@ -11,9 +11,8 @@ import (
 	"github.com/go-playground/validator/v10"
 )
 
-// checker returns the validator. It is built once, because it caches what it learns
-// of each type, and on first use, so that a program that only imports mpreg does not
-// pay for it.
+// tagValidator returns the shared validator, which caches type information. It is built
+// lazily so that merely importing mpreg costs nothing.
 var checker = sync.OnceValue(func() *validator.Validate {
 	v := validator.New(validator.WithRequiredStructEnabled())
 	v.RegisterTagNameFunc(func(f reflect.StructField) string {
@@ -21,25 +20,23 @@ var checker = sync.OnceValue(func() *validator.Validate {
 		return name
 	})
 	if err := v.RegisterValidation("maxbytes", maxBytes); err != nil {
-		panic(err) // it fails only for an empty name
+		panic(err) // unreachable: only an empty rule name fails
 	}
 	return v
 })
 
-// maxBytes is the rule maxbytes=N, which bounds the bytes of a string; the rule max
-// counts characters.
+// maxBytes implements the rule maxbytes=N. The built-in rule max counts characters.
 func maxBytes(f validator.FieldLevel) bool {
 	limit, err := strconv.Atoi(f.Param())
 	return err == nil && len(f.Field().String()) <= limit
 }
 
-// check checks a decoded message by the validate tags of its type.
+// validate checks a decoded message against its validate struct tags.
 func check(m any) error { return checkPart(m, "") }
 
-// checkPart is check for a part of a message that stands at path. It is called for
-// each entry of a list whose entries have rules of their own. For a whole list the
-// validator would collect the faults of all entries, which takes a thousand bytes for
-// each.
+// validateAt is like validate for the part of a message at path. Lists of structs are
+// validated one entry at a time, because the validator would otherwise collect an error of
+// about 1 KB for every invalid entry.
 func checkPart(m any, path string) error {
 	err := checker().Struct(m)
 	if err == nil {
@@ -49,11 +46,11 @@ func checkPart(m any, path string) error {
 	if !errors.As(err, &fields) || len(fields) == 0 {
 		return Errorf(InvalidRequest, "malformed message")
 	}
-	_, field, _ := strings.Cut(fields[0].Namespace(), ".") // without the name of the Go type
+	_, field, _ := strings.Cut(fields[0].Namespace(), ".") // strip the Go type name
 	return fieldError(path+field, fields[0])
 }
 
-// check is Check, except that it always calls the validator for the request itself.
+// validateSlow is like Validate but always runs the validator on the top-level fields.
 func (r *Request) check() error {
 	if err := check(r); err != nil {
 		return err
@@ -77,10 +74,9 @@ func (r *Request) check() error {
 	return nil
 }
 
-// ordinary reports whether all parts of a request are so small that no rule can
-// refuse it. Nearly all requests are ordinary, and need no validator, which takes
-// longer than decoding does. A request that is not ordinary may still be valid: the
-// rules themselves stand only in the tags.
+// triviallyValid reports whether every field of r is too small to violate any rule. It
+// lets nearly all requests skip the validator, which is slower than decoding. A false
+// result does not mean that r is invalid: the struct tags are authoritative.
 func (r *Request) ordinary() bool {
 	if r.U == "" && r.ID == 0 || len(r.U) > ordinarySize || len(r.Commands) == 0 || len(r.Commands) > MaxCommands ||
 		r.Refs != "" && r.Refs != Explicit || r.TimeoutMS < 0 || !ordinaryNames(r.Return) ||
@@ -105,7 +101,7 @@ func (c *Command) ordinary() bool {
 		return false
 	}
 	if c.Kwargs == nil && c.Refs == nil {
-		return true // even a loop over an empty map takes time
+		return true // even ranging over an empty map has a cost
 	}
 	for key := range c.Kwargs {
 		if len(key) > ordinarySize {
@@ -120,8 +116,7 @@ func (c *Command) ordinary() bool {
 	return true
 }
 
-// ordinarySize, in bytes or entries, is within the bounds of every string and every
-// list of a request.
+// trivialSize is within the limit of every string (in bytes) and list in a request.
 const ordinarySize = 128
 
 func ordinaryName(s string) bool { return s != "" && len(s) <= ordinarySize }
@@ -164,8 +159,8 @@ func fieldError(path string, f validator.FieldError) *Error {
 	}
 }
 
-// fieldName returns the name of the field that a path leads to: "locs" for
-// cmds[3].locs[0]. A limit has that name, because it is the same for all entries.
+// fieldName returns the field that path refers to, such as "locs" for cmds[3].locs[0].
+// Limits are named after the field because they apply to all entries alike.
 func fieldName(path string) string {
 	if _, field, ok := strings.Cut(path, "]."); ok && strings.HasPrefix(path, "cmds[") {
 		path = field

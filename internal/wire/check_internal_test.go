@@ -6,8 +6,7 @@ import (
 	"pgregory.net/rapid"
 )
 
-// TestOrdinary: the short cut around the validator never lets through what the
-// validator would refuse.
+// The fast path never accepts a request that the validator would reject.
 func TestOrdinary(t *testing.T) {
 	name := rapid.OneOf(rapid.StringN(1, 5, -1), rapid.StringN(0, 300, -1))
 	list := rapid.OneOf(rapid.SliceOfN(name, 0, 2), rapid.SliceOfN(rapid.Just("x"), 0, 300))
@@ -48,8 +47,7 @@ func TestOrdinary(t *testing.T) {
 	}
 }
 
-// TestOrdinaryMeansSmall: all that is not small is left to the validator, and
-// what programs send is not.
+// Typical requests take the fast path, and large ones go to the validator.
 func TestOrdinaryMeansSmall(t *testing.T) {
 	long := string(make([]byte, ordinarySize+1))
 	usual := func() *Request {

@@ -5,14 +5,13 @@ import (
 	"slices"
 )
 
-// constraints are the members by which clients of the original mpreg restrict where a
-// command runs.
+// constraintKeys are the fields with which clients of the original Python mpreg restrict
+// where a command runs.
 var constraints = [][]byte{[]byte(`"target_cluster"`), []byte(`"version_constraint"`), []byte(`"function_id"`)}
 
-// constrain heeds the constraints in a request that was decoded from data. A cluster that
-// a command names becomes that of the request, which the node compares with its own. A
-// constraint that no node can meet is an error: the call would run something else than
-// its caller asked for.
+// applyConstraints applies the constraints in data, from which r was decoded. A command's
+// target cluster becomes the request's ClusterID, which the node checks. Unsupported
+// constraints are errors, because ignoring them could run the wrong function.
 func (r *Request) constrain(data []byte) error {
 	if !slices.ContainsFunc(constraints, func(name []byte) bool { return bytes.Contains(data, name) }) {
 		return nil

@@ -7,8 +7,8 @@ import (
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
-// Clients of the original mpreg may say where a command runs. What no node can heed is
-// refused, and null means that the client does not say it.
+// Original mpreg clients may constrain where a command runs. Unsupported constraints are
+// rejected, and null means unset.
 func TestRequestConstraints(t *testing.T) {
 	for _, test := range []struct {
 		first, second string

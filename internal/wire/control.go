@@ -2,47 +2,44 @@ package wire
 
 import "fmt"
 
-// Cancel says that the client does not wait for the answer to the request U any more.
+// Cancel tells a node that the client has stopped waiting for the response to request U.
 type Cancel struct {
 	U string `json:"u" validate:"required,maxbytes=128"`
 }
 
-// DecodeCancel reads and checks a message of role "cancel". The error is an
-// *Error.
+// DecodeCancel decodes and validates a "cancel" message. Errors are of type *Error.
 func DecodeCancel(data []byte) (*Cancel, error) { return decodeChecked[Cancel](data) }
 
-// AppendCancel appends a message of role "cancel".
+// AppendCancel appends a "cancel" message.
 func AppendCancel(dst []byte, u string) []byte {
 	return append(appendString(append(dst, `{"role":"cancel","u":`...), u), '}')
 }
 
-// Auth carries a token for clients that can't set HTTP headers, such as
-// browsers.
+// Auth carries a token for clients that cannot set HTTP headers, such as browsers.
 type Auth struct {
 	U     string `json:"u" validate:"required,maxbytes=128"`
 	Token string `json:"token" validate:"required,max=65536"`
 }
 
-// DecodeAuth reads and checks a message of role "auth". The error is an
-// *Error.
+// DecodeAuth decodes and validates an "auth" message. Errors are of type *Error.
 func DecodeAuth(data []byte) (*Auth, error) { return decodeChecked[Auth](data) }
 
-// GoawayReason says why an end of a link wants no more requests on it.
+// GoawayReason is the reason why a peer stops accepting requests on a link.
 type GoawayReason uint8
 
-// The reasons. An unknown reason is read as GoawayOther.
+// GOAWAY reasons. Unknown values decode as GoawayOther.
 const (
 	GoawayDraining  GoawayReason = 1
 	GoawayDuplicate GoawayReason = 2 // there is another link between the two nodes
 	GoawayOther     GoawayReason = 3
-	GoawayUnused    GoawayReason = 4 // neither end needs the link
+	GoawayUnused    GoawayReason = 4 // neither peer needs the link
 )
 
-// Goaway says that its sender will send no further request on the link, and wants
-// none.
+// Goaway announces that the sender will send no more requests on the link, and asks the
+// peer to do the same.
 type Goaway struct {
 	Reason  GoawayReason
-	Message string // for the log; may be empty
+	Message string // optional, for logging
 }
 
 // Goaway writes a GOAWAY frame.
@@ -52,7 +49,7 @@ func (f *Frame) Goaway(g *Goaway) {
 	f.str(g.Message)
 }
 
-// DecodeGoaway reads the body of a GOAWAY frame. The error is an *Error.
+// DecodeGoaway decodes the body of a GOAWAY frame. Errors are of type *Error.
 func DecodeGoaway(body []byte) (*Goaway, error) {
 	d := frameReader{kind: KindGoaway, rest: body}
 	g := &Goaway{Reason: GoawayOther}
@@ -67,21 +64,21 @@ func DecodeGoaway(body []byte) (*Goaway, error) {
 	return g, nil
 }
 
-// maxOthers bounds the URLs in an OTHERS frame, and maxURL each of them, in bytes.
+// maxOthers is the maximum number of URLs in an OTHERS frame.
 const (
 	maxOthers = 64
 	maxURL    = 2048
 )
 
-// Others writes an OTHERS frame: it tells a client of other nodes, by their URLs. Clients that do not
-// know the kind ignore the frame.
+// Others writes an OTHERS frame, which gives a client the URLs of other nodes. Clients
+// that do not support the frame ignore it.
 func (f *Frame) Others(urls []string) {
 	f.Reset()
 	f.buf = AppendFrameHead(f.buf, FrameHead{Kind: KindOthers, Flags: FlagIgnorable})
 	f.strs(urls)
 }
 
-// DecodeOthers reads the body of an OTHERS frame. The error is an *Error.
+// DecodeOthers decodes the body of an OTHERS frame. Errors are of type *Error.
 func DecodeOthers(body []byte) ([]string, error) {
 	d := frameReader{kind: KindOthers, rest: body}
 	urls := d.names("urls")

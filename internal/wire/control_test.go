@@ -26,7 +26,7 @@ func TestAuthVectors(t *testing.T) {
 	}, nil)
 }
 
-// TestAppendCancelEscapes: an id is the client's and may be anything.
+// Clients choose request IDs, which may contain any character.
 func TestAppendCancelEscapes(t *testing.T) {
 	const u = "a\"b\\\n\x00é\u2028<"
 	got := wire.AppendCancel([]byte("kept"), u)

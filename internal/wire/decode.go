@@ -12,16 +12,15 @@ import (
 	"github.com/mpreg/mpreg/internal/jsontext"
 )
 
-// decode reads a JSON object into one of this package's structs. It refuses invalid
-// UTF-8, though encoding/json would repair it: values are passed on as they are, and a
-// worker or a client that gets invalid UTF-8 in a text message must close its
-// connection. The error is an *Error.
+// decode decodes a JSON object into one of this package's structs. Unlike encoding/json it
+// rejects invalid UTF-8: values are relayed verbatim, and a peer that receives invalid
+// UTF-8 in a text message must close its connection.
 func decode(data []byte, into any) error {
 	if err := (codec.JSON{}).Decode(data, into); err != nil {
 		return malformed(err, "")
 	}
 	if data[jsontext.SkipSpace(data, 0)] != '{' {
-		// encoding/json refuses everything else that is no object, but lets null pass.
+		// null is the only non-object that encoding/json accepts for a struct.
 		return Errorf(InvalidRequest, "malformed message: the message must be an object, not null")
 	}
 	if !utf8.Valid(data) {
@@ -30,7 +29,7 @@ func decode(data []byte, into any) error {
 	return nil
 }
 
-// validPrefix returns how many bytes of data stand before the first invalid UTF-8.
+// validPrefix returns the length of the longest valid UTF-8 prefix of data.
 func validPrefix(data []byte) int {
 	i := 0
 	for i < len(data) {
@@ -43,7 +42,7 @@ func validPrefix(data []byte) int {
 	return i
 }
 
-// decodeChecked decodes a message and checks it.
+// decodeAndValidate decodes a message of type T and checks its validate tags.
 func decodeChecked[T any](data []byte) (*T, error) {
 	m := new(T)
 	if err := decode(data, m); err != nil {
@@ -58,9 +57,9 @@ func decodeChecked[T any](data []byte) (*T, error) {
 	return m, nil
 }
 
-// malformed returns an error that says what is wrong with a message. It uses the words
-// of JSON and of the protocol, because the types of this package mean nothing to a
-// Python caller. err was found in the field at path; "" is the message itself.
+// malformed translates a decoding error into JSON and protocol terms, because Go type
+// names mean nothing to callers in other languages. path is the field that was being
+// decoded, or "" for the whole message.
 func malformed(err error, path string) *Error {
 	var told *Error
 	var wrongType *json.UnmarshalTypeError
@@ -82,8 +81,8 @@ func malformed(err error, path string) *Error {
 	}
 }
 
-// atReference adds to told, the error of a part of a message, which reference of a command the
-// part is, if it is one. err is told as package codec returned it.
+// withRefPath adds the argument path to wireErr if it occurred in a command's reference.
+// err is wireErr as wrapped by package codec.
 func atReference(told *Error, err error) *Error {
 	part, ok := errors.AsType[interface {
 		error

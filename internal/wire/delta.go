@@ -5,28 +5,27 @@ import (
 	"slices"
 )
 
-// Delta is a change of a [Catalog]. The zero value changes nothing.
+// Delta is an incremental update to a [Catalog]. The zero value changes nothing.
 type Delta struct {
-	Resources     []string // with SetsResources: the new Resources of the catalog
+	Resources     []string // replaces Catalog.Resources if SetsResources is true
 	SetsResources bool
 	Removed       []OfferKey
-	Added         []Offer // each replaces the offer of the same key, if there is one
+	Added         []Offer // each replaces any existing offer with the same key
 }
 
-// OfferKey names an offer: a catalog has at most one offer for a function and a list of
-// locs. The same locs in another order are another list, so the node that offers a
-// function sorts its locs.
+// OfferKey uniquely identifies an offer within a catalog. The order of Locs is
+// significant, so the offering node sorts them.
 type OfferKey struct {
 	Name string
 	Locs []string
 }
 
-// Apply returns the catalog that d makes of c. It does not change c and d, and the
-// result shares their memory. Offers that stay keep their order, an offer that is
-// replaced keeps its place, and new offers come last. To remove an offer that c does
-// not have is no error. An offer that d both removes and adds is in the result. The
-// result may exceed the bounds of a catalog; AppendCatalog refuses it then. Apply is
-// safe for concurrent use.
+// Apply returns the result of applying d to c. The result aliases both but modifies
+// neither, so Apply is safe for concurrent use.
+//
+// Existing and replaced offers keep their order, and new offers are appended. Removing a
+// missing offer is a no-op, and an offer that is both removed and added is kept. The
+// result may exceed the catalog limits, in which case AppendCatalog rejects it.
 func (c *Catalog) Apply(d *Delta) *Catalog {
 	const removed, done = -1, -2
 	var scratch []byte
@@ -63,15 +62,15 @@ func (c *Catalog) Apply(d *Delta) *Catalog {
 	return next
 }
 
-// Merge returns one change that does what the changes do one after the other. It does not change them,
-// and the result shares their memory.
+// MergeDeltas returns a single delta equivalent to applying deltas in order. The result
+// aliases the inputs, which are not modified.
 func Merge(changes []*Delta) *Delta {
 	if len(changes) == 1 {
 		return changes[0]
 	}
 	d := new(Delta)
 	var scratch []byte
-	added := make(map[string]int) // indexes in d.Added, or -1 for what is removed
+	added := make(map[string]int) // index in d.Added, or -1 if removed
 	for _, c := range changes {
 		if c.SetsResources {
 			d.Resources, d.SetsResources = c.Resources, true
@@ -79,7 +78,7 @@ func Merge(changes []*Delta) *Delta {
 		for _, key := range c.Removed {
 			scratch = appendKey(scratch[:0], key.Name, key.Locs)
 			if i, there := added[string(scratch)]; there && i >= 0 {
-				d.Added[i].Name = "" // left out below
+				d.Added[i].Name = "" // deleted below
 			}
 			if i, there := added[string(scratch)]; !there || i >= 0 {
 				d.Removed = append(d.Removed, key)
@@ -135,7 +134,7 @@ func (o *Offer) equal(other *Offer) bool {
 	return o.Signature == other.Signature && o.Doc == other.Doc && o.Idempotent == other.Idempotent
 }
 
-// appendKey appends an encoding of the key of an offer.
+// appendKey appends an unambiguous encoding of an offer's key.
 func appendKey(dst []byte, name string, locs []string) []byte {
 	dst = append(binary.AppendUvarint(dst, uint64(len(name))), name...)
 	for _, loc := range locs {
@@ -144,10 +143,9 @@ func appendKey(dst []byte, name string, locs []string) []byte {
 	return dst
 }
 
-// AppendDelta appends d, encoded like a catalog. If d exceeds the bounds that a reader
-// checks, AppendDelta returns dst as it was and an *Error. A change that gossip carries
-// must also be within MaxDelta bytes. AppendDelta is safe for concurrent use as long as
-// d does not change.
+// AppendDelta appends d in the catalog encoding. If d exceeds a catalog limit, it returns
+// dst unchanged and an *Error. A gossiped delta must also fit in maxDelta bytes.
+// AppendDelta is safe for concurrent use while d is not modified.
 func AppendDelta(dst []byte, d *Delta) ([]byte, error) {
 	if err := d.check(); err != nil {
 		return dst, inText(deltaText, err)
@@ -169,9 +167,9 @@ func AppendDelta(dst []byte, d *Delta) ([]byte, error) {
 	return t.appendTo(dst), nil
 }
 
-// DecodeDelta reads and checks a change that AppendDelta wrote. The strings of the
-// change share the memory of text. Offers with equal locs share one slice of locs, so
-// the locs must not be changed. The error is an *Error.
+// DecodeDelta decodes and validates the output of [AppendDelta]. Strings in the result
+// alias text. Offers with equal locs share one slice, which must not be modified. Errors
+// are of type *Error.
 func DecodeDelta(text string) (*Delta, error) {
 	in := tableReader{textReader: textReader{what: deltaText, rest: text}}
 	in.tables()

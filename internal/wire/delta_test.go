@@ -89,8 +89,7 @@ func offerMap(list []wire.Offer) map[string]wire.Offer {
 	return m
 }
 
-// TestApplyIsPure: the change is that of a map, those that stay keep their
-// order, and neither the catalog nor the change is another one afterwards.
+// Apply behaves like a map update, preserves order and does not modify its inputs.
 func TestApplyIsPure(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		c := &wire.Catalog{Functions: fewOffers.Draw(t, "before")}
@@ -123,8 +122,8 @@ func TestApplyIsPure(t *testing.T) {
 	})
 }
 
-// TestDiff: the difference is what makes the one of the other, by way of a
-// text too, and says nothing of what stays.
+// Applying the minimal delta between two catalogs, after encoding and decoding it, turns
+// the first into the second.
 func TestDiff(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		c := &wire.Catalog{Resources: several(t, "resources", names), Functions: fewOffers.Draw(t, "before")}
@@ -157,7 +156,7 @@ func TestDiff(t *testing.T) {
 	})
 }
 
-// TestMerge: one merged change does what the changes do one after the other, except for the order.
+// A merged delta is equivalent to applying the deltas in sequence, up to order.
 func TestMerge(t *testing.T) {
 	names := rapid.SampledFrom([]string{"f", "g", "h/a", "h/b"})
 	rapid.Check(t, func(t *rapid.T) {

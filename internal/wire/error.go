@@ -9,11 +9,11 @@ import (
 	"github.com/mpreg/mpreg/codec"
 )
 
-// Code is an error code as it stands on the wire. Codes from 2000 on belong
-// to the applications. It has 64 bits on every machine, as on the wire.
+// Code is a wire error code. Codes of 2000 and above are reserved for applications. It is
+// 64 bits wide on all platforms, as on the wire.
 type Code int64
 
-// The codes of the protocol. docs/PROTOCOL.md says when each is sent.
+// Protocol error codes. docs/PROTOCOL.md specifies when each is sent.
 const (
 	NotFound          Code = 1001
 	Internal          Code = 1002
@@ -29,52 +29,50 @@ const (
 	Unavailable       Code = 1012
 )
 
-// Keys of Error.Details that the protocol itself uses.
+// Keys of Error.Details defined by the protocol.
 const (
 	DetailCommand  = "command"
 	DetailFunction = "function"
 	DetailNode     = "node"
 	DetailHop      = "hop"
 	DetailExecuted = "executed" // "no", "maybe" or "yes"; absent means "maybe"
-	DetailLimit    = "limit"    // the name of the limit that was hit
-	DetailMax      = "max"      // its value
-	DetailPlace    = "place"    // of a reference, in its command
+	DetailLimit    = "limit"    // name of the exceeded limit
+	DetailMax      = "max"      // value of the exceeded limit
+	DetailPlace    = "place"    // argument path of a reference
 )
 
-// Error is the "error" object of a response, and what this package and
-// internal/plan return for bad input: Message and Details go to the caller
-// as they are, so neither may hold a stack, a file path or another caller's
-// data.
+// Error is the "error" object of a response. This package and package plan also return it
+// for invalid input. Message and Details reach the caller verbatim, so they must not
+// contain stack traces, file paths or other callers' data.
 type Error struct {
 	Code    Code
 	Message string
 	Details map[string]any
-	Cause   error // why, where it happened in this process; never sent
+	Cause   error // underlying local error, if any; never sent
 }
 
-// Errorf returns an Error without details. A %w verb keeps its operand within reach of
-// errors.Is in this process.
+// Errorf returns an Error without details. The operand of a %w verb becomes its Cause.
 func Errorf(code Code, format string, args ...any) *Error {
 	err := fmt.Errorf(format, args...)
 	return &Error{Code: code, Message: err.Error(), Cause: errors.Unwrap(err)}
 }
 
-// Failure returns the error of a call that says whether its function may have run: "no",
-// "maybe" or "yes".
+// Failure is like Errorf but also records whether the function was executed: "no", "maybe"
+// or "yes".
 func Failure(code Code, executed, format string, args ...any) *Error {
 	e := Errorf(code, format, args...)
 	e.Details = map[string]any{DetailExecuted: executed}
 	return e
 }
 
-// Unwrap returns what caused the error, where it happened in this process.
+// Unwrap returns e.Cause.
 func (e *Error) Unwrap() error { return e.Cause }
 
 // Error implements the error interface.
 func (e *Error) Error() string { return fmt.Sprintf("%d: %s", e.Code, e.Message) }
 
-// UnmarshalJSON reads an error object. The numbers in its details have the
-// kinds of package codec.
+// UnmarshalJSON decodes an error object. Numbers in its details get the Go types that
+// package codec uses.
 func (e *Error) UnmarshalJSON(data []byte) error {
 	var in struct {
 		Code    Code        `json:"code"`
@@ -94,12 +92,10 @@ func (e *Error) UnmarshalJSON(data []byte) error {
 	return nil
 }
 
-// MarshalJSON writes the error object, for an error that is a detail of
-// another. It never fails.
+// MarshalJSON encodes an error that is nested in another error's details. It never fails.
 func (e *Error) MarshalJSON() ([]byte, error) { return appendError(nil, e), nil }
 
-// appendError never fails: a detail that JSON can't carry is left out rather
-// than losing the error that it belongs to.
+// appendError appends e as JSON. It drops unencodable details rather than lose the error.
 func appendError(dst []byte, e *Error) []byte {
 	dst = strconv.AppendInt(append(dst, `{"code":`...), int64(e.Code), 10)
 	dst = appendString(append(dst, `,"message":`...), e.Message)
@@ -122,8 +118,8 @@ func appendError(dst []byte, e *Error) []byte {
 	return append(dst, "}}"...)
 }
 
-// encodeDetail reports whether JSON can carry a detail. An application's
-// details may marshal themselves, and panic.
+// encodeDetail encodes v as JSON and reports whether it succeeded. It recovers from panics
+// in application-defined marshalers.
 func encodeDetail(v any) (data []byte, ok bool) {
 	defer func() {
 		if recover() != nil {
@@ -145,7 +141,7 @@ func (e *Error) With(key string, value any) *Error {
 	return &c
 }
 
-// limitError says which limit was hit, and what it is set to.
+// limitError returns a ResourceExhausted error with the limit's name and value.
 func limitError(limit string, limitValue int64, format string, args ...any) *Error {
 	return Errorf(ResourceExhausted, format, args...).
 		With(DetailLimit, limit).With(DetailMax, limitValue)

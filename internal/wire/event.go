@@ -5,31 +5,30 @@ import (
 	"strconv"
 )
 
-// The values of What in an [Event].
+// Values of [Event.What].
 const (
 	EventStarted  = "started"
 	EventFinished = "finished"
 	EventFailed   = "failed"
 )
 
-// Event tells that a command of a request has started, finished or failed.
+// Event reports that a command has started, finished or failed.
 type Event struct {
-	Name     string  `json:"name"` // the name of the command
+	Name     string  `json:"name"` // command name
 	Function string  `json:"fun"`
 	What     string  `json:"what"`
-	Node     string  `json:"node,omitempty"` // the id of the node that runs the command; empty if no node was found
+	Node     string  `json:"node,omitempty"` // ID of the executing node; empty if none was found
 	AtMS     float64 `json:"t_ms"`           // since the request started
 
-	// DurationMS is set when the command has ended. Bytes, the size of its encoded
-	// result, is set when the command has finished.
+	// DurationMS is set for finished and failed commands. Bytes is the size of a finished
+	// command's encoded result.
 	DurationMS float64 `json:"duration_ms,omitempty"`
 	Bytes      int64   `json:"bytes,omitempty"`
 	Error      *Error  `json:"error,omitempty"` // why the command failed
 }
 
-// AppendEvent appends a message of role "rpc-event" about the request u. If a time is
-// NaN or infinite, it returns an *Error, and a slice of which only the memory is of
-// use.
+// AppendEvent appends an "rpc-event" message for request u. If a time is NaN or infinite,
+// it returns an *Error and a slice that is only good for reuse as a buffer.
 func AppendEvent(dst []byte, u string, e *Event) ([]byte, error) {
 	if sum := e.AtMS + e.DurationMS; math.IsNaN(sum) || math.IsInf(sum, 0) {
 		return dst, Errorf(Internal, "the event can't be sent as JSON: a time is no number").With(DetailCommand, e.Name)
@@ -54,11 +53,11 @@ func AppendEvent(dst []byte, u string, e *Event) ([]byte, error) {
 	return append(dst, '}'), nil
 }
 
-// tagError is the tag of the one optional part of an event: why a command failed.
+// tagError identifies an event's only TLV, the error of a failed command.
 const tagError = 1
 
-// Event writes an event of the request id. It fails if the details of e.Error can't be
-// sent; the error is an *Error.
+// Event writes an EVENT frame for request id. It returns an *Error if the details of
+// e.Error cannot be encoded.
 func (f *Frame) Event(id uint64, e *Event) error {
 	f.begin(KindEvent, id)
 	f.str(e.Name)
@@ -82,9 +81,8 @@ func (f *Frame) Event(id uint64, e *Event) error {
 	return nil
 }
 
-// DecodeEvent reads the body of an EVENT frame. Times are whole microseconds. The
-// field What may have a value that this package does not know. The error is an
-// *Error.
+// DecodeEvent decodes the body of an EVENT frame. Times have microsecond precision, and
+// unknown values of What are preserved. Errors are of type *Error.
 func DecodeEvent(body []byte) (*Event, error) {
 	d := frameReader{kind: KindEvent, rest: body}
 	e := &Event{Name: d.name("name"), Function: d.name("fun"), What: d.name("what"), Node: d.str("node")}

@@ -7,8 +7,8 @@ import (
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
-// formOfValue is a value in a decoded form: null, a string of JSON text, an
-// object with the name of another codec and the bytes, or one with a lease.
+// vectorValue is a value in a test vector: null, a string of JSON text, an object with a
+// codec name and bytes, or an object with a lease.
 type formOfValue struct{ codec.Value }
 
 func (v *formOfValue) UnmarshalJSON(data []byte) error {
@@ -48,7 +48,7 @@ type formOfLease struct {
 	Size  int64    `json:"size"`
 }
 
-// missing stands for a codec that this process does not have.
+// missingCodec is a codec that the decoder does not know.
 type missing string
 
 func (m missing) Name() string                         { return string(m) }
@@ -63,7 +63,7 @@ func plainValues(forms map[string]formOfValue) map[string]codec.Value {
 	return values
 }
 
-// formOfSplice is a splice in a decoded form.
+// vectorSplice is a splice in a test vector.
 type formOfSplice struct {
 	Arg      int         `json:"arg"`
 	Kwarg    string      `json:"kwarg"`
@@ -89,7 +89,7 @@ type formOfFetch struct {
 	Path  []string `json:"path"`
 }
 
-// formOfManner is a manner in a decoded form.
+// vectorOptions holds the command options in a test vector.
 type formOfManner struct {
 	Prefer   []string `json:"prefer"`
 	Key      string   `json:"key"`

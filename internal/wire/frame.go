@@ -6,19 +6,17 @@ import (
 	"math/bits"
 )
 
-// Subprotocol is the name under which the two ends of a websocket agree on the
-// binary protocol.
+// Subprotocol is the WebSocket subprotocol that selects the binary encoding.
 const Subprotocol = "mpreg.v1"
 
-// LoginSubprotocol begins the subprotocol by which a browser shows a token, since it can't set
-// headers. The token follows, escaped as in a URL.
+// LoginSubprotocol is the prefix of the subprotocol in which browsers, which cannot set
+// headers, present a token. The URL-escaped token follows it.
 const LoginSubprotocol = "mpreg.token."
 
-// FrameKind is the kind of a frame.
+// FrameKind identifies the type of a frame.
 type FrameKind uint8
 
-// The kinds of frames. 8, 11 and 18 are reserved. 8 was a frame that gossip has
-// replaced, and must not get another meaning.
+// Frame kinds. 8, 11 and 18 are reserved; 8 is retired and must not be reused.
 const (
 	KindHello   FrameKind = 1
 	KindCall    FrameKind = 2
@@ -38,8 +36,7 @@ const (
 	KindOthers  FrameKind = 19
 )
 
-// String returns the name of the kind in docs/PROTOCOL.md, or "kind" and the number
-// of an unknown kind.
+// String returns the kind's name in docs/PROTOCOL.md, or "kind N" if it is unknown.
 func (k FrameKind) String() string {
 	names := [...]string{
 		KindHello: "HELLO", KindCall: "CALL", KindRequest: "REQUEST", KindResult: "RESULT", KindError: "ERROR",
@@ -53,31 +50,29 @@ func (k FrameKind) String() string {
 	return names[k]
 }
 
-// Flags of frames.
+// Frame flags.
 const (
-	// FlagIgnorable may be set in a frame of any kind: a receiver that does not know
-	// the kind ignores the frame and does not answer.
+	// FlagIgnorable tells a receiver to drop the frame silently if it does not know the
+	// kind. It is valid on any frame.
 	FlagIgnorable uint8 = 0x80
 
-	// The flags of KindChunk.
+	// Flags for KindChunk.
 	FlagFirst uint8 = 0x01
 	FlagLast  uint8 = 0x02
 	FlagAbort uint8 = 0x04
 )
 
-// FrameHead is the beginning of every frame.
+// FrameHeader is the common prefix of all frames.
 type FrameHead struct {
 	Kind  FrameKind
 	Flags uint8
 
-	// ID is the id of the request, or 0 if the frame is about no request. In a
-	// KindChunk it is the lane.
+	// ID is the request ID, or 0 if the frame belongs to no request. For KindChunk it is the lane.
 	ID uint64
 }
 
-// DecodeFrameHead reads the head of a frame. The length that stands before a frame is
-// not part of the frame. body is the rest of the frame, and shares its memory. Any
-// kind is accepted. The error is an *Error.
+// DecodeFrameHeader splits a frame, given without its length prefix, into header and body.
+// The body aliases frame. Unknown kinds are accepted. Errors are of type *Error.
 func DecodeFrameHead(frame []byte) (h FrameHead, body []byte, err error) {
 	const least = 3
 	if len(frame) < least {
@@ -90,36 +85,35 @@ func DecodeFrameHead(frame []byte) (h FrameHead, body []byte, err error) {
 	return FrameHead{FrameKind(frame[0]), frame[1], id}, frame[2+n:], nil
 }
 
-// AppendFrameHead appends h, encoded.
+// AppendFrameHeader appends the encoding of h.
 func AppendFrameHead(dst []byte, h FrameHead) []byte {
 	return binary.AppendUvarint(append(dst, byte(h.Kind), h.Flags), h.ID)
 }
 
-// referenced is the size, in bytes, from which on a value becomes a part of its own. To
-// copy a smaller value costs less than another part.
+// zeroCopyThreshold is the size in bytes at which a Frame references a value instead of
+// copying it. Below it, a copy is cheaper than an extra segment.
 const referenced = 16 << 10
 
-// keptBuffer bounds the memory that a Frame keeps for the next frame.
+// maxRetainedBuffer is the largest buffer that a Frame keeps for reuse.
 const keptBuffer = 64 << 10
 
-// Frame builds one frame, without its length. It refers to large values and does not
-// copy them: they must not change until the frame is sent. Each method that writes a
-// frame, such as Request, begins a new one. After an error the frame is empty. The
-// zero value is ready to use. A Frame is not safe for concurrent use.
+// Frame builds one frame, without its length prefix. Large values are referenced rather
+// than copied and must not be modified until the frame is sent. Each method that writes a
+// frame, such as Request, discards the previous one, and leaves the Frame empty on error.
+// The zero value is ready to use. A Frame is not safe for concurrent use.
 type Frame struct {
 	buf     []byte
 	splices []splice
-	spliced int // the bytes in splices
+	spliced int // total size of segments
 }
 
-// splice is a value that stands in front of buf[at:].
+// segment is a referenced value that belongs before buf[offset:].
 type splice struct {
 	at   int
 	data []byte
 }
 
-// Reset empties the frame. It drops the references to values, and keeps some memory for
-// the next frame.
+// Reset empties the frame and releases referenced values. It keeps a small buffer for reuse.
 func (f *Frame) Reset() {
 	f.buf = f.buf[:0]
 	if cap(f.buf) > keptBuffer {
@@ -129,10 +123,10 @@ func (f *Frame) Reset() {
 	f.splices, f.spliced = f.splices[:0], 0
 }
 
-// Size returns how many bytes the frame has.
+// Size returns the length of the frame in bytes.
 func (f *Frame) Size() int { return len(f.buf) + f.spliced }
 
-// Parts appends the bytes of the frame to dst, in order. They are valid until
+// Parts appends the slices that make up the frame to dst, in order. They are valid until
 // Reset or the next write.
 func (f *Frame) Parts(dst [][]byte) [][]byte {
 	from := 0
@@ -146,8 +140,7 @@ func (f *Frame) Parts(dst [][]byte) [][]byte {
 	return dst
 }
 
-// Cancel writes a CANCEL frame: the sender does not wait for the answer to the
-// request id any more.
+// Cancel writes a CANCEL frame: the sender has stopped waiting for the response to request id.
 func (f *Frame) Cancel(id uint64) { f.begin(KindCancel, id) }
 
 // begin starts a frame, without flags.
@@ -156,7 +149,7 @@ func (f *Frame) begin(kind FrameKind, id uint64) {
 	f.buf = AppendFrameHead(f.buf, FrameHead{Kind: kind, ID: id})
 }
 
-// drop empties a frame that can't be finished, and returns err.
+// abort discards a partially written frame and returns err.
 func (f *Frame) drop(err error) error {
 	f.Reset()
 	return err
@@ -178,7 +171,7 @@ func (f *Frame) strs(list []string) {
 	}
 }
 
-// bytes writes data and its length.
+// bytes writes data with a length prefix.
 func (f *Frame) bytes(data []byte) {
 	f.count(len(data))
 	if len(data) < referenced {
@@ -189,7 +182,7 @@ func (f *Frame) bytes(data []byte) {
 	f.spliced += len(data)
 }
 
-// nested writes another frame's bytes and their size.
+// nested writes the contents of in with a length prefix.
 func (f *Frame) nested(in *Frame) {
 	f.count(in.Size())
 	from := 0
@@ -202,5 +195,5 @@ func (f *Frame) nested(in *Frame) {
 	f.buf = append(f.buf, in.buf[from:]...)
 }
 
-// uvSize returns how many bytes n takes.
+// uvarintSize returns the encoded size of n in bytes.
 func uvSize(n int) int { return (bits.Len64(uint64(n)|1) + 6) / 7 }

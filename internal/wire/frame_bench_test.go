@@ -7,7 +7,7 @@ import (
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
-// smallCall is what a benchmark of calls sends: about 150 bytes of CBOR.
+// smallCall is a typical benchmark call, with about 150 bytes of CBOR.
 func smallCall(tb testing.TB) *wire.Request {
 	arg, err := codec.Encode(codec.CBOR{}, map[string]any{"Name": "Ada", "N": 42, "Data": make([]byte, 100)})
 	if err != nil {

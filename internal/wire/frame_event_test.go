@@ -10,7 +10,7 @@ import (
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
-// told is an EVENT frame.
+// eventFrame is a decoded EVENT frame.
 type told struct {
 	ID    uint64      `json:"id"`
 	Event *wire.Event `json:"event"`
@@ -27,7 +27,7 @@ func TestEventVectors(t *testing.T) {
 	runFrames(t, "frame_event.json", decodeEvent, load[told], writeEvent)
 }
 
-// TestEventBounds: what a frame has no form for becomes the nearest that it has.
+// Values that a frame cannot represent are clamped.
 func TestEventBounds(t *testing.T) {
 	const years = 100 * 365 * 24 * 3_600_000
 	for given, want := range map[float64]float64{
@@ -48,8 +48,7 @@ func TestEventBounds(t *testing.T) {
 	}
 }
 
-// TestEventErrorDetails: what is no code of the wire, and what can't be sent,
-// costs neither the event nor its error.
+// An invalid code or unencodable detail loses neither the event nor its error.
 func TestEventErrorDetails(t *testing.T) {
 	var f wire.Frame
 	if err := f.Event(1, &wire.Event{Name: "a", Function: "f", What: "failed", Error: &wire.Error{
@@ -68,7 +67,7 @@ func TestEventErrorDetails(t *testing.T) {
 	}
 }
 
-// frameEvents draws events that come back from a frame as they are.
+// frameEvents generates events that round-trip through a frame.
 var frameEvents = rapid.Custom(func(t *rapid.T) told {
 	e := &wire.Event{
 		Name:       names.Draw(t, "name"),

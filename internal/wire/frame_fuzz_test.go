@@ -17,9 +17,7 @@ func seedFrames(f *testing.F, file string) {
 	}
 }
 
-// fuzzFrames holds, for one kind of frame, that whatever the bytes are, they
-// are refused with an error that can be sent, or are a message that is written
-// and read again as it was.
+// fuzzFrames checks that any input either round-trips or is rejected with a sendable error.
 func fuzzFrames[T any](f *testing.F, file string, read func(wire.FrameHead, []byte) (T, error),
 	write func(*wire.Frame, wire.FrameHead, T) error,
 ) {
@@ -62,7 +60,7 @@ func FuzzFrameRequest(f *testing.F) {
 		func(h wire.FrameHead, body []byte) (*wire.Request, error) {
 			r, err := wire.DecodeFrameRequest(h, body, known)
 			if err == nil && r.IsCall() {
-				r.Refs = wire.Explicit // a REQUEST may have been one in the other mode
+				r.Refs = wire.Explicit // a REQUEST may have used names mode
 			}
 			return r, err
 		},

@@ -7,8 +7,8 @@ import (
 	"github.com/mpreg/mpreg/codec"
 )
 
-// lease writes v if it is a lease, and reports whether it is. It is called only if
-// value has refused v: so the many values that are no leases cost no check.
+// lease writes v if it is a lease and reports whether it was. Callers try it only after
+// value has rejected v, which keeps the check off the common path.
 func (f *Frame) lease(v codec.Value) bool {
 	l := LeaseOf(v)
 	if l == nil {
@@ -21,7 +21,7 @@ func (f *Frame) lease(v codec.Value) bool {
 	return true
 }
 
-// lease reads a lease that stands for a result.
+// lease reads a lease in place of a result.
 func (d *frameReader) lease(field string) codec.Value {
 	if !d.leases {
 		d.fail(field, "has a value in codec number %d, a lease, which can't stand here", valueLease)
@@ -31,7 +31,7 @@ func (d *frameReader) lease(field string) codec.Value {
 	return l.Value()
 }
 
-// node reads the id of a node.
+// node reads a node ID.
 func (d *frameReader) node(field string) string {
 	id := d.name(field)
 	if len(id) > MaxNodeID {
@@ -49,7 +49,7 @@ func (d *frameReader) token(field string) (t Token) {
 	return t
 }
 
-// fetch writes a request for a value that is held under a lease.
+// fetch writes a request for a leased value.
 func (f *Frame) fetch(id uint64, r *Request) error {
 	tags := *r
 	tags.Node = r.Fetch.Node
@@ -77,15 +77,15 @@ func (d *frameReader) fetch() *Request {
 	return r
 }
 
-// Renew writes a RENEW frame: the sender needs the value under t for another d,
-// counted from the arrival of the frame. d is at least a microsecond.
+// Renew writes a RENEW frame, which extends lease t until d after the frame arrives. d is
+// raised to at least one microsecond.
 func (f *Frame) Renew(t Token, d time.Duration) {
 	f.begin(KindRenew, 0)
 	f.buf = append(f.buf, t[:]...)
 	f.uv(max(microseconds(d), 1))
 }
 
-// DecodeRenew reads the body of a RENEW frame. The error is an *Error.
+// DecodeRenew decodes the body of a RENEW frame. Errors are of type *Error.
 func DecodeRenew(body []byte) (Token, time.Duration, error) {
 	d := frameReader{kind: KindRenew, rest: body}
 	t, more := d.token("token"), d.micros("for_us")
@@ -99,13 +99,13 @@ func DecodeRenew(body []byte) (Token, time.Duration, error) {
 	return t, more, nil
 }
 
-// Release writes a RELEASE frame: the sender does not need the value under t any more.
+// Release writes a RELEASE frame: the sender no longer needs the value of lease t.
 func (f *Frame) Release(t Token) {
 	f.begin(KindRelease, 0)
 	f.buf = append(f.buf, t[:]...)
 }
 
-// DecodeRelease reads the body of a RELEASE frame. The error is an *Error.
+// DecodeRelease decodes the body of a RELEASE frame. Errors are of type *Error.
 func DecodeRelease(body []byte) (Token, error) {
 	d := frameReader{kind: KindRelease, rest: body}
 	t := d.token("token")

@@ -12,7 +12,7 @@ import (
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
-// renewal is what a RENEW frame tells.
+// renewal is a decoded RENEW frame.
 type renewal struct {
 	Token wire.Token
 	For   time.Duration
@@ -56,8 +56,7 @@ func TestReleaseVectors(t *testing.T) {
 		func(t *testing.T, data []byte) wire.Token { return wire.Token(load[release](t, data).Token) }, writeRelease)
 }
 
-// TestRenewRounds: a time that is used up or too short to be told is the
-// shortest, and never ends a lease by itself.
+// An expired or tiny duration is rounded up, so a renewal never ends a lease by itself.
 func TestRenewRounds(t *testing.T) {
 	for given, want := range map[time.Duration]time.Duration{
 		-time.Second: time.Microsecond, 0: time.Microsecond, 1: time.Microsecond,
@@ -74,7 +73,7 @@ func TestRenewRounds(t *testing.T) {
 
 var someLease = &wire.Lease{Node: "01JD3", Token: wire.Token{1, 2, 3}, Size: 1 << 26}
 
-// TestLeaseStaysWhereItMay: what nobody could fetch does not leave.
+// A lease is rejected wherever the receiver could not fetch it.
 func TestLeaseStaysWhereItMay(t *testing.T) {
 	var f wire.Frame
 	for name, err := range map[string]error{
@@ -94,7 +93,7 @@ func TestLeaseStaysWhereItMay(t *testing.T) {
 	}
 }
 
-// TestLeaseIsNoValue: who looks into a lease is told so, whatever the way.
+// Every way of decoding a lease returns an explanatory error.
 func TestLeaseIsNoValue(t *testing.T) {
 	v := someLease.Value()
 	if got := wire.LeaseOf(v); got != someLease {
@@ -115,8 +114,7 @@ func TestLeaseIsNoValue(t *testing.T) {
 	}
 }
 
-// TestLevelsShowLeases: a report has, in place of what stayed where it was made,
-// where that is, and is never lost for it.
+// An execution report shows the location of a leased result instead of failing.
 func TestLevelsShowLeases(t *testing.T) {
 	report := &wire.Response{U: "1", Intermediate: []wire.Level{
 		{Index: 0, Results: wire.Results{"a": someLease.Value(), "b": raw("[1.0]")}},
@@ -147,7 +145,7 @@ func TestLevelsShowLeases(t *testing.T) {
 	}
 }
 
-// TestFrameFetchLimits: what a call may not have besides, a fetch may not.
+// The limits of a call also apply to a fetch.
 func TestFrameFetchLimits(t *testing.T) {
 	long := strings.Repeat("é", wire.MaxName+1)
 	for limit, r := range map[string]*wire.Request{
@@ -163,7 +161,7 @@ func TestFrameFetchLimits(t *testing.T) {
 	}
 }
 
-// TestFetchIsARequest: a fetch is never taken for a call, nor a call for it.
+// A fetch is never mistaken for a call, or vice versa.
 func TestFetchIsARequest(t *testing.T) {
 	r := &wire.Request{Fetch: &wire.Fetch{Node: "01JD3", Token: wire.Token{1}}, Node: "elsewhere"}
 	h, got, err := throughFrame(t, 9, r)

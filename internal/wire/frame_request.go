@@ -5,26 +5,25 @@ import (
 	"time"
 )
 
-// Options of a REQUEST frame.
+// Option bits of a REQUEST frame.
 const (
 	optionExplicit = 1 << iota
 	optionIntermediate
 	optionSummary
-	optionManners // each command has a manner behind its references, which may be empty
+	optionManners // each command's references are followed by its options, possibly empty
 	optionsEnd
 )
 
-// IsCall reports whether the request can be a CALL frame: it has one command, and
-// asks for nothing but the result of that command. Such a request has no references,
-// so it means the same in names mode and in explicit mode.
+// IsCall reports whether r can be sent as a CALL frame: it has one command and requests
+// only that command's result. Such a request has no references, so names mode and explicit
+// mode are equivalent.
 func (r *Request) IsCall() bool {
 	return len(r.Commands) == 1 && len(r.Commands[0].Refs) == 0 && len(r.Return) == 0 &&
 		!r.ReturnIntermediate && !r.IncludeSummary
 }
 
-// Request writes r under an id, which must not be 0. The frame is a CALL or a FETCH
-// if r can be one, and otherwise a REQUEST. If a value can't be sent, the error is an
-// *Error.
+// Request writes r with the given nonzero id, as a CALL or FETCH if possible and as a
+// REQUEST otherwise. It returns an *Error if a value cannot be encoded.
 func (f *Frame) Request(id uint64, r *Request) error {
 	var err error
 	switch {
@@ -49,7 +48,8 @@ func (f *Frame) beginRequest(kind FrameKind, id uint64, r *Request) {
 	f.buf = binary.AppendUvarint(append(f.buf, r.Hops), microseconds(r.Timeout()))
 }
 
-// microseconds rounds a timeout. It does not round to 0, which would be no timeout.
+// microseconds rounds d to microseconds. A positive d never becomes 0, which would mean no
+// timeout.
 func microseconds(d time.Duration) uint64 {
 	if d <= 0 {
 		return 0

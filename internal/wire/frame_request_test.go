@@ -24,7 +24,7 @@ func throughFrame(tb testing.TB, id uint64, r *wire.Request) (wire.FrameHead, *w
 	return h, got, err
 }
 
-// TestFrameRequestKind: what asks for more than its one result is no CALL.
+// A request for more than its single result is not a CALL.
 func TestFrameRequestKind(t *testing.T) {
 	command := wire.Command{Name: "a", Function: "f"}
 	referring := wire.Command{Name: "a", Function: "f", Refs: map[string]wire.Ref{"/args/0": {Command: "b"}}}
@@ -66,8 +66,7 @@ func TestFrameRequestKind(t *testing.T) {
 	}
 }
 
-// TestFrameRequestTimeout: a deadline is never lost, and does not grow by more
-// than it is rounded.
+// A timeout is never lost, and grows only by rounding.
 func TestFrameRequestTimeout(t *testing.T) {
 	for timeout, want := range map[float64]float64{
 		0:               0,
@@ -87,14 +86,14 @@ func TestFrameRequestTimeout(t *testing.T) {
 		}
 	}
 	var r wire.Request
-	r.SetTimeout(0) // used up, which is not none
+	r.SetTimeout(0) // expired, as opposed to no deadline
 	r.Commands = []wire.Command{{Name: "f", Function: "f"}}
 	if _, got, err := throughFrame(t, 1, &r); err != nil || got.Timeout() != time.Microsecond {
 		t.Errorf("a deadline that has passed: %v, %v", got.Timeout(), err)
 	}
 }
 
-// TestFrameRequestLimits: what JSON messages may not have, frames may not.
+// Frames have the same limits as JSON messages.
 func TestFrameRequestLimits(t *testing.T) {
 	command := wire.Command{Name: "f", Function: "f"}
 	long := strings.Repeat("é", wire.MaxName+1)
@@ -142,7 +141,7 @@ func TestFrameRequestLimits(t *testing.T) {
 	}
 }
 
-// TestFrameOnlyFields: a message in JSON can't claim what only nodes may say.
+// A JSON message cannot set fields that are reserved for nodes.
 func TestFrameOnlyFields(t *testing.T) {
 	for _, message := range []string{
 		`{"role":"rpc","u":"1","cmds":[{"name":"a","fun":"f"}],"Hops":3,"Accept":"cbor","Caller":{"name":"root"},"-":1}`,
@@ -156,8 +155,7 @@ func TestFrameOnlyFields(t *testing.T) {
 	}
 }
 
-// TestFrameRequestUnsendable: what the other end would not understand does not
-// leave, and the error names the place.
+// A value that the peer could not decode is rejected, and the error names the argument.
 func TestFrameRequestUnsendable(t *testing.T) {
 	bad := codec.Raw(missing("Not A Name"), []byte{1})
 	var f wire.Frame
@@ -181,7 +179,7 @@ func TestFrameRequestUnsendable(t *testing.T) {
 	}
 }
 
-// TestFrameText: what is no UTF-8 is replaced, as in JSON.
+// Invalid UTF-8 is replaced, as in JSON.
 func TestFrameText(t *testing.T) {
 	r := &wire.Request{
 		Headers:  map[string]string{"a\xff": "\xfe"},

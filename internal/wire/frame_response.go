@@ -6,11 +6,10 @@ import (
 	"github.com/mpreg/mpreg/codec"
 )
 
-// Response writes r as the answer to the request id: an ERROR frame if r.Error is
-// set, and otherwise a RESULT frame. The one result of a CALL or a FETCH has an empty
-// name. A lease may stand for a result. Response returns an *Error if a value can't
-// be sent, if a level can't be encoded in CBOR, or if the frame has more than limit
-// bytes (0: no limit).
+// Response writes the response to request id: an ERROR frame if r.Error is set, and a
+// RESULT frame otherwise. The single result of a CALL or FETCH is unnamed, and any result
+// may be a lease. Response returns an *Error if a value or level cannot be encoded or the
+// frame exceeds limit bytes (0 means unlimited).
 func (f *Frame) Response(id uint64, r *Response, limit int64) error {
 	var err error
 	if r.Error != nil {
@@ -32,7 +31,7 @@ func (f *Frame) Response(id uint64, r *Response, limit int64) error {
 // IsResult reports whether a frame is a RESULT.
 func IsResult(frame []byte) bool { return len(frame) > 0 && FrameKind(frame[0]) == KindResult }
 
-// Answer writes a RESULT or an ERROR that has come from another node as the answer to the request id.
+// RelayResponse copies a RESULT or ERROR frame from another node, replacing its ID with id.
 func (f *Frame) Answer(id uint64, frame []byte) error {
 	h, body, err := DecodeFrameHead(frame)
 	if err != nil {
@@ -57,11 +56,11 @@ func (f *Frame) result(r *Response, limit int64) error {
 	return nil
 }
 
-// error writes e. If e can't be sent, it returns an *Error.
+// error writes the code, message and details of e.
 func (f *Frame) error(e *Error) error {
 	code := e.Code
 	if code <= 0 {
-		code = Failed // only an application makes such a code, and a frame can't carry a sign
+		code = Failed // an application's code; frames carry only positive ones
 	}
 	f.uv(uint64(code))
 	f.str(e.Message)
@@ -79,9 +78,8 @@ func (f *Frame) error(e *Error) error {
 	return nil
 }
 
-// binaryDetails encodes the details of an error. It gives them the types that they
-// would have in a JSON message, so that an error is the same in both forms. It leaves
-// out details that JSON can't carry, as a JSON message does.
+// binaryDetails converts error details to CBOR by way of JSON, so that both encodings
+// yield the same types and drop the same unencodable details.
 func binaryDetails(details map[string]any) map[string]codec.Value {
 	out := make(map[string]codec.Value, len(details))
 	for key, detail := range details {

@@ -17,7 +17,7 @@ import (
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
-// answerThroughFrame writes a response and reads it again.
+// responseThroughFrame encodes a response and decodes it again.
 func answerThroughFrame(tb rapid.TB, r *wire.Response) *wire.Response {
 	tb.Helper()
 	var f wire.Frame
@@ -35,8 +35,8 @@ func answerThroughFrame(tb rapid.TB, r *wire.Response) *wire.Response {
 	return got
 }
 
-// decodeAccumulated decodes a response and puts the accumulated results of its levels together, which
-// JSON has and a frame has not.
+// decodeAccumulated decodes a response and reconstructs the accumulated results, which
+// frames omit.
 func decodeAccumulated(h wire.FrameHead, body []byte) (*wire.Response, error) {
 	r, err := wire.DecodeFrameResponse(h, body, known)
 	if err != nil {
@@ -55,8 +55,7 @@ type panicking struct{}
 
 func (panicking) MarshalJSON() ([]byte, error) { panic("no") }
 
-// TestFrameErrorDetails: whichever way an error came, its details have the same
-// Go types.
+// Error details have the same Go types in both encodings.
 func TestFrameErrorDetails(t *testing.T) {
 	details := map[string]any{
 		"text": "é", "bad text": "\xff", "int": 7, "int64": int64(math.MinInt64), "uint64": uint64(math.MaxUint64),
@@ -95,8 +94,7 @@ func TestFrameErrorDetails(t *testing.T) {
 	})
 }
 
-// TestFrameErrorCode: an application's codes pass, and what is no code of the
-// wire is the function's failure.
+// Application codes are preserved, and invalid codes become Failed.
 func TestFrameErrorCode(t *testing.T) {
 	for code, want := range map[wire.Code]wire.Code{
 		wire.NotFound: wire.NotFound, 2000: 2000, 1: 1, math.MaxInt: math.MaxInt,
@@ -117,8 +115,7 @@ func levels(n int, result codec.Value) []wire.Level {
 	return list
 }
 
-// TestFrameResponseLimit: a response that is too large, or can't be sent, is
-// told so and leaves nothing behind.
+// An oversized or unencodable response returns an error and leaves the frame empty.
 func TestFrameResponseLimit(t *testing.T) {
 	var f wire.Frame
 	large := raw(`"` + strings.Repeat("x", 40_000) + `"`)
@@ -163,8 +160,7 @@ func TestFrameResponseUnsendable(t *testing.T) {
 	}
 }
 
-// TestManyLevels: a chain of 10,000 commands has as many levels. What a frame has of them grows with
-// their number, and not with its square.
+// A chain of 10,000 commands has as many levels. The frame must grow linearly.
 func TestManyLevels(t *testing.T) {
 	r := &wire.Response{Intermediate: levels(wire.MaxCommands, raw("1"))}
 	var f wire.Frame
@@ -181,8 +177,7 @@ func TestManyLevels(t *testing.T) {
 	}
 }
 
-// TestLevelsKeepTheirBytes: the results of levels are passed on as they are, in
-// codecs too that this end does not have.
+// Level results are relayed verbatim, even in unknown codecs.
 func TestLevelsKeepTheirBytes(t *testing.T) {
 	for _, v := range []codec.Value{{}, raw(`{"b": [1.0,  2]}`), codec.Raw(codec.CBOR{}, []byte{0x82, 1, 2}), codec.Raw(missing("x.pack"), []byte{1, 2})} {
 		r := answerThroughFrame(t, &wire.Response{Intermediate: levels(1, v)})

@@ -12,9 +12,8 @@ import (
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
-// roundTrip holds, for one kind of frame, that what is written is read as it
-// was, and written again as the same bytes; that every beginning of it is
-// refused, and that no damage to it does more than that.
+// roundTrip checks that a frame decodes to the original and re-encodes identically, that
+// every prefix is rejected, and that corruption causes at most an error.
 func roundTrip[T any](t *testing.T, draw *rapid.Generator[T], write func(*wire.Frame, T) error,
 	read func(wire.FrameHead, []byte) (T, error),
 ) {

@@ -5,14 +5,14 @@ import (
 	"unicode/utf8"
 )
 
-// optionOptional is an option of a splice: see [Splice.Optional].
+// optionOptional is the option bit for [Splice.Optional].
 const optionOptional = 1
 
-// maxPointer bounds the pointer of a splice, in characters. The pointer of a
-// reference has the same bound.
+// maxPointer is the maximum length of [Splice.Pointer] in characters. It matches the limit
+// for references.
 const maxPointer = 4096
 
-// spliceTLVs writes the splices of a call, each as a tlv. The error is an *Error.
+// spliceTLVs writes one TLV per splice.
 func (f *Frame) spliceTLVs(r *Request) error {
 	if len(r.Splices) == 0 {
 		return nil
@@ -33,7 +33,7 @@ func (f *Frame) spliceTLVs(r *Request) error {
 }
 
 func (f *Frame) splice(s *Splice) error {
-	f.uv(uint64(s.Arg + 1)) // 0: a keyword argument
+	f.uv(uint64(s.Arg + 1)) // 0 means a keyword argument
 	if s.Arg < 0 {
 		f.str(s.Kwarg)
 	}
@@ -53,7 +53,7 @@ func (f *Frame) splice(s *Splice) error {
 	return nil
 }
 
-// splice reads a splice. The argument that it is about comes later in the frame.
+// splice reads a splice. Its target argument comes later in the frame.
 func (d *frameReader) splice(r *Request, data []byte) {
 	const field = "splices"
 	if len(r.Splices) >= MaxSplices {
@@ -80,7 +80,7 @@ func (d *frameReader) splice(r *Request, data []byte) {
 	r.Splices = append(r.Splices, s)
 }
 
-// chars reads a text of at most limit characters.
+// chars reads a string of at most limit characters.
 func (d *frameReader) chars(field string, limit int) string {
 	s := d.str(field)
 	if len(s) > limit && utf8.RuneCountInString(s) > limit {
@@ -89,8 +89,8 @@ func (d *frameReader) chars(field string, limit int) string {
 	return s
 }
 
-// checkSplices refuses splices that are not in order, and splices that are out of the
-// bounds of the arguments. So the code that fills the places need not check them.
+// checkSplices rejects unordered or out-of-bounds splices, so the code that applies them
+// need not check.
 func (d *frameReader) checkSplices(r *Request) {
 	c := &r.Commands[0]
 	for i := range r.Splices {
@@ -109,8 +109,7 @@ func (d *frameReader) checkSplices(r *Request) {
 	}
 }
 
-// argument returns how many bytes the argument of s has. ok is false if there is no
-// such argument.
+// argumentSize returns the encoded size of the target argument and whether it exists.
 func (s *Splice) argument(c *Command) (size int, ok bool) {
 	if s.Arg >= 0 {
 		if s.Arg >= len(c.Args) {
@@ -122,7 +121,7 @@ func (s *Splice) argument(c *Command) (size int, ok bool) {
 	return len(v.Bytes()), ok
 }
 
-// after reports whether the place of s is behind the place of the splice before.
+// after reports whether s follows prev without overlapping it.
 func (s *Splice) after(before *Splice) bool {
 	switch {
 	case s.Arg != before.Arg:
@@ -134,5 +133,5 @@ func (s *Splice) after(before *Splice) bool {
 	}
 }
 
-// whole reports whether the place is all of the argument.
+// whole reports whether s replaces the entire argument.
 func (s *Splice) whole() bool { return s.Start == 0 && s.End == 0 }

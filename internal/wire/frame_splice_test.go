@@ -13,8 +13,7 @@ import (
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
-// TestSplicesUnsendable: splices travel with a call alone, and the error of a
-// value in them names the call.
+// Only a CALL can carry splices, and an encoding error in one names the call.
 func TestSplicesUnsendable(t *testing.T) {
 	command := wire.Command{Name: "a", Function: "f", Args: []codec.Value{{}}}
 	bad := codec.Raw(missing("Not A Name"), []byte{1})
@@ -35,7 +34,7 @@ func TestSplicesUnsendable(t *testing.T) {
 	}
 }
 
-// TestSpliceLimits: what references may not have, splices may not.
+// Splices have the same limits as references.
 func TestSpliceLimits(t *testing.T) {
 	long := strings.Repeat("é", 4097)
 	many := make([]wire.Splice, wire.MaxSplices+1)
@@ -69,7 +68,7 @@ func TestSpliceLimits(t *testing.T) {
 	}
 }
 
-// TestSpliceLargeValue: a large value in a splice goes out as it lies in memory.
+// A large value in a splice is not copied.
 func TestSpliceLargeValue(t *testing.T) {
 	large := []byte(`"` + strings.Repeat("x", 1<<20) + `"`)
 	r := &wire.Request{
@@ -105,7 +104,7 @@ func TestSpliceLargeValue(t *testing.T) {
 	}
 }
 
-// leases draws what may stand for a result.
+// leases generates lease placeholders.
 var leases = rapid.Custom(func(t *rapid.T) codec.Value {
 	l := &wire.Lease{Node: rapid.StringN(1, 20, wire.MaxNodeID).Draw(t, "node"), Size: rapid.Int64Min(0).Draw(t, "size")}
 	copy(l.Token[:], rapid.SliceOfN(rapid.Byte(), len(l.Token), len(l.Token)).Draw(t, "token"))

@@ -56,8 +56,7 @@ func TestCreditVectors(t *testing.T) {
 	runFrames(t, "frame_credit.json", decodeCredit, load[credit], writeCredit)
 }
 
-// TestCreditIsBounded: a receiver that would grant more than can be told grants
-// what can.
+// Credit above the protocol maximum is clamped.
 func TestCreditIsBounded(t *testing.T) {
 	var f wire.Frame
 	f.Credit(3, math.MaxUint64, math.MaxUint64)
@@ -79,8 +78,7 @@ func TestCreditIsBounded(t *testing.T) {
 	}
 }
 
-// TestItemLimit: an item is refused if, and only if, its frame would be larger
-// than the limit.
+// An item is rejected if and only if its frame would exceed the limit.
 func TestItemLimit(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		var f wire.Frame
@@ -108,8 +106,7 @@ func TestItemUnsendable(t *testing.T) {
 	}
 }
 
-// TestStreamAllocations: an item costs its reader nothing besides what holds it,
-// and its writer nothing, and credit neither anything.
+// Encoding and decoding items and credit needs no extra allocations.
 func TestStreamAllocations(t *testing.T) {
 	var f wire.Frame
 	var parts [][]byte

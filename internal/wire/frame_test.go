@@ -13,8 +13,7 @@ import (
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
-// TestFrameParts: large values go out as they lie in memory, small ones are
-// copied, and a frame can be used again.
+// Large values are referenced, small ones are copied, and a Frame is reusable.
 func TestFrameParts(t *testing.T) {
 	large := []byte(`"` + strings.Repeat("x", 1<<20) + `"`)
 	r := &wire.Request{Commands: []wire.Command{{
@@ -57,8 +56,8 @@ func TestFrameParts(t *testing.T) {
 	}
 }
 
-// TestFrameAllocations: a small call is written without an allocation, and read
-// with one for itself, one for its function and one for its u.
+// Encoding a small call does not allocate. Decoding allocates the request, the function
+// name and the ID.
 func TestFrameAllocations(t *testing.T) {
 	r := smallCall(t)
 	var f wire.Frame
@@ -94,7 +93,7 @@ func TestFrameAllocations(t *testing.T) {
 	})
 }
 
-// TestFrameMemory: values stay where they were read, and strings do not.
+// Decoded values alias the frame, and strings do not.
 func TestFrameMemory(t *testing.T) {
 	var f wire.Frame
 	if err := f.Request(1, &wire.Request{
@@ -118,7 +117,7 @@ func TestFrameMemory(t *testing.T) {
 	}
 }
 
-// hostile are bodies that announce or repeat as much as their size allows.
+// hostile holds bodies that declare or repeat as many entries as their size allows.
 func hostile(n int) map[string]struct {
 	kind wire.FrameKind
 	body []byte
@@ -161,8 +160,7 @@ func hostile(n int) map[string]struct {
 	}
 }
 
-// TestFrameMemoryIsBounded: what a frame makes its reader allocate is a small
-// multiple of its size, whatever it says.
+// Decoding any frame allocates at most a small multiple of its size.
 func TestFrameMemoryIsBounded(t *testing.T) {
 	const n, multiple, slack = 60_000, 64, 64 << 10
 	decode := func(kind wire.FrameKind, body []byte) error {
@@ -180,7 +178,7 @@ func TestFrameMemoryIsBounded(t *testing.T) {
 		}
 		return err
 	}
-	if err := decode(wire.KindHello, nil); err == nil { // and the checker is built
+	if err := decode(wire.KindHello, nil); err == nil { // also initializes the validator
 		t.Fatal("an empty HELLO was accepted")
 	}
 	for name, row := range hostile(n) {
@@ -201,7 +199,7 @@ func TestFrameMemoryIsBounded(t *testing.T) {
 	}
 }
 
-// TestFrameKinds: the numbers are the protocol's.
+// The frame kinds match the protocol specification.
 func TestFrameKinds(t *testing.T) {
 	want := []string{
 		"kind 0", "HELLO", "CALL", "REQUEST", "RESULT", "ERROR", "CANCEL", "CHUNK", "kind 8", "GOAWAY",
@@ -217,8 +215,7 @@ func TestFrameKinds(t *testing.T) {
 	}
 }
 
-// TestOpaque: a value in a codec that is not known here passes through, and
-// whoever tries to look into it is told what to do.
+// A value in an unknown codec can be relayed, and decoding it returns an actionable error.
 func TestOpaque(t *testing.T) {
 	var f wire.Frame
 	value := codec.Raw(missing("x.pack"), []byte{1, 2})

@@ -18,7 +18,7 @@ type frameVector struct {
 	Name    string          `json:"name"`
 	Frame   hexBytes        `json:"frame"`   // without its length
 	Decoded json.RawMessage `json:"decoded"` // with the names of the JSON messages
-	Written hexBytes        `json:"written"` // what is written for the decoded form; absent: the frame
+	Written hexBytes        `json:"written"` // expected re-encoding; defaults to Frame
 	Error   *expectedError  `json:"error"`
 }
 
@@ -32,8 +32,7 @@ func (h *hexBytes) UnmarshalText(text []byte) error {
 
 func (v frameVector) name() string { return v.Name }
 
-// runFrames decodes the frames of a file, compares with the form that want
-// makes of "decoded", and writes them again.
+// runFrames decodes each frame in file, compares it with want(decoded) and re-encodes it.
 func runFrames[T any](t *testing.T, file string, read func(wire.FrameHead, []byte) (T, error),
 	want func(*testing.T, []byte) T, write func(*wire.Frame, wire.FrameHead, T) error,
 ) {

@@ -18,8 +18,8 @@ func seed(f *testing.F, file string) {
 	}
 }
 
-// refused holds what is true of every refusal of a message: it has a code for
-// bad input and can be sent, at a size that does not depend on the message.
+// checkRejection checks that an error has an invalid-input code and encodes to a size that
+// is independent of the input.
 func refused(t *testing.T, err error) {
 	t.Helper()
 	e := wireError(t, err)
@@ -122,8 +122,7 @@ func FuzzDecodeAck(f *testing.F) {
 	})
 }
 
-// FuzzSniff: whatever the bytes, what Sniff finds in a beginning of them it does
-// not take back when it sees more, except for the u of a wrapped request.
+// More input never changes what Sniff found in a prefix, except for a wrapped request's ID.
 func FuzzSniff(f *testing.F) {
 	seed(f, "head.json")
 	seed(f, "request.json")

@@ -11,8 +11,7 @@ import (
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
-// hexed is a codec that the tests have and the package does not: text in
-// hexadecimal digits.
+// hexCodec is an application codec that encodes strings in hexadecimal.
 type hexed struct{}
 
 func (hexed) Name() string { return "x.hex" }
@@ -30,7 +29,7 @@ func (hexed) Decode(data []byte, v any) error {
 	return codec.JSON{}.Decode(plain, v)
 }
 
-// known finds the codec of the tests.
+// lookupCodec resolves hexCodec.
 func known(name string) codec.Codec {
 	if name == (hexed{}).Name() {
 		return hexed{}
@@ -38,7 +37,7 @@ func known(name string) codec.Codec {
 	return nil
 }
 
-// joined returns the bytes of a frame.
+// frameBytes returns the bytes of a frame.
 func joined(f *wire.Frame) []byte {
 	var out []byte
 	for _, part := range f.Parts(nil) {
@@ -47,7 +46,7 @@ func joined(f *wire.Frame) []byte {
 	return out
 }
 
-// split decodes the head of a frame.
+// split decodes a frame's header.
 func split(tb testing.TB, frame []byte) (wire.FrameHead, []byte) {
 	tb.Helper()
 	h, body, err := wire.DecodeFrameHead(frame)
@@ -101,7 +100,7 @@ var microTimeouts = rapid.Custom(func(t *rapid.T) float64 {
 	return float64(rapid.Uint64Range(0, most).Draw(t, "µs")) / 1000
 })
 
-// frameRequests draws requests that come back from a frame as they are.
+// frameRequests generates requests that round-trip through a frame.
 var frameRequests = rapid.Custom(func(t *rapid.T) *wire.Request {
 	r := requests.Draw(t, "request")
 	r.OnBehalfOf = "" // only JSON has it
@@ -129,7 +128,7 @@ var frameRequests = rapid.Custom(func(t *rapid.T) *wire.Request {
 	return r
 })
 
-// drawWishes draws how a request wants to be run, as a frame can carry it.
+// drawExecOptions draws execution options that a frame can represent.
 func drawWishes(t *rapid.T, r *wire.Request) {
 	r.Window, r.HedgeMS = 0, 0
 	if r.Stream {
@@ -163,7 +162,7 @@ var frameFetches = rapid.Custom(func(t *rapid.T) *wire.Request {
 	}
 })
 
-// frameResponses draws responses that come back from a frame as they are.
+// frameResponses generates responses that round-trip through a frame.
 var frameResponses = rapid.Custom(func(t *rapid.T) *wire.Response {
 	r := responses.Draw(t, "response")
 	r.U = ""
@@ -189,8 +188,7 @@ func inCBOR(v codec.Value) codec.Value {
 	return in
 }
 
-// texts draws lists of texts that are not empty; an empty list is nil, as it is
-// when nothing was sent.
+// stringLists generates lists of non-empty strings. An empty list is nil, as when decoded.
 var texts = rapid.Custom(func(t *rapid.T) []string {
 	var list []string
 	for range rapid.IntRange(0, 3).Draw(t, "length") {

@@ -22,7 +22,7 @@ var (
 	bodies  = rapid.Uint64Range(1, wire.MaxBody)
 	hashes  = rapid.Uint64()
 
-	// opaques are what need not be text.
+	// rawStrings may contain binary data.
 	opaques = rapid.Custom(func(t *rapid.T) string { return string(rapid.SliceOf(rapid.Byte()).Draw(t, "bytes")) })
 )
 
@@ -68,8 +68,7 @@ var pulls = rapid.Custom(func(t *rapid.T) wire.Pull {
 	return wire.Pull{ID: nodeIDs.Draw(t, "id"), Wait: rapid.Bool().Draw(t, "wait")}
 })
 
-// gossips draws gossip, mostly of several parts, that comes back from a frame as
-// it is.
+// gossips generates gossip, usually with several sections, that round-trips through a frame.
 var gossips = rapid.Custom(func(t *rapid.T) *wire.Gossip {
 	g := &wire.Gossip{
 		Records: several(t, "records", records),
@@ -93,8 +92,7 @@ var gossips = rapid.Custom(func(t *rapid.T) *wire.Gossip {
 	return g
 })
 
-// fewOffers draws lists of offers with few names and locs, so that some are the
-// same and the tables of a text are used. No two have the same key.
+// fewOffers generates offers with distinct keys from few names and locs, to exercise interning.
 var fewOffers = rapid.Custom(func(t *rapid.T) []wire.Offer {
 	word := rapid.SampledFrom([]string{"a", "b", "c", "é"})
 	var list []wire.Offer
@@ -119,7 +117,7 @@ var offers = rapid.Custom(func(t *rapid.T) wire.Offer {
 	}
 })
 
-// catalogs draws catalogs that come back from a text as they are.
+// catalogs generates catalogs that round-trip.
 var catalogs = rapid.Custom(func(t *rapid.T) *wire.Catalog {
 	if rapid.Bool().Draw(t, "any") {
 		return &wire.Catalog{Resources: texts.Draw(t, "resources"), Functions: several(t, "offers", offers)}

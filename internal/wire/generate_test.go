@@ -20,14 +20,14 @@ var (
 	names   = rapid.OneOf(rapid.SampledFrom([]string{"a", "u", "role", "a.b", "é\"\\", "\u2028"}), rapid.StringN(1, 20, -1))
 )
 
-// jsonText draws JSON text with white space and numbers as nobody writes them.
+// jsonText generates JSON with unusual whitespace and number formats.
 func jsonText(t *rapid.T, depth int) string {
 	kind := rapid.IntRange(0, 5).Draw(t, "kind")
 	switch {
 	case kind == 0 && depth > 0:
 		return "[" + join(t, func() string { return jsonText(t, depth-1) }) + "]"
 	case kind == 1 && depth > 0:
-		seen := map[string]bool{} // what a key that is there twice means is nobody's business
+		seen := map[string]bool{} // the meaning of duplicate keys is unspecified
 		return "{" + join(t, func() string {
 			key := names.Draw(t, "key")
 			for seen[key] {
@@ -78,7 +78,7 @@ var commands = rapid.Custom(func(t *rapid.T) wire.Command {
 	}
 })
 
-// drawManner draws the manner of a command, and nil for most.
+// drawCommandOptions draws command options, usually nil.
 func drawManner(t *rapid.T, fallbacks *rapid.Generator[codec.Value], after *rapid.Generator[float64]) *wire.Manner {
 	if rapid.IntRange(0, 3).Draw(t, "has a manner") > 0 {
 		return nil
@@ -120,7 +120,7 @@ var requests = rapid.Custom(func(t *rapid.T) *wire.Request {
 		HedgeMS:            rapid.OneOf(rapid.Just(0.0), rapid.Float64Min(0)).Draw(t, "hedge_ms"),
 	}
 	for i := range r.Commands {
-		if r.Refs == wire.Explicit { // in names mode JSON has no manners
+		if r.Refs == wire.Explicit { // JSON has no command options in names mode
 			r.Commands[i].Manner = drawManner(t, values, rapid.Float64Min(0))
 		}
 	}
@@ -179,7 +179,7 @@ var responses = rapid.Custom(func(t *rapid.T) *wire.Response {
 // repeat returns n copies of s with commas between them.
 func repeat(s string, n int) string { return strings.TrimSuffix(strings.Repeat(s+",", n), ",") }
 
-// wireError returns err as the *wire.Error that all errors of the package are.
+// wireError asserts that err is a *wire.Error and returns it.
 func wireError(tb testing.TB, err error) *wire.Error {
 	tb.Helper()
 	e, ok := err.(*wire.Error)

@@ -1,34 +1,32 @@
 package wire
 
-// Bounds of gossip. A frame beyond them is malformed.
+// Gossip limits. A frame that exceeds them is malformed.
 const (
-	// MaxNodeID bounds ids and names of nodes, in bytes.
+	// maxNodeID is the maximum length of a node ID or name, in bytes.
 	MaxNodeID = 256
 
-	// MaxURLs bounds the URLs of a node, and MaxURL each of them, in bytes.
+	// maxURLs limits the number of URLs per node, and maxURL the length of each in bytes.
 	MaxURLs = 64
 	MaxURL  = 2048
 
-	// MaxGossipList bounds each list of a Gossip, in entries.
+	// maxGossipList is the maximum length of each list in a Gossip.
 	MaxGossipList = 1 << 16
 
-	// MaxDeltas bounds the changes that come with a record, and MaxDelta bounds each
-	// change, in bytes. A larger change is not sent: the other nodes pull the body.
+	// maxDeltas limits the number of deltas per record, and maxDelta the size of each in
+	// bytes. Larger deltas are not sent; peers pull the metadata instead.
 	MaxDeltas = 64
 	MaxDelta  = 64 << 10
 
-	// MaxParts bounds the parts of a body: a catalog, and the changes since then.
+	// maxParts limits Metadata.Parts: one catalog and its subsequent deltas.
 	MaxParts = 1 + MaxDeltas
 
-	// GossipBuckets is the number of parts into which a node divides its view of the
-	// cluster, to compare it with the view of another node.
+	// GossipBuckets is the number of hash buckets into which nodes partition their views
+	// of the cluster to compare them.
 	GossipBuckets = 64
 )
 
-// Gossip is what one node tells another about the members of the cluster, in one
-// frame. A node's view is all that it knows of the members: a [Record] of each
-// member, and its [Body], which is what the member offers. Every part of a Gossip may
-// be absent; the zero value says nothing.
+// Gossip is one frame of membership information. A node's view of the cluster consists of
+// a [Record] and the [Metadata] of each member. All fields are optional.
 type Gossip struct {
 	Tick    *Tick
 	Records []Record
@@ -36,74 +34,73 @@ type Gossip struct {
 	Pulls   []Pull
 	Bodies  []Body
 
-	// Lacking answers pulls without Wait: it has the ids of the nodes whose bodies the
-	// sender does not have.
+	// Missing is the negative response to pulls without Wait. It lists the IDs of the
+	// nodes whose metadata the sender does not have.
 	Lacking []string
 
-	// Two nodes compare their views in three steps. Buckets has the hashes of the
-	// sender's view, one for each of the GossipBuckets; it is nil if there are none.
-	// Digest answers Buckets. Wanted answers Digest: it has the keys of the records
-	// that the sender asks for.
+	// Anti-entropy takes three steps. A node sends Buckets, the GossipBuckets hashes of
+	// its view (otherwise nil). The peer responds with Digest, and the node responds with
+	// Wanted, the keys of the records that it needs.
 	Buckets []uint64
 	Digest  *Digest
 	Wanted  []uint64
 }
 
-// Tick says that the sender is alive, and gives its state in short.
+// Tick is a heartbeat that summarizes the sender's state.
 type Tick struct {
-	Root uint64 // a hash of the sender's view: all bits are used
-	Want bool   // whether the sender wants the link to stay
-	Load uint64 // how much work the sender has, by its own count
+	Root uint64 // 64-bit hash of the sender's view
+	Want bool   // whether the sender wants to keep the link open
+	Load uint64 // the sender's self-reported load
 }
 
-// Record describes a node. It is sent again whenever the node changes.
+// Record describes a node. It is resent whenever the node changes.
 type Record struct {
-	ID, Name string   // ID is not empty
-	URLs     []string // where the node can be dialed; empty: nowhere
+	ID, Name string   // ID is required
+	URLs     []string // empty if the node cannot be dialed
 	Stamp    Stamp
 
-	// Body is the version of what the node offers, from 1 to MaxBody. It grows with
-	// each change, and also over restarts.
+	// MetadataVersion is the version of the node's metadata, in [1, MaxMetadataVersion].
+	// It increases with every change, including across restarts.
 	Body uint64
 
-	// Deltas are the last changes that led to Body, oldest first, each an encoded
-	// [Delta]. A node that needs more changes than these asks for the body.
+	// Deltas holds the most recent encoded [Delta] values up to MetadataVersion, oldest
+	// first. A node that is further behind pulls the metadata.
 	Deltas []string
 }
 
-// Report says that one node can't reach another.
+// Report states that one node cannot reach another.
 type Report struct {
-	Subject string // the id of the node that can't be reached
-	Stamp   Stamp  // the last stamp of Subject that By knew; a receiver with a later stamp ignores the report
-	By      string // the id of the node that can't reach Subject
+	Subject string // ID of the unreachable node
+	Stamp   Stamp  // Subject's latest stamp known to By; receivers with a newer one ignore the report
+	By      string // ID of the reporting node
 
-	// Hard says that the address of Subject refused the connection. Otherwise By only
-	// heard nothing from Subject.
+	// Hard is true if the connection to Subject was refused, and false if Subject merely
+	// did not respond.
 	Hard bool
 }
 
-// Pull asks for the body of a node.
+// Pull requests a node's metadata.
 type Pull struct {
 	ID   string
-	Wait bool // whether a node that does not have the body yet may answer when it has
+	Wait bool // whether the receiver may defer its response until it has the metadata
 }
 
-// Body is what a node offers: an encoded [Catalog], and the changes since then.
+// Metadata is a node's encoded [Catalog] and subsequent deltas. The protocol calls it a body.
 type Body struct {
 	ID      string
-	Version uint64   // of the body after all parts, from 1 to MaxBody
-	Parts   []string // an encoded Catalog, and then encoded Deltas, if there are any
+	Version uint64   // after applying all parts, in [1, MaxMetadataVersion]
+	Parts   []string // an encoded Catalog followed by zero or more encoded Deltas
 }
 
-// Digest lists the records that a view has in some of its buckets.
+// Digest lists the records in selected buckets of a view.
 type Digest struct {
-	Buckets uint64 // a bit for each bucket that the digest is about
+	Buckets uint64 // bitmask of the buckets covered
 	Entries []DigestEntry
 }
 
-// DigestEntry is a short form of a record.
+// DigestEntry summarizes a record.
 type DigestEntry struct {
-	Key   uint64 // a hash of the id of the node
+	Key   uint64 // hash of the node ID
 	Stamp Stamp
-	Body  uint64 // the Body of the Record
+	Body  uint64 // as in Record
 }

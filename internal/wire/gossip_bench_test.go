@@ -7,10 +7,10 @@ import (
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
-// tick is the gossip of a second in which nothing happens.
+// tick is the gossip of an idle cluster.
 var tick = &wire.Gossip{Tick: &wire.Tick{Root: 0x0123456789abcdef, Want: true, Load: 63}}
 
-// manyRecords are those of n nodes, as they come when a node joins.
+// manyRecords returns the records of n nodes, as sent to a joining node.
 func manyRecords(n int) *wire.Gossip {
 	g := new(wire.Gossip)
 	for i := range n {

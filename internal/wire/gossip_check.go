@@ -2,8 +2,8 @@ package wire
 
 import "fmt"
 
-// check checks the bounds of gossip. It is called before gossip is written and after
-// it was read, so both ends refuse the same gossip.
+// validate enforces the gossip limits. It runs before encoding and after decoding, so both
+// peers reject the same frames.
 func (g *Gossip) check() *Error {
 	if n := g.entries(); n > MaxEntries {
 		return limitError("entries", MaxEntries, "its lists have %d entries together, and may have %d", n, MaxEntries)
@@ -21,7 +21,7 @@ func (g *Gossip) check() *Error {
 	return b.err
 }
 
-// checkAll checks the entries of a list, up to the first that is wrong.
+// checkAll checks the entries of list, stopping at the first error.
 func checkAll[T any](b *bounds, field string, list []T, check func(*bounds, *T)) {
 	for i := range list {
 		if b.err != nil {
@@ -32,7 +32,7 @@ func checkAll[T any](b *bounds, field string, list []T, check func(*bounds, *T))
 	}
 }
 
-// entries returns how many entries the lists of g have, counted as frameReader counts.
+// entries returns the total number of list entries in g, as frameReader counts them.
 func (g *Gossip) entries() int {
 	n := len(g.Records) + len(g.Reports) + len(g.Pulls) + len(g.Bodies) + len(g.Lacking) + len(g.Wanted)
 	for i := range g.Records {
@@ -47,7 +47,7 @@ func (g *Gossip) entries() int {
 	return n
 }
 
-// lists bounds the lists of g itself.
+// lists checks the lengths of the top-level lists of g.
 func (b *bounds) lists(g *Gossip) {
 	b.most("records", len(g.Records), MaxGossipList, "entries")
 	b.most("reports", len(g.Reports), MaxGossipList, "entries")
@@ -107,8 +107,7 @@ func (b *bounds) body(body *Body) {
 	b.deltas("parts", body.Parts[1:])
 }
 
-// deltas bounds the size of encoded changes. It does not decode them: only the nodes
-// that need a change do.
+// deltas checks the sizes of encoded deltas. Only nodes that need a delta decode it.
 func (b *bounds) deltas(field string, list []string) {
 	for _, delta := range list {
 		b.most(field, len(delta), MaxDelta, "bytes")

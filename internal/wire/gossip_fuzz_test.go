@@ -13,7 +13,7 @@ func FuzzDecodeGossip(f *testing.F) {
 	fuzzFrames(f, "frame_gossip.json", readGossip, writeGossip)
 }
 
-// fuzzTexts is fuzzFrames for what is no frame.
+// fuzzTexts is like fuzzFrames for catalogs and deltas.
 func fuzzTexts[T any](f *testing.F, file string, read func(string) (*T, error), write func([]byte, *T) ([]byte, error)) {
 	for _, v := range vectors[textVector](f, file) {
 		f.Add(string(v.Text))

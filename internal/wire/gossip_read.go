@@ -2,9 +2,9 @@ package wire
 
 import "encoding/binary"
 
-// DecodeGossip reads and checks the body of a GOSSIP frame. The entries of the result
-// share no memory with body, nor with each other: a node keeps records for long, and a
-// record must not keep the memory of its frame. The error is an *Error.
+// DecodeGossip decodes and validates the body of a GOSSIP frame. Entries alias neither
+// body nor each other, because records are long-lived and must not pin the frame. Errors
+// are of type *Error.
 func DecodeGossip(body []byte) (*Gossip, error) {
 	d := frameReader{kind: KindGossip, rest: body}
 	g := new(Gossip)
@@ -18,7 +18,7 @@ func DecodeGossip(body []byte) (*Gossip, error) {
 	return g, nil
 }
 
-// sectionNames are the known sections. A frame may have each section once.
+// sectionNames lists the known sections. Each may appear at most once per frame.
 var sectionNames = [...]string{
 	sectionTick: "tick", sectionRecords: "records", sectionReports: "reports", sectionPulls: "pulls",
 	sectionBodies: "bodies", sectionLacking: "lacking", sectionBuckets: "buckets", sectionDigest: "digest",
@@ -26,7 +26,7 @@ var sectionNames = [...]string{
 }
 
 func (d *frameReader) sections(g *Gossip) {
-	var seen uint64 // a bit for each section
+	var seen uint64 // bitmask of sections
 	for len(d.rest) > 0 {
 		tag, content := d.uv("sections"), d.bytes("sections")
 		if tag == 0 || tag >= uint64(len(sectionNames)) {
@@ -47,7 +47,7 @@ func (d *frameReader) sections(g *Gossip) {
 	}
 }
 
-// section reads a section. rest of d is the content of that section only.
+// section reads one section. d.rest must hold exactly its content.
 func (d *frameReader) section(g *Gossip, tag uint64) {
 	field := sectionNames[tag]
 	switch tag {
@@ -73,7 +73,7 @@ func (d *frameReader) section(g *Gossip, tag uint64) {
 	}
 }
 
-// readSection reads a list. An entry takes no fewer than least bytes.
+// readSection reads a list whose entries take at least minSize bytes each.
 func readSection[T any](d *frameReader, field string, least int, read func(*frameReader, string, *T)) []T {
 	n := d.count(field, least)
 	if n == 0 {
@@ -136,24 +136,24 @@ func (d *frameReader) buckets(field string) []uint64 {
 	return hashes
 }
 
-// standing reads what Frame.standing writes.
+// stampAndVersion is the inverse of Frame.stampAndVersion.
 func (d *frameReader) standing(field string) (s Stamp, body uint64) {
 	s = d.stamp(field)
 	n := d.uv(field)
 	return s, uint64(s.Incarnation) + (n>>1 ^ -(n & 1))
 }
 
-// stamp reads a stamp. It does not check the bounds.
+// stamp reads a stamp without validating it.
 func (d *frameReader) stamp(field string) Stamp {
 	incarnation, n := d.uv(field), d.uv(field)
 	return Stamp{Incarnation: int64(incarnation), Version: n >> 2, State: State(n & 3)}
 }
 
-// opaque reads a string without checking that it is text: it need not be text, or it is
-// checked later.
+// rawString reads a string without UTF-8 validation, for binary data and for fields that
+// are validated later.
 func (d *frameReader) opaque(field string) string { return string(d.bytes(field)) }
 
-// opaques reads a list of such strings.
+// rawStrings reads a list of raw strings.
 func (d *frameReader) opaques(field string) []string {
 	n := d.count(field, 1)
 	if n == 0 {
@@ -168,7 +168,7 @@ func (d *frameReader) opaques(field string) []string {
 	return list
 }
 
-// u64 reads a number whose bits are all used, such as a hash.
+// u64 reads a fixed-width little-endian integer, such as a hash.
 func (d *frameReader) u64(field string) uint64 {
 	const size = 8
 	if len(d.rest) < size {

@@ -11,9 +11,8 @@ import (
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
-// TestGossipRoundTrip: what is written is read as it was, and written again as
-// the same bytes. A beginning of it is refused or is the sections that are whole,
-// and no damage does more than that.
+// Gossip decodes to the original and re-encodes identically. A prefix is rejected or
+// yields its complete sections, and corruption causes at most an error.
 func TestGossipRoundTrip(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		want := gossips.Draw(t, "gossip")
@@ -57,7 +56,7 @@ func TestGossipRoundTrip(t *testing.T) {
 	})
 }
 
-// textRoundTrip is roundTrip for what is no frame.
+// textRoundTrip is like roundTrip for catalogs and deltas.
 func textRoundTrip[T any](t *testing.T, draw *rapid.Generator[*T], write func([]byte, *T) ([]byte, error), read func(string) (*T, error)) {
 	rapid.Check(t, func(t *rapid.T) {
 		want := draw.Draw(t, "form")

@@ -21,12 +21,12 @@ func TestStateNames(t *testing.T) {
 	}
 }
 
-// anyone is a record that is as it must be.
+// validRecord is a record within all limits.
 func anyone() wire.Record {
 	return wire.Record{ID: "a", Stamp: wire.Stamp{Incarnation: 1, Version: 1}, Body: 1}
 }
 
-// someone returns gossip of a record that is changed.
+// modifiedRecord returns gossip with a modified validRecord.
 func someone(change func(*wire.Record)) *wire.Gossip {
 	r := anyone()
 	change(&r)
@@ -37,9 +37,8 @@ func bodyOf(parts ...string) *wire.Gossip {
 	return &wire.Gossip{Bodies: []wire.Body{{ID: "a", Version: 1, Parts: parts}}}
 }
 
-// TestGossipBounds: what is as large as it may be is written and read; what is
-// larger is not written, and the error says why. A reader refuses the same, as
-// the vectors show.
+// Gossip at a limit round-trips. Above it, encoding fails with the reason. The test
+// vectors cover the same limits for decoding.
 func TestGossipBounds(t *testing.T) {
 	many := make([]wire.Record, 16_132)
 	for i := range many {
@@ -49,7 +48,7 @@ func TestGossipBounds(t *testing.T) {
 	large := strings.Repeat("x", wire.MaxDelta+1)
 	for name, row := range map[string]struct {
 		gossip *wire.Gossip
-		says   string // empty: it is within all bounds
+		says   string // empty if valid
 	}{
 		"an id of 256":        {someone(func(r *wire.Record) { r.ID = strings.Repeat("é", 128) }), ""},
 		"an id of 258":        {someone(func(r *wire.Record) { r.ID = strings.Repeat("é", 129) }), `"records[0].id" has more than 256 bytes`},
@@ -115,8 +114,8 @@ func TestGossipBounds(t *testing.T) {
 	}
 }
 
-// TestGossipSizes: an idle cluster sends ticks, a joining node gets a record of
-// each, and a repair an entry of a digest.
+// The sizes that matter are a tick (idle cluster), a record (join) and a digest entry
+// (anti-entropy).
 func TestGossipSizes(t *testing.T) {
 	size := func(g *wire.Gossip) int {
 		t.Helper()
@@ -141,7 +140,7 @@ func TestGossipSizes(t *testing.T) {
 	}
 }
 
-// TestTickLoad: a load that is too large to be written is the largest.
+// A load that is too large to encode is clamped.
 func TestTickLoad(t *testing.T) {
 	g, err := wire.DecodeGossip(gossipBody(t, &wire.Gossip{Tick: &wire.Tick{Load: math.MaxUint64}}))
 	if err != nil {
@@ -152,7 +151,7 @@ func TestTickLoad(t *testing.T) {
 	}
 }
 
-// TestGossipMemory: what was read is there when the frame is not.
+// Decoded gossip does not alias the frame.
 func TestGossipMemory(t *testing.T) {
 	want := manyRecords(3)
 	want.Records[1].Deltas = []string{"change"}

@@ -18,19 +18,18 @@ func readGossip(_ wire.FrameHead, body []byte) (*wire.Gossip, error) { return wi
 
 func writeGossip(f *wire.Frame, _ wire.FrameHead, g *wire.Gossip) error { return f.Gossip(g) }
 
-// textVector is one entry of catalog.json and delta.json: what gossip carries as
-// a part of a body.
+// textVector is an entry of catalog.json or delta.json: one part of a node's metadata.
 type textVector struct {
 	Name    string          `json:"name"`
 	Text    hexBytes        `json:"text"`
 	Decoded json.RawMessage `json:"decoded"`
-	Written hexBytes        `json:"written"` // absent: the text
+	Written hexBytes        `json:"written"` // defaults to Text
 	Error   *expectedError  `json:"error"`
 }
 
 func (v textVector) name() string { return v.Name }
 
-// runTexts is runFrames for what is no frame.
+// runTexts is like runFrames for catalogs and deltas.
 func runTexts[T any](t *testing.T, file string, read func(string) (*T, error), write func([]byte, *T) ([]byte, error)) {
 	eachVector(t, file, func(t *testing.T, v textVector, released bool) {
 		got, err := read(string(v.Text))

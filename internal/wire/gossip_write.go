@@ -5,8 +5,7 @@ import (
 	"math"
 )
 
-// Sections of a GOSSIP frame. A reader skips sections that it does not know, with odd
-// and with even numbers.
+// Sections of a GOSSIP frame. Receivers skip unknown sections, whether odd or even.
 const (
 	sectionTick    = 1
 	sectionRecords = 2
@@ -19,13 +18,13 @@ const (
 	sectionWanted  = 9
 )
 
-// Options of reports and pulls.
+// Option bits of reports and pulls.
 const (
 	reportHard = 1
 	pullWait   = 1
 )
 
-// Gossip writes a GOSSIP frame. It returns an *Error if the other end would refuse g.
+// Gossip writes a GOSSIP frame. It returns an *Error if the peer would reject g.
 func (f *Frame) Gossip(g *Gossip) error {
 	if err := g.check(); err != nil {
 		return f.drop(inFrame(KindGossip, err))
@@ -43,7 +42,7 @@ func (f *Frame) Gossip(g *Gossip) error {
 	return nil
 }
 
-// writeSection writes a section that is a list, unless it is empty.
+// writeSection writes list as a section unless it is empty.
 func writeSection[T any](f *Frame, tag uint64, list []T, write func(*Frame, *T)) {
 	if len(list) == 0 {
 		return
@@ -56,16 +55,16 @@ func writeSection[T any](f *Frame, tag uint64, list []T, write func(*Frame, *T))
 	f.close(at)
 }
 
-// open begins a section, and leaves one byte for its length. close writes the length.
-// It moves the content only if the length needs more bytes, so the content of a short
-// section, such as a tick, stays in place.
+// beginSection starts a section and reserves one byte for its length, so that short
+// sections such as ticks never have to be moved.
 func (f *Frame) open(tag uint64) (at int) {
 	f.uv(tag)
 	f.buf = append(f.buf, 0)
 	return len(f.buf)
 }
 
-// close ends the section whose content begins at at.
+// endSection writes the length of the section whose content begins at start, moving the
+// content if the length needs more than one byte.
 func (f *Frame) close(at int) {
 	n := len(f.buf) - at
 	if more := uvSize(n) - 1; more > 0 {
@@ -145,21 +144,20 @@ func (f *Frame) digest(d *Digest) {
 	f.close(at)
 }
 
-// standing writes the stamp of a node and the version of its body. The version begins
-// with the number of the incarnation and mostly stays near it, so standing writes the
-// difference, which takes a byte.
+// stampAndVersion writes a node's stamp and metadata version. The version starts at the
+// incarnation and usually stays close to it, so their difference fits in one byte.
 func (f *Frame) standing(s Stamp, body uint64) {
 	f.stamp(s)
 	f.buf = binary.AppendVarint(f.buf, int64(body)-s.Incarnation)
 }
 
-// stamp writes the state into the low bits of the version.
+// stamp writes s, packing the state into the low bits of the version.
 func (f *Frame) stamp(s Stamp) {
 	f.uv(uint64(s.Incarnation))
 	f.uv(s.Version<<2 | uint64(s.State))
 }
 
-// option writes a byte of options that has only one option.
+// option writes an options byte with at most one bit set.
 func (f *Frame) option(set bool, bit byte) {
 	if !set {
 		bit = 0
@@ -167,7 +165,7 @@ func (f *Frame) option(set bool, bit byte) {
 	f.buf = append(f.buf, bit)
 }
 
-// opaques writes a list of strings that need not be text.
+// rawStrings writes a list of strings that may contain binary data.
 func (f *Frame) opaques(list []string) {
 	f.count(len(list))
 	for _, s := range list {
@@ -176,5 +174,5 @@ func (f *Frame) opaques(list []string) {
 	}
 }
 
-// u64 writes a number whose bits are all used, such as a hash, the lowest byte first.
+// u64 writes a fixed-width little-endian integer, such as a hash.
 func (f *Frame) u64(n uint64) { f.buf = binary.LittleEndian.AppendUint64(f.buf, n) }

@@ -7,15 +7,14 @@ import (
 	"github.com/mpreg/mpreg/internal/jsontext"
 )
 
-// Head is what a reader needs to know of a JSON message before it decodes the
-// message: its role, and the request that it belongs to.
+// Envelope holds the fields needed to dispatch a JSON message: its role and request ID.
 type Head struct {
 	Role string `json:"role" validate:"max=256"`
 	U    string `json:"u" validate:"maxbytes=128"`
 }
 
-// DecodeHead reads the head of a message. Unlike Sniff, it checks that the whole
-// message is a JSON object. Either field may be missing. The error is an *Error.
+// DecodeEnvelope decodes a message's envelope. Unlike Sniff, it verifies that the whole
+// message is a JSON object. Both fields are optional. Errors are of type *Error.
 func DecodeHead(data []byte) (Head, error) {
 	h, err := decodeChecked[Head](data)
 	if err != nil {
@@ -24,13 +23,13 @@ func DecodeHead(data []byte) (Head, error) {
 	return *h, nil
 }
 
-// Sniff finds the role and the u of a JSON message in one pass, which stops as soon
-// as it has both. Older clients wrap a request in a member "rpc"; the u in there
-// counts if there is no u outside. If a key is there twice, the first counts.
+// Sniff scans a JSON message for "role" and "u" and stops once it has both. Legacy clients
+// wrap the request in an "rpc" field, whose "u" is used if there is none at the top level.
+// For duplicate keys the first wins.
 //
-// Sniff does not check the message, and allocates only the strings that it returns.
-// If the message is cut off or malformed, it returns what stands before that place,
-// so that the error can still name the request that caused it.
+// Sniff does not validate the message and allocates only the strings that it returns. For
+// truncated or malformed input it returns what it has found so far, so that the error
+// response can still identify the request.
 func Sniff(data []byte) Head {
 	i := jsontext.SkipSpace(data, 0)
 	if i == len(data) || data[i] != '{' {
@@ -59,11 +58,11 @@ func Sniff(data []byte) Head {
 	return s.head()
 }
 
-// sniffer is the state of a Sniff.
+// sniffer holds the state of Sniff.
 type sniffer struct {
 	data    []byte
 	depth   int
-	wrapped int // the depth within the wrapped request of an older client; 0 outside
+	wrapped int // depth of the legacy "rpc" wrapper, or 0 outside it
 
 	role, u, wrappedU string
 }
@@ -75,8 +74,8 @@ func (s *sniffer) head() Head {
 	return Head{s.role, s.u}
 }
 
-// text passes over the string at i. If the string is a key of Head, text takes its
-// value. It returns where the scan goes on, or -1 if it can't go on.
+// scanString skips the string at i and, if it is an envelope key, records its value. It
+// returns the index at which to continue, or -1 to stop.
 func (s *sniffer) text(i int) int {
 	end := stringEnd(s.data, i)
 	if end < 0 || s.depth != 1 && s.depth != s.wrapped {
@@ -135,7 +134,7 @@ func stringEnd(data []byte, start int) int {
 	return -1
 }
 
-// unquoteRole is unquote, without an allocation for the known roles.
+// unquoteRole is like unquote but does not allocate for known roles.
 func unquoteRole(quoted []byte) string {
 	text := quoted[1 : len(quoted)-1]
 	for _, role := range [...]string{RoleRequest, RoleResponse, RoleCancel, RoleAck, RoleItem, RoleEvent, RoleAuth} {
@@ -146,7 +145,7 @@ func unquoteRole(quoted []byte) string {
 	return unquote(quoted)
 }
 
-// unquote returns the text of a JSON string, or "" if quoted is malformed.
+// unquote decodes a JSON string, or returns "" if it is malformed.
 func unquote(quoted []byte) string {
 	text := quoted[1 : len(quoted)-1]
 	if bytes.IndexByte(text, '\\') < 0 && utf8.Valid(text) {

@@ -33,8 +33,8 @@ func TestSniffVectors(t *testing.T) {
 	}
 }
 
-// heads are the heads that a message may be said to have: of what it may begin
-// with, before an u that counts more is seen.
+// envelopes lists the valid results for a message's prefixes, which may end before the "u"
+// that takes precedence.
 type heads struct{ role, outer, wrapped string }
 
 // drawObject draws an object with distinct keys in any order and spelling, and
@@ -61,15 +61,15 @@ func drawObject(t *rapid.T) (string, heads) {
 		t.Fatalf("%v: %s", err, text)
 	}
 	var rpc map[string]json.RawMessage
-	_ = json.Unmarshal(fields["rpc"], &rpc) // no object: no fields
+	_ = json.Unmarshal(fields["rpc"], &rpc) // only objects have fields
 	var h heads
-	_ = json.Unmarshal(fields["role"], &h.role) // no string: none
+	_ = json.Unmarshal(fields["role"], &h.role) // non-strings are ignored
 	_ = json.Unmarshal(fields["u"], &h.outer)
 	_ = json.Unmarshal(rpc["u"], &h.wrapped)
 	return text, h
 }
 
-// spell writes a string as JSON, with an escape where none is needed perhaps.
+// spell encodes a JSON string, sometimes with a redundant escape.
 func spell(t *rapid.T, s string) string {
 	quoted := quote(s)
 	if s != "" && s[0] < 0x80 && s[0] != '\\' && quoted[1] == s[0] && rapid.IntRange(0, 3).Draw(t, "escaped") == 0 {
@@ -78,7 +78,7 @@ func spell(t *rapid.T, s string) string {
 	return quoted
 }
 
-// TestSniff: Sniff of a whole message is what a full decode finds.
+// On a complete message, Sniff agrees with a full decode.
 func TestSniff(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		text, want := drawObject(t)
@@ -92,7 +92,7 @@ func TestSniff(t *testing.T) {
 	})
 }
 
-// TestSniffPrefix: of a message that is cut off Sniff never says what is wrong.
+// Sniff never returns a wrong value for a truncated message.
 func TestSniffPrefix(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		text, want := drawObject(t)

@@ -6,11 +6,11 @@ import (
 	"github.com/mpreg/mpreg/codec"
 )
 
-// Headers are texts for the functions of a request, by their names.
+// Headers are key-value pairs passed to the functions of a request.
 type Headers map[string]string
 
-// UnmarshalJSON reads an object of strings. A header that is null is empty: some clients have
-// null for a text that they lack. The error is an *Error.
+// UnmarshalJSON decodes an object of strings. null decodes as "", because some clients
+// send it for missing values. Errors are of type *Error.
 func (h *Headers) UnmarshalJSON(data []byte) error {
 	var in map[string]*string
 	if err := (codec.JSON{}).Decode(data, &in); err != nil {
@@ -30,27 +30,26 @@ func (h *Headers) UnmarshalJSON(data []byte) error {
 	return nil
 }
 
-// earlierHeaders are those of an earlier request, and how they were written there. Calls that follow each
-// other have the same headers more often than not, and then share the map. So nothing may change the
-// headers of a request that was read.
+// headerCache holds a previous request's headers and their encoding. Consecutive calls
+// usually have the same headers and then share the map, so the headers of a decoded
+// request must not be modified.
 type earlierHeaders struct {
-	written string // the tlvs, or the object in a JSON message
-	parts   int    // the number of the tlvs
+	written string // the TLVs or the JSON object
+	parts   int    // 0 for JSON
 	headers Headers
 }
 
-// keptHeaders bounds how much of a request is kept to compare the headers of others with it.
+// maxCachedHeaders is the size in bytes of the largest encoding that is cached.
 const keptHeaders = 1 << 10
 
-// note keeps the headers of a request for the next one.
+// store caches a request's headers for the next request.
 func (e *earlierHeaders) note(written []byte, parts int, headers Headers) {
 	if len(written) <= keptHeaders {
 		*e = earlierHeaders{string(written), parts, headers}
 	}
 }
 
-// headers reads the headers that begin here, if the next tlv is one, and returns how many tlvs it has read:
-// left at most.
+// headers reads up to remaining consecutive header TLVs and returns how many it read.
 func (d *frameReader) headers(r *Request, left int) int {
 	before, start := &d.before.headers, d.rest
 	if size := len(before.written); r.Headers == nil && 0 < before.parts && before.parts <= left &&
@@ -70,7 +69,7 @@ func (d *frameReader) headers(r *Request, left int) int {
 	return n
 }
 
-// header reads a header. shared says that the headers before it may be those of an earlier request.
+// header reads one header. If shared is set, r.Headers may be cached and is cloned first.
 func (d *frameReader) header(r *Request, data []byte, shared bool) {
 	in := frameReader{kind: d.kind, rest: data}
 	key, value := in.str("headers"), in.str("headers")

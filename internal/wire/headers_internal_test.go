@@ -9,8 +9,8 @@ import (
 	"github.com/mpreg/mpreg/codec"
 )
 
-// TestHeadersAgain reads requests one after the other in the same memory, as a node does. Each has its own
-// headers, whatever those before it had, and nothing changes headers that were read before.
+// Consecutive requests share a buffer and cache, as on a node. Each must get its own
+// headers, and earlier headers must not change.
 func TestHeadersAgain(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		var before CallTexts
@@ -62,8 +62,7 @@ func readCall(t *rapid.T, request *Request, before *CallTexts) *Request {
 	return read
 }
 
-// TestHeadersInPieces has headers between other parts, and one whose tag is written in two bytes. Other
-// senders may write them so.
+// Other implementations may interleave headers with other TLVs or use a two-byte tag.
 func TestHeadersInPieces(t *testing.T) {
 	a, b := []byte("\x03\x04\x01a\x011"), []byte("\x03\x04\x01b\x012")
 	longB := []byte("\x83\x00\x04\x01b\x012")

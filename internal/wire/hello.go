@@ -6,37 +6,35 @@ import (
 	"github.com/mpreg/mpreg/codec"
 )
 
-// Hello is the first frame that each end of a link sends. It says what the sender is
-// and what it can do.
+// Hello is the first frame that each peer sends on a link. It carries the sender's
+// identity and capabilities.
 type Hello struct {
 	Versions []int    `json:"versions" validate:"required,min=1,max=64,dive,gte=1"`
 	Features []string `json:"features,omitempty" validate:"max=64,dive,required,max=256"`
 
-	// Node is the id of the node; it is empty for a client. Incarnation tells the
-	// starts of a node apart: a later start has a larger one.
+	// Node is the node ID, or empty for a client. Incarnation increases with each restart.
 	Node        string `json:"node,omitempty" validate:"max=256"`
 	Name        string `json:"name,omitempty" validate:"max=256"`
 	Incarnation int64  `json:"incarnation,omitempty" validate:"gte=0"`
 
-	// Cluster is the id of the cluster; it is empty for a client that takes any
-	// cluster.
+	// Cluster is the cluster ID, or empty for a client that accepts any cluster.
 	Cluster string   `json:"cluster,omitempty" validate:"max=256"`
 	URLs    []string `json:"urls,omitempty" validate:"max=64,dive,required,max=2048"`
 
-	// Codecs are the names of the codecs that this end can decode.
+	// Codecs names the codecs that the sender can decode.
 	Codecs []string `json:"codecs,omitempty" validate:"max=64,dive,required,max=32"`
 	Limits Limits   `json:"limits,omitzero"`
 
-	// Auth is a token. It is empty if there is none, or if the handshake had it.
+	// Auth is the sender's token, if it has one and did not present it in the handshake.
 	Auth string `json:"auth,omitempty" validate:"max=65536"`
 }
 
-// Limits are the limits of what an end of a link accepts.
+// Limits describes what a peer accepts.
 type Limits struct {
-	MessageBytes int64 `json:"message_bytes" validate:"gte=0"` // of one frame; 0: not stated
+	MessageBytes int64 `json:"message_bytes" validate:"gte=0"` // maximum frame size; 0 if unspecified
 }
 
-// Hello writes a HELLO frame. It returns an *Error if the other end would refuse h.
+// Hello writes a HELLO frame. It returns an *Error if the peer would reject h.
 func (f *Frame) Hello(h *Hello) error {
 	f.begin(KindHello, 0)
 	if err := check(h); err != nil {
@@ -44,14 +42,13 @@ func (f *Frame) Hello(h *Hello) error {
 	}
 	data, err := codec.CBOR{}.Append(f.buf, h)
 	if err != nil {
-		return f.drop(Errorf(Internal, "the HELLO frame can't be written: %v", errors.Unwrap(err))) // without the name of the Go type
+		return f.drop(Errorf(Internal, "the HELLO frame can't be written: %v", errors.Unwrap(err))) // strip the Go type name
 	}
 	f.buf = data
 	return nil
 }
 
-// DecodeHello reads and checks the body of a HELLO frame. The error is an
-// *Error.
+// DecodeHello decodes and validates the body of a HELLO frame. Errors are of type *Error.
 func DecodeHello(body []byte) (*Hello, error) {
 	h := new(Hello)
 	err := readMap(body, h)

@@ -7,7 +7,7 @@ import (
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
-// TestFrameHelloRefuses: who would be refused finds out at its own end.
+// A HELLO that the peer would reject fails at the sender.
 func TestFrameHelloRefuses(t *testing.T) {
 	long := strings.Repeat("x", wire.MaxName+1)
 	for says, h := range map[string]wire.Hello{

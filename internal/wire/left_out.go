@@ -1,13 +1,13 @@
 package wire
 
-// LeftOut tells why a fallback stands for the result of an optional command.
+// LeftOut describes a failed optional command whose result was replaced by its fallback.
 type LeftOut struct {
-	Name  string `json:"name"`          // of the command
-	Loc   string `json:"loc,omitempty"` // of the call that failed, if the command was called at each of several locs
+	Name  string `json:"name"`          // command name
+	Loc   string `json:"loc,omitempty"` // loc of the failed call, for a fan-out command
 	Error *Error `json:"error"`
 }
 
-// appendLeftOut appends the member of a response that lists what was left out.
+// leftOut appends the "left_out" field of a response.
 func (b *bounded) leftOut(list []LeftOut) {
 	b.text(`,"left_out":[`)
 	for i := range list {
@@ -27,7 +27,7 @@ func (b *bounded) leftOut(list []LeftOut) {
 	b.text("]")
 }
 
-// leftOut writes the content of the tlv for it. The error is an *Error.
+// leftOut writes the content of a tagLeftOut TLV.
 func (f *Frame) leftOut(list []LeftOut) error {
 	f.count(len(list))
 	for i := range list {
@@ -42,9 +42,9 @@ func (f *Frame) leftOut(list []LeftOut) error {
 	return nil
 }
 
-// leftOut reads what Frame.leftOut wrote.
+// leftOut is the inverse of Frame.leftOut.
 func (d *frameReader) leftOut() []LeftOut {
-	const least = 3 // the lengths of the parts of an entry
+	const least = 3 // one length prefix per field
 	list := make([]LeftOut, d.count("left_out", least))
 	for i := range list {
 		list[i].Name, list[i].Loc = d.name("left_out"), d.str("left_out")

@@ -2,53 +2,50 @@ package wire
 
 import "bytes"
 
-// Limits of a message. They bound the memory and the time that one message can cost a
-// node, and are far above what real messages have. The limits of single fields stand
-// in the validate tags of the message types.
+// Message limits cap the memory and CPU time that one message can cost a node. They are
+// far above realistic sizes. Per-field limits are in the validate struct tags.
 const (
-	// MaxMessage is the default bound on a message, in bytes after
-	// decompression. A node can set its own.
+	// MaxMessage is the default maximum message size, in bytes after decompression. Nodes
+	// can override it.
 	MaxMessage = 64 << 20
 
-	// MaxCommands bounds the commands of one request.
+	// MaxCommands is the maximum number of commands per request.
 	MaxCommands = 10_000
 
-	// MaxEntries bounds the entries of a request: its commands and their members,
-	// arguments, keywords, locs and references, taken together. Entries inside an
-	// argument do not count. An entry may take two bytes in a message, and takes a
-	// hundred in a Request.
+	// MaxEntries limits a request's total number of commands, command fields, arguments,
+	// keywords, locs and references. Elements nested in an argument do not count. An entry
+	// can take two bytes on the wire but a hundred once decoded.
 	MaxEntries = 1 << 20
 
-	// MaxName bounds the names of commands and functions, locs and keywords, in
-	// characters. MaxID bounds the u of a message, in bytes. A node keeps all of
-	// these for as long as a call runs.
+	// MaxName limits command names, function names, locs and keywords, in characters.
+	// MaxID limits request IDs, in bytes. A node retains these for the duration of a call.
 	MaxName = 256
 	MaxID   = 128
 
-	// MaxWindow bounds the window of a stream, and each addition to the window, in
-	// items. MaxWindowBytes bounds them in bytes.
+	// maxWindow limits a stream's flow control window and each increment to it, in items.
+	// maxWindowBytes does so in bytes.
 	MaxWindow      = 1 << 30
 	MaxWindowBytes = 1 << 50
 
-	// MaxSplices bounds the splices of a call. A request may have as many references.
+	// maxSplices is the maximum number of splices per call. It equals the limit on
+	// references per request.
 	MaxSplices = 1 << 18
 
-	// MaxHeaders bounds the headers of one request.
+	// MaxHeaders is the maximum number of headers per request.
 	MaxHeaders = 64
 )
 
-// argumentDepth is how many objects and lists an argument stands in: the message, the
-// list of commands, the command, and the list of arguments.
+// argumentDepth is the nesting depth of an argument: message, command list, command and
+// argument list.
 const argumentDepth = 4
 
 var comma = []byte{','}
 
-// tooManyEntries reports whether a request has more than MaxEntries entries. It
-// counts the commas between them, before anything is allocated for the entries. For
-// malformed data the result means nothing.
+// tooManyEntries reports whether a JSON request exceeds MaxEntries. It counts commas, so
+// it can run before anything is allocated. The result is unspecified for malformed data.
 func tooManyEntries(data []byte) bool {
 	if len(data) <= MaxEntries || bytes.Count(data, comma) <= MaxEntries {
-		return false // nearly every message, at the speed of memory
+		return false // fast path for nearly all messages
 	}
 	depth, entries := 0, 0
 	for i := 0; i < len(data); i++ {

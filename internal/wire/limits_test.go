@@ -11,8 +11,7 @@ import (
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
-// TestLimits: each limit takes what is at it and refuses what is one above,
-// naming itself.
+// Each limit accepts its maximum, rejects one more, and is named in the error.
 func TestLimits(t *testing.T) {
 	request := func(format string) func(string) string {
 		return func(s string) string {
@@ -97,12 +96,12 @@ func TestLimits(t *testing.T) {
 	}
 }
 
-// nested returns lists that with those around them nest n levels deep.
+// nested returns lists that reach depth n together with their enclosing containers.
 func nested(around int) func(int) string {
 	return func(n int) string { return strings.Repeat("[", n-around) + strings.Repeat("]", n-around) }
 }
 
-// TestDeepNesting: depth is found out before anything recursive runs.
+// Excessive depth is detected before any recursion.
 func TestDeepNesting(t *testing.T) {
 	for _, open := range []string{"[", `{"a":`, `[{"a":`} {
 		_, err := wire.DecodeRequest([]byte(`{"role":"rpc","u":"1","cmds":` + strings.Repeat(open, 100_000)))
@@ -112,8 +111,8 @@ func TestDeepNesting(t *testing.T) {
 	}
 }
 
-// TestEntries: a message of many small parts is refused before it takes a
-// hundred times its size; many values within an argument are no parts.
+// A message with many small entries is rejected before it expands a hundredfold in memory.
+// Elements within an argument do not count.
 func TestEntries(t *testing.T) {
 	many := repeat("1", wire.MaxEntries+10)
 	request := func(command string) string {
@@ -148,7 +147,7 @@ func TestEntries(t *testing.T) {
 	}
 }
 
-// TestLongInput: an error quotes what it is about, but never a megabyte of it.
+// Errors truncate the input that they quote.
 func TestLongInput(t *testing.T) {
 	long := strings.Repeat("x\\u0000", 1<<17)
 	digits := strings.Repeat("9", 1<<20)

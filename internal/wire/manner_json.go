@@ -11,15 +11,15 @@ import (
 	"github.com/mpreg/mpreg/codec"
 )
 
-// Strict is the value of refs in JSON with which commands may have a [Manner]. Otherwise it means the
-// same as [Explicit]. A node refuses members of such a request that it does not know, so that a later
-// version can add some which must not be ignored.
+// refsStrict is the JSON "refs" value that enables [CommandOptions]. It is like
+// [RefsExplicit], but unknown fields are rejected so that later versions can add fields
+// that must not be ignored.
 const Strict = "strict"
 
-// mannerMembers are the members of a command that make its manner.
+// commandOptionKeys are the JSON keys of CommandOptions.
 var mannerMembers = [][]byte{[]byte(`"prefer"`), []byte(`"key"`), []byte(`"at_each"`), []byte(`"optional"`)}
 
-// knownMembers has the members of requests and of commands.
+// knownFields returns the JSON field names of requests and commands.
 var knownMembers = sync.OnceValue(func() (known struct{ request, command []string }) {
 	for _, t := range []reflect.Type{reflect.TypeFor[Request](), reflect.TypeFor[Command](), reflect.TypeFor[Manner]()} {
 		to := &known.command
@@ -33,11 +33,11 @@ var knownMembers = sync.OnceValue(func() (known struct{ request, command []strin
 		}
 	}
 	known.request = append(known.request, "role")
-	known.command = append(known.command, "target_cluster", "version_constraint", "function_id") // see constrain
+	known.command = append(known.command, "target_cluster", "version_constraint", "function_id") // see applyConstraints
 	return known
 })
 
-// readManners sets the manners of the commands of r, which was decoded from data.
+// readCommandOptions sets the options of r's commands from data, from which r was decoded.
 func (r *Request) readManners(data []byte) error {
 	strict := r.Refs == Strict
 	if !strict && !slices.ContainsFunc(mannerMembers, func(name []byte) bool { return bytes.Contains(data, name) }) {
@@ -55,7 +55,7 @@ func (r *Request) readManners(data []byte) error {
 		if strict {
 			return err
 		}
-		return nil // an older program may mean something else by these members
+		return nil // a legacy client may use these fields for something else
 	}
 	for i := range m.Commands {
 		in, c := &m.Commands[i], &r.Commands[i]
@@ -85,7 +85,7 @@ func (r *Request) readManners(data []byte) error {
 	return r.knowsAll(data)
 }
 
-// knowsAll refuses members that are not known here.
+// rejectUnknownFields returns an error if the request or a command has an unknown field.
 func (r *Request) knowsAll(data []byte) error {
 	known := knownMembers()
 	var m struct {
@@ -114,8 +114,8 @@ func (r *Request) knowsAll(data []byte) error {
 	return nil
 }
 
-// KeyOf returns a value as a key: a text that is not empty, or the digits of a number. Equal numbers
-// have the same digits, however they are written.
+// KeyOf converts a non-empty string or a number to a routing key. Equal numbers yield
+// equal keys regardless of notation.
 func KeyOf(v codec.Value) (key string, ok bool) {
 	var x any
 	if v.Decode(&x) != nil {
@@ -134,7 +134,7 @@ func KeyOf(v codec.Value) (key string, ok bool) {
 	return string(data), err == nil && len(data) > 0 && (data[0] == '-' || data[0] >= '0' && data[0] <= '9')
 }
 
-// appendManner appends the members of a manner to a command.
+// appendCommandOptions appends the options of c as fields of its JSON object.
 func appendManner(dst []byte, c *Command) ([]byte, error) {
 	m := c.Manner
 	if len(m.Prefer) > 0 {

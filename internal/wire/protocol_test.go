@@ -49,8 +49,8 @@ func TestProtocolExamples(t *testing.T) {
 	}
 }
 
-// TestProtocolFrames does so for the binary protocol: a block of bytes is a frame
-// or, where it says so, a message of frames, a catalog or a change of one.
+// TestProtocolFrames does the same for the binary protocol. Each hex block is a frame or,
+// if labeled so, a batch of frames, a catalog or a delta.
 func TestProtocolFrames(t *testing.T) {
 	known := map[string]string{}
 	for _, file := range []string{

@@ -8,26 +8,25 @@ import (
 	"github.com/mpreg/mpreg/internal/jsontext"
 )
 
-// Most messages have only the members that clients usually send, each once and of the
-// right type. The quick functions read such messages in one pass, and without copying the
-// values in them. They return false for all other messages, including malformed ones. Then
-// the general functions read the message: they know all that is allowed, and have a good
-// error for everything else. A fuzz test compares the two ways.
+// Most messages contain only common fields, each once and with the expected type. The fast
+// path decodes those in one pass without copying values. Anything else, including
+// malformed input, falls back to the slow path, which accepts every valid message and
+// produces precise errors. Fuzz tests check that the two paths agree.
 
-// ReadMessage reads and checks a short message of role "rpc" into room. u is that of the message, as
-// [Sniff] has found it. ReadMessage returns nil if [DecodeRequest] has to read the message. The request
-// shares the memory of data.
+// TryDecodeJSON decodes and validates a small "rpc" message into buf. u is the request ID
+// found by [Sniff]. It returns nil if the caller must fall back to [DecodeRequest]. The
+// request aliases data.
 func (room *CallRoom) ReadMessage(data []byte, u string, before *CallTexts) *Request {
 	r, ok := quickRequest(data, u, room, before)
 	if ok && r.ordinary() {
 		return r
 	}
-	*before = CallTexts{} // they can be long
+	*before = CallTexts{} // do not retain oversized strings
 	return nil
 }
 
-// quickRequest reads a request into room. If it returns false, readAnyRequest has to read the
-// request. The values of the result share the memory of data.
+// readRequestFast decodes a request into buf. If it returns false, the caller must fall
+// back to readRequestSlow. Values in the result alias data.
 func quickRequest(data []byte, u string, room *CallRoom, before *CallTexts) (*Request, bool) {
 	*room = CallRoom{}
 	r := &room.request
@@ -43,7 +42,7 @@ func quickRequest(data []byte, u string, room *CallRoom, before *CallTexts) (*Re
 		case `"cmds"`:
 			return seen.once(2, q.commands(i, r, room.args[:0]))
 		case `"refs"`:
-			r.Refs = Explicit // which it nearly always is
+			r.Refs = Explicit // the usual value; presetting it avoids an allocation
 			return seen.once(3, q.text(i, &r.Refs))
 		case `"timeout_ms"`:
 			return seen.once(4, q.decoded(i, &r.TimeoutMS))
@@ -71,7 +70,7 @@ func quickRequest(data []byte, u string, room *CallRoom, before *CallTexts) (*Re
 	return r, ok && len(r.Commands) > 0 && r.Refs != Strict && utf8.Valid(data)
 }
 
-// commands reads the commands of r. room has memory for the arguments of the first.
+// commands reads the commands of r, using buf for the arguments of the first.
 func (q *quickReader) commands(i int, r *Request, room []codec.Value) int {
 	return q.list(i, func(_, i int) int {
 		if len(r.Commands) > MaxCommands {
@@ -133,9 +132,9 @@ func (q *quickReader) refs(i int, into *map[string]Ref) int {
 	})
 }
 
-// step reads a step of a reference: a key, or an index that is written as an integer.
+// step reads one element of a reference path: a key or an integer index.
 func (q *quickReader) step(i int) (step string, end int) {
-	const most = 18 // digits of an int64
+	const most = 18 // always fits in an int64
 	if end = jsontext.SkipNumber(q.data, i); end < 0 {
 		end = q.text(i, &step)
 		return step, end

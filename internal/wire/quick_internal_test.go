@@ -11,7 +11,7 @@ import (
 	"github.com/mpreg/mpreg/codec"
 )
 
-// sameBytes compares values by what they are, and numbers as they are written.
+// sameBytes compares values by their encoded bytes.
 var sameBytes = gocmp.Comparer(func(a, b codec.Value) bool { return bytes.Equal(a.Bytes(), b.Bytes()) })
 
 func quickSeeds(f *testing.F) {
@@ -32,7 +32,7 @@ func quickSeeds(f *testing.F) {
 	}
 }
 
-// FuzzQuickRequest holds the quick way of reading against the general one.
+// The fast path must agree with the slow path.
 func FuzzQuickRequest(f *testing.F) {
 	quickSeeds(f)
 	f.Fuzz(func(t *testing.T, data []byte) {
@@ -47,7 +47,7 @@ func FuzzQuickRequest(f *testing.F) {
 		if diff := gocmp.Diff(general, quick, sameBytes); diff != "" {
 			t.Errorf("(-general +quick):\n%s", diff)
 		}
-		// A node knows the u already, and uses the memory of an earlier call again.
+		// A node already knows the ID and reuses an earlier call's buffer.
 		room, before := new(CallRoom), new(CallTexts)
 		for _, earlier := range [][]byte{[]byte(`{"u":"0","cmds":[{"name":"a","fun":"g","args":[1,2],"locs":["x"]}]}`), data} {
 			if room.ReadMessage(earlier, Sniff(earlier).U, before) == nil && general.ordinary() {
@@ -83,7 +83,7 @@ func FuzzQuickResponse(f *testing.F) {
 	})
 }
 
-// TestQuick: what clients send is read the quick way.
+// Typical client requests take the fast path.
 func TestQuick(t *testing.T) {
 	request, err := AppendRequest(nil, &Request{
 		U: "1", Refs: Explicit, Return: []string{"a"}, TimeoutMS: 3, Traceparent: "t", Node: "n",

@@ -5,17 +5,17 @@ import (
 	"github.com/mpreg/mpreg/internal/jsontext"
 )
 
-// quickReader reads the parts of a JSON message. Each method takes the index of a part, and
-// returns the index behind it, or -1 if the quick way can't read the message.
+// fastReader scans a JSON message. Its methods take the index of an element and return the
+// index after it, or -1 if the fast path cannot handle the message.
 type quickReader struct {
 	data   []byte
-	before *CallTexts // of requests
+	before *CallTexts // set when decoding a request
 }
 
-// members has a bit for each member of an object that was read.
+// fieldSet is a bitmask of the object fields seen so far.
 type members uint
 
-// once returns end, where a member ends, unless the same member was there before.
+// once marks field n as seen and returns end, or -1 if the field is a duplicate.
 func (m *members) once(n, end int) int {
 	if *m&(1<<n) != 0 {
 		return -1
@@ -24,7 +24,7 @@ func (m *members) once(n, end int) int {
 	return end
 }
 
-// message calls member for each member of the whole message, as [jsontext.WalkObject] does.
+// message calls member for each top-level field, like [jsontext.WalkObject].
 func (q *quickReader) message(member func(key []byte, i int) int) bool {
 	end := q.object(jsontext.SkipSpace(q.data, 0), member)
 	return end >= 0 && jsontext.SkipSpace(q.data, end) == len(q.data)
@@ -44,7 +44,8 @@ func (q *quickReader) list(i int, element func(n, i int) int) int {
 	return jsontext.WalkArray(q.data, i, codec.MaxDepth, element)
 }
 
-// text reads a string. into may be nil. A text that into has already takes no memory.
+// str reads a string into dst, which may be nil. It does not allocate if *dst already has
+// that value.
 func (q *quickReader) text(i int, into *string) int {
 	if i >= len(q.data) || q.data[i] != '"' {
 		return -1
@@ -60,7 +61,7 @@ func (q *quickReader) text(i int, into *string) int {
 	return end
 }
 
-// same is text for one that was probably there in an earlier message, too: before.
+// cachedString is like str but reuses or updates *cached, the previous message's value.
 func (q *quickReader) same(i int, before, into *string) int {
 	end := q.text(i, before)
 	if end >= 0 {
@@ -81,8 +82,7 @@ func (q *quickReader) texts(i int, into *[]string) int {
 
 func (q *quickReader) null(i int) int { return jsontext.SkipWord(q.data, i, "null") }
 
-// value returns the value at i, which shares the memory of the message. depth is the number of
-// objects and lists around the value.
+// value returns the value at i, which aliases the message. depth is its nesting depth.
 func (q *quickReader) value(i, depth int) (v codec.Value, end int) {
 	end = jsontext.SkipValue(q.data, i, codec.MaxDepth-depth)
 	if end < 0 {
@@ -104,7 +104,7 @@ func (q *quickReader) values(i int, into *map[string]codec.Value) int {
 	})
 }
 
-// decoded decodes a member of the message into the variable that into points to.
+// decode decodes the top-level field value at i into dst.
 func (q *quickReader) decoded(i int, into any) int {
 	v, end := q.value(i, 1)
 	if end < 0 || v.Decode(into) != nil {

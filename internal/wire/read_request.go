@@ -27,24 +27,25 @@ func DecodeFrameRequest(h FrameHead, body []byte, codecs Codecs) (*Request, erro
 	return r, nil
 }
 
-// CallRoom is the memory of a CALL's request: of its command and few arguments. It can be used again when
-// nothing uses that request any more.
+// RequestBuffer holds a decoded request with one command and a few arguments, to avoid
+// allocations. It may be reused once the request is no longer referenced.
 type CallRoom struct {
 	request  Request
 	commands [1]Command
 	args     [3]codec.Value
 }
 
-// CallTexts are the texts of the last CALL that a reader has decoded. Calls that follow each other
-// have the same ones more often than not, and then share them.
+// DecodeCache holds the strings of the most recently decoded call. Consecutive calls
+// usually repeat them and can then share them. The zero value is ready to use. A
+// DecodeCache is not safe for concurrent use.
 type CallTexts struct {
 	function, accept string
-	name             string // of the command
+	name             string // command name
 	locs             []string
 	headers          earlierHeaders
 }
 
-// same returns data as a text: before, if it is the same.
+// cachedString converts data to a string, reusing or updating *cached.
 func (d *frameReader) same(before *string, field string, data []byte) string {
 	if *before != string(data) {
 		*before = d.text(field, data)
@@ -52,8 +53,10 @@ func (d *frameReader) same(before *string, field string, data []byte) string {
 	return *before
 }
 
-// Decode is [DecodeFrameRequest] with memory for a CALL. A request without a u stays without one:
-// see [Request.Key].
+// Decode decodes and validates the body of a CALL, REQUEST or FETCH frame, using buf for a
+// CALL. Values alias body, which must not be modified afterwards. U is optional; see
+// [Request.Key]. A CALL is in explicit mode, so its strings are not searched for command
+// names. Errors are of type *Error.
 func (room *CallRoom) Decode(h FrameHead, body []byte, codecs Codecs, before *CallTexts) (*Request, error) {
 	if h.ID == 0 {
 		return nil, Errorf(InvalidRequest, "malformed %v frame: its id must not be 0", h.Kind)
@@ -73,16 +76,16 @@ func (room *CallRoom) Decode(h FrameHead, body []byte, codecs Codecs, before *Ca
 	d.end()
 	if d.err == nil {
 		r.ID = h.ID
-		d.err, _ = r.Check().(*Error) //nolint:errorlint // Check returns no other
+		d.err, _ = r.Check().(*Error) //nolint:errorlint // Validate returns only *Error
 	}
 	if d.err != nil {
-		*before = CallTexts{} // they can be long
+		*before = CallTexts{} // do not retain oversized strings
 		return nil, d.err
 	}
 	return r, nil
 }
 
-// call reads a CALL into room.
+// call reads a CALL into buf.
 func (d *frameReader) call(room *CallRoom) *Request {
 	*room = CallRoom{}
 	r := &room.request
@@ -114,10 +117,10 @@ func (d *frameReader) call(room *CallRoom) *Request {
 	return r
 }
 
-// locs reads the locs of a CALL. The list is that of the call before, if it is the same.
+// locs reads the locs of a CALL, reusing the previous call's slice if they are equal.
 func (d *frameReader) locs() []string {
 	if n := len(d.before.locs); n > 0 && len(d.rest) > 0 && int(d.rest[0]) == n {
-		again := *d // the list may turn out to be another
+		again := *d // leaves d untouched on a mismatch
 		if again.count("locs", 1); again.sameLocs(d.before.locs) {
 			*d = again
 			return d.before.locs
@@ -137,8 +140,7 @@ func (d *frameReader) sameLocs(locs []string) bool {
 	return d.err == nil
 }
 
-// prefix reads the fields that stand in front of a request, where a node that passes
-// the request on can rewrite them.
+// prefix reads the hop count and timeout. They come first so that a relay can rewrite them.
 func (d *frameReader) prefix(r *Request) {
 	r.Hops = d.u8("hops")
 	if !d.none() {
@@ -146,7 +148,7 @@ func (d *frameReader) prefix(r *Request) {
 	}
 }
 
-// milliseconds returns a whole number of microseconds.
+// milliseconds converts d to milliseconds with microsecond precision.
 func milliseconds(d time.Duration) float64 { return float64(d/time.Microsecond) / 1000 }
 
 func (d *frameReader) request() *Request {
@@ -166,7 +168,7 @@ func (d *frameReader) request() *Request {
 		d.fail("splices", "are for a CALL only")
 	}
 	r.Return = d.names("return")
-	const least = 6 // the lengths of the parts of a command
+	const least = 6 // one length prefix per field
 	n := d.count("cmds", least)
 	if n > MaxCommands {
 		d.refuse(limitError("cmds_entries", MaxCommands, "field %q has more than %d entries", "cmds", MaxCommands))
@@ -196,7 +198,7 @@ func (d *frameReader) readCommand(c *Command) {
 	d.refs(c)
 }
 
-// args reads arguments into the memory of room, if they fit there.
+// args reads the positional arguments, into buf if they fit.
 func (d *frameReader) args(c *Command, room []codec.Value) {
 	n := d.count("args", 1)
 	if n > cap(room) {
@@ -213,7 +215,7 @@ func (d *frameReader) args(c *Command, room []codec.Value) {
 }
 
 func (d *frameReader) kwargs(c *Command) {
-	const least = 2 // the length of the key, and null
+	const least = 2 // key length and a null value
 	n := d.count("kwargs", least)
 	if n == 0 {
 		return
@@ -232,7 +234,7 @@ func (d *frameReader) kwargs(c *Command) {
 }
 
 func (d *frameReader) refs(c *Command) {
-	const least = 3 // the lengths of the place, of the path, and of its first step
+	const least = 3 // length prefixes of the argument path, the reference and its first step
 	n := d.count("refs", least)
 	if n == 0 {
 		return

@@ -6,22 +6,21 @@ import (
 	"github.com/mpreg/mpreg/codec"
 )
 
-// DecodeFrameResponse reads the body of a RESULT or an ERROR frame. The values share
-// the memory of body, which must not change any more. U of the response is empty: the
-// id in the head says which request is answered. The one result of a CALL has no
-// name. The error is an *Error.
+// DecodeFrameResponse decodes the body of a RESULT or ERROR frame. Values alias body,
+// which must not be modified afterwards. U is empty, because the header identifies the
+// request. The single result of a CALL is unnamed. Errors are of type *Error.
 func DecodeFrameResponse(h FrameHead, body []byte, codecs Codecs) (*Response, error) {
 	return new(ResponseMemory).Decode(h, body, codecs)
 }
 
-// ResponseMemory is memory for a response. Nearly all responses have one result, which is
-// allocated together with the response.
+// ResponseBuffer is reusable storage for a decoded response. Nearly all responses have one
+// result, which it stores inline.
 type ResponseMemory struct {
 	response Response
 	results  [1]Result
 }
 
-// Decode is DecodeFrameResponse. The response is valid until the next Decode.
+// Decode is like [DecodeFrameResponse], but the response is valid only until the next Decode.
 func (m *ResponseMemory) Decode(h FrameHead, body []byte, codecs Codecs) (*Response, error) {
 	d := frameReader{kind: h.Kind, rest: body, codecs: codecs}
 	var r *Response
@@ -40,7 +39,7 @@ func (m *ResponseMemory) Decode(h FrameHead, body []byte, codecs Codecs) (*Respo
 	return r, nil
 }
 
-// Reset drops the response.
+// Reset releases the response and the values that it references.
 func (m *ResponseMemory) Reset() { *m = ResponseMemory{} }
 
 // result reads a RESULT.
@@ -51,7 +50,7 @@ func (d *frameReader) result(m *ResponseMemory) *Response {
 		d.resultTLVs(r)
 	}
 	d.leases = true
-	const least = 2 // the length of the name, and null
+	const least = 2 // name length and a null value
 	n := d.count("r", least)
 	if n > MaxCommands {
 		d.refuse(limitError("r_entries", MaxCommands, "field %q has more than %d entries", "r", MaxCommands))
@@ -82,10 +81,10 @@ func (d *frameReader) result(m *ResponseMemory) *Response {
 	return r
 }
 
-// failure reads an ERROR.
+// errorResponse reads an ERROR.
 func (d *frameReader) failure() *Response { return &Response{Error: d.error()} }
 
-// error reads an error that Frame.error wrote.
+// error is the inverse of Frame.error.
 func (d *frameReader) error() *Error {
 	e := new(Error)
 	code := d.uv("code")
@@ -124,9 +123,9 @@ func (d *frameReader) details(data []byte) map[string]any {
 	return details
 }
 
-// plainDetail gives a detail the type that it would have in a JSON message. Another
-// implementation of the protocol may have sent bytes or times. plainDetail reports
-// false if JSON can't carry the detail.
+// normalizeDetail converts a detail to the type that it would have in a JSON message,
+// since other implementations may send byte strings or timestamps. It returns false if
+// JSON cannot represent the detail.
 func plainDetail(detail any) (any, bool) {
 	switch detail.(type) {
 	case nil, bool, string, int64, uint64:

@@ -19,99 +19,94 @@ const (
 	RoleEvent    = "rpc-event"
 )
 
-// Explicit is the value of Request.Refs that turns off names mode.
+// RefsExplicit is the value of Request.Refs that selects explicit mode instead of names mode.
 const Explicit = "explicit"
 
-// Request is one or more commands, with options that say how to run them.
+// Request is a list of one or more commands and their execution options.
 type Request struct {
 	U        string    `json:"u" validate:"required,maxbytes=128"`
 	Commands []Command `json:"cmds" validate:"required,min=1,max=10000"`
 
-	// Refs is Explicit, or empty for names mode.
+	// Refs is RefsExplicit, or empty for names mode.
 	Refs string `json:"refs" validate:"omitempty,oneof=explicit strict"`
 
-	// Return names commands whose results are wanted. The results of commands that no
-	// other command uses are always answered.
+	// Return names additional commands whose results are returned. Results that no other
+	// command consumes are always returned.
 	Return []string `json:"return" validate:"max=10000,dive,required,max=256"`
 
-	// TimeoutMS is the time that is left for the whole request, in milliseconds; 0
-	// means that there is no deadline.
+	// TimeoutMS is the time remaining for the whole request, in milliseconds. 0 means no deadline.
 	TimeoutMS float64 `json:"timeout_ms" validate:"gte=0"`
 
 	Traceparent string  `json:"traceparent" validate:"max=256"`
 	Headers     Headers `json:"headers" validate:"max=64,dive,keys,required,max=256,endkeys,max=8192"`
 	ClusterID   string  `json:"cluster_id" validate:"max=256"`
 
-	// Node is the id or the name of the node that must run every command; empty means
-	// any node.
+	// Node pins all commands to the node with this ID or name. Empty means any node.
 	Node string `json:"node" validate:"max=256"`
 
 	ReturnIntermediate bool `json:"return_intermediate_results"`
 	IncludeSummary     bool `json:"include_execution_summary"`
 
-	// Stream asks for the result item by item, before the response. The request must
-	// have exactly one result. Window bounds the items that are under way and not
-	// acknowledged; 0 means that only the link bounds them.
+	// Stream delivers the result item by item before the response. The request must have
+	// exactly one result. Window limits the number of unacknowledged items; 0 leaves flow
+	// control to the link.
 	Stream bool `json:"stream"`
 	Window int  `json:"window" validate:"gte=0,lte=1073741824"`
 
-	// Events asks for an [Event] of each step.
+	// Events requests an [Event] for each step.
 	Events bool `json:"events"`
 
-	// WaitForRoute makes commands wait for a node that offers the function that they
-	// need.
+	// WaitForRoute makes commands wait until a node offers their function.
 	WaitForRoute bool `json:"wait_for_route"`
 
-	// Hedge asks for a second attempt of an idempotent command that takes longer than
-	// HedgeMS milliseconds. If HedgeMS is 0, the bound is a time that most earlier
-	// calls did not exceed.
+	// Hedge starts a second attempt of an idempotent command after HedgeMS milliseconds.
+	// If HedgeMS is 0, the delay is a high percentile of earlier latencies.
 	Hedge   bool    `json:"hedge"`
 	HedgeMS float64 `json:"hedge_ms" validate:"gte=0"`
 
-	// OnBehalfOf is the u of a call that the sender runs, as a worker. The request is
-	// then made for the caller of that call. Only JSON messages carry it.
+	// OnBehalfOf is the ID of a call that the sending worker is executing. The request is
+	// made on behalf of that call's caller. Only JSON messages carry it.
 	OnBehalfOf string `json:"on_behalf_of" validate:"maxbytes=128"`
 
 	// Only binary frames carry the following fields.
 
-	// ID is the id of the frame that the request came in. It stands for a missing u; see [Request.Key].
+	// ID is the ID of the request's frame. It substitutes for an empty U; see [Request.Key].
 	ID uint64 `json:"-"`
 
-	// Hops counts the nodes that have passed the request on.
+	// Hops counts the nodes that have relayed the request.
 	Hops uint8 `json:"-"`
 
-	// Accept names the codec that results are wanted in; empty means JSON.
+	// Accept names the codec for results. Empty means JSON.
 	Accept string `json:"-"`
 
-	// Caller is the identity of the client that the request comes from. The node that
-	// passed the request on vouches for it. nil: that node vouches for no identity.
+	// Caller is the originating client's identity as asserted by the relaying node, or nil
+	// if it asserts none.
 	Caller *Caller `json:"-" validate:"-"`
 
-	// WindowBytes bounds the bytes of encoded items that are under way, as Window
-	// bounds their number. One item is always allowed.
+	// WindowBytes is like Window but limits the encoded size of unacknowledged items. One
+	// item is always allowed.
 	WindowBytes int64 `json:"-"`
 
-	// Keep is the size in bytes above which the result may stay where it was made.
-	// The answer is then a [Lease], which holds the result for KeepFor. 0: the answer
-	// must have the result itself.
+	// LeaseThreshold is the size in bytes above which the result may stay on the executing
+	// node. The response then carries a [Lease] that is valid for LeaseTTL. 0 disables
+	// leasing.
 	Keep    int64         `json:"-"`
 	KeepFor time.Duration `json:"-"`
 
-	// Again says that the command may have run before. Only a function that may run
-	// twice may then run it.
+	// MayHaveRun marks a command that may already have been executed, so only an
+	// idempotent function may run it.
 	Again bool `json:"-"`
 
-	// Splices are places in the arguments of the one command. Positional arguments
-	// come first, then keywords in the order of their keys; within an argument the
-	// places are in the order of their bytes. They do not overlap.
+	// Splices apply to the arguments of the only command and do not overlap. They are
+	// ordered by argument (positional first, then keywords by key), then by offset.
 	Splices []Splice `json:"-" validate:"-"`
 
-	// Fetch asks for a value instead of a call. The request then has no commands.
+	// Fetch requests a leased value instead of a call. Commands is then empty.
 	Fetch *Fetch `json:"-" validate:"-"`
 }
 
-// Key returns the u of the request: the one that its caller gave, or the decimal digits of the id of
-// its frame. Key makes these digits anew each time, because few calls need them.
+// Key returns the request ID: U if the caller set it, or else the frame ID in decimal. The
+// latter is formatted on demand because few calls need it.
 func (r *Request) Key() string {
 	if r.U == "" && r.ID != 0 {
 		return strconv.FormatUint(r.ID, 10)
@@ -119,22 +114,21 @@ func (r *Request) Key() string {
 	return r.U
 }
 
-// Caller is the identity of the client that a request comes from. A node that passes
-// the request on vouches for it. The receiver ignores it unless the sender is a node.
+// Caller is the identity of the client that originated a request. Receivers trust it only
+// if the sender is a node.
 type Caller struct {
 	Name   string            `json:"name"`
 	Claims map[string]string `json:"claims,omitempty"`
 }
 
-// maxTimeout bounds timeouts to a hundred years, so that a huge number from a client
-// does not overflow a time.Duration.
+// maxTimeout caps client-supplied timeouts so that they cannot overflow a time.Duration.
 const maxTimeout = 100 * 365 * 24 * time.Hour
 
-// Timeout returns TimeoutMS as a duration, or 0 if there is no deadline. A time that
-// is too short for a duration becomes a nanosecond, not 0.
+// Timeout returns TimeoutMS as a duration, or 0 if there is no deadline. A positive
+// timeout is at least one nanosecond.
 func (r *Request) Timeout() time.Duration { return duration(r.TimeoutMS) }
 
-// HedgeAfter returns HedgeMS as a duration, or 0 if the time depends on earlier calls.
+// HedgeAfter returns HedgeMS as a duration, or 0 if the delay is adaptive.
 func (r *Request) HedgeAfter() time.Duration { return duration(r.HedgeMS) }
 
 func duration(ms float64) time.Duration {
@@ -147,15 +141,15 @@ func duration(ms float64) time.Duration {
 	return max(time.Duration(ms*float64(time.Millisecond)), 1)
 }
 
-// SetTimeout sets TimeoutMS. If d is 0 or negative, the time is used up, and
-// TimeoutMS becomes a microsecond: 0 would mean that there is no deadline.
+// SetTimeout sets TimeoutMS. An expired timeout (d <= 0) becomes one microsecond, because
+// 0 would mean no deadline.
 func (r *Request) SetTimeout(d time.Duration) {
 	r.TimeoutMS = float64(max(d, time.Microsecond)) / float64(time.Millisecond)
 }
 
-// DecodeRequest reads and checks a message of role "rpc". It does not check the role.
-// The request may share the memory of data, which must not change any more. The error
-// is an *Error.
+// DecodeRequest decodes and validates an "rpc" message without checking its role. The
+// request may alias data, which must not be modified afterwards. Errors are of type
+// *Error.
 func DecodeRequest(data []byte) (*Request, error) {
 	r, err := readRequest(data)
 	if err != nil {
@@ -167,9 +161,8 @@ func DecodeRequest(data []byte) (*Request, error) {
 	return r, nil
 }
 
-// Check checks the bounds of a request. The Decode functions call it. A caller needs
-// it for a request that was made in this process and does not become a message. The
-// error is an *Error.
+// Validate checks r against the protocol limits. The Decode functions call it, so callers
+// need it only for in-process requests that are never encoded. Errors are of type *Error.
 func (r *Request) Check() error {
 	if r.ordinary() {
 		return nil
@@ -177,22 +170,21 @@ func (r *Request) Check() error {
 	r.U = r.Key()
 	if r.Fetch != nil && len(r.Commands) == 0 {
 		fetch := *r
-		fetch.Commands = []Command{{Name: "-", Function: "-"}} // for check, which wants one
+		fetch.Commands = []Command{{Name: "-", Function: "-"}} // validation requires a command
 		fetch.Node = r.Fetch.Node
 		return fetch.check()
 	}
 	return r.check()
 }
 
-// ParseRequest is DecodeRequest for a request that is not sent yet, such as one in a
-// file. data needs no u, and may be reused. The result has no u. The error is an
-// *Error.
+// ParseRequest is like DecodeRequest for a request that has not been sent yet, such as one
+// in a file. It discards "u" and does not retain data. Errors are of type *Error.
 func ParseRequest(data []byte) (*Request, error) {
 	r, err := readRequest(bytes.Clone(data))
 	if err != nil {
 		return nil, err
 	}
-	r.U = "-" // for check, which wants one
+	r.U = "-" // validation requires an ID
 	if err := r.check(); err != nil {
 		return nil, err
 	}
@@ -200,7 +192,7 @@ func ParseRequest(data []byte) (*Request, error) {
 	return r, nil
 }
 
-// readRequest decodes a request without checking it.
+// readRequest decodes a request without validating it.
 func readRequest(data []byte) (*Request, error) {
 	if tooManyEntries(data) {
 		return nil, tooMany()
@@ -215,9 +207,9 @@ func readRequest(data []byte) (*Request, error) {
 	return readAnyRequest(data)
 }
 
-// readAnyRequest decodes requests of every form. Older clients put the whole request
-// except its role into a member "rpc". That member is ignored if there are commands
-// beside it. A u outside of it counts before a u inside, as in Sniff.
+// readRequestSlow decodes a request in any supported form. Legacy clients wrap everything
+// but the role in an "rpc" field, which is ignored if there are top-level commands. As in
+// Sniff, a top-level "u" takes precedence.
 func readAnyRequest(data []byte) (*Request, error) {
 	var m struct {
 		Request

@@ -69,8 +69,7 @@ func TestRequestVectors(t *testing.T) {
 		func(r *wire.Request) ([]byte, error) { return wire.AppendRequest(nil, r) })
 }
 
-// TestRequestRoundTrip: what is written is read as it was, byte for byte in the
-// values, and is the same when written again.
+// A request round-trips with byte-identical values and re-encodes identically.
 func TestRequestRoundTrip(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		r := requests.Draw(t, "request")
@@ -96,7 +95,7 @@ func TestRequestRoundTrip(t *testing.T) {
 	})
 }
 
-// TestOlderRequest: the wrapped form means what the plain one means.
+// The legacy wrapped form is equivalent to the unwrapped one.
 func TestOlderRequest(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		r := requests.Draw(t, "request")

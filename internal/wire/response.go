@@ -2,22 +2,22 @@ package wire
 
 import "github.com/mpreg/mpreg/codec"
 
-// Response answers a request: with Results, or with Error.
+// Response is the outcome of a request: either Results or Error.
 type Response struct {
 	U       string
 	Results []Result
 	Error   *Error
 
-	// Streamed is set if the result was a stream. Its items came before the response,
-	// which has null as its one result. Items is the number of the items.
+	// Streamed is set if the result was a stream. The items preceded the response, Items
+	// counts them, and the only result is null.
 	Streamed bool
 	Items    int64
 
-	// Intermediate and Summary are there if the request asked for them.
+	// Intermediate and Summary are set only if requested.
 	Intermediate []Level
 	Summary      *Summary
 
-	// LeftOut has the optional commands that failed, in the order in which they did.
+	// LeftOut lists the failed optional commands in order of failure.
 	LeftOut []LeftOut
 }
 
@@ -27,18 +27,17 @@ type Result struct {
 	Value codec.Value
 }
 
-// Level has the results of the commands of one level. The level of a command is the
-// length of the longest path to it from a command without inputs. Commands start when
+// Level holds the results of all commands at one depth of the call graph. A command's
+// depth is the longest path to it from a command without inputs. Commands start as soon as
 // their own inputs are ready, so levels overlap in time.
 type Level struct {
 	RequestID string  `json:"request_id"`
 	Index     int     `json:"level_index"`
 	Results   Results `json:"level_results"`
 
-	// AccumulatedResults are the results of this level and all earlier levels. They
-	// grow with the square of the request, so they are put together only while a
-	// response is written as JSON, up to its limit. A level that is to be written need not
-	// have them, and a level that came in a frame does not.
+	// AccumulatedResults holds the results of this and all earlier levels. They grow
+	// quadratically, so only JSON carries them. AppendResponse ignores this field and
+	// computes them while writing, subject to its size limit.
 	AccumulatedResults Results `json:"accumulated_results" cbor:"-"`
 
 	TotalLevels     int     `json:"total_levels"`
@@ -47,10 +46,10 @@ type Level struct {
 	ExecutionTimeMS float64 `json:"execution_time_ms"`
 }
 
-// Results has the results of commands by the names of the commands.
+// Results maps command names to their results.
 type Results = map[string]codec.Value
 
-// Summary tells how the execution of a request went.
+// Summary holds the execution statistics of a request.
 type Summary struct {
 	RequestID                string    `json:"request_id"`
 	TotalExecutionTimeMS     float64   `json:"total_execution_time_ms"`
@@ -58,13 +57,13 @@ type Summary struct {
 	LevelExecutionTimes      []float64 `json:"level_execution_times"` // ms
 	BottleneckLevelIndex     int       `json:"bottleneck_level_index"`
 	AverageLevelTimeMS       float64   `json:"average_level_time_ms"`
-	ParallelCommandsExecuted int       `json:"parallel_commands_executed"` // commands that ran while another command ran
+	ParallelCommandsExecuted int       `json:"parallel_commands_executed"` // commands that overlapped with another
 	CrossClusterHops         int       `json:"cross_cluster_hops"`
 }
 
-// AppendResponse appends r as a JSON message. If a result does not fit into JSON, or
-// the message has more than limit bytes (0: no limit), it returns an *Error, and a
-// slice of which only the memory is of use.
+// AppendResponse appends r as a JSON message. If a result cannot be converted to JSON or
+// the message exceeds limit bytes (0 means unlimited), it returns an *Error and a slice
+// that is only good for reuse as a buffer.
 func AppendResponse(dst []byte, r *Response, limit int64) ([]byte, error) {
 	b := bounded{buf: dst, start: len(dst), limit: limit}
 	b.text(`{"role":"rpc-response","u":`)

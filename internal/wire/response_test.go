@@ -102,8 +102,7 @@ func TestResponseRoundTrip(t *testing.T) {
 	})
 }
 
-// TestResponseLimit: a response fails if, and only if, it would be larger than
-// the limit, wherever in it the limit falls.
+// A response fails if and only if it would exceed the limit, wherever the limit falls.
 func TestResponseLimit(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		r := responses.Draw(t, "response")
@@ -129,8 +128,7 @@ func TestResponseLimit(t *testing.T) {
 	})
 }
 
-// TestAccumulatedBounded: 10,000 levels of a kilobyte accumulate to 50 GB; only
-// so much of it is ever written as the limit allows.
+// 10,000 levels of 1 KB accumulate to 50 GB, so encoding must stop at the limit.
 func TestAccumulatedBounded(t *testing.T) {
 	const limit = 1 << 20
 	r := &wire.Response{U: "1"}
@@ -187,8 +185,8 @@ func TestUnencodableResult(t *testing.T) {
 	}
 }
 
-// TestErrorDetails: numbers keep their kinds on the way, and what can't be sent
-// costs neither the error nor the other details.
+// Numbers keep their types, and an unencodable detail loses neither the error nor the
+// other details.
 func TestErrorDetails(t *testing.T) {
 	huge, _ := new(big.Int).SetString("123456789012345678901234567890", 10)
 	sent := &wire.Error{Code: 2001, Message: "line\n\"quoted\" \xff", Details: map[string]any{

@@ -5,20 +5,19 @@ import (
 	"fmt"
 )
 
-// State is the state that other nodes take a node to be in. If two stamps have the
-// same incarnation and version, the larger state is the later one: a node that was
-// taken for dead can only come back with a larger version.
+// State is a node's membership state as seen by its peers. For equal incarnation and
+// version the higher state wins, so a node declared dead can only return with a higher
+// version.
 type State uint8
 
-// The states. Only the node itself says that it is alive or that it has left.
+// Membership states. Only the node itself announces Alive or Left.
 const (
 	Alive State = 0
 	Dead  State = 1
 	Left  State = 2
 )
 
-// String returns "alive", "dead" or "left", or "state" and the number of an unknown
-// state.
+// String returns "alive", "dead" or "left", or "state N" for an unknown state.
 func (s State) String() string {
 	names := [...]string{"alive", "dead", "left"}
 	if int(s) >= len(names) {
@@ -27,20 +26,19 @@ func (s State) String() string {
 	return names[s]
 }
 
-// Bounds of the numbers of a stamp and of the versions of bodies. The types have room
-// above them, so a node that sees the largest number can still count on.
+// Upper limits for stamps and metadata versions. They leave headroom so that incrementing
+// the largest valid value cannot overflow.
 const (
 	MaxIncarnation = 1 << 52
 	MaxVersion     = 1 << 48
 	MaxBody        = 1 << 52
 )
 
-// Stamp says how recent the knowledge of a node is. If two stamps differ, the larger
-// one is the later one, and what came with it is valid. The zero value means that
-// nothing is known; it is smaller than every stamp that is sent.
+// Stamp is a logical timestamp for information about a node; the higher stamp wins. The
+// zero value means unknown and precedes every stamp on the wire.
 type Stamp struct {
-	Incarnation int64  // a life of the node, from 1 to MaxIncarnation: milliseconds of Unix time at its start, or more
-	Version     uint64 // counts the records that the node made of itself in this life, from 1 to MaxVersion
+	Incarnation int64  // identifies a run of the node: at least its start time in Unix ms, in [1, MaxIncarnation]
+	Version     uint64 // counts the records published in this incarnation, in [1, MaxVersion]
 	State       State
 }
 
@@ -55,10 +53,10 @@ func (s Stamp) Compare(o Stamp) int {
 	return cmp.Compare(s.State, o.State)
 }
 
-// IsZero reports whether nothing is known of the node.
+// IsZero reports whether nothing is known about the node.
 func (s Stamp) IsZero() bool { return s == Stamp{} }
 
-// Live reports whether the node is taken to be alive. It is false for the zero value.
+// Live reports whether the node is considered alive. It is false for the zero value.
 func (s Stamp) Live() bool { return !s.IsZero() && s.State == Alive }
 
 // String returns the stamp for logs, as in "1790000000000.3 alive".

@@ -12,7 +12,7 @@ import (
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
-// written holds messages that only nodes send against the vectors of a file.
+// checkEncoding compares messages that only nodes send with the vectors in file.
 func written[T any](t *testing.T, file, role string, write func([]byte, T) ([]byte, string, error)) {
 	eachVector(t, file, func(t *testing.T, v vector, released bool) {
 		got, u, err := write([]byte("kept"), load[T](t, v.Decoded))
@@ -51,8 +51,7 @@ func TestAppendEventVectors(t *testing.T) {
 	})
 }
 
-// TestAppendItemLimit: an item is refused if, and only if, its message would be
-// larger than the limit.
+// An item is rejected if and only if its message would exceed the limit.
 func TestAppendItemLimit(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		u, name, item := names.Draw(t, "u"), names.Draw(t, "name"), values.Draw(t, "item")
@@ -75,8 +74,7 @@ func TestAppendItemLimit(t *testing.T) {
 	})
 }
 
-// TestAppendItemCodecs: an item of another codec is sent as JSON, and where that
-// has no form for it the error names the command.
+// An item in another codec is converted to JSON. If that fails, the error names the command.
 func TestAppendItemCodecs(t *testing.T) {
 	got, err := wire.AppendItem(nil, "1", "c", 0, codec.Raw(codec.CBOR{}, []byte{0x82, 0x01, 0xf9, 0x3c, 0x00}), 0)
 	if want := `{"role":"rpc-item","u":"1","name":"c","n":0,"item":[1,1.0]}`; err != nil || string(got) != want {
@@ -94,7 +92,7 @@ func TestAppendItemCodecs(t *testing.T) {
 	}
 }
 
-// TestAppendEventNumbers: a time that is none is not sent.
+// Non-finite times are rejected.
 func TestAppendEventNumbers(t *testing.T) {
 	for _, n := range []float64{math.NaN(), math.Inf(1), math.Inf(-1)} {
 		for _, event := range []*wire.Event{{Name: "c", AtMS: n}, {Name: "c", What: wire.EventFailed, DurationMS: n}} {

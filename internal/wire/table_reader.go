@@ -2,14 +2,14 @@ package wire
 
 import "unicode/utf8"
 
-// tableReader reads a catalog, or a change of a catalog, that a tableWriter wrote.
+// tableReader decodes a catalog or delta encoded by tableWriter.
 type tableReader struct {
 	textReader
-	strings []string // the first is empty
+	strings []string // index 0 is the empty string
 	sets    [][]string
 }
 
-// tables reads the version and the tables, which stand in front.
+// tables reads the leading version and tables.
 func (d *tableReader) tables() {
 	if version := d.u8("version"); version != textVersion {
 		d.fail("version", "is %d, and %d is what is known here", version, textVersion)
@@ -55,7 +55,7 @@ func (d *tableReader) members() []string {
 	return list
 }
 
-// str reads the number of a string.
+// str reads an index into the string table and resolves it.
 func (d *tableReader) str(field string) string {
 	n := d.uv(field)
 	if n < uint64(len(d.strings)) {
@@ -65,7 +65,7 @@ func (d *tableReader) str(field string) string {
 	return ""
 }
 
-// set reads the number of a set.
+// set reads an index into the set table and resolves it.
 func (d *tableReader) set(field string) []string {
 	n := d.uv(field)
 	if n < uint64(len(d.sets)) {
@@ -75,8 +75,7 @@ func (d *tableReader) set(field string) []string {
 	return nil
 }
 
-// end reads the tlvs, of which this version knows none, and fails if bytes are left
-// behind them.
+// end reads the final TLVs, of which none are defined yet, and rejects trailing bytes.
 func (d *tableReader) end() error {
 	const least = 2
 	for range d.count("tlvs", least) {

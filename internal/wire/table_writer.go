@@ -5,21 +5,20 @@ import (
 	"slices"
 )
 
-// tableWriter writes a catalog, or a change of a catalog. Its strings and its sets of
-// locs stand once in tables in front, and the rest refers to them by number. 0 is the
-// empty string and the empty set, which are in no table. The zero value is ready to
-// use.
+// tableWriter encodes a catalog or delta. Strings and loc sets are interned in leading
+// tables and referenced by index. Index 0 is the implicit empty string or set. The zero
+// value is ready to use.
 type tableWriter struct {
-	strings map[string]int // numbers, from 1
-	sets    map[string]int // numbers, from 1; a key is the encoding of a set
+	strings map[string]int // one-based indexes
+	sets    map[string]int // one-based indexes, keyed by encoded set
 
 	stringTable, setTable, rest []byte
 }
 
-// str writes the number of s.
+// str interns s and writes its index.
 func (t *tableWriter) str(s string) { t.uv(t.number(s)) }
 
-// set writes the number of a list of strings, in their order.
+// set interns list, preserving its order, and writes its index.
 func (t *tableWriter) set(list []string) {
 	if len(list) == 0 {
 		t.uv(0)
@@ -45,7 +44,7 @@ func (t *tableWriter) set(list []string) {
 
 func (t *tableWriter) uv(n int) { t.rest = binary.AppendUvarint(t.rest, uint64(n)) }
 
-// number returns the number of s. If s has none, it puts s into the table.
+// intern returns the index of s, adding it to the table if necessary.
 func (t *tableWriter) number(s string) int {
 	if s == "" {
 		return 0
@@ -63,7 +62,7 @@ func (t *tableWriter) number(s string) int {
 	return len(t.strings)
 }
 
-// appendTo appends the version, the tables, the rest, and an empty list of tlvs.
+// appendTo appends the version, the tables, the body and an empty TLV list.
 func (t *tableWriter) appendTo(dst []byte) []byte {
 	dst = slices.Grow(dst, 16+len(t.stringTable)+len(t.setTable)+len(t.rest))
 	dst = binary.AppendUvarint(append(dst, textVersion), uint64(len(t.strings)))

@@ -5,8 +5,7 @@ import (
 	"fmt"
 )
 
-// The names that errors have for the two things that a tableWriter writes, and the
-// version of their encoding.
+// The names of catalogs and deltas in error messages, and the version of their encoding.
 const (
 	catalogText = "catalog"
 	deltaText   = "change of a catalog"
@@ -14,17 +13,16 @@ const (
 	textVersion = 1
 )
 
-// Options of offers and of changes.
+// Option bits of offers and deltas.
 const (
 	offerIdempotent = 1
 	deltaResources  = 1
 )
 
-// textReader does for a string what frameReader does for a frame. The strings that it
-// reads share the memory of that string. It keeps the first failure in err, and reads
-// nothing from then on.
+// stringReader is like frameReader for string input. The strings that it returns alias the
+// input, and errors are sticky.
 type textReader struct {
-	what string // what rest is, for errors: catalogText or deltaText
+	what string // catalogLabel or deltaLabel, for errors
 	rest string
 	err  *Error
 }
@@ -40,7 +38,7 @@ func (d *textReader) refuse(format string, args ...any) {
 	d.rest = ""
 }
 
-// inText adds to an error whether it was found in a catalog or in a change.
+// catalogError prefixes err with the label of the malformed catalog or delta.
 func inText(what string, err *Error) *Error {
 	in := *err
 	in.Message = fmt.Sprintf("malformed %s: %s", what, err.Message)
@@ -66,7 +64,7 @@ func (d *textReader) uv(field string) uint64 {
 	return d.longUV(field)
 }
 
-// longUV reads a number of several bytes, or fails.
+// uvarintSlow handles multi-byte and malformed uvarints.
 func (d *textReader) longUV(field string) uint64 {
 	var few [binary.MaxVarintLen64]byte
 	n, size := binary.Uvarint(few[:copy(few[:], d.rest)])
@@ -82,7 +80,7 @@ func (d *textReader) longUV(field string) uint64 {
 	return 0
 }
 
-// bytes reads a length and that many bytes.
+// bytes reads a length-prefixed string.
 func (d *textReader) bytes(field string) string {
 	n := d.uv(field)
 	if n > uint64(len(d.rest)) {
@@ -94,9 +92,8 @@ func (d *textReader) bytes(field string) string {
 	return s
 }
 
-// count reads how many entries a list has. An entry takes no fewer than least bytes. If
-// fewer bytes are there, count fails, so that nothing is allocated for entries that
-// can't be there.
+// count reads the length of a list whose entries take at least minSize bytes each. It
+// fails if the remaining input is too short, so a bogus length causes no allocation.
 func (d *textReader) count(field string, least int) int {
 	n := d.uv(field)
 	if n > uint64(len(d.rest)/least) {

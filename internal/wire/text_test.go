@@ -10,11 +10,11 @@ import (
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
-// TestMessagesAreUTF8: what is not would be passed on within arguments, and end the
-// connection of whoever gets it. The quick ways of reading refuse it too.
+// Invalid UTF-8 would be relayed in arguments and close the receiver's connection. Both
+// the fast and the slow path reject it.
 func TestMessagesAreUTF8(t *testing.T) {
 	for name, row := range map[string]struct {
-		message string // % is what is no UTF-8
+		message string // % marks the invalid UTF-8
 		decode  func([]byte) error
 	}{
 		"request, an argument": {`{"role":"rpc","u":"1","cmds":[{"name":"a","fun":"f","args":["%"]}]}`, decodeRequest},
@@ -50,8 +50,7 @@ func TestMessagesAreUTF8(t *testing.T) {
 
 func decodeRequest(data []byte) error { _, err := wire.DecodeRequest(data); return err }
 
-// TestValuesPoseAsNothing: a value that says that it is JSON, and is not, goes into
-// no message, of which it could be more than a part.
+// A malformed JSON value is never embedded in a message, where it could inject fields.
 func TestValuesPoseAsNothing(t *testing.T) {
 	for name, text := range map[string]string{
 		"what closes the object": `1},"error":{"code":1,"message":"m"`,
@@ -91,5 +90,5 @@ func TestValuesPoseAsNothing(t *testing.T) {
 	}
 }
 
-// validText reports whether a message is JSON that every websocket takes as text.
+// validText reports whether a message is valid JSON and valid WebSocket text.
 func validText(message []byte) bool { return json.Valid(message) && utf8.Valid(message) }

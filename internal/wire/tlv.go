@@ -9,11 +9,10 @@ import (
 	"github.com/mpreg/mpreg/codec"
 )
 
-// A tlv is an optional part of a frame: a tag, a length and a content. A reader skips
-// a tlv with an odd tag that it does not know, and refuses a frame with an even tag
-// that it does not know.
+// Optional frame fields are encoded as TLVs (tag, length, value). A receiver skips unknown
+// odd tags and rejects frames with unknown even tags.
 
-// Tags of the optional parts of a request.
+// TLV tags of requests.
 const (
 	tagTraceparent = 1
 	tagNode        = 2
@@ -32,7 +31,7 @@ const (
 	tagAgain       = 17
 )
 
-// Tags of the optional parts of a result.
+// TLV tags of results.
 const (
 	tagLevels  = 1
 	tagSummary = 3
@@ -40,12 +39,12 @@ const (
 	tagLeftOut = 7
 )
 
-// requestTLVs writes the optional parts of a request. The error is an *Error.
+// requestTLVs writes the optional fields of a request.
 func (f *Frame) requestTLVs(id uint64, r *Request) error {
 	u := r.U
 	switch {
 	case u != "" && isDecimal(u, id):
-		u = "" // a reader takes the digits of the id for a missing u
+		u = "" // the receiver defaults to the frame ID
 	case u == "" && r.ID != 0 && r.ID != id:
 		var digits [20]byte
 		u = string(strconv.AppendUint(digits[:0], r.ID, 10))
@@ -80,7 +79,7 @@ func (f *Frame) requestTLVs(id uint64, r *Request) error {
 	return f.wishTLVs(r)
 }
 
-// one counts a part if it is there.
+// btoi returns 1 if b is true and 0 otherwise.
 func one(there bool) int {
 	if there {
 		return 1
@@ -88,13 +87,14 @@ func one(there bool) int {
 	return 0
 }
 
-// wishes returns how many tlvs wishTLVs writes: none for nearly all requests.
+// execOptionCount returns the number of TLVs that execOptionTLVs writes, usually 0.
 func (r *Request) wishes() int {
 	return len(r.Splices) + one(r.Stream) + one(r.Events) + one(r.WaitForRoute) + one(r.Hedge) +
 		one(r.Keep > 0) + one(r.Again) + one(r.manner() != nil)
 }
 
-// manner returns the manner of a request that is a CALL. A REQUEST has those of its commands behind them.
+// callOptions returns the command options of a CALL, or nil. A REQUEST encodes options
+// after each command instead.
 func (r *Request) manner() *Manner {
 	if len(r.Commands) != 1 || r.Commands[0].Manner == nil || !r.IsCall() {
 		return nil
@@ -102,7 +102,7 @@ func (r *Request) manner() *Manner {
 	return r.Commands[0].Manner
 }
 
-// wishTLVs writes the options that say how a request is run and answered.
+// execOptionTLVs writes the options that control how r is executed and its result delivered.
 func (f *Frame) wishTLVs(r *Request) error {
 	if r.Stream {
 		f.numbersTLV(tagStream, bound(int64(r.Window), MaxWindow), bound(r.WindowBytes, MaxWindowBytes))
@@ -136,10 +136,10 @@ func (f *Frame) wishTLVs(r *Request) error {
 	return nil
 }
 
-// bound returns n, or 0 if n is negative, or most if n is above most.
+// clamp restricts n to [0, limit].
 func bound(n, most int64) uint64 { return uint64(min(max(n, 0), most)) }
 
-// numbersTLV writes a tlv with at most two numbers.
+// numbersTLV writes a TLV of at most two uvarints.
 func (f *Frame) numbersTLV(tag uint64, numbers ...uint64) {
 	var content [2 * binary.MaxVarintLen64]byte
 	data := content[:0]
@@ -151,7 +151,7 @@ func (f *Frame) numbersTLV(tag uint64, numbers ...uint64) {
 	f.buf = append(f.buf, data...)
 }
 
-// textTLV writes a tlv with s, unless s is empty.
+// stringTLV writes s as a TLV unless it is empty.
 func (f *Frame) textTLV(tag byte, s string) {
 	if s != "" {
 		f.buf = append(f.buf, tag)
@@ -161,7 +161,7 @@ func (f *Frame) textTLV(tag byte, s string) {
 
 func (f *Frame) headerTLVs(headers map[string]string) {
 	if len(headers) == 0 {
-		return // to sort no keys takes time too
+		return // even sorting zero keys has a cost
 	}
 	var few [8]string
 	for _, key := range appendSortedKeys(few[:0], headers) {
@@ -174,7 +174,7 @@ func (f *Frame) headerTLVs(headers map[string]string) {
 	}
 }
 
-// tagNames are the names that the parts of a request have in JSON messages.
+// tagNames maps request tags to the field names used in JSON and in errors.
 var tagNames = [...]string{
 	tagTraceparent: "traceparent", tagNode: "node", tagHeader: "headers", tagCluster: "cluster_id",
 	tagCaller: "caller", tagAccept: "accept", tagU: "u", tagStream: "stream", tagEvents: "events",
@@ -182,9 +182,9 @@ var tagNames = [...]string{
 	tagManner: "manner", tagAgain: "again",
 }
 
-// requestTLVs reads the optional parts of a request.
+// requestTLVs reads the optional fields of a request.
 func (d *frameReader) requestTLVs(r *Request) {
-	var seen uint64 // a bit for each tag
+	var seen uint64 // bitmask of tags
 	for left := d.count("tlvs", 2); left > 0; left-- {
 		if left -= d.headers(r, left); left == 0 {
 			return
@@ -193,7 +193,7 @@ func (d *frameReader) requestTLVs(r *Request) {
 		switch {
 		case d.err != nil:
 			return
-		case tag == tagHeader: // its tag is written in two bytes, which no sender does
+		case tag == tagHeader: // reached only for a non-minimal encoding of the tag
 			d.header(r, data, true)
 		case tag == tagSplice:
 			d.splice(r, data)
@@ -235,7 +235,7 @@ func (d *frameReader) requestTLV(r *Request, tag uint64, data []byte) {
 	}
 }
 
-// accept reads the name of the codec in which results are wanted.
+// accept reads the name of the codec requested for results.
 func (d *frameReader) accept(field string, data []byte) string {
 	text := d.same(&d.before.accept, field, data)
 	if text != "" && !isCodecName(text) {
@@ -244,15 +244,15 @@ func (d *frameReader) accept(field string, data []byte) string {
 	return text
 }
 
-// anonymous is the encoded identity of a caller without one, which most requests between nodes carry.
+// anonymousCBOR is the encoded anonymous caller, which most requests between nodes carry.
 var anonymous = []byte("\xa1\x64name\x60")
 
-// noIdentity is such a caller. It must not be modified.
+// anonymousCaller is shared between requests and must not be modified.
 var noIdentity = new(Caller)
 
 func (c *Caller) anonymous() bool { return c != nil && c.Name == "" && len(c.Claims) == 0 }
 
-// caller reads the identity of a request's caller, which must not be modified.
+// caller reads the caller's identity. The result must not be modified.
 func (d *frameReader) caller(field string, data []byte) *Caller {
 	if bytes.Equal(data, anonymous) {
 		return noIdentity
@@ -265,7 +265,7 @@ func (d *frameReader) caller(field string, data []byte) *Caller {
 	return c
 }
 
-// wish reads a tlv that Frame.wishTLVs wrote.
+// execOption reads one TLV written by Frame.execOptionTLVs.
 func (d *frameReader) wish(r *Request, tag uint64, field string) {
 	switch tag {
 	case tagStream:
@@ -293,14 +293,14 @@ func (d *frameReader) wish(r *Request, tag uint64, field string) {
 	}
 }
 
-// unknownTag refuses an unknown tag if it is even. An odd tag may be skipped.
+// unknownTag rejects even tags and ignores odd ones.
 func (d *frameReader) unknownTag(tag uint64) {
 	if tag%2 == 0 {
 		d.fail("tlvs", "has tag %d, which is not known here and must not be skipped", tag)
 	}
 }
 
-// isDecimal reports whether s is id in decimal digits.
+// isDecimal reports whether s is the decimal representation of id.
 func isDecimal(s string, id uint64) bool {
 	var digits [20]byte
 	return s == string(strconv.AppendUint(digits[:0], id, 10))

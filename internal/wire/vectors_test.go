@@ -23,7 +23,7 @@ type vector struct {
 	Name    string          `json:"name"`
 	Message text            `json:"message"`
 	Decoded json.RawMessage `json:"decoded"` // values are strings of their JSON text
-	Written text            `json:"written"` // what this implementation makes of the decoded form
+	Written text            `json:"written"` // expected re-encoding
 	Error   *expectedError  `json:"error"`
 
 	Role string `json:"role"` // in head.json, like U
@@ -36,8 +36,8 @@ type expectedError struct {
 	Details map[string]any `json:"details"` // all of them, if there are any
 }
 
-// text is a message: as it stands in the file, or, where that could not be (it
-// is malformed, or needs its white space) as a string.
+// text is a message, embedded as JSON or, if it is malformed or its whitespace matters, as
+// a string.
 type text string
 
 func (m *text) UnmarshalJSON(data []byte) error {
@@ -50,7 +50,7 @@ func (m *text) UnmarshalJSON(data []byte) error {
 
 func (v vector) name() string { return v.Name }
 
-// vectors reads a file of testdata, whose entries have no field that V has not.
+// vectors loads a testdata file and rejects fields that V does not have.
 func vectors[V any](tb testing.TB, file string) []V {
 	tb.Helper()
 	data, err := os.ReadFile(filepath.Join("testdata", file))
@@ -66,7 +66,7 @@ func vectors[V any](tb testing.TB, file string) []V {
 	return list
 }
 
-// equal compares values by codec and bytes, and takes nil for empty.
+// equal compares values by codec and bytes, and treats nil as empty.
 var equal = cmp.Options{
 	cmpopts.EquateEmpty(),
 	cmp.Transformer("value", func(v codec.Value) string {
@@ -87,8 +87,7 @@ func raws(texts map[string]string) map[string]codec.Value {
 	return values
 }
 
-// run decodes the messages of a file and compares with the form that want makes
-// of "decoded".
+// run decodes each message in file and compares it with want(decoded).
 func run[T any](t *testing.T, file string, decode func([]byte) (T, error),
 	want func(*testing.T, []byte) T, written func(T) ([]byte, error),
 ) {
@@ -154,7 +153,7 @@ func checkError(t *testing.T, want *expectedError, err error, released bool) {
 	}
 }
 
-// checkWords fails if an error speaks of Go to somebody who may not know Go.
+// checkNoGoTerms fails if an error message leaks Go terminology.
 func checkWords(tb testing.TB, e *wire.Error) {
 	tb.Helper()
 	for _, word := range []string{"wire.", "codec.", "json:", "Go ", "struct", "map[", "[]string", ".go", "Unmarshal", "goroutine"} {
@@ -164,7 +163,7 @@ func checkWords(tb testing.TB, e *wire.Error) {
 	}
 }
 
-// load reads a decoded form, which must have no field that is not looked at.
+// load decodes a vector's expected value and rejects unknown fields.
 func load[T any](t *testing.T, data []byte) T {
 	t.Helper()
 	var form T

@@ -35,8 +35,7 @@ func TestWorkerNoticeVectors(t *testing.T) {
 	}, want, nil)
 }
 
-// A program of the original mpreg names the functions that every program of it has. A
-// server of it also says where it takes calls.
+// Original mpreg programs advertise their built-in functions, and servers also their URL.
 func TestWorkerNoticeOfOriginal(t *testing.T) {
 	for server, want := range map[string]*wire.WorkerNotice{
 		`"what":"HELLO","funs":["echo","f","echos","list_peers"],"locs":["a"]`: {What: "HELLO", Offers: []wire.WorkerOffer{{Function: "f", Locs: []string{"a"}}}},
@@ -59,7 +58,7 @@ func TestWorkerNoticeOfOriginal(t *testing.T) {
 	}
 }
 
-// A notice is refused by its size, and not only by what a reader has made of it.
+// Limits apply to a notice's encoded size as well as to its decoded fields.
 func TestWorkerNoticeBounds(t *testing.T) {
 	hello := func(field, entries string) []byte {
 		return []byte(`{"role":"server","u":"h1","server":{"what":"HELLO","` + field + `":[` + entries + `]}}`)
@@ -181,7 +180,7 @@ func TestWorkerCallTransmutes(t *testing.T) {
 	}
 }
 
-// A call has at most as many bytes as its worker takes, wherever they are in it.
+// The worker's size limit covers every part of a call.
 func TestWorkerCallBound(t *testing.T) {
 	text := raw(`"` + strings.Repeat("x", 100) + `"`)
 	for name, c := range map[string]*wire.WorkerCall{
@@ -211,7 +210,7 @@ func TestWorkerCallBound(t *testing.T) {
 	}
 }
 
-// Whatever is in a call, its message says just that.
+// Any call round-trips through its message.
 func TestWorkerCallReadsBack(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		c := commands.Draw(t, "command")
@@ -278,8 +277,7 @@ func FuzzDecodeWorkerNotice(f *testing.F) {
 	})
 }
 
-// FuzzDecodeWorkerAnswer: the quick reader and the general one read the same. A message
-// with an unknown member goes to the general reader.
+// The fast path must agree with the slow path, which an unknown field forces.
 func FuzzDecodeWorkerAnswer(f *testing.F) {
 	seed(f, "worker_answer.json")
 	f.Fuzz(func(t *testing.T, data []byte) {
