@@ -24,7 +24,7 @@ func AppendRequest(dst []byte, r *Request) ([]byte, error) {
 		if r.Refs != Explicit {
 			return nil, Errorf(InvalidRequest, "a command has a manner in which it is run, which a request in names mode can't have in JSON")
 		}
-		dst = appendString(append(dst, `,"refs":`...), Strict)
+		dst = appendString(append(dst, `,"refs":`...), refsStrict)
 	} else if r.Refs != "" {
 		dst = appendString(append(dst, `,"refs":`...), r.Refs)
 	}

@@ -79,7 +79,7 @@ func (b *bounds) id(field, s string) {
 	if s == "" {
 		b.fail(field, "is empty")
 	}
-	b.text(field, s, MaxNodeID)
+	b.text(field, s, maxNodeID)
 }
 
 // number checks that n is in [1, limit].

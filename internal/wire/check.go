@@ -80,7 +80,7 @@ func (r *Request) check() error {
 func (r *Request) ordinary() bool {
 	if r.U == "" && r.ID == 0 || len(r.U) > ordinarySize || len(r.Commands) == 0 || len(r.Commands) > MaxCommands ||
 		r.Refs != "" && r.Refs != Explicit || r.TimeoutMS < 0 || !ordinaryNames(r.Return) ||
-		r.Window < 0 || r.Window > MaxWindow || r.HedgeMS < 0 || max(len(r.Traceparent), len(r.ClusterID), len(r.Node), len(r.OnBehalfOf)) > ordinarySize || len(r.Headers) > MaxHeaders {
+		r.Window < 0 || r.Window > maxWindow || r.HedgeMS < 0 || max(len(r.Traceparent), len(r.ClusterID), len(r.Node), len(r.OnBehalfOf)) > ordinarySize || len(r.Headers) > MaxHeaders {
 		return false
 	}
 	for key, value := range r.Headers {

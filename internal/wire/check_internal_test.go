@@ -67,7 +67,7 @@ func TestOrdinaryMeansSmall(t *testing.T) {
 		"refs":        func(r *Request) { r.Refs = "x" },
 		"timeout":     func(r *Request) { r.TimeoutMS = -1 },
 		"window":      func(r *Request) { r.Window = -1 },
-		"wide window": func(r *Request) { r.Window = MaxWindow + 1 },
+		"wide window": func(r *Request) { r.Window = maxWindow + 1 },
 		"hedge":       func(r *Request) { r.HedgeMS = -1 },
 		"return":      func(r *Request) { r.Return[0] = "" },
 		"traceparent": func(r *Request) { r.Traceparent = long },

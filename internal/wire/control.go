@@ -65,10 +65,7 @@ func DecodeGoaway(body []byte) (*Goaway, error) {
 }
 
 // maxOthers is the maximum number of URLs in an OTHERS frame.
-const (
-	maxOthers = 64
-	maxURL    = 2048
-)
+const maxOthers = 64
 
 // Others writes an OTHERS frame, which gives a client the URLs of other nodes. Clients
 // that do not support the frame ignore it.

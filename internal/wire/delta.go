@@ -99,41 +99,6 @@ func Merge(changes []*Delta) *Delta {
 	return d
 }
 
-// Diff returns the change that turns c into next, except for the order of the offers.
-// The result shares the memory of c and next. Diff is safe for concurrent use.
-func (c *Catalog) Diff(next *Catalog) *Delta {
-	d := new(Delta)
-	if !slices.Equal(c.Resources, next.Resources) {
-		d.Resources, d.SetsResources = next.Resources, true
-	}
-	var scratch []byte
-	before := make(map[string]int, len(c.Functions)) // indexes in c.Functions
-	for i := range c.Functions {
-		scratch = appendKey(scratch[:0], c.Functions[i].Name, c.Functions[i].Locs)
-		before[string(scratch)] = i
-	}
-	for _, o := range next.Functions {
-		scratch = appendKey(scratch[:0], o.Name, o.Locs)
-		i, there := before[string(scratch)]
-		if !there || !c.Functions[i].equal(&o) {
-			d.Added = append(d.Added, o)
-		}
-		delete(before, string(scratch))
-	}
-	for i, o := range c.Functions {
-		scratch = appendKey(scratch[:0], o.Name, o.Locs)
-		if last, there := before[string(scratch)]; there && last == i {
-			d.Removed = append(d.Removed, OfferKey{o.Name, o.Locs})
-		}
-	}
-	return d
-}
-
-// equal compares offers of the same key.
-func (o *Offer) equal(other *Offer) bool {
-	return o.Signature == other.Signature && o.Doc == other.Doc && o.Idempotent == other.Idempotent
-}
-
 // appendKey appends an unambiguous encoding of an offer's key.
 func appendKey(dst []byte, name string, locs []string) []byte {
 	dst = append(binary.AppendUvarint(dst, uint64(len(name))), name...)

@@ -34,8 +34,8 @@ func (d *frameReader) lease(field string) codec.Value {
 // node reads a node ID.
 func (d *frameReader) node(field string) string {
 	id := d.name(field)
-	if len(id) > MaxNodeID {
-		d.refuse(limitError(field+"_bytes", MaxNodeID, "field %q names a node with more than %d bytes", d.path(field), MaxNodeID))
+	if len(id) > maxNodeID {
+		d.refuse(limitError(field+"_bytes", maxNodeID, "field %q names a node with more than %d bytes", d.path(field), maxNodeID))
 	}
 	return id
 }

@@ -56,8 +56,8 @@ func (f *Frame) splice(s *Splice) error {
 // splice reads a splice. Its target argument comes later in the frame.
 func (d *frameReader) splice(r *Request, data []byte) {
 	const field = "splices"
-	if len(r.Splices) >= MaxSplices {
-		d.refuse(limitError("splices_entries", MaxSplices, "field %q has more than %d entries", field, MaxSplices))
+	if len(r.Splices) >= maxSplices {
+		d.refuse(limitError("splices_entries", maxSplices, "field %q has more than %d entries", field, maxSplices))
 		return
 	}
 	var s Splice

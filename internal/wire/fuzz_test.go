@@ -60,6 +60,13 @@ func FuzzDecodeRequest(f *testing.F) {
 }
 
 func FuzzDecodeResponse(f *testing.F) {
+	for _, message := range []string{
+		`{"role":"rpc-response","u":"1","r":{"a":[1.0],"b":{}},"error":null}`,
+		`{"role":"rpc-response","u":"1","r":{"a":1,"\u0061":2},"error":null}`,
+		`{"role":"rpc-response","u":"1","r":null,"error":{"code":1001,"message":"m"}}`, ` {"u" : "1" , "r" : { } } `,
+	} {
+		f.Add([]byte(message))
+	}
 	seed(f, "response.json")
 	f.Fuzz(func(t *testing.T, data []byte) {
 		r, err := wire.DecodeResponse(data)

@@ -3,22 +3,22 @@ package wire
 // Gossip limits. A frame that exceeds them is malformed.
 const (
 	// maxNodeID is the maximum length of a node ID or name, in bytes.
-	MaxNodeID = 256
+	maxNodeID = 256
 
 	// maxURLs limits the number of URLs per node, and maxURL the length of each in bytes.
-	MaxURLs = 64
-	MaxURL  = 2048
+	maxURLs = 64
+	maxURL  = 2048
 
 	// maxGossipList is the maximum length of each list in a Gossip.
-	MaxGossipList = 1 << 16
+	maxGossipList = 1 << 16
 
 	// maxDeltas limits the number of deltas per record, and maxDelta the size of each in
 	// bytes. Larger deltas are not sent; peers pull the metadata instead.
-	MaxDeltas = 64
-	MaxDelta  = 64 << 10
+	maxDeltas = 64
+	maxDelta  = 64 << 10
 
 	// maxParts limits Metadata.Parts: one catalog and its subsequent deltas.
-	MaxParts = 1 + MaxDeltas
+	maxParts = 1 + maxDeltas
 
 	// GossipBuckets is the number of hash buckets into which nodes partition their views
 	// of the cluster to compare them.

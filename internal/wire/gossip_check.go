@@ -49,14 +49,14 @@ func (g *Gossip) entries() int {
 
 // lists checks the lengths of the top-level lists of g.
 func (b *bounds) lists(g *Gossip) {
-	b.most("records", len(g.Records), MaxGossipList, "entries")
-	b.most("reports", len(g.Reports), MaxGossipList, "entries")
-	b.most("pulls", len(g.Pulls), MaxGossipList, "entries")
-	b.most("bodies", len(g.Bodies), MaxGossipList, "entries")
-	b.most("lacking", len(g.Lacking), MaxGossipList, "entries")
-	b.most("wanted", len(g.Wanted), MaxGossipList, "entries")
+	b.most("records", len(g.Records), maxGossipList, "entries")
+	b.most("reports", len(g.Reports), maxGossipList, "entries")
+	b.most("pulls", len(g.Pulls), maxGossipList, "entries")
+	b.most("bodies", len(g.Bodies), maxGossipList, "entries")
+	b.most("lacking", len(g.Lacking), maxGossipList, "entries")
+	b.most("wanted", len(g.Wanted), maxGossipList, "entries")
 	if g.Digest != nil {
-		b.most("digest", len(g.Digest.Entries), MaxGossipList, "entries")
+		b.most("digest", len(g.Digest.Entries), maxGossipList, "entries")
 	}
 	if n := len(g.Buckets); n != 0 && n != GossipBuckets {
 		b.fail("buckets", "has %d entries: it must have %d", n, GossipBuckets)
@@ -65,19 +65,19 @@ func (b *bounds) lists(g *Gossip) {
 
 func (b *bounds) record(r *Record) {
 	b.id("id", r.ID)
-	b.text("name", r.Name, MaxNodeID)
-	b.most("urls", len(r.URLs), MaxURLs, "entries")
+	b.text("name", r.Name, maxNodeID)
+	b.most("urls", len(r.URLs), maxURLs, "entries")
 	for i, url := range r.URLs {
 		if url == "" {
 			b.fail(fmt.Sprintf("urls[%d]", i), "is empty")
 		}
-		if b.text("urls", url, MaxURL); b.err != nil {
+		if b.text("urls", url, maxURL); b.err != nil {
 			return
 		}
 	}
 	b.stamp(r.Stamp)
 	b.number("body", r.Body, MaxBody)
-	b.most("deltas", len(r.Deltas), MaxDeltas, "entries")
+	b.most("deltas", len(r.Deltas), maxDeltas, "entries")
 	b.deltas("deltas", r.Deltas)
 }
 
@@ -103,14 +103,14 @@ func (b *bounds) body(body *Body) {
 		b.fail("parts", "is empty")
 		return
 	}
-	b.most("parts", len(body.Parts), MaxParts, "entries")
+	b.most("parts", len(body.Parts), maxParts, "entries")
 	b.deltas("parts", body.Parts[1:])
 }
 
 // deltas checks the sizes of encoded deltas. Only nodes that need a delta decode it.
 func (b *bounds) deltas(field string, list []string) {
 	for _, delta := range list {
-		b.most(field, len(delta), MaxDelta, "bytes")
+		b.most(field, len(delta), maxDelta, "bytes")
 	}
 }
 

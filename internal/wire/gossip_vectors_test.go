@@ -11,7 +11,45 @@ import (
 )
 
 func TestGossipVectors(t *testing.T) {
-	runFrames(t, "frame_gossip.json", readGossip, pointerTo, writeGossip)
+	runFrames(t, "frame_gossip.json", readGossip, loadGossip, writeGossip)
+}
+
+// loadGossip decodes a vector's expected value. It maps the protocol's field names to
+// the Go names where they differ.
+func loadGossip(t *testing.T, data []byte) *wire.Gossip {
+	type record struct {
+		wire.Record
+		Version uint64 `json:"body"`
+	}
+	type entry struct {
+		wire.DigestEntry
+		Version uint64 `json:"body"`
+	}
+	type gossip struct {
+		wire.Gossip
+		Records []record    `json:"records"`
+		Bodies  []wire.Body `json:"bodies"`
+		Lacking []string    `json:"lacking"`
+		Digest  *struct {
+			Buckets uint64  `json:"buckets"`
+			Entries []entry `json:"entries"`
+		} `json:"digest"`
+	}
+	in := load[gossip](t, data)
+	g := &in.Gossip
+	g.Bodies, g.Lacking = in.Bodies, in.Lacking
+	for _, r := range in.Records {
+		r.Body = r.Version
+		g.Records = append(g.Records, r.Record)
+	}
+	if in.Digest != nil {
+		g.Digest = &wire.Digest{Buckets: in.Digest.Buckets}
+		for _, e := range in.Digest.Entries {
+			e.Body = e.Version
+			g.Digest.Entries = append(g.Digest.Entries, e.DigestEntry)
+		}
+	}
+	return g
 }
 
 func readGossip(_ wire.FrameHead, body []byte) (*wire.Gossip, error) { return wire.DecodeGossip(body) }

@@ -24,12 +24,12 @@ const (
 
 	// maxWindow limits a stream's flow control window and each increment to it, in items.
 	// maxWindowBytes does so in bytes.
-	MaxWindow      = 1 << 30
-	MaxWindowBytes = 1 << 50
+	maxWindow      = 1 << 30
+	maxWindowBytes = 1 << 50
 
 	// maxSplices is the maximum number of splices per call. It equals the limit on
 	// references per request.
-	MaxSplices = 1 << 18
+	maxSplices = 1 << 18
 
 	// MaxHeaders is the maximum number of headers per request.
 	MaxHeaders = 64

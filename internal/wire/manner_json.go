@@ -14,7 +14,7 @@ import (
 // refsStrict is the JSON "refs" value that enables [CommandOptions]. It is like
 // [RefsExplicit], but unknown fields are rejected so that later versions can add fields
 // that must not be ignored.
-const Strict = "strict"
+const refsStrict = "strict"
 
 // commandOptionKeys are the JSON keys of CommandOptions.
 var mannerMembers = [][]byte{[]byte(`"prefer"`), []byte(`"key"`), []byte(`"at_each"`), []byte(`"optional"`)}
@@ -39,7 +39,7 @@ var knownMembers = sync.OnceValue(func() (known struct{ request, command []strin
 
 // readCommandOptions sets the options of r's commands from data, from which r was decoded.
 func (r *Request) readManners(data []byte) error {
-	strict := r.Refs == Strict
+	strict := r.Refs == refsStrict
 	if !strict && !slices.ContainsFunc(mannerMembers, func(name []byte) bool { return bytes.Contains(data, name) }) {
 		return nil
 	}

@@ -67,7 +67,7 @@ func quickRequest(data []byte, u string, room *CallRoom, before *CallTexts) (*Re
 		}
 		return -1
 	})
-	return r, ok && len(r.Commands) > 0 && r.Refs != Strict && utf8.Valid(data)
+	return r, ok && len(r.Commands) > 0 && r.Refs != refsStrict && utf8.Valid(data)
 }
 
 // commands reads the commands of r, using buf for the arguments of the first.
@@ -144,46 +144,4 @@ func (q *quickReader) step(i int) (step string, end int) {
 		return "", -1
 	}
 	return step, end
-}
-
-// quickResponse reads a response without reports. If it returns false, readResponse
-// has to read the response. The values of the result share the memory of data.
-func quickResponse(data []byte) (*Response, bool) {
-	r := new(Response)
-	q := quickReader{data: data}
-	var seen members
-	ok := q.message(func(key []byte, i int) int {
-		switch string(key) {
-		case `"role"`:
-			return seen.once(0, q.text(i, nil))
-		case `"u"`:
-			return seen.once(1, q.text(i, &r.U))
-		case `"r"`:
-			return seen.once(2, q.results(i, &r.Results))
-		case `"error"`:
-			return seen.once(3, q.null(i))
-		}
-		return -1
-	})
-	return r, ok && r.U != "" && r.Results != nil && utf8.Valid(data)
-}
-
-// results reads a few results. It compares all names to find one that is there
-// twice, so it refuses many results.
-func (q *quickReader) results(i int, into *[]Result) int {
-	const few = 16
-	*into = []Result{}
-	return q.object(i, func(key []byte, i int) int {
-		name := jsontext.Unquote(key)
-		for i := range *into {
-			if (*into)[i].Name == name {
-				return -1
-			}
-		}
-		v, end := q.value(i, 2)
-		if *into = append(*into, Result{name, v}); len(*into) > few {
-			return -1
-		}
-		return end
-	})
 }

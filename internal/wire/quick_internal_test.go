@@ -2,17 +2,15 @@ package wire
 
 import (
 	"bytes"
-	"cmp"
-	"slices"
 	"testing"
 
-	gocmp "github.com/google/go-cmp/cmp"
+	"github.com/google/go-cmp/cmp"
 
 	"github.com/mpreg/mpreg/codec"
 )
 
 // sameBytes compares values by their encoded bytes.
-var sameBytes = gocmp.Comparer(func(a, b codec.Value) bool { return bytes.Equal(a.Bytes(), b.Bytes()) })
+var sameBytes = cmp.Comparer(func(a, b codec.Value) bool { return bytes.Equal(a.Bytes(), b.Bytes()) })
 
 func quickSeeds(f *testing.F) {
 	for _, seed := range []string{
@@ -44,7 +42,7 @@ func FuzzQuickRequest(f *testing.F) {
 		if err != nil {
 			t.Fatalf("the quick way takes what the general one refuses: %v", err)
 		}
-		if diff := gocmp.Diff(general, quick, sameBytes); diff != "" {
+		if diff := cmp.Diff(general, quick, sameBytes); diff != "" {
 			t.Errorf("(-general +quick):\n%s", diff)
 		}
 		// A node already knows the ID and reuses an earlier call's buffer.
@@ -55,30 +53,9 @@ func FuzzQuickRequest(f *testing.F) {
 			}
 		}
 		if again := &room.request; general.ordinary() {
-			if diff := gocmp.Diff(general, again, sameBytes); diff != "" {
+			if diff := cmp.Diff(general, again, sameBytes); diff != "" {
 				t.Errorf("in memory that is used again (-general +quick):\n%s", diff)
 			}
-		}
-	})
-}
-
-// FuzzQuickResponse does so for responses, whose order the general way loses.
-func FuzzQuickResponse(f *testing.F) {
-	quickSeeds(f)
-	f.Fuzz(func(t *testing.T, data []byte) {
-		quick, ok := quickResponse(data)
-		if !ok {
-			return
-		}
-		general, err := readResponse(data)
-		if err != nil {
-			t.Fatalf("the quick way takes what the general one refuses: %v", err)
-		}
-		for _, r := range []*Response{general, quick} {
-			slices.SortFunc(r.Results, func(a, b Result) int { return cmp.Compare(a.Name, b.Name) })
-		}
-		if diff := gocmp.Diff(general, quick, sameBytes); diff != "" {
-			t.Errorf("(-general +quick):\n%s", diff)
 		}
 	})
 }
@@ -98,12 +75,5 @@ func TestQuick(t *testing.T) {
 	}
 	if _, ok := quickRequest(request, "1", new(CallRoom), new(CallTexts)); !ok {
 		t.Errorf("not read the quick way: %s", request)
-	}
-	response, err := AppendResponse(nil, &Response{U: "1", Results: []Result{{Name: "a"}}}, 0)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if _, ok := quickResponse(response); !ok {
-		t.Errorf("not read the quick way: %s", response)
 	}
 }

@@ -9,24 +9,6 @@ import (
 	"github.com/mpreg/mpreg/codec"
 )
 
-// DecodeFrameRequest reads and checks the body of a CALL, a REQUEST or a FETCH. The
-// values of the request share the memory of body, which must not change any more. A
-// request without a u gets the decimal digits of the id as its u. A CALL is in
-// explicit mode, so that its strings are not searched for names. The error is an
-// *Error.
-func DecodeFrameRequest(h FrameHead, body []byte, codecs Codecs) (*Request, error) {
-	block := new(struct {
-		CallRoom
-		CallTexts
-	})
-	r, err := block.Decode(h, body, codecs, &block.CallTexts)
-	if err != nil {
-		return nil, err
-	}
-	r.U, r.ID = r.Key(), 0
-	return r, nil
-}
-
 // RequestBuffer holds a decoded request with one command and a few arguments, to avoid
 // allocations. It may be reused once the request is no longer referenced.
 type CallRoom struct {

@@ -11,12 +11,12 @@ import (
 // Roles of JSON messages.
 const (
 	RoleRequest  = "rpc"
-	RoleResponse = "rpc-response"
+	roleResponse = "rpc-response"
 	RoleCancel   = "cancel"
 	RoleAuth     = "auth"
-	RoleItem     = "rpc-item"
+	roleItem     = "rpc-item"
 	RoleAck      = "ack"
-	RoleEvent    = "rpc-event"
+	roleEvent    = "rpc-event"
 )
 
 // RefsExplicit is the value of Request.Refs that selects explicit mode instead of names mode.
@@ -198,10 +198,10 @@ func readRequest(data []byte) (*Request, error) {
 		return nil, tooMany()
 	}
 	block := new(struct {
-		CallRoom
-		CallTexts
+		buf   CallRoom
+		cache CallTexts
 	})
-	if r, ok := quickRequest(data, "", &block.CallRoom, &block.CallTexts); ok {
+	if r, ok := quickRequest(data, "", &block.buf, &block.cache); ok {
 		return r, nil
 	}
 	return readAnyRequest(data)

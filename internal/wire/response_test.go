@@ -87,7 +87,7 @@ func TestResponseRoundTrip(t *testing.T) {
 			t.Fatalf("%v: %s", err, message)
 		}
 		message = message[4:]
-		if h := wire.Sniff(message); h.Role != wire.RoleResponse || h.U != r.U {
+		if h := wire.Sniff(message); h.Role != "rpc-response" || h.U != r.U {
 			t.Fatalf("sniffed %+v in %s", h, message)
 		}
 		got, err := wire.DecodeResponse(message)

@@ -34,7 +34,7 @@ func TestAppendItemVectors(t *testing.T) {
 		N    int64       `json:"n"`
 		Item formOfValue `json:"item"`
 	}
-	written(t, "item.json", wire.RoleItem, func(dst []byte, in item) ([]byte, string, error) {
+	written(t, "item.json", "rpc-item", func(dst []byte, in item) ([]byte, string, error) {
 		out, err := wire.AppendItem(dst, in.U, in.Name, in.N, in.Item.Value, 0)
 		return out, in.U, err
 	})
@@ -45,7 +45,7 @@ func TestAppendEventVectors(t *testing.T) {
 		U     string      `json:"u"`
 		Event *wire.Event `json:"event"`
 	}
-	written(t, "event.json", wire.RoleEvent, func(dst []byte, in event) ([]byte, string, error) {
+	written(t, "event.json", "rpc-event", func(dst []byte, in event) ([]byte, string, error) {
 		out, err := wire.AppendEvent(dst, in.U, in.Event)
 		return out, in.U, err
 	})

@@ -105,7 +105,7 @@ func (r *Request) manner() *Manner {
 // execOptionTLVs writes the options that control how r is executed and its result delivered.
 func (f *Frame) wishTLVs(r *Request) error {
 	if r.Stream {
-		f.numbersTLV(tagStream, bound(int64(r.Window), MaxWindow), bound(r.WindowBytes, MaxWindowBytes))
+		f.numbersTLV(tagStream, bound(int64(r.Window), maxWindow), bound(r.WindowBytes, maxWindowBytes))
 	}
 	if r.Events {
 		f.numbersTLV(tagEvents)
@@ -270,7 +270,7 @@ func (d *frameReader) wish(r *Request, tag uint64, field string) {
 	switch tag {
 	case tagStream:
 		r.Stream = true
-		r.Window, r.WindowBytes = int(d.most(field, MaxWindow)), int64(d.most(field, MaxWindowBytes))
+		r.Window, r.WindowBytes = int(d.most(field, maxWindow)), int64(d.most(field, maxWindowBytes))
 	case tagEvents:
 		r.Events = true
 	case tagWait:

@@ -1,0 +1,105 @@
+package wire
+
+import "slices"
+
+// Limits exported for tests.
+const (
+	MaxDelta       = maxDelta
+	MaxDeltas      = maxDeltas
+	MaxNodeID      = maxNodeID
+	MaxSplices     = maxSplices
+	MaxURL         = maxURL
+	MaxWindow      = maxWindow
+	MaxWindowBytes = maxWindowBytes
+)
+
+// DecodeFrameRequest decodes a request frame into a new buffer. U defaults to the frame
+// ID, so the result can be compared with the request that was encoded.
+func DecodeFrameRequest(h FrameHead, body []byte, codecs Codecs) (*Request, error) {
+	block := new(struct {
+		buf   CallRoom
+		cache CallTexts
+	})
+	r, err := block.buf.Decode(h, body, codecs, &block.cache)
+	if err != nil {
+		return nil, err
+	}
+	r.U, r.ID = r.Key(), 0
+	return r, nil
+}
+
+// jsonResponse is the JSON representation of a Response.
+type jsonResponse struct {
+	U            string   `json:"u"`
+	R            Results  `json:"r"`
+	Error        *Error   `json:"error"`
+	Items        *int64   `json:"items"`
+	Intermediate []Level  `json:"intermediate_results"`
+	Summary      *Summary `json:"execution_summary"`
+
+	LeftOut []LeftOut `json:"left_out"`
+}
+
+// DecodeResponse is the inverse of AppendResponse, except that results are unordered.
+// Only tests need it, because Go clients receive binary frames.
+func DecodeResponse(data []byte) (*Response, error) {
+	var in jsonResponse
+	if err := decode(data, &in); err != nil {
+		return nil, err
+	}
+	switch {
+	case in.U == "":
+		return nil, Errorf(InvalidRequest, "field %q is missing or empty", "u")
+	case in.Error != nil:
+		return &Response{U: in.U, Error: in.Error}, nil
+	case in.R == nil:
+		return nil, Errorf(InvalidRequest, "the response has neither %q nor %q", "r", "error")
+	}
+	for i := range in.LeftOut {
+		if in.LeftOut[i].Error == nil {
+			return nil, Errorf(InvalidRequest, "entry %d of %q has no %q", i, "left_out", "error")
+		}
+	}
+	r := &Response{U: in.U, Intermediate: in.Intermediate, Summary: in.Summary, LeftOut: in.LeftOut, Results: make([]Result, 0, len(in.R))}
+	if in.Items != nil {
+		r.Streamed, r.Items = true, *in.Items
+	}
+	for name, value := range in.R {
+		r.Results = append(r.Results, Result{name, value})
+	}
+	return r, nil
+}
+
+// Diff returns the minimal delta that turns c into next, up to the order of offers.
+func (c *Catalog) Diff(next *Catalog) *Delta {
+	d := new(Delta)
+	if !slices.Equal(c.Resources, next.Resources) {
+		d.Resources, d.SetsResources = next.Resources, true
+	}
+	var scratch []byte
+	before := make(map[string]int, len(c.Functions)) // indexes in c.Functions
+	for i := range c.Functions {
+		scratch = appendKey(scratch[:0], c.Functions[i].Name, c.Functions[i].Locs)
+		before[string(scratch)] = i
+	}
+	for _, o := range next.Functions {
+		scratch = appendKey(scratch[:0], o.Name, o.Locs)
+		i, there := before[string(scratch)]
+		if !there || !c.Functions[i].equal(&o) {
+			d.Added = append(d.Added, o)
+		}
+		delete(before, string(scratch))
+	}
+	for i, o := range c.Functions {
+		scratch = appendKey(scratch[:0], o.Name, o.Locs)
+		if last, there := before[string(scratch)]; there && last == i {
+			d.Removed = append(d.Removed, OfferKey{o.Name, o.Locs})
+		}
+	}
+	return d
+}
+
+// equal compares two offers with the same key.
+func (o *Offer) equal(other *Offer) bool {
+	return o.Signature == other.Signature && o.Doc == other.Doc && o.Idempotent == other.Idempotent
+}
