@@ -14,18 +14,18 @@ import (
 const (
 	// chunkThreshold is the size above which a value is copied in chunks. A chunked copy
 	// has to zero the destination first, which a single copy avoids.
-	large = 2 << 20
+	chunkThreshold = 2 << 20
 
-	piece = 128 << 10
+	chunkSize = 128 << 10
 )
 
 // Append is append(dst, src...).
 func Append[S string | []byte](dst []byte, src S) []byte {
-	if len(src) <= large && (len(dst) <= large || len(src) <= cap(dst)-len(dst)) {
+	if len(src) <= chunkThreshold && (len(dst) <= chunkThreshold || len(src) <= cap(dst)-len(dst)) {
 		return append(dst, src...)
 	}
 	dst = Grow(dst, len(src))
-	inPieces(src, func(p S) { dst = append(dst, p...) })
+	forEachChunk(src, func(p S) { dst = append(dst, p...) })
 	return dst
 }
 
@@ -34,17 +34,17 @@ func Grow(dst []byte, n int) []byte {
 	switch {
 	case n <= cap(dst)-len(dst):
 		return dst
-	case len(dst)+n <= large:
+	case len(dst)+n <= chunkThreshold:
 		return append(dst, make([]byte, n)...)[:len(dst)]
 	}
 	// Unlike append, make is preemptible. The extra capacity holds whatever follows the
 	// value and keeps repeated appends linear.
-	return Append(make([]byte, 0, len(dst)+n+max(len(dst)/4, piece)), dst)
+	return Append(make([]byte, 0, len(dst)+n+max(len(dst)/4, chunkSize)), dst)
 }
 
 // Clone is [bytes.Clone].
 func Clone(src []byte) []byte {
-	if len(src) <= large {
+	if len(src) <= chunkThreshold {
 		return bytes.Clone(src)
 	}
 	return Append(make([]byte, 0, len(src)), src)
@@ -52,19 +52,19 @@ func Clone(src []byte) []byte {
 
 // String is string(src).
 func String(src []byte) string {
-	if len(src) <= large {
+	if len(src) <= chunkThreshold {
 		return string(src)
 	}
 	var text strings.Builder
 	text.Grow(len(src))
-	inPieces(src, func(p []byte) { text.Write(p) })
+	forEachChunk(src, func(p []byte) { text.Write(p) })
 	return text.String()
 }
 
-func inPieces[S string | []byte](src S, take func(S)) {
-	for ; len(src) > piece; src = src[piece:] {
-		take(src[:piece])
+func forEachChunk[S string | []byte](src S, write func(S)) {
+	for ; len(src) > chunkSize; src = src[chunkSize:] {
+		write(src[:chunkSize])
 		runtime.Gosched()
 	}
-	take(src)
+	write(src)
 }

@@ -10,9 +10,9 @@ import (
 
 // Each function matches its standard equivalent at sizes around the thresholds.
 func TestCopies(t *testing.T) {
-	random := make([]byte, 2*large)
+	random := make([]byte, 2*chunkThreshold)
 	rand.NewChaCha8([32]byte{}).Read(random)
-	sizes := []int{0, 1, large, large + 1, large + piece, large + piece + 1}
+	sizes := []int{0, 1, chunkThreshold, chunkThreshold + 1, chunkThreshold + chunkSize, chunkThreshold + chunkSize + 1}
 	for _, n := range sizes {
 		src := random[len(random)-n:]
 		if got := Clone(src); got == nil || !bytes.Equal(got, src) || n > 0 && &got[0] == &src[0] {
@@ -40,7 +40,7 @@ func TestCopies(t *testing.T) {
 func TestOthersRun(t *testing.T) {
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
 	const pieces = 100
-	src, copied := make([]byte, pieces*piece), make(chan []byte, 1)
+	src, copied := make([]byte, pieces*chunkSize), make(chan []byte, 1)
 	go func() { copied <- Clone(src) }()
 	turns := 0
 	for ; len(copied) == 0; turns++ {

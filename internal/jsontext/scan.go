@@ -37,7 +37,7 @@ func SkipString(data []byte, i int) int {
 // ScanString is like SkipString but also reports whether the string is simple: ASCII only,
 // without escapes.
 func ScanString(data []byte, i int) (end int, simple bool) {
-	i, ascii := skipPlain(data, i+1)
+	i, ascii := skipUnescaped(data, i+1)
 	for simple = true; i < len(data); {
 		switch c := data[i]; {
 		case c == '"':
@@ -48,7 +48,7 @@ func ScanString(data []byte, i int) (end int, simple bool) {
 			if i = skipEscape(data, i); i < 0 {
 				return -1, false
 			}
-			i, _ = skipPlain(data, i)
+			i, _ = skipUnescaped(data, i)
 			simple = false
 		default:
 			simple = simple && c < utf8.RuneSelf
@@ -61,7 +61,7 @@ func ScanString(data []byte, i int) (end int, simple bool) {
 // skipUnescaped advances eight bytes at a time to the first quote, backslash or control
 // character. It does most of the work for long strings, and may leave up to seven bytes at
 // the end of data unscanned.
-func skipPlain(data []byte, i int) (end int, ascii bool) {
+func skipUnescaped(data []byte, i int) (end int, ascii bool) {
 	const (
 		ones  = 0x0101010101010101
 		highs = 0x8080808080808080
@@ -148,7 +148,7 @@ func SkipNumber(data []byte, i int) int {
 }
 
 // SkipValue skips any value nested at most maxDepth levels deep.
-func SkipValue(data []byte, i, left int) int {
+func SkipValue(data []byte, i, maxDepth int) int {
 	if i >= len(data) {
 		return -1
 	}
@@ -156,7 +156,7 @@ func SkipValue(data []byte, i, left int) int {
 	case '"':
 		return SkipString(data, i)
 	case '{', '[':
-		return skipParts(data, i, left)
+		return skipContainer(data, i, maxDepth)
 	case 't':
 		return SkipWord(data, i, "true")
 	case 'f':
@@ -169,8 +169,8 @@ func SkipValue(data []byte, i, left int) int {
 
 // skipContainer skips an object or array. It is twice as fast as WalkObject and WalkArray,
 // which invoke a callback per element.
-func skipParts(data []byte, i, left int) int {
-	if left == 0 {
+func skipContainer(data []byte, i, maxDepth int) int {
+	if maxDepth == 0 {
 		return -1
 	}
 	isObject := data[i] == '{'
@@ -192,7 +192,7 @@ func skipParts(data []byte, i, left int) int {
 			}
 			i = SkipSpace(data, i+1)
 		}
-		if i = SkipValue(data, i, left-1); i < 0 {
+		if i = SkipValue(data, i, maxDepth-1); i < 0 {
 			return -1
 		}
 		i = SkipSpace(data, i)
@@ -209,8 +209,8 @@ func skipParts(data []byte, i, left int) int {
 
 // WalkObject calls member for each member of the object at i, passing the quoted key and
 // the index of the value. member returns the index after the value, or -1 to abort.
-func WalkObject(data []byte, i, left int, member func(key []byte, i int) int) int {
-	if left == 0 {
+func WalkObject(data []byte, i, maxDepth int, member func(key []byte, i int) int) int {
+	if maxDepth == 0 {
 		return -1
 	}
 	i = SkipSpace(data, i+1)
@@ -245,8 +245,8 @@ func WalkObject(data []byte, i, left int, member func(key []byte, i int) int) in
 // WalkArray calls element for each element of the array at i, passing its zero-based
 // position in the array and its index in data. element returns the index after the
 // element, or -1 to abort.
-func WalkArray(data []byte, i, left int, element func(n, i int) int) int {
-	if left == 0 {
+func WalkArray(data []byte, i, maxDepth int, element func(n, i int) int) int {
+	if maxDepth == 0 {
 		return -1
 	}
 	i = SkipSpace(data, i+1)

@@ -60,7 +60,7 @@ func AppendQuoted(dst []byte, s string) []byte {
 // lone surrogates become U+FFFD, as in encoding/json.
 func Unquote(quoted []byte) string {
 	text := quoted[1 : len(quoted)-1]
-	if isPlain(text) {
+	if isVerbatim(text) {
 		return string(text)
 	}
 	out := make([]byte, 0, len(text))
@@ -86,7 +86,7 @@ func Unquote(quoted []byte) string {
 }
 
 // isVerbatim reports whether text decodes to itself: it is valid UTF-8 without escapes.
-func isPlain(text []byte) bool {
+func isVerbatim(text []byte) bool {
 	return bytes.IndexByte(text, '\\') < 0 && utf8.Valid(text)
 }
 
@@ -159,7 +159,7 @@ func Broken(data []byte) string {
 // UnquoteKey is like Unquote, but the result aliases quoted unless it contains escapes or
 // invalid UTF-8.
 func UnquoteKey(quoted []byte) []byte {
-	if text := quoted[1 : len(quoted)-1]; isPlain(text) {
+	if text := quoted[1 : len(quoted)-1]; isVerbatim(text) {
 		return text
 	}
 	return []byte(Unquote(quoted))

@@ -10,29 +10,29 @@ import (
 
 // checkInterval is the minimum time between checks for changed files, so that a burst of
 // connections does not cause a burst of system calls.
-const recheck = time.Second
+const checkInterval = time.Second
 
 // Source holds a value loaded from files and reloads it when they change, so that a
 // certificate or token can be rotated without a restart. It is safe for concurrent use.
 type Source[T any] struct {
-	names   []string
-	load    func() (T, error)
-	current atomic.Pointer[version[T]]
-	busy    atomic.Bool // set while one goroutine checks the files; others do not wait
+	names    []string
+	load     func() (T, error)
+	current  atomic.Pointer[snapshot[T]]
+	checking atomic.Bool // set while one goroutine checks the files; others do not wait
 }
 
 // snapshot is the value and the state of the files at the time of one check.
-type version[T any] struct {
-	value  T
-	looked time.Time
-	files  []os.FileInfo // nil entries are missing files
+type snapshot[T any] struct {
+	value     T
+	checkedAt time.Time
+	files     []os.FileInfo // nil entries are missing files
 }
 
 // Open returns a Source whose value load builds from the named files. It calls load once
 // and returns its error.
 func Open[T any](load func() (T, error), names ...string) (*Source[T], error) {
 	s := &Source[T]{names: names, load: load}
-	v := &version[T]{looked: time.Now(), files: s.look()}
+	v := &snapshot[T]{checkedAt: time.Now(), files: s.stat()}
 	var err error
 	v.value, err = load()
 	s.current.Store(v)
@@ -44,12 +44,12 @@ func Open[T any](load func() (T, error), names ...string) (*Source[T], error) {
 // so far, Latest keeps the previous value and logs one warning.
 func (s *Source[T]) Latest(log *slog.Logger) T {
 	v := s.current.Load()
-	if time.Since(v.looked) < recheck || !s.busy.CompareAndSwap(false, true) {
+	if time.Since(v.checkedAt) < checkInterval || !s.checking.CompareAndSwap(false, true) {
 		return v.value
 	}
-	defer s.busy.Store(false)
-	next := &version[T]{value: v.value, looked: time.Now(), files: s.look()}
-	if !slices.EqualFunc(next.files, v.files, same) {
+	defer s.checking.Store(false)
+	next := &snapshot[T]{value: v.value, checkedAt: time.Now(), files: s.stat()}
+	if !slices.EqualFunc(next.files, v.files, unchanged) {
 		if value, err := s.load(); err != nil {
 			log.Warn("files have changed and can't be used: what they said before stays in force", "files", s.names, "err", err)
 		} else {
@@ -61,7 +61,7 @@ func (s *Source[T]) Latest(log *slog.Logger) T {
 	return next.value
 }
 
-func (s *Source[T]) look() []os.FileInfo {
+func (s *Source[T]) stat() []os.FileInfo {
 	files := make([]os.FileInfo, len(s.names))
 	for i, name := range s.names {
 		if info, err := os.Stat(name); err == nil {
@@ -73,7 +73,7 @@ func (s *Source[T]) look() []os.FileInfo {
 
 // unchanged reports whether a and b describe the same version of a file. It also compares
 // identity, because a replacement can have the same size and modification time.
-func same(a, b os.FileInfo) bool {
+func unchanged(a, b os.FileInfo) bool {
 	if a == nil || b == nil {
 		return a == nil && b == nil
 	}

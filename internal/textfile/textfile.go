@@ -27,15 +27,15 @@ func Read(name string) ([]byte, error) {
 // BOM, and PowerShell writes UTF-16 with or without one.
 func Decode(data []byte) ([]byte, error) {
 	data = bytes.TrimPrefix(data, []byte("\ufeff"))
-	unmarked := transform.Transformer(transform.Nop)
+	fallback := transform.Transformer(transform.Nop)
 	if len(data) > 1 && (data[0] == 0) != (data[1] == 0) {
 		order := unicode.LittleEndian
 		if data[0] == 0 {
 			order = unicode.BigEndian
 		}
-		unmarked = unicode.UTF16(order, unicode.IgnoreBOM).NewDecoder()
+		fallback = unicode.UTF16(order, unicode.IgnoreBOM).NewDecoder()
 	}
-	text, _, err := transform.Bytes(unicode.BOMOverride(unmarked), data)
+	text, _, err := transform.Bytes(unicode.BOMOverride(fallback), data)
 	if err != nil {
 		return nil, fmt.Errorf("it is no text in UTF-16: %w", err)
 	}

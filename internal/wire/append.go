@@ -63,7 +63,7 @@ func appendValue(dst []byte, v codec.Value) ([]byte, error) {
 	return append(dst, v.Bytes()...), nil
 }
 
-var errNoJSON = errors.New("it says that it is JSON, and is not")
+var errInvalidJSON = errors.New("it says that it is JSON, and is not")
 
 // appendChecked is like appendValue for unvalidated bytes, which may come from another
 // process or from the application.
@@ -81,7 +81,7 @@ func appendChecked(dst []byte, v codec.Value) ([]byte, error) {
 func checkedJSON(v codec.Value) (codec.Value, error) {
 	in, err := v.In(codec.JSON{})
 	if err == nil && v.Codec().Name() == in.Codec().Name() && !isJSON(v.Bytes()) {
-		err = errNoJSON
+		err = errInvalidJSON
 	}
 	if err != nil {
 		return codec.Value{}, err
@@ -109,13 +109,13 @@ func appendSortedKeys[V any](keys []string, m map[string]V) []string {
 }
 
 // truncate shortens untrusted input so that an error quoting it stays small.
-func clip(s string) string {
-	const shown = 128
-	if len(s) <= shown {
+func truncate(s string) string {
+	const maxLen = 128
+	if len(s) <= maxLen {
 		return s
 	}
-	end := shown
-	for end > shown-utf8.UTFMax && !utf8.RuneStart(s[end]) {
+	end := maxLen
+	for end > maxLen-utf8.UTFMax && !utf8.RuneStart(s[end]) {
 		end--
 	}
 	return s[:end] + "…"

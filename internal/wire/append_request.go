@@ -20,7 +20,7 @@ func AppendRequest(dst []byte, r *Request) ([]byte, error) {
 		}
 	}
 	dst = append(dst, ']')
-	if r.hasManners() {
+	if r.hasCommandOptions() {
 		if r.Refs != Explicit {
 			return nil, Errorf(InvalidRequest, "a command has a manner in which it is run, which a request in names mode can't have in JSON")
 		}
@@ -55,11 +55,11 @@ func AppendRequest(dst []byte, r *Request) ([]byte, error) {
 	if r.IncludeSummary {
 		dst = append(dst, `,"include_execution_summary":true`...)
 	}
-	return append(appendWishes(dst, r), '}'), nil
+	return append(appendExecOptions(dst, r), '}'), nil
 }
 
 // appendExecOptions appends the options that control how r is executed and reported.
-func appendWishes(dst []byte, r *Request) []byte {
+func appendExecOptions(dst []byte, r *Request) []byte {
 	if r.Stream {
 		dst = append(dst, `,"stream":true`...)
 	}
@@ -91,7 +91,7 @@ func appendCommand(dst []byte, c *Command) ([]byte, error) {
 		}
 		var err error
 		if dst, err = appendValue(dst, arg); err != nil {
-			return nil, c.unsendable(Errorf(InvalidArgument, "argument %d can't be sent as JSON: %v", i, err))
+			return nil, c.notExecuted(Errorf(InvalidArgument, "argument %d can't be sent as JSON: %v", i, err))
 		}
 	}
 	dst = append(dst, ']')
@@ -104,7 +104,7 @@ func appendCommand(dst []byte, c *Command) ([]byte, error) {
 			dst = append(appendString(dst, key), ':')
 			var err error
 			if dst, err = appendValue(dst, c.Kwargs[key]); err != nil {
-				return nil, c.unsendable(Errorf(InvalidArgument, "keyword %q can't be sent as JSON: %v", key, err))
+				return nil, c.notExecuted(Errorf(InvalidArgument, "keyword %q can't be sent as JSON: %v", key, err))
 			}
 		}
 		dst = append(dst, '}')
@@ -117,7 +117,7 @@ func appendCommand(dst []byte, c *Command) ([]byte, error) {
 	}
 	if c.Manner != nil {
 		var err error
-		if dst, err = appendManner(dst, c); err != nil {
+		if dst, err = appendCommandOptions(dst, c); err != nil {
 			return nil, err
 		}
 	}
@@ -126,13 +126,13 @@ func appendCommand(dst []byte, c *Command) ([]byte, error) {
 
 func appendRefs(dst []byte, refs map[string]Ref) []byte {
 	dst = append(dst, '{')
-	for i, place := range sortedKeys(refs) {
+	for i, argPath := range sortedKeys(refs) {
 		if i > 0 {
 			dst = append(dst, ',')
 		}
-		dst = append(appendString(dst, place), ':', '[')
-		dst = appendString(dst, refs[place].Command)
-		for _, step := range refs[place].Path {
+		dst = append(appendString(dst, argPath), ':', '[')
+		dst = appendString(dst, refs[argPath].Command)
+		for _, step := range refs[argPath].Path {
 			dst = appendString(append(dst, ','), step)
 		}
 		dst = append(dst, ']')

@@ -17,7 +17,7 @@ const (
 
 // mapDecoder decodes the protocol's CBOR maps. Keys are case-sensitive, and unknown keys
 // are ignored.
-var mapReader = func() cbor.DecMode {
+var mapDecoder = func() cbor.DecMode {
 	mode, err := cbor.DecOptions{
 		DupMapKey:         cbor.DupMapKeyEnforcedAPF,
 		MaxNestedLevels:   maxMapDepth,
@@ -35,49 +35,49 @@ var mapReader = func() cbor.DecMode {
 
 // decodeMap decodes a CBOR map into one of this package's structs. The error is meant for
 // the sender, so it mentions no Go types.
-func readMap(data []byte, into any) error {
+func decodeMap(data []byte, dst any) error {
 	if !isCBORMap(data) {
 		return errors.New("it must be a CBOR map")
 	}
-	err := mapReader.Unmarshal(data, into)
+	err := mapDecoder.Unmarshal(data, dst)
 	if err == nil {
 		return nil
 	}
-	return mapFault(err)
+	return mapError(err)
 }
 
 // isCBORMap checks only the first byte.
 func isCBORMap(data []byte) bool { return len(data) > 0 && data[0]>>5 == 5 }
 
 // mapError translates a CBOR decoding error into protocol terms.
-func mapFault(err error) error {
-	if wrong, ok := errors.AsType[*cbor.UnmarshalTypeError](err); ok {
+func mapError(err error) error {
+	if typeErr, ok := errors.AsType[*cbor.UnmarshalTypeError](err); ok {
 		where := "it"
-		if parts := strings.SplitN(wrong.StructFieldName, ".", 3); len(parts) == 3 {
+		if parts := strings.SplitN(typeErr.StructFieldName, ".", 3); len(parts) == 3 {
 			where = fmt.Sprintf("field %q", parts[2]) // strip the package and type names
 		}
-		return fmt.Errorf("%s can't be made of a CBOR %s", where, wrong.CBORType)
+		return fmt.Errorf("%s can't be made of a CBOR %s", where, typeErr.CBORType)
 	}
-	if wrong, ok := errors.AsType[interface {
+	if typeErr, ok := errors.AsType[interface {
 		error
 		Place() string
 		Reason() string
 	}](err); ok { // from package codec, which decodes maps that contain user values
-		return fmt.Errorf("field %q %s", wrong.Place(), wrong.Reason())
+		return fmt.Errorf("field %q %s", typeErr.Place(), typeErr.Reason())
 	}
-	if twice, ok := errors.AsType[*cbor.DupMapKeyError](err); ok {
-		return fmt.Errorf("the key %q is there twice", clip(fmt.Sprint(twice.Key)))
+	if dupErr, ok := errors.AsType[*cbor.DupMapKeyError](err); ok {
+		return fmt.Errorf("the key %q is there twice", truncate(fmt.Sprint(dupErr.Key)))
 	}
-	return errors.New("malformed CBOR: " + clip(strings.TrimPrefix(err.Error(), "cbor: ")))
+	return errors.New("malformed CBOR: " + truncate(strings.TrimPrefix(err.Error(), "cbor: ")))
 }
 
 // frameError prefixes err with the kind of the malformed frame.
-func inFrame(kind FrameKind, err error) *Error {
+func frameError(kind FrameKind, err error) *Error {
 	e, ok := errors.AsType[*Error](err)
 	if !ok {
 		return Errorf(InvalidRequest, "malformed %v frame: %v", kind, err)
 	}
-	in := *e
-	in.Message = fmt.Sprintf("malformed %v frame: %s", kind, e.Message)
-	return &in
+	wrapped := *e
+	wrapped.Message = fmt.Sprintf("malformed %v frame: %s", kind, e.Message)
+	return &wrapped
 }

@@ -13,12 +13,12 @@ type frameReader struct {
 	kind   FrameKind
 	rest   []byte
 	codecs Codecs
-	before *CallTexts // set when decoding a request
+	cache  *CallTexts // set when decoding a request
 	err    *Error
 
-	leases  bool   // whether a lease may replace a value
-	entries uint64 // total list entries so far
-	command int    // one-based index of the current command, or 0
+	allowLeases bool   // whether a lease may replace a value
+	entries     uint64 // total list entries so far
+	command     int    // one-based index of the current command, or 0
 }
 
 // fail records an error in the given field.
@@ -30,7 +30,7 @@ func (d *frameReader) fail(field, format string, args ...any) {
 }
 
 // reject records err unchanged and stops decoding.
-func (d *frameReader) refuse(err *Error) {
+func (d *frameReader) reject(err *Error) {
 	if d.err == nil {
 		d.err = err
 	}
@@ -48,7 +48,7 @@ func (d *frameReader) path(field string) string {
 // end rejects trailing bytes. Later protocol versions may add TLVs but not fields.
 func (d *frameReader) end() {
 	if d.err == nil && len(d.rest) > 0 {
-		d.refuse(Errorf(InvalidRequest, "malformed %v frame: %d bytes are behind its last field", d.kind, len(d.rest)))
+		d.reject(Errorf(InvalidRequest, "malformed %v frame: %d bytes are behind its last field", d.kind, len(d.rest)))
 	}
 }
 
@@ -62,7 +62,7 @@ func (d *frameReader) u8(field string) uint8 {
 	return b
 }
 
-func (d *frameReader) uv(field string) uint64 {
+func (d *frameReader) uvarint(field string) uint64 {
 	if len(d.rest) > 0 && d.rest[0] < 0x80 {
 		b := d.rest[0]
 		d.rest = d.rest[1:]
@@ -83,7 +83,7 @@ func (d *frameReader) uv(field string) uint64 {
 
 // skipZero consumes the next byte if it is 0, as most fields are. Unlike the methods that
 // can fail, it is small enough to be inlined.
-func (d *frameReader) none() bool {
+func (d *frameReader) skipZero() bool {
 	if len(d.rest) == 0 || d.rest[0] != 0 {
 		return false
 	}
@@ -98,7 +98,7 @@ func (d *frameReader) bytes(field string) []byte {
 		d.rest = rest[end:]
 		return rest[1:end:end]
 	}
-	n := d.uv(field)
+	n := d.uvarint(field)
 	if n > uint64(len(d.rest)) {
 		d.fail(field, "is cut off: %d bytes are announced, and %d are there", n, len(d.rest))
 		return nil
@@ -108,10 +108,10 @@ func (d *frameReader) bytes(field string) []byte {
 	return data
 }
 
-func (d *frameReader) str(field string) string { return d.text(field, d.bytes(field)) }
+func (d *frameReader) str(field string) string { return d.toString(field, d.bytes(field)) }
 
 // toString validates data as UTF-8 and copies it to a string.
-func (d *frameReader) text(field string, data []byte) string {
+func (d *frameReader) toString(field string, data []byte) string {
 	if !utf8.Valid(data) {
 		d.fail(field, "is not valid UTF-8")
 		return ""
@@ -120,8 +120,8 @@ func (d *frameReader) text(field string, data []byte) string {
 }
 
 // uvarintMax reads a uvarint and fails if it exceeds limit.
-func (d *frameReader) most(field string, limit uint64) uint64 {
-	n := d.uv(field)
+func (d *frameReader) uvarintMax(field string, limit uint64) uint64 {
+	n := d.uvarint(field)
 	if n > limit {
 		d.fail(field, "is %d: it must be at most %d", n, limit)
 		return 0
@@ -131,11 +131,11 @@ func (d *frameReader) most(field string, limit uint64) uint64 {
 
 // micros reads a duration in microseconds, capped at maxTimeout.
 func (d *frameReader) micros(field string) time.Duration {
-	return time.Duration(min(d.uv(field), uint64(maxTimeout/time.Microsecond))) * time.Microsecond
+	return time.Duration(min(d.uvarint(field), uint64(maxTimeout/time.Microsecond))) * time.Microsecond
 }
 
 // nested runs read on the content of a TLV. read must consume all of it.
-func (d *frameReader) within(content []byte, read func()) {
+func (d *frameReader) nested(content []byte, read func()) {
 	rest := d.rest
 	d.rest = content
 	read()
@@ -146,14 +146,14 @@ func (d *frameReader) within(content []byte, read func()) {
 
 // count reads the length of a list whose entries take at least minSize bytes each. It
 // fails if the remaining input is too short, so a bogus length causes no allocation.
-func (d *frameReader) count(field string, least int) int {
-	n := d.uv(field)
-	if left := uint64(len(d.rest)); n > left || n*uint64(least) > left {
+func (d *frameReader) count(field string, minSize int) int {
+	n := d.uvarint(field)
+	if remaining := uint64(len(d.rest)); n > remaining || n*uint64(minSize) > remaining {
 		d.fail(field, "is cut off: %d entries are announced, and %d bytes are there", n, len(d.rest))
 		return 0
 	}
 	if d.entries += n; d.entries > MaxEntries {
-		d.refuse(tooMany())
+		d.reject(entriesLimitError())
 		return 0
 	}
 	return int(n)
@@ -161,7 +161,7 @@ func (d *frameReader) count(field string, least int) int {
 
 // strs reads a list of UTF-8 strings.
 func (d *frameReader) strs(field string) []string {
-	list := d.opaques(field)
+	list := d.rawStrings(field)
 	for _, s := range list {
 		if !utf8.ValidString(s) {
 			d.fail(field, "is not valid UTF-8")

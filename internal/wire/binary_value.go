@@ -58,7 +58,7 @@ func (f *Frame) value(v codec.Value) error {
 			return errLease
 		}
 		if !isCodecName(name) {
-			return fmt.Errorf("its codec has the name %q: a name has 1 to %d characters of a-z, 0-9, '.', '+' and '-'", clip(name), maxCodecName)
+			return fmt.Errorf("its codec has the name %q: a name has 1 to %d characters of a-z, 0-9, '.', '+' and '-'", truncate(name), maxCodecName)
 		}
 		f.buf = append(f.buf, valueNamed)
 		f.str(name)
@@ -72,7 +72,7 @@ func (f *Frame) args(c *Command) error {
 	f.count(len(c.Args))
 	for i, arg := range c.Args {
 		if err := f.value(arg); err != nil {
-			return c.unsendable(Errorf(InvalidArgument, "argument %d can't be sent: %v", i, err))
+			return c.notExecuted(Errorf(InvalidArgument, "argument %d can't be sent: %v", i, err))
 		}
 	}
 	return nil
@@ -84,11 +84,11 @@ func (f *Frame) kwargs(c *Command) error {
 	if len(c.Kwargs) == 0 {
 		return nil // the common case; collecting keys would add 10% to a call
 	}
-	var few [8]string // avoids an allocation for most calls
-	for _, key := range appendSortedKeys(few[:0], c.Kwargs) {
+	var scratch [8]string // avoids an allocation for most calls
+	for _, key := range appendSortedKeys(scratch[:0], c.Kwargs) {
 		f.str(key)
 		if err := f.value(c.Kwargs[key]); err != nil {
-			return c.unsendable(Errorf(InvalidArgument, "keyword %q can't be sent: %v", key, err))
+			return c.notExecuted(Errorf(InvalidArgument, "keyword %q can't be sent: %v", key, err))
 		}
 	}
 	return nil
@@ -132,7 +132,7 @@ func (d *frameReader) codec(field string) codec.Codec {
 	case name == "cbor":
 		return codec.CBOR{}
 	case !isCodecName(name):
-		d.fail(field, "has a value in a codec named %q: a name has 1 to %d characters of a-z, 0-9, '.', '+' and '-'", clip(name), maxCodecName)
+		d.fail(field, "has a value in a codec named %q: a name has 1 to %d characters of a-z, 0-9, '.', '+' and '-'", truncate(name), maxCodecName)
 		return codec.JSON{}
 	}
 	if d.codecs != nil {
@@ -155,7 +155,7 @@ func isCodecName(name string) bool {
 
 // toValidUTF8 replaces invalid UTF-8 with U+FFFD, as in JSON messages, so that any string
 // can be sent.
-func validText(s string) string {
+func toValidUTF8(s string) string {
 	if utf8.ValidString(s) {
 		return s
 	}

@@ -5,7 +5,7 @@ import "github.com/mpreg/mpreg/codec"
 // limitedWriter builds a JSON message of limited size. It stops appending once the limit
 // is reached or a value fails to encode. Accumulated intermediate results grow
 // quadratically with the request, so checking the size afterwards would be too late.
-type bounded struct {
+type limitedWriter struct {
 	buf   []byte
 	start int   // offset of the message in buf
 	limit int64 // 0 means unlimited
@@ -13,7 +13,7 @@ type bounded struct {
 }
 
 // reserve reports whether n more bytes fit, and records an error if they do not.
-func (b *bounded) room(n int) bool {
+func (b *limitedWriter) reserve(n int) bool {
 	if b.err == nil && b.limit > 0 && int64(len(b.buf)-b.start+n) > b.limit {
 		b.err = responseTooLarge(b.limit)
 	}
@@ -25,26 +25,26 @@ func responseTooLarge(limit int64) *Error {
 		"the response is larger than the %d bytes that a message may have: ask for fewer or smaller results", limit)
 }
 
-func (b *bounded) text(s string) {
-	if b.room(len(s)) {
+func (b *limitedWriter) literal(s string) {
+	if b.reserve(len(s)) {
 		b.buf = append(b.buf, s...)
 	}
 }
 
-func (b *bounded) bytes(p []byte) {
-	if b.room(len(p)) {
+func (b *limitedWriter) bytes(p []byte) {
+	if b.reserve(len(p)) {
 		b.buf = append(b.buf, p...)
 	}
 }
 
-func (b *bounded) string(s string) {
-	if b.room(len(s)) {
+func (b *limitedWriter) string(s string) {
+	if b.reserve(len(s)) {
 		b.buf = appendString(b.buf, s)
 	}
 }
 
 // encode appends a number or one of this package's structs.
-func (b *bounded) any(v any) {
+func (b *limitedWriter) encode(v any) {
 	if b.err != nil {
 		return
 	}
@@ -57,7 +57,7 @@ func (b *bounded) any(v any) {
 }
 
 // member appends the i-th member of an object.
-func (b *bounded) member(i int, name string, v codec.Value) {
+func (b *limitedWriter) member(i int, name string, v codec.Value) {
 	if b.err != nil {
 		return
 	}
@@ -67,50 +67,50 @@ func (b *bounded) member(i int, name string, v codec.Value) {
 		return
 	}
 	if i > 0 {
-		b.text(",")
+		b.literal(",")
 	}
 	b.string(name)
-	b.text(":")
+	b.literal(":")
 	b.bytes(v.Bytes())
 }
 
 // levels appends the intermediate results. It accumulates them in encoded form so that
 // each is encoded only once.
-func (b *bounded) levels(levels []Level) {
+func (b *limitedWriter) levels(levels []Level) {
 	var accumulated []byte // object members, without braces
-	b.text(`,"intermediate_results":[`)
+	b.literal(`,"intermediate_results":[`)
 	for i := range levels {
 		if b.err != nil {
 			return
 		}
 		l := &levels[i]
 		if i > 0 {
-			b.text(",")
+			b.literal(",")
 		}
-		b.text(`{"request_id":`)
+		b.literal(`{"request_id":`)
 		b.string(l.RequestID)
-		b.text(`,"level_index":`)
-		b.any(l.Index)
-		b.text(`,"level_results":{`)
+		b.literal(`,"level_index":`)
+		b.encode(l.Index)
+		b.literal(`,"level_results":{`)
 		from := len(b.buf)
 		for n, name := range sortedKeys(l.Results) {
-			b.member(n, name, reported(l.Results[name]))
+			b.member(n, name, reportValue(l.Results[name]))
 		}
 		if len(accumulated) > 0 && len(b.buf) > from {
 			accumulated = append(accumulated, ',')
 		}
 		accumulated = append(accumulated, b.buf[from:]...)
-		b.text(`},"accumulated_results":{`)
+		b.literal(`},"accumulated_results":{`)
 		b.bytes(accumulated)
-		b.text(`},"total_levels":`)
-		b.any(l.TotalLevels)
-		b.text(`,"completed_levels":`)
-		b.any(l.CompletedLevels)
-		b.text(`,"timestamp":`)
-		b.any(l.Timestamp)
-		b.text(`,"execution_time_ms":`)
-		b.any(l.ExecutionTimeMS)
-		b.text("}")
+		b.literal(`},"total_levels":`)
+		b.encode(l.TotalLevels)
+		b.literal(`,"completed_levels":`)
+		b.encode(l.CompletedLevels)
+		b.literal(`,"timestamp":`)
+		b.encode(l.Timestamp)
+		b.literal(`,"execution_time_ms":`)
+		b.encode(l.ExecutionTimeMS)
+		b.literal("}")
 	}
-	b.text("]")
+	b.literal("]")
 }

@@ -27,18 +27,18 @@ const (
 
 // validate enforces the catalog limits. It runs before encoding and after decoding, so
 // both peers reject the same catalogs.
-func (c *Catalog) check() *Error {
-	var b bounds
+func (c *Catalog) validate() *Error {
+	var b fieldChecker
 	b.names("resources", c.Resources, MaxLocs)
 	b.offers("functions", c.Functions)
 	return b.err
 }
 
 // validate applies the catalog limits to a delta.
-func (d *Delta) check() *Error {
-	var b bounds
+func (d *Delta) validate() *Error {
+	var b fieldChecker
 	b.names("resources", d.Resources, MaxLocs)
-	b.most("removed", len(d.Removed), MaxOffers, "entries")
+	b.atMost("removed", len(d.Removed), MaxOffers, "entries")
 	for i := range d.Removed {
 		b.at("removed", i)
 		if b.key(d.Removed[i].Name, d.Removed[i].Locs); b.err != nil {
@@ -50,8 +50,8 @@ func (d *Delta) check() *Error {
 	return b.err
 }
 
-func (b *bounds) offers(field string, list []Offer) {
-	b.most(field, len(list), MaxOffers, "entries")
+func (b *fieldChecker) offers(field string, list []Offer) {
+	b.atMost(field, len(list), MaxOffers, "entries")
 	for i := range list {
 		o := &list[i]
 		b.at(field, i)
@@ -67,7 +67,7 @@ func (b *bounds) offers(field string, list []Offer) {
 // key checks an offer's name and locs, and the total number of locs across offers. Many
 // offers can share one encoded loc set, so a small message could otherwise take hours to
 // iterate over.
-func (b *bounds) key(name string, locs []string) {
+func (b *fieldChecker) key(name string, locs []string) {
 	if b.locs += len(locs); b.locs > MaxEntries && b.err == nil {
 		b.err = limitError("locs_entries", MaxEntries, "the functions have more than %d locs, taken together", MaxEntries)
 	}
@@ -83,8 +83,8 @@ func (b *bounds) key(name string, locs []string) {
 // returns dst unchanged and an *Error. It is safe for concurrent use while c is not
 // modified.
 func AppendCatalog(dst []byte, c *Catalog) ([]byte, error) {
-	if err := c.check(); err != nil {
-		return dst, inText(catalogText, err)
+	if err := c.validate(); err != nil {
+		return dst, catalogError(catalogLabel, err)
 	}
 	var t tableWriter
 	t.set(c.Resources)
@@ -96,21 +96,21 @@ func AppendCatalog(dst []byte, c *Catalog) ([]byte, error) {
 // alias text. Offers with equal locs share one slice, which must not be modified. Errors
 // are of type *Error.
 func DecodeCatalogText(text string) (*Catalog, error) {
-	d := tableReader{textReader: textReader{what: catalogText, rest: text}}
+	d := tableReader{stringReader: stringReader{label: catalogLabel, rest: text}}
 	d.tables()
 	c := &Catalog{Resources: d.set("resources"), Functions: d.offers("functions")}
 	if err := d.end(); err != nil {
 		return nil, err
 	}
-	if err := c.check(); err != nil {
-		return nil, inText(catalogText, err)
+	if err := c.validate(); err != nil {
+		return nil, catalogError(catalogLabel, err)
 	}
 	return c, nil
 }
 
 // offers writes a list of offers.
 func (t *tableWriter) offers(list []Offer) {
-	t.uv(len(list))
+	t.uvarint(len(list))
 	for i := range list {
 		o := &list[i]
 		t.str(o.Name)
@@ -121,13 +121,13 @@ func (t *tableWriter) offers(list []Offer) {
 		if o.Idempotent {
 			options = offerIdempotent
 		}
-		t.uv(options)
+		t.uvarint(options)
 	}
 }
 
 func (d *tableReader) offers(field string) []Offer {
-	const least = 5
-	n := d.count(field, least)
+	const minSize = 5
+	n := d.count(field, minSize)
 	if n == 0 {
 		return nil
 	}
@@ -135,7 +135,7 @@ func (d *tableReader) offers(field string) []Offer {
 	for i := range list {
 		o := &list[i]
 		o.Name, o.Locs, o.Signature, o.Doc = d.str(field), d.set(field), d.str(field), d.str(field)
-		o.Idempotent = d.uv(field)&offerIdempotent != 0
+		o.Idempotent = d.uvarint(field)&offerIdempotent != 0
 		if d.err != nil {
 			return nil
 		}

@@ -36,7 +36,7 @@ func BenchmarkAppendCatalog(b *testing.B) {
 	b.ReportMetric(float64(len(text)), "bytes")
 }
 
-func BenchmarkDecodeCatalogText(b *testing.B) {
+func BenchmarkDecodeCatalog(b *testing.B) {
 	text := catalogText(b, largeCatalog())
 	b.ReportAllocs()
 	for b.Loop() {

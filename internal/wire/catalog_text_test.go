@@ -36,7 +36,7 @@ func deltaText(t fataler, d *wire.Delta) string {
 }
 
 // distinctStrings returns n distinct strings.
-func list(n int) []string {
+func distinctStrings(n int) []string {
 	out := make([]string, n)
 	for i := range out {
 		out[i] = fmt.Sprint("loc-", i)
@@ -56,7 +56,7 @@ func offersWith(n int, change func(*wire.Offer)) []wire.Offer {
 }
 
 // catalogOf returns a catalog with one function.
-func one(change func(*wire.Offer)) *wire.Catalog {
+func catalogOf(change func(*wire.Offer)) *wire.Catalog {
 	return &wire.Catalog{Functions: offersWith(1, change)}
 }
 
@@ -66,22 +66,22 @@ func TestCatalogTextBounds(t *testing.T) {
 		catalog *wire.Catalog
 		limit   string // empty if valid
 	}{
-		"a name of 256 characters":    {one(func(o *wire.Offer) { o.Name = strings.Repeat("é", 256) }), ""},
-		"a name of 257":               {one(func(o *wire.Offer) { o.Name = strings.Repeat("é", 257) }), "name_characters"},
-		"1,024 locs":                  {one(func(o *wire.Offer) { o.Locs = list(1024) }), ""},
-		"1,025 locs":                  {one(func(o *wire.Offer) { o.Locs = list(1025) }), "locs_entries"},
-		"a loc of 257":                {one(func(o *wire.Offer) { o.Locs = []string{strings.Repeat("x", 257)} }), "locs_characters"},
-		"1,024 resources":             {&wire.Catalog{Resources: list(1024)}, ""},
-		"1,025 resources":             {&wire.Catalog{Resources: list(1025)}, "resources_entries"},
+		"a name of 256 characters":    {catalogOf(func(o *wire.Offer) { o.Name = strings.Repeat("é", 256) }), ""},
+		"a name of 257":               {catalogOf(func(o *wire.Offer) { o.Name = strings.Repeat("é", 257) }), "name_characters"},
+		"1,024 locs":                  {catalogOf(func(o *wire.Offer) { o.Locs = distinctStrings(1024) }), ""},
+		"1,025 locs":                  {catalogOf(func(o *wire.Offer) { o.Locs = distinctStrings(1025) }), "locs_entries"},
+		"a loc of 257":                {catalogOf(func(o *wire.Offer) { o.Locs = []string{strings.Repeat("x", 257)} }), "locs_characters"},
+		"1,024 resources":             {&wire.Catalog{Resources: distinctStrings(1024)}, ""},
+		"1,025 resources":             {&wire.Catalog{Resources: distinctStrings(1025)}, "resources_entries"},
 		"a resource of 257":           {&wire.Catalog{Resources: []string{"a", strings.Repeat("x", 257)}}, "resources_characters"},
-		"a signature of 65,536":       {one(func(o *wire.Offer) { o.Signature = strings.Repeat("x", 1<<16) }), ""},
-		"a signature of 65,537":       {one(func(o *wire.Offer) { o.Signature = strings.Repeat("x", 1<<16+1) }), "signature_characters"},
-		"a doc of 1,048,576":          {one(func(o *wire.Offer) { o.Doc = strings.Repeat("é", 1<<20) }), ""},
-		"a doc of 1,048,577":          {one(func(o *wire.Offer) { o.Doc = strings.Repeat("x", 1<<20+1) }), "doc_characters"},
+		"a signature of 65,536":       {catalogOf(func(o *wire.Offer) { o.Signature = strings.Repeat("x", 1<<16) }), ""},
+		"a signature of 65,537":       {catalogOf(func(o *wire.Offer) { o.Signature = strings.Repeat("x", 1<<16+1) }), "signature_characters"},
+		"a doc of 1,048,576":          {catalogOf(func(o *wire.Offer) { o.Doc = strings.Repeat("é", 1<<20) }), ""},
+		"a doc of 1,048,577":          {catalogOf(func(o *wire.Offer) { o.Doc = strings.Repeat("x", 1<<20+1) }), "doc_characters"},
 		"65,536 functions":            {&wire.Catalog{Functions: offersWith(1<<16, nil)}, ""},
 		"65,537 functions":            {&wire.Catalog{Functions: offersWith(1<<16+1, nil)}, "functions_entries"},
-		"1,048,576 locs of functions": {&wire.Catalog{Functions: sharing(1024, list(1024))}, ""},
-		"1,049,600 locs of functions": {&wire.Catalog{Functions: sharing(1025, list(1024))}, "locs_entries"},
+		"1,048,576 locs of functions": {&wire.Catalog{Functions: offersSharingLocs(1024, distinctStrings(1024))}, ""},
+		"1,049,600 locs of functions": {&wire.Catalog{Functions: offersSharingLocs(1025, distinctStrings(1024))}, "locs_entries"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			text, err := wire.AppendCatalog([]byte("in front"), row.catalog)
@@ -103,7 +103,7 @@ func TestCatalogTextBounds(t *testing.T) {
 }
 
 // offersSharingLocs returns n offers with the same locs.
-func sharing(n int, locs []string) []wire.Offer {
+func offersSharingLocs(n int, locs []string) []wire.Offer {
 	return offersWith(n, func(o *wire.Offer) { o.Locs = locs })
 }
 
@@ -112,7 +112,7 @@ func TestDeltaBounds(t *testing.T) {
 	for i := range removed {
 		removed[i] = wire.OfferKey{Name: "f"}
 	}
-	many := wire.OfferKey{Name: "f", Locs: list(1024)}
+	many := wire.OfferKey{Name: "f", Locs: distinctStrings(1024)}
 	for name, row := range map[string]struct {
 		delta wire.Delta
 		limit string
@@ -120,9 +120,9 @@ func TestDeltaBounds(t *testing.T) {
 		"65,537 that go":              {wire.Delta{Removed: removed}, "removed_entries"},
 		"65,537 that come":            {wire.Delta{Added: offersWith(1<<16+1, nil)}, "added_entries"},
 		"a name of 257 goes":          {wire.Delta{Removed: []wire.OfferKey{{Name: strings.Repeat("x", 257)}}}, "name_characters"},
-		"1,025 locs go":               {wire.Delta{Removed: []wire.OfferKey{{Name: "f", Locs: list(1025)}}}, "locs_entries"},
-		"1,025 resources":             {wire.Delta{Resources: list(1025), SetsResources: true}, "resources_entries"},
-		"1,049,600 locs, on two ways": {wire.Delta{Removed: slices.Repeat([]wire.OfferKey{many}, 512), Added: sharing(513, many.Locs)}, "locs_entries"},
+		"1,025 locs go":               {wire.Delta{Removed: []wire.OfferKey{{Name: "f", Locs: distinctStrings(1025)}}}, "locs_entries"},
+		"1,025 resources":             {wire.Delta{Resources: distinctStrings(1025), SetsResources: true}, "resources_entries"},
+		"1,049,600 locs, on two ways": {wire.Delta{Removed: slices.Repeat([]wire.OfferKey{many}, 512), Added: offersSharingLocs(513, many.Locs)}, "locs_entries"},
 	} {
 		text, err := wire.AppendDelta([]byte("in front"), &row.delta)
 		if e := wireError(t, err); e.Code != wire.ResourceExhausted || e.Details[wire.DetailLimit] != row.limit || string(text) != "in front" {
@@ -151,7 +151,7 @@ func TestCatalogTextSharedLocs(t *testing.T) {
 
 // Repeated strings and sets take one or two bytes.
 func TestCatalogTextSize(t *testing.T) {
-	c := one(func(o *wire.Offer) {
+	c := catalogOf(func(o *wire.Offer) {
 		o.Name, o.Locs, o.Signature, o.Doc = "function", []string{"dataset", "gpu"}, "(int) string", "Does it."
 	})
 	first := len(catalogText(t, c))
@@ -163,7 +163,7 @@ func TestCatalogTextSize(t *testing.T) {
 
 // Invalid UTF-8 is replaced rather than rejected.
 func TestCatalogTextRepairs(t *testing.T) {
-	c := one(func(o *wire.Offer) { o.Doc, o.Signature = "a\xffb", "\xc3" })
+	c := catalogOf(func(o *wire.Offer) { o.Doc, o.Signature = "a\xffb", "\xc3" })
 	got, err := wire.DecodeCatalogText(catalogText(t, c))
 	if err != nil {
 		t.Fatal(err)
@@ -181,9 +181,9 @@ func TestCatalogTextAllocations(t *testing.T) {
 			t.Fatal(err)
 		}
 	})
-	const most = 37 // the catalog, its tables, its offers, its resources and 32 sets of locs
-	if n > most {
-		t.Errorf("%v allocations, want %d", n, most)
+	const limit = 37 // the catalog, its tables, its offers, its resources and 32 sets of locs
+	if n > limit {
+		t.Errorf("%v allocations, want %d", n, limit)
 	}
 }
 

@@ -13,7 +13,7 @@ import (
 
 // tagValidator returns the shared validator, which caches type information. It is built
 // lazily so that merely importing mpreg costs nothing.
-var checker = sync.OnceValue(func() *validator.Validate {
+var tagValidator = sync.OnceValue(func() *validator.Validate {
 	v := validator.New(validator.WithRequiredStructEnabled())
 	v.RegisterTagNameFunc(func(f reflect.StructField) string {
 		name, _, _ := strings.Cut(f.Tag.Get("json"), ",")
@@ -32,13 +32,13 @@ func maxBytes(f validator.FieldLevel) bool {
 }
 
 // validate checks a decoded message against its validate struct tags.
-func check(m any) error { return checkPart(m, "") }
+func validate(m any) error { return validateAt(m, "") }
 
 // validateAt is like validate for the part of a message at path. Lists of structs are
 // validated one entry at a time, because the validator would otherwise collect an error of
 // about 1 KB for every invalid entry.
-func checkPart(m any, path string) error {
-	err := checker().Struct(m)
+func validateAt(m any, path string) error {
+	err := tagValidator().Struct(m)
 	if err == nil {
 		return nil
 	}
@@ -51,22 +51,22 @@ func checkPart(m any, path string) error {
 }
 
 // validateSlow is like Validate but always runs the validator on the top-level fields.
-func (r *Request) check() error {
-	if err := check(r); err != nil {
+func (r *Request) validateSlow() error {
+	if err := validate(r); err != nil {
 		return err
 	}
 	for i := range r.Commands {
 		c := &r.Commands[i]
-		if c.ordinary() {
+		if c.triviallyValid() {
 			continue
 		}
 		path := fmt.Sprintf("cmds[%d].", i)
-		err := checkPart(c, path)
+		err := validateAt(c, path)
 		if err == nil && c.Manner != nil {
-			err = checkPart(c.Manner, path)
+			err = validateAt(c.Manner, path)
 		}
 		if e, ok := errors.AsType[*Error](err); ok && c.Name != "" {
-			return e.With(DetailCommand, clip(c.Name))
+			return e.With(DetailCommand, truncate(c.Name))
 		} else if err != nil {
 			return err
 		}
@@ -77,39 +77,39 @@ func (r *Request) check() error {
 // triviallyValid reports whether every field of r is too small to violate any rule. It
 // lets nearly all requests skip the validator, which is slower than decoding. A false
 // result does not mean that r is invalid: the struct tags are authoritative.
-func (r *Request) ordinary() bool {
-	if r.U == "" && r.ID == 0 || len(r.U) > ordinarySize || len(r.Commands) == 0 || len(r.Commands) > MaxCommands ||
-		r.Refs != "" && r.Refs != Explicit || r.TimeoutMS < 0 || !ordinaryNames(r.Return) ||
-		r.Window < 0 || r.Window > maxWindow || r.HedgeMS < 0 || max(len(r.Traceparent), len(r.ClusterID), len(r.Node), len(r.OnBehalfOf)) > ordinarySize || len(r.Headers) > MaxHeaders {
+func (r *Request) triviallyValid() bool {
+	if r.U == "" && r.ID == 0 || len(r.U) > trivialSize || len(r.Commands) == 0 || len(r.Commands) > MaxCommands ||
+		r.Refs != "" && r.Refs != Explicit || r.TimeoutMS < 0 || !areTrivialNames(r.Return) ||
+		r.Window < 0 || r.Window > maxWindow || r.HedgeMS < 0 || max(len(r.Traceparent), len(r.ClusterID), len(r.Node), len(r.OnBehalfOf)) > trivialSize || len(r.Headers) > MaxHeaders {
 		return false
 	}
 	for key, value := range r.Headers {
-		if !ordinaryName(key) || len(value) > ordinarySize {
+		if !isTrivialName(key) || len(value) > trivialSize {
 			return false
 		}
 	}
 	for i := range r.Commands {
-		if !r.Commands[i].ordinary() {
+		if !r.Commands[i].triviallyValid() {
 			return false
 		}
 	}
 	return true
 }
 
-func (c *Command) ordinary() bool {
-	if !ordinaryName(c.Name) || !ordinaryName(c.Function) || !ordinaryNames(c.Locs) || !c.Manner.ordinary() {
+func (c *Command) triviallyValid() bool {
+	if !isTrivialName(c.Name) || !isTrivialName(c.Function) || !areTrivialNames(c.Locs) || !c.Manner.triviallyValid() {
 		return false
 	}
 	if c.Kwargs == nil && c.Refs == nil {
 		return true // even ranging over an empty map has a cost
 	}
 	for key := range c.Kwargs {
-		if len(key) > ordinarySize {
+		if len(key) > trivialSize {
 			return false
 		}
 	}
-	for place := range c.Refs {
-		if len(place) > ordinarySize {
+	for argPath := range c.Refs {
+		if len(argPath) > trivialSize {
 			return false
 		}
 	}
@@ -117,16 +117,16 @@ func (c *Command) ordinary() bool {
 }
 
 // trivialSize is within the limit of every string (in bytes) and list in a request.
-const ordinarySize = 128
+const trivialSize = 128
 
-func ordinaryName(s string) bool { return s != "" && len(s) <= ordinarySize }
+func isTrivialName(s string) bool { return s != "" && len(s) <= trivialSize }
 
-func ordinaryNames(list []string) bool {
-	if len(list) > ordinarySize {
+func areTrivialNames(list []string) bool {
+	if len(list) > trivialSize {
 		return false
 	}
 	for _, s := range list {
-		if !ordinaryName(s) {
+		if !isTrivialName(s) {
 			return false
 		}
 	}
@@ -134,8 +134,8 @@ func ordinaryNames(list []string) bool {
 }
 
 func fieldError(path string, f validator.FieldError) *Error {
-	limited := fieldName(path)
-	path = clip(path)
+	name := fieldName(path)
+	path = truncate(path)
 	switch f.Tag() {
 	case "required", "min":
 		return Errorf(InvalidRequest, "field %q is missing or empty", path)
@@ -153,7 +153,7 @@ func fieldError(path string, f validator.FieldError) *Error {
 			unit = "characters"
 		}
 		limit, _ := strconv.ParseInt(f.Param(), 10, 64)
-		return limitError(limited+"_"+unit, limit, "field %q has more than %d %s", path, limit, unit)
+		return limitError(name+"_"+unit, limit, "field %q has more than %d %s", path, limit, unit)
 	default:
 		return Errorf(InvalidRequest, "field %q is not as the protocol has it", path)
 	}

@@ -7,10 +7,10 @@ import (
 )
 
 // The fast path never accepts a request that the validator would reject.
-func TestOrdinary(t *testing.T) {
+func TestTriviallyValid(t *testing.T) {
 	name := rapid.OneOf(rapid.StringN(1, 5, -1), rapid.StringN(0, 300, -1))
 	list := rapid.OneOf(rapid.SliceOfN(name, 0, 2), rapid.SliceOfN(rapid.Just("x"), 0, 300))
-	ordinary := 0
+	trivial := 0
 	rapid.Check(t, func(t *rapid.T) {
 		size := rapid.SampledFrom([]int{1, 1, 1, 2, 0, MaxCommands, MaxCommands + 1}).Draw(t, "commands")
 		r := &Request{
@@ -29,35 +29,35 @@ func TestOrdinary(t *testing.T) {
 		if size > 0 {
 			r.Commands[size-1] = Command{Name: name.Draw(t, "name"), Function: name.Draw(t, "fun"), Locs: list.Draw(t, "locs")}
 		}
-		if !r.ordinary() {
+		if !r.triviallyValid() {
 			return
 		}
-		ordinary++
-		if err := check(r); err != nil {
-			t.Fatalf("ordinary, but %v", err)
+		trivial++
+		if err := validate(r); err != nil {
+			t.Fatalf("trivially valid, but %v", err)
 		}
 		for i := range r.Commands {
-			if err := check(&r.Commands[i]); err != nil {
-				t.Fatalf("ordinary, but %v", err)
+			if err := validate(&r.Commands[i]); err != nil {
+				t.Fatalf("trivially valid, but %v", err)
 			}
 		}
 	})
-	if ordinary == 0 {
-		t.Error("no request was ordinary: nothing was tested")
+	if trivial == 0 {
+		t.Error("no request was trivially valid: nothing was tested")
 	}
 }
 
 // Typical requests take the fast path, and large ones go to the validator.
-func TestOrdinaryMeansSmall(t *testing.T) {
-	long := string(make([]byte, ordinarySize+1))
+func TestTriviallyValidMeansSmall(t *testing.T) {
+	long := string(make([]byte, trivialSize+1))
 	usual := func() *Request {
 		return &Request{
 			U: "1", Refs: Explicit, Return: []string{"c"}, TimeoutMS: 5, Headers: map[string]string{"h": ""},
 			Commands: []Command{{Name: "c", Function: "f", Locs: []string{"gpu"}, Refs: map[string]Ref{"/args/0": {}}}},
 		}
 	}
-	if !usual().ordinary() {
-		t.Error("an ordinary request is taken for none")
+	if !usual().triviallyValid() {
+		t.Error("a typical request missed the fast path")
 	}
 	for name, change := range map[string]func(*Request){
 		"u":           func(r *Request) { r.U = long },
@@ -77,7 +77,7 @@ func TestOrdinaryMeansSmall(t *testing.T) {
 		"header":      func(r *Request) { r.Headers["h"] = long },
 		"name":        func(r *Request) { r.Commands[0].Name = "" },
 		"function":    func(r *Request) { r.Commands[0].Function = long },
-		"locs":        func(r *Request) { r.Commands[0].Locs = make([]string, ordinarySize+1) },
+		"locs":        func(r *Request) { r.Commands[0].Locs = make([]string, trivialSize+1) },
 		"loc":         func(r *Request) { r.Commands[0].Locs[0] = "" },
 		"keyword":     func(r *Request) { r.Commands[0].Kwargs = Results{long: {}} },
 		"place":       func(r *Request) { r.Commands[0].Refs[long] = Ref{} },
@@ -88,8 +88,8 @@ func TestOrdinaryMeansSmall(t *testing.T) {
 		},
 	} {
 		r := usual()
-		if change(r); r.ordinary() {
-			t.Errorf("%s: taken for ordinary", name)
+		if change(r); r.triviallyValid() {
+			t.Errorf("%s: accepted by the fast path", name)
 		}
 	}
 }

@@ -7,13 +7,13 @@ import (
 
 // constraintKeys are the fields with which clients of the original Python mpreg restrict
 // where a command runs.
-var constraints = [][]byte{[]byte(`"target_cluster"`), []byte(`"version_constraint"`), []byte(`"function_id"`)}
+var constraintKeys = [][]byte{[]byte(`"target_cluster"`), []byte(`"version_constraint"`), []byte(`"function_id"`)}
 
 // applyConstraints applies the constraints in data, from which r was decoded. A command's
 // target cluster becomes the request's ClusterID, which the node checks. Unsupported
 // constraints are errors, because ignoring them could run the wrong function.
-func (r *Request) constrain(data []byte) error {
-	if !slices.ContainsFunc(constraints, func(name []byte) bool { return bytes.Contains(data, name) }) {
+func (r *Request) applyConstraints(data []byte) error {
+	if !slices.ContainsFunc(constraintKeys, func(name []byte) bool { return bytes.Contains(data, name) }) {
 		return nil
 	}
 	var m struct {
@@ -27,19 +27,19 @@ func (r *Request) constrain(data []byte) error {
 		return err
 	}
 	for i, c := range m.Commands {
-		refuse := func(code Code, format string, args ...any) error {
-			return r.Commands[i].unsendable(Errorf(code, format, args...))
+		reject := func(code Code, format string, args ...any) error {
+			return r.Commands[i].notExecuted(Errorf(code, format, args...))
 		}
 		switch {
 		case c.Version != "":
-			return refuse(InvalidRequest, `"version_constraint" can't be met: functions have no versions here; leave it out, and tell versions apart by "locs"`)
+			return reject(InvalidRequest, `"version_constraint" can't be met: functions have no versions here; leave it out, and tell versions apart by "locs"`)
 		case c.Function != "":
-			return refuse(InvalidRequest, `"function_id" can't be met: functions have no ids here; leave it out, and name the function in "fun"`)
+			return reject(InvalidRequest, `"function_id" can't be met: functions have no ids here; leave it out, and name the function in "fun"`)
 		case c.Cluster == "" || c.Cluster == r.ClusterID:
 		case r.ClusterID == "":
 			r.ClusterID = c.Cluster
 		default:
-			return refuse(WrongCluster, "the command is for the cluster %q, and others of the request are for %q: a request runs in one cluster", clip(c.Cluster), clip(r.ClusterID))
+			return reject(WrongCluster, "the command is for the cluster %q, and others of the request are for %q: a request runs in one cluster", truncate(c.Cluster), truncate(r.ClusterID))
 		}
 	}
 	return nil

@@ -8,7 +8,7 @@ type Cancel struct {
 }
 
 // DecodeCancel decodes and validates a "cancel" message. Errors are of type *Error.
-func DecodeCancel(data []byte) (*Cancel, error) { return decodeChecked[Cancel](data) }
+func DecodeCancel(data []byte) (*Cancel, error) { return decodeAndValidate[Cancel](data) }
 
 // AppendCancel appends a "cancel" message.
 func AppendCancel(dst []byte, u string) []byte {
@@ -22,7 +22,7 @@ type Auth struct {
 }
 
 // DecodeAuth decodes and validates an "auth" message. Errors are of type *Error.
-func DecodeAuth(data []byte) (*Auth, error) { return decodeChecked[Auth](data) }
+func DecodeAuth(data []byte) (*Auth, error) { return decodeAndValidate[Auth](data) }
 
 // GoawayReason is the reason why a peer stops accepting requests on a link.
 type GoawayReason uint8
@@ -45,7 +45,7 @@ type Goaway struct {
 // Goaway writes a GOAWAY frame.
 func (f *Frame) Goaway(g *Goaway) {
 	f.begin(KindGoaway, 0)
-	f.uv(uint64(g.Reason))
+	f.uvarint(uint64(g.Reason))
 	f.str(g.Message)
 }
 
@@ -53,7 +53,7 @@ func (f *Frame) Goaway(g *Goaway) {
 func DecodeGoaway(body []byte) (*Goaway, error) {
 	d := frameReader{kind: KindGoaway, rest: body}
 	g := &Goaway{Reason: GoawayOther}
-	if n := d.uv("reason"); n >= uint64(GoawayDraining) && n <= uint64(GoawayUnused) {
+	if n := d.uvarint("reason"); n >= uint64(GoawayDraining) && n <= uint64(GoawayUnused) {
 		g.Reason = GoawayReason(n)
 	}
 	g.Message = d.str("message")

@@ -15,8 +15,8 @@ import (
 // decode decodes a JSON object into one of this package's structs. Unlike encoding/json it
 // rejects invalid UTF-8: values are relayed verbatim, and a peer that receives invalid
 // UTF-8 in a text message must close its connection.
-func decode(data []byte, into any) error {
-	if err := (codec.JSON{}).Decode(data, into); err != nil {
+func decode(data []byte, dst any) error {
+	if err := (codec.JSON{}).Decode(data, dst); err != nil {
 		return malformed(err, "")
 	}
 	if data[jsontext.SkipSpace(data, 0)] != '{' {
@@ -43,15 +43,15 @@ func validPrefix(data []byte) int {
 }
 
 // decodeAndValidate decodes a message of type T and checks its validate tags.
-func decodeChecked[T any](data []byte) (*T, error) {
+func decodeAndValidate[T any](data []byte) (*T, error) {
 	m := new(T)
 	if err := decode(data, m); err != nil {
 		return nil, err
 	}
-	if o, ok := any(m).(interface{ ordinary() bool }); ok && o.ordinary() {
+	if o, ok := any(m).(interface{ triviallyValid() bool }); ok && o.triviallyValid() {
 		return m, nil
 	}
-	if err := check(m); err != nil {
+	if err := validate(m); err != nil {
 		return nil, err
 	}
 	return m, nil
@@ -61,12 +61,12 @@ func decodeChecked[T any](data []byte) (*T, error) {
 // names mean nothing to callers in other languages. path is the field that was being
 // decoded, or "" for the whole message.
 func malformed(err error, path string) *Error {
-	var told *Error
+	var wireErr *Error
 	var wrongType *json.UnmarshalTypeError
 	var syntax *json.SyntaxError
 	switch {
-	case errors.As(err, &told):
-		return atReference(told, err)
+	case errors.As(err, &wireErr):
+		return withRefPath(wireErr, err)
 	case errors.Is(err, codec.ErrDepth):
 		return limitError("depth", codec.MaxDepth, "malformed message: nested deeper than %d levels", codec.MaxDepth)
 	case errors.As(err, &syntax):
@@ -83,21 +83,21 @@ func malformed(err error, path string) *Error {
 
 // withRefPath adds the argument path to wireErr if it occurred in a command's reference.
 // err is wireErr as wrapped by package codec.
-func atReference(told *Error, err error) *Error {
+func withRefPath(wireErr *Error, err error) *Error {
 	part, ok := errors.AsType[interface {
 		error
 		Place() string
 	}](err)
-	if !ok || told.Code != InvalidRequest {
-		return told
+	if !ok || wireErr.Code != InvalidRequest {
+		return wireErr
 	}
-	_, place, ok := strings.Cut(part.Place(), ".refs.")
+	_, argPath, ok := strings.Cut(part.Place(), ".refs.")
 	if !ok {
-		return told
+		return wireErr
 	}
-	told = told.With(DetailPlace, clip(place))
-	told.Message = fmt.Sprintf("malformed message: reference at %q: %s", clip(place), told.Message)
-	return told
+	wireErr = wireErr.With(DetailPlace, truncate(argPath))
+	wireErr.Message = fmt.Sprintf("malformed message: reference at %q: %s", truncate(argPath), wireErr.Message)
+	return wireErr
 }
 
 func wrongTypeError(path string, err *json.UnmarshalTypeError) *Error {
@@ -116,7 +116,7 @@ func wrongTypeError(path string, err *json.UnmarshalTypeError) *Error {
 	case "bool":
 		got = "a boolean"
 	case "number":
-		got, number = "a number", clip(text)
+		got, number = "a number", truncate(text)
 	}
 	want := jsonType(err.Type)
 	switch {

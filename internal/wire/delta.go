@@ -42,7 +42,7 @@ func (c *Catalog) Apply(d *Delta) *Catalog {
 	if d.SetsResources {
 		next.Resources = d.Resources
 	}
-	place := func(o Offer) {
+	add := func(o Offer) {
 		scratch = appendKey(scratch[:0], o.Name, o.Locs)
 		i, changed := changes[string(scratch)]
 		if changed && i >= 0 {
@@ -54,40 +54,40 @@ func (c *Catalog) Apply(d *Delta) *Catalog {
 		}
 	}
 	for _, o := range c.Functions {
-		place(o)
+		add(o)
 	}
 	for _, o := range d.Added {
-		place(o)
+		add(o)
 	}
 	return next
 }
 
 // MergeDeltas returns a single delta equivalent to applying deltas in order. The result
 // aliases the inputs, which are not modified.
-func Merge(changes []*Delta) *Delta {
-	if len(changes) == 1 {
-		return changes[0]
+func Merge(deltas []*Delta) *Delta {
+	if len(deltas) == 1 {
+		return deltas[0]
 	}
 	d := new(Delta)
 	var scratch []byte
 	added := make(map[string]int) // index in d.Added, or -1 if removed
-	for _, c := range changes {
+	for _, c := range deltas {
 		if c.SetsResources {
 			d.Resources, d.SetsResources = c.Resources, true
 		}
 		for _, key := range c.Removed {
 			scratch = appendKey(scratch[:0], key.Name, key.Locs)
-			if i, there := added[string(scratch)]; there && i >= 0 {
+			if i, ok := added[string(scratch)]; ok && i >= 0 {
 				d.Added[i].Name = "" // deleted below
 			}
-			if i, there := added[string(scratch)]; !there || i >= 0 {
+			if i, ok := added[string(scratch)]; !ok || i >= 0 {
 				d.Removed = append(d.Removed, key)
 			}
 			added[string(scratch)] = -1
 		}
 		for _, o := range c.Added {
 			scratch = appendKey(scratch[:0], o.Name, o.Locs)
-			if i, there := added[string(scratch)]; there && i >= 0 {
+			if i, ok := added[string(scratch)]; ok && i >= 0 {
 				d.Added[i] = o
 				continue
 			}
@@ -112,18 +112,18 @@ func appendKey(dst []byte, name string, locs []string) []byte {
 // dst unchanged and an *Error. A gossiped delta must also fit in maxDelta bytes.
 // AppendDelta is safe for concurrent use while d is not modified.
 func AppendDelta(dst []byte, d *Delta) ([]byte, error) {
-	if err := d.check(); err != nil {
-		return dst, inText(deltaText, err)
+	if err := d.validate(); err != nil {
+		return dst, catalogError(deltaLabel, err)
 	}
 	var t tableWriter
 	if d.SetsResources {
-		t.uv(deltaResources)
+		t.uvarint(deltaResources)
 		t.set(d.Resources)
 	} else {
-		t.uv(0)
+		t.uvarint(0)
 		t.set(nil)
 	}
-	t.uv(len(d.Removed))
+	t.uvarint(len(d.Removed))
 	for i := range d.Removed {
 		t.str(d.Removed[i].Name)
 		t.set(d.Removed[i].Locs)
@@ -136,10 +136,10 @@ func AppendDelta(dst []byte, d *Delta) ([]byte, error) {
 // alias text. Offers with equal locs share one slice, which must not be modified. Errors
 // are of type *Error.
 func DecodeDelta(text string) (*Delta, error) {
-	in := tableReader{textReader: textReader{what: deltaText, rest: text}}
+	in := tableReader{stringReader: stringReader{label: deltaLabel, rest: text}}
 	in.tables()
 	d := new(Delta)
-	options := in.uv("options")
+	options := in.uvarint("options")
 	if options > deltaResources {
 		in.fail("options", "is %d, which is not known here", options)
 	}
@@ -152,15 +152,15 @@ func DecodeDelta(text string) (*Delta, error) {
 	if err := in.end(); err != nil {
 		return nil, err
 	}
-	if err := d.check(); err != nil {
-		return nil, inText(deltaText, err)
+	if err := d.validate(); err != nil {
+		return nil, catalogError(deltaLabel, err)
 	}
 	return d, nil
 }
 
 func (d *tableReader) keys(field string) []OfferKey {
-	const least = 2
-	n := d.count(field, least)
+	const minSize = 2
+	n := d.count(field, minSize)
 	if n == 0 {
 		return nil
 	}

@@ -64,18 +64,18 @@ func (f *Frame) Event(id uint64, e *Event) error {
 	f.str(e.Function)
 	f.str(e.What)
 	f.str(e.Node)
-	f.uv(microseconds(duration(e.AtMS)))
-	f.uv(microseconds(duration(e.DurationMS)))
-	f.uv(bound(e.Bytes, math.MaxInt64))
+	f.uvarint(microseconds(duration(e.AtMS)))
+	f.uvarint(microseconds(duration(e.DurationMS)))
+	f.uvarint(clamp(e.Bytes, math.MaxInt64))
 	if e.Error == nil {
 		f.count(0)
 		return nil
 	}
 	f.count(1)
-	f.uv(tagError)
+	f.uvarint(tagError)
 	var content Frame
 	if err := content.error(e.Error); err != nil {
-		return f.drop(err)
+		return f.abort(err)
 	}
 	f.nested(&content)
 	return nil
@@ -87,9 +87,9 @@ func DecodeEvent(body []byte) (*Event, error) {
 	d := frameReader{kind: KindEvent, rest: body}
 	e := &Event{Name: d.name("name"), Function: d.name("fun"), What: d.name("what"), Node: d.str("node")}
 	e.AtMS, e.DurationMS = milliseconds(d.micros("t_us")), milliseconds(d.micros("duration_us"))
-	e.Bytes = int64(d.most("bytes", math.MaxInt64))
+	e.Bytes = int64(d.uvarintMax("bytes", math.MaxInt64))
 	for range d.count("tlvs", 2) {
-		tag, data := d.uv("tlvs"), d.bytes("tlvs")
+		tag, data := d.uvarint("tlvs"), d.bytes("tlvs")
 		switch {
 		case d.err != nil:
 		case tag != tagError:
@@ -97,7 +97,7 @@ func DecodeEvent(body []byte) (*Event, error) {
 		case e.Error != nil:
 			d.fail("error", "is there twice")
 		default:
-			d.within(data, func() { e.Error = d.error() })
+			d.nested(data, func() { e.Error = d.error() })
 		}
 	}
 	d.end()

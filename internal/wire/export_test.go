@@ -84,15 +84,15 @@ func (c *Catalog) Diff(next *Catalog) *Delta {
 	}
 	for _, o := range next.Functions {
 		scratch = appendKey(scratch[:0], o.Name, o.Locs)
-		i, there := before[string(scratch)]
-		if !there || !c.Functions[i].equal(&o) {
+		i, ok := before[string(scratch)]
+		if !ok || !c.Functions[i].equal(&o) {
 			d.Added = append(d.Added, o)
 		}
 		delete(before, string(scratch))
 	}
 	for i, o := range c.Functions {
 		scratch = appendKey(scratch[:0], o.Name, o.Locs)
-		if last, there := before[string(scratch)]; there && last == i {
+		if last, ok := before[string(scratch)]; ok && last == i {
 			d.Removed = append(d.Removed, OfferKey{o.Name, o.Locs})
 		}
 	}

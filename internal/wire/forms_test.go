@@ -9,9 +9,9 @@ import (
 
 // vectorValue is a value in a test vector: null, a string of JSON text, an object with a
 // codec name and bytes, or an object with a lease.
-type formOfValue struct{ codec.Value }
+type vectorValue struct{ codec.Value }
 
-func (v *formOfValue) UnmarshalJSON(data []byte) error {
+func (v *vectorValue) UnmarshalJSON(data []byte) error {
 	switch {
 	case string(data) == "null":
 		return nil
@@ -24,7 +24,7 @@ func (v *formOfValue) UnmarshalJSON(data []byte) error {
 	var form struct {
 		Codec string       `json:"codec"`
 		Hex   hexBytes     `json:"hex"`
-		Lease *formOfLease `json:"lease"`
+		Lease *vectorLease `json:"lease"`
 	}
 	if err := json.Unmarshal(data, &form); err != nil {
 		return err
@@ -34,28 +34,28 @@ func (v *formOfValue) UnmarshalJSON(data []byte) error {
 		v.Value = (&wire.Lease{Node: form.Lease.Node, Token: wire.Token(form.Lease.Token), Size: form.Lease.Size}).Value()
 	case "cbor":
 		v.Value = codec.Raw(codec.CBOR{}, form.Hex)
-	case hexed{}.Name():
-		v.Value = codec.Raw(hexed{}, form.Hex)
+	case hexCodec{}.Name():
+		v.Value = codec.Raw(hexCodec{}, form.Hex)
 	default:
-		v.Value = codec.Raw(missing(form.Codec), form.Hex)
+		v.Value = codec.Raw(missingCodec(form.Codec), form.Hex)
 	}
 	return nil
 }
 
-type formOfLease struct {
+type vectorLease struct {
 	Node  string   `json:"node"`
 	Token hexBytes `json:"token"`
 	Size  int64    `json:"size"`
 }
 
 // missingCodec is a codec that the decoder does not know.
-type missing string
+type missingCodec string
 
-func (m missing) Name() string                         { return string(m) }
-func (missing) Append(b []byte, _ any) ([]byte, error) { return b, nil }
-func (missing) Decode([]byte, any) error               { return nil }
+func (m missingCodec) Name() string                         { return string(m) }
+func (missingCodec) Append(b []byte, _ any) ([]byte, error) { return b, nil }
+func (missingCodec) Decode([]byte, any) error               { return nil }
 
-func plainValues(forms map[string]formOfValue) map[string]codec.Value {
+func unwrapValues(forms map[string]vectorValue) map[string]codec.Value {
 	values := make(map[string]codec.Value, len(forms))
 	for key, form := range forms {
 		values[key] = form.Value
@@ -64,7 +64,7 @@ func plainValues(forms map[string]formOfValue) map[string]codec.Value {
 }
 
 // vectorSplice is a splice in a test vector.
-type formOfSplice struct {
+type vectorSplice struct {
 	Arg      int         `json:"arg"`
 	Kwarg    string      `json:"kwarg"`
 	Start    int         `json:"start"`
@@ -73,34 +73,34 @@ type formOfSplice struct {
 	Command  string      `json:"command"`
 	Pointer  string      `json:"pointer"`
 	Path     []string    `json:"path"`
-	Value    formOfValue `json:"value"`
+	Value    vectorValue `json:"value"`
 }
 
-func (s formOfSplice) splice() wire.Splice {
+func (s vectorSplice) splice() wire.Splice {
 	return wire.Splice{
 		Arg: s.Arg, Kwarg: s.Kwarg, Start: s.Start, End: s.End, Value: s.Value.Value, Path: s.Path,
 		Optional: s.Optional, Command: s.Command, Pointer: s.Pointer,
 	}
 }
 
-type formOfFetch struct {
+type vectorFetch struct {
 	Node  string   `json:"node"`
 	Token hexBytes `json:"token"`
 	Path  []string `json:"path"`
 }
 
 // vectorOptions holds the command options in a test vector.
-type formOfManner struct {
+type vectorOptions struct {
 	Prefer   []string `json:"prefer"`
 	Key      string   `json:"key"`
 	Each     []string `json:"at_each"`
 	Optional *struct {
 		AfterMS  float64     `json:"after_ms"`
-		Fallback formOfValue `json:"fallback"`
+		Fallback vectorValue `json:"fallback"`
 	} `json:"optional"`
 }
 
-func (f *formOfManner) manner() *wire.Manner {
+func (f *vectorOptions) options() *wire.Manner {
 	if f == nil {
 		return nil
 	}

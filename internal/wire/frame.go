@@ -74,9 +74,9 @@ type FrameHead struct {
 // DecodeFrameHeader splits a frame, given without its length prefix, into header and body.
 // The body aliases frame. Unknown kinds are accepted. Errors are of type *Error.
 func DecodeFrameHead(frame []byte) (h FrameHead, body []byte, err error) {
-	const least = 3
-	if len(frame) < least {
-		return FrameHead{}, nil, Errorf(InvalidRequest, "malformed frame: it has %d bytes, and a kind, flags and an id take %d", len(frame), least)
+	const minSize = 3
+	if len(frame) < minSize {
+		return FrameHead{}, nil, Errorf(InvalidRequest, "malformed frame: it has %d bytes, and a kind, flags and an id take %d", len(frame), minSize)
 	}
 	id, n := binary.Uvarint(frame[2:])
 	if n <= 0 {
@@ -92,47 +92,47 @@ func AppendFrameHead(dst []byte, h FrameHead) []byte {
 
 // zeroCopyThreshold is the size in bytes at which a Frame references a value instead of
 // copying it. Below it, a copy is cheaper than an extra segment.
-const referenced = 16 << 10
+const zeroCopyThreshold = 16 << 10
 
 // maxRetainedBuffer is the largest buffer that a Frame keeps for reuse.
-const keptBuffer = 64 << 10
+const maxRetainedBuffer = 64 << 10
 
 // Frame builds one frame, without its length prefix. Large values are referenced rather
 // than copied and must not be modified until the frame is sent. Each method that writes a
 // frame, such as Request, discards the previous one, and leaves the Frame empty on error.
 // The zero value is ready to use. A Frame is not safe for concurrent use.
 type Frame struct {
-	buf     []byte
-	splices []splice
-	spliced int // total size of segments
+	buf          []byte
+	segments     []segment
+	segmentBytes int // total size of segments
 }
 
 // segment is a referenced value that belongs before buf[offset:].
-type splice struct {
-	at   int
-	data []byte
+type segment struct {
+	offset int
+	data   []byte
 }
 
 // Reset empties the frame and releases referenced values. It keeps a small buffer for reuse.
 func (f *Frame) Reset() {
 	f.buf = f.buf[:0]
-	if cap(f.buf) > keptBuffer {
+	if cap(f.buf) > maxRetainedBuffer {
 		f.buf = nil
 	}
-	clear(f.splices)
-	f.splices, f.spliced = f.splices[:0], 0
+	clear(f.segments)
+	f.segments, f.segmentBytes = f.segments[:0], 0
 }
 
 // Size returns the length of the frame in bytes.
-func (f *Frame) Size() int { return len(f.buf) + f.spliced }
+func (f *Frame) Size() int { return len(f.buf) + f.segmentBytes }
 
 // Parts appends the slices that make up the frame to dst, in order. They are valid until
 // Reset or the next write.
 func (f *Frame) Parts(dst [][]byte) [][]byte {
 	from := 0
-	for _, s := range f.splices {
-		dst = append(dst, f.buf[from:s.at:s.at], s.data)
-		from = s.at
+	for _, s := range f.segments {
+		dst = append(dst, f.buf[from:s.offset:s.offset], s.data)
+		from = s.offset
 	}
 	if from < len(f.buf) {
 		dst = append(dst, f.buf[from:len(f.buf):len(f.buf)])
@@ -150,17 +150,17 @@ func (f *Frame) begin(kind FrameKind, id uint64) {
 }
 
 // abort discards a partially written frame and returns err.
-func (f *Frame) drop(err error) error {
+func (f *Frame) abort(err error) error {
 	f.Reset()
 	return err
 }
 
-func (f *Frame) uv(n uint64) { f.buf = binary.AppendUvarint(f.buf, n) }
+func (f *Frame) uvarint(n uint64) { f.buf = binary.AppendUvarint(f.buf, n) }
 
-func (f *Frame) count(n int) { f.uv(uint64(n)) }
+func (f *Frame) count(n int) { f.uvarint(uint64(n)) }
 
 func (f *Frame) str(s string) {
-	s = validText(s)
+	s = toValidUTF8(s)
 	f.buf = append(binary.AppendUvarint(f.buf, uint64(len(s))), s...)
 }
 
@@ -174,26 +174,26 @@ func (f *Frame) strs(list []string) {
 // bytes writes data with a length prefix.
 func (f *Frame) bytes(data []byte) {
 	f.count(len(data))
-	if len(data) < referenced {
+	if len(data) < zeroCopyThreshold {
 		f.buf = append(f.buf, data...)
 		return
 	}
-	f.splices = append(f.splices, splice{len(f.buf), data})
-	f.spliced += len(data)
+	f.segments = append(f.segments, segment{len(f.buf), data})
+	f.segmentBytes += len(data)
 }
 
 // nested writes the contents of in with a length prefix.
 func (f *Frame) nested(in *Frame) {
 	f.count(in.Size())
 	from := 0
-	for _, s := range in.splices {
-		f.buf = append(f.buf, in.buf[from:s.at]...)
-		f.splices = append(f.splices, splice{len(f.buf), s.data})
-		f.spliced += len(s.data)
-		from = s.at
+	for _, s := range in.segments {
+		f.buf = append(f.buf, in.buf[from:s.offset]...)
+		f.segments = append(f.segments, segment{len(f.buf), s.data})
+		f.segmentBytes += len(s.data)
+		from = s.offset
 	}
 	f.buf = append(f.buf, in.buf[from:]...)
 }
 
 // uvarintSize returns the encoded size of n in bytes.
-func uvSize(n int) int { return (bits.Len64(uint64(n)|1) + 6) / 7 }
+func uvarintSize(n int) int { return (bits.Len64(uint64(n)|1) + 6) / 7 }

@@ -37,7 +37,7 @@ func BenchmarkDecodeFrameRequest(b *testing.B) {
 	if err := f.Request(123456, smallCall(b)); err != nil {
 		b.Fatal(err)
 	}
-	frame := joined(&f)
+	frame := frameBytes(&f)
 	b.ReportAllocs()
 	for b.Loop() {
 		h, body, _ := wire.DecodeFrameHead(frame)
@@ -64,7 +64,7 @@ func BenchmarkDecodeFrameResponse(b *testing.B) {
 	if err := f.Response(123456, r, 0); err != nil {
 		b.Fatal(err)
 	}
-	frame := joined(&f)
+	frame := frameBytes(&f)
 	b.ReportAllocs()
 	for b.Loop() {
 		h, body, _ := wire.DecodeFrameHead(frame)

@@ -11,20 +11,20 @@ import (
 )
 
 // eventFrame is a decoded EVENT frame.
-type told struct {
+type eventFrame struct {
 	ID    uint64      `json:"id"`
 	Event *wire.Event `json:"event"`
 }
 
-func decodeEvent(h wire.FrameHead, body []byte) (told, error) {
+func decodeEvent(h wire.FrameHead, body []byte) (eventFrame, error) {
 	e, err := wire.DecodeEvent(body)
-	return told{h.ID, e}, err
+	return eventFrame{h.ID, e}, err
 }
 
-func writeEvent(f *wire.Frame, _ wire.FrameHead, e told) error { return f.Event(e.ID, e.Event) }
+func writeEvent(f *wire.Frame, _ wire.FrameHead, e eventFrame) error { return f.Event(e.ID, e.Event) }
 
 func TestEventVectors(t *testing.T) {
-	runFrames(t, "frame_event.json", decodeEvent, load[told], writeEvent)
+	runFrames(t, "frame_event.json", decodeEvent, load[eventFrame], writeEvent)
 }
 
 // Values that a frame cannot represent are clamped.
@@ -37,7 +37,7 @@ func TestEventBounds(t *testing.T) {
 		if err := f.Event(1, &wire.Event{Name: "a", Function: "f", What: "failed", AtMS: given, DurationMS: given, Bytes: -1}); err != nil {
 			t.Fatal(err)
 		}
-		_, body := split(t, joined(&f))
+		_, body := split(t, frameBytes(&f))
 		got, err := wire.DecodeEvent(body)
 		if err != nil {
 			t.Fatal(err)
@@ -56,7 +56,7 @@ func TestEventErrorDetails(t *testing.T) {
 	}}); err != nil {
 		t.Fatal(err)
 	}
-	_, body := split(t, joined(&f))
+	_, body := split(t, frameBytes(&f))
 	got, err := wire.DecodeEvent(body)
 	if err != nil {
 		t.Fatal(err)
@@ -68,7 +68,7 @@ func TestEventErrorDetails(t *testing.T) {
 }
 
 // frameEvents generates events that round-trip through a frame.
-var frameEvents = rapid.Custom(func(t *rapid.T) told {
+var frameEvents = rapid.Custom(func(t *rapid.T) eventFrame {
 	e := &wire.Event{
 		Name:       names.Draw(t, "name"),
 		Function:   names.Draw(t, "fun"),
@@ -84,5 +84,5 @@ var frameEvents = rapid.Custom(func(t *rapid.T) told {
 			e.Error = e.Error.With(text, text)
 		}
 	}
-	return told{rapid.Uint64Min(1).Draw(t, "id"), e}
+	return eventFrame{rapid.Uint64Min(1).Draw(t, "id"), e}
 })

@@ -25,19 +25,19 @@ func fuzzFrames[T any](f *testing.F, file string, read func(wire.FrameHead, []by
 	f.Fuzz(func(t *testing.T, data []byte) {
 		h, body, err := wire.DecodeFrameHead(data)
 		if err != nil {
-			refused(t, err)
+			checkRejection(t, err)
 			return
 		}
 		first, err := read(h, body)
 		if err != nil {
-			refused(t, err)
+			checkRejection(t, err)
 			return
 		}
 		var frame wire.Frame
 		if err := write(&frame, h, first); err != nil {
 			t.Fatalf("%+v: %v", first, err)
 		}
-		written := joined(&frame)
+		written := frameBytes(&frame)
 		again, body, err := wire.DecodeFrameHead(written)
 		if err != nil || again.ID != h.ID && again.ID != 0 {
 			t.Fatalf("%x: %+v, %v", written, again, err)
@@ -49,8 +49,8 @@ func fuzzFrames[T any](f *testing.F, file string, read func(wire.FrameHead, []by
 		if diff := cmp.Diff(first, second, equal); diff != "" {
 			t.Fatalf("(-first +second):\n%s", diff)
 		}
-		if err := write(&frame, h, second); err != nil || !bytes.Equal(joined(&frame), written) {
-			t.Fatalf("%v\nfirst  %x\nsecond %x", err, written, joined(&frame))
+		if err := write(&frame, h, second); err != nil || !bytes.Equal(frameBytes(&frame), written) {
+			t.Fatalf("%v\nfirst  %x\nsecond %x", err, written, frameBytes(&frame))
 		}
 	})
 }
@@ -58,7 +58,7 @@ func fuzzFrames[T any](f *testing.F, file string, read func(wire.FrameHead, []by
 func FuzzFrameRequest(f *testing.F) {
 	fuzzFrames(f, "frame_request.json",
 		func(h wire.FrameHead, body []byte) (*wire.Request, error) {
-			r, err := wire.DecodeFrameRequest(h, body, known)
+			r, err := wire.DecodeFrameRequest(h, body, lookupCodec)
 			if err == nil && r.IsCall() {
 				r.Refs = wire.Explicit // a REQUEST may have used names mode
 			}
@@ -70,7 +70,7 @@ func FuzzFrameRequest(f *testing.F) {
 func FuzzFrameResponse(f *testing.F) {
 	fuzzFrames(f, "frame_response.json",
 		func(h wire.FrameHead, body []byte) (*wire.Response, error) {
-			return wire.DecodeFrameResponse(h, body, known)
+			return wire.DecodeFrameResponse(h, body, lookupCodec)
 		},
 		func(f *wire.Frame, h wire.FrameHead, r *wire.Response) error { return f.Response(h.ID, r, 0) })
 }
@@ -99,14 +99,14 @@ func FuzzRenew(f *testing.F)   { fuzzFrames(f, "frame_renew.json", decodeRenew, 
 func FuzzRelease(f *testing.F) { fuzzFrames(f, "frame_release.json", decodeRelease, writeRelease) }
 func FuzzEvent(f *testing.F)   { fuzzFrames(f, "frame_event.json", decodeEvent, writeEvent) }
 
-func FuzzFrameHead(f *testing.F) {
+func FuzzFrameHeader(f *testing.F) {
 	seedFrames(f, "frame_head.json")
 	seedFrames(f, "frame_request.json")
 	seedFrames(f, "frame_event.json")
 	f.Fuzz(func(t *testing.T, data []byte) {
 		h, body, err := wire.DecodeFrameHead(data)
 		if err != nil {
-			refused(t, err)
+			checkRejection(t, err)
 			return
 		}
 		if !bytes.HasSuffix(data, body) {

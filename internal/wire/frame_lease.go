@@ -17,17 +17,17 @@ func (f *Frame) lease(v codec.Value) bool {
 	f.buf = append(f.buf, valueLease)
 	f.str(l.Node)
 	f.buf = append(f.buf, l.Token[:]...)
-	f.uv(bound(l.Size, math.MaxInt64))
+	f.uvarint(clamp(l.Size, math.MaxInt64))
 	return true
 }
 
 // lease reads a lease in place of a result.
 func (d *frameReader) lease(field string) codec.Value {
-	if !d.leases {
+	if !d.allowLeases {
 		d.fail(field, "has a value in codec number %d, a lease, which can't stand here", valueLease)
 		return codec.Value{}
 	}
-	l := &Lease{Node: d.node(field), Token: d.token(field), Size: int64(d.most(field, math.MaxInt64))}
+	l := &Lease{Node: d.node(field), Token: d.token(field), Size: int64(d.uvarintMax(field, math.MaxInt64))}
 	return l.Value()
 }
 
@@ -35,7 +35,7 @@ func (d *frameReader) lease(field string) codec.Value {
 func (d *frameReader) node(field string) string {
 	id := d.name(field)
 	if len(id) > maxNodeID {
-		d.refuse(limitError(field+"_bytes", maxNodeID, "field %q names a node with more than %d bytes", d.path(field), maxNodeID))
+		d.reject(limitError(field+"_bytes", maxNodeID, "field %q names a node with more than %d bytes", d.path(field), maxNodeID))
 	}
 	return id
 }
@@ -82,21 +82,21 @@ func (d *frameReader) fetch() *Request {
 func (f *Frame) Renew(t Token, d time.Duration) {
 	f.begin(KindRenew, 0)
 	f.buf = append(f.buf, t[:]...)
-	f.uv(max(microseconds(d), 1))
+	f.uvarint(max(microseconds(d), 1))
 }
 
 // DecodeRenew decodes the body of a RENEW frame. Errors are of type *Error.
 func DecodeRenew(body []byte) (Token, time.Duration, error) {
 	d := frameReader{kind: KindRenew, rest: body}
-	t, more := d.token("token"), d.micros("for_us")
-	if more == 0 {
+	t, ttl := d.token("token"), d.micros("for_us")
+	if ttl == 0 {
 		d.fail("for_us", "must be at least 1")
 	}
 	d.end()
 	if d.err != nil {
 		return Token{}, 0, d.err
 	}
-	return t, more, nil
+	return t, ttl, nil
 }
 
 // Release writes a RELEASE frame: the sender no longer needs the value of lease t.

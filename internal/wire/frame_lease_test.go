@@ -64,7 +64,7 @@ func TestRenewRounds(t *testing.T) {
 	} {
 		var f wire.Frame
 		f.Renew(wire.Token{1}, given)
-		h, body := split(t, joined(&f))
+		h, body := split(t, frameBytes(&f))
 		if got, err := decodeRenew(h, body); err != nil || got != (renewal{wire.Token{1}, want}) {
 			t.Errorf("%v: got %+v, %v, want %v", given, got, err, want)
 		}
@@ -99,7 +99,7 @@ func TestLeaseIsNoValue(t *testing.T) {
 	if got := wire.LeaseOf(v); got != someLease {
 		t.Errorf("got %+v", got)
 	}
-	for _, v := range []codec.Value{{}, raw("1"), codec.Raw(missing("lease"), nil)} {
+	for _, v := range []codec.Value{{}, raw("1"), codec.Raw(missingCodec("lease"), nil)} {
 		if got := wire.LeaseOf(v); got != nil {
 			t.Errorf("%s of %s is taken for %+v", v.Bytes(), v.Codec().Name(), got)
 		}
@@ -133,7 +133,7 @@ func TestLevelsShowLeases(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for way, got := range map[string]*wire.Response{"JSON": inJSON, "binary": answerThroughFrame(t, report)} {
+	for way, got := range map[string]*wire.Response{"JSON": inJSON, "binary": responseThroughFrame(t, report)} {
 		for i, level := range got.Intermediate {
 			if diff := cmp.Diff(want[i], level.AccumulatedResults, equal); diff != "" {
 				t.Errorf("%s, level %d (-want +got):\n%s", way, i, diff)

@@ -10,7 +10,7 @@ const (
 	optionExplicit = 1 << iota
 	optionIntermediate
 	optionSummary
-	optionManners // each command's references are followed by its options, possibly empty
+	optionCommandOptions // each command's references are followed by its options, possibly empty
 	optionsEnd
 )
 
@@ -38,7 +38,7 @@ func (f *Frame) Request(id uint64, r *Request) error {
 		err = f.request(id, r)
 	}
 	if err != nil {
-		return f.drop(err)
+		return f.abort(err)
 	}
 	return nil
 }
@@ -86,11 +86,11 @@ func (f *Frame) request(id uint64, r *Request) error {
 	if r.IncludeSummary {
 		options |= optionSummary
 	}
-	manners := r.hasManners()
-	if manners {
-		options |= optionManners
+	hasOptions := r.hasCommandOptions()
+	if hasOptions {
+		options |= optionCommandOptions
 	}
-	f.uv(options)
+	f.uvarint(options)
 	if err := f.requestTLVs(id, r); err != nil {
 		return err
 	}
@@ -100,8 +100,8 @@ func (f *Frame) request(id uint64, r *Request) error {
 		if err := f.command(&r.Commands[i]); err != nil {
 			return err
 		}
-		if manners {
-			if err := f.manner(&r.Commands[i]); err != nil {
+		if hasOptions {
+			if err := f.commandOptions(&r.Commands[i]); err != nil {
 				return err
 			}
 		}
@@ -120,10 +120,10 @@ func (f *Frame) command(c *Command) error {
 		return err
 	}
 	f.count(len(c.Refs))
-	var few [8]string
-	for _, place := range appendSortedKeys(few[:0], c.Refs) {
-		ref := c.Refs[place]
-		f.str(place)
+	var scratch [8]string
+	for _, argPath := range appendSortedKeys(scratch[:0], c.Refs) {
+		ref := c.Refs[argPath]
+		f.str(argPath)
 		f.count(1 + len(ref.Path))
 		f.str(ref.Command)
 		for _, step := range ref.Path {

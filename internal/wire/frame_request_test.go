@@ -19,8 +19,8 @@ func throughFrame(tb testing.TB, id uint64, r *wire.Request) (wire.FrameHead, *w
 	if err := f.Request(id, r); err != nil {
 		tb.Fatal(err)
 	}
-	h, body := split(tb, joined(&f))
-	got, err := wire.DecodeFrameRequest(h, body, known)
+	h, body := split(tb, frameBytes(&f))
+	got, err := wire.DecodeFrameRequest(h, body, lookupCodec)
 	return h, got, err
 }
 
@@ -157,7 +157,7 @@ func TestFrameOnlyFields(t *testing.T) {
 
 // A value that the peer could not decode is rejected, and the error names the argument.
 func TestFrameRequestUnsendable(t *testing.T) {
-	bad := codec.Raw(missing("Not A Name"), []byte{1})
+	bad := codec.Raw(missingCodec("Not A Name"), []byte{1})
 	var f wire.Frame
 	for says, command := range map[string]wire.Command{
 		"argument 1 can't be sent":       {Name: "a", Function: "f", Args: []codec.Value{{}, bad}},

@@ -23,7 +23,7 @@ func (f *Frame) Response(id uint64, r *Response, limit int64) error {
 		err = responseTooLarge(limit)
 	}
 	if err != nil {
-		return f.drop(err)
+		return f.abort(err)
 	}
 	return nil
 }
@@ -62,7 +62,7 @@ func (f *Frame) error(e *Error) error {
 	if code <= 0 {
 		code = Failed // an application's code; frames carry only positive ones
 	}
-	f.uv(uint64(code))
+	f.uvarint(uint64(code))
 	f.str(e.Message)
 	details := binaryDetails(e.Details)
 	if len(details) == 0 {

@@ -18,13 +18,13 @@ import (
 )
 
 // responseThroughFrame encodes a response and decodes it again.
-func answerThroughFrame(tb rapid.TB, r *wire.Response) *wire.Response {
+func responseThroughFrame(tb rapid.TB, r *wire.Response) *wire.Response {
 	tb.Helper()
 	var f wire.Frame
 	if err := f.Response(1, r, 0); err != nil {
 		tb.Fatal(err)
 	}
-	h, body, err := wire.DecodeFrameHead(joined(&f))
+	h, body, err := wire.DecodeFrameHead(frameBytes(&f))
 	if err != nil {
 		tb.Fatal(err)
 	}
@@ -38,7 +38,7 @@ func answerThroughFrame(tb rapid.TB, r *wire.Response) *wire.Response {
 // decodeAccumulated decodes a response and reconstructs the accumulated results, which
 // frames omit.
 func decodeAccumulated(h wire.FrameHead, body []byte) (*wire.Response, error) {
-	r, err := wire.DecodeFrameResponse(h, body, known)
+	r, err := wire.DecodeFrameResponse(h, body, lookupCodec)
 	if err != nil {
 		return nil, err
 	}
@@ -74,7 +74,7 @@ func TestFrameErrorDetails(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	got := answerThroughFrame(t, &wire.Response{Error: e})
+	got := responseThroughFrame(t, &wire.Response{Error: e})
 	if diff := cmp.Diff(want.Error, got.Error); diff != "" {
 		t.Errorf("(-JSON +binary):\n%s", diff)
 	}
@@ -87,7 +87,7 @@ func TestFrameErrorDetails(t *testing.T) {
 			t.Skip(err) // 1E+400
 		}
 		e := wire.Errorf(wire.Failed, "m").With("x", tree)
-		got := answerThroughFrame(t, &wire.Response{Error: e})
+		got := responseThroughFrame(t, &wire.Response{Error: e})
 		if diff := cmp.Diff(map[string]any{"x": tree}, got.Error.Details); diff != "" {
 			t.Fatalf("(-want +got):\n%s", diff)
 		}
@@ -100,7 +100,7 @@ func TestFrameErrorCode(t *testing.T) {
 		wire.NotFound: wire.NotFound, 2000: 2000, 1: 1, math.MaxInt: math.MaxInt,
 		0: wire.Failed, -7: wire.Failed, math.MinInt: wire.Failed,
 	} {
-		if got := answerThroughFrame(t, &wire.Response{Error: &wire.Error{Code: code, Message: "m"}}); got.Error.Code != want {
+		if got := responseThroughFrame(t, &wire.Response{Error: &wire.Error{Code: code, Message: "m"}}); got.Error.Code != want {
 			t.Errorf("%d: got %d, want %d", code, got.Error.Code, want)
 		}
 	}
@@ -131,7 +131,7 @@ func TestFrameResponseLimit(t *testing.T) {
 		}
 		size := int64(f.Size())
 		if err := f.Response(1, r, size); err != nil {
-			t.Errorf("%s: refused at exactly its size: %v", name, err)
+			t.Errorf("%s: rejected at exactly its size: %v", name, err)
 		}
 		e := wireError(t, f.Response(1, r, size-1))
 		if e.Code != wire.ResourceExhausted || e.Details["limit"] != "message_bytes" || e.Details["max"] != size-1 || f.Size() != 0 {
@@ -142,7 +142,7 @@ func TestFrameResponseLimit(t *testing.T) {
 
 func TestFrameResponseUnsendable(t *testing.T) {
 	var f wire.Frame
-	bad := codec.Raw(missing("Not A Name"), []byte{1})
+	bad := codec.Raw(missingCodec("Not A Name"), []byte{1})
 	for name, row := range map[string]struct {
 		response wire.Response
 		code     wire.Code
@@ -167,7 +167,7 @@ func TestManyLevels(t *testing.T) {
 	if err := f.Response(1, r, 2<<20); err != nil {
 		t.Fatal(err)
 	}
-	h, body, err := wire.DecodeFrameHead(joined(&f))
+	h, body, err := wire.DecodeFrameHead(frameBytes(&f))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -179,8 +179,8 @@ func TestManyLevels(t *testing.T) {
 
 // Level results are relayed verbatim, even in unknown codecs.
 func TestLevelsKeepTheirBytes(t *testing.T) {
-	for _, v := range []codec.Value{{}, raw(`{"b": [1.0,  2]}`), codec.Raw(codec.CBOR{}, []byte{0x82, 1, 2}), codec.Raw(missing("x.pack"), []byte{1, 2})} {
-		r := answerThroughFrame(t, &wire.Response{Intermediate: levels(1, v)})
+	for _, v := range []codec.Value{{}, raw(`{"b": [1.0,  2]}`), codec.Raw(codec.CBOR{}, []byte{0x82, 1, 2}), codec.Raw(missingCodec("x.pack"), []byte{1, 2})} {
+		r := responseThroughFrame(t, &wire.Response{Intermediate: levels(1, v)})
 		for _, got := range r.Intermediate[0].AccumulatedResults {
 			if got.Codec().Name() != v.Codec().Name() || !bytes.Equal(got.Bytes(), v.Bytes()) {
 				t.Errorf("got %s of %s, want %s of %s", got.Bytes(), got.Codec().Name(), v.Bytes(), v.Codec().Name())

@@ -23,7 +23,7 @@ func roundTrip[T any](t *testing.T, draw *rapid.Generator[T], write func(*wire.F
 		if err := write(&f, want); err != nil {
 			t.Fatal(err)
 		}
-		frame := joined(&f)
+		frame := frameBytes(&f)
 		if len(frame) != f.Size() {
 			t.Fatalf("size %d of a frame of %d bytes", f.Size(), len(frame))
 		}
@@ -38,8 +38,8 @@ func roundTrip[T any](t *testing.T, draw *rapid.Generator[T], write func(*wire.F
 		if diff := cmp.Diff(want, got, equal); diff != "" {
 			t.Fatalf("%x\n(-want +got):\n%s", frame, diff)
 		}
-		if err := write(&f, got); err != nil || !bytes.Equal(joined(&f), frame) {
-			t.Fatalf("%v\n got %x\nwant %x", err, joined(&f), frame)
+		if err := write(&f, got); err != nil || !bytes.Equal(frameBytes(&f), frame) {
+			t.Fatalf("%v\n got %x\nwant %x", err, frameBytes(&f), frame)
 		}
 		if len(body) == 0 {
 			t.Fatal("an empty body")
@@ -67,7 +67,7 @@ func TestFrameRequestRoundTrip(t *testing.T) {
 	roundTrip(t, frameRequests,
 		func(f *wire.Frame, r *wire.Request) error { return f.Request(7, r) },
 		func(h wire.FrameHead, body []byte) (*wire.Request, error) {
-			return wire.DecodeFrameRequest(h, body, known)
+			return wire.DecodeFrameRequest(h, body, lookupCodec)
 		})
 }
 
@@ -75,7 +75,7 @@ func TestFrameFetchRoundTrip(t *testing.T) {
 	roundTrip(t, frameFetches,
 		func(f *wire.Frame, r *wire.Request) error { return f.Request(7, r) },
 		func(h wire.FrameHead, body []byte) (*wire.Request, error) {
-			return wire.DecodeFrameRequest(h, body, known)
+			return wire.DecodeFrameRequest(h, body, lookupCodec)
 		})
 }
 
@@ -131,5 +131,5 @@ func TestReleaseRoundTrip(t *testing.T) {
 }
 
 func TestEventRoundTrip(t *testing.T) {
-	roundTrip(t, frameEvents, func(f *wire.Frame, e told) error { return f.Event(e.ID, e.Event) }, decodeEvent)
+	roundTrip(t, frameEvents, func(f *wire.Frame, e eventFrame) error { return f.Event(e.ID, e.Event) }, decodeEvent)
 }

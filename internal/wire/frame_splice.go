@@ -24,16 +24,16 @@ func (f *Frame) spliceTLVs(r *Request) error {
 	for i := range r.Splices {
 		content.Reset()
 		if err := content.splice(&r.Splices[i]); err != nil {
-			return r.Commands[0].unsendable(Errorf(Internal, "splice %d can't be sent: %v", i, err))
+			return r.Commands[0].notExecuted(Errorf(Internal, "splice %d can't be sent: %v", i, err))
 		}
-		f.uv(tagSplice)
+		f.uvarint(tagSplice)
 		f.nested(&content)
 	}
 	return nil
 }
 
 func (f *Frame) splice(s *Splice) error {
-	f.uv(uint64(s.Arg + 1)) // 0 means a keyword argument
+	f.uvarint(uint64(s.Arg + 1)) // 0 means a keyword argument
 	if s.Arg < 0 {
 		f.str(s.Kwarg)
 	}
@@ -43,7 +43,7 @@ func (f *Frame) splice(s *Splice) error {
 	if s.Optional {
 		options = optionOptional
 	}
-	f.uv(options)
+	f.uvarint(options)
 	f.str(s.Command)
 	f.str(s.Pointer)
 	f.strs(s.Path)
@@ -57,25 +57,25 @@ func (f *Frame) splice(s *Splice) error {
 func (d *frameReader) splice(r *Request, data []byte) {
 	const field = "splices"
 	if len(r.Splices) >= maxSplices {
-		d.refuse(limitError("splices_entries", maxSplices, "field %q has more than %d entries", field, maxSplices))
+		d.reject(limitError("splices_entries", maxSplices, "field %q has more than %d entries", field, maxSplices))
 		return
 	}
 	var s Splice
-	d.within(data, func() {
-		if s.Arg = int(d.most(field, MaxEntries)) - 1; s.Arg < 0 {
+	d.nested(data, func() {
+		if s.Arg = int(d.uvarintMax(field, MaxEntries)) - 1; s.Arg < 0 {
 			s.Kwarg = d.str(field)
 		}
-		s.Start, s.End = int(d.most(field, math.MaxInt)), int(d.most(field, math.MaxInt))
-		options := d.uv(field)
+		s.Start, s.End = int(d.uvarintMax(field, math.MaxInt)), int(d.uvarintMax(field, math.MaxInt))
+		options := d.uvarint(field)
 		if options > optionOptional {
 			d.fail(field, "has options that are not known here: %#x", options)
 		}
 		s.Optional = options == optionOptional
 		s.Command, s.Pointer = d.chars(field, MaxName), d.chars(field, maxPointer)
 		s.Path = d.strs(field)
-		d.leases = true
+		d.allowLeases = true
 		s.Value = d.value(field)
-		d.leases = false
+		d.allowLeases = false
 	})
 	r.Splices = append(r.Splices, s)
 }
@@ -84,7 +84,7 @@ func (d *frameReader) splice(r *Request, data []byte) {
 func (d *frameReader) chars(field string, limit int) string {
 	s := d.str(field)
 	if len(s) > limit && utf8.RuneCountInString(s) > limit {
-		d.refuse(limitError(field+"_characters", int64(limit), "field %q has a text with more than %d characters", d.path(field), limit))
+		d.reject(limitError(field+"_characters", int64(limit), "field %q has a text with more than %d characters", d.path(field), limit))
 	}
 	return s
 }
@@ -95,7 +95,7 @@ func (d *frameReader) checkSplices(r *Request) {
 	c := &r.Commands[0]
 	for i := range r.Splices {
 		s := &r.Splices[i]
-		size, ok := s.argument(c)
+		size, ok := s.argumentSize(c)
 		switch {
 		case d.err != nil:
 			return
@@ -110,7 +110,7 @@ func (d *frameReader) checkSplices(r *Request) {
 }
 
 // argumentSize returns the encoded size of the target argument and whether it exists.
-func (s *Splice) argument(c *Command) (size int, ok bool) {
+func (s *Splice) argumentSize(c *Command) (size int, ok bool) {
 	if s.Arg >= 0 {
 		if s.Arg >= len(c.Args) {
 			return 0, false
@@ -122,14 +122,14 @@ func (s *Splice) argument(c *Command) (size int, ok bool) {
 }
 
 // after reports whether s follows prev without overlapping it.
-func (s *Splice) after(before *Splice) bool {
+func (s *Splice) after(prev *Splice) bool {
 	switch {
-	case s.Arg != before.Arg:
-		return s.Arg < 0 || before.Arg >= 0 && s.Arg > before.Arg
-	case s.Kwarg != before.Kwarg:
-		return s.Kwarg > before.Kwarg
+	case s.Arg != prev.Arg:
+		return s.Arg < 0 || prev.Arg >= 0 && s.Arg > prev.Arg
+	case s.Kwarg != prev.Kwarg:
+		return s.Kwarg > prev.Kwarg
 	default:
-		return !before.whole() && s.Start >= before.End
+		return !prev.whole() && s.Start >= prev.End
 	}
 }
 

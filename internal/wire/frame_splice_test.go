@@ -16,7 +16,7 @@ import (
 // Only a CALL can carry splices, and an encoding error in one names the call.
 func TestSplicesUnsendable(t *testing.T) {
 	command := wire.Command{Name: "a", Function: "f", Args: []codec.Value{{}}}
-	bad := codec.Raw(missing("Not A Name"), []byte{1})
+	bad := codec.Raw(missingCodec("Not A Name"), []byte{1})
 	var f wire.Frame
 	for name, row := range map[string]struct {
 		request wire.Request
@@ -90,7 +90,7 @@ func TestSpliceLargeValue(t *testing.T) {
 			same++
 		}
 	}
-	frame := joined(&f)
+	frame := frameBytes(&f)
 	if same != 2 || len(frame) != f.Size() {
 		t.Errorf("%d parts are the value, %d bytes of %d", same, len(frame), f.Size())
 	}

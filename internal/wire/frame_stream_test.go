@@ -25,7 +25,7 @@ type (
 )
 
 func decodeItem(h wire.FrameHead, body []byte) (sentItem, error) {
-	v, err := wire.DecodeItem(body, known)
+	v, err := wire.DecodeItem(body, lookupCodec)
 	return sentItem{h.ID, v}, err
 }
 
@@ -44,7 +44,7 @@ func writeCredit(f *wire.Frame, _ wire.FrameHead, c credit) error {
 func TestItemVectors(t *testing.T) {
 	type item struct {
 		ID   uint64      `json:"id"`
-		Item formOfValue `json:"item"`
+		Item vectorValue `json:"item"`
 	}
 	runFrames(t, "frame_item.json", decodeItem, func(t *testing.T, data []byte) sentItem {
 		in := load[item](t, data)
@@ -60,7 +60,7 @@ func TestCreditVectors(t *testing.T) {
 func TestCreditIsBounded(t *testing.T) {
 	var f wire.Frame
 	f.Credit(3, math.MaxUint64, math.MaxUint64)
-	h, body := split(t, joined(&f))
+	h, body := split(t, frameBytes(&f))
 	got, err := decodeCredit(h, body)
 	if want := (credit{3, wire.MaxWindow, wire.MaxWindowBytes}); err != nil || got != want {
 		t.Errorf("got %+v, %v", got, err)
@@ -71,7 +71,7 @@ func TestCreditIsBounded(t *testing.T) {
 	if err := f.Request(1, r); err != nil {
 		t.Fatal(err)
 	}
-	h, body = split(t, joined(&f))
+	h, body = split(t, frameBytes(&f))
 	asked, err := wire.DecodeFrameRequest(h, body, nil)
 	if err != nil || asked.Window != wire.MaxWindow || asked.WindowBytes != wire.MaxWindowBytes {
 		t.Errorf("got %+v, %v", asked, err)
@@ -88,7 +88,7 @@ func TestItemLimit(t *testing.T) {
 		}
 		size := int64(f.Size())
 		if err := f.Item(7, item, size); err != nil || int64(f.Size()) != size {
-			t.Fatalf("refused at exactly its size: %v", err)
+			t.Fatalf("rejected at exactly its size: %v", err)
 		}
 		err := f.Item(7, item, size-1)
 		e, ok := err.(*wire.Error)
@@ -100,7 +100,7 @@ func TestItemLimit(t *testing.T) {
 
 func TestItemUnsendable(t *testing.T) {
 	var f wire.Frame
-	e := wireError(t, f.Item(1, codec.Raw(missing("Not A Name"), nil), 0))
+	e := wireError(t, f.Item(1, codec.Raw(missingCodec("Not A Name"), nil), 0))
 	if e.Code != wire.Internal || !strings.Contains(e.Message, "the item can't be sent: its codec") || f.Size() != 0 {
 		t.Errorf("got %v; %d bytes are left", e, f.Size())
 	}
@@ -112,11 +112,11 @@ func TestStreamAllocations(t *testing.T) {
 	var parts [][]byte
 	item := smallCall(t).Commands[0].Args[0]
 	f.Credit(1, 32, 1<<19)
-	_, grant := split(t, joined(&f))
+	_, grant := split(t, frameBytes(&f))
 	if err := f.Item(1, item, 0); err != nil {
 		t.Fatal(err)
 	}
-	_, body := split(t, joined(&f))
+	_, body := split(t, frameBytes(&f))
 	for what, do := range map[string]func() error{
 		"write an item": func() error {
 			err := f.Item(1, item, wire.MaxMessage)
@@ -153,7 +153,7 @@ func BenchmarkDecodeItem(b *testing.B) {
 	if err := f.Item(1, smallCall(b).Commands[0].Args[0], 0); err != nil {
 		b.Fatal(err)
 	}
-	frame := joined(&f)
+	frame := frameBytes(&f)
 	b.ReportAllocs()
 	for b.Loop() {
 		_, body, _ := wire.DecodeFrameHead(frame)

@@ -38,7 +38,7 @@ func TestFrameParts(t *testing.T) {
 		if same != 2 || size != f.Size() || size < 2*len(large) {
 			t.Errorf("%d parts are the value, %d bytes of %d", same, size, f.Size())
 		}
-		h, body := split(t, joined(&f))
+		h, body := split(t, frameBytes(&f))
 		got, err := wire.DecodeFrameRequest(h, body, nil)
 		if err != nil {
 			t.Fatal(err)
@@ -62,14 +62,14 @@ func TestFrameAllocations(t *testing.T) {
 	r := smallCall(t)
 	var f wire.Frame
 	var parts [][]byte
-	check := func(what string, most float64, do func() error) {
+	check := func(what string, limit float64, do func() error) {
 		t.Helper()
 		if n := testing.AllocsPerRun(100, func() {
 			if err := do(); err != nil {
 				t.Fatal(err)
 			}
-		}); n > most {
-			t.Errorf("%s: %v allocations, want %v", what, n, most)
+		}); n > limit {
+			t.Errorf("%s: %v allocations, want %v", what, n, limit)
 		}
 	}
 	check("write a call", 0, func() error {
@@ -77,15 +77,15 @@ func TestFrameAllocations(t *testing.T) {
 		parts = f.Parts(parts[:0])
 		return err
 	})
-	frame := joined(&f)
+	frame := frameBytes(&f)
 	check("read a call", 3, func() error {
 		h, body, _ := wire.DecodeFrameHead(frame)
 		_, err := wire.DecodeFrameRequest(h, body, nil)
 		return err
 	})
-	answer := &wire.Response{Results: []wire.Result{{Value: r.Commands[0].Args[0]}}}
-	check("write a result", 0, func() error { return f.Response(123456, answer, wire.MaxMessage) })
-	frame = joined(&f)
+	response := &wire.Response{Results: []wire.Result{{Value: r.Commands[0].Args[0]}}}
+	check("write a result", 0, func() error { return f.Response(123456, response, wire.MaxMessage) })
+	frame = frameBytes(&f)
 	check("read a result", 1, func() error {
 		h, body, _ := wire.DecodeFrameHead(frame)
 		_, err := wire.DecodeFrameResponse(h, body, nil)
@@ -102,14 +102,14 @@ func TestFrameMemory(t *testing.T) {
 	}); err != nil {
 		t.Fatal(err)
 	}
-	h, body := split(t, joined(&f))
+	h, body := split(t, frameBytes(&f))
 	r, err := wire.DecodeFrameRequest(h, body, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
 	arg := r.Commands[0].Args[0].Bytes()
 	if at := bytes.Index(body, []byte(`"abc"`)); &body[at] != &arg[0] || cap(arg) != len(arg) {
-		t.Error("the argument is a copy, or has room to grow into the frame")
+		t.Error("the argument is a copy, or has capacity to grow into the frame")
 	}
 	clear(body)
 	if c := r.Commands[0]; c.Function != "f" || c.Locs[0] != "gpu" || r.Headers["key"] != "value" {
@@ -216,15 +216,15 @@ func TestFrameKinds(t *testing.T) {
 }
 
 // A value in an unknown codec can be relayed, and decoding it returns an actionable error.
-func TestOpaque(t *testing.T) {
+func TestUnknownCodec(t *testing.T) {
 	var f wire.Frame
-	value := codec.Raw(missing("x.pack"), []byte{1, 2})
+	value := codec.Raw(missingCodec("x.pack"), []byte{1, 2})
 	if err := f.Response(1, &wire.Response{Results: []wire.Result{{Value: value}}}, 0); err != nil {
 		t.Fatal(err)
 	}
-	frame := joined(&f)
+	frame := frameBytes(&f)
 	h, body := split(t, frame)
-	for name, codecs := range map[string]wire.Codecs{"no codecs": nil, "other codecs": known} {
+	for name, codecs := range map[string]wire.Codecs{"no codecs": nil, "other codecs": lookupCodec} {
 		r, err := wire.DecodeFrameResponse(h, body, codecs)
 		if err != nil {
 			t.Fatal(err)
@@ -233,8 +233,8 @@ func TestOpaque(t *testing.T) {
 		if _, ok := got.Codec().(wire.Opaque); !ok || got.Codec().Name() != "x.pack" {
 			t.Errorf("%s: codec %v", name, got.Codec())
 		}
-		if err := f.Response(1, r, 0); err != nil || !bytes.Equal(joined(&f), frame) {
-			t.Errorf("%s: passed on as %x, %v", name, joined(&f), err)
+		if err := f.Response(1, r, 0); err != nil || !bytes.Equal(frameBytes(&f), frame) {
+			t.Errorf("%s: passed on as %x, %v", name, frameBytes(&f), err)
 		}
 		var x any
 		_, inJSON := got.In(codec.JSON{})

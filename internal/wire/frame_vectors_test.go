@@ -58,21 +58,21 @@ func runFrames[T any](t *testing.T, file string, read func(wire.FrameHead, []byt
 			written = v.Frame
 		}
 		var f wire.Frame
-		if err := write(&f, h, got); err != nil || !bytes.Equal(joined(&f), written) {
-			t.Errorf("written, %v:\n got %x\nwant %x", err, joined(&f), written)
+		if err := write(&f, h, got); err != nil || !bytes.Equal(frameBytes(&f), written) {
+			t.Errorf("written, %v:\n got %x\nwant %x", err, frameBytes(&f), written)
 		}
 	})
 }
 
 func TestFrameRequestVectors(t *testing.T) {
 	type command struct {
-		Name   string                 `json:"name"`
-		Fun    string                 `json:"fun"`
-		Args   []formOfValue          `json:"args"`
-		Kwargs map[string]formOfValue `json:"kwargs"`
-		Locs   []string               `json:"locs"`
-		Refs   map[string][]string    `json:"refs"`
-		Manner *formOfManner          `json:"manner"`
+		Name    string                 `json:"name"`
+		Fun     string                 `json:"fun"`
+		Args    []vectorValue          `json:"args"`
+		Kwargs  map[string]vectorValue `json:"kwargs"`
+		Locs    []string               `json:"locs"`
+		Refs    map[string][]string    `json:"refs"`
+		Options *vectorOptions         `json:"manner"`
 	}
 	type request struct {
 		U            string            `json:"u"`
@@ -99,8 +99,8 @@ func TestFrameRequestVectors(t *testing.T) {
 		Keep         int64             `json:"keep"`
 		KeepForUS    int64             `json:"keep_for_us"`
 		Again        bool              `json:"again"`
-		Splices      []formOfSplice    `json:"splices"`
-		Fetch        *formOfFetch      `json:"fetch"`
+		Splices      []vectorSplice    `json:"splices"`
+		Fetch        *vectorFetch      `json:"fetch"`
 	}
 	want := func(t *testing.T, data []byte) *wire.Request {
 		in := load[request](t, data)
@@ -120,7 +120,7 @@ func TestFrameRequestVectors(t *testing.T) {
 			out.Fetch = &wire.Fetch{Node: in.Fetch.Node, Token: wire.Token(in.Fetch.Token), Path: in.Fetch.Path}
 		}
 		for _, c := range in.Cmds {
-			cmd := wire.Command{Name: c.Name, Function: c.Fun, Kwargs: plainValues(c.Kwargs), Locs: c.Locs, Refs: map[string]wire.Ref{}, Manner: c.Manner.manner()}
+			cmd := wire.Command{Name: c.Name, Function: c.Fun, Kwargs: unwrapValues(c.Kwargs), Locs: c.Locs, Refs: map[string]wire.Ref{}, Manner: c.Options.options()}
 			for _, arg := range c.Args {
 				cmd.Args = append(cmd.Args, arg.Value)
 			}
@@ -132,7 +132,7 @@ func TestFrameRequestVectors(t *testing.T) {
 		return out
 	}
 	read := func(h wire.FrameHead, body []byte) (*wire.Request, error) {
-		return wire.DecodeFrameRequest(h, body, known)
+		return wire.DecodeFrameRequest(h, body, lookupCodec)
 	}
 	runFrames(t, "frame_request.json", read, want,
 		func(f *wire.Frame, h wire.FrameHead, r *wire.Request) error { return f.Request(h.ID, r) })
@@ -141,8 +141,8 @@ func TestFrameRequestVectors(t *testing.T) {
 func TestFrameResponseVectors(t *testing.T) {
 	type level struct {
 		wire.Level
-		Results     map[string]formOfValue `json:"level_results"`
-		Accumulated map[string]formOfValue `json:"accumulated_results"`
+		Results     map[string]vectorValue `json:"level_results"`
+		Accumulated map[string]vectorValue `json:"accumulated_results"`
 	}
 	type response struct {
 		Results [][2]json.RawMessage `json:"results"`
@@ -159,10 +159,10 @@ func TestFrameResponseVectors(t *testing.T) {
 		in := load[response](t, data)
 		out := &wire.Response{Summary: in.Summary, Error: in.Error, Streamed: in.Streamed, Items: in.Items, LeftOut: in.LeftOut}
 		for _, pair := range in.Results {
-			out.Results = append(out.Results, wire.Result{Name: load[string](t, pair[0]), Value: load[formOfValue](t, pair[1]).Value})
+			out.Results = append(out.Results, wire.Result{Name: load[string](t, pair[0]), Value: load[vectorValue](t, pair[1]).Value})
 		}
 		for _, l := range in.Levels {
-			l.Level.Results, l.AccumulatedResults = plainValues(l.Results), plainValues(l.Accumulated)
+			l.Level.Results, l.AccumulatedResults = unwrapValues(l.Results), unwrapValues(l.Accumulated)
 			out.Intermediate = append(out.Intermediate, l.Level)
 		}
 		return out
@@ -202,7 +202,7 @@ func TestOthersVectors(t *testing.T) {
 		func(f *wire.Frame, _ wire.FrameHead, urls []string) error { f.Others(urls); return nil })
 }
 
-func TestFrameHeadVectors(t *testing.T) {
+func TestFrameHeaderVectors(t *testing.T) {
 	type head struct {
 		Kind  string   `json:"kind"`
 		Flags uint8    `json:"flags"`

@@ -20,14 +20,14 @@ func seed(f *testing.F, file string) {
 
 // checkRejection checks that an error has an invalid-input code and encodes to a size that
 // is independent of the input.
-func refused(t *testing.T, err error) {
+func checkRejection(t *testing.T, err error) {
 	t.Helper()
 	e := wireError(t, err)
 	if e.Code != wire.InvalidRequest && e.Code != wire.ResourceExhausted {
 		t.Fatalf("got %v", e)
 	}
-	if answer, err := wire.AppendResponse(nil, &wire.Response{U: "1", Error: e}, 4000); err != nil || !validText(answer) {
-		t.Fatalf("%v: %s", err, answer)
+	if response, err := wire.AppendResponse(nil, &wire.Response{U: "1", Error: e}, 4000); err != nil || !validText(response) {
+		t.Fatalf("%v: %s", err, response)
 	}
 }
 
@@ -36,7 +36,7 @@ func FuzzDecodeRequest(f *testing.F) {
 	f.Fuzz(func(t *testing.T, data []byte) {
 		r, err := wire.DecodeRequest(data)
 		if err != nil {
-			refused(t, err)
+			checkRejection(t, err)
 			return
 		}
 		if r.U == "" || len(r.Commands) == 0 || r.Timeout() < 0 {
@@ -71,7 +71,7 @@ func FuzzDecodeResponse(f *testing.F) {
 	f.Fuzz(func(t *testing.T, data []byte) {
 		r, err := wire.DecodeResponse(data)
 		if err != nil {
-			refused(t, err)
+			checkRejection(t, err)
 			return
 		}
 		sortResults(r)
@@ -95,7 +95,7 @@ func FuzzDecodeCancel(f *testing.F) {
 	f.Fuzz(func(t *testing.T, data []byte) {
 		c, err := wire.DecodeCancel(data)
 		if err != nil {
-			refused(t, err)
+			checkRejection(t, err)
 			return
 		}
 		again, err := wire.DecodeCancel(wire.AppendCancel(nil, c.U))
@@ -110,7 +110,7 @@ func FuzzDecodeAuth(f *testing.F) {
 	f.Fuzz(func(t *testing.T, data []byte) {
 		a, err := wire.DecodeAuth(data)
 		if err != nil {
-			refused(t, err)
+			checkRejection(t, err)
 		} else if a.U == "" || a.Token == "" {
 			t.Fatalf("accepted %s", data)
 		}
@@ -122,7 +122,7 @@ func FuzzDecodeAck(f *testing.F) {
 	f.Fuzz(func(t *testing.T, data []byte) {
 		a, err := wire.DecodeAck(data)
 		if err != nil {
-			refused(t, err)
+			checkRejection(t, err)
 		} else if a.U == "" || a.N < 1 || a.N > wire.MaxWindow {
 			t.Fatalf("accepted %s", data)
 		}
@@ -148,7 +148,7 @@ func FuzzSniff(f *testing.F) {
 		}
 		head, err := wire.DecodeHead(data)
 		if err != nil {
-			refused(t, err)
+			checkRejection(t, err)
 		} else if head.Role != "" && whole.Role == "" && !json.Valid(data) {
 			t.Fatalf("%q: %+v, and malformed", data, head)
 		}

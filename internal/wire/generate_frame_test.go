@@ -12,16 +12,16 @@ import (
 )
 
 // hexCodec is an application codec that encodes strings in hexadecimal.
-type hexed struct{}
+type hexCodec struct{}
 
-func (hexed) Name() string { return "x.hex" }
+func (hexCodec) Name() string { return "x.hex" }
 
-func (hexed) Append(dst []byte, v any) ([]byte, error) {
+func (hexCodec) Append(dst []byte, v any) ([]byte, error) {
 	data, err := codec.JSON{}.Append(nil, v)
 	return hex.AppendEncode(dst, data), err
 }
 
-func (hexed) Decode(data []byte, v any) error {
+func (hexCodec) Decode(data []byte, v any) error {
 	plain, err := hex.DecodeString(string(data))
 	if err != nil {
 		return err
@@ -30,15 +30,15 @@ func (hexed) Decode(data []byte, v any) error {
 }
 
 // lookupCodec resolves hexCodec.
-func known(name string) codec.Codec {
-	if name == (hexed{}).Name() {
-		return hexed{}
+func lookupCodec(name string) codec.Codec {
+	if name == (hexCodec{}).Name() {
+		return hexCodec{}
 	}
 	return nil
 }
 
 // frameBytes returns the bytes of a frame.
-func joined(f *wire.Frame) []byte {
+func frameBytes(f *wire.Frame) []byte {
 	var out []byte
 	for _, part := range f.Parts(nil) {
 		out = append(out, part...)
@@ -67,7 +67,7 @@ var frameValues = rapid.Custom(func(t *rapid.T) codec.Value {
 			return in
 		}
 	case "hex":
-		v = codec.Raw(hexed{}, hex.AppendEncode(nil, data))
+		v = codec.Raw(hexCodec{}, hex.AppendEncode(nil, data))
 	case "null":
 		v, err = codec.Encode(codec.CBOR{}, nil)
 		if err != nil || rapid.Bool().Draw(t, "zero") {
@@ -96,8 +96,8 @@ var frameCommands = rapid.Custom(func(t *rapid.T) wire.Command {
 
 // microTimeouts draws timeouts of whole microseconds, up to a hundred years.
 var microTimeouts = rapid.Custom(func(t *rapid.T) float64 {
-	const most = 100 * 365 * 24 * 3600 * 1_000_000
-	return float64(rapid.Uint64Range(0, most).Draw(t, "µs")) / 1000
+	const limit = 100 * 365 * 24 * 3600 * 1_000_000
+	return float64(rapid.Uint64Range(0, limit).Draw(t, "µs")) / 1000
 })
 
 // frameRequests generates requests that round-trip through a frame.
@@ -107,7 +107,7 @@ var frameRequests = rapid.Custom(func(t *rapid.T) *wire.Request {
 	r.TimeoutMS = microTimeouts.Draw(t, "timeout")
 	r.Commands = rapid.SliceOfN(frameCommands, 1, 4).Draw(t, "cmds")
 	for i := range r.Commands {
-		r.Commands[i].Manner = drawManner(t, frameValues, microTimeouts)
+		r.Commands[i].Manner = drawCommandOptions(t, frameValues, microTimeouts)
 	}
 	if rapid.Bool().Draw(t, "call") {
 		r.Commands = r.Commands[:1]
@@ -124,12 +124,12 @@ var frameRequests = rapid.Custom(func(t *rapid.T) *wire.Request {
 			Claims: rapid.MapOfN(rapid.String(), rapid.String(), 0, 3).Draw(t, "claims"),
 		}
 	}
-	drawWishes(t, r)
+	drawExecOptions(t, r)
 	return r
 })
 
 // drawExecOptions draws execution options that a frame can represent.
-func drawWishes(t *rapid.T, r *wire.Request) {
+func drawExecOptions(t *rapid.T, r *wire.Request) {
 	r.Window, r.HedgeMS = 0, 0
 	if r.Stream {
 		r.Window = rapid.IntRange(0, wire.MaxWindow).Draw(t, "window")
@@ -189,7 +189,7 @@ func inCBOR(v codec.Value) codec.Value {
 }
 
 // stringLists generates lists of non-empty strings. An empty list is nil, as when decoded.
-var texts = rapid.Custom(func(t *rapid.T) []string {
+var stringLists = rapid.Custom(func(t *rapid.T) []string {
 	var list []string
 	for range rapid.IntRange(0, 3).Draw(t, "length") {
 		list = append(list, rapid.StringN(1, 20, -1).Draw(t, "text"))
@@ -200,13 +200,13 @@ var texts = rapid.Custom(func(t *rapid.T) []string {
 var hellos = rapid.Custom(func(t *rapid.T) *wire.Hello {
 	return &wire.Hello{
 		Versions:    rapid.SliceOfN(rapid.IntRange(1, 1000), 1, 3).Draw(t, "versions"),
-		Features:    texts.Draw(t, "features"),
+		Features:    stringLists.Draw(t, "features"),
 		Node:        rapid.String().Draw(t, "node"),
 		Name:        rapid.String().Draw(t, "name"),
 		Incarnation: rapid.Int64Min(0).Draw(t, "incarnation"),
 		Cluster:     rapid.String().Draw(t, "cluster"),
-		URLs:        texts.Draw(t, "urls"),
-		Codecs:      texts.Draw(t, "codecs"),
+		URLs:        stringLists.Draw(t, "urls"),
+		Codecs:      stringLists.Draw(t, "codecs"),
 		Limits:      wire.Limits{MessageBytes: rapid.Int64Min(0).Draw(t, "message_bytes")},
 		Auth:        rapid.String().Draw(t, "auth"),
 	}

@@ -18,12 +18,12 @@ func several[T any](t *rapid.T, label string, draw *rapid.Generator[T]) []T {
 }
 
 var (
-	nodeIDs = rapid.OneOf(rapid.StringMatching(`01[0-9A-Z]{24}`), rapid.StringN(1, -1, wire.MaxNodeID))
-	bodies  = rapid.Uint64Range(1, wire.MaxBody)
-	hashes  = rapid.Uint64()
+	nodeIDs          = rapid.OneOf(rapid.StringMatching(`01[0-9A-Z]{24}`), rapid.StringN(1, -1, wire.MaxNodeID))
+	metadataVersions = rapid.Uint64Range(1, wire.MaxBody)
+	hashes           = rapid.Uint64()
 
 	// rawStrings may contain binary data.
-	opaques = rapid.Custom(func(t *rapid.T) string { return string(rapid.SliceOf(rapid.Byte()).Draw(t, "bytes")) })
+	rawStrings = rapid.Custom(func(t *rapid.T) string { return string(rapid.SliceOf(rapid.Byte()).Draw(t, "bytes")) })
 )
 
 var stamps = rapid.Custom(func(t *rapid.T) wire.Stamp {
@@ -38,8 +38,8 @@ var records = rapid.Custom(func(t *rapid.T) wire.Record {
 	return wire.Record{
 		ID: nodeIDs.Draw(t, "id"), Name: rapid.StringN(0, -1, wire.MaxNodeID).Draw(t, "name"),
 		URLs:  several(t, "urls", rapid.StringN(1, -1, wire.MaxURL)),
-		Stamp: stamps.Draw(t, "stamp"), Body: bodies.Draw(t, "body"),
-		Deltas: several(t, "deltas", opaques),
+		Stamp: stamps.Draw(t, "stamp"), Body: metadataVersions.Draw(t, "body"),
+		Deltas: several(t, "deltas", rawStrings),
 	}
 })
 
@@ -50,16 +50,16 @@ var reports = rapid.Custom(func(t *rapid.T) wire.Report {
 	}
 })
 
-var nodeBodies = rapid.Custom(func(t *rapid.T) wire.Body {
+var nodeMetadata = rapid.Custom(func(t *rapid.T) wire.Body {
 	return wire.Body{
-		ID: nodeIDs.Draw(t, "id"), Version: bodies.Draw(t, "version"),
-		Parts: rapid.SliceOfN(opaques, 1, 3).Draw(t, "parts"),
+		ID: nodeIDs.Draw(t, "id"), Version: metadataVersions.Draw(t, "version"),
+		Parts: rapid.SliceOfN(rawStrings, 1, 3).Draw(t, "parts"),
 	}
 })
 
 var digests = rapid.Custom(func(t *rapid.T) *wire.Digest {
 	entry := rapid.Custom(func(t *rapid.T) wire.DigestEntry {
-		return wire.DigestEntry{Key: hashes.Draw(t, "key"), Stamp: stamps.Draw(t, "stamp"), Body: bodies.Draw(t, "body")}
+		return wire.DigestEntry{Key: hashes.Draw(t, "key"), Stamp: stamps.Draw(t, "stamp"), Body: metadataVersions.Draw(t, "body")}
 	})
 	return &wire.Digest{Buckets: hashes.Draw(t, "buckets"), Entries: several(t, "entries", entry)}
 })
@@ -74,7 +74,7 @@ var gossips = rapid.Custom(func(t *rapid.T) *wire.Gossip {
 		Records: several(t, "records", records),
 		Reports: several(t, "reports", reports),
 		Pulls:   several(t, "pulls", pulls),
-		Bodies:  several(t, "bodies", nodeBodies),
+		Bodies:  several(t, "bodies", nodeMetadata),
 		Lacking: several(t, "lacking", nodeIDs),
 		Wanted:  several(t, "wanted", hashes),
 	}
@@ -112,7 +112,7 @@ var fewOffers = rapid.Custom(func(t *rapid.T) []wire.Offer {
 
 var offers = rapid.Custom(func(t *rapid.T) wire.Offer {
 	return wire.Offer{
-		Name: names.Draw(t, "name"), Locs: texts.Draw(t, "locs"), Signature: rapid.String().Draw(t, "signature"),
+		Name: names.Draw(t, "name"), Locs: stringLists.Draw(t, "locs"), Signature: rapid.String().Draw(t, "signature"),
 		Doc: rapid.String().Draw(t, "doc"), Idempotent: rapid.Bool().Draw(t, "idempotent"),
 	}
 })
@@ -120,7 +120,7 @@ var offers = rapid.Custom(func(t *rapid.T) wire.Offer {
 // catalogs generates catalogs that round-trip.
 var catalogs = rapid.Custom(func(t *rapid.T) *wire.Catalog {
 	if rapid.Bool().Draw(t, "any") {
-		return &wire.Catalog{Resources: texts.Draw(t, "resources"), Functions: several(t, "offers", offers)}
+		return &wire.Catalog{Resources: stringLists.Draw(t, "resources"), Functions: several(t, "offers", offers)}
 	}
 	return &wire.Catalog{Resources: several(t, "resources", rapid.SampledFrom([]string{"a", "b"})), Functions: fewOffers.Draw(t, "offers")}
 })
@@ -128,7 +128,7 @@ var catalogs = rapid.Custom(func(t *rapid.T) *wire.Catalog {
 var deltas = rapid.Custom(func(t *rapid.T) *wire.Delta {
 	d := &wire.Delta{Added: fewOffers.Draw(t, "added"), SetsResources: rapid.Bool().Draw(t, "sets resources")}
 	if d.SetsResources {
-		d.Resources = texts.Draw(t, "resources")
+		d.Resources = stringLists.Draw(t, "resources")
 	}
 	for _, o := range fewOffers.Draw(t, "removed") {
 		d.Removed = append(d.Removed, wire.OfferKey{Name: o.Name, Locs: o.Locs})

@@ -79,8 +79,8 @@ var commands = rapid.Custom(func(t *rapid.T) wire.Command {
 })
 
 // drawCommandOptions draws command options, usually nil.
-func drawManner(t *rapid.T, fallbacks *rapid.Generator[codec.Value], after *rapid.Generator[float64]) *wire.Manner {
-	if rapid.IntRange(0, 3).Draw(t, "has a manner") > 0 {
+func drawCommandOptions(t *rapid.T, fallbacks *rapid.Generator[codec.Value], after *rapid.Generator[float64]) *wire.Manner {
+	if rapid.IntRange(0, 3).Draw(t, "has options") > 0 {
 		return nil
 	}
 	m := &wire.Manner{
@@ -121,7 +121,7 @@ var requests = rapid.Custom(func(t *rapid.T) *wire.Request {
 	}
 	for i := range r.Commands {
 		if r.Refs == wire.Explicit { // JSON has no command options in names mode
-			r.Commands[i].Manner = drawManner(t, values, rapid.Float64Min(0))
+			r.Commands[i].Manner = drawCommandOptions(t, values, rapid.Float64Min(0))
 		}
 	}
 	return r

@@ -30,7 +30,7 @@ func gossipBody(tb testing.TB, g *wire.Gossip) []byte {
 	if err := f.Gossip(g); err != nil {
 		tb.Fatal(err)
 	}
-	_, body := split(tb, joined(&f))
+	_, body := split(tb, frameBytes(&f))
 	return body
 }
 

@@ -4,25 +4,25 @@ import "fmt"
 
 // validate enforces the gossip limits. It runs before encoding and after decoding, so both
 // peers reject the same frames.
-func (g *Gossip) check() *Error {
+func (g *Gossip) validate() *Error {
 	if n := g.entries(); n > MaxEntries {
 		return limitError("entries", MaxEntries, "its lists have %d entries together, and may have %d", n, MaxEntries)
 	}
-	var b bounds
+	var b fieldChecker
 	b.lists(g)
-	checkAll(&b, "records", g.Records, (*bounds).record)
-	checkAll(&b, "reports", g.Reports, (*bounds).report)
-	checkAll(&b, "pulls", g.Pulls, (*bounds).pull)
-	checkAll(&b, "bodies", g.Bodies, (*bounds).body)
-	checkAll(&b, "lacking", g.Lacking, (*bounds).lacking)
+	checkAll(&b, "records", g.Records, (*fieldChecker).record)
+	checkAll(&b, "reports", g.Reports, (*fieldChecker).report)
+	checkAll(&b, "pulls", g.Pulls, (*fieldChecker).pull)
+	checkAll(&b, "bodies", g.Bodies, (*fieldChecker).metadata)
+	checkAll(&b, "lacking", g.Lacking, (*fieldChecker).missingID)
 	if g.Digest != nil {
-		checkAll(&b, "digest", g.Digest.Entries, (*bounds).digestEntry)
+		checkAll(&b, "digest", g.Digest.Entries, (*fieldChecker).digestEntry)
 	}
 	return b.err
 }
 
 // checkAll checks the entries of list, stopping at the first error.
-func checkAll[T any](b *bounds, field string, list []T, check func(*bounds, *T)) {
+func checkAll[T any](b *fieldChecker, field string, list []T, check func(*fieldChecker, *T)) {
 	for i := range list {
 		if b.err != nil {
 			return
@@ -48,73 +48,73 @@ func (g *Gossip) entries() int {
 }
 
 // lists checks the lengths of the top-level lists of g.
-func (b *bounds) lists(g *Gossip) {
-	b.most("records", len(g.Records), maxGossipList, "entries")
-	b.most("reports", len(g.Reports), maxGossipList, "entries")
-	b.most("pulls", len(g.Pulls), maxGossipList, "entries")
-	b.most("bodies", len(g.Bodies), maxGossipList, "entries")
-	b.most("lacking", len(g.Lacking), maxGossipList, "entries")
-	b.most("wanted", len(g.Wanted), maxGossipList, "entries")
+func (b *fieldChecker) lists(g *Gossip) {
+	b.atMost("records", len(g.Records), maxGossipList, "entries")
+	b.atMost("reports", len(g.Reports), maxGossipList, "entries")
+	b.atMost("pulls", len(g.Pulls), maxGossipList, "entries")
+	b.atMost("bodies", len(g.Bodies), maxGossipList, "entries")
+	b.atMost("lacking", len(g.Lacking), maxGossipList, "entries")
+	b.atMost("wanted", len(g.Wanted), maxGossipList, "entries")
 	if g.Digest != nil {
-		b.most("digest", len(g.Digest.Entries), maxGossipList, "entries")
+		b.atMost("digest", len(g.Digest.Entries), maxGossipList, "entries")
 	}
 	if n := len(g.Buckets); n != 0 && n != GossipBuckets {
 		b.fail("buckets", "has %d entries: it must have %d", n, GossipBuckets)
 	}
 }
 
-func (b *bounds) record(r *Record) {
+func (b *fieldChecker) record(r *Record) {
 	b.id("id", r.ID)
-	b.text("name", r.Name, maxNodeID)
-	b.most("urls", len(r.URLs), maxURLs, "entries")
+	b.str("name", r.Name, maxNodeID)
+	b.atMost("urls", len(r.URLs), maxURLs, "entries")
 	for i, url := range r.URLs {
 		if url == "" {
 			b.fail(fmt.Sprintf("urls[%d]", i), "is empty")
 		}
-		if b.text("urls", url, maxURL); b.err != nil {
+		if b.str("urls", url, maxURL); b.err != nil {
 			return
 		}
 	}
 	b.stamp(r.Stamp)
 	b.number("body", r.Body, MaxBody)
-	b.most("deltas", len(r.Deltas), maxDeltas, "entries")
+	b.atMost("deltas", len(r.Deltas), maxDeltas, "entries")
 	b.deltas("deltas", r.Deltas)
 }
 
-func (b *bounds) report(r *Report) {
+func (b *fieldChecker) report(r *Report) {
 	b.id("subject", r.Subject)
 	b.stamp(r.Stamp)
 	b.id("by", r.By)
 }
 
-func (b *bounds) pull(p *Pull) { b.id("id", p.ID) }
+func (b *fieldChecker) pull(p *Pull) { b.id("id", p.ID) }
 
-func (b *bounds) lacking(id *string) { b.id("id", *id) }
+func (b *fieldChecker) missingID(id *string) { b.id("id", *id) }
 
-func (b *bounds) digestEntry(e *DigestEntry) {
+func (b *fieldChecker) digestEntry(e *DigestEntry) {
 	b.stamp(e.Stamp)
 	b.number("body", e.Body, MaxBody)
 }
 
-func (b *bounds) body(body *Body) {
-	b.id("id", body.ID)
-	b.number("version", body.Version, MaxBody)
-	if len(body.Parts) == 0 {
+func (b *fieldChecker) metadata(m *Body) {
+	b.id("id", m.ID)
+	b.number("version", m.Version, MaxBody)
+	if len(m.Parts) == 0 {
 		b.fail("parts", "is empty")
 		return
 	}
-	b.most("parts", len(body.Parts), maxParts, "entries")
-	b.deltas("parts", body.Parts[1:])
+	b.atMost("parts", len(m.Parts), maxParts, "entries")
+	b.deltas("parts", m.Parts[1:])
 }
 
 // deltas checks the sizes of encoded deltas. Only nodes that need a delta decode it.
-func (b *bounds) deltas(field string, list []string) {
+func (b *fieldChecker) deltas(field string, list []string) {
 	for _, delta := range list {
-		b.most(field, len(delta), maxDelta, "bytes")
+		b.atMost(field, len(delta), maxDelta, "bytes")
 	}
 }
 
-func (b *bounds) stamp(s Stamp) {
+func (b *fieldChecker) stamp(s Stamp) {
 	if s.Incarnation < 1 || s.Incarnation > MaxIncarnation {
 		b.fail("stamp.incarnation", "is %d: it must be from 1 to %d", s.Incarnation, int64(MaxIncarnation))
 	}

@@ -21,7 +21,7 @@ func fuzzTexts[T any](f *testing.F, file string, read func(string) (*T, error), 
 	f.Fuzz(func(t *testing.T, text string) {
 		first, err := read(text)
 		if err != nil {
-			refused(t, err)
+			checkRejection(t, err)
 			return
 		}
 		written, err := write(nil, first)
@@ -41,7 +41,7 @@ func fuzzTexts[T any](f *testing.F, file string, read func(string) (*T, error), 
 	})
 }
 
-func FuzzDecodeCatalogText(f *testing.F) {
+func FuzzDecodeCatalog(f *testing.F) {
 	fuzzTexts(f, "catalog.json", wire.DecodeCatalogText, wire.AppendCatalog)
 }
 

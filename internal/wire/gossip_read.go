@@ -12,8 +12,8 @@ func DecodeGossip(body []byte) (*Gossip, error) {
 	if d.err != nil {
 		return nil, d.err
 	}
-	if err := g.check(); err != nil {
-		return nil, inFrame(KindGossip, err)
+	if err := g.validate(); err != nil {
+		return nil, frameError(KindGossip, err)
 	}
 	return g, nil
 }
@@ -21,14 +21,14 @@ func DecodeGossip(body []byte) (*Gossip, error) {
 // sectionNames lists the known sections. Each may appear at most once per frame.
 var sectionNames = [...]string{
 	sectionTick: "tick", sectionRecords: "records", sectionReports: "reports", sectionPulls: "pulls",
-	sectionBodies: "bodies", sectionLacking: "lacking", sectionBuckets: "buckets", sectionDigest: "digest",
+	sectionMetadata: "bodies", sectionMissing: "lacking", sectionBuckets: "buckets", sectionDigest: "digest",
 	sectionWanted: "wanted",
 }
 
 func (d *frameReader) sections(g *Gossip) {
 	var seen uint64 // bitmask of sections
 	for len(d.rest) > 0 {
-		tag, content := d.uv("sections"), d.bytes("sections")
+		tag, content := d.uvarint("sections"), d.bytes("sections")
 		if tag == 0 || tag >= uint64(len(sectionNames)) {
 			continue
 		}
@@ -59,10 +59,10 @@ func (d *frameReader) section(g *Gossip, tag uint64) {
 		g.Reports = readSection(d, field, 7, (*frameReader).report)
 	case sectionPulls:
 		g.Pulls = readSection(d, field, 3, (*frameReader).pull)
-	case sectionBodies:
-		g.Bodies = readSection(d, field, 5, (*frameReader).nodeBody)
-	case sectionLacking:
-		g.Lacking = d.opaques(field)
+	case sectionMetadata:
+		g.Bodies = readSection(d, field, 5, (*frameReader).metadata)
+	case sectionMissing:
+		g.Lacking = d.rawStrings(field)
 	case sectionBuckets:
 		g.Buckets = d.buckets(field)
 	case sectionDigest:
@@ -74,8 +74,8 @@ func (d *frameReader) section(g *Gossip, tag uint64) {
 }
 
 // readSection reads a list whose entries take at least minSize bytes each.
-func readSection[T any](d *frameReader, field string, least int, read func(*frameReader, string, *T)) []T {
-	n := d.count(field, least)
+func readSection[T any](d *frameReader, field string, minSize int, read func(*frameReader, string, *T)) []T {
+	n := d.count(field, minSize)
 	if n == 0 {
 		return nil
 	}
@@ -90,34 +90,34 @@ func readSection[T any](d *frameReader, field string, least int, read func(*fram
 
 func (d *frameReader) tick(field string) *Tick {
 	t := &Tick{Root: d.u64(field)}
-	n := d.uv(field)
+	n := d.uvarint(field)
 	t.Want, t.Load = n&1 != 0, n/2
 	return t
 }
 
 func (d *frameReader) record(field string, r *Record) {
-	r.ID, r.Name, r.URLs = d.opaque(field), d.opaque(field), d.opaques(field)
-	r.Stamp, r.Body = d.standing(field)
-	r.Deltas = d.opaques(field)
+	r.ID, r.Name, r.URLs = d.rawString(field), d.rawString(field), d.rawStrings(field)
+	r.Stamp, r.Body = d.stampAndVersion(field)
+	r.Deltas = d.rawStrings(field)
 }
 
 func (d *frameReader) report(field string, r *Report) {
-	r.Subject, r.Stamp, r.By = d.opaque(field), d.stamp(field), d.opaque(field)
+	r.Subject, r.Stamp, r.By = d.rawString(field), d.stamp(field), d.rawString(field)
 	r.Hard = d.u8(field)&reportHard != 0
 }
 
 func (d *frameReader) pull(field string, p *Pull) {
-	p.ID = d.opaque(field)
+	p.ID = d.rawString(field)
 	p.Wait = d.u8(field)&pullWait != 0
 }
 
-func (d *frameReader) nodeBody(field string, b *Body) {
-	b.ID, b.Version, b.Parts = d.opaque(field), d.uv(field), d.opaques(field)
+func (d *frameReader) metadata(field string, m *Body) {
+	m.ID, m.Version, m.Parts = d.rawString(field), d.uvarint(field), d.rawStrings(field)
 }
 
 func (d *frameReader) digestEntry(field string, e *DigestEntry) {
 	e.Key = d.u64(field)
-	e.Stamp, e.Body = d.standing(field)
+	e.Stamp, e.Body = d.stampAndVersion(field)
 }
 
 func (d *frameReader) wanted(field string, key *uint64) { *key = d.u64(field) }
@@ -137,31 +137,31 @@ func (d *frameReader) buckets(field string) []uint64 {
 }
 
 // stampAndVersion is the inverse of Frame.stampAndVersion.
-func (d *frameReader) standing(field string) (s Stamp, body uint64) {
+func (d *frameReader) stampAndVersion(field string) (s Stamp, version uint64) {
 	s = d.stamp(field)
-	n := d.uv(field)
+	n := d.uvarint(field)
 	return s, uint64(s.Incarnation) + (n>>1 ^ -(n & 1))
 }
 
 // stamp reads a stamp without validating it.
 func (d *frameReader) stamp(field string) Stamp {
-	incarnation, n := d.uv(field), d.uv(field)
+	incarnation, n := d.uvarint(field), d.uvarint(field)
 	return Stamp{Incarnation: int64(incarnation), Version: n >> 2, State: State(n & 3)}
 }
 
 // rawString reads a string without UTF-8 validation, for binary data and for fields that
 // are validated later.
-func (d *frameReader) opaque(field string) string { return string(d.bytes(field)) }
+func (d *frameReader) rawString(field string) string { return string(d.bytes(field)) }
 
 // rawStrings reads a list of raw strings.
-func (d *frameReader) opaques(field string) []string {
+func (d *frameReader) rawStrings(field string) []string {
 	n := d.count(field, 1)
 	if n == 0 {
 		return nil
 	}
 	list := make([]string, n)
 	for i := range list {
-		if list[i] = d.opaque(field); d.err != nil {
+		if list[i] = d.rawString(field); d.err != nil {
 			return nil
 		}
 	}

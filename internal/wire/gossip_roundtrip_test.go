@@ -20,7 +20,7 @@ func TestGossipRoundTrip(t *testing.T) {
 		if err := f.Gossip(want); err != nil {
 			t.Fatal(err)
 		}
-		frame := joined(&f)
+		frame := frameBytes(&f)
 		h, body, err := wire.DecodeFrameHead(frame)
 		if err != nil || h != (wire.FrameHead{Kind: wire.KindGossip}) || f.Size() != len(frame) {
 			t.Fatalf("%+v, %v, size %d of %d bytes", h, err, f.Size(), len(frame))
@@ -32,12 +32,12 @@ func TestGossipRoundTrip(t *testing.T) {
 		if diff := cmp.Diff(want, got, equal); diff != "" {
 			t.Fatalf("%x\n(-want +got):\n%s", frame, diff)
 		}
-		if err := f.Gossip(got); err != nil || !bytes.Equal(joined(&f), frame) {
-			t.Fatalf("%v\n got %x\nwant %x", err, joined(&f), frame)
+		if err := f.Gossip(got); err != nil || !bytes.Equal(frameBytes(&f), frame) {
+			t.Fatalf("%v\n got %x\nwant %x", err, frameBytes(&f), frame)
 		}
 		cut := rapid.IntRange(0, len(body)).Draw(t, "cut")
 		if got, err := wire.DecodeGossip(body[:cut:cut]); err == nil {
-			if err := f.Gossip(got); err != nil || !bytes.Equal(joined(&f), frame[:len(frame)-len(body)+cut]) {
+			if err := f.Gossip(got); err != nil || !bytes.Equal(frameBytes(&f), frame[:len(frame)-len(body)+cut]) {
 				t.Fatalf("%d of %d bytes were read as %+v, %v", cut, len(body), got, err)
 			}
 		} else if e, ok := err.(*wire.Error); !ok || e.Code != wire.InvalidRequest {

@@ -22,18 +22,18 @@ func TestStateNames(t *testing.T) {
 }
 
 // validRecord is a record within all limits.
-func anyone() wire.Record {
+func validRecord() wire.Record {
 	return wire.Record{ID: "a", Stamp: wire.Stamp{Incarnation: 1, Version: 1}, Body: 1}
 }
 
 // modifiedRecord returns gossip with a modified validRecord.
-func someone(change func(*wire.Record)) *wire.Gossip {
-	r := anyone()
+func modifiedRecord(change func(*wire.Record)) *wire.Gossip {
+	r := validRecord()
 	change(&r)
 	return &wire.Gossip{Records: []wire.Record{r}}
 }
 
-func bodyOf(parts ...string) *wire.Gossip {
+func metadataOf(parts ...string) *wire.Gossip {
 	return &wire.Gossip{Bodies: []wire.Body{{ID: "a", Version: 1, Parts: parts}}}
 }
 
@@ -42,7 +42,7 @@ func bodyOf(parts ...string) *wire.Gossip {
 func TestGossipBounds(t *testing.T) {
 	many := make([]wire.Record, 16_132)
 	for i := range many {
-		many[i] = anyone()
+		many[i] = validRecord()
 		many[i].Deltas = make([]string, wire.MaxDeltas)
 	}
 	large := strings.Repeat("x", wire.MaxDelta+1)
@@ -50,46 +50,46 @@ func TestGossipBounds(t *testing.T) {
 		gossip *wire.Gossip
 		says   string // empty if valid
 	}{
-		"an id of 256":        {someone(func(r *wire.Record) { r.ID = strings.Repeat("é", 128) }), ""},
-		"an id of 258":        {someone(func(r *wire.Record) { r.ID = strings.Repeat("é", 129) }), `"records[0].id" has more than 256 bytes`},
-		"no id":               {someone(func(r *wire.Record) { r.ID = "" }), `"records[0].id" is empty`},
-		"an id no text":       {someone(func(r *wire.Record) { r.ID = "\xff" }), `"records[0].id" is not valid UTF-8`},
-		"a name of 256":       {someone(func(r *wire.Record) { r.Name = strings.Repeat("x", 256) }), ""},
-		"a name of 257":       {someone(func(r *wire.Record) { r.Name = strings.Repeat("x", 257) }), `"records[0].name" has more than 256 bytes`},
-		"a name no text":      {someone(func(r *wire.Record) { r.Name = "\xc3" }), `"records[0].name" is not valid UTF-8`},
-		"64 URLs":             {someone(func(r *wire.Record) { r.URLs = slices.Repeat([]string{"u"}, 64) }), ""},
-		"65 URLs":             {someone(func(r *wire.Record) { r.URLs = slices.Repeat([]string{"u"}, 65) }), `"records[0].urls" has more than 64 entries`},
-		"a URL of 2,048":      {someone(func(r *wire.Record) { r.URLs = []string{strings.Repeat("u", 2048)} }), ""},
-		"a URL of 2,049":      {someone(func(r *wire.Record) { r.URLs = []string{strings.Repeat("u", 2049)} }), `"records[0].urls" has more than 2048 bytes`},
-		"64 deltas":           {someone(func(r *wire.Record) { r.Deltas = slices.Repeat([]string{""}, 64) }), ""},
-		"65 deltas":           {someone(func(r *wire.Record) { r.Deltas = slices.Repeat([]string{""}, 65) }), `"records[0].deltas" has more than 64 entries`},
-		"a delta of 64 KiB":   {someone(func(r *wire.Record) { r.Deltas = []string{large[1:]} }), ""},
-		"a larger delta":      {someone(func(r *wire.Record) { r.Deltas = []string{"", large} }), `"records[0].deltas" has more than 65536 bytes`},
-		"incarnation 2^52":    {someone(func(r *wire.Record) { r.Stamp.Incarnation = 1 << 52 }), ""},
-		"incarnation 2^52+1":  {someone(func(r *wire.Record) { r.Stamp.Incarnation = 1<<52 + 1 }), `"records[0].stamp.incarnation" is 4503599627370497: it must be from 1 to 4503599627370496`},
-		"incarnation -1":      {someone(func(r *wire.Record) { r.Stamp.Incarnation = -1 }), `"records[0].stamp.incarnation" is -1`},
-		"version 2^48":        {someone(func(r *wire.Record) { r.Stamp.Version = 1 << 48 }), ""},
-		"version 2^48+1":      {someone(func(r *wire.Record) { r.Stamp.Version = 1<<48 + 1 }), `"records[0].stamp.version" is 281474976710657`},
-		"state 3":             {someone(func(r *wire.Record) { r.Stamp.State = 3 }), `"records[0].stamp.state" is 3: it must be at most 2`},
-		"body 2^52":           {someone(func(r *wire.Record) { r.Body = 1 << 52 }), ""},
-		"body 2^52+1":         {someone(func(r *wire.Record) { r.Body = 1<<52 + 1 }), `"records[0].body" is 4503599627370497`},
-		"body 0":              {someone(func(r *wire.Record) { r.Body = 0 }), `"records[0].body" is 0`},
-		"a report without by": {&wire.Gossip{Reports: []wire.Report{{Subject: "a", Stamp: anyone().Stamp}}}, `"reports[0].by" is empty`},
-		"a report of nobody":  {&wire.Gossip{Reports: []wire.Report{{By: "a", Stamp: anyone().Stamp}}}, `"reports[0].subject" is empty`},
+		"an id of 256":        {modifiedRecord(func(r *wire.Record) { r.ID = strings.Repeat("é", 128) }), ""},
+		"an id of 258":        {modifiedRecord(func(r *wire.Record) { r.ID = strings.Repeat("é", 129) }), `"records[0].id" has more than 256 bytes`},
+		"no id":               {modifiedRecord(func(r *wire.Record) { r.ID = "" }), `"records[0].id" is empty`},
+		"an id no text":       {modifiedRecord(func(r *wire.Record) { r.ID = "\xff" }), `"records[0].id" is not valid UTF-8`},
+		"a name of 256":       {modifiedRecord(func(r *wire.Record) { r.Name = strings.Repeat("x", 256) }), ""},
+		"a name of 257":       {modifiedRecord(func(r *wire.Record) { r.Name = strings.Repeat("x", 257) }), `"records[0].name" has more than 256 bytes`},
+		"a name no text":      {modifiedRecord(func(r *wire.Record) { r.Name = "\xc3" }), `"records[0].name" is not valid UTF-8`},
+		"64 URLs":             {modifiedRecord(func(r *wire.Record) { r.URLs = slices.Repeat([]string{"u"}, 64) }), ""},
+		"65 URLs":             {modifiedRecord(func(r *wire.Record) { r.URLs = slices.Repeat([]string{"u"}, 65) }), `"records[0].urls" has more than 64 entries`},
+		"a URL of 2,048":      {modifiedRecord(func(r *wire.Record) { r.URLs = []string{strings.Repeat("u", 2048)} }), ""},
+		"a URL of 2,049":      {modifiedRecord(func(r *wire.Record) { r.URLs = []string{strings.Repeat("u", 2049)} }), `"records[0].urls" has more than 2048 bytes`},
+		"64 deltas":           {modifiedRecord(func(r *wire.Record) { r.Deltas = slices.Repeat([]string{""}, 64) }), ""},
+		"65 deltas":           {modifiedRecord(func(r *wire.Record) { r.Deltas = slices.Repeat([]string{""}, 65) }), `"records[0].deltas" has more than 64 entries`},
+		"a delta of 64 KiB":   {modifiedRecord(func(r *wire.Record) { r.Deltas = []string{large[1:]} }), ""},
+		"a larger delta":      {modifiedRecord(func(r *wire.Record) { r.Deltas = []string{"", large} }), `"records[0].deltas" has more than 65536 bytes`},
+		"incarnation 2^52":    {modifiedRecord(func(r *wire.Record) { r.Stamp.Incarnation = 1 << 52 }), ""},
+		"incarnation 2^52+1":  {modifiedRecord(func(r *wire.Record) { r.Stamp.Incarnation = 1<<52 + 1 }), `"records[0].stamp.incarnation" is 4503599627370497: it must be from 1 to 4503599627370496`},
+		"incarnation -1":      {modifiedRecord(func(r *wire.Record) { r.Stamp.Incarnation = -1 }), `"records[0].stamp.incarnation" is -1`},
+		"version 2^48":        {modifiedRecord(func(r *wire.Record) { r.Stamp.Version = 1 << 48 }), ""},
+		"version 2^48+1":      {modifiedRecord(func(r *wire.Record) { r.Stamp.Version = 1<<48 + 1 }), `"records[0].stamp.version" is 281474976710657`},
+		"state 3":             {modifiedRecord(func(r *wire.Record) { r.Stamp.State = 3 }), `"records[0].stamp.state" is 3: it must be at most 2`},
+		"body 2^52":           {modifiedRecord(func(r *wire.Record) { r.Body = 1 << 52 }), ""},
+		"body 2^52+1":         {modifiedRecord(func(r *wire.Record) { r.Body = 1<<52 + 1 }), `"records[0].body" is 4503599627370497`},
+		"body 0":              {modifiedRecord(func(r *wire.Record) { r.Body = 0 }), `"records[0].body" is 0`},
+		"a report without by": {&wire.Gossip{Reports: []wire.Report{{Subject: "a", Stamp: validRecord().Stamp}}}, `"reports[0].by" is empty`},
+		"a report of nobody":  {&wire.Gossip{Reports: []wire.Report{{By: "a", Stamp: validRecord().Stamp}}}, `"reports[0].subject" is empty`},
 		"a report, no stamp":  {&wire.Gossip{Reports: []wire.Report{{Subject: "a", By: "b"}}}, `"reports[0].stamp.incarnation" is 0`},
 		"a pull of nobody":    {&wire.Gossip{Pulls: []wire.Pull{{ID: "a"}, {}}}, `"pulls[1].id" is empty`},
-		"65 parts":            {bodyOf(slices.Repeat([]string{""}, 65)...), ""},
-		"66 parts":            {bodyOf(slices.Repeat([]string{""}, 66)...), `"bodies[0].parts" has more than 65 entries`},
-		"a large catalog":     {bodyOf(strings.Repeat("x", 1<<20), "x"), ""},
-		"a large change":      {bodyOf("x", large), `"bodies[0].parts" has more than 65536 bytes`},
-		"no parts":            {bodyOf(), `"bodies[0].parts" is empty`},
+		"65 parts":            {metadataOf(slices.Repeat([]string{""}, 65)...), ""},
+		"66 parts":            {metadataOf(slices.Repeat([]string{""}, 66)...), `"bodies[0].parts" has more than 65 entries`},
+		"a large catalog":     {metadataOf(strings.Repeat("x", 1<<20), "x"), ""},
+		"a large change":      {metadataOf("x", large), `"bodies[0].parts" has more than 65536 bytes`},
+		"no parts":            {metadataOf(), `"bodies[0].parts" is empty`},
 		"lacking nobody":      {&wire.Gossip{Lacking: []string{""}}, `"lacking[0].id" is empty`},
 		"65,536 keys":         {&wire.Gossip{Wanted: make([]uint64, 1<<16)}, ""},
 		"65,537 keys":         {&wire.Gossip{Wanted: make([]uint64, 1<<16+1)}, `"wanted" has more than 65536 entries`},
 		"65,537 ids":          {&wire.Gossip{Lacking: make([]string, 1<<16+1)}, `"lacking" has more than 65536 entries`},
 		"65,537 in a digest":  {&wire.Gossip{Digest: &wire.Digest{Entries: make([]wire.DigestEntry, 1<<16+1)}}, `"digest" has more than 65536 entries`},
 		"1 bucket":            {&wire.Gossip{Buckets: make([]uint64, 1)}, `"buckets" has 1 entries: it must have 64`},
-		"a digest of body 0":  {&wire.Gossip{Digest: &wire.Digest{Entries: []wire.DigestEntry{{Stamp: anyone().Stamp}}}}, `"digest[0].body" is 0`},
+		"a digest of body 0":  {&wire.Gossip{Digest: &wire.Digest{Entries: []wire.DigestEntry{{Stamp: validRecord().Stamp}}}}, `"digest[0].body" is 0`},
 		"1,048,515 entries":   {&wire.Gossip{Records: many[:16_131]}, ""},
 		"1,048,580 entries":   {&wire.Gossip{Records: many}, "its lists have 1048580 entries together, and may have 1048576"},
 	} {
@@ -106,7 +106,7 @@ func TestGossipBounds(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			_, body := split(t, joined(&f))
+			_, body := split(t, frameBytes(&f))
 			if _, err := wire.DecodeGossip(body); err != nil {
 				t.Error(err)
 			}

@@ -7,15 +7,15 @@ import (
 
 // Sections of a GOSSIP frame. Receivers skip unknown sections, whether odd or even.
 const (
-	sectionTick    = 1
-	sectionRecords = 2
-	sectionReports = 3
-	sectionPulls   = 4
-	sectionBodies  = 5
-	sectionLacking = 6
-	sectionBuckets = 7
-	sectionDigest  = 8
-	sectionWanted  = 9
+	sectionTick     = 1
+	sectionRecords  = 2
+	sectionReports  = 3
+	sectionPulls    = 4
+	sectionMetadata = 5
+	sectionMissing  = 6
+	sectionBuckets  = 7
+	sectionDigest   = 8
+	sectionWanted   = 9
 )
 
 // Option bits of reports and pulls.
@@ -26,16 +26,16 @@ const (
 
 // Gossip writes a GOSSIP frame. It returns an *Error if the peer would reject g.
 func (f *Frame) Gossip(g *Gossip) error {
-	if err := g.check(); err != nil {
-		return f.drop(inFrame(KindGossip, err))
+	if err := g.validate(); err != nil {
+		return f.abort(frameError(KindGossip, err))
 	}
 	f.begin(KindGossip, 0)
 	f.tick(g.Tick)
 	writeSection(f, sectionRecords, g.Records, (*Frame).record)
 	writeSection(f, sectionReports, g.Reports, (*Frame).report)
 	writeSection(f, sectionPulls, g.Pulls, (*Frame).pull)
-	writeSection(f, sectionBodies, g.Bodies, (*Frame).nodeBody)
-	writeSection(f, sectionLacking, g.Lacking, (*Frame).lacking)
+	writeSection(f, sectionMetadata, g.Bodies, (*Frame).metadata)
+	writeSection(f, sectionMissing, g.Lacking, (*Frame).missingID)
 	f.buckets(g.Buckets)
 	f.digest(g.Digest)
 	writeSection(f, sectionWanted, g.Wanted, (*Frame).wanted)
@@ -47,53 +47,53 @@ func writeSection[T any](f *Frame, tag uint64, list []T, write func(*Frame, *T))
 	if len(list) == 0 {
 		return
 	}
-	at := f.open(tag)
+	start := f.beginSection(tag)
 	f.count(len(list))
 	for i := range list {
 		write(f, &list[i])
 	}
-	f.close(at)
+	f.endSection(start)
 }
 
 // beginSection starts a section and reserves one byte for its length, so that short
 // sections such as ticks never have to be moved.
-func (f *Frame) open(tag uint64) (at int) {
-	f.uv(tag)
+func (f *Frame) beginSection(tag uint64) (start int) {
+	f.uvarint(tag)
 	f.buf = append(f.buf, 0)
 	return len(f.buf)
 }
 
 // endSection writes the length of the section whose content begins at start, moving the
 // content if the length needs more than one byte.
-func (f *Frame) close(at int) {
-	n := len(f.buf) - at
-	if more := uvSize(n) - 1; more > 0 {
+func (f *Frame) endSection(start int) {
+	n := len(f.buf) - start
+	if more := uvarintSize(n) - 1; more > 0 {
 		f.buf = append(f.buf, make([]byte, more)...)
-		copy(f.buf[at+more:], f.buf[at:at+n])
+		copy(f.buf[start+more:], f.buf[start:start+n])
 	}
-	binary.PutUvarint(f.buf[at-1:], uint64(n))
+	binary.PutUvarint(f.buf[start-1:], uint64(n))
 }
 
 func (f *Frame) tick(t *Tick) {
 	if t == nil {
 		return
 	}
-	at := f.open(sectionTick)
+	start := f.beginSection(sectionTick)
 	f.u64(t.Root)
 	n := min(t.Load, math.MaxUint64/2) * 2
 	if t.Want {
 		n++
 	}
-	f.uv(n)
-	f.close(at)
+	f.uvarint(n)
+	f.endSection(start)
 }
 
 func (f *Frame) record(r *Record) {
 	f.str(r.ID)
 	f.str(r.Name)
 	f.strs(r.URLs)
-	f.standing(r.Stamp, r.Body)
-	f.opaques(r.Deltas)
+	f.stampAndVersion(r.Stamp, r.Body)
+	f.rawStrings(r.Deltas)
 }
 
 func (f *Frame) report(r *Report) {
@@ -108,13 +108,13 @@ func (f *Frame) pull(p *Pull) {
 	f.option(p.Wait, pullWait)
 }
 
-func (f *Frame) nodeBody(b *Body) {
-	f.str(b.ID)
-	f.uv(b.Version)
-	f.opaques(b.Parts)
+func (f *Frame) metadata(m *Body) {
+	f.str(m.ID)
+	f.uvarint(m.Version)
+	f.rawStrings(m.Parts)
 }
 
-func (f *Frame) lacking(id *string) { f.str(*id) }
+func (f *Frame) missingID(id *string) { f.str(*id) }
 
 func (f *Frame) wanted(key *uint64) { f.u64(*key) }
 
@@ -122,39 +122,39 @@ func (f *Frame) buckets(hashes []uint64) {
 	if len(hashes) == 0 {
 		return
 	}
-	at := f.open(sectionBuckets)
+	start := f.beginSection(sectionBuckets)
 	for _, hash := range hashes {
 		f.u64(hash)
 	}
-	f.close(at)
+	f.endSection(start)
 }
 
 func (f *Frame) digest(d *Digest) {
 	if d == nil {
 		return
 	}
-	at := f.open(sectionDigest)
+	start := f.beginSection(sectionDigest)
 	f.u64(d.Buckets)
 	f.count(len(d.Entries))
 	for i := range d.Entries {
 		e := &d.Entries[i]
 		f.u64(e.Key)
-		f.standing(e.Stamp, e.Body)
+		f.stampAndVersion(e.Stamp, e.Body)
 	}
-	f.close(at)
+	f.endSection(start)
 }
 
 // stampAndVersion writes a node's stamp and metadata version. The version starts at the
 // incarnation and usually stays close to it, so their difference fits in one byte.
-func (f *Frame) standing(s Stamp, body uint64) {
+func (f *Frame) stampAndVersion(s Stamp, version uint64) {
 	f.stamp(s)
-	f.buf = binary.AppendVarint(f.buf, int64(body)-s.Incarnation)
+	f.buf = binary.AppendVarint(f.buf, int64(version)-s.Incarnation)
 }
 
 // stamp writes s, packing the state into the low bits of the version.
 func (f *Frame) stamp(s Stamp) {
-	f.uv(uint64(s.Incarnation))
-	f.uv(s.Version<<2 | uint64(s.State))
+	f.uvarint(uint64(s.Incarnation))
+	f.uvarint(s.Version<<2 | uint64(s.State))
 }
 
 // option writes an options byte with at most one bit set.
@@ -166,7 +166,7 @@ func (f *Frame) option(set bool, bit byte) {
 }
 
 // rawStrings writes a list of strings that may contain binary data.
-func (f *Frame) opaques(list []string) {
+func (f *Frame) rawStrings(list []string) {
 	f.count(len(list))
 	for _, s := range list {
 		f.count(len(s))

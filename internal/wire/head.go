@@ -16,7 +16,7 @@ type Head struct {
 // DecodeEnvelope decodes a message's envelope. Unlike Sniff, it verifies that the whole
 // message is a JSON object. Both fields are optional. Errors are of type *Error.
 func DecodeHead(data []byte) (Head, error) {
-	h, err := decodeChecked[Head](data)
+	h, err := decodeAndValidate[Head](data)
 	if err != nil {
 		return Head{}, err
 	}
@@ -42,20 +42,20 @@ func Sniff(data []byte) Head {
 			s.depth++
 		case '}', ']':
 			if s.depth--; s.depth == 0 {
-				return s.head()
+				return s.envelope()
 			}
 			if s.depth < s.wrapped {
 				s.wrapped = 0
 			}
 		case '"':
-			if i = s.text(i); i < 0 {
-				return s.head()
+			if i = s.scanString(i); i < 0 {
+				return s.envelope()
 			}
 			continue
 		}
 		i++
 	}
-	return s.head()
+	return s.envelope()
 }
 
 // sniffer holds the state of Sniff.
@@ -67,7 +67,7 @@ type sniffer struct {
 	role, u, wrappedU string
 }
 
-func (s *sniffer) head() Head {
+func (s *sniffer) envelope() Head {
 	if s.u == "" {
 		s.u = s.wrappedU
 	}
@@ -76,7 +76,7 @@ func (s *sniffer) head() Head {
 
 // scanString skips the string at i and, if it is an envelope key, records its value. It
 // returns the index at which to continue, or -1 to stop.
-func (s *sniffer) text(i int) int {
+func (s *sniffer) scanString(i int) int {
 	end := stringEnd(s.data, i)
 	if end < 0 || s.depth != 1 && s.depth != s.wrapped {
 		return end
@@ -92,9 +92,9 @@ func (s *sniffer) text(i int) int {
 	if bytes.IndexByte(key, '\\') >= 0 {
 		key = []byte(unquote(s.data[i:end]))
 	}
-	outside := s.depth == 1
+	topLevel := s.depth == 1
 	if s.data[value] != '"' {
-		if outside && s.data[value] == '{' && string(key) == "rpc" {
+		if topLevel && s.data[value] == '{' && string(key) == "rpc" {
 			s.wrapped = s.depth + 1
 		}
 		return value
@@ -103,11 +103,11 @@ func (s *sniffer) text(i int) int {
 		return -1
 	}
 	switch {
-	case outside && s.role == "" && string(key) == "role":
+	case topLevel && s.role == "" && string(key) == "role":
 		s.role = unquoteRole(s.data[value:end])
-	case outside && s.u == "" && string(key) == "u":
+	case topLevel && s.u == "" && string(key) == "u":
 		s.u = unquote(s.data[value:end])
-	case !outside && s.wrappedU == "" && string(key) == "u":
+	case !topLevel && s.wrappedU == "" && string(key) == "u":
 		s.wrappedU = unquote(s.data[value:end])
 	}
 	return end

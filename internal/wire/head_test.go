@@ -35,11 +35,11 @@ func TestSniffVectors(t *testing.T) {
 
 // envelopes lists the valid results for a message's prefixes, which may end before the "u"
 // that takes precedence.
-type heads struct{ role, outer, wrapped string }
+type envelopes struct{ role, outer, wrapped string }
 
 // drawObject draws an object with distinct keys in any order and spelling, and
 // says what a full decoder finds in it.
-func drawObject(t *rapid.T) (string, heads) {
+func drawObject(t *rapid.T) (string, envelopes) {
 	keys := rapid.Permutation([]string{"role", "u", "rpc", "cmds", "x", "", "U0", "rolе" /* with a Cyrillic е */}).Draw(t, "order")
 	keys = keys[:rapid.IntRange(0, len(keys)).Draw(t, "members")]
 	members := make([]string, len(keys))
@@ -62,7 +62,7 @@ func drawObject(t *rapid.T) (string, heads) {
 	}
 	var rpc map[string]json.RawMessage
 	_ = json.Unmarshal(fields["rpc"], &rpc) // only objects have fields
-	var h heads
+	var h envelopes
 	_ = json.Unmarshal(fields["role"], &h.role) // non-strings are ignored
 	_ = json.Unmarshal(fields["u"], &h.outer)
 	_ = json.Unmarshal(rpc["u"], &h.wrapped)
@@ -105,7 +105,7 @@ func TestSniffPrefix(t *testing.T) {
 	})
 }
 
-func TestDecodeHead(t *testing.T) {
+func TestDecodeEnvelope(t *testing.T) {
 	for message, want := range map[string]wire.Head{
 		`{}`:                             {},
 		`{"role":"king","u":"7"}`:        {Role: "king", U: "7"},
@@ -128,6 +128,6 @@ func TestDecodeHead(t *testing.T) {
 		if e.Code != wire.InvalidRequest || !strings.Contains(e.Message, says) {
 			t.Errorf("%s: got %v, want %q", message, e, says)
 		}
-		checkWords(t, e)
+		checkNoGoTerms(t, e)
 	}
 }

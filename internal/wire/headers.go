@@ -33,38 +33,38 @@ func (h *Headers) UnmarshalJSON(data []byte) error {
 // headerCache holds a previous request's headers and their encoding. Consecutive calls
 // usually have the same headers and then share the map, so the headers of a decoded
 // request must not be modified.
-type earlierHeaders struct {
-	written string // the TLVs or the JSON object
-	parts   int    // 0 for JSON
-	headers Headers
+type headerCache struct {
+	encoded  string // the TLVs or the JSON object
+	tlvCount int    // 0 for JSON
+	headers  Headers
 }
 
 // maxCachedHeaders is the size in bytes of the largest encoding that is cached.
-const keptHeaders = 1 << 10
+const maxCachedHeaders = 1 << 10
 
 // store caches a request's headers for the next request.
-func (e *earlierHeaders) note(written []byte, parts int, headers Headers) {
-	if len(written) <= keptHeaders {
-		*e = earlierHeaders{string(written), parts, headers}
+func (c *headerCache) store(encoded []byte, tlvCount int, headers Headers) {
+	if len(encoded) <= maxCachedHeaders {
+		*c = headerCache{string(encoded), tlvCount, headers}
 	}
 }
 
 // headers reads up to remaining consecutive header TLVs and returns how many it read.
-func (d *frameReader) headers(r *Request, left int) int {
-	before, start := &d.before.headers, d.rest
-	if size := len(before.written); r.Headers == nil && 0 < before.parts && before.parts <= left &&
-		size <= len(start) && string(start[:size]) == before.written {
+func (d *frameReader) headers(r *Request, remaining int) int {
+	cached, start := &d.cache.headers, d.rest
+	if size := len(cached.encoded); r.Headers == nil && 0 < cached.tlvCount && cached.tlvCount <= remaining &&
+		size <= len(start) && string(start[:size]) == cached.encoded {
 		d.rest = start[size:]
-		r.Headers = before.headers
-		return before.parts
+		r.Headers = cached.headers
+		return cached.tlvCount
 	}
 	n, first := 0, r.Headers == nil
-	for ; n < left && len(d.rest) > 0 && d.rest[0] == tagHeader; n++ {
-		d.uv("tlvs")
+	for ; n < remaining && len(d.rest) > 0 && d.rest[0] == tagHeader; n++ {
+		d.uvarint("tlvs")
 		d.header(r, d.bytes("tlvs"), n == 0)
 	}
 	if first && n > 0 && d.err == nil {
-		before.note(start[:len(start)-len(d.rest)], n, r.Headers)
+		cached.store(start[:len(start)-len(d.rest)], n, r.Headers)
 	}
 	return n
 }
@@ -75,11 +75,11 @@ func (d *frameReader) header(r *Request, data []byte, shared bool) {
 	key, value := in.str("headers"), in.str("headers")
 	in.end()
 	if in.err != nil {
-		d.refuse(in.err)
+		d.reject(in.err)
 		return
 	}
-	if _, again := r.Headers[key]; again {
-		d.fail("headers", "has %q twice", clip(key))
+	if _, dup := r.Headers[key]; dup {
+		d.fail("headers", "has %q twice", truncate(key))
 		return
 	}
 	if r.Headers == nil {
@@ -91,19 +91,19 @@ func (d *frameReader) header(r *Request, data []byte, shared bool) {
 }
 
 // headers reads the headers of a JSON message.
-func (q *quickReader) headers(i int, into *Headers) int {
-	v, end := q.value(i, 1)
+func (d *fastReader) headers(i int, dst *Headers) int {
+	v, end := d.value(i, 1)
 	if end < 0 {
 		return -1
 	}
-	before := &q.before.headers
-	if before.parts == 0 && before.written == string(v.Bytes()) {
-		*into = before.headers
+	cached := &d.cache.headers
+	if cached.tlvCount == 0 && cached.encoded == string(v.Bytes()) {
+		*dst = cached.headers
 		return end
 	}
-	if v.Decode(into) != nil {
+	if v.Decode(dst) != nil {
 		return -1
 	}
-	before.note(v.Bytes(), 0, *into)
+	cached.store(v.Bytes(), 0, *dst)
 	return end
 }

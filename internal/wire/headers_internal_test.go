@@ -27,7 +27,7 @@ func TestHeadersAgain(t *testing.T) {
 					t.Fatal(err)
 				}
 				if read = new(CallRoom).ReadMessage(message, "u", &before); read == nil {
-					t.Fatalf("not read the quick way: %s", message)
+					t.Fatalf("missed the fast path: %s", message)
 				}
 			} else {
 				read = readCall(t, request, &before)
@@ -73,7 +73,7 @@ func TestHeadersInPieces(t *testing.T) {
 		"together": {a, b, node}, "apart": {a, node, b}, "long": {a, longB, node}, "long apart": {a, node, longB},
 	} {
 		for range 2 {
-			d := frameReader{kind: KindCall, rest: []byte{byte(len(parts))}, before: &before}
+			d := frameReader{kind: KindCall, rest: []byte{byte(len(parts))}, cache: &before}
 			for _, part := range parts {
 				d.rest = append(d.rest, part...)
 			}
@@ -85,7 +85,7 @@ func TestHeadersInPieces(t *testing.T) {
 				t.Errorf("%s: the headers are %v, want %v", name, r.Headers, want)
 			}
 		}
-		one := frameReader{kind: KindCall, rest: append([]byte{1}, a...), before: &before}
+		one := frameReader{kind: KindCall, rest: append([]byte{1}, a...), cache: &before}
 		var r Request
 		if one.requestTLVs(&r); one.err != nil || !maps.Equal(r.Headers, Headers{"a": "1"}) {
 			t.Errorf("after %s: the headers of a request with one are %v, %v", name, r.Headers, one.err)

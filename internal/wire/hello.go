@@ -37,12 +37,12 @@ type Limits struct {
 // Hello writes a HELLO frame. It returns an *Error if the peer would reject h.
 func (f *Frame) Hello(h *Hello) error {
 	f.begin(KindHello, 0)
-	if err := check(h); err != nil {
-		return f.drop(inFrame(KindHello, err))
+	if err := validate(h); err != nil {
+		return f.abort(frameError(KindHello, err))
 	}
 	data, err := codec.CBOR{}.Append(f.buf, h)
 	if err != nil {
-		return f.drop(Errorf(Internal, "the HELLO frame can't be written: %v", errors.Unwrap(err))) // strip the Go type name
+		return f.abort(Errorf(Internal, "the HELLO frame can't be written: %v", errors.Unwrap(err))) // strip the Go type name
 	}
 	f.buf = data
 	return nil
@@ -51,12 +51,12 @@ func (f *Frame) Hello(h *Hello) error {
 // DecodeHello decodes and validates the body of a HELLO frame. Errors are of type *Error.
 func DecodeHello(body []byte) (*Hello, error) {
 	h := new(Hello)
-	err := readMap(body, h)
+	err := decodeMap(body, h)
 	if err == nil {
-		err = check(h)
+		err = validate(h)
 	}
 	if err != nil {
-		return nil, inFrame(KindHello, err)
+		return nil, frameError(KindHello, err)
 	}
 	return h, nil
 }

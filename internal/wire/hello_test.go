@@ -8,7 +8,7 @@ import (
 )
 
 // A HELLO that the peer would reject fails at the sender.
-func TestFrameHelloRefuses(t *testing.T) {
+func TestFrameHelloRejects(t *testing.T) {
 	long := strings.Repeat("x", wire.MaxName+1)
 	for says, h := range map[string]wire.Hello{
 		`field "versions" is missing or empty`:            {},
@@ -23,6 +23,6 @@ func TestFrameHelloRefuses(t *testing.T) {
 		if !strings.Contains(e.Message, says) || !strings.Contains(e.Message, "HELLO frame") || f.Size() != 0 {
 			t.Errorf("got %v, want %q; %d bytes are left", e, says, f.Size())
 		}
-		checkWords(t, e)
+		checkNoGoTerms(t, e)
 	}
 }

@@ -41,7 +41,7 @@ func LeaseOf(v codec.Value) *Lease {
 
 // reportValue returns v as shown in an execution report, where a lease appears as its node
 // and size.
-func reported(v codec.Value) codec.Value {
+func reportValue(v codec.Value) codec.Value {
 	l := LeaseOf(v)
 	if l == nil {
 		return v

@@ -8,23 +8,23 @@ type LeftOut struct {
 }
 
 // leftOut appends the "left_out" field of a response.
-func (b *bounded) leftOut(list []LeftOut) {
-	b.text(`,"left_out":[`)
+func (b *limitedWriter) leftOut(list []LeftOut) {
+	b.literal(`,"left_out":[`)
 	for i := range list {
 		if i > 0 {
-			b.text(",")
+			b.literal(",")
 		}
-		b.text(`{"name":`)
+		b.literal(`{"name":`)
 		b.string(list[i].Name)
 		if list[i].Loc != "" {
-			b.text(`,"loc":`)
+			b.literal(`,"loc":`)
 			b.string(list[i].Loc)
 		}
-		b.text(`,"error":`)
+		b.literal(`,"error":`)
 		b.buf = appendError(b.buf, list[i].Error)
-		b.text("}")
+		b.literal("}")
 	}
-	b.text("]")
+	b.literal("]")
 }
 
 // leftOut writes the content of a tagLeftOut TLV.
@@ -44,15 +44,15 @@ func (f *Frame) leftOut(list []LeftOut) error {
 
 // leftOut is the inverse of Frame.leftOut.
 func (d *frameReader) leftOut() []LeftOut {
-	const least = 3 // one length prefix per field
-	list := make([]LeftOut, d.count("left_out", least))
+	const minSize = 3 // one length prefix per field
+	list := make([]LeftOut, d.count("left_out", minSize))
 	for i := range list {
 		list[i].Name, list[i].Loc = d.name("left_out"), d.str("left_out")
 		data := d.bytes("left_out")
 		if d.err != nil {
 			return nil
 		}
-		d.within(data, func() { list[i].Error = d.error() })
+		d.nested(data, func() { list[i].Error = d.error() })
 	}
 	return list
 }

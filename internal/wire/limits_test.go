@@ -91,7 +91,7 @@ func TestLimits(t *testing.T) {
 			if !strings.Contains(e.Message, fmt.Sprint(row.max)) || len(e.Message) > 1000 {
 				t.Errorf("message: %s", e.Message)
 			}
-			checkWords(t, e)
+			checkNoGoTerms(t, e)
 		})
 	}
 }
@@ -163,7 +163,7 @@ func TestLongInput(t *testing.T) {
 		_, err := wire.DecodeRequest([]byte(message))
 		e := wireError(t, err)
 		if out, err := wire.AppendResponse(nil, &wire.Response{U: "1", Error: e}, 0); err != nil || len(out) > 2000 {
-			t.Errorf("%.60s: an answer of %d bytes, %v", message, len(out), err)
+			t.Errorf("%.60s: a response of %d bytes, %v", message, len(out), err)
 		}
 	}
 }

@@ -17,10 +17,10 @@ import (
 const refsStrict = "strict"
 
 // commandOptionKeys are the JSON keys of CommandOptions.
-var mannerMembers = [][]byte{[]byte(`"prefer"`), []byte(`"key"`), []byte(`"at_each"`), []byte(`"optional"`)}
+var commandOptionKeys = [][]byte{[]byte(`"prefer"`), []byte(`"key"`), []byte(`"at_each"`), []byte(`"optional"`)}
 
 // knownFields returns the JSON field names of requests and commands.
-var knownMembers = sync.OnceValue(func() (known struct{ request, command []string }) {
+var knownFields = sync.OnceValue(func() (known struct{ request, command []string }) {
 	for _, t := range []reflect.Type{reflect.TypeFor[Request](), reflect.TypeFor[Command](), reflect.TypeFor[Manner]()} {
 		to := &known.command
 		if t == reflect.TypeFor[Request]() {
@@ -38,9 +38,9 @@ var knownMembers = sync.OnceValue(func() (known struct{ request, command []strin
 })
 
 // readCommandOptions sets the options of r's commands from data, from which r was decoded.
-func (r *Request) readManners(data []byte) error {
+func (r *Request) readCommandOptions(data []byte) error {
 	strict := r.Refs == refsStrict
-	if !strict && !slices.ContainsFunc(mannerMembers, func(name []byte) bool { return bytes.Contains(data, name) }) {
+	if !strict && !slices.ContainsFunc(commandOptionKeys, func(name []byte) bool { return bytes.Contains(data, name) }) {
 		return nil
 	}
 	var m struct {
@@ -59,55 +59,55 @@ func (r *Request) readManners(data []byte) error {
 	}
 	for i := range m.Commands {
 		in, c := &m.Commands[i], &r.Commands[i]
-		manner := Manner{Prefer: in.Prefer, Each: in.Each, Optional: in.Optional}
+		opts := Manner{Prefer: in.Prefer, Each: in.Each, Optional: in.Optional}
 		if len(in.Key) > 0 && string(in.Key) != "null" {
 			var ok bool
-			if manner.Key, ok = KeyOf(codec.Raw(codec.JSON{}, in.Key)); !ok {
-				return c.unsendable(Errorf(InvalidRequest, `field "cmds[%d].key" must be a text that is not empty, or a number`, i))
+			if opts.Key, ok = KeyOf(codec.Raw(codec.JSON{}, in.Key)); !ok {
+				return c.notExecuted(Errorf(InvalidRequest, `field "cmds[%d].key" must be a text that is not empty, or a number`, i))
 			}
 		}
 		if in.Each != nil && len(in.Each) == 0 {
-			return c.unsendable(Errorf(InvalidRequest, `field "cmds[%d].at_each" is empty: leave the command out if there is no loc`, i))
+			return c.notExecuted(Errorf(InvalidRequest, `field "cmds[%d].at_each" is empty: leave the command out if there is no loc`, i))
 		}
-		if manner.Prefer == nil && manner.Key == "" && manner.Each == nil && manner.Optional == nil {
+		if opts.Prefer == nil && opts.Key == "" && opts.Each == nil && opts.Optional == nil {
 			continue
 		}
 		if !strict {
-			return c.unsendable(Errorf(InvalidRequest,
+			return c.notExecuted(Errorf(InvalidRequest,
 				`the command has "prefer", "key", "at_each" or "optional", which need "refs":"strict" in the request`))
 		}
-		c.Manner = &manner
+		c.Manner = &opts
 	}
 	if !strict {
 		return nil
 	}
 	r.Refs = Explicit
-	return r.knowsAll(data)
+	return r.rejectUnknownFields(data)
 }
 
 // rejectUnknownFields returns an error if the request or a command has an unknown field.
-func (r *Request) knowsAll(data []byte) error {
-	known := knownMembers()
+func (r *Request) rejectUnknownFields(data []byte) error {
+	known := knownFields()
 	var m struct {
 		Commands []map[string]json.RawMessage `json:"cmds"`
 	}
-	var whole map[string]json.RawMessage
-	if err := decode(data, &whole); err != nil {
+	var topLevel map[string]json.RawMessage
+	if err := decode(data, &topLevel); err != nil {
 		return err
 	}
 	if err := decode(data, &m); err != nil {
 		return err
 	}
-	for _, name := range sortedKeys(whole) {
+	for _, name := range sortedKeys(topLevel) {
 		if !slices.Contains(known.request, name) {
-			return Errorf(InvalidRequest, `the request has the member %q, which is not known here: with "refs":"strict" it is not ignored`, clip(name))
+			return Errorf(InvalidRequest, `the request has the member %q, which is not known here: with "refs":"strict" it is not ignored`, truncate(name))
 		}
 	}
 	for i := range m.Commands {
 		for _, name := range sortedKeys(m.Commands[i]) {
 			if !slices.Contains(known.command, name) {
-				return r.Commands[i].unsendable(Errorf(InvalidRequest,
-					`the command has the member %q, which is not known here: with "refs":"strict" it is not ignored`, clip(name)))
+				return r.Commands[i].notExecuted(Errorf(InvalidRequest,
+					`the command has the member %q, which is not known here: with "refs":"strict" it is not ignored`, truncate(name)))
 			}
 		}
 	}
@@ -135,22 +135,22 @@ func KeyOf(v codec.Value) (key string, ok bool) {
 }
 
 // appendCommandOptions appends the options of c as fields of its JSON object.
-func appendManner(dst []byte, c *Command) ([]byte, error) {
-	m := c.Manner
-	if len(m.Prefer) > 0 {
-		dst = appendStrings(append(dst, `,"prefer":`...), m.Prefer)
+func appendCommandOptions(dst []byte, c *Command) ([]byte, error) {
+	opts := c.Manner
+	if len(opts.Prefer) > 0 {
+		dst = appendStrings(append(dst, `,"prefer":`...), opts.Prefer)
 	}
-	if m.Key != "" {
-		dst = appendString(append(dst, `,"key":`...), m.Key)
+	if opts.Key != "" {
+		dst = appendString(append(dst, `,"key":`...), opts.Key)
 	}
-	if len(m.Each) > 0 {
-		dst = appendStrings(append(dst, `,"at_each":`...), m.Each)
+	if len(opts.Each) > 0 {
+		dst = appendStrings(append(dst, `,"at_each":`...), opts.Each)
 	}
-	if m.Optional != nil {
-		dst = appendFloat(append(dst, `,"optional":{"after_ms":`...), m.Optional.AfterMS)
+	if opts.Optional != nil {
+		dst = appendFloat(append(dst, `,"optional":{"after_ms":`...), opts.Optional.AfterMS)
 		var err error
-		if dst, err = appendValue(append(dst, `,"fallback":`...), m.Optional.Fallback); err != nil {
-			return nil, c.unsendable(Errorf(InvalidArgument, "the fallback can't be sent as JSON: %v", err))
+		if dst, err = appendValue(append(dst, `,"fallback":`...), opts.Optional.Fallback); err != nil {
+			return nil, c.notExecuted(Errorf(InvalidArgument, "the fallback can't be sent as JSON: %v", err))
 		}
 		dst = append(dst, '}')
 	}

@@ -40,7 +40,7 @@ func TestProtocolExamples(t *testing.T) {
 		if message, ok := strings.CutPrefix(line, "← "); ok {
 			examples++
 			if !answered[compact(message)] {
-				t.Errorf("no vector has the answer %s", message)
+				t.Errorf("no vector has the response %s", message)
 			}
 		}
 	}

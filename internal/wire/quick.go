@@ -16,54 +16,54 @@ import (
 // TryDecodeJSON decodes and validates a small "rpc" message into buf. u is the request ID
 // found by [Sniff]. It returns nil if the caller must fall back to [DecodeRequest]. The
 // request aliases data.
-func (room *CallRoom) ReadMessage(data []byte, u string, before *CallTexts) *Request {
-	r, ok := quickRequest(data, u, room, before)
-	if ok && r.ordinary() {
+func (buf *CallRoom) ReadMessage(data []byte, u string, cache *CallTexts) *Request {
+	r, ok := readRequestFast(data, u, buf, cache)
+	if ok && r.triviallyValid() {
 		return r
 	}
-	*before = CallTexts{} // do not retain oversized strings
+	*cache = CallTexts{} // do not retain oversized strings
 	return nil
 }
 
 // readRequestFast decodes a request into buf. If it returns false, the caller must fall
 // back to readRequestSlow. Values in the result alias data.
-func quickRequest(data []byte, u string, room *CallRoom, before *CallTexts) (*Request, bool) {
-	*room = CallRoom{}
-	r := &room.request
-	r.U, r.Commands = u, room.commands[:0]
-	q := quickReader{data: data, before: before}
-	var seen members
-	ok := q.message(func(key []byte, i int) int {
+func readRequestFast(data []byte, u string, buf *CallRoom, cache *CallTexts) (*Request, bool) {
+	*buf = CallRoom{}
+	r := &buf.request
+	r.U, r.Commands = u, buf.commands[:0]
+	d := fastReader{data: data, cache: cache}
+	var seen fieldSet
+	ok := d.message(func(key []byte, i int) int {
 		switch string(key) {
 		case `"role"`:
-			return seen.once(0, q.text(i, nil))
+			return seen.once(0, d.str(i, nil))
 		case `"u"`:
-			return seen.once(1, q.text(i, &r.U))
+			return seen.once(1, d.str(i, &r.U))
 		case `"cmds"`:
-			return seen.once(2, q.commands(i, r, room.args[:0]))
+			return seen.once(2, d.commands(i, r, buf.args[:0]))
 		case `"refs"`:
 			r.Refs = Explicit // the usual value; presetting it avoids an allocation
-			return seen.once(3, q.text(i, &r.Refs))
+			return seen.once(3, d.str(i, &r.Refs))
 		case `"timeout_ms"`:
-			return seen.once(4, q.decoded(i, &r.TimeoutMS))
+			return seen.once(4, d.decode(i, &r.TimeoutMS))
 		case `"return"`:
-			return seen.once(5, q.texts(i, &r.Return))
+			return seen.once(5, d.strs(i, &r.Return))
 		case `"traceparent"`:
-			return seen.once(6, q.text(i, &r.Traceparent))
+			return seen.once(6, d.str(i, &r.Traceparent))
 		case `"headers"`:
-			return seen.once(7, q.headers(i, &r.Headers))
+			return seen.once(7, d.headers(i, &r.Headers))
 		case `"node"`:
-			return seen.once(8, q.text(i, &r.Node))
+			return seen.once(8, d.str(i, &r.Node))
 		case `"on_behalf_of"`:
-			return seen.once(9, q.text(i, &r.OnBehalfOf))
+			return seen.once(9, d.str(i, &r.OnBehalfOf))
 		case `"wait_for_route"`:
-			return seen.once(10, q.decoded(i, &r.WaitForRoute))
+			return seen.once(10, d.decode(i, &r.WaitForRoute))
 		case `"stream"`:
-			return seen.once(11, q.decoded(i, &r.Stream))
+			return seen.once(11, d.decode(i, &r.Stream))
 		case `"window"`:
-			return seen.once(12, q.decoded(i, &r.Window))
+			return seen.once(12, d.decode(i, &r.Window))
 		case `"events"`:
-			return seen.once(13, q.decoded(i, &r.Events))
+			return seen.once(13, d.decode(i, &r.Events))
 		}
 		return -1
 	})
@@ -71,76 +71,76 @@ func quickRequest(data []byte, u string, room *CallRoom, before *CallTexts) (*Re
 }
 
 // commands reads the commands of r, using buf for the arguments of the first.
-func (q *quickReader) commands(i int, r *Request, room []codec.Value) int {
-	return q.list(i, func(_, i int) int {
+func (d *fastReader) commands(i int, r *Request, buf []codec.Value) int {
+	return d.list(i, func(_, i int) int {
 		if len(r.Commands) > MaxCommands {
 			return -1
 		}
 		r.Commands = append(r.Commands, Command{})
-		end := q.command(i, &r.Commands[len(r.Commands)-1], room)
-		room = nil
+		end := d.command(i, &r.Commands[len(r.Commands)-1], buf)
+		buf = nil
 		return end
 	})
 }
 
-func (q *quickReader) command(i int, c *Command, room []codec.Value) int {
-	var seen members
-	return q.object(i, func(key []byte, i int) int {
+func (d *fastReader) command(i int, c *Command, buf []codec.Value) int {
+	var seen fieldSet
+	return d.object(i, func(key []byte, i int) int {
 		switch string(key) {
 		case `"name"`:
-			return seen.once(0, q.same(i, &q.before.name, &c.Name))
+			return seen.once(0, d.cachedString(i, &d.cache.name, &c.Name))
 		case `"fun"`:
-			return seen.once(1, q.same(i, &q.before.function, &c.Function))
+			return seen.once(1, d.cachedString(i, &d.cache.function, &c.Function))
 		case `"args"`:
-			if c.Args = room; room == nil {
+			if c.Args = buf; buf == nil {
 				c.Args = []codec.Value{}
 			}
-			return seen.once(2, q.list(i, func(_, i int) int {
-				v, end := q.value(i, argumentDepth)
+			return seen.once(2, d.list(i, func(_, i int) int {
+				v, end := d.value(i, argumentDepth)
 				c.Args = append(c.Args, v)
 				return end
 			}))
 		case `"kwargs"`:
-			return seen.once(3, q.values(i, &c.Kwargs))
+			return seen.once(3, d.values(i, &c.Kwargs))
 		case `"locs"`:
-			return seen.once(4, q.texts(i, &c.Locs))
+			return seen.once(4, d.strs(i, &c.Locs))
 		case `"refs"`:
-			return seen.once(5, q.refs(i, &c.Refs))
+			return seen.once(5, d.refs(i, &c.Refs))
 		}
 		return -1
 	})
 }
 
-func (q *quickReader) refs(i int, into *map[string]Ref) int {
-	*into = make(map[string]Ref)
-	return q.object(i, func(key []byte, i int) int {
+func (d *fastReader) refs(i int, dst *map[string]Ref) int {
+	*dst = make(map[string]Ref)
+	return d.object(i, func(key []byte, i int) int {
 		ref := Ref{Path: []string{}}
-		end := q.list(i, func(n, i int) int {
+		end := d.list(i, func(n, i int) int {
 			if n == 0 {
-				return q.text(i, &ref.Command)
+				return d.str(i, &ref.Command)
 			}
-			step, end := q.step(i)
+			step, end := d.step(i)
 			ref.Path = append(ref.Path, step)
 			return end
 		})
-		place := jsontext.Unquote(key)
-		if _, again := (*into)[place]; again || ref.Command == "" || len(ref.Command) > MaxName {
+		argPath := jsontext.Unquote(key)
+		if _, dup := (*dst)[argPath]; dup || ref.Command == "" || len(ref.Command) > MaxName {
 			return -1
 		}
-		(*into)[place] = ref
+		(*dst)[argPath] = ref
 		return end
 	})
 }
 
 // step reads one element of a reference path: a key or an integer index.
-func (q *quickReader) step(i int) (step string, end int) {
-	const most = 18 // always fits in an int64
-	if end = jsontext.SkipNumber(q.data, i); end < 0 {
-		end = q.text(i, &step)
+func (d *fastReader) step(i int) (step string, end int) {
+	const maxDigits = 18 // always fits in an int64
+	if end = jsontext.SkipNumber(d.data, i); end < 0 {
+		end = d.str(i, &step)
 		return step, end
 	}
-	step = string(q.data[i:end])
-	if len(step) > most || strings.ContainsAny(step, "-.eE") {
+	step = string(d.data[i:end])
+	if len(step) > maxDigits || strings.ContainsAny(step, "-.eE") {
 		return "", -1
 	}
 	return step, end

@@ -12,7 +12,7 @@ import (
 // sameBytes compares values by their encoded bytes.
 var sameBytes = cmp.Comparer(func(a, b codec.Value) bool { return bytes.Equal(a.Bytes(), b.Bytes()) })
 
-func quickSeeds(f *testing.F) {
+func addFastPathSeeds(f *testing.F) {
 	for _, seed := range []string{
 		`{"role":"rpc","u":"1","cmds":[{"name":"a","fun":"f","args":[1, 1.0 ,"x"],"kwargs":{"k":[]},"locs":["gpu"]}]}`,
 		`{"u":"1","role":"rpc","refs":"explicit","return":["a"],"timeout_ms":1.5,"cmds":[{"name":"a","fun":"f","refs":{"/args/0":["b","c",0]}}]}`,
@@ -31,37 +31,37 @@ func quickSeeds(f *testing.F) {
 }
 
 // The fast path must agree with the slow path.
-func FuzzQuickRequest(f *testing.F) {
-	quickSeeds(f)
+func FuzzFastPathRequest(f *testing.F) {
+	addFastPathSeeds(f)
 	f.Fuzz(func(t *testing.T, data []byte) {
-		quick, ok := quickRequest(data, "", new(CallRoom), new(CallTexts))
+		fast, ok := readRequestFast(data, "", new(CallRoom), new(CallTexts))
 		if !ok {
 			return
 		}
-		general, err := readAnyRequest(data)
+		slow, err := readRequestSlow(data)
 		if err != nil {
-			t.Fatalf("the quick way takes what the general one refuses: %v", err)
+			t.Fatalf("the fast path accepts what the slow path rejects: %v", err)
 		}
-		if diff := cmp.Diff(general, quick, sameBytes); diff != "" {
-			t.Errorf("(-general +quick):\n%s", diff)
+		if diff := cmp.Diff(slow, fast, sameBytes); diff != "" {
+			t.Errorf("(-slow +fast):\n%s", diff)
 		}
 		// A node already knows the ID and reuses an earlier call's buffer.
-		room, before := new(CallRoom), new(CallTexts)
+		buf, cache := new(CallRoom), new(CallTexts)
 		for _, earlier := range [][]byte{[]byte(`{"u":"0","cmds":[{"name":"a","fun":"g","args":[1,2],"locs":["x"]}]}`), data} {
-			if room.ReadMessage(earlier, Sniff(earlier).U, before) == nil && general.ordinary() {
+			if buf.ReadMessage(earlier, Sniff(earlier).U, cache) == nil && slow.triviallyValid() {
 				t.Fatalf("not read a second time: %s", earlier)
 			}
 		}
-		if again := &room.request; general.ordinary() {
-			if diff := cmp.Diff(general, again, sameBytes); diff != "" {
-				t.Errorf("in memory that is used again (-general +quick):\n%s", diff)
+		if again := &buf.request; slow.triviallyValid() {
+			if diff := cmp.Diff(slow, again, sameBytes); diff != "" {
+				t.Errorf("with a reused buffer (-slow +fast):\n%s", diff)
 			}
 		}
 	})
 }
 
 // Typical client requests take the fast path.
-func TestQuick(t *testing.T) {
+func TestFastPath(t *testing.T) {
 	request, err := AppendRequest(nil, &Request{
 		U: "1", Refs: Explicit, Return: []string{"a"}, TimeoutMS: 3, Traceparent: "t", Node: "n",
 		Headers: Headers{"k": "v"}, Stream: true, Window: 3, Events: true, WaitForRoute: true,
@@ -73,7 +73,7 @@ func TestQuick(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, ok := quickRequest(request, "1", new(CallRoom), new(CallTexts)); !ok {
-		t.Errorf("not read the quick way: %s", request)
+	if _, ok := readRequestFast(request, "1", new(CallRoom), new(CallTexts)); !ok {
+		t.Errorf("missed the fast path: %s", request)
 	}
 }

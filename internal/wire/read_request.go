@@ -24,30 +24,30 @@ type CallTexts struct {
 	function, accept string
 	name             string // command name
 	locs             []string
-	headers          earlierHeaders
+	headers          headerCache
 }
 
 // cachedString converts data to a string, reusing or updating *cached.
-func (d *frameReader) same(before *string, field string, data []byte) string {
-	if *before != string(data) {
-		*before = d.text(field, data)
+func (d *frameReader) cachedString(cached *string, field string, data []byte) string {
+	if *cached != string(data) {
+		*cached = d.toString(field, data)
 	}
-	return *before
+	return *cached
 }
 
 // Decode decodes and validates the body of a CALL, REQUEST or FETCH frame, using buf for a
 // CALL. Values alias body, which must not be modified afterwards. U is optional; see
 // [Request.Key]. A CALL is in explicit mode, so its strings are not searched for command
 // names. Errors are of type *Error.
-func (room *CallRoom) Decode(h FrameHead, body []byte, codecs Codecs, before *CallTexts) (*Request, error) {
+func (buf *CallRoom) Decode(h FrameHead, body []byte, codecs Codecs, cache *CallTexts) (*Request, error) {
 	if h.ID == 0 {
 		return nil, Errorf(InvalidRequest, "malformed %v frame: its id must not be 0", h.Kind)
 	}
-	d := frameReader{kind: h.Kind, rest: body, codecs: codecs, before: before}
+	d := frameReader{kind: h.Kind, rest: body, codecs: codecs, cache: cache}
 	var r *Request
 	switch h.Kind {
 	case KindCall:
-		r = d.call(room)
+		r = d.call(buf)
 	case KindRequest:
 		r = d.request()
 	case KindFetch:
@@ -61,36 +61,36 @@ func (room *CallRoom) Decode(h FrameHead, body []byte, codecs Codecs, before *Ca
 		d.err, _ = r.Check().(*Error) //nolint:errorlint // Validate returns only *Error
 	}
 	if d.err != nil {
-		*before = CallTexts{} // do not retain oversized strings
+		*cache = CallTexts{} // do not retain oversized strings
 		return nil, d.err
 	}
 	return r, nil
 }
 
 // call reads a CALL into buf.
-func (d *frameReader) call(room *CallRoom) *Request {
-	*room = CallRoom{}
-	r := &room.request
+func (d *frameReader) call(buf *CallRoom) *Request {
+	*buf = CallRoom{}
+	r := &buf.request
 	r.Refs = Explicit
-	r.Commands = room.commands[:]
+	r.Commands = buf.commands[:]
 	c := &r.Commands[0]
 	d.prefix(r)
 	d.command = 1
-	if c.Function = d.same(&d.before.function, "fun", d.bytes("fun")); c.Function == "" {
+	if c.Function = d.cachedString(&d.cache.function, "fun", d.bytes("fun")); c.Function == "" {
 		d.fail("fun", "is empty")
 	}
 	c.Name = c.Function
-	if !d.none() {
-		c.Name = cmp.Or(d.same(&d.before.name, "name", d.bytes("name")), c.Function)
+	if !d.skipZero() {
+		c.Name = cmp.Or(d.cachedString(&d.cache.name, "name", d.bytes("name")), c.Function)
 	}
-	if !d.none() {
+	if !d.skipZero() {
 		c.Locs = d.locs()
 	}
 	d.command = 0
 	d.requestTLVs(r)
 	d.command = 1
-	d.args(c, room.args[:0])
-	if !d.none() {
+	d.args(c, buf.args[:0])
+	if !d.skipZero() {
 		d.kwargs(c)
 	}
 	if len(r.Splices) > 0 {
@@ -101,15 +101,15 @@ func (d *frameReader) call(room *CallRoom) *Request {
 
 // locs reads the locs of a CALL, reusing the previous call's slice if they are equal.
 func (d *frameReader) locs() []string {
-	if n := len(d.before.locs); n > 0 && len(d.rest) > 0 && int(d.rest[0]) == n {
-		again := *d // leaves d untouched on a mismatch
-		if again.count("locs", 1); again.sameLocs(d.before.locs) {
-			*d = again
-			return d.before.locs
+	if n := len(d.cache.locs); n > 0 && len(d.rest) > 0 && int(d.rest[0]) == n {
+		lookahead := *d // leaves d untouched on a mismatch
+		if lookahead.count("locs", 1); lookahead.sameLocs(d.cache.locs) {
+			*d = lookahead
+			return d.cache.locs
 		}
 	}
 	locs := d.names("locs")
-	d.before.locs = slices.Clip(locs)
+	d.cache.locs = slices.Clip(locs)
 	return locs
 }
 
@@ -125,7 +125,7 @@ func (d *frameReader) sameLocs(locs []string) bool {
 // prefix reads the hop count and timeout. They come first so that a relay can rewrite them.
 func (d *frameReader) prefix(r *Request) {
 	r.Hops = d.u8("hops")
-	if !d.none() {
+	if !d.skipZero() {
 		r.TimeoutMS = milliseconds(d.micros("timeout_us"))
 	}
 }
@@ -136,7 +136,7 @@ func milliseconds(d time.Duration) float64 { return float64(d/time.Microsecond) 
 func (d *frameReader) request() *Request {
 	r := new(Request)
 	d.prefix(r)
-	options := d.uv("options")
+	options := d.uvarint("options")
 	if options >= optionsEnd {
 		d.fail("options", "has bits that are not known here: %#x", options)
 	}
@@ -150,18 +150,18 @@ func (d *frameReader) request() *Request {
 		d.fail("splices", "are for a CALL only")
 	}
 	r.Return = d.names("return")
-	const least = 6 // one length prefix per field
-	n := d.count("cmds", least)
+	const minSize = 6 // one length prefix per field
+	n := d.count("cmds", minSize)
 	if n > MaxCommands {
-		d.refuse(limitError("cmds_entries", MaxCommands, "field %q has more than %d entries", "cmds", MaxCommands))
+		d.reject(limitError("cmds_entries", MaxCommands, "field %q has more than %d entries", "cmds", MaxCommands))
 		return r
 	}
 	r.Commands = make([]Command, n)
 	for i := range r.Commands {
 		d.command = i + 1
 		d.readCommand(&r.Commands[i])
-		if options&optionManners != 0 {
-			r.Commands[i].Manner = d.manner()
+		if options&optionCommandOptions != 0 {
+			r.Commands[i].Manner = d.commandOptions()
 		}
 		if d.err != nil {
 			return r
@@ -181,32 +181,32 @@ func (d *frameReader) readCommand(c *Command) {
 }
 
 // args reads the positional arguments, into buf if they fit.
-func (d *frameReader) args(c *Command, room []codec.Value) {
+func (d *frameReader) args(c *Command, buf []codec.Value) {
 	n := d.count("args", 1)
-	if n > cap(room) {
-		room = make([]codec.Value, 0, n)
+	if n > cap(buf) {
+		buf = make([]codec.Value, 0, n)
 	}
 	for range n {
 		v := d.value("args")
 		if d.err != nil {
 			return
 		}
-		room = append(room, v)
+		buf = append(buf, v)
 	}
-	c.Args = room
+	c.Args = buf
 }
 
 func (d *frameReader) kwargs(c *Command) {
-	const least = 2 // key length and a null value
-	n := d.count("kwargs", least)
+	const minSize = 2 // key length and a null value
+	n := d.count("kwargs", minSize)
 	if n == 0 {
 		return
 	}
 	c.Kwargs = make(map[string]codec.Value, n)
 	for range n {
 		key := d.str("kwargs")
-		if _, again := c.Kwargs[key]; again {
-			d.fail("kwargs", "has %q twice", clip(key))
+		if _, dup := c.Kwargs[key]; dup {
+			d.fail("kwargs", "has %q twice", truncate(key))
 		}
 		c.Kwargs[key] = d.value("kwargs")
 		if d.err != nil {
@@ -216,16 +216,16 @@ func (d *frameReader) kwargs(c *Command) {
 }
 
 func (d *frameReader) refs(c *Command) {
-	const least = 3 // length prefixes of the argument path, the reference and its first step
-	n := d.count("refs", least)
+	const minSize = 3 // length prefixes of the argument path, the reference and its first step
+	n := d.count("refs", minSize)
 	if n == 0 {
 		return
 	}
 	c.Refs = make(map[string]Ref, n)
 	for range n {
-		place := d.str("refs")
-		if _, again := c.Refs[place]; again {
-			d.fail("refs", "has the place %q twice", clip(place))
+		argPath := d.str("refs")
+		if _, dup := c.Refs[argPath]; dup {
+			d.fail("refs", "has the place %q twice", truncate(argPath))
 		}
 		path := d.strs("refs")
 		switch {
@@ -235,9 +235,9 @@ func (d *frameReader) refs(c *Command) {
 			d.fail("refs", "has a reference that names no command")
 			return
 		case utf8.RuneCountInString(path[0]) > MaxName:
-			d.refuse(limitError("refs_characters", MaxName, `field "refs" names a command with more than %d characters`, MaxName))
+			d.reject(limitError("refs_characters", MaxName, `field "refs" names a command with more than %d characters`, MaxName))
 			return
 		}
-		c.Refs[place] = Ref{Command: path[0], Path: path[1:]}
+		c.Refs[argPath] = Ref{Command: path[0], Path: path[1:]}
 	}
 }

@@ -21,14 +21,14 @@ type ResponseMemory struct {
 }
 
 // Decode is like [DecodeFrameResponse], but the response is valid only until the next Decode.
-func (m *ResponseMemory) Decode(h FrameHead, body []byte, codecs Codecs) (*Response, error) {
+func (buf *ResponseMemory) Decode(h FrameHead, body []byte, codecs Codecs) (*Response, error) {
 	d := frameReader{kind: h.Kind, rest: body, codecs: codecs}
 	var r *Response
 	switch h.Kind {
 	case KindResult:
-		r = d.result(m)
+		r = d.result(buf)
 	case KindError:
-		r = d.failure()
+		r = d.errorResponse()
 	default:
 		return nil, Errorf(InvalidRequest, "a frame of %v is no response", h.Kind)
 	}
@@ -40,36 +40,36 @@ func (m *ResponseMemory) Decode(h FrameHead, body []byte, codecs Codecs) (*Respo
 }
 
 // Reset releases the response and the values that it references.
-func (m *ResponseMemory) Reset() { *m = ResponseMemory{} }
+func (buf *ResponseMemory) Reset() { *buf = ResponseMemory{} }
 
 // result reads a RESULT.
-func (d *frameReader) result(m *ResponseMemory) *Response {
-	m.Reset()
-	r := &m.response
-	if !d.none() {
+func (d *frameReader) result(buf *ResponseMemory) *Response {
+	buf.Reset()
+	r := &buf.response
+	if !d.skipZero() {
 		d.resultTLVs(r)
 	}
-	d.leases = true
-	const least = 2 // name length and a null value
-	n := d.count("r", least)
+	d.allowLeases = true
+	const minSize = 2 // name length and a null value
+	n := d.count("r", minSize)
 	if n > MaxCommands {
-		d.refuse(limitError("r_entries", MaxCommands, "field %q has more than %d entries", "r", MaxCommands))
+		d.reject(limitError("r_entries", MaxCommands, "field %q has more than %d entries", "r", MaxCommands))
 		return r
 	}
-	if n == 1 && d.none() { // the result of a CALL has no name
-		r.Results, m.results[0].Value = m.results[:], d.value("r")
+	if n == 1 && d.skipZero() { // the result of a CALL has no name
+		r.Results, buf.results[0].Value = buf.results[:], d.value("r")
 		return r
 	}
 	var names map[string]bool
-	if n <= len(m.results) {
-		r.Results = m.results[:n]
+	if n <= len(buf.results) {
+		r.Results = buf.results[:n]
 	} else {
 		r.Results, names = make([]Result, n), make(map[string]bool, n)
 	}
 	for i := range r.Results {
 		name := d.str("r")
 		if names[name] {
-			d.fail("r", "has %q twice", clip(name))
+			d.fail("r", "has %q twice", truncate(name))
 		}
 		if r.Results[i] = (Result{name, d.value("r")}); d.err != nil {
 			return r
@@ -82,12 +82,12 @@ func (d *frameReader) result(m *ResponseMemory) *Response {
 }
 
 // errorResponse reads an ERROR.
-func (d *frameReader) failure() *Response { return &Response{Error: d.error()} }
+func (d *frameReader) errorResponse() *Response { return &Response{Error: d.error()} }
 
 // error is the inverse of Frame.error.
 func (d *frameReader) error() *Error {
 	e := new(Error)
-	code := d.uv("code")
+	code := d.uvarint("code")
 	if d.err == nil && (code == 0 || code > math.MaxInt64) {
 		d.fail("code", "must be at least 1 and less than 2^63")
 	}
@@ -115,8 +115,8 @@ func (d *frameReader) details(data []byte) map[string]any {
 		d.fail("details", "is malformed CBOR, or has keys that are no text")
 	}
 	for key, detail := range details {
-		plain, ok := plainDetail(detail)
-		if details[key] = plain; !ok {
+		normalized, ok := normalizeDetail(detail)
+		if details[key] = normalized; !ok {
 			delete(details, key)
 		}
 	}
@@ -126,7 +126,7 @@ func (d *frameReader) details(data []byte) map[string]any {
 // normalizeDetail converts a detail to the type that it would have in a JSON message,
 // since other implementations may send byte strings or timestamps. It returns false if
 // JSON cannot represent the detail.
-func plainDetail(detail any) (any, bool) {
+func normalizeDetail(detail any) (any, bool) {
 	switch detail.(type) {
 	case nil, bool, string, int64, uint64:
 		return detail, true
@@ -135,7 +135,7 @@ func plainDetail(detail any) (any, bool) {
 	if !ok {
 		return nil, false
 	}
-	var plain any
-	err := codec.JSON{}.Decode(data, &plain)
-	return plain, err == nil
+	var normalized any
+	err := codec.JSON{}.Decode(data, &normalized)
+	return normalized, err == nil
 }

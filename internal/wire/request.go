@@ -164,7 +164,7 @@ func DecodeRequest(data []byte) (*Request, error) {
 // Validate checks r against the protocol limits. The Decode functions call it, so callers
 // need it only for in-process requests that are never encoded. Errors are of type *Error.
 func (r *Request) Check() error {
-	if r.ordinary() {
+	if r.triviallyValid() {
 		return nil
 	}
 	r.U = r.Key()
@@ -172,9 +172,9 @@ func (r *Request) Check() error {
 		fetch := *r
 		fetch.Commands = []Command{{Name: "-", Function: "-"}} // validation requires a command
 		fetch.Node = r.Fetch.Node
-		return fetch.check()
+		return fetch.validateSlow()
 	}
-	return r.check()
+	return r.validateSlow()
 }
 
 // ParseRequest is like DecodeRequest for a request that has not been sent yet, such as one
@@ -185,7 +185,7 @@ func ParseRequest(data []byte) (*Request, error) {
 		return nil, err
 	}
 	r.U = "-" // validation requires an ID
-	if err := r.check(); err != nil {
+	if err := r.validateSlow(); err != nil {
 		return nil, err
 	}
 	r.U = ""
@@ -195,53 +195,53 @@ func ParseRequest(data []byte) (*Request, error) {
 // readRequest decodes a request without validating it.
 func readRequest(data []byte) (*Request, error) {
 	if tooManyEntries(data) {
-		return nil, tooMany()
+		return nil, entriesLimitError()
 	}
 	block := new(struct {
 		buf   CallRoom
 		cache CallTexts
 	})
-	if r, ok := quickRequest(data, "", &block.buf, &block.cache); ok {
+	if r, ok := readRequestFast(data, "", &block.buf, &block.cache); ok {
 		return r, nil
 	}
-	return readAnyRequest(data)
+	return readRequestSlow(data)
 }
 
 // readRequestSlow decodes a request in any supported form. Legacy clients wrap everything
 // but the role in an "rpc" field, which is ignored if there are top-level commands. As in
 // Sniff, a top-level "u" takes precedence.
-func readAnyRequest(data []byte) (*Request, error) {
+func readRequestSlow(data []byte) (*Request, error) {
 	var m struct {
 		Request
-		Older json.RawMessage `json:"rpc"`
+		Legacy json.RawMessage `json:"rpc"`
 	}
 	if err := decode(data, &m); err != nil {
 		return nil, err
 	}
-	if m.Commands != nil || m.Older == nil || string(m.Older) == "null" {
-		if err := m.readManners(data); err != nil {
+	if m.Commands != nil || m.Legacy == nil || string(m.Legacy) == "null" {
+		if err := m.readCommandOptions(data); err != nil {
 			return nil, err
 		}
-		return &m.Request, m.constrain(data)
+		return &m.Request, m.applyConstraints(data)
 	}
-	older := new(Request)
-	if tooManyEntries(m.Older) {
-		return nil, tooMany()
+	legacy := new(Request)
+	if tooManyEntries(m.Legacy) {
+		return nil, entriesLimitError()
 	}
-	if err := decode(m.Older, older); err != nil {
+	if err := decode(m.Legacy, legacy); err != nil {
 		return nil, err
 	}
-	if err := older.readManners(m.Older); err != nil {
+	if err := legacy.readCommandOptions(m.Legacy); err != nil {
 		return nil, err
 	}
-	if err := older.constrain(m.Older); err != nil {
+	if err := legacy.applyConstraints(m.Legacy); err != nil {
 		return nil, err
 	}
-	older.U = cmp.Or(m.U, older.U)
-	return older, nil
+	legacy.U = cmp.Or(m.U, legacy.U)
+	return legacy, nil
 }
 
-func tooMany() *Error {
+func entriesLimitError() *Error {
 	return limitError("entries", MaxEntries,
 		"the request has more than %d commands, arguments, keywords, locs and references; split it, or pass lists as one argument", MaxEntries)
 }

@@ -16,13 +16,13 @@ import (
 
 func TestRequestVectors(t *testing.T) {
 	type command struct {
-		Name   string              `json:"name"`
-		Fun    string              `json:"fun"`
-		Args   []string            `json:"args"`
-		Kwargs map[string]string   `json:"kwargs"`
-		Locs   []string            `json:"locs"`
-		Refs   map[string][]string `json:"refs"`
-		Manner *formOfManner       `json:"manner"`
+		Name    string              `json:"name"`
+		Fun     string              `json:"fun"`
+		Args    []string            `json:"args"`
+		Kwargs  map[string]string   `json:"kwargs"`
+		Locs    []string            `json:"locs"`
+		Refs    map[string][]string `json:"refs"`
+		Options *vectorOptions      `json:"manner"`
 	}
 	type request struct {
 		U            string            `json:"u"`
@@ -54,7 +54,7 @@ func TestRequestVectors(t *testing.T) {
 			WaitForRoute: in.WaitForRoute, Hedge: in.Hedge, HedgeMS: in.HedgeMS, OnBehalfOf: in.OnBehalfOf,
 		}
 		for _, c := range in.Cmds {
-			cmd := wire.Command{Name: c.Name, Function: c.Fun, Kwargs: raws(c.Kwargs), Locs: c.Locs, Refs: map[string]wire.Ref{}, Manner: c.Manner.manner()}
+			cmd := wire.Command{Name: c.Name, Function: c.Fun, Kwargs: raws(c.Kwargs), Locs: c.Locs, Refs: map[string]wire.Ref{}, Manner: c.Options.options()}
 			for _, arg := range c.Args {
 				cmd.Args = append(cmd.Args, raw(arg))
 			}
@@ -96,7 +96,7 @@ func TestRequestRoundTrip(t *testing.T) {
 }
 
 // The legacy wrapped form is equivalent to the unwrapped one.
-func TestOlderRequest(t *testing.T) {
+func TestLegacyRequest(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		r := requests.Draw(t, "request")
 		message, err := wire.AppendRequest(nil, r)

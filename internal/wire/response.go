@@ -65,34 +65,34 @@ type Summary struct {
 // the message exceeds limit bytes (0 means unlimited), it returns an *Error and a slice
 // that is only good for reuse as a buffer.
 func AppendResponse(dst []byte, r *Response, limit int64) ([]byte, error) {
-	b := bounded{buf: dst, start: len(dst), limit: limit}
-	b.text(`{"role":"rpc-response","u":`)
+	b := limitedWriter{buf: dst, start: len(dst), limit: limit}
+	b.literal(`{"role":"rpc-response","u":`)
 	b.string(r.U)
 	if r.Error != nil {
-		b.text(`,"r":null,"error":`)
+		b.literal(`,"r":null,"error":`)
 		b.buf = appendError(b.buf, r.Error)
-		b.text("}")
+		b.literal("}")
 		return b.buf, b.err
 	}
-	b.text(`,"r":{`)
+	b.literal(`,"r":{`)
 	for i := range r.Results {
 		b.member(i, r.Results[i].Name, r.Results[i].Value)
 	}
-	b.text(`},"error":null`)
+	b.literal(`},"error":null`)
 	if r.Streamed {
-		b.text(`,"items":`)
-		b.any(r.Items)
+		b.literal(`,"items":`)
+		b.encode(r.Items)
 	}
 	if r.Intermediate != nil {
 		b.levels(r.Intermediate)
 	}
 	if r.Summary != nil {
-		b.text(`,"execution_summary":`)
-		b.any(r.Summary)
+		b.literal(`,"execution_summary":`)
+		b.encode(r.Summary)
 	}
 	if len(r.LeftOut) > 0 {
 		b.leftOut(r.LeftOut)
 	}
-	b.text("}")
+	b.literal("}")
 	return b.buf, b.err
 }

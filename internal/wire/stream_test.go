@@ -13,7 +13,7 @@ import (
 )
 
 // checkEncoding compares messages that only nodes send with the vectors in file.
-func written[T any](t *testing.T, file, role string, write func([]byte, T) ([]byte, string, error)) {
+func checkEncoding[T any](t *testing.T, file, role string, write func([]byte, T) ([]byte, string, error)) {
 	eachVector(t, file, func(t *testing.T, v vector, released bool) {
 		got, u, err := write([]byte("kept"), load[T](t, v.Decoded))
 		message, kept := strings.CutPrefix(string(got), "kept")
@@ -32,9 +32,9 @@ func TestAppendItemVectors(t *testing.T) {
 		U    string      `json:"u"`
 		Name string      `json:"name"`
 		N    int64       `json:"n"`
-		Item formOfValue `json:"item"`
+		Item vectorValue `json:"item"`
 	}
-	written(t, "item.json", "rpc-item", func(dst []byte, in item) ([]byte, string, error) {
+	checkEncoding(t, "item.json", "rpc-item", func(dst []byte, in item) ([]byte, string, error) {
 		out, err := wire.AppendItem(dst, in.U, in.Name, in.N, in.Item.Value, 0)
 		return out, in.U, err
 	})
@@ -45,7 +45,7 @@ func TestAppendEventVectors(t *testing.T) {
 		U     string      `json:"u"`
 		Event *wire.Event `json:"event"`
 	}
-	written(t, "event.json", "rpc-event", func(dst []byte, in event) ([]byte, string, error) {
+	checkEncoding(t, "event.json", "rpc-event", func(dst []byte, in event) ([]byte, string, error) {
 		out, err := wire.AppendEvent(dst, in.U, in.Event)
 		return out, in.U, err
 	})

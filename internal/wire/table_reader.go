@@ -4,19 +4,19 @@ import "unicode/utf8"
 
 // tableReader decodes a catalog or delta encoded by tableWriter.
 type tableReader struct {
-	textReader
+	stringReader
 	strings []string // index 0 is the empty string
 	sets    [][]string
 }
 
 // tables reads the leading version and tables.
 func (d *tableReader) tables() {
-	if version := d.u8("version"); version != textVersion {
-		d.fail("version", "is %d, and %d is what is known here", version, textVersion)
+	if version := d.u8("version"); version != catalogVersion {
+		d.fail("version", "is %d, and %d is what is known here", version, catalogVersion)
 		return
 	}
-	const leastString, leastSet = 2, 2
-	n := d.count("strings", leastString)
+	const minStringSize, minSetSize = 2, 2
+	n := d.count("strings", minStringSize)
 	d.strings = make([]string, n+1)
 	for i := range n {
 		s := d.bytes("strings")
@@ -30,7 +30,7 @@ func (d *tableReader) tables() {
 		}
 		d.strings[i+1] = s
 	}
-	n = d.count("sets", leastSet)
+	n = d.count("sets", minSetSize)
 	d.sets = make([][]string, n+1)
 	for i := range n {
 		if d.sets[i+1] = d.members(); d.err != nil {
@@ -57,7 +57,7 @@ func (d *tableReader) members() []string {
 
 // str reads an index into the string table and resolves it.
 func (d *tableReader) str(field string) string {
-	n := d.uv(field)
+	n := d.uvarint(field)
 	if n < uint64(len(d.strings)) {
 		return d.strings[n]
 	}
@@ -67,7 +67,7 @@ func (d *tableReader) str(field string) string {
 
 // set reads an index into the set table and resolves it.
 func (d *tableReader) set(field string) []string {
-	n := d.uv(field)
+	n := d.uvarint(field)
 	if n < uint64(len(d.sets)) {
 		return d.sets[n]
 	}
@@ -77,9 +77,9 @@ func (d *tableReader) set(field string) []string {
 
 // end reads the final TLVs, of which none are defined yet, and rejects trailing bytes.
 func (d *tableReader) end() error {
-	const least = 2
-	for range d.count("tlvs", least) {
-		tag := d.uv("tlvs")
+	const minSize = 2
+	for range d.count("tlvs", minSize) {
+		tag := d.uvarint("tlvs")
 		d.bytes("tlvs")
 		if tag%2 == 0 && d.err == nil {
 			d.fail("tlvs", "has tag %d, which is not known here and must not be skipped", tag)
@@ -89,7 +89,7 @@ func (d *tableReader) end() error {
 		}
 	}
 	if len(d.rest) > 0 {
-		d.refuse("%d bytes are behind its last field", len(d.rest))
+		d.reject("%d bytes are behind its last field", len(d.rest))
 	}
 	if d.err != nil {
 		return d.err

@@ -12,22 +12,22 @@ type tableWriter struct {
 	strings map[string]int // one-based indexes
 	sets    map[string]int // one-based indexes, keyed by encoded set
 
-	stringTable, setTable, rest []byte
+	stringTable, setTable, body []byte
 }
 
 // str interns s and writes its index.
-func (t *tableWriter) str(s string) { t.uv(t.number(s)) }
+func (t *tableWriter) str(s string) { t.uvarint(t.intern(s)) }
 
 // set interns list, preserving its order, and writes its index.
 func (t *tableWriter) set(list []string) {
 	if len(list) == 0 {
-		t.uv(0)
+		t.uvarint(0)
 		return
 	}
 	from := len(t.setTable)
 	t.setTable = binary.AppendUvarint(t.setTable, uint64(len(list)))
 	for _, s := range list {
-		t.setTable = binary.AppendUvarint(t.setTable, uint64(t.number(s)))
+		t.setTable = binary.AppendUvarint(t.setTable, uint64(t.intern(s)))
 	}
 	n := t.sets[string(t.setTable[from:])]
 	if n == 0 {
@@ -39,17 +39,17 @@ func (t *tableWriter) set(list []string) {
 	} else {
 		t.setTable = t.setTable[:from]
 	}
-	t.uv(n)
+	t.uvarint(n)
 }
 
-func (t *tableWriter) uv(n int) { t.rest = binary.AppendUvarint(t.rest, uint64(n)) }
+func (t *tableWriter) uvarint(n int) { t.body = binary.AppendUvarint(t.body, uint64(n)) }
 
 // intern returns the index of s, adding it to the table if necessary.
-func (t *tableWriter) number(s string) int {
+func (t *tableWriter) intern(s string) int {
 	if s == "" {
 		return 0
 	}
-	s = validText(s)
+	s = toValidUTF8(s)
 	if n := t.strings[s]; n > 0 {
 		return n
 	}
@@ -64,11 +64,11 @@ func (t *tableWriter) number(s string) int {
 
 // appendTo appends the version, the tables, the body and an empty TLV list.
 func (t *tableWriter) appendTo(dst []byte) []byte {
-	dst = slices.Grow(dst, 16+len(t.stringTable)+len(t.setTable)+len(t.rest))
-	dst = binary.AppendUvarint(append(dst, textVersion), uint64(len(t.strings)))
+	dst = slices.Grow(dst, 16+len(t.stringTable)+len(t.setTable)+len(t.body))
+	dst = binary.AppendUvarint(append(dst, catalogVersion), uint64(len(t.strings)))
 	dst = append(dst, t.stringTable...)
 	dst = binary.AppendUvarint(dst, uint64(len(t.sets)))
 	dst = append(dst, t.setTable...)
-	dst = append(dst, t.rest...)
+	dst = append(dst, t.body...)
 	return append(dst, 0)
 }

@@ -7,10 +7,10 @@ import (
 
 // The names of catalogs and deltas in error messages, and the version of their encoding.
 const (
-	catalogText = "catalog"
-	deltaText   = "change of a catalog"
+	catalogLabel = "catalog"
+	deltaLabel   = "change of a catalog"
 
-	textVersion = 1
+	catalogVersion = 1
 )
 
 // Option bits of offers and deltas.
@@ -21,31 +21,31 @@ const (
 
 // stringReader is like frameReader for string input. The strings that it returns alias the
 // input, and errors are sticky.
-type textReader struct {
-	what string // catalogLabel or deltaLabel, for errors
-	rest string
-	err  *Error
+type stringReader struct {
+	label string // catalogLabel or deltaLabel, for errors
+	rest  string
+	err   *Error
 }
 
-func (d *textReader) fail(field, format string, args ...any) {
-	d.refuse("field %q %s", field, fmt.Sprintf(format, args...))
+func (d *stringReader) fail(field, format string, args ...any) {
+	d.reject("field %q %s", field, fmt.Sprintf(format, args...))
 }
 
-func (d *textReader) refuse(format string, args ...any) {
+func (d *stringReader) reject(format string, args ...any) {
 	if d.err == nil {
-		d.err = inText(d.what, Errorf(InvalidRequest, format, args...))
+		d.err = catalogError(d.label, Errorf(InvalidRequest, format, args...))
 	}
 	d.rest = ""
 }
 
 // catalogError prefixes err with the label of the malformed catalog or delta.
-func inText(what string, err *Error) *Error {
-	in := *err
-	in.Message = fmt.Sprintf("malformed %s: %s", what, err.Message)
-	return &in
+func catalogError(label string, err *Error) *Error {
+	wrapped := *err
+	wrapped.Message = fmt.Sprintf("malformed %s: %s", label, err.Message)
+	return &wrapped
 }
 
-func (d *textReader) u8(field string) uint8 {
+func (d *stringReader) u8(field string) uint8 {
 	if d.rest == "" {
 		d.fail(field, "is cut off")
 		return 0
@@ -55,24 +55,24 @@ func (d *textReader) u8(field string) uint8 {
 	return b
 }
 
-func (d *textReader) uv(field string) uint64 {
+func (d *stringReader) uvarint(field string) uint64 {
 	if d.rest != "" && d.rest[0] < 0x80 {
 		b := d.rest[0]
 		d.rest = d.rest[1:]
 		return uint64(b)
 	}
-	return d.longUV(field)
+	return d.uvarintSlow(field)
 }
 
 // uvarintSlow handles multi-byte and malformed uvarints.
-func (d *textReader) longUV(field string) uint64 {
-	var few [binary.MaxVarintLen64]byte
-	n, size := binary.Uvarint(few[:copy(few[:], d.rest)])
+func (d *stringReader) uvarintSlow(field string) uint64 {
+	var scratch [binary.MaxVarintLen64]byte
+	n, size := binary.Uvarint(scratch[:copy(scratch[:], d.rest)])
 	switch {
 	case size > 0:
 		d.rest = d.rest[size:]
 		return n
-	case size < 0 || len(d.rest) >= len(few):
+	case size < 0 || len(d.rest) >= len(scratch):
 		d.fail(field, "has a number of more than 64 bits")
 	default:
 		d.fail(field, "is cut off")
@@ -81,8 +81,8 @@ func (d *textReader) longUV(field string) uint64 {
 }
 
 // bytes reads a length-prefixed string.
-func (d *textReader) bytes(field string) string {
-	n := d.uv(field)
+func (d *stringReader) bytes(field string) string {
+	n := d.uvarint(field)
 	if n > uint64(len(d.rest)) {
 		d.fail(field, "is cut off: %d bytes are announced, and %d are there", n, len(d.rest))
 		return ""
@@ -94,9 +94,9 @@ func (d *textReader) bytes(field string) string {
 
 // count reads the length of a list whose entries take at least minSize bytes each. It
 // fails if the remaining input is too short, so a bogus length causes no allocation.
-func (d *textReader) count(field string, least int) int {
-	n := d.uv(field)
-	if n > uint64(len(d.rest)/least) {
+func (d *stringReader) count(field string, minSize int) int {
+	n := d.uvarint(field)
+	if n > uint64(len(d.rest)/minSize) {
 		d.fail(field, "is cut off: %d entries are announced, and %d bytes are there", n, len(d.rest))
 		return 0
 	}

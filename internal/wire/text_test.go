@@ -82,10 +82,10 @@ func TestValuesPoseAsNothing(t *testing.T) {
 			t.Errorf("%s as an argument: got %v", name, e)
 		}
 		e := wire.Errorf(wire.Failed, "m").With("bad", bad).With("good", raw("1.0"))
-		answer, err := wire.AppendResponse(nil, &wire.Response{U: "1", Error: e}, 0)
+		response, err := wire.AppendResponse(nil, &wire.Response{U: "1", Error: e}, 0)
 		const want = `{"role":"rpc-response","u":"1","r":null,"error":{"code":1003,"message":"m","details":{"good":1.0}}}`
-		if err != nil || string(answer) != want {
-			t.Errorf("%s as a detail: %v\n got %s\nwant %s", name, err, answer, want)
+		if err != nil || string(response) != want {
+			t.Errorf("%s as a detail: %v\n got %s\nwant %s", name, err, response, want)
 		}
 	}
 }

@@ -14,21 +14,21 @@ import (
 
 // TLV tags of requests.
 const (
-	tagTraceparent = 1
-	tagNode        = 2
-	tagHeader      = 3
-	tagCluster     = 4
-	tagCaller      = 5
-	tagAccept      = 6
-	tagU           = 7
-	tagStream      = 8
-	tagEvents      = 9
-	tagWait        = 10
-	tagHedge       = 11
-	tagSplice      = 12
-	tagKeep        = 13
-	tagManner      = 14
-	tagAgain       = 17
+	tagTraceparent    = 1
+	tagNode           = 2
+	tagHeader         = 3
+	tagCluster        = 4
+	tagCaller         = 5
+	tagAccept         = 6
+	tagU              = 7
+	tagStream         = 8
+	tagEvents         = 9
+	tagWait           = 10
+	tagHedge          = 11
+	tagSplice         = 12
+	tagLease          = 13
+	tagCommandOptions = 14
+	tagMayHaveRun     = 17
 )
 
 // TLV tags of results.
@@ -49,53 +49,53 @@ func (f *Frame) requestTLVs(id uint64, r *Request) error {
 		var digits [20]byte
 		u = string(strconv.AppendUint(digits[:0], r.ID, 10))
 	}
-	wishes := r.wishes()
-	count := len(r.Headers) + wishes + one(r.Caller != nil) +
-		one(r.Traceparent != "") + one(r.Node != "") + one(r.ClusterID != "") + one(r.Accept != "") + one(u != "")
+	execOptions := r.execOptionCount()
+	count := len(r.Headers) + execOptions + btoi(r.Caller != nil) +
+		btoi(r.Traceparent != "") + btoi(r.Node != "") + btoi(r.ClusterID != "") + btoi(r.Accept != "") + btoi(u != "")
 	f.count(count)
 	if count == 0 {
 		return nil
 	}
-	f.textTLV(tagTraceparent, r.Traceparent)
-	f.textTLV(tagNode, r.Node)
+	f.stringTLV(tagTraceparent, r.Traceparent)
+	f.stringTLV(tagNode, r.Node)
 	f.headerTLVs(r.Headers)
-	f.textTLV(tagCluster, r.ClusterID)
-	if r.Caller.anonymous() {
-		f.uv(tagCaller)
-		f.bytes(anonymous)
+	f.stringTLV(tagCluster, r.ClusterID)
+	if r.Caller.isAnonymous() {
+		f.uvarint(tagCaller)
+		f.bytes(anonymousCBOR)
 	} else if r.Caller != nil {
 		data, err := codec.CBOR{}.Append(nil, r.Caller)
 		if err != nil {
 			return Errorf(Internal, "the caller's identity can't be sent: %v", err)
 		}
-		f.uv(tagCaller)
+		f.uvarint(tagCaller)
 		f.bytes(data)
 	}
-	f.textTLV(tagAccept, r.Accept)
-	f.textTLV(tagU, u)
-	if wishes == 0 {
+	f.stringTLV(tagAccept, r.Accept)
+	f.stringTLV(tagU, u)
+	if execOptions == 0 {
 		return nil
 	}
-	return f.wishTLVs(r)
+	return f.execOptionTLVs(r)
 }
 
 // btoi returns 1 if b is true and 0 otherwise.
-func one(there bool) int {
-	if there {
+func btoi(b bool) int {
+	if b {
 		return 1
 	}
 	return 0
 }
 
 // execOptionCount returns the number of TLVs that execOptionTLVs writes, usually 0.
-func (r *Request) wishes() int {
-	return len(r.Splices) + one(r.Stream) + one(r.Events) + one(r.WaitForRoute) + one(r.Hedge) +
-		one(r.Keep > 0) + one(r.Again) + one(r.manner() != nil)
+func (r *Request) execOptionCount() int {
+	return len(r.Splices) + btoi(r.Stream) + btoi(r.Events) + btoi(r.WaitForRoute) + btoi(r.Hedge) +
+		btoi(r.Keep > 0) + btoi(r.Again) + btoi(r.callOptions() != nil)
 }
 
 // callOptions returns the command options of a CALL, or nil. A REQUEST encodes options
 // after each command instead.
-func (r *Request) manner() *Manner {
+func (r *Request) callOptions() *Manner {
 	if len(r.Commands) != 1 || r.Commands[0].Manner == nil || !r.IsCall() {
 		return nil
 	}
@@ -103,9 +103,9 @@ func (r *Request) manner() *Manner {
 }
 
 // execOptionTLVs writes the options that control how r is executed and its result delivered.
-func (f *Frame) wishTLVs(r *Request) error {
+func (f *Frame) execOptionTLVs(r *Request) error {
 	if r.Stream {
-		f.numbersTLV(tagStream, bound(int64(r.Window), maxWindow), bound(r.WindowBytes, maxWindowBytes))
+		f.numbersTLV(tagStream, clamp(int64(r.Window), maxWindow), clamp(r.WindowBytes, maxWindowBytes))
 	}
 	if r.Events {
 		f.numbersTLV(tagEvents)
@@ -120,24 +120,24 @@ func (f *Frame) wishTLVs(r *Request) error {
 		return err
 	}
 	if r.Keep > 0 {
-		f.numbersTLV(tagKeep, uint64(r.Keep), microseconds(r.KeepFor))
+		f.numbersTLV(tagLease, uint64(r.Keep), microseconds(r.KeepFor))
 	}
-	if r.manner() != nil {
+	if r.callOptions() != nil {
 		var content Frame
-		if err := content.manner(&r.Commands[0]); err != nil {
+		if err := content.commandOptions(&r.Commands[0]); err != nil {
 			return err
 		}
-		f.uv(tagManner)
+		f.uvarint(tagCommandOptions)
 		f.nested(&content)
 	}
 	if r.Again {
-		f.numbersTLV(tagAgain)
+		f.numbersTLV(tagMayHaveRun)
 	}
 	return nil
 }
 
 // clamp restricts n to [0, limit].
-func bound(n, most int64) uint64 { return uint64(min(max(n, 0), most)) }
+func clamp(n, limit int64) uint64 { return uint64(min(max(n, 0), limit)) }
 
 // numbersTLV writes a TLV of at most two uvarints.
 func (f *Frame) numbersTLV(tag uint64, numbers ...uint64) {
@@ -146,13 +146,13 @@ func (f *Frame) numbersTLV(tag uint64, numbers ...uint64) {
 	for _, n := range numbers {
 		data = binary.AppendUvarint(data, n)
 	}
-	f.uv(tag)
+	f.uvarint(tag)
 	f.count(len(data))
 	f.buf = append(f.buf, data...)
 }
 
 // stringTLV writes s as a TLV unless it is empty.
-func (f *Frame) textTLV(tag byte, s string) {
+func (f *Frame) stringTLV(tag byte, s string) {
 	if s != "" {
 		f.buf = append(f.buf, tag)
 		f.str(s)
@@ -163,12 +163,12 @@ func (f *Frame) headerTLVs(headers map[string]string) {
 	if len(headers) == 0 {
 		return // even sorting zero keys has a cost
 	}
-	var few [8]string
-	for _, key := range appendSortedKeys(few[:0], headers) {
-		value := validText(headers[key])
-		key = validText(key)
-		f.uv(tagHeader)
-		f.count(uvSize(len(key)) + len(key) + uvSize(len(value)) + len(value))
+	var scratch [8]string
+	for _, key := range appendSortedKeys(scratch[:0], headers) {
+		value := toValidUTF8(headers[key])
+		key = toValidUTF8(key)
+		f.uvarint(tagHeader)
+		f.count(uvarintSize(len(key)) + len(key) + uvarintSize(len(value)) + len(value))
 		f.str(key)
 		f.str(value)
 	}
@@ -178,18 +178,18 @@ func (f *Frame) headerTLVs(headers map[string]string) {
 var tagNames = [...]string{
 	tagTraceparent: "traceparent", tagNode: "node", tagHeader: "headers", tagCluster: "cluster_id",
 	tagCaller: "caller", tagAccept: "accept", tagU: "u", tagStream: "stream", tagEvents: "events",
-	tagWait: "wait_for_route", tagHedge: "hedge", tagSplice: "splices", tagKeep: "keep",
-	tagManner: "manner", tagAgain: "again",
+	tagWait: "wait_for_route", tagHedge: "hedge", tagSplice: "splices", tagLease: "keep",
+	tagCommandOptions: "manner", tagMayHaveRun: "again",
 }
 
 // requestTLVs reads the optional fields of a request.
 func (d *frameReader) requestTLVs(r *Request) {
 	var seen uint64 // bitmask of tags
-	for left := d.count("tlvs", 2); left > 0; left-- {
-		if left -= d.headers(r, left); left == 0 {
+	for remaining := d.count("tlvs", 2); remaining > 0; remaining-- {
+		if remaining -= d.headers(r, remaining); remaining == 0 {
 			return
 		}
-		tag, data := d.uv("tlvs"), d.bytes("tlvs")
+		tag, data := d.uvarint("tlvs"), d.bytes("tlvs")
 		switch {
 		case d.err != nil:
 			return
@@ -215,14 +215,14 @@ func (d *frameReader) requestTLV(r *Request, tag uint64, data []byte) {
 		r.Caller = d.caller(field, data)
 		return
 	case tag >= tagStream:
-		d.within(data, func() { d.wish(r, tag, field) })
+		d.nested(data, func() { d.execOption(r, tag, field) })
 		return
 	}
 	if tag == tagAccept {
 		r.Accept = d.accept(field, data)
 		return
 	}
-	text := d.text(field, data)
+	text := d.toString(field, data)
 	switch tag {
 	case tagTraceparent:
 		r.Traceparent = text
@@ -237,28 +237,28 @@ func (d *frameReader) requestTLV(r *Request, tag uint64, data []byte) {
 
 // accept reads the name of the codec requested for results.
 func (d *frameReader) accept(field string, data []byte) string {
-	text := d.same(&d.before.accept, field, data)
+	text := d.cachedString(&d.cache.accept, field, data)
 	if text != "" && !isCodecName(text) {
-		d.fail(field, "is %q: the name of a codec has 1 to %d characters of a-z, 0-9, '.', '+' and '-'", clip(text), maxCodecName)
+		d.fail(field, "is %q: the name of a codec has 1 to %d characters of a-z, 0-9, '.', '+' and '-'", truncate(text), maxCodecName)
 	}
 	return text
 }
 
 // anonymousCBOR is the encoded anonymous caller, which most requests between nodes carry.
-var anonymous = []byte("\xa1\x64name\x60")
+var anonymousCBOR = []byte("\xa1\x64name\x60")
 
 // anonymousCaller is shared between requests and must not be modified.
-var noIdentity = new(Caller)
+var anonymousCaller = new(Caller)
 
-func (c *Caller) anonymous() bool { return c != nil && c.Name == "" && len(c.Claims) == 0 }
+func (c *Caller) isAnonymous() bool { return c != nil && c.Name == "" && len(c.Claims) == 0 }
 
 // caller reads the caller's identity. The result must not be modified.
 func (d *frameReader) caller(field string, data []byte) *Caller {
-	if bytes.Equal(data, anonymous) {
-		return noIdentity
+	if bytes.Equal(data, anonymousCBOR) {
+		return anonymousCaller
 	}
 	c := new(Caller)
-	if err := readMap(data, c); err != nil {
+	if err := decodeMap(data, c); err != nil {
 		d.fail(field, "is malformed: %v", err)
 		return nil
 	}
@@ -266,29 +266,29 @@ func (d *frameReader) caller(field string, data []byte) *Caller {
 }
 
 // execOption reads one TLV written by Frame.execOptionTLVs.
-func (d *frameReader) wish(r *Request, tag uint64, field string) {
+func (d *frameReader) execOption(r *Request, tag uint64, field string) {
 	switch tag {
 	case tagStream:
 		r.Stream = true
-		r.Window, r.WindowBytes = int(d.most(field, maxWindow)), int64(d.most(field, maxWindowBytes))
+		r.Window, r.WindowBytes = int(d.uvarintMax(field, maxWindow)), int64(d.uvarintMax(field, maxWindowBytes))
 	case tagEvents:
 		r.Events = true
 	case tagWait:
 		r.WaitForRoute = true
 	case tagHedge:
 		r.Hedge, r.HedgeMS = true, milliseconds(d.micros(field))
-	case tagKeep:
-		r.Keep, r.KeepFor = int64(d.most(field, math.MaxInt64)), d.micros(field)
+	case tagLease:
+		r.Keep, r.KeepFor = int64(d.uvarintMax(field, math.MaxInt64)), d.micros(field)
 		if r.Keep == 0 {
 			d.fail(field, "is for a result of any size: the least size is 1")
 		}
-	case tagManner:
+	case tagCommandOptions:
 		if d.kind != KindCall {
 			d.fail(field, "is for a CALL only")
 			return
 		}
-		r.Commands[0].Manner = d.manner()
-	case tagAgain:
+		r.Commands[0].Manner = d.commandOptions()
+	case tagMayHaveRun:
 		r.Again = true
 	}
 }

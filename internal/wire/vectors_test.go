@@ -136,7 +136,7 @@ func checkError(t *testing.T, want *expectedError, err error, released bool) {
 			t.Errorf("want %q in %q", part, e.Message)
 		}
 	}
-	checkWords(t, e)
+	checkNoGoTerms(t, e)
 	if want.Details == nil && e.Code != wire.ResourceExhausted {
 		return
 	}
@@ -154,7 +154,7 @@ func checkError(t *testing.T, want *expectedError, err error, released bool) {
 }
 
 // checkNoGoTerms fails if an error message leaks Go terminology.
-func checkWords(tb testing.TB, e *wire.Error) {
+func checkNoGoTerms(tb testing.TB, e *wire.Error) {
 	tb.Helper()
 	for _, word := range []string{"wire.", "codec.", "json:", "Go ", "struct", "map[", "[]string", ".go", "Unmarshal", "goroutine"} {
 		if strings.Contains(e.Message, word) {

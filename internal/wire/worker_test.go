@@ -80,7 +80,7 @@ func TestWorkerNoticeBounds(t *testing.T) {
 			if e.Code != wire.ResourceExhausted || e.Details[wire.DetailLimit] != test.limit || e.Details[wire.DetailMax] != test.most {
 				t.Errorf("got %v %v, want the limit %s of %d", e, e.Details, test.limit, test.most)
 			}
-			refused(t, err)
+			checkRejection(t, err)
 		})
 	}
 	n, err := wire.DecodeWorkerNotice(hello("funs", repeat(`"f"`, 1024)))
@@ -89,7 +89,7 @@ func TestWorkerNoticeBounds(t *testing.T) {
 	}
 }
 
-func TestWorkerAnswerVectors(t *testing.T) {
+func TestWorkerResponseVectors(t *testing.T) {
 	want := func(t *testing.T, data []byte) *wire.WorkerAnswer {
 		in := load[struct {
 			U      string `json:"u"`
@@ -194,17 +194,17 @@ func TestWorkerCallBound(t *testing.T) {
 			t.Fatal(err)
 		}
 		size := int64(len(message) - len("before"))
-		for most, fits := range map[int64]bool{size: true, size - 1: false, 150: false} {
-			c.MaxBytes = most
+		for limit, fits := range map[int64]bool{size: true, size - 1: false, 150: false} {
+			c.MaxBytes = limit
 			out, err := wire.AppendWorkerCall([]byte("before"), c)
 			if fits {
 				if !bytes.Equal(out, message) || err != nil {
-					t.Errorf("%s, %d bytes: %s, %v", name, most, out, err)
+					t.Errorf("%s, %d bytes: %s, %v", name, limit, out, err)
 				}
 				continue
 			}
-			if e := wireError(t, err); out != nil || e.Code != wire.ResourceExhausted || e.Details[wire.DetailLimit] != "message_bytes" || e.Details[wire.DetailMax] != most {
-				t.Errorf("%s, %d bytes: %s, %v %v", name, most, out, e, e.Details)
+			if e := wireError(t, err); out != nil || e.Code != wire.ResourceExhausted || e.Details[wire.DetailLimit] != "message_bytes" || e.Details[wire.DetailMax] != limit {
+				t.Errorf("%s, %d bytes: %s, %v %v", name, limit, out, e, e.Details)
 			}
 		}
 	}
@@ -244,7 +244,7 @@ func TestWorkerCallReadsBack(t *testing.T) {
 	})
 }
 
-func TestNoticeAnswerVectors(t *testing.T) {
+func TestNoticeResponseVectors(t *testing.T) {
 	eachVector(t, "worker_response.json", func(t *testing.T, v vector, released bool) {
 		in := load[struct {
 			U     string      `json:"u"`
@@ -260,7 +260,7 @@ func FuzzDecodeWorkerNotice(f *testing.F) {
 	f.Fuzz(func(t *testing.T, data []byte) {
 		n, err := wire.DecodeWorkerNotice(data)
 		if err != nil {
-			refused(t, err)
+			checkRejection(t, err)
 			return
 		}
 		if n.U == "" || n.What != wire.NoticeHello && n.What != wire.NoticeGoodbye && n.What != wire.NoticeStatus || len(n.Offers) > 2048 {
@@ -271,14 +271,14 @@ func FuzzDecodeWorkerNotice(f *testing.F) {
 				t.Fatalf("accepted %+v in %s", o, data)
 			}
 		}
-		if answer := wire.AppendNoticeAnswer(nil, n.U, wire.NoticeAdded, nil); !json.Valid(answer) {
-			t.Fatalf("answered %s", answer)
+		if response := wire.AppendNoticeAnswer(nil, n.U, wire.NoticeAdded, nil); !json.Valid(response) {
+			t.Fatalf("responded with %s", response)
 		}
 	})
 }
 
 // The fast path must agree with the slow path, which an unknown field forces.
-func FuzzDecodeWorkerAnswer(f *testing.F) {
+func FuzzDecodeWorkerResponse(f *testing.F) {
 	seed(f, "worker_answer.json")
 	f.Fuzz(func(t *testing.T, data []byte) {
 		before := bytes.Clone(data)
@@ -287,7 +287,7 @@ func FuzzDecodeWorkerAnswer(f *testing.F) {
 			t.Fatal("decoding changed the message")
 		}
 		if err != nil {
-			refused(t, err)
+			checkRejection(t, err)
 			return
 		}
 		if a.U == "" || len(a.U) > wire.MaxID || !validText(a.Value.Bytes()) {
@@ -301,7 +301,7 @@ func FuzzDecodeWorkerAnswer(f *testing.F) {
 		slow := fmt.Appendf(nil, `{"unknown":0%s%s`, comma, data[open:])
 		b, err := wire.DecodeWorkerAnswer(slow)
 		if diff := cmp.Diff(a, b, equal); diff != "" || err != nil {
-			t.Fatalf("%v (-quick +general):\n%s", err, diff)
+			t.Fatalf("%v (-fast +slow):\n%s", err, diff)
 		}
 	})
 }
