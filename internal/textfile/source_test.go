@@ -1,0 +1,136 @@
+package textfile_test
+
+import (
+	"errors"
+	"io/fs"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/mpreg/mpreg/internal/textfile"
+)
+
+// modTime is fixed so that tests do not depend on the file system's clock resolution.
+var modTime = time.Unix(1_700_000_000, 0)
+
+// advance moves the fake clock of a synctest bubble forward.
+func advance(d time.Duration) { <-time.After(d) }
+
+func writeFile(t *testing.T, name, content string, modified time.Time) {
+	t.Helper()
+	must(t, os.WriteFile(name, []byte(content), 0o600))
+	must(t, os.Chtimes(name, modified, modified))
+}
+
+// fixture is a Source that watches two files. Its value is the content of the second,
+// initially "old".
+type fixture struct {
+	source *textfile.Source[string]
+	name   string
+	loads  int
+	block  chan struct{} // if non-nil, loads wait until it is closed
+	log    strings.Builder
+}
+
+func newFixture(t *testing.T) *fixture {
+	t.Helper()
+	dir := t.TempDir()
+	other := filepath.Join(dir, "cert")
+	f := &fixture{name: filepath.Join(dir, "key")}
+	writeFile(t, other, "", modTime)
+	writeFile(t, f.name, "old", modTime)
+	var err error
+	f.source, err = textfile.Open(f.load, other, f.name)
+	must(t, err)
+	return f
+}
+
+func (f *fixture) load() (string, error) {
+	f.loads++
+	if f.block != nil {
+		<-f.block
+	}
+	data, err := textfile.Read(f.name)
+	return string(data), err
+}
+
+func (f *fixture) check(t *testing.T, want string, loads int) {
+	t.Helper()
+	got := f.source.Latest(slog.New(slog.NewTextHandler(&f.log, nil)))
+	if got != want || f.loads != loads {
+		t.Errorf("Latest() = %q after %d loads, want %q after %d", got, f.loads, want, loads)
+	}
+}
+
+func TestOpenReturnsLoadError(t *testing.T) {
+	_, err := textfile.Open(func() (int, error) { return 0, fs.ErrInvalid })
+	if !errors.Is(err, fs.ErrInvalid) {
+		t.Errorf("got %v, want fs.ErrInvalid", err)
+	}
+}
+
+func TestSourceReloadsOnChange(t *testing.T) {
+	for _, tt := range []struct {
+		name, content string
+		modified      time.Time
+		replace       bool
+	}{
+		{"size", "longer", modTime, false},
+		{"modification time", "new", modTime.Add(time.Hour), false},
+		{"identity", "new", modTime, true},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				f := newFixture(t)
+				advance(time.Second)
+				f.check(t, "old", 1) // unchanged files are not reloaded
+				if tt.replace {
+					writeFile(t, f.name+".tmp", tt.content, tt.modified)
+					must(t, os.Rename(f.name+".tmp", f.name))
+				} else {
+					writeFile(t, f.name, tt.content, tt.modified)
+				}
+				advance(time.Second - time.Nanosecond)
+				f.check(t, "old", 1)
+				advance(time.Nanosecond)
+				f.check(t, tt.content, 2)
+			})
+		})
+	}
+}
+
+func TestSourceKeepsValueIfReloadFails(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newFixture(t)
+		must(t, os.Remove(f.name))
+		for range 3 {
+			advance(time.Second)
+			f.check(t, "old", 2)
+		}
+		if n := strings.Count(f.log.String(), "level=WARN"); n != 1 {
+			t.Errorf("got %d warnings, want 1:\n%s", n, &f.log)
+		}
+		writeFile(t, f.name, "new", modTime)
+		advance(time.Second)
+		f.check(t, "new", 3)
+	})
+}
+
+func TestSourceDoesNotBlockDuringReload(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newFixture(t)
+		f.block = make(chan struct{})
+		writeFile(t, f.name, "longer", modTime)
+		advance(time.Second)
+		go f.check(t, "longer", 2)
+		synctest.Wait()
+		f.check(t, "old", 2)
+		close(f.block)
+		synctest.Wait()
+		f.check(t, "longer", 2)
+	})
+}
