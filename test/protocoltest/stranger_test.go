@@ -118,8 +118,9 @@ func (p *stranger) receive(kind wire.FrameKind) (id uint64, body []byte) {
 func (p *stranger) request(kind wire.FrameKind) (uint64, *wire.Request) {
 	p.t.Helper()
 	id, body := p.receive(kind)
-	r, err := wire.DecodeFrameRequest(wire.FrameHead{Kind: kind, ID: id}, body, nil)
+	r, err := new(wire.CallRoom).Decode(wire.FrameHead{Kind: kind, ID: id}, body, nil, new(wire.CallTexts))
 	testkit.Must(p.t, err)
+	r.U, r.ID = r.Key(), 0
 	return id, r
 }
 
