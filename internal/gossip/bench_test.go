@@ -7,11 +7,11 @@ import (
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
-// crowd is a machine that knows 100 nodes and has links to its observers.
-func crowd() *lab {
+// benchFixture is a machine that knows 100 nodes and has links to its observers.
+func benchFixture() *fixture {
 	all := ids(100)
-	l := newLab("self")
-	l.meet(all...)
+	l := newFixture("self")
+	l.addPeers(all...)
 	for _, id := range all[8:] {
 		l.drop(id, 0)
 	}
@@ -21,7 +21,7 @@ func crowd() *lab {
 }
 
 func BenchmarkReceiveTick(b *testing.B) {
-	l := crowd()
+	l := benchFixture()
 	g := &wire.Gossip{Tick: &wire.Tick{Root: 1, Want: true}}
 	b.ReportAllocs()
 	for b.Loop() {
@@ -31,7 +31,7 @@ func BenchmarkReceiveTick(b *testing.B) {
 }
 
 func BenchmarkReceiveRecord(b *testing.B) {
-	l := crowd()
+	l := benchFixture()
 	version := uint64(1)
 	b.ReportAllocs()
 	for b.Loop() {
@@ -42,7 +42,7 @@ func BenchmarkReceiveRecord(b *testing.B) {
 }
 
 func BenchmarkAdvanceIdle(b *testing.B) {
-	l := crowd()
+	l := benchFixture()
 	b.ReportAllocs()
 	for b.Loop() {
 		l.m.Advance(l.now)
@@ -52,7 +52,7 @@ func BenchmarkAdvanceIdle(b *testing.B) {
 }
 
 func BenchmarkTick(b *testing.B) {
-	l := crowd()
+	l := benchFixture()
 	b.ReportAllocs()
 	for b.Loop() {
 		l.now += time.Second
@@ -71,7 +71,7 @@ func BenchmarkLearn1000(b *testing.B) {
 	}
 	b.ReportAllocs()
 	for b.Loop() {
-		l := newLab("self")
+		l := newFixture("self")
 		l.link("n000")
 		l.m.Receive(l.now, "n000", &wire.Gossip{Records: g.Records})
 	}

@@ -7,41 +7,39 @@ import (
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
-// dialState is what this node knows about dialing another node or a seed.
+// dialState tracks dials to a node or seed.
 type dialState struct {
-	busy              bool
+	inFlight          bool
 	failureIsEvidence bool  // a link is wanted or was lost
-	incarnation       int64 // the life of the node that is being dialed
+	incarnation       int64 // the incarnation being dialed
 	failures          int
-	notBefore         time.Duration // the next dial may begin then
+	notBefore         time.Duration // earliest time of the next dial
 }
 
-// dialFailed sets the time of the next attempt. The wait is twice as long as the one
-// before. It is spread, so that nodes whose dials failed at the same time do not dial
-// again at the same time.
-func (m *Machine) dialFailed(t *dialState) {
-	const doublings = 20 // beyond any RetryMax, and no overflow
-	t.failures++
-	wait := min(m.timing.RetryMax, m.timing.Retry<<min(t.failures-1, doublings))
-	t.notBefore = m.now + wait/2 + time.Duration(m.rand.Int64N(int64(wait)))
+// backOff delays the next dial exponentially, with jitter to desynchronize nodes that
+// failed together.
+func (m *Machine) backOff(d *dialState) {
+	const doublings = 20 // exceeds maxBackoff without overflowing
+	d.failures++
+	wait := min(maxBackoff, minBackoff<<min(d.failures-1, doublings))
+	d.notBefore = m.now + wait/2 + time.Duration(m.rand.Int64N(int64(wait)))
 }
 
-// dial has r dialed, unless r can't be dialed or it is too soon. With report, a failure
-// is evidence against r.
-func (m *Machine) dial(r *record, report bool) {
-	t := &r.dialing
-	if t.busy || m.now < t.notBefore || !r.dialable() || r == m.self || m.leaving() || m.links.get(r.id) != nil {
+// dial requests a dial to r if one is possible and backoff allows. If failureIsEvidence
+// is set, a failure counts against r.
+func (m *Machine) dial(r *record, failureIsEvidence bool) {
+	d := &r.dialing
+	if d.inFlight || m.now < d.notBefore || !r.dialable() || r == m.self || m.leaving() || m.links.get(r.id) != nil {
 		return
 	}
-	t.busy, t.failureIsEvidence, t.incarnation = true, report, r.stamp.Incarnation
+	d.inFlight, d.failureIsEvidence, d.incarnation = true, failureIsEvidence, r.stamp.Incarnation
 	m.out.Dials = append(m.out.Dials, Dial{Node: r.id, URLs: slices.Clone(r.urls)})
 }
 
-// DialDone says how a dial ended. The caller owes it for each dial in Output.Dials. It
-// may also report dials that it made for other reasons, since these show which nodes
-// can be reached.
+// DialDone reports the result of a dial. It must be called for every entry of
+// Output.Dials. Other dials may be reported too, since they also show reachability.
 func (m *Machine) DialDone(now time.Duration, d Dial, res DialResult) {
-	m.enter(now)
+	m.setTime(now)
 	switch {
 	case d.Seed != "":
 		m.seedDialDone(d.Seed, res)
@@ -54,68 +52,62 @@ func (m *Machine) DialDone(now time.Duration, d Dial, res DialResult) {
 }
 
 func (m *Machine) nodeDialDone(r *record, res DialResult) {
-	t := &r.dialing
-	report, sameLife := r.lost, true
-	if t.busy {
-		report = report || t.failureIsEvidence
-		sameLife = t.incarnation == r.stamp.Incarnation
+	d := &r.dialing
+	failureIsEvidence, sameIncarnation := r.linkLost, true
+	if d.inFlight {
+		failureIsEvidence = failureIsEvidence || d.failureIsEvidence
+		sameIncarnation = d.incarnation == r.stamp.Incarnation
 	}
-	t.busy, t.failureIsEvidence = false, false
+	d.inFlight, d.failureIsEvidence = false, false
 	if res.Outcome == Linked {
-		t.failures, t.notBefore = 0, m.now
+		d.failures, d.notBefore = 0, m.now
 		return
 	}
-	m.dialFailed(t)
-	if m.links.get(r.id) != nil || !sameLife {
+	m.backOff(d)
+	if m.links.get(r.id) != nil || !sameIncarnation {
 		return
 	}
 	counts, hard := m.evidence(r, res)
 	r.refused = hard
 	switch {
-	case report && counts:
-		m.accuse(r, hard)
-	case report:
-		m.doubt(r)
+	case failureIsEvidence && counts:
+		m.reportUnreachable(r, hard)
+	case failureIsEvidence:
+		m.markUnreachable(r)
 	}
 }
 
-// evidence reports whether a failed dial speaks against r, and whether it shows that
-// the process of r is gone. Only after a link has broken can a dial show that: a node
-// may have advertised a wrong address from the beginning. If another node answers
-// there, and no link has broken, the dial is no evidence at all. The missing link
-// becomes evidence when it has been missing for long.
+// evidence reports whether a failed dial counts against r, and whether it proves that the
+// process is gone. Proof requires a broken link, because the address may always have been
+// wrong. Without one, reaching a different node is not evidence at all, and
+// missingLinkTimeout applies instead.
 func (m *Machine) evidence(r *record, res DialResult) (counts, hard bool) {
 	switch res.Outcome {
 	case Refused:
-		return true, r.lost
+		return true, r.linkLost
 	case Other:
-		return r.lost, r.lost && res.Incarnation > r.stamp.Incarnation
+		return r.linkLost, r.linkLost && res.Incarnation > r.stamp.Incarnation
 	case Self:
-		return r.lost, r.lost && m.self.stamp.Incarnation > r.stamp.Incarnation
+		return r.linkLost, r.linkLost && m.self.stamp.Incarnation > r.stamp.Incarnation
 	default:
-		// A broken link that does not come back is evidence. A first link that takes
-		// long is not: in a cluster that has just started all nodes are busy. It
-		// becomes evidence when the link has been missing for Timing.Missing.
-		return r.lost && !res.Late, false
+		// Failing to restore a broken link is evidence. A slow first dial is not, because
+		// all nodes are busy during startup; missingLinkTimeout covers that case.
+		return r.linkLost && !res.Late, false
 	}
 }
 
-// seed is a URL that may lead to nodes that this node does not know.
+// seed is a URL that may lead to unknown nodes.
 type seed struct {
 	url     string
-	node    string // the node that last answered there
-	self    bool   // this node itself answered there
+	node    string // the node that last responded
+	self    bool   // the last dial reached the local node
 	dialing dialState
 }
 
-// SetSeeds replaces the URLs at which this node may find other nodes.
+// SetSeeds replaces the URLs used to discover other nodes.
 func (m *Machine) SetSeeds(now time.Duration, urls []string) {
-	m.enter(now)
-	m.setSeeds(urls)
-	m.seekAt = m.now
-}
-
-func (m *Machine) setSeeds(urls []string) {
+	m.setTime(now)
+	m.seedDialAt = m.now
 	before := m.seeds
 	m.seeds = nil
 	for _, u := range urls {
@@ -137,21 +129,21 @@ func (m *Machine) seedDialDone(url string, res DialResult) {
 		return
 	}
 	s := m.seeds[i]
-	s.dialing.busy = false
+	s.dialing.inFlight = false
 	if res.Outcome == Linked || res.Outcome == Other {
 		s.node = res.Node
 	}
 	s.self = res.Outcome == Self
-	m.dialFailed(&s.dialing)
+	m.backOff(&s.dialing)
 	if res.Outcome == Linked {
 		s.dialing.failures = 0
 	}
-	m.seekSoon()
+	m.scheduleSeedDial()
 }
 
-// unexplored reports whether a seed may lead to unknown nodes. It does not if it leads
-// to this node, or to a live one. For a node without links only the first rule counts,
-// since its view of live nodes says little.
+// unexplored reports whether a seed may lead to unknown nodes, that is, to neither the
+// local node nor a live one. An isolated node's view is unreliable, so it excludes only
+// itself.
 func (m *Machine) unexplored(s *seed) bool {
 	switch {
 	case s.self || slices.Contains(m.self.urls, s.url):
@@ -167,24 +159,23 @@ func (m *Machine) unexplored(s *seed) bool {
 	return (r == nil || !r.live()) && m.links.get(s.node) == nil
 }
 
-// NextDial returns when a seed is dialed again. It returns false if that is not planned,
-// because the seed is being dialed or leads to a known node, or because chance decides.
+// NextDial returns when a seed will next be dialed. It returns false if the seed is being
+// dialed, leads to a known node, or is only dialed at random.
 func (m *Machine) NextDial(url string) (at time.Duration, planned bool) {
 	i := slices.IndexFunc(m.seeds, func(s *seed) bool { return s.url == url })
-	if i < 0 || !m.eager() || m.leaving() || m.seeds[i].dialing.busy || !m.unexplored(m.seeds[i]) {
+	if i < 0 || !m.eager() || m.leaving() || m.seeds[i].dialing.inFlight || !m.unexplored(m.seeds[i]) {
 		return 0, false
 	}
 	return m.seeds[i].dialing.notBefore, true
 }
 
-// eager reports whether this node dials seeds as soon as the backoff allows. It does in
-// a small cluster, and when it has no link. In a large cluster that would be a burden
-// on the seeds.
-func (m *Machine) eager() bool { return len(m.links.sorted) == 0 || m.view.live <= meshMax }
+// eager reports whether seeds are dialed as soon as backoff allows. Doing so in a large
+// cluster would overload them.
+func (m *Machine) eager() bool { return len(m.links.sorted) == 0 || m.view.live <= maxMeshSize }
 
-// seek dials the seeds that are due, and sets the time of the next dial.
-func (m *Machine) seek() {
-	m.seekAt = never
+// dialSeeds dials the seeds that are due and schedules the next round.
+func (m *Machine) dialSeeds() {
+	m.seedDialAt = never
 	if !m.eager() || m.leaving() {
 		return
 	}
@@ -193,45 +184,45 @@ func (m *Machine) seek() {
 			m.dialSeed(s)
 		}
 	}
-	m.seekSoon()
+	m.scheduleSeedDial()
 }
 
-// seekSoon sets the time of the next dial of a seed.
-func (m *Machine) seekSoon() {
+// scheduleSeedDial schedules dialSeeds for when the first backoff expires.
+func (m *Machine) scheduleSeedDial() {
 	if !m.eager() || m.leaving() {
 		return
 	}
 	for _, s := range m.seeds {
-		if !s.dialing.busy && m.unexplored(s) {
-			m.seekAt = min(m.seekAt, max(s.dialing.notBefore, m.now))
+		if !s.dialing.inFlight && m.unexplored(s) {
+			m.seedDialAt = min(m.seedDialAt, max(s.dialing.notBefore, m.now))
 		}
 	}
 }
 
 func (m *Machine) dialSeed(s *seed) {
-	if s.dialing.busy || m.now < s.dialing.notBefore {
+	if s.dialing.inFlight || m.now < s.dialing.notBefore {
 		return
 	}
-	s.dialing.busy = true
+	s.dialing.inFlight = true
 	m.out.Dials = append(m.out.Dials, Dial{Seed: s.url, URLs: []string{s.url}})
 }
 
-// seekOthers looks for lost nodes, once a tick.
-func (m *Machine) seekOthers() {
+// discover dials seeds and dead or lost nodes. It runs once per tick.
+func (m *Machine) discover() {
 	if m.leaving() {
 		return
 	}
-	m.seek() // the cluster may have shrunk, or a link may be lost: then this node is eager now
-	m.seekAgain()
-	m.seekLost()
+	m.dialSeeds() // a smaller cluster or a lost link may have made this node eager
+	m.redialKnownSeed()
+	m.dialLostNode()
 	var dead []*record
 	for _, r := range m.view.sorted {
-		if r.stamp.State == wire.Dead && r.dialable() && !m.view.moved(r) {
+		if r.stamp.State == wire.Dead && r.dialable() && !m.view.replaced(r) {
 			dead = append(dead, r)
 		}
 	}
 	if len(m.links.sorted) == 0 {
-		m.seekWithoutLinks(dead)
+		m.discoverIsolated(dead)
 		return
 	}
 	var seeds []*seed
@@ -243,7 +234,7 @@ func (m *Machine) seekOthers() {
 		}
 	}
 	d := len(dead) + len(seeds)
-	if d == 0 || m.rand.Float64() >= seekChance(d, m.view.live) {
+	if d == 0 || m.rand.Float64() >= dialProbability(d, m.view.live) {
 		return
 	}
 	if i := m.rand.IntN(d); i < len(dead) {
@@ -253,18 +244,17 @@ func (m *Machine) seekOthers() {
 	}
 }
 
-// seekAgain dials, once in a while, a seed that led to this node or to a known one.
-// Unless the URL belongs to a live node, it may lead to another node next time: it may
-// be a name with several addresses, or a load balancer with half of a cluster on either
-// side.
-func (m *Machine) seekAgain() {
+// redialKnownSeed occasionally dials a seed that led to the local node or a known one.
+// Unless a live node advertises the URL, it may be a DNS name or load balancer that leads
+// to another partition next time.
+func (m *Machine) redialKnownSeed() {
 	var known []*seed
 	for _, s := range m.seeds {
 		if !m.unexplored(s) && m.view.urls[s.url] == 0 {
 			known = append(known, s)
 		}
 	}
-	chance := 1 / float64(15*m.view.live) // about one dial in 15 s in the whole cluster
+	chance := 1 / float64(15*m.view.live) // about one dial per 15 s across the cluster
 	if len(m.links.sorted) == 0 {
 		chance = 0.1
 	}
@@ -273,16 +263,15 @@ func (m *Machine) seekAgain() {
 	}
 }
 
-// seekChance returns the probability that a node with a link dials one of d lost nodes
-// in a tick. Together the n nodes of the cluster make about one attempt, and some more
-// if there are many nodes to find.
-func seekChance(d, n int) float64 {
+// dialProbability returns the probability per tick that a linked node dials one of d
+// missing nodes. Together the n nodes make about one attempt, more if d is large.
+func dialProbability(d, n int) float64 {
 	return min(0.2, (1+float64(d)/10)/float64(n))
 }
 
-// seekWithoutLinks is for a node without any link. It dials one of the dead nodes, and
-// about three of the live ones.
-func (m *Machine) seekWithoutLinks(dead []*record) {
+// discoverIsolated dials one dead node and about three live ones, for a node with no
+// links.
+func (m *Machine) discoverIsolated(dead []*record) {
 	if len(dead) > 0 {
 		m.dial(dead[m.rand.IntN(len(dead))], false)
 	}

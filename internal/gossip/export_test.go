@@ -1,5 +1,18 @@
 package gossip
 
+import "time"
+
+// SetMaxMembers overrides the limit on the size of the view.
+func (m *Machine) SetMaxMembers(n int) { m.maxMembers = n }
+
+// SetTombstoneTTL overrides how long tombstones are kept.
+func (m *Machine) SetTombstoneTTL(d time.Duration) { m.tombstoneTTL = d }
+
+// String returns the kind in lower case.
+func (k EventKind) String() string {
+	return enumName(int(k), "joined", "updated", "suspected", "recovered", "departed", "died", "forgotten")
+}
+
 // Stats are what a machine holds now, and what it has counted since it started.
 type Stats struct {
 	Members    int // all records, including the node's own and tombstones
@@ -8,20 +21,20 @@ type Stats struct {
 	Tombstones int
 	Links      int
 	Early      int // reports about nodes that the machine does not know yet
-	Pulling    int // missing bodies that the machine is looking for
+	Pulling    int // missing metadata that the machine is looking for
 
-	Refutations, Pulls, LateTicks, Limited, Ignored uint64 // as in counts
+	Refutations, Pulls, LateTicks, Limited, Ignored uint64 // see counters
 }
 
-// Stats returns the numbers of now.
+// Stats returns the current statistics.
 func (m *Machine) Stats() Stats {
 	s := Stats{
 		Members: len(m.view.sorted), Live: m.view.live, Links: len(m.links.sorted),
-		Refutations: m.counts.refutations, Pulls: m.counts.pulls, LateTicks: m.counts.lateTicks,
-		Limited: m.counts.limited, Ignored: m.counts.ignored,
+		Refutations: m.counters.refutations, Pulls: m.counters.pulls, LateTicks: m.counters.lateTicks,
+		Limited: m.counters.limited, Ignored: m.counters.ignored,
 	}
 	s.Tombstones = s.Members - s.Live
-	for _, e := range m.early {
+	for _, e := range m.earlyReports {
 		s.Early += len(e.reports)
 	}
 	for _, r := range m.view.sorted {

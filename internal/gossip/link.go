@@ -8,24 +8,24 @@ import (
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
-// link is a link to another node, with the news that waits to be sent over it.
+// link holds the state of a connection to a peer, including its pending output.
 type link struct {
-	id      string
-	upSince time.Duration
-	heardAt time.Duration
+	id         string
+	upSince    time.Duration
+	lastActive time.Duration
 
-	wantedHere  bool          // this node wants the link
-	wantedThere bool          // the other end wants it, by its last tick
-	idleSince   time.Duration // since when neither end wants it; never
-	comparedAt  time.Duration // when this node last compared the views over it; -1
+	wantedLocally bool          // this node wants the link
+	wantedByPeer  bool          // the peer wants it, according to its last tick
+	idleSince     time.Duration // when both sides stopped wanting it, or never
+	comparedAt    time.Duration // last view comparison on this link, or -1
 
-	digests, answers, lookups limiter // of the requests of the other end
+	bucketsLimiter, digestLimiter, wantedLimiter limiter // for the peer's repair requests
 
-	due bool // Take has something to send over it
+	due bool // the next TakeOutput drains the outbox
 	outbox
 }
 
-// links are the links that work, one for each node.
+// links holds the active links, one per peer.
 type links struct {
 	byID   map[string]*link
 	sorted []*link // by id
@@ -49,16 +49,15 @@ func (ls *links) remove(l *link) {
 	delete(ls.byID, l.id)
 }
 
-// lasting is the age above which a lost link counts as lost and not as flapping.
-const lasting = 10 * time.Second
+// stableLinkAge is the age after which losing a link no longer counts as flapping.
+const stableLinkAge = 10 * time.Second
 
-// Up says that a link to a node works: both ends have said hello. An earlier link to
-// the same node is replaced, and what it had not delivered counts as lost. It makes no
-// difference which end dialed.
+// LinkUp reports a completed handshake with a node, regardless of which side dialed. It
+// replaces any previous link to the node and discards that link's pending output.
 func (m *Machine) Up(now time.Duration, id string, _ bool) {
-	m.enter(now)
+	m.setTime(now)
 	if id == m.self.id {
-		m.note(ForeignClaim, id, id)
+		m.warn(ForeignClaim, id, id)
 		return
 	}
 	if old := m.links.get(id); old != nil {
@@ -66,35 +65,34 @@ func (m *Machine) Up(now time.Duration, id string, _ bool) {
 	}
 	first := len(m.links.sorted) == 0
 	l := &link{
-		id: id, upSince: m.now, heardAt: m.now, idleSince: m.now, comparedAt: -1,
-		outbox: outbox{news: make(map[string]uint64)},
+		id: id, upSince: m.now, lastActive: m.now, idleSince: m.now, comparedAt: -1,
+		outbox: outbox{updates: make(map[string]uint64)},
 	}
 	m.links.add(l)
 	r := m.view.byID[id]
 	if r != nil {
-		m.reached(r)
+		m.markReachable(r)
 	}
 	if first {
 		m.clearAllSuspicions()
 	}
-	m.greet(l, r)
-	m.maintainSoon()
+	m.sendInitialState(l, r)
+	m.scheduleReconcile()
 }
 
-// reached notes that there is a link to r.
-func (m *Machine) reached(r *record) {
-	r.unreachable, r.lost, r.refused = false, false, false
-	r.missingSince, r.returnBy = never, never
-	r.strikes = 0
-	r.quietUntil = min(r.quietUntil, m.now+m.timing.Damp)
+// markReachable resets the failure state of r once it is linked.
+func (m *Machine) markReachable(r *record) {
+	r.unreachable, r.linkLost, r.refused = false, false, false
+	r.missingSince, r.reconnectBy = never, never
+	r.refutations = 0
+	r.dampedUntil = min(r.dampedUntil, m.now+dampingPeriod)
 	r.dialing.failures, r.dialing.notBefore = 0, 0
-	m.alarms.set(r)
+	m.timers.update(r)
 }
 
-// greet sends what the other end needs at once: the record of this node, the other's
-// own record, so that it can contradict it, this node's reports about nodes that it
-// can't reach, and the hash of its view.
-func (m *Machine) greet(l *link, other *record) {
+// sendInitialState queues what a new peer needs: the local record, the peer's own record
+// so that it can refute it, this node's current reports, and the view hash.
+func (m *Machine) sendInitialState(l *link, other *record) {
 	l.addRecord(m.self.id, 0)
 	if other != nil {
 		l.addRecord(other.id, 0)
@@ -103,77 +101,76 @@ func (m *Machine) greet(l *link, other *record) {
 		if r.suspicion == nil {
 			continue
 		}
-		if w, ok := r.suspicion.reports[m.self.id]; ok && w.stamp.Compare(r.stamp) >= 0 {
-			l.reports = append(l.reports, wire.Report{Subject: r.id, Stamp: w.stamp, By: m.self.id, Hard: w.hard})
+		if rep, ok := r.suspicion.reports[m.self.id]; ok && rep.stamp.Compare(r.stamp) >= 0 {
+			l.reports = append(l.reports, wire.Report{Subject: r.id, Stamp: rep.stamp, By: m.self.id, Hard: rep.hard})
 		}
 	}
 	l.sendTick = true
-	m.dueNow(l)
+	m.markDue(l)
 }
 
-// Down says that a link is gone: it was closed in order, or lost. The caller may also
-// report a link as Lost that was named in Output.Silent, when its socket ends.
-func (m *Machine) Down(now time.Duration, id string, loss Loss) {
-	m.enter(now)
+// LinkDown reports that a link was closed or lost. A link already listed in Output.Silent
+// may still be reported as Lost when its socket fails.
+func (m *Machine) Down(now time.Duration, id string, reason Loss) {
+	m.setTime(now)
 	l, r := m.links.get(id), m.view.byID[id]
 	wanted := false
 	if l != nil {
-		wanted = l.wantedHere
-		m.drop(l, r)
+		wanted = l.wantedLocally
+		m.dropLink(l, r)
 	}
-	m.maintainSoon()
-	if r == nil || !r.live() || l == nil && loss == Closed || loss == Closed && !wanted {
+	m.scheduleReconcile()
+	if r == nil || !r.live() || l == nil && reason == Closed || reason == Closed && !wanted {
 		return
 	}
-	r.lost = r.lost || loss == Lost
+	r.linkLost = r.linkLost || reason == Lost
 	r.dialing.failures, r.dialing.notBefore = 0, 0
 	if r.dialable() {
 		m.dial(r, true)
 		return
 	}
-	r.returnBy = min(r.returnBy, m.now+m.timing.Return)
-	m.alarms.set(r)
+	r.reconnectBy = min(r.reconnectBy, m.now+reconnectTimeout)
+	m.timers.update(r)
 }
 
-// drop gives up a link to r, which may be nil.
-func (m *Machine) drop(l *link, r *record) {
+// dropLink removes l and records its stability in r, which may be nil.
+func (m *Machine) dropLink(l *link, r *record) {
 	m.unlink(l)
 	if r != nil {
-		r.lostLongLink = m.now-l.upSince >= lasting
+		r.lostStableLink = m.now-l.upSince >= stableLinkAge
 	}
 }
 
-// unlink forgets a link. This node asks other nodes for the bodies that it asked for
-// over it.
+// unlink removes l and reschedules its pulls.
 func (m *Machine) unlink(l *link) {
 	m.links.remove(l)
 	m.requeuePulls(l)
 }
 
-// dropSilentLinks gives up the links that have brought nothing for too long. It runs in
-// the tick, which first corrects the times if this node was the one that slept.
+// dropSilentLinks drops the links that exceeded silenceTimeout. It runs in the tick,
+// after setTime has compensated for any local stall.
 func (m *Machine) dropSilentLinks() {
 	for _, l := range slices.Clone(m.links.sorted) {
-		if m.now-l.heardAt <= m.timing.Silence {
+		if m.now-l.lastActive <= silenceTimeout {
 			continue
 		}
 		r := m.view.byID[l.id]
-		m.drop(l, r)
+		m.dropLink(l, r)
 		m.out.Silent = append(m.out.Silent, l.id)
-		m.maintainSoon()
+		m.scheduleReconcile()
 		if r == nil || !r.live() {
 			continue
 		}
-		m.accuse(r, false)
+		m.reportUnreachable(r, false)
 		r.dialing.notBefore = 0
 		m.dial(r, true)
 	}
 }
 
-// Heard says that something came from a node, a gossip frame or any other frame. It is
-// cheap: call it for every link before Advance.
+// MarkActive records that a frame of any kind arrived from a peer. It is cheap enough to
+// call for every link before Advance.
 func (m *Machine) Heard(id string, at time.Duration) {
 	if l := m.links.get(id); l != nil {
-		l.heardAt = max(l.heardAt, at)
+		l.lastActive = max(l.lastActive, at)
 	}
 }

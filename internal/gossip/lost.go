@@ -2,54 +2,51 @@ package gossip
 
 import "slices"
 
-// This node keeps the addresses of nodes that left, and of dead ones when it forgets them. After
-// a partition that lasted longer than Timing.Tombstone, the parts of a cluster know of no node of
-// each other any more. If the seeds have gone too, only these addresses lead from one part to
-// another. They also lead to a node that was stopped and started again, if that has no seeds.
+// maxLostNodes limits the retained addresses. One working address heals a partition.
+const maxLostNodes = 128
 
-// maxLost bounds the addresses. One that works is enough to join two parts of a cluster.
-const maxLost = 128
-
-// lost has the addresses at which nodes were.
-type lost struct {
-	places  [][]string // the URLs of each node
-	dialing []string   // one of places that is being dialed; nil if none is
+// lostNodes holds the addresses of departed and forgotten nodes. After a partition longer
+// than tombstoneTTL the sides have forgotten each other, and if the seeds are gone too,
+// only these addresses can reconnect them. They also find a node that restarted without
+// seeds.
+type lostNodes struct {
+	urls    [][]string // the URLs of each node
+	dialing []string   // the entry being dialed, or nil
 }
 
-// remember keeps the addresses of r, which has left or is being forgotten. If there are too many,
-// a random one makes room: the addresses of a large part that was cut off must not all give way to
-// those of nodes that come and go.
-func (m *Machine) remember(r *record) {
-	if !r.dialable() || slices.ContainsFunc(m.lost.places, func(urls []string) bool { return slices.Equal(urls, r.urls) }) {
+// addLostNode retains the URLs of r. Eviction is random, so that churn does not displace
+// all addresses of a large partition.
+func (m *Machine) addLostNode(r *record) {
+	if !r.dialable() || slices.ContainsFunc(m.lost.urls, func(urls []string) bool { return slices.Equal(urls, r.urls) }) {
 		return
 	}
-	if len(m.lost.places) < maxLost {
-		m.lost.places = append(m.lost.places, r.urls)
+	if len(m.lost.urls) < maxLostNodes {
+		m.lost.urls = append(m.lost.urls, r.urls)
 		return
 	}
-	m.lost.places[m.rand.IntN(maxLost)] = r.urls
+	m.lost.urls[m.rand.IntN(maxLostNodes)] = r.urls
 }
 
-// seekLost dials one of the addresses once in a while. The whole cluster makes about one such dial
-// in 15 s, and some more if there are many addresses.
-func (m *Machine) seekLost() {
+// dialLostNode occasionally dials a retained address: about once every 15 s across the
+// cluster, more often if there are many.
+func (m *Machine) dialLostNode() {
 	l := &m.lost
-	l.places = slices.DeleteFunc(l.places, m.view.occupied)
-	n := len(l.places)
-	if n == 0 || l.dialing != nil || m.rand.Float64() >= seekChance(n, m.view.live)/15 {
+	l.urls = slices.DeleteFunc(l.urls, m.view.inUse)
+	n := len(l.urls)
+	if n == 0 || l.dialing != nil || m.rand.Float64() >= dialProbability(n, m.view.live)/15 {
 		return
 	}
-	l.dialing = l.places[m.rand.IntN(n)]
+	l.dialing = l.urls[m.rand.IntN(n)]
 	m.out.Dials = append(m.out.Dials, Dial{URLs: slices.Clone(l.dialing)})
 }
 
-// lostDialDone ends the dial of an address. If any node answered, the address is not needed any
-// more: this node learns of the one that is there now, or wants nothing from it. But a node that
-// drains is about to make way for another.
+// lostDialDone drops the dialed address if any node responded, since that node is now
+// either known or irrelevant. It keeps the address of a draining node, which is about to
+// be replaced.
 func (m *Machine) lostDialDone(res DialResult) {
 	l, r := &m.lost, m.view.byID[res.Node]
 	if res.Outcome != Refused && res.Outcome != NoAnswer && (r == nil || r.live()) {
-		l.places = slices.DeleteFunc(l.places, func(urls []string) bool { return slices.Equal(urls, l.dialing) })
+		l.urls = slices.DeleteFunc(l.urls, func(urls []string) bool { return slices.Equal(urls, l.dialing) })
 	}
 	l.dialing = nil
 }

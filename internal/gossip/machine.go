@@ -11,66 +11,61 @@ import (
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
-// Machine is the membership protocol at one node: this node. Times are durations since
-// any fixed beginning, on a clock that does not go back. A Machine is not safe for
-// concurrent use: its owner calls one method at a time, and calls Take after each
-// method or after several.
+// Machine runs the membership protocol for the local node. Times are monotonic durations
+// since an arbitrary epoch. A Machine is not safe for concurrent use. Its methods
+// accumulate output, which the caller collects with [Machine.TakeOutput].
 type Machine struct {
-	timing     Timing
-	rand       *rand.Rand
-	maxMembers int
+	rand         *rand.Rand
+	maxMembers   int
+	tombstoneTTL time.Duration
 
 	now   time.Duration
 	view  view
 	self  *record
 	links links
 	seeds []*seed
-	lost  lost
+	lost  lostNodes
 	load  uint64
 
-	early       map[string]*suspicion // reports about unknown nodes, by subject
-	alarms      alarms
-	scratch     []*record // reused for lists of observers
-	pullsQueued bool      // this node has to ask for some bodies
+	earlyReports map[string]*suspicion // reports about unknown nodes, by subject
+	timers       timerHeap
+	scratch      []*record // reused for observer lists
+	pullsQueued  bool      // some record may be in state pullQueued
 
-	tickAt, flushAt, maintainAt, seekAt time.Duration
-	flushedAt                           time.Duration // when news was last sent
+	tickAt, flushAt, reconcileAt, seedDialAt time.Duration
+	flushedAt                                time.Duration // when updates were last sent
 
-	changedAt      time.Duration // when the view last changed
-	waryUntil      time.Duration // this node mistrusts its own soft evidence until then, since its own tick was late
-	comparing      *link         // the link over which views are being compared; nil
-	comparingSince time.Duration
+	changedAt     time.Duration // when the view last changed
+	degradedUntil time.Duration // local soft evidence is distrusted until then, after a late tick
+	repairLink    *link         // the link with a view comparison in progress, or nil
+	repairStart   time.Duration
 
-	refutations int        // since the last tick, and what is left of earlier ones
-	claim       wire.Stamp // the largest stamp that this node still has to contradict; zero: none
-	claimBody   uint64
+	refutations         int        // recent refutations; decremented every tick
+	deferredStamp       wire.Stamp // the highest stamp awaiting refutation, or zero
+	deferredMetaVersion uint64
 
-	due    bool // some link is due
-	out    Output
-	counts counts
+	due      bool // some link has output due
+	out      Output
+	counters counters
 }
 
-// counts only grow. Tests read them through export_test.go: nothing else shows that the
-// machine kept a limit, or that it noticed that it was late.
-type counts struct {
-	refutations uint64 // how often this node contradicted what other nodes said of it
-	pulls       uint64 // requests for bodies that this node sent
-	lateTicks   uint64 // ticks so late that this node mistrusted its own clock
-	limited     uint64 // requests for comparisons that this node refused, because they were too many
-	ignored     uint64 // records and reports for which there was no room
+// counters make enforced limits and late ticks observable in tests.
+type counters struct {
+	refutations uint64 // claims about this node that it refuted
+	pulls       uint64 // metadata requests sent
+	lateTicks   uint64 // ticks late enough to indicate a local stall
+	limited     uint64 // repair requests rejected by a rate limiter
+	ignored     uint64 // messages, records and reports dropped
 }
 
-// New returns the machine of a node that starts now. It limits numbers in cfg to what a
-// message can carry.
+// New returns the machine for a node that starts at now. It clamps the incarnation to the
+// range that the wire format supports.
 func New(now time.Duration, cfg Config) *Machine {
 	m := &Machine{
-		timing: cfg.Timing.withDefaults(), rand: cfg.Rand, maxMembers: cfg.MaxMembers,
+		rand: cfg.Rand, maxMembers: maxMembers, tombstoneTTL: tombstoneTTL,
 		now: now, view: newView(), links: links{byID: make(map[string]*link)},
-		early:   make(map[string]*suspicion),
-		flushAt: never, flushedAt: now - cfg.Timing.withDefaults().Flush, maintainAt: never, seekAt: now,
-	}
-	if m.maxMembers <= 0 {
-		m.maxMembers = defaultMaxMembers
+		earlyReports: make(map[string]*suspicion),
+		flushAt:      never, flushedAt: now - flushInterval, reconcileAt: never, seedDialAt: now,
 	}
 	incarnation := min(max(cfg.Incarnation, 1), wire.MaxIncarnation)
 	m.self = newRecord(cfg.ID)
@@ -80,170 +75,170 @@ func New(now time.Duration, cfg Config) *Machine {
 		Stamp: wire.Stamp{Incarnation: incarnation, Version: 1}, Body: uint64(incarnation),
 	})
 	m.self.since = now
-	m.self.body.replace(uint64(incarnation), []string{cfg.Body})
-	m.setSeeds(cfg.Seeds)
-	m.changedAt = now - m.timing.Settle
-	m.tickAt = now + time.Duration(m.rand.Int64N(int64(m.timing.Tick)))
+	m.self.meta.replace(uint64(incarnation), []string{cfg.Body})
+	m.changedAt = now - settleTime
+	m.tickAt = now + time.Duration(m.rand.Int64N(int64(tickInterval)))
 	return m
 }
 
-// Next returns when the owner must call Advance next. Every other method may move that
-// time forward.
+// NextDeadline returns when Advance must next be called. Other methods may move the
+// deadline earlier.
 func (m *Machine) Next() time.Duration {
-	next := min(m.tickAt, m.flushAt, m.maintainAt, m.seekAt)
-	if len(m.alarms) > 0 {
-		next = min(next, m.alarms[0].wake)
+	next := min(m.tickAt, m.flushAt, m.reconcileAt, m.seedDialAt)
+	if len(m.timers) > 0 {
+		next = min(next, m.timers[0].timerAt)
 	}
 	return next
 }
 
-// NextTick returns when the next tick is due. In that tick Advance judges which nodes
-// are silent. The owner of a machine in an overloaded process should call Advance for
-// the tick only after it has read all that came in.
+// NextTick returns when the next tick is due. A tick detects silent links, so an
+// overloaded caller should process all pending input before advancing to it.
 func (m *Machine) NextTick() time.Duration { return m.tickAt }
 
-// Advance does all that is due. The owner first calls Heard for each link that brought
-// something. Advance must not overtake messages that wait to be read. On busy cores Go runs
-// timers long before the goroutines that could read. A timer that calls Advance must
-// therefore yield first (runtime.Gosched, two or three times). Otherwise this node takes all
-// others for silent, and does not see that it is the slow one, since its own tick is on time.
-// The simulator has a cluster that never comes up for that reason.
+// Advance runs all work that is due. Call MarkActive first for each link that has
+// received data.
+//
+// Advance must not overtake unread messages. Under CPU pressure Go runs timers long
+// before reader goroutines, so a timer must yield (runtime.Gosched, two or three times)
+// before calling Advance. Otherwise the tick looks punctual, the node blames its peers
+// for its own slowness, and a starting cluster may never converge.
 func (m *Machine) Advance(now time.Duration) {
-	m.enter(now)
+	m.setTime(now)
 	if m.tickAt <= m.now {
 		m.tick()
 	}
-	for len(m.alarms) > 0 && m.alarms[0].wake <= m.now {
-		m.runAlarm(m.alarms[0])
+	for len(m.timers) > 0 && m.timers[0].timerAt <= m.now {
+		m.fireTimer(m.timers[0])
 	}
-	if m.maintainAt <= m.now {
-		m.maintain()
+	if m.reconcileAt <= m.now {
+		m.reconcile()
 	}
-	if m.seekAt <= m.now {
-		m.seek()
+	if m.seedDialAt <= m.now {
+		m.dialSeeds()
 	}
 	if m.flushAt <= m.now {
 		m.flush()
 	}
 }
 
-// runAlarm does all that is due about r.
-func (m *Machine) runAlarm(r *record) {
-	if r.returnBy <= m.now {
-		r.returnBy = never
+// fireTimer handles the expired deadlines of r.
+func (m *Machine) fireTimer(r *record) {
+	if r.reconnectBy <= m.now {
+		r.reconnectBy = never
 		if m.links.get(r.id) == nil {
-			m.accuse(r, false)
+			m.reportUnreachable(r, false)
 		}
 	}
-	if r.pull.state == pullAsked && r.pull.until <= m.now {
+	if r.pull.state == pullAsked && r.pull.deadline <= m.now {
 		m.queuePull(r)
 	}
 	if r.suspicion != nil && r.suspicion.deadline <= m.now {
 		m.evaluate(r)
 	}
-	m.alarms.set(r)
+	m.timers.update(r)
 }
 
-// SetLoad sets the load that the next ticks report: how much this node has to do.
+// SetLoad sets the local load that subsequent ticks report.
 func (m *Machine) SetLoad(n uint64) { m.load = n }
 
-func (m *Machine) event(e Event) { m.out.Events = append(m.out.Events, e) }
+func (m *Machine) emit(e Event) { m.out.Events = append(m.out.Events, e) }
 
-func (m *Machine) note(kind NoteKind, id, from string) {
-	if len(m.out.Notes) < maxNotes {
+func (m *Machine) warn(kind NoteKind, id, from string) {
+	if len(m.out.Notes) < maxWarnings {
 		m.out.Notes = append(m.out.Notes, Note{kind, id, from})
 	}
 }
 
-// enter sets the time of the present call. Every method with a time begins with it.
-func (m *Machine) enter(now time.Duration) {
+// setTime updates the current time and detects local stalls. Every method that takes the
+// current time calls it first.
+func (m *Machine) setTime(now time.Duration) {
 	m.now = max(m.now, now)
 	late := m.now - m.tickAt
-	if late <= m.timing.Tick/2 {
+	if late <= tickInterval/2 {
 		return
 	}
-	// The tick should have happened long ago: this node slept, and the others were not
-	// silent. What waited in the sockets comes only now.
+	// This node stalled. Its peers were not silent: their messages are still in the
+	// socket buffers.
 	m.tickAt = m.now
-	m.waryUntil = m.now + m.timing.Silence
-	m.counts.lateTicks++
-	m.shift(late)
+	m.degradedUntil = m.now + silenceTimeout
+	m.counters.lateTicks++
+	m.extendDeadlines(late)
 }
 
-// shift moves the start of every wait by late, as if that time had not passed.
-func (m *Machine) shift(late time.Duration) {
-	later := func(t *time.Duration) {
+// extendDeadlines postpones all timeouts by late, as if that time had not passed.
+func (m *Machine) extendDeadlines(late time.Duration) {
+	extend := func(t *time.Duration) {
 		if *t != never {
 			*t += late
 		}
 	}
 	for _, l := range m.links.sorted {
-		l.heardAt = min(l.heardAt+late, m.now)
-		later(&l.idleSince)
+		l.lastActive = min(l.lastActive+late, m.now)
+		extend(&l.idleSince)
 	}
 	for _, r := range m.view.sorted {
-		later(&r.missingSince)
-		later(&r.returnBy)
-		later(&r.pull.until)
+		extend(&r.missingSince)
+		extend(&r.reconnectBy)
+		extend(&r.pull.deadline)
 		if s := r.suspicion; s != nil {
-			s.first += late
-			s.rumourAt += late
-			later(&s.deadline)
+			s.since += late
+			s.rumorAt += late
+			extend(&s.deadline)
 		}
-		m.alarms.set(r)
+		m.timers.update(r)
 	}
-	for _, s := range m.early {
-		s.first += late
+	for _, s := range m.earlyReports {
+		s.since += late
 	}
 }
 
-// alarms is a heap of the records with a deadline, the earliest first. It holds each
-// record at most once, so that it is no larger than the view.
-type alarms []*record
+// timerHeap is a min-heap of records by deadline. Each record appears at most once, so
+// the view bounds its size.
+type timerHeap []*record
 
 // Len, Less, Swap, Push and Pop implement heap.Interface.
-func (a alarms) Len() int { return len(a) }
+func (h timerHeap) Len() int { return len(h) }
 
-// Less compares ids where the times are equal, so that a run can be replayed.
-func (a alarms) Less(i, j int) bool {
-	return cmp.Or(cmp.Compare(a[i].wake, a[j].wake), strings.Compare(a[i].id, a[j].id)) < 0
+// Less breaks ties by ID to keep runs deterministic.
+func (h timerHeap) Less(i, j int) bool {
+	return cmp.Or(cmp.Compare(h[i].timerAt, h[j].timerAt), strings.Compare(h[i].id, h[j].id)) < 0
 }
 
-func (a alarms) Swap(i, j int) {
-	a[i], a[j] = a[j], a[i]
-	a[i].alarm, a[j].alarm = i, j
+func (h timerHeap) Swap(i, j int) {
+	h[i], h[j] = h[j], h[i]
+	h[i].timerIndex, h[j].timerIndex = i, j
 }
 
 // Push appends a *record.
-func (a *alarms) Push(x any) {
+func (h *timerHeap) Push(x any) {
 	r, _ := x.(*record)
-	r.alarm = len(*a)
-	*a = append(*a, r)
+	r.timerIndex = len(*h)
+	*h = append(*h, r)
 }
 
 // Pop removes the last record.
-func (a *alarms) Pop() any {
-	last := len(*a) - 1
-	r := (*a)[last]
-	(*a)[last] = nil
-	*a = (*a)[:last]
-	r.alarm = -1
+func (h *timerHeap) Pop() any {
+	last := len(*h) - 1
+	r := (*h)[last]
+	(*h)[last] = nil
+	*h = (*h)[:last]
+	r.timerIndex = -1
 	return r
 }
 
-// set brings the alarm of r in line with the deadlines of r.
-func (a *alarms) set(r *record) {
+// update adds, moves or removes r to match its earliest deadline.
+func (h *timerHeap) update(r *record) {
 	wake := r.deadline()
 	switch {
-	case wake == r.wake:
-	case r.alarm < 0:
-		r.wake = wake
-		heap.Push(a, r)
+	case wake == r.timerAt:
+	case r.timerIndex < 0:
+		r.timerAt = wake
+		heap.Push(h, r)
 	case wake == never:
-		heap.Remove(a, r.alarm)
-		r.wake = never
+		heap.Remove(h, r.timerIndex)
+		r.timerAt = never
 	default:
-		r.wake = wake
-		heap.Fix(a, r.alarm)
+		r.timerAt = wake
+		heap.Fix(h, r.timerIndex)
 	}
 }

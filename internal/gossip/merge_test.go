@@ -20,7 +20,7 @@ func TestMergeTakesTheMaximum(t *testing.T) {
 			h := recordOf(rapid.SampledFrom(ids(5)).Draw(t, "id"), rapid.Uint64Range(1, 5).Draw(t, "version"))
 			h.Stamp.Incarnation += rapid.Int64Range(0, 2).Draw(t, "incarnation")
 			h.Stamp.State = rapid.SampledFrom([]wire.State{wire.Alive, wire.Left}).Draw(t, "state")
-			h.Body += 10*uint64(h.Stamp.Incarnation-life) + h.Stamp.Version
+			h.Body += 10*uint64(h.Stamp.Incarnation-epoch) + h.Stamp.Version
 			return h
 		}), 1, 30).Draw(t, "records")
 
@@ -32,10 +32,10 @@ func TestMergeTakesTheMaximum(t *testing.T) {
 		}
 		shuffled := rapid.Permutation(append(stamps, stamps...)).Draw(t, "order")
 		for _, order := range [][]wire.Record{stamps, shuffled} {
-			l := newLab("self")
+			l := newFixture("self")
 			l.link("peer")
 			for _, h := range order {
-				l.tell("peer", &wire.Gossip{Records: []wire.Record{h}})
+				l.deliver("peer", &wire.Gossip{Records: []wire.Record{h}})
 			}
 			got := make(map[string]wire.Stamp)
 			for _, id := range l.m.Members() {
@@ -58,14 +58,15 @@ func TestMergeTakesTheMaximum(t *testing.T) {
 func TestReplay(t *testing.T) {
 	run := func() gossip.Output {
 		rng := rand.New(rand.NewPCG(7, 7))
-		l := newLab("n020", func(c *gossip.Config) { c.Seeds = []string{"ws://s1", "ws://s2"} })
+		l := newFixture("n020")
+		l.m.SetSeeds(l.now, []string{"ws://s1", "ws://s2"})
 		all := ids(60)
-		l.meet(all[:10]...)
+		l.addPeers(all[:10]...)
 		for range 400 {
 			from := all[rng.IntN(10)]
 			h := recordOf(all[rng.IntN(60)], rng.Uint64N(20)+1)
 			h.Stamp.State = wire.State(rng.IntN(3))
-			l.tell(from, &wire.Gossip{
+			l.deliver(from, &wire.Gossip{
 				Records: []wire.Record{h},
 				Reports: []wire.Report{{Subject: all[rng.IntN(60)], Stamp: recordOf("", rng.Uint64N(20)+1).Stamp, By: all[rng.IntN(60)], Hard: rng.IntN(2) == 0}},
 				Tick:    &wire.Tick{Root: rng.Uint64()},
@@ -88,9 +89,9 @@ func TestReplay(t *testing.T) {
 func TestRepairMakesViewsEqual(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		n := rapid.IntRange(1, 150).Draw(t, "nodes")
-		a, b := newLab("a"), newLab("b")
+		a, b := newFixture("a"), newFixture("b")
 		want := make(map[string]uint64)
-		for _, l := range []*lab{a, b} {
+		for _, l := range []*fixture{a, b} {
 			l.link("helper")
 			var g wire.Gossip
 			for _, id := range ids(n) {
@@ -99,15 +100,15 @@ func TestRepairMakesViewsEqual(t *testing.T) {
 					want[id] = max(want[id], v)
 				}
 			}
-			l.tell("helper", &g)
-			l.advance(time.Second) // the news is old when the two nodes meet
+			l.deliver("helper", &g)
+			l.advance(time.Second) // let the views settle before linking
 			l.drop("helper", gossip.Closed)
 			l.out.Sends = nil
 		}
 		a.link("b")
 		b.link("a")
-		talk(50*time.Millisecond, a, b)
-		for _, l := range []*lab{a, b} {
+		exchange(50*time.Millisecond, a, b)
+		for _, l := range []*fixture{a, b} {
 			got := make(map[string]uint64)
 			for _, id := range l.m.Members() {
 				if id != "a" && id != "b" {
@@ -121,27 +122,27 @@ func TestRepairMakesViewsEqual(t *testing.T) {
 	})
 }
 
-// TestTombstoneIsToldToWhoClaimsLife: a tombstone goes to a node that says that the
+// TestTombstoneCorrectsStaleSender: a tombstone goes to a node that says that the
 // dead node is alive, and an unknown node's tombstone is not kept.
-func TestTombstoneIsToldToWhoClaimsLife(t *testing.T) {
-	l := newLab("self")
-	l.meet("a", "b")
+func TestTombstoneCorrectsStaleSender(t *testing.T) {
+	l := newFixture("self")
+	l.addPeers("a", "b")
 	gone := recordOf("b", 2)
 	gone.Stamp.State = wire.Left
-	l.tell("a", &wire.Gossip{Records: []wire.Record{gone}})
+	l.deliver("a", &wire.Gossip{Records: []wire.Record{gone}})
 	l.advance(10 * time.Millisecond)
-	l.answers("a")
+	l.sentTo("a")
 
-	l.tell("a", &wire.Gossip{Records: []wire.Record{recordOf("b", 1)}})
+	l.deliver("a", &wire.Gossip{Records: []wire.Record{recordOf("b", 1)}})
 	l.advance(10 * time.Millisecond)
-	got := l.answers("a").Records
+	got := l.sentTo("a").Records
 	if len(got) != 1 || got[0].ID != "b" || got[0].Stamp != gone.Stamp {
-		t.Errorf("told %v, want the tombstone of b", got)
+		t.Errorf("sent %v, want the tombstone of b", got)
 	}
 
 	unknown := recordOf("c", 1)
 	unknown.Stamp.State = wire.Dead
-	l.tell("a", &wire.Gossip{Records: []wire.Record{unknown}})
+	l.deliver("a", &wire.Gossip{Records: []wire.Record{unknown}})
 	if _, ok := l.m.Member("c"); ok {
 		t.Error("a tombstone of a node that was not known is kept")
 	}
@@ -149,11 +150,11 @@ func TestTombstoneIsToldToWhoClaimsLife(t *testing.T) {
 
 // TestForget: tombstones are gone after their time, live nodes are not.
 func TestForget(t *testing.T) {
-	l := newLab("self")
-	l.meet("a", "b")
+	l := newFixture("self")
+	l.addPeers("a", "b")
 	gone := recordOf("b", 2)
 	gone.Stamp.State = wire.Left
-	l.tell("a", &wire.Gossip{Records: []wire.Record{gone}})
+	l.deliver("a", &wire.Gossip{Records: []wire.Record{gone}})
 	l.drop("b", gossip.Closed)
 	l.advance(9 * time.Minute)
 	if s := l.state("b"); s != gossip.Left {

@@ -7,58 +7,57 @@ import (
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
-// outbox is the news that waits to be sent over a link. It holds ids and not messages:
-// Take writes the messages when they go, from what this node knows then. The view
-// bounds its size.
+// outbox is a link's pending output. It holds IDs rather than messages, so TakeOutput
+// sends the latest state and the view bounds its size.
 type outbox struct {
-	// news has the ids of changed records, each with the version of the body that the
-	// other end has; 0 if this node does not know it.
-	news        map[string]uint64
+	// updates maps the ID of each changed record to the metadata version that the peer
+	// has, or 0 if unknown.
+	updates     map[string]uint64
 	reports     []wire.Report
 	pulls       []wire.Pull
-	bodies      map[string]bool
+	metadata    map[string]bool
 	lacking     []string
 	sendBuckets bool
-	digestOf    uint64   // the buckets whose records the other end gets in a digest
-	wanted      []uint64 // keys of records that this node asks for
+	digestMask  uint64   // buckets to include in a digest
+	wanted      []uint64 // keys of the records to request
 	sendTick    bool
 }
 
-// addRecord has the record of a node sent. has is the version of the body that the
-// other end has. If the record waits already, the lower version stays.
-func (o *outbox) addRecord(id string, has uint64) {
-	if before, ok := o.news[id]; !ok || has < before {
-		o.news[id] = has
+// addRecord queues a record for a peer that has metadata version base. If it is already
+// queued, the lower version wins.
+func (o *outbox) addRecord(id string, base uint64) {
+	if before, ok := o.updates[id]; !ok || base < before {
+		o.updates[id] = base
 	}
 }
 
-// addBody has the body of a node sent.
-func (o *outbox) addBody(id string) {
-	if o.bodies == nil {
-		o.bodies = make(map[string]bool)
+// addMetadata queues a node's full metadata.
+func (o *outbox) addMetadata(id string) {
+	if o.metadata == nil {
+		o.metadata = make(map[string]bool)
 	}
-	o.bodies[id] = true
+	o.metadata[id] = true
 }
 
-// dueNow has the next Take send all that waits for the link.
-func (m *Machine) dueNow(l *link) { l.due, m.due = true, true }
+// markDue makes the next TakeOutput drain the outbox of l.
+func (m *Machine) markDue(l *link) { l.due, m.due = true, true }
 
-// dueSoon has the waiting news sent with the next flush. After a quiet time that is at
-// once, so that a single piece of news does not wait at each hop. Otherwise the flush
-// also takes the news that comes until then.
-func (m *Machine) dueSoon() { m.flushAt = min(m.flushAt, max(m.now, m.flushedAt+m.timing.Flush)) }
+// scheduleFlush schedules sending the pending updates. After an idle period the flush is
+// immediate, so a single update is not delayed at every hop; otherwise updates are
+// batched.
+func (m *Machine) scheduleFlush() { m.flushAt = min(m.flushAt, max(m.now, m.flushedAt+flushInterval)) }
 
-// flush makes all waiting news due.
+// flush marks every link with pending updates as due.
 func (m *Machine) flush() {
 	m.flushAt, m.flushedAt = never, m.now
 	for _, l := range m.links.sorted {
-		if len(l.news)+len(l.reports)+len(l.pulls) > 0 {
-			m.dueNow(l)
+		if len(l.updates)+len(l.reports)+len(l.pulls) > 0 {
+			m.markDue(l)
 		}
 	}
 }
 
-// Take returns what the caller has to do since the last Take.
+// TakeOutput returns and clears the accumulated output.
 func (m *Machine) Take() Output {
 	if m.flushAt <= m.now {
 		m.flush()
@@ -76,90 +75,89 @@ func (m *Machine) Take() Output {
 		}
 		l.due = false
 		p := packer{to: l.id, sends: out.Sends}
-		m.packSmall(&p, l)
-		out.Sends = p.done()
+		m.packControl(&p, l)
+		out.Sends = p.finish()
 		p = packer{to: l.id, sends: bulk}
-		m.packBodies(&p, l)
-		bulk = p.done()
-		l.outbox = outbox{news: l.news}
-		clear(l.news)
+		m.packMetadata(&p, l)
+		bulk = p.finish()
+		l.outbox = outbox{updates: l.updates}
+		clear(l.updates)
 	}
 	out.Sends = append(out.Sends, bulk...)
 	return out
 }
 
-// packSmall packs everything but bodies. Records come before reports, which may be
-// about them. The tick comes last, since its hash covers all the rest.
-func (m *Machine) packSmall(p *packer, l *link) {
-	var few [32]string
-	ids := slices.AppendSeq(few[:0], maps.Keys(l.news))
+// packControl packs everything except full metadata. Records precede the reports that may
+// refer to them. The tick is last, because its hash covers the rest.
+func (m *Machine) packControl(p *packer, l *link) {
+	var buf [32]string
+	ids := slices.AppendSeq(buf[:0], maps.Keys(l.updates))
 	slices.Sort(ids)
 	for i, id := range ids {
 		r := m.view.byID[id]
 		if r == nil {
 			continue
 		}
-		h := r.header(l.news[id])
-		g := p.room(40 + len(h.ID) + len(h.Name) + size(h.URLs) + 2*len(h.URLs) + size(h.Deltas) + 2*len(h.Deltas))
-		g.Records = append(slices.Grow(g.Records, min(len(ids)-i, len(few))), h)
+		h := r.header(l.updates[id])
+		g := p.reserve(40 + len(h.ID) + len(h.Name) + totalLen(h.URLs) + 2*len(h.URLs) + totalLen(h.Deltas) + 2*len(h.Deltas))
+		g.Records = append(slices.Grow(g.Records, min(len(ids)-i, len(buf))), h)
 	}
 	for _, r := range l.reports {
-		g := p.room(20 + len(r.Subject) + len(r.By))
+		g := p.reserve(20 + len(r.Subject) + len(r.By))
 		g.Reports = append(g.Reports, r)
 	}
 	for _, x := range l.pulls {
-		g := p.room(3 + len(x.ID))
+		g := p.reserve(3 + len(x.ID))
 		g.Pulls = append(g.Pulls, x)
 	}
 	for _, id := range l.lacking {
-		g := p.room(2 + len(id))
+		g := p.reserve(2 + len(id))
 		g.Lacking = append(g.Lacking, id)
 	}
 	for _, key := range l.wanted {
-		g := p.room(8)
+		g := p.reserve(8)
 		g.Wanted = append(g.Wanted, key)
 	}
-	if l.digestOf != 0 {
-		m.packDigest(p, l.digestOf)
+	if l.digestMask != 0 {
+		m.packDigest(p, l.digestMask)
 	}
 	if l.sendBuckets {
-		p.room(8 * wire.GossipBuckets).Buckets = slices.Clone(m.view.buckets[:])
+		p.reserve(8 * wire.GossipBuckets).Buckets = slices.Clone(m.view.buckets[:])
 	}
 	if l.sendTick {
-		p.room(14).Tick = &wire.Tick{Root: m.view.root, Want: l.wantedHere, Load: m.load}
+		p.reserve(14).Tick = &wire.Tick{Root: m.view.root, Want: l.wantedLocally, Load: m.load}
 	}
 }
 
-// packBodies packs the bodies that this node has.
-func (m *Machine) packBodies(p *packer, l *link) {
-	for _, id := range slices.Sorted(maps.Keys(l.bodies)) {
+// packMetadata packs the requested metadata that is available.
+func (m *Machine) packMetadata(p *packer, l *link) {
+	for _, id := range slices.Sorted(maps.Keys(l.metadata)) {
 		r := m.view.byID[id]
-		if r == nil || r.body.version == 0 {
+		if r == nil || r.meta.version == 0 {
 			continue
 		}
-		g := p.room(12 + len(id) + size(r.body.parts) + 2*len(r.body.parts))
-		g.Bodies = append(g.Bodies, wire.Body{ID: id, Version: r.body.version, Parts: slices.Clip(r.body.parts)})
+		g := p.reserve(12 + len(id) + totalLen(r.meta.parts) + 2*len(r.meta.parts))
+		g.Bodies = append(g.Bodies, wire.Body{ID: id, Version: r.meta.version, Parts: slices.Clip(r.meta.parts)})
 	}
 }
 
-// header returns what this node tells about r to a node that has version has of its
-// body.
-func (r *record) header(has uint64) wire.Record {
+// header returns the wire form of r for a peer that has metadata version base.
+func (r *record) header(base uint64) wire.Record {
 	h := wire.Record{ID: r.id, Name: r.name, URLs: r.urls, Stamp: r.stamp, Body: r.announced}
-	if s := r.suspicion; s != nil && s.rumour.Compare(h.Stamp) > 0 {
-		h.Stamp = s.rumour
+	if s := r.suspicion; s != nil && s.rumor.Compare(h.Stamp) > 0 {
+		h.Stamp = s.rumor
 	}
-	if h.Stamp.Live() && r.body.version == r.announced {
-		h.Deltas = r.body.since(has)
+	if h.Stamp.Live() && r.meta.version == r.announced {
+		h.Deltas = r.meta.deltasSince(base)
 	}
 	return h
 }
 
-// maxMessage is about how large a message gets, in bytes. A larger message would delay
-// the calls that share the link.
-const maxMessage = 32 << 10
+// maxMessageBytes is the approximate message size limit. Larger messages would delay
+// calls on the same link.
+const maxMessageBytes = 32 << 10
 
-// packer fills messages.
+// packer splits the output for one peer into messages.
 type packer struct {
 	to     string
 	sends  []Send
@@ -167,10 +165,10 @@ type packer struct {
 	size   int
 }
 
-// room returns the message to which the caller adds n bytes.
-func (p *packer) room(n int) *wire.Gossip {
-	if p.gossip != nil && p.size+n > maxMessage {
-		p.done()
+// reserve returns the message to add n bytes to, starting a new one if necessary.
+func (p *packer) reserve(n int) *wire.Gossip {
+	if p.gossip != nil && p.size+n > maxMessageBytes {
+		p.finish()
 	}
 	if p.gossip == nil {
 		p.gossip, p.size = new(wire.Gossip), 0
@@ -179,8 +177,8 @@ func (p *packer) room(n int) *wire.Gossip {
 	return p.gossip
 }
 
-// done returns the messages so far, and begins a new one.
-func (p *packer) done() []Send {
+// finish completes the current message and returns all messages so far.
+func (p *packer) finish() []Send {
 	if p.gossip != nil {
 		p.sends = append(p.sends, Send{p.to, p.gossip})
 		p.gossip = nil

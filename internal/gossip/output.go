@@ -2,155 +2,150 @@ package gossip
 
 import "github.com/mpreg/mpreg/internal/wire"
 
-// Output is what the machine wants its caller to do, in the order in which it came up.
-// The machine keeps nothing of it; strings may be shared.
+// Output lists actions for the caller, in the order in which they arose. The machine does
+// not retain it, though strings may be shared.
 type Output struct {
-	// Sends are the messages to send: first the small ones, then those with bodies. A
-	// message has at most about 32 KiB, unless a single body is larger.
+	// Sends are the messages to send, control messages before metadata. Each is at most
+	// about 32 KiB, unless a single node's metadata is larger.
 	Sends []Send
 
-	// Dials are to be tried now. The caller owes [Machine.DialDone] for each. There is
-	// at most one dial at a time for each node and each seed, and one where a lost node was.
+	// Dials are the dials to start. The caller must call [Machine.DialDone] for each. At
+	// most one is in flight per node and per seed, plus one to a lost node's address.
 	Dials []Dial
 
-	// Silent are the ids of the nodes whose links have brought nothing for
-	// Timing.Silence. The machine takes these links for gone. The caller keeps the
-	// sockets, and calls Up again if anything comes over them. It may also close them
-	// and call Down.
+	// Silent lists the nodes whose links exceeded the silence timeout. The machine
+	// considers these links down. The caller may keep the sockets and call LinkUp if data
+	// arrives, or close them and call LinkDown.
 	Silent []string
 
-	// Unused are the ids of the nodes to which neither end wants a link. The caller may
-	// close these links, which is [Closed], or keep them: the machine names them again
-	// later.
+	// Unused lists the nodes whose links neither side wants. The caller may close them
+	// and report [Closed]. Links that stay open are listed again later.
 	Unused []string
 
 	Events []Event
 	Notes  []Note
 }
 
-// Send is a message to a node that has a link.
+// Send is a message for a linked node.
 type Send struct {
 	To     string
 	Gossip *wire.Gossip
 }
 
-// Dial asks for a link to a node, or to any node that answers at the URL of a seed, or
-// where a lost node was. The caller tries all URLs.
+// Dial requests a link to a specific node, or to whichever node is at a seed URL or a
+// lost node's address. The caller tries all URLs.
 type Dial struct {
-	Node string // the id of the node; "" if any node will do
-	Seed string // the URL as it was configured; "" if the dial is to no seed
+	Node string // node ID; empty to accept any node
+	Seed string // seed URL as configured; empty if not a seed
 	URLs []string
 }
 
 // Outcome is how a dial ended.
 type Outcome uint8
 
-// The outcomes.
+// Dial outcomes.
 const (
-	// Linked: the node answered. The caller also calls Up for it, before or after.
+	// Linked means that the node responded. The caller also calls LinkUp, before or after
+	// DialDone.
 	Linked Outcome = iota
-	// Refused: every URL refused the connection, so that no process listens there.
+	// Refused means that every URL refused the connection: no process is listening.
 	Refused
-	// NoAnswer: at least at one of the URLs nothing came, or the handshake failed.
+	// NoResponse means that at least one URL timed out or failed the handshake.
 	NoAnswer
-	// Self: this node itself answered.
+	// Self means that the dial reached the local node.
 	Self
-	// Other: a node answered that is not the one that was dialed.
+	// WrongNode means that a different node responded.
 	Other
-	// Foreign: a node of another cluster answered.
+	// WrongCluster means that a node of another cluster responded.
 	Foreign
 )
 
-// DialResult says how a dial ended.
+// DialResult describes a completed dial.
 type DialResult struct {
 	Outcome     Outcome
-	Node        string // the node that answered, with Linked and Other
-	Incarnation int64  // of the node that answered
+	Node        string // the responding node, for Linked and WrongNode
+	Incarnation int64  // of the responding node
 
-	// Late says that the caller itself noticed the end of the dial much later than it
-	// should have. A missing answer is no evidence then.
+	// Late is set if the caller stalled and noticed the result much too late. A timeout
+	// is then not evidence of failure.
 	Late bool
 }
 
-// Loss is how a link ended.
+// DownReason is why a link went down.
 type Loss uint8
 
-// The losses.
+// Reasons for [Machine.LinkDown].
 const (
-	// Closed: in order, because one end left or did not need the link.
+	// Closed is a graceful close: one side left or no longer needed the link.
 	Closed Loss = iota
-	// Lost: the link broke, which is the first half of hard evidence.
+	// Lost is a broken link, a precondition for hard evidence.
 	Lost
 )
 
-// Note is something rare that is worth a line in a log.
+// Warning is an unusual condition that should be logged.
 type Note struct {
 	Kind NoteKind
-	ID   string // the node that the note is about
-	From string // the node that said so
+	ID   string // the affected node
+	From string // the peer whose message caused the warning
 }
 
-// NoteKind is what a note is about.
+// WarningKind classifies a [Warning].
 type NoteKind uint8
 
-// The kinds of notes.
+// Warning kinds.
 const (
-	// ForeignClaim: another process, or a former life, uses the id of this node.
+	// IDConflict means that another process or a previous incarnation uses the local ID.
 	ForeignClaim NoteKind = iota
-	// TooManyMembers: this node did not add a node to its view, see Config.MaxMembers.
+	// TooManyMembers means that a node was ignored because the view is full.
 	TooManyMembers
-	// Malformed: a message contradicts itself or the protocol.
+	// Malformed means that a message is inconsistent or violates the protocol.
 	Malformed
-	// Exhausted: this node can't raise its stamp above what others claim about it.
-	// Other nodes will go on believing that claim: this node needs a new id.
+	// StampExhausted means that no stamp is high enough to refute a claim about the local
+	// node. The claim stands, and the node needs a new ID.
 	Exhausted
 )
 
-// String returns the kind in lower case, as for a log.
+// String returns the kind's name for logs.
 func (k NoteKind) String() string {
-	return name(int(k), "foreign claim", "too many members", "malformed", "exhausted")
+	return enumName(int(k), "foreign claim", "too many members", "malformed", "exhausted")
 }
 
-// name returns the name of kind i, or "unknown" if there is none.
-func name(i int, names ...string) string {
+// enumName returns names[i], or "unknown" if i is out of range.
+func enumName(i int, names ...string) string {
 	if i >= len(names) {
 		return "unknown"
 	}
 	return names[i]
 }
 
-// maxNotes bounds the notes of one Output, since people read them.
-const maxNotes = 16
+// maxWarnings limits the warnings per Output to keep logs readable.
+const maxWarnings = 16
 
-// Event tells of a change of the view. No event is about the node itself.
+// Event describes a change in the view. There are no events for the local node.
 type Event struct {
 	Kind EventKind
 	ID   string
 
-	// BodyChanged says, with Updated, that the body has changed or is there for the
-	// first time. The body of a node that joined comes a moment after Joined.
+	// MetadataChanged is set on Updated when metadata changes or first arrives, which is
+	// shortly after Joined. It is set on Joined if a returning node's metadata was
+	// retained.
 	BodyChanged bool
 
-	// Deltas are the changes that led from the former body to the present one, oldest
-	// first. They are nil if the whole body was replaced: then read all of it.
+	// Deltas lead from the previous metadata to the current one, oldest first. Nil means
+	// that the metadata was replaced and must be read in full.
 	Deltas []string
 }
 
-// EventKind is what happened.
+// EventKind classifies an [Event].
 type EventKind uint8
 
-// The kinds of events.
+// Event kinds.
 const (
-	Joined    EventKind = iota // the node was unknown, dead or had left, and is alive
-	Updated                    // its name, URLs, incarnation or body changed
-	Suspected                  // at least one node can't reach it: routes should avoid it
+	Joined    EventKind = iota // an unknown, dead or departed node is now alive
+	Updated                    // its name, URLs, incarnation or metadata changed
+	Suspected                  // at least one node cannot reach it; routing should avoid it
 	Recovered                  // it is alive and no longer suspected
-	Departed                   // it said that it leaves: its state is Left
-	Died                       // this node takes it for dead
-	Forgotten                  // its tombstone expired: this node knows nothing about it any more
+	Departed                   // it left gracefully; its state is Left
+	Died                       // it was declared dead
+	Forgotten                  // its tombstone expired and its record was removed
 )
-
-// String returns the kind in lower case.
-func (k EventKind) String() string {
-	return name(int(k), "joined", "updated", "suspected", "recovered", "departed", "died", "forgotten")
-}

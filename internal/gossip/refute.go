@@ -4,123 +4,120 @@ import (
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
-// maxRefutations is how often this node contradicts claims about itself at once. Each
-// tick allows one more, and then this node contradicts what had to wait. Two processes
-// with one id, or a node that forges records, cause contradictions without end: the
-// network must not notice them.
+// maxRefutations is the burst limit for refutations. Each tick allows one more, for the
+// claim that was deferred. Without a limit, a duplicate ID or forged records would flood
+// the network.
 const maxRefutations = 8
 
-// takeOwnRecord deals with a record of this node that another node sent. This node
-// never believes the name and the URLs in it.
-func (m *Machine) takeOwnRecord(h *wire.Record, from *link) {
+// handleSelfRecord processes a received record about the local node. Its name and URLs
+// are never adopted.
+func (m *Machine) handleSelfRecord(h *wire.Record, from *link) {
 	if !m.self.olderThan(h) {
 		if h.Stamp == m.self.stamp {
-			delete(from.news, h.ID)
+			delete(from.updates, h.ID)
 		}
-		m.outgrow(h)
+		m.supersedeMetadata(h)
 		return
 	}
 	if m.isForeign(h.Stamp) {
-		m.note(ForeignClaim, h.ID, from.id)
+		m.warn(ForeignClaim, h.ID, from.id)
 	}
-	m.contradict(h.Stamp, h.Body)
+	m.refute(h.Stamp, h.Body)
 }
 
-// contradict says that this node is alive. Its new stamp is above stamp, which says
-// otherwise or is not this node's own. body is the version of the body that came with
-// the stamp; 0 if none did.
-func (m *Machine) contradict(stamp wire.Stamp, body uint64) {
-	own := m.self
-	if m.leaving() || stamp.Compare(own.stamp) < 0 || stamp == own.stamp && body <= own.announced {
+// refute announces an alive stamp that supersedes stamp, a tombstone or another process's
+// stamp. metaVersion is the metadata version that came with it, or 0.
+func (m *Machine) refute(stamp wire.Stamp, metaVersion uint64) {
+	self := m.self
+	if m.leaving() || stamp.Compare(self.stamp) < 0 || stamp == self.stamp && metaVersion <= self.announced {
 		return
 	}
 	if m.refutations >= maxRefutations {
-		if stamp.Compare(m.claim) > 0 {
-			m.claim = stamp
+		if stamp.Compare(m.deferredStamp) > 0 {
+			m.deferredStamp = stamp
 		}
-		m.claimBody = max(m.claimBody, body)
+		m.deferredMetaVersion = max(m.deferredMetaVersion, metaVersion)
 		return
 	}
-	version := own.body.version
+	version := self.meta.version
 	if m.isForeign(stamp) {
-		stamp, version = m.aboveLife(stamp, body)
+		stamp, version = m.skipIncarnation(stamp, metaVersion)
 	}
 	if !m.announce(stamp, version, wire.Alive) {
 		return
 	}
-	if version != own.body.version {
-		own.body.version, own.body.recent = version, nil
+	if version != self.meta.version {
+		self.meta.version, self.meta.recent = version, nil
 	}
 	m.refutations++
-	m.counts.refutations++
-	m.spread(own, nil, version)
+	m.counters.refutations++
+	m.broadcast(self, nil, version)
 }
 
-// outgrow raises this node's body version above that of a former life. The former life
-// may have changed its offers more often than milliseconds have passed since it
-// started, for example because the clock was set back. A node that has the old body
-// would take it for the present one.
-func (m *Machine) outgrow(h *wire.Record) {
-	own := m.self
-	if m.leaving() || h.Stamp.Incarnation >= own.stamp.Incarnation || h.Body < own.body.version || h.Body >= wire.MaxBody {
+// supersedeMetadata raises the local metadata version above that of a previous
+// incarnation, whose version may be ahead of the clock, for example if the clock was set
+// back. Peers would otherwise treat the old metadata as current.
+func (m *Machine) supersedeMetadata(h *wire.Record) {
+	self := m.self
+	if m.leaving() || h.Stamp.Incarnation >= self.stamp.Incarnation || h.Body < self.meta.version || h.Body >= wire.MaxBody {
 		return
 	}
-	version := min(h.Body+lifeGap, wire.MaxBody)
-	if !m.announce(own.stamp, version, wire.Alive) {
+	version := min(h.Body+incarnationGap, wire.MaxBody)
+	if !m.announce(self.stamp, version, wire.Alive) {
 		return
 	}
-	own.body.version, own.body.recent = version, nil
-	m.spread(own, nil, version)
+	self.meta.version, self.meta.recent = version, nil
+	m.broadcast(self, nil, version)
 }
 
-// isForeign reports whether a stamp above this node's own was made by another life. The
-// alternative is a stamp of this life that another node turned into a tombstone.
+// isForeign reports whether a stamp above the local one was issued by another process, as
+// opposed to being a tombstone of this incarnation.
 func (m *Machine) isForeign(stamp wire.Stamp) bool {
 	return stamp.Incarnation > m.self.stamp.Incarnation || stamp.State != wire.Dead
 }
 
-// lifeGap is how far above another life of its id a node goes. Whatever else that life
-// has announced, its stamps and body versions are below. So no node takes its body for
-// the present one, or applies a change of one body to the other.
-const lifeGap = 1 << 16
+// incarnationGap is how far a node jumps past a conflicting incarnation. The gap covers
+// stamps and metadata versions it has not seen, so that peers never mix the metadata or
+// deltas of the two.
+const incarnationGap = 1 << 16
 
-// aboveLife returns a stamp above those of another life, and a body version that the
-// other life did not use. Near the largest numbers the gap is smaller.
-func (m *Machine) aboveLife(stamp wire.Stamp, body uint64) (wire.Stamp, uint64) {
-	used := max(stamp.Incarnation, int64(min(body, wire.MaxBody)))
-	if next := min(used+lifeGap, wire.MaxIncarnation); next > used {
+// skipIncarnation returns a stamp and a metadata version beyond those of a conflicting
+// incarnation. The gap shrinks near the maximum values.
+func (m *Machine) skipIncarnation(stamp wire.Stamp, metaVersion uint64) (wire.Stamp, uint64) {
+	used := max(stamp.Incarnation, int64(min(metaVersion, wire.MaxBody)))
+	if next := min(used+incarnationGap, wire.MaxIncarnation); next > used {
 		return wire.Stamp{Incarnation: next - 1, Version: wire.MaxVersion}, uint64(next)
 	}
-	if body >= wire.MaxBody {
-		m.note(Exhausted, m.self.id, "")
+	if metaVersion >= wire.MaxBody {
+		m.warn(Exhausted, m.self.id, "")
 	}
-	return stamp, max(m.self.body.version, min(body+1, wire.MaxBody))
+	return stamp, max(m.self.meta.version, min(metaVersion+1, wire.MaxBody))
 }
 
-// contradictLate contradicts the claim that had to wait for the tick.
-func (m *Machine) contradictLate() {
-	claim, body := m.claim, m.claimBody
-	m.refutations, m.claim, m.claimBody = max(0, m.refutations-1), wire.Stamp{}, 0
+// refuteDeferred replenishes the rate limit and refutes the deferred claim, if any.
+func (m *Machine) refuteDeferred() {
+	claim, metaVersion := m.deferredStamp, m.deferredMetaVersion
+	m.refutations, m.deferredStamp, m.deferredMetaVersion = max(0, m.refutations-1), wire.Stamp{}, 0
 	if !claim.IsZero() {
-		m.contradict(claim, body)
+		m.refute(claim, metaVersion)
 	}
 }
 
-// announce gives the record of this node the next stamp after above, which is at least
-// the node's own stamp. It returns false if there is no such stamp.
-func (m *Machine) announce(above wire.Stamp, body uint64, state wire.State) bool {
+// announce sets the local stamp to the successor of above, which must be at least the
+// current stamp. It returns false if stamps are exhausted.
+func (m *Machine) announce(above wire.Stamp, metaVersion uint64, state wire.State) bool {
 	next := wire.Stamp{Incarnation: above.Incarnation, Version: above.Version + 1, State: state}
 	if next.Version > wire.MaxVersion {
 		next.Incarnation, next.Version = next.Incarnation+1, 1
 	}
 	if next.Incarnation > wire.MaxIncarnation {
-		m.note(Exhausted, m.self.id, "")
+		m.warn(Exhausted, m.self.id, "")
 		return false
 	}
-	h := wire.Record{ID: m.self.id, Name: m.self.name, URLs: m.self.urls, Stamp: next, Body: body}
+	h := wire.Record{ID: m.self.id, Name: m.self.name, URLs: m.self.urls, Stamp: next, Body: metaVersion}
 	m.view.set(m.self, &h)
 	return true
 }
 
-// leaving reports whether this node has said that it leaves.
+// leaving reports whether the local node has announced its departure.
 func (m *Machine) leaving() bool { return m.self.stamp.State == wire.Left }

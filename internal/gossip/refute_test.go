@@ -9,8 +9,8 @@ import (
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
-// TestRefutation: how a node reacts to a stamp that others have of it. Its own stamp is
-// life.1, and its body version is life.
+// TestRefutation checks how a node reacts to stamps about itself. It starts at stamp
+// (epoch, 1) with metadata version epoch.
 func TestRefutation(t *testing.T) {
 	const gap = 1 << 16
 	stamp := func(incarnation int64, version uint64, state wire.State) *wire.Gossip {
@@ -19,41 +19,41 @@ func TestRefutation(t *testing.T) {
 		h.Stamp.Incarnation, h.Stamp.State = incarnation, state
 		return &wire.Gossip{Records: []wire.Record{h}}
 	}
-	ofBody := func(g *wire.Gossip, body uint64) *wire.Gossip { g.Records[0].Body = body; return g }
-	type own struct {
+	withMetaVersion := func(g *wire.Gossip, body uint64) *wire.Gossip { g.Records[0].Body = body; return g }
+	type state struct {
 		Incarnation   int64
 		Version, Body uint64
 	}
-	unchanged := own{life, 1, life}
+	unchanged := state{epoch, 1, epoch}
 	for _, tt := range []struct {
 		name  string
 		claim *wire.Gossip
-		want  own
+		want  state
 		notes []gossip.Note
 	}{
-		{"its own stamp", stamp(life, 1, wire.Alive), unchanged, nil},
-		{"a former life's", ofBody(stamp(life-1, 9, wire.Left), life-1), unchanged, nil},
-		{"a former life that offered much", stamp(life-1, 9, wire.Left), own{life, 2, life + gap}, nil},
-		{"a tombstone", stamp(life, 1, wire.Dead), own{life, 2, life}, nil},
-		{"a newer tombstone", stamp(life, 7, wire.Dead), own{life, 8, life}, nil},
-		{"a report", reports("self", false, "x"), own{life, 2, life}, nil},
-		{"a report about a former life", &wire.Gossip{Reports: []wire.Report{{Subject: "self", By: "x", Stamp: wire.Stamp{Incarnation: life - 1, Version: 9}}}}, unchanged, nil},
-		{"it did not leave", stamp(life, 1, wire.Left), own{life + gap, 1, life + gap}, []gossip.Note{{Kind: gossip.ForeignClaim, ID: "self", From: "peer"}}},
-		{"a life with a clock ahead", stamp(life+500, 3, wire.Alive), own{life + 500 + gap, 1, life + 500 + gap}, []gossip.Note{{Kind: gossip.ForeignClaim, ID: "self", From: "peer"}}},
-		{"a life that offered much since", ofBody(stamp(life+500, 3, wire.Alive), life+900), own{life + 900 + gap, 1, life + 900 + gap}, []gossip.Note{{Kind: gossip.ForeignClaim, ID: "self", From: "peer"}}},
-		{"a body that is not its own", ofBody(stamp(life, 1, wire.Alive), life+3), own{life + 3 + gap, 1, life + 3 + gap}, []gossip.Note{{Kind: gossip.ForeignClaim, ID: "self", From: "peer"}}},
-		{"no version above", stamp(life, wire.MaxVersion, wire.Dead), own{life + 1, 1, life}, nil},
-		{"almost no incarnation above", stamp(wire.MaxIncarnation, 3, wire.Alive), own{wire.MaxIncarnation, 4, life + 1}, []gossip.Note{{Kind: gossip.ForeignClaim, ID: "self", From: "peer"}}},
+		{"its own stamp", stamp(epoch, 1, wire.Alive), unchanged, nil},
+		{"a previous incarnation's", withMetaVersion(stamp(epoch-1, 9, wire.Left), epoch-1), unchanged, nil},
+		{"a previous incarnation that offered much", stamp(epoch-1, 9, wire.Left), state{epoch, 2, epoch + gap}, nil},
+		{"a tombstone", stamp(epoch, 1, wire.Dead), state{epoch, 2, epoch}, nil},
+		{"a newer tombstone", stamp(epoch, 7, wire.Dead), state{epoch, 8, epoch}, nil},
+		{"a report", reports("self", false, "x"), state{epoch, 2, epoch}, nil},
+		{"a report about a previous incarnation", &wire.Gossip{Reports: []wire.Report{{Subject: "self", By: "x", Stamp: wire.Stamp{Incarnation: epoch - 1, Version: 9}}}}, unchanged, nil},
+		{"it did not leave", stamp(epoch, 1, wire.Left), state{epoch + gap, 1, epoch + gap}, []gossip.Note{{Kind: gossip.ForeignClaim, ID: "self", From: "peer"}}},
+		{"an incarnation with a clock ahead", stamp(epoch+500, 3, wire.Alive), state{epoch + 500 + gap, 1, epoch + 500 + gap}, []gossip.Note{{Kind: gossip.ForeignClaim, ID: "self", From: "peer"}}},
+		{"an incarnation that offered much since", withMetaVersion(stamp(epoch+500, 3, wire.Alive), epoch+900), state{epoch + 900 + gap, 1, epoch + 900 + gap}, []gossip.Note{{Kind: gossip.ForeignClaim, ID: "self", From: "peer"}}},
+		{"metadata that is not its own", withMetaVersion(stamp(epoch, 1, wire.Alive), epoch+3), state{epoch + 3 + gap, 1, epoch + 3 + gap}, []gossip.Note{{Kind: gossip.ForeignClaim, ID: "self", From: "peer"}}},
+		{"no version above", stamp(epoch, wire.MaxVersion, wire.Dead), state{epoch + 1, 1, epoch}, nil},
+		{"almost no incarnation above", stamp(wire.MaxIncarnation, 3, wire.Alive), state{wire.MaxIncarnation, 4, epoch + 1}, []gossip.Note{{Kind: gossip.ForeignClaim, ID: "self", From: "peer"}}},
 		{"nothing above", stamp(wire.MaxIncarnation, wire.MaxVersion, wire.Dead), unchanged, []gossip.Note{
 			{Kind: gossip.ForeignClaim, ID: "self", From: "peer"}, {Kind: gossip.Exhausted, ID: "self"},
 		}},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			l := newLab("self")
+			l := newFixture("self")
 			l.link("peer")
-			l.tell("peer", tt.claim)
+			l.deliver("peer", tt.claim)
 			m := l.member("self")
-			got := own{m.Incarnation, m.Version, m.Body}
+			got := state{m.Incarnation, m.Version, m.Body}
 			if diff := cmp.Diff(tt.want, got); diff != "" {
 				t.Error(diff)
 			}
@@ -67,24 +67,24 @@ func TestRefutation(t *testing.T) {
 				return
 			}
 			l.advance(5 * millisecond)
-			said := l.answers("peer").Records
-			if len(said) > 0 {
-				said = said[len(said)-1:] // the first records are from when the link came up
+			sent := l.sentTo("peer").Records
+			if len(sent) > 0 {
+				sent = sent[len(sent)-1:] // the first records are from when the link came up
 			}
-			if len(said) != 1 || said[0].Stamp.Incarnation != got.Incarnation || said[0].Stamp.Version != got.Version || said[0].Body != got.Body {
-				t.Errorf("it says %+v", said)
+			if len(sent) != 1 || sent[0].Stamp.Incarnation != got.Incarnation || sent[0].Stamp.Version != got.Version || sent[0].Body != got.Body {
+				t.Errorf("it says %+v", sent)
 			}
 		})
 	}
 }
 
-// TestRefutationsAreBounded: a node contradicts 8 claims at once, and in each tick the
+// TestRefutationsAreBounded: a node refutes 8 claims at once, and in each tick the
 // last of those that came since.
 func TestRefutationsAreBounded(t *testing.T) {
-	l := newLab("self")
+	l := newFixture("self")
 	l.link("peer")
 	for v := range uint64(100) {
-		l.tell("peer", tombstone("self", 10*v+1))
+		l.deliver("peer", tombstone("self", 10*v+1))
 	}
 	if _, v := l.stamp(); v != 72 { // above the 8th claim, 71
 		t.Errorf("version %d after a burst", v)
@@ -101,21 +101,22 @@ func TestRefutationsAreBounded(t *testing.T) {
 // TestLeave: a node that leaves says so at once, is not revived, and asks for nothing
 // more.
 func TestLeave(t *testing.T) {
-	l := newLab("self", func(c *gossip.Config) { c.Seeds = []string{"ws://seed"} })
-	l.meet(ids(5)...)
+	l := newFixture("self")
+	l.m.SetSeeds(l.now, []string{"ws://seed"})
+	l.addPeers(ids(5)...)
 	l.advance(second)
 	l.out = gossip.Output{}
 	l.m.Leave(l.now)
 	l.m.Leave(l.now)
 	l.collect()
 	for _, id := range ids(5) {
-		got := l.answers(id).Records
+		got := l.sentTo(id).Records
 		if len(got) != 1 || got[0].Stamp.State != wire.Left {
-			t.Errorf("%s is told %+v", id, got)
+			t.Errorf("%s received %+v", id, got)
 		}
 	}
 	l.out = gossip.Output{}
-	l.tell("n000", &wire.Gossip{Records: []wire.Record{recordOf("self", 9)}})
+	l.deliver("n000", &wire.Gossip{Records: []wire.Record{recordOf("self", 9)}})
 	l.m.Change(l.now, "other", "")
 	for _, id := range ids(5) {
 		l.drop(id, gossip.Lost)
@@ -129,20 +130,20 @@ func TestLeave(t *testing.T) {
 	}
 }
 
-// TestDepartedIsNotSought: a node dials a dead node again, and not one that left.
-func TestDepartedIsNotSought(t *testing.T) {
+// TestDepartedIsNotDialed: a node dials a dead node again, and not one that left.
+func TestDepartedIsNotDialed(t *testing.T) {
 	for state, want := range map[wire.State]bool{wire.Left: false, wire.Dead: true} {
-		l := newLab("self")
-		l.meet("x", "y")
+		l := newFixture("self")
+		l.addPeers("x", "y")
 		h := recordOf("x", 1)
 		h.Stamp.State = state
-		l.tell("y", &wire.Gossip{Records: []wire.Record{h}})
+		l.deliver("y", &wire.Gossip{Records: []wire.Record{h}})
 		l.drop("x", gossip.Closed)
 		l.advance(5 * second)
 		if s := l.state("x"); (s == gossip.Dead) != want {
 			t.Fatalf("%v", s)
 		}
-		l.noAnswers()
+		l.timeOutDials()
 		l.out.Dials = nil
 		l.advance(30 * second)
 		dialed := false

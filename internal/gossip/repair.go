@@ -8,37 +8,36 @@ import (
 )
 
 const (
-	// maxComparison is how long one comparison keeps this node from beginning another.
-	maxComparison = time.Second
+	// repairTimeout is how long an unfinished comparison blocks the next one.
+	repairTimeout = time.Second
 
-	// digestEntries bounds the entries of one digest, to stay below maxMessage.
-	digestEntries = 1024
+	// maxDigestEntries keeps a digest below maxMessageBytes.
+	maxDigestEntries = 1024
 )
 
-// compare begins a repair if the view at the other end of l has another hash. News that
-// is on its way explains most differences. This node waits for them to disappear,
-// except on a new link, where there is much to learn.
-func (m *Machine) compare(root uint64, l *link) {
+// maybeRepair starts a repair if the peer's view hash differs. Updates in flight explain
+// most differences, so it waits for the view to settle, except on a new link.
+func (m *Machine) maybeRepair(root uint64, l *link) {
 	if root == m.view.root {
 		return
 	}
-	if l.comparedAt >= 0 && m.now-l.comparedAt < m.timing.RepairMax && m.now-m.changedAt < m.timing.Settle {
+	if l.comparedAt >= 0 && m.now-l.comparedAt < maxRepairDelay && m.now-m.changedAt < settleTime {
 		return
 	}
-	if m.comparing != nil && m.now-m.comparingSince < maxComparison && m.links.get(m.comparing.id) == m.comparing {
+	if m.repairLink != nil && m.now-m.repairStart < repairTimeout && m.links.get(m.repairLink.id) == m.repairLink {
 		return
 	}
 	l.comparedAt = m.now
-	m.comparing, m.comparingSince = l, m.now
+	m.repairLink, m.repairStart = l, m.now
 	l.sendBuckets = true
-	m.dueNow(l)
+	m.markDue(l)
 }
 
-// compareBuckets compares the hashes of the other end's buckets with this node's own.
-// The answer is a digest of the records in the buckets that differ.
-func (m *Machine) compareBuckets(theirs []uint64, l *link) {
+// handleBuckets responds to a peer's bucket hashes with a digest of the buckets that
+// differ.
+func (m *Machine) handleBuckets(theirs []uint64, l *link) {
 	if len(theirs) != len(m.view.buckets) {
-		m.note(Malformed, "", l.id)
+		m.warn(Malformed, "", l.id)
 		return
 	}
 	var differ uint64
@@ -50,15 +49,15 @@ func (m *Machine) compareBuckets(theirs []uint64, l *link) {
 	if differ == 0 {
 		return
 	}
-	if !l.digests.allow(m.now) {
-		m.counts.limited++
+	if !l.bucketsLimiter.allow(m.now) {
+		m.counters.limited++
 		return
 	}
-	l.digestOf |= differ
-	m.dueNow(l)
+	l.digestMask |= differ
+	m.markDue(l)
 }
 
-// packDigest packs the records of some buckets into as many digests as they need.
+// packDigest packs the buckets in mask into as many digests as needed.
 func (m *Machine) packDigest(p *packer, mask uint64) {
 	var entries [wire.GossipBuckets][]wire.DigestEntry
 	for _, r := range m.view.sorted {
@@ -70,30 +69,30 @@ func (m *Machine) packDigest(p *packer, mask uint64) {
 		d := new(wire.Digest)
 		for ; mask != 0; mask &= mask - 1 {
 			b := bits.TrailingZeros64(mask)
-			if len(d.Entries) > 0 && len(d.Entries)+len(entries[b]) > digestEntries {
+			if len(d.Entries) > 0 && len(d.Entries)+len(entries[b]) > maxDigestEntries {
 				break
 			}
 			d.Buckets |= 1 << b
 			d.Entries = append(d.Entries, entries[b]...)
 		}
-		p.room(8 + 24*len(d.Entries)).Digest = d
-		p.done()
+		p.reserve(8 + 24*len(d.Entries)).Digest = d
+		p.finish()
 	}
 }
 
-// compareDigest sends the records that the other end lacks or has with an older stamp.
-// It asks for the records of which the other end has a newer stamp. A tombstone goes to
-// the other end only if that takes the node for alive.
-func (m *Machine) compareDigest(d *wire.Digest, l *link) {
-	if m.comparing == l {
-		m.comparing = nil
+// handleDigest sends the records that are missing or stale at the peer, and requests
+// those that are missing or stale locally. It sends a tombstone only if the peer
+// considers the node alive.
+func (m *Machine) handleDigest(d *wire.Digest, l *link) {
+	if m.repairLink == l {
+		m.repairLink = nil
 	}
-	if !l.answers.allow(m.now) {
-		m.counts.limited++
+	if !l.digestLimiter.allow(m.now) {
+		m.counters.limited++
 		return
 	}
 	listed := make(map[uint64]bool, len(d.Entries))
-	room := m.maxMembers - len(m.view.sorted)
+	capacity := m.maxMembers - len(m.view.sorted)
 	for _, e := range d.Entries {
 		if listed[e.Key] || d.Buckets&(1<<bucketOf(e.Key)) == 0 {
 			continue
@@ -102,7 +101,7 @@ func (m *Machine) compareDigest(d *wire.Digest, l *link) {
 		r := m.view.byKey[e.Key]
 		switch {
 		case r == nil:
-			if room--; room >= 0 {
+			if capacity--; capacity >= 0 {
 				l.wanted = append(l.wanted, e.Key)
 			}
 		case r.olderThan(&wire.Record{Stamp: e.Stamp, Body: e.Body}):
@@ -116,16 +115,16 @@ func (m *Machine) compareDigest(d *wire.Digest, l *link) {
 			l.addRecord(r.id, 0)
 		}
 	}
-	m.dueNow(l)
+	m.markDue(l)
 }
 
-// lookup sends the records that the other end asks for.
-func (m *Machine) lookup(keys []uint64, l *link) {
+// handleWanted sends the records that the peer requested.
+func (m *Machine) handleWanted(keys []uint64, l *link) {
 	if len(keys) == 0 {
 		return
 	}
-	if !l.lookups.allow(m.now) {
-		m.counts.limited++
+	if !l.wantedLimiter.allow(m.now) {
+		m.counters.limited++
 		return
 	}
 	for _, key := range keys {
@@ -133,13 +132,12 @@ func (m *Machine) lookup(keys []uint64, l *link) {
 			l.addRecord(r.id, 0)
 		}
 	}
-	m.dueNow(l)
+	m.markDue(l)
 }
 
-// A limiter allows a burst at once, and then one request in each interval. That is
-// enough for all comparisons that help, and bounds the work for a node that asks
-// without end.
-type limiter struct{ fullAt time.Duration } // when a whole burst is allowed again
+// limiter is a token bucket for repair requests. It admits all useful comparisons and
+// bounds the work that a misbehaving peer can cause.
+type limiter struct{ fullAt time.Duration } // when the bucket is full again
 
 const (
 	limiterBurst    = 4

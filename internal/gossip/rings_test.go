@@ -27,8 +27,8 @@ func TestObservers(t *testing.T) {
 			}
 			g.Records = append(g.Records, h)
 		}
-		view := func(self string, order []wire.Record) *lab {
-			l := newLab(self, func(c *gossip.Config) {
+		view := func(self string, order []wire.Record) *fixture {
+			l := newFixture(self, func(c *gossip.Config) {
 				if hidden[self] {
 					c.URLs = nil
 				}
@@ -38,7 +38,7 @@ func TestObservers(t *testing.T) {
 				from = all[1]
 			}
 			l.link(from)
-			l.tell(from, &wire.Gossip{Records: slices.Clone(order)})
+			l.deliver(from, &wire.Gossip{Records: slices.Clone(order)})
 			return l
 		}
 		a := view(all[0], g.Records)
@@ -86,14 +86,14 @@ func checkObservers(t *rapid.T, all []string, hidden map[string]bool, observers 
 // time.
 func TestWantedLinks(t *testing.T) {
 	all := ids(40)
-	l := newLab("n020")
+	l := newFixture("n020")
 	others := slices.DeleteFunc(slices.Clone(all), func(id string) bool { return id == "n020" })
 	l.link(others[0])
 	var g wire.Gossip
 	for _, id := range others {
 		g.Records = append(g.Records, recordOf(id, 1))
 	}
-	l.tell(others[0], &g)
+	l.deliver(others[0], &g)
 	dialed := func() (ids []string) {
 		for _, d := range l.out.Dials {
 			ids = append(ids, d.Node)

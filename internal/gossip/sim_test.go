@@ -13,7 +13,7 @@ func TestSimChaos(t *testing.T) {
 	if *seedFlag != 0 {
 		nodes := *nodesFlag
 		if nodes == 0 {
-			nodes = chaosNodes(*seedFlag, chaosMost(*longFlag))
+			nodes = chaosNodes(*seedFlag, maxChaosNodes(*longFlag))
 		}
 		var trace func(string, ...any)
 		if *eventsFlag {
@@ -32,7 +32,7 @@ func TestSimChaos(t *testing.T) {
 			seed := uint64(i + 1)
 			t.Run(fmt.Sprintf("seed=%d", seed), func(t *testing.T) {
 				t.Parallel()
-				results[i] = runChaos(seed, chaosNodes(seed, chaosMost(*longFlag)), nil)
+				results[i] = runChaos(seed, chaosNodes(seed, maxChaosNodes(*longFlag)), nil)
 				report(t, seed, results[i])
 			})
 		}
@@ -40,14 +40,14 @@ func TestSimChaos(t *testing.T) {
 	summarize(t, results)
 }
 
-func chaosMost(long bool) int {
+func maxChaosNodes(long bool) int {
 	if long {
 		return 90
 	}
 	return 40
 }
 
-// report fails the test with the command that repeats the run.
+// report fails the test and prints the command that reproduces the run.
 func report(t *testing.T, seed uint64, r result) {
 	t.Helper()
 	if len(r.failures) == 0 {

@@ -24,14 +24,14 @@ type result struct {
 }
 
 func (r result) String() string {
-	return fmt.Sprintf("%d nodes, %d live at the end, %s, settled %s after all was healed, %d deaths", r.nodes, r.live, r.kind, shown(r.settled), r.deaths)
+	return fmt.Sprintf("%d nodes, %d live at the end, %s, settled %s after all was healed, %d deaths", r.nodes, r.live, r.kind, formatDuration(r.settled), r.deaths)
 }
 
 // chaosNodes returns how many nodes the run of a seed has: small clusters are more
 // frequent than large ones.
-func chaosNodes(seed uint64, most int) int {
+func chaosNodes(seed uint64, limit int) int {
 	x := float64(mix(seed, 1)>>11) / (1 << 53)
-	return 3 + int(x*x*float64(most-2))
+	return 3 + int(x*x*float64(limit-2))
 }
 
 // runChaos does one run. trace may be nil.
@@ -40,28 +40,28 @@ func runChaos(seed uint64, nodes int, trace func(string, ...any)) result {
 	w := c.w
 	w.traces = trace
 	w.addHosts(nodes)
-	c.furnish()
+	c.setUp()
 	c.start()
 	w.run(10 * time.Second)
 	for range 25 + w.rng.IntN(15) {
-		c.strike()
-		w.run(w.chance(6 * time.Second))
+		c.injectFault()
+		w.run(w.randDuration(6 * time.Second))
 	}
 	c.heal()
-	return c.judge()
+	return c.verify()
 }
 
-// furnish sets up the hosts and the network of this run.
-func (c *chaos) furnish() {
+// setUp sets up the hosts and the network of this run.
+func (c *chaos) setUp() {
 	w := c.w
 	for _, h := range w.hosts[2:] { // two can always be dialed: they are the seeds
 		switch w.rng.IntN(10) {
 		case 0, 1:
 			h.hide()
 		case 2:
-			h.mislead(true)
+			h.advertiseWrongURL(true)
 		case 3:
-			h.mislead(false)
+			h.advertiseWrongURL(false)
 		case 4:
 			if w.rng.IntN(3) == 0 {
 				h.urls = []string{loopback}
@@ -73,7 +73,7 @@ func (c *chaos) furnish() {
 		c.kind = "encoded"
 	}
 	if w.rng.IntN(4) == 0 {
-		w.bodies = 7000
+		w.metadataBytes = 7000
 	}
 	switch w.rng.IntN(8) {
 	case 0:
@@ -99,13 +99,13 @@ func (c *chaos) start() {
 	w := c.w
 	for _, h := range w.hosts {
 		late := w.rng.IntN(8) == 0
-		w.after(w.chance(2*time.Second), func() {
+		w.after(w.randDuration(2*time.Second), func() {
 			if !late {
 				h.boot(1, c.seeds)
 				return
 			}
 			p := h.boot(1, nil)
-			w.after(w.chance(3*time.Second), func() {
+			w.after(w.randDuration(3*time.Second), func() {
 				p.do(func() {
 					p.step(func(now time.Duration) { p.machine.SetSeeds(now, c.seeds) })
 				})
@@ -114,8 +114,8 @@ func (c *chaos) start() {
 	}
 }
 
-// strike causes one random event.
-func (c *chaos) strike() {
+// injectFault causes one random event.
+func (c *chaos) injectFault() {
 	w := c.w
 	i, j := w.rng.IntN(len(w.hosts)), w.rng.IntN(len(w.hosts))
 	h := w.hosts[i]
@@ -132,7 +132,7 @@ func (c *chaos) strike() {
 		}
 	case 3:
 		if runs {
-			p.freeze(w.chance(20 * time.Second))
+			p.freeze(w.randDuration(20 * time.Second))
 		}
 	case 4, 5, 6, 7, 8, 9:
 		c.cut(what, i, j)
@@ -144,7 +144,7 @@ func (c *chaos) strike() {
 		if runs {
 			p.leave()
 		}
-	case 12: // the process dies without a word, and another starts at once
+	case 12: // the process dies silently and restarts immediately
 		if p != nil {
 			p.powerOff()
 			h.boot(c.clock(), c.seeds)
@@ -156,7 +156,7 @@ func (c *chaos) strike() {
 		}
 	case 14:
 		if runs {
-			p.jump(w.chance(15 * time.Second))
+			p.jump(w.randDuration(15 * time.Second))
 		}
 	case 15, 16:
 		for range 1 + w.rng.IntN(40) {
@@ -190,7 +190,7 @@ func (c *chaos) churn() {
 	w := c.w
 	h := w.hosts[w.rng.IntN(len(w.hosts))]
 	delta, load := w.rng.IntN(3) > 0, w.rng.Uint64N(1000)
-	w.after(w.chance(time.Second), func() {
+	w.after(w.randDuration(time.Second), func() {
 		if p := h.process; p != nil && !p.frozen && !p.leaving {
 			p.machine.SetLoad(load)
 			p.change(delta)
@@ -216,7 +216,7 @@ func (c *chaos) cut(what, i, j int) {
 	}
 }
 
-// heal ends all trouble, and waits until the last stall is over.
+// heal removes all faults and waits for the last stall to end.
 func (c *chaos) heal() {
 	w := c.w
 	w.net.setCut(nil)
@@ -236,8 +236,8 @@ func (c *chaos) heal() {
 	}
 }
 
-// judge waits until all live nodes know each other, and checks that it stays so.
-func (c *chaos) judge() result {
+// verify waits until all live nodes know each other, and checks that it stays so.
+func (c *chaos) verify() result {
 	w, o := c.w, &c.w.oracle
 	live := w.live()
 	r := result{nodes: len(w.hosts), live: len(live), kind: c.kind}
@@ -254,7 +254,7 @@ func (c *chaos) judge() result {
 		if w.until(5*time.Second, 20*time.Millisecond, func() bool { return o.converged(live, true) }) == never {
 			o.fail("no agreement any more:%s", o.report(live))
 		}
-		o.bounds(live)
+		o.checkLimits(live)
 	}
 	r.deaths, r.failures = o.deaths, o.failures
 	return r

@@ -10,11 +10,11 @@ import (
 // These are the costs of things on one core, roughly, as measured with many nodes in
 // one process. The goroutines and system calls of a link are most of them.
 const (
-	eventCost = 20 * time.Microsecond
-	sendCost  = 15 * time.Microsecond
-	dialCost  = 400 * time.Microsecond // of each end
-	bodyCost  = 100 * time.Microsecond // to decode and index 250 offers
-	byteCost  = 5 * time.Nanosecond
+	eventCost    = 20 * time.Microsecond
+	sendCost     = 15 * time.Microsecond
+	dialCost     = 400 * time.Microsecond // of each end
+	metadataCost = 100 * time.Microsecond // to decode and index 250 offers
+	byteCost     = 5 * time.Nanosecond
 )
 
 // cores has, for each core, the time from which it is free.
@@ -38,17 +38,16 @@ func (c cores) use(now, cost time.Duration, slower int) time.Duration {
 
 // costOf returns how long a core takes to receive a message.
 func costOf(g *wire.Gossip, bytes int) time.Duration {
-	return eventCost + time.Duration(bytes)*byteCost + time.Duration(len(g.Bodies))*bodyCost
+	return eventCost + time.Duration(bytes)*byteCost + time.Duration(len(g.Bodies))*metadataCost
 }
 
-// TestSimSlowCores starts clusters on two cores that have seconds of work to do at
-// once. Everything then takes longer than the waits of the protocol. Nodes must not
-// take a slow node for a dead one: that would make more work, without end.
+// TestSimSlowCores starts clusters on two cores with seconds of queued work, so that
+// everything exceeds the protocol's timeouts. Declaring slow nodes dead would create more
+// work and never converge.
 //
-// The test holds for callers that advance the machine in the same order as all other
-// work. If timers run before messages that wait to be read, no tick is late, and the
-// machine does not see that it is the slow one. With -long the log shows what happens
-// then.
+// This holds if Advance is queued in order with other work. If timers overtake unread
+// messages, no tick is late and the machine cannot detect its own stall. -long logs that
+// case.
 func TestSimSlowCores(t *testing.T) {
 	t.Parallel()
 	nodes, slowness := 40, []int{1, 10}
@@ -61,7 +60,7 @@ func TestSimSlowCores(t *testing.T) {
 			t.Error("that was too long, too much, or deadly")
 		}
 		w.run(30 * sec)
-		agree(t, w)
+		converge(t, w)
 	}
 	if *longFlag {
 		startOnCores(t, nodes, 4, true)
@@ -76,7 +75,7 @@ func startOnCores(t *testing.T, nodes, slow int, prompt bool) (*world, time.Dura
 	if *eventsFlag {
 		w.traces = t.Logf
 	}
-	w.bodies = catalogBytes
+	w.metadataBytes = catalogBytes
 	w.slow, w.prompt, w.cores = slow, prompt, make(cores, 2)
 	w.addHosts(nodes)
 	for i, h := range w.hosts {
@@ -85,7 +84,7 @@ func startOnCores(t *testing.T, nodes, slow int, prompt bool) (*world, time.Dura
 	w.run(100 * ms)
 	took := w.until(2*time.Minute, 10*ms, func() bool { return w.oracle.converged(w.live(), true) })
 	t.Logf("%d nodes, cores %d times slower, timers first %t: all know all after %v, %.2f × the bytes of all catalogs, %d deaths; %s",
-		nodes, slow, prompt, shown(took), w.ideal(), w.oracle.deaths, w.net.counts())
+		nodes, slow, prompt, formatDuration(took), w.ideal(), w.oracle.deaths, w.net.counts())
 	return w, took
 }
 

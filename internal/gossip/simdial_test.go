@@ -108,7 +108,7 @@ func (a *attempt) syn(to *host, try int) {
 	case !to.process.frozen && a.process.alive:
 		to.accepts = max(to.accepts, w.now) + acceptCost
 		q := to.process
-		w.at(to.accepts+3*latency, func() { // SYN-ACK, upgrade and its answer come before HELLO
+		w.at(to.accepts+3*latency, func() { // SYN-ACK, upgrade and its response come before HELLO
 			if a.try == try && a.process.alive && !a.process.frozen && q.alive && !q.frozen && w.net.passes(from.index, to.index) {
 				a.hello(q)
 			}
@@ -138,7 +138,7 @@ func (e *end) sendHello() {
 	e.send(packet{kind: packetHello, bytes: helloBytes, cost: dialCost})
 }
 
-// done tells the machine how the dial ended.
+// done reports to the machine how the dial ended.
 func (a *attempt) done(r gossip.DialResult) {
 	a.try = -1
 	p := a.process

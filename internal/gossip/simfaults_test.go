@@ -8,8 +8,8 @@ import (
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
-// peaceful returns a cluster in which all nodes know each other.
-func peaceful(t *testing.T, nodes int) *world {
+// stableCluster returns a converged cluster.
+func stableCluster(t *testing.T, nodes int) *world {
 	t.Helper()
 	w := newWorld(max(*seedFlag, 1))
 	if *eventsFlag {
@@ -19,42 +19,42 @@ func peaceful(t *testing.T, nodes int) *world {
 	for _, h := range w.hosts {
 		h.boot(1, w.urlsOf(0))
 	}
-	agree(t, w)
+	converge(t, w)
 	w.run(15 * sec)
 	return w
 }
 
-// agree waits until all live nodes know exactly each other.
-func agree(t *testing.T, w *world) {
+// converge waits until all live nodes know exactly each other.
+func converge(t *testing.T, w *world) {
 	t.Helper()
-	agreeWithin(t, w, time.Minute)
+	convergeWithin(t, w, time.Minute)
 }
 
-func agreeWithin(t *testing.T, w *world, limit time.Duration) {
+func convergeWithin(t *testing.T, w *world, limit time.Duration) {
 	t.Helper()
 	live := w.live()
 	if w.until(limit, 10*ms, func() bool { return w.oracle.converged(live, true) }) == never {
 		t.Fatalf("no agreement within %v:%s", limit, w.oracle.report(live))
 	}
-	sound(t, w)
+	checkInvariants(t, w)
 }
 
-// sound fails the test if an invariant was broken.
-func sound(t *testing.T, w *world) {
+// checkInvariants fails the test if an invariant was broken.
+func checkInvariants(t *testing.T, w *world) {
 	t.Helper()
 	if f := w.oracle.failures; len(f) > 0 {
 		t.Fatal(strings.Join(f, "\n"))
 	}
 }
 
-// tell sends a message over the link between two hosts, in the name of the first.
-func (w *world) tell(from, to int, g *wire.Gossip) {
+// inject sends a message over the link between two hosts, in the name of the first.
+func (w *world) inject(from, to int, g *wire.Gossip) {
 	p := w.hosts[from].process
 	p.send(w.hosts[to].process.id, g)
 }
 
-// neighbours returns a process and another one to which it has a link.
-func (w *world) neighbours() (a, b *process) {
+// neighbors returns a process and another one to which it has a link.
+func (w *world) neighbors() (a, b *process) {
 	a = w.hosts[len(w.hosts)/2].process
 	for _, h := range w.hosts {
 		if e := a.links[h.process.id]; e != nil && h.process != a {
@@ -71,18 +71,17 @@ func (w *world) rate(d time.Duration) float64 {
 	return float64(w.net.total()) / d.Seconds() / float64(len(w.live()))
 }
 
-// TestSimForgetsTheDead: a tombstone is gone from all views after its time, and the
-// dead node does not come back. Neither a longer partition nor a process that stood
-// still for longer brings it back.
+// TestSimForgetsTheDead checks that tombstones expire from all views, and that neither a
+// longer partition nor a longer stall resurrects the node.
 func TestSimForgetsTheDead(t *testing.T) {
 	t.Parallel()
 	w := newWorld(7)
-	w.timing.Tombstone = 60 * sec
+	w.tombstoneTTL = 60 * sec
 	w.addHosts(24)
 	for _, h := range w.hosts {
 		h.boot(1, w.urlsOf(0))
 	}
-	agree(t, w)
+	converge(t, w)
 	w.hosts[3].process.crash()
 	w.hosts[9].process.leave()
 	w.hosts[11].process.powerOff()
@@ -103,46 +102,44 @@ func TestSimForgetsTheDead(t *testing.T) {
 	if w.until(45*sec, sec, forgotten) == never {
 		t.Fatalf("tombstones are still there: %+v", w.live()[0].machine.Stats())
 	}
-	agree(t, w)
+	converge(t, w)
 
 	w.net.setCut(func(a, b int) bool { return a%3 == 0 != (b%3 == 0) })
 	w.run(120 * sec)
 	w.net.setCut(nil)
-	agree(t, w)
+	converge(t, w)
 	w.run(30 * sec)
-	agree(t, w)
+	converge(t, w)
 }
 
-// TestSimOneThatStoodStillForLong: a process stands still for longer than tombstones
-// last, and takes all nodes that died meanwhile for live. It does not bring them back
-// for long.
+// TestSimOneThatStoodStillForLong stalls a process for longer than the tombstone TTL.
+// Nodes that died meanwhile are resurrected only briefly.
 func TestSimOneThatStoodStillForLong(t *testing.T) {
 	t.Parallel()
 	w := newWorld(8)
-	w.timing.Tombstone = 60 * sec
+	w.tombstoneTTL = 60 * sec
 	w.addHosts(20)
 	for _, h := range w.hosts {
 		h.boot(1, w.urlsOf(0))
 	}
-	agree(t, w)
-	w.oracle.lax = true // the dead nodes do come back for a moment, since that process knows no better
+	converge(t, w)
+	w.oracle.lax = true // the stale process briefly resurrects dead nodes
 	w.hosts[4].process.freeze(200 * sec)
 	w.run(20 * sec)
 	for _, i := range []int{7, 8, 9} {
 		w.hosts[i].process.crash()
 	}
 	w.run(190 * sec)
-	agree(t, w)
+	converge(t, w)
 	w.run(30 * sec)
-	agree(t, w)
+	converge(t, w)
 }
 
-// TestSimIDConflict: two live processes have one id. There is no right answer, but the
-// traffic stays bounded, and when the second process is gone, all nodes know the first
-// again.
+// TestSimIDConflict runs two processes with one ID. Traffic must stay bounded, and all
+// views must converge on the first once the second exits.
 func TestSimIDConflict(t *testing.T) {
 	t.Parallel()
-	w := peaceful(t, 20)
+	w := stableCluster(t, 20)
 	w.oracle.lax = true
 	peace := w.rate(10 * sec)
 	double := w.addHost()
@@ -156,30 +153,30 @@ func TestSimIDConflict(t *testing.T) {
 	for _, p := range w.live() {
 		refutations += p.machine.Stats().Refutations
 	}
-	t.Logf("%d refutations, %d deaths, notes %v", refutations, w.oracle.deaths, w.oracle.notes)
+	t.Logf("%d refutations, %d deaths, notes %v", refutations, w.oracle.deaths, w.oracle.warnings)
 	double.process.crash()
 	w.run(20 * sec)
-	agree(t, w)
+	converge(t, w)
 }
 
 // TestSimFarFuture: nodes accept an incarnation from the far future as it is, once, and
 // the owner of the id can still go above it.
 func TestSimFarFuture(t *testing.T) {
 	t.Parallel()
-	w := peaceful(t, 8)
+	w := stableCluster(t, 8)
 	h := w.hosts[3]
 	h.process.crash()
 	w.run(sec)
 	h.clock = wire.MaxIncarnation - 10
 	h.boot(0, w.urlsOf(0))
 	w.run(5 * sec)
-	agree(t, w)
+	converge(t, w)
 	h.process.crash()
 	w.run(sec)
-	h.clock = 1_790_000_000_000 // its clock is right again, and the incarnation of its last life is larger
+	h.clock = 1_790_000_000_000 // its clock is right again, and the incarnation of its last incarnation is larger
 	h.boot(0, w.urlsOf(0))
 	w.run(5 * sec)
-	agree(t, w)
+	converge(t, w)
 }
 
 // TestSimBalancer: all nodes know only a load balancer, which leads to any of them. A
@@ -189,17 +186,17 @@ func TestSimBalancer(t *testing.T) {
 	t.Parallel()
 	for seed := range uint64(10) {
 		w := newWorld(100 + seed)
-		w.timing.Tombstone = 30 * sec
+		w.tombstoneTTL = 30 * sec
 		w.addHosts(4 + 2*int(seed))
 		for _, h := range w.hosts {
-			w.after(w.chance(100*ms), func() { h.boot(1, []string{balancer}) })
+			w.after(w.randDuration(100*ms), func() { h.boot(1, []string{balancer}) })
 		}
 		w.run(sec)
-		agreeWithin(t, w, 2*time.Minute)
+		convergeWithin(t, w, 2*time.Minute)
 		w.net.setCut(func(a, b int) bool { return a%2 != b%2 })
 		w.run(90 * sec)
 		w.net.setCut(nil)
-		agreeWithin(t, w, 5*time.Minute)
+		convergeWithin(t, w, 5*time.Minute)
 	}
 }
 
@@ -220,7 +217,7 @@ func TestSimSharedURL(t *testing.T) {
 				w.after(time.Duration(i)*100*ms, func() { h.boot(int64(100*i+1), w.urlsOf(0)) })
 			}
 			w.run(5 * sec)
-			agree(t, w)
+			converge(t, w)
 			w.run(time.Minute)
 			if w.oracle.deaths > 0 {
 				t.Errorf("%d nodes that all advertise %s: %d deaths", nodes, url, w.oracle.deaths)
@@ -228,7 +225,7 @@ func TestSimSharedURL(t *testing.T) {
 			if rate := w.rate(time.Minute); rate > 1500 {
 				t.Errorf("%d nodes that all advertise %s send %.0f B/s each: %s", nodes, url, rate, w.net.counts())
 			}
-			agree(t, w)
+			converge(t, w)
 		}
 	}
 }

@@ -10,14 +10,14 @@ import (
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
-// TestSimForgedRecords: one node lies about the others. A live node contradicts
-// whatever the liar says about it, and no invented node stays in a view for longer than
+// TestSimForgedRecords: one node lies about the others. A live node refutes
+// whatever the liar says about it, and no fake node stays in a view for longer than
 // a tombstone.
 func TestSimForgedRecords(t *testing.T) {
 	t.Parallel()
-	w := peaceful(t, 12)
+	w := stableCluster(t, 12)
 	w.oracle.lax = true
-	liar, victim := w.neighbours()
+	liar, victim := w.neighbors()
 	m, _ := liar.machine.Member(victim.id)
 	for i, s := range []wire.Stamp{
 		{Incarnation: m.Incarnation, Version: m.Version + 5, State: wire.Left},
@@ -28,22 +28,22 @@ func TestSimForgedRecords(t *testing.T) {
 	} {
 		for _, h := range w.hosts {
 			if h.process != liar {
-				w.tell(liar.host.index, h.index, &wire.Gossip{Records: []wire.Record{
+				w.inject(liar.host.index, h.index, &wire.Gossip{Records: []wire.Record{
 					{ID: victim.id, Name: "forged", URLs: []string{"ws://203.0.113.1:1"}, Stamp: s, Body: m.Body + uint64(i)},
 				}})
 			}
 		}
 		w.run(3 * sec)
-		agree(t, w)
+		converge(t, w)
 	}
 }
 
 // TestSimReportsWithoutReason: one node reports all others as gone, again and again.
-// They contradict, and the traffic is bounded.
+// They refute, and the traffic is bounded.
 func TestSimReportsWithoutReason(t *testing.T) {
 	t.Parallel()
-	w := peaceful(t, 20)
-	liar, _ := w.neighbours()
+	w := stableCluster(t, 20)
+	liar, _ := w.neighbors()
 	before := w.oracle.deaths
 	for range 100 {
 		var reports []wire.Report
@@ -53,7 +53,7 @@ func TestSimReportsWithoutReason(t *testing.T) {
 			}
 		}
 		for id := range liar.links {
-			w.tell(liar.host.index, w.oracle.running[id][0].host.index, &wire.Gossip{Reports: reports})
+			w.inject(liar.host.index, w.oracle.running[id][0].host.index, &wire.Gossip{Reports: reports})
 		}
 		w.run(200 * ms)
 	}
@@ -61,15 +61,15 @@ func TestSimReportsWithoutReason(t *testing.T) {
 		t.Errorf("one node's reports killed %d times", n)
 	}
 	w.run(10 * sec)
-	agree(t, w)
+	converge(t, w)
 }
 
 // TestSimDigestsWithoutEnd: a peer that asks for comparisons all the time gets a few
-// answers, and these are not larger than what it sent.
+// responses, and these are not larger than what it sent.
 func TestSimDigestsWithoutEnd(t *testing.T) {
 	t.Parallel()
-	w := peaceful(t, 20)
-	pest, victim := w.neighbours()
+	w := stableCluster(t, 20)
+	pest, victim := w.neighbors()
 	rng := rand.New(rand.NewPCG(1, 2))
 	before := victim.tx
 	for range 2000 {
@@ -77,8 +77,8 @@ func TestSimDigestsWithoutEnd(t *testing.T) {
 		for i := range buckets {
 			buckets[i] = rng.Uint64()
 		}
-		w.tell(pest.host.index, victim.host.index, &wire.Gossip{Buckets: buckets})
-		w.tell(pest.host.index, victim.host.index, &wire.Gossip{Digest: &wire.Digest{Buckets: ^uint64(0)}})
+		w.inject(pest.host.index, victim.host.index, &wire.Gossip{Buckets: buckets})
+		w.inject(pest.host.index, victim.host.index, &wire.Gossip{Digest: &wire.Digest{Buckets: ^uint64(0)}})
 		w.run(5 * ms)
 	}
 	if sent := victim.tx - before; sent > 1<<20 {
@@ -88,21 +88,21 @@ func TestSimDigestsWithoutEnd(t *testing.T) {
 		t.Error("no digest was left unanswered")
 	}
 	w.run(5 * sec)
-	agree(t, w)
+	converge(t, w)
 }
 
-// TestSimManyUnknown: a peer tells of 100,000 nodes that do not exist. The others add
+// TestSimManyUnknown: a peer announces 100,000 nodes that do not exist. The others add
 // some of them, up to a bound; these die, and are forgotten.
 func TestSimManyUnknown(t *testing.T) {
 	t.Parallel()
 	w := newWorld(3)
-	w.timing.Tombstone = 30 * sec
-	w.most = 500
+	w.tombstoneTTL = 30 * sec
+	w.maxMembers = 500
 	w.addHosts(3)
 	for _, h := range w.hosts {
 		h.boot(1, w.urlsOf(0))
 	}
-	agree(t, w)
+	converge(t, w)
 	w.oracle.lax = true
 	victim, pest := w.hosts[0].process, w.hosts[2].process
 	ghosts := func(i int) *wire.Gossip {
@@ -122,17 +122,17 @@ func TestSimManyUnknown(t *testing.T) {
 			g.Records = nil
 		}
 		victim.step(func(now time.Duration) { victim.machine.Receive(now, pest.id, g) })
-		if s := victim.machine.Stats(); s.Early > 256 || s.Members > w.most {
+		if s := victim.machine.Stats(); s.Early > 256 || s.Members > w.maxMembers {
 			t.Fatalf("after %d messages about unknown nodes: %+v", i+1, s)
 		}
 	}
 	for _, p := range w.live() {
-		if n := len(p.machine.Members()); n > w.most {
+		if n := len(p.machine.Members()); n > w.maxMembers {
 			t.Errorf("%v keeps %d records", p, n)
 		}
 	}
 	w.run(3 * time.Minute)
-	agree(t, w)
+	converge(t, w)
 	for _, p := range w.live() {
 		if n := len(p.machine.Members()); n != 3 {
 			t.Errorf("%v keeps %d records after tombstones expired", p, n)
@@ -140,29 +140,29 @@ func TestSimManyUnknown(t *testing.T) {
 	}
 }
 
-// TestSimStrangeMessages: random messages from a neighbour change nothing for good,
+// TestSimStrangeMessages: random messages from a neighbor change nothing for good,
 // whatever they contain.
 func TestSimStrangeMessages(t *testing.T) {
 	t.Parallel()
-	w := peaceful(t, 10)
+	w := stableCluster(t, 10)
 	w.oracle.lax = true
-	w.timing.Tombstone = 30 * sec
-	pest, victim := w.neighbours()
+	w.tombstoneTTL = 30 * sec
+	pest, victim := w.neighbors()
 	rng := rand.New(rand.NewPCG(3, 4))
 	for range 3000 {
-		g := strange(rng, w, pest)
+		g := randomMessage(rng, w, pest)
 		if pest.frame.Gossip(g) != nil {
 			continue
 		}
-		w.tell(pest.host.index, victim.host.index, g)
+		w.inject(pest.host.index, victim.host.index, g)
 		w.run(time.Duration(rng.IntN(3)) * ms)
 	}
 	w.run(11 * time.Minute)
-	agree(t, w)
+	converge(t, w)
 }
 
-// strange returns a message about ids that exist and others that do not.
-func strange(rng *rand.Rand, w *world, from *process) *wire.Gossip {
+// randomMessage returns a message about ids that exist and others that do not.
+func randomMessage(rng *rand.Rand, w *world, from *process) *wire.Gossip {
 	id := func() string {
 		if rng.IntN(8) == 0 {
 			return fmt.Sprintf("ghost %d", rng.IntN(20))

@@ -8,13 +8,13 @@ import (
 	"github.com/mpreg/mpreg/internal/gossip"
 )
 
-// host is a place in the network at which at most one process runs at a time.
+// host is a network endpoint that runs at most one process at a time.
 type host struct {
 	w       *world
 	index   int
 	id      string   // of the node that runs at the host
 	urls    []string // that the node advertises; empty: it can't be dialed
-	up      bool     // otherwise the host does not answer, not even with a refusal
+	up      bool     // if false, dials time out instead of being refused
 	clock   int64    // the wall clock as the last process saw it
 	process *process
 
@@ -29,7 +29,7 @@ func (w *world) addHost() *host {
 	h.urls = []string{fmt.Sprintf("ws://10.0.%d.%d:9000", i/256, i%256)}
 	w.byURL[h.urls[0]] = h
 	w.hosts = append(w.hosts, h)
-	w.oracle.excused = append(w.oracle.excused, excuse{})
+	w.oracle.exemptions = append(w.oracle.exemptions, exemption{})
 	return h
 }
 
@@ -43,9 +43,9 @@ func (w *world) addHosts(n int) {
 // hide puts the host behind a NAT: it can dial, and can't be dialed.
 func (h *host) hide() { h.urls = nil }
 
-// mislead makes the host advertise an address that no host has: alone, or before the
+// advertiseWrongURL makes the host advertise an address that no host has: alone, or before the
 // right one.
-func (h *host) mislead(alone bool) {
+func (h *host) advertiseWrongURL(alone bool) {
 	wrong := fmt.Sprintf("ws://192.0.2.%d:9", h.index)
 	if alone {
 		h.urls = []string{wrong}
@@ -68,20 +68,26 @@ func (w *world) urlsOf(indices ...int) []string {
 func (h *host) boot(passed int64, seeds []string) *process {
 	w := h.w
 	h.clock += passed
-	w.lives++
+	w.started++
 	p := &process{
-		w: w, host: h, life: w.lives, id: h.id, incarnation: h.clock, alive: true,
-		started: w.now, skew: w.chance(time.Hour), links: make(map[string]*end),
-		content: 1, seen: make(map[string]sight),
+		w: w, host: h, serial: w.started, id: h.id, incarnation: h.clock, alive: true,
+		started: w.now, skew: w.randDuration(time.Hour), links: make(map[string]*end),
+		content: 1, seen: make(map[string]observation),
 	}
 	h.process = p
 	h.powerOn()
 	p.machine = gossip.New(p.clock(), gossip.Config{
 		ID: h.id, Name: fmt.Sprintf("n%d", h.index), URLs: h.urls, Incarnation: h.clock,
-		Seeds: seeds, Body: p.body(), Rand: rand.New(rand.NewPCG(w.rng.Uint64(), w.rng.Uint64())),
-		Timing: w.timing, MaxMembers: w.most,
+		Body: p.metadata(), Rand: rand.New(rand.NewPCG(w.rng.Uint64(), w.rng.Uint64())),
 	})
-	w.oracle.boots(p)
+	p.machine.SetSeeds(p.clock(), seeds)
+	if w.maxMembers > 0 {
+		p.machine.SetMaxMembers(w.maxMembers)
+	}
+	if w.tombstoneTTL > 0 {
+		p.machine.SetTombstoneTTL(w.tombstoneTTL)
+	}
+	w.oracle.onBoot(p)
 	w.trace("%v boots, incarnation %d", p, p.incarnation)
 	p.settle()
 	return p

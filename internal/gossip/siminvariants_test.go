@@ -23,31 +23,30 @@ const (
 	zombieAfter = 90 * time.Second
 )
 
-// oracle knows what is true, and compares it with what the machines say.
+// oracle compares the machines' views with the ground truth. Declaring a live node dead
+// is a false positive unless one of these applies:
 //
-// A live node that is declared dead has been wronged, unless there was a cause:
-//
-//  1. The node, or the one that declares it dead, was cut off from a fourth of the hosts or
-//     more, one way or both, at that time or up to grace before. What TCP held back counts
-//     until it arrived.
-//  2. The process of the node stood still for more than stallAllowed of the last grace.
-//  3. The process started within grace, and the death is that of the life before.
-//  4. Messages are lost, which TCP does not do.
+//   - Within grace, the node or its accuser was partitioned from at least a quarter of
+//     the hosts, in either direction. Data delayed by TCP counts until it arrives.
+//   - The node's process stalled for more than stallAllowed within grace.
+//   - The process started within grace, and the death is that of its previous
+//     incarnation.
+//   - Messages are lost, which TCP does not allow.
 type oracle struct {
-	w        *world
-	failures []string
-	deaths   int // deaths that machines reported
-	wronged  int
-	ended    map[string]time.Duration // by id: when its last process ended
-	running  map[string][]*process
-	excused  []excuse // by host
-	lax      bool     // several processes share an id, or records are forged
-	badAt    int      // where converged last found a difference
-	notes    map[gossip.NoteKind]int
+	w          *world
+	failures   []string
+	deaths     int // deaths that machines reported
+	wronged    int
+	ended      map[string]time.Duration // by id: when its last process ended
+	running    map[string][]*process
+	exemptions []exemption // by host
+	lax        bool        // several processes share an id, or records are forged
+	badAt      int         // where converged last found a difference
+	warnings   map[gossip.NoteKind]int
 }
 
-// excuse says until when nodes may declare the processes of a host dead.
-type excuse struct {
+// exemption says until when nodes may declare the processes of a host dead.
+type exemption struct {
 	isCut  bool
 	until  time.Duration
 	froze  time.Duration // since when it is frozen
@@ -56,16 +55,16 @@ type excuse struct {
 
 type stall struct{ end, length time.Duration }
 
-// sight is what a machine last held about a node.
-type sight struct {
-	stamp wire.Stamp
-	body  uint64
+// observation is a machine's last known record of a node.
+type observation struct {
+	stamp       wire.Stamp
+	metaVersion uint64
 }
 
 func (o *oracle) init(w *world) {
 	o.w = w
 	o.ended, o.running = make(map[string]time.Duration), make(map[string][]*process)
-	o.notes = make(map[gossip.NoteKind]int)
+	o.warnings = make(map[gossip.NoteKind]int)
 }
 
 // fail notes a broken invariant.
@@ -77,15 +76,15 @@ func (o *oracle) fail(format string, args ...any) {
 	}
 }
 
-func (o *oracle) boots(p *process) {
+func (o *oracle) onBoot(p *process) {
 	o.running[p.id] = append(o.running[p.id], p)
 	delete(o.ended, p.id)
 }
 
-func (o *oracle) ends(p *process) {
+func (o *oracle) onExit(p *process) {
 	left := slices.DeleteFunc(o.running[p.id], func(q *process) bool { return q == p })
 	if o.running[p.id] = left; len(left) == 0 {
-		if _, told := o.ended[p.id]; !told {
+		if _, recorded := o.ended[p.id]; !recorded {
 			o.ended[p.id] = o.w.now
 		}
 	}
@@ -95,7 +94,7 @@ func (o *oracle) ends(p *process) {
 func (o *oracle) cutChanges(cut func(from, to int) bool) {
 	n := len(o.w.hosts)
 	for a := range n {
-		e := &o.excused[a]
+		e := &o.exemptions[a]
 		if e.isCut {
 			e.until = max(e.until, o.w.now+grace)
 		}
@@ -109,19 +108,19 @@ func (o *oracle) cutChanges(cut func(from, to int) bool) {
 	}
 }
 
-// stalls notes when the last packet arrives that was held back for one of two hosts.
-func (o *oracle) stalls(a, b *host, at time.Duration) {
+// onStall notes when the last packet arrives that was held back for one of two hosts.
+func (o *oracle) onStall(a, b *host, at time.Duration) {
 	for _, h := range []*host{a, b} {
-		if e := &o.excused[h.index]; e.isCut || o.w.now < e.until {
+		if e := &o.exemptions[h.index]; e.isCut || o.w.now < e.until {
 			e.until = max(e.until, at+grace)
 		}
 	}
 }
 
-func (o *oracle) freezes(p *process) { o.excused[p.host.index].froze = o.w.now }
+func (o *oracle) onFreeze(p *process) { o.exemptions[p.host.index].froze = o.w.now }
 
-func (o *oracle) thaws(p *process) {
-	e := &o.excused[p.host.index]
+func (o *oracle) onThaw(p *process) {
+	e := &o.exemptions[p.host.index]
 	e.stalls = slices.DeleteFunc(e.stalls, func(s stall) bool { return o.w.now-s.end > grace })
 	e.stalls = append(e.stalls, stall{o.w.now, o.w.now - e.froze})
 	sum := time.Duration(0)
@@ -134,12 +133,12 @@ func (o *oracle) thaws(p *process) {
 }
 
 func (o *oracle) hasCause(h *host) bool {
-	e := o.excused[h.index]
+	e := o.exemptions[h.index]
 	return e.isCut || o.w.now < e.until
 }
 
-func (o *oracle) note(p *process, n gossip.Note) {
-	o.notes[n.Kind]++
+func (o *oracle) onWarning(p *process, n gossip.Note) {
+	o.warnings[n.Kind]++
 	p.w.trace("%v notes: %v of %.8s from %.8s", p, n.Kind, n.ID, n.From)
 	if n.Kind == gossip.Malformed && !o.lax {
 		o.fail("%v got a malformed message about %.8s from %.8s", p, n.ID, n.From)
@@ -162,11 +161,11 @@ func (o *oracle) event(p *process, e gossip.Event) {
 		o.fail("%v tells that %.8s %v, and does not know it", p, e.ID, e.Kind)
 		return
 	}
-	now := sight{stampOf(m), m.Body}
+	now := observation{stampOf(m), m.Body}
 	was := p.seen[e.ID]
 	p.seen[e.ID] = now
-	if now.stamp.Compare(was.stamp) < 0 || now.stamp == was.stamp && now.body < was.body {
-		o.fail("%v: an older record of %.8s replaced a newer: %v body %d after %v body %d", p, e.ID, now.stamp, now.body, was.stamp, was.body)
+	if now.stamp.Compare(was.stamp) < 0 || now.stamp == was.stamp && now.metaVersion < was.metaVersion {
+		o.fail("%v: an older record of %.8s replaced a newer: %v metadata %d after %v metadata %d", p, e.ID, now.stamp, now.metaVersion, was.stamp, was.metaVersion)
 	}
 	switch e.Kind {
 	case gossip.Died:
@@ -189,23 +188,23 @@ func (o *oracle) died(p *process, id string, s wire.Stamp) {
 	}
 }
 
-// sends checks the size of a message: large messages would delay small ones.
-func (o *oracle) sends(p *process, g *wire.Gossip, size int) {
+// onSend checks the size of a message: large messages would delay small ones.
+func (o *oracle) onSend(p *process, g *wire.Gossip, size int) {
 	if o.lax {
 		return
 	}
-	const most = 40 << 10
+	const limit = 40 << 10
 	switch kindOf(g) {
 	case kindTick:
 		if size > 16 { // 14 bytes and a load of some hundreds
 			o.fail("%v sends a tick of %d bytes", p, size)
 		}
 	case kindBody:
-		if size > most && len(g.Bodies) > 1 {
+		if size > limit && len(g.Bodies) > 1 {
 			o.fail("%v sends %d bodies in a message of %d bytes", p, len(g.Bodies), size)
 		}
 	default:
-		if size > most {
+		if size > limit {
 			o.fail("%v sends a message of %d bytes: %s", p, size, kindNames[kindOf(g)])
 		}
 	}

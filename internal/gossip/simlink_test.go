@@ -19,7 +19,7 @@ func (p *process) send(to string, g *wire.Gossip) {
 		return
 	}
 	size := p.frame.Size()
-	w.oracle.sends(p, g, size)
+	w.oracle.onSend(p, g, size)
 	w.cores.use(w.now, sendCost, w.slow)
 	pk := packet{kind: packetGossip, bytes: onWebsocket(size, e.side == 0), cost: costOf(g, size)}
 	w.net.count(kindOf(g), pk.bytes)
@@ -34,9 +34,9 @@ func (p *process) send(to string, g *wire.Gossip) {
 	}
 	for range times {
 		if w.wire.encoded {
-			pk.frame = joined(&p.frame)
+			pk.frame = frameBytes(&p.frame)
 		} else {
-			pk.gossip = copied(g)
+			pk.gossip = cloneGossip(g)
 		}
 		e.send(pk)
 	}
@@ -50,19 +50,19 @@ func (p *process) receive(e *end, pk packet) {
 	switch pk.kind {
 	case packetHello:
 		if e.side == 1 {
-			p.greeted(e)
+			p.handleHello(e)
 		} else {
-			p.welcomed(e)
+			p.handleHelloResponse(e)
 		}
 	case packetClose:
-		p.closed(e, pk.loss)
+		p.handleClose(e, pk.loss)
 	case packetGossip:
-		p.told(e, pk)
+		p.handleGossip(e, pk)
 	}
 }
 
-// greeted takes the HELLO of the end that dialed.
-func (p *process) greeted(e *end) {
+// handleHello processes the dialer's HELLO.
+func (p *process) handleHello(e *end) {
 	from := e.other().process
 	old := p.links[from.id]
 	switch {
@@ -79,11 +79,11 @@ func (p *process) greeted(e *end) {
 	}
 	e.peer = from.id
 	e.sendHello()
-	p.linked(e)
+	p.handleLink(e)
 }
 
-// welcomed takes the HELLO of the end that was dialed: the attempt has succeeded.
-func (p *process) welcomed(e *end) {
+// handleHelloResponse processes the listener's HELLO, which completes the attempt.
+func (p *process) handleHelloResponse(e *end) {
 	q := e.other().process
 	a := e.attempt
 	e.peer, a.end = q.id, nil
@@ -92,19 +92,18 @@ func (p *process) welcomed(e *end) {
 		r.Outcome = gossip.Other
 	}
 	if p.w.rng.IntN(2) == 0 { // both orders happen
-		p.linked(e)
+		p.handleLink(e)
 		a.done(r)
 	} else {
 		a.done(r)
-		p.linked(e)
+		p.handleLink(e)
 	}
 }
 
-// linked has a new link that works. If both ends dialed, the link stays that the node
-// with the lower id dialed. If one end dialed twice, that end keeps the first link
-// unless it fell silent. The other end uses the newer one, and goes back to the first
-// when the newer one is closed.
-func (p *process) linked(e *end) {
+// handleLink registers a new link. If both sides dialed, the link dialed by the lower ID
+// wins. A side that dialed twice keeps the first link unless it went silent; its peer
+// uses the newer one and falls back to the first when that closes.
+func (p *process) handleLink(e *end) {
 	old := p.links[e.peer]
 	switch {
 	case old == nil || !old.open:
@@ -126,8 +125,8 @@ func (p *process) use(e *end) {
 	p.step(func(now time.Duration) { p.machine.Up(now, e.peer, e.side == 0) })
 }
 
-// told takes a packet with a gossip message.
-func (p *process) told(e *end, pk packet) {
+// handleGossip processes a gossip packet.
+func (p *process) handleGossip(e *end, pk packet) {
 	g := pk.gossip
 	if pk.frame != nil {
 		_, body, err := wire.DecodeFrameHead(pk.frame)
@@ -148,8 +147,8 @@ func (p *process) told(e *end, pk packet) {
 	})
 }
 
-// closed handles the loss of a connection.
-func (p *process) closed(e *end, loss gossip.Loss) {
+// handleClose handles the loss of a connection.
+func (p *process) handleClose(e *end, loss gossip.Loss) {
 	if !e.open {
 		return
 	}
@@ -170,7 +169,7 @@ func (p *process) closed(e *end, loss gossip.Loss) {
 	}
 	delete(p.links, e.peer)
 	if e.silent && p.w.rng.IntN(2) == 0 {
-		return // the machine has already given up the link, and need not be told
+		return // the machine has already dropped the link
 	}
 	p.step(func(now time.Duration) { p.machine.Down(now, e.peer, loss) })
 }

@@ -32,12 +32,12 @@ func longPartition(t *testing.T, w *world) time.Duration {
 		if i > 1 && w.rng.IntN(5) == 0 {
 			h.hide()
 		}
-		w.after(w.chance(sec), func() { h.boot(1, w.urlsOf(0, 1)) })
+		w.after(w.randDuration(sec), func() { h.boot(1, w.urlsOf(0, 1)) })
 	}
 	w.hosts[0].boot(1, w.urlsOf(1))
 	w.hosts[1].boot(1, w.urlsOf(0))
 	w.run(sec)
-	agree(t, w)
+	converge(t, w)
 	w.hosts[0].process.powerOff()
 	if w.rng.IntN(2) == 0 {
 		w.hosts[1].process.leave()
@@ -45,7 +45,7 @@ func longPartition(t *testing.T, w *world) time.Duration {
 		w.hosts[1].process.crash()
 	}
 	w.run(20 * sec)
-	agree(t, w)
+	converge(t, w)
 	salt, ways := w.rng.Uint64(), w.rng.IntN(3)
 	side := func(host int) bool { return host == 2 || host != 3 && mix(uint64(host), salt)&1 == 0 }
 	w.net.setCut(func(a, b int) bool { return side(a) != side(b) && (ways > 0 || side(a)) })
@@ -56,6 +56,6 @@ func longPartition(t *testing.T, w *world) time.Duration {
 	if took == never {
 		t.Fatalf("no agreement an hour after the network is whole:%s", w.oracle.report(live))
 	}
-	sound(t, w)
+	checkInvariants(t, w)
 	return took
 }

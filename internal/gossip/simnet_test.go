@@ -61,7 +61,7 @@ type end struct {
 	peer    string // the id that the other end said in its HELLO; empty before
 	open    bool
 	silent  bool // the machine named the link in Output.Silent, and nothing came since
-	retired bool // this end closed the connection in favour of another link, and still reads
+	retired bool // this end closed the connection in favor of another link, and still reads
 	attempt *attempt
 
 	arrives time.Duration // when the last packet to this end arrives
@@ -108,14 +108,14 @@ func (e *end) send(p packet) {
 	}
 	at := max(start+n.latency(e.host.index, to.host.index), to.arrives+1)
 	if w.wire.late > 0 && p.kind == packetGossip {
-		at += w.chance(w.wire.late) // to.arrives stays, so that other packets may overtake this one
+		at += w.randDuration(w.wire.late) // to.arrives stays, so that other packets may overtake this one
 	} else {
 		to.arrives = at
 	}
 	w.at(at, func() { to.receive(p) })
 }
 
-// hold keeps a packet that can't get to the other end. It does not wait for ever: a
+// hold keeps a packet that can't get to the other end. It does not wait forever: a
 // write deadline or a missing pong ends the connection.
 func (e *end) hold(p packet) {
 	w, to := e.conn.n.w, e.other()
@@ -124,14 +124,14 @@ func (e *end) hold(p packet) {
 		since := w.now
 		w.after(writeTimeout, func() {
 			if len(to.held) > 0 && to.heldAt == since && e.open {
-				e.process.do(func() { e.process.closed(e, gossip.Lost) })
+				e.process.do(func() { e.process.handleClose(e, gossip.Lost) })
 			}
 		})
 	}
 	to.held = append(to.held, p)
 }
 
-// receive takes a packet that arrives at this end. An end that is gone answers with a
+// receive takes a packet that arrives at this end. An end that is gone responses with a
 // reset.
 func (e *end) receive(p packet) {
 	from := e.other()
@@ -153,7 +153,7 @@ func (e *end) reset() {
 	}
 	n.w.after(n.latency(e.host.index, to.host.index), func() {
 		if to.open {
-			to.process.do(func() { to.process.closed(to, gossip.Lost) })
+			to.process.do(func() { to.process.handleClose(to, gossip.Lost) })
 		}
 	})
 }
@@ -169,14 +169,14 @@ func (e *end) close(loss gossip.Loss) {
 	}
 }
 
-// retire closes this end in favour of another link. As in a node, this end still reads
+// retire closes this end in favor of another link. As in a node, this end still reads
 // what the other end sends until it learns of that.
 func (e *end) retire() {
 	e.retired = true
 	e.close(gossip.Closed)
 }
 
-// vanish closes this end without a word, as when a host loses power.
+// vanish closes this end silently, as when a host loses power.
 func (e *end) vanish() { e.open = false }
 
 // setCut changes which packets pass.
@@ -207,7 +207,7 @@ func (e *end) release() {
 		return
 	}
 	w := n.w
-	stall := w.chance(min(w.now-e.heldAt, maxStall) + 1)
+	stall := w.randDuration(min(w.now-e.heldAt, maxStall) + 1)
 	at := w.now + n.latency(e.host.index, e.other().host.index) + stall
 	for _, p := range e.held {
 		at = max(at, e.arrives) + 1
@@ -215,5 +215,5 @@ func (e *end) release() {
 		w.at(at, func() { e.receive(p) })
 	}
 	e.held = nil
-	w.oracle.stalls(e.host, e.other().host, at)
+	w.oracle.onStall(e.host, e.other().host, at)
 }

@@ -8,12 +8,12 @@ import (
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
-// process is what surrounds a machine in a real node: the links that are made, settled
-// and lost, the timer, and the operating system that may stop the process.
+// process simulates a machine's environment: its links, its timer and an operating system
+// that may suspend it.
 type process struct {
 	w           *world
 	host        *host
-	life        int // a number that no other process has
+	serial      int // a number that no other process has
 	id          string
 	incarnation int64
 	machine     *gossip.Machine
@@ -22,7 +22,7 @@ type process struct {
 	started     time.Duration
 	skew        time.Duration // of its monotonic clock against the world's
 
-	links map[string]*end // links that the machine was told of
+	links map[string]*end // links reported to the machine
 	ends  []*end          // all of its connections
 
 	frozen bool
@@ -35,7 +35,7 @@ type process struct {
 	content int // version of what the process offers, as the simulator counts
 	keeps   bool
 	frame   wire.Frame
-	seen    map[string]sight
+	seen    map[string]observation
 	tx, rx  int64
 }
 
@@ -54,9 +54,9 @@ func (p *process) work(cost time.Duration, fn func()) {
 	wait := w.cores.use(w.now, cost, w.slow)
 	switch {
 	case w.load > 0 && w.rng.IntN(500) == 0:
-		wait += w.chance(3 * time.Second) // a garbage collection, or the turn of other processes
+		wait += w.randDuration(3 * time.Second) // a garbage collection, or the turn of other processes
 	case w.load > 0:
-		wait += w.chance(w.load)
+		wait += w.randDuration(w.load)
 	case len(w.cores) == 0:
 		p.enqueue(fn)
 		return
@@ -75,7 +75,7 @@ func (p *process) enqueue(fn func()) {
 	}
 }
 
-// step tells the machine something, and does what it asks for.
+// step feeds the machine an input and applies its output.
 func (p *process) step(fn func(now time.Duration)) {
 	if !p.alive {
 		return
@@ -84,11 +84,11 @@ func (p *process) step(fn func(now time.Duration)) {
 	p.settle()
 }
 
-// settle does what the machine asks for, and sets the timer.
+// settle applies the machine's output and sets the timer.
 func (p *process) settle() {
 	for range 100 {
 		out := p.machine.Take()
-		if p.obey(&out) {
+		if p.applyOutput(&out) {
 			p.arm()
 			return
 		}
@@ -96,14 +96,14 @@ func (p *process) settle() {
 	p.w.oracle.fail("%v asks for something without end", p)
 }
 
-// obey does what the machine asks for. It reports whether the machine learned nothing
-// new from that.
-func (p *process) obey(out *gossip.Output) bool {
+// applyOutput applies the machine's output. It reports whether that produced no new
+// input.
+func (p *process) applyOutput(out *gossip.Output) bool {
 	for _, e := range out.Events {
 		p.w.oracle.event(p, e)
 	}
 	for _, n := range out.Notes {
-		p.w.oracle.note(p, n)
+		p.w.oracle.onWarning(p, n)
 	}
 	for _, s := range out.Sends {
 		p.send(s.To, s.Gossip)
@@ -168,20 +168,20 @@ func (p *process) advance() {
 	p.settle()
 }
 
-// crash ends the process; its kernel tells all other ends.
+// crash kills the process; its kernel resets all connections.
 func (p *process) crash() { p.end(gossip.Lost) }
 
 func (p *process) end(loss gossip.Loss) {
 	p.w.trace("%v ends", p)
 	p.alive, p.frozen, p.inbox = false, false, nil
 	p.host.process = nil
-	p.w.oracle.ends(p)
+	p.w.oracle.onExit(p)
 	for _, e := range p.ends {
 		e.close(loss)
 	}
 }
 
-// powerOff ends the process without a word, and its host does not answer any more.
+// powerOff kills the process silently and makes its host unresponsive.
 func (p *process) powerOff() {
 	for _, e := range p.ends {
 		e.vanish()
@@ -190,12 +190,12 @@ func (p *process) powerOff() {
 	p.crash()
 }
 
-// leave says goodbye, and ends the process when the goodbye has had time to spread.
+// leave announces departure and exits once the announcement has had time to spread.
 func (p *process) leave() {
 	p.leaving = true
-	p.w.oracle.ends(p)
+	p.w.oracle.onExit(p)
 	p.step(p.machine.Leave)
-	p.w.after(50*time.Millisecond+p.w.chance(200*time.Millisecond), func() {
+	p.w.after(50*time.Millisecond+p.w.randDuration(200*time.Millisecond), func() {
 		p.do(func() { p.end(gossip.Closed) })
 	})
 }
@@ -205,7 +205,7 @@ func (p *process) leave() {
 // clock.
 func (p *process) freeze(d time.Duration) {
 	p.frozen = true
-	p.w.oracle.freezes(p)
+	p.w.oracle.onFreeze(p)
 	if d > 0 {
 		p.w.after(d, p.thaw)
 	}
@@ -215,7 +215,7 @@ func (p *process) thaw() {
 	if !p.alive || !p.frozen {
 		return
 	}
-	p.w.oracle.thaws(p)
+	p.w.oracle.onThaw(p)
 	p.frozen = false
 	if p.w.rng.IntN(4) > 0 {
 		p.advance()

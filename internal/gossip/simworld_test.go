@@ -5,12 +5,10 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"time"
-
-	"github.com/mpreg/mpreg/internal/gossip"
 )
 
 // The simulator runs whole clusters of machines in one goroutine and in virtual time.
-// Everything that happens is an event in one queue, and all chance comes from one seed.
+// Everything that happens is an event in one queue, and all randomness comes from one seed.
 // A run that failed can therefore be repeated exactly, by
 //
 //	go test ./internal/gossip -run Sim -seed N -nodes M -v
@@ -27,24 +25,24 @@ var (
 
 // world is a simulated cluster with its network and its clock.
 type world struct {
-	now    time.Duration
-	rng    *rand.Rand
-	queue  eventQueue
-	net    network
-	hosts  []*host
-	byURL  map[string]*host
-	oracle oracle
-	wire   wireMode
-	bodies int // size of a catalog, roughly
-	timing gossip.Timing
-	most   int           // Config.MaxMembers
-	cores  cores         // cores that all processes share; none: everything takes no time
-	slow   int           // how many times slower than real cores they are
-	prompt bool          // timers run before work that waits for its turn
-	load   time.Duration // how long a process waits for its turn at most; 1 wait of 500 is longer
-	traces func(format string, args ...any)
+	now           time.Duration
+	rng           *rand.Rand
+	queue         eventQueue
+	net           network
+	hosts         []*host
+	byURL         map[string]*host
+	oracle        oracle
+	wire          wireMode
+	metadataBytes int           // size of a catalog, roughly
+	tombstoneTTL  time.Duration // 0 for the default
+	maxMembers    int           // 0 for the default
+	cores         cores         // cores that all processes share; none: everything takes no time
+	slow          int           // how many times slower than real cores they are
+	prompt        bool          // timers run before work that waits for its turn
+	load          time.Duration // how long a process waits for its turn at most; 1 wait of 500 is longer
+	traces        func(format string, args ...any)
 
-	lives int // how many processes were started
+	started int // how many processes were started
 }
 
 // wireMode says how messages travel.
@@ -57,10 +55,10 @@ type wireMode struct {
 
 func newWorld(seed uint64) *world {
 	w := &world{
-		rng:    rand.New(rand.NewPCG(seed, 0x6d70726567)),
-		byURL:  make(map[string]*host),
-		bodies: 300,
-		slow:   1,
+		rng:           rand.New(rand.NewPCG(seed, 0x6d70726567)),
+		byURL:         make(map[string]*host),
+		metadataBytes: 300,
+		slow:          1,
 	}
 	w.net.init(w, seed)
 	w.oracle.init(w)
@@ -102,8 +100,8 @@ func (w *world) until(limit, step time.Duration, ok func() bool) time.Duration {
 	}
 }
 
-// chance returns a random time below d.
-func (w *world) chance(d time.Duration) time.Duration {
+// randDuration returns a random time below d.
+func (w *world) randDuration(d time.Duration) time.Duration {
 	if d <= 0 {
 		return 0
 	}
@@ -197,8 +195,8 @@ func mix(a, b uint64) uint64 {
 	return x ^ x>>32
 }
 
-// shown returns a time as it is printed in a table.
-func shown(d time.Duration) string {
+// formatDuration returns a time as it is printed in a table.
+func formatDuration(d time.Duration) string {
 	if d == never {
 		return "NEVER"
 	}

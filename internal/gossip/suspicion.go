@@ -9,167 +9,165 @@ import (
 )
 
 const (
-	// maxReports bounds the reports that this node keeps about one node. A quorum needs
-	// at most half of the observers and one more: 9.
+	// maxReports limits the reports kept per node. A quorum needs at most 9, a majority
+	// of the observers.
 	maxReports = 64
 
-	// maxEarly bounds the unknown nodes about which this node keeps reports.
-	maxEarly = 256
+	// maxEarlySubjects limits the unknown nodes for which reports are kept.
+	maxEarlySubjects = 256
 )
 
-// suspicion is what speaks against a node: reports, and the tombstone that others have.
+// suspicion holds the evidence against a node: reports and any received tombstone.
 type suspicion struct {
-	stamp         wire.Stamp    // the largest stamp that a report was about
-	first         time.Duration // when the first report about that stamp came
-	reports       map[string]witness
-	rumour        wire.Stamp    // the tombstone that other nodes have of it; zero: none
-	rumourAt      time.Duration // when the tombstone came
-	deadline      time.Duration // when this node has to evaluate it again; never
-	suspectedSent bool          // the event Suspected was sent
+	stamp         wire.Stamp    // the highest stamp reported
+	since         time.Duration // when that stamp was first reported
+	reports       map[string]report
+	rumor         wire.Stamp    // an unconfirmed tombstone from a peer, or zero
+	rumorAt       time.Duration // when it arrived
+	deadline      time.Duration // next evaluation, or never
+	suspectedSent bool          // a Suspected event was emitted
 }
 
-// witness is what one reporter said: it could not reach the node with this stamp.
-type witness struct {
+// report is one reporter's claim that the node with this stamp is unreachable.
+type report struct {
 	stamp wire.Stamp
 	hard  bool
 }
 
 func newSuspicion(stamp wire.Stamp, now time.Duration) *suspicion {
-	return &suspicion{stamp: stamp, first: now, reports: make(map[string]witness), deadline: never}
+	return &suspicion{stamp: stamp, since: now, reports: make(map[string]report), deadline: never}
 }
 
-// suspect returns what speaks against r, and tells the application if r was not
-// suspected before.
+// suspect returns the suspicion of r, creating it and emitting Suspected if necessary.
 func (m *Machine) suspect(r *record) *suspicion {
 	if r.suspicion == nil {
 		r.suspicion = newSuspicion(r.stamp, m.now)
 	}
-	m.tellSuspected(r)
+	m.emitSuspected(r)
 	return r.suspicion
 }
 
-func (m *Machine) tellSuspected(r *record) {
+func (m *Machine) emitSuspected(r *record) {
 	if s := r.suspicion; s != nil && !s.suspectedSent && r.live() {
 		s.suspectedSent = true
-		m.event(Event{Kind: Suspected, ID: r.id})
+		m.emit(Event{Kind: Suspected, ID: r.id})
 	}
 }
 
-// clearSuspicion drops all that speaks against r.
+// clearSuspicion discards the evidence against r.
 func (m *Machine) clearSuspicion(r *record) {
 	s := r.suspicion
 	if s == nil {
 		return
 	}
 	r.suspicion = nil
-	m.alarms.set(r)
+	m.timers.update(r)
 	if s.suspectedSent && r.live() {
-		m.event(Event{Kind: Recovered, ID: r.id})
+		m.emit(Event{Kind: Recovered, ID: r.id})
 	}
 }
 
-// clearAllSuspicions drops all that speaks against any node. The first link after a
-// time without any link shows that it was this node that was cut off.
+// clearAllSuspicions discards all evidence. It runs when an isolated node regains a link,
+// which shows that the fault was local.
 func (m *Machine) clearAllSuspicions() {
-	clear(m.early)
+	clear(m.earlyReports)
 	for _, r := range m.view.sorted {
 		m.clearSuspicion(r)
-		r.unreachable, r.missingSince, r.returnBy = false, never, never
-		m.alarms.set(r)
+		r.unreachable, r.missingSince, r.reconnectBy = false, never, never
+		m.timers.update(r)
 	}
 }
 
-// accuse reports that this node can't reach r.
-func (m *Machine) accuse(r *record, hard bool) {
+// reportUnreachable broadcasts a report about r, subject to damping.
+func (m *Machine) reportUnreachable(r *record, hard bool) {
 	if !r.live() || r == m.self || m.leaving() {
 		return
 	}
-	m.doubt(r)
-	if !hard && !r.lostLongLink && r.suspicion == nil && m.now < max(r.quietUntil, m.waryUntil) {
-		return // r refuted a moment ago, or this node is late itself: it does not accuse r alone
+	m.markUnreachable(r)
+	if !hard && !r.lostStableLink && r.suspicion == nil && m.now < max(r.dampedUntil, m.degradedUntil) {
+		return // r refuted recently or this node stalled: do not be the only reporter
 	}
-	r.lostLongLink = false
-	m.takeReport(&wire.Report{Subject: r.id, Stamp: r.stamp, By: m.self.id, Hard: hard}, nil)
+	r.lostStableLink = false
+	m.handleReport(&wire.Report{Subject: r.id, Stamp: r.stamp, By: m.self.id, Hard: hard}, nil)
 }
 
-// doubt notes that this node can't reach r. This node then looks for a substitute, and
-// joins other nodes that report r.
-func (m *Machine) doubt(r *record) {
+// markUnreachable makes this node link to a substitute for r and confirm other nodes'
+// reports about it.
+func (m *Machine) markUnreachable(r *record) {
 	if !r.unreachable {
 		r.unreachable = true
-		m.maintainSoon()
+		m.scheduleReconcile()
 	}
 }
 
-// takeReport counts a report and passes it on, once.
-func (m *Machine) takeReport(w *wire.Report, from *link) {
-	if w.Stamp.State != wire.Alive {
-		m.counts.ignored++
+// handleReport records a report and forwards it once.
+func (m *Machine) handleReport(rep *wire.Report, from *link) {
+	if rep.Stamp.State != wire.Alive {
+		m.counters.ignored++
 		return
 	}
-	if w.Subject == m.self.id {
-		m.contradict(wire.Stamp{Incarnation: w.Stamp.Incarnation, Version: w.Stamp.Version, State: wire.Dead}, 0)
+	if rep.Subject == m.self.id {
+		m.refute(wire.Stamp{Incarnation: rep.Stamp.Incarnation, Version: rep.Stamp.Version, State: wire.Dead}, 0)
 		return
 	}
-	r := m.view.byID[w.Subject]
+	r := m.view.byID[rep.Subject]
 	if r == nil {
-		m.takeEarlyReport(w, from)
+		m.handleEarlyReport(rep, from)
 		return
 	}
-	if w.Stamp.Compare(r.stamp) < 0 {
+	if rep.Stamp.Compare(r.stamp) < 0 {
 		return
 	}
-	if !m.addReport(m.suspect(r), w) {
+	if !m.addReport(m.suspect(r), rep) {
 		return
 	}
-	m.passReport(w, from)
-	if w.By != m.self.id && r.live() && r.unreachable && m.links.get(r.id) == nil {
-		if _, said := r.suspicion.reports[m.self.id]; !said {
-			// This node can't reach r either, and has no reason to wait.
-			m.takeReport(&wire.Report{Subject: r.id, Stamp: r.stamp, By: m.self.id, Hard: w.Hard && r.refused}, nil)
+	m.forwardReport(rep, from)
+	if rep.By != m.self.id && r.live() && r.unreachable && m.links.get(r.id) == nil {
+		if _, reported := r.suspicion.reports[m.self.id]; !reported {
+			// Confirm immediately: r is unreachable from here too.
+			m.handleReport(&wire.Report{Subject: r.id, Stamp: r.stamp, By: m.self.id, Hard: rep.Hard && r.refused}, nil)
 		}
 	}
 	m.evaluate(r)
 }
 
-// takeEarlyReport keeps a report about an unknown node. Its record may be on the way,
-// and other nodes pass the report on only once.
-func (m *Machine) takeEarlyReport(w *wire.Report, from *link) {
-	s := m.early[w.Subject]
+// handleEarlyReport buffers a report about an unknown node. The record may be in flight,
+// and peers forward a report only once.
+func (m *Machine) handleEarlyReport(rep *wire.Report, from *link) {
+	s := m.earlyReports[rep.Subject]
 	if s == nil {
-		if len(m.early) >= maxEarly {
-			m.counts.ignored++
+		if len(m.earlyReports) >= maxEarlySubjects {
+			m.counters.ignored++
 			return
 		}
-		s = newSuspicion(w.Stamp, m.now)
-		m.early[w.Subject] = s
+		s = newSuspicion(rep.Stamp, m.now)
+		m.earlyReports[rep.Subject] = s
 	}
-	if m.addReport(s, w) {
-		m.passReport(w, from)
+	if m.addReport(s, rep) {
+		m.forwardReport(rep, from)
 	}
 }
 
-// addReport adds a report to what speaks against its subject. It returns false if the
-// report says nothing new.
-func (m *Machine) addReport(s *suspicion, w *wire.Report) bool {
-	if w.Stamp.Compare(s.stamp) > 0 {
-		s.stamp, s.first = w.Stamp, m.now
+// addReport adds a report to s. It returns false if the report is redundant or s is full.
+func (m *Machine) addReport(s *suspicion, rep *wire.Report) bool {
+	if rep.Stamp.Compare(s.stamp) > 0 {
+		s.stamp, s.since = rep.Stamp, m.now
 	}
-	before, ok := s.reports[w.By]
-	if ok && before.stamp.Compare(w.Stamp) >= 0 && (before.hard || !w.Hard) {
+	before, ok := s.reports[rep.By]
+	if ok && before.stamp.Compare(rep.Stamp) >= 0 && (before.hard || !rep.Hard) {
 		return false
 	}
-	if !ok && len(s.reports) >= maxReports && !m.makeRoom(s) {
-		m.counts.ignored++
+	if !ok && len(s.reports) >= maxReports && !m.evictReport(s) {
+		m.counters.ignored++
 		return false
 	}
-	s.reports[w.By] = witness{w.Stamp, w.Hard}
+	s.reports[rep.By] = report{rep.Stamp, rep.Hard}
 	return true
 }
 
-// makeRoom drops a report that does not count, so that invented reporters can't crowd
-// out real ones.
-func (m *Machine) makeRoom(s *suspicion) bool {
+// evictReport drops one report from an unknown or dead node, so that fake reporters
+// cannot crowd out real ones.
+func (m *Machine) evictReport(s *suspicion) bool {
 	for _, by := range slices.Sorted(maps.Keys(s.reports)) {
 		if r := m.view.byID[by]; r == nil || !r.live() {
 			delete(s.reports, by)
@@ -179,110 +177,110 @@ func (m *Machine) makeRoom(s *suspicion) bool {
 	return false
 }
 
-// passReport sends a report on over all links but the one it came from.
-func (m *Machine) passReport(w *wire.Report, from *link) {
+// forwardReport queues a report on every link except from.
+func (m *Machine) forwardReport(rep *wire.Report, from *link) {
 	for _, l := range m.links.sorted {
 		if l != from {
-			l.reports = append(l.reports, *w)
+			l.reports = append(l.reports, *rep)
 		}
 	}
-	m.dueSoon()
+	m.scheduleFlush()
 }
 
-// takeTombstone deals with a tombstone that another node sent. If this node takes r for
-// alive, the tombstone only accuses r: r has time to refute.
-func (m *Machine) takeTombstone(r *record, h *wire.Record, from *link) {
+// handleTombstone processes a received tombstone. A live node only becomes a suspect,
+// which gives it time to refute.
+func (m *Machine) handleTombstone(r *record, h *wire.Record, from *link) {
 	if !r.live() {
 		m.view.set(r, h)
-		m.spread(r, from, 0)
+		m.broadcast(r, from, 0)
 		return
 	}
 	s := m.suspect(r)
-	if s.rumour.Compare(h.Stamp) >= 0 {
+	if s.rumor.Compare(h.Stamp) >= 0 {
 		return
 	}
-	s.rumour, s.rumourAt = h.Stamp, m.now
-	m.spread(r, from, 0)
+	s.rumor, s.rumorAt = h.Stamp, m.now
+	m.broadcast(r, from, 0)
 	m.evaluate(r)
 }
 
-// reviewSuspicion looks again at what speaks against r, after a larger stamp of r came.
-func (m *Machine) reviewSuspicion(r *record) {
+// recheckSuspicion re-evaluates the evidence against r after its stamp increased.
+func (m *Machine) recheckSuspicion(r *record) {
 	s := r.suspicion
 	if s == nil {
 		return
 	}
-	if s.stamp.Compare(r.stamp) >= 0 || s.rumour.Compare(r.stamp) > 0 {
-		m.tellSuspected(r)
+	if s.stamp.Compare(r.stamp) >= 0 || s.rumor.Compare(r.stamp) > 0 {
+		m.emitSuspected(r)
 		m.evaluate(r)
 		return
 	}
 	m.clearSuspicion(r)
 	if r.live() {
-		r.quietUntil = m.now + m.timing.Damp<<(2*r.strikes)
-		r.strikes = min(r.strikes+1, maxStrikes)
+		r.dampedUntil = m.now + dampingPeriod<<(2*r.refutations)
+		r.refutations = min(r.refutations+1, maxDampingLevel)
 	}
 }
 
-// maxStrikes bounds the quiet after refutations: Damp × 4^maxStrikes. The quiet grows
-// fast, because two nodes that never could reach each other are no news, and each
-// report about them goes to the whole cluster and causes a refutation.
-const maxStrikes = 3
+// maxDampingLevel caps damping at dampingPeriod × 4^maxDampingLevel. It grows quickly
+// because two nodes may never be able to reach each other, and each report costs a
+// broadcast and a refutation.
+const maxDampingLevel = 3
 
-// evaluate decides whether r is dead by now, and if it is not, when to look again.
+// evaluate declares r dead if the evidence suffices, or schedules the next evaluation.
 func (m *Machine) evaluate(r *record) {
 	s := r.suspicion
 	if s == nil {
 		return
 	}
 	s.deadline = never
-	defer m.alarms.set(r)
-	age := m.now - s.first
+	defer m.timers.update(r)
+	age := m.now - s.since
 	if !r.live() {
-		if s.stamp.Compare(r.stamp) <= 0 || age > m.timing.Early {
+		if s.stamp.Compare(r.stamp) <= 0 || age > earlyReportTTL {
 			r.suspicion = nil
 		}
 		return
 	}
-	soft, hard := m.witnesses(r)
+	soft, hard := m.countReports(r)
 	if len(m.links.sorted) == 0 && hard == 0 {
-		return // this node has no link at all: it may be the one that is cut off
+		return // with no links, the fault may be local
 	}
 	need := m.quorum(r)
-	rumoured := s.rumour.Compare(r.stamp) > 0
-	if rumoured && (m.now-s.rumourAt >= m.timing.Rumour || soft >= need) {
-		m.declareDead(r, s.rumour)
+	rumored := s.rumor.Compare(r.stamp) > 0
+	if rumored && (m.now-s.rumorAt >= rumorTimeout || soft >= need) {
+		m.declareDead(r, s.rumor)
 		return
 	}
-	if rumoured {
-		s.deadline = s.rumourAt + m.timing.Rumour
+	if rumored {
+		s.deadline = s.rumorAt + rumorTimeout
 	}
 	if soft == 0 {
-		if !rumoured && age > m.timing.Early {
+		if !rumored && age > earlyReportTTL {
 			m.clearSuspicion(r)
 		}
 		return
 	}
-	wait := m.timing.Lone
+	wait := suspicionTimeout
 	switch {
 	case hard >= need:
 		wait = 0
 	case soft >= need:
-		wait = m.timing.Quorum
+		wait = quorumTimeout
 	}
 	if age >= wait {
 		m.declareDead(r, s.stamp)
 		return
 	}
-	s.deadline = min(s.deadline, s.first+wait)
+	s.deadline = min(s.deadline, s.since+wait)
 }
 
-// witnesses counts the reporters that speak against r's present stamp or a later one:
-// all of them, and those with hard evidence. It leaves out a reporter that is dead, or
-// that two nodes report: that reporter may be the one that is cut off.
-func (m *Machine) witnesses(r *record) (all, hard int) {
-	for by, w := range r.suspicion.reports {
-		if w.stamp.Compare(r.stamp) < 0 {
+// countReports counts all reports, and the hard ones, about the current or a later stamp
+// of r. It ignores reporters that are dead or reported by two nodes, since they may be
+// the isolated ones.
+func (m *Machine) countReports(r *record) (all, hard int) {
+	for by, rep := range r.suspicion.reports {
+		if rep.stamp.Compare(r.stamp) < 0 {
 			continue
 		}
 		if by != m.self.id {
@@ -292,28 +290,27 @@ func (m *Machine) witnesses(r *record) (all, hard int) {
 			}
 		}
 		all++
-		if w.hard {
+		if rep.hard {
 			hard++
 		}
 	}
 	return all, hard
 }
 
-// quorum returns how many nodes must miss r: a majority of its observers that no node
-// suspects, and at least two if r has two observers.
+// quorum returns the number of reports needed against r: a majority of its unsuspected
+// observers, and at least two if it has two observers.
 func (m *Machine) quorum(r *record) int {
 	m.scratch = m.view.observers(m.scratch[:0], r)
-	sound := 0
+	healthy := 0
 	for _, o := range m.scratch {
 		if o.suspicion == nil || len(o.suspicion.reports) == 0 {
-			sound++
+			healthy++
 		}
 	}
-	return max(min(2, len(m.scratch)), sound/2+1)
+	return max(min(2, len(m.scratch)), healthy/2+1)
 }
 
-// declareDead makes r a tombstone. Its stamp is at least the stamp that speaks against
-// r.
+// declareDead turns r into a tombstone with the higher of stamp and its current stamp.
 func (m *Machine) declareDead(r *record, stamp wire.Stamp) {
 	if stamp.Compare(r.stamp) < 0 {
 		stamp = r.stamp
@@ -322,16 +319,15 @@ func (m *Machine) declareDead(r *record, stamp wire.Stamp) {
 	r.suspicion = nil
 	h := wire.Record{ID: r.id, Name: r.name, URLs: r.urls, Stamp: stamp, Body: r.announced}
 	m.view.set(r, &h)
-	m.bury(r, true, Died)
-	m.spread(r, nil, 0)
-	m.shortenQuiet()
+	m.markGone(r, true, Died)
+	m.broadcast(r, nil, 0)
+	m.capDamping()
 }
 
-// shortenQuiet cuts the quiet after refutations. Where one node dies, others may be
-// gone too: the nodes on an island that refuted before are cut off now, and so are the
-// nodes that would report them.
-func (m *Machine) shortenQuiet() {
+// capDamping shortens all damping after a death. Failures are correlated: a node that
+// refuted earlier may now be partitioned away along with those that would report it.
+func (m *Machine) capDamping() {
 	for _, r := range m.view.sorted {
-		r.quietUntil = min(r.quietUntil, m.now+m.timing.Damp)
+		r.dampedUntil = min(r.dampedUntil, m.now+dampingPeriod)
 	}
 }

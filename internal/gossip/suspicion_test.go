@@ -15,15 +15,15 @@ const (
 	millisecond = time.Millisecond
 )
 
-// about returns a report about the first stamp of x.
-func about(x, by string, hard bool) wire.Report {
+// reportAbout returns a report about the first stamp of x.
+func reportAbout(x, by string, hard bool) wire.Report {
 	return wire.Report{Subject: x, Stamp: recordOf(x, 1).Stamp, By: by, Hard: hard}
 }
 
 func reports(x string, hard bool, by ...string) *wire.Gossip {
 	var g wire.Gossip
 	for _, b := range by {
-		g.Reports = append(g.Reports, about(x, b, hard))
+		g.Reports = append(g.Reports, reportAbout(x, b, hard))
 	}
 	return &g
 }
@@ -39,9 +39,9 @@ func tombstone(x string, version uint64) *wire.Gossip {
 func TestSuspicion(t *testing.T) {
 	const x = "n009"
 	for _, tt := range []struct {
-		name string
-		tell []*wire.Gossip
-		dies time.Duration // 0: at once; -1: never
+		name     string
+		messages []*wire.Gossip
+		dies     time.Duration // 0: at once; -1: never
 	}{
 		{"hard quorum", []*wire.Gossip{reports(x, true, "n001", "n002", "n003", "n004", "n005")}, 0},
 		{"hard, one too few", []*wire.Gossip{reports(x, true, "n001", "n002", "n003", "n004")}, 8 * second},
@@ -50,22 +50,22 @@ func TestSuspicion(t *testing.T) {
 		{"hard and soft together", []*wire.Gossip{reports(x, true, "n001", "n002", "n003"), reports(x, false, "n004", "n005")}, 4 * second},
 		{"soft made hard", []*wire.Gossip{reports(x, false, "n001", "n002", "n003", "n004", "n005"), reports(x, true, "n001", "n002", "n003", "n004", "n005")}, 0},
 		{"one", []*wire.Gossip{reports(x, false, "n001")}, 8 * second},
-		{"rumour", []*wire.Gossip{tombstone(x, 1)}, 2 * second},
-		{"rumour and quorum", []*wire.Gossip{reports(x, false, "n001", "n002", "n003", "n004", "n005"), tombstone(x, 1)}, 0},
+		{"rumor", []*wire.Gossip{tombstone(x, 1)}, 2 * second},
+		{"rumor and quorum", []*wire.Gossip{reports(x, false, "n001", "n002", "n003", "n004", "n005"), tombstone(x, 1)}, 0},
 		{"a reporter that is not known", []*wire.Gossip{reports(x, false, "stranger")}, -1},
 		{"a stamp that was refuted", []*wire.Gossip{
 			{Records: []wire.Record{recordOf(x, 2)}}, reports(x, true, "n001", "n002", "n003", "n004", "n005"),
 		}, -1},
 		{"refutation", []*wire.Gossip{reports(x, false, "n001", "n002", "n003", "n004", "n005"), {Records: []wire.Record{recordOf(x, 2)}}}, -1},
-		{"refutation of a rumour", []*wire.Gossip{tombstone(x, 1), {Records: []wire.Record{recordOf(x, 2)}}}, -1},
+		{"refutation of a rumor", []*wire.Gossip{tombstone(x, 1), {Records: []wire.Record{recordOf(x, 2)}}}, -1},
 		{"no refutation: the tombstone is newer", []*wire.Gossip{tombstone(x, 2), {Records: []wire.Record{recordOf(x, 2)}}}, 2 * second},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			l := newLab("self")
-			l.meet(ids(10)[1:]...)
+			l := newFixture("self")
+			l.addPeers(ids(10)[1:]...)
 			l.advance(100 * millisecond)
-			for _, g := range tt.tell {
-				l.tell("n001", g)
+			for _, g := range tt.messages {
+				l.deliver("n001", g)
 			}
 			switch tt.dies {
 			case 0:
@@ -91,23 +91,23 @@ func TestSuspicion(t *testing.T) {
 	}
 }
 
-// TestSuspectsDoNotWitness: a reporter that two other nodes can't reach does not count,
+// TestReportsFromSuspectsAreIgnored: a reporter that two other nodes can't reach does not count,
 // and is not among the observers of which a majority is needed.
-func TestSuspectsDoNotWitness(t *testing.T) {
-	l := newLab("self")
-	l.meet(ids(10)[1:]...)
-	l.tell("n001", reports("n005", false, "n001", "n002"))
-	l.tell("n001", reports("n009", true, "n001", "n002", "n003", "n005"))
-	if s := l.state("n009"); s != gossip.Suspect { // 3 witnesses count; 8 observers are unsuspected, so that 5 are needed
-		t.Errorf("%v with 3 witnesses that count", s)
+func TestReportsFromSuspectsAreIgnored(t *testing.T) {
+	l := newFixture("self")
+	l.addPeers(ids(10)[1:]...)
+	l.deliver("n001", reports("n005", false, "n001", "n002"))
+	l.deliver("n001", reports("n009", true, "n001", "n002", "n003", "n005"))
+	if s := l.state("n009"); s != gossip.Suspect { // 3 reports count; 8 observers are unsuspected, so that 5 are needed
+		t.Errorf("%v with 3 reports that count", s)
 	}
-	l.tell("n001", reports("n009", true, "n004"))
+	l.deliver("n001", reports("n009", true, "n004"))
 	if s := l.state("n009"); s != gossip.Suspect {
-		t.Errorf("%v with 4 witnesses that count", s)
+		t.Errorf("%v with 4 reports that count", s)
 	}
-	l.tell("n001", reports("n009", true, "n006"))
+	l.deliver("n001", reports("n009", true, "n006"))
 	if s := l.state("n009"); s != gossip.Dead {
-		t.Errorf("%v with 5 witnesses that count", s)
+		t.Errorf("%v with 5 reports that count", s)
 	}
 }
 
@@ -118,71 +118,71 @@ func TestEvidence(t *testing.T) {
 	silent := gossip.DialResult{Outcome: gossip.NoAnswer}
 	for _, tt := range []struct {
 		name string
-		do   func(t *testing.T, l *lab)
+		do   func(t *testing.T, l *fixture)
 		want gossip.State
 	}{
-		{"lost and refused", func(t *testing.T, l *lab) {
+		{"lost and refused", func(t *testing.T, l *fixture) {
 			l.drop("x", gossip.Lost)
-			l.dialed(t, "x", refused)
+			l.finishDial(t, "x", refused)
 		}, gossip.Dead},
-		{"lost and no answer", func(t *testing.T, l *lab) {
+		{"lost and no response", func(t *testing.T, l *fixture) {
 			l.drop("x", gossip.Lost)
-			l.dialed(t, "x", silent)
+			l.finishDial(t, "x", silent)
 		}, gossip.Suspect},
-		{"closed and refused: only soft", func(t *testing.T, l *lab) {
+		{"closed and refused: only soft", func(t *testing.T, l *fixture) {
 			l.drop("x", gossip.Closed)
-			l.dialed(t, "x", refused)
+			l.finishDial(t, "x", refused)
 		}, gossip.Suspect},
-		{"lost, and a younger process is there", func(t *testing.T, l *lab) {
+		{"lost, and a younger process is there", func(t *testing.T, l *fixture) {
 			l.drop("x", gossip.Lost)
-			l.dialed(t, "x", gossip.DialResult{Outcome: gossip.Other, Node: "y", Incarnation: life + 1})
+			l.finishDial(t, "x", gossip.DialResult{Outcome: gossip.Other, Node: "y", Incarnation: epoch + 1})
 		}, gossip.Dead},
-		{"lost, and an older process is there", func(t *testing.T, l *lab) {
+		{"lost, and an older process is there", func(t *testing.T, l *fixture) {
 			l.drop("x", gossip.Lost)
-			l.dialed(t, "x", gossip.DialResult{Outcome: gossip.Other, Node: "y", Incarnation: life - 1})
+			l.finishDial(t, "x", gossip.DialResult{Outcome: gossip.Other, Node: "y", Incarnation: epoch - 1})
 		}, gossip.Suspect},
-		{"closed, and a younger process is there: a wrong address", func(t *testing.T, l *lab) {
+		{"closed, and a younger process is there: a wrong address", func(t *testing.T, l *fixture) {
 			l.drop("x", gossip.Closed)
-			l.dialed(t, "x", gossip.DialResult{Outcome: gossip.Other, Node: "y", Incarnation: life + 1})
+			l.finishDial(t, "x", gossip.DialResult{Outcome: gossip.Other, Node: "y", Incarnation: epoch + 1})
 		}, gossip.Alive},
-		{"its address is this node's", func(t *testing.T, l *lab) {
+		{"its address is this node's", func(t *testing.T, l *fixture) {
 			l.drop("x", gossip.Closed)
-			l.dialed(t, "x", gossip.DialResult{Outcome: gossip.Self})
+			l.finishDial(t, "x", gossip.DialResult{Outcome: gossip.Self})
 		}, gossip.Alive},
-		{"its address is this node's, and no link for 5 s", func(t *testing.T, l *lab) {
+		{"its address is this node's, and no link for 5 s", func(t *testing.T, l *fixture) {
 			l.drop("x", gossip.Closed)
 			for range 70 {
-				l.noAnswersBut(gossip.Self)
+				l.finishDials(gossip.Self)
 				l.advance(100 * millisecond)
 			}
 		}, gossip.Suspect},
-		{"silent for 3 s", func(t *testing.T, l *lab) {
+		{"silent for 3 s", func(t *testing.T, l *fixture) {
 			l.mute["x"] = true
 			l.advance(5 * second)
 		}, gossip.Suspect},
-		{"silent, but alone for long: it may be this node", func(t *testing.T, l *lab) {
+		{"silent, but alone for long: it may be this node", func(t *testing.T, l *fixture) {
 			l.mute["x"] = true
 			l.advance(60 * second)
 		}, gossip.Suspect},
-		{"silent, then lost, then refused", func(t *testing.T, l *lab) {
+		{"silent, then lost, then refused", func(t *testing.T, l *fixture) {
 			l.mute["x"] = true
 			l.advance(5 * second)
-			l.dialed(t, "x", silent)
+			l.finishDial(t, "x", silent)
 			l.advance(second)
-			l.noAnswers()
+			l.timeOutDials()
 			l.drop("x", gossip.Lost)
-			l.dialed(t, "x", refused)
+			l.finishDial(t, "x", refused)
 		}, gossip.Dead},
-		{"silent with a dial under way, then lost, then refused", func(t *testing.T, l *lab) {
+		{"silent with a dial under way, then lost, then refused", func(t *testing.T, l *fixture) {
 			l.mute["x"] = true
 			l.advance(6 * second)
 			l.drop("x", gossip.Lost)
-			l.dialed(t, "x", refused)
+			l.finishDial(t, "x", refused)
 		}, gossip.Dead},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			l := newLab("self")
-			l.meet("x")
+			l := newFixture("self")
+			l.addPeers("x")
 			l.advance(second)
 			l.out.Dials = nil
 			tt.do(t, l)
@@ -193,8 +193,8 @@ func TestEvidence(t *testing.T) {
 	}
 }
 
-// dialed ends a dial that the machine asked for.
-func (l *lab) dialed(t *testing.T, id string, r gossip.DialResult) {
+// finishDial ends a dial that the machine asked for.
+func (l *fixture) finishDial(t *testing.T, id string, r gossip.DialResult) {
 	t.Helper()
 	for i, d := range l.out.Dials {
 		if d.Node == id {
@@ -210,11 +210,11 @@ func (l *lab) dialed(t *testing.T, id string, r gossip.DialResult) {
 // TestUndialable: a node that can't be dialed has 1.5 s to come back by itself.
 func TestUndialable(t *testing.T) {
 	for back, want := range map[bool]gossip.State{true: gossip.Alive, false: gossip.Suspect} {
-		l := newLab("self")
+		l := newFixture("self")
 		l.link("x", "y")
 		hidden := recordOf("x", 1)
 		hidden.URLs = nil
-		l.tell("y", &wire.Gossip{Records: []wire.Record{hidden, recordOf("y", 1)}})
+		l.deliver("y", &wire.Gossip{Records: []wire.Record{hidden, recordOf("y", 1)}})
 		l.advance(second)
 		l.drop("x", gossip.Lost)
 		l.advance(1400 * millisecond)
@@ -234,8 +234,8 @@ func TestUndialable(t *testing.T) {
 // TestAlone: the first link after a time without any link voids the suspicions of that
 // time.
 func TestAlone(t *testing.T) {
-	l := newLab("self")
-	l.meet("x", "y", "z")
+	l := newFixture("self")
+	l.addPeers("x", "y", "z")
 	l.advance(second)
 	l.mute["x"], l.mute["y"], l.mute["z"] = true, true, true
 	l.advance(20 * second)
@@ -259,8 +259,8 @@ func TestAlone(t *testing.T) {
 
 // TestLateTick: a node that slept does not blame the others.
 func TestLateTick(t *testing.T) {
-	l := newLab("self")
-	l.meet("x", "y", "z")
+	l := newFixture("self")
+	l.addPeers("x", "y", "z")
 	l.advance(10 * second)
 	l.out = gossip.Output{}
 	l.now += 60 * second // the machine heard nothing and did nothing
@@ -274,23 +274,23 @@ func TestLateTick(t *testing.T) {
 // TestDamping: after a refutation a node is not accused on soft evidence alone for a
 // while, and for longer after each further refutation.
 func TestDamping(t *testing.T) {
-	l := newLab("self")
-	l.meet("x", "y", "z")
+	l := newFixture("self")
+	l.addPeers("x", "y", "z")
 	l.advance(second)
 	l.mute["x"] = true
 	version := uint64(1)
 	for i, quiet := range []time.Duration{10 * second, 20 * second, 40 * second, 80 * second, 80 * second} {
 		for l.state("x") != gossip.Suspect {
-			l.noAnswers()
+			l.timeOutDials()
 			l.advance(100 * millisecond)
 			if l.now > time.Hour {
 				t.Fatalf("it is never suspected, round %d", i)
 			}
 		}
 		version++
-		l.tell("y", &wire.Gossip{Records: []wire.Record{recordOf("x", version)}})
+		l.deliver("y", &wire.Gossip{Records: []wire.Record{recordOf("x", version)}})
 		for end := l.now + quiet; l.now < end-200*millisecond; {
-			l.noAnswers()
+			l.timeOutDials()
 			l.advance(100 * millisecond)
 			if s := l.state("x"); s != gossip.Alive {
 				t.Fatalf("%v in the quiet after refutation %d", s, i+1)
@@ -299,11 +299,11 @@ func TestDamping(t *testing.T) {
 	}
 }
 
-// noAnswers ends all dials that the machine asked for, without an answer.
-func (l *lab) noAnswers() { l.noAnswersBut(gossip.NoAnswer) }
+// timeOutDials ends all dials that the machine asked for, without a response.
+func (l *fixture) timeOutDials() { l.finishDials(gossip.NoAnswer) }
 
-// noAnswersBut ends all dials that the machine asked for, with outcome o.
-func (l *lab) noAnswersBut(o gossip.Outcome) {
+// finishDials ends all dials that the machine asked for, with outcome o.
+func (l *fixture) finishDials(o gossip.Outcome) {
 	dials := l.out.Dials
 	l.out.Dials = nil
 	for _, d := range dials {

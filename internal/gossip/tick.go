@@ -6,84 +6,82 @@ import (
 	"time"
 )
 
-// tick does all that recurs.
+// tick runs the periodic work.
 func (m *Machine) tick() {
-	// The time varies by ± 10 %, so that a thousand nodes that started together do not
-	// tick together.
-	m.tickAt = m.now + m.timing.Tick*9/10 + time.Duration(m.rand.Int64N(int64(m.timing.Tick/5+1)))
+	// A jitter of ±10% desynchronizes nodes that started together.
+	m.tickAt = m.now + tickInterval*9/10 + time.Duration(m.rand.Int64N(int64(tickInterval/5+1)))
 	m.dropSilentLinks()
 	m.flush()
 	for _, l := range m.links.sorted {
 		l.sendTick = true
-		m.dueNow(l)
+		m.markDue(l)
 	}
-	m.review()
+	m.sweep()
 	m.expire()
-	m.contradictLate()
-	m.seekOthers()
-	m.maintain()
+	m.refuteDeferred()
+	m.discover()
+	m.reconcile()
 }
 
-// review looks at each record, and finds what no alarm was set for.
-func (m *Machine) review() {
+// sweep checks every record for work that no timer covers.
+func (m *Machine) sweep() {
 	for _, r := range m.view.sorted {
 		m.evaluate(r)
 		if !r.live() {
 			continue
 		}
-		m.wantBody(r)
-		if r.unreachable && r.suspicion == nil && r.dialing.failures > 0 && r.quietUntil > 0 && m.now > r.quietUntil && m.links.get(r.id) == nil {
-			m.accuse(r, false) // r refuted, and this node still can't reach it
+		m.pullIfStale(r)
+		if r.unreachable && r.suspicion == nil && r.dialing.failures > 0 && r.dampedUntil > 0 && m.now > r.dampedUntil && m.links.get(r.id) == nil {
+			m.reportUnreachable(r, false) // r refuted but is still unreachable
 		}
 	}
 }
 
-// expire forgets tombstones and early reports whose time is over.
+// expire removes expired tombstones and early reports.
 func (m *Machine) expire() {
 	var gone []*record
 	for _, r := range m.view.sorted {
-		if !r.live() && r != m.self && m.now-r.since > m.timing.Tombstone {
+		if !r.live() && r != m.self && m.now-r.since > m.tombstoneTTL {
 			gone = append(gone, r)
 		}
 	}
 	for _, r := range gone {
 		m.forget(r)
 	}
-	m.dropDeadBodies()
-	for id, s := range m.early {
-		if m.now-s.first > m.timing.Early {
-			delete(m.early, id)
+	m.evictDeadMetadata()
+	for id, s := range m.earlyReports {
+		if m.now-s.since > earlyReportTTL {
+			delete(m.earlyReports, id)
 		}
 	}
 }
 
-// minBodies is how many dead nodes keep their bodies at least. If more nodes than that
-// are live, as many dead nodes keep them.
-const minBodies = 64
+// minDeadMetadata is how many dead nodes may keep their metadata. In larger clusters the
+// limit is the number of live nodes.
+const minDeadMetadata = 64
 
-// dropDeadBodies drops bodies of dead nodes if there are more than this node may keep.
-// The nodes that died first lose theirs first.
-func (m *Machine) dropDeadBodies() {
+// evictDeadMetadata drops the metadata of dead nodes over the limit, oldest first.
+func (m *Machine) evictDeadMetadata() {
 	var dead []*record
 	for _, r := range m.view.sorted {
-		if !r.live() && r != m.self && r.body.version > 0 {
+		if !r.live() && r != m.self && r.meta.version > 0 {
 			dead = append(dead, r)
 		}
 	}
-	excess := len(dead) - max(minBodies, m.view.live)
+	excess := len(dead) - max(minDeadMetadata, m.view.live)
 	if excess <= 0 {
 		return
 	}
 	slices.SortStableFunc(dead, func(a, b *record) int { return cmp.Compare(a.since, b.since) })
 	for _, r := range dead[:excess] {
-		r.body = body{}
+		r.meta = metadata{}
 	}
 }
 
 func (m *Machine) forget(r *record) {
-	m.remember(r)
-	r.suspicion, r.pull, r.returnBy = nil, pull{}, never
-	m.alarms.set(r)
+	m.addLostNode(r)
+	r.suspicion, r.pull, r.reconnectBy = nil, pull{}, never
+	m.timers.update(r)
 	m.view.remove(r)
-	m.event(Event{Kind: Forgotten, ID: r.id})
+	m.emit(Event{Kind: Forgotten, ID: r.id})
 }

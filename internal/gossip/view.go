@@ -8,18 +8,16 @@ import (
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
-// view holds the records in the orders in which the machine looks for them, and the
-// hash by which two nodes compare their views.
+// view indexes the records and maintains the hashes that nodes use to compare views.
 type view struct {
 	byID   map[string]*record
 	byKey  map[uint64]*record
 	sorted []*record // by id
 	rings  rings
-	urls   map[string]int // how many live nodes have the URL
+	urls   map[string]int // number of live nodes that advertise each URL
 	live   int
 
-	// The hashes cover the live records only. Tombstones expire at different times on
-	// different nodes, and that must not count as a difference.
+	// The hashes exclude tombstones, which expire at different times on different nodes.
 	root    uint64
 	buckets [wire.GossipBuckets]uint64
 }
@@ -36,7 +34,7 @@ func (v *view) search(id string) (int, bool) {
 	return slices.BinarySearchFunc(v.sorted, id, func(r *record, id string) int { return strings.Compare(r.id, id) })
 }
 
-// add adds a new record that says nothing yet.
+// add inserts a new, empty record.
 func (v *view) add(r *record) {
 	i, _ := v.search(r.id)
 	v.sorted = slices.Insert(v.sorted, i, r)
@@ -52,12 +50,12 @@ func (v *view) remove(r *record) {
 	delete(v.byKey, r.key)
 }
 
-// set overwrites r with what its node announced.
+// set overwrites the header of r with h.
 func (v *view) set(r *record, h *wire.Record) {
 	before := r.onRings()
-	v.count(r, -1)
+	v.account(r, -1)
 	r.stamp, r.announced, r.name, r.urls = h.Stamp, h.Body, h.Name, h.URLs
-	v.count(r, 1)
+	v.account(r, 1)
 	switch after := r.onRings(); {
 	case after && !before:
 		v.rings.add(r)
@@ -66,8 +64,8 @@ func (v *view) set(r *record, h *wire.Record) {
 	}
 }
 
-// count adds r to the sums of the view n times; -1 takes it away.
-func (v *view) count(r *record, n int) {
+// account adds r to the view's counts and hashes (n = 1) or removes it (n = -1).
+func (v *view) account(r *record, n int) {
 	if !r.live() {
 		return
 	}
@@ -82,64 +80,62 @@ func (v *view) count(r *record, n int) {
 	}
 }
 
-// moved reports whether live nodes have all the URLs of r: other nodes are now where r
-// was.
-func (v *view) moved(r *record) bool { return v.occupied(r.urls) }
+// replaced reports whether live nodes have taken over all URLs of r.
+func (v *view) replaced(r *record) bool { return v.inUse(r.urls) }
 
-// occupied reports whether live nodes have all these URLs.
-func (v *view) occupied(urls []string) bool {
+// inUse reports whether each of urls belongs to a live node.
+func (v *view) inUse(urls []string) bool {
 	return !slices.ContainsFunc(urls, func(u string) bool { return v.urls[u] == 0 })
 }
 
-// never is a deadline that does not come.
+// never marks an unset deadline or timestamp.
 const never = time.Duration(1<<63 - 1)
 
-// record is all that this node knows about a node, and what it has to do about it.
+// record holds the replicated and the local state for one node.
 type record struct {
 	id        string
 	key       uint64
 	name      string
 	urls      []string
 	stamp     wire.Stamp
-	announced uint64 // the version of the body that the node announced last
-	body      body   // as much of it as this node has; empty if the node left
+	announced uint64   // latest metadata version that the node announced
+	meta      metadata // may lag behind announced; empty if the node left
 	load      uint64
-	since     time.Duration // when the node came into its state
+	since     time.Duration // when the node entered its current state
 
-	suspicion *suspicion // nil: no report speaks against the node
+	suspicion *suspicion // nil unless the node is suspected
 	pull      pull
 	dialing   dialState
 
-	unreachable  bool          // this node had evidence against it, and no link to it since
-	missingSince time.Duration // since when a wanted link is missing; never
-	returnBy     time.Duration // for a node that can't be dialed: when its lost link becomes evidence; never
-	lostLongLink bool          // the link that was lost last had lasted
-	lost         bool          // a link to this life of the node broke, and there was none since
-	refused      bool          // the last dial was hard evidence
+	unreachable    bool          // there is local evidence of failure, and no link since
+	missingSince   time.Duration // when a wanted link went missing, or never
+	reconnectBy    time.Duration // deadline for an undialable node to reconnect, or never
+	lostStableLink bool          // the last link to go down had reached stableLinkAge
+	linkLost       bool          // a link to this incarnation broke, with no link since
+	refused        bool          // the last dial was hard evidence
 
-	quietUntil time.Duration // this node makes no soft report of its own until then
-	strikes    int           // refutations, each of which makes the quiet four times as long
+	dampedUntil time.Duration // this node initiates no soft report until then
+	refutations int           // each one quadruples the damping period
 
-	alarm int // position in the alarms; -1: not in them
-	wake  time.Duration
+	timerIndex int // index in the timer heap, or -1
+	timerAt    time.Duration
 }
 
 func newRecord(id string) *record {
 	return &record{
 		id: id, key: keyOf(id),
-		missingSince: never, returnBy: never, wake: never, alarm: -1,
+		missingSince: never, reconnectBy: never, timerAt: never, timerIndex: -1,
 	}
 }
 
 func (r *record) live() bool     { return r.stamp.Live() }
 func (r *record) dialable() bool { return len(r.urls) > 0 }
 
-// onRings reports whether the node has a place on the rings.
+// onRings reports whether the node belongs on the rings.
 func (r *record) onRings() bool { return r.live() && r.dialable() }
 
-// olderThan reports whether h is news to a node that has r. The body version decides
-// only between two processes with the same stamp, so that all nodes end up with the
-// same record.
+// olderThan reports whether h supersedes r. The metadata version breaks ties between two
+// processes with the same stamp, so that all views converge.
 func (r *record) olderThan(h *wire.Record) bool {
 	if c := r.stamp.Compare(h.Stamp); c != 0 {
 		return c < 0
@@ -147,11 +143,11 @@ func (r *record) olderThan(h *wire.Record) bool {
 	return r.announced < h.Body
 }
 
-// deadline returns the earliest time at which something about r becomes due.
+// deadline returns the earliest deadline of r.
 func (r *record) deadline() time.Duration {
-	d := r.returnBy
+	d := r.reconnectBy
 	if r.pull.state == pullAsked {
-		d = min(d, r.pull.until)
+		d = min(d, r.pull.deadline)
 	}
 	if r.suspicion != nil {
 		d = min(d, r.suspicion.deadline)
@@ -159,10 +155,10 @@ func (r *record) deadline() time.Duration {
 	return d
 }
 
-// The hashes are part of the protocol, since all nodes must compute the same ones.
+// The hash functions below are part of the protocol: all nodes must agree on them.
 
-// keyOf returns the hash of a node's id: FNV-1a, finished by mix because the upper bits
-// of FNV vary little between short ids.
+// keyOf hashes a node ID with FNV-1a. It mixes the result because FNV's high bits vary
+// little between short IDs.
 func keyOf(id string) uint64 {
 	h := uint64(14695981039346656037)
 	for i := range len(id) {
@@ -171,9 +167,8 @@ func keyOf(id string) uint64 {
 	return mix(h)
 }
 
-// mix is a permutation: a changed bit of x changes each bit of the result with a
-// probability of about one half. It is the finalizer of SplitMix64 (Steele et al.,
-// OOPSLA 2014).
+// mix is the SplitMix64 finalizer (Steele et al., OOPSLA 2014), a bijection in which each
+// input bit flips each output bit with a probability of about one half.
 func mix(x uint64) uint64 {
 	x = (x ^ x>>30) * 0xbf58476d1ce4e5b9
 	x = (x ^ x>>27) * 0x94d049bb133111eb
@@ -184,10 +179,10 @@ func mix(x uint64) uint64 {
 // out.
 const golden = 0x9e3779b97f4a7c15
 
-// hashOf returns the share of a record in the hash of a view.
-func hashOf(key uint64, s wire.Stamp, body uint64) uint64 {
+// hashOf returns a record's contribution to the view hash.
+func hashOf(key uint64, s wire.Stamp, metaVersion uint64) uint64 {
 	h := mix(key + golden)
 	h = mix(h ^ uint64(s.Incarnation))
 	h = mix(h ^ s.Version<<2 ^ uint64(s.State))
-	return mix(h ^ body)
+	return mix(h ^ metaVersion)
 }

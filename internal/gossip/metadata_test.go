@@ -12,15 +12,15 @@ import (
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
-// TestBodiesFollow: however a node changes its body, in steps or as a whole, all nodes
-// of a chain have it in the end, and each change exactly once.
-func TestBodiesFollow(t *testing.T) {
+// TestMetadataPropagates checks that deltas and snapshots reach every node of a chain,
+// and that each change is applied exactly once.
+func TestMetadataPropagates(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		a, b, c := newLab("a"), newLab("b"), newLab("c")
+		a, b, c := newFixture("a"), newFixture("b"), newFixture("c")
 		a.link("b")
 		b.link("a", "c")
 		c.link("b")
-		talk(300*millisecond, a, b, c)
+		exchange(300*millisecond, a, b, c)
 		text := "body of a"
 		for i := range rapid.IntRange(1, 50).Draw(t, "changes") {
 			delta := fmt.Sprintf("+%d", i)
@@ -31,11 +31,11 @@ func TestBodiesFollow(t *testing.T) {
 			a.m.Change(a.now, text, delta)
 			a.collect()
 			if rapid.Bool().Draw(t, "wait") {
-				talk(20*millisecond, a, b, c)
+				exchange(20*millisecond, a, b, c)
 			}
 		}
-		talk(3*second, a, b, c)
-		for _, l := range []*lab{a, b, c} {
+		exchange(3*second, a, b, c)
+		for _, l := range []*fixture{a, b, c} {
 			m := l.member("a")
 			if got := strings.Join(m.Parts, ""); got != text || m.Body != m.BodyVersion || len(m.Parts) > 33 {
 				t.Fatalf("%s has %q (version %d of %d, %d parts), want %q", l.id, got, m.BodyVersion, m.Body, len(m.Parts), text)
@@ -44,14 +44,14 @@ func TestBodiesFollow(t *testing.T) {
 	})
 }
 
-// TestDeltas: which changes a node applies as they come, and for which bodies it asks.
+// TestDeltas checks when a node applies deltas and when it pulls a snapshot.
 func TestDeltas(t *testing.T) {
 	large := strings.Repeat("d", 5000)
 	for _, tt := range []struct {
 		name   string
 		body   uint64 // of the record, above the version that the node has
 		deltas []string
-		want   []string // the parts then; nil: the node asks for the body
+		want   []string // the parts then; nil: the node asks for the metadata
 	}{
 		{"the next", 1, []string{"1"}, []string{"base", "1"}},
 		{"two at once", 2, []string{"1", "2"}, []string{"base", "1", "2"}},
@@ -62,18 +62,18 @@ func TestDeltas(t *testing.T) {
 		{"too many", 40, make([]string, 40), nil},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			l := newLab("self")
-			l.meet("x", "y")
-			l.tell("x", &wire.Gossip{Bodies: []wire.Body{{ID: "x", Version: life, Parts: []string{"base"}}}})
+			l := newFixture("self")
+			l.addPeers("x", "y")
+			l.deliver("x", &wire.Gossip{Bodies: []wire.Body{{ID: "x", Version: epoch, Parts: []string{"base"}}}})
 			l.advance(10 * millisecond)
-			l.answers("x")
+			l.sentTo("x")
 			l.out.Events = nil
 
 			h := recordOf("x", 2)
-			h.Body, h.Deltas = life+tt.body, tt.deltas
-			l.tell("x", &wire.Gossip{Records: []wire.Record{h}})
+			h.Body, h.Deltas = epoch+tt.body, tt.deltas
+			l.deliver("x", &wire.Gossip{Records: []wire.Record{h}})
 			l.advance(10 * millisecond)
-			pulls := l.answers("x").Pulls
+			pulls := l.sentTo("x").Pulls
 			if tt.want == nil {
 				if diff := cmp.Diff([]wire.Pull{{ID: "x", Wait: true}}, pulls); diff != "" {
 					t.Error(diff)
@@ -91,32 +91,32 @@ func TestDeltas(t *testing.T) {
 	}
 }
 
-// TestPull: which node is asked for a body, and which node gets an answer when.
+// TestPull checks which peer is asked for metadata and when requesters get a response.
 func TestPull(t *testing.T) {
-	l := newLab("self")
-	l.meet("x", "y", "z")
+	l := newFixture("self")
+	l.addPeers("x", "y", "z")
 	l.advance(150 * millisecond) // the links are wanted now
-	l.answers("x")
-	l.answers("y")
+	l.sentTo("x")
+	l.sentTo("y")
 
 	h := recordOf("far", 1)
-	l.tell("x", &wire.Gossip{Records: []wire.Record{h}})
-	l.tell("y", &wire.Gossip{Pulls: []wire.Pull{{ID: "far", Wait: true}}})  // y waits
-	l.tell("z", &wire.Gossip{Pulls: []wire.Pull{{ID: "far", Wait: false}}}) // z gets an answer at once
+	l.deliver("x", &wire.Gossip{Records: []wire.Record{h}})
+	l.deliver("y", &wire.Gossip{Pulls: []wire.Pull{{ID: "far", Wait: true}}})  // y waits
+	l.deliver("z", &wire.Gossip{Pulls: []wire.Pull{{ID: "far", Wait: false}}}) // z gets a response at once
 	l.advance(10 * millisecond)
-	if diff := cmp.Diff([]string{"far"}, l.answers("z").Lacking); diff != "" {
+	if diff := cmp.Diff([]string{"far"}, l.sentTo("z").Lacking); diff != "" {
 		t.Errorf("z: %s", diff)
 	}
-	if diff := cmp.Diff([]wire.Pull{{ID: "far", Wait: true}}, l.answers("x").Pulls); diff != "" {
+	if diff := cmp.Diff([]wire.Pull{{ID: "far", Wait: true}}, l.sentTo("x").Pulls); diff != "" {
 		t.Errorf("the announcer is asked for %s", diff)
 	}
-	body := wire.Body{ID: "far", Version: life, Parts: []string{"b"}}
-	l.tell("x", &wire.Gossip{Bodies: []wire.Body{body}})
-	if diff := cmp.Diff([]wire.Body{body}, l.answers("y").Bodies); diff != "" {
+	body := wire.Body{ID: "far", Version: epoch, Parts: []string{"b"}}
+	l.deliver("x", &wire.Gossip{Bodies: []wire.Body{body}})
+	if diff := cmp.Diff([]wire.Body{body}, l.sentTo("y").Bodies); diff != "" {
 		t.Errorf("y waited: %s", diff)
 	}
-	l.tell("z", &wire.Gossip{Pulls: []wire.Pull{{ID: "far"}, {ID: "unknown", Wait: true}}})
-	got := l.answers("z")
+	l.deliver("z", &wire.Gossip{Pulls: []wire.Pull{{ID: "far"}, {ID: "unknown", Wait: true}}})
+	got := l.sentTo("z")
 	if diff := cmp.Diff([]wire.Body{body}, got.Bodies); diff != "" {
 		t.Errorf("z asked: %s", diff)
 	}
@@ -125,18 +125,18 @@ func TestPull(t *testing.T) {
 	}
 }
 
-// TestPullAgain: a node that does not get a body asks another node for it.
+// TestPullAgain checks that a failed pull is retried with another peer.
 func TestPullAgain(t *testing.T) {
-	for name, fail := range map[string]func(l *lab){
-		"no answer": func(l *lab) { l.advance(2 * second) },
-		"lacking":   func(l *lab) { l.tell("x", &wire.Gossip{Lacking: []string{"far"}}) },
-		"link lost": func(l *lab) { l.drop("x", gossip.Lost) },
-		"closed":    func(l *lab) { l.drop("x", gossip.Closed) },
+	for name, fail := range map[string]func(l *fixture){
+		"no response": func(l *fixture) { l.advance(2 * second) },
+		"lacking":     func(l *fixture) { l.deliver("x", &wire.Gossip{Lacking: []string{"far"}}) },
+		"link lost":   func(l *fixture) { l.drop("x", gossip.Lost) },
+		"closed":      func(l *fixture) { l.drop("x", gossip.Closed) },
 	} {
-		l := newLab("self")
-		l.meet("x", "y", "z")
+		l := newFixture("self")
+		l.addPeers("x", "y", "z")
 		l.advance(1500 * millisecond)
-		l.tell("x", &wire.Gossip{Records: []wire.Record{recordOf("far", 1)}})
+		l.deliver("x", &wire.Gossip{Records: []wire.Record{recordOf("far", 1)}})
 		l.advance(10 * millisecond)
 		asked := l.m.Stats().Pulls
 		fail(l)

@@ -11,14 +11,15 @@ import (
 
 // TestMaxMembers: a peer invents 100,000 nodes, and the machine adds 1,000 of them.
 func TestMaxMembers(t *testing.T) {
-	l := newLab("self", func(c *gossip.Config) { c.MaxMembers = 1000 })
-	l.meet("peer")
+	l := newFixture("self")
+	l.m.SetMaxMembers(1000)
+	l.addPeers("peer")
 	for i := range 100 {
 		var g wire.Gossip
 		for j := range 1000 {
 			g.Records = append(g.Records, recordOf(fmt.Sprint("forged", i, ".", j), 1))
 		}
-		l.tell("peer", &g)
+		l.deliver("peer", &g)
 	}
 	s := l.m.Stats()
 	if s.Members != 1000 || s.Ignored != 100_000-998 {
@@ -28,24 +29,25 @@ func TestMaxMembers(t *testing.T) {
 		t.Errorf("%d notes", n)
 	}
 	// The machine still follows the nodes that it knows.
-	l.tell("peer", &wire.Gossip{Records: []wire.Record{recordOf("peer", 5)}})
+	l.deliver("peer", &wire.Gossip{Records: []wire.Record{recordOf("peer", 5)}})
 	if v := l.member("peer").Version; v != 5 {
 		t.Errorf("version %d", v)
 	}
 }
 
 // TestLargeDigest: after a digest of 65,536 unknown ids the machine asks only for as
-// many records as it has room for. Its own digests come in messages of a bounded size.
+// many records as it has capacity for. Its own digests come in messages of a bounded size.
 func TestLargeDigest(t *testing.T) {
-	l := newLab("self", func(c *gossip.Config) { c.MaxMembers = 5000 })
-	l.meet("peer")
+	l := newFixture("self")
+	l.m.SetMaxMembers(5000)
+	l.addPeers("peer")
 	d := &wire.Digest{Buckets: 1<<64 - 1}
 	for i := range uint64(1 << 16) {
 		d.Entries = append(d.Entries, wire.DigestEntry{Key: i * 0x9e3779b97f4a7c15, Stamp: recordOf("", 1).Stamp, Body: 1})
 	}
-	l.answers("peer")
-	l.tell("peer", &wire.Gossip{Digest: d})
-	if n := len(l.answers("peer").Wanted); n != 4998 {
+	l.sentTo("peer")
+	l.deliver("peer", &wire.Gossip{Digest: d})
+	if n := len(l.sentTo("peer").Wanted); n != 4998 {
 		t.Errorf("%d records are asked for", n)
 	}
 
@@ -53,9 +55,9 @@ func TestLargeDigest(t *testing.T) {
 	for i := range 4000 {
 		g.Records = append(g.Records, recordOf(fmt.Sprint("node", i), 1))
 	}
-	l.tell("peer", &g)
-	l.answers("peer")
-	l.tell("peer", &wire.Gossip{Buckets: make([]uint64, wire.GossipBuckets)})
+	l.deliver("peer", &g)
+	l.sentTo("peer")
+	l.deliver("peer", &wire.Gossip{Buckets: make([]uint64, wire.GossipBuckets)})
 	entries := 0
 	var f wire.Frame
 	for _, s := range l.out.Sends {
@@ -72,35 +74,35 @@ func TestLargeDigest(t *testing.T) {
 	}
 }
 
-// TestDigestsWithoutEnd: the machine answers a burst of 4, and then 5 in a second.
+// TestDigestsWithoutEnd checks the rate limit: a burst of 4, then 5 per second.
 func TestDigestsWithoutEnd(t *testing.T) {
-	l := newLab("self")
-	l.meet("peer")
-	l.answers("peer")
-	answered := 0
+	l := newFixture("self")
+	l.addPeers("peer")
+	l.sentTo("peer")
+	responses := 0
 	for range 1000 {
-		l.tell("peer", &wire.Gossip{Buckets: make([]uint64, wire.GossipBuckets)})
-		if l.answers("peer").Digest != nil {
-			answered++
+		l.deliver("peer", &wire.Gossip{Buckets: make([]uint64, wire.GossipBuckets)})
+		if l.sentTo("peer").Digest != nil {
+			responses++
 		}
 		l.now += millisecond
 	}
-	if answered != 4+4 { // within the 999 ms after the first
-		t.Errorf("%d are answered", answered)
+	if responses != 4+4 { // within the 999 ms after the first
+		t.Errorf("got %d responses", responses)
 	}
 	if n := l.m.Stats().Limited; n != 1000-8 {
 		t.Errorf("%d are not", n)
 	}
 }
 
-// TestReportsAreBounded: invented subjects and invented reporters do not fill the
+// TestReportsAreBounded: fake subjects and fake reporters do not fill the
 // memory, and do not keep the reports of real nodes from counting.
 func TestReportsAreBounded(t *testing.T) {
-	l := newLab("self")
-	l.meet(ids(10)...)
+	l := newFixture("self")
+	l.addPeers(ids(10)...)
 	for i := range 1000 {
-		l.tell("n000", &wire.Gossip{Reports: []wire.Report{
-			about(fmt.Sprint("unknown", i), "n001", true), about("n009", fmt.Sprint("invented", i), true),
+		l.deliver("n000", &wire.Gossip{Reports: []wire.Report{
+			reportAbout(fmt.Sprint("unknown", i), "n001", true), reportAbout("n009", fmt.Sprint("invented", i), true),
 		}})
 	}
 	if s := l.m.Stats(); s.Early != 256 || s.Ignored != 744 {
@@ -109,7 +111,7 @@ func TestReportsAreBounded(t *testing.T) {
 	if s := l.state("n009"); s != gossip.Suspect {
 		t.Errorf("%v", s)
 	}
-	l.tell("n000", reports("n009", true, "n000", "n001", "n002", "n003", "n004", "n005"))
+	l.deliver("n000", reports("n009", true, "n000", "n001", "n002", "n003", "n004", "n005"))
 	if s := l.state("n009"); s != gossip.Dead {
 		t.Errorf("%v", s)
 	}
@@ -121,24 +123,24 @@ func TestReportsAreBounded(t *testing.T) {
 
 // TestEarlyReports: reports about an unknown node count as soon as the node is known.
 func TestEarlyReports(t *testing.T) {
-	l := newLab("self")
-	l.meet(ids(9)...)
-	l.tell("n000", reports("new", true, "n000", "n001", "n002", "n003", "n004", "n005"))
+	l := newFixture("self")
+	l.addPeers(ids(9)...)
+	l.deliver("n000", reports("new", true, "n000", "n001", "n002", "n003", "n004", "n005"))
 	if _, ok := l.m.Member("new"); ok {
 		t.Fatal("a report makes no member")
 	}
-	l.tell("n001", &wire.Gossip{Records: []wire.Record{recordOf("new", 1)}})
+	l.deliver("n001", &wire.Gossip{Records: []wire.Record{recordOf("new", 1)}})
 	if s := l.state("new"); s != gossip.Dead {
 		t.Errorf("%v", s)
 	}
 }
 
-// TestStrangers: a message without a link changes nothing, nor does a malformed one.
-func TestStrangers(t *testing.T) {
-	l := newLab("self")
+// TestUnlinkedAndMalformedMessages: a message without a link changes nothing, nor does a malformed one.
+func TestUnlinkedAndMalformedMessages(t *testing.T) {
+	l := newFixture("self")
 	l.link("peer")
-	l.tell("stranger", &wire.Gossip{Records: []wire.Record{recordOf("x", 1)}})
-	l.tell("peer", &wire.Gossip{
+	l.deliver("stranger", &wire.Gossip{Records: []wire.Record{recordOf("x", 1)}})
+	l.deliver("peer", &wire.Gossip{
 		Records: []wire.Record{{}, {ID: "x"}},
 		Reports: []wire.Report{{}, {Subject: "x"}, {Subject: "self", By: "self"}},
 		Bodies:  []wire.Body{{}, {ID: "self", Version: 1 << 50, Parts: []string{"forged"}}, {ID: "x", Version: 1}},
@@ -170,7 +172,7 @@ func FuzzReceive(f *testing.F) {
 		{Tick: &wire.Tick{Root: 1, Want: true, Load: 3}},
 		tombstone("self", 7), tombstone("n001", 1), reports("n002", true, "n001", "self"), reports("self", true, "n001"),
 		{Pulls: []wire.Pull{{ID: "n001", Wait: true}}, Lacking: []string{"n002"}, Buckets: make([]uint64, wire.GossipBuckets), Wanted: []uint64{1}},
-		{Bodies: []wire.Body{{ID: "n001", Version: life, Parts: []string{"base", "delta"}}}},
+		{Bodies: []wire.Body{{ID: "n001", Version: epoch, Parts: []string{"base", "delta"}}}},
 		{Digest: &wire.Digest{Buckets: 3, Entries: []wire.DigestEntry{{Key: 1, Stamp: recordOf("", 1).Stamp, Body: 1}}}},
 	} {
 		if err := frame.Gossip(g); err != nil {
@@ -187,9 +189,10 @@ func FuzzReceive(f *testing.F) {
 		if err != nil {
 			return
 		}
-		l := newLab("self", func(c *gossip.Config) { c.MaxMembers = 20 })
-		l.meet(ids(5)...)
-		l.tell("n000", g)
+		l := newFixture("self")
+		l.m.SetMaxMembers(20)
+		l.addPeers(ids(5)...)
+		l.deliver("n000", g)
 		l.advance(10 * second)
 		if n := len(l.m.Members()); n > 20 {
 			t.Errorf("%d members", n)

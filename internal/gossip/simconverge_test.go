@@ -21,14 +21,13 @@ func stampOf(m gossip.Member) wire.Stamp {
 	return s
 }
 
-// converged reports whether each of the processes knows exactly these processes, with
-// the stamps that they give themselves. With bodies it must also know what each of them
-// offers. converged begins with the process at which it found a difference the last
-// time.
-func (o *oracle) converged(group []*process, bodies bool) bool {
+// converged reports whether every process has exactly these processes in its view, with
+// their current stamps and, if requested, their metadata. It starts at the process that
+// differed last time.
+func (o *oracle) converged(group []*process, metadata bool) bool {
 	for i := range group {
 		i = (i + o.badAt) % len(group)
-		if why := o.differs(group[i], group, bodies); why != "" {
+		if why := o.diffView(group[i], group, metadata); why != "" {
 			o.badAt = i
 			return false
 		}
@@ -36,8 +35,8 @@ func (o *oracle) converged(group []*process, bodies bool) bool {
 	return true
 }
 
-// differs returns what is wrong with the view of one process, or "".
-func (o *oracle) differs(p *process, group []*process, bodies bool) string {
+// diffView returns what is wrong with the view of one process, or "".
+func (o *oracle) diffView(p *process, group []*process, metadata bool) string {
 	if !p.alive || p.frozen {
 		return "does not run"
 	}
@@ -45,15 +44,15 @@ func (o *oracle) differs(p *process, group []*process, bodies bool) string {
 		return fmt.Sprintf("holds %d nodes for live, not %d", n, len(group))
 	}
 	for _, q := range group {
-		if why := p.wrongAbout(q, bodies); why != "" {
+		if why := p.diffMember(q, metadata); why != "" {
 			return fmt.Sprintf("of %v: %s", q, why)
 		}
 	}
 	return ""
 }
 
-// wrongAbout returns what p has wrong about q, or "".
-func (p *process) wrongAbout(q *process, bodies bool) string {
+// diffMember describes how p's record of q is wrong, or returns "".
+func (p *process) diffMember(q *process, metadata bool) string {
 	m, known := p.machine.Member(q.id)
 	own, _ := q.machine.Member(q.id)
 	switch {
@@ -62,22 +61,22 @@ func (p *process) wrongAbout(q *process, bodies bool) string {
 	case m.State != gossip.Alive:
 		return fmt.Sprintf("%v since %v ago (%v; its own word %v)", m.State, p.clock()-m.Since, stampOf(m), stampOf(own))
 	case stampOf(m) != stampOf(own) || m.Body != own.Body:
-		return fmt.Sprintf("%v body %d, not %v body %d", stampOf(m), m.Body, stampOf(own), own.Body)
+		return fmt.Sprintf("%v metadata %d, not %v metadata %d", stampOf(m), m.Body, stampOf(own), own.Body)
 	case !slices.Equal(m.URLs, q.host.urls):
 		return fmt.Sprintf("URLs %v", m.URLs)
 	}
-	if !bodies || p == q {
+	if !metadata || p == q {
 		return ""
 	}
 	if m.BodyVersion != own.Body {
 		return fmt.Sprintf("has body %d of %d", m.BodyVersion, own.Body)
 	}
-	life, content, err := contentOf(m.Parts)
+	serial, content, err := contentOf(m.Parts)
 	if err != nil {
 		return err.Error()
 	}
-	if life != q.life || content != q.content {
-		return fmt.Sprintf("has content %d of life %d, not %d of life %d", content, life, q.content, q.life)
+	if serial != q.serial || content != q.content {
+		return fmt.Sprintf("has content %d of process %d, not %d of process %d", content, serial, q.content, q.serial)
 	}
 	return ""
 }
@@ -91,7 +90,7 @@ func (o *oracle) report(group []*process) string {
 	}
 	shown := 0
 	for _, p := range group {
-		why := o.differs(p, group, true)
+		why := o.diffView(p, group, true)
 		if why == "" {
 			continue
 		}
@@ -106,7 +105,7 @@ func (o *oracle) report(group []*process) string {
 			}
 		}
 		for _, q := range group {
-			if why := p.wrongAbout(q, true); why != "" {
+			if why := p.diffMember(q, true); why != "" {
 				fmt.Fprintf(&b, "; %v (linked %t): %s", q, p.links[q.id] != nil, why)
 			}
 		}
@@ -115,10 +114,10 @@ func (o *oracle) report(group []*process) string {
 	return b.String()
 }
 
-// bounds checks machines whose cluster is at peace: they hold nothing but the members,
-// and no more links than the rings need. A process that now and then waits 3 s for its
-// turn is now and then suspected.
-func (o *oracle) bounds(group []*process) {
+// checkLimits checks that machines in a stable cluster hold only member records, and no
+// more links than the rings need. Under load, 3 s scheduling delays cause occasional
+// suspicions.
+func (o *oracle) checkLimits(group []*process) {
 	hidden := 0
 	for _, p := range group {
 		if len(p.host.urls) == 0 {
@@ -130,16 +129,16 @@ func (o *oracle) bounds(group []*process) {
 		if s.Live != len(group) || s.Suspects != 0 && o.w.wire.loss == 0 && o.w.load == 0 || s.Pulling != 0 {
 			o.fail("%v at peace: %+v", p, s)
 		}
-		if s.Members > len(group)+s.Tombstones || s.Members > o.w.lives {
-			o.fail("%v holds %d records of %d nodes that ever were", p, s.Members, o.w.lives)
+		if s.Members > len(group)+s.Tombstones || s.Members > o.w.started {
+			o.fail("%v holds %d records of %d nodes that ever were", p, s.Members, o.w.started)
 		}
 		if s.Early > 256 {
 			o.fail("%v keeps %d early reports", p, s.Early)
 		}
-		// Above the full mesh a node has links to two neighbours on each of four rings,
-		// to nodes that take it for a neighbour because a nearer node can't be reached,
+		// Above the full mesh a node has links to two neighbors on each of four rings,
+		// to nodes that take it for a neighbor because a nearer node can't be reached,
 		// and to the hidden nodes.
-		if most := 16 + 8 + hidden; len(p.links) > most {
+		if limit := 16 + 8 + hidden; len(p.links) > limit {
 			o.fail("%v has %d links in a cluster of %d", p, len(p.links), len(group))
 		}
 	}

@@ -10,29 +10,28 @@ import (
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
-// life is the incarnation of the machines and records in these tests.
-const life = 1_000_000
+// epoch is the incarnation of the machines and records in these tests.
+const epoch = 1_000_000
 
-// lab is one machine under test, its clock, and all that the machine has asked for so
-// far.
-type lab struct {
+// fixture holds a machine under test, its clock and its accumulated output.
+type fixture struct {
 	id   string
 	m    *gossip.Machine
 	now  time.Duration
-	mute map[string]bool // nodes that say nothing; all other links are heard all the time
+	mute map[string]bool // silent peers; all other links are always active
 	up   []string
 	out  gossip.Output
 }
 
-func newLab(id string, edit ...func(*gossip.Config)) *lab {
+func newFixture(id string, edit ...func(*gossip.Config)) *fixture {
 	cfg := gossip.Config{
-		ID: id, Name: id, URLs: []string{urlOf(id)}, Incarnation: life, Body: "body of " + id,
+		ID: id, Name: id, URLs: []string{urlOf(id)}, Incarnation: epoch, Body: "body of " + id,
 		Rand: rand.New(rand.NewPCG(1, 2)),
 	}
 	for _, e := range edit {
 		e(&cfg)
 	}
-	l := &lab{id: id, m: gossip.New(0, cfg), mute: make(map[string]bool)}
+	l := &fixture{id: id, m: gossip.New(0, cfg), mute: make(map[string]bool)}
 	l.collect()
 	return l
 }
@@ -42,8 +41,8 @@ func urlOf(id string) string { return "ws://" + id }
 // recordOf returns the record of a live node that can be dialed.
 func recordOf(id string, version uint64) wire.Record {
 	return wire.Record{
-		ID: id, Name: id, URLs: []string{urlOf(id)}, Body: life,
-		Stamp: wire.Stamp{Incarnation: life, Version: version},
+		ID: id, Name: id, URLs: []string{urlOf(id)}, Body: epoch,
+		Stamp: wire.Stamp{Incarnation: epoch, Version: version},
 	}
 }
 
@@ -55,7 +54,7 @@ func ids(n int) []string {
 	return out
 }
 
-func (l *lab) collect() gossip.Output {
+func (l *fixture) collect() gossip.Output {
 	o := l.m.Take()
 	l.out.Sends = append(l.out.Sends, o.Sends...)
 	l.out.Dials = append(l.out.Dials, o.Dials...)
@@ -67,7 +66,7 @@ func (l *lab) collect() gossip.Output {
 }
 
 // advance lets time pass, and calls the machine as its owner does.
-func (l *lab) advance(d time.Duration) {
+func (l *fixture) advance(d time.Duration) {
 	for end := l.now + d; l.now < end; {
 		l.now = min(end, max(l.m.Next(), l.now))
 		for _, id := range l.up {
@@ -81,7 +80,7 @@ func (l *lab) advance(d time.Duration) {
 }
 
 // link brings links up.
-func (l *lab) link(peers ...string) {
+func (l *fixture) link(peers ...string) {
 	for _, id := range peers {
 		l.up = append(l.up, id)
 		l.m.Up(l.now, id, true)
@@ -89,45 +88,44 @@ func (l *lab) link(peers ...string) {
 	l.collect()
 }
 
-func (l *lab) drop(id string, loss gossip.Loss) {
+func (l *fixture) drop(id string, loss gossip.Loss) {
 	l.up = slices.DeleteFunc(l.up, func(u string) bool { return u == id })
 	l.m.Down(l.now, id, loss)
 	l.collect()
 }
 
-// tell hands the machine a message.
-func (l *lab) tell(from string, g *wire.Gossip) {
+// deliver passes a message to the machine.
+func (l *fixture) deliver(from string, g *wire.Gossip) {
 	l.m.Receive(l.now, from, g)
 	l.collect()
 }
 
-// meet links the machine to all nodes. It tells the machine, over the link to the
-// first, that they are alive.
-func (l *lab) meet(nodes ...string) {
+// addPeers links the machine to the nodes and delivers their records from the first.
+func (l *fixture) addPeers(nodes ...string) {
 	l.link(nodes[0])
 	var g wire.Gossip
 	for _, id := range nodes {
 		g.Records = append(g.Records, recordOf(id, 1))
 	}
-	l.tell(nodes[0], &g)
+	l.deliver(nodes[0], &g)
 	l.link(nodes[1:]...)
 }
 
-func (l *lab) member(id string) gossip.Member {
+func (l *fixture) member(id string) gossip.Member {
 	m, _ := l.m.Member(id)
 	return m
 }
 
-func (l *lab) state(id string) gossip.State { return l.member(id).State }
+func (l *fixture) state(id string) gossip.State { return l.member(id).State }
 
 // stamp returns the machine's own stamp.
-func (l *lab) stamp() (int64, uint64) {
+func (l *fixture) stamp() (int64, uint64) {
 	m := l.member(l.id)
 	return m.Incarnation, m.Version
 }
 
 // events returns the events about a node since the last call, and forgets all others.
-func (l *lab) events(id string) []gossip.EventKind {
+func (l *fixture) events(id string) []gossip.EventKind {
 	var kinds []gossip.EventKind
 	for _, e := range l.out.Events {
 		if e.ID == id {
@@ -138,8 +136,8 @@ func (l *lab) events(id string) []gossip.EventKind {
 	return kinds
 }
 
-// answers joins all messages to a node since the last call for that node.
-func (l *lab) answers(to string) *wire.Gossip {
+// sentTo merges the messages sent to a node since the last call for that node.
+func (l *fixture) sentTo(to string) *wire.Gossip {
 	var all wire.Gossip
 	sends := l.out.Sends
 	l.out.Sends = nil
@@ -165,10 +163,9 @@ func (l *lab) answers(to string) *wire.Gossip {
 	return &all
 }
 
-// talk lets machines talk for a while, without latency: in each millisecond all
-// messages arrive that were sent.
-func talk(d time.Duration, labs ...*lab) {
-	byID := make(map[string]*lab)
+// exchange runs the machines for a while, delivering all messages every millisecond.
+func exchange(d time.Duration, labs ...*fixture) {
+	byID := make(map[string]*fixture)
 	for _, l := range labs {
 		byID[l.id] = l
 	}
@@ -180,7 +177,7 @@ func talk(d time.Duration, labs ...*lab) {
 				l.out.Sends = nil
 				for _, s := range sends {
 					if to := byID[s.To]; to != nil {
-						to.tell(l.id, s.Gossip)
+						to.deliver(l.id, s.Gossip)
 						moved = true
 					}
 				}

@@ -9,13 +9,9 @@ import (
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
-func seeds(urls ...string) func(*gossip.Config) {
-	return func(c *gossip.Config) { c.Seeds = urls }
-}
-
-// seeded returns the seeds that were dialed since the last call, and ends these dials
-// with r. It ends dials of nodes without an answer.
-func (l *lab) seeded(r gossip.DialResult) []string {
+// finishSeedDials returns the seeds that were dialed since the last call, and ends these dials
+// with r. It ends dials of nodes without a response.
+func (l *fixture) finishSeedDials(r gossip.DialResult) []string {
 	var urls []string
 	dials := l.out.Dials
 	l.out.Dials = nil
@@ -37,32 +33,33 @@ func TestSeeds(t *testing.T) {
 	for _, tt := range []struct {
 		name   string
 		result gossip.DialResult
-		then   func(l *lab)
+		then   func(l *fixture)
 		often  bool
 	}{
-		{"no answer", gossip.DialResult{Outcome: gossip.NoAnswer}, nil, true},
+		{"no response", gossip.DialResult{Outcome: gossip.NoAnswer}, nil, true},
 		{"refused", gossip.DialResult{Outcome: gossip.Refused}, nil, true},
-		{"this node", gossip.DialResult{Outcome: gossip.Self, Node: "self", Incarnation: life}, nil, false},
-		{"linked", gossip.DialResult{Outcome: gossip.Linked, Node: "x", Incarnation: life}, func(l *lab) { l.meet("x") }, false},
-		{"linked, and died", gossip.DialResult{Outcome: gossip.Linked, Node: "x", Incarnation: life}, func(l *lab) {
-			l.meet("x", "y")
-			l.tell("y", tombstone("x", 1))
+		{"this node", gossip.DialResult{Outcome: gossip.Self, Node: "self", Incarnation: epoch}, nil, false},
+		{"linked", gossip.DialResult{Outcome: gossip.Linked, Node: "x", Incarnation: epoch}, func(l *fixture) { l.addPeers("x") }, false},
+		{"linked, and died", gossip.DialResult{Outcome: gossip.Linked, Node: "x", Incarnation: epoch}, func(l *fixture) {
+			l.addPeers("x", "y")
+			l.deliver("y", tombstone("x", 1))
 			l.drop("x", gossip.Lost)
-			l.noAnswers()
+			l.timeOutDials()
 			l.advance(5 * second)
-			l.noAnswers()
+			l.timeOutDials()
 		}, true},
-		{"its URL is that of a live node", gossip.DialResult{Outcome: gossip.NoAnswer}, func(l *lab) {
+		{"its URL is that of a live node", gossip.DialResult{Outcome: gossip.NoAnswer}, func(l *fixture) {
 			l.link("x", "y")
 			h := recordOf("x", 1)
 			h.URLs = []string{"ws://seed"}
-			l.tell("y", &wire.Gossip{Records: []wire.Record{h, recordOf("y", 1)}})
+			l.deliver("y", &wire.Gossip{Records: []wire.Record{h, recordOf("y", 1)}})
 		}, false},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			l := newLab("self", seeds("ws://seed", "ws://seed"))
+			l := newFixture("self")
+			l.m.SetSeeds(l.now, []string{"ws://seed", "ws://seed"})
 			l.advance(millisecond)
-			if diff := cmp.Diff([]string{"ws://seed"}, l.seeded(tt.result)); diff != "" {
+			if diff := cmp.Diff([]string{"ws://seed"}, l.finishSeedDials(tt.result)); diff != "" {
 				t.Fatalf("at first: %s", diff)
 			}
 			if tt.then != nil {
@@ -71,7 +68,7 @@ func TestSeeds(t *testing.T) {
 			again := 0
 			for range 20 {
 				l.advance(second)
-				again += len(l.seeded(tt.result))
+				again += len(l.finishSeedDials(tt.result))
 			}
 			if often := again >= 4; often != tt.often {
 				t.Errorf("dialed again %d times in 20 s, want it often: %v", again, tt.often)
@@ -83,7 +80,8 @@ func TestSeeds(t *testing.T) {
 // TestOwnURLIsNoSeed: a node need not dial its own address when that is among its
 // seeds.
 func TestOwnURLIsNoSeed(t *testing.T) {
-	l := newLab("self", seeds(urlOf("self")))
+	l := newFixture("self")
+	l.m.SetSeeds(l.now, []string{urlOf("self")})
 	l.advance(60 * second)
 	if len(l.out.Dials) > 0 {
 		t.Errorf("it dials itself: %v", l.out.Dials)
@@ -92,13 +90,14 @@ func TestOwnURLIsNoSeed(t *testing.T) {
 
 // TestBackoff: attempts become rarer, up to about 10 s between them.
 func TestBackoff(t *testing.T) {
-	l := newLab("self", seeds("ws://seed"))
+	l := newFixture("self")
+	l.m.SetSeeds(l.now, []string{"ws://seed"})
 	var attempts []int // in each 10 s
 	for range 12 {
 		n := 0
 		for range 1000 {
 			l.advance(10 * millisecond)
-			n += len(l.seeded(gossip.DialResult{Outcome: gossip.Refused}))
+			n += len(l.finishSeedDials(gossip.DialResult{Outcome: gossip.Refused}))
 		}
 		attempts = append(attempts, n)
 	}
@@ -115,7 +114,7 @@ func TestBackoff(t *testing.T) {
 // TestSetSeeds: a node dials new seeds at once, and keeps what it knows about the old
 // ones.
 func TestSetSeeds(t *testing.T) {
-	l := newLab("self")
+	l := newFixture("self")
 	l.advance(5 * second)
 	if len(l.out.Dials) > 0 {
 		t.Fatalf("a node without seeds dials %v", l.out.Dials)
@@ -123,12 +122,12 @@ func TestSetSeeds(t *testing.T) {
 	l.m.SetSeeds(l.now, []string{"ws://a", "ws://b"})
 	l.advance(millisecond)
 	self := gossip.DialResult{Outcome: gossip.Self}
-	if diff := cmp.Diff([]string{"ws://a", "ws://b"}, l.seeded(self)); diff != "" {
+	if diff := cmp.Diff([]string{"ws://a", "ws://b"}, l.finishSeedDials(self)); diff != "" {
 		t.Error(diff)
 	}
 	l.m.SetSeeds(l.now, []string{"ws://b", "ws://c"})
 	l.advance(millisecond)
-	if diff := cmp.Diff([]string{"ws://c"}, l.seeded(self)); diff != "" {
+	if diff := cmp.Diff([]string{"ws://c"}, l.finishSeedDials(self)); diff != "" {
 		t.Error(diff)
 	}
 }
@@ -142,11 +141,11 @@ func TestUnusedLinks(t *testing.T) {
 		if !lower {
 			me, other = other, me
 		}
-		l := newLab(me)
-		l.meet(other)
+		l := newFixture(me)
+		l.addPeers(other)
 		h := recordOf(other, 2)
 		h.Stamp.State = wire.Left // no node wants a link to it
-		l.tell(other, &wire.Gossip{Records: []wire.Record{h}})
+		l.deliver(other, &wire.Gossip{Records: []wire.Record{h}})
 		l.advance(25 * second)
 		want := 0
 		if lower {

@@ -32,8 +32,8 @@ func (s *scenario) stalls() {
 	}
 	w.run(12 * sec)
 	s.settle(w.live(), true, 20*sec, 20*ms, "after stalls")
-	if s.figures.stallDeaths = w.oracle.deaths - before; s.figures.stallDeaths > 0 {
-		w.oracle.fail("%d deaths by stalls that should kill no node", s.figures.stallDeaths)
+	if s.metrics.stallDeaths = w.oracle.deaths - before; s.metrics.stallDeaths > 0 {
+		w.oracle.fail("%d deaths by stalls that should kill no node", s.metrics.stallDeaths)
 	}
 }
 
@@ -53,11 +53,11 @@ func (s *scenario) cutOff(group func(host int) bool) (in, out []*process) {
 func (s *scenario) partition() {
 	w := s.w
 	a, b := s.cutOff(func(h int) bool { return mix(uint64(h), 3)&1 == 0 })
-	s.figures.split = s.settle(a, false, 40*sec, 50*ms, "one half of a partition")
-	s.figures.split += s.settle(b, false, 40*sec, 50*ms, "the other half of a partition")
-	w.run(30*sec - s.figures.split)
+	s.metrics.split = s.settle(a, false, 40*sec, 50*ms, "one half of a partition")
+	s.metrics.split += s.settle(b, false, 40*sec, 50*ms, "the other half of a partition")
+	w.run(30*sec - s.metrics.split)
 	w.net.setCut(nil)
-	s.figures.heal = s.settle(w.live(), true, time.Minute, 20*ms, "a healed partition")
+	s.metrics.heal = s.settle(w.live(), true, time.Minute, 20*ms, "a healed partition")
 	w.run(15 * sec)
 }
 
@@ -67,10 +67,10 @@ func (s *scenario) island() {
 	n := len(w.hosts)
 	a, b := s.cutOff(func(h int) bool { return h == 1 || h == n/2 || h == n-2 })
 	s.settle(b, false, time.Minute, 50*ms, "the many beside an island")
-	s.figures.island = s.settle(a, false, 2*time.Minute, 100*ms, "an island of three")
+	s.metrics.island = s.settle(a, false, 2*time.Minute, 100*ms, "an island of three")
 	w.run(20 * sec)
 	w.net.setCut(nil)
-	s.figures.joins = s.settle(w.live(), true, time.Minute, 20*ms, "a healed island")
+	s.metrics.joins = s.settle(w.live(), true, time.Minute, 20*ms, "a healed island")
 	w.run(15 * sec)
 }
 
@@ -119,17 +119,17 @@ func (s *scenario) flap() {
 func (s *scenario) massCrash() {
 	w := s.w
 	x := s.pick()
-	for s.figures.mixed && len(x.host.urls) > 0 {
+	for s.metrics.mixed && len(x.host.urls) > 0 {
 		x = s.pick()
 	}
-	doomed := func(most int) []*process {
+	doomed := func(limit int) []*process {
 		var out []*process
-		if obs := x.machine.Observers(x.id); len(obs) < most {
+		if obs := x.machine.Observers(x.id); len(obs) < limit {
 			for _, id := range obs {
 				out = append(out, w.oracle.running[id][0])
 			}
 		}
-		for len(out) < most {
+		for len(out) < limit {
 			if p := s.pick(); p != x && !slices.Contains(out, p) {
 				out = append(out, p)
 			}
@@ -139,12 +139,12 @@ func (s *scenario) massCrash() {
 	for _, p := range doomed(3 * len(w.hosts) / 10) {
 		p.crash()
 	}
-	s.figures.massCrash = s.settle(w.live(), true, time.Minute, 20*ms, "a mass crash")
+	s.metrics.massCrash = s.settle(w.live(), true, time.Minute, 20*ms, "a mass crash")
 	w.run(10 * sec)
 	for _, p := range append(doomed(2*len(w.hosts)/10), x) {
 		p.powerOff()
 	}
-	s.figures.massOff = s.settle(w.live(), true, time.Minute, 20*ms, "a mass loss of power")
+	s.metrics.massOff = s.settle(w.live(), true, time.Minute, 20*ms, "a mass loss of power")
 	for _, h := range w.hosts {
 		if h.process == nil {
 			h.boot(20_000, w.urlsOf(0, 1))
@@ -170,8 +170,8 @@ func (s *scenario) rolling() {
 		})
 	}
 	w.run(time.Duration(len(w.hosts))*step + 500*ms)
-	s.figures.rolling = s.settle(w.live(), true, time.Minute, 5*ms, "a rolling restart")
+	s.metrics.rolling = s.settle(w.live(), true, time.Minute, 5*ms, "a rolling restart")
 	w.run(20 * sec)
 	s.settle(w.live(), true, time.Second, 20*ms, "peace at the end")
-	w.oracle.bounds(w.live())
+	w.oracle.checkLimits(w.live())
 }

@@ -15,20 +15,20 @@ func (p *process) change(delta bool) {
 	p.content++
 	text := ""
 	if delta {
-		text = fmt.Sprintf("delta %d %d ", p.life, p.content) + strings.Repeat("d", 40)
+		text = fmt.Sprintf("delta %d %d ", p.serial, p.content) + strings.Repeat("d", 40)
 	}
-	p.step(func(now time.Duration) { p.machine.Change(now, p.body(), text) })
+	p.step(func(now time.Duration) { p.machine.Change(now, p.metadata(), text) })
 }
 
-// body returns what the process offers. Only its first two numbers matter.
-func (p *process) body() string {
-	s := fmt.Sprintf("body %d %d ", p.life, p.content)
-	return s + strings.Repeat("b", max(0, p.w.bodies-len(s)))
+// metadata returns what the process offers. Only its first two numbers matter.
+func (p *process) metadata() string {
+	s := fmt.Sprintf("body %d %d ", p.serial, p.content)
+	return s + strings.Repeat("b", max(0, p.w.metadataBytes-len(s)))
 }
 
-// contentOf returns the life and the version of its content that the parts of a body
+// contentOf returns the process serial and the version of its content that the parts of metadata
 // add up to: each delta must continue what was before it.
-func contentOf(parts []string) (life, content int, err error) {
+func contentOf(parts []string) (serial, content int, err error) {
 	for i, part := range parts {
 		kind, rest, _ := strings.Cut(part, " ")
 		first, rest, _ := strings.Cut(rest, " ")
@@ -39,17 +39,17 @@ func contentOf(parts []string) (life, content int, err error) {
 		case err1 != nil || err2 != nil:
 			return 0, 0, fmt.Errorf("part %d is %.40q", i, part)
 		case i == 0 && kind == "body":
-		case i > 0 && kind == "delta" && l == life && c == content+1:
+		case i > 0 && kind == "delta" && l == serial && c == content+1:
 		default:
-			return 0, 0, fmt.Errorf("part %d is %.40q after content %d of life %d", i, part, content, life)
+			return 0, 0, fmt.Errorf("part %d is %.40q after content %d of process %d", i, part, content, serial)
 		}
-		life, content = l, c
+		serial, content = l, c
 	}
-	return life, content, nil
+	return serial, content, nil
 }
 
-// copied returns a copy of g that shares nothing with it that can change.
-func copied(g *wire.Gossip) *wire.Gossip {
+// cloneGossip returns a copy of g that shares nothing with it that can change.
+func cloneGossip(g *wire.Gossip) *wire.Gossip {
 	c := *g
 	if g.Tick != nil {
 		t := *g.Tick
@@ -74,7 +74,7 @@ func copied(g *wire.Gossip) *wire.Gossip {
 	return &c
 }
 
-// joined returns the bytes of a frame.
-func joined(f *wire.Frame) []byte {
+// frameBytes returns the bytes of a frame.
+func frameBytes(f *wire.Frame) []byte {
 	return slices.Concat(f.Parts(nil)...)
 }

@@ -1,0 +1,101 @@
+package gossip
+
+import "time"
+
+// scheduleReconcile schedules one reconcile for a batch of view changes.
+func (m *Machine) scheduleReconcile() { m.reconcileAt = min(m.reconcileAt, m.now+reconcileDelay) }
+
+// reconcile aligns the links with the view: it dials missing links, reports unused ones
+// and then sends the queued pulls.
+func (m *Machine) reconcile() {
+	m.reconcileAt = never
+	if m.leaving() {
+		return
+	}
+	wanted := m.wantedPeers()
+	for _, l := range m.links.sorted {
+		r := m.view.byID[l.id]
+		wants := r != nil && wanted[r]
+		if wants != l.wantedLocally {
+			l.wantedLocally, l.sendTick = wants, true // notify the peer before the next tick
+			m.markDue(l)
+		}
+		m.checkUnusedLink(l)
+	}
+	for _, r := range m.view.sorted {
+		if wanted[r] && m.links.get(r.id) == nil {
+			m.handleMissingLink(r)
+		} else {
+			r.missingSince = never
+		}
+	}
+	m.sendQueuedPulls()
+}
+
+// wantedPeers returns the nodes to which this node wants links.
+func (m *Machine) wantedPeers() map[*record]bool {
+	wanted := make(map[*record]bool, 2*ringCount)
+	m.scratch = m.view.observers(m.scratch[:0], m.self)
+	if m.view.live > maxMeshSize {
+		m.scratch = m.appendUndialableAndSubstitutes(m.scratch)
+	}
+	for _, r := range m.scratch {
+		wanted[r] = true
+	}
+	return wanted
+}
+
+// appendUndialableAndSubstitutes appends the undialable nodes that this node observes,
+// which a ring lookup cannot find. It also appends the next node on the ring for each
+// unreachable neighbor, to keep the number of links constant.
+func (m *Machine) appendUndialableAndSubstitutes(dst []*record) []*record {
+	unreachable := false
+	for _, r := range m.view.sorted {
+		unreachable = unreachable || r.unreachable
+		if r == m.self || !r.live() || r.dialable() || !m.self.dialable() {
+			continue
+		}
+		var buf [2 * ringCount]*record
+		for _, o := range m.view.rings.neighbors(buf[:0], r, nil) {
+			if o == m.self {
+				dst = append(dst, r)
+			}
+		}
+	}
+	if unreachable {
+		dst = m.view.rings.neighbors(dst, m.self, func(r *record) bool { return r.unreachable })
+	}
+	return dst
+}
+
+// handleMissingLink dials r, and reports it once the link has been missing too long.
+func (m *Machine) handleMissingLink(r *record) {
+	if r.missingSince == never {
+		r.missingSince = m.now
+	}
+	missing := m.now - r.missingSince
+	if missing > missingLinkTimeout && !r.dialing.inFlight {
+		m.reportUnreachable(r, false)
+	}
+	if m.self.id < r.id || !m.self.dialable() || missing >= dialGracePeriod {
+		m.dial(r, true)
+	}
+}
+
+// dialGracePeriod is how long the node with the higher ID waits for its peer to dial,
+// which makes duplicate links rare.
+const dialGracePeriod = time.Second
+
+// checkUnusedLink adds l to Output.Unused once neither side has wanted it for
+// idleLinkTimeout. Only the node with the lower ID decides.
+func (m *Machine) checkUnusedLink(l *link) {
+	switch {
+	case l.wantedLocally || l.wantedByPeer:
+		l.idleSince = never
+	case l.idleSince == never:
+		l.idleSince = m.now
+	case m.now-l.idleSince > idleLinkTimeout && m.self.id < l.id:
+		l.idleSince = m.now // list it again later if the caller keeps it
+		m.out.Unused = append(m.out.Unused, l.id)
+	}
+}
