@@ -2,20 +2,20 @@ package route
 
 import "github.com/mpreg/mpreg/internal/wire"
 
-// batch has what the offers of one catalog, or of one change, share: most have the signature and the locs
-// of another. When a partition heals, each node takes in the catalogs of half a cluster at once, and the
-// time goes into memory that is not in the cache.
+// batch shares allocations among the offers of one catalog or delta, most of which repeat
+// signatures and locs. When a partition heals, each node loads half the cluster's
+// catalogs at once, and CPU cache misses dominate.
 type batch[R any] struct {
-	node   *Node
-	run    R
-	shapes map[string]Shape   // by signature
-	sets   map[string]*set[R] // a new set for each key, whose locs the next ones share
-	places []Place[R]         // not used yet
-	fresh  int                // how many more places will surely be needed
+	node    *Node
+	run     R
+	shapes  map[string]Shape      // by signature
+	sets    map[string]*locSet[R] // the first new set per key; later ones share its locs
+	targets []Place[R]            // preallocated and unused
+	needed  int                   // lower bound on the targets still needed
 }
 
 func newBatch[R any](n *Node, run R) *batch[R] {
-	return &batch[R]{node: n, run: run, shapes: make(map[string]Shape), sets: make(map[string]*set[R])}
+	return &batch[R]{node: n, run: run, shapes: make(map[string]Shape), sets: make(map[string]*locSet[R])}
 }
 
 func (b *batch[R]) shapeOf(signature string) Shape {
@@ -27,44 +27,43 @@ func (b *batch[R]) shapeOf(signature string) Shape {
 	return s
 }
 
-// newSet returns a set without places. It keeps neither key nor own.
-func (b *batch[R]) newSet(f *entry[R], key []byte, own []string) *set[R] {
+// newSet returns an empty set. It retains neither key nor offered.
+func (b *batch[R]) newSet(f *functionIndex[R], key []byte, offered []string) *locSet[R] {
 	if like := b.sets[string(key)]; like != nil {
-		return &set[R]{function: f, key: like.key, own: like.own}
+		return &locSet[R]{function: f, key: like.key, locs: like.locs}
 	}
-	s := &set[R]{function: f, key: string(key), own: cloned(own)}
+	s := &locSet[R]{function: f, key: string(key), locs: cloneLocs(offered)}
 	b.sets[s.key] = s
 	return s
 }
 
-// placesAtOnce bounds the places in one allocation, which stays as long as one of them does.
-const placesAtOnce = 8
+// maxTargetsPerAlloc is small because one live target pins its whole allocation.
+const maxTargetsPerAlloc = 8
 
-func (b *batch[R]) newPlace() *Place[R] {
-	if len(b.places) == 0 {
-		b.places = make([]Place[R], min(max(b.fresh, 1), placesAtOnce))
+func (b *batch[R]) newTarget() *Place[R] {
+	if len(b.targets) == 0 {
+		b.targets = make([]Place[R], min(max(b.needed, 1), maxTargetsPerAlloc))
 	}
-	p := &b.places[0]
-	b.places, b.fresh = b.places[1:], b.fresh-1
-	return p
+	target := &b.targets[0]
+	b.targets, b.needed = b.targets[1:], b.needed-1
+	return target
 }
 
-// placeOf returns the place of a node for an offer. It returns before if the offer has
-// not changed, because choices may be reading that place. before is nil if the node had
-// none.
-func (b *batch[R]) placeOf(o *wire.Offer, before *Place[R]) *Place[R] {
+// targetFor returns the node's target for an offer, given its previous target or nil. It
+// reuses before only if the offer is unchanged, because readers may hold it.
+func (b *batch[R]) targetFor(o *wire.Offer, before *Place[R]) *Place[R] {
 	shape := b.shapeOf(o.Signature)
 	if before != nil && before.Idempotent == o.Idempotent && before.Shape == shape {
 		return before
 	}
-	p := b.newPlace()
-	p.Node, p.Run, p.Idempotent, p.Shape = b.node, b.run, o.Idempotent, shape
+	target := b.newTarget()
+	target.Node, target.Run, target.Idempotent, target.Shape = b.node, b.run, o.Idempotent, shape
 	if before != nil {
-		p.Health.ns.Store(before.Health.ns.Load())
-		p.Health.averagedAt.Store(before.Health.averagedAt.Load())
-		if before.Shape == shape { // else it is another function
-			p.Health.failing.Store(before.Health.failing.Load())
+		target.Health.latency.Store(before.Health.latency.Load())
+		target.Health.sampledAt.Store(before.Health.sampledAt.Load())
+		if before.Shape == shape { // otherwise it is a different function
+			target.Health.errorRate.Store(before.Health.errorRate.Load())
 		}
 	}
-	return p
+	return target
 }

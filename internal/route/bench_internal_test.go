@@ -9,8 +9,8 @@ import (
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
-// offering returns a catalog of n functions, each with one set of locs.
-func offering(n int) *wire.Catalog {
+// benchCatalog returns a catalog of n functions, each with one set of locs.
+func benchCatalog(n int) *wire.Catalog {
 	c := new(wire.Catalog)
 	for i := range n {
 		c.Functions = append(c.Functions, wire.Offer{Name: fmt.Sprint("service.function-", i), Locs: []string{"dataset-7", "gpu"}[:i%3]})
@@ -18,10 +18,10 @@ func offering(n int) *wire.Catalog {
 	return c
 }
 
-// benchTable returns a table whose places are as large as those of the root package.
+// benchTable returns a table whose targets are as large as those of the root package.
 func benchTable() *Table[func()] { return New(Home[func()]{}) }
 
-// BenchmarkMatch looks for a function that a thousand places or more offer.
+// BenchmarkMatch looks for a function that a thousand targets or more offer.
 func BenchmarkMatch(b *testing.B) {
 	for name, run := range map[string]struct {
 		nodes, sets int
@@ -58,8 +58,8 @@ func BenchmarkMatch(b *testing.B) {
 			}
 			b.ReportAllocs()
 			for b.Loop() {
-				var few [8]group[func()]
-				r.match(few[:0], "f", run.locs, len(few))
+				var buf [8]group[func()]
+				r.match(buf[:0], "f", run.locs, len(buf))
 			}
 		})
 	}
@@ -72,11 +72,11 @@ func BenchmarkTable(b *testing.B) {
 	known := func() *Table[func()] {
 		r := benchTable()
 		for range others {
-			r.Replace(&Node{}, nil, nil, offering(functions))
+			r.Replace(&Node{}, nil, nil, benchCatalog(functions))
 		}
 		return r
 	}
-	m, catalog := new(Node), offering(functions)
+	m, catalog := new(Node), benchCatalog(functions)
 	b.Run("join", func(b *testing.B) {
 		var r *Table[func()]
 		n := 0
@@ -130,7 +130,7 @@ func BenchmarkTable(b *testing.B) {
 			var before, after runtime.MemStats
 			catalogs := make([]*wire.Catalog, others)
 			for i := range catalogs {
-				catalogs[i] = offering(functions)
+				catalogs[i] = benchCatalog(functions)
 			}
 			runtime.GC()
 			runtime.ReadMemStats(&before)
@@ -153,10 +153,10 @@ func BenchmarkTable(b *testing.B) {
 func BenchmarkChoose(b *testing.B) {
 	for _, others := range []int{2, 1000} {
 		b.Run(fmt.Sprint("others=", others), func(b *testing.B) {
-			h, nodes := newHere(b, others)
-			h.find("f", nil).Place.Health.average(1, ms)
+			h, nodes := newFixture(b, others)
+			h.find("f", nil).Place.Health.recordLatency(1, ms)
 			for _, n := range nodes {
-				h.place(b, n).Health.average(1, ms)
+				h.target(b, n).Health.recordLatency(1, ms)
 			}
 			q := &Query{Function: "f"}
 			b.ReportAllocs()

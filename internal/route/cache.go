@@ -10,51 +10,50 @@ import (
 	"sync/atomic"
 )
 
-// candidates are the places at other nodes that can run a function with some locs
-// equally well. They do not change, since several choices may read them at once.
+// candidates are the remote targets that match a query equally well. They are immutable
+// once shared between choices.
 type candidates[R any] struct {
-	groups []group[R]  // groups with the places, or with some of them
-	places []*Place[R] // all the places, instead of groups
-	n      int
+	groups  []group[R]  // all matching groups, or a sample
+	targets []*Place[R] // replaces groups after flatten
+	n       int
 }
 
-// candidatesOf returns the places of groups.
+// candidatesOf returns the targets in groups.
 func candidatesOf[R any](groups []group[R]) candidates[R] {
 	n := 0
 	for _, g := range groups {
-		n += len(g.places)
+		n += len(g.targets)
 	}
 	return candidates[R]{groups: groups, n: n}
 }
 
-// at returns the i-th of the n places.
+// at returns the i-th target.
 func (c *candidates[R]) at(i int) *Place[R] {
 	if c.groups == nil {
-		return c.places[i]
+		return c.targets[i]
 	}
 	for _, g := range c.groups {
-		if i < len(g.places) {
-			return g.places[i]
+		if i < len(g.targets) {
+			return g.targets[i]
 		}
-		i -= len(g.places)
+		i -= len(g.targets)
 	}
 	return nil
 }
 
-// any returns a random place.
-func (c *candidates[R]) any() *Place[R] { return c.at(rand.IntN(c.n)) }
+// random returns a random target.
+func (c *candidates[R]) random() *Place[R] { return c.at(rand.IntN(c.n)) }
 
-// gather puts the places of all groups into one list. It returns how many places it had
-// to copy for that.
-func (c *candidates[R]) gather() (copied int) {
+// flatten merges the groups into one slice and returns the number of targets copied.
+func (c *candidates[R]) flatten() (copied int) {
 	switch len(c.groups) {
 	case 0:
 	case 1:
-		c.places = c.groups[0].places
+		c.targets = c.groups[0].targets
 	default:
-		c.places = make([]*Place[R], 0, c.n)
+		c.targets = make([]*Place[R], 0, c.n)
 		for _, g := range c.groups {
-			c.places = append(c.places, g.places...)
+			c.targets = append(c.targets, g.targets...)
 		}
 		copied = c.n
 	}
@@ -62,114 +61,113 @@ func (c *candidates[R]) gather() (copied int) {
 	return copied
 }
 
-// without returns the candidates that are not at one of nodes and that the query allows.
+// without returns the candidates that are eligible for q and not on any of nodes.
 func (c *candidates[R]) without(nodes []*Node, q *Query) candidates[R] {
-	var left candidates[R]
+	var remaining candidates[R]
 	for i := range c.n {
-		if p := c.at(i); p.Node.ID != q.From && p.may(q) && !slices.Contains(nodes, p.Node) {
-			left.places = append(left.places, p)
+		if target := c.at(i); target.Node.ID != q.From && target.eligible(q) && !slices.Contains(nodes, target.Node) {
+			remaining.targets = append(remaining.targets, target)
 		}
 	}
-	left.n = len(left.places)
-	return left
+	remaining.n = len(remaining.targets)
+	return remaining
 }
 
-// taking returns the candidates that may take the arguments of the query. It allocates only
+// accepting returns the candidates that may accept the arguments of q. It allocates only
 // if some do not.
-func (c *candidates[R]) taking(q *Query) candidates[R] {
+func (c *candidates[R]) accepting(q *Query) candidates[R] {
 	first := 0
-	for first < c.n && c.at(first).Shape.Takes(&q.Arguments) {
+	for first < c.n && c.at(first).Shape.accepts(&q.Arguments) {
 		first++
 	}
 	if first == c.n {
 		return *c
 	}
-	var left candidates[R]
+	var remaining candidates[R]
 	for i := range c.n {
-		if p := c.at(i); i < first || i > first && p.Shape.Takes(&q.Arguments) {
-			left.places = append(left.places, p)
+		if target := c.at(i); i < first || i > first && target.Shape.accepts(&q.Arguments) {
+			remaining.targets = append(remaining.targets, target)
 		}
 	}
-	left.n = len(left.places)
-	return left
+	remaining.n = len(remaining.targets)
+	return remaining
 }
 
-// rival is what this node itself offers for a query, compared to the candidates.
-type rival[R any] struct {
-	place        *Place[R] // nil if no offer of this node fits
-	surplusOrder int       // < 0 if the place has fewer locs beyond those of the query than the candidates have, > 0 if it has more
-	everywhere   bool      // every node has the function
-	mixed        bool      // the signatures of the places differ
+// localCandidate is the local offer for a query, ranked against the remote candidates.
+type localCandidate[R any] struct {
+	target  *Place[R] // nil if no local offer matches
+	rank    int       // < 0 if it has fewer extra locs than the remote candidates, > 0 if more
+	builtin bool      // every node has the function
+	mixed   bool      // the candidates' signatures differ
 }
 
-// rivalOf compares what this node offers to candidates that are not gathered yet.
-func rivalOf[R any](own Own[R], c *candidates[R], locs []string) rival[R] {
-	r := rival[R]{place: own.Place, everywhere: own.Everywhere}
-	if c.n == 0 || own.Everywhere {
-		return r
+// newLocalCandidate ranks the local offer against c, which must not be flattened yet.
+func newLocalCandidate[R any](offer Own[R], c *candidates[R], locs []string) localCandidate[R] {
+	lc := localCandidate[R]{target: offer.Place, builtin: offer.Everywhere}
+	if c.n == 0 || offer.Everywhere {
+		return lc
 	}
-	first := c.groups[0].places[0].Shape
-	if own.Place != nil {
-		r.surplusOrder = cmp.Compare(Surplus(own.Locs, locs), Surplus(c.groups[0].set.own, locs))
-		r.mixed = own.Place.Shape != first
+	first := c.groups[0].targets[0].Shape
+	if offer.Place != nil {
+		lc.rank = cmp.Compare(Surplus(offer.Locs, locs), Surplus(c.groups[0].set.locs, locs))
+		lc.mixed = offer.Place.Shape != first
 	}
 	for i := range c.groups {
-		r.mixed = r.mixed || c.groups[i].mixed || c.groups[i].places[0].Shape != first
+		lc.mixed = lc.mixed || c.groups[i].mixed || c.groups[i].targets[0].Shape != first
 	}
-	return r
+	return lc
 }
 
-// known remembers the candidates for the most frequent queries: those with few locs or
-// none, for functions that were called. Choices read it without a lock. A change drops
-// the answers that it makes wrong, and the next call of the function learns them again.
-// The zero known is empty.
-type known[R any] struct {
-	ownVersion atomic.Uint64                                // counts the changes of what this node offers
-	functions  atomic.Pointer[map[string]*knownFunction[R]] // copied to add a function
+// routeCache caches the candidates for queries with few or no locs. Reads are lock-free.
+// Updates invalidate the affected functions, and the next call refills them. The zero
+// value is an empty cache.
+type routeCache[R any] struct {
+	localVersion atomic.Uint64                             // incremented when local offers change
+	functions    atomic.Pointer[map[string]*cacheEntry[R]] // copy-on-write
 
-	mu     sync.Mutex // held to add an answer
-	copied int        // places that were copied since functions was last made anew
-	missed int        // functions for which there was no room
+	mu       sync.Mutex // serializes additions
+	copied   int        // targets copied since the last reset
+	rejected int        // additions rejected because the cache was full
 }
 
-type knownFunction[R any] struct {
-	answers atomic.Pointer[answers[R]] // nil after a change
+type cacheEntry[R any] struct {
+	routes atomic.Pointer[functionRoutes[R]] // nil after invalidation
 }
 
-// answers are the candidates for one function.
-type answers[R any] struct {
-	ownVersion uint64
-	plain      *answer[R] // for no loc; nil if no call has asked for it
-	at         []answerAt[R]
+// functionRoutes holds the cached routes of one function.
+type functionRoutes[R any] struct {
+	localVersion uint64
+	noLocs       *cachedRoute[R] // nil if not yet requested
+	byLocs       []locsRoute[R]
 }
 
-// answerAt is the answer for some locs. There are so few of them that a search is quicker
-// than a map.
-type answerAt[R any] struct {
-	locs   []string
-	answer *answer[R]
+// locsRoute is the route for one list of locs. There are few enough that a linear search
+// beats a map.
+type locsRoute[R any] struct {
+	locs  []string
+	route *cachedRoute[R]
 }
 
-// answer has the places that can run a function with some locs.
-type answer[R any] struct {
+// cachedRoute holds the candidates for one function and list of locs.
+type cachedRoute[R any] struct {
 	candidates candidates[R]
-	rival      rival[R]
+	local      localCandidate[R]
 }
 
 const (
-	maxKnown     = 1024    // functions. If more are in use, now and then all are forgotten
-	maxKnownLocs = 16      // lists of locs, for each function
-	maxKnownList = 4       // locs in such a list
-	maxLearned   = 4096    // groups and sets of a function: among more of them each choice searches
-	maxCopied    = 1 << 20 // places: 8 MiB
+	maxCachedFunctions = 1024    // if more are in use, the cache is reset periodically
+	maxCachedRoutes    = 16      // loc lists per function
+	maxCachedLocs      = 4       // locs per list
+	maxCachedGroups    = 4096    // functions with more groups or sets are not cached
+	maxCopiedTargets   = 1 << 20 // 8 MiB of pointers
 )
 
-// find returns the remembered answer to a query, or nil and whether the function has room for it.
-func (k *known[R]) find(q *Query) (found *answer[R], room bool) {
-	if len(q.Locs) > maxKnownList {
+// find returns the cached route for q, or nil and whether one could be added.
+func (c *routeCache[R]) find(q *Query) (found *cachedRoute[R], cacheable bool) {
+	if len(q.Locs) > maxCachedLocs {
 		return nil, false
 	}
-	functions := k.functions.Load()
+	functions := c.functions.Load()
 	if functions == nil {
 		return nil, true
 	}
@@ -177,110 +175,111 @@ func (k *known[R]) find(q *Query) (found *answer[R], room bool) {
 	if f == nil {
 		return nil, true
 	}
-	a := f.answers.Load()
-	if a == nil || a.ownVersion != k.ownVersion.Load() {
+	routes := f.routes.Load()
+	if routes == nil || routes.localVersion != c.localVersion.Load() {
 		return nil, true
 	}
-	return a.find(q.Locs), a.hasRoom(q.Locs)
+	return routes.find(q.Locs), routes.hasCapacity(q.Locs)
 }
 
-func (a *answers[R]) hasRoom(locs []string) bool { return len(locs) == 0 || len(a.at) < maxKnownLocs }
+func (r *functionRoutes[R]) hasCapacity(locs []string) bool {
+	return len(locs) == 0 || len(r.byLocs) < maxCachedRoutes
+}
 
-func (a *answers[R]) find(locs []string) *answer[R] {
+func (r *functionRoutes[R]) find(locs []string) *cachedRoute[R] {
 	if len(locs) == 0 {
-		return a.plain
+		return r.noLocs
 	}
-	for i := range a.at {
-		if slices.Equal(a.at[i].locs, locs) {
-			return a.at[i].answer
+	for i := range r.byLocs {
+		if slices.Equal(r.byLocs[i].locs, locs) {
+			return r.byLocs[i].route
 		}
 	}
 	return nil
 }
 
-// drop forgets the answers for a function. The caller holds the lock of the table, so
-// that no call learns an answer at the same time.
-func (k *known[R]) drop(function string) {
-	if functions := k.functions.Load(); functions != nil {
+// invalidate drops the routes of a function. The caller holds the table's write lock,
+// which excludes concurrent fills.
+func (c *routeCache[R]) invalidate(function string) {
+	if functions := c.functions.Load(); functions != nil {
 		if f := (*functions)[function]; f != nil {
-			f.answers.Store(nil)
+			f.routes.Store(nil)
 		}
 	}
 }
 
-// add remembers an answer that was found when ownVersion had the value own.
-func (k *known[R]) add(q *Query, own uint64, found *answer[R], copied int) {
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	f := k.function(q.Function, copied)
+// add caches a route that was computed at the given localVersion.
+func (c *routeCache[R]) add(q *Query, localVersion uint64, found *cachedRoute[R], copied int) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	f := c.entry(q.Function, copied)
 	if f == nil {
 		return
 	}
-	next := &answers[R]{ownVersion: own}
-	if a := f.answers.Load(); a != nil && a.ownVersion >= own {
-		if a.ownVersion > own || a.find(q.Locs) != nil || !a.hasRoom(q.Locs) {
-			return // another call was first, or there is no room
+	next := &functionRoutes[R]{localVersion: localVersion}
+	if routes := f.routes.Load(); routes != nil && routes.localVersion >= localVersion {
+		if routes.localVersion > localVersion || routes.find(q.Locs) != nil || !routes.hasCapacity(q.Locs) {
+			return // lost a race, or the entry is full
 		}
-		next.plain, next.at = a.plain, slices.Clip(a.at)
+		next.noLocs, next.byLocs = routes.noLocs, slices.Clip(routes.byLocs)
 	}
 	if len(q.Locs) == 0 {
-		next.plain = found
+		next.noLocs = found
 	} else {
-		next.at = append(next.at, answerAt[R]{cloned(q.Locs), found}) // clones, since the locs are part of a whole message
+		next.byLocs = append(next.byLocs, locsRoute[R]{cloneLocs(q.Locs), found}) // clone to avoid pinning the message
 	}
-	f.answers.Store(next)
+	f.routes.Store(next)
 }
 
-// function returns the entry of a function, or nil if there is no room for it. The
-// caller holds mu.
-func (k *known[R]) function(name string, copied int) *knownFunction[R] {
-	var before map[string]*knownFunction[R]
-	if p := k.functions.Load(); p != nil {
-		before = *p
+// entry returns or creates the entry for a function. It returns nil if the cache is full.
+// The caller holds mu.
+func (c *routeCache[R]) entry(name string, copied int) *cacheEntry[R] {
+	var before map[string]*cacheEntry[R]
+	if current := c.functions.Load(); current != nil {
+		before = *current
 	}
-	k.copied += copied
-	if f := before[name]; f != nil && k.copied <= maxCopied {
+	c.copied += copied
+	if f := before[name]; f != nil && c.copied <= maxCopiedTargets {
 		return f
 	}
-	full := len(before) >= maxKnown
-	if k.missed++; full && k.missed < 16*maxKnown {
+	full := len(before) >= maxCachedFunctions
+	if c.rejected++; full && c.rejected < 16*maxCachedFunctions {
 		return nil // copying a large map for each call would cost more than it saves
 	}
-	if full || k.copied > maxCopied {
-		before, k.copied = nil, copied
+	if full || c.copied > maxCopiedTargets {
+		before, c.copied = nil, copied
 	}
-	k.missed = 0
-	after := make(map[string]*knownFunction[R], len(before)+1)
+	c.rejected = 0
+	after := make(map[string]*cacheEntry[R], len(before)+1)
 	maps.Copy(after, before)
-	f := new(knownFunction[R])
+	f := new(cacheEntry[R])
 	after[strings.Clone(name)] = f
-	k.functions.Store(&after)
+	c.functions.Store(&after)
 	return f
 }
 
-// learn finds the places for a query, and remembers them. It returns nil if there are
-// none: a caller that asks for functions that do not exist must cost no memory. It also
-// returns nil if there are so many places that it is better to choose from a few of
-// them.
-func (t *Table[R]) learn(q *Query) *answer[R] {
-	version := t.known.ownVersion.Load() // read first, so that a later change of this node's offers makes the answer void
-	own := t.home.Offer(q.Function, q.Locs)
-	t.mu.RLock() // held until the answer is remembered, so that a later change of the table drops it
+// fillCache computes and caches the route for q. It returns nil if nothing matches, so
+// that unknown functions cost no memory, or if there are so many matches that sampling is
+// cheaper.
+func (t *Table[R]) fillCache(q *Query) *cachedRoute[R] {
+	version := t.cache.localVersion.Load() // read first, so that a concurrent local change invalidates the route
+	offer := t.local.Offer(q.Function, q.Locs)
+	t.mu.RLock() // held until the route is cached, so that no invalidation is missed
 	defer t.mu.RUnlock()
 	var groups []group[R]
 	if e := t.functions[q.Function]; e != nil {
-		if e.all.count > maxLearned {
+		if e.all.count > maxCachedGroups {
 			return nil
 		}
-		if groups = t.search(nil, e, q.Locs, maxLearned+1); len(groups) > maxLearned {
+		if groups = t.search(nil, e, q.Locs, maxCachedGroups+1); len(groups) > maxCachedGroups {
 			return nil
 		}
 	}
-	a := &answer[R]{candidates: candidatesOf(groups)}
-	if a.candidates.n == 0 && own.Place == nil {
+	route := &cachedRoute[R]{candidates: candidatesOf(groups)}
+	if route.candidates.n == 0 && offer.Place == nil {
 		return nil
 	}
-	a.rival = rivalOf(own, &a.candidates, q.Locs)
-	t.known.add(q, version, a, a.candidates.gather())
-	return a
+	route.local = newLocalCandidate(offer, &route.candidates, q.Locs)
+	t.cache.add(q, version, route, route.candidates.flatten())
+	return route
 }

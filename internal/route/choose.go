@@ -5,120 +5,118 @@ import (
 	"slices"
 )
 
-// Query says what a call needs.
+// Query describes the routing requirements of a call.
 type Query struct {
 	Function string
-	Locs     []string // a place must have all of them
-	From     string   // id of the node that passed the call on, and does not get it back; empty if none did
-	Hops     int      // how often nodes have passed the call on; the last of them has chosen this node
+	Locs     []string // a target must have all of them
+	From     string   // ID of the node that forwarded the call, if any; it is excluded
+	Hops     int      // times the call was forwarded; if > 0, the sender chose this node
 	Here     bool     // no other node may run the call
-	Again    bool     // the call may have run before: only a place that is idempotent may run it
+	Again    bool     // an earlier attempt may have run, so the target must be idempotent
 
-	Key uint64 // calls with the same one go to the same node; see HashKey. 0: none
+	Key uint64 // affinity key from HashKey; 0 if none
 
-	Prefer []Holding // the nodes that hold inputs of the call, the most bytes first
+	Prefer []Holding // nodes that hold the call's inputs, most bytes first
 
-	Held bool // only a node of Prefer will do
-	Dry  bool // the call is not made: it is only asked where it would run
+	Held bool // choose only among Holders
+	Dry  bool // the call will not be made
 
 	Arguments Arguments
-	Refused   []Shape // places with these signatures have refused the arguments
+	Refused   []Shape // signatures that already rejected the arguments
 }
 
-// Holding says how many bytes of a call's inputs a node holds.
+// Holder is a node that stores some of a call's inputs.
 type Holding struct {
-	Node  string // the id of the node
+	Node  string // node ID
 	Bytes int64
 }
 
-// MaxHops bounds how often nodes that do not have the function of a call pass the call
-// on. Their tables may disagree for a moment, but not for long.
+// MaxHops limits how often a call is forwarded by nodes that lack its function, which
+// happens while their tables briefly disagree.
 const MaxHops = 5
 
-// Choice is where a call is to run. The zero Choice is nowhere.
+// Choice is the result of routing a call. The zero value has no target.
 type Choice[R any] struct {
 	Place *Place[R]
-	Near  bool // the place was chosen for locs that the call prefers; the caller of Choose sets it
-	Probe bool // the place is ejected, and this call tests it: add its end to the health of the place, or give it back by Skip
+	Near  bool // chosen for the call's preferred locs; set by the caller of Choose
+	Probe bool // the call probes an ejected target; follow up with Health.Record or Release
 }
 
-// Skip gives back what Choose has reserved for a call that is not made after all.
+// Release frees the probe that Choose reserved, if any, for a call that is not made.
 func (c Choice[R]) Skip(now int64) {
 	if c.Probe {
-		c.Place.Health.probed(now)
+		c.Place.Health.endProbe(now)
 	}
 }
 
-// Miss says why there is no choice. The zero Miss says that there is one.
+// Reason explains why Choose found no target. The zero value is Found.
 type Miss uint8
 
-// The reasons.
+// Reasons returned by [Table.Choose].
 const (
 	Found      Miss = iota
 	NotOffered      // no node has the function with all locs
-	Withdrawn       // each node that has it has passed the call on, or was tried
-	Everywhere      // every node has the function, but this node lacks a loc: tables do not list the other nodes
-	TooFar          // other nodes have it, but the call has been passed on MaxHops times
-	Once            // the call may have run before, and no place is left that may run it twice
+	Withdrawn       // every candidate was already tried or forwarded the call
+	Everywhere      // the local node cannot run the built-in function, and tables do not list it
+	TooFar          // there are only remote candidates, and MaxHops is reached
+	Once            // the call may have run, and no idempotent target remains
 )
 
-// Choose picks the place that runs a call. It looks at the places that offer the
-// function with all locs, and with the fewest locs beyond them. Of these it takes the
-// one that the key of the call leads to. Without a key it takes the one at the node that holds most of the call's inputs; otherwise it draws two and
-// takes the one where the call would wait less. This node wins ties. Choose leaves out
-// the nodes in tried.
+// Choose picks a target for q, excluding the nodes in tried. Among the matching targets
+// with the fewest extra locs it selects by key, otherwise by input locality, otherwise
+// the less loaded of two random ones. The local node wins ties.
 func (t *Table[R]) Choose(q *Query, tried []*Node) (Choice[R], Miss) {
-	a, room := t.known.find(q)
-	if a == nil && room {
-		a = t.learn(q)
+	route, cacheable := t.cache.find(q)
+	if route == nil && cacheable {
+		route = t.fillCache(q)
 	}
-	if a == nil {
-		return t.chooseUnknown(q, tried)
+	if route == nil {
+		return t.chooseUncached(q, tried)
 	}
-	return t.chooseOf(&a.candidates, &a.rival, q, tried)
+	return t.chooseAmong(&route.candidates, &route.local, q, tried)
 }
 
-// chooseUnknown is Choose for a query whose candidates are not remembered.
-func (t *Table[R]) chooseUnknown(q *Query, tried []*Node) (Choice[R], Miss) {
-	var few [8]group[R]
-	limit := len(few)
+// chooseUncached implements Choose for a query that cannot be cached.
+func (t *Table[R]) chooseUncached(q *Query, tried []*Node) (Choice[R], Miss) {
+	var buf [8]group[R]
+	limit := len(buf)
 	switch {
 	case q.Key != 0:
-		limit = math.MaxInt // another choice must not see others
+		limit = math.MaxInt // a sample would make the choice unstable
 	case len(tried) > 0 || q.From != "" || q.Again || len(q.Prefer) > 0:
-		limit = maxLearned // any of them may be the one that is left or preferred
+		limit = maxCachedGroups // a small sample might miss the only eligible or preferred target
 	}
-	c := candidatesOf(t.match(few[:0], q.Function, q.Locs, limit))
-	r := rivalOf(t.home.Offer(q.Function, q.Locs), &c, q.Locs)
-	return t.chooseOf(&c, &r, q, tried)
+	c := candidatesOf(t.match(buf[:0], q.Function, q.Locs, limit))
+	lc := newLocalCandidate(t.local.Offer(q.Function, q.Locs), &c, q.Locs)
+	return t.chooseAmong(&c, &lc, q, tried)
 }
 
-// chooseOf chooses among candidates and the place of this node.
-func (t *Table[R]) chooseOf(c *candidates[R], r *rival[R], q *Query, tried []*Node) (Choice[R], Miss) {
-	local, n := r.place, c.n
-	here := slices.Contains(tried, t.home.Node)
-	if here || local != nil && !r.everywhere && !local.may(q) {
+// chooseAmong chooses among the remote candidates and the local one.
+func (t *Table[R]) chooseAmong(c *candidates[R], lc *localCandidate[R], q *Query, tried []*Node) (Choice[R], Miss) {
+	local, n := lc.target, c.n
+	triedLocal := slices.Contains(tried, t.local.Node)
+	if triedLocal || local != nil && !lc.builtin && !local.eligible(q) {
 		local = nil
 	}
-	none := NotOffered
-	if q.Again && (r.place != nil || n > 0) {
-		none = Once
+	notFound := NotOffered
+	if q.Again && (lc.target != nil || n > 0) {
+		notFound = Once
 	}
 	switch {
-	case local != nil && (q.Hops > 0 || q.Here || r.everywhere):
-		return Choice[R]{Place: local}, Found // the node that passed the call on has chosen this node
+	case local != nil && (q.Hops > 0 || q.Here || lc.builtin):
+		return Choice[R]{Place: local}, Found // a forwarding node has already chosen this one
 	case q.Here:
-		return Choice[R]{}, none
-	case r.everywhere:
+		return Choice[R]{}, notFound
+	case lc.builtin:
 		return Choice[R]{}, Everywhere
-	case local != nil && r.surplusOrder < 0:
+	case local != nil && lc.rank < 0:
 		n = 0
-	case r.surplusOrder > 0 && n > 0:
+	case lc.rank > 0 && n > 0:
 		local = nil
 	}
-	if others := len(tried) > 1 || len(tried) == 1 && !here; n > 0 && (others || q.From != "" || q.Again || q.Refused != nil) {
-		left := c.without(tried, q)
-		c = &left
+	if others := len(tried) > 1 || len(tried) == 1 && !triedLocal; n > 0 && (others || q.From != "" || q.Again || q.Refused != nil) {
+		eligible := c.without(tried, q)
+		c = &eligible
 		if n = c.n; n == 0 && local == nil {
 			if q.Again {
 				return Choice[R]{}, Once
@@ -126,104 +124,103 @@ func (t *Table[R]) chooseOf(c *candidates[R], r *rival[R], q *Query, tried []*No
 			return Choice[R]{}, Withdrawn
 		}
 	}
-	if r.mixed {
-		taking := c.taking(q)
-		switch takes := local != nil && local.Shape.Takes(&q.Arguments); {
-		case takes:
-			c, n = &taking, taking.n
-		case taking.n > 0 && n > 0:
-			local, c, n = nil, &taking, taking.n
+	if lc.mixed {
+		accepting := c.accepting(q)
+		switch accepts := local != nil && local.Shape.accepts(&q.Arguments); {
+		case accepts:
+			c, n = &accepting, accepting.n
+		case accepting.n > 0 && n > 0:
+			local, c, n = nil, &accepting, accepting.n
 		}
 	}
 	switch {
 	case n == 0 && local != nil:
 		return Choice[R]{Place: local}, Found
 	case n == 0:
-		return Choice[R]{}, none
+		return Choice[R]{}, notFound
 	case q.Hops >= MaxHops && local == nil:
 		return Choice[R]{}, TooFar
 	}
 	if q.Key != 0 {
-		return t.keyed(local, c, q.Key), Found
+		return t.chooseByKey(local, c, q.Key), Found
 	}
 	if len(q.Prefer) > 0 {
-		if p := t.preferred(local, c, q); p != nil || q.Held {
-			return heldAt(p)
+		if target := t.bestHolder(local, c, q); target != nil || q.Held {
+			return choiceOf(target)
 		}
 	}
-	p, l := t.pick(local, c, n)
-	if l.unusual() {
-		return t.chooseUnusual(p, local, q, tried), Found
+	target, l := t.pick(local, c, n)
+	if l.unmeasured() {
+		return t.chooseUnmeasured(target, local, q, tried), Found
 	}
-	return Choice[R]{Place: p}, Found
+	return Choice[R]{Place: target}, Found
 }
 
-// chooseUnusual returns the place that runs a call when the choice fell on p, whose load was not measured.
-func (t *Table[R]) chooseUnusual(p, local *Place[R], q *Query, tried []*Node) Choice[R] {
-	if !p.Sound() {
-		return t.chooseUnsound(p, local, q, tried)
+// chooseUnmeasured completes a choice that picked an unhealthy or unmeasured target.
+func (t *Table[R]) chooseUnmeasured(target, local *Place[R], q *Query, tried []*Node) Choice[R] {
+	if !target.Sound() {
+		return t.chooseUnhealthy(target, local, q, tried)
 	}
 	if !q.Dry {
-		p.Health.begin(t.home.Clock())
+		target.Health.markStarted(t.local.Clock())
 	}
-	return Choice[R]{Place: p}
+	return Choice[R]{Place: target}
 }
 
-// Differ reports whether the offers that fit a query have different signatures. Only then can a call
-// whose arguments were refused go to another node.
+// SignaturesDiffer reports whether the candidates for q have different signatures. Only
+// then is a call with rejected arguments worth retrying on another node.
 func (t *Table[R]) Differ(q *Query) bool {
-	if a, _ := t.known.find(q); a != nil {
-		return a.rival.mixed
+	if route, _ := t.cache.find(q); route != nil {
+		return route.local.mixed
 	}
-	var few [8]group[R]
-	c := candidatesOf(t.match(few[:0], q.Function, q.Locs, len(few)))
-	r := rivalOf(t.home.Offer(q.Function, q.Locs), &c, q.Locs)
-	return r.mixed
+	var buf [8]group[R]
+	c := candidatesOf(t.match(buf[:0], q.Function, q.Locs, len(buf)))
+	lc := newLocalCandidate(t.local.Offer(q.Function, q.Locs), &c, q.Locs)
+	return lc.mixed
 }
 
-// heldAt returns the choice of a place that holds inputs of a call; nil is none.
-func heldAt[R any](p *Place[R]) (Choice[R], Miss) {
-	if p == nil {
+// choiceOf converts a target, which may be nil, to the results of Choose.
+func choiceOf[R any](target *Place[R]) (Choice[R], Miss) {
+	if target == nil {
 		return Choice[R]{}, NotOffered
 	}
-	return Choice[R]{Place: p}, Found
+	return Choice[R]{Place: target}, Found
 }
 
-// preferred returns the place at the node that holds most bytes of the call's inputs.
-// The place must be one of the equals and sound, and most calls must not fail just there;
-// otherwise the next node counts. It returns nil if no such place is left.
-func (t *Table[R]) preferred(local *Place[R], c *candidates[R], q *Query) *Place[R] {
+// bestHolder returns the candidate that holds the most input bytes, skipping unhealthy
+// targets and error rate outliers. It returns nil if none qualifies.
+func (t *Table[R]) bestHolder(local *Place[R], c *candidates[R], q *Query) *Place[R] {
 	for _, h := range q.Prefer {
-		if h.Node == t.home.Node.ID {
-			if local != nil && local.Sound() && !local.failsAlone(c.any()) {
+		if h.Node == t.local.Node.ID {
+			if local != nil && local.Sound() && !local.isOutlier(c.random()) {
 				return local
 			}
 			continue
 		}
 		for i := range c.n {
-			if p := c.at(i); p.Node.ID == h.Node && p.Sound() && !p.failsAlone(local) && !p.failsAlone(c.any()) {
-				return p
+			if target := c.at(i); target.Node.ID == h.Node && target.Sound() && !target.isOutlier(local) && !target.isOutlier(c.random()) {
+				return target
 			}
 		}
 	}
 	return nil
 }
 
-// chooseUnsound returns the place that runs a call when the choice fell on p, which is
-// ejected or suspect. It returns p if a probe of p is due, otherwise any sound place,
-// and p again if there is none.
-func (t *Table[R]) chooseUnsound(p, local *Place[R], q *Query, tried []*Node) Choice[R] {
-	if !p.Node.Suspect.Load() && p.Health.Ejected() && p.Health.probe(t.home.Clock()) {
-		return Choice[R]{Place: p, Probe: true}
+// chooseUnhealthy completes a choice that picked an ejected or suspect target. It probes
+// that target if a probe is due. Otherwise it prefers any healthy target, and uses the
+// unhealthy one as a last resort.
+func (t *Table[R]) chooseUnhealthy(target, local *Place[R], q *Query, tried []*Node) Choice[R] {
+	if !target.Node.Suspect.Load() && target.Health.ejected() && target.Health.tryProbe(t.local.Clock()) {
+		return Choice[R]{Place: target, Probe: true}
 	}
 	if local != nil && local.Sound() {
 		return Choice[R]{Place: local}
 	}
-	sound := t.sound(q.Function, q.Locs, func(p *Place[R]) bool {
-		return p.Node.ID == q.From || !p.may(q) || slices.Contains(tried, p.Node)
+	healthy := t.findHealthy(q.Function, q.Locs, func(target *Place[R]) bool {
+		return target.Node.ID == q.From || !target.eligible(q) || slices.Contains(tried, target.Node)
 	})
-	if sound != nil {
-		return Choice[R]{Place: sound}
+	if healthy != nil {
+		return Choice[R]{Place: healthy}
 	}
-	return Choice[R]{Place: p}
+	return Choice[R]{Place: target}
 }

@@ -11,28 +11,28 @@ import (
 )
 
 func TestThisNodeWinsTies(t *testing.T) {
-	h, nodes := newHere(t, 3)
-	if c, miss := h.Choose(&Query{Function: "f"}, nil); miss != Found || c.Place.Node != &h.node {
-		t.Errorf("the first call: got %+v, %v", c.Place, miss)
+	h, nodes := newFixture(t, 3)
+	if c, reason := h.Choose(&Query{Function: "f"}, nil); reason != Found || c.Place.Node != &h.node {
+		t.Errorf("the first call: got %+v, %v", c.Place, reason)
 	}
-	h.find("f", nil).Place.Health.average(1, ms)
+	h.find("f", nil).Place.Health.recordLatency(1, ms)
 	for _, n := range nodes {
-		h.place(t, n).Health.average(1, ms)
+		h.target(t, n).Health.recordLatency(1, ms)
 	}
 	for range 100 {
-		if c, miss := h.Choose(&Query{Function: "f"}, nil); miss != Found || c.Place.Node != &h.node {
-			t.Fatalf("got %+v, %v", c.Place, miss)
+		if c, reason := h.Choose(&Query{Function: "f"}, nil); reason != Found || c.Place.Node != &h.node {
+			t.Fatalf("got %+v, %v", c.Place, reason)
 		}
 	}
 }
 
 func TestWhoIsLeftOut(t *testing.T) {
-	h, nodes := newHere(t, 3)
+	h, nodes := newFixture(t, 3)
 	seen := make(map[*Node]bool)
 	for range 200 {
-		c, miss := h.Choose(&Query{Function: "f", From: "0"}, []*Node{&h.node, nodes[1]})
-		if miss != Found {
-			t.Fatal(miss)
+		c, reason := h.Choose(&Query{Function: "f", From: "0"}, []*Node{&h.node, nodes[1]})
+		if reason != Found {
+			t.Fatal(reason)
 		}
 		seen[c.Place.Node] = true
 	}
@@ -41,14 +41,14 @@ func TestWhoIsLeftOut(t *testing.T) {
 	}
 }
 
-// TestMisses: the reasons that Choose gives when there is no choice.
-func TestMisses(t *testing.T) {
-	h, nodes := newHere(t, 1)
+// TestReasons: the reasons that Choose gives when there is no choice.
+func TestReasons(t *testing.T) {
+	h, nodes := newFixture(t, 1)
 	h.register("here")
-	h.register(everywhere)
-	h.join("there", offered(nil, wire.Offer{Name: "there"}))
-	twice := h.join("twice", offered(nil, wire.Offer{Name: "twice", Idempotent: true}))
-	h.join("once", offered(nil, wire.Offer{Name: "twice"}))
+	h.register(builtin)
+	h.join("there", catalogOf(nil, wire.Offer{Name: "there"}))
+	twice := h.join("twice", catalogOf(nil, wire.Offer{Name: "twice", Idempotent: true}))
+	h.join("once", catalogOf(nil, wire.Offer{Name: "twice"}))
 	self := []*Node{&h.node}
 	for _, row := range []struct {
 		name  string
@@ -78,38 +78,38 @@ func TestMisses(t *testing.T) {
 		{"it may have run, and may run once here", Query{Function: "here", Again: true}, nil, Once, ""},
 		{"the same when it is passed on", Query{Function: "here", Again: true, Hops: 1, Here: true}, nil, Once, ""},
 		{"no node has what may have run", Query{Function: "nowhere", Again: true}, nil, NotOffered, ""},
-		{"every node has what may have run", Query{Function: everywhere, Again: true}, nil, Found, "here"},
-		{"every node has it", Query{Function: everywhere}, nil, Found, "here"},
-		{"but this one lacks a loc", Query{Function: everywhere, Locs: []string{"x"}}, nil, Everywhere, ""},
-		{"but this one was tried", Query{Function: everywhere}, self, Everywhere, ""},
+		{"every node has what may have run", Query{Function: builtin, Again: true}, nil, Found, "here"},
+		{"every node has it", Query{Function: builtin}, nil, Found, "here"},
+		{"but this one lacks a loc", Query{Function: builtin, Locs: []string{"x"}}, nil, Everywhere, ""},
+		{"but this one was tried", Query{Function: builtin}, self, Everywhere, ""},
 	} {
-		for range 3 { // the second time the answer is remembered
-			c, miss := h.Choose(&row.query, row.tried)
+		for range 3 { // the second time the route is cached
+			c, reason := h.Choose(&row.query, row.tried)
 			got := ""
 			if c.Place != nil {
 				got = c.Place.Node.ID
 			}
-			if miss != row.want || got != row.node {
-				t.Errorf("%s: got %q, %v, want %q, %v", row.name, got, miss, row.node, row.want)
+			if reason != row.want || got != row.node {
+				t.Errorf("%s: got %q, %v, want %q, %v", row.name, got, reason, row.node, row.want)
 			}
 		}
 	}
 }
 
-// TestEjectedAreProbed: an ejected place gets no calls as long as there is another
-// place, and one call at a time when a probe is due.
+// TestEjectedAreProbed: an ejected target gets no calls as long as there is another
+// target, and one call at a time when a probe is due.
 func TestEjectedAreProbed(t *testing.T) {
-	h, nodes := newHere(t, 3)
-	bad := h.place(t, nodes[1])
-	fails(&bad.Health, h.now, ejectAfter)
+	h, nodes := newFixture(t, 3)
+	bad := h.target(t, nodes[1])
+	recordFaults(&bad.Health, h.now, ejectAfter)
 	until := bad.Health.ejectedUntil.Load()
 	probes := func() (n int) {
 		t.Helper()
 		for range 1000 {
-			c, miss := h.Choose(&Query{Function: "f"}, []*Node{&h.node})
+			c, reason := h.Choose(&Query{Function: "f"}, []*Node{&h.node})
 			switch {
-			case miss != Found:
-				t.Fatal(miss)
+			case reason != Found:
+				t.Fatal(reason)
 			case c.Probe && c.Place != bad:
 				t.Fatalf("%s is probed", c.Place.Node.ID)
 			case c.Probe:
@@ -134,18 +134,18 @@ func TestEjectedAreProbed(t *testing.T) {
 	for _, n := range []*Node{nodes[0], nodes[2]} {
 		n.Suspect.Store(true)
 	}
-	c, miss := h.Choose(&Query{Function: "f"}, []*Node{&h.node})
-	if miss != Found || c.Probe {
-		t.Errorf("without a sound place: got %+v, %v", c, miss)
+	c, reason := h.Choose(&Query{Function: "f"}, []*Node{&h.node})
+	if reason != Found || c.Probe {
+		t.Errorf("without a healthy target: got %+v, %v", c, reason)
 	}
 }
 
-// TestFewerLocsWin: the place with the fewest locs beyond those of the query wins,
-// whether it is at this node or at another. If its node was tried, the other place is
+// TestFewerLocsWin: the target with the fewest locs beyond those of the query wins,
+// whether it is at this node or at another. If its node was tried, the other target is
 // chosen.
 func TestFewerLocsWin(t *testing.T) {
-	h, _ := newHere(t, 0)
-	n := h.join("n", offered(nil,
+	h, _ := newFixture(t, 0)
+	n := h.join("n", catalogOf(nil,
 		wire.Offer{Name: "g"}, wire.Offer{Name: "h", Locs: []string{"x", "y"}}))
 	h.register("g", "x")
 	h.register("h", "x")
@@ -163,22 +163,22 @@ func TestFewerLocsWin(t *testing.T) {
 		{"h", []string{"x"}, []*Node{&h.node}, n},
 		{"h", []string{"y", "x"}, nil, n},
 	} {
-		c, miss := h.Choose(&Query{Function: row.function, Locs: row.locs}, row.tried)
-		if (miss == Found) != (row.want != nil) || row.want != nil && c.Place.Node != row.want {
-			t.Errorf("%s at %q: got %+v, %v", row.function, row.locs, c.Place, miss)
+		c, reason := h.Choose(&Query{Function: row.function, Locs: row.locs}, row.tried)
+		if (reason == Found) != (row.want != nil) || row.want != nil && c.Place.Node != row.want {
+			t.Errorf("%s at %q: got %+v, %v", row.function, row.locs, c.Place, reason)
 		}
 	}
 }
 
-// TestPreferred: the node that holds most of a call's inputs runs it, if its place is
-// one of the equals and sound.
-func TestPreferred(t *testing.T) {
-	h, nodes := newHere(t, 20)
-	h.join("far", offered(nil, wire.Offer{Name: "f", Locs: []string{"x"}}))
+// TestBestHolder: the node that holds most of a call's inputs runs it, if its target is
+// one of the candidates and healthy.
+func TestBestHolder(t *testing.T) {
+	h, nodes := newFixture(t, 20)
+	h.join("far", catalogOf(nil, wire.Offer{Name: "f", Locs: []string{"x"}}))
 	nodes[3].Suspect.Store(true)
-	fails(&h.place(t, nodes[4]).Health, h.now, ejectAfter)
+	recordFaults(&h.target(t, nodes[4]).Health, h.now, ejectAfter)
 	for range 20 {
-		h.place(t, nodes[5]).Health.Add(h.now, ms, Failing, false)
+		h.target(t, nodes[5]).Health.Add(h.now, ms, Failing, false)
 	}
 	holds := func(ids ...string) []Holding {
 		var list []Holding
@@ -203,20 +203,20 @@ func TestPreferred(t *testing.T) {
 		{"not equal", holds("far", "8"), "8", nil},
 		{"gone", holds("nowhere", "8"), "8", nil},
 	} {
-		c, miss := h.Choose(&Query{Function: "f", Prefer: row.prefer}, row.tried)
-		if miss != Found || c.Place.Node.ID != row.want || c.Place.Run != row.want {
-			t.Errorf("%s: got %+v, %v", row.name, c.Place, miss)
+		c, reason := h.Choose(&Query{Function: "f", Prefer: row.prefer}, row.tried)
+		if reason != Found || c.Place.Node.ID != row.want || c.Place.Run != row.want {
+			t.Errorf("%s: got %+v, %v", row.name, c.Place, reason)
 		}
 	}
 }
 
-// TestChoosingAllocatesNothing: a choice does not allocate when the answer is
-// remembered, nor when the table has to search because of several locs.
+// TestChoosingAllocatesNothing: a choice does not allocate when the route is
+// cached, nor when the table has to search because of several locs.
 func TestChoosingAllocatesNothing(t *testing.T) {
-	h, nodes := newHere(t, 10)
+	h, nodes := newFixture(t, 10)
 	for i, n := range nodes {
-		h.Apply(n, n.ID, offered(nil, wire.Offer{Name: "f"}), &wire.Delta{Added: []wire.Offer{{Name: "f", Locs: []string{"gpu", "x"}}}})
-		h.place(t, n).Health.average(1, time.Duration(i+1)*time.Millisecond)
+		h.Apply(n, n.ID, catalogOf(nil, wire.Offer{Name: "f"}), &wire.Delta{Added: []wire.Offer{{Name: "f", Locs: []string{"gpu", "x"}}}})
+		h.target(t, n).Health.recordLatency(1, time.Duration(i+1)*time.Millisecond)
 	}
 	for _, locs := range [][]string{nil, {"gpu"}, {"gpu", "x"}} {
 		q := &Query{Function: "f", Locs: locs}
@@ -228,11 +228,11 @@ func TestChoosingAllocatesNothing(t *testing.T) {
 	}
 }
 
-// TestChoosingWhileTheTableChanges: a chosen place is there at the time, and no choice
+// TestChoosingWhileTheTableChanges: a chosen target is there at the time, and no choice
 // returns what this node has withdrawn.
 func TestChoosingWhileTheTableChanges(t *testing.T) {
-	h, _ := newHere(t, 0)
-	catalog := offered(nil, wire.Offer{Name: "g"}, wire.Offer{Name: "g", Locs: []string{"x"}})
+	h, _ := newFixture(t, 0)
+	catalog := catalogOf(nil, wire.Offer{Name: "g"}, wire.Offer{Name: "g", Locs: []string{"x"}})
 	stays := h.join("stays", catalog)
 	goes := &Node{ID: "goes"}
 	done := make(chan struct{})
@@ -246,9 +246,9 @@ func TestChoosingWhileTheTableChanges(t *testing.T) {
 					return
 				default:
 				}
-				c, miss := h.Choose(&Query{Function: "g", Locs: []string{"x"}[:i%2]}, nil)
-				if miss != Found || !slices.Contains([]*Node{stays, goes, &h.node}, c.Place.Node) {
-					ended <- fmt.Errorf("got %+v, %v", c.Place, miss)
+				c, reason := h.Choose(&Query{Function: "g", Locs: []string{"x"}[:i%2]}, nil)
+				if reason != Found || !slices.Contains([]*Node{stays, goes, &h.node}, c.Place.Node) {
+					ended <- fmt.Errorf("got %+v, %v", c.Place, reason)
 					return
 				}
 			}
@@ -259,8 +259,8 @@ func TestChoosingWhileTheTableChanges(t *testing.T) {
 		h.register("g")
 		h.Replace(goes, goes.ID, catalog, nil)
 		h.unregister("g")
-		if c, miss := h.Choose(&Query{Function: "g"}, nil); miss != Found || c.Place.Node != stays {
-			t.Errorf("when only one is left: got %+v, %v", c.Place, miss)
+		if c, reason := h.Choose(&Query{Function: "g"}, nil); reason != Found || c.Place.Node != stays {
+			t.Errorf("when only one is left: got %+v, %v", c.Place, reason)
 		}
 	}
 	close(done)
@@ -271,44 +271,44 @@ func TestChoosingWhileTheTableChanges(t *testing.T) {
 	}
 }
 
-// TestKnownIsBounded: Choose is right for any number of functions and locs, and keeps
+// TestCacheIsBounded: Choose is right for any number of functions and locs, and keeps
 // nothing about functions that do not exist.
-func TestKnownIsBounded(t *testing.T) {
-	h, _ := newHere(t, 0)
-	catalog := offered(nil)
-	for i := range 2 * maxKnown {
+func TestCacheIsBounded(t *testing.T) {
+	h, _ := newFixture(t, 0)
+	catalog := catalogOf(nil)
+	for i := range 2 * maxCachedFunctions {
 		catalog.Functions = append(catalog.Functions, wire.Offer{Name: fmt.Sprint("f", i)})
 	}
-	for i := range 2 * maxKnownLocs {
+	for i := range 2 * maxCachedRoutes {
 		catalog.Functions = append(catalog.Functions, wire.Offer{Name: "f0", Locs: []string{fmt.Sprint("loc", i)}})
 	}
 	n := h.join("n", catalog)
 	choose := func(function string, locs ...string) {
 		t.Helper()
-		if c, miss := h.Choose(&Query{Function: function, Locs: locs}, nil); miss != Found || c.Place.Node != n {
-			t.Fatalf("%s at %q: got %+v, %v", function, locs, c.Place, miss)
+		if c, reason := h.Choose(&Query{Function: function, Locs: locs}, nil); reason != Found || c.Place.Node != n {
+			t.Fatalf("%s at %q: got %+v, %v", function, locs, c.Place, reason)
 		}
 	}
-	for range 40 { // often enough that the remembered answers are all forgotten at least once
-		for i := range 2 * maxKnown {
+	for range 40 { // often enough that the cache is reset at least once
+		for i := range 2 * maxCachedFunctions {
 			choose(fmt.Sprint("f", i))
 		}
 	}
-	for i := range 2 * maxKnownLocs {
+	for i := range 2 * maxCachedRoutes {
 		choose("f0", fmt.Sprint("loc", i))
 	}
 	for i := range 100 {
-		if c, miss := h.Choose(&Query{Function: fmt.Sprint("unheard-of", i)}, nil); miss != NotOffered {
-			t.Fatalf("got %+v, %v", c.Place, miss)
+		if c, reason := h.Choose(&Query{Function: fmt.Sprint("unheard-of", i)}, nil); reason != NotOffered {
+			t.Fatalf("got %+v, %v", c.Place, reason)
 		}
 	}
-	functions := *h.known.functions.Load()
-	if len(functions) > maxKnown {
+	functions := *h.cache.functions.Load()
+	if len(functions) > maxCachedFunctions {
 		t.Errorf("%d functions are known", len(functions))
 	}
 	for name, f := range functions {
-		if a := f.answers.Load(); a != nil && len(a.at) > maxKnownLocs {
-			t.Errorf("%s: %d locs", name, len(a.at))
+		if a := f.routes.Load(); a != nil && len(a.byLocs) > maxCachedRoutes {
+			t.Errorf("%s: %d locs", name, len(a.byLocs))
 		}
 		if strings.HasPrefix(name, "unheard-of") {
 			t.Errorf("%s is known", name)

@@ -1,63 +1,42 @@
-// Package route decides which node runs a call. It knows what the nodes of a cluster
-// offer and how their calls went lately. Of the nodes that can run a call, it takes one
-// where the call should not wait long.
+// Package route selects the node that runs a call. It tracks what each node offers and
+// how its recent calls went, and picks a matching node with a short expected wait.
 //
-// The package is pure: it does no I/O, starts no goroutine, and has no clock but
-// [Home.Clock].
+// The package does no I/O, starts no goroutines and reads time only from [Local.Clock].
 //
 // # Model
 //
-// A [Node] offers functions, each under some locs (labels of the data or device that the
-// function runs against). A node may also have resources: locs that count for all its
-// functions. A [Place] is one function under certain locs at one node, and its [Health]
-// says how the calls there went. A [Table] has the places of all other nodes, as their
-// catalogs list them. The node that the table belongs to is its [Home], or this node. The
-// table does not list what this node offers, but asks for it when it is needed.
+// A [Node] offers functions, each with a set of locs (labels for the data or device that
+// the function uses). A node may also have resources: locs that apply to all its
+// functions. A [Target] is one function with particular locs on one node, and its
+// [Health] summarizes recent calls. A [Table] holds the targets from the catalogs of all
+// remote nodes, indexed by function, then by loc set, then grouped by resources. It does
+// not store the offers of the [Local] node, but looks them up on demand.
 //
-// A [Query] names a function and the locs that a call needs. A place fits if it has all
-// of these locs, by itself or by the resources of its node. The equals are the places
-// that fit and have the fewest locs of their own beyond those of the query.
-// [Table.Choose] takes one of the equals:
+// A [Query] names a function and the locs that a call requires. A target matches if its
+// own locs and its node's resources cover them. The candidates are the matching targets
+// with the fewest extra locs of their own. [Table.Choose] picks one:
 //
-//   - If the query says which nodes hold inputs of the call, the equal at the node that
-//     holds most of them wins.
-//   - Otherwise two equals compete: this node and a random other, or two random other
-//     nodes if this node is not among the equals. The place with the lesser load wins,
-//     where the load is (calls in flight + 1) × latency. It is larger for the place where
-//     more of the calls fail.
-//
-// # Files
-//
-//	table.go      what nodes offer: replaced, or changed by a delta
-//	batch.go      what the offers of one catalog share there
-//	set.go        how the table keeps that: function → sets of locs → groups of places
-//	locs.go       lists of locs, and the resources of nodes
-//	search.go     the equals for a query, or some of them if there are many
-//	known.go      the equals for frequent queries, read without a lock
-//	choose.go     the choice of one of the equals
-//	load.go       the less busy of two places
-//	survey.go     a look at all places, for when no equal is sound
-//	shape.go      whether arguments may fit a signature
-//	place.go      nodes, places and their health: latency, ejection, probes
-//	arrivals.go   waking the calls that wait for an offer
-//	retry.go      how many attempts may be repeated, and how long a call usually takes
+//   - If the query has a key, rendezvous hashing decides.
+//   - If the query lists nodes that hold the call's inputs, the candidate that holds the
+//     most bytes wins.
+//   - Otherwise the less loaded of two candidates wins: the local one and a random remote
+//     one, or two random remote ones if there is no local candidate. Load is (calls in
+//     flight + 1) × latency, with a penalty for the higher error rate.
 //
 // # Invariants
 //
-//   - A table is what its catalogs say, whatever the order of changes. A place that is
-//     the same before and after a change stays the same pointer, and keeps its health.
-//   - The groups, candidates and places that a choice holds never change while it holds
-//     them, except for health and the counters of the node. A list of places only grows
-//     beyond the end of all its copies, and loses an entry by being copied.
-//   - A change that makes a remembered answer wrong also drops it, under the lock of the
-//     table. A choice after a change never uses an answer from before it.
-//   - Queries for functions that no node offers leave nothing in memory.
+//   - A table reflects the current catalogs, regardless of the order of updates. A target
+//     that an update does not change keeps its pointer and its health.
+//   - Groups, candidates and targets are immutable to readers, except for health and node
+//     counters. Target slices are append-only and are copied on removal.
+//   - An update invalidates the affected cache entries under the table's lock, so later
+//     choices never see a stale route.
+//   - Queries for functions that no node offers retain no memory.
 //
-// # Costs
+// # Performance
 //
-// Among a thousand nodes, a choice whose equals are remembered takes some 50 ns. Most of
-// that are cache misses and a random number. The table remembers 16 lists of up to four locs
-// for each function. For other lists it searches each time, in some 300 ns. Neither choice
-// allocates. The cost of a delta depends on the size of the delta alone. An offer takes
-// about a hundred bytes.
+// With a thousand nodes, a cached choice takes about 50 ns, mostly CPU cache misses and
+// one random number. The route cache holds 16 lists of up to four locs per function.
+// Other queries search the table in about 300 ns. Neither path allocates. The cost of a
+// delta depends only on its size. An offer takes about 100 bytes.
 package route

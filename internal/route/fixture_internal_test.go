@@ -18,82 +18,82 @@ func newTable() *table {
 	return New(Home[string]{Node: new(Node), Offer: func(string, []string) (none Own[string]) { return none }})
 }
 
-// here is this node: its table, and what the node itself offers.
-type here struct {
+// fixture is a local node with its table and offers.
+type fixture struct {
 	*table
 	node Node
 	now  int64
 
-	mu  sync.Mutex
-	own map[string][]Own[string] // by function
+	mu     sync.Mutex
+	offers map[string][]Own[string] // by function
 }
 
-// newHere returns a node that offers f, and the given number of other nodes that do.
-func newHere(t testing.TB, others int) (*here, []*Node) {
+// newFixture returns a node that offers f, and the given number of other nodes that do.
+func newFixture(t testing.TB, others int) (*fixture, []*Node) {
 	t.Helper()
-	h := &here{node: Node{ID: "here"}, now: 1, own: make(map[string][]Own[string])}
+	h := &fixture{node: Node{ID: "here"}, now: 1, offers: make(map[string][]Own[string])}
 	h.table = New(Home[string]{Node: &h.node, Offer: h.find, Clock: func() int64 { return h.now }})
 	h.register("f")
 	nodes := make([]*Node, others)
 	for i := range nodes {
-		nodes[i] = h.join(fmt.Sprint(i), offered(nil, wire.Offer{Name: "f"}))
+		nodes[i] = h.join(fmt.Sprint(i), catalogOf(nil, wire.Offer{Name: "f"}))
 	}
 	return h, nodes
 }
 
 // join adds a node.
-func (h *here) join(id string, c *wire.Catalog) *Node {
+func (h *fixture) join(id string, c *wire.Catalog) *Node {
 	n := &Node{ID: id}
 	h.Replace(n, id, nil, c)
 	return n
 }
 
-// register has this node offer a function.
-func (h *here) register(function string, locs ...string) *Place[string] {
-	p := &Place[string]{Node: &h.node, Run: h.node.ID}
+// register adds a local offer.
+func (h *fixture) register(function string, locs ...string) *Place[string] {
+	target := &Place[string]{Node: &h.node, Run: h.node.ID}
 	h.mu.Lock()
-	h.own[function] = append(h.own[function], Own[string]{Place: p, Locs: locs})
+	h.offers[function] = append(h.offers[function], Own[string]{Place: target, Locs: locs})
 	h.mu.Unlock()
 	h.Changed()
-	return p
+	return target
 }
 
-func (h *here) unregister(function string) {
+func (h *fixture) unregister(function string) {
 	h.mu.Lock()
-	delete(h.own, function)
+	delete(h.offers, function)
 	h.mu.Unlock()
 	h.Changed()
 }
 
-// find implements Home.Offer.
-func (h *here) find(function string, locs []string) (best Own[string]) {
+// find implements Local.Offer.
+func (h *fixture) find(function string, locs []string) (best Own[string]) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	for _, o := range h.own[function] {
+	for _, o := range h.offers[function] {
 		if Surplus(locs, o.Locs) == 0 && (best.Place == nil || Surplus(o.Locs, locs) < Surplus(best.Locs, locs)) {
 			best = o
 		}
 	}
-	best.Everywhere = function == everywhere
+	best.Everywhere = function == builtin
 	return best
 }
 
-// everywhere is a function that every node has.
-const everywhere = "everywhere"
+// builtin is a function that every node has.
+const builtin = "everywhere"
 
-// place returns the place of a node for f without locs.
-func (h *here) place(t testing.TB, n *Node) *Place[string] {
+// target returns the target of a node for f without locs.
+func (h *fixture) target(t testing.TB, n *Node) *Place[string] {
 	t.Helper()
 	for _, g := range h.match(nil, "f", nil, math.MaxInt) {
 		if i := g.index(n); i >= 0 {
-			return g.places[i]
+			return g.targets[i]
 		}
 	}
 	t.Fatalf("%s does not offer f", n.ID)
 	return nil
 }
 
-func offered(resources []string, offers ...wire.Offer) *wire.Catalog {
+func catalogOf(resources []string, offers ...wire.Offer) *wire.Catalog {
 	return &wire.Catalog{Resources: resources, Functions: offers}
 }
 
@@ -101,8 +101,8 @@ func offered(resources []string, offers ...wire.Offer) *wire.Catalog {
 func candidateIDs(r *table, function string, locs ...string) []string {
 	ids := []string{}
 	for _, g := range r.match(nil, function, locs, math.MaxInt) {
-		for _, p := range g.places {
-			ids = append(ids, p.Run)
+		for _, target := range g.targets {
+			ids = append(ids, target.Run)
 		}
 	}
 	slices.Sort(ids)

@@ -5,21 +5,20 @@ import (
 	"slices"
 )
 
-// entry is a function in the table, with the places where it can run. The mu of the
-// table guards it.
-type entry[R any] struct {
+// functionIndex indexes the targets of one function. Table.mu guards it.
+type functionIndex[R any] struct {
 	name  string
-	sets  map[string]*set[R]     // by the key of their own locs
+	sets  map[string]*locSet[R]  // by the key of their locs
 	all   setList[R]             // all sets
 	byLoc map[string]*setList[R] // by loc: the sets that have it
 }
 
 // insert adds a new set.
-func (f *entry[R]) insert(s *set[R]) {
+func (f *functionIndex[R]) insert(s *locSet[R]) {
 	f.sets[s.key] = s
-	s.at = make([]int, 1+len(s.own))
-	s.at[0] = f.all.add(s)
-	for i, loc := range s.own {
+	s.indexes = make([]int, 1+len(s.locs))
+	s.indexes[0] = f.all.add(s)
+	for i, loc := range s.locs {
 		l := f.byLoc[loc]
 		if l == nil {
 			if f.byLoc == nil {
@@ -28,21 +27,21 @@ func (f *entry[R]) insert(s *set[R]) {
 			l = new(setList[R])
 			f.byLoc[loc] = l
 		}
-		s.at[i+1] = l.add(s)
+		s.indexes[i+1] = l.add(s)
 	}
 }
 
-// forget removes a set that has no places any more.
-func (f *entry[R]) forget(s *set[R]) {
+// remove removes an empty set.
+func (f *functionIndex[R]) remove(s *locSet[R]) {
 	delete(f.sets, s.key)
-	if moved := f.all.remove(s, s.at[0]); moved != nil {
-		moved.at[0] = s.at[0]
+	if moved := f.all.remove(s, s.indexes[0]); moved != nil {
+		moved.indexes[0] = s.indexes[0]
 	}
-	for i, loc := range s.own {
+	for i, loc := range s.locs {
 		l := f.byLoc[loc]
-		if moved := l.remove(s, s.at[i+1]); moved != nil {
-			j, _ := slices.BinarySearch(moved.own, loc)
-			moved.at[j+1] = s.at[i+1]
+		if moved := l.remove(s, s.indexes[i+1]); moved != nil {
+			j, _ := slices.BinarySearch(moved.locs, loc)
+			moved.indexes[j+1] = s.indexes[i+1]
 		}
 		if l.count == 0 {
 			delete(f.byLoc, loc)
@@ -50,14 +49,13 @@ func (f *entry[R]) forget(s *set[R]) {
 	}
 }
 
-// rarest looks at the locs of want that are not in common. For the one that the fewest
-// sets have, it returns these sets. It returns nil if no set has one of these locs,
-// since then no set can have them all.
-func (f *entry[R]) rarest(want, common []string) *setList[R] {
+// rarest returns the sets that have the most selective loc in want, ignoring locs in
+// common. It returns nil if some required loc is in no set.
+func (f *functionIndex[R]) rarest(want, common []string) *setList[R] {
 	least := &f.all
 	for _, loc := range want {
 		if slices.Contains(common, loc) {
-			continue // a set may lack it, if the resources of its nodes have it
+			continue // node resources may provide it
 		}
 		l := f.byLoc[loc]
 		if l == nil {
@@ -70,35 +68,35 @@ func (f *entry[R]) rarest(want, common []string) *setList[R] {
 	return least
 }
 
-// set has the places of a function that were registered with the same locs. The mu of
-// the table guards it, except for function, key and own, which never change.
-type set[R any] struct {
-	function *entry[R]
+// locSet holds the targets of a function that were registered with the same locs.
+// Table.mu guards it; function, key and locs are immutable.
+type locSet[R any] struct {
+	function *functionIndex[R]
 	key      string
-	own      []string   // sorted, each once
+	locs     []string   // sorted and unique
 	groups   []group[R] // by resources, in any order; none is empty
-	at       []int      // index of the set in function.all, then in function.byLoc of each loc in own
+	indexes  []int      // index in function.all, then in function.byLoc for each of locs
 }
 
-// group has the places of a set at nodes with the same resources.
+// group holds the targets of a set whose nodes have the same resources.
 //
-// A copy of a group may still be read after mu was released: places only grows beyond
-// the end of all copies, and loses a place by being copied.
+// A copy of a group stays valid after Table.mu is released, because targets is
+// append-only and is copied on removal.
 type group[R any] struct {
-	set       *set[R]
+	set       *locSet[R]
 	resources *resourceSet
-	places    []*Place[R]
-	mixed     bool // not all places have the same shape
+	targets   []*Place[R]
+	mixed     bool // the targets' shapes differ
 }
 
 // has reports whether the set itself has a loc.
-func (s *set[R]) has(loc string) bool {
-	_, ok := slices.BinarySearch(s.own, loc)
+func (s *locSet[R]) has(loc string) bool {
+	_, ok := slices.BinarySearch(s.locs, loc)
 	return ok
 }
 
-// group returns the group at nodes with the given resources, or nil.
-func (s *set[R]) group(resources *resourceSet) *group[R] {
+// group returns the group with the given resources, or nil.
+func (s *locSet[R]) group(resources *resourceSet) *group[R] {
 	for i := range s.groups {
 		if s.groups[i].resources == resources {
 			return &s.groups[i]
@@ -107,42 +105,41 @@ func (s *set[R]) group(resources *resourceSet) *group[R] {
 	return nil
 }
 
-// place returns the place of a node, or nil.
-func (s *set[R]) place(resources *resourceSet, n *Node) *Place[R] {
+// target returns the target of n, or nil.
+func (s *locSet[R]) target(resources *resourceSet, n *Node) *Place[R] {
 	g := s.group(resources)
 	if g == nil {
 		return nil
 	}
 	if i := g.index(n); i >= 0 {
-		return g.places[i]
+		return g.targets[i]
 	}
 	return nil
 }
 
 func (g *group[R]) index(n *Node) int {
-	return slices.IndexFunc(g.places, func(p *Place[R]) bool { return p.Node == n })
+	return slices.IndexFunc(g.targets, func(target *Place[R]) bool { return target.Node == n })
 }
 
-// endsWith reports whether the last place of a group belongs to node n.
-func (s *set[R]) endsWith(resources *resourceSet, n *Node) bool {
+// endsWith reports whether the last target of a group belongs to n.
+func (s *locSet[R]) endsWith(resources *resourceSet, n *Node) bool {
 	g := s.group(resources)
-	return g != nil && g.places[len(g.places)-1].Node == n
+	return g != nil && g.targets[len(g.targets)-1].Node == n
 }
 
-func (s *set[R]) add(resources *resourceSet, p *Place[R]) {
+func (s *locSet[R]) add(resources *resourceSet, target *Place[R]) {
 	g := s.group(resources)
 	if g == nil {
 		resources.groups++
 		s.groups = append(s.groups, group[R]{set: s, resources: resources})
 		g = &s.groups[len(s.groups)-1]
 	}
-	g.places = append(g.places, p)
-	g.mixed = g.mixed || p.Shape != g.places[0].Shape
+	g.targets = append(g.targets, target)
+	g.mixed = g.mixed || target.Shape != g.targets[0].Shape
 }
 
-// remove removes the place of a node. If the node has two, it removes the one that was
-// added first.
-func (s *set[R]) remove(resources *resourceSet, n *Node) {
+// remove removes the target of n, or the older one if there are two.
+func (s *locSet[R]) remove(resources *resourceSet, n *Node) {
 	g := s.group(resources)
 	if g == nil {
 		return
@@ -150,11 +147,11 @@ func (s *set[R]) remove(resources *resourceSet, n *Node) {
 	i := g.index(n)
 	switch {
 	case i < 0:
-	case len(g.places) > 1:
-		left := make([]*Place[R], 0, min(cap(g.places), 2*len(g.places))) // with room for nodes that come back
-		g.places = append(append(left, g.places[:i]...), g.places[i+1:]...)
-		first := g.places[0].Shape
-		g.mixed = g.mixed && slices.ContainsFunc(g.places, func(p *Place[R]) bool { return p.Shape != first })
+	case len(g.targets) > 1:
+		remaining := make([]*Place[R], 0, min(cap(g.targets), 2*len(g.targets))) // leave capacity for returning nodes
+		g.targets = append(append(remaining, g.targets[:i]...), g.targets[i+1:]...)
+		first := g.targets[0].Shape
+		g.mixed = g.mixed && slices.ContainsFunc(g.targets, func(target *Place[R]) bool { return target.Shape != first })
 	default:
 		last := &s.groups[len(s.groups)-1]
 		*g, *last = *last, group[R]{}
@@ -163,8 +160,8 @@ func (s *set[R]) remove(resources *resourceSet, n *Node) {
 	}
 }
 
-// setList has sets, ordered by how many locs they have. To add or remove a set takes
-// the same time among thousands as among two.
+// setList holds sets ordered by their number of locs. The cost of adding or removing one
+// does not depend on how many there are.
 type setList[R any] struct {
 	count int
 	sizes []sizedSets[R] // ascending by size; none is empty
@@ -173,14 +170,14 @@ type setList[R any] struct {
 // sizedSets are sets with the same number of locs.
 type sizedSets[R any] struct {
 	size int
-	sets []*set[R]
+	sets []*locSet[R]
 }
 
 // add adds a set, and returns its index among the sets of its size.
-func (l *setList[R]) add(s *set[R]) int {
-	i, ok := l.size(len(s.own))
+func (l *setList[R]) add(s *locSet[R]) int {
+	i, ok := l.size(len(s.locs))
 	if !ok {
-		l.sizes = slices.Insert(l.sizes, i, sizedSets[R]{size: len(s.own)})
+		l.sizes = slices.Insert(l.sizes, i, sizedSets[R]{size: len(s.locs)})
 	}
 	sized := &l.sizes[i]
 	sized.sets = append(sized.sets, s)
@@ -188,10 +185,10 @@ func (l *setList[R]) add(s *set[R]) int {
 	return len(sized.sets) - 1
 }
 
-// remove removes the set with index at among the sets of its size. It returns the set
-// that has that index now, or nil if none has.
-func (l *setList[R]) remove(s *set[R], at int) *set[R] {
-	i, _ := l.size(len(s.own))
+// remove removes the set at index at among the sets of its size. It returns the set that
+// was moved to that index, or nil.
+func (l *setList[R]) remove(s *locSet[R], at int) *locSet[R] {
+	i, _ := l.size(len(s.locs))
 	sized := &l.sizes[i]
 	last := len(sized.sets) - 1
 	moved := sized.sets[last]

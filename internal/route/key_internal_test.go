@@ -12,7 +12,7 @@ import (
 // TestKeyOrder: the order of nodes for a key, as docs/PROTOCOL.md has it, computed by another program. Nodes
 // of different versions must agree on it.
 func TestKeyOrder(t *testing.T) {
-	h, nodes := newHere(t, 4) // this node is node-4
+	h, nodes := newFixture(t, 4) // this node is node-4
 	h.node.SetName("node-4")
 	for i, n := range nodes {
 		n.SetName(fmt.Sprint("node-", i))
@@ -23,9 +23,9 @@ func TestKeyOrder(t *testing.T) {
 		var tried []*Node
 		var got []string
 		for range 5 {
-			c, miss := h.Choose(&Query{Function: "f", Key: HashKey(key)}, tried)
-			if miss != Found {
-				t.Fatal(miss)
+			c, reason := h.Choose(&Query{Function: "f", Key: HashKey(key)}, tried)
+			if reason != Found {
+				t.Fatal(reason)
 			}
 			tried = append(tried, c.Place.Node)
 			if i := slices.Index(nodes, c.Place.Node); i >= 0 {
@@ -40,23 +40,23 @@ func TestKeyOrder(t *testing.T) {
 	}
 }
 
-// TestKeyOfUnsound: while the node of a key is ejected, the next one in line gets its calls, except for a
+// TestKeyOfUnhealthy: while the node of a key is ejected, the next one in line gets its calls, except for a
 // probe when one is due. A suspect node gets none.
-func TestKeyOfUnsound(t *testing.T) {
-	h, nodes := newHere(t, 4)
+func TestKeyOfUnhealthy(t *testing.T) {
+	h, nodes := newFixture(t, 4)
 	q := &Query{Function: "f", Key: HashKey("user-42")}
 	for i, n := range nodes {
 		n.SetName(fmt.Sprint("node-", i))
 	}
 	choose := func() Choice[string] {
-		c, miss := h.Choose(q, []*Node{&h.node})
-		if miss != Found {
-			t.Fatal(miss)
+		c, reason := h.Choose(q, []*Node{&h.node})
+		if reason != Found {
+			t.Fatal(reason)
 		}
 		return c
 	}
-	first := h.place(t, nodes[3])
-	fails(&first.Health, h.now, ejectAfter)
+	first := h.target(t, nodes[3])
+	recordFaults(&first.Health, h.now, ejectAfter)
 	if c := choose(); c.Place.Node != nodes[1] || c.Probe {
 		t.Errorf("ejected: %+v", c)
 	}
@@ -65,7 +65,7 @@ func TestKeyOfUnsound(t *testing.T) {
 		t.Errorf("a probe is due: %+v", c)
 	}
 	if c := choose(); c.Place.Node != nodes[1] {
-		t.Errorf("a probe is under way: %+v", c)
+		t.Errorf("a probe is in flight: %+v", c)
 	}
 	nodes[1].Suspect.Store(true)
 	if c := choose(); c.Place.Node != nodes[0] {
@@ -75,24 +75,24 @@ func TestKeyOfUnsound(t *testing.T) {
 		n.Suspect.Store(true)
 	}
 	if c := choose(); c.Place != first {
-		t.Errorf("none is sound: %+v", c)
+		t.Errorf("none is healthy: %+v", c)
 	}
 }
 
-// TestKeyAmongMany: with several locs, and among more groups than other choices look at, the place stays the
+// TestKeyAmongMany: with several locs, and among more groups than other choices look at, the target stays the
 // same.
 func TestKeyAmongMany(t *testing.T) {
-	h, _ := newHere(t, 0)
+	h, _ := newFixture(t, 0)
 	h.unregister("f")
 	for i := range 40 {
-		n := h.join(fmt.Sprint(i), offered([]string{"a", "b", fmt.Sprint("only-", i)}, wire.Offer{Name: "f"}))
+		n := h.join(fmt.Sprint(i), catalogOf([]string{"a", "b", fmt.Sprint("only-", i)}, wire.Offer{Name: "f"}))
 		n.SetName(fmt.Sprint("node-", i))
 	}
 	q := &Query{Function: "f", Locs: []string{"a", "b"}, Key: HashKey("k")}
 	want, _ := h.Choose(q, nil)
 	for range 100 {
-		if c, miss := h.Choose(q, nil); miss != Found || c.Place != want.Place {
-			t.Fatalf("%v, then %v, %v", want.Place, c.Place, miss)
+		if c, reason := h.Choose(q, nil); reason != Found || c.Place != want.Place {
+			t.Fatalf("%v, then %v, %v", want.Place, c.Place, reason)
 		}
 	}
 }

@@ -2,140 +2,135 @@ package route
 
 import "math/rand/v2"
 
-// explore: one call in so many goes to the slower of two places. Nothing else shows
-// whether that place has become faster.
-const explore = 32
+// One call in exploreEvery goes to the slower of two targets, to detect its recovery.
+const exploreEvery = 32
 
-// pick chooses among n equals, and the place of this node if it is one more. It also
-// returns the load there. One random number is enough for the whole choice.
+// pick chooses among n remote candidates and local, which may be nil, and returns the
+// target and its load. It uses a single random number.
 func (t *Table[R]) pick(local *Place[R], c *candidates[R], n int) (*Place[R], load) {
-	dice := rand.Uint64()
+	random := rand.Uint64()
 	if local != nil {
-		// This node takes part in every draw, since a call that stays here costs no
-		// hop.
-		i, _ := drawTwo(dice, n)
-		p := c.at(i)
-		here, there := t.loadOf(local), t.loadOf(p)
-		if there.lighter(here) && (dice%explore > 0 || here.ns >= lastResort) {
-			return p, there
+		// The local target always competes, because it saves a network hop.
+		i, _ := drawTwo(random, n)
+		target := c.at(i)
+		localLoad, remoteLoad := t.loadOf(local), t.loadOf(target)
+		if remoteLoad.less(localLoad) && (random%exploreEvery > 0 || localLoad.latency >= lastResort) {
+			return target, remoteLoad
 		}
-		return local, here
+		return local, localLoad
 	}
 	if n == 1 {
-		p := c.at(0)
-		return p, t.loadOf(p)
+		target := c.at(0)
+		return target, t.loadOf(target)
 	}
-	i, j := drawTwo(dice, n)
-	p, o := c.at(i), c.at(j)
-	x, y := t.loadOf(p), t.loadOf(o)
-	if y.lighter(x) {
-		p, o, x, y = o, p, y, x
+	i, j := drawTwo(random, n)
+	target, other := c.at(i), c.at(j)
+	x, y := t.loadOf(target), t.loadOf(other)
+	if y.less(x) {
+		target, other, x, y = other, target, y, x
 	}
-	if dice%explore == 0 && y.ns < lastResort && x.lighter(y) {
-		p, x = o, y
+	if random%exploreEvery == 0 && y.latency < lastResort && x.less(y) {
+		target, x = other, y
 	}
-	return p, x
+	return target, x
 }
 
-// drawTwo picks two different numbers below n at random, for two places of which the
-// caller takes the one with the lesser load. Of all ways to balance that know little,
-// this is the one that avoids herds (Mitzenmacher, "The Power of Two Choices in
-// Randomized Load Balancing", 2001). If n is 1, both numbers are 0. Each half of dice
-// makes one choice, and its lowest bits matter little to either.
-func drawTwo(dice uint64, n int) (int, int) {
-	a := int(dice & (1<<32 - 1) * uint64(n) >> 32)
-	b := int(dice >> 32 * uint64(max(n-1, 1)) >> 32)
+// drawTwo derives two distinct indexes below n from random; both are 0 if n is 1. Taking
+// the less loaded of two avoids herding with little information (Mitzenmacher, "The Power
+// of Two Choices in Randomized Load Balancing", 2001). Each index uses one half of random
+// and barely depends on its lowest bits.
+func drawTwo(random uint64, n int) (int, int) {
+	a := int(random & (1<<32 - 1) * uint64(n) >> 32)
+	b := int(random >> 32 * uint64(max(n-1, 1)) >> 32)
 	if b >= a && n > 1 {
 		b++
 	}
 	return a, b
 }
 
-// load is roughly how long one more call would wait for a success: (n + 1) × ns, and
-// longer at a place where more calls fail than at the other. The zero load attracts a call.
+// load estimates how long a new call would take to succeed: (inFlight + 1) × latency,
+// scaled by the relative error rate. The zero value attracts calls.
 type load struct {
-	n       int64 // calls in flight at the node
-	ns      int64 // how long a call takes
-	failing int32 // how many of the calls fail, of always
-	begun   bool  // no call has ended: ns is how long ago the first one began
+	inFlight  int64 // calls in flight on the node
+	latency   int64 // nanoseconds
+	errorRate int32 // scaled by rateScale
+	pending   bool  // no call has finished; latency is the age of the first one
 }
 
-// lastResort is the ns of a place that is ejected or at a suspect node.
+// lastResort is the latency assigned to an ejected or suspect target.
 const lastResort = int64(1) << 62
 
-// lighter reports whether a call waits less at l than at o. Latencies that differ by
-// less than a quarter count as the same. Otherwise, of two places that are alike, the
-// one that chance has made look faster would get all calls that come one after the
-// other.
+// less reports whether l has a shorter expected wait than o. Latencies within 25% count
+// as equal; otherwise noise would send all sequential calls to one of two identical
+// targets.
 //
-// A call at a place that none has left yet takes at least as long as the first one has
-// taken so far. Beyond that nothing speaks against the place, so that a first burst is
-// spread by the number of calls.
+// While a target's first call is pending, its age is only a lower bound on the latency,
+// so an initial burst is spread by calls in flight.
 //
-// Only the difference of the failures counts. An error that a function returns everywhere
-// says nothing about a place. But one that fails every call at once, because it lost its
-// database, would otherwise seem to be idle, and draw the calls of all others.
-func (l load) lighter(o load) bool {
-	if l.ns >= lastResort || o.ns >= lastResort {
-		return l.ns < o.ns
+// Only the difference in error rates counts, because an error that occurs everywhere says
+// nothing about a target. Without this penalty, a target that fails instantly, say after
+// losing its database, would look idle and attract all calls.
+func (l load) less(o load) bool {
+	if l.latency >= lastResort || o.latency >= lastResort {
+		return l.latency < o.latency
 	}
-	x, y := float64(l.ns), float64(o.ns)
-	if l.begun || o.begun {
-		x, y = l.atLeast(y), o.atLeast(x)
+	x, y := float64(l.latency), float64(o.latency)
+	if l.pending || o.pending {
+		x, y = l.estimate(y), o.estimate(x)
 	}
-	if d := l.failing - o.failing; d > 0 {
-		x *= attempts(d)
+	if d := l.errorRate - o.errorRate; d > 0 {
+		x *= expectedAttempts(d)
 	} else if d < 0 {
-		y *= attempts(-d)
+		y *= expectedAttempts(-d)
 	}
 	if d := x - y; d <= y/4 && -d <= x/4 {
-		return l.n < o.n
+		return l.inFlight < o.inFlight
 	}
-	return float64(l.n+1)*x < float64(o.n+1)*y
+	return float64(l.inFlight+1)*x < float64(o.inFlight+1)*y
 }
 
-// atLeast returns how long a call takes at a place, if one at the other place takes ns.
-func (l load) atLeast(ns float64) float64 {
-	if l.begun {
-		return max(float64(l.ns), ns)
+// estimate returns the latency to compare with another target's latency ns.
+func (l load) estimate(ns float64) float64 {
+	if l.pending {
+		return max(float64(l.latency), ns)
 	}
-	return float64(l.ns)
+	return float64(l.latency)
 }
 
-// attempts returns how many calls it takes until one succeeds, if the given part of them
-// fails. It is bounded, for a place that fails always.
-func attempts(failing int32) float64 {
-	return always / float64(always+always/1024-failing)
+// expectedAttempts returns the mean number of calls per success. It stays finite at an
+// error rate of 100%.
+func expectedAttempts(errorRate int32) float64 {
+	return rateScale / float64(rateScale+rateScale/1024-errorRate)
 }
 
-// unusual reports whether the load may be one that was not measured.
-func (l load) unusual() bool { return l.ns == 0 || l.ns >= lastResort }
+// unmeasured reports whether l may be a placeholder rather than a measurement.
+func (l load) unmeasured() bool { return l.latency == 0 || l.latency >= lastResort }
 
-// loadOf returns the load of a place. The load of a place where no call has begun is 0.
-func (t *Table[R]) loadOf(p *Place[R]) load {
-	h := &p.Health
-	l := load{n: p.Node.InFlight.Load(), ns: h.ns.Load(), failing: h.failing.Load()}
-	if l.ns == 0 || !p.Sound() {
-		return t.unusualLoad(p, l)
+// loadOf returns a target's load, which is zero before its first call.
+func (t *Table[R]) loadOf(target *Place[R]) load {
+	h := &target.Health
+	l := load{inFlight: target.Node.InFlight.Load(), latency: h.latency.Load(), errorRate: h.errorRate.Load()}
+	if l.latency == 0 || !target.Sound() {
+		return t.loadOfSlow(target, l)
 	}
 	return l
 }
 
-// unusualLoad is loadOf for a place whose load is not simply what was measured.
-func (t *Table[R]) unusualLoad(p *Place[R], l load) load {
-	h := &p.Health
+// loadOfSlow is the slow path of loadOf, for unhealthy and unmeasured targets.
+func (t *Table[R]) loadOfSlow(target *Place[R], l load) load {
+	h := &target.Health
 	switch {
-	case p.Node.Suspect.Load():
-		return load{ns: lastResort}
-	case h.Ejected() && t.home.Clock() < h.ejectedUntil.Load():
-		return load{ns: lastResort}
-	case h.Ejected():
+	case target.Node.Suspect.Load():
+		return load{latency: lastResort}
+	case h.ejected() && t.local.Clock() < h.ejectedUntil.Load():
+		return load{latency: lastResort}
+	case h.ejected():
 		return load{} // a probe is due
 	}
-	began := h.averagedAt.Load()
+	began := h.sampledAt.Load()
 	if began == 0 {
 		return load{}
 	}
-	l.ns, l.begun = max(t.home.Clock()-began, 1), true
+	l.latency, l.pending = max(t.local.Clock()-began, 1), true
 	return l
 }

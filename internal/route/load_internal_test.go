@@ -7,17 +7,17 @@ import (
 )
 
 func TestTheLesserLoadIsChosen(t *testing.T) {
-	h, nodes := newHere(t, 2)
+	h, nodes := newFixture(t, 2)
 	for i, n := range nodes {
-		h.place(t, n).Health.average(1, time.Duration(i+1)*time.Millisecond)
+		h.target(t, n).Health.recordLatency(1, time.Duration(i+1)*time.Millisecond)
 	}
-	h.find("f", nil).Place.Health.average(1, time.Second)
+	h.find("f", nil).Place.Health.recordLatency(1, time.Second)
 	chosen := func(n *Node, tried ...*Node) (times int) {
 		t.Helper()
 		for range 1000 {
-			c, miss := h.Choose(&Query{Function: "f"}, tried)
-			if miss != Found {
-				t.Fatal(miss)
+			c, reason := h.Choose(&Query{Function: "f"}, tried)
+			if reason != Found {
+				t.Fatal(reason)
 			}
 			if c.Place.Node == n {
 				times++
@@ -25,7 +25,7 @@ func TestTheLesserLoadIsChosen(t *testing.T) {
 		}
 		return times
 	}
-	if n := chosen(nodes[0], &h.node); n < 900 || n == 1000 { // one call in explore goes to the other node
+	if n := chosen(nodes[0], &h.node); n < 900 || n == 1000 { // one call in exploreEvery goes to the other node
 		t.Errorf("the quicker one was chosen %d times of 1000", n)
 	}
 	nodes[0].InFlight.Store(5)
@@ -56,15 +56,15 @@ func TestTwoAreDifferentAndFair(t *testing.T) {
 	}
 }
 
-// TestTheFirstBurstIsSpread: nothing is known about any place yet, and each gets its part of
+// TestTheFirstBurstIsSpread: nothing is known about any target yet, and each gets its part of
 // the calls that come at once.
 func TestTheFirstBurstIsSpread(t *testing.T) {
 	const others, calls = 4, 100
-	h, nodes := newHere(t, others)
+	h, nodes := newFixture(t, others)
 	for range calls {
-		c, miss := h.Choose(&Query{Function: "f"}, nil)
-		if miss != Found {
-			t.Fatal(miss)
+		c, reason := h.Choose(&Query{Function: "f"}, nil)
+		if reason != Found {
+			t.Fatal(reason)
 		}
 		c.Place.Node.InFlight.Add(1)
 		h.now++
@@ -76,18 +76,18 @@ func TestTheFirstBurstIsSpread(t *testing.T) {
 	}
 }
 
-// TestTheFirstCallIsNotAnothers: a node that runs a long call of another function gets calls
-// like others, and one whose first call takes long gets few until that ends.
+// TestTheFirstCallIsNotAnothers checks that a long call to another function does not keep
+// a target from its first call, and that a slow first call keeps further calls away.
 func TestTheFirstCallIsNotAnothers(t *testing.T) {
-	h, nodes := newHere(t, 1)
-	h.find("f", nil).Place.Health.average(1, ms)
+	h, nodes := newFixture(t, 1)
+	h.find("f", nil).Place.Health.recordLatency(1, ms)
 	nodes[0].InFlight.Store(1) // a stream, which does not end
 	chosen := func(times int) (n int) {
 		t.Helper()
 		for range times {
-			c, miss := h.Choose(&Query{Function: "f"}, nil)
-			if miss != Found {
-				t.Fatal(miss)
+			c, reason := h.Choose(&Query{Function: "f"}, nil)
+			if reason != Found {
+				t.Fatal(reason)
 			}
 			if c.Place.Node == nodes[0] {
 				n++
@@ -104,10 +104,10 @@ func TestTheFirstCallIsNotAnothers(t *testing.T) {
 	}
 }
 
-// TestFailuresAreCompared: a place where calls fail, however quickly, gets few of them if
+// TestFailuresAreCompared: a target where calls fail, however quickly, gets few of them if
 // others work, its share if all fail alike, and its share again once it works.
 func TestFailuresAreCompared(t *testing.T) {
-	h, nodes := newHere(t, 3)
+	h, nodes := newFixture(t, 3)
 	self := []*Node{&h.node}
 	works := map[*Node]bool{nodes[0]: true, nodes[1]: true}
 	share := func() (percent int) {
@@ -115,9 +115,9 @@ func TestFailuresAreCompared(t *testing.T) {
 		const calls = 10_000
 		n := 0
 		for range calls {
-			c, miss := h.Choose(&Query{Function: "f"}, self)
-			if miss != Found {
-				t.Fatal(miss)
+			c, reason := h.Choose(&Query{Function: "f"}, self)
+			if reason != Found {
+				t.Fatal(reason)
 			}
 			if c.Place.Node == nodes[2] {
 				n++

@@ -8,13 +8,12 @@ import (
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
-// Surplus counts the locs of an offer that a query did not ask for. Of the offers that
-// have all of locs, those with the smallest surplus are equals. The resources of a node
-// do not count. They are the same for all that the node offers, and would send every
-// call to the node with the fewest resources.
-func Surplus(own, locs []string) int {
+// ExtraLocs counts the locs in offered that are not in locs. The matching offers with the
+// fewest are the candidates. Node resources are not counted: they apply to all of a
+// node's offers and would send every call to the node with the fewest.
+func Surplus(offered, locs []string) int {
 	n := 0
-	for _, loc := range own {
+	for _, loc := range offered {
 		if !slices.Contains(locs, loc) {
 			n++
 		}
@@ -22,8 +21,8 @@ func Surplus(own, locs []string) int {
 	return n
 }
 
-// distinct returns locs sorted and without duplicates. It returns locs itself if it is
-// so already, and otherwise uses dst, which is empty.
+// distinct returns locs sorted and deduplicated: locs itself if it already is, otherwise
+// a copy in the empty buffer dst.
 func distinct(dst, locs []string) []string {
 	for i := 1; i < len(locs); i++ {
 		if locs[i-1] >= locs[i] {
@@ -35,17 +34,17 @@ func distinct(dst, locs []string) []string {
 	return locs
 }
 
-// absent appends the locs that are not in own. Both lists are sorted.
-func absent(dst, own, locs []string) []string {
+// appendMissing appends the locs that are not in offered. Both lists must be sorted.
+func appendMissing(dst, offered, locs []string) []string {
 	for _, loc := range locs {
-		if _, ok := slices.BinarySearch(own, loc); !ok {
+		if _, ok := slices.BinarySearch(offered, loc); !ok {
 			dst = append(dst, loc)
 		}
 	}
 	return dst
 }
 
-// appendKey appends a key that no other sorted list of locs has. A loc may hold any
+// appendKey appends a unique encoding of a sorted list of locs, which may contain any
 // byte.
 func appendKey(dst []byte, locs []string) []byte {
 	for _, loc := range locs {
@@ -55,9 +54,8 @@ func appendKey(dst []byte, locs []string) []byte {
 	return dst
 }
 
-// cloned returns a copy of locs. It copies the strings too, since they may be part of a
-// whole message.
-func cloned(locs []string) []string {
+// cloneLocs returns a deep copy of locs, whose strings may pin a whole message.
+func cloneLocs(locs []string) []string {
 	if len(locs) == 0 {
 		return nil
 	}
@@ -68,11 +66,11 @@ func cloned(locs []string) []string {
 	return out
 }
 
-// resourceSet has the resources of a node. Nodes with the same resources share one.
+// resourceSet holds a node's resources. Nodes with equal resources share one.
 type resourceSet struct {
 	key    string
-	locs   []string // sorted, each once
-	groups int      // groups that refer to it
+	locs   []string // sorted and unique
+	groups int      // number of groups that refer to it
 }
 
 // has reports whether the resources include all of locs.
@@ -85,16 +83,16 @@ func (resources *resourceSet) has(locs []string) bool {
 	return true
 }
 
-// resourcesOf returns the resources of the node that a catalog belongs to. The caller
-// holds mu, and has to release the resources later.
+// resourcesOf returns the interned resources of c. The caller holds mu and must release
+// them.
 func (t *Table[R]) resourcesOf(c *wire.Catalog) *resourceSet {
-	var few [8]string
+	var buf [8]string
 	var locs []string
 	if c != nil {
-		locs = distinct(few[:0], c.Resources)
+		locs = distinct(buf[:0], c.Resources)
 	}
-	var buffer [128]byte
-	key := appendKey(buffer[:0], locs)
+	var keyBuf [128]byte
+	key := appendKey(keyBuf[:0], locs)
 	resources := t.resources[string(key)]
 	if resources != nil {
 		return resources
@@ -102,7 +100,7 @@ func (t *Table[R]) resourcesOf(c *wire.Catalog) *resourceSet {
 	if t.resources == nil {
 		t.resources, t.resourcesByLoc = make(map[string]*resourceSet), make(map[string][]*resourceSet)
 	}
-	resources = &resourceSet{key: string(key), locs: cloned(locs)}
+	resources = &resourceSet{key: string(key), locs: cloneLocs(locs)}
 	t.resources[resources.key] = resources
 	for _, loc := range resources.locs {
 		t.resourcesByLoc[loc] = append(t.resourcesByLoc[loc], resources)
@@ -110,24 +108,24 @@ func (t *Table[R]) resourcesOf(c *wire.Catalog) *resourceSet {
 	return resources
 }
 
-// release forgets resources to which no group refers. The caller holds mu.
+// release deletes resources if no group refers to them. The caller holds mu.
 func (t *Table[R]) release(resources *resourceSet) {
 	if resources.groups > 0 || t.resources[resources.key] != resources {
 		return
 	}
 	delete(t.resources, resources.key)
 	for _, loc := range resources.locs {
-		left := slices.DeleteFunc(t.resourcesByLoc[loc], func(o *resourceSet) bool { return o == resources })
-		if len(left) == 0 {
+		remaining := slices.DeleteFunc(t.resourcesByLoc[loc], func(o *resourceSet) bool { return o == resources })
+		if len(remaining) == 0 {
 			delete(t.resourcesByLoc, loc)
 			continue
 		}
-		t.resourcesByLoc[loc] = left
+		t.resourcesByLoc[loc] = remaining
 	}
 }
 
-// resourcesWith appends the resource sets that have all of locs, as many as dst has
-// room for. The caller holds mu for reading.
+// resourcesWith appends the resource sets that have all of locs, up to the capacity of
+// dst. The caller holds mu for reading.
 func (t *Table[R]) resourcesWith(dst []*resourceSet, locs []string) []*resourceSet {
 	if len(locs) == 0 {
 		return dst

@@ -5,13 +5,12 @@ import (
 	"slices"
 )
 
-// Holders returns the ids of nodes that have a function: one node for each group of its
-// places.
+// Providers returns the IDs of nodes that offer a function, one per group of targets.
 func (t *Table[R]) Holders(function string) []string {
 	var ids []string
 	seen := make(map[string]bool)
-	t.each(function, func(g *group[R]) {
-		if id := g.places[0].Node.ID; !seen[id] {
+	t.eachGroup(function, func(g *group[R]) {
+		if id := g.targets[0].Node.ID; !seen[id] {
 			seen[id] = true
 			ids = append(ids, id)
 		}
@@ -19,33 +18,32 @@ func (t *Table[R]) Holders(function string) []string {
 	return ids
 }
 
-// EachLocs calls visit with the locs of each group of a function's places, those of their nodes included:
-// at the node with this id, or at all nodes if it is empty. visit must not call the table.
+// EachLocs calls visit with the locs and resources of each group of a function's targets.
+// A non-empty node restricts it to that node ID. visit must not call the table.
 func (t *Table[R]) EachLocs(function, node string, visit func(locs []string)) {
-	t.each(function, func(g *group[R]) {
-		if node == "" || slices.ContainsFunc(g.places, func(p *Place[R]) bool { return p.Node.ID == node }) {
-			visit(slices.Concat(g.set.own, g.resources.locs))
+	t.eachGroup(function, func(g *group[R]) {
+		if node == "" || slices.ContainsFunc(g.targets, func(target *Place[R]) bool { return target.Node.ID == node }) {
+			visit(slices.Concat(g.set.locs, g.resources.locs))
 		}
 	})
 }
 
-// sound returns a sound place of a function with all of locs for which skip is false.
-// It prefers places with few locs of their own, and returns nil if there is none. It
-// looks at all places, and is meant for the moment after nodes have fallen silent or
-// failed.
-func (t *Table[R]) sound(function string, locs []string, skip func(*Place[R]) bool) *Place[R] {
-	var few, some [8]string
-	want := distinct(few[:0], locs)
+// findHealthy returns a healthy matching target that is not skipped, or nil. It prefers
+// targets with fewer locs. It scans all targets and is meant only as a fallback after
+// failures.
+func (t *Table[R]) findHealthy(function string, locs []string, skip func(*Place[R]) bool) *Place[R] {
+	var buf, scratch [8]string
+	want := distinct(buf[:0], locs)
 	var best *Place[R]
-	t.each(function, func(g *group[R]) {
-		if best != nil || !g.resources.has(absent(some[:0], g.set.own, want)) {
+	t.eachGroup(function, func(g *group[R]) {
+		if best != nil || !g.resources.has(appendMissing(scratch[:0], g.set.locs, want)) {
 			return
 		}
-		start := rand.IntN(len(g.places))
-		for i := range g.places {
-			p := g.places[(start+i)%len(g.places)]
-			if p.Sound() && !skip(p) {
-				best = p
+		start := rand.IntN(len(g.targets))
+		for i := range g.targets {
+			target := g.targets[(start+i)%len(g.targets)]
+			if target.Sound() && !skip(target) {
+				best = target
 				return
 			}
 		}
@@ -53,49 +51,49 @@ func (t *Table[R]) sound(function string, locs []string, skip func(*Place[R]) bo
 	return best
 }
 
-// OfferOf returns the locs of the offer with which a node serves a call: of its offers with all
-// of locs, the one with the fewest others. resources are those of the node. It returns nil if the
-// node has no such offer. It looks at all offers of the function that can have so few locs.
-func (t *Table[R]) OfferOf(n *Node, function string, locs []string) (own, resources []string) {
+// OfferOf returns the locs of the offer that n would use for a call, which is its match
+// with the fewest extra locs, and the resources of n. It returns nil if there is no
+// match. It scans all offers of the function that could be the best match.
+func (t *Table[R]) OfferOf(n *Node, function string, locs []string) (offered, resources []string) {
 	t.mu.RLock()
 	defer t.mu.RUnlock()
 	g := t.offerOf(n, function, locs)
 	if g == nil {
 		return nil, nil
 	}
-	return append([]string{}, g.set.own...), g.resources.locs
+	return append([]string{}, g.set.locs...), g.resources.locs
 }
 
-// Idempotent reports whether the offer with which a node serves a call may run twice.
+// Idempotent reports whether the offer that n would use for a call is idempotent.
 func (t *Table[R]) Idempotent(n *Node, function string, locs []string) bool {
 	t.mu.RLock()
 	defer t.mu.RUnlock()
 	g := t.offerOf(n, function, locs)
-	return g != nil && g.places[g.index(n)].Idempotent
+	return g != nil && g.targets[g.index(n)].Idempotent
 }
 
-// offerOf returns the group with the offer that [Table.OfferOf] is about, or nil. mu is held.
+// offerOf returns the group for [Table.OfferOf], or nil. The caller holds mu.
 func (t *Table[R]) offerOf(n *Node, function string, locs []string) (best *group[R]) {
 	f := t.functions[function]
 	if f == nil {
 		return nil
 	}
-	var few, some [8]string
-	want := distinct(few[:0], locs)
+	var buf, scratch [8]string
+	want := distinct(buf[:0], locs)
 	least := -1
 	for _, sized := range f.all.sizes {
 		if least >= 0 && sized.size-len(want) >= least {
 			break
 		}
 		for _, s := range sized.sets {
-			need := absent(some[:0], s.own, want)
-			surplus := sized.size - (len(want) - len(need))
-			if least >= 0 && surplus >= least {
+			need := appendMissing(scratch[:0], s.locs, want)
+			extra := sized.size - (len(want) - len(need))
+			if least >= 0 && extra >= least {
 				continue
 			}
 			for i := range s.groups {
 				if g := &s.groups[i]; g.resources.has(need) && g.index(n) >= 0 {
-					least, best = surplus, g
+					least, best = extra, g
 				}
 			}
 		}
@@ -106,31 +104,30 @@ func (t *Table[R]) offerOf(n *Node, function string, locs []string) (best *group
 // Closest returns the locs of the offer of a function that lacks the fewest of locs,
 // together with the resources of its node. It returns nil if there is no offer.
 func (t *Table[R]) Closest(function string, locs []string) []string {
-	var few [8]string
-	want := distinct(few[:0], locs)
+	var buf [8]string
+	want := distinct(buf[:0], locs)
 	var best []string
 	least := len(want) + 1
-	t.each(function, func(g *group[R]) {
-		lacks := 0
+	t.eachGroup(function, func(g *group[R]) {
+		missing := 0
 		for _, loc := range want {
-			_, own := slices.BinarySearch(g.set.own, loc)
-			if !own && !g.resources.has([]string{loc}) {
-				lacks++
+			_, offered := slices.BinarySearch(g.set.locs, loc)
+			if !offered && !g.resources.has([]string{loc}) {
+				missing++
 			}
 		}
-		if lacks < least {
-			least = lacks
-			best = append(append([]string{}, g.set.own...), g.resources.locs...)
+		if missing < least {
+			least = missing
+			best = append(append([]string{}, g.set.locs...), g.resources.locs...)
 		}
 	})
 	slices.Sort(best)
 	return slices.Compact(best)
 }
 
-// each calls visit for all groups of a function, beginning with those that have the
-// fewest locs of their own. visit must not keep the groups, and must not call the
-// table.
-func (t *Table[R]) each(function string, visit func(*group[R])) {
+// eachGroup visits the groups of a function, those with the fewest locs first. visit must
+// not retain a group or call the table.
+func (t *Table[R]) eachGroup(function string, visit func(*group[R])) {
 	t.mu.RLock()
 	defer t.mu.RUnlock()
 	f := t.functions[function]

@@ -14,39 +14,39 @@ import (
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
-// drawn draws catalogs, changes of them, and queries. It uses few words, so that many
+// generator draws catalogs, changes of them, and queries. It uses few words, so that many
 // sets are the same and resources overlap with locs.
-type drawn struct{ *rapid.T }
+type generator struct{ *rapid.T }
 
-func (d drawn) words(label string) []string {
+func (d generator) words(label string) []string {
 	list := rapid.SliceOfNDistinct(rapid.SampledFrom([]string{"a", "b", "c", "d", "e"}), 0, 4, rapid.ID[string]).Draw(d.T, label)
 	slices.Sort(list)
 	return list
 }
 
-func (d drawn) resources() []string {
+func (d generator) resources() []string {
 	if rapid.Bool().Draw(d.T, "no resources") {
 		return nil
 	}
 	return d.words("resources")
 }
 
-func (d drawn) function() string {
+func (d generator) function() string {
 	return rapid.SampledFrom([]string{"f", "f", "f", "g"}).Draw(d.T, "function")
 }
 
-func (d drawn) offers(most int) []wire.Offer {
+func (d generator) offers(limit int) []wire.Offer {
 	var list []wire.Offer
-	for range rapid.IntRange(0, most).Draw(d.T, "offers") {
+	for range rapid.IntRange(0, limit).Draw(d.T, "offers") {
 		o := wire.Offer{Name: d.function(), Locs: d.words("locs"), Idempotent: rapid.Bool().Draw(d.T, "idempotent")}
-		if !slices.ContainsFunc(list, func(p wire.Offer) bool { return sameOffer(o, p) }) {
+		if !slices.ContainsFunc(list, func(other wire.Offer) bool { return sameOffer(o, other) }) {
 			list = append(list, o)
 		}
 	}
 	return list
 }
 
-func (d drawn) delta(c *wire.Catalog) *wire.Delta {
+func (d generator) delta(c *wire.Catalog) *wire.Delta {
 	delta := &wire.Delta{Added: d.offers(3)}
 	if rapid.IntRange(0, 3).Draw(d.T, "sets resources") == 0 {
 		delta.SetsResources, delta.Resources = true, d.resources()
@@ -69,7 +69,7 @@ func sameOffer(a, b wire.Offer) bool { return a.Name == b.Name && slices.Equal(a
 // exhaustive look at these catalogs finds.
 func TestTableIsTheCatalogs(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		d := drawn{t}
+		d := generator{t}
 		r := newTable()
 		nodes := make([]*Node, 4)
 		now := make([]*wire.Catalog, len(nodes))
@@ -79,7 +79,7 @@ func TestTableIsTheCatalogs(t *testing.T) {
 		for range rapid.IntRange(1, 8).Draw(t, "changes") {
 			i := rapid.IntRange(0, len(nodes)-1).Draw(t, "node")
 			before := now[i]
-			places := placesOf(r, nodes[i])
+			targets := targetsOf(r, nodes[i])
 			switch rapid.SampledFrom([]string{"replace", "replace", "apply", "apply", "gone"}).Draw(t, "change") {
 			case "replace":
 				now[i] = &wire.Catalog{Resources: d.resources(), Functions: d.offers(12)}
@@ -92,22 +92,22 @@ func TestTableIsTheCatalogs(t *testing.T) {
 				now[i] = before.Apply(delta)
 				r.Apply(nodes[i], nodes[i].ID, before, delta)
 				for _, k := range delta.Removed {
-					delete(places, placeKey(k.Name, k.Locs)) // the offer may be there again, but then its place is a new one
+					delete(targets, targetKey(k.Name, k.Locs)) // the offer may be there again, but then its target is a new one
 				}
 			case "gone":
 				now[i] = nil
 				r.Replace(nodes[i], nodes[i].ID, before, nil)
 			}
-			for key, p := range placesOf(r, nodes[i]) {
-				if old := places[key]; old != nil && old.Health.ns.Load() != p.Health.ns.Load() {
+			for key, target := range targetsOf(r, nodes[i]) {
+				if old := targets[key]; old != nil && old.Health.latency.Load() != target.Health.latency.Load() {
 					t.Fatalf("the latency of %q is lost", key)
-				} else if old != nil && old.Idempotent == p.Idempotent && old != p {
-					t.Fatalf("the place of %q is another one", key)
+				} else if old != nil && old.Idempotent == target.Idempotent && old != target {
+					t.Fatalf("the target of %q is another one", key)
 				}
-				p.Health.average(1, time.Duration(rapid.IntRange(1, 1000).Draw(t, "latency")))
+				target.Health.recordLatency(1, time.Duration(rapid.IntRange(1, 1000).Draw(t, "latency")))
 			}
 			checkTable(t, r, nodes, now)
-			checkMatching(d, r, nodes, now) // this also remembers answers before the next change
+			checkMatching(d, r, nodes, now) // this also caches routes before the next change
 		}
 		for range 5 {
 			checkMatching(d, r, nodes, now)
@@ -121,32 +121,34 @@ func TestTableIsTheCatalogs(t *testing.T) {
 	})
 }
 
-// lacking returns the locs that has lacks.
-func lacking(locs, has []string) []string {
+// missingLocs returns the locs that has lacks.
+func missingLocs(locs, has []string) []string {
 	return slices.DeleteFunc(slices.Clone(locs), func(loc string) bool { return slices.Contains(has, loc) })
 }
 
-func placeKey(function string, locs []string) string { return function + " " + strings.Join(locs, " ") }
+func targetKey(function string, locs []string) string {
+	return function + " " + strings.Join(locs, " ")
+}
 
-func placesOf(r *table, m *Node) map[string]*Place[string] {
-	places := make(map[string]*Place[string])
+func targetsOf(r *table, m *Node) map[string]*Place[string] {
+	targets := make(map[string]*Place[string])
 	for name := range r.functions {
-		r.each(name, func(g *group[string]) {
+		r.eachGroup(name, func(g *group[string]) {
 			if i := g.index(m); i >= 0 {
-				places[placeKey(name, g.set.own)] = g.places[i]
+				targets[targetKey(name, g.set.locs)] = g.targets[i]
 			}
 		})
 	}
-	return places
+	return targets
 }
 
-// described returns the content of a table as sorted lines.
-func described(r *table) []string {
+// dump returns the content of a table as sorted lines.
+func dump(r *table) []string {
 	var list []string
 	for name, f := range r.functions {
-		r.each(name, func(g *group[string]) {
-			for _, p := range g.places {
-				list = append(list, fmt.Sprint(name, g.set.own, g.resources.locs, p.Node.ID, p.Idempotent))
+		r.eachGroup(name, func(g *group[string]) {
+			for _, target := range g.targets {
+				list = append(list, fmt.Sprint(name, g.set.locs, g.resources.locs, target.Node.ID, target.Idempotent))
 			}
 		})
 		list = append(list, fmt.Sprint(name, " has ", len(f.sets), f.all.count))
@@ -166,39 +168,39 @@ func described(r *table) []string {
 
 // checkTable compares a table with one that is made from the catalogs at once.
 func checkTable(t *rapid.T, r *table, nodes []*Node, now []*wire.Catalog) {
-	anew := newTable()
+	rebuilt := newTable()
 	offers := 0
 	for i, c := range now {
-		anew.Replace(nodes[i], nodes[i].ID, nil, c)
+		rebuilt.Replace(nodes[i], nodes[i].ID, nil, c)
 		if c != nil {
 			offers += len(c.Functions)
 		}
 	}
-	places := 0
+	targets := 0
 	for name, f := range r.functions {
-		r.each(name, func(g *group[string]) { places += len(g.places) })
+		r.eachGroup(name, func(g *group[string]) { targets += len(g.targets) })
 		for _, s := range f.sets {
-			standsAt(t, &f.all, s, s.at[0])
-			for i, loc := range s.own {
-				standsAt(t, f.byLoc[loc], s, s.at[i+1])
+			checkIndex(t, &f.all, s, s.indexes[0])
+			for i, loc := range s.locs {
+				checkIndex(t, f.byLoc[loc], s, s.indexes[i+1])
 			}
 		}
 	}
-	if diff := cmp.Diff(described(anew), described(r)); diff != "" {
+	if diff := cmp.Diff(dump(rebuilt), dump(r)); diff != "" {
 		t.Fatal(diff)
 	}
-	if places != offers {
-		t.Fatalf("%d places for %d offers", places, offers)
+	if targets != offers {
+		t.Fatalf("%d targets for %d offers", targets, offers)
 	}
 }
 
-func standsAt(t *rapid.T, l *setList[string], s *set[string], at int) {
-	if i, ok := l.size(len(s.own)); !ok || l.sizes[i].sets[at] != s {
-		t.Fatalf("%q is not where it says", s.own)
+func checkIndex(t *rapid.T, l *setList[string], s *locSet[string], at int) {
+	if i, ok := l.size(len(s.locs)); !ok || l.sizes[i].sets[at] != s {
+		t.Fatalf("%q is not where it says", s.locs)
 	}
 }
 
-func checkMatching(d drawn, r *table, nodes []*Node, now []*wire.Catalog) {
+func checkMatching(d generator, r *table, nodes []*Node, now []*wire.Catalog) {
 	locs := d.words("wanted")
 	if len(locs) > 0 && rapid.Bool().Draw(d.T, "twice") {
 		locs = append(locs, locs[0])
@@ -209,10 +211,10 @@ func checkMatching(d drawn, r *table, nodes []*Node, now []*wire.Catalog) {
 			continue
 		}
 		for _, o := range c.Functions {
-			if o.Name != "f" || len(lacking(locs, append(slices.Clone(o.Locs), c.Resources...))) > 0 {
+			if o.Name != "f" || len(missingLocs(locs, append(slices.Clone(o.Locs), c.Resources...))) > 0 {
 				continue
 			}
-			more := len(lacking(o.Locs, locs))
+			more := len(missingLocs(o.Locs, locs))
 			if more < fewest {
 				want, fewest = nil, more
 			}
@@ -226,34 +228,34 @@ func checkMatching(d drawn, r *table, nodes []*Node, now []*wire.Catalog) {
 	}
 	all := r.match(nil, "f", locs, math.MaxInt)
 	limit := rapid.IntRange(1, 4).Draw(d.T, "limit")
-	some := r.match(nil, "f", locs, limit)
-	if len(some) != min(limit, len(all)) {
-		d.Fatalf("at %q: got %d of %d groups, limited to %d", locs, len(some), len(all), limit)
+	scratch := r.match(nil, "f", locs, limit)
+	if len(scratch) != min(limit, len(all)) {
+		d.Fatalf("at %q: got %d of %d groups, limited to %d", locs, len(scratch), len(all), limit)
 	}
-	for i, g := range some {
+	for i, g := range scratch {
 		same := func(o group[string]) bool { return o.set == g.set && o.resources == g.resources }
-		if !slices.ContainsFunc(all, same) || slices.ContainsFunc(some[:i], same) {
-			d.Fatalf("at %q: got %q twice, or wrongly", locs, g.set.own)
+		if !slices.ContainsFunc(all, same) || slices.ContainsFunc(scratch[:i], same) {
+			d.Fatalf("at %q: got %q twice, or wrongly", locs, g.set.locs)
 		}
 	}
-	checkKnown(d, r, locs, want)
+	checkCache(d, r, locs, want)
 	checkClosest(d, r, now, locs)
 }
 
-// checkKnown: a remembered answer is right, and a change has dropped the wrong ones.
-func checkKnown(d drawn, r *table, locs, want []string) {
+// checkCache: a cached route is right, and a change has dropped the wrong ones.
+func checkCache(d generator, r *table, locs, want []string) {
 	q := &Query{Function: "f", Locs: locs}
-	for range 2 { // the second time the answer is remembered
-		a, _ := r.known.find(q)
-		if a == nil && len(locs) <= maxKnownList {
-			a = r.learn(q)
+	for range 2 { // the second time the route is cached
+		a, _ := r.cache.find(q)
+		if a == nil && len(locs) <= maxCachedLocs {
+			a = r.fillCache(q)
 		}
 		got := []string{}
 		if a != nil {
 			for i := range a.candidates.n {
 				got = append(got, a.candidates.at(i).Run)
 			}
-		} else if len(locs) > maxKnownList {
+		} else if len(locs) > maxCachedLocs {
 			return
 		}
 		slices.Sort(got)
@@ -263,7 +265,7 @@ func checkKnown(d drawn, r *table, locs, want []string) {
 	}
 }
 
-func checkClosest(d drawn, r *table, now []*wire.Catalog, locs []string) {
+func checkClosest(d generator, r *table, now []*wire.Catalog, locs []string) {
 	least := math.MaxInt
 	for _, c := range now {
 		if c == nil {
@@ -271,7 +273,7 @@ func checkClosest(d drawn, r *table, now []*wire.Catalog, locs []string) {
 		}
 		for _, o := range c.Functions {
 			if o.Name == "f" {
-				least = min(least, len(lacking(slices.Compact(slices.Sorted(slices.Values(locs))), append(slices.Clone(o.Locs), c.Resources...))))
+				least = min(least, len(missingLocs(slices.Compact(slices.Sorted(slices.Values(locs))), append(slices.Clone(o.Locs), c.Resources...))))
 			}
 		}
 	}
@@ -279,7 +281,7 @@ func checkClosest(d drawn, r *table, now []*wire.Catalog, locs []string) {
 	if (got == nil) != (least == math.MaxInt) {
 		d.Fatalf("closest to %q: %q", locs, got)
 	}
-	if n := len(lacking(slices.Compact(slices.Sorted(slices.Values(locs))), got)); got != nil && n != least {
+	if n := len(missingLocs(slices.Compact(slices.Sorted(slices.Values(locs))), got)); got != nil && n != least {
 		d.Fatalf("closest to %q: %q lacks %d, another %d", locs, got, n, least)
 	}
 }
@@ -289,7 +291,7 @@ func checkClosest(d drawn, r *table, now []*wire.Catalog, locs []string) {
 func TestStrangeCatalogs(t *testing.T) {
 	r := newTable()
 	m, other := &Node{ID: "a"}, &Node{ID: "b"}
-	twice := offered([]string{"y", "x", "y"}, wire.Offer{Name: "f", Locs: []string{"q", "p", "q"}}, wire.Offer{Name: "f", Locs: []string{"p", "q"}})
+	twice := catalogOf([]string{"y", "x", "y"}, wire.Offer{Name: "f", Locs: []string{"q", "p", "q"}}, wire.Offer{Name: "f", Locs: []string{"p", "q"}})
 	r.Replace(other, other.ID, nil, twice)
 	r.Replace(m, m.ID, nil, twice)
 	if got := candidateIDs(r, "f", "x", "p"); !slices.Equal(got, []string{"a", "b"}) {
@@ -304,7 +306,7 @@ func TestStrangeCatalogs(t *testing.T) {
 	if got := candidateIDs(r, "f"); !slices.Equal(got, []string{"b"}) {
 		t.Errorf("after it has gone twice: got %q", got)
 	}
-	zero := offered(nil, wire.Offer{Name: "f", Locs: []string{"a\x00b"}}, wire.Offer{Name: "f", Locs: []string{"a", "b"}})
+	zero := catalogOf(nil, wire.Offer{Name: "f", Locs: []string{"a\x00b"}}, wire.Offer{Name: "f", Locs: []string{"a", "b"}})
 	r.Replace(m, m.ID, nil, zero)
 	if got := candidateIDs(r, "f", "a\x00b"); !slices.Equal(got, []string{"a"}) {
 		t.Errorf("a loc with a zero byte: got %q", got)

@@ -66,20 +66,20 @@ func TestBudgetOfMany(t *testing.T) {
 		})
 	}
 	all.Wait()
-	if left := b.spent.Load(); left != 0 {
-		t.Errorf("after 1600 calls it lacks %d tenths", left)
+	if remaining := b.spent.Load(); remaining != 0 {
+		t.Errorf("after 1600 calls it lacks %d tenths", remaining)
 	}
 }
 
-// TestDurations: durations are kept only of functions for which Most was called, and
+// TestLatencies: durations are kept only of functions for which P95 was called, and
 // only of a bounded number.
-func TestDurations(t *testing.T) {
+func TestLatencies(t *testing.T) {
 	var d Durations
 	d.Add("f", time.Second)
 	if got := d.Most("f"); got != 0 {
 		t.Errorf("got %v", got)
 	}
-	for range enoughToSay {
+	for range minSamples {
 		d.Add("f", time.Millisecond)
 		d.Add("g", time.Second)
 	}
@@ -89,10 +89,10 @@ func TestDurations(t *testing.T) {
 	if got := d.Most("g"); got != 0 {
 		t.Errorf("g was not asked for before, and got %v", got)
 	}
-	for i := range 2 * maxTimedFunctions {
+	for i := range 2 * maxTrackedFunctions {
 		d.Most(string(rune('a' + i)))
 	}
-	if n := len(d.byFunction); n != maxTimedFunctions {
+	if n := len(d.byFunction); n != maxTrackedFunctions {
 		t.Errorf("%d functions are kept", n)
 	}
 	if allocs := testing.AllocsPerRun(100, func() { d.Add("f", time.Millisecond); d.Most("f") }); allocs != 0 {
@@ -123,53 +123,53 @@ func TestBuckets(t *testing.T) {
 	}
 }
 
-// TestMost: for any durations, the estimate is not below the duration that 95 % of them
+// TestP95: for any durations, the estimate is not below the duration that 95 % of them
 // take, and at most a quarter above it.
-func TestMost(t *testing.T) {
+func TestP95(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		list := rapid.SliceOfN(rapid.Int64Range(4*bucketUnit, int64(time.Minute)), enoughToSay, fadeAfter-1).Draw(t, "durations")
-		var q quantile
+		list := rapid.SliceOfN(rapid.Int64Range(4*bucketUnit, int64(time.Minute)), minSamples, decayAfter-1).Draw(t, "durations")
+		var q histogram
 		for i, d := range list {
-			if got := q.most(); (got == 0) != (i < enoughToSay) {
+			if got := q.p95(); (got == 0) != (i < minSamples) {
 				t.Fatalf("%v after %d durations", got, i)
 			}
 			q.add(time.Duration(d))
 		}
 		slices.Sort(list)
 		want := list[len(list)-1-len(list)/20]
-		if got := int64(q.most()); got < want || float64(got) > 1.25*float64(want)+bucketUnit {
+		if got := int64(q.p95()); got < want || float64(got) > 1.25*float64(want)+bucketUnit {
 			t.Fatalf("got %v, want %v", time.Duration(got), time.Duration(want))
 		}
 	})
 }
 
-// TestQuantileForgets: durations of some hundred calls ago do not count any more.
-func TestQuantileForgets(t *testing.T) {
-	var q quantile
+// TestHistogramDecays: durations of some hundred calls ago do not count any more.
+func TestHistogramDecays(t *testing.T) {
+	var q histogram
 	for range 10_000 {
 		q.add(time.Second)
 	}
-	for range 4 * fadeAfter {
+	for range 4 * decayAfter {
 		q.add(time.Millisecond)
 	}
-	if got := q.most(); got < time.Millisecond || got > 1250*time.Microsecond {
+	if got := q.p95(); got < time.Millisecond || got > 1250*time.Microsecond {
 		t.Errorf("got %v", got)
 	}
-	if n := q.total.Load(); n >= fadeAfter {
+	if n := q.total.Load(); n >= decayAfter {
 		t.Errorf("%d durations count", n)
 	}
 }
 
-// TestQuantileOfMany: no duration is lost when goroutines add at once, and the total is
+// TestHistogramConcurrent: no duration is lost when goroutines add at once, and the total is
 // right.
-func TestQuantileOfMany(t *testing.T) {
-	var q quantile
+func TestHistogramConcurrent(t *testing.T) {
+	var q histogram
 	var all sync.WaitGroup
 	for range 4 {
 		all.Go(func() {
 			for i := range 5000 {
 				q.add(time.Duration(i) * time.Microsecond)
-				q.most()
+				q.p95()
 			}
 		})
 	}

@@ -13,9 +13,9 @@ func TestMatching(t *testing.T) {
 	r := newTable()
 	nodes := make(map[string]*Node)
 	catalogs := map[string]*wire.Catalog{
-		"a": offered(nil, wire.Offer{Name: "f"}, wire.Offer{Name: "f", Locs: []string{"x"}}, wire.Offer{Name: "g", Locs: []string{"x", "y"}}),
-		"b": offered([]string{"gpu"}, wire.Offer{Name: "f"}, wire.Offer{Name: "g", Locs: []string{"x"}}),
-		"c": offered([]string{"gpu", "x"}, wire.Offer{Name: "f", Locs: []string{"z"}}, wire.Offer{Name: "g", Locs: []string{"y"}}),
+		"a": catalogOf(nil, wire.Offer{Name: "f"}, wire.Offer{Name: "f", Locs: []string{"x"}}, wire.Offer{Name: "g", Locs: []string{"x", "y"}}),
+		"b": catalogOf([]string{"gpu"}, wire.Offer{Name: "f"}, wire.Offer{Name: "g", Locs: []string{"x"}}),
+		"c": catalogOf([]string{"gpu", "x"}, wire.Offer{Name: "f", Locs: []string{"z"}}, wire.Offer{Name: "g", Locs: []string{"y"}}),
 	}
 	for id, catalog := range catalogs {
 		nodes[id] = &Node{ID: id}
@@ -27,19 +27,19 @@ func TestMatching(t *testing.T) {
 			t.Errorf("%s at %q: got %q, want %q", function, locs, got, want)
 		}
 	}
-	check([]string{"a", "b"}, "f")           // the fewest locs of their own
-	check([]string{"b"}, "f", "gpu")         // a resource counts as a loc of every function
-	check([]string{"a"}, "f", "x")           // not c, whose offer has one more loc of its own
-	check([]string{"c"}, "f", "x", "z")      // locs of the offer and resources together
-	check([]string{"b", "c"}, "g", "gpu")    // the smallest superset, at either node
-	check([]string{"c"}, "g", "gpu", "y")    //
+	check([]string{"a", "b"}, "f")        // the fewest locs of their own
+	check([]string{"b"}, "f", "gpu")      // a resource counts as a loc of every function
+	check([]string{"a"}, "f", "x")        // not c, whose offer has one more loc of its own
+	check([]string{"c"}, "f", "x", "z")   // locs of the offer and resources together
+	check([]string{"b", "c"}, "g", "gpu") // the smallest superset, at either node
+	check([]string{"c"}, "g", "gpu", "y")
 	check([]string{"a", "c"}, "g", "x", "y") // neither has more locs than these
-	check([]string{}, "f", "x", "nowhere")   //
-	check([]string{}, "unheard-of")          //
-	check([]string{"b", "c"}, "g")           //
+	check([]string{}, "f", "x", "nowhere")
+	check([]string{}, "unheard-of")
+	check([]string{"b", "c"}, "g")
 	check([]string{"c"}, "f", "z", "z", "z") // a loc may be asked for several times
 
-	r.Replace(nodes["b"], "b", catalogs["b"], offered(nil, wire.Offer{Name: "h"}))
+	r.Replace(nodes["b"], "b", catalogs["b"], catalogOf(nil, wire.Offer{Name: "h"}))
 	check([]string{"a"}, "f")
 	check([]string{"b"}, "h")
 	r.Replace(nodes["c"], "c", catalogs["c"], nil)
@@ -51,9 +51,9 @@ func TestMatching(t *testing.T) {
 func TestOfferOf(t *testing.T) {
 	r := newTable()
 	a, b := &Node{ID: "a"}, &Node{ID: "b"}
-	r.Replace(a, "a", nil, offered([]string{"gpu"},
+	r.Replace(a, "a", nil, catalogOf([]string{"gpu"},
 		wire.Offer{Name: "f", Locs: []string{"x", "y"}}, wire.Offer{Name: "f", Locs: []string{"x", "y", "z"}}, wire.Offer{Name: "f", Locs: []string{"w"}}))
-	r.Replace(b, "b", nil, offered(nil, wire.Offer{Name: "f"}, wire.Offer{Name: "g"}))
+	r.Replace(b, "b", nil, catalogOf(nil, wire.Offer{Name: "f"}, wire.Offer{Name: "g"}))
 	for _, c := range []struct {
 		node *Node
 		locs []string
@@ -82,7 +82,7 @@ func TestOfferOf(t *testing.T) {
 // TestMatchesMayBeReadLater: a result of match does not change when the table does.
 func TestMatchesMayBeReadLater(t *testing.T) {
 	r := newTable()
-	catalog := offered(nil, wire.Offer{Name: "f"})
+	catalog := catalogOf(nil, wire.Offer{Name: "f"})
 	nodes := make([]*Node, 10)
 	for i := range nodes {
 		nodes[i] = &Node{ID: fmt.Sprint(i)}
@@ -91,10 +91,10 @@ func TestMatchesMayBeReadLater(t *testing.T) {
 	found := r.match(nil, "f", nil, 1)
 	r.Replace(nodes[3], nodes[3].ID, catalog, nil)
 	r.Replace(&Node{ID: "new"}, "", nil, catalog)
-	r.Replace(nodes[3], nodes[3].ID, nil, offered([]string{"gpu"}, catalog.Functions...))
-	for i, p := range found[0].places {
-		if p.Node != nodes[i] {
-			t.Errorf("%d is %s", i, p.Node.ID)
+	r.Replace(nodes[3], nodes[3].ID, nil, catalogOf([]string{"gpu"}, catalog.Functions...))
+	for i, target := range found[0].targets {
+		if target.Node != nodes[i] {
+			t.Errorf("%d is %s", i, target.Node.ID)
 		}
 	}
 }
@@ -106,7 +106,7 @@ func TestOnlyTheResourcesDiffer(t *testing.T) {
 	const n, limit = 40, 8
 	r := newTable()
 	for i := range n {
-		r.Replace(&Node{ID: fmt.Sprint(i)}, fmt.Sprint(i), nil, offered([]string{"gpu", fmt.Sprint("host-", i)}, wire.Offer{Name: "f"}, wire.Offer{Name: "f", Locs: []string{"x"}}))
+		r.Replace(&Node{ID: fmt.Sprint(i)}, fmt.Sprint(i), nil, catalogOf([]string{"gpu", fmt.Sprint("host-", i)}, wire.Offer{Name: "f"}, wire.Offer{Name: "f", Locs: []string{"x"}}))
 	}
 	for _, locs := range [][]string{nil, {"gpu"}, {"x"}, {"x", "gpu"}} {
 		if got := r.match(nil, "f", locs, math.MaxInt); len(got) != n {
@@ -114,13 +114,13 @@ func TestOnlyTheResourcesDiffer(t *testing.T) {
 		}
 		seen := make(map[*Node]bool)
 		for range 1000 {
-			var few [limit]group[string]
-			got := r.match(few[:0], "f", locs, limit)
+			var buf [limit]group[string]
+			got := r.match(buf[:0], "f", locs, limit)
 			if len(got) != limit {
 				t.Fatalf("at %q: got %d of %d", locs, len(got), limit)
 			}
 			for _, g := range got {
-				seen[g.places[0].Node] = true
+				seen[g.targets[0].Node] = true
 			}
 		}
 		if len(seen) != n {
@@ -136,7 +136,7 @@ func TestWalkComesToAll(t *testing.T) {
 	for _, n := range []int{1, 2, 3, 8, 9, 100, 1000, 16_000, 65_536} {
 		for _, limit := range []int{1, 8, n} {
 			seen := make([]bool, n)
-			w := walkOf(n, limit)
+			w := newWalk(n, limit)
 			for range n {
 				at := w.next()
 				if seen[at] {
@@ -153,7 +153,7 @@ func TestWalkComesToAll(t *testing.T) {
 func TestMatchingWhileTheTableChanges(t *testing.T) {
 	r := newTable()
 	stays, goes := &Node{ID: "stays"}, &Node{ID: "goes"}
-	catalog := offered(nil, wire.Offer{Name: "f"}, wire.Offer{Name: "f", Locs: []string{"x"}})
+	catalog := catalogOf(nil, wire.Offer{Name: "f"}, wire.Offer{Name: "f", Locs: []string{"x"}})
 	r.Replace(stays, stays.ID, nil, catalog)
 	done := make(chan struct{})
 	go func() {
@@ -161,18 +161,18 @@ func TestMatchingWhileTheTableChanges(t *testing.T) {
 		for range 2000 {
 			r.Replace(goes, goes.ID, nil, catalog)
 			r.Apply(goes, goes.ID, catalog, &wire.Delta{Resources: []string{"gpu"}, SetsResources: true})
-			r.Replace(goes, goes.ID, offered([]string{"gpu"}, catalog.Functions...), nil)
+			r.Replace(goes, goes.ID, catalogOf([]string{"gpu"}, catalog.Functions...), nil)
 		}
 	}()
 	for range 2000 {
 		for _, locs := range [][]string{nil, {"x"}} {
-			var few [8]group[string]
-			got := r.match(few[:0], "f", locs, len(few))
+			var buf [8]group[string]
+			got := r.match(buf[:0], "f", locs, len(buf))
 			ids := []string{}
 			for _, g := range got {
-				for _, p := range g.places {
-					p.Health.average(1, 1)
-					ids = append(ids, p.Node.ID)
+				for _, target := range g.targets {
+					target.Health.recordLatency(1, 1)
+					ids = append(ids, target.Node.ID)
 				}
 			}
 			slices.Sort(ids)

@@ -8,54 +8,54 @@ import (
 	"github.com/mpreg/mpreg/codec"
 )
 
-// Shape is what the signature of an offer says about arguments. It tells two signatures apart,
-// and says of most calls that can't fit one of them that they don't. The zero Shape is that of an
-// unknown signature. It fills what a [Place] has left of a cache line.
+// Shape is a compact summary of a signature. It distinguishes signatures and detects most
+// argument mismatches. The zero value is an unknown signature. It is sized to fill the
+// rest of a [Target]'s cache line.
 type Shape struct {
 	known    bool
 	variadic bool
 	params   uint8
 	kinds    [maxKinds / 2]uint8 // four bits for each of the first parameters
-	sum      uint8               // of the text: another signature may have parameters of the same kinds
+	checksum uint8               // of the signature text, since different signatures may have the same kinds
 }
 
-// maxKinds is how many parameters have a kind in a Shape. Any argument fits those behind them.
+// maxKinds is the number of parameters whose kind is recorded. Later ones accept
+// anything.
 const maxKinds = 6
 
-// The kinds of arguments, and of the parameters that take them.
+// Kinds of arguments and parameters.
 const (
-	anything = iota // what the text does not tell; a last parameter of this kind may take keywords
-	text
-	number
-	boolean
-	list
-	object
-	whatever // of a parameter that takes several of them, and no keywords
+	kindUnknown = iota // a final parameter of this kind may accept keyword arguments
+	kindString
+	kindNumber
+	kindBool
+	kindArray
+	kindObject
+	kindAny // accepts several kinds, but not keyword arguments
 )
 
-// ShapeOf returns the shape of a signature as [wire.Offer] has it, such as "(string, ...int) bool".
+// ShapeOf returns the shape of a [wire.Offer] signature such as "(string, ...int) bool".
 func ShapeOf(signature string) Shape {
 	params, ok := parameters(signature)
 	if !ok || len(params) > 255 {
 		return Shape{}
 	}
 	s := Shape{known: true, params: uint8(len(params))}
-	for i, p := range params {
+	for i, param := range params {
 		if i == len(params)-1 {
-			p, s.variadic = strings.CutPrefix(p, "...")
+			param, s.variadic = strings.CutPrefix(param, "...")
 		}
 		if i < maxKinds {
-			s.kinds[i/2] |= kindOf(p) << (i % 2 * 4)
+			s.kinds[i/2] |= kindOf(param) << (i % 2 * 4)
 		}
 	}
 	h := fnv.New32a()
 	_, _ = h.Write([]byte(signature)) // never fails
-	s.sum = uint8(h.Sum32())
+	s.checksum = uint8(h.Sum32())
 	return s
 }
 
-// parameters returns the types between the first parenthesis of a signature and the one that
-// closes it.
+// parameters returns the parameter types of a signature.
 func parameters(signature string) (list []string, ok bool) {
 	if !strings.HasPrefix(signature, "(") {
 		return nil, false
@@ -64,7 +64,7 @@ func parameters(signature string) (list []string, ok bool) {
 	for i := 0; i < len(signature); i++ {
 		switch c := signature[i]; {
 		case quoted && c == '\\':
-			i++ // in the tag of a field
+			i++ // escape in a struct tag
 		case c == '"':
 			quoted = !quoted
 		case quoted:
@@ -85,35 +85,36 @@ func parameters(signature string) (list []string, ok bool) {
 	return nil, false
 }
 
-// kindOf returns the kind of the arguments that a type takes, as far as its name tells.
+// kindOf infers a parameter's kind from its type name.
 func kindOf(name string) uint8 {
 	switch name {
 	case "any", "[]uint8":
-		return whatever
+		return kindAny
 	case "string":
-		return text
+		return kindString
 	case "bool":
-		return boolean
+		return kindBool
 	case "int", "int8", "int16", "int32", "int64", "uint", "uint8", "uint16", "uint32", "uint64", "float32", "float64":
-		return number
+		return kindNumber
 	}
 	switch {
 	case strings.HasPrefix(name, "[]"):
-		return list
+		return kindArray
 	case strings.HasPrefix(name, "map["):
-		return object
+		return kindObject
 	}
-	return anything
+	return kindUnknown
 }
 
-// Arguments are what a call gives to a function.
+// Arguments describes the arguments of a call.
 type Arguments struct {
-	List     []codec.Value // one that is null may stand for a result that is not there yet
+	List     []codec.Value // null may be a placeholder for a pending result
 	Keywords bool          // there are keyword arguments too
 }
 
-// Takes reports whether a function may take the arguments. It is false only if it surely does not.
-func (s Shape) Takes(a *Arguments) bool {
+// accepts reports whether the function may accept a. It returns false only for a certain
+// mismatch.
+func (s Shape) accepts(a *Arguments) bool {
 	given, params := len(a.List), int(s.params)
 	switch {
 	case !s.known:
@@ -122,16 +123,16 @@ func (s Shape) Takes(a *Arguments) bool {
 		return false
 	case s.variadic:
 	case given == params && !a.Keywords:
-	case given == params-1 && s.kind(params-1) == anything: // it may take keywords, or be left out
+	case given == params-1 && s.kind(params-1) == kindUnknown: // the last parameter may be optional or take keywords
 	default:
 		return false
 	}
 	for i := range a.List {
 		want := s.kind(min(i, params-1))
-		if want == anything || want == whatever {
+		if want == kindUnknown || want == kindAny {
 			continue
 		}
-		if got := kindOfValue(a.List[i]); got != anything && got != want {
+		if got := kindOfValue(a.List[i]); got != kindUnknown && got != want {
 			return false
 		}
 	}
@@ -141,12 +142,12 @@ func (s Shape) Takes(a *Arguments) bool {
 // kind returns the kind of parameter i.
 func (s Shape) kind(i int) uint8 {
 	if i >= maxKinds {
-		return anything
+		return kindUnknown
 	}
 	return s.kinds[i/2] >> (i % 2 * 4) & 15
 }
 
-// kindOfValue returns the kind of an argument. It looks at the first byte alone.
+// kindOfValue infers an argument's kind from its first byte.
 func kindOfValue(v codec.Value) uint8 {
 	data := v.Bytes()
 	switch v.Codec().(type) {
@@ -157,47 +158,47 @@ func kindOfValue(v codec.Value) uint8 {
 			return kindOfCBOR(data[0])
 		}
 	}
-	return anything
+	return kindUnknown
 }
 
 func kindOfJSON(data []byte) uint8 {
 	i := slices.IndexFunc(data, func(c byte) bool { return c > ' ' })
 	if i < 0 {
-		return anything
+		return kindUnknown
 	}
 	switch c := data[i]; {
 	case c == '"':
-		return text
+		return kindString
 	case c == '-' || '0' <= c && c <= '9':
-		return number
+		return kindNumber
 	case c == 't' || c == 'f':
-		return boolean
+		return kindBool
 	case c == '[':
-		return list
+		return kindArray
 	case c == '{':
-		return object
+		return kindObject
 	}
-	return anything
+	return kindUnknown
 }
 
-// kindOfCBOR tells the kind by the major type and, of simple values, by the rest of the byte.
+// kindOfCBOR uses the major type and, for simple values, the additional information.
 func kindOfCBOR(first byte) uint8 {
 	switch first >> 5 {
 	case 0, 1:
-		return number
+		return kindNumber
 	case 2, 3:
-		return text
+		return kindString
 	case 4:
-		return list
+		return kindArray
 	case 5:
-		return object
+		return kindObject
 	case 7:
 		switch {
 		case first == 0xf4 || first == 0xf5:
-			return boolean
+			return kindBool
 		case first >= 0xf9 && first <= 0xfb:
-			return number
+			return kindNumber
 		}
 	}
-	return anything // a tag, or null
+	return kindUnknown // a tag, or null
 }

@@ -42,9 +42,9 @@ type options struct{ N int }
 
 type word string
 
-// TestShapesRefuseOnlyMisfits: what a shape refuses, the function refuses too. Of the calls that a
-// function refuses, the shape finds those with a wrong number or kind of arguments.
-func TestShapesRefuseOnlyMisfits(t *testing.T) {
+// TestShapesRejectOnlyMismatches checks that a shape rejects only calls that the function
+// rejects too, and that it detects a wrong number or kind of arguments.
+func TestShapesRejectOnlyMismatches(t *testing.T) {
 	type keywords map[string]any
 	arguments := []any{nil, "x", 1, 1.5, true, []int{1}, []int{}, map[string]int{"N": 1}, []byte("ab"), time.Unix(1, 0)}
 	var lists [][]any
@@ -54,7 +54,7 @@ func TestShapesRefuseOnlyMisfits(t *testing.T) {
 			lists = append(lists, []any{a, b}, []any{a, b, b})
 		}
 	}
-	refused, found := 0, 0
+	rejected, found := 0, 0
 	for _, fn := range []any{
 		func() {}, func(string) {}, func(string, int) {}, func(context.Context, float64, bool) {}, func(...int) {}, func(string, ...any) {},
 		func([]int, map[string]int) {}, func(options) {}, func(string, *options) {}, func(string, keywords) {}, func(any, any) {},
@@ -77,12 +77,12 @@ func TestShapesRefuseOnlyMisfits(t *testing.T) {
 						a.List = append(a.List, v)
 					}
 					_, err := f.Call(t.Context(), a.List, named, caller{})
-					takes := shape.Takes(&a)
-					if !takes && err == nil {
+					accepts := shape.accepts(&a)
+					if !accepts && err == nil {
 						t.Errorf("%s takes %v and %v, and its shape does not", f, a.List, named)
 					}
 					if err != nil {
-						if refused++; !takes {
+						if rejected++; !accepts {
 							found++
 						}
 					}
@@ -90,18 +90,18 @@ func TestShapesRefuseOnlyMisfits(t *testing.T) {
 			}
 		}
 	}
-	if found < refused*8/10 {
-		t.Errorf("the shapes find %d of %d misfits", found, refused)
+	if found < rejected*8/10 {
+		t.Errorf("the shapes find %d of %d mismatches", found, rejected)
 	}
 }
 
 // TestCallsGoWhereTheyFit: while nodes have a function with different signatures, each call goes to
-// one that takes its arguments, and after a refusal to one with another signature.
+// one that takes its arguments, and after a rejection to one with another signature.
 func TestCallsGoWhereTheyFit(t *testing.T) {
-	h, _ := newHere(t, 0)
+	h, _ := newFixture(t, 0)
 	h.unregister("f")
-	before := h.join("before", offered(nil, wire.Offer{Name: "f", Signature: "(string)"}))
-	after := h.join("after", offered(nil, wire.Offer{Name: "f", Signature: "(string, int)"}))
+	before := h.join("before", catalogOf(nil, wire.Offer{Name: "f", Signature: "(string)"}))
+	after := h.join("after", catalogOf(nil, wire.Offer{Name: "f", Signature: "(string, int)"}))
 	with := func(args ...string) Arguments {
 		var a Arguments
 		for _, arg := range args {
@@ -114,9 +114,9 @@ func TestCallsGoWhereTheyFit(t *testing.T) {
 		q.Function = "f"
 		seen := make(map[*Node]bool)
 		for range 200 {
-			c, miss := h.Choose(&q, nil)
-			if miss != Found {
-				t.Fatalf("%s: %v", what, miss)
+			c, reason := h.Choose(&q, nil)
+			if reason != Found {
+				t.Fatalf("%s: %v", what, reason)
 			}
 			seen[c.Place.Node] = true
 			c.Place.Health.Add(h.now, ms, Fine, false)
@@ -134,7 +134,7 @@ func TestCallsGoWhereTheyFit(t *testing.T) {
 	if !h.Differ(&Query{Function: "f"}) {
 		t.Error("the signatures differ")
 	}
-	h.Replace(before, before.ID, offered(nil, wire.Offer{Name: "f", Signature: "(string)"}), offered(nil, wire.Offer{Name: "f", Signature: "(string, int)"}))
+	h.Replace(before, before.ID, catalogOf(nil, wire.Offer{Name: "f", Signature: "(string)"}), catalogOf(nil, wire.Offer{Name: "f", Signature: "(string, int)"}))
 	if h.Differ(&Query{Function: "f"}) {
 		t.Error("the signatures are the same")
 	}

@@ -7,68 +7,67 @@ import (
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
-// Home is the node that a table belongs to. A call may run there too, but the table
-// does not list what this node offers: it asks for it.
+// Local describes the node that owns a table. It can run calls too, but the table looks
+// up its offers instead of storing them.
 type Home[R any] struct {
 	Node *Node
 
-	// Offer returns what this node offers with all of locs. It must not call the table.
+	// Offer returns the local offer that has all of locs. It must not call the table.
 	Offer func(function string, locs []string) Own[R]
 
-	// Clock returns the nanoseconds since some moment, never 0. Only a choice that
-	// meets an ejected place reads it: reading a clock costs as much as a choice.
+	// Clock returns nanoseconds since an arbitrary epoch, never 0. Reading a clock costs
+	// as much as a choice, so it is called only for ejected or unmeasured targets.
 	Clock func() int64
 }
 
-// Own is what this node itself offers for a query. The zero Own is nothing.
+// LocalOffer is the local node's offer for a query. The zero value means none.
 type Own[R any] struct {
-	Place      *Place[R] // at [Home.Node]; nil if no offer fits
+	Place      *Place[R] // on [Local.Node]; nil if no offer matches
 	Locs       []string  // locs that the function was registered with
-	Everywhere bool      // every node has the function, and tables don't list it
+	Everywhere bool      // every node has the function, so tables do not list it
 }
 
-// Table has what the other nodes offer, and chooses the place that runs a call. It
-// keeps the offers of each function by their locs. A choice therefore looks at sets of
-// locs and not at nodes, and a change costs only as much as it changes. R is what runs
-// a call at a place. The table hands it back, and never looks at it. [New] makes
-// tables. A Table is safe for concurrent use.
+// Table holds the offers of remote nodes and chooses targets for calls. Offers are
+// indexed by locs, so a choice examines loc sets rather than nodes, and an update costs
+// time proportional to its size. R is the caller's opaque handle for invoking a target.
+// Create a Table with [New]. It is safe for concurrent use.
 type Table[R any] struct {
-	Arrivals Arrivals // wakes calls that wait for an offer
+	Arrivals Arrivals // calls waiting for an offer
 
-	home Home[R]
+	local Home[R]
 
 	mu             sync.RWMutex
-	functions      map[string]*entry[R]      // by name
-	resources      map[string]*resourceSet   // by the key of their locs
-	resourcesByLoc map[string][]*resourceSet // by loc: the resource sets that have it
+	functions      map[string]*functionIndex[R] // by name
+	resources      map[string]*resourceSet      // by the key of their locs
+	resourcesByLoc map[string][]*resourceSet    // by loc: the resource sets that have it
 
-	known known[R]
+	cache routeCache[R]
 }
 
-// New returns the table of a node that knows no other node.
-func New[R any](home Home[R]) *Table[R] {
-	return &Table[R]{home: home}
+// New returns a table with no remote nodes.
+func New[R any](local Home[R]) *Table[R] {
+	return &Table[R]{local: local}
 }
 
-// Changed must be called after each change of what [Home.Offer] returns. All choices
-// after that use the new offers.
+// LocalChanged must be called whenever the results of [Local.Offer] change. Subsequent
+// choices use the new offers.
 func (t *Table[R]) Changed() {
-	t.known.ownVersion.Add(1)
+	t.cache.localVersion.Add(1)
 	t.Arrivals.wakeAll()
 }
 
-// Replace replaces what a node offers. before must be the catalog that the table was
-// last told, and run runs a call at the node. A nil catalog belongs to a node that
-// offers nothing. The table does not keep the catalogs.
+// Replace replaces a node's offers. before must be the catalog that the table last saw
+// for the node, and run is the handle for calling it. A nil catalog is empty. The table
+// does not retain the catalogs.
 func (t *Table[R]) Replace(n *Node, run R, before, after *wire.Catalog) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.exchange(n, run, before, after)
+	t.replaceLocked(n, run, before, after)
 	t.Arrivals.wakeNode(after)
 }
 
-// Apply is Replace for a catalog that differs by d from what the node offered before.
-// Its cost depends on the size of d alone, unless d sets the resources.
+// Apply is like Replace, but takes a delta. Its cost depends only on the size of d,
+// unless d sets the resources.
 func (t *Table[R]) Apply(n *Node, run R, before *wire.Catalog, d *wire.Delta) {
 	if before == nil {
 		before = &wire.Catalog{}
@@ -77,7 +76,7 @@ func (t *Table[R]) Apply(n *Node, run R, before *wire.Catalog, d *wire.Delta) {
 	defer t.mu.Unlock()
 	if d.SetsResources {
 		after := before.Apply(d)
-		t.exchange(n, run, before, after)
+		t.replaceLocked(n, run, before, after)
 		t.Arrivals.wakeNode(after)
 		return
 	}
@@ -90,48 +89,48 @@ func (t *Table[R]) Apply(n *Node, run R, before *wire.Catalog, d *wire.Delta) {
 	b := newBatch(n, run)
 	for i := range d.Added {
 		o := &d.Added[i]
-		s := t.set(b, o.Name, o.Locs)
-		p := s.place(resources, n)
-		t.put(s, p, b.placeOf(o, p), resources, resources)
+		s := t.findOrCreate(b, o.Name, o.Locs)
+		target := s.target(resources, n)
+		t.put(s, target, b.targetFor(o, target), resources, resources)
 		t.Arrivals.wake(o.Name)
 	}
 	t.release(resources)
 }
 
-// exchange is Replace for a caller that holds mu.
-func (t *Table[R]) exchange(n *Node, run R, before, after *wire.Catalog) {
+// replaceLocked implements Replace. The caller holds mu.
+func (t *Table[R]) replaceLocked(n *Node, run R, before, after *wire.Catalog) {
 	from, to := t.resourcesOf(before), t.resourcesOf(after)
-	var had map[*set[R]]*Place[R] // nil: the new catalog has the place too
+	var previous map[*locSet[R]]*Place[R] // a nil value marks a target that is also in after
 	if before != nil && len(before.Functions) > 0 {
-		had = make(map[*set[R]]*Place[R], len(before.Functions))
+		previous = make(map[*locSet[R]]*Place[R], len(before.Functions))
 		for i := range before.Functions {
 			s := t.find(before.Functions[i].Name, before.Functions[i].Locs)
 			if s == nil {
 				continue
 			}
-			if p := s.place(from, n); p != nil {
-				had[s] = p
+			if target := s.target(from, n); target != nil {
+				previous[s] = target
 			}
 		}
 	}
 	if after != nil {
 		b := newBatch(n, run)
-		b.fresh = len(after.Functions) - len(had)
+		b.needed = len(after.Functions) - len(previous)
 		for i := range after.Functions {
 			o := &after.Functions[i]
-			s := t.set(b, o.Name, o.Locs)
-			p, ok := had[s]
-			if ok && p == nil || s.endsWith(to, n) && !ok {
-				continue // the catalog has it twice
+			s := t.findOrCreate(b, o.Name, o.Locs)
+			target, ok := previous[s]
+			if ok && target == nil || s.endsWith(to, n) && !ok {
+				continue // duplicate offer
 			}
-			t.put(s, p, b.placeOf(o, p), from, to)
+			t.put(s, target, b.targetFor(o, target), from, to)
 			if ok {
-				had[s] = nil
+				previous[s] = nil
 			}
 		}
 	}
-	for s, p := range had {
-		if p != nil {
+	for s, target := range previous {
+		if target != nil {
 			t.remove(s, from, n)
 		}
 	}
@@ -139,63 +138,63 @@ func (t *Table[R]) exchange(n *Node, run R, before, after *wire.Catalog) {
 	t.release(to)
 }
 
-// put replaces the place of a node in a set when the offer or the resources of the node
-// have changed. before is nil if the node had no place there. The caller holds mu.
-func (t *Table[R]) put(s *set[R], before, after *Place[R], from, to *resourceSet) {
+// put replaces a node's target in s if its offer or resources changed. before is nil for
+// a new target. The caller holds mu.
+func (t *Table[R]) put(s *locSet[R], before, after *Place[R], from, to *resourceSet) {
 	if before == after && from == to {
 		return
 	}
-	t.known.drop(s.function.name)
-	s.add(to, after) // add first, since a set without places is forgotten
+	t.cache.invalidate(s.function.name)
+	s.add(to, after) // add first, because an empty set is deleted
 	if before != nil {
 		t.remove(s, from, before.Node)
 	}
 }
 
-// remove removes the place of a node from a set, and forgets what is empty then. The
+// remove removes a node's target from s and deletes any index entries left empty. The
 // caller holds mu.
-func (t *Table[R]) remove(s *set[R], resources *resourceSet, n *Node) {
-	t.known.drop(s.function.name)
+func (t *Table[R]) remove(s *locSet[R], resources *resourceSet, n *Node) {
+	t.cache.invalidate(s.function.name)
 	s.remove(resources, n)
 	if len(s.groups) > 0 {
 		return
 	}
-	s.function.forget(s)
+	s.function.remove(s)
 	if len(s.function.sets) == 0 {
 		delete(t.functions, s.function.name)
 	}
 }
 
 // find returns the set of a function with these locs, or nil. The caller holds mu.
-func (t *Table[R]) find(function string, locs []string) *set[R] {
+func (t *Table[R]) find(function string, locs []string) *locSet[R] {
 	f := t.functions[function]
 	if f == nil {
 		return nil
 	}
-	var few [8]string
-	var buffer [128]byte
-	return f.sets[string(appendKey(buffer[:0], distinct(few[:0], locs)))]
+	var buf [8]string
+	var keyBuf [128]byte
+	return f.sets[string(appendKey(keyBuf[:0], distinct(buf[:0], locs)))]
 }
 
-// set returns the set of a function with these locs. If it is new, it has no places
-// yet. Then set copies the strings, which are part of a whole catalog: the catalog
-// would stay in memory as long as any other node has the function. The caller holds mu.
-func (t *Table[R]) set(b *batch[R], function string, locs []string) *set[R] {
+// findOrCreate is like find, but creates an empty set if there is none. It clones the
+// strings, which would otherwise pin a whole catalog for as long as any node offers the
+// function. The caller holds mu.
+func (t *Table[R]) findOrCreate(b *batch[R], function string, locs []string) *locSet[R] {
 	f := t.functions[function]
 	if f == nil {
 		if t.functions == nil {
-			t.functions = make(map[string]*entry[R])
+			t.functions = make(map[string]*functionIndex[R])
 		}
-		f = &entry[R]{name: strings.Clone(function), sets: make(map[string]*set[R])}
+		f = &functionIndex[R]{name: strings.Clone(function), sets: make(map[string]*locSet[R])}
 		t.functions[f.name] = f
 	}
-	var few [8]string
-	var buffer [128]byte
-	own := distinct(few[:0], locs)
-	key := appendKey(buffer[:0], own)
+	var buf [8]string
+	var keyBuf [128]byte
+	offered := distinct(buf[:0], locs)
+	key := appendKey(keyBuf[:0], offered)
 	s := f.sets[string(key)]
 	if s == nil {
-		s = b.newSet(f, key, own)
+		s = b.newSet(f, key, offered)
 		f.insert(s)
 	}
 	return s

@@ -8,11 +8,11 @@ import (
 	"pgregory.net/rapid"
 )
 
-// TestPlaceIsACacheLine: of a thousand places a choice reads two that are in no cache
-// near the processor. That is most of what the choice costs.
-func TestPlaceIsACacheLine(t *testing.T) {
+// TestTargetIsACacheLine guards the main cost of a choice: the CPU cache misses on two of
+// many targets.
+func TestTargetIsACacheLine(t *testing.T) {
 	if size := reflect.TypeFor[Place[func()]]().Size(); size > 64 {
-		t.Errorf("a place takes %d bytes", size)
+		t.Errorf("a target takes %d bytes", size)
 	}
 }
 
@@ -38,30 +38,30 @@ func TestAverage(t *testing.T) {
 		{"half after a second", []call{{1, 8 * ms, Fine}, {1 + second, 16 * ms, Fine}}, 12 * ms},
 		{"nine tenths after nine", []call{{1, 10 * ms, Fine}, {1 + 9*second, 20 * ms, Fine}}, 19 * ms},
 		{"a function's own failure", []call{{1, 8 * ms, Fine}, {2, 1, Failing}}, 8 * ms},
-		{"a function that only fails", []call{{1, 1, Failing}}, failedLatency},
+		{"a function that only fails", []call{{1, 1, Failing}}, minFailureLatency},
 		{"slowly", []call{{1, time.Second, Failing}}, time.Second},
 		{"a caller's fault", []call{{1, 1, NoVerdict}}, 0},
 		{"given up sooner than others end", []call{{1, 8 * ms, Fine}, {2, 7 * ms, GivenUp}}, 8 * ms},
 		{"given up later", []call{{1, 8 * ms, Fine}, {2, 16 * ms, GivenUp}}, 9 * ms},
 		{"given up at first", []call{{1, 7 * ms, GivenUp}}, 7 * ms},
 		{"full", []call{{1, 8 * ms, Fine}, {2, 1, Full}}, 16 * ms},
-		{"a fault at once", []call{{1, 1, Faulty}}, failedLatency},
-		{"two", []call{{1, 1, Faulty}, {2, 1, Faulty}}, 2 * failedLatency},
+		{"a fault at once", []call{{1, 1, Faulty}}, minFailureLatency},
+		{"two", []call{{1, 1, Faulty}, {2, 1, Faulty}}, 2 * minFailureLatency},
 		{"a slow fault", []call{{1, 1, Faulty}, {2, time.Second, Faulty}}, time.Second},
-		{"a very slow one", []call{{1, time.Hour, Faulty}}, worstLatency},
+		{"a very slow one", []call{{1, time.Hour, Faulty}}, maxPenaltyLatency},
 	} {
 		var h Health
 		for _, c := range row.calls {
 			h.Add(c.at, c.took, c.verdict, false)
 		}
-		if got := time.Duration(h.ns.Load()); got != row.want {
+		if got := time.Duration(h.latency.Load()); got != row.want {
 			t.Errorf("%s: got %v, want %v", row.name, got, row.want)
 		}
 	}
 }
 
-// fails makes a place fail n times at a moment.
-func fails(h *Health, now int64, n int) {
+// recordFaults makes a target fail n times at a moment.
+func recordFaults(h *Health, now int64, n int) {
 	for range n {
 		h.Add(now, ms, Faulty, false)
 	}
@@ -69,55 +69,55 @@ func fails(h *Health, now int64, n int) {
 
 func TestEjection(t *testing.T) {
 	var h Health
-	fails(&h, 1, ejectAfter-1)
+	recordFaults(&h, 1, ejectAfter-1)
 	h.Add(1, ms, Fine, false)
-	fails(&h, 1, ejectAfter-1)
+	recordFaults(&h, 1, ejectAfter-1)
 	if h.ejectedUntil.Load() != 0 {
 		t.Fatal("ejected for failures that are not in a row")
 	}
-	fails(&h, 1, 1)
+	recordFaults(&h, 1, 1)
 	until := h.ejectedUntil.Load()
 	if d := time.Duration(until - 1); d < minEjection*3/4 || d > minEjection*5/4 {
 		t.Fatalf("ejected for %v", d)
 	}
-	fails(&h, 2, 10) // these calls were under way at the ejection
+	recordFaults(&h, 2, 10) // these calls were in flight at the ejection
 	if h.ejectedUntil.Load() != until {
 		t.Error("what was under way when it was ejected counts too")
 	}
-	if h.probe(until - 1) {
+	if h.tryProbe(until - 1) {
 		t.Error("a probe before its time")
 	}
-	if !h.probe(until) || h.probe(until) || h.probe(until+second) {
+	if !h.tryProbe(until) || h.tryProbe(until) || h.tryProbe(until+second) {
 		t.Error("not one probe at a time")
 	}
-	if !h.probe(until + int64(maxEjection)) {
+	if !h.tryProbe(until + int64(maxEjection)) {
 		t.Error("a probe that never ends keeps others away for ever")
 	}
 }
 
-// TestEjectedReturns: an ejected place comes back after some successes in a row, and a
+// TestEjectedReturns: an ejected target comes back after some successes in a row, and a
 // failure makes it wait for longer.
 func TestEjectedReturns(t *testing.T) {
 	var h Health
 	now := int64(1)
-	fails(&h, now, ejectAfter)
+	recordFaults(&h, now, ejectAfter)
 	probe := func(v Verdict, took time.Duration) {
 		t.Helper()
 		now = max(now, h.ejectedUntil.Load())
-		if !h.probe(now) {
+		if !h.tryProbe(now) {
 			t.Fatal("no probe when it is due")
 		}
 		h.Add(now, took, v, true)
 	}
 	for times, seconds := range []int64{2, 4, 8, 16, 30, 30} {
 		probe(Fine, ms)
-		probe(GivenUp, ms) // says nothing about the place
+		probe(GivenUp, ms) // says nothing about the target
 		probe(Faulty, ms)
 		if d := h.ejectedUntil.Load() - now; d < seconds*second*3/4 || d > seconds*second*5/4 {
 			t.Errorf("after %d failed probes it waits for %v", times+1, time.Duration(d))
 		}
 	}
-	for range returnAfter {
+	for range restoreAfter {
 		if h.ejectedUntil.Load() == 0 {
 			t.Fatal("it is back too soon")
 		}
@@ -126,38 +126,38 @@ func TestEjectedReturns(t *testing.T) {
 	if h.ejectedUntil.Load() != 0 {
 		t.Fatal("it is not back")
 	}
-	if got := time.Duration(h.ns.Load()); got != ms {
+	if got := time.Duration(h.latency.Load()); got != ms {
 		t.Errorf("its average is %v: what it took to fail counts", got)
 	}
-	fails(&h, now, ejectAfter)
+	recordFaults(&h, now, ejectAfter)
 	if d := time.Duration(h.ejectedUntil.Load() - now); d < maxEjection*3/4 {
 		t.Errorf("one that comes and goes is out for %v", d)
 	}
 	h.ejectedUntil.Store(0)
-	for range trustAfter {
+	for range resetAfter {
 		h.Add(now, ms, Fine, false)
 	}
-	fails(&h, now, ejectAfter)
+	recordFaults(&h, now, ejectAfter)
 	if d := time.Duration(h.ejectedUntil.Load() - now); d > minEjection*5/4 {
 		t.Errorf("one that has worked for long is out for %v", d)
 	}
 }
 
-// TestEjectedWhileForgiven checks that a place comes back that a failure has ejected just when a success had
-// its past forgotten.
+// TestEjectedWhileForgiven checks that a target is restored if its ejection raced with
+// the backoff reset.
 func TestEjectedWhileForgiven(t *testing.T) {
 	var h Health
 	h.ejectedUntil.Store(int64(minEjection))
-	h.succeeded.Store(trustAfter)
-	for range returnAfter {
+	h.successes.Store(resetAfter)
+	for range restoreAfter {
 		h.Add(1, ms, Fine, true)
 	}
-	if h.Ejected() {
-		t.Errorf("it is out after %d successes", returnAfter)
+	if h.ejected() {
+		t.Errorf("it is out after %d successes", restoreAfter)
 	}
 }
 
-// TestEjectedIsTriedAgain: whatever the results of its calls, a place gets another call
+// TestEjectedIsTriedAgain: whatever the results of its calls, a target gets another call
 // within the longest ejection.
 func TestEjectedIsTriedAgain(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
@@ -165,7 +165,7 @@ func TestEjectedIsTriedAgain(t *testing.T) {
 		now := int64(1)
 		for range rapid.IntRange(1, 100).Draw(t, "calls") {
 			now += rapid.Int64Range(0, 2*second).Draw(t, "later")
-			probe := h.ejectedUntil.Load() != 0 && h.probe(now)
+			probe := h.ejectedUntil.Load() != 0 && h.tryProbe(now)
 			v := rapid.SampledFrom([]Verdict{Fine, Failing, NoVerdict, GivenUp, Full, Faulty, Faulty, Faulty}).Draw(t, "verdict")
 			h.Add(now, ms, v, probe)
 			if wait := h.ejectedUntil.Load() - now; wait > int64(maxEjection)*5/4 {

@@ -7,66 +7,64 @@ import (
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
-// Arrivals wakes calls that wait for a node that can run them, when there is a new
-// offer of their function. Most of the time no call waits, and then a change costs one
-// load. Arrivals keeps the name of a function only as long as a call waits for it,
-// because callers may make names up. The zero Arrivals are ready. It is safe for
-// concurrent use.
+// Waiters wakes calls that are waiting for a function to be offered. With no waiters, the
+// common case, an update costs one atomic load. A function name is retained only while a
+// call waits for it, because callers choose the names. The zero value is ready to use. It
+// is safe for concurrent use.
 type Arrivals struct {
 	waiting atomic.Int64
 
-	mu   sync.Mutex
-	next map[string]*arrival // by function for which a call waits
+	mu         sync.Mutex
+	byFunction map[string]*waitEntry // only functions with waiters
 }
 
-// arrival is the next change of the offers of a function.
-type arrival struct {
+// waitEntry tracks the calls that wait for one function.
+type waitEntry struct {
 	waiting int
-	nodes   int           // how many of the calls wait for a node too, whatever it offers
-	change  chan struct{} // closed by the change; nil if no call has asked for it since the last one
+	anyNode int           // calls that any new node should wake
+	change  chan struct{} // closed on the next change; created on demand
 }
 
-// Join registers a call that waits for a function. node is whether any node may be what the
-// call waits for, although its catalog does not list the function: the call names a node, or
-// every node has the function. The call has to Leave later, with the same arguments. It
-// misses no change after Join if it first asks for the Next change and then looks for a
-// node.
-func (a *Arrivals) Join(function string, node bool) {
-	a.waiting.Add(1)
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	if a.next == nil {
-		a.next = make(map[string]*arrival)
+// Add registers a call that waits for function. Set anyNode if a node could serve the
+// call without listing the function, because the call names a node or the function is
+// built in. The caller must later call Remove with the same arguments. To avoid missed
+// wakeups, call Next before each lookup.
+func (w *Arrivals) Join(function string, anyNode bool) {
+	w.waiting.Add(1)
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.byFunction == nil {
+		w.byFunction = make(map[string]*waitEntry)
 	}
-	if a.next[function] == nil {
-		a.next[function] = new(arrival)
+	if w.byFunction[function] == nil {
+		w.byFunction[function] = new(waitEntry)
 	}
-	a.next[function].waiting++
-	if node {
-		a.next[function].nodes++
+	w.byFunction[function].waiting++
+	if anyNode {
+		w.byFunction[function].anyNode++
 	}
 }
 
-// Leave removes a call that has joined.
-func (a *Arrivals) Leave(function string, node bool) {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	n := a.next[function]
+// Remove unregisters a call.
+func (w *Arrivals) Leave(function string, anyNode bool) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	n := w.byFunction[function]
 	if n.waiting--; n.waiting == 0 {
-		delete(a.next, function)
+		delete(w.byFunction, function)
 	}
-	if node {
-		n.nodes--
+	if anyNode {
+		n.anyNode--
 	}
-	a.waiting.Add(-1)
+	w.waiting.Add(-1)
 }
 
-// Next returns a channel that the next change of the function's offers closes. The call
-// must have joined.
-func (a *Arrivals) Next(function string) <-chan struct{} {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	n := a.next[function]
+// Next returns a channel that is closed when the function's offers next change. The
+// caller must be registered with Add.
+func (w *Arrivals) Next(function string) <-chan struct{} {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	n := w.byFunction[function]
 	if n.change == nil {
 		n.change = make(chan struct{})
 	}
@@ -74,45 +72,45 @@ func (a *Arrivals) Next(function string) <-chan struct{} {
 }
 
 // wake wakes the calls that wait for a function.
-func (a *Arrivals) wake(function string) {
-	if a.waiting.Load() == 0 {
+func (w *Arrivals) wake(function string) {
+	if w.waiting.Load() == 0 {
 		return
 	}
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	a.next[function].wake()
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.byFunction[function].wake()
 }
 
-func (n *arrival) wake() {
+func (n *waitEntry) wake() {
 	if n != nil && n.change != nil {
 		close(n.change)
 		n.change = nil
 	}
 }
 
-// wakeNode wakes the calls that wait for a node with this catalog, or for a function in it.
-func (a *Arrivals) wakeNode(c *wire.Catalog) {
-	if a.waiting.Load() == 0 || c == nil {
+// wakeNode wakes the calls that wait for any node or for a function in c.
+func (w *Arrivals) wakeNode(c *wire.Catalog) {
+	if w.waiting.Load() == 0 || c == nil {
 		return
 	}
-	a.wakeIf(func(n *arrival) bool { return n.nodes > 0 })
+	w.wakeIf(func(n *waitEntry) bool { return n.anyNode > 0 })
 	for i := range c.Functions {
-		a.wake(c.Functions[i].Name)
+		w.wake(c.Functions[i].Name)
 	}
 }
 
-// wakeAll wakes all calls that wait.
-func (a *Arrivals) wakeAll() {
-	if a.waiting.Load() > 0 {
-		a.wakeIf(func(*arrival) bool { return true })
+// wakeAll wakes all waiting calls.
+func (w *Arrivals) wakeAll() {
+	if w.waiting.Load() > 0 {
+		w.wakeIf(func(*waitEntry) bool { return true })
 	}
 }
 
-func (a *Arrivals) wakeIf(concerned func(*arrival) bool) {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	for _, n := range a.next {
-		if concerned(n) {
+func (w *Arrivals) wakeIf(match func(*waitEntry) bool) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for _, n := range w.byFunction {
+		if match(n) {
 			n.wake()
 		}
 	}

@@ -8,18 +8,18 @@ import (
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
-// TestArrivalsWakeWhoIsConcerned: an offer of one function does not wake the calls that
+// TestWaitersWakeSelectively: an offer of one function does not wake the calls that
 // wait for another. If it did, each change would cost a search for every call that
 // waits in vain.
-func TestArrivalsWakeWhoIsConcerned(t *testing.T) {
+func TestWaitersWakeSelectively(t *testing.T) {
 	for _, row := range []struct {
-		name string
-		tell func(a *Arrivals)
-		want []string
+		name   string
+		notify func(a *Arrivals)
+		want   []string
 	}{
 		{"one function", func(a *Arrivals) { a.wake("f") }, []string{"f"}},
-		{"a catalog", func(a *Arrivals) { a.wakeNode(offered(nil, wire.Offer{Name: "f"}, wire.Offer{Name: "g"})) }, []string{"f", "g", "node"}},
-		{"a node that offers nothing", func(a *Arrivals) { a.wakeNode(offered(nil)) }, []string{"node"}},
+		{"a catalog", func(a *Arrivals) { a.wakeNode(catalogOf(nil, wire.Offer{Name: "f"}, wire.Offer{Name: "g"})) }, []string{"f", "g", "node"}},
+		{"a node that offers nothing", func(a *Arrivals) { a.wakeNode(catalogOf(nil)) }, []string{"node"}},
 		{"no node", func(a *Arrivals) { a.wakeNode(nil) }, nil},
 		{"a function for which no call waits", func(a *Arrivals) { a.wake("x") }, nil},
 		{"all", func(a *Arrivals) { a.wakeAll() }, []string{"f", "g", "h", "node"}},
@@ -30,7 +30,7 @@ func TestArrivalsWakeWhoIsConcerned(t *testing.T) {
 			a.Join(function, function == "node")
 			changes[function] = a.Next(function)
 		}
-		row.tell(&a)
+		row.notify(&a)
 		var woken []string
 		for function, change := range changes {
 			select {
@@ -46,9 +46,9 @@ func TestArrivalsWakeWhoIsConcerned(t *testing.T) {
 	}
 }
 
-// TestArrivalsKeepNothing: nothing is left of a function for which no call waits any
+// TestWaitersRetainNothing: nothing is left of a function for which no call waits any
 // more, whether it was offered or not. A call that still waits is woken.
-func TestArrivalsKeepNothing(t *testing.T) {
+func TestWaitersRetainNothing(t *testing.T) {
 	var a Arrivals
 	for i := range 100 {
 		function := fmt.Sprint("unheard-of-", i)
@@ -59,8 +59,8 @@ func TestArrivalsKeepNothing(t *testing.T) {
 	a.Join("f", false)
 	a.Join("f", false)
 	a.Leave("f", false)
-	if len(a.next) != 1 {
-		t.Errorf("one call waits, and %d functions are kept", len(a.next))
+	if len(a.byFunction) != 1 {
+		t.Errorf("one call waits, and %d functions are kept", len(a.byFunction))
 	}
 	change := a.Next("f")
 	a.wake("f")
@@ -74,7 +74,7 @@ func TestArrivalsKeepNothing(t *testing.T) {
 		t.Error("the next change is the one before")
 	}
 	a.Leave("f", false)
-	if len(a.next) != 0 || a.waiting.Load() != 0 {
-		t.Errorf("no call waits, and %d functions are kept", len(a.next))
+	if len(a.byFunction) != 0 || a.waiting.Load() != 0 {
+		t.Errorf("no call waits, and %d functions are kept", len(a.byFunction))
 	}
 }
