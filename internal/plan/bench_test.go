@@ -171,7 +171,7 @@ func BenchmarkSplice(b *testing.B) {
 			if err != nil {
 				b.Fatal(err)
 			}
-			args, kwargs, splices, err := p.Resolve(1, give(lease(0)))
+			args, kwargs, splices, err := p.Resolve(1, resultsOf(lease(0)))
 			if err != nil {
 				b.Fatal(err)
 			}

@@ -62,11 +62,11 @@ func TestExplicit(t *testing.T) {
 		},
 	}
 	for name, tt := range tests {
-		t.Run(name, func(t *testing.T) { answers(t, tt.cmds, plan.Explicit, tt.wanted, tt.want) })
+		t.Run(name, func(t *testing.T) { checkResults(t, tt.cmds, plan.Explicit, tt.wanted, tt.want) })
 	}
 }
 
-func TestExplicitPlaces(t *testing.T) {
+func TestExplicitBindings(t *testing.T) {
 	out := with(with(command("out", "echo", `0`, `[null,"é",null]`), "b", `null`), "a", `{"x":null}`)
 	for pointer, path := range map[string][]string{
 		"/args/1/2": nil, "/args/1/0": {"f", "0"}, "/kwargs/b": nil, "/kwargs/a/x": nil, "/args/0": {""},
@@ -77,17 +77,17 @@ func TestExplicitPlaces(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	want := []plan.Place{
+	want := []plan.Binding{
 		{Arg: 0, Pointer: "/args/0", From: 1, Path: []string{""}},
 		{Arg: 1, Span: codec.Span{Start: 1, End: 5}, Pointer: "/args/1/0", From: 1, Path: []string{"f", "0"}},
 		{Arg: 1, Span: codec.Span{Start: 11, End: 15}, Pointer: "/args/1/2", From: 1},
 		{Arg: -1, Kwarg: "a", Span: codec.Span{Start: 5, End: 9}, Pointer: "/kwargs/a/x", From: 1},
 		{Arg: -1, Kwarg: "b", Pointer: "/kwargs/b", From: 1},
 	}
-	if diff := cmp.Diff(want, p.Steps[0].Places); diff != "" {
-		t.Errorf("places (-want +got):\n%s", diff)
+	if diff := cmp.Diff(want, p.Steps[0].Bindings); diff != "" {
+		t.Errorf("bindings (-want +got):\n%s", diff)
 	}
-	if !p.Steps[0].Places[0].Whole() || p.Steps[0].Places[1].Whole() {
+	if !p.Steps[0].Bindings[0].Whole() || p.Steps[0].Bindings[1].Whole() {
 		t.Error("Whole is wrong")
 	}
 }

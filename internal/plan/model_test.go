@@ -41,7 +41,7 @@ type model struct {
 	results []any
 	missing int // explicit references that lead to nothing
 
-	args   []any // the arguments of command 0, with the results in place
+	args   []any // the arguments of command 0, with the results substituted
 	kwargs map[string]any
 }
 
@@ -81,7 +81,7 @@ func drawRequest(t *rapid.T, mode plan.Mode) (*model, []wire.Command, []codec.Va
 
 // substitute returns two values for a pointer into the argument: the value before,
 // and the value once the results are in place. In explicit mode it draws the
-// places and adds their references to cmd.
+// argument paths and adds their references to cmd.
 func (m *model) substitute(t *rapid.T, cmd *wire.Command, pointer []string, v any) (before, after any) {
 	if m.mode == plan.Explicit && rapid.IntRange(0, 3).Draw(t, "place") == 0 {
 		j := rapid.IntRange(1, len(m.names)-1).Draw(t, "refers to")

@@ -6,21 +6,21 @@ import (
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
-// names finds commands by name.
-type names struct {
+// nameIndex looks up commands by name.
+type nameIndex struct {
 	index map[string]int
-	// lengths[n] is set if some name has n bytes. With it, most strings of a
-	// request need no look into index.
+	// lengths[n] is set if some name has n bytes. It saves the map lookup for most
+	// strings.
 	lengths []bool
 }
 
-// indexNames refuses names that are empty or given twice.
-func indexNames(cmds []wire.Command) (*names, error) {
+// indexNames builds the index, rejecting empty and duplicate names.
+func indexNames(cmds []wire.Command) (*nameIndex, error) {
 	longest := 0
 	for i := range cmds {
 		longest = max(longest, len(cmds[i].Name))
 	}
-	n := &names{index: make(map[string]int, len(cmds)), lengths: make([]bool, longest+1)}
+	n := &nameIndex{index: make(map[string]int, len(cmds)), lengths: make([]bool, longest+1)}
 	var duplicates []string
 	reported := map[string]bool{}
 	for i := range cmds {
@@ -38,20 +38,18 @@ func indexNames(cmds []wire.Command) (*names, error) {
 	}
 	if duplicates != nil {
 		return nil, wire.Errorf(wire.InvalidRequest,
-			"several commands have the same name: %s; give each its own", list(duplicates, ", ")).
-			With(wire.DetailCommand, duplicates[0]).With(DetailDuplicates, duplicates)
+			"several commands have the same name: %s; give each its own", formatNames(duplicates, ", ")).
+			With(wire.DetailCommand, duplicates[0]).With(detailDuplicates, duplicates)
 	}
 	return n, nil
 }
 
-// match finds the command that s refers to: s is the name of the command, or
-// starts with the name and a dot. If several commands fit, match takes the one
-// with the longest name. length is the length of the name. If no command fits,
-// command is -1.
+// match returns the command that s refers to, or -1, and the length of its name. s must
+// equal the name or start with it and a dot. The longest name wins.
 //
-// match looks at no more bytes of s than the longest name has (256 on the wire),
-// so that long data costs nothing.
-func (n *names) match(s string) (command, length int) {
+// It reads no further than the longest name (at most 256 bytes on the wire), so long
+// strings cost nothing extra.
+func (n *nameIndex) match(s string) (command, length int) {
 	if len(s) < len(n.lengths) && n.lengths[len(s)] {
 		if i, ok := n.index[s]; ok {
 			return i, len(s)

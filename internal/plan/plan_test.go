@@ -12,7 +12,7 @@ import (
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
-func TestRefused(t *testing.T) {
+func TestRejected(t *testing.T) {
 	a := command("a", "echo", `1`)
 	b := command("b", "echo", `[null,{"x":null,"y/~":[null]}]`)
 	tests := map[string]struct {
@@ -114,12 +114,12 @@ func TestRefused(t *testing.T) {
 			if tt.details["limit"] != nil {
 				code = wire.ResourceExhausted
 			}
-			refused(t, err, code, tt.details, tt.message)
+			checkRejected(t, err, code, tt.details, tt.message)
 		})
 	}
 }
 
-func TestRefusedPointers(t *testing.T) {
+func TestRejectedPointers(t *testing.T) {
 	tests := map[string]string{ // pointer: part of the message
 		"":                             "/args/INDEX",
 		"/":                            "/args/INDEX",
@@ -156,11 +156,11 @@ func TestRefusedPointers(t *testing.T) {
 		t.Run(pointer, func(t *testing.T) {
 			b := with(command("b", "echo", `[null,{"x":null,"y/~":[null]}]`), "k", `null`)
 			_, err := plan.New([]wire.Command{command("a", "echo", `1`), refer(b, pointer, "a")}, plan.Explicit, nil)
-			refused(t, err, wire.InvalidRequest, details{"command": "b", "place": pointer}, fmt.Sprintf("%q", pointer), message)
-			// With a second reference, all places of the argument are looked up
+			checkRejected(t, err, wire.InvalidRequest, details{"command": "b", "place": pointer}, fmt.Sprintf("%q", pointer), message)
+			// With a second reference, all argument paths of the argument are looked up
 			// in one pass.
 			_, err = plan.New([]wire.Command{command("a", "echo", `1`), refer(refer(b, pointer, "a"), "/args/0/1/x", "a")}, plan.Explicit, nil)
-			refused(t, err, wire.InvalidRequest, details{"command": "b", "place": pointer}, message)
+			checkRejected(t, err, wire.InvalidRequest, details{"command": "b", "place": pointer}, message)
 		})
 	}
 }
@@ -173,7 +173,7 @@ func TestCycleOfMany(t *testing.T) {
 	for i := 9999; i > 0; i-- {
 		names = append(names, fmt.Sprintf("c%d", i))
 	}
-	refused(t, err, wire.InvalidRequest, details{"command": "c0", "cycle": names}, `"c0" uses "c9999"`, `(9992 more)`)
+	checkRejected(t, err, wire.InvalidRequest, details{"command": "c0", "cycle": names}, `"c0" uses "c9999"`, `(9992 more)`)
 	if n := len(err.Error()); n > 300 {
 		t.Errorf("the message has %d bytes", n)
 	}
@@ -193,7 +193,7 @@ func TestOneCommand(t *testing.T) {
 		if err != nil || &args[0] != &cmds[0].Args[0] || len(kwargs) != 1 {
 			t.Errorf("Resolve returned %v, %v, %v; want the command's own arguments", args, kwargs, err)
 		}
-		answers(t, cmds, mode, nil, map[string]string{"a": `["a","b"]`})
+		checkResults(t, cmds, mode, nil, map[string]string{"a": `["a","b"]`})
 	}
 	if n := testing.AllocsPerRun(100, func() { _, _ = plan.New(cmds, plan.Names, nil) }); n > 1 {
 		t.Errorf("New takes %v allocations for one command, want 1", n)

@@ -9,8 +9,8 @@ import (
 	"github.com/mpreg/mpreg/codec"
 )
 
-// ParsePointer splits an RFC 6901 pointer into its tokens, and reads "~1" and
-// "~0" as "/" and "~". The pointer of the whole document, "", has no tokens.
+// ParsePointer splits an RFC 6901 pointer into unescaped tokens. The empty pointer refers
+// to the whole document and has none.
 func ParsePointer(pointer string) ([]string, error) {
 	if pointer == "" {
 		return nil, nil
@@ -31,8 +31,7 @@ func ParsePointer(pointer string) ([]string, error) {
 	return tokens, nil
 }
 
-// unescape reads one token, in one pass from left to right: "~01" is "~1", not
-// "/".
+// unescape decodes a token in one left-to-right pass, so "~01" is "~1", not "/".
 func unescape(token string) (string, error) {
 	if strings.IndexByte(token, '~') < 0 {
 		return token, nil
@@ -57,8 +56,8 @@ func unescape(token string) (string, error) {
 
 var escaper = strings.NewReplacer("~", "~0", "/", "~1")
 
-// FormatPointer returns the RFC 6901 pointer made of tokens: object keys and array
-// indexes, which it escapes. Behind another pointer it leads on from there.
+// FormatPointer escapes and joins object keys and array indexes into an RFC 6901 pointer.
+// The result can be appended to another pointer.
 func FormatPointer(tokens ...string) string {
 	var b strings.Builder
 	for _, token := range tokens {
@@ -68,8 +67,8 @@ func FormatPointer(tokens ...string) string {
 	return b.String()
 }
 
-// parseIndex reads an array index as RFC 6901 writes it: decimal digits
-// without a sign and without leading zeros.
+// parseIndex parses an RFC 6901 array index: decimal digits with no sign or leading
+// zeros.
 func parseIndex(token string) (int, bool) {
 	if token == "" || token[0] == '0' && len(token) > 1 {
 		return 0, false
@@ -83,15 +82,14 @@ func parseIndex(token string) (int, bool) {
 	return n, err == nil
 }
 
-// walkable reports whether this package can look into the bytes of v and splice
-// them.
+// walkable reports whether the encoding of v can be traversed and spliced.
 func walkable(v codec.Value) bool {
 	name := v.Codec().Name()
 	return name == codec.JSON{}.Name() || name == codec.CBOR{}.Name()
 }
 
-// locate finds parts of v, which must be walkable. It returns a span for each
-// path; the span is zero if v has nothing at the path.
+// locate returns the span of each path in v, or a zero span if the path does not exist. v
+// must be walkable.
 func locate(v codec.Value, paths [][]string) []codec.Span {
 	if v.Codec().Name() == (codec.CBOR{}).Name() {
 		return codec.CBOR{}.FindAll(v.Bytes(), paths)

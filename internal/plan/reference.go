@@ -10,53 +10,51 @@ import (
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
-// finder collects the references of a request, command by command.
-type finder struct {
+// collector collects the references of a request, one command at a time.
+type collector struct {
 	cmds   []wire.Command
 	cloned bool // cmds is a copy, no longer the caller's slice
-	names  *names
+	names  *nameIndex
 	steps  []Step
-	// usedBy[j] is one more than the index of the last command that was found
-	// to use command j. So an input is noted once, however often a command
-	// refers to it.
+	// usedBy[j] is one more than the index of the last command seen to use command j. It
+	// deduplicates inputs.
 	usedBy []int
-	// All steps share two growing arrays, which saves two allocations for each
-	// command. When an array grows, earlier steps keep their part of the old
-	// array; that costs at most as much memory again.
-	inputs []int
-	places []Place
-	count  int // of references, as MaxReferences counts them
+	// All steps share two backing arrays, which saves two allocations per command.
+	// Earlier steps keep the old array when one grows, which at most doubles the memory.
+	inputs   []int
+	bindings []Binding
+	count    int // checked against maxReferences
 }
 
-// command finds the references of command i.
-func (f *finder) command(i int, mode Mode) error {
-	inputs, places := len(f.inputs), len(f.places)
+// collect collects the references of command i.
+func (c *collector) collect(i int, mode Mode) error {
+	inputs, bindings := len(c.inputs), len(c.bindings)
 	var err error
 	switch {
 	case mode == Explicit:
-		err = f.explicit(i)
-	case len(f.cmds[i].Refs) > 0:
-		err = refuse(f.cmds[i].Name,
+		err = c.collectExplicit(i)
+	case len(c.cmds[i].Refs) > 0:
+		err = invalidRequest(c.cmds[i].Name,
 			`command %q has refs, which need "refs":"explicit" in the request; without it results are referred to by name`,
-			f.cmds[i].Name)
+			c.cmds[i].Name)
 	default:
-		err = f.named(i)
+		err = c.collectNamed(i)
 	}
 	if err != nil {
 		return err
 	}
-	step := &f.steps[i]
-	step.Places = f.places[places:len(f.places):len(f.places)]
-	step.Inputs = f.inputs[inputs:len(f.inputs):len(f.inputs)]
+	step := &c.steps[i]
+	step.Bindings = c.bindings[bindings:len(c.bindings):len(c.bindings)]
+	step.Inputs = c.inputs[inputs:len(c.inputs):len(c.inputs)]
 	slices.Sort(step.Inputs)
 	return nil
 }
 
-// named finds the references of command i in names mode.
-func (f *finder) named(i int) error {
-	cmd := &f.cmds[i]
+// collectNamed collects the references of command i in names mode.
+func (c *collector) collectNamed(i int) error {
+	cmd := &c.cmds[i]
 	for arg, v := range cmd.Args {
-		if err := f.scan(i, Place{Arg: arg}, v); err != nil {
+		if err := c.scan(i, Binding{Arg: arg}, v); err != nil {
 			return err
 		}
 	}
@@ -64,66 +62,65 @@ func (f *finder) named(i int) error {
 		return nil
 	}
 	for _, key := range slices.Sorted(maps.Keys(cmd.Kwargs)) {
-		if err := f.scan(i, Place{Arg: -1, Kwarg: key}, cmd.Kwargs[key]); err != nil {
+		if err := c.scan(i, Binding{Arg: -1, Kwarg: key}, cmd.Kwargs[key]); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// scan finds the references in v, which is the argument of command i at the place
-// at.
-func (f *finder) scan(i int, at Place, v codec.Value) error {
+// scan collects the references in v, the argument of command i identified by at.
+func (c *collector) scan(i int, at Binding, v codec.Value) error {
 	data := v.Bytes()
 	if v.Codec().Name() != (codec.JSON{}).Name() || bytes.IndexByte(data, '"') < 0 {
 		return nil
 	}
 	for span, s := range (codec.JSON{}).Strings(data) {
-		from, length := f.names.match(s)
+		from, length := c.names.match(s)
 		if from < 0 || from == i {
 			continue
 		}
-		pl := at
-		pl.From = from
+		b := at
+		b.From = from
 		if !blank(data[:span.Start]) || !blank(data[span.End:]) {
-			pl.Span = span
+			b.Span = span
 		}
 		if length < len(s) {
 			path := s[length+1:]
 			if strings.Count(path, ".") >= codec.MaxDepth {
-				// No value is that deep: the string is data. It still makes an
-				// edge, like every path that turns out not to exist.
-				if err := f.use(i, from, 1); err != nil {
+				// No value is this deep, so the string is a literal. Like any nonexistent
+				// path, it still adds a dependency.
+				if err := c.addInput(i, from, 1); err != nil {
 					return err
 				}
 				continue
 			}
-			pl.Path = strings.Split(path, ".")
+			b.Path = strings.Split(path, ".")
 		}
-		if err := f.use(i, from, 1+len(pl.Path)); err != nil {
+		if err := c.addInput(i, from, 1+len(b.Path)); err != nil {
 			return err
 		}
-		f.places = append(f.places, pl)
+		c.bindings = append(c.bindings, b)
 	}
 	return nil
 }
 
-// use notes that command i uses command from. weight is what the reference counts
-// against MaxReferences.
-func (f *finder) use(i, from, weight int) error {
-	if f.count += weight; f.count > MaxReferences {
+// addInput records that command i depends on command from, and charges weight against
+// maxReferences.
+func (c *collector) addInput(i, from, weight int) error {
+	if c.count += weight; c.count > maxReferences {
 		return wire.Errorf(wire.ResourceExhausted,
 			"command %q: with its references, and the steps of their paths, the request has more than %d; split it",
-			f.cmds[i].Name, MaxReferences).
-			With(wire.DetailCommand, f.cmds[i].Name).
-			With(wire.DetailLimit, "references").With(wire.DetailMax, int64(MaxReferences))
+			c.cmds[i].Name, maxReferences).
+			With(wire.DetailCommand, c.cmds[i].Name).
+			With(wire.DetailLimit, "references").With(wire.DetailMax, int64(maxReferences))
 	}
-	if f.usedBy[from] != i+1 {
-		f.usedBy[from] = i + 1
-		f.inputs = append(f.inputs, from)
+	if c.usedBy[from] != i+1 {
+		c.usedBy[from] = i + 1
+		c.inputs = append(c.inputs, from)
 	}
 	return nil
 }
 
-// blank reports whether b is empty or only white space of JSON.
+// blank reports whether b contains only JSON whitespace.
 func blank(b []byte) bool { return len(bytes.TrimLeft(b, " \t\r\n")) == 0 }

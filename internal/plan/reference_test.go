@@ -118,7 +118,7 @@ func TestNamesMode(t *testing.T) {
 		},
 	}
 	for name, tt := range tests {
-		t.Run(name, func(t *testing.T) { answers(t, tt.cmds, plan.Names, tt.wanted, tt.want) })
+		t.Run(name, func(t *testing.T) { checkResults(t, tt.cmds, plan.Names, tt.wanted, tt.want) })
 	}
 }
 
@@ -131,12 +131,12 @@ func TestOrderOfDeclarationDoesNotMatter(t *testing.T) {
 	}
 	for shift := range cmds {
 		turned := append(append([]wire.Command{}, cmds[shift:]...), cmds[:shift]...)
-		answers(t, turned, plan.Names, nil, map[string]string{"d": `[[1],[1],1]`})
+		checkResults(t, turned, plan.Names, nil, map[string]string{"d": `[[1],[1],1]`})
 	}
 }
 
 func TestChain(t *testing.T) {
-	answers(t, chain(100), plan.Names, nil, map[string]string{"c99": strings.Repeat("[", 99) + "0" + strings.Repeat("]", 99)})
+	checkResults(t, chain(100), plan.Names, nil, map[string]string{"c99": strings.Repeat("[", 99) + "0" + strings.Repeat("]", 99)})
 }
 
 func TestFanIn(t *testing.T) {
@@ -145,8 +145,8 @@ func TestFanIn(t *testing.T) {
 		numbers[i] = strconv.Itoa(i)
 	}
 	want := map[string]string{"out": "[" + strings.Join(numbers, ",") + "]"}
-	answers(t, fanIn(300), plan.Names, nil, want)
-	answers(t, fanInExplicit(300), plan.Explicit, nil, want)
+	checkResults(t, fanIn(300), plan.Names, nil, want)
+	checkResults(t, fanInExplicit(300), plan.Explicit, nil, want)
 }
 
 func TestNamesModeEdges(t *testing.T) {
@@ -163,13 +163,13 @@ func TestNamesModeEdges(t *testing.T) {
 	}
 	want := []plan.Step{
 		{Level: 0, Consumers: []int{1, 2, 3}},
-		{Level: 2, Inputs: []int{0, 2}, Places: []plan.Place{
+		{Level: 2, Inputs: []int{0, 2}, Bindings: []plan.Binding{
 			{Span: codec.Span{Start: 1, End: 4}, From: 0},
 			{Span: codec.Span{Start: 5, End: 8}, From: 0},
 			{Span: codec.Span{Start: 9, End: 14}, From: 0, Path: []string{"x"}},
 			{Span: codec.Span{Start: 15, End: 18}, From: 2},
 		}},
-		{Level: 1, Inputs: []int{0}, Consumers: []int{1}, Places: []plan.Place{{From: 0, Path: []string{"nothing"}}}},
+		{Level: 1, Inputs: []int{0}, Consumers: []int{1}, Bindings: []plan.Binding{{From: 0, Path: []string{"nothing"}}}},
 		{Level: 1, Inputs: []int{0}},
 	}
 	if diff := cmp.Diff(want, p.Steps, cmpopts.EquateEmpty()); diff != "" {

@@ -9,117 +9,110 @@ import (
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
-// Part is a result, or a part of a result, that goes into a place.
+// Part is a result, or part of one, to substitute into an argument.
 type Part struct {
 	Value codec.Value
-	OK    bool // false: the result has no such part
+	OK    bool // false if the path does not exist in the result
 }
 
 func (p Part) leased() bool { return p.OK && wire.LeaseOf(p.Value) != nil }
 
-// Resolve returns the arguments of step i with the results put in place. It
-// calls result for the inputs of the step only, and may call it more than once
-// for an input. Resolve does not change the command itself: it returns arguments
-// without places as they came, and an argument that is replaced as a whole shares
-// its bytes with the result. If a result is in another codec than the argument
-// that it goes into, Resolve converts it.
+// Resolve returns the arguments of step i with results substituted. It calls result only
+// for the step's inputs, possibly more than once each. The command is not modified:
+// arguments without bindings are returned as is, and a fully replaced argument shares the
+// result's bytes. A result embedded in an argument is converted to that argument's codec.
 //
-// A result may be a [wire.Lease], whose bytes are at another node. An argument
-// that takes some of a lease stays as it came, and all places in the argument
-// become splices. With these, [Splice] finishes the argument at the node that
-// runs the command.
+// An argument that depends on a [wire.Lease] is returned unchanged, and all its bindings
+// become splices for [Splice] to apply on the executing node.
 //
-// If a result lacks the part that a reference names, the string that is the
-// reference stays in names mode; in explicit mode the error is a *[wire.Error]
-// with code 1006. In both modes a result that cannot be converted is an error
-// with that code. If the arguments would exceed MaxValue, the code is 1011, and
-// their memory is not allocated.
+// If a referenced path does not exist, names mode keeps the string as a literal and
+// explicit mode returns a *[wire.Error] with code 1006. A failed conversion has that code
+// in both modes. Arguments that would exceed MaxValue fail with code 1011 before they are
+// allocated.
 func (p *Plan) Resolve(i int, result func(int) codec.Value) (
 	args []codec.Value, kwargs map[string]codec.Value, splices []wire.Splice, err error,
 ) {
 	cmd := &p.cmds[i]
-	if len(p.Steps[i].Places) == 0 {
+	if len(p.Steps[i].Bindings) == 0 {
 		return cmd.Args, cmd.Kwargs, nil, nil
 	}
 	s := splicer{
 		command: cmd.Name, sources: p, optional: p.mode == Names,
-		max: p.MaxValue, left: cmp.Or(p.MaxValue, math.MaxInt),
+		max: p.MaxValue, remaining: cmp.Or(p.MaxValue, math.MaxInt),
 	}
 	parts, err := p.parts(&s, i, result)
 	if err != nil {
 		return nil, nil, nil, err
 	}
-	return s.fill(cmd.Args, cmd.Kwargs, p.Steps[i].Places, parts)
+	return s.fill(cmd.Args, cmd.Kwargs, p.Steps[i].Bindings, parts)
 }
 
 // source implements sources.
 func (p *Plan) source(from int) string { return p.cmds[from].Name }
 
-// parts takes from the results the part that goes into each place of step i.
+// parts returns the value for each binding of step i.
 func (p *Plan) parts(s *splicer, i int, result func(int) codec.Value) ([]Part, error) {
-	places := p.Steps[i].Places
-	parts := make([]Part, len(places))
-	var deeper []int // places that take a part of a result
-	for n := range places {
-		if len(places[n].Path) == 0 {
-			parts[n] = Part{result(places[n].From), true}
+	bindings := p.Steps[i].Bindings
+	parts := make([]Part, len(bindings))
+	var nested []int // bindings with a path
+	for n := range bindings {
+		if len(bindings[n].Path) == 0 {
+			parts[n] = Part{result(bindings[n].From), true}
 			s.leases = s.leases || parts[n].leased()
 		} else {
-			deeper = append(deeper, n)
+			nested = append(nested, n)
 		}
 	}
-	slices.SortStableFunc(deeper, func(a, b int) int { return cmp.Compare(places[a].From, places[b].From) })
-	for len(deeper) > 0 {
-		from := places[deeper[0]].From
+	slices.SortStableFunc(nested, func(a, b int) int { return cmp.Compare(bindings[a].From, bindings[b].From) })
+	for len(nested) > 0 {
+		from := bindings[nested[0]].From
 		n := 1
-		for n < len(deeper) && places[deeper[n]].From == from {
+		for n < len(nested) && bindings[nested[n]].From == from {
 			n++
 		}
-		s.extract(result(from), places, deeper[:n], parts)
-		deeper = deeper[n:]
+		s.extract(result(from), bindings, nested[:n], parts)
+		nested = nested[n:]
 	}
 	if s.optional {
 		return parts, nil
 	}
 	for n := range parts {
-		if !parts[n].OK && p.Absent != nil && p.Absent(places[n].From) {
+		if !parts[n].OK && p.Absent != nil && p.Absent(bindings[n].From) {
 			parts[n] = Part{OK: true}
 		}
 		if !parts[n].OK {
-			return nil, s.missing(&places[n])
+			return nil, s.missingPathError(&bindings[n])
 		}
 	}
 	return parts, nil
 }
 
-// extract sets parts[n] for each n in which. The places of these parts all take
-// from v. If v is a lease, each part is the lease itself: this node cannot tell
-// whether the leased result has the part.
-func (s *splicer) extract(v codec.Value, places []Place, which []int, parts []Part) {
+// extract sets parts[n] from v for each n in indexes. If v is a lease, each part is the
+// lease itself, because its paths cannot be checked locally.
+func (s *splicer) extract(v codec.Value, bindings []Binding, indexes []int, parts []Part) {
 	if wire.LeaseOf(v) != nil {
-		for _, n := range which {
+		for _, n := range indexes {
 			parts[n] = Part{v, true}
 		}
 		s.leases = true
 		return
 	}
-	if len(which) == 1 {
-		n := which[0]
-		parts[n].Value, parts[n].OK = v.Get(places[n].Path...)
+	if len(indexes) == 1 {
+		n := indexes[0]
+		parts[n].Value, parts[n].OK = v.Get(bindings[n].Path...)
 		return
 	}
-	paths := make([][]string, len(which))
-	for k, n := range which {
-		paths[k] = places[n].Path
+	paths := make([][]string, len(indexes))
+	for k, n := range indexes {
+		paths[k] = bindings[n].Path
 	}
 	for k, part := range Extract(v, paths) {
-		parts[which[k]] = part
+		parts[indexes[k]] = part
 	}
 }
 
-// Extract returns the parts of v at paths. They share the memory of v. Extract
-// reads v once, however many paths there are. A part is not OK if v has nothing at
-// its path. If v is in a codec that can't be decoded here, no part is OK.
+// Extract returns the parts of v at paths in a single pass. They share memory with v. A
+// part is not OK if its path does not exist or v cannot be decoded.
 func Extract(v codec.Value, paths [][]string) []Part {
 	parts := make([]Part, len(paths))
 	if !walkable(v) {

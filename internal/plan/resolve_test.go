@@ -41,7 +41,7 @@ func (opaque) Decode(data []byte, v any) error {
 	return codec.JSON{}.Decode(plain, v)
 }
 
-func give(values ...codec.Value) func(int) codec.Value {
+func resultsOf(values ...codec.Value) func(int) codec.Value {
 	return func(j int) codec.Value { return values[j] }
 }
 
@@ -71,7 +71,7 @@ func TestResolveAcrossCodecs(t *testing.T) {
 				out = refer(refer(out, "/args/1", "in"), "/kwargs/kw/0", "in", "list", "3")
 				p := newPlan(t, plan.Explicit, wire.Command{Name: "in"}, out)
 				in := encode(t, from, result)
-				args, kwargs, _, err := p.Resolve(1, give(in, codec.Value{}))
+				args, kwargs, _, err := p.Resolve(1, resultsOf(in, codec.Value{}))
 				if err != nil {
 					t.Fatal(err)
 				}
@@ -83,7 +83,7 @@ func TestResolveAcrossCodecs(t *testing.T) {
 					t.Error("the whole argument is not the result itself")
 				}
 				if &args[2].Bytes()[0] != &before[2].Bytes()[0] {
-					t.Error("an argument without places was copied")
+					t.Error("an argument without bindings was copied")
 				}
 				if diff := cmp.Diff(before, out.Args, cmp.Comparer(same)); diff != "" {
 					t.Errorf("Resolve changed the command (-want +got):\n%s", diff)
@@ -127,8 +127,8 @@ func TestResolveNothingThere(t *testing.T) {
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			p := newPlan(t, plan.Explicit, tt.cmd, in)
-			_, _, _, err := p.Resolve(0, give(codec.Value{}, raw(tt.result)))
-			refused(t, err, wire.InvalidArgument,
+			_, _, _, err := p.Resolve(0, resultsOf(codec.Value{}, raw(tt.result)))
+			checkRejected(t, err, wire.InvalidArgument,
 				details{"command": "out", "place": tt.place, "reference": "in", "path": tt.path},
 				`"out"`, tt.place, `"in"`)
 		})
@@ -139,25 +139,25 @@ func TestResolveCannotConvert(t *testing.T) {
 	in := wire.Command{Name: "in"}
 	nan := encode(t, codec.CBOR{}, math.NaN())
 	p := newPlan(t, plan.Names, in, command("out", "echo", `["in"]`))
-	_, _, _, err := p.Resolve(1, give(nan))
-	refused(t, err, wire.InvalidArgument,
+	_, _, _, err := p.Resolve(1, resultsOf(nan))
+	checkRejected(t, err, wire.InvalidArgument,
 		details{"command": "out", "place": "/args/0", "reference": "in", "path": []string(nil)}, `"out"`, `"in"`, "json")
 	p = newPlan(t, plan.Names, in, with(command("out", "kw"), "a/b", `{"x":"in"}`))
-	_, _, _, err = p.Resolve(1, give(nan))
-	refused(t, err, wire.InvalidArgument,
+	_, _, _, err = p.Resolve(1, resultsOf(nan))
+	checkRejected(t, err, wire.InvalidArgument,
 		details{"command": "out", "place": "/kwargs/a~1b", "reference": "in", "path": []string(nil)}, `"out"`, `"in"`, "json")
 	p = newPlan(t, plan.Explicit, in, refer(with(command("out", "echo"), "k", `[null]`), "/kwargs/k/0", "in"))
-	_, _, _, err = p.Resolve(1, give(nan))
-	refused(t, err, wire.InvalidArgument,
+	_, _, _, err = p.Resolve(1, resultsOf(nan))
+	checkRejected(t, err, wire.InvalidArgument,
 		details{"command": "out", "place": "/kwargs/k/0", "reference": "in", "path": []string(nil)}, `"out"`, `"in"`, "json")
 }
 
 func TestNewCannotLookInside(t *testing.T) {
 	bad := wire.Command{Name: "b", Args: []codec.Value{codec.Raw(opaque{}, []byte("not opaque"))}}
 	_, err := plan.New([]wire.Command{{Name: "a"}, refer(bad, "/args/0/x", "a")}, plan.Explicit, nil)
-	refused(t, err, wire.InvalidRequest, details{"command": "b", "place": "/args/0/x"}, "looked into")
+	checkRejected(t, err, wire.InvalidRequest, details{"command": "b", "place": "/args/0/x"}, "looked into")
 	p := newPlan(t, plan.Explicit, wire.Command{Name: "a"}, refer(bad, "/args/0", "a"))
-	if args, _, _, err := p.Resolve(1, give(raw(`1`))); err != nil || args[0].String() != "1" {
+	if args, _, _, err := p.Resolve(1, resultsOf(raw(`1`))); err != nil || args[0].String() != "1" {
 		t.Errorf("Resolve returned %v, %v; want 1", args, err)
 	}
 }
@@ -171,7 +171,7 @@ func TestMaxValue(t *testing.T) {
 	fill := func(limit, step int, result string) ([]codec.Value, error) {
 		p := newPlan(t, plan.Names, cmds...)
 		p.MaxValue = limit
-		args, _, _, err := p.Resolve(step, give(raw(result)))
+		args, _, _, err := p.Resolve(step, resultsOf(raw(result)))
 		return args, err
 	}
 	// [12345,0] and [12345] have 16 bytes; a whole argument is not built.
@@ -180,7 +180,7 @@ func TestMaxValue(t *testing.T) {
 	}
 	for _, limit := range []int{1, 3, 8, 9, 15} {
 		_, err := fill(limit, 1, `12345`)
-		refused(t, err, wire.ResourceExhausted,
+		checkRejected(t, err, wire.ResourceExhausted,
 			details{"command": "b", "limit": "value_bytes", "max": int64(limit)}, `"b"`, strconv.Itoa(limit))
 	}
 	// An argument that stays as it came is not built either.
@@ -199,13 +199,13 @@ func TestDoubling(t *testing.T) {
 	p := newPlan(t, plan.Names, cmds...)
 	p.MaxValue = 1 << 20
 	_, err := run(p, cmds)
-	refused(t, err, wire.ResourceExhausted, details{"command": "c16", "limit": "value_bytes", "max": int64(1 << 20)}, `"c16"`)
+	checkRejected(t, err, wire.ResourceExhausted, details{"command": "c16", "limit": "value_bytes", "max": int64(1 << 20)}, `"c16"`)
 }
 
 func TestResolveKeepsBytes(t *testing.T) {
 	cmds := []wire.Command{command("a", "echo"), command("b", "echo", " [ 1.0 , \"a\" , {\"a\" : \"a.n\" , \"\\u0061\":1e2} ]\n")}
 	p := newPlan(t, plan.Names, cmds...)
-	args, _, _, err := p.Resolve(1, give(raw(` {"n" : 18446744073709551615} `)))
+	args, _, _, err := p.Resolve(1, resultsOf(raw(` {"n" : 18446744073709551615} `)))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -75,7 +75,7 @@ func call(function string, args []codec.Value, kwargs map[string]codec.Value) co
 	panic("no function " + function)
 }
 
-// run executes a request as an executor would, and returns the answer.
+// run executes a request as an executor would, and returns the results.
 func run(p *plan.Plan, cmds []wire.Command) (map[string]string, error) {
 	results, count := make([]codec.Value, len(cmds)), 0
 	g := p.Begin()
@@ -92,15 +92,15 @@ func run(p *plan.Plan, cmds []wire.Command) (map[string]string, error) {
 	if count != len(cmds) {
 		return nil, errors.New("some steps never became ready")
 	}
-	answer := map[string]string{}
+	returned := map[string]string{}
 	for _, i := range p.Results {
-		answer[cmds[i].Name] = string(results[i].Bytes())
+		returned[cmds[i].Name] = string(results[i].Bytes())
 	}
-	return answer, nil
+	return returned, nil
 }
 
-// answers runs a request and compares its answer.
-func answers(t *testing.T, cmds []wire.Command, mode plan.Mode, wanted []string, want map[string]string) {
+// checkResults runs a request and compares its results.
+func checkResults(t *testing.T, cmds []wire.Command, mode plan.Mode, wanted []string, want map[string]string) {
 	t.Helper()
 	p, err := plan.New(cmds, mode, wanted)
 	if err != nil {
@@ -111,12 +111,12 @@ func answers(t *testing.T, cmds []wire.Command, mode plan.Mode, wanted []string,
 		t.Fatal(err)
 	}
 	if diff := cmp.Diff(want, got); diff != "" {
-		t.Errorf("answer (-want +got):\n%s", diff)
+		t.Errorf("results (-want +got):\n%s", diff)
 	}
 }
 
-// refused checks err's code and details, and that its message has each part.
-func refused(t *testing.T, err error, code wire.Code, details map[string]any, parts ...string) {
+// checkRejected checks err's code and details, and that its message has each part.
+func checkRejected(t *testing.T, err error, code wire.Code, details map[string]any, parts ...string) {
 	t.Helper()
 	var e *wire.Error
 	if !errors.As(err, &e) {

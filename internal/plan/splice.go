@@ -10,17 +10,14 @@ import (
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
-// Splice finishes the arguments of a command at the node that runs the command.
-// It returns the arguments with the fetched parts in the places that
-// [Plan.Resolve] left open. fetched[n] belongs to splices[n]: it is the part of
-// the lease that the splice names, or, if the Value of the splice is no lease,
-// that Value as it is. maxValue bounds the arguments that have splices, as
-// MaxValue of a [Plan] does.
+// Splice applies the substitutions that [Plan.Resolve] deferred to the executing node.
+// fetched[n] is the value for splices[n]: the referenced part of the lease, or the
+// splice's Value if that is not a lease. maxValue acts like [Plan.MaxValue]. command is
+// used in errors.
 //
-// Splice changes nothing that it is given. Its rules and errors are those of
-// Resolve. In addition, splices that don't fit the arguments are a *[wire.Error]
-// with code 1004, and a part that is still a lease is a *[wire.Error] with code
-// 1002. command is the name of the command that runs, for errors.
+// Splice does not modify its inputs. It has the rules and errors of Resolve, and also
+// returns a *[wire.Error] with code 1004 for splices that do not match the arguments, or
+// 1002 for a part that is still a lease.
 func Splice(
 	command string, args []codec.Value, kwargs map[string]codec.Value,
 	splices []wire.Splice, fetched []Part, maxValue int,
@@ -28,86 +25,84 @@ func Splice(
 	if len(splices) == 0 {
 		return args, kwargs, nil
 	}
-	places, err := splicePlaces(command, args, kwargs, splices)
+	bindings, err := spliceBindings(command, args, kwargs, splices)
 	if err != nil {
 		return nil, nil, err
 	}
 	s := splicer{
 		command: command, sources: spliceSources(splices),
-		max: maxValue, left: cmp.Or(maxValue, math.MaxInt),
+		max: maxValue, remaining: cmp.Or(maxValue, math.MaxInt),
 	}
 	for n := range splices {
 		switch {
 		case n >= len(fetched) || fetched[n].leased():
 			return nil, nil, wire.Errorf(wire.Internal, "command %q: the result of %q, for %q, was not fetched",
-				command, splices[n].Command, places[n].where()).With(wire.DetailCommand, command)
+				command, splices[n].Command, bindings[n].argumentPath()).With(wire.DetailCommand, command)
 		case !fetched[n].OK && !splices[n].Optional:
-			return nil, nil, s.missing(&places[n])
+			return nil, nil, s.missingPathError(&bindings[n])
 		}
 	}
-	args, kwargs, _, err = s.fill(args, kwargs, places, slices.Clone(fetched[:len(splices)]))
+	args, kwargs, _, err = s.fill(args, kwargs, bindings, slices.Clone(fetched[:len(splices)]))
 	return args, kwargs, err
 }
 
-// spliceSources makes splices the sources of their places.
+// spliceSources implements sources for bindings derived from splices.
 type spliceSources []wire.Splice
 
 func (s spliceSources) source(from int) string { return s[from].Command }
 
-// splicePlaces returns the places of splices. The splices come from another
-// node, so it checks that each place is within its argument, that the places are
-// in order, and that none overlaps another.
-func splicePlaces(
+// spliceBindings converts splices to bindings. They come from another node, so it checks
+// that they are in bounds, ordered and disjoint.
+func spliceBindings(
 	command string, args []codec.Value, kwargs map[string]codec.Value, splices []wire.Splice,
-) ([]Place, error) {
-	places := make([]Place, len(splices))
+) ([]Binding, error) {
+	bindings := make([]Binding, len(splices))
 	for n := range splices {
 		s := &splices[n]
-		places[n] = Place{
+		bindings[n] = Binding{
 			Arg: s.Arg, Kwarg: s.Kwarg, Span: codec.Span{Start: s.Start, End: s.End},
 			Pointer: s.Pointer, From: n, Path: s.Path,
 		}
-		problem := misplaced(&places[n], args, kwargs)
-		if problem == "" && n > 0 && !places[n-1].before(&places[n]) {
+		problem := checkBinding(&bindings[n], args, kwargs)
+		if problem == "" && n > 0 && !bindings[n-1].before(&bindings[n]) {
 			problem = "it does not come behind the one before"
 		}
 		if problem != "" {
-			return nil, refuse(command, "command %q, splice %d: %s", command, n, problem)
+			return nil, invalidRequest(command, "command %q, splice %d: %s", command, n, problem)
 		}
 	}
-	return places, nil
+	return bindings, nil
 }
 
-// misplaced returns why the arguments have no such place, or "" if they have it.
-func misplaced(pl *Place, args []codec.Value, kwargs map[string]codec.Value) string {
-	switch _, ok := kwargs[pl.Kwarg]; {
-	case pl.Arg < -1 || pl.Arg >= len(args):
-		return fmt.Sprintf("the command has no argument %d", pl.Arg)
-	case pl.Arg >= 0 && pl.Kwarg != "":
+// checkBinding returns why b is invalid for the arguments, or "" if it is valid.
+func checkBinding(b *Binding, args []codec.Value, kwargs map[string]codec.Value) string {
+	switch _, ok := kwargs[b.Kwarg]; {
+	case b.Arg < -1 || b.Arg >= len(args):
+		return fmt.Sprintf("the command has no argument %d", b.Arg)
+	case b.Arg >= 0 && b.Kwarg != "":
 		return "it is in two arguments"
-	case pl.Arg < 0 && !ok:
-		return fmt.Sprintf("the command has no keyword argument %q", pl.Kwarg)
-	case pl.Whole():
+	case b.Arg < 0 && !ok:
+		return fmt.Sprintf("the command has no keyword argument %q", b.Kwarg)
+	case b.Whole():
 		return ""
 	}
-	v := pl.argument(args, kwargs)
+	v := b.argument(args, kwargs)
 	switch {
 	case !walkable(v):
 		return fmt.Sprintf("values in %s cannot be spliced", v.Codec().Name())
-	case pl.Span.Start < 0 || pl.Span.Start >= pl.Span.End || pl.Span.End > len(v.Bytes()):
-		return fmt.Sprintf("bytes %d to %d are no place in an argument of %d bytes", pl.Span.Start, pl.Span.End, len(v.Bytes()))
+	case b.Span.Start < 0 || b.Span.Start >= b.Span.End || b.Span.End > len(v.Bytes()):
+		return fmt.Sprintf("bytes %d to %d are no place in an argument of %d bytes", b.Span.Start, b.Span.End, len(v.Bytes()))
 	}
 	return ""
 }
 
-// before reports whether pl ends where other starts, or earlier. Positional
-// arguments come before keywords. A place that is a whole argument must be the
-// only place in the argument.
-func (pl *Place) before(other *Place) bool {
-	if !pl.sameArgument(other) {
+// before reports whether b precedes other without overlap. Positional arguments precede
+// keywords. A whole-argument binding overlaps any other in that argument.
+func (b *Binding) before(other *Binding) bool {
+	if !b.sameArgument(other) {
 		return cmp.Or(
-			cmp.Compare(uint(pl.Arg), uint(other.Arg)), // -1 comes last
-			cmp.Compare(pl.Kwarg, other.Kwarg)) < 0
+			cmp.Compare(uint(b.Arg), uint(other.Arg)), // -1 comes last
+			cmp.Compare(b.Kwarg, other.Kwarg)) < 0
 	}
-	return !pl.Whole() && !other.Whole() && pl.Span.End <= other.Span.Start
+	return !b.Whole() && !other.Whole() && b.Span.End <= other.Span.Start
 }

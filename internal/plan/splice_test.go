@@ -45,7 +45,7 @@ func TestResolveLeavesLeases(t *testing.T) {
 	out := with(with(command("out", "echo", `"in"`, `["small.1", "in.x.0", "small.nothing"]`, `["small"]`, `"small"`),
 		"k", ` "in.y" `), "l", `"data"`)
 	p := newPlan(t, plan.Names, in, small, out)
-	args, kwargs, splices, err := p.Resolve(2, give(lease(0), raw(`[1,"s"]`)))
+	args, kwargs, splices, err := p.Resolve(2, resultsOf(lease(0), raw(`[1,"s"]`)))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -100,7 +100,7 @@ func TestResolveChecksWhatGoesAlong(t *testing.T) {
 	big, here := command("big", "echo"), command("here", "echo")
 	p := newPlan(t, plan.Explicit, big, here,
 		refer(refer(command("out", "echo", `[null,null]`), "/args/0/0", "big", "x"), "/args/0/1", "here", "y"))
-	_, _, splices, err := p.Resolve(2, give(lease(0), encode(t, codec.CBOR{}, map[string]any{"y": "é"})))
+	_, _, splices, err := p.Resolve(2, resultsOf(lease(0), encode(t, codec.CBOR{}, map[string]any{"y": "é"})))
 	if err != nil || len(splices) != 2 {
 		t.Fatalf("%d splices, %v", len(splices), err)
 	}
@@ -110,18 +110,18 @@ func TestResolveChecksWhatGoesAlong(t *testing.T) {
 	if s := splices[0]; s.Pointer != "/args/0/0" || s.Optional || !slices.Equal(s.Path, []string{"x"}) {
 		t.Errorf("the lease's place is %+v", s)
 	}
-	_, _, _, err = p.Resolve(2, give(lease(0), encode(t, codec.CBOR{}, map[string]any{"y": math.NaN()})))
-	refused(t, err, wire.InvalidArgument,
+	_, _, _, err = p.Resolve(2, resultsOf(lease(0), encode(t, codec.CBOR{}, map[string]any{"y": math.NaN()})))
+	checkRejected(t, err, wire.InvalidArgument,
 		details{"command": "out", "place": "/args/0/1", "reference": "here", "path": []string{"y"}}, "json")
-	_, _, _, err = p.Resolve(2, give(lease(0), raw(`{"z":1}`)))
-	refused(t, err, wire.InvalidArgument,
+	_, _, _, err = p.Resolve(2, resultsOf(lease(0), raw(`{"z":1}`)))
+	checkRejected(t, err, wire.InvalidArgument,
 		details{"command": "out", "place": "/args/0/1", "reference": "here", "path": []string{"y"}}, "nothing")
 	p.MaxValue = 7 // [,] and four bytes
-	if _, _, _, err = p.Resolve(2, give(lease(0), raw(`{"y":1234}`))); err != nil {
+	if _, _, _, err = p.Resolve(2, resultsOf(lease(0), raw(`{"y":1234}`))); err != nil {
 		t.Error(err)
 	}
-	_, _, _, err = p.Resolve(2, give(lease(0), raw(`{"y":12345}`)))
-	refused(t, err, wire.ResourceExhausted,
+	_, _, _, err = p.Resolve(2, resultsOf(lease(0), raw(`{"y":12345}`)))
+	checkRejected(t, err, wire.ResourceExhausted,
 		details{"command": "out", "limit": "value_bytes", "max": int64(7)}, `"out"`, "7")
 }
 
@@ -134,7 +134,7 @@ func TestSpliceErrors(t *testing.T) {
 		return wire.Splice{Arg: -1, Kwarg: k, Start: start, End: end}
 	}
 	list := func(s ...wire.Splice) []wire.Splice { return s }
-	place := wire.Splice{Start: 1, End: 2, Command: "in", Pointer: "/args/0/0", Path: []string{"x", "0"}}
+	splice := wire.Splice{Start: 1, End: 2, Command: "in", Pointer: "/args/0/0", Path: []string{"x", "0"}}
 	where := details{"command": "out", "place": "/args/0/0", "reference": "in", "path": []string{"x", "0"}}
 	bad := details{"command": "out"}
 	tests := map[string]struct {
@@ -162,12 +162,12 @@ func TestSpliceErrors(t *testing.T) {
 		"whole and inside":      {splices: list(at(0, 0, 0), at(0, 1, 2)), code: wire.InvalidRequest, details: bad, message: "splice 1"},
 		"inside and whole":      {splices: list(key("k", 1, 5), key("k", 0, 0)), code: wire.InvalidRequest, details: bad, message: "splice 1"},
 		"a codec of one's own":  {splices: list(at(2, 1, 2)), code: wire.InvalidRequest, details: bad, message: "opaque"},
-		"one part short":        {splices: list(at(0, 1, 2), place), fetched: []plan.Part{one}, code: wire.InvalidRequest, details: bad, message: "splice 1"},
-		"not fetched":           {splices: list(place), fetched: []plan.Part{}, code: wire.Internal, details: bad, message: `"in"`},
-		"still a lease":         {splices: list(place), fetched: []plan.Part{{Value: lease(0), OK: true}}, code: wire.Internal, details: bad, message: "fetched"},
-		"no such part":          {splices: list(place), fetched: []plan.Part{{}}, code: wire.InvalidArgument, details: where, message: `the result of "in" has nothing at "/x/0"`},
-		"can't be put there":    {splices: list(place), fetched: []plan.Part{{Value: encode(t, codec.CBOR{}, math.Inf(1)), OK: true}}, code: wire.InvalidArgument, details: where, message: "as json"},
-		"more than may be made": {splices: list(place, at(0, 3, 4), key("k", 1, 5)), limit: 16, code: wire.ResourceExhausted, details: details{"command": "out", "limit": "value_bytes", "max": int64(16)}, message: "16 bytes"},
+		"one part short":        {splices: list(at(0, 1, 2), splice), fetched: []plan.Part{one}, code: wire.InvalidRequest, details: bad, message: "splice 1"},
+		"not fetched":           {splices: list(splice), fetched: []plan.Part{}, code: wire.Internal, details: bad, message: `"in"`},
+		"still a lease":         {splices: list(splice), fetched: []plan.Part{{Value: lease(0), OK: true}}, code: wire.Internal, details: bad, message: "fetched"},
+		"no such part":          {splices: list(splice), fetched: []plan.Part{{}}, code: wire.InvalidArgument, details: where, message: `the result of "in" has nothing at "/x/0"`},
+		"can't be put there":    {splices: list(splice), fetched: []plan.Part{{Value: encode(t, codec.CBOR{}, math.Inf(1)), OK: true}}, code: wire.InvalidArgument, details: where, message: "as json"},
+		"more than may be made": {splices: list(splice, at(0, 3, 4), key("k", 1, 5)), limit: 16, code: wire.ResourceExhausted, details: details{"command": "out", "limit": "value_bytes", "max": int64(16)}, message: "16 bytes"},
 	}
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
@@ -176,14 +176,14 @@ func TestSpliceErrors(t *testing.T) {
 				fetched = slices.Repeat([]plan.Part{one}, len(tt.splices))
 			}
 			a, k, err := plan.Splice("out", args, kwargs, tt.splices, fetched, tt.limit)
-			refused(t, err, tt.code, tt.details, `"out"`, tt.message)
+			checkRejected(t, err, tt.code, tt.details, `"out"`, tt.message)
 			if a != nil || k != nil {
 				t.Errorf("with an error, Splice returned %v, %v", a, k)
 			}
 		})
 	}
 	// One more byte is enough for the last splice.
-	a, k, err := plan.Splice("out", args, kwargs, list(place, at(0, 3, 4), key("k", 1, 5)), []plan.Part{one, one, one}, 17)
+	a, k, err := plan.Splice("out", args, kwargs, list(splice, at(0, 3, 4), key("k", 1, 5)), []plan.Part{one, one, one}, 17)
 	if err != nil || a[0].String() != `[1234,1234]` || k["k"].String() != `[1234]` {
 		t.Errorf("17 bytes: %v, %v, %v", a, k, err)
 	}
@@ -202,7 +202,7 @@ func TestSpliceModel(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		args, kwargs, splices, want := p.Resolve(0, give(results...))
+		args, kwargs, splices, want := p.Resolve(0, resultsOf(results...))
 		if splices != nil {
 			t.Fatalf("splices without a lease: %v", splices)
 		}
@@ -212,7 +212,7 @@ func TestSpliceModel(t *testing.T) {
 				mixed[j] = lease(j)
 			}
 		}
-		a, k, splices, err := p.Resolve(0, give(mixed...))
+		a, k, splices, err := p.Resolve(0, resultsOf(mixed...))
 		if err == nil {
 			for _, s := range splices {
 				if whole := s.Start == 0 && s.End == 0; !whole && wire.LeaseOf(s.Value) == nil && s.Value.Codec().Name() == "opaque" {

@@ -11,59 +11,57 @@ import (
 
 // splicer builds the arguments of one command.
 type splicer struct {
-	command  string
-	sources  sources
-	optional bool // a place stays as it is if the result lacks the part
-	leases   bool // some parts may be leases
-	max      int  // 0: no bound
-	left     int  // bytes of max that may still be built
+	command   string
+	sources   sources
+	optional  bool // skip bindings whose path does not exist
+	leases    bool // some parts may be leases
+	max       int  // 0 means no limit
+	remaining int  // bytes left of max
 }
 
-// sources returns the name of the command that a place takes its result from. The
-// argument is From of the place.
+// sources maps [Binding.From] to a command name.
 type sources interface{ source(from int) string }
 
-// fill returns copies of args and kwargs with the parts in the places. It returns
-// the places of arguments that take a lease as splices. It may change parts.
-func (s *splicer) fill(args []codec.Value, kwargs map[string]codec.Value, places []Place, parts []Part) (
+// fill returns copies of args and kwargs with parts substituted, and splices for the
+// arguments that depend on a lease. It may modify parts.
+func (s *splicer) fill(args []codec.Value, kwargs map[string]codec.Value, bindings []Binding, parts []Part) (
 	[]codec.Value, map[string]codec.Value, []wire.Splice, error,
 ) {
-	if places[0].Arg >= 0 {
+	if bindings[0].Arg >= 0 {
 		args = slices.Clone(args)
 	}
-	if places[len(places)-1].Arg < 0 {
+	if bindings[len(bindings)-1].Arg < 0 {
 		kwargs = maps.Clone(kwargs)
 	}
 	var splices []wire.Splice
-	for len(places) > 0 {
-		pl, n := &places[0], 1
-		for n < len(places) && places[n].sameArgument(pl) {
+	for len(bindings) > 0 {
+		b, n := &bindings[0], 1
+		for n < len(bindings) && bindings[n].sameArgument(b) {
 			n++
 		}
-		v := pl.argument(args, kwargs)
+		v := b.argument(args, kwargs)
 		var err error
 		if s.leases && slices.ContainsFunc(parts[:n], Part.leased) {
-			splices, err = s.leave(splices, v, places[:n], parts[:n])
+			splices, err = s.appendSplices(splices, v, bindings[:n], parts[:n])
 		} else {
-			v, err = s.argument(v, places[:n], parts[:n])
+			v, err = s.substitute(v, bindings[:n], parts[:n])
 		}
 		if err != nil {
 			return nil, nil, nil, err
 		}
-		if pl.Arg >= 0 {
-			args[pl.Arg] = v
+		if b.Arg >= 0 {
+			args[b.Arg] = v
 		} else {
-			kwargs[pl.Kwarg] = v
+			kwargs[b.Kwarg] = v
 		}
-		places, parts = places[n:], parts[n:]
+		bindings, parts = bindings[n:], parts[n:]
 	}
 	return args, kwargs, splices, nil
 }
 
-// argument returns v with the parts in its places. The places are in the order of
-// their spans.
-func (s *splicer) argument(v codec.Value, places []Place, parts []Part) (codec.Value, error) {
-	if places[0].Whole() {
+// substitute returns v with parts substituted. bindings must be ordered by span.
+func (s *splicer) substitute(v codec.Value, bindings []Binding, parts []Part) (codec.Value, error) {
+	if bindings[0].Whole() {
 		if parts[0].OK {
 			return parts[0].Value, nil
 		}
@@ -72,78 +70,77 @@ func (s *splicer) argument(v codec.Value, places []Place, parts []Part) (codec.V
 	if !slices.ContainsFunc(parts, func(p Part) bool { return p.OK }) {
 		return v, nil
 	}
-	size, err := s.fit(v, places, parts)
+	size, err := s.convert(v, bindings, parts)
 	if err != nil {
 		return codec.Value{}, err
 	}
 	data := v.Bytes()
 	spliced := make([]byte, 0, size)
 	at := 0
-	for n := range places {
+	for n := range bindings {
 		if parts[n].OK {
-			spliced = append(spliced, data[at:places[n].Span.Start]...)
+			spliced = append(spliced, data[at:bindings[n].Span.Start]...)
 			spliced = append(spliced, parts[n].Value.Bytes()...)
-			at = places[n].Span.End
+			at = bindings[n].Span.End
 		}
 	}
 	spliced = append(spliced, data[at:]...)
 	return codec.Raw(v.Codec(), spliced), nil
 }
 
-// leave appends the places of v as splices. Parts that are here go along, in the
-// codec of v, so that an error shows before anything is sent.
-func (s *splicer) leave(splices []wire.Splice, v codec.Value, places []Place, parts []Part) ([]wire.Splice, error) {
-	if !places[0].Whole() {
-		if _, err := s.fit(v, places, parts); err != nil {
+// appendSplices appends the bindings of v as splices. Local parts are included and
+// converted to the codec of v, so that errors surface before anything is sent.
+func (s *splicer) appendSplices(splices []wire.Splice, v codec.Value, bindings []Binding, parts []Part) ([]wire.Splice, error) {
+	if !bindings[0].Whole() {
+		if _, err := s.convert(v, bindings, parts); err != nil {
 			return nil, err
 		}
 	}
-	for n := range places {
+	for n := range bindings {
 		if !parts[n].OK {
 			continue
 		}
-		pl := &places[n]
+		b := &bindings[n]
 		splice := wire.Splice{
-			Arg: pl.Arg, Kwarg: pl.Kwarg, Start: pl.Span.Start, End: pl.Span.End, Value: parts[n].Value,
-			Optional: s.optional, Command: s.sources.source(pl.From), Pointer: pl.where(),
+			Arg: b.Arg, Kwarg: b.Kwarg, Start: b.Span.Start, End: b.Span.End, Value: parts[n].Value,
+			Optional: s.optional, Command: s.sources.source(b.From), Pointer: b.argumentPath(),
 		}
 		if parts[n].leased() {
-			splice.Path = pl.Path
+			splice.Path = b.Path
 		}
 		splices = append(splices, splice)
 	}
 	return splices, nil
 }
 
-// fit converts the parts that are not leases into the codec of v. It returns the
-// size that v has with these parts in its places, and subtracts that size from
-// the bytes that may still be built.
-func (s *splicer) fit(v codec.Value, places []Place, parts []Part) (int, error) {
+// convert converts the parts other than leases to the codec of v. It returns the size of
+// v after substitution and charges it against the limit.
+func (s *splicer) convert(v codec.Value, bindings []Binding, parts []Part) (int, error) {
 	size := len(v.Bytes())
-	for n := range places {
+	for n := range bindings {
 		if parts[n].OK {
-			size -= places[n].Span.End - places[n].Span.Start
+			size -= bindings[n].Span.End - bindings[n].Span.Start
 		}
 	}
-	for n := range places {
+	for n := range bindings {
 		if !parts[n].OK || s.leases && parts[n].leased() {
 			continue
 		}
 		c, err := parts[n].Value.In(v.Codec())
 		if err != nil {
-			return 0, s.unfit(&places[n], v.Codec(), err)
+			return 0, s.conversionError(&bindings[n], v.Codec(), err)
 		}
 		parts[n].Value = c
-		if len(c.Bytes()) > s.left-size {
-			return 0, s.tooLarge()
+		if len(c.Bytes()) > s.remaining-size {
+			return 0, s.tooLargeError()
 		}
 		size += len(c.Bytes())
 	}
-	s.left -= size
+	s.remaining -= size
 	return size, nil
 }
 
-func (s *splicer) tooLarge() error {
+func (s *splicer) tooLargeError() error {
 	return wire.Errorf(wire.ResourceExhausted,
 		"command %q: with the results put in place its arguments are over %d bytes; refer to less of them, or in fewer places",
 		s.command, s.max).
@@ -151,48 +148,46 @@ func (s *splicer) tooLarge() error {
 		With(wire.DetailLimit, "value_bytes").With(wire.DetailMax, int64(s.max))
 }
 
-// missing is the error of a place whose part does not exist.
-func (s *splicer) missing(pl *Place) error {
-	return s.invalid(pl, "command %q, reference at %q: the result of %q has nothing at %q",
-		s.command, pl.where(), s.sources.source(pl.From), FormatPointer(pl.Path...))
+// missingPathError reports a path that does not exist in a result.
+func (s *splicer) missingPathError(b *Binding) error {
+	return s.invalidArgument(b, "command %q, reference at %q: the result of %q has nothing at %q",
+		s.command, b.argumentPath(), s.sources.source(b.From), FormatPointer(b.Path...))
 }
 
-// unfit is the error of a place whose part can't be written in the codec of the
-// argument.
-func (s *splicer) unfit(pl *Place, c codec.Codec, err error) error {
-	return s.invalid(pl, "command %q, reference at %q: the result of %q can't be put there as %s: %v",
-		s.command, pl.where(), s.sources.source(pl.From), c.Name(), err)
+// conversionError reports a part that cannot be encoded in the argument's codec.
+func (s *splicer) conversionError(b *Binding, c codec.Codec, err error) error {
+	return s.invalidArgument(b, "command %q, reference at %q: the result of %q can't be put there as %s: %v",
+		s.command, b.argumentPath(), s.sources.source(b.From), c.Name(), err)
 }
 
-func (s *splicer) invalid(pl *Place, format string, args ...any) error {
+func (s *splicer) invalidArgument(b *Binding, format string, args ...any) error {
 	return wire.Errorf(wire.InvalidArgument, format, args...).
 		With(wire.DetailCommand, s.command).
-		With(DetailPlace, pl.where()).
-		With(DetailReference, s.sources.source(pl.From)).
-		With(DetailPath, pl.Path)
+		With(detailPlace, b.argumentPath()).
+		With(detailReference, s.sources.source(b.From)).
+		With(detailPath, b.Path)
 }
 
-func (pl *Place) sameArgument(other *Place) bool {
-	return pl.Arg == other.Arg && pl.Kwarg == other.Kwarg
+func (b *Binding) sameArgument(other *Binding) bool {
+	return b.Arg == other.Arg && b.Kwarg == other.Kwarg
 }
 
-// argument returns the argument that the place is in.
-func (pl *Place) argument(args []codec.Value, kwargs map[string]codec.Value) codec.Value {
-	if pl.Arg >= 0 {
-		return args[pl.Arg]
+// argument returns the argument that contains the binding.
+func (b *Binding) argument(args []codec.Value, kwargs map[string]codec.Value) codec.Value {
+	if b.Arg >= 0 {
+		return args[b.Arg]
 	}
-	return kwargs[pl.Kwarg]
+	return kwargs[b.Kwarg]
 }
 
-// where returns the pointer of the place. In names mode that is the pointer of the
-// argument.
-func (pl *Place) where() string {
+// argumentPath returns the binding's JSON pointer, or in names mode that of its argument.
+func (b *Binding) argumentPath() string {
 	switch {
-	case pl.Pointer != "":
-		return pl.Pointer
-	case pl.Arg >= 0:
-		return FormatPointer("args", strconv.Itoa(pl.Arg))
+	case b.Pointer != "":
+		return b.Pointer
+	case b.Arg >= 0:
+		return FormatPointer("args", strconv.Itoa(b.Arg))
 	default:
-		return FormatPointer("kwargs", pl.Kwarg)
+		return FormatPointer("kwargs", b.Kwarg)
 	}
 }

@@ -1,0 +1,4 @@
+package plan
+
+// MaxReferences exposes the limit to external tests.
+const MaxReferences = maxReferences
