@@ -99,7 +99,7 @@ func TestReasons(t *testing.T) {
 // TestEjectedAreProbed: an ejected target gets no calls as long as there is another
 // target, and one call at a time when a probe is due.
 func TestEjectedAreProbed(t *testing.T) {
-	h, nodes := newFixture(t, 3)
+	h, nodes := newSeededFixture(t, 3)
 	bad := h.target(t, nodes[1])
 	recordFaults(&bad.Health, h.now, ejectAfter)
 	until := bad.Health.ejectedUntil.Load()

@@ -3,6 +3,7 @@ package route
 import (
 	"fmt"
 	"math"
+	"math/rand/v2"
 	"slices"
 	"sync"
 	"testing"
@@ -38,6 +39,15 @@ func newFixture(t testing.TB, others int) (*fixture, []*Node) {
 	for i := range nodes {
 		nodes[i] = h.join(fmt.Sprint(i), catalogOf(nil, wire.Offer{Name: "f"}))
 	}
+	return h, nodes
+}
+
+// newSeededFixture is newFixture with reproducible load balancing, for tests that check
+// how calls are distributed. Its table is not safe for concurrent use.
+func newSeededFixture(t *testing.T, others int) (*fixture, []*Node) {
+	t.Helper()
+	h, nodes := newFixture(t, others)
+	h.random = rand.NewPCG(1, 2).Uint64
 	return h, nodes
 }
 

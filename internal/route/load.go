@@ -1,14 +1,12 @@
 package route
 
-import "math/rand/v2"
-
 // One call in exploreEvery goes to the slower of two targets, to detect its recovery.
 const exploreEvery = 32
 
 // pick chooses among n remote candidates and local, which may be nil, and returns the
 // target and its load. It uses a single random number.
 func (t *Table[R]) pick(local *Place[R], c *candidates[R], n int) (*Place[R], load) {
-	random := rand.Uint64()
+	random := t.random()
 	if local != nil {
 		// The local target always competes, because it saves a network hop.
 		i, _ := drawTwo(random, n)

@@ -7,7 +7,7 @@ import (
 )
 
 func TestTheLesserLoadIsChosen(t *testing.T) {
-	h, nodes := newFixture(t, 2)
+	h, nodes := newSeededFixture(t, 2)
 	for i, n := range nodes {
 		h.target(t, n).Health.recordLatency(1, time.Duration(i+1)*time.Millisecond)
 	}
@@ -41,8 +41,9 @@ func TestTheLesserLoadIsChosen(t *testing.T) {
 func TestTwoAreDifferentAndFair(t *testing.T) {
 	const n, draws = 5, 100_000
 	var count [n]int
+	rng := rand.NewPCG(1, 2)
 	for range draws {
-		a, b := drawTwo(rand.Uint64(), n)
+		a, b := drawTwo(rng.Uint64(), n)
 		if a == b {
 			t.Fatal("the same twice")
 		}
@@ -60,7 +61,7 @@ func TestTwoAreDifferentAndFair(t *testing.T) {
 // the calls that come at once.
 func TestTheFirstBurstIsSpread(t *testing.T) {
 	const others, calls = 4, 100
-	h, nodes := newFixture(t, others)
+	h, nodes := newSeededFixture(t, others)
 	for range calls {
 		c, reason := h.Choose(&Query{Function: "f"}, nil)
 		if reason != Found {
@@ -80,6 +81,7 @@ func TestTheFirstBurstIsSpread(t *testing.T) {
 // a target from its first call, and that a slow first call keeps further calls away.
 func TestTheFirstCallIsNotAnothers(t *testing.T) {
 	h, nodes := newFixture(t, 1)
+	h.random = func() uint64 { return 1 } // never explore, which would keep the first call local
 	h.find("f", nil).Place.Health.recordLatency(1, ms)
 	nodes[0].InFlight.Store(1) // a stream, which does not end
 	chosen := func(times int) (n int) {
@@ -107,7 +109,7 @@ func TestTheFirstCallIsNotAnothers(t *testing.T) {
 // TestFailuresAreCompared: a target where calls fail, however quickly, gets few of them if
 // others work, its share if all fail alike, and its share again once it works.
 func TestFailuresAreCompared(t *testing.T) {
-	h, nodes := newFixture(t, 3)
+	h, nodes := newSeededFixture(t, 3)
 	self := []*Node{&h.node}
 	works := map[*Node]bool{nodes[0]: true, nodes[1]: true}
 	share := func() (percent int) {

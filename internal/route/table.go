@@ -1,6 +1,7 @@
 package route
 
 import (
+	"math/rand/v2"
 	"strings"
 	"sync"
 
@@ -34,7 +35,8 @@ type Own[R any] struct {
 type Table[R any] struct {
 	Arrivals Arrivals // calls waiting for an offer
 
-	local Home[R]
+	local  Home[R]
+	random func() uint64 // drives load balancing; tests substitute a seeded source
 
 	mu             sync.RWMutex
 	functions      map[string]*functionIndex[R] // by name
@@ -46,7 +48,7 @@ type Table[R any] struct {
 
 // New returns a table with no remote nodes.
 func New[R any](local Home[R]) *Table[R] {
-	return &Table[R]{local: local}
+	return &Table[R]{local: local, random: rand.Uint64}
 }
 
 // LocalChanged must be called whenever the results of [Local.Offer] change. Subsequent
