@@ -15,7 +15,7 @@ const (
 	grace = 20 * time.Second
 
 	// stallAllowed is the longest stop of a process after which no node may declare it
-	// dead: Silence + Quorum less a tick, and less the latencies.
+	// dead: silenceTimeout + quorumTimeout, minus a tick and the latencies.
 	stallAllowed = 5 * time.Second
 
 	// zombieAfter is how long after its end a node may still become live in a view that
