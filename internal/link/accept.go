@@ -11,22 +11,21 @@ import (
 	"github.com/gorilla/websocket"
 )
 
-// Accept turns an HTTP request for a websocket into a link. checkOrigin says whether the
-// request's Origin header is acceptable. If checkOrigin is nil, Accept takes requests
-// without an Origin and requests from the same host. When Accept returns an error, it has
-// answered the request: with 403 if the origin is not acceptable, with 400 or 405 if the
-// request asks for no websocket, and with 500 if w can not be hijacked.
+// Accept upgrades an HTTP request to a link. checkOrigin validates the Origin header; if
+// it is nil, requests without an Origin and same-host requests are accepted. On error
+// Accept has already responded: 403 for a rejected origin, 400 or 405 for an invalid
+// upgrade request, and 500 if w cannot be hijacked.
 func Accept(w http.ResponseWriter, r *http.Request, cfg Config, checkOrigin func(*http.Request) bool) (*Link, error) {
 	cfg = cfg.withDefaults()
 	protocol := chooseSubprotocol(cfg.protocols(), websocket.Subprotocols(r))
 	cfg.Compression = cfg.Compression && (cfg.Framed == "" || protocol != cfg.Framed) && offersDeflate(r.Header)
 	upgrader := websocket.Upgrader{
 		HandshakeTimeout:  max(cfg.WriteTimeout, 0),
-		ReadBufferSize:    libraryRead,
+		ReadBufferSize:    libraryReadBuffer,
 		WriteBufferSize:   cfg.acceptBuffer(protocol),
 		EnableCompression: cfg.Compression,
 		CheckOrigin:       checkOrigin,
-		Error:             refuseUpgrade,
+		Error:             rejectUpgrade,
 	}
 	header := http.Header{}
 	if protocol != "" {
@@ -41,9 +40,9 @@ func Accept(w http.ResponseWriter, r *http.Request, cfg Config, checkOrigin func
 	return newLink(ws, h.conn, cfg), nil
 }
 
-// offersDeflate reports whether a client offers permessage-deflate in a form that this end can
-// keep to. It can't compress with a smaller window, and RFC 7692 (7.1) has it decline an offer
-// that asks for one, or for something unknown. The client may have made another offer beside it.
+// offersDeflate reports whether any of the client's permessage-deflate offers is
+// supported. RFC 7692, section 7.1, requires declining an offer with an unknown parameter,
+// or one that asks for a smaller window, which the compressor lacks.
 func offersDeflate(h http.Header) bool {
 	for offer := range strings.SplitSeq(strings.Join(h.Values("Sec-Websocket-Extensions"), ","), ",") {
 		parts := strings.Split(offer, ";")
@@ -57,16 +56,15 @@ func offersDeflate(h http.Header) bool {
 	return false
 }
 
-// refuseUpgrade answers with the reason: a person who opens the URL in a browser learns
-// that the URL is for websockets.
-func refuseUpgrade(w http.ResponseWriter, _ *http.Request, status int, reason error) {
+// rejectUpgrade includes the reason in the response, so that opening the URL in a browser
+// shows that it is a websocket endpoint.
+func rejectUpgrade(w http.ResponseWriter, _ *http.Request, status int, reason error) {
 	w.Header().Set("Sec-Websocket-Version", "13")
 	http.Error(w, strings.TrimPrefix(reason.Error(), "websocket: "), status)
 }
 
-// chooseSubprotocol returns the first preferred subprotocol that the client offers. If the
-// client offers none of them, it returns the first that the client offers: some client
-// libraries require a subprotocol, and their clients must be served too.
+// chooseSubprotocol returns preferred if the client offers it. Otherwise it returns the
+// client's first offer, because some client libraries require a subprotocol.
 func chooseSubprotocol(preferred, offered []string) string {
 	for _, p := range preferred {
 		if slices.Contains(offered, p) {
@@ -79,14 +77,14 @@ func chooseSubprotocol(preferred, offered []string) string {
 	return ""
 }
 
-// hijacker puts a conn between the hijacked connection and the websocket.
+// hijacker inserts a conn between the hijacked connection and the websocket.
 type hijacker struct {
 	http.ResponseWriter
 	cfg  Config
 	conn *conn
 }
 
-// Hijack takes over the connection. It looks through middlewares that implement Unwrap.
+// Hijack takes over the connection, unwrapping middleware that implements Unwrap.
 func (h *hijacker) Hijack() (net.Conn, *bufio.ReadWriter, error) {
 	c, rw, err := http.NewResponseController(h.ResponseWriter).Hijack()
 	if err != nil {

@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// TestOffersOfCompression: an offer is accepted only if the answer can keep to all of it.
+// TestOffersOfCompression: an offer is accepted only if all its parameters are supported.
 func TestOffersOfCompression(t *testing.T) {
 	for offer, want := range map[string]bool{
 		"":                   false,

@@ -13,7 +13,7 @@ import (
 )
 
 func TestTooManyLanes(t *testing.T) {
-	u := newUnpacking(1000)
+	u := newTestUnpacker(1000)
 	for lane := range uint64(maxLanes + 1) {
 		u.read(bytes.NewReader(packed(firstChunk(lane, 0, 6, fmt.Sprintf("%03d", lane)))))
 	}
@@ -29,18 +29,18 @@ func TestTooManyLanes(t *testing.T) {
 
 // TestLaneMemory: a frame that a peer announces costs no memory until its bytes come.
 func TestLaneMemory(t *testing.T) {
-	u := newUnpacking(math.MaxInt64 / 8)
+	u := newTestUnpacker(math.MaxInt64 / 8)
 	for lane := range uint64(maxLanes) {
 		u.read(bytes.NewReader(packed(firstChunk(lane, 0, 1<<30, "x"))))
 	}
-	if u.lanes.held != maxLanes*segmentBytes {
-		t.Errorf("%d bytes are held for %d lanes of a byte, want %d", u.lanes.held, maxLanes, maxLanes*segmentBytes)
+	if u.lanes.reserved != maxLanes*segmentBytes {
+		t.Errorf("%d bytes are held for %d lanes of a byte, want %d", u.lanes.reserved, maxLanes, maxLanes*segmentBytes)
 	}
 	for lane := range uint64(maxLanes) {
 		u.read(bytes.NewReader(packed(chunkOf(lane, abort, ""))))
 	}
-	if u.lanes.held != 0 || len(u.lanes.open) != 0 {
-		t.Errorf("after the aborts %d lanes hold %d bytes", len(u.lanes.open), u.lanes.held)
+	if u.lanes.reserved != 0 || len(u.lanes.open) != 0 {
+		t.Errorf("after the aborts %d lanes hold %d bytes", len(u.lanes.open), u.lanes.reserved)
 	}
 }
 
@@ -49,7 +49,7 @@ func TestLaneMemory(t *testing.T) {
 func TestLaneGrows(t *testing.T) {
 	for by, read := range readers {
 		t.Run(by, func(t *testing.T) {
-			u := newUnpacking(64 << 20)
+			u := newTestUnpacker(64 << 20)
 			want := make([]byte, 9<<20+7)
 			for i := range want {
 				want[i] = byte(i*i>>8) | 8
@@ -64,8 +64,8 @@ func TestLaneGrows(t *testing.T) {
 			if len(u.events) != 1 || u.events[0].What != "large frame" || u.events[0].Data != string(want) {
 				t.Errorf("%d events, want the frame", len(u.events))
 			}
-			if u.lanes.held != 0 {
-				t.Errorf("%d bytes are held in the end", u.lanes.held)
+			if u.lanes.reserved != 0 {
+				t.Errorf("%d bytes are held in the end", u.lanes.reserved)
 			}
 		})
 	}
@@ -74,7 +74,7 @@ func TestLaneGrows(t *testing.T) {
 // TestAssembly: frames arrive, however they are cut, mixed and packed.
 func TestAssembly(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
-		u := newUnpacking(1 << 20)
+		u := newTestUnpacker(1 << 20)
 		left := map[uint64]string{} // the bytes to come in each open lane
 		whole := map[uint64]string{}
 		var want []event
@@ -144,9 +144,9 @@ func FuzzFrames(f *testing.F) {
 	f.Add([]byte("\x00\x18\a\a\xf3\x11dabc\a")) // two faults: of a lane, and of the message
 	f.Fuzz(func(t *testing.T, input []byte) {
 		const limit = 100
-		a, b := newUnpacking(limit), newUnpacking(limit)
+		a, b := newTestUnpacker(limit), newTestUnpacker(limit)
 		sent := 0
-		for len(input) >= 2 && !a.deaf.Load() {
+		for len(input) >= 2 && !a.discarding.Load() {
 			n := min(int(binary.BigEndian.Uint16(input)), len(input)-2)
 			message := input[2 : 2+n]
 			input = input[2+n:]
@@ -154,7 +154,7 @@ func FuzzFrames(f *testing.F) {
 			seen := len(a.events)
 			readers["unstreamed"](a, bytes.Clone(message))
 			readers["byte a time"](b, bytes.Clone(message))
-			malformed := 0 // of the message itself: a frame that is to blame is told of by itself
+			malformed := 0 // message-level errors; frame-level ones are reported separately
 			for _, e := range a.events[seen:] {
 				if e.What == "malformed" && e.Size == 0 && !strings.HasPrefix(e.Data, "lane ") {
 					malformed++
@@ -180,7 +180,7 @@ func FuzzFrames(f *testing.F) {
 
 // checkMemory checks the bounds of the memory that lanes hold, and of the beginnings that
 // are kept of frames that are too large.
-func checkMemory(t *testing.T, u *unpacking, limit int) {
+func checkMemory(t *testing.T, u *testUnpacker, limit int) {
 	t.Helper()
 	var held, heads int
 	for _, in := range u.lanes.open {
@@ -189,20 +189,20 @@ func checkMemory(t *testing.T, u *unpacking, limit int) {
 			continue
 		}
 		pieces := 0
-		for _, p := range in.frame.pieces {
+		for _, p := range in.frame.segments {
 			pieces += cap(p)
 		}
-		if in.frame.whole == nil && in.frame.making == nil {
+		if in.frame.contiguous == nil && in.frame.allocating == nil {
 			held += pieces
-		} else if held += in.frame.total; pieces > in.frame.total/wholeFrom+2*segmentBytes {
+		} else if held += in.frame.total; pieces > in.frame.total/contiguousRatio+2*segmentBytes {
 			t.Fatalf("a frame of %d bytes has pieces of %d and memory for all of it", in.frame.total, pieces)
 		}
-		if has, most := in.frame.capacity(), in.frame.size+segmentBytes; has > most && (has < leastWhole || has > wholeFrom*most) {
+		if has, needed := in.frame.capacity(), in.frame.size+segmentBytes; has > needed && (has < minContiguous || has > contiguousRatio*needed) {
 			t.Fatalf("a frame has memory for %d bytes, and %d have come", has, in.frame.size)
 		}
 	}
-	if int64(held) != u.lanes.held {
-		t.Fatalf("lanes hold %d bytes, %d are counted", held, u.lanes.held)
+	if int64(held) != u.lanes.reserved {
+		t.Fatalf("lanes hold %d bytes, %d are counted", held, u.lanes.reserved)
 	}
 	if held > lanesFactor*limit || heads > maxLanes*3*laneHead || len(u.lanes.open) > maxLanes {
 		t.Fatalf("%d lanes hold %d bytes and %d of heads", len(u.lanes.open), held, heads)

@@ -113,8 +113,8 @@ func TestCloseWritesTheQueue(t *testing.T) {
 	})
 }
 
-// TestCloseIsDeaf checks that messages that arrive after our close frame are dropped.
-func TestCloseIsDeaf(t *testing.T) {
+// TestCloseDiscardsMessages checks that messages that arrive after our close frame are dropped.
+func TestCloseDiscardsMessages(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		server, peer := newHost(t, link.Config{}, true).peer(t, false)
 		box := newInbox()
@@ -234,7 +234,7 @@ func TestPeerClosesAndIsStuck(t *testing.T) {
 	})
 }
 
-// TestCloseFromHandler checks that a Handler can refuse a peer: say why, and close.
+// TestCloseFromHandler checks that a Handler can reject a peer with a message and then close.
 func TestCloseFromHandler(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		server, client := newHost(t, link.Config{}, true).link(t, link.Config{})

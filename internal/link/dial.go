@@ -16,7 +16,7 @@ import (
 	"github.com/gorilla/websocket"
 )
 
-// DialOptions say how to reach a URL. The zero value is ready to use.
+// DialOptions configures how Dial connects. The zero value is ready to use.
 type DialOptions struct {
 	// Header is sent with the opening request: credentials, Origin.
 	Header http.Header
@@ -25,24 +25,24 @@ type DialOptions struct {
 	// Dial does not change it. ServerName defaults to the host of the URL.
 	TLS *tls.Config
 
-	// NetDial opens the network connection below TLS. Nil: a net.Dialer does.
+	// NetDial opens the network connection below TLS. Default: a net.Dialer.
 	NetDial func(ctx context.Context, network, addr string) (net.Conn, error)
 
-	// ConnectTimeout bounds the network connection and the TLS handshake. Beyond that only ctx
-	// bounds the wait for the server's answer: a host that is not there shows soon, and a
-	// server may take its time to look at credentials. 0: ctx bounds it all.
+	// ConnectTimeout limits the connect and the TLS handshake, but not the wait for the
+	// upgrade response: an unreachable host should fail fast, while a server may be slow
+	// to check credentials. If it is 0, only ctx applies.
 	ConnectTimeout time.Duration
 
-	// Names finds the addresses of hosts, unless NetDial is set: NetDial gets the name. Nil:
-	// the system finds them as part of the dialing, and is less patient with each.
+	// Resolver resolves host names, unless NetDial is set, which receives the name itself.
+	// If it is nil, net.Dialer resolves them, and allows each address less time.
 	Names *Names
 }
 
-// Dial opens a link to a ws or wss URL. ctx bounds the dialing, not the life of the link. If
-// the host has several addresses, Dial tries them side by side, as [Race] does, until one of
-// them answers with a websocket: another process may be well though the first hangs. The
-// error names the URL. If the server did not answer with a websocket, the error wraps a
-// *[StatusError]. Dial does not use proxies that the environment names.
+// Dial opens a link to a ws or wss URL. ctx limits the dial, not the link's lifetime. If
+// the host has several addresses, Dial tries them as [Race] does until one completes the
+// upgrade, because one server may hang while another is healthy. The error names the URL,
+// and wraps a *[StatusError] if the server did not upgrade. Proxy environment variables
+// are ignored.
 func Dial(ctx context.Context, url string, opts DialOptions, cfg Config) (*Link, error) {
 	addresses, err := opts.addresses(ctx, url)
 	if err != nil {
@@ -52,23 +52,22 @@ func Dial(ctx context.Context, url string, opts DialOptions, cfg Config) (*Link,
 		return dialAt(ctx, url, addresses[0], opts, cfg)
 	}
 	var running sync.WaitGroup
-	defer running.Wait() // the other attempts end when Race has returned
+	defer running.Wait() // Race cancels the other attempts
 	l, winner, errs := Race(ctx, len(addresses), running.Go, func(ctx context.Context, i int) (*Link, error) {
 		return dialAt(ctx, url, addresses[i], opts, cfg)
-	}, func(l *Link) { l.Abort(errSpare) })
+	}, func(l *Link) { l.Abort(errLostRace) })
 	if winner < 0 {
 		return nil, errs
 	}
 	return l, nil
 }
 
-// addresses returns the addresses of the host of a URL. An empty one stands for the host
-// itself, which is left to what opens the connection.
-func (o *DialOptions) addresses(ctx context.Context, text string) ([]string, error) {
+// addresses resolves the host of a URL. An empty address leaves resolution to the network dialer.
+func (o *DialOptions) addresses(ctx context.Context, rawURL string) ([]string, error) {
 	if o.Names == nil || o.NetDial != nil {
 		return []string{""}, nil
 	}
-	u, err := url.Parse(text)
+	u, err := url.Parse(rawURL)
 	if err != nil {
 		return nil, err
 	}
@@ -79,19 +78,20 @@ func (o *DialOptions) addresses(ctx context.Context, text string) ([]string, err
 	return addresses, err
 }
 
-// dialBuffers has the write buffers of the links that nodes dial, most of which are idle. A client keeps the buffer
-// of its one link: to borrow it costs an allocation for each write.
+// dialBuffers pools the write buffers of links dialed by nodes, most of which are idle. A
+// client keeps the buffer of its single link, because pooling costs an allocation per
+// write.
 var dialBuffers sync.Pool
 
 // dialAt is Dial for one address of the host.
 func dialAt(ctx context.Context, url, address string, opts DialOptions, cfg Config) (*Link, error) {
 	cfg = cfg.withDefaults()
 	cfg.Compression = cfg.Compression && cfg.Framed == ""
-	d := dialing{opts: opts, cfg: cfg, address: address}
+	d := dialAttempt{opts: opts, cfg: cfg, address: address}
 	dialer := websocket.Dialer{
 		NetDialContext:    d.open,
 		NetDialTLSContext: d.openTLS,
-		ReadBufferSize:    libraryRead,
+		ReadBufferSize:    libraryReadBuffer,
 		WriteBufferSize:   cfg.dialBuffer(),
 		Subprotocols:      cfg.protocols(),
 		EnableCompression: cfg.Compression,
@@ -101,7 +101,7 @@ func dialAt(ctx context.Context, url, address string, opts DialOptions, cfg Conf
 	}
 	ws, resp, err := dialer.DialContext(ctx, url, opts.Header)
 	if d.unwatch != nil && !d.unwatch() && err == nil {
-		err = context.Cause(ctx) // ctx ended between the server's answer and now
+		err = context.Cause(ctx) // ctx was canceled just after the server's response
 		_ = d.conn.Close()
 	}
 	if err != nil {
@@ -121,37 +121,37 @@ func dialError(ctx context.Context, url string, resp *http.Response, err error) 
 	return fmt.Errorf("dial %s: %w", url, &StatusError{Code: resp.StatusCode, Body: strings.TrimSpace(string(snippet)), err: err})
 }
 
-// dialing is the network side of one Dial.
-type dialing struct {
+// dialAttempt is the network state of a dial to one address.
+type dialAttempt struct {
 	opts    DialOptions
 	cfg     Config
-	address string // of the host; empty: what opens the connection finds it
+	address string // empty: the network dialer resolves the host
 	conn    *conn
 	unwatch func() bool
 }
 
-func (d *dialing) open(ctx context.Context, network, addr string) (net.Conn, error) {
-	soon, cancel := d.soon(ctx)
+func (d *dialAttempt) open(ctx context.Context, network, addr string) (net.Conn, error) {
+	connectCtx, cancel := d.connectContext(ctx)
 	defer cancel()
-	c, err := d.connect(soon, network, addr)
+	c, err := d.connect(connectCtx, network, addr)
 	if err != nil {
 		return nil, err
 	}
 	return d.wrap(ctx, c), nil
 }
 
-// soon returns the context that bounds the connection.
-func (d *dialing) soon(ctx context.Context) (context.Context, context.CancelFunc) {
+// connectContext applies ConnectTimeout to ctx.
+func (d *dialAttempt) connectContext(ctx context.Context) (context.Context, context.CancelFunc) {
 	if d.opts.ConnectTimeout == 0 {
 		return ctx, func() {}
 	}
 	return context.WithTimeout(ctx, d.opts.ConnectTimeout)
 }
 
-func (d *dialing) openTLS(ctx context.Context, network, addr string) (net.Conn, error) {
-	soon, cancel := d.soon(ctx)
+func (d *dialAttempt) openTLS(ctx context.Context, network, addr string) (net.Conn, error) {
+	connectCtx, cancel := d.connectContext(ctx)
 	defer cancel()
-	c, err := d.connect(soon, network, addr)
+	c, err := d.connect(connectCtx, network, addr)
 	if err != nil {
 		return nil, err
 	}
@@ -166,14 +166,14 @@ func (d *dialing) openTLS(ctx context.Context, network, addr string) (net.Conn, 
 	}
 	cfg.NextProtos = []string{"http/1.1"} // a server that chose h2 could not upgrade
 	t := tls.Client(c, cfg)
-	if err := t.HandshakeContext(soon); err != nil {
+	if err := t.HandshakeContext(connectCtx); err != nil {
 		_ = c.Close()
 		return nil, fmt.Errorf("TLS handshake: %w", err)
 	}
 	return d.wrap(ctx, t), nil
 }
 
-func (d *dialing) connect(ctx context.Context, network, addr string) (net.Conn, error) {
+func (d *dialAttempt) connect(ctx context.Context, network, addr string) (net.Conn, error) {
 	if d.opts.NetDial != nil {
 		return d.opts.NetDial(ctx, network, addr)
 	}
@@ -188,9 +188,9 @@ func (d *dialing) connect(ctx context.Context, network, addr string) (net.Conn, 
 	return nd.DialContext(ctx, network, addr)
 }
 
-// wrap puts a conn under the websocket. From here on the websocket library watches the
-// deadline of ctx but not its cancellation, so wrap does.
-func (d *dialing) wrap(ctx context.Context, c net.Conn) *conn {
+// wrap wraps c in a conn that ctx interrupts. From here on the websocket library honors
+// the deadline of ctx, but not its cancellation.
+func (d *dialAttempt) wrap(ctx context.Context, c net.Conn) *conn {
 	d.conn = newConn(c, d.cfg.WriteTimeout)
 	d.unwatch = context.AfterFunc(ctx, d.conn.interrupt)
 	return d.conn

@@ -21,7 +21,7 @@ import (
 	"github.com/mpreg/mpreg/internal/link"
 )
 
-func TestAcceptRefuses(t *testing.T) {
+func TestAcceptRejects(t *testing.T) {
 	upgrade := http.Header{
 		"Connection": {"Upgrade"}, "Upgrade": {"websocket"},
 		"Sec-Websocket-Version": {"13"}, "Sec-Websocket-Key": {"AAAAAAAAAAAAAAAAAAAAAA=="},

@@ -14,31 +14,30 @@ import (
 	"github.com/jpillora/backoff"
 )
 
-// stableAfter is how long a link must have lived for the delays to begin anew after its loss,
-// unless it has proved itself before; see [Link.Prove]. So a server that accepts links and
-// drops them at once is dialed no faster than a server that refuses them. A server that is
-// replaced every few seconds is still dialed without delay.
+// stableAfter is how long a link must last for its loss to reset the backoff, unless
+// [Link.MarkHealthy] was called. A server that accepts links and drops them at once is
+// thus dialed no faster than one that rejects them, while one that is replaced every few
+// seconds is still redialed promptly.
 const stableAfter = time.Second
 
-// RideOut is how long an outage may last that callers had better not notice: a server restarts, or a
-// load balancer still leads to the one that has just stopped. For this time after the loss of a link
-// that lasted, or has proved itself, attempts are at most rideDelay apart.
+// OutageGrace is the longest outage that should be hidden from callers, such as a server
+// restart or a load balancer that still routes to a stopped server. For this long after
+// the loss of a stable or healthy link, attempts are at most graceDelay apart.
 const (
-	RideOut   = 3 * time.Second
-	rideDelay = 500 * time.Millisecond
+	RideOut    = 3 * time.Second
+	graceDelay = 500 * time.Millisecond
 )
 
-// DialerConfig says how a [Dialer] gets its links. URLs and Dial are required.
+// DialerConfig configures a [Dialer]. URLs, Dial and Serve are required.
 type DialerConfig struct {
-	// URLs are tried in this order at an attempt, side by side as [Race] does; the first that
-	// works is used. A URL that failed, was slower, or whose link was lost goes behind the
-	// others.
+	// URLs are tried in order on each attempt, as [Race] does, and the first to connect
+	// wins. A URL that failed, was slower or lost its link moves to the back.
 	URLs []string
 
-	// More, unless it is nil, returns further URLs. They are tried after URLs, at each attempt.
+	// ExtraURLs, if not nil, returns more URLs to try after URLs on each attempt.
 	More func() []string
 
-	// Dial opens a link, and does what the link needs before it is used.
+	// Dial opens a link and prepares it for use.
 	Dial func(ctx context.Context, url string) (*Link, error)
 
 	// Serve runs the link until it ends, as Link.Serve does, and returns why it ended. The
@@ -54,36 +53,34 @@ type DialerConfig struct {
 	// 10 s.
 	MinDelay, MaxDelay time.Duration
 
-	// Logger gets a line for each link that is up, and for each loss or failure. Nil:
-	// nothing is logged.
+	// Logger, if not nil, logs each connection, loss and failure.
 	Logger *slog.Logger
 }
 
-// Dialer keeps one link up, to the first of several URLs that works. It does nothing
-// until Link, Next or Ready is called. From then on, until Close, a goroutine dials, and
-// dials again after a loss: at once if there are URLs that it has not tried since it had
-// a link that lasted, otherwise after a delay. The delays are exponential with full
-// jitter, so that the clients of a server that came back do not arrive together (Brooker,
-// "Exponential Backoff And Jitter", AWS Architecture Blog, 2015). The methods may be
-// called concurrently.
+// Dialer maintains one link to the first reachable of several URLs. It is idle until Link,
+// Next or Ready is called, and then reconnects in the background until Close: immediately
+// if some URL has not been tried since the last stable link, otherwise after a delay. It
+// uses exponential backoff with full jitter, so that the clients of a restarted server do
+// not arrive together (Brooker, "Exponential Backoff And Jitter", AWS Architecture Blog,
+// 2015). It is safe for concurrent use.
 type Dialer struct {
 	cfg     DialerConfig
 	backoff backoff.Backoff
-	ctx     context.Context // ends with Close
+	ctx     context.Context // canceled by Close
 	cancel  context.CancelFunc
 	running sync.WaitGroup
-	hurry   chan struct{} // ends the delay before an attempt; holds one signal
-	urls    []string      // in the order in which they are tried next; only run's goroutine uses them
-	current string        // the URL of the last link; the same
-	tried   int           // how many URLs the last attempt had; the same
+	wakeup  chan struct{} // cuts the backoff delay short; capacity 1
+	urls    []string      // in the order of the next attempt; owned by run
+	current string        // URL of the last link; owned by run
+	tried   int           // number of URLs in the last attempt; owned by run
 
 	mu      sync.Mutex
 	started bool
 	closed  bool
 	link    *Link
 	dialing bool
-	lost    bool          // the last attempt gave a link, which has ended
-	outage  time.Time     // when a link ended last that had lasted, or proved itself
+	lost    bool          // the last attempt connected, and its link has ended
+	lostAt  time.Time     // when a stable or healthy link last ended
 	err     error         // why the last attempt failed or the last link ended
 	last    time.Time     // when the last attempt began
 	next    time.Time     // when the next attempt begins
@@ -108,7 +105,7 @@ func NewDialer(cfg DialerConfig) *Dialer {
 	d := &Dialer{
 		cfg:     cfg,
 		backoff: backoff.Backoff{Min: cfg.MinDelay, Max: cfg.MaxDelay, Factor: 2},
-		hurry:   make(chan struct{}, 1),
+		wakeup:  make(chan struct{}, 1),
 		urls:    slices.Clone(cfg.URLs),
 		changed: make(chan struct{}),
 	}
@@ -116,25 +113,23 @@ func NewDialer(cfg DialerConfig) *Dialer {
 	return d
 }
 
-// Link returns the link. While an attempt is under way, Link waits for it, until ctx
-// ends. After the loss of a link, it waits for the attempt that follows. After an attempt
-// that failed, Link fails at once until the next attempt begins, so that the caller can
-// choose another peer instead of waiting. The error matches [ErrUnavailable], wraps why
-// there is no link, and says when the next attempt is. If there was no attempt yet, or
-// none within the current delay, Link starts one. After Close it returns [ErrClosed].
+// Link returns the current link. It waits, until ctx is done, for an attempt in progress
+// or for the first attempt after a loss. After a failed attempt it fails fast until the
+// next one starts, so that the caller can choose another peer; the error wraps the cause
+// and states the time of the next attempt. Link starts an attempt if there was none within
+// the current backoff delay. After Close it returns [ErrClosed].
 func (d *Dialer) Link(ctx context.Context) (*Link, error) { return d.await(ctx, nil, false) }
 
-// Next is Link for a caller whose link, last, is of no use any more. It waits until Serve
-// has given last up and, unlike Link, it waits for the next attempt if the last one
-// failed. If that attempt fails too, Next returns the error that Link would return. last
-// may be nil.
+// Next is like Link, but never returns last, which may be nil: it waits until Serve has
+// returned for that link. After a failed attempt it waits for one more, and only then
+// fails as Link does.
 func (d *Dialer) Next(ctx context.Context, last *Link) (*Link, error) {
 	return d.await(ctx, last, true)
 }
 
-// await returns a link other than last. It waits for an attempt that is under way and, if
-// patient, for the next attempt.
-func (d *Dialer) await(ctx context.Context, last *Link, patient bool) (*Link, error) {
+// await returns a link other than last. It waits for an attempt in progress and, if
+// waitNext is set, for the next one.
+func (d *Dialer) await(ctx context.Context, last *Link, waitNext bool) (*Link, error) {
 	d.mu.Lock()
 	waited := false
 	for {
@@ -146,8 +141,8 @@ func (d *Dialer) await(ctx context.Context, last *Link, patient bool) (*Link, er
 			l := d.link
 			d.mu.Unlock()
 			return l, nil
-		case d.dialing, d.link != nil: // an attempt is under way, or run is about to note that the link has ended
-		case waited, !d.wake() && !d.lost && !patient:
+		case d.dialing, d.link != nil: // an attempt is in progress, or run is about to notice the loss
+		case waited, !d.wake() && !d.lost && !waitNext:
 			err := d.unavailable()
 			d.mu.Unlock()
 			return nil, err
@@ -164,9 +159,8 @@ func (d *Dialer) await(ctx context.Context, last *Link, patient bool) (*Link, er
 	}
 }
 
-// Ready waits until there is a link, however many attempts that takes. If ctx ends first,
-// the error wraps the cause of ctx and the error of the last attempt. After Close it
-// returns [ErrClosed].
+// Ready waits for a link through any number of attempts. If ctx is done first, the error
+// wraps its cause and the last dial error. After Close it returns [ErrClosed].
 func (d *Dialer) Ready(ctx context.Context) error {
 	for {
 		d.mu.Lock()
@@ -193,21 +187,20 @@ func (d *Dialer) Ready(ctx context.Context) error {
 	}
 }
 
-// Lost returns when the last link ended that had lasted for a while, or had proved itself. It returns
-// the zero time if there was none.
+// LostAt returns when a stable or healthy link last ended, or the zero time if none has.
 func (d *Dialer) Lost() time.Time {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	return d.outage
+	return d.lostAt
 }
 
-// Close closes the link, stops the dialing, and waits until both have ended. Calls that
-// wait for a link return [ErrClosed].
+// Close closes the link, stops dialing and waits for both. Calls waiting for a link return
+// [ErrClosed].
 func (d *Dialer) Close() error {
 	d.mu.Lock()
 	d.closed = true
 	l := d.link
-	d.change()
+	d.broadcast()
 	d.mu.Unlock()
 	d.cancel()
 	var err error
@@ -241,14 +234,14 @@ func (d *Dialer) wake() bool {
 	}
 	d.dialing = true
 	select {
-	case d.hurry <- struct{}{}:
+	case d.wakeup <- struct{}{}:
 	default:
 	}
 	return true
 }
 
-// change wakes the calls that wait; mu is held.
-func (d *Dialer) change() {
+// broadcast wakes all waiters; mu is held.
+func (d *Dialer) broadcast() {
 	close(d.changed)
 	d.changed = make(chan struct{})
 }
@@ -256,7 +249,7 @@ func (d *Dialer) change() {
 // unavailable returns the error that says why there is no link; mu is held.
 func (d *Dialer) unavailable() error {
 	wait := max(time.Until(d.next), 0).Round(time.Millisecond)
-	return &refusal{
+	return &wrappedError{
 		fmt.Sprintf("%v: next attempt in %v: %v", ErrUnavailable, wait, d.err),
 		[]error{ErrUnavailable, d.err},
 	}
@@ -270,8 +263,8 @@ func (d *Dialer) run() {
 		lost := err == nil
 		if lost {
 			err = d.serve(l)
-			if d.urls[0] == d.current { // else it is one of cfg.More
-				d.putLast(1)
+			if d.urls[0] == d.current { // otherwise it came from cfg.ExtraURLs
+				d.rotate(1)
 			}
 		}
 		d.pause(err, lost)
@@ -283,21 +276,21 @@ func (d *Dialer) begin() {
 	defer d.mu.Unlock()
 	d.dialing = true
 	d.last = time.Now()
-	select { // a signal that came after the delay was for this attempt
-	case <-d.hurry:
+	select { // this attempt satisfies a late wakeup
+	case <-d.wakeup:
 	default:
 	}
 }
 
-// putLast puts the first n URLs behind the others.
-func (d *Dialer) putLast(n int) { d.urls = append(d.urls[n:], d.urls[:n]...) }
+// rotate moves the first n URLs to the back.
+func (d *Dialer) rotate(n int) { d.urls = append(d.urls[n:], d.urls[:n]...) }
 
-// dial tries the URLs side by side, until one works. That URL is then the first of urls.
+// dial races the URLs and rotates the winner to the front of d.urls.
 func (d *Dialer) dial() (*Link, error) {
 	if len(d.urls) == 0 {
 		return nil, errors.New("no URL to dial")
 	}
-	urls := slices.Clone(d.urls) // attempts may outlast Race, and putLast changes urls
+	urls := slices.Clone(d.urls) // attempts may outlive Race, and rotate modifies d.urls
 	if d.cfg.More != nil {
 		for _, u := range d.cfg.More() {
 			if !slices.Contains(urls, u) {
@@ -306,29 +299,29 @@ func (d *Dialer) dial() (*Link, error) {
 		}
 	}
 	d.tried = len(urls)
-	l, winner, errs := Race(d.ctx, 2*len(urls), d.running.Go, d.attempts(urls), func(l *Link) { l.Abort(errSpare) })
+	l, winner, errs := Race(d.ctx, 2*len(urls), d.running.Go, d.attempts(urls), func(l *Link) { l.Abort(errLostRace) })
 	if winner >= 0 {
 		winner %= len(urls)
 		d.current = urls[winner]
 		if winner < len(d.urls) {
-			d.putLast(winner)
+			d.rotate(winner)
 		}
 		d.cfg.Logger.Debug("link up", slog.String("url", urls[winner]))
 		return l, nil
 	}
-	return nil, slices.DeleteFunc(errs, func(err error) bool { return errors.Is(err, errOnce) })
+	return nil, slices.DeleteFunc(errs, func(err error) bool { return errors.Is(err, errHedgeSkipped) })
 }
 
-// secondTry is the time after which a URL that gives no answer is dialed once more, beside the first
-// attempt. Behind the address of a load balancer, that may lead to another server, which is well.
-const secondTry = 3 * time.Second
+// hedgeDelay is the time after which an unresponsive URL is dialed a second time, in
+// parallel. Behind a load balancer, that may reach a healthy server.
+const hedgeDelay = 3 * time.Second
 
-// errOnce says that a URL had an answer before its second attempt.
-var errOnce = errors.New("the first attempt has failed")
+// errHedgeSkipped means that the first dial of a URL finished before the hedge was due.
+var errHedgeSkipped = errors.New("the first attempt has failed")
 
-// attempts returns the attempts at urls for [Race]: the first at each of them, then the second.
+// attempts returns the attempt function for [Race]: one dial per URL, then one hedge per URL.
 func (d *Dialer) attempts(urls []string) func(context.Context, int) (*Link, error) {
-	begun, failed := time.Now(), make([]chan struct{}, len(urls))
+	start, failed := time.Now(), make([]chan struct{}, len(urls))
 	for i := range failed {
 		failed[i] = make(chan struct{})
 	}
@@ -343,9 +336,9 @@ func (d *Dialer) attempts(urls []string) func(context.Context, int) (*Link, erro
 			return l, err
 		}
 		i -= len(urls)
-		ctx, cancel := context.WithDeadline(ctx, begun.Add(time.Duration(i)*Stagger+d.cfg.DialTimeout)) // with the first attempt
+		ctx, cancel := context.WithDeadline(ctx, start.Add(time.Duration(i)*Stagger+d.cfg.DialTimeout)) // the first dial's deadline
 		defer cancel()
-		timer := time.NewTimer(secondTry)
+		timer := time.NewTimer(hedgeDelay)
 		defer timer.Stop()
 		select {
 		case <-timer.C:
@@ -353,14 +346,14 @@ func (d *Dialer) attempts(urls []string) func(context.Context, int) (*Link, erro
 		case <-failed[i]:
 		case <-ctx.Done():
 		}
-		return nil, errOnce
+		return nil, errHedgeSkipped
 	}
 }
 
-// errSpare ends a link that came up after another one.
-var errSpare = errors.New("another link was up first")
+// errLostRace aborts a link that connected after the winner.
+var errLostRace = errors.New("another link was up first")
 
-// serve offers a link to the callers until the link ends, and returns why it ended.
+// serve publishes l to callers until it ends, and returns the cause.
 func (d *Dialer) serve(l *Link) error {
 	d.mu.Lock()
 	if d.closed {
@@ -369,29 +362,28 @@ func (d *Dialer) serve(l *Link) error {
 		return ErrClosed
 	}
 	d.link, d.dialing = l, false
-	d.change()
+	d.broadcast()
 	d.mu.Unlock()
 	up := time.Now()
 	err := d.cfg.Serve(l)
 	if err == nil {
 		err = errors.New("link ended")
 	}
-	if time.Since(up) >= stableAfter || l.proven.Load() {
+	if time.Since(up) >= stableAfter || l.healthy.Load() {
 		d.backoff.Reset()
 		d.mu.Lock()
-		d.outage = time.Now()
+		d.lostAt = time.Now()
 		d.mu.Unlock()
 	}
 	return err
 }
 
-// pause waits before the next attempt. It does not wait if a link was lost and there are
-// other URLs that may give a link at once.
+// pause backs off before the next attempt, unless a link was lost and untried URLs remain.
 func (d *Dialer) pause(err error, lost bool) {
 	others := d.tried - 1 - int(d.backoff.Attempt())
 	d.mu.Lock()
-	delay := rand.N(rideDelay)
-	if lost || time.Since(d.outage) >= RideOut {
+	delay := rand.N(graceDelay)
+	if lost || time.Since(d.lostAt) >= RideOut {
 		delay = rand.N(d.backoff.Duration() + 1)
 	}
 	if lost && others > 0 {
@@ -400,14 +392,14 @@ func (d *Dialer) pause(err error, lost bool) {
 	d.link, d.dialing = nil, false
 	d.err, d.delay, d.lost = err, delay, lost
 	d.next = time.Now().Add(delay)
-	d.change()
+	d.broadcast()
 	d.mu.Unlock()
 	d.cfg.Logger.Debug("no link", slog.Any("err", err), slog.Duration("retry", delay))
 	timer := time.NewTimer(delay)
 	defer timer.Stop()
 	select {
 	case <-timer.C:
-	case <-d.hurry:
+	case <-d.wakeup:
 	case <-d.ctx.Done():
 	}
 }

@@ -76,8 +76,8 @@ func (n *network) dialer(urls ...string) *link.Dialer {
 	return d
 }
 
-// TestDialerTriesMore: URLs that came up later are tried behind the given ones, at each attempt.
-func TestDialerTriesMore(t *testing.T) {
+// TestDialerTriesExtraURLs: extra URLs are tried after the configured ones, on each attempt.
+func TestDialerTriesExtraURLs(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := newNetwork(t, "ws://a", "ws://b", "ws://c")
 		d := link.NewDialer(link.DialerConfig{
@@ -301,9 +301,9 @@ func TestDialerDelays(t *testing.T) {
 		}
 		var longest time.Duration
 		for i := range len(at) - 1 {
-			delay, most := at[i+1].Sub(at[i]), min(250*time.Millisecond<<i, 10*time.Second)
-			if delay > most {
-				t.Errorf("delay %d is %v, want at most %v", i, delay, most)
+			delay, limit := at[i+1].Sub(at[i]), min(250*time.Millisecond<<i, 10*time.Second)
+			if delay > limit {
+				t.Errorf("delay %d is %v, want at most %v", i, delay, limit)
 			}
 			longest = max(longest, delay)
 		}

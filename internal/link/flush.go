@@ -11,50 +11,47 @@ import (
 )
 
 const (
-	// flushBytes is how many bytes are collected before they are written to the socket,
-	// even if more is queued: enough to make the system call cheap, and few enough to
-	// stay in the cache.
+	// flushBytes is how many bytes are buffered before a socket write, even if more is
+	// queued: enough to amortize the system call, and few enough to stay in the CPU cache.
 	flushBytes = 64 << 10
 
-	// hereTurns is how many batches a sender writes itself. Other senders may queue more
-	// meanwhile; a goroutine writes that.
-	hereTurns = 4
+	// maxInlineBatches is how many batches a sender writes itself before it leaves other
+	// senders' messages to a background goroutine.
+	maxInlineBatches = 4
 
-	// pendingYield is the number of pending calls from which on a sender yields before it
-	// writes.
-	pendingYield = 3
+	// yieldThreshold is the number of pending calls at which a sender yields before writing.
+	yieldThreshold = 3
 
-	// compressFrom is the size from which on a message is compressed. Below it, deflate
+	// minCompressSize is the size of the smallest compressed message. Below it, deflate
 	// saves no packet.
-	compressFrom = 1 << 10
+	minCompressSize = 1 << 10
 )
 
-// A link has one flusher at a time: the goroutine that has set flushing. Only the flusher
-// writes to the websocket and its connection. A sender flushes itself what the socket takes
-// at once, because a switch to another goroutine costs a tenth of a round trip on loopback.
-// A write that could block is left to a goroutine of its own, which ends when the queue is
+// A link has one flusher at a time: the goroutine that set flushing. Only the flusher
+// writes to the websocket and its connection. A sender flushes inline whatever the socket
+// accepts immediately, because a goroutine switch costs a tenth of a loopback round trip.
+// Writes that could block go to a background goroutine, which exits when the queue is
 // empty.
 
-// kick starts a goroutine that flushes, unless there is a flusher; mu is held.
-func (l *Link) kick() {
+// flushAsync starts a background flusher, unless there is a flusher; mu is held.
+func (l *Link) flushAsync() {
 	if l.startFlusher() {
 		go l.flushFunc()
 	}
 }
 
-// flushSoon is kick for messages that a read loop sends. While the reading goroutine is
-// at work, flushSoon leaves the flushing to it, and it flushes when it needs more input.
-// So the answers to many requests that were read together are written together. mu is
-// held.
-func (l *Link) flushSoon() {
+// scheduleFlush is flushAsync for messages sent by a read loop. A busy reader flushes
+// before its next read instead, so requests that were read together get their responses in
+// one write. mu is held.
+func (l *Link) scheduleFlush() {
 	if !l.conn.processing.Load() {
-		l.kick()
+		l.flushAsync()
 	}
 }
 
-// flushAside flushes the answer that a [Task] has queued, or leaves that to the reader as flushSoon does. mu
-// is held when it is called, and not when it returns.
-func (l *Link) flushAside(queued func()) {
+// flushBatched flushes a response queued by a [Task], or defers to the reader as
+// scheduleFlush does. It releases mu, which must be held.
+func (l *Link) flushBatched(queued func()) {
 	if queued != nil {
 		queued()
 	}
@@ -62,18 +59,18 @@ func (l *Link) flushAside(queued func()) {
 		l.mu.Unlock()
 		return
 	}
-	l.flushHere()
+	l.flushInline()
 }
 
-// beforeRead flushes the messages that flushSoon left. The reader has cleared processing.
+// beforeRead performs the flushes deferred to the reader, which has cleared processing.
 func (l *Link) beforeRead() {
-	l.writeLeft()
+	l.flushForwarded()
 	l.mu.Lock()
 	if l.queue.empty() {
 		l.mu.Unlock()
 		return
 	}
-	l.flushRead()
+	l.flushFromReader()
 }
 
 func (l *Link) startFlusher() bool {
@@ -85,35 +82,35 @@ func (l *Link) startFlusher() bool {
 	return true
 }
 
-// flushHere flushes what it can without blocking, and starts a goroutine for the rest. mu
-// is held when it is called, and not when it returns.
-func (l *Link) flushHere() {
+// flushInline flushes what it can without blocking, and starts a goroutine for the rest.
+// It releases mu, which must be held.
+func (l *Link) flushInline() {
 	if !l.startFlusher() {
 		l.mu.Unlock()
 		return
 	}
 	l.yield()
-	l.flushTurns()
+	l.runInlineFlusher()
 }
 
-// flushRead is flushHere for a reader that has handled all that came. It does not yield: it has made the
-// batch itself, and to yield would wake another thread for nothing.
-func (l *Link) flushRead() {
+// flushFromReader is flushInline for a reader that has drained its input. The reader built
+// the batch itself, so yielding would only wake another thread.
+func (l *Link) flushFromReader() {
 	if !l.startFlusher() {
 		l.mu.Unlock()
 		return
 	}
-	l.flushTurns()
+	l.runInlineFlusher()
 }
 
-// flushTurns is the rest of flushHere, for the goroutine that has become the flusher.
-func (l *Link) flushTurns() {
-	for range hereTurns {
+// runInlineFlusher is the rest of flushInline, once the caller has become the flusher.
+func (l *Link) runInlineFlusher() {
+	for range maxInlineBatches {
 		if l.err != nil || l.queue.empty() {
 			l.stopFlusher()
 			return
 		}
-		if l.conn.now == nil || !l.queue.brief() || !l.writeHere() {
+		if l.conn.nonblocking == nil || !l.queue.inlinable() || !l.writeInline() {
 			break
 		}
 	}
@@ -121,29 +118,28 @@ func (l *Link) flushTurns() {
 	go l.flushFunc()
 }
 
-// writeHere writes a batch that is brief: the websocket fits all of it into conn's buffer.
-// It reports whether the socket took the whole batch. mu is held, except during the write.
-func (l *Link) writeHere() bool {
+// writeInline writes a batch that fits in conn's buffer, and reports whether the socket
+// accepted all of it. mu is held, except during the write.
+func (l *Link) writeInline() bool {
 	b := l.queue.take()
-	l.crowded = b.count > 1
+	l.contended = b.count > 1
 	l.mu.Unlock()
 	err := l.writeMessages(b)
-	ok := err == nil && l.conn.flushNow()
+	ok := err == nil && l.conn.tryFlush()
 	if err != nil {
 		l.end(l.writeFailure(err))
 	}
 	l.mu.Lock()
-	l.queue.total -= tally(b.cost)
+	l.queue.total -= queueCost(b.cost)
 	l.wakeWaiters()
 	l.queue.recycle(b)
 	return ok
 }
 
-// yield lets other senders add to the batch, if several sent lately or are likely to send
-// soon. That costs a microsecond, and one system call for many messages saves more. mu is
-// held, except while the others run.
+// yield lets other senders join the batch if concurrent sends are likely. It costs a
+// microsecond, less than the system calls it saves. mu is held, except while yielding.
 func (l *Link) yield() {
-	if l.crowded || l.cfg.Pending != nil && l.cfg.Pending() >= pendingYield {
+	if l.contended || l.cfg.Pending != nil && l.cfg.Pending() >= yieldThreshold {
 		l.mu.Unlock()
 		runtime.Gosched()
 		l.mu.Lock()
@@ -156,39 +152,39 @@ func (l *Link) stopFlusher() {
 	l.flushers.Done()
 }
 
-// flush writes until the queue is empty. It runs in a goroutine of its own.
+// flush is the background flusher. It writes until the queue is empty.
 func (l *Link) flush() {
 	err := l.conn.flush() // the bytes that a sender could not write without blocking
 	l.mu.Lock()
 	l.yield()
 	for err == nil && l.err == nil && !l.queue.empty() {
-		b, bye := l.queue.take(), l.queue.takeBye()
-		l.crowded = b.count > 1
+		b, closeFrame := l.queue.take(), l.queue.takeClose()
+		l.contended = b.count > 1
 		l.mu.Unlock()
 		if err = l.writeBatch(b); err == nil {
 			err = l.writeChunk()
 		}
-		if err == nil && bye != nil {
-			err = l.writeBye(bye)
+		if err == nil && closeFrame != nil {
+			err = l.writeClose(closeFrame)
 		}
 		l.mu.Lock()
 		l.queue.recycle(b)
 	}
 	if err != nil {
-		why := l.writeFailure(err)
-		if l.gotBye {
-			why = l.closing // the peer sent a close frame and hung up before it got ours
+		cause := l.writeFailure(err)
+		if l.closeReceived {
+			cause = l.closing // the peer sent a close frame and hung up before it got ours
 		}
 		l.mu.Unlock()
-		l.end(why)
+		l.end(cause)
 		l.mu.Lock()
 	}
 	l.conn.clearDeadline()
 	l.stopFlusher()
 }
 
-// writeBatch writes a batch in parts, with control frames between the parts: a pong must
-// not be late because messages were queued before it.
+// writeBatch writes a batch in parts, with control frames in between, so that queued
+// messages do not delay a pong.
 func (l *Link) writeBatch(b batch) error {
 	if err := l.writeControl(); err != nil {
 		return err
@@ -202,7 +198,7 @@ func (l *Link) writeBatch(b batch) error {
 			return err
 		}
 		l.mu.Lock()
-		l.queue.total -= tally(part.cost)
+		l.queue.total -= queueCost(part.cost)
 		l.wakeWaiters()
 		l.mu.Unlock()
 		if err := l.writeControl(); err != nil {
@@ -212,16 +208,16 @@ func (l *Link) writeBatch(b batch) error {
 	return nil
 }
 
-// writeMessages hands messages to the websocket.
+// writeMessages writes the messages of b to the websocket.
 func (l *Link) writeMessages(b batch) error {
 	for _, m := range b.msgs {
-		l.ws.EnableWriteCompression(l.cfg.Compression && len(m.data) >= compressFrom)
+		l.ws.EnableWriteCompression(l.cfg.Compression && len(m.data) >= minCompressSize)
 		write := l.writeWhole
 		if len(m.data) > LargeMessage {
 			write = l.writeFragments
 		}
 		if err := write(m); err != nil {
-			return notClosed(err)
+			return ignoreCloseSent(err)
 		}
 		if m.written != nil {
 			close(m.written)
@@ -232,8 +228,8 @@ func (l *Link) writeMessages(b batch) error {
 
 func (l *Link) writeWhole(m message) error { return l.ws.WriteMessage(int(m.kind), m.data) }
 
-// writeFragments writes a large message in fragments, with control frames between them: a
-// peer that gets no pong while it takes a large message would give the link up.
+// writeFragments writes a large message in fragments, with control frames in between.
+// Otherwise the peer's ping could time out while it reads the message.
 func (l *Link) writeFragments(m message) error {
 	w, err := l.ws.NextWriter(int(m.kind))
 	if err != nil {
@@ -252,8 +248,8 @@ func (l *Link) writeFragments(m message) error {
 	return w.Close()
 }
 
-// writeChunk writes one chunk of the lane whose turn it is. It writes no more than one, so
-// that small frames that were queued meanwhile come next.
+// writeChunk writes a single chunk of the next lane, so that small frames queued in the
+// meantime go next.
 func (l *Link) writeChunk() error {
 	c := &l.chunk
 	l.mu.Lock()
@@ -263,14 +259,14 @@ func (l *Link) writeChunk() error {
 		return nil
 	}
 	l.ws.EnableWriteCompression(l.cfg.Compression)
-	err := notClosed(c.writeTo(l.ws))
+	err := ignoreCloseSent(c.writeTo(l.ws))
 	if err == nil && c.last {
-		// Other chunks are followed by a chunk or an abort, whose write takes along the
-		// bytes that are left in conn.
+		// Any other chunk is followed by a chunk or an abort, which flushes the bytes left
+		// in conn.
 		err = l.conn.flush()
 	}
 	if err != nil {
-		*c = chunk{} // an ended link must not keep the sender's memory
+		*c = chunk{} // do not retain the sender's memory
 		return err
 	}
 	l.mu.Lock()
@@ -281,23 +277,23 @@ func (l *Link) writeChunk() error {
 	return nil
 }
 
-// writeControl writes a pong and a ping, if they are wanted. It may be called between the
-// fragments of a message.
+// writeControl writes any pending pong and ping. It may be called between the fragments of
+// a message.
 func (l *Link) writeControl() error {
 	l.mu.Lock()
 	ping, pong := l.queue.ping, l.queue.takePong()
 	l.queue.ping = false
 	if ping {
-		l.alive.writing(l.conn.age())
+		l.keepalive.writing(l.conn.age())
 	}
 	l.mu.Unlock()
 	if pong != nil {
-		if err := notClosed(l.ws.WriteControl(websocket.PongMessage, pong, time.Time{})); err != nil {
+		if err := ignoreCloseSent(l.ws.WriteControl(websocket.PongMessage, pong, time.Time{})); err != nil {
 			return err
 		}
 	}
 	if ping {
-		if err := notClosed(l.ws.WriteControl(websocket.PingMessage, nil, time.Time{})); err != nil {
+		if err := ignoreCloseSent(l.ws.WriteControl(websocket.PingMessage, nil, time.Time{})); err != nil {
 			return err
 		}
 	}
@@ -308,26 +304,26 @@ func (l *Link) writeControl() error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if ping {
-		l.alive.written(l.conn.age())
+		l.keepalive.written(l.conn.age())
 	}
 	return err
 }
 
-// writeBye writes our close frame.
-func (l *Link) writeBye(frame []byte) error {
-	if err := notClosed(l.ws.WriteMessage(websocket.CloseMessage, frame)); err != nil {
+// writeClose writes our close frame.
+func (l *Link) writeClose(frame []byte) error {
+	if err := ignoreCloseSent(l.ws.WriteMessage(websocket.CloseMessage, frame)); err != nil {
 		return err
 	}
 	if err := l.conn.flush(); err != nil {
 		return err
 	}
-	l.farewell(true, false)
+	l.advanceClose(true, false)
 	return nil
 }
 
-// notClosed drops the error that the websocket library has sent a close frame already. The
-// library sends one by itself when it reads a protocol error, and that error ends the link.
-func notClosed(err error) error {
+// ignoreCloseSent filters out ErrCloseSent. The websocket library sends its own close
+// frame when it reads a protocol error, and that error ends the link.
+func ignoreCloseSent(err error) error {
 	if errors.Is(err, websocket.ErrCloseSent) {
 		return nil
 	}

@@ -9,28 +9,26 @@ import (
 )
 
 const (
-	// packBytes bounds a websocket message that is made of small frames. The reader's
-	// buffer holds as much, and it is written at once. A frame of nearly LargeMessage
-	// bytes has a message of its own, which may be larger.
+	// packBytes limits a websocket message of small frames, so that it fits the reader's
+	// buffer and a single write. A frame of nearly LargeMessage bytes gets its own
+	// message, which may be larger.
 	packBytes = 64 << 10
 
-	// chunkBytes bounds the bytes of a chunk without its head. Small frames wait until a
-	// chunk is written, so chunks should be small; smaller ones cost throughput.
+	// chunkBytes limits the body of a chunk. Larger chunks delay small frames; smaller
+	// ones cost throughput.
 	chunkBytes = 64<<10 - 64
 )
 
-// Framed reports whether both ends agreed on Config.Framed: then the link carries frames.
-// Many small frames share a websocket message. A frame of more than 64 KiB is large: it
-// goes out in chunks, in a lane of its own. Small frames go before the next chunk. Large
-// frames have a queue of their own, with the same bound as the queue of small frames.
+// Framed reports whether the link negotiated Config.Framed and so carries frames. Small
+// frames are packed into websocket messages. A frame above 64 KiB is large: it is sent in
+// chunks, in its own lane, and small frames take priority over its next chunk. Large
+// frames have a separate queue with the same limit.
 func (l *Link) Framed() bool { return l.framed }
 
-// SendParts sends one frame that is given in pieces, and otherwise does what SendThen
-// does. It fails on a link that is not framed. queued may be nil. The pieces of a large
-// frame are not copied. If ctx ends before the last chunk of a large frame is written,
-// the peer is told to forget the frame. When SendParts has returned nil, the pieces may
-// be reused. After an error a chunk may still be on its way into the network, so leave
-// the pieces to the garbage collector.
+// SendParts is like Send for one frame given in parts. It fails on an unframed link.
+// queued may be nil. The parts of a large frame are not copied, and if ctx is done before
+// its last chunk is written, the peer is told to discard it. The parts may be reused after
+// success, but not after an error: a chunk may still be being written.
 func (l *Link) SendParts(ctx context.Context, parts [][]byte, queued func()) error {
 	size, err := l.sizeOf(parts)
 	if err != nil {
@@ -39,9 +37,9 @@ func (l *Link) SendParts(ctx context.Context, parts [][]byte, queued func()) err
 	return l.sendFrame(ctx, parts, size, queued)
 }
 
-// SendSoon does what SendParts does, for the answer that a [Task] has made. While the reader
-// is at work, it leaves the writing of a small frame to the reader, which writes when it needs
-// more input: the answers to many requests that came together go out together.
+// SendPartsBatched is like SendParts for the response of a [Task]. While the reader is
+// busy, a small frame is not flushed until its next read, so requests that arrived
+// together get their responses in one write.
 func (l *Link) SendSoon(ctx context.Context, parts [][]byte, queued func()) error {
 	size, err := l.sizeOf(parts)
 	if err != nil {
@@ -50,25 +48,25 @@ func (l *Link) SendSoon(ctx context.Context, parts [][]byte, queued func()) erro
 	if size > LargeMessage {
 		return l.sendLarge(ctx, parts, size, queued)
 	}
-	if err := l.lockWithRoom(ctx, &l.queue.total, size); err != nil {
+	if err := l.lockWithSpace(ctx, &l.queue.total, size); err != nil {
 		return err
 	}
 	l.queue.pack(parts, size)
-	l.flushAside(queued)
+	l.flushBatched(queued)
 	return nil
 }
 
-// Leave queues a small frame on l, and leaves the writing to by: the reader of by writes when it needs more
-// input. So what a reader passes on from one link to another goes out together. Only the methods of by's
-// Handler may call it. It never waits. If the queue has no room, the error matches [ErrQueueFull].
-func (l *Link) Leave(by *Link, parts [][]byte, queued func()) error {
+// Forward queues a small frame on l, to be flushed by the reader of from before its next
+// read. This batches frames relayed between links. Only the Handler of from may call it.
+// It never blocks; if the queue is full, the error matches [ErrQueueFull].
+func (l *Link) Leave(from *Link, parts [][]byte, queued func()) error {
 	size, err := l.sizeOf(parts)
 	if err != nil {
 		return err
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if err := l.refuse(); err != nil {
+	if err := l.checkOpen(); err != nil {
 		return err
 	}
 	if size > LargeMessage || !l.queue.total.admits(size+overhead, l.cfg.QueueBytes) {
@@ -78,20 +76,20 @@ func (l *Link) Leave(by *Link, parts [][]byte, queued func()) error {
 	if queued != nil {
 		queued()
 	}
-	if !slices.Contains(by.reading.left, l) {
-		by.reading.left = append(by.reading.left, l)
+	if !slices.Contains(from.reader.forwarded, l) {
+		from.reader.forwarded = append(from.reader.forwarded, l)
 	}
 	return nil
 }
 
-// writeLeft writes what [Link.Leave] has left to the reader of l.
-func (l *Link) writeLeft() {
-	for i, other := range l.reading.left {
-		l.reading.left[i] = nil
+// flushForwarded flushes the links to which l's reader has forwarded frames.
+func (l *Link) flushForwarded() {
+	for i, other := range l.reader.forwarded {
+		l.reader.forwarded[i] = nil
 		other.mu.Lock()
-		other.flushRead()
+		other.flushFromReader()
 	}
-	l.reading.left = l.reading.left[:0]
+	l.reader.forwarded = l.reader.forwarded[:0]
 }
 
 // sizeOf returns the size of a frame. It fails on a link that is not framed.
@@ -105,30 +103,30 @@ func (l *Link) sizeOf(parts [][]byte) (size int, err error) {
 	return size, nil
 }
 
-// BoundLanes tells the link the size of the largest frame that the peer takes.
+// SetPeerLimit records the size of the largest frame that the peer accepts.
 func (l *Link) BoundLanes(bytes int64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.queue.bulk.most = int(min(bytes, 1<<40))
+	l.queue.bulk.peerLimit = int(min(bytes, 1<<40))
 }
 
 func (l *Link) sendFrame(ctx context.Context, parts [][]byte, size int, queued func()) error {
 	if size > LargeMessage {
 		return l.sendLarge(ctx, parts, size, queued)
 	}
-	if err := l.lockWithRoom(ctx, &l.queue.total, size); err != nil {
+	if err := l.lockWithSpace(ctx, &l.queue.total, size); err != nil {
 		return err
 	}
 	l.queue.pack(parts, size)
 	if queued != nil {
 		queued()
 	}
-	l.flushHere()
+	l.flushInline()
 	return nil
 }
 
 func (l *Link) sendLarge(ctx context.Context, parts [][]byte, size int, queued func()) error {
-	if err := l.lockWithRoom(ctx, &l.queue.bulk.total, size); err != nil {
+	if err := l.lockWithSpace(ctx, &l.queue.bulk.total, size); err != nil {
 		return err
 	}
 	written := make(chan struct{})
@@ -136,26 +134,26 @@ func (l *Link) sendLarge(ctx context.Context, parts [][]byte, size int, queued f
 	if queued != nil {
 		queued()
 	}
-	l.kick()
+	l.flushAsync()
 	l.mu.Unlock()
 	err := l.awaitWrite(ctx, written, size)
 	if err != nil {
-		l.giveUp(ln)
+		l.abortLane(ln)
 	}
 	return err
 }
 
-// giveUp withdraws a large frame, unless the link has ended. If a chunk of the frame is
-// being written, that chunk goes out before the abort.
-func (l *Link) giveUp(ln *lane) {
+// abortLane cancels a large frame, unless the link has ended. A chunk that is being
+// written precedes the abort.
+func (l *Link) abortLane(ln *lane) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	removed := l.queue.bulk.remove(ln)
 	l.wakeWaiters()
-	if removed && ln.begun && l.err == nil {
+	if removed && ln.started && l.err == nil {
 		abort := wire.AppendFrameHead(nil, wire.FrameHead{Kind: wire.KindChunk, Flags: wire.FlagAbort, ID: ln.id})
 		l.queue.pack([][]byte{abort}, len(abort))
-		l.kick()
+		l.flushAsync()
 	}
 }
 
@@ -173,6 +171,6 @@ func (l *Link) trySendFrame(frame []byte) error {
 	} else {
 		l.queue.pack([][]byte{frame}, len(frame))
 	}
-	l.flushSoon()
+	l.scheduleFlush()
 	return nil
 }

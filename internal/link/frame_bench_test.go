@@ -16,7 +16,7 @@ import (
 func BenchmarkFrameEcho(b *testing.B) {
 	for _, callers := range []int{1, 64} {
 		b.Run(fmt.Sprintf("callers=%d", callers), func(b *testing.B) {
-			e := newEchoing(b, callers)
+			e := newEchoPair(b, callers)
 			b.ReportAllocs()
 			b.ResetTimer()
 			var group sync.WaitGroup
@@ -39,7 +39,7 @@ func BenchmarkFrameEcho(b *testing.B) {
 func BenchmarkFrameLatency(b *testing.B) {
 	for _, bulk := range []string{"idle", "bulk=up", "bulk=down"} {
 		b.Run(bulk, func(b *testing.B) {
-			e := newEchoing(b, 1)
+			e := newEchoPair(b, 1)
 			ctx, stop := context.WithCancel(b.Context())
 			var sender sync.WaitGroup
 			if bulk != "idle" {
@@ -55,18 +55,18 @@ func BenchmarkFrameLatency(b *testing.B) {
 					}
 				})
 			}
-			took := make([]time.Duration, 0, b.N)
+			latencies := make([]time.Duration, 0, b.N)
 			for b.Loop() {
 				start := time.Now()
 				e.call(0)
-				took = append(took, time.Since(start))
+				latencies = append(latencies, time.Since(start))
 			}
 			stop()
 			sender.Wait()
-			slices.Sort(took)
-			b.ReportMetric(micros(took[len(took)/2]), "µs-p50")
-			b.ReportMetric(micros(took[len(took)*99/100]), "µs-p99")
-			b.ReportMetric(micros(took[len(took)-1]), "µs-max")
+			slices.Sort(latencies)
+			b.ReportMetric(micros(latencies[len(latencies)/2]), "µs-p50")
+			b.ReportMetric(micros(latencies[len(latencies)*99/100]), "µs-p99")
+			b.ReportMetric(micros(latencies[len(latencies)-1]), "µs-max")
 			b.ReportMetric(float64(e.bulk.Load())/1e6/b.Elapsed().Seconds(), "bulk-MB/s")
 		})
 	}
@@ -101,8 +101,8 @@ func BenchmarkFrameBulk(b *testing.B) {
 	}
 }
 
-// echoing is a link whose server end sends every small frame back.
-type echoing struct {
+// echoPair is a link whose server end sends every small frame back.
+type echoPair struct {
 	b              testing.TB
 	server, client *link.Link
 	replies        []chan struct{}
@@ -115,10 +115,10 @@ const (
 	largeKind = 4
 )
 
-func newEchoing(b testing.TB, callers int) *echoing {
+func newEchoPair(b testing.TB, callers int) *echoPair {
 	cfg := link.Config{Framed: framed, MaxMessage: 128 << 20, QueueBytes: 128 << 20}
 	server, client := newHost(b, cfg, false).link(b, cfg)
-	e := &echoing{b: b, server: server, client: client}
+	e := &echoPair{b: b, server: server, client: client}
 	for range callers {
 		e.replies = append(e.replies, make(chan struct{}, 1))
 	}
@@ -134,14 +134,14 @@ func newEchoing(b testing.TB, callers int) *echoing {
 
 // joiner is a handler of frames that joins large frames in other goroutines.
 type joiner struct {
-	*echoing
+	*echoPair
 	handler
 }
 
 // Large implements link.LargeHandler.
 func (j joiner) Large(f *link.Large) { j.joining.Go(func() { f.Join() }) }
 
-func (e *echoing) call(caller int) {
+func (e *echoPair) call(caller int) {
 	var data [128]byte
 	data[0], data[2] = smallKind, byte(caller)
 	if err := e.client.SendThen(context.Background(), link.Frame, data[:], nil); err != nil {

@@ -342,7 +342,7 @@ func TestLargeFrameIsKept(t *testing.T) {
 
 // TestFramedEchoAllocates checks that a frame costs the link no memory of its own.
 func TestFramedEchoAllocates(t *testing.T) {
-	e := newEchoing(t, 1)
+	e := newEchoPair(t, 1)
 	for range 100 {
 		e.call(0)
 	}

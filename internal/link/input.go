@@ -10,44 +10,42 @@ import (
 )
 
 const (
-	// bufferedRead is the size of the buffer behind the socket, once a link is busy, and
-	// firstRead the size before that. The bytes of larger messages do not pass through the
-	// buffer.
-	bufferedRead = 16 << 10
-	firstRead    = 4 << 10
+	// The input buffer starts at minInputBuffer bytes and grows to maxInputBuffer on a
+	// busy link. Larger messages bypass it.
+	maxInputBuffer = 16 << 10
+	minInputBuffer = 4 << 10
 
-	// libraryRead is the size of the websocket library's own buffer, which has to hold a
+	// libraryReadBuffer is the size of the websocket library's own buffer, which has to hold a
 	// control frame.
-	libraryRead = 256
+	libraryReadBuffer = 256
 )
 
-// input has what came from the network and was not handled yet. The link itself takes plain
-// messages from it. The websocket library reads everything else, through [conn.Read]: that ends
-// at the end of a frame, so the library never holds the beginning of what comes next.
+// input buffers unhandled bytes from the network. The link parses simple frames itself, on
+// a fast path. The websocket library reads the rest through [conn.Read], which stops at
+// frame boundaries, so the library never buffers the start of the next frame.
 type input struct {
 	buf      []byte
-	from, to int   // what is there is buf[from:to]
+	from, to int   // buf[from:to] is unread
 	frame    int64 // bytes of the current frame that the library has not read yet
 	masked   bool  // the peer is a client, and masks its frames
-	err      error // of the network; nothing is read after it
+	err      error // sticky network error
 }
 
-// between reports whether the reader stands between two messages, and nothing of the next one has
-// come.
-func (in *input) between() bool { return in.from == in.to && in.frame == 0 && in.err == nil }
+// drained reports whether the reader is between messages with nothing buffered.
+func (in *input) drained() bool { return in.from == in.to && in.frame == 0 && in.err == nil }
 
-// fill reads until n bytes are there. It returns an error if the network failed before, or a deadline has
-// passed. Only after the latter may it be called again.
+// fill reads until n bytes are buffered. It fails on a network error or an expired
+// deadline, and may be retried only after the latter.
 func (c *conn) fill(n int) error {
 	in := &c.in
 	for in.to-in.from < n {
 		if in.err != nil {
 			return in.err
 		}
-		in.makeRoom(n)
+		in.reserve(n)
 		got, err := c.receive(in.buf[in.to:])
 		in.to += got
-		if errors.Is(err, os.ErrDeadlineExceeded) { // a caller reads no longer, and another goroutine will
+		if errors.Is(err, os.ErrDeadlineExceeded) { // an interrupted caller; another goroutine will continue
 			return err
 		}
 		in.err = err
@@ -55,11 +53,11 @@ func (c *conn) fill(n int) error {
 	return nil
 }
 
-// makeRoom makes room behind to, so that n bytes fit behind from.
-func (in *input) makeRoom(n int) {
-	size := max(len(in.buf), firstRead)
+// reserve grows or compacts the buffer so that n bytes fit after from.
+func (in *input) reserve(n int) {
+	size := max(len(in.buf), minInputBuffer)
 	if in.to == len(in.buf) && in.from == in.to && in.to > 0 {
-		size = bufferedRead // the last read has filled the buffer
+		size = maxInputBuffer // the last read has filled the buffer
 	}
 	if size = max(size, n); size > len(in.buf) {
 		in.move(make([]byte, size))
@@ -68,31 +66,30 @@ func (in *input) makeRoom(n int) {
 	}
 }
 
-// move moves what is there to the beginning of buf.
+// move moves the unread bytes to the start of buf.
 func (in *input) move(buf []byte) {
 	in.to = copy(buf, in.buf[in.from:in.to])
 	in.buf, in.from = buf, 0
 }
 
-// leave takes new memory, because the current memory may be in use.
-func (in *input) leave() {
+// detach switches to a new buffer, because a task may still use the current one.
+func (in *input) detach() {
 	in.buf = slices.Clone(in.buf[in.from:in.to])
 	in.from, in.to = 0, len(in.buf)
 }
 
-// The first byte of the websocket frames that the link reads itself: they are whole, and not
-// compressed.
+// First header bytes of the fast path's websocket frames: unfragmented and uncompressed.
 const (
-	plainText   = 0x81
-	plainBinary = 0x82
-	plainPing   = 0x89
-	plainPong   = 0x8a
+	finText   = 0x81
+	finBinary = 0x82
+	finPing   = 0x89
+	finPong   = 0x8a
 )
 
-// next returns the payload of the next frame, and its first byte. The payload is valid until the
-// next read. next returns false if the websocket library has to read the frame, because it
-// is not plain, is larger than the buffer or than most bytes, or did not come whole.
-func (c *conn) next(most int64) (first byte, payload []byte, ok bool) {
+// next returns the first header byte and the payload of the next frame. The payload is
+// valid until the next read. ok is false if the websocket library must read the frame: it
+// is not of a fast-path type, exceeds the buffer or limit, or is incomplete.
+func (c *conn) next(limit int64) (first byte, payload []byte, ok bool) {
 	in := &c.in
 	if in.frame > 0 || c.fill(2) != nil {
 		return 0, nil, false
@@ -100,9 +97,9 @@ func (c *conn) next(most int64) (first byte, payload []byte, ok bool) {
 	first, second := in.buf[in.from], in.buf[in.from+1]
 	size, head := int(second&0x7f), 2
 	switch first {
-	case plainText, plainBinary:
-	case plainPing, plainPong:
-		most = 125
+	case finText, finBinary:
+	case finPing, finPong:
+		limit = 125
 	default:
 		return 0, nil, false
 	}
@@ -118,7 +115,7 @@ func (c *conn) next(most int64) (first byte, payload []byte, ok bool) {
 	if in.masked {
 		head += 4
 	}
-	if int64(size) > most || head+size > bufferedRead || c.fill(head+size) != nil {
+	if int64(size) > limit || head+size > maxInputBuffer || c.fill(head+size) != nil {
 		return 0, nil, false
 	}
 	from := in.from + head
@@ -143,7 +140,7 @@ func unmask(payload, key []byte) {
 	}
 }
 
-// Read is for the websocket library. It does not read beyond the end of a frame or, in the
+// Read serves the websocket library. It stops at the end of a frame or, during the
 // handshake, of a line.
 func (c *conn) Read(p []byte) (int, error) {
 	in := &c.in
@@ -160,10 +157,10 @@ func (c *conn) Read(p []byte) (int, error) {
 		return n, nil
 	}
 	if in.frame == 0 {
-		c.begin()
+		c.beginFrame()
 	}
 	p = p[:min(int64(len(p)), in.frame)]
-	if in.from == in.to && len(p) >= len(in.buf) && in.err == nil { // the bytes need no buffer
+	if in.from == in.to && len(p) >= len(in.buf) && in.err == nil { // bypass the buffer
 		n, err := c.receive(p)
 		in.frame -= int64(n)
 		in.err = err
@@ -181,9 +178,9 @@ func (c *conn) Read(p []byte) (int, error) {
 	return n, nil
 }
 
-// begin finds the size of the frame that the library reads next. If the network fails in the
-// head of the frame, the library gets what came of it.
-func (c *conn) begin() {
+// beginFrame determines the size of the frame that the library reads next. If the network
+// fails within the header, the library gets the partial header.
+func (c *conn) beginFrame() {
 	in := &c.in
 	in.frame = 2
 	if c.fill(2) != nil {

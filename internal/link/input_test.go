@@ -9,9 +9,8 @@ import (
 	"github.com/mpreg/mpreg/internal/link"
 )
 
-// TestPieces cuts a sequence of websocket frames into any pieces. The link reads plain messages
-// itself, and has the websocket library read the others: both must begin and end at the right
-// byte.
+// TestPieces splits a sequence of websocket frames at arbitrary points. The fast path and
+// the websocket library must both stop at frame boundaries.
 func TestPieces(t *testing.T) {
 	h := newHost(t, link.Config{Compression: true}, true)
 	rapid.Check(t, func(rt *rapid.T) {

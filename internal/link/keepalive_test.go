@@ -1,101 +1,160 @@
-package link
+package link_test
 
 import (
-	"net/http"
-	"net/http/httptest"
-	"runtime"
-	"strings"
+	"errors"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/gorilla/websocket"
+
+	"github.com/mpreg/mpreg/internal/link"
 )
 
-// TestKeepalive follows a keepalive through times in seconds: interval 15, timeout 10.
-func TestKeepalive(t *testing.T) {
-	tests := map[string][]step{
-		"traffic":           {{now: 15, heard: 14, want: wait, next: 14}, {now: 29, heard: 29, want: wait, next: 15}},
-		"ping is answered":  {{now: 15, want: ping, next: 10}, {now: 25, heard: 16, wrote: 15, want: wait, next: 6}, {now: 31, heard: 16, want: ping, next: 10}},
-		"answer at once":    {{now: 15, want: ping, next: 10}, {now: 25, heard: 15, wrote: 15, want: wait, next: 5}},
-		"no answer":         {{now: 15, want: ping, next: 10}, {now: 25, wrote: 15, want: dead}},
-		"ping was late":     {{now: 15, want: ping, next: 10}, {now: 25, wrote: 20, want: wait, next: 5}, {now: 30, want: dead}},
-		"ping is stuck":     {{now: 15, want: ping, next: 10}, {now: 25, want: wait, next: 10}, {now: 35, wrote: 26, want: wait, next: 1}},
-		"we stood still":    {{now: 15, want: ping, next: 10}, {now: 90, wrote: 15, want: ping, next: 10}, {now: 100, wrote: 90, want: dead}},
-		"asleep, then life": {{now: 15, want: ping, next: 10}, {now: 90, wrote: 15, want: ping, next: 10}, {now: 100, wrote: 90, heard: 91, want: wait, next: 6}},
-	}
-	for name, steps := range tests {
-		t.Run(name, func(t *testing.T) { follow(t, 10*time.Second, steps) })
-	}
-	// A router on the way forgets a link on which nothing goes, however long the peer may be silent.
-	t.Run("pings while the peer may be silent", func(t *testing.T) {
-		follow(t, 40*time.Second, []step{
-			{now: 15, want: ping, next: 15},
-			{now: 30, wrote: 15, want: ping, next: 15},
-			{now: 45, wrote: 30, want: ping, next: 10},
-			{now: 55, wrote: 45, want: dead},
-		})
+func TestSilentPeerIsGivenUp(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		server, peer := newHost(t, link.Config{}, true).peer(t, false)
+		discard(t, peer) // reads pings without responding
+		start := time.Now()
+		err := <-serve(t, server, newInbox())
+		if !errors.Is(err, link.ErrSilent) {
+			t.Errorf("Serve returned %v, want ErrSilent", err)
+		}
+		if d := time.Since(start); d != 25*time.Second {
+			t.Errorf("given up after %v, want 15s + 10s", d)
+		}
 	})
 }
 
-// step is a check of a keepalive, in seconds.
-type step struct {
-	now, heard int
-	wrote      int // when a ping was written, before the check; 0: no ping
-	want       verdict
-	next       int
+func TestIdleLinkLives(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		server, client := newHost(t, link.Config{PingInterval: time.Second, PingTimeout: 1}, true).link(t, link.Config{PingInterval: -1})
+		serverEnded, clientEnded := serve(t, server, newInbox()), serve(t, client, newInbox())
+		select {
+		case err := <-serverEnded:
+			t.Errorf("server: %v", err)
+		case err := <-clientEnded:
+			t.Errorf("client: %v", err)
+		case <-time.After(time.Hour):
+		}
+	})
 }
 
-func follow(t *testing.T, timeout time.Duration, steps []step) {
-	t.Helper()
-	k := keepalive{interval: 15 * time.Second, timeout: timeout}
-	for i, s := range steps {
-		if s.wrote > 0 {
-			k.writing(time.Duration(s.wrote) * time.Second)
-			k.written(time.Duration(s.wrote) * time.Second)
+func TestNoKeepalive(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		server, peer := newHost(t, link.Config{PingInterval: -1}, true).peer(t, false)
+		discard(t, peer)
+		select {
+		case err := <-serve(t, server, newInbox()):
+			t.Errorf("ended: %v", err)
+		case <-time.After(24 * time.Hour):
 		}
-		v, next := k.check(time.Duration(s.now)*time.Second, time.Duration(s.heard)*time.Second)
-		if v != s.want || next != time.Duration(s.next)*time.Second {
-			t.Fatalf("step %d at %ds: got verdict %d, next in %v; want %d, %ds", i, s.now, v, next, s.want, s.next)
-		}
-	}
+	})
 }
 
-type ignore struct{}
+// TestSlowMessageIsLife sends one message so slowly that it takes many ping intervals.
+func TestSlowMessageIsLife(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		server, peer := newHost(t, link.Config{}, true).peer(t, false)
+		box := newInbox()
+		ended := serve(t, server, box)
+		discard(t, peer)
+		for _, b := range frame(fin|opText, []byte("slow")) {
+			<-time.After(20 * time.Second)
+			if _, err := peer.NetConn().Write([]byte{b}); err != nil {
+				t.Fatalf("write: %v, link: %v", err, server.Err())
+			}
+		}
+		if got := box.next(t).Data; got != "slow" {
+			t.Errorf("got %q", got)
+		}
+		start := time.Now()
+		if err := <-ended; !errors.Is(err, link.ErrSilent) || time.Since(start) != 25*time.Second {
+			t.Errorf("ended after %v: %v", time.Since(start), err)
+		}
+	})
+}
 
-func (ignore) Message(Kind, []byte)          {}
-func (ignore) Oversized(Kind, []byte, int64) {}
-func (ignore) Malformed([]byte, error)       {}
+// TestBusyHandlerIsNotSilence: a link must not take its peer for silent while its own
+// Handler keeps it from reading.
+func TestBusyHandlerIsNotSilence(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		server, client := newHost(t, link.Config{}, true).link(t, link.Config{PingInterval: -1})
+		handled := make(chan struct{})
+		ended := serve(t, server, handler(func(link.Kind, []byte) {
+			<-time.After(10 * time.Minute)
+			close(handled)
+		}))
+		serve(t, client, newInbox())
+		if err := client.SendThen(t.Context(), link.Text, nil, nil); err != nil {
+			t.Fatal(err)
+		}
+		<-handled
+		select {
+		case err := <-ended:
+			t.Errorf("ended: %v", err)
+		case <-time.After(time.Minute):
+		}
+	})
+}
 
-// TestStaleTick: the link begins to close while a tick of the keepalive waits for mu.
-// That tick must not end the wait for the peer's close frame.
-func TestStaleTick(t *testing.T) {
-	links := make(chan *Link, 1)
-	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		l, err := Accept(w, r, Config{}, nil)
-		if err != nil {
+// TestSlowReaderIsNotSilent checks that a peer steadily reading a large message stays
+// alive without pongs, and times out afterwards.
+func TestSlowReaderIsNotSilent(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		server, peer := newHost(t, link.Config{}, true).peer(t, false)
+		ended := serve(t, server, newInbox())
+		const size = 4 << 20
+		sent := make(chan error, 1)
+		go func() { sent <- server.SendThen(t.Context(), link.Text, make([]byte, size), nil) }()
+		buf := make([]byte, 32<<10)
+		for taken := 0; taken < size; { // 16 kB/s
+			n, err := peer.NetConn().Read(buf)
+			if err != nil {
+				t.Fatalf("after %d bytes: %v; link: %v", taken, err, server.Err())
+			}
+			taken += n
+			<-time.After(time.Duration(n) * time.Second / (16 << 10))
+		}
+		discard(t, peer)
+		if err := <-sent; err != nil {
 			t.Error(err)
-			return
 		}
-		links <- l
-		_ = l.Serve(ignore{})
-	}))
-	defer server.Close()
-	ws, response, err := websocket.DefaultDialer.DialContext(t.Context(), "ws"+strings.TrimPrefix(server.URL, "http"), nil)
-	if err != nil {
-		t.Fatal(err)
-	}
-	_ = response.Body.Close()
-	l := <-links
-	l.BeginClose(StatusGoingAway, "")
-	for sent := false; !sent; runtime.Gosched() {
-		l.mu.Lock()
-		sent = l.sentBye
-		l.mu.Unlock()
-	}
-	l.tick()
-	if err := l.Err(); err != nil {
-		t.Errorf("the link has ended: %v", err)
-	}
-	_ = ws.Close()
-	<-l.Done()
+		if err := <-ended; !errors.Is(err, link.ErrSilent) {
+			t.Errorf("ended: %v, want ErrSilent", err)
+		}
+	})
+}
+
+// TestPongInsideLargeMessage checks that a peer gets its pong while it takes a large message,
+// and not after it.
+func TestPongInsideLargeMessage(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		server, peer := newHost(t, link.Config{}, true).peer(t, false)
+		serve(t, server, newInbox())
+		const size = 4 << 20
+		sent := make(chan error, 1)
+		go func() { sent <- server.SendThen(t.Context(), link.Text, make([]byte, size), nil) }()
+		taken, pong := 0, -1
+		peer.SetPongHandler(func(string) error { pong = taken; return nil })
+		_, r, err := peer.NextReader()
+		if err != nil {
+			t.Fatal(err)
+		}
+		if err := peer.WriteControl(websocket.PingMessage, nil, time.Time{}); err != nil {
+			t.Fatal(err)
+		}
+		synctest.Wait() // the server has read the ping, and its writer waits for this end
+		for buf := make([]byte, 4<<10); err == nil; {
+			var n int
+			n, err = r.Read(buf)
+			taken += n
+		}
+		if taken != size || pong < 0 || pong > 256<<10 {
+			t.Errorf("took %d bytes: %v; the pong came after %d, want at most 256 KiB", taken, err, pong)
+		}
+		if err := <-sent; err != nil {
+			t.Error(err)
+		}
+	})
 }

@@ -9,25 +9,25 @@ import (
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
-// openLanes is how many large frames are sent at the same time, in turns. Further frames
-// wait: with more lanes all frames would finish later, and cost the peer more memory.
-const openLanes = 8
+// maxActiveLanes is how many large frames are interleaved. Others wait: more lanes would
+// delay every frame and cost the peer more memory.
+const maxActiveLanes = 8
 
-// lanes are the large frames that wait to be written or are being written, chunk by
-// chunk. The first openLanes of them take turns.
+// lanes is the queue of large frames. The first maxActiveLanes are written round-robin,
+// one chunk at a time.
 type lanes struct {
-	waiting []*lane
-	total   tally // cost of the frames whose last chunk is not written
-	lastID  uint64
-	most    int // bytes of all frames that take turns; 0: not known
+	waiting   []*lane
+	total     queueCost // cost of the frames whose last chunk is not written
+	lastID    uint64
+	peerLimit int // limit on the total size of active frames; 0 if unknown
 }
 
-// turns returns how many lanes take turns. The peer must have memory for all their frames,
-// because it discards frames that it has no memory for.
-func (q *lanes) turns() int {
+// active returns the number of lanes in the rotation. Their frames must fit within the
+// peer's memory limit together, or it discards them.
+func (q *lanes) active() int {
 	n, sum := 0, 0
-	for n < min(len(q.waiting), openLanes) {
-		if sum += q.waiting[n].size; n > 0 && q.most > 0 && sum > q.most {
+	for n < min(len(q.waiting), maxActiveLanes) {
+		if sum += q.waiting[n].size; n > 0 && q.peerLimit > 0 && sum > q.peerLimit {
 			break
 		}
 		n++
@@ -35,13 +35,13 @@ func (q *lanes) turns() int {
 	return n
 }
 
-// lane is a large frame on its way out.
+// lane is an outbound large frame.
 type lane struct {
 	id      uint64
 	size    int
 	rest    [][]byte        // bytes that were not handed to the flusher yet
 	left    int             // bytes in rest
-	begun   bool            // a chunk was handed to the flusher
+	started bool            // a chunk was handed to the flusher
 	written chan<- struct{} // closed when the last chunk is written; may be nil
 }
 
@@ -57,12 +57,12 @@ func (q *lanes) add(parts [][]byte, size int, written chan<- struct{}) *lane {
 	q.lastID++
 	ln := &lane{id: q.lastID, size: size, rest: parts, left: size, written: written}
 	q.waiting = append(q.waiting, ln)
-	q.total += tally(size + overhead)
+	q.total += queueCost(size + overhead)
 	return ln
 }
 
-// next takes the next chunk from the lane whose turn it is, and puts it into c, whose
-// memory it reuses. It returns false if there is no lane.
+// next fills c with the next chunk in the rotation, reusing c's buffers. It returns false
+// if there is no lane.
 func (q *lanes) next(c *chunk) bool {
 	if len(q.waiting) == 0 {
 		return false
@@ -74,33 +74,33 @@ func (q *lanes) next(c *chunk) bool {
 	if c.last {
 		q.waiting = slices.Delete(q.waiting, 0, 1)
 	} else {
-		turn := q.waiting[:q.turns()]
-		copy(turn, turn[1:])
-		turn[len(turn)-1] = ln
+		active := q.waiting[:q.active()]
+		copy(active, active[1:])
+		active[len(active)-1] = ln
 	}
 	return true
 }
 
-// encode moves size bytes of the lane into the chunk. It also makes the head of the
-// chunk: the length of the CHUNK frame, and then the head of that frame.
+// encode moves size bytes of the lane into the chunk, and builds the length prefix and
+// header of its CHUNK frame.
 func (c *chunk) encode(size int) {
 	ln := c.lane
 	h := wire.FrameHead{Kind: wire.KindChunk, ID: ln.id}
 	if c.last {
 		h.Flags |= wire.FlagLast
 	}
-	if !ln.begun {
+	if !ln.started {
 		h.Flags |= wire.FlagFirst
 	}
-	var buf [longestHead]byte
+	var buf [maxChunkHeader]byte
 	head := wire.AppendFrameHead(buf[:0], h)
-	if !ln.begun {
+	if !ln.started {
 		head = binary.AppendUvarint(head, uint64(ln.size))
 	}
 	c.head = binary.AppendUvarint(c.head[:0], uint64(len(head)+size))
 	c.head = append(c.head, head...)
 	c.parts = c.parts[:0]
-	for ln.begun, ln.left = true, ln.left-size; size > 0; {
+	for ln.started, ln.left = true, ln.left-size; size > 0; {
 		p := ln.rest[0]
 		if len(p) > size {
 			ln.rest[0], p = p[size:], p[:size]
@@ -130,16 +130,15 @@ func (c *chunk) writeTo(ws *websocket.Conn) error {
 	return w.Close()
 }
 
-// wrote is called when a chunk from next is written. It reports whether there is more
-// room in the queue now.
+// wrote records that a chunk from next was written, and reports whether that freed queue capacity.
 func (q *lanes) wrote(c *chunk) bool {
-	clear(c.parts) // must not keep the sender's memory
+	clear(c.parts) // do not retain the sender's memory
 	ln, last := c.lane, c.last
 	c.lane = nil
 	if !last {
 		return false
 	}
-	q.total -= tally(ln.size + overhead)
+	q.total -= queueCost(ln.size + overhead)
 	if ln.written != nil {
 		close(ln.written)
 	}
@@ -153,13 +152,13 @@ func (q *lanes) remove(ln *lane) bool {
 		return false
 	}
 	q.waiting = slices.Delete(q.waiting, i, i+1)
-	q.total -= tally(ln.size + overhead)
+	q.total -= queueCost(ln.size + overhead)
 	return true
 }
 
 func (q *lanes) drop() {
 	for _, ln := range q.waiting {
-		q.total -= tally(ln.size + overhead)
+		q.total -= queueCost(ln.size + overhead)
 	}
 	q.waiting = nil
 }

@@ -83,9 +83,9 @@ func TestLanesTakeTurns(t *testing.T) {
 	})
 }
 
-// TestSendGivesUp: when its context ends, a large frame is withdrawn. The peer is told if
-// it has seen any of the frame.
-func TestSendGivesUp(t *testing.T) {
+// TestSendAbortsLane: canceling its context aborts a large frame. The peer is notified if it
+// has seen any of it.
+func TestSendAbortsLane(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		server, peer := framedPeer(t, newHost(t, link.Config{Framed: framed}, true))
 		serve(t, server, newInbox())
@@ -124,8 +124,8 @@ func TestSendGivesUp(t *testing.T) {
 	})
 }
 
-// TestSmallDoNotWaitForRoomOfLarge: small and large frames have a queue each.
-func TestSmallDoNotWaitForRoomOfLarge(t *testing.T) {
+// TestSmallDoNotWaitForLargeQueue: small and large frames have a queue each.
+func TestSmallDoNotWaitForLargeQueue(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		server, peer := framedPeer(t, newHost(t, link.Config{Framed: framed, QueueBytes: 100_000}, true))
 		serve(t, server, newInbox())
@@ -175,7 +175,7 @@ func TestPeerStopsReadingInALane(t *testing.T) {
 		server, peer := framedPeer(t, newHost(t, cfg, true))
 		ended := serve(t, server, newInbox())
 		sent := make(chan error, 2)
-		for range 2 { // the first frame is in its lane, the second waits for room
+		for range 2 { // the first frame is in its lane, the second waits for queue space
 			go func() { sent <- server.SendThen(t.Context(), link.Frame, []byte(frameOf(1, 300_000)), nil) }()
 		}
 		readFrames(t, peer)

@@ -7,59 +7,61 @@ import (
 	"sync"
 )
 
-// segmentBytes is the size of the pieces in which large frames arrive.
+// segmentBytes is the size of the segments into which large frames are read.
 const segmentBytes = 64 << 10
 
-// segments are pieces that no frame uses. No other package has a reference to them, because
-// Join copies.
-var segments = sync.Pool{New: func() any { return new([segmentBytes]byte) }}
+// segmentPool holds unused segments. Join copies them, so no other package retains one.
+var segmentPool = sync.Pool{New: func() any { return new([segmentBytes]byte) }}
 
 const (
-	// leastWhole is the size of the smallest frame that gets memory in one piece before all of it is there.
-	leastWhole = 1 << 20
+	// minContiguous is the size of the smallest frame that gets a contiguous buffer while
+	// it arrives.
+	minContiguous = 1 << 20
 
-	// wholeFrom is the part of a frame, one in so many, that has to be there before: so a peer can make
-	// this end hold so many times the bytes that it has sent. And so much of the frame is copied.
-	wholeFrom = 8
+	// A frame gets its contiguous buffer once 1/contiguousRatio of it has arrived. That
+	// fraction is copied, and a peer can make this end allocate contiguousRatio times what
+	// it has sent.
+	contiguousRatio = 8
 )
 
-// Large is a frame that came in chunks. It holds the memory that the chunks were read into.
-// At first, memory is taken piece by piece as bytes arrive: a peer that announces a large frame
-// and does not send it costs nothing. When an eighth of a frame has come, the rest is read to where
-// Join leaves it, which saves half of the memory and most of the copying. Another goroutine
-// makes that memory: the runtime clears what it hands out, which takes 10 ms for 100 MiB, and the
-// link has to read on meanwhile. A Large is not for concurrent use.
+// Large is a frame that arrived in chunks. It is not safe for concurrent use.
+//
+// Segments are allocated as bytes arrive, so announcing a large frame without sending it
+// costs nothing. After an eighth of the frame, the rest is read directly into the buffer
+// that Join returns, which saves half the memory and most of the copying. That buffer is
+// allocated in the background, because zeroing 100 MiB would stall the read loop for
+// 10 ms.
 type Large struct {
-	total  int           // bytes of the whole frame
-	size   int           // bytes that have come
-	pieces [][]byte      // each of segmentBytes, but the last may be shorter: together total at most
-	whole  []byte        // memory for all of the frame, of which pieces have the beginning; nil if there is none
-	making <-chan []byte // not nil while whole is made
+	total      int           // frame size
+	size       int           // bytes received
+	segments   [][]byte      // segmentBytes each, except the last; at most total bytes in all
+	contiguous []byte        // buffer for the whole frame, whose start is in segments; may be nil
+	allocating <-chan []byte // not nil while contiguous is being allocated
 }
 
-// Len returns how many bytes the frame has.
+// Len returns the frame size in bytes.
 func (f *Large) Len() int { return f.total }
 
 // Head returns the first 64 KiB of the frame, or all of a shorter one. It is valid until
 // Join.
-func (f *Large) Head() []byte { return f.pieces[0] }
+func (f *Large) Head() []byte { return f.segments[0] }
 
-// Join returns the frame in one piece, which the caller may keep. Join may be called
-// once: other frames use the pieces afterwards. It copies an eighth of the bytes or all of
-// them, which takes up to 20 ms for 100 MiB: call it in a goroutine that needs the frame, not
-// in the one that reads. A frame that is not needed needs no Join.
+// Join returns the frame as one slice, which the caller may keep. It recycles the
+// segments, so it may be called at most once. It copies an eighth or all of the frame,
+// which takes up to 20 ms for 100 MiB, so do not call it on the read goroutine. A frame
+// may be dropped without Join.
 func (f *Large) Join() []byte {
-	if f.making != nil {
-		f.whole, f.making = <-f.making, nil
+	if f.allocating != nil {
+		f.contiguous, f.allocating = <-f.allocating, nil
 	}
-	data := f.whole
+	data := f.contiguous
 	if data == nil {
-		data = bytes.Join(f.pieces, nil) // unlike make, this does not clear the memory first
+		data = bytes.Join(f.segments, nil) // unlike make, this does not clear the memory first
 	} else {
-		for i, p := range f.pieces {
+		for i, p := range f.segments {
 			copy(data[i*segmentBytes:], p)
 			if i%4 == 3 {
-				runtime.Gosched() // the runtime can hardly interrupt a loop of copies, and other calls wait for that
+				runtime.Gosched() // a copy loop is hard to preempt, and would delay other calls
 			}
 		}
 	}
@@ -67,70 +69,70 @@ func (f *Large) Join() []byte {
 	return data
 }
 
-// capacity returns how much memory the frame has, or will have. The pieces of a frame whose memory is in
-// one piece do not count: if they did, that memory could take the room of another frame.
+// capacity returns the memory reserved for the frame. With a contiguous buffer the
+// segments do not count, so that this optimization cannot displace another frame.
 func (f *Large) capacity() int {
-	if f.whole != nil || f.making != nil {
+	if f.contiguous != nil || f.allocating != nil {
 		return f.total
 	}
-	return f.pieced()
+	return f.segmentCapacity()
 }
 
-// pieced returns how much memory the pieces have.
-func (f *Large) pieced() int { return min(len(f.pieces)*segmentBytes, f.total) }
+// segmentCapacity returns the total size of the segments.
+func (f *Large) segmentCapacity() int { return min(len(f.segments)*segmentBytes, f.total) }
 
-// missing returns how much memory the frame lacks for n more bytes if it has memory for has bytes: whole
-// pieces, or less for the last piece.
-func (f *Large) missing(n, has int) int {
-	lack := f.size + n - has
-	if lack <= 0 {
+// shortfall returns how much must be added to capacity to fit n more bytes, rounded up to
+// whole segments except at the end of the frame.
+func (f *Large) shortfall(n, capacity int) int {
+	need := f.size + n - capacity
+	if need <= 0 {
 		return 0
 	}
-	return min((lack+segmentBytes-1)/segmentBytes*segmentBytes, f.total-has)
+	return min((need+segmentBytes-1)/segmentBytes*segmentBytes, f.total-capacity)
 }
 
-// mayGather reports whether it is time to gather.
-func (f *Large) mayGather() bool {
-	return f.total >= leastWhole && f.size >= f.total/wholeFrom && f.whole == nil && f.making == nil
+// wantsContiguous reports whether it is time to call allocContiguous.
+func (f *Large) wantsContiguous() bool {
+	return f.total >= minContiguous && f.size >= f.total/contiguousRatio && f.contiguous == nil && f.allocating == nil
 }
 
-// gather has run make memory for the whole frame, in another goroutine.
-func (f *Large) gather(run func(func())) {
-	making, total := make(chan []byte, 1), f.total
-	f.making = making
-	run(func() { making <- make([]byte, total) })
+// allocContiguous allocates a buffer for the whole frame, in a goroutine started by run.
+func (f *Large) allocContiguous(run func(func())) {
+	result, total := make(chan []byte, 1), f.total
+	f.allocating = result
+	run(func() { result <- make([]byte, total) })
 }
 
 // reserve adds the memory that n more bytes need.
 func (f *Large) reserve(n int) {
-	if f.making != nil {
+	if f.allocating != nil {
 		select {
-		case f.whole = <-f.making:
-			f.making = nil
+		case f.contiguous = <-f.allocating:
+			f.allocating = nil
 		default:
 		}
 	}
-	if f.whole != nil {
+	if f.contiguous != nil {
 		return
 	}
-	for left := f.missing(n, f.pieced()); left > 0; left -= segmentBytes {
+	for left := f.shortfall(n, f.segmentCapacity()); left > 0; left -= segmentBytes {
 		if left < segmentBytes {
-			f.pieces = append(f.pieces, make([]byte, left))
+			f.segments = append(f.segments, make([]byte, left))
 			return
 		}
-		s, _ := segments.Get().(*[segmentBytes]byte)
-		f.pieces = append(f.pieces, s[:])
+		s, _ := segmentPool.Get().(*[segmentBytes]byte)
+		f.segments = append(f.segments, s[:])
 	}
 }
 
-// room returns the reserved memory behind n more bytes, up to the end of the piece that
-// it begins in.
-func (f *Large) room(n int) []byte {
+// spaceAt returns the reserved memory from n bytes past the received data to the end of
+// that segment.
+func (f *Large) spaceAt(n int) []byte {
 	at := f.size + n
-	if at >= f.pieced() {
-		return f.whole[at:]
+	if at >= f.segmentCapacity() {
+		return f.contiguous[at:]
 	}
-	return f.pieces[at/segmentBytes][at%segmentBytes:]
+	return f.segments[at/segmentBytes][at%segmentBytes:]
 }
 
 // add appends bytes for which memory was reserved.
@@ -139,15 +141,15 @@ func (f *Large) add(data []byte) {
 	f.size += len(data)
 }
 
-// fill puts n bytes into reserved memory: first begun, and then bytes that it reads from
-// r. It fails if r ends before. The bytes do not count as arrived yet.
-func (f *Large) fill(r io.Reader, begun []byte, n int) (got int, err error) {
-	for got < len(begun) {
-		got += copy(f.room(got), begun[got:])
+// fill stores n bytes in reserved memory: prefix, then bytes from r. It fails if r ends
+// early. It does not advance size.
+func (f *Large) fill(r io.Reader, prefix []byte, n int) (got int, err error) {
+	for got < len(prefix) {
+		got += copy(f.spaceAt(got), prefix[got:])
 	}
 	for got < n && err == nil {
 		var read int
-		into := f.room(got)
+		into := f.spaceAt(got)
 		read, err = r.Read(into[:min(len(into), n-got)])
 		got += read
 	}
@@ -157,12 +159,12 @@ func (f *Large) fill(r io.Reader, begun []byte, n int) (got int, err error) {
 	return got, err
 }
 
-// release makes the pieces free for other frames.
+// release returns the segments to the pool.
 func (f *Large) release() {
-	for _, p := range f.pieces {
+	for _, p := range f.segments {
 		if len(p) == segmentBytes {
-			segments.Put((*[segmentBytes]byte)(p))
+			segmentPool.Put((*[segmentBytes]byte)(p))
 		}
 	}
-	f.pieces, f.whole, f.making = nil, nil, nil
+	f.segments, f.contiguous, f.allocating = nil, nil, nil
 }

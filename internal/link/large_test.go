@@ -10,23 +10,23 @@ import (
 	"github.com/mpreg/mpreg/internal/link"
 )
 
-// pieces is a LargeHandler that puts the large frames into a channel.
-type pieces struct{ got chan *link.Large }
+// largeInbox is a LargeHandler that sends large frames to a channel.
+type largeInbox struct{ got chan *link.Large }
 
-func (h pieces) Large(f *link.Large)              { h.got <- f }
-func (pieces) Message(link.Kind, []byte)          {}
-func (pieces) Oversized(link.Kind, []byte, int64) {}
-func (pieces) Malformed([]byte, error)            {}
+func (h largeInbox) Large(f *link.Large)              { h.got <- f }
+func (largeInbox) Message(link.Kind, []byte)          {}
+func (largeInbox) Oversized(link.Kind, []byte, int64) {}
+func (largeInbox) Malformed([]byte, error)            {}
 
-// TestLargeHandler: any goroutine can join a frame at any time, and frames keep their
-// bytes when the pieces of other frames are used again.
+// TestLargeHandler: any goroutine can join a frame at any time, and reusing segments does
+// not corrupt other frames.
 func TestLargeHandler(t *testing.T) {
 	const frames = 40
 	random := rand.New(rand.NewPCG(1, 2))
 	var want [][]byte
 	for n := range frames {
 		size := link.LargeMessage + 1 + random.IntN(300_000)
-		if n%8 == 0 { // it gets memory in one piece while it arrives
+		if n%8 == 0 { // large enough for a contiguous buffer
 			size += 2 << 20
 		}
 		data := make([]byte, size)
@@ -38,7 +38,7 @@ func TestLargeHandler(t *testing.T) {
 	}
 	cfg := link.Config{Framed: framed}
 	server, client := newHost(t, cfg, false).link(t, cfg)
-	h := pieces{make(chan *link.Large, frames)}
+	h := largeInbox{make(chan *link.Large, frames)}
 	serve(t, server, h)
 	serve(t, client, newInbox())
 	joined := make([][]byte, frames)
@@ -59,17 +59,17 @@ func TestLargeHandler(t *testing.T) {
 			t.Errorf("frame %d of %d bytes was changed, and has %d", n, len(want[n]), len(joined[n]))
 		}
 		if cap(joined[n]) != len(joined[n]) {
-			t.Errorf("frame %d of %d bytes has room for %d", n, len(joined[n]), cap(joined[n]))
+			t.Errorf("frame %d of %d bytes has capacity %d", n, len(joined[n]), cap(joined[n]))
 		}
 	}
 }
 
-// TestLargeFramesTakeTurns: frames that arrive at the same time share no piece.
+// TestLargeFramesTakeTurns: interleaved frames share no segment.
 func TestLargeFramesTakeTurns(t *testing.T) {
 	const frames = 8
 	cfg := link.Config{Framed: framed}
 	server, client := newHost(t, cfg, false).link(t, cfg)
-	h := pieces{make(chan *link.Large, frames)}
+	h := largeInbox{make(chan *link.Large, frames)}
 	serve(t, server, h)
 	serve(t, client, newInbox())
 	var sending sync.WaitGroup
@@ -85,16 +85,16 @@ func TestLargeFramesTakeTurns(t *testing.T) {
 	if t.Failed() {
 		return
 	}
-	var came []byte
+	var received []byte
 	for range frames {
 		data := (<-h.got).Join()
-		came = append(came, data[1])
+		received = append(received, data[1])
 		if !bytes.Equal(data, bytes.Repeat(data[:2], 400_000)) {
 			t.Errorf("frame %d has bytes of other frames", data[1])
 		}
 	}
-	slices.Sort(came)
-	if want := []byte{0, 1, 2, 3, 4, 5, 6, 7}; !bytes.Equal(came, want) {
-		t.Errorf("came: %v, want %v", came, want)
+	slices.Sort(received)
+	if want := []byte{0, 1, 2, 3, 4, 5, 6, 7}; !bytes.Equal(received, want) {
+		t.Errorf("received: %v, want %v", received, want)
 	}
 }

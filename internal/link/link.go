@@ -1,33 +1,31 @@
-// Package link carries messages between two processes over a websocket. A [Link] is
-// one bidirectional, ordered stream of messages. Its queues are bounded, it writes
-// many small messages in few system calls, it pings a peer that is silent, and it
-// ends in order: what is queued is still written.
+// Package link is the websocket transport. A [Link] is a bidirectional, ordered message
+// stream with bounded queues, write batching, keepalive pings, and a graceful close that
+// drains the queue.
 //
-// Both ends of a connection are a Link: a server makes one with [Accept], a client
-// with [Dial]. A [Dialer] keeps a link up, and dials again when the link is lost.
-// [Slots] holds the requests that wait for replies, for a protocol on top of a link.
+// A server creates a Link with [Accept], and a client with [Dial]. A [Dialer] maintains a
+// link and reconnects when it is lost.
 //
 // # Messages and frames
 //
-// A link carries websocket messages. If both ends agree on the subprotocol
-// Config.Framed, the link carries frames instead. A frame is a message of the
-// protocol in package wire; many small frames share a websocket message, and a large
-// frame goes out in chunks, so that small frames need not wait for it. See
-// [Link.Framed].
+// A link carries websocket messages or, if it negotiated the subprotocol Config.Framed,
+// the frames of package wire. Small frames are packed into websocket messages. Large
+// frames are chunked so that they do not block small ones. See [Link.Framed].
 //
-// # Reading and writing
+// # Reading
 //
-// The caller gives each link one goroutine that reads: [Link.Serve] calls the methods
-// of a [Handler], one at a time. No goroutine waits to write. [Link.SendThen] and
-// [Link.SendParts] write at once what the socket takes without blocking, and start a
-// goroutine for the rest, which ends when the queue is empty. So a peer that does not
-// read can hold up a sender until the context of the sender ends, but no longer. A
-// Handler must not wait: it answers with [Link.TrySend], which never does. It leaves brief
-// work to the reading goroutine with [Link.Aside], and long work to goroutines of its owner.
+// [Link.Serve] runs the read loop, which calls the methods of a [Handler] one at a time. A
+// Handler must not block. It responds with [Link.TrySend], runs short tasks with
+// [Link.RunInline], and dispatches longer ones to its owner's goroutines.
 //
-// One goroutine at a time reads, but not always the same one. If a task of the Handler takes
-// long, another goroutine goes on reading. And a caller that is alone on the link can read its
-// own answer, with [Link.ReadFor].
+// One goroutine reads at a time, but not always the same one: the loop is handed off when
+// an inline task is slow, and a lone caller can read its own response with
+// [Link.ReadUntil].
+//
+// # Writing
+//
+// There is no permanent write goroutine. [Link.Send] and [Link.SendParts] write what the
+// socket accepts without blocking, and start a goroutine that drains the rest. A peer that
+// stops reading can therefore block a sender only until the sender's context is done.
 package link
 
 import (
@@ -43,48 +41,40 @@ import (
 	"github.com/gorilla/websocket"
 )
 
-// closeTimeout bounds how long a link waits for the second of the two close frames. If
-// this end hung up before the peer, the peer could lose what was written last: the
-// kernel resets a connection that has unread bytes. A peer that is starved of CPU can
-// take seconds. A peer that never answers costs a goroutine for this long.
+// closeTimeout limits the wait for the second frame of the close handshake. Disconnecting
+// early could lose the last writes, because the kernel resets a connection with unread
+// bytes, and a CPU-starved peer can take seconds. An unresponsive peer costs a goroutine
+// for this long.
 const closeTimeout = 5 * time.Second
 
-// Handler receives what a link reads. The goroutine that reads the link calls its methods,
-// one at a time. While a method runs, the link reads nothing, so the methods must not
-// wait for the peer: they answer with TrySend.
+// Handler receives a link's input. The read loop calls its methods one at a time and reads
+// nothing meanwhile, so they must not wait for the peer; they respond with TrySend.
 type Handler interface {
-	// Message is called for each message, in order. data is reused after Message
-	// returns, except that the Handler may keep the data of a LargeFrame. Small frames
-	// keep their order; a LargeFrame comes when its last chunk has come. A LargeHandler
-	// gets its large frames by Large instead.
+	// Message is called for each message or small frame, in order, and for a LargeFrame
+	// when its last chunk arrives, unless the Handler is a LargeHandler. data is reused
+	// after the call, except that of a LargeFrame, which the Handler may keep.
 	Message(kind Kind, data []byte)
 
-	// Oversized is called instead of Message for a message of more than
-	// Config.MaxMessage bytes. head is the beginning of the message: at least 64 KiB, if
-	// the message has as much. head is reused after the call, and the rest of the
-	// message is discarded. size is the size of the whole message or, above
-	// 4 × MaxMessage, the size of what was read; then the link is about to be closed
-	// with StatusTooBig. If a compressed message is refused for its announced length,
-	// head is nil and size is 0.
+	// Oversized replaces Message for a message above Config.MaxMessage. head holds its
+	// first 64 KiB or more, if it is that long, and is reused after the call; the rest is
+	// discarded. size is the message size or, above 4 × MaxMessage, the number of bytes
+	// read, in which case the link then closes with StatusTooBig. If a compressed message
+	// is rejected for its announced length, head is nil and size is 0.
 	//
-	// For a LargeFrame, head has the first 4 KiB or more, if as much was sent, and size
-	// is the size that the peer announced. Oversized is also called for a LargeFrame of
-	// any size, if more large frames, or more of their bytes, are arriving than the link
-	// allows.
+	// For a LargeFrame, head holds the first 4 KiB or more, if that much was sent, and
+	// size is the announced size. A LargeFrame of any size is also reported here if it
+	// exceeds the limit on the number or total size of concurrent large frames.
 	Oversized(kind Kind, head []byte, size int64)
 
-	// Malformed is called on a framed link for bytes that are no frames, and err says what
-	// is wrong with them. The link stays open. frame is the beginning of a frame that was
-	// sent in the wrong pieces, so that the Handler can tell which call the frame is
-	// about. It is reused after the call. frame is nil if no frame can be read. For such
-	// bytes Malformed is called at most once for a websocket message, and after the frames
-	// that could be read from the message.
+	// Malformed reports invalid input on a framed link, which stays open. For an
+	// incorrectly chunked frame, frame holds its prefix, so that the Handler can identify
+	// the call; it is reused afterwards. For unparsable input, frame is nil and Malformed
+	// is called at most once per websocket message, after the message's valid frames.
 	Malformed(frame []byte, err error)
 }
 
-// LargeHandler is a Handler that gets large frames in pieces and joins the pieces itself.
-// To join 100 MiB takes 20 ms, in which the reading goroutine could read no other
-// messages.
+// LargeHandler is a Handler that joins large frames itself. Joining 100 MiB would block
+// the read loop for 20 ms.
 type LargeHandler interface {
 	Handler
 
@@ -92,10 +82,9 @@ type LargeHandler interface {
 	Large(f *Large)
 }
 
-// Link is one end of a websocket. Any number of goroutines may call its methods, but
-// Serve must be called once, and only once: without Serve the link does not see the
-// peer's messages, close frame, or silence. Once Serve has returned, the link needs no
-// Close.
+// Link is one end of a websocket. It is safe for concurrent use. Serve must be called
+// exactly once; without it the link notices no messages, close frame or dead peer. Close
+// is not needed after Serve returns.
 type Link struct {
 	cfg         Config
 	ws          *websocket.Conn
@@ -105,27 +94,27 @@ type Link struct {
 	framed      bool
 	done        chan struct{}
 	flushers    sync.WaitGroup // Add only under mu while err is nil
-	reading     reading        // only the goroutine that reads uses it
-	lending     *lending       // nil if only the reader reads
+	reader      readState      // owned by the read goroutine
+	callerReads *callerReads   // nil if only the read loop reads
 
-	limit     atomic.Int64 // of a message
-	deaf      atomic.Bool  // closing is set: messages that arrive are dropped
-	proven    atomic.Bool  // Prove was called
-	flushFunc func()       // flush, bound once so that starting it allocates nothing
-	chunk     chunk        // only the flusher uses it
+	limit      atomic.Int64 // current maximum message size
+	discarding atomic.Bool  // closing is set: incoming messages are dropped
+	healthy    atomic.Bool  // MarkHealthy was called
+	flushFunc  func()       // flush, bound once so that starting it allocates nothing
+	chunk      chunk        // owned by the flusher
 
-	mu       sync.Mutex
-	queue    queue
-	flushing bool          // a flusher runs
-	crowded  bool          // the last batch had several messages or frames
-	room     chan struct{} // closed when the queue has shrunk; nil if no sender waits
-	alive    keepalive
-	timer    *time.Timer // keepalive, then the wait for the peer's close frame
-	due      time.Time   // when timer goes off
-	closing  error       // why the link closes; once it is set, nothing more is queued
-	sentBye  bool        // our close frame is written
-	gotBye   bool        // the peer's close frame is read, or nothing can be read
-	err      error       // why the link ended
+	mu            sync.Mutex
+	queue         queue
+	flushing      bool          // a flusher runs
+	contended     bool          // the last batch had several messages or frames
+	spaceFreed    chan struct{} // closed when the queue has shrunk; nil if no sender waits
+	keepalive     keepalive
+	timer         *time.Timer // keepalive, then the wait for the peer's close frame
+	due           time.Time   // when timer fires
+	closing       error       // why the link closes; once it is set, nothing more is queued
+	closeSent     bool        // our close frame is written
+	closeReceived bool        // the peer's close frame is read, or nothing can be read
+	err           error       // why the link ended
 }
 
 func newLink(ws *websocket.Conn, c *conn, cfg Config) *Link {
@@ -142,27 +131,27 @@ func newLink(ws *websocket.Conn, c *conn, cfg Config) *Link {
 		l.limit.Store(min(cfg.Untrusted, cfg.MaxMessage))
 	}
 	l.flushFunc = l.flush
-	l.alive = keepalive{interval: cfg.PingInterval, timeout: cfg.PingTimeout}
+	l.keepalive = keepalive{interval: cfg.PingInterval, timeout: cfg.PingTimeout}
 	c.beforeRead = l.beforeRead
 	c.processing.Store(false) // the reader starts with Serve
 	if l.framed {
-		c.bound(cfg.SendBuffer)
+		c.setBuffers(cfg.SendBuffer)
 	} else {
-		c.boundUnsent(4 * cfg.SendBuffer) // less would cost large messages more switches between the two ends
+		c.limitUnsent(4 * cfg.SendBuffer) // less would cost large messages more switches between the two ends
 	}
-	l.lending = newLending(c, &l.cfg)
+	l.callerReads = newCallerReads(c, &l.cfg)
 	l.prepareRead()
 	return l
 }
 
-// Trust ends the time in which Config.Untrusted bounds messages.
+// Trust raises the message limit from Config.MaxUntrustedMessage to Config.MaxMessage.
 func (l *Link) Trust() { l.limit.Store(l.cfg.MaxMessage) }
 
-// Prove notes that the link has done what it is for: the peer has answered. When such a link
-// ends, a [Dialer] does not treat its end as a failed attempt, however short its life was.
+// MarkHealthy records that the peer has responded to a call. A [Dialer] does not count the
+// loss of such a link as a failed attempt, however short-lived it was.
 func (l *Link) Prove() {
-	if !l.proven.Load() { // many calls share the link: only the first writes
-		l.proven.Store(true)
+	if !l.healthy.Load() { // avoid a contended write on every call
+		l.healthy.Store(true)
 	}
 }
 
@@ -170,30 +159,31 @@ func (l *Link) Prove() {
 // received any more.
 func (l *Link) Done() <-chan struct{} { return l.done }
 
-// Err returns why the link ended, or nil if it has not ended. The error is a
-// *[CloseError] if one end closed the link. Otherwise it matches [ErrWriteTimeout] or
-// [ErrSilent], wraps the error that Abort was given, or says what broke the connection.
+// Err returns why the link ended, or nil if it has not. The error is a *[CloseError] if
+// either end closed the link. Otherwise it is a write or ping timeout or a connection
+// error, or wraps the error passed to Abort.
 func (l *Link) Err() error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.err
 }
 
-// Subprotocol returns the subprotocol that both ends agreed on, or "" if there is none.
+// Subprotocol returns the negotiated subprotocol, or "" if there is none.
 func (l *Link) Subprotocol() string { return l.subprotocol }
 
-// RemoteAddr returns the peer's network address, for people to read.
+// RemoteAddr returns the peer's network address, for display.
 func (l *Link) RemoteAddr() string { return l.peer }
 
-// LastHeard returns when the last bytes of any kind came in from the peer.
-func (l *Link) LastHeard() time.Time { return l.conn.born.Add(l.conn.lastHeard()) }
+// LastReceived returns when any bytes last arrived from the peer.
+func (l *Link) LastHeard() time.Time { return l.conn.created.Add(l.conn.lastReceived()) }
 
-// Close ends the link in order. It writes what is queued, then a close frame with code
-// and the first 123 bytes of reason, and then waits for the peer's close frame, for 5 s
-// at most. Meanwhile the link drops messages that arrive, and sending fails. Close
-// returns when the link's goroutines have ended. It returns nil if either end closed the
-// link, otherwise Err. If the link is closing already, Close only waits. A Handler must
-// call BeginClose instead, because Close waits for a frame that only Serve can read.
+// Close closes the link gracefully. It drains the queue, sends a close frame with code and
+// the first 123 bytes of reason, and waits up to 5 s for the peer's. Meanwhile incoming
+// messages are dropped and sends fail. If the link is already closing, Close only waits.
+//
+// Once the link's goroutines have exited, Close returns nil if either end closed the link,
+// and otherwise Err. A Handler must use BeginClose, because Close waits for a frame that
+// only Serve can read.
 func (l *Link) Close(code int, reason string) error {
 	l.BeginClose(code, reason)
 	<-l.done
@@ -205,26 +195,26 @@ func (l *Link) Close(code int, reason string) error {
 	return err
 }
 
-// BeginClose begins to close the link, as Close does, and returns at once.
+// BeginClose is like Close, but does not wait.
 func (l *Link) BeginClose(code int, reason string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.beginClose(code, reason, &CloseError{Peer: l.peer, Code: code, Reason: reason})
 }
 
-func (l *Link) beginClose(code int, reason string, why error) {
+func (l *Link) beginClose(code int, reason string, cause error) {
 	if l.err != nil || l.closing != nil {
 		return
 	}
-	l.closing = why
-	l.deaf.Store(true)
-	l.queue.bye = websocket.FormatCloseMessage(code, clip(reason, 123))
+	l.closing = cause
+	l.discarding.Store(true)
+	l.queue.closeFrame = websocket.FormatCloseMessage(code, truncate(reason, 123))
 	l.wakeWaiters()
-	l.kick()
+	l.flushAsync()
 }
 
-// Abort ends the link at once, without a close frame. What is queued is lost. The error
-// that Err returns wraps err, which may be nil. Abort does not wait.
+// Abort ends the link immediately, without a close frame, and drops the queue. Err then
+// wraps err, which may be nil. Abort does not block.
 func (l *Link) Abort(err error) {
 	if err == nil {
 		l.end(fmt.Errorf("link to %s: aborted", l.peer))
@@ -233,8 +223,7 @@ func (l *Link) Abort(err error) {
 	l.end(fmt.Errorf("link to %s: aborted: %w", l.peer, err))
 }
 
-// end ends the link; no other function does. If it is called again, the first cause
-// stays.
+// end is the only function that ends the link. The first cause wins.
 func (l *Link) end(err error) {
 	l.mu.Lock()
 	if l.err != nil {
@@ -248,27 +237,26 @@ func (l *Link) end(err error) {
 	}
 	close(l.done)
 	l.mu.Unlock()
-	_ = l.conn.Close() // bytes that it still holds do not matter
-	if l.lending != nil {
-		l.lending.recall()
+	_ = l.conn.Close() // buffered bytes no longer matter
+	if l.callerReads != nil {
+		l.callerReads.reclaim()
 	}
 	l.cfg.Logger.Debug("link ended", slog.String("peer", l.peer), slog.Any("err", err))
 }
 
-// farewell notes that a close frame was sent or received. When both close frames have
-// crossed, it ends the link. Until then it sets the timer that bounds the wait for the
-// second.
-func (l *Link) farewell(sent, got bool) {
+// advanceClose records that a close frame was sent or received. It ends the link if that
+// completes the handshake, and otherwise starts the close timeout.
+func (l *Link) advanceClose(sent, received bool) {
 	l.mu.Lock()
-	l.sentBye = l.sentBye || sent
-	l.gotBye = l.gotBye || got
-	why, both := l.closing, l.sentBye && l.gotBye
+	l.closeSent = l.closeSent || sent
+	l.closeReceived = l.closeReceived || received
+	cause, both := l.closing, l.closeSent && l.closeReceived
 	if !both && l.err == nil {
 		l.arm(closeTimeout)
 	}
 	l.mu.Unlock()
 	if both {
-		l.end(why)
+		l.end(cause)
 	}
 }
 
@@ -282,9 +270,8 @@ func (l *Link) arm(d time.Duration) {
 	l.timer.Reset(d)
 }
 
-// clip cuts s to at most n bytes of valid UTF-8. The reason in a close frame must be
-// like that.
-func clip(s string, n int) string {
+// truncate returns at most n bytes of s as valid UTF-8, as a close reason requires.
+func truncate(s string, n int) string {
 	s = strings.ToValidUTF8(s, "?")
 	if len(s) <= n {
 		return s

@@ -179,7 +179,7 @@ func TestQueueBounds(t *testing.T) {
 		go func() { sent <- server.SendThen(t.Context(), link.Text, []byte("waited"), nil) }()
 		synctest.Wait()
 		if len(sent) != 0 {
-			t.Fatal("SendThen did not wait for room")
+			t.Fatal("SendThen did not wait for queue space")
 		}
 		for _, want := range []string{string(huge), "waited"} {
 			if _, got, err := peer.ReadMessage(); err != nil || string(got) != want {
@@ -222,8 +222,8 @@ func TestLargeMessageKeepsItsPlace(t *testing.T) {
 	})
 }
 
-// TestTrySendHeadroom checks that a read loop gets refusals out when senders have
-// filled the queue.
+// TestTrySendHeadroom checks that a read loop can send rejections when senders have filled
+// the queue.
 func TestTrySendHeadroom(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		server, _ := newHost(t, link.Config{QueueBytes: 1640}, true).peer(t, false)
@@ -248,7 +248,7 @@ func TestTrySendHeadroom(t *testing.T) {
 	})
 }
 
-// TestSendersAreFreed checks that a sender that waits for room gets an error when the
+// TestSendersAreFreed checks that a sender that waits for queue space gets an error when the
 // link closes.
 func TestSendersAreFreed(t *testing.T) {
 	ends := map[string]func(*link.Link){
@@ -301,8 +301,7 @@ func TestLargeMessageIsFree(t *testing.T) {
 	}
 }
 
-// TestReadLoopDoesNotBlock: two ends answer every message from their read loops, through
-// a network without buffers. They must not wait for each other.
+// TestReadLoopDoesNotBlock: two read loops that echo over an unbuffered network do not deadlock.
 func TestReadLoopDoesNotBlock(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		server, client := newHost(t, link.Config{}, true).link(t, link.Config{})
@@ -371,7 +370,7 @@ func TestAbort(t *testing.T) {
 	})
 }
 
-func TestLastHeard(t *testing.T) {
+func TestLastReceived(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		server, peer := newHost(t, link.Config{}, true).peer(t, false)
 		box := newInbox()

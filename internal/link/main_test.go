@@ -206,7 +206,7 @@ type pipeAddr struct{}
 func (pipeAddr) Network() string { return "pipe" }
 func (pipeAddr) String() string  { return "memory" }
 
-// discard reads a websocket's network connection and answers nothing.
+// discard drains a websocket's network connection without responding.
 func discard(t testing.TB, peer *websocket.Conn) {
 	t.Helper()
 	var reader sync.WaitGroup

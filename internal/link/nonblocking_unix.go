@@ -7,9 +7,8 @@ import (
 	"syscall"
 )
 
-// nonblocking writes to a connection as many bytes as its socket buffer has room for.
-// With it a sender can write by itself in the common case, which saves the switch to
-// another goroutine, and a peer that does not read can't hold the sender up.
+// nonblocking writes as many bytes as fit in the socket buffer. It lets a sender write
+// inline, saving a goroutine switch, without being blocked by a peer that does not read.
 type nonblocking struct {
 	raw     syscall.RawConn
 	data    []byte
@@ -39,15 +38,15 @@ func newNonblocking(c net.Conn) *nonblocking {
 		if err == nil {
 			w.n = n
 		}
-		return true // never wait: the caller has the rest written elsewhere
+		return true // never wait: the background flusher writes the rest
 	}
 	return w
 }
 
-// write returns how many bytes of data were written: 0 also when it failed.
+// write returns the number of bytes written, or 0 on error.
 func (w *nonblocking) write(data []byte) int {
 	w.data, w.n = data, 0
-	_ = w.raw.Write(w.attempt) // the write of the rest meets the error again
+	_ = w.raw.Write(w.attempt) // the next write reports the error
 	w.data = nil
 	return w.n
 }

@@ -10,13 +10,13 @@ import (
 	"github.com/mpreg/mpreg/internal/link"
 )
 
-// TestDialerComesBackToAProvenServer checks that a link that did its work, or lived for a
-// while, is no failed attempt when it ends: servers that replace each other behind one URL
-// are dialed with the first delay, even after a long outage.
-func TestDialerComesBackToAProvenServer(t *testing.T) {
+// TestDialerComesBackToAHealthyServer checks that a healthy or stable link resets the
+// backoff, even after a long outage, so that servers replaced behind one URL are redialed
+// promptly.
+func TestDialerComesBackToAHealthyServer(t *testing.T) {
 	for name, use := range map[string]func(*link.Link){
-		"proven": func(l *link.Link) { l.Prove() },
-		"idle":   func(*link.Link) { <-time.After(time.Second) },
+		"healthy": func(l *link.Link) { l.Prove() },
+		"idle":    func(*link.Link) { <-time.After(time.Second) },
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -47,7 +47,8 @@ func TestDialerComesBackToAProvenServer(t *testing.T) {
 	}
 }
 
-// TestDialerRidesOutAShortOutage: a server that is back within RideOut is found at most rideDelay later.
+// TestDialerRidesOutAShortOutage: a server that returns within OutageGrace is found within
+// graceDelay.
 func TestDialerRidesOutAShortOutage(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := newNetwork(t, "ws://a")
@@ -80,7 +81,7 @@ func TestDialerRidesOutAShortOutage(t *testing.T) {
 	})
 }
 
-// TestDialerTriesTwice: what is behind a URL may be well though the first attempt gets no answer.
+// TestDialerTriesTwice: a hedged dial may succeed while the first one hangs.
 func TestDialerTriesTwice(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := newNetwork(t, "ws://a", "ws://b")

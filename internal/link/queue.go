@@ -5,42 +5,42 @@ import (
 	"iter"
 )
 
-// LargeMessage is the size in bytes above which a message is queued by reference: to copy
-// it would cost more than to wait until it is written.
+// LargeMessage is the size in bytes above which a message is queued by reference, because
+// copying it would cost more than waiting for the write.
 const LargeMessage = 64 << 10
 
 const (
-	// overhead is what a queued message counts in addition to its bytes. So the bound on
-	// the queue also bounds a flood of empty messages.
+	// overhead is added to the cost of each queued message, so that the queue limit also
+	// stops a flood of empty messages.
 	overhead = 64
 
-	// keptArena and keptMessages bound the memory that is kept for the next batch.
-	keptArena    = 256 << 10
-	keptMessages = 4096
+	// maxRetainedArena and maxRetainedMessages limit the memory kept for the next batch.
+	maxRetainedArena    = 256 << 10
+	maxRetainedMessages = 4096
 )
 
-// queue holds what waits to be written: messages in order, and at most one control frame
-// of each kind. It has two batches that take turns: one is filled while the other is
-// written. So queueing allocates nothing in a steady state.
+// queue holds pending writes: messages in order, and at most one control frame of each
+// kind. It is double-buffered, filling one batch while the other is written, so it does
+// not allocate in a steady state.
 type queue struct {
-	batch       // being filled
-	spare batch // empty, for the next turn
-	total tally // cost of the messages of both batches
-	bulk  lanes // large frames, on a framed link
+	batch           // being filled
+	spare batch     // empty; filled next
+	total queueCost // cost of the messages of both batches
+	bulk  lanes     // large frames, on a framed link
 
-	ping     bool
-	wantPong bool
-	pong     []byte // answers the latest ping; RFC 6455, section 5.5.3, allows to ignore older pings
-	bye      []byte // the close frame, which is written after all messages
+	ping       bool
+	wantPong   bool
+	pong       []byte // payload of the latest ping; RFC 6455, section 5.5.3, allows ignoring older ones
+	closeFrame []byte // written after all messages
 }
 
 // batch is a run of messages that are written together.
 type batch struct {
-	arena []byte // holds the bytes of small messages, back to back
-	open  int    // where in arena the last message begins, if the message is a pack of frames
-	msgs  []message
-	count int // of messages or, if the messages are packs, of frames
-	cost  int
+	arena     []byte // holds the bytes of small messages, back to back
+	packStart int    // offset in arena of the last message of packed frames
+	msgs      []message
+	count     int // messages or, on a framed link, frames
+	cost      int
 }
 
 type message struct {
@@ -50,25 +50,25 @@ type message struct {
 	written chan<- struct{} // closed when data is not needed any more; may be nil
 }
 
-// tally is the cost of queued messages.
-type tally int
+// queueCost is the cost of queued messages.
+type queueCost int
 
-// admits reports whether a message of this cost fits under the bound. An empty queue
-// takes any message: otherwise a message above the bound could never be sent.
-func (t tally) admits(cost, bound int) bool {
-	return t == 0 || int(t)+cost <= bound
+// admits reports whether a message of this cost fits within limit. An empty queue admits
+// any message; otherwise one above the limit could never be sent.
+func (t queueCost) admits(cost, limit int) bool {
+	return t == 0 || int(t)+cost <= limit
 }
 
-// copy appends a copy of a message. When the arena grows, earlier messages stay in the old
+// addCopy appends a copy of a message. When the arena grows, earlier messages stay in the old
 // arena, which lives until the batch is written.
-func (q *queue) copy(kind Kind, data []byte) {
+func (q *queue) addCopy(kind Kind, data []byte) {
 	at := len(q.arena)
 	q.arena = append(q.arena, data...)
-	q.refer(kind, q.arena[at:len(q.arena):len(q.arena)], nil)
+	q.addRef(kind, q.arena[at:len(q.arena):len(q.arena)], nil)
 }
 
-// refer appends a message without copying its bytes.
-func (q *queue) refer(kind Kind, data []byte, written chan<- struct{}) {
+// addRef appends a message without copying its bytes.
+func (q *queue) addRef(kind Kind, data []byte, written chan<- struct{}) {
 	q.msgs = append(q.msgs, message{kind: kind, data: data, written: written})
 	q.charge(len(data) + overhead)
 }
@@ -78,46 +78,45 @@ func (q *queue) charge(cost int) {
 	q.count++
 	q.msgs[len(q.msgs)-1].cost += cost
 	q.cost += cost
-	q.total += tally(cost)
+	q.total += queueCost(cost)
 }
 
-// pack appends a frame, with its length before it, to the last message, or to a new
-// message if the last one is full. The frames of a message stand back to back in arena,
-// also when arena grows. So the message is one piece of memory, and is written as it is.
+// pack appends a length-prefixed frame to the last message, or to a new one if that is
+// full. A message stays contiguous even when arena grows, so it can be written as is.
 func (q *queue) pack(parts [][]byte, size int) {
 	if n := len(q.msgs); n == 0 || len(q.msgs[n-1].data)+binary.MaxVarintLen32+size > packBytes {
 		q.msgs = append(q.msgs, message{kind: Binary})
-		q.open = len(q.arena)
+		q.packStart = len(q.arena)
 	}
 	q.arena = binary.AppendUvarint(q.arena, uint64(size))
 	for _, p := range parts {
 		q.arena = append(q.arena, p...)
 	}
-	q.msgs[len(q.msgs)-1].data = q.arena[q.open:len(q.arena):len(q.arena)]
+	q.msgs[len(q.msgs)-1].data = q.arena[q.packStart:len(q.arena):len(q.arena)]
 	q.charge(size + overhead)
 }
 
 func (q *queue) empty() bool {
-	return len(q.msgs) == 0 && len(q.bulk.waiting) == 0 && !q.ping && !q.wantPong && q.bye == nil
+	return len(q.msgs) == 0 && len(q.bulk.waiting) == 0 && !q.ping && !q.wantPong && q.closeFrame == nil
 }
 
-// takeBye returns the close frame, or nil while lanes wait.
-func (q *queue) takeBye() []byte {
+// takeClose returns the close frame, or nil while lanes wait.
+func (q *queue) takeClose() []byte {
 	if len(q.bulk.waiting) > 0 {
 		return nil
 	}
-	bye := q.bye
-	q.bye = nil
-	return bye
+	closeFrame := q.closeFrame
+	q.closeFrame = nil
+	return closeFrame
 }
 
-// brief reports whether the queue holds only messages, and so few bytes of them that they
-// fit into the buffers of the websocket, even if compression does not make them smaller.
-func (q *queue) brief() bool {
-	return q.cost <= frameBuffer/2 && len(q.bulk.waiting) == 0 && !q.ping && !q.wantPong && q.bye == nil
+// inlinable reports whether the queue holds only messages that fit in the websocket's
+// buffers, even if they are incompressible.
+func (q *queue) inlinable() bool {
+	return q.cost <= frameBuffer/2 && len(q.bulk.waiting) == 0 && !q.ping && !q.wantPong && q.closeFrame == nil
 }
 
-// takePong returns the payload of the pong that is wanted, or nil if no pong is wanted.
+// takePong returns the payload of the pending pong, or nil if there is none.
 func (q *queue) takePong() []byte {
 	if !q.wantPong {
 		return nil
@@ -126,25 +125,24 @@ func (q *queue) takePong() []byte {
 	return append([]byte{}, q.pong...)
 }
 
-// take returns the batch that was being filled, for the caller to write, and begins to
-// fill the other batch.
+// take swaps the batches and returns the filled one for writing.
 func (q *queue) take() batch {
 	b := q.batch
 	q.batch, q.spare = q.spare, batch{}
 	return b
 }
 
-// recycle takes back a batch from take when it is written.
+// recycle keeps a written batch for reuse.
 func (q *queue) recycle(b batch) {
-	clear(b.msgs) // must not keep the memory of large messages
-	if cap(b.arena) <= keptArena && cap(b.msgs) <= keptMessages {
+	clear(b.msgs) // do not retain large messages
+	if cap(b.arena) <= maxRetainedArena && cap(b.msgs) <= maxRetainedMessages {
 		q.spare = batch{arena: b.arena[:0], msgs: b.msgs[:0]}
 	}
 }
 
 // drop drops the messages that the flusher has not taken.
 func (q *queue) drop() {
-	q.total -= tally(q.cost)
+	q.total -= queueCost(q.cost)
 	q.batch = batch{}
 	q.bulk.drop()
 }

@@ -5,17 +5,17 @@ import (
 	"time"
 )
 
-// Stagger is the time after which [Race] begins with the next attempt though none has
-// failed. So an address that leads nowhere costs others this time instead of its whole
-// timeout. RFC 8305, "Happy Eyeballs", section 5, does the same.
+// Stagger is how long [Race] waits for an attempt before starting the next. An unreachable
+// address thus costs this delay rather than a full timeout, as in RFC 8305, "Happy
+// Eyeballs", section 5.
 const Stagger = 250 * time.Millisecond
 
-// Race makes the attempts 0 to n−1 until one works, and returns its result and number. It
-// begins with the next attempt when one has failed or takes longer than Stagger; the earlier
-// ones go on. When Race returns, the contexts of all other attempts end. If such an attempt
-// works all the same, drop gets its result. If all attempts fail, the number is −1, and errs
-// has their errors in the order in which they failed. Race itself waits for nothing but the
-// attempts, so try must heed its context. start runs each attempt, and owns its goroutine.
+// Race runs attempts 0 to n−1 and returns the result and index of the first to succeed. It
+// starts the next attempt after a failure or after Stagger, while earlier ones continue.
+// On return the others are canceled, and drop receives the result of any that still
+// succeeds. If all fail, winner is −1 and errs lists the errors in order of occurrence.
+// Race waits only for attempts, so try must honor its context. start runs each attempt and
+// owns its goroutine.
 func Race[T any](ctx context.Context, n int, start func(func()), try func(ctx context.Context, i int) (T, error), drop func(T)) (result T, winner int, errs Failures) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -24,14 +24,14 @@ func Race[T any](ctx context.Context, n int, start func(func()), try func(ctx co
 		result T
 		err    error
 	}
-	outcomes, over := make(chan outcome), make(chan struct{})
-	defer close(over)
+	outcomes, done := make(chan outcome), make(chan struct{})
+	defer close(done)
 	begin := func(i int) {
 		start(func() {
 			r, err := try(ctx, i)
 			select {
 			case outcomes <- outcome{i, r, err}:
-			case <-over:
+			case <-done:
 				if err == nil {
 					drop(r)
 				}
@@ -40,11 +40,11 @@ func Race[T any](ctx context.Context, n int, start func(func()), try func(ctx co
 	}
 	timer := time.NewTimer(Stagger)
 	defer timer.Stop()
-	begun := 0
+	started := 0
 	next := func() {
-		if begun < n {
-			begin(begun)
-			begun++
+		if started < n {
+			begin(started)
+			started++
 			timer.Reset(Stagger)
 		}
 	}

@@ -17,9 +17,9 @@ import (
 // attempt is what one attempt of a race does: it ends after a time, unless its context ends
 // before.
 type attempt struct {
-	after time.Duration
-	err   error
-	deaf  bool // it works although its context has ended
+	after         time.Duration
+	err           error
+	ignoresCancel bool // succeeds despite cancellation
 }
 
 func TestRace(t *testing.T) {
@@ -29,68 +29,68 @@ func TestRace(t *testing.T) {
 		attempts []attempt
 		winner   int
 		errs     link.Failures
-		took     time.Duration
-		begun    []string
+		elapsed  time.Duration
+		started  []string
 		dropped  []int
 	}{
 		"none": {winner: -1},
 		"the first works": {
 			attempts: []attempt{{after: time.Millisecond}, {}},
-			took:     time.Millisecond, begun: []string{"0 at 0s"},
+			elapsed:  time.Millisecond, started: []string{"0 at 0s"},
 		},
 		"the first fails": {
 			attempts: []attempt{{after: time.Millisecond, err: one}, {after: time.Millisecond}},
-			winner:   1, took: 2 * time.Millisecond, begun: []string{"0 at 0s", "1 at 1ms"},
+			winner:   1, elapsed: 2 * time.Millisecond, started: []string{"0 at 0s", "1 at 1ms"},
 		},
 		"two are silent": {
 			attempts: []attempt{{after: never}, {after: never}, {after: time.Millisecond}},
-			winner:   2, took: 501 * time.Millisecond, begun: []string{"0 at 0s", "1 at 250ms", "2 at 500ms"},
+			winner:   2, elapsed: 501 * time.Millisecond, started: []string{"0 at 0s", "1 at 250ms", "2 at 500ms"},
 		},
 		"a slow one still wins": {
 			attempts: []attempt{{after: 300 * time.Millisecond}, {after: never}},
-			took:     300 * time.Millisecond, begun: []string{"0 at 0s", "1 at 250ms"},
+			elapsed:  300 * time.Millisecond, started: []string{"0 at 0s", "1 at 250ms"},
 		},
 		"a second works too late": {
-			attempts: []attempt{{after: never, deaf: true}, {after: time.Millisecond}},
-			winner:   1, took: 251 * time.Millisecond, begun: []string{"0 at 0s", "1 at 250ms"}, dropped: []int{0},
+			attempts: []attempt{{after: never, ignoresCancel: true}, {after: time.Millisecond}},
+			winner:   1, elapsed: 251 * time.Millisecond, started: []string{"0 at 0s", "1 at 250ms"}, dropped: []int{0},
 		},
 		"all fail": {
 			attempts: []attempt{{after: 400 * time.Millisecond, err: one}, {after: time.Millisecond, err: two}},
-			winner:   -1, errs: link.Failures{two, one}, took: 400 * time.Millisecond, begun: []string{"0 at 0s", "1 at 250ms"},
+			winner:   -1, errs: link.Failures{two, one}, elapsed: 400 * time.Millisecond, started: []string{"0 at 0s", "1 at 250ms"},
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				var running sync.WaitGroup
 				var mu sync.Mutex
-				var begun []string
+				var started []string
 				var dropped []int
 				start := time.Now()
 				result, winner, errs := link.Race(t.Context(), len(c.attempts), running.Go, func(ctx context.Context, i int) (int, error) {
 					mu.Lock()
-					begun = append(begun, fmt.Sprintf("%d at %v", i, time.Since(start)))
+					started = append(started, fmt.Sprintf("%d at %v", i, time.Since(start)))
 					mu.Unlock()
 					select {
 					case <-time.After(c.attempts[i].after):
 						return i, c.attempts[i].err
 					case <-ctx.Done():
-						if c.attempts[i].deaf {
+						if c.attempts[i].ignoresCancel {
 							return i, nil
 						}
 						return 0, ctx.Err()
 					}
 				}, func(i int) { dropped = append(dropped, i) })
-				took := time.Since(start)
+				elapsed := time.Since(start)
 				running.Wait()
-				if winner != c.winner || winner >= 0 && result != winner || took != c.took || time.Since(start) != took {
+				if winner != c.winner || winner >= 0 && result != winner || elapsed != c.elapsed || time.Since(start) != elapsed {
 					t.Errorf("attempt %d won with %d after %v, and all had ended after %v; want %d after %v",
-						winner, result, took, time.Since(start), c.winner, c.took)
+						winner, result, elapsed, time.Since(start), c.winner, c.elapsed)
 				}
 				if errs.Error() != c.errs.Error() {
 					t.Errorf("errors %v, want %v", errs, c.errs)
 				}
-				if diff := cmp.Diff(c.begun, begun); diff != "" {
-					t.Errorf("begun: want -, got +:\n%s", diff)
+				if diff := cmp.Diff(c.started, started); diff != "" {
+					t.Errorf("started: want -, got +:\n%s", diff)
 				}
 				if diff := cmp.Diff(c.dropped, dropped); diff != "" {
 					t.Errorf("dropped: want -, got +:\n%s", diff)

@@ -11,92 +11,89 @@ import (
 )
 
 const (
-	// oversizeFactor times MaxMessage bounds the bytes of a message that are read and
-	// discarded before the link is closed.
+	// oversizeFactor times MaxMessage is how much of one message is discarded before the
+	// link closes.
 	oversizeFactor = 4
 
-	// framedRead is the lowest limit of websocket messages on a framed link. The limit of
-	// frames may be lower, and a peer may still pack many of them into a message.
-	framedRead = 2 * LargeMessage
+	// minFramedLimit is the lowest websocket message limit of a framed link. The frame
+	// limit may be lower, but a peer may pack many frames into one message.
+	minFramedLimit = 2 * LargeMessage
 )
 
-// reading is the state of the goroutine that reads a link. It passes to another goroutine
-// when a task of the Handler holds the reader up.
-type reading struct {
-	in    consumer
-	buf   readBuffer
-	aside aside
-	left  []*Link       // links with frames that this reader has to write; see Leave
-	ended chan struct{} // closed when no goroutine reads any more, if Serve has passed the reading on
+// readState is the state of the read loop. A handoff transfers it to another goroutine.
+type readState struct {
+	in        consumer
+	buf       readBuffer
+	inline    inlineRunner
+	forwarded []*Link       // links that this reader must flush; see Forward
+	ended     chan struct{} // closed when the loop exits, if Serve has handed it off
 
-	makers sync.WaitGroup // goroutines that make memory for large frames
+	allocators sync.WaitGroup // goroutines that allocate buffers for large frames
 }
 
-// consumer takes the websocket messages of a link. Message and Resume return false if
-// another goroutine reads the link now.
+// consumer processes a link's websocket messages. Message and Resume return false if the
+// caller no longer owns the read loop.
 type consumer interface {
-	Message(kind Kind, data []byte) (reads bool)
+	Message(kind Kind, data []byte) (ownsLoop bool)
 	Oversized(kind Kind, head []byte, size int64)
 
-	// Resume goes on with the last message in another goroutine than the one that began it.
-	Resume() (reads bool)
+	// Resume continues the last message after a handoff.
+	Resume() (ownsLoop bool)
 }
 
-// whole gives whole websocket messages to a Handler.
-type whole struct {
+// passthrough is the consumer of an unframed link.
+type passthrough struct {
 	Handler
-	aside *aside
+	inline *inlineRunner
 }
 
-func (w whole) Message(kind Kind, data []byte) bool {
+func (w passthrough) Message(kind Kind, data []byte) bool {
 	w.Handler.Message(kind, data)
-	return w.aside.done()
+	return w.inline.runPending()
 }
 
-func (w whole) Resume() bool { return w.aside.done() }
+func (w passthrough) Resume() bool { return w.inline.runPending() }
 
-// Serve reads until the link ends, and calls the methods of h for what it reads. It returns
-// why the link ended, as Err does, when the link's goroutines have ended. It must be called
-// once.
+// Serve runs the read loop, passing input to h. When the link has ended and its goroutines
+// have exited, it returns Err. It must be called exactly once.
 func (l *Link) Serve(h Handler) error {
-	r := &l.reading
-	r.in = whole{h, &r.aside}
+	r := &l.reader
+	r.in = passthrough{h, &r.inline}
 	if l.framed {
-		r.in = newUnpacker(h, l.cfg.MaxMessage, &l.deaf, l.tooBig, &r.aside, r.makers.Go)
+		r.in = newUnpacker(h, l.cfg.MaxMessage, &l.discarding, l.closeTooBig, &r.inline, r.allocators.Go)
 	}
-	r.aside.bound, r.aside.readOn = true, l.readOn
+	r.inline.pinned, r.inline.resumeRead = true, l.resumeRead
 	l.startKeepalive()
-	if err := l.read(); errors.Is(err, errPassedOn) {
-		// Links whose Handler has tasks need a second goroutine. The others save it.
-		r.aside.bound, r.ended = false, make(chan struct{})
-		r.aside.timer = time.AfterFunc(time.Hour, r.aside.look)
-		r.aside.timer.Stop()
-		go l.readOn()
+	if err := l.read(); errors.Is(err, errHandedOff) {
+		// Only links that run inline tasks pay for a second goroutine.
+		r.inline.pinned, r.ended = false, make(chan struct{})
+		r.inline.timer = time.AfterFunc(time.Hour, r.inline.check)
+		r.inline.timer.Stop()
+		go l.resumeRead()
 		<-r.ended
-		r.aside.timer.Stop()
+		r.inline.timer.Stop()
 	} else {
 		l.readEnded(err)
 	}
-	if l.lending != nil {
-		l.lending.timer.Stop()
+	if l.callerReads != nil {
+		l.callerReads.timer.Stop()
 	}
 	<-l.done
-	r.makers.Wait()
+	r.allocators.Wait()
 	l.flushers.Wait()
 	return l.Err()
 }
 
-// readOn reads in the place of another goroutine, until the link ends or the reading is
-// passed on again.
-func (l *Link) readOn() {
-	r := &l.reading
-	l.conn.in.leave() // a task may still use the memory
+// resumeRead takes over the read loop until the link ends or the next handoff.
+func (l *Link) resumeRead() {
+	r := &l.reader
+	l.conn.in.detach() // a task may still use the memory
 	r.buf = readBuffer{}
-	err := errPassedOn
+	err := errHandedOff
 	if r.in.Resume() {
 		err = l.read()
 	}
-	if !errors.Is(err, errPassedOn) {
+	if !errors.Is(err, errHandedOff) {
 		l.readEnded(err)
 		close(r.ended)
 	}
@@ -112,32 +109,31 @@ func (l *Link) prepareRead() {
 		l.ws.SetReadLimit(oversizeFactor*l.cfg.MaxMessage + 1<<20)
 	}
 	l.ws.SetPingHandler(func(payload string) error {
-		l.answerPing([]byte(payload))
+		l.queuePong([]byte(payload))
 		return nil
 	})
-	l.ws.SetPongHandler(func(string) error { return nil })       // conn has noted the sign of life
-	l.ws.SetCloseHandler(func(int, string) error { return nil }) // readEnded answers
+	l.ws.SetPongHandler(func(string) error { return nil })       // conn has recorded the activity
+	l.ws.SetCloseHandler(func(int, string) error { return nil }) // readEnded responds
 }
 
-func (l *Link) answerPing(payload []byte) {
+func (l *Link) queuePong(payload []byte) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.queue.pong = append(l.queue.pong[:0], payload...)
 	l.queue.wantPong = true
-	l.flushSoon()
+	l.scheduleFlush()
 }
 
-// read hands messages on until the websocket fails, and returns its error. It never reads
-// after an error, because the library would panic. It returns errPassedOn if another
-// goroutine reads now.
+// read delivers messages until the websocket fails, and returns its error, or errHandedOff
+// after a handoff. It never reads after an error, because the library would panic.
 func (l *Link) read() error {
 	for {
-		if !l.lend() {
-			return errPassedOn
+		if !l.maybePark() {
+			return errHandedOff
 		}
-		if plain, reads := l.readPlain(); !reads {
-			return errPassedOn
-		} else if plain {
+		if handled, ownsLoop := l.readFast(); !ownsLoop {
+			return errHandedOff
+		} else if handled {
 			continue
 		}
 		kind, r, err := l.ws.NextReader()
@@ -146,11 +142,11 @@ func (l *Link) read() error {
 			open := l.closing == nil
 			l.mu.Unlock()
 			if open && errors.Is(err, websocket.ErrReadLimit) {
-				l.reading.in.Oversized(Text, nil, 0)
+				l.reader.in.Oversized(Text, nil, 0)
 			}
 			return err
 		}
-		if l.deaf.Load() {
+		if l.discarding.Load() {
 			continue // NextReader skips the message without decompressing it
 		}
 		if err := l.readMessage(Kind(kind), r); err != nil {
@@ -159,47 +155,46 @@ func (l *Link) read() error {
 	}
 }
 
-// readPlain reads one message and hands it on, if it is plain. Then it saves the ways through the
-// websocket library and through another buffer. Otherwise plain is false, and the library has to
-// read what comes next.
-func (l *Link) readPlain() (plain, reads bool) {
+// readFast reads and delivers one message on the fast path, which bypasses the websocket
+// library and a copy. If handled is false, the library must read the next frame.
+func (l *Link) readFast() (handled, ownsLoop bool) {
 	first, payload, ok := l.conn.next(l.readLimit())
 	if !ok {
 		return false, true
 	}
 	kind := Binary
 	switch first {
-	case plainPing:
-		l.answerPing(payload)
+	case finPing:
+		l.queuePong(payload)
 		return true, true
-	case plainPong: // conn has noted the sign of life
+	case finPong: // conn has recorded the activity
 		return true, true
-	case plainText:
+	case finText:
 		kind = Text
 	}
-	if l.deaf.Load() {
+	if l.discarding.Load() {
 		return true, true
 	}
-	if u, ok := l.reading.in.(*unpacker); ok {
-		u.bound(l.limit.Load())
+	if u, ok := l.reader.in.(*unpacker); ok {
+		u.setLimit(l.limit.Load())
 	}
-	return true, l.reading.in.Message(kind, payload)
+	return true, l.reader.in.Message(kind, payload)
 }
 
-// readMessage reads one message and hands it on.
+// readMessage reads one message through the websocket library and delivers it.
 func (l *Link) readMessage(kind Kind, r io.Reader) error {
-	in, buf := l.reading.in, &l.reading.buf
+	in, buf := l.reader.in, &l.reader.buf
 	limit := l.readLimit()
-	begun := 0
+	prefixLen := 0
 	if u, ok := in.(*unpacker); ok && kind == Binary {
-		u.bound(l.limit.Load())
-		rest, ended := u.stream(r, buf.start(longestHead))
+		u.setLimit(l.limit.Load())
+		rest, ended := u.stream(r, buf.start(maxChunkHeader))
 		if ended {
-			return passedOn(u.aside.done())
+			return handoffError(u.inline.runPending())
 		}
-		begun = rest
+		prefixLen = rest
 	}
-	data, err := buf.fill(r, begun, max(limit, keptRead)+1)
+	data, err := buf.fill(r, prefixLen, max(limit, maxRetainedRead)+1)
 	size := int64(len(data))
 	if err == nil && size > limit {
 		var skipped int64
@@ -211,65 +206,65 @@ func (l *Link) readMessage(kind Kind, r io.Reader) error {
 		// The message has still not ended. After ErrReadLimit the next call of NextReader
 		// will fail.
 		in.Oversized(kind, data, size)
-		l.tooBig(oversizeFactor * limit)
+		l.closeTooBig(oversizeFactor * limit)
 	case !errors.Is(err, io.EOF):
 		return err
-	case l.deaf.Load():
+	case l.discarding.Load():
 	case size > limit:
 		in.Oversized(kind, data, size)
 	default:
 		if !in.Message(kind, data) {
-			return errPassedOn
+			return errHandedOff
 		}
 	}
 	buf.release(len(data))
 	return nil
 }
 
-func passedOn(reads bool) error {
-	if reads {
+func handoffError(ownsLoop bool) error {
+	if ownsLoop {
 		return nil
 	}
-	return errPassedOn
+	return errHandedOff
 }
 
 // readLimit returns the limit of a websocket message.
 func (l *Link) readLimit() int64 {
 	if l.framed {
-		return max(l.limit.Load(), framedRead)
+		return max(l.limit.Load(), minFramedLimit)
 	}
 	return l.limit.Load()
 }
 
-func (l *Link) tooBig(size int64) {
+func (l *Link) closeTooBig(size int64) {
 	l.BeginClose(StatusTooBig, fmt.Sprintf("message above %d bytes", size))
 }
 
-// readEnded ends the link after the read side failed. If the connection still works, it
-// only begins to end the link: it answers the peer's close frame, or tells the peer of
-// its protocol error.
+// readEnded ends the link after a read error. If the connection still works, it starts the
+// close handshake instead, to acknowledge the peer's close frame or report its protocol
+// error.
 func (l *Link) readEnded(err error) {
-	l.writeLeft()
-	connected, why := readFailure(l.peer, err)
-	closed, _ := errors.AsType[*CloseError](why)
+	l.flushForwarded()
+	connected, cause := readFailure(l.peer, err)
+	closed, _ := errors.AsType[*CloseError](cause)
 	l.mu.Lock()
-	leaving := l.closing
-	said := l.sentBye
-	if connected && leaving == nil {
+	closing := l.closing
+	closeSent := l.closeSent
+	if connected && closing == nil {
 		l.queue.drop() // the peer would drop these messages too
 		reason := closed.Reason
 		if closed.Remote {
-			reason = "" // RFC 6455, section 5.5.1: the answer echoes the status
+			reason = "" // RFC 6455, section 5.5.1: the response echoes the status
 		}
-		l.beginClose(closed.Code, reason, why)
+		l.beginClose(closed.Code, reason, cause)
 	}
 	l.mu.Unlock()
 	switch {
 	case connected:
-		l.farewell(false, true)
-	case leaving != nil && said:
-		l.end(leaving) // the peer hung up instead of sending its close frame: good enough
+		l.advanceClose(false, true)
+	case closing != nil && closeSent:
+		l.end(closing) // accept a disconnect in place of the peer's close frame
 	default:
-		l.end(why)
+		l.end(cause)
 	}
 }

@@ -5,60 +5,58 @@ import (
 	"fmt"
 )
 
-// SendThen queues a message and returns. Messages keep the order of the calls. A
-// message above 64 KiB is not copied: SendThen returns when the message is written.
-// So data may be reused when SendThen has returned nil; after an error, leave data to
-// the garbage collector.
+// Send queues a message. Messages are written in queue order. A message above 64 KiB is
+// not copied, so Send waits until it is written. data may be reused after success, but not
+// after an error. Success does not imply delivery.
 //
-// SendThen calls queued, unless it is nil, when the message has its room in the queue,
-// before the peer can have any of it. A caller that counts the messages that wait for
-// room stops counting there. queued must not block, nor call the link. If SendThen
-// fails before the message has its room, it does not call queued.
+// queued, if not nil, is called once the message is in the queue and before the peer can
+// receive any of it, so that a caller can count blocked sends. It must not block or call
+// the link. It is not called if Send fails earlier.
 //
-// When the queue is full, SendThen waits for room. When ctx ends while SendThen waits,
-// it returns ctx's cause. A large message that has its room by then keeps its place and
-// is still sent, as a small one is: a message that the caller sends next, to cancel it,
-// arrives behind it. When the link is closing or has ended, the error matches
-// [ErrClosed]. Success does not mean that the peer has the message.
+// Send blocks while the queue is full, and returns the cause of ctx if that is done while
+// it waits. A large message that is already queued is still sent, like a small one, so a
+// later cancellation message arrives after it. If the link is closing or has ended, the
+// error matches [ErrClosed].
 //
-// On a framed link data is one frame and kind has no meaning. Small frames and other
-// large frames may overtake a large frame. When ctx ends, a large frame is withdrawn:
-// a small frame that cancels it would arrive first.
+// On a framed link, data is one frame and kind is ignored. Any frame may overtake a large
+// one, including its cancellation, so a large frame is aborted when ctx is done.
 func (l *Link) SendThen(ctx context.Context, kind Kind, data []byte, queued func()) error {
 	if l.framed {
 		return l.sendFrame(ctx, [][]byte{data}, len(data), queued)
 	}
-	if err := l.lockWithRoom(ctx, &l.queue.total, len(data)); err != nil {
+	if err := l.lockWithSpace(ctx, &l.queue.total, len(data)); err != nil {
 		return err
 	}
 	if queued == nil {
 		queued = func() {}
 	}
 	if len(data) <= LargeMessage {
-		l.queue.copy(kind, data)
+		l.queue.addCopy(kind, data)
 		queued()
-		l.flushHere()
+		l.flushInline()
 		return nil
 	}
 	written := make(chan struct{})
-	l.queue.refer(kind, data, written)
+	l.queue.addRef(kind, data, written)
 	queued()
-	l.kick()
+	l.flushAsync()
 	l.mu.Unlock()
 	return l.awaitWrite(ctx, written, len(data))
 }
 
-// SendMessageSoon is SendThen for the answer that a [Task] has made; see [Link.SendSoon].
+// SendBatched is like Send for the response of a [Task] on an unframed link; see
+// [Link.SendPartsBatched]. A large message hands off the read loop before it is queued, so
+// the responses of later tasks may overtake it.
 func (l *Link) SendMessageSoon(ctx context.Context, kind Kind, data []byte, queued func()) error {
 	if len(data) > LargeMessage {
-		l.Relieve() // SendThen waits until the message is written
+		l.Relieve() // Send blocks until the message is written
 		return l.SendThen(ctx, kind, data, queued)
 	}
-	if err := l.lockWithRoom(ctx, &l.queue.total, len(data)); err != nil {
+	if err := l.lockWithSpace(ctx, &l.queue.total, len(data)); err != nil {
 		return err
 	}
-	l.queue.copy(kind, data)
-	l.flushAside(queued)
+	l.queue.addCopy(kind, data)
+	l.flushBatched(queued)
 	return nil
 }
 
@@ -74,42 +72,41 @@ func (l *Link) awaitWrite(ctx context.Context, written <-chan struct{}, size int
 	}
 }
 
-// lockWithRoom locks mu and waits until total admits size bytes. Unless it fails, it
+// lockWithSpace locks mu and waits until total admits size bytes. Unless it fails, it
 // returns with mu held.
-func (l *Link) lockWithRoom(ctx context.Context, total *tally, size int) error {
+func (l *Link) lockWithSpace(ctx context.Context, total *queueCost, size int) error {
 	l.mu.Lock()
 	for l.closing == nil && l.err == nil && !total.admits(size+overhead, l.cfg.QueueBytes) {
-		room := l.waitForRoom()
-		l.kick() // the queue may wait for the reader to write it, and this may be the reader
+		freed := l.spaceSignal()
+		l.flushAsync() // the flush may be deferred to the reader, which may be this goroutine
 		l.mu.Unlock()
 		l.Relieve()
 		select {
-		case <-room:
+		case <-freed:
 		case <-l.done:
 		case <-ctx.Done():
 			return fmt.Errorf("link to %s: waiting for room to send %d bytes: %w", l.peer, size, context.Cause(ctx))
 		}
 		l.mu.Lock()
 	}
-	if err := l.refuse(); err != nil {
+	if err := l.checkOpen(); err != nil {
 		l.mu.Unlock()
 		return err
 	}
 	return nil
 }
 
-// TrySend queues a copy of data and never waits. It is for read loops. Messages that are
-// queued while a Handler runs are written together when Serve has handled all that it has
-// read.
+// TrySend queues a copy of data without blocking. It is meant for read loops: messages
+// queued by a Handler are written together once Serve has drained its input.
 //
-// TrySend may fill the queue to twice Config.QueueBytes, so that a read loop can still
-// send a refusal when senders have filled the queue. Large frames have a queue of their
-// own. If the queue has no room, the error matches [ErrQueueFull]. When the link is
-// closing or has ended, the error matches [ErrClosed].
+// TrySend may use twice Config.QueueBytes, so that a read loop can still send a rejection
+// when senders have filled the queue. Large frames have a separate queue. The error
+// matches [ErrQueueFull] if the queue is full, and [ErrClosed] if the link is closing or
+// has ended.
 func (l *Link) TrySend(kind Kind, data []byte) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if err := l.refuse(); err != nil {
+	if err := l.checkOpen(); err != nil {
 		return err
 	}
 	if l.framed {
@@ -118,20 +115,20 @@ func (l *Link) TrySend(kind Kind, data []byte) error {
 	if !l.queue.total.admits(len(data)+overhead, 2*l.cfg.QueueBytes) {
 		return l.queueFull(l.queue.total)
 	}
-	l.queue.copy(kind, data)
-	l.flushSoon()
+	l.queue.addCopy(kind, data)
+	l.scheduleFlush()
 	return nil
 }
 
-func (l *Link) queueFull(total tally) error {
-	return &refusal{
+func (l *Link) queueFull(total queueCost) error {
+	return &wrappedError{
 		fmt.Sprintf("link to %s: %v: %d bytes wait for the peer to read", l.peer, ErrQueueFull, total),
 		[]error{ErrQueueFull},
 	}
 }
 
-// refuse returns an error if the link is closing or has ended; mu is held.
-func (l *Link) refuse() error {
+// checkOpen returns an error if the link is closing or has ended; mu is held.
+func (l *Link) checkOpen() error {
 	switch {
 	case l.err != nil:
 		return closedError(l.err)
@@ -141,19 +138,19 @@ func (l *Link) refuse() error {
 	return nil
 }
 
-// waitForRoom returns a channel that is closed when the queue has shrunk or the link
+// spaceSignal returns a channel that is closed when the queue has shrunk or the link
 // closes; mu is held.
-func (l *Link) waitForRoom() <-chan struct{} {
-	if l.room == nil {
-		l.room = make(chan struct{})
+func (l *Link) spaceSignal() <-chan struct{} {
+	if l.spaceFreed == nil {
+		l.spaceFreed = make(chan struct{})
 	}
-	return l.room
+	return l.spaceFreed
 }
 
-// wakeWaiters wakes the senders that wait for room; mu is held.
+// wakeWaiters wakes the senders blocked on a full queue; mu is held.
 func (l *Link) wakeWaiters() {
-	if l.room != nil {
-		close(l.room)
-		l.room = nil
+	if l.spaceFreed != nil {
+		close(l.spaceFreed)
+		l.spaceFreed = nil
 	}
 }

@@ -7,21 +7,19 @@ import (
 	"sync"
 )
 
-// ErrSlotsFull says that all slots are taken. The error of [Slots.Put] matches it.
+// errSlotsFull means that all slots are in use.
 var ErrSlotsFull = errors.New("too many calls in flight")
 
-// Slots holds values that wait for replies, for example calls. Each value has an id,
-// which the reply repeats. An id has a generation in its upper 32 bits and an index in
-// its lower 32 bits. So a reply that comes late, comes twice or was invented finds no
-// value, even if its index is in use again (unless the index was reused 2^32 times). No
-// id is 0. In a steady state nothing is allocated. The methods may be called
-// concurrently.
+// slotTable holds pending calls by ID. An ID has a generation in its upper 32 bits and an
+// index in its lower 32, so a late, duplicate or forged response finds nothing even if the
+// index was reused (short of 2^32 times). No ID is 0. The table does not allocate in a
+// steady state, and is safe for concurrent use.
 type Slots[T any] struct {
 	limit int64
 
 	mu     sync.Mutex
 	slots  []slot[T]
-	free   []uint32 // last in, first out: the slot that was used last is in the cache
+	free   []uint32 // LIFO, for cache locality
 	closed bool
 }
 
@@ -31,8 +29,7 @@ type slot[T any] struct {
 	value      T
 }
 
-// NewSlots returns an empty Slots that holds at most limit values. If limit is 0 or less,
-// the bound is 2^32 − 1.
+// newSlotTable returns a table for at most limit values, or 2^32 − 1 if limit is not positive.
 func NewSlots[T any](limit int) *Slots[T] {
 	s := &Slots[T]{limit: int64(limit)}
 	if limit <= 0 {
@@ -42,8 +39,8 @@ func NewSlots[T any](limit int) *Slots[T] {
 	return s
 }
 
-// Put keeps v until Take is called with the id that it returns. It fails with an
-// error that matches [ErrSlotsFull], or with [ErrClosed] after Close.
+// put stores v and returns its ID. It fails with errSlotsFull, or with [link.ErrClosed]
+// after close or seal.
 func (s *Slots[T]) Put(v T) (id uint64, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -67,9 +64,8 @@ func (s *Slots[T]) Put(v T) (id uint64, err error) {
 	return uint64(e.generation)<<32 | uint64(i), nil
 }
 
-// Get returns the value under id and leaves it there. It returns false if there is none.
-// Another goroutine may Take the value at any time: a value that gets several replies
-// must allow for that.
+// get returns the value with this ID without removing it. The caller must allow for
+// another goroutine taking the value at any time.
 func (s *Slots[T]) Get(id uint64) (T, bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -80,7 +76,7 @@ func (s *Slots[T]) Get(id uint64) (T, bool) {
 	return zero, false
 }
 
-// Take removes the value under id and returns it. It returns false if there is none.
+// take removes and returns the value with this ID.
 func (s *Slots[T]) Take(id uint64) (T, bool) {
 	var zero T
 	s.mu.Lock()
@@ -107,15 +103,15 @@ func (s *Slots[T]) find(id uint64) *slot[T] {
 	return nil
 }
 
-// Len returns how many values wait.
+// len returns the number of stored values.
 func (s *Slots[T]) Len() int {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return len(s.slots) - len(s.free)
 }
 
-// Close removes all values and returns them, in no particular order. From then on Put
-// fails, so that no new value waits for a reply that will not come.
+// close removes and returns all values, in no particular order. put fails afterwards, so
+// that no call waits for a response that cannot arrive.
 func (s *Slots[T]) Close() []T {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -130,8 +126,7 @@ func (s *Slots[T]) Close() []T {
 	return left
 }
 
-// Seal makes Put fail from now on. The values that are there stay until they are taken.
-// After Seal, a Len of 0 stays 0.
+// seal makes put fail but keeps the stored values, so a length of 0 is final.
 func (s *Slots[T]) Seal() {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -12,7 +12,7 @@ import (
 	"github.com/mpreg/mpreg/internal/link"
 )
 
-// TestSlotsModel compares Slots with a map whose ids are never reused.
+// TestSlotsModel compares a slotTable with a map whose IDs are never reused.
 func TestSlotsModel(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		limit := rapid.IntRange(1, 8).Draw(t, "limit")

@@ -37,26 +37,26 @@ func (r *journal) Malformed(frame []byte, err error) {
 	r.events = append(r.events, event{"malformed", err.Error(), int64(len(frame))})
 }
 
-// unpacking is an unpacker under test, with a journal of what it hands over.
-type unpacking struct {
+// testUnpacker is an unpacker under test, with a journal of what it hands over.
+type testUnpacker struct {
 	*unpacker
 	*journal
-	deaf atomic.Bool
-	buf  readBuffer
+	discarding atomic.Bool
+	buf        readBuffer
 }
 
-func newUnpacking(limit int64) *unpacking {
-	u := &unpacking{journal: &journal{}}
-	u.unpacker = newUnpacker(u.journal, limit, &u.deaf, func(size int64) {
+func newTestUnpacker(limit int64) *testUnpacker {
+	u := &testUnpacker{journal: &journal{}}
+	u.unpacker = newUnpacker(u.journal, limit, &u.discarding, func(size int64) {
 		u.events = append(u.events, event{"overrun", "", size})
-		u.deaf.Store(true)
-	}, new(aside), func(f func()) { f() })
+		u.discarding.Store(true)
+	}, new(inlineRunner), func(f func()) { f() })
 	return u
 }
 
 // read handles a message as a link does.
-func (u *unpacking) read(r io.Reader) {
-	rest, ended := u.stream(r, u.buf.start(longestHead))
+func (u *testUnpacker) read(r io.Reader) {
+	rest, ended := u.stream(r, u.buf.start(maxChunkHeader))
 	if ended {
 		return
 	}
@@ -66,12 +66,12 @@ func (u *unpacking) read(r io.Reader) {
 }
 
 // readers are different ways to read the same bytes of a message.
-var readers = map[string]func(u *unpacking, message []byte){
-	"at once":     func(u *unpacking, m []byte) { u.read(bytes.NewReader(m)) },
-	"with EOF":    func(u *unpacking, m []byte) { u.read(iotest.DataErrReader(bytes.NewReader(m))) },
-	"halves":      func(u *unpacking, m []byte) { u.read(iotest.HalfReader(bytes.NewReader(m))) },
-	"byte a time": func(u *unpacking, m []byte) { u.read(iotest.OneByteReader(bytes.NewReader(m))) },
-	"unstreamed":  func(u *unpacking, m []byte) { u.unpacker.Message(Binary, m) },
+var readers = map[string]func(u *testUnpacker, message []byte){
+	"at once":     func(u *testUnpacker, m []byte) { u.read(bytes.NewReader(m)) },
+	"with EOF":    func(u *testUnpacker, m []byte) { u.read(iotest.DataErrReader(bytes.NewReader(m))) },
+	"halves":      func(u *testUnpacker, m []byte) { u.read(iotest.HalfReader(bytes.NewReader(m))) },
+	"byte a time": func(u *testUnpacker, m []byte) { u.read(iotest.OneByteReader(bytes.NewReader(m))) },
+	"unstreamed":  func(u *testUnpacker, m []byte) { u.unpacker.Message(Binary, m) },
 }
 
 // packed makes a websocket message of frames.
@@ -109,8 +109,8 @@ func TestUnpack(t *testing.T) {
 		}
 		return all
 	}
-	bad := func(why string) event { return event{What: "malformed", Data: why} }
-	cut := func(begun int64, why string) event { return event{What: "malformed", Data: why, Size: begun} }
+	bad := func(cause string) event { return event{What: "malformed", Data: cause} }
+	cut := func(begun int64, cause string) event { return event{What: "malformed", Data: cause, Size: begun} }
 	large := fill(20)
 	huge := fill(64 << 10)
 	tests := map[string]struct {
@@ -256,9 +256,9 @@ func TestUnpack(t *testing.T) {
 	for name, test := range tests {
 		for by, read := range readers {
 			t.Run(name+"/"+by, func(t *testing.T) {
-				u := newUnpacking(limit)
+				u := newTestUnpacker(limit)
 				for _, m := range test.messages {
-					if !u.deaf.Load() {
+					if !u.discarding.Load() {
 						read(u, bytes.Clone(m))
 					}
 				}
@@ -271,7 +271,7 @@ func TestUnpack(t *testing.T) {
 }
 
 func TestUnpackText(t *testing.T) {
-	u := newUnpacking(1000)
+	u := newTestUnpacker(1000)
 	u.unpacker.Message(Text, packed("abc"))
 	u.unpacker.Oversized(Binary, packed("abc"), 200_000)
 	u.unpacker.Oversized(Binary, append(binary.AppendUvarint(nil, 150_000), "abc"...), 200_000)
@@ -287,7 +287,7 @@ func TestUnpackText(t *testing.T) {
 
 // TestFrameAboveMaxMessage: even a small frame can be above a low MaxMessage.
 func TestFrameAboveMaxMessage(t *testing.T) {
-	u := newUnpacking(4)
+	u := newTestUnpacker(4)
 	u.read(bytes.NewReader(packed("abcd", "abcde", "abc")))
 	want := []event{{"frame", "abcd", 4}, {"oversized frame", "abcde", 5}, {"frame", "abc", 3}}
 	if diff := cmp.Diff(want, u.events); diff != "" {

@@ -4,5 +4,5 @@ package link
 
 import "syscall"
 
-// boundUnsent does nothing: pings and pongs may wait behind what the system's buffer holds.
-func boundUnsent(syscall.Conn, int) {}
+// limitUnsent does nothing: pings and pongs may wait behind what the system's buffer holds.
+func limitUnsent(syscall.Conn, int) {}

@@ -10,98 +10,96 @@ import (
 // Message implements [link.Handler].
 func (p *Peer) Message(kind link.Kind, frame []byte) { p.handle(frame, kind == link.LargeFrame) }
 
-// Large implements [link.LargeHandler]. It does not join the pieces of answers and
-// requests: the goroutine that waits for the answer or runs the request does that, while
-// the read loop goes on.
+// Large implements [link.LargeHandler]. To keep the read loop running, it leaves joining
+// requests and responses to the goroutines that consume them.
 func (p *Peer) Large(f *link.Large) {
 	head, _, err := wire.DecodeFrameHead(f.Head())
 	switch {
 	case err != nil || !p.Accepted():
 		p.handle(f.Join(), true)
 	case head.Kind == wire.KindResult:
-		p.notice()
+		p.noteActivity()
 		if r, ok := p.take(head.ID); ok {
 			r.large = f
-			r.ended()
+			r.complete()
 		}
 	case head.Kind == wire.KindCall, head.Kind == wire.KindRequest:
-		p.notice()
+		p.noteActivity()
 		p.owner.RequestLarge(head, f)
 	default:
 		p.handle(f.Join(), true)
 	}
 }
 
-// notice is called when anything comes on the link. It tells the owner if the link was
-// silent.
-func (p *Peer) notice() {
+// noteActivity notifies the owner if a frame arrives on a link marked silent.
+func (p *Peer) noteActivity() {
 	if p.silent.Load() && p.silent.CompareAndSwap(true, false) {
 		p.owner.Spoke()
 	}
 }
 
-// handle takes a frame, which may be kept if it is owned.
+// handle processes a frame, which may be retained only if owned.
 func (p *Peer) handle(frame []byte, owned bool) {
-	p.notice()
+	p.noteActivity()
 	head, body, err := wire.DecodeFrameHead(frame)
 	if err != nil {
-		p.misread(err)
+		p.rejectMalformed(err)
 		return
 	}
 	switch {
 	case head.Kind == wire.KindHello:
 		p.onHello(body)
 	case head.Kind == wire.KindError && head.ID == 0:
-		p.onComplaint(head, body)
+		p.onLinkError(head, body)
 	case !p.Accepted():
 		p.beforeHello(head)
 	default:
-		p.frame(head, body, frame, owned)
+		p.dispatch(head, body, frame, owned)
 	}
 }
 
-// beforeHello handles a frame that comes before both ends have accepted each other.
+// beforeHello handles a frame that arrives before the handshake completes.
 func (p *Peer) beforeHello(head wire.FrameHead) {
 	switch head.Kind {
 	case wire.KindResult, wire.KindError, wire.KindCancel, wire.KindItem, wire.KindEvent,
 		wire.KindCredit, wire.KindRenew, wire.KindRelease:
-		// These frames are about calls, and there are none yet. They are not refused: two
-		// ends that answer answers would never stop.
+		// These frames refer to calls, and there are none yet. Ignore them: two ends that
+		// respond to responses would loop forever.
 	default:
 		p.Refuse(head.ID, wire.Failure(wire.InvalidRequest, "no", "the first frame of a link must be HELLO, not %v", head.Kind))
 	}
 }
 
-// frame handles a frame that comes after both ends have accepted each other.
-func (p *Peer) frame(head wire.FrameHead, body, frame []byte, owned bool) {
+// dispatch handles a frame that arrives after the handshake.
+func (p *Peer) dispatch(head wire.FrameHead, body, frame []byte, owned bool) {
 	switch head.Kind {
 	case wire.KindResult, wire.KindError:
-		p.answer(head.ID, frame, owned)
+		p.onResponse(head.ID, frame, owned)
 	case wire.KindCall, wire.KindRequest, wire.KindFetch:
 		p.owner.Request(head, frame, owned)
 	case wire.KindCancel:
 		p.owner.Cancel(head.ID)
 	case wire.KindItem:
-		p.item(head, body, owned)
+		p.onItem(head, body, owned)
 	case wire.KindEvent:
-		p.event(head, body)
+		p.onEvent(head, body)
 	case wire.KindCredit, wire.KindRenew, wire.KindRelease:
-		p.note(head, body)
+		p.onNotification(head, body)
 	case wire.KindGossip:
 		if g, err := wire.DecodeGossip(body); err != nil {
-			p.misread(err)
+			p.rejectMalformed(err)
 		} else {
 			p.owner.Gossip(g, len(frame))
 		}
 	case wire.KindGoaway:
 		if g, err := wire.DecodeGoaway(body); err != nil {
-			p.misread(err)
+			p.rejectMalformed(err)
 		} else {
 			p.owner.Goaway(g)
 		}
 	case wire.KindOthers:
 		if urls, err := wire.DecodeOthers(body); err != nil {
-			p.misread(err)
+			p.rejectMalformed(err)
 		} else {
 			p.owner.Others(urls)
 		}
@@ -112,37 +110,35 @@ func (p *Peer) frame(head wire.FrameHead, body, frame []byte, owned bool) {
 	}
 }
 
-// note handles the frames that get no answer and that are about requests or leases of the
-// other end.
-func (p *Peer) note(head wire.FrameHead, body []byte) {
+// onNotification handles one-way frames about the peer's requests and leases.
+func (p *Peer) onNotification(head wire.FrameHead, body []byte) {
 	switch head.Kind {
 	case wire.KindCredit:
 		if items, size, err := wire.DecodeCredit(body); err != nil {
-			p.misread(err)
+			p.rejectMalformed(err)
 		} else {
 			p.owner.Credit(head.ID, items, size)
 		}
 	case wire.KindRenew:
 		if token, d, err := wire.DecodeRenew(body); err != nil {
-			p.misread(err)
+			p.rejectMalformed(err)
 		} else {
 			p.owner.Renew(token, d)
 		}
 	case wire.KindRelease:
 		if token, err := wire.DecodeRelease(body); err != nil {
-			p.misread(err)
+			p.rejectMalformed(err)
 		} else {
 			p.owner.Release(token)
 		}
 	}
 }
 
-// Oversized implements [link.Handler]: a frame that is larger than this end accepts was
-// discarded. If the frame is about a call, the call fails.
+// Oversized implements [link.Handler]. If the discarded frame belongs to a call, that call fails.
 func (p *Peer) Oversized(_ link.Kind, frame []byte, size int64) {
 	head, _, err := wire.DecodeFrameHead(frame)
 	if err != nil {
-		p.misread(err)
+		p.rejectMalformed(err)
 		return
 	}
 	switch head.Kind {
@@ -164,12 +160,12 @@ func (p *Peer) Oversized(_ link.Kind, frame []byte, size int64) {
 	}
 }
 
-// Malformed implements [link.Handler]. If the frame is about a call, that call ends: neither
-// end may wait for an answer that does not come.
+// Malformed implements [link.Handler]. If the frame belongs to a call, that call fails, so
+// that neither end waits forever for a response.
 func (p *Peer) Malformed(frame []byte, err error) {
-	head, _, unread := wire.DecodeFrameHead(frame)
-	if unread != nil {
-		p.misread(err)
+	head, _, headErr := wire.DecodeFrameHead(frame)
+	if headErr != nil {
+		p.rejectMalformed(err)
 		return
 	}
 	switch head.Kind {
@@ -185,12 +181,12 @@ func (p *Peer) Malformed(frame []byte, err error) {
 	case wire.KindHello:
 		p.Reject(wireError(err))
 	default:
-		p.misread(err)
+		p.rejectMalformed(err)
 	}
 }
 
-// misread refuses a frame that can't be decoded and belongs to no call. The link stays open.
-func (p *Peer) misread(err error) {
+// rejectMalformed rejects an undecodable frame that belongs to no call. The link stays open.
+func (p *Peer) rejectMalformed(err error) {
 	p.warnOnce(err)
 	p.Refuse(0, wireError(err))
 }
@@ -202,8 +198,8 @@ func (p *Peer) warnOnce(err error) {
 	}
 }
 
-// Refuse answers the request with this id with an error, or complains about the link as a
-// whole if id is 0. It does not wait, so the read loop can call it.
+// SendError responds to request id with an error, or reports a link-level error if id is
+// 0. It does not block, so the read loop may call it.
 func (p *Peer) Refuse(id uint64, e *wire.Error) {
 	if p.node != "" && e.Details[wire.DetailNode] == nil {
 		e = e.With(wire.DetailNode, p.node)
@@ -212,25 +208,24 @@ func (p *Peer) Refuse(id uint64, e *wire.Error) {
 		e = e.With(wire.DetailExecuted, "no")
 	}
 	p.Try(func(f *wire.Frame) {
-		_ = f.Response(id, &wire.Response{Error: e}, 0) // can't fail: only values can be impossible to encode
+		_ = f.Response(id, &wire.Response{Error: e}, 0) // only values can fail to encode
 	})
 }
 
-// onComplaint takes an error about the link as a whole. It does not answer: two ends that
-// complain about each other would never stop.
-func (p *Peer) onComplaint(head wire.FrameHead, body []byte) {
+// onLinkError handles a link-level error. It never responds, or two ends could exchange
+// errors forever.
+func (p *Peer) onLinkError(head wire.FrameHead, body []byte) {
 	response, err := wire.DecodeFrameResponse(head, body, p.codecs)
 	if err != nil || response.Error == nil {
 		return
 	}
 	e := response.Error
-	if p.refusal.CompareAndSwap(nil, e) && p.Accepted() { // before that, Await returns the error
+	if p.rejection.CompareAndSwap(nil, e) && p.Accepted() { // during the handshake, AwaitHandshake returns it
 		p.warn("the other end complains", "code", int(e.Code), "err", e.Message)
 	}
 }
 
-// wireError returns err, the error of a frame that came, in the form in which it can be
-// sent.
+// wireError converts a frame's encoding or decoding error to its wire form.
 func wireError(err error) *wire.Error {
 	if e, ok := errors.AsType[*wire.Error](err); ok {
 		return e

@@ -1,6 +1,8 @@
-// Package rpc makes calls over a link of the binary protocol, which carries frames. A
-// [Peer] sends requests to the other end of the link and waits for the answers. It passes
-// the requests and notes of the other end to the [Owner] of this end.
+// Package rpc implements the binary protocol on a framed link: the HELLO handshake,
+// request multiplexing, cancellation, flow-controlled streams and relaying.
+//
+// A [Peer] sends requests and matches responses to them. It passes incoming requests and
+// notifications to its [Owner].
 package rpc
 
 import (
@@ -17,106 +19,99 @@ import (
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
-// maxCallsPerLink is how many calls of one end of a link may wait for an answer at a
-// time.
+// maxCallsPerLink limits the pending calls in each direction of a link.
 const maxCallsPerLink = 1 << 16
 
-// Owner is this end of a link: the session of a node, or the connection of a client. The
-// goroutine that reads the link calls its methods, so they must not wait.
+// Owner is the local end of a link: a node's session or a client's connection. The read
+// loop calls its methods, so they must not block.
 type Owner interface {
-	// Hello takes the first HELLO of the other end. It calls Accept or Reject of the
-	// Peer, or has them called later.
+	// Hello handles the peer's first HELLO. The owner must call Accept or Reject, now or later.
 	Hello(h *wire.Hello)
-	// Request takes a frame that asks for an answer: CALL, REQUEST or FETCH. It may keep
-	// frame only if owned is true.
+	// Request handles a CALL, REQUEST or FETCH. It may retain frame only if owned is true.
 	Request(h wire.FrameHead, frame []byte, owned bool)
-	// RequestLarge is like Request, for a large frame that came in pieces. It may keep f.
+	// RequestLarge is like Request for a chunked frame. It may retain f.
 	RequestLarge(h wire.FrameHead, f *link.Large)
-	// Cancel ends a request of the other end.
+	// Cancel cancels one of the peer's requests.
 	Cancel(id uint64)
-	// Oversized takes the head of a frame that was discarded because it is too large.
-	// size is in bytes.
+	// Oversized reports a frame of size bytes that was discarded as too large.
 	Oversized(h wire.FrameHead, size int64)
-	// Credit allows this end to send more items, and bytes of items, in answer to a
-	// request.
+	// Credit extends the send window of a streaming request.
 	Credit(id uint64, items, bytes uint64)
-	// Renew extends the lease of a result that this end holds for other nodes: it ends
-	// after d.
+	// Renew makes the lease on a result held for other nodes expire after d.
 	Renew(t wire.Token, d time.Duration)
 	// Release ends such a lease.
 	Release(t wire.Token)
-	// Gossip takes gossip that came in a frame of so many bytes.
+	// Gossip handles gossip that arrived in a frame of size bytes.
 	Gossip(g *wire.Gossip, size int)
 	Goaway(g *wire.Goaway)
-	// Others takes the URLs of other nodes.
+	// Others receives the URLs of other nodes from an OTHERS frame.
 	Others(urls []string)
-	// Idle is called when a call has ended on a link that this end has given up; see
-	// [Peer.Retire].
+	// Idle is called whenever a call finishes on a retired link; see [Peer.Retire].
 	Idle()
-	// Spoke is called when something comes on a link that was silent; see [Peer.Silence].
+	// ActivityResumed is called on the first frame after [Peer.MarkSilent].
 	Spoke()
 }
 
-// Peer is the other end of a link that carries frames. It makes calls on the link, and
-// passes the requests of the other end to the Owner. It is the handler of the link.
-// Except for Attach, its methods may be called concurrently.
+// Peer represents the remote end of a framed link, and is the link's handler. It makes
+// calls and passes incoming requests to the Owner. Except for Attach, its methods are safe
+// for concurrent use.
 type Peer struct {
 	Link *link.Link // set by Attach
 
-	owner  Owner
-	codecs wire.Codecs
-	node   string                                                 // the name of this end's node; empty for a client
-	ended  func(ctx context.Context, executed string) *wire.Error // returns the error of a call whose context has ended
-	warn   func(msg string, args ...any)                          // logs mistakes of the other end
-	slots  *link.Slots[*reply]                                    // the calls that wait for an answer
+	owner        Owner
+	codecs       wire.Codecs
+	node         string                                                 // local node name; empty for a client
+	contextError func(ctx context.Context, executed string) *wire.Error // see New
+	warn         func(msg string, args ...any)                          // logs the peer's protocol errors
+	slots        *link.Slots[*reply]                                    // pending calls
 
-	theirs    *wire.Hello                // the HELLO of the other end; set before accepted is closed
-	accepted  chan struct{}              // closed when both ends have accepted each other
-	heard     bool                       // a HELLO has come; only the goroutine that reads the link uses it
-	refusal   atomic.Pointer[wire.Error] // why one of the ends does not accept the other
-	malformed atomic.Bool                // a malformed frame was logged
-	oversized atomic.Bool                // a frame over the limit was logged
-	retired   atomic.Bool                // this end has given the link up
-	silent    atomic.Bool                // the owner wants to know when something comes
+	remoteHello   *wire.Hello                // set before accepted is closed
+	accepted      chan struct{}              // closed when the handshake completes
+	helloReceived bool                       // owned by the read goroutine
+	rejection     atomic.Pointer[wire.Error] // why either end rejected the other
+	malformed     atomic.Bool                // a malformed frame was logged
+	oversized     atomic.Bool                // a frame over the limit was logged
+	retired       atomic.Bool                // Retire was called
+	silent        atomic.Bool                // notify the owner of the next frame
 
 	exchanges sync.Pool // of *Exchange
 	frames    sync.Pool // of *wire.Frame
 }
 
-// New returns a peer for a link that is not up yet. node is the name of this end's node,
-// or empty for a client. ended returns the error of a call whose context has ended. Its
-// argument executed is "no" if the call was not sent, and "maybe" otherwise.
-func New(o Owner, node string, codecs wire.Codecs, ended func(ctx context.Context, executed string) *wire.Error) *Peer {
+// New returns a Peer without a link. node is the local node's name, or empty for a client.
+// contextError builds the error of a call whose context is done; executed is "no" if the
+// call was not sent, and "maybe" otherwise.
+func New(o Owner, node string, codecs wire.Codecs, contextError func(ctx context.Context, executed string) *wire.Error) *Peer {
 	return &Peer{
-		owner: o, node: node, codecs: codecs, ended: ended,
+		owner: o, node: node, codecs: codecs, contextError: contextError,
 		slots: link.NewSlots[*reply](maxCallsPerLink), accepted: make(chan struct{}),
 	}
 }
 
-// Attach gives the peer its link. It must be called before the link is read. warn logs
-// mistakes of the other end.
+// Attach sets the link, and must be called before it is served. warn logs the peer's
+// protocol errors.
 func (p *Peer) Attach(l *link.Link, warn func(msg string, args ...any)) { p.Link, p.warn = l, warn }
 
-// Theirs returns the HELLO of the other end. It may be called from [Owner].Hello on.
-func (p *Peer) Theirs() *wire.Hello { return p.theirs }
+// RemoteHello returns the peer's HELLO. It is valid once [Owner].Hello is called.
+func (p *Peer) Theirs() *wire.Hello { return p.remoteHello }
 
-// Codecs returns the codecs that this end has.
+// Codecs returns the locally supported codecs.
 func (p *Peer) Codecs() wire.Codecs { return p.codecs }
 
-// Pending returns how many calls of this end wait for an answer.
+// Pending returns the number of outgoing calls that await a response.
 func (p *Peer) Pending() int { return p.slots.Len() }
 
-// Retire notes that this end gives the link up. It reports false if that was noted
-// before. Calls that wait are still answered, and the owner's Idle is called as they end.
+// Retire marks the link as draining, and returns false if it already was. Pending calls
+// still get their responses, and the owner's Idle is called as each finishes.
 func (p *Peer) Retire() bool { return p.retired.CompareAndSwap(false, true) }
 
 // Seal makes all further calls fail as not sent.
 func (p *Peer) Seal() { p.slots.Seal() }
 
-// Silence makes the peer call the owner's Spoke, once, when something comes on the link.
+// MarkSilent arranges one call of the owner's ActivityResumed when the next frame arrives.
 func (p *Peer) Silence() { p.silent.Store(true) }
 
-// NewFrame returns an empty frame. Pass it to Write, or give it back with Recycle.
+// NewFrame returns an empty frame from the pool. Pass it to Write or Recycle.
 func (p *Peer) NewFrame() *wire.Frame {
 	f, ok := p.frames.Get().(*wire.Frame)
 	if !ok {
@@ -125,13 +120,13 @@ func (p *Peer) NewFrame() *wire.Frame {
 	return f
 }
 
-// Recycle takes back a frame that is no longer used.
+// Recycle returns a frame to the pool.
 func (p *Peer) Recycle(f *wire.Frame) {
-	f.Reset() // now, because it may refer to large values
+	f.Reset() // do not retain large values in the pool
 	p.frames.Put(f)
 }
 
-// Write sends a frame, and recycles it. It waits for room in the queue of the link; see
+// Write sends and recycles a frame. It blocks while the link's queue is full; see
 // [link.Link.SendParts].
 func (p *Peer) Write(ctx context.Context, f *wire.Frame, queued func()) error {
 	err := p.write(ctx, f, queued)
@@ -141,10 +136,10 @@ func (p *Peer) Write(ctx context.Context, f *wire.Frame, queued func()) error {
 	return err
 }
 
-// WriteSoon is Write for the answer that a [link.Task] has made; see [link.Link.SendSoon].
+// WriteBatched is like Write for the response of a [link.Task]; see [link.Link.SendPartsBatched].
 func (p *Peer) WriteSoon(ctx context.Context, f *wire.Frame, queued func()) error {
-	var few [4][]byte
-	err := p.Link.SendSoon(ctx, f.Parts(few[:0]), queued)
+	var scratch [4][]byte
+	err := p.Link.SendSoon(ctx, f.Parts(scratch[:0]), queued)
 	if err == nil {
 		p.Recycle(f)
 	}
@@ -152,22 +147,21 @@ func (p *Peer) WriteSoon(ctx context.Context, f *wire.Frame, queued func()) erro
 }
 
 func (p *Peer) write(ctx context.Context, f *wire.Frame, queued func()) error {
-	var few [4][]byte
-	return p.Link.SendParts(ctx, f.Parts(few[:0]), queued)
+	var scratch [4][]byte
+	return p.Link.SendParts(ctx, f.Parts(scratch[:0]), queued)
 }
 
-// cancel tells the other end that the call with this id is over, and that its answer is
-// not wanted.
+// cancel notifies the peer that the response to call id is no longer needed.
 func (p *Peer) cancel(id uint64) {
 	f := p.NewFrame()
 	defer p.Recycle(f)
 	f.Cancel(id)
-	var few [1][]byte
-	_ = p.Link.TrySend(link.Binary, f.Parts(few[:0])[0])
+	var scratch [1][]byte
+	_ = p.Link.TrySend(link.Binary, f.Parts(scratch[:0])[0])
 }
 
-// Try sends the frame that fill makes, and does not wait. If the queue of the link is
-// full, because the other end does not read, Try cuts the link.
+// TrySend sends the frame that fill builds, without blocking. It aborts the link if the
+// queue is full, which means that the peer is not reading.
 func (p *Peer) Try(fill func(*wire.Frame)) {
 	f := p.NewFrame()
 	defer p.Recycle(f)
@@ -175,21 +169,20 @@ func (p *Peer) Try(fill func(*wire.Frame)) {
 	p.TryFrame(f)
 }
 
-// TryFrame is like Try, for a frame that is ready. The caller keeps the frame.
+// TrySendFrame is like TrySend for an encoded frame, which the caller still owns.
 func (p *Peer) TryFrame(f *wire.Frame) {
 	err := p.Link.TrySend(link.Binary, bytes.Join(f.Parts(nil), nil))
-	if errors.Is(err, link.ErrQueueFull) { // after other errors the link may still have answers to write
+	if errors.Is(err, link.ErrQueueFull) { // after other errors the link may still have responses to write
 		p.Link.Abort(err)
 	}
 }
 
-// KnownCodecs returns a function that finds a codec by its name: JSON, CBOR, or own,
-// which may be nil.
-func KnownCodecs(own codec.Codec) wire.Codecs {
+// KnownCodecs returns a lookup by name for JSON, CBOR and custom, which may be nil.
+func KnownCodecs(custom codec.Codec) wire.Codecs {
 	return func(name string) codec.Codec {
 		switch {
-		case own != nil && name == own.Name():
-			return own
+		case custom != nil && name == custom.Name():
+			return custom
 		case name == codec.CBOR{}.Name():
 			return codec.CBOR{}
 		case name == codec.JSON{}.Name():
@@ -199,14 +192,13 @@ func KnownCodecs(own codec.Codec) wire.Codecs {
 	}
 }
 
-// protocolVersion is the version of the binary protocol that this package speaks.
+// protocolVersion is the supported version of the binary protocol.
 const protocolVersion = 1
 
-// NewHello returns the HELLO of this end, with the fields that clients and nodes share.
-// own is a codec besides JSON and CBOR, or nil. maxMessage is the size of the largest
-// message that this end accepts, in bytes: 0 means the default, and a negative value
-// means no limit.
-func NewHello(own codec.Codec, maxMessage int64) *wire.Hello {
+// NewHello returns a HELLO with the fields common to clients and nodes. custom is a codec
+// besides JSON and CBOR, or nil. maxMessage is the local message limit in bytes: 0 selects
+// the default, and a negative value disables it.
+func NewHello(custom codec.Codec, maxMessage int64) *wire.Hello {
 	if maxMessage == 0 {
 		maxMessage = wire.MaxMessage
 	}
@@ -215,13 +207,13 @@ func NewHello(own codec.Codec, maxMessage int64) *wire.Hello {
 		Codecs:   []string{codec.JSON{}.Name(), codec.CBOR{}.Name()},
 		Limits:   wire.Limits{MessageBytes: max(maxMessage, 0)},
 	}
-	if own != nil && !slices.Contains(h.Codecs, own.Name()) {
-		h.Codecs = append(h.Codecs, own.Name())
+	if custom != nil && !slices.Contains(h.Codecs, custom.Name()) {
+		h.Codecs = append(h.Codecs, custom.Name())
 	}
 	return h
 }
 
-// Greet sends h, the HELLO of this end.
+// SendHello sends the local HELLO.
 func (p *Peer) Greet(ctx context.Context, h *wire.Hello) error {
 	f := p.NewFrame()
 	if err := f.Hello(h); err != nil {
@@ -230,13 +222,13 @@ func (p *Peer) Greet(ctx context.Context, h *wire.Hello) error {
 	return p.Write(ctx, f, nil)
 }
 
-// onHello takes the HELLO of the other end.
+// onHello handles the peer's HELLO.
 func (p *Peer) onHello(body []byte) {
-	if p.heard {
-		p.misread(wire.Failure(wire.InvalidRequest, "no", "a second HELLO: each end of a link sends one"))
+	if p.helloReceived {
+		p.rejectMalformed(wire.Failure(wire.InvalidRequest, "no", "a second HELLO: each end of a link sends one"))
 		return
 	}
-	p.heard = true
+	p.helloReceived = true
 	h, err := wire.DecodeHello(body)
 	if err != nil {
 		p.Reject(wireError(err))
@@ -246,22 +238,22 @@ func (p *Peer) onHello(body []byte) {
 		p.Reject(wire.Failure(wire.InvalidRequest, "no", "no version in common: this end has %d, the other %v", protocolVersion, h.Versions))
 		return
 	}
-	p.theirs = h
+	p.remoteHello = h
 	p.Link.BoundLanes(h.Limits.MessageBytes)
 	p.owner.Hello(h)
 }
 
-// Accept accepts the other end. It must be called once at most.
+// Accept completes the handshake. It must be called at most once.
 func (p *Peer) Accept() { close(p.accepted) }
 
-// Reject tells the other end why it is not accepted, and closes the link.
+// Reject fails the handshake: it sends e to the peer and closes the link.
 func (p *Peer) Reject(e *wire.Error) {
-	p.refusal.CompareAndSwap(nil, e)
+	p.rejection.CompareAndSwap(nil, e)
 	p.Refuse(0, e)
 	p.Link.BeginClose(link.StatusPolicy, e.Message)
 }
 
-// Accepted reports whether both ends have accepted each other.
+// Accepted reports whether the handshake has completed.
 func (p *Peer) Accepted() bool {
 	select {
 	case <-p.accepted:
@@ -271,8 +263,7 @@ func (p *Peer) Accepted() bool {
 	}
 }
 
-// Await waits until both ends have accepted each other. Its error says why that did not
-// happen.
+// AwaitHandshake waits until both ends have accepted each other, or returns why they did not.
 func (p *Peer) Await(ctx context.Context) error {
 	select {
 	case <-p.accepted:
@@ -280,20 +271,20 @@ func (p *Peer) Await(ctx context.Context) error {
 	case <-p.Link.Done():
 	case <-ctx.Done():
 	}
-	if e := p.refusal.Load(); e != nil {
+	if e := p.rejection.Load(); e != nil {
 		return e
 	}
 	if err := p.Link.Err(); err != nil {
 		return err
 	}
-	if p.Accepted() { // just as ctx ended: calls may already use the link
+	if p.Accepted() { // raced with ctx: calls may already use the link
 		return nil
 	}
 	return wire.Failure(wire.Unavailable, "no", "no HELLO came from %s: %w", p.Link.RemoteAddr(), context.Cause(ctx))
 }
 
-// ExpectHello closes the link if the other end is not accepted within this time. The
-// caller must stop the timer that it returns.
+// ExpectHello closes the link unless the handshake completes in time. The caller must stop
+// the returned timer.
 func (p *Peer) ExpectHello(within time.Duration) *time.Timer {
 	return time.AfterFunc(within, func() {
 		if !p.Accepted() {

@@ -7,66 +7,68 @@ import (
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
-// Relay takes the answer to a request that was passed on. No goroutine waits for it.
+// Relay receives the response to a forwarded request, so that no goroutine has to wait for it.
 type Relay interface {
-	// Answered takes one of frame, large and err. The goroutine that reads the link calls it, or the one
-	// that has found out that the link is lost, so it must not wait. frame is valid until it returns.
+	// HandleResponse receives one of frame, large and err. It runs on the read loop or on
+	// the goroutine that detected the loss of the link, so it must not block. frame is
+	// valid until it returns.
 	Answered(frame []byte, large *link.Large, err error)
 }
 
-// Passage is the memory of a request that is passed on. The next one may use it when the answer was
-// taken, or withdrawn, and Pass has returned.
+// RelayState holds the buffers of a forwarded request. It may be reused once Forward has
+// returned and the response was handled or abandoned.
 type Passage struct {
 	reply reply
 	frame wire.Frame
 }
 
-// Forget drops the answer.
+// Reset drops the response.
 func (x *Passage) Forget() { x.reply = reply{} }
 
-// Expect makes to take the answer to the request that Pass sends under the id which Expect returns.
-func (p *Peer) Expect(x *Passage, to Relay) (id uint64, err error) {
-	x.reply = reply{relay: to}
+// ExpectResponse registers a Relay for a response, and returns the ID to pass to Forward.
+func (p *Peer) Expect(x *Passage, relay Relay) (id uint64, err error) {
+	x.reply = reply{relay: relay}
 	return p.slots.Put(&x.reply)
 }
 
-// Pass sends a request. from is the link whose reader calls Pass: that writes the frame when it needs more
-// input. Pass never waits. After an error nothing was sent.
+// Forward sends a request without blocking. Only the read loop of from may call it, and
+// flushes the frame before its next read. On error nothing was sent.
 func (p *Peer) Pass(x *Passage, id uint64, r *wire.Request, from *link.Link) error {
 	if err := x.frame.Request(id, r); err != nil {
 		return err
 	}
-	if most := p.theirs.Limits.MessageBytes; most > 0 && int64(x.frame.Size()) > most {
+	if limit := p.remoteHello.Limits.MessageBytes; limit > 0 && int64(x.frame.Size()) > limit {
 		return errTooLarge
 	}
-	var few [4][]byte
-	return p.Link.Leave(from, x.frame.Parts(few[:0]), nil)
+	var scratch [4][]byte
+	return p.Link.Leave(from, x.frame.Parts(scratch[:0]), nil)
 }
 
-// errTooLarge says that a request can't be passed on. Its caller gets the error of [Peer.Do].
+// errTooLarge means that a request cannot be forwarded. The client gets the error of
+// [Peer.Do] instead.
 var errTooLarge = errors.New("the other end takes no message of this size")
 
-// Withdraw makes the answer unwanted. It reports false if the answer was taken before. tell says that the
-// other end should know.
-func (p *Peer) Withdraw(id uint64, tell bool) bool {
+// Abandon unregisters a forwarded request and, if notify is set, sends a CANCEL. It
+// returns false if the response was already claimed.
+func (p *Peer) Withdraw(id uint64, notify bool) bool {
 	_, ok := p.take(id)
-	if ok && tell {
+	if ok && notify {
 		p.cancel(id)
 	}
 	return ok
 }
 
-// PassBack answers a request with the frame of an answer that another node has given. from is the link
-// whose reader calls it. PassBack never waits. queued is as in Write.
-func (p *Peer) PassBack(x *Passage, id uint64, answer []byte, from *link.Link, queued func()) error {
-	if err := x.frame.Answer(id, answer); err != nil {
+// ForwardResponse responds to request id with another node's response frame, without
+// blocking. Only the read loop of from may call it. queued is as in Write.
+func (p *Peer) PassBack(x *Passage, id uint64, response []byte, from *link.Link, queued func()) error {
+	if err := x.frame.Answer(id, response); err != nil {
 		return err
 	}
-	var few [4][]byte
-	return p.Link.Leave(from, x.frame.Parts(few[:0]), queued)
+	var scratch [4][]byte
+	return p.Link.Leave(from, x.frame.Parts(scratch[:0]), queued)
 }
 
-// Read decodes the answer to r that a Relay has taken.
+// DecodeResponse decodes the response to r that a Relay received.
 func (p *Peer) Read(frame []byte, r *wire.Request) (*wire.Response, error) {
-	return p.response(new(wire.ResponseMemory), frame, r)
+	return p.decode(new(wire.ResponseMemory), frame, r)
 }

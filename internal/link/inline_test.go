@@ -32,18 +32,18 @@ func packOf(frames ...string) []byte {
 	return message
 }
 
-// TestAside lets the reading goroutine work on tasks that end in every possible way, between
-// others that answer at once. Each frame is handled, in order, whatever the task before it does.
-func TestAside(t *testing.T) {
-	const frames, asking = 12, "waits for an answer over the same link"
-	for name, act := range map[string]func(l *link.Link, over <-chan struct{}, reply <-chan string){
-		"brief": func(*link.Link, <-chan struct{}, <-chan string) {},
+// TestRunInline mixes fast tasks with tasks that block or exit. Every frame is handled in
+// order, whatever the previous task does.
+func TestRunInline(t *testing.T) {
+	const frames, asking = 12, "waits for a response over the same link"
+	for name, act := range map[string]func(l *link.Link, release <-chan struct{}, reply <-chan string){
+		"fast": func(*link.Link, <-chan struct{}, <-chan string) {},
 		"ends its goroutine": func(*link.Link, <-chan struct{}, <-chan string) {
 			runtime.Goexit()
 		},
-		"blocks until the link has ended": func(_ *link.Link, over <-chan struct{}, _ <-chan string) { <-over },
-		"blocks, and then ends its goroutine": func(_ *link.Link, over <-chan struct{}, _ <-chan string) {
-			<-over
+		"blocks until the link has ended": func(_ *link.Link, release <-chan struct{}, _ <-chan string) { <-release },
+		"blocks, and then ends its goroutine": func(_ *link.Link, release <-chan struct{}, _ <-chan string) {
+			<-release
 			runtime.Goexit()
 		},
 		asking: func(l *link.Link, _ <-chan struct{}, reply <-chan string) {
@@ -51,13 +51,13 @@ func TestAside(t *testing.T) {
 				t.Error(err)
 			}
 			if got := <-reply; got != "\x00\x00reply" {
-				t.Errorf("the answer is %q", got)
+				t.Errorf("the response is %q", got)
 			}
 		},
 	} {
 		for _, memory := range []bool{true, false} {
 			t.Run(fmt.Sprintf("%s/memory=%t", name, memory), func(t *testing.T) {
-				run := func(t *testing.T) { testAside(t, memory, name == asking, frames, act) }
+				run := func(t *testing.T) { testRunInline(t, memory, name == asking, frames, act) }
 				if memory {
 					synctest.Test(t, run)
 				} else {
@@ -68,9 +68,9 @@ func TestAside(t *testing.T) {
 	}
 }
 
-func testAside(t *testing.T, memory, asks bool, frames int, act func(*link.Link, <-chan struct{}, <-chan string)) {
+func testRunInline(t *testing.T, memory, asks bool, frames int, act func(*link.Link, <-chan struct{}, <-chan string)) {
 	server, peer := framedPeer(t, newHost(t, link.Config{Framed: framed}, memory))
-	over, reply := make(chan struct{}), make(chan string, frames)
+	release, reply := make(chan struct{}), make(chan string, frames)
 	var tasks sync.WaitGroup
 	var handled []string
 	ended := serve(t, server, handler(func(_ link.Kind, data []byte) {
@@ -87,7 +87,7 @@ func testAside(t *testing.T, memory, asks bool, frames int, act func(*link.Link,
 				t.Error(err)
 			}
 			if data[2]%3 == 1 { // the number of the frame
-				act(server, over, reply)
+				act(server, release, reply)
 			}
 			if got := string(data); got != want {
 				t.Errorf("the frame %q has become %q", want, got)
@@ -99,7 +99,7 @@ func testAside(t *testing.T, memory, asks bool, frames int, act func(*link.Link,
 		want = append(want, frameOf(i, 100+i))
 	}
 	// The first message has many frames, and each of the others has one.
-	for _, message := range append([][]byte{packOf(want...)}, each(want)...) {
+	for _, message := range append([][]byte{packOf(want...)}, packEach(want)...) {
 		if err := peer.WriteMessage(websocket.BinaryMessage, message); err != nil {
 			t.Fatal(err)
 		}
@@ -126,33 +126,33 @@ func testAside(t *testing.T, memory, asks bool, frames int, act func(*link.Link,
 	}
 	_ = peer.Close()
 	<-ended // though tasks may still wait
-	close(over)
+	close(release)
 	tasks.Wait()
 	if !slices.Equal(handled, want) {
 		t.Errorf("the link handled %.40q, want %.40q", handled, want)
 	}
-	if !memory { // in real time a busy machine may hold up any task, and then the next one answers first
+	if !memory { // in real time any task may be slow, and be overtaken after a handoff
 		slices.Sort(got)
 		slices.Sort(want)
 	}
 	if !slices.Equal(got, want) {
-		t.Errorf("the answers are %.40q, want %.40q", got, want)
+		t.Errorf("the responses are %.40q, want %.40q", got, want)
 	}
 }
 
-// each makes a websocket message of each frame.
-func each(frames []string) (messages [][]byte) {
+// packEach makes one websocket message per frame.
+func packEach(frames []string) (messages [][]byte) {
 	for _, f := range frames {
 		messages = append(messages, packOf(f))
 	}
 	return messages
 }
 
-// TestAsideWithoutFrames has tasks block on a link that carries whole messages.
-func TestAsideWithoutFrames(t *testing.T) {
+// TestRunInlineWithoutFrames runs blocking tasks on an unframed link.
+func TestRunInlineWithoutFrames(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		server, client := newHost(t, link.Config{}, true).link(t, link.Config{})
-		over := make(chan struct{})
+		release := make(chan struct{})
 		var tasks sync.WaitGroup
 		serve(t, server, handler(func(kind link.Kind, data []byte) {
 			want := string(data)
@@ -162,7 +162,7 @@ func TestAsideWithoutFrames(t *testing.T) {
 				if err := server.SendThen(t.Context(), kind, data, nil); err != nil {
 					t.Error(err)
 				}
-				<-over
+				<-release
 				if got := string(data); got != want {
 					t.Errorf("the message %.20q has become %.20q", want, got)
 				}
@@ -176,41 +176,41 @@ func TestAsideWithoutFrames(t *testing.T) {
 				t.Fatal(err)
 			}
 			if got := box.next(t).Data; got != message {
-				t.Errorf("answer %d is %.20q", i, got)
+				t.Errorf("response %d is %.20q", i, got)
 			}
 		}
-		close(over)
+		close(release)
 		tasks.Wait()
 	})
 }
 
-// TestAsideAfterTheEnd checks that a link works on a task though the link ended before the
-// task began: the task may be a call that is counted.
-func TestAsideAfterTheEnd(t *testing.T) {
+// TestRunInlineAfterTheEnd checks that a task runs even if the link has ended: its owner
+// may be counting it as a call in flight.
+func TestRunInlineAfterTheEnd(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		server, peer := framedPeer(t, newHost(t, link.Config{Framed: framed}, true))
-		worked := 0
+		runs := 0
 		ended := serve(t, server, handler(func(link.Kind, []byte) {
 			server.Abort(nil)
-			server.Aside(task(func() { worked++ }))
+			server.Aside(task(func() { runs++ }))
 		}))
 		if err := peer.WriteMessage(websocket.BinaryMessage, packOf("abc")); err != nil {
 			t.Fatal(err)
 		}
 		<-ended
-		if worked != 1 {
-			t.Errorf("the link worked on the task %d times", worked)
+		if runs != 1 {
+			t.Errorf("the link ran the task %d times", runs)
 		}
 	})
 }
 
-// TestAnswersTogether checks that the answers to requests that came in one message go out in
+// TestResponsesTogether checks that requests packed in one message get their responses in
 // one message.
-func TestAnswersTogether(t *testing.T) {
-	synctest.Test(t, testAnswersTogether) // in real time a task may take so long that the reader goes on without it
+func TestResponsesTogether(t *testing.T) {
+	synctest.Test(t, testResponsesTogether) // in real time a slow task could trigger a handoff
 }
 
-func testAnswersTogether(t *testing.T) {
+func testResponsesTogether(t *testing.T) {
 	server, peer := framedPeer(t, newHost(t, link.Config{Framed: framed}, true))
 	serve(t, server, handler(func(_ link.Kind, data []byte) {
 		server.Aside(task(func() {
@@ -225,13 +225,14 @@ func testAnswersTogether(t *testing.T) {
 			t.Fatal(err)
 		}
 		if got := readFrames(t, peer); !slices.Equal(got, want) {
-			t.Errorf("the first answers are %.20q, want %.20q", got, want)
+			t.Errorf("the first responses are %.20q, want %.20q", got, want)
 		}
 	}
 }
 
-// TestMessagesTogether: the answers to messages that were read together are queued for the reader,
-// which writes them in order, also if one is so large that the reader must not wait for it.
+// TestMessagesTogether checks that inline tasks respond to every message, and that small
+// responses keep their order. A large one hands off the read loop, so later ones may
+// overtake it.
 func TestMessagesTogether(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		server, client := newHost(t, link.Config{}, true).link(t, link.Config{})
@@ -253,46 +254,46 @@ func TestMessagesTogether(t *testing.T) {
 		}
 		for i, size := range sizes {
 			if got, want := box.next(t).Data, strings.Repeat(string(rune('a'+i)), size); got != want {
-				t.Errorf("answer %d is %.20q, want %.20q", i, got, want)
+				t.Errorf("response %d is %.20q, want %.20q", i, got, want)
 			}
 		}
 		if queued != len(sizes) {
-			t.Errorf("%d answers had their room, want %d", queued, len(sizes))
+			t.Errorf("%d responses had their room, want %d", queued, len(sizes))
 		}
 	})
 }
 
-// TestNeighboursWaitBriefly checks how long a call waits behind a task that blocks: two ticks at
-// most, whenever the last tick was.
+// TestNeighboursWaitBriefly checks that a blocked task delays the next one by at most two
+// watchdog intervals, whatever the watchdog's phase.
 func TestNeighboursWaitBriefly(t *testing.T) {
 	for since := time.Duration(0); since < 3*time.Millisecond; since += 100 * time.Microsecond {
 		synctest.Test(t, func(t *testing.T) {
 			server, peer := framedPeer(t, newHost(t, link.Config{Framed: framed}, true))
-			over, answered := make(chan struct{}), make(chan time.Time)
+			release, responded := make(chan struct{}), make(chan time.Time)
 			var tasks sync.WaitGroup
 			serve(t, server, handler(func(_ link.Kind, data []byte) {
 				tasks.Add(1)
 				server.Aside(task(func() {
 					defer tasks.Done()
 					if data[2] == 1 {
-						<-over
+						<-release
 					} else {
-						answered <- time.Now()
+						responded <- time.Now()
 					}
 				}))
 			}))
-			brief, blocks := frameOf(0, 3), frameOf(1, 3)
-			for _, message := range [][]byte{packOf(brief), packOf(blocks, brief)} {
+			fast, blocks := frameOf(0, 3), frameOf(1, 3)
+			for _, message := range [][]byte{packOf(fast), packOf(blocks, fast)} {
 				start := time.Now()
 				if err := peer.WriteMessage(websocket.BinaryMessage, message); err != nil {
 					t.Fatal(err)
 				}
-				if took := (<-answered).Sub(start); took > 2*time.Millisecond {
+				if took := (<-responded).Sub(start); took > 2*time.Millisecond {
 					t.Errorf("%v after the last call: the neighbour waited %v", since, took)
 				}
 				<-time.After(since)
 			}
-			close(over)
+			close(release)
 			tasks.Wait()
 		})
 	}

@@ -70,9 +70,9 @@ func TestConnCoalesces(t *testing.T) {
 		t.Fatal(err)
 	}
 	write(5)
-	write(frameBuffer) // takes the collected bytes along
-	write(pieceBytes + 7)
-	if diff := cmp.Diff([]int{10, 6, 5, frameBuffer, pieceBytes, 7}, r.sizes()); diff != "" {
+	write(frameBuffer) // also flushes the buffered bytes
+	write(maxWrite + 7)
+	if diff := cmp.Diff([]int{10, 6, 5, frameBuffer, maxWrite, 7}, r.sizes()); diff != "" {
 		t.Errorf("writes: want -, got +:\n%s", diff)
 	}
 	if r.deadlines != 4 {
@@ -125,9 +125,9 @@ func TestConnReportsErrors(t *testing.T) {
 	}
 }
 
-// TestFlushNow fills a socket that is not read: flushNow must return, and a later flush
+// TestTryFlush fills a socket that is not read: tryFlush must return, and a later flush
 // must write exactly the missing bytes.
-func TestFlushNow(t *testing.T) {
+func TestTryFlush(t *testing.T) {
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
@@ -146,7 +146,7 @@ func TestFlushNow(t *testing.T) {
 
 	c := newConn(here, time.Hour)
 	c.handshake = false
-	if c.now == nil {
+	if c.nonblocking == nil {
 		t.Skip("no non-blocking writes on this system")
 	}
 	var want []byte
@@ -156,7 +156,7 @@ func TestFlushNow(t *testing.T) {
 		if _, err := c.Write(p); err != nil {
 			t.Fatal(err)
 		}
-		full = !c.flushNow()
+		full = !c.tryFlush()
 	}
 	got := make(chan []byte)
 	go func() {
@@ -168,10 +168,10 @@ func TestFlushNow(t *testing.T) {
 	if err := c.flush(); err != nil {
 		t.Fatal(err)
 	}
-	first := <-got // now the socket has room
+	first := <-got // now the socket buffer is empty
 	c.clearDeadline()
-	if _, err := c.Write([]byte("end")); err != nil || !c.flushNow() {
-		t.Errorf("flushNow after flush failed: %v", err)
+	if _, err := c.Write([]byte("end")); err != nil || !c.tryFlush() {
+		t.Errorf("tryFlush after flush failed: %v", err)
 	}
 	_ = here.Close()
 	if b := slices.Concat(first, <-got); !bytes.Equal(b, append(want, "end"...)) {
@@ -194,7 +194,7 @@ func TestQueueParts(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			var q queue
 			for _, n := range test.sizes {
-				q.copy(Text, make([]byte, n))
+				q.addCopy(Text, make([]byte, n))
 			}
 			var got []int
 			sum := 0
@@ -217,16 +217,16 @@ func TestQueueReusesMemory(t *testing.T) {
 	data := make([]byte, 128)
 	n := testing.AllocsPerRun(100, func() {
 		for range 64 {
-			q.copy(Binary, data)
+			q.addCopy(Binary, data)
 		}
 		b := q.take()
-		q.total -= tally(b.cost)
+		q.total -= queueCost(b.cost)
 		q.recycle(b)
 	})
 	if n != 0 {
 		t.Errorf("%v allocations a batch", n)
 	}
-	q.refer(Binary, make([]byte, 10*keptArena), nil)
+	q.addRef(Binary, make([]byte, 10*maxRetainedArena), nil)
 	b := q.take()
 	q.recycle(b)
 	if q.spare.msgs[:1][0].data != nil {
@@ -251,13 +251,13 @@ func TestReadFailure(t *testing.T) {
 	}
 	for name, test := range tests {
 		t.Run(name, func(t *testing.T) {
-			connected, why := readFailure("x", test.err)
+			connected, cause := readFailure("x", test.err)
 			code := 0
-			if closed, ok := why.(*CloseError); ok {
+			if closed, ok := cause.(*CloseError); ok {
 				code = closed.Code
 			}
 			if code != test.code || connected != test.connected {
-				t.Errorf("got %v, connected %t; want status %d, %t", why, connected, test.code, test.connected)
+				t.Errorf("got %v, connected %t; want status %d, %t", cause, connected, test.code, test.connected)
 			}
 		})
 	}
@@ -279,19 +279,19 @@ func TestSocketBuffers(t *testing.T) {
 		{-1, 0, 0}, // the system chooses
 	} {
 		under := &socket{}
-		newConn(under, 0).bound(Config{SendBuffer: row.configured}.withDefaults().SendBuffer)
+		newConn(under, 0).setBuffers(Config{SendBuffer: row.configured}.withDefaults().SendBuffer)
 		if under.send != row.send || under.receive != row.receive {
 			t.Errorf("SendBuffer %d: send buffer %d bytes, receive buffer %d; want %d, %d", row.configured, under.send, under.receive, row.send, row.receive)
 		}
 	}
-	newConn(&recorder{}, 0).bound(1 << 20) // a connection without such buffers
+	newConn(&recorder{}, 0).setBuffers(1 << 20) // a connection without such buffers
 }
 
 // ReadByCallers returns how often a caller has read its own answer.
-func (l *Link) ReadByCallers() uint64 { return l.lending.uses.Load() }
+func (l *Link) ReadByCallers() uint64 { return l.callerReads.uses.Load() }
 
-// TestInterruptedHandshake checks that a read tells of an interrupt: the websocket library reads the body of
-// an answer until there is an error.
+// TestInterruptedHandshake checks that an interrupt fails reads: the websocket library
+// reads a response body until it gets an error.
 func TestInterruptedHandshake(t *testing.T) {
 	here, there := net.Pipe()
 	defer there.Close()

@@ -15,60 +15,61 @@ import (
 	"github.com/mpreg/mpreg/internal/link"
 )
 
-// answered is a call of a test that waits for its answer.
-type answered struct {
+// pendingCall is a call that awaits its response.
+type pendingCall struct {
 	done chan struct{}
 	data string
 }
 
-// asker makes calls over a link, as a client does.
-type asker struct {
+// echoClient makes calls over a link, as a client does.
+type echoClient struct {
 	link  *link.Link
-	slots *link.Slots[*answered]
+	slots *link.Slots[*pendingCall]
 }
 
-// Message takes an answer: the request, whose first 8 bytes are its id.
-func (a *asker) Message(_ link.Kind, data []byte) {
-	if call, ok := a.slots.Take(binary.BigEndian.Uint64(data[2:])); ok {
+// Message handles a response, which echoes the request and its 8-byte ID.
+func (c *echoClient) Message(_ link.Kind, data []byte) {
+	if call, ok := c.slots.Take(binary.BigEndian.Uint64(data[2:])); ok {
 		call.data = string(data[10:])
 		call.done <- struct{}{}
 	}
 }
 
-func (a *asker) Oversized(link.Kind, []byte, int64) {}
-func (a *asker) Malformed([]byte, error)            {}
+func (c *echoClient) Oversized(link.Kind, []byte, int64) {}
+func (c *echoClient) Malformed([]byte, error)            {}
 
-// ask sends data and returns the answer.
-func (a *asker) ask(ctx context.Context, data string) (string, error) {
-	call := &answered{done: make(chan struct{}, 1)}
-	id, err := a.slots.Put(call)
+// call sends data and returns the response.
+func (c *echoClient) call(ctx context.Context, data string) (string, error) {
+	call := &pendingCall{done: make(chan struct{}, 1)}
+	id, err := c.slots.Put(call)
 	if err != nil {
 		return "", err
 	}
 	frame := binary.BigEndian.AppendUint64([]byte{smallFrame, 0}, id)
-	if err := a.link.SendParts(ctx, [][]byte{frame, []byte(data)}, nil); err != nil {
+	if err := c.link.SendParts(ctx, [][]byte{frame, []byte(data)}, nil); err != nil {
 		return "", err
 	}
-	a.link.ReadFor(ctx, call.done)
+	c.link.ReadFor(ctx, call.done)
 	select {
 	case <-call.done:
 	case <-ctx.Done():
-		if _, ok := a.slots.Take(id); ok {
+		if _, ok := c.slots.Take(id); ok {
 			return "", ctx.Err()
 		}
 		<-call.done
-	case <-a.link.Done():
-		return "", a.link.Err()
+	case <-c.link.Done():
+		return "", c.link.Err()
 	}
 	return call.data, nil
 }
 
-// newAsker returns an asker and the channel for the error of its link. The link sends no pings,
-// so a test hangs if an answer is not read at once. The host answers each frame but "silence".
-func newAsker(t *testing.T, through func(network string) string) (a *asker, server *link.Link, ended <-chan error) {
+// newEchoClient returns a client, the server's link and a channel for the client link's
+// error. Pings are disabled, so an unread response hangs the test. The server echoes every
+// frame but "silence".
+func newEchoClient(t *testing.T, through func(network string) string) (c *echoClient, server *link.Link, ended <-chan error) {
 	t.Helper()
 	h := newHost(t, link.Config{Framed: framed, PingInterval: -1}, false)
-	a = &asker{slots: link.NewSlots[*answered](0)}
+	c = &echoClient{slots: link.NewSlots[*pendingCall](0)}
 	opts := link.DialOptions{NetDial: func(ctx context.Context, network, _ string) (net.Conn, error) {
 		u, err := url.Parse(h.url)
 		if err != nil {
@@ -77,11 +78,11 @@ func newAsker(t *testing.T, through func(network string) string) (a *asker, serv
 		var d net.Dialer
 		return d.DialContext(ctx, network, through(u.Host))
 	}}
-	client, err := link.Dial(t.Context(), h.url, opts, link.Config{Framed: framed, PingInterval: -1, Pending: a.slots.Len, Lend: true})
+	client, err := link.Dial(t.Context(), h.url, opts, link.Config{Framed: framed, PingInterval: -1, Pending: c.slots.Len, Lend: true})
 	if err != nil {
 		t.Fatal(err)
 	}
-	a.link, server = client, <-h.links
+	c.link, server = client, <-h.links
 	t.Cleanup(func() { client.Abort(nil); server.Abort(nil) })
 	serve(t, server, handler(func(kind link.Kind, data []byte) {
 		if !bytes.HasSuffix(data, []byte("silence")) {
@@ -90,14 +91,14 @@ func newAsker(t *testing.T, through func(network string) string) (a *asker, serv
 			}
 		}
 	}))
-	return a, server, serve(t, client, a)
+	return c, server, serve(t, client, c)
 }
 
-// straight leads to the host itself.
-func straight(host string) string { return host }
+// direct connects to the host without a proxy.
+func direct(host string) string { return host }
 
-// inPieces returns the address of a proxy that passes on what the host sends in pieces of two
-// bytes: the heads of websocket frames, and then their payloads.
+// inPieces starts a proxy that forwards the host's output two bytes at a time, which
+// separates websocket headers from their payloads.
 func inPieces(t *testing.T) func(host string) string {
 	t.Helper()
 	return func(host string) string {
@@ -138,43 +139,42 @@ func inPieces(t *testing.T) func(host string) string {
 	}
 }
 
-// TestLend makes calls in all the ways in which the reading passes between the reader and the
-// callers.
-func TestLend(t *testing.T) {
-	for name, through := range map[string]func(string) string{"straight": straight, "in pieces": inPieces(t)} {
+// TestCallerReads exercises every transfer of the read side between the read loop and callers.
+func TestCallerReads(t *testing.T) {
+	for name, through := range map[string]func(string) string{"direct": direct, "in pieces": inPieces(t)} {
 		t.Run(name, func(t *testing.T) {
-			a, server, _ := newAsker(t, through)
-			ask := func(ctx context.Context, n int) {
+			c, server, _ := newEchoClient(t, through)
+			call := func(ctx context.Context, n int) {
 				for i := range n {
 					want := string(bytes.Repeat([]byte{byte('a' + i%26)}, i%300))
-					if got, err := a.ask(ctx, want); err != nil || got != want {
+					if got, err := c.call(ctx, want); err != nil || got != want {
 						t.Errorf("call %d: got %q, %v; want %q", i, got, err, want)
 						return
 					}
 				}
 			}
 			for range 10 {
-				for before := a.link.ReadByCallers(); a.link.ReadByCallers() < before+20; { // a stall takes the reading back
-					ask(context.Background(), 50)
+				for before := c.link.ReadByCallers(); c.link.ReadByCallers() < before+20; { // after a stall the read loop resumes
+					call(context.Background(), 50)
 				}
 				ctx, cancel := context.WithCancel(t.Context())
-				ask(ctx, 50)
+				call(ctx, 50)
 				var others sync.WaitGroup
 				for range 3 {
-					others.Go(func() { ask(t.Context(), 50) })
+					others.Go(func() { call(t.Context(), 50) })
 				}
 				others.Wait()
-				ask(ctx, 50)
-				// A caller stops to read when its context ends, while others wait.
+				call(ctx, 50)
+				// A canceled caller stops reading while others wait.
 				others.Go(func() {
-					if got, err := a.ask(ctx, "silence"); err == nil {
+					if got, err := c.call(ctx, "silence"); err == nil {
 						t.Errorf("got %q, which was not sent", got)
 					}
 				})
-				ask(t.Context(), 50)
+				call(t.Context(), 50)
 				cancel()
 				others.Wait()
-				late := append([]byte{smallFrame, 0}, "the answer to a call that is over"...)
+				late := append([]byte{smallFrame, 0}, "the response to a call that is over"...)
 				if err := server.TrySend(link.Binary, late); err != nil {
 					t.Error(err)
 				}
@@ -183,31 +183,31 @@ func TestLend(t *testing.T) {
 	}
 }
 
-// TestLendEnds ends links whose reading is lent, in different ways: the reader notices it.
-func TestLendEnds(t *testing.T) {
+// TestCallerReadsEnd checks that a parked read loop notices every way in which a link can end.
+func TestCallerReadsEnd(t *testing.T) {
 	for name, end := range map[string]func(client, server *link.Link){
 		"the server aborts": func(_, server *link.Link) { server.Abort(nil) },
 		"the server closes": func(_, server *link.Link) { server.BeginClose(link.StatusNormal, "") },
 		"the client aborts": func(client, _ *link.Link) { client.Abort(nil) },
 		"the client closes": func(client, _ *link.Link) { client.BeginClose(link.StatusNormal, "") },
 	} {
-		for _, question := range []string{"", "silence"} {
-			t.Run(name+"/"+question, func(t *testing.T) {
-				a, server, ended := newAsker(t, straight)
-				for a.link.ReadByCallers() == 0 {
-					if _, err := a.ask(context.Background(), "x"); err != nil {
+		for _, request := range []string{"", "silence"} {
+			t.Run(name+"/"+request, func(t *testing.T) {
+				c, server, ended := newEchoClient(t, direct)
+				for c.link.ReadByCallers() == 0 {
+					if _, err := c.call(context.Background(), "x"); err != nil {
 						t.Fatal(err)
 					}
 				}
 				var caller sync.WaitGroup
-				if question != "" {
+				if request != "" {
 					caller.Go(func() {
-						if got, err := a.ask(context.Background(), question); err == nil {
+						if got, err := c.call(context.Background(), request); err == nil {
 							t.Errorf("got %q from a link that has ended", got)
 						}
 					})
 				}
-				end(a.link, server)
+				end(c.link, server)
 				<-ended
 				caller.Wait()
 			})

@@ -15,11 +15,11 @@ import (
 // TestReadBuffer reads messages of any sizes, in any pieces, one after another.
 func TestReadBuffer(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		const bound = 200_000
+		const limit = 200_000
 		var b readBuffer
 		sizes := rapid.SliceOf(rapid.OneOf(
 			rapid.IntRange(0, 10_000),
-			rapid.SampledFrom([]int{keptRead - 1, keptRead, keptRead + 1, bound - 1, bound, bound + 1, 2 * bound}),
+			rapid.SampledFrom([]int{maxRetainedRead - 1, maxRetainedRead, maxRetainedRead + 1, limit - 1, limit, limit + 1, 2 * limit}),
 		)).Draw(t, "sizes")
 		for i, n := range sizes {
 			message := bytes.Repeat([]byte{byte(i)}, n)
@@ -27,14 +27,14 @@ func TestReadBuffer(t *testing.T) {
 			if rapid.Bool().Draw(t, "end with data") {
 				r = iotest.DataErrReader(r)
 			}
-			got, err := b.fill(r, 0, bound)
-			if want := message[:min(n, bound)]; !bytes.Equal(got, want) {
+			got, err := b.fill(r, 0, limit)
+			if want := message[:min(n, limit)]; !bytes.Equal(got, want) {
 				t.Fatalf("message %d: %d bytes, want %d", i, len(got), len(want))
 			}
-			if n < bound && err != io.EOF || n > bound && err != nil {
+			if n < limit && err != io.EOF || n > limit && err != nil {
 				t.Fatalf("message %d of %d bytes: %v", i, n, err)
 			}
-			if cap(b.small) > keptRead {
+			if cap(b.small) > maxRetainedRead {
 				t.Fatalf("keeps %d bytes", cap(b.small))
 			}
 			b.release(len(got))

@@ -17,39 +17,39 @@ import (
 	"github.com/mpreg/mpreg/internal/link"
 )
 
-// resolver answers after a time, as one does whose first nameserver is down.
-type resolver struct {
-	after   time.Duration
-	answer  []string
-	err     error
-	lookups int
+// fakeDNS responds after a delay, like a resolver whose first nameserver is down.
+type fakeDNS struct {
+	after     time.Duration
+	addresses []string
+	err       error
+	lookups   int
 }
 
-func (r *resolver) lookup(ctx context.Context, _ string) ([]string, error) {
+func (r *fakeDNS) lookup(ctx context.Context, _ string) ([]string, error) {
 	r.lookups++
-	answer, err := r.answer, r.err
+	addresses, err := r.addresses, r.err
 	select {
 	case <-time.After(r.after):
-		return answer, err
+		return addresses, err
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	}
 }
 
-// names returns the Names of a resolver. They end with the bubble of the test.
-func (r *resolver) names(t *testing.T) *link.Names {
+// resolver returns a Resolver backed by r, whose lookups are canceled when the test ends.
+func (r *fakeDNS) resolver(t *testing.T) *link.Names {
 	ctx, cancel := context.WithCancel(t.Context())
 	var running sync.WaitGroup
 	t.Cleanup(func() { cancel(); running.Wait() })
 	return link.NewNames(ctx, running.Go, r.lookup)
 }
 
-// TestNamesOutlastTheirCaller checks that a lookup serves a later attempt if it takes longer
-// than the one that asked.
-func TestNamesOutlastTheirCaller(t *testing.T) {
+// TestResolverOutlastsItsCaller checks that a lookup that outlives its caller serves a
+// later attempt.
+func TestResolverOutlastsItsCaller(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		r := &resolver{after: 5 * time.Second, answer: []string{"10.0.0.1"}}
-		n := r.names(t)
+		r := &fakeDNS{after: 5 * time.Second, addresses: []string{"10.0.0.1"}}
+		n := r.resolver(t)
 		start := time.Now()
 		var got []string
 		var err error
@@ -66,7 +66,7 @@ func TestNamesOutlastTheirCaller(t *testing.T) {
 		}
 
 		// From now on no dial waits for the resolver, unless it is fast.
-		r.answer = []string{"10.0.0.2"}
+		r.addresses = []string{"10.0.0.2"}
 		start = time.Now()
 		if got, err := n.Addresses(t.Context(), "db"); err != nil || got[0] != "10.0.0.1" || time.Since(start) != link.Stagger {
 			t.Errorf("got %v, %v after %v, want the last address after %v", got, err, time.Since(start), link.Stagger)
@@ -78,19 +78,19 @@ func TestNamesOutlastTheirCaller(t *testing.T) {
 	})
 }
 
-func TestNamesAfterAFailedLookup(t *testing.T) {
+func TestResolverAfterAFailedLookup(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		r := &resolver{err: &net.DNSError{Err: "server misbehaving", Name: "db", IsTemporary: true}}
-		n := r.names(t)
+		r := &fakeDNS{err: &net.DNSError{Err: "server misbehaving", Name: "db", IsTemporary: true}}
+		n := r.resolver(t)
 		if got, err := n.Addresses(t.Context(), "db"); !errors.Is(err, r.err) {
 			t.Errorf("got %v, %v, want the error of the lookup", got, err)
 		}
 		failure := r.err
-		r.answer, r.err = []string{"10.0.0.1"}, nil
+		r.addresses, r.err = []string{"10.0.0.1"}, nil
 		if got, err := n.Addresses(t.Context(), "db"); err != nil || len(got) != 1 {
 			t.Errorf("got %v, %v", got, err)
 		}
-		r.answer, r.err = nil, failure
+		r.addresses, r.err = nil, failure
 		if got, err := n.Addresses(t.Context(), "db"); err != nil || len(got) != 1 {
 			t.Errorf("got %v, %v, want the addresses from before the resolver failed", got, err)
 		}
@@ -101,7 +101,7 @@ func TestNamesAfterAFailedLookup(t *testing.T) {
 	})
 }
 
-func TestNamesMixFamilies(t *testing.T) {
+func TestResolverInterleavesFamilies(t *testing.T) {
 	for _, c := range []struct{ found, want []string }{
 		{nil, []string{}},
 		{[]string{"10.0.0.1", "10.0.0.2"}, []string{"10.0.0.1", "10.0.0.2"}},
@@ -109,16 +109,16 @@ func TestNamesMixFamilies(t *testing.T) {
 		{[]string{"10.0.0.1", "10.0.0.2", "::1"}, []string{"10.0.0.1", "::1", "10.0.0.2"}},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			r := &resolver{answer: c.found}
-			got, err := r.names(t).Addresses(t.Context(), "db")
+			r := &fakeDNS{addresses: c.found}
+			got, err := r.resolver(t).Addresses(t.Context(), "db")
 			if diff := cmp.Diff(c.want, got); diff != "" || err != nil {
 				t.Errorf("%v: %v; want -, got +:\n%s", c.found, err, diff)
 			}
 		})
 	}
 	synctest.Test(t, func(t *testing.T) {
-		r := new(resolver)
-		n := r.names(t)
+		r := new(fakeDNS)
+		n := r.resolver(t)
 		for _, address := range []string{"127.0.0.1", "::1", "fe80::1%lo"} {
 			if got, err := n.Addresses(t.Context(), address); err != nil || len(got) != 1 || got[0] != address || r.lookups != 0 {
 				t.Errorf("%s: got %v, %v after %d lookups, want the address itself", address, got, err, r.lookups)
@@ -127,30 +127,30 @@ func TestNamesMixFamilies(t *testing.T) {
 	})
 }
 
-// TestDialTriesAllAddresses checks that a name leads to the process that is well, though its
-// first address refuses connections and its second leads to one that hangs.
+// TestDialTriesAllAddresses checks that Dial reaches the healthy server although the first
+// address refuses connections and the second hangs.
 func TestDialTriesAllAddresses(t *testing.T) {
-	frozen := listen(t, "127.0.0.2:0") // the system accepts connections, and nothing answers
+	frozen := listen(t, "127.0.0.2:0") // the kernel accepts connections, but nothing responds
 	_, port, err := net.SplitHostPort(frozen.Addr().String())
 	if err != nil {
 		t.Fatal(err)
 	}
 	links := make(chan *link.Link, 1)
-	well := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	healthy := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		l, err := link.Accept(w, r, link.Config{}, nil)
 		if err != nil {
 			t.Error(err)
 		}
 		links <- l
 	}))
-	_ = well.Listener.Close()
-	well.Listener = listen(t, "127.0.0.3:"+port)
-	well.Start()
-	defer well.Close()
+	_ = healthy.Listener.Close()
+	healthy.Listener = listen(t, "127.0.0.3:"+port)
+	healthy.Start()
+	defer healthy.Close()
 
-	r := &resolver{answer: []string{"127.0.0.4", "127.0.0.2", "127.0.0.3"}}
+	r := &fakeDNS{addresses: []string{"127.0.0.4", "127.0.0.2", "127.0.0.3"}}
 	url := fmt.Sprintf("ws://node.test:%s", port)
-	l, err := link.Dial(t.Context(), url, link.DialOptions{Names: r.names(t)}, link.Config{})
+	l, err := link.Dial(t.Context(), url, link.DialOptions{Names: r.resolver(t)}, link.Config{})
 	if err != nil {
 		t.Fatal(err)
 	}

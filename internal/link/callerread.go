@@ -1,0 +1,160 @@
+package link
+
+import (
+	"context"
+	"net"
+	"sync/atomic"
+	"time"
+)
+
+// A lone caller waits for two wakeups, the read goroutine's and its own, and on an idle
+// machine they dominate the latency of a call. So while calls are sequential, the read
+// loop parks and each caller reads its own response.
+const (
+	// parkAfter is the number of consecutive messages without another pending call after
+	// which the read loop parks.
+	parkAfter = 8
+
+	// parkTimeout is how long the read loop stays parked when no caller reads. Input,
+	// including a disconnect, goes unnoticed meanwhile, which is no worse than that much
+	// network delay.
+	parkTimeout = time.Millisecond
+)
+
+// Owners of a link's read side.
+const (
+	ownerLoop int32 = iota
+	ownerNone       // the next caller may acquire it
+	ownerCaller
+)
+
+// callerReads transfers a link's read side between the read loop and callers.
+type callerReads struct {
+	pending func() int
+	owner   atomic.Int32
+	unpark  chan struct{} // wakes the parked read loop; capacity 1
+	streak  int           // consecutive messages that left no call pending; owned by the read loop
+
+	uses     atomic.Uint64 // acquisitions by callers
+	armed    atomic.Bool   // timer is running
+	timer    *time.Timer   // calls check
+	lastUses uint64        // uses at the last check; guarded by armed
+
+	interrupt   func()        // interrupts a caller's read; bound once to save an allocation per call
+	interrupted chan struct{} // signaled when interrupt has finished
+}
+
+// newCallerReads returns nil if caller-driven reads are disabled or unsupported. A
+// deadline must be able to interrupt a read without losing data.
+func newCallerReads(c *conn, cfg *Config) *callerReads {
+	switch c.Conn.(type) {
+	case *net.TCPConn, *net.UnixConn:
+	default:
+		return nil
+	}
+	if !cfg.Lend || cfg.Pending == nil {
+		return nil
+	}
+	cr := &callerReads{pending: cfg.Pending, unpark: make(chan struct{}, 1), interrupted: make(chan struct{}, 1)}
+	cr.interrupt = func() {
+		_ = c.Conn.SetReadDeadline(time.Unix(1, 0)) // fails if the connection is closed, which ends the read too
+		cr.interrupted <- struct{}{}
+	}
+	cr.timer = time.AfterFunc(time.Hour, cr.check)
+	cr.timer.Stop()
+	return cr
+}
+
+// maybePark parks the read loop if calls are sequential, and returns once the loop owns
+// the read side again. Like a consumer, it returns false if the loop must be handed off.
+func (l *Link) maybePark() (ownsLoop bool) {
+	cr := l.callerReads
+	if cr == nil || !l.conn.in.drained() || !l.reader.inline.pinned {
+		return true
+	}
+	if cr.pending() > 0 {
+		cr.streak = 0
+		return true
+	}
+	if cr.streak++; cr.streak < parkAfter {
+		return true
+	}
+	cr.streak = 0
+	l.conn.idle()
+	cr.release()
+	<-cr.unpark
+	return l.reader.in.Resume()
+}
+
+// release makes the read side available to the next caller. If a call is pending, it may
+// already have failed to acquire it, so the read loop resumes instead.
+func (cr *callerReads) release() {
+	cr.owner.Store(ownerNone)
+	if cr.pending() > 0 {
+		cr.reclaim()
+		return
+	}
+	if cr.armed.CompareAndSwap(false, true) {
+		cr.lastUses = cr.uses.Load()
+		cr.timer.Reset(parkTimeout)
+	}
+}
+
+// reclaim returns the read side to the read loop, unless a caller owns it.
+func (cr *callerReads) reclaim() {
+	if cr.owner.CompareAndSwap(ownerNone, ownerLoop) {
+		cr.unpark <- struct{}{}
+	}
+}
+
+// check reclaims the read side if no caller has used it since the last check.
+func (cr *callerReads) check() {
+	if uses := cr.uses.Load(); uses != cr.lastUses {
+		cr.lastUses = uses
+		cr.timer.Reset(parkTimeout)
+		return
+	}
+	cr.armed.Store(false)
+	cr.reclaim()
+}
+
+// ReadUntil lets a caller read its own response. If the read loop is parked, it reads
+// until the Handler has sent on the buffered channel done, or ctx is done. It may return
+// earlier, in which case another goroutine reads, so the caller must always wait on done
+// afterwards.
+func (l *Link) ReadFor(ctx context.Context, done <-chan struct{}) {
+	cr := l.callerReads
+	if cr == nil || cr.owner.Load() != ownerNone || !cr.owner.CompareAndSwap(ownerNone, ownerCaller) {
+		return
+	}
+	cr.uses.Add(1)
+	defer l.endCallerRead(done) // even if the application's logger panics
+	if ctx.Done() != nil {
+		stop := context.AfterFunc(ctx, cr.interrupt)
+		defer func() {
+			if !stop() {
+				<-cr.interrupted
+				_ = l.conn.Conn.SetReadDeadline(time.Time{})
+			}
+		}()
+	}
+	// The previous caller may already have read this response.
+	for len(done) == 0 {
+		if handled, ownsLoop := l.readFast(); !handled || !ownsLoop {
+			return
+		}
+	}
+}
+
+// endCallerRead releases the read side to the next caller, or to the read loop if another
+// call is pending or there is work that only the loop can do.
+func (l *Link) endCallerRead(done <-chan struct{}) {
+	cr := l.callerReads
+	l.conn.idle()
+	if len(done) > 0 && l.conn.in.drained() && l.reader.inline.task == nil {
+		cr.release()
+		return
+	}
+	cr.owner.Store(ownerLoop)
+	cr.unpark <- struct{}{}
+}

@@ -1,0 +1,104 @@
+package link
+
+import (
+	"errors"
+	"sync/atomic"
+	"time"
+)
+
+// Task is work that a Handler runs on the read goroutine; see [Link.RunInline].
+type Task interface{ Work() }
+
+// watchdogInterval is how often a link checks whether a task blocks its read loop. The
+// loop is handed off when two consecutive checks see the same task, so later messages wait
+// for at most two intervals.
+const watchdogInterval = time.Millisecond
+
+// errHandedOff means that another goroutine now owns the read loop.
+var errHandedOff = errors.New("another goroutine reads")
+
+// RunInline runs t on the read goroutine after the handler returns, which for a short task
+// is cheaper than a goroutine switch. If t takes more than about a millisecond, another
+// goroutine takes over the read loop and its buffered input. So t may block, even on a
+// response over this link, and may call runtime.Goexit. Later messages wait until the
+// handoff, so tasks should be short.
+//
+// Only Message and Large may call RunInline, at most once per call. The message data stays
+// valid until t returns. t always runs, even if the link has ended. Serve does not wait
+// for t after a handoff; the owner of t must.
+func (l *Link) Aside(t Task) { l.reader.inline.task = t }
+
+// HandOffRead moves the read loop to another goroutine immediately. A [Task] calls it
+// before blocking. It does nothing if the loop has already been handed off.
+func (l *Link) Relieve() { l.reader.inline.handOff() }
+
+// inlineRunner runs a Handler's tasks on the read goroutine, and hands off the read loop
+// when one of them blocks it.
+type inlineRunner struct {
+	task       Task   // pending task, or nil
+	pinned     bool   // the loop is on Serve's goroutine, which must not run tasks: they may call Goexit
+	resumeRead func() // continues the read loop on the calling goroutine
+
+	// epoch is incremented when a task starts and when reading resumes, so it is odd while
+	// a task occupies the reader. The goroutine that makes it even owns the read loop.
+	epoch     atomic.Uint64
+	armed     atomic.Bool // timer is running
+	timer     *time.Timer // calls check
+	lastEpoch uint64      // epoch at the last check; guarded by armed
+}
+
+// runPending runs the pending task, if any. If it returns false, the caller no longer owns
+// the read loop and must not touch its state.
+func (a *inlineRunner) runPending() bool { return a.task == nil || !a.pinned && a.run() }
+
+func (a *inlineRunner) run() (ownsLoop bool) {
+	t := a.task
+	a.task = nil
+	epoch := a.epoch.Add(1)
+	if a.armed.CompareAndSwap(false, true) {
+		a.arm(epoch)
+	}
+	returned := false
+	defer func() {
+		ownsLoop = a.epoch.CompareAndSwap(epoch, epoch+1)
+		if ownsLoop && !returned {
+			go a.resumeRead() // t called runtime.Goexit
+		}
+	}()
+	t.Work()
+	returned = true
+	return
+}
+
+// handOff moves the read loop to a new goroutine if a task occupies the reader. If the
+// watchdog fired first, that task may not be the caller; the extra handoff is harmless.
+func (a *inlineRunner) handOff() {
+	if epoch := a.epoch.Load(); epoch%2 == 1 && a.epoch.CompareAndSwap(epoch, epoch+1) {
+		go a.resumeRead()
+	}
+}
+
+// arm schedules the next check. The caller has set armed.
+func (a *inlineRunner) arm(epoch uint64) {
+	a.lastEpoch = epoch
+	a.timer.Reset(watchdogInterval)
+}
+
+// check is the watchdog. It takes over the read loop if the task seen by the last check is
+// still running, and rearms itself if a different one is.
+func (a *inlineRunner) check() {
+	epoch := a.epoch.Load()
+	switch {
+	case epoch%2 == 0:
+		a.armed.Store(false)
+		// A task that just started may have found armed still set.
+		if epoch = a.epoch.Load(); epoch%2 == 1 && a.armed.CompareAndSwap(false, true) {
+			a.arm(epoch)
+		}
+	case epoch != a.lastEpoch || !a.epoch.CompareAndSwap(epoch, epoch+1):
+		a.arm(epoch)
+	default:
+		a.armed.Store(false)
+		a.resumeRead()
+	}
+}

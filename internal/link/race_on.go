@@ -1,6 +1,0 @@
-//go:build race
-
-package link
-
-// raceDetector: see [conn.writePiece].
-const raceDetector = true
