@@ -154,7 +154,7 @@ func TestCallerReads(t *testing.T) {
 				}
 			}
 			for range 10 {
-				for before := c.link.ReadByCallers(); c.link.ReadByCallers() < before+20; { // after a stall the read loop resumes
+				for before := c.link.ReadByCallers(); c.link.ReadByCallers() < before+20 && !t.Failed(); { // after a stall the read loop resumes
 					call(context.Background(), 50)
 				}
 				ctx, cancel := context.WithCancel(t.Context())

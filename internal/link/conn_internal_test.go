@@ -15,14 +15,6 @@ import (
 	"pgregory.net/rapid"
 )
 
-// Queued returns how many bytes wait to be written, including the overhead of the
-// messages.
-func (l *Link) Queued() int {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return int(l.queue.total + l.queue.bulk.total)
-}
-
 // recorder is a network connection that notes what is written to it.
 type recorder struct {
 	net.Conn
@@ -286,9 +278,6 @@ func TestSocketBuffers(t *testing.T) {
 	}
 	newConn(&recorder{}, 0).setBuffers(1 << 20) // a connection without such buffers
 }
-
-// ReadByCallers returns how often a caller has read its own answer.
-func (l *Link) ReadByCallers() uint64 { return l.callerReads.uses.Load() }
 
 // TestInterruptedHandshake checks that an interrupt fails reads: the websocket library
 // reads a response body until it gets an error.

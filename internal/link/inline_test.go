@@ -1,7 +1,6 @@
 package link_test
 
 import (
-	"bytes"
 	"context"
 	"encoding/binary"
 	"fmt"
@@ -221,6 +220,7 @@ func testResponsesTogether(t *testing.T) {
 	}))
 	want := []string{frameOf(1, 100), frameOf(2, 100), frameOf(3, 100)}
 	for range 3 {
+		synctest.Wait() // a flusher left from the last round would write the first response alone
 		if err := peer.WriteMessage(websocket.BinaryMessage, packOf(want...)); err != nil {
 			t.Fatal(err)
 		}
@@ -247,18 +247,28 @@ func TestMessagesTogether(t *testing.T) {
 		box := newInbox()
 		serve(t, client, box)
 		sizes := []int{1, 100, 2 * link.LargeMessage, 70, 5}
+		var want, got []string
 		for i, size := range sizes {
-			if err := client.SendThen(t.Context(), link.Text, bytes.Repeat([]byte{byte('a' + i)}, size), nil); err != nil {
+			want = append(want, strings.Repeat(string(rune('a'+i)), size))
+			if err := client.SendThen(t.Context(), link.Text, []byte(want[i]), nil); err != nil {
 				t.Fatal(err)
 			}
 		}
-		for i, size := range sizes {
-			if got, want := box.next(t).Data, strings.Repeat(string(rune('a'+i)), size); got != want {
-				t.Errorf("response %d is %.20q, want %.20q", i, got, want)
-			}
+		for range sizes {
+			got = append(got, box.next(t).Data)
+		}
+		synctest.Wait() // the large response can arrive before its task has returned
+		const large = 2 // index in sizes
+		at := slices.Index(got, want[large])
+		if at < large {
+			t.Fatalf("the large response is missing or early: %.20q", got)
+		}
+		got, want = slices.Delete(got, at, at+1), slices.Delete(want, large, large+1)
+		if !slices.Equal(got, want) {
+			t.Errorf("the small responses are %.20q, want %.20q", got, want)
 		}
 		if queued != len(sizes) {
-			t.Errorf("%d responses had their room, want %d", queued, len(sizes))
+			t.Errorf("%d responses were queued, want %d", queued, len(sizes))
 		}
 	})
 }

@@ -1,14 +1,8 @@
 package link
 
 import (
-	"net/http"
-	"net/http/httptest"
-	"runtime"
-	"strings"
 	"testing"
 	"time"
-
-	"github.com/gorilla/websocket"
 )
 
 // TestKeepalive follows a keepalive through times in seconds: interval 15, timeout 10.
@@ -58,44 +52,4 @@ func follow(t *testing.T, timeout time.Duration, steps []step) {
 			t.Fatalf("step %d at %ds: got action %d, next in %v; want %d, %ds", i, s.now, v, next, s.want, s.next)
 		}
 	}
-}
-
-type ignore struct{}
-
-func (ignore) Message(Kind, []byte)          {}
-func (ignore) Oversized(Kind, []byte, int64) {}
-func (ignore) Malformed([]byte, error)       {}
-
-// TestStaleTick: the link begins to close while a tick of the keepalive waits for mu.
-// That tick must not end the wait for the peer's close frame.
-func TestStaleTick(t *testing.T) {
-	links := make(chan *Link, 1)
-	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		l, err := Accept(w, r, Config{}, nil)
-		if err != nil {
-			t.Error(err)
-			return
-		}
-		links <- l
-		_ = l.Serve(ignore{})
-	}))
-	defer server.Close()
-	ws, response, err := websocket.DefaultDialer.DialContext(t.Context(), "ws"+strings.TrimPrefix(server.URL, "http"), nil)
-	if err != nil {
-		t.Fatal(err)
-	}
-	_ = response.Body.Close()
-	l := <-links
-	l.BeginClose(StatusGoingAway, "")
-	for sent := false; !sent; runtime.Gosched() {
-		l.mu.Lock()
-		sent = l.closeSent
-		l.mu.Unlock()
-	}
-	l.tick()
-	if err := l.Err(); err != nil {
-		t.Errorf("the link has ended: %v", err)
-	}
-	_ = ws.Close()
-	<-l.Done()
 }

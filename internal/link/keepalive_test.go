@@ -158,3 +158,21 @@ func TestPongInsideLargeMessage(t *testing.T) {
 		}
 	})
 }
+
+// TestStaleTick checks that a keepalive tick that was waiting for the mutex when the link
+// began to close does not cut the close handshake short.
+func TestStaleTick(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		server, peer := newHost(t, link.Config{}, true).peer(t, false)
+		serve(t, server, newInbox())
+		discard(t, peer)
+		server.BeginClose(link.StatusGoingAway, "")
+		synctest.Wait() // the close frame is written
+		server.Tick()
+		if err := server.Err(); err != nil {
+			t.Errorf("the link has ended: %v", err)
+		}
+		_ = peer.Close()
+		<-server.Done()
+	})
+}

@@ -140,15 +140,15 @@ func TestPeerThatNeverReads(t *testing.T) {
 	})
 }
 
-// TestSendHeedsContext checks that a sender is not held up in a write: the socket is
-// full, the link would wait for hours.
+// TestSendHeedsContext checks that a sender never blocks in a socket write, which here would
+// take hours. Send consults its context only when it has to wait, so the loop fills the socket.
 func TestSendHeedsContext(t *testing.T) {
 	cfg := link.Config{QueueBytes: 1 << 10, WriteTimeout: 2 * time.Hour}
 	server, _ := newHost(t, cfg, false).peer(t, false)
 	enough := errors.New("enough")
-	ctx, cancel := context.WithTimeoutCause(t.Context(), 200*time.Millisecond, enough)
-	defer cancel()
-	data := make([]byte, 16<<10)
+	ctx, cancel := context.WithCancelCause(t.Context())
+	cancel(enough)
+	data := make([]byte, 8<<10) // small enough for the sender to write it inline
 	for {
 		if err := server.SendThen(ctx, link.Binary, data, nil); err != nil {
 			if !errors.Is(err, enough) {

@@ -315,6 +315,10 @@ func FuzzServe(f *testing.F) {
 // TestTrustWithCompression: once a peer is trusted, it may send messages up to the limit of the
 // link, compressed or not.
 func TestTrustWithCompression(t *testing.T) {
+	synctest.Test(t, testTrustWithCompression) // in real time, compressing could outlast the keepalive
+}
+
+func testTrustWithCompression(t *testing.T) {
 	const limit = 20 << 20
 	server, peer := newHost(t, link.Config{Compression: true, Untrusted: 1 << 10, MaxMessage: limit}, true).peer(t, true)
 	in := newInbox()

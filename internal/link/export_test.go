@@ -1,0 +1,14 @@
+package link
+
+// Queued returns the cost of the unwritten messages, including their overhead.
+func (l *Link) Queued() int {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return int(l.queue.total + l.queue.bulk.total)
+}
+
+// ReadByCallers returns how often a caller has acquired the read side.
+func (l *Link) ReadByCallers() uint64 { return l.callerReads.uses.Load() }
+
+// Tick runs the timer callback.
+func (l *Link) Tick() { l.tick() }
