@@ -17,7 +17,7 @@ import (
 // upgrade request, and 500 if w cannot be hijacked.
 func Accept(w http.ResponseWriter, r *http.Request, cfg Config, checkOrigin func(*http.Request) bool) (*Link, error) {
 	cfg = cfg.withDefaults()
-	protocol := chooseSubprotocol(cfg.protocols(), websocket.Subprotocols(r))
+	protocol := chooseSubprotocol(cfg.Framed, websocket.Subprotocols(r))
 	cfg.Compression = cfg.Compression && (cfg.Framed == "" || protocol != cfg.Framed) && offersDeflate(r.Header)
 	upgrader := websocket.Upgrader{
 		HandshakeTimeout:  max(cfg.WriteTimeout, 0),
@@ -65,11 +65,9 @@ func rejectUpgrade(w http.ResponseWriter, _ *http.Request, status int, reason er
 
 // chooseSubprotocol returns preferred if the client offers it. Otherwise it returns the
 // client's first offer, because some client libraries require a subprotocol.
-func chooseSubprotocol(preferred, offered []string) string {
-	for _, p := range preferred {
-		if slices.Contains(offered, p) {
-			return p
-		}
+func chooseSubprotocol(preferred string, offered []string) string {
+	if preferred != "" && slices.Contains(offered, preferred) {
+		return preferred
 	}
 	if len(offered) > 0 {
 		return offered[0]

@@ -23,13 +23,38 @@ type pendingCall struct {
 
 // echoClient makes calls over a link, as a client does.
 type echoClient struct {
-	link  *link.Link
-	slots *link.Slots[*pendingCall]
+	link *link.Link
+
+	mu     sync.Mutex
+	calls  map[uint64]*pendingCall
+	lastID uint64
+}
+
+func (c *echoClient) put(call *pendingCall) (id uint64) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.lastID++
+	c.calls[c.lastID] = call
+	return c.lastID
+}
+
+func (c *echoClient) take(id uint64) (*pendingCall, bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	call, ok := c.calls[id]
+	delete(c.calls, id)
+	return call, ok
+}
+
+func (c *echoClient) pending() int {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return len(c.calls)
 }
 
 // Message handles a response, which echoes the request and its 8-byte ID.
 func (c *echoClient) Message(_ link.Kind, data []byte) {
-	if call, ok := c.slots.Take(binary.BigEndian.Uint64(data[2:])); ok {
+	if call, ok := c.take(binary.BigEndian.Uint64(data[2:])); ok {
 		call.data = string(data[10:])
 		call.done <- struct{}{}
 	}
@@ -41,10 +66,7 @@ func (c *echoClient) Malformed([]byte, error)            {}
 // call sends data and returns the response.
 func (c *echoClient) call(ctx context.Context, data string) (string, error) {
 	call := &pendingCall{done: make(chan struct{}, 1)}
-	id, err := c.slots.Put(call)
-	if err != nil {
-		return "", err
-	}
+	id := c.put(call)
 	frame := binary.BigEndian.AppendUint64([]byte{smallFrame, 0}, id)
 	if err := c.link.SendParts(ctx, [][]byte{frame, []byte(data)}, nil); err != nil {
 		return "", err
@@ -53,7 +75,7 @@ func (c *echoClient) call(ctx context.Context, data string) (string, error) {
 	select {
 	case <-call.done:
 	case <-ctx.Done():
-		if _, ok := c.slots.Take(id); ok {
+		if _, ok := c.take(id); ok {
 			return "", ctx.Err()
 		}
 		<-call.done
@@ -69,7 +91,7 @@ func (c *echoClient) call(ctx context.Context, data string) (string, error) {
 func newEchoClient(t *testing.T, through func(network string) string) (c *echoClient, server *link.Link, ended <-chan error) {
 	t.Helper()
 	h := newHost(t, link.Config{Framed: framed, PingInterval: -1}, false)
-	c = &echoClient{slots: link.NewSlots[*pendingCall](0)}
+	c = &echoClient{calls: map[uint64]*pendingCall{}}
 	opts := link.DialOptions{NetDial: func(ctx context.Context, network, _ string) (net.Conn, error) {
 		u, err := url.Parse(h.url)
 		if err != nil {
@@ -78,7 +100,7 @@ func newEchoClient(t *testing.T, through func(network string) string) (c *echoCl
 		var d net.Dialer
 		return d.DialContext(ctx, network, through(u.Host))
 	}}
-	client, err := link.Dial(t.Context(), h.url, opts, link.Config{Framed: framed, PingInterval: -1, Pending: c.slots.Len, Lend: true})
+	client, err := link.Dial(t.Context(), h.url, opts, link.Config{Framed: framed, PingInterval: -1, Pending: c.pending, Lend: true})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -71,7 +71,7 @@ func (o *DialOptions) addresses(ctx context.Context, rawURL string) ([]string, e
 	if err != nil {
 		return nil, err
 	}
-	addresses, err := o.Names.Addresses(ctx, u.Hostname())
+	addresses, err := o.Names.resolve(ctx, u.Hostname())
 	if err == nil && len(addresses) == 0 {
 		err = fmt.Errorf("the name %q has no address", u.Hostname())
 	}

@@ -64,20 +64,29 @@ func TestAcceptRejects(t *testing.T) {
 
 func TestSubprotocol(t *testing.T) {
 	tests := []struct {
-		accept, offer []string
-		want          string
+		framed string
+		offer  []string
+		want   string
 	}{
-		{nil, nil, ""},
-		{nil, []string{"a", "b"}, "a"},
-		{[]string{"mpreg.v1"}, nil, ""},
-		{[]string{"mpreg.v1"}, []string{"a", "mpreg.v1"}, "mpreg.v1"},
-		{[]string{"v2", "v1"}, []string{"v1", "v2"}, "v2"},
-		{[]string{"mpreg.v1"}, []string{"a", "b"}, "a"},
+		{"", nil, ""},
+		{"", []string{"a", "b"}, "a"},
+		{"mpreg.v1", nil, ""},
+		{"mpreg.v1", []string{"a", "mpreg.v1"}, "mpreg.v1"},
+		{"v2", []string{"v1", "v2"}, "v2"},
+		{"mpreg.v1", []string{"a", "b"}, "a"},
 	}
 	for _, test := range tests {
-		t.Run(fmt.Sprint(test.accept, test.offer), func(t *testing.T) {
+		t.Run(fmt.Sprint(test.framed, test.offer), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				server, client := newHost(t, link.Config{Subprotocols: test.accept}, true).link(t, link.Config{Subprotocols: test.offer})
+				h := newHost(t, link.Config{Framed: test.framed}, true)
+				dialer := websocket.Dialer{NetDialContext: h.dial, Subprotocols: test.offer}
+				client, _, err := dialer.DialContext(t.Context(), h.url, nil)
+				if err != nil {
+					t.Fatal(err)
+				}
+				defer client.Close()
+				server := <-h.links
+				defer server.Abort(nil)
 				if s, c := server.Subprotocol(), client.Subprotocol(); s != test.want || c != test.want {
 					t.Errorf("server has %q, client %q, want %q", s, c, test.want)
 				}

@@ -14,6 +14,17 @@ import (
 	"github.com/jpillora/backoff"
 )
 
+// dialTimeout limits the dial of one URL. It leaves time for a resolver to fall back to its
+// second nameserver, which happens after 5 s.
+const dialTimeout = 10 * time.Second
+
+// The n-th delay between attempts, counting from 0, is random, up to minBackoff · 2^n and
+// at most maxBackoff.
+const (
+	minBackoff = 250 * time.Millisecond
+	maxBackoff = 10 * time.Second
+)
+
 // stableAfter is how long a link must last for its loss to reset the backoff, unless
 // [Link.MarkHealthy] was called. A server that accepts links and drops them at once is
 // thus dialed no faster than one that rejects them, while one that is replaced every few
@@ -43,15 +54,6 @@ type DialerConfig struct {
 	// Serve runs the link until it ends, as Link.Serve does, and returns why it ended. The
 	// Dialer's goroutine calls it.
 	Serve func(*Link) error
-
-	// DialTimeout bounds the dialing of one URL. Default: 10 s. A resolver asks its second
-	// nameserver after 5 s, and that must be early enough.
-	DialTimeout time.Duration
-
-	// MinDelay and MaxDelay bound the delays between attempts: the n-th delay, counted from
-	// 0, is a random time below MinDelay · 2^n, and at most MaxDelay. Default: 250 ms and
-	// 10 s.
-	MinDelay, MaxDelay time.Duration
 
 	// Logger, if not nil, logs each connection, loss and failure.
 	Logger *slog.Logger
@@ -90,21 +92,12 @@ type Dialer struct {
 
 // NewDialer returns a Dialer that has not dialed yet.
 func NewDialer(cfg DialerConfig) *Dialer {
-	if cfg.DialTimeout == 0 {
-		cfg.DialTimeout = 10 * time.Second
-	}
-	if cfg.MinDelay == 0 {
-		cfg.MinDelay = 250 * time.Millisecond
-	}
-	if cfg.MaxDelay == 0 {
-		cfg.MaxDelay = 10 * time.Second
-	}
 	if cfg.Logger == nil {
 		cfg.Logger = slog.New(slog.DiscardHandler)
 	}
 	d := &Dialer{
 		cfg:     cfg,
-		backoff: backoff.Backoff{Min: cfg.MinDelay, Max: cfg.MaxDelay, Factor: 2},
+		backoff: backoff.Backoff{Min: minBackoff, Max: maxBackoff, Factor: 2},
 		wakeup:  make(chan struct{}, 1),
 		urls:    slices.Clone(cfg.URLs),
 		changed: make(chan struct{}),
@@ -250,8 +243,8 @@ func (d *Dialer) broadcast() {
 func (d *Dialer) unavailable() error {
 	wait := max(time.Until(d.next), 0).Round(time.Millisecond)
 	return &wrappedError{
-		fmt.Sprintf("%v: next attempt in %v: %v", ErrUnavailable, wait, d.err),
-		[]error{ErrUnavailable, d.err},
+		fmt.Sprintf("%v: next attempt in %v: %v", errUnavailable, wait, d.err),
+		[]error{errUnavailable, d.err},
 	}
 }
 
@@ -327,7 +320,7 @@ func (d *Dialer) attempts(urls []string) func(context.Context, int) (*Link, erro
 	}
 	return func(ctx context.Context, i int) (*Link, error) {
 		if i < len(urls) {
-			ctx, cancel := context.WithTimeout(ctx, d.cfg.DialTimeout)
+			ctx, cancel := context.WithTimeout(ctx, dialTimeout)
 			defer cancel()
 			l, err := d.cfg.Dial(ctx, urls[i])
 			if err != nil {
@@ -336,7 +329,7 @@ func (d *Dialer) attempts(urls []string) func(context.Context, int) (*Link, erro
 			return l, err
 		}
 		i -= len(urls)
-		ctx, cancel := context.WithDeadline(ctx, start.Add(time.Duration(i)*Stagger+d.cfg.DialTimeout)) // the first dial's deadline
+		ctx, cancel := context.WithDeadline(ctx, start.Add(time.Duration(i)*Stagger+dialTimeout)) // the first dial's deadline
 		defer cancel()
 		timer := time.NewTimer(hedgeDelay)
 		defer timer.Stop()

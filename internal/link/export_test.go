@@ -1,5 +1,19 @@
 package link
 
+import "context"
+
+// Errors that only tests need to tell apart.
+var (
+	ErrWriteTimeout = errWriteTimeout
+	ErrPingTimeout  = errPingTimeout
+	ErrUnavailable  = errUnavailable
+)
+
+// Resolve returns the addresses of host in dial order.
+func (r *Names) Resolve(ctx context.Context, host string) ([]string, error) {
+	return r.resolve(ctx, host)
+}
+
 // Queued returns the cost of the unwritten messages, including their overhead.
 func (l *Link) Queued() int {
 	l.mu.Lock()

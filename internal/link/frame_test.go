@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"encoding/binary"
 	"fmt"
+	"net/http"
+	"net/http/httptest"
 	"strings"
 	"sync"
 	"testing"
@@ -93,33 +95,48 @@ func more(n int) string {
 }
 
 func TestFramedIsAgreedOn(t *testing.T) {
-	both := link.Config{Framed: framed, Subprotocols: []string{"other"}}
 	tests := map[string]struct {
-		server, client link.Config
-		want           bool
-		protocol       string
+		server, client             string // Config.Framed
+		serverFramed, clientFramed bool
+		protocol                   string
 	}{
-		"both":                    {both, both, true, framed},
-		"both, nothing else":      {link.Config{Framed: framed}, link.Config{Framed: framed}, true, framed},
-		"server only":             {both, link.Config{Subprotocols: []string{"other"}}, false, "other"},
-		"client only":             {link.Config{Subprotocols: []string{"other"}}, both, false, "other"},
-		"client asks for nothing": {both, link.Config{}, false, ""},
+		"both":        {framed, framed, true, true, framed},
+		"neither":     {},
+		"server only": {server: framed},
+		// Accept echoes an unknown subprotocol, so only the server knows that it is unsupported.
+		"client only": {"", framed, false, true, framed},
+		"different":   {framed, "other", false, true, "other"},
 	}
 	for name, test := range tests {
 		t.Run(name, func(t *testing.T) {
-			server, client := newHost(t, test.server, false).link(t, test.client)
-			for end, l := range map[string]*link.Link{"server": server, "client": client} {
-				if l.Framed() != test.want || l.Subprotocol() != test.protocol {
-					t.Errorf("%s: Framed() = %t under %q, want %t under %q", end, l.Framed(), l.Subprotocol(), test.want, test.protocol)
-				}
-			}
-			if test.want {
-				return
-			}
-			if err := client.SendParts(t.Context(), [][]byte{[]byte("abc")}, nil); err == nil {
-				t.Error("SendParts works on a link without frames")
-			}
+			server, client := newHost(t, link.Config{Framed: test.server}, false).link(t, link.Config{Framed: test.client})
+			checkFramed(t, server, test.serverFramed, test.protocol)
+			checkFramed(t, client, test.clientFramed, test.protocol)
 		})
+	}
+	t.Run("server declines", func(t *testing.T) {
+		srv := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			if ws, err := new(websocket.Upgrader).Upgrade(w, r, nil); err == nil {
+				_ = ws.Close()
+			}
+		}))
+		defer srv.Close()
+		client, err := link.Dial(t.Context(), "ws"+strings.TrimPrefix(srv.URL, "http"), link.DialOptions{}, link.Config{Framed: framed})
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer client.Abort(nil)
+		checkFramed(t, client, false, "")
+	})
+}
+
+func checkFramed(t *testing.T, l *link.Link, want bool, protocol string) {
+	t.Helper()
+	if l.Framed() != want || l.Subprotocol() != protocol {
+		t.Errorf("Framed() = %t under %q, want %t under %q", l.Framed(), l.Subprotocol(), want, protocol)
+	}
+	if err := l.SendParts(t.Context(), [][]byte{[]byte("abc")}, nil); (err == nil) != want {
+		t.Errorf("SendParts on a link with Framed() = %t: %v", want, err)
 	}
 }
 

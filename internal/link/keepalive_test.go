@@ -17,8 +17,8 @@ func TestSilentPeerIsGivenUp(t *testing.T) {
 		discard(t, peer) // reads pings without responding
 		start := time.Now()
 		err := <-serve(t, server, newInbox())
-		if !errors.Is(err, link.ErrSilent) {
-			t.Errorf("Serve returned %v, want ErrSilent", err)
+		if !errors.Is(err, link.ErrPingTimeout) {
+			t.Errorf("Serve returned %v, want ErrPingTimeout", err)
 		}
 		if d := time.Since(start); d != 25*time.Second {
 			t.Errorf("given up after %v, want 15s + 10s", d)
@@ -69,7 +69,7 @@ func TestSlowMessageIsLife(t *testing.T) {
 			t.Errorf("got %q", got)
 		}
 		start := time.Now()
-		if err := <-ended; !errors.Is(err, link.ErrSilent) || time.Since(start) != 25*time.Second {
+		if err := <-ended; !errors.Is(err, link.ErrPingTimeout) || time.Since(start) != 25*time.Second {
 			t.Errorf("ended after %v: %v", time.Since(start), err)
 		}
 	})
@@ -120,8 +120,8 @@ func TestSlowReaderIsNotSilent(t *testing.T) {
 		if err := <-sent; err != nil {
 			t.Error(err)
 		}
-		if err := <-ended; !errors.Is(err, link.ErrSilent) {
-			t.Errorf("ended: %v, want ErrSilent", err)
+		if err := <-ended; !errors.Is(err, link.ErrPingTimeout) {
+			t.Errorf("ended: %v, want ErrPingTimeout", err)
 		}
 	})
 }

@@ -135,20 +135,20 @@ func TestFrames(t *testing.T) {
 		"compressed garbage": {
 			compression: true,
 			frames:      [][]byte{frame(fin|rsv1|opText, []byte{0xff, 0xff, 0xff})},
-			code:        link.StatusInvalidData,
+			code:        websocket.CloseInvalidFramePayloadData,
 		},
 		"compressed without agreement": {
 			frames: [][]byte{frame(fin|rsv1|opText, deflate(t, strings.NewReader("small")))},
-			code:   link.StatusProtocolError,
+			code:   websocket.CloseProtocolError,
 		},
-		"unknown opcode":          {frames: [][]byte{frame(fin|0x3, nil)}, code: link.StatusProtocolError},
-		"not masked":              {frames: [][]byte{{fin | opText, 1, 'a'}}, code: link.StatusProtocolError},
-		"continuation of nothing": {frames: [][]byte{frame(fin|opContinue, nil)}, code: link.StatusProtocolError},
-		"fragmented ping":         {frames: [][]byte{frame(opPing, nil)}, code: link.StatusProtocolError},
-		"bad close status":        {frames: [][]byte{frame(fin|opClose, []byte{3, 238})}, code: link.StatusProtocolError},
+		"unknown opcode":          {frames: [][]byte{frame(fin|0x3, nil)}, code: websocket.CloseProtocolError},
+		"not masked":              {frames: [][]byte{{fin | opText, 1, 'a'}}, code: websocket.CloseProtocolError},
+		"continuation of nothing": {frames: [][]byte{frame(fin|opContinue, nil)}, code: websocket.CloseProtocolError},
+		"fragmented ping":         {frames: [][]byte{frame(opPing, nil)}, code: websocket.CloseProtocolError},
+		"bad close status":        {frames: [][]byte{frame(fin|opClose, []byte{3, 238})}, code: websocket.CloseProtocolError},
 		"text in a text": {
 			frames: [][]byte{frame(opText, []byte("a")), frame(fin|opText, []byte("b"))},
-			code:   link.StatusProtocolError,
+			code:   websocket.CloseProtocolError,
 		},
 	}
 	for name, test := range tests {

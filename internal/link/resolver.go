@@ -58,7 +58,7 @@ func NewNames(ctx context.Context, start func(func()), resolve func(ctx context.
 }
 
 // resolve returns the addresses of host in dial order. An IP address is returned as is.
-func (r *Names) Addresses(ctx context.Context, host string) ([]string, error) {
+func (r *Names) resolve(ctx context.Context, host string) ([]string, error) {
 	if _, err := netip.ParseAddr(host); err == nil {
 		return []string{host}, nil
 	}

@@ -55,7 +55,7 @@ func TestResolverOutlastsItsCaller(t *testing.T) {
 		var err error
 		for try := range 3 {
 			ctx, cancel := context.WithTimeout(t.Context(), 2*time.Second)
-			got, err = n.Addresses(ctx, "db")
+			got, err = n.Resolve(ctx, "db")
 			cancel()
 			if wrong := errors.Is(err, context.DeadlineExceeded) != (try < 2); wrong {
 				t.Errorf("attempt %d: %v, %v", try, got, err)
@@ -68,11 +68,11 @@ func TestResolverOutlastsItsCaller(t *testing.T) {
 		// From now on no dial waits for the resolver, unless it is fast.
 		r.addresses = []string{"10.0.0.2"}
 		start = time.Now()
-		if got, err := n.Addresses(t.Context(), "db"); err != nil || got[0] != "10.0.0.1" || time.Since(start) != link.Stagger {
+		if got, err := n.Resolve(t.Context(), "db"); err != nil || got[0] != "10.0.0.1" || time.Since(start) != link.Stagger {
 			t.Errorf("got %v, %v after %v, want the last address after %v", got, err, time.Since(start), link.Stagger)
 		}
 		<-time.After(time.Minute)
-		if got, err := n.Addresses(t.Context(), "db"); err != nil || got[0] != "10.0.0.2" {
+		if got, err := n.Resolve(t.Context(), "db"); err != nil || got[0] != "10.0.0.2" {
 			t.Errorf("got %v, %v, want the address that was found meanwhile", got, err)
 		}
 	})
@@ -82,20 +82,20 @@ func TestResolverAfterAFailedLookup(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := &fakeDNS{err: &net.DNSError{Err: "server misbehaving", Name: "db", IsTemporary: true}}
 		n := r.resolver(t)
-		if got, err := n.Addresses(t.Context(), "db"); !errors.Is(err, r.err) {
+		if got, err := n.Resolve(t.Context(), "db"); !errors.Is(err, r.err) {
 			t.Errorf("got %v, %v, want the error of the lookup", got, err)
 		}
 		failure := r.err
 		r.addresses, r.err = []string{"10.0.0.1"}, nil
-		if got, err := n.Addresses(t.Context(), "db"); err != nil || len(got) != 1 {
+		if got, err := n.Resolve(t.Context(), "db"); err != nil || len(got) != 1 {
 			t.Errorf("got %v, %v", got, err)
 		}
 		r.addresses, r.err = nil, failure
-		if got, err := n.Addresses(t.Context(), "db"); err != nil || len(got) != 1 {
+		if got, err := n.Resolve(t.Context(), "db"); err != nil || len(got) != 1 {
 			t.Errorf("got %v, %v, want the addresses from before the resolver failed", got, err)
 		}
 		r.err = &net.DNSError{Err: "no such host", Name: "db", IsNotFound: true}
-		if got, err := n.Addresses(t.Context(), "db"); !errors.Is(err, r.err) {
+		if got, err := n.Resolve(t.Context(), "db"); !errors.Is(err, r.err) {
 			t.Errorf("got %v, %v, want the error: the name is gone", got, err)
 		}
 	})
@@ -110,7 +110,7 @@ func TestResolverInterleavesFamilies(t *testing.T) {
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			r := &fakeDNS{addresses: c.found}
-			got, err := r.resolver(t).Addresses(t.Context(), "db")
+			got, err := r.resolver(t).Resolve(t.Context(), "db")
 			if diff := cmp.Diff(c.want, got); diff != "" || err != nil {
 				t.Errorf("%v: %v; want -, got +:\n%s", c.found, err, diff)
 			}
@@ -120,7 +120,7 @@ func TestResolverInterleavesFamilies(t *testing.T) {
 		r := new(fakeDNS)
 		n := r.resolver(t)
 		for _, address := range []string{"127.0.0.1", "::1", "fe80::1%lo"} {
-			if got, err := n.Addresses(t.Context(), address); err != nil || len(got) != 1 || got[0] != address || r.lookups != 0 {
+			if got, err := n.Resolve(t.Context(), address); err != nil || len(got) != 1 || got[0] != address || r.lookups != 0 {
 				t.Errorf("%s: got %v, %v after %d lookups, want the address itself", address, got, err, r.lookups)
 			}
 		}

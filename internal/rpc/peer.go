@@ -63,7 +63,7 @@ type Peer struct {
 	node         string                                                 // local node name; empty for a client
 	contextError func(ctx context.Context, executed string) *wire.Error // see New
 	warn         func(msg string, args ...any)                          // logs the peer's protocol errors
-	slots        *link.Slots[*reply]                                    // pending calls
+	slots        *slotTable[*reply]                                     // pending calls
 
 	remoteHello   *wire.Hello                // set before accepted is closed
 	accepted      chan struct{}              // closed when the handshake completes
@@ -84,7 +84,7 @@ type Peer struct {
 func New(o Owner, node string, codecs wire.Codecs, contextError func(ctx context.Context, executed string) *wire.Error) *Peer {
 	return &Peer{
 		owner: o, node: node, codecs: codecs, contextError: contextError,
-		slots: link.NewSlots[*reply](maxCallsPerLink), accepted: make(chan struct{}),
+		slots: newSlotTable[*reply](maxCallsPerLink), accepted: make(chan struct{}),
 	}
 }
 
@@ -99,14 +99,14 @@ func (p *Peer) Theirs() *wire.Hello { return p.remoteHello }
 func (p *Peer) Codecs() wire.Codecs { return p.codecs }
 
 // Pending returns the number of outgoing calls that await a response.
-func (p *Peer) Pending() int { return p.slots.Len() }
+func (p *Peer) Pending() int { return p.slots.len() }
 
 // Retire marks the link as draining, and returns false if it already was. Pending calls
 // still get their responses, and the owner's Idle is called as each finishes.
 func (p *Peer) Retire() bool { return p.retired.CompareAndSwap(false, true) }
 
 // Seal makes all further calls fail as not sent.
-func (p *Peer) Seal() { p.slots.Seal() }
+func (p *Peer) Seal() { p.slots.seal() }
 
 // MarkSilent arranges one call of the owner's ActivityResumed when the next frame arrives.
 func (p *Peer) Silence() { p.silent.Store(true) }

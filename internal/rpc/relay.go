@@ -28,7 +28,7 @@ func (x *Passage) Forget() { x.reply = reply{} }
 // ExpectResponse registers a Relay for a response, and returns the ID to pass to Forward.
 func (p *Peer) Expect(x *Passage, relay Relay) (id uint64, err error) {
 	x.reply = reply{relay: relay}
-	return p.slots.Put(&x.reply)
+	return p.slots.put(&x.reply)
 }
 
 // Forward sends a request without blocking. Only the read loop of from may call it, and

@@ -1,20 +1,22 @@
-package link
+package rpc
 
 import (
 	"errors"
 	"fmt"
 	"math"
 	"sync"
+
+	"github.com/mpreg/mpreg/internal/link"
 )
 
 // errSlotsFull means that all slots are in use.
-var ErrSlotsFull = errors.New("too many calls in flight")
+var errSlotsFull = errors.New("too many calls in flight")
 
 // slotTable holds pending calls by ID. An ID has a generation in its upper 32 bits and an
 // index in its lower 32, so a late, duplicate or forged response finds nothing even if the
 // index was reused (short of 2^32 times). No ID is 0. The table does not allocate in a
 // steady state, and is safe for concurrent use.
-type Slots[T any] struct {
+type slotTable[T any] struct {
 	limit int64
 
 	mu     sync.Mutex
@@ -30,8 +32,8 @@ type slot[T any] struct {
 }
 
 // newSlotTable returns a table for at most limit values, or 2^32 − 1 if limit is not positive.
-func NewSlots[T any](limit int) *Slots[T] {
-	s := &Slots[T]{limit: int64(limit)}
+func newSlotTable[T any](limit int) *slotTable[T] {
+	s := &slotTable[T]{limit: int64(limit)}
 	if limit <= 0 {
 		s.limit = math.MaxUint32
 	}
@@ -41,15 +43,15 @@ func NewSlots[T any](limit int) *Slots[T] {
 
 // put stores v and returns its ID. It fails with errSlotsFull, or with [link.ErrClosed]
 // after close or seal.
-func (s *Slots[T]) Put(v T) (id uint64, err error) {
+func (s *slotTable[T]) put(v T) (id uint64, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.closed {
-		return 0, ErrClosed
+		return 0, link.ErrClosed
 	}
 	if len(s.free) == 0 {
 		if int64(len(s.slots)) >= s.limit {
-			return 0, fmt.Errorf("%w: the limit is %d", ErrSlotsFull, s.limit)
+			return 0, fmt.Errorf("%w: the limit is %d", errSlotsFull, s.limit)
 		}
 		s.free = append(s.free, uint32(len(s.slots)))
 		s.slots = append(s.slots, slot[T]{})
@@ -66,7 +68,7 @@ func (s *Slots[T]) Put(v T) (id uint64, err error) {
 
 // get returns the value with this ID without removing it. The caller must allow for
 // another goroutine taking the value at any time.
-func (s *Slots[T]) Get(id uint64) (T, bool) {
+func (s *slotTable[T]) get(id uint64) (T, bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if e := s.find(id); e != nil {
@@ -77,7 +79,7 @@ func (s *Slots[T]) Get(id uint64) (T, bool) {
 }
 
 // take removes and returns the value with this ID.
-func (s *Slots[T]) Take(id uint64) (T, bool) {
+func (s *slotTable[T]) take(id uint64) (T, bool) {
 	var zero T
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -92,7 +94,7 @@ func (s *Slots[T]) Take(id uint64) (T, bool) {
 }
 
 // find returns the slot with this id, or nil if there is none; mu is held.
-func (s *Slots[T]) find(id uint64) *slot[T] {
+func (s *slotTable[T]) find(id uint64) *slot[T] {
 	i, generation := uint32(id), uint32(id>>32)
 	if uint64(i) >= uint64(len(s.slots)) {
 		return nil
@@ -104,7 +106,7 @@ func (s *Slots[T]) find(id uint64) *slot[T] {
 }
 
 // len returns the number of stored values.
-func (s *Slots[T]) Len() int {
+func (s *slotTable[T]) len() int {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return len(s.slots) - len(s.free)
@@ -112,7 +114,7 @@ func (s *Slots[T]) Len() int {
 
 // close removes and returns all values, in no particular order. put fails afterwards, so
 // that no call waits for a response that cannot arrive.
-func (s *Slots[T]) Close() []T {
+func (s *slotTable[T]) close() []T {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.closed = true
@@ -127,7 +129,7 @@ func (s *Slots[T]) Close() []T {
 }
 
 // seal makes put fail but keeps the stored values, so a length of 0 is final.
-func (s *Slots[T]) Seal() {
+func (s *slotTable[T]) seal() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.closed = true
