@@ -1,0 +1,116 @@
+package rpc_test
+
+import (
+	"context"
+	"slices"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/mpreg/mpreg/codec"
+	"github.com/mpreg/mpreg/internal/link"
+	"github.com/mpreg/mpreg/internal/rpc"
+	"github.com/mpreg/mpreg/internal/wire"
+)
+
+func TestResponsesMatchCallsInAnyOrder(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		client, server := connect(t)
+		values := []codec.Value{digits('1', 10), digits('2', 2*link.LargeMessage), digits('3', 10)}
+		var calls []<-chan outcome
+		var ids []uint64
+		for range values {
+			calls = append(calls, client.start(t.Context(), request(), nil))
+			ids = append(ids, <-server.requests)
+		}
+		for i, id := range slices.Backward(ids) {
+			server.respond(id, result(values[i]))
+		}
+		for i, call := range calls {
+			wantResult(t, <-call, values[i])
+		}
+	})
+}
+
+// TestCanceledCall checks that the peer is notified, and that a late response has its lease
+// released instead of reaching the next call in the same slot.
+func TestCanceledCall(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		client, server := connect(t)
+		ctx, cancel := context.WithCancel(t.Context())
+		call := client.start(ctx, request(), nil)
+		id := <-server.requests
+		cancel()
+		wantError(t, (<-call).err, wire.Unavailable, "maybe")
+		server.wantEvents(canceled(id))
+
+		next := client.start(t.Context(), request(), nil)
+		nextID := <-server.requests
+		lease := &wire.Lease{Node: "node", Token: wire.Token{7}, Size: 1}
+		server.respond(id, result(lease.Value()))
+		server.wantEvents("release 7")
+		server.respond(nextID, result(digits('1', 1)))
+		wantResult(t, <-next, digits('1', 1))
+	})
+}
+
+func TestExpiredCallSendsNoCancel(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		client, server := connect(t)
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		_, err := client.peer.Do(ctx, request(), nil)
+		wantError(t, err, wire.Unavailable, "maybe")
+		server.wantEvents()
+		if n := client.peer.Pending(); n != 0 {
+			t.Errorf("%d calls are pending", n)
+		}
+	})
+}
+
+func TestMessageLimitFailsOnlyTheCall(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		client, server := connect(t)
+		oversized := digits('1', maxMessage+1)
+		_, err := client.peer.Do(t.Context(), request(oversized), nil)
+		wantError(t, err, wire.ResourceExhausted, "no")
+		call := client.start(t.Context(), request(), nil)
+		server.respond(<-server.requests, result(oversized))
+		wantError(t, (<-call).err, wire.ResourceExhausted, "yes")
+		synctest.Wait()
+		must(t, client.peer.Link.Err())
+	})
+}
+
+func TestFailEndsPendingAndLaterCalls(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		client, server := connect(t)
+		call := client.start(t.Context(), request(), nil)
+		<-server.requests
+		client.peer.Fail(wire.Failure(wire.Internal, "maybe", "link lost"))
+		wantError(t, (<-call).err, wire.Internal, "maybe")
+		_, err := client.peer.Do(t.Context(), request(), nil)
+		wantError(t, err, wire.Unavailable, "no")
+	})
+}
+
+func TestRetainedValueSurvivesExchangeReuse(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		client, server := connect(t)
+		digit := byte('0')
+		server.onRequest = func(id uint64) {
+			digit++
+			server.respond(id, result(digits(digit, 3)))
+		}
+		x := rpc.NewExchange()
+		response, err := client.peer.DoIn(t.Context(), x, request(), true)
+		must(t, err)
+		retained := response.Results[0].Value
+		x.Forget()
+		response, err = client.peer.DoIn(t.Context(), x, request(), false)
+		wantResult(t, outcome{response, err}, digits('2', 3))
+		if got := string(retained.Bytes()); got != "111" {
+			t.Errorf("retained value = %s, want 111", got)
+		}
+	})
+}

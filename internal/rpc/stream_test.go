@@ -1,0 +1,107 @@
+package rpc_test
+
+import (
+	"context"
+	"errors"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/mpreg/mpreg/codec"
+	"github.com/mpreg/mpreg/internal/wire"
+)
+
+// windowItems is the number of items in a stream's window.
+const windowItems = 64
+
+// itemFunc is a Receiver that ignores events.
+type itemFunc func(codec.Value) error
+
+func (f itemFunc) Item(_ context.Context, v codec.Value) error { return f(v) }
+func (itemFunc) Event(*wire.Event)                             {}
+
+func (e *endpoint) startStream(f itemFunc) <-chan outcome {
+	r := request()
+	r.Stream = true
+	return e.start(e.t.Context(), r, f)
+}
+
+// sendItems sends each digit of items as one item.
+func (e *endpoint) sendItems(id uint64, items string) {
+	for _, digit := range []byte(items) {
+		e.peer.Try(func(f *wire.Frame) { must(e.t, f.Item(id, digits(digit, 1), 0)) })
+	}
+}
+
+// TestStreamGrantsCredit checks that half a window is credited at once, and the rest when idle.
+func TestStreamGrantsCredit(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		client, server := connect(t)
+		var got []byte
+		call := client.startStream(func(v codec.Value) error {
+			got = append(got, v.Bytes()...)
+			return nil
+		})
+		id := <-server.requests
+		want := strings.Repeat("12345", 7)
+		server.sendItems(id, want)
+		server.wantEvents("credit 32 32")
+		<-time.After(time.Second)
+		server.wantEvents("credit 3 3")
+		server.respond(id, &wire.Response{Streamed: true, Items: int64(len(want))})
+		must(t, (<-call).err)
+		if string(got) != want {
+			t.Errorf("items = %s, want %s", got, want)
+		}
+	})
+}
+
+func TestStreamOverrunFailsTheCall(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		client, server := connect(t)
+		release := make(chan struct{})
+		call := client.startStream(func(codec.Value) error { <-release; return nil })
+		id := <-server.requests
+		server.sendItems(id, strings.Repeat("1", windowItems))
+		server.wantEvents()
+		server.sendItems(id, "1")
+		server.wantEvents(canceled(id))
+		close(release)
+		wantError(t, (<-call).err, wire.Internal, "yes")
+	})
+}
+
+func TestReceiverErrorCancelsTheCall(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		client, server := connect(t)
+		stop := errors.New("stop")
+		call := client.startStream(func(codec.Value) error { return stop })
+		id := <-server.requests
+		server.sendItems(id, "1")
+		if err := (<-call).err; !errors.Is(err, stop) {
+			t.Errorf("error = %v, want the Receiver's", err)
+		}
+		server.wantEvents(canceled(id))
+	})
+}
+
+// TestBrokenStreamCountsAsExecuted checks that no failure after an item looks safe to retry.
+func TestBrokenStreamCountsAsExecuted(t *testing.T) {
+	for name, response := range map[string]*wire.Response{
+		"missing item": {Streamed: true, Items: 2},
+		"not a stream": result(digits('1', 1)),
+		"error":        {Error: wire.Failure(wire.Internal, "no", "failed")},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				client, server := connect(t)
+				call := client.startStream(func(codec.Value) error { return nil })
+				id := <-server.requests
+				server.sendItems(id, "1")
+				server.respond(id, response)
+				wantError(t, (<-call).err, wire.Internal, "yes")
+			})
+		})
+	}
+}
