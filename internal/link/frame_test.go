@@ -207,7 +207,7 @@ func drawFrames(rt *rapid.T, class string, size *rapid.Generator[int]) (all []ou
 	for n := range rapid.IntRange(0, 12).Draw(rt, class) {
 		f := outgoing{
 			data: frameOf(n, size.Draw(rt, "size")),
-			how:  rapid.SampledFrom([]string{"SendThen(nil)", "SendThen", "SendParts", "TrySend"}).Draw(rt, "how"),
+			how:  rapid.SampledFrom([]string{"Send(nil)", "Send", "SendParts", "TrySend"}).Draw(rt, "how"),
 		}
 		f.cuts = rapid.SliceOfN(rapid.IntRange(0, len(f.data)), 0, 6).Draw(rt, "cuts")
 		all = append(all, f)
@@ -221,9 +221,9 @@ func (f outgoing) send(t *testing.T, l *link.Link) {
 	queued := 0
 	count := func() { queued++ }
 	switch f.how {
-	case "SendThen(nil)":
+	case "Send(nil)":
 		err, queued = l.SendThen(t.Context(), link.Text, data, nil), 1
-	case "SendThen":
+	case "Send":
 		err = l.SendThen(t.Context(), link.Binary, data, count)
 	case "SendParts":
 		var parts [][]byte

@@ -141,7 +141,7 @@ func TestSmallDoNotWaitForLargeQueue(t *testing.T) {
 		defer cancel()
 		queued := func() { t.Error("queued was called") }
 		if err := server.SendThen(ctx, link.Frame, large, queued); !errors.Is(err, context.DeadlineExceeded) {
-			t.Errorf("SendThen to a full queue: %v, want DeadlineExceeded", err)
+			t.Errorf("Send to a full queue: %v, want DeadlineExceeded", err)
 		}
 		if err := server.SendThen(t.Context(), link.Frame, []byte("\x02\x00a"), nil); err != nil {
 			t.Errorf("small frame: %v", err)
@@ -184,7 +184,7 @@ func TestPeerStopsReadingInALane(t *testing.T) {
 		}
 		for range 2 {
 			if err := <-sent; !errors.Is(err, link.ErrClosed) || !errors.Is(err, link.ErrWriteTimeout) {
-				t.Errorf("SendThen returned %v, want ErrClosed and ErrWriteTimeout", err)
+				t.Errorf("Send returned %v, want ErrClosed and ErrWriteTimeout", err)
 			}
 		}
 		if n := server.Queued(); n > 300_064 {
@@ -237,7 +237,7 @@ func TestPeerClosesInALane(t *testing.T) {
 			}
 		}
 		if err := <-sent; !errors.Is(err, link.ErrClosed) {
-			t.Errorf("SendThen returned %v, want ErrClosed", err)
+			t.Errorf("Send returned %v, want ErrClosed", err)
 		}
 		<-ended
 		if n := server.Queued(); n != 0 {

@@ -113,7 +113,7 @@ func TestPeerThatNeverReads(t *testing.T) {
 		ended := serve(t, server, newInbox())
 		start := time.Now()
 		if err := server.SendThen(t.Context(), link.Text, []byte("hello"), nil); err != nil {
-			t.Fatalf("SendThen to an empty queue: %v", err)
+			t.Fatalf("Send to an empty queue: %v", err)
 		}
 		large := make(chan error, 1)
 		go func() { large <- server.SendThen(t.Context(), link.Text, make([]byte, 100<<10), nil) }()
@@ -125,11 +125,11 @@ func TestPeerThatNeverReads(t *testing.T) {
 			t.Errorf("ended after %v, want 7s", after)
 		}
 		if err := <-large; !errors.Is(err, link.ErrClosed) || !errors.Is(err, link.ErrWriteTimeout) {
-			t.Errorf("waiting SendThen returned %v, want ErrClosed and ErrWriteTimeout", err)
+			t.Errorf("waiting Send returned %v, want ErrClosed and ErrWriteTimeout", err)
 		}
 		err = server.SendThen(t.Context(), link.Text, nil, nil)
 		if !errors.Is(err, link.ErrClosed) || !errors.Is(err, link.ErrWriteTimeout) {
-			t.Errorf("SendThen after the end: %v, want ErrClosed and ErrWriteTimeout", err)
+			t.Errorf("Send after the end: %v, want ErrClosed and ErrWriteTimeout", err)
 		}
 		if err := server.TrySend(link.Text, nil); !errors.Is(err, link.ErrClosed) {
 			t.Errorf("TrySend after the end: %v, want ErrClosed", err)
@@ -152,7 +152,7 @@ func TestSendHeedsContext(t *testing.T) {
 	for {
 		if err := server.SendThen(ctx, link.Binary, data, nil); err != nil {
 			if !errors.Is(err, enough) {
-				t.Fatalf("SendThen: %v, want the context's cause", err)
+				t.Fatalf("Send: %v, want the context's cause", err)
 			}
 			return
 		}
@@ -165,7 +165,7 @@ func TestQueueBounds(t *testing.T) {
 		serve(t, server, newInbox())
 		huge := make([]byte, 5000) // above the bound, but the queue is empty
 		if err := server.SendThen(t.Context(), link.Binary, huge, nil); err != nil {
-			t.Fatalf("SendThen to an empty queue: %v", err)
+			t.Fatalf("Send to an empty queue: %v", err)
 		}
 		if err := server.TrySend(link.Binary, nil); !errors.Is(err, link.ErrQueueFull) {
 			t.Fatalf("TrySend to a full queue: %v, want ErrQueueFull", err)
@@ -173,13 +173,13 @@ func TestQueueBounds(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
 		if err := server.SendThen(ctx, link.Binary, nil, nil); !errors.Is(err, context.DeadlineExceeded) {
-			t.Fatalf("SendThen to a full queue: %v, want DeadlineExceeded", err)
+			t.Fatalf("Send to a full queue: %v, want DeadlineExceeded", err)
 		}
 		sent := make(chan error, 1)
 		go func() { sent <- server.SendThen(t.Context(), link.Text, []byte("waited"), nil) }()
 		synctest.Wait()
 		if len(sent) != 0 {
-			t.Fatal("SendThen did not wait for queue space")
+			t.Fatal("Send did not wait for queue space")
 		}
 		for _, want := range []string{string(huge), "waited"} {
 			if _, got, err := peer.ReadMessage(); err != nil || string(got) != want {
@@ -208,7 +208,7 @@ func TestLargeMessageKeepsItsPlace(t *testing.T) {
 		cancel(enough)
 		for range 2 {
 			if err := <-sent; !errors.Is(err, enough) {
-				t.Errorf("SendThen: %v, want the context's cause", err)
+				t.Errorf("Send: %v, want the context's cause", err)
 			}
 		}
 		if err := server.TrySend(link.Text, []byte("cancel")); err != nil {
@@ -271,7 +271,7 @@ func TestSendersAreFreed(t *testing.T) {
 				end(server)
 				for range 3 {
 					if err := <-sent; !errors.Is(err, link.ErrClosed) {
-						t.Errorf("waiting SendThen returned %v, want ErrClosed", err)
+						t.Errorf("waiting Send returned %v, want ErrClosed", err)
 					}
 				}
 			})
@@ -279,7 +279,7 @@ func TestSendersAreFreed(t *testing.T) {
 	}
 }
 
-// TestLargeMessageIsFree checks that a large message may be changed when SendThen returns.
+// TestLargeMessageIsFree checks that a large message may be changed when Send returns.
 func TestLargeMessageIsFree(t *testing.T) {
 	server, client := newHost(t, link.Config{}, false).link(t, link.Config{})
 	box := newInbox()

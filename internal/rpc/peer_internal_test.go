@@ -7,7 +7,7 @@ import (
 	"github.com/mpreg/mpreg/internal/link"
 )
 
-// TestAwaitAccepted checks that Await succeeds if the other end was accepted at the
+// TestAwaitAccepted checks that AwaitHandshake succeeds if the other end was accepted at the
 // moment when ctx ended: there may already be calls on the link.
 func TestAwaitAccepted(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
