@@ -15,7 +15,7 @@ import (
 // state. The sequence may be ranged over once. Several watchers may run at a time.
 func (s *Server) Watch(ctx context.Context) iter.Seq[MemberEvent] {
 	return func(yield func(MemberEvent) bool) {
-		s.cluster.Follow(ctx, func(e cluster.MemberEvent) bool {
+		s.cluster.Watch(ctx, func(e cluster.MemberEvent) bool {
 			return yield(MemberEvent{MemberEventKind(e.Kind), exportMember(e.Member)})
 		})
 	}

@@ -50,8 +50,8 @@ func Key[K ~string | ~int | ~int8 | ~int16 | ~int32 | ~int64 | ~uint | ~uint8 | 
 }
 
 // ownManner returns the manner of the calls, which only these options have and may change.
-func (o *callOptions) ownManner() *wire.Manner {
-	m := new(wire.Manner)
+func (o *callOptions) ownManner() *wire.CommandOptions {
+	m := new(wire.CommandOptions)
 	if o.manner != nil {
 		*m = *o.manner
 	}
@@ -100,11 +100,11 @@ type callOptions struct {
 	allLocs   bool // CallAll calls every offer
 	anyNode   bool // CallAll asks which nodes there are
 
-	manner     *wire.Manner  // of each command; nil if there is none
-	idempotent bool          // making a call twice does no harm
-	wait       bool          // wait for a connection and for a node that can run the call
-	hedge      bool          // make a second attempt if the first takes long
-	hedgeAfter time.Duration // when to make it; 0: after the time that most calls take
+	manner     *wire.CommandOptions // of each command; nil if there is none
+	idempotent bool                 // making a call twice does no harm
+	wait       bool                 // wait for a connection and for a node that can run the call
+	hedge      bool                 // make a second attempt if the first takes long
+	hedgeAfter time.Duration        // when to make it; 0: after the time that most calls take
 	onEvent    func(Event)
 
 	stream *streamed // takes the items of this one call; nil if the caller wants the whole result
@@ -207,7 +207,7 @@ func WithAuthorizer(a Authorizer) ServerOption {
 // Authorizer was told, or to one that has more. If no node offers the function now, it is asked
 // too, with OfferLocs nil, before the call waits or fails.
 func WithEntryAuthorizer(a Authorizer) ServerOption {
-	return serverOption(func(o *serverSettings) { o.node.AuthorizeIn = importAuthorizer(a) })
+	return serverOption(func(o *serverSettings) { o.node.AuthorizeEntry = importAuthorizer(a) })
 }
 
 // WithDrainAuthorizer sets the function that decides which caller may stop this node by a call of
@@ -250,7 +250,7 @@ func WithMaxMessageBytes(n int64) ClientOption {
 // WithoutDiscovery keeps a client to the URLs that [NewClient] was given. Without it, nodes tell the
 // client of others, and the client connects to one of these when it can't reach its own.
 func WithoutDiscovery() ClientOption {
-	return clientOption(func(o *clientOptions) { o.Listed = true })
+	return clientOption(func(o *clientOptions) { o.NoDiscovery = true })
 }
 
 // WithKeepalive sets after which silence a client pings its node, and how long the node may

@@ -86,7 +86,7 @@ func (r *Request) resolve(s string) (ref Ref, ok bool, err error) {
 
 // encode returns the command for the wire, without its locs.
 func (c *Command) encode(cdc codec.Codec, names []string) (wire.Command, error) {
-	out := wire.Command{Name: names[c.index], Function: c.function, Manner: c.how}
+	out := wire.Command{Name: names[c.index], Function: c.function, Options: c.how}
 	args := c.args
 	var kwargs Kwargs
 	if n := len(args); n > 0 {

@@ -39,9 +39,9 @@ type Command struct {
 	args     []any
 	locs     []string
 	puts     []placed
-	how      *wire.Manner // nil if nothing special was asked for
-	key      any          // see Key
-	spare    *spare       // nil if the command is not optional
+	how      *wire.CommandOptions // nil if nothing special was asked for
+	key      any                  // see Key
+	spare    *spare               // nil if the command is not optional
 }
 
 // Ref is a part of a command's result, made by [Command.Field].
@@ -148,7 +148,7 @@ func (r *Request) encode(c codec.Codec, locs []string) (*wire.Request, []string,
 	}
 	names := r.names()
 	out := &wire.Request{
-		Refs:               wire.Explicit,
+		Refs:               wire.RefsExplicit,
 		Commands:           make([]wire.Command, len(r.commands)),
 		ReturnIntermediate: r.intermediate,
 		IncludeSummary:     r.summary,
@@ -242,7 +242,7 @@ func (c *Command) Key(key any) *Command {
 
 // encodeKey adds the key to a command that is encoded but for it.
 func (e *argumentEncoder) encodeKey(out *wire.Command) error {
-	if m := out.Manner; m != nil && m.Each != nil && len(m.Each) == 0 {
+	if m := out.Options; m != nil && m.FanOut != nil && len(m.FanOut) == 0 {
 		return newError(InvalidArgument, ExecutedNo, "AtEach was given no loc: leave the command out if there is none")
 	}
 	switch key := e.command.key.(type) {
@@ -255,47 +255,47 @@ func (e *argumentEncoder) encodeKey(out *wire.Command) error {
 		if e.refs == nil {
 			e.refs = make(map[string]wire.Ref)
 		}
-		e.refs[wire.PlaceKey] = wire.Ref{Command: e.names[from.command.index], Path: from.path}
+		e.refs[wire.KeyPath] = wire.Ref{Command: e.names[from.command.index], Path: from.path}
 	default:
 		text, ok := keyText(key)
 		if !ok || text == "" {
 			return newError(InvalidArgument, ExecutedNo, "Key(%v): a key is a text that is not empty, an integer, or a result", key)
 		}
-		m := wire.Manner{}
-		if out.Manner != nil {
-			m = *out.Manner
+		m := wire.CommandOptions{}
+		if out.Options != nil {
+			m = *out.Options
 		}
 		m.Key = text
-		out.Manner = &m
+		out.Options = &m
 	}
 	return nil
 }
 
 // manner returns the manner of the command, which it makes if there is none.
-func (c *Command) manner() *wire.Manner {
+func (c *Command) manner() *wire.CommandOptions {
 	if c.how == nil {
-		c.how = new(wire.Manner)
+		c.how = new(wire.CommandOptions)
 	}
 	return c.how
 }
 
 // spread gives the commands of a request the manner of the client's view. What a command says itself
 // counts.
-func spread(m *wire.Manner, commands []wire.Command) {
+func spread(m *wire.CommandOptions, commands []wire.Command) {
 	if m == nil {
 		return
 	}
 	for i := range commands {
 		c := &commands[i]
-		own := wire.Manner{}
-		if c.Manner != nil {
-			own = *c.Manner
+		own := wire.CommandOptions{}
+		if c.Options != nil {
+			own = *c.Options
 		}
 		own.Prefer = slices.Concat(m.Prefer, own.Prefer)
-		if _, refers := c.Refs[wire.PlaceKey]; !refers && own.Key == "" {
+		if _, refers := c.Refs[wire.KeyPath]; !refers && own.Key == "" {
 			own.Key = m.Key
 		}
-		c.Manner = &own
+		c.Options = &own
 	}
 }
 
@@ -311,7 +311,7 @@ func spread(m *wire.Manner, commands []wire.Command) {
 // [Command.Optional] is about each of the calls: the list then has the fallback in place of a result, and
 // [Response.Missing] names the locs.
 func (c *Command) AtEach(locs ...string) *Command {
-	c.manner().Each = append(slices.Grow(c.manner().Each, 1), locs...) // never nil, so that no loc is a mistake that is found
+	c.manner().FanOut = append(slices.Grow(c.manner().FanOut, 1), locs...) // never nil, so that no loc is a mistake that is found
 	return c
 }
 
@@ -348,11 +348,11 @@ func (e *argumentEncoder) encodeFallback(out *wire.Command) error {
 	if err != nil {
 		return unencodable("the fallback", err)
 	}
-	m := wire.Manner{}
-	if out.Manner != nil {
-		m = *out.Manner
+	m := wire.CommandOptions{}
+	if out.Options != nil {
+		m = *out.Options
 	}
 	m.Optional = &wire.Optional{AfterMS: float64(f.after) / float64(time.Millisecond), Fallback: v}
-	out.Manner = &m
+	out.Options = &m
 	return nil
 }

@@ -96,7 +96,7 @@ func (d plainJSON) text(i int, v reflect.Value) int {
 		return -1
 	case simple:
 		v.SetString(bulk.String(d.data[i+1 : end-1]))
-	case jsontext.Broken(d.data[i:end]) != "":
+	case jsontext.InvalidUnicode(d.data[i:end]) != "":
 		return -1 // which some callers refuse
 	default:
 		v.SetString(jsontext.Unquote(d.data[i:end]))
@@ -344,7 +344,7 @@ func (d plainJSON) key(p *plainType, i, left int) (field, end int) {
 		}
 	}
 	end = jsontext.SkipValue(d.data, jsontext.SkipSpace(d.data, i+1), left-1)
-	if end < 0 || jsonLongInt(d.data[start:end]) || jsontext.Broken(d.data[start:end]) != "" {
+	if end < 0 || jsonLongInt(d.data[start:end]) || jsontext.InvalidUnicode(d.data[start:end]) != "" {
 		return -1, -1
 	}
 	return -1, end

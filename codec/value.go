@@ -140,7 +140,7 @@ func (v Value) decode(dst any, need need) error {
 // refuseText returns an error if a string of data, which is JSON, would change. A json.RawMessage has
 // the string as it was sent.
 func refuseText(data []byte, dst any) error {
-	broken := jsontext.Broken(data)
+	broken := jsontext.InvalidUnicode(data)
 	if broken == "" {
 		return nil
 	}
@@ -200,7 +200,7 @@ func (v Value) In(c Codec) (Value, error) {
 func (v Value) tree(to Codec) (any, error) {
 	switch v.Codec().(type) {
 	case JSON:
-		if broken := jsontext.Broken(v.data); broken != "" {
+		if broken := jsontext.InvalidUnicode(v.data); broken != "" {
 			return nil, errors.New("a string has " + broken)
 		}
 		p := jsonParser{data: v.Bytes(), exact: true}

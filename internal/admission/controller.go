@@ -49,11 +49,11 @@ const (
 	// as many.
 	Nested
 
-	// ForResult is a request for a result that is held here. It is part of work that was
+	// Fetch is a request for a result that is held here. It is part of work that was
 	// admitted before: calls that hold places here and elsewhere wait for the result, and
 	// if both shared one limit, both could block forever. So these requests have places of
 	// their own, as many again.
-	ForResult
+	Fetch
 )
 
 // nestedPlaces bounds the requests that functions make while the node is full: functions that call
@@ -71,7 +71,7 @@ func (g *Controller) Admit(from RequestKind, of *Quota, size int) (Ticket, *rpce
 		return Ticket{}, rpcerr.ErrNotServing
 	case g.node.Draining() && (from == External || running == 0 && g.held == 0 || g.node.Context().Err() != nil):
 		return Ticket{}, rpcerr.New(rpcerr.Unavailable, rpcerr.ExecutedNo, "the node is draining: send the request to another, or again later")
-	case from == ForResult && running < 2*int64(config.MaxInFlight):
+	case from == Fetch && running < 2*int64(config.MaxInFlight):
 	case from == Nested && running < (1+nestedPlaces)*int64(config.MaxInFlight):
 	case running >= int64(config.MaxInFlight):
 		return Ticket{}, rpcerr.InFlightError("in_flight", int64(config.MaxInFlight), "requests are running on this node")
@@ -81,7 +81,7 @@ func (g *Controller) Admit(from RequestKind, of *Quota, size int) (Ticket, *rpce
 		}
 	}
 	g.running.Add(1)
-	g.HoldBytes(of, int64(size))
+	g.AddBytes(of, int64(size))
 	g.pending.Add(1)
 	return Ticket{gate: g, share: of, size: size, counted: true}, nil
 }
@@ -100,18 +100,18 @@ func (g *Controller) full(of *Quota, size int64) *rpcerr.Error {
 	return nil
 }
 
-// HoldBytes counts bytes that a request holds. It never fails, because the bytes are there: a client
+// AddBytes counts bytes that a request holds. It never fails, because the bytes are there: a client
 // that holds too much can begin nothing more.
-func (g *Controller) HoldBytes(of *Quota, size int64) {
+func (g *Controller) AddBytes(of *Quota, size int64) {
 	g.bytes.Add(size)
 	if of != nil {
 		of.bytes.Add(size)
 	}
 }
 
-// MayBegin returns an error if the requests of a client hold so much that no further call may begin
+// CheckMemory returns an error if the requests of a client hold so much that no further call may begin
 // for it. A request that runs alone may always go on.
-func (g *Controller) MayBegin(of *Quota) error {
+func (g *Controller) CheckMemory(of *Quota) error {
 	if g.running.Load() > 1 {
 		if e := g.full(of, 0); e != nil {
 			return e
@@ -128,18 +128,18 @@ func (g *Controller) Drain() {
 	g.node.Enter(nodestate.Draining)
 }
 
-// Hold counts a result that is held for other nodes: the node does not stop before release
+// HoldResult counts a result that is held for other nodes: the node does not stop before release
 // was called for it. Only a request that runs may call hold, so that the count of requests
 // is not 0.
-func (g *Controller) Hold() {
+func (g *Controller) HoldResult() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.held++
 	g.pending.Add(1)
 }
 
-// Release takes back what hold has counted.
-func (g *Controller) Release() {
+// ReleaseResult takes back what hold has counted.
+func (g *Controller) ReleaseResult() {
 	g.mu.Lock()
 	g.held--
 	g.mu.Unlock()
@@ -153,9 +153,9 @@ func (g *Controller) HeldResults() int {
 	return g.held
 }
 
-// Reserve counts size more bytes of inputs of commands that run here. It fails if the node has no
+// ReserveBytes counts size more bytes of inputs of commands that run here. It fails if the node has no
 // room for them while other requests run.
-func (g *Controller) Reserve(size int64) error {
+func (g *Controller) ReserveBytes(size int64) error {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if most := g.node.Config.MaxInFlightBytes; g.running.Load() > 1 && g.bytes.Load()+size > most {
@@ -174,22 +174,22 @@ type Ticket struct {
 	counted bool
 }
 
-// Leave gives the place to other requests. It is called when nothing of the request runs
+// ReleaseSlot gives the place to other requests. It is called when nothing of the request runs
 // any more and its answer has room in the link's queue. That is before the answer can reach
 // the caller, which may have waited for it to send the next request.
-func (a *Ticket) Leave() {
+func (a *Ticket) ReleaseSlot() {
 	if a.counted {
 		a.counted = false
 		a.gate.mu.Lock()
 		defer a.gate.mu.Unlock()
-		a.gate.HoldBytes(a.share, -int64(a.size))
+		a.gate.AddBytes(a.share, -int64(a.size))
 		a.gate.running.Add(-1)
 	}
 }
 
-// End is leave, and also tells a drain that the request was answered.
-func (a *Ticket) End() {
-	a.Leave()
+// Finish is leave, and also tells a drain that the request was answered.
+func (a *Ticket) Finish() {
+	a.ReleaseSlot()
 	a.gate.pending.Done()
 }
 
@@ -226,7 +226,7 @@ func (g *Controller) ReceiveBytes(of *Quota, size int64) *rpcerr.Error {
 			return e
 		}
 	}
-	g.HoldBytes(of, size)
+	g.AddBytes(of, size)
 	return nil
 }
 

@@ -10,7 +10,7 @@ import (
 // Quota tracks one client's use of a node. Other nodes, which relay the calls of many clients, and
 // in-process callers have none.
 type Quota struct {
-	Hedges route.Budget
+	Hedges route.RetryBudget
 
 	bytes     atomic.Int64 // of its requests' messages and results
 	unread    unread
@@ -45,7 +45,7 @@ const maxListings = 1 << 16
 func (g *Controller) BeginListing(ctx context.Context, q *Quota) (done func(), err error) {
 	done = g.listings.Release
 	if q != nil {
-		if err := q.listing.Acquire(ctx, &g.node.Counts); err != nil {
+		if err := q.listing.Acquire(ctx, &g.node.Counters); err != nil {
 			return nil, err
 		}
 		done = func() {
@@ -53,9 +53,9 @@ func (g *Controller) BeginListing(ctx context.Context, q *Quota) (done func(), e
 			q.listing.Release()
 		}
 	}
-	err = g.MayBegin(q) // lists that the client has not read yet count
+	err = g.CheckMemory(q) // lists that the client has not read yet count
 	if err == nil {
-		err = g.listings.Acquire(ctx, &g.node.Counts)
+		err = g.listings.Acquire(ctx, &g.node.Counters)
 	}
 	if err != nil && q != nil {
 		q.listing.Release()

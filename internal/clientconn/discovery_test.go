@@ -27,7 +27,7 @@ func TestLearnedURLs(t *testing.T) {
 		{"ws://localhost", Options{}, []string{"ws://a", "wss://b", "ws://127.0.0.1:7", "wss://localhost:8"}},
 		{"ws://localhost", token, []string{"wss://b", "ws://127.0.0.1:7", "wss://localhost:8"}},
 		{"wss://[::1]:6", token, []string{"wss://b", "wss://localhost:8"}},
-		{"ws://x", Options{Listed: true}, nil},
+		{"ws://x", Options{NoDiscovery: true}, nil},
 	} {
 		c := New(strings.Split(row.given, ","), &row.opts)
 		c.learn(row.given, "", told)

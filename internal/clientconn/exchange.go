@@ -23,21 +23,21 @@ type Transport interface {
 // RoundTrip is one request, and says how it is sent.
 type RoundTrip struct {
 	Request *wire.Request
-	Answer  *rpc.Exchange // nil if this process runs the request
+	Buffer  *rpc.Exchange // nil if this process runs the request
 
-	To         rpc.Receiver // takes the items and events before the response; nil if there are none
-	Idempotent bool         // to run the request twice does no harm
-	AnyNode    bool         // whichever node answers, it answers for the cluster
-	Lasting    bool         // the results stay valid when the memory is used again
-	Pinned     bool         // after a failure: the link may still read the request's arguments
+	Receiver    rpc.Receiver // takes the items and events before the response; nil if there are none
+	Idempotent  bool         // to run the request twice does no harm
+	AnyNode     bool         // whichever node answers, it answers for the cluster
+	CopyResults bool         // the results stay valid when the memory is used again
+	Pinned      bool         // after a failure: the link may still read the request's arguments
 }
 
 // Options configure a connection.
 type Options struct {
 	config.CommonOptions
-	MaxMessage int64
-	ClusterID  string
-	Listed     bool // no other URLs are used than the given ones
+	MaxMessage  int64
+	ClusterID   string
+	NoDiscovery bool // no other URLs are used than the given ones
 
 	PingInterval, PingTimeout time.Duration // 0: the defaults of a link
 }

@@ -46,16 +46,16 @@ func (cl *clientLink) Hello(*wire.Hello) { cl.Accept() }
 func (cl *clientLink) Goaway(*wire.Goaway) { cl.leave() }
 
 // Request implements [rpc.Owner].
-func (cl *clientLink) Request(h wire.FrameHead, _ []byte, _ bool) {
-	cl.Refuse(h.ID, wire.Errorf(wire.NotFound, "a client offers no functions"))
+func (cl *clientLink) Request(h wire.FrameHeader, _ []byte, _ bool) {
+	cl.SendError(h.ID, wire.Errorf(wire.NotFound, "a client offers no functions"))
 }
 
 // RequestLarge implements [rpc.Owner].
-func (cl *clientLink) RequestLarge(h wire.FrameHead, _ *link.Large) { cl.Request(h, nil, false) }
+func (cl *clientLink) RequestLarge(h wire.FrameHeader, _ *link.Large) { cl.Request(h, nil, false) }
 
 // Oversized implements [rpc.Owner].
-func (cl *clientLink) Oversized(h wire.FrameHead, size int64) {
-	cl.Refuse(h.ID, wire.Errorf(wire.ResourceExhausted, "the frame has %d bytes, more than this client takes", size))
+func (cl *clientLink) Oversized(h wire.FrameHeader, size int64) {
+	cl.SendError(h.ID, wire.Errorf(wire.ResourceExhausted, "the frame has %d bytes, more than this client takes", size))
 }
 
 // Cancel implements [rpc.Owner]: a client runs no requests.
@@ -74,7 +74,7 @@ func (cl *clientLink) Release(wire.Token) {}
 func (cl *clientLink) Gossip(*wire.Gossip, int) {}
 
 // Others implements [rpc.Owner].
-func (cl *clientLink) Others(urls []string) { cl.conn.learn(cl.url, cl.Theirs().Cluster, urls) }
+func (cl *clientLink) Others(urls []string) { cl.conn.learn(cl.url, cl.RemoteHello().Cluster, urls) }
 
 // Idle implements [rpc.Owner]: it closes a link that was abandoned when no call waits on it.
 func (cl *clientLink) Idle() {
@@ -83,8 +83,8 @@ func (cl *clientLink) Idle() {
 	}
 }
 
-// Spoke implements [rpc.Owner]: serve looks for silence itself.
-func (cl *clientLink) Spoke() {}
+// ActivityResumed implements [rpc.Owner]: serve looks for silence itself.
+func (cl *clientLink) ActivityResumed() {}
 
 func isClosed(c <-chan struct{}) bool {
 	select {

@@ -41,12 +41,12 @@ func TestUnreadableDelta(t *testing.T) {
 		t.Fatal(err)
 	}
 	c.load(m, nil, []string{string(good), "\xff"})
-	if got := c.Routes.Holders("ghost"); len(got) > 0 {
+	if got := c.Routes.Providers("ghost"); len(got) > 0 {
 		t.Errorf("ghost is at %q, and the catalog has %v", got, m.Offers.Catalog.Functions)
 	}
 	m.state = gossip.Dead
 	c.addRoutes(m)
-	if got := c.Routes.Holders("f"); len(got) > 0 {
+	if got := c.Routes.Providers("f"); len(got) > 0 {
 		t.Errorf("routes to a dead node: %q", got)
 	}
 }
@@ -126,13 +126,13 @@ func TestUnusedOfTwoLinks(t *testing.T) {
 	m := c.Member("zz")
 	first, second := &fakeSession{Link: Link{Cluster: c, member: m, gossiped: true, number: 1}}, &fakeSession{Link: Link{Cluster: c, member: m, gossiped: true, number: 2}}
 	for _, s := range []*fakeSession{first, second} {
-		s.Peer = rpc.New(nil, "", nil, rpcerr.EndedWire)
+		s.Peer = rpc.New(nil, "", nil, rpcerr.ContextWireError)
 	}
 	first.End, second.End = first, second
 	m.sessions = []*Link{&first.Link, &second.Link}
 	m.chooseBest(c.Self.ID)
 	m.linked = m.Best.Load()
-	c.machine.Up(0, m.ID, false)
+	c.machine.LinkUp(0, m.ID, false)
 	c.unused(m.ID, new(effects))
 	if m.Best.Load() != &first.Link || m.linked != &first.Link || !second.given {
 		t.Errorf("gossip goes over link %d, calls over %d", m.linked.number, m.Best.Load().number)
@@ -150,10 +150,10 @@ func TestJoinedIsAccepted(t *testing.T) {
 	m.sessions = []*Link{&old.Link}
 	s := &fakeSession{Link: Link{Cluster: c, Dialed: true}}
 	s.End = s
-	s.Peer = rpc.New(nil, "", nil, rpcerr.EndedWire)
+	s.Peer = rpc.New(nil, "", nil, rpcerr.ContextWireError)
 	old.mu.Lock() // join has to end old, and waits for this lock
 	joined := make(chan *rpcerr.Error)
-	go func() { joined <- c.Join(&s.Link, &wire.Hello{Node: "A", Incarnation: 2}) }()
+	go func() { joined <- c.AddLink(&s.Link, &wire.Hello{Node: "A", Incarnation: 2}) }()
 	for m.Best.Load() != &s.Link {
 		runtime.Gosched()
 	}

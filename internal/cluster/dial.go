@@ -223,11 +223,11 @@ func (c *Cluster) reach(d gossip.Dial) error {
 	result.Late = time.Since(begun) > most+DialTimeout/8
 	switch result.Outcome {
 	case gossip.Self:
-		if d.Seed != "" && c.Self.Logged.First("self "+d.Seed) {
-			c.Self.Log.Info("a peer's URL leads to the node itself", "url", config.WithoutQuery(d.Seed, d.Seed))
+		if d.Seed != "" && c.Self.LogThrottle.Allow("self "+d.Seed) {
+			c.Self.Log.Info("a peer's URL leads to the node itself", "url", config.RedactQuery(d.Seed, d.Seed))
 		}
-	case gossip.Other:
-		err = fmt.Errorf("another node answers at its URL: %s (%s)", s.Peer.Theirs().Name, s.Peer.Theirs().Node)
+	case gossip.WrongNode:
+		err = fmt.Errorf("another node answers at its URL: %s (%s)", s.Peer.RemoteHello().Name, s.Peer.RemoteHello().Node)
 	}
 	c.step(func(m *gossip.Machine, now time.Duration) {
 		c.seeds.dialed(d.Seed, result.Node, err)
@@ -248,23 +248,23 @@ func (c *Cluster) replyTimeout() time.Duration {
 // dialResult returns the result of a dial, for the machine.
 func dialResult(d gossip.Dial, s *Link, err error) gossip.DialResult {
 	if err == nil {
-		said := s.Peer.Theirs()
+		said := s.Peer.RemoteHello()
 		r := gossip.DialResult{Outcome: gossip.Linked, Node: said.Node, Incarnation: said.Incarnation}
 		if d.Node != "" && d.Node != said.Node {
-			r.Outcome = gossip.Other
+			r.Outcome = gossip.WrongNode
 		}
 		return r
 	}
 	e, _ := rpcerr.Find(err)
 	switch {
 	case e != nil && e.Code == rpcerr.WrongCluster:
-		return gossip.DialResult{Outcome: gossip.Foreign}
+		return gossip.DialResult{Outcome: gossip.WrongCluster}
 	case IsSelf(err):
 		return gossip.DialResult{Outcome: gossip.Self}
 	case allRefused(err):
 		return gossip.DialResult{Outcome: gossip.Refused}
 	}
-	return gossip.DialResult{Outcome: gossip.NoAnswer}
+	return gossip.DialResult{Outcome: gossip.NoResponse}
 }
 
 // allRefused reports whether every address that was dialed has refused the connection.
@@ -302,10 +302,10 @@ var errNoURL = errors.New("the node has no URL")
 // node was, any program may be now.
 func (c *Cluster) logFailure(d gossip.Dial, url string, err error) {
 	_, coded := rpcerr.Find(err)
-	shown, why := config.WithoutQuery(url, url), config.WithoutQuery(err.Error(), url)
+	shown, why := config.RedactQuery(url, url), config.RedactQuery(err.Error(), url)
 	switch {
 	case IsSelf(err), c.Self.Draining():
-	case (d.Seed != "" || coded && d.Node != "") && c.Self.Logged.First(dialKey(url, err)):
+	case (d.Seed != "" || coded && d.Node != "") && c.Self.LogThrottle.Allow(dialKey(url, err)):
 		c.Self.Log.Warn("no link to a peer: the node keeps trying; failures like this one are not logged again for an hour", "url", shown, "err", why)
 	default:
 		c.Self.Log.Debug("no link to a peer", "url", shown, "peer_id", d.Node, "err", why)
@@ -317,7 +317,7 @@ func (c *Cluster) logFailure(d gossip.Dial, url string, err error) {
 func dialKey(url string, err error) string {
 	if e, ok := rpcerr.Find(err); ok && e.Code == rpcerr.WrongCluster {
 		theirs, _ := e.Details[rpcerr.DetailCluster].(string)
-		return rpcerr.RefusalKey(e, theirs)
+		return rpcerr.RejectionLogKey(e, theirs)
 	}
 	// The kind is part of the key: if a peer is first not up, and then has a certificate that
 	// this node does not trust or refuses this node, all of that is logged.
@@ -359,5 +359,5 @@ func (c *Cluster) openURL(ctx context.Context, url string) (*Link, error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, c.replyTimeout(), errNoReply)
 	defer cancel()
 	target, connect := c.target(url)
-	return c.network.Dial(ctx, url, target, link.DialOptions{NetDial: connect, Names: c.names, ConnectTimeout: DialTimeout})
+	return c.network.Dial(ctx, url, target, link.DialOptions{NetDial: connect, Resolver: c.names, ConnectTimeout: DialTimeout})
 }

@@ -31,14 +31,14 @@ func (c *Cluster) event(e gossip.Event, t *effects) {
 	m.name, m.urls = now.Name, now.URLs
 	m.SetName(m.name)
 	live := now.State == gossip.Alive || now.State == gossip.Suspect
-	if live && now.BodyVersion == 0 {
+	if live && now.MetadataVersion == 0 {
 		return // for calls and watchers, a node joins when its catalog is known
 	}
 	if live && (!m.Known || m.state != gossip.Alive && m.state != gossip.Suspect) {
 		e.Kind = gossip.Joined
 	}
 	m.Known, m.state = true, now.State
-	if live && (e.BodyChanged || e.Kind == gossip.Joined) {
+	if live && (e.MetadataChanged || e.Kind == gossip.Joined) {
 		if e.Kind == gossip.Joined {
 			e.Deltas = nil // this node has no catalog to which it could apply them
 		}
@@ -90,7 +90,7 @@ func (c *Cluster) load(m *Member, parts, deltas []string) {
 	from := deltas
 	var next *wire.Catalog
 	if len(deltas) == 0 && len(parts) > 0 {
-		catalog, err := wire.DecodeCatalogText(parts[0])
+		catalog, err := wire.DecodeCatalog(parts[0])
 		if err != nil {
 			c.unreadable(m, err)
 			return
@@ -123,7 +123,7 @@ func (c *Cluster) load(m *Member, parts, deltas []string) {
 		return
 	}
 	if len(changes) > 0 {
-		next = next.Apply(wire.Merge(changes))
+		next = next.Apply(wire.MergeDeltas(changes))
 	}
 	if m.routed {
 		c.Routes.Replace(&m.Node, nil, m.Offers.all(), next)
@@ -134,7 +134,7 @@ func (c *Cluster) load(m *Member, parts, deltas []string) {
 // unreadable logs that the catalog of m can't be decoded, which no node of this version
 // causes. m keeps its earlier catalog, which is better than none. mu is held.
 func (c *Cluster) unreadable(m *Member, err error) {
-	if c.Self.Logged.First("unreadable catalog " + m.ID) {
+	if c.Self.LogThrottle.Allow("unreadable catalog " + m.ID) {
 		name, id := m.name, m.ID
 		c.say(func() {
 			c.Self.Log.Warn("the list of a node's functions can't be read: its earlier list is used", "peer_name", name, "peer_id", id, "err", err)
@@ -174,16 +174,16 @@ func (c *Cluster) logEvent(e gossip.Event, m *Member) {
 
 // note logs something rare that the machine reports: each kind once an hour for a node.
 // mu is held.
-func (c *Cluster) note(n gossip.Note) {
-	if c.Self.Logged.First("gossip " + n.Kind.String() + " " + n.ID) {
+func (c *Cluster) note(n gossip.Warning) {
+	if c.Self.LogThrottle.Allow("gossip " + n.Kind.String() + " " + n.ID) {
 		c.say(func() { c.Self.Log.Warn(notes[n.Kind], "peer_id", n.ID, "reported_by", n.From) })
 	}
 }
 
 // notes are the texts of these log lines.
-var notes = map[gossip.NoteKind]string{
-	gossip.ForeignClaim:   "another process uses this node's id, or has used it: this node contradicts what it says",
+var notes = map[gossip.WarningKind]string{
+	gossip.IDConflict:     "another process uses this node's id, or has used it: this node contradicts what it says",
 	gossip.TooManyMembers: "the cluster has more nodes than this one can keep track of: it ignores the rest",
 	gossip.Malformed:      "gossip that contradicts itself is ignored",
-	gossip.Exhausted:      "this node can't contradict what other nodes say of it any more: restart it",
+	gossip.StampExhausted: "this node can't contradict what other nodes say of it any more: restart it",
 }

@@ -22,13 +22,13 @@ import (
 // an application registers a hundred functions in a row, other nodes are told once.
 const changeDelay = time.Millisecond
 
-// Begin makes the node a member of a cluster in which it knows only itself. The node's
+// Start makes the node a member of a cluster in which it knows only itself. The node's
 // URLs must be settled.
-func (c *Cluster) Begin(network Network) {
+func (c *Cluster) Start(network Network) {
 	c.network = network
 	s := c.Self
-	urls := s.Advertised()
-	_ = c.Own.Registry.Change() // before the catalog is made: what changes meanwhile is told again
+	urls := s.AdvertisedURLs()
+	_ = c.Own.Registry.TakeDelta() // before the catalog is made: what changes meanwhile is told again
 	catalog := c.Own.Catalog()
 	body, err := wire.AppendCatalog(nil, catalog)
 	if err != nil {
@@ -39,7 +39,7 @@ func (c *Cluster) Begin(network Network) {
 	c.began = time.Now()
 	c.resources, c.catalogBytes, c.dirty = catalog.Resources, len(body), true // dirty, because functions may have been registered meanwhile
 	c.machine = gossip.New(0, gossip.Config{
-		ID: s.ID, Name: s.Name(), URLs: urls, Incarnation: s.Started.UnixMilli(), Body: string(body),
+		ID: s.ID, Name: s.Name(), URLs: urls, Incarnation: s.Started.UnixMilli(), Metadata: string(body),
 		Rand: rand.New(rand.NewPCG(rand.Uint64(), rand.Uint64())),
 	})
 	c.timer = time.AfterFunc(atOnce, c.wake)
@@ -81,7 +81,7 @@ func (c *Cluster) wake() {
 	c.step(func(m *gossip.Machine, now time.Duration) {
 		for _, peer := range c.members {
 			if s := peer.linked; s != nil {
-				m.Heard(peer.ID, s.Peer.Link.LastHeard().Sub(c.began))
+				m.MarkActive(peer.ID, s.Peer.Link.LastReceived().Sub(c.began))
 			}
 		}
 		m.SetLoad(uint64(max(load, 0)))
@@ -149,14 +149,14 @@ func (c *Cluster) advance(event func(m *gossip.Machine, now time.Duration)) (t e
 	}
 	now := time.Since(c.began)
 	event(c.machine, now)
-	out := c.machine.Take()
+	out := c.machine.TakeOutput()
 	for _, e := range out.Events {
 		c.event(e, &t)
 	}
 	if len(out.Events) > 0 {
 		c.refer()
 	}
-	for _, n := range out.Notes {
+	for _, n := range out.Warnings {
 		c.note(n)
 	}
 	for _, id := range out.Silent {
@@ -181,7 +181,7 @@ func (c *Cluster) advance(event func(m *gossip.Machine, now time.Duration)) (t e
 // schedule sets the timer to the time at which the machine, or a change of the node's
 // functions, is due. mu is held.
 func (c *Cluster) schedule() {
-	wait := c.machine.Next() - time.Since(c.began)
+	wait := c.machine.NextDeadline() - time.Since(c.began)
 	if c.dirty {
 		wait = min(wait, changeDelay)
 	}
@@ -200,10 +200,10 @@ func (c *Cluster) carryOut(t effects) {
 		s.End.Abort(errNodeDied)
 	}
 	for _, id := range t.died {
-		c.Leases.DropOf(id)
+		c.Leases.NodeDied(id)
 	}
 	for _, id := range t.left {
-		c.Leases.Left(id)
+		c.Leases.NodeLeft(id)
 	}
 	retire(t.given)
 	for _, line := range t.lines {
@@ -227,8 +227,8 @@ func (s *Link) sendGossip(g *wire.Gossip) {
 	}
 	c, size := s.Cluster, f.Size()
 	if size <= link.LargeMessage {
-		c.Self.Counts.Add(observe.GossipBytesOut, int64(size))
-		s.Peer.TryFrame(f)
+		c.Self.Counters.Add(observe.GossipBytesOut, int64(size))
+		s.Peer.TrySendFrame(f)
 		s.Peer.Recycle(f)
 		return
 	}
@@ -241,7 +241,7 @@ func (s *Link) sendGossip(g *wire.Gossip) {
 	if c.closed {
 		return
 	}
-	c.Self.Counts.Add(observe.GossipBytesOut, int64(size))
+	c.Self.Counters.Add(observe.GossipBytesOut, int64(size))
 	c.running.Go(func() {
 		defer s.bulky.Add(-1)
 		_ = s.Peer.Write(context.Background(), f, nil) // if the link has ended, its reader notices
@@ -255,10 +255,10 @@ const maxEarly = 8
 // Gossip implements [rpc.Owner].
 func (s *Link) Gossip(g *wire.Gossip, size int) {
 	c := s.Cluster
-	c.Self.Counts.Add(observe.GossipBytesIn, int64(size))
+	c.Self.Counters.Add(observe.GossipBytesIn, int64(size))
 	c.mu.Lock()
 	if s.member == nil { // this end has yet to join
-		if len(s.early) < maxEarly && s.Peer.Theirs().Node != "" {
+		if len(s.early) < maxEarly && s.Peer.RemoteHello().Node != "" {
 			s.early = append(s.early, g)
 		}
 		c.mu.Unlock()
@@ -273,7 +273,7 @@ func (s *Link) Gossip(g *wire.Gossip, size int) {
 			t.given = append(t.given, given...)
 		}
 		t.add(c.advance(func(m *gossip.Machine, now time.Duration) {
-			m.Heard(s.member.ID, now)
+			m.MarkActive(s.member.ID, now)
 			m.Receive(now, s.member.ID, g)
 		}))
 	}
@@ -292,7 +292,7 @@ func (c *Cluster) silence(id string, t *effects) {
 	m.linked = nil
 	for _, s := range m.sessions {
 		s.silent = true
-		s.Peer.Silence()
+		s.Peer.MarkSilent()
 	}
 	t.given = append(t.given, m.chooseBest(c.Self.ID)...)
 	if m.state == gossip.Dead {
@@ -300,8 +300,8 @@ func (c *Cluster) silence(id string, t *effects) {
 	}
 }
 
-// Spoke implements [rpc.Owner]: something was heard on a link that had been silent.
-func (s *Link) Spoke() {
+// ActivityResumed implements [rpc.Owner]: something was heard on a link that had been silent.
+func (s *Link) ActivityResumed() {
 	c := s.Cluster
 	c.mu.Lock()
 	var t effects
@@ -343,16 +343,16 @@ func (c *Cluster) unused(id string, t *effects) {
 	case m.linked:
 	case nil:
 		m.linked = nil
-		c.machine.Down(now, id, gossip.Closed)
+		c.machine.LinkDown(now, id, gossip.Closed)
 	default:
 		m.linked = other
-		c.machine.Up(now, id, other.Dialed)
+		c.machine.LinkUp(now, id, other.Dialed)
 	}
 }
 
-// LeaveCluster tells the other nodes that this one leaves, so that they send it no more
+// Leave tells the other nodes that this one leaves, so that they send it no more
 // calls.
-func (c *Cluster) LeaveCluster() {
+func (c *Cluster) Leave() {
 	c.step(func(m *gossip.Machine, now time.Duration) {
 		if c.dirty {
 			c.announce(m, now)
@@ -376,10 +376,10 @@ func (c *Cluster) Close() {
 	c.running.Wait()
 }
 
-// Changed notes that the functions or resources of this node have changed. The other
+// OffersChanged notes that the functions or resources of this node have changed. The other
 // nodes are told soon, in one message for all changes of the next changeDelay.
-func (c *Cluster) Changed() {
-	c.Routes.Changed() // a call that waits for a route may now run on this node
+func (c *Cluster) OffersChanged() {
+	c.Routes.LocalChanged() // a call that waits for a route may now run on this node
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.machine != nil && !c.dirty {
@@ -396,7 +396,7 @@ const smallDelta = 1 << 10
 // thousands of functions, and so it is done without the lock.
 func (c *Cluster) encodeAhead() {
 	c.mu.Lock()
-	due := c.dirty && c.ahead == nil && c.machine != nil && c.machine.Full("")
+	due := c.dirty && c.ahead == nil && c.machine != nil && c.machine.NeedsSnapshot("")
 	c.mu.Unlock()
 	if !due {
 		return
@@ -413,15 +413,15 @@ func (c *Cluster) encodeAhead() {
 // announce tells the machine what has changed of the node's offers. mu is held.
 func (c *Cluster) announce(m *gossip.Machine, now time.Duration) {
 	c.dirty = false
-	change := c.Own.Registry.Change()
-	if common := c.Own.Common(); !slices.Equal(common, c.resources) {
+	change := c.Own.Registry.TakeDelta()
+	if common := c.Own.Resources(); !slices.Equal(common, c.resources) {
 		change.Resources, change.SetsResources, c.resources = common, true, common
 	}
 	if !change.SetsResources && len(change.Removed)+len(change.Added) == 0 {
 		return
 	}
 	if c.ahead != nil {
-		m.Rebase(string(c.ahead))
+		m.SetSnapshot(string(c.ahead))
 		c.catalogBytes, c.ahead = len(c.ahead), nil
 	}
 	// A change that is larger than half of the catalog is not worth sending beside it.
@@ -430,7 +430,7 @@ func (c *Cluster) announce(m *gossip.Machine, now time.Duration) {
 		delta = nil
 	}
 	var body []byte
-	if delta == nil || m.Full(string(delta)) {
+	if delta == nil || m.NeedsSnapshot(string(delta)) {
 		if body, err = wire.AppendCatalog(nil, c.Own.Catalog()); err != nil {
 			c.say(func() {
 				c.Self.Log.Error("the list of the node's functions can't be encoded: other nodes do not learn of the change", "err", err)
@@ -440,5 +440,5 @@ func (c *Cluster) announce(m *gossip.Machine, now time.Duration) {
 		}
 		c.catalogBytes = len(body)
 	}
-	m.Change(now, string(body), string(delta))
+	m.UpdateMetadata(now, string(body), string(delta))
 }

@@ -49,14 +49,14 @@ type linkEnd interface {
 // gossiped on it yet, it may have given up the dial. The cluster's mu is held.
 func (s *Link) works() bool { return !s.silent && (s.Dialed || s.gossiped) }
 
-// Alone reports whether only this end can close a link that is given up.
-func (s *Link) Alone() bool {
+// MustClose reports whether only this end can close a link that is given up.
+func (s *Link) MustClose() bool {
 	s.Cluster.mu.Lock()
 	defer s.Cluster.mu.Unlock()
 	return s.goneAway && !s.leaving || s.orphan
 }
 
-// NewLink returns the cluster's view of a new connection, which becomes a member's link with [Cluster.Join].
+// NewLink returns the cluster's view of a new connection, which becomes a member's link with [Cluster.AddLink].
 func (c *Cluster) NewLink(end linkEnd, peer *rpc.Peer, dialed bool) *Link {
 	return &Link{Cluster: c, End: end, Peer: peer, Dialed: dialed}
 }

@@ -17,12 +17,12 @@ type Provider struct {
 	Name string `json:"name"`
 }
 
-// List returns the nodes of the cluster, this one first.
-func (c *Cluster) List() []MemberInfo {
+// Members returns the nodes of the cluster, this one first.
+func (c *Cluster) Members() []MemberInfo {
 	s := c.Self
 	own := MemberInfo{
 		ID: s.ID, Name: s.Name(), Incarnation: s.Started.UnixMilli(), State: MemberAlive, Since: s.Started,
-		URLs: s.Advertised(), Resources: slices.Clone(c.Own.Common()), Functions: c.Own.Registry.Functions(),
+		URLs: s.AdvertisedURLs(), Resources: slices.Clone(c.Own.Resources()), Functions: c.Own.Registry.Functions(),
 	}
 	if s.Draining() {
 		own.State = MemberLeft
@@ -34,7 +34,7 @@ func (c *Cluster) List() []MemberInfo {
 	c.mu.Lock()
 	if c.machine != nil {
 		if now, ok := c.machine.Member(s.ID); ok {
-			list[0].Version, list[0].Incarnation = now.Body, now.Incarnation
+			list[0].Version, list[0].Incarnation = now.AnnouncedVersion, now.Incarnation
 		}
 	}
 	for _, m := range c.members {
@@ -69,7 +69,7 @@ func (c *Cluster) outline(m *Member) MemberInfo {
 		return out
 	}
 	if now, ok := c.machine.Member(m.ID); ok {
-		out.Incarnation, out.Version = now.Incarnation, now.BodyVersion
+		out.Incarnation, out.Version = now.Incarnation, now.MetadataVersion
 		out.Since = c.began.Add(now.Since)
 		if now.Linked {
 			out.Load = &now.Load
@@ -109,8 +109,8 @@ func functionInfos(c *wire.Catalog) []registry.FunctionInfo {
 // Providers returns the nodes that offer a function with all of the locs and can be
 // called, sorted by name.
 func (c *Cluster) Providers(function string, locs ...string) ([]Provider, error) {
-	if len(locs) > registry.MaxAskedLocs {
-		return nil, rpcerr.New(rpcerr.InvalidArgument, rpcerr.ExecutedNo, "%d locs are more than the %d that a call can ask for", len(locs), registry.MaxAskedLocs)
+	if len(locs) > registry.MaxCallLocs {
+		return nil, rpcerr.New(rpcerr.InvalidArgument, rpcerr.ExecutedNo, "%d locs are more than the %d that a call can ask for", len(locs), registry.MaxCallLocs)
 	}
 	s := c.Self
 	list := []Provider{}
@@ -175,8 +175,8 @@ func (c *Cluster) Functions() []registry.FunctionInfo {
 	})
 }
 
-// Neighbours returns the ids of the nodes to which this one has a link, sorted.
-func (c *Cluster) Neighbours() (list []string) {
+// LinkedNodes returns the ids of the nodes to which this one has a link, sorted.
+func (c *Cluster) LinkedNodes() (list []string) {
 	c.mu.Lock()
 	for _, m := range c.members {
 		if m.Best.Load() != nil {

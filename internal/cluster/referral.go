@@ -21,7 +21,7 @@ const (
 // If the node has an authorizer, a client may not be allowed to know the others, or this node may be
 // the only one that guards them.
 func (c *Cluster) refer() {
-	if o := &c.Self.Options; o.Authorize != nil || o.AuthorizeIn != nil {
+	if o := &c.Self.Options; o.Authorize != nil || o.AuthorizeEntry != nil {
 		return
 	}
 	there := func(m *Member) bool {
@@ -59,8 +59,8 @@ func (c *Cluster) tellClients() {
 	c.network.SendReferrals()
 }
 
-// Others returns the URLs that clients are told.
-func (c *Cluster) Others() (urls []string) {
+// Referrals returns the URLs that clients are told.
+func (c *Cluster) Referrals() (urls []string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, m := range c.referred {

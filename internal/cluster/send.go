@@ -70,7 +70,7 @@ func (c *Cluster) Send(ctx context.Context, m *Member, r *wire.Request, q *route
 func (c *Cluster) Notify(id string, fill func(*wire.Frame)) {
 	if m := c.ByID(id); m != nil {
 		if s := m.Best.Load(); s != nil {
-			s.Peer.Try(fill)
+			s.Peer.TrySend(fill)
 		}
 	}
 }

@@ -25,19 +25,19 @@ type CommonOptions struct {
 	Dial   DialFunc
 	Peers  func(context.Context) ([]string, error) // see WithPeers
 
-	AsksCertificate bool // a node refuses callers without a certificate
+	RequireClientCert bool // a node refuses callers without a certificate
 }
 
 type ServerOptions struct {
 	CommonOptions
-	Listener     net.Listener
-	Mounted      bool
-	MountURL     string
-	Authenticate hook.Authenticator
-	Authorize    hook.Authorizer // for commands that run here
-	AuthorizeIn  hook.Authorizer // for commands that clients send here
-	Tracer       hook.Tracer
-	Invoker      hook.Invoker // the interceptor chain; nil if there are no interceptors
+	Listener       net.Listener
+	Mounted        bool
+	MountURL       string
+	Authenticate   hook.Authenticator
+	Authorize      hook.Authorizer // for commands that run here
+	AuthorizeEntry hook.Authorizer // for commands that clients send here
+	Tracer         hook.Tracer
+	Invoker        hook.Invoker // the interceptor chain; nil if there are no interceptors
 
 }
 
@@ -52,7 +52,7 @@ func (o *ServerOptions) validate() error {
 	if o.Listener != nil {
 		return errors.New("mpreg: WithMount and WithListener: a node that is mounted does not listen")
 	}
-	if o.AsksCertificate {
+	if o.RequireClientCert {
 		return errors.New("mpreg: WithMount: the server that a node is mounted on asks for certificates, and not the node: leave out the CA of callers")
 	}
 	if err := CheckURLs([]string{o.MountURL}); err != nil {

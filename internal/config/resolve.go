@@ -59,7 +59,7 @@ func LogWarnings(log *slog.Logger, c *Config, o *ServerOptions) {
 		}
 	}
 	for _, text := range warnings {
-		if text != unguarded || o.AuthorizeIn == nil {
+		if text != unguarded || o.AuthorizeEntry == nil {
 			log.Warn(text)
 		}
 	}

@@ -24,7 +24,7 @@ func TestNothingStartsOnceDenied(t *testing.T) {
 				o = e.command(t.Context(), 0)
 			}
 			cancel(rpcerr.New(rpcerr.Unavailable, rpcerr.ExecutedMaybe, "stopped").AsCause()) // as at the deadline of a drain
-			told := e.Interrupted(rc)
+			told := e.Interrupt(rc)
 			if first == "told" {
 				o = e.command(t.Context(), 0) // as in a graph, whose context has not ended yet
 			}

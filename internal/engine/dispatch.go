@@ -36,10 +36,10 @@ func (eng *Engine) dispatch(ctx context.Context, call *Call, q *Query) (codec.Va
 
 // Earn adds to what may be spent on further attempts. It is called once for each call.
 func (eng *Engine) Earn(of *admission.Quota) {
-	eng.Retries.Earn()
-	eng.hedges.Earn()
+	eng.Retries.Deposit()
+	eng.hedges.Deposit()
 	if of != nil {
-		of.Hedges.Earn()
+		of.Hedges.Deposit()
 	}
 }
 
@@ -61,11 +61,11 @@ func (eng *Engine) attempts(ctx context.Context, call *Call, q *Query) (codec.Va
 		if failure = a.Err; ctx.Err() != nil || !eng.again(call, q, a) {
 			return codec.Value{}, failure
 		}
-		tried, most = append(tried, a.Choice.Place.Node), most-1
+		tried, most = append(tried, a.Choice.Target.Node), most-1
 		noteRefusal(q, a)
 	}
 	for n := range most {
-		q.Again = q.Again || mayHaveRun(failure)
+		q.MayHaveRun = q.MayHaveRun || mayHaveRun(failure)
 		f, err := eng.Choose(q, tried)
 		if err != nil {
 			if failure == nil {
@@ -78,11 +78,11 @@ func (eng *Engine) attempts(ctx context.Context, call *Call, q *Query) (codec.Va
 		}
 		if failure != nil {
 			if !eng.spendRetry(failure) {
-				f.Skip(eng.Self.Clock())
+				f.Release(eng.Self.Clock())
 				failure = rpcerr.NodeBudgetExhausted(rpcerr.From(failure))
 				break
 			}
-			eng.Self.Counts.Add(observe.Retries, 1)
+			eng.Self.Counters.Add(observe.Retries, 1)
 		}
 		call.HandedTo(f)
 		var a Attempt
@@ -90,7 +90,7 @@ func (eng *Engine) attempts(ctx context.Context, call *Call, q *Query) (codec.Va
 			a, tried = eng.race(call, *q, f, after)
 		} else {
 			if a = eng.attempt(ctx, call, q, f); a.Err != nil {
-				tried = append(tried, f.Place.Node)
+				tried = append(tried, f.Target.Node)
 			}
 		}
 		if a.Err == nil {
@@ -110,7 +110,7 @@ func (eng *Engine) attempts(ctx context.Context, call *Call, q *Query) (codec.Va
 // noteRefusal notes whether the arguments did not fit the function that an attempt has found.
 func noteRefusal(q *Query, a Attempt) {
 	if isArgumentMismatch(a.Err) {
-		q.Refused = append(q.Refused, a.Choice.Place.Shape)
+		q.Rejected = append(q.Rejected, a.Choice.Target.Shape)
 	}
 }
 
@@ -118,19 +118,19 @@ func noteRefusal(q *Query, a Attempt) {
 func (eng *Engine) try(ctx context.Context, call *Call, q *Query, f cluster.Choice) Attempt {
 	if len(q.Near) > 0 {
 		there := *q
-		if q = &there; f.Near {
+		if q = &there; f.Preferred {
 			q.Locs = wantedLocs(q)
 		}
-		if f.Place.Node == &eng.Self.Local { // where at most one attempt runs, so that no function reads them now
+		if f.Target.Node == &eng.Self.Local { // where at most one attempt runs, so that no function reads them now
 			call.Scope.Locs = q.Locs
 		}
 	}
 	if e := eng.mayPass(ctx, call, q, f); e != nil {
-		f.Skip(eng.Self.Clock())
+		f.Release(eng.Self.Clock())
 		return Attempt{Choice: f, Err: e}
 	}
 	a := Attempt{Choice: f, Err: errGoexit} // stays if the function ends its goroutine
-	offer, start := f.Place.Run, eng.Self.Clock()
+	offer, start := f.Target.Value, eng.Self.Clock()
 	defer func() {
 		took := eng.Learn(ctx, f, q.Function, start, q.Hops, a.Err)
 		if offer != nil {
@@ -141,7 +141,7 @@ func (eng *Engine) try(ctx context.Context, call *Call, q *Query, f cluster.Choi
 		}
 	}()
 	if offer != nil {
-		call.Again = q.Again
+		call.Again = q.MayHaveRun
 		a.Value, a.Err = eng.runHere(ctx, call, offer)
 	} else {
 		a.Value, a.Err = eng.runRemote(ctx, call, cluster.MemberOf(f), q)
@@ -155,12 +155,12 @@ func (eng *Engine) Learn(ctx context.Context, f cluster.Choice, function string,
 	end := eng.Self.Clock()
 	took = time.Duration(end - start)
 	verdict := classify(err)
-	if verdict == route.Faulty && ctx.Err() != nil && rpcerr.From(err).Code == rpcerr.Unavailable {
-		verdict = route.GivenUp // a caller that has lost its link says nothing about the place
+	if verdict == route.TargetFault && ctx.Err() != nil && rpcerr.From(err).Code == rpcerr.Unavailable {
+		verdict = route.Canceled // a caller that has lost its link says nothing about the place
 	}
-	f.Place.Health.Add(end, took, verdict, f.Probe)
+	f.Target.Health.Record(end, took, verdict, f.Probe)
 	if err == nil && hops == 0 {
-		eng.durations.Add(function, took)
+		eng.durations.Record(function, took)
 	}
 	return took
 }
@@ -172,7 +172,7 @@ var errGoexit error = rpcerr.New(rpcerr.Internal, rpcerr.ExecutedYes, "a functio
 // from the budget, except after NotFound and refused arguments: a node that no longer has the
 // function, or has it with another signature, is not in trouble, so that this attempt is free.
 func (eng *Engine) spendRetry(failure error) bool {
-	return rpcerr.From(failure).Code == rpcerr.NotFound || isArgumentMismatch(failure) || eng.Retries.Spend()
+	return rpcerr.From(failure).Code == rpcerr.NotFound || isArgumentMismatch(failure) || eng.Retries.Withdraw()
 }
 
 // isArgumentMismatch reports whether a function was not called, because the arguments do not fit it.
@@ -191,49 +191,49 @@ func (eng *Engine) again(call *Call, q *Query, a Attempt) bool {
 		return false
 	}
 	if isArgumentMismatch(e) {
-		return q.Node == "" && !q.Here && eng.cluster.Routes.Differ(&q.Query)
+		return q.Node == "" && !q.LocalOnly && eng.cluster.Routes.SignaturesDiffer(&q.Query)
 	}
 	return rpcerr.Retryable(e) || rpcerr.IsLost(e) && eng.Idempotent(q, a.Choice)
 }
 
 // Idempotent reports whether a command that was tried at f may run twice.
 func (eng *Engine) Idempotent(q *Query, f cluster.Choice) bool {
-	return f.Place.Idempotent || eng.Own.IsBuiltin(q.Function) // every builtin may run twice
+	return f.Target.Idempotent || eng.Own.IsBuiltin(q.Function) // every builtin may run twice
 }
 
 // classify returns what the end of a call says about the place where it ran. An error that the
 // function returned, or with which the node refused the call, says something only if other
 // places return fewer of them, unless the function panicked.
-func classify(err error) route.Verdict {
+func classify(err error) route.Outcome {
 	if err == nil {
-		return route.Fine
+		return route.Success
 	}
 	e := rpcerr.From(err)
 	switch e.Code {
 	case rpcerr.Canceled, rpcerr.DeadlineExceeded:
-		return route.GivenUp
+		return route.Canceled
 	case rpcerr.NotFound:
 		if e.Executed == rpcerr.ExecutedNo {
-			return route.NoVerdict // the function was withdrawn: nothing ran
+			return route.Inconclusive // the function was withdrawn: nothing ran
 		}
 	case rpcerr.Internal:
 		if e.Details["cause"] == nil { // else a call that the function made has failed
-			return route.Faulty
+			return route.TargetFault
 		}
 	case rpcerr.ResourceExhausted:
 		if e.Executed != rpcerr.ExecutedYes {
-			return route.Full
+			return route.Overloaded
 		}
 	case rpcerr.Unavailable:
 		switch {
 		case e.Executed == rpcerr.ExecutedYes:
 		case e.Details[detailLostResult] != nil:
-			return route.NoVerdict
+			return route.Inconclusive
 		default:
-			return route.Faulty
+			return route.TargetFault
 		}
 	}
-	return route.Failing
+	return route.CallError
 }
 
 // Choose picks the place that runs a command: at the node that the command names, or
@@ -251,15 +251,15 @@ func (eng *Engine) Choose(q *Query, tried []*route.Node) (cluster.Choice, error)
 	switch miss {
 	case route.Found:
 		return f, nil
-	case route.Everywhere:
-		return eng.cluster.ChooseReserved(&q.Query, tried)
-	case route.Withdrawn:
+	case route.BuiltinUnavailable:
+		return eng.cluster.ChooseBuiltin(&q.Query, tried)
+	case route.Exhausted:
 		return cluster.Choice{}, rpcerr.New(rpcerr.NotFound, rpcerr.ExecutedNo,
-			"the function %q was withdrawn a moment ago by the only node that had it %s: try again", q.Function, registry.WithLocs(q.Locs))
-	case route.Once:
+			"the function %q was withdrawn a moment ago by the only node that had it %s: try again", q.Function, registry.DescribeLocs(q.Locs))
+	case route.NotIdempotent:
 		return cluster.Choice{}, rpcerr.New(rpcerr.NotFound, rpcerr.ExecutedNo,
-			"the call may have run before, and no node is left that offers the function %q %s and may run it twice", q.Function, registry.WithLocs(q.Locs))
-	case route.TooFar:
+			"the call may have run before, and no node is left that offers the function %q %s and may run it twice", q.Function, registry.DescribeLocs(q.Locs))
+	case route.TooManyHops:
 		return cluster.Choice{}, rpcerr.New(rpcerr.NotFound, rpcerr.ExecutedNo,
 			"the call was passed on %d times, and no node had the function any more: try again", q.Hops)
 	default:
@@ -277,7 +277,7 @@ func (eng *Engine) chooseNode(q *Query, tried []*route.Node) (cluster.Choice, er
 		return cluster.Choice{}, rpcerr.New(rpcerr.Unavailable, rpcerr.ExecutedNo, "node %q can't be reached now", q.Node)
 	}
 	f := m.Choice()
-	f.Place.Idempotent = eng.cluster.Routes.Idempotent(&m.Node, q.Function, q.Locs)
+	f.Target.Idempotent = eng.cluster.Routes.Idempotent(&m.Node, q.Function, q.Locs)
 	return f, nil
 }
 
@@ -290,5 +290,5 @@ func (eng *Engine) notFound(q *Query) *rpcerr.Error {
 			offers = append(offers, closest)
 		}
 	}
-	return registry.NotFound(q.Function, q.Locs, offers)
+	return registry.NotFoundError(q.Function, q.Locs, offers)
 }

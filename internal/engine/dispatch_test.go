@@ -33,7 +33,7 @@ func choosing(t testing.TB, others int) (*Engine, []*cluster.Member) {
 
 // offering adds a member that offers the functions in a catalog.
 func offering(c *Engine, id string, catalog *wire.Catalog) *cluster.Member {
-	if err := c.cluster.Join(c.cluster.NewLink(nil, nil, false), &wire.Hello{Node: id}); err != nil {
+	if err := c.cluster.AddLink(c.cluster.NewLink(nil, nil, false), &wire.Hello{Node: id}); err != nil {
 		panic(err)
 	}
 	m := c.cluster.ByID(id)
@@ -55,8 +55,8 @@ func TestOwnChangesCountAtOnce(t *testing.T) {
 		t.Helper()
 		for range 3 {
 			f, err := c.Choose(asking("g", locs...), nil)
-			if want != (err == nil && f.Place.Node == &s.Self.Local) {
-				t.Fatalf("at %q: got %+v, %v", locs, f.Place, err)
+			if want != (err == nil && f.Target.Node == &s.Self.Local) {
+				t.Fatalf("at %q: got %+v, %v", locs, f.Target, err)
 			}
 		}
 	}
@@ -69,12 +69,12 @@ func TestOwnChangesCountAtOnce(t *testing.T) {
 		check(true)
 		check(true, "x")
 		check(false, "gpu")
-		if err := s.Own.SetCommon([]string{"gpu"}); err != nil {
+		if err := s.Own.SetResources([]string{"gpu"}); err != nil {
 			t.Fatal(err)
 		}
 
 		check(true, "gpu")
-		if err := s.Own.SetCommon(nil); err != nil {
+		if err := s.Own.SetResources(nil); err != nil {
 			t.Fatal(err)
 		}
 
@@ -97,7 +97,7 @@ func TestChoiceSaysWhatMayRunTwice(t *testing.T) {
 	m := offering(c, "m", &wire.Catalog{Functions: []wire.Offer{{Name: "there"}, {Name: "there twice", Idempotent: true}}})
 
 	named := asking("echo")
-	named.Node, named.Here = "m", true
+	named.Node, named.LocalOnly = "m", true
 	for _, row := range []struct {
 		query  *Query
 		member *cluster.Member // nil: this node
@@ -119,8 +119,8 @@ func TestChoiceSaysWhatMayRunTwice(t *testing.T) {
 		if row.member != nil {
 			want = &row.member.Node
 		}
-		if f.Place.Node != want || cluster.MemberOf(f) != row.member || (f.Place.Run == nil) != (row.member != nil) {
-			t.Errorf("%s: got %+v", row.query.Function, f.Place)
+		if f.Target.Node != want || cluster.MemberOf(f) != row.member || (f.Target.Value == nil) != (row.member != nil) {
+			t.Errorf("%s: got %+v", row.query.Function, f.Target)
 		}
 		if got := c.Idempotent(row.query, f); got != row.twice {
 			t.Errorf("%s may run twice: %v", row.query.Function, got)
@@ -141,7 +141,7 @@ func TestChoosingAllocatesNothing(t *testing.T) {
 		for _, tried := range [][]*route.Node{nil, {&c.Self.Local}} {
 			if allocs := testing.AllocsPerRun(100, func() {
 				f, _ := c.Choose(q, tried)
-				f.Place.Health.Add(1, time.Millisecond, route.Fine, false)
+				f.Target.Health.Record(1, time.Millisecond, route.Success, false)
 			}); allocs != 0 {
 				t.Errorf("at %q: %v allocations", locs, allocs)
 			}
@@ -188,10 +188,10 @@ func BenchmarkChooseOf1000(b *testing.B) {
 					b.Fatal(err)
 				}
 				took := time.Microsecond
-				if i, err := strconv.Atoi(f.Place.Node.ID); err == nil {
+				if i, err := strconv.Atoi(f.Target.Node.ID); err == nil {
 					took += time.Duration(i*7919%1000) * time.Microsecond
 				}
-				f.Place.Health.Add(1, took, route.Fine, false)
+				f.Target.Health.Record(1, took, route.Success, false)
 			}
 			b.ReportAllocs()
 			for b.Loop() {
@@ -238,9 +238,9 @@ func TestWhatIsTriedElsewhere(t *testing.T) {
 				t.Fatal(err)
 			}
 			here, _ := s.Own.Match("f", nil)
-			for _, p := range []*route.Place[*registry.Offer]{{Node: new(route.Node), Idempotent: idempotent}, &here.Place} {
-				if got := c.again(call, &Query{Query: route.Query{Function: "f"}}, Attempt{Choice: cluster.Choice{Place: p}, Err: row.err}); got != want {
-					t.Errorf("%s, idempotent %v, here %v: got %v", row.name, idempotent, p == &here.Place, got)
+			for _, p := range []*route.Target[*registry.Offer]{{Node: new(route.Node), Idempotent: idempotent}, &here.Target} {
+				if got := c.again(call, &Query{Query: route.Query{Function: "f"}}, Attempt{Choice: cluster.Choice{Target: p}, Err: row.err}); got != want {
+					t.Errorf("%s, idempotent %v, here %v: got %v", row.name, idempotent, p == &here.Target, got)
 				}
 			}
 		}
@@ -252,24 +252,24 @@ func TestJudge(t *testing.T) {
 	lostInput.Details = map[string]any{detailLostResult: "a"}
 	for _, row := range []struct {
 		err  error
-		want route.Verdict
+		want route.Outcome
 	}{
-		{nil, route.Fine},
-		{rpcerr.New(rpcerr.Failed, rpcerr.ExecutedYes, "boom"), route.Failing},
-		{rpcerr.New(2001, rpcerr.ExecutedYes, "its own"), route.Failing},
-		{errors.New("not an Error"), route.Faulty}, // counts as internal
-		{rpcerr.New(rpcerr.Internal, rpcerr.ExecutedYes, "a panic"), route.Faulty},
-		{rpcerr.New(rpcerr.Unavailable, rpcerr.ExecutedNo, "drains"), route.Faulty},
-		{rpcerr.New(rpcerr.Unavailable, rpcerr.ExecutedMaybe, "link lost"), route.Faulty},
-		{rpcerr.New(rpcerr.Unavailable, rpcerr.ExecutedYes, "what the function says of others"), route.Failing},
-		{rpcerr.New(rpcerr.ResourceExhausted, rpcerr.ExecutedNo, "full"), route.Full},
-		{rpcerr.New(rpcerr.ResourceExhausted, rpcerr.ExecutedYes, "the function's disk is"), route.Failing},
-		{rpcerr.New(rpcerr.NotFound, rpcerr.ExecutedNo, "not mine"), route.NoVerdict}, // the function did not run
-		{rpcerr.New(rpcerr.Canceled, rpcerr.ExecutedMaybe, "a hedge that lost"), route.GivenUp},
-		{rpcerr.New(rpcerr.DeadlineExceeded, rpcerr.ExecutedMaybe, "slow"), route.GivenUp},
-		{rpcerr.New(rpcerr.InvalidArgument, rpcerr.ExecutedNo, "want a number"), route.Failing},
-		{rpcerr.New(rpcerr.PermissionDenied, rpcerr.ExecutedNo, "no"), route.Failing},
-		{lostInput, route.NoVerdict},
+		{nil, route.Success},
+		{rpcerr.New(rpcerr.Failed, rpcerr.ExecutedYes, "boom"), route.CallError},
+		{rpcerr.New(2001, rpcerr.ExecutedYes, "its own"), route.CallError},
+		{errors.New("not an Error"), route.TargetFault}, // counts as internal
+		{rpcerr.New(rpcerr.Internal, rpcerr.ExecutedYes, "a panic"), route.TargetFault},
+		{rpcerr.New(rpcerr.Unavailable, rpcerr.ExecutedNo, "drains"), route.TargetFault},
+		{rpcerr.New(rpcerr.Unavailable, rpcerr.ExecutedMaybe, "link lost"), route.TargetFault},
+		{rpcerr.New(rpcerr.Unavailable, rpcerr.ExecutedYes, "what the function says of others"), route.CallError},
+		{rpcerr.New(rpcerr.ResourceExhausted, rpcerr.ExecutedNo, "full"), route.Overloaded},
+		{rpcerr.New(rpcerr.ResourceExhausted, rpcerr.ExecutedYes, "the function's disk is"), route.CallError},
+		{rpcerr.New(rpcerr.NotFound, rpcerr.ExecutedNo, "not mine"), route.Inconclusive}, // the function did not run
+		{rpcerr.New(rpcerr.Canceled, rpcerr.ExecutedMaybe, "a hedge that lost"), route.Canceled},
+		{rpcerr.New(rpcerr.DeadlineExceeded, rpcerr.ExecutedMaybe, "slow"), route.Canceled},
+		{rpcerr.New(rpcerr.InvalidArgument, rpcerr.ExecutedNo, "want a number"), route.CallError},
+		{rpcerr.New(rpcerr.PermissionDenied, rpcerr.ExecutedNo, "no"), route.CallError},
+		{lostInput, route.Inconclusive},
 	} {
 		if got := classify(row.err); got != row.want {
 			t.Errorf("%v: got %d, want %d", row.err, got, row.want)
@@ -286,14 +286,14 @@ func TestJudgeBlamesThePlace(t *testing.T) {
 	panicked := rpcerr.New(rpcerr.Internal, rpcerr.ExecutedYes, "the function panicked").At("g", "g", "node-2")
 	for name, row := range map[string]struct {
 		err  error
-		want route.Verdict
+		want route.Outcome
 	}{
-		"its own panic":     {panicked, route.Faulty},
-		"another's panic":   {rpcerr.Propagate(panicked, panicked), route.Failing},
-		"withdrawn":         {rpcerr.New(rpcerr.NotFound, rpcerr.ExecutedNo, "withdrawn"), route.NoVerdict},
-		"it found nothing":  {rpcerr.New(rpcerr.NotFound, rpcerr.ExecutedYes, "no such row"), route.Failing},
-		"a result was lost": {lostResult(), route.NoVerdict},
-		"its node is lost":  {rpcerr.New(rpcerr.Unavailable, rpcerr.ExecutedMaybe, "connection lost"), route.Faulty},
+		"its own panic":     {panicked, route.TargetFault},
+		"another's panic":   {rpcerr.Propagate(panicked, panicked), route.CallError},
+		"withdrawn":         {rpcerr.New(rpcerr.NotFound, rpcerr.ExecutedNo, "withdrawn"), route.Inconclusive},
+		"it found nothing":  {rpcerr.New(rpcerr.NotFound, rpcerr.ExecutedYes, "no such row"), route.CallError},
+		"a result was lost": {lostResult(), route.Inconclusive},
+		"its node is lost":  {rpcerr.New(rpcerr.Unavailable, rpcerr.ExecutedMaybe, "connection lost"), route.TargetFault},
 	} {
 		if got := classify(row.err); got != row.want {
 			t.Errorf("%s: got verdict %v, want %v", name, got, row.want)

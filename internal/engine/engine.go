@@ -17,9 +17,9 @@ type Engine struct {
 	Leases  *resultstore.Store
 	cluster *cluster.Cluster
 
-	Retries   route.Budget // for all calls that this node coordinates
-	hedges    route.Budget
-	durations route.Durations // of hedged functions
+	Retries   route.RetryBudget // for all calls that this node coordinates
+	hedges    route.RetryBudget
+	durations route.Latencies // of hedged functions
 	sizes     ResultSizes
 }
 

@@ -26,10 +26,10 @@ type part struct {
 // expand returns r with the parts of commands that run at each of several locs, and what its commands
 // stand for; nil if there are none.
 func (eng *Engine) expand(r *wire.Request) (*wire.Request, []part, []wire.LeftOut, error) {
-	if !slices.ContainsFunc(r.Commands, func(c wire.Command) bool { return c.Manner != nil && len(c.Manner.Each) > 0 }) {
+	if !slices.ContainsFunc(r.Commands, func(c wire.Command) bool { return c.Options != nil && len(c.Options.FanOut) > 0 }) {
 		return r, nil, nil, nil
 	}
-	if r.Refs != wire.Explicit {
+	if r.Refs != wire.RefsExplicit {
 		return nil, nil, nil, rpcerr.New(rpcerr.InvalidRequest, rpcerr.ExecutedNo, "a command is to run at each of several locs: that needs explicit references")
 	}
 	out := *r
@@ -38,15 +38,15 @@ func (eng *Engine) expand(r *wire.Request) (*wire.Request, []part, []wire.LeftOu
 	var missing []wire.LeftOut
 	for i := range r.Commands {
 		c := &r.Commands[i]
-		if c.Manner == nil || len(c.Manner.Each) == 0 {
+		if c.Options == nil || len(c.Options.FanOut) == 0 {
 			out.Commands, parts = append(out.Commands, *c), append(parts, part{})
 			continue
 		}
 		locs, none := eng.Shards(r.Node, c)
 		for _, pattern := range none {
 			err := rpcerr.New(rpcerr.NotFound, rpcerr.ExecutedNo, "no node offers the function %q with a loc that begins with %q %s",
-				c.Function, strings.TrimSuffix(pattern, "*"), registry.WithLocs(c.Locs)).At(c.Name, c.Function, eng.Self.Name())
-			if c.Manner.Optional == nil {
+				c.Function, strings.TrimSuffix(pattern, "*"), registry.DescribeLocs(c.Locs)).At(c.Name, c.Function, eng.Self.Name())
+			if c.Options.Optional == nil {
 				return nil, nil, nil, err
 			}
 			missing = append(missing, wire.LeftOut{Name: c.Name, Loc: pattern, Error: err.ToWire()})
@@ -56,9 +56,9 @@ func (eng *Engine) expand(r *wire.Request) (*wire.Request, []part, []wire.LeftOu
 		}
 		list := wire.Command{Name: c.Name, Function: c.Function, Args: make([]codec.Value, len(locs)), Refs: make(map[string]wire.Ref, len(locs))}
 		for n, loc := range locs {
-			one, manner := *c, *c.Manner
-			manner.Each = nil
-			one.Name, one.Locs, one.Manner = partName(c.Name, loc, n), Exactly([]string{loc}, c.Locs), &manner
+			one, manner := *c, *c.Options
+			manner.FanOut = nil
+			one.Name, one.Locs, one.Options = partName(c.Name, loc, n), Exactly([]string{loc}, c.Locs), &manner
 			out.Commands, parts = append(out.Commands, one), append(parts, part{of: c.Name, loc: loc})
 			list.Refs["/args/"+strconv.Itoa(n)] = wire.Ref{Command: one.Name}
 		}
@@ -83,8 +83,8 @@ func roomFor(c *wire.Command, locs, others int) *rpcerr.Error {
 		return rpcerr.LimitError("cmds_entries", wire.MaxCommands, rpcerr.ExecutedNo,
 			"with a call at each of %d locs, the request has more than %d commands: ask for fewer at a time", locs, wire.MaxCommands)
 	}
-	if len(c.Locs) >= registry.MaxAskedLocs {
-		return rpcerr.LimitError("locs_entries", registry.MaxAskedLocs, rpcerr.ExecutedNo, "with one more loc for each call, the command has more than %d", registry.MaxAskedLocs)
+	if len(c.Locs) >= registry.MaxCallLocs {
+		return rpcerr.LimitError("locs_entries", registry.MaxCallLocs, rpcerr.ExecutedNo, "with one more loc for each call, the command has more than %d", registry.MaxCallLocs)
 	}
 	return nil
 }
@@ -116,7 +116,7 @@ func (e *Execution) lists(index int) bool { return len(e.parts) > 0 && e.parts[i
 // that are offered now and begin so, in the order of texts; none has those for which there are none.
 func (eng *Engine) Shards(node string, c *wire.Command) (locs, none []string) {
 	seen := make(map[string]bool)
-	for _, loc := range c.Manner.Each {
+	for _, loc := range c.Options.FanOut {
 		some := []string{loc}
 		if prefix, all := strings.CutSuffix(loc, "*"); all {
 			if some = eng.offeredWith(node, c, prefix); len(some) == 0 {
@@ -154,5 +154,5 @@ func (eng *Engine) offeredWith(node string, c *wire.Command, prefix string) []st
 		eng.Own.EachLocs(c.Function, add)
 	}
 	eng.cluster.Routes.EachLocs(c.Function, id, add)
-	return registry.Distinct(locs)
+	return registry.SortedSet(locs)
 }

@@ -12,8 +12,8 @@ func TestHedgesOfClients(t *testing.T) {
 	var greedy, other admission.Quota
 	calls := func(of *admission.Quota, n int) (hedges int) {
 		for range n {
-			eng.hedges.Earn()
-			of.Hedges.Earn()
+			eng.hedges.Deposit()
+			of.Hedges.Deposit()
 			if eng.mayHedge(of) {
 				hedges++
 			}
@@ -26,7 +26,7 @@ func TestHedgesOfClients(t *testing.T) {
 	if n := calls(&other, 100); n != 10 {
 		t.Errorf("another client has %d second attempts for 100 calls, want a tenth", n)
 	}
-	if !eng.Retries.Spend() || eng.Retries.Left() != 99 {
+	if !eng.Retries.Withdraw() || eng.Retries.Remaining() != 99 {
 		t.Error("second attempts have cost retries")
 	}
 }

@@ -55,9 +55,9 @@ func (n *InProcess) Codec() codec.Codec {
 
 func (n *InProcess) Ready(ctx context.Context) error {
 	if n.parent == nil {
-		return n.engine.Self.AwaitOpen(ctx)
+		return n.engine.Self.WaitAccepting(ctx)
 	}
-	return n.engine.Self.AwaitReady(ctx)
+	return n.engine.Self.WaitReady(ctx)
 }
 
 // localRequests numbers the requests of this process, for logs.
@@ -84,7 +84,7 @@ func (n *InProcess) Do(ctx context.Context, r *wire.Request, to rpc.Receiver) (*
 	r.U = "local-" + strconv.FormatUint(localRequests.Add(1), 36)
 	exec, place, refusal := n.begin(from, r)
 	if refusal != nil {
-		n.engine.Self.Refused(ctx, hook.Event{Request: r.U}, "", refusal)
+		n.engine.Self.ReportRejection(ctx, hook.Event{Request: r.U}, "", refusal)
 		return nil, refusal.At("", "", n.engine.Self.Name())
 	}
 	answers := make(chan localAnswer, 1)
@@ -102,7 +102,7 @@ func (n *InProcess) Do(ctx context.Context, r *wire.Request, to rpc.Receiver) (*
 		case take := <-early:
 			if err := take(); err != nil {
 				cancel(err)
-				exec.Abandoned()
+				exec.Abandon()
 				return nil, err
 			}
 		case <-ctx.Done():
@@ -113,8 +113,8 @@ func (n *InProcess) Do(ctx context.Context, r *wire.Request, to rpc.Receiver) (*
 	case a := <-answers: // the request ended first, and has ended ctx itself
 		return a.response, a.err()
 	default:
-		exec.Abandoned()
-		return nil, exec.Interrupted(ctx)
+		exec.Abandon()
+		return nil, exec.Interrupt(ctx)
 	}
 }
 
@@ -123,7 +123,7 @@ func (n *InProcess) begin(from Origin, r *wire.Request) (*Execution, admission.T
 	if err := n.engine.Self.CheckCluster(r); err != nil {
 		return nil, admission.Ticket{}, err
 	}
-	if err := r.Check(); err != nil {
+	if err := r.Validate(); err != nil {
 		return nil, admission.Ticket{}, rpcerr.From(err).WithExecuted(rpcerr.ExecutedNo)
 	}
 	r.Accept = wire.AcceptName(n.Codec())
@@ -154,16 +154,16 @@ type localRequest struct {
 // work implements [task].
 func (r *localRequest) Work() {
 	base := r.exec.Self.Context()
-	defer r.place.End()
+	defer r.place.Finish()
 	defer r.cancel(nil)
 	defer context.AfterFunc(base, func() { r.cancel(context.Cause(base)) })()
 	r.exec.Run(r.ctx, r)
 }
 
-// Answer implements [replyTo].
-func (r *localRequest) Answer(response *wire.Response, failure *rpcerr.Error, idle bool) {
+// Respond implements [replyTo].
+func (r *localRequest) Respond(response *wire.Response, failure *rpcerr.Error, idle bool) {
 	if idle {
-		r.place.Leave()
+		r.place.ReleaseSlot()
 	}
 	r.answers <- localAnswer{response, failure}
 }

@@ -122,7 +122,7 @@ func InvokeFunction(ctx context.Context, inv *hook.Invocation) (codec.Value, err
 
 func (c *Call) Invoke(ctx context.Context, inv *hook.Invocation) (codec.Value, error) {
 	if c.Emitted.Load() > 0 {
-		return codec.Value{}, cmp.Or(c.Cut, rpcerr.ErrStreamAgain) // the caller must not get the items again
+		return codec.Value{}, cmp.Or(c.Cut, rpcerr.ErrStreamRetried) // the caller must not get the items again
 	}
 	v, err := c.callFunction(ctx, c.Fn, inv)
 	c.Whole = err == nil

@@ -48,7 +48,7 @@ type Job struct {
 // in a codec that this node lacks is passed on unchanged.
 func (j *Job) encode(x any) (codec.Value, error) {
 	if v, ok := x.(codec.Value); ok {
-		if _, opaque := v.Codec().(wire.Opaque); opaque || v.Codec().Name() == cmp.Or(j.Request.Accept, j.Codec.Name()) {
+		if _, opaque := v.Codec().(wire.UnknownCodec); opaque || v.Codec().Name() == cmp.Or(j.Request.Accept, j.Codec.Name()) {
 			return v, nil
 		}
 	}
@@ -116,9 +116,9 @@ func (j *Job) GoesOn(missing *rpcerr.Error) bool {
 // has.
 func (j *Job) LatestStarted() int { return int(j.latest.Load()) - 1 }
 
-// Interrupted returns the error of a request whose context ended before the request did.
+// Interrupt returns the error of a request whose context ended before the request did.
 // The error is about the command that started last.
-func (j *Job) Interrupted(ctx context.Context) *rpcerr.Error {
+func (j *Job) Interrupt(ctx context.Context) *rpcerr.Error {
 	if j.latest.CompareAndSwap(0, noMoreStarts) || j.latest.Load() == noMoreStarts {
 		return rpcerr.FromContext(ctx, rpcerr.ExecutedNo).At("", "", j.Self.Name())
 	}
@@ -133,9 +133,9 @@ func (j *Job) Interrupted(ctx context.Context) *rpcerr.Error {
 	return rpcerr.FromContext(ctx, executed).At(cmd.Name, cmd.Function, j.Self.Name())
 }
 
-// Abandoned is called after the caller was told that the context has ended, while functions
+// Abandon is called after the caller was told that the context has ended, while functions
 // may still run. A function that ignores the end of its context is logged.
-func (j *Job) Abandoned() {
+func (j *Job) Abandon() {
 	if latest := j.LatestStarted(); latest >= 0 {
 		j.WatchIgnored(latest)
 	}
@@ -144,7 +144,7 @@ func (j *Job) Abandoned() {
 // WatchIgnored has the log told if the function of a command, whose context has ended, goes
 // on running.
 func (j *Job) WatchIgnored(index int) {
-	returned := j.Self.Ignored.Watch(j.Request.Commands[index].Function, j.Request.Key())
+	returned := j.Self.Watchdog.Watch(j.Request.Commands[index].Function, j.Request.Key())
 	j.mu.Lock()
 	watched := j.ended || j.Returned != nil
 	if !watched {

@@ -35,7 +35,7 @@ func newEngine(t testing.TB) *Engine {
 	node.Configure(cfg, config.ServerOptions{})
 	var members *cluster.Cluster
 	gate := admission.New(node)
-	offers := registry.NewLocal(new(registry.Registry), &node.Local, func() { members.Changed() })
+	offers := registry.NewLocal(new(registry.Registry), &node.Local, func() { members.OffersChanged() })
 	results := resultstore.New(node, gate, func(string) bool { return false })
 	members = cluster.New(node, offers, results)
 	return New(node, gate, offers, results, members)

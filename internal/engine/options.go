@@ -11,7 +11,7 @@ import (
 // all that manners need is behind this question.
 func hasOptions(r *wire.Request) bool {
 	for i := range r.Commands {
-		if r.Commands[i].Manner != nil {
+		if r.Commands[i].Options != nil {
 			return true
 		}
 	}

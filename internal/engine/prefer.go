@@ -23,31 +23,31 @@ func (eng *Engine) chooseNear(q *Query, tried []*route.Node) (cluster.Choice, bo
 	if q.Key != 0 || q.Hops > 0 || q.Node != "" {
 		return cluster.Choice{}, false
 	}
-	if len(q.Prefer) > 0 {
+	if len(q.Holders) > 0 {
 		held := q.Query
-		held.Held = true
+		held.RequireHolder = true
 		if f, miss := eng.cluster.Routes.Choose(&held, tried); miss == route.Found {
 			return f, true
 		}
 	}
 	near := q.Query
-	near.Locs, near.Prefer = wantedLocs(q), nil
+	near.Locs, near.Holders = wantedLocs(q), nil
 	f, miss := eng.cluster.Routes.Choose(&near, tried)
 	if miss != route.Found {
 		return cluster.Choice{}, false
 	}
-	if !f.Probe && !f.Place.Sound() {
+	if !f.Probe && !f.Target.Healthy() {
 		return cluster.Choice{}, false
 	}
-	if took := f.Place.Health.Latency(); took > overloadedFrom && rand.IntN(stillPreferred) > 0 {
+	if took := f.Target.Health.Latency(); took > overloadedFrom && rand.IntN(stillPreferred) > 0 {
 		other, miss := eng.cluster.Routes.Choose(&q.Query, tried)
-		if miss == route.Found && other.Place != f.Place && other.Place.Sound() && took > patience*other.Place.Health.Latency() {
-			f.Skip(eng.Self.Clock())
+		if miss == route.Found && other.Target != f.Target && other.Target.Healthy() && took > patience*other.Target.Health.Latency() {
+			f.Release(eng.Self.Clock())
 			return other, true
 		}
-		other.Skip(eng.Self.Clock())
+		other.Release(eng.Self.Clock())
 	}
-	f.Near = true
+	f.Preferred = true
 	return f, true
 }
 

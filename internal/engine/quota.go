@@ -21,7 +21,7 @@ func (j *Job) Expect(ctx context.Context, size int64) error {
 		return nil
 	}
 	if j.Reader != nil {
-		j.Reader.Relieve()
+		j.Reader.HandOffRead()
 	}
 	if err := j.Origin.Quota.ReserveUnread(ctx, more); err != nil {
 		return err
@@ -69,7 +69,7 @@ func (c *Call) BeginInner(ctx context.Context) (done func(), err error) {
 // next call, so that no other client waits for this one.
 func (c *Call) TakeTurn(ctx context.Context, t *admission.Semaphore) error {
 	for {
-		if err := t.Acquire(ctx, &c.Job.Self.Counts); err != nil {
+		if err := t.Acquire(ctx, &c.Job.Self.Counters); err != nil {
 			return err
 		}
 		if !c.Job.TakesResults() || len(c.Job.Request.Commands) > 1 {

@@ -134,7 +134,7 @@ func (e *Execution) makeAgain(ctx context.Context, index int, lost *wire.Lease) 
 			}
 		}
 	}
-	e.Self.Counts.Add(observe.Recomputations, 1)
+	e.Self.Counters.Add(observe.Recomputations, 1)
 	o := &Outcome{Index: index, Again: true}
 	e.perform(ctx, o)
 	if o.Err != nil {

@@ -22,7 +22,7 @@ import (
 // and neither decodes a value. Whatever is not a plain answer goes the way of all calls, and this attempt
 // counts as the first one there.
 type Relay struct {
-	pending rpc.Passage
+	pending rpc.RelayState
 	quota   *admission.Quota
 	engine  *Engine
 	request wire.Request // as the other node gets it
@@ -46,13 +46,13 @@ type Relay struct {
 func (eng *Engine) PrepareRelay(p *Relay, from *Origin, request *wire.Request) bool {
 	cmd := &request.Commands[0]
 	if !eng.passesUnseen() || request.Node != "" || request.OnBehalfOf != "" || request.WaitForRoute || request.Hedge ||
-		request.Stream || request.Events || len(request.Splices) > 0 || cmd.Manner != nil || eng.Self.CheckCluster(request) != nil {
+		request.Stream || request.Events || len(request.Splices) > 0 || cmd.Options != nil || eng.Self.CheckCluster(request) != nil {
 		return false
 	}
-	if from.Node != "" && request.Keep > 0 || eng.sizes.Of(cmd.Function) > 0 {
+	if from.Node != "" && request.LeaseThreshold > 0 || eng.sizes.Of(cmd.Function) > 0 {
 		return false // the result may be large: it must be accounted for, or held under a lease
 	}
-	q := route.Query{Function: cmd.Function, Locs: cmd.Locs, From: from.Node, Hops: int(from.Hops), Again: request.Again}
+	q := route.Query{Function: cmd.Function, Locs: cmd.Locs, From: from.Node, Hops: int(from.Hops), MayHaveRun: request.MayHaveRun}
 	if q.Hops == 0 {
 		q.Arguments = route.Arguments{List: cmd.Args, Keywords: len(cmd.Kwargs) > 0}
 	}
@@ -62,7 +62,7 @@ func (eng *Engine) PrepareRelay(p *Relay, from *Origin, request *wire.Request) b
 	}
 	to := cluster.MemberOf(f)
 	if to == nil || f.Probe {
-		f.Skip(eng.Self.Clock())
+		f.Release(eng.Self.Clock())
 		return false
 	}
 	p.engine, p.quota, p.hops, p.choice, p.to, p.over = eng, from.Quota, int(from.Hops), f, to, to.Link()
@@ -80,10 +80,10 @@ func (p *Relay) Send(handler rpc.Relay, reader *link.Link) bool {
 	p.start = p.engine.Self.Clock()
 	peer := p.over.Peer
 	var err error
-	if p.id, err = peer.Expect(&p.pending, handler); err == nil {
-		p.unsent = peer.Pass(&p.pending, p.id, &p.request, reader) != nil
+	if p.id, err = peer.ExpectResponse(&p.pending, handler); err == nil {
+		p.unsent = peer.Forward(&p.pending, p.id, &p.request, reader) != nil
 	}
-	if err != nil || p.unsent && peer.Withdraw(p.id, false) {
+	if err != nil || p.unsent && peer.Abandon(p.id, false) {
 		p.to.InFlight.Add(-1)
 		return false
 	}
@@ -108,13 +108,13 @@ func (p *Relay) Receive(ctx context.Context, frame []byte, large *link.Large, er
 
 // Reply queues a received frame as the response to the caller's request id. It fails instead of blocking.
 func (p *Relay) Reply(caller *rpc.Peer, id uint64, frame []byte, queued func()) error {
-	return caller.PassBack(&p.pending, id, frame, p.over.Peer.Link, queued)
+	return caller.ForwardResponse(&p.pending, id, frame, p.over.Peer.Link, queued)
 }
 
 // Cancel abandons a call whose context is done, and returns its error. It returns nil if the response
 // arrived first.
 func (p *Relay) Cancel(ctx context.Context) *rpcerr.Error {
-	if !p.over.Peer.Withdraw(p.id, !errors.Is(ctx.Err(), context.DeadlineExceeded)) { // the other node knows the deadline
+	if !p.over.Peer.Abandon(p.id, !errors.Is(ctx.Err(), context.DeadlineExceeded)) { // the other node knows the deadline
 		return nil
 	}
 	p.to.InFlight.Add(-1)
@@ -134,7 +134,7 @@ func (e *Execution) Resume(p *Relay) {
 // passesUnseen reports whether the application wants to know nothing of the calls that the node passes on.
 func (eng *Engine) passesUnseen() bool {
 	heard := eng.Self.Observers.Snapshot()
-	return eng.Self.Options.Tracer == nil && eng.Self.Options.AuthorizeIn == nil && (heard == nil || !heard.Wants(hook.CommandStarted) && !heard.Wants(hook.CommandFinished) &&
+	return eng.Self.Options.Tracer == nil && eng.Self.Options.AuthorizeEntry == nil && (heard == nil || !heard.Wants(hook.CommandStarted) && !heard.Wants(hook.CommandFinished) &&
 		!heard.Wants(hook.CommandFailed) && !heard.Wants(hook.RequestStarted) && !heard.Wants(hook.RequestEnded))
 }
 
@@ -147,7 +147,7 @@ func (p *Relay) compose(request *wire.Request, from *Origin) {
 		t.Inject(r)
 	}
 	if from.Node == "" {
-		r.Keep = 0 // a client has no use for a lease
+		r.LeaseThreshold = 0 // a client has no use for a lease
 	}
 	p.caller = wire.Caller{Name: from.Identity.Name, Claims: from.Identity.Claims}
 	r.Caller = &p.caller
@@ -177,7 +177,7 @@ func (p *Relay) settle(ctx context.Context) Attempt {
 // Reset drops what a passage refers to, except its memory. p may be nil.
 func (p *Relay) Reset() {
 	if p != nil && p.engine != nil {
-		p.pending.Forget()
+		p.pending.Reset()
 		p.quota = nil
 		p.request, p.caller = wire.Request{}, wire.Caller{}
 		p.engine, p.choice, p.to, p.over = nil, cluster.Choice{}, nil, nil
@@ -190,7 +190,7 @@ func (p *Relay) read() (codec.Value, error) {
 	if p.large != nil {
 		frame = p.large.Join()
 	}
-	response, err := p.over.Peer.Read(frame, &p.request)
+	response, err := p.over.Peer.DecodeResponse(frame, &p.request)
 	if err != nil {
 		return codec.Value{}, rpcerr.From(rpcerr.FromPeer(err)).At("", "", p.engine.cluster.NameOf(p.to)).WithHop(p.hops + 1)
 	}

@@ -29,7 +29,7 @@ func (e *Execution) startRenewal(node string) {
 		r = new(renewal)
 		e.Graph.renewal = r
 		r.running.Add(1)
-		r.timer = time.AfterFunc(resultstore.LeaseTime/3, e.renew)
+		r.timer = time.AfterFunc(resultstore.LeaseTTL/3, e.renew)
 		ctx, cancel := context.WithCancel(context.Background())
 		r.left = func(node string) {
 			e.mu.Lock()
@@ -38,7 +38,7 @@ func (e *Execution) startRenewal(node string) {
 				r.running.Go(func() { e.takeOver(ctx, node) })
 			}
 		}
-		unwatch := e.engine.Leases.Watch(r.left)
+		unwatch := e.engine.Leases.OnNodeLeft(r.left)
 		r.stop = func() {
 			unwatch()
 			cancel()
@@ -58,11 +58,11 @@ func (e *Execution) renew() {
 	e.mu.Lock()
 	if !r.over {
 		r.running.Add(1)
-		r.timer.Reset(resultstore.LeaseTime / 3)
+		r.timer.Reset(resultstore.LeaseTTL / 3)
 	}
 	e.mu.Unlock()
 	for _, lease := range leases {
-		e.engine.Renew(lease, resultstore.LeaseTime)
+		e.engine.Renew(lease, resultstore.LeaseTTL)
 	}
 }
 
@@ -99,10 +99,10 @@ func (e *Execution) takeOver(ctx context.Context, node string) {
 // it is lost, and is tried again with the new one.
 func (e *Execution) takeResult(ctx context.Context, index int, old *wire.Lease) {
 	eng := e.engine
-	if eng.Gate.Reserve(old.Size) != nil {
+	if eng.Gate.ReserveBytes(old.Size) != nil {
 		return
 	}
-	defer eng.Gate.HoldBytes(nil, -old.Size)
+	defer eng.Gate.AddBytes(nil, -old.Size)
 	v, found, err := eng.Fetch(ctx, &wire.Fetch{Node: old.Node, Token: old.Token}, 0, "")
 	if err != nil || !found {
 		return

@@ -70,7 +70,7 @@ func CallOf(ctx context.Context) *Call {
 // goroutine reads from now on.
 func (s *Scope) Relieve() {
 	if s.reader != nil {
-		s.reader.Relieve()
+		s.reader.HandOffRead()
 	}
 }
 

@@ -33,10 +33,10 @@ func (eng *Engine) Await(ctx context.Context, call *Call, q Query) (codec.Value,
 	if call.Job.Movable() {
 		drains = eng.Self.Entered(nodestate.DrainAnnounced)
 	}
-	a, pause := &eng.cluster.Routes.Arrivals, minAwait
+	a, pause := &eng.cluster.Routes.Waiters, minAwait
 	anyNode := q.Node != "" || eng.Own.IsBuiltin(q.Function)
-	a.Join(q.Function, anyNode)
-	defer a.Leave(q.Function, anyNode)
+	a.Add(q.Function, anyNode)
+	defer a.Remove(q.Function, anyNode)
 	for {
 		change := a.Next(q.Function) // before the attempt: a change meanwhile must not be missed
 		if v, err = eng.attempts(ctx, call, &q); !awaitable(err) {

@@ -42,7 +42,7 @@ func TestWaitingIsOverOnceDenied(t *testing.T) {
 			inner, cancel := context.WithCancel(t.Context())
 			defer cancel()
 			var told *rpcerr.Error
-			ctx := context.Context(&endsOnceSeen{inner, func() { cancel(); told = e.Interrupted(inner) }})
+			ctx := context.Context(&endsOnceSeen{inner, func() { cancel(); told = e.Interrupt(inner) }})
 			if row.early {
 				ctx = t.Context() // the context of the command ends a moment after that of the request
 			}
@@ -59,7 +59,7 @@ func TestWaitingIsOverOnceDenied(t *testing.T) {
 			synctest.Wait() // until the command waits for the route
 			if row.early {
 				cancel()
-				told = e.Interrupted(inner)
+				told = e.Interrupt(inner)
 			}
 			offerLate(t, e.engine.Own.Registry, runs)
 			err = <-ended

@@ -56,9 +56,9 @@ func Direct[A, R any](f *Func, fn func(A) R) {
 	}
 }
 
-// Keeps reports what the function can retain after it returns: its context, and the memory of its
+// Retains reports what the function can retain after it returns: its context, and the memory of its
 // encoded arguments. Only a [codec.Value] can share that memory; other types are decoded into their own.
-func (f *Func) Keeps() (context, arguments bool) { return f.context, f.takesValue }
+func (f *Func) Retains() (context, arguments bool) { return f.context, f.takesValue }
 
 // containsValue reports whether t has a [codec.Value] at any depth.
 func containsValue(t reflect.Type, seen map[reflect.Type]bool) bool {

@@ -26,7 +26,7 @@ func BenchmarkReceiveTick(b *testing.B) {
 	b.ReportAllocs()
 	for b.Loop() {
 		l.m.Receive(l.now, "n000", g)
-		l.m.Take()
+		l.m.TakeOutput()
 	}
 }
 
@@ -37,7 +37,7 @@ func BenchmarkReceiveRecord(b *testing.B) {
 	for b.Loop() {
 		version++
 		l.m.Receive(l.now, "n000", &wire.Gossip{Records: []wire.Record{recordOf("n050", version)}})
-		l.m.Take()
+		l.m.TakeOutput()
 	}
 }
 
@@ -46,8 +46,8 @@ func BenchmarkAdvanceIdle(b *testing.B) {
 	b.ReportAllocs()
 	for b.Loop() {
 		l.m.Advance(l.now)
-		l.m.Take()
-		l.m.Next()
+		l.m.TakeOutput()
+		l.m.NextDeadline()
 	}
 }
 
@@ -57,10 +57,10 @@ func BenchmarkTick(b *testing.B) {
 	for b.Loop() {
 		l.now += time.Second
 		for _, id := range l.up {
-			l.m.Heard(id, l.now)
+			l.m.MarkActive(id, l.now)
 		}
 		l.m.Advance(l.now)
-		l.m.Take()
+		l.m.TakeOutput()
 	}
 }
 

@@ -30,13 +30,13 @@ func (m *Machine) Receive(now time.Duration, from string, g *wire.Gossip) {
 			m.handleReport(&g.Reports[i], l)
 		}
 	}
-	for i := range g.Bodies {
-		m.handleMetadata(&g.Bodies[i])
+	for i := range g.Metadata {
+		m.handleMetadata(&g.Metadata[i])
 	}
 	for i := range g.Pulls {
 		m.handlePull(&g.Pulls[i], l)
 	}
-	for _, id := range g.Lacking {
+	for _, id := range g.Missing {
 		m.handleLacking(id, l)
 	}
 	if g.Buckets != nil {
@@ -151,7 +151,7 @@ func (m *Machine) update(r *record, h *wire.Record) {
 		r.linkLost, r.refused = false, false
 		r.dialing.failures, r.dialing.notBefore = 0, 0
 	}
-	if h.Body < r.meta.version || h.Body == r.meta.version && prev.Incarnation != h.Stamp.Incarnation {
+	if h.MetadataVersion < r.meta.version || h.MetadataVersion == r.meta.version && prev.Incarnation != h.Stamp.Incarnation {
 		r.meta = metadata{} // from another incarnation, whose versions are unrelated
 	}
 	switch {
@@ -159,7 +159,7 @@ func (m *Machine) update(r *record, h *wire.Record) {
 		m.markGone(r, prev.State != wire.Left || prev.IsZero(), Departed)
 	case !prev.Live():
 		r.since = m.now
-		m.emit(Event{Kind: Joined, ID: r.id, BodyChanged: r.meta.version > 0})
+		m.emit(Event{Kind: Joined, ID: r.id, MetadataChanged: r.meta.version > 0})
 		m.scheduleReconcile()
 	case changed:
 		m.emit(Event{Kind: Updated, ID: r.id})
@@ -190,7 +190,7 @@ func (m *Machine) markGone(r *record, changed bool, kind EventKind) {
 // NeedsSnapshot reports whether [Machine.UpdateMetadata] needs a snapshot along with
 // delta, because delta is large or too many deltas have accumulated. An empty delta asks
 // about the next small one; an update without a delta always needs a snapshot.
-func (m *Machine) Full(delta string) bool {
+func (m *Machine) NeedsSnapshot(delta string) bool {
 	if delta == "" {
 		return len(m.self.meta.parts) > maxDeltas
 	}
@@ -199,12 +199,12 @@ func (m *Machine) Full(delta string) bool {
 
 // SetSnapshot compacts the local metadata into a snapshot to which the next delta
 // applies. The snapshot may already include part of that delta.
-func (m *Machine) Rebase(snapshot string) { m.self.meta.parts = []string{snapshot} }
+func (m *Machine) SetSnapshot(snapshot string) { m.self.meta.parts = []string{snapshot} }
 
 // UpdateMetadata publishes new local metadata. If delta is empty, peers pull the
 // snapshot. Otherwise snapshot may be empty unless [Machine.NeedsSnapshot] is true for
 // delta.
-func (m *Machine) Change(now time.Duration, snapshot, delta string) {
+func (m *Machine) UpdateMetadata(now time.Duration, snapshot, delta string) {
 	m.setTime(now)
 	if m.self.stamp.State == wire.Left {
 		return

@@ -85,7 +85,7 @@ func (m *Machine) evidence(r *record, res DialResult) (counts, hard bool) {
 	switch res.Outcome {
 	case Refused:
 		return true, r.linkLost
-	case Other:
+	case WrongNode:
 		return r.linkLost, r.linkLost && res.Incarnation > r.stamp.Incarnation
 	case Self:
 		return r.linkLost, r.linkLost && m.self.stamp.Incarnation > r.stamp.Incarnation
@@ -130,7 +130,7 @@ func (m *Machine) seedDialDone(url string, res DialResult) {
 	}
 	s := m.seeds[i]
 	s.dialing.inFlight = false
-	if res.Outcome == Linked || res.Outcome == Other {
+	if res.Outcome == Linked || res.Outcome == WrongNode {
 		s.node = res.Node
 	}
 	s.self = res.Outcome == Self

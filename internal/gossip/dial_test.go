@@ -17,7 +17,7 @@ func (l *fixture) finishSeedDials(r gossip.DialResult) []string {
 	l.out.Dials = nil
 	for _, d := range dials {
 		if d.Seed == "" {
-			l.m.DialDone(l.now, d, gossip.DialResult{Outcome: gossip.NoAnswer})
+			l.m.DialDone(l.now, d, gossip.DialResult{Outcome: gossip.NoResponse})
 			continue
 		}
 		urls = append(urls, d.Seed)
@@ -36,7 +36,7 @@ func TestSeeds(t *testing.T) {
 		then   func(l *fixture)
 		often  bool
 	}{
-		{"no response", gossip.DialResult{Outcome: gossip.NoAnswer}, nil, true},
+		{"no response", gossip.DialResult{Outcome: gossip.NoResponse}, nil, true},
 		{"refused", gossip.DialResult{Outcome: gossip.Refused}, nil, true},
 		{"this node", gossip.DialResult{Outcome: gossip.Self, Node: "self", Incarnation: epoch}, nil, false},
 		{"linked", gossip.DialResult{Outcome: gossip.Linked, Node: "x", Incarnation: epoch}, func(l *fixture) { l.addPeers("x") }, false},
@@ -48,7 +48,7 @@ func TestSeeds(t *testing.T) {
 			l.advance(5 * second)
 			l.timeOutDials()
 		}, true},
-		{"its URL is that of a live node", gossip.DialResult{Outcome: gossip.NoAnswer}, func(l *fixture) {
+		{"its URL is that of a live node", gossip.DialResult{Outcome: gossip.NoResponse}, func(l *fixture) {
 			l.link("x", "y")
 			h := recordOf("x", 1)
 			h.URLs = []string{"ws://seed"}

@@ -25,7 +25,7 @@ type fixture struct {
 
 func newFixture(id string, edit ...func(*gossip.Config)) *fixture {
 	cfg := gossip.Config{
-		ID: id, Name: id, URLs: []string{urlOf(id)}, Incarnation: epoch, Body: "body of " + id,
+		ID: id, Name: id, URLs: []string{urlOf(id)}, Incarnation: epoch, Metadata: "body of " + id,
 		Rand: rand.New(rand.NewPCG(1, 2)),
 	}
 	for _, e := range edit {
@@ -41,7 +41,7 @@ func urlOf(id string) string { return "ws://" + id }
 // recordOf returns the record of a live node that can be dialed.
 func recordOf(id string, version uint64) wire.Record {
 	return wire.Record{
-		ID: id, Name: id, URLs: []string{urlOf(id)}, Body: epoch,
+		ID: id, Name: id, URLs: []string{urlOf(id)}, MetadataVersion: epoch,
 		Stamp: wire.Stamp{Incarnation: epoch, Version: version},
 	}
 }
@@ -55,23 +55,23 @@ func ids(n int) []string {
 }
 
 func (l *fixture) collect() gossip.Output {
-	o := l.m.Take()
+	o := l.m.TakeOutput()
 	l.out.Sends = append(l.out.Sends, o.Sends...)
 	l.out.Dials = append(l.out.Dials, o.Dials...)
 	l.out.Silent = append(l.out.Silent, o.Silent...)
 	l.out.Unused = append(l.out.Unused, o.Unused...)
 	l.out.Events = append(l.out.Events, o.Events...)
-	l.out.Notes = append(l.out.Notes, o.Notes...)
+	l.out.Warnings = append(l.out.Warnings, o.Warnings...)
 	return o
 }
 
 // advance lets time pass, and calls the machine as its owner does.
 func (l *fixture) advance(d time.Duration) {
 	for end := l.now + d; l.now < end; {
-		l.now = min(end, max(l.m.Next(), l.now))
+		l.now = min(end, max(l.m.NextDeadline(), l.now))
 		for _, id := range l.up {
 			if !l.mute[id] {
-				l.m.Heard(id, l.now)
+				l.m.MarkActive(id, l.now)
 			}
 		}
 		l.m.Advance(l.now)
@@ -83,14 +83,14 @@ func (l *fixture) advance(d time.Duration) {
 func (l *fixture) link(peers ...string) {
 	for _, id := range peers {
 		l.up = append(l.up, id)
-		l.m.Up(l.now, id, true)
+		l.m.LinkUp(l.now, id, true)
 	}
 	l.collect()
 }
 
-func (l *fixture) drop(id string, loss gossip.Loss) {
+func (l *fixture) drop(id string, loss gossip.DownReason) {
 	l.up = slices.DeleteFunc(l.up, func(u string) bool { return u == id })
-	l.m.Down(l.now, id, loss)
+	l.m.LinkDown(l.now, id, loss)
 	l.collect()
 }
 
@@ -150,8 +150,8 @@ func (l *fixture) sentTo(to string) *wire.Gossip {
 		all.Records = append(all.Records, g.Records...)
 		all.Reports = append(all.Reports, g.Reports...)
 		all.Pulls = append(all.Pulls, g.Pulls...)
-		all.Bodies = append(all.Bodies, g.Bodies...)
-		all.Lacking = append(all.Lacking, g.Lacking...)
+		all.Metadata = append(all.Metadata, g.Metadata...)
+		all.Missing = append(all.Missing, g.Missing...)
 		all.Wanted = append(all.Wanted, g.Wanted...)
 		if g.Digest != nil {
 			all.Digest = g.Digest

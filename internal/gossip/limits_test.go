@@ -25,7 +25,7 @@ func TestMaxMembers(t *testing.T) {
 	if s.Members != 1000 || s.Ignored != 100_000-998 {
 		t.Errorf("%+v", s)
 	}
-	if n := len(l.out.Notes); n == 0 || n > 100*16 || l.out.Notes[0].Kind != gossip.TooManyMembers {
+	if n := len(l.out.Warnings); n == 0 || n > 100*16 || l.out.Warnings[0].Kind != gossip.TooManyMembers {
 		t.Errorf("%d notes", n)
 	}
 	// The machine still follows the nodes that it knows.
@@ -43,7 +43,7 @@ func TestLargeDigest(t *testing.T) {
 	l.addPeers("peer")
 	d := &wire.Digest{Buckets: 1<<64 - 1}
 	for i := range uint64(1 << 16) {
-		d.Entries = append(d.Entries, wire.DigestEntry{Key: i * 0x9e3779b97f4a7c15, Stamp: recordOf("", 1).Stamp, Body: 1})
+		d.Entries = append(d.Entries, wire.DigestEntry{Key: i * 0x9e3779b97f4a7c15, Stamp: recordOf("", 1).Stamp, MetadataVersion: 1})
 	}
 	l.sentTo("peer")
 	l.deliver("peer", &wire.Gossip{Digest: d})
@@ -141,16 +141,16 @@ func TestUnlinkedAndMalformedMessages(t *testing.T) {
 	l.link("peer")
 	l.deliver("stranger", &wire.Gossip{Records: []wire.Record{recordOf("x", 1)}})
 	l.deliver("peer", &wire.Gossip{
-		Records: []wire.Record{{}, {ID: "x"}},
-		Reports: []wire.Report{{}, {Subject: "x"}, {Subject: "self", By: "self"}},
-		Bodies:  []wire.Body{{}, {ID: "self", Version: 1 << 50, Parts: []string{"forged"}}, {ID: "x", Version: 1}},
-		Pulls:   []wire.Pull{{}, {ID: "x", Wait: true}}, Lacking: []string{"", "self"},
+		Records:  []wire.Record{{}, {ID: "x"}},
+		Reports:  []wire.Report{{}, {Subject: "x"}, {Subject: "self", By: "self"}},
+		Metadata: []wire.Metadata{{}, {ID: "self", Version: 1 << 50, Parts: []string{"forged"}}, {ID: "x", Version: 1}},
+		Pulls:    []wire.Pull{{}, {ID: "x", Wait: true}}, Missing: []string{"", "self"},
 		Buckets: []uint64{1}, Digest: &wire.Digest{}, Wanted: []uint64{1, 2},
 		Tick: &wire.Tick{},
 	})
-	l.m.Up(l.now, "self", true)
-	l.m.Down(l.now, "unknown", gossip.Lost)
-	l.m.Heard("unknown", l.now)
+	l.m.LinkUp(l.now, "self", true)
+	l.m.LinkDown(l.now, "unknown", gossip.Lost)
+	l.m.MarkActive("unknown", l.now)
 	l.m.DialDone(l.now, gossip.Dial{Node: "unknown", Seed: "ws://unknown"}, gossip.DialResult{Outcome: gossip.Refused})
 	l.advance(5 * second)
 	if n := len(l.m.Members()); n != 1 {
@@ -171,14 +171,14 @@ func FuzzReceive(f *testing.F) {
 	for _, g := range []*wire.Gossip{
 		{Tick: &wire.Tick{Root: 1, Want: true, Load: 3}},
 		tombstone("self", 7), tombstone("n001", 1), reports("n002", true, "n001", "self"), reports("self", true, "n001"),
-		{Pulls: []wire.Pull{{ID: "n001", Wait: true}}, Lacking: []string{"n002"}, Buckets: make([]uint64, wire.GossipBuckets), Wanted: []uint64{1}},
-		{Bodies: []wire.Body{{ID: "n001", Version: epoch, Parts: []string{"base", "delta"}}}},
-		{Digest: &wire.Digest{Buckets: 3, Entries: []wire.DigestEntry{{Key: 1, Stamp: recordOf("", 1).Stamp, Body: 1}}}},
+		{Pulls: []wire.Pull{{ID: "n001", Wait: true}}, Missing: []string{"n002"}, Buckets: make([]uint64, wire.GossipBuckets), Wanted: []uint64{1}},
+		{Metadata: []wire.Metadata{{ID: "n001", Version: epoch, Parts: []string{"base", "delta"}}}},
+		{Digest: &wire.Digest{Buckets: 3, Entries: []wire.DigestEntry{{Key: 1, Stamp: recordOf("", 1).Stamp, MetadataVersion: 1}}}},
 	} {
 		if err := frame.Gossip(g); err != nil {
 			f.Fatal(err)
 		}
-		_, body, err := wire.DecodeFrameHead(slices.Concat(frame.Parts(nil)...))
+		_, body, err := wire.DecodeFrameHeader(slices.Concat(frame.Parts(nil)...))
 		if err != nil {
 			f.Fatal(err)
 		}
@@ -197,7 +197,7 @@ func FuzzReceive(f *testing.F) {
 		if n := len(l.m.Members()); n > 20 {
 			t.Errorf("%d members", n)
 		}
-		if s := l.member("self"); s.State != gossip.Alive || s.Name != "self" || s.Body != s.BodyVersion {
+		if s := l.member("self"); s.State != gossip.Alive || s.Name != "self" || s.AnnouncedVersion != s.MetadataVersion {
 			t.Errorf("%+v", s)
 		}
 		for _, s := range l.out.Sends {

@@ -54,10 +54,10 @@ const stableLinkAge = 10 * time.Second
 
 // LinkUp reports a completed handshake with a node, regardless of which side dialed. It
 // replaces any previous link to the node and discards that link's pending output.
-func (m *Machine) Up(now time.Duration, id string, _ bool) {
+func (m *Machine) LinkUp(now time.Duration, id string, _ bool) {
 	m.setTime(now)
 	if id == m.self.id {
-		m.warn(ForeignClaim, id, id)
+		m.warn(IDConflict, id, id)
 		return
 	}
 	if old := m.links.get(id); old != nil {
@@ -111,7 +111,7 @@ func (m *Machine) sendInitialState(l *link, other *record) {
 
 // LinkDown reports that a link was closed or lost. A link already listed in Output.Silent
 // may still be reported as Lost when its socket fails.
-func (m *Machine) Down(now time.Duration, id string, reason Loss) {
+func (m *Machine) LinkDown(now time.Duration, id string, reason DownReason) {
 	m.setTime(now)
 	l, r := m.links.get(id), m.view.byID[id]
 	wanted := false
@@ -169,7 +169,7 @@ func (m *Machine) dropSilentLinks() {
 
 // MarkActive records that a frame of any kind arrived from a peer. It is cheap enough to
 // call for every link before Advance.
-func (m *Machine) Heard(id string, at time.Duration) {
+func (m *Machine) MarkActive(id string, at time.Duration) {
 	if l := m.links.get(id); l != nil {
 		l.lastActive = max(l.lastActive, at)
 	}

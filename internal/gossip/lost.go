@@ -45,7 +45,7 @@ func (m *Machine) dialLostNode() {
 // be replaced.
 func (m *Machine) lostDialDone(res DialResult) {
 	l, r := &m.lost, m.view.byID[res.Node]
-	if res.Outcome != Refused && res.Outcome != NoAnswer && (r == nil || r.live()) {
+	if res.Outcome != Refused && res.Outcome != NoResponse && (r == nil || r.live()) {
 		l.urls = slices.DeleteFunc(l.urls, func(urls []string) bool { return slices.Equal(urls, l.dialing) })
 	}
 	l.dialing = nil

@@ -72,10 +72,10 @@ func New(now time.Duration, cfg Config) *Machine {
 	m.view.add(m.self)
 	m.view.set(m.self, &wire.Record{
 		ID: cfg.ID, Name: cfg.Name, URLs: slices.Clone(cfg.URLs),
-		Stamp: wire.Stamp{Incarnation: incarnation, Version: 1}, Body: uint64(incarnation),
+		Stamp: wire.Stamp{Incarnation: incarnation, Version: 1}, MetadataVersion: uint64(incarnation),
 	})
 	m.self.since = now
-	m.self.meta.replace(uint64(incarnation), []string{cfg.Body})
+	m.self.meta.replace(uint64(incarnation), []string{cfg.Metadata})
 	m.changedAt = now - settleTime
 	m.tickAt = now + time.Duration(m.rand.Int64N(int64(tickInterval)))
 	return m
@@ -83,7 +83,7 @@ func New(now time.Duration, cfg Config) *Machine {
 
 // NextDeadline returns when Advance must next be called. Other methods may move the
 // deadline earlier.
-func (m *Machine) Next() time.Duration {
+func (m *Machine) NextDeadline() time.Duration {
 	next := min(m.tickAt, m.flushAt, m.reconcileAt, m.seedDialAt)
 	if len(m.timers) > 0 {
 		next = min(next, m.timers[0].timerAt)
@@ -143,9 +143,9 @@ func (m *Machine) SetLoad(n uint64) { m.load = n }
 
 func (m *Machine) emit(e Event) { m.out.Events = append(m.out.Events, e) }
 
-func (m *Machine) warn(kind NoteKind, id, from string) {
-	if len(m.out.Notes) < maxWarnings {
-		m.out.Notes = append(m.out.Notes, Note{kind, id, from})
+func (m *Machine) warn(kind WarningKind, id, from string) {
+	if len(m.out.Warnings) < maxWarnings {
+		m.out.Warnings = append(m.out.Warnings, Warning{kind, id, from})
 	}
 }
 

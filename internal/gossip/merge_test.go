@@ -20,7 +20,7 @@ func TestMergeTakesTheMaximum(t *testing.T) {
 			h := recordOf(rapid.SampledFrom(ids(5)).Draw(t, "id"), rapid.Uint64Range(1, 5).Draw(t, "version"))
 			h.Stamp.Incarnation += rapid.Int64Range(0, 2).Draw(t, "incarnation")
 			h.Stamp.State = rapid.SampledFrom([]wire.State{wire.Alive, wire.Left}).Draw(t, "state")
-			h.Body += 10*uint64(h.Stamp.Incarnation-epoch) + h.Stamp.Version
+			h.MetadataVersion += 10*uint64(h.Stamp.Incarnation-epoch) + h.Stamp.Version
 			return h
 		}), 1, 30).Draw(t, "records")
 

@@ -41,17 +41,17 @@ func (md *metadata) deltasSince(version uint64) []string {
 // applyDeltas applies and returns the deltas in h that are new. It fails if there is a
 // version gap or a limit would be exceeded.
 func (md *metadata) applyDeltas(h *wire.Record) ([]string, bool) {
-	if md.version == 0 || h.Body <= md.version || totalLen(h.Deltas) > maxDeltaBytes {
+	if md.version == 0 || h.MetadataVersion <= md.version || totalLen(h.Deltas) > maxDeltaBytes {
 		return nil, false
 	}
-	n := h.Body - md.version
+	n := h.MetadataVersion - md.version
 	if n > uint64(len(h.Deltas)) || uint64(len(md.parts))+n > 1+maxDeltas {
 		return nil, false
 	}
 	deltas := h.Deltas[uint64(len(h.Deltas))-n:]
 	// Appending is invisible to callers that hold the shorter slice.
 	md.parts = append(md.parts, deltas...)
-	md.version, md.recent = h.Body, md.parts[1:]
+	md.version, md.recent = h.MetadataVersion, md.parts[1:]
 	return deltas, true
 }
 
@@ -108,11 +108,11 @@ const (
 // syncMetadata updates the metadata of r to the version in h, by applying deltas or
 // starting a pull.
 func (m *Machine) syncMetadata(r *record, h *wire.Record, from *link) {
-	if r.meta.version >= h.Body {
+	if r.meta.version >= h.MetadataVersion {
 		return
 	}
 	if deltas, ok := r.meta.applyDeltas(h); ok {
-		m.emit(Event{Kind: Updated, ID: r.id, BodyChanged: true, Deltas: deltas})
+		m.emit(Event{Kind: Updated, ID: r.id, MetadataChanged: true, Deltas: deltas})
 		m.finishPull(r)
 		return
 	}
@@ -228,7 +228,7 @@ func (m *Machine) handleLacking(id string, from *link) {
 }
 
 // handleMetadata processes the response to a pull.
-func (m *Machine) handleMetadata(b *wire.Body) {
+func (m *Machine) handleMetadata(b *wire.Metadata) {
 	r := m.view.byID[b.ID]
 	if r == nil || r == m.self {
 		return
@@ -237,7 +237,7 @@ func (m *Machine) handleMetadata(b *wire.Body) {
 	// its record. It would mask the announced version, so drop it and pull again later.
 	if r.live() && b.Version > r.meta.version && b.Version <= r.announced && len(b.Parts) > 0 {
 		r.meta.replace(b.Version, b.Parts)
-		m.emit(Event{Kind: Updated, ID: r.id, BodyChanged: true})
+		m.emit(Event{Kind: Updated, ID: r.id, MetadataChanged: true})
 	}
 	m.finishPull(r) // if the metadata is still stale, the next tick pulls again
 }

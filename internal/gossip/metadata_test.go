@@ -28,7 +28,7 @@ func TestMetadataPropagates(t *testing.T) {
 			if rapid.IntRange(0, 9).Draw(t, "whole") == 0 {
 				delta = ""
 			}
-			a.m.Change(a.now, text, delta)
+			a.m.UpdateMetadata(a.now, text, delta)
 			a.collect()
 			if rapid.Bool().Draw(t, "wait") {
 				exchange(20*millisecond, a, b, c)
@@ -37,8 +37,8 @@ func TestMetadataPropagates(t *testing.T) {
 		exchange(3*second, a, b, c)
 		for _, l := range []*fixture{a, b, c} {
 			m := l.member("a")
-			if got := strings.Join(m.Parts, ""); got != text || m.Body != m.BodyVersion || len(m.Parts) > 33 {
-				t.Fatalf("%s has %q (version %d of %d, %d parts), want %q", l.id, got, m.BodyVersion, m.Body, len(m.Parts), text)
+			if got := strings.Join(m.Parts, ""); got != text || m.AnnouncedVersion != m.MetadataVersion || len(m.Parts) > 33 {
+				t.Fatalf("%s has %q (version %d of %d, %d parts), want %q", l.id, got, m.MetadataVersion, m.AnnouncedVersion, len(m.Parts), text)
 			}
 		}
 	})
@@ -64,13 +64,13 @@ func TestDeltas(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			l := newFixture("self")
 			l.addPeers("x", "y")
-			l.deliver("x", &wire.Gossip{Bodies: []wire.Body{{ID: "x", Version: epoch, Parts: []string{"base"}}}})
+			l.deliver("x", &wire.Gossip{Metadata: []wire.Metadata{{ID: "x", Version: epoch, Parts: []string{"base"}}}})
 			l.advance(10 * millisecond)
 			l.sentTo("x")
 			l.out.Events = nil
 
 			h := recordOf("x", 2)
-			h.Body, h.Deltas = epoch+tt.body, tt.deltas
+			h.MetadataVersion, h.Deltas = epoch+tt.body, tt.deltas
 			l.deliver("x", &wire.Gossip{Records: []wire.Record{h}})
 			l.advance(10 * millisecond)
 			pulls := l.sentTo("x").Pulls
@@ -83,7 +83,7 @@ func TestDeltas(t *testing.T) {
 			if diff := cmp.Diff(tt.want, l.member("x").Parts); diff != "" || len(pulls) > 0 {
 				t.Errorf("asks for %v; %s", pulls, diff)
 			}
-			want := []gossip.Event{{Kind: gossip.Updated, ID: "x", BodyChanged: true, Deltas: tt.want[1:]}}
+			want := []gossip.Event{{Kind: gossip.Updated, ID: "x", MetadataChanged: true, Deltas: tt.want[1:]}}
 			if diff := cmp.Diff(want, l.out.Events); diff != "" {
 				t.Error(diff)
 			}
@@ -104,23 +104,23 @@ func TestPull(t *testing.T) {
 	l.deliver("y", &wire.Gossip{Pulls: []wire.Pull{{ID: "far", Wait: true}}})  // y waits
 	l.deliver("z", &wire.Gossip{Pulls: []wire.Pull{{ID: "far", Wait: false}}}) // z gets a response at once
 	l.advance(10 * millisecond)
-	if diff := cmp.Diff([]string{"far"}, l.sentTo("z").Lacking); diff != "" {
+	if diff := cmp.Diff([]string{"far"}, l.sentTo("z").Missing); diff != "" {
 		t.Errorf("z: %s", diff)
 	}
 	if diff := cmp.Diff([]wire.Pull{{ID: "far", Wait: true}}, l.sentTo("x").Pulls); diff != "" {
 		t.Errorf("the announcer is asked for %s", diff)
 	}
-	body := wire.Body{ID: "far", Version: epoch, Parts: []string{"b"}}
-	l.deliver("x", &wire.Gossip{Bodies: []wire.Body{body}})
-	if diff := cmp.Diff([]wire.Body{body}, l.sentTo("y").Bodies); diff != "" {
+	body := wire.Metadata{ID: "far", Version: epoch, Parts: []string{"b"}}
+	l.deliver("x", &wire.Gossip{Metadata: []wire.Metadata{body}})
+	if diff := cmp.Diff([]wire.Metadata{body}, l.sentTo("y").Metadata); diff != "" {
 		t.Errorf("y waited: %s", diff)
 	}
 	l.deliver("z", &wire.Gossip{Pulls: []wire.Pull{{ID: "far"}, {ID: "unknown", Wait: true}}})
 	got := l.sentTo("z")
-	if diff := cmp.Diff([]wire.Body{body}, got.Bodies); diff != "" {
+	if diff := cmp.Diff([]wire.Metadata{body}, got.Metadata); diff != "" {
 		t.Errorf("z asked: %s", diff)
 	}
-	if diff := cmp.Diff([]string{"unknown"}, got.Lacking); diff != "" {
+	if diff := cmp.Diff([]string{"unknown"}, got.Missing); diff != "" {
 		t.Error(diff)
 	}
 }
@@ -129,7 +129,7 @@ func TestPull(t *testing.T) {
 func TestPullAgain(t *testing.T) {
 	for name, fail := range map[string]func(l *fixture){
 		"no response": func(l *fixture) { l.advance(2 * second) },
-		"lacking":     func(l *fixture) { l.deliver("x", &wire.Gossip{Lacking: []string{"far"}}) },
+		"lacking":     func(l *fixture) { l.deliver("x", &wire.Gossip{Missing: []string{"far"}}) },
 		"link lost":   func(l *fixture) { l.drop("x", gossip.Lost) },
 		"closed":      func(l *fixture) { l.drop("x", gossip.Closed) },
 	} {

@@ -58,7 +58,7 @@ func (m *Machine) flush() {
 }
 
 // TakeOutput returns and clears the accumulated output.
-func (m *Machine) Take() Output {
+func (m *Machine) TakeOutput() Output {
 	if m.flushAt <= m.now {
 		m.flush()
 	}
@@ -112,7 +112,7 @@ func (m *Machine) packControl(p *packer, l *link) {
 	}
 	for _, id := range l.lacking {
 		g := p.reserve(2 + len(id))
-		g.Lacking = append(g.Lacking, id)
+		g.Missing = append(g.Missing, id)
 	}
 	for _, key := range l.wanted {
 		g := p.reserve(8)
@@ -137,13 +137,13 @@ func (m *Machine) packMetadata(p *packer, l *link) {
 			continue
 		}
 		g := p.reserve(12 + len(id) + totalLen(r.meta.parts) + 2*len(r.meta.parts))
-		g.Bodies = append(g.Bodies, wire.Body{ID: id, Version: r.meta.version, Parts: slices.Clip(r.meta.parts)})
+		g.Metadata = append(g.Metadata, wire.Metadata{ID: id, Version: r.meta.version, Parts: slices.Clip(r.meta.parts)})
 	}
 }
 
 // header returns the wire form of r for a peer that has metadata version base.
 func (r *record) header(base uint64) wire.Record {
-	h := wire.Record{ID: r.id, Name: r.name, URLs: r.urls, Stamp: r.stamp, Body: r.announced}
+	h := wire.Record{ID: r.id, Name: r.name, URLs: r.urls, Stamp: r.stamp, MetadataVersion: r.announced}
 	if s := r.suspicion; s != nil && s.rumor.Compare(h.Stamp) > 0 {
 		h.Stamp = s.rumor
 	}

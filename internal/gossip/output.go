@@ -22,8 +22,8 @@ type Output struct {
 	// and report [Closed]. Links that stay open are listed again later.
 	Unused []string
 
-	Events []Event
-	Notes  []Note
+	Events   []Event
+	Warnings []Warning
 }
 
 // Send is a message for a linked node.
@@ -51,13 +51,13 @@ const (
 	// Refused means that every URL refused the connection: no process is listening.
 	Refused
 	// NoResponse means that at least one URL timed out or failed the handshake.
-	NoAnswer
+	NoResponse
 	// Self means that the dial reached the local node.
 	Self
 	// WrongNode means that a different node responded.
-	Other
+	WrongNode
 	// WrongCluster means that a node of another cluster responded.
-	Foreign
+	WrongCluster
 )
 
 // DialResult describes a completed dial.
@@ -72,41 +72,41 @@ type DialResult struct {
 }
 
 // DownReason is why a link went down.
-type Loss uint8
+type DownReason uint8
 
 // Reasons for [Machine.LinkDown].
 const (
 	// Closed is a graceful close: one side left or no longer needed the link.
-	Closed Loss = iota
+	Closed DownReason = iota
 	// Lost is a broken link, a precondition for hard evidence.
 	Lost
 )
 
 // Warning is an unusual condition that should be logged.
-type Note struct {
-	Kind NoteKind
+type Warning struct {
+	Kind WarningKind
 	ID   string // the affected node
 	From string // the peer whose message caused the warning
 }
 
 // WarningKind classifies a [Warning].
-type NoteKind uint8
+type WarningKind uint8
 
 // Warning kinds.
 const (
 	// IDConflict means that another process or a previous incarnation uses the local ID.
-	ForeignClaim NoteKind = iota
+	IDConflict WarningKind = iota
 	// TooManyMembers means that a node was ignored because the view is full.
 	TooManyMembers
 	// Malformed means that a message is inconsistent or violates the protocol.
 	Malformed
 	// StampExhausted means that no stamp is high enough to refute a claim about the local
 	// node. The claim stands, and the node needs a new ID.
-	Exhausted
+	StampExhausted
 )
 
 // String returns the kind's name for logs.
-func (k NoteKind) String() string {
+func (k WarningKind) String() string {
 	return enumName(int(k), "foreign claim", "too many members", "malformed", "exhausted")
 }
 
@@ -129,7 +129,7 @@ type Event struct {
 	// MetadataChanged is set on Updated when metadata changes or first arrives, which is
 	// shortly after Joined. It is set on Joined if a returning node's metadata was
 	// retained.
-	BodyChanged bool
+	MetadataChanged bool
 
 	// Deltas lead from the previous metadata to the current one, oldest first. Nil means
 	// that the metadata was replaced and must be read in full.

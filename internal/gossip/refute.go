@@ -20,9 +20,9 @@ func (m *Machine) handleSelfRecord(h *wire.Record, from *link) {
 		return
 	}
 	if m.isForeign(h.Stamp) {
-		m.warn(ForeignClaim, h.ID, from.id)
+		m.warn(IDConflict, h.ID, from.id)
 	}
-	m.refute(h.Stamp, h.Body)
+	m.refute(h.Stamp, h.MetadataVersion)
 }
 
 // refute announces an alive stamp that supersedes stamp, a tombstone or another process's
@@ -59,10 +59,10 @@ func (m *Machine) refute(stamp wire.Stamp, metaVersion uint64) {
 // back. Peers would otherwise treat the old metadata as current.
 func (m *Machine) supersedeMetadata(h *wire.Record) {
 	self := m.self
-	if m.leaving() || h.Stamp.Incarnation >= self.stamp.Incarnation || h.Body < self.meta.version || h.Body >= wire.MaxBody {
+	if m.leaving() || h.Stamp.Incarnation >= self.stamp.Incarnation || h.MetadataVersion < self.meta.version || h.MetadataVersion >= wire.MaxMetadataVersion {
 		return
 	}
-	version := min(h.Body+incarnationGap, wire.MaxBody)
+	version := min(h.MetadataVersion+incarnationGap, wire.MaxMetadataVersion)
 	if !m.announce(self.stamp, version, wire.Alive) {
 		return
 	}
@@ -84,14 +84,14 @@ const incarnationGap = 1 << 16
 // skipIncarnation returns a stamp and a metadata version beyond those of a conflicting
 // incarnation. The gap shrinks near the maximum values.
 func (m *Machine) skipIncarnation(stamp wire.Stamp, metaVersion uint64) (wire.Stamp, uint64) {
-	used := max(stamp.Incarnation, int64(min(metaVersion, wire.MaxBody)))
+	used := max(stamp.Incarnation, int64(min(metaVersion, wire.MaxMetadataVersion)))
 	if next := min(used+incarnationGap, wire.MaxIncarnation); next > used {
 		return wire.Stamp{Incarnation: next - 1, Version: wire.MaxVersion}, uint64(next)
 	}
-	if metaVersion >= wire.MaxBody {
-		m.warn(Exhausted, m.self.id, "")
+	if metaVersion >= wire.MaxMetadataVersion {
+		m.warn(StampExhausted, m.self.id, "")
 	}
-	return stamp, max(m.self.meta.version, min(metaVersion+1, wire.MaxBody))
+	return stamp, max(m.self.meta.version, min(metaVersion+1, wire.MaxMetadataVersion))
 }
 
 // refuteDeferred replenishes the rate limit and refutes the deferred claim, if any.
@@ -111,10 +111,10 @@ func (m *Machine) announce(above wire.Stamp, metaVersion uint64, state wire.Stat
 		next.Incarnation, next.Version = next.Incarnation+1, 1
 	}
 	if next.Incarnation > wire.MaxIncarnation {
-		m.warn(Exhausted, m.self.id, "")
+		m.warn(StampExhausted, m.self.id, "")
 		return false
 	}
-	h := wire.Record{ID: m.self.id, Name: m.self.name, URLs: m.self.urls, Stamp: next, Body: metaVersion}
+	h := wire.Record{ID: m.self.id, Name: m.self.name, URLs: m.self.urls, Stamp: next, MetadataVersion: metaVersion}
 	m.view.set(m.self, &h)
 	return true
 }

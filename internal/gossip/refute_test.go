@@ -19,7 +19,7 @@ func TestRefutation(t *testing.T) {
 		h.Stamp.Incarnation, h.Stamp.State = incarnation, state
 		return &wire.Gossip{Records: []wire.Record{h}}
 	}
-	withMetaVersion := func(g *wire.Gossip, body uint64) *wire.Gossip { g.Records[0].Body = body; return g }
+	withMetaVersion := func(g *wire.Gossip, body uint64) *wire.Gossip { g.Records[0].MetadataVersion = body; return g }
 	type state struct {
 		Incarnation   int64
 		Version, Body uint64
@@ -29,7 +29,7 @@ func TestRefutation(t *testing.T) {
 		name  string
 		claim *wire.Gossip
 		want  state
-		notes []gossip.Note
+		notes []gossip.Warning
 	}{
 		{"its own stamp", stamp(epoch, 1, wire.Alive), unchanged, nil},
 		{"a previous incarnation's", withMetaVersion(stamp(epoch-1, 9, wire.Left), epoch-1), unchanged, nil},
@@ -38,14 +38,14 @@ func TestRefutation(t *testing.T) {
 		{"a newer tombstone", stamp(epoch, 7, wire.Dead), state{epoch, 8, epoch}, nil},
 		{"a report", reports("self", false, "x"), state{epoch, 2, epoch}, nil},
 		{"a report about a previous incarnation", &wire.Gossip{Reports: []wire.Report{{Subject: "self", By: "x", Stamp: wire.Stamp{Incarnation: epoch - 1, Version: 9}}}}, unchanged, nil},
-		{"it did not leave", stamp(epoch, 1, wire.Left), state{epoch + gap, 1, epoch + gap}, []gossip.Note{{Kind: gossip.ForeignClaim, ID: "self", From: "peer"}}},
-		{"an incarnation with a clock ahead", stamp(epoch+500, 3, wire.Alive), state{epoch + 500 + gap, 1, epoch + 500 + gap}, []gossip.Note{{Kind: gossip.ForeignClaim, ID: "self", From: "peer"}}},
-		{"an incarnation that offered much since", withMetaVersion(stamp(epoch+500, 3, wire.Alive), epoch+900), state{epoch + 900 + gap, 1, epoch + 900 + gap}, []gossip.Note{{Kind: gossip.ForeignClaim, ID: "self", From: "peer"}}},
-		{"metadata that is not its own", withMetaVersion(stamp(epoch, 1, wire.Alive), epoch+3), state{epoch + 3 + gap, 1, epoch + 3 + gap}, []gossip.Note{{Kind: gossip.ForeignClaim, ID: "self", From: "peer"}}},
+		{"it did not leave", stamp(epoch, 1, wire.Left), state{epoch + gap, 1, epoch + gap}, []gossip.Warning{{Kind: gossip.IDConflict, ID: "self", From: "peer"}}},
+		{"an incarnation with a clock ahead", stamp(epoch+500, 3, wire.Alive), state{epoch + 500 + gap, 1, epoch + 500 + gap}, []gossip.Warning{{Kind: gossip.IDConflict, ID: "self", From: "peer"}}},
+		{"an incarnation that offered much since", withMetaVersion(stamp(epoch+500, 3, wire.Alive), epoch+900), state{epoch + 900 + gap, 1, epoch + 900 + gap}, []gossip.Warning{{Kind: gossip.IDConflict, ID: "self", From: "peer"}}},
+		{"metadata that is not its own", withMetaVersion(stamp(epoch, 1, wire.Alive), epoch+3), state{epoch + 3 + gap, 1, epoch + 3 + gap}, []gossip.Warning{{Kind: gossip.IDConflict, ID: "self", From: "peer"}}},
 		{"no version above", stamp(epoch, wire.MaxVersion, wire.Dead), state{epoch + 1, 1, epoch}, nil},
-		{"almost no incarnation above", stamp(wire.MaxIncarnation, 3, wire.Alive), state{wire.MaxIncarnation, 4, epoch + 1}, []gossip.Note{{Kind: gossip.ForeignClaim, ID: "self", From: "peer"}}},
-		{"nothing above", stamp(wire.MaxIncarnation, wire.MaxVersion, wire.Dead), unchanged, []gossip.Note{
-			{Kind: gossip.ForeignClaim, ID: "self", From: "peer"}, {Kind: gossip.Exhausted, ID: "self"},
+		{"almost no incarnation above", stamp(wire.MaxIncarnation, 3, wire.Alive), state{wire.MaxIncarnation, 4, epoch + 1}, []gossip.Warning{{Kind: gossip.IDConflict, ID: "self", From: "peer"}}},
+		{"nothing above", stamp(wire.MaxIncarnation, wire.MaxVersion, wire.Dead), unchanged, []gossip.Warning{
+			{Kind: gossip.IDConflict, ID: "self", From: "peer"}, {Kind: gossip.StampExhausted, ID: "self"},
 		}},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
@@ -53,14 +53,14 @@ func TestRefutation(t *testing.T) {
 			l.link("peer")
 			l.deliver("peer", tt.claim)
 			m := l.member("self")
-			got := state{m.Incarnation, m.Version, m.Body}
+			got := state{m.Incarnation, m.Version, m.AnnouncedVersion}
 			if diff := cmp.Diff(tt.want, got); diff != "" {
 				t.Error(diff)
 			}
-			if m.Body != m.BodyVersion || m.Name != "self" || m.URLs[0] != urlOf("self") {
+			if m.AnnouncedVersion != m.MetadataVersion || m.Name != "self" || m.URLs[0] != urlOf("self") {
 				t.Errorf("%+v", m)
 			}
-			if diff := cmp.Diff(tt.notes, l.out.Notes); diff != "" {
+			if diff := cmp.Diff(tt.notes, l.out.Warnings); diff != "" {
 				t.Error(diff)
 			}
 			if got == unchanged {
@@ -71,7 +71,7 @@ func TestRefutation(t *testing.T) {
 			if len(sent) > 0 {
 				sent = sent[len(sent)-1:] // the first records are from when the link came up
 			}
-			if len(sent) != 1 || sent[0].Stamp.Incarnation != got.Incarnation || sent[0].Stamp.Version != got.Version || sent[0].Body != got.Body {
+			if len(sent) != 1 || sent[0].Stamp.Incarnation != got.Incarnation || sent[0].Stamp.Version != got.Version || sent[0].MetadataVersion != got.Body {
 				t.Errorf("it says %+v", sent)
 			}
 		})
@@ -117,7 +117,7 @@ func TestLeave(t *testing.T) {
 	}
 	l.out = gossip.Output{}
 	l.deliver("n000", &wire.Gossip{Records: []wire.Record{recordOf("self", 9)}})
-	l.m.Change(l.now, "other", "")
+	l.m.UpdateMetadata(l.now, "other", "")
 	for _, id := range ids(5) {
 		l.drop(id, gossip.Lost)
 	}

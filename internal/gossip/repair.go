@@ -62,7 +62,7 @@ func (m *Machine) packDigest(p *packer, mask uint64) {
 	var entries [wire.GossipBuckets][]wire.DigestEntry
 	for _, r := range m.view.sorted {
 		if b := bucketOf(r.key); r.live() && mask&(1<<b) != 0 {
-			entries[b] = append(entries[b], wire.DigestEntry{Key: r.key, Stamp: r.stamp, Body: r.announced})
+			entries[b] = append(entries[b], wire.DigestEntry{Key: r.key, Stamp: r.stamp, MetadataVersion: r.announced})
 		}
 	}
 	for mask != 0 {
@@ -104,9 +104,9 @@ func (m *Machine) handleDigest(d *wire.Digest, l *link) {
 			if capacity--; capacity >= 0 {
 				l.wanted = append(l.wanted, e.Key)
 			}
-		case r.olderThan(&wire.Record{Stamp: e.Stamp, Body: e.Body}):
+		case r.olderThan(&wire.Record{Stamp: e.Stamp, MetadataVersion: e.MetadataVersion}):
 			l.wanted = append(l.wanted, e.Key)
-		case r.stamp != e.Stamp || r.announced != e.Body:
+		case r.stamp != e.Stamp || r.announced != e.MetadataVersion:
 			l.addRecord(r.id, 0)
 		}
 	}

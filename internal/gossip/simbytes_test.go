@@ -25,7 +25,7 @@ var kindNames = [kinds]string{"hello", "body", "repair", "record", "report", "pu
 
 func kindOf(g *wire.Gossip) kind {
 	switch {
-	case len(g.Bodies) > 0:
+	case len(g.Metadata) > 0:
 		return kindBody
 	case g.Buckets != nil || g.Digest != nil || len(g.Wanted) > 0:
 		return kindRepair
@@ -33,7 +33,7 @@ func kindOf(g *wire.Gossip) kind {
 		return kindRecord
 	case len(g.Reports) > 0:
 		return kindReport
-	case len(g.Pulls) > 0 || len(g.Lacking) > 0:
+	case len(g.Pulls) > 0 || len(g.Missing) > 0:
 		return kindPull
 	}
 	return kindTick

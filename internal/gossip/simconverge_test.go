@@ -60,16 +60,16 @@ func (p *process) diffMember(q *process, metadata bool) string {
 		return "unknown"
 	case m.State != gossip.Alive:
 		return fmt.Sprintf("%v since %v ago (%v; its own word %v)", m.State, p.clock()-m.Since, stampOf(m), stampOf(own))
-	case stampOf(m) != stampOf(own) || m.Body != own.Body:
-		return fmt.Sprintf("%v metadata %d, not %v metadata %d", stampOf(m), m.Body, stampOf(own), own.Body)
+	case stampOf(m) != stampOf(own) || m.AnnouncedVersion != own.AnnouncedVersion:
+		return fmt.Sprintf("%v metadata %d, not %v metadata %d", stampOf(m), m.AnnouncedVersion, stampOf(own), own.AnnouncedVersion)
 	case !slices.Equal(m.URLs, q.host.urls):
 		return fmt.Sprintf("URLs %v", m.URLs)
 	}
 	if !metadata || p == q {
 		return ""
 	}
-	if m.BodyVersion != own.Body {
-		return fmt.Sprintf("has body %d of %d", m.BodyVersion, own.Body)
+	if m.MetadataVersion != own.AnnouncedVersion {
+		return fmt.Sprintf("has body %d of %d", m.MetadataVersion, own.AnnouncedVersion)
 	}
 	serial, content, err := contentOf(m.Parts)
 	if err != nil {

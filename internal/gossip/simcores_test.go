@@ -38,7 +38,7 @@ func (c cores) use(now, cost time.Duration, slower int) time.Duration {
 
 // costOf returns how long a core takes to receive a message.
 func costOf(g *wire.Gossip, bytes int) time.Duration {
-	return eventCost + time.Duration(bytes)*byteCost + time.Duration(len(g.Bodies))*metadataCost
+	return eventCost + time.Duration(bytes)*byteCost + time.Duration(len(g.Metadata))*metadataCost
 }
 
 // TestSimSlowCores starts clusters on two cores with seconds of queued work, so that

@@ -30,7 +30,7 @@ func (n *network) dial(p *process, d gossip.Dial) {
 // next tries the next URL.
 func (a *attempt) next() {
 	if a.try == len(a.urls) {
-		outcome := gossip.NoAnswer
+		outcome := gossip.NoResponse
 		if a.refused && a.try > 0 {
 			outcome = gossip.Refused
 		}

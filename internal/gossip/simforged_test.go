@@ -29,7 +29,7 @@ func TestSimForgedRecords(t *testing.T) {
 		for _, h := range w.hosts {
 			if h.process != liar {
 				w.inject(liar.host.index, h.index, &wire.Gossip{Records: []wire.Record{
-					{ID: victim.id, Name: "forged", URLs: []string{"ws://203.0.113.1:1"}, Stamp: s, Body: m.Body + uint64(i)},
+					{ID: victim.id, Name: "forged", URLs: []string{"ws://203.0.113.1:1"}, Stamp: s, MetadataVersion: m.AnnouncedVersion + uint64(i)},
 				}})
 			}
 		}
@@ -111,7 +111,7 @@ func TestSimManyUnknown(t *testing.T) {
 			id := fmt.Sprintf("ghost %d", i*1000+j)
 			s := wire.Stamp{Incarnation: 1, Version: 1}
 			g.Reports = append(g.Reports, wire.Report{Subject: id, Stamp: s, By: pest.id})
-			g.Records = append(g.Records, wire.Record{ID: id, Stamp: s, Body: 1})
+			g.Records = append(g.Records, wire.Record{ID: id, Stamp: s, MetadataVersion: 1})
 			g.Wanted = append(g.Wanted, uint64(i*1000+j))
 		}
 		return g
@@ -181,17 +181,17 @@ func randomMessage(rng *rand.Rand, w *world, from *process) *wire.Gossip {
 		x := id()
 		switch rng.IntN(7) {
 		case 0:
-			g.Records = append(g.Records, wire.Record{ID: x, Name: "x", Stamp: stamp(x), Body: 1 + rng.Uint64N(5), Deltas: []string{"?"}})
+			g.Records = append(g.Records, wire.Record{ID: x, Name: "x", Stamp: stamp(x), MetadataVersion: 1 + rng.Uint64N(5), Deltas: []string{"?"}})
 		case 1:
 			g.Reports = append(g.Reports, wire.Report{Subject: x, Stamp: stamp(x), By: id(), Hard: rng.IntN(2) == 0})
 		case 2:
 			g.Pulls = append(g.Pulls, wire.Pull{ID: x, Wait: rng.IntN(2) == 0})
 		case 3:
-			g.Lacking = append(g.Lacking, x)
+			g.Missing = append(g.Missing, x)
 		case 4:
-			g.Bodies = append(g.Bodies, wire.Body{ID: fmt.Sprintf("ghost %d", rng.IntN(20)), Version: 1 + rng.Uint64N(1<<52), Parts: []string{"?"}})
+			g.Metadata = append(g.Metadata, wire.Metadata{ID: fmt.Sprintf("ghost %d", rng.IntN(20)), Version: 1 + rng.Uint64N(1<<52), Parts: []string{"?"}})
 		case 5:
-			g.Digest = &wire.Digest{Buckets: rng.Uint64(), Entries: []wire.DigestEntry{{Key: rng.Uint64(), Stamp: stamp(x), Body: 1}}}
+			g.Digest = &wire.Digest{Buckets: rng.Uint64(), Entries: []wire.DigestEntry{{Key: rng.Uint64(), Stamp: stamp(x), MetadataVersion: 1}}}
 		case 6:
 			g.Tick = &wire.Tick{Root: rng.Uint64(), Want: rng.IntN(2) == 0, Load: rng.Uint64()}
 		}

@@ -42,7 +42,7 @@ type oracle struct {
 	exemptions []exemption // by host
 	lax        bool        // several processes share an id, or records are forged
 	badAt      int         // where converged last found a difference
-	warnings   map[gossip.NoteKind]int
+	warnings   map[gossip.WarningKind]int
 }
 
 // exemption says until when nodes may declare the processes of a host dead.
@@ -64,7 +64,7 @@ type observation struct {
 func (o *oracle) init(w *world) {
 	o.w = w
 	o.ended, o.running = make(map[string]time.Duration), make(map[string][]*process)
-	o.warnings = make(map[gossip.NoteKind]int)
+	o.warnings = make(map[gossip.WarningKind]int)
 }
 
 // fail notes a broken invariant.
@@ -137,7 +137,7 @@ func (o *oracle) hasCause(h *host) bool {
 	return e.isCut || o.w.now < e.until
 }
 
-func (o *oracle) onWarning(p *process, n gossip.Note) {
+func (o *oracle) onWarning(p *process, n gossip.Warning) {
 	o.warnings[n.Kind]++
 	p.w.trace("%v notes: %v of %.8s from %.8s", p, n.Kind, n.ID, n.From)
 	if n.Kind == gossip.Malformed && !o.lax {
@@ -161,7 +161,7 @@ func (o *oracle) event(p *process, e gossip.Event) {
 		o.fail("%v tells that %.8s %v, and does not know it", p, e.ID, e.Kind)
 		return
 	}
-	now := observation{stampOf(m), m.Body}
+	now := observation{stampOf(m), m.AnnouncedVersion}
 	was := p.seen[e.ID]
 	p.seen[e.ID] = now
 	if now.stamp.Compare(was.stamp) < 0 || now.stamp == was.stamp && now.metaVersion < was.metaVersion {
@@ -200,8 +200,8 @@ func (o *oracle) onSend(p *process, g *wire.Gossip, size int) {
 			o.fail("%v sends a tick of %d bytes", p, size)
 		}
 	case kindBody:
-		if size > limit && len(g.Bodies) > 1 {
-			o.fail("%v sends %d bodies in a message of %d bytes", p, len(g.Bodies), size)
+		if size > limit && len(g.Metadata) > 1 {
+			o.fail("%v sends %d bodies in a message of %d bytes", p, len(g.Metadata), size)
 		}
 	default:
 		if size > limit {

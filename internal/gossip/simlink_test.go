@@ -89,7 +89,7 @@ func (p *process) handleHelloResponse(e *end) {
 	e.peer, a.end = q.id, nil
 	r := gossip.DialResult{Node: q.id, Incarnation: q.incarnation, Outcome: gossip.Linked}
 	if a.dial.Node != "" && a.dial.Node != q.id {
-		r.Outcome = gossip.Other
+		r.Outcome = gossip.WrongNode
 	}
 	if p.w.rng.IntN(2) == 0 { // both orders happen
 		p.handleLink(e)
@@ -122,14 +122,14 @@ func (p *process) handleLink(e *end) {
 func (p *process) use(e *end) {
 	e.silent = false
 	p.links[e.peer] = e
-	p.step(func(now time.Duration) { p.machine.Up(now, e.peer, e.side == 0) })
+	p.step(func(now time.Duration) { p.machine.LinkUp(now, e.peer, e.side == 0) })
 }
 
 // handleGossip processes a gossip packet.
 func (p *process) handleGossip(e *end, pk packet) {
 	g := pk.gossip
 	if pk.frame != nil {
-		_, body, err := wire.DecodeFrameHead(pk.frame)
+		_, body, err := wire.DecodeFrameHeader(pk.frame)
 		if err == nil {
 			g, err = wire.DecodeGossip(body)
 		}
@@ -142,13 +142,13 @@ func (p *process) handleGossip(e *end, pk packet) {
 		p.use(e)
 	}
 	p.step(func(now time.Duration) {
-		p.machine.Heard(e.peer, now)
+		p.machine.MarkActive(e.peer, now)
 		p.machine.Receive(now, e.peer, g)
 	})
 }
 
 // handleClose handles the loss of a connection.
-func (p *process) handleClose(e *end, loss gossip.Loss) {
+func (p *process) handleClose(e *end, loss gossip.DownReason) {
 	if !e.open {
 		return
 	}
@@ -171,7 +171,7 @@ func (p *process) handleClose(e *end, loss gossip.Loss) {
 	if e.silent && p.w.rng.IntN(2) == 0 {
 		return // the machine has already dropped the link
 	}
-	p.step(func(now time.Duration) { p.machine.Down(now, e.peer, loss) })
+	p.step(func(now time.Duration) { p.machine.LinkDown(now, e.peer, loss) })
 }
 
 // call opens a link that no machine asked for, as a node does for a call.

@@ -17,7 +17,7 @@ func (p *process) change(delta bool) {
 	if delta {
 		text = fmt.Sprintf("delta %d %d ", p.serial, p.content) + strings.Repeat("d", 40)
 	}
-	p.step(func(now time.Duration) { p.machine.Change(now, p.metadata(), text) })
+	p.step(func(now time.Duration) { p.machine.UpdateMetadata(now, p.metadata(), text) })
 }
 
 // metadata returns what the process offers. Only its first two numbers matter.
@@ -60,11 +60,11 @@ func cloneGossip(g *wire.Gossip) *wire.Gossip {
 		c.Records[i].URLs = slices.Clone(c.Records[i].URLs)
 		c.Records[i].Deltas = slices.Clone(c.Records[i].Deltas)
 	}
-	c.Bodies = slices.Clone(g.Bodies)
-	for i := range c.Bodies {
-		c.Bodies[i].Parts = slices.Clone(c.Bodies[i].Parts)
+	c.Metadata = slices.Clone(g.Metadata)
+	for i := range c.Metadata {
+		c.Metadata[i].Parts = slices.Clone(c.Metadata[i].Parts)
 	}
-	c.Reports, c.Pulls, c.Lacking = slices.Clone(g.Reports), slices.Clone(g.Pulls), slices.Clone(g.Lacking)
+	c.Reports, c.Pulls, c.Missing = slices.Clone(g.Reports), slices.Clone(g.Pulls), slices.Clone(g.Missing)
 	c.Buckets, c.Wanted = slices.Clone(g.Buckets), slices.Clone(g.Wanted)
 	if g.Digest != nil {
 		d := *g.Digest

@@ -84,10 +84,10 @@ const (
 type packet struct {
 	kind   packetKind
 	bytes  int
-	gossip *wire.Gossip  // or
-	frame  []byte        // the same, encoded
-	loss   gossip.Loss   // of packetClose
-	cost   time.Duration // to receive it
+	gossip *wire.Gossip      // or
+	frame  []byte            // the same, encoded
+	loss   gossip.DownReason // of packetClose
+	cost   time.Duration     // to receive it
 }
 
 // send puts a packet on its way to the other end.
@@ -159,7 +159,7 @@ func (e *end) reset() {
 }
 
 // close closes this end. The other end learns of that after all that was sent before.
-func (e *end) close(loss gossip.Loss) {
+func (e *end) close(loss gossip.DownReason) {
 	if !e.open {
 		return
 	}

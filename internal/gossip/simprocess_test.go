@@ -87,7 +87,7 @@ func (p *process) step(fn func(now time.Duration)) {
 // settle applies the machine's output and sets the timer.
 func (p *process) settle() {
 	for range 100 {
-		out := p.machine.Take()
+		out := p.machine.TakeOutput()
 		if p.applyOutput(&out) {
 			p.arm()
 			return
@@ -102,7 +102,7 @@ func (p *process) applyOutput(out *gossip.Output) bool {
 	for _, e := range out.Events {
 		p.w.oracle.event(p, e)
 	}
-	for _, n := range out.Notes {
+	for _, n := range out.Warnings {
 		p.w.oracle.onWarning(p, n)
 	}
 	for _, s := range out.Sends {
@@ -120,7 +120,7 @@ func (p *process) applyOutput(out *gossip.Output) bool {
 		if e := p.links[id]; e != nil && !p.keeps {
 			e.close(gossip.Closed)
 			delete(p.links, id)
-			p.machine.Down(p.clock(), id, gossip.Closed)
+			p.machine.LinkDown(p.clock(), id, gossip.Closed)
 		}
 	}
 	return len(out.Unused) == 0
@@ -131,7 +131,7 @@ func (p *process) arm() {
 	if p.due {
 		return
 	}
-	at := max(p.machine.Next()-p.skew, p.w.now)
+	at := max(p.machine.NextDeadline()-p.skew, p.w.now)
 	if p.armed != 0 && p.armed <= at {
 		return
 	}
@@ -153,15 +153,15 @@ func (p *process) arm() {
 func (p *process) advance() {
 	p.due = false
 	now := p.clock()
-	if p.machine.Next() > now {
+	if p.machine.NextDeadline() > now {
 		p.arm()
 		return
 	}
 	p.machine.Advance(now)
-	if p.machine.Next() > now {
+	if p.machine.NextDeadline() > now {
 		p.spins = 0
 	} else if p.spins++; p.spins > 100 {
-		p.w.oracle.fail("%v is due again and again without getting on: next %v, now %v", p, p.machine.Next(), now)
+		p.w.oracle.fail("%v is due again and again without getting on: next %v, now %v", p, p.machine.NextDeadline(), now)
 		p.alive = false
 		return
 	}
@@ -171,7 +171,7 @@ func (p *process) advance() {
 // crash kills the process; its kernel resets all connections.
 func (p *process) crash() { p.end(gossip.Lost) }
 
-func (p *process) end(loss gossip.Loss) {
+func (p *process) end(loss gossip.DownReason) {
 	p.w.trace("%v ends", p)
 	p.alive, p.frozen, p.inbox = false, false, nil
 	p.host.process = nil

@@ -317,7 +317,7 @@ func (m *Machine) declareDead(r *record, stamp wire.Stamp) {
 	}
 	stamp.State = wire.Dead
 	r.suspicion = nil
-	h := wire.Record{ID: r.id, Name: r.name, URLs: r.urls, Stamp: stamp, Body: r.announced}
+	h := wire.Record{ID: r.id, Name: r.name, URLs: r.urls, Stamp: stamp, MetadataVersion: r.announced}
 	m.view.set(r, &h)
 	m.markGone(r, true, Died)
 	m.broadcast(r, nil, 0)

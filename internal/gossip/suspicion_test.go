@@ -115,7 +115,7 @@ func TestReportsFromSuspectsAreIgnored(t *testing.T) {
 // node.
 func TestEvidence(t *testing.T) {
 	refused := gossip.DialResult{Outcome: gossip.Refused}
-	silent := gossip.DialResult{Outcome: gossip.NoAnswer}
+	silent := gossip.DialResult{Outcome: gossip.NoResponse}
 	for _, tt := range []struct {
 		name string
 		do   func(t *testing.T, l *fixture)
@@ -135,15 +135,15 @@ func TestEvidence(t *testing.T) {
 		}, gossip.Suspect},
 		{"lost, and a younger process is there", func(t *testing.T, l *fixture) {
 			l.drop("x", gossip.Lost)
-			l.finishDial(t, "x", gossip.DialResult{Outcome: gossip.Other, Node: "y", Incarnation: epoch + 1})
+			l.finishDial(t, "x", gossip.DialResult{Outcome: gossip.WrongNode, Node: "y", Incarnation: epoch + 1})
 		}, gossip.Dead},
 		{"lost, and an older process is there", func(t *testing.T, l *fixture) {
 			l.drop("x", gossip.Lost)
-			l.finishDial(t, "x", gossip.DialResult{Outcome: gossip.Other, Node: "y", Incarnation: epoch - 1})
+			l.finishDial(t, "x", gossip.DialResult{Outcome: gossip.WrongNode, Node: "y", Incarnation: epoch - 1})
 		}, gossip.Suspect},
 		{"closed, and a younger process is there: a wrong address", func(t *testing.T, l *fixture) {
 			l.drop("x", gossip.Closed)
-			l.finishDial(t, "x", gossip.DialResult{Outcome: gossip.Other, Node: "y", Incarnation: epoch + 1})
+			l.finishDial(t, "x", gossip.DialResult{Outcome: gossip.WrongNode, Node: "y", Incarnation: epoch + 1})
 		}, gossip.Alive},
 		{"its address is this node's", func(t *testing.T, l *fixture) {
 			l.drop("x", gossip.Closed)
@@ -300,7 +300,7 @@ func TestDamping(t *testing.T) {
 }
 
 // timeOutDials ends all dials that the machine asked for, without a response.
-func (l *fixture) timeOutDials() { l.finishDials(gossip.NoAnswer) }
+func (l *fixture) timeOutDials() { l.finishDials(gossip.NoResponse) }
 
 // finishDials ends all dials that the machine asked for, with outcome o.
 func (l *fixture) finishDials(o gossip.Outcome) {

@@ -54,7 +54,7 @@ func (v *view) remove(r *record) {
 func (v *view) set(r *record, h *wire.Record) {
 	before := r.onRings()
 	v.account(r, -1)
-	r.stamp, r.announced, r.name, r.urls = h.Stamp, h.Body, h.Name, h.URLs
+	r.stamp, r.announced, r.name, r.urls = h.Stamp, h.MetadataVersion, h.Name, h.URLs
 	v.account(r, 1)
 	switch after := r.onRings(); {
 	case after && !before:
@@ -140,7 +140,7 @@ func (r *record) olderThan(h *wire.Record) bool {
 	if c := r.stamp.Compare(h.Stamp); c != 0 {
 		return c < 0
 	}
-	return r.announced < h.Body
+	return r.announced < h.MetadataVersion
 }
 
 // deadline returns the earliest deadline of r.

@@ -90,18 +90,18 @@ func (s *Handler) ServeHealth(w http.ResponseWriter, _ *http.Request) {
 
 // ServeReady implements mpreg.Server.ServeReady.
 func (s *Handler) ServeReady(w http.ResponseWriter, _ *http.Request) {
-	reason := s.Unready()
+	reason := s.NotReadyReason()
 	tell(w, reason == "", reason)
 }
 
-// Unready says why no calls should be sent to this node. It is empty if they should.
-func (s *Handler) Unready() string {
+// NotReadyReason says why no calls should be sent to this node. It is empty if they should.
+func (s *Handler) NotReadyReason() string {
 	switch {
 	case !s.node.Reached(nodestate.Serving):
 		return "the node does not serve yet"
 	case s.node.Draining():
 		return "the node drains"
-	case !s.cluster.Met():
+	case !s.cluster.Joined():
 		return "the node has not met its cluster yet"
 	default:
 		return ""

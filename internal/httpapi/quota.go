@@ -64,7 +64,7 @@ func (b *countedBody) Read(p []byte) (n int, err error) {
 }
 
 // release takes back what Read has counted.
-func (b *countedBody) release() { b.gate.HoldBytes(b.share, -b.held) }
+func (b *countedBody) release() { b.gate.AddBytes(b.share, -b.held) }
 
 // begin gives the call its share of the node. end has to be called when the call has ended.
 func (c *httpCall) begin() (end func()) {

@@ -204,7 +204,7 @@ func newWebError(e *rpcerr.Error) webError {
 // on what else the node has to do.
 func tooLarge(e *rpcerr.Error) bool {
 	limit, _ := e.Details[wire.DetailLimit].(string)
-	if rpcerr.LoadLimit(limit) {
+	if rpcerr.IsLoadLimit(limit) {
 		return false
 	}
 	_, unit, _ := strings.Cut(limit, "_")

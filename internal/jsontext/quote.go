@@ -133,7 +133,7 @@ func hexRune(digits []byte) rune {
 
 // InvalidUnicode describes the invalid UTF-8 or lone surrogate that Unquote would replace
 // in the JSON text data. It returns "" if there is none.
-func Broken(data []byte) string {
+func InvalidUnicode(data []byte) string {
 	if !utf8.Valid(data) {
 		return "bytes that are no UTF-8"
 	}

@@ -37,7 +37,7 @@ func BenchmarkLinkEcho(b *testing.B) {
 					data := make([]byte, 128)
 					data[0] = byte(c)
 					for range n {
-						if err := client.SendThen(context.Background(), link.Binary, data, nil); err != nil {
+						if err := client.Send(context.Background(), link.Binary, data, nil); err != nil {
 							b.Error(err)
 							return
 						}
@@ -105,7 +105,7 @@ func BenchmarkLinkBulk(b *testing.B) {
 			b.SetBytes(int64(len(data)))
 			b.ReportAllocs()
 			for b.Loop() {
-				if err := sender.SendThen(context.Background(), link.Binary, data, nil); err != nil {
+				if err := sender.Send(context.Background(), link.Binary, data, nil); err != nil {
 					b.Fatal(err)
 				}
 				if n := <-got; n != len(data) {

@@ -52,7 +52,7 @@ func newCallerReads(c *conn, cfg *Config) *callerReads {
 	default:
 		return nil
 	}
-	if !cfg.Lend || cfg.Pending == nil {
+	if !cfg.CallerReads || cfg.Pending == nil {
 		return nil
 	}
 	cr := &callerReads{pending: cfg.Pending, unpark: make(chan struct{}, 1), interrupted: make(chan struct{}, 1)}
@@ -122,7 +122,7 @@ func (cr *callerReads) check() {
 // until the Handler has sent on the buffered channel done, or ctx is done. It may return
 // earlier, in which case another goroutine reads, so the caller must always wait on done
 // afterwards.
-func (l *Link) ReadFor(ctx context.Context, done <-chan struct{}) {
+func (l *Link) ReadUntil(ctx context.Context, done <-chan struct{}) {
 	cr := l.callerReads
 	if cr == nil || cr.owner.Load() != ownerNone || !cr.owner.CompareAndSwap(ownerNone, ownerCaller) {
 		return

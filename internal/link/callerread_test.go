@@ -71,7 +71,7 @@ func (c *echoClient) call(ctx context.Context, data string) (string, error) {
 	if err := c.link.SendParts(ctx, [][]byte{frame, []byte(data)}, nil); err != nil {
 		return "", err
 	}
-	c.link.ReadFor(ctx, call.done)
+	c.link.ReadUntil(ctx, call.done)
 	select {
 	case <-call.done:
 	case <-ctx.Done():
@@ -100,7 +100,7 @@ func newEchoClient(t *testing.T, through func(network string) string) (c *echoCl
 		var d net.Dialer
 		return d.DialContext(ctx, network, through(u.Host))
 	}}
-	client, err := link.Dial(t.Context(), h.url, opts, link.Config{Framed: framed, PingInterval: -1, Pending: c.pending, Lend: true})
+	client, err := link.Dial(t.Context(), h.url, opts, link.Config{Framed: framed, PingInterval: -1, Pending: c.pending, CallerReads: true})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -217,7 +217,7 @@ func TestPeerClosesAndIsStuck(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		server, peer := newHost(t, link.Config{}, true).peer(t, false)
 		ended := serve(t, server, newInbox())
-		if err := server.SendThen(t.Context(), link.Text, []byte("stuck"), nil); err != nil {
+		if err := server.Send(t.Context(), link.Text, []byte("stuck"), nil); err != nil {
 			t.Fatal(err)
 		}
 		start := time.Now()
@@ -246,7 +246,7 @@ func TestCloseFromHandler(t *testing.T) {
 		}))
 		box := newInbox()
 		clientEnded := serve(t, client, box)
-		if err := client.SendThen(t.Context(), link.Text, []byte("hello"), nil); err != nil {
+		if err := client.Send(t.Context(), link.Text, []byte("hello"), nil); err != nil {
 			t.Fatal(err)
 		}
 		if got := box.next(t).Data; got != "wrong cluster" {

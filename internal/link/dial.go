@@ -35,7 +35,7 @@ type DialOptions struct {
 
 	// Resolver resolves host names, unless NetDial is set, which receives the name itself.
 	// If it is nil, net.Dialer resolves them, and allows each address less time.
-	Names *Names
+	Resolver *Resolver
 }
 
 // Dial opens a link to a ws or wss URL. ctx limits the dial, not the link's lifetime. If
@@ -64,14 +64,14 @@ func Dial(ctx context.Context, url string, opts DialOptions, cfg Config) (*Link,
 
 // addresses resolves the host of a URL. An empty address leaves resolution to the network dialer.
 func (o *DialOptions) addresses(ctx context.Context, rawURL string) ([]string, error) {
-	if o.Names == nil || o.NetDial != nil {
+	if o.Resolver == nil || o.NetDial != nil {
 		return []string{""}, nil
 	}
 	u, err := url.Parse(rawURL)
 	if err != nil {
 		return nil, err
 	}
-	addresses, err := o.Names.resolve(ctx, u.Hostname())
+	addresses, err := o.Resolver.resolve(ctx, u.Hostname())
 	if err == nil && len(addresses) == 0 {
 		err = fmt.Errorf("the name %q has no address", u.Hostname())
 	}
@@ -96,7 +96,7 @@ func dialAt(ctx context.Context, url, address string, opts DialOptions, cfg Conf
 		Subprotocols:      cfg.protocols(),
 		EnableCompression: cfg.Compression,
 	}
-	if cfg.Framed != "" && !cfg.Lend {
+	if cfg.Framed != "" && !cfg.CallerReads {
 		dialer.WriteBufferPool = &dialBuffers
 	}
 	ws, resp, err := dialer.DialContext(ctx, url, opts.Header)

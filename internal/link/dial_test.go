@@ -224,13 +224,13 @@ func TestTLS(t *testing.T) {
 	serve(t, client, back)
 	for _, n := range []int{0, 100, 30_000, 1 << 20} {
 		want := strings.Repeat("x", n)
-		if err := client.SendThen(t.Context(), link.Text, []byte(want), nil); err != nil {
+		if err := client.Send(t.Context(), link.Text, []byte(want), nil); err != nil {
 			t.Fatal(err)
 		}
 		if got := box.next(t).Data; got != want {
 			t.Errorf("the server got %d bytes, want %d", len(got), n)
 		}
-		if err := server.SendThen(t.Context(), link.Binary, []byte(want), nil); err != nil {
+		if err := server.Send(t.Context(), link.Binary, []byte(want), nil); err != nil {
 			t.Fatal(err)
 		}
 		if got := back.next(t).Data; got != want {

@@ -35,8 +35,8 @@ const stableAfter = time.Second
 // restart or a load balancer that still routes to a stopped server. For this long after
 // the loss of a stable or healthy link, attempts are at most graceDelay apart.
 const (
-	RideOut    = 3 * time.Second
-	graceDelay = 500 * time.Millisecond
+	OutageGrace = 3 * time.Second
+	graceDelay  = 500 * time.Millisecond
 )
 
 // DialerConfig configures a [Dialer]. URLs, Dial and Serve are required.
@@ -46,7 +46,7 @@ type DialerConfig struct {
 	URLs []string
 
 	// ExtraURLs, if not nil, returns more URLs to try after URLs on each attempt.
-	More func() []string
+	ExtraURLs func() []string
 
 	// Dial opens a link and prepares it for use.
 	Dial func(ctx context.Context, url string) (*Link, error)
@@ -181,7 +181,7 @@ func (d *Dialer) Ready(ctx context.Context) error {
 }
 
 // LostAt returns when a stable or healthy link last ended, or the zero time if none has.
-func (d *Dialer) Lost() time.Time {
+func (d *Dialer) LostAt() time.Time {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return d.lostAt
@@ -284,8 +284,8 @@ func (d *Dialer) dial() (*Link, error) {
 		return nil, errors.New("no URL to dial")
 	}
 	urls := slices.Clone(d.urls) // attempts may outlive Race, and rotate modifies d.urls
-	if d.cfg.More != nil {
-		for _, u := range d.cfg.More() {
+	if d.cfg.ExtraURLs != nil {
+		for _, u := range d.cfg.ExtraURLs() {
 			if !slices.Contains(urls, u) {
 				urls = append(urls, u)
 			}
@@ -376,7 +376,7 @@ func (d *Dialer) pause(err error, lost bool) {
 	others := d.tried - 1 - int(d.backoff.Attempt())
 	d.mu.Lock()
 	delay := rand.N(graceDelay)
-	if lost || time.Since(d.lostAt) >= RideOut {
+	if lost || time.Since(d.lostAt) >= OutageGrace {
 		delay = rand.N(d.backoff.Duration() + 1)
 	}
 	if lost && others > 0 {

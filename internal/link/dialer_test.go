@@ -81,7 +81,7 @@ func TestDialerTriesExtraURLs(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := newNetwork(t, "ws://a", "ws://b", "ws://c")
 		d := link.NewDialer(link.DialerConfig{
-			URLs: []string{"ws://a", "ws://b"}, More: func() []string { return []string{"ws://b", "ws://c"} },
+			URLs: []string{"ws://a", "ws://b"}, ExtraURLs: func() []string { return []string{"ws://b", "ws://c"} },
 			Dial: n.dial, Serve: func(l *link.Link) error { return l.Serve(newInbox()) },
 		})
 		defer func() { _ = d.Close() }()

@@ -10,7 +10,7 @@ var (
 )
 
 // Resolve returns the addresses of host in dial order.
-func (r *Names) Resolve(ctx context.Context, host string) ([]string, error) {
+func (r *Resolver) Resolve(ctx context.Context, host string) ([]string, error) {
 	return r.resolve(ctx, host)
 }
 

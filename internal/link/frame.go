@@ -40,7 +40,7 @@ func (l *Link) SendParts(ctx context.Context, parts [][]byte, queued func()) err
 // SendPartsBatched is like SendParts for the response of a [Task]. While the reader is
 // busy, a small frame is not flushed until its next read, so requests that arrived
 // together get their responses in one write.
-func (l *Link) SendSoon(ctx context.Context, parts [][]byte, queued func()) error {
+func (l *Link) SendPartsBatched(ctx context.Context, parts [][]byte, queued func()) error {
 	size, err := l.sizeOf(parts)
 	if err != nil {
 		return err
@@ -59,7 +59,7 @@ func (l *Link) SendSoon(ctx context.Context, parts [][]byte, queued func()) erro
 // Forward queues a small frame on l, to be flushed by the reader of from before its next
 // read. This batches frames relayed between links. Only the Handler of from may call it.
 // It never blocks; if the queue is full, the error matches [ErrQueueFull].
-func (l *Link) Leave(from *Link, parts [][]byte, queued func()) error {
+func (l *Link) Forward(from *Link, parts [][]byte, queued func()) error {
 	size, err := l.sizeOf(parts)
 	if err != nil {
 		return err
@@ -104,7 +104,7 @@ func (l *Link) sizeOf(parts [][]byte) (size int, err error) {
 }
 
 // SetPeerLimit records the size of the largest frame that the peer accepts.
-func (l *Link) BoundLanes(bytes int64) {
+func (l *Link) SetPeerLimit(bytes int64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.queue.bulk.peerLimit = int(min(bytes, 1<<40))
@@ -151,7 +151,7 @@ func (l *Link) abortLane(ln *lane) {
 	removed := l.queue.bulk.remove(ln)
 	l.wakeWaiters()
 	if removed && ln.started && l.err == nil {
-		abort := wire.AppendFrameHead(nil, wire.FrameHead{Kind: wire.KindChunk, Flags: wire.FlagAbort, ID: ln.id})
+		abort := wire.AppendFrameHeader(nil, wire.FrameHeader{Kind: wire.KindChunk, Flags: wire.FlagAbort, ID: ln.id})
 		l.queue.pack([][]byte{abort}, len(abort))
 		l.flushAsync()
 	}

@@ -50,7 +50,7 @@ func BenchmarkFrameLatency(b *testing.B) {
 				data := make([]byte, 100<<20)
 				data[0] = largeKind
 				sender.Go(func() {
-					for from.SendThen(ctx, link.Frame, data, nil) == nil {
+					for from.Send(ctx, link.Frame, data, nil) == nil {
 						e.bulk.Add(int64(len(data)))
 					}
 				})
@@ -90,7 +90,7 @@ func BenchmarkFrameBulk(b *testing.B) {
 			b.SetBytes(int64(len(data)))
 			b.ReportAllocs()
 			for b.Loop() {
-				if err := sender.SendThen(context.Background(), link.Frame, data, nil); err != nil {
+				if err := sender.Send(context.Background(), link.Frame, data, nil); err != nil {
 					b.Fatal(err)
 				}
 				if n := <-got; n != len(data) {
@@ -144,7 +144,7 @@ func (j joiner) Large(f *link.Large) { j.joining.Go(func() { f.Join() }) }
 func (e *echoPair) call(caller int) {
 	var data [128]byte
 	data[0], data[2] = smallKind, byte(caller)
-	if err := e.client.SendThen(context.Background(), link.Frame, data[:], nil); err != nil {
+	if err := e.client.Send(context.Background(), link.Frame, data[:], nil); err != nil {
 		e.b.Error(err)
 		return
 	}

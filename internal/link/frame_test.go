@@ -72,7 +72,7 @@ func readFrames(t testing.TB, peer *websocket.Conn) (frames []string) {
 
 func describe(t testing.TB, frame []byte) string {
 	t.Helper()
-	head, body, err := wire.DecodeFrameHead(frame)
+	head, body, err := wire.DecodeFrameHeader(frame)
 	switch {
 	case err != nil:
 		t.Fatal(err)
@@ -222,9 +222,9 @@ func (f outgoing) send(t *testing.T, l *link.Link) {
 	count := func() { queued++ }
 	switch f.how {
 	case "Send(nil)":
-		err, queued = l.SendThen(t.Context(), link.Text, data, nil), 1
+		err, queued = l.Send(t.Context(), link.Text, data, nil), 1
 	case "Send":
-		err = l.SendThen(t.Context(), link.Binary, data, count)
+		err = l.Send(t.Context(), link.Binary, data, count)
 	case "SendParts":
 		var parts [][]byte
 		left := data
@@ -252,7 +252,7 @@ func TestFramesArePacked(t *testing.T) {
 		var sent, got []string
 		for n := range 3000 {
 			sent = append(sent, frameOf(n, 100))
-			if err := server.SendThen(t.Context(), link.Frame, []byte(sent[n]), nil); err != nil {
+			if err := server.Send(t.Context(), link.Frame, []byte(sent[n]), nil); err != nil {
 				t.Fatal(err)
 			}
 			if n == 0 {
@@ -276,12 +276,12 @@ func TestFramesArePacked(t *testing.T) {
 // handler is told, and the link stays open, unless a frame is larger than 4 × MaxMessage.
 func TestBadFrames(t *testing.T) {
 	first := func(total uint64, body int) []byte {
-		f := wire.AppendFrameHead(nil, wire.FrameHead{Kind: wire.KindChunk, Flags: wire.FlagFirst, ID: 1})
+		f := wire.AppendFrameHeader(nil, wire.FrameHeader{Kind: wire.KindChunk, Flags: wire.FlagFirst, ID: 1})
 		f = append(binary.AppendUvarint(f, total), make([]byte, body)...)
 		return append(binary.AppendUvarint(nil, uint64(len(f))), f...)
 	}
 	next := func(body int) []byte {
-		f := wire.AppendFrameHead(nil, wire.FrameHead{Kind: wire.KindChunk, ID: 1})
+		f := wire.AppendFrameHeader(nil, wire.FrameHeader{Kind: wire.KindChunk, ID: 1})
 		f = append(f, make([]byte, body)...)
 		return append(binary.AppendUvarint(nil, uint64(len(f))), f...)
 	}
@@ -346,7 +346,7 @@ func TestLargeFrameIsKept(t *testing.T) {
 	var want [][]byte
 	for n := range 3 {
 		want = append(want, []byte(frameOf(n, 500_000)))
-		if err := client.SendThen(t.Context(), link.Frame, want[n], nil); err != nil {
+		if err := client.Send(t.Context(), link.Frame, want[n], nil); err != nil {
 			t.Fatal(err)
 		}
 	}

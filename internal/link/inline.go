@@ -26,11 +26,11 @@ var errHandedOff = errors.New("another goroutine reads")
 // Only Message and Large may call RunInline, at most once per call. The message data stays
 // valid until t returns. t always runs, even if the link has ended. Serve does not wait
 // for t after a handoff; the owner of t must.
-func (l *Link) Aside(t Task) { l.reader.inline.task = t }
+func (l *Link) RunInline(t Task) { l.reader.inline.task = t }
 
 // HandOffRead moves the read loop to another goroutine immediately. A [Task] calls it
 // before blocking. It does nothing if the loop has already been handed off.
-func (l *Link) Relieve() { l.reader.inline.handOff() }
+func (l *Link) HandOffRead() { l.reader.inline.handOff() }
 
 // inlineRunner runs a Handler's tasks on the read goroutine, and hands off the read loop
 // when one of them blocks it.

@@ -80,9 +80,9 @@ func testRunInline(t *testing.T, memory, asks bool, frames int, act func(*link.L
 		want := string(data)
 		handled = append(handled, want)
 		tasks.Add(1)
-		server.Aside(task(func() {
+		server.RunInline(task(func() {
 			defer tasks.Done()
-			if err := server.SendSoon(t.Context(), [][]byte{data}, nil); err != nil {
+			if err := server.SendPartsBatched(t.Context(), [][]byte{data}, nil); err != nil {
 				t.Error(err)
 			}
 			if data[2]%3 == 1 { // the number of the frame
@@ -156,9 +156,9 @@ func TestRunInlineWithoutFrames(t *testing.T) {
 		serve(t, server, handler(func(kind link.Kind, data []byte) {
 			want := string(data)
 			tasks.Add(1)
-			server.Aside(task(func() {
+			server.RunInline(task(func() {
 				defer tasks.Done()
-				if err := server.SendThen(t.Context(), kind, data, nil); err != nil {
+				if err := server.Send(t.Context(), kind, data, nil); err != nil {
 					t.Error(err)
 				}
 				<-release
@@ -171,7 +171,7 @@ func TestRunInlineWithoutFrames(t *testing.T) {
 		serve(t, client, box)
 		for i, size := range []int{1, 100, 100_000, 100_000, 5} {
 			message := strings.Repeat(string(rune('a'+i)), size)
-			if err := client.SendThen(t.Context(), link.Text, []byte(message), nil); err != nil {
+			if err := client.Send(t.Context(), link.Text, []byte(message), nil); err != nil {
 				t.Fatal(err)
 			}
 			if got := box.next(t).Data; got != message {
@@ -191,7 +191,7 @@ func TestRunInlineAfterTheEnd(t *testing.T) {
 		runs := 0
 		ended := serve(t, server, handler(func(link.Kind, []byte) {
 			server.Abort(nil)
-			server.Aside(task(func() { runs++ }))
+			server.RunInline(task(func() { runs++ }))
 		}))
 		if err := peer.WriteMessage(websocket.BinaryMessage, packOf("abc")); err != nil {
 			t.Fatal(err)
@@ -212,8 +212,8 @@ func TestResponsesTogether(t *testing.T) {
 func testResponsesTogether(t *testing.T) {
 	server, peer := framedPeer(t, newHost(t, link.Config{Framed: framed}, true))
 	serve(t, server, handler(func(_ link.Kind, data []byte) {
-		server.Aside(task(func() {
-			if err := server.SendSoon(t.Context(), [][]byte{data[:1], data[1:]}, nil); err != nil {
+		server.RunInline(task(func() {
+			if err := server.SendPartsBatched(t.Context(), [][]byte{data[:1], data[1:]}, nil); err != nil {
 				t.Error(err)
 			}
 		}))
@@ -238,8 +238,8 @@ func TestMessagesTogether(t *testing.T) {
 		server, client := newHost(t, link.Config{}, true).link(t, link.Config{})
 		queued := 0
 		serve(t, server, handler(func(kind link.Kind, data []byte) {
-			server.Aside(task(func() {
-				if err := server.SendMessageSoon(t.Context(), kind, data, func() { queued++ }); err != nil {
+			server.RunInline(task(func() {
+				if err := server.SendBatched(t.Context(), kind, data, func() { queued++ }); err != nil {
 					t.Error(err)
 				}
 			}))
@@ -250,7 +250,7 @@ func TestMessagesTogether(t *testing.T) {
 		var want, got []string
 		for i, size := range sizes {
 			want = append(want, strings.Repeat(string(rune('a'+i)), size))
-			if err := client.SendThen(t.Context(), link.Text, []byte(want[i]), nil); err != nil {
+			if err := client.Send(t.Context(), link.Text, []byte(want[i]), nil); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -283,7 +283,7 @@ func TestNeighboursWaitBriefly(t *testing.T) {
 			var tasks sync.WaitGroup
 			serve(t, server, handler(func(_ link.Kind, data []byte) {
 				tasks.Add(1)
-				server.Aside(task(func() {
+				server.RunInline(task(func() {
 					defer tasks.Done()
 					if data[2] == 1 {
 						<-release

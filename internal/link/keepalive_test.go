@@ -86,7 +86,7 @@ func TestBusyHandlerIsNotSilence(t *testing.T) {
 			close(handled)
 		}))
 		serve(t, client, newInbox())
-		if err := client.SendThen(t.Context(), link.Text, nil, nil); err != nil {
+		if err := client.Send(t.Context(), link.Text, nil, nil); err != nil {
 			t.Fatal(err)
 		}
 		<-handled
@@ -106,7 +106,7 @@ func TestSlowReaderIsNotSilent(t *testing.T) {
 		ended := serve(t, server, newInbox())
 		const size = 4 << 20
 		sent := make(chan error, 1)
-		go func() { sent <- server.SendThen(t.Context(), link.Text, make([]byte, size), nil) }()
+		go func() { sent <- server.Send(t.Context(), link.Text, make([]byte, size), nil) }()
 		buf := make([]byte, 32<<10)
 		for taken := 0; taken < size; { // 16 kB/s
 			n, err := peer.NetConn().Read(buf)
@@ -134,7 +134,7 @@ func TestPongInsideLargeMessage(t *testing.T) {
 		serve(t, server, newInbox())
 		const size = 4 << 20
 		sent := make(chan error, 1)
-		go func() { sent <- server.SendThen(t.Context(), link.Text, make([]byte, size), nil) }()
+		go func() { sent <- server.Send(t.Context(), link.Text, make([]byte, size), nil) }()
 		taken, pong := 0, -1
 		peer.SetPongHandler(func(string) error { pong = taken; return nil })
 		_, r, err := peer.NextReader()

@@ -85,7 +85,7 @@ func (q *lanes) next(c *chunk) bool {
 // header of its CHUNK frame.
 func (c *chunk) encode(size int) {
 	ln := c.lane
-	h := wire.FrameHead{Kind: wire.KindChunk, ID: ln.id}
+	h := wire.FrameHeader{Kind: wire.KindChunk, ID: ln.id}
 	if c.last {
 		h.Flags |= wire.FlagLast
 	}
@@ -93,7 +93,7 @@ func (c *chunk) encode(size int) {
 		h.Flags |= wire.FlagFirst
 	}
 	var buf [maxChunkHeader]byte
-	head := wire.AppendFrameHead(buf[:0], h)
+	head := wire.AppendFrameHeader(buf[:0], h)
 	if !ln.started {
 		head = binary.AppendUvarint(head, uint64(ln.size))
 	}

@@ -22,7 +22,7 @@ func TestSmallOvertakesLarge(t *testing.T) {
 		server, peer := framedPeer(t, newHost(t, link.Config{Framed: framed, QueueBytes: 1}, true))
 		serve(t, server, newInbox())
 		done := make(chan error, 1)
-		go func() { done <- server.SendThen(t.Context(), link.Frame, []byte(frameOf(1, 200_000)), nil) }()
+		go func() { done <- server.Send(t.Context(), link.Frame, []byte(frameOf(1, 200_000)), nil) }()
 		synctest.Wait() // for the first chunk to be stuck
 		for _, f := range []string{"\x02\x00a", "\x02\x00b"} {
 			if err := server.TrySend(link.Frame, []byte(f)); err != nil && f == "\x02\x00a" {
@@ -140,17 +140,17 @@ func TestSmallDoNotWaitForLargeQueue(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
 		queued := func() { t.Error("queued was called") }
-		if err := server.SendThen(ctx, link.Frame, large, queued); !errors.Is(err, context.DeadlineExceeded) {
+		if err := server.Send(ctx, link.Frame, large, queued); !errors.Is(err, context.DeadlineExceeded) {
 			t.Errorf("Send to a full queue: %v, want DeadlineExceeded", err)
 		}
-		if err := server.SendThen(t.Context(), link.Frame, []byte("\x02\x00a"), nil); err != nil {
+		if err := server.Send(t.Context(), link.Frame, []byte("\x02\x00a"), nil); err != nil {
 			t.Errorf("small frame: %v", err)
 		}
 		if got, want := server.Queued(), 150_000+64+3+64; got != want {
 			t.Errorf("Queued() = %d, want %d", got, want)
 		}
 		next := make(chan error, 1)
-		go func() { next <- server.SendThen(t.Context(), link.Frame, []byte(frameOf(2, 70_000)), nil) }()
+		go func() { next <- server.Send(t.Context(), link.Frame, []byte(frameOf(2, 70_000)), nil) }()
 		want := []string{
 			"lane 1: first of 150000, flags 1", "\x02\x00a", "lane 1: flags 0", "lane 1: flags 2",
 			"lane 2: first of 70000, flags 1", "lane 2: flags 2",
@@ -176,7 +176,7 @@ func TestPeerStopsReadingInALane(t *testing.T) {
 		ended := serve(t, server, newInbox())
 		sent := make(chan error, 2)
 		for range 2 { // the first frame is in its lane, the second waits for queue space
-			go func() { sent <- server.SendThen(t.Context(), link.Frame, []byte(frameOf(1, 300_000)), nil) }()
+			go func() { sent <- server.Send(t.Context(), link.Frame, []byte(frameOf(1, 300_000)), nil) }()
 		}
 		readFrames(t, peer)
 		if err := <-ended; !errors.Is(err, link.ErrWriteTimeout) {
@@ -221,7 +221,7 @@ func TestPeerClosesInALane(t *testing.T) {
 		server, peer := framedPeer(t, newHost(t, link.Config{Framed: framed}, true))
 		ended := serve(t, server, newInbox())
 		sent := make(chan error, 1)
-		go func() { sent <- server.SendThen(t.Context(), link.Frame, []byte(frameOf(1, 300_000)), nil) }()
+		go func() { sent <- server.Send(t.Context(), link.Frame, []byte(frameOf(1, 300_000)), nil) }()
 		readFrames(t, peer)
 		bye := websocket.FormatCloseMessage(websocket.CloseGoingAway, "restart")
 		if err := peer.WriteMessage(websocket.CloseMessage, bye); err != nil {

@@ -44,7 +44,7 @@ func TestLargeHandler(t *testing.T) {
 	joined := make([][]byte, frames)
 	var joining sync.WaitGroup
 	for n, data := range want {
-		if err := client.SendThen(t.Context(), link.Frame, data, nil); err != nil {
+		if err := client.Send(t.Context(), link.Frame, data, nil); err != nil {
 			t.Fatal(err)
 		}
 		f := <-h.got
@@ -76,7 +76,7 @@ func TestLargeFramesTakeTurns(t *testing.T) {
 	for n := range frames {
 		sending.Go(func() {
 			data := bytes.Repeat([]byte{largeKind, byte(n)}, 400_000)
-			if err := client.SendThen(t.Context(), link.Frame, data, nil); err != nil {
+			if err := client.Send(t.Context(), link.Frame, data, nil); err != nil {
 				t.Error(err)
 			}
 		})

@@ -127,8 +127,8 @@ func newLink(ws *websocket.Conn, c *conn, cfg Config) *Link {
 		done:        make(chan struct{}),
 	}
 	l.Trust()
-	if cfg.Untrusted > 0 {
-		l.limit.Store(min(cfg.Untrusted, cfg.MaxMessage))
+	if cfg.MaxUntrustedMessage > 0 {
+		l.limit.Store(min(cfg.MaxUntrustedMessage, cfg.MaxMessage))
 	}
 	l.flushFunc = l.flush
 	l.keepalive = keepalive{interval: cfg.PingInterval, timeout: cfg.PingTimeout}
@@ -149,7 +149,7 @@ func (l *Link) Trust() { l.limit.Store(l.cfg.MaxMessage) }
 
 // MarkHealthy records that the peer has responded to a call. A [Dialer] does not count the
 // loss of such a link as a failed attempt, however short-lived it was.
-func (l *Link) Prove() {
+func (l *Link) MarkHealthy() {
 	if !l.healthy.Load() { // avoid a contended write on every call
 		l.healthy.Store(true)
 	}
@@ -175,7 +175,7 @@ func (l *Link) Subprotocol() string { return l.subprotocol }
 func (l *Link) RemoteAddr() string { return l.peer }
 
 // LastReceived returns when any bytes last arrived from the peer.
-func (l *Link) LastHeard() time.Time { return l.conn.created.Add(l.conn.lastReceived()) }
+func (l *Link) LastReceived() time.Time { return l.conn.created.Add(l.conn.lastReceived()) }
 
 // Close closes the link gracefully. It drains the queue, sends a close frame with code and
 // the first 123 bytes of reason, and waits up to 5 s for the peer's. Meanwhile incoming

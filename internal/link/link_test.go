@@ -45,7 +45,7 @@ func TestOrder(t *testing.T) {
 		}))
 		atClient := serve(t, client, back)
 		for _, m := range sent {
-			if err := client.SendThen(t.Context(), m.Kind, []byte(m.Data), nil); err != nil {
+			if err := client.Send(t.Context(), m.Kind, []byte(m.Data), nil); err != nil {
 				rt.Fatal(err)
 			}
 		}
@@ -90,7 +90,7 @@ func TestConcurrentSenders(t *testing.T) {
 			for n := range each {
 				binary.BigEndian.PutUint32(data, uint32(s))
 				binary.BigEndian.PutUint32(data[4:], uint32(n))
-				if err := client.SendThen(t.Context(), link.Binary, data, nil); err != nil {
+				if err := client.Send(t.Context(), link.Binary, data, nil); err != nil {
 					t.Errorf("sender %d: %v", s, err)
 					return
 				}
@@ -112,11 +112,11 @@ func TestPeerThatNeverReads(t *testing.T) {
 		server, _ := newHost(t, link.Config{WriteTimeout: 7 * time.Second}, true).peer(t, false)
 		ended := serve(t, server, newInbox())
 		start := time.Now()
-		if err := server.SendThen(t.Context(), link.Text, []byte("hello"), nil); err != nil {
+		if err := server.Send(t.Context(), link.Text, []byte("hello"), nil); err != nil {
 			t.Fatalf("Send to an empty queue: %v", err)
 		}
 		large := make(chan error, 1)
-		go func() { large <- server.SendThen(t.Context(), link.Text, make([]byte, 100<<10), nil) }()
+		go func() { large <- server.Send(t.Context(), link.Text, make([]byte, 100<<10), nil) }()
 		err := <-ended
 		if !errors.Is(err, link.ErrWriteTimeout) {
 			t.Errorf("Serve returned %v, want ErrWriteTimeout", err)
@@ -127,7 +127,7 @@ func TestPeerThatNeverReads(t *testing.T) {
 		if err := <-large; !errors.Is(err, link.ErrClosed) || !errors.Is(err, link.ErrWriteTimeout) {
 			t.Errorf("waiting Send returned %v, want ErrClosed and ErrWriteTimeout", err)
 		}
-		err = server.SendThen(t.Context(), link.Text, nil, nil)
+		err = server.Send(t.Context(), link.Text, nil, nil)
 		if !errors.Is(err, link.ErrClosed) || !errors.Is(err, link.ErrWriteTimeout) {
 			t.Errorf("Send after the end: %v, want ErrClosed and ErrWriteTimeout", err)
 		}
@@ -150,7 +150,7 @@ func TestSendHeedsContext(t *testing.T) {
 	cancel(enough)
 	data := make([]byte, 8<<10) // small enough for the sender to write it inline
 	for {
-		if err := server.SendThen(ctx, link.Binary, data, nil); err != nil {
+		if err := server.Send(ctx, link.Binary, data, nil); err != nil {
 			if !errors.Is(err, enough) {
 				t.Fatalf("Send: %v, want the context's cause", err)
 			}
@@ -164,7 +164,7 @@ func TestQueueBounds(t *testing.T) {
 		server, peer := newHost(t, link.Config{QueueBytes: 2000}, true).peer(t, false)
 		serve(t, server, newInbox())
 		huge := make([]byte, 5000) // above the bound, but the queue is empty
-		if err := server.SendThen(t.Context(), link.Binary, huge, nil); err != nil {
+		if err := server.Send(t.Context(), link.Binary, huge, nil); err != nil {
 			t.Fatalf("Send to an empty queue: %v", err)
 		}
 		if err := server.TrySend(link.Binary, nil); !errors.Is(err, link.ErrQueueFull) {
@@ -172,11 +172,11 @@ func TestQueueBounds(t *testing.T) {
 		}
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
-		if err := server.SendThen(ctx, link.Binary, nil, nil); !errors.Is(err, context.DeadlineExceeded) {
+		if err := server.Send(ctx, link.Binary, nil, nil); !errors.Is(err, context.DeadlineExceeded) {
 			t.Fatalf("Send to a full queue: %v, want DeadlineExceeded", err)
 		}
 		sent := make(chan error, 1)
-		go func() { sent <- server.SendThen(t.Context(), link.Text, []byte("waited"), nil) }()
+		go func() { sent <- server.Send(t.Context(), link.Text, []byte("waited"), nil) }()
 		synctest.Wait()
 		if len(sent) != 0 {
 			t.Fatal("Send did not wait for queue space")
@@ -202,7 +202,7 @@ func TestLargeMessageKeepsItsPlace(t *testing.T) {
 		ctx, cancel := context.WithCancelCause(t.Context())
 		sent := make(chan error, 2)
 		for range 2 {
-			go func() { sent <- server.SendThen(ctx, link.Text, make([]byte, 100<<10), nil) }()
+			go func() { sent <- server.Send(ctx, link.Text, make([]byte, 100<<10), nil) }()
 			synctest.Wait() // the first message is stuck, the second waits behind it
 		}
 		cancel(enough)
@@ -230,7 +230,7 @@ func TestTrySendHeadroom(t *testing.T) {
 		serve(t, server, newInbox())
 		data := make([]byte, 100) // 164 with its overhead
 		for range 10 {
-			if err := server.SendThen(t.Context(), link.Text, data, nil); err != nil {
+			if err := server.Send(t.Context(), link.Text, data, nil); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -260,12 +260,12 @@ func TestSendersAreFreed(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				server, _ := newHost(t, link.Config{QueueBytes: 100}, true).peer(t, false)
 				serve(t, server, newInbox())
-				if err := server.SendThen(t.Context(), link.Text, make([]byte, 100), nil); err != nil {
+				if err := server.Send(t.Context(), link.Text, make([]byte, 100), nil); err != nil {
 					t.Fatal(err)
 				}
 				sent := make(chan error, 3)
 				for range 3 {
-					go func() { sent <- server.SendThen(t.Context(), link.Text, nil, nil) }()
+					go func() { sent <- server.Send(t.Context(), link.Text, nil, nil) }()
 				}
 				synctest.Wait()
 				end(server)
@@ -290,7 +290,7 @@ func TestLargeMessageIsFree(t *testing.T) {
 		for j := range data {
 			data[j] = byte('a' + i)
 		}
-		if err := client.SendThen(t.Context(), link.Text, data, nil); err != nil {
+		if err := client.Send(t.Context(), link.Text, data, nil); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -381,7 +381,7 @@ func TestLastReceived(t *testing.T) {
 		}
 		box.next(t)
 		<-time.After(3 * time.Second)
-		if got := time.Since(server.LastHeard()); got != 3*time.Second {
+		if got := time.Since(server.LastReceived()); got != 3*time.Second {
 			t.Errorf("last heard %v ago, want 3s", got)
 		}
 	})

@@ -15,7 +15,7 @@ import (
 // promptly.
 func TestDialerComesBackToAHealthyServer(t *testing.T) {
 	for name, use := range map[string]func(*link.Link){
-		"healthy": func(l *link.Link) { l.Prove() },
+		"healthy": func(l *link.Link) { l.MarkHealthy() },
 		"idle":    func(*link.Link) { <-time.After(time.Second) },
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -57,18 +57,18 @@ func TestDialerRidesOutAShortOutage(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if lost := d.Lost(); !lost.IsZero() {
+		if lost := d.LostAt(); !lost.IsZero() {
 			t.Errorf("lost at %v", lost)
 		}
 		for range 30 {
-			l.Prove()
+			l.MarkHealthy()
 			n.set(n.down, "ws://a", true)
 			l.Abort(nil)
 			synctest.Wait()
-			if lost := d.Lost(); !lost.Equal(time.Now()) {
+			if lost := d.LostAt(); !lost.Equal(time.Now()) {
 				t.Errorf("lost at %v, want now, %v", lost, time.Now())
 			}
-			<-time.After(link.RideOut - time.Second)
+			<-time.After(link.OutageGrace - time.Second)
 			n.set(n.down, "ws://a", false)
 			up := time.Now()
 			if l, err = d.Next(t.Context(), l); err != nil {

@@ -274,7 +274,7 @@ func TestMixedSizes(t *testing.T) {
 	serve(t, client, newInbox())
 	sizes := []int{1, 2 << 20, 100, 65535, 65536, 65537, 1 << 20, 0, 2 << 20, 70_000}
 	for i, n := range sizes {
-		if err := client.SendThen(t.Context(), link.Binary, bytes.Repeat([]byte{byte(i)}, n), nil); err != nil {
+		if err := client.Send(t.Context(), link.Binary, bytes.Repeat([]byte{byte(i)}, n), nil); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -320,7 +320,7 @@ func TestTrustWithCompression(t *testing.T) {
 
 func testTrustWithCompression(t *testing.T) {
 	const limit = 20 << 20
-	server, peer := newHost(t, link.Config{Compression: true, Untrusted: 1 << 10, MaxMessage: limit}, true).peer(t, true)
+	server, peer := newHost(t, link.Config{Compression: true, MaxUntrustedMessage: 1 << 10, MaxMessage: limit}, true).peer(t, true)
 	in := newInbox()
 	serve(t, server, in)
 	server.Trust()

@@ -26,7 +26,7 @@ const (
 // nameservers is down, lookups succeed but take 5 s or more. So a lookup outlives its
 // callers, to serve their next attempt, and cached addresses are used if it takes longer
 // than [Stagger]. A Resolver is safe for concurrent use.
-type Names struct {
+type Resolver struct {
 	ctx    context.Context
 	start  func(func())
 	lookup func(ctx context.Context, host string) ([]string, error)
@@ -50,15 +50,15 @@ type lookup struct {
 
 // NewResolver returns a Resolver with an empty cache. ctx cancels its lookups. start runs
 // them and owns their goroutines. If resolve is nil, the system resolver is used.
-func NewNames(ctx context.Context, start func(func()), resolve func(ctx context.Context, host string) ([]string, error)) *Names {
+func NewResolver(ctx context.Context, start func(func()), resolve func(ctx context.Context, host string) ([]string, error)) *Resolver {
 	if resolve == nil {
 		resolve = net.DefaultResolver.LookupHost
 	}
-	return &Names{ctx: ctx, start: start, lookup: resolve, hosts: make(map[string]*hostEntry)}
+	return &Resolver{ctx: ctx, start: start, lookup: resolve, hosts: make(map[string]*hostEntry)}
 }
 
 // resolve returns the addresses of host in dial order. An IP address is returned as is.
-func (r *Names) resolve(ctx context.Context, host string) ([]string, error) {
+func (r *Resolver) resolve(ctx context.Context, host string) ([]string, error) {
 	if _, err := netip.ParseAddr(host); err == nil {
 		return []string{host}, nil
 	}
@@ -98,7 +98,7 @@ func isNotFound(err error) bool {
 }
 
 // startLookup joins or starts a lookup of host, and also returns its cached addresses.
-func (r *Names) startLookup(host string) (query *lookup, cached []string) {
+func (r *Resolver) startLookup(host string) (query *lookup, cached []string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	entry := r.hosts[host]

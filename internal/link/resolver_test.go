@@ -37,11 +37,11 @@ func (r *fakeDNS) lookup(ctx context.Context, _ string) ([]string, error) {
 }
 
 // resolver returns a Resolver backed by r, whose lookups are canceled when the test ends.
-func (r *fakeDNS) resolver(t *testing.T) *link.Names {
+func (r *fakeDNS) resolver(t *testing.T) *link.Resolver {
 	ctx, cancel := context.WithCancel(t.Context())
 	var running sync.WaitGroup
 	t.Cleanup(func() { cancel(); running.Wait() })
-	return link.NewNames(ctx, running.Go, r.lookup)
+	return link.NewResolver(ctx, running.Go, r.lookup)
 }
 
 // TestResolverOutlastsItsCaller checks that a lookup that outlives its caller serves a
@@ -150,7 +150,7 @@ func TestDialTriesAllAddresses(t *testing.T) {
 
 	r := &fakeDNS{addresses: []string{"127.0.0.4", "127.0.0.2", "127.0.0.3"}}
 	url := fmt.Sprintf("ws://node.test:%s", port)
-	l, err := link.Dial(t.Context(), url, link.DialOptions{Names: r.resolver(t)}, link.Config{})
+	l, err := link.Dial(t.Context(), url, link.DialOptions{Resolver: r.resolver(t)}, link.Config{})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -20,7 +20,7 @@ import (
 //
 // On a framed link, data is one frame and kind is ignored. Any frame may overtake a large
 // one, including its cancellation, so a large frame is aborted when ctx is done.
-func (l *Link) SendThen(ctx context.Context, kind Kind, data []byte, queued func()) error {
+func (l *Link) Send(ctx context.Context, kind Kind, data []byte, queued func()) error {
 	if l.framed {
 		return l.sendFrame(ctx, [][]byte{data}, len(data), queued)
 	}
@@ -47,10 +47,10 @@ func (l *Link) SendThen(ctx context.Context, kind Kind, data []byte, queued func
 // SendBatched is like Send for the response of a [Task] on an unframed link; see
 // [Link.SendPartsBatched]. A large message hands off the read loop before it is queued, so
 // the responses of later tasks may overtake it.
-func (l *Link) SendMessageSoon(ctx context.Context, kind Kind, data []byte, queued func()) error {
+func (l *Link) SendBatched(ctx context.Context, kind Kind, data []byte, queued func()) error {
 	if len(data) > LargeMessage {
-		l.Relieve() // Send blocks until the message is written
-		return l.SendThen(ctx, kind, data, queued)
+		l.HandOffRead() // Send blocks until the message is written
+		return l.Send(ctx, kind, data, queued)
 	}
 	if err := l.lockWithSpace(ctx, &l.queue.total, len(data)); err != nil {
 		return err
@@ -80,7 +80,7 @@ func (l *Link) lockWithSpace(ctx context.Context, total *queueCost, size int) er
 		freed := l.spaceSignal()
 		l.flushAsync() // the flush may be deferred to the reader, which may be this goroutine
 		l.mu.Unlock()
-		l.Relieve()
+		l.HandOffRead()
 		select {
 		case <-freed:
 		case <-l.done:

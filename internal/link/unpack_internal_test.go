@@ -84,7 +84,7 @@ func packed(frames ...string) []byte {
 }
 
 func chunkOf(lane uint64, flags uint8, body string) string {
-	return string(wire.AppendFrameHead(nil, wire.FrameHead{Kind: wire.KindChunk, Flags: flags, ID: lane})) + body
+	return string(wire.AppendFrameHeader(nil, wire.FrameHeader{Kind: wire.KindChunk, Flags: flags, ID: lane})) + body
 }
 
 func firstChunk(lane uint64, flags uint8, total uint64, body string) string {

@@ -30,17 +30,17 @@ type loggedTexts struct {
 	swept time.Time            // when old texts were last removed
 }
 
-// First reports whether a text comes for the first time in an hour.
-func (s *Throttle) First(text string) bool { return s.note(&s.ours, text) }
+// Allow reports whether a text comes for the first time in an hour.
+func (s *Throttle) Allow(text string) bool { return s.note(&s.ours, text) }
 
-// OnceOf is like first, for failures that strangers can cause. The text may come from a
+// AllowUntrusted is like first, for failures that strangers can cause. The text may come from a
 // stranger.
-func (s *Throttle) OnceOf(text string) bool { return s.note(&s.theirs, text) }
+func (s *Throttle) AllowUntrusted(text string) bool { return s.note(&s.theirs, text) }
 
-// FewOf is onceOf for a text that is worth several lines an hour.
-func (s *Throttle) FewOf(text string, most int) bool {
+// AllowUntrustedN is onceOf for a text that is worth several lines an hour.
+func (s *Throttle) AllowUntrustedN(text string, most int) bool {
 	for i := range most {
-		if s.OnceOf(strconv.Itoa(i) + " " + text) {
+		if s.AllowUntrusted(strconv.Itoa(i) + " " + text) {
 			return true
 		}
 	}

@@ -15,7 +15,7 @@ func TestLogOnce(t *testing.T) {
 		hour := func() (lines int) {
 			for i := range 2 * maxLogged {
 				for range 2 {
-					if s.OnceOf(fmt.Sprint("stranger ", i)) {
+					if s.AllowUntrusted(fmt.Sprint("stranger ", i)) {
 						lines++
 					}
 				}
@@ -26,17 +26,17 @@ func TestLogOnce(t *testing.T) {
 		if n := hour(); n != maxLogged+1 {
 			t.Errorf("%d lines about strangers, want %d and one for all others", n, maxLogged)
 		}
-		if !s.First("ours") || s.First("ours") {
+		if !s.Allow("ours") || s.Allow("ours") {
 			t.Error("a text of the node is not logged exactly once")
 		}
-		if s.OnceOf("ours") || s.First("stranger 0") {
+		if s.AllowUntrusted("ours") || s.Allow("stranger 0") {
 			t.Error("a text that was logged as one kind is logged again as the other")
 		}
 		<-time.After(logAgain + time.Second)
 		if n := hour(); n != maxLogged+1 {
 			t.Errorf("an hour later there are %d lines about strangers", n)
 		}
-		if !s.First("ours") {
+		if !s.Allow("ours") {
 			t.Error("a text of the node is not logged again after an hour")
 		}
 	})

@@ -12,15 +12,15 @@ import (
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
-// Refused counts a request, a command or a link that the node refuses before any of it ran,
+// ReportRejection counts a request, a command or a link that the node refuses before any of it ran,
 // and tells the observers. event says what is refused. If reason is empty, e says why: the
 // details name the limit, or the code is the reason.
-func (s *State) Refused(ctx context.Context, event hook.Event, reason string, e *rpcerr.Error) {
+func (s *State) ReportRejection(ctx context.Context, event hook.Event, reason string, e *rpcerr.Error) {
 	limit, _ := e.Details[wire.DetailLimit].(string)
 	if reason = cmp.Or(reason, limit); reason == "" {
 		reason = s.reasonOf(e)
 	}
-	s.Counts.AddRejection(reason)
+	s.Counters.AddRejection(reason)
 	observers := s.Observers.Snapshot()
 	if !observers.Wants(hook.RequestRefused) {
 		return
@@ -45,11 +45,11 @@ func (s *State) reasonOf(e *rpcerr.Error) string {
 	return e.Code.String()
 }
 
-// Warn logs something that a stranger can cause as often as it likes. For each host it is
+// WarnThrottled logs something that a stranger can cause as often as it likes. For each host it is
 // a warning once an hour, and otherwise a debug line.
-func (s *State) Warn(log *slog.Logger, addr, msg string, args ...any) {
+func (s *State) WarnThrottled(log *slog.Logger, addr, msg string, args ...any) {
 	level := slog.LevelDebug
-	if s.Logged.OnceOf(msg + " " + logging.HostOf(addr)) {
+	if s.LogThrottle.AllowUntrusted(msg + " " + logging.HostOf(addr)) {
 		level = slog.LevelWarn
 	}
 	log.Log(context.Background(), level, msg, args...)

@@ -58,16 +58,16 @@ func (s *State) Abort(cause *rpcerr.Error) { s.abort(cause.AsCause()) }
 
 // Stop enters the phase Stopped. result is what Serve returns.
 func (s *State) Stop(result error) {
-	s.Ignored.Close()
+	s.Watchdog.Close()
 	s.result = result
 	s.Abort(rpcerr.New(rpcerr.Unavailable, rpcerr.ExecutedMaybe, "the node has stopped"))
 	s.Enter(Stopped)
 }
 
-// AwaitOpen waits until the node takes requests from outside. A node that drains does not, but the
+// WaitAccepting waits until the node takes requests from outside. A node that drains does not, but the
 // functions that still run can make calls: awaitReady is for these.
-func (s *State) AwaitOpen(ctx context.Context) error {
-	if err := s.AwaitReady(ctx); err != nil {
+func (s *State) WaitAccepting(ctx context.Context) error {
+	if err := s.WaitReady(ctx); err != nil {
 		return err
 	}
 	if s.Draining() {
@@ -76,9 +76,9 @@ func (s *State) AwaitOpen(ctx context.Context) error {
 	return nil
 }
 
-// AwaitReady waits until the node serves. It returns an error if ctx ends first, or if
+// WaitReady waits until the node serves. It returns an error if ctx ends first, or if
 // Serve has ended.
-func (s *State) AwaitReady(ctx context.Context) error {
+func (s *State) WaitReady(ctx context.Context) error {
 	select {
 	case <-s.entered[Stopped]: // first, because ready is closed too when Serve has ended
 	default:

@@ -30,11 +30,11 @@ type State struct {
 	Options config.ServerOptions
 	Log     *slog.Logger
 
-	Local     route.Node // this node as routing sees it
-	Logged    logging.Throttle
-	Ignored   *observe.Overdue
-	Observers observe.Observers
-	Counts    observe.Counters
+	Local       route.Node // this node as routing sees it
+	LogThrottle logging.Throttle
+	Watchdog    *observe.Watchdog
+	Observers   observe.Observers
+	Counters    observe.Counters
 
 	urls    atomic.Pointer[[]string] // best first; nil until the node listens
 	phase   atomic.Uint32
@@ -62,7 +62,7 @@ func (s *State) Configure(cfg config.Config, opts config.ServerOptions) {
 	s.Local.SetName(name)
 	s.Log = logging.Async(opts.Logger).With("node", name)
 	s.Options.Authenticate = opts.Authenticator(s.Log)
-	s.Ignored = observe.NewOverdue(s.Log)
+	s.Watchdog = observe.NewWatchdog(s.Log)
 }
 
 func defaultName(id string) string {
@@ -93,9 +93,9 @@ func (s *State) URL() string {
 // Name returns the name of the node. It is empty before the node is configured.
 func (s *State) Name() string { return s.Config.Name }
 
-// Advertised returns the URLs at which other nodes reach this one. The list is empty if
+// AdvertisedURLs returns the URLs at which other nodes reach this one. The list is empty if
 // they can't.
-func (s *State) Advertised() []string {
+func (s *State) AdvertisedURLs() []string {
 	urls := s.urls.Load()
 	if s.Config.Unreachable || urls == nil {
 		return []string{}
@@ -114,11 +114,11 @@ func (s *State) CheckCluster(r *wire.Request) *rpcerr.Error {
 	if r.ClusterID == "" || r.ClusterID == s.Config.ClusterID {
 		return nil
 	}
-	return s.WrongCluster("request", r.ClusterID)
+	return s.WrongClusterError("request", r.ClusterID)
 }
 
-// WrongCluster returns the error of a request, a link or a worker that is meant for another
+// WrongClusterError returns the error of a request, a link or a worker that is meant for another
 // cluster.
-func (s *State) WrongCluster(what, cluster string) *rpcerr.Error {
+func (s *State) WrongClusterError(what, cluster string) *rpcerr.Error {
 	return rpcerr.New(rpcerr.WrongCluster, rpcerr.ExecutedNo, "the %s is for the cluster %q, and this node is of %q", what, cluster, s.Config.ClusterID)
 }

@@ -15,10 +15,10 @@ const (
 	overdueAgain = time.Minute
 )
 
-// Overdue knows the calls whose context has ended while their function still runs, and
+// Watchdog knows the calls whose context has ended while their function still runs, and
 // logs those that do not return soon. Calls that end before their context cost nothing
 // here.  It is safe for concurrent use.
-type Overdue struct {
+type Watchdog struct {
 	log *slog.Logger
 
 	mu        sync.Mutex
@@ -27,8 +27,8 @@ type Overdue struct {
 	closed    bool
 }
 
-// NewOverdue returns an Overdue that logs to log.
-func NewOverdue(log *slog.Logger) *Overdue { return &Overdue{log: log} }
+// NewWatchdog returns an Overdue that logs to log.
+func NewWatchdog(log *slog.Logger) *Watchdog { return &Watchdog{log: log} }
 
 // overdueFunction is a function with calls whose context has ended, now or a short time
 // ago.
@@ -50,7 +50,7 @@ type overdueCall struct {
 
 // Watch notes that the context of a call has ended while its function still runs. The
 // caller must call returned once, when the function has returned.
-func (o *Overdue) Watch(function, request string) (returned func()) {
+func (o *Watchdog) Watch(function, request string) (returned func()) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if o.closed {
@@ -74,7 +74,7 @@ func (o *Overdue) Watch(function, request string) (returned func()) {
 
 // returned removes a call. After a warning about the function, it logs the return of the
 // last call only: a thousand calls of one function are not worth a thousand lines.
-func (o *Overdue) returned(call *overdueCall) {
+func (o *Watchdog) returned(call *overdueCall) {
 	took := time.Since(call.since)
 	o.mu.Lock()
 	f := o.functions[call.function]
@@ -102,7 +102,7 @@ func (o *Overdue) returned(call *overdueCall) {
 
 // look logs warnings about functions with overdue calls, and forgets functions that have
 // had none for overdueAgain. It sets the timer again if functions remain.
-func (o *Overdue) look() {
+func (o *Watchdog) look() {
 	o.mu.Lock()
 	now := time.Now()
 	var lines []func()
@@ -145,7 +145,7 @@ func (f *overdueFunction) overdue(now time.Time) (n int, oldest *overdueCall) {
 }
 
 // Count returns the number of overdue calls by function, or nil if there are none.
-func (o *Overdue) Count() map[string]int {
+func (o *Watchdog) Count() map[string]int {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	now := time.Now()
@@ -164,7 +164,7 @@ func (o *Overdue) Count() map[string]int {
 }
 
 // Close forgets all calls: a node that has stopped logs no more about them.
-func (o *Overdue) Close() {
+func (o *Watchdog) Close() {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	o.closed = true

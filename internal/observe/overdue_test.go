@@ -35,10 +35,10 @@ func (l *logText) take() string {
 
 // newOverdue returns an overdue and its log, in which each line has the time since the
 // start of the bubble.
-func newOverdue() (o *Overdue, log *logText) {
+func newOverdue() (o *Watchdog, log *logText) {
 	log = new(logText)
 	start := time.Now()
-	return &Overdue{log: slog.New(slog.NewTextHandler(log, &slog.HandlerOptions{
+	return &Watchdog{log: slog.New(slog.NewTextHandler(log, &slog.HandlerOptions{
 		ReplaceAttr: func(_ []string, a slog.Attr) slog.Attr {
 			if a.Key == slog.TimeKey {
 				return slog.String("at", a.Value.Time().Sub(start).String())

@@ -91,7 +91,7 @@ func BenchmarkRun(b *testing.B) {
 				if err != nil {
 					b.Fatal(err)
 				}
-				g := p.Begin()
+				g := p.Start()
 				for ready := g.Ready(); len(ready) > 0; {
 					i := ready[len(ready)-1]
 					if _, _, _, err := p.Resolve(i, result); err != nil {

@@ -44,7 +44,7 @@ func (c *collector) collectExplicit(i int) error {
 		if err != nil {
 			return err
 		}
-		if pointer == wire.PlaceKey {
+		if pointer == wire.KeyPath {
 			c.steps[i].Key = &t.Binding
 			continue
 		}
@@ -95,7 +95,7 @@ func (c *collector) parseRef(i int, pointer string, ref wire.Ref) (parsedRef, er
 	case size > maxPathBytes || len(ref.Path) > codec.MaxDepth:
 		return bad("its path into the result is over %d bytes or %d steps", maxPathBytes, codec.MaxDepth)
 	}
-	if pointer == wire.PlaceKey {
+	if pointer == wire.KeyPath {
 		return parsedRef{Binding: Binding{Pointer: pointer, From: from, Path: ref.Path}}, c.addInput(i, from, 1+len(ref.Path))
 	}
 	tokens, err := ParsePointer(pointer)

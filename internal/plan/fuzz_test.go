@@ -67,7 +67,7 @@ func execute(t *testing.T, p *plan.Plan, cmds []wire.Command) error {
 	const limit = 1 << 16
 	p.MaxValue = limit
 	results, count := make([]codec.Value, len(cmds)), 0
-	g := p.Begin()
+	g := p.Start()
 	for ready := g.Ready(); len(ready) > 0; {
 		i := ready[0]
 		args, kwargs, _, err := p.Resolve(i, func(j int) codec.Value {

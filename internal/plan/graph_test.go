@@ -133,7 +133,7 @@ func TestProgress(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		progress := p.Begin()
+		progress := p.Start()
 		running := progress.Ready()
 		started := slices.Clone(running)
 		ended := make([]bool, len(g.uses))
@@ -175,7 +175,7 @@ func TestProgressTooEarly(t *testing.T) {
 			t.Error("a step that was not ready has ended, and Done did not panic")
 		}
 	}()
-	p.Begin().Done(1)
+	p.Start().Done(1)
 }
 
 func TestCycle(t *testing.T) {

@@ -79,7 +79,7 @@ type Plan struct {
 	MaxValue int
 	// IsFallback, if set, reports whether the result of command i is a fallback value.
 	// Paths missing from a fallback resolve to null.
-	Absent func(i int) bool
+	IsFallback func(i int) bool
 
 	cmds  []wire.Command
 	mode  Mode
@@ -126,11 +126,11 @@ func (b *Binding) Whole() bool { return b.Span == codec.Span{} }
 //
 // The Plan retains cmds, which must not be modified afterwards.
 func New(cmds []wire.Command, mode Mode, wanted []string) (*Plan, error) {
-	return new(Plan).New(cmds, mode, wanted)
+	return new(Plan).Init(cmds, mode, wanted)
 }
 
 // Init is like [New] but reuses p, so that planning a single command does not allocate.
-func (p *Plan) New(cmds []wire.Command, mode Mode, wanted []string) (*Plan, error) {
+func (p *Plan) Init(cmds []wire.Command, mode Mode, wanted []string) (*Plan, error) {
 	if len(cmds) == 0 {
 		return nil, wire.Errorf(wire.InvalidRequest, "the request has no commands; give at least one")
 	}

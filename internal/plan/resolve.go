@@ -77,7 +77,7 @@ func (p *Plan) parts(s *splicer, i int, result func(int) codec.Value) ([]Part, e
 		return parts, nil
 	}
 	for n := range parts {
-		if !parts[n].OK && p.Absent != nil && p.Absent(bindings[n].From) {
+		if !parts[n].OK && p.IsFallback != nil && p.IsFallback(bindings[n].From) {
 			parts[n] = Part{OK: true}
 		}
 		if !parts[n].OK {

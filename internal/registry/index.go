@@ -111,7 +111,7 @@ func (n *namedOffers) match(locs, common []string) *Offer {
 		if o.missing(locs, common) > 0 {
 			continue
 		}
-		if surplus := route.Surplus(o.Locs, locs); best == nil || surplus < least {
+		if surplus := route.ExtraLocs(o.Locs, locs); best == nil || surplus < least {
 			best, least = o, surplus
 		}
 	}

@@ -88,7 +88,7 @@ func (c *cache) find(t wire.Token, pointer string) (s *cacheEntry, first bool) {
 		s.users++
 		if s.place != nil {
 			c.unidle(s)
-			c.gate.HoldBytes(nil, s.size)
+			c.gate.AddBytes(nil, s.size)
 		}
 		return s, false
 	}
@@ -125,7 +125,7 @@ func (c *cache) done(s *cacheEntry) {
 	if s.users--; s.users > 0 {
 		return
 	}
-	c.gate.HoldBytes(nil, -s.size)
+	c.gate.AddBytes(nil, -s.size)
 	if c.of[s.token][s.pointer] != s {
 		return // it was released meanwhile, or could not be fetched
 	}
@@ -138,7 +138,7 @@ func (c *cache) done(s *cacheEntry) {
 	}
 	c.shrink()
 	if c.timer == nil && c.idle.Len() > 0 {
-		c.timer = time.AfterFunc(LeaseTime, c.expire)
+		c.timer = time.AfterFunc(LeaseTTL, c.expire)
 	}
 }
 
@@ -193,7 +193,7 @@ func (c *cache) expire() {
 	defer c.mu.Unlock()
 	c.timer = nil
 	for s := c.oldest(); s != nil; s = c.oldest() {
-		if left := LeaseTime - time.Since(s.last); left > 0 {
+		if left := LeaseTTL - time.Since(s.last); left > 0 {
 			c.timer = time.AfterFunc(left, c.expire)
 			return
 		}

@@ -95,7 +95,7 @@ func (l *Store) Read(ctx context.Context, t wire.Token, path []string) (v codec.
 	s, err := l.cache.use(ctx, t, nil, func() (v codec.Value, found bool, size int64, err error) {
 		if v, found, err = l.leases.Get(t, nil); err == nil {
 			size = int64(len(v.Bytes()))
-			err = l.gate.Reserve(size)
+			err = l.gate.ReserveBytes(size)
 		}
 		if err != nil {
 			return codec.Value{}, false, 0, err
@@ -127,7 +127,7 @@ func (l *Store) Hold(v codec.Value, d time.Duration, to string) codec.Value {
 		l.mu.Lock()
 		delete(l.held, result)
 		l.mu.Unlock()
-		l.gate.Release()
+		l.gate.ReleaseResult()
 	}
 	l.mu.Lock()
 	if l.held == nil {
@@ -135,7 +135,7 @@ func (l *Store) Hold(v codec.Value, d time.Duration, to string) codec.Value {
 	}
 	l.held[result] = struct{}{}
 	l.mu.Unlock()
-	l.gate.Hold()
+	l.gate.HoldResult()
 	token, err := l.leases.Put(v, d, ended)
 	if err != nil {
 		ended()
@@ -151,8 +151,8 @@ func (l *Store) Hold(v codec.Value, d time.Duration, to string) codec.Value {
 	return (&wire.Lease{Node: l.node.ID, Token: token, Size: size}).Value()
 }
 
-// DropOf ends the leases of a coordinator that is dead, and so will not release them.
-func (l *Store) DropOf(node string) {
+// NodeDied ends the leases of a coordinator that is dead, and so will not release them.
+func (l *Store) NodeDied(node string) {
 	var tokens []wire.Token
 	l.mu.Lock()
 	for result := range l.held {
@@ -166,8 +166,8 @@ func (l *Store) DropOf(node string) {
 	}
 }
 
-// Watch has f called when a node drains, until stop is called. f must not wait.
-func (l *Store) Watch(f func(node string)) (stop func()) {
+// OnNodeLeft has f called when a node drains, until stop is called. f must not wait.
+func (l *Store) OnNodeLeft(f func(node string)) (stop func()) {
 	d := &departures{f}
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -182,9 +182,9 @@ func (l *Store) Watch(f func(node string)) (stop func()) {
 	}
 }
 
-// Left is called when another node drains: requests that this node coordinates take over the results
+// NodeLeft is called when another node drains: requests that this node coordinates take over the results
 // that the other one holds.
-func (l *Store) Left(node string) {
+func (l *Store) NodeLeft(node string) {
 	l.mu.Lock()
 	all := slices.Collect(maps.Keys(l.away))
 	l.mu.Unlock()
@@ -193,8 +193,8 @@ func (l *Store) Left(node string) {
 	}
 }
 
-// LeaseTime is how long a node holds a result that is not renewed. The coordinator renews it
+// LeaseTTL is how long a node holds a result that is not renewed. The coordinator renews it
 // three times as often, so that two lost renewals do no harm. If the coordinator is gone, or never
 // learned of the lease because the answer crossed a cancel, this is all that it costs the holder,
 // whatever the deadline.
-const LeaseTime = 30 * time.Second
+const LeaseTTL = 30 * time.Second

@@ -19,14 +19,14 @@ func TestLeaseOfADyingCoordinator(t *testing.T) {
 	dead := map[string]bool{}
 	l.dead = func(node string) bool {
 		if node == "dies" {
-			l.DropOf(node) // as the cluster does it, just before the lease is known
+			l.NodeDied(node) // as the cluster does it, just before the lease is known
 			dead[node] = true
 		}
 		return dead[node]
 	}
 
 	for _, node := range []string{"dies", "dies", "lives"} {
-		l.Hold(codec.Raw(codec.JSON{}, []byte(`"x"`)), LeaseTime, node)
+		l.Hold(codec.Raw(codec.JSON{}, []byte(`"x"`)), LeaseTTL, node)
 	}
 	if n, _, _ := l.Stats(); n != 1 {
 		t.Errorf("%d results are held, want only that of the node that lives", n)

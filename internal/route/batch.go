@@ -10,7 +10,7 @@ type batch[R any] struct {
 	run     R
 	shapes  map[string]Shape      // by signature
 	sets    map[string]*locSet[R] // the first new set per key; later ones share its locs
-	targets []Place[R]            // preallocated and unused
+	targets []Target[R]           // preallocated and unused
 	needed  int                   // lower bound on the targets still needed
 }
 
@@ -40,9 +40,9 @@ func (b *batch[R]) newSet(f *functionIndex[R], key []byte, offered []string) *lo
 // maxTargetsPerAlloc is small because one live target pins its whole allocation.
 const maxTargetsPerAlloc = 8
 
-func (b *batch[R]) newTarget() *Place[R] {
+func (b *batch[R]) newTarget() *Target[R] {
 	if len(b.targets) == 0 {
-		b.targets = make([]Place[R], min(max(b.needed, 1), maxTargetsPerAlloc))
+		b.targets = make([]Target[R], min(max(b.needed, 1), maxTargetsPerAlloc))
 	}
 	target := &b.targets[0]
 	b.targets, b.needed = b.targets[1:], b.needed-1
@@ -51,13 +51,13 @@ func (b *batch[R]) newTarget() *Place[R] {
 
 // targetFor returns the node's target for an offer, given its previous target or nil. It
 // reuses before only if the offer is unchanged, because readers may hold it.
-func (b *batch[R]) targetFor(o *wire.Offer, before *Place[R]) *Place[R] {
+func (b *batch[R]) targetFor(o *wire.Offer, before *Target[R]) *Target[R] {
 	shape := b.shapeOf(o.Signature)
 	if before != nil && before.Idempotent == o.Idempotent && before.Shape == shape {
 		return before
 	}
 	target := b.newTarget()
-	target.Node, target.Run, target.Idempotent, target.Shape = b.node, b.run, o.Idempotent, shape
+	target.Node, target.Value, target.Idempotent, target.Shape = b.node, b.run, o.Idempotent, shape
 	if before != nil {
 		target.Health.latency.Store(before.Health.latency.Load())
 		target.Health.sampledAt.Store(before.Health.sampledAt.Load())

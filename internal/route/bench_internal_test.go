@@ -19,7 +19,7 @@ func benchCatalog(n int) *wire.Catalog {
 }
 
 // benchTable returns a table whose targets are as large as those of the root package.
-func benchTable() *Table[func()] { return New(Home[func()]{}) }
+func benchTable() *Table[func()] { return New(Local[func()]{}) }
 
 // BenchmarkMatch looks for a function that a thousand targets or more offer.
 func BenchmarkMatch(b *testing.B) {
@@ -154,7 +154,7 @@ func BenchmarkChoose(b *testing.B) {
 	for _, others := range []int{2, 1000} {
 		b.Run(fmt.Sprint("others=", others), func(b *testing.B) {
 			h, nodes := newFixture(b, others)
-			h.find("f", nil).Place.Health.recordLatency(1, ms)
+			h.find("f", nil).Target.Health.recordLatency(1, ms)
 			for _, n := range nodes {
 				h.target(b, n).Health.recordLatency(1, ms)
 			}

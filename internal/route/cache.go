@@ -13,8 +13,8 @@ import (
 // candidates are the remote targets that match a query equally well. They are immutable
 // once shared between choices.
 type candidates[R any] struct {
-	groups  []group[R]  // all matching groups, or a sample
-	targets []*Place[R] // replaces groups after flatten
+	groups  []group[R]   // all matching groups, or a sample
+	targets []*Target[R] // replaces groups after flatten
 	n       int
 }
 
@@ -28,7 +28,7 @@ func candidatesOf[R any](groups []group[R]) candidates[R] {
 }
 
 // at returns the i-th target.
-func (c *candidates[R]) at(i int) *Place[R] {
+func (c *candidates[R]) at(i int) *Target[R] {
 	if c.groups == nil {
 		return c.targets[i]
 	}
@@ -42,7 +42,7 @@ func (c *candidates[R]) at(i int) *Place[R] {
 }
 
 // random returns a random target.
-func (c *candidates[R]) random() *Place[R] { return c.at(rand.IntN(c.n)) }
+func (c *candidates[R]) random() *Target[R] { return c.at(rand.IntN(c.n)) }
 
 // flatten merges the groups into one slice and returns the number of targets copied.
 func (c *candidates[R]) flatten() (copied int) {
@@ -51,7 +51,7 @@ func (c *candidates[R]) flatten() (copied int) {
 	case 1:
 		c.targets = c.groups[0].targets
 	default:
-		c.targets = make([]*Place[R], 0, c.n)
+		c.targets = make([]*Target[R], 0, c.n)
 		for _, g := range c.groups {
 			c.targets = append(c.targets, g.targets...)
 		}
@@ -95,22 +95,22 @@ func (c *candidates[R]) accepting(q *Query) candidates[R] {
 
 // localCandidate is the local offer for a query, ranked against the remote candidates.
 type localCandidate[R any] struct {
-	target  *Place[R] // nil if no local offer matches
-	rank    int       // < 0 if it has fewer extra locs than the remote candidates, > 0 if more
-	builtin bool      // every node has the function
-	mixed   bool      // the candidates' signatures differ
+	target  *Target[R] // nil if no local offer matches
+	rank    int        // < 0 if it has fewer extra locs than the remote candidates, > 0 if more
+	builtin bool       // every node has the function
+	mixed   bool       // the candidates' signatures differ
 }
 
 // newLocalCandidate ranks the local offer against c, which must not be flattened yet.
-func newLocalCandidate[R any](offer Own[R], c *candidates[R], locs []string) localCandidate[R] {
-	lc := localCandidate[R]{target: offer.Place, builtin: offer.Everywhere}
-	if c.n == 0 || offer.Everywhere {
+func newLocalCandidate[R any](offer LocalOffer[R], c *candidates[R], locs []string) localCandidate[R] {
+	lc := localCandidate[R]{target: offer.Target, builtin: offer.Builtin}
+	if c.n == 0 || offer.Builtin {
 		return lc
 	}
 	first := c.groups[0].targets[0].Shape
-	if offer.Place != nil {
-		lc.rank = cmp.Compare(Surplus(offer.Locs, locs), Surplus(c.groups[0].set.locs, locs))
-		lc.mixed = offer.Place.Shape != first
+	if offer.Target != nil {
+		lc.rank = cmp.Compare(ExtraLocs(offer.Locs, locs), ExtraLocs(c.groups[0].set.locs, locs))
+		lc.mixed = offer.Target.Shape != first
 	}
 	for i := range c.groups {
 		lc.mixed = lc.mixed || c.groups[i].mixed || c.groups[i].targets[0].Shape != first
@@ -276,7 +276,7 @@ func (t *Table[R]) fillCache(q *Query) *cachedRoute[R] {
 		}
 	}
 	route := &cachedRoute[R]{candidates: candidatesOf(groups)}
-	if route.candidates.n == 0 && offer.Place == nil {
+	if route.candidates.n == 0 && offer.Target == nil {
 		return nil
 	}
 	route.local = newLocalCandidate(offer, &route.candidates, q.Locs)

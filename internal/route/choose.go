@@ -7,26 +7,26 @@ import (
 
 // Query describes the routing requirements of a call.
 type Query struct {
-	Function string
-	Locs     []string // a target must have all of them
-	From     string   // ID of the node that forwarded the call, if any; it is excluded
-	Hops     int      // times the call was forwarded; if > 0, the sender chose this node
-	Here     bool     // no other node may run the call
-	Again    bool     // an earlier attempt may have run, so the target must be idempotent
+	Function   string
+	Locs       []string // a target must have all of them
+	From       string   // ID of the node that forwarded the call, if any; it is excluded
+	Hops       int      // times the call was forwarded; if > 0, the sender chose this node
+	LocalOnly  bool     // no other node may run the call
+	MayHaveRun bool     // an earlier attempt may have run, so the target must be idempotent
 
 	Key uint64 // affinity key from HashKey; 0 if none
 
-	Prefer []Holding // nodes that hold the call's inputs, most bytes first
+	Holders []Holder // nodes that hold the call's inputs, most bytes first
 
-	Held bool // choose only among Holders
-	Dry  bool // the call will not be made
+	RequireHolder bool // choose only among Holders
+	DryRun        bool // the call will not be made
 
 	Arguments Arguments
-	Refused   []Shape // signatures that already rejected the arguments
+	Rejected  []Shape // signatures that already rejected the arguments
 }
 
 // Holder is a node that stores some of a call's inputs.
-type Holding struct {
+type Holder struct {
 	Node  string // node ID
 	Bytes int64
 }
@@ -37,35 +37,35 @@ const MaxHops = 5
 
 // Choice is the result of routing a call. The zero value has no target.
 type Choice[R any] struct {
-	Place *Place[R]
-	Near  bool // chosen for the call's preferred locs; set by the caller of Choose
-	Probe bool // the call probes an ejected target; follow up with Health.Record or Release
+	Target    *Target[R]
+	Preferred bool // chosen for the call's preferred locs; set by the caller of Choose
+	Probe     bool // the call probes an ejected target; follow up with Health.Record or Release
 }
 
 // Release frees the probe that Choose reserved, if any, for a call that is not made.
-func (c Choice[R]) Skip(now int64) {
+func (c Choice[R]) Release(now int64) {
 	if c.Probe {
-		c.Place.Health.endProbe(now)
+		c.Target.Health.endProbe(now)
 	}
 }
 
 // Reason explains why Choose found no target. The zero value is Found.
-type Miss uint8
+type Reason uint8
 
 // Reasons returned by [Table.Choose].
 const (
-	Found      Miss = iota
-	NotOffered      // no node has the function with all locs
-	Withdrawn       // every candidate was already tried or forwarded the call
-	Everywhere      // the local node cannot run the built-in function, and tables do not list it
-	TooFar          // there are only remote candidates, and MaxHops is reached
-	Once            // the call may have run, and no idempotent target remains
+	Found              Reason = iota
+	NotOffered                // no node has the function with all locs
+	Exhausted                 // every candidate was already tried or forwarded the call
+	BuiltinUnavailable        // the local node cannot run the built-in function, and tables do not list it
+	TooManyHops               // there are only remote candidates, and MaxHops is reached
+	NotIdempotent             // the call may have run, and no idempotent target remains
 )
 
 // Choose picks a target for q, excluding the nodes in tried. Among the matching targets
 // with the fewest extra locs it selects by key, otherwise by input locality, otherwise
 // the less loaded of two random ones. The local node wins ties.
-func (t *Table[R]) Choose(q *Query, tried []*Node) (Choice[R], Miss) {
+func (t *Table[R]) Choose(q *Query, tried []*Node) (Choice[R], Reason) {
 	route, cacheable := t.cache.find(q)
 	if route == nil && cacheable {
 		route = t.fillCache(q)
@@ -77,13 +77,13 @@ func (t *Table[R]) Choose(q *Query, tried []*Node) (Choice[R], Miss) {
 }
 
 // chooseUncached implements Choose for a query that cannot be cached.
-func (t *Table[R]) chooseUncached(q *Query, tried []*Node) (Choice[R], Miss) {
+func (t *Table[R]) chooseUncached(q *Query, tried []*Node) (Choice[R], Reason) {
 	var buf [8]group[R]
 	limit := len(buf)
 	switch {
 	case q.Key != 0:
 		limit = math.MaxInt // a sample would make the choice unstable
-	case len(tried) > 0 || q.From != "" || q.Again || len(q.Prefer) > 0:
+	case len(tried) > 0 || q.From != "" || q.MayHaveRun || len(q.Holders) > 0:
 		limit = maxCachedGroups // a small sample might miss the only eligible or preferred target
 	}
 	c := candidatesOf(t.match(buf[:0], q.Function, q.Locs, limit))
@@ -92,36 +92,36 @@ func (t *Table[R]) chooseUncached(q *Query, tried []*Node) (Choice[R], Miss) {
 }
 
 // chooseAmong chooses among the remote candidates and the local one.
-func (t *Table[R]) chooseAmong(c *candidates[R], lc *localCandidate[R], q *Query, tried []*Node) (Choice[R], Miss) {
+func (t *Table[R]) chooseAmong(c *candidates[R], lc *localCandidate[R], q *Query, tried []*Node) (Choice[R], Reason) {
 	local, n := lc.target, c.n
 	triedLocal := slices.Contains(tried, t.local.Node)
 	if triedLocal || local != nil && !lc.builtin && !local.eligible(q) {
 		local = nil
 	}
 	notFound := NotOffered
-	if q.Again && (lc.target != nil || n > 0) {
-		notFound = Once
+	if q.MayHaveRun && (lc.target != nil || n > 0) {
+		notFound = NotIdempotent
 	}
 	switch {
-	case local != nil && (q.Hops > 0 || q.Here || lc.builtin):
-		return Choice[R]{Place: local}, Found // a forwarding node has already chosen this one
-	case q.Here:
+	case local != nil && (q.Hops > 0 || q.LocalOnly || lc.builtin):
+		return Choice[R]{Target: local}, Found // a forwarding node has already chosen this one
+	case q.LocalOnly:
 		return Choice[R]{}, notFound
 	case lc.builtin:
-		return Choice[R]{}, Everywhere
+		return Choice[R]{}, BuiltinUnavailable
 	case local != nil && lc.rank < 0:
 		n = 0
 	case lc.rank > 0 && n > 0:
 		local = nil
 	}
-	if others := len(tried) > 1 || len(tried) == 1 && !triedLocal; n > 0 && (others || q.From != "" || q.Again || q.Refused != nil) {
+	if others := len(tried) > 1 || len(tried) == 1 && !triedLocal; n > 0 && (others || q.From != "" || q.MayHaveRun || q.Rejected != nil) {
 		eligible := c.without(tried, q)
 		c = &eligible
 		if n = c.n; n == 0 && local == nil {
-			if q.Again {
-				return Choice[R]{}, Once
+			if q.MayHaveRun {
+				return Choice[R]{}, NotIdempotent
 			}
-			return Choice[R]{}, Withdrawn
+			return Choice[R]{}, Exhausted
 		}
 	}
 	if lc.mixed {
@@ -135,17 +135,17 @@ func (t *Table[R]) chooseAmong(c *candidates[R], lc *localCandidate[R], q *Query
 	}
 	switch {
 	case n == 0 && local != nil:
-		return Choice[R]{Place: local}, Found
+		return Choice[R]{Target: local}, Found
 	case n == 0:
 		return Choice[R]{}, notFound
 	case q.Hops >= MaxHops && local == nil:
-		return Choice[R]{}, TooFar
+		return Choice[R]{}, TooManyHops
 	}
 	if q.Key != 0 {
 		return t.chooseByKey(local, c, q.Key), Found
 	}
-	if len(q.Prefer) > 0 {
-		if target := t.bestHolder(local, c, q); target != nil || q.Held {
+	if len(q.Holders) > 0 {
+		if target := t.bestHolder(local, c, q); target != nil || q.RequireHolder {
 			return choiceOf(target)
 		}
 	}
@@ -153,23 +153,23 @@ func (t *Table[R]) chooseAmong(c *candidates[R], lc *localCandidate[R], q *Query
 	if l.unmeasured() {
 		return t.chooseUnmeasured(target, local, q, tried), Found
 	}
-	return Choice[R]{Place: target}, Found
+	return Choice[R]{Target: target}, Found
 }
 
 // chooseUnmeasured completes a choice that picked an unhealthy or unmeasured target.
-func (t *Table[R]) chooseUnmeasured(target, local *Place[R], q *Query, tried []*Node) Choice[R] {
-	if !target.Sound() {
+func (t *Table[R]) chooseUnmeasured(target, local *Target[R], q *Query, tried []*Node) Choice[R] {
+	if !target.Healthy() {
 		return t.chooseUnhealthy(target, local, q, tried)
 	}
-	if !q.Dry {
+	if !q.DryRun {
 		target.Health.markStarted(t.local.Clock())
 	}
-	return Choice[R]{Place: target}
+	return Choice[R]{Target: target}
 }
 
 // SignaturesDiffer reports whether the candidates for q have different signatures. Only
 // then is a call with rejected arguments worth retrying on another node.
-func (t *Table[R]) Differ(q *Query) bool {
+func (t *Table[R]) SignaturesDiffer(q *Query) bool {
 	if route, _ := t.cache.find(q); route != nil {
 		return route.local.mixed
 	}
@@ -180,25 +180,25 @@ func (t *Table[R]) Differ(q *Query) bool {
 }
 
 // choiceOf converts a target, which may be nil, to the results of Choose.
-func choiceOf[R any](target *Place[R]) (Choice[R], Miss) {
+func choiceOf[R any](target *Target[R]) (Choice[R], Reason) {
 	if target == nil {
 		return Choice[R]{}, NotOffered
 	}
-	return Choice[R]{Place: target}, Found
+	return Choice[R]{Target: target}, Found
 }
 
 // bestHolder returns the candidate that holds the most input bytes, skipping unhealthy
 // targets and error rate outliers. It returns nil if none qualifies.
-func (t *Table[R]) bestHolder(local *Place[R], c *candidates[R], q *Query) *Place[R] {
-	for _, h := range q.Prefer {
+func (t *Table[R]) bestHolder(local *Target[R], c *candidates[R], q *Query) *Target[R] {
+	for _, h := range q.Holders {
 		if h.Node == t.local.Node.ID {
-			if local != nil && local.Sound() && !local.isOutlier(c.random()) {
+			if local != nil && local.Healthy() && !local.isOutlier(c.random()) {
 				return local
 			}
 			continue
 		}
 		for i := range c.n {
-			if target := c.at(i); target.Node.ID == h.Node && target.Sound() && !target.isOutlier(local) && !target.isOutlier(c.random()) {
+			if target := c.at(i); target.Node.ID == h.Node && target.Healthy() && !target.isOutlier(local) && !target.isOutlier(c.random()) {
 				return target
 			}
 		}
@@ -209,18 +209,18 @@ func (t *Table[R]) bestHolder(local *Place[R], c *candidates[R], q *Query) *Plac
 // chooseUnhealthy completes a choice that picked an ejected or suspect target. It probes
 // that target if a probe is due. Otherwise it prefers any healthy target, and uses the
 // unhealthy one as a last resort.
-func (t *Table[R]) chooseUnhealthy(target, local *Place[R], q *Query, tried []*Node) Choice[R] {
+func (t *Table[R]) chooseUnhealthy(target, local *Target[R], q *Query, tried []*Node) Choice[R] {
 	if !target.Node.Suspect.Load() && target.Health.ejected() && target.Health.tryProbe(t.local.Clock()) {
-		return Choice[R]{Place: target, Probe: true}
+		return Choice[R]{Target: target, Probe: true}
 	}
-	if local != nil && local.Sound() {
-		return Choice[R]{Place: local}
+	if local != nil && local.Healthy() {
+		return Choice[R]{Target: local}
 	}
-	healthy := t.findHealthy(q.Function, q.Locs, func(target *Place[R]) bool {
+	healthy := t.findHealthy(q.Function, q.Locs, func(target *Target[R]) bool {
 		return target.Node.ID == q.From || !target.eligible(q) || slices.Contains(tried, target.Node)
 	})
 	if healthy != nil {
-		return Choice[R]{Place: healthy}
+		return Choice[R]{Target: healthy}
 	}
-	return Choice[R]{Place: target}
+	return Choice[R]{Target: target}
 }

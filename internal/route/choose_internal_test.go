@@ -12,16 +12,16 @@ import (
 
 func TestThisNodeWinsTies(t *testing.T) {
 	h, nodes := newFixture(t, 3)
-	if c, reason := h.Choose(&Query{Function: "f"}, nil); reason != Found || c.Place.Node != &h.node {
-		t.Errorf("the first call: got %+v, %v", c.Place, reason)
+	if c, reason := h.Choose(&Query{Function: "f"}, nil); reason != Found || c.Target.Node != &h.node {
+		t.Errorf("the first call: got %+v, %v", c.Target, reason)
 	}
-	h.find("f", nil).Place.Health.recordLatency(1, ms)
+	h.find("f", nil).Target.Health.recordLatency(1, ms)
 	for _, n := range nodes {
 		h.target(t, n).Health.recordLatency(1, ms)
 	}
 	for range 100 {
-		if c, reason := h.Choose(&Query{Function: "f"}, nil); reason != Found || c.Place.Node != &h.node {
-			t.Fatalf("got %+v, %v", c.Place, reason)
+		if c, reason := h.Choose(&Query{Function: "f"}, nil); reason != Found || c.Target.Node != &h.node {
+			t.Fatalf("got %+v, %v", c.Target, reason)
 		}
 	}
 }
@@ -34,7 +34,7 @@ func TestWhoIsLeftOut(t *testing.T) {
 		if reason != Found {
 			t.Fatal(reason)
 		}
-		seen[c.Place.Node] = true
+		seen[c.Target.Node] = true
 	}
 	if len(seen) != 1 || !seen[nodes[2]] {
 		t.Errorf("chosen: %v", seen)
@@ -54,40 +54,40 @@ func TestReasons(t *testing.T) {
 		name  string
 		query Query
 		tried []*Node
-		want  Miss
+		want  Reason
 		node  string // id of the node that is chosen
 	}{
 		{"here", Query{Function: "here"}, nil, Found, "here"},
 		{"there", Query{Function: "there"}, nil, Found, "there"},
 		{"nowhere", Query{Function: "nowhere"}, nil, NotOffered, ""},
 		{"a loc is missing", Query{Function: "f", Locs: []string{"x"}}, nil, NotOffered, ""},
-		{"only here is wanted", Query{Function: "f", Here: true}, nil, Found, "here"},
-		{"only here is wanted, and has failed", Query{Function: "f", Here: true}, self, NotOffered, ""},
-		{"only here is wanted, and it is there", Query{Function: "there", Here: true}, nil, NotOffered, ""},
+		{"only here is wanted", Query{Function: "f", LocalOnly: true}, nil, Found, "here"},
+		{"only here is wanted, and has failed", Query{Function: "f", LocalOnly: true}, self, NotOffered, ""},
+		{"only here is wanted, and it is there", Query{Function: "there", LocalOnly: true}, nil, NotOffered, ""},
 		{"passed on to this node", Query{Function: "f", Hops: 1, From: "0"}, nil, Found, "here"},
 		{"as often as it may be", Query{Function: "f", Hops: MaxHops}, nil, Found, "here"},
-		{"and it is there", Query{Function: "there", Hops: MaxHops}, nil, TooFar, ""},
+		{"and it is there", Query{Function: "there", Hops: MaxHops}, nil, TooManyHops, ""},
 		{"and once less", Query{Function: "there", Hops: MaxHops - 1}, nil, Found, "there"},
-		{"the node that has it passed the call on", Query{Function: "there", Hops: 1, From: "there"}, nil, Withdrawn, ""},
-		{"the nodes that have it were tried", Query{Function: "f"}, []*Node{&h.node, nodes[0]}, Withdrawn, ""},
+		{"the node that has it passed the call on", Query{Function: "there", Hops: 1, From: "there"}, nil, Exhausted, ""},
+		{"the nodes that have it were tried", Query{Function: "f"}, []*Node{&h.node, nodes[0]}, Exhausted, ""},
 		{"this node has it too", Query{Function: "f"}, nodes, Found, "here"},
 		{"no other node has it", Query{Function: "here"}, self, NotOffered, ""},
-		{"it may have run, and may run twice there", Query{Function: "twice", Again: true}, nil, Found, "twice"},
-		{"but that node was tried", Query{Function: "twice", Again: true}, []*Node{twice}, Once, ""},
-		{"it may have run, and may run once there", Query{Function: "there", Again: true}, nil, Once, ""},
-		{"it may have run, and may run once here", Query{Function: "here", Again: true}, nil, Once, ""},
-		{"the same when it is passed on", Query{Function: "here", Again: true, Hops: 1, Here: true}, nil, Once, ""},
-		{"no node has what may have run", Query{Function: "nowhere", Again: true}, nil, NotOffered, ""},
-		{"every node has what may have run", Query{Function: builtin, Again: true}, nil, Found, "here"},
+		{"it may have run, and may run twice there", Query{Function: "twice", MayHaveRun: true}, nil, Found, "twice"},
+		{"but that node was tried", Query{Function: "twice", MayHaveRun: true}, []*Node{twice}, NotIdempotent, ""},
+		{"it may have run, and may run once there", Query{Function: "there", MayHaveRun: true}, nil, NotIdempotent, ""},
+		{"it may have run, and may run once here", Query{Function: "here", MayHaveRun: true}, nil, NotIdempotent, ""},
+		{"the same when it is passed on", Query{Function: "here", MayHaveRun: true, Hops: 1, LocalOnly: true}, nil, NotIdempotent, ""},
+		{"no node has what may have run", Query{Function: "nowhere", MayHaveRun: true}, nil, NotOffered, ""},
+		{"every node has what may have run", Query{Function: builtin, MayHaveRun: true}, nil, Found, "here"},
 		{"every node has it", Query{Function: builtin}, nil, Found, "here"},
-		{"but this one lacks a loc", Query{Function: builtin, Locs: []string{"x"}}, nil, Everywhere, ""},
-		{"but this one was tried", Query{Function: builtin}, self, Everywhere, ""},
+		{"but this one lacks a loc", Query{Function: builtin, Locs: []string{"x"}}, nil, BuiltinUnavailable, ""},
+		{"but this one was tried", Query{Function: builtin}, self, BuiltinUnavailable, ""},
 	} {
 		for range 3 { // the second time the route is cached
 			c, reason := h.Choose(&row.query, row.tried)
 			got := ""
-			if c.Place != nil {
-				got = c.Place.Node.ID
+			if c.Target != nil {
+				got = c.Target.Node.ID
 			}
 			if reason != row.want || got != row.node {
 				t.Errorf("%s: got %q, %v, want %q, %v", row.name, got, reason, row.node, row.want)
@@ -110,11 +110,11 @@ func TestEjectedAreProbed(t *testing.T) {
 			switch {
 			case reason != Found:
 				t.Fatal(reason)
-			case c.Probe && c.Place != bad:
-				t.Fatalf("%s is probed", c.Place.Node.ID)
+			case c.Probe && c.Target != bad:
+				t.Fatalf("%s is probed", c.Target.Node.ID)
 			case c.Probe:
 				n++
-			case c.Place == bad:
+			case c.Target == bad:
 				t.Fatal("it is not probed, and gets calls")
 			}
 		}
@@ -127,7 +127,7 @@ func TestEjectedAreProbed(t *testing.T) {
 	if n := probes(); n != 1 {
 		t.Errorf("%d probes when one is due", n)
 	}
-	Choice[string]{Place: bad, Probe: true}.Skip(h.now)
+	Choice[string]{Target: bad, Probe: true}.Release(h.now)
 	if n := probes(); n != 1 {
 		t.Errorf("%d probes after one was given back", n)
 	}
@@ -164,8 +164,8 @@ func TestFewerLocsWin(t *testing.T) {
 		{"h", []string{"y", "x"}, nil, n},
 	} {
 		c, reason := h.Choose(&Query{Function: row.function, Locs: row.locs}, row.tried)
-		if (reason == Found) != (row.want != nil) || row.want != nil && c.Place.Node != row.want {
-			t.Errorf("%s at %q: got %+v, %v", row.function, row.locs, c.Place, reason)
+		if (reason == Found) != (row.want != nil) || row.want != nil && c.Target.Node != row.want {
+			t.Errorf("%s at %q: got %+v, %v", row.function, row.locs, c.Target, reason)
 		}
 	}
 }
@@ -178,18 +178,18 @@ func TestBestHolder(t *testing.T) {
 	nodes[3].Suspect.Store(true)
 	recordFaults(&h.target(t, nodes[4]).Health, h.now, ejectAfter)
 	for range 20 {
-		h.target(t, nodes[5]).Health.Add(h.now, ms, Failing, false)
+		h.target(t, nodes[5]).Health.Record(h.now, ms, CallError, false)
 	}
-	holds := func(ids ...string) []Holding {
-		var list []Holding
+	holds := func(ids ...string) []Holder {
+		var list []Holder
 		for i, id := range ids {
-			list = append(list, Holding{id, int64(1000 - i)})
+			list = append(list, Holder{id, int64(1000 - i)})
 		}
 		return list
 	}
 	for _, row := range []struct {
 		name   string
-		prefer []Holding
+		prefer []Holder
 		want   string // the id of the node
 		tried  []*Node
 	}{
@@ -203,9 +203,9 @@ func TestBestHolder(t *testing.T) {
 		{"not equal", holds("far", "8"), "8", nil},
 		{"gone", holds("nowhere", "8"), "8", nil},
 	} {
-		c, reason := h.Choose(&Query{Function: "f", Prefer: row.prefer}, row.tried)
-		if reason != Found || c.Place.Node.ID != row.want || c.Place.Run != row.want {
-			t.Errorf("%s: got %+v, %v", row.name, c.Place, reason)
+		c, reason := h.Choose(&Query{Function: "f", Holders: row.prefer}, row.tried)
+		if reason != Found || c.Target.Node.ID != row.want || c.Target.Value != row.want {
+			t.Errorf("%s: got %+v, %v", row.name, c.Target, reason)
 		}
 	}
 }
@@ -247,8 +247,8 @@ func TestChoosingWhileTheTableChanges(t *testing.T) {
 				default:
 				}
 				c, reason := h.Choose(&Query{Function: "g", Locs: []string{"x"}[:i%2]}, nil)
-				if reason != Found || !slices.Contains([]*Node{stays, goes, &h.node}, c.Place.Node) {
-					ended <- fmt.Errorf("got %+v, %v", c.Place, reason)
+				if reason != Found || !slices.Contains([]*Node{stays, goes, &h.node}, c.Target.Node) {
+					ended <- fmt.Errorf("got %+v, %v", c.Target, reason)
 					return
 				}
 			}
@@ -259,8 +259,8 @@ func TestChoosingWhileTheTableChanges(t *testing.T) {
 		h.register("g")
 		h.Replace(goes, goes.ID, catalog, nil)
 		h.unregister("g")
-		if c, reason := h.Choose(&Query{Function: "g"}, nil); reason != Found || c.Place.Node != stays {
-			t.Errorf("when only one is left: got %+v, %v", c.Place, reason)
+		if c, reason := h.Choose(&Query{Function: "g"}, nil); reason != Found || c.Target.Node != stays {
+			t.Errorf("when only one is left: got %+v, %v", c.Target, reason)
 		}
 	}
 	close(done)
@@ -285,8 +285,8 @@ func TestCacheIsBounded(t *testing.T) {
 	n := h.join("n", catalog)
 	choose := func(function string, locs ...string) {
 		t.Helper()
-		if c, reason := h.Choose(&Query{Function: function, Locs: locs}, nil); reason != Found || c.Place.Node != n {
-			t.Fatalf("%s at %q: got %+v, %v", function, locs, c.Place, reason)
+		if c, reason := h.Choose(&Query{Function: function, Locs: locs}, nil); reason != Found || c.Target.Node != n {
+			t.Fatalf("%s at %q: got %+v, %v", function, locs, c.Target, reason)
 		}
 	}
 	for range 40 { // often enough that the cache is reset at least once
@@ -299,7 +299,7 @@ func TestCacheIsBounded(t *testing.T) {
 	}
 	for i := range 100 {
 		if c, reason := h.Choose(&Query{Function: fmt.Sprint("unheard-of", i)}, nil); reason != NotOffered {
-			t.Fatalf("got %+v, %v", c.Place, reason)
+			t.Fatalf("got %+v, %v", c.Target, reason)
 		}
 	}
 	functions := *h.cache.functions.Load()

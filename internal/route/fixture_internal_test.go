@@ -16,7 +16,7 @@ type table = Table[string]
 
 // newTable returns the table of a node that offers nothing.
 func newTable() *table {
-	return New(Home[string]{Node: new(Node), Offer: func(string, []string) (none Own[string]) { return none }})
+	return New(Local[string]{Node: new(Node), Offer: func(string, []string) (none LocalOffer[string]) { return none }})
 }
 
 // fixture is a local node with its table and offers.
@@ -26,14 +26,14 @@ type fixture struct {
 	now  int64
 
 	mu     sync.Mutex
-	offers map[string][]Own[string] // by function
+	offers map[string][]LocalOffer[string] // by function
 }
 
 // newFixture returns a node that offers f, and the given number of other nodes that do.
 func newFixture(t testing.TB, others int) (*fixture, []*Node) {
 	t.Helper()
-	h := &fixture{node: Node{ID: "here"}, now: 1, offers: make(map[string][]Own[string])}
-	h.table = New(Home[string]{Node: &h.node, Offer: h.find, Clock: func() int64 { return h.now }})
+	h := &fixture{node: Node{ID: "here"}, now: 1, offers: make(map[string][]LocalOffer[string])}
+	h.table = New(Local[string]{Node: &h.node, Offer: h.find, Clock: func() int64 { return h.now }})
 	h.register("f")
 	nodes := make([]*Node, others)
 	for i := range nodes {
@@ -59,12 +59,12 @@ func (h *fixture) join(id string, c *wire.Catalog) *Node {
 }
 
 // register adds a local offer.
-func (h *fixture) register(function string, locs ...string) *Place[string] {
-	target := &Place[string]{Node: &h.node, Run: h.node.ID}
+func (h *fixture) register(function string, locs ...string) *Target[string] {
+	target := &Target[string]{Node: &h.node, Value: h.node.ID}
 	h.mu.Lock()
-	h.offers[function] = append(h.offers[function], Own[string]{Place: target, Locs: locs})
+	h.offers[function] = append(h.offers[function], LocalOffer[string]{Target: target, Locs: locs})
 	h.mu.Unlock()
-	h.Changed()
+	h.LocalChanged()
 	return target
 }
 
@@ -72,19 +72,19 @@ func (h *fixture) unregister(function string) {
 	h.mu.Lock()
 	delete(h.offers, function)
 	h.mu.Unlock()
-	h.Changed()
+	h.LocalChanged()
 }
 
 // find implements Local.Offer.
-func (h *fixture) find(function string, locs []string) (best Own[string]) {
+func (h *fixture) find(function string, locs []string) (best LocalOffer[string]) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	for _, o := range h.offers[function] {
-		if Surplus(locs, o.Locs) == 0 && (best.Place == nil || Surplus(o.Locs, locs) < Surplus(best.Locs, locs)) {
+		if ExtraLocs(locs, o.Locs) == 0 && (best.Target == nil || ExtraLocs(o.Locs, locs) < ExtraLocs(best.Locs, locs)) {
 			best = o
 		}
 	}
-	best.Everywhere = function == builtin
+	best.Builtin = function == builtin
 	return best
 }
 
@@ -92,7 +92,7 @@ func (h *fixture) find(function string, locs []string) (best Own[string]) {
 const builtin = "everywhere"
 
 // target returns the target of a node for f without locs.
-func (h *fixture) target(t testing.TB, n *Node) *Place[string] {
+func (h *fixture) target(t testing.TB, n *Node) *Target[string] {
 	t.Helper()
 	for _, g := range h.match(nil, "f", nil, math.MaxInt) {
 		if i := g.index(n); i >= 0 {
@@ -112,7 +112,7 @@ func candidateIDs(r *table, function string, locs ...string) []string {
 	ids := []string{}
 	for _, g := range r.match(nil, function, locs, math.MaxInt) {
 		for _, target := range g.targets {
-			ids = append(ids, target.Run)
+			ids = append(ids, target.Value)
 		}
 	}
 	slices.Sort(ids)

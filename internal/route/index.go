@@ -85,7 +85,7 @@ type locSet[R any] struct {
 type group[R any] struct {
 	set       *locSet[R]
 	resources *resourceSet
-	targets   []*Place[R]
+	targets   []*Target[R]
 	mixed     bool // the targets' shapes differ
 }
 
@@ -106,7 +106,7 @@ func (s *locSet[R]) group(resources *resourceSet) *group[R] {
 }
 
 // target returns the target of n, or nil.
-func (s *locSet[R]) target(resources *resourceSet, n *Node) *Place[R] {
+func (s *locSet[R]) target(resources *resourceSet, n *Node) *Target[R] {
 	g := s.group(resources)
 	if g == nil {
 		return nil
@@ -118,7 +118,7 @@ func (s *locSet[R]) target(resources *resourceSet, n *Node) *Place[R] {
 }
 
 func (g *group[R]) index(n *Node) int {
-	return slices.IndexFunc(g.targets, func(target *Place[R]) bool { return target.Node == n })
+	return slices.IndexFunc(g.targets, func(target *Target[R]) bool { return target.Node == n })
 }
 
 // endsWith reports whether the last target of a group belongs to n.
@@ -127,7 +127,7 @@ func (s *locSet[R]) endsWith(resources *resourceSet, n *Node) bool {
 	return g != nil && g.targets[len(g.targets)-1].Node == n
 }
 
-func (s *locSet[R]) add(resources *resourceSet, target *Place[R]) {
+func (s *locSet[R]) add(resources *resourceSet, target *Target[R]) {
 	g := s.group(resources)
 	if g == nil {
 		resources.groups++
@@ -148,10 +148,10 @@ func (s *locSet[R]) remove(resources *resourceSet, n *Node) {
 	switch {
 	case i < 0:
 	case len(g.targets) > 1:
-		remaining := make([]*Place[R], 0, min(cap(g.targets), 2*len(g.targets))) // leave capacity for returning nodes
+		remaining := make([]*Target[R], 0, min(cap(g.targets), 2*len(g.targets))) // leave capacity for returning nodes
 		g.targets = append(append(remaining, g.targets[:i]...), g.targets[i+1:]...)
 		first := g.targets[0].Shape
-		g.mixed = g.mixed && slices.ContainsFunc(g.targets, func(target *Place[R]) bool { return target.Shape != first })
+		g.mixed = g.mixed && slices.ContainsFunc(g.targets, func(target *Target[R]) bool { return target.Shape != first })
 	default:
 		last := &s.groups[len(s.groups)-1]
 		*g, *last = *last, group[R]{}

@@ -35,13 +35,13 @@ func mix(x uint64) uint64 {
 
 // chooseByKey returns the highest-ranked target for key. While that target is unhealthy,
 // calls other than probes go to the next healthy one.
-func (t *Table[R]) chooseByKey(local *Place[R], c *candidates[R], key uint64) Choice[R] {
-	var first, healthy *Place[R]
-	consider := func(target *Place[R]) {
+func (t *Table[R]) chooseByKey(local *Target[R], c *candidates[R], key uint64) Choice[R] {
+	var first, healthy *Target[R]
+	consider := func(target *Target[R]) {
 		if outranks(target, first, key) {
 			first = target
 		}
-		if target.Sound() && outranks(target, healthy, key) {
+		if target.Healthy() && outranks(target, healthy, key) {
 			healthy = target
 		}
 	}
@@ -53,16 +53,16 @@ func (t *Table[R]) chooseByKey(local *Place[R], c *candidates[R], key uint64) Ch
 	}
 	switch {
 	case first == healthy || healthy == nil:
-		return Choice[R]{Place: first}
+		return Choice[R]{Target: first}
 	case !first.Node.Suspect.Load() && first.Health.tryProbe(t.local.Clock()):
-		return Choice[R]{Place: first, Probe: true}
+		return Choice[R]{Target: first, Probe: true}
 	}
-	return Choice[R]{Place: healthy}
+	return Choice[R]{Target: healthy}
 }
 
 // outranks reports whether target ranks above other, which may be nil, for key. The lower
 // ID breaks ties between nodes with the same name.
-func outranks[R any](target, other *Place[R], key uint64) bool {
+func outranks[R any](target, other *Target[R], key uint64) bool {
 	if other == nil {
 		return true
 	}

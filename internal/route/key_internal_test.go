@@ -27,8 +27,8 @@ func TestKeyOrder(t *testing.T) {
 			if reason != Found {
 				t.Fatal(reason)
 			}
-			tried = append(tried, c.Place.Node)
-			if i := slices.Index(nodes, c.Place.Node); i >= 0 {
+			tried = append(tried, c.Target.Node)
+			if i := slices.Index(nodes, c.Target.Node); i >= 0 {
 				got = append(got, fmt.Sprint(i))
 			} else {
 				got = append(got, "4")
@@ -57,24 +57,24 @@ func TestKeyOfUnhealthy(t *testing.T) {
 	}
 	first := h.target(t, nodes[3])
 	recordFaults(&first.Health, h.now, ejectAfter)
-	if c := choose(); c.Place.Node != nodes[1] || c.Probe {
+	if c := choose(); c.Target.Node != nodes[1] || c.Probe {
 		t.Errorf("ejected: %+v", c)
 	}
 	h.now = first.Health.ejectedUntil.Load()
-	if c := choose(); c.Place != first || !c.Probe {
+	if c := choose(); c.Target != first || !c.Probe {
 		t.Errorf("a probe is due: %+v", c)
 	}
-	if c := choose(); c.Place.Node != nodes[1] {
+	if c := choose(); c.Target.Node != nodes[1] {
 		t.Errorf("a probe is in flight: %+v", c)
 	}
 	nodes[1].Suspect.Store(true)
-	if c := choose(); c.Place.Node != nodes[0] {
+	if c := choose(); c.Target.Node != nodes[0] {
 		t.Errorf("the next one is suspect: %+v", c)
 	}
 	for _, n := range nodes {
 		n.Suspect.Store(true)
 	}
-	if c := choose(); c.Place != first {
+	if c := choose(); c.Target != first {
 		t.Errorf("none is healthy: %+v", c)
 	}
 }
@@ -91,8 +91,8 @@ func TestKeyAmongMany(t *testing.T) {
 	q := &Query{Function: "f", Locs: []string{"a", "b"}, Key: HashKey("k")}
 	want, _ := h.Choose(q, nil)
 	for range 100 {
-		if c, reason := h.Choose(q, nil); reason != Found || c.Place != want.Place {
-			t.Fatalf("%v, then %v, %v", want.Place, c.Place, reason)
+		if c, reason := h.Choose(q, nil); reason != Found || c.Target != want.Target {
+			t.Fatalf("%v, then %v, %v", want.Target, c.Target, reason)
 		}
 	}
 }

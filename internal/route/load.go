@@ -5,7 +5,7 @@ const exploreEvery = 32
 
 // pick chooses among n remote candidates and local, which may be nil, and returns the
 // target and its load. It uses a single random number.
-func (t *Table[R]) pick(local *Place[R], c *candidates[R], n int) (*Place[R], load) {
+func (t *Table[R]) pick(local *Target[R], c *candidates[R], n int) (*Target[R], load) {
 	random := t.random()
 	if local != nil {
 		// The local target always competes, because it saves a network hop.
@@ -105,17 +105,17 @@ func expectedAttempts(errorRate int32) float64 {
 func (l load) unmeasured() bool { return l.latency == 0 || l.latency >= lastResort }
 
 // loadOf returns a target's load, which is zero before its first call.
-func (t *Table[R]) loadOf(target *Place[R]) load {
+func (t *Table[R]) loadOf(target *Target[R]) load {
 	h := &target.Health
 	l := load{inFlight: target.Node.InFlight.Load(), latency: h.latency.Load(), errorRate: h.errorRate.Load()}
-	if l.latency == 0 || !target.Sound() {
+	if l.latency == 0 || !target.Healthy() {
 		return t.loadOfSlow(target, l)
 	}
 	return l
 }
 
 // loadOfSlow is the slow path of loadOf, for unhealthy and unmeasured targets.
-func (t *Table[R]) loadOfSlow(target *Place[R], l load) load {
+func (t *Table[R]) loadOfSlow(target *Target[R], l load) load {
 	h := &target.Health
 	switch {
 	case target.Node.Suspect.Load():

@@ -11,7 +11,7 @@ func TestTheLesserLoadIsChosen(t *testing.T) {
 	for i, n := range nodes {
 		h.target(t, n).Health.recordLatency(1, time.Duration(i+1)*time.Millisecond)
 	}
-	h.find("f", nil).Place.Health.recordLatency(1, time.Second)
+	h.find("f", nil).Target.Health.recordLatency(1, time.Second)
 	chosen := func(n *Node, tried ...*Node) (times int) {
 		t.Helper()
 		for range 1000 {
@@ -19,7 +19,7 @@ func TestTheLesserLoadIsChosen(t *testing.T) {
 			if reason != Found {
 				t.Fatal(reason)
 			}
-			if c.Place.Node == n {
+			if c.Target.Node == n {
 				times++
 			}
 		}
@@ -67,7 +67,7 @@ func TestTheFirstBurstIsSpread(t *testing.T) {
 		if reason != Found {
 			t.Fatal(reason)
 		}
-		c.Place.Node.InFlight.Add(1)
+		c.Target.Node.InFlight.Add(1)
 		h.now++
 	}
 	for _, n := range append(nodes, &h.node) {
@@ -82,7 +82,7 @@ func TestTheFirstBurstIsSpread(t *testing.T) {
 func TestTheFirstCallIsNotAnothers(t *testing.T) {
 	h, nodes := newFixture(t, 1)
 	h.random = func() uint64 { return 1 } // never explore, which would keep the first call local
-	h.find("f", nil).Place.Health.recordLatency(1, ms)
+	h.find("f", nil).Target.Health.recordLatency(1, ms)
 	nodes[0].InFlight.Store(1) // a stream, which does not end
 	chosen := func(times int) (n int) {
 		t.Helper()
@@ -91,7 +91,7 @@ func TestTheFirstCallIsNotAnothers(t *testing.T) {
 			if reason != Found {
 				t.Fatal(reason)
 			}
-			if c.Place.Node == nodes[0] {
+			if c.Target.Node == nodes[0] {
 				n++
 			}
 		}
@@ -121,14 +121,14 @@ func TestFailuresAreCompared(t *testing.T) {
 			if reason != Found {
 				t.Fatal(reason)
 			}
-			if c.Place.Node == nodes[2] {
+			if c.Target.Node == nodes[2] {
 				n++
 			}
 			h.now += int64(10 * ms)
-			if works[c.Place.Node] {
-				c.Place.Health.Add(h.now, 10*ms, Fine, c.Probe)
+			if works[c.Target.Node] {
+				c.Target.Health.Record(h.now, 10*ms, Success, c.Probe)
 			} else {
-				c.Place.Health.Add(h.now, 1, Failing, c.Probe)
+				c.Target.Health.Record(h.now, 1, CallError, c.Probe)
 			}
 		}
 		return n * 100 / calls

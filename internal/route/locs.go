@@ -11,7 +11,7 @@ import (
 // ExtraLocs counts the locs in offered that are not in locs. The matching offers with the
 // fewest are the candidates. Node resources are not counted: they apply to all of a
 // node's offers and would send every call to the node with the fewest.
-func Surplus(offered, locs []string) int {
+func ExtraLocs(offered, locs []string) int {
 	n := 0
 	for _, loc := range offered {
 		if !slices.Contains(locs, loc) {

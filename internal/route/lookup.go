@@ -6,7 +6,7 @@ import (
 )
 
 // Providers returns the IDs of nodes that offer a function, one per group of targets.
-func (t *Table[R]) Holders(function string) []string {
+func (t *Table[R]) Providers(function string) []string {
 	var ids []string
 	seen := make(map[string]bool)
 	t.eachGroup(function, func(g *group[R]) {
@@ -22,7 +22,7 @@ func (t *Table[R]) Holders(function string) []string {
 // A non-empty node restricts it to that node ID. visit must not call the table.
 func (t *Table[R]) EachLocs(function, node string, visit func(locs []string)) {
 	t.eachGroup(function, func(g *group[R]) {
-		if node == "" || slices.ContainsFunc(g.targets, func(target *Place[R]) bool { return target.Node.ID == node }) {
+		if node == "" || slices.ContainsFunc(g.targets, func(target *Target[R]) bool { return target.Node.ID == node }) {
 			visit(slices.Concat(g.set.locs, g.resources.locs))
 		}
 	})
@@ -31,10 +31,10 @@ func (t *Table[R]) EachLocs(function, node string, visit func(locs []string)) {
 // findHealthy returns a healthy matching target that is not skipped, or nil. It prefers
 // targets with fewer locs. It scans all targets and is meant only as a fallback after
 // failures.
-func (t *Table[R]) findHealthy(function string, locs []string, skip func(*Place[R]) bool) *Place[R] {
+func (t *Table[R]) findHealthy(function string, locs []string, skip func(*Target[R]) bool) *Target[R] {
 	var buf, scratch [8]string
 	want := distinct(buf[:0], locs)
-	var best *Place[R]
+	var best *Target[R]
 	t.eachGroup(function, func(g *group[R]) {
 		if best != nil || !g.resources.has(appendMissing(scratch[:0], g.set.locs, want)) {
 			return
@@ -42,7 +42,7 @@ func (t *Table[R]) findHealthy(function string, locs []string, skip func(*Place[
 		start := rand.IntN(len(g.targets))
 		for i := range g.targets {
 			target := g.targets[(start+i)%len(g.targets)]
-			if target.Sound() && !skip(target) {
+			if target.Healthy() && !skip(target) {
 				best = target
 				return
 			}

@@ -130,8 +130,8 @@ func targetKey(function string, locs []string) string {
 	return function + " " + strings.Join(locs, " ")
 }
 
-func targetsOf(r *table, m *Node) map[string]*Place[string] {
-	targets := make(map[string]*Place[string])
+func targetsOf(r *table, m *Node) map[string]*Target[string] {
+	targets := make(map[string]*Target[string])
 	for name := range r.functions {
 		r.eachGroup(name, func(g *group[string]) {
 			if i := g.index(m); i >= 0 {
@@ -253,7 +253,7 @@ func checkCache(d generator, r *table, locs, want []string) {
 		got := []string{}
 		if a != nil {
 			for i := range a.candidates.n {
-				got = append(got, a.candidates.at(i).Run)
+				got = append(got, a.candidates.at(i).Value)
 			}
 		} else if len(locs) > maxCachedLocs {
 			return

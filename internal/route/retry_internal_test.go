@@ -14,18 +14,18 @@ import (
 // as many retries as calls, and a hundred more.
 func TestBudgetBoundsRetries(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		var b Budget
+		var b RetryBudget
 		calls, retries := 0, 0
 		saved := 100 * retryCost // the model: in tenths
 		for range rapid.IntRange(0, 200).Draw(t, "rounds") {
 			for range rapid.IntRange(0, 50).Draw(t, "calls") {
-				b.Earn()
+				b.Deposit()
 				calls++
 				saved = min(saved+1, 100*retryCost)
 			}
 			for range rapid.IntRange(0, 20).Draw(t, "retries") {
 				want := saved >= retryCost
-				if got := b.Spend(); got != want {
+				if got := b.Withdraw(); got != want {
 					t.Fatalf("after %d calls and %d retries: got %v", calls, retries, got)
 				}
 				if want {
@@ -42,13 +42,13 @@ func TestBudgetBoundsRetries(t *testing.T) {
 
 // TestBudgetOfMany: goroutines that use a budget at once take each retry only once.
 func TestBudgetOfMany(t *testing.T) {
-	var b Budget
+	var b RetryBudget
 	var got atomic.Int64
 	var all sync.WaitGroup
 	for range 8 {
 		all.Go(func() {
 			for range 100 {
-				if b.Spend() {
+				if b.Withdraw() {
 					got.Add(1)
 				}
 			}
@@ -61,7 +61,7 @@ func TestBudgetOfMany(t *testing.T) {
 	for range 8 {
 		all.Go(func() {
 			for range 200 {
-				b.Earn()
+				b.Deposit()
 			}
 		})
 	}
@@ -74,28 +74,28 @@ func TestBudgetOfMany(t *testing.T) {
 // TestLatencies: durations are kept only of functions for which P95 was called, and
 // only of a bounded number.
 func TestLatencies(t *testing.T) {
-	var d Durations
-	d.Add("f", time.Second)
-	if got := d.Most("f"); got != 0 {
+	var d Latencies
+	d.Record("f", time.Second)
+	if got := d.P95("f"); got != 0 {
 		t.Errorf("got %v", got)
 	}
 	for range minSamples {
-		d.Add("f", time.Millisecond)
-		d.Add("g", time.Second)
+		d.Record("f", time.Millisecond)
+		d.Record("g", time.Second)
 	}
-	if got := d.Most("f"); got < time.Millisecond || got > 1250*time.Microsecond {
+	if got := d.P95("f"); got < time.Millisecond || got > 1250*time.Microsecond {
 		t.Errorf("got %v", got)
 	}
-	if got := d.Most("g"); got != 0 {
+	if got := d.P95("g"); got != 0 {
 		t.Errorf("g was not asked for before, and got %v", got)
 	}
 	for i := range 2 * maxTrackedFunctions {
-		d.Most(string(rune('a' + i)))
+		d.P95(string(rune('a' + i)))
 	}
 	if n := len(d.byFunction); n != maxTrackedFunctions {
 		t.Errorf("%d functions are kept", n)
 	}
-	if allocs := testing.AllocsPerRun(100, func() { d.Add("f", time.Millisecond); d.Most("f") }); allocs != 0 {
+	if allocs := testing.AllocsPerRun(100, func() { d.Record("f", time.Millisecond); d.P95("f") }); allocs != 0 {
 		t.Errorf("%v allocations", allocs)
 	}
 }

@@ -118,8 +118,8 @@ func TestCallsGoWhereTheyFit(t *testing.T) {
 			if reason != Found {
 				t.Fatalf("%s: %v", what, reason)
 			}
-			seen[c.Place.Node] = true
-			c.Place.Health.Add(h.now, ms, Fine, false)
+			seen[c.Target.Node] = true
+			c.Target.Health.Record(h.now, ms, Success, false)
 		}
 		for _, n := range want {
 			if !seen[n] || len(seen) != len(want) {
@@ -130,12 +130,12 @@ func TestCallsGoWhereTheyFit(t *testing.T) {
 	check("as before", Query{Arguments: with(`"x"`)}, before)
 	check("as now", Query{Arguments: with(`"x"`, `1`)}, after)
 	check("as never", Query{Arguments: with(`1`)}, before, after)
-	check("refused before", Query{Arguments: with(`1`), Refused: []Shape{ShapeOf("(string)")}}, after)
-	if !h.Differ(&Query{Function: "f"}) {
+	check("refused before", Query{Arguments: with(`1`), Rejected: []Shape{ShapeOf("(string)")}}, after)
+	if !h.SignaturesDiffer(&Query{Function: "f"}) {
 		t.Error("the signatures differ")
 	}
 	h.Replace(before, before.ID, catalogOf(nil, wire.Offer{Name: "f", Signature: "(string)"}), catalogOf(nil, wire.Offer{Name: "f", Signature: "(string, int)"}))
-	if h.Differ(&Query{Function: "f"}) {
+	if h.SignaturesDiffer(&Query{Function: "f"}) {
 		t.Error("the signatures are the same")
 	}
 	check("as before, when no node takes it any more", Query{Arguments: with(`"x"`)}, before, after)

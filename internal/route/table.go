@@ -10,11 +10,11 @@ import (
 
 // Local describes the node that owns a table. It can run calls too, but the table looks
 // up its offers instead of storing them.
-type Home[R any] struct {
+type Local[R any] struct {
 	Node *Node
 
 	// Offer returns the local offer that has all of locs. It must not call the table.
-	Offer func(function string, locs []string) Own[R]
+	Offer func(function string, locs []string) LocalOffer[R]
 
 	// Clock returns nanoseconds since an arbitrary epoch, never 0. Reading a clock costs
 	// as much as a choice, so it is called only for ejected or unmeasured targets.
@@ -22,10 +22,10 @@ type Home[R any] struct {
 }
 
 // LocalOffer is the local node's offer for a query. The zero value means none.
-type Own[R any] struct {
-	Place      *Place[R] // on [Local.Node]; nil if no offer matches
-	Locs       []string  // locs that the function was registered with
-	Everywhere bool      // every node has the function, so tables do not list it
+type LocalOffer[R any] struct {
+	Target  *Target[R] // on [Local.Node]; nil if no offer matches
+	Locs    []string   // locs that the function was registered with
+	Builtin bool       // every node has the function, so tables do not list it
 }
 
 // Table holds the offers of remote nodes and chooses targets for calls. Offers are
@@ -33,9 +33,9 @@ type Own[R any] struct {
 // time proportional to its size. R is the caller's opaque handle for invoking a target.
 // Create a Table with [New]. It is safe for concurrent use.
 type Table[R any] struct {
-	Arrivals Arrivals // calls waiting for an offer
+	Waiters Waiters // calls waiting for an offer
 
-	local  Home[R]
+	local  Local[R]
 	random func() uint64 // drives load balancing; tests substitute a seeded source
 
 	mu             sync.RWMutex
@@ -47,15 +47,15 @@ type Table[R any] struct {
 }
 
 // New returns a table with no remote nodes.
-func New[R any](local Home[R]) *Table[R] {
+func New[R any](local Local[R]) *Table[R] {
 	return &Table[R]{local: local, random: rand.Uint64}
 }
 
 // LocalChanged must be called whenever the results of [Local.Offer] change. Subsequent
 // choices use the new offers.
-func (t *Table[R]) Changed() {
+func (t *Table[R]) LocalChanged() {
 	t.cache.localVersion.Add(1)
-	t.Arrivals.wakeAll()
+	t.Waiters.wakeAll()
 }
 
 // Replace replaces a node's offers. before must be the catalog that the table last saw
@@ -65,7 +65,7 @@ func (t *Table[R]) Replace(n *Node, run R, before, after *wire.Catalog) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.replaceLocked(n, run, before, after)
-	t.Arrivals.wakeNode(after)
+	t.Waiters.wakeNode(after)
 }
 
 // Apply is like Replace, but takes a delta. Its cost depends only on the size of d,
@@ -79,7 +79,7 @@ func (t *Table[R]) Apply(n *Node, run R, before *wire.Catalog, d *wire.Delta) {
 	if d.SetsResources {
 		after := before.Apply(d)
 		t.replaceLocked(n, run, before, after)
-		t.Arrivals.wakeNode(after)
+		t.Waiters.wakeNode(after)
 		return
 	}
 	resources := t.resourcesOf(before)
@@ -94,7 +94,7 @@ func (t *Table[R]) Apply(n *Node, run R, before *wire.Catalog, d *wire.Delta) {
 		s := t.findOrCreate(b, o.Name, o.Locs)
 		target := s.target(resources, n)
 		t.put(s, target, b.targetFor(o, target), resources, resources)
-		t.Arrivals.wake(o.Name)
+		t.Waiters.wake(o.Name)
 	}
 	t.release(resources)
 }
@@ -102,9 +102,9 @@ func (t *Table[R]) Apply(n *Node, run R, before *wire.Catalog, d *wire.Delta) {
 // replaceLocked implements Replace. The caller holds mu.
 func (t *Table[R]) replaceLocked(n *Node, run R, before, after *wire.Catalog) {
 	from, to := t.resourcesOf(before), t.resourcesOf(after)
-	var previous map[*locSet[R]]*Place[R] // a nil value marks a target that is also in after
+	var previous map[*locSet[R]]*Target[R] // a nil value marks a target that is also in after
 	if before != nil && len(before.Functions) > 0 {
-		previous = make(map[*locSet[R]]*Place[R], len(before.Functions))
+		previous = make(map[*locSet[R]]*Target[R], len(before.Functions))
 		for i := range before.Functions {
 			s := t.find(before.Functions[i].Name, before.Functions[i].Locs)
 			if s == nil {
@@ -142,7 +142,7 @@ func (t *Table[R]) replaceLocked(n *Node, run R, before, after *wire.Catalog) {
 
 // put replaces a node's target in s if its offer or resources changed. before is nil for
 // a new target. The caller holds mu.
-func (t *Table[R]) put(s *locSet[R], before, after *Place[R], from, to *resourceSet) {
+func (t *Table[R]) put(s *locSet[R], before, after *Target[R], from, to *resourceSet) {
 	if before == after && from == to {
 		return
 	}

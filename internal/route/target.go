@@ -23,27 +23,27 @@ type Node struct {
 // changes, which preserves its health history. Only Health is mutable. If R is a pointer
 // or func, a Target fills one cache line, so a choice reads one line per target and one
 // per node.
-type Place[R any] struct {
+type Target[R any] struct {
 	Node       *Node
-	Run        R // the table owner's handle for invoking the target
+	Value      R // the table owner's handle for invoking the target
 	Health     Health
 	Idempotent bool  // a call may run twice
 	Shape      Shape // summary of the signature
 }
 
 // Healthy reports whether the target is not ejected and its node is not suspect.
-func (t *Place[R]) Sound() bool {
+func (t *Target[R]) Healthy() bool {
 	return !t.Health.ejected() && !t.Node.Suspect.Load()
 }
 
 // eligible reports whether the target may run q, given the call's earlier attempts.
-func (t *Place[R]) eligible(q *Query) bool {
-	return (t.Idempotent || !q.Again) && (q.Refused == nil || !slices.Contains(q.Refused, t.Shape))
+func (t *Target[R]) eligible(q *Query) bool {
+	return (t.Idempotent || !q.MayHaveRun) && (q.Rejected == nil || !slices.Contains(q.Rejected, t.Shape))
 }
 
 // isOutlier reports whether the target's error rate exceeds that of other by more than 50
 // percentage points. other may be nil.
-func (t *Place[R]) isOutlier(other *Place[R]) bool {
+func (t *Target[R]) isOutlier(other *Target[R]) bool {
 	return other != nil && t.Health.errorRate.Load()-other.Health.errorRate.Load() > rateScale/2
 }
 
@@ -112,16 +112,16 @@ const (
 )
 
 // Outcome classifies a finished call for health tracking.
-type Verdict uint8
+type Outcome uint8
 
 // Call outcomes.
 const (
-	NoVerdict Verdict = iota // the call would have failed anywhere
-	Fine                     // the call succeeded
-	Failing                  // the call failed; only comparison with other targets can attribute it
-	GivenUp                  // the caller gave up, so the duration is a lower bound
-	Full                     // the target is healthy but at capacity, and rejected the call
-	Faulty                   // the target caused the failure
+	Inconclusive Outcome = iota // the call would have failed anywhere
+	Success                     // the call succeeded
+	CallError                   // the call failed; only comparison with other targets can attribute it
+	Canceled                    // the caller gave up, so the duration is a lower bound
+	Overloaded                  // the target is healthy but at capacity, and rejected the call
+	TargetFault                 // the target caused the failure
 )
 
 // Latency returns the average call latency, or 0 if it is unknown.
@@ -131,31 +131,31 @@ func (h *Health) Latency() time.Duration { return time.Duration(h.latency.Load()
 func (h *Health) ejected() bool { return h.ejectedUntil.Load() != 0 }
 
 // Record records a call that took d and ended at now. probe is [Choice.Probe].
-func (h *Health) Add(now int64, d time.Duration, outcome Verdict, probe bool) {
+func (h *Health) Record(now int64, d time.Duration, outcome Outcome, probe bool) {
 	switch outcome {
-	case Fine:
+	case Success:
 		h.updateErrorRate(now, false)
-	case Failing, Faulty:
+	case CallError, TargetFault:
 		h.updateErrorRate(now, true)
-	case NoVerdict, GivenUp, Full:
+	case Inconclusive, Canceled, Overloaded:
 	}
 	switch outcome {
-	case Fine:
+	case Success:
 		h.recordSuccess(probe)
 		h.recordLatency(now, d)
-	case Failing:
+	case CallError:
 		h.recordSuccess(probe)
 		if h.latency.Load() == 0 {
 			h.recordLatency(now, max(d, minFailureLatency))
 		}
 		h.sampledAt.Store(now)
-	case GivenUp:
+	case Canceled:
 		if int64(d) > h.latency.Load() {
 			h.recordLatency(now, d)
 		}
-	case Full:
+	case Overloaded:
 		h.penalize(now, d)
-	case Faulty:
+	case TargetFault:
 		h.penalize(now, d)
 		failed := h.faults.Add(1)
 		if until := h.ejectedUntil.Load(); probe || until == 0 && failed >= ejectAfter {

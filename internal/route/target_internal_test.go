@@ -11,7 +11,7 @@ import (
 // TestTargetIsACacheLine guards the main cost of a choice: the CPU cache misses on two of
 // many targets.
 func TestTargetIsACacheLine(t *testing.T) {
-	if size := reflect.TypeFor[Place[func()]]().Size(); size > 64 {
+	if size := reflect.TypeFor[Target[func()]]().Size(); size > 64 {
 		t.Errorf("a target takes %d bytes", size)
 	}
 }
@@ -25,7 +25,7 @@ func TestAverage(t *testing.T) {
 	type call struct {
 		at      int64
 		took    time.Duration
-		verdict Verdict
+		verdict Outcome
 	}
 	for _, row := range []struct {
 		name  string
@@ -33,26 +33,26 @@ func TestAverage(t *testing.T) {
 		want  time.Duration
 	}{
 		{"nothing", nil, 0},
-		{"the first", []call{{1, 8 * ms, Fine}}, 8 * ms},
-		{"an eighth", []call{{1, 8 * ms, Fine}, {2, 16 * ms, Fine}}, 9 * ms},
-		{"half after a second", []call{{1, 8 * ms, Fine}, {1 + second, 16 * ms, Fine}}, 12 * ms},
-		{"nine tenths after nine", []call{{1, 10 * ms, Fine}, {1 + 9*second, 20 * ms, Fine}}, 19 * ms},
-		{"a function's own failure", []call{{1, 8 * ms, Fine}, {2, 1, Failing}}, 8 * ms},
-		{"a function that only fails", []call{{1, 1, Failing}}, minFailureLatency},
-		{"slowly", []call{{1, time.Second, Failing}}, time.Second},
-		{"a caller's fault", []call{{1, 1, NoVerdict}}, 0},
-		{"given up sooner than others end", []call{{1, 8 * ms, Fine}, {2, 7 * ms, GivenUp}}, 8 * ms},
-		{"given up later", []call{{1, 8 * ms, Fine}, {2, 16 * ms, GivenUp}}, 9 * ms},
-		{"given up at first", []call{{1, 7 * ms, GivenUp}}, 7 * ms},
-		{"full", []call{{1, 8 * ms, Fine}, {2, 1, Full}}, 16 * ms},
-		{"a fault at once", []call{{1, 1, Faulty}}, minFailureLatency},
-		{"two", []call{{1, 1, Faulty}, {2, 1, Faulty}}, 2 * minFailureLatency},
-		{"a slow fault", []call{{1, 1, Faulty}, {2, time.Second, Faulty}}, time.Second},
-		{"a very slow one", []call{{1, time.Hour, Faulty}}, maxPenaltyLatency},
+		{"the first", []call{{1, 8 * ms, Success}}, 8 * ms},
+		{"an eighth", []call{{1, 8 * ms, Success}, {2, 16 * ms, Success}}, 9 * ms},
+		{"half after a second", []call{{1, 8 * ms, Success}, {1 + second, 16 * ms, Success}}, 12 * ms},
+		{"nine tenths after nine", []call{{1, 10 * ms, Success}, {1 + 9*second, 20 * ms, Success}}, 19 * ms},
+		{"a function's own failure", []call{{1, 8 * ms, Success}, {2, 1, CallError}}, 8 * ms},
+		{"a function that only fails", []call{{1, 1, CallError}}, minFailureLatency},
+		{"slowly", []call{{1, time.Second, CallError}}, time.Second},
+		{"a caller's fault", []call{{1, 1, Inconclusive}}, 0},
+		{"given up sooner than others end", []call{{1, 8 * ms, Success}, {2, 7 * ms, Canceled}}, 8 * ms},
+		{"given up later", []call{{1, 8 * ms, Success}, {2, 16 * ms, Canceled}}, 9 * ms},
+		{"given up at first", []call{{1, 7 * ms, Canceled}}, 7 * ms},
+		{"full", []call{{1, 8 * ms, Success}, {2, 1, Overloaded}}, 16 * ms},
+		{"a fault at once", []call{{1, 1, TargetFault}}, minFailureLatency},
+		{"two", []call{{1, 1, TargetFault}, {2, 1, TargetFault}}, 2 * minFailureLatency},
+		{"a slow fault", []call{{1, 1, TargetFault}, {2, time.Second, TargetFault}}, time.Second},
+		{"a very slow one", []call{{1, time.Hour, TargetFault}}, maxPenaltyLatency},
 	} {
 		var h Health
 		for _, c := range row.calls {
-			h.Add(c.at, c.took, c.verdict, false)
+			h.Record(c.at, c.took, c.verdict, false)
 		}
 		if got := time.Duration(h.latency.Load()); got != row.want {
 			t.Errorf("%s: got %v, want %v", row.name, got, row.want)
@@ -63,14 +63,14 @@ func TestAverage(t *testing.T) {
 // recordFaults makes a target fail n times at a moment.
 func recordFaults(h *Health, now int64, n int) {
 	for range n {
-		h.Add(now, ms, Faulty, false)
+		h.Record(now, ms, TargetFault, false)
 	}
 }
 
 func TestEjection(t *testing.T) {
 	var h Health
 	recordFaults(&h, 1, ejectAfter-1)
-	h.Add(1, ms, Fine, false)
+	h.Record(1, ms, Success, false)
 	recordFaults(&h, 1, ejectAfter-1)
 	if h.ejectedUntil.Load() != 0 {
 		t.Fatal("ejected for failures that are not in a row")
@@ -101,18 +101,18 @@ func TestEjectedReturns(t *testing.T) {
 	var h Health
 	now := int64(1)
 	recordFaults(&h, now, ejectAfter)
-	probe := func(v Verdict, took time.Duration) {
+	probe := func(v Outcome, took time.Duration) {
 		t.Helper()
 		now = max(now, h.ejectedUntil.Load())
 		if !h.tryProbe(now) {
 			t.Fatal("no probe when it is due")
 		}
-		h.Add(now, took, v, true)
+		h.Record(now, took, v, true)
 	}
 	for times, seconds := range []int64{2, 4, 8, 16, 30, 30} {
-		probe(Fine, ms)
-		probe(GivenUp, ms) // says nothing about the target
-		probe(Faulty, ms)
+		probe(Success, ms)
+		probe(Canceled, ms) // says nothing about the target
+		probe(TargetFault, ms)
 		if d := h.ejectedUntil.Load() - now; d < seconds*second*3/4 || d > seconds*second*5/4 {
 			t.Errorf("after %d failed probes it waits for %v", times+1, time.Duration(d))
 		}
@@ -121,7 +121,7 @@ func TestEjectedReturns(t *testing.T) {
 		if h.ejectedUntil.Load() == 0 {
 			t.Fatal("it is back too soon")
 		}
-		probe(Fine, ms)
+		probe(Success, ms)
 	}
 	if h.ejectedUntil.Load() != 0 {
 		t.Fatal("it is not back")
@@ -135,7 +135,7 @@ func TestEjectedReturns(t *testing.T) {
 	}
 	h.ejectedUntil.Store(0)
 	for range resetAfter {
-		h.Add(now, ms, Fine, false)
+		h.Record(now, ms, Success, false)
 	}
 	recordFaults(&h, now, ejectAfter)
 	if d := time.Duration(h.ejectedUntil.Load() - now); d > minEjection*5/4 {
@@ -150,7 +150,7 @@ func TestEjectedWhileForgiven(t *testing.T) {
 	h.ejectedUntil.Store(int64(minEjection))
 	h.successes.Store(resetAfter)
 	for range restoreAfter {
-		h.Add(1, ms, Fine, true)
+		h.Record(1, ms, Success, true)
 	}
 	if h.ejected() {
 		t.Errorf("it is out after %d successes", restoreAfter)
@@ -166,12 +166,12 @@ func TestEjectedIsTriedAgain(t *testing.T) {
 		for range rapid.IntRange(1, 100).Draw(t, "calls") {
 			now += rapid.Int64Range(0, 2*second).Draw(t, "later")
 			probe := h.ejectedUntil.Load() != 0 && h.tryProbe(now)
-			v := rapid.SampledFrom([]Verdict{Fine, Failing, NoVerdict, GivenUp, Full, Faulty, Faulty, Faulty}).Draw(t, "verdict")
-			h.Add(now, ms, v, probe)
+			v := rapid.SampledFrom([]Outcome{Success, CallError, Inconclusive, Canceled, Overloaded, TargetFault, TargetFault, TargetFault}).Draw(t, "verdict")
+			h.Record(now, ms, v, probe)
 			if wait := h.ejectedUntil.Load() - now; wait > int64(maxEjection)*5/4 {
 				t.Fatalf("the next in %v", time.Duration(wait))
 			}
-			if probe && v != Faulty && h.ejectedUntil.Load() > now {
+			if probe && v != TargetFault && h.ejectedUntil.Load() > now {
 				t.Fatal("after a probe that did not fail the next has to wait")
 			}
 		}

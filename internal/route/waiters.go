@@ -11,7 +11,7 @@ import (
 // common case, an update costs one atomic load. A function name is retained only while a
 // call waits for it, because callers choose the names. The zero value is ready to use. It
 // is safe for concurrent use.
-type Arrivals struct {
+type Waiters struct {
 	waiting atomic.Int64
 
 	mu         sync.Mutex
@@ -29,7 +29,7 @@ type waitEntry struct {
 // call without listing the function, because the call names a node or the function is
 // built in. The caller must later call Remove with the same arguments. To avoid missed
 // wakeups, call Next before each lookup.
-func (w *Arrivals) Join(function string, anyNode bool) {
+func (w *Waiters) Add(function string, anyNode bool) {
 	w.waiting.Add(1)
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -46,7 +46,7 @@ func (w *Arrivals) Join(function string, anyNode bool) {
 }
 
 // Remove unregisters a call.
-func (w *Arrivals) Leave(function string, anyNode bool) {
+func (w *Waiters) Remove(function string, anyNode bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	n := w.byFunction[function]
@@ -61,7 +61,7 @@ func (w *Arrivals) Leave(function string, anyNode bool) {
 
 // Next returns a channel that is closed when the function's offers next change. The
 // caller must be registered with Add.
-func (w *Arrivals) Next(function string) <-chan struct{} {
+func (w *Waiters) Next(function string) <-chan struct{} {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	n := w.byFunction[function]
@@ -72,7 +72,7 @@ func (w *Arrivals) Next(function string) <-chan struct{} {
 }
 
 // wake wakes the calls that wait for a function.
-func (w *Arrivals) wake(function string) {
+func (w *Waiters) wake(function string) {
 	if w.waiting.Load() == 0 {
 		return
 	}
@@ -89,7 +89,7 @@ func (n *waitEntry) wake() {
 }
 
 // wakeNode wakes the calls that wait for any node or for a function in c.
-func (w *Arrivals) wakeNode(c *wire.Catalog) {
+func (w *Waiters) wakeNode(c *wire.Catalog) {
 	if w.waiting.Load() == 0 || c == nil {
 		return
 	}
@@ -100,13 +100,13 @@ func (w *Arrivals) wakeNode(c *wire.Catalog) {
 }
 
 // wakeAll wakes all waiting calls.
-func (w *Arrivals) wakeAll() {
+func (w *Waiters) wakeAll() {
 	if w.waiting.Load() > 0 {
 		w.wakeIf(func(*waitEntry) bool { return true })
 	}
 }
 
-func (w *Arrivals) wakeIf(match func(*waitEntry) bool) {
+func (w *Waiters) wakeIf(match func(*waitEntry) bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for _, n := range w.byFunction {

@@ -14,20 +14,20 @@ import (
 func TestWaitersWakeSelectively(t *testing.T) {
 	for _, row := range []struct {
 		name   string
-		notify func(a *Arrivals)
+		notify func(a *Waiters)
 		want   []string
 	}{
-		{"one function", func(a *Arrivals) { a.wake("f") }, []string{"f"}},
-		{"a catalog", func(a *Arrivals) { a.wakeNode(catalogOf(nil, wire.Offer{Name: "f"}, wire.Offer{Name: "g"})) }, []string{"f", "g", "node"}},
-		{"a node that offers nothing", func(a *Arrivals) { a.wakeNode(catalogOf(nil)) }, []string{"node"}},
-		{"no node", func(a *Arrivals) { a.wakeNode(nil) }, nil},
-		{"a function for which no call waits", func(a *Arrivals) { a.wake("x") }, nil},
-		{"all", func(a *Arrivals) { a.wakeAll() }, []string{"f", "g", "h", "node"}},
+		{"one function", func(a *Waiters) { a.wake("f") }, []string{"f"}},
+		{"a catalog", func(a *Waiters) { a.wakeNode(catalogOf(nil, wire.Offer{Name: "f"}, wire.Offer{Name: "g"})) }, []string{"f", "g", "node"}},
+		{"a node that offers nothing", func(a *Waiters) { a.wakeNode(catalogOf(nil)) }, []string{"node"}},
+		{"no node", func(a *Waiters) { a.wakeNode(nil) }, nil},
+		{"a function for which no call waits", func(a *Waiters) { a.wake("x") }, nil},
+		{"all", func(a *Waiters) { a.wakeAll() }, []string{"f", "g", "h", "node"}},
 	} {
-		var a Arrivals
+		var a Waiters
 		changes := map[string]<-chan struct{}{}
 		for _, function := range []string{"f", "g", "h", "node"} {
-			a.Join(function, function == "node")
+			a.Add(function, function == "node")
 			changes[function] = a.Next(function)
 		}
 		row.notify(&a)
@@ -49,16 +49,16 @@ func TestWaitersWakeSelectively(t *testing.T) {
 // TestWaitersRetainNothing: nothing is left of a function for which no call waits any
 // more, whether it was offered or not. A call that still waits is woken.
 func TestWaitersRetainNothing(t *testing.T) {
-	var a Arrivals
+	var a Waiters
 	for i := range 100 {
 		function := fmt.Sprint("unheard-of-", i)
-		a.Join(function, false)
+		a.Add(function, false)
 		a.Next(function)
-		a.Leave(function, false)
+		a.Remove(function, false)
 	}
-	a.Join("f", false)
-	a.Join("f", false)
-	a.Leave("f", false)
+	a.Add("f", false)
+	a.Add("f", false)
+	a.Remove("f", false)
 	if len(a.byFunction) != 1 {
 		t.Errorf("one call waits, and %d functions are kept", len(a.byFunction))
 	}
@@ -73,7 +73,7 @@ func TestWaitersRetainNothing(t *testing.T) {
 	if a.Next("f") == change {
 		t.Error("the next change is the one before")
 	}
-	a.Leave("f", false)
+	a.Remove("f", false)
 	if len(a.byFunction) != 0 || a.waiting.Load() != 0 {
 		t.Errorf("no call waits, and %d functions are kept", len(a.byFunction))
 	}

@@ -13,7 +13,7 @@ func (p *Peer) Message(kind link.Kind, frame []byte) { p.handle(frame, kind == l
 // Large implements [link.LargeHandler]. To keep the read loop running, it leaves joining
 // requests and responses to the goroutines that consume them.
 func (p *Peer) Large(f *link.Large) {
-	head, _, err := wire.DecodeFrameHead(f.Head())
+	head, _, err := wire.DecodeFrameHeader(f.Head())
 	switch {
 	case err != nil || !p.Accepted():
 		p.handle(f.Join(), true)
@@ -34,14 +34,14 @@ func (p *Peer) Large(f *link.Large) {
 // noteActivity notifies the owner if a frame arrives on a link marked silent.
 func (p *Peer) noteActivity() {
 	if p.silent.Load() && p.silent.CompareAndSwap(true, false) {
-		p.owner.Spoke()
+		p.owner.ActivityResumed()
 	}
 }
 
 // handle processes a frame, which may be retained only if owned.
 func (p *Peer) handle(frame []byte, owned bool) {
 	p.noteActivity()
-	head, body, err := wire.DecodeFrameHead(frame)
+	head, body, err := wire.DecodeFrameHeader(frame)
 	if err != nil {
 		p.rejectMalformed(err)
 		return
@@ -59,19 +59,19 @@ func (p *Peer) handle(frame []byte, owned bool) {
 }
 
 // beforeHello handles a frame that arrives before the handshake completes.
-func (p *Peer) beforeHello(head wire.FrameHead) {
+func (p *Peer) beforeHello(head wire.FrameHeader) {
 	switch head.Kind {
 	case wire.KindResult, wire.KindError, wire.KindCancel, wire.KindItem, wire.KindEvent,
 		wire.KindCredit, wire.KindRenew, wire.KindRelease:
 		// These frames refer to calls, and there are none yet. Ignore them: two ends that
 		// respond to responses would loop forever.
 	default:
-		p.Refuse(head.ID, wire.Failure(wire.InvalidRequest, "no", "the first frame of a link must be HELLO, not %v", head.Kind))
+		p.SendError(head.ID, wire.Failure(wire.InvalidRequest, "no", "the first frame of a link must be HELLO, not %v", head.Kind))
 	}
 }
 
 // dispatch handles a frame that arrives after the handshake.
-func (p *Peer) dispatch(head wire.FrameHead, body, frame []byte, owned bool) {
+func (p *Peer) dispatch(head wire.FrameHeader, body, frame []byte, owned bool) {
 	switch head.Kind {
 	case wire.KindResult, wire.KindError:
 		p.onResponse(head.ID, frame, owned)
@@ -105,13 +105,13 @@ func (p *Peer) dispatch(head wire.FrameHead, body, frame []byte, owned bool) {
 		}
 	default:
 		if head.Flags&wire.FlagIgnorable == 0 {
-			p.Refuse(head.ID, wire.Failure(wire.InvalidRequest, "no", "unknown kind of frame: %v", head.Kind))
+			p.SendError(head.ID, wire.Failure(wire.InvalidRequest, "no", "unknown kind of frame: %v", head.Kind))
 		}
 	}
 }
 
 // onNotification handles one-way frames about the peer's requests and leases.
-func (p *Peer) onNotification(head wire.FrameHead, body []byte) {
+func (p *Peer) onNotification(head wire.FrameHeader, body []byte) {
 	switch head.Kind {
 	case wire.KindCredit:
 		if items, size, err := wire.DecodeCredit(body); err != nil {
@@ -136,7 +136,7 @@ func (p *Peer) onNotification(head wire.FrameHead, body []byte) {
 
 // Oversized implements [link.Handler]. If the discarded frame belongs to a call, that call fails.
 func (p *Peer) Oversized(_ link.Kind, frame []byte, size int64) {
-	head, _, err := wire.DecodeFrameHead(frame)
+	head, _, err := wire.DecodeFrameHeader(frame)
 	if err != nil {
 		p.rejectMalformed(err)
 		return
@@ -163,7 +163,7 @@ func (p *Peer) Oversized(_ link.Kind, frame []byte, size int64) {
 // Malformed implements [link.Handler]. If the frame belongs to a call, that call fails, so
 // that neither end waits forever for a response.
 func (p *Peer) Malformed(frame []byte, err error) {
-	head, _, headErr := wire.DecodeFrameHead(frame)
+	head, _, headErr := wire.DecodeFrameHeader(frame)
 	if headErr != nil {
 		p.rejectMalformed(err)
 		return
@@ -171,7 +171,7 @@ func (p *Peer) Malformed(frame []byte, err error) {
 	switch head.Kind {
 	case wire.KindCall, wire.KindRequest, wire.KindFetch:
 		p.warnOnce(err)
-		p.Refuse(head.ID, wireError(err))
+		p.SendError(head.ID, wireError(err))
 	case wire.KindResult, wire.KindError:
 		p.warnOnce(err)
 		p.endCall(head.ID, wire.Failure(wire.Internal, "maybe", "the answer of %s can't be read: %w", p.Link.RemoteAddr(), err))
@@ -188,7 +188,7 @@ func (p *Peer) Malformed(frame []byte, err error) {
 // rejectMalformed rejects an undecodable frame that belongs to no call. The link stays open.
 func (p *Peer) rejectMalformed(err error) {
 	p.warnOnce(err)
-	p.Refuse(0, wireError(err))
+	p.SendError(0, wireError(err))
 }
 
 // warnOnce logs the first malformed frame of a link.
@@ -200,21 +200,21 @@ func (p *Peer) warnOnce(err error) {
 
 // SendError responds to request id with an error, or reports a link-level error if id is
 // 0. It does not block, so the read loop may call it.
-func (p *Peer) Refuse(id uint64, e *wire.Error) {
+func (p *Peer) SendError(id uint64, e *wire.Error) {
 	if p.node != "" && e.Details[wire.DetailNode] == nil {
 		e = e.With(wire.DetailNode, p.node)
 	}
 	if e.Details[wire.DetailExecuted] != "yes" {
 		e = e.With(wire.DetailExecuted, "no")
 	}
-	p.Try(func(f *wire.Frame) {
+	p.TrySend(func(f *wire.Frame) {
 		_ = f.Response(id, &wire.Response{Error: e}, 0) // only values can fail to encode
 	})
 }
 
 // onLinkError handles a link-level error. It never responds, or two ends could exchange
 // errors forever.
-func (p *Peer) onLinkError(head wire.FrameHead, body []byte) {
+func (p *Peer) onLinkError(head wire.FrameHeader, body []byte) {
 	response, err := wire.DecodeFrameResponse(head, body, p.codecs)
 	if err != nil || response.Error == nil {
 		return

@@ -44,9 +44,9 @@ func (e *endpoint) Cancel(id uint64)             { e.events <- canceled(id) }
 func (e *endpoint) Credit(_, items, size uint64) { e.events <- fmt.Sprint("credit ", items, size) }
 func (e *endpoint) Release(t wire.Token)         { e.events <- fmt.Sprint("release ", t[0]) }
 func (e *endpoint) Idle()                        { e.events <- "idle" }
-func (e *endpoint) Spoke()                       { e.events <- "resumed" }
+func (e *endpoint) ActivityResumed()             { e.events <- "resumed" }
 
-func (e *endpoint) Request(h wire.FrameHead, _ []byte, _ bool) {
+func (e *endpoint) Request(h wire.FrameHeader, _ []byte, _ bool) {
 	if e.onRequest != nil {
 		e.onRequest(h.ID)
 		return
@@ -105,10 +105,10 @@ func connect(t *testing.T) (client, server *endpoint) {
 	client, server = dial(t)
 	hello := rpc.NewHello(nil, maxMessage)
 	hello.Node = "node"
-	must(t, client.peer.Greet(t.Context(), hello))
-	must(t, server.peer.Greet(t.Context(), hello))
-	must(t, client.peer.Await(t.Context()))
-	must(t, server.peer.Await(t.Context()))
+	must(t, client.peer.SendHello(t.Context(), hello))
+	must(t, server.peer.SendHello(t.Context(), hello))
+	must(t, client.peer.AwaitHandshake(t.Context()))
+	must(t, server.peer.AwaitHandshake(t.Context()))
 	return client, server
 }
 
@@ -129,7 +129,7 @@ func (e *endpoint) start(ctx context.Context, r *wire.Request, receiver rpc.Rece
 }
 
 func (e *endpoint) respond(id uint64, r *wire.Response) {
-	e.peer.Try(func(f *wire.Frame) { must(e.t, f.Response(id, r, 0)) })
+	e.peer.TrySend(func(f *wire.Frame) { must(e.t, f.Response(id, r, 0)) })
 }
 
 // wantEvents waits until the bubble is idle, and checks the events since its last call.

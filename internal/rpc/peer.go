@@ -28,13 +28,13 @@ type Owner interface {
 	// Hello handles the peer's first HELLO. The owner must call Accept or Reject, now or later.
 	Hello(h *wire.Hello)
 	// Request handles a CALL, REQUEST or FETCH. It may retain frame only if owned is true.
-	Request(h wire.FrameHead, frame []byte, owned bool)
+	Request(h wire.FrameHeader, frame []byte, owned bool)
 	// RequestLarge is like Request for a chunked frame. It may retain f.
-	RequestLarge(h wire.FrameHead, f *link.Large)
+	RequestLarge(h wire.FrameHeader, f *link.Large)
 	// Cancel cancels one of the peer's requests.
 	Cancel(id uint64)
 	// Oversized reports a frame of size bytes that was discarded as too large.
-	Oversized(h wire.FrameHead, size int64)
+	Oversized(h wire.FrameHeader, size int64)
 	// Credit extends the send window of a streaming request.
 	Credit(id uint64, items, bytes uint64)
 	// Renew makes the lease on a result held for other nodes expire after d.
@@ -49,7 +49,7 @@ type Owner interface {
 	// Idle is called whenever a call finishes on a retired link; see [Peer.Retire].
 	Idle()
 	// ActivityResumed is called on the first frame after [Peer.MarkSilent].
-	Spoke()
+	ActivityResumed()
 }
 
 // Peer represents the remote end of a framed link, and is the link's handler. It makes
@@ -59,7 +59,7 @@ type Peer struct {
 	Link *link.Link // set by Attach
 
 	owner        Owner
-	codecs       wire.Codecs
+	codecs       wire.CodecLookup
 	node         string                                                 // local node name; empty for a client
 	contextError func(ctx context.Context, executed string) *wire.Error // see New
 	warn         func(msg string, args ...any)                          // logs the peer's protocol errors
@@ -81,7 +81,7 @@ type Peer struct {
 // New returns a Peer without a link. node is the local node's name, or empty for a client.
 // contextError builds the error of a call whose context is done; executed is "no" if the
 // call was not sent, and "maybe" otherwise.
-func New(o Owner, node string, codecs wire.Codecs, contextError func(ctx context.Context, executed string) *wire.Error) *Peer {
+func New(o Owner, node string, codecs wire.CodecLookup, contextError func(ctx context.Context, executed string) *wire.Error) *Peer {
 	return &Peer{
 		owner: o, node: node, codecs: codecs, contextError: contextError,
 		slots: newSlotTable[*reply](maxCallsPerLink), accepted: make(chan struct{}),
@@ -93,10 +93,10 @@ func New(o Owner, node string, codecs wire.Codecs, contextError func(ctx context
 func (p *Peer) Attach(l *link.Link, warn func(msg string, args ...any)) { p.Link, p.warn = l, warn }
 
 // RemoteHello returns the peer's HELLO. It is valid once [Owner].Hello is called.
-func (p *Peer) Theirs() *wire.Hello { return p.remoteHello }
+func (p *Peer) RemoteHello() *wire.Hello { return p.remoteHello }
 
 // Codecs returns the locally supported codecs.
-func (p *Peer) Codecs() wire.Codecs { return p.codecs }
+func (p *Peer) Codecs() wire.CodecLookup { return p.codecs }
 
 // Pending returns the number of outgoing calls that await a response.
 func (p *Peer) Pending() int { return p.slots.len() }
@@ -109,7 +109,7 @@ func (p *Peer) Retire() bool { return p.retired.CompareAndSwap(false, true) }
 func (p *Peer) Seal() { p.slots.seal() }
 
 // MarkSilent arranges one call of the owner's ActivityResumed when the next frame arrives.
-func (p *Peer) Silence() { p.silent.Store(true) }
+func (p *Peer) MarkSilent() { p.silent.Store(true) }
 
 // NewFrame returns an empty frame from the pool. Pass it to Write or Recycle.
 func (p *Peer) NewFrame() *wire.Frame {
@@ -137,9 +137,9 @@ func (p *Peer) Write(ctx context.Context, f *wire.Frame, queued func()) error {
 }
 
 // WriteBatched is like Write for the response of a [link.Task]; see [link.Link.SendPartsBatched].
-func (p *Peer) WriteSoon(ctx context.Context, f *wire.Frame, queued func()) error {
+func (p *Peer) WriteBatched(ctx context.Context, f *wire.Frame, queued func()) error {
 	var scratch [4][]byte
-	err := p.Link.SendSoon(ctx, f.Parts(scratch[:0]), queued)
+	err := p.Link.SendPartsBatched(ctx, f.Parts(scratch[:0]), queued)
 	if err == nil {
 		p.Recycle(f)
 	}
@@ -162,15 +162,15 @@ func (p *Peer) cancel(id uint64) {
 
 // TrySend sends the frame that fill builds, without blocking. It aborts the link if the
 // queue is full, which means that the peer is not reading.
-func (p *Peer) Try(fill func(*wire.Frame)) {
+func (p *Peer) TrySend(fill func(*wire.Frame)) {
 	f := p.NewFrame()
 	defer p.Recycle(f)
 	fill(f)
-	p.TryFrame(f)
+	p.TrySendFrame(f)
 }
 
 // TrySendFrame is like TrySend for an encoded frame, which the caller still owns.
-func (p *Peer) TryFrame(f *wire.Frame) {
+func (p *Peer) TrySendFrame(f *wire.Frame) {
 	err := p.Link.TrySend(link.Binary, bytes.Join(f.Parts(nil), nil))
 	if errors.Is(err, link.ErrQueueFull) { // after other errors the link may still have responses to write
 		p.Link.Abort(err)
@@ -178,7 +178,7 @@ func (p *Peer) TryFrame(f *wire.Frame) {
 }
 
 // KnownCodecs returns a lookup by name for JSON, CBOR and custom, which may be nil.
-func KnownCodecs(custom codec.Codec) wire.Codecs {
+func KnownCodecs(custom codec.Codec) wire.CodecLookup {
 	return func(name string) codec.Codec {
 		switch {
 		case custom != nil && name == custom.Name():
@@ -214,7 +214,7 @@ func NewHello(custom codec.Codec, maxMessage int64) *wire.Hello {
 }
 
 // SendHello sends the local HELLO.
-func (p *Peer) Greet(ctx context.Context, h *wire.Hello) error {
+func (p *Peer) SendHello(ctx context.Context, h *wire.Hello) error {
 	f := p.NewFrame()
 	if err := f.Hello(h); err != nil {
 		return err
@@ -239,7 +239,7 @@ func (p *Peer) onHello(body []byte) {
 		return
 	}
 	p.remoteHello = h
-	p.Link.BoundLanes(h.Limits.MessageBytes)
+	p.Link.SetPeerLimit(h.Limits.MessageBytes)
 	p.owner.Hello(h)
 }
 
@@ -249,7 +249,7 @@ func (p *Peer) Accept() { close(p.accepted) }
 // Reject fails the handshake: it sends e to the peer and closes the link.
 func (p *Peer) Reject(e *wire.Error) {
 	p.rejection.CompareAndSwap(nil, e)
-	p.Refuse(0, e)
+	p.SendError(0, e)
 	p.Link.BeginClose(link.StatusPolicy, e.Message)
 }
 
@@ -264,7 +264,7 @@ func (p *Peer) Accepted() bool {
 }
 
 // AwaitHandshake waits until both ends have accepted each other, or returns why they did not.
-func (p *Peer) Await(ctx context.Context) error {
+func (p *Peer) AwaitHandshake(ctx context.Context) error {
 	select {
 	case <-p.accepted:
 		return nil

@@ -15,7 +15,7 @@ func TestAwaitAccepted(t *testing.T) {
 	p := &Peer{Link: new(link.Link), accepted: make(chan struct{})}
 	p.Accept()
 	for range 100 {
-		if err := p.Await(ctx); err != nil {
+		if err := p.AwaitHandshake(ctx); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -16,9 +16,9 @@ func TestHandshakeRejectsUnknownVersion(t *testing.T) {
 		client, server := dial(t)
 		hello := rpc.NewHello(nil, 0)
 		hello.Versions = []int{99}
-		must(t, client.peer.Greet(t.Context(), hello))
-		wantError(t, client.peer.Await(t.Context()), wire.InvalidRequest, "no")
-		wantError(t, server.peer.Await(t.Context()), wire.InvalidRequest, "no")
+		must(t, client.peer.SendHello(t.Context(), hello))
+		wantError(t, client.peer.AwaitHandshake(t.Context()), wire.InvalidRequest, "no")
+		wantError(t, server.peer.AwaitHandshake(t.Context()), wire.InvalidRequest, "no")
 	})
 }
 
@@ -26,7 +26,7 @@ func TestHandshakeTimeout(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		client, server := dial(t)
 		defer server.peer.ExpectHello(time.Second).Stop()
-		err := client.peer.Await(t.Context())
+		err := client.peer.AwaitHandshake(t.Context())
 		if closed, ok := errors.AsType[*link.CloseError](err); !ok || closed.Code != link.StatusPolicy {
 			t.Errorf("handshake error = %v, want a policy violation", err)
 		}
@@ -36,8 +36,8 @@ func TestHandshakeTimeout(t *testing.T) {
 func TestRequestBeforeHelloIsRejected(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		client, server := dial(t)
-		must(t, server.peer.Greet(t.Context(), rpc.NewHello(nil, 0)))
-		must(t, client.peer.Await(t.Context()))
+		must(t, server.peer.SendHello(t.Context(), rpc.NewHello(nil, 0)))
+		must(t, client.peer.AwaitHandshake(t.Context()))
 		response, err := client.peer.Do(t.Context(), request(), nil)
 		must(t, err)
 		wantError(t, response.Error, wire.InvalidRequest, "no")
@@ -84,9 +84,9 @@ func TestRetiredPeerFinishesPendingCalls(t *testing.T) {
 func TestResumedActivityIsReportedOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		client, server := connect(t)
-		server.peer.Silence()
-		client.peer.Try(func(f *wire.Frame) { f.Cancel(1) })
-		client.peer.Try(func(f *wire.Frame) { f.Cancel(2) })
+		server.peer.MarkSilent()
+		client.peer.TrySend(func(f *wire.Frame) { f.Cancel(1) })
+		client.peer.TrySend(func(f *wire.Frame) { f.Cancel(2) })
 		server.wantEvents("resumed", canceled(1), canceled(2))
 	})
 }

@@ -12,28 +12,28 @@ type Relay interface {
 	// HandleResponse receives one of frame, large and err. It runs on the read loop or on
 	// the goroutine that detected the loss of the link, so it must not block. frame is
 	// valid until it returns.
-	Answered(frame []byte, large *link.Large, err error)
+	HandleResponse(frame []byte, large *link.Large, err error)
 }
 
 // RelayState holds the buffers of a forwarded request. It may be reused once Forward has
 // returned and the response was handled or abandoned.
-type Passage struct {
+type RelayState struct {
 	reply reply
 	frame wire.Frame
 }
 
 // Reset drops the response.
-func (x *Passage) Forget() { x.reply = reply{} }
+func (x *RelayState) Reset() { x.reply = reply{} }
 
 // ExpectResponse registers a Relay for a response, and returns the ID to pass to Forward.
-func (p *Peer) Expect(x *Passage, relay Relay) (id uint64, err error) {
+func (p *Peer) ExpectResponse(x *RelayState, relay Relay) (id uint64, err error) {
 	x.reply = reply{relay: relay}
 	return p.slots.put(&x.reply)
 }
 
 // Forward sends a request without blocking. Only the read loop of from may call it, and
 // flushes the frame before its next read. On error nothing was sent.
-func (p *Peer) Pass(x *Passage, id uint64, r *wire.Request, from *link.Link) error {
+func (p *Peer) Forward(x *RelayState, id uint64, r *wire.Request, from *link.Link) error {
 	if err := x.frame.Request(id, r); err != nil {
 		return err
 	}
@@ -41,7 +41,7 @@ func (p *Peer) Pass(x *Passage, id uint64, r *wire.Request, from *link.Link) err
 		return errTooLarge
 	}
 	var scratch [4][]byte
-	return p.Link.Leave(from, x.frame.Parts(scratch[:0]), nil)
+	return p.Link.Forward(from, x.frame.Parts(scratch[:0]), nil)
 }
 
 // errTooLarge means that a request cannot be forwarded. The client gets the error of
@@ -50,7 +50,7 @@ var errTooLarge = errors.New("the other end takes no message of this size")
 
 // Abandon unregisters a forwarded request and, if notify is set, sends a CANCEL. It
 // returns false if the response was already claimed.
-func (p *Peer) Withdraw(id uint64, notify bool) bool {
+func (p *Peer) Abandon(id uint64, notify bool) bool {
 	_, ok := p.take(id)
 	if ok && notify {
 		p.cancel(id)
@@ -60,15 +60,15 @@ func (p *Peer) Withdraw(id uint64, notify bool) bool {
 
 // ForwardResponse responds to request id with another node's response frame, without
 // blocking. Only the read loop of from may call it. queued is as in Write.
-func (p *Peer) PassBack(x *Passage, id uint64, response []byte, from *link.Link, queued func()) error {
-	if err := x.frame.Answer(id, response); err != nil {
+func (p *Peer) ForwardResponse(x *RelayState, id uint64, response []byte, from *link.Link, queued func()) error {
+	if err := x.frame.RelayResponse(id, response); err != nil {
 		return err
 	}
 	var scratch [4][]byte
-	return p.Link.Leave(from, x.frame.Parts(scratch[:0]), queued)
+	return p.Link.Forward(from, x.frame.Parts(scratch[:0]), queued)
 }
 
 // DecodeResponse decodes the response to r that a Relay received.
-func (p *Peer) Read(frame []byte, r *wire.Request) (*wire.Response, error) {
-	return p.decode(new(wire.ResponseMemory), frame, r)
+func (p *Peer) DecodeResponse(frame []byte, r *wire.Request) (*wire.Response, error) {
+	return p.decode(new(wire.ResponseBuffer), frame, r)
 }

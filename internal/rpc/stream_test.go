@@ -30,7 +30,7 @@ func (e *endpoint) startStream(f itemFunc) <-chan outcome {
 // sendItems sends each digit of items as one item.
 func (e *endpoint) sendItems(id uint64, items string) {
 	for _, digit := range []byte(items) {
-		e.peer.Try(func(f *wire.Frame) { must(e.t, f.Item(id, digits(digit, 1), 0)) })
+		e.peer.TrySend(func(f *wire.Frame) { must(e.t, f.Item(id, digits(digit, 1), 0)) })
 	}
 }
 

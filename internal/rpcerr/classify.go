@@ -8,8 +8,8 @@ import (
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
-// ErrStreamAgain is what an interceptor gets that repeats a stream which has ended well.
-var ErrStreamAgain error = New(Internal, ExecutedYes, "an interceptor sends a stream again of which items have come")
+// ErrStreamRetried is what an interceptor gets that repeats a stream which has ended well.
+var ErrStreamRetried error = New(Internal, ExecutedYes, "an interceptor sends a stream again of which items have come")
 
 // These are names of details of an [Error], besides those of package wire.
 const (
@@ -39,14 +39,14 @@ func Retryable(err error) bool {
 		return true
 	case ResourceExhausted:
 		limit, _ := e.Details[wire.DetailLimit].(string)
-		return LoadLimit(limit)
+		return IsLoadLimit(limit)
 	default:
 		return false
 	}
 }
 
-// LoadLimit reports whether a limit is one that is hit because much is going on at a node.
-func LoadLimit(limit string) bool {
+// IsLoadLimit reports whether a limit is one that is hit because much is going on at a node.
+func IsLoadLimit(limit string) bool {
 	return slices.Contains([]string{"in_flight", "in_flight_per_link", "in_flight_bytes", "max_concurrent", "calls_per_link", LimitLargeFrames}, limit)
 }
 
@@ -56,9 +56,9 @@ func IsLost(err error) bool {
 	return e.Code == Unavailable && e.Executed == ExecutedMaybe
 }
 
-// LostError returns the error of the calls that waited on a lost link. cause is why the
+// LinkLostError returns the error of the calls that waited on a lost link. cause is why the
 // link ended.
-func LostError(cause error) *Error {
+func LinkLostError(cause error) *Error {
 	if closed, ok := errors.AsType[*link.CloseError](cause); ok && closed.Code == link.StatusGoingAway && closed.Reason == DrainedReason {
 		// The node closed the link behind its last answer: it never began the other
 		// requests.
@@ -80,7 +80,7 @@ func InFlightError(limit string, most int64, what string) *Error {
 	return LimitError(limit, most, ExecutedNo, "%d %s already, which is the limit: try again later", most, what)
 }
 
-var ErrExpired = errors.New("the token has expired")
+var ErrTokenExpired = errors.New("the token has expired")
 
 // ClientBudgetExhausted returns the error of a request that a client does not send again because
 // its retry budget is spent.
@@ -98,9 +98,9 @@ func NodeBudgetExhausted(e *Error) *Error {
 	return c
 }
 
-// RefusalKey returns the key under which the refusal of a link is logged, whichever end
+// RejectionLogKey returns the key under which the refusal of a link is logged, whichever end
 // refuses. Refusals with the same key are logged once an hour.
-func RefusalKey(e *Error, cluster string) string {
+func RejectionLogKey(e *Error, cluster string) string {
 	if e.Code == WrongCluster {
 		return "foreign cluster " + cluster
 	}

@@ -298,8 +298,8 @@ func FromPeer(err error) error {
 	return err
 }
 
-// EndedWire is endError in the form that package rpc needs.
-func EndedWire(ctx context.Context, executed string) *wire.Error {
+// ContextWireError is endError in the form that package rpc needs.
+func ContextWireError(ctx context.Context, executed string) *wire.Error {
 	return FromContext(ctx, parseExecuted(executed)).ToWire()
 }
 

@@ -20,7 +20,7 @@ import (
 // Accept opens a link. If there is a door, only tokens that it knows count, and no authenticator is asked.
 func (n *Manager) Accept(w http.ResponseWriter, r *http.Request, door TokenLookup) {
 	full := func(err *rpcerr.Error) {
-		n.node.Refused(r.Context(), hook.Event{Peer: r.RemoteAddr}, "", err)
+		n.node.ReportRejection(r.Context(), hook.Event{Peer: r.RemoteAddr}, "", err)
 		http.Error(w, err.Message, http.StatusServiceUnavailable)
 	}
 	session, err := n.OpenSession(false)
@@ -121,7 +121,7 @@ func (n *Manager) CheckOrigin(r *http.Request) *rpcerr.Error {
 	}
 	n.node.Log.Log(r.Context(), level, config.OriginHint(text), "peer", r.RemoteAddr, "origin", logging.Truncate(text))
 	e := rpcerr.New(rpcerr.PermissionDenied, rpcerr.ExecutedNo, "%s", config.OriginHint(text))
-	n.node.Refused(r.Context(), hook.Event{Peer: r.RemoteAddr}, "origin", e)
+	n.node.ReportRejection(r.Context(), hook.Event{Peer: r.RemoteAddr}, "origin", e)
 	return e
 }
 
@@ -132,10 +132,10 @@ const maxOrigins = 3
 
 // namesOrigin reports whether the log should name a refused origin: once an hour.
 func (n *Manager) namesOrigin(text, addr string) bool {
-	if !n.node.Logged.OnceOf("origin " + text) {
+	if !n.node.LogThrottle.AllowUntrusted("origin " + text) {
 		return false
 	}
-	return n.node.Logged.FewOf("origin of "+logging.HostOf(addr), maxOrigins)
+	return n.node.LogThrottle.AllowUntrustedN("origin of "+logging.HostOf(addr), maxOrigins)
 }
 
-func (n *Manager) ownURLs() []string { return append(n.node.Advertised(), n.node.Options.MountURL) }
+func (n *Manager) ownURLs() []string { return append(n.node.AdvertisedURLs(), n.node.Options.MountURL) }

@@ -156,7 +156,7 @@ func (s *session) sendItem(ctx context.Context, r *pendingRequest, command strin
 		if *buf, err = wire.AppendItem((*buf)[:0], r.key.u, command, seq, v, s.node.Config.MaxMessageBytes); err != nil {
 			return err
 		}
-		return s.link.SendThen(ctx, r.kind, *buf, nil)
+		return s.link.Send(ctx, r.kind, *buf, nil)
 	}
 	f := s.Peer.NewFrame()
 	if err := f.Item(r.key.id, v, s.answerLimit()); err != nil {
@@ -174,7 +174,7 @@ func (r *pendingRequest) Event(e *wire.Event) {
 			if err != nil {
 				return err
 			}
-			return s.link.SendThen(&r.RequestContext, r.kind, message, nil)
+			return s.link.Send(&r.RequestContext, r.kind, message, nil)
 		}
 		f := s.Peer.NewFrame()
 		if err := f.Event(r.key.id, e); err != nil {

@@ -22,7 +22,7 @@ func (n *Manager) Dial(ctx context.Context, url, target string, o link.DialOptio
 		return nil, refusal
 	}
 	s.Principal = Chosen
-	o.Header, o.TLS = n.node.Options.Bearer(n.node.Log), n.node.Options.DialTLS(n.node.Log)
+	o.Header, o.TLS = n.node.Options.AuthHeader(n.node.Log), n.node.Options.DialTLS(n.node.Log)
 	l, err := link.Dial(ctx, target, o, s.LinkConfig())
 	if err != nil {
 		n.CloseSession(s)
@@ -36,7 +36,7 @@ func (n *Manager) Dial(ctx context.Context, url, target string, o link.DialOptio
 	if s.Peer == nil {
 		err = fmt.Errorf("%s is no mpreg node: it does not speak %s", url, wire.Subprotocol)
 	} else {
-		err = rpcerr.FromPeer(s.Peer.Await(ctx))
+		err = rpcerr.FromPeer(s.Peer.AwaitHandshake(ctx))
 	}
 	if err != nil {
 		l.Abort(err)
@@ -62,7 +62,7 @@ func (s *session) hello() *wire.Frame {
 	node := s.node
 	h := rpc.NewHello(node.Options.Codec, node.Config.MaxMessageBytes)
 	h.Node, h.Name, h.Incarnation = node.ID, node.Name(), node.Started.UnixMilli()
-	h.Cluster, h.URLs = node.Config.ClusterID, node.Advertised()
+	h.Cluster, h.URLs = node.Config.ClusterID, node.AdvertisedURLs()
 	f := new(wire.Frame)
 	if err := f.Hello(h); err != nil {
 		s.log.Error("the node's HELLO can't be written", "err", err)
@@ -99,7 +99,7 @@ func (s *session) acceptHello(h *wire.Hello) {
 		return
 	}
 	if s.Dialed {
-		if err := s.manager.cluster.Join(s.member, h); err != nil {
+		if err := s.manager.cluster.AddLink(s.member, h); err != nil {
 			s.turnAway(h, err)
 			return
 		}
@@ -111,7 +111,7 @@ func (s *session) acceptHello(h *wire.Hello) {
 		return
 	}
 	s.Peer.Accept() // before the HELLO goes out, because requests may follow it at once
-	s.Peer.TryFrame(hello)
+	s.Peer.TrySendFrame(hello)
 	s.join(h) // after the HELLO, because a member of the cluster may be sent other frames at once
 	s.refer()
 	s.leaveIfDraining()
@@ -129,10 +129,10 @@ func (s *session) refer() {
 	s.mu.Lock()
 	up := s.open != nil
 	s.mu.Unlock()
-	if !up || s.Peer == nil || !s.Peer.Accepted() || s.Peer.Theirs().Node != "" {
+	if !up || s.Peer == nil || !s.Peer.Accepted() || s.Peer.RemoteHello().Node != "" {
 		return
 	}
-	if urls := s.manager.cluster.Others(); len(urls) > 0 {
+	if urls := s.manager.cluster.Referrals(); len(urls) > 0 {
 		var f wire.Frame
 		f.Others(urls)
 		_ = s.link.TrySend(link.Binary, bytes.Join(f.Parts(nil), nil)) // a client that reads slowly can do without
@@ -152,7 +152,7 @@ func (s *session) join(h *wire.Hello) {
 	if h.Node == "" {
 		return
 	}
-	if err := s.manager.cluster.Join(s.member, h); err != nil {
+	if err := s.manager.cluster.AddLink(s.member, h); err != nil {
 		s.turnAway(h, err)
 	}
 }
@@ -163,7 +163,7 @@ func (s *session) vet(h *wire.Hello) *rpcerr.Error {
 	node := s.node
 	switch {
 	case h.Cluster != node.Config.ClusterID && (h.Node != "" || h.Cluster != ""):
-		return node.WrongCluster("link", h.Cluster).WithDetail(rpcerr.DetailCluster, node.Config.ClusterID)
+		return node.WrongClusterError("link", h.Cluster).WithDetail(rpcerr.DetailCluster, node.Config.ClusterID)
 	case h.Node == "" && s.Dialed:
 		return rpcerr.New(rpcerr.InvalidRequest, rpcerr.ExecutedNo, "a node was dialed, but a client has answered")
 	case h.Node == "":
@@ -174,15 +174,15 @@ func (s *session) vet(h *wire.Hello) *rpcerr.Error {
 	if node.Draining() && !s.Dialed { // functions that still run may need other nodes
 		return rpcerr.New(rpcerr.Unavailable, rpcerr.ExecutedNo, "the node is draining")
 	}
-	return s.manager.cluster.Vet(h)
+	return s.manager.cluster.CheckHello(h)
 }
 
 // turnAway rejects the other end. The log has a warning only if both the address and the reason
 // are new: strangers can make up any number of reasons.
 func (s *session) turnAway(h *wire.Hello, e *rpcerr.Error) {
-	logged, said := s.log.Debug, &s.node.Logged
+	logged, said := s.log.Debug, &s.node.LogThrottle
 	if !cluster.IsSelf(e) && // the end that dialed logs it
-		said.OnceOf("link refused "+e.Code.String()+" "+logging.HostOf(s.link.RemoteAddr())) && said.OnceOf(rpcerr.RefusalKey(e, h.Cluster)) {
+		said.AllowUntrusted("link refused "+e.Code.String()+" "+logging.HostOf(s.link.RemoteAddr())) && said.AllowUntrusted(rpcerr.RejectionLogKey(e, h.Cluster)) {
 		logged = s.log.Warn
 	}
 	logged("link refused", "code", int(e.Code), "peer_name", h.Name, "peer_id", h.Node, "peer_cluster", h.Cluster, "err", e.Message)
@@ -193,7 +193,7 @@ func (s *session) turnAway(h *wire.Hello, e *rpcerr.Error) {
 }
 
 // Request implements [rpc.Owner].
-func (s *session) Request(h wire.FrameHead, frame []byte, owned bool) {
+func (s *session) Request(h wire.FrameHeader, frame []byte, owned bool) {
 	if s.numbered(h) {
 		if h.Kind == wire.KindCall {
 			s.beginCall(link.Binary, requestKey{id: h.ID}, frame, owned, admission.External)
@@ -201,14 +201,14 @@ func (s *session) Request(h wire.FrameHead, frame []byte, owned bool) {
 		}
 		from := admission.External
 		if h.Kind == wire.KindFetch && s.ofNode() {
-			from = admission.ForResult
+			from = admission.Fetch
 		}
 		s.begin(link.Binary, requestKey{id: h.ID}, frame, owned, from)
 	}
 }
 
 // RequestLarge implements [rpc.Owner].
-func (s *session) RequestLarge(h wire.FrameHead, f *link.Large) {
+func (s *session) RequestLarge(h wire.FrameHeader, f *link.Large) {
 	if s.numbered(h) {
 		s.beginLarge(requestKey{id: h.ID}, f)
 	}
@@ -216,7 +216,7 @@ func (s *session) RequestLarge(h wire.FrameHead, f *link.Large) {
 
 // numbered reports whether a request has an id, and refuses it if it has none: no answer could
 // name it. It also counts the request as a use of the link.
-func (s *session) numbered(h wire.FrameHead) bool {
+func (s *session) numbered(h wire.FrameHeader) bool {
 	if h.ID == 0 {
 		s.refuse(link.Binary, requestKey{}, rpcerr.New(rpcerr.InvalidRequest, rpcerr.ExecutedNo, "the id of a request must not be 0"))
 		return false
@@ -226,7 +226,7 @@ func (s *session) numbered(h wire.FrameHead) bool {
 }
 
 // Oversized implements [rpc.Owner].
-func (s *session) Oversized(h wire.FrameHead, size int64) {
+func (s *session) Oversized(h wire.FrameHeader, size int64) {
 	e := s.tooLarge()
 	if s.known() != nil && size <= s.node.Config.MaxMessageBytes {
 		e = rpcerr.New(rpcerr.ResourceExhausted, rpcerr.ExecutedNo, "more large frames arrive at once than this node has room for: try again").
@@ -242,13 +242,13 @@ func (s *session) Cancel(id uint64) { s.cancelRequest(requestKey{id: id}) }
 func (s *session) Others([]string) {}
 
 // Goaway implements [rpc.Owner].
-func (s *session) Goaway(g *wire.Goaway) { s.manager.cluster.GoneAway(s.member, g) }
+func (s *session) Goaway(g *wire.Goaway) { s.manager.cluster.HandleGoaway(s.member, g) }
 
 // Gossip implements [rpc.Owner].
 func (s *session) Gossip(g *wire.Gossip, size int) { s.member.Gossip(g, size) }
 
-// Spoke implements [rpc.Owner].
-func (s *session) Spoke() { s.member.Spoke() }
+// ActivityResumed implements [rpc.Owner].
+func (s *session) ActivityResumed() { s.member.ActivityResumed() }
 
 // Credit implements [rpc.Owner].
 func (s *session) Credit(id uint64, items, bytes uint64) { s.allow(requestKey{id: id}, items, bytes) }
@@ -278,7 +278,7 @@ func (s *session) Retire(reason wire.GoawayReason, message string) {
 		s.CloseIfIdle()
 		return
 	}
-	s.Peer.Try(func(f *wire.Frame) { f.Goaway(&wire.Goaway{Reason: reason, Message: message}) })
+	s.Peer.TrySend(func(f *wire.Frame) { f.Goaway(&wire.Goaway{Reason: reason, Message: message}) })
 }
 
 // CloseIfIdle closes a link that both ends have given up, when nothing is under
@@ -295,11 +295,11 @@ func (s *session) CloseIfIdle() {
 	// GOAWAY must wait until the last call has its answer. A small GOAWAY overtakes a
 	// large CALL, and the other end would close the link before the CALL has arrived.
 	if s.parting.CompareAndSwap(false, true) {
-		s.Peer.Try(func(f *wire.Frame) {
+		s.Peer.TrySend(func(f *wire.Frame) {
 			f.Goaway(goaway)
 		})
 	}
-	if s.member.Alone() && s.inFlight.Load() == 0 {
+	if s.member.MustClose() && s.inFlight.Load() == 0 {
 		s.link.BeginClose(link.StatusGoingAway, goaway.Message)
 	}
 }

@@ -65,7 +65,7 @@ func (n *Manager) OpenSession(dialed bool) (*session, *rpcerr.Error) {
 		writing: make(chan struct{}, 1),
 	}
 
-	session.Peer = rpc.New(session, n.node.Name(), rpc.KnownCodecs(n.node.Options.Codec), rpcerr.EndedWire)
+	session.Peer = rpc.New(session, n.node.Name(), rpc.KnownCodecs(n.node.Options.Codec), rpcerr.ContextWireError)
 	session.member = n.cluster.NewLink(session, session.Peer, dialed)
 	n.sessions[session] = struct{}{}
 	return session, nil
@@ -164,8 +164,8 @@ type LinkCounts struct {
 	Opening     int `json:"opening"`
 }
 
-// LinkKinds counts the links by what is at their other ends.
-func (n *Manager) LinkKinds() (c LinkCounts) {
+// LinkCounts counts the links by what is at their other ends.
+func (n *Manager) LinkCounts() (c LinkCounts) {
 	for _, session := range n.OpenSessions() {
 		session.mu.Lock()
 		peer := session.Peer
@@ -176,7 +176,7 @@ func (n *Manager) LinkKinds() (c LinkCounts) {
 			c.Opening++
 		case peer == nil:
 			c.JSONClients++
-		case peer.Theirs().Node == "":
+		case peer.RemoteHello().Node == "":
 			c.Clients++
 		default:
 			c.Nodes++

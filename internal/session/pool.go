@@ -14,7 +14,7 @@ type contextMemory struct {
 
 // callMemory is all else that a plain call needs.
 type callMemory struct {
-	room wire.CallRoom
+	room wire.RequestBuffer
 	engine.Memory
 }
 

@@ -53,9 +53,9 @@ func (n *Manager) NotAllowed(action, right string) *rpcerr.Error {
 // Identify finds out the standing of the other end in a handshake. It is nil if the other end
 // has shown no token yet, and has to send one in a message.
 func (n *Manager) Identify(r *http.Request) (found *Principal, refusal *rpcerr.Error) {
-	if n.node.Options.AsksCertificate && (r.TLS == nil || len(r.TLS.VerifiedChains) == 0) {
+	if n.node.Options.RequireClientCert && (r.TLS == nil || len(r.TLS.VerifiedChains) == 0) {
 		refusal = rpcerr.New(rpcerr.Unauthenticated, rpcerr.ExecutedNo, "this node asks for a certificate of a CA that it knows")
-		n.node.Refused(r.Context(), hook.Event{Peer: r.RemoteAddr}, "", refusal)
+		n.node.ReportRejection(r.Context(), hook.Event{Peer: r.RemoteAddr}, "", refusal)
 		return nil, refusal
 	}
 	c := CredentialsOf(r)
@@ -63,7 +63,7 @@ func (n *Manager) Identify(r *http.Request) (found *Principal, refusal *rpcerr.E
 		return n.Unchecked(c.Token), nil
 	}
 	if c.Token == "" {
-		if n.node.Options.AsksCertificate { // which may say enough
+		if n.node.Options.RequireClientCert { // which may say enough
 			found = n.Recognized(r.Context(), c)
 		}
 		return found, nil
@@ -92,7 +92,7 @@ func (n *Manager) Authenticated(ctx context.Context, c hook.Credentials) (found 
 	defer func() {
 		if r := recover(); r != nil {
 			p := gofunc.NewPanic(r)
-			n.node.Warn(n.node.Log, c.RemoteAddr, "authenticator panicked: further panics for this host are not logged for an hour",
+			n.node.WarnThrottled(n.node.Log, c.RemoteAddr, "authenticator panicked: further panics for this host are not logged for an hour",
 				"peer", c.RemoteAddr, "panic", logging.Truncate(fmt.Sprint(r)), "stack", string(p.Stack))
 			refusal = rpcerr.New(rpcerr.Internal, rpcerr.ExecutedNo, "the node could not check the credentials; its log says why")
 		}
@@ -100,12 +100,12 @@ func (n *Manager) Authenticated(ctx context.Context, c hook.Credentials) (found 
 	found, err := n.principalOf(ctx, c)
 	if err != nil {
 		logged := n.node.Log.DebugContext
-		if n.node.Logged.OnceOf("credentials " + logging.HostOf(c.RemoteAddr) + " " + err.Error()) {
+		if n.node.LogThrottle.AllowUntrusted("credentials " + logging.HostOf(c.RemoteAddr) + " " + err.Error()) {
 			logged = n.node.Log.WarnContext
 		}
 		logged(ctx, "credentials refused: further ones like these are not logged for an hour", "peer", c.RemoteAddr, "err", logging.Truncate(err.Error()))
 		refusal = rpcerr.New(rpcerr.Unauthenticated, rpcerr.ExecutedNo, "the credentials were refused")
-		n.node.Refused(ctx, hook.Event{Peer: c.RemoteAddr}, "", refusal)
+		n.node.ReportRejection(ctx, hook.Event{Peer: c.RemoteAddr}, "", refusal)
 		return nil, refusal
 	}
 	return found, nil
@@ -118,7 +118,7 @@ func (n *Manager) principalOf(ctx context.Context, c hook.Credentials) (*Princip
 		return nil, err
 	}
 	if !identity.Expires.IsZero() && !time.Now().Before(identity.Expires) {
-		return nil, rpcerr.ErrExpired
+		return nil, rpcerr.ErrTokenExpired
 	}
 	offers := identity.Node || identity.Worker
 	return &Principal{Identity: identity, Shown: c, Node: identity.Node, MayOffer: offers, MayDelegate: offers}, nil

@@ -55,8 +55,8 @@ func (r *pendingRequest) endPart() {
 	r.session.manager.gate.Go(r)
 }
 
-// Answered implements [rpc.Relay].
-func (r *pendingRequest) Answered(frame []byte, large *link.Large, err error) {
+// HandleResponse implements [rpc.Relay].
+func (r *pendingRequest) HandleResponse(frame []byte, large *link.Large, err error) {
 	p, s := r.passage, r.session
 	if !p.Receive(&r.RequestContext, frame, large, err, s.answerLimit()) {
 		r.endPart()
@@ -65,8 +65,8 @@ func (r *pendingRequest) Answered(frame []byte, large *link.Large, err error) {
 	r.settle()
 	if p.Reply(s.Peer, r.key.id, frame, r.leave) != nil {
 		late := s.Peer.NewFrame()
-		_ = late.Answer(r.key.id, frame) // its head was read before
-		go func() {                      // waits until the caller has read more
+		_ = late.RelayResponse(r.key.id, frame) // its head was read before
+		go func() {                             // waits until the caller has read more
 			defer r.endPart()
 			if err := s.Peer.Write(context.Background(), late, r.leave); err != nil {
 				s.log.Debug("answer not sent", "request", r.key.String(), "err", err)

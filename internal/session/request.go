@@ -79,10 +79,10 @@ type pendingRequest struct {
 	requestState
 	*contextMemory
 	*callMemory
-	passage *engine.Relay  // memory for a call that only other nodes can run; nil if none was passed on
-	texts   wire.CallTexts // of the call that used this memory before
-	buffer  []byte         // for message
-	result  []byte         // for the encoded result of a plain call
+	passage *engine.Relay    // memory for a call that only other nodes can run; nil if none was passed on
+	texts   wire.DecodeCache // of the call that used this memory before
+	buffer  []byte           // for message
+	result  []byte           // for the encoded result of a plain call
 }
 
 // requestState is the part of a pendingRequest that begins anew with each request.
@@ -140,7 +140,7 @@ func (s *session) beginCall(kind link.Kind, key requestKey, message []byte, owne
 		switch o, everywhere := s.manager.offers.Match(cmd.Function, cmd.Locs); {
 		case o != nil && o.Fn.Inlinable(s.inFlight.Load() == 1):
 			r.aside = true
-			s.link.Aside(r)
+			s.link.RunInline(r)
 			return
 		case o == nil && !everywhere && s.passOn(r):
 			return
@@ -196,7 +196,7 @@ func (s *session) admit(kind link.Kind, key requestKey, size int, from admission
 	s.inFlight.Add(1)
 	if s.outdated.Load() { // looked at after the count: closeIfIdle closes the link only if it has begun nothing
 		s.inFlight.Add(-1)
-		place.End()
+		place.Finish()
 		s.CloseIfIdle()
 		return nil, rpcerr.New(rpcerr.Unavailable, rpcerr.ExecutedNo, "the token of this link has expired: connect again")
 	}
@@ -217,7 +217,7 @@ func (s *session) admit(kind link.Kind, key requestKey, size int, from admission
 // ofNode reports whether the other end is a node. A node passes on the calls of many clients,
 // and bounds them by what it takes itself.
 func (s *session) ofNode() bool {
-	return s.Peer != nil && s.Peer.Accepted() && s.Peer.Theirs().Node != ""
+	return s.Peer != nil && s.Peer.Accepted() && s.Peer.RemoteHello().Node != ""
 }
 
 // work implements [task].
@@ -294,7 +294,7 @@ func (r *pendingRequest) decode() (*wire.Request, error) {
 	if r.large != nil {
 		r.message, r.large = r.large.Join(), nil
 	}
-	head, body, err := wire.DecodeFrameHead(r.message)
+	head, body, err := wire.DecodeFrameHeader(r.message)
 	if err != nil {
 		return nil, err
 	}
@@ -304,7 +304,7 @@ func (r *pendingRequest) decode() (*wire.Request, error) {
 // decodeCall decodes the message if it is a plain call without faults. Otherwise it returns false.
 func (r *pendingRequest) decodeCall() bool {
 	if r.session.Peer == nil {
-		r.read = r.room.ReadMessage(r.message, r.key.u, &r.texts)
+		r.read = r.room.TryDecodeJSON(r.message, r.key.u, &r.texts)
 	} else if request, err := r.decode(); err == nil {
 		r.read = request
 	}
@@ -315,7 +315,7 @@ func (r *pendingRequest) decodeCall() bool {
 func (r *pendingRequest) prepare(from engine.Origin, request *wire.Request) (err error) {
 	s := r.session
 	if from.Node == "" {
-		request.Keep = 0 // a client has no use for a lease
+		request.LeaseThreshold = 0 // a client has no use for a lease
 		if len(request.Splices) > 0 {
 			return rpcerr.New(rpcerr.PermissionDenied, rpcerr.ExecutedNo, "only nodes pass on calls whose arguments are held elsewhere")
 		}
@@ -351,8 +351,8 @@ func (r *pendingRequest) Interrupt() {
 		r.giveUp()
 		return
 	}
-	r.exec.Abandoned()
-	r.fail(r.exec.Interrupted(&r.RequestContext), nil)
+	r.exec.Abandon()
+	r.fail(r.exec.Interrupt(&r.RequestContext), nil)
 }
 
 // finish ends what admit began, when nothing of the request runs any more.
@@ -363,7 +363,7 @@ func (s *session) finish(r *pendingRequest) {
 	r.Unattend() // for a function that has ended its goroutine
 	r.RequestContext.End(context.Canceled, nil)
 	r.leave()
-	r.Ticket.End()
+	r.Ticket.Finish()
 	s.CloseIfIdle()
 	r.recycle()
 	s.running.Done()
@@ -374,5 +374,5 @@ func (r *pendingRequest) leave() {
 	if r.Active() {
 		r.session.inFlight.Add(-1)
 	}
-	r.Ticket.Leave()
+	r.Ticket.ReleaseSlot()
 }

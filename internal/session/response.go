@@ -9,8 +9,8 @@ import (
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
-// Answer implements [replyTo].
-func (r *pendingRequest) Answer(response *wire.Response, failure *rpcerr.Error, idle bool) {
+// Respond implements [replyTo].
+func (r *pendingRequest) Respond(response *wire.Response, failure *rpcerr.Error, idle bool) {
 	var leave func()
 	if idle {
 		leave = r.leave
@@ -20,7 +20,7 @@ func (r *pendingRequest) Answer(response *wire.Response, failure *rpcerr.Error, 
 		r.fail(failure, leave)
 	case r.Err() != nil: // a result that comes too late is not sent, even if interrupt has not answered yet
 		r.session.manager.engine.ReleaseLeases(response)
-		r.fail(r.exec.Interrupted(&r.RequestContext), leave)
+		r.fail(r.exec.Interrupt(&r.RequestContext), leave)
 	default:
 		if r.session.Peer != nil && r.exec.Compact(response) {
 			r.result = nil // the lease owns the buffer
@@ -88,7 +88,7 @@ func (s *session) answerFrame(r *pendingRequest, response *wire.Response, queued
 		}
 	}
 	if r.aside {
-		return s.Peer.WriteSoon(context.Background(), f, queued)
+		return s.Peer.WriteBatched(context.Background(), f, queued)
 	}
 	return s.Peer.Write(context.Background(), f, queued)
 }
@@ -96,7 +96,7 @@ func (s *session) answerFrame(r *pendingRequest, response *wire.Response, queued
 // answerLimit returns the size up to which a frame suits both ends of the link.
 func (s *session) answerLimit() int64 {
 	limit := s.node.Config.MaxMessageBytes
-	if theirs := s.Peer.Theirs().Limits.MessageBytes; theirs > 0 {
+	if theirs := s.Peer.RemoteHello().Limits.MessageBytes; theirs > 0 {
 		limit = min(limit, theirs)
 	}
 	return limit
@@ -106,7 +106,7 @@ func (s *session) answerLimit() int64 {
 func (s *session) answerJSON(r *pendingRequest, response *wire.Response, queued func()) error {
 	if response.Error == nil && r.exec != nil && r.exec.HasLargeResult() { // an error may come while commands still run
 		if r.aside {
-			s.link.Relieve()
+			s.link.HandOffRead()
 		}
 		select {
 		case s.writing <- struct{}{}:
@@ -122,9 +122,9 @@ func (s *session) answerJSON(r *pendingRequest, response *wire.Response, queued 
 		*buf, _ = wire.AppendResponse((*buf)[:0], s.unsendable(r, err), 0)
 	}
 	if r.aside {
-		return s.link.SendMessageSoon(context.Background(), r.kind, *buf, queued)
+		return s.link.SendBatched(context.Background(), r.kind, *buf, queued)
 	}
-	return s.link.SendThen(context.Background(), r.kind, *buf, queued)
+	return s.link.Send(context.Background(), r.kind, *buf, queued)
 }
 
 // unsendable returns what is sent in place of an answer that can't be written.
@@ -136,7 +136,7 @@ func (s *session) unsendable(r *pendingRequest, err error) *wire.Response {
 // has a link.
 func (r *pendingRequest) answerFetch(f *wire.Fetch) {
 	s := r.session.node
-	if r.session.Peer.Theirs().Node == "" {
+	if r.session.Peer.RemoteHello().Node == "" {
 		r.fail(rpcerr.New(rpcerr.PermissionDenied, rpcerr.ExecutedNo, "only nodes fetch what is held under a lease"), r.leave)
 		return
 	}

@@ -66,8 +66,8 @@ func (t *Supervisor) Add(n int, command func() *exec.Cmd, locs []string) error {
 	return t.start()
 }
 
-// Begin starts the processes that were added before the node served.
-func (t *Supervisor) Begin() error {
+// Start starts the processes that were added before the node served.
+func (t *Supervisor) Start() error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return t.start()
@@ -86,7 +86,7 @@ func (t *Supervisor) start() error {
 	}
 	for _, q := range t.pending {
 		for range q.N {
-			t.crew.Keep(func() (*exec.Cmd, func()) { return t.prepare(q, t.node.Config.ClusterID) })
+			t.crew.Start(func() (*exec.Cmd, func()) { return t.prepare(q, t.node.Config.ClusterID) })
 		}
 	}
 	t.pending = nil
@@ -134,18 +134,18 @@ func (t *Supervisor) prepare(q Spec, cluster string) (cmd *exec.Cmd, ended func(
 	}
 }
 
-// Leave asks the processes to end.
-func (t *Supervisor) Leave() {
+// Stop asks the processes to end.
+func (t *Supervisor) Stop() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.over = true
 	if t.crew != nil {
-		t.crew.Leave(leaveTime)
+		t.crew.Stop(leaveTime)
 	}
 }
 
-// End waits until the processes have ended, or kills them when last ends. leave was called before.
-func (t *Supervisor) End(last context.Context) {
+// Wait waits until the processes have ended, or kills them when last ends. leave was called before.
+func (t *Supervisor) Wait(last context.Context) {
 	if t.crew == nil {
 		return
 	}

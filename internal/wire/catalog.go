@@ -95,7 +95,7 @@ func AppendCatalog(dst []byte, c *Catalog) ([]byte, error) {
 // DecodeCatalog decodes and validates the output of [AppendCatalog]. Strings in the result
 // alias text. Offers with equal locs share one slice, which must not be modified. Errors
 // are of type *Error.
-func DecodeCatalogText(text string) (*Catalog, error) {
+func DecodeCatalog(text string) (*Catalog, error) {
 	d := tableReader{stringReader: stringReader{label: catalogLabel, rest: text}}
 	d.tables()
 	c := &Catalog{Resources: d.set("resources"), Functions: d.offers("functions")}

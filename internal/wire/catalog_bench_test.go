@@ -40,7 +40,7 @@ func BenchmarkDecodeCatalog(b *testing.B) {
 	text := catalogText(b, largeCatalog())
 	b.ReportAllocs()
 	for b.Loop() {
-		if _, err := wire.DecodeCatalogText(text); err != nil {
+		if _, err := wire.DecodeCatalog(text); err != nil {
 			b.Fatal(err)
 		}
 	}

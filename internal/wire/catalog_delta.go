@@ -64,7 +64,7 @@ func (c *Catalog) Apply(d *Delta) *Catalog {
 
 // MergeDeltas returns a single delta equivalent to applying deltas in order. The result
 // aliases the inputs, which are not modified.
-func Merge(deltas []*Delta) *Delta {
+func MergeDeltas(deltas []*Delta) *Delta {
 	if len(deltas) == 1 {
 		return deltas[0]
 	}

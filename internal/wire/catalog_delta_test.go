@@ -180,7 +180,7 @@ func TestMerge(t *testing.T) {
 			slices.Sort(list)
 			return append(list, c.Resources...)
 		}
-		if diff := cmp.Diff(sorted(want), sorted(c.Apply(wire.Merge(changes)))); diff != "" {
+		if diff := cmp.Diff(sorted(want), sorted(c.Apply(wire.MergeDeltas(changes)))); diff != "" {
 			t.Fatalf("(-one by one +merged):\n%s", diff)
 		}
 	})

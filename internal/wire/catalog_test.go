@@ -91,7 +91,7 @@ func TestCatalogTextBounds(t *testing.T) {
 				}
 				return
 			}
-			got, err := wire.DecodeCatalogText(strings.TrimPrefix(string(text), "in front"))
+			got, err := wire.DecodeCatalog(strings.TrimPrefix(string(text), "in front"))
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -143,7 +143,7 @@ func TestCatalogTextSharedLocs(t *testing.T) {
 	text = append(text, 0, 0x81, 8) // 1,025 functions
 	text = append(text, slices.Repeat([]byte{1, 1, 0, 0, 0}, 1025)...)
 	text = append(text, 0)
-	_, err := wire.DecodeCatalogText(string(text))
+	_, err := wire.DecodeCatalog(string(text))
 	if e := wireError(t, err); e.Code != wire.ResourceExhausted || e.Details[wire.DetailLimit] != "locs_entries" {
 		t.Errorf("got %v", err)
 	}
@@ -164,7 +164,7 @@ func TestCatalogTextSize(t *testing.T) {
 // Invalid UTF-8 is replaced rather than rejected.
 func TestCatalogTextRepairs(t *testing.T) {
 	c := catalogOf(func(o *wire.Offer) { o.Doc, o.Signature = "a\xffb", "\xc3" })
-	got, err := wire.DecodeCatalogText(catalogText(t, c))
+	got, err := wire.DecodeCatalog(catalogText(t, c))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -177,7 +177,7 @@ func TestCatalogTextRepairs(t *testing.T) {
 func TestCatalogTextAllocations(t *testing.T) {
 	text := catalogText(t, largeCatalog())
 	n := testing.AllocsPerRun(100, func() {
-		if _, err := wire.DecodeCatalogText(text); err != nil {
+		if _, err := wire.DecodeCatalog(text); err != nil {
 			t.Fatal(err)
 		}
 	})
@@ -192,7 +192,7 @@ func TestTextMemoryIsBounded(t *testing.T) {
 	const n, multiple, slack = 60_000, 64, 64 << 10
 	count := string([]byte{n&0x7f | 0x80, n>>7&0x7f | 0x80, n >> 14})
 	half, fifth := string([]byte{n/2&0x7f | 0x80, n/2>>7&0x7f | 0x80, n / 2 >> 14}), string([]byte{n/5&0x7f | 0x80, n / 5 >> 7})
-	catalog := func(text string) error { _, err := wire.DecodeCatalogText(text); return err }
+	catalog := func(text string) error { _, err := wire.DecodeCatalog(text); return err }
 	delta := func(text string) error { _, err := wire.DecodeDelta(text); return err }
 	for name, row := range map[string]struct {
 		read func(string) error

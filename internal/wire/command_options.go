@@ -9,7 +9,7 @@ import (
 // CommandOptions control how a command is routed and executed. Few commands have any.
 // Nodes of the first release do not support them and reject the request, because of its
 // "refs" value in JSON or an unknown option bit or tag in a frame.
-type Manner struct {
+type CommandOptions struct {
 	// Prefer lists locs to use if a node that offers them is healthy and not overloaded.
 	Prefer []string `json:"prefer" validate:"max=256,dive,required,max=256"`
 
@@ -19,7 +19,7 @@ type Manner struct {
 
 	// FanOut calls the function once per loc and yields the list of results. "shard=*"
 	// matches every loc with the prefix "shard=".
-	Each []string `json:"at_each" validate:"max=10000,dive,required,max=256"`
+	FanOut []string `json:"at_each" validate:"max=10000,dive,required,max=256"`
 
 	// Optional substitutes a fallback for the result if the command fails.
 	Optional *Optional `json:"optional"`
@@ -35,18 +35,18 @@ type Optional struct {
 func (o *Optional) After() time.Duration { return duration(o.AfterMS) }
 
 // KeyPath is the path of a reference that supplies a command's routing key.
-const PlaceKey = "/key"
+const KeyPath = "/key"
 
 // triviallyValid is the validation fast path; see [Request.triviallyValid].
-func (o *Manner) triviallyValid() bool {
-	return o == nil || areTrivialNames(o.Prefer) && len(o.Key) <= trivialSize && areTrivialNames(o.Each) &&
+func (o *CommandOptions) triviallyValid() bool {
+	return o == nil || areTrivialNames(o.Prefer) && len(o.Key) <= trivialSize && areTrivialNames(o.FanOut) &&
 		(o.Optional == nil || o.Optional.AfterMS >= 0)
 }
 
 // hasCommandOptions reports whether any command of r has options.
 func (r *Request) hasCommandOptions() bool {
 	for i := range r.Commands {
-		if r.Commands[i].Manner != nil {
+		if r.Commands[i].Options != nil {
 			return true
 		}
 	}
@@ -65,13 +65,13 @@ var commandOptionNames = [...]string{tagPrefer: "prefer", tagKey: "key", tagFanO
 
 // commandOptions writes the options of c, which may be nil, as TLVs.
 func (f *Frame) commandOptions(c *Command) error {
-	opts := c.Manner
+	opts := c.Options
 	if opts == nil {
 		f.count(0)
 		return nil
 	}
 	count := 0
-	for _, present := range [...]bool{len(opts.Prefer) > 0, opts.Key != "", len(opts.Each) > 0, opts.Optional != nil} {
+	for _, present := range [...]bool{len(opts.Prefer) > 0, opts.Key != "", len(opts.FanOut) > 0, opts.Optional != nil} {
 		if present {
 			count++
 		}
@@ -80,7 +80,7 @@ func (f *Frame) commandOptions(c *Command) error {
 	for _, locs := range [...]struct {
 		tag  uint64
 		list []string
-	}{{tagPrefer, opts.Prefer}, {tagFanOut, opts.Each}} {
+	}{{tagPrefer, opts.Prefer}, {tagFanOut, opts.FanOut}} {
 		if len(locs.list) > 0 {
 			var content Frame
 			content.strs(locs.list)
@@ -102,8 +102,8 @@ func (f *Frame) commandOptions(c *Command) error {
 }
 
 // commandOptions is the inverse of Frame.commandOptions. It returns nil if there are none.
-func (d *frameReader) commandOptions() *Manner {
-	var opts *Manner
+func (d *frameReader) commandOptions() *CommandOptions {
+	var opts *CommandOptions
 	var seen uint64 // bitmask of tags
 	for range d.count("tlvs", 2) {
 		tag, data := d.uvarint("tlvs"), d.bytes("tlvs")
@@ -119,7 +119,7 @@ func (d *frameReader) commandOptions() *Manner {
 		}
 		seen |= 1 << tag
 		if opts == nil {
-			opts = new(Manner)
+			opts = new(CommandOptions)
 		}
 		switch tag {
 		case tagPrefer:
@@ -127,7 +127,7 @@ func (d *frameReader) commandOptions() *Manner {
 		case tagKey:
 			opts.Key = d.toString("key", data)
 		case tagFanOut:
-			d.nested(data, func() { opts.Each = d.names("at_each") })
+			d.nested(data, func() { opts.FanOut = d.names("at_each") })
 		case tagOptional:
 			d.nested(data, func() {
 				opts.Optional = &Optional{AfterMS: milliseconds(d.micros("optional"))}

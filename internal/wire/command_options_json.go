@@ -21,7 +21,7 @@ var commandOptionKeys = [][]byte{[]byte(`"prefer"`), []byte(`"key"`), []byte(`"a
 
 // knownFields returns the JSON field names of requests and commands.
 var knownFields = sync.OnceValue(func() (known struct{ request, command []string }) {
-	for _, t := range []reflect.Type{reflect.TypeFor[Request](), reflect.TypeFor[Command](), reflect.TypeFor[Manner]()} {
+	for _, t := range []reflect.Type{reflect.TypeFor[Request](), reflect.TypeFor[Command](), reflect.TypeFor[CommandOptions]()} {
 		to := &known.command
 		if t == reflect.TypeFor[Request]() {
 			to = &known.request
@@ -59,7 +59,7 @@ func (r *Request) readCommandOptions(data []byte) error {
 	}
 	for i := range m.Commands {
 		in, c := &m.Commands[i], &r.Commands[i]
-		opts := Manner{Prefer: in.Prefer, Each: in.Each, Optional: in.Optional}
+		opts := CommandOptions{Prefer: in.Prefer, FanOut: in.Each, Optional: in.Optional}
 		if len(in.Key) > 0 && string(in.Key) != "null" {
 			var ok bool
 			if opts.Key, ok = KeyOf(codec.Raw(codec.JSON{}, in.Key)); !ok {
@@ -69,19 +69,19 @@ func (r *Request) readCommandOptions(data []byte) error {
 		if in.Each != nil && len(in.Each) == 0 {
 			return c.notExecuted(Errorf(InvalidRequest, `field "cmds[%d].at_each" is empty: leave the command out if there is no loc`, i))
 		}
-		if opts.Prefer == nil && opts.Key == "" && opts.Each == nil && opts.Optional == nil {
+		if opts.Prefer == nil && opts.Key == "" && opts.FanOut == nil && opts.Optional == nil {
 			continue
 		}
 		if !strict {
 			return c.notExecuted(Errorf(InvalidRequest,
 				`the command has "prefer", "key", "at_each" or "optional", which need "refs":"strict" in the request`))
 		}
-		c.Manner = &opts
+		c.Options = &opts
 	}
 	if !strict {
 		return nil
 	}
-	r.Refs = Explicit
+	r.Refs = RefsExplicit
 	return r.rejectUnknownFields(data)
 }
 
@@ -136,15 +136,15 @@ func KeyOf(v codec.Value) (key string, ok bool) {
 
 // appendCommandOptions appends the options of c as fields of its JSON object.
 func appendCommandOptions(dst []byte, c *Command) ([]byte, error) {
-	opts := c.Manner
+	opts := c.Options
 	if len(opts.Prefer) > 0 {
 		dst = appendStrings(append(dst, `,"prefer":`...), opts.Prefer)
 	}
 	if opts.Key != "" {
 		dst = appendString(append(dst, `,"key":`...), opts.Key)
 	}
-	if len(opts.Each) > 0 {
-		dst = appendStrings(append(dst, `,"at_each":`...), opts.Each)
+	if len(opts.FanOut) > 0 {
+		dst = appendStrings(append(dst, `,"at_each":`...), opts.FanOut)
 	}
 	if opts.Optional != nil {
 		dst = appendFloat(append(dst, `,"optional":{"after_ms":`...), opts.Optional.AfterMS)

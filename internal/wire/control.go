@@ -71,7 +71,7 @@ const maxOthers = 64
 // that do not support the frame ignore it.
 func (f *Frame) Others(urls []string) {
 	f.Reset()
-	f.buf = AppendFrameHead(f.buf, FrameHead{Kind: KindOthers, Flags: FlagIgnorable})
+	f.buf = AppendFrameHeader(f.buf, FrameHeader{Kind: KindOthers, Flags: FlagIgnorable})
 	f.strs(urls)
 }
 

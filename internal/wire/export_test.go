@@ -15,10 +15,10 @@ const (
 
 // DecodeFrameRequest decodes a request frame into a new buffer. U defaults to the frame
 // ID, so the result can be compared with the request that was encoded.
-func DecodeFrameRequest(h FrameHead, body []byte, codecs Codecs) (*Request, error) {
+func DecodeFrameRequest(h FrameHeader, body []byte, codecs CodecLookup) (*Request, error) {
 	block := new(struct {
-		buf   CallRoom
-		cache CallTexts
+		buf   RequestBuffer
+		cache DecodeCache
 	})
 	r, err := block.buf.Decode(h, body, codecs, &block.cache)
 	if err != nil {

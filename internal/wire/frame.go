@@ -63,7 +63,7 @@ const (
 )
 
 // FrameHeader is the common prefix of all frames.
-type FrameHead struct {
+type FrameHeader struct {
 	Kind  FrameKind
 	Flags uint8
 
@@ -73,20 +73,20 @@ type FrameHead struct {
 
 // DecodeFrameHeader splits a frame, given without its length prefix, into header and body.
 // The body aliases frame. Unknown kinds are accepted. Errors are of type *Error.
-func DecodeFrameHead(frame []byte) (h FrameHead, body []byte, err error) {
+func DecodeFrameHeader(frame []byte) (h FrameHeader, body []byte, err error) {
 	const minSize = 3
 	if len(frame) < minSize {
-		return FrameHead{}, nil, Errorf(InvalidRequest, "malformed frame: it has %d bytes, and a kind, flags and an id take %d", len(frame), minSize)
+		return FrameHeader{}, nil, Errorf(InvalidRequest, "malformed frame: it has %d bytes, and a kind, flags and an id take %d", len(frame), minSize)
 	}
 	id, n := binary.Uvarint(frame[2:])
 	if n <= 0 {
-		return FrameHead{}, nil, Errorf(InvalidRequest, "malformed frame: its id is cut off, or is longer than 64 bits")
+		return FrameHeader{}, nil, Errorf(InvalidRequest, "malformed frame: its id is cut off, or is longer than 64 bits")
 	}
-	return FrameHead{FrameKind(frame[0]), frame[1], id}, frame[2+n:], nil
+	return FrameHeader{FrameKind(frame[0]), frame[1], id}, frame[2+n:], nil
 }
 
 // AppendFrameHeader appends the encoding of h.
-func AppendFrameHead(dst []byte, h FrameHead) []byte {
+func AppendFrameHeader(dst []byte, h FrameHeader) []byte {
 	return binary.AppendUvarint(append(dst, byte(h.Kind), h.Flags), h.ID)
 }
 
@@ -146,7 +146,7 @@ func (f *Frame) Cancel(id uint64) { f.begin(KindCancel, id) }
 // begin starts a frame, without flags.
 func (f *Frame) begin(kind FrameKind, id uint64) {
 	f.Reset()
-	f.buf = AppendFrameHead(f.buf, FrameHead{Kind: kind, ID: id})
+	f.buf = AppendFrameHeader(f.buf, FrameHeader{Kind: kind, ID: id})
 }
 
 // abort discards a partially written frame and returns err.

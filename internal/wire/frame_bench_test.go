@@ -40,7 +40,7 @@ func BenchmarkDecodeFrameRequest(b *testing.B) {
 	frame := frameBytes(&f)
 	b.ReportAllocs()
 	for b.Loop() {
-		h, body, _ := wire.DecodeFrameHead(frame)
+		h, body, _ := wire.DecodeFrameHeader(frame)
 		if _, err := wire.DecodeFrameRequest(h, body, nil); err != nil {
 			b.Fatal(err)
 		}
@@ -67,7 +67,7 @@ func BenchmarkDecodeFrameResponse(b *testing.B) {
 	frame := frameBytes(&f)
 	b.ReportAllocs()
 	for b.Loop() {
-		h, body, _ := wire.DecodeFrameHead(frame)
+		h, body, _ := wire.DecodeFrameHeader(frame)
 		if _, err := wire.DecodeFrameResponse(h, body, nil); err != nil {
 			b.Fatal(err)
 		}

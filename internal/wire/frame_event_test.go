@@ -16,12 +16,12 @@ type eventFrame struct {
 	Event *wire.Event `json:"event"`
 }
 
-func decodeEvent(h wire.FrameHead, body []byte) (eventFrame, error) {
+func decodeEvent(h wire.FrameHeader, body []byte) (eventFrame, error) {
 	e, err := wire.DecodeEvent(body)
 	return eventFrame{h.ID, e}, err
 }
 
-func writeEvent(f *wire.Frame, _ wire.FrameHead, e eventFrame) error { return f.Event(e.ID, e.Event) }
+func writeEvent(f *wire.Frame, _ wire.FrameHeader, e eventFrame) error { return f.Event(e.ID, e.Event) }
 
 func TestEventVectors(t *testing.T) {
 	runFrames(t, "frame_event.json", decodeEvent, load[eventFrame], writeEvent)

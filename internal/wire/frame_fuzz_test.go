@@ -18,12 +18,12 @@ func seedFrames(f *testing.F, file string) {
 }
 
 // fuzzFrames checks that any input either round-trips or is rejected with a sendable error.
-func fuzzFrames[T any](f *testing.F, file string, read func(wire.FrameHead, []byte) (T, error),
-	write func(*wire.Frame, wire.FrameHead, T) error,
+func fuzzFrames[T any](f *testing.F, file string, read func(wire.FrameHeader, []byte) (T, error),
+	write func(*wire.Frame, wire.FrameHeader, T) error,
 ) {
 	seedFrames(f, file)
 	f.Fuzz(func(t *testing.T, data []byte) {
-		h, body, err := wire.DecodeFrameHead(data)
+		h, body, err := wire.DecodeFrameHeader(data)
 		if err != nil {
 			checkRejection(t, err)
 			return
@@ -38,7 +38,7 @@ func fuzzFrames[T any](f *testing.F, file string, read func(wire.FrameHead, []by
 			t.Fatalf("%+v: %v", first, err)
 		}
 		written := frameBytes(&frame)
-		again, body, err := wire.DecodeFrameHead(written)
+		again, body, err := wire.DecodeFrameHeader(written)
 		if err != nil || again.ID != h.ID && again.ID != 0 {
 			t.Fatalf("%x: %+v, %v", written, again, err)
 		}
@@ -57,40 +57,40 @@ func fuzzFrames[T any](f *testing.F, file string, read func(wire.FrameHead, []by
 
 func FuzzFrameRequest(f *testing.F) {
 	fuzzFrames(f, "frame_request.json",
-		func(h wire.FrameHead, body []byte) (*wire.Request, error) {
+		func(h wire.FrameHeader, body []byte) (*wire.Request, error) {
 			r, err := wire.DecodeFrameRequest(h, body, lookupCodec)
 			if err == nil && r.IsCall() {
-				r.Refs = wire.Explicit // a REQUEST may have used names mode
+				r.Refs = wire.RefsExplicit // a REQUEST may have used names mode
 			}
 			return r, err
 		},
-		func(f *wire.Frame, h wire.FrameHead, r *wire.Request) error { return f.Request(h.ID, r) })
+		func(f *wire.Frame, h wire.FrameHeader, r *wire.Request) error { return f.Request(h.ID, r) })
 }
 
 func FuzzFrameResponse(f *testing.F) {
 	fuzzFrames(f, "frame_response.json",
-		func(h wire.FrameHead, body []byte) (*wire.Response, error) {
+		func(h wire.FrameHeader, body []byte) (*wire.Response, error) {
 			return wire.DecodeFrameResponse(h, body, lookupCodec)
 		},
-		func(f *wire.Frame, h wire.FrameHead, r *wire.Response) error { return f.Response(h.ID, r, 0) })
+		func(f *wire.Frame, h wire.FrameHeader, r *wire.Response) error { return f.Response(h.ID, r, 0) })
 }
 
 func FuzzHello(f *testing.F) {
 	fuzzFrames(f, "frame_hello.json",
-		func(_ wire.FrameHead, body []byte) (*wire.Hello, error) { return wire.DecodeHello(body) },
-		func(f *wire.Frame, _ wire.FrameHead, h *wire.Hello) error { return f.Hello(h) })
+		func(_ wire.FrameHeader, body []byte) (*wire.Hello, error) { return wire.DecodeHello(body) },
+		func(f *wire.Frame, _ wire.FrameHeader, h *wire.Hello) error { return f.Hello(h) })
 }
 
 func FuzzGoaway(f *testing.F) {
 	fuzzFrames(f, "frame_goaway.json",
-		func(_ wire.FrameHead, body []byte) (*wire.Goaway, error) { return wire.DecodeGoaway(body) },
-		func(f *wire.Frame, _ wire.FrameHead, g *wire.Goaway) error { f.Goaway(g); return nil })
+		func(_ wire.FrameHeader, body []byte) (*wire.Goaway, error) { return wire.DecodeGoaway(body) },
+		func(f *wire.Frame, _ wire.FrameHeader, g *wire.Goaway) error { f.Goaway(g); return nil })
 }
 
 func FuzzOthers(f *testing.F) {
 	fuzzFrames(f, "frame_others.json",
-		func(_ wire.FrameHead, body []byte) ([]string, error) { return wire.DecodeOthers(body) },
-		func(f *wire.Frame, _ wire.FrameHead, urls []string) error { f.Others(urls); return nil })
+		func(_ wire.FrameHeader, body []byte) ([]string, error) { return wire.DecodeOthers(body) },
+		func(f *wire.Frame, _ wire.FrameHeader, urls []string) error { f.Others(urls); return nil })
 }
 
 func FuzzItem(f *testing.F)    { fuzzFrames(f, "frame_item.json", decodeItem, writeItem) }
@@ -104,7 +104,7 @@ func FuzzFrameHeader(f *testing.F) {
 	seedFrames(f, "frame_request.json")
 	seedFrames(f, "frame_event.json")
 	f.Fuzz(func(t *testing.T, data []byte) {
-		h, body, err := wire.DecodeFrameHead(data)
+		h, body, err := wire.DecodeFrameHeader(data)
 		if err != nil {
 			checkRejection(t, err)
 			return
@@ -112,7 +112,7 @@ func FuzzFrameHeader(f *testing.F) {
 		if !bytes.HasSuffix(data, body) {
 			t.Fatalf("the body of %x is %x", data, body)
 		}
-		again, rest, err := wire.DecodeFrameHead(append(wire.AppendFrameHead(nil, h), body...))
+		again, rest, err := wire.DecodeFrameHeader(append(wire.AppendFrameHeader(nil, h), body...))
 		if err != nil || again != h || !bytes.Equal(rest, body) {
 			t.Fatalf("%+v, then %+v, %v", h, again, err)
 		}

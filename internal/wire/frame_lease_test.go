@@ -18,12 +18,12 @@ type renewal struct {
 	For   time.Duration
 }
 
-func decodeRenew(_ wire.FrameHead, body []byte) (renewal, error) {
+func decodeRenew(_ wire.FrameHeader, body []byte) (renewal, error) {
 	token, more, err := wire.DecodeRenew(body)
 	return renewal{token, more}, err
 }
 
-func writeRenew(f *wire.Frame, _ wire.FrameHead, r renewal) error {
+func writeRenew(f *wire.Frame, _ wire.FrameHeader, r renewal) error {
 	f.Renew(r.Token, r.For)
 	return nil
 }
@@ -39,11 +39,11 @@ func TestRenewVectors(t *testing.T) {
 	}, writeRenew)
 }
 
-func decodeRelease(_ wire.FrameHead, body []byte) (wire.Token, error) {
+func decodeRelease(_ wire.FrameHeader, body []byte) (wire.Token, error) {
 	return wire.DecodeRelease(body)
 }
 
-func writeRelease(f *wire.Frame, _ wire.FrameHead, t wire.Token) error {
+func writeRelease(f *wire.Frame, _ wire.FrameHeader, t wire.Token) error {
 	f.Release(t)
 	return nil
 }
@@ -172,7 +172,7 @@ func TestFetchIsARequest(t *testing.T) {
 	if diff := cmp.Diff(want, got, equal); diff != "" || h.Kind != wire.KindFetch || r.IsCall() || r.Node != "elsewhere" {
 		t.Errorf("sent as %v (-want +got):\n%s", h.Kind, diff)
 	}
-	_, err = wire.DecodeFrameRequest(wire.FrameHead{Kind: wire.KindItem, ID: 1}, nil, nil)
+	_, err = wire.DecodeFrameRequest(wire.FrameHeader{Kind: wire.KindItem, ID: 1}, nil, nil)
 	if e, ok := errors.AsType[*wire.Error](err); !ok || e.Message != "a frame of ITEM is no request" {
 		t.Errorf("got %v", err)
 	}

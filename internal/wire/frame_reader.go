@@ -12,8 +12,8 @@ import (
 type frameReader struct {
 	kind   FrameKind
 	rest   []byte
-	codecs Codecs
-	cache  *CallTexts // set when decoding a request
+	codecs CodecLookup
+	cache  *DecodeCache // set when decoding a request
 	err    *Error
 
 	allowLeases bool   // whether a lease may replace a value

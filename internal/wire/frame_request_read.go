@@ -11,7 +11,7 @@ import (
 
 // RequestBuffer holds a decoded request with one command and a few arguments, to avoid
 // allocations. It may be reused once the request is no longer referenced.
-type CallRoom struct {
+type RequestBuffer struct {
 	request  Request
 	commands [1]Command
 	args     [3]codec.Value
@@ -20,7 +20,7 @@ type CallRoom struct {
 // DecodeCache holds the strings of the most recently decoded call. Consecutive calls
 // usually repeat them and can then share them. The zero value is ready to use. A
 // DecodeCache is not safe for concurrent use.
-type CallTexts struct {
+type DecodeCache struct {
 	function, accept string
 	name             string // command name
 	locs             []string
@@ -39,7 +39,7 @@ func (d *frameReader) cachedString(cached *string, field string, data []byte) st
 // CALL. Values alias body, which must not be modified afterwards. U is optional; see
 // [Request.Key]. A CALL is in explicit mode, so its strings are not searched for command
 // names. Errors are of type *Error.
-func (buf *CallRoom) Decode(h FrameHead, body []byte, codecs Codecs, cache *CallTexts) (*Request, error) {
+func (buf *RequestBuffer) Decode(h FrameHeader, body []byte, codecs CodecLookup, cache *DecodeCache) (*Request, error) {
 	if h.ID == 0 {
 		return nil, Errorf(InvalidRequest, "malformed %v frame: its id must not be 0", h.Kind)
 	}
@@ -58,20 +58,20 @@ func (buf *CallRoom) Decode(h FrameHead, body []byte, codecs Codecs, cache *Call
 	d.end()
 	if d.err == nil {
 		r.ID = h.ID
-		d.err, _ = r.Check().(*Error) //nolint:errorlint // Validate returns only *Error
+		d.err, _ = r.Validate().(*Error) //nolint:errorlint // Validate returns only *Error
 	}
 	if d.err != nil {
-		*cache = CallTexts{} // do not retain oversized strings
+		*cache = DecodeCache{} // do not retain oversized strings
 		return nil, d.err
 	}
 	return r, nil
 }
 
 // call reads a CALL into buf.
-func (d *frameReader) call(buf *CallRoom) *Request {
-	*buf = CallRoom{}
+func (d *frameReader) call(buf *RequestBuffer) *Request {
+	*buf = RequestBuffer{}
 	r := &buf.request
-	r.Refs = Explicit
+	r.Refs = RefsExplicit
 	r.Commands = buf.commands[:]
 	c := &r.Commands[0]
 	d.prefix(r)
@@ -141,7 +141,7 @@ func (d *frameReader) request() *Request {
 		d.fail("options", "has bits that are not known here: %#x", options)
 	}
 	if options&optionExplicit != 0 {
-		r.Refs = Explicit
+		r.Refs = RefsExplicit
 	}
 	r.ReturnIntermediate = options&optionIntermediate != 0
 	r.IncludeSummary = options&optionSummary != 0
@@ -161,7 +161,7 @@ func (d *frameReader) request() *Request {
 		d.command = i + 1
 		d.readCommand(&r.Commands[i])
 		if options&optionCommandOptions != 0 {
-			r.Commands[i].Manner = d.commandOptions()
+			r.Commands[i].Options = d.commandOptions()
 		}
 		if d.err != nil {
 			return r

@@ -13,7 +13,7 @@ import (
 )
 
 // throughFrame writes a request and reads it again.
-func throughFrame(tb testing.TB, id uint64, r *wire.Request) (wire.FrameHead, *wire.Request, error) {
+func throughFrame(tb testing.TB, id uint64, r *wire.Request) (wire.FrameHeader, *wire.Request, error) {
 	tb.Helper()
 	var f wire.Frame
 	if err := f.Request(id, r); err != nil {
@@ -33,11 +33,11 @@ func TestFrameRequestKind(t *testing.T) {
 		call    bool
 	}{
 		"one command":           {wire.Request{Commands: []wire.Command{command}}, true},
-		"one, in explicit mode": {wire.Request{Commands: []wire.Command{command}, Refs: wire.Explicit}, true},
+		"one, in explicit mode": {wire.Request{Commands: []wire.Command{command}, Refs: wire.RefsExplicit}, true},
 		"with all tags": {wire.Request{
 			Commands: []wire.Command{command}, U: "x", Traceparent: "t", Headers: map[string]string{"a": "b"},
 			ClusterID: "c", Node: "n", Accept: "cbor", Caller: &wire.Caller{Name: "ada"}, TimeoutMS: 1, Hops: 1,
-			Stream: true, Window: 7, WindowBytes: 8, Events: true, WaitForRoute: true, Hedge: true, HedgeMS: 9, Keep: 10, KeepFor: 11000, Again: true,
+			Stream: true, Window: 7, WindowBytes: 8, Events: true, WaitForRoute: true, Hedge: true, HedgeMS: 9, LeaseThreshold: 10, LeaseTTL: 11000, MayHaveRun: true,
 		}, true},
 		"two commands": {wire.Request{Commands: []wire.Command{command, {Name: "b", Function: "f"}}}, false},
 		"a reference":  {wire.Request{Commands: []wire.Command{referring}}, false},
@@ -55,7 +55,7 @@ func TestFrameRequestKind(t *testing.T) {
 			want.U = "9"
 		}
 		if row.call {
-			want.Refs = wire.Explicit
+			want.Refs = wire.RefsExplicit
 		}
 		if diff := cmp.Diff(&want, got, equal); diff != "" {
 			t.Errorf("%s (-want +got):\n%s", name, diff)
@@ -190,7 +190,7 @@ func TestFrameText(t *testing.T) {
 		t.Fatal(err)
 	}
 	want := &wire.Request{
-		U: "1", Refs: wire.Explicit, Headers: map[string]string{"a\uFFFD": "\uFFFD"},
+		U: "1", Refs: wire.RefsExplicit, Headers: map[string]string{"a\uFFFD": "\uFFFD"},
 		Commands: []wire.Command{{Name: "n\uFFFD", Function: "f", Kwargs: map[string]codec.Value{"k\uFFFD": {}}}},
 	}
 	if diff := cmp.Diff(want, got, equal); diff != "" {

@@ -90,16 +90,16 @@ func btoi(b bool) int {
 // execOptionCount returns the number of TLVs that execOptionTLVs writes, usually 0.
 func (r *Request) execOptionCount() int {
 	return len(r.Splices) + btoi(r.Stream) + btoi(r.Events) + btoi(r.WaitForRoute) + btoi(r.Hedge) +
-		btoi(r.Keep > 0) + btoi(r.Again) + btoi(r.callOptions() != nil)
+		btoi(r.LeaseThreshold > 0) + btoi(r.MayHaveRun) + btoi(r.callOptions() != nil)
 }
 
 // callOptions returns the command options of a CALL, or nil. A REQUEST encodes options
 // after each command instead.
-func (r *Request) callOptions() *Manner {
-	if len(r.Commands) != 1 || r.Commands[0].Manner == nil || !r.IsCall() {
+func (r *Request) callOptions() *CommandOptions {
+	if len(r.Commands) != 1 || r.Commands[0].Options == nil || !r.IsCall() {
 		return nil
 	}
-	return r.Commands[0].Manner
+	return r.Commands[0].Options
 }
 
 // execOptionTLVs writes the options that control how r is executed and its result delivered.
@@ -119,8 +119,8 @@ func (f *Frame) execOptionTLVs(r *Request) error {
 	if err := f.spliceTLVs(r); err != nil {
 		return err
 	}
-	if r.Keep > 0 {
-		f.numbersTLV(tagLease, uint64(r.Keep), microseconds(r.KeepFor))
+	if r.LeaseThreshold > 0 {
+		f.numbersTLV(tagLease, uint64(r.LeaseThreshold), microseconds(r.LeaseTTL))
 	}
 	if r.callOptions() != nil {
 		var content Frame
@@ -130,7 +130,7 @@ func (f *Frame) execOptionTLVs(r *Request) error {
 		f.uvarint(tagCommandOptions)
 		f.nested(&content)
 	}
-	if r.Again {
+	if r.MayHaveRun {
 		f.numbersTLV(tagMayHaveRun)
 	}
 	return nil
@@ -278,8 +278,8 @@ func (d *frameReader) execOption(r *Request, tag uint64, field string) {
 	case tagHedge:
 		r.Hedge, r.HedgeMS = true, milliseconds(d.micros(field))
 	case tagLease:
-		r.Keep, r.KeepFor = int64(d.uvarintMax(field, math.MaxInt64)), d.micros(field)
-		if r.Keep == 0 {
+		r.LeaseThreshold, r.LeaseTTL = int64(d.uvarintMax(field, math.MaxInt64)), d.micros(field)
+		if r.LeaseThreshold == 0 {
 			d.fail(field, "is for a result of any size: the least size is 1")
 		}
 	case tagCommandOptions:
@@ -287,9 +287,9 @@ func (d *frameReader) execOption(r *Request, tag uint64, field string) {
 			d.fail(field, "is for a CALL only")
 			return
 		}
-		r.Commands[0].Manner = d.commandOptions()
+		r.Commands[0].Options = d.commandOptions()
 	case tagMayHaveRun:
-		r.Again = true
+		r.MayHaveRun = true
 	}
 }
 

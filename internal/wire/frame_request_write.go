@@ -77,7 +77,7 @@ func (f *Frame) call(id uint64, r *Request) error {
 
 func (f *Frame) request(id uint64, r *Request) error {
 	options := uint64(0)
-	if r.Refs == Explicit {
+	if r.Refs == RefsExplicit {
 		options |= optionExplicit
 	}
 	if r.ReturnIntermediate {

@@ -9,19 +9,19 @@ import (
 // DecodeFrameResponse decodes the body of a RESULT or ERROR frame. Values alias body,
 // which must not be modified afterwards. U is empty, because the header identifies the
 // request. The single result of a CALL is unnamed. Errors are of type *Error.
-func DecodeFrameResponse(h FrameHead, body []byte, codecs Codecs) (*Response, error) {
-	return new(ResponseMemory).Decode(h, body, codecs)
+func DecodeFrameResponse(h FrameHeader, body []byte, codecs CodecLookup) (*Response, error) {
+	return new(ResponseBuffer).Decode(h, body, codecs)
 }
 
 // ResponseBuffer is reusable storage for a decoded response. Nearly all responses have one
 // result, which it stores inline.
-type ResponseMemory struct {
+type ResponseBuffer struct {
 	response Response
 	results  [1]Result
 }
 
 // Decode is like [DecodeFrameResponse], but the response is valid only until the next Decode.
-func (buf *ResponseMemory) Decode(h FrameHead, body []byte, codecs Codecs) (*Response, error) {
+func (buf *ResponseBuffer) Decode(h FrameHeader, body []byte, codecs CodecLookup) (*Response, error) {
 	d := frameReader{kind: h.Kind, rest: body, codecs: codecs}
 	var r *Response
 	switch h.Kind {
@@ -40,10 +40,10 @@ func (buf *ResponseMemory) Decode(h FrameHead, body []byte, codecs Codecs) (*Res
 }
 
 // Reset releases the response and the values that it references.
-func (buf *ResponseMemory) Reset() { *buf = ResponseMemory{} }
+func (buf *ResponseBuffer) Reset() { *buf = ResponseBuffer{} }
 
 // result reads a RESULT.
-func (d *frameReader) result(buf *ResponseMemory) *Response {
+func (d *frameReader) result(buf *ResponseBuffer) *Response {
 	buf.Reset()
 	r := &buf.response
 	if !d.skipZero() {

@@ -24,7 +24,7 @@ func responseThroughFrame(tb rapid.TB, r *wire.Response) *wire.Response {
 	if err := f.Response(1, r, 0); err != nil {
 		tb.Fatal(err)
 	}
-	h, body, err := wire.DecodeFrameHead(frameBytes(&f))
+	h, body, err := wire.DecodeFrameHeader(frameBytes(&f))
 	if err != nil {
 		tb.Fatal(err)
 	}
@@ -37,7 +37,7 @@ func responseThroughFrame(tb rapid.TB, r *wire.Response) *wire.Response {
 
 // decodeAccumulated decodes a response and reconstructs the accumulated results, which
 // frames omit.
-func decodeAccumulated(h wire.FrameHead, body []byte) (*wire.Response, error) {
+func decodeAccumulated(h wire.FrameHeader, body []byte) (*wire.Response, error) {
 	r, err := wire.DecodeFrameResponse(h, body, lookupCodec)
 	if err != nil {
 		return nil, err
@@ -167,7 +167,7 @@ func TestManyLevels(t *testing.T) {
 	if err := f.Response(1, r, 2<<20); err != nil {
 		t.Fatal(err)
 	}
-	h, body, err := wire.DecodeFrameHead(frameBytes(&f))
+	h, body, err := wire.DecodeFrameHeader(frameBytes(&f))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -15,7 +15,7 @@ import (
 // roundTrip checks that a frame decodes to the original and re-encodes identically, that
 // every prefix is rejected, and that corruption causes at most an error.
 func roundTrip[T any](t *testing.T, draw *rapid.Generator[T], write func(*wire.Frame, T) error,
-	read func(wire.FrameHead, []byte) (T, error),
+	read func(wire.FrameHeader, []byte) (T, error),
 ) {
 	rapid.Check(t, func(t *rapid.T) {
 		want := draw.Draw(t, "message")
@@ -27,7 +27,7 @@ func roundTrip[T any](t *testing.T, draw *rapid.Generator[T], write func(*wire.F
 		if len(frame) != f.Size() {
 			t.Fatalf("size %d of a frame of %d bytes", f.Size(), len(frame))
 		}
-		h, body, err := wire.DecodeFrameHead(frame)
+		h, body, err := wire.DecodeFrameHeader(frame)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -66,7 +66,7 @@ func roundTrip[T any](t *testing.T, draw *rapid.Generator[T], write func(*wire.F
 func TestFrameRequestRoundTrip(t *testing.T) {
 	roundTrip(t, frameRequests,
 		func(f *wire.Frame, r *wire.Request) error { return f.Request(7, r) },
-		func(h wire.FrameHead, body []byte) (*wire.Request, error) {
+		func(h wire.FrameHeader, body []byte) (*wire.Request, error) {
 			return wire.DecodeFrameRequest(h, body, lookupCodec)
 		})
 }
@@ -74,7 +74,7 @@ func TestFrameRequestRoundTrip(t *testing.T) {
 func TestFrameFetchRoundTrip(t *testing.T) {
 	roundTrip(t, frameFetches,
 		func(f *wire.Frame, r *wire.Request) error { return f.Request(7, r) },
-		func(h wire.FrameHead, body []byte) (*wire.Request, error) {
+		func(h wire.FrameHeader, body []byte) (*wire.Request, error) {
 			return wire.DecodeFrameRequest(h, body, lookupCodec)
 		})
 }
@@ -87,7 +87,7 @@ func TestFrameResponseRoundTrip(t *testing.T) {
 
 func TestHelloRoundTrip(t *testing.T) {
 	roundTrip(t, hellos, (*wire.Frame).Hello,
-		func(_ wire.FrameHead, body []byte) (*wire.Hello, error) { return wire.DecodeHello(body) })
+		func(_ wire.FrameHeader, body []byte) (*wire.Hello, error) { return wire.DecodeHello(body) })
 }
 
 func TestGoawayRoundTrip(t *testing.T) {
@@ -96,7 +96,7 @@ func TestGoawayRoundTrip(t *testing.T) {
 		return &wire.Goaway{Reason: rapid.SampledFrom(reasons).Draw(t, "reason"), Message: rapid.String().Draw(t, "message")}
 	})
 	roundTrip(t, draw, func(f *wire.Frame, g *wire.Goaway) error { f.Goaway(g); return nil },
-		func(_ wire.FrameHead, body []byte) (*wire.Goaway, error) { return wire.DecodeGoaway(body) })
+		func(_ wire.FrameHeader, body []byte) (*wire.Goaway, error) { return wire.DecodeGoaway(body) })
 }
 
 func TestItemRoundTrip(t *testing.T) {

@@ -72,7 +72,7 @@ func TestSpliceLimits(t *testing.T) {
 func TestSpliceLargeValue(t *testing.T) {
 	large := []byte(`"` + strings.Repeat("x", 1<<20) + `"`)
 	r := &wire.Request{
-		U: "1", Refs: wire.Explicit,
+		U: "1", Refs: wire.RefsExplicit,
 		Commands: []wire.Command{{Name: "f", Function: "f", Args: []codec.Value{raw(`[1,2,3]`)}}},
 		Splices: []wire.Splice{
 			{Start: 1, End: 2, Value: codec.Raw(codec.JSON{}, large)},

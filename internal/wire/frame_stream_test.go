@@ -24,19 +24,19 @@ type (
 	}
 )
 
-func decodeItem(h wire.FrameHead, body []byte) (sentItem, error) {
+func decodeItem(h wire.FrameHeader, body []byte) (sentItem, error) {
 	v, err := wire.DecodeItem(body, lookupCodec)
 	return sentItem{h.ID, v}, err
 }
 
-func writeItem(f *wire.Frame, _ wire.FrameHead, i sentItem) error { return f.Item(i.ID, i.Item, 0) }
+func writeItem(f *wire.Frame, _ wire.FrameHeader, i sentItem) error { return f.Item(i.ID, i.Item, 0) }
 
-func decodeCredit(h wire.FrameHead, body []byte) (credit, error) {
+func decodeCredit(h wire.FrameHeader, body []byte) (credit, error) {
 	items, bytes, err := wire.DecodeCredit(body)
 	return credit{h.ID, items, bytes}, err
 }
 
-func writeCredit(f *wire.Frame, _ wire.FrameHead, c credit) error {
+func writeCredit(f *wire.Frame, _ wire.FrameHeader, c credit) error {
 	f.Credit(c.ID, c.Items, c.Bytes)
 	return nil
 }
@@ -156,7 +156,7 @@ func BenchmarkDecodeItem(b *testing.B) {
 	frame := frameBytes(&f)
 	b.ReportAllocs()
 	for b.Loop() {
-		_, body, _ := wire.DecodeFrameHead(frame)
+		_, body, _ := wire.DecodeFrameHeader(frame)
 		if _, err := wire.DecodeItem(body, nil); err != nil {
 			b.Fatal(err)
 		}

@@ -79,7 +79,7 @@ func TestFrameAllocations(t *testing.T) {
 	})
 	frame := frameBytes(&f)
 	check("read a call", 3, func() error {
-		h, body, _ := wire.DecodeFrameHead(frame)
+		h, body, _ := wire.DecodeFrameHeader(frame)
 		_, err := wire.DecodeFrameRequest(h, body, nil)
 		return err
 	})
@@ -87,7 +87,7 @@ func TestFrameAllocations(t *testing.T) {
 	check("write a result", 0, func() error { return f.Response(123456, response, wire.MaxMessage) })
 	frame = frameBytes(&f)
 	check("read a result", 1, func() error {
-		h, body, _ := wire.DecodeFrameHead(frame)
+		h, body, _ := wire.DecodeFrameHeader(frame)
 		_, err := wire.DecodeFrameResponse(h, body, nil)
 		return err
 	})
@@ -164,7 +164,7 @@ func hostile(n int) map[string]struct {
 func TestFrameMemoryIsBounded(t *testing.T) {
 	const n, multiple, slack = 60_000, 64, 64 << 10
 	decode := func(kind wire.FrameKind, body []byte) error {
-		h := wire.FrameHead{Kind: kind, ID: 1}
+		h := wire.FrameHeader{Kind: kind, ID: 1}
 		var err error
 		switch kind {
 		case wire.KindHello:
@@ -224,13 +224,13 @@ func TestUnknownCodec(t *testing.T) {
 	}
 	frame := frameBytes(&f)
 	h, body := split(t, frame)
-	for name, codecs := range map[string]wire.Codecs{"no codecs": nil, "other codecs": lookupCodec} {
+	for name, codecs := range map[string]wire.CodecLookup{"no codecs": nil, "other codecs": lookupCodec} {
 		r, err := wire.DecodeFrameResponse(h, body, codecs)
 		if err != nil {
 			t.Fatal(err)
 		}
 		got := r.Results[0].Value
-		if _, ok := got.Codec().(wire.Opaque); !ok || got.Codec().Name() != "x.pack" {
+		if _, ok := got.Codec().(wire.UnknownCodec); !ok || got.Codec().Name() != "x.pack" {
 			t.Errorf("%s: codec %v", name, got.Codec())
 		}
 		if err := f.Response(1, r, 0); err != nil || !bytes.Equal(frameBytes(&f), frame) {

@@ -21,22 +21,22 @@ const (
 const maxCodecName = 32
 
 // CodecLookup returns the application codec with the given name, or nil if there is none.
-type Codecs func(name string) codec.Codec
+type CodecLookup func(name string) codec.Codec
 
 // UnknownCodec is a placeholder for a codec that is not registered in this process. Its
 // values can be relayed but not decoded.
-type Opaque struct{ name string }
+type UnknownCodec struct{ name string }
 
 // Name returns the name of the missing codec.
-func (o Opaque) Name() string { return o.name }
+func (o UnknownCodec) Name() string { return o.name }
 
 // Append always returns an error that names the missing codec.
-func (o Opaque) Append(dst []byte, _ any) ([]byte, error) { return dst, o.missing() }
+func (o UnknownCodec) Append(dst []byte, _ any) ([]byte, error) { return dst, o.missing() }
 
 // Decode always returns an error that names the missing codec.
-func (o Opaque) Decode([]byte, any) error { return o.missing() }
+func (o UnknownCodec) Decode([]byte, any) error { return o.missing() }
 
-func (o Opaque) missing() error {
+func (o UnknownCodec) missing() error {
 	return fmt.Errorf("the codec %q is not known here: pass it to WithCodec at this end too", o.name)
 }
 
@@ -140,7 +140,7 @@ func (d *frameReader) codec(field string) codec.Codec {
 			return c
 		}
 	}
-	return Opaque{name}
+	return UnknownCodec{name}
 }
 
 func isCodecName(name string) bool {

@@ -33,8 +33,8 @@ func (h *hexBytes) UnmarshalText(text []byte) error {
 func (v frameVector) name() string { return v.Name }
 
 // runFrames decodes each frame in file, compares it with want(decoded) and re-encodes it.
-func runFrames[T any](t *testing.T, file string, read func(wire.FrameHead, []byte) (T, error),
-	want func(*testing.T, []byte) T, write func(*wire.Frame, wire.FrameHead, T) error,
+func runFrames[T any](t *testing.T, file string, read func(wire.FrameHeader, []byte) (T, error),
+	want func(*testing.T, []byte) T, write func(*wire.Frame, wire.FrameHeader, T) error,
 ) {
 	eachVector(t, file, func(t *testing.T, v frameVector, released bool) {
 		before := bytes.Clone(v.Frame)
@@ -111,7 +111,7 @@ func TestFrameRequestVectors(t *testing.T) {
 			Hops: in.Hops, Accept: in.Accept, Caller: in.Caller,
 			Stream: in.Stream, Window: in.Window, WindowBytes: in.WindowBytes, Events: in.Events,
 			WaitForRoute: in.WaitForRoute, Hedge: in.Hedge, HedgeMS: in.HedgeMS,
-			Keep: in.Keep, KeepFor: time.Duration(in.KeepForUS) * time.Microsecond, Again: in.Again,
+			LeaseThreshold: in.Keep, LeaseTTL: time.Duration(in.KeepForUS) * time.Microsecond, MayHaveRun: in.Again,
 		}
 		for _, s := range in.Splices {
 			out.Splices = append(out.Splices, s.splice())
@@ -120,7 +120,7 @@ func TestFrameRequestVectors(t *testing.T) {
 			out.Fetch = &wire.Fetch{Node: in.Fetch.Node, Token: wire.Token(in.Fetch.Token), Path: in.Fetch.Path}
 		}
 		for _, c := range in.Cmds {
-			cmd := wire.Command{Name: c.Name, Function: c.Fun, Kwargs: unwrapValues(c.Kwargs), Locs: c.Locs, Refs: map[string]wire.Ref{}, Manner: c.Options.options()}
+			cmd := wire.Command{Name: c.Name, Function: c.Fun, Kwargs: unwrapValues(c.Kwargs), Locs: c.Locs, Refs: map[string]wire.Ref{}, Options: c.Options.options()}
 			for _, arg := range c.Args {
 				cmd.Args = append(cmd.Args, arg.Value)
 			}
@@ -131,11 +131,11 @@ func TestFrameRequestVectors(t *testing.T) {
 		}
 		return out
 	}
-	read := func(h wire.FrameHead, body []byte) (*wire.Request, error) {
+	read := func(h wire.FrameHeader, body []byte) (*wire.Request, error) {
 		return wire.DecodeFrameRequest(h, body, lookupCodec)
 	}
 	runFrames(t, "frame_request.json", read, want,
-		func(f *wire.Frame, h wire.FrameHead, r *wire.Request) error { return f.Request(h.ID, r) })
+		func(f *wire.Frame, h wire.FrameHeader, r *wire.Request) error { return f.Request(h.ID, r) })
 }
 
 func TestFrameResponseVectors(t *testing.T) {
@@ -169,7 +169,7 @@ func TestFrameResponseVectors(t *testing.T) {
 	}
 	read := decodeAccumulated
 	runFrames(t, "frame_response.json", read, want,
-		func(f *wire.Frame, h wire.FrameHead, r *wire.Response) error { return f.Response(h.ID, r, 0) })
+		func(f *wire.Frame, h wire.FrameHeader, r *wire.Response) error { return f.Response(h.ID, r, 0) })
 }
 
 // pointerTo loads a decoded form that is the type itself.
@@ -180,8 +180,8 @@ func pointerTo[T any](t *testing.T, data []byte) *T {
 
 func TestHelloVectors(t *testing.T) {
 	runFrames(t, "frame_hello.json",
-		func(_ wire.FrameHead, body []byte) (*wire.Hello, error) { return wire.DecodeHello(body) },
-		pointerTo, func(f *wire.Frame, _ wire.FrameHead, h *wire.Hello) error { return f.Hello(h) })
+		func(_ wire.FrameHeader, body []byte) (*wire.Hello, error) { return wire.DecodeHello(body) },
+		pointerTo, func(f *wire.Frame, _ wire.FrameHeader, h *wire.Hello) error { return f.Hello(h) })
 }
 
 func TestGoawayVectors(t *testing.T) {
@@ -190,16 +190,16 @@ func TestGoawayVectors(t *testing.T) {
 		Message string            `json:"message"`
 	}
 	runFrames(t, "frame_goaway.json",
-		func(_ wire.FrameHead, body []byte) (*wire.Goaway, error) { return wire.DecodeGoaway(body) },
+		func(_ wire.FrameHeader, body []byte) (*wire.Goaway, error) { return wire.DecodeGoaway(body) },
 		func(t *testing.T, data []byte) *wire.Goaway { return (*wire.Goaway)(pointerTo[goaway](t, data)) },
-		func(f *wire.Frame, _ wire.FrameHead, g *wire.Goaway) error { f.Goaway(g); return nil })
+		func(f *wire.Frame, _ wire.FrameHeader, g *wire.Goaway) error { f.Goaway(g); return nil })
 }
 
 func TestOthersVectors(t *testing.T) {
 	runFrames(t, "frame_others.json",
-		func(_ wire.FrameHead, body []byte) ([]string, error) { return wire.DecodeOthers(body) },
+		func(_ wire.FrameHeader, body []byte) ([]string, error) { return wire.DecodeOthers(body) },
 		func(t *testing.T, data []byte) []string { return load[[]string](t, data) },
-		func(f *wire.Frame, _ wire.FrameHead, urls []string) error { f.Others(urls); return nil })
+		func(f *wire.Frame, _ wire.FrameHeader, urls []string) error { f.Others(urls); return nil })
 }
 
 func TestFrameHeaderVectors(t *testing.T) {
@@ -210,7 +210,7 @@ func TestFrameHeaderVectors(t *testing.T) {
 		Body  hexBytes `json:"body"`
 	}
 	eachVector(t, "frame_head.json", func(t *testing.T, v frameVector, released bool) {
-		h, body, err := wire.DecodeFrameHead(v.Frame)
+		h, body, err := wire.DecodeFrameHeader(v.Frame)
 		if v.Error != nil {
 			checkError(t, v.Error, err, released)
 			return
@@ -226,7 +226,7 @@ func TestFrameHeaderVectors(t *testing.T) {
 		if written == nil {
 			written = v.Frame
 		}
-		if again := append(wire.AppendFrameHead(nil, h), body...); !bytes.Equal(again, written) {
+		if again := append(wire.AppendFrameHeader(nil, h), body...); !bytes.Equal(again, written) {
 			t.Errorf("written: got %x, want %x", again, written)
 		}
 	})

@@ -135,7 +135,7 @@ func FuzzSniff(f *testing.F) {
 	seed(f, "request.json")
 	f.Fuzz(func(t *testing.T, data []byte) {
 		whole := wire.Sniff(data)
-		var before wire.Head
+		var before wire.Envelope
 		for end := range min(len(data), 1000) {
 			h := wire.Sniff(data[:end:end])
 			if h.Role == "" && before.Role != "" || h.U == "" && before.U != "" || h.Role != "" && before.Role != "" && h.Role != before.Role {
@@ -146,7 +146,7 @@ func FuzzSniff(f *testing.F) {
 		if len(data) <= 1000 && before.Role != "" && whole.Role != before.Role {
 			t.Fatalf("%q: %+v after %+v", data, whole, before)
 		}
-		head, err := wire.DecodeHead(data)
+		head, err := wire.DecodeEnvelope(data)
 		if err != nil {
 			checkRejection(t, err)
 		} else if head.Role != "" && whole.Role == "" && !json.Valid(data) {

@@ -47,9 +47,9 @@ func frameBytes(f *wire.Frame) []byte {
 }
 
 // split decodes a frame's header.
-func split(tb testing.TB, frame []byte) (wire.FrameHead, []byte) {
+func split(tb testing.TB, frame []byte) (wire.FrameHeader, []byte) {
 	tb.Helper()
-	h, body, err := wire.DecodeFrameHead(frame)
+	h, body, err := wire.DecodeFrameHeader(frame)
 	if err != nil {
 		tb.Fatal(err)
 	}
@@ -107,14 +107,14 @@ var frameRequests = rapid.Custom(func(t *rapid.T) *wire.Request {
 	r.TimeoutMS = microTimeouts.Draw(t, "timeout")
 	r.Commands = rapid.SliceOfN(frameCommands, 1, 4).Draw(t, "cmds")
 	for i := range r.Commands {
-		r.Commands[i].Manner = drawCommandOptions(t, frameValues, microTimeouts)
+		r.Commands[i].Options = drawCommandOptions(t, frameValues, microTimeouts)
 	}
 	if rapid.Bool().Draw(t, "call") {
 		r.Commands = r.Commands[:1]
 		r.Commands[0].Refs, r.Return, r.ReturnIntermediate, r.IncludeSummary = nil, nil, false, false
 	}
 	if r.IsCall() {
-		r.Refs = wire.Explicit
+		r.Refs = wire.RefsExplicit
 	}
 	r.Hops = rapid.Uint8().Draw(t, "hops")
 	r.Accept = rapid.SampledFrom([]string{"", "cbor", "json", "x.hex", "a+b-1"}).Draw(t, "accept")
@@ -139,10 +139,10 @@ func drawExecOptions(t *rapid.T, r *wire.Request) {
 		r.HedgeMS = microTimeouts.Draw(t, "hedge_ms")
 	}
 	if rapid.Bool().Draw(t, "keep") {
-		r.Keep = rapid.Int64Min(1).Draw(t, "size")
-		r.KeepFor = time.Duration(rapid.Int64Range(0, 1e15).Draw(t, "for")) * time.Microsecond
+		r.LeaseThreshold = rapid.Int64Min(1).Draw(t, "size")
+		r.LeaseTTL = time.Duration(rapid.Int64Range(0, 1e15).Draw(t, "for")) * time.Microsecond
 	}
-	r.Again = rapid.Bool().Draw(t, "again")
+	r.MayHaveRun = rapid.Bool().Draw(t, "again")
 	if r.IsCall() && rapid.Bool().Draw(t, "splices") {
 		r.Splices = splicesOf(t, &r.Commands[0])
 	}

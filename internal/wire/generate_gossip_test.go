@@ -19,7 +19,7 @@ func several[T any](t *rapid.T, label string, draw *rapid.Generator[T]) []T {
 
 var (
 	nodeIDs          = rapid.OneOf(rapid.StringMatching(`01[0-9A-Z]{24}`), rapid.StringN(1, -1, wire.MaxNodeID))
-	metadataVersions = rapid.Uint64Range(1, wire.MaxBody)
+	metadataVersions = rapid.Uint64Range(1, wire.MaxMetadataVersion)
 	hashes           = rapid.Uint64()
 
 	// rawStrings may contain binary data.
@@ -38,7 +38,7 @@ var records = rapid.Custom(func(t *rapid.T) wire.Record {
 	return wire.Record{
 		ID: nodeIDs.Draw(t, "id"), Name: rapid.StringN(0, -1, wire.MaxNodeID).Draw(t, "name"),
 		URLs:  several(t, "urls", rapid.StringN(1, -1, wire.MaxURL)),
-		Stamp: stamps.Draw(t, "stamp"), Body: metadataVersions.Draw(t, "body"),
+		Stamp: stamps.Draw(t, "stamp"), MetadataVersion: metadataVersions.Draw(t, "body"),
 		Deltas: several(t, "deltas", rawStrings),
 	}
 })
@@ -50,8 +50,8 @@ var reports = rapid.Custom(func(t *rapid.T) wire.Report {
 	}
 })
 
-var nodeMetadata = rapid.Custom(func(t *rapid.T) wire.Body {
-	return wire.Body{
+var nodeMetadata = rapid.Custom(func(t *rapid.T) wire.Metadata {
+	return wire.Metadata{
 		ID: nodeIDs.Draw(t, "id"), Version: metadataVersions.Draw(t, "version"),
 		Parts: rapid.SliceOfN(rawStrings, 1, 3).Draw(t, "parts"),
 	}
@@ -59,7 +59,7 @@ var nodeMetadata = rapid.Custom(func(t *rapid.T) wire.Body {
 
 var digests = rapid.Custom(func(t *rapid.T) *wire.Digest {
 	entry := rapid.Custom(func(t *rapid.T) wire.DigestEntry {
-		return wire.DigestEntry{Key: hashes.Draw(t, "key"), Stamp: stamps.Draw(t, "stamp"), Body: metadataVersions.Draw(t, "body")}
+		return wire.DigestEntry{Key: hashes.Draw(t, "key"), Stamp: stamps.Draw(t, "stamp"), MetadataVersion: metadataVersions.Draw(t, "body")}
 	})
 	return &wire.Digest{Buckets: hashes.Draw(t, "buckets"), Entries: several(t, "entries", entry)}
 })
@@ -71,12 +71,12 @@ var pulls = rapid.Custom(func(t *rapid.T) wire.Pull {
 // gossips generates gossip, usually with several sections, that round-trips through a frame.
 var gossips = rapid.Custom(func(t *rapid.T) *wire.Gossip {
 	g := &wire.Gossip{
-		Records: several(t, "records", records),
-		Reports: several(t, "reports", reports),
-		Pulls:   several(t, "pulls", pulls),
-		Bodies:  several(t, "bodies", nodeMetadata),
-		Lacking: several(t, "lacking", nodeIDs),
-		Wanted:  several(t, "wanted", hashes),
+		Records:  several(t, "records", records),
+		Reports:  several(t, "reports", reports),
+		Pulls:    several(t, "pulls", pulls),
+		Metadata: several(t, "bodies", nodeMetadata),
+		Missing:  several(t, "lacking", nodeIDs),
+		Wanted:   several(t, "wanted", hashes),
 	}
 	if rapid.Bool().Draw(t, "ticks") {
 		g.Tick = &wire.Tick{

@@ -79,19 +79,19 @@ var commands = rapid.Custom(func(t *rapid.T) wire.Command {
 })
 
 // drawCommandOptions draws command options, usually nil.
-func drawCommandOptions(t *rapid.T, fallbacks *rapid.Generator[codec.Value], after *rapid.Generator[float64]) *wire.Manner {
+func drawCommandOptions(t *rapid.T, fallbacks *rapid.Generator[codec.Value], after *rapid.Generator[float64]) *wire.CommandOptions {
 	if rapid.IntRange(0, 3).Draw(t, "has options") > 0 {
 		return nil
 	}
-	m := &wire.Manner{
+	m := &wire.CommandOptions{
 		Prefer: rapid.SliceOfN(names, 0, 3).Draw(t, "prefer"),
 		Key:    rapid.StringN(0, 10, -1).Draw(t, "key"),
-		Each:   rapid.SliceOfN(names, 0, 3).Draw(t, "each"),
+		FanOut: rapid.SliceOfN(names, 0, 3).Draw(t, "each"),
 	}
 	if rapid.Bool().Draw(t, "optional") {
 		m.Optional = &wire.Optional{AfterMS: after.Draw(t, "after"), Fallback: fallbacks.Draw(t, "fallback")}
 	}
-	if len(m.Prefer) == 0 && m.Key == "" && len(m.Each) == 0 && m.Optional == nil {
+	if len(m.Prefer) == 0 && m.Key == "" && len(m.FanOut) == 0 && m.Optional == nil {
 		return nil
 	}
 	return m
@@ -102,7 +102,7 @@ var requests = rapid.Custom(func(t *rapid.T) *wire.Request {
 	r := &wire.Request{
 		U:                  names.Draw(t, "u"),
 		Commands:           rapid.SliceOfN(commands, 1, 4).Draw(t, "cmds"),
-		Refs:               rapid.SampledFrom([]string{"", wire.Explicit}).Draw(t, "refs"),
+		Refs:               rapid.SampledFrom([]string{"", wire.RefsExplicit}).Draw(t, "refs"),
 		Return:             rapid.SliceOfN(names, 0, 3).Draw(t, "return"),
 		TimeoutMS:          rapid.OneOf(rapid.Just(0.0), rapid.Float64Min(0)).Draw(t, "timeout_ms"),
 		Traceparent:        option.Draw(t, "traceparent"),
@@ -120,8 +120,8 @@ var requests = rapid.Custom(func(t *rapid.T) *wire.Request {
 		HedgeMS:            rapid.OneOf(rapid.Just(0.0), rapid.Float64Min(0)).Draw(t, "hedge_ms"),
 	}
 	for i := range r.Commands {
-		if r.Refs == wire.Explicit { // JSON has no command options in names mode
-			r.Commands[i].Manner = drawCommandOptions(t, values, rapid.Float64Min(0))
+		if r.Refs == wire.RefsExplicit { // JSON has no command options in names mode
+			r.Commands[i].Options = drawCommandOptions(t, values, rapid.Float64Min(0))
 		}
 	}
 	return r

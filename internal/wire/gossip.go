@@ -28,15 +28,15 @@ const (
 // Gossip is one frame of membership information. A node's view of the cluster consists of
 // a [Record] and the [Metadata] of each member. All fields are optional.
 type Gossip struct {
-	Tick    *Tick
-	Records []Record
-	Reports []Report
-	Pulls   []Pull
-	Bodies  []Body
+	Tick     *Tick
+	Records  []Record
+	Reports  []Report
+	Pulls    []Pull
+	Metadata []Metadata
 
 	// Missing is the negative response to pulls without Wait. It lists the IDs of the
 	// nodes whose metadata the sender does not have.
-	Lacking []string
+	Missing []string
 
 	// Anti-entropy takes three steps. A node sends Buckets, the GossipBuckets hashes of
 	// its view (otherwise nil). The peer responds with Digest, and the node responds with
@@ -61,7 +61,7 @@ type Record struct {
 
 	// MetadataVersion is the version of the node's metadata, in [1, MaxMetadataVersion].
 	// It increases with every change, including across restarts.
-	Body uint64
+	MetadataVersion uint64
 
 	// Deltas holds the most recent encoded [Delta] values up to MetadataVersion, oldest
 	// first. A node that is further behind pulls the metadata.
@@ -86,7 +86,7 @@ type Pull struct {
 }
 
 // Metadata is a node's encoded [Catalog] and subsequent deltas. The protocol calls it a body.
-type Body struct {
+type Metadata struct {
 	ID      string
 	Version uint64   // after applying all parts, in [1, MaxMetadataVersion]
 	Parts   []string // an encoded Catalog followed by zero or more encoded Deltas
@@ -100,7 +100,7 @@ type Digest struct {
 
 // DigestEntry summarizes a record.
 type DigestEntry struct {
-	Key   uint64 // hash of the node ID
-	Stamp Stamp
-	Body  uint64 // as in Record
+	Key             uint64 // hash of the node ID
+	Stamp           Stamp
+	MetadataVersion uint64 // as in Record
 }

@@ -16,9 +16,9 @@ func manyRecords(n int) *wire.Gossip {
 	for i := range n {
 		g.Records = append(g.Records, wire.Record{
 			ID: fmt.Sprintf("01JD3Y5KQ8ZV2M7N4P6R9S%04d", i), Name: fmt.Sprintf("gpu-%d", i),
-			URLs:  []string{fmt.Sprintf("ws://10.0.%d.%d:8080", i/256, i%256)},
-			Stamp: wire.Stamp{Incarnation: 1_790_000_000_000 + int64(i), Version: 1},
-			Body:  1_790_000_000_003 + uint64(i),
+			URLs:            []string{fmt.Sprintf("ws://10.0.%d.%d:8080", i/256, i%256)},
+			Stamp:           wire.Stamp{Incarnation: 1_790_000_000_000 + int64(i), Version: 1},
+			MetadataVersion: 1_790_000_000_003 + uint64(i),
 		})
 	}
 	return g

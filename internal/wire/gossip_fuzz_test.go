@@ -42,7 +42,7 @@ func fuzzTexts[T any](f *testing.F, file string, read func(string) (*T, error), 
 }
 
 func FuzzDecodeCatalog(f *testing.F) {
-	fuzzTexts(f, "catalog.json", wire.DecodeCatalogText, wire.AppendCatalog)
+	fuzzTexts(f, "catalog.json", wire.DecodeCatalog, wire.AppendCatalog)
 }
 
 func FuzzDecodeDelta(f *testing.F) {

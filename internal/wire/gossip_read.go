@@ -60,9 +60,9 @@ func (d *frameReader) section(g *Gossip, tag uint64) {
 	case sectionPulls:
 		g.Pulls = readSection(d, field, 3, (*frameReader).pull)
 	case sectionMetadata:
-		g.Bodies = readSection(d, field, 5, (*frameReader).metadata)
+		g.Metadata = readSection(d, field, 5, (*frameReader).metadata)
 	case sectionMissing:
-		g.Lacking = d.rawStrings(field)
+		g.Missing = d.rawStrings(field)
 	case sectionBuckets:
 		g.Buckets = d.buckets(field)
 	case sectionDigest:
@@ -97,7 +97,7 @@ func (d *frameReader) tick(field string) *Tick {
 
 func (d *frameReader) record(field string, r *Record) {
 	r.ID, r.Name, r.URLs = d.rawString(field), d.rawString(field), d.rawStrings(field)
-	r.Stamp, r.Body = d.stampAndVersion(field)
+	r.Stamp, r.MetadataVersion = d.stampAndVersion(field)
 	r.Deltas = d.rawStrings(field)
 }
 
@@ -111,13 +111,13 @@ func (d *frameReader) pull(field string, p *Pull) {
 	p.Wait = d.u8(field)&pullWait != 0
 }
 
-func (d *frameReader) metadata(field string, m *Body) {
+func (d *frameReader) metadata(field string, m *Metadata) {
 	m.ID, m.Version, m.Parts = d.rawString(field), d.uvarint(field), d.rawStrings(field)
 }
 
 func (d *frameReader) digestEntry(field string, e *DigestEntry) {
 	e.Key = d.u64(field)
-	e.Stamp, e.Body = d.stampAndVersion(field)
+	e.Stamp, e.MetadataVersion = d.stampAndVersion(field)
 }
 
 func (d *frameReader) wanted(field string, key *uint64) { *key = d.u64(field) }

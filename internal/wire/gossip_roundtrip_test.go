@@ -21,8 +21,8 @@ func TestGossipRoundTrip(t *testing.T) {
 			t.Fatal(err)
 		}
 		frame := frameBytes(&f)
-		h, body, err := wire.DecodeFrameHead(frame)
-		if err != nil || h != (wire.FrameHead{Kind: wire.KindGossip}) || f.Size() != len(frame) {
+		h, body, err := wire.DecodeFrameHeader(frame)
+		if err != nil || h != (wire.FrameHeader{Kind: wire.KindGossip}) || f.Size() != len(frame) {
 			t.Fatalf("%+v, %v, size %d of %d bytes", h, err, f.Size(), len(frame))
 		}
 		got, err := wire.DecodeGossip(body)
@@ -93,7 +93,7 @@ func textRoundTrip[T any](t *testing.T, draw *rapid.Generator[*T], write func([]
 }
 
 func TestCatalogTextRoundTrip(t *testing.T) {
-	textRoundTrip(t, catalogs, wire.AppendCatalog, wire.DecodeCatalogText)
+	textRoundTrip(t, catalogs, wire.AppendCatalog, wire.DecodeCatalog)
 }
 
 func TestDeltaRoundTrip(t *testing.T) {

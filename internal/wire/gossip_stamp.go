@@ -29,9 +29,9 @@ func (s State) String() string {
 // Upper limits for stamps and metadata versions. They leave headroom so that incrementing
 // the largest valid value cannot overflow.
 const (
-	MaxIncarnation = 1 << 52
-	MaxVersion     = 1 << 48
-	MaxBody        = 1 << 52
+	MaxIncarnation     = 1 << 52
+	MaxVersion         = 1 << 48
+	MaxMetadataVersion = 1 << 52
 )
 
 // Stamp is a logical timestamp for information about a node; the higher stamp wins. The

@@ -23,7 +23,7 @@ func TestStateNames(t *testing.T) {
 
 // validRecord is a record within all limits.
 func validRecord() wire.Record {
-	return wire.Record{ID: "a", Stamp: wire.Stamp{Incarnation: 1, Version: 1}, Body: 1}
+	return wire.Record{ID: "a", Stamp: wire.Stamp{Incarnation: 1, Version: 1}, MetadataVersion: 1}
 }
 
 // modifiedRecord returns gossip with a modified validRecord.
@@ -34,7 +34,7 @@ func modifiedRecord(change func(*wire.Record)) *wire.Gossip {
 }
 
 func metadataOf(parts ...string) *wire.Gossip {
-	return &wire.Gossip{Bodies: []wire.Body{{ID: "a", Version: 1, Parts: parts}}}
+	return &wire.Gossip{Metadata: []wire.Metadata{{ID: "a", Version: 1, Parts: parts}}}
 }
 
 // Gossip at a limit round-trips. Above it, encoding fails with the reason. The test
@@ -71,9 +71,9 @@ func TestGossipBounds(t *testing.T) {
 		"version 2^48":        {modifiedRecord(func(r *wire.Record) { r.Stamp.Version = 1 << 48 }), ""},
 		"version 2^48+1":      {modifiedRecord(func(r *wire.Record) { r.Stamp.Version = 1<<48 + 1 }), `"records[0].stamp.version" is 281474976710657`},
 		"state 3":             {modifiedRecord(func(r *wire.Record) { r.Stamp.State = 3 }), `"records[0].stamp.state" is 3: it must be at most 2`},
-		"body 2^52":           {modifiedRecord(func(r *wire.Record) { r.Body = 1 << 52 }), ""},
-		"body 2^52+1":         {modifiedRecord(func(r *wire.Record) { r.Body = 1<<52 + 1 }), `"records[0].body" is 4503599627370497`},
-		"body 0":              {modifiedRecord(func(r *wire.Record) { r.Body = 0 }), `"records[0].body" is 0`},
+		"body 2^52":           {modifiedRecord(func(r *wire.Record) { r.MetadataVersion = 1 << 52 }), ""},
+		"body 2^52+1":         {modifiedRecord(func(r *wire.Record) { r.MetadataVersion = 1<<52 + 1 }), `"records[0].body" is 4503599627370497`},
+		"body 0":              {modifiedRecord(func(r *wire.Record) { r.MetadataVersion = 0 }), `"records[0].body" is 0`},
 		"a report without by": {&wire.Gossip{Reports: []wire.Report{{Subject: "a", Stamp: validRecord().Stamp}}}, `"reports[0].by" is empty`},
 		"a report of nobody":  {&wire.Gossip{Reports: []wire.Report{{By: "a", Stamp: validRecord().Stamp}}}, `"reports[0].subject" is empty`},
 		"a report, no stamp":  {&wire.Gossip{Reports: []wire.Report{{Subject: "a", By: "b"}}}, `"reports[0].stamp.incarnation" is 0`},
@@ -83,10 +83,10 @@ func TestGossipBounds(t *testing.T) {
 		"a large catalog":     {metadataOf(strings.Repeat("x", 1<<20), "x"), ""},
 		"a large change":      {metadataOf("x", large), `"bodies[0].parts" has more than 65536 bytes`},
 		"no parts":            {metadataOf(), `"bodies[0].parts" is empty`},
-		"lacking nobody":      {&wire.Gossip{Lacking: []string{""}}, `"lacking[0].id" is empty`},
+		"lacking nobody":      {&wire.Gossip{Missing: []string{""}}, `"lacking[0].id" is empty`},
 		"65,536 keys":         {&wire.Gossip{Wanted: make([]uint64, 1<<16)}, ""},
 		"65,537 keys":         {&wire.Gossip{Wanted: make([]uint64, 1<<16+1)}, `"wanted" has more than 65536 entries`},
-		"65,537 ids":          {&wire.Gossip{Lacking: make([]string, 1<<16+1)}, `"lacking" has more than 65536 entries`},
+		"65,537 ids":          {&wire.Gossip{Missing: make([]string, 1<<16+1)}, `"lacking" has more than 65536 entries`},
 		"65,537 in a digest":  {&wire.Gossip{Digest: &wire.Digest{Entries: make([]wire.DigestEntry, 1<<16+1)}}, `"digest" has more than 65536 entries`},
 		"1 bucket":            {&wire.Gossip{Buckets: make([]uint64, 1)}, `"buckets" has 1 entries: it must have 64`},
 		"a digest of body 0":  {&wire.Gossip{Digest: &wire.Digest{Entries: []wire.DigestEntry{{Stamp: validRecord().Stamp}}}}, `"digest[0].body" is 0`},
@@ -133,7 +133,7 @@ func TestGossipSizes(t *testing.T) {
 	}
 	d := new(wire.Digest)
 	for _, r := range manyRecords(100).Records {
-		d.Entries = append(d.Entries, wire.DigestEntry{Key: math.MaxUint64, Stamp: r.Stamp, Body: r.Body})
+		d.Entries = append(d.Entries, wire.DigestEntry{Key: math.MaxUint64, Stamp: r.Stamp, MetadataVersion: r.MetadataVersion})
 	}
 	if n := size(&wire.Gossip{Digest: d}) / 100; n != 16 {
 		t.Errorf("an entry of a digest has %d bytes", n)
@@ -155,8 +155,8 @@ func TestTickLoad(t *testing.T) {
 func TestGossipMemory(t *testing.T) {
 	want := manyRecords(3)
 	want.Records[1].Deltas = []string{"change"}
-	want.Bodies = []wire.Body{{ID: "b", Version: 1, Parts: []string{"catalog", "change"}}}
-	want.Lacking = []string{"c"}
+	want.Metadata = []wire.Metadata{{ID: "b", Version: 1, Parts: []string{"catalog", "change"}}}
+	want.Missing = []string{"c"}
 	body := gossipBody(t, want)
 	got, err := wire.DecodeGossip(body)
 	if err != nil {

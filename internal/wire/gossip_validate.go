@@ -13,8 +13,8 @@ func (g *Gossip) validate() *Error {
 	checkAll(&b, "records", g.Records, (*fieldChecker).record)
 	checkAll(&b, "reports", g.Reports, (*fieldChecker).report)
 	checkAll(&b, "pulls", g.Pulls, (*fieldChecker).pull)
-	checkAll(&b, "bodies", g.Bodies, (*fieldChecker).metadata)
-	checkAll(&b, "lacking", g.Lacking, (*fieldChecker).missingID)
+	checkAll(&b, "bodies", g.Metadata, (*fieldChecker).metadata)
+	checkAll(&b, "lacking", g.Missing, (*fieldChecker).missingID)
 	if g.Digest != nil {
 		checkAll(&b, "digest", g.Digest.Entries, (*fieldChecker).digestEntry)
 	}
@@ -34,12 +34,12 @@ func checkAll[T any](b *fieldChecker, field string, list []T, check func(*fieldC
 
 // entries returns the total number of list entries in g, as frameReader counts them.
 func (g *Gossip) entries() int {
-	n := len(g.Records) + len(g.Reports) + len(g.Pulls) + len(g.Bodies) + len(g.Lacking) + len(g.Wanted)
+	n := len(g.Records) + len(g.Reports) + len(g.Pulls) + len(g.Metadata) + len(g.Missing) + len(g.Wanted)
 	for i := range g.Records {
 		n += len(g.Records[i].URLs) + len(g.Records[i].Deltas)
 	}
-	for i := range g.Bodies {
-		n += len(g.Bodies[i].Parts)
+	for i := range g.Metadata {
+		n += len(g.Metadata[i].Parts)
 	}
 	if g.Digest != nil {
 		n += len(g.Digest.Entries)
@@ -52,8 +52,8 @@ func (b *fieldChecker) lists(g *Gossip) {
 	b.atMost("records", len(g.Records), maxGossipList, "entries")
 	b.atMost("reports", len(g.Reports), maxGossipList, "entries")
 	b.atMost("pulls", len(g.Pulls), maxGossipList, "entries")
-	b.atMost("bodies", len(g.Bodies), maxGossipList, "entries")
-	b.atMost("lacking", len(g.Lacking), maxGossipList, "entries")
+	b.atMost("bodies", len(g.Metadata), maxGossipList, "entries")
+	b.atMost("lacking", len(g.Missing), maxGossipList, "entries")
 	b.atMost("wanted", len(g.Wanted), maxGossipList, "entries")
 	if g.Digest != nil {
 		b.atMost("digest", len(g.Digest.Entries), maxGossipList, "entries")
@@ -76,7 +76,7 @@ func (b *fieldChecker) record(r *Record) {
 		}
 	}
 	b.stamp(r.Stamp)
-	b.number("body", r.Body, MaxBody)
+	b.number("body", r.MetadataVersion, MaxMetadataVersion)
 	b.atMost("deltas", len(r.Deltas), maxDeltas, "entries")
 	b.deltas("deltas", r.Deltas)
 }
@@ -93,12 +93,12 @@ func (b *fieldChecker) missingID(id *string) { b.id("id", *id) }
 
 func (b *fieldChecker) digestEntry(e *DigestEntry) {
 	b.stamp(e.Stamp)
-	b.number("body", e.Body, MaxBody)
+	b.number("body", e.MetadataVersion, MaxMetadataVersion)
 }
 
-func (b *fieldChecker) metadata(m *Body) {
+func (b *fieldChecker) metadata(m *Metadata) {
 	b.id("id", m.ID)
-	b.number("version", m.Version, MaxBody)
+	b.number("version", m.Version, MaxMetadataVersion)
 	if len(m.Parts) == 0 {
 		b.fail("parts", "is empty")
 		return

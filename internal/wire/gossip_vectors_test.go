@@ -27,9 +27,9 @@ func loadGossip(t *testing.T, data []byte) *wire.Gossip {
 	}
 	type gossip struct {
 		wire.Gossip
-		Records []record    `json:"records"`
-		Bodies  []wire.Body `json:"bodies"`
-		Lacking []string    `json:"lacking"`
+		Records []record        `json:"records"`
+		Bodies  []wire.Metadata `json:"bodies"`
+		Lacking []string        `json:"lacking"`
 		Digest  *struct {
 			Buckets uint64  `json:"buckets"`
 			Entries []entry `json:"entries"`
@@ -37,24 +37,26 @@ func loadGossip(t *testing.T, data []byte) *wire.Gossip {
 	}
 	in := load[gossip](t, data)
 	g := &in.Gossip
-	g.Bodies, g.Lacking = in.Bodies, in.Lacking
+	g.Metadata, g.Missing = in.Bodies, in.Lacking
 	for _, r := range in.Records {
-		r.Body = r.Version
+		r.MetadataVersion = r.Version
 		g.Records = append(g.Records, r.Record)
 	}
 	if in.Digest != nil {
 		g.Digest = &wire.Digest{Buckets: in.Digest.Buckets}
 		for _, e := range in.Digest.Entries {
-			e.Body = e.Version
+			e.MetadataVersion = e.Version
 			g.Digest.Entries = append(g.Digest.Entries, e.DigestEntry)
 		}
 	}
 	return g
 }
 
-func readGossip(_ wire.FrameHead, body []byte) (*wire.Gossip, error) { return wire.DecodeGossip(body) }
+func readGossip(_ wire.FrameHeader, body []byte) (*wire.Gossip, error) {
+	return wire.DecodeGossip(body)
+}
 
-func writeGossip(f *wire.Frame, _ wire.FrameHead, g *wire.Gossip) error { return f.Gossip(g) }
+func writeGossip(f *wire.Frame, _ wire.FrameHeader, g *wire.Gossip) error { return f.Gossip(g) }
 
 // textVector is an entry of catalog.json or delta.json: one part of a node's metadata.
 type textVector struct {
@@ -92,7 +94,7 @@ func runTexts[T any](t *testing.T, file string, read func(string) (*T, error), w
 }
 
 func TestCatalogTextVectors(t *testing.T) {
-	runTexts(t, "catalog.json", wire.DecodeCatalogText, wire.AppendCatalog)
+	runTexts(t, "catalog.json", wire.DecodeCatalog, wire.AppendCatalog)
 }
 
 func TestDeltaVectors(t *testing.T) {

@@ -34,8 +34,8 @@ func (f *Frame) Gossip(g *Gossip) error {
 	writeSection(f, sectionRecords, g.Records, (*Frame).record)
 	writeSection(f, sectionReports, g.Reports, (*Frame).report)
 	writeSection(f, sectionPulls, g.Pulls, (*Frame).pull)
-	writeSection(f, sectionMetadata, g.Bodies, (*Frame).metadata)
-	writeSection(f, sectionMissing, g.Lacking, (*Frame).missingID)
+	writeSection(f, sectionMetadata, g.Metadata, (*Frame).metadata)
+	writeSection(f, sectionMissing, g.Missing, (*Frame).missingID)
 	f.buckets(g.Buckets)
 	f.digest(g.Digest)
 	writeSection(f, sectionWanted, g.Wanted, (*Frame).wanted)
@@ -92,7 +92,7 @@ func (f *Frame) record(r *Record) {
 	f.str(r.ID)
 	f.str(r.Name)
 	f.strs(r.URLs)
-	f.stampAndVersion(r.Stamp, r.Body)
+	f.stampAndVersion(r.Stamp, r.MetadataVersion)
 	f.rawStrings(r.Deltas)
 }
 
@@ -108,7 +108,7 @@ func (f *Frame) pull(p *Pull) {
 	f.option(p.Wait, pullWait)
 }
 
-func (f *Frame) metadata(m *Body) {
+func (f *Frame) metadata(m *Metadata) {
 	f.str(m.ID)
 	f.uvarint(m.Version)
 	f.rawStrings(m.Parts)
@@ -139,7 +139,7 @@ func (f *Frame) digest(d *Digest) {
 	for i := range d.Entries {
 		e := &d.Entries[i]
 		f.u64(e.Key)
-		f.stampAndVersion(e.Stamp, e.Body)
+		f.stampAndVersion(e.Stamp, e.MetadataVersion)
 	}
 	f.endSection(start)
 }

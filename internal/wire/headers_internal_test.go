@@ -13,7 +13,7 @@ import (
 // headers, and earlier headers must not change.
 func TestHeadersAgain(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		var before CallTexts
+		var before DecodeCache
 		type pair struct{ got, want Headers }
 		var all []pair
 		headers := rapid.MapOfN(rapid.SampledFrom([]string{"a", "b", "c"}), rapid.SampledFrom([]string{"", "1", "2"}), 0, 3)
@@ -26,7 +26,7 @@ func TestHeadersAgain(t *testing.T) {
 				if err != nil {
 					t.Fatal(err)
 				}
-				if read = new(CallRoom).ReadMessage(message, "u", &before); read == nil {
+				if read = new(RequestBuffer).TryDecodeJSON(message, "u", &before); read == nil {
 					t.Fatalf("missed the fast path: %s", message)
 				}
 			} else {
@@ -42,7 +42,7 @@ func TestHeadersAgain(t *testing.T) {
 	})
 }
 
-func readCall(t *rapid.T, request *Request, before *CallTexts) *Request {
+func readCall(t *rapid.T, request *Request, before *DecodeCache) *Request {
 	var f Frame
 	if err := f.Request(1, request); err != nil {
 		t.Fatal(err)
@@ -51,11 +51,11 @@ func readCall(t *rapid.T, request *Request, before *CallTexts) *Request {
 	for _, part := range f.Parts(nil) {
 		data = append(data, part...)
 	}
-	head, body, err := DecodeFrameHead(data)
+	head, body, err := DecodeFrameHeader(data)
 	if err != nil {
 		t.Fatal(err)
 	}
-	read, err := new(CallRoom).Decode(head, body, func(string) codec.Codec { return codec.JSON{} }, before)
+	read, err := new(RequestBuffer).Decode(head, body, func(string) codec.Codec { return codec.JSON{} }, before)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -68,7 +68,7 @@ func TestHeadersInPieces(t *testing.T) {
 	longB := []byte("\x83\x00\x04\x01b\x012")
 	node := []byte("\x02\x01n")
 	want := Headers{"a": "1", "b": "2"}
-	var before CallTexts
+	var before DecodeCache
 	for name, parts := range map[string][][]byte{
 		"together": {a, b, node}, "apart": {a, node, b}, "long": {a, longB, node}, "long apart": {a, node, longB},
 	} {

@@ -8,17 +8,17 @@ import (
 )
 
 // Envelope holds the fields needed to dispatch a JSON message: its role and request ID.
-type Head struct {
+type Envelope struct {
 	Role string `json:"role" validate:"max=256"`
 	U    string `json:"u" validate:"maxbytes=128"`
 }
 
 // DecodeEnvelope decodes a message's envelope. Unlike Sniff, it verifies that the whole
 // message is a JSON object. Both fields are optional. Errors are of type *Error.
-func DecodeHead(data []byte) (Head, error) {
-	h, err := decodeAndValidate[Head](data)
+func DecodeEnvelope(data []byte) (Envelope, error) {
+	h, err := decodeAndValidate[Envelope](data)
 	if err != nil {
-		return Head{}, err
+		return Envelope{}, err
 	}
 	return *h, nil
 }
@@ -30,10 +30,10 @@ func DecodeHead(data []byte) (Head, error) {
 // Sniff does not validate the message and allocates only the strings that it returns. For
 // truncated or malformed input it returns what it has found so far, so that the error
 // response can still identify the request.
-func Sniff(data []byte) Head {
+func Sniff(data []byte) Envelope {
 	i := jsontext.SkipSpace(data, 0)
 	if i == len(data) || data[i] != '{' {
-		return Head{}
+		return Envelope{}
 	}
 	s := sniffer{data: data}
 	for i < len(data) && (s.role == "" || s.u == "") {
@@ -67,11 +67,11 @@ type sniffer struct {
 	role, u, wrappedU string
 }
 
-func (s *sniffer) envelope() Head {
+func (s *sniffer) envelope() Envelope {
 	if s.u == "" {
 		s.u = s.wrappedU
 	}
-	return Head{s.role, s.u}
+	return Envelope{s.role, s.u}
 }
 
 // scanString skips the string at i and, if it is an envelope key, records its value. It

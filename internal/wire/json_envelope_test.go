@@ -13,7 +13,7 @@ import (
 
 func TestSniffVectors(t *testing.T) {
 	eachVector(t, "head.json", func(t *testing.T, v vector, _ bool) {
-		if got, want := wire.Sniff([]byte(v.Message)), (wire.Head{Role: v.Role, U: v.U}); got != want {
+		if got, want := wire.Sniff([]byte(v.Message)), (wire.Envelope{Role: v.Role, U: v.U}); got != want {
 			t.Errorf("got %+v, want %+v", got, want)
 		}
 	})
@@ -86,7 +86,7 @@ func TestSniff(t *testing.T) {
 		if u == "" {
 			u = want.wrapped
 		}
-		if got := wire.Sniff([]byte(text)); got != (wire.Head{Role: want.role, U: u}) {
+		if got := wire.Sniff([]byte(text)); got != (wire.Envelope{Role: want.role, U: u}) {
 			t.Fatalf("%s: got %+v, want %+v", text, got, want)
 		}
 	})
@@ -106,12 +106,12 @@ func TestSniffPrefix(t *testing.T) {
 }
 
 func TestDecodeEnvelope(t *testing.T) {
-	for message, want := range map[string]wire.Head{
+	for message, want := range map[string]wire.Envelope{
 		`{}`:                             {},
 		`{"role":"king","u":"7"}`:        {Role: "king", U: "7"},
 		` {"u":null,"role":null,"x":1} `: {},
 	} {
-		if got, err := wire.DecodeHead([]byte(message)); err != nil || got != want {
+		if got, err := wire.DecodeEnvelope([]byte(message)); err != nil || got != want {
 			t.Errorf("%s: got %+v, %v", message, got, err)
 		}
 	}
@@ -123,7 +123,7 @@ func TestDecodeEnvelope(t *testing.T) {
 		`{"role":1}`:       `field "role" must be a string, not a number`,
 		`{"role":"rpc"}{}`: "malformed JSON",
 	} {
-		_, err := wire.DecodeHead([]byte(message))
+		_, err := wire.DecodeEnvelope([]byte(message))
 		e := wireError(t, err)
 		if e.Code != wire.InvalidRequest || !strings.Contains(e.Message, says) {
 			t.Errorf("%s: got %v, want %q", message, e, says)

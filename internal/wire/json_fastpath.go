@@ -16,19 +16,19 @@ import (
 // TryDecodeJSON decodes and validates a small "rpc" message into buf. u is the request ID
 // found by [Sniff]. It returns nil if the caller must fall back to [DecodeRequest]. The
 // request aliases data.
-func (buf *CallRoom) ReadMessage(data []byte, u string, cache *CallTexts) *Request {
+func (buf *RequestBuffer) TryDecodeJSON(data []byte, u string, cache *DecodeCache) *Request {
 	r, ok := readRequestFast(data, u, buf, cache)
 	if ok && r.triviallyValid() {
 		return r
 	}
-	*cache = CallTexts{} // do not retain oversized strings
+	*cache = DecodeCache{} // do not retain oversized strings
 	return nil
 }
 
 // readRequestFast decodes a request into buf. If it returns false, the caller must fall
 // back to readRequestSlow. Values in the result alias data.
-func readRequestFast(data []byte, u string, buf *CallRoom, cache *CallTexts) (*Request, bool) {
-	*buf = CallRoom{}
+func readRequestFast(data []byte, u string, buf *RequestBuffer, cache *DecodeCache) (*Request, bool) {
+	*buf = RequestBuffer{}
 	r := &buf.request
 	r.U, r.Commands = u, buf.commands[:0]
 	d := fastReader{data: data, cache: cache}
@@ -42,7 +42,7 @@ func readRequestFast(data []byte, u string, buf *CallRoom, cache *CallTexts) (*R
 		case `"cmds"`:
 			return seen.once(2, d.commands(i, r, buf.args[:0]))
 		case `"refs"`:
-			r.Refs = Explicit // the usual value; presetting it avoids an allocation
+			r.Refs = RefsExplicit // the usual value; presetting it avoids an allocation
 			return seen.once(3, d.str(i, &r.Refs))
 		case `"timeout_ms"`:
 			return seen.once(4, d.decode(i, &r.TimeoutMS))
@@ -150,7 +150,7 @@ func (d *fastReader) step(i int) (step string, end int) {
 // index after it, or -1 if the fast path cannot handle the message.
 type fastReader struct {
 	data  []byte
-	cache *CallTexts // set when decoding a request
+	cache *DecodeCache // set when decoding a request
 }
 
 // fieldSet is a bitmask of the object fields seen so far.

@@ -34,7 +34,7 @@ func addFastPathSeeds(f *testing.F) {
 func FuzzFastPathRequest(f *testing.F) {
 	addFastPathSeeds(f)
 	f.Fuzz(func(t *testing.T, data []byte) {
-		fast, ok := readRequestFast(data, "", new(CallRoom), new(CallTexts))
+		fast, ok := readRequestFast(data, "", new(RequestBuffer), new(DecodeCache))
 		if !ok {
 			return
 		}
@@ -46,9 +46,9 @@ func FuzzFastPathRequest(f *testing.F) {
 			t.Errorf("(-slow +fast):\n%s", diff)
 		}
 		// A node already knows the ID and reuses an earlier call's buffer.
-		buf, cache := new(CallRoom), new(CallTexts)
+		buf, cache := new(RequestBuffer), new(DecodeCache)
 		for _, earlier := range [][]byte{[]byte(`{"u":"0","cmds":[{"name":"a","fun":"g","args":[1,2],"locs":["x"]}]}`), data} {
-			if buf.ReadMessage(earlier, Sniff(earlier).U, cache) == nil && slow.triviallyValid() {
+			if buf.TryDecodeJSON(earlier, Sniff(earlier).U, cache) == nil && slow.triviallyValid() {
 				t.Fatalf("not read a second time: %s", earlier)
 			}
 		}
@@ -63,7 +63,7 @@ func FuzzFastPathRequest(f *testing.F) {
 // Typical client requests take the fast path.
 func TestFastPath(t *testing.T) {
 	request, err := AppendRequest(nil, &Request{
-		U: "1", Refs: Explicit, Return: []string{"a"}, TimeoutMS: 3, Traceparent: "t", Node: "n",
+		U: "1", Refs: RefsExplicit, Return: []string{"a"}, TimeoutMS: 3, Traceparent: "t", Node: "n",
 		Headers: Headers{"k": "v"}, Stream: true, Window: 3, Events: true, WaitForRoute: true,
 		Commands: []Command{{
 			Name: "a", Function: "f", Args: []codec.Value{codec.Raw(codec.JSON{}, []byte("1"))},
@@ -73,7 +73,7 @@ func TestFastPath(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, ok := readRequestFast(request, "1", new(CallRoom), new(CallTexts)); !ok {
+	if _, ok := readRequestFast(request, "1", new(RequestBuffer), new(DecodeCache)); !ok {
 		t.Errorf("missed the fast path: %s", request)
 	}
 }

@@ -21,7 +21,7 @@ func AppendRequest(dst []byte, r *Request) ([]byte, error) {
 	}
 	dst = append(dst, ']')
 	if r.hasCommandOptions() {
-		if r.Refs != Explicit {
+		if r.Refs != RefsExplicit {
 			return nil, Errorf(InvalidRequest, "a command has a manner in which it is run, which a request in names mode can't have in JSON")
 		}
 		dst = appendString(append(dst, `,"refs":`...), refsStrict)
@@ -115,7 +115,7 @@ func appendCommand(dst []byte, c *Command) ([]byte, error) {
 	if len(c.Refs) > 0 {
 		dst = appendRefs(append(dst, `,"refs":`...), c.Refs)
 	}
-	if c.Manner != nil {
+	if c.Options != nil {
 		var err error
 		if dst, err = appendCommandOptions(dst, c); err != nil {
 			return nil, err

@@ -23,10 +23,10 @@ func TestMessagesAreUTF8(t *testing.T) {
 		"request, older":       {`{"role":"rpc","rpc":{"u":"1","cmds":[{"name":"a","fun":"f","args":["%"]}]}}`, decodeRequest},
 		"response":             {`{"role":"rpc-response","u":"1","r":{"a":"%"},"error":null}`, func(data []byte) error { _, err := wire.DecodeResponse(data); return err }},
 		"response, an error":   {`{"role":"rpc-response","u":"1","r":null,"error":{"code":1003,"message":"%"}}`, func(data []byte) error { _, err := wire.DecodeResponse(data); return err }},
-		"answer":               {`{"role":"internal-answer","u":"w1","answer":"%"}`, func(data []byte) error { _, err := wire.DecodeWorkerAnswer(data); return err }},
+		"answer":               {`{"role":"internal-answer","u":"w1","answer":"%"}`, func(data []byte) error { _, err := wire.DecodeWorkerResponse(data); return err }},
 		"notice":               {`{"role":"server","u":"1","server":{"what":"HELLO","funs":["%"]}}`, func(data []byte) error { _, err := wire.DecodeWorkerNotice(data); return err }},
 		"cancel":               {`{"role":"cancel","u":"%"}`, func(data []byte) error { _, err := wire.DecodeCancel(data); return err }},
-		"head":                 {`{"role":"rpc","u":"%"}`, func(data []byte) error { _, err := wire.DecodeHead(data); return err }},
+		"head":                 {`{"role":"rpc","u":"%"}`, func(data []byte) error { _, err := wire.DecodeEnvelope(data); return err }},
 	} {
 		t.Run(name, func(t *testing.T) {
 			if err := row.decode([]byte(strings.Replace(row.message, "%", `é\ud800`, 1))); err != nil {

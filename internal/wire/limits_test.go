@@ -25,7 +25,7 @@ func TestLimits(t *testing.T) {
 	decodeRequest := func(data []byte) error { _, err := wire.DecodeRequest(data); return err }
 	decodeAuth := func(data []byte) error { _, err := wire.DecodeAuth(data); return err }
 	decodeCancel := func(data []byte) error { _, err := wire.DecodeCancel(data); return err }
-	decodeHead := func(data []byte) error { _, err := wire.DecodeHead(data); return err }
+	decodeHead := func(data []byte) error { _, err := wire.DecodeEnvelope(data); return err }
 	characters := func(n int) string { return strings.Repeat("é", n) }
 	bytes := func(n int) string { return strings.Repeat("é", n/2) + strings.Repeat("u", n%2) }
 	entries := func(n int) string { return repeat(`"x"`, n) }

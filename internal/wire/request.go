@@ -20,7 +20,7 @@ const (
 )
 
 // RefsExplicit is the value of Request.Refs that selects explicit mode instead of names mode.
-const Explicit = "explicit"
+const RefsExplicit = "explicit"
 
 // Request is a list of one or more commands and their execution options.
 type Request struct {
@@ -90,12 +90,12 @@ type Request struct {
 	// LeaseThreshold is the size in bytes above which the result may stay on the executing
 	// node. The response then carries a [Lease] that is valid for LeaseTTL. 0 disables
 	// leasing.
-	Keep    int64         `json:"-"`
-	KeepFor time.Duration `json:"-"`
+	LeaseThreshold int64         `json:"-"`
+	LeaseTTL       time.Duration `json:"-"`
 
 	// MayHaveRun marks a command that may already have been executed, so only an
 	// idempotent function may run it.
-	Again bool `json:"-"`
+	MayHaveRun bool `json:"-"`
 
 	// Splices apply to the arguments of the only command and do not overlap. They are
 	// ordered by argument (positional first, then keywords by key), then by offset.
@@ -155,7 +155,7 @@ func DecodeRequest(data []byte) (*Request, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := r.Check(); err != nil {
+	if err := r.Validate(); err != nil {
 		return nil, err
 	}
 	return r, nil
@@ -163,7 +163,7 @@ func DecodeRequest(data []byte) (*Request, error) {
 
 // Validate checks r against the protocol limits. The Decode functions call it, so callers
 // need it only for in-process requests that are never encoded. Errors are of type *Error.
-func (r *Request) Check() error {
+func (r *Request) Validate() error {
 	if r.triviallyValid() {
 		return nil
 	}
@@ -198,8 +198,8 @@ func readRequest(data []byte) (*Request, error) {
 		return nil, entriesLimitError()
 	}
 	block := new(struct {
-		buf   CallRoom
-		cache CallTexts
+		buf   RequestBuffer
+		cache DecodeCache
 	})
 	if r, ok := readRequestFast(data, "", &block.buf, &block.cache); ok {
 		return r, nil

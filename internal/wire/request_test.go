@@ -54,7 +54,7 @@ func TestRequestVectors(t *testing.T) {
 			WaitForRoute: in.WaitForRoute, Hedge: in.Hedge, HedgeMS: in.HedgeMS, OnBehalfOf: in.OnBehalfOf,
 		}
 		for _, c := range in.Cmds {
-			cmd := wire.Command{Name: c.Name, Function: c.Fun, Kwargs: raws(c.Kwargs), Locs: c.Locs, Refs: map[string]wire.Ref{}, Manner: c.Options.options()}
+			cmd := wire.Command{Name: c.Name, Function: c.Fun, Kwargs: raws(c.Kwargs), Locs: c.Locs, Refs: map[string]wire.Ref{}, Options: c.Options.options()}
 			for _, arg := range c.Args {
 				cmd.Args = append(cmd.Args, raw(arg))
 			}

@@ -63,8 +63,8 @@ func (r *Request) validateSlow() error {
 		}
 		path := fmt.Sprintf("cmds[%d].", i)
 		err := validateAt(c, path)
-		if err == nil && c.Manner != nil {
-			err = validateAt(c.Manner, path)
+		if err == nil && c.Options != nil {
+			err = validateAt(c.Options, path)
 		}
 		if e, ok := errors.AsType[*Error](err); ok && c.Name != "" {
 			return e.With(DetailCommand, truncate(c.Name))
@@ -80,7 +80,7 @@ func (r *Request) validateSlow() error {
 // result does not mean that r is invalid: the struct tags are authoritative.
 func (r *Request) triviallyValid() bool {
 	if r.U == "" && r.ID == 0 || len(r.U) > trivialSize || len(r.Commands) == 0 || len(r.Commands) > MaxCommands ||
-		r.Refs != "" && r.Refs != Explicit || r.TimeoutMS < 0 || !areTrivialNames(r.Return) ||
+		r.Refs != "" && r.Refs != RefsExplicit || r.TimeoutMS < 0 || !areTrivialNames(r.Return) ||
 		r.Window < 0 || r.Window > maxWindow || r.HedgeMS < 0 || max(len(r.Traceparent), len(r.ClusterID), len(r.Node), len(r.OnBehalfOf)) > trivialSize || len(r.Headers) > MaxHeaders {
 		return false
 	}
@@ -98,7 +98,7 @@ func (r *Request) triviallyValid() bool {
 }
 
 func (c *Command) triviallyValid() bool {
-	if !isTrivialName(c.Name) || !isTrivialName(c.Function) || !areTrivialNames(c.Locs) || !c.Manner.triviallyValid() {
+	if !isTrivialName(c.Name) || !isTrivialName(c.Function) || !areTrivialNames(c.Locs) || !c.Options.triviallyValid() {
 		return false
 	}
 	if c.Kwargs == nil && c.Refs == nil {

@@ -15,7 +15,7 @@ func TestTriviallyValid(t *testing.T) {
 		size := rapid.SampledFrom([]int{1, 1, 1, 2, 0, MaxCommands, MaxCommands + 1}).Draw(t, "commands")
 		r := &Request{
 			U: name.Draw(t, "u"), Commands: make([]Command, size),
-			Refs:        rapid.SampledFrom([]string{"", Explicit, "names"}).Draw(t, "refs"),
+			Refs:        rapid.SampledFrom([]string{"", RefsExplicit, "names"}).Draw(t, "refs"),
 			Return:      list.Draw(t, "return"),
 			TimeoutMS:   rapid.Float64().Draw(t, "timeout_ms"),
 			Traceparent: name.Draw(t, "traceparent"), ClusterID: name.Draw(t, "cluster_id"), Node: name.Draw(t, "node"),
@@ -52,7 +52,7 @@ func TestTriviallyValidMeansSmall(t *testing.T) {
 	long := string(make([]byte, trivialSize+1))
 	usual := func() *Request {
 		return &Request{
-			U: "1", Refs: Explicit, Return: []string{"c"}, TimeoutMS: 5, Headers: map[string]string{"h": ""},
+			U: "1", Refs: RefsExplicit, Return: []string{"c"}, TimeoutMS: 5, Headers: map[string]string{"h": ""},
 			Commands: []Command{{Name: "c", Function: "f", Locs: []string{"gpu"}, Refs: map[string]Ref{"/args/0": {}}}},
 		}
 	}

@@ -100,11 +100,11 @@ type vectorOptions struct {
 	} `json:"optional"`
 }
 
-func (f *vectorOptions) options() *wire.Manner {
+func (f *vectorOptions) options() *wire.CommandOptions {
 	if f == nil {
 		return nil
 	}
-	m := &wire.Manner{Prefer: f.Prefer, Key: f.Key, Each: f.Each}
+	m := &wire.CommandOptions{Prefer: f.Prefer, Key: f.Key, FanOut: f.Each}
 	if f.Optional != nil {
 		m.Optional = &wire.Optional{AfterMS: f.Optional.AfterMS, Fallback: f.Optional.Fallback.Value}
 	}

@@ -29,7 +29,7 @@ func TestWorkerNoticeVectors(t *testing.T) {
 	run(t, "worker_server.json", func(data []byte) (*wire.WorkerNotice, error) {
 		n, err := wire.DecodeWorkerNotice(data)
 		if n != nil {
-			n.AnswersAt = "" // the vectors don't have it: see TestWorkerNoticeOfOriginal
+			n.AdvertisedURL = "" // the vectors don't have it: see TestWorkerNoticeOfOriginal
 		}
 		return n, err
 	}, want, nil)
@@ -40,7 +40,7 @@ func TestWorkerNoticeOfOriginal(t *testing.T) {
 	for server, want := range map[string]*wire.WorkerNotice{
 		`"what":"HELLO","funs":["echo","f","echos","list_peers"],"locs":["a"]`: {What: "HELLO", Offers: []wire.WorkerOffer{{Function: "f", Locs: []string{"a"}}}},
 		`"what":"HELLO","funs":["echo","echos"]`:                               {What: "HELLO", Offers: []wire.WorkerOffer{}},
-		`"what":"HELLO","funs":["f"],"advertised_urls":["ws://a:1","ws://b"]`:  {What: "HELLO", Offers: []wire.WorkerOffer{{Function: "f"}}, AnswersAt: "ws://a:1"},
+		`"what":"HELLO","funs":["f"],"advertised_urls":["ws://a:1","ws://b"]`:  {What: "HELLO", Offers: []wire.WorkerOffer{{Function: "f"}}, AdvertisedURL: "ws://a:1"},
 		`"what":"HELLO","funs":["f"],"advertised_urls":[]`:                     {What: "HELLO", Offers: []wire.WorkerOffer{{Function: "f"}}},
 		`"what":"HELLO","funs":["f"],"advertised_urls":null`:                   {What: "HELLO", Offers: []wire.WorkerOffer{{Function: "f"}}},
 		`"what":"HELLO","funs":["f"],"advertised_urls":"ws://a"`:               {What: "HELLO", Offers: []wire.WorkerOffer{{Function: "f"}}},
@@ -90,7 +90,7 @@ func TestWorkerNoticeBounds(t *testing.T) {
 }
 
 func TestWorkerResponseVectors(t *testing.T) {
-	want := func(t *testing.T, data []byte) *wire.WorkerAnswer {
+	want := func(t *testing.T, data []byte) *wire.WorkerResponse {
 		in := load[struct {
 			U      string `json:"u"`
 			Answer string `json:"answer"`
@@ -103,7 +103,7 @@ func TestWorkerResponseVectors(t *testing.T) {
 			Items    *int64 `json:"items"`
 			Executed string `json:"executed"`
 		}](t, data)
-		a := &wire.WorkerAnswer{U: in.U, Item: in.Item, NotRun: in.Executed == "no"}
+		a := &wire.WorkerResponse{U: in.U, Item: in.Item, NotRun: in.Executed == "no"}
 		switch {
 		case in.Items != nil:
 			a.Streamed, a.Items = true, *in.Items
@@ -118,7 +118,7 @@ func TestWorkerResponseVectors(t *testing.T) {
 		}
 		return a
 	}
-	run(t, "worker_answer.json", wire.DecodeWorkerAnswer, want, nil)
+	run(t, "worker_answer.json", wire.DecodeWorkerResponse, want, nil)
 }
 
 func TestWorkerCallVectors(t *testing.T) {
@@ -166,7 +166,7 @@ func TestWorkerCallTransmutes(t *testing.T) {
 		"what is cut off":             raw(`[1`),
 		"nothing":                     raw(``),
 		"what JSON has not":           codec.Raw(codec.CBOR{}, []byte{0xf9, 0x7e, 0x00}),
-		"what no codec here can read": codec.Raw(wire.Opaque{}, []byte("x")),
+		"what no codec here can read": codec.Raw(wire.UnknownCodec{}, []byte("x")),
 	} {
 		for place, c := range map[string]*wire.WorkerCall{
 			"argument 0":  {U: "w1", Function: "f", Args: []codec.Value{bad}},
@@ -251,7 +251,7 @@ func TestNoticeResponseVectors(t *testing.T) {
 			R     string      `json:"r"`
 			Error *wire.Error `json:"error"`
 		}](t, v.Decoded)
-		checkMessage(t, string(v.Message), string(wire.AppendNoticeAnswer(nil, in.U, in.R, in.Error)), released)
+		checkMessage(t, string(v.Message), string(wire.AppendNoticeResponse(nil, in.U, in.R, in.Error)), released)
 	})
 }
 
@@ -271,7 +271,7 @@ func FuzzDecodeWorkerNotice(f *testing.F) {
 				t.Fatalf("accepted %+v in %s", o, data)
 			}
 		}
-		if response := wire.AppendNoticeAnswer(nil, n.U, wire.NoticeAdded, nil); !json.Valid(response) {
+		if response := wire.AppendNoticeResponse(nil, n.U, wire.NoticeAdded, nil); !json.Valid(response) {
 			t.Fatalf("responded with %s", response)
 		}
 	})
@@ -282,7 +282,7 @@ func FuzzDecodeWorkerResponse(f *testing.F) {
 	seed(f, "worker_answer.json")
 	f.Fuzz(func(t *testing.T, data []byte) {
 		before := bytes.Clone(data)
-		a, err := wire.DecodeWorkerAnswer(data)
+		a, err := wire.DecodeWorkerResponse(data)
 		if !bytes.Equal(before, data) {
 			t.Fatal("decoding changed the message")
 		}
@@ -299,7 +299,7 @@ func FuzzDecodeWorkerResponse(f *testing.F) {
 			comma = ""
 		}
 		slow := fmt.Appendf(nil, `{"unknown":0%s%s`, comma, data[open:])
-		b, err := wire.DecodeWorkerAnswer(slow)
+		b, err := wire.DecodeWorkerResponse(slow)
 		if diff := cmp.Diff(a, b, equal); diff != "" || err != nil {
 			t.Fatalf("%v (-fast +slow):\n%s", err, diff)
 		}

@@ -31,7 +31,7 @@ type group struct {
 	name string
 	locs []string // sorted
 
-	retries *route.Budget // for all calls of the node
+	retries *route.RetryBudget // for all calls of the node
 	counts  *observe.Counters
 
 	// size is that of the largest offer that the group has had. The room for it is kept,
@@ -56,7 +56,7 @@ type groupMember struct {
 // both workers promise that the function may run twice.
 func (c *group) run(ctx context.Context, call *callState, idempotent bool) (codec.Value, *rpcerr.Error) {
 	if call.Forwarded {
-		c.retries.Earn() // the router of this node has done so for the calls that begin here
+		c.retries.Deposit() // the router of this node has done so for the calls that begin here
 	}
 	var failure *rpcerr.Error
 	var tried []*Worker
@@ -67,7 +67,7 @@ func (c *group) run(ctx context.Context, call *callState, idempotent bool) (code
 			failure = cmp.Or(failure, at.refusal)
 			break
 		}
-		if failure != nil && !c.retries.Spend() {
+		if failure != nil && !c.retries.Withdraw() {
 			c.leave(at.member)
 			failure = rpcerr.NodeBudgetExhausted(failure)
 			break

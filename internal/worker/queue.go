@@ -104,7 +104,7 @@ func (c *group) find(a slotRequest, waited bool) (found slot, busy int) {
 	case full != nil:
 		return slot{refusal: full}, 0
 	default:
-		return slot{refusal: rpcerr.New(rpcerr.NotFound, rpcerr.ExecutedNo, "the function %q was withdrawn a moment ago by the last worker that had it %s: try again", c.name, registry.WithLocs(c.locs))}, 0
+		return slot{refusal: rpcerr.New(rpcerr.NotFound, rpcerr.ExecutedNo, "the function %q was withdrawn a moment ago by the last worker that had it %s: try again", c.name, registry.DescribeLocs(c.locs))}, 0
 	}
 }
 

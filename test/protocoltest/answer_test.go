@@ -89,7 +89,7 @@ func TestBadAnswers(t *testing.T) {
 		{"an error of code 0", func(id uint64) []byte { return frame(wire.KindError, 0, id, 0, 0, 0) }, mpreg.Internal},
 		{"details that are no map", func(id uint64) []byte { return frame(wire.KindError, 0, id, 1, 0, 2, 1, 0x80) }, mpreg.Internal},
 		{"two results for one call", func(id uint64) []byte {
-			return append(wire.AppendFrameHead(nil, wire.FrameHead{Kind: wire.KindResult, ID: id}), two[3:]...)
+			return append(wire.AppendFrameHeader(nil, wire.FrameHeader{Kind: wire.KindResult, ID: id}), two[3:]...)
 		}, mpreg.Internal},
 		{"no result", func(id uint64) []byte { return frame(wire.KindResult, 0, id, 0, 0) }, mpreg.Internal},
 		{"a result that does not fit", func(id uint64) []byte { return resultFrame(t, id, "seven") }, mpreg.InvalidArgument},

@@ -12,7 +12,7 @@ import (
 
 // frame returns a frame without its length.
 func frame(kind wire.FrameKind, flags uint8, id uint64, body ...byte) []byte {
-	return append(wire.AppendFrameHead(nil, wire.FrameHead{Kind: kind, Flags: flags, ID: id}), body...)
+	return append(wire.AppendFrameHeader(nil, wire.FrameHeader{Kind: kind, Flags: flags, ID: id}), body...)
 }
 
 // written returns a frame that package wire writes.
@@ -94,8 +94,8 @@ func gossipFrame(t testing.TB, h *wire.Hello, functions ...string) []byte {
 	stamp := wire.Stamp{Incarnation: h.Incarnation, Version: 1}
 	return written(t, func(f *wire.Frame) error {
 		return f.Gossip(&wire.Gossip{
-			Records: []wire.Record{{ID: h.Node, Name: h.Name, URLs: h.URLs, Stamp: stamp, Body: uint64(h.Incarnation)}},
-			Bodies:  []wire.Body{{ID: h.Node, Version: uint64(h.Incarnation), Parts: []string{string(body)}}},
+			Records:  []wire.Record{{ID: h.Node, Name: h.Name, URLs: h.URLs, Stamp: stamp, MetadataVersion: uint64(h.Incarnation)}},
+			Metadata: []wire.Metadata{{ID: h.Node, Version: uint64(h.Incarnation), Parts: []string{string(body)}}},
 		})
 	})
 }

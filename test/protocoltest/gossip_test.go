@@ -17,7 +17,7 @@ func TestBadGossip(t *testing.T) {
 		return wire.Stamp{Incarnation: incarnation, Version: version, State: state}
 	}
 	record := func(id string, s wire.Stamp) wire.Record {
-		return wire.Record{ID: id, Name: id, URLs: []string{testkit.Nowhere}, Stamp: s, Body: uint64(s.Incarnation)}
+		return wire.Record{ID: id, Name: id, URLs: []string{testkit.Nowhere}, Stamp: s, MetadataVersion: uint64(s.Incarnation)}
 	}
 	rows := []struct {
 		name   string
@@ -41,12 +41,12 @@ func TestBadGossip(t *testing.T) {
 		}, 3},
 		{"a delta that is none", func(*mpreg.Server) *wire.Gossip {
 			r := record("A", stamp(1000, 2, wire.Alive))
-			r.Body, r.Deltas = 1001, []string{"\xff\xff\xff"}
+			r.MetadataVersion, r.Deltas = 1001, []string{"\xff\xff\xff"}
 			return &wire.Gossip{Records: []wire.Record{r}}
 		}, 3},
 		{"a body that is none", func(*mpreg.Server) *wire.Gossip {
 			r := record("B", stamp(1000, 2, wire.Alive))
-			return &wire.Gossip{Records: []wire.Record{r}, Bodies: []wire.Body{{ID: "B", Version: r.Body, Parts: []string{"\xff"}}}}
+			return &wire.Gossip{Records: []wire.Record{r}, Metadata: []wire.Metadata{{ID: "B", Version: r.MetadataVersion, Parts: []string{"\xff"}}}}
 		}, 3},
 		{"reports by unknown nodes about unknown nodes", func(s *mpreg.Server) *wire.Gossip {
 			g := new(wire.Gossip)
@@ -60,7 +60,7 @@ func TestBadGossip(t *testing.T) {
 		{"digests of thousands of ids", func(*mpreg.Server) *wire.Gossip {
 			d := &wire.Digest{Buckets: 1<<64 - 1, Entries: make([]wire.DigestEntry, 3000)}
 			for i := range d.Entries {
-				d.Entries[i] = wire.DigestEntry{Key: uint64(i), Stamp: stamp(1000, 1, wire.Alive), Body: 1000}
+				d.Entries[i] = wire.DigestEntry{Key: uint64(i), Stamp: stamp(1000, 1, wire.Alive), MetadataVersion: 1000}
 			}
 			return &wire.Gossip{Digest: d}
 		}, 30},

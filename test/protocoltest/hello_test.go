@@ -212,7 +212,7 @@ func TestTwoHellosOfServer(t *testing.T) {
 func TestHelloTooLarge(t *testing.T) {
 	s := testkit.Serve(t, mpreg.Config{MaxMessageBytes: 512})
 	ws := testkit.Dial(t, s.URL(), websocket.Dialer{Subprotocols: []string{wire.Subprotocol}})
-	hello := append(wire.AppendFrameHead(nil, wire.FrameHead{Kind: wire.KindHello}), make([]byte, 600)...)
+	hello := append(wire.AppendFrameHeader(nil, wire.FrameHeader{Kind: wire.KindHello}), make([]byte, 600)...)
 	testkit.Must(t, ws.WriteMessage(websocket.BinaryMessage, append(binary.AppendUvarint(nil, uint64(len(hello))), hello...)))
 	_, _, err := ws.ReadMessage() // this is the ERROR
 	testkit.Must(t, err)

@@ -26,8 +26,8 @@ func TestLentToNodesOnly(t *testing.T) {
 	testkit.Must(t, err)
 	p.send(written(t, func(f *wire.Frame) error {
 		return f.Request(1, &wire.Request{
-			Commands: []wire.Command{{Name: "make", Function: "make", Args: []codec.Value{size}}},
-			Keep:     1, KeepFor: 24 * time.Hour,
+			Commands:       []wire.Command{{Name: "make", Function: "make", Args: []codec.Value{size}}},
+			LeaseThreshold: 1, LeaseTTL: 24 * time.Hour,
 		})
 	}))
 	got := p.result(1).Results[0].Value

@@ -71,7 +71,7 @@ func (p *stranger) hello() *wire.Hello {
 }
 
 // next reads a frame that is neither gossip nor OTHERS: nodes send those whenever they know more.
-func (p *stranger) next() (wire.FrameHead, []byte, error) {
+func (p *stranger) next() (wire.FrameHeader, []byte, error) {
 	for {
 		h, body, err := p.any()
 		if err != nil || h.Kind != wire.KindGossip && h.Kind != wire.KindOthers {
@@ -80,14 +80,14 @@ func (p *stranger) next() (wire.FrameHead, []byte, error) {
 	}
 }
 
-func (p *stranger) any() (wire.FrameHead, []byte, error) {
+func (p *stranger) any() (wire.FrameHeader, []byte, error) {
 	if len(p.rest) == 0 {
 		if err := p.ws.SetReadDeadline(time.Now().Add(testkit.Patience)); err != nil {
-			return wire.FrameHead{}, nil, err
+			return wire.FrameHeader{}, nil, err
 		}
 		_, data, err := p.ws.ReadMessage()
 		if err != nil {
-			return wire.FrameHead{}, nil, err
+			return wire.FrameHeader{}, nil, err
 		}
 		p.rest = data
 	}
@@ -98,7 +98,7 @@ func (p *stranger) any() (wire.FrameHead, []byte, error) {
 	end := n + int(size)
 	f := p.rest[n:end:end]
 	p.rest = p.rest[end:]
-	return wire.DecodeFrameHead(f)
+	return wire.DecodeFrameHeader(f)
 }
 
 // receive reads a frame of a kind.
@@ -118,7 +118,7 @@ func (p *stranger) receive(kind wire.FrameKind) (id uint64, body []byte) {
 func (p *stranger) request(kind wire.FrameKind) (uint64, *wire.Request) {
 	p.t.Helper()
 	id, body := p.receive(kind)
-	r, err := new(wire.CallRoom).Decode(wire.FrameHead{Kind: kind, ID: id}, body, nil, new(wire.CallTexts))
+	r, err := new(wire.RequestBuffer).Decode(wire.FrameHeader{Kind: kind, ID: id}, body, nil, new(wire.DecodeCache))
 	testkit.Must(p.t, err)
 	r.U, r.ID = r.Key(), 0
 	return id, r
@@ -128,7 +128,7 @@ func (p *stranger) request(kind wire.FrameKind) (uint64, *wire.Request) {
 func (p *stranger) result(id uint64) *wire.Response {
 	p.t.Helper()
 	got, body := p.receive(wire.KindResult)
-	r, err := wire.DecodeFrameResponse(wire.FrameHead{Kind: wire.KindResult, ID: got}, body, nil)
+	r, err := wire.DecodeFrameResponse(wire.FrameHeader{Kind: wire.KindResult, ID: got}, body, nil)
 	testkit.Must(p.t, err)
 	if got != id {
 		p.t.Fatalf("want the result of %d, got that of %d", id, got)
@@ -141,7 +141,7 @@ func (p *stranger) result(id uint64) *wire.Response {
 func (p *stranger) refused(id uint64, code mpreg.Code, says ...string) *wire.Error {
 	p.t.Helper()
 	got, body := p.receive(wire.KindError)
-	r, err := wire.DecodeFrameResponse(wire.FrameHead{Kind: wire.KindError, ID: got}, body, nil)
+	r, err := wire.DecodeFrameResponse(wire.FrameHeader{Kind: wire.KindError, ID: got}, body, nil)
 	testkit.Must(p.t, err)
 	e := r.Error
 	if got != id || e.Code != wire.Code(code) {

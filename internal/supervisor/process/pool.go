@@ -46,9 +46,9 @@ func New(log *slog.Logger) *Pool {
 	return c
 }
 
-// Keep has a process run until the crew ends: whenever it has ended, it is started again. prepare
+// Start has a process run until the crew ends: whenever it has ended, it is started again. prepare
 // returns the command of each start, and what to call when the process has ended.
-func (c *Pool) Keep(prepare func() (cmd *exec.Cmd, ended func())) {
+func (c *Pool) Start(prepare func() (cmd *exec.Cmd, ended func())) {
 	c.running.Go(func() {
 		pause := backoff.Backoff{Min: minPause, Max: maxPause}
 		for c.leaving.Err() == nil {
@@ -70,9 +70,9 @@ func (c *Pool) Keep(prepare func() (cmd *exec.Cmd, ended func())) {
 	})
 }
 
-// Leave asks all processes to end, by the end of their standard input. Those that run on for longer than
+// Stop asks all processes to end, by the end of their standard input. Those that run on for longer than
 // within are killed. [Pool.Wait] has to be called after it.
-func (c *Pool) Leave(within time.Duration) {
+func (c *Pool) Stop(within time.Duration) {
 	c.leave()
 	c.late = time.AfterFunc(within, c.kill)
 }

@@ -38,7 +38,7 @@ func TestMain(m *testing.M) {
 			os.Exit(3)
 		},
 		"employer": func() {
-			process.New(testkit.Quiet).Keep(func() (*exec.Cmd, func()) {
+			process.New(testkit.Quiet).Start(func() (*exec.Cmd, func()) {
 				cmd := command(os.Getenv("CREW_TEST_CHILD"))
 				cmd.Stdout = os.Stdout
 				return cmd, func() {}
@@ -63,7 +63,7 @@ func command(as string) *exec.Cmd {
 // keep has a crew keep a process, and returns what is called at each of its ends.
 func keep(c *process.Pool, as string) (starts, ends <-chan struct{}) {
 	began, ended := make(chan struct{}, 100), make(chan struct{}, 100)
-	c.Keep(func() (*exec.Cmd, func()) {
+	c.Start(func() (*exec.Cmd, func()) {
 		began <- struct{}{}
 		return command(as), func() { ended <- struct{}{} }
 	})
@@ -89,7 +89,7 @@ func TestLeave(t *testing.T) {
 	c := process.New(log.Logger())
 	starts, ends := keep(c, "obedient")
 	logged(t, log, "INFO ready")
-	c.Leave(testkit.Patience)
+	c.Stop(testkit.Patience)
 	c.Wait(t.Context())
 	if got := log.Take(); len(got) != 1 || got[0] != "INFO leaves" {
 		t.Errorf("got %q", got)
@@ -113,7 +113,7 @@ func TestStubborn(t *testing.T) {
 			c := process.New(log.Logger())
 			keep(c, "stubborn")
 			logged(t, log, "INFO ready")
-			c.Leave(test.within)
+			c.Stop(test.within)
 			ctx, cancel := context.WithTimeout(t.Context(), test.patience)
 			defer cancel()
 			c.Wait(ctx)
@@ -139,7 +139,7 @@ func TestAgain(t *testing.T) {
 			t.Errorf("%q is missing in\n%s", want, lines)
 		}
 	}
-	c.Leave(testkit.Patience)
+	c.Stop(testkit.Patience)
 	c.Wait(t.Context())
 }
 
@@ -152,9 +152,9 @@ func TestNoProcess(t *testing.T) {
 	} {
 		log := new(testkit.Journal)
 		c := process.New(log.Logger())
-		c.Keep(func() (*exec.Cmd, func()) { return cmd, func() {} })
+		c.Start(func() (*exec.Cmd, func()) { return cmd, func() {} })
 		logged(t, log, want)
-		c.Leave(0)
+		c.Stop(0)
 		c.Wait(t.Context())
 	}
 }
@@ -189,11 +189,11 @@ func TestOrphans(t *testing.T) {
 func TestLines(t *testing.T) {
 	log := &testkit.Journal{All: true}
 	c := process.New(slog.New(log))
-	c.Keep(func() (*exec.Cmd, func()) {
+	c.Start(func() (*exec.Cmd, func()) {
 		return exec.CommandContext(context.Background(), "/bin/sh", "-c", `printf 'a\r\n\nb'; printf 'c\n%20000d' 7; printf '\377'; exec cat`), func() {}
 	})
 	lines := logged(t, log, "bc")
-	c.Leave(testkit.Patience)
+	c.Stop(testkit.Patience)
 	c.Wait(t.Context())
 	var got []string
 	for line := range strings.Lines(lines + strings.Join(log.Take(), "\n")) {
