@@ -132,7 +132,7 @@ func TestUnusedOfTwoLinks(t *testing.T) {
 	m.sessions = []*Link{&first.Link, &second.Link}
 	m.chooseBest(c.Self.ID)
 	m.linked = m.Best.Load()
-	c.machine.LinkUp(0, m.ID, false)
+	c.machine.LinkUp(0, m.ID)
 	c.unused(m.ID, new(effects))
 	if m.Best.Load() != &first.Link || m.linked != &first.Link || !second.given {
 		t.Errorf("gossip goes over link %d, calls over %d", m.linked.number, m.Best.Load().number)

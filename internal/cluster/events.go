@@ -63,7 +63,7 @@ func (c *Cluster) event(e gossip.Event, t *effects) {
 // addRoutes adds the functions of m to the routes. If m is dead or has left, it removes
 // them instead. mu is held.
 func (c *Cluster) addRoutes(m *Member) {
-	m.Suspect.Store(m.state == gossip.Suspect)
+	m.SetSuspect(m.state == gossip.Suspect)
 	if m.state != gossip.Alive && m.state != gossip.Suspect {
 		c.removeRoutes(m)
 		m.Offers = memberOffers{}

@@ -77,7 +77,7 @@ func (c *Cluster) wake() {
 		yield()
 	}
 	c.encodeAhead()
-	load := c.Self.Local.InFlight.Load()
+	load := c.Self.Local.InFlight()
 	c.step(func(m *gossip.Machine, now time.Duration) {
 		for _, peer := range c.members {
 			if s := peer.linked; s != nil {
@@ -346,7 +346,7 @@ func (c *Cluster) unused(id string, t *effects) {
 		c.machine.LinkDown(now, id, gossip.Closed)
 	default:
 		m.linked = other
-		c.machine.LinkUp(now, id, other.Dialed)
+		c.machine.LinkUp(now, id)
 	}
 }
 

@@ -27,7 +27,7 @@ func (c *Cluster) Members() []MemberInfo {
 	if s.Draining() {
 		own.State = MemberLeft
 	}
-	load := uint64(max(s.Local.InFlight.Load(), 0))
+	load := uint64(max(s.Local.InFlight(), 0))
 	own.Load = &load
 	list := []MemberInfo{own}
 	catalogs := []*wire.Catalog{nil}

@@ -276,9 +276,7 @@ func (eng *Engine) chooseNode(q *Query, tried []*route.Node) (cluster.Choice, er
 	if slices.Contains(tried, &m.Node) || q.Hops >= route.MaxHops {
 		return cluster.Choice{}, rpcerr.New(rpcerr.Unavailable, rpcerr.ExecutedNo, "node %q can't be reached now", q.Node)
 	}
-	f := m.Choice()
-	f.Target.Idempotent = eng.cluster.Routes.Idempotent(&m.Node, q.Function, q.Locs)
-	return f, nil
+	return m.Choice(eng.cluster.Routes.Idempotent(&m.Node, q.Function, q.Locs)), nil
 }
 
 // notFound returns an error that says what is missing: the function, or the locs that the

@@ -76,7 +76,7 @@ func (eng *Engine) PrepareRelay(p *Relay, from *Origin, request *wire.Request) b
 // Send relays the call from the read goroutine of the link reader. If it reports true, handler is called
 // once, possibly before Send returns, unless Cancel succeeds. Otherwise nothing was sent.
 func (p *Relay) Send(handler rpc.Relay, reader *link.Link) bool {
-	p.to.InFlight.Add(1)
+	p.to.AddInFlight(1)
 	p.start = p.engine.Self.Clock()
 	peer := p.over.Peer
 	var err error
@@ -84,7 +84,7 @@ func (p *Relay) Send(handler rpc.Relay, reader *link.Link) bool {
 		p.unsent = peer.Forward(&p.pending, p.id, &p.request, reader) != nil
 	}
 	if err != nil || p.unsent && peer.Abandon(p.id, false) {
-		p.to.InFlight.Add(-1)
+		p.to.AddInFlight(-1)
 		return false
 	}
 	if p.hops == 0 {
@@ -97,7 +97,7 @@ func (p *Relay) Send(handler rpc.Relay, reader *link.Link) bool {
 // Receive takes what the handler was called with. It reports true for a small result of at most limit
 // bytes, which Reply can return undecoded. Anything else is kept for [Execution.Resume].
 func (p *Relay) Receive(ctx context.Context, frame []byte, large *link.Large, err error, limit int64) bool {
-	p.to.InFlight.Add(-1)
+	p.to.AddInFlight(-1)
 	if err != nil || large != nil || !wire.IsResult(frame) || int64(len(frame)) > min(limit, NotableResult) {
 		p.frame, p.large, p.err = bytes.Clone(frame), large, err
 		return false
@@ -117,7 +117,7 @@ func (p *Relay) Cancel(ctx context.Context) *rpcerr.Error {
 	if !p.over.Peer.Abandon(p.id, !errors.Is(ctx.Err(), context.DeadlineExceeded)) { // the other node knows the deadline
 		return nil
 	}
-	p.to.InFlight.Add(-1)
+	p.to.AddInFlight(-1)
 	cmd := &p.request.Commands[0]
 	e := rpcerr.FromContext(ctx, rpcerr.ExecutedMaybe).At(cmd.Name, cmd.Function, p.engine.Self.Name())
 	p.ended(ctx, e)

@@ -83,7 +83,7 @@ func (l *fixture) advance(d time.Duration) {
 func (l *fixture) link(peers ...string) {
 	for _, id := range peers {
 		l.up = append(l.up, id)
-		l.m.LinkUp(l.now, id, true)
+		l.m.LinkUp(l.now, id)
 	}
 	l.collect()
 }

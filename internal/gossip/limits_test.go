@@ -148,7 +148,7 @@ func TestUnlinkedAndMalformedMessages(t *testing.T) {
 		Buckets: []uint64{1}, Digest: &wire.Digest{}, Wanted: []uint64{1, 2},
 		Tick: &wire.Tick{},
 	})
-	l.m.LinkUp(l.now, "self", true)
+	l.m.LinkUp(l.now, "self")
 	l.m.LinkDown(l.now, "unknown", gossip.Lost)
 	l.m.MarkActive("unknown", l.now)
 	l.m.DialDone(l.now, gossip.Dial{Node: "unknown", Seed: "ws://unknown"}, gossip.DialResult{Outcome: gossip.Refused})

@@ -54,7 +54,7 @@ const stableLinkAge = 10 * time.Second
 
 // LinkUp reports a completed handshake with a node, regardless of which side dialed. It
 // replaces any previous link to the node and discards that link's pending output.
-func (m *Machine) LinkUp(now time.Duration, id string, _ bool) {
+func (m *Machine) LinkUp(now time.Duration, id string) {
 	m.setTime(now)
 	if id == m.self.id {
 		m.warn(IDConflict, id, id)

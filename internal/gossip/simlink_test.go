@@ -122,7 +122,7 @@ func (p *process) handleLink(e *end) {
 func (p *process) use(e *end) {
 	e.silent = false
 	p.links[e.peer] = e
-	p.step(func(now time.Duration) { p.machine.LinkUp(now, e.peer, e.side == 0) })
+	p.step(func(now time.Duration) { p.machine.LinkUp(now, e.peer) })
 }
 
 // handleGossip processes a gossip packet.

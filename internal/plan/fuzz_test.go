@@ -65,7 +65,7 @@ func FuzzPlan(f *testing.F) {
 func execute(t *testing.T, p *plan.Plan, cmds []wire.Command) error {
 	t.Helper()
 	const limit = 1 << 16
-	p.MaxValue = limit
+	p.SetMaxValue(limit)
 	results, count := make([]codec.Value, len(cmds)), 0
 	g := p.Start()
 	for ready := g.Ready(); len(ready) > 0; {

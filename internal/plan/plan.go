@@ -73,13 +73,13 @@ type Plan struct {
 	// Results lists the commands whose results are returned: those with no consumers and
 	// those explicitly requested. It is sorted and unique.
 	Results []int
-	// MaxValue limits the total bytes of the arguments that Resolve builds for one step;
+	// maxValue limits the total bytes of the arguments that Resolve builds for one step;
 	// 0 means no limit. Without it, n commands that each use the previous result twice
 	// would build 2ⁿ bytes.
-	MaxValue int
-	// IsFallback, if set, reports whether the result of command i is a fallback value.
+	maxValue int
+	// isFallback, if set, reports whether the result of command i is a fallback value.
 	// Paths missing from a fallback resolve to null.
-	IsFallback func(i int) bool
+	isFallback func(i int) bool
 
 	cmds  []wire.Command
 	mode  Mode
@@ -204,3 +204,9 @@ func formatNames(names []string, separator string) string {
 	}
 	return b.String()
 }
+
+// SetMaxValue limits the encoded size of an argument after results are substituted into it.
+func (p *Plan) SetMaxValue(bytes int) { p.maxValue = bytes }
+
+// SetFallbacks sets the function that reports whether a command's result is a fallback.
+func (p *Plan) SetFallbacks(isFallback func(index int) bool) { p.isFallback = isFallback }

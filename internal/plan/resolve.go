@@ -38,7 +38,7 @@ func (p *Plan) Resolve(i int, result func(int) codec.Value) (
 	}
 	s := splicer{
 		command: cmd.Name, sources: p, optional: p.mode == Names,
-		max: p.MaxValue, remaining: cmp.Or(p.MaxValue, math.MaxInt),
+		max: p.maxValue, remaining: cmp.Or(p.maxValue, math.MaxInt),
 	}
 	parts, err := p.parts(&s, i, result)
 	if err != nil {
@@ -77,7 +77,7 @@ func (p *Plan) parts(s *splicer, i int, result func(int) codec.Value) ([]Part, e
 		return parts, nil
 	}
 	for n := range parts {
-		if !parts[n].OK && p.IsFallback != nil && p.IsFallback(bindings[n].From) {
+		if !parts[n].OK && p.isFallback != nil && p.isFallback(bindings[n].From) {
 			parts[n] = Part{OK: true}
 		}
 		if !parts[n].OK {

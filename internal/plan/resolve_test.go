@@ -170,7 +170,7 @@ func TestMaxValue(t *testing.T) {
 	}
 	fill := func(limit, step int, result string) ([]codec.Value, error) {
 		p := newPlan(t, plan.Names, cmds...)
-		p.MaxValue = limit
+		p.SetMaxValue(limit)
 		args, _, _, err := p.Resolve(step, resultsOf(raw(result)))
 		return args, err
 	}
@@ -197,7 +197,7 @@ func TestDoubling(t *testing.T) {
 		cmds = append(cmds, command(fmt.Sprintf("c%d", i), "echo", fmt.Sprintf(`["c%d","c%d"]`, i-1, i-1)))
 	}
 	p := newPlan(t, plan.Names, cmds...)
-	p.MaxValue = 1 << 20
+	p.SetMaxValue(1 << 20)
 	_, err := run(p, cmds)
 	checkRejected(t, err, wire.ResourceExhausted, details{"command": "c16", "limit": "value_bytes", "max": int64(1 << 20)}, `"c16"`)
 }

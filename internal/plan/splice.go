@@ -12,7 +12,7 @@ import (
 
 // Splice applies the substitutions that [Plan.Resolve] deferred to the executing node.
 // fetched[n] is the value for splices[n]: the referenced part of the lease, or the
-// splice's Value if that is not a lease. maxValue acts like [Plan.MaxValue]. command is
+// splice's Value if that is not a lease. maxValue acts like [Plan.maxValue]. command is
 // used in errors.
 //
 // Splice does not modify its inputs. It has the rules and errors of Resolve, and also

@@ -116,7 +116,7 @@ func TestResolveChecksWhatGoesAlong(t *testing.T) {
 	_, _, _, err = p.Resolve(2, resultsOf(lease(0), raw(`{"z":1}`)))
 	checkRejected(t, err, wire.InvalidArgument,
 		details{"command": "out", "place": "/args/0/1", "reference": "here", "path": []string{"y"}}, "nothing")
-	p.MaxValue = 7 // [,] and four bytes
+	p.SetMaxValue(7) // [,] and four bytes
 	if _, _, _, err = p.Resolve(2, resultsOf(lease(0), raw(`{"y":1234}`))); err != nil {
 		t.Error(err)
 	}

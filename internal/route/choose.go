@@ -210,7 +210,7 @@ func (t *Table[R]) bestHolder(local *Target[R], c *candidates[R], q *Query) *Tar
 // that target if a probe is due. Otherwise it prefers any healthy target, and uses the
 // unhealthy one as a last resort.
 func (t *Table[R]) chooseUnhealthy(target, local *Target[R], q *Query, tried []*Node) Choice[R] {
-	if !target.Node.Suspect.Load() && target.Health.ejected() && target.Health.tryProbe(t.local.Clock()) {
+	if !target.Node.suspect.Load() && target.Health.ejected() && target.Health.tryProbe(t.local.Clock()) {
 		return Choice[R]{Target: target, Probe: true}
 	}
 	if local != nil && local.Healthy() {

@@ -132,7 +132,7 @@ func TestEjectedAreProbed(t *testing.T) {
 		t.Errorf("%d probes after one was given back", n)
 	}
 	for _, n := range []*Node{nodes[0], nodes[2]} {
-		n.Suspect.Store(true)
+		n.suspect.Store(true)
 	}
 	c, reason := h.Choose(&Query{Function: "f"}, []*Node{&h.node})
 	if reason != Found || c.Probe {
@@ -175,7 +175,7 @@ func TestFewerLocsWin(t *testing.T) {
 func TestBestHolder(t *testing.T) {
 	h, nodes := newFixture(t, 20)
 	h.join("far", catalogOf(nil, wire.Offer{Name: "f", Locs: []string{"x"}}))
-	nodes[3].Suspect.Store(true)
+	nodes[3].suspect.Store(true)
 	recordFaults(&h.target(t, nodes[4]).Health, h.now, ejectAfter)
 	for range 20 {
 		h.target(t, nodes[5]).Health.Record(h.now, ms, CallError, false)

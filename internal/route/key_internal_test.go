@@ -67,12 +67,12 @@ func TestKeyOfUnhealthy(t *testing.T) {
 	if c := choose(); c.Target.Node != nodes[1] {
 		t.Errorf("a probe is in flight: %+v", c)
 	}
-	nodes[1].Suspect.Store(true)
+	nodes[1].suspect.Store(true)
 	if c := choose(); c.Target.Node != nodes[0] {
 		t.Errorf("the next one is suspect: %+v", c)
 	}
 	for _, n := range nodes {
-		n.Suspect.Store(true)
+		n.suspect.Store(true)
 	}
 	if c := choose(); c.Target != first {
 		t.Errorf("none is healthy: %+v", c)

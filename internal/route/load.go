@@ -107,7 +107,7 @@ func (l load) unmeasured() bool { return l.latency == 0 || l.latency >= lastReso
 // loadOf returns a target's load, which is zero before its first call.
 func (t *Table[R]) loadOf(target *Target[R]) load {
 	h := &target.Health
-	l := load{inFlight: target.Node.InFlight.Load(), latency: h.latency.Load(), errorRate: h.errorRate.Load()}
+	l := load{inFlight: target.Node.inFlight.Load(), latency: h.latency.Load(), errorRate: h.errorRate.Load()}
 	if l.latency == 0 || !target.Healthy() {
 		return t.loadOfSlow(target, l)
 	}
@@ -118,7 +118,7 @@ func (t *Table[R]) loadOf(target *Target[R]) load {
 func (t *Table[R]) loadOfSlow(target *Target[R], l load) load {
 	h := &target.Health
 	switch {
-	case target.Node.Suspect.Load():
+	case target.Node.suspect.Load():
 		return load{latency: lastResort}
 	case h.ejected() && t.local.Clock() < h.ejectedUntil.Load():
 		return load{latency: lastResort}

@@ -28,7 +28,7 @@ func TestTheLesserLoadIsChosen(t *testing.T) {
 	if n := chosen(nodes[0], &h.node); n < 900 || n == 1000 { // one call in exploreEvery goes to the other node
 		t.Errorf("the quicker one was chosen %d times of 1000", n)
 	}
-	nodes[0].InFlight.Store(5)
+	nodes[0].inFlight.Store(5)
 	if n := chosen(nodes[1], &h.node); n < 900 || n == 1000 {
 		t.Errorf("the one with less to do was chosen %d times of 1000", n)
 	}
@@ -67,11 +67,11 @@ func TestTheFirstBurstIsSpread(t *testing.T) {
 		if reason != Found {
 			t.Fatal(reason)
 		}
-		c.Target.Node.InFlight.Add(1)
+		c.Target.Node.inFlight.Add(1)
 		h.now++
 	}
 	for _, n := range append(nodes, &h.node) {
-		if got := n.InFlight.Load(); got < calls/10 || got > calls*3/10 {
+		if got := n.inFlight.Load(); got < calls/10 || got > calls*3/10 {
 			t.Errorf("node %s got %d of %d calls", n.ID, got, calls)
 		}
 	}
@@ -83,7 +83,7 @@ func TestTheFirstCallIsNotAnothers(t *testing.T) {
 	h, nodes := newFixture(t, 1)
 	h.random = func() uint64 { return 1 } // never explore, which would keep the first call local
 	h.find("f", nil).Target.Health.recordLatency(1, ms)
-	nodes[0].InFlight.Store(1) // a stream, which does not end
+	nodes[0].inFlight.Store(1) // a stream, which does not end
 	chosen := func(times int) (n int) {
 		t.Helper()
 		for range times {

@@ -11,13 +11,22 @@ import (
 // set before the node is added to a [Table], and never changed.
 type Node struct {
 	ID       string
-	InFlight atomic.Int64 // calls awaiting its response; for the local node, running commands
-	Suspect  atomic.Bool  // avoid the node if possible
+	inFlight atomic.Int64 // calls awaiting its response; for the local node, running commands
+	suspect  atomic.Bool  // avoid the node if possible
 
 	Owner any // what the node stands for; the table never looks at it
 
 	name atomic.Uint64 // a hash of the node's name; see SetName
 }
+
+// InFlight returns the number of calls that the node is running for this one.
+func (n *Node) InFlight() int64 { return n.inFlight.Load() }
+
+// AddInFlight adjusts that number when a call starts or ends.
+func (n *Node) AddInFlight(delta int64) { n.inFlight.Add(delta) }
+
+// SetSuspect sets whether calls avoid the node.
+func (n *Node) SetSuspect(suspect bool) { n.suspect.Store(suspect) }
 
 // Target is a function with particular locs on one node. It survives unrelated catalog
 // changes, which preserves its health history. Only Health is mutable. If R is a pointer
@@ -33,7 +42,7 @@ type Target[R any] struct {
 
 // Healthy reports whether the target is not ejected and its node is not suspect.
 func (t *Target[R]) Healthy() bool {
-	return !t.Health.ejected() && !t.Node.Suspect.Load()
+	return !t.Health.ejected() && !t.Node.suspect.Load()
 }
 
 // eligible reports whether the target may run q, given the call's earlier attempts.
