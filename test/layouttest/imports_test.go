@@ -1,0 +1,70 @@
+package layouttest_test
+
+import (
+	"slices"
+	"strings"
+	"testing"
+)
+
+// TestDependencies checks that a program that embeds a node links nothing that only the CLI, an
+// integration or a test needs.
+func TestDependencies(t *testing.T) {
+	for _, dep := range library(t)["mpreg"].Deps {
+		for _, heavy := range []string{"prometheus", "opentelemetry", "alecthomas/kong", "spf13/", "testing"} {
+			if strings.Contains(dep, heavy) {
+				t.Errorf("the root package depends on %s", dep)
+			}
+		}
+	}
+}
+
+// utilities may be used by any package, and use none.
+var utilities = []string{"bulk", "jsontext", "nearest"}
+
+// mechanisms know nothing about a node. Each may use only the packages listed for it.
+var mechanisms = map[string][]string{
+	"codec":              nil,
+	"textfile":           nil,
+	"logging":            nil,
+	"supervisor/process": nil,
+	"config/dotenv":      {"textfile"},
+	"config/tlsfile":     {"textfile"},
+	"wire":               {"codec"},
+	"gofunc":             {"codec", "wire"},
+	"gossip":             {"codec", "wire"},
+	"plan":               {"codec", "wire"},
+	"route":              {"codec", "wire"},
+	"tracing":            {"codec", "wire"},
+	"link":               {"codec", "wire"},
+	"rpc":                {"codec", "wire", "link"},
+}
+
+// layers lists the remaining packages, lowest first. Each may use the mechanisms and earlier layers.
+var layers = []string{
+	"rpcerr", "hook", "config", "clientconn", "observe", "nodestate", "admission", "registry",
+	"resultstore", "worker", "cluster", "engine", "session", "httpapi", "supervisor", "mpreg",
+}
+
+// TestLayers checks that imports point downwards.
+func TestLayers(t *testing.T) {
+	for name, p := range library(t) {
+		var allowed func(dep string) bool
+		uses, isMechanism := mechanisms[name]
+		switch layer := slices.Index(layers, name); {
+		case slices.Contains(utilities, name):
+			allowed = func(string) bool { return false }
+		case isMechanism:
+			allowed = func(dep string) bool { return slices.Contains(uses, dep) || slices.Contains(utilities, dep) }
+		case layer >= 0:
+			allowed = func(dep string) bool { return slices.Index(layers, dep) < layer }
+		default:
+			t.Errorf("package %s belongs to no layer", name)
+			continue
+		}
+		for _, path := range p.Deps {
+			if dep := shortName(path); dep != "" && !allowed(dep) {
+				t.Errorf("%s depends on %s", name, dep)
+			}
+		}
+	}
+}
