@@ -4,73 +4,70 @@ import (
 	"sync"
 )
 
-// maxIdle bounds the goroutines of a pool that wait for work.
+// maxIdle limits the idle goroutines of a pool.
 const maxIdle = 256
 
-// pool runs requests in goroutines that it uses again. A new goroutine would have to grow
-// its stack for each request, which takes longer than to hand the request to a goroutine
-// that has grown its stack before. The pool has as many goroutines as requests run, and some
-// that are idle. The zero pool is ready.
+// pool reuses goroutines, because growing a new stack for each request costs more than a handoff.
+// It does not limit the running tasks. The zero value is ready to use.
 type pool struct {
 	running sync.WaitGroup
 
 	mu     sync.Mutex
-	idle   []chan Task // the goroutine that became idle last is used first: its stack is in the cache
+	idle   []chan Task // LIFO: the most recently used stack is still in the CPU cache
 	closed bool
 }
 
-// Task is what a goroutine of a pool runs.
+// Task is a unit of work for [Controller.Go].
 type Task interface{ Work() }
 
-// do runs t in a goroutine of the pool. It never waits.
-func (w *pool) do(t Task) {
-	w.mu.Lock()
-	n := len(w.idle)
+// submit runs t on an idle or new goroutine. It never blocks.
+func (p *pool) submit(t Task) {
+	p.mu.Lock()
+	n := len(p.idle)
 	if n == 0 {
-		w.mu.Unlock()
-		w.running.Go(func() { w.work(t) })
+		p.mu.Unlock()
+		p.running.Go(func() { p.work(t) })
 		return
 	}
-	tasks := w.idle[n-1]
-	w.idle = w.idle[:n-1]
-	w.mu.Unlock()
-	tasks <- t // has room: an idle goroutine has no other task
+	tasks := p.idle[n-1]
+	p.idle = p.idle[:n-1]
+	p.mu.Unlock()
+	tasks <- t // cannot block: an idle goroutine's buffer is empty
 }
 
-// work is the life of a goroutine of the pool: it runs t and then the tasks that it gets. A
-// task that ends its goroutine ends all of this. That does no harm, because the goroutine
-// is not idle at that time.
-func (w *pool) work(t Task) {
+// work runs t and the tasks that follow. A task may call runtime.Goexit, because the goroutine is
+// not on the idle list while it runs.
+func (p *pool) work(t Task) {
 	tasks := make(chan Task, 1)
 	for t != nil {
 		t.Work()
-		if !w.idles(tasks) {
+		if !p.park(tasks) {
 			return
 		}
 		t = <-tasks
 	}
 }
 
-// idles makes the goroutine that reads tasks idle, and reports whether it did. It does not if
-// enough others are idle, or if the pool is closed.
-func (w *pool) idles(tasks chan Task) bool {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	if w.closed || len(w.idle) >= maxIdle {
+// park puts a goroutine on the idle list. It reports false if the list is full or the pool is
+// closed.
+func (p *pool) park(tasks chan Task) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.closed || len(p.idle) >= maxIdle {
 		return false
 	}
-	w.idle = append(w.idle, tasks)
+	p.idle = append(p.idle, tasks)
 	return true
 }
 
-// close ends the goroutines that are idle, and lets the others end after their task. The
-// pool gets no more tasks.
-func (w *pool) close() {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	w.closed = true
-	for _, tasks := range w.idle {
+// close stops the idle goroutines; the others exit after their task. No task may be submitted
+// afterwards.
+func (p *pool) close() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.closed = true
+	for _, tasks := range p.idle {
 		close(tasks)
 	}
-	w.idle = nil
+	p.idle = nil
 }

@@ -13,25 +13,25 @@ type Quota struct {
 	Hedges route.RetryBudget
 
 	bytes     atomic.Int64 // of its requests' messages and results
-	unread    unread
+	unread    unreadLimiter
 	maxUnread int64
 	listing   *Semaphore
 }
 
 // NewQuota returns the quota of a new client.
-func (g *Controller) NewQuota() *Quota {
-	cfg := &g.node.Config
-	return &Quota{maxUnread: cfg.MaxInFlightBytes / unreadPart, listing: NewSemaphore(1, cfg.MaxInFlightPerLink)}
+func (c *Controller) NewQuota() *Quota {
+	cfg := &c.node.Config
+	return &Quota{maxUnread: cfg.MaxInFlightBytes / unreadDivisor, listing: NewSemaphore(1, cfg.MaxInFlightPerLink)}
 }
 
-// ReserveUnread waits until the client has read enough results to make room for size more bytes.
-// It fails only if ctx is done.
+// ReserveUnread waits until the client has read enough results for size more bytes to fit. It fails
+// only if ctx is done.
 func (q *Quota) ReserveUnread(ctx context.Context, size int64) error {
-	return q.unread.begin(ctx, size, q.maxUnread)
+	return q.unread.reserve(ctx, size, q.maxUnread)
 }
 
 // TryReserveUnread is like ReserveUnread, but reports false instead of waiting.
-func (q *Quota) TryReserveUnread(size int64) bool { return q.unread.try(size, q.maxUnread) }
+func (q *Quota) TryReserveUnread(size int64) bool { return q.unread.tryReserve(size, q.maxUnread) }
 
 // AddUnread adjusts a reservation by delta bytes.
 func (q *Quota) AddUnread(delta int64) { q.unread.add(delta, q.maxUnread) }
@@ -42,20 +42,20 @@ const maxListings = 1 << 16
 // BeginListing waits until a caller may build a list of functions or nodes, which in a large cluster
 // takes CPU time from other calls. A client builds one at a time, so that clients alternate. q may be
 // nil. On success the caller must call done.
-func (g *Controller) BeginListing(ctx context.Context, q *Quota) (done func(), err error) {
-	done = g.listings.Release
+func (c *Controller) BeginListing(ctx context.Context, q *Quota) (done func(), err error) {
+	done = c.listings.Release
 	if q != nil {
-		if err := q.listing.Acquire(ctx, &g.node.Counters); err != nil {
+		if err := q.listing.Acquire(ctx, &c.node.Counters); err != nil {
 			return nil, err
 		}
 		done = func() {
-			g.listings.Release()
+			c.listings.Release()
 			q.listing.Release()
 		}
 	}
-	err = g.CheckMemory(q) // lists that the client has not read yet count
+	err = c.CheckMemory(q) // lists that the client has not read yet count
 	if err == nil {
-		err = g.listings.Acquire(ctx, &g.node.Counters)
+		err = c.listings.Acquire(ctx, &c.node.Counters)
 	}
 	if err != nil && q != nil {
 		q.listing.Release()

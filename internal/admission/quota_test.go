@@ -10,23 +10,23 @@ import (
 	"github.com/mpreg/mpreg/internal/nodestate"
 )
 
-// TestListsTakeTurns checks that a client that asks for many lists holds up another one by one list.
+// A client that requests many lists delays another client by only one.
 func TestListsTakeTurns(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		g := New(&nodestate.State{Config: config.Config{MaxInFlightPerLink: 8}})
-		g.listings.limit = 1
-		shares := map[string]*Quota{"a": g.NewQuota(), "b": g.NewQuota(), "": nil}
+		c := New(&nodestate.State{Config: config.Config{MaxInFlightPerLink: 8}})
+		c.listings.limit = 1
+		quotas := map[string]*Quota{"a": c.NewQuota(), "b": c.NewQuota(), "": nil}
 		var order []string
 		next := make(chan struct{})
 		for _, client := range []string{"a", "a", "a", "b", "b", ""} {
 			go func() {
-				done, err := g.BeginListing(t.Context(), shares[client])
+				done, err := c.BeginListing(t.Context(), quotas[client])
 				if err != nil {
 					t.Error(err)
 					return
 				}
 				defer done()
-				order = append(order, client) // guarded by the turn
+				order = append(order, client) // guarded by the semaphore
 				<-next
 			}()
 			synctest.Wait()
@@ -40,12 +40,12 @@ func TestListsTakeTurns(t *testing.T) {
 		}
 		ctx, cancel := context.WithCancel(t.Context())
 		cancel()
-		done, err := g.BeginListing(ctx, shares["a"])
+		done, err := c.BeginListing(ctx, quotas["a"])
 		if err == nil {
-			done() // a turn was free
+			done() // a slot was free
 		}
-		if s := shares["a"].listing; s.taken != 0 || g.listings.taken != 0 {
-			t.Errorf("%d and %d turns are still taken", s.taken, g.listings.taken)
+		if s := quotas["a"].listing; s.acquired != 0 || c.listings.acquired != 0 {
+			t.Errorf("%d and %d turns are still taken", s.acquired, c.listings.acquired)
 		}
 	})
 }

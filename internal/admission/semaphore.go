@@ -11,11 +11,12 @@ import (
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
-// QueueFactor is how many calls wait for each call that runs, unless MaxQueued is set. Most
-// calls then start within four times the duration of one call.
+// QueueFactor is the default number of queued calls per slot. Most calls then start within four
+// call durations.
 const QueueFactor = 4
 
-// NewSemaphore returns nil if nothing is bounded.
+// NewSemaphore returns a semaphore with concurrent slots, or nil if concurrent is not positive.
+// queued limits the waiting calls: 0 selects [QueueFactor] per slot, and a negative value none.
 func NewSemaphore(concurrent, queued int) *Semaphore {
 	if concurrent < 1 {
 		return nil
@@ -26,78 +27,76 @@ func NewSemaphore(concurrent, queued int) *Semaphore {
 	return &Semaphore{limit: concurrent, maxQueued: max(queued, 0)}
 }
 
-// Semaphore bounds the calls that run at a time: each call takes a turn and gives it back. It
-// is safe for concurrent use.
+// Semaphore limits concurrent calls and has a bounded FIFO queue.
 type Semaphore struct {
-	limit     int // turns
-	maxQueued int // for calls that wait
+	limit     int
+	maxQueued int
 
-	mu      sync.Mutex
-	taken   int
-	waiting list.List // of chan struct{}, closed when it is its turn; empty unless all are taken
+	mu       sync.Mutex
+	acquired int
+	waiting  list.List // of chan struct{}, closed to grant a slot; empty while a slot is free
 }
 
-// Acquire waits for a turn, behind the calls that wait already. It fails at once if too many
-// calls wait, and it fails when ctx ends. A call that got no turn was never started. While
-// the call waits, it counts in queued.
-func (t *Semaphore) Acquire(ctx context.Context, counts *observe.Counters) error {
-	t.mu.Lock()
-	if t.taken < t.limit {
-		t.taken++
-		t.mu.Unlock()
+// Acquire waits for a slot, and counts as [observe.Queued] meanwhile. It fails if the queue is full
+// or ctx is done while it waits; the error marks the call as not executed.
+func (s *Semaphore) Acquire(ctx context.Context, counters *observe.Counters) error {
+	s.mu.Lock()
+	if s.acquired < s.limit {
+		s.acquired++
+		s.mu.Unlock()
 		return nil
 	}
-	if t.waiting.Len() >= t.maxQueued {
-		t.mu.Unlock()
-		return t.full()
+	if s.waiting.Len() >= s.maxQueued {
+		s.mu.Unlock()
+		return s.queueFullError()
 	}
-	turn := make(chan struct{})
-	place := t.waiting.PushBack(turn)
-	t.mu.Unlock()
-	counts.Add(observe.Queued, 1)
-	defer counts.Add(observe.Queued, -1)
+	ready := make(chan struct{})
+	elem := s.waiting.PushBack(ready)
+	s.mu.Unlock()
+	counters.Add(observe.Queued, 1)
+	defer counters.Add(observe.Queued, -1)
 	select {
-	case <-turn:
+	case <-ready:
 	case <-ctx.Done():
 	}
 	if ctx.Err() == nil {
 		return nil
 	}
-	if !t.withdraw(place, turn) {
-		t.Release() // the turn came at the same time, and another call can use it
+	if !s.dequeue(elem, ready) {
+		s.Release() // the slot was granted concurrently
 	}
 	return rpcerr.FromContext(ctx, rpcerr.ExecutedNo)
 }
 
-// withdraw removes a call from the queue. It reports whether the call was still waiting.
-func (t *Semaphore) withdraw(place *list.Element, turn chan struct{}) bool {
-	t.mu.Lock()
-	defer t.mu.Unlock()
+// dequeue removes a waiter. It reports false if the waiter was already granted a slot.
+func (s *Semaphore) dequeue(elem *list.Element, ready chan struct{}) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
 	select {
-	case <-turn:
+	case <-ready:
 		return false
 	default:
-		t.waiting.Remove(place)
+		s.waiting.Remove(elem)
 		return true
 	}
 }
 
-// Release passes a turn on to the call that has waited longest.
-func (t *Semaphore) Release() {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	first := t.waiting.Front()
+// Release frees a slot, or hands it to the oldest waiter.
+func (s *Semaphore) Release() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	first := s.waiting.Front()
 	if first == nil {
-		t.taken--
+		s.acquired--
 		return
 	}
-	turn, _ := t.waiting.Remove(first).(chan struct{})
-	close(turn)
+	ready, _ := s.waiting.Remove(first).(chan struct{})
+	close(ready)
 }
 
-func (t *Semaphore) full() error {
+func (s *Semaphore) queueFullError() error {
 	e := rpcerr.New(rpcerr.ResourceExhausted, rpcerr.ExecutedNo,
-		"the node runs %d calls of this function already and %d wait, which are its bounds: try again, or elsewhere", t.limit, t.maxQueued)
-	e.Details = map[string]any{wire.DetailLimit: "max_concurrent", wire.DetailMax: int64(t.limit), "queued": int64(t.maxQueued)}
+		"the node runs %d calls of this function already and %d wait, which are its bounds: try again, or elsewhere", s.limit, s.maxQueued)
+	e.Details = map[string]any{wire.DetailLimit: "max_concurrent", wire.DetailMax: int64(s.limit), "queued": int64(s.maxQueued)}
 	return e
 }

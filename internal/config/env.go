@@ -23,16 +23,16 @@ import (
 	"github.com/mpreg/mpreg/internal/nearest"
 )
 
-// envPrefix stands before the names of the env tags.
+// envPrefix precedes the names in Config's env tags.
 const envPrefix = "MPREG_"
 
-// dotEnv is the file that stands in for variables that are not set.
+// dotEnv is the file that supplies variables missing from the process environment.
 const dotEnv = ".env"
 
-// clientVariables are the variables that the commands read which call a node.
+// clientVariables are read by the client commands of the CLI.
 var clientVariables = []string{envPrefix + "URL", envPrefix + "TOKEN", envPrefix + "CA", envPrefix + "CONTEXT", envPrefix + "CONTEXT_FILE"}
 
-// FromEnv is documented at mpreg.ConfigFromEnv.
+// FromEnv implements mpreg.ConfigFromEnv.
 func FromEnv() (Config, error) {
 	env, err := readEnvironment()
 	if err != nil {
@@ -42,16 +42,16 @@ func FromEnv() (Config, error) {
 	if err != nil {
 		return Config{}, err
 	}
-	for _, name := range variables() {
-		if err := env.unreadable(name, dotenv.Demanded); err != nil {
+	for _, name := range configVariables() {
+		if err := env.checkVariable(name, dotenv.Required); err != nil {
 			return Config{}, err
 		}
 	}
-	noticed.set(env.useless())
+	envWarnings.set(env.lint())
 	return cfg, nil
 }
 
-// LookupEnv is documented at mpreg.LookupEnv.
+// LookupEnv implements mpreg.LookupEnv.
 func LookupEnv(name string) (value string, ok bool, err error) {
 	if value, ok = os.LookupEnv(name); ok {
 		return value, true, nil
@@ -60,49 +60,48 @@ func LookupEnv(name string) (value string, ok bool, err error) {
 	if err != nil {
 		return "", false, err
 	}
-	if err := env.unreadable(name, dotenv.Unset); err != nil {
+	if err := env.checkVariable(name, dotenv.Unset); err != nil {
 		return "", true, err
 	}
 	if value, ok = env.Lookup(name); ok {
 		return value, true, nil
 	}
 	for _, other := range env.unknown() {
-		if nearest.Name(other, known()) == name {
-			return "", false, fmt.Errorf("mpreg: %s", misspelt(other))
+		if nearest.Name(other, knownVariables()) == name {
+			return "", false, fmt.Errorf("mpreg: %s", describeUnknown(other))
 		}
 	}
 	return "", false, nil
 }
 
-// noticed has what the last ConfigFromEnv found to have no effect, until a node logs it
-// with its own logger. Config has no place for it: a field more would be one more setting.
-var noticed notices
+// envWarnings holds the warnings of the last FromEnv until a node logs them with its own logger.
+// They cannot be a field of Config, where they would look like a setting.
+var envWarnings warningList
 
-type notices struct {
+type warningList struct {
 	mu   sync.Mutex
 	list []string
 }
 
-func (n *notices) set(list []string) {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	n.list = list
+func (w *warningList) set(list []string) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.list = list
 }
 
-func (n *notices) take() []string {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	list := n.list
-	n.list = nil
+func (w *warningList) take() []string {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	list := w.list
+	w.list = nil
 	return list
 }
 
-// environment has the variables of the process and of the file .env.
+// environment combines the process environment with .env.
 type environment struct{ file *dotenv.File }
 
-// readEnvironment reads the file .env, if there is one. A directory of this name is a
-// virtual environment of Python. Errors quote nothing of the file, which may have
-// passwords of other programs.
+// readEnvironment reads .env, if it exists. A directory of that name is a Python virtual
+// environment and is ignored. Errors never quote the file, which may hold secrets.
 func readEnvironment() (environment, error) {
 	none := environment{new(dotenv.File)}
 	if info, err := os.Stat(dotEnv); errors.Is(err, fs.ErrNotExist) || err == nil && info.IsDir() {
@@ -112,7 +111,7 @@ func readEnvironment() (environment, error) {
 	if err != nil {
 		return none, fmt.Errorf("mpreg: reading %s: %w", dotEnv, err)
 	}
-	file, err := dotenv.Parse(text, lookupSet)
+	file, err := dotenv.Parse(text, lookupProcess)
 	if err != nil {
 		return none, fmt.Errorf("mpreg: reading %s: %w", dotEnv, err)
 	}
@@ -121,46 +120,46 @@ func readEnvironment() (environment, error) {
 
 // Lookup implements envconfig.Lookuper.
 func (e environment) Lookup(name string) (string, bool) {
-	if value, ok := lookupSet(name); ok {
+	if value, ok := lookupProcess(name); ok {
 		return value, true
 	}
 	value, ok := e.file.Values[name]
-	return value, ok && !linked(name, value)
+	return value, ok && !isServiceLink(name, value)
 }
 
-// lookupSet returns a variable of the process, unless Kubernetes has set it.
-func lookupSet(name string) (string, bool) {
+// lookupProcess is like os.LookupEnv, but ignores Kubernetes service links.
+func lookupProcess(name string) (string, bool) {
 	value, ok := os.LookupEnv(name)
-	return value, ok && !linked(name, value)
+	return value, ok && !isServiceLink(name, value)
 }
 
 var (
-	linkName  = regexp.MustCompile(`_(SERVICE_HOST|SERVICE_PORT(_\w+)?|PORT_\d+_(TCP|UDP|SCTP)(_(PROTO|PORT|ADDR))?)$`)
-	linkValue = regexp.MustCompile(`^(tcp|udp|sctp)://`)
+	serviceLinkName  = regexp.MustCompile(`_(SERVICE_HOST|SERVICE_PORT(_\w+)?|PORT_\d+_(TCP|UDP|SCTP)(_(PROTO|PORT|ADDR))?)$`)
+	serviceLinkValue = regexp.MustCompile(`^(tcp|udp|sctp)://`)
 )
 
-// linked reports whether Kubernetes has set a variable for a service whose name begins
-// with mpreg. MPREG_PORT is tcp://10.96.12.7:6747 then, which is no port to listen on.
-func linked(name, value string) bool {
-	return linkName.MatchString(name) || strings.HasSuffix(name, "PORT") && linkValue.MatchString(value)
+// isServiceLink reports whether Kubernetes injected a variable for a service. A service named mpreg
+// sets MPREG_PORT to a value like tcp://10.96.12.7:6747, which is not a listen port.
+func isServiceLink(name, value string) bool {
+	return serviceLinkName.MatchString(name) || strings.HasSuffix(name, "PORT") && serviceLinkValue.MatchString(value)
 }
 
-// mentioned is a variable of mpreg in a line that can't be read, but not a reference to it.
-var mentioned = regexp.MustCompile(`(?:^|[^$\w{])(` + envPrefix + `\w+)`)
+// mpregVariable matches the name of an mpreg variable, but not a $reference to it.
+var mpregVariable = regexp.MustCompile(`(?:^|[^$\w{])(` + envPrefix + `\w+)`)
 
-// unreadable returns an error if the variable would come from a line of the file .env
-// that can't be read, or that has a note of at least this kind.
-func (e environment) unreadable(name string, kind dotenv.Kind) error {
+// checkVariable returns an error if the variable would come from a line of .env that is invalid or
+// has a note at least as severe as kind.
+func (e environment) checkVariable(name string, kind dotenv.Kind) error {
 	if isSet(name) {
 		return nil
 	}
-	for _, fault := range e.file.Faults {
-		if strings.HasPrefix(fault.Source, "//") { // meant as a comment
+	for _, invalid := range e.file.Invalid {
+		if strings.HasPrefix(invalid.Source, "//") { // meant as a comment
 			continue
 		}
-		for _, match := range mentioned.FindAllStringSubmatch(fault.Source, -1) {
+		for _, match := range mpregVariable.FindAllStringSubmatch(invalid.Source, -1) {
 			if match[1] == name {
-				return fmt.Errorf("mpreg: %s: line %d of %s %s", name, fault.Line, dotEnv, fault.Text)
+				return fmt.Errorf("mpreg: %s: line %d of %s %s", name, invalid.Line, dotEnv, invalid.Text)
 			}
 		}
 	}
@@ -173,25 +172,25 @@ func (e environment) unreadable(name string, kind dotenv.Kind) error {
 }
 
 func isSet(name string) bool {
-	_, ok := lookupSet(name)
+	_, ok := lookupProcess(name)
 	return ok
 }
 
-// variableSupervised tells a process that a node has started it; see [Server.Supervise].
+// variableSupervised tells a process that a node started it; see mpreg.Server.Supervise.
 const variableSupervised = envPrefix + "SUPERVISED"
 
-// variableAccess names the file of the package access. Only a program that uses that package reads it.
+// variableAccess names the access file, which only programs that use package access read.
 const variableAccess = envPrefix + "ACCESS"
 
-// unguarded is logged by a node that does not follow an access file, although there is one.
-const unguarded = variableAccess + " has no effect in this program, and callers may do everything: use the package access"
+// accessIgnoredWarning is logged if an access file is configured but not enforced.
+const accessIgnoredWarning = variableAccess + " has no effect in this program, and callers may do everything: use the package access"
 
-// known returns the names of all variables that mpreg reads.
-func known() []string {
-	return slices.Concat(variables(), clientVariables, []string{variableAccess, variableSupervised})
+// knownVariables returns the names of all variables that mpreg reads.
+func knownVariables() []string {
+	return slices.Concat(configVariables(), clientVariables, []string{variableAccess, variableSupervised})
 }
 
-// unknown returns the variables that are named as if they were for mpreg, but are not.
+// unknown returns the variables that have mpreg's prefix but no meaning.
 func (e environment) unknown() []string {
 	values := maps.Clone(e.file.Values)
 	if values == nil {
@@ -200,46 +199,46 @@ func (e environment) unknown() []string {
 	for _, entry := range os.Environ() {
 		name, value, _ := strings.Cut(entry, "=")
 		if runtime.GOOS == "windows" {
-			name = strings.ToUpper(name) // as it is looked up there
+			name = strings.ToUpper(name) // names are case-insensitive
 		}
 		values[name] = value
 	}
 	maps.DeleteFunc(values, func(name, value string) bool {
-		return !strings.HasPrefix(strings.ToUpper(name), envPrefix) || slices.Contains(known(), name) || linked(name, value)
+		return !strings.HasPrefix(strings.ToUpper(name), envPrefix) || slices.Contains(knownVariables(), name) || isServiceLink(name, value)
 	})
 	return slices.Sorted(maps.Keys(values))
 }
 
-func misspelt(name string) string {
+func describeUnknown(name string) string {
 	text := "the variable " + name + " has no effect: there is none of this name"
-	if other := nearest.Name(name, known()); other != "" {
+	if other := nearest.Name(name, knownVariables()); other != "" {
 		text += "; is " + other + " meant?"
 	}
 	return text
 }
 
-// useless says which variables have no effect, or not the one that they seem to have.
-func (e environment) useless() []string {
+// lint returns warnings about variables that have no effect or a surprising one.
+func (e environment) lint() []string {
 	var list []string
 	for _, name := range e.unknown() {
-		list = append(list, misspelt(name))
+		list = append(list, describeUnknown(name))
 	}
 	if file, _ := e.Lookup(variableAccess); file != "" {
-		list = append(list, unguarded)
+		list = append(list, accessIgnoredWarning)
 	}
 	for _, note := range e.file.Notes {
-		if slices.Contains(known(), note.Name) && !isSet(note.Name) {
+		if slices.Contains(knownVariables(), note.Name) && !isSet(note.Name) {
 			list = append(list, fmt.Sprintf("%s: line %d of %s %s", note.Name, note.Line, dotEnv, note.Text))
 		}
 	}
-	const most = 3 // a key without quotes has many lines
-	for i, fault := range e.file.Faults {
-		if i == most {
-			last := e.file.Faults[len(e.file.Faults)-1]
-			list = append(list, fmt.Sprintf("%d more lines of %s are ignored, from line %d to line %d", len(e.file.Faults)-most, dotEnv, fault.Line, last.Line))
+	const maxReported = 3 // an unquoted PEM key yields many invalid lines
+	for i, invalid := range e.file.Invalid {
+		if i == maxReported {
+			last := e.file.Invalid[len(e.file.Invalid)-1]
+			list = append(list, fmt.Sprintf("%d more lines of %s are ignored, from line %d to line %d", len(e.file.Invalid)-maxReported, dotEnv, invalid.Line, last.Line))
 			break
 		}
-		list = append(list, fmt.Sprintf("line %d of %s %s, and is ignored", fault.Line, dotEnv, fault.Text))
+		list = append(list, fmt.Sprintf("line %d of %s %s, and is ignored", invalid.Line, dotEnv, invalid.Text))
 	}
 	return list
 }
@@ -250,10 +249,10 @@ func configFrom(lookuper envconfig.Lookuper) (Config, error) {
 		Target:           &cfg,
 		Lookuper:         envconfig.PrefixLookuper(envPrefix, lookuper),
 		DefaultOverwrite: true,
-		Mutators:         []envconfig.Mutator{envconfig.MutatorFunc(plainly)},
+		Mutators:         []envconfig.Mutator{envconfig.MutatorFunc(normalizeValue)},
 	})
 	if err != nil {
-		return Config{}, fmt.Errorf("mpreg: %w", nameVariable(err))
+		return Config{}, fmt.Errorf("mpreg: %w", withVariableName(err))
 	}
 	cfg = cfg.normalized()
 	if err := cfg.validate(); err != nil {
@@ -262,9 +261,9 @@ func configFrom(lookuper envconfig.Lookuper) (Config, error) {
 	return cfg, nil
 }
 
-// nameVariable puts the name of the variable, which an operator has typed, in the place
-// where the library has the name of the field.
-func nameVariable(err error) error {
+// withVariableName replaces the field name in an envconfig error with the variable that the
+// operator set.
+func withVariableName(err error) error {
 	field, rest, ok := strings.Cut(err.Error(), ":")
 	if !ok {
 		return err
@@ -275,7 +274,7 @@ func nameVariable(err error) error {
 	return err
 }
 
-// EnvVar returns the name of the environment variable of a field of Config.
+// EnvVar returns the environment variable of a Config field, or "" if there is no such field.
 func EnvVar(field string) string {
 	f, ok := reflect.TypeFor[Config]().FieldByName(field)
 	if !ok {
@@ -284,8 +283,8 @@ func EnvVar(field string) string {
 	return envPrefix + f.Tag.Get("env")
 }
 
-// variables returns the names of the environment variables of Config.
-func variables() []string {
+// configVariables returns the environment variables of all Config fields.
+func configVariables() []string {
 	var names []string
 	for f := range reflect.TypeFor[Config]().Fields() {
 		names = append(names, envPrefix+f.Tag.Get("env"))
@@ -293,45 +292,44 @@ func variables() []string {
 	return names
 }
 
-// plainly returns the text of a variable in the form that the library reads. The library
-// itself has fewer forms, and passes on the errors of strconv. key is the name in the env
-// tag.
-func plainly(_ context.Context, key, name, _, text string) (plain string, stop bool, err error) {
-	var kind reflect.Type
+// normalizeValue rewrites a variable's value for envconfig, which accepts fewer formats and returns
+// raw strconv errors. key is the name in the env tag.
+func normalizeValue(_ context.Context, key, name, _, text string) (plain string, stop bool, err error) {
+	var typ reflect.Type
 	for f := range reflect.TypeFor[Config]().Fields() {
 		if f.Tag.Get("env") == key {
-			kind = f.Type
+			typ = f.Type
 		}
 	}
-	if kind.Kind() == reflect.String {
+	if typ.Kind() == reflect.String {
 		return text, false, nil
 	}
 	raw := text
-	text = unquoted(strings.TrimSpace(text))
+	text = unquote(strings.TrimSpace(text))
 	if text == "" {
 		return "", false, nil
 	}
 	switch {
-	case kind.Kind() == reflect.Slice:
+	case typ.Kind() == reflect.Slice:
 		text = strings.TrimSpace(strings.TrimSuffix(strings.TrimPrefix(text, ","), ","))
-	case kind.Kind() == reflect.Bool:
-		text, err = plainBool(text)
-	case kind == reflect.TypeFor[time.Duration]():
-		text, err = plainDuration(text)
+	case typ.Kind() == reflect.Bool:
+		text, err = normalizeBool(text)
+	case typ == reflect.TypeFor[time.Duration]():
+		text, err = normalizeDuration(text)
 	default:
-		text, err = plainNumber(text, kind, strings.HasSuffix(name, "_BYTES"))
+		text, err = normalizeInt(text, typ, strings.HasSuffix(name, "_BYTES"))
 	}
 	if err != nil && strings.Contains(raw, " #") {
-		err = fmt.Errorf("%w; %s", err, commentKept)
+		err = fmt.Errorf("%w; %s", err, commentHint)
 	}
 	return text, false, err
 }
 
-// commentKept says why a value has a comment in it: docker run --env-file keeps them.
-const commentKept = "remove the comment, which is a part of the value here"
+// commentHint is for values that include a comment, which docker run --env-file does not strip.
+const commentHint = "remove the comment, which is a part of the value here"
 
-// unquoted returns a text without quotes around it: docker run --env-file keeps them.
-func unquoted(text string) string {
+// unquote removes surrounding quotes, which docker run --env-file does not strip.
+func unquote(text string) string {
 	for _, quote := range []string{`"`, `'`} {
 		if strings.Count(text, quote) == 2 && strings.HasPrefix(text, quote) && strings.HasSuffix(text, quote) {
 			return strings.TrimSpace(strings.Trim(text, quote))
@@ -340,7 +338,7 @@ func unquoted(text string) string {
 	return text
 }
 
-func plainBool(text string) (string, error) {
+func normalizeBool(text string) (string, error) {
 	switch strings.ToLower(text) {
 	case "1", "t", "true", "y", "yes", "on":
 		return "true", nil
@@ -350,18 +348,18 @@ func plainBool(text string) (string, error) {
 	return "", fmt.Errorf("%q is neither true nor false", text)
 }
 
-// isEndless reports whether a text says that there is no limit.
-func isEndless(text string) bool {
+// isUnlimited reports whether text is a common way to write "no limit".
+func isUnlimited(text string) bool {
 	word := strings.ToLower(strings.TrimLeft(text, "+-"))
 	return slices.Contains([]string{"inf", "infinity", "infinite", "unlimited", "never", "forever", "none"}, word)
 }
 
-func plainDuration(text string) (string, error) {
+func normalizeDuration(text string) (string, error) {
 	joined := strings.Join(strings.Fields(text), "") // 1m 30s
 	if _, err := time.ParseDuration(joined); err == nil {
 		return joined, nil
 	}
-	if isEndless(text) {
+	if isUnlimited(text) {
 		return "", fmt.Errorf("%q is no time: write -1s for no limit", text)
 	}
 	if f, err := strconv.ParseFloat(joined, 64); err == nil && !math.IsNaN(f) {
@@ -371,45 +369,44 @@ func plainDuration(text string) (string, error) {
 }
 
 var (
-	// digits are a decimal number, which may begin with zeros.
+	// digits matches a decimal integer with optional leading zeros.
 	digits = regexp.MustCompile(`^([-+]?)[0_]*(\d[\d_]*)$`)
 
-	// thousands is a number that has a point before its last three digits. In many
-	// countries 1.000 is a thousand.
+	// thousands matches an ambiguous number such as 1.000, which is a thousand in many locales.
 	thousands = regexp.MustCompile(`^([-+]?\d+)\.(\d{3})( ?[kKmMgGtTbB][iIbB]*)?$`)
 
-	// sized is a number of bytes with a unit.
-	sized = regexp.MustCompile(`^(\d+(?:\.\d+)?) ?(?:([kKmMgGtT])([iI]?))?[bB]?$`)
+	// byteSize matches a number of bytes with an optional unit.
+	byteSize = regexp.MustCompile(`^(\d+(?:\.\d+)?) ?(?:([kKmMgGtT])([iI]?))?[bB]?$`)
 )
 
-// plainNumber reads a whole number. size says that it counts bytes, and may have a
+// normalizeInt parses an integer and returns it in decimal. If size is set, it may have a byte
 // unit.
-func plainNumber(text string, kind reflect.Type, size bool) (string, error) {
+func normalizeInt(text string, typ reflect.Type, size bool) (string, error) {
 	plain := digits.ReplaceAllString(text, "$1$2")
-	if n, err := strconv.ParseInt(plain, 0, kind.Bits()); err == nil { // it may be hexadecimal
+	if n, err := strconv.ParseInt(plain, 0, typ.Bits()); err == nil { // it may be hexadecimal
 		return strconv.FormatInt(n, 10), nil
 	} else if errors.Is(err, strconv.ErrRange) {
-		return "", fmt.Errorf("%q is out of range: the largest number is %d", text, int64(math.MaxInt64)>>(64-kind.Bits()))
+		return "", fmt.Errorf("%q is out of range: the largest number is %d", text, int64(math.MaxInt64)>>(64-typ.Bits()))
 	}
 	if match := thousands.FindStringSubmatch(text); match != nil {
 		small, large := strings.TrimSuffix(match[1]+"."+match[2], ".000"), match[1]+match[2]
 		return "", fmt.Errorf("%q can mean %s or %s: write it without the point, such as %s%s", text, small, large, large, match[3])
 	}
 	number, unit := text, 1.0
-	if match := sized.FindStringSubmatch(text); size && match != nil {
+	if match := byteSize.FindStringSubmatch(text); size && match != nil {
 		power := float64(strings.Index("kmgt", strings.ToLower(match[2])) + 1)
 		number, unit = match[1], math.Pow(1024, power)
 		if match[2] == "" {
 			unit = 1
 		} else if match[3] == "" {
 			return "", fmt.Errorf("%q can mean powers of 1000 or of 1024: write %s%siB for %s bytes, or the number of bytes",
-				text, number, strings.ToUpper(match[2]), wholeNumber(number, unit, 64))
+				text, number, strings.ToUpper(match[2]), scaledInt(number, unit, 64))
 		}
 	}
-	if plain := wholeNumber(number, unit, kind.Bits()); plain != "" {
+	if plain := scaledInt(number, unit, typ.Bits()); plain != "" {
 		return plain, nil
 	}
-	if isEndless(text) {
+	if isUnlimited(text) {
 		return "", fmt.Errorf("%q is no whole number: write -1 for no limit", text)
 	}
 	if size {
@@ -418,9 +415,9 @@ func plainNumber(text string, kind reflect.Type, size bool) (string, error) {
 	return "", fmt.Errorf("%q is no whole number: it looks like %d", text, DefaultPort)
 }
 
-// wholeNumber returns the product of a decimal number, such as 6.7108864e+07, and a
-// unit. It is empty if that is no whole number of so many bits.
-func wholeNumber(text string, unit float64, bits int) string {
+// scaledInt multiplies a number such as 6.7108864e+07 by unit. It returns "" unless the product is
+// an integer of the given bit size.
+func scaledInt(text string, unit float64, bits int) string {
 	f, err := strconv.ParseFloat(text, 64)
 	if f *= unit; err != nil || f != math.Trunc(f) || math.Abs(f) >= math.Pow(2, float64(bits-1)) {
 		return ""

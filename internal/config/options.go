@@ -12,7 +12,7 @@ import (
 	"github.com/mpreg/mpreg/internal/textfile"
 )
 
-// DialFunc is documented at mpreg.DialFunc.
+// DialFunc mirrors mpreg.DialFunc.
 type DialFunc func(ctx context.Context, network, addr string) (net.Conn, error)
 
 // CommonOptions are the settings that nodes and clients share.
@@ -20,14 +20,15 @@ type CommonOptions struct {
 	Logger *slog.Logger
 	tls    tlsSource // nil if there is none
 	token  string
-	tokens *textfile.Source[[]string] // instead of token, if it is not nil
+	tokens *textfile.Source[[]string] // overrides token if non-nil
 	Codec  codec.Codec
 	Dial   DialFunc
-	Peers  func(context.Context) ([]string, error) // see WithPeers
+	Peers  func(context.Context) ([]string, error) // see mpreg.WithPeers
 
-	RequireClientCert bool // a node refuses callers without a certificate
+	RequireClientCert bool // reject callers without a certificate
 }
 
+// ServerOptions are the settings of a node that are not part of its [Config].
 type ServerOptions struct {
 	CommonOptions
 	Listener       net.Listener
@@ -41,7 +42,7 @@ type ServerOptions struct {
 
 }
 
-// validate refuses options with which the node would fail later, without a clear error.
+// validate rejects options that would otherwise fail later with an obscure error.
 func (o *ServerOptions) validate() error {
 	if c := o.ListenTLS(slog.Default()); !o.Mounted && c != nil && len(c.Certificates) == 0 && c.GetCertificate == nil && c.GetConfigForClient == nil {
 		return errors.New("mpreg: WithTLS: a server needs a certificate in its tls.Config")

@@ -12,12 +12,12 @@ import (
 	"github.com/mpreg/mpreg/internal/logging"
 )
 
-// origin is a web origin, in the form in which two of them can be compared: browsers
-// leave the default port out and send international names in ASCII.
-type origin struct{ Scheme, Host, Port string }
+// origin is a web origin in canonical form. Browsers omit default ports and send international
+// names as Punycode, so origins cannot be compared as text.
+type origin struct{ scheme, host, port string }
 
-// parseOrigin reads a web origin, and returns false if the text is none. A host of
-// *.example.com stands for all names below example.com.
+// parseOrigin parses a configured origin. The host *.example.com matches all subdomains of
+// example.com.
 func parseOrigin(text string) (origin, bool) {
 	u, err := url.Parse(text)
 	if err != nil || u.Host == "" || !strings.EqualFold(text, u.Scheme+"://"+u.Host) {
@@ -26,9 +26,9 @@ func parseOrigin(text string) (origin, bool) {
 	return originOf(u), true
 }
 
-// pageOrigin reads what a page sends as its origin. Some programs that are no browser
-// send a URL with a path.
-func pageOrigin(text string) (o origin, plain string, ok bool) {
+// parseOriginHeader parses an Origin header, and also returns it without the path that some
+// non-browser clients send.
+func parseOriginHeader(text string) (o origin, plain string, ok bool) {
 	u, err := url.Parse(text)
 	if err != nil || u.Host == "" {
 		return origin{}, "", false
@@ -36,60 +36,59 @@ func pageOrigin(text string) (o origin, plain string, ok bool) {
 	return originOf(u), u.Scheme + "://" + u.Host, true
 }
 
-// isFixed reports whether a host is an IP address or localhost. The owner of any other name
-// can have it lead to this node.
-func isFixed(host string) bool {
+// isIPOrLocalhost reports whether host is immune to DNS rebinding. The owner of any other name can
+// point it at this node.
+func isIPOrLocalhost(host string) bool {
 	_, err := netip.ParseAddr(host)
 	return err == nil || host == "localhost"
 }
 
-// originOf returns the origin of the pages that a web server delivers at a URL. A
-// websocket's URL stands for that of the same server.
+// originOf returns the origin of u, treating ws as http and wss as https.
 func originOf(u *url.URL) origin {
-	o := origin{strings.ToLower(u.Scheme), comparableHost(u.Hostname()), u.Port()}
-	if n, err := strconv.ParseUint(o.Port, 10, 16); err == nil { // 080 is 80
-		o.Port = strconv.FormatUint(n, 10)
+	o := origin{strings.ToLower(u.Scheme), canonicalHost(u.Hostname()), u.Port()}
+	if n, err := strconv.ParseUint(o.port, 10, 16); err == nil { // 080 is 80
+		o.port = strconv.FormatUint(n, 10)
 	}
-	switch o.Scheme {
+	switch o.scheme {
 	case "ws":
-		o.Scheme = "http"
+		o.scheme = "http"
 	case "wss":
-		o.Scheme = "https"
+		o.scheme = "https"
 	}
-	if o.Port == "" {
-		o.Port = map[string]string{"http": "80", "https": "443"}[o.Scheme]
+	if o.port == "" {
+		o.port = map[string]string{"http": "80", "https": "443"}[o.scheme]
 	}
 	return o
 }
 
-func comparableHost(name string) string {
+func canonicalHost(name string) string {
 	if ip, err := netip.ParseAddr(name); err == nil {
 		return ip.String()
 	}
-	name, below := strings.CutPrefix(strings.ToLower(name), anyBelow)
+	name, wildcard := strings.CutPrefix(strings.ToLower(name), wildcardPrefix)
 	if ascii, err := idna.Lookup.ToASCII(name); err == nil {
 		name = ascii
 	}
-	if below {
-		return anyBelow + name
+	if wildcard {
+		return wildcardPrefix + name
 	}
 	return name
 }
 
-const anyBelow = "*."
+const wildcardPrefix = "*."
 
-// allows reports whether an allowed origin lets in the pages of another one.
+// allows reports whether the configured origin o matches page.
 func (o origin) allows(page origin) bool {
-	if o.Scheme != page.Scheme || o.Port != page.Port {
+	if o.scheme != page.scheme || o.port != page.port {
 		return false
 	}
-	if domain, ok := strings.CutPrefix(o.Host, "*"); ok { // "*" alone is every host
-		return strings.HasSuffix(page.Host, domain)
+	if domain, ok := strings.CutPrefix(o.host, "*"); ok { // "*" alone matches every host
+		return strings.HasSuffix(page.host, domain)
 	}
-	return o.Host == page.Host
+	return o.host == page.host
 }
 
-// suggestOrigin says what to write instead of a text that is no origin.
+// suggestOrigin suggests a fix for an invalid origin.
 func suggestOrigin(text string) string {
 	if text == "null" {
 		return "a page of a file or a sandbox has it, and only * lets such pages in"
@@ -101,22 +100,22 @@ func suggestOrigin(text string) string {
 	if isNone(text) {
 		return "leave it empty if there is none"
 	}
-	with := text
+	withScheme := text
 	if !strings.Contains(text, "://") {
-		with = "https://" + text
+		withScheme = "https://" + text
 	}
-	u, err := url.Parse(with)
+	u, err := url.Parse(withScheme)
 	if err != nil || u.Host == "" {
 		return "it looks like https://app.example.com"
 	}
-	if with != text && isFixed(u.Hostname()) {
+	if withScheme != text && isIPOrLocalhost(u.Hostname()) {
 		u.Scheme = "http"
 	}
 	return "write " + u.Scheme + "://" + u.Host
 }
 
-// lintOrigin says why no page has an allowed origin, or is empty. The origin was
-// accepted: released versions started with it.
+// lintOrigin explains why a configured origin can never match, or returns "". This is only a
+// warning, for backward compatibility.
 func lintOrigin(text string) string {
 	u, err := url.Parse(text)
 	switch {
@@ -124,7 +123,7 @@ func lintOrigin(text string) string {
 		return ""
 	case strings.HasPrefix(u.Scheme, "ws"):
 		return "a page has the scheme http or https: write http" + u.Scheme[len("ws"):] + "://" + u.Host
-	case strings.Contains(strings.TrimPrefix(u.Hostname(), anyBelow), "*"):
+	case strings.Contains(strings.TrimPrefix(u.Hostname(), wildcardPrefix), "*"):
 		return "a * stands only for all names below a domain: write " + u.Scheme + "://*.example.com"
 	case strings.HasPrefix(u.Host, "."):
 		return "for all names below a domain write " + u.Scheme + "://*" + u.Host
@@ -140,21 +139,19 @@ func (c *Config) AllowsOrigin(header, host string, ownURLs []string) bool {
 	if header == "" || slices.Contains(c.AllowedOrigins, "*") {
 		return true
 	}
-	page, _, ok := pageOrigin(header)
-	return ok && (ownOrigin(page, host, ownURLs) || slices.ContainsFunc(c.AllowedOrigins, func(allowed string) bool {
+	page, _, ok := parseOriginHeader(header)
+	return ok && (isOwnOrigin(page, host, ownURLs) || slices.ContainsFunc(c.AllowedOrigins, func(allowed string) bool {
 		o, ok := parseOrigin(allowed)
 		return ok && o.allows(page)
 	}))
 }
 
-// ownOrigin reports whether a page is surely one of this node's own server. That the
-// page's origin is the host that was asked does not say so: the owner of a name can have
-// it lead to 127.0.0.1, and a page of that name has the same origin (DNS rebinding). An
-// address can't be made to lead elsewhere. A page of an advertised URL is the node's own
-// even if a proxy has replaced the host that was asked.
-func ownOrigin(page origin, asked string, ownURLs []string) bool {
-	host := originOf(&url.URL{Scheme: page.Scheme, Host: asked})
-	if page == host && isFixed(page.Host) {
+// isOwnOrigin reports whether page was served by this node's own server. Matching the Host header
+// proves that only for an IP address or localhost, because of DNS rebinding. An advertised URL
+// matches even if a proxy rewrote the Host header.
+func isOwnOrigin(page origin, hostHeader string, ownURLs []string) bool {
+	host := originOf(&url.URL{Scheme: page.scheme, Host: hostHeader})
+	if page == host && isIPOrLocalhost(page.host) {
 		return true
 	}
 	return slices.ContainsFunc(ownURLs, func(text string) bool {
@@ -163,30 +160,29 @@ func ownOrigin(page origin, asked string, ownURLs []string) bool {
 			return false
 		}
 		own := originOf(u)
-		return own.Host == page.Host && (page == host || page.Port == own.Port)
+		return own.host == page.host && (page == host || page.port == own.port)
 	})
 }
 
-// AllowsHost reports whether the host that a request asks for surely leads to this node on
-// purpose; see [Server.ownOrigin]. A page of a name that was made to lead here sends no
-// origin when it reads from that name, and neither does an image.
-func (c *Config) AllowsHost(asked string, ownURLs []string) bool {
-	host := originOf(&url.URL{Host: asked}).Host
-	if isFixed(host) || slices.Contains(c.AllowedOrigins, "*") {
+// AllowsHost reports whether a Host header is known to belong to this node. It guards against DNS
+// rebinding where browsers send no Origin header: in same-origin reads and for images.
+func (c *Config) AllowsHost(hostHeader string, ownURLs []string) bool {
+	host := originOf(&url.URL{Host: hostHeader}).host
+	if isIPOrLocalhost(host) || slices.Contains(c.AllowedOrigins, "*") {
 		return true
 	}
 	known := func(text string) bool {
 		u, err := url.Parse(text)
-		return err == nil && origin{Host: originOf(u).Host}.allows(origin{Host: host})
+		return err == nil && origin{host: originOf(u).host}.allows(origin{host: host})
 	}
 	return slices.ContainsFunc(ownURLs, known) ||
 		slices.ContainsFunc(c.AllowedOrigins, known)
 }
 
-// OriginHint says which setting would let a page in.
+// OriginHint names the setting that would allow a rejected origin.
 func OriginHint(text string) string {
 	setting := EnvVar("AllowedOrigins") + ", Config.AllowedOrigins"
-	_, plain, ok := pageOrigin(text)
+	_, plain, ok := parseOriginHeader(text)
 	if !ok {
 		return "a web page without an origin, such as a file, was refused: only * in " + setting + " lets it in, and all others"
 	}

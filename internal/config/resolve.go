@@ -50,7 +50,7 @@ func (o *CommonOptions) loadFiles(c *Config) error {
 
 // LogWarnings logs the settings and environment variables that are accepted but probably mistaken.
 func LogWarnings(log *slog.Logger, c *Config, o *ServerOptions) {
-	warnings := append(noticed.take(), c.lint()...)
+	warnings := append(envWarnings.take(), c.lint()...)
 	if o.ListenTLS(log) != nil && o.MountURL == "" {
 		for _, url := range c.AdvertisedURLs {
 			if rest, ok := strings.CutPrefix(url, "ws://"); ok {
@@ -59,7 +59,7 @@ func LogWarnings(log *slog.Logger, c *Config, o *ServerOptions) {
 		}
 	}
 	for _, text := range warnings {
-		if text != unguarded || o.AuthorizeEntry == nil {
+		if text != accessIgnoredWarning || o.AuthorizeEntry == nil {
 			log.Warn(text)
 		}
 	}

@@ -10,8 +10,8 @@ import (
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
-// unfit is the error of arguments: the function was not called.
-func unfit(format string, args ...any) *wire.Error {
+// invalidArgument reports that the function was not called because of its arguments.
+func invalidArgument(format string, args ...any) *wire.Error {
 	e := wire.Errorf(wire.InvalidArgument, format, args...)
 	e.Details = map[string]any{wire.DetailExecuted: "no"}
 	return e
@@ -25,7 +25,7 @@ func (f *Func) decode(fr *frame, args []codec.Value, kwargs map[string]codec.Val
 			return f.arityError(len(args))
 		}
 		if len(kwargs) > 0 {
-			return unfit("a variadic function takes no keyword arguments")
+			return invalidArgument("a variadic function takes no keyword arguments")
 		}
 		if err := f.decodeVariadic(fr, args[last:]); err != nil {
 			return err
@@ -36,25 +36,25 @@ func (f *Func) decode(fr *frame, args []codec.Value, kwargs map[string]codec.Val
 	}
 	for i, arg := range args {
 		if i == len(f.params)-1 && f.keywords != nil && arg.IsNull() {
-			f.keywords.leaveOut(fr.params[i])
+			f.keywords.setNull(fr.params[i])
 		} else if err := arg.DecodeArgument(fr.ptrs[i]); err != nil {
 			return argumentError(i, f.params[i], err)
 		}
 	}
-	return f.check(fr, len(args))
+	return f.validate(fr, len(args))
 }
 
-// decodeKeywords checks the number of the arguments of a function that is not
-// variadic, and fills the parameter that takes keywords.
+// decodeKeywords checks the argument count of a non-variadic function and fills its keyword
+// parameter.
 func (f *Func) decodeKeywords(fr *frame, given int, kwargs map[string]codec.Value) error {
 	takes := len(f.params)
 	switch {
 	case given == takes && len(kwargs) == 0:
 		return nil
 	case f.keywords == nil && len(kwargs) > 0:
-		return unfit("the function takes no keyword arguments: its signature is %s", f)
+		return invalidArgument("the function takes no keyword arguments: its signature is %s", f)
 	case given == takes && f.keywords != nil:
-		return unfit(
+		return invalidArgument(
 			"argument %d is given both by its place and by keywords: give one", takes-1)
 	case given == takes-1 && f.keywords != nil:
 		return f.keywords.fill(fr.params[takes-1], kwargs)
@@ -72,7 +72,7 @@ func (f *Func) arityError(given int) error {
 	case f.keywords != nil:
 		want += fmt.Sprintf(", or %d and keywords for the last", n-1)
 	}
-	return unfit("want %s, got %d: the signature is %s", want, given, f)
+	return invalidArgument("want %s, got %d: the signature is %s", want, given, f)
 }
 
 func arguments(n int) string {
@@ -86,8 +86,7 @@ func (f *Func) decodeVariadic(fr *frame, args []codec.Value) error {
 	last := len(f.params) - 1
 	list := fr.params[last]
 	if f.params[last].Elem() == valueType {
-		// Encoded values are taken as they are. Without arguments the list is empty, not nil:
-		// echos() returns [].
+		// Values need no decoding. The slice is never nil, so that echos() returns [].
 		list.Set(reflect.ValueOf(append([]codec.Value{}, args...)))
 		return nil
 	}
@@ -100,10 +99,9 @@ func (f *Func) decodeVariadic(fr *frame, args []codec.Value) error {
 	return nil
 }
 
-// misfit says of an argument, or of its part, what it is and what it must be. The words
-// are those of JSON: callers may be written in any language.
-func misfit(err error) error {
-	wrong, ok := errors.AsType[interface {
+// describeMismatch rewrites a type mismatch in JSON terms, because callers may use any language.
+func describeMismatch(err error) error {
+	mismatch, ok := errors.AsType[interface {
 		error
 		Place() string
 		Reason() string
@@ -111,26 +109,26 @@ func misfit(err error) error {
 	if !ok {
 		return err
 	}
-	place, what := wrong.Place(), "it"
+	path, what := mismatch.Place(), "it"
 	switch {
-	case strings.HasPrefix(place, "["):
-		what = "its element " + place
-	case place != "":
-		what = fmt.Sprintf("its field %q", place)
+	case strings.HasPrefix(path, "["):
+		what = "its element " + path
+	case path != "":
+		what = fmt.Sprintf("its field %q", path)
 	}
-	return &misfitError{what + " " + wrong.Reason(), err}
+	return &mismatchError{what + " " + mismatch.Reason(), err}
 }
 
-type misfitError struct {
+type mismatchError struct {
 	text  string
 	cause error
 }
 
-func (e *misfitError) Error() string { return e.text }
-func (e *misfitError) Unwrap() error { return e.cause }
+func (e *mismatchError) Error() string { return e.text }
+func (e *mismatchError) Unwrap() error { return e.cause }
 
 func argumentError(i int, want reflect.Type, err error) error {
-	e := unfit("argument %d does not fit %s: %w", i, typeName(want), misfit(err))
-	e.Details["argument"] = int64(i) // as it comes out of JSON
+	e := invalidArgument("argument %d does not fit %s: %w", i, typeName(want), describeMismatch(err))
+	e.Details["argument"] = int64(i) // the type that remote callers decode
 	return e
 }

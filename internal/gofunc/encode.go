@@ -13,10 +13,9 @@ import (
 	"github.com/mpreg/mpreg/codec"
 )
 
-// inJSON encodes x in JSON, after another codec has returned err. A number that only JSON
-// carries with all its digits, such as a price, makes the value that it is in JSON: each
-// argument and each result says its codec. Other errors stay.
-func inJSON(x any, err error) (codec.Value, error) {
+// fallBackToJSON encodes x as JSON if another codec failed with err because it would round a
+// number, such as a price. That works because each value names its codec. Otherwise it returns err.
+func fallBackToJSON(x any, err error) (codec.Value, error) {
 	if !errors.Is(err, codec.ErrInexact) {
 		return codec.Value{}, err
 	}
@@ -27,38 +26,38 @@ func inJSON(x any, err error) (codec.Value, error) {
 	return v, nil
 }
 
-// withNumbers returns v, the encoding of x, in a form in which every json.Number is a number. CBOR
-// has text for one in a field or a list, because the first release reads nothing else there.
-func withNumbers(v codec.Value, x any) codec.Value {
+// preserveNumbers re-encodes x as JSON if its encoding v has turned a json.Number into a string.
+// CBOR does that in fields and lists, because the first release decodes nothing else there.
+func preserveNumbers(v codec.Value, x any) codec.Value {
 	if _, inCBOR := v.Codec().(codec.CBOR); x == nil || !inCBOR || !hasNumbers(reflect.TypeOf(x)) {
 		return v
 	}
 	if in, err := codec.Encode(codec.JSON{}, x); err == nil {
 		return in
 	}
-	return v // it has NaN, for example
+	return v // x contains NaN, for example
 }
 
-// numbered caches hasNumbers: reflect.Type → bool.
-var numbered sync.Map
+// numberTypes caches hasNumbers: reflect.Type → bool.
+var numberTypes sync.Map
 
-// hasNumbers reports whether values of type t have a json.Number within them, and nothing that
-// would become text in JSON.
+// hasNumbers reports whether t contains a json.Number, and nothing that JSON would turn into a
+// string.
 func hasNumbers(t reflect.Type) bool {
-	if known, ok := numbered.Load(t); ok {
+	if known, ok := numberTypes.Load(t); ok {
 		return known == true
 	}
 	s := numberSearch{seen: make(map[reflect.Type]bool)}
-	if t != numberType { // which is a number in CBOR, too
+	if t != numberType { // a top-level Number is a number in CBOR too
 		s.search(t)
 	}
-	numbered.Store(t, s.found && !s.texts)
-	return s.found && !s.texts
+	numberTypes.Store(t, s.found && !s.needsCBOR)
+	return s.found && !s.needsCBOR
 }
 
 type numberSearch struct {
-	seen         map[reflect.Type]bool
-	found, texts bool
+	seen             map[reflect.Type]bool
+	found, needsCBOR bool
 }
 
 func (s *numberSearch) search(t reflect.Type) {
@@ -70,15 +69,15 @@ func (s *numberSearch) search(t reflect.Type) {
 	case t == numberType:
 		s.found = true
 	case t == reflect.TypeFor[time.Time](), t.Kind() == reflect.Interface, t == valueType, codec.HasOwnForm(t):
-		s.texts = true
+		s.needsCBOR = true
 	case marshalsItself(t, toEncode):
 	case t.Kind() == reflect.Slice || t.Kind() == reflect.Array:
-		s.texts = s.texts || t.Elem().Kind() == reflect.Uint8
+		s.needsCBOR = s.needsCBOR || t.Elem().Kind() == reflect.Uint8
 		s.search(t.Elem())
 	case t.Kind() == reflect.Pointer:
 		s.search(t.Elem())
 	case t.Kind() == reflect.Map:
-		s.texts = s.texts || t.Key().Kind() != reflect.String
+		s.needsCBOR = s.needsCBOR || t.Key().Kind() != reflect.String
 		s.search(t.Elem())
 	case t.Kind() == reflect.Struct:
 		for _, f := range codec.Fields(t) {
@@ -89,8 +88,8 @@ func (s *numberSearch) search(t reflect.Type) {
 
 var numberType = reflect.TypeFor[json.Number]()
 
-// needsCBOR reports whether the tree x has a part that would become text in JSON. In a
-// typed value such a part is read by its type, from both codecs.
+// needsCBOR reports whether JSON would turn part of the untyped value x into a string. Typed values
+// decode correctly from either codec.
 func needsCBOR(x any) bool {
 	switch x := x.(type) {
 	case []byte, time.Time, map[any]any:
@@ -107,20 +106,19 @@ func needsCBOR(x any) bool {
 	return false
 }
 
-// checkText returns an error if v has replacement characters for bytes of x that are no
-// UTF-8.
-func checkText(v codec.Value, x any) error {
-	if changesText(v, x) {
+// checkUTF8 returns an error if encoding x as v replaced invalid UTF-8.
+func checkUTF8(v codec.Value, x any) error {
+	if replacedInvalidUTF8(v, x) {
 		return errors.New("a string is not valid UTF-8: use []byte for bytes")
 	}
 	return nil
 }
 
-// changesText reports whether JSON has a replacement character for bytes of x that are no
-// UTF-8. It is written as an escape, unlike a character that was in the text before.
-func changesText(v codec.Value, x any) bool {
+// replacedInvalidUTF8 looks for U+FFFD in escaped form. The JSON encoder escapes the replacement
+// characters that it inserts, but not those in its input.
+func replacedInvalidUTF8(v codec.Value, x any) bool {
 	if _, isJSON := v.Codec().(codec.JSON); !isJSON {
-		return false // CBOR refuses such text
+		return false // CBOR rejects invalid UTF-8
 	}
 	data := v.Bytes()
 	escape := []byte(`\ufffd`)
@@ -135,7 +133,7 @@ func changesText(v codec.Value, x any) bool {
 			slashes++
 		}
 		if slashes%2 == 0 {
-			// A value that was encoded before may have the escape. CBOR shows the text itself.
+			// The escape may come from a pre-encoded value. CBOR checks the original strings.
 			_, err := codec.Encode(codec.CBOR{}, x)
 			return err != nil && strings.Contains(err.Error(), "UTF-8")
 		}

@@ -1,5 +1,9 @@
-// Package gofunc calls Go functions with encoded arguments: it checks their types once,
-// decodes and validates arguments, encodes results, and describes all of them.
+// Package gofunc calls Go functions with encoded arguments.
+//
+// [New] checks a function's signature once. The resulting [Func] decodes and validates arguments,
+// encodes results and streams, and describes itself in JSON Schema. It is safe for concurrent use.
+// On the calling side, [AppendArgument] and [EncodePart] encode arguments and reject values that
+// would lose data.
 package gofunc
 
 import (
@@ -13,29 +17,27 @@ import (
 	"github.com/mpreg/mpreg/codec"
 )
 
-// Func is a Go function whose type was checked once. It can be called with encoded
-// arguments any number of times, concurrently.
+// Func is a Go function prepared for calls with encoded arguments.
 type Func struct {
-	fn         reflect.Value
-	params     []reflect.Type // without the context; the last is []T of a variadic T
-	result     reflect.Type   // nil: no result; of a stream: the type of its items
-	lossless   bool           // results arrive as they are; see lossless
-	kwargs     reflect.Type   // the map type that takes all keywords
-	stream     bool           // it returns an iteration
-	context    bool
-	failing    bool // its last result is an error
-	variadic   bool
-	takesValue bool          // a parameter contains a codec.Value
-	keywords   *keywordParam // nil: takes none
-	checks     []check       // per parameter; nil: nothing to validate
-	frames     sync.Pool     // of *frame
+	fn           reflect.Value
+	params       []reflect.Type // excluding the context; []T for a variadic T
+	result       reflect.Type   // the item type for a stream; nil if there is no result
+	lossless     bool           // the result type needs no check for data loss
+	kwargs       reflect.Type   // the map type that takes all keywords
+	stream       bool           // the result is an iterator
+	takesContext bool
+	returnsError bool
+	variadic     bool
+	takesValue   bool          // a parameter contains a codec.Value
+	keywords     *keywordParam // nil if it takes no keywords
+	checks       []check       // by parameter; nil if there is nothing to validate
+	frames       sync.Pool     // of *frame
 
-	direct func(argument any) reflect.Value // calls fn with what argument points to; nil: reflect does
+	direct func(argument any) reflect.Value // optional fast path; takes a pointer to the argument
 }
 
-// New prepares fn, a func([ctx,] A...) ([R,] [error]). kwargs is a map type: a last
-// parameter of this type takes all keyword arguments. The error says why fn can't be
-// called from elsewhere.
+// New prepares fn, a func([ctx,] A...) ([R,] [error]), or explains why it cannot be called
+// remotely. A final parameter of the map type kwargs receives all keyword arguments.
 func New(fn any, kwargs reflect.Type) (*Func, error) {
 	f := &Func{kwargs: kwargs}
 	if err := f.compile(fn); err != nil {
@@ -44,10 +46,11 @@ func New(fn any, kwargs reflect.Type) (*Func, error) {
 	return f, nil
 }
 
-// Direct has f, which was made of fn, call it without reflection. It leaves f as it is if A is a context,
-// or R an interface such as error: these have rules of their own.
+// Direct makes f, which must have been created from fn, call it without reflection. Call it before
+// f is in use. It does nothing if A is a context or R is an interface such as error, which need
+// special handling.
 func Direct[A, R any](f *Func, fn func(A) R) {
-	if f.context || reflect.TypeFor[R]().Kind() == reflect.Interface {
+	if f.takesContext || reflect.TypeFor[R]().Kind() == reflect.Interface {
 		return
 	}
 	f.direct = func(argument any) reflect.Value {
@@ -58,7 +61,7 @@ func Direct[A, R any](f *Func, fn func(A) R) {
 
 // Retains reports what the function can retain after it returns: its context, and the memory of its
 // encoded arguments. Only a [codec.Value] can share that memory; other types are decoded into their own.
-func (f *Func) Retains() (context, arguments bool) { return f.context, f.takesValue }
+func (f *Func) Retains() (context, arguments bool) { return f.takesContext, f.takesValue }
 
 // containsValue reports whether t has a [codec.Value] at any depth.
 func containsValue(t reflect.Type, seen map[reflect.Type]bool) bool {
@@ -88,7 +91,7 @@ var (
 	valueType   = reflect.TypeFor[codec.Value]()
 )
 
-// compile does all that can be done for fn before a call.
+// compile checks the signature of fn and precomputes what calls need.
 func (f *Func) compile(fn any) error {
 	f.fn = reflect.ValueOf(fn)
 	if fn == nil || f.fn.Kind() != reflect.Func {
@@ -102,12 +105,12 @@ func (f *Func) compile(fn any) error {
 	for i := range t.NumIn() {
 		in := t.In(i)
 		if i == 0 && in == contextType {
-			f.context = true
+			f.takesContext = true
 			continue
 		}
 		last := i == t.NumIn()-1
 		optional := last && (f.variadic || newKeywordParam(in, f.kwargs).mayBeEmpty())
-		if err := carriable(in, toDecode, optional); err != nil {
+		if err := checkType(in, toDecode, optional); err != nil {
 			return fmt.Errorf("parameter %d of %s: %w", i, t, err)
 		}
 		f.params = append(f.params, in)
@@ -132,7 +135,7 @@ func (f *Func) compileResults(t reflect.Type) error {
 		results[i] = t.Out(i)
 	}
 	if n := len(results); n > 0 && results[n-1] == errorType {
-		f.failing = true
+		f.returnsError = true
 		results = results[:n-1]
 	}
 	switch len(results) {
@@ -146,7 +149,7 @@ func (f *Func) compileResults(t reflect.Type) error {
 		if f.result.Implements(errorType) {
 			return fmt.Errorf("%s returns a %s: declare it as error, or it would be sent as a result", t, f.result)
 		}
-		if err := carriable(f.result, toEncode, true); err != nil {
+		if err := checkType(f.result, toEncode, true); err != nil {
 			return fmt.Errorf("result of %s: %w", t, err)
 		}
 		return nil
@@ -180,7 +183,7 @@ func (f *Func) String() string {
 	return b.String()
 }
 
-// typeName returns a type as people write it. To a caller, a Value is any value.
+// typeName formats t for callers, to whom a codec.Value is "any".
 func typeName(t reflect.Type) string {
 	switch {
 	case t == valueType:
@@ -198,11 +201,10 @@ func typeName(t reflect.Type) string {
 	return strings.ReplaceAll(t.String(), "interface {}", "any")
 }
 
-// frame holds the arguments of one call. Frames are reused. A function may keep its
-// arguments all the same: each call decodes into a zeroed frame, which allocates new
-// memory, and reflect copies the rest into the call.
+// frame holds the arguments of one call. Frames are pooled, yet a function may retain its
+// arguments: decoding into a zeroed frame allocates new memory, and the call copies the rest.
 type frame struct {
-	args   []reflect.Value // for Call, settable, one a parameter
+	args   []reflect.Value // settable, one per parameter
 	ptrs   []any           // pointers to params, for decoding
 	params []reflect.Value // args without the context
 	ctx    *context.Context
@@ -210,7 +212,7 @@ type frame struct {
 
 func (f *Func) newFrame() *frame {
 	fr := &frame{}
-	if f.context {
+	if f.takesContext {
 		ctx := reflect.New(contextType)
 		fr.ctx, _ = reflect.TypeAssert[*context.Context](ctx)
 		fr.args = append(fr.args, ctx.Elem())
@@ -231,17 +233,16 @@ func (f *Func) release(fr *frame) {
 	f.frames.Put(fr)
 }
 
-// call runs the function with the arguments in fr. A panic, or a function that
-// ends its goroutine, is a *Panic.
+// call runs the function with the arguments in fr. It returns a panic as a *Panic.
 func (f *Func) call(ctx context.Context, fr *frame) (result reflect.Value, err error) {
 	if fr.ctx != nil {
 		*fr.ctx = ctx
 	}
-	ended := false
-	defer caught(&ended, &err)
+	returned := false
+	defer recoverPanic(&returned, &err)
 	if f.direct != nil {
 		result = f.direct(fr.ptrs[0])
-		ended = true
+		returned = true
 		return result, nil
 	}
 	var out []reflect.Value
@@ -250,9 +251,8 @@ func (f *Func) call(ctx context.Context, fr *frame) (result reflect.Value, err e
 	} else {
 		out = f.fn.Call(fr.args)
 	}
-	ended = true
-	if f.failing {
-		// A nil error is a nil interface value.
+	returned = true
+	if f.returnsError {
 		if e, _ := reflect.TypeAssert[error](out[len(out)-1]); e != nil {
 			return reflect.Value{}, e
 		}
@@ -263,10 +263,10 @@ func (f *Func) call(ctx context.Context, fr *frame) (result reflect.Value, err e
 	return out[0], nil
 }
 
-// caught is deferred around what is not ours: what has not ended then has
-// panicked, or has ended its goroutine.
-func caught(ended *bool, err *error) {
-	if !*ended {
+// recoverPanic is deferred around application code. If that did not return, it panicked or called
+// runtime.Goexit.
+func recoverPanic(returned *bool, err *error) {
+	if !*returned {
 		*err = NewPanic(recover())
 	}
 }

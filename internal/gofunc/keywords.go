@@ -15,12 +15,12 @@ import (
 	"github.com/mpreg/mpreg/internal/nearest"
 )
 
-// keywordParam is a last parameter that keyword arguments fill: a struct, a pointer to a
-// struct, or a map that takes all keywords.
+// keywordParam is a final parameter that receives keyword arguments: a struct, a pointer to a
+// struct, or the map type that accepts any keyword.
 type keywordParam struct {
-	typ    reflect.Type           // of the struct; nil for a map of all
+	typ    reflect.Type           // the struct type; nil for the map
 	ptr    bool                   // the parameter is a pointer to it
-	fields map[string]codec.Field // by their keys
+	fields map[string]codec.Field // by keyword
 }
 
 // newKeywordParam returns nil if a parameter of this type takes no keywords.
@@ -44,8 +44,8 @@ func newKeywordParam(t, kwargs reflect.Type) *keywordParam {
 	return k
 }
 
-// mayBeEmpty reports whether a function can do without the parameter. A plain struct that has
-// fields, and none that can be sent, is there to be filled and never is.
+// mayBeEmpty reports whether the parameter is optional. A non-pointer struct whose fields are all
+// undecodable is not: it is meant to be filled, but never could be.
 func (k *keywordParam) mayBeEmpty() bool {
 	switch {
 	case k == nil:
@@ -61,8 +61,8 @@ func (k *keywordParam) mayBeEmpty() bool {
 	return true
 }
 
-// decodesItself reports whether t has a method that decodes it, as time.Time has. Such a
-// type is a value and no set of keywords.
+// decodesItself reports whether t has a custom unmarshaler, like time.Time. Such a type is a single
+// value, not a set of keywords.
 func decodesItself(t reflect.Type) bool {
 	p := reflect.PointerTo(t)
 	return codec.HasOwnForm(t) || p.Implements(reflect.TypeFor[json.Unmarshaler]()) ||
@@ -70,8 +70,8 @@ func decodesItself(t reflect.Type) bool {
 		p.Implements(reflect.TypeFor[cbor.Unmarshaler]())
 }
 
-// fill sets the parameter from keywords. A parameter that was left out is never
-// nil: an empty struct spares the function a case.
+// fill sets the parameter from kwargs. It is non-nil even without keywords, which saves the
+// function a nil check.
 func (k *keywordParam) fill(param reflect.Value, kwargs map[string]codec.Value) error {
 	if k.typ == nil {
 		return fillKwargs(param, kwargs)
@@ -83,7 +83,7 @@ func (k *keywordParam) fill(param reflect.Value, kwargs map[string]codec.Value) 
 	for name, v := range kwargs {
 		f, ok := k.fields[name]
 		if !ok {
-			return k.unknown(name)
+			return k.unknownError(name)
 		}
 		if err := decodeField(&f, param, v); err != nil {
 			return keywordError(name, f.Type, err)
@@ -92,9 +92,8 @@ func (k *keywordParam) fill(param reflect.Value, kwargs map[string]codec.Value) 
 	return nil
 }
 
-// within returns the keyword that the path of a field begins with. A keyword may itself have
-// points in its name.
-func (k *keywordParam) within(path string) string {
+// keywordOf returns the keyword with which a field path starts. Keywords may contain dots.
+func (k *keywordParam) keywordOf(path string) string {
 	longest := ""
 	for key := range k.fields {
 		rest, ok := strings.CutPrefix(path, key)
@@ -105,36 +104,36 @@ func (k *keywordParam) within(path string) string {
 	return longest
 }
 
-// leaveOut sets the parameter for null in its place. A pointer stays nil.
-func (k *keywordParam) leaveOut(param reflect.Value) {
+// setNull handles a positional null: a map becomes empty, and a pointer stays nil.
+func (k *keywordParam) setNull(param reflect.Value) {
 	if k.typ == nil {
 		param.Set(reflect.MakeMap(param.Type()))
 	}
 }
 
-func (k *keywordParam) unknown(name string) error {
+func (k *keywordParam) unknownError(name string) error {
 	keys := slices.Sorted(maps.Keys(k.fields))
-	says := fmt.Sprintf("unknown keyword %q: ", name)
+	msg := fmt.Sprintf("unknown keyword %q: ", name)
 	if near := nearest.Name(name, keys); near != "" {
-		says += fmt.Sprintf("did you mean %q? ", near)
+		msg += fmt.Sprintf("did you mean %q? ", near)
 	}
 	if len(keys) == 0 {
-		says += "the function has none"
+		msg += "the function has none"
 	} else {
-		says += "the keywords are " + strings.Join(keys, ", ")
+		msg += "the keywords are " + strings.Join(keys, ", ")
 	}
-	e := unfit("%s", says)
+	e := invalidArgument("%s", msg)
 	e.Details["keyword"] = name
 	return e
 }
 
-// decodeField sets the field f of a struct to v. null means that the field was left out.
-func decodeField(f *codec.Field, within reflect.Value, v codec.Value) error {
-	field := fieldByIndex(within, f.Index).Addr().Interface()
+// decodeField decodes v into the field f of parent. Null counts as omitted.
+func decodeField(f *codec.Field, parent reflect.Value, v codec.Value) error {
+	field := fieldByIndex(parent, f.Index).Addr().Interface()
 	if v.IsNull() {
 		return v.Decode(field)
 	}
-	if f.Quoted { // a string has quotes of its own; from CBOR it comes without them
+	if f.Quoted { // strings are quoted twice in JSON, but not in CBOR
 		var text string
 		isString := f.Type.Kind() == reflect.String || f.Type.Kind() == reflect.Pointer && f.Type.Elem().Kind() == reflect.String
 		if v.Decode(&text) == nil && json.Valid([]byte(text)) && strings.HasPrefix(text, `"`) == isString {
@@ -158,13 +157,12 @@ func fillKwargs(param reflect.Value, kwargs map[string]codec.Value) error {
 }
 
 func keywordError(name string, want reflect.Type, err error) error {
-	e := unfit("keyword %q does not fit %s: %w", name, typeName(want), misfit(err))
+	e := invalidArgument("keyword %q does not fit %s: %w", name, typeName(want), describeMismatch(err))
 	e.Details["keyword"] = name
 	return e
 }
 
-// fieldByIndex is reflect.Value.FieldByIndex, but it allocates the embedded pointers on
-// its way.
+// fieldByIndex is like reflect.Value.FieldByIndex, but allocates nil embedded pointers.
 func fieldByIndex(v reflect.Value, index []int) reflect.Value {
 	for i, x := range index {
 		if i > 0 && v.Kind() == reflect.Pointer {

@@ -8,31 +8,28 @@ import (
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
-// itemList is a list of encoded items. In JSON and CBOR the list is encoded while
-// it grows: a Value for each of many small items would take many times the bytes
-// that the list is bounded by.
+// itemList collects stream items. JSON and CBOR lists are encoded incrementally, because a Value
+// per small item would use many times the list's byte limit.
 type itemList struct {
 	codec codec.Codec // of the list and of all items
-	most  int64       // bytes that it may have
+	limit int64       // in bytes
 
 	count  uint64
-	data   []byte        // what there is of the encoded list, in JSON and CBOR
-	values []codec.Value // the items, in other codecs
-	size   int64         // and what they take
+	data   []byte        // the encoding so far, for JSON and CBOR
+	values []codec.Value // the items, for other codecs
+	size   int64         // bytes counted against limit
 }
 
 const (
-	// cborHeadRoom is left free before the items in CBOR. The number of items stands
-	// there, and is known only at the end.
-	cborHeadRoom = 9
+	// maxCBORHead bytes are reserved for the array head, whose length is known only at the end.
+	maxCBORHead = 9
 
-	// valueSize is roughly the memory that a Value takes besides its bytes: its place in
-	// a slice that grows, and the overhead of an allocation for its bytes.
+	// valueSize approximates the overhead of a Value: its element in a growing slice and the
+	// allocation of its bytes.
 	valueSize = 64
 )
 
-// add adds an item. In JSON and CBOR it copies the bytes of the item. It fails if the list
-// has more bytes than it may have.
+// add appends an item, copying its bytes for JSON and CBOR. It fails if the list exceeds its limit.
 func (l *itemList) add(v codec.Value) error {
 	data := v.Bytes()
 	switch l.codec.(type) {
@@ -45,21 +42,21 @@ func (l *itemList) add(v codec.Value) error {
 		l.size = int64(len(l.data))
 	case codec.CBOR:
 		if l.count == 0 {
-			l.data = make([]byte, cborHeadRoom)
+			l.data = make([]byte, maxCBORHead)
 		}
 		l.data = append(l.data, data...)
-		l.size = int64(len(l.data) - cborHeadRoom)
+		l.size = int64(len(l.data) - maxCBORHead)
 	default:
 		l.values = append(l.values, v)
 		l.size += int64(len(data)) + valueSize
 	}
 	l.count++
-	if l.size <= l.most {
+	if l.size <= l.limit {
 		return nil
 	}
 	e := wire.Errorf(wire.ResourceExhausted,
-		"the items have more than the %d bytes that a message may have: call it as a stream, which gets them one by one", l.most)
-	e.Details = map[string]any{wire.DetailExecuted: "yes", wire.DetailLimit: "result_bytes", wire.DetailMax: l.most}
+		"the items have more than the %d bytes that a message may have: call it as a stream, which gets them one by one", l.limit)
+	e.Details = map[string]any{wire.DetailExecuted: "yes", wire.DetailLimit: "result_bytes", wire.DetailMax: l.limit}
 	return e
 }
 
@@ -70,7 +67,7 @@ func (l *itemList) value() (codec.Value, error) {
 	}
 	if _, isCBOR := l.codec.(codec.CBOR); isCBOR {
 		head := cborArrayHead(l.count)
-		start := cborHeadRoom - len(head)
+		start := maxCBORHead - len(head)
 		copy(l.data[start:], head)
 		return codec.Raw(codec.CBOR{}, l.data[start:]), nil
 	}

@@ -10,32 +10,31 @@ import (
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
-// ownCodec is a codec that this package does not know.
-type ownCodec struct{ codec.JSON }
+// customCodec is a codec that this package does not know.
+type customCodec struct{ codec.JSON }
 
-func (ownCodec) Name() string { return "own" }
+func (customCodec) Name() string { return "own" }
 
-// TestLargestHead: the head of a list that is too long for a test.
+// A list that needs a 64-bit length is too large to build, so test only its head.
 func TestLargestHead(t *testing.T) {
 	if got, want := cborArrayHead(math.MaxUint32+1), []byte{0x9b, 0, 0, 0, 1, 0, 0, 0, 0}; !bytes.Equal(got, want) {
 		t.Errorf("got % x, want % x", got, want)
 	}
 }
 
-// TestItemListMemory: a list of many small items takes little more than the bytes
-// that it is bounded by.
+// A list of many small items uses little more memory than its limit.
 func TestItemListMemory(t *testing.T) {
 	const most = 1 << 20
 	for name, test := range map[string]struct {
 		codec codec.Codec
-		count uint64 // items of one byte until the list is full, the last being too many
-		room  int    // bytes of memory that are enough
+		count uint64 // one-byte items up to and including the first that is rejected
+		room  int    // in bytes
 	}{
 		"JSON":  {codec.JSON{}, most/2 + 1, 2 * most},
 		"CBOR":  {codec.CBOR{}, most + 1, 2 * most},
-		"other": {ownCodec{}, most/(1+valueSize) + 1, 2 * most},
+		"other": {customCodec{}, most/(1+valueSize) + 1, 2 * most},
 	} {
-		l := itemList{codec: test.codec, most: most}
+		l := itemList{codec: test.codec, limit: most}
 		one, err := codec.Encode(test.codec, 1)
 		if err != nil {
 			t.Fatal(err)

@@ -15,11 +15,11 @@ import (
 	"github.com/mpreg/mpreg/codec"
 )
 
-// checkLoss returns an error if arg, which was encoded as v, has a struct that arrives
-// empty: it has content, and no field that can be sent.
+// checkLoss returns an error if arg, encoded as v, contains a struct that holds data but has no
+// encodable field, and so would arrive empty.
 func checkLoss(v codec.Value, arg any) error {
 	_, inCBOR := v.Codec().(codec.CBOR)
-	if !hasEmpty(v) {
+	if !mayHaveEmptyObject(v) {
 		return nil
 	}
 	s := lossSearch{inCBOR: inCBOR}
@@ -29,8 +29,8 @@ func checkLoss(v codec.Value, arg any) error {
 	return nil
 }
 
-// hasEmpty reports whether there may be an empty object in v. Few values have one.
-func hasEmpty(v codec.Value) bool {
+// mayHaveEmptyObject is a cheap filter that spares most values the search.
+func mayHaveEmptyObject(v codec.Value) bool {
 	const emptyMap = 5 << 5
 	switch v.Codec().(type) {
 	case codec.JSON:
@@ -41,42 +41,42 @@ func hasEmpty(v codec.Value) bool {
 	return true
 }
 
-// loss is the error of a struct that arrives empty.
-type loss struct {
-	typ   reflect.Type
-	place string // where it stands in the argument, such as .Owner[0]
+// lossError reports a struct that would arrive empty.
+type lossError struct {
+	typ  reflect.Type
+	path string // within the argument, such as .Owner[0]
 }
 
-func (l *loss) Error() string {
-	what, otherwise := fmt.Sprintf("a %s", l.typ), "export them, or give it MarshalJSON"
-	if l.place != "" {
-		what = fmt.Sprintf("its part %s (%s)", strings.TrimPrefix(l.place, "."), l.typ)
-		otherwise = `export them, give it MarshalJSON, or leave it out by the tag json:"-"`
+func (l *lossError) Error() string {
+	what, hint := fmt.Sprintf("a %s", l.typ), "export them, or give it MarshalJSON"
+	if l.path != "" {
+		what = fmt.Sprintf("its part %s (%s)", strings.TrimPrefix(l.path, "."), l.typ)
+		hint = `export them, give it MarshalJSON, or leave it out by the tag json:"-"`
 	}
 	if reflect.PointerTo(l.typ).Implements(reflect.TypeFor[encoding.BinaryMarshaler]()) {
-		otherwise = "send the bytes that its MarshalBinary returns"
+		hint = "send the bytes that its MarshalBinary returns"
 	}
-	return fmt.Sprintf("%s would arrive empty: none of its fields can be sent; %s", what, otherwise)
+	return fmt.Sprintf("%s would arrive empty: none of its fields can be sent; %s", what, hint)
 }
 
-// within adds the step that leads to the loss, if there is one.
-func (l *loss) within(step string) *loss {
-	l.place = step + l.place
+// prepend adds a step to the front of the path.
+func (l *lossError) prepend(step string) *lossError {
+	l.path = step + l.path
 	return l
 }
 
-// lossSearch walks a value that was encoded, so the value ends. Only what the other codec
-// writes of it may be cyclic.
+// lossSearch walks a value that was encoded successfully. It still limits its depth, because parts
+// that only the other codec encodes may be cyclic.
 type lossSearch struct {
 	inCBOR bool
 	depth  int
 }
 
-// carried says how values of a type are searched.
-type carried struct {
-	open   bool          // something in them may arrive empty
-	empty  bool          // structs of which nothing is sent
-	fields []codec.Field // the fields to search
+// searchPlan describes how to search the values of a type.
+type searchPlan struct {
+	mayLose bool          // some part may arrive empty
+	empty   bool          // a struct without encodable fields
+	fields  []codec.Field // the fields to search
 }
 
 type typeInCodec struct {
@@ -84,25 +84,25 @@ type typeInCodec struct {
 	inCBOR bool
 }
 
-// carriedTypes caches what carry returns: typeInCodec → *carried.
-var carriedTypes sync.Map
+// searchPlans caches planFor: typeInCodec → *searchPlan.
+var searchPlans sync.Map
 
-func (s *lossSearch) carry(t reflect.Type) *carried {
+func (s *lossSearch) planFor(t reflect.Type) *searchPlan {
 	key := typeInCodec{t, s.inCBOR}
-	if known, ok := carriedTypes.Load(key); ok {
-		return known.(*carried) //nolint:forcetypeassert // the map holds nothing else
+	if known, ok := searchPlans.Load(key); ok {
+		return known.(*searchPlan) //nolint:forcetypeassert // the map holds nothing else
 	}
-	c := &carried{open: s.mayLose(t, make(map[reflect.Type]bool))}
-	if c.open && t.Kind() == reflect.Struct {
+	plan := &searchPlan{mayLose: s.mayLose(t, make(map[reflect.Type]bool))}
+	if plan.mayLose && t.Kind() == reflect.Struct {
 		for _, f := range codec.Fields(t) {
 			if s.mayLose(f.Type, make(map[reflect.Type]bool)) {
-				c.fields = append(c.fields, f)
+				plan.fields = append(plan.fields, f)
 			}
 		}
-		c.empty = len(c.fields) == 0
+		plan.empty = len(plan.fields) == 0
 	}
-	carriedTypes.Store(key, c)
-	return c
+	searchPlans.Store(key, plan)
+	return plan
 }
 
 // mayLose reports whether a value of type t may have a part that arrives empty.
@@ -132,14 +132,14 @@ func (s *lossSearch) mayLose(t reflect.Type, seen map[reflect.Type]bool) bool {
 	return false
 }
 
-// search returns the first part of v that arrives empty, or nil. inField says that v is a
-// field, or in one.
-func (s *lossSearch) search(v reflect.Value, inField bool) *loss {
+// search returns the first part of v that would arrive empty, or nil. inField is set below a struct
+// field.
+func (s *lossSearch) search(v reflect.Value, inField bool) *lossError {
 	if !v.IsValid() || s.depth > codec.MaxDepth {
 		return nil
 	}
-	c := s.carry(v.Type())
-	if !c.open {
+	plan := s.planFor(v.Type())
+	if !plan.mayLose {
 		return nil
 	}
 	s.depth++
@@ -150,45 +150,44 @@ func (s *lossSearch) search(v reflect.Value, inField bool) *loss {
 	case reflect.Slice, reflect.Array:
 		for i := range v.Len() {
 			if lost := s.search(v.Index(i), inField); lost != nil {
-				return lost.within("[" + strconv.Itoa(i) + "]")
+				return lost.prepend("[" + strconv.Itoa(i) + "]")
 			}
 		}
 	case reflect.Map:
 		for entries := v.MapRange(); entries.Next(); {
 			if lost := s.search(entries.Value(), inField); lost != nil {
-				return lost.within(fmt.Sprintf("[%v]", entries.Key()))
+				return lost.prepend(fmt.Sprintf("[%v]", entries.Key()))
 			}
 		}
 	case reflect.Struct:
-		if c.empty && (inField && hasContent(v) || !inField && !v.IsZero()) {
-			return &loss{typ: v.Type()}
+		if plan.empty && (inField && hasContent(v) || !inField && !v.IsZero()) {
+			return &lossError{typ: v.Type()}
 		}
-		for _, f := range c.fields {
+		for _, f := range plan.fields {
 			part, err := v.FieldByIndexErr(f.Index)
 			if err != nil {
-				continue // it is in an embedded nil
+				continue // promoted through a nil embedded pointer
 			}
 			if lost := s.search(part, true); lost != nil {
-				return lost.within("." + f.Name)
+				return lost.prepend("." + f.Name)
 			}
 		}
 	}
 	return nil
 }
 
-// hasContent reports whether something is lost of a struct in a field, of which nothing is
-// sent. A lock is no content, nor is a tool of the process, such as a logger: it holds
-// functions, channels or interfaces with methods. Structs have them beside their data.
+// hasContent reports whether v, a struct without encodable fields, holds data. Locks and
+// process-local helpers such as loggers often sit next to data fields, and do not count.
 func hasContent(v reflect.Value) bool {
 	t := v.Type()
 	switch {
 	case t == reflect.TypeFor[sync.Map]():
 		return !v.IsZero()
-	case t.PkgPath() == "sync" || isTool(t):
+	case t.PkgPath() == "sync" || isProcessLocal(t):
 		return false
 	case t == reflect.TypeFor[time.Location]() && v.CanAddr():
 		zone, _ := reflect.TypeAssert[*time.Location](v.Addr())
-		return !v.IsZero() && zone.String() != time.UTC.String() // an empty one is UTC
+		return !v.IsZero() && zone.String() != time.UTC.String() // an empty Location is UTC
 	}
 	for i := range v.NumField() {
 		if t.Field(i).Tag.Get("json") == "-" {
@@ -212,7 +211,8 @@ func hasContent(v reflect.Value) bool {
 	return false
 }
 
-func isTool(t reflect.Type) bool {
+// isProcessLocal reports whether the struct t holds a function, a channel or a non-empty interface.
+func isProcessLocal(t reflect.Type) bool {
 	for f := range t.Fields() {
 		switch f.Type.Kind() {
 		case reflect.Func, reflect.Chan:

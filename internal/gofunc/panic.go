@@ -6,14 +6,14 @@ import (
 	"strings"
 )
 
-// Panic is a panic of a function. Only a log may have its value and stack.
+// Panic is a recovered panic. Its value and stack may be logged, but never sent to callers.
 type Panic struct {
 	Value any
 	Stack []byte
 }
 
-// NewPanic returns a Panic for a recovered value. It must be called in the goroutine that
-// panicked. nil means that the function ended its goroutine.
+// NewPanic captures the stack, so it must run on the panicking goroutine. A nil value means
+// runtime.Goexit.
 func NewPanic(value any) *Panic {
 	if value == nil {
 		value = "the function called runtime.Goexit"
@@ -21,15 +21,14 @@ func NewPanic(value any) *Panic {
 	return &Panic{Value: value, Stack: debug.Stack()}
 }
 
-// Place returns the file and line that panicked, as the stack has them. It is empty if the stack is
-// of another form.
+// Place returns the file and line that panicked, or "" if the stack has an unknown format.
 func (p *Panic) Place() string {
 	_, stack, _ := strings.Cut(string(p.Stack), "\npanic(")
-	lines := strings.Split(stack, "\n") // the rest of the call, its place, and then two lines for each function
+	lines := strings.Split(stack, "\n") // two lines per frame, starting with panic itself
 	for i := 2; i+1 < len(lines); i += 2 {
-		if !strings.HasPrefix(lines[i], "runtime.") { // it has turned a fault into the panic
-			place, _, _ := strings.Cut(strings.TrimSpace(lines[i+1]), " ")
-			return place
+		if !strings.HasPrefix(lines[i], "runtime.") { // skip frames that turn a fault into a panic
+			location, _, _ := strings.Cut(strings.TrimSpace(lines[i+1]), " ")
+			return location
 		}
 	}
 	return ""

@@ -15,15 +15,15 @@ import (
 	"github.com/mpreg/mpreg/codec"
 )
 
-// Schemas are the JSON Schemas of the parameters and the result of a function.
+// Schemas holds the JSON Schemas of a function's parameters and result.
 type Schemas struct {
-	Params   []json.RawMessage // of a variadic function the last is the schema of each further argument
+	Params   []json.RawMessage // if Variadic, the last describes each remaining argument
 	Variadic bool
-	Keywords json.RawMessage // of an object of all keywords; null if the function takes none
-	Result   json.RawMessage // of a stream: the schema of each item; null if there is no result
+	Keywords json.RawMessage // an object of all keywords; null if the function takes none
+	Result   json.RawMessage // the item schema for a stream; null if there is no result
 }
 
-// Schemas describes the function. Schemas are made in the call.
+// Schemas builds the function's schemas. They are not cached.
 func (f *Func) Schemas() Schemas {
 	s := Schemas{
 		Params: make([]json.RawMessage, len(f.params)), Variadic: f.variadic,
@@ -33,8 +33,8 @@ func (f *Func) Schemas() Schemas {
 		if f.variadic && i == len(f.params)-1 {
 			p = p.Elem()
 		}
-		schema := (&schemas{direction: toDecode, kwargs: f.kwargs}).of(p)
-		if i == len(f.params)-1 && f.mayLeaveOutLast() {
+		schema := (&schemaBuilder{direction: toDecode, kwargs: f.kwargs}).of(p)
+		if i == len(f.params)-1 && f.lastIsOptional() {
 			empty := json.RawMessage("{}")
 			schema.Default = empty
 			schema.Description = strings.TrimPrefix(schema.Description+"; may be left out", "; ")
@@ -50,27 +50,21 @@ func (f *Func) Schemas() Schemas {
 	return s
 }
 
-// mayLeaveOutLast reports whether the function can be called without its last argument:
-// keywords fill it, and its rules allow that there are none.
-func (f *Func) mayLeaveOutLast() bool {
+// lastIsOptional reports whether the last parameter takes keywords and is valid without any.
+func (f *Func) lastIsOptional() bool {
 	if f.keywords == nil {
 		return false
 	}
 	fr := f.newFrame()
-	return f.keywords.fill(fr.params[len(fr.params)-1], nil) == nil && f.checkParam(fr, len(f.params)-1, true) == nil
+	return f.keywords.fill(fr.params[len(fr.params)-1], nil) == nil && f.validateParam(fr, len(f.params)-1, true) == nil
 }
 
-// Schemas are made here and not by jsonschema.ForType. That function does not know all of
-// the ways in which encoding/json writes types: types that marshal themselves one way only,
-// keys of embedded structs, quoted fields, nil maps, named bytes.
-
-// schemaOf returns the JSON Schema of values of type t. A parameter takes what its schema
-// allows, except for what a schema can't say: a text may have to be a time, and an object
-// that is not empty must have a field of the struct. A value that a method of its type
-// reads or writes, and a type within itself, is described as anything: it is better to
-// tell a caller too little than something wrong.
+// schemaOf returns the JSON Schema of t. A parameter accepts what its schema allows, except for
+// rules that a schema cannot express: a string may have to be a time, and a non-empty object must
+// match a struct field. Recursive types and custom marshalers allow anything, because a loose
+// schema is better than a wrong one.
 func (f *Func) schemaOf(t reflect.Type, d direction) json.RawMessage {
-	return encodeSchema((&schemas{direction: d, kwargs: f.kwargs}).of(t))
+	return encodeSchema((&schemaBuilder{direction: d, kwargs: f.kwargs}).of(t))
 }
 
 // keywordSchema returns the schema of an object of all keywords that fill t.
@@ -80,8 +74,8 @@ func (f *Func) keywordSchema(t reflect.Type) json.RawMessage {
 	}
 	s := &jsonschema.Schema{Type: "object"}
 	if t != f.kwargs {
-		s = (&schemas{direction: toDecode, kwargs: f.kwargs}).object(t)
-		s.AdditionalProperties = nothing() // others are refused
+		s = (&schemaBuilder{direction: toDecode, kwargs: f.kwargs}).object(t)
+		s.AdditionalProperties = falseSchema() // unknown keywords are rejected
 	}
 	return encodeSchema(s)
 }
@@ -94,25 +88,26 @@ func encodeSchema(s *jsonschema.Schema) json.RawMessage {
 	return out
 }
 
-// nothing returns a schema that no value fits.
-func nothing() *jsonschema.Schema { return &jsonschema.Schema{Not: &jsonschema.Schema{}} }
+// falseSchema returns a schema that matches no value.
+func falseSchema() *jsonschema.Schema { return &jsonschema.Schema{Not: &jsonschema.Schema{}} }
 
-// schemas makes the schema of a type.
-type schemas struct {
+// schemaBuilder derives schemas from types. jsonschema.ForType would miss parts of encoding/json:
+// one-way marshalers, keys of embedded structs, quoted fields, nil maps and named byte types.
+type schemaBuilder struct {
 	direction direction
 	kwargs    reflect.Type
-	within    []reflect.Type // the types that are being described
+	stack     []reflect.Type // enclosing types, to detect recursion
 }
 
-func (s *schemas) of(t reflect.Type) *jsonschema.Schema {
-	if own := s.own(t); own != nil {
-		return own
+func (s *schemaBuilder) of(t reflect.Type) *jsonschema.Schema {
+	if custom := s.custom(t); custom != nil {
+		return custom
 	}
-	if slices.Contains(s.within, t) {
+	if slices.Contains(s.stack, t) {
 		return &jsonschema.Schema{}
 	}
-	s.within = append(s.within, t)
-	defer func() { s.within = s.within[:len(s.within)-1] }()
+	s.stack = append(s.stack, t)
+	defer func() { s.stack = s.stack[:len(s.stack)-1] }()
 	switch t.Kind() {
 	case reflect.Pointer:
 		return nullable(s.of(t.Elem()))
@@ -123,7 +118,7 @@ func (s *schemas) of(t reflect.Type) *jsonschema.Schema {
 	case reflect.Float32, reflect.Float64:
 		return &jsonschema.Schema{Type: "number"}
 	case reflect.Slice:
-		if s.bytes(t) {
+		if s.isBytes(t) {
 			return nullable(&jsonschema.Schema{Type: "string", ContentEncoding: "base64"})
 		}
 		return nullable(&jsonschema.Schema{Type: "array", Items: s.of(t.Elem())})
@@ -139,13 +134,12 @@ func (s *schemas) of(t reflect.Type) *jsonschema.Schema {
 	case reflect.Interface:
 		return &jsonschema.Schema{}
 	default:
-		return integer(t)
+		return integerSchema(t)
 	}
 }
 
-// own returns the schema of a type that is not sent by its kind, and nil for any other
-// type.
-func (s *schemas) own(t reflect.Type) *jsonschema.Schema {
+// custom returns the schema of a type whose encoding does not follow from its kind, or else nil.
+func (s *schemaBuilder) custom(t reflect.Type) *jsonschema.Schema {
 	switch t {
 	case s.kwargs:
 		return &jsonschema.Schema{Type: "object"}
@@ -159,7 +153,7 @@ func (s *schemas) own(t reflect.Type) *jsonschema.Schema {
 		return s.duration()
 	}
 	if t.Kind() == reflect.Pointer || t.Kind() == reflect.Interface {
-		return nil // the type that it points to may have one
+		return nil // the element type decides
 	}
 	p := reflect.PointerTo(t)
 	text, other := p.Implements(reflect.TypeFor[encoding.TextUnmarshaler]()), decodesItself(t)
@@ -167,7 +161,7 @@ func (s *schemas) own(t reflect.Type) *jsonschema.Schema {
 		text, other = p.Implements(reflect.TypeFor[encoding.TextMarshaler]()), marshalsItself(t, toEncode)
 	}
 	switch {
-	case t == valueType, p.Implements(s.direction.codesJSON()):
+	case t == valueType, p.Implements(s.direction.jsonInterface()):
 		return &jsonschema.Schema{}
 	case text:
 		return &jsonschema.Schema{Type: "string"}
@@ -177,9 +171,9 @@ func (s *schemas) own(t reflect.Type) *jsonschema.Schema {
 	return nil
 }
 
-// duration returns the schema of a time.Duration, which is sent as nanoseconds, and read
-// from text too.
-func (s *schemas) duration() *jsonschema.Schema {
+// duration returns the schema of time.Duration, which encodes as nanoseconds and also decodes from
+// a string.
+func (s *schemaBuilder) duration() *jsonschema.Schema {
 	if s.direction == toEncode {
 		return &jsonschema.Schema{Type: "integer", Description: "a duration in nanoseconds"}
 	}
@@ -189,24 +183,24 @@ func (s *schemas) duration() *jsonschema.Schema {
 	}
 }
 
-// codesJSON returns the interface of types that read, or write, JSON themselves.
-func (d direction) codesJSON() reflect.Type {
+// jsonInterface returns the type json.Unmarshaler or json.Marshaler.
+func (d direction) jsonInterface() reflect.Type {
 	if d == toDecode {
 		return reflect.TypeFor[json.Unmarshaler]()
 	}
 	return reflect.TypeFor[json.Marshaler]()
 }
 
-// bytes reports whether a slice is sent as base64.
-func (s *schemas) bytes(t reflect.Type) bool {
-	return t.Elem().Kind() == reflect.Uint8 && s.own(t.Elem()) == nil
+// isBytes reports whether the slice type t encodes as base64.
+func (s *schemaBuilder) isBytes(t reflect.Type) bool {
+	return t.Elem().Kind() == reflect.Uint8 && s.custom(t.Elem()) == nil
 }
 
 // object returns the schema of a struct.
-func (s *schemas) object(t reflect.Type) *jsonschema.Schema {
+func (s *schemaBuilder) object(t reflect.Type) *jsonschema.Schema {
 	out := &jsonschema.Schema{Type: "object", Properties: make(map[string]*jsonschema.Schema)}
 	if s.direction == toEncode {
-		out.AdditionalProperties = nothing()
+		out.AdditionalProperties = falseSchema()
 	}
 	for _, f := range codec.Fields(t) {
 		if f.ReadOnly && s.direction == toDecode {
@@ -228,9 +222,9 @@ func (s *schemas) object(t reflect.Type) *jsonschema.Schema {
 	return out
 }
 
-// quoted returns the schema of a field that is written as text. The value itself is read
-// too.
-func (s *schemas) quoted(t reflect.Type, plain *jsonschema.Schema) *jsonschema.Schema {
+// quoted returns the schema of a field with the ",string" option. Decoding also accepts the
+// unquoted value.
+func (s *schemaBuilder) quoted(t reflect.Type, plain *jsonschema.Schema) *jsonschema.Schema {
 	if s.direction == toEncode {
 		plain = &jsonschema.Schema{Type: "string"}
 		if t.Kind() == reflect.Pointer {
@@ -248,13 +242,13 @@ func (s *schemas) quoted(t reflect.Type, plain *jsonschema.Schema) *jsonschema.S
 	return &jsonschema.Schema{Types: types}
 }
 
-// isRequired reports whether the rules of a field refuse an object without it.
+// isRequired reports whether validation rejects an object that lacks the field.
 func isRequired(f *codec.Field) bool {
 	rules, _, _ := strings.Cut(f.Tag.Get("validate"), ",dive")
 	return !f.ByPointer && slices.Contains(strings.Split(rules, ","), "required")
 }
 
-// nullable adds null to what a schema with a type allows.
+// nullable adds null to a schema that has a single type.
 func nullable(s *jsonschema.Schema) *jsonschema.Schema {
 	if s.Type != "" {
 		s.Types, s.Type = []string{"null", s.Type}, ""
@@ -262,7 +256,7 @@ func nullable(s *jsonschema.Schema) *jsonschema.Schema {
 	return s
 }
 
-// keySchema returns the schema of the keys of a map, nil if they may be any text.
+// keySchema returns the schema of map keys of type t, or nil if any string is allowed.
 func keySchema(t reflect.Type) *jsonschema.Schema {
 	if t.Kind() == reflect.String || t.Implements(reflect.TypeFor[encoding.TextMarshaler]()) {
 		return nil
@@ -273,13 +267,13 @@ func keySchema(t reflect.Type) *jsonschema.Schema {
 	return &jsonschema.Schema{Pattern: `^-?(0|[1-9][0-9]*)$`}
 }
 
-// integer returns the schema of a type of integers. It has bounds if a float64 says them
-// exactly: most readers of JSON have float64 numbers.
-func integer(t reflect.Type) *jsonschema.Schema {
+// integerSchema returns the schema of an integer type. It includes only bounds that are exact in a
+// float64, which most JSON parsers use.
+func integerSchema(t reflect.Type) *jsonschema.Schema {
 	s := &jsonschema.Schema{Type: "integer"}
-	bounds := func(least, most float64) { s.Minimum, s.Maximum = &least, &most }
+	bounds := func(lo, hi float64) { s.Minimum, s.Maximum = &lo, &hi }
 	unsigned := reflect.Zero(t).CanUint()
-	switch bits := t.Bits(); { // an int has 32 or 64, as the machine has
+	switch bits := t.Bits(); { // platform-dependent for int and uint
 	case bits == 64 && unsigned:
 		s.Minimum = new(float64)
 	case bits == 64:

@@ -18,22 +18,25 @@ func EncodeArgument(c codec.Codec, arg any) (codec.Value, error) {
 	return v, err
 }
 
-// AppendArgument is EncodeArgument for a caller that has memory. It appends the encoded argument
-// to dst, and the Value shares the memory of the result, except where the argument is a Value or
-// has to be sent in another codec: then dst stays as it is.
+// AppendArgument appends the encoding of arg to dst, and returns the extended buffer and a Value
+// that aliases it. The Value has separate memory if arg is a Value or needs another codec.
+//
+// It rejects arguments that would lose data: a struct without encodable fields at any depth, or a
+// string with invalid UTF-8. A JSON or CBOR Value is passed through, because every node can decode
+// it and transcoding could change it, for example from bytes to a string.
 func AppendArgument(dst []byte, c codec.Codec, arg any) ([]byte, codec.Value, error) {
-	return appendValue(dst, c, arg, asSent)
+	return appendValue(dst, c, arg, finishValue)
 }
 
-// EncodePart is EncodeArgument for the argument of a command, whose result may become part of
-// another value. It leaves each json.Number within arg as the codec writes it: in CBOR that is
-// text, which keeps all digits wherever it goes.
+// EncodePart is like AppendArgument, for the argument of a command whose result may be embedded in
+// another value. It leaves each json.Number as the codec encodes it: CBOR uses a string, which
+// keeps all digits.
 func EncodePart(c codec.Codec, arg any) (codec.Value, error) {
-	_, v, err := appendValue(nil, c, arg, checked)
+	_, v, err := appendValue(nil, c, arg, finishPart)
 	return v, err
 }
 
-// appendValue appends arg. check looks at values that may arrive as others.
+// appendValue appends arg, and applies check if its type may lose data.
 func appendValue(dst []byte, c codec.Codec, arg any, check func(codec.Value, error, any) (codec.Value, error)) ([]byte, codec.Value, error) {
 	if arg, ok := arg.(codec.Value); ok {
 		switch arg.Codec().(type) {
@@ -41,7 +44,7 @@ func appendValue(dst []byte, c codec.Codec, arg any, check func(codec.Value, err
 			return dst, arg, nil
 		}
 		v, err := codec.Encode(c, arg)
-		v, err = checked(v, err, arg)
+		v, err = finishPart(v, err, arg)
 		return dst, v, err
 	}
 	var v codec.Value
@@ -54,34 +57,34 @@ func appendValue(dst []byte, c codec.Codec, arg any, check func(codec.Value, err
 		return dst, v, err
 	}
 	if err == nil && lossless(reflect.TypeOf(arg)) {
-		return dst, v, checkText(v, arg)
+		return dst, v, checkUTF8(v, arg)
 	}
 	v, err = check(v, err, arg)
 	return dst, v, err
 }
 
-// asSent returns what codec.Encode has returned for x, or an error if x would arrive as another
-// value.
-func asSent(v codec.Value, err error, x any) (codec.Value, error) {
+// finishValue takes the results of encoding x and returns the value to send, or an error if x would
+// lose data.
+func finishValue(v codec.Value, err error, x any) (codec.Value, error) {
 	if err == nil && x != nil && lossless(reflect.TypeOf(x)) {
-		return v, checkText(v, x)
+		return v, checkUTF8(v, x)
 	}
-	v, err = checked(v, err, x)
+	v, err = finishPart(v, err, x)
 	if _, encoded := x.(codec.Value); encoded || err != nil {
 		return v, err
 	}
-	return withNumbers(v, x), nil
+	return preserveNumbers(v, x), nil
 }
 
-// checked is asSent for a value in which numbers may be text.
-func checked(v codec.Value, err error, x any) (codec.Value, error) {
+// finishPart is like finishValue, but lets a json.Number remain a string.
+func finishPart(v codec.Value, err error, x any) (codec.Value, error) {
 	if err != nil {
-		v, err = inJSON(x, err)
+		v, err = fallBackToJSON(x, err)
 	}
 	if _, encoded := x.(codec.Value); encoded || err != nil {
 		return v, err
 	}
-	if err := checkText(v, x); err != nil {
+	if err := checkUTF8(v, x); err != nil {
 		return codec.Value{}, err
 	}
 	return v, checkLoss(v, x)
@@ -90,9 +93,8 @@ func checked(v codec.Value, err error, x any) (codec.Value, error) {
 // losslessTypes caches lossless: reflect.Type → bool.
 var losslessTypes sync.Map
 
-// lossless reports whether all values of type t arrive as they were sent, in both codecs, but for text
-// that is not UTF-8. Their values need no search, and most types are such: basic types, lists and maps
-// of them, and structs without a field that can't be sent.
+// lossless reports whether all values of t survive both codecs, apart from invalid UTF-8, and so
+// need no search. Most types do: basic types, and slices, maps and structs of them.
 func lossless(t reflect.Type) bool {
 	if known, ok := losslessTypes.Load(t); ok {
 		return known == true

@@ -7,13 +7,12 @@ import (
 	"github.com/mpreg/mpreg/internal/gofunc"
 )
 
-// sealed has no field that can be sent, and writes itself in CBOR only.
+// sealed has no exported fields and a marshaler for CBOR only.
 type sealed struct{ name string }
 
 func (s sealed) MarshalCBOR() ([]byte, error) { return codec.CBOR{}.Append(nil, s.name) }
 
-// TestEncodeArgumentThatWritesItself checks that a value which only CBOR can carry is sent in CBOR,
-// and refused in JSON, where it would arrive empty.
+// A value that only CBOR can encode is rejected in JSON, where it would arrive empty.
 func TestEncodeArgumentThatWritesItself(t *testing.T) {
 	for _, arg := range []any{sealed{"x"}, &sealed{"x"}, []sealed{{"x"}}} {
 		if v, err := gofunc.EncodeArgument(codec.CBOR{}, arg); err != nil {

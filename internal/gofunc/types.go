@@ -18,30 +18,29 @@ const (
 	toEncode                  // a result
 )
 
-// carriable reports why values of type t can't be arguments or results, so that it is
-// known when a function is registered, and not only when it is called. optional says that
-// a parameter may be left out.
-func carriable(t reflect.Type, d direction, optional bool) error {
-	c := carrier{direction: d, seen: make(map[reflect.Type]bool)}
+// checkType returns an error if t cannot be an argument or result, so that registration fails
+// instead of the first call. optional is set for a parameter that may be omitted.
+func checkType(t reflect.Type, d direction, optional bool) error {
+	c := typeChecker{direction: d, seen: make(map[reflect.Type]bool)}
 	return c.check(t, optional || d == toEncode)
 }
 
-// carrier checks a type and all types within it.
-type carrier struct {
+// typeChecker checks a type recursively.
+type typeChecker struct {
 	direction
 	seen map[reflect.Type]bool
 }
 
-// check reports why values of t can't be carried. A value that may be left out may be of
-// a type that can be written and not read: the function works without it.
-func (c *carrier) check(t reflect.Type, optional bool) error {
+// check returns an error if t is unsupported. An optional value need not be decodable, because the
+// function works without it.
+func (c *typeChecker) check(t reflect.Type, optional bool) error {
 	if c.seen[t] || marshalsItself(t, c.direction) {
 		return nil
 	}
 	c.seen[t] = true
 	switch t.Kind() {
 	case reflect.Func, reflect.Chan:
-		return notCarriable(t, c.direction)
+		return funcOrChanError(t, c.direction)
 	case reflect.UnsafePointer, reflect.Complex64, reflect.Complex128, reflect.Uintptr:
 		return fmt.Errorf("a %s can't be sent", t)
 	case reflect.Interface:
@@ -49,15 +48,15 @@ func (c *carrier) check(t reflect.Type, optional bool) error {
 			return fmt.Errorf("nothing can be decoded into the interface %s: take a concrete type, any or mpreg.Value", t)
 		}
 	case reflect.Pointer:
-		if endless(t) {
+		if isPointerCycle(t) {
 			return fmt.Errorf("a %s never comes to an end", t)
 		}
 		return c.check(t.Elem(), optional)
 	case reflect.Slice, reflect.Array:
 		return c.check(t.Elem(), optional)
 	case reflect.Map:
-		readable := c.direction == toDecode && readableKey(t.Key())
-		if !readable && !mapKey(t.Key()) {
+		readable := c.direction == toDecode && isDecodableKey(t.Key())
+		if !readable && !isEncodableKey(t.Key()) {
 			return fmt.Errorf("a %s can't be sent: its keys must be strings or integers", t)
 		}
 		if !optional && !readable {
@@ -78,9 +77,9 @@ func (c *carrier) check(t reflect.Type, optional bool) error {
 	return nil
 }
 
-// notCarriable returns the error of functions and channels. Their author may have meant a
-// stream.
-func notCarriable(t reflect.Type, d direction) error {
+// funcOrChanError rejects a function or channel type, with a hint if a stream was probably
+// intended.
+func funcOrChanError(t reflect.Type, d direction) error {
 	_, stream := streamItem(t)
 	switch {
 	case d == toDecode || !t.CanSeq() && !t.CanSeq2():
@@ -94,8 +93,8 @@ func notCarriable(t reflect.Type, d direction) error {
 	}
 }
 
-// endless reports whether t is a pointer to itself.
-func endless(t reflect.Type) bool {
+// isPointerCycle reports whether dereferencing t never ends, as for type P *P.
+func isPointerCycle(t reflect.Type) bool {
 	seen := make(map[reflect.Type]bool)
 	for ; t.Kind() == reflect.Pointer; t = t.Elem() {
 		if seen[t] {
@@ -106,7 +105,7 @@ func endless(t reflect.Type) bool {
 	return false
 }
 
-func mapKey(t reflect.Type) bool {
+func isEncodableKey(t reflect.Type) bool {
 	switch t.Kind() {
 	case reflect.String, reflect.Int, reflect.Int8, reflect.Int16, reflect.Int32, reflect.Int64,
 		reflect.Uint, reflect.Uint8, reflect.Uint16, reflect.Uint32, reflect.Uint64:
@@ -115,14 +114,14 @@ func mapKey(t reflect.Type) bool {
 	return t.Implements(reflect.TypeFor[encoding.TextMarshaler]())
 }
 
-// readableKey reports whether the keys of a map can be decoded into t.
-func readableKey(t reflect.Type) bool {
+// isDecodableKey reports whether map keys can be decoded into t.
+func isDecodableKey(t reflect.Type) bool {
 	k := t.Kind()
 	return k == reflect.String || reflect.Int <= k && k <= reflect.Uint64 ||
 		reflect.PointerTo(t).Implements(reflect.TypeFor[encoding.TextUnmarshaler]())
 }
 
-// marshalsItself reports whether methods of t read it, or write it.
+// marshalsItself reports whether t has a custom marshaler or unmarshaler, depending on d.
 func marshalsItself(t reflect.Type, d direction) bool {
 	if d == toDecode {
 		return decodesItself(t)

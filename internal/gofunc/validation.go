@@ -11,8 +11,8 @@ import (
 	"github.com/go-playground/validator/v10"
 )
 
-// validate is built on first use, as validator caches what it learns.
-var validate = sync.OnceValue(func() *validator.Validate {
+// sharedValidator is built once, on first use, because it caches type information.
+var sharedValidator = sync.OnceValue(func() *validator.Validate {
 	v := validator.New(validator.WithRequiredStructEnabled())
 	v.RegisterTagNameFunc(func(f reflect.StructField) string {
 		name, _, _ := strings.Cut(f.Tag.Get("json"), ",")
@@ -31,12 +31,12 @@ var validate = sync.OnceValue(func() *validator.Validate {
 	return v
 })
 
-// embedded is the name of an embedded struct in a path. An object has the fields of that
-// struct, and not the struct itself.
+// embedded marks an embedded struct in a field path. It is removed later, because encoding flattens
+// such structs.
 const embedded = "\x00"
 
-// check says how validator looks at a parameter: empty for not at all,
-// checkStruct, or a checkEach for each list or map that its structs are within.
+// check describes how to validate a parameter: not at all if empty, checkStruct, or one checkEach
+// per level of slices and maps around its structs.
 type check string
 
 const (
@@ -57,7 +57,7 @@ func newChecks(params []reflect.Type) ([]check, error) {
 			checks = make([]check, len(params))
 		}
 		checks[i] = c
-		if err := tryTags(elem, make(map[reflect.Type]bool)); err != nil {
+		if err := checkTags(elem, make(map[reflect.Type]bool)); err != nil {
 			return nil, fmt.Errorf("parameter %d: %w", i, err)
 		}
 	}
@@ -67,7 +67,7 @@ func newChecks(params []reflect.Type) ([]check, error) {
 func checkOf(t reflect.Type) (check, reflect.Type) {
 	var c check
 	for seen := make(map[reflect.Type]bool); !seen[t]; t = t.Elem() {
-		seen[t] = true // a type such as []T may be T itself
+		seen[t] = true // for recursive types such as type T []T
 		switch t.Kind() {
 		case reflect.Struct:
 			return cmp.Or(c, checkStruct), t
@@ -81,7 +81,7 @@ func checkOf(t reflect.Type) (check, reflect.Type) {
 	return "", nil
 }
 
-// hasValidateTag looks for a validate tag in t and in what it holds.
+// hasValidateTag reports whether t has a validate tag at any depth.
 func hasValidateTag(t reflect.Type, seen map[reflect.Type]bool) bool {
 	if seen[t] {
 		return false
@@ -89,7 +89,7 @@ func hasValidateTag(t reflect.Type, seen map[reflect.Type]bool) bool {
 	if seen == nil {
 		seen = make(map[reflect.Type]bool)
 	}
-	seen[t] = true // of any kind: a slice or a map type can hold itself too
+	seen[t] = true // slice and map types can be recursive too
 	switch t.Kind() {
 	case reflect.Pointer, reflect.Slice, reflect.Array, reflect.Map:
 		return hasValidateTag(t.Elem(), seen)
@@ -108,16 +108,16 @@ func hasValidateTag(t reflect.Type, seen map[reflect.Type]bool) bool {
 	return false
 }
 
-// tryTags returns an error for a tag that validator does not know, in t or in a struct that
-// t holds. So Register can refuse it; in a call, validator would panic.
-func tryTags(t reflect.Type, seen map[reflect.Type]bool) (err error) {
+// checkTags returns an error for an unknown validate tag at any depth of t, so that registration
+// fails instead of the validator panicking during a call.
+func checkTags(t reflect.Type, seen map[reflect.Type]bool) (err error) {
 	if seen[t] {
 		return nil
 	}
 	seen[t] = true
 	switch t.Kind() {
 	case reflect.Pointer, reflect.Slice, reflect.Array, reflect.Map:
-		return tryTags(t.Elem(), seen)
+		return checkTags(t.Elem(), seen)
 	case reflect.Struct:
 	default:
 		return nil
@@ -127,27 +127,27 @@ func tryTags(t reflect.Type, seen map[reflect.Type]bool) (err error) {
 			err = fmt.Errorf("validate tags of %s: %v", t, r)
 		}
 	}()
-	_ = validate().Struct(reflect.New(t).Interface()) // whether the zero value is valid does not matter
+	_ = sharedValidator().Struct(reflect.New(t).Interface()) // only a panic matters
 	for _, f := range reflect.VisibleFields(t) {
 		if f.IsExported() && err == nil {
-			err = tryTags(f.Type, seen)
+			err = checkTags(f.Type, seen)
 		}
 	}
 	return err
 }
 
-// check validates the decoded arguments, of which given came by their place.
-func (f *Func) check(fr *frame, given int) error {
+// validate validates the decoded arguments, of which given were positional.
+func (f *Func) validate(fr *frame, given int) error {
 	for i := range f.checks {
-		if err := f.checkParam(fr, i, f.keywords != nil && i == given); err != nil {
+		if err := f.validateParam(fr, i, f.keywords != nil && i == given); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// checkParam validates the argument i, which may be made of keywords.
-func (f *Func) checkParam(fr *frame, i int, keywords bool) error {
+// validateParam validates parameter i. keywords is set if it was filled from keyword arguments.
+func (f *Func) validateParam(fr *frame, i int, keywords bool) error {
 	if i >= len(f.checks) || f.checks[i] == "" {
 		return nil
 	}
@@ -158,10 +158,10 @@ func (f *Func) checkParam(fr *frame, i int, keywords bool) error {
 			p = p.Elem()
 		}
 		if p.Kind() == reflect.Struct {
-			err = validate().Struct(p.Addr().Interface())
+			err = sharedValidator().Struct(p.Addr().Interface())
 		}
 	} else {
-		err = validate().Var(fr.params[i].Interface(), string(c[1:]))
+		err = sharedValidator().Var(fr.params[i].Interface(), string(c[1:]))
 	}
 	if err == nil {
 		return nil
@@ -172,9 +172,9 @@ func (f *Func) checkParam(fr *frame, i int, keywords bool) error {
 	return validationError(i, nil, f.params[i], err)
 }
 
-// fieldPath returns the path of a field as its caller knows it, within a parameter of type
-// t. Namespace begins with the name of the struct, unless the struct has none or stands in
-// a list. The name of a generic type has points too.
+// fieldPath returns a field's path within a parameter of type t, as the caller knows it. Namespace
+// starts with the struct's name unless that is anonymous or in a list. Generic type names contain
+// dots, so cutting at the first dot would not work.
 func fieldPath(f validator.FieldError, t reflect.Type) string {
 	for t.Kind() == reflect.Pointer {
 		t = t.Elem()
@@ -187,8 +187,8 @@ func fieldPath(f validator.FieldError, t reflect.Type) string {
 	return strings.ReplaceAll(path, embedded, f.StructField())
 }
 
-// validationError names every field that breaks a rule by its JSON name. If the argument
-// is made of keywords, the error also names the first one concerned.
+// validationError lists the invalid fields by their JSON names. For keyword arguments it also names
+// the first invalid keyword.
 func validationError(argument int, keywords *keywordParam, t reflect.Type, err error) error {
 	var fields validator.ValidationErrors
 	if !errors.As(err, &fields) {
@@ -209,10 +209,10 @@ func validationError(argument int, keywords *keywordParam, t reflect.Type, err e
 	if keywords != nil {
 		what = "the keyword arguments are"
 	}
-	e := unfit("%s not valid: %s", what, strings.Join(problems, "; "))
+	e := invalidArgument("%s not valid: %s", what, strings.Join(problems, "; "))
 	e.Details["argument"], e.Details["fields"] = int64(argument), names
 	if keywords != nil {
-		e.Details["keyword"] = keywords.within(fieldPath(fields[0], t))
+		e.Details["keyword"] = keywords.keywordOf(fieldPath(fields[0], t))
 	}
 	return e
 }

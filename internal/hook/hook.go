@@ -9,7 +9,7 @@ import (
 	"github.com/mpreg/mpreg/codec"
 )
 
-// Invocation is documented at mpreg.Invocation.
+// Invocation mirrors mpreg.Invocation.
 type Invocation struct {
 	Function  string
 	Command   string
@@ -21,10 +21,10 @@ type Invocation struct {
 	Stream    bool
 }
 
-// Invoker is documented at mpreg.Invoker.
+// Invoker mirrors mpreg.Invoker.
 type Invoker func(context.Context, *Invocation) (codec.Value, error)
 
-// Credentials is documented at mpreg.Credentials.
+// Credentials mirrors mpreg.Credentials.
 type Credentials struct {
 	Token      string
 	RemoteAddr string
@@ -32,7 +32,7 @@ type Credentials struct {
 	Headers    *http.Header
 }
 
-// Identity is documented at mpreg.Identity.
+// Identity mirrors mpreg.Identity.
 type Identity struct {
 	Name    string
 	Claims  map[string]string
@@ -42,16 +42,16 @@ type Identity struct {
 	Recheck time.Duration
 }
 
-// Authenticator is documented at mpreg.Authenticator.
+// Authenticator mirrors mpreg.Authenticator.
 type Authenticator func(context.Context, Credentials) (Identity, error)
 
-// Authorizer is documented at mpreg.Authorizer.
+// Authorizer mirrors mpreg.Authorizer.
 type Authorizer func(context.Context, *Invocation) error
 
-// EventKind is documented at mpreg.EventKind.
+// EventKind mirrors mpreg.EventKind.
 type EventKind string
 
-// These have the values of the constants of package mpreg.
+// These mirror the constants of package mpreg.
 const (
 	RequestStarted  EventKind = "request_started"
 	RequestEnded    EventKind = "request_ended"
@@ -61,7 +61,7 @@ const (
 	CommandFailed   EventKind = "failed"
 )
 
-// Event is documented at mpreg.Event.
+// Event mirrors mpreg.Event.
 type Event struct {
 	Kind          EventKind
 	Request       string
@@ -78,5 +78,5 @@ type Event struct {
 	ArgumentBytes int
 }
 
-// Observer is documented at mpreg.Observer.
+// Observer mirrors mpreg.Observer.
 type Observer func(context.Context, Event)

@@ -8,24 +8,22 @@ import (
 )
 
 const (
-	// logPatience is how long the code that logs a line waits until the line is written. Most
-	// lines take microseconds, and a line that is written at once is there if the process crashes.
-	logPatience = 100 * time.Millisecond
+	// writeTimeout is how long a caller waits for its line to be written. Most writes take
+	// microseconds, and waiting ensures that the line survives a crash.
+	writeTimeout = 100 * time.Millisecond
 
-	// maxLogLines bounds the lines that wait while the writer of the log blocks. Further ones are
-	// lost, and counted.
-	maxLogLines = 1024
+	// maxQueuedLines limits the backlog of a blocked writer. Further lines are dropped and counted.
+	maxQueuedLines = 1024
 )
 
-// logQueue writes the lines of a log in goroutines of its own. A full pipe or a stalled log driver
-// may block a writer for ever. The links, whose readers log, and the end of the node must not wait
-// for that. There is one such goroutine while there are lines, and no other waits for its end: it
-// may never come.
+// logQueue writes lines on a separate goroutine. A full pipe or a stalled log driver can block a
+// writer forever, which must not block read loops or shutdown. The goroutine exists only while
+// lines are queued, and nothing waits for it, because it may never exit.
 type logQueue struct {
 	mu      sync.Mutex
 	lines   []logLine
-	writing bool // a goroutine writes lines
-	stalled bool // it takes long: nothing waits for it until there are no lines left
+	writing bool // the goroutine is running
+	stalled bool // a write timed out; callers do not wait until the queue is empty
 	lost    int
 }
 
@@ -33,40 +31,41 @@ type logLine struct {
 	handler slog.Handler
 	ctx     context.Context
 	record  slog.Record
-	written chan struct{} // closed when it is
+	written chan struct{} // closed after the write
 }
 
-// queuedLog is a handler whose lines go through a queue. Handlers that are made of it share the queue.
-type queuedLog struct {
+// asyncHandler sends records through a queue, which derived handlers share.
+type asyncHandler struct {
 	slog.Handler
 	queue *logQueue
 }
 
-// Async returns l, or the default logger if l is nil, with a queue.
+// Async returns a logger that writes to l, or to the default logger if l is nil, and blocks its
+// caller for at most 100 ms.
 func Async(l *slog.Logger) *slog.Logger {
 	if l == nil {
 		l = slog.Default()
 	}
-	return slog.New(queuedLog{l.Handler(), new(logQueue)})
+	return slog.New(asyncHandler{l.Handler(), new(logQueue)})
 }
 
 // WithAttrs implements [slog.Handler].
-func (h queuedLog) WithAttrs(attrs []slog.Attr) slog.Handler {
-	return queuedLog{h.Handler.WithAttrs(attrs), h.queue}
+func (h asyncHandler) WithAttrs(attrs []slog.Attr) slog.Handler {
+	return asyncHandler{h.Handler.WithAttrs(attrs), h.queue}
 }
 
 // WithGroup implements [slog.Handler].
-func (h queuedLog) WithGroup(name string) slog.Handler {
-	return queuedLog{h.Handler.WithGroup(name), h.queue}
+func (h asyncHandler) WithGroup(name string) slog.Handler {
+	return asyncHandler{h.Handler.WithGroup(name), h.queue}
 }
 
 // Handle implements [slog.Handler].
-func (h queuedLog) Handle(ctx context.Context, r slog.Record) error {
+func (h asyncHandler) Handle(ctx context.Context, r slog.Record) error {
 	line := logLine{h.Handler, ctx, r.Clone(), make(chan struct{})}
 	if h.queue.add(line) {
 		return nil
 	}
-	timer := time.NewTimer(logPatience)
+	timer := time.NewTimer(writeTimeout)
 	defer timer.Stop()
 	select {
 	case <-line.written:
@@ -76,11 +75,12 @@ func (h queuedLog) Handle(ctx context.Context, r slog.Record) error {
 	return nil
 }
 
-// add adds a line, and reports whether it is of no use to wait for it.
+// add queues a line, or drops it if the queue is full. It reports whether the caller should skip
+// waiting for the write.
 func (q *logQueue) add(line logLine) (stalled bool) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if len(q.lines) >= maxLogLines {
+	if len(q.lines) >= maxQueuedLines {
 		q.lost++
 		return true
 	}
@@ -92,14 +92,14 @@ func (q *logQueue) add(line logLine) (stalled bool) {
 	return q.stalled
 }
 
-// stall notes that a line was not written in time.
+// stall records that the wait for line timed out.
 func (q *logQueue) stall(line logLine) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	q.stalled = q.writing && !isClosed(line.written)
 }
 
-// write writes lines until there are none.
+// write drains the queue.
 func (q *logQueue) write() {
 	for {
 		q.mu.Lock()
@@ -121,14 +121,13 @@ func (q *logQueue) write() {
 	}
 }
 
-// write writes a line. A handler that panics must not take the process down.
+// write passes the line to its handler, whose panic must not crash the process.
 func (l *logLine) write() {
 	defer func() { _ = recover() }()
-	_ = l.handler.Handle(l.ctx, l.record) // there is nowhere to log that
+	_ = l.handler.Handle(l.ctx, l.record) // there is nowhere to report the error
 }
 
-// isClosed reports whether c is closed. Nothing may be sent on c. A nil channel is never
-// closed.
+// isClosed reports whether c, on which nothing is ever sent, is closed.
 func isClosed(c <-chan struct{}) bool {
 	select {
 	case <-c:

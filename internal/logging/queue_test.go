@@ -12,22 +12,22 @@ import (
 	"testing/synctest"
 )
 
-// jammed is a writer that blocks while gate is locked.
-type jammed struct {
-	gate  chan struct{} // closed: it writes
-	wrote []string
-	full  atomic.Bool
+// blockingWriter blocks while full is set, until unblock is closed.
+type blockingWriter struct {
+	unblock chan struct{}
+	wrote   []string
+	full    atomic.Bool
 }
 
-func (j *jammed) Write(p []byte) (int, error) {
-	if j.full.Load() {
-		<-j.gate
+func (w *blockingWriter) Write(p []byte) (int, error) {
+	if w.full.Load() {
+		<-w.unblock
 	}
-	j.wrote = append(j.wrote, strings.TrimSpace(string(p)))
+	w.wrote = append(w.wrote, strings.TrimSpace(string(p)))
 	return len(p), nil
 }
 
-func plain(w io.Writer) *slog.Logger {
+func newLogger(w io.Writer) *slog.Logger {
 	return slog.New(slog.NewTextHandler(w, &slog.HandlerOptions{ReplaceAttr: func(_ []string, a slog.Attr) slog.Attr {
 		if a.Key == slog.TimeKey || a.Key == slog.LevelKey {
 			return slog.Attr{}
@@ -36,12 +36,12 @@ func plain(w io.Writer) *slog.Logger {
 	}}))
 }
 
-// TestLogQueue: a line is written when the call that logs it returns, unless the writer blocks. Then
-// the lines come later, in their order, and the lost ones are counted.
+// Logging is synchronous unless the writer blocks. Then lines arrive later, in order, and dropped
+// lines are counted.
 func TestLogQueue(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := &jammed{gate: make(chan struct{})}
-		log := Async(plain(w)).With("node", "a")
+		w := &blockingWriter{unblock: make(chan struct{})}
+		log := Async(newLogger(w)).With("node", "a")
 		log.Info("first")
 		if !slices.Equal(w.wrote, []string{"msg=first node=a"}) {
 			t.Errorf("at once: %q", w.wrote)
@@ -49,13 +49,13 @@ func TestLogQueue(t *testing.T) {
 		w.full.Store(true)
 		const lost = 7
 		want := []string{"msg=first node=a"}
-		for i := range 1 + maxLogLines + lost { // the first of them is being written
+		for i := range 1 + maxQueuedLines + lost { // the first of them is being written
 			log.Info(fmt.Sprint(i))
-			if i <= maxLogLines {
+			if i <= maxQueuedLines {
 				want = append(want, fmt.Sprintf("msg=%d node=a", i))
 			}
 		}
-		close(w.gate)
+		close(w.unblock)
 		synctest.Wait()
 		want = slices.Insert(want, 3, fmt.Sprintf(`msg="log lines were lost, because the log could not be written" node=a lines=%d`, lost))
 		if !slices.Equal(w.wrote, want) {

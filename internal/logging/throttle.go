@@ -10,93 +10,94 @@ import (
 )
 
 const (
-	maxLogged  = 1024        // how many texts a loggedTexts remembers
-	logAgain   = time.Hour   // after this time a text is logged again
-	sweepEvery = time.Minute // the shortest pause between two searches for texts that can be forgotten
+	maxKeys       = 1024        // per keySet
+	repeatAfter   = time.Hour   // until a key is allowed again
+	sweepInterval = time.Minute // minimum time between scans for expired keys
 )
 
-// Throttle remembers what was logged, so that a failure that goes on and on costs one line
-// an hour. The caller may log the other occurrences for debugging. The zero logOnce is
-// ready to use. It is safe for concurrent use.
+// Throttle limits a recurring message to one line per hour. Callers may log the other occurrences
+// at debug level. The zero value is ready to use.
 type Throttle struct {
-	mu     sync.Mutex
-	ours   loggedTexts // about what this node does
-	theirs loggedTexts // about what strangers do: apart, so that strangers can't fill the room for ours
+	mu        sync.Mutex
+	trusted   keySet
+	untrusted keySet // separate, so that remote peers cannot crowd out trusted keys
 }
 
-// loggedTexts are texts that were logged within the last hour.
-type loggedTexts struct {
-	when  map[string]time.Time // when each text was logged
-	swept time.Time            // when old texts were last removed
+// keySet holds recently logged keys.
+type keySet struct {
+	loggedAt map[string]time.Time
+	swept    time.Time // when expired keys were last removed
 }
 
-// Allow reports whether a text comes for the first time in an hour.
-func (s *Throttle) Allow(text string) bool { return s.note(&s.ours, text) }
+// Allow reports whether to log the message identified by key, which it does once per hour.
+func (t *Throttle) Allow(key string) bool { return t.allow(&t.trusted, key) }
 
-// AllowUntrusted is like first, for failures that strangers can cause. The text may come from a
-// stranger.
-func (s *Throttle) AllowUntrusted(text string) bool { return s.note(&s.theirs, text) }
+// AllowUntrusted is like Allow, for messages that an unauthenticated peer can trigger or whose key
+// it controls.
+func (t *Throttle) AllowUntrusted(key string) bool { return t.allow(&t.untrusted, key) }
 
-// AllowUntrustedN is onceOf for a text that is worth several lines an hour.
-func (s *Throttle) AllowUntrustedN(text string, most int) bool {
-	for i := range most {
-		if s.AllowUntrusted(strconv.Itoa(i) + " " + text) {
+// AllowUntrustedN is like AllowUntrusted, but allows n lines per hour.
+func (t *Throttle) AllowUntrustedN(key string, n int) bool {
+	for i := range n {
+		if t.AllowUntrusted(strconv.Itoa(i) + " " + key) {
 			return true
 		}
 	}
 	return false
 }
 
-// note reports whether neither ours nor theirs has the text, and adds it to texts.
-func (s *Throttle) note(texts *loggedTexts, text string) bool {
-	text = Truncate(text)
-	s.mu.Lock()
-	defer s.mu.Unlock()
+// allow adds key to set, unless either set has it.
+func (t *Throttle) allow(set *keySet, key string) bool {
+	key = Truncate(key)
+	t.mu.Lock()
+	defer t.mu.Unlock()
 	now := time.Now()
-	if s.ours.has(text, now) || s.theirs.has(text, now) {
+	if t.trusted.has(key, now) || t.untrusted.has(key, now) {
 		return false
 	}
-	return texts.add(text, now)
+	return set.add(key, now)
 }
 
-// has reports whether the text was logged within the last hour.
-func (t *loggedTexts) has(text string, now time.Time) bool {
-	when, ok := t.when[text]
-	return ok && now.Sub(when) <= logAgain
+// has reports whether key was logged within repeatAfter.
+func (s *keySet) has(key string, now time.Time) bool {
+	when, ok := s.loggedAt[key]
+	return ok && now.Sub(when) <= repeatAfter
 }
 
-// add adds a text, and reports whether it may be logged. When there are maxLogged texts,
-// all further ones count as the same text: one line an hour shows that there are others.
-func (t *loggedTexts) add(text string, now time.Time) bool {
+// add records key and reports whether it may be logged. In a full set all new keys share one entry,
+// so one line per hour shows that there are more.
+func (s *keySet) add(key string, now time.Time) bool {
 	const others = ""
-	if len(t.when) >= maxLogged && now.Sub(t.swept) >= sweepEvery {
-		t.swept = now
-		maps.DeleteFunc(t.when, func(_ string, when time.Time) bool { return now.Sub(when) > logAgain })
+	if len(s.loggedAt) >= maxKeys && now.Sub(s.swept) >= sweepInterval {
+		s.swept = now
+		maps.DeleteFunc(s.loggedAt, func(_ string, when time.Time) bool { return now.Sub(when) > repeatAfter })
 	}
-	if _, ok := t.when[text]; !ok && len(t.when) >= maxLogged {
-		if text = others; t.has(text, now) {
+	if _, ok := s.loggedAt[key]; !ok && len(s.loggedAt) >= maxKeys {
+		if key = others; s.has(key, now) {
 			return false
 		}
 	}
-	if t.when == nil {
-		t.when = make(map[string]time.Time)
+	if s.loggedAt == nil {
+		s.loggedAt = make(map[string]time.Time)
 	}
-	t.when[text] = now
+	s.loggedAt[key] = now
 	return true
 }
 
-// HostOf returns the host of an address that has a port.
+// HostOf returns the host of a host:port address, or "" if addr is malformed.
 func HostOf(addr string) string {
 	host, _, _ := net.SplitHostPort(addr)
 	return host
 }
 
-// Truncate shortens a text from a stranger to at most 256 bytes, before it is logged or kept.
+// Truncate limits untrusted text to 256 bytes before it is logged or stored.
 func Truncate(text string) string { return TruncateTo(text, 256) }
 
-func TruncateTo(text string, most int) string {
-	if len(text) <= most {
+// TruncateTo limits text to limit bytes. A shortened result is valid UTF-8 and does not retain the
+// original's memory.
+func TruncateTo(text string, limit int) string {
+	if len(text) <= limit {
 		return text
 	}
-	return strings.ToValidUTF8(strings.Clone(text[:most]), "")
+	return strings.ToValidUTF8(strings.Clone(text[:limit]), "")
 }

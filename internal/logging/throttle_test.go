@@ -7,13 +7,12 @@ import (
 	"time"
 )
 
-// TestLogOnce checks that failures that strangers cause keep no other failure out of the
-// log, and that one further line shows that there are more texts than logOnce remembers.
+// Untrusted keys cannot crowd out trusted ones, and keys beyond the limit share one line.
 func TestLogOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var s Throttle
 		hour := func() (lines int) {
-			for i := range 2 * maxLogged {
+			for i := range 2 * maxKeys {
 				for range 2 {
 					if s.AllowUntrusted(fmt.Sprint("stranger ", i)) {
 						lines++
@@ -23,8 +22,8 @@ func TestLogOnce(t *testing.T) {
 			}
 			return lines
 		}
-		if n := hour(); n != maxLogged+1 {
-			t.Errorf("%d lines about strangers, want %d and one for all others", n, maxLogged)
+		if n := hour(); n != maxKeys+1 {
+			t.Errorf("%d lines about strangers, want %d and one for all others", n, maxKeys)
 		}
 		if !s.Allow("ours") || s.Allow("ours") {
 			t.Error("a text of the node is not logged exactly once")
@@ -32,8 +31,8 @@ func TestLogOnce(t *testing.T) {
 		if s.AllowUntrusted("ours") || s.Allow("stranger 0") {
 			t.Error("a text that was logged as one kind is logged again as the other")
 		}
-		<-time.After(logAgain + time.Second)
-		if n := hour(); n != maxLogged+1 {
+		<-time.After(repeatAfter + time.Second)
+		if n := hour(); n != maxKeys+1 {
 			t.Errorf("an hour later there are %d lines about strangers", n)
 		}
 		if !s.Allow("ours") {

@@ -12,13 +12,13 @@ import (
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
-// ReportRejection counts a request, a command or a link that the node refuses before any of it ran,
-// and tells the observers. event says what is refused. If reason is empty, e says why: the
-// details name the limit, or the code is the reason.
+// ReportRejection counts a request, command or link that was rejected before it ran, and notifies
+// the observers. event identifies what was rejected. An empty reason defaults to the limit named in
+// e, or else is derived from its code.
 func (s *State) ReportRejection(ctx context.Context, event hook.Event, reason string, e *rpcerr.Error) {
 	limit, _ := e.Details[wire.DetailLimit].(string)
 	if reason = cmp.Or(reason, limit); reason == "" {
-		reason = s.reasonOf(e)
+		reason = s.rejectionReason(e)
 	}
 	s.Counters.AddRejection(reason)
 	observers := s.Observers.Snapshot()
@@ -32,8 +32,8 @@ func (s *State) ReportRejection(ctx context.Context, event hook.Event, reason st
 	observers.Notify(ctx, &event)
 }
 
-// reasonOf returns the reason of a refusal that no limit has caused.
-func (s *State) reasonOf(e *rpcerr.Error) string {
+// rejectionReason returns the reason for a rejection that no limit caused.
+func (s *State) rejectionReason(e *rpcerr.Error) string {
 	switch {
 	case e.Code != rpcerr.Unavailable:
 		return e.Code.String()
@@ -45,8 +45,8 @@ func (s *State) reasonOf(e *rpcerr.Error) string {
 	return e.Code.String()
 }
 
-// WarnThrottled logs something that a stranger can cause as often as it likes. For each host it is
-// a warning once an hour, and otherwise a debug line.
+// WarnThrottled logs a message that an unauthenticated peer at addr can trigger at will: as a
+// warning once per host and hour, and otherwise at debug level.
 func (s *State) WarnThrottled(log *slog.Logger, addr, msg string, args ...any) {
 	level := slog.LevelDebug
 	if s.LogThrottle.AllowUntrusted(msg + " " + logging.HostOf(addr)) {

@@ -8,7 +8,7 @@ import (
 	"github.com/mpreg/mpreg/internal/rpcerr"
 )
 
-// Phase is a stage in a node's life.
+// Phase is a stage of a node's lifecycle.
 type Phase uint32
 
 // A node enters the phases in this order. One that fails to listen skips to Stopped.
@@ -64,8 +64,8 @@ func (s *State) Stop(result error) {
 	s.Enter(Stopped)
 }
 
-// WaitAccepting waits until the node takes requests from outside. A node that drains does not, but the
-// functions that still run can make calls: awaitReady is for these.
+// WaitAccepting is like WaitReady, but fails if the node is draining. It is for external requests;
+// functions that are still running may make calls during a drain.
 func (s *State) WaitAccepting(ctx context.Context) error {
 	if err := s.WaitReady(ctx); err != nil {
 		return err
@@ -76,11 +76,10 @@ func (s *State) WaitAccepting(ctx context.Context) error {
 	return nil
 }
 
-// WaitReady waits until the node serves. It returns an error if ctx ends first, or if
-// Serve has ended.
+// WaitReady waits until startup is complete. It fails if ctx is done first or the node has stopped.
 func (s *State) WaitReady(ctx context.Context) error {
 	select {
-	case <-s.entered[Stopped]: // first, because ready is closed too when Serve has ended
+	case <-s.entered[Stopped]: // takes priority, because Ready stays closed
 	default:
 		select {
 		case <-s.entered[Ready]:
@@ -89,7 +88,7 @@ func (s *State) WaitReady(ctx context.Context) error {
 		case <-ctx.Done():
 		}
 	}
-	if err := ctx.Err(); err != nil { // even if the node has ended at the same time
+	if err := ctx.Err(); err != nil { // even if the node stopped at the same time
 		return fmt.Errorf("mpreg: waiting for the node: %w", err)
 	}
 	if s.result != nil {

@@ -18,11 +18,10 @@ import (
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
-// State is what all components of a node share: its identity, settings, telemetry and lifecycle
-// phase. Its exported fields are read-only.
+// State is a node's shared state. Other packages must not assign to its fields.
 //
 // The default server exists before its settings are known, so components are built around an
-// unconfigured State and read Config, Options, Log and Ignored only from the phase Configured on.
+// unconfigured State and read Config, Options, Log and Watchdog only from the phase Configured on.
 type State struct {
 	ID      string
 	Started time.Time
@@ -90,11 +89,11 @@ func (s *State) URL() string {
 	return ""
 }
 
-// Name returns the name of the node. It is empty before the node is configured.
+// Name returns the node's name, or "" until it is configured.
 func (s *State) Name() string { return s.Config.Name }
 
-// AdvertisedURLs returns the URLs at which other nodes reach this one. The list is empty if
-// they can't.
+// AdvertisedURLs returns the URLs at which other nodes can reach this one. It is empty, but not
+// nil, if there are none.
 func (s *State) AdvertisedURLs() []string {
 	urls := s.urls.Load()
 	if s.Config.Unreachable || urls == nil {
@@ -103,13 +102,13 @@ func (s *State) AdvertisedURLs() []string {
 	return slices.Clone(*urls)
 }
 
-// Clock returns the time since the node was started, in nanoseconds. It is never 0.
+// Clock returns the monotonic time since Started in nanoseconds. It is never 0.
 func (s *State) Clock() int64 { return int64(time.Since(s.Started)) + 1 }
 
-// ClockAt returns what clock returned at a time.
+// ClockAt returns the value of Clock at time t.
 func (s *State) ClockAt(t time.Time) int64 { return int64(t.Sub(s.Started)) + 1 }
 
-// CheckCluster refuses a request that is meant for another cluster.
+// CheckCluster rejects a request addressed to another cluster.
 func (s *State) CheckCluster(r *wire.Request) *rpcerr.Error {
 	if r.ClusterID == "" || r.ClusterID == s.Config.ClusterID {
 		return nil
@@ -117,7 +116,7 @@ func (s *State) CheckCluster(r *wire.Request) *rpcerr.Error {
 	return s.WrongClusterError("request", r.ClusterID)
 }
 
-// WrongClusterError returns the error of a request, a link or a worker that is meant for another
+// WrongClusterError returns the error for a request, link or worker (what) addressed to another
 // cluster.
 func (s *State) WrongClusterError(what, cluster string) *rpcerr.Error {
 	return rpcerr.New(rpcerr.WrongCluster, rpcerr.ExecutedNo, "the %s is for the cluster %q, and this node is of %q", what, cluster, s.Config.ClusterID)

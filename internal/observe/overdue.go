@@ -7,49 +7,47 @@ import (
 )
 
 const (
-	// overdueAfter is the time after the end of its context at which a call counts as
-	// overdue: functions that watch their context have returned by then.
-	overdueAfter = time.Second
+	// gracePeriod is how long a call may run after cancellation before it is overdue. Functions
+	// that honor their context return sooner.
+	gracePeriod = time.Second
 
-	// overdueAgain is the shortest pause between two log lines about one function.
-	overdueAgain = time.Minute
+	// warnInterval is the minimum time between warnings about one function.
+	warnInterval = time.Minute
 )
 
-// Watchdog knows the calls whose context has ended while their function still runs, and
-// logs those that do not return soon. Calls that end before their context cost nothing
-// here.  It is safe for concurrent use.
+// Watchdog counts and logs calls that keep running after their context is done. Calls that return
+// earlier never reach it, and so cost nothing.
 type Watchdog struct {
 	log *slog.Logger
 
 	mu        sync.Mutex
-	functions map[string]*overdueFunction // by name
-	timer     *time.Timer                 // calls look every overdueAfter; nil while functions is empty
+	functions map[string]*watchedFunction // by name
+	timer     *time.Timer                 // runs scan every gracePeriod; nil while functions is empty
 	closed    bool
 }
 
-// NewWatchdog returns an Overdue that logs to log.
+// NewWatchdog returns a Watchdog that logs to log.
 func NewWatchdog(log *slog.Logger) *Watchdog { return &Watchdog{log: log} }
 
-// overdueFunction is a function with calls whose context has ended, now or a short time
-// ago.
-type overdueFunction struct {
-	calls  map[*overdueCall]struct{} // the calls that still run
-	warned time.Time                 // when the last warning was logged; zero if none was
+// watchedFunction is a function with current or recent canceled calls.
+type watchedFunction struct {
+	calls  map[*watchedCall]struct{} // still running
+	warned time.Time                 // time of the last warning, if any
 
-	told    bool          // a warning was logged, so the end of the last call is logged too
-	late    int           // how many overdue calls have returned since calls was last empty
-	longest time.Duration // how long the longest of them ran after the end of its context
+	logReturn bool          // a warning was logged, so log when the last call returns
+	late      int           // overdue calls that returned since calls was last empty
+	longest   time.Duration // their longest run time after cancellation
 }
 
-// overdueCall is a call whose context has ended.
-type overdueCall struct {
+// watchedCall is a running call whose context is done.
+type watchedCall struct {
 	function string
 	request  string
-	since    time.Time // when its context ended
+	since    time.Time // time of cancellation
 }
 
-// Watch notes that the context of a call has ended while its function still runs. The
-// caller must call returned once, when the function has returned.
+// Watch registers a running call whose context is done. The caller must call returned once, when
+// the function returns.
 func (o *Watchdog) Watch(function, request string) (returned func()) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -57,25 +55,25 @@ func (o *Watchdog) Watch(function, request string) (returned func()) {
 		return func() {}
 	}
 	if o.functions == nil {
-		o.functions = make(map[string]*overdueFunction)
+		o.functions = make(map[string]*watchedFunction)
 	}
 	f := o.functions[function]
 	if f == nil {
-		f = &overdueFunction{calls: make(map[*overdueCall]struct{})}
+		f = &watchedFunction{calls: make(map[*watchedCall]struct{})}
 		o.functions[function] = f
 	}
-	call := &overdueCall{function, request, time.Now()}
+	call := &watchedCall{function, request, time.Now()}
 	f.calls[call] = struct{}{}
 	if o.timer == nil {
-		o.timer = time.AfterFunc(overdueAfter, o.look)
+		o.timer = time.AfterFunc(gracePeriod, o.scan)
 	}
-	return func() { o.returned(call) }
+	return func() { o.remove(call) }
 }
 
-// returned removes a call. After a warning about the function, it logs the return of the
-// last call only: a thousand calls of one function are not worth a thousand lines.
-func (o *Watchdog) returned(call *overdueCall) {
-	took := time.Since(call.since)
+// remove unregisters a call. After a warning, it logs only the return of the function's last call,
+// to avoid a line per call.
+func (o *Watchdog) remove(call *watchedCall) {
+	elapsed := time.Since(call.since)
 	o.mu.Lock()
 	f := o.functions[call.function]
 	if f == nil { // closed
@@ -83,46 +81,46 @@ func (o *Watchdog) returned(call *overdueCall) {
 		return
 	}
 	delete(f.calls, call)
-	if took >= overdueAfter {
+	if elapsed >= gracePeriod {
 		f.late++
-		f.longest = max(f.longest, took)
+		f.longest = max(f.longest, elapsed)
 	}
 	if len(f.calls) > 0 {
 		o.mu.Unlock()
 		return
 	}
-	tell, late, longest := f.told, f.late, f.longest
-	f.told, f.late, f.longest = false, 0, 0
+	logReturn, late, longest := f.logReturn, f.late, f.longest
+	f.logReturn, f.late, f.longest = false, 0, 0
 	o.mu.Unlock()
-	if tell {
+	if logReturn {
 		o.log.Info("function returned after its context had ended", "function", call.function, "calls", late,
 			"request", call.request, "longest", longest)
 	}
 }
 
-// look logs warnings about functions with overdue calls, and forgets functions that have
-// had none for overdueAgain. It sets the timer again if functions remain.
-func (o *Watchdog) look() {
+// scan warns about functions with overdue calls, and drops idle functions whose last warning is
+// older than warnInterval. It rearms the timer if any remain.
+func (o *Watchdog) scan() {
 	o.mu.Lock()
 	now := time.Now()
 	var lines []func()
 	for name, f := range o.functions {
 		n, oldest := f.overdue(now)
 		switch {
-		case n > 0 && now.Sub(f.warned) >= overdueAgain:
-			f.warned, f.told = now, true
+		case n > 0 && now.Sub(f.warned) >= warnInterval:
+			f.warned, f.logReturn = now, true
 			lines = append(lines, func() {
 				o.log.Warn("function ignores the end of its context", "function", name, "calls", n,
 					"request", oldest.request, "for", now.Sub(oldest.since))
 			})
-		case len(f.calls) == 0 && now.Sub(f.warned) >= overdueAgain:
+		case len(f.calls) == 0 && now.Sub(f.warned) >= warnInterval:
 			delete(o.functions, name)
 		}
 	}
 	if len(o.functions) == 0 || o.closed {
 		o.timer = nil
 	} else {
-		o.timer.Reset(overdueAfter)
+		o.timer.Reset(gracePeriod)
 	}
 	o.mu.Unlock()
 	for _, line := range lines {
@@ -130,10 +128,10 @@ func (o *Watchdog) look() {
 	}
 }
 
-// overdue returns the number of overdue calls of the function, and the oldest of them.
-func (f *overdueFunction) overdue(now time.Time) (n int, oldest *overdueCall) {
+// overdue returns the number of calls past the grace period, and the oldest of them.
+func (f *watchedFunction) overdue(now time.Time) (n int, oldest *watchedCall) {
 	for call := range f.calls {
-		if now.Sub(call.since) < overdueAfter {
+		if now.Sub(call.since) < gracePeriod {
 			continue
 		}
 		n++
@@ -144,7 +142,7 @@ func (f *overdueFunction) overdue(now time.Time) (n int, oldest *overdueCall) {
 	return n, oldest
 }
 
-// Count returns the number of overdue calls by function, or nil if there are none.
+// Count returns the number of calls past the grace period by function, or nil if there are none.
 func (o *Watchdog) Count() map[string]int {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -163,7 +161,7 @@ func (o *Watchdog) Count() map[string]int {
 	return counts
 }
 
-// Close forgets all calls: a node that has stopped logs no more about them.
+// Close drops all calls and stops logging.
 func (o *Watchdog) Close() {
 	o.mu.Lock()
 	defer o.mu.Unlock()

@@ -33,9 +33,8 @@ func (l *logText) take() string {
 	return l.text.String()
 }
 
-// newOverdue returns an overdue and its log, in which each line has the time since the
-// start of the bubble.
-func newOverdue() (o *Watchdog, log *logText) {
+// newTestWatchdog returns a watchdog and its log, whose timestamps are relative to now.
+func newTestWatchdog() (o *Watchdog, log *logText) {
 	log = new(logText)
 	start := time.Now()
 	return &Watchdog{log: slog.New(slog.NewTextHandler(log, &slog.HandlerOptions{
@@ -48,14 +47,14 @@ func newOverdue() (o *Watchdog, log *logText) {
 	}))}, log
 }
 
-// pass lets time pass, and waits until the timers that were due have done their work.
-func pass(d time.Duration) {
+// advance moves the fake clock and waits for the timers that fire.
+func advance(d time.Duration) {
 	<-time.After(d)
 	synctest.Wait()
 }
 
-// lines checks the lines that were logged since the log was last read.
-func lines(t *testing.T, log *logText, want ...string) {
+// wantLines checks the lines logged since the last read.
+func wantLines(t *testing.T, log *logText, want ...string) {
 	t.Helper()
 	var got []string
 	for line := range strings.Lines(log.take()) {
@@ -66,11 +65,11 @@ func lines(t *testing.T, log *logText, want ...string) {
 	}
 }
 
-// TestOverdue checks that a function that runs for a second after the end of its context
-// is counted, and logged every minute, until it returns.
+// A call that outlives its context by a second is counted, and logged every minute until it
+// returns.
 func TestOverdue(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		o, log := newOverdue()
+		o, log := newTestWatchdog()
 		counts := func(want map[string]int) {
 			t.Helper()
 			if diff := cmp.Diff(want, o.Count()); diff != "" {
@@ -78,63 +77,61 @@ func TestOverdue(t *testing.T) {
 			}
 		}
 		first := o.Watch("f", "r1")
-		pass(999 * time.Millisecond)
+		advance(999 * time.Millisecond)
 		counts(nil)
-		lines(t, log)
-		pass(time.Millisecond)
+		wantLines(t, log)
+		advance(time.Millisecond)
 		counts(map[string]int{"f": 1})
-		lines(t, log, `at=1s level=WARN msg="function ignores the end of its context" function=f calls=1 request=r1 for=1s`)
+		wantLines(t, log, `at=1s level=WARN msg="function ignores the end of its context" function=f calls=1 request=r1 for=1s`)
 
-		pass(29 * time.Second) // 30 s
+		advance(29 * time.Second) // 30 s
 		second, other := o.Watch("f", "r2"), o.Watch("g", "r3")
-		pass(31 * time.Second) // 61 s
+		advance(31 * time.Second) // 61 s
 		counts(map[string]int{"f": 2, "g": 1})
-		lines(t, log,
+		wantLines(t, log,
 			`at=31s level=WARN msg="function ignores the end of its context" function=g calls=1 request=r3 for=1s`,
 			`at=1m1s level=WARN msg="function ignores the end of its context" function=f calls=2 request=r1 for=1m1s`)
 		other()
 		counts(map[string]int{"f": 2})
-		lines(t, log, `at=1m1s level=INFO msg="function returned after its context had ended" function=g calls=1 request=r3 longest=31s`)
+		wantLines(t, log, `at=1m1s level=INFO msg="function returned after its context had ended" function=g calls=1 request=r3 longest=31s`)
 
-		pass(9 * time.Second) // 70 s
+		advance(9 * time.Second) // 70 s
 		first()
 		counts(map[string]int{"f": 1})
-		pass(time.Minute) // 130 s
-		lines(t, log, `at=2m1s level=WARN msg="function ignores the end of its context" function=f calls=1 request=r2 for=1m31s`)
+		advance(time.Minute) // 130 s
+		wantLines(t, log, `at=2m1s level=WARN msg="function ignores the end of its context" function=f calls=1 request=r2 for=1m31s`)
 		second()
 		counts(nil)
-		lines(t, log, `at=2m10s level=INFO msg="function returned after its context had ended" function=f calls=2 request=r2 longest=1m40s`)
-		pass(time.Hour)
-		lines(t, log)
+		wantLines(t, log, `at=2m10s level=INFO msg="function returned after its context had ended" function=f calls=2 request=r2 longest=1m40s`)
+		advance(time.Hour)
+		wantLines(t, log)
 		if o.timer != nil || len(o.functions) != 0 {
 			t.Errorf("something is left: %v", o.functions)
 		}
 	})
 }
 
-// TestOverdueInTime checks that calls that return within a second are never logged,
-// however many there are.
+// Calls that return within the grace period are never logged.
 func TestOverdueInTime(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		o, log := newOverdue()
+		o, log := newTestWatchdog()
 		for range 100 {
 			returned := o.Watch("f", "r")
-			pass(900 * time.Millisecond)
+			advance(900 * time.Millisecond)
 			returned()
 		}
-		pass(time.Hour)
-		lines(t, log)
+		advance(time.Hour)
+		wantLines(t, log)
 	})
 }
 
-// TestOverdueOften checks that a function that is late again and again is logged once a
-// minute.
+// A function that is repeatedly late is logged once a minute.
 func TestOverdueOften(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		o, log := newOverdue()
+		o, log := newTestWatchdog()
 		for range 100 { // 200 s
 			returned := o.Watch("f", "r")
-			pass(2 * time.Second)
+			advance(2 * time.Second)
 			returned()
 		}
 		text := log.take()
@@ -147,18 +144,18 @@ func TestOverdueOften(t *testing.T) {
 	})
 }
 
-// TestOverdueClosed checks that nothing is logged after close.
+// Nothing is logged after Close.
 func TestOverdueClosed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		o, log := newOverdue()
+		o, log := newTestWatchdog()
 		before := o.Watch("f", "r1")
-		pass(500 * time.Millisecond)
+		advance(500 * time.Millisecond)
 		o.Close()
 		after := o.Watch("f", "r2")
-		pass(time.Minute)
+		advance(time.Minute)
 		before()
 		after()
-		lines(t, log)
+		wantLines(t, log)
 		if n := o.Count(); n != nil || o.timer != nil {
 			t.Errorf("count %v, timer %v", n, o.timer)
 		}
@@ -166,11 +163,10 @@ func TestOverdueClosed(t *testing.T) {
 	})
 }
 
-// TestOverdueAtOnce checks that many calls of a function that return at the same time are
-// logged in one line.
+// Concurrent calls of one function share a log line.
 func TestOverdueAtOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		o, log := newOverdue()
+		o, log := newTestWatchdog()
 		var calls sync.WaitGroup
 		for range 100 {
 			calls.Go(func() {
@@ -180,14 +176,13 @@ func TestOverdueAtOnce(t *testing.T) {
 			})
 		}
 		calls.Wait()
-		lines(t, log,
+		wantLines(t, log,
 			`at=1s level=WARN msg="function ignores the end of its context" function=f calls=100 request=r for=1s`,
 			`at=5s level=INFO msg="function returned after its context had ended" function=f calls=100 request=r longest=5s`)
 	})
 }
 
-// TestOverdueModel checks that count always returns the calls whose context ended at
-// least a second ago and that have not returned.
+// Count always matches the running calls that were canceled at least a second ago.
 func TestOverdueModel(t *testing.T) {
 	type call struct {
 		function string
@@ -197,7 +192,7 @@ func TestOverdueModel(t *testing.T) {
 	rapid.Check(t, func(r *rapid.T) {
 		steps := rapid.SliceOfN(rapid.IntRange(0, 5), 1, 100).Draw(r, "steps")
 		synctest.Test(t, func(*testing.T) {
-			o, _ := newOverdue()
+			o, _ := newTestWatchdog()
 			var calls []call
 			for i, step := range steps {
 				switch {
@@ -209,7 +204,7 @@ func TestOverdueModel(t *testing.T) {
 					calls[n].returned()
 					calls = append(calls[:n], calls[n+1:]...)
 				default:
-					pass(time.Duration(step) * 300 * time.Millisecond)
+					advance(time.Duration(step) * 300 * time.Millisecond)
 				}
 				var want map[string]int
 				for _, c := range calls {
@@ -227,7 +222,7 @@ func TestOverdueModel(t *testing.T) {
 			for _, c := range calls {
 				c.returned()
 			}
-			pass(2 * time.Minute)
+			advance(2 * time.Minute)
 			if o.timer != nil || len(o.functions) != 0 {
 				r.Fatalf("something is left: %v", o.functions)
 			}

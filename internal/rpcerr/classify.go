@@ -8,27 +8,25 @@ import (
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
-// ErrStreamRetried is what an interceptor gets that repeats a stream which has ended well.
+// ErrStreamRetried is returned to an interceptor that repeats a stream that completed successfully.
 var ErrStreamRetried error = New(Internal, ExecutedYes, "an interceptor sends a stream again of which items have come")
 
-// These are names of details of an [Error], besides those of package wire.
+// Keys of Error.Details, in addition to those of package wire.
 const (
-	DetailIdempotent  = "idempotent"   // false if the worker that ran the call had not declared its function idempotent, though other workers had
-	detailRetryBudget = "retry_budget" // "exhausted" if a call was not tried again because the budget was spent
-	DetailCluster     = "cluster"      // the cluster id of the node that refuses a link
-	DetailReason      = "reason"       // reasonSelf, or absent
+	DetailIdempotent  = "idempotent"   // false if this worker, unlike others, did not declare the function idempotent
+	detailRetryBudget = "retry_budget" // "exhausted" if the budget prevented a retry
+	DetailCluster     = "cluster"      // cluster ID of the node that rejects a link
+	DetailReason      = "reason"       // why a link or request was rejected
 )
 
-// LimitLargeFrames is the value of the detail "limit" for the large messages that arrive
-// on a link at the same time.
+// LimitLargeFrames names the limit on large messages that a link receives concurrently.
 const LimitLargeFrames = "large_frames"
 
-// DrainedReason is the reason in the close frame of a node that has answered all requests
-// of a link. So a client knows that the node never began a request that it still waits
-// for.
+// DrainedReason is the close reason of a node that has answered every request it accepted on a
+// link. It tells the client that its remaining requests never started.
 const DrainedReason = "drained"
 
-// Retryable reports whether a failed call did not start, and may start at another node.
+// Retryable reports whether a failed call did not start and may succeed on another node.
 func Retryable(err error) bool {
 	e := From(err)
 	if e.Executed != ExecutedNo {
@@ -45,61 +43,57 @@ func Retryable(err error) bool {
 	}
 }
 
-// IsLoadLimit reports whether a limit is one that is hit because much is going on at a node.
+// IsLoadLimit reports whether the named limit depends on a node's current load.
 func IsLoadLimit(limit string) bool {
 	return slices.Contains([]string{"in_flight", "in_flight_per_link", "in_flight_bytes", "max_concurrent", "calls_per_link", LimitLargeFrames}, limit)
 }
 
-// IsLost reports whether a call may have run, on a node that is gone.
+// IsLost reports whether a call may have run on a node that is no longer reachable.
 func IsLost(err error) bool {
 	e := From(err)
 	return e.Code == Unavailable && e.Executed == ExecutedMaybe
 }
 
-// LinkLostError returns the error of the calls that waited on a lost link. cause is why the
-// link ended.
+// LinkLostError returns the error for calls that were pending when a link closed with cause.
 func LinkLostError(cause error) *Error {
 	if closed, ok := errors.AsType[*link.CloseError](cause); ok && closed.Code == link.StatusGoingAway && closed.Reason == DrainedReason {
-		// The node closed the link behind its last answer: it never began the other
-		// requests.
 		return New(Unavailable, ExecutedNo, "the node stopped before it took the request: %w", cause)
 	}
 	return New(Unavailable, ExecutedMaybe, "the link was lost before the answer came: %w", cause)
 }
 
-// LimitError returns an error that names the limit that was reached, and its value.
-func LimitError(limit string, most int64, executed Executed, format string, args ...any) *Error {
+// LimitError returns a ResourceExhausted error whose details hold a limit's name and value.
+func LimitError(limit string, value int64, executed Executed, format string, args ...any) *Error {
 	e := New(ResourceExhausted, executed, format, args...)
-	e.Details = map[string]any{wire.DetailLimit: limit, wire.DetailMax: most}
+	e.Details = map[string]any{wire.DetailLimit: limit, wire.DetailMax: value}
 	return e
 }
 
-// InFlightError returns the error of a request or call that is refused because there are
-// too many. what says of what, such as "requests are running on this node".
-func InFlightError(limit string, most int64, what string) *Error {
-	return LimitError(limit, most, ExecutedNo, "%d %s already, which is the limit: try again later", most, what)
+// InFlightError returns the LimitError for work rejected under load. what follows the value in the
+// message, as in "requests are running on this node".
+func InFlightError(limit string, value int64, what string) *Error {
+	return LimitError(limit, value, ExecutedNo, "%d %s already, which is the limit: try again later", value, what)
 }
 
+// ErrTokenExpired reports that a link's token has expired.
 var ErrTokenExpired = errors.New("the token has expired")
 
-// ClientBudgetExhausted returns the error of a request that a client does not send again because
-// its retry budget is spent.
+// ClientBudgetExhausted returns a copy of failure that says that the client's retry budget
+// prevented a retry.
 func ClientBudgetExhausted(failure *Error) *Error {
 	e := failure.WithDetail(detailRetryBudget, "exhausted")
 	e.Message += "; it was not tried again, because the client's retry budget is exhausted: too many calls fail"
 	return e
 }
 
-// NodeBudgetExhausted returns the error of a call that a node does not try elsewhere because the
-// node's retry budget is spent.
+// NodeBudgetExhausted returns a copy of e that says that the node's retry budget prevented a retry.
 func NodeBudgetExhausted(e *Error) *Error {
 	c := e.WithDetail(detailRetryBudget, "exhausted")
 	c.Message += "; it was not tried elsewhere, because the retry budget is exhausted: too many calls fail"
 	return c
 }
 
-// RejectionLogKey returns the key under which the refusal of a link is logged, whichever end
-// refuses. Refusals with the same key are logged once an hour.
+// RejectionLogKey returns the log throttle key for a link rejected by either end.
 func RejectionLogKey(e *Error, cluster string) string {
 	if e.Code == WrongCluster {
 		return "foreign cluster " + cluster
@@ -107,4 +101,5 @@ func RejectionLogKey(e *Error, cluster string) string {
 	return e.Code.String() + e.Message
 }
 
+// ErrNotServing rejects work that arrives before the node is serving.
 var ErrNotServing = New(Unavailable, ExecutedNo, "the node does not serve yet")

@@ -4,8 +4,7 @@ import (
 	"testing"
 )
 
-// TestExhausted checks that an error keeps its text and place when its call is not tried
-// again.
+// An exhausted retry budget keeps the error's message and location.
 func TestExhausted(t *testing.T) {
 	before := New(Unavailable, ExecutedNo, "the node drains").At("c", "f", "node-1").WithHop(2)
 	got := NodeBudgetExhausted(before)

@@ -1,2 +1,9 @@
-// Package rpcerr is the engine's error type, and classifies failures for retries.
+// Package rpcerr defines the error type of the internal packages.
+//
+// [Error] mirrors mpreg.Error. This package builds it from function errors, contexts and wire
+// messages, and classifies it for retries. [Export] converts it for the application, through the
+// [Bridge] that package mpreg installs.
+//
+// Concurrent calls may share an Error, so only its creator may modify it. [Error.At] and the With
+// methods leave their receiver unchanged.
 package rpcerr

@@ -10,10 +10,10 @@ import (
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
-// Code is documented at mpreg.Code.
+// Code mirrors mpreg.Code.
 type Code int
 
-// These have the values of the constants of package mpreg.
+// These mirror the constants of package mpreg.
 const (
 	NotFound          Code = 1001
 	Internal          Code = 1002
@@ -36,7 +36,7 @@ var codeNames = map[Code]string{
 	ResourceExhausted: "resource_exhausted", Unavailable: "unavailable",
 }
 
-// String is documented at mpreg.Code.String.
+// String returns the code's name, such as "not_found".
 func (c Code) String() string {
 	if name, ok := codeNames[c]; ok {
 		return name
@@ -44,20 +44,20 @@ func (c Code) String() string {
 	return fmt.Sprintf("code %d", int(c))
 }
 
-// Error is documented at mpreg.Code.Error.
+// Error makes a Code usable as a target of errors.Is.
 func (c Code) Error() string { return "mpreg: " + c.String() }
 
-// Executed is documented at mpreg.Executed.
+// Executed mirrors mpreg.Executed.
 type Executed uint8
 
-// These have the values of the constants of package mpreg.
+// These mirror the constants of package mpreg.
 const (
 	ExecutedMaybe Executed = iota
 	ExecutedNo
 	ExecutedYes
 )
 
-// String is documented at mpreg.Executed.String.
+// String returns the wire form: "no", "yes" or "maybe".
 func (e Executed) String() string {
 	switch e {
 	case ExecutedNo:
@@ -80,7 +80,7 @@ func parseExecuted(s any) Executed {
 	}
 }
 
-// Error is documented at mpreg.Error.
+// Error mirrors mpreg.Error.
 type Error struct {
 	Code     Code
 	Message  string
@@ -92,7 +92,7 @@ type Error struct {
 	Cause    error
 }
 
-// errorf is documented at mpreg.Errorf.
+// errorf mirrors mpreg.Errorf.
 func errorf(code Code, format string, args ...any) *Error {
 	err := fmt.Errorf(format, args...)
 	cause := errors.Unwrap(err)
@@ -102,7 +102,7 @@ func errorf(code Code, format string, args ...any) *Error {
 	return &Error{Code: code, Message: err.Error(), Cause: cause}
 }
 
-// Error is documented at mpreg.Error.Error.
+// Error returns the code, message, location and execution status.
 func (e *Error) Error() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "mpreg: %s: %s", e.Code.String(), e.Message)
@@ -140,7 +140,7 @@ func (e *Error) Error() string {
 	return b.String()
 }
 
-// Is is documented at mpreg.Error.Is.
+// Is matches e's code, as a Code or an mpreg.Code, and the corresponding context error.
 func (e *Error) Is(target error) bool {
 	switch target {
 	case context.DeadlineExceeded:
@@ -155,21 +155,20 @@ func (e *Error) Is(target error) bool {
 	return ok && code == e.Code
 }
 
-// Unwrap is documented at mpreg.Error.Unwrap.
+// Unwrap returns the cause, which is nil for errors from other processes.
 func (e *Error) Unwrap() error { return e.Cause }
 
-// ErrClosed is documented at mpreg.ErrClosed.
+// ErrClosed is the value of mpreg.ErrClosed.
 var ErrClosed = errors.New("mpreg: client is closed")
 
-// New is like Errorf, for errors that mpreg itself makes: they say from the start
-// whether the function may have run.
+// New returns an Error with a formatted message. Operands of %w become its cause.
 func New(code Code, executed Executed, format string, args ...any) *Error {
 	e := errorf(code, format, args...)
 	e.Executed = executed
 	return e
 }
 
-// ContextError returns the Error for err, the error of a context that has ended.
+// ContextError converts the result of a context's Err method.
 func ContextError(err error, executed Executed) *Error {
 	code, message := Canceled, "the caller gave up"
 	if errors.Is(err, context.DeadlineExceeded) {
@@ -178,13 +177,13 @@ func ContextError(err error, executed Executed) *Error {
 	return &Error{Code: code, Message: message, Executed: executed, Cause: err}
 }
 
-// cancelCause is the cause of a context that mpreg itself has ended. It tells such a cause
-// from one that an application has set, which may be the Error of another call.
+// cancelCause marks a cancellation by mpreg. An application's own cause may also be an Error, from
+// an unrelated call, and must not be mistaken for one.
 type cancelCause struct{ err *Error }
 
-func (r *cancelCause) Error() string { return r.err.Error() }
+func (c *cancelCause) Error() string { return c.err.Error() }
 
-func (r *cancelCause) Unwrap() error { return Export(r.err) }
+func (c *cancelCause) Unwrap() error { return Export(c.err) }
 
 // AsCause returns a context cancellation cause from which [FromContext] recovers e.
 func (e *Error) AsCause() error { return &cancelCause{e} }
@@ -195,8 +194,8 @@ func HasCause(ctx context.Context) bool {
 	return ok
 }
 
-// FromContext returns the Error for a context that has ended. If mpreg ended it, the Error
-// has the reason; otherwise it is that of contextError.
+// FromContext returns the error for a context that is done: a copy of its cause if that came from
+// [Error.AsCause], and otherwise the [ContextError].
 func FromContext(ctx context.Context, executed Executed) *Error {
 	if reason, ok := errors.AsType[*cancelCause](context.Cause(ctx)); ok {
 		c := *reason.err
@@ -206,8 +205,8 @@ func FromContext(ctx context.Context, executed Executed) *Error {
 	return ContextError(ctx.Err(), executed)
 }
 
-// From returns the *Error that err is or wraps. Any other err becomes one with the
-// code Internal.
+// From returns the internal, public or wire error in err's tree as an *Error. It wraps any other
+// error with the code Internal.
 func From(err error) *Error {
 	if e, ok := Find(err); ok {
 		return e
@@ -218,8 +217,7 @@ func From(err error) *Error {
 	return &Error{Code: Internal, Message: err.Error(), Cause: err}
 }
 
-// At returns a copy of e in which the command, function and node are filled in, unless e
-// has them already.
+// At returns a copy of e with the command, function and node filled in where they are empty.
 func (e *Error) At(command, function, node string) *Error {
 	c := *e
 	if c.Command == "" {
@@ -234,8 +232,7 @@ func (e *Error) At(command, function, node string) *Error {
 	return &c
 }
 
-// WithHop returns e with the number of nodes that had passed the command on, unless e has
-// it already.
+// WithHop returns e with the number of nodes that relayed the command, unless it is already set.
 func (e *Error) WithHop(n int) *Error {
 	if n == 0 || e.Details[wire.DetailHop] != nil {
 		return e
@@ -243,16 +240,14 @@ func (e *Error) WithHop(n int) *Error {
 	return e.WithDetail(wire.DetailHop, int64(n))
 }
 
-// WithExecuted returns a copy of e with another Executed. It does not change e, which calls may
-// share.
+// WithExecuted returns a copy of e with Executed replaced.
 func (e *Error) WithExecuted(executed Executed) *Error {
 	c := *e
 	c.Executed = executed
 	return &c
 }
 
-// WithDetail returns a copy of e with one more detail. It does not change e, which calls may
-// share.
+// WithDetail returns a copy of e with a detail set.
 func (e *Error) WithDetail(key string, value any) *Error {
 	c := *e
 	c.Details = maps.Clone(e.Details)
@@ -266,7 +261,7 @@ func (e *Error) WithDetail(key string, value any) *Error {
 // fieldDetails are the details of a wire.Error that are fields of an Error.
 var fieldDetails = []string{wire.DetailCommand, wire.DetailFunction, wire.DetailNode, wire.DetailExecuted}
 
-// ToWire returns e in the form in which it is sent.
+// ToWire converts e to its wire form.
 func (e *Error) ToWire() *wire.Error {
 	w := &wire.Error{Code: wire.Code(e.Code), Message: e.Message, Details: maps.Clone(e.Details), Cause: e.Cause}
 	if w.Details == nil {
@@ -281,8 +276,7 @@ func (e *Error) ToWire() *wire.Error {
 	return w
 }
 
-// codeOf returns the code of an error that came. A code that an int of this machine can't hold is
-// [Failed].
+// codeOf returns the code of w, or Failed if it overflows int.
 func codeOf(w *wire.Error) Code {
 	if code := Code(w.Code); wire.Code(code) == w.Code {
 		return code
@@ -290,7 +284,7 @@ func codeOf(w *wire.Error) Code {
 	return Failed
 }
 
-// FromPeer turns a *wire.Error, which package rpc returns, into an *Error.
+// FromPeer converts a *wire.Error, as returned by package rpc, and returns other errors unchanged.
 func FromPeer(err error) error {
 	if w, ok := err.(*wire.Error); ok { //nolint:errorlint // a wrapped wire.Error is only a cause
 		return FromWire(w)
@@ -298,18 +292,18 @@ func FromPeer(err error) error {
 	return err
 }
 
-// ContextWireError is endError in the form that package rpc needs.
+// ContextWireError adapts [FromContext] for package rpc.
 func ContextWireError(ctx context.Context, executed string) *wire.Error {
 	return FromContext(ctx, parseExecuted(executed)).ToWire()
 }
 
-// FromWire turns an error that came from another node or client into an Error.
+// FromWire converts an error received from a peer.
 func FromWire(w *wire.Error) *Error {
 	e := Decode(w)
 	return &e
 }
 
-// Decode is FromWire without the allocation.
+// Decode is like FromWire, but returns a value to save an allocation.
 func Decode(w *wire.Error) Error {
 	e := Error{Code: codeOf(w), Message: w.Message, Details: maps.Clone(w.Details), Cause: w.Cause}
 	e.Command, _ = e.Details[wire.DetailCommand].(string)

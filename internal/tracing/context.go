@@ -8,39 +8,35 @@ import (
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
-// The trace of a call is in its context, and the innermost one counts: for what the function
-// finds in its Info, for the calls that it makes, and for a command that is passed on. The fields
-// of messages are read when a request comes in, and written when one goes out.
-
-// Trace says where a call belongs in W3C Trace Context. The zero trace is none.
+// Trace is a W3C trace context. The zero value means no trace.
 type Trace struct {
 	Parent string // the traceparent; never malformed
 	state  string // the tracestate; empty if there is no parent
 }
 
-// TraceKey is the key for which a context returns its *trace.
+// TraceKey is the context key of a *Trace. It is exported for custom context types.
 type TraceKey struct{}
 
-// traceContext is a context with a trace of its own.
+// traceContext stores a Trace inline, which saves an allocation over context.WithValue.
 type traceContext struct {
 	context.Context
-	Trace Trace
+	trace Trace
 }
 
 func (c *traceContext) Value(key any) any {
 	if _, ok := key.(TraceKey); ok {
-		return &c.Trace
+		return &c.trace
 	}
 	return c.Context.Value(key)
 }
 
-// FromContext returns the trace of ctx, or nil if ctx says nothing of traces.
+// FromContext returns the trace of ctx, or nil.
 func FromContext(ctx context.Context) *Trace {
 	t, _ := ctx.Value(TraceKey{}).(*Trace)
 	return t
 }
 
-// ContextWithTrace is documented at mpreg.ContextWithTrace.
+// ContextWithTrace implements mpreg.ContextWithTrace.
 func ContextWithTrace(ctx context.Context, traceparent string, tracestate ...string) context.Context {
 	t := newTrace(traceparent, strings.Join(tracestate, ","))
 	if t.Parent != "" && t.state == "" {
@@ -51,7 +47,7 @@ func ContextWithTrace(ctx context.Context, traceparent string, tracestate ...str
 	return &traceContext{ctx, t}
 }
 
-// TraceFromContext is documented at mpreg.TraceFromContext.
+// TraceFromContext implements mpreg.TraceFromContext.
 func TraceFromContext(ctx context.Context) (traceparent, tracestate string) {
 	if t := FromContext(ctx); t != nil {
 		return t.Parent, t.state
@@ -59,7 +55,7 @@ func TraceFromContext(ctx context.Context) (traceparent, tracestate string) {
 	return "", ""
 }
 
-// newTrace returns the trace that a caller names. A malformed traceparent names none.
+// newTrace drops an invalid state, and returns the zero Trace for an invalid parent.
 func newTrace(parent, state string) Trace {
 	switch {
 	case !validTraceparent(parent):
@@ -70,7 +66,7 @@ func newTrace(parent, state string) Trace {
 	return Trace{parent, state}
 }
 
-// id returns the part of the traceparent that all spans of the trace share.
+// id returns the trace ID, which all spans of a trace share.
 func (t *Trace) id() string {
 	if t.Parent == "" {
 		return ""
@@ -83,7 +79,7 @@ const (
 	headerTracestate  = "tracestate"
 )
 
-// Inject writes a trace, which may be nil, into a request that goes out.
+// Inject writes t, which may be nil, into an outgoing request.
 func (t *Trace) Inject(r *wire.Request) {
 	r.Traceparent = ""
 	if t != nil {
@@ -91,7 +87,7 @@ func (t *Trace) Inject(r *wire.Request) {
 	}
 }
 
-// Headers returns the headers with the tracestate. It does not change the map.
+// Headers returns headers with the tracestate of t. It does not modify its argument.
 func (t *Trace) Headers(headers map[string]string) map[string]string {
 	if t.Parent == "" || headers[headerTracestate] == t.state {
 		return headers
@@ -104,14 +100,14 @@ func (t *Trace) Headers(headers map[string]string) map[string]string {
 	if headers == nil {
 		headers = make(map[string]string, 1)
 	}
-	if _, has := headers[headerTracestate]; has || len(headers) < wire.MaxHeaders { // a trace must not be why a call is refused
+	if _, has := headers[headerTracestate]; has || len(headers) < wire.MaxHeaders { // tracing must not get a call rejected
 		headers[headerTracestate] = t.state
 	}
 	return headers
 }
 
-// Extract moves a trace from the headers of a call, where programs that know HTTP put it, to
-// the context. It does not change the map. A tracestate without a trace stays a header.
+// Extract moves HTTP-style trace headers into the context and returns the remaining headers. It
+// does not modify its argument. A tracestate without a trace remains a header.
 func Extract(ctx context.Context, headers map[string]string) (context.Context, map[string]string) {
 	if len(headers) == 0 {
 		return ctx, headers
@@ -138,8 +134,8 @@ func Extract(ctx context.Context, headers map[string]string) (context.Context, m
 	return ContextWithTrace(ctx, parent, state), headers
 }
 
-// validTraceparent reports whether s is a traceparent of W3C Trace Context: a version, the ids of
-// a trace and of a span, and flags. Versions after 00 may have more fields.
+// validTraceparent reports whether s consists of a version, trace ID, span ID and flags. Versions
+// after 00 may have more fields.
 func validTraceparent(s string) bool {
 	const size = len("00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01")
 	if len(s) < size || len(s) > wire.MaxName || s[2] != '-' || s[35] != '-' || s[52] != '-' {
@@ -163,7 +159,7 @@ func isHex(s string) bool {
 	return true
 }
 
-// hexDigits is a table, because each call of a trace has its traceparent checked several times.
+// hexDigits is a lookup table, because each traced call validates its traceparent several times.
 var hexDigits = [256]bool{
 	'0': true, '1': true, '2': true, '3': true, '4': true, '5': true, '6': true, '7': true,
 	'8': true, '9': true, 'a': true, 'b': true, 'c': true, 'd': true, 'e': true, 'f': true,
@@ -171,16 +167,16 @@ var hexDigits = [256]bool{
 
 // validTracestate reports whether s can be sent as a header.
 func validTracestate(s string) bool {
-	const most = 8192 // of a header's value
+	const maxLen = 8192 // of a header value
 	for _, c := range []byte(s) {
 		if c < ' ' || c > '~' {
 			return false
 		}
 	}
-	return len(s) <= most
+	return len(s) <= maxLen
 }
 
-// FromRequest returns the trace that an incoming request names, or nil.
+// FromRequest returns the trace of an incoming request, or nil.
 func FromRequest(r *wire.Request) *Trace {
 	if r.Traceparent == "" {
 		return nil
@@ -191,7 +187,7 @@ func FromRequest(r *wire.Request) *Trace {
 // NewContext returns a context that carries t.
 func NewContext(ctx context.Context, t *Trace) context.Context { return &traceContext{ctx, *t} }
 
-// ContextWithRequest is ContextWithTrace for the trace that r names.
+// ContextWithRequest calls ContextWithTrace with the trace of r.
 func ContextWithRequest(ctx context.Context, r *wire.Request) context.Context {
 	return ContextWithTrace(ctx, r.Traceparent, r.Headers[headerTracestate])
 }

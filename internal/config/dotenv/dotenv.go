@@ -1,8 +1,7 @@
-// Package dotenv reads a file .env as people, editors, shells, Docker and systemd
-// write it. docs/CONFIGURATION.md describes the dialect for users.
+// Package dotenv parses .env files in the dialects of shells, Docker and systemd.
+// docs/CONFIGURATION.md describes the syntax.
 //
-// Each file that released versions could read can still be read: they used a library
-// that took more than its documentation says, such as NAME: value.
+// For backward compatibility it also accepts unusual forms such as NAME: value.
 package dotenv
 
 import (
@@ -15,24 +14,23 @@ import (
 	"github.com/mpreg/mpreg/internal/textfile"
 )
 
-// File is what a file says.
+// File is a parsed file.
 type File struct {
-	Values map[string]string
-	Notes  []Note
-	Faults []Fault
+	Values  map[string]string
+	Notes   []Note
+	Invalid []InvalidLine
 }
 
-// Fault is a line that can't be read and sets nothing. Most such lines are for other
-// programs, so they do not keep the rest of the file from being read.
-type Fault struct {
+// InvalidLine is a line that cannot be parsed and sets nothing. It is not fatal, because such lines
+// are usually meant for other programs.
+type InvalidLine struct {
 	Line   int
 	Text   string // what is wrong, such as "is no NAME=value"
-	Source string // the line, which may have secrets: it is not for messages
+	Source string // the line itself; may hold secrets, so keep it out of messages
 }
 
-// Note is something odd about a variable that does not keep the file from being read.
-// It quotes nothing of the file, which may have secrets, but the message of
-// ${NAME:?message}.
+// Note is a warning about a variable. The file may hold secrets, so a note quotes only the name and
+// message of a ${NAME:?message}.
 type Note struct {
 	Name string // the variable that the line sets
 	Line int
@@ -40,21 +38,22 @@ type Note struct {
 	Kind Kind
 }
 
-// Kind says whether a value may be other than it was meant.
+// Kind is the severity of a Note.
 type Kind int
 
+// Kinds in order of increasing severity.
 const (
-	Odd      Kind = iota // the value is right
-	Unset                // it refers to a variable that is not set
-	Demanded             // so it does, and the file says by ${NAME:?message} that it must be set
+	harmless Kind = iota // the value is usable
+	Unset                // the value refers to an unset variable
+	Required             // like Unset, but ${NAME:?message} requires the variable
 )
 
-// maxValue bounds a value, in bytes. References in a few lines could otherwise fill
-// the memory: each line can double the value of the line before.
+// maxValue limits a value's size in bytes. Otherwise a few lines that each double the previous
+// value could exhaust memory.
 const maxValue = 1 << 20
 
-// Parse reads a file. lookup finds the variables that the file refers to and does not
-// set. The error is that of a file that is no text.
+// Parse parses a file. lookup resolves references to variables that the file does not set. It fails
+// only if data is not text.
 func Parse(data []byte, lookup func(name string) (string, bool)) (*File, error) {
 	decoded, err := textfile.Decode(data)
 	if err != nil {
@@ -63,8 +62,8 @@ func Parse(data []byte, lookup func(name string) (string, bool)) (*File, error) 
 	text := strings.ReplaceAll(strings.ReplaceAll(string(decoded), "\r\n", "\n"), "\r", "\n")
 	p := &parser{text: text, rest: text, lookup: lookup, file: &File{Values: map[string]string{}}}
 	for p.skipBlank() {
-		if wrong := p.statement(); wrong != "" {
-			p.skipFault(wrong)
+		if problem := p.statement(); problem != "" {
+			p.skipInvalid(problem)
 		}
 	}
 	return p.file, nil
@@ -76,19 +75,19 @@ type parser struct {
 	lookup     func(name string) (string, bool)
 	file       *File
 
-	name  string // of the variable that is being read
-	line  int    // where it begins
-	start int    // the same in bytes
+	name  string // variable of the current statement
+	line  int    // its line number
+	start int    // its byte offset
 
-	counted, lines int // how many lines end in the first counted bytes of text
+	counted, lines int // text[:counted] has this many newlines
 }
 
-func (p *parser) at() int { return len(p.text) - len(p.rest) }
+func (p *parser) offset() int { return len(p.text) - len(p.rest) }
 
 // lineNumber returns the number of the line at the beginning of rest.
 func (p *parser) lineNumber() int {
-	p.lines += strings.Count(p.text[p.counted:p.at()], "\n")
-	p.counted = p.at()
+	p.lines += strings.Count(p.text[p.counted:p.offset()], "\n")
+	p.counted = p.offset()
 	return 1 + p.lines
 }
 
@@ -96,22 +95,22 @@ func (p *parser) note(kind Kind, text string) {
 	p.file.Notes = append(p.file.Notes, Note{Name: p.name, Line: p.line, Text: text, Kind: kind})
 }
 
-// skipFault goes on behind the line in which the last statement begins. If the statement
-// has several lines, a quote in the first one was probably not meant to hide the others.
-func (p *parser) skipFault(wrong string) {
+// skipInvalid records the current statement as invalid and resumes after its first line, so that a
+// stray quote does not hide the following lines.
+func (p *parser) skipInvalid(problem string) {
 	source := p.text[p.start:]
 	source = source[:lineEnd(source)]
-	p.file.Faults = append(p.file.Faults, Fault{Line: p.line, Text: wrong, Source: source})
+	p.file.Invalid = append(p.file.Invalid, InvalidLine{Line: p.line, Text: problem, Source: source})
 	p.rest = p.text[p.start+len(source):]
 	p.counted, p.lines = p.start, p.line-1
 }
 
-// skipBlank skips white space and comments, and reports whether anything follows. A
-// byte order mark may stand within a file that was put together from several.
+// skipBlank skips white space, comments and byte order marks, which concatenated files have in the
+// middle. It reports whether input remains.
 func (p *parser) skipBlank() bool {
 	for {
 		p.rest = strings.TrimLeftFunc(p.rest, func(r rune) bool { return !isVisible(r) })
-		if !strings.HasPrefix(p.rest, "#") && !strings.HasPrefix(p.rest, ";") { // systemd has both
+		if !strings.HasPrefix(p.rest, "#") && !strings.HasPrefix(p.rest, ";") { // systemd allows both
 			return p.rest != ""
 		}
 		p.rest = p.rest[lineEnd(p.rest):]
@@ -127,29 +126,28 @@ func lineEnd(s string) int {
 	return len(s)
 }
 
-// exported is what shells write before a variable, in files and as the output of
-// "export -p".
-var exported = regexp.MustCompile(`^(export|declare -x|typeset -x|set)[ \t]+`)
+// exportPrefix matches the shell keywords before an assignment, including those of "export -p".
+var exportPrefix = regexp.MustCompile(`^(export|declare -x|typeset -x|set)[ \t]+`)
 
-// statement reads NAME=value. It returns what is wrong, or "".
-func (p *parser) statement() (wrong string) {
-	before := p.text[:p.at()]
+// statement parses NAME=value. It returns a description of the problem, or "".
+func (p *parser) statement() (problem string) {
+	before := p.text[:p.offset()]
 	first := !strings.ContainsFunc(before[strings.LastIndexByte(before, '\n')+1:], isVisible)
 	line := p.rest[:lineEnd(p.rest)]
-	head := len(exported.FindString(line))
+	head := len(exportPrefix.FindString(line))
 	end := strings.IndexAny(line[head:], "=:")
 	named := end >= 0 && isName(strings.TrimSpace(line[head:head+end]))
 	if !first && !named && !p.isBare(line, line[head:], first) { // as in A="1" 2
 		delete(p.file.Values, p.name)
-		if hidden.MatchString(before[p.start:]) {
+		if quotedAssignment.MatchString(before[p.start:]) {
 			return openQuote
 		}
 		return noAssignment
 	}
-	p.line, p.start = p.lineNumber(), p.at()
+	p.line, p.start = p.lineNumber(), p.offset()
 	if end < 0 && p.isBare(line, line[head:], first) {
 		p.name, _, _ = strings.Cut(strings.TrimSpace(line[head:]), " ")
-		p.note(Odd, "has no = and sets nothing")
+		p.note(harmless, "has no = and sets nothing")
 		p.rest = p.rest[len(line):]
 		return ""
 	}
@@ -159,12 +157,12 @@ func (p *parser) statement() (wrong string) {
 	words := strings.Fields(line[head : head+end])
 	p.name = strings.Join(words[max(0, len(words)-1):], "")
 	p.rest = p.rest[head+end+1:]
-	value, wrong := p.value()
-	if wrong != "" {
-		return wrong
+	value, problem := p.value()
+	if problem != "" {
+		return problem
 	}
 	if len(words) > 1 { // as in "setenv NAME=value"
-		p.note(Odd, "has several words before the =, and sets nothing")
+		p.note(harmless, "has several words before the =, and sets nothing")
 		return ""
 	}
 	return p.set(value)
@@ -172,25 +170,24 @@ func (p *parser) statement() (wrong string) {
 
 const noAssignment = "is no NAME=value"
 
-// set gives the variable its value.
-func (p *parser) set(value string) (wrong string) {
+// set assigns value to the current variable.
+func (p *parser) set(value string) (problem string) {
 	if len(value) > maxValue {
 		return fmt.Sprintf("has, with its references, a value of more than %d bytes", maxValue)
 	}
 	if !utf8.ValidString(value) {
-		p.note(Odd, "is not UTF-8, and some of its characters are lost: save the file as UTF-8")
+		p.note(harmless, "is not UTF-8, and some of its characters are lost: save the file as UTF-8")
 		value = string([]rune(value))
 	}
 	if before, ok := p.file.Values[p.name]; ok && before != value {
-		p.note(Odd, "sets it once more, which replaces the value before")
+		p.note(harmless, "sets it once more, which replaces the value before")
 	}
 	p.file.Values[p.name] = value
 	return ""
 }
 
-// isBare reports whether a line is a name without a value, which leaves the variable to
-// the environment, as in Docker's files. Of the last line released versions took any
-// words if no newline followed.
+// isBare reports whether a line is a name without a value, which in Docker defers to the
+// environment. For backward compatibility, an unterminated last line may have several words.
 func (p *parser) isBare(line, words string, first bool) bool {
 	if strings.ContainsAny(words, "=:") {
 		return false
@@ -201,16 +198,16 @@ func (p *parser) isBare(line, words string, first bool) bool {
 	return alone || last && isName(words)
 }
 
-// isName reports whether a text can be the name of a variable, or several words: as
-// others than mpreg write into the file too, this is no place to be strict.
+// isName reports whether s could be a variable name or several words. It is lenient because other
+// programs share the file.
 func isName(s string) bool {
 	return !strings.HasPrefix(s, "-") && !strings.ContainsFunc(s, func(r rune) bool {
 		return !strings.ContainsRune("_.- \t\ufffd", r) && !unicode.IsLetter(r) && !unicode.IsNumber(r)
 	})
 }
 
-// value reads what stands behind the = and goes on to the end of the line.
-func (p *parser) value() (value, wrong string) {
+// value parses the right-hand side of an assignment.
+func (p *parser) value() (value, problem string) {
 	text := strings.TrimLeftFunc(p.rest, isSpace)
 	spaced := len(text) < len(p.rest)
 	p.rest = text
@@ -227,18 +224,18 @@ func (p *parser) value() (value, wrong string) {
 // isSpace reports whether r is white space within a line.
 func isSpace(r rune) bool { return r != '\n' && unicode.IsSpace(r) }
 
-// assignment is a line that begins a new variable. ws://a is none.
+// assignment matches the start of an assignment, but not a URL such as ws://a.
 var assignment = regexp.MustCompile(`^(export\s|[A-Za-z_]\w*\s*(=|:\s))`)
 
-// unquoted takes the text to the end of the line, without a comment. A backslash at
-// the end of the line continues it, as in shells and systemd, unless the next line has
-// a meaning of its own: a path of Windows may end with a backslash too.
+// unquoted parses a value up to a comment or the end of the line. A trailing backslash continues
+// the line, as in shells and systemd, unless the next line is blank, a comment or an assignment:
+// Windows paths can end in a backslash too.
 func (p *parser) unquoted() string {
 	var whole strings.Builder
 	for {
 		line := p.rest[:lineEnd(p.rest)]
 		p.rest = p.rest[len(line):]
-		code := uncommented(line)
+		code := stripComment(line)
 		next := strings.TrimPrefix(p.rest, "\n")
 		next = strings.TrimSpace(next[:lineEnd(next)])
 		if code != line || !strings.HasSuffix(code, `\`) || next == "" || next[0] == '#' || assignment.MatchString(next) {
@@ -250,9 +247,8 @@ func (p *parser) unquoted() string {
 	}
 }
 
-// uncommented returns a line without the comment, which begins with a # behind white
-// space.
-func uncommented(line string) string {
+// stripComment removes a comment, which starts with a # after white space.
+func stripComment(line string) string {
 	for i := 1; i < len(line); i++ {
 		if line[i] == '#' && strings.TrimRightFunc(line[:i], isSpace) != line[:i] {
 			return line[:i]

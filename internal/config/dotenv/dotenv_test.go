@@ -24,7 +24,7 @@ func TestParse(t *testing.T) {
 		"A: 1\nB:2":               {"A": "1", "B": "2"},
 		"A=1\nA=2":                {"A": "2"},
 		"my-var.x=1\nGröße=2":     {"my-var.x": "1", "Größe": "2"},
-		"A=1\n\ufeffB=2":          {"A": "1", "B": "2"}, // two files that were put together
+		"A=1\n\ufeffB=2":          {"A": "1", "B": "2"}, // concatenated files
 		"A\nexport B\nC=1":        {"C": "1"},
 		"A=1\nsome words":         {"A": "1"},
 		"export A=1\nset B=2":     {"A": "1", "B": "2"},
@@ -105,7 +105,7 @@ func TestNotes(t *testing.T) {
 	}
 	want := []dotenv.Note{
 		{Name: "B", Line: 2, Kind: dotenv.Unset, Text: "refers to a variable that is not set; if the $ is no reference, put the value in single quotes"},
-		{Name: "C", Line: 4, Kind: dotenv.Demanded, Text: "demands the variable NO, which is not set: set NO"},
+		{Name: "C", Line: 4, Kind: dotenv.Required, Text: "demands the variable NO, which is not set: set NO"},
 		{Name: "A", Line: 6, Text: "sets it once more, which replaces the value before"},
 		{Name: "D", Line: 7, Text: "has no = and sets nothing"},
 		{Name: "E", Line: 9, Text: "has a reference of a form that is not known here, and is left as it is"},
@@ -139,10 +139,10 @@ func TestEncodings(t *testing.T) {
 	}
 }
 
-// TestFaults: a line that can't be read is named, and the other lines count.
+// An invalid line is reported and does not affect the other lines.
 func TestFaults(t *testing.T) {
 	const none, quote = "is no NAME=value", "has a quote that does not end"
-	type faults = []dotenv.Fault
+	type faults = []dotenv.InvalidLine
 	for text, want := range map[string]faults{
 		"{\"port\": 1}\n":     {{1, none, `{"port": 1}`}},
 		"A=1\n\ufeff{}\n":     {{2, none, "{}"}},
@@ -162,7 +162,7 @@ func TestFaults(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if diff := cmp.Diff(want, file.Faults); diff != "" {
+		if diff := cmp.Diff(want, file.Invalid); diff != "" {
 			t.Errorf("%q (-want +got):\n%s", text, diff)
 		}
 		if file.Values["URL"] != "ws://a" || file.Values["LAST"] != "c d" {
@@ -171,13 +171,12 @@ func TestFaults(t *testing.T) {
 	}
 	file, err := dotenv.Parse([]byte("B=0123456789abcdef\n"+strings.Repeat("B=$B$B\n", 17)), environment)
 	want := faults{{18, "has, with its references, a value of more than 1048576 bytes", "B=$B$B"}}
-	if diff := cmp.Diff(want, file.Faults); err != nil || diff != "" {
+	if diff := cmp.Diff(want, file.Invalid); err != nil || diff != "" {
 		t.Errorf("%v (-want +got):\n%s", err, diff)
 	}
 }
 
-// FuzzParse: any file is read or refused, and a value that is written in double quotes
-// comes back.
+// Any input is parsed or rejected, and a double-quoted value survives a round trip.
 func FuzzParse(f *testing.F) {
 	for _, seed := range []string{"A=${B:-${C}} # d\n", "export A='b'\\''c'", "A: \"b\\\nc\"; D", "\xff\xfeA\x00", `a\"$x`} {
 		f.Add(seed)

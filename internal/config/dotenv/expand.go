@@ -5,7 +5,7 @@ import (
 	"strings"
 )
 
-// escapes says which characters a backslash changes in a part of a value.
+// escapes selects the backslash escapes that apply to a part of a value.
 type escapes int
 
 const (
@@ -14,27 +14,27 @@ const (
 	escapesAll                   // between quoted parts of a word: every character
 )
 
-// escaped returns what two bytes stand for of which the first is a backslash.
-func (e escapes) escaped(two string) string {
-	c := two[1:]
+// unescape decodes a backslash and the byte after it.
+func (e escapes) unescape(seq string) string {
+	c := seq[1:]
 	switch {
 	case c == "$":
 		return c
 	case e == escapesPlain:
-		return two
+		return seq
 	case c == "\n":
-		return "" // the value goes on in the next line
+		return "" // line continuation
 	case e == escapesAll || strings.ContainsAny(c, "\\\"`"):
 		return c
 	}
 	if i := strings.Index("nrt", c); i >= 0 {
 		return "\n\r\t"[i : i+1]
 	}
-	return two // as in "C:\data"
+	return seq // as in "C:\data"
 }
 
-// maxDepth bounds references within the default of a reference, and maxReference the
-// bytes of a reference: otherwise a large file could take minutes.
+// These limit the nesting depth and byte length of a reference. Without them, parsing a large file
+// could take minutes.
 const (
 	maxDepth     = 16
 	maxReference = 4096
@@ -58,7 +58,7 @@ func (p *parser) replace(text string, e escapes, depth int) string {
 			text = text[size:]
 			continue
 		}
-		out.WriteString(e.escaped(text[:2]))
+		out.WriteString(e.unescape(text[:2]))
 		text = text[2:]
 	}
 	out.WriteString(text)
@@ -66,13 +66,13 @@ func (p *parser) replace(text string, e escapes, depth int) string {
 }
 
 var (
-	variable = regexp.MustCompile(`^\$([A-Za-z_]\w*)`)
-	braced   = regexp.MustCompile(`^([A-Za-z_]\w*)(?s:(:?[-+?])(.*))?$`)
-	constant = regexp.MustCompile(`^[A-Z0-9_]+$`)
+	variable      = regexp.MustCompile(`^\$([A-Za-z_]\w*)`)
+	braced        = regexp.MustCompile(`^([A-Za-z_]\w*)(?s:(:?[-+?])(.*))?$`)
+	upperCaseName = regexp.MustCompile(`^[A-Z0-9_]+$`)
 )
 
-// reference returns what the reference at the beginning of text stands for, and its
-// length. A $ that begins no reference is one.
+// reference expands the reference at the start of text and returns the bytes consumed. A $ that
+// starts no reference is literal.
 func (p *parser) reference(text string, e escapes, depth int) (value string, size int) {
 	if match := variable.FindStringSubmatch(text); match != nil {
 		return p.get(match[1], match[0]), len(match[0])
@@ -84,7 +84,7 @@ func (p *parser) reference(text string, e escapes, depth int) (value string, siz
 	whole := text[:end+1]
 	match := braced.FindStringSubmatch(text[2:end])
 	if match == nil {
-		p.note(Odd, "has a reference of a form that is not known here, and is left as it is")
+		p.note(harmless, "has a reference of a form that is not known here, and is left as it is")
 		return whole, len(whole)
 	}
 	name, operator, argument := match[1], match[2], match[3]
@@ -107,13 +107,13 @@ func (p *parser) reference(text string, e escapes, depth int) (value string, siz
 		}
 	case '?':
 		if !set {
-			p.note(Demanded, strings.TrimSuffix("demands the variable "+name+", which is not set: "+argument, ": "))
+			p.note(Required, strings.TrimSuffix("demands the variable "+name+", which is not set: "+argument, ": "))
 		}
 	}
 	return value, len(whole)
 }
 
-// closingBrace returns where the } is that ends the ${ at the beginning of text, or -1.
+// closingBrace returns the index of the } that closes the ${ at the start of text, or -1.
 func closingBrace(text string) int {
 	if !strings.HasPrefix(text, "${") {
 		return -1
@@ -132,8 +132,7 @@ func closingBrace(text string) int {
 	return -1
 }
 
-// find returns the value of a variable: what the file said before wins over the
-// environment, as it does in a shell that reads the file.
+// find looks up a variable. As in a shell, earlier assignments override the environment.
 func (p *parser) find(name string) (string, bool) {
 	if value, ok := p.file.Values[name]; ok {
 		return value, true
@@ -141,16 +140,15 @@ func (p *parser) find(name string) (string, bool) {
 	return p.lookup(name)
 }
 
-// get returns the value of a variable, for a reference without a default. If the
-// variable is not set, the value is empty. But a name with small letters is more likely
-// a part of a password: then the reference is left as it is.
+// get expands a reference without a default. An unset variable expands to "", unless its name has
+// lowercase letters: that is more likely part of a password, and is kept verbatim.
 func (p *parser) get(name, reference string) string {
 	value, ok := p.find(name)
 	if ok {
 		return value
 	}
 	p.note(Unset, "refers to a variable that is not set; if the $ is no reference, put the value in single quotes")
-	if constant.MatchString(name) {
+	if upperCaseName.MatchString(name) {
 		return ""
 	}
 	return reference

@@ -9,21 +9,20 @@ import (
 
 const openQuote = "has a quote that does not end"
 
-// hidden is a line within a quoted value that sets a variable.
-var hidden = regexp.MustCompile(`\n[ \t]*(export[ \t]+)?[A-Za-z_]\w*=`)
+// quotedAssignment matches an assignment inside a multi-line quoted value.
+var quotedAssignment = regexp.MustCompile(`\n[ \t]*(export[ \t]+)?[A-Za-z_]\w*=`)
 
-// word reads a value that begins with a quote: like a shell, it joins the quoted and
-// the other parts up to the next white space. If the last
-// quote does not end and the value has lines that set variables, as behind
-// A="C:\data\", the first quote was not meant to go on so far.
-func (p *parser) word() (joined, wrong string) {
+// word parses a value that starts with a quote. Like a shell, it joins quoted and unquoted parts up
+// to the next white space. If the last quote is unterminated and the value spans assignments, as
+// after A="C:\data\", the first quote is reported as unterminated.
+func (p *parser) word() (joined, problem string) {
 	var value strings.Builder
 	for first := true; ; first = false {
 		part, ok := p.part()
 		if !ok && first {
 			return "", openQuote
 		} else if !ok { // as in "node"'s
-			if hidden.MatchString(p.text[p.start:p.at()]) {
+			if quotedAssignment.MatchString(p.text[p.start:p.offset()]) {
 				return "", openQuote
 			}
 			part, p.rest = p.rest[:1], p.rest[1:]
@@ -37,8 +36,7 @@ func (p *parser) word() (joined, wrong string) {
 	return value.String(), ""
 }
 
-// part reads a quoted part of a word, or what stands between two of them. It returns
-// false if the quote does not end.
+// part parses one quoted or unquoted part of a word. It reports false for an unterminated quote.
 func (p *parser) part() (string, bool) {
 	quote := p.rest[0]
 	if quote != '"' && quote != '\'' {
@@ -53,7 +51,7 @@ func (p *parser) part() (string, bool) {
 		p.rest = p.rest[end:]
 		return p.expand(text, escapesAll), true
 	}
-	end := closing(p.rest[1:], quote)
+	end := closingQuote(p.rest[1:], quote)
 	if end < 0 {
 		return "", false
 	}
@@ -65,8 +63,8 @@ func (p *parser) part() (string, bool) {
 	return p.expand(text, escapesQuoted), true
 }
 
-// closing returns where a quoted text ends, or -1.
-func closing(text string, quote byte) int {
+// closingQuote returns the index of the closing quote, or -1.
+func closingQuote(text string, quote byte) int {
 	for i := 0; i < len(text); i++ {
 		switch {
 		case text[i] == quote:
@@ -75,16 +73,15 @@ func closing(text string, quote byte) int {
 		case quote == '"':
 			i++
 		case text[i+1] == quote && !endsLine(text[i+2:]):
-			// Within single quotes a shell knows no escapes, but people write them. A
-			// backslash before the last quote of a line belongs to the value, as in
-			// 'C:\data\'.
+			// Shells have no escapes in single quotes, but people write them anyway. A backslash
+			// before a line's last quote is literal, as in 'C:\data\'.
 			i++
 		}
 	}
 	return -1
 }
 
-// endsLine reports whether nothing but a comment follows in the line.
+// endsLine reports whether the rest of the line is blank or a comment.
 func endsLine(text string) bool {
 	rest := strings.TrimLeftFunc(text, isSpace)
 	return rest == "" || rest[0] == '\n' || rest[0] == '#'

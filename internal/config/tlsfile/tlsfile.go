@@ -1,5 +1,4 @@
-// Package tlsfile makes TLS configurations of files, and reads the files again when they have
-// changed.
+// Package tlsfile builds TLS configurations from files and reloads them when the files change.
 package tlsfile
 
 import (
@@ -15,21 +14,21 @@ import (
 
 // Files names the files of a configuration. Each may be empty.
 type Files struct {
-	Cert     string // the certificate of this end, and those between it and the CA
+	Cert     string // this end's certificate, followed by its intermediates
 	Key      string // the private key of Cert
-	CA       string // which CAs this end trusts when it dials; empty: those of the system
-	ClientCA string // of which CAs the other end may have a certificate when it dials this one
+	CA       string // CAs trusted when dialing; empty for the system roots
+	ClientCA string // CAs trusted for client certificates
 }
 
-// Source has the configurations of some files.
+// Source provides the current configurations. It is safe for concurrent use.
 type Source struct {
-	listens bool // there is a certificate
+	hasCert bool
 	files   *textfile.Source[configs]
 }
 
 type configs struct{ server, client *tls.Config }
 
-// Open reads the files.
+// Open loads and validates the files.
 func Open(f Files) (*Source, error) {
 	names := slices.DeleteFunc([]string{f.Cert, f.Key, f.CA, f.ClientCA}, func(name string) bool { return name == "" })
 	files, err := textfile.Open(f.load, names...)
@@ -39,7 +38,7 @@ func Open(f Files) (*Source, error) {
 // Server returns a configuration for listening, or nil if there is no certificate. Each
 // handshake uses the latest files.
 func (s *Source) Server(log *slog.Logger) *tls.Config {
-	if !s.listens {
+	if !s.hasCert {
 		return nil
 	}
 	return &tls.Config{
@@ -53,17 +52,16 @@ func (s *Source) Server(log *slog.Logger) *tls.Config {
 // Client returns the configuration for the next dial.
 func (s *Source) Client(log *slog.Logger) *tls.Config { return s.files.Latest(log).client }
 
-// load reads the files.
 func (f Files) load() (c configs, err error) {
 	c.server = &tls.Config{MinVersion: tls.VersionTLS12}
 	c.client = &tls.Config{MinVersion: tls.VersionTLS12}
 	if f.Cert != "" || f.Key != "" {
-		pair, err := f.pair()
+		pair, err := f.loadKeyPair()
 		if err != nil {
 			return c, err
 		}
 		c.server.Certificates = []tls.Certificate{pair}
-		c.client.Certificates = c.server.Certificates // for nodes that ask for one
+		c.client.Certificates = c.server.Certificates // for mutual TLS
 	}
 	if f.CA != "" {
 		if c.client.RootCAs, err = readCAs(f.CA); err != nil {
@@ -77,13 +75,13 @@ func (f Files) load() (c configs, err error) {
 		if c.server.ClientCAs, err = readCAs(f.ClientCA); err != nil {
 			return c, err
 		}
-		c.server.ClientAuth = tls.VerifyClientCertIfGiven // the probe of a load balancer has none
+		c.server.ClientAuth = tls.VerifyClientCertIfGiven // load balancer probes have no certificate
 	}
 	return c, nil
 }
 
-// pair reads the certificate and its key.
-func (f Files) pair() (pair tls.Certificate, err error) {
+// loadKeyPair loads the certificate and its key, and rejects an expired certificate.
+func (f Files) loadKeyPair() (pair tls.Certificate, err error) {
 	switch {
 	case f.Key == "":
 		return pair, fmt.Errorf("the certificate %s needs its private key", f.Cert)
@@ -107,7 +105,7 @@ func (f Files) pair() (pair tls.Certificate, err error) {
 	return pair, nil
 }
 
-// readCAs reads a file of CA certificates, in PEM form or in DER, as Windows exports them.
+// readCAs reads CA certificates in PEM form, or in DER form as exported by Windows.
 func readCAs(name string) (*x509.CertPool, error) {
 	data, err := textfile.Read(name)
 	if err != nil {
