@@ -30,12 +30,6 @@ func New(node *nodestate.State) *Controller {
 	return &Controller{node: node, listings: NewSemaphore(max(runtime.GOMAXPROCS(0)/2, 1), maxListings)}
 }
 
-// Running returns the number of requests that hold a slot.
-func (c *Controller) Running() int64 { return c.running.Load() }
-
-// Go runs an admitted request on a pooled goroutine. It never blocks.
-func (c *Controller) Go(t Task) { c.pool.submit(t) }
-
 // RequestKind selects the admission rules for a request.
 type RequestKind uint8
 
@@ -66,7 +60,8 @@ func (c *Controller) Admit(kind RequestKind, quota *Quota, size int) (Ticket, *r
 	case !c.node.Reached(nodestate.Serving):
 		return Ticket{}, rpcerr.ErrNotServing
 	case c.node.Draining() && (kind == External || running == 0 && c.held == 0 || c.node.Context().Err() != nil):
-		return Ticket{}, rpcerr.New(rpcerr.Unavailable, rpcerr.ExecutedNo, "the node is draining: send the request to another, or again later")
+		return Ticket{}, rpcerr.New(rpcerr.Unavailable, rpcerr.ExecutedNo,
+			"the node is draining: send the request to another, or again later")
 	case kind == Fetch && running < 2*int64(config.MaxInFlight):
 	case kind == Nested && running < (1+nestedFactor)*int64(config.MaxInFlight):
 	case running >= int64(config.MaxInFlight):
@@ -82,47 +77,11 @@ func (c *Controller) Admit(kind RequestKind, quota *Quota, size int) (Ticket, *r
 	return Ticket{controller: c, quota: quota, size: size, active: true}, nil
 }
 
-// checkCapacity returns an error if size more bytes do not fit. A client may hold at most as many
-// bytes as remain free, so each of n busy clients gets 1/(n+1) of the limit. Callers skip the check
-// for a request that runs alone.
-func (c *Controller) checkCapacity(quota *Quota, size int64) *rpcerr.Error {
-	limit, held := c.node.Config.MaxInFlightBytes, c.bytes.Load()
-	switch {
-	case held+size > limit:
-		return rpcerr.InFlightError("in_flight_bytes", limit, "bytes of requests are held by this node")
-	case quota != nil && quota.bytes.Load()+size > limit-held:
-		return rpcerr.LimitError("in_flight_bytes", limit, rpcerr.ExecutedNo, "requests of this connection hold %d bytes already, and the rest of the %d bytes is for others: try again later", quota.bytes.Load(), limit)
-	}
-	return nil
-}
+// Go runs an admitted request on a pooled goroutine. It never blocks.
+func (c *Controller) Go(t Task) { c.pool.submit(t) }
 
-// AddBytes adjusts the memory charged to the node and to quota, which may be nil. It cannot fail,
-// because the memory is already allocated; a client over its quota cannot start more work.
-func (c *Controller) AddBytes(quota *Quota, size int64) {
-	c.bytes.Add(size)
-	if quota != nil {
-		quota.bytes.Add(size)
-	}
-}
-
-// CheckMemory returns an error if the node or the client holds too much memory to start another
-// call. A request that runs alone always passes.
-func (c *Controller) CheckMemory(quota *Quota) error {
-	if c.running.Load() > 1 {
-		if e := c.checkCapacity(quota, 0); e != nil {
-			return e
-		}
-	}
-	return nil
-}
-
-// Drain enters the phase Draining, in which only requests that belong to running work are admitted.
-// When it returns, [Controller.Wait] covers all requests admitted earlier.
-func (c *Controller) Drain() {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.node.Enter(nodestate.Draining)
-}
+// Running returns the number of requests that hold a slot.
+func (c *Controller) Running() int64 { return c.running.Load() }
 
 // HoldResult registers a result held for other nodes, which delays shutdown until ReleaseResult.
 // Only a running request may call it, so that the pending count never rises from zero during Wait.
@@ -148,43 +107,12 @@ func (c *Controller) HeldResults() int {
 	return c.held
 }
 
-// ReserveBytes charges size bytes of command inputs to the node. It fails if they do not fit and
-// other requests are running.
-func (c *Controller) ReserveBytes(size int64) error {
+// Drain enters the phase Draining, in which only requests that belong to running work are admitted.
+// When it returns, [Controller.Wait] covers all requests admitted earlier.
+func (c *Controller) Drain() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if limit := c.node.Config.MaxInFlightBytes; c.running.Load() > 1 && c.bytes.Load()+size > limit {
-		return rpcerr.InFlightError("in_flight_bytes", limit, "bytes of requests are held by this node")
-	}
-	c.bytes.Add(size)
-	return nil
-}
-
-// Ticket is an admitted request's slot. It is not safe for concurrent use.
-type Ticket struct {
-	controller *Controller
-	quota      *Quota
-	size       int
-	active     bool
-}
-
-// ReleaseSlot frees the slot and its bytes; further calls do nothing. Call it once the request has
-// stopped running and the link's queue has space for the response, but before the response can
-// reach the caller, who may send the next request immediately.
-func (t *Ticket) ReleaseSlot() {
-	if t.active {
-		t.active = false
-		t.controller.mu.Lock()
-		defer t.controller.mu.Unlock()
-		t.controller.AddBytes(t.quota, -int64(t.size))
-		t.controller.running.Add(-1)
-	}
-}
-
-// Finish releases the slot and marks the request as answered. Call it exactly once.
-func (t *Ticket) Finish() {
-	t.ReleaseSlot()
-	t.controller.pending.Done()
+	c.node.Enter(nodestate.Draining)
 }
 
 // Wait blocks until all requests are answered and all held results are released, and reports
@@ -212,17 +140,32 @@ func (c *Controller) Close(wait bool) {
 	}
 }
 
-// ReceiveBytes accounts for part of a request that is still arriving. It fails if there is no
-// capacity while other requests run.
-func (c *Controller) ReceiveBytes(quota *Quota, size int64) *rpcerr.Error {
-	if c.running.Load() > 0 {
-		if e := c.checkCapacity(quota, size); e != nil {
-			return e
-		}
-	}
-	c.AddBytes(quota, size)
-	return nil
+// Ticket is an admitted request's slot. It is not safe for concurrent use.
+type Ticket struct {
+	controller *Controller
+	quota      *Quota
+	size       int
+	active     bool
 }
 
 // Active reports whether the ticket still holds its slot.
 func (t *Ticket) Active() bool { return t.active }
+
+// ReleaseSlot frees the slot and its bytes; further calls do nothing. Call it once the request has
+// stopped running and the link's queue has space for the response, but before the response can
+// reach the caller, who may send the next request immediately.
+func (t *Ticket) ReleaseSlot() {
+	if t.active {
+		t.active = false
+		t.controller.mu.Lock()
+		defer t.controller.mu.Unlock()
+		t.controller.AddBytes(t.quota, -int64(t.size))
+		t.controller.running.Add(-1)
+	}
+}
+
+// Finish releases the slot and marks the request as answered. Call it exactly once.
+func (t *Ticket) Finish() {
+	t.ReleaseSlot()
+	t.controller.pending.Done()
+}

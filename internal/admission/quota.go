@@ -10,31 +10,33 @@ import (
 // Quota tracks one client's use of a node. Other nodes, which relay the calls of many clients, and
 // in-process callers have none.
 type Quota struct {
-	Hedges route.RetryBudget
+	Hedges route.RetryBudget // limits the client's hedged attempts
 
-	bytes     atomic.Int64 // of its requests' messages and results
-	unread    unreadLimiter
-	maxUnread int64
-	listing   *Semaphore
+	bytes   atomic.Int64 // of its requests' messages and results
+	unread  unreadLimiter
+	listing *Semaphore
 }
 
 // NewQuota returns the quota of a new client.
 func (c *Controller) NewQuota() *Quota {
 	cfg := &c.node.Config
-	return &Quota{maxUnread: cfg.MaxInFlightBytes / unreadDivisor, listing: NewSemaphore(1, cfg.MaxInFlightPerLink)}
+	return &Quota{
+		unread:  unreadLimiter{limit: cfg.MaxInFlightBytes / unreadDivisor},
+		listing: NewSemaphore(1, cfg.MaxInFlightPerLink),
+	}
 }
 
 // ReserveUnread waits until the client has read enough results for size more bytes to fit. It fails
 // only if ctx is done.
 func (q *Quota) ReserveUnread(ctx context.Context, size int64) error {
-	return q.unread.reserve(ctx, size, q.maxUnread)
+	return q.unread.reserve(ctx, size)
 }
 
 // TryReserveUnread is like ReserveUnread, but reports false instead of waiting.
-func (q *Quota) TryReserveUnread(size int64) bool { return q.unread.tryReserve(size, q.maxUnread) }
+func (q *Quota) TryReserveUnread(size int64) bool { return q.unread.tryReserve(size) }
 
 // AddUnread adjusts a reservation by delta bytes.
-func (q *Quota) AddUnread(delta int64) { q.unread.add(delta, q.maxUnread) }
+func (q *Quota) AddUnread(delta int64) { q.unread.add(delta) }
 
 // maxListings limits the callers that wait to build a list.
 const maxListings = 1 << 16

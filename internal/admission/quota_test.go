@@ -11,7 +11,7 @@ import (
 )
 
 // A client that requests many lists delays another client by only one.
-func TestListsTakeTurns(t *testing.T) {
+func TestListingsAlternate(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := New(&nodestate.State{Config: config.Config{MaxInFlightPerLink: 8}})
 		c.listings.limit = 1
@@ -45,7 +45,7 @@ func TestListsTakeTurns(t *testing.T) {
 			done() // a slot was free
 		}
 		if s := quotas["a"].listing; s.acquired != 0 || c.listings.acquired != 0 {
-			t.Errorf("%d and %d turns are still taken", s.acquired, c.listings.acquired)
+			t.Errorf("%d and %d slots are still held", s.acquired, c.listings.acquired)
 		}
 	})
 }

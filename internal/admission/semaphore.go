@@ -15,6 +15,16 @@ import (
 // call durations.
 const QueueFactor = 4
 
+// Semaphore limits concurrent calls and has a bounded FIFO queue.
+type Semaphore struct {
+	limit     int
+	maxQueued int
+
+	mu       sync.Mutex
+	acquired int
+	waiting  list.List // of chan struct{}, closed to grant a slot; empty while a slot is free
+}
+
 // NewSemaphore returns a semaphore with concurrent slots, or nil if concurrent is not positive.
 // queued limits the waiting calls: 0 selects [QueueFactor] per slot, and a negative value none.
 func NewSemaphore(concurrent, queued int) *Semaphore {
@@ -25,16 +35,6 @@ func NewSemaphore(concurrent, queued int) *Semaphore {
 		queued = QueueFactor * min(concurrent, math.MaxInt/QueueFactor)
 	}
 	return &Semaphore{limit: concurrent, maxQueued: max(queued, 0)}
-}
-
-// Semaphore limits concurrent calls and has a bounded FIFO queue.
-type Semaphore struct {
-	limit     int
-	maxQueued int
-
-	mu       sync.Mutex
-	acquired int
-	waiting  list.List // of chan struct{}, closed to grant a slot; empty while a slot is free
 }
 
 // Acquire waits for a slot, and counts as [observe.Queued] meanwhile. It fails if the queue is full
@@ -68,19 +68,6 @@ func (s *Semaphore) Acquire(ctx context.Context, counters *observe.Counters) err
 	return rpcerr.FromContext(ctx, rpcerr.ExecutedNo)
 }
 
-// dequeue removes a waiter. It reports false if the waiter was already granted a slot.
-func (s *Semaphore) dequeue(elem *list.Element, ready chan struct{}) bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	select {
-	case <-ready:
-		return false
-	default:
-		s.waiting.Remove(elem)
-		return true
-	}
-}
-
 // Release frees a slot, or hands it to the oldest waiter.
 func (s *Semaphore) Release() {
 	s.mu.Lock()
@@ -94,9 +81,23 @@ func (s *Semaphore) Release() {
 	close(ready)
 }
 
+// dequeue removes a waiter. It reports false if the waiter was already granted a slot.
+func (s *Semaphore) dequeue(elem *list.Element, ready chan struct{}) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	select {
+	case <-ready:
+		return false
+	default:
+		s.waiting.Remove(elem)
+		return true
+	}
+}
+
 func (s *Semaphore) queueFullError() error {
 	e := rpcerr.New(rpcerr.ResourceExhausted, rpcerr.ExecutedNo,
-		"the node runs %d calls of this function already and %d wait, which are its bounds: try again, or elsewhere", s.limit, s.maxQueued)
+		"the node runs %d calls of this function already and %d wait, which are its bounds: try again, or elsewhere",
+		s.limit, s.maxQueued)
 	e.Details = map[string]any{wire.DetailLimit: "max_concurrent", wire.DetailMax: int64(s.limit), "queued": int64(s.maxQueued)}
 	return e
 }

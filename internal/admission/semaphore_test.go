@@ -16,21 +16,21 @@ import (
 	"github.com/mpreg/mpreg/internal/rpcerr"
 )
 
-func TestNewTurns(t *testing.T) {
-	for _, row := range []struct{ concurrent, queued, most, room int }{
+func TestNewSemaphore(t *testing.T) {
+	for _, row := range []struct{ concurrent, queued, limit, maxQueued int }{
 		{1, 0, 1, 4},
 		{8, 0, 8, 32},
 		{8, 3, 8, 3},
 		{8, -1, 8, 0},
 		{math.MaxInt, 0, math.MaxInt, math.MaxInt - 3},
 	} {
-		if got := NewSemaphore(row.concurrent, row.queued); got.limit != row.most || got.maxQueued != row.room {
+		if got := NewSemaphore(row.concurrent, row.queued); got.limit != row.limit || got.maxQueued != row.maxQueued {
 			t.Errorf("%d, %d: %d run and %d wait", row.concurrent, row.queued, got.limit, got.maxQueued)
 		}
 	}
 	for _, n := range []int{0, -1} {
 		if NewSemaphore(n, 5) != nil {
-			t.Errorf("MaxConcurrent(%d) is a bound", n)
+			t.Errorf("MaxConcurrent(%d) sets a limit", n)
 		}
 	}
 }
@@ -112,7 +112,7 @@ func (m *model) wantStarted(w waiter) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if len(m.began) == 0 || m.began[len(m.began)-1] != w.id {
-		m.t.Fatalf("%d should have begun; in this order they did: %v", w.id, m.began)
+		m.t.Fatalf("%d did not start; start order: %v", w.id, m.began)
 	}
 }
 
@@ -128,7 +128,7 @@ func (m *model) wantFailed(w waiter, code rpcerr.Code) {
 
 // The limit holds, calls start in FIFO order, cancellation leaks no slot, and a full queue rejects
 // immediately.
-func TestTurnsModel(t *testing.T) {
+func TestSemaphoreModel(t *testing.T) {
 	rapid.Check(t, func(r *rapid.T) {
 		concurrent := rapid.IntRange(1, 3).Draw(r, "concurrent")
 		queued := rapid.SampledFrom([]int{-1, 1, 2, 5}).Draw(r, "queued")
@@ -149,14 +149,14 @@ func TestTurnsModel(t *testing.T) {
 				m.finish(0)
 			}
 			if m.sem.acquired != 0 || m.sem.waiting.Len() != 0 {
-				r.Fatalf("%d turns are taken, and %d wait, when all is done", m.sem.acquired, m.sem.waiting.Len())
+				r.Fatalf("%d slots held and %d waiters at the end", m.sem.acquired, m.sem.waiting.Len())
 			}
 		})
 	})
 }
 
 // A slot granted just as the waiter's context expires goes to that waiter or to the next.
-func TestTurnAsContextEnds(t *testing.T) {
+func TestSemaphoreReleaseAtDeadline(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		sem := NewSemaphore(1, 5)
 		if err := sem.Acquire(t.Context(), new(observe.Counters)); err != nil {
@@ -169,7 +169,7 @@ func TestTurnAsContextEnds(t *testing.T) {
 				if err := sem.Acquire(ctx, new(observe.Counters)); err == nil {
 					sem.Release()
 				} else if !errors.Is(err, rpcerr.DeadlineExceeded) {
-					t.Errorf("the call that gave up: %v", err)
+					t.Errorf("the call that timed out: %v", err)
 				}
 			})
 			synctest.Wait()

@@ -18,14 +18,15 @@ type DialFunc func(ctx context.Context, network, addr string) (net.Conn, error)
 // CommonOptions are the settings that nodes and clients share.
 type CommonOptions struct {
 	Logger *slog.Logger
-	tls    tlsSource // nil if there is none
-	token  string
-	tokens *textfile.Source[[]string] // overrides token if non-nil
 	Codec  codec.Codec
 	Dial   DialFunc
 	Peers  func(context.Context) ([]string, error) // see mpreg.WithPeers
 
 	RequireClientCert bool // reject callers without a certificate
+
+	tls    tlsSource // nil if there is none
+	token  string
+	tokens *textfile.Source[[]string] // overrides token if non-nil
 }
 
 // ServerOptions are the settings of a node that are not part of its [Config].
@@ -39,12 +40,12 @@ type ServerOptions struct {
 	AuthorizeEntry hook.Authorizer // for commands that clients send here
 	Tracer         hook.Tracer
 	Invoker        hook.Invoker // the interceptor chain; nil if there are no interceptors
-
 }
 
 // validate rejects options that would otherwise fail later with an obscure error.
 func (o *ServerOptions) validate() error {
-	if c := o.ListenTLS(slog.Default()); !o.Mounted && c != nil && len(c.Certificates) == 0 && c.GetCertificate == nil && c.GetConfigForClient == nil {
+	c := o.ListenTLS(slog.Default())
+	if !o.Mounted && c != nil && len(c.Certificates) == 0 && c.GetCertificate == nil && c.GetConfigForClient == nil {
 		return errors.New("mpreg: WithTLS: a server needs a certificate in its tls.Config")
 	}
 	if !o.Mounted {

@@ -114,25 +114,6 @@ func suggestOrigin(text string) string {
 	return "write " + u.Scheme + "://" + u.Host
 }
 
-// lintOrigin explains why a configured origin can never match, or returns "". This is only a
-// warning, for backward compatibility.
-func lintOrigin(text string) string {
-	u, err := url.Parse(text)
-	switch {
-	case text == "*" || err != nil || u.Hostname() == "*":
-		return ""
-	case strings.HasPrefix(u.Scheme, "ws"):
-		return "a page has the scheme http or https: write http" + u.Scheme[len("ws"):] + "://" + u.Host
-	case strings.Contains(strings.TrimPrefix(u.Hostname(), wildcardPrefix), "*"):
-		return "a * stands only for all names below a domain: write " + u.Scheme + "://*.example.com"
-	case strings.HasPrefix(u.Host, "."):
-		return "for all names below a domain write " + u.Scheme + "://*" + u.Host
-	case !isPort(u.Port()):
-		return "its port is not from 1 to 65535"
-	}
-	return ""
-}
-
 // AllowsOrigin reports whether a request with these Origin and Host headers may use the node at
 // ownURLs. Programs other than browsers send no origin.
 func (c *Config) AllowsOrigin(header, host string, ownURLs []string) bool {

@@ -54,8 +54,7 @@ func (f *Func) decodeKeywords(fr *frame, given int, kwargs map[string]codec.Valu
 	case f.keywords == nil && len(kwargs) > 0:
 		return invalidArgument("the function takes no keyword arguments: its signature is %s", f)
 	case given == takes && f.keywords != nil:
-		return invalidArgument(
-			"argument %d is given both by its place and by keywords: give one", takes-1)
+		return invalidArgument("argument %d is given both by its place and by keywords: give one", takes-1)
 	case given == takes-1 && f.keywords != nil:
 		return f.keywords.fill(fr.params[takes-1], kwargs)
 	default:

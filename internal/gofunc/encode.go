@@ -2,108 +2,132 @@ package gofunc
 
 import (
 	"bytes"
-	"encoding/json"
 	"errors"
 	"reflect"
-	"slices"
 	"strings"
 	"sync"
-	"time"
+
+	"github.com/fxamacker/cbor/v2"
 
 	"github.com/mpreg/mpreg/codec"
 )
 
-// fallBackToJSON encodes x as JSON if another codec failed with err because it would round a
-// number, such as a price. That works because each value names its codec. Otherwise it returns err.
-func fallBackToJSON(x any, err error) (codec.Value, error) {
-	if !errors.Is(err, codec.ErrInexact) {
-		return codec.Value{}, err
-	}
-	v, jsonErr := codec.Encode(codec.JSON{}, x)
-	if jsonErr != nil || needsCBOR(x) {
-		return codec.Value{}, err
-	}
-	return v, nil
+// AppendArgument appends the encoding of arg to dst, and returns the extended buffer and a Value
+// that aliases it. The Value has separate memory if arg is a Value or needs another codec.
+//
+// It rejects arguments that would lose data: a struct without encodable fields at any depth, or a
+// string with invalid UTF-8. A JSON or CBOR Value is passed through, because every node can decode
+// it and transcoding could change it, for example from bytes to a string.
+func AppendArgument(dst []byte, c codec.Codec, arg any) ([]byte, codec.Value, error) {
+	return appendValue(dst, c, arg, finishValue)
 }
 
-// preserveNumbers re-encodes x as JSON if its encoding v has turned a json.Number into a string.
-// CBOR does that in fields and lists, because the first release decodes nothing else there.
-func preserveNumbers(v codec.Value, x any) codec.Value {
-	if _, inCBOR := v.Codec().(codec.CBOR); x == nil || !inCBOR || !hasNumbers(reflect.TypeOf(x)) {
-		return v
-	}
-	if in, err := codec.Encode(codec.JSON{}, x); err == nil {
-		return in
-	}
-	return v // x contains NaN, for example
+// EncodePart is like AppendArgument, for the argument of a command whose result may be embedded in
+// another value. It leaves each json.Number as the codec encodes it: CBOR uses a string, which
+// keeps all digits.
+func EncodePart(c codec.Codec, arg any) (codec.Value, error) {
+	_, v, err := appendValue(nil, c, arg, finishPart)
+	return v, err
 }
 
-// numberTypes caches hasNumbers: reflect.Type → bool.
-var numberTypes sync.Map
+// appendValue appends arg, and applies check if its type may lose data.
+func appendValue(
+	dst []byte, c codec.Codec, arg any, check func(codec.Value, error, any) (codec.Value, error),
+) ([]byte, codec.Value, error) {
+	if arg, ok := arg.(codec.Value); ok {
+		switch arg.Codec().(type) {
+		case codec.JSON, codec.CBOR:
+			return dst, arg, nil
+		}
+		v, err := codec.Encode(c, arg)
+		v, err = finishPart(v, err, arg)
+		return dst, v, err
+	}
+	var v codec.Value
+	data, err := c.Append(dst, arg)
+	if err == nil {
+		v, dst = codec.Raw(c, data[len(dst):len(data):len(data)]), data
+	}
+	switch arg.(type) {
+	case nil, bool, int, int64, float64:
+		return dst, v, err
+	}
+	if err == nil && lossless(reflect.TypeOf(arg)) {
+		return dst, v, checkUTF8(v, arg)
+	}
+	v, err = check(v, err, arg)
+	return dst, v, err
+}
 
-// hasNumbers reports whether t contains a json.Number, and nothing that JSON would turn into a
-// string.
-func hasNumbers(t reflect.Type) bool {
-	if known, ok := numberTypes.Load(t); ok {
+// finishValue takes the results of encoding x and returns the value to send, or an error if x would
+// lose data.
+func finishValue(v codec.Value, err error, x any) (codec.Value, error) {
+	if err == nil && x != nil && lossless(reflect.TypeOf(x)) {
+		return v, checkUTF8(v, x)
+	}
+	v, err = finishPart(v, err, x)
+	if _, encoded := x.(codec.Value); encoded || err != nil {
+		return v, err
+	}
+	return preserveNumbers(v, x), nil
+}
+
+// finishPart is like finishValue, but lets a json.Number remain a string.
+func finishPart(v codec.Value, err error, x any) (codec.Value, error) {
+	if err != nil {
+		v, err = fallBackToJSON(x, err)
+	}
+	if _, encoded := x.(codec.Value); encoded || err != nil {
+		return v, err
+	}
+	if err := checkUTF8(v, x); err != nil {
+		return codec.Value{}, err
+	}
+	return v, checkLoss(v, x)
+}
+
+// losslessTypes caches lossless: reflect.Type → bool.
+var losslessTypes sync.Map
+
+// lossless reports whether all values of t survive both codecs, apart from invalid UTF-8, and so
+// need no search. Most types do: basic types, and slices, maps and structs of them.
+func lossless(t reflect.Type) bool {
+	if known, ok := losslessTypes.Load(t); ok {
 		return known == true
 	}
-	s := numberSearch{seen: make(map[reflect.Type]bool)}
-	if t != numberType { // a top-level Number is a number in CBOR too
-		s.search(t)
-	}
-	numberTypes.Store(t, s.found && !s.needsCBOR)
-	return s.found && !s.needsCBOR
+	is := isLossless(t, make(map[reflect.Type]bool))
+	losslessTypes.Store(t, is)
+	return is
 }
 
-type numberSearch struct {
-	seen             map[reflect.Type]bool
-	found, needsCBOR bool
-}
-
-func (s *numberSearch) search(t reflect.Type) {
-	if s.seen[t] {
-		return
-	}
-	s.seen[t] = true
-	switch {
-	case t == numberType:
-		s.found = true
-	case t == reflect.TypeFor[time.Time](), t.Kind() == reflect.Interface, t == valueType, codec.HasOwnForm(t):
-		s.needsCBOR = true
-	case marshalsItself(t, toEncode):
-	case t.Kind() == reflect.Slice || t.Kind() == reflect.Array:
-		s.needsCBOR = s.needsCBOR || t.Elem().Kind() == reflect.Uint8
-		s.search(t.Elem())
-	case t.Kind() == reflect.Pointer:
-		s.search(t.Elem())
-	case t.Kind() == reflect.Map:
-		s.needsCBOR = s.needsCBOR || t.Key().Kind() != reflect.String
-		s.search(t.Elem())
-	case t.Kind() == reflect.Struct:
-		for _, f := range codec.Fields(t) {
-			s.search(f.Type)
-		}
-	}
-}
-
-var numberType = reflect.TypeFor[json.Number]()
-
-// needsCBOR reports whether JSON would turn part of the untyped value x into a string. Typed values
-// decode correctly from either codec.
-func needsCBOR(x any) bool {
-	switch x := x.(type) {
-	case []byte, time.Time, map[any]any:
+func isLossless(t reflect.Type, seen map[reflect.Type]bool) bool {
+	if seen[t] {
 		return true
-	case []any:
-		return slices.ContainsFunc(x, needsCBOR)
-	case map[string]any:
-		for _, part := range x {
-			if needsCBOR(part) {
-				return true
+	}
+	seen[t] = true
+	if t == numberType || t == valueType || codec.HasOwnForm(t) ||
+		marshalsItself(t, toEncode) || marshalsItself(reflect.PointerTo(t), toEncode) ||
+		reflect.PointerTo(t).Implements(reflect.TypeFor[cbor.Marshaler]()) {
+		return false
+	}
+	switch t.Kind() {
+	case reflect.Pointer, reflect.Slice, reflect.Array:
+		return isLossless(t.Elem(), seen)
+	case reflect.Map:
+		return t.Key().Kind() == reflect.String && isLossless(t.Elem(), seen)
+	case reflect.Struct:
+		fields := codec.Fields(t)
+		for _, f := range fields {
+			if !isLossless(f.Type, seen) {
+				return false
 			}
 		}
+		return len(fields) > 0
+	case reflect.Interface:
+		return false
+	default:
+		return true
 	}
-	return false
 }
 
 // checkUTF8 returns an error if encoding x as v replaced invalid UTF-8.

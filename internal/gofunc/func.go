@@ -7,14 +7,11 @@
 package gofunc
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"reflect"
 	"strings"
 	"sync"
-
-	"github.com/mpreg/mpreg/codec"
 )
 
 // Func is a Go function prepared for calls with encoded arguments.
@@ -63,33 +60,33 @@ func Direct[A, R any](f *Func, fn func(A) R) {
 // encoded arguments. Only a [codec.Value] can share that memory; other types are decoded into their own.
 func (f *Func) Retains() (context, arguments bool) { return f.takesContext, f.takesValue }
 
-// containsValue reports whether t has a [codec.Value] at any depth.
-func containsValue(t reflect.Type, seen map[reflect.Type]bool) bool {
-	if t == valueType || seen[t] {
-		return t == valueType
-	}
-	seen[t] = true
-	switch t.Kind() {
-	case reflect.Pointer, reflect.Slice, reflect.Array, reflect.Map:
-		return containsValue(t.Elem(), seen)
-	case reflect.Struct:
-		for field := range t.Fields() {
-			if containsValue(field.Type, seen) {
-				return true
-			}
-		}
-	}
-	return false
-}
-
 // Streams reports whether the function returns a stream.
 func (f *Func) Streams() bool { return f.stream }
 
-var (
-	contextType = reflect.TypeFor[context.Context]()
-	errorType   = reflect.TypeFor[error]()
-	valueType   = reflect.TypeFor[codec.Value]()
-)
+// String returns the function's Go signature without its name and context. A
+// stream is written as "(int) stream of string".
+func (f *Func) String() string {
+	var b strings.Builder
+	b.WriteByte('(')
+	for i, p := range f.params {
+		if i > 0 {
+			b.WriteString(", ")
+		}
+		if f.variadic && i == len(f.params)-1 {
+			b.WriteString("..." + typeName(p.Elem()))
+			continue
+		}
+		b.WriteString(typeName(p))
+	}
+	b.WriteByte(')')
+	if f.stream {
+		b.WriteString(" stream of")
+	}
+	if f.result != nil {
+		b.WriteString(" " + typeName(f.result))
+	}
+	return b.String()
+}
 
 // compile checks the signature of fn and precomputes what calls need.
 func (f *Func) compile(fn any) error {
@@ -155,118 +152,5 @@ func (f *Func) compileResults(t reflect.Type) error {
 		return nil
 	default:
 		return fmt.Errorf("%s has %d results: a function may have one, and an error; return a struct", t, len(results))
-	}
-}
-
-// String returns the function's Go signature without its name and context. A
-// stream is written as "(int) stream of string".
-func (f *Func) String() string {
-	var b strings.Builder
-	b.WriteByte('(')
-	for i, p := range f.params {
-		if i > 0 {
-			b.WriteString(", ")
-		}
-		if f.variadic && i == len(f.params)-1 {
-			b.WriteString("..." + typeName(p.Elem()))
-			continue
-		}
-		b.WriteString(typeName(p))
-	}
-	b.WriteByte(')')
-	if f.stream {
-		b.WriteString(" stream of")
-	}
-	if f.result != nil {
-		b.WriteString(" " + typeName(f.result))
-	}
-	return b.String()
-}
-
-// typeName formats t for callers, to whom a codec.Value is "any".
-func typeName(t reflect.Type) string {
-	switch {
-	case t == valueType:
-		return "any"
-	case t.Name() != "":
-	case t.Kind() == reflect.Pointer:
-		return "*" + typeName(t.Elem())
-	case t.Kind() == reflect.Slice:
-		return "[]" + typeName(t.Elem())
-	case t.Kind() == reflect.Array:
-		return fmt.Sprintf("[%d]%s", t.Len(), typeName(t.Elem()))
-	case t.Kind() == reflect.Map:
-		return "map[" + typeName(t.Key()) + "]" + typeName(t.Elem())
-	}
-	return strings.ReplaceAll(t.String(), "interface {}", "any")
-}
-
-// frame holds the arguments of one call. Frames are pooled, yet a function may retain its
-// arguments: decoding into a zeroed frame allocates new memory, and the call copies the rest.
-type frame struct {
-	args   []reflect.Value // settable, one per parameter
-	ptrs   []any           // pointers to params, for decoding
-	params []reflect.Value // args without the context
-	ctx    *context.Context
-}
-
-func (f *Func) newFrame() *frame {
-	fr := &frame{}
-	if f.takesContext {
-		ctx := reflect.New(contextType)
-		fr.ctx, _ = reflect.TypeAssert[*context.Context](ctx)
-		fr.args = append(fr.args, ctx.Elem())
-	}
-	for _, p := range f.params {
-		ptr := reflect.New(p)
-		fr.args = append(fr.args, ptr.Elem())
-		fr.ptrs = append(fr.ptrs, ptr.Interface())
-	}
-	fr.params = fr.args[len(fr.args)-len(f.params):]
-	return fr
-}
-
-func (f *Func) release(fr *frame) {
-	for _, arg := range fr.args {
-		arg.SetZero()
-	}
-	f.frames.Put(fr)
-}
-
-// call runs the function with the arguments in fr. It returns a panic as a *Panic.
-func (f *Func) call(ctx context.Context, fr *frame) (result reflect.Value, err error) {
-	if fr.ctx != nil {
-		*fr.ctx = ctx
-	}
-	returned := false
-	defer recoverPanic(&returned, &err)
-	if f.direct != nil {
-		result = f.direct(fr.ptrs[0])
-		returned = true
-		return result, nil
-	}
-	var out []reflect.Value
-	if f.variadic {
-		out = f.fn.CallSlice(fr.args)
-	} else {
-		out = f.fn.Call(fr.args)
-	}
-	returned = true
-	if f.returnsError {
-		if e, _ := reflect.TypeAssert[error](out[len(out)-1]); e != nil {
-			return reflect.Value{}, e
-		}
-	}
-	if f.result == nil {
-		return reflect.Value{}, nil
-	}
-	return out[0], nil
-}
-
-// recoverPanic is deferred around application code. If that did not return, it panicked or called
-// runtime.Goexit.
-func recoverPanic(returned *bool, err *error) {
-	if !*returned {
-		*err = NewPanic(recover())
 	}
 }

@@ -24,17 +24,17 @@ func TestLargestHead(t *testing.T) {
 
 // A list of many small items uses little more memory than its limit.
 func TestItemListMemory(t *testing.T) {
-	const most = 1 << 20
+	const limit = 1 << 20
 	for name, test := range map[string]struct {
-		codec codec.Codec
-		count uint64 // one-byte items up to and including the first that is rejected
-		room  int    // in bytes
+		codec  codec.Codec
+		count  uint64 // one-byte items up to and including the first that is rejected
+		memory int    // in bytes
 	}{
-		"JSON":  {codec.JSON{}, most/2 + 1, 2 * most},
-		"CBOR":  {codec.CBOR{}, most + 1, 2 * most},
-		"other": {customCodec{}, most/(1+valueSize) + 1, 2 * most},
+		"JSON":  {codec.JSON{}, limit/2 + 1, 2 * limit},
+		"CBOR":  {codec.CBOR{}, limit + 1, 2 * limit},
+		"other": {customCodec{}, limit/(1+valueSize) + 1, 2 * limit},
 	} {
-		l := itemList{codec: test.codec, limit: most}
+		l := itemList{codec: test.codec, limit: limit}
 		one, err := codec.Encode(test.codec, 1)
 		if err != nil {
 			t.Fatal(err)
@@ -43,12 +43,12 @@ func TestItemListMemory(t *testing.T) {
 			err = l.add(one)
 		}
 		e, ok := errors.AsType[*wire.Error](err)
-		if !ok || l.count != test.count || e.Code != wire.ResourceExhausted || e.Details["executed"] != "yes" || e.Details["max"] != int64(most) {
+		if !ok || l.count != test.count || e.Code != wire.ResourceExhausted || e.Details["executed"] != "yes" || e.Details["max"] != int64(limit) {
 			t.Errorf("%s: %d items, %v", name, l.count, err)
 		}
 		const slot = 40 // of a Value
-		if room := cap(l.data) + slot*cap(l.values); room > test.room {
-			t.Errorf("%s: they take %d bytes", name, room)
+		if memory := cap(l.data) + slot*cap(l.values); memory > test.memory {
+			t.Errorf("%s: they take %d bytes", name, memory)
 		}
 	}
 }

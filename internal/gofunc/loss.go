@@ -114,7 +114,8 @@ func (s *lossSearch) mayLose(t reflect.Type, seen map[reflect.Type]bool) bool {
 	if t.Kind() == reflect.Interface {
 		return true
 	}
-	if marshalsItself(t, toEncode) || t.Implements(errorType) || s.inCBOR && reflect.PointerTo(t).Implements(reflect.TypeFor[cbor.Marshaler]()) {
+	if marshalsItself(t, toEncode) || t.Implements(errorType) ||
+		s.inCBOR && reflect.PointerTo(t).Implements(reflect.TypeFor[cbor.Marshaler]()) {
 		return false
 	}
 	switch t.Kind() {

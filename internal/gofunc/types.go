@@ -1,11 +1,13 @@
 package gofunc
 
 import (
+	"context"
 	"encoding"
 	"encoding/json"
 	"fmt"
 	"reflect"
 	"slices"
+	"strings"
 
 	"github.com/mpreg/mpreg/codec"
 )
@@ -127,5 +129,49 @@ func marshalsItself(t reflect.Type, d direction) bool {
 		return decodesItself(t)
 	}
 	p := reflect.PointerTo(t)
-	return codec.HasOwnForm(t) || p.Implements(reflect.TypeFor[json.Marshaler]()) || p.Implements(reflect.TypeFor[encoding.TextMarshaler]())
+	return codec.HasOwnForm(t) || p.Implements(reflect.TypeFor[json.Marshaler]()) ||
+		p.Implements(reflect.TypeFor[encoding.TextMarshaler]())
+}
+
+var (
+	contextType = reflect.TypeFor[context.Context]()
+	errorType   = reflect.TypeFor[error]()
+	valueType   = reflect.TypeFor[codec.Value]()
+)
+
+// containsValue reports whether t has a [codec.Value] at any depth.
+func containsValue(t reflect.Type, seen map[reflect.Type]bool) bool {
+	if t == valueType || seen[t] {
+		return t == valueType
+	}
+	seen[t] = true
+	switch t.Kind() {
+	case reflect.Pointer, reflect.Slice, reflect.Array, reflect.Map:
+		return containsValue(t.Elem(), seen)
+	case reflect.Struct:
+		for field := range t.Fields() {
+			if containsValue(field.Type, seen) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// typeName formats t for callers, to whom a codec.Value is "any".
+func typeName(t reflect.Type) string {
+	switch {
+	case t == valueType:
+		return "any"
+	case t.Name() != "":
+	case t.Kind() == reflect.Pointer:
+		return "*" + typeName(t.Elem())
+	case t.Kind() == reflect.Slice:
+		return "[]" + typeName(t.Elem())
+	case t.Kind() == reflect.Array:
+		return fmt.Sprintf("[%d]%s", t.Len(), typeName(t.Elem()))
+	case t.Kind() == reflect.Map:
+		return "map[" + typeName(t.Key()) + "]" + typeName(t.Elem())
+	}
+	return strings.ReplaceAll(t.String(), "interface {}", "any")
 }

@@ -2,9 +2,7 @@ package logging
 
 import (
 	"maps"
-	"net"
 	"strconv"
-	"strings"
 	"sync"
 	"time"
 )
@@ -21,12 +19,6 @@ type Throttle struct {
 	mu        sync.Mutex
 	trusted   keySet
 	untrusted keySet // separate, so that remote peers cannot crowd out trusted keys
-}
-
-// keySet holds recently logged keys.
-type keySet struct {
-	loggedAt map[string]time.Time
-	swept    time.Time // when expired keys were last removed
 }
 
 // Allow reports whether to log the message identified by key, which it does once per hour.
@@ -58,6 +50,12 @@ func (t *Throttle) allow(set *keySet, key string) bool {
 	return set.add(key, now)
 }
 
+// keySet holds recently logged keys.
+type keySet struct {
+	loggedAt map[string]time.Time
+	swept    time.Time // when expired keys were last removed
+}
+
 // has reports whether key was logged within repeatAfter.
 func (s *keySet) has(key string, now time.Time) bool {
 	when, ok := s.loggedAt[key]
@@ -82,22 +80,4 @@ func (s *keySet) add(key string, now time.Time) bool {
 	}
 	s.loggedAt[key] = now
 	return true
-}
-
-// HostOf returns the host of a host:port address, or "" if addr is malformed.
-func HostOf(addr string) string {
-	host, _, _ := net.SplitHostPort(addr)
-	return host
-}
-
-// Truncate limits untrusted text to 256 bytes before it is logged or stored.
-func Truncate(text string) string { return TruncateTo(text, 256) }
-
-// TruncateTo limits text to limit bytes. A shortened result is valid UTF-8 and does not retain the
-// original's memory.
-func TruncateTo(text string, limit int) string {
-	if len(text) <= limit {
-		return text
-	}
-	return strings.ToValidUTF8(strings.Clone(text[:limit]), "")
 }

@@ -14,8 +14,6 @@ import (
 	"github.com/mpreg/mpreg/internal/logging"
 	"github.com/mpreg/mpreg/internal/observe"
 	"github.com/mpreg/mpreg/internal/route"
-	"github.com/mpreg/mpreg/internal/rpcerr"
-	"github.com/mpreg/mpreg/internal/wire"
 )
 
 // State is a node's shared state. Other packages must not assign to its fields.
@@ -73,6 +71,9 @@ func defaultName(id string) string {
 	return host + "-" + id[max(len(id)-6, 0):]
 }
 
+// Name returns the node's name, or "" until it is configured.
+func (s *State) Name() string { return s.Config.Name }
+
 // SetURLs records the URLs at which the node listens. Configured URLs take precedence.
 func (s *State) SetURLs(urls ...string) {
 	if len(s.Config.AdvertisedURLs) > 0 {
@@ -89,9 +90,6 @@ func (s *State) URL() string {
 	return ""
 }
 
-// Name returns the node's name, or "" until it is configured.
-func (s *State) Name() string { return s.Config.Name }
-
 // AdvertisedURLs returns the URLs at which other nodes can reach this one. It is empty, but not
 // nil, if there are none.
 func (s *State) AdvertisedURLs() []string {
@@ -107,17 +105,3 @@ func (s *State) Clock() int64 { return int64(time.Since(s.Started)) + 1 }
 
 // ClockAt returns the value of Clock at time t.
 func (s *State) ClockAt(t time.Time) int64 { return int64(t.Sub(s.Started)) + 1 }
-
-// CheckCluster rejects a request addressed to another cluster.
-func (s *State) CheckCluster(r *wire.Request) *rpcerr.Error {
-	if r.ClusterID == "" || r.ClusterID == s.Config.ClusterID {
-		return nil
-	}
-	return s.WrongClusterError("request", r.ClusterID)
-}
-
-// WrongClusterError returns the error for a request, link or worker (what) addressed to another
-// cluster.
-func (s *State) WrongClusterError(what, cluster string) *rpcerr.Error {
-	return rpcerr.New(rpcerr.WrongCluster, rpcerr.ExecutedNo, "the %s is for the cluster %q, and this node is of %q", what, cluster, s.Config.ClusterID)
-}

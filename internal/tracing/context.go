@@ -8,12 +8,6 @@ import (
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
-// Trace is a W3C trace context. The zero value means no trace.
-type Trace struct {
-	Parent string // the traceparent; never malformed
-	state  string // the tracestate; empty if there is no parent
-}
-
 // TraceKey is the context key of a *Trace. It is exported for custom context types.
 type TraceKey struct{}
 
@@ -29,6 +23,9 @@ func (c *traceContext) Value(key any) any {
 	}
 	return c.Context.Value(key)
 }
+
+// NewContext returns a context that carries t.
+func NewContext(ctx context.Context, t *Trace) context.Context { return &traceContext{ctx, *t} }
 
 // FromContext returns the trace of ctx, or nil.
 func FromContext(ctx context.Context) *Trace {
@@ -47,63 +44,17 @@ func ContextWithTrace(ctx context.Context, traceparent string, tracestate ...str
 	return &traceContext{ctx, t}
 }
 
+// ContextWithRequest calls ContextWithTrace with the trace of r.
+func ContextWithRequest(ctx context.Context, r *wire.Request) context.Context {
+	return ContextWithTrace(ctx, r.Traceparent, r.Headers[headerTracestate])
+}
+
 // TraceFromContext implements mpreg.TraceFromContext.
 func TraceFromContext(ctx context.Context) (traceparent, tracestate string) {
 	if t := FromContext(ctx); t != nil {
 		return t.Parent, t.state
 	}
 	return "", ""
-}
-
-// newTrace drops an invalid state, and returns the zero Trace for an invalid parent.
-func newTrace(parent, state string) Trace {
-	switch {
-	case !validTraceparent(parent):
-		return Trace{}
-	case !validTracestate(state):
-		return Trace{Parent: parent}
-	}
-	return Trace{parent, state}
-}
-
-// id returns the trace ID, which all spans of a trace share.
-func (t *Trace) id() string {
-	if t.Parent == "" {
-		return ""
-	}
-	return t.Parent[3:35]
-}
-
-const (
-	headerTraceparent = "traceparent"
-	headerTracestate  = "tracestate"
-)
-
-// Inject writes t, which may be nil, into an outgoing request.
-func (t *Trace) Inject(r *wire.Request) {
-	r.Traceparent = ""
-	if t != nil {
-		r.Traceparent, r.Headers = t.Parent, t.Headers(r.Headers)
-	}
-}
-
-// Headers returns headers with the tracestate of t. It does not modify its argument.
-func (t *Trace) Headers(headers map[string]string) map[string]string {
-	if t.Parent == "" || headers[headerTracestate] == t.state {
-		return headers
-	}
-	headers = maps.Clone(headers)
-	if t.state == "" {
-		delete(headers, headerTracestate)
-		return headers
-	}
-	if headers == nil {
-		headers = make(map[string]string, 1)
-	}
-	if _, has := headers[headerTracestate]; has || len(headers) < wire.MaxHeaders { // tracing must not get a call rejected
-		headers[headerTracestate] = t.state
-	}
-	return headers
 }
 
 // Extract moves HTTP-style trace headers into the context and returns the remaining headers. It
@@ -132,62 +83,4 @@ func Extract(ctx context.Context, headers map[string]string) (context.Context, m
 		return strings.EqualFold(key, headerTraceparent) || strings.EqualFold(key, headerTracestate)
 	})
 	return ContextWithTrace(ctx, parent, state), headers
-}
-
-// validTraceparent reports whether s consists of a version, trace ID, span ID and flags. Versions
-// after 00 may have more fields.
-func validTraceparent(s string) bool {
-	const size = len("00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01")
-	if len(s) < size || len(s) > wire.MaxName || s[2] != '-' || s[35] != '-' || s[52] != '-' {
-		return false
-	}
-	version := s[:2]
-	if len(s) > size && (version == "00" || s[size] != '-') || version == "ff" {
-		return false
-	}
-	return isHex(version) && isHex(s[3:35]) && isHex(s[36:52]) && isHex(s[53:55]) &&
-		strings.Trim(s[3:35], "0") != "" && strings.Trim(s[36:52], "0") != ""
-}
-
-// isHex reports whether s has only lower-case hex digits.
-func isHex(s string) bool {
-	for _, c := range []byte(s) {
-		if !hexDigits[c] {
-			return false
-		}
-	}
-	return true
-}
-
-// hexDigits is a lookup table, because each traced call validates its traceparent several times.
-var hexDigits = [256]bool{
-	'0': true, '1': true, '2': true, '3': true, '4': true, '5': true, '6': true, '7': true,
-	'8': true, '9': true, 'a': true, 'b': true, 'c': true, 'd': true, 'e': true, 'f': true,
-}
-
-// validTracestate reports whether s can be sent as a header.
-func validTracestate(s string) bool {
-	const maxLen = 8192 // of a header value
-	for _, c := range []byte(s) {
-		if c < ' ' || c > '~' {
-			return false
-		}
-	}
-	return len(s) <= maxLen
-}
-
-// FromRequest returns the trace of an incoming request, or nil.
-func FromRequest(r *wire.Request) *Trace {
-	if r.Traceparent == "" {
-		return nil
-	}
-	return new(newTrace(r.Traceparent, r.Headers[headerTracestate]))
-}
-
-// NewContext returns a context that carries t.
-func NewContext(ctx context.Context, t *Trace) context.Context { return &traceContext{ctx, *t} }
-
-// ContextWithRequest calls ContextWithTrace with the trace of r.
-func ContextWithRequest(ctx context.Context, r *wire.Request) context.Context {
-	return ContextWithTrace(ctx, r.Traceparent, r.Headers[headerTracestate])
 }

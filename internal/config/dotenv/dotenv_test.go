@@ -140,10 +140,10 @@ func TestEncodings(t *testing.T) {
 }
 
 // An invalid line is reported and does not affect the other lines.
-func TestFaults(t *testing.T) {
+func TestInvalidLines(t *testing.T) {
 	const none, quote = "is no NAME=value", "has a quote that does not end"
-	type faults = []dotenv.InvalidLine
-	for text, want := range map[string]faults{
+	type lines = []dotenv.InvalidLine
+	for text, want := range map[string]lines{
 		"{\"port\": 1}\n":     {{1, none, `{"port": 1}`}},
 		"A=1\n\ufeff{}\n":     {{2, none, "{}"}},
 		"hunter2 is it\n":     {{1, none, "hunter2 is it"}},
@@ -170,7 +170,7 @@ func TestFaults(t *testing.T) {
 		}
 	}
 	file, err := dotenv.Parse([]byte("B=0123456789abcdef\n"+strings.Repeat("B=$B$B\n", 17)), environment)
-	want := faults{{18, "has, with its references, a value of more than 1048576 bytes", "B=$B$B"}}
+	want := lines{{18, "has, with its references, a value of more than 1048576 bytes", "B=$B$B"}}
 	if diff := cmp.Diff(want, file.Invalid); err != nil || diff != "" {
 		t.Errorf("%v (-want +got):\n%s", err, diff)
 	}

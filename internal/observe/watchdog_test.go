@@ -34,7 +34,7 @@ func (l *logText) take() string {
 }
 
 // newTestWatchdog returns a watchdog and its log, whose timestamps are relative to now.
-func newTestWatchdog() (o *Watchdog, log *logText) {
+func newTestWatchdog() (w *Watchdog, log *logText) {
 	log = new(logText)
 	start := time.Now()
 	return &Watchdog{log: slog.New(slog.NewTextHandler(log, &slog.HandlerOptions{
@@ -67,16 +67,16 @@ func wantLines(t *testing.T, log *logText, want ...string) {
 
 // A call that outlives its context by a second is counted, and logged every minute until it
 // returns.
-func TestOverdue(t *testing.T) {
+func TestWatchdog(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		o, log := newTestWatchdog()
+		w, log := newTestWatchdog()
 		counts := func(want map[string]int) {
 			t.Helper()
-			if diff := cmp.Diff(want, o.Count()); diff != "" {
+			if diff := cmp.Diff(want, w.Count()); diff != "" {
 				t.Errorf("count (-want +got):\n%s", diff)
 			}
 		}
-		first := o.Watch("f", "r1")
+		first := w.Watch("f", "r1")
 		advance(999 * time.Millisecond)
 		counts(nil)
 		wantLines(t, log)
@@ -85,7 +85,7 @@ func TestOverdue(t *testing.T) {
 		wantLines(t, log, `at=1s level=WARN msg="function ignores the end of its context" function=f calls=1 request=r1 for=1s`)
 
 		advance(29 * time.Second) // 30 s
-		second, other := o.Watch("f", "r2"), o.Watch("g", "r3")
+		second, other := w.Watch("f", "r2"), w.Watch("g", "r3")
 		advance(31 * time.Second) // 61 s
 		counts(map[string]int{"f": 2, "g": 1})
 		wantLines(t, log,
@@ -105,18 +105,18 @@ func TestOverdue(t *testing.T) {
 		wantLines(t, log, `at=2m10s level=INFO msg="function returned after its context had ended" function=f calls=2 request=r2 longest=1m40s`)
 		advance(time.Hour)
 		wantLines(t, log)
-		if o.timer != nil || len(o.functions) != 0 {
-			t.Errorf("something is left: %v", o.functions)
+		if w.timer != nil || len(w.functions) != 0 {
+			t.Errorf("something is left: %v", w.functions)
 		}
 	})
 }
 
 // Calls that return within the grace period are never logged.
-func TestOverdueInTime(t *testing.T) {
+func TestWatchdogInTime(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		o, log := newTestWatchdog()
+		w, log := newTestWatchdog()
 		for range 100 {
-			returned := o.Watch("f", "r")
+			returned := w.Watch("f", "r")
 			advance(900 * time.Millisecond)
 			returned()
 		}
@@ -126,11 +126,11 @@ func TestOverdueInTime(t *testing.T) {
 }
 
 // A function that is repeatedly late is logged once a minute.
-func TestOverdueOften(t *testing.T) {
+func TestWatchdogOften(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		o, log := newTestWatchdog()
+		w, log := newTestWatchdog()
 		for range 100 { // 200 s
-			returned := o.Watch("f", "r")
+			returned := w.Watch("f", "r")
 			advance(2 * time.Second)
 			returned()
 		}
@@ -145,32 +145,32 @@ func TestOverdueOften(t *testing.T) {
 }
 
 // Nothing is logged after Close.
-func TestOverdueClosed(t *testing.T) {
+func TestWatchdogClosed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		o, log := newTestWatchdog()
-		before := o.Watch("f", "r1")
+		w, log := newTestWatchdog()
+		before := w.Watch("f", "r1")
 		advance(500 * time.Millisecond)
-		o.Close()
-		after := o.Watch("f", "r2")
+		w.Close()
+		after := w.Watch("f", "r2")
 		advance(time.Minute)
 		before()
 		after()
 		wantLines(t, log)
-		if n := o.Count(); n != nil || o.timer != nil {
-			t.Errorf("count %v, timer %v", n, o.timer)
+		if n := w.Count(); n != nil || w.timer != nil {
+			t.Errorf("count %v, timer %v", n, w.timer)
 		}
-		o.Close()
+		w.Close()
 	})
 }
 
 // Concurrent calls of one function share a log line.
-func TestOverdueAtOnce(t *testing.T) {
+func TestWatchdogAtOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		o, log := newTestWatchdog()
+		w, log := newTestWatchdog()
 		var calls sync.WaitGroup
 		for range 100 {
 			calls.Go(func() {
-				returned := o.Watch("f", "r")
+				returned := w.Watch("f", "r")
 				<-time.After(5 * time.Second)
 				returned()
 			})
@@ -183,7 +183,7 @@ func TestOverdueAtOnce(t *testing.T) {
 }
 
 // Count always matches the running calls that were canceled at least a second ago.
-func TestOverdueModel(t *testing.T) {
+func TestWatchdogModel(t *testing.T) {
 	type call struct {
 		function string
 		since    time.Time
@@ -192,13 +192,13 @@ func TestOverdueModel(t *testing.T) {
 	rapid.Check(t, func(r *rapid.T) {
 		steps := rapid.SliceOfN(rapid.IntRange(0, 5), 1, 100).Draw(r, "steps")
 		synctest.Test(t, func(*testing.T) {
-			o, _ := newTestWatchdog()
+			w, _ := newTestWatchdog()
 			var calls []call
 			for i, step := range steps {
 				switch {
 				case step < 2:
 					name := fmt.Sprint("f", i%3)
-					calls = append(calls, call{name, time.Now(), o.Watch(name, "r")})
+					calls = append(calls, call{name, time.Now(), w.Watch(name, "r")})
 				case step < 3 && len(calls) > 0:
 					n := i % len(calls)
 					calls[n].returned()
@@ -215,7 +215,7 @@ func TestOverdueModel(t *testing.T) {
 						want[c.function]++
 					}
 				}
-				if diff := cmp.Diff(want, o.Count()); diff != "" {
+				if diff := cmp.Diff(want, w.Count()); diff != "" {
 					r.Fatalf("after step %d (-want +got):\n%s", i, diff)
 				}
 			}
@@ -223,8 +223,8 @@ func TestOverdueModel(t *testing.T) {
 				c.returned()
 			}
 			advance(2 * time.Minute)
-			if o.timer != nil || len(o.functions) != 0 {
-				r.Fatalf("something is left: %v", o.functions)
+			if w.timer != nil || len(w.functions) != 0 {
+				r.Fatalf("something is left: %v", w.functions)
 			}
 		})
 	})

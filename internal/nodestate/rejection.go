@@ -45,6 +45,21 @@ func (s *State) rejectionReason(e *rpcerr.Error) string {
 	return e.Code.String()
 }
 
+// CheckCluster rejects a request addressed to another cluster.
+func (s *State) CheckCluster(r *wire.Request) *rpcerr.Error {
+	if r.ClusterID == "" || r.ClusterID == s.Config.ClusterID {
+		return nil
+	}
+	return s.WrongClusterError("request", r.ClusterID)
+}
+
+// WrongClusterError returns the error for a request, link or worker (what) addressed to another
+// cluster.
+func (s *State) WrongClusterError(what, cluster string) *rpcerr.Error {
+	return rpcerr.New(rpcerr.WrongCluster, rpcerr.ExecutedNo,
+		"the %s is for the cluster %q, and this node is of %q", what, cluster, s.Config.ClusterID)
+}
+
 // WarnThrottled logs a message that an unauthenticated peer at addr can trigger at will: as a
 // warning once per host and hour, and otherwise at debug level.
 func (s *State) WarnThrottled(log *slog.Logger, addr, msg string, args ...any) {

@@ -16,24 +16,6 @@ const (
 	maxQueuedLines = 1024
 )
 
-// logQueue writes lines on a separate goroutine. A full pipe or a stalled log driver can block a
-// writer forever, which must not block read loops or shutdown. The goroutine exists only while
-// lines are queued, and nothing waits for it, because it may never exit.
-type logQueue struct {
-	mu      sync.Mutex
-	lines   []logLine
-	writing bool // the goroutine is running
-	stalled bool // a write timed out; callers do not wait until the queue is empty
-	lost    int
-}
-
-type logLine struct {
-	handler slog.Handler
-	ctx     context.Context
-	record  slog.Record
-	written chan struct{} // closed after the write
-}
-
 // asyncHandler sends records through a queue, which derived handlers share.
 type asyncHandler struct {
 	slog.Handler
@@ -73,6 +55,24 @@ func (h asyncHandler) Handle(ctx context.Context, r slog.Record) error {
 		h.queue.stall(line)
 	}
 	return nil
+}
+
+// logQueue writes lines on a separate goroutine. A full pipe or a stalled log driver can block a
+// writer forever, which must not block read loops or shutdown. The goroutine exists only while
+// lines are queued, and nothing waits for it, because it may never exit.
+type logQueue struct {
+	mu      sync.Mutex
+	lines   []logLine
+	writing bool // the goroutine is running
+	stalled bool // a write timed out; callers do not wait until the queue is empty
+	lost    int
+}
+
+type logLine struct {
+	handler slog.Handler
+	ctx     context.Context
+	record  slog.Record
+	written chan struct{} // closed after the write
 }
 
 // add queues a line, or drops it if the queue is full. It reports whether the caller should skip

@@ -15,10 +15,10 @@ func (s sealed) MarshalCBOR() ([]byte, error) { return codec.CBOR{}.Append(nil, 
 // A value that only CBOR can encode is rejected in JSON, where it would arrive empty.
 func TestEncodeArgumentThatWritesItself(t *testing.T) {
 	for _, arg := range []any{sealed{"x"}, &sealed{"x"}, []sealed{{"x"}}} {
-		if v, err := gofunc.EncodeArgument(codec.CBOR{}, arg); err != nil {
+		if _, v, err := gofunc.AppendArgument(nil, codec.CBOR{}, arg); err != nil {
 			t.Errorf("%T in CBOR: %v, %v", arg, v, err)
 		}
-		if v, err := gofunc.EncodeArgument(codec.JSON{}, arg); err == nil {
+		if _, v, err := gofunc.AppendArgument(nil, codec.JSON{}, arg); err == nil {
 			t.Errorf("%T in JSON: %v", arg, v)
 		}
 	}

@@ -69,12 +69,26 @@ func TestLogQueue(t *testing.T) {
 }
 
 // panicking is a handler that panics.
-type panicking struct{ slog.Handler }
+type panicking struct {
+	slog.Handler
+	seen *[]string
+}
 
 func (panicking) Enabled(context.Context, slog.Level) bool { return true }
 
-func (panicking) Handle(context.Context, slog.Record) error { panic("no disk") }
+func (p panicking) Handle(_ context.Context, r slog.Record) error {
+	*p.seen = append(*p.seen, r.Message)
+	panic("no disk")
+}
 
 func TestLogHandlerPanics(t *testing.T) {
-	Async(slog.New(panicking{slog.DiscardHandler})).Info("x")
+	synctest.Test(t, func(t *testing.T) {
+		var seen []string
+		log := Async(slog.New(panicking{slog.DiscardHandler, &seen}))
+		log.Info("first")
+		log.Info("second")
+		if want := []string{"first", "second"}; !slices.Equal(seen, want) {
+			t.Errorf("handled %q, want %q", seen, want)
+		}
+	})
 }

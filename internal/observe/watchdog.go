@@ -48,36 +48,36 @@ type watchedCall struct {
 
 // Watch registers a running call whose context is done. The caller must call returned once, when
 // the function returns.
-func (o *Watchdog) Watch(function, request string) (returned func()) {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	if o.closed {
+func (w *Watchdog) Watch(function, request string) (returned func()) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.closed {
 		return func() {}
 	}
-	if o.functions == nil {
-		o.functions = make(map[string]*watchedFunction)
+	if w.functions == nil {
+		w.functions = make(map[string]*watchedFunction)
 	}
-	f := o.functions[function]
+	f := w.functions[function]
 	if f == nil {
 		f = &watchedFunction{calls: make(map[*watchedCall]struct{})}
-		o.functions[function] = f
+		w.functions[function] = f
 	}
 	call := &watchedCall{function, request, time.Now()}
 	f.calls[call] = struct{}{}
-	if o.timer == nil {
-		o.timer = time.AfterFunc(gracePeriod, o.scan)
+	if w.timer == nil {
+		w.timer = time.AfterFunc(gracePeriod, w.scan)
 	}
-	return func() { o.remove(call) }
+	return func() { w.remove(call) }
 }
 
 // remove unregisters a call. After a warning, it logs only the return of the function's last call,
 // to avoid a line per call.
-func (o *Watchdog) remove(call *watchedCall) {
+func (w *Watchdog) remove(call *watchedCall) {
 	elapsed := time.Since(call.since)
-	o.mu.Lock()
-	f := o.functions[call.function]
+	w.mu.Lock()
+	f := w.functions[call.function]
 	if f == nil { // closed
-		o.mu.Unlock()
+		w.mu.Unlock()
 		return
 	}
 	delete(f.calls, call)
@@ -86,43 +86,43 @@ func (o *Watchdog) remove(call *watchedCall) {
 		f.longest = max(f.longest, elapsed)
 	}
 	if len(f.calls) > 0 {
-		o.mu.Unlock()
+		w.mu.Unlock()
 		return
 	}
 	logReturn, late, longest := f.logReturn, f.late, f.longest
 	f.logReturn, f.late, f.longest = false, 0, 0
-	o.mu.Unlock()
+	w.mu.Unlock()
 	if logReturn {
-		o.log.Info("function returned after its context had ended", "function", call.function, "calls", late,
+		w.log.Info("function returned after its context had ended", "function", call.function, "calls", late,
 			"request", call.request, "longest", longest)
 	}
 }
 
 // scan warns about functions with overdue calls, and drops idle functions whose last warning is
 // older than warnInterval. It rearms the timer if any remain.
-func (o *Watchdog) scan() {
-	o.mu.Lock()
+func (w *Watchdog) scan() {
+	w.mu.Lock()
 	now := time.Now()
 	var lines []func()
-	for name, f := range o.functions {
+	for name, f := range w.functions {
 		n, oldest := f.overdue(now)
 		switch {
 		case n > 0 && now.Sub(f.warned) >= warnInterval:
 			f.warned, f.logReturn = now, true
 			lines = append(lines, func() {
-				o.log.Warn("function ignores the end of its context", "function", name, "calls", n,
+				w.log.Warn("function ignores the end of its context", "function", name, "calls", n,
 					"request", oldest.request, "for", now.Sub(oldest.since))
 			})
 		case len(f.calls) == 0 && now.Sub(f.warned) >= warnInterval:
-			delete(o.functions, name)
+			delete(w.functions, name)
 		}
 	}
-	if len(o.functions) == 0 || o.closed {
-		o.timer = nil
+	if len(w.functions) == 0 || w.closed {
+		w.timer = nil
 	} else {
-		o.timer.Reset(gracePeriod)
+		w.timer.Reset(gracePeriod)
 	}
-	o.mu.Unlock()
+	w.mu.Unlock()
 	for _, line := range lines {
 		line()
 	}
@@ -143,12 +143,12 @@ func (f *watchedFunction) overdue(now time.Time) (n int, oldest *watchedCall) {
 }
 
 // Count returns the number of calls past the grace period by function, or nil if there are none.
-func (o *Watchdog) Count() map[string]int {
-	o.mu.Lock()
-	defer o.mu.Unlock()
+func (w *Watchdog) Count() map[string]int {
+	w.mu.Lock()
+	defer w.mu.Unlock()
 	now := time.Now()
 	var counts map[string]int
-	for name, f := range o.functions {
+	for name, f := range w.functions {
 		n, _ := f.overdue(now)
 		if n == 0 {
 			continue
@@ -162,13 +162,13 @@ func (o *Watchdog) Count() map[string]int {
 }
 
 // Close drops all calls and stops logging.
-func (o *Watchdog) Close() {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	o.closed = true
-	o.functions = nil
-	if o.timer != nil {
-		o.timer.Stop()
-		o.timer = nil
+func (w *Watchdog) Close() {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.closed = true
+	w.functions = nil
+	if w.timer != nil {
+		w.timer.Stop()
+		w.timer = nil
 	}
 }

@@ -1,0 +1,147 @@
+package config
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"reflect"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+)
+
+// normalizeValue rewrites a variable's value for envconfig, which accepts fewer formats and returns
+// raw strconv errors. key is the name in the env tag.
+func normalizeValue(_ context.Context, key, name, _, text string) (plain string, stop bool, err error) {
+	var typ reflect.Type
+	for f := range reflect.TypeFor[Config]().Fields() {
+		if f.Tag.Get("env") == key {
+			typ = f.Type
+		}
+	}
+	if typ.Kind() == reflect.String {
+		return text, false, nil
+	}
+	raw := text
+	text = unquote(strings.TrimSpace(text))
+	if text == "" {
+		return "", false, nil
+	}
+	switch {
+	case typ.Kind() == reflect.Slice:
+		text = strings.TrimSpace(strings.TrimSuffix(strings.TrimPrefix(text, ","), ","))
+	case typ.Kind() == reflect.Bool:
+		text, err = normalizeBool(text)
+	case typ == reflect.TypeFor[time.Duration]():
+		text, err = normalizeDuration(text)
+	default:
+		text, err = normalizeInt(text, typ, strings.HasSuffix(name, "_BYTES"))
+	}
+	if err != nil && strings.Contains(raw, " #") {
+		err = fmt.Errorf("%w; %s", err, commentHint)
+	}
+	return text, false, err
+}
+
+// commentHint is for values that include a comment, which docker run --env-file does not strip.
+const commentHint = "remove the comment, which is a part of the value here"
+
+// unquote removes surrounding quotes, which docker run --env-file does not strip.
+func unquote(text string) string {
+	for _, quote := range []string{`"`, `'`} {
+		if strings.Count(text, quote) == 2 && strings.HasPrefix(text, quote) && strings.HasSuffix(text, quote) {
+			return strings.TrimSpace(strings.Trim(text, quote))
+		}
+	}
+	return text
+}
+
+func normalizeBool(text string) (string, error) {
+	switch strings.ToLower(text) {
+	case "1", "t", "true", "y", "yes", "on":
+		return "true", nil
+	case "0", "f", "false", "n", "no", "off":
+		return "false", nil
+	}
+	return "", fmt.Errorf("%q is neither true nor false", text)
+}
+
+// isUnlimited reports whether text is a common way to write "no limit".
+func isUnlimited(text string) bool {
+	word := strings.ToLower(strings.TrimLeft(text, "+-"))
+	return slices.Contains([]string{"inf", "infinity", "infinite", "unlimited", "never", "forever", "none"}, word)
+}
+
+func normalizeDuration(text string) (string, error) {
+	joined := strings.Join(strings.Fields(text), "") // 1m 30s
+	if _, err := time.ParseDuration(joined); err == nil {
+		return joined, nil
+	}
+	if isUnlimited(text) {
+		return "", fmt.Errorf("%q is no time: write -1s for no limit", text)
+	}
+	if f, err := strconv.ParseFloat(joined, 64); err == nil && !math.IsNaN(f) {
+		return "", fmt.Errorf("%q has a missing unit: write %ss for seconds, or %sms for milliseconds", text, joined, joined)
+	}
+	return "", fmt.Errorf("%q is no time: it looks like 1m30s, 10s or 250ms", text)
+}
+
+var (
+	// digits matches a decimal integer with optional leading zeros.
+	digits = regexp.MustCompile(`^([-+]?)[0_]*(\d[\d_]*)$`)
+
+	// thousands matches an ambiguous number such as 1.000, which is a thousand in many locales.
+	thousands = regexp.MustCompile(`^([-+]?\d+)\.(\d{3})( ?[kKmMgGtTbB][iIbB]*)?$`)
+
+	// byteSize matches a number of bytes with an optional unit.
+	byteSize = regexp.MustCompile(`^(\d+(?:\.\d+)?) ?(?:([kKmMgGtT])([iI]?))?[bB]?$`)
+)
+
+// normalizeInt parses an integer and returns it in decimal. If size is set, it may have a byte
+// unit.
+func normalizeInt(text string, typ reflect.Type, size bool) (string, error) {
+	plain := digits.ReplaceAllString(text, "$1$2")
+	if n, err := strconv.ParseInt(plain, 0, typ.Bits()); err == nil { // it may be hexadecimal
+		return strconv.FormatInt(n, 10), nil
+	} else if errors.Is(err, strconv.ErrRange) {
+		return "", fmt.Errorf("%q is out of range: the largest number is %d", text, int64(math.MaxInt64)>>(64-typ.Bits()))
+	}
+	if match := thousands.FindStringSubmatch(text); match != nil {
+		small, large := strings.TrimSuffix(match[1]+"."+match[2], ".000"), match[1]+match[2]
+		return "", fmt.Errorf("%q can mean %s or %s: write it without the point, such as %s%s", text, small, large, large, match[3])
+	}
+	number, unit := text, 1.0
+	if match := byteSize.FindStringSubmatch(text); size && match != nil {
+		power := float64(strings.Index("kmgt", strings.ToLower(match[2])) + 1)
+		number, unit = match[1], math.Pow(1024, power)
+		if match[2] == "" {
+			unit = 1
+		} else if match[3] == "" {
+			return "", fmt.Errorf("%q can mean powers of 1000 or of 1024: write %s%siB for %s bytes, or the number of bytes",
+				text, number, strings.ToUpper(match[2]), scaledInt(number, unit, 64))
+		}
+	}
+	if plain := scaledInt(number, unit, typ.Bits()); plain != "" {
+		return plain, nil
+	}
+	if isUnlimited(text) {
+		return "", fmt.Errorf("%q is no whole number: write -1 for no limit", text)
+	}
+	if size {
+		return "", fmt.Errorf("%q is no number of bytes: it looks like 67108864 or 64MiB", text)
+	}
+	return "", fmt.Errorf("%q is no whole number: it looks like %d", text, DefaultPort)
+}
+
+// scaledInt multiplies a number such as 6.7108864e+07 by unit. It returns "" unless the product is
+// an integer of the given bit size.
+func scaledInt(text string, unit float64, bits int) string {
+	f, err := strconv.ParseFloat(text, 64)
+	if f *= unit; err != nil || f != math.Trunc(f) || math.Abs(f) >= math.Pow(2, float64(bits-1)) {
+		return ""
+	}
+	return strconv.FormatFloat(f, 'f', -1, 64)
+}

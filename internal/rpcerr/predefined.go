@@ -1,0 +1,69 @@
+package rpcerr
+
+import (
+	"errors"
+
+	"github.com/mpreg/mpreg/internal/link"
+	"github.com/mpreg/mpreg/internal/wire"
+)
+
+// ErrNotServing rejects work that arrives before the node is serving.
+var ErrNotServing = New(Unavailable, ExecutedNo, "the node does not serve yet")
+
+// ErrClosed is the value of mpreg.ErrClosed.
+var ErrClosed = errors.New("mpreg: client is closed")
+
+// ErrTokenExpired reports that a link's token has expired.
+var ErrTokenExpired = errors.New("the token has expired")
+
+// ErrStreamRetried is returned to an interceptor that repeats a stream that completed successfully.
+var ErrStreamRetried error = New(Internal, ExecutedYes, "an interceptor sends a stream again of which items have come")
+
+// Keys of Error.Details, in addition to those of package wire.
+const (
+	DetailIdempotent  = "idempotent"   // false if this worker, unlike others, did not declare the function idempotent
+	detailRetryBudget = "retry_budget" // "exhausted" if the budget prevented a retry
+	DetailCluster     = "cluster"      // cluster ID of the node that rejects a link
+	DetailReason      = "reason"       // why a link or request was rejected
+)
+
+// DrainedReason is the close reason of a node that has answered every request it accepted on a
+// link. It tells the client that its remaining requests never started.
+const DrainedReason = "drained"
+
+// LinkLostError returns the error for calls that were pending when a link closed with cause.
+func LinkLostError(cause error) *Error {
+	closed, ok := errors.AsType[*link.CloseError](cause)
+	if ok && closed.Code == link.StatusGoingAway && closed.Reason == DrainedReason {
+		return New(Unavailable, ExecutedNo, "the node stopped before it took the request: %w", cause)
+	}
+	return New(Unavailable, ExecutedMaybe, "the link was lost before the answer came: %w", cause)
+}
+
+// LimitError returns a ResourceExhausted error whose details hold a limit's name and value.
+func LimitError(limit string, value int64, executed Executed, format string, args ...any) *Error {
+	e := New(ResourceExhausted, executed, format, args...)
+	e.Details = map[string]any{wire.DetailLimit: limit, wire.DetailMax: value}
+	return e
+}
+
+// InFlightError returns the LimitError for work rejected under load. what follows the value in the
+// message, as in "requests are running on this node".
+func InFlightError(limit string, value int64, what string) *Error {
+	return LimitError(limit, value, ExecutedNo, "%d %s already, which is the limit: try again later", value, what)
+}
+
+// ClientBudgetExhausted returns a copy of failure that says that the client's retry budget
+// prevented a retry.
+func ClientBudgetExhausted(failure *Error) *Error {
+	e := failure.WithDetail(detailRetryBudget, "exhausted")
+	e.Message += "; it was not tried again, because the client's retry budget is exhausted: too many calls fail"
+	return e
+}
+
+// NodeBudgetExhausted returns a copy of e that says that the node's retry budget prevented a retry.
+func NodeBudgetExhausted(e *Error) *Error {
+	c := e.WithDetail(detailRetryBudget, "exhausted")
+	c.Message += "; it was not tried elsewhere, because the retry budget is exhausted: too many calls fail"
+	return c
+}
