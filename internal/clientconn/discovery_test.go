@@ -30,8 +30,8 @@ func TestLearnedURLs(t *testing.T) {
 		{"ws://x", Options{NoDiscovery: true}, nil},
 	} {
 		c := New(strings.Split(row.given, ","), &row.opts)
-		c.learn(row.given, "", told)
-		if got := c.others(); !slices.Equal(got, row.want) {
+		c.setReferrals(row.given, "", told)
+		if got := c.referralURLs(); !slices.Equal(got, row.want) {
 			t.Errorf("%s, %+v: got %q, want %q", row.given, row.opts, got, row.want)
 		}
 		_ = c.Close()

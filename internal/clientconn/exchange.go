@@ -14,7 +14,7 @@ import (
 // the client is part of.
 type Transport interface {
 	// Exchange has a request answered. The response may share the memory of x.
-	Exchange(ctx context.Context, x *RoundTrip) (*wire.Response, error)
+	Exchange(ctx context.Context, rt *RoundTrip) (*wire.Response, error)
 	Codec() codec.Codec // the best one for arguments
 	Ready(ctx context.Context) error
 	Close() error
@@ -42,14 +42,14 @@ type Options struct {
 	PingInterval, PingTimeout time.Duration // 0: the defaults of a link
 }
 
-// watchEvery returns how often a client with these options looks whether its node is silent;
+// probeInterval returns how often a client with these options looks whether its node is silent;
 // 0: never.
-func (o *Options) watchEvery() time.Duration {
+func (o *Options) probeInterval() time.Duration {
 	switch {
 	case o.PingInterval < 0:
 		return 0
 	case o.PingInterval > 0:
-		return min(o.PingInterval, watchEvery)
+		return min(o.PingInterval, maxProbeInterval)
 	}
-	return watchEvery
+	return maxProbeInterval
 }

@@ -13,19 +13,19 @@ import (
 // clientLink is a client's end of a link. It is the [rpc.Owner] of its Peer.
 type clientLink struct {
 	*rpc.Peer
-	destination
-	conn    *conn
-	since   time.Time     // when the link was dialed
-	leaving chan struct{} // closed by leave
-	left    sync.Once
-	missed  atomic.Bool   // a call has given up the wait for its answer since something came
-	ended   chan struct{} // closed when the goroutine that reads the link has returned
-	err     error         // why the link ended; set before ended is closed
+	target
+	conn      *Conn
+	dialedAt  time.Time     // when the link was dialed
+	leaving   chan struct{} // closed by leave
+	leaveOnce sync.Once
+	missed    atomic.Bool   // a call has given up the wait for its answer since something came
+	ended     chan struct{} // closed when the goroutine that reads the link has returned
+	err       error         // why the link ended; set before ended is closed
 }
 
 // leave makes further requests go on another link. Requests that were sent on this one
 // are still answered.
-func (cl *clientLink) leave() { cl.left.Do(func() { close(cl.leaving) }) }
+func (cl *clientLink) leave() { cl.leaveOnce.Do(func() { close(cl.leaving) }) }
 
 // abandon is leave for a node that does not say that it leaves, and so does not close the link
 // when it has answered the last request: this end does.
@@ -36,8 +36,8 @@ func (cl *clientLink) abandon() {
 	cl.Idle()
 }
 
-// gone reports whether leave was called.
-func (cl *clientLink) gone() bool { return isClosed(cl.leaving) }
+// isLeaving reports whether leave was called.
+func (cl *clientLink) isLeaving() bool { return isClosed(cl.leaving) }
 
 // Hello implements [rpc.Owner].
 func (cl *clientLink) Hello(*wire.Hello) { cl.Accept() }
@@ -74,7 +74,9 @@ func (cl *clientLink) Release(wire.Token) {}
 func (cl *clientLink) Gossip(*wire.Gossip, int) {}
 
 // Others implements [rpc.Owner].
-func (cl *clientLink) Others(urls []string) { cl.conn.learn(cl.url, cl.RemoteHello().Cluster, urls) }
+func (cl *clientLink) Others(urls []string) {
+	cl.conn.setReferrals(cl.url, cl.RemoteHello().Cluster, urls)
+}
 
 // Idle implements [rpc.Owner]: it closes a link that was abandoned when no call waits on it.
 func (cl *clientLink) Idle() {

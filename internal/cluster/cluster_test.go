@@ -33,19 +33,19 @@ func newTestCluster(t *testing.T) *Cluster {
 // can't be decoded. So the routes and the catalog agree, and both end with the node.
 func TestUnreadableDelta(t *testing.T) {
 	c := newTestCluster(t)
-	m := c.Member("A")
-	m.name, m.Offers.Catalog = "a", &wire.Catalog{Functions: []wire.Offer{{Name: "f"}}}
-	c.addRoutes(m)
+	m := c.ensureMember("A")
+	m.name, m.offers.catalog = "a", &wire.Catalog{Functions: []wire.Offer{{Name: "f"}}}
+	c.syncRoutes(m)
 	good, err := wire.AppendDelta(nil, &wire.Delta{Added: []wire.Offer{{Name: "ghost"}}})
 	if err != nil {
 		t.Fatal(err)
 	}
-	c.load(m, nil, []string{string(good), "\xff"})
+	c.updateCatalog(m, nil, []string{string(good), "\xff"})
 	if got := c.Routes.Providers("ghost"); len(got) > 0 {
-		t.Errorf("ghost is at %q, and the catalog has %v", got, m.Offers.Catalog.Functions)
+		t.Errorf("ghost is at %q, and the catalog has %v", got, m.offers.catalog.Functions)
 	}
 	m.state = gossip.Dead
-	c.addRoutes(m)
+	c.syncRoutes(m)
 	if got := c.Routes.Providers("f"); len(got) > 0 {
 		t.Errorf("routes to a dead node: %q", got)
 	}
@@ -69,9 +69,9 @@ func TestWatcherMerges(t *testing.T) {
 		{[]gossip.EventKind{gossip.Joined, gossip.Departed}, MemberDeparted},
 	} {
 		c := newTestCluster(t)
-		w := c.watch()
-		m := c.Member("A")
-		m.Known = true
+		w := c.addWatcher()
+		m := c.ensureMember("A")
+		m.known = true
 		for _, kind := range test.events {
 			c.publish(kind, m)
 		}
@@ -85,13 +85,13 @@ func TestWatcherMerges(t *testing.T) {
 // their node.
 func TestWatcherForgets(t *testing.T) {
 	c := newTestCluster(t)
-	w := c.watch()
+	w := c.addWatcher()
 	for _, id := range []string{"A", "B"} {
-		m := c.Member(id)
-		m.Known = true
+		m := c.ensureMember(id)
+		m.known = true
 		c.publish(gossip.Died, m)
 	}
-	c.event(gossip.Event{Kind: gossip.Forgotten, ID: "A"}, new(effects))
+	c.handleEvent(gossip.Event{Kind: gossip.Forgotten, ID: "A"}, new(effects))
 	if want := []string{"B"}; !slices.Equal(w.order, want) || len(w.events) != 1 {
 		t.Errorf("%q wait, want %q", w.order, want)
 	}
@@ -105,14 +105,14 @@ func TestSharedAddress(t *testing.T) {
 		names: []string{"wss://a:1", "wss://b:1"}, resolved: make(map[string][]string), hosts: make(map[string]string),
 		outcomes: make(map[string]seedOutcome), failures: make(map[string]error),
 	}
-	s.found("wss://a:1", []string{shared}, nil)
-	s.found("wss://b:1", []string{shared}, nil)
-	s.dialed(shared, "A", nil)
-	s.found("wss://b:1", []string{"wss://10.0.0.2:1"}, nil)
+	s.recordLookup("wss://a:1", []string{shared}, nil)
+	s.recordLookup("wss://b:1", []string{shared}, nil)
+	s.recordDial(shared, "A", nil)
+	s.recordLookup("wss://b:1", []string{"wss://10.0.0.2:1"}, nil)
 	if got := s.hosts[shared]; got != "wss://a:1" || s.outcomes[shared].node != "A" {
 		t.Errorf("it is of %q, and led to %q", got, s.outcomes[shared].node)
 	}
-	s.found("wss://a:1", nil, nil)
+	s.recordLookup("wss://a:1", nil, nil)
 	if got, ok := s.hosts[shared]; ok || len(s.outcomes) > 0 {
 		t.Errorf("it is of %q, and led to %v", got, s.outcomes)
 	}
@@ -122,20 +122,20 @@ func TestSharedAddress(t *testing.T) {
 // unused link is given up.
 func TestUnusedOfTwoLinks(t *testing.T) {
 	c := newTestCluster(t)
-	c.machine = gossip.New(0, gossip.Config{ID: c.Self.ID, Rand: rand.New(rand.NewPCG(1, 1))})
-	m := c.Member("zz")
-	first, second := &fakeSession{Link: Link{Cluster: c, member: m, gossiped: true, number: 1}}, &fakeSession{Link: Link{Cluster: c, member: m, gossiped: true, number: 2}}
+	c.machine = gossip.New(0, gossip.Config{ID: c.node.ID, Rand: rand.New(rand.NewPCG(1, 1))})
+	m := c.ensureMember("zz")
+	first, second := &fakeSession{Link: Link{cluster: c, member: m, gossiped: true, seq: 1}}, &fakeSession{Link: Link{cluster: c, member: m, gossiped: true, seq: 2}}
 	for _, s := range []*fakeSession{first, second} {
 		s.Peer = rpc.New(nil, "", nil, rpcerr.ContextWireError)
 	}
-	first.End, second.End = first, second
-	m.sessions = []*Link{&first.Link, &second.Link}
-	m.chooseBest(c.Self.ID)
-	m.linked = m.Best.Load()
+	first.session, second.session = first, second
+	m.links = []*Link{&first.Link, &second.Link}
+	m.chooseBest(c.node.ID)
+	m.gossipLink = m.best.Load()
 	c.machine.LinkUp(0, m.ID)
-	c.unused(m.ID, new(effects))
-	if m.Best.Load() != &first.Link || m.linked != &first.Link || !second.given {
-		t.Errorf("gossip goes over link %d, calls over %d", m.linked.number, m.Best.Load().number)
+	c.retireUnused(m.ID, new(effects))
+	if m.best.Load() != &first.Link || m.gossipLink != &first.Link || !second.retired {
+		t.Errorf("gossip goes over link %d, calls over %d", m.gossipLink.seq, m.best.Load().seq)
 	}
 }
 
@@ -143,18 +143,18 @@ func TestUnusedOfTwoLinks(t *testing.T) {
 // If a link were given up before that, it would stay for ever.
 func TestJoinedIsAccepted(t *testing.T) {
 	c := newTestCluster(t)
-	m := c.Member("A")
-	m.process = 1
-	old := &fakeSession{Link: Link{Cluster: c, member: m}}
-	old.End = old
-	m.sessions = []*Link{&old.Link}
-	s := &fakeSession{Link: Link{Cluster: c, Dialed: true}}
-	s.End = s
+	m := c.ensureMember("A")
+	m.incarnation = 1
+	old := &fakeSession{Link: Link{cluster: c, member: m}}
+	old.session = old
+	m.links = []*Link{&old.Link}
+	s := &fakeSession{Link: Link{cluster: c, dialed: true}}
+	s.session = s
 	s.Peer = rpc.New(nil, "", nil, rpcerr.ContextWireError)
 	old.mu.Lock() // join has to end old, and waits for this lock
 	joined := make(chan *rpcerr.Error)
 	go func() { joined <- c.AddLink(&s.Link, &wire.Hello{Node: "A", Incarnation: 2}) }()
-	for m.Best.Load() != &s.Link {
+	for m.best.Load() != &s.Link {
 		runtime.Gosched()
 	}
 	c.mu.Lock() // join has released it

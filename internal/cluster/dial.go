@@ -17,30 +17,30 @@ import (
 )
 
 const (
-	// DialTimeout is the time to reach the host of one URL. After that, the host counts as
+	// dialTimeout is the time to reach the host of one URL. After that, the host counts as
 	// not there. Calls wait no longer for a link either, although the node may still answer
 	// for as long as its authenticator may take: see replyTimeout.
-	DialTimeout = 2 * time.Second
+	dialTimeout = 2 * time.Second
 
-	// maxReply bounds that time if Config.HandshakeTimeout does not.
-	maxReply = time.Minute
+	// maxHandshakeTimeout bounds that time if Config.HandshakeTimeout does not.
+	maxHandshakeTimeout = time.Minute
 
 	// After a failed attempt to dial a node, calls make no further attempt for minRetry.
 	// They fail at once, or go to other nodes. The pause doubles with each failure, up to
 	// maxRetry.
-	minRetry = 250 * time.Millisecond
-	maxRetry = 10 * time.Second
+	minDialBackoff = 250 * time.Millisecond
+	maxDialBackoff = 10 * time.Second
 
-	// detourAfter is how long a call waits for a new link if another node can pass it on.
+	// relayAfter is how long a call waits for a new link if another node can pass it on.
 	// The attempt to dial goes on, for later calls.
-	detourAfter = 250 * time.Millisecond
+	relayAfter = 250 * time.Millisecond
 )
 
-// ErrSlowDial is the error of a call that does not wait any longer for a new link.
-var ErrSlowDial = rpcerr.New(rpcerr.Unavailable, rpcerr.ExecutedNo, "there is no link to the node yet")
+// errSlowDial is the error of a call that does not wait any longer for a new link.
+var errSlowDial = rpcerr.New(rpcerr.Unavailable, rpcerr.ExecutedNo, "there is no link to the node yet")
 
-// errNoReply ends a dial to a node that has taken too long to answer.
-var errNoReply = errors.New("the node does not answer")
+// errNoResponse ends a dial to a node that has taken too long to answer.
+var errNoResponse = errors.New("the node does not answer")
 
 const reasonSelf = "self"
 
@@ -67,9 +67,9 @@ var (
 // dialAttempt is an attempt to dial a node, at all of its URLs. Calls can wait for its
 // end.
 type dialAttempt struct {
-	begun time.Time
-	done  chan struct{} // closed when err is settled
-	err   error
+	started time.Time
+	done    chan struct{} // closed when err is settled
+	err     error
 }
 
 // dial starts to dial a node or a seed, for the gossip machine, which is told how the
@@ -81,29 +81,29 @@ func (c *Cluster) dial(d gossip.Dial) {
 		return
 	}
 	if d.Node != "" {
-		c.startDial(c.Member(d.Node), d)
+		c.startDial(c.ensureMember(d.Node), d)
 		return
 	}
-	c.running.Go(func() { _ = c.reach(d) }) // reach tells the machine about an error
+	c.goroutines.Go(func() { _ = c.runDial(d) }) // reach tells the machine about an error
 }
 
 // startDial returns the attempt to dial m that is under way. If there is none, it starts
 // one. mu is held, and the cluster is not closed.
 func (c *Cluster) startDial(m *Member, d gossip.Dial) *dialAttempt {
 	if m.attempt == nil {
-		a := &dialAttempt{begun: time.Now(), done: make(chan struct{})}
+		a := &dialAttempt{started: time.Now(), done: make(chan struct{})}
 		m.attempt = a
-		c.running.Go(func() {
-			err := c.reach(d)
+		c.goroutines.Go(func() {
+			err := c.runDial(d)
 			c.mu.Lock()
 			m.attempt = nil
 			if err != nil {
-				m.retry = time.Now().Add(min(minRetry<<min(m.failures, 6), maxRetry))
-				m.failures++
+				m.retryAt = time.Now().Add(min(minDialBackoff<<min(m.dialFailures, 6), maxDialBackoff))
+				m.dialFailures++
 			} else {
-				m.failures = 0
+				m.dialFailures = 0
 			}
-			m.failure = err
+			m.dialErr = err
 			c.mu.Unlock()
 			a.err = err
 			close(a.done)
@@ -112,22 +112,22 @@ func (c *Cluster) startDial(m *Member, d gossip.Dial) *dialAttempt {
 	return m.attempt
 }
 
-// Connect makes sure, for a call, that there is a link to m. It waits for a link that is
+// connect makes sure, for a call, that there is a link to m. It waits for a link that is
 // about to work or for an attempt to dial m, but no longer than ctx. With detour, another
 // node can pass the call on. Then connect waits for detourAfter at most, and not at all
 // after an attempt has failed: two nodes that can't reach each other may stay so.
-func (c *Cluster) Connect(ctx context.Context, m *Member, detour bool) error {
+func (c *Cluster) connect(ctx context.Context, m *Member, canRelay bool) error {
 	c.mu.Lock()
-	if m.Best.Load() != nil {
+	if m.best.Load() != nil {
 		c.mu.Unlock()
 		return nil
 	}
-	if up, within := m.comingUp(); up != nil {
+	if up, timeout := m.pendingLink(); up != nil {
 		c.mu.Unlock()
-		if detour {
-			within = min(within, detourAfter)
+		if canRelay {
+			timeout = min(timeout, relayAfter)
 		}
-		timer := time.NewTimer(within)
+		timer := time.NewTimer(timeout)
 		defer timer.Stop()
 		select {
 		case <-up:
@@ -138,15 +138,15 @@ func (c *Cluster) Connect(ctx context.Context, m *Member, detour bool) error {
 		}
 		c.mu.Lock()
 	}
-	if reason := c.mayNotDial(m); reason != "" {
+	if reason := c.dialBlocked(m); reason != "" {
 		c.mu.Unlock()
 		return rpcerr.New(rpcerr.Unavailable, rpcerr.ExecutedNo, "there is no link to the node: %s", reason)
 	}
 	a, urls := c.startDial(m, gossip.Dial{Node: m.ID, URLs: m.urls}), len(m.urls)
-	wait := time.Until(a.begun.Add(dialTime(urls)))
-	if detour {
-		wait = min(wait, detourAfter)
-		if m.failures > 0 {
+	wait := time.Until(a.started.Add(maxDialTime(urls)))
+	if canRelay {
+		wait = min(wait, relayAfter)
+		if m.dialFailures > 0 {
 			wait = 0
 		}
 	}
@@ -158,10 +158,10 @@ func (c *Cluster) Connect(ctx context.Context, m *Member, detour bool) error {
 	case <-ctx.Done():
 		return rpcerr.FromContext(ctx, rpcerr.ExecutedNo)
 	case <-timer.C:
-		if detour {
-			return ErrSlowDial
+		if canRelay {
+			return errSlowDial
 		}
-		return rpcerr.New(rpcerr.Unavailable, rpcerr.ExecutedNo, "there is no link to the node: %w", errNoReply)
+		return rpcerr.New(rpcerr.Unavailable, rpcerr.ExecutedNo, "there is no link to the node: %w", errNoResponse)
 	}
 	if a.err != nil {
 		return rpcerr.New(rpcerr.Unavailable, rpcerr.ExecutedNo, "there is no link to the node: %w", a.err)
@@ -169,28 +169,28 @@ func (c *Cluster) Connect(ctx context.Context, m *Member, detour bool) error {
 	return nil
 }
 
-// comingUp returns a channel that is closed when a link to m works, and how long to wait
+// pendingLink returns a channel that is closed when a link to m works, and how long to wait
 // for that. It returns nil unless the other end has opened a link that is about to work.
 // The cluster's mu is held.
-func (m *Member) comingUp() (up <-chan struct{}, within time.Duration) {
-	for _, s := range m.sessions {
-		if !s.works() && !s.silent && !s.given && !s.goneAway {
-			within = max(within, DialTimeout-time.Since(s.since))
+func (m *Member) pendingLink() (up <-chan struct{}, timeout time.Duration) {
+	for _, l := range m.links {
+		if !l.confirmed() && !l.silent && !l.retired && !l.gotGoaway {
+			timeout = max(timeout, dialTimeout-time.Since(l.addedAt))
 		}
 	}
-	if within <= 0 {
+	if timeout <= 0 {
 		return nil, 0
 	}
-	if m.up == nil {
-		m.up = make(chan struct{})
+	if m.linkUp == nil {
+		m.linkUp = make(chan struct{})
 	}
-	return m.up, within
+	return m.linkUp, timeout
 }
 
-// mayNotDial says why a call neither dials m now nor waits for an attempt that is under
+// dialBlocked says why a call neither dials m now nor waits for an attempt that is under
 // way; empty if it may. If the last attempt has failed, no call has to wait for another
 // timeout. mu is held.
-func (c *Cluster) mayNotDial(m *Member) string {
+func (c *Cluster) dialBlocked(m *Member) string {
 	switch {
 	case c.closed:
 		return "this node is stopping"
@@ -198,59 +198,59 @@ func (c *Cluster) mayNotDial(m *Member) string {
 		return "it has left or is dead"
 	case len(m.urls) == 0:
 		return "it can't be dialed, and has not opened a link to this node"
-	case m.failures == 0:
+	case m.dialFailures == 0:
 		return ""
 	case m.attempt != nil || m.state == gossip.Suspect:
-		return fmt.Sprintf("the last attempt failed: %v", m.failure)
-	case time.Now().Before(m.retry):
-		return fmt.Sprintf("the next attempt is made in %v; the last attempt failed: %v", time.Until(m.retry).Round(time.Millisecond), m.failure)
+		return fmt.Sprintf("the last attempt failed: %v", m.dialErr)
+	case time.Now().Before(m.retryAt):
+		return fmt.Sprintf("the next attempt is made in %v; the last attempt failed: %v", time.Until(m.retryAt).Round(time.Millisecond), m.dialErr)
 	}
 	return ""
 }
 
-// reach dials the URLs of d, and tells the machine how that ended.
-func (c *Cluster) reach(d gossip.Dial) error {
-	begun := time.Now()
-	s, err := c.openAny(c.dialing, d)
-	result := dialResult(d, s, err)
+// runDial dials the URLs of d, and tells the machine how that ended.
+func (c *Cluster) runDial(d gossip.Dial) error {
+	started := time.Now()
+	l, err := c.openAny(c.dialCtx, d)
+	result := dialResult(d, l, err)
 	yield()
 	// If the dial ended long after its timeouts, this process was slow, and may not have
 	// looked at an answer that had come.
-	most := dialTime(len(d.URLs))
-	if errors.Is(err, errNoReply) {
-		most += c.replyTimeout() - DialTimeout
+	limit := maxDialTime(len(d.URLs))
+	if errors.Is(err, errNoResponse) {
+		limit += c.handshakeTimeout() - dialTimeout
 	}
-	result.Late = time.Since(begun) > most+DialTimeout/8
+	result.Late = time.Since(started) > limit+dialTimeout/8
 	switch result.Outcome {
 	case gossip.Self:
-		if d.Seed != "" && c.Self.LogThrottle.Allow("self "+d.Seed) {
-			c.Self.Log.Info("a peer's URL leads to the node itself", "url", config.RedactQuery(d.Seed, d.Seed))
+		if d.Seed != "" && c.node.LogThrottle.Allow("self "+d.Seed) {
+			c.node.Log.Info("a peer's URL leads to the node itself", "url", config.RedactQuery(d.Seed, d.Seed))
 		}
 	case gossip.WrongNode:
-		err = fmt.Errorf("another node answers at its URL: %s (%s)", s.Peer.RemoteHello().Name, s.Peer.RemoteHello().Node)
+		err = fmt.Errorf("another node answers at its URL: %s (%s)", l.Peer.RemoteHello().Name, l.Peer.RemoteHello().Node)
 	}
 	c.step(func(m *gossip.Machine, now time.Duration) {
-		c.seeds.dialed(d.Seed, result.Node, err)
+		c.seeds.recordDial(d.Seed, result.Node, err)
 		m.DialDone(now, d, result)
 	})
 	return err
 }
 
-// dialTime returns how long it takes at most to find out that no host answers at any of n URLs.
-func dialTime(n int) time.Duration { return DialTimeout + time.Duration(n-1)*link.Stagger }
+// maxDialTime returns how long it takes at most to find out that no host answers at any of n URLs.
+func maxDialTime(n int) time.Duration { return dialTimeout + time.Duration(n-1)*link.Stagger }
 
-// replyTimeout returns how long a node that is dialed may take to accept the link. Its authenticator
+// handshakeTimeout returns how long a node that is dialed may take to accept the link. Its authenticator
 // may take as long as this node's own may.
-func (c *Cluster) replyTimeout() time.Duration {
-	return max(min(c.Self.Config.HandshakeTimeout, maxReply), DialTimeout)
+func (c *Cluster) handshakeTimeout() time.Duration {
+	return max(min(c.node.Config.HandshakeTimeout, maxHandshakeTimeout), dialTimeout)
 }
 
 // dialResult returns the result of a dial, for the machine.
-func dialResult(d gossip.Dial, s *Link, err error) gossip.DialResult {
+func dialResult(d gossip.Dial, l *Link, err error) gossip.DialResult {
 	if err == nil {
-		said := s.Peer.RemoteHello()
-		r := gossip.DialResult{Outcome: gossip.Linked, Node: said.Node, Incarnation: said.Incarnation}
-		if d.Node != "" && d.Node != said.Node {
+		hello := l.Peer.RemoteHello()
+		r := gossip.DialResult{Outcome: gossip.Linked, Node: hello.Node, Incarnation: hello.Incarnation}
+		if d.Node != "" && d.Node != hello.Node {
 			r.Outcome = gossip.WrongNode
 		}
 		return r
@@ -281,34 +281,34 @@ func (c *Cluster) openAny(ctx context.Context, d gossip.Dial) (*Link, error) {
 	if len(d.URLs) == 0 {
 		return nil, errNoURL
 	}
-	s, winner, errs := link.Race(ctx, len(d.URLs), c.running.Go, func(ctx context.Context, i int) (*Link, error) {
-		s, err := c.openURL(ctx, d.URLs[i])
+	l, winner, errs := link.Race(ctx, len(d.URLs), c.goroutines.Go, func(ctx context.Context, i int) (*Link, error) {
+		l, err := c.openURL(ctx, d.URLs[i])
 		if err != nil && ctx.Err() == nil {
-			c.logFailure(d, d.URLs[i], err)
+			c.logDialFailure(d, d.URLs[i], err)
 		}
-		return s, err
+		return l, err
 	}, func(*Link) {}) // the link of a second URL that works is closed as a duplicate
 	if winner < 0 {
 		return nil, errs
 	}
-	return s, nil
+	return l, nil
 }
 
 var errNoURL = errors.New("the node has no URL")
 
-// logFailure logs why a URL does not work. It is a warning, at most once an hour, if the
+// logDialFailure logs why a URL does not work. It is a warning, at most once an hour, if the
 // URL is of a configured peer, or if a member refuses this node. All other failures are
 // debug lines: the gossip machine judges whether a member can be reached, and where a lost
 // node was, any program may be now.
-func (c *Cluster) logFailure(d gossip.Dial, url string, err error) {
+func (c *Cluster) logDialFailure(d gossip.Dial, url string, err error) {
 	_, coded := rpcerr.Find(err)
-	shown, why := config.RedactQuery(url, url), config.RedactQuery(err.Error(), url)
+	redacted, reason := config.RedactQuery(url, url), config.RedactQuery(err.Error(), url)
 	switch {
-	case IsSelf(err), c.Self.Draining():
-	case (d.Seed != "" || coded && d.Node != "") && c.Self.LogThrottle.Allow(dialKey(url, err)):
-		c.Self.Log.Warn("no link to a peer: the node keeps trying; failures like this one are not logged again for an hour", "url", shown, "err", why)
+	case IsSelf(err), c.node.Draining():
+	case (d.Seed != "" || coded && d.Node != "") && c.node.LogThrottle.Allow(dialKey(url, err)):
+		c.node.Log.Warn("no link to a peer: the node keeps trying; failures like this one are not logged again for an hour", "url", redacted, "err", reason)
 	default:
-		c.Self.Log.Debug("no link to a peer", "url", shown, "peer_id", d.Node, "err", why)
+		c.node.Log.Debug("no link to a peer", "url", redacted, "peer_id", d.Node, "err", reason)
 	}
 }
 
@@ -356,8 +356,8 @@ func rootKind(err error) string {
 
 // openURL opens a link to a URL, and settles whether the two ends belong to one cluster.
 func (c *Cluster) openURL(ctx context.Context, url string) (*Link, error) {
-	ctx, cancel := context.WithTimeoutCause(ctx, c.replyTimeout(), errNoReply)
+	ctx, cancel := context.WithTimeoutCause(ctx, c.handshakeTimeout(), errNoResponse)
 	defer cancel()
-	target, connect := c.target(url)
-	return c.network.Dial(ctx, url, target, link.DialOptions{NetDial: connect, Resolver: c.names, ConnectTimeout: DialTimeout})
+	target, connect := c.dialTarget(url)
+	return c.network.Dial(ctx, url, target, link.DialOptions{NetDial: connect, Resolver: c.resolver, ConnectTimeout: dialTimeout})
 }

@@ -8,69 +8,69 @@ import (
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
-// event handles a change of a node that the machine reports. It adds the node's functions
+// handleEvent handles a change of a node that the machine reports. It adds the node's functions
 // to the routes or removes them, logs the change, and tells the watchers. mu is held.
-func (c *Cluster) event(e gossip.Event, t *effects) {
-	if e.ID == c.Self.ID {
+func (c *Cluster) handleEvent(e gossip.Event, fx *effects) {
+	if e.ID == c.node.ID {
 		return
 	}
-	m := c.Member(e.ID)
+	m := c.ensureMember(e.ID)
 	if e.Kind == gossip.Forgotten {
 		c.removeRoutes(m)
 		c.unpublish(m)
-		m.Known = false
-		if len(m.sessions) == 0 {
+		m.known = false
+		if len(m.links) == 0 {
 			delete(c.members, m.ID)
 		}
 		return
 	}
-	now, ok := c.machine.Member(e.ID)
+	info, ok := c.machine.Member(e.ID)
 	if !ok {
 		return
 	}
-	m.name, m.urls = now.Name, now.URLs
+	m.name, m.urls = info.Name, info.URLs
 	m.SetName(m.name)
-	live := now.State == gossip.Alive || now.State == gossip.Suspect
-	if live && now.MetadataVersion == 0 {
+	live := info.State == gossip.Alive || info.State == gossip.Suspect
+	if live && info.MetadataVersion == 0 {
 		return // for calls and watchers, a node joins when its catalog is known
 	}
-	if live && (!m.Known || m.state != gossip.Alive && m.state != gossip.Suspect) {
+	if live && (!m.known || m.state != gossip.Alive && m.state != gossip.Suspect) {
 		e.Kind = gossip.Joined
 	}
-	m.Known, m.state = true, now.State
+	m.known, m.state = true, info.State
 	if live && (e.MetadataChanged || e.Kind == gossip.Joined) {
 		if e.Kind == gossip.Joined {
 			e.Deltas = nil // this node has no catalog to which it could apply them
 		}
-		c.load(m, now.Parts, e.Deltas)
+		c.updateCatalog(m, info.Parts, e.Deltas)
 	}
-	c.addRoutes(m)
+	c.syncRoutes(m)
 	if e.Kind == gossip.Died {
-		t.died = append(t.died, m.ID)
-		for _, s := range m.sessions {
-			if s.silent {
-				t.ended = append(t.ended, s)
+		fx.died = append(fx.died, m.ID)
+		for _, l := range m.links {
+			if l.silent {
+				fx.aborted = append(fx.aborted, l)
 			}
 		}
 	}
 	if e.Kind == gossip.Departed {
-		t.left = append(t.left, m.ID)
+		fx.left = append(fx.left, m.ID)
 	}
 	c.logEvent(e, m)
 	c.publish(e.Kind, m)
 }
 
-// addRoutes adds the functions of m to the routes. If m is dead or has left, it removes
+// syncRoutes adds the functions of m to the routes. If m is dead or has left, it removes
 // them instead. mu is held.
-func (c *Cluster) addRoutes(m *Member) {
+func (c *Cluster) syncRoutes(m *Member) {
 	m.SetSuspect(m.state == gossip.Suspect)
 	if m.state != gossip.Alive && m.state != gossip.Suspect {
 		c.removeRoutes(m)
-		m.Offers = memberOffers{}
+		m.offers = memberOffers{}
 		return
 	}
 	if !m.routed {
-		c.Routes.Replace(&m.Node, nil, nil, m.Offers.all())
+		c.Routes.Replace(&m.Node, nil, nil, m.offers.all())
 		m.routed = true
 	}
 }
@@ -78,21 +78,21 @@ func (c *Cluster) addRoutes(m *Member) {
 // removeRoutes removes the functions of m from the routes. mu is held.
 func (c *Cluster) removeRoutes(m *Member) {
 	if m.routed {
-		c.Routes.Replace(&m.Node, nil, m.Offers.all(), nil)
+		c.Routes.Replace(&m.Node, nil, m.offers.all(), nil)
 		m.routed = false
 	}
 }
 
-// load updates the catalog of m, and the routes if they have it. If there are deltas,
+// updateCatalog updates the catalog of m, and the routes if they have it. If there are deltas,
 // they are the changes since the catalog that m has. Otherwise parts has the whole
 // catalog, followed by changes of it. mu is held.
-func (c *Cluster) load(m *Member, parts, deltas []string) {
+func (c *Cluster) updateCatalog(m *Member, parts, deltas []string) {
 	from := deltas
 	var next *wire.Catalog
 	if len(deltas) == 0 && len(parts) > 0 {
 		catalog, err := wire.DecodeCatalog(parts[0])
 		if err != nil {
-			c.unreadable(m, err)
+			c.logInvalidCatalog(m, err)
 			return
 		}
 		next, from = catalog, parts[1:]
@@ -104,21 +104,21 @@ func (c *Cluster) load(m *Member, parts, deltas []string) {
 	for i, text := range from {
 		d, err := wire.DecodeDelta(text)
 		if err != nil {
-			c.unreadable(m, err)
+			c.logInvalidCatalog(m, err)
 			return
 		}
 		changes[i] = d
 	}
 	if next == nil {
 		for _, d := range changes {
-			before := m.Offers.known() // the routes need no more than the resources, unless these change
+			before := m.offers.base() // the routes need no more than the resources, unless these change
 			if d.SetsResources {
-				before = m.Offers.all()
+				before = m.offers.all()
 			}
 			if m.routed {
 				c.Routes.Apply(&m.Node, nil, before, d)
 			}
-			m.Offers.apply(d)
+			m.offers.apply(d)
 		}
 		return
 	}
@@ -126,18 +126,18 @@ func (c *Cluster) load(m *Member, parts, deltas []string) {
 		next = next.Apply(wire.MergeDeltas(changes))
 	}
 	if m.routed {
-		c.Routes.Replace(&m.Node, nil, m.Offers.all(), next)
+		c.Routes.Replace(&m.Node, nil, m.offers.all(), next)
 	}
-	m.Offers = memberOffers{Catalog: next}
+	m.offers = memberOffers{catalog: next}
 }
 
-// unreadable logs that the catalog of m can't be decoded, which no node of this version
+// logInvalidCatalog logs that the catalog of m can't be decoded, which no node of this version
 // causes. m keeps its earlier catalog, which is better than none. mu is held.
-func (c *Cluster) unreadable(m *Member, err error) {
-	if c.Self.LogThrottle.Allow("unreadable catalog " + m.ID) {
+func (c *Cluster) logInvalidCatalog(m *Member, err error) {
+	if c.node.LogThrottle.Allow("unreadable catalog " + m.ID) {
 		name, id := m.name, m.ID
-		c.say(func() {
-			c.Self.Log.Warn("the list of a node's functions can't be read: its earlier list is used", "peer_name", name, "peer_id", id, "err", err)
+		c.deferLog(func() {
+			c.node.Log.Warn("the list of a node's functions can't be read: its earlier list is used", "peer_name", name, "peer_id", id, "err", err)
 		})
 	}
 }
@@ -160,28 +160,28 @@ func (c *Cluster) logEvent(e gossip.Event, m *Member) {
 		return
 	}
 	name, id, urls := m.name, m.ID, strings.Join(m.urls, ",")
-	namesake := e.Kind == gossip.Joined && c.namesake(m)
-	c.say(func() {
-		if c.Self.Draining() {
+	duplicate := e.Kind == gossip.Joined && c.hasDuplicateName(m)
+	c.deferLog(func() {
+		if c.node.Draining() {
 			level = slog.LevelDebug // a node that drains loses sight of the others: that is no news
 		}
-		c.Self.Log.Log(c.Self.Context(), level, text, "peer_name", name, "peer_id", id, "url", urls)
-		if namesake {
-			c.Self.Log.Warn("two nodes have the same name: OnNode with this name calls the one that was started last", "peer_name", name, "peer_id", id)
+		c.node.Log.Log(c.node.Context(), level, text, "peer_name", name, "peer_id", id, "url", urls)
+		if duplicate {
+			c.node.Log.Warn("two nodes have the same name: OnNode with this name calls the one that was started last", "peer_name", name, "peer_id", id)
 		}
 	})
 }
 
-// note logs something rare that the machine reports: each kind once an hour for a node.
+// logWarning logs something rare that the machine reports: each kind once an hour for a node.
 // mu is held.
-func (c *Cluster) note(n gossip.Warning) {
-	if c.Self.LogThrottle.Allow("gossip " + n.Kind.String() + " " + n.ID) {
-		c.say(func() { c.Self.Log.Warn(notes[n.Kind], "peer_id", n.ID, "reported_by", n.From) })
+func (c *Cluster) logWarning(w gossip.Warning) {
+	if c.node.LogThrottle.Allow("gossip " + w.Kind.String() + " " + w.ID) {
+		c.deferLog(func() { c.node.Log.Warn(warningMessages[w.Kind], "peer_id", w.ID, "reported_by", w.From) })
 	}
 }
 
-// notes are the texts of these log lines.
-var notes = map[gossip.WarningKind]string{
+// warningMessages are the texts of these log lines.
+var warningMessages = map[gossip.WarningKind]string{
 	gossip.IDConflict:     "another process uses this node's id, or has used it: this node contradicts what it says",
 	gossip.TooManyMembers: "the cluster has more nodes than this one can keep track of: it ignores the rest",
 	gossip.Malformed:      "gossip that contradicts itself is ignored",

@@ -26,62 +26,62 @@ const changeDelay = time.Millisecond
 // URLs must be settled.
 func (c *Cluster) Start(network Network) {
 	c.network = network
-	s := c.Self
-	urls := s.AdvertisedURLs()
-	_ = c.Own.Registry.TakeDelta() // before the catalog is made: what changes meanwhile is told again
-	catalog := c.Own.Catalog()
-	body, err := wire.AppendCatalog(nil, catalog)
+	node := c.node
+	urls := node.AdvertisedURLs()
+	_ = c.offers.Registry.TakeDelta() // before the catalog is made: what changes meanwhile is told again
+	catalog := c.offers.Catalog()
+	metadata, err := wire.AppendCatalog(nil, catalog)
 	if err != nil {
-		s.Log.Error("the list of the node's functions can't be encoded: other nodes do not learn of them", "err", err)
-		catalog, body = emptyCatalog, emptyBody
+		node.Log.Error("the list of the node's functions can't be encoded: other nodes do not learn of them", "err", err)
+		catalog, metadata = emptyCatalog, emptyMetadata
 	}
 	c.mu.Lock()
-	c.began = time.Now()
-	c.resources, c.catalogBytes, c.dirty = catalog.Resources, len(body), true // dirty, because functions may have been registered meanwhile
+	c.epoch = time.Now()
+	c.resources, c.catalogBytes, c.dirty = catalog.Resources, len(metadata), true // dirty, because functions may have been registered meanwhile
 	c.machine = gossip.New(0, gossip.Config{
-		ID: s.ID, Name: s.Name(), URLs: urls, Incarnation: s.Started.UnixMilli(), Metadata: string(body),
+		ID: node.ID, Name: node.Name(), URLs: urls, Incarnation: node.Started.UnixMilli(), Metadata: string(metadata),
 		Rand: rand.New(rand.NewPCG(rand.Uint64(), rand.Uint64())),
 	})
-	c.timer = time.AfterFunc(atOnce, c.wake)
+	c.timer = time.AfterFunc(minTimerDelay, c.onTimer)
 	c.mu.Unlock()
 }
 
 var (
-	emptyCatalog = &wire.Catalog{}
-	emptyBody    = func() []byte {
-		body, err := wire.AppendCatalog(nil, emptyCatalog)
+	emptyCatalog  = &wire.Catalog{}
+	emptyMetadata = func() []byte {
+		metadata, err := wire.AppendCatalog(nil, emptyCatalog)
 		if err != nil {
 			panic(err) // an empty catalog has nothing that could be wrong
 		}
-		return body
+		return metadata
 	}()
 )
 
-// atOnce is when the timer is due if there is something to do now. It is not 0 because of the tests: in the fake
+// minTimerDelay is when the timer is due if there is something to do now. It is not 0 because of the tests: in the fake
 // time of Go 1.26 such timers fire in the goroutines that set them, and two at a time crash the race detector.
-const atOnce = time.Nanosecond
+const minTimerDelay = time.Nanosecond
 
-// wake is called by the timer, when the machine or a change of the node's functions is
+// onTimer is called by the timer, when the machine or a change of the node's functions is
 // due.
-func (c *Cluster) wake() {
+func (c *Cluster) onTimer() {
 	c.mu.Lock()
 	if c.closed {
 		c.mu.Unlock()
 		return
 	}
-	c.waking.Add(1) // under mu, before closed is set
-	judges := c.machine.NextTick() <= time.Since(c.began)
+	c.timerCalls.Add(1) // under mu, before closed is set
+	tickDue := c.machine.NextTick() <= time.Since(c.epoch)
 	c.mu.Unlock()
-	defer c.waking.Done()
-	if judges { // only then: news that is merely passed on must not wait
+	defer c.timerCalls.Done()
+	if tickDue { // only then: news that is merely passed on must not wait
 		yield()
 	}
-	c.encodeAhead()
-	load := c.Self.Local.InFlight()
+	c.prepareSnapshot()
+	load := c.node.Local.InFlight()
 	c.step(func(m *gossip.Machine, now time.Duration) {
 		for _, peer := range c.members {
-			if s := peer.linked; s != nil {
-				m.MarkActive(peer.ID, s.Peer.Link.LastReceived().Sub(c.began))
+			if l := peer.gossipLink; l != nil {
+				m.MarkActive(peer.ID, l.Peer.Link.LastReceived().Sub(c.epoch))
 			}
 		}
 		m.SetLoad(uint64(max(load, 0)))
@@ -107,133 +107,135 @@ func yield() {
 // step gives the machine an event, and does what the machine asks for.
 func (c *Cluster) step(event func(m *gossip.Machine, now time.Duration)) {
 	c.mu.Lock()
-	t := c.advance(event)
+	fx := c.stepLocked(event)
 	c.mu.Unlock()
-	c.carryOut(t)
+	c.apply(fx)
 }
 
 // effects are the work that follows from a step of the machine. It waits until mu is
 // free, because it may take other locks, or write to sockets or to a log.
 type effects struct {
-	sends []gossipTo
-	dials []gossip.Dial
-	given []*Link  // links to give up
-	ended []*Link  // links to cut at once
-	died  []string // ids of nodes that died
-	left  []string // ids of nodes that drain
-	lines []func() // lines to log
+	sends   []gossipSend
+	dials   []gossip.Dial
+	retired []*Link  // links to give up
+	aborted []*Link  // links to cut at once
+	died    []string // ids of nodes that died
+	left    []string // ids of nodes that drain
+	logs    []func() // lines to log
 }
 
 // add appends the effects of another step.
-func (t *effects) add(more effects) {
-	t.sends = append(t.sends, more.sends...)
-	t.dials = append(t.dials, more.dials...)
-	t.given = append(t.given, more.given...)
-	t.ended = append(t.ended, more.ended...)
-	t.died = append(t.died, more.died...)
-	t.left = append(t.left, more.left...)
-	t.lines = append(t.lines, more.lines...)
+func (fx *effects) add(more effects) {
+	fx.sends = append(fx.sends, more.sends...)
+	fx.dials = append(fx.dials, more.dials...)
+	fx.retired = append(fx.retired, more.retired...)
+	fx.aborted = append(fx.aborted, more.aborted...)
+	fx.died = append(fx.died, more.died...)
+	fx.left = append(fx.left, more.left...)
+	fx.logs = append(fx.logs, more.logs...)
 }
 
-// gossipTo is a message to send on a link.
-type gossipTo struct {
-	session *Link
-	gossip  *wire.Gossip
+// gossipSend is a message to send on a link.
+type gossipSend struct {
+	link   *Link
+	gossip *wire.Gossip
 }
 
-// advance gives the machine an event, and returns the work that follows from it. mu is
+// stepLocked gives the machine an event, and returns the work that follows from it. mu is
 // held.
-func (c *Cluster) advance(event func(m *gossip.Machine, now time.Duration)) (t effects) {
+func (c *Cluster) stepLocked(event func(m *gossip.Machine, now time.Duration)) (fx effects) {
 	if c.machine == nil {
-		return t
+		return fx
 	}
-	now := time.Since(c.began)
+	now := time.Since(c.epoch)
 	event(c.machine, now)
 	out := c.machine.TakeOutput()
 	for _, e := range out.Events {
-		c.event(e, &t)
+		c.handleEvent(e, &fx)
 	}
 	if len(out.Events) > 0 {
-		c.refer()
+		c.updateReferrals()
 	}
-	for _, n := range out.Warnings {
-		c.note(n)
+	for _, w := range out.Warnings {
+		c.logWarning(w)
 	}
 	for _, id := range out.Silent {
-		c.silence(id, &t)
+		c.markSilent(id, &fx)
 	}
 	for _, id := range out.Unused {
-		c.unused(id, &t)
+		c.retireUnused(id, &fx)
 	}
 	for _, send := range out.Sends {
 		if m := c.members[send.To]; m != nil {
-			if s := m.linked; s != nil {
-				t.sends = append(t.sends, gossipTo{s, send.Gossip})
+			if l := m.gossipLink; l != nil {
+				fx.sends = append(fx.sends, gossipSend{l, send.Gossip})
 			}
 		}
 	}
-	t.dials = out.Dials
-	t.lines, c.lines = c.lines, nil
+	fx.dials = out.Dials
+	fx.logs, c.pendingLogs = c.pendingLogs, nil
 	c.schedule()
-	return t
+	return fx
 }
 
 // schedule sets the timer to the time at which the machine, or a change of the node's
 // functions, is due. mu is held.
 func (c *Cluster) schedule() {
-	wait := c.machine.NextDeadline() - time.Since(c.began)
+	wait := c.machine.NextDeadline() - time.Since(c.epoch)
 	if c.dirty {
 		wait = min(wait, changeDelay)
 	}
-	c.timer.Reset(max(wait, atOnce))
+	c.timer.Reset(max(wait, minTimerDelay))
 }
 
-// carryOut does the work that follows from a step. mu is not held.
-func (c *Cluster) carryOut(t effects) {
-	for _, send := range t.sends {
-		send.session.sendGossip(send.gossip)
+// apply does the work that follows from a step. mu is not held.
+func (c *Cluster) apply(fx effects) {
+	for _, send := range fx.sends {
+		send.link.sendGossip(send.gossip)
 	}
-	for _, d := range t.dials {
+	for _, d := range fx.dials {
 		c.dial(d)
 	}
-	for _, s := range t.ended {
-		s.End.Abort(errNodeDied)
+	for _, l := range fx.aborted {
+		l.session.Abort(errNodeDied)
 	}
-	for _, id := range t.died {
-		c.Leases.NodeDied(id)
+	for _, id := range fx.died {
+		c.results.NodeDied(id)
 	}
-	for _, id := range t.left {
-		c.Leases.NodeLeft(id)
+	for _, id := range fx.left {
+		c.results.NodeLeft(id)
 	}
-	retire(t.given)
-	for _, line := range t.lines {
-		line()
+	for _, l := range fx.retired {
+		l.session.Retire(l.retireReason, goawayMessages[l.retireReason])
+	}
+	for _, log := range fx.logs {
+		log()
 	}
 }
 
-// maxBulkyGossip bounds the large gossip messages, with catalogs of thousands of
+// maxLargeGossip bounds the large gossip messages, with catalogs of thousands of
 // functions, that wait for room on one link. Further ones are dropped; the other node
 // asks for them again.
-const maxBulkyGossip = 16
+const maxLargeGossip = 16
 
 // sendGossip sends gossip on the link. A small message overtakes large ones, and must
 // find room in the link's queue at once. A large message waits for room in a goroutine.
-func (s *Link) sendGossip(g *wire.Gossip) {
-	f := s.Peer.NewFrame()
+func (l *Link) sendGossip(g *wire.Gossip) {
+	f := l.Peer.NewFrame()
 	if err := f.Gossip(g); err != nil {
-		s.Cluster.Self.Log.Error("gossip can't be written", "err", err)
-		s.Peer.Recycle(f)
+		l.cluster.node.Log.Error("gossip can't be written", "err", err)
+		l.Peer.Recycle(f)
 		return
 	}
-	c, size := s.Cluster, f.Size()
+	c, size := l.cluster, f.Size()
 	if size <= link.LargeMessage {
-		c.Self.Counters.Add(observe.GossipBytesOut, int64(size))
-		s.Peer.TrySendFrame(f)
-		s.Peer.Recycle(f)
+		c.node.Counters.Add(observe.GossipBytesOut, int64(size))
+		l.Peer.TrySendFrame(f)
+		l.Peer.Recycle(f)
 		return
 	}
-	if s.bulky.Add(1) > maxBulkyGossip {
-		s.bulky.Add(-1)
+	if l.largeGossip.Add(1) > maxLargeGossip {
+		l.largeGossip.Add(-1)
 		return
 	}
 	c.mu.Lock()
@@ -241,111 +243,107 @@ func (s *Link) sendGossip(g *wire.Gossip) {
 	if c.closed {
 		return
 	}
-	c.Self.Counters.Add(observe.GossipBytesOut, int64(size))
-	c.running.Go(func() {
-		defer s.bulky.Add(-1)
-		_ = s.Peer.Write(context.Background(), f, nil) // if the link has ended, its reader notices
+	c.node.Counters.Add(observe.GossipBytesOut, int64(size))
+	c.goroutines.Go(func() {
+		defer l.largeGossip.Add(-1)
+		_ = l.Peer.Write(context.Background(), f, nil) // if the link has ended, its reader notices
 	})
 }
 
-// maxEarly bounds the gossip that is kept while this end has not joined yet: no more can
+// maxEarlyGossip bounds the gossip that is kept while this end has not joined yet: no more can
 // come in one round trip.
-const maxEarly = 8
+const maxEarlyGossip = 8
 
 // Gossip implements [rpc.Owner].
-func (s *Link) Gossip(g *wire.Gossip, size int) {
-	c := s.Cluster
-	c.Self.Counters.Add(observe.GossipBytesIn, int64(size))
+func (l *Link) Gossip(g *wire.Gossip, size int) {
+	c := l.cluster
+	c.node.Counters.Add(observe.GossipBytesIn, int64(size))
 	c.mu.Lock()
-	if s.member == nil { // this end has yet to join
-		if len(s.early) < maxEarly && s.Peer.RemoteHello().Node != "" {
-			s.early = append(s.early, g)
+	if l.member == nil { // this end has yet to join
+		if len(l.earlyGossip) < maxEarlyGossip && l.Peer.RemoteHello().Node != "" {
+			l.earlyGossip = append(l.earlyGossip, g)
 		}
 		c.mu.Unlock()
 		return
 	}
-	var t effects
-	if !s.left { // a link that is given up still brings the gossip that was on its way
-		if !s.gossiped {
-			s.gossiped = true
-			given := s.member.chooseBest(c.Self.ID)
-			t = c.relink(s.member, gossip.Lost)
-			t.given = append(t.given, given...)
+	var fx effects
+	if !l.removed { // a link that is given up still brings the gossip that was on its way
+		if !l.gossiped {
+			l.gossiped = true
+			fx = c.reselectLink(l.member, gossip.Lost)
 		}
-		t.add(c.advance(func(m *gossip.Machine, now time.Duration) {
-			m.MarkActive(s.member.ID, now)
-			m.Receive(now, s.member.ID, g)
+		fx.add(c.stepLocked(func(m *gossip.Machine, now time.Duration) {
+			m.MarkActive(l.member.ID, now)
+			m.Receive(now, l.member.ID, g)
 		}))
 	}
 	c.mu.Unlock()
-	c.carryOut(t)
+	c.apply(fx)
 }
 
-// silence marks the links to a node as silent, so that calls avoid them. The links stay
+// markSilent marks the links to a node as silent, so that calls avoid them. The links stay
 // open, and are used again if something comes on them. Calls that already wait on them go
 // on waiting, until the node is found dead. mu is held.
-func (c *Cluster) silence(id string, t *effects) {
+func (c *Cluster) markSilent(id string, fx *effects) {
 	m := c.members[id]
 	if m == nil {
 		return
 	}
-	m.linked = nil
-	for _, s := range m.sessions {
-		s.silent = true
-		s.Peer.MarkSilent()
+	m.gossipLink = nil
+	for _, l := range m.links {
+		l.silent = true
+		l.Peer.MarkSilent()
 	}
-	t.given = append(t.given, m.chooseBest(c.Self.ID)...)
+	fx.retired = append(fx.retired, m.chooseBest(c.node.ID)...)
 	if m.state == gossip.Dead {
-		t.ended = append(t.ended, m.sessions...)
+		fx.aborted = append(fx.aborted, m.links...)
 	}
 }
 
 // ActivityResumed implements [rpc.Owner]: something was heard on a link that had been silent.
-func (s *Link) ActivityResumed() {
-	c := s.Cluster
+func (l *Link) ActivityResumed() {
+	c := l.cluster
 	c.mu.Lock()
-	var t effects
-	if m := s.member; m != nil && !s.left && s.silent {
-		s.silent = false
-		given := m.chooseBest(c.Self.ID)
-		t = c.relink(m, gossip.Lost)
-		t.given = append(t.given, given...)
+	var fx effects
+	if m := l.member; m != nil && !l.removed && l.silent {
+		l.silent = false
+		fx = c.reselectLink(m, gossip.Lost)
 	}
 	c.mu.Unlock()
-	c.carryOut(t)
+	c.apply(fx)
 }
 
-// idleLink is how long no call may have used a link before unused gives it up.
-const idleLink = time.Minute
+// linkIdleTimeout is how long no call may have used a link before unused gives it up.
+const linkIdleTimeout = time.Minute
 
-// unused gives up the link to a node that neither end needs for gossip, if no call has
+// retireUnused gives up the link to a node that neither end needs for gossip, if no call has
 // used it for idleLink. mu is held.
-func (c *Cluster) unused(id string, t *effects) {
+func (c *Cluster) retireUnused(id string, fx *effects) {
 	m := c.members[id]
 	if m == nil {
 		return
 	}
-	s := m.Best.Load()
-	if s == nil {
+	l := m.best.Load()
+	if l == nil {
 		return
 	}
-	if used := s.Used.Load(); used != s.usedThen || s.End.PendingCalls() > 0 {
-		s.usedThen, s.idleSince = used, time.Now()
+	if used := l.uses.Load(); used != l.lastUses || l.session.PendingCalls() > 0 {
+		l.lastUses, l.idleSince = used, time.Now()
 		return
 	}
-	if time.Since(s.idleSince) < idleLink {
+	if time.Since(l.idleSince) < linkIdleTimeout {
 		return
 	}
-	s.given, s.Reason = true, wire.GoawayUnused
-	t.given = append(append(t.given, s), m.chooseBest(c.Self.ID)...)
-	now := time.Since(c.began)
-	switch other := m.Best.Load(); other {
-	case m.linked:
+	l.retired, l.retireReason = true, wire.GoawayUnused
+	fx.retired = append(append(fx.retired, l), m.chooseBest(c.node.ID)...)
+	now := time.Since(c.epoch)
+	switch other := m.best.Load(); other {
+	case m.gossipLink:
 	case nil:
-		m.linked = nil
+		m.gossipLink = nil
 		c.machine.LinkDown(now, id, gossip.Closed)
 	default:
-		m.linked = other
+		m.gossipLink = other
 		c.machine.LinkUp(now, id)
 	}
 }
@@ -372,8 +370,8 @@ func (c *Cluster) Close() {
 	}
 	c.closeWatchers()
 	c.mu.Unlock()
-	c.waking.Wait()
-	c.running.Wait()
+	c.timerCalls.Wait()
+	c.goroutines.Wait()
 }
 
 // OffersChanged notes that the functions or resources of this node have changed. The other
@@ -392,53 +390,53 @@ func (c *Cluster) OffersChanged() {
 // whole catalog is hardly larger.
 const smallDelta = 1 << 10
 
-// encodeAhead encodes the node's catalog if the next change will need it. That takes long if there are
+// prepareSnapshot encodes the node's catalog if the next change will need it. That takes long if there are
 // thousands of functions, and so it is done without the lock.
-func (c *Cluster) encodeAhead() {
+func (c *Cluster) prepareSnapshot() {
 	c.mu.Lock()
-	due := c.dirty && c.ahead == nil && c.machine != nil && c.machine.NeedsSnapshot("")
+	due := c.dirty && c.snapshot == nil && c.machine != nil && c.machine.NeedsSnapshot("")
 	c.mu.Unlock()
 	if !due {
 		return
 	}
-	body, err := wire.AppendCatalog(nil, c.Own.Catalog())
+	metadata, err := wire.AppendCatalog(nil, c.offers.Catalog())
 	if err != nil {
 		return // announce says so
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.ahead = body
+	c.snapshot = metadata
 }
 
 // announce tells the machine what has changed of the node's offers. mu is held.
 func (c *Cluster) announce(m *gossip.Machine, now time.Duration) {
 	c.dirty = false
-	change := c.Own.Registry.TakeDelta()
-	if common := c.Own.Resources(); !slices.Equal(common, c.resources) {
-		change.Resources, change.SetsResources, c.resources = common, true, common
+	change := c.offers.Registry.TakeDelta()
+	if resources := c.offers.Resources(); !slices.Equal(resources, c.resources) {
+		change.Resources, change.SetsResources, c.resources = resources, true, resources
 	}
 	if !change.SetsResources && len(change.Removed)+len(change.Added) == 0 {
 		return
 	}
-	if c.ahead != nil {
-		m.SetSnapshot(string(c.ahead))
-		c.catalogBytes, c.ahead = len(c.ahead), nil
+	if c.snapshot != nil {
+		m.SetSnapshot(string(c.snapshot))
+		c.catalogBytes, c.snapshot = len(c.snapshot), nil
 	}
 	// A change that is larger than half of the catalog is not worth sending beside it.
 	delta, err := wire.AppendDelta(nil, change)
 	if err != nil || c.catalogBytes < 0 || len(delta) > c.catalogBytes/2 && len(delta) > smallDelta {
 		delta = nil
 	}
-	var body []byte
+	var metadata []byte
 	if delta == nil || m.NeedsSnapshot(string(delta)) {
-		if body, err = wire.AppendCatalog(nil, c.Own.Catalog()); err != nil {
-			c.say(func() {
-				c.Self.Log.Error("the list of the node's functions can't be encoded: other nodes do not learn of the change", "err", err)
+		if metadata, err = wire.AppendCatalog(nil, c.offers.Catalog()); err != nil {
+			c.deferLog(func() {
+				c.node.Log.Error("the list of the node's functions can't be encoded: other nodes do not learn of the change", "err", err)
 			})
 			c.catalogBytes = -1
 			return
 		}
-		c.catalogBytes = len(body)
+		c.catalogBytes = len(metadata)
 	}
-	m.UpdateMetadata(now, string(body), string(delta))
+	m.UpdateMetadata(now, string(metadata), string(delta))
 }

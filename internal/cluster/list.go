@@ -19,27 +19,27 @@ type Provider struct {
 
 // Members returns the nodes of the cluster, this one first.
 func (c *Cluster) Members() []MemberInfo {
-	s := c.Self
-	own := MemberInfo{
-		ID: s.ID, Name: s.Name(), Incarnation: s.Started.UnixMilli(), State: MemberAlive, Since: s.Started,
-		URLs: s.AdvertisedURLs(), Resources: slices.Clone(c.Own.Resources()), Functions: c.Own.Registry.Functions(),
+	node := c.node
+	self := MemberInfo{
+		ID: node.ID, Name: node.Name(), Incarnation: node.Started.UnixMilli(), State: MemberAlive, Since: node.Started,
+		URLs: node.AdvertisedURLs(), Resources: slices.Clone(c.offers.Resources()), Functions: c.offers.Registry.Functions(),
 	}
-	if s.Draining() {
-		own.State = MemberLeft
+	if node.Draining() {
+		self.State = MemberLeft
 	}
-	load := uint64(max(s.Local.InFlight(), 0))
-	own.Load = &load
-	list := []MemberInfo{own}
+	load := uint64(max(node.Local.InFlight(), 0))
+	self.Load = &load
+	list := []MemberInfo{self}
 	catalogs := []*wire.Catalog{nil}
 	c.mu.Lock()
 	if c.machine != nil {
-		if now, ok := c.machine.Member(s.ID); ok {
-			list[0].Version, list[0].Incarnation = now.AnnouncedVersion, now.Incarnation
+		if info, ok := c.machine.Member(node.ID); ok {
+			list[0].Version, list[0].Incarnation = info.AnnouncedVersion, info.Incarnation
 		}
 	}
 	for _, m := range c.members {
-		if m.Known {
-			list, catalogs = append(list, c.outline(m)), append(catalogs, m.Offers.all())
+		if m.known {
+			list, catalogs = append(list, c.memberSummary(m)), append(catalogs, m.offers.all())
 		}
 	}
 	c.mu.Unlock()
@@ -52,27 +52,27 @@ func (c *Cluster) Members() []MemberInfo {
 	return list
 }
 
-// describe returns m as users see it. mu is held.
-func (c *Cluster) describe(m *Member) MemberInfo {
-	out := c.outline(m)
-	out.Functions = functionInfos(m.Offers.all())
+// memberInfo returns m as users see it. mu is held.
+func (c *Cluster) memberInfo(m *Member) MemberInfo {
+	out := c.memberSummary(m)
+	out.Functions = functionInfos(m.offers.all())
 	return out
 }
 
-// outline is describe without the functions.
-func (c *Cluster) outline(m *Member) MemberInfo {
+// memberSummary is describe without the functions.
+func (c *Cluster) memberSummary(m *Member) MemberInfo {
 	out := MemberInfo{
 		ID: m.ID, Name: m.name, State: memberState(m.state),
-		URLs: append([]string{}, m.urls...), Resources: append([]string{}, m.Offers.known().Resources...),
+		URLs: append([]string{}, m.urls...), Resources: append([]string{}, m.offers.base().Resources...),
 	}
 	if c.machine == nil {
 		return out
 	}
-	if now, ok := c.machine.Member(m.ID); ok {
-		out.Incarnation, out.Version = now.Incarnation, now.MetadataVersion
-		out.Since = c.began.Add(now.Since)
-		if now.Linked {
-			out.Load = &now.Load
+	if info, ok := c.machine.Member(m.ID); ok {
+		out.Incarnation, out.Version = info.Incarnation, info.MetadataVersion
+		out.Since = c.epoch.Add(info.Since)
+		if info.Linked {
+			out.Load = &info.Load
 		}
 	}
 	return out
@@ -112,11 +112,11 @@ func (c *Cluster) Providers(function string, locs ...string) ([]Provider, error)
 	if len(locs) > registry.MaxCallLocs {
 		return nil, rpcerr.New(rpcerr.InvalidArgument, rpcerr.ExecutedNo, "%d locs are more than the %d that a call can ask for", len(locs), registry.MaxCallLocs)
 	}
-	s := c.Self
+	node := c.node
 	list := []Provider{}
-	o, every := c.Own.Match(function, locs)
-	if o != nil && !s.Draining() {
-		list = append(list, Provider{ID: s.ID, Name: s.Name()})
+	o, builtin := c.offers.Match(function, locs)
+	if o != nil && !node.Draining() {
+		list = append(list, Provider{ID: node.ID, Name: node.Name()})
 	}
 	type other struct {
 		Provider
@@ -126,12 +126,12 @@ func (c *Cluster) Providers(function string, locs ...string) ([]Provider, error)
 	c.mu.Lock()
 	for _, m := range c.members {
 		if m.callable() {
-			others = append(others, other{Provider{ID: m.ID, Name: m.name}, m.Offers.all()})
+			others = append(others, other{Provider{ID: m.ID, Name: m.name}, m.offers.all()})
 		}
 	}
 	c.mu.Unlock()
 	for _, o := range others {
-		if offers(o.catalog, function, locs, every) {
+		if provides(o.catalog, function, locs, builtin) {
 			list = append(list, o.Provider)
 		}
 	}
@@ -141,9 +141,9 @@ func (c *Cluster) Providers(function string, locs ...string) ([]Provider, error)
 	return list, nil
 }
 
-// offers reports whether a node with this catalog offers a function with all of the locs. Every
+// provides reports whether a node with this catalog offers a function with all of the locs. Every
 // node has the functions that are built in.
-func offers(c *wire.Catalog, function string, locs []string, builtin bool) bool {
+func provides(c *wire.Catalog, function string, locs []string, builtin bool) bool {
 	has := func(own []string) bool {
 		return !slices.ContainsFunc(locs, func(loc string) bool {
 			return !slices.Contains(own, loc) && !slices.Contains(c.Resources, loc)
@@ -157,11 +157,11 @@ func offers(c *wire.Catalog, function string, locs []string, builtin bool) bool 
 // Functions returns the functions of all nodes that can be called, sorted by name and
 // locs. If several nodes offer a function with the same locs, it is listed once.
 func (c *Cluster) Functions() []registry.FunctionInfo {
-	list := c.Own.Registry.Functions()
+	list := c.offers.Registry.Functions()
 	var catalogs []*wire.Catalog
 	c.mu.Lock()
 	for _, m := range c.members {
-		catalogs = append(catalogs, m.Offers.all())
+		catalogs = append(catalogs, m.offers.all())
 	}
 	c.mu.Unlock()
 	for _, catalog := range catalogs {
@@ -179,7 +179,7 @@ func (c *Cluster) Functions() []registry.FunctionInfo {
 func (c *Cluster) LinkedNodes() (list []string) {
 	c.mu.Lock()
 	for _, m := range c.members {
-		if m.Best.Load() != nil {
+		if m.best.Load() != nil {
 			list = append(list, m.ID)
 		}
 	}
@@ -199,14 +199,14 @@ type MemberCounts struct {
 // Count counts the nodes of the cluster by their states, including this one.
 func (c *Cluster) Count() MemberCounts {
 	n := MemberCounts{Alive: 1}
-	if c.Self.Draining() {
+	if c.node.Draining() {
 		n = MemberCounts{Left: 1}
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, m := range c.members {
 		switch {
-		case !m.Known:
+		case !m.known:
 		case m.state == gossip.Alive:
 			n.Alive++
 		case m.state == gossip.Suspect:

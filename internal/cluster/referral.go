@@ -11,50 +11,50 @@ import (
 // node need not stop with it. What a client does with that stands in discovery.go.
 
 const (
-	maxReferred   = 8           // how many nodes a client is told of
-	collectOthers = time.Second // the time for which changes of them are collected
+	maxReferrals  = 8           // how many nodes a client is told of
+	referralDelay = time.Second // the time for which changes of them are collected
 )
 
-// refer chooses the nodes that clients are told of, and has clients told if there are others than
+// updateReferrals chooses the nodes that clients are told of, and has clients told if there are others than
 // before. mu is held.
 //
 // If the node has an authorizer, a client may not be allowed to know the others, or this node may be
 // the only one that guards them.
-func (c *Cluster) refer() {
-	if o := &c.Self.Options; o.Authorize != nil || o.AuthorizeEntry != nil {
+func (c *Cluster) updateReferrals() {
+	if o := &c.node.Options; o.Authorize != nil || o.AuthorizeEntry != nil {
 		return
 	}
-	there := func(m *Member) bool {
-		return m.Known && len(m.urls) > 0 && (m.state == gossip.Alive || m.state == gossip.Suspect)
+	eligible := func(m *Member) bool {
+		return m.known && len(m.urls) > 0 && (m.state == gossip.Alive || m.state == gossip.Suspect)
 	}
-	kept := slices.DeleteFunc(slices.Clone(c.referred), func(m *Member) bool { return !there(m) })
+	kept := slices.DeleteFunc(slices.Clone(c.referrals), func(m *Member) bool { return !eligible(m) })
 	for _, m := range c.members { // in a random order, so that nodes name different ones
-		if len(kept) == maxReferred {
+		if len(kept) == maxReferrals {
 			break
 		}
-		if there(m) && !slices.Contains(kept, m) {
+		if eligible(m) && !slices.Contains(kept, m) {
 			kept = append(kept, m)
 		}
 	}
-	if slices.Equal(kept, c.referred) {
+	if slices.Equal(kept, c.referrals) {
 		return
 	}
-	c.referred = kept
-	if !c.telling {
-		c.telling = true
-		c.running.Go(c.tellClients)
+	c.referrals = kept
+	if !c.referralsPending {
+		c.referralsPending = true
+		c.goroutines.Go(c.sendReferrals)
 	}
 }
 
-// tellClients tells all clients of this node of other nodes.
-func (c *Cluster) tellClients() {
+// sendReferrals tells all clients of this node of other nodes.
+func (c *Cluster) sendReferrals() {
 	select {
-	case <-time.After(collectOthers):
-	case <-c.dialing.Done():
+	case <-time.After(referralDelay):
+	case <-c.dialCtx.Done():
 		return
 	}
 	c.mu.Lock()
-	c.telling = false
+	c.referralsPending = false
 	c.mu.Unlock()
 	c.network.SendReferrals()
 }
@@ -63,7 +63,7 @@ func (c *Cluster) tellClients() {
 func (c *Cluster) Referrals() (urls []string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	for _, m := range c.referred {
+	for _, m := range c.referrals {
 		urls = append(urls, m.urls[0])
 	}
 	return urls

@@ -13,8 +13,8 @@ import (
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
-// notStarted is elsewhere for a call that ended with err, or with the response r.
-func notStarted(r *wire.Response, err error) bool {
+// retryable is elsewhere for a call that ended with err, or with the response r.
+func retryable(r *wire.Response, err error) bool {
 	if err != nil {
 		return rpcerr.Retryable(err)
 	}
@@ -23,54 +23,54 @@ func notStarted(r *wire.Response, err error) bool {
 
 // Send has m answer a request: over the link to m, over a link that is made for the request, or
 // through another node that has a link to m.
-func (c *Cluster) Send(ctx context.Context, m *Member, r *wire.Request, q *route.Query, to rpc.Receiver) (*wire.Response, error) {
-	if m.Best.Load() != nil {
-		response, err := m.Do(ctx, r, to)
+func (c *Cluster) Send(ctx context.Context, m *Member, r *wire.Request, q *route.Query, receiver rpc.Receiver) (*wire.Response, error) {
+	if m.best.Load() != nil {
+		response, err := m.Do(ctx, r, receiver)
 		if !errors.Is(err, ErrNoLink) {
 			return response, err
 		}
 	}
-	relays := c.Relays(m, q)
-	err := c.Connect(ctx, m, len(relays) > 0 && relays[0].Best.Load() != nil)
+	relays := c.relays(m, q)
+	err := c.connect(ctx, m, len(relays) > 0 && relays[0].best.Load() != nil)
 	if err == nil {
-		return m.Do(ctx, r, to)
+		return m.Do(ctx, r, receiver)
 	}
-	named := r.Node
+	originalNode := r.Node
 	r.Node = m.ID
 	var response *wire.Response
-	for _, via := range relays {
+	for _, relay := range relays {
 		if ctx.Err() != nil {
 			return nil, err
 		}
-		if c.Connect(ctx, via, false) != nil {
+		if c.connect(ctx, relay, false) != nil {
 			continue
 		}
-		answer, failure := via.Do(ctx, r, to)
-		if errors.Is(failure, ErrNoLink) {
+		relayed, relayErr := relay.Do(ctx, r, receiver)
+		if errors.Is(relayErr, ErrNoLink) {
 			continue
 		}
-		response, err = answer, failure
+		response, err = relayed, relayErr
 		// Another observer may have a link to m if this one has none. Only the first node
 		// tries several observers: a node to which the request was passed on asks one.
-		if q.Hops > 0 || ctx.Err() != nil || !notStarted(response, err) {
+		if q.Hops > 0 || ctx.Err() != nil || !retryable(response, err) {
 			break
 		}
 	}
-	if !errors.Is(err, ErrSlowDial) {
+	if !errors.Is(err, errSlowDial) {
 		return response, err
 	}
-	if err := c.Connect(ctx, m, false); err != nil { // no other node could pass the call on
+	if err := c.connect(ctx, m, false); err != nil { // no other node could pass the call on
 		return nil, err
 	}
-	r.Node = named
-	return m.Do(ctx, r, to)
+	r.Node = originalNode
+	return m.Do(ctx, r, receiver)
 }
 
 // Notify sends a frame that is not answered to a node, if there is a link to it.
 func (c *Cluster) Notify(id string, fill func(*wire.Frame)) {
 	if m := c.ByID(id); m != nil {
-		if s := m.Best.Load(); s != nil {
-			s.Peer.TrySend(fill)
+		if l := m.best.Load(); l != nil {
+			l.Peer.TrySend(fill)
 		}
 	}
 }
@@ -85,26 +85,26 @@ var ErrNoLink = rpcerr.New(rpcerr.Unavailable, rpcerr.ExecutedNo, "the link to t
 // Do has m answer a request over the link to m that is used now. A link that was just given
 // up takes no calls; do then uses the link that replaced it. The error matches errNoLink if
 // there is no link.
-func (m *Member) Do(ctx context.Context, r *wire.Request, to rpc.Receiver) (*wire.Response, error) {
+func (m *Member) Do(ctx context.Context, r *wire.Request, receiver rpc.Receiver) (*wire.Response, error) {
 	var before *Link
 	for {
-		s := m.Best.Load()
-		if s == nil || s == before {
+		l := m.best.Load()
+		if l == nil || l == before {
 			return nil, ErrNoLink
 		}
-		s.Used.Add(1)
-		response, err := s.Peer.Do(ctx, r, to)
+		l.uses.Add(1)
+		response, err := l.Peer.Do(ctx, r, receiver)
 		err = rpcerr.FromPeer(err)
 		if err == nil || !errors.Is(err, link.ErrClosed) || rpcerr.From(err).Executed != rpcerr.ExecutedNo || ctx.Err() != nil {
 			return response, err
 		}
-		before = s
+		before = l
 	}
 }
 
-// Relays returns the nodes that should have a link to m because they observe it. Nodes to
+// relays returns the nodes that should have a link to m because they observe it. Nodes to
 // which this node has a link come first; apart from that the order is random.
-func (c *Cluster) Relays(m *Member, q *route.Query) []*Member {
+func (c *Cluster) relays(m *Member, q *route.Query) []*Member {
 	if q.Hops >= MaxRelays {
 		return nil
 	}
@@ -115,13 +115,13 @@ func (c *Cluster) Relays(m *Member, q *route.Query) []*Member {
 	}
 	var linked, others []*Member
 	for _, id := range c.machine.Observers(m.ID) {
-		via := c.members[id]
+		relay := c.members[id]
 		switch {
-		case via == nil, id == q.From, via.state != gossip.Alive:
-		case via.Best.Load() != nil:
-			linked = append(linked, via)
+		case relay == nil, id == q.From, relay.state != gossip.Alive:
+		case relay.best.Load() != nil:
+			linked = append(linked, relay)
 		default:
-			others = append(others, via)
+			others = append(others, relay)
 		}
 	}
 	for _, list := range [][]*Member{linked, others} {

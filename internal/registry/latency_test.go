@@ -58,7 +58,7 @@ func TestPaceInterrupted(t *testing.T) {
 		if i%10 == 9 {
 			took = 60 * time.Microsecond
 		}
-		if f.latency.add(took); i >= minSteady && !f.Inlinable(false) {
+		if f.latency.add(took); i >= minInlineScore && !f.Inlinable(false) {
 			t.Fatalf("not brief after call %d", i)
 		}
 	}

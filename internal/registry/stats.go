@@ -23,11 +23,11 @@ type histogram struct {
 	buckets [34]atomic.Int64 // bucket i counts durations of i significant bits, in microseconds
 }
 
-func (t *histogram) add(took time.Duration, err error) {
+func (h *histogram) add(d time.Duration, err error) {
 	if err != nil {
-		t.failed.Add(1)
+		h.failed.Add(1)
 	}
-	t.buckets[min(bits.Len64(uint64(max(took.Microseconds(), 0))), len(t.buckets)-1)].Add(1)
+	h.buckets[min(bits.Len64(uint64(max(d.Microseconds(), 0))), len(h.buckets)-1)].Add(1)
 }
 
 // Activity lists the offers that were called, sorted by name and locs.
@@ -37,15 +37,15 @@ func (r *Registry) Activity() []Activity {
 	list := []Activity{}
 	for _, name := range slices.Sorted(maps.Keys(r.offers)) {
 		for _, o := range r.named(name) {
-			var took []int64
+			var buckets []int64
 			for i := range o.calls.buckets {
 				if n := o.calls.buckets[i].Load(); n > 0 {
-					took = append(took, make([]int64, i-len(took))...)
-					took = append(took, n)
+					buckets = append(buckets, make([]int64, i-len(buckets))...)
+					buckets = append(buckets, n)
 				}
 			}
-			if took != nil {
-				list = append(list, Activity{Name: name, Locs: append([]string{}, o.Locs...), Failed: o.calls.failed.Load(), Took: took})
+			if buckets != nil {
+				list = append(list, Activity{Name: name, Locs: append([]string{}, o.Locs...), Failed: o.calls.failed.Load(), Took: buckets})
 			}
 		}
 	}
@@ -53,7 +53,7 @@ func (r *Registry) Activity() []Activity {
 }
 
 // RecordCall adds a finished call to the offer's statistics.
-func (o *Offer) RecordCall(took time.Duration, err error) {
-	o.Fn.latency.add(took)
-	o.calls.add(took, err)
+func (o *Offer) RecordCall(d time.Duration, err error) {
+	o.Fn.latency.add(d)
+	o.calls.add(d, err)
 }

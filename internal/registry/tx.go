@@ -19,7 +19,7 @@ func (r *Registry) Update(f func(*Tx)) {
 
 // Get returns the function that is offered with exactly these locs, or nil.
 func (tx *Tx) Get(name string, locs []string) *Function {
-	if o := tx.registry.exactly(name, locs); o != nil {
+	if o := tx.registry.exact(name, locs); o != nil {
 		return o.Fn
 	}
 	return nil
@@ -28,7 +28,7 @@ func (tx *Tx) Get(name string, locs []string) *Function {
 // Set adds or replaces an offer, or removes it if f is nil.
 func (tx *Tx) Set(name string, locs []string, f *Function) {
 	r := tx.registry
-	if o := r.exactly(name, locs); o != nil {
+	if o := r.exact(name, locs); o != nil {
 		r.remove(o)
 	}
 	if f != nil {
@@ -39,5 +39,5 @@ func (tx *Tx) Set(name string, locs []string, f *Function) {
 
 // CheckCapacity returns an error if the node's catalog cannot take this many more offers and locs.
 func (tx *Tx) CheckCapacity(offers, locs int) error {
-	return tx.registry.size.room(catalogSize{offers, locs})
+	return tx.registry.size.checkCapacity(catalogSize{offers, locs})
 }

@@ -21,15 +21,15 @@ import (
 // The bytes of a copy count among those of the requests while commands use it, and otherwise among
 // those of the results that are held here.
 type cache struct {
-	gate *admission.Controller
-	room func() int64 // returns how many bytes idle copies may have
+	admission *admission.Controller
+	capacity  func() int64 // returns how many bytes idle copies may have
 
-	mu     sync.Mutex
-	closed bool
-	of     map[wire.Token]map[string]*cacheEntry // by result, and by the pointer to the part
-	idle   list.List                             // the copies that no command uses; the one that was used last is at the back
-	bytes  int64                                 // of these
-	timer  *time.Timer                           // drops idle copies; nil if there are none
+	mu        sync.Mutex
+	closed    bool
+	entries   map[wire.Token]map[string]*cacheEntry // by result, and by the pointer to the part
+	idle      list.List                             // the copies that no command uses; the one that was used last is at the back
+	idleBytes int64                                 // of these
+	timer     *time.Timer                           // drops idle copies; nil if there are none
 }
 
 // cacheEntry is a result, or a part of it, that was fetched.
@@ -39,150 +39,150 @@ type cacheEntry struct {
 	ready   chan struct{} // closed when it was fetched, or when that has failed
 
 	// Set before ready is closed.
-	value codec.Value
-	parts *codec.Index // of value
-	found bool         // false: the result has no such part
-	size  int64
-	err   error
-	ended bool // it was not fetched because the context of that call has ended
+	value    codec.Value
+	index    *codec.Index // of value
+	found    bool         // false: the result has no such part
+	size     int64
+	err      error
+	canceled bool // it was not fetched because the context of that call has ended
 
 	// Guarded by the mu of copies.
-	users int
-	last  time.Time     // when it was used last
-	place *list.Element // among the idle ones; nil if it is in use
+	refs     int
+	lastUsed time.Time     // when it was used last
+	element  *list.Element // among the idle ones; nil if it is in use
 }
 
-// fetchFunc fetches a result or a part of it, and counts its bytes.
-type fetchFunc func() (v codec.Value, found bool, size int64, err error)
+// FetchFunc fetches a result or a part of it, and counts its bytes.
+type FetchFunc func() (v codec.Value, found bool, size int64, err error)
 
-// use returns the copy of a part of a result. If there is none, it fetches the part, or waits until
+// acquire returns the copy of a part of a result. If there is none, it fetches the part, or waits until
 // another call has fetched it. The caller has to call done when it needs the copy no more.
-func (c *cache) use(ctx context.Context, t wire.Token, path []string, fetch fetchFunc) (*cacheEntry, error) {
+func (c *cache) acquire(ctx context.Context, t wire.Token, path []string, fetch FetchFunc) (*cacheEntry, error) {
 	pointer := plan.FormatPointer(path...)
 	for {
-		s, first := c.find(t, pointer)
+		e, first := c.findOrAdd(t, pointer)
 		if first {
-			c.fill(ctx, s, fetch)
+			c.fill(ctx, e, fetch)
 		}
 		select {
-		case <-s.ready:
+		case <-e.ready:
 		case <-ctx.Done():
-			c.done(s)
+			c.release(e)
 			return nil, rpcerr.FromContext(ctx, rpcerr.ExecutedNo)
 		}
-		if s.err == nil {
-			return s, nil
+		if e.err == nil {
+			return e, nil
 		}
-		if first || !s.ended {
-			return nil, s.err
+		if first || !e.canceled {
+			return nil, e.err
 		}
 	}
 }
 
-// find returns a copy for one more user. first says that the caller has to fetch it.
-func (c *cache) find(t wire.Token, pointer string) (s *cacheEntry, first bool) {
+// findOrAdd returns a copy for one more user. first says that the caller has to fetch it.
+func (c *cache) findOrAdd(t wire.Token, pointer string) (e *cacheEntry, first bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	parts := c.of[t]
-	if s = parts[pointer]; s != nil {
-		s.users++
-		if s.place != nil {
-			c.unidle(s)
-			c.gate.AddBytes(nil, s.size)
+	parts := c.entries[t]
+	if e = parts[pointer]; e != nil {
+		e.refs++
+		if e.element != nil {
+			c.removeIdle(e)
+			c.admission.AddBytes(nil, e.size)
 		}
-		return s, false
+		return e, false
 	}
-	if c.of == nil {
-		c.of = make(map[wire.Token]map[string]*cacheEntry)
+	if c.entries == nil {
+		c.entries = make(map[wire.Token]map[string]*cacheEntry)
 	}
 	if parts == nil {
 		parts = make(map[string]*cacheEntry)
-		c.of[t] = parts
+		c.entries[t] = parts
 	}
-	s = &cacheEntry{token: t, pointer: pointer, ready: make(chan struct{}), users: 1}
-	parts[pointer] = s
-	return s, true
+	e = &cacheEntry{token: t, pointer: pointer, ready: make(chan struct{}), refs: 1}
+	parts[pointer] = e
+	return e, true
 }
 
 // fill fetches a copy. If that fails, the next call tries anew.
-func (c *cache) fill(ctx context.Context, s *cacheEntry, fetch fetchFunc) {
-	defer close(s.ready)
-	s.value, s.found, s.size, s.err = fetch()
-	s.parts = codec.NewIndex(s.value)
-	if s.err != nil {
-		s.ended = ctx.Err() != nil
+func (c *cache) fill(ctx context.Context, e *cacheEntry, fetch FetchFunc) {
+	defer close(e.ready)
+	e.value, e.found, e.size, e.err = fetch()
+	e.index = codec.NewIndex(e.value)
+	if e.err != nil {
+		e.canceled = ctx.Err() != nil
 		c.mu.Lock()
 		defer c.mu.Unlock()
-		c.forget(s)
+		c.remove(e)
 	}
 }
 
-// done is called when a user needs a copy no more. If no other user is left, the copy is idle, and
+// release is called when a user needs a copy no more. If no other user is left, the copy is idle, and
 // stays as long as there is room for it.
-func (c *cache) done(s *cacheEntry) {
+func (c *cache) release(e *cacheEntry) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if s.users--; s.users > 0 {
+	if e.refs--; e.refs > 0 {
 		return
 	}
-	c.gate.AddBytes(nil, -s.size)
-	if c.of[s.token][s.pointer] != s {
+	c.admission.AddBytes(nil, -e.size)
+	if c.entries[e.token][e.pointer] != e {
 		return // it was released meanwhile, or could not be fetched
 	}
-	s.last = time.Now()
-	s.place = c.idle.PushBack(s)
-	c.bytes += s.size
+	e.lastUsed = time.Now()
+	e.element = c.idle.PushBack(e)
+	c.idleBytes += e.size
 	if c.closed {
-		c.forget(s)
+		c.remove(e)
 		return
 	}
-	c.shrink()
+	c.evictLocked()
 	if c.timer == nil && c.idle.Len() > 0 {
 		c.timer = time.AfterFunc(LeaseTTL, c.expire)
 	}
 }
 
-// unidle takes a copy out of the idle ones. mu is held, as in the functions below.
-func (c *cache) unidle(s *cacheEntry) {
-	c.idle.Remove(s.place)
-	s.place = nil
-	c.bytes -= s.size
+// removeIdle takes a copy out of the idle ones. mu is held, as in the functions below.
+func (c *cache) removeIdle(e *cacheEntry) {
+	c.idle.Remove(e.element)
+	e.element = nil
+	c.idleBytes -= e.size
 }
 
-// forget drops a copy. Calls that use it keep it until their end.
-func (c *cache) forget(s *cacheEntry) {
-	if s.place != nil {
-		c.unidle(s)
+// remove drops a copy. Calls that use it keep it until their end.
+func (c *cache) remove(e *cacheEntry) {
+	if e.element != nil {
+		c.removeIdle(e)
 	}
-	parts := c.of[s.token]
-	delete(parts, s.pointer)
+	parts := c.entries[e.token]
+	delete(parts, e.pointer)
 	if len(parts) == 0 {
-		delete(c.of, s.token)
+		delete(c.entries, e.token)
 	}
 }
 
-// makeRoom drops idle copies if others have taken their room.
-func (c *cache) makeRoom() {
+// evict drops idle copies if others have taken their room.
+func (c *cache) evict() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.shrink()
+	c.evictLocked()
 }
 
-// shrink drops the idle copies for which there is no room. Those that were used last stay.
-func (c *cache) shrink() {
-	if c.bytes == 0 {
+// evictLocked drops the idle copies for which there is no room. Those that were used last stay.
+func (c *cache) evictLocked() {
+	if c.idleBytes == 0 {
 		return
 	}
-	for most := max(c.room(), 0); c.bytes > most; {
-		c.forget(c.oldest())
+	for limit := max(c.capacity(), 0); c.idleBytes > limit; {
+		c.remove(c.oldest())
 	}
 }
 
 // oldest returns the idle copy that was not used for the longest time, or nil.
 func (c *cache) oldest() *cacheEntry {
 	if first := c.idle.Front(); first != nil {
-		s, _ := first.Value.(*cacheEntry)
-		return s
+		e, _ := first.Value.(*cacheEntry)
+		return e
 	}
 	return nil
 }
@@ -192,21 +192,21 @@ func (c *cache) expire() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.timer = nil
-	for s := c.oldest(); s != nil; s = c.oldest() {
-		if left := LeaseTTL - time.Since(s.last); left > 0 {
+	for e := c.oldest(); e != nil; e = c.oldest() {
+		if left := LeaseTTL - time.Since(e.lastUsed); left > 0 {
 			c.timer = time.AfterFunc(left, c.expire)
 			return
 		}
-		c.forget(s)
+		c.remove(e)
 	}
 }
 
-// release drops the copies of a result.
-func (c *cache) release(t wire.Token) {
+// invalidate drops the copies of a result.
+func (c *cache) invalidate(t wire.Token) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	for _, s := range c.of[t] {
-		c.forget(s)
+	for _, e := range c.entries[t] {
+		c.remove(e)
 	}
 }
 
@@ -215,8 +215,8 @@ func (c *cache) close() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.closed = true
-	for s := c.oldest(); s != nil; s = c.oldest() {
-		c.forget(s)
+	for e := c.oldest(); e != nil; e = c.oldest() {
+		c.remove(e)
 	}
 	if c.timer != nil {
 		c.timer.Stop()

@@ -10,92 +10,84 @@ import (
 	"github.com/mpreg/mpreg/codec"
 	"github.com/mpreg/mpreg/internal/admission"
 	"github.com/mpreg/mpreg/internal/nodestate"
-	"github.com/mpreg/mpreg/internal/resultstore/lease"
 	"github.com/mpreg/mpreg/internal/wire"
 )
-
-// UntilReleased is how long a node holds a result for a request that it coordinates itself: it
-// releases the result when the request ends at the latest.
-const UntilReleased = lease.Unlimited
 
 // Store are the results that this node holds for commands at other nodes. The store has
 // their values and times. This type knows for which coordinator each result is held, and
 // keeps the node from stopping before all leases have ended. It has its own lock.
 type Store struct {
-	leases *lease.Store
-	node   *nodestate.State
-	gate   *admission.Controller
-	cache  cache // of results that other nodes hold, or that are in a file
-	dead   func(node string) bool
+	leases    *leaseTable
+	node      *nodestate.State
+	admission *admission.Controller
+	cache     cache // of results that other nodes hold, or that are in a file
+	isDead    func(node string) bool
 
-	mu   sync.Mutex
-	held map[*heldResult]struct{}
-	away map[*departures]struct{}
+	mu          sync.Mutex
+	held        map[*heldResult]struct{}
+	subscribers map[*subscriber]struct{}
 }
 
-// departures tells a request that a node drains which may hold results for it.
-type departures struct{ left func(node string) }
+// subscriber tells a request that a node drains which may hold results for it.
+type subscriber struct{ onLeft func(node string) }
 
 // heldResult is a result that is held here for a coordinator.
 type heldResult struct {
-	to    string     // the coordinator's id; empty if the coordinator asked through another node: the lease then ends only by its time
-	token wire.Token // guarded by the mu of leases
+	coordinator string     // the coordinator's id; empty if the coordinator asked through another node: the lease then ends only by its time
+	token       wire.Token // guarded by the mu of leases
 }
 
 // New returns the result store of a node. dead reports whether another node has been declared dead.
-func New(node *nodestate.State, gate *admission.Controller, dead func(node string) bool) *Store {
-	l := &Store{node: node, gate: gate, dead: dead}
-	l.cache.gate = gate
-	l.cache.room = func() int64 { return node.Config.LeaseMemoryBytes - l.leases.Stats().Memory }
-	return l
+func New(node *nodestate.State, controller *admission.Controller, isDead func(node string) bool) *Store {
+	s := &Store{node: node, admission: controller, isDead: isDead}
+	s.cache.admission = controller
+	s.cache.capacity = func() int64 { return node.Config.LeaseMemoryBytes - s.leases.stats().memory }
+	return s
 }
 
 // Open applies the node's limits. It must be called once the node has its settings.
-func (l *Store) Open() {
-	cfg := &l.node.Config
-	l.leases = lease.New(lease.Config{Memory: cfg.LeaseMemoryBytes, Total: cfg.MaxLeaseBytes, Logger: l.node.Log})
+func (s *Store) Open() {
+	cfg := &s.node.Config
+	s.leases = newLeaseTable(leaseConfig{maxMemory: cfg.LeaseMemoryBytes, maxTotal: cfg.MaxLeaseBytes, log: s.node.Log})
 }
 
-// ErrGone reports that a lease has expired or was released.
-var ErrGone = lease.ErrGone
-
 // Stats returns the number of held results, and their bytes in memory and on disk.
-func (l *Store) Stats() (count int, memory, disk int64) {
-	s := l.leases.Stats()
-	return s.Leases, s.Memory, s.Disk
+func (s *Store) Stats() (count int, memory, disk int64) {
+	stats := s.leases.stats()
+	return stats.leases, stats.memory, stats.disk
 }
 
 // Renew extends a lease to d from now.
-func (l *Store) Renew(t wire.Token, d time.Duration) { l.leases.Renew(t, d) }
+func (s *Store) Renew(t wire.Token, d time.Duration) { s.leases.renew(t, d) }
 
 // ReadRemote is Read for a result that another node holds. It calls fetch unless the part is cached
 // or already being fetched. fetch must reserve the size that it returns with the admission controller.
-func (l *Store) ReadRemote(ctx context.Context, t wire.Token, path []string, fetch fetchFunc) (v codec.Value, found bool, release func(), err error) {
-	s, err := l.cache.use(ctx, t, path, fetch)
+func (s *Store) ReadRemote(ctx context.Context, t wire.Token, path []string, fetch FetchFunc) (v codec.Value, found bool, release func(), err error) {
+	e, err := s.cache.acquire(ctx, t, path, fetch)
 	if err != nil {
 		return codec.Value{}, false, nil, err
 	}
-	return s.value, s.found, func() { l.cache.done(s) }, nil
+	return e.value, e.found, func() { s.cache.release(e) }, nil
 }
 
 // Release ends a lease, and drops the copies of its result. One node has the lease, others may have
 // copies.
-func (l *Store) Release(t wire.Token) {
-	l.cache.release(t)
-	l.leases.Release(t)
+func (s *Store) Release(t wire.Token) {
+	s.cache.invalidate(t)
+	s.leases.release(t)
 }
 
-// Read returns a part of a result that is held here; see [lease.Store.Get]. A result on disk is read once
+// Read returns a part of a result that is held here; see [leaseTable.get]. A result on disk is read once
 // for all concurrent users. On success the caller must call release when it is done with the part.
-func (l *Store) Read(ctx context.Context, t wire.Token, path []string) (v codec.Value, found bool, release func(), err error) {
-	if l.leases.InMemory(t) {
-		v, found, err = l.leases.Get(t, path)
+func (s *Store) Read(ctx context.Context, t wire.Token, path []string) (v codec.Value, found bool, release func(), err error) {
+	if s.leases.inMemory(t) {
+		v, found, err = s.leases.get(t, path)
 		return v, found, func() {}, err
 	}
-	s, err := l.cache.use(ctx, t, nil, func() (v codec.Value, found bool, size int64, err error) {
-		if v, found, err = l.leases.Get(t, nil); err == nil {
+	e, err := s.cache.acquire(ctx, t, nil, func() (v codec.Value, found bool, size int64, err error) {
+		if v, found, err = s.leases.get(t, nil); err == nil {
 			size = int64(len(v.Bytes()))
-			err = l.gate.ReserveBytes(size)
+			err = s.admission.ReserveBytes(size)
 		}
 		if err != nil {
 			return codec.Value{}, false, 0, err
@@ -105,91 +97,91 @@ func (l *Store) Read(ctx context.Context, t wire.Token, path []string) (v codec.
 	if err != nil {
 		return codec.Value{}, false, nil, err
 	}
-	v, found = s.value, s.found
+	v, found = e.value, e.found
 	if len(path) > 0 {
-		v, found = s.parts.Get(path...)
+		v, found = e.index.Get(path...)
 	}
-	return v, found, func() { l.cache.done(s) }, nil
+	return v, found, func() { s.cache.release(e) }, nil
 }
 
 // Close ends all leases.
-func (l *Store) Close() error {
-	l.cache.close()
-	return l.leases.Close()
+func (s *Store) Close() error {
+	s.cache.close()
+	return s.leases.close()
 }
 
 // Hold keeps a result for d, for the node with the id to, and returns the lease that stands
 // for the result. If there is no room it returns the result itself.
-func (l *Store) Hold(v codec.Value, d time.Duration, to string) codec.Value {
+func (s *Store) Hold(v codec.Value, d time.Duration, coordinator string) codec.Value {
 	size := int64(len(v.Bytes()))
-	result := &heldResult{to: to}
-	ended := func() {
-		l.mu.Lock()
-		delete(l.held, result)
-		l.mu.Unlock()
-		l.gate.ReleaseResult()
+	result := &heldResult{coordinator: coordinator}
+	onEnd := func() {
+		s.mu.Lock()
+		delete(s.held, result)
+		s.mu.Unlock()
+		s.admission.ReleaseResult()
 	}
-	l.mu.Lock()
-	if l.held == nil {
-		l.held = make(map[*heldResult]struct{})
+	s.mu.Lock()
+	if s.held == nil {
+		s.held = make(map[*heldResult]struct{})
 	}
-	l.held[result] = struct{}{}
-	l.mu.Unlock()
-	l.gate.HoldResult()
-	token, err := l.leases.Put(v, d, ended)
+	s.held[result] = struct{}{}
+	s.mu.Unlock()
+	s.admission.HoldResult()
+	token, err := s.leases.put(v, d, onEnd)
 	if err != nil {
-		ended()
+		onEnd()
 		return v
 	}
-	l.mu.Lock()
+	s.mu.Lock()
 	result.token = token
-	l.mu.Unlock()
-	l.cache.makeRoom()
-	if to != "" && l.dead(to) { // dropOf may have been called just before the token was known
-		l.Release(token)
+	s.mu.Unlock()
+	s.cache.evict()
+	if coordinator != "" && s.isDead(coordinator) { // dropOf may have been called just before the token was known
+		s.Release(token)
 	}
-	return (&wire.Lease{Node: l.node.ID, Token: token, Size: size}).Value()
+	return (&wire.Lease{Node: s.node.ID, Token: token, Size: size}).Value()
 }
 
 // NodeDied ends the leases of a coordinator that is dead, and so will not release them.
-func (l *Store) NodeDied(node string) {
+func (s *Store) NodeDied(node string) {
 	var tokens []wire.Token
-	l.mu.Lock()
-	for result := range l.held {
-		if result.to == node {
+	s.mu.Lock()
+	for result := range s.held {
+		if result.coordinator == node {
 			tokens = append(tokens, result.token)
 		}
 	}
-	l.mu.Unlock()
+	s.mu.Unlock()
 	for _, t := range tokens {
-		l.Release(t)
+		s.Release(t)
 	}
 }
 
 // OnNodeLeft has f called when a node drains, until stop is called. f must not wait.
-func (l *Store) OnNodeLeft(f func(node string)) (stop func()) {
-	d := &departures{f}
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if l.away == nil {
-		l.away = make(map[*departures]struct{})
+func (s *Store) OnNodeLeft(f func(node string)) (stop func()) {
+	sub := &subscriber{f}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.subscribers == nil {
+		s.subscribers = make(map[*subscriber]struct{})
 	}
-	l.away[d] = struct{}{}
+	s.subscribers[sub] = struct{}{}
 	return func() {
-		l.mu.Lock()
-		defer l.mu.Unlock()
-		delete(l.away, d)
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		delete(s.subscribers, sub)
 	}
 }
 
 // NodeLeft is called when another node drains: requests that this node coordinates take over the results
 // that the other one holds.
-func (l *Store) NodeLeft(node string) {
-	l.mu.Lock()
-	all := slices.Collect(maps.Keys(l.away))
-	l.mu.Unlock()
-	for _, d := range all {
-		d.left(node)
+func (s *Store) NodeLeft(node string) {
+	s.mu.Lock()
+	all := slices.Collect(maps.Keys(s.subscribers))
+	s.mu.Unlock()
+	for _, sub := range all {
+		sub.onLeft(node)
 	}
 }
 

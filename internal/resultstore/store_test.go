@@ -11,13 +11,13 @@ import (
 // TestLeaseOfADyingCoordinator: if the coordinator is found dead while a result is put under a lease for
 // it, the result is dropped at once.
 func TestLeaseOfADyingCoordinator(t *testing.T) {
-	var s nodestate.State
-	s.Config.LeaseMemoryBytes, s.Config.MaxLeaseBytes = 100, 100
-	l := New(&s, admission.New(&s), nil)
+	var e nodestate.State
+	e.Config.LeaseMemoryBytes, e.Config.MaxLeaseBytes = 100, 100
+	l := New(&e, admission.New(&e), nil)
 	l.Open()
 	defer func() { _ = l.Close() }()
 	dead := map[string]bool{}
-	l.dead = func(node string) bool {
+	l.isDead = func(node string) bool {
 		if node == "dies" {
 			l.NodeDied(node) // as the cluster does it, just before the lease is known
 			dead[node] = true

@@ -1,4 +1,4 @@
-package lease
+package resultstore
 
 import (
 	"testing"
@@ -9,7 +9,7 @@ import (
 // TestSpace: no two parts overlap, whatever is taken and given back, and in the end all is free.
 func TestSpace(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		s := space{most: 1000}
+		s := allocator{limit: 1000}
 		taken := make([]bool, 1000)
 		type part struct{ start, size int64 }
 		var parts []part
@@ -21,22 +21,22 @@ func TestSpace(t *testing.T) {
 				taken[i] = as
 			}
 		}
-		give := func(i int) {
+		free := func(i int) {
 			p := parts[i]
 			parts[i] = parts[len(parts)-1]
 			parts = parts[:len(parts)-1]
 			mark(p, false)
-			s.give(p.start, p.size)
+			s.free(p.start, p.size)
 		}
 		for range rapid.IntRange(1, 200).Draw(t, "steps") {
 			if len(parts) > 0 && rapid.Bool().Draw(t, "give") {
-				give(rapid.IntRange(0, len(parts)-1).Draw(t, "which"))
+				free(rapid.IntRange(0, len(parts)-1).Draw(t, "which"))
 				continue
 			}
 			size := rapid.Int64Range(0, 90).Draw(t, "size")
-			start, ok := s.take(size)
+			start, ok := s.alloc(size)
 			if !ok {
-				if s.end+size <= s.most {
+				if s.end+size <= s.limit {
 					t.Fatalf("no room for %d bytes behind %d", size, s.end)
 				}
 				continue
@@ -45,7 +45,7 @@ func TestSpace(t *testing.T) {
 			mark(part{start, size}, true)
 		}
 		for len(parts) > 0 {
-			give(0)
+			free(0)
 		}
 		if s.end != 0 || len(s.starts)+len(s.ends) != 0 {
 			t.Fatalf("the space ends at %d, with gaps %v", s.end, s.starts)

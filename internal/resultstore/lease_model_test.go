@@ -1,4 +1,4 @@
-package lease_test
+package resultstore
 
 import (
 	"errors"
@@ -14,7 +14,6 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/mpreg/mpreg/codec"
-	"github.com/mpreg/mpreg/internal/resultstore/lease"
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
@@ -25,8 +24,8 @@ type operation struct {
 	d               time.Duration
 }
 
-// known is a lease as its owner knows it.
-type known struct {
+// modelLease is a lease as its owner knows it.
+type modelLease struct {
 	token    wire.Token
 	value    codec.Value
 	deadline time.Time
@@ -37,23 +36,23 @@ type known struct {
 
 // model does what the documentation of a Store says, in the simplest way.
 type model struct {
-	config lease.Config
-	store  *lease.Store
-	leases []*known
+	config leaseConfig
+	store  *leaseTable
+	leases []*modelLease
 }
 
-func (m *model) stats() lease.Stats {
-	var s lease.Stats
+func (m *model) stats() leaseStats {
+	var s leaseStats
 	for _, k := range m.leases {
 		switch size := int64(len(k.value.Bytes())); {
 		case k.over:
 			continue
 		case k.inFile:
-			s.Disk += size
+			s.disk += size
 		default:
-			s.Memory += size
+			s.memory += size
 		}
-		s.Leases++
+		s.leases++
 	}
 	return s
 }
@@ -61,7 +60,7 @@ func (m *model) stats() lease.Stats {
 // do applies an operation to the model and to the store, and returns how they
 // differ.
 func (m *model) do(o operation) error {
-	var k *known
+	var k *modelLease
 	if len(m.leases) > 0 {
 		k = m.leases[o.which%len(m.leases)]
 	}
@@ -75,12 +74,12 @@ func (m *model) do(o operation) error {
 			k.over = k.over || !time.Now().Before(k.deadline)
 		}
 	case o.op == 2:
-		if m.store.Renew(k.token, o.d) == k.over {
+		if m.store.renew(k.token, o.d) == k.over {
 			return fmt.Errorf("renewing lease %d disagrees: over is %v", o.which%len(m.leases), k.over)
 		}
 		k.deadline = time.Now().Add(o.d)
 	default:
-		if m.store.Release(k.token) == k.over {
+		if m.store.release(k.token) == k.over {
 			return fmt.Errorf("releasing lease %d disagrees: over is %v", o.which%len(m.leases), k.over)
 		}
 		k.over = true
@@ -89,14 +88,14 @@ func (m *model) do(o operation) error {
 }
 
 func (m *model) put(o operation) error {
-	k, used := &known{value: text(o.size), deadline: time.Now().Add(o.d)}, m.stats()
-	sum := used.Memory + used.Disk + int64(o.size)
-	k.inFile = used.Memory+int64(o.size) > m.config.Memory
+	k, used := &modelLease{value: text(o.size), deadline: time.Now().Add(o.d)}, m.stats()
+	sum := used.memory + used.disk + int64(o.size)
+	k.inFile = used.memory+int64(o.size) > m.config.maxMemory
 	var err error
-	k.token, err = m.store.Put(k.value, o.d, func() { k.ended.Add(1) })
-	full := errors.Is(err, lease.ErrFull)
-	if err != nil && !full || !full && sum > m.config.Total || full && 2*sum <= m.config.Total { // in between, the gaps in the file may be too small
-		return fmt.Errorf("putting %d bytes beside %d, with room for %d, returned %w", o.size, sum-int64(o.size), m.config.Total, err)
+	k.token, err = m.store.put(k.value, o.d, func() { k.ended.Add(1) })
+	full := errors.Is(err, errFull)
+	if err != nil && !full || !full && sum > m.config.maxTotal || full && 2*sum <= m.config.maxTotal { // in between, the gaps in the file may be too small
+		return fmt.Errorf("putting %d bytes beside %d, with room for %d, returned %w", o.size, sum-int64(o.size), m.config.maxTotal, err)
 	}
 	if !full {
 		m.leases = append(m.leases, k)
@@ -106,24 +105,24 @@ func (m *model) put(o operation) error {
 
 func (m *model) check() error {
 	for n, k := range m.leases {
-		v, found, err := m.store.Get(k.token, nil)
+		v, found, err := m.store.get(k.token, nil)
 		switch ended := k.ended.Load() == 1; {
 		case k.ended.Load() > 1 || ended != k.over:
 			return fmt.Errorf("lease %d: ended was called %d times, over is %v", n, k.ended.Load(), k.over)
-		case k.over && !errors.Is(err, lease.ErrGone):
+		case k.over && !errors.Is(err, ErrGone):
 			return fmt.Errorf("lease %d is over, Get returned %v, %w", n, v, err)
 		case !k.over && (err != nil || !found || v.String() != k.value.String()):
 			return fmt.Errorf("lease %d: Get returned %v, %v, %w", n, v, found, err)
 		}
 	}
-	if got, want := m.store.Stats(), m.stats(); got != want {
+	if got, want := m.store.stats(), m.stats(); got != want {
 		return fmt.Errorf("stats are %+v, want %+v", got, want)
 	}
 	return nil
 }
 
 func (m *model) run(operations []operation) error {
-	m.store = lease.New(m.config)
+	m.store = newLeaseTable(m.config)
 	for n, o := range operations {
 		err := m.do(o)
 		if err == nil {
@@ -131,10 +130,10 @@ func (m *model) run(operations []operation) error {
 			err = m.check()
 		}
 		if err != nil {
-			return errors.Join(fmt.Errorf("operation %d, %+v: %w", n, o, err), m.store.Close())
+			return errors.Join(fmt.Errorf("operation %d, %+v: %w", n, o, err), m.store.close())
 		}
 	}
-	if err := m.store.Close(); err != nil {
+	if err := m.store.close(); err != nil {
 		return err
 	}
 	for _, k := range m.leases {
@@ -146,8 +145,8 @@ func (m *model) run(operations []operation) error {
 func TestModel(t *testing.T) {
 	dir := t.TempDir()
 	rapid.Check(t, func(rt *rapid.T) {
-		config := lease.Config{
-			Memory: rapid.Int64Range(-1, 100).Draw(rt, "memory"), Total: rapid.Int64Range(20, 200).Draw(rt, "total"), Dir: dir,
+		config := leaseConfig{
+			maxMemory: rapid.Int64Range(-1, 100).Draw(rt, "memory"), maxTotal: rapid.Int64Range(20, 200).Draw(rt, "total"), dir: dir,
 		}
 		operations := rapid.SliceOfN(rapid.Custom(func(rt *rapid.T) operation {
 			return operation{
@@ -161,7 +160,7 @@ func TestModel(t *testing.T) {
 		if err != nil {
 			rt.Fatal(err)
 		}
-		empty(t, dir)
+		wantEmptyDir(t, dir)
 	})
 }
 
@@ -171,19 +170,19 @@ func TestModel(t *testing.T) {
 func TestConcurrent(t *testing.T) {
 	const workers, rounds = 8, 300
 	dir := t.TempDir()
-	s := lease.New(lease.Config{Memory: 4 << 10, Total: 64 << 10, Dir: dir})
+	s := newLeaseTable(leaseConfig{maxMemory: 4 << 10, maxTotal: 64 << 10, dir: dir})
 	var puts, ended atomic.Int64
-	var shared [workers]atomic.Pointer[known]
-	worker := func(t *testing.T, own *atomic.Pointer[known], random *rand.Rand) {
+	var shared [workers]atomic.Pointer[modelLease]
+	worker := func(t *testing.T, own *atomic.Pointer[modelLease], random *rand.Rand) {
 		for range rounds {
-			k := &known{value: raw(fmt.Sprintf(`{"a":%d,"b":[%[1]d,%[2]q]}`, random.Int64(), text(2+random.IntN(2000))))}
+			k := &modelLease{value: raw(fmt.Sprintf(`{"a":%d,"b":[%[1]d,%[2]q]}`, random.Int64(), text(2+random.IntN(2000))))}
 			d := time.Hour
 			if random.IntN(4) == 0 {
 				d = time.Duration(random.IntN(100)) * time.Microsecond
 			}
-			token, err := s.Put(k.value, d, func() { ended.Add(1) })
+			token, err := s.put(k.value, d, func() { ended.Add(1) })
 			if err != nil {
-				if !errors.Is(err, lease.ErrFull) {
+				if !errors.Is(err, errFull) {
 					t.Errorf("Put returned %v", err)
 				}
 				continue
@@ -198,15 +197,15 @@ func TestConcurrent(t *testing.T) {
 				}
 				switch random.IntN(6) {
 				case 0:
-					s.Release(other.token)
+					s.release(other.token)
 				case 1:
-					s.Renew(other.token, time.Hour)
+					s.renew(other.token, time.Hour)
 				default:
 					read(t, s, other, [][]string{nil, {"a"}, {"b", "1"}}[random.IntN(3)])
 				}
 			}
 			if random.IntN(3) > 0 {
-				s.Release(k.token)
+				s.release(k.token)
 			}
 		}
 	}
@@ -215,18 +214,18 @@ func TestConcurrent(t *testing.T) {
 		wg.Go(func() { worker(t, &shared[n], rand.New(rand.NewPCG(1, uint64(n)))) })
 	}
 	wg.Wait()
-	closeStore(t, s)
+	closeTable(t, s)
 	if puts.Load() != ended.Load() || puts.Load() == 0 {
 		t.Errorf("%d leases were made, %d ended", puts.Load(), ended.Load())
 	}
-	stats(t, s, 0, 0, 0)
-	empty(t, dir)
+	wantStats(t, s, 0, 0, 0)
+	wantEmptyDir(t, dir)
 }
 
 // read checks that a lease has the value that was put, or is gone.
-func read(t *testing.T, s *lease.Store, k *known, path []string) {
-	v, found, err := s.Get(k.token, path)
-	if errors.Is(err, lease.ErrGone) {
+func read(t *testing.T, s *leaseTable, k *modelLease, path []string) {
+	v, found, err := s.get(k.token, path)
+	if errors.Is(err, ErrGone) {
 		return
 	}
 	want, _ := k.value.Get(path...)
@@ -240,7 +239,7 @@ func read(t *testing.T, s *lease.Store, k *known, path []string) {
 func TestCloseMeanwhile(t *testing.T) {
 	dir := t.TempDir()
 	for range 50 {
-		s := lease.New(lease.Config{Memory: 8, Total: 1 << 20, Dir: dir})
+		s := newLeaseTable(leaseConfig{maxMemory: 8, maxTotal: 1 << 20, dir: dir})
 		var puts, ended atomic.Int64
 		var wg sync.WaitGroup
 		var once sync.Once
@@ -249,25 +248,25 @@ func TestCloseMeanwhile(t *testing.T) {
 			d := []time.Duration{time.Hour, time.Microsecond}[n%2]
 			wg.Go(func() {
 				for {
-					token, err := s.Put(text(6), d, func() { ended.Add(1) })
+					token, err := s.put(text(6), d, func() { ended.Add(1) })
 					if err != nil {
 						return
 					}
 					puts.Add(1)
 					once.Do(func() { close(begun) })
-					_, _, _ = s.Get(token, nil)
-					s.Release(token)
+					_, _, _ = s.get(token, nil)
+					s.release(token)
 				}
 			})
 		}
 		<-begun
-		closeStore(t, s)
+		closeTable(t, s)
 		over := ended.Load()
 		wg.Wait()
 		if puts.Load() != over || ended.Load() != over {
 			t.Fatalf("%d leases were made, %d had ended when the store was closed, %d later", puts.Load(), over, ended.Load())
 		}
-		stats(t, s, 0, 0, 0)
-		empty(t, dir)
+		wantStats(t, s, 0, 0, 0)
+		wantEmptyDir(t, dir)
 	}
 }

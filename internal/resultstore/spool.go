@@ -1,4 +1,4 @@
-package lease
+package resultstore
 
 import (
 	"errors"
@@ -13,37 +13,37 @@ import (
 // file, and so one descriptor: a node that has no descriptor left can't accept a link. The file
 // goes with the last value in it; until then the room of other values is used again.
 type spool struct {
-	space  space // guarded by Store.mu
-	values int   // that have room in the file; guarded by Store.mu
+	space  allocator // guarded by Store.mu
+	values int       // that have room in the file; guarded by Store.mu
 
 	opened  sync.Once
 	file    *os.File
-	failure error // why there is no file
+	openErr error // why there is no file
 	// name is empty if the system could unlink the file while it is open. Then the
 	// file is gone too when the process is killed.
 	name string
 }
 
-// spooled is a value in a spool.
-type spooled struct {
-	in    *spool
+// extent is a value in a spool.
+type extent struct {
+	spool *spool
 	codec codec.Codec
 	start int64
 	size  int64
-	uses  int // the lease, and each reader; guarded by Store.mu
+	refs  int // the lease, and each reader; guarded by Store.mu
 }
 
 // open makes the file, if that was not done yet.
 func (s *spool) open(dir string) error {
 	s.opened.Do(func() {
-		if s.file, s.failure = os.CreateTemp(dir, "mpreg-lease-*"); s.failure != nil { // for this user only
+		if s.file, s.openErr = os.CreateTemp(dir, "mpreg-lease-*"); s.openErr != nil { // for this user only
 			return
 		}
 		if os.Remove(s.file.Name()) != nil {
 			s.name = s.file.Name()
 		}
 	})
-	return s.failure
+	return s.openErr
 }
 
 // close closes the file and removes it. It must have no values left.
@@ -61,19 +61,19 @@ func (s *spool) close() error {
 }
 
 // write puts the value into its room.
-func (p *spooled) write(dir string, v codec.Value) error {
-	if err := p.in.open(dir); err != nil {
+func (e *extent) write(dir string, v codec.Value) error {
+	if err := e.spool.open(dir); err != nil {
 		return err
 	}
-	_, err := p.in.file.WriteAt(v.Bytes(), p.start)
+	_, err := e.spool.file.WriteAt(v.Bytes(), e.start)
 	return err
 }
 
 // read returns the value. It may be called concurrently.
-func (p *spooled) read() (codec.Value, error) {
-	data := make([]byte, p.size)
-	if _, err := p.in.file.ReadAt(data, p.start); err != nil { // a file that is too short is an error too
+func (e *extent) read() (codec.Value, error) {
+	data := make([]byte, e.size)
+	if _, err := e.spool.file.ReadAt(data, e.start); err != nil { // a file that is too short is an error too
 		return codec.Value{}, err
 	}
-	return codec.Raw(p.codec, data), nil
+	return codec.Raw(e.codec, data), nil
 }

@@ -1,4 +1,4 @@
-package lease_test
+package resultstore
 
 import (
 	"bytes"
@@ -17,7 +17,6 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/mpreg/mpreg/codec"
-	"github.com/mpreg/mpreg/internal/resultstore/lease"
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
@@ -28,37 +27,37 @@ func raw(text string) codec.Value { return codec.Raw(codec.JSON{}, []byte(text))
 // text returns a value of size bytes.
 func text(size int) codec.Value { return raw(`"` + strings.Repeat("x", size-2) + `"`) }
 
-func put(t *testing.T, s *lease.Store, v codec.Value, d time.Duration, ended func()) wire.Token {
+func put(t *testing.T, s *leaseTable, v codec.Value, d time.Duration, ended func()) wire.Token {
 	t.Helper()
-	token, err := s.Put(v, d, ended)
+	token, err := s.put(v, d, ended)
 	if err != nil {
 		t.Fatal(err)
 	}
 	return token
 }
 
-func closeStore(t *testing.T, s *lease.Store) {
+func closeTable(t *testing.T, s *leaseTable) {
 	t.Helper()
-	if err := s.Close(); err != nil {
+	if err := s.close(); err != nil {
 		t.Error(err)
 	}
 }
 
-// gone checks that a store has no lease for a token.
-func gone(t *testing.T, s *lease.Store, token wire.Token) {
+// wantGone checks that a store has no lease for a token.
+func wantGone(t *testing.T, s *leaseTable, token wire.Token) {
 	t.Helper()
-	if v, found, err := s.Get(token, nil); !errors.Is(err, lease.ErrGone) || found || v.Bytes() == nil || !v.IsNull() {
+	if v, found, err := s.get(token, nil); !errors.Is(err, ErrGone) || found || v.Bytes() == nil || !v.IsNull() {
 		t.Errorf("Get returned %v, %v, %v; want null, false, ErrGone", v, found, err)
 	}
-	if s.Renew(token, time.Hour) || s.Release(token) {
+	if s.renew(token, time.Hour) || s.release(token) {
 		t.Error("a lease that is gone was renewed or released")
 	}
 }
 
-func stats(t *testing.T, s *lease.Store, leases int, memory, disk int64) {
+func wantStats(t *testing.T, s *leaseTable, leases int, memory, disk int64) {
 	t.Helper()
-	if diff := cmp.Diff(lease.Stats{Leases: leases, Memory: memory, Disk: disk}, s.Stats()); diff != "" {
-		t.Errorf("stats (-want +got):\n%s", diff)
+	if got, want := s.stats(), (leaseStats{leases: leases, memory: memory, disk: disk}); got != want {
+		t.Errorf("stats = %+v, want %+v", got, want)
 	}
 }
 
@@ -103,17 +102,17 @@ func TestGet(t *testing.T) {
 	for _, memory := range []int64{1 << 10, -1} { // -1: every value is in a file, even an empty one
 		for name, tt := range tests {
 			t.Run(fmt.Sprintf("%s, %d", name, memory), func(t *testing.T) {
-				s := lease.New(lease.Config{Memory: memory, Total: 1 << 10, Dir: t.TempDir()})
-				defer closeStore(t, s)
+				s := newLeaseTable(leaseConfig{maxMemory: memory, maxTotal: 1 << 10, dir: t.TempDir()})
+				defer closeTable(t, s)
 				token := put(t, s, tt.value, time.Hour, nil)
 				size := int64(len(tt.value.Bytes()))
 				if memory > 0 {
-					stats(t, s, 1, size, 0)
+					wantStats(t, s, 1, size, 0)
 				} else {
-					stats(t, s, 1, 0, size)
+					wantStats(t, s, 1, 0, size)
 				}
 				for range 2 {
-					v, found, err := s.Get(token, tt.path)
+					v, found, err := s.get(token, tt.path)
 					if err != nil {
 						t.Fatal(err)
 					}
@@ -133,49 +132,49 @@ func TestGet(t *testing.T) {
 }
 
 func TestTokensDiffer(t *testing.T) {
-	s := lease.New(lease.Config{Memory: 100, Total: 100})
-	defer closeStore(t, s)
+	s := newLeaseTable(leaseConfig{maxMemory: 100, maxTotal: 100})
+	defer closeTable(t, s)
 	a, b := put(t, s, raw(`1`), time.Hour, nil), put(t, s, raw(`2`), time.Hour, nil)
 	if a == b || a == (wire.Token{}) {
 		t.Fatalf("tokens are %x and %x", a, b)
 	}
-	gone(t, s, wire.Token{})
-	if !s.Release(a) {
+	wantGone(t, s, wire.Token{})
+	if !s.release(a) {
 		t.Error("there was a lease to release")
 	}
-	gone(t, s, a)
-	if v, _, err := s.Get(b, nil); err != nil || v.String() != "2" {
+	wantGone(t, s, a)
+	if v, _, err := s.get(b, nil); err != nil || v.String() != "2" {
 		t.Errorf("the other lease has %v, %v", v, err)
 	}
 }
 
 func TestBounds(t *testing.T) {
 	dir := t.TempDir()
-	s := lease.New(lease.Config{Memory: 10, Total: 30, Dir: dir})
-	defer closeStore(t, s)
+	s := newLeaseTable(leaseConfig{maxMemory: 10, maxTotal: 30, dir: dir})
+	defer closeTable(t, s)
 	memory := put(t, s, text(6), time.Hour, nil)
 	disk := put(t, s, text(5), time.Hour, nil) // 11 bytes in memory would be one too many
 	put(t, s, text(4), time.Hour, nil)
-	stats(t, s, 3, 10, 5)
+	wantStats(t, s, 3, 10, 5)
 	put(t, s, text(15), time.Hour, nil)
-	stats(t, s, 4, 10, 20)
+	wantStats(t, s, 4, 10, 20)
 	for range 2 {
-		if token, err := s.Put(raw(`0`), time.Hour, func() { t.Error("ended") }); !errors.Is(err, lease.ErrFull) || token != (wire.Token{}) {
+		if token, err := s.put(raw(`0`), time.Hour, func() { t.Error("ended") }); !errors.Is(err, errFull) || token != (wire.Token{}) {
 			t.Errorf("Put returned %x, %v; want ErrFull", token, err)
 		}
-		stats(t, s, 4, 10, 20)
+		wantStats(t, s, 4, 10, 20)
 	}
-	s.Release(disk)
-	stats(t, s, 3, 10, 15)
-	s.Release(memory)
-	stats(t, s, 2, 4, 15)
+	s.release(disk)
+	wantStats(t, s, 3, 10, 15)
+	s.release(memory)
+	wantStats(t, s, 2, 4, 15)
 	put(t, s, text(10), time.Hour, nil)
-	stats(t, s, 3, 4, 25)
-	if _, err := s.Put(text(2), time.Hour, nil); !errors.Is(err, lease.ErrFull) {
+	wantStats(t, s, 3, 4, 25)
+	if _, err := s.put(text(2), time.Hour, nil); !errors.Is(err, errFull) {
 		t.Errorf("Put returned %v, want ErrFull", err)
 	}
 	put(t, s, raw(`1`), time.Hour, nil)
-	stats(t, s, 4, 5, 25)
+	wantStats(t, s, 4, 5, 25)
 }
 
 // TestManyInOneFile: however many values are in the file, it takes one descriptor, and the room of
@@ -183,21 +182,21 @@ func TestBounds(t *testing.T) {
 func TestManyInOneFile(t *testing.T) {
 	const values = 5000
 	dir := t.TempDir()
-	s := lease.New(lease.Config{Total: 10 * values, Dir: dir})
+	s := newLeaseTable(leaseConfig{maxTotal: 10 * values, dir: dir})
 	before := descriptors(t)
 	tokens := make([]wire.Token, values)
 	for i := range tokens {
 		tokens[i] = put(t, s, text(10), time.Hour, nil)
 	}
-	stats(t, s, values, 0, 10*values)
+	wantStats(t, s, values, 0, 10*values)
 	if n := descriptors(t) - before; n > 1 {
 		t.Errorf("%d values take %d descriptors", values, n)
 	}
-	if _, err := s.Put(raw(`1`), time.Hour, nil); !errors.Is(err, lease.ErrFull) {
+	if _, err := s.put(raw(`1`), time.Hour, nil); !errors.Is(err, errFull) {
 		t.Errorf("Put returned %v, want ErrFull", err)
 	}
 	for i := 0; i < values; i += 2 {
-		s.Release(tokens[i])
+		s.release(tokens[i])
 	}
 	for i := 0; i < values; i += 2 {
 		tokens[i] = put(t, s, raw(fmt.Sprintf("%010d", i)), time.Hour, nil)
@@ -207,13 +206,13 @@ func TestManyInOneFile(t *testing.T) {
 		if i%2 == 0 {
 			want = fmt.Sprintf("%010d", i)
 		}
-		if v, _, err := s.Get(token, nil); err != nil || string(v.Bytes()) != want {
+		if v, _, err := s.get(token, nil); err != nil || string(v.Bytes()) != want {
 			t.Fatalf("value %d is %s, %v, want %s", i, v.Bytes(), err, want)
 		}
 	}
-	closeStore(t, s)
-	stats(t, s, 0, 0, 0)
-	empty(t, dir)
+	closeTable(t, s)
+	wantStats(t, s, 0, 0, 0)
+	wantEmptyDir(t, dir)
 }
 
 // descriptors returns how many descriptors this process has open, or 0 where no file system tells.
@@ -226,7 +225,7 @@ func descriptors(t *testing.T) int {
 	return len(open)
 }
 
-func empty(t *testing.T, dir string) {
+func wantEmptyDir(t *testing.T, dir string) {
 	t.Helper()
 	entries, err := os.ReadDir(dir)
 	if err != nil || len(entries) > 0 {
@@ -239,15 +238,15 @@ func empty(t *testing.T, dir string) {
 func TestCannotWrite(t *testing.T) {
 	var log bytes.Buffer
 	dir := filepath.Join(t.TempDir(), "later")
-	s := lease.New(lease.Config{Memory: 5, Total: 20, Dir: dir, Logger: slog.New(slog.NewTextHandler(&log, nil))})
-	defer closeStore(t, s)
+	s := newLeaseTable(leaseConfig{maxMemory: 5, maxTotal: 20, dir: dir, log: slog.New(slog.NewTextHandler(&log, nil))})
+	defer closeTable(t, s)
 	put(t, s, text(5), time.Hour, nil)
 	for range 3 {
-		_, err := s.Put(text(6), time.Hour, func() { t.Error("ended") })
-		if !errors.Is(err, lease.ErrFull) || strings.Contains(err.Error(), dir) {
+		_, err := s.put(text(6), time.Hour, func() { t.Error("ended") })
+		if !errors.Is(err, errFull) || strings.Contains(err.Error(), dir) {
 			t.Errorf("Put returned %v, want ErrFull without the directory", err)
 		}
-		stats(t, s, 1, 5, 0)
+		wantStats(t, s, 1, 5, 0)
 	}
 	if n := strings.Count(log.String(), "\n"); n != 1 || !strings.Contains(log.String(), dir) {
 		t.Errorf("logged %d lines, want 1 with the directory:\n%s", n, log.String())
@@ -256,17 +255,17 @@ func TestCannotWrite(t *testing.T) {
 		t.Fatal(err)
 	}
 	put(t, s, text(6), time.Hour, nil)
-	stats(t, s, 2, 5, 6)
+	wantStats(t, s, 2, 5, 6)
 }
 
 func TestEnded(t *testing.T) {
 	for _, memory := range []int64{1 << 10, 0} {
 		synctest.Test(t, func(t *testing.T) {
-			s := lease.New(lease.Config{Memory: memory, Total: 1 << 10, Dir: t.TempDir()})
+			s := newLeaseTable(leaseConfig{maxMemory: memory, maxTotal: 1 << 10, dir: t.TempDir()})
 			names := make(chan string, 10)
 			ended := func(name string) func() {
 				return func() {
-					s.Stats() // no lock is held
+					s.stats() // no lock is held
 					names <- name
 				}
 			}
@@ -274,13 +273,13 @@ func TestEnded(t *testing.T) {
 			first := put(t, s, raw(`2`), time.Hour, ended("first"))
 			put(t, s, raw(`3`), 2*time.Second, ended("second"))
 			put(t, s, raw(`4`), time.Hour, ended("last"))
-			s.Release(first)
-			s.Release(first)
+			s.release(first)
+			s.release(first)
 			<-time.After(5 * time.Second)
 			synctest.Wait()
-			stats(t, s, 1, min(memory, 1), 1-min(memory, 1))
-			closeStore(t, s)
-			closeStore(t, s)
+			wantStats(t, s, 1, min(memory, 1), 1-min(memory, 1))
+			closeTable(t, s)
+			closeTable(t, s)
 			order := []string{}
 			for len(names) > 0 {
 				order = append(order, <-names)
@@ -288,8 +287,8 @@ func TestEnded(t *testing.T) {
 			if diff := cmp.Diff([]string{"first", "second", "third", "last"}, order); diff != "" {
 				t.Errorf("ended (-want +got):\n%s", diff)
 			}
-			stats(t, s, 0, 0, 0)
-			if _, err := s.Put(raw(`1`), time.Hour, ended("never")); !errors.Is(err, lease.ErrFull) {
+			wantStats(t, s, 0, 0, 0)
+			if _, err := s.put(raw(`1`), time.Hour, ended("never")); !errors.Is(err, errFull) {
 				t.Errorf("Put returned %v after Close, want ErrFull", err)
 			}
 		})
@@ -298,8 +297,8 @@ func TestEnded(t *testing.T) {
 
 func TestExpiry(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := lease.New(lease.Config{Memory: 100, Total: 100})
-		defer closeStore(t, s)
+		s := newLeaseTable(leaseConfig{maxMemory: 100, maxTotal: 100})
+		defer closeTable(t, s)
 		start := time.Now()
 		var mu sync.Mutex
 		at := map[string]time.Duration{}
@@ -310,7 +309,7 @@ func TestExpiry(t *testing.T) {
 				at[name] = time.Since(start)
 			}
 		}
-		kept := func(token wire.Token) bool { _, ok, _ := s.Get(token, nil); return ok }
+		kept := func(token wire.Token) bool { _, ok, _ := s.get(token, nil); return ok }
 
 		put(t, s, raw(`0`), -time.Second, ended("never was"))
 		synctest.Wait()
@@ -319,7 +318,7 @@ func TestExpiry(t *testing.T) {
 		short := put(t, s, raw(`2`), time.Second, ended("short"))
 		later := put(t, s, raw(`3`), time.Second, ended("later"))
 		sooner := put(t, s, raw(`4`), time.Hour, ended("sooner"))
-		if !s.Renew(first, 6*time.Second) || !s.Renew(later, 3*time.Second) || !s.Renew(sooner, 2*time.Second) {
+		if !s.renew(first, 6*time.Second) || !s.renew(later, 3*time.Second) || !s.renew(sooner, 2*time.Second) {
 			t.Error("leases can't be renewed")
 		}
 		<-time.After(time.Second - 1)
@@ -328,16 +327,16 @@ func TestExpiry(t *testing.T) {
 			t.Error("a lease ran out too early")
 		}
 		<-time.After(1)
-		gone(t, s, short) // the timer may have ended the lease, or not yet
+		wantGone(t, s, short) // the timer may have ended the lease, or not yet
 		synctest.Wait()
-		stats(t, s, 4, 4, 0)
-		s.Renew(long, 4*time.Second)
+		wantStats(t, s, 4, 4, 0)
+		s.renew(long, 4*time.Second)
 		<-time.After(time.Hour)
 		synctest.Wait()
 		for _, token := range []wire.Token{first, long, later, sooner} {
-			gone(t, s, token)
+			wantGone(t, s, token)
 		}
-		stats(t, s, 0, 0, 0)
+		wantStats(t, s, 0, 0, 0)
 		want := map[string]time.Duration{
 			"never was": 0, "short": time.Second, "sooner": 2 * time.Second, "later": 3 * time.Second, "long": 5 * time.Second,
 			"first": 6 * time.Second,

@@ -1,4 +1,4 @@
-package lease
+package resultstore
 
 import (
 	"bytes"
@@ -36,16 +36,16 @@ func TestFileWithName(t *testing.T) {
 // not tell strangers where the file was.
 func TestFileCutShort(t *testing.T) {
 	var log bytes.Buffer
-	s := New(Config{Total: 100, Dir: t.TempDir(), Logger: slog.New(slog.NewTextHandler(&log, nil))})
-	defer func() { _ = s.Close() }()
-	token, err := s.Put(codec.Raw(codec.JSON{}, []byte(`12345`)), time.Hour, nil)
+	s := newLeaseTable(leaseConfig{maxTotal: 100, dir: t.TempDir(), log: slog.New(slog.NewTextHandler(&log, nil))})
+	defer func() { _ = s.close() }()
+	token, err := s.put(codec.Raw(codec.JSON{}, []byte(`12345`)), time.Hour, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
 	if err := s.spool.file.Truncate(4); err != nil {
 		t.Fatal(err)
 	}
-	_, found, err := s.Get(token, nil)
+	_, found, err := s.get(token, nil)
 	if found || !errors.Is(err, ErrGone) || strings.Contains(err.Error(), "mpreg-lease") {
 		t.Errorf("Get returned %v, %v", found, err)
 	}
