@@ -10,25 +10,24 @@ import (
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
-// clientLink is a client's end of a link. It is the [rpc.Owner] of its Peer.
+// clientLink is the client's end of a link, and the [rpc.Owner] of its Peer.
 type clientLink struct {
 	*rpc.Peer
 	target
 	conn      *Conn
-	dialedAt  time.Time     // when the link was dialed
+	dialedAt  time.Time
 	leaving   chan struct{} // closed by leave
 	leaveOnce sync.Once
-	missed    atomic.Bool   // a call has given up the wait for its answer since something came
-	ended     chan struct{} // closed when the goroutine that reads the link has returned
+	missed    atomic.Bool   // a call was canceled or timed out since data last arrived
+	ended     chan struct{} // closed when the read loop has returned
 	err       error         // why the link ended; set before ended is closed
 }
 
-// leave makes further requests go on another link. Requests that were sent on this one
-// are still answered.
+// leave moves new requests to another link. Pending requests still get their responses.
 func (cl *clientLink) leave() { cl.leaveOnce.Do(func() { close(cl.leaving) }) }
 
-// abandon is leave for a node that does not say that it leaves, and so does not close the link
-// when it has answered the last request: this end does.
+// abandon is like leave, but also closes the link after the last response, because a node that has
+// not sent GOAWAY will not.
 func (cl *clientLink) abandon() {
 	cl.leave()
 	cl.Retire()
@@ -36,56 +35,55 @@ func (cl *clientLink) abandon() {
 	cl.Idle()
 }
 
-// isLeaving reports whether leave was called.
 func (cl *clientLink) isLeaving() bool { return isClosed(cl.leaving) }
 
-// Hello implements [rpc.Owner].
+// Hello completes the handshake.
 func (cl *clientLink) Hello(*wire.Hello) { cl.Accept() }
 
-// Goaway implements [rpc.Owner].
+// Goaway moves new requests to another link.
 func (cl *clientLink) Goaway(*wire.Goaway) { cl.leave() }
 
-// Request implements [rpc.Owner].
-func (cl *clientLink) Request(h wire.FrameHeader, _ []byte, _ bool) {
-	cl.SendError(h.ID, wire.Errorf(wire.NotFound, "a client offers no functions"))
-}
-
-// RequestLarge implements [rpc.Owner].
-func (cl *clientLink) RequestLarge(h wire.FrameHeader, _ *link.Large) { cl.Request(h, nil, false) }
-
-// Oversized implements [rpc.Owner].
-func (cl *clientLink) Oversized(h wire.FrameHeader, size int64) {
-	cl.SendError(h.ID, wire.Errorf(wire.ResourceExhausted, "the frame has %d bytes, more than this client takes", size))
-}
-
-// Cancel implements [rpc.Owner]: a client runs no requests.
-func (cl *clientLink) Cancel(uint64) {}
-
-// Credit implements [rpc.Owner]: a client sends no items.
-func (cl *clientLink) Credit(uint64, uint64, uint64) {}
-
-// Renew implements [rpc.Owner]: a client holds no results for other nodes.
-func (cl *clientLink) Renew(wire.Token, time.Duration) {}
-
-// Release implements [rpc.Owner]: see Renew.
-func (cl *clientLink) Release(wire.Token) {}
-
-// Gossip implements [rpc.Owner]: nodes do not gossip with clients.
-func (cl *clientLink) Gossip(*wire.Gossip, int) {}
-
-// Others implements [rpc.Owner].
+// Others stores the node's referrals.
 func (cl *clientLink) Others(urls []string) {
 	cl.conn.setReferrals(cl.url, cl.RemoteHello().Cluster, urls)
 }
 
-// Idle implements [rpc.Owner]: it closes a link that was abandoned when no call waits on it.
+// Idle closes an abandoned link once it has no pending calls.
 func (cl *clientLink) Idle() {
 	if cl.Pending() == 0 {
 		cl.Link.BeginClose(link.StatusNormal, "")
 	}
 }
 
-// ActivityResumed implements [rpc.Owner]: serve looks for silence itself.
+// Request rejects the request, because clients offer no functions.
+func (cl *clientLink) Request(h wire.FrameHeader, _ []byte, _ bool) {
+	cl.SendError(h.ID, wire.Errorf(wire.NotFound, "a client offers no functions"))
+}
+
+// RequestLarge rejects the request, like Request.
+func (cl *clientLink) RequestLarge(h wire.FrameHeader, _ *link.Large) { cl.Request(h, nil, false) }
+
+// Oversized rejects a frame that exceeds the message size limit.
+func (cl *clientLink) Oversized(h wire.FrameHeader, size int64) {
+	cl.SendError(h.ID, wire.Errorf(wire.ResourceExhausted, "the frame has %d bytes, more than this client takes", size))
+}
+
+// Cancel does nothing: clients run no requests.
+func (cl *clientLink) Cancel(uint64) {}
+
+// Credit does nothing: clients send no stream items.
+func (cl *clientLink) Credit(uint64, uint64, uint64) {}
+
+// Renew does nothing: clients hold no leases.
+func (cl *clientLink) Renew(wire.Token, time.Duration) {}
+
+// Release does nothing: clients hold no leases.
+func (cl *clientLink) Release(wire.Token) {}
+
+// Gossip does nothing: clients do not gossip.
+func (cl *clientLink) Gossip(*wire.Gossip, int) {}
+
+// ActivityResumed does nothing: Conn.serve tracks silence itself.
 func (cl *clientLink) ActivityResumed() {}
 
 func isClosed(c <-chan struct{}) bool {

@@ -1,65 +1,322 @@
 package cluster
 
 import (
+	"errors"
+	"slices"
 	"sync/atomic"
 	"time"
 
+	"github.com/mpreg/mpreg/internal/gossip"
+	"github.com/mpreg/mpreg/internal/observe"
 	"github.com/mpreg/mpreg/internal/rpc"
+	"github.com/mpreg/mpreg/internal/rpcerr"
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
-// Link is a link to another node, as the cluster knows it.
+// Link is the cluster's state for a connection to another node. Peer is read-only.
 type Link struct {
 	cluster *Cluster
 	session Session
-	dialed  bool      // this node opened the link
-	Peer    *rpc.Peer // the other end
+	dialed  bool // this node opened the link
+	Peer    *rpc.Peer
 
-	// Guarded by the cluster's mu.
+	// Guarded by Cluster.mu.
 	member       *Member
-	seq          uint64            // counts the links that have joined the cluster
-	earlyGossip  []*wire.Gossip    // gossip that came before this end had joined
-	addedAt      time.Time         // when this end joined
-	gossiped     bool              // the other end has gossiped on the link
-	retired      bool              // this end has given the link up
-	retireReason wire.GoawayReason // why it did
-	orphan       bool              // this end has given the link up, and no other link to the node works
-	silent       bool              // nothing was heard on the link for long
-	gotGoaway    bool              // the other end takes no more requests on the link
-	peerDraining bool              // the other end does so because it drains
-	removed      bool              // the link has ended
+	seq          uint64         // order in which links were added
+	earlyGossip  []*wire.Gossip // received before AddLink
+	addedAt      time.Time
+	gossiped     bool // the peer has gossiped on this link
+	retired      bool // this node sends no new requests on it
+	retireReason wire.GoawayReason
+	orphan       bool // retired, and the member has no usable link
+	silent       bool // nothing was received for too long
+	gotGoaway    bool // the peer accepts no new requests on it
+	peerDraining bool // the GOAWAY was for a drain
+	removed      bool // the connection has ended
 
-	lastUses  uint64    // the value of used when it was last looked at
-	idleSince time.Time // when used was last seen to have changed
+	lastUses  uint64    // uses at the last idle check
+	idleSince time.Time // when an idle check last saw activity
 
-	largeGossip atomic.Int64  // large gossip messages that wait for room on the link
-	uses        atomic.Uint64 // counts requests, in either direction
+	largeGossip atomic.Int64  // large gossip messages waiting to be queued
+	uses        atomic.Uint64 // requests in either direction
 }
 
-// Session is this node's session on a link to another node.
+// Session controls the connection behind a [Link].
 type Session interface {
 	Abort(cause error)
-	Retire(reason wire.GoawayReason, message string) // gives the link up for further requests
+	Retire(reason wire.GoawayReason, message string) // stops new requests on the link
 	CloseIfIdle()                                    // closes the link if it is retired and idle
 	PendingCalls() int
 }
 
-// confirmed reports whether the other end certainly uses the link. If nothing was heard on a
-// link for long, the other end may be gone. If the other end dialed the link and has not
-// gossiped on it yet, it may have given up the dial. The cluster's mu is held.
-func (l *Link) confirmed() bool { return !l.silent && (l.dialed || l.gossiped) }
-
-// MustClose reports whether only this end can close a link that is given up.
-func (l *Link) MustClose() bool {
-	l.cluster.mu.Lock()
-	defer l.cluster.mu.Unlock()
-	return l.gotGoaway && !l.peerDraining || l.orphan
+// goawayMessages explains to the peer and in logs why a link is retired.
+var goawayMessages = map[wire.GoawayReason]string{
+	wire.GoawayDuplicate: "another link between these nodes is used",
+	wire.GoawayUnused:    "neither node needs the link",
+	wire.GoawayOther:     rpcerr.ErrTokenExpired.Error(),
 }
 
-// NewLink returns the cluster's view of a new connection, which becomes a member's link with [Cluster.AddLink].
+var (
+	// errReplaced aborts the links to a member's previous incarnation.
+	errReplaced = errors.New("the node was restarted")
+
+	// errNodeDied aborts the silent links to a member that was declared dead.
+	errNodeDied = errors.New("nothing was heard from the node, and the cluster has declared it dead")
+)
+
+// NewLink returns the Link for a new connection. It carries no calls before [Cluster.AddLink].
 func (c *Cluster) NewLink(session Session, peer *rpc.Peer, dialed bool) *Link {
 	return &Link{cluster: c, session: session, Peer: peer, dialed: dialed}
 }
 
 // MarkUsed counts a request in either direction, which keeps the link from being closed as idle.
 func (l *Link) MarkUsed() { l.uses.Add(1) }
+
+// MustClose reports whether this node has to close the retired link because the peer will not.
+func (l *Link) MustClose() bool {
+	l.cluster.mu.Lock()
+	defer l.cluster.mu.Unlock()
+	return l.gotGoaway && !l.peerDraining || l.orphan
+}
+
+// ActivityResumed makes a silent link usable again after it has received data.
+func (l *Link) ActivityResumed() {
+	c := l.cluster
+	c.mu.Lock()
+	var fx effects
+	if m := l.member; m != nil && !l.removed && l.silent {
+		l.silent = false
+		fx = c.reselectLink(m, gossip.Lost)
+	}
+	c.mu.Unlock()
+	c.apply(fx)
+}
+
+// confirmed reports whether the peer is known to use the link. The peer of a silent link may be
+// gone, and a peer that dialed but has not gossiped yet may have abandoned the dial. Cluster.mu
+// must be held.
+func (l *Link) confirmed() bool { return !l.silent && (l.dialed || l.gossiped) }
+
+// CheckHello returns the error with which [Cluster.AddLink] would reject the sender of h, or nil.
+func (c *Cluster) CheckHello(h *wire.Hello) *rpcerr.Error {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.checkHello(h)
+}
+
+// checkHello implements CheckHello. c.mu must be held.
+func (c *Cluster) checkHello(h *wire.Hello) *rpcerr.Error {
+	m := c.members[h.Node]
+	switch {
+	case h.Node == c.node.ID && h.Incarnation == c.node.Started.UnixMilli():
+		return errSelf
+	case h.Node == c.node.ID, m != nil && h.Incarnation < m.incarnation && m.best.Load() != nil:
+		return errIDTaken(h.Node)
+	case c.closed:
+		return rpcerr.New(rpcerr.Unavailable, rpcerr.ExecutedNo, "the node is draining")
+	}
+	return nil
+}
+
+func errIDTaken(id string) *rpcerr.Error {
+	return rpcerr.New(rpcerr.InvalidRequest, rpcerr.ExecutedNo,
+		"another node of the cluster has the id %s: ids must be unique", id)
+}
+
+// AddLink attaches l to the member that sent h. It fails if that node is rejected or the link has
+// already ended.
+func (c *Cluster) AddLink(l *Link, h *wire.Hello) *rpcerr.Error {
+	c.mu.Lock()
+	if err := c.checkHello(h); err != nil {
+		c.mu.Unlock()
+		return err
+	}
+	if l.removed { // the link ended during the handshake
+		c.mu.Unlock()
+		return rpcerr.New(rpcerr.Unavailable, rpcerr.ExecutedNo, "the link has ended")
+	}
+	m := c.ensureMember(h.Node)
+	if m.lost {
+		m.lost = false
+		c.node.Counters.Add(observe.Reconnects, 1)
+	}
+	l.addedAt = time.Now()
+	var stale []*Link
+	if h.Incarnation != m.incarnation {
+		stale = m.links // links to the previous incarnation
+		m.links = nil   // reselectLink notifies the machine
+	}
+	if !m.known {
+		m.name, m.urls = h.Name, h.URLs
+		m.SetName(m.name)
+	}
+	m.incarnation = h.Incarnation
+	c.linkSeq++
+	l.member, l.seq = m, c.linkSeq
+	m.links = append(m.links, l)
+	m.dialFailures = 0
+	fx := c.reselectLink(m, gossip.Lost)
+	early := l.earlyGossip
+	l.earlyGossip = nil
+	if l.dialed {
+		l.Peer.Accept() // before unlocking, because only an accepted link can be retired
+	}
+	c.mu.Unlock()
+	for _, old := range stale {
+		old.session.Abort(errReplaced)
+	}
+	c.apply(fx)
+	for _, g := range early {
+		l.Gossip(g, 0) // its size was counted on arrival
+	}
+	return nil
+}
+
+// RemoveLink removes a link that has ended. The member stays routable until the gossip machine
+// decides that it is gone.
+func (c *Cluster) RemoveLink(l *Link, cause error) {
+	c.mu.Lock()
+	l.removed = true
+	m := l.member
+	if m == nil || !slices.Contains(m.links, l) {
+		c.mu.Unlock()
+		return
+	}
+	m.links = slices.DeleteFunc(m.links, func(o *Link) bool { return o == l })
+	retired := m.chooseBest(c.node.ID)
+	reason := gossip.Lost
+	if l.gotGoaway || l.retired {
+		reason = gossip.Closed
+	}
+	m.lost = len(m.links) == 0 && reason == gossip.Lost
+	var fx effects
+	var orphans []*Link
+	if m.best.Load() == nil {
+		for _, o := range m.links {
+			o.orphan = o.retired // it carries no new calls, and the peer will not close it
+		}
+		orphans = slices.Clone(m.links)
+	}
+	if l.silent && m.best.Load() == nil { // already down for the machine, which still needs the reason
+		fx = c.stepLocked(func(machine *gossip.Machine, now time.Duration) { machine.LinkDown(now, m.ID, reason) })
+	} else {
+		fx = c.syncGossipLink(m, reason)
+	}
+	if len(m.links) == 0 && !m.known {
+		delete(c.members, m.ID)
+	}
+	fx.retired = append(fx.retired, retired...)
+	name := m.name
+	c.mu.Unlock()
+	c.apply(fx)
+	for _, o := range orphans {
+		o.session.CloseIfIdle()
+	}
+	c.node.Log.Debug("link to a node ended", "peer_name", name, "peer_id", m.ID, "err", cause)
+}
+
+// HandleGoaway records that the peer neither sends nor accepts new requests on l, because it is
+// draining or the link is a duplicate or unused.
+func (c *Cluster) HandleGoaway(l *Link, g *wire.Goaway) {
+	c.mu.Lock()
+	m := l.member
+	l.gotGoaway, l.peerDraining = true, g.Reason == wire.GoawayDraining
+	if m == nil || l.removed {
+		c.mu.Unlock()
+		return
+	}
+	fx := c.reselectLink(m, gossip.Closed)
+	c.mu.Unlock()
+	c.apply(fx)
+	l.session.CloseIfIdle()
+}
+
+// RetireLink stops new calls on l. The nodes open another link if they need one.
+func (c *Cluster) RetireLink(l *Link) {
+	c.mu.Lock()
+	var fx effects
+	if m := l.member; m != nil && !l.removed && !l.retired {
+		l.retired, l.retireReason = true, wire.GoawayOther
+		retired := m.chooseBest(c.node.ID)
+		fx = c.syncGossipLink(m, gossip.Closed)
+		fx.retired = append(append(fx.retired, l), retired...)
+	}
+	c.mu.Unlock()
+	c.apply(fx)
+}
+
+// markSilent makes calls avoid a member's links. The links stay open and are used again if they
+// receive data. Pending calls keep waiting until the member is declared dead. c.mu must be held.
+func (c *Cluster) markSilent(id string, fx *effects) {
+	m := c.members[id]
+	if m == nil {
+		return
+	}
+	m.gossipLink = nil
+	for _, l := range m.links {
+		l.silent = true
+		l.Peer.MarkSilent()
+	}
+	fx.retired = append(fx.retired, m.chooseBest(c.node.ID)...)
+	if m.state == gossip.Dead {
+		fx.aborted = append(fx.aborted, m.links...)
+	}
+}
+
+// linkIdleTimeout is how long a link must go without calls before retireUnused retires it.
+const linkIdleTimeout = time.Minute
+
+// retireUnused retires a link that neither node needs for gossip, once it is idle. c.mu must be
+// held.
+func (c *Cluster) retireUnused(id string, fx *effects) {
+	m := c.members[id]
+	if m == nil {
+		return
+	}
+	l := m.best.Load()
+	if l == nil {
+		return
+	}
+	if used := l.uses.Load(); used != l.lastUses || l.session.PendingCalls() > 0 {
+		l.lastUses, l.idleSince = used, time.Now()
+		return
+	}
+	if time.Since(l.idleSince) < linkIdleTimeout {
+		return
+	}
+	l.retired, l.retireReason = true, wire.GoawayUnused
+	fx.retired = append(append(fx.retired, l), m.chooseBest(c.node.ID)...)
+	now := time.Since(c.epoch)
+	switch other := m.best.Load(); other {
+	case m.gossipLink:
+	case nil:
+		m.gossipLink = nil
+		c.machine.LinkDown(now, id, gossip.Closed)
+	default:
+		m.gossipLink = other
+		c.machine.LinkUp(now, id)
+	}
+}
+
+// reselectLink chooses m's best link again and notifies the gossip machine. c.mu must be held.
+func (c *Cluster) reselectLink(m *Member, reason gossip.DownReason) effects {
+	retired := m.chooseBest(c.node.ID)
+	fx := c.syncGossipLink(m, reason)
+	fx.retired = append(fx.retired, retired...)
+	return fx
+}
+
+// syncGossipLink notifies the gossip machine if m's best link has changed. If no link is left,
+// reason says how the last one ended. c.mu must be held.
+func (c *Cluster) syncGossipLink(m *Member, reason gossip.DownReason) (fx effects) {
+	best, previous := m.best.Load(), m.gossipLink
+	m.gossipLink = best
+	switch best {
+	case previous:
+		return fx
+	case nil:
+		return c.stepLocked(func(machine *gossip.Machine, at time.Duration) { machine.LinkDown(at, m.ID, reason) })
+	}
+	// A replacement is reported too, because the peer expects gossip on the new link.
+	return c.stepLocked(func(machine *gossip.Machine, at time.Duration) { machine.LinkUp(at, m.ID) })
+}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/mpreg/mpreg/internal/gossip"
 	"github.com/mpreg/mpreg/internal/registry"
@@ -11,13 +12,46 @@ import (
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
-// Provider is documented at mpreg.Provider.
+// MemberInfo mirrors mpreg.Member.
+type MemberInfo struct {
+	ID          string                  `json:"id"`
+	Name        string                  `json:"name"`
+	Incarnation int64                   `json:"incarnation"`
+	State       MemberState             `json:"state"`
+	Since       time.Time               `json:"since"`
+	URLs        []string                `json:"urls"`
+	Resources   []string                `json:"resources"`
+	Functions   []registry.FunctionInfo `json:"functions"`
+	Version     uint64                  `json:"version"`
+	Load        *uint64                 `json:"load,omitempty"`
+}
+
+// MemberState mirrors mpreg.MemberState.
+type MemberState string
+
+// These constants mirror those of package mpreg.
+const (
+	MemberAlive   MemberState = "alive"
+	MemberSuspect MemberState = "suspect"
+	MemberDead    MemberState = "dead"
+	MemberLeft    MemberState = "left"
+)
+
+// MemberCounts mirrors mpreg.MemberCounts.
+type MemberCounts struct {
+	Alive   int `json:"alive"`
+	Suspect int `json:"suspect"`
+	Dead    int `json:"dead"`
+	Left    int `json:"left"`
+}
+
+// Provider mirrors mpreg.Provider.
 type Provider struct {
 	ID   string `json:"id"`
 	Name string `json:"name"`
 }
 
-// Members returns the nodes of the cluster, this one first.
+// Members returns this node, followed by the other members sorted by name and ID.
 func (c *Cluster) Members() []MemberInfo {
 	node := c.node
 	self := MemberInfo{
@@ -43,7 +77,7 @@ func (c *Cluster) Members() []MemberInfo {
 		}
 	}
 	c.mu.Unlock()
-	for i, catalog := range catalogs[1:] { // without the lock, because the lists may be long; a catalog does not change
+	for i, catalog := range catalogs[1:] { // outside the lock: catalogs are immutable and may be large
 		list[i+1].Functions = functionInfos(catalog)
 	}
 	slices.SortFunc(list[1:], func(a, b MemberInfo) int {
@@ -52,14 +86,106 @@ func (c *Cluster) Members() []MemberInfo {
 	return list
 }
 
-// memberInfo returns m as users see it. mu is held.
+// Count returns the number of nodes in each state, including this node.
+func (c *Cluster) Count() MemberCounts {
+	n := MemberCounts{Alive: 1}
+	if c.node.Draining() {
+		n = MemberCounts{Left: 1}
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, m := range c.members {
+		switch {
+		case !m.known:
+		case m.state == gossip.Alive:
+			n.Alive++
+		case m.state == gossip.Suspect:
+			n.Suspect++
+		case m.state == gossip.Left:
+			n.Left++
+		default:
+			n.Dead++
+		}
+	}
+	return n
+}
+
+// LinkedNodes returns the sorted IDs of the members with a usable link.
+func (c *Cluster) LinkedNodes() (list []string) {
+	c.mu.Lock()
+	for _, m := range c.members {
+		if m.best.Load() != nil {
+			list = append(list, m.ID)
+		}
+	}
+	c.mu.Unlock()
+	slices.Sort(list)
+	return list
+}
+
+// Providers returns the callable nodes that offer a function with all of locs, sorted by name.
+func (c *Cluster) Providers(function string, locs ...string) ([]Provider, error) {
+	if len(locs) > registry.MaxCallLocs {
+		return nil, rpcerr.New(rpcerr.InvalidArgument, rpcerr.ExecutedNo,
+			"%d locs are more than the %d that a call can ask for", len(locs), registry.MaxCallLocs)
+	}
+	node := c.node
+	list := []Provider{}
+	o, builtin := c.offers.Match(function, locs)
+	if o != nil && !node.Draining() {
+		list = append(list, Provider{ID: node.ID, Name: node.Name()})
+	}
+	type other struct {
+		Provider
+		catalog *wire.Catalog
+	}
+	var others []other
+	c.mu.Lock()
+	for _, m := range c.members {
+		if m.callable() {
+			others = append(others, other{Provider{ID: m.ID, Name: m.name}, m.offers.all()})
+		}
+	}
+	c.mu.Unlock()
+	for _, o := range others {
+		if provides(o.catalog, function, locs, builtin) {
+			list = append(list, o.Provider)
+		}
+	}
+	slices.SortFunc(list, func(a, b Provider) int {
+		return cmp.Or(strings.Compare(a.Name, b.Name), strings.Compare(a.ID, b.ID))
+	})
+	return list, nil
+}
+
+// Functions returns the distinct offers of all callable nodes, sorted by name and locs.
+func (c *Cluster) Functions() []registry.FunctionInfo {
+	list := c.offers.Registry.Functions()
+	var catalogs []*wire.Catalog
+	c.mu.Lock()
+	for _, m := range c.members {
+		catalogs = append(catalogs, m.offers.all())
+	}
+	c.mu.Unlock()
+	for _, catalog := range catalogs {
+		list = append(list, functionInfos(catalog)...)
+	}
+	slices.SortStableFunc(list, func(a, b registry.FunctionInfo) int {
+		return cmp.Or(strings.Compare(a.Name, b.Name), cmp.Compare(len(a.Locs), len(b.Locs)), slices.Compare(a.Locs, b.Locs))
+	})
+	return slices.CompactFunc(list, func(a, b registry.FunctionInfo) bool {
+		return a.Name == b.Name && slices.Equal(a.Locs, b.Locs)
+	})
+}
+
+// memberInfo returns the public view of m. c.mu must be held.
 func (c *Cluster) memberInfo(m *Member) MemberInfo {
 	out := c.memberSummary(m)
 	out.Functions = functionInfos(m.offers.all())
 	return out
 }
 
-// memberSummary is describe without the functions.
+// memberSummary is memberInfo without the functions. c.mu must be held.
 func (c *Cluster) memberSummary(m *Member) MemberInfo {
 	out := MemberInfo{
 		ID: m.ID, Name: m.name, State: memberState(m.state),
@@ -97,7 +223,7 @@ func functionInfos(c *wire.Catalog) []registry.FunctionInfo {
 	for i := range c.Functions {
 		count += len(c.Functions[i].Locs)
 	}
-	locs := make([]string, 0, count) // one allocation, because the cluster's mu is held
+	locs := make([]string, 0, count) // one allocation, because Cluster.mu may be held
 	for i := range c.Functions {
 		o, from := &c.Functions[i], len(locs)
 		locs = append(locs, o.Locs...)
@@ -106,43 +232,8 @@ func functionInfos(c *wire.Catalog) []registry.FunctionInfo {
 	return list
 }
 
-// Providers returns the nodes that offer a function with all of the locs and can be
-// called, sorted by name.
-func (c *Cluster) Providers(function string, locs ...string) ([]Provider, error) {
-	if len(locs) > registry.MaxCallLocs {
-		return nil, rpcerr.New(rpcerr.InvalidArgument, rpcerr.ExecutedNo, "%d locs are more than the %d that a call can ask for", len(locs), registry.MaxCallLocs)
-	}
-	node := c.node
-	list := []Provider{}
-	o, builtin := c.offers.Match(function, locs)
-	if o != nil && !node.Draining() {
-		list = append(list, Provider{ID: node.ID, Name: node.Name()})
-	}
-	type other struct {
-		Provider
-		catalog *wire.Catalog
-	}
-	var others []other
-	c.mu.Lock()
-	for _, m := range c.members {
-		if m.callable() {
-			others = append(others, other{Provider{ID: m.ID, Name: m.name}, m.offers.all()})
-		}
-	}
-	c.mu.Unlock()
-	for _, o := range others {
-		if provides(o.catalog, function, locs, builtin) {
-			list = append(list, o.Provider)
-		}
-	}
-	slices.SortFunc(list, func(a, b Provider) int {
-		return cmp.Or(strings.Compare(a.Name, b.Name), strings.Compare(a.ID, b.ID))
-	})
-	return list, nil
-}
-
-// provides reports whether a node with this catalog offers a function with all of the locs. Every
-// node has the functions that are built in.
+// provides reports whether a node with catalog c offers a function with all of locs. Built-in
+// functions are on every node and in no catalog.
 func provides(c *wire.Catalog, function string, locs []string, builtin bool) bool {
 	has := func(own []string) bool {
 		return !slices.ContainsFunc(locs, func(loc string) bool {
@@ -152,78 +243,4 @@ func provides(c *wire.Catalog, function string, locs []string, builtin bool) boo
 	return builtin && has(nil) || slices.ContainsFunc(c.Functions, func(o wire.Offer) bool {
 		return o.Name == function && has(o.Locs)
 	})
-}
-
-// Functions returns the functions of all nodes that can be called, sorted by name and
-// locs. If several nodes offer a function with the same locs, it is listed once.
-func (c *Cluster) Functions() []registry.FunctionInfo {
-	list := c.offers.Registry.Functions()
-	var catalogs []*wire.Catalog
-	c.mu.Lock()
-	for _, m := range c.members {
-		catalogs = append(catalogs, m.offers.all())
-	}
-	c.mu.Unlock()
-	for _, catalog := range catalogs {
-		list = append(list, functionInfos(catalog)...)
-	}
-	slices.SortStableFunc(list, func(a, b registry.FunctionInfo) int {
-		return cmp.Or(strings.Compare(a.Name, b.Name), cmp.Compare(len(a.Locs), len(b.Locs)), slices.Compare(a.Locs, b.Locs))
-	})
-	return slices.CompactFunc(list, func(a, b registry.FunctionInfo) bool {
-		return a.Name == b.Name && slices.Equal(a.Locs, b.Locs)
-	})
-}
-
-// LinkedNodes returns the ids of the nodes to which this one has a link, sorted.
-func (c *Cluster) LinkedNodes() (list []string) {
-	c.mu.Lock()
-	for _, m := range c.members {
-		if m.best.Load() != nil {
-			list = append(list, m.ID)
-		}
-	}
-	c.mu.Unlock()
-	slices.Sort(list)
-	return list
-}
-
-// MemberCounts is documented at mpreg.MemberCounts.
-type MemberCounts struct {
-	Alive   int `json:"alive"`
-	Suspect int `json:"suspect"`
-	Dead    int `json:"dead"`
-	Left    int `json:"left"`
-}
-
-// Count counts the nodes of the cluster by their states, including this one.
-func (c *Cluster) Count() MemberCounts {
-	n := MemberCounts{Alive: 1}
-	if c.node.Draining() {
-		n = MemberCounts{Left: 1}
-	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	for _, m := range c.members {
-		switch {
-		case !m.known:
-		case m.state == gossip.Alive:
-			n.Alive++
-		case m.state == gossip.Suspect:
-			n.Suspect++
-		case m.state == gossip.Left:
-			n.Left++
-		default:
-			n.Dead++
-		}
-	}
-	return n
-}
-
-// Seed is documented at mpreg.Seed.
-type Seed struct {
-	URL           string  `json:"url"`
-	Node          string  `json:"node,omitempty"`
-	Error         string  `json:"error,omitempty"`
-	NextAttemptMS float64 `json:"next_attempt_ms,omitempty"`
 }

@@ -7,19 +7,27 @@ import (
 	"github.com/mpreg/mpreg/internal/gossip"
 )
 
-// A node tells its clients of some other nodes, so that a client that was given the URL of one
-// node need not stop with it. What a client does with that stands in discovery.go.
-
 const (
-	maxReferrals  = 8           // how many nodes a client is told of
-	referralDelay = time.Second // the time for which changes of them are collected
+	maxReferrals  = 8           // nodes advertised to a client
+	referralDelay = time.Second // batches changes
 )
 
-// updateReferrals chooses the nodes that clients are told of, and has clients told if there are others than
-// before. mu is held.
+// Referrals returns the URLs of some other nodes, so that a client configured with only this node's
+// URL can fail over.
+func (c *Cluster) Referrals() (urls []string) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, m := range c.referrals {
+		urls = append(urls, m.urls[0])
+	}
+	return urls
+}
+
+// updateReferrals selects the members to advertise and notifies clients if they changed. c.mu must
+// be held.
 //
-// If the node has an authorizer, a client may not be allowed to know the others, or this node may be
-// the only one that guards them.
+// A node with an authorizer advertises none: clients may not be allowed to know the other nodes, or
+// this node may be the only one that guards them.
 func (c *Cluster) updateReferrals() {
 	if o := &c.node.Options; o.Authorize != nil || o.AuthorizeEntry != nil {
 		return
@@ -28,7 +36,7 @@ func (c *Cluster) updateReferrals() {
 		return m.known && len(m.urls) > 0 && (m.state == gossip.Alive || m.state == gossip.Suspect)
 	}
 	kept := slices.DeleteFunc(slices.Clone(c.referrals), func(m *Member) bool { return !eligible(m) })
-	for _, m := range c.members { // in a random order, so that nodes name different ones
+	for _, m := range c.members { // map order is random, so nodes advertise different members
 		if len(kept) == maxReferrals {
 			break
 		}
@@ -46,7 +54,7 @@ func (c *Cluster) updateReferrals() {
 	}
 }
 
-// sendReferrals tells all clients of this node of other nodes.
+// sendReferrals notifies all clients after referralDelay.
 func (c *Cluster) sendReferrals() {
 	select {
 	case <-time.After(referralDelay):
@@ -57,14 +65,4 @@ func (c *Cluster) sendReferrals() {
 	c.referralsPending = false
 	c.mu.Unlock()
 	c.network.SendReferrals()
-}
-
-// Referrals returns the URLs that clients are told.
-func (c *Cluster) Referrals() (urls []string) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	for _, m := range c.referrals {
-		urls = append(urls, m.urls[0])
-	}
-	return urls
 }

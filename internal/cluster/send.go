@@ -13,17 +13,18 @@ import (
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
-// retryable is elsewhere for a call that ended with err, or with the response r.
-func retryable(r *wire.Response, err error) bool {
-	if err != nil {
-		return rpcerr.Retryable(err)
-	}
-	return r.Error != nil && rpcerr.Retryable(rpcerr.FromWire(r.Error))
-}
+// MaxRelays limits how many nodes relay one call. It is two because the first relay may lack a link
+// too, and then asks a node that should have one.
+const MaxRelays = 2
 
-// Send has m answer a request: over the link to m, over a link that is made for the request, or
-// through another node that has a link to m.
-func (c *Cluster) Send(ctx context.Context, m *Member, r *wire.Request, q *route.Query, receiver rpc.Receiver) (*wire.Response, error) {
+// ErrNoLink reports that a call was not sent because there is no link to its target.
+var ErrNoLink = rpcerr.New(rpcerr.Unavailable, rpcerr.ExecutedNo, "the link to the node was just lost")
+
+// Send sends a request to m and returns the response. It uses an existing link, a new link or a
+// relay.
+func (c *Cluster) Send(
+	ctx context.Context, m *Member, r *wire.Request, q *route.Query, receiver rpc.Receiver,
+) (*wire.Response, error) {
 	if m.best.Load() != nil {
 		response, err := m.Do(ctx, r, receiver)
 		if !errors.Is(err, ErrNoLink) {
@@ -50,8 +51,8 @@ func (c *Cluster) Send(ctx context.Context, m *Member, r *wire.Request, q *route
 			continue
 		}
 		response, err = relayed, relayErr
-		// Another observer may have a link to m if this one has none. Only the first node
-		// tries several observers: a node to which the request was passed on asks one.
+		// Another observer may have a link to m. Only the originating node tries several relays; a
+		// node that received a forwarded request tries one.
 		if q.Hops > 0 || ctx.Err() != nil || !retryable(response, err) {
 			break
 		}
@@ -59,32 +60,15 @@ func (c *Cluster) Send(ctx context.Context, m *Member, r *wire.Request, q *route
 	if !errors.Is(err, errSlowDial) {
 		return response, err
 	}
-	if err := c.connect(ctx, m, false); err != nil { // no other node could pass the call on
+	if err := c.connect(ctx, m, false); err != nil { // no relay was available
 		return nil, err
 	}
 	r.Node = originalNode
 	return m.Do(ctx, r, receiver)
 }
 
-// Notify sends a frame that is not answered to a node, if there is a link to it.
-func (c *Cluster) Notify(id string, fill func(*wire.Frame)) {
-	if m := c.ByID(id); m != nil {
-		if l := m.best.Load(); l != nil {
-			l.Peer.TrySend(fill)
-		}
-	}
-}
-
-// MaxRelays bounds how many nodes pass a call on to the node that it is for. It is two because
-// the first of them may have no link either, and may then ask a node that should have one.
-const MaxRelays = 2
-
-// ErrNoLink is the error of a call that was not sent because no link leads to its node.
-var ErrNoLink = rpcerr.New(rpcerr.Unavailable, rpcerr.ExecutedNo, "the link to the node was just lost")
-
-// Do has m answer a request over the link to m that is used now. A link that was just given
-// up takes no calls; do then uses the link that replaced it. The error matches errNoLink if
-// there is no link.
+// Do sends a request over m's best link. If that link closes before the request is sent, Do retries
+// on its replacement. It returns [ErrNoLink] if there is none.
 func (m *Member) Do(ctx context.Context, r *wire.Request, receiver rpc.Receiver) (*wire.Response, error) {
 	var before *Link
 	for {
@@ -95,22 +79,32 @@ func (m *Member) Do(ctx context.Context, r *wire.Request, receiver rpc.Receiver)
 		l.uses.Add(1)
 		response, err := l.Peer.Do(ctx, r, receiver)
 		err = rpcerr.FromPeer(err)
-		if err == nil || !errors.Is(err, link.ErrClosed) || rpcerr.From(err).Executed != rpcerr.ExecutedNo || ctx.Err() != nil {
+		if err == nil || !errors.Is(err, link.ErrClosed) ||
+			rpcerr.From(err).Executed != rpcerr.ExecutedNo || ctx.Err() != nil {
 			return response, err
 		}
 		before = l
 	}
 }
 
-// relays returns the nodes that should have a link to m because they observe it. Nodes to
-// which this node has a link come first; apart from that the order is random.
+// Notify sends a one-way frame to the node with the given ID, if there is a link to it.
+func (c *Cluster) Notify(id string, fill func(*wire.Frame)) {
+	if m := c.ByID(id); m != nil {
+		if l := m.best.Load(); l != nil {
+			l.Peer.TrySend(fill)
+		}
+	}
+}
+
+// relays returns m's observers, which should have a link to it. Those linked to this node come
+// first; otherwise the order is random.
 func (c *Cluster) relays(m *Member, q *route.Query) []*Member {
 	if q.Hops >= MaxRelays {
 		return nil
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.machine == nil || m.state != gossip.Alive { // the observers of a suspect member have said that they can't reach it
+	if c.machine == nil || m.state != gossip.Alive { // a suspect's observers have reported it unreachable
 		return nil
 	}
 	var linked, others []*Member
@@ -128,4 +122,12 @@ func (c *Cluster) relays(m *Member, q *route.Query) []*Member {
 		rand.Shuffle(len(list), func(i, j int) { list[i], list[j] = list[j], list[i] })
 	}
 	return append(linked, others...)
+}
+
+// retryable applies [rpcerr.Retryable] to err or, if that is nil, to the error in r.
+func retryable(r *wire.Response, err error) bool {
+	if err != nil {
+		return rpcerr.Retryable(err)
+	}
+	return r.Error != nil && rpcerr.Retryable(rpcerr.FromWire(r.Error))
 }

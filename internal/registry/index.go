@@ -1,30 +1,27 @@
 package registry
 
 import (
-	"cmp"
 	"slices"
 	"strings"
 
 	"github.com/mpreg/mpreg/internal/route"
 )
 
-// offerIndex are the offers of a registry under one name. There may be one for each of many thousand
-// datasets, so that no step goes through all of them but to list them.
-type offerIndex struct {
-	all []*Offer // the one with the fewest locs first, otherwise in the order in which they came
-
-	// Both are nil until there are more than fewOffers.
-	byKey map[string]*Offer   // by the key of exactly their locs
-	byLoc map[string][]*Offer // by one of their locs, in the same order
-}
-
-// maxUnindexed need no index. Most names have one offer, and its index would take more memory than the offer.
+// maxUnindexed is the number of offers up to which an offerIndex has no maps. Most names have one
+// offer, and the maps would take more memory than the offer.
 const maxUnindexed = 2
 
-// locsKey returns a text that only an equal list of locs has: a loc has no control characters.
-func locsKey(locs []string) string { return strings.Join(locs, "\x00") }
+// offerIndex holds the offers that share a name. There may be thousands, such as one per dataset,
+// so lookups avoid scanning them.
+type offerIndex struct {
+	all []*Offer // sorted by Offer.compare
 
-// add adds an offer whose locs no other one has.
+	// Both maps are nil until there are more than maxUnindexed offers.
+	byKey map[string]*Offer   // by locsKey
+	byLoc map[string][]*Offer // by each loc, sorted like all
+}
+
+// add inserts an offer, whose set of locs must be unique.
 func (ix *offerIndex) add(o *Offer) {
 	ix.all = insertSorted(ix.all, o)
 	switch {
@@ -45,7 +42,6 @@ func (ix *offerIndex) index(o *Offer) {
 	}
 }
 
-// remove removes an offer.
 func (ix *offerIndex) remove(o *Offer) {
 	ix.all = deleteSorted(ix.all, o)
 	if ix.byKey == nil {
@@ -59,7 +55,7 @@ func (ix *offerIndex) remove(o *Offer) {
 	}
 }
 
-// exact returns the offer with these locs and no others, or nil.
+// exact returns the offer with exactly these sorted locs, or nil.
 func (ix *offerIndex) exact(locs []string) *Offer {
 	if ix.byKey != nil {
 		return ix.byKey[locsKey(locs)]
@@ -72,26 +68,8 @@ func (ix *offerIndex) exact(locs []string) *Offer {
 	return nil
 }
 
-// compare orders offers by the number of their locs, and then by their age.
-func (o *Offer) compare(other *Offer) int {
-	return cmp.Or(cmp.Compare(len(o.Locs), len(other.Locs)), cmp.Compare(o.seq, other.seq))
-}
-
-func insertSorted(list []*Offer, o *Offer) []*Offer {
-	i, _ := slices.BinarySearchFunc(list, o, (*Offer).compare)
-	return slices.Insert(list, i, o)
-}
-
-func deleteSorted(list []*Offer, o *Offer) []*Offer {
-	i, found := slices.BinarySearchFunc(list, o, (*Offer).compare)
-	if !found {
-		return list
-	}
-	return slices.Delete(list, i, i+1)
-}
-
-// match returns the offer with all of locs that has the fewest others, or nil. common are locs that
-// every offer has besides its own.
+// match returns the offer that has all of locs and the fewest others, or nil. Every offer
+// implicitly has the resources.
 func (ix *offerIndex) match(locs, resources []string) *Offer {
 	candidates := ix.all
 	for _, loc := range locs {
@@ -106,7 +84,7 @@ func (ix *offerIndex) match(locs, resources []string) *Offer {
 	minExtra := 0
 	for _, o := range candidates {
 		if best != nil && len(o.Locs)-len(locs) >= minExtra {
-			break // those behind have as many locs, or more
+			break // later candidates have at least as many locs
 		}
 		if o.missing(locs, resources) > 0 {
 			continue
@@ -116,4 +94,20 @@ func (ix *offerIndex) match(locs, resources []string) *Offer {
 		}
 	}
 	return best
+}
+
+// locsKey returns a map key for locs. It is unambiguous because locs contain no control characters.
+func locsKey(locs []string) string { return strings.Join(locs, "\x00") }
+
+func insertSorted(list []*Offer, o *Offer) []*Offer {
+	i, _ := slices.BinarySearchFunc(list, o, (*Offer).compare)
+	return slices.Insert(list, i, o)
+}
+
+func deleteSorted(list []*Offer, o *Offer) []*Offer {
+	i, found := slices.BinarySearchFunc(list, o, (*Offer).compare)
+	if !found {
+		return list
+	}
+	return slices.Delete(list, i, i+1)
 }

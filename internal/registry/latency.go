@@ -5,32 +5,31 @@ import (
 	"time"
 )
 
-// latency is how long the calls of a function take at this node. If several calls end at once, one of them
-// may be lost.
-type latency struct {
-	median atomic.Int64 // half of the calls take longer, in nanoseconds; 0 if none has ended
-	score  atomic.Int32 // grows with each brief call, and falls with each long one
-}
-
 const (
-	// handoffCost is about what a caller waits for the goroutine to which its call is handed.
+	// handoffCost approximates the latency of handing a call to another goroutine.
 	handoffCost = 20 * time.Microsecond
 
-	// slowCall is the time above which a call is long. An interrupt or a cold cache makes any call take some
-	// tens of microseconds, and says nothing of its function.
+	// slowCall is the duration above which a call counts as slow. An interrupt or a cold cache can
+	// add tens of microseconds to any call, which says nothing about the function.
 	slowCall = 100 * time.Microsecond
 
-	// maxInlineMedian bounds what the calls behind it wait for a brief function that the goroutine runs
-	// which reads the link. That goroutine then gets through 100,000 calls a second at least.
+	// maxInlineMedian limits how long an inlined call typically delays the calls behind it, so that
+	// a read loop handles at least 100,000 calls per second.
 	maxInlineMedian = 10 * time.Microsecond
 
-	// A function counts as brief from minSteady brief calls on, and no longer if more than one call in so
-	// many is long: such a call holds up all that come behind it, for up to two milliseconds.
+	// A function becomes inlinable after minInlineScore fast calls, and stops being so if more than
+	// one call in that many is slow. A slow inlined call blocks its link for up to two
+	// milliseconds.
 	minInlineScore = 32
 	maxScore       = 3 * minInlineScore
 )
 
-// add adds a call.
+// latency estimates how long a function's calls take on this node. Concurrent updates may be lost.
+type latency struct {
+	median atomic.Int64 // in nanoseconds; 0 before the first call
+	score  atomic.Int32 // rises with fast calls and falls with slow ones
+}
+
 func (l *latency) add(d time.Duration) {
 	median, score := l.median.Load(), l.score.Load()
 	switch step := median/16 + 1; {
@@ -48,8 +47,8 @@ func (l *latency) add(d time.Duration) {
 	}
 }
 
-// Inlinable reports whether the goroutine that reads a link should call the function. alone says that no
-// other call of the link is there to be delayed.
+// Inlinable reports whether f should run on a link's read goroutine. alone means that the link has
+// no other call that it could delay.
 func (f *Function) Inlinable(alone bool) bool {
 	limit := maxInlineMedian
 	if alone {

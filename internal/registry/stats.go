@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// Activity is documented at mpreg.Activity.
+// Activity mirrors mpreg.Activity.
 type Activity struct {
 	Name   string   `json:"name"`
 	Locs   []string `json:"locs"`
@@ -16,21 +16,8 @@ type Activity struct {
 	Took   []int64  `json:"took"`
 }
 
-// histogram counts an offer's calls by duration. Every call updates it, so an update is one
-// atomic addition to memory that no other offer shares.
-type histogram struct {
-	failed  atomic.Int64
-	buckets [34]atomic.Int64 // bucket i counts durations of i significant bits, in microseconds
-}
-
-func (h *histogram) add(d time.Duration, err error) {
-	if err != nil {
-		h.failed.Add(1)
-	}
-	h.buckets[min(bits.Len64(uint64(max(d.Microseconds(), 0))), len(h.buckets)-1)].Add(1)
-}
-
-// Activity lists the offers that were called, sorted by name and locs.
+// Activity returns the statistics of the offers that were called, in the order of
+// [Registry.Functions].
 func (r *Registry) Activity() []Activity {
 	r.mu.RLock()
 	defer r.mu.RUnlock()
@@ -45,7 +32,9 @@ func (r *Registry) Activity() []Activity {
 				}
 			}
 			if buckets != nil {
-				list = append(list, Activity{Name: name, Locs: append([]string{}, o.Locs...), Failed: o.calls.failed.Load(), Took: buckets})
+				list = append(list, Activity{
+					Name: name, Locs: append([]string{}, o.Locs...), Failed: o.calls.failed.Load(), Took: buckets,
+				})
 			}
 		}
 	}
@@ -56,4 +45,18 @@ func (r *Registry) Activity() []Activity {
 func (o *Offer) RecordCall(d time.Duration, err error) {
 	o.Fn.latency.add(d)
 	o.calls.add(d, err)
+}
+
+// histogram counts an offer's calls by duration. Every call updates it, so an update is one atomic
+// addition to memory that no other offer shares.
+type histogram struct {
+	failed  atomic.Int64
+	buckets [34]atomic.Int64 // bucket i counts durations of i significant bits, in microseconds
+}
+
+func (h *histogram) add(d time.Duration, err error) {
+	if err != nil {
+		h.failed.Add(1)
+	}
+	h.buckets[min(bits.Len64(uint64(max(d.Microseconds(), 0))), len(h.buckets)-1)].Add(1)
 }

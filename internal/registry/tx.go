@@ -1,12 +1,13 @@
 package registry
 
-// Tx is exclusive access to a registry, valid during [Registry.Update]. All locs must come from [LocSet].
+// Tx gives exclusive access to a registry during [Registry.Update]. All locs must come from
+// [LocSet].
 type Tx struct {
 	registry *Registry
 	changed  bool
 }
 
-// Update runs f, whose changes become visible together.
+// Update runs f with the registry locked, so that its changes become visible atomically.
 func (r *Registry) Update(f func(*Tx)) {
 	tx := &Tx{registry: r}
 	r.mu.Lock()
@@ -17,7 +18,7 @@ func (r *Registry) Update(f func(*Tx)) {
 	}
 }
 
-// Get returns the function that is offered with exactly these locs, or nil.
+// Get returns the function offered with exactly these locs, or nil.
 func (tx *Tx) Get(name string, locs []string) *Function {
 	if o := tx.registry.exact(name, locs); o != nil {
 		return o.Fn
@@ -37,7 +38,8 @@ func (tx *Tx) Set(name string, locs []string, f *Function) {
 	tx.changed = true
 }
 
-// CheckCapacity returns an error if the node's catalog cannot take this many more offers and locs.
+// CheckCapacity returns an error if this many additional offers and locs would overflow the
+// catalog.
 func (tx *Tx) CheckCapacity(offers, locs int) error {
 	return tx.registry.size.checkCapacity(catalogSize{offers, locs})
 }

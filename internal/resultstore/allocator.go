@@ -1,19 +1,20 @@
 package resultstore
 
-import "math/bits"
+import (
+	"math/bits"
+)
 
-// allocator says which parts of a file are free. To take or to give back a part needs the same
-// time among thousands of values as among two.
+// allocator manages the free space of a file. Allocating and freeing take constant time.
 type allocator struct {
-	limit  int64                  // the file may be as long as this
-	end    int64                  // nothing behind it is taken
-	starts map[int64]int64        // the free parts before end, none of which touches another: their ends by their starts
-	ends   map[int64]int64        // and their starts by their ends
-	sizes  [64]map[int64]struct{} // and their starts by the number of bits in their sizes
+	limit  int64                  // maximum file size
+	end    int64                  // everything from here on is free
+	starts map[int64]int64        // start to end of each gap before end; gaps are never adjacent
+	ends   map[int64]int64        // end to start of each gap
+	sizes  [64]map[int64]struct{} // gap starts by bit length of the gap's size
 }
 
-// alloc finds room for size bytes, and returns where it is. It looks only at free parts that are
-// large enough whatever their exact size.
+// alloc reserves size bytes and returns their offset. It searches only the size classes in which
+// every gap is large enough.
 func (a *allocator) alloc(size int64) (start int64, ok bool) {
 	if size == 0 {
 		return 0, true
@@ -36,7 +37,7 @@ func (a *allocator) alloc(size int64) (start int64, ok bool) {
 	return start, true
 }
 
-// free frees what take has returned, and joins it with the free parts beside it.
+// free releases an allocation and merges it with adjacent gaps.
 func (a *allocator) free(start, size int64) {
 	if size == 0 {
 		return

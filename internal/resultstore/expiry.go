@@ -7,9 +7,8 @@ import (
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
-// find returns the lease with the token token. It returns nil if there is none, and
-// also if the lease has run out and the timer has not ended it yet. t.mu is held,
-// as in all functions of this file except expire and end.
+// find returns a lease, or nil if it is unknown or has expired, even if the timer has not fired
+// yet. t.mu must be held.
 func (t *leaseTable) find(token wire.Token) *lease {
 	l := t.leases[token]
 	if l == nil || l.index >= 0 && !time.Now().Before(l.deadline) {
@@ -18,8 +17,7 @@ func (t *leaseTable) find(token wire.Token) *lease {
 	return l
 }
 
-// remove takes a lease out of the store. The caller then calls end, without
-// holding t.mu.
+// remove deletes l from the table. t.mu must be held, and the caller must call end after unlocking.
 func (t *leaseTable) remove(l *lease) {
 	delete(t.leases, l.token)
 	if l.index >= 0 {
@@ -30,7 +28,7 @@ func (t *leaseTable) remove(l *lease) {
 	}
 }
 
-// end gives up the file of a lease that was removed, and calls its ended function.
+// end frees the disk space of a removed lease and runs its callback.
 func (t *leaseTable) end(l *lease) error {
 	err := t.releaseExtent(l.extent)
 	if l.onEnd != nil {
@@ -39,9 +37,9 @@ func (t *leaseTable) end(l *lease) error {
 	return err
 }
 
-// armTimer sets the timer to the first deadline, unless the timer fires before that.
-// After a renewal or a release the timer fires too early, and expire sets it again:
-// that takes less time than to set it with every renewal and release.
+// armTimer makes the timer fire no later than the earliest deadline. After a renewal or release it
+// may fire early and be rearmed by expire, which is cheaper than resetting it every time. t.mu must
+// be held.
 func (t *leaseTable) armTimer() {
 	first := t.expiry[0].deadline
 	if !t.timerAt.IsZero() && !first.Before(t.timerAt) {
@@ -55,7 +53,7 @@ func (t *leaseTable) armTimer() {
 	t.timer = time.AfterFunc(time.Until(first), t.expire)
 }
 
-// expire ends the leases that have run out.
+// expire is the timer function. It ends the expired leases.
 func (t *leaseTable) expire() {
 	defer t.busy.Done()
 	var expired []*lease
@@ -75,10 +73,11 @@ func (t *leaseTable) expire() {
 	}
 }
 
-// expiryHeap is a heap of leases, for package heap.
+// expiryHeap implements [heap.Interface], ordered by deadline.
 type expiryHeap []*lease
 
-func (h expiryHeap) Len() int           { return len(h) }
+func (h expiryHeap) Len() int { return len(h) }
+
 func (h expiryHeap) Less(i, j int) bool { return h[i].deadline.Before(h[j].deadline) }
 
 func (h expiryHeap) Swap(i, j int) {
@@ -87,7 +86,7 @@ func (h expiryHeap) Swap(i, j int) {
 }
 
 func (h *expiryHeap) Push(x any) {
-	l := x.(*lease) //nolint:forcetypeassert // the queue holds nothing else
+	l := x.(*lease) //nolint:forcetypeassert // the heap holds only leases
 	l.index = len(*h)
 	*h = append(*h, l)
 }
@@ -96,7 +95,7 @@ func (h *expiryHeap) Pop() any {
 	old := *h
 	last := len(old) - 1
 	l := old[last]
-	old[last] = nil // otherwise the array would keep the value in memory
+	old[last] = nil // let the value be collected
 	*h = old[:last]
 	return l
 }

@@ -16,83 +16,75 @@ import (
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
-// Errors of a Store.
 var (
-	// errFull says that the store did not take a value. The caller still has it.
+	// errFull reports that a value was not stored.
 	errFull = errors.New("no room for another lease")
 
-	// ErrGone says that there is no lease for a token. There may never have been
-	// one.
+	// ErrGone reports that a lease has expired, was released or never existed.
 	ErrGone = errors.New("the lease is gone: it was released, or ran out")
 )
 
 var errClosed = fmt.Errorf("%w: the store is closed", errFull)
 
-// maxReads bounds the values that are read from the file at the same time.
+// maxReads limits concurrent reads from the spool.
 const maxReads = 4
 
-// UntilReleased is the time of a lease that does not run out.
-const UntilReleased = time.Duration(math.MaxInt64)
-
-// leaseConfig says what a Store may use. It has no defaults: a zero bound is zero.
+// leaseConfig configures a leaseTable. The limits have no defaults: zero means zero.
 type leaseConfig struct {
-	// maxMemory bounds the bytes of values in memory. A value that would exceed it
-	// goes to the file.
+	// maxMemory limits the bytes in memory. Values that do not fit go to the spool.
 	maxMemory int64
 
-	// maxTotal bounds the bytes of values in memory and in the file together. If
-	// values of very different sizes come and go, the file can get twice as long.
+	// maxTotal limits the bytes in memory and on disk together. Fragmentation can grow the file to
+	// twice this size.
 	maxTotal int64
 
-	// dir is the directory of the file; empty means os.TempDir(). The store does
-	// not take values that can't be written there.
+	// dir is the spool's directory, or empty for os.TempDir. Values that cannot be written there
+	// are rejected.
 	dir string
 
-	// log gets the failures of the file. Nil: nothing is logged.
+	// log receives file errors. It may be nil.
 	log *slog.Logger
 }
 
-// leaseTable holds values under leases. It is safe for concurrent use.
+// leaseTable stores values under expiring tokens. It is safe for concurrent use.
 type leaseTable struct {
 	config   leaseConfig
-	warnOnce sync.Once // so that a full disk is logged once, not with each value
+	warnOnce sync.Once // logs a full disk once, not for every value
 
-	// busy counts the timer, if it is set, and the calls that use the file or end
-	// leases without holding mu. Close waits for busy. Nothing is added to busy
-	// once the store is closed.
+	// busy counts the armed timer and the calls that use the file or end leases outside mu. close
+	// waits for it, and nothing is added once closed is set.
 	busy sync.WaitGroup
 
-	// readSlots bounds the values that are read at the same time: it has room for
-	// maxReads. Each read takes as much memory as the file was made to save.
+	// readSlots is a semaphore of size maxReads. Each read allocates the memory that spilling the
+	// value was meant to save.
 	readSlots chan struct{}
 
 	mu           sync.Mutex
 	leases       map[wire.Token]*lease
-	expiry       expiryHeap // the leases that run out, by deadline
+	expiry       expiryHeap // leases with a deadline
 	timer        *time.Timer
-	timerAt      time.Time // when the timer fires; zero if it is not set
-	spool        *spool    // has the values that are not in memory; nil if there are none
+	timerAt      time.Time // zero if the timer is not armed
+	spool        *spool    // nil if no value is on disk
 	memory, disk int64
 	closed       bool
 }
 
-// lease is a lease.
+// lease is one stored value.
 type lease struct {
 	token    wire.Token
 	deadline time.Time
-	index    int          // in the queue; -1 if the lease does not run out
-	value    *codec.Index // in memory; nil if it is in the file
-	extent   *extent      // holds the value, unless it is nil
+	index    int          // in the expiry heap; -1 if the lease never expires
+	value    *codec.Index // nil if the value is on disk
+	extent   *extent      // nil if the value is in memory
 	onEnd    func()
 }
 
-// leaseStats says what a Store holds.
 type leaseStats struct {
 	leases       int
-	memory, disk int64 // bytes of values
+	memory, disk int64 // in bytes
 }
 
-// newLeaseTable returns an empty Store. The caller must close it.
+// newLeaseTable returns an empty table, which the caller must close.
 func newLeaseTable(c leaseConfig) *leaseTable {
 	if c.log == nil {
 		c.log = slog.New(slog.DiscardHandler)
@@ -100,15 +92,12 @@ func newLeaseTable(c leaseConfig) *leaseTable {
 	return &leaseTable{config: c, readSlots: make(chan struct{}, maxReads), leases: make(map[wire.Token]*lease)}
 }
 
-// put keeps v for ttl and returns the token of the new lease. The lease ends when it
-// is released, when it runs out, or when the store is closed. Put's caller learns
-// of the end by ended, which the store calls once, unless it is nil. No lock is
-// held then: ended may use the Store, but must not close it. The ended functions of
-// several leases may run at the same time. If ttl is short, ended may run before Put
-// returns.
+// put stores v for ttl and returns the token of its lease. If v does not fit or the table is
+// closed, the error matches errFull and onEnd is never called.
 //
-// The error matches [errFull] if there is no room for v, or if the store is
-// closed. There is no lease then, and ended is not called.
+// onEnd, if not nil, is called once when the lease is released or expires or the table closes,
+// possibly before put returns and concurrently with other callbacks. No lock is held, so it may use
+// the table, but must not close it.
 func (t *leaseTable) put(v codec.Value, ttl time.Duration, onEnd func()) (wire.Token, error) {
 	l := &lease{value: codec.NewIndex(v), onEnd: onEnd}
 	size := int64(len(v.Bytes()))
@@ -123,11 +112,11 @@ func (t *leaseTable) put(v codec.Value, ttl time.Duration, onEnd func()) (wire.T
 					"dir", t.config.dir, "err", err)
 			})
 			t.logCloseError(t.releaseExtent(l.extent))
-			return wire.Token{}, fmt.Errorf("%w: its file can't be written", errFull) // without the name of a file: strangers may read it
+			return wire.Token{}, fmt.Errorf("%w: its file can't be written", errFull) // omit the path, which peers must not see
 		}
 		l.value = nil
 	}
-	_, _ = rand.Read(l.token[:]) // it never fails
+	_, _ = rand.Read(l.token[:]) // never fails
 	t.mu.Lock()
 	if t.closed {
 		if l.extent == nil {
@@ -149,46 +138,11 @@ func (t *leaseTable) put(v codec.Value, ttl time.Duration, onEnd func()) (wire.T
 	return l.token, nil
 }
 
-// reserve finds room for a value of size bytes. If the room is in a file, reserve
-// sets l.file and adds one to t.busy.
-func (t *leaseTable) reserve(l *lease, size int64) error {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	switch used := t.memory + t.disk; {
-	case t.closed:
-		return errClosed
-	case size > t.config.maxTotal-used:
-		return fmt.Errorf("%w: of %d bytes %d are taken, the value has %d", errFull, t.config.maxTotal, used, size)
-	case size <= t.config.maxMemory-t.memory:
-		t.memory += size
-	default:
-		return t.reserveFile(l, size)
-	}
-	return nil
-}
-
-// reserveFile finds room for a value in the file. mu is held.
-func (t *leaseTable) reserveFile(l *lease, size int64) error {
-	if t.spool == nil {
-		t.spool = &spool{space: allocator{limit: min(t.config.maxTotal, math.MaxInt64/2) * 2}}
-	}
-	start, ok := t.spool.space.alloc(size)
-	if !ok {
-		return fmt.Errorf("%w: the file has no gap for %d bytes", errFull, size)
-	}
-	t.disk += size
-	t.spool.values++
-	t.busy.Add(1)
-	l.extent = &extent{spool: t.spool, codec: l.value.Value().Codec(), start: start, size: size, refs: 1}
-	return nil
-}
-
-// get returns the part of a value that path leads to, or the whole value if path is
-// empty. found is false if the value has no such part. A value in a codec that
-// can't be decoded here has no parts.
+// get returns the part of a value at path, or the whole value if path is empty. found is false if
+// there is no such part; a value in an unknown codec has no parts. A value on disk is read on every
+// call.
 //
-// The error matches [ErrGone] if there is no such lease, or if its file can't be
-// read; the latter is logged. Each Get of a value in a file reads the file again.
+// The error matches [ErrGone] if there is no such lease or the read fails. The latter is logged.
 func (t *leaseTable) get(token wire.Token, path []string) (v codec.Value, found bool, err error) {
 	t.mu.Lock()
 	l := t.find(token)
@@ -216,22 +170,7 @@ func (t *leaseTable) get(token wire.Token, path []string) (v codec.Value, found 
 	return v, found, nil
 }
 
-// read reads a value from the file, and gives up a use of it.
-func (t *leaseTable) read(e *extent) (codec.Value, error) {
-	defer t.busy.Done()
-	t.readSlots <- struct{}{}
-	v, err := e.read()
-	<-t.readSlots
-	t.logCloseError(t.releaseExtent(e))
-	if err != nil {
-		// err names a file, and the error that is returned may reach a stranger.
-		t.config.log.Error("a leased value could not be read from its file", "err", err)
-		return codec.Value{}, fmt.Errorf("its file can't be read: %w", ErrGone)
-	}
-	return v, nil
-}
-
-// inMemory reports whether there is a lease whose value is in memory: Get then needs no more of it.
+// inMemory reports whether the lease exists and its value is in memory, so that get makes no copy.
 func (t *leaseTable) inMemory(token wire.Token) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -239,8 +178,8 @@ func (t *leaseTable) inMemory(token wire.Token) bool {
 	return l != nil && l.extent == nil
 }
 
-// renew sets the end of a lease to ttl from now, unless the lease does not run out. It reports
-// whether there is such a lease.
+// renew sets a lease to expire ttl from now, unless it never expires, and reports whether it
+// exists.
 func (t *leaseTable) renew(token wire.Token, ttl time.Duration) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -257,7 +196,7 @@ func (t *leaseTable) renew(token wire.Token, ttl time.Duration) bool {
 	return true
 }
 
-// release ends a lease. It reports whether there was such a lease.
+// release ends a lease and reports whether it existed.
 func (t *leaseTable) release(token wire.Token) bool {
 	t.mu.Lock()
 	l := t.find(token)
@@ -273,17 +212,16 @@ func (t *leaseTable) release(token wire.Token) bool {
 	return true
 }
 
-// stats returns what the store holds. If a lease ends while its file is read, the
-// value counts until the last read has ended.
+// stats returns the current usage. A value on disk counts until its last read finishes, even if its
+// lease has ended.
 func (t *leaseTable) stats() leaseStats {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return leaseStats{leases: len(t.leases), memory: t.memory, disk: t.disk}
 }
 
-// close ends all leases. It waits for leases that are ending and for calls under
-// way. When Close returns, all files are removed, except those that the error
-// names. A second Close does nothing.
+// close ends all leases and waits for running calls and callbacks. It removes all files except
+// those named in the error. It is idempotent.
 func (t *leaseTable) close() error {
 	t.mu.Lock()
 	t.closed = true
@@ -303,8 +241,55 @@ func (t *leaseTable) close() error {
 	return errors.Join(errs...)
 }
 
-// releaseExtent gives up one use of e, unless e is nil. With the last use of the last value it removes
-// the file.
+// reserve allocates size bytes for l. If they are on disk, it sets l.extent and increments t.busy.
+func (t *leaseTable) reserve(l *lease, size int64) error {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	switch used := t.memory + t.disk; {
+	case t.closed:
+		return errClosed
+	case size > t.config.maxTotal-used:
+		return fmt.Errorf("%w: of %d bytes %d are taken, the value has %d", errFull, t.config.maxTotal, used, size)
+	case size <= t.config.maxMemory-t.memory:
+		t.memory += size
+	default:
+		return t.reserveFile(l, size)
+	}
+	return nil
+}
+
+// reserveFile allocates size bytes in the spool. t.mu must be held.
+func (t *leaseTable) reserveFile(l *lease, size int64) error {
+	if t.spool == nil {
+		t.spool = &spool{space: allocator{limit: min(t.config.maxTotal, math.MaxInt64/2) * 2}}
+	}
+	start, ok := t.spool.space.alloc(size)
+	if !ok {
+		return fmt.Errorf("%w: the file has no gap for %d bytes", errFull, size)
+	}
+	t.disk += size
+	t.spool.values++
+	t.busy.Add(1)
+	l.extent = &extent{spool: t.spool, codec: l.value.Value().Codec(), start: start, size: size, refs: 1}
+	return nil
+}
+
+// read loads a value from disk, then releases the caller's reference to e and decrements t.busy.
+func (t *leaseTable) read(e *extent) (codec.Value, error) {
+	defer t.busy.Done()
+	t.readSlots <- struct{}{}
+	v, err := e.read()
+	<-t.readSlots
+	t.logCloseError(t.releaseExtent(e))
+	if err != nil {
+		// err contains the file's path, which peers must not see.
+		t.config.log.Error("a leased value could not be read from its file", "err", err)
+		return codec.Value{}, fmt.Errorf("its file can't be read: %w", ErrGone)
+	}
+	return v, nil
+}
+
+// releaseExtent drops a reference to e, which may be nil, and closes the spool once it is empty.
 func (t *leaseTable) releaseExtent(e *extent) error {
 	if e == nil || !t.unref(e) {
 		return nil
@@ -312,7 +297,7 @@ func (t *leaseTable) releaseExtent(e *extent) error {
 	return e.spool.close()
 }
 
-// unref gives up one use of e, and reports whether the file has no values any more.
+// unref drops a reference to e and reports whether its spool is now empty.
 func (t *leaseTable) unref(e *extent) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -328,7 +313,6 @@ func (t *leaseTable) unref(e *extent) bool {
 	return true
 }
 
-// logCloseError logs that a file can't be removed.
 func (t *leaseTable) logCloseError(err error) {
 	if err != nil {
 		t.config.log.Warn("the file of leased values is left behind", "err", err)

@@ -9,34 +9,25 @@ import (
 	"github.com/mpreg/mpreg/codec"
 )
 
-// spool is a temporary file with the values that have no room in memory. All of them share one
-// file, and so one descriptor: a node that has no descriptor left can't accept a link. The file
-// goes with the last value in it; until then the room of other values is used again.
+// spool is a temporary file for the values that do not fit in memory. They share one file because a
+// node that runs out of descriptors cannot accept links. Freed space is reused, and the file is
+// removed with its last value.
 type spool struct {
-	space  allocator // guarded by Store.mu
-	values int       // that have room in the file; guarded by Store.mu
+	space  allocator // guarded by leaseTable.mu
+	values int       // allocated extents; guarded by leaseTable.mu
 
 	opened  sync.Once
 	file    *os.File
-	openErr error // why there is no file
-	// name is empty if the system could unlink the file while it is open. Then the
-	// file is gone too when the process is killed.
+	openErr error
+	// name is empty if the file could be unlinked while open, in which case it disappears even if
+	// the process is killed.
 	name string
 }
 
-// extent is a value in a spool.
-type extent struct {
-	spool *spool
-	codec codec.Codec
-	start int64
-	size  int64
-	refs  int // the lease, and each reader; guarded by Store.mu
-}
-
-// open makes the file, if that was not done yet.
+// open creates the file on first use.
 func (s *spool) open(dir string) error {
 	s.opened.Do(func() {
-		if s.file, s.openErr = os.CreateTemp(dir, "mpreg-lease-*"); s.openErr != nil { // for this user only
+		if s.file, s.openErr = os.CreateTemp(dir, "mpreg-lease-*"); s.openErr != nil { // mode 0600
 			return
 		}
 		if os.Remove(s.file.Name()) != nil {
@@ -46,7 +37,7 @@ func (s *spool) open(dir string) error {
 	return s.openErr
 }
 
-// close closes the file and removes it. It must have no values left.
+// close closes and removes the file. No extent may be in use.
 func (s *spool) close() error {
 	if s.file == nil {
 		return nil
@@ -60,7 +51,16 @@ func (s *spool) close() error {
 	return err
 }
 
-// write puts the value into its room.
+// extent is the location of a value in a spool.
+type extent struct {
+	spool *spool
+	codec codec.Codec
+	start int64
+	size  int64
+	refs  int // the lease and each reader; guarded by leaseTable.mu
+}
+
+// write stores v, creating the file in dir if necessary.
 func (e *extent) write(dir string, v codec.Value) error {
 	if err := e.spool.open(dir); err != nil {
 		return err
@@ -72,7 +72,7 @@ func (e *extent) write(dir string, v codec.Value) error {
 // read returns the value. It may be called concurrently.
 func (e *extent) read() (codec.Value, error) {
 	data := make([]byte, e.size)
-	if _, err := e.spool.file.ReadAt(data, e.start); err != nil { // a file that is too short is an error too
+	if _, err := e.spool.file.ReadAt(data, e.start); err != nil { // includes a truncated file
 		return codec.Value{}, err
 	}
 	return codec.Raw(e.codec, data), nil

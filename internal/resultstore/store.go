@@ -3,6 +3,7 @@ package resultstore
 import (
 	"context"
 	"maps"
+	"math"
 	"slices"
 	"sync"
 	"time"
@@ -13,14 +14,22 @@ import (
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
-// Store are the results that this node holds for commands at other nodes. The store has
-// their values and times. This type knows for which coordinator each result is held, and
-// keeps the node from stopping before all leases have ended. It has its own lock.
+// LeaseTTL is how long a result is held without renewal. Coordinators renew three times per TTL,
+// which tolerates two lost renewals. Regardless of the request's deadline, this bounds the cost of
+// a coordinator that is gone or never saw the lease because the response raced with a cancellation.
+const LeaseTTL = 30 * time.Second
+
+// UntilReleased is the TTL of a lease that never expires. A node uses it for requests that it
+// coordinates itself, which release their results when they end at the latest.
+const UntilReleased = time.Duration(math.MaxInt64)
+
+// Store holds a node's leased results and tracks the coordinator of each. A draining node waits
+// until all leases have ended.
 type Store struct {
 	leases    *leaseTable
 	node      *nodestate.State
 	admission *admission.Controller
-	cache     cache // of results that other nodes hold, or that are in a file
+	cache     cache // results read from other nodes or from disk
 	isDead    func(node string) bool
 
 	mu          sync.Mutex
@@ -28,16 +37,20 @@ type Store struct {
 	subscribers map[*subscriber]struct{}
 }
 
-// subscriber tells a request that a node drains which may hold results for it.
-type subscriber struct{ onLeft func(node string) }
-
-// heldResult is a result that is held here for a coordinator.
+// heldResult associates a lease with its coordinator.
 type heldResult struct {
-	coordinator string     // the coordinator's id; empty if the coordinator asked through another node: the lease then ends only by its time
-	token       wire.Token // guarded by the mu of leases
+	coordinator string     // node ID; empty for a relayed request, whose lease NodeDied cannot end
+	token       wire.Token // guarded by Store.mu
 }
 
-// New returns the result store of a node. dead reports whether another node has been declared dead.
+// subscriber is a registration made by OnNodeLeft.
+type subscriber struct{ onLeft func(node string) }
+
+// FetchFunc fetches a result or a part of it. It must reserve the size that it returns with the
+// admission controller; the Store releases it.
+type FetchFunc func() (v codec.Value, found bool, size int64, err error)
+
+// New returns a node's result store. isDead reports whether another node has been declared dead.
 func New(node *nodestate.State, controller *admission.Controller, isDead func(node string) bool) *Store {
 	s := &Store{node: node, admission: controller, isDead: isDead}
 	s.cache.admission = controller
@@ -45,73 +58,21 @@ func New(node *nodestate.State, controller *admission.Controller, isDead func(no
 	return s
 }
 
-// Open applies the node's limits. It must be called once the node has its settings.
+// Open applies the node's limits. Call it once, after the node is configured and before using the
+// Store.
 func (s *Store) Open() {
 	cfg := &s.node.Config
 	s.leases = newLeaseTable(leaseConfig{maxMemory: cfg.LeaseMemoryBytes, maxTotal: cfg.MaxLeaseBytes, log: s.node.Log})
 }
 
-// Stats returns the number of held results, and their bytes in memory and on disk.
-func (s *Store) Stats() (count int, memory, disk int64) {
-	stats := s.leases.stats()
-	return stats.leases, stats.memory, stats.disk
-}
-
-// Renew extends a lease to d from now.
-func (s *Store) Renew(t wire.Token, d time.Duration) { s.leases.renew(t, d) }
-
-// ReadRemote is Read for a result that another node holds. It calls fetch unless the part is cached
-// or already being fetched. fetch must reserve the size that it returns with the admission controller.
-func (s *Store) ReadRemote(ctx context.Context, t wire.Token, path []string, fetch FetchFunc) (v codec.Value, found bool, release func(), err error) {
-	e, err := s.cache.acquire(ctx, t, path, fetch)
-	if err != nil {
-		return codec.Value{}, false, nil, err
-	}
-	return e.value, e.found, func() { s.cache.release(e) }, nil
-}
-
-// Release ends a lease, and drops the copies of its result. One node has the lease, others may have
-// copies.
-func (s *Store) Release(t wire.Token) {
-	s.cache.invalidate(t)
-	s.leases.release(t)
-}
-
-// Read returns a part of a result that is held here; see [leaseTable.get]. A result on disk is read once
-// for all concurrent users. On success the caller must call release when it is done with the part.
-func (s *Store) Read(ctx context.Context, t wire.Token, path []string) (v codec.Value, found bool, release func(), err error) {
-	if s.leases.inMemory(t) {
-		v, found, err = s.leases.get(t, path)
-		return v, found, func() {}, err
-	}
-	e, err := s.cache.acquire(ctx, t, nil, func() (v codec.Value, found bool, size int64, err error) {
-		if v, found, err = s.leases.get(t, nil); err == nil {
-			size = int64(len(v.Bytes()))
-			err = s.admission.ReserveBytes(size)
-		}
-		if err != nil {
-			return codec.Value{}, false, 0, err
-		}
-		return v, found, size, nil
-	})
-	if err != nil {
-		return codec.Value{}, false, nil, err
-	}
-	v, found = e.value, e.found
-	if len(path) > 0 {
-		v, found = e.index.Get(path...)
-	}
-	return v, found, func() { s.cache.release(e) }, nil
-}
-
-// Close ends all leases.
+// Close ends all leases and removes the temporary file.
 func (s *Store) Close() error {
 	s.cache.close()
 	return s.leases.close()
 }
 
-// Hold keeps a result for d, for the node with the id to, and returns the lease that stands
-// for the result. If there is no room it returns the result itself.
+// Hold stores v with TTL d for the coordinator with the given ID, and returns the lease as a value.
+// If v cannot be stored, it returns v itself.
 func (s *Store) Hold(v codec.Value, d time.Duration, coordinator string) codec.Value {
 	size := int64(len(v.Bytes()))
 	result := &heldResult{coordinator: coordinator}
@@ -137,13 +98,70 @@ func (s *Store) Hold(v codec.Value, d time.Duration, coordinator string) codec.V
 	result.token = token
 	s.mu.Unlock()
 	s.cache.evict()
-	if coordinator != "" && s.isDead(coordinator) { // dropOf may have been called just before the token was known
+	if coordinator != "" && s.isDead(coordinator) { // NodeDied may have run before the token was set
 		s.Release(token)
 	}
 	return (&wire.Lease{Node: s.node.ID, Token: token, Size: size}).Value()
 }
 
-// NodeDied ends the leases of a coordinator that is dead, and so will not release them.
+// Read returns the part at path of a locally held result, or [ErrGone]. found is false if there is
+// no such part. Concurrent readers of a result on disk share one copy. On success the caller must
+// call release when it is done with v.
+func (s *Store) Read(
+	ctx context.Context, t wire.Token, path []string,
+) (v codec.Value, found bool, release func(), err error) {
+	if s.leases.inMemory(t) {
+		v, found, err = s.leases.get(t, path)
+		return v, found, func() {}, err
+	}
+	e, err := s.cache.acquire(ctx, t, nil, func() (v codec.Value, found bool, size int64, err error) {
+		if v, found, err = s.leases.get(t, nil); err == nil {
+			size = int64(len(v.Bytes()))
+			err = s.admission.ReserveBytes(size)
+		}
+		if err != nil {
+			return codec.Value{}, false, 0, err
+		}
+		return v, found, size, nil
+	})
+	if err != nil {
+		return codec.Value{}, false, nil, err
+	}
+	v, found = e.value, e.found
+	if len(path) > 0 {
+		v, found = e.index.Get(path...)
+	}
+	return v, found, func() { s.cache.release(e) }, nil
+}
+
+// ReadRemote is like [Store.Read] for a result that another node holds. It calls fetch unless the
+// part is cached or already being fetched.
+func (s *Store) ReadRemote(
+	ctx context.Context, t wire.Token, path []string, fetch FetchFunc,
+) (v codec.Value, found bool, release func(), err error) {
+	e, err := s.cache.acquire(ctx, t, path, fetch)
+	if err != nil {
+		return codec.Value{}, false, nil, err
+	}
+	return e.value, e.found, func() { s.cache.release(e) }, nil
+}
+
+// Renew sets a lease to expire d from now.
+func (s *Store) Renew(t wire.Token, d time.Duration) { s.leases.renew(t, d) }
+
+// Release ends the lease, if this node holds it, and drops any cached copies of its result.
+func (s *Store) Release(t wire.Token) {
+	s.cache.invalidate(t)
+	s.leases.release(t)
+}
+
+// Stats returns the number of held results and their bytes in memory and on disk.
+func (s *Store) Stats() (count int, memory, disk int64) {
+	stats := s.leases.stats()
+	return stats.leases, stats.memory, stats.disk
+}
+
+// NodeDied ends the leases of a dead coordinator, which will never release them.
 func (s *Store) NodeDied(node string) {
 	var tokens []wire.Token
 	s.mu.Lock()
@@ -158,7 +176,18 @@ func (s *Store) NodeDied(node string) {
 	}
 }
 
-// OnNodeLeft has f called when a node drains, until stop is called. f must not wait.
+// NodeLeft notifies subscribers that another node is draining, so that locally coordinated requests
+// can take over the results that it holds.
+func (s *Store) NodeLeft(node string) {
+	s.mu.Lock()
+	all := slices.Collect(maps.Keys(s.subscribers))
+	s.mu.Unlock()
+	for _, sub := range all {
+		sub.onLeft(node)
+	}
+}
+
+// OnNodeLeft subscribes f to [Store.NodeLeft] until stop is called. f must not block.
 func (s *Store) OnNodeLeft(f func(node string)) (stop func()) {
 	sub := &subscriber{f}
 	s.mu.Lock()
@@ -173,20 +202,3 @@ func (s *Store) OnNodeLeft(f func(node string)) (stop func()) {
 		delete(s.subscribers, sub)
 	}
 }
-
-// NodeLeft is called when another node drains: requests that this node coordinates take over the results
-// that the other one holds.
-func (s *Store) NodeLeft(node string) {
-	s.mu.Lock()
-	all := slices.Collect(maps.Keys(s.subscribers))
-	s.mu.Unlock()
-	for _, sub := range all {
-		sub.onLeft(node)
-	}
-}
-
-// LeaseTTL is how long a node holds a result that is not renewed. The coordinator renews it
-// three times as often, so that two lost renewals do no harm. If the coordinator is gone, or never
-// learned of the lease because the answer crossed a cancel, this is all that it costs the holder,
-// whatever the deadline.
-const LeaseTTL = 30 * time.Second

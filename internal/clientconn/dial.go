@@ -1,0 +1,116 @@
+package clientconn
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"time"
+
+	"github.com/mpreg/mpreg/internal/config"
+	"github.com/mpreg/mpreg/internal/link"
+	"github.com/mpreg/mpreg/internal/rpc"
+	"github.com/mpreg/mpreg/internal/rpcerr"
+	"github.com/mpreg/mpreg/internal/wire"
+)
+
+// target is a node to dial.
+type target struct {
+	url      string
+	referred bool   // the URL is a referral
+	cluster  string // required cluster ID; empty accepts any
+}
+
+// dial is the dialer's Dial function.
+func (c *Conn) dial(ctx context.Context, url string) (*link.Link, error) {
+	to := target{url: url, referred: !slices.Contains(c.urls, url)}
+	switch {
+	case url == config.PeersFuncURL:
+		return c.dialPeersFunc(ctx)
+	case to.referred:
+		to.cluster = c.referralCluster()
+		l, err := c.open(ctx, to)
+		if err != nil {
+			err = errors.New(err.Error()) // drop the code: only configured nodes determine a call's error code
+		}
+		return l, err
+	case len(c.urls) > 1: // with a single URL, the node rejects each call with its own error
+		to.cluster = c.options.ClusterID
+	}
+	return c.open(ctx, to)
+}
+
+// dialPeersFunc returns the first link that opens among the URLs from the Peers option.
+func (c *Conn) dialPeersFunc(ctx context.Context) (*link.Link, error) {
+	urls, err := config.ResolvePeers(ctx, c.options.Peers)
+	if err != nil {
+		return nil, err
+	}
+	if len(urls) == 0 {
+		return nil, errors.New("the function returned no URL")
+	}
+	rand.Shuffle(len(urls), func(i, j int) { urls[i], urls[j] = urls[j], urls[i] }) // all clients may get the same list
+	l, winner, errs := link.Race(ctx, len(urls), c.goroutines.Go, func(ctx context.Context, i int) (*link.Link, error) {
+		return c.open(ctx, target{url: urls[i], cluster: c.options.ClusterID})
+	}, func(l *link.Link) { l.Abort(nil) }) // one link is enough
+	if winner < 0 {
+		return nil, errs
+	}
+	return l, nil
+}
+
+// open dials a node and completes the handshake.
+func (c *Conn) open(ctx context.Context, to target) (*link.Link, error) {
+	cl := &clientLink{conn: c, dialedAt: time.Now(), target: to, leaving: make(chan struct{}), ended: make(chan struct{})}
+	cl.Peer = rpc.New(cl, "", rpc.KnownCodecs(c.options.Codec), rpcerr.ContextWireError)
+	l, err := link.Dial(ctx, to.url, link.DialOptions{
+		Header:   c.options.AuthHeader(c.log),
+		TLS:      c.options.DialTLS(c.log),
+		NetDial:  c.options.Dial,
+		Resolver: c.resolver,
+	}, link.Config{
+		Logger: c.log, MaxMessage: c.options.MaxMessage, Framed: wire.Subprotocol, Pending: cl.Pending, CallerReads: true,
+		PingInterval: c.options.PingInterval, PingTimeout: c.options.PingTimeout,
+	})
+	if err != nil {
+		return nil, err
+	}
+	if !l.Framed() {
+		l.Abort(nil)
+		return nil, fmt.Errorf("%s is not an mpreg node: it does not speak %s", to.url, wire.Subprotocol)
+	}
+	cl.Attach(l, c.log.With("peer", l.RemoteAddr()).Warn)
+	c.mu.Lock()
+	c.links[l] = cl
+	c.mu.Unlock()
+	c.goroutines.Go(func() { c.read(cl) })
+	if err = cl.SendHello(ctx, rpc.NewHello(c.options.Codec, c.options.MaxMessage)); err == nil {
+		err = rpcerr.FromPeer(cl.AwaitHandshake(ctx))
+	}
+	if err == nil && to.cluster != "" && cl.RemoteHello().Cluster != to.cluster {
+		err = rpcerr.New(rpcerr.WrongCluster, rpcerr.ExecutedNo,
+			"the node at %s is of the cluster %q, and not of %q", to.url, cl.RemoteHello().Cluster, to.cluster)
+	}
+	if err != nil {
+		l.Abort(err)
+		<-cl.ended
+		return nil, err
+	}
+	return l, nil
+}
+
+// read runs a link's read loop and then fails its pending calls.
+func (c *Conn) read(cl *clientLink) {
+	defer close(cl.ended)
+	cl.err = cl.Link.Serve(cl.Peer)
+	c.current.CompareAndSwap(cl, nil)
+	c.mu.Lock()
+	delete(c.links, cl.Link)
+	c.mu.Unlock()
+	if c.closed.Load() {
+		cl.Fail(errClosed(rpcerr.ExecutedMaybe).ToWire())
+	} else {
+		cl.Fail(rpcerr.LinkLostError(cl.err).ToWire())
+	}
+}

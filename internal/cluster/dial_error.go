@@ -1,0 +1,126 @@
+package cluster
+
+import (
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"syscall"
+
+	"github.com/mpreg/mpreg/internal/config"
+	"github.com/mpreg/mpreg/internal/gossip"
+	"github.com/mpreg/mpreg/internal/link"
+	"github.com/mpreg/mpreg/internal/rpcerr"
+)
+
+// errSlowDial reports that a call stopped waiting for a dial in order to try a relay.
+var errSlowDial = rpcerr.New(rpcerr.Unavailable, rpcerr.ExecutedNo, "there is no link to the node yet")
+
+// errNoResponse reports that a dial timed out.
+var errNoResponse = errors.New("the node does not answer")
+
+var errNoURL = errors.New("the node has no URL")
+
+const reasonSelf = "self"
+
+// errSelf rejects a link from a node to itself. Either end may detect this; the other recognizes
+// the error by its details.
+var errSelf = &rpcerr.Error{
+	Code: rpcerr.InvalidRequest, Message: "the URL leads back to this node", Executed: rpcerr.ExecutedNo,
+	Details: map[string]any{rpcerr.DetailReason: reasonSelf},
+}
+
+// IsSelf reports whether err means that a node has dialed itself.
+func IsSelf(err error) bool {
+	e, ok := rpcerr.Find(err)
+	return ok && e.Details[rpcerr.DetailReason] == reasonSelf
+}
+
+// dialResult classifies the outcome of a dial for the gossip machine.
+func dialResult(d gossip.Dial, l *Link, err error) gossip.DialResult {
+	if err == nil {
+		hello := l.Peer.RemoteHello()
+		r := gossip.DialResult{Outcome: gossip.Linked, Node: hello.Node, Incarnation: hello.Incarnation}
+		if d.Node != "" && d.Node != hello.Node {
+			r.Outcome = gossip.WrongNode
+		}
+		return r
+	}
+	e, _ := rpcerr.Find(err)
+	switch {
+	case e != nil && e.Code == rpcerr.WrongCluster:
+		return gossip.DialResult{Outcome: gossip.WrongCluster}
+	case IsSelf(err):
+		return gossip.DialResult{Outcome: gossip.Self}
+	case allRefused(err):
+		return gossip.DialResult{Outcome: gossip.Refused}
+	}
+	return gossip.DialResult{Outcome: gossip.NoResponse}
+}
+
+// allRefused reports whether every dialed address refused the connection.
+func allRefused(err error) bool {
+	failures, several := errors.AsType[link.Failures](err)
+	if !several {
+		return errors.Is(err, syscall.ECONNREFUSED)
+	}
+	return !slices.ContainsFunc(failures, func(err error) bool { return !allRefused(err) })
+}
+
+// logDialFailure warns, at most hourly, if a seed fails or a member rejects this node. Other
+// failures are logged at debug level: the gossip machine decides whether a member is reachable, and
+// any program may have taken over a lost node's address.
+func (c *Cluster) logDialFailure(d gossip.Dial, url string, err error) {
+	_, coded := rpcerr.Find(err)
+	redacted, reason := config.RedactQuery(url, url), config.RedactQuery(err.Error(), url)
+	switch {
+	case IsSelf(err), c.node.Draining():
+	case (d.Seed != "" || coded && d.Node != "") && c.node.LogThrottle.Allow(dialKey(url, err)):
+		c.node.Log.Warn("no link to a peer: the node keeps trying; failures like this one are not logged again for an hour",
+			"url", redacted, "err", reason)
+	default:
+		c.node.Log.Debug("no link to a peer", "url", redacted, "peer_id", d.Node, "err", reason)
+	}
+}
+
+// dialKey returns the log throttling key for a dial failure.
+func dialKey(url string, err error) string {
+	if e, ok := rpcerr.Find(err); ok && e.Code == rpcerr.WrongCluster {
+		theirs, _ := e.Details[rpcerr.DetailCluster].(string)
+		return rpcerr.RejectionLogKey(e, theirs)
+	}
+	// The key includes the kind of error, so that a peer that is first down and then has an
+	// untrusted certificate or rejects this node is logged each time.
+	kind := rootKind(err)
+	if e, ok := rpcerr.Find(err); ok {
+		kind = e.Code.String()
+	} else if status, ok := errors.AsType[*link.StatusError](err); ok {
+		kind = strconv.Itoa(status.Code)
+	}
+	return "dial " + url + " " + kind
+}
+
+// rootKind identifies the root cause of err. It ignores messages other than errno texts, because
+// they may contain a port or timestamp that changes with each attempt.
+func rootKind(err error) string {
+	for {
+		var next error
+		switch e := err.(type) { //nolint:errorlint // this loop does the unwrapping
+		case interface{ Unwrap() error }:
+			next = e.Unwrap()
+		case interface{ Unwrap() []error }:
+			if all := e.Unwrap(); len(all) > 0 {
+				next = all[0]
+			}
+		case syscall.Errno:
+			return e.Error()
+		case x509.CertificateInvalidError:
+			return fmt.Sprintf("%T %d", e, e.Reason)
+		}
+		if next == nil {
+			return fmt.Sprintf("%T", err)
+		}
+		err = next
+	}
+}

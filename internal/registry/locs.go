@@ -1,0 +1,75 @@
+package registry
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"github.com/mpreg/mpreg/internal/rpcerr"
+	"github.com/mpreg/mpreg/internal/wire"
+)
+
+// MaxCallLocs is the maximum number of locs in a [wire.Command].
+const MaxCallLocs = 256
+
+// SortedSet sorts and deduplicates list in place and returns the result.
+func SortedSet(list []string) []string {
+	slices.Sort(list)
+	return slices.Compact(list)
+}
+
+// LocSet returns a sorted, deduplicated copy of locs. It fails if there are too many or one is
+// invalid.
+func LocSet(locs []string) ([]string, error) {
+	set := slices.Clone(locs)
+	if set == nil {
+		set = []string{}
+	}
+	slices.Sort(set)
+	set = slices.Compact(set)
+	if len(set) > wire.MaxLocs {
+		return nil, fmt.Errorf("%d locs are more than %d", len(set), wire.MaxLocs)
+	}
+	for _, loc := range set {
+		if err := CheckName("loc", loc); err != nil {
+			return nil, err
+		}
+	}
+	return set, nil
+}
+
+// DescribeLocs formats locs for an error message.
+func DescribeLocs(locs []string) string {
+	if len(locs) == 0 {
+		return "without locs"
+	}
+	return fmt.Sprintf("with the locs %q", locs)
+}
+
+// NotFoundError returns the error for a call that matches no offer. offers lists the locs of each
+// offer of the function; the error names the locs that the closest one lacks.
+func NotFoundError(name string, locs []string, offers [][]string) *rpcerr.Error {
+	if len(offers) == 0 {
+		return rpcerr.New(rpcerr.NotFound, rpcerr.ExecutedNo, "no node offers the function %q", name)
+	}
+	closest := slices.MinFunc(offers, func(a, b []string) int {
+		return cmp.Compare(len(missingLocs(locs, a)), len(missingLocs(locs, b)))
+	})
+	missing := missingLocs(locs, closest)
+	e := rpcerr.New(rpcerr.NotFound, rpcerr.ExecutedNo,
+		"no node offers the function %q %s: the closest offer is %s and lacks %q",
+		name, DescribeLocs(locs), DescribeLocs(closest), missing)
+	e.Details = map[string]any{"missing_locs": missing, "closest_offer": closest}
+	return e
+}
+
+// missingLocs returns the locs that are not in has.
+func missingLocs(locs, has []string) []string {
+	var missing []string
+	for _, loc := range locs {
+		if !slices.Contains(has, loc) {
+			missing = append(missing, loc)
+		}
+	}
+	return missing
+}
