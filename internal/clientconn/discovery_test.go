@@ -8,14 +8,13 @@ import (
 	"github.com/mpreg/mpreg/internal/config"
 )
 
-// TestLearnedURLs: what a node tells does not take a client to where its token and its calls are kept
-// less well than on the way to the URLs that it was given.
+// TestLearnedURLs checks that a client ignores referrals that are less secure than its configured URLs.
 func TestLearnedURLs(t *testing.T) {
-	told := []string{"ws://a", "wss://b", "http://c", "ws://user:secret@d", "", "ws://127.0.0.1:7", "wss://localhost:8"}
+	referrals := []string{"ws://a", "wss://b", "http://c", "ws://user:secret@d", "", "ws://127.0.0.1:7", "wss://localhost:8"}
 	var token Options
 	config.WithToken("secret")(&token.CommonOptions)
 	for _, row := range []struct {
-		given string
+		seeds string
 		opts  Options
 		want  []string
 	}{
@@ -29,11 +28,10 @@ func TestLearnedURLs(t *testing.T) {
 		{"wss://[::1]:6", token, []string{"wss://b", "wss://localhost:8"}},
 		{"ws://x", Options{NoDiscovery: true}, nil},
 	} {
-		c := New(strings.Split(row.given, ","), &row.opts)
-		c.setReferrals(row.given, "", told)
+		c := newOffline(t, strings.Split(row.seeds, ","), &row.opts)
+		c.setReferrals(row.seeds, "", referrals)
 		if got := c.referralURLs(); !slices.Equal(got, row.want) {
-			t.Errorf("%s, %+v: got %q, want %q", row.given, row.opts, got, row.want)
+			t.Errorf("%s, %+v: got %q, want %q", row.seeds, row.opts, got, row.want)
 		}
-		_ = c.Close()
 	}
 }

@@ -7,6 +7,8 @@ import (
 	"sync"
 	"testing"
 
+	"go.uber.org/goleak"
+
 	"github.com/mpreg/mpreg/internal/config"
 	"github.com/mpreg/mpreg/internal/gossip"
 	"github.com/mpreg/mpreg/internal/nodestate"
@@ -17,6 +19,8 @@ import (
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
+func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+
 func newTestCluster(t *testing.T) *Cluster {
 	t.Helper()
 	cfg, err := config.Resolve(config.Config{}, new(config.ServerOptions))
@@ -26,11 +30,12 @@ func newTestCluster(t *testing.T) *Cluster {
 	node := nodestate.New("self")
 	node.Configure(cfg, config.ServerOptions{})
 	c := New(node, registry.NewLocal(new(registry.Registry), &node.Local, nil), new(resultstore.Store))
+	t.Cleanup(c.Close)
 	return c
 }
 
-// TestUnreadableDelta checks that no change of a catalog is applied if one of several
-// can't be decoded. So the routes and the catalog agree, and both end with the node.
+// TestUnreadableDelta checks that one undecodable delta rejects its whole batch, so that the routes
+// stay consistent with the catalog.
 func TestUnreadableDelta(t *testing.T) {
 	c := newTestCluster(t)
 	m := c.ensureMember("A")
@@ -119,12 +124,13 @@ func TestSharedAddress(t *testing.T) {
 }
 
 // TestUnusedOfTwoLinks checks that gossip moves to another link to the node when an
-// unused link is given up.
+// unused link is retired.
 func TestUnusedOfTwoLinks(t *testing.T) {
 	c := newTestCluster(t)
 	c.machine = gossip.New(0, gossip.Config{ID: c.node.ID, Rand: rand.New(rand.NewPCG(1, 1))})
 	m := c.ensureMember("zz")
-	first, second := &fakeSession{Link: Link{cluster: c, member: m, gossiped: true, seq: 1}}, &fakeSession{Link: Link{cluster: c, member: m, gossiped: true, seq: 2}}
+	first := &fakeSession{Link: Link{cluster: c, member: m, gossiped: true, seq: 1}}
+	second := &fakeSession{Link: Link{cluster: c, member: m, gossiped: true, seq: 2}}
 	for _, s := range []*fakeSession{first, second} {
 		s.Peer = rpc.New(nil, "", nil, rpcerr.ContextWireError)
 	}
@@ -139,8 +145,8 @@ func TestUnusedOfTwoLinks(t *testing.T) {
 	}
 }
 
-// TestJoinedIsAccepted checks that a link is accepted before other goroutines can see it.
-// If a link were given up before that, it would stay for ever.
+// TestJoinedIsAccepted checks that a link is accepted before other goroutines can see it. A link
+// retired earlier would never close.
 func TestJoinedIsAccepted(t *testing.T) {
 	c := newTestCluster(t)
 	m := c.ensureMember("A")
@@ -151,15 +157,15 @@ func TestJoinedIsAccepted(t *testing.T) {
 	s := &fakeSession{Link: Link{cluster: c, dialed: true}}
 	s.session = s
 	s.Peer = rpc.New(nil, "", nil, rpcerr.ContextWireError)
-	old.mu.Lock() // join has to end old, and waits for this lock
+	old.mu.Lock() // blocks AddLink when it aborts old
 	joined := make(chan *rpcerr.Error)
 	go func() { joined <- c.AddLink(&s.Link, &wire.Hello{Node: "A", Incarnation: 2}) }()
 	for m.best.Load() != &s.Link {
 		runtime.Gosched()
 	}
-	c.mu.Lock() // join has released it
+	c.mu.Lock() // AddLink has released it
 	if !s.Peer.Accepted() {
-		t.Error("the link is used, and can't be given up")
+		t.Error("the link is used, and can't be retired")
 	}
 	c.mu.Unlock()
 	old.mu.Unlock()
@@ -168,18 +174,23 @@ func TestJoinedIsAccepted(t *testing.T) {
 	}
 }
 
-// fakeSession is a link whose abort blocks while mu is held.
+// fakeSession records how its link was ended. Abort blocks while mu is held.
 type fakeSession struct {
 	Link
-	mu sync.Mutex
+	mu      sync.Mutex
+	aborted error
+	goaways []wire.GoawayReason
 }
 
-func (s *fakeSession) Abort(error) {
+func (s *fakeSession) Abort(cause error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	s.aborted = cause
 }
 
-func (*fakeSession) Retire(wire.GoawayReason, string) {}
+func (s *fakeSession) Retire(reason wire.GoawayReason, _ string) {
+	s.goaways = append(s.goaways, reason)
+}
 
 func (*fakeSession) CloseIfIdle() {}
 

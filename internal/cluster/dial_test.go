@@ -1,20 +1,26 @@
 package cluster
 
 import (
+	"context"
 	"crypto/x509"
 	"errors"
 	"fmt"
 	"net"
 	"os"
+	"sync/atomic"
 	"syscall"
 	"testing"
+	"testing/synctest"
+	"time"
 
+	"github.com/mpreg/mpreg/internal/gossip"
 	"github.com/mpreg/mpreg/internal/link"
+	"github.com/mpreg/mpreg/internal/route"
 	"github.com/mpreg/mpreg/internal/rpcerr"
+	"github.com/mpreg/mpreg/internal/wire"
 )
 
-// TestDialKey: a failure is logged again if its reason is another one, but not because its text has
-// changed.
+// TestDialKey checks that the key depends on a failure's cause, not on its text.
 func TestDialKey(t *testing.T) {
 	dial := func(port int, err error) error {
 		return fmt.Errorf("dial ws://a: %w", &net.OpError{Op: "dial", Addr: &net.TCPAddr{Port: port}, Err: err})
@@ -44,4 +50,32 @@ func TestDialKey(t *testing.T) {
 			}
 		}
 	}
+}
+
+// fakeNetwork counts its calls and fails every dial.
+type fakeNetwork struct{ dials, referrals atomic.Int64 }
+
+func (n *fakeNetwork) Dial(context.Context, string, string, link.DialOptions) (*Link, error) {
+	n.dials.Add(1)
+	return nil, syscall.ECONNREFUSED
+}
+
+func (n *fakeNetwork) SendReferrals() { n.referrals.Add(1) }
+
+func TestSendBacksOffAfterFailedDial(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, network := newTestCluster(t), new(fakeNetwork)
+		c.network = network
+		m := addMember(c, "a", gossip.Alive)
+		for i, step := range []struct {
+			wait  time.Duration
+			dials int64
+		}{{0, 1}, {minDialBackoff - 1, 1}, {1, 2}, {2*minDialBackoff - 1, 2}, {1, 3}} {
+			<-time.After(step.wait)
+			_, err := c.Send(t.Context(), m, new(wire.Request), new(route.Query), nil)
+			if got := network.dials.Load(); got != step.dials || !errors.Is(err, rpcerr.Unavailable) {
+				t.Errorf("call %d: %v after %d dials, want Unavailable after %d", i, err, got, step.dials)
+			}
+		}
+	})
 }

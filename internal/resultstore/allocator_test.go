@@ -6,8 +6,8 @@ import (
 	"pgregory.net/rapid"
 )
 
-// TestSpace: no two parts overlap, whatever is taken and given back, and in the end all is free.
-func TestSpace(t *testing.T) {
+// TestAllocator checks that allocations never overlap and that freeing all of them leaves no gap.
+func TestAllocator(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		s := allocator{limit: 1000}
 		taken := make([]bool, 1000)
@@ -29,7 +29,7 @@ func TestSpace(t *testing.T) {
 			s.free(p.start, p.size)
 		}
 		for range rapid.IntRange(1, 200).Draw(t, "steps") {
-			if len(parts) > 0 && rapid.Bool().Draw(t, "give") {
+			if len(parts) > 0 && rapid.Bool().Draw(t, "free") {
 				free(rapid.IntRange(0, len(parts)-1).Draw(t, "which"))
 				continue
 			}
@@ -37,7 +37,7 @@ func TestSpace(t *testing.T) {
 			start, ok := s.alloc(size)
 			if !ok {
 				if s.end+size <= s.limit {
-					t.Fatalf("no room for %d bytes behind %d", size, s.end)
+					t.Fatalf("failed to allocate %d bytes at %d", size, s.end)
 				}
 				continue
 			}

@@ -24,17 +24,17 @@ type operation struct {
 	d               time.Duration
 }
 
-// modelLease is a lease as its owner knows it.
+// modelLease is the expected state of a lease.
 type modelLease struct {
 	token    wire.Token
 	value    codec.Value
 	deadline time.Time
 	inFile   bool
 	ended    atomic.Int32
-	over     bool // it was released or ran out
+	over     bool // released or expired
 }
 
-// model does what the documentation of a Store says, in the simplest way.
+// model is a naive reference implementation of leaseTable.
 type model struct {
 	config leaseConfig
 	store  *leaseTable
@@ -57,8 +57,7 @@ func (m *model) stats() leaseStats {
 	return s
 }
 
-// do applies an operation to the model and to the store, and returns how they
-// differ.
+// do applies an operation to the model and the table, and reports any difference.
 func (m *model) do(o operation) error {
 	var k *modelLease
 	if len(m.leases) > 0 {
@@ -94,8 +93,9 @@ func (m *model) put(o operation) error {
 	var err error
 	k.token, err = m.store.put(k.value, o.d, func() { k.ended.Add(1) })
 	full := errors.Is(err, errFull)
-	if err != nil && !full || !full && sum > m.config.maxTotal || full && 2*sum <= m.config.maxTotal { // in between, the gaps in the file may be too small
-		return fmt.Errorf("putting %d bytes beside %d, with room for %d, returned %w", o.size, sum-int64(o.size), m.config.maxTotal, err)
+	// Above half the limit, fragmentation may reject a value.
+	if err != nil && !full || !full && sum > m.config.maxTotal || full && 2*sum <= m.config.maxTotal {
+		return fmt.Errorf("putting %d bytes beside %d, with limit %d, returned %w", o.size, sum-int64(o.size), m.config.maxTotal, err)
 	}
 	if !full {
 		m.leases = append(m.leases, k)
@@ -164,9 +164,8 @@ func TestModel(t *testing.T) {
 	})
 }
 
-// TestConcurrent: many goroutines use their own leases and those of others, while
-// leases are renewed, released and run out. No goroutine ever gets another value
-// than the one that was put.
+// TestConcurrent checks that reads return the stored value while other goroutines renew and
+// release leases and leases expire.
 func TestConcurrent(t *testing.T) {
 	const workers, rounds = 8, 300
 	dir := t.TempDir()
@@ -234,8 +233,7 @@ func read(t *testing.T, s *leaseTable, k *modelLease, path []string) {
 	}
 }
 
-// TestCloseMeanwhile: whatever was under way, when Close has returned, nothing is
-// left and every lease that was made has ended.
+// TestCloseMeanwhile checks that close ends every lease despite concurrent calls.
 func TestCloseMeanwhile(t *testing.T) {
 	dir := t.TempDir()
 	for range 50 {

@@ -47,7 +47,7 @@ func closeTable(t *testing.T, s *leaseTable) {
 func wantGone(t *testing.T, s *leaseTable, token wire.Token) {
 	t.Helper()
 	if v, found, err := s.get(token, nil); !errors.Is(err, ErrGone) || found || v.Bytes() == nil || !v.IsNull() {
-		t.Errorf("Get returned %v, %v, %v; want null, false, ErrGone", v, found, err)
+		t.Errorf("get returned %v, %v, %v; want null, false, ErrGone", v, found, err)
 	}
 	if s.renew(token, time.Hour) || s.release(token) {
 		t.Error("a lease that is gone was renewed or released")
@@ -67,7 +67,7 @@ type secret struct{ codec.JSON }
 func (secret) Name() string             { return "secret" }
 func (secret) Decode([]byte, any) error { return errors.New("it is secret") }
 
-// hidden has only the methods of a codec, so it is no codec.Walker.
+// hidden hides the codec.Walker methods of a codec.
 type hidden struct{ codec.Codec }
 
 func TestGet(t *testing.T) {
@@ -160,7 +160,7 @@ func TestBounds(t *testing.T) {
 	wantStats(t, s, 4, 10, 20)
 	for range 2 {
 		if token, err := s.put(raw(`0`), time.Hour, func() { t.Error("ended") }); !errors.Is(err, errFull) || token != (wire.Token{}) {
-			t.Errorf("Put returned %x, %v; want ErrFull", token, err)
+			t.Errorf("put returned %x, %v; want errFull", token, err)
 		}
 		wantStats(t, s, 4, 10, 20)
 	}
@@ -171,14 +171,13 @@ func TestBounds(t *testing.T) {
 	put(t, s, text(10), time.Hour, nil)
 	wantStats(t, s, 3, 4, 25)
 	if _, err := s.put(text(2), time.Hour, nil); !errors.Is(err, errFull) {
-		t.Errorf("Put returned %v, want ErrFull", err)
+		t.Errorf("put returned %v, want errFull", err)
 	}
 	put(t, s, raw(`1`), time.Hour, nil)
 	wantStats(t, s, 4, 5, 25)
 }
 
-// TestManyInOneFile: however many values are in the file, it takes one descriptor, and the room of
-// those that are gone is used again.
+// TestManyInOneFile checks that spilled values share one descriptor and reuse freed space.
 func TestManyInOneFile(t *testing.T) {
 	const values = 5000
 	dir := t.TempDir()
@@ -193,7 +192,7 @@ func TestManyInOneFile(t *testing.T) {
 		t.Errorf("%d values take %d descriptors", values, n)
 	}
 	if _, err := s.put(raw(`1`), time.Hour, nil); !errors.Is(err, errFull) {
-		t.Errorf("Put returned %v, want ErrFull", err)
+		t.Errorf("put returned %v, want errFull", err)
 	}
 	for i := 0; i < values; i += 2 {
 		s.release(tokens[i])
@@ -215,7 +214,7 @@ func TestManyInOneFile(t *testing.T) {
 	wantEmptyDir(t, dir)
 }
 
-// descriptors returns how many descriptors this process has open, or 0 where no file system tells.
+// descriptors returns the number of open file descriptors, or 0 without procfs.
 func descriptors(t *testing.T) int {
 	t.Helper()
 	open, err := os.ReadDir("/proc/self/fd")
@@ -233,8 +232,7 @@ func wantEmptyDir(t *testing.T, dir string) {
 	}
 }
 
-// TestCannotWrite: a value that can't be written to the file is refused, so that the bound of the
-// memory holds.
+// TestCannotWrite checks that a value that cannot be spilled is rejected, so the memory limit holds.
 func TestCannotWrite(t *testing.T) {
 	var log bytes.Buffer
 	dir := filepath.Join(t.TempDir(), "later")
@@ -244,7 +242,7 @@ func TestCannotWrite(t *testing.T) {
 	for range 3 {
 		_, err := s.put(text(6), time.Hour, func() { t.Error("ended") })
 		if !errors.Is(err, errFull) || strings.Contains(err.Error(), dir) {
-			t.Errorf("Put returned %v, want ErrFull without the directory", err)
+			t.Errorf("put returned %v, want errFull without the directory", err)
 		}
 		wantStats(t, s, 1, 5, 0)
 	}
@@ -289,7 +287,7 @@ func TestEnded(t *testing.T) {
 			}
 			wantStats(t, s, 0, 0, 0)
 			if _, err := s.put(raw(`1`), time.Hour, ended("never")); !errors.Is(err, errFull) {
-				t.Errorf("Put returned %v after Close, want ErrFull", err)
+				t.Errorf("put returned %v after Close, want errFull", err)
 			}
 		})
 	}
@@ -324,7 +322,7 @@ func TestExpiry(t *testing.T) {
 		<-time.After(time.Second - 1)
 		synctest.Wait()
 		if !kept(short) {
-			t.Error("a lease ran out too early")
+			t.Error("a lease expired too early")
 		}
 		<-time.After(1)
 		wantGone(t, s, short) // the timer may have ended the lease, or not yet

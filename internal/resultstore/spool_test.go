@@ -13,8 +13,7 @@ import (
 	"github.com/mpreg/mpreg/codec"
 )
 
-// TestFileWithName: if the system can't remove an open file, the file is removed
-// when it is closed.
+// TestFileWithName checks that close removes a file that could not be unlinked while open.
 func TestFileWithName(t *testing.T) {
 	f := spool{}
 	if err := f.open(t.TempDir()); err != nil {
@@ -32,8 +31,7 @@ func TestFileWithName(t *testing.T) {
 	}
 }
 
-// TestFileCutShort: if a file has lost bytes, its lease is gone, and the error does
-// not tell strangers where the file was.
+// TestFileCutShort checks that a truncated file yields ErrGone without revealing its path.
 func TestFileCutShort(t *testing.T) {
 	var log bytes.Buffer
 	s := newLeaseTable(leaseConfig{maxTotal: 100, dir: t.TempDir(), log: slog.New(slog.NewTextHandler(&log, nil))})

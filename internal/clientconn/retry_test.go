@@ -1,0 +1,63 @@
+package clientconn
+
+import (
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/mpreg/mpreg/internal/rpcerr"
+	"github.com/mpreg/mpreg/internal/wire"
+)
+
+func unavailable(executed rpcerr.Executed, command string) *rpcerr.Error {
+	return &rpcerr.Error{Code: rpcerr.Unavailable, Executed: executed, Command: command}
+}
+
+func overloaded(limit string) *rpcerr.Error {
+	return rpcerr.New(rpcerr.ResourceExhausted, rpcerr.ExecutedNo, "overloaded").WithDetail(wire.DetailLimit, limit)
+}
+
+func TestClassify(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := &Conn{urls: make([]string, 2), options: new(Options)}
+		for _, tt := range []struct {
+			name     string
+			failure  *rpcerr.Error
+			commands int
+			leaving  bool
+			want     retryClass
+		}{
+			{"rejected", unavailable(rpcerr.ExecutedNo, ""), 2, false, retryFree},
+			{"link lost", unavailable(rpcerr.ExecutedMaybe, ""), 1, false, retryIfIdempotent},
+			{"function error", unavailable(rpcerr.ExecutedYes, "f"), 1, false, retryNever},
+			{"no target", unavailable(rpcerr.ExecutedNo, "f"), 1, false, retryNever},
+			{"drain, one command", unavailable(rpcerr.ExecutedNo, "f"), 1, true, retryFree},
+			{"drain, graph", unavailable(rpcerr.ExecutedNo, "f"), 2, true, retryIfIdempotent},
+			{"overloaded, new link", overloaded("in_flight"), 1, false, retryNever},
+			{"overloaded, leaving", overloaded("in_flight"), 1, true, retryBudgeted},
+			{"client quota", overloaded("in_flight_per_link"), 1, true, retryNever},
+		} {
+			cl := &clientLink{dialedAt: time.Now(), leaving: make(chan struct{})}
+			if tt.leaving {
+				cl.leave()
+			}
+			r := &wire.Request{Commands: make([]wire.Command, tt.commands)}
+			if got := c.classify(r, cl, tt.failure); got != tt.want {
+				t.Errorf("%s: class = %d, want %d", tt.name, got, tt.want)
+			}
+		}
+	})
+}
+
+func TestAttemptsRememberPossibleExecution(t *testing.T) {
+	for _, first := range []rpcerr.Executed{rpcerr.ExecutedNo, rpcerr.ExecutedMaybe} {
+		var history attempts
+		last := unavailable(rpcerr.ExecutedNo, "")
+		for _, failure := range []*rpcerr.Error{unavailable(first, ""), last, last} {
+			history.add(new(wire.Request), nil, failure)
+		}
+		if got := history.error(last); got.Executed != first || got.Details["attempts"] != int64(3) {
+			t.Errorf("executed = %v with details %v, want %v after 3 attempts", got.Executed, got.Details, first)
+		}
+	}
+}
