@@ -44,8 +44,8 @@ func (r *Registry) touch(o *Offer, announced bool) {
 	}
 }
 
-// catalog returns all offers in wire form, unsorted.
-func (r *Registry) catalog() *wire.Catalog {
+// Catalog returns all offers in wire form, unsorted.
+func (r *Registry) Catalog() *wire.Catalog {
 	r.mu.RLock()
 	defer r.mu.RUnlock()
 	catalog := new(wire.Catalog)
