@@ -17,43 +17,43 @@ import (
 func TestNothingStartsOnceDenied(t *testing.T) {
 	for _, commands := range []int{1, 2} {
 		for _, first := range []string{"told", "started"} {
-			e, runs := executing(t, commands, false)
+			e, runs := newExecution(t, commands, false)
 			rc, cancel := context.WithCancelCause(t.Context())
-			var o Outcome
+			var o outcome
 			if first == "started" {
-				o = e.command(t.Context(), 0)
+				o = e.runStep(t.Context(), 0)
 			}
 			cancel(rpcerr.New(rpcerr.Unavailable, rpcerr.ExecutedMaybe, "stopped").AsCause()) // as at the deadline of a drain
-			told := e.Interrupt(rc)
+			response := e.Interrupt(rc)
 			if first == "told" {
-				o = e.command(t.Context(), 0) // as in a graph, whose context has not ended yet
+				o = e.runStep(t.Context(), 0) // as in a graph, whose context has not ended yet
 			}
 			wantRuns, want := 0, rpcerr.ExecutedNo
 			if first == "started" {
 				wantRuns, want = 1, rpcerr.ExecutedMaybe
 			}
-			if *runs != wantRuns || told.Executed != want || (o.Err == nil) != (wantRuns == 1) {
-				t.Errorf("%d commands, %s first: it ran %d times (%v), and its caller was told %v", commands, first, *runs, o.Err, told)
+			if *runs != wantRuns || response.Executed != want || (o.err == nil) != (wantRuns == 1) {
+				t.Errorf("%d commands, %s first: it ran %d times (%v), and its caller was told %v", commands, first, *runs, o.err, response)
 			}
 		}
 	}
 }
 
-// executing returns an execution whose commands all call the function "late", and a
+// newExecution returns an execution whose commands all call the function "late", and a
 // counter of its runs. If the commands are to wait for the function, the node does not
 // offer it yet.
-func executing(t *testing.T, commands int, wait bool) (e *Execution, runs *int) {
+func newExecution(t *testing.T, commands int, wait bool) (e *Execution, runs *int) {
 	t.Helper()
 	s := newEngine(t)
 	runs = new(int)
 	if !wait {
-		offerLate(t, s.Own.Registry, runs)
+		offerLate(t, s.offers.Registry, runs)
 	}
 	r := &wire.Request{U: "1", WaitForRoute: wait}
 	for _, name := range []string{"a", "b"}[:commands] {
 		r.Commands = append(r.Commands, wire.Command{Name: name, Function: "late"})
 	}
-	e, err := s.Prepare(Origin{Own: true}, r, codec.JSON{}, new(Memory))
+	e, err := s.Prepare(Origin{self: true}, r, codec.JSON{}, new(Memory))
 	if err != nil {
 		t.Fatal(err)
 	}

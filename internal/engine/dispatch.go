@@ -14,196 +14,195 @@ import (
 	"github.com/mpreg/mpreg/internal/rpcerr"
 )
 
-// maxAttempts bounds how many nodes are tried for one command.
+// maxAttempts limits how many nodes are tried for one command.
 const maxAttempts = 4
 
-// dispatch runs a command at a node that offers its function with all locs. If the command did
-// not start there, another node is tried. If it may have started and the node is gone,
-// another node is tried only if the function is idempotent at both nodes.
-func (eng *Engine) dispatch(ctx context.Context, call *Call, q *Query) (codec.Value, error) {
+// dispatch runs a command on a node that offers its function with all its locs. It retries on another
+// node if the command did not start. If the command may have started on a lost node, it retries only if
+// the function is idempotent on both nodes.
+func (eng *Engine) dispatch(ctx context.Context, call *callState, q *query) (codec.Value, error) {
 	if q.Hops > 0 {
-		return eng.attempts(ctx, call, q)
+		return eng.tryTargets(ctx, call, q)
 	}
-	q.Arguments = route.Arguments{List: call.Invocation.Args, Keywords: len(call.Invocation.Kwargs) > 0}
-	if call.Job.First == nil {
-		eng.Earn(call.Job.Origin.Quota)
+	q.Arguments = route.Arguments{List: call.invocation.Args, Keywords: len(call.invocation.Kwargs) > 0}
+	if call.job.relayed == nil {
+		eng.creditBudgets(call.job.origin.Quota)
 	}
-	if q.Wait {
-		return eng.Await(ctx, call, *q)
+	if q.wait {
+		return eng.waitForRoute(ctx, call, *q)
 	}
-	return eng.attempts(ctx, call, q)
+	return eng.tryTargets(ctx, call, q)
 }
 
-// Earn adds to what may be spent on further attempts. It is called once for each call.
-func (eng *Engine) Earn(of *admission.Quota) {
+// creditBudgets adds one call's credit to the retry and hedge budgets.
+func (eng *Engine) creditBudgets(quota *admission.Quota) {
 	eng.Retries.Deposit()
 	eng.hedges.Deposit()
-	if of != nil {
-		of.Hedges.Deposit()
+	if quota != nil {
+		quota.Hedges.Deposit()
 	}
 }
 
-// attempts is run without waiting for a route.
-func (eng *Engine) attempts(ctx context.Context, call *Call, q *Query) (codec.Value, error) {
-	var tried []*route.Node // made when an attempt fails: most calls need none
+// tryTargets is dispatch without waiting for a route.
+func (eng *Engine) tryTargets(ctx context.Context, call *callState, q *query) (codec.Value, error) {
+	var tried []*route.Node // allocated on failure only
 	var failure error
-	most := maxAttempts
+	limit := maxAttempts
 	if q.Hops > 0 {
-		most = 1 // the node that passed the command on tries others: if each node did, attempts would multiply
+		limit = 1 // only the forwarding node retries; otherwise attempts would multiply
 	}
-	if first := call.Job.First; first != nil {
-		call.Job.First = nil
+	if first := call.job.relayed; first != nil {
+		call.job.relayed = nil
 		a := first(ctx)
-		if a.Err == nil {
-			call.Ran = a.Choice
-			return a.Value, nil
+		if a.err == nil {
+			call.winner = a.choice
+			return a.value, nil
 		}
-		if failure = a.Err; ctx.Err() != nil || !eng.again(call, q, a) {
+		if failure = a.err; ctx.Err() != nil || !eng.mayRetry(call, q, a) {
 			return codec.Value{}, failure
 		}
-		tried, most = append(tried, a.Choice.Target.Node), most-1
-		noteRefusal(q, a)
+		tried, limit = append(tried, a.choice.Target.Node), limit-1
+		excludeMismatch(q, a)
 	}
-	for n := range most {
+	for n := range limit {
 		q.MayHaveRun = q.MayHaveRun || mayHaveRun(failure)
-		f, err := eng.Choose(q, tried)
+		choice, err := eng.choose(q, tried)
 		if err != nil {
 			if failure == nil {
 				failure = err
-				if e := eng.mayAsk(ctx, call); e != nil {
-					failure = e // and not whether there is such a function
+				if e := eng.authorizeUnrouted(ctx, call); e != nil {
+					failure = e // do not reveal whether the function exists
 				}
 			}
 			break
 		}
 		if failure != nil {
 			if !eng.spendRetry(failure) {
-				f.Release(eng.Self.Clock())
+				choice.Release(eng.node.Clock())
 				failure = rpcerr.NodeBudgetExhausted(rpcerr.From(failure))
 				break
 			}
-			eng.Self.Counters.Add(observe.Retries, 1)
+			eng.node.Counters.Add(observe.Retries, 1)
 		}
-		call.HandedTo(f)
-		var a Attempt
-		if after := eng.hedgeAfter(call, q, f); n == 0 && after > 0 {
-			a, tried = eng.race(call, *q, f, after)
+		call.assign(choice)
+		var a attempt
+		if delay := eng.hedgeDelay(call, q, choice); n == 0 && delay > 0 {
+			a, tried = eng.runHedged(call, *q, choice, delay)
 		} else {
-			if a = eng.attempt(ctx, call, q, f); a.Err != nil {
-				tried = append(tried, f.Target.Node)
+			if a = eng.runAttempt(ctx, call, q, choice); a.err != nil {
+				tried = append(tried, choice.Target.Node)
 			}
 		}
-		if a.Err == nil {
-			call.Ran = a.Choice
-			call.HandedTo(a.Choice) // a hedged command was also handed to the place that lost
-			return a.Value, nil
+		if a.err == nil {
+			call.winner = a.choice
+			call.assign(a.choice) // a hedged command may have been assigned to the loser last
+			return a.value, nil
 		}
-		failure = afterAttempt(failure, a.Err)
-		if ctx.Err() != nil || !eng.again(call, q, a) {
+		failure = afterAttempt(failure, a.err)
+		if ctx.Err() != nil || !eng.mayRetry(call, q, a) {
 			break
 		}
-		noteRefusal(q, a)
+		excludeMismatch(q, a)
 	}
 	return codec.Value{}, failure
 }
 
-// noteRefusal notes whether the arguments did not fit the function that an attempt has found.
-func noteRefusal(q *Query, a Attempt) {
-	if isArgumentMismatch(a.Err) {
-		q.Rejected = append(q.Rejected, a.Choice.Target.Shape)
+// excludeMismatch keeps retries away from a signature that rejected the arguments.
+func excludeMismatch(q *query, a attempt) {
+	if isArgumentMismatch(a.err) {
+		q.Rejected = append(q.Rejected, a.choice.Target.Shape)
 	}
 }
 
-// try runs a command at f, and adds the outcome to the health of f.
-func (eng *Engine) try(ctx context.Context, call *Call, q *Query, f cluster.Choice) Attempt {
-	if len(q.Near) > 0 {
-		there := *q
-		if q = &there; f.Preferred {
-			q.Locs = wantedLocs(q)
+// try runs a command on the chosen target and updates the target's health.
+func (eng *Engine) try(ctx context.Context, call *callState, q *query, choice cluster.Choice) attempt {
+	if len(q.prefer) > 0 {
+		narrowed := *q
+		if q = &narrowed; choice.Preferred {
+			q.Locs = preferredLocs(q)
 		}
-		if f.Target.Node == &eng.Self.Local { // where at most one attempt runs, so that no function reads them now
-			call.Scope.Locs = q.Locs
+		if choice.Target.Node == &eng.node.Local { // at most one attempt is local, so no function is reading the locs
+			call.Scope.locs = q.Locs
 		}
 	}
-	if e := eng.mayPass(ctx, call, q, f); e != nil {
-		f.Release(eng.Self.Clock())
-		return Attempt{Choice: f, Err: e}
+	if e := eng.authorizeRemote(ctx, call, q, choice); e != nil {
+		choice.Release(eng.node.Clock())
+		return attempt{choice: choice, err: e}
 	}
-	a := Attempt{Choice: f, Err: errGoexit} // stays if the function ends its goroutine
-	offer, start := f.Target.Value, eng.Self.Clock()
+	a := attempt{choice: choice, err: errGoexit} // remains after runtime.Goexit
+	offer, start := choice.Target.Value, eng.node.Clock()
 	defer func() {
-		took := eng.Learn(ctx, f, q.Function, start, q.Hops, a.Err)
+		elapsed := eng.recordAttempt(ctx, choice, q.Function, start, q.Hops, a.err)
 		if offer != nil {
-			offer.RecordCall(took, a.Err)
+			offer.RecordCall(elapsed, a.err)
 		}
-		if a.Err == nil {
-			call.Succeeded(start + int64(took))
+		if a.err == nil {
+			call.recordSuccess(start + int64(elapsed))
 		}
 	}()
 	if offer != nil {
-		call.Again = q.MayHaveRun
-		a.Value, a.Err = eng.runHere(ctx, call, offer)
+		call.mayHaveRun = q.MayHaveRun
+		a.value, a.err = eng.runLocal(ctx, call, offer)
 	} else {
-		a.Value, a.Err = eng.runRemote(ctx, call, cluster.MemberOf(f), q)
+		a.value, a.err = eng.runRemote(ctx, call, cluster.MemberOf(choice), q)
 	}
 	return a
 }
 
-// Learn adds the outcome of an attempt, which ends now, to the health of its place. start is by the node's
-// clock, which costs half as much as the time of day.
-func (eng *Engine) Learn(ctx context.Context, f cluster.Choice, function string, start int64, hops int, err error) (took time.Duration) {
-	end := eng.Self.Clock()
-	took = time.Duration(end - start)
+// recordAttempt updates a target's health with an attempt that just ended, and returns its duration.
+// start comes from the node's monotonic clock, which costs half as much as time.Now.
+func (eng *Engine) recordAttempt(ctx context.Context, choice cluster.Choice, function string, start int64, hops int, err error) (elapsed time.Duration) {
+	end := eng.node.Clock()
+	elapsed = time.Duration(end - start)
 	verdict := classify(err)
 	if verdict == route.TargetFault && ctx.Err() != nil && rpcerr.From(err).Code == rpcerr.Unavailable {
-		verdict = route.Canceled // a caller that has lost its link says nothing about the place
+		verdict = route.Canceled // the caller's lost link is not the target's fault
 	}
-	f.Target.Health.Record(end, took, verdict, f.Probe)
+	choice.Target.Health.Record(end, elapsed, verdict, choice.Probe)
 	if err == nil && hops == 0 {
-		eng.durations.Record(function, took)
+		eng.latencies.Record(function, elapsed)
 	}
-	return took
+	return elapsed
 }
 
-// errGoexit is the error of an attempt whose function has ended its goroutine.
+// errGoexit is the error of an attempt whose function called runtime.Goexit.
 var errGoexit error = rpcerr.New(rpcerr.Internal, rpcerr.ExecutedYes, "a function ended its goroutine instead of returning")
 
-// spendRetry reports whether one more attempt may be made after a failure. It takes a retry
-// from the budget, except after NotFound and refused arguments: a node that no longer has the
-// function, or has it with another signature, is not in trouble, so that this attempt is free.
+// spendRetry reports whether the retry budget allows another attempt. Retries after NotFound or an
+// argument mismatch are free, because neither indicates a node in trouble.
 func (eng *Engine) spendRetry(failure error) bool {
 	return rpcerr.From(failure).Code == rpcerr.NotFound || isArgumentMismatch(failure) || eng.Retries.Withdraw()
 }
 
-// isArgumentMismatch reports whether a function was not called, because the arguments do not fit it.
+// isArgumentMismatch reports whether a function was not called because the arguments do not match its
+// signature.
 func isArgumentMismatch(err error) bool {
 	e := rpcerr.From(err)
 	return e.Code == rpcerr.InvalidArgument && e.Executed == rpcerr.ExecutedNo
 }
 
-// again reports whether a command may run at another node after a failed attempt.
-func (eng *Engine) again(call *Call, q *Query, a Attempt) bool {
-	if call.Emitted.Load() > 0 {
+// mayRetry reports whether a failed attempt may be retried on another node.
+func (eng *Engine) mayRetry(call *callState, q *query, a attempt) bool {
+	if call.emitted.Load() > 0 {
 		return false // the caller has some of the items
 	}
-	e := rpcerr.From(a.Err)
+	e := rpcerr.From(a.err)
 	if e.Executed != rpcerr.ExecutedYes && e.Details[detailLostResult] != nil || e.Details[rpcerr.DetailIdempotent] == false {
 		return false
 	}
 	if isArgumentMismatch(e) {
-		return q.Node == "" && !q.LocalOnly && eng.cluster.Routes.SignaturesDiffer(&q.Query)
+		return q.node == "" && !q.LocalOnly && eng.cluster.Routes.SignaturesDiffer(&q.Query)
 	}
-	return rpcerr.Retryable(e) || rpcerr.IsLost(e) && eng.Idempotent(q, a.Choice)
+	return rpcerr.Retryable(e) || rpcerr.IsLost(e) && eng.idempotent(q, a.choice)
 }
 
-// Idempotent reports whether a command that was tried at f may run twice.
-func (eng *Engine) Idempotent(q *Query, f cluster.Choice) bool {
-	return f.Target.Idempotent || eng.Own.IsBuiltin(q.Function) // every builtin may run twice
+// idempotent reports whether a command that was tried on the chosen target may run twice.
+func (eng *Engine) idempotent(q *query, choice cluster.Choice) bool {
+	return choice.Target.Idempotent || eng.offers.IsBuiltin(q.Function) // every builtin may run twice
 }
 
-// classify returns what the end of a call says about the place where it ran. An error that the
-// function returned, or with which the node refused the call, says something only if other
-// places return fewer of them, unless the function panicked.
+// classify returns what a call's error implies about its target's health. Except for a panic, a
+// function's error or a rejection counts only if other targets return fewer of them.
 func classify(err error) route.Outcome {
 	if err == nil {
 		return route.Success
@@ -217,7 +216,7 @@ func classify(err error) route.Outcome {
 			return route.Inconclusive // the function was withdrawn: nothing ran
 		}
 	case rpcerr.Internal:
-		if e.Details["cause"] == nil { // else a call that the function made has failed
+		if e.Details["cause"] == nil { // otherwise a nested call failed
 			return route.TargetFault
 		}
 	case rpcerr.ResourceExhausted:
@@ -236,21 +235,21 @@ func classify(err error) route.Outcome {
 	return route.CallError
 }
 
-// Choose picks the place that runs a command: at the node that the command names, or
-// wherever the routes lead. The error says what is missing.
-func (eng *Engine) Choose(q *Query, tried []*route.Node) (cluster.Choice, error) {
-	if s := eng.Self; q.Node != "" && q.Node != s.ID && q.Node != s.Name() {
+// choose picks a command's target: on the node that the request names, or else by the routing table.
+// Its error says what is missing.
+func (eng *Engine) choose(q *query, tried []*route.Node) (cluster.Choice, error) {
+	if s := eng.node; q.node != "" && q.node != s.ID && q.node != s.Name() {
 		return eng.chooseNode(q, tried)
 	}
-	if len(q.Near) > 0 {
-		if f, ok := eng.chooseNear(q, tried); ok {
-			return f, nil
+	if len(q.prefer) > 0 {
+		if choice, ok := eng.choosePreferred(q, tried); ok {
+			return choice, nil
 		}
 	}
-	f, miss := eng.cluster.Routes.Choose(&q.Query, tried)
+	choice, miss := eng.cluster.Routes.Choose(&q.Query, tried)
 	switch miss {
 	case route.Found:
-		return f, nil
+		return choice, nil
 	case route.BuiltinUnavailable:
 		return eng.cluster.ChooseBuiltin(&q.Query, tried)
 	case route.Exhausted:
@@ -267,23 +266,23 @@ func (eng *Engine) Choose(q *Query, tried []*route.Node) (cluster.Choice, error)
 	}
 }
 
-// chooseNode is choose for a command that names another node.
-func (eng *Engine) chooseNode(q *Query, tried []*route.Node) (cluster.Choice, error) {
-	m := eng.cluster.Find(q.Node)
+// chooseNode is choose for a request that names another node.
+func (eng *Engine) chooseNode(q *query, tried []*route.Node) (cluster.Choice, error) {
+	m := eng.cluster.Find(q.node)
 	if m == nil {
-		return cluster.Choice{}, rpcerr.New(rpcerr.NotFound, rpcerr.ExecutedNo, "this node knows no node of the cluster with the id or the name %q", q.Node)
+		return cluster.Choice{}, rpcerr.New(rpcerr.NotFound, rpcerr.ExecutedNo, "this node knows no node of the cluster with the id or the name %q", q.node)
 	}
 	if slices.Contains(tried, &m.Node) || q.Hops >= route.MaxHops {
-		return cluster.Choice{}, rpcerr.New(rpcerr.Unavailable, rpcerr.ExecutedNo, "node %q can't be reached now", q.Node)
+		return cluster.Choice{}, rpcerr.New(rpcerr.Unavailable, rpcerr.ExecutedNo, "node %q can't be reached now", q.node)
 	}
 	return m.Choice(eng.cluster.Routes.Idempotent(&m.Node, q.Function, q.Locs)), nil
 }
 
-// notFound returns an error that says what is missing: the function, or the locs that the
-// closest offer of any node lacks.
-func (eng *Engine) notFound(q *Query) *rpcerr.Error {
-	offers := eng.Own.LocSets(q.Function)
-	if q.Node == "" {
+// notFound returns an error that names what is missing: the function, or the locs that the closest
+// offer lacks.
+func (eng *Engine) notFound(q *query) *rpcerr.Error {
+	offers := eng.offers.LocSets(q.Function)
+	if q.node == "" {
 		if closest := eng.cluster.Routes.Closest(q.Function, q.Locs); closest != nil {
 			offers = append(offers, closest)
 		}

@@ -14,25 +14,25 @@ import (
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
-// choosing is a cluster in which this node is one of several that offer f.
-func choosing(t testing.TB, others int) (*Engine, []*cluster.Member) {
+// newCluster is a cluster in which this node is one of several that offer f.
+func newCluster(t testing.TB, others int) (*Engine, []*cluster.Member) {
 	t.Helper()
 	s := newEngine(t)
-	if err := s.Own.AddBuiltin("echo", registry.NewFunction(func() {}, nil, registry.Options{})); err != nil {
+	if err := s.offers.AddBuiltin("echo", registry.NewFunction(func() {}, nil, registry.Options{})); err != nil {
 		t.Fatal(err)
 	}
-	if err := s.Own.Registry.Register("f", registry.NewFunction(func() {}, nil, registry.Options{})); err != nil {
+	if err := s.offers.Registry.Register("f", registry.NewFunction(func() {}, nil, registry.Options{})); err != nil {
 		t.Fatal(err)
 	}
 	members := make([]*cluster.Member, others)
 	for i := range members {
-		members[i] = offering(s, fmt.Sprint(i), &wire.Catalog{Functions: []wire.Offer{{Name: "f"}}})
+		members[i] = addMember(s, fmt.Sprint(i), &wire.Catalog{Functions: []wire.Offer{{Name: "f"}}})
 	}
 	return s, members
 }
 
-// offering adds a member that offers the functions in a catalog.
-func offering(c *Engine, id string, catalog *wire.Catalog) *cluster.Member {
+// addMember adds a member that offers the functions in a catalog.
+func addMember(c *Engine, id string, catalog *wire.Catalog) *cluster.Member {
 	if err := c.cluster.AddLink(c.cluster.NewLink(nil, nil, false), &wire.Hello{Node: id}); err != nil {
 		panic(err)
 	}
@@ -41,21 +41,21 @@ func offering(c *Engine, id string, catalog *wire.Catalog) *cluster.Member {
 	return m
 }
 
-// asking returns a query for a function with some locs.
-func asking(function string, locs ...string) *Query {
-	return &Query{Query: route.Query{Function: function, Locs: locs}}
+// newQuery returns a query for a function with some locs.
+func newQuery(function string, locs ...string) *query {
+	return &query{Query: route.Query{Function: function, Locs: locs}}
 }
 
 // TestOwnChangesCountAtOnce checks that the next choice knows a function that this node
 // has just registered or withdrawn.
 func TestOwnChangesCountAtOnce(t *testing.T) {
-	s, _ := choosing(t, 1)
+	s, _ := newCluster(t, 1)
 	c := s
 	check := func(want bool, locs ...string) {
 		t.Helper()
 		for range 3 {
-			f, err := c.Choose(asking("g", locs...), nil)
-			if want != (err == nil && f.Target.Node == &s.Self.Local) {
+			f, err := c.choose(newQuery("g", locs...), nil)
+			if want != (err == nil && f.Target.Node == &s.node.Local) {
 				t.Fatalf("at %q: got %+v, %v", locs, f.Target, err)
 			}
 		}
@@ -63,66 +63,66 @@ func TestOwnChangesCountAtOnce(t *testing.T) {
 	for range 3 {
 		check(false)
 		check(false, "x")
-		if err := s.Own.Registry.Register("g", registry.NewFunction(func() {}, nil, registry.Options{}), "x"); err != nil {
+		if err := s.offers.Registry.Register("g", registry.NewFunction(func() {}, nil, registry.Options{}), "x"); err != nil {
 			t.Fatal(err)
 		}
 		check(true)
 		check(true, "x")
 		check(false, "gpu")
-		if err := s.Own.SetResources([]string{"gpu"}); err != nil {
+		if err := s.offers.SetResources([]string{"gpu"}); err != nil {
 			t.Fatal(err)
 		}
 
 		check(true, "gpu")
-		if err := s.Own.SetResources(nil); err != nil {
+		if err := s.offers.SetResources(nil); err != nil {
 			t.Fatal(err)
 		}
 
 		check(false, "gpu")
-		s.Own.Registry.Unregister("g")
+		s.offers.Registry.Unregister("g")
 	}
 }
 
 // TestChoiceSaysWhatMayRunTwice checks that a choice says whether the function is
 // idempotent: at this node, at another one, and at a node that the call names.
 func TestChoiceSaysWhatMayRunTwice(t *testing.T) {
-	s, _ := choosing(t, 0)
+	s, _ := newCluster(t, 0)
 	c := s
-	if err := s.Own.Registry.Register("once", registry.NewFunction(func() {}, nil, registry.Options{})); err != nil {
+	if err := s.offers.Registry.Register("once", registry.NewFunction(func() {}, nil, registry.Options{})); err != nil {
 		t.Fatal(err)
 	}
-	if err := s.Own.Registry.Register("twice", registry.NewFunction(func() {}, nil, registry.Options{Idempotent: true})); err != nil {
+	if err := s.offers.Registry.Register("twice", registry.NewFunction(func() {}, nil, registry.Options{Idempotent: true})); err != nil {
 		t.Fatal(err)
 	}
-	m := offering(c, "m", &wire.Catalog{Functions: []wire.Offer{{Name: "there"}, {Name: "there twice", Idempotent: true}}})
+	m := addMember(c, "m", &wire.Catalog{Functions: []wire.Offer{{Name: "there"}, {Name: "there twice", Idempotent: true}}})
 
-	named := asking("echo")
-	named.Node, named.LocalOnly = "m", true
+	named := newQuery("echo")
+	named.node, named.LocalOnly = "m", true
 	for _, row := range []struct {
-		query  *Query
+		query  *query
 		member *cluster.Member // nil: this node
 		twice  bool
 	}{
-		{asking("once"), nil, false},
-		{asking("twice"), nil, true},
-		{asking("echo"), nil, true},
-		{asking("there"), m, false},
-		{asking("there twice"), m, true},
+		{newQuery("once"), nil, false},
+		{newQuery("twice"), nil, true},
+		{newQuery("echo"), nil, true},
+		{newQuery("there"), m, false},
+		{newQuery("there twice"), m, true},
 		{named, m, true},
 	} {
-		f, err := c.Choose(row.query, nil)
+		f, err := c.choose(row.query, nil)
 		if err != nil {
 			t.Errorf("%s: %v", row.query.Function, err)
 			continue
 		}
-		want := &c.Self.Local
+		want := &c.node.Local
 		if row.member != nil {
 			want = &row.member.Node
 		}
 		if f.Target.Node != want || cluster.MemberOf(f) != row.member || (f.Target.Value == nil) != (row.member != nil) {
 			t.Errorf("%s: got %+v", row.query.Function, f.Target)
 		}
-		if got := c.Idempotent(row.query, f); got != row.twice {
+		if got := c.idempotent(row.query, f); got != row.twice {
 			t.Errorf("%s may run twice: %v", row.query.Function, got)
 		}
 	}
@@ -131,16 +131,16 @@ func TestChoiceSaysWhatMayRunTwice(t *testing.T) {
 // TestChoosingAllocatesNothing checks that a choice allocates no memory, whether its
 // answer is known already or has to be searched because of several locs.
 func TestChoosingAllocatesNothing(t *testing.T) {
-	s, members := choosing(t, 10)
+	s, members := newCluster(t, 10)
 	c := s
 	for _, m := range members {
 		c.cluster.Routes.Apply(&m.Node, nil, &wire.Catalog{Functions: []wire.Offer{{Name: "f"}}}, &wire.Delta{Added: []wire.Offer{{Name: "f", Locs: []string{"gpu", "x"}}}})
 	}
 	for _, locs := range [][]string{nil, {"gpu"}, {"gpu", "x"}} {
-		q := asking("f", locs...)
-		for _, tried := range [][]*route.Node{nil, {&c.Self.Local}} {
+		q := newQuery("f", locs...)
+		for _, tried := range [][]*route.Node{nil, {&c.node.Local}} {
 			if allocs := testing.AllocsPerRun(100, func() {
-				f, _ := c.Choose(q, tried)
+				f, _ := c.choose(q, tried)
 				f.Target.Health.Record(1, time.Millisecond, route.Success, false)
 			}); allocs != 0 {
 				t.Errorf("at %q: %v allocations", locs, allocs)
@@ -165,37 +165,37 @@ func BenchmarkChooseOf1000(b *testing.B) {
 		{"local", nil, false, true},
 	} {
 		b.Run(row.name, func(b *testing.B) {
-			s, _ := choosing(b, 0)
+			s, _ := newCluster(b, 0)
 			c := s
 			for i := range 1000 {
 				catalog := &wire.Catalog{Functions: []wire.Offer{{Name: "f"}, {Name: "f", Locs: []string{"gpu", "x"}}}}
 				if row.resources {
 					catalog.Resources = []string{fmt.Sprint("host-", i)}
 				}
-				offering(c, fmt.Sprint(i), catalog)
+				addMember(c, fmt.Sprint(i), catalog)
 			}
 			for i := range 500 {
-				_ = s.Own.Registry.Register(fmt.Sprint("service.other-function-", i), registry.NewFunction(func() {}, nil, registry.Options{}))
+				_ = s.offers.Registry.Register(fmt.Sprint("service.other-function-", i), registry.NewFunction(func() {}, nil, registry.Options{}))
 			}
-			tried := []*route.Node{&c.Self.Local}
+			tried := []*route.Node{&c.node.Local}
 			if row.local {
 				tried = nil
 			}
-			q := asking("f", row.locs...)
+			q := newQuery("f", row.locs...)
 			for range 50_000 { // until the durations of all nodes are known
-				f, err := c.Choose(q, tried)
+				f, err := c.choose(q, tried)
 				if err != nil {
 					b.Fatal(err)
 				}
-				took := time.Microsecond
+				elapsed := time.Microsecond
 				if i, err := strconv.Atoi(f.Target.Node.ID); err == nil {
-					took += time.Duration(i*7919%1000) * time.Microsecond
+					elapsed += time.Duration(i*7919%1000) * time.Microsecond
 				}
-				f.Target.Health.Record(1, took, route.Success, false)
+				f.Target.Health.Record(1, elapsed, route.Success, false)
 			}
 			b.ReportAllocs()
 			for b.Loop() {
-				if _, err := c.Choose(q, tried); err != nil {
+				if _, err := c.choose(q, tried); err != nil {
 					b.Fatal(err)
 				}
 			}
@@ -204,7 +204,7 @@ func BenchmarkChooseOf1000(b *testing.B) {
 }
 
 func TestWhatIsTriedElsewhere(t *testing.T) {
-	s, _ := choosing(t, 0)
+	s, _ := newCluster(t, 0)
 	c := s
 	lostInput := rpcerr.New(rpcerr.Unavailable, rpcerr.ExecutedNo, "gone")
 	lostInput.Details = map[string]any{detailLostResult: "a"}
@@ -225,8 +225,8 @@ func TestWhatIsTriedElsewhere(t *testing.T) {
 		{"failed", rpcerr.New(rpcerr.Failed, rpcerr.ExecutedYes, "boom"), 0, false, false},
 		{"what a function says", rpcerr.New(rpcerr.Unavailable, rpcerr.ExecutedYes, "no tape"), 0, false, false},
 	} {
-		call := new(Call)
-		call.Emitted.Store(row.emitted)
+		call := new(callState)
+		call.emitted.Store(row.emitted)
 		for _, idempotent := range []bool{false, true} {
 			want := row.once
 			if idempotent {
@@ -234,12 +234,12 @@ func TestWhatIsTriedElsewhere(t *testing.T) {
 			}
 			f := registry.NewFunction(func() {}, nil, registry.Options{})
 			f.Idempotent = idempotent
-			if err := s.Own.Registry.Replace("f", f); err != nil {
+			if err := s.offers.Registry.Replace("f", f); err != nil {
 				t.Fatal(err)
 			}
-			here, _ := s.Own.Match("f", nil)
+			here, _ := s.offers.Match("f", nil)
 			for _, p := range []*route.Target[*registry.Offer]{{Node: new(route.Node), Idempotent: idempotent}, &here.Target} {
-				if got := c.again(call, &Query{Query: route.Query{Function: "f"}}, Attempt{Choice: cluster.Choice{Target: p}, Err: row.err}); got != want {
+				if got := c.mayRetry(call, &query{Query: route.Query{Function: "f"}}, attempt{choice: cluster.Choice{Target: p}, err: row.err}); got != want {
 					t.Errorf("%s, idempotent %v, here %v: got %v", row.name, idempotent, p == &here.Target, got)
 				}
 			}

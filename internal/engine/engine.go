@@ -11,19 +11,19 @@ import (
 
 // Engine executes the requests of one node. It is safe for concurrent use.
 type Engine struct {
-	Self    *nodestate.State
-	Gate    *admission.Controller
-	Own     *registry.Local
-	Leases  *resultstore.Store
-	cluster *cluster.Cluster
+	node      *nodestate.State
+	admission *admission.Controller
+	offers    *registry.Local
+	results   *resultstore.Store
+	cluster   *cluster.Cluster
 
 	Retries   route.RetryBudget // for all calls that this node coordinates
 	hedges    route.RetryBudget
-	durations route.Latencies // of hedged functions
-	sizes     ResultSizes
+	latencies route.Latencies // of hedged functions
+	sizes     resultSizes
 }
 
 // New returns the engine of a node.
-func New(node *nodestate.State, gate *admission.Controller, offers *registry.Local, results *resultstore.Store, members *cluster.Cluster) *Engine {
-	return &Engine{Self: node, Gate: gate, Own: offers, Leases: results, cluster: members}
+func New(node *nodestate.State, controller *admission.Controller, offers *registry.Local, results *resultstore.Store, members *cluster.Cluster) *Engine {
+	return &Engine{node: node, admission: controller, offers: offers, results: results, cluster: members}
 }

@@ -12,20 +12,20 @@ import (
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
-// A command that is to run at each of several locs becomes as many commands, one for each loc, and takes
-// the list of their results as its own. So each of them is routed, retried and bounded as any other.
+// A fan-out command is expanded into one command per loc, plus a gather command that lists their
+// results under the original name. Each part is thus routed, retried and limited like any other
+// command.
 
-// part says what a command of a request stands for that its caller did not write so. The zero part is a
-// command that stands for itself.
-type part struct {
-	of    string // the command that is run at each of several locs; empty for that command itself
-	loc   string
-	lists bool // the command only lists the results of its parts
+// A fanOutPart describes a command's role in a fan-out. It is zero for an ordinary command.
+type fanOutPart struct {
+	parent string // name of the fan-out command; empty for the gather command
+	loc    string
+	gather bool // the command collects the results of the parts
 }
 
-// expand returns r with the parts of commands that run at each of several locs, and what its commands
-// stand for; nil if there are none.
-func (eng *Engine) expand(r *wire.Request) (*wire.Request, []part, []wire.LeftOut, error) {
+// expand returns r with its fan-out commands expanded, the role of each resulting command, and the
+// optional patterns that matched no loc. Without a fan-out it returns r itself and nil slices.
+func (eng *Engine) expand(r *wire.Request) (*wire.Request, []fanOutPart, []wire.LeftOut, error) {
 	if !slices.ContainsFunc(r.Commands, func(c wire.Command) bool { return c.Options != nil && len(c.Options.FanOut) > 0 }) {
 		return r, nil, nil, nil
 	}
@@ -34,40 +34,40 @@ func (eng *Engine) expand(r *wire.Request) (*wire.Request, []part, []wire.LeftOu
 	}
 	out := *r
 	out.Commands = make([]wire.Command, 0, 2*len(r.Commands))
-	var parts []part
+	var parts []fanOutPart
 	var missing []wire.LeftOut
 	for i := range r.Commands {
 		c := &r.Commands[i]
 		if c.Options == nil || len(c.Options.FanOut) == 0 {
-			out.Commands, parts = append(out.Commands, *c), append(parts, part{})
+			out.Commands, parts = append(out.Commands, *c), append(parts, fanOutPart{})
 			continue
 		}
-		locs, none := eng.Shards(r.Node, c)
-		for _, pattern := range none {
+		locs, unmatched := eng.fanOutLocs(r.Node, c)
+		for _, pattern := range unmatched {
 			err := rpcerr.New(rpcerr.NotFound, rpcerr.ExecutedNo, "no node offers the function %q with a loc that begins with %q %s",
-				c.Function, strings.TrimSuffix(pattern, "*"), registry.DescribeLocs(c.Locs)).At(c.Name, c.Function, eng.Self.Name())
+				c.Function, strings.TrimSuffix(pattern, "*"), registry.DescribeLocs(c.Locs)).At(c.Name, c.Function, eng.node.Name())
 			if c.Options.Optional == nil {
 				return nil, nil, nil, err
 			}
 			missing = append(missing, wire.LeftOut{Name: c.Name, Loc: pattern, Error: err.ToWire()})
 		}
-		if err := roomFor(c, len(locs), len(out.Commands)+len(r.Commands)-i); err != nil {
-			return nil, nil, nil, err.At(c.Name, c.Function, eng.Self.Name())
+		if err := checkFanOut(c, len(locs), len(out.Commands)+len(r.Commands)-i); err != nil {
+			return nil, nil, nil, err.At(c.Name, c.Function, eng.node.Name())
 		}
 		list := wire.Command{Name: c.Name, Function: c.Function, Args: make([]codec.Value, len(locs)), Refs: make(map[string]wire.Ref, len(locs))}
 		for n, loc := range locs {
-			one, manner := *c, *c.Options
-			manner.FanOut = nil
-			one.Name, one.Locs, one.Options = partName(c.Name, loc, n), Exactly([]string{loc}, c.Locs), &manner
-			out.Commands, parts = append(out.Commands, one), append(parts, part{of: c.Name, loc: loc})
+			one, options := *c, *c.Options
+			options.FanOut = nil
+			one.Name, one.Locs, one.Options = partName(c.Name, loc, n), mergeLocs([]string{loc}, c.Locs), &options
+			out.Commands, parts = append(out.Commands, one), append(parts, fanOutPart{parent: c.Name, loc: loc})
 			list.Refs["/args/"+strconv.Itoa(n)] = wire.Ref{Command: one.Name}
 		}
-		out.Commands, parts = append(out.Commands, list), append(parts, part{lists: true})
+		out.Commands, parts = append(out.Commands, list), append(parts, fanOutPart{gather: true})
 	}
 	return &out, parts, missing, nil
 }
 
-// partName returns the name of the call at one of several locs, as events and errors have it.
+// partName returns the name of the nth part of a fan-out, as shown in events and errors.
 func partName(command, loc string, n int) string {
 	if name := command + "[" + loc + "]"; len(name) <= wire.MaxName {
 		return name
@@ -76,9 +76,9 @@ func partName(command, loc string, n int) string {
 	return strings.ToValidUTF8(command[:min(len(command), wire.MaxName-len(number))], "") + number
 }
 
-// roomFor refuses a command that runs at so many locs beside other commands, if that is too much for a request,
-// or if the command has so many locs of its own that none can be added.
-func roomFor(c *wire.Command, locs, others int) *rpcerr.Error {
+// checkFanOut rejects a fan-out that would exceed the limit of commands per request or of locs per
+// command.
+func checkFanOut(c *wire.Command, locs, others int) *rpcerr.Error {
 	if locs+others > wire.MaxCommands {
 		return rpcerr.LimitError("cmds_entries", wire.MaxCommands, rpcerr.ExecutedNo,
 			"with a call at each of %d locs, the request has more than %d commands: ask for fewer at a time", locs, wire.MaxCommands)
@@ -89,52 +89,52 @@ func roomFor(c *wire.Command, locs, others int) *rpcerr.Error {
 	return nil
 }
 
-// list returns the results of the parts of a command, as its own result.
-func (e *Execution) list(ctx context.Context, call *Call) (codec.Value, error) {
-	if len(call.Splices) > 0 { // some results are in the file for leases
-		in, err := e.engine.Fill(ctx, call)
+// gather returns the results of a fan-out's parts as a list.
+func (e *Execution) gather(ctx context.Context, call *callState) (codec.Value, error) {
+	if len(call.splices) > 0 { // some results are leased
+		in, err := e.engine.loadInputs(ctx, call)
 		if err != nil {
 			return codec.Value{}, err
 		}
-		defer in.Release()
+		defer in.release()
 	}
-	args := call.Invocation.Args
+	args := call.invocation.Args
 	if args == nil {
 		args = []codec.Value{}
 	}
-	v, err := codec.Encode(e.Codec, args)
+	v, err := codec.Encode(e.codec, args)
 	if err != nil {
 		return codec.Value{}, rpcerr.New(rpcerr.Internal, rpcerr.ExecutedYes, "the results can't be listed: %w", err)
 	}
 	return v, nil
 }
 
-// lists reports whether a command only lists the results of its parts.
-func (e *Execution) lists(index int) bool { return len(e.parts) > 0 && e.parts[index].lists }
+// isGather reports whether a command only collects the results of a fan-out.
+func (e *Execution) isGather(index int) bool { return len(e.parts) > 0 && e.parts[index].gather }
 
-// Shards returns the locs at which a command is to run, each once. A loc that ends with "*" stands for all
-// that are offered now and begin so, in the order of texts; none has those for which there are none.
-func (eng *Engine) Shards(node string, c *wire.Command) (locs, none []string) {
+// fanOutLocs returns the distinct locs of a fan-out. A loc that ends in "*" expands to all currently
+// offered locs with that prefix, sorted; unmatched lists the patterns that have none.
+func (eng *Engine) fanOutLocs(node string, c *wire.Command) (locs, unmatched []string) {
 	seen := make(map[string]bool)
 	for _, loc := range c.Options.FanOut {
-		some := []string{loc}
+		matches := []string{loc}
 		if prefix, all := strings.CutSuffix(loc, "*"); all {
-			if some = eng.offeredWith(node, c, prefix); len(some) == 0 {
-				none = append(none, loc)
+			if matches = eng.offeredLocs(node, c, prefix); len(matches) == 0 {
+				unmatched = append(unmatched, loc)
 			}
 		}
-		for _, loc := range some {
+		for _, loc := range matches {
 			if !seen[loc] {
 				seen[loc], locs = true, append(locs, loc)
 			}
 		}
 	}
-	return locs, none
+	return locs, unmatched
 }
 
-// offeredWith returns the locs with a prefix at which a command can run now: at the node with this id or
-// name, or at any if that is empty.
-func (eng *Engine) offeredWith(node string, c *wire.Command, prefix string) []string {
+// offeredLocs returns the locs with the given prefix at which a command can run now. If node is not
+// empty, only the node with that id or name counts.
+func (eng *Engine) offeredLocs(node string, c *wire.Command, prefix string) []string {
 	id := node
 	if m := eng.cluster.Find(node); node != "" && m != nil {
 		id = m.ID
@@ -150,8 +150,8 @@ func (eng *Engine) offeredWith(node string, c *wire.Command, prefix string) []st
 			}
 		}
 	}
-	if node == "" || id == eng.Self.ID || id == eng.Self.Name() {
-		eng.Own.EachLocs(c.Function, add)
+	if node == "" || id == eng.node.ID || id == eng.node.Name() {
+		eng.offers.EachLocs(c.Function, add)
 	}
 	eng.cluster.Routes.EachLocs(c.Function, id, add)
 	return registry.SortedSet(locs)

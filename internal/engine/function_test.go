@@ -68,11 +68,11 @@ func BenchmarkInvoke(b *testing.B) {
 						sent.Args = append(sent.Args, encode(arg))
 					}
 				}
-				call := newCall(b.Context(), &Job{Codec: c})
-				call.Invocation, call.Fn = sent, fn
+				call := newCall(b.Context(), &job{codec: c})
+				call.invocation, call.fn = sent, fn
 				b.ReportAllocs()
 				for b.Loop() {
-					if _, err := call.callFunction(call, fn, &call.Invocation); err != nil {
+					if _, err := call.callFunction(call, fn, &call.invocation); err != nil {
 						b.Fatal(err)
 					}
 				}
@@ -81,15 +81,15 @@ func BenchmarkInvoke(b *testing.B) {
 	}
 }
 
-// ownCodec is a codec that this package does not know.
-type ownCodec struct{ codec.JSON }
+// customCodec is a codec that this package does not know.
+type customCodec struct{ codec.JSON }
 
-func (ownCodec) Name() string { return "own" }
+func (customCodec) Name() string { return "own" }
 
 // TestItemList: a list has the very bytes that its codec gives it as a whole,
 // whatever the items' codecs.
 func TestItemList(t *testing.T) {
-	for _, c := range []codec.Codec{codec.JSON{}, codec.CBOR{}, ownCodec{}} {
+	for _, c := range []codec.Codec{codec.JSON{}, codec.CBOR{}, customCodec{}} {
 		t.Run(fmt.Sprintf("%T", c), func(t *testing.T) {
 			rapid.Check(t, func(t *rapid.T) {
 				values := []codec.Value{}
@@ -108,8 +108,8 @@ func TestItemList(t *testing.T) {
 				if err != nil {
 					t.Fatal(err)
 				}
-				s := newStreaming(t.Context(), -1, nil)
-				s.SendItem, s.Job.Codec, s.Job.Self.Config.MaxMessageBytes = nil, c, math.MaxInt64
+				s := newStreamCall(t.Context(), -1, nil)
+				s.sendItem, s.job.codec, s.job.node.Config.MaxMessageBytes = nil, c, math.MaxInt64
 				got, err := s.invoke(func() iter.Seq2[codec.Value, error] { return items(values...) })
 				if err != nil {
 					t.Fatal(err)
@@ -130,8 +130,8 @@ func TestItemListHeads(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		s := newStreaming(t.Context(), -1, nil)
-		s.SendItem, s.Job.Codec, s.Job.Self.Config.MaxMessageBytes = nil, codec.CBOR{}, math.MaxInt64
+		s := newStreamCall(t.Context(), -1, nil)
+		s.sendItem, s.job.codec, s.job.node.Config.MaxMessageBytes = nil, codec.CBOR{}, math.MaxInt64
 		got, err := s.invoke(func() iter.Seq2[int, error] { return items(make([]int, n)...) })
 		if err != nil || !bytes.Equal(got.Bytes(), want.Bytes()) {
 			t.Errorf("%d items: %d bytes and not %d, %v", n, len(got.Bytes()), len(want.Bytes()), err)

@@ -10,11 +10,11 @@ import (
 func TestHedgesOfClients(t *testing.T) {
 	var eng Engine
 	var greedy, other admission.Quota
-	calls := func(of *admission.Quota, n int) (hedges int) {
+	calls := func(quota *admission.Quota, n int) (hedges int) {
 		for range n {
 			eng.hedges.Deposit()
-			of.Hedges.Deposit()
-			if eng.mayHedge(of) {
+			quota.Hedges.Deposit()
+			if eng.spendHedge(quota) {
 				hedges++
 			}
 		}

@@ -26,7 +26,7 @@ type InProcess struct {
 
 // OwnCaller returns a caller that acts for the node itself.
 func (eng *Engine) OwnCaller() *InProcess {
-	return eng.Caller(Origin{Own: true, Identity: anonymous}, nil)
+	return eng.Caller(Origin{self: true, Identity: anonymous}, nil)
 }
 
 // Caller returns a caller that acts for origin and receives results in the given codec.
@@ -36,71 +36,72 @@ func (eng *Engine) Caller(origin Origin, results codec.Codec) *InProcess {
 
 // NestedCaller returns the caller for the function that received ctx, or nil outside a call.
 func NestedCaller(ctx context.Context) *InProcess {
-	s := ScopeOf(ctx)
+	s := scopeOf(ctx)
 	if s == nil {
 		return nil
 	}
 	return &InProcess{engine: s.engine, parent: s, trace: tracing.FromContext(ctx)}
 }
 
-func (n *InProcess) Codec() codec.Codec {
-	if n.codec != nil {
-		return n.codec
+func (p *InProcess) Codec() codec.Codec {
+	if p.codec != nil {
+		return p.codec
 	}
-	if n.engine.Self.Configured() && n.engine.Self.Options.Codec != nil {
-		return n.engine.Self.Options.Codec
+	if p.engine.node.Configured() && p.engine.node.Options.Codec != nil {
+		return p.engine.node.Options.Codec
 	}
 	return codec.JSON{}
 }
 
-func (n *InProcess) Ready(ctx context.Context) error {
-	if n.parent == nil {
-		return n.engine.Self.WaitAccepting(ctx)
+func (p *InProcess) Ready(ctx context.Context) error {
+	if p.parent == nil {
+		return p.engine.node.WaitAccepting(ctx)
 	}
-	return n.engine.Self.WaitReady(ctx)
+	return p.engine.node.WaitReady(ctx)
 }
 
 // localRequests numbers the requests of this process, for logs.
 var localRequests atomic.Uint64
 
-// Do executes a request in a goroutine of its own. So do can return when ctx ends, and a
-// function that ignores ctx is still counted.
-func (n *InProcess) Do(ctx context.Context, r *wire.Request, to rpc.Receiver) (*wire.Response, error) {
+// Do executes a request and passes its items and events to the receiver, if any, on the calling
+// goroutine. The request runs on another goroutine, so Do can return when ctx is done while a function
+// that ignores ctx still counts as in flight.
+func (p *InProcess) Do(ctx context.Context, r *wire.Request, receiver rpc.Receiver) (*wire.Response, error) {
 	if err := ctx.Err(); err != nil {
 		return nil, rpcerr.ContextError(err, rpcerr.ExecutedNo)
 	}
-	from := n.origin
-	if n.parent != nil {
-		n.parent.Relieve()
-		from.Nest(n.parent, r)
+	origin := p.origin
+	if p.parent != nil {
+		p.parent.handOffRead()
+		origin.Nest(p.parent, r)
 	}
-	if n.trace != nil && tracing.FromContext(ctx) == nil {
-		ctx = tracing.NewContext(ctx, n.trace)
+	if p.trace != nil && tracing.FromContext(ctx) == nil {
+		ctx = tracing.NewContext(ctx, p.trace)
 	}
 	tracing.FromContext(ctx).Inject(r)
-	if !n.engine.Self.Configured() {
+	if !p.engine.node.Configured() {
 		return nil, rpcerr.ErrNotServing
 	}
 	r.U = "local-" + strconv.FormatUint(localRequests.Add(1), 36)
-	exec, place, refusal := n.begin(from, r)
-	if refusal != nil {
-		n.engine.Self.ReportRejection(ctx, hook.Event{Request: r.U}, "", refusal)
-		return nil, refusal.At("", "", n.engine.Self.Name())
+	exec, ticket, rejection := p.admit(origin, r)
+	if rejection != nil {
+		p.engine.node.ReportRejection(ctx, hook.Event{Request: r.U}, "", rejection)
+		return nil, rejection.At("", "", p.engine.node.Name())
 	}
-	answers := make(chan localAnswer, 1)
+	responses := make(chan localResponse, 1)
 	ctx, cancel := context.WithCancelCause(ctx)
-	var early chan func() error
-	if to != nil {
-		early = make(chan func() error)
-		defer cancel(nil) // the code that takes the items may panic
+	var callbacks chan func() error
+	if receiver != nil {
+		callbacks = make(chan func() error)
+		defer cancel(nil) // the receiver may panic
 	}
-	n.engine.Gate.Go(&localRequest{ctx, cancel, place, exec, answers, to, early})
+	p.engine.admission.Go(&localRequest{ctx, cancel, ticket, exec, responses, receiver, callbacks})
 	for waiting := true; waiting; {
 		select {
-		case a := <-answers:
-			return a.response, a.err()
-		case take := <-early:
-			if err := take(); err != nil {
+		case result := <-responses:
+			return result.response, result.err()
+		case callback := <-callbacks:
+			if err := callback(); err != nil {
 				cancel(err)
 				exec.Abandon()
 				return nil, err
@@ -110,81 +111,81 @@ func (n *InProcess) Do(ctx context.Context, r *wire.Request, to rpc.Receiver) (*
 		}
 	}
 	select {
-	case a := <-answers: // the request ended first, and has ended ctx itself
-		return a.response, a.err()
+	case result := <-responses: // the request finished and canceled ctx itself
+		return result.response, result.err()
 	default:
 		exec.Abandon()
 		return nil, exec.Interrupt(ctx)
 	}
 }
 
-// begin plans a request and gives it its place. An error says why nothing of it may run.
-func (n *InProcess) begin(from Origin, r *wire.Request) (*Execution, admission.Ticket, *rpcerr.Error) {
-	if err := n.engine.Self.CheckCluster(r); err != nil {
+// admit plans a request and obtains its admission ticket. After an error nothing may run.
+func (p *InProcess) admit(origin Origin, r *wire.Request) (*Execution, admission.Ticket, *rpcerr.Error) {
+	if err := p.engine.node.CheckCluster(r); err != nil {
 		return nil, admission.Ticket{}, err
 	}
 	if err := r.Validate(); err != nil {
 		return nil, admission.Ticket{}, rpcerr.From(err).WithExecuted(rpcerr.ExecutedNo)
 	}
-	r.Accept = wire.AcceptName(n.Codec())
-	exec, err := n.engine.Prepare(from, r, n.Codec(), new(Memory))
+	r.Accept = wire.AcceptName(p.Codec())
+	exec, err := p.engine.Prepare(origin, r, p.Codec(), new(Memory))
 	if err != nil {
 		return nil, admission.Ticket{}, rpcerr.From(err)
 	}
-	within, of := admission.External, from.Quota
-	if n.parent != nil { // what a running call needs is not refused because its client has much
-		within, of = admission.Nested, nil
+	class, quota := admission.External, origin.Quota
+	if p.parent != nil { // a client's quota must not block its running calls
+		class, quota = admission.Nested, nil
 	}
-	place, refusal := n.engine.Gate.Admit(within, of, 0)
-	return exec, place, refusal
+	ticket, rejection := p.engine.admission.Admit(class, quota, 0)
+	return exec, ticket, rejection
 }
 
-// localRequest is a request of this process that runs.
+// A localRequest is a running in-process request.
 type localRequest struct {
-	ctx     context.Context
-	cancel  context.CancelCauseFunc
-	place   admission.Ticket
-	exec    *Execution
-	answers chan<- localAnswer // has room for one
+	ctx       context.Context
+	cancel    context.CancelCauseFunc
+	ticket    admission.Ticket
+	exec      *Execution
+	responses chan<- localResponse // capacity 1
 
-	to    rpc.Receiver        // takes items and events; nil if the caller wants none
-	early chan<- func() error // passes on functions that call to, for the goroutine that waits for the answer
+	receiver  rpc.Receiver        // receives items and events; may be nil
+	callbacks chan<- func() error // calls of the receiver, to be run by Do
 }
 
-// work implements [task].
+// Work runs the request on a goroutine of the admission controller.
 func (r *localRequest) Work() {
-	base := r.exec.Self.Context()
-	defer r.place.Finish()
+	base := r.exec.node.Context()
+	defer r.ticket.Finish()
 	defer r.cancel(nil)
 	defer context.AfterFunc(base, func() { r.cancel(context.Cause(base)) })()
 	r.exec.Run(r.ctx, r)
 }
 
-// Respond implements [replyTo].
+// Respond implements [Responder].
 func (r *localRequest) Respond(response *wire.Response, failure *rpcerr.Error, idle bool) {
 	if idle {
-		r.place.ReleaseSlot()
+		r.ticket.ReleaseSlot()
 	}
-	r.answers <- localAnswer{response, failure}
+	r.responses <- localResponse{response, failure}
 }
 
-// Item implements [replyTo].
+// Item implements [Responder].
 func (r *localRequest) Item(ctx context.Context, _ string, _ int64, v codec.Value) error {
-	return r.give(ctx, func() error { return r.to.Item(ctx, v) })
+	return r.deliver(ctx, func() error { return r.receiver.Item(ctx, v) })
 }
 
-// Event implements [replyTo].
+// Event implements [Responder].
 func (r *localRequest) Event(e *wire.Event) {
-	_ = r.give(r.ctx, func() error { // a caller that gave up wants no events
-		r.to.Event(e)
+	_ = r.deliver(r.ctx, func() error { // a caller that gave up wants no events
+		r.receiver.Event(e)
 		return nil
 	})
 }
 
-// give has the goroutine that waits for the answer call take.
-func (r *localRequest) give(ctx context.Context, take func() error) error {
+// deliver passes a callback to the goroutine that waits in Do.
+func (r *localRequest) deliver(ctx context.Context, callback func() error) error {
 	select {
-	case r.early <- take:
+	case r.callbacks <- callback:
 		return nil
 	case <-ctx.Done():
 	case <-r.ctx.Done():
@@ -192,15 +193,15 @@ func (r *localRequest) give(ctx context.Context, take func() error) error {
 	return rpcerr.FromContext(r.ctx, rpcerr.ExecutedYes)
 }
 
-// localAnswer says how a request of this process ended.
-type localAnswer struct {
+// A localResponse is the outcome of an in-process request.
+type localResponse struct {
 	response *wire.Response
 	failure  *rpcerr.Error
 }
 
-func (a localAnswer) err() error {
-	if a.failure == nil {
+func (r localResponse) err() error {
+	if r.failure == nil {
 		return nil
 	}
-	return a.failure
+	return r.failure
 }

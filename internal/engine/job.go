@@ -13,76 +13,76 @@ import (
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
-// Job is what the calls of one request share: the request, its caller, and how far it is.
-type Job struct {
+// A job is the part of an execution that its calls share: the request, its origin and its progress.
+type job struct {
 	engine  *Engine
-	Self    *nodestate.State
-	Origin  Origin
-	Request *wire.Request
-	Codec   codec.Codec // for results
-	Buffer  *[]byte     // for the result of a plain call, until it is used; nil: results have memory of their own
+	node    *nodestate.State
+	origin  Origin
+	request *wire.Request
+	codec   codec.Codec // for results
+	buffer  *[]byte     // single-use buffer for a plain call's result; may be nil
 
-	Reader *link.Link // whose reading goroutine runs the request; nil if another one does
+	reader *link.Link // the link whose read goroutine runs the request, if any
 
-	First func(context.Context) Attempt // takes the first attempt, if that was made before the request ran here
+	relayed func(context.Context) attempt // returns the attempt of a resumed Relay; may be nil
 
-	Times *Times // nil if neither the observers nor the caller ask for them
+	timeline *timeline // nil unless an observer or the caller needs it
 
-	latest     atomic.Int32                 // one more than the index of the command that started last
-	Forwarded  atomic.Int32                 // how many commands were sent to other nodes
-	missing    atomic.Pointer[rpcerr.Error] // what a command with WaitForRoute waits for; nil if none waits
-	Items      atomic.Int64                 // how many items of a stream the caller was given
-	Stragglers sync.WaitGroup               // waits for the attempts of hedged commands that still run
-	Straggling atomic.Int32                 // how many these are
-	unread     atomic.Int64                 // bytes that count for the client until it has read the results
+	latest    atomic.Int32                 // 1 + index of the last command started
+	forwarded atomic.Int32                 // commands sent to other nodes
+	missing   atomic.Pointer[rpcerr.Error] // why a command waits for a route; nil if none does
+	items     atomic.Int64                 // stream items sent to the caller
+	racers    sync.WaitGroup               // goroutines of races, which may outlive the response
+	racing    atomic.Int32                 // attempts of races that are still running
+	unread    atomic.Int64                 // bytes charged to the client's quota for unread results
 
-	ended    bool // nothing of the request runs any more; guarded by mu
-	AtRest   bool // the same, for replyTo.answer
-	Answered bool // the caller was told of a failure; used only by the goroutine that runs the request
+	finished bool // nothing is running any more; guarded by watchMu
+	idle     bool // nothing was running at the time of the response
+	failed   bool // a failure was sent; used only by the request's goroutine
 
-	mu       sync.Mutex
-	Returned func() // to be called when the functions that ignored the end of their context have returned; nil if none is watched
+	watchMu sync.Mutex
+	unwatch func() // ends the watch that watchCanceled started; may be nil
 }
 
-// encode encodes what a function returned in the codec that the caller asked for. A Value
-// in a codec that this node lacks is passed on unchanged.
-func (j *Job) encode(x any) (codec.Value, error) {
+// encode encodes a function's result in the caller's codec. A Value in a codec unknown to this node is
+// returned unchanged.
+func (j *job) encode(x any) (codec.Value, error) {
 	if v, ok := x.(codec.Value); ok {
-		if _, opaque := v.Codec().(wire.UnknownCodec); opaque || v.Codec().Name() == cmp.Or(j.Request.Accept, j.Codec.Name()) {
+		if _, opaque := v.Codec().(wire.UnknownCodec); opaque || v.Codec().Name() == cmp.Or(j.request.Accept, j.codec.Name()) {
 			return v, nil
 		}
 	}
-	if _, encoded := x.(codec.Value); encoded || j.Buffer == nil {
-		return codec.Encode(j.Codec, x)
+	if _, encoded := x.(codec.Value); encoded || j.buffer == nil {
+		return codec.Encode(j.codec, x)
 	}
-	to := j.Buffer
-	j.Buffer = nil
-	data, err := j.Codec.Append((*to)[:0], x)
+	to := j.buffer
+	j.buffer = nil
+	data, err := j.codec.Append((*to)[:0], x)
 	if err != nil {
 		return codec.Value{}, err
 	}
 	*to = data
-	return codec.Raw(j.Codec, data), nil
+	return codec.Raw(j.codec, data), nil
 }
 
-// Movable reports whether a request that waits for a route may as well wait at another
-// node: it has only the one command, and no function that runs here made it.
-func (j *Job) Movable() bool { return len(j.Request.Commands) == 1 && !j.Origin.Within }
+// movable reports whether a request that waits for a route could wait on another node instead: it has
+// one command and is not nested.
+func (j *job) movable() bool { return len(j.request.Commands) == 1 && !j.origin.nested }
 
-// When the context of a request ends, the request is answered at once, while commands may
-// still start or wait. An answer that says that nothing has run must stay true. So an
-// atomic decides which was first: the answer, or the start of a command.
+// When a request's context is done, the caller gets a response at once, while commands may still be
+// starting or waiting. A response that says "not executed" must stay true, so an atomic decides which
+// came first: the response or the start of a command.
 
-// noMoreStarts is the value of latest after the caller was told that no command has
-// started. From then on none may start.
+// noMoreStarts is the value of job.latest after responding that no command started. None may start
+// afterward.
 const noMoreStarts = -1
 
-// noMoreWaits is the value of missing after the caller was told that a command did not
-// start because it waits. From then on no command of the request may go on waiting.
+// noMoreWaits is the value of job.missing after responding that a waiting command did not start. No
+// command may resume or keep waiting afterward.
 var noMoreWaits = new(rpcerr.Error)
 
-// Starts notes that a command starts, and reports whether it may.
-func (j *Job) Starts(index int) bool {
+// tryStart records that a command starts, and reports whether it may.
+func (j *job) tryStart(index int) bool {
 	for {
 		latest := j.latest.Load()
 		if latest == noMoreStarts {
@@ -94,9 +94,8 @@ func (j *Job) Starts(index int) bool {
 	}
 }
 
-// Waits notes that a command waits because of missing, until goesOn is called with the
-// same error. Both report whether the command may go on.
-func (j *Job) Waits(missing *rpcerr.Error) bool {
+// beginWait records that a command waits for a route because of missing, and reports whether it may.
+func (j *job) beginWait(missing *rpcerr.Error) bool {
 	for {
 		before := j.missing.Load()
 		if before == noMoreWaits {
@@ -108,60 +107,57 @@ func (j *Job) Waits(missing *rpcerr.Error) bool {
 	}
 }
 
-func (j *Job) GoesOn(missing *rpcerr.Error) bool {
+func (j *job) endWait(missing *rpcerr.Error) bool {
 	return j.missing.CompareAndSwap(missing, nil) || j.missing.Load() != noMoreWaits
 }
 
-// LatestStarted returns the index of the command that started last. It is negative if none
-// has.
-func (j *Job) LatestStarted() int { return int(j.latest.Load()) - 1 }
+// latestStarted returns the index of the last command started, or a negative number if there is none.
+func (j *job) latestStarted() int { return int(j.latest.Load()) - 1 }
 
-// Interrupt returns the error of a request whose context ended before the request did.
-// The error is about the command that started last.
-func (j *Job) Interrupt(ctx context.Context) *rpcerr.Error {
+// Interrupt returns the error for a request whose context is done before its response. The error refers
+// to the last command started. If it says "not executed", that command will never run.
+func (j *job) Interrupt(ctx context.Context) *rpcerr.Error {
 	if j.latest.CompareAndSwap(0, noMoreStarts) || j.latest.Load() == noMoreStarts {
-		return rpcerr.FromContext(ctx, rpcerr.ExecutedNo).At("", "", j.Self.Name())
+		return rpcerr.FromContext(ctx, rpcerr.ExecutedNo).At("", "", j.node.Name())
 	}
 	if missing := j.missing.Load(); missing != nil && j.missing.CompareAndSwap(missing, noMoreWaits) {
-		return WaitError(ctx, missing).At("", "", j.Self.Name())
+		return waitError(ctx, missing).At("", "", j.node.Name())
 	}
-	cmd := &j.Request.Commands[j.LatestStarted()]
+	cmd := &j.request.Commands[j.latestStarted()]
 	executed := rpcerr.ExecutedMaybe
-	if j.Items.Load() > 0 {
+	if j.items.Load() > 0 {
 		executed = rpcerr.ExecutedYes
 	}
-	return rpcerr.FromContext(ctx, executed).At(cmd.Name, cmd.Function, j.Self.Name())
+	return rpcerr.FromContext(ctx, executed).At(cmd.Name, cmd.Function, j.node.Name())
 }
 
-// Abandon is called after the caller was told that the context has ended, while functions
-// may still run. A function that ignores the end of its context is logged.
-func (j *Job) Abandon() {
-	if latest := j.LatestStarted(); latest >= 0 {
-		j.WatchIgnored(latest)
+// Abandon records that the caller no longer waits. A function that ignores the cancellation is logged.
+func (j *job) Abandon() {
+	if latest := j.latestStarted(); latest >= 0 {
+		j.watchCanceled(latest)
 	}
 }
 
-// WatchIgnored has the log told if the function of a command, whose context has ended, goes
-// on running.
-func (j *Job) WatchIgnored(index int) {
-	returned := j.Self.Watchdog.Watch(j.Request.Commands[index].Function, j.Request.Key())
-	j.mu.Lock()
-	watched := j.ended || j.Returned != nil
+// watchCanceled arranges to log a command's function if it keeps running after cancellation.
+func (j *job) watchCanceled(index int) {
+	returned := j.node.Watchdog.Watch(j.request.Commands[index].Function, j.request.Key())
+	j.watchMu.Lock()
+	watched := j.finished || j.unwatch != nil
 	if !watched {
-		j.Returned = returned
+		j.unwatch = returned
 	}
-	j.mu.Unlock()
+	j.watchMu.Unlock()
 	if watched { // a request is watched once, and not after its end
 		returned()
 	}
 }
 
-// End is called when nothing of the request runs any more.
-func (j *Job) End() {
-	j.mu.Lock()
-	j.ended = true
-	returned := j.Returned
-	j.mu.Unlock()
+// finish records that nothing of the request is running any more.
+func (j *job) finish() {
+	j.watchMu.Lock()
+	j.finished = true
+	returned := j.unwatch
+	j.watchMu.Unlock()
 	if returned != nil {
 		returned()
 	}

@@ -14,13 +14,13 @@ import (
 )
 
 // newCall returns a call of a job that has none, within ctx.
-func newCall(ctx context.Context, j *Job) *Call {
-	if j.Request == nil {
-		j.Request = new(wire.Request)
+func newCall(ctx context.Context, j *job) *callState {
+	if j.request == nil {
+		j.request = new(wire.Request)
 	}
-	j.Request.Commands = make([]wire.Command, 1)
-	call := &Call{Job: j}
-	new(Scope).Begin(ctx, call)
+	j.request.Commands = make([]wire.Command, 1)
+	call := &callState{job: j}
+	new(Scope).bind(ctx, call)
 	return call
 }
 
@@ -34,9 +34,9 @@ func newEngine(t testing.TB) *Engine {
 	node := nodestate.New("self")
 	node.Configure(cfg, config.ServerOptions{})
 	var members *cluster.Cluster
-	gate := admission.New(node)
+	controller := admission.New(node)
 	offers := registry.NewLocal(new(registry.Registry), &node.Local, func() { members.OffersChanged() })
-	results := resultstore.New(node, gate, func(string) bool { return false })
+	results := resultstore.New(node, controller, func(string) bool { return false })
 	members = cluster.New(node, offers, results)
-	return New(node, gate, offers, results, members)
+	return New(node, controller, offers, results, members)
 }

@@ -7,8 +7,8 @@ import (
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
-// hasOptions reports whether a command of a request has a manner in which it is run. Nearly no request has:
-// all that manners need is behind this question.
+// hasOptions reports whether any command has options. Few requests do, so this check guards all the
+// work for them.
 func hasOptions(r *wire.Request) bool {
 	for i := range r.Commands {
 		if r.Commands[i].Options != nil {
@@ -18,40 +18,41 @@ func hasOptions(r *wire.Request) bool {
 	return false
 }
 
-// keepHere notes the results that this node needs itself, so that they don't stay at the node that made
-// them: keys are taken from them, they are listed here, or the request must not fail if that node is lost.
-func (e *Execution) keepHere() {
-	for i, step := range e.Plan.Steps {
+// pinResults marks the results that must come to the coordinator instead of being leased remotely:
+// sources of routing keys, parts of a fan-out, and optional results, whose loss must not fail the
+// request.
+func (e *Execution) pinResults() {
+	for i, step := range e.plan.Steps {
 		if step.Key != nil {
-			e.Graph.intermediates[step.Key.From].here = true
+			e.graph.intermediates[step.Key.From].pinned = true
 		}
-		if fallbackOf(&e.Request.Commands[i]) != nil || len(e.parts) > 0 && e.parts[i].of != "" {
-			e.Graph.intermediates[i].here = true
+		if fallbackOf(&e.request.Commands[i]) != nil || len(e.parts) > 0 && e.parts[i].parent != "" {
+			e.graph.intermediates[i].pinned = true
 		}
 	}
 }
 
-// giveKeys gives a result, or parts of it, to the commands that have it as their key. Results that keys
-// are taken from are never left at another node, so the value is here.
-func (e *Execution) giveKeys(index int, v codec.Value) {
-	if !e.Graph.intermediates[index].here {
+// resolveKeys sets the routing keys that come from the result v. Such a result is pinned, so v is not a
+// lease.
+func (e *Execution) resolveKeys(index int, v codec.Value) {
+	if !e.graph.intermediates[index].pinned {
 		return
 	}
-	for _, consumer := range e.Plan.Steps[index].Consumers {
-		from := e.Plan.Steps[consumer].Key
+	for _, consumer := range e.plan.Steps[index].Consumers {
+		from := e.plan.Steps[consumer].Key
 		if from == nil || from.From != index {
 			continue
 		}
-		part, there := v, true
+		part, found := v, true
 		if len(from.Path) > 0 {
-			part, there = v.Get(from.Path...)
+			part, found = v.Get(from.Path...)
 		}
 		key, ok := wire.KeyOf(part)
-		in := &e.Graph.intermediates[consumer]
-		if in.key = key; !there || !ok {
-			in.keyFault = rpcerr.New(rpcerr.InvalidArgument, rpcerr.ExecutedNo,
+		in := &e.graph.intermediates[consumer]
+		if in.key = key; !found || !ok {
+			in.keyErr = rpcerr.New(rpcerr.InvalidArgument, rpcerr.ExecutedNo,
 				"the key of the command is to be the result of %q, which has no text and no number at %q",
-				e.Request.Commands[index].Name, plan.FormatPointer(from.Path...))
+				e.request.Commands[index].Name, plan.FormatPointer(from.Path...))
 		}
 	}
 }

@@ -19,15 +19,15 @@ type Origin struct {
 	Identity *hook.Identity // shared between requests
 	Hops     uint8          // how many nodes have forwarded the request
 
-	Own     bool             // the node sent it on its own behalf
-	Within  bool             // a function that runs on this node sent it
-	Entered bool             // a client or worker sent it to this node
-	Quota   *admission.Quota // may be nil
+	self   bool             // the node sent it on its own behalf
+	nested bool             // a function that runs on this node sent it
+	entry  bool             // a client or worker sent it to this node
+	Quota  *admission.Quota // may be nil
 }
 
 // ClientOrigin returns the origin of a request from a client or worker.
 func ClientOrigin(peer string, identity *hook.Identity, quota *admission.Quota) Origin {
-	return Origin{Peer: peer, Identity: identity, Entered: true, Quota: quota}
+	return Origin{Peer: peer, Identity: identity, entry: true, Quota: quota}
 }
 
 // NodeOrigin returns the origin of a request that another node forwarded. Nodes are trusted to name
@@ -43,10 +43,10 @@ func NodeOrigin(peer, node string, r *wire.Request) Origin {
 // Nest makes r a nested request of the call that the context parent belongs to. It inherits that
 // call's identity, quota and headers; headers of its own take precedence.
 func (o *Origin) Nest(parent context.Context, r *wire.Request) {
-	s := ScopeOf(parent)
-	o.Within, o.Own, o.Identity, o.Quota = true, s.Origin.Own, s.Origin.Identity, s.Origin.Quota
-	if len(s.Headers) > 0 {
-		headers := maps.Clone(s.Headers)
+	s := scopeOf(parent)
+	o.nested, o.self, o.Identity, o.Quota = true, s.origin.self, s.origin.Identity, s.origin.Quota
+	if len(s.headers) > 0 {
+		headers := maps.Clone(s.headers)
 		maps.Copy(headers, r.Headers)
 		r.Headers = headers
 	}

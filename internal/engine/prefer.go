@@ -8,48 +8,49 @@ import (
 	"github.com/mpreg/mpreg/internal/route"
 )
 
-// A preferred place is left for another one if its calls take patience times as long, and at least
-// overloadedFrom. A refusal for a limit doubles what its calls seem to take. One call in so many goes
-// there all the same: nothing else shows that the place has room again.
+// A preferred target is overloaded if its latency exceeds both overloadLatency and overloadFactor times
+// that of another target. A rejection for a limit doubles its apparent latency. One in overloadSampling
+// calls still goes there, because nothing else would reveal its recovery.
 const (
-	patience       = 4
-	overloadedFrom = 10 * time.Millisecond
-	stillPreferred = 32
+	overloadFactor   = 4
+	overloadLatency  = 10 * time.Millisecond
+	overloadSampling = 32
 )
 
-// chooseNear picks a place that has the preferred locs, too. It reports false if there is none, if a
-// key or the inputs of the command decide, or if the place is overloaded.
-func (eng *Engine) chooseNear(q *Query, tried []*route.Node) (cluster.Choice, bool) {
-	if q.Key != 0 || q.Hops > 0 || q.Node != "" {
+// choosePreferred picks a target that also has the preferred locs, unless another holds the command's
+// inputs or the preferred one is overloaded. It reports false if ordinary routing should decide: the
+// command has a key, for example, or no preferred target is healthy.
+func (eng *Engine) choosePreferred(q *query, tried []*route.Node) (cluster.Choice, bool) {
+	if q.Key != 0 || q.Hops > 0 || q.node != "" {
 		return cluster.Choice{}, false
 	}
 	if len(q.Holders) > 0 {
 		held := q.Query
 		held.RequireHolder = true
-		if f, miss := eng.cluster.Routes.Choose(&held, tried); miss == route.Found {
-			return f, true
+		if choice, miss := eng.cluster.Routes.Choose(&held, tried); miss == route.Found {
+			return choice, true
 		}
 	}
-	near := q.Query
-	near.Locs, near.Holders = wantedLocs(q), nil
-	f, miss := eng.cluster.Routes.Choose(&near, tried)
+	preferred := q.Query
+	preferred.Locs, preferred.Holders = preferredLocs(q), nil
+	choice, miss := eng.cluster.Routes.Choose(&preferred, tried)
 	if miss != route.Found {
 		return cluster.Choice{}, false
 	}
-	if !f.Probe && !f.Target.Healthy() {
+	if !choice.Probe && !choice.Target.Healthy() {
 		return cluster.Choice{}, false
 	}
-	if took := f.Target.Health.Latency(); took > overloadedFrom && rand.IntN(stillPreferred) > 0 {
+	if elapsed := choice.Target.Health.Latency(); elapsed > overloadLatency && rand.IntN(overloadSampling) > 0 {
 		other, miss := eng.cluster.Routes.Choose(&q.Query, tried)
-		if miss == route.Found && other.Target != f.Target && other.Target.Healthy() && took > patience*other.Target.Health.Latency() {
-			f.Release(eng.Self.Clock())
+		if miss == route.Found && other.Target != choice.Target && other.Target.Healthy() && elapsed > overloadFactor*other.Target.Health.Latency() {
+			choice.Release(eng.node.Clock())
 			return other, true
 		}
-		other.Release(eng.Self.Clock())
+		other.Release(eng.node.Clock())
 	}
-	f.Preferred = true
-	return f, true
+	choice.Preferred = true
+	return choice, true
 }
 
-// wantedLocs returns the locs of the query and those that it prefers.
-func wantedLocs(q *Query) []string { return Exactly(q.Near, q.Locs) }
+// preferredLocs returns the query's required and preferred locs.
+func preferredLocs(q *query) []string { return mergeLocs(q.prefer, q.Locs) }

@@ -17,25 +17,25 @@ import (
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
-// Relay is the first attempt to run a call whose function only other nodes have. The reader of the caller's
-// link sends the call on, and the reader of the other node's link gives the answer back: no goroutine waits,
-// and neither decodes a value. Whatever is not a plain answer goes the way of all calls, and this attempt
-// counts as the first one there.
+// A Relay is the fast path for a call that is routed to another node. The read goroutine of the
+// caller's link forwards the call, and that of the target's link forwards the response: no goroutine
+// waits and no value is decoded. Any response but a small result falls back to an [Execution], with the
+// relay as its first attempt.
 type Relay struct {
 	pending rpc.RelayState
 	quota   *admission.Quota
 	engine  *Engine
-	request wire.Request // as the other node gets it
+	request wire.Request // as sent to the target
 	caller  wire.Caller
-	hops    int // of the request that came
+	hops    int // of the incoming request
 	choice  cluster.Choice
-	to      *cluster.Member
-	over    *cluster.Link // the link that leads there
+	member  *cluster.Member
+	link    *cluster.Link // to member
 	id      uint64        // of the request on that link
 	start   int64         // by the node's clock
 	unsent  bool          // the link was lost before the request was sent
 
-	// What the other node has answered, if it is no plain answer.
+	// A response that the fast path cannot handle, kept for Resume.
 	frame []byte
 	large *link.Large
 	err   error
@@ -43,156 +43,156 @@ type Relay struct {
 
 // PrepareRelay chooses the node to which p relays a plain call. It reports false if the call needs a
 // full execution. It never blocks.
-func (eng *Engine) PrepareRelay(p *Relay, from *Origin, request *wire.Request) bool {
+func (eng *Engine) PrepareRelay(p *Relay, origin *Origin, request *wire.Request) bool {
 	cmd := &request.Commands[0]
-	if !eng.passesUnseen() || request.Node != "" || request.OnBehalfOf != "" || request.WaitForRoute || request.Hedge ||
-		request.Stream || request.Events || len(request.Splices) > 0 || cmd.Options != nil || eng.Self.CheckCluster(request) != nil {
+	if !eng.canRelay() || request.Node != "" || request.OnBehalfOf != "" || request.WaitForRoute || request.Hedge ||
+		request.Stream || request.Events || len(request.Splices) > 0 || cmd.Options != nil || eng.node.CheckCluster(request) != nil {
 		return false
 	}
-	if from.Node != "" && request.LeaseThreshold > 0 || eng.sizes.Of(cmd.Function) > 0 {
+	if origin.Node != "" && request.LeaseThreshold > 0 || eng.sizes.estimate(cmd.Function) > 0 {
 		return false // the result may be large: it must be accounted for, or held under a lease
 	}
-	q := route.Query{Function: cmd.Function, Locs: cmd.Locs, From: from.Node, Hops: int(from.Hops), MayHaveRun: request.MayHaveRun}
+	q := route.Query{Function: cmd.Function, Locs: cmd.Locs, From: origin.Node, Hops: int(origin.Hops), MayHaveRun: request.MayHaveRun}
 	if q.Hops == 0 {
 		q.Arguments = route.Arguments{List: cmd.Args, Keywords: len(cmd.Kwargs) > 0}
 	}
-	f, miss := eng.cluster.Routes.Choose(&q, nil)
+	choice, miss := eng.cluster.Routes.Choose(&q, nil)
 	if miss != route.Found {
 		return false
 	}
-	to := cluster.MemberOf(f)
-	if to == nil || f.Probe {
-		f.Release(eng.Self.Clock())
+	member := cluster.MemberOf(choice)
+	if member == nil || choice.Probe {
+		choice.Release(eng.node.Clock())
 		return false
 	}
-	p.engine, p.quota, p.hops, p.choice, p.to, p.over = eng, from.Quota, int(from.Hops), f, to, to.Link()
-	if p.over == nil {
+	p.engine, p.quota, p.hops, p.choice, p.member, p.link = eng, origin.Quota, int(origin.Hops), choice, member, member.Link()
+	if p.link == nil {
 		return false
 	}
-	p.compose(request, from)
+	p.buildRequest(request, origin)
 	return true
 }
 
 // Send relays the call from the read goroutine of the link reader. If it reports true, handler is called
 // once, possibly before Send returns, unless Cancel succeeds. Otherwise nothing was sent.
 func (p *Relay) Send(handler rpc.Relay, reader *link.Link) bool {
-	p.to.AddInFlight(1)
-	p.start = p.engine.Self.Clock()
-	peer := p.over.Peer
+	p.member.AddInFlight(1)
+	p.start = p.engine.node.Clock()
+	peer := p.link.Peer
 	var err error
 	if p.id, err = peer.ExpectResponse(&p.pending, handler); err == nil {
 		p.unsent = peer.Forward(&p.pending, p.id, &p.request, reader) != nil
 	}
 	if err != nil || p.unsent && peer.Abandon(p.id, false) {
-		p.to.AddInFlight(-1)
+		p.member.AddInFlight(-1)
 		return false
 	}
 	if p.hops == 0 {
-		p.engine.Earn(p.quota)
+		p.engine.creditBudgets(p.quota)
 	}
-	p.over.MarkUsed()
+	p.link.MarkUsed()
 	return true
 }
 
 // Receive takes what the handler was called with. It reports true for a small result of at most limit
 // bytes, which Reply can return undecoded. Anything else is kept for [Execution.Resume].
 func (p *Relay) Receive(ctx context.Context, frame []byte, large *link.Large, err error, limit int64) bool {
-	p.to.AddInFlight(-1)
-	if err != nil || large != nil || !wire.IsResult(frame) || int64(len(frame)) > min(limit, NotableResult) {
+	p.member.AddInFlight(-1)
+	if err != nil || large != nil || !wire.IsResult(frame) || int64(len(frame)) > min(limit, largeResult) {
 		p.frame, p.large, p.err = bytes.Clone(frame), large, err
 		return false
 	}
-	p.ended(ctx, nil)
+	p.record(ctx, nil)
 	return true
 }
 
 // Reply queues a received frame as the response to the caller's request id. It fails instead of blocking.
 func (p *Relay) Reply(caller *rpc.Peer, id uint64, frame []byte, queued func()) error {
-	return caller.ForwardResponse(&p.pending, id, frame, p.over.Peer.Link, queued)
+	return caller.ForwardResponse(&p.pending, id, frame, p.link.Peer.Link, queued)
 }
 
 // Cancel abandons a call whose context is done, and returns its error. It returns nil if the response
 // arrived first.
 func (p *Relay) Cancel(ctx context.Context) *rpcerr.Error {
-	if !p.over.Peer.Abandon(p.id, !errors.Is(ctx.Err(), context.DeadlineExceeded)) { // the other node knows the deadline
+	if !p.link.Peer.Abandon(p.id, !errors.Is(ctx.Err(), context.DeadlineExceeded)) { // the other node knows the deadline
 		return nil
 	}
-	p.to.AddInFlight(-1)
+	p.member.AddInFlight(-1)
 	cmd := &p.request.Commands[0]
-	e := rpcerr.FromContext(ctx, rpcerr.ExecutedMaybe).At(cmd.Name, cmd.Function, p.engine.Self.Name())
-	p.ended(ctx, e)
+	e := rpcerr.FromContext(ctx, rpcerr.ExecutedMaybe).At(cmd.Name, cmd.Function, p.engine.node.Name())
+	p.record(ctx, e)
 	return e
 }
 
 // Resume makes the relay the execution's first attempt. The command then counts as started, however
 // soon the context is done.
 func (e *Execution) Resume(p *Relay) {
-	e.First = p.settle
-	e.Starts(0)
+	e.relayed = p.attempt
+	e.tryStart(0)
 }
 
-// passesUnseen reports whether the application wants to know nothing of the calls that the node passes on.
-func (eng *Engine) passesUnseen() bool {
-	heard := eng.Self.Observers.Snapshot()
-	return eng.Self.Options.Tracer == nil && eng.Self.Options.AuthorizeEntry == nil && (heard == nil || !heard.Wants(hook.CommandStarted) && !heard.Wants(hook.CommandFinished) &&
-		!heard.Wants(hook.CommandFailed) && !heard.Wants(hook.RequestStarted) && !heard.Wants(hook.RequestEnded))
+// canRelay reports whether no tracer, authorizer or observer needs to see forwarded calls.
+func (eng *Engine) canRelay() bool {
+	observers := eng.node.Observers.Snapshot()
+	return eng.node.Options.Tracer == nil && eng.node.Options.AuthorizeEntry == nil && (observers == nil || !observers.Wants(hook.CommandStarted) && !observers.Wants(hook.CommandFinished) &&
+		!observers.Wants(hook.CommandFailed) && !observers.Wants(hook.RequestStarted) && !observers.Wants(hook.RequestEnded))
 }
 
-// compose makes the request that the other node gets.
-func (p *Relay) compose(request *wire.Request, from *Origin) {
+// buildRequest builds the request for the target node.
+func (p *Relay) buildRequest(request *wire.Request, origin *Origin) {
 	p.request = *request
 	r := &p.request
-	r.Hops = from.Hops + 1
+	r.Hops = origin.Hops + 1
 	if t := tracing.FromRequest(request); t != nil {
 		t.Inject(r)
 	}
-	if from.Node == "" {
+	if origin.Node == "" {
 		r.LeaseThreshold = 0 // a client has no use for a lease
 	}
-	p.caller = wire.Caller{Name: from.Identity.Name, Claims: from.Identity.Claims}
+	p.caller = wire.Caller{Name: origin.Identity.Name, Claims: origin.Identity.Claims}
 	r.Caller = &p.caller
 }
 
-// ended adds the outcome to the health of the place.
-func (p *Relay) ended(ctx context.Context, err error) {
-	p.engine.Learn(ctx, p.choice, p.request.Commands[0].Function, p.start, p.hops, err)
+// record updates the target's health.
+func (p *Relay) record(ctx context.Context, err error) {
+	p.engine.recordAttempt(ctx, p.choice, p.request.Commands[0].Function, p.start, p.hops, err)
 }
 
-// settle returns the attempt, in the goroutine that goes on with the call.
-func (p *Relay) settle(ctx context.Context) Attempt {
-	a := Attempt{Choice: p.choice, Err: p.err}
+// attempt converts the kept response to an attempt. It runs on the execution's goroutine.
+func (p *Relay) attempt(ctx context.Context) attempt {
+	a := attempt{choice: p.choice, err: p.err}
 	if p.unsent {
-		a.Err = cluster.ErrNoLink
+		a.err = cluster.ErrNoLink
 	}
-	if a.Err == nil {
-		a.Value, a.Err = p.read()
+	if a.err == nil {
+		a.value, a.err = p.decode()
 	} else {
-		a.Err = rpcerr.From(rpcerr.FromPeer(a.Err)).At("", "", p.engine.cluster.NameOf(p.to)).WithHop(p.hops + 1)
+		a.err = rpcerr.From(rpcerr.FromPeer(a.err)).At("", "", p.engine.cluster.NameOf(p.member)).WithHop(p.hops + 1)
 	}
 	p.frame, p.large, p.err = nil, nil, nil
-	p.ended(ctx, a.Err)
+	p.record(ctx, a.err)
 	return a
 }
 
-// Reset drops what a passage refers to, except its memory. p may be nil.
+// Reset drops the relay's references but keeps its buffers. p may be nil.
 func (p *Relay) Reset() {
 	if p != nil && p.engine != nil {
 		p.pending.Reset()
 		p.quota = nil
 		p.request, p.caller = wire.Request{}, wire.Caller{}
-		p.engine, p.choice, p.to, p.over = nil, cluster.Choice{}, nil, nil
+		p.engine, p.choice, p.member, p.link = nil, cluster.Choice{}, nil, nil
 	}
 }
 
-// read decodes an answer that is not plain.
-func (p *Relay) read() (codec.Value, error) {
+// decode decodes the kept response.
+func (p *Relay) decode() (codec.Value, error) {
 	frame := p.frame
 	if p.large != nil {
 		frame = p.large.Join()
 	}
-	response, err := p.over.Peer.DecodeResponse(frame, &p.request)
+	response, err := p.link.Peer.DecodeResponse(frame, &p.request)
 	if err != nil {
-		return codec.Value{}, rpcerr.From(rpcerr.FromPeer(err)).At("", "", p.engine.cluster.NameOf(p.to)).WithHop(p.hops + 1)
+		return codec.Value{}, rpcerr.From(rpcerr.FromPeer(err)).At("", "", p.engine.cluster.NameOf(p.member)).WithHop(p.hops + 1)
 	}
-	return p.engine.OnlyResult(response, p.to)
+	return p.engine.singleResult(response, p.member)
 }

@@ -10,35 +10,34 @@ import (
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
-// renewal keeps the results of a request alive that other nodes hold, as long as the request runs. If
-// one of these nodes drains, this node takes its results over.
+// A renewal keeps a request's remote leases alive while it runs, and takes over the results of a node
+// that drains.
 type renewal struct {
-	timer   *time.Timer // guarded by the execution's mu
-	over    bool        // the request needs no results any more; guarded by the execution's mu
+	timer   *time.Timer // guarded by Execution.mu
+	stopped bool        // guarded by Execution.mu
 	running sync.WaitGroup
-	left    func(node string) // is called when a node drains; does not wait
-	stop    func()            // ends what left has started, and its calls
+	onDrain func(node string) // called when a node drains; does not block
+	stop    func()            // unsubscribes onDrain and cancels its takeovers
 }
 
-// startRenewal is called when a node holds a result for the request. The renewal starts with the first
-// one.
+// startRenewal records that node holds a result for the request. The first call starts the renewal.
 func (e *Execution) startRenewal(node string) {
 	e.mu.Lock()
-	r := e.Graph.renewal
+	r := e.graph.renewal
 	if r == nil {
 		r = new(renewal)
-		e.Graph.renewal = r
+		e.graph.renewal = r
 		r.running.Add(1)
 		r.timer = time.AfterFunc(resultstore.LeaseTTL/3, e.renew)
 		ctx, cancel := context.WithCancel(context.Background())
-		r.left = func(node string) {
+		r.onDrain = func(node string) {
 			e.mu.Lock()
 			defer e.mu.Unlock()
-			if !r.over {
+			if !r.stopped {
 				r.running.Go(func() { e.takeOver(ctx, node) })
 			}
 		}
-		unwatch := e.engine.Leases.OnNodeLeft(r.left)
+		unwatch := e.engine.results.OnNodeLeft(r.onDrain)
 		r.stop = func() {
 			unwatch()
 			cancel()
@@ -46,46 +45,45 @@ func (e *Execution) startRenewal(node string) {
 	}
 	e.mu.Unlock()
 	if e.engine.cluster.StateOf(node) == gossip.Left { // its call ended while it drained
-		r.left(node)
+		r.onDrain(node)
 	}
 }
 
-// renew renews all leases of the request, and sets the timer for the next time.
+// renew renews the request's remote leases and resets the timer.
 func (e *Execution) renew() {
-	r := e.Graph.renewal
+	r := e.graph.renewal
 	defer r.running.Done()
-	leases := e.leasesAt(func(node string) bool { return node != e.Self.ID })
+	leases := e.leasesAt(func(node string) bool { return node != e.node.ID })
 	e.mu.Lock()
-	if !r.over {
+	if !r.stopped {
 		r.running.Add(1)
 		r.timer.Reset(resultstore.LeaseTTL / 3)
 	}
 	e.mu.Unlock()
 	for _, lease := range leases {
-		e.engine.Renew(lease, resultstore.LeaseTTL)
+		e.engine.renewLease(lease, resultstore.LeaseTTL)
 	}
 }
 
-// leasesAt returns the leases of results that are still needed, by command, as far as their nodes
-// match.
+// leasesAt returns the unreleased leases on matching nodes, by command index.
 func (e *Execution) leasesAt(match func(node string) bool) map[int]*wire.Lease {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	leases := make(map[int]*wire.Lease)
-	for index := range e.Graph.intermediates {
-		if lease := wire.LeaseOf(e.Graph.results[index]); lease != nil && !e.Graph.intermediates[index].released && match(lease.Node) {
+	for index := range e.graph.intermediates {
+		if lease := wire.LeaseOf(e.graph.results[index]); lease != nil && !e.graph.intermediates[index].released && match(lease.Node) {
 			leases[index] = lease
 		}
 	}
 	return leases
 }
 
-// takeOver fetches the results that a node holds which drains, and holds them here. What finds no room
-// stays where it is: the other node waits for as long as it may.
+// takeOver moves results from a draining node to this one. Those that do not fit stay, and the draining
+// node waits as long as it can.
 func (e *Execution) takeOver(ctx context.Context, node string) {
 	var fetches sync.WaitGroup
 	defer fetches.Wait()
-	slots := make(chan struct{}, MaxFetches)
+	slots := make(chan struct{}, maxFetches)
 	for index, lease := range e.leasesAt(func(at string) bool { return at == node }) {
 		slots <- struct{}{}
 		fetches.Go(func() {
@@ -95,42 +93,42 @@ func (e *Execution) takeOver(ctx context.Context, node string) {
 	}
 }
 
-// takeResult is takeOver for one result. A command that looks for it under the old lease is told that
-// it is lost, and is tried again with the new one.
+// takeResult is takeOver for one result. A command that still uses the old lease finds it lost and is
+// retried with the new one.
 func (e *Execution) takeResult(ctx context.Context, index int, old *wire.Lease) {
 	eng := e.engine
-	if eng.Gate.ReserveBytes(old.Size) != nil {
+	if eng.admission.ReserveBytes(old.Size) != nil {
 		return
 	}
-	defer eng.Gate.AddBytes(nil, -old.Size)
+	defer eng.admission.AddBytes(nil, -old.Size)
 	v, found, err := eng.Fetch(ctx, &wire.Fetch{Node: old.Node, Token: old.Token}, 0, "")
 	if err != nil || !found {
 		return
 	}
-	v = eng.Leases.Hold(v, resultstore.UntilReleased, e.Self.ID)
+	v = eng.results.Hold(v, resultstore.UntilReleased, e.node.ID)
 	taken := wire.LeaseOf(v)
 	if taken == nil {
 		return
 	}
 	e.mu.Lock()
-	needed := !e.Graph.intermediates[index].released && wire.LeaseOf(e.Graph.results[index]) == old
+	needed := !e.graph.intermediates[index].released && wire.LeaseOf(e.graph.results[index]) == old
 	if needed {
-		e.Graph.results[index] = v
+		e.graph.results[index] = v
 	}
 	e.mu.Unlock()
 	if needed {
-		eng.Release(old)
+		eng.releaseLease(old)
 	} else {
-		eng.Release(taken)
+		eng.releaseLease(taken)
 	}
 }
 
-// releaseAll releases all results that are left, when nothing of the request runs any more.
+// releaseAll stops the renewal and releases the remaining results, after all commands have finished.
 func (e *Execution) releaseAll() {
 	e.mu.Lock()
-	r := e.Graph.renewal
+	r := e.graph.renewal
 	if r != nil {
-		r.over = true
+		r.stopped = true
 		if r.timer.Stop() {
 			r.running.Done()
 		}
@@ -140,7 +138,7 @@ func (e *Execution) releaseAll() {
 		r.stop()
 		r.running.Wait()
 	}
-	for index := range e.Graph.intermediates {
+	for index := range e.graph.intermediates {
 		e.release(index)
 	}
 }

@@ -10,34 +10,34 @@ import (
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
-// Scope is the context of a call, and what that tells of the call. A function may keep its context, so
-// this is all of a call that stays when the call has ended.
+// A Scope is the context of a call. A function may keep its context, so the scope holds everything that
+// must outlive the call.
 type Scope struct {
 	context.Context // of the request, or of one attempt of its command
 
-	engine  *Engine
-	Origin  Origin
-	U       string // of the request; empty if it has only an id
-	ID      uint64
-	Named   string // the command's name
-	Calls   string // the function that the command calls
-	Locs    []string
-	Headers wire.Headers
-	reader  *link.Link           // as in job
-	Live    atomic.Pointer[Call] // nil when the call has ended
+	engine      *Engine
+	origin      Origin
+	requestKey  string // empty if the request has only a numeric id
+	requestID   uint64
+	commandName string
+	function    string
+	locs        []string
+	headers     wire.Headers
+	reader      *link.Link                // see job.reader
+	call        atomic.Pointer[callState] // nil after Detach
 }
 
-// Begin makes s the scope of a call of the job, within ctx.
-func (s *Scope) Begin(ctx context.Context, c *Call) {
-	j, cmd := c.Job, c.Command()
-	s.Context, s.engine, s.Origin, s.reader = ctx, j.engine, j.Origin, j.Reader
-	s.U, s.ID, s.Headers = j.Request.U, j.Request.ID, j.Request.Headers
-	s.Named, s.Calls, s.Locs = cmd.Name, cmd.Function, cmd.Locs
-	s.Live.Store(c)
+// bind makes s the scope of c, derived from ctx.
+func (s *Scope) bind(ctx context.Context, c *callState) {
+	j, cmd := c.job, c.command()
+	s.Context, s.engine, s.origin, s.reader = ctx, j.engine, j.origin, j.reader
+	s.requestKey, s.requestID, s.headers = j.request.U, j.request.ID, j.request.Headers
+	s.commandName, s.function, s.locs = cmd.Name, cmd.Function, cmd.Locs
+	s.call.Store(c)
 	c.Scope = s
 }
 
-// scopeKey is the key for which a context returns the scope that it derives from.
+// scopeKey is the context key for the enclosing Scope.
 type scopeKey struct{}
 
 func (s *Scope) Value(key any) any {
@@ -47,35 +47,36 @@ func (s *Scope) Value(key any) any {
 	return s.Context.Value(key)
 }
 
-// AfterFunc is what the context package looks for; see [requestContext.AfterFunc].
+// AfterFunc lets package context propagate cancellation from a custom parent context without starting a
+// goroutine.
 func (s *Scope) AfterFunc(f func()) (stop func() bool) { return context.AfterFunc(s.Context, f) }
 
-// ScopeOf returns the scope of the call that ctx belongs to, or nil outside of a call.
-func ScopeOf(ctx context.Context) *Scope {
+// scopeOf returns the scope of the call that ctx belongs to, or nil outside a call.
+func scopeOf(ctx context.Context) *Scope {
 	s, _ := ctx.Value(scopeKey{}).(*Scope)
 	return s
 }
 
-// CallOf returns the call that ctx belongs to, or nil if that has ended, or outside of a call. Only the
+// callOf returns the call that ctx belongs to, or nil if there is none or it was detached. Only the
 // code that runs the call may use it.
-func CallOf(ctx context.Context) *Call {
-	s := ScopeOf(ctx)
+func callOf(ctx context.Context) *callState {
+	s := scopeOf(ctx)
 	if s == nil {
 		return nil
 	}
-	return s.Live.Load()
+	return s.call.Load()
 }
 
-// Relieve is called before a call waits for something. If the reader of a link runs the call, another
-// goroutine reads from now on.
-func (s *Scope) Relieve() {
+// handOffRead must be called before a call blocks. If the call runs inline, another goroutine takes
+// over the link's read loop.
+func (s *Scope) handOffRead() {
 	if s.reader != nil {
 		s.reader.HandOffRead()
 	}
 }
 
 // Detach unlinks the scope from its finished call, whose memory may then be reused.
-func (s *Scope) Detach() { s.Live.Store(nil) }
+func (s *Scope) Detach() { s.call.Store(nil) }
 
 // CallInfo describes a call to its function. Its maps and slices are shared with other calls.
 type CallInfo struct {
@@ -87,14 +88,14 @@ type CallInfo struct {
 
 // InfoFromContext describes the call that ctx belongs to. It reports false outside a call.
 func InfoFromContext(ctx context.Context) (CallInfo, bool) {
-	s := ScopeOf(ctx)
+	s := scopeOf(ctx)
 	if s == nil {
 		return CallInfo{}, false
 	}
 	return CallInfo{
-		Invocation: hook.Invocation{Function: s.Calls, Command: s.Named, Locs: s.Locs, Headers: s.Headers},
-		Origin:     s.Origin,
-		Request:    (&wire.Request{U: s.U, ID: s.ID}).Key(),
-		Node:       s.engine.Self,
+		Invocation: hook.Invocation{Function: s.function, Command: s.commandName, Locs: s.locs, Headers: s.headers},
+		Origin:     s.origin,
+		Request:    (&wire.Request{U: s.requestKey, ID: s.requestID}).Key(),
+		Node:       s.engine.node,
 	}, true
 }

@@ -22,19 +22,19 @@ import (
 	"github.com/mpreg/mpreg/internal/rpcerr"
 )
 
-// streaming is a call of a stream, with the items that its caller got.
-type streaming struct {
-	*Call
+// streamCall is a call of a stream, with the items that its caller got.
+type streamCall struct {
+	*callState
 	got []string
 }
 
-// newStreaming makes the call of fn. The caller takes no more items than most.
-func newStreaming(ctx context.Context, most int, refusal error) *streaming {
+// newStreamCall makes the call of fn. The caller takes no more items than most.
+func newStreamCall(ctx context.Context, limit int, rejection error) *streamCall {
 	node := &nodestate.State{Config: config.Config{MaxMessageBytes: 1000}}
-	s := &streaming{Call: newCall(ctx, &Job{Codec: codec.JSON{}, Self: node})}
-	s.SendItem = func(_ context.Context, v codec.Value) error {
-		if len(s.got) == most {
-			return refusal
+	s := &streamCall{callState: newCall(ctx, &job{codec: codec.JSON{}, node: node})}
+	s.sendItem = func(_ context.Context, v codec.Value) error {
+		if len(s.got) == limit {
+			return rejection
 		}
 		s.got = append(s.got, v.String())
 		return nil
@@ -42,7 +42,7 @@ func newStreaming(ctx context.Context, most int, refusal error) *streaming {
 	return s
 }
 
-func (s *streaming) invoke(fn any) (codec.Value, error) {
+func (s *streamCall) invoke(fn any) (codec.Value, error) {
 	f, ok := fn.(*registry.Function)
 	if !ok {
 		f = registry.NewFunction(fn, nil, registry.Options{})
@@ -50,7 +50,7 @@ func (s *streaming) invoke(fn any) (codec.Value, error) {
 	if err := new(registry.Registry).Register("f", f); err != nil {
 		return codec.Value{}, err
 	}
-	return s.callFunction(s, f, &s.Invocation)
+	return s.callFunction(s, f, &s.invocation)
 }
 
 // TestStreamItems: items of all types reach the caller in order, and the result of a
@@ -78,7 +78,7 @@ func TestStreamItems(t *testing.T) {
 		}, []string{`"a"`, `"b"`}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			s := newStreaming(t.Context(), -1, nil)
+			s := newStreamCall(t.Context(), -1, nil)
 			v, err := s.invoke(row.fn)
 			if err != nil || !v.IsNull() {
 				t.Errorf("result: %v, %v", v, err)
@@ -86,8 +86,8 @@ func TestStreamItems(t *testing.T) {
 			if diff := cmp.Diff(row.want, s.got); diff != "" {
 				t.Errorf("items (-want +got):\n%s", diff)
 			}
-			if n := s.Emitted.Load(); n != int64(len(row.want)) || !s.Invoked.Load() {
-				t.Errorf("%d items were counted; started: %v", n, s.Invoked.Load())
+			if n := s.emitted.Load(); n != int64(len(row.want)) || !s.invoked.Load() {
+				t.Errorf("%d items were counted; started: %v", n, s.invoked.Load())
 			}
 		})
 	}
@@ -161,7 +161,7 @@ func TestStreamFailures(t *testing.T) {
 		}, []string{"1"}, rpcerr.Internal, "the function panicked"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			s := newStreaming(t.Context(), -1, nil)
+			s := newStreamCall(t.Context(), -1, nil)
 			_, err := s.invoke(row.fn)
 			e := rpcerr.From(err)
 			if err == nil || e.Code != row.code || e.Message == "" || !errors.Is(err, row.code) {
@@ -180,12 +180,12 @@ func TestStreamFailures(t *testing.T) {
 // TestStreamModel: the caller of a random iteration may lose interest. It receives exactly
 // the items before the first end, and yield reports that end.
 func TestStreamModel(t *testing.T) {
-	refusal := errors.New("the link is gone")
+	rejection := errors.New("the link is gone")
 	rapid.Check(t, func(t *rapid.T) {
 		n := rapid.IntRange(0, 20).Draw(t, "items")
 		failsAt := rapid.IntRange(-1, 20).Draw(t, "failsAt") // of the function
-		most := rapid.IntRange(-1, 20).Draw(t, "most")       // of the caller
-		s := newStreaming(context.Background(), most, refusal)
+		limit := rapid.IntRange(-1, 20).Draw(t, "most")      // of the caller
+		s := newStreamCall(context.Background(), limit, rejection)
 		var taken []bool
 		_, err := s.invoke(func() iter.Seq2[int, error] {
 			return func(yield func(int, error) bool) {
@@ -203,7 +203,7 @@ func TestStreamModel(t *testing.T) {
 		for _, end := range []struct {
 			at  int
 			err error
-		}{{failsAt, rpcerr.Code(2001)}, {most, refusal}} {
+		}{{failsAt, rpcerr.Code(2001)}, {limit, rejection}} {
 			if end.at >= 0 && end.at < count {
 				count, want = end.at, end.err
 			}
@@ -228,9 +228,9 @@ func TestStreamContext(t *testing.T) {
 	for name, quietly := range map[string]bool{"yields": false, "ends quietly": true} {
 		for _, whole := range []bool{false, true} {
 			ctx, cancel := context.WithCancel(t.Context())
-			s := newStreaming(ctx, -1, nil)
+			s := newStreamCall(ctx, -1, nil)
 			if whole {
-				s.SendItem = nil
+				s.sendItem = nil
 			}
 			_, err := s.invoke(func() iter.Seq2[int, error] {
 				return func(yield func(int, error) bool) {
@@ -255,7 +255,7 @@ func TestStreamContext(t *testing.T) {
 // passes nothing on.
 func TestStreamKeptYield(t *testing.T) {
 	for name, end := range map[string]func(){"returns": func() {}, "ends its goroutine": runtime.Goexit} {
-		s := newStreaming(t.Context(), -1, nil)
+		s := newStreamCall(t.Context(), -1, nil)
 		var kept func(int, error) bool
 		var call sync.WaitGroup
 		call.Go(func() {
@@ -271,7 +271,7 @@ func TestStreamKeptYield(t *testing.T) {
 			}
 		})
 		call.Wait()
-		if kept(2, nil) || kept(3, errors.New("late")) || !slices.Equal(s.got, []string{"1"}) || s.Emitted.Load() != 1 {
+		if kept(2, nil) || kept(3, errors.New("late")) || !slices.Equal(s.got, []string{"1"}) || s.emitted.Load() != 1 {
 			t.Errorf("%s: got %v", name, s.got)
 		}
 	}
@@ -282,10 +282,10 @@ func TestStreamKeptYield(t *testing.T) {
 func TestStreamOfManyGoroutines(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const goroutines, each = 8, 50
-		s := newStreaming(t.Context(), -1, nil)
+		s := newStreamCall(t.Context(), -1, nil)
 		busy := false
 		count := 0
-		s.SendItem = func(context.Context, codec.Value) error {
+		s.sendItem = func(context.Context, codec.Value) error {
 			if busy {
 				t.Error("two items at a time")
 			}
@@ -319,9 +319,9 @@ func TestStreamOfManyGoroutines(t *testing.T) {
 // returns is taken before the call has ended.
 func TestStreamEndsWithLastItem(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := newStreaming(t.Context(), -1, nil)
+		s := newStreamCall(t.Context(), -1, nil)
 		entered, taken := make(chan struct{}), false
-		s.SendItem = func(context.Context, codec.Value) error {
+		s.sendItem = func(context.Context, codec.Value) error {
 			close(entered)
 			<-time.After(time.Second)
 			taken = true
@@ -356,14 +356,14 @@ func TestStreamHoldsItsPlace(t *testing.T) {
 				}
 			}, nil, registry.Options{MaxConcurrent: 1, MaxQueued: -1})
 			var running sync.WaitGroup
-			running.Go(func() { _, _ = newStreaming(t.Context(), -1, nil).invoke(f) })
+			running.Go(func() { _, _ = newStreamCall(t.Context(), -1, nil).invoke(f) })
 			synctest.Wait()
-			if _, err := newStreaming(t.Context(), -1, nil).invoke(f); !errors.Is(err, rpcerr.ResourceExhausted) {
+			if _, err := newStreamCall(t.Context(), -1, nil).invoke(f); !errors.Is(err, rpcerr.ResourceExhausted) {
 				t.Errorf("%s: while it runs: %v", name, err)
 			}
 			close(open)
 			running.Wait()
-			if _, err := newStreaming(t.Context(), 0, rpcerr.Canceled).invoke(f); !errors.Is(err, rpcerr.Canceled) {
+			if _, err := newStreamCall(t.Context(), 0, rpcerr.Canceled).invoke(f); !errors.Is(err, rpcerr.Canceled) {
 				t.Errorf("%s: afterwards: %v", name, err)
 			}
 		})
@@ -373,8 +373,8 @@ func TestStreamHoldsItsPlace(t *testing.T) {
 // TestStreamAsWhole: a caller that asks for no stream gets a list. The list has the bound
 // of a message.
 func TestStreamAsWhole(t *testing.T) {
-	s := newStreaming(t.Context(), -1, nil)
-	s.SendItem = nil
+	s := newStreamCall(t.Context(), -1, nil)
+	s.sendItem = nil
 	for n, want := range map[int]string{0: "[]", 3: "[0,1,2]"} {
 		v, err := s.invoke(counting(n, nil))
 		if err != nil || v.String() != want {
@@ -392,8 +392,8 @@ func TestStreamAsWhole(t *testing.T) {
 	if want := 100 + (1000-290)/4 + 1; yielded != want {
 		t.Errorf("it was stopped after %d items, not %d", yielded, want)
 	}
-	if s.Emitted.Load() != 0 {
-		t.Errorf("%d items were counted as sent", s.Emitted.Load())
+	if s.emitted.Load() != 0 {
+		t.Errorf("%d items were counted as sent", s.emitted.Load())
 	}
 }
 
@@ -416,8 +416,8 @@ func counting(n int, yielded *int) any {
 
 // BenchmarkStreamItem is the node's part of an item, apart from sending it.
 func BenchmarkStreamItem(b *testing.B) {
-	s := newStreaming(b.Context(), -1, nil)
-	s.SendItem = func(context.Context, codec.Value) error { return nil }
+	s := newStreamCall(b.Context(), -1, nil)
+	s.sendItem = func(context.Context, codec.Value) error { return nil }
 	b.ReportAllocs()
 	_, err := s.invoke(func() iter.Seq2[int, error] {
 		return func(yield func(int, error) bool) {

@@ -9,72 +9,67 @@ import (
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
-// Limited tells of a command that did not start here because of err, if a limit is the reason.
-func (c *Call) Limited(ctx context.Context, err error) {
-	if e, ok := err.(*rpcerr.Error); ok && e.Code == rpcerr.ResourceExhausted && e.Details[wire.DetailLimit] != nil && !c.Invoked.Load() { //nolint:errorlint // a wrapped one is about another call
-		c.refused(ctx, "", e)
+// reportLimit reports a rejection if err is a limit that kept the function from starting.
+func (c *callState) reportLimit(ctx context.Context, err error) {
+	if e, ok := err.(*rpcerr.Error); ok && e.Code == rpcerr.ResourceExhausted && e.Details[wire.DetailLimit] != nil && !c.invoked.Load() { //nolint:errorlint // a wrapped one is about another call
+		c.reportRejection(ctx, "", e)
 	}
 }
 
-// Times says when a request and each of its commands ran.
-type Times struct {
-	Start     time.Time
-	Commands  []Span
-	Reporter  reporter             // nil if neither the observers nor the caller want to know of the commands
-	Observers *observe.Subscribers // those that there were when the execution was made
-	Record    *observe.Recorder    // nil if the node does not keep how the request goes
+// A timeline records when a request and its commands ran, and who is notified.
+type timeline struct {
+	start     time.Time
+	commands  []span
+	reporter  *Execution           // publishes command events; nil if nobody wants them
+	observers *observe.Subscribers // snapshot taken by Prepare
+	recorder  *observe.Recorder    // nil if the request is not recorded
 }
 
-// Span is the time in which a command ran.
-type Span struct {
-	Start, End time.Time
-	Taken      int // bytes of arguments; only counted for a reporter
+// A span is the interval in which a command ran.
+type span struct {
+	start, end time.Time
+	argBytes   int // measured only for command events
 }
 
-// Begin notes the start of a command. A single command starts with its request: to read the
-// clock takes longer than all else that is done for an event.
-func (t *Times) Begin(index int) {
-	s := Span{Start: t.Start}
-	if len(t.Commands) > 1 {
-		s.Start = time.Now()
+// begin records a command's start. A single command reuses the request's start time, because reading
+// the clock costs more than the rest of an event.
+func (t *timeline) begin(index int) {
+	s := span{start: t.start}
+	if len(t.commands) > 1 {
+		s.start = time.Now()
 	}
-	t.Commands[index] = s
+	t.commands[index] = s
 }
 
-// Finish notes the end of a command, unless succeeded has done so.
-func (t *Times) Finish(index int) {
-	if s := &t.Commands[index]; s.End.IsZero() {
-		s.End = time.Now()
-	}
-}
-
-// Succeeded notes when the attempt ended that gave the command its result.
-func (c *Call) Succeeded(clock int64) {
-	if c.Job.Times != nil && c.Outcome != nil {
-		s := &c.Job.Times.Commands[c.Index]
-		s.End = s.Start.Add(time.Duration(clock - c.Job.Self.ClockAt(s.Start)))
+// finish records a command's end, unless recordSuccess already has.
+func (t *timeline) finish(index int) {
+	if s := &t.commands[index]; s.end.IsZero() {
+		s.end = time.Now()
 	}
 }
 
-// reporter is told that a command is about to run at a node; only the first time counts.
-type reporter interface {
-	CommandStarted(ctx context.Context, o *Outcome, node string)
+// recordSuccess records the end of the successful attempt, given by the node's clock.
+func (c *callState) recordSuccess(clock int64) {
+	if c.job.timeline != nil && c.outcome != nil {
+		s := &c.job.timeline.commands[c.index]
+		s.end = s.start.Add(time.Duration(clock - c.job.node.ClockAt(s.start)))
+	}
 }
 
-// Reports says whether the observers or the caller want to know of the steps.
-func (j *Job) Reports() bool { return j.Times != nil && j.Times.Reporter != nil }
+// reportsCommands reports whether an observer or the caller wants command events.
+func (j *job) reportsCommands() bool { return j.timeline != nil && j.timeline.reporter != nil }
 
-// Measure notes the encoded size of the arguments of a call, for its events.
-func (c *Call) Measure() {
-	if !c.Job.Reports() || c.Outcome == nil {
+// measureArgs records the encoded size of the arguments, for events.
+func (c *callState) measureArgs() {
+	if !c.job.reportsCommands() || c.outcome == nil {
 		return
 	}
 	n := 0
-	for i := range c.Invocation.Args {
-		n += len(c.Invocation.Args[i].Bytes())
+	for i := range c.invocation.Args {
+		n += len(c.invocation.Args[i].Bytes())
 	}
-	for _, v := range c.Invocation.Kwargs {
+	for _, v := range c.invocation.Kwargs {
 		n += len(v.Bytes())
 	}
-	c.Job.Times.Commands[c.Index].Taken = n
+	c.job.timeline.commands[c.index].argBytes = n
 }

@@ -11,89 +11,84 @@ import (
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
-// minAwait and maxAwait bound the pauses after which a call that waits for a route is tried
-// again although no offer has changed: a node may be within reach by then. Each pause is
-// twice as long as the one before, and varies at random.
+// A call that waits for a route also retries without a change of offers, because a node may have become
+// reachable. It uses exponential backoff with jitter, within these limits.
 const (
-	minAwait = 250 * time.Millisecond
-	maxAwait = 2 * time.Second
+	minBackoff = 250 * time.Millisecond
+	maxBackoff = 2 * time.Second
 )
 
-// Await is run for a command that may wait: until ctx ends, it waits for a node that can run
-// the command.
-func (eng *Engine) Await(ctx context.Context, call *Call, q Query) (codec.Value, error) {
-	v, err := eng.attempts(ctx, call, &q)
-	if !awaitable(err) {
+// waitForRoute is like tryTargets, but waits for a node that can run the command until ctx is done.
+func (eng *Engine) waitForRoute(ctx context.Context, call *callState, q query) (codec.Value, error) {
+	v, err := eng.tryTargets(ctx, call, &q)
+	if !isMissingRoute(err) {
 		return v, err
 	}
-	cmd := call.Command()
-	waiting, cancel := withAnswerTime(ctx)
+	cmd := call.command()
+	waiting, cancel := withResponseMargin(ctx)
 	defer cancel()
-	var drains <-chan struct{} // stays nil if the call can't wait at another node
-	if call.Job.Movable() {
-		drains = eng.Self.Entered(nodestate.DrainAnnounced)
+	var draining <-chan struct{} // nil if the call cannot wait on another node
+	if call.job.movable() {
+		draining = eng.node.Entered(nodestate.DrainAnnounced)
 	}
-	a, pause := &eng.cluster.Routes.Waiters, minAwait
-	anyNode := q.Node != "" || eng.Own.IsBuiltin(q.Function)
-	a.Add(q.Function, anyNode)
-	defer a.Remove(q.Function, anyNode)
+	waiters, backoff := &eng.cluster.Routes.Waiters, minBackoff
+	anyNode := q.node != "" || eng.offers.IsBuiltin(q.Function)
+	waiters.Add(q.Function, anyNode)
+	defer waiters.Remove(q.Function, anyNode)
 	for {
-		change := a.Next(q.Function) // before the attempt: a change meanwhile must not be missed
-		if v, err = eng.attempts(ctx, call, &q); !awaitable(err) {
+		change := waiters.Next(q.Function) // subscribe first, so that no change is missed
+		if v, err = eng.tryTargets(ctx, call, &q); !isMissingRoute(err) {
 			return v, err
 		}
 		missing := rpcerr.From(err).At(cmd.Name, cmd.Function, "")
-		if !call.Job.Waits(missing) {
-			return codec.Value{}, WaitError(waiting, missing)
+		if !call.job.beginWait(missing) {
+			return codec.Value{}, waitError(waiting, missing)
 		}
-		// Time is waited for only if a node can't be reached now, or has said itself that it lacks the
-		// function. That node may have the function again before others hear of a change. Of all else
-		// that is missing, change tells when it comes.
-		var again <-chan time.Time
+		// Poll only if a node is unreachable or itself reported the function missing: it may register it
+		// again before others see a change. In all other cases, change fires.
+		var retry <-chan time.Time
 		var timer *time.Timer
 		if missing.Code == rpcerr.Unavailable || missing.Details[wire.DetailHop] != nil {
-			timer = time.NewTimer(pause/2 + rand.N(pause))
-			again = timer.C
+			timer = time.NewTimer(backoff/2 + rand.N(backoff))
+			retry = timer.C
 		}
 		select {
 		case <-change:
-		case <-again:
-			pause = min(2*pause, maxAwait)
+		case <-retry:
+			backoff = min(2*backoff, maxBackoff)
 		case <-waiting.Done():
-		case <-drains:
+		case <-draining:
 		}
 		if timer != nil {
 			timer.Stop()
 		}
-		// The order matters. If the time is up, goesOn is not called: the job keeps
-		// missing, for the answer that another goroutine may give. Else goesOn ends the
-		// call if the caller was already told that it did not start.
-		if waiting.Err() != nil || !call.Job.GoesOn(missing) {
-			return codec.Value{}, WaitError(waiting, missing)
+		// The order matters. On timeout endWait is skipped, so the job keeps missing for a concurrent
+		// Interrupt. Otherwise endWait stops the call if the caller was already told that it did not start.
+		if waiting.Err() != nil || !call.job.endWait(missing) {
+			return codec.Value{}, waitError(waiting, missing)
 		}
-		if drains != nil && eng.Self.Reached(nodestate.DrainAnnounced) {
+		if draining != nil && eng.node.Reached(nodestate.DrainAnnounced) {
 			return codec.Value{}, rpcerr.New(rpcerr.Unavailable, rpcerr.ExecutedNo, "the node is draining, and the call still waits for a node that can run it: send it to another")
 		}
 	}
 }
 
-// answerTime is how long before its deadline a call stops waiting; it is a tenth of the time
-// that is left if that is less. The caller has the same deadline, and would otherwise give up
-// just before it is told that the call did not start, and what was missing.
-const answerTime = 20 * time.Millisecond
+// responseMargin is how long before its deadline a call stops waiting, capped at a tenth of the
+// remaining time. The caller has the same deadline, and would otherwise time out just before learning
+// that the call did not start, and why.
+const responseMargin = 20 * time.Millisecond
 
-// withAnswerTime returns a context that ends early enough for an answer to reach the caller.
-func withAnswerTime(ctx context.Context) (context.Context, context.CancelFunc) {
+// withResponseMargin returns a context that expires early enough for a response to reach the caller.
+func withResponseMargin(ctx context.Context) (context.Context, context.CancelFunc) {
 	deadline, ok := ctx.Deadline()
 	if !ok {
 		return ctx, func() {}
 	}
-	return context.WithDeadline(ctx, deadline.Add(-min(answerTime, time.Until(deadline)/10)))
+	return context.WithDeadline(ctx, deadline.Add(-min(responseMargin, time.Until(deadline)/10)))
 }
 
-// awaitable reports whether a call has failed without a start, because of a node that may
-// still come.
-func awaitable(err error) bool {
+// isMissingRoute reports whether a call did not start for lack of a node that may still appear.
+func isMissingRoute(err error) bool {
 	if err == nil {
 		return false
 	}
@@ -101,9 +96,9 @@ func awaitable(err error) bool {
 	return e.Executed == rpcerr.ExecutedNo && (e.Code == rpcerr.NotFound || e.Code == rpcerr.Unavailable) && e.Details[detailLostResult] == nil
 }
 
-// WaitError returns the error of a command whose context ended while it waited for a node
-// that could run it. missing says why no node could.
-func WaitError(ctx context.Context, missing *rpcerr.Error) *rpcerr.Error {
+// waitError returns the error of a command whose context was done while it waited for a route. missing
+// says why there was none.
+func waitError(ctx context.Context, missing *rpcerr.Error) *rpcerr.Error {
 	e := rpcerr.FromContext(ctx, rpcerr.ExecutedNo)
 	if rpcerr.HasCause(ctx) {
 		e.Message += "; the call waited for a node that could run it: " + missing.Message

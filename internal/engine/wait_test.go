@@ -9,13 +9,13 @@ import (
 	"github.com/mpreg/mpreg/internal/rpcerr"
 )
 
-// endsOnceSeen is a context that ends right after its Err method has returned nil.
-type endsOnceSeen struct {
+// cancelAfterErr is a context that ends right after its Err method has returned nil.
+type cancelAfterErr struct {
 	context.Context
 	end func()
 }
 
-func (c *endsOnceSeen) Err() error {
+func (c *cancelAfterErr) Err() error {
 	err := c.Context.Err()
 	if err == nil {
 		c.end()
@@ -38,33 +38,33 @@ func TestWaitingIsOverOnceDenied(t *testing.T) {
 		{"the caller is told just before it would go on", false, rpcerr.ExecutedNo, 0},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			e, runs := executing(t, 1, true)
+			e, runs := newExecution(t, 1, true)
 			inner, cancel := context.WithCancel(t.Context())
 			defer cancel()
-			var told *rpcerr.Error
-			ctx := context.Context(&endsOnceSeen{inner, func() { cancel(); told = e.Interrupt(inner) }})
+			var response *rpcerr.Error
+			ctx := context.Context(&cancelAfterErr{inner, func() { cancel(); response = e.Interrupt(inner) }})
 			if row.early {
 				ctx = t.Context() // the context of the command ends a moment after that of the request
 			}
-			call, err := e.newCall(ctx, &Outcome{})
+			call, err := e.newCall(ctx, &outcome{})
 			if err != nil {
 				t.Fatal(err)
 			}
-			e.Starts(0)
+			e.tryStart(0)
 			ended := make(chan error, 1)
 			go func() {
-				_, err := e.engine.Await(call, call, Query{Query: route.Query{Function: "late"}})
+				_, err := e.engine.waitForRoute(call, call, query{Query: route.Query{Function: "late"}})
 				ended <- err
 			}()
 			synctest.Wait() // until the command waits for the route
 			if row.early {
 				cancel()
-				told = e.Interrupt(inner)
+				response = e.Interrupt(inner)
 			}
-			offerLate(t, e.engine.Own.Registry, runs)
+			offerLate(t, e.engine.offers.Registry, runs)
 			err = <-ended
-			if told == nil || told.Executed != row.executed || *runs != row.runs || (err == nil) != (row.runs == 1) {
-				t.Errorf("%s: it ran %d times (%v), and its caller was told %v", row.name, *runs, err, told)
+			if response == nil || response.Executed != row.executed || *runs != row.runs || (err == nil) != (row.runs == 1) {
+				t.Errorf("%s: it ran %d times (%v), and its caller was told %v", row.name, *runs, err, response)
 			}
 		})
 	}
