@@ -2,20 +2,25 @@ package engine
 
 import (
 	"context"
-	"slices"
 	"time"
 
 	"github.com/mpreg/mpreg/codec"
 	"github.com/mpreg/mpreg/internal/admission"
 	"github.com/mpreg/mpreg/internal/cluster"
 	"github.com/mpreg/mpreg/internal/observe"
-	"github.com/mpreg/mpreg/internal/registry"
 	"github.com/mpreg/mpreg/internal/route"
 	"github.com/mpreg/mpreg/internal/rpcerr"
 )
 
 // maxAttempts limits how many nodes are tried for one command.
 const maxAttempts = 4
+
+// An attempt is the result of running a command on one target.
+type attempt struct {
+	choice cluster.Choice
+	value  codec.Value
+	err    error
+}
 
 // dispatch runs a command on a node that offers its function with all its locs. It retries on another
 // node if the command did not start. If the command may have started on a lost node, it retries only if
@@ -151,7 +156,9 @@ func (eng *Engine) try(ctx context.Context, call *callState, q *query, choice cl
 
 // recordAttempt updates a target's health with an attempt that just ended, and returns its duration.
 // start comes from the node's monotonic clock, which costs half as much as time.Now.
-func (eng *Engine) recordAttempt(ctx context.Context, choice cluster.Choice, function string, start int64, hops int, err error) (elapsed time.Duration) {
+func (eng *Engine) recordAttempt(
+	ctx context.Context, choice cluster.Choice, function string, start int64, hops int, err error,
+) (elapsed time.Duration) {
 	end := eng.node.Clock()
 	elapsed = time.Duration(end - start)
 	verdict := classify(err)
@@ -164,9 +171,6 @@ func (eng *Engine) recordAttempt(ctx context.Context, choice cluster.Choice, fun
 	}
 	return elapsed
 }
-
-// errGoexit is the error of an attempt whose function called runtime.Goexit.
-var errGoexit error = rpcerr.New(rpcerr.Internal, rpcerr.ExecutedYes, "a function ended its goroutine instead of returning")
 
 // spendRetry reports whether the retry budget allows another attempt. Retries after NotFound or an
 // argument mismatch are free, because neither indicates a node in trouble.
@@ -233,59 +237,4 @@ func classify(err error) route.Outcome {
 		}
 	}
 	return route.CallError
-}
-
-// choose picks a command's target: on the node that the request names, or else by the routing table.
-// Its error says what is missing.
-func (eng *Engine) choose(q *query, tried []*route.Node) (cluster.Choice, error) {
-	if s := eng.node; q.node != "" && q.node != s.ID && q.node != s.Name() {
-		return eng.chooseNode(q, tried)
-	}
-	if len(q.prefer) > 0 {
-		if choice, ok := eng.choosePreferred(q, tried); ok {
-			return choice, nil
-		}
-	}
-	choice, miss := eng.cluster.Routes.Choose(&q.Query, tried)
-	switch miss {
-	case route.Found:
-		return choice, nil
-	case route.BuiltinUnavailable:
-		return eng.cluster.ChooseBuiltin(&q.Query, tried)
-	case route.Exhausted:
-		return cluster.Choice{}, rpcerr.New(rpcerr.NotFound, rpcerr.ExecutedNo,
-			"the function %q was withdrawn a moment ago by the only node that had it %s: try again", q.Function, registry.DescribeLocs(q.Locs))
-	case route.NotIdempotent:
-		return cluster.Choice{}, rpcerr.New(rpcerr.NotFound, rpcerr.ExecutedNo,
-			"the call may have run before, and no node is left that offers the function %q %s and may run it twice", q.Function, registry.DescribeLocs(q.Locs))
-	case route.TooManyHops:
-		return cluster.Choice{}, rpcerr.New(rpcerr.NotFound, rpcerr.ExecutedNo,
-			"the call was passed on %d times, and no node had the function any more: try again", q.Hops)
-	default:
-		return cluster.Choice{}, eng.notFound(q)
-	}
-}
-
-// chooseNode is choose for a request that names another node.
-func (eng *Engine) chooseNode(q *query, tried []*route.Node) (cluster.Choice, error) {
-	m := eng.cluster.Find(q.node)
-	if m == nil {
-		return cluster.Choice{}, rpcerr.New(rpcerr.NotFound, rpcerr.ExecutedNo, "this node knows no node of the cluster with the id or the name %q", q.node)
-	}
-	if slices.Contains(tried, &m.Node) || q.Hops >= route.MaxHops {
-		return cluster.Choice{}, rpcerr.New(rpcerr.Unavailable, rpcerr.ExecutedNo, "node %q can't be reached now", q.node)
-	}
-	return m.Choice(eng.cluster.Routes.Idempotent(&m.Node, q.Function, q.Locs)), nil
-}
-
-// notFound returns an error that names what is missing: the function, or the locs that the closest
-// offer lacks.
-func (eng *Engine) notFound(q *query) *rpcerr.Error {
-	offers := eng.offers.LocSets(q.Function)
-	if q.node == "" {
-		if closest := eng.cluster.Routes.Closest(q.Function, q.Locs); closest != nil {
-			offers = append(offers, closest)
-		}
-	}
-	return registry.NotFoundError(q.Function, q.Locs, offers)
 }

@@ -14,30 +14,30 @@ import (
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
-// newCluster is a cluster in which this node is one of several that offer f.
+// newCluster returns an engine and the given number of other members, all of which offer f.
 func newCluster(t testing.TB, others int) (*Engine, []*cluster.Member) {
 	t.Helper()
-	s := newEngine(t)
-	if err := s.offers.AddBuiltin("echo", registry.NewFunction(func() {}, nil, registry.Options{})); err != nil {
+	eng := newEngine(t)
+	if err := eng.offers.AddBuiltin("echo", registry.NewFunction(func() {}, nil, registry.Options{})); err != nil {
 		t.Fatal(err)
 	}
-	if err := s.offers.Registry.Register("f", registry.NewFunction(func() {}, nil, registry.Options{})); err != nil {
+	if err := eng.offers.Registry.Register("f", registry.NewFunction(func() {}, nil, registry.Options{})); err != nil {
 		t.Fatal(err)
 	}
 	members := make([]*cluster.Member, others)
 	for i := range members {
-		members[i] = addMember(s, fmt.Sprint(i), &wire.Catalog{Functions: []wire.Offer{{Name: "f"}}})
+		members[i] = addMember(eng, fmt.Sprint(i), &wire.Catalog{Functions: []wire.Offer{{Name: "f"}}})
 	}
-	return s, members
+	return eng, members
 }
 
 // addMember adds a member that offers the functions in a catalog.
-func addMember(c *Engine, id string, catalog *wire.Catalog) *cluster.Member {
-	if err := c.cluster.AddLink(c.cluster.NewLink(nil, nil, false), &wire.Hello{Node: id}); err != nil {
+func addMember(eng *Engine, id string, catalog *wire.Catalog) *cluster.Member {
+	if err := eng.cluster.AddLink(eng.cluster.NewLink(nil, nil, false), &wire.Hello{Node: id}); err != nil {
 		panic(err)
 	}
-	m := c.cluster.ByID(id)
-	c.cluster.Routes.Replace(&m.Node, nil, nil, catalog)
+	m := eng.cluster.ByID(id)
+	eng.cluster.Routes.Replace(&m.Node, nil, nil, catalog)
 	return m
 }
 
@@ -49,13 +49,12 @@ func newQuery(function string, locs ...string) *query {
 // TestOwnChangesCountAtOnce checks that the next choice knows a function that this node
 // has just registered or withdrawn.
 func TestOwnChangesCountAtOnce(t *testing.T) {
-	s, _ := newCluster(t, 1)
-	c := s
+	eng, _ := newCluster(t, 1)
 	check := func(want bool, locs ...string) {
 		t.Helper()
 		for range 3 {
-			f, err := c.choose(newQuery("g", locs...), nil)
-			if want != (err == nil && f.Target.Node == &s.node.Local) {
+			f, err := eng.choose(newQuery("g", locs...), nil)
+			if want != (err == nil && f.Target.Node == &eng.node.Local) {
 				t.Fatalf("at %q: got %+v, %v", locs, f.Target, err)
 			}
 		}
@@ -63,38 +62,37 @@ func TestOwnChangesCountAtOnce(t *testing.T) {
 	for range 3 {
 		check(false)
 		check(false, "x")
-		if err := s.offers.Registry.Register("g", registry.NewFunction(func() {}, nil, registry.Options{}), "x"); err != nil {
+		if err := eng.offers.Registry.Register("g", registry.NewFunction(func() {}, nil, registry.Options{}), "x"); err != nil {
 			t.Fatal(err)
 		}
 		check(true)
 		check(true, "x")
 		check(false, "gpu")
-		if err := s.offers.SetResources([]string{"gpu"}); err != nil {
+		if err := eng.offers.SetResources([]string{"gpu"}); err != nil {
 			t.Fatal(err)
 		}
 
 		check(true, "gpu")
-		if err := s.offers.SetResources(nil); err != nil {
+		if err := eng.offers.SetResources(nil); err != nil {
 			t.Fatal(err)
 		}
 
 		check(false, "gpu")
-		s.offers.Registry.Unregister("g")
+		eng.offers.Registry.Unregister("g")
 	}
 }
 
 // TestChoiceSaysWhatMayRunTwice checks that a choice says whether the function is
 // idempotent: at this node, at another one, and at a node that the call names.
 func TestChoiceSaysWhatMayRunTwice(t *testing.T) {
-	s, _ := newCluster(t, 0)
-	c := s
-	if err := s.offers.Registry.Register("once", registry.NewFunction(func() {}, nil, registry.Options{})); err != nil {
+	eng, _ := newCluster(t, 0)
+	if err := eng.offers.Registry.Register("once", registry.NewFunction(func() {}, nil, registry.Options{})); err != nil {
 		t.Fatal(err)
 	}
-	if err := s.offers.Registry.Register("twice", registry.NewFunction(func() {}, nil, registry.Options{Idempotent: true})); err != nil {
+	if err := eng.offers.Registry.Register("twice", registry.NewFunction(func() {}, nil, registry.Options{Idempotent: true})); err != nil {
 		t.Fatal(err)
 	}
-	m := addMember(c, "m", &wire.Catalog{Functions: []wire.Offer{{Name: "there"}, {Name: "there twice", Idempotent: true}}})
+	m := addMember(eng, "m", &wire.Catalog{Functions: []wire.Offer{{Name: "there"}, {Name: "there twice", Idempotent: true}}})
 
 	named := newQuery("echo")
 	named.node, named.LocalOnly = "m", true
@@ -110,37 +108,37 @@ func TestChoiceSaysWhatMayRunTwice(t *testing.T) {
 		{newQuery("there twice"), m, true},
 		{named, m, true},
 	} {
-		f, err := c.choose(row.query, nil)
+		f, err := eng.choose(row.query, nil)
 		if err != nil {
 			t.Errorf("%s: %v", row.query.Function, err)
 			continue
 		}
-		want := &c.node.Local
+		want := &eng.node.Local
 		if row.member != nil {
 			want = &row.member.Node
 		}
 		if f.Target.Node != want || cluster.MemberOf(f) != row.member || (f.Target.Value == nil) != (row.member != nil) {
 			t.Errorf("%s: got %+v", row.query.Function, f.Target)
 		}
-		if got := c.idempotent(row.query, f); got != row.twice {
+		if got := eng.idempotent(row.query, f); got != row.twice {
 			t.Errorf("%s may run twice: %v", row.query.Function, got)
 		}
 	}
 }
 
 // TestChoosingAllocatesNothing checks that a choice allocates no memory, whether its
-// answer is known already or has to be searched because of several locs.
+// route is cached or has to be searched because of several locs.
 func TestChoosingAllocatesNothing(t *testing.T) {
-	s, members := newCluster(t, 10)
-	c := s
+	eng, members := newCluster(t, 10)
 	for _, m := range members {
-		c.cluster.Routes.Apply(&m.Node, nil, &wire.Catalog{Functions: []wire.Offer{{Name: "f"}}}, &wire.Delta{Added: []wire.Offer{{Name: "f", Locs: []string{"gpu", "x"}}}})
+		eng.cluster.Routes.Apply(&m.Node, nil, &wire.Catalog{Functions: []wire.Offer{{Name: "f"}}},
+			&wire.Delta{Added: []wire.Offer{{Name: "f", Locs: []string{"gpu", "x"}}}})
 	}
 	for _, locs := range [][]string{nil, {"gpu"}, {"gpu", "x"}} {
 		q := newQuery("f", locs...)
-		for _, tried := range [][]*route.Node{nil, {&c.node.Local}} {
+		for _, tried := range [][]*route.Node{nil, {&eng.node.Local}} {
 			if allocs := testing.AllocsPerRun(100, func() {
-				f, _ := c.choose(q, tried)
+				f, _ := eng.choose(q, tried)
 				f.Target.Health.Record(1, time.Millisecond, route.Success, false)
 			}); allocs != 0 {
 				t.Errorf("at %q: %v allocations", locs, allocs)
@@ -165,25 +163,24 @@ func BenchmarkChooseOf1000(b *testing.B) {
 		{"local", nil, false, true},
 	} {
 		b.Run(row.name, func(b *testing.B) {
-			s, _ := newCluster(b, 0)
-			c := s
+			eng, _ := newCluster(b, 0)
 			for i := range 1000 {
 				catalog := &wire.Catalog{Functions: []wire.Offer{{Name: "f"}, {Name: "f", Locs: []string{"gpu", "x"}}}}
 				if row.resources {
 					catalog.Resources = []string{fmt.Sprint("host-", i)}
 				}
-				addMember(c, fmt.Sprint(i), catalog)
+				addMember(eng, fmt.Sprint(i), catalog)
 			}
 			for i := range 500 {
-				_ = s.offers.Registry.Register(fmt.Sprint("service.other-function-", i), registry.NewFunction(func() {}, nil, registry.Options{}))
+				_ = eng.offers.Registry.Register(fmt.Sprint("service.other-function-", i), registry.NewFunction(func() {}, nil, registry.Options{}))
 			}
-			tried := []*route.Node{&c.node.Local}
+			tried := []*route.Node{&eng.node.Local}
 			if row.local {
 				tried = nil
 			}
 			q := newQuery("f", row.locs...)
 			for range 50_000 { // until the durations of all nodes are known
-				f, err := c.choose(q, tried)
+				f, err := eng.choose(q, tried)
 				if err != nil {
 					b.Fatal(err)
 				}
@@ -195,7 +192,7 @@ func BenchmarkChooseOf1000(b *testing.B) {
 			}
 			b.ReportAllocs()
 			for b.Loop() {
-				if _, err := c.choose(q, tried); err != nil {
+				if _, err := eng.choose(q, tried); err != nil {
 					b.Fatal(err)
 				}
 			}
@@ -203,24 +200,23 @@ func BenchmarkChooseOf1000(b *testing.B) {
 	}
 }
 
-func TestWhatIsTriedElsewhere(t *testing.T) {
-	s, _ := newCluster(t, 0)
-	c := s
+func TestMayRetry(t *testing.T) {
+	eng, _ := newCluster(t, 0)
 	lostInput := rpcerr.New(rpcerr.Unavailable, rpcerr.ExecutedNo, "gone")
 	lostInput.Details = map[string]any{detailLostResult: "a"}
 	for _, row := range []struct {
-		name          string
-		err           *rpcerr.Error
-		emitted       int64
-		once, running bool // whether the call is tried again if its function is not idempotent, and if it is
+		name                 string
+		err                  *rpcerr.Error
+		emitted              int64
+		want, wantIdempotent bool
 	}{
-		{"refused", rpcerr.New(rpcerr.Unavailable, rpcerr.ExecutedNo, "drains"), 0, true, true},
+		{"rejected", rpcerr.New(rpcerr.Unavailable, rpcerr.ExecutedNo, "drains"), 0, true, true},
 		{"not its own any more", rpcerr.New(rpcerr.NotFound, rpcerr.ExecutedNo, "not mine"), 0, true, true},
 		{"full", rpcerr.InFlightError("in_flight", 1, ""), 0, true, true},
 		{"too large", rpcerr.InFlightError("result_bytes", 1, ""), 0, false, false},
 		{"lost", rpcerr.New(rpcerr.Unavailable, rpcerr.ExecutedMaybe, "link lost"), 0, false, true},
 		{"lost in mid-stream", rpcerr.New(rpcerr.Unavailable, rpcerr.ExecutedMaybe, "link lost"), 1, false, false},
-		{"refused in mid-stream", rpcerr.New(rpcerr.Unavailable, rpcerr.ExecutedNo, "drains"), 1, false, false},
+		{"rejected in mid-stream", rpcerr.New(rpcerr.Unavailable, rpcerr.ExecutedNo, "drains"), 1, false, false},
 		{"an input is gone", lostInput, 0, false, false},
 		{"failed", rpcerr.New(rpcerr.Failed, rpcerr.ExecutedYes, "boom"), 0, false, false},
 		{"what a function says", rpcerr.New(rpcerr.Unavailable, rpcerr.ExecutedYes, "no tape"), 0, false, false},
@@ -228,18 +224,18 @@ func TestWhatIsTriedElsewhere(t *testing.T) {
 		call := new(callState)
 		call.emitted.Store(row.emitted)
 		for _, idempotent := range []bool{false, true} {
-			want := row.once
+			want := row.want
 			if idempotent {
-				want = row.running
+				want = row.wantIdempotent
 			}
 			f := registry.NewFunction(func() {}, nil, registry.Options{})
 			f.Idempotent = idempotent
-			if err := s.offers.Registry.Replace("f", f); err != nil {
+			if err := eng.offers.Registry.Replace("f", f); err != nil {
 				t.Fatal(err)
 			}
-			here, _ := s.offers.Match("f", nil)
+			here, _ := eng.offers.Match("f", nil)
 			for _, p := range []*route.Target[*registry.Offer]{{Node: new(route.Node), Idempotent: idempotent}, &here.Target} {
-				if got := c.mayRetry(call, &query{Query: route.Query{Function: "f"}}, attempt{choice: cluster.Choice{Target: p}, err: row.err}); got != want {
+				if got := eng.mayRetry(call, newQuery("f"), attempt{choice: cluster.Choice{Target: p}, err: row.err}); got != want {
 					t.Errorf("%s, idempotent %v, here %v: got %v", row.name, idempotent, p == &here.Target, got)
 				}
 			}
@@ -247,7 +243,7 @@ func TestWhatIsTriedElsewhere(t *testing.T) {
 	}
 }
 
-func TestJudge(t *testing.T) {
+func TestClassify(t *testing.T) {
 	lostInput := rpcerr.New(rpcerr.Unavailable, rpcerr.ExecutedNo, "gone")
 	lostInput.Details = map[string]any{detailLostResult: "a"}
 	for _, row := range []struct {
@@ -277,12 +273,12 @@ func TestJudge(t *testing.T) {
 	}
 }
 
-// TestJudgeBlamesThePlace checks that a place is judged only by what happened there. If a
-// function passes on the panic of another function that it has called, the fault is of
-// that function's place. Otherwise one bad function would get its callers ejected, and
+// TestClassifyBlamesTheTarget checks that only a target's own faults count against it. If a
+// function propagates the panic of another function that it has called, the fault lies with
+// that function's target. Otherwise one bad function would get its callers ejected, and
 // their callers too. A function that was withdrawn did not run, and proves nothing about
-// the place.
-func TestJudgeBlamesThePlace(t *testing.T) {
+// the target.
+func TestClassifyBlamesTheTarget(t *testing.T) {
 	panicked := rpcerr.New(rpcerr.Internal, rpcerr.ExecutedYes, "the function panicked").At("g", "g", "node-2")
 	for name, row := range map[string]struct {
 		err  error

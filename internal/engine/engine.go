@@ -24,6 +24,9 @@ type Engine struct {
 }
 
 // New returns the engine of a node.
-func New(node *nodestate.State, controller *admission.Controller, offers *registry.Local, results *resultstore.Store, members *cluster.Cluster) *Engine {
+func New(
+	node *nodestate.State, controller *admission.Controller, offers *registry.Local,
+	results *resultstore.Store, members *cluster.Cluster,
+) *Engine {
 	return &Engine{node: node, admission: controller, offers: offers, results: results, cluster: members}
 }

@@ -6,10 +6,12 @@ import (
 	"github.com/mpreg/mpreg/internal/rpcerr"
 )
 
-// TestFollowing checks that a call that may have run in its first attempt may have run,
+// TestAfterAttempt checks that a call that may have run in its first attempt may have run,
 // even if it did not run in the second.
-func TestFollowing(t *testing.T) {
-	no, maybe, yes := rpcerr.New(rpcerr.Unavailable, rpcerr.ExecutedNo, "no"), rpcerr.New(rpcerr.Unavailable, rpcerr.ExecutedMaybe, "maybe"), rpcerr.New(rpcerr.Failed, rpcerr.ExecutedYes, "yes")
+func TestAfterAttempt(t *testing.T) {
+	no := rpcerr.New(rpcerr.Unavailable, rpcerr.ExecutedNo, "no")
+	maybe := rpcerr.New(rpcerr.Unavailable, rpcerr.ExecutedMaybe, "maybe")
+	yes := rpcerr.New(rpcerr.Failed, rpcerr.ExecutedYes, "yes")
 	for _, row := range []struct {
 		before  error
 		failure *rpcerr.Error

@@ -1,7 +1,6 @@
 package engine
 
 import (
-	"context"
 	"slices"
 	"strconv"
 	"strings"
@@ -30,7 +29,8 @@ func (eng *Engine) expand(r *wire.Request) (*wire.Request, []fanOutPart, []wire.
 		return r, nil, nil, nil
 	}
 	if r.Refs != wire.RefsExplicit {
-		return nil, nil, nil, rpcerr.New(rpcerr.InvalidRequest, rpcerr.ExecutedNo, "a command is to run at each of several locs: that needs explicit references")
+		return nil, nil, nil, rpcerr.New(rpcerr.InvalidRequest, rpcerr.ExecutedNo,
+			"a command is to run at each of several locs: that needs explicit references")
 	}
 	out := *r
 	out.Commands = make([]wire.Command, 0, 2*len(r.Commands))
@@ -54,7 +54,10 @@ func (eng *Engine) expand(r *wire.Request) (*wire.Request, []fanOutPart, []wire.
 		if err := checkFanOut(c, len(locs), len(out.Commands)+len(r.Commands)-i); err != nil {
 			return nil, nil, nil, err.At(c.Name, c.Function, eng.node.Name())
 		}
-		list := wire.Command{Name: c.Name, Function: c.Function, Args: make([]codec.Value, len(locs)), Refs: make(map[string]wire.Ref, len(locs))}
+		list := wire.Command{
+			Name: c.Name, Function: c.Function,
+			Args: make([]codec.Value, len(locs)), Refs: make(map[string]wire.Ref, len(locs)),
+		}
 		for n, loc := range locs {
 			one, options := *c, *c.Options
 			options.FanOut = nil
@@ -84,15 +87,16 @@ func checkFanOut(c *wire.Command, locs, others int) *rpcerr.Error {
 			"with a call at each of %d locs, the request has more than %d commands: ask for fewer at a time", locs, wire.MaxCommands)
 	}
 	if len(c.Locs) >= registry.MaxCallLocs {
-		return rpcerr.LimitError("locs_entries", registry.MaxCallLocs, rpcerr.ExecutedNo, "with one more loc for each call, the command has more than %d", registry.MaxCallLocs)
+		return rpcerr.LimitError("locs_entries", registry.MaxCallLocs, rpcerr.ExecutedNo,
+			"with one more loc for each call, the command has more than %d", registry.MaxCallLocs)
 	}
 	return nil
 }
 
 // gather returns the results of a fan-out's parts as a list.
-func (e *Execution) gather(ctx context.Context, call *callState) (codec.Value, error) {
+func (e *Execution) gather(call *callState) (codec.Value, error) {
 	if len(call.splices) > 0 { // some results are leased
-		in, err := e.engine.loadInputs(ctx, call)
+		in, err := e.engine.loadInputs(call, call)
 		if err != nil {
 			return codec.Value{}, err
 		}

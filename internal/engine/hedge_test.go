@@ -6,7 +6,7 @@ import (
 	"github.com/mpreg/mpreg/internal/admission"
 )
 
-// TestHedgesOfClients checks that a client can't take the second attempts that others have earned.
+// TestHedgesOfClients checks that a client can't take the hedges that others have earned.
 func TestHedgesOfClients(t *testing.T) {
 	var eng Engine
 	var greedy, other admission.Quota
@@ -21,12 +21,12 @@ func TestHedgesOfClients(t *testing.T) {
 		return hedges
 	}
 	if n := calls(&greedy, 2000); n != 299 {
-		t.Errorf("%d second attempts for 2,000 calls, want 100 and a tenth of those that follow the first", n)
+		t.Errorf("%d hedges for 2,000 calls, want 100 and a tenth of those that follow the first", n)
 	}
 	if n := calls(&other, 100); n != 10 {
-		t.Errorf("another client has %d second attempts for 100 calls, want a tenth", n)
+		t.Errorf("another client has %d hedges for 100 calls, want a tenth", n)
 	}
 	if !eng.Retries.Withdraw() || eng.Retries.Remaining() != 99 {
-		t.Error("second attempts have cost retries")
+		t.Error("hedges have cost retries")
 	}
 }

@@ -43,6 +43,7 @@ func NestedCaller(ctx context.Context) *InProcess {
 	return &InProcess{engine: s.engine, parent: s, trace: tracing.FromContext(ctx)}
 }
 
+// Codec returns the codec in which the caller receives results.
 func (p *InProcess) Codec() codec.Codec {
 	if p.codec != nil {
 		return p.codec
@@ -53,6 +54,7 @@ func (p *InProcess) Codec() codec.Codec {
 	return codec.JSON{}
 }
 
+// Ready waits until the node can serve the caller's requests, or ctx is done.
 func (p *InProcess) Ready(ctx context.Context) error {
 	if p.parent == nil {
 		return p.engine.node.WaitAccepting(ctx)

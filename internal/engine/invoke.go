@@ -12,9 +12,37 @@ import (
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
+// InvokeFunction is the innermost invoker of the interceptor chain. It calls the function that the
+// command was routed to.
+func InvokeFunction(ctx context.Context, inv *hook.Invocation) (codec.Value, error) {
+	call := callOf(ctx)
+	if call == nil {
+		return codec.Value{}, rpcerr.New(rpcerr.Internal, rpcerr.ExecutedNo,
+			"an interceptor replaced the context of the call instead of deriving from it")
+	}
+	return call.invoke(ctx, inv)
+}
+
+// invoke calls the function, unless an earlier invocation has already sent stream items.
+func (c *callState) invoke(ctx context.Context, inv *hook.Invocation) (codec.Value, error) {
+	if c.emitted.Load() > 0 {
+		return codec.Value{}, cmp.Or(c.streamErr, rpcerr.ErrStreamRetried) // the caller must not get the items again
+	}
+	v, err := c.callFunction(ctx, inv)
+	c.completed = err == nil
+	if c.emitted.Load() > 0 {
+		c.streamErr = err
+	}
+	if err != nil {
+		c.reportLimit(ctx, err)
+	}
+	return v, err
+}
+
 // callFunction runs c.fn and returns its result in the caller's codec. The error is an *rpcerr.Error or
 // the function's own.
-func (c *callState) callFunction(ctx context.Context, f *registry.Function, inv *hook.Invocation) (codec.Value, error) {
+func (c *callState) callFunction(ctx context.Context, inv *hook.Invocation) (codec.Value, error) {
+	f := c.fn
 	if f.External != nil {
 		return c.callExternal(ctx, f.External, inv)
 	}
@@ -104,33 +132,8 @@ func typedError(ctx context.Context, err error) error {
 	case *wire.Error:
 		return rpcerr.FromWire(e)
 	}
-	if ctx.Err() != nil && err == ctx.Err() { //nolint:errorlint // its own end
+	if ctx.Err() != nil && err == ctx.Err() { //nolint:errorlint // only the context's own error
 		return rpcerr.FromContext(ctx, rpcerr.ExecutedYes)
 	}
 	return err
-}
-
-// InvokeFunction is the innermost invoker of the interceptor chain. It calls the function that the
-// command was routed to.
-func InvokeFunction(ctx context.Context, inv *hook.Invocation) (codec.Value, error) {
-	call := callOf(ctx)
-	if call == nil {
-		return codec.Value{}, rpcerr.New(rpcerr.Internal, rpcerr.ExecutedNo, "an interceptor replaced the context of the call instead of deriving from it")
-	}
-	return call.invoke(ctx, inv)
-}
-
-func (c *callState) invoke(ctx context.Context, inv *hook.Invocation) (codec.Value, error) {
-	if c.emitted.Load() > 0 {
-		return codec.Value{}, cmp.Or(c.streamErr, rpcerr.ErrStreamRetried) // the caller must not get the items again
-	}
-	v, err := c.callFunction(ctx, c.fn, inv)
-	c.completed = err == nil
-	if c.emitted.Load() > 0 {
-		c.streamErr = err
-	}
-	if err != nil {
-		c.reportLimit(ctx, err)
-	}
-	return v, err
 }

@@ -107,6 +107,7 @@ func (j *job) beginWait(missing *rpcerr.Error) bool {
 	}
 }
 
+// endWait ends the wait that beginWait recorded, and reports whether the command may continue.
 func (j *job) endWait(missing *rpcerr.Error) bool {
 	return j.missing.CompareAndSwap(missing, nil) || j.missing.Load() != noMoreWaits
 }

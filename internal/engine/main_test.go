@@ -4,6 +4,8 @@ import (
 	"context"
 	"testing"
 
+	"go.uber.org/goleak"
+
 	"github.com/mpreg/mpreg/internal/admission"
 	"github.com/mpreg/mpreg/internal/cluster"
 	"github.com/mpreg/mpreg/internal/config"
@@ -13,7 +15,9 @@ import (
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
-// newCall returns a call of a job that has none, within ctx.
+func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+
+// newCall returns a call for the single, empty command that it gives j.
 func newCall(ctx context.Context, j *job) *callState {
 	if j.request == nil {
 		j.request = new(wire.Request)

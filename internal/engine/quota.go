@@ -54,7 +54,7 @@ func (j *job) setUnread(size int64) {
 // unread while the command runs, and is leased afterward. The caller must then call done.
 func (c *callState) reserveIntermediate(ctx context.Context) (done func(), err error) {
 	j, size := c.job, c.job.engine.sizes.estimate(c.command().Function)
-	if size == 0 || !c.intermediate || !j.chargesQuota() {
+	if size == 0 || !j.chargesQuota() {
 		return func() {}, nil
 	}
 	if err := j.origin.Quota.ReserveUnread(ctx, size); err != nil {

@@ -35,7 +35,7 @@ type recomputation struct {
 // lostInput returns the input that err reports as lost, and its lease. The lease is nil if the call
 // failed for another reason.
 func (e *Execution) lostInput(call *callState, err error) (index int, lease *wire.Lease) {
-	if err == nil || e.graph == nil {
+	if e.graph == nil {
 		return 0, nil // only the coordinator can recompute an input
 	}
 	failure := rpcerr.From(err)
@@ -148,8 +148,8 @@ func (e *Execution) rerun(ctx context.Context, index int, lost *wire.Lease) erro
 	if lost != nil {
 		e.engine.releaseLease(lost) // its holder may only have been unreachable
 	}
-	if e := e.storeResult(index, o.value); e != nil {
-		return e
+	if err := e.storeResult(index, o.value); err != nil {
+		return err
 	}
 	return nil
 }

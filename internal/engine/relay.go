@@ -8,7 +8,6 @@ import (
 	"github.com/mpreg/mpreg/codec"
 	"github.com/mpreg/mpreg/internal/admission"
 	"github.com/mpreg/mpreg/internal/cluster"
-	"github.com/mpreg/mpreg/internal/hook"
 	"github.com/mpreg/mpreg/internal/link"
 	"github.com/mpreg/mpreg/internal/route"
 	"github.com/mpreg/mpreg/internal/rpc"
@@ -131,11 +130,21 @@ func (e *Execution) Resume(p *Relay) {
 	e.tryStart(0)
 }
 
+// Reset drops the relay's references but keeps its buffers. p may be nil.
+func (p *Relay) Reset() {
+	if p != nil && p.engine != nil {
+		p.pending.Reset()
+		p.quota = nil
+		p.request, p.caller = wire.Request{}, wire.Caller{}
+		p.engine, p.choice, p.member, p.link = nil, cluster.Choice{}, nil, nil
+	}
+}
+
 // canRelay reports whether no tracer, authorizer or observer needs to see forwarded calls.
 func (eng *Engine) canRelay() bool {
 	observers := eng.node.Observers.Snapshot()
-	return eng.node.Options.Tracer == nil && eng.node.Options.AuthorizeEntry == nil && (observers == nil || !observers.Wants(hook.CommandStarted) && !observers.Wants(hook.CommandFinished) &&
-		!observers.Wants(hook.CommandFailed) && !observers.Wants(hook.RequestStarted) && !observers.Wants(hook.RequestEnded))
+	return eng.node.Options.Tracer == nil && eng.node.Options.AuthorizeEntry == nil &&
+		(observers == nil || !wantsCommandEvents(observers) && !wantsRequestEvents(observers))
 }
 
 // buildRequest builds the request for the target node.
@@ -172,16 +181,6 @@ func (p *Relay) attempt(ctx context.Context) attempt {
 	p.frame, p.large, p.err = nil, nil, nil
 	p.record(ctx, a.err)
 	return a
-}
-
-// Reset drops the relay's references but keeps its buffers. p may be nil.
-func (p *Relay) Reset() {
-	if p != nil && p.engine != nil {
-		p.pending.Reset()
-		p.quota = nil
-		p.request, p.caller = wire.Request{}, wire.Caller{}
-		p.engine, p.choice, p.member, p.link = nil, cluster.Choice{}, nil, nil
-	}
 }
 
 // decode decodes the kept response.

@@ -40,6 +40,7 @@ func (s *Scope) bind(ctx context.Context, c *callState) {
 // scopeKey is the context key for the enclosing Scope.
 type scopeKey struct{}
 
+// Value implements [context.Context].
 func (s *Scope) Value(key any) any {
 	if _, ok := key.(scopeKey); ok {
 		return s
@@ -50,6 +51,9 @@ func (s *Scope) Value(key any) any {
 // AfterFunc lets package context propagate cancellation from a custom parent context without starting a
 // goroutine.
 func (s *Scope) AfterFunc(f func()) (stop func() bool) { return context.AfterFunc(s.Context, f) }
+
+// Detach unlinks the scope from its finished call, whose memory may then be reused.
+func (s *Scope) Detach() { s.call.Store(nil) }
 
 // scopeOf returns the scope of the call that ctx belongs to, or nil outside a call.
 func scopeOf(ctx context.Context) *Scope {
@@ -74,9 +78,6 @@ func (s *Scope) handOffRead() {
 		s.reader.HandOffRead()
 	}
 }
-
-// Detach unlinks the scope from its finished call, whose memory may then be reused.
-func (s *Scope) Detach() { s.call.Store(nil) }
 
 // CallInfo describes a call to its function. Its maps and slices are shared with other calls.
 type CallInfo struct {

@@ -28,7 +28,7 @@ type streamCall struct {
 	got []string
 }
 
-// newStreamCall makes the call of fn. The caller takes no more items than most.
+// newStreamCall returns a call that fails with rejection after limit items; -1 means no limit.
 func newStreamCall(ctx context.Context, limit int, rejection error) *streamCall {
 	node := &nodestate.State{Config: config.Config{MaxMessageBytes: 1000}}
 	s := &streamCall{callState: newCall(ctx, &job{codec: codec.JSON{}, node: node})}
@@ -50,7 +50,8 @@ func (s *streamCall) invoke(fn any) (codec.Value, error) {
 	if err := new(registry.Registry).Register("f", f); err != nil {
 		return codec.Value{}, err
 	}
-	return s.callFunction(s, f, &s.invocation)
+	s.fn = f
+	return s.callFunction(s, &s.invocation)
 }
 
 // TestStreamItems: items of all types reach the caller in order, and the result of a
@@ -177,14 +178,14 @@ func TestStreamFailures(t *testing.T) {
 	}
 }
 
-// TestStreamModel: the caller of a random iteration may lose interest. It receives exactly
+// TestStreamModel: the caller of a random iteration may stop reading. It receives exactly
 // the items before the first end, and yield reports that end.
 func TestStreamModel(t *testing.T) {
 	rejection := errors.New("the link is gone")
 	rapid.Check(t, func(t *rapid.T) {
 		n := rapid.IntRange(0, 20).Draw(t, "items")
 		failsAt := rapid.IntRange(-1, 20).Draw(t, "failsAt") // of the function
-		limit := rapid.IntRange(-1, 20).Draw(t, "most")      // of the caller
+		limit := rapid.IntRange(-1, 20).Draw(t, "limit")     // of the caller
 		s := newStreamCall(context.Background(), limit, rejection)
 		var taken []bool
 		_, err := s.invoke(func() iter.Seq2[int, error] {
@@ -194,7 +195,7 @@ func TestStreamModel(t *testing.T) {
 					if i == failsAt {
 						failure = rpcerr.Code(2001)
 					}
-					taken = append(taken, yield(i, failure)) // a function that does not look
+					taken = append(taken, yield(i, failure)) // keeps yielding after false
 				}
 			}
 		})
@@ -222,7 +223,7 @@ func TestStreamModel(t *testing.T) {
 	})
 }
 
-// TestStreamContext: a stream gives no more items when its context has ended. If it then
+// TestStreamContext: a stream sends no more items once its context is done. If it then
 // ends without an error, it has not succeeded.
 func TestStreamContext(t *testing.T) {
 	for name, quietly := range map[string]bool{"yields": false, "ends quietly": true} {
@@ -252,7 +253,7 @@ func TestStreamContext(t *testing.T) {
 }
 
 // TestStreamKeptYield: a function may keep yield. After the end of the iteration, yield
-// passes nothing on.
+// sends nothing.
 func TestStreamKeptYield(t *testing.T) {
 	for name, end := range map[string]func(){"returns": func() {}, "ends its goroutine": runtime.Goexit} {
 		s := newStreamCall(t.Context(), -1, nil)
@@ -339,9 +340,9 @@ func TestStreamEndsWithLastItem(t *testing.T) {
 	})
 }
 
-// TestStreamHoldsItsPlace: a stream counts as running until its iteration has ended.
-// However it ends, another call gets its place.
-func TestStreamHoldsItsPlace(t *testing.T) {
+// TestStreamHoldsItsSlot: a stream counts as running until its iteration has ended.
+// However it ends, another call gets its slot.
+func TestStreamHoldsItsSlot(t *testing.T) {
 	for name, end := range map[string]func(){
 		"returns": func() {}, "panics": func() { panic("x") }, "ends its goroutine": runtime.Goexit,
 	} {
@@ -370,7 +371,7 @@ func TestStreamHoldsItsPlace(t *testing.T) {
 	}
 }
 
-// TestStreamAsWhole: a caller that asks for no stream gets a list. The list has the bound
+// TestStreamAsWhole: a caller that asks for no stream gets a list. The list has the size limit
 // of a message.
 func TestStreamAsWhole(t *testing.T) {
 	s := newStreamCall(t.Context(), -1, nil)

@@ -68,7 +68,8 @@ func (eng *Engine) waitForRoute(ctx context.Context, call *callState, q query) (
 			return codec.Value{}, waitError(waiting, missing)
 		}
 		if draining != nil && eng.node.Reached(nodestate.DrainAnnounced) {
-			return codec.Value{}, rpcerr.New(rpcerr.Unavailable, rpcerr.ExecutedNo, "the node is draining, and the call still waits for a node that can run it: send it to another")
+			return codec.Value{}, rpcerr.New(rpcerr.Unavailable, rpcerr.ExecutedNo,
+				"the node is draining, and the call still waits for a node that can run it: send it to another")
 		}
 	}
 }
@@ -93,7 +94,8 @@ func isMissingRoute(err error) bool {
 		return false
 	}
 	e := rpcerr.From(err)
-	return e.Executed == rpcerr.ExecutedNo && (e.Code == rpcerr.NotFound || e.Code == rpcerr.Unavailable) && e.Details[detailLostResult] == nil
+	return e.Executed == rpcerr.ExecutedNo && (e.Code == rpcerr.NotFound || e.Code == rpcerr.Unavailable) &&
+		e.Details[detailLostResult] == nil
 }
 
 // waitError returns the error of a command whose context was done while it waited for a route. missing

@@ -72,7 +72,7 @@ func BenchmarkInvoke(b *testing.B) {
 				call.invocation, call.fn = sent, fn
 				b.ReportAllocs()
 				for b.Loop() {
-					if _, err := call.callFunction(call, fn, &call.invocation); err != nil {
+					if _, err := call.callFunction(call, &call.invocation); err != nil {
 						b.Fatal(err)
 					}
 				}
@@ -86,7 +86,7 @@ type customCodec struct{ codec.JSON }
 
 func (customCodec) Name() string { return "own" }
 
-// TestItemList: a list has the very bytes that its codec gives it as a whole,
+// TestItemList checks that a collected stream has the same bytes as an encoded slice,
 // whatever the items' codecs.
 func TestItemList(t *testing.T) {
 	for _, c := range []codec.Codec{codec.JSON{}, codec.CBOR{}, customCodec{}} {
@@ -122,8 +122,7 @@ func TestItemList(t *testing.T) {
 	}
 }
 
-// TestItemListHeads: the array's head in CBOR is as the codec writes it, for each of
-// its lengths.
+// TestItemListHeads checks every length of the CBOR array header.
 func TestItemListHeads(t *testing.T) {
 	for _, n := range []int{0, 1, 23, 24, 255, 256, 65535, 65536, 70000} {
 		want, err := codec.Encode(codec.CBOR{}, make([]int, n))

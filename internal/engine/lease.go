@@ -10,6 +10,41 @@ import (
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
+// ReleaseLeases releases the leases in a response that did not reach its caller.
+func (eng *Engine) ReleaseLeases(response *wire.Response) {
+	for i := range response.Results {
+		if lease := wire.LeaseOf(response.Results[i].Value); lease != nil {
+			eng.releaseLease(lease)
+		}
+	}
+}
+
+// releaseLease releases a lease on its holder and on the nodes that cache the result. On an unreachable
+// node, the lease or cache entry expires instead.
+func (eng *Engine) releaseLease(l *wire.Lease, copies ...string) {
+	eng.releaseAt(l.Node, l.Token)
+	for _, node := range copies {
+		eng.releaseAt(node, l.Token)
+	}
+}
+
+func (eng *Engine) releaseAt(node string, t wire.Token) {
+	if node == eng.node.ID {
+		eng.results.Release(t)
+		return
+	}
+	eng.cluster.Notify(node, func(f *wire.Frame) { f.Release(t) })
+}
+
+// renewLease extends a lease to d from now.
+func (eng *Engine) renewLease(l *wire.Lease, d time.Duration) {
+	if l.Node == eng.node.ID {
+		eng.results.Renew(l.Token, d)
+		return
+	}
+	eng.cluster.Notify(l.Node, func(f *wire.Frame) { f.Renew(l.Token, d) })
+}
+
 // A renewal keeps a request's remote leases alive while it runs, and takes over the results of a node
 // that drains.
 type renewal struct {

@@ -2,7 +2,6 @@ package engine
 
 import (
 	"context"
-	"slices"
 	"time"
 
 	"github.com/mpreg/mpreg/internal/hook"
@@ -25,6 +24,7 @@ func (e *Execution) requestStarted(ctx context.Context) {
 	}
 }
 
+// requestEnded notifies the observers after all commands have finished.
 func (e *Execution) requestEnded(ctx context.Context, failure *rpcerr.Error) {
 	if e.timeline == nil || !e.timeline.observers.Wants(hook.RequestEnded) {
 		return
@@ -48,7 +48,10 @@ func (e *Execution) commandStarted(ctx context.Context, o *outcome, node string)
 		return
 	}
 	cmd, s := &e.request.Commands[o.index], &e.timeline.commands[o.index]
-	e.publish(ctx, &hook.Event{Kind: hook.CommandStarted, Command: cmd.Name, Function: cmd.Function, NodeID: node, ArgumentBytes: s.argBytes, Time: s.start})
+	e.publish(ctx, &hook.Event{
+		Kind: hook.CommandStarted, Command: cmd.Name, Function: cmd.Function, NodeID: node,
+		ArgumentBytes: s.argBytes, Time: s.start,
+	})
 }
 
 // commandEnded reports a command's outcome.
@@ -80,6 +83,14 @@ func (e *Execution) wantsEvent(kind hook.EventKind) bool {
 	return e.request.Events || e.timeline.observers.Wants(kind)
 }
 
+func wantsCommandEvents(s *observe.Subscribers) bool {
+	return s.Wants(hook.CommandStarted) || s.Wants(hook.CommandFinished) || s.Wants(hook.CommandFailed)
+}
+
+func wantsRequestEvents(s *observe.Subscribers) bool {
+	return s.Wants(hook.RequestStarted) || s.Wants(hook.RequestEnded)
+}
+
 // publish sends an event to the observers, and to the caller if it asked for events.
 func (e *Execution) publish(ctx context.Context, event *hook.Event) {
 	event.Request, event.Peer, event.PeerID, event.Node = e.request.Key(), e.origin.Peer, e.origin.Node, e.node.Name()
@@ -97,7 +108,8 @@ func (e *Execution) publish(ctx context.Context, event *hook.Event) {
 func (e *Execution) wireEvent(event *hook.Event) *wire.Event {
 	w := &wire.Event{
 		Name: event.Command, Function: event.Function, What: string(event.Kind), Node: event.NodeID,
-		AtMS: observe.Milliseconds(event.Time.Sub(e.timeline.start)), DurationMS: observe.Milliseconds(event.Duration), Bytes: int64(event.Bytes),
+		AtMS:       observe.Milliseconds(event.Time.Sub(e.timeline.start)),
+		DurationMS: observe.Milliseconds(event.Duration), Bytes: int64(event.Bytes),
 	}
 	if event.Err != nil {
 		w.Error = rpcerr.From(event.Err).ToWire()
@@ -105,73 +117,22 @@ func (e *Execution) wireEvent(event *hook.Event) *wire.Event {
 	return w
 }
 
-// levelSpans returns, for each level, the time from its first start to its last end.
-func (e *Execution) levelSpans() []span {
-	levels := make([]span, e.plan.Levels)
-	for i, s := range e.timeline.commands {
-		l := &levels[e.plan.Steps[i].Level]
-		if l.start.IsZero() || s.start.Before(l.start) {
-			l.start = s.start
-		}
-		if s.end.After(l.end) {
-			l.end = s.end
-		}
-	}
-	return levels
+// reportRejection reports that this node rejected the command.
+func (c *callState) reportRejection(ctx context.Context, reason string, e *rpcerr.Error) {
+	j, cmd := c.job, c.command()
+	j.node.ReportRejection(ctx, hook.Event{
+		Request: j.request.Key(), Peer: j.origin.Peer, PeerID: j.origin.Node,
+		Command: cmd.Name, Function: cmd.Function, NodeID: j.node.ID,
+	}, reason, e)
 }
 
-// levels returns the results grouped by level.
-func (e *Execution) levels() []wire.Level {
-	spans := e.levelSpans()
-	levels := make([]wire.Level, len(spans))
-	for i, s := range spans {
-		levels[i] = wire.Level{
-			RequestID: e.request.Key(), Index: i, Results: wire.Results{},
-			TotalLevels: len(spans), CompletedLevels: i + 1,
-			Timestamp:       float64(s.end.UnixMicro()) / 1e6,
-			ExecutionTimeMS: observe.Milliseconds(s.end.Sub(s.start)),
-		}
+// reportLimit reports a rejection if err is a limit that kept the function from starting.
+func (c *callState) reportLimit(ctx context.Context, err error) {
+	e, ok := err.(*rpcerr.Error) //nolint:errorlint // a wrapped error belongs to another call
+	if ok && e.Code == rpcerr.ResourceExhausted && e.Details[wire.DetailLimit] != nil && !c.invoked.Load() {
+		c.reportRejection(ctx, "", e)
 	}
-	for i, step := range e.plan.Steps {
-		levels[step.Level].Results[e.request.Commands[i].Name] = e.result(i)
-	}
-	return levels
 }
 
-// summary returns how long each level took, and which one took longest.
-func (e *Execution) summary() *wire.Summary {
-	s := &wire.Summary{
-		RequestID:                e.request.Key(),
-		TotalExecutionTimeMS:     observe.Milliseconds(time.Since(e.timeline.start)),
-		TotalLevels:              e.plan.Levels,
-		ParallelCommandsExecuted: e.overlapping(),
-		CrossClusterHops:         int(e.forwarded.Load()),
-	}
-	total := 0.0
-	for i, l := range e.levelSpans() {
-		ms := observe.Milliseconds(l.end.Sub(l.start))
-		s.LevelExecutionTimes = append(s.LevelExecutionTimes, ms)
-		total += ms
-		if ms > s.LevelExecutionTimes[s.BottleneckLevelIndex] {
-			s.BottleneckLevelIndex = i
-		}
-	}
-	s.AverageLevelTimeMS = total / float64(e.plan.Levels)
-	return s
-}
-
-// overlapping counts the commands that ran at the same time as another one.
-func (e *Execution) overlapping() int {
-	spans := slices.SortedFunc(slices.Values(e.timeline.commands), func(a, b span) int { return a.start.Compare(b.start) })
-	count := 0
-	var latest time.Time // latest end of the preceding spans
-	for i, s := range spans {
-		if s.start.Before(latest) || i+1 < len(spans) && spans[i+1].start.Before(s.end) {
-			count++
-		}
-		if s.end.After(latest) {
-			latest = s.end
-		}
-	}
-	return count
-}
+// reportsCommands reports whether an observer or the caller wants command events.
+func (j *job) reportsCommands() bool { return j.timeline != nil && j.timeline.reporter != nil }

@@ -44,16 +44,16 @@ func TestNothingStartsOnceDenied(t *testing.T) {
 // offer it yet.
 func newExecution(t *testing.T, commands int, wait bool) (e *Execution, runs *int) {
 	t.Helper()
-	s := newEngine(t)
+	eng := newEngine(t)
 	runs = new(int)
 	if !wait {
-		offerLate(t, s.offers.Registry, runs)
+		offerLate(t, eng.offers.Registry, runs)
 	}
 	r := &wire.Request{U: "1", WaitForRoute: wait}
 	for _, name := range []string{"a", "b"}[:commands] {
 		r.Commands = append(r.Commands, wire.Command{Name: name, Function: "late"})
 	}
-	e, err := s.Prepare(Origin{self: true}, r, codec.JSON{}, new(Memory))
+	e, err := eng.Prepare(Origin{self: true}, r, codec.JSON{}, new(Memory))
 	if err != nil {
 		t.Fatal(err)
 	}

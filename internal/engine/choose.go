@@ -1,0 +1,149 @@
+package engine
+
+import (
+	"math/rand/v2"
+	"slices"
+	"time"
+
+	"github.com/mpreg/mpreg/internal/cluster"
+	"github.com/mpreg/mpreg/internal/registry"
+	"github.com/mpreg/mpreg/internal/route"
+	"github.com/mpreg/mpreg/internal/rpcerr"
+	"github.com/mpreg/mpreg/internal/wire"
+)
+
+// A query describes the target that a command needs and how to look for it.
+type query struct {
+	route.Query
+
+	prefer     []string      // preferred locs
+	node       string        // id or name of the required node, if any; implies LocalOnly
+	wait       bool          // wait for a route until the context is done
+	hedge      bool          // hedge a slow attempt if the function is idempotent
+	hedgeAfter time.Duration // 0 means the function's 95th percentile latency
+}
+
+// applyOptions adds a command's routing options to the query.
+func (q *query) applyOptions(options *wire.CommandOptions) {
+	q.prefer = options.Prefer
+	if options.Key != "" {
+		q.Key = route.HashKey(options.Key)
+	}
+}
+
+// choose picks a command's target: on the node that the request names, or else by the routing table.
+// Its error says what is missing.
+func (eng *Engine) choose(q *query, tried []*route.Node) (cluster.Choice, error) {
+	if s := eng.node; q.node != "" && q.node != s.ID && q.node != s.Name() {
+		return eng.chooseNode(q, tried)
+	}
+	if len(q.prefer) > 0 {
+		if choice, ok := eng.choosePreferred(q, tried); ok {
+			return choice, nil
+		}
+	}
+	choice, miss := eng.cluster.Routes.Choose(&q.Query, tried)
+	switch miss {
+	case route.Found:
+		return choice, nil
+	case route.BuiltinUnavailable:
+		return eng.cluster.ChooseBuiltin(&q.Query, tried)
+	case route.Exhausted:
+		return cluster.Choice{}, rpcerr.New(rpcerr.NotFound, rpcerr.ExecutedNo,
+			"the function %q was withdrawn a moment ago by the only node that had it %s: try again",
+			q.Function, registry.DescribeLocs(q.Locs))
+	case route.NotIdempotent:
+		return cluster.Choice{}, rpcerr.New(rpcerr.NotFound, rpcerr.ExecutedNo,
+			"the call may have run before, and no node is left that offers the function %q %s and may run it twice",
+			q.Function, registry.DescribeLocs(q.Locs))
+	case route.TooManyHops:
+		return cluster.Choice{}, rpcerr.New(rpcerr.NotFound, rpcerr.ExecutedNo,
+			"the call was passed on %d times, and no node had the function any more: try again", q.Hops)
+	default:
+		return cluster.Choice{}, eng.notFound(q)
+	}
+}
+
+// chooseNode is choose for a request that names another node.
+func (eng *Engine) chooseNode(q *query, tried []*route.Node) (cluster.Choice, error) {
+	m := eng.cluster.Find(q.node)
+	if m == nil {
+		return cluster.Choice{}, rpcerr.New(rpcerr.NotFound, rpcerr.ExecutedNo,
+			"this node knows no node of the cluster with the id or the name %q", q.node)
+	}
+	if slices.Contains(tried, &m.Node) || q.Hops >= route.MaxHops {
+		return cluster.Choice{}, rpcerr.New(rpcerr.Unavailable, rpcerr.ExecutedNo, "node %q can't be reached now", q.node)
+	}
+	return m.Choice(eng.cluster.Routes.Idempotent(&m.Node, q.Function, q.Locs)), nil
+}
+
+// notFound returns an error that names what is missing: the function, or the locs that the closest
+// offer lacks.
+func (eng *Engine) notFound(q *query) *rpcerr.Error {
+	offers := eng.offers.LocSets(q.Function)
+	if q.node == "" {
+		if closest := eng.cluster.Routes.Closest(q.Function, q.Locs); closest != nil {
+			offers = append(offers, closest)
+		}
+	}
+	return registry.NotFoundError(q.Function, q.Locs, offers)
+}
+
+// A preferred target is overloaded if its latency exceeds both overloadLatency and overloadFactor times
+// that of another target. A rejection for a limit doubles its apparent latency. One in overloadSampling
+// calls still goes there, because nothing else would reveal its recovery.
+const (
+	overloadFactor   = 4
+	overloadLatency  = 10 * time.Millisecond
+	overloadSampling = 32
+)
+
+// choosePreferred picks a target that also has the preferred locs, unless another holds the command's
+// inputs or the preferred one is overloaded. It reports false if ordinary routing should decide: the
+// command has a key, for example, or no preferred target is healthy.
+func (eng *Engine) choosePreferred(q *query, tried []*route.Node) (cluster.Choice, bool) {
+	if q.Key != 0 || q.Hops > 0 || q.node != "" {
+		return cluster.Choice{}, false
+	}
+	if len(q.Holders) > 0 {
+		held := q.Query
+		held.RequireHolder = true
+		if choice, miss := eng.cluster.Routes.Choose(&held, tried); miss == route.Found {
+			return choice, true
+		}
+	}
+	preferred := q.Query
+	preferred.Locs, preferred.Holders = preferredLocs(q), nil
+	choice, miss := eng.cluster.Routes.Choose(&preferred, tried)
+	if miss != route.Found {
+		return cluster.Choice{}, false
+	}
+	if !choice.Probe && !choice.Target.Healthy() {
+		return cluster.Choice{}, false
+	}
+	if latency := choice.Target.Health.Latency(); latency > overloadLatency && rand.IntN(overloadSampling) > 0 {
+		other, miss := eng.cluster.Routes.Choose(&q.Query, tried)
+		if miss == route.Found && other.Target != choice.Target && other.Target.Healthy() &&
+			latency > overloadFactor*other.Target.Health.Latency() {
+			choice.Release(eng.node.Clock())
+			return other, true
+		}
+		other.Release(eng.node.Clock())
+	}
+	choice.Preferred = true
+	return choice, true
+}
+
+// preferredLocs returns the query's required and preferred locs.
+func preferredLocs(q *query) []string { return mergeLocs(q.prefer, q.Locs) }
+
+// mergeLocs returns locs followed by the missing elements of extra, up to the limit for a command.
+func mergeLocs(extra, locs []string) []string {
+	all := slices.Clip(locs)
+	for _, loc := range extra {
+		if len(all) < registry.MaxCallLocs && !slices.Contains(locs, loc) {
+			all = append(all, loc)
+		}
+	}
+	return all
+}
