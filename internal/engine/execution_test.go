@@ -1,0 +1,242 @@
+package engine
+
+import (
+	"context"
+	"errors"
+	"runtime"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/google/go-cmp/cmp"
+
+	"github.com/mpreg/mpreg/codec"
+	"github.com/mpreg/mpreg/internal/hook"
+	"github.com/mpreg/mpreg/internal/registry"
+	"github.com/mpreg/mpreg/internal/rpcerr"
+	"github.com/mpreg/mpreg/internal/wire"
+)
+
+// recorder is a Responder for executions whose events are not concurrent.
+type recorder struct {
+	responses int
+	response  *wire.Response
+	failure   *rpcerr.Error
+	idle      bool
+	log       []string // items and events
+}
+
+func (r *recorder) Respond(response *wire.Response, failure *rpcerr.Error, idle bool) {
+	r.responses++
+	r.response, r.failure, r.idle = response, failure, idle
+}
+
+func (r *recorder) Item(_ context.Context, _ string, _ int64, v codec.Value) error {
+	r.log = append(r.log, v.String())
+	return nil
+}
+
+func (r *recorder) Event(e *wire.Event) { r.log = append(r.log, e.What) }
+
+func (r *recorder) wantResults(t *testing.T, want ...string) {
+	t.Helper()
+	if r.responses != 1 || r.failure != nil {
+		t.Fatalf("%d responses, failure %v; want one success", r.responses, r.failure)
+	}
+	var got []string
+	for _, result := range r.response.Results {
+		got = append(got, result.Name+"="+result.Value.String())
+	}
+	if !slices.Equal(got, want) {
+		t.Errorf("results = %q, want %q", got, want)
+	}
+}
+
+func (r *recorder) wantFailure(t *testing.T, command string, code rpcerr.Code, executed rpcerr.Executed) {
+	t.Helper()
+	if e := r.failure; r.responses != 1 || e == nil || e.Command != command || e.Code != code || e.Executed != executed {
+		t.Errorf("%d responses, failure %v; want one %v in %q, executed %v", r.responses, e, code, command, executed)
+	}
+}
+
+func register(t *testing.T, eng *Engine, name string, fn any, locs ...string) {
+	t.Helper()
+	f, ok := fn.(*registry.Function)
+	if !ok {
+		f = registry.NewFunction(fn, nil, registry.Options{})
+	}
+	if err := eng.offers.Registry.Register(name, f, locs...); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// newCommand returns a command whose arguments are the results of the named inputs.
+func newCommand(name, function string, inputs ...string) wire.Command {
+	c := wire.Command{Name: name, Function: function, Args: make([]codec.Value, len(inputs)), Refs: map[string]wire.Ref{}}
+	for i, input := range inputs {
+		c.Refs["/args/"+strconv.Itoa(i)] = wire.Ref{Command: input}
+	}
+	return c
+}
+
+func newRequest(commands ...wire.Command) *wire.Request {
+	return &wire.Request{U: "1", Refs: wire.RefsExplicit, Commands: commands}
+}
+
+func prepare(t *testing.T, eng *Engine, r *wire.Request) *Execution {
+	t.Helper()
+	e, err := eng.Prepare(ClientOrigin("peer", anonymous, nil), r, codec.JSON{}, new(Memory))
+	if err != nil {
+		t.Fatal(err)
+	}
+	return e
+}
+
+func run(t *testing.T, eng *Engine, commands ...wire.Command) *recorder {
+	t.Helper()
+	rec := new(recorder)
+	prepare(t, eng, newRequest(commands...)).Run(t.Context(), rec)
+	return rec
+}
+
+func TestSchedulerRunsConsumersFirst(t *testing.T) {
+	eng := newEngine(t)
+	eng.node.Config.MaxParallel = 1
+	var order string
+	register(t, eng, "f", func(ctx context.Context, args ...string) string {
+		info, _ := InfoFromContext(ctx)
+		order += info.Command
+		return info.Command + "(" + strings.Join(args, ",") + ")"
+	})
+	rec := run(t, eng, newCommand("a", "f"), newCommand("b", "f"), newCommand("c", "f", "a"), newCommand("d", "f", "b", "c"))
+	rec.wantResults(t, `d="d(b(),c(a()))"`)
+	if order != "acbd" {
+		t.Errorf("order = %s, want acbd", order)
+	}
+}
+
+func TestRunRespondsEarlyAndReturnsLast(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		eng, started, release := newEngine(t), make(chan struct{}), make(chan struct{})
+		register(t, eng, "slow", func() { close(started); <-release })
+		register(t, eng, "fail", func() error { <-started; return errors.New("boom") })
+		e := prepare(t, eng, newRequest(newCommand("a", "slow"), newCommand("b", "fail")))
+		rec, returned := new(recorder), false
+		go func() {
+			e.Run(t.Context(), rec)
+			returned = true
+		}()
+		synctest.Wait()
+		rec.wantFailure(t, "b", rpcerr.Failed, rpcerr.ExecutedYes)
+		if returned || rec.idle {
+			t.Errorf("while a command runs: returned = %v, idle = %v", returned, rec.idle)
+		}
+		close(release)
+		synctest.Wait()
+		if !returned || rec.responses != 1 {
+			t.Errorf("afterward: returned = %v, %d responses", returned, rec.responses)
+		}
+	})
+}
+
+func TestRunRespondsAfterGoexit(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		eng, rec := newEngine(t), new(recorder)
+		register(t, eng, "f", runtime.Goexit)
+		go prepare(t, eng, newRequest(newCommand("a", "f"))).Run(t.Context(), rec)
+		synctest.Wait()
+		rec.wantFailure(t, "a", rpcerr.Internal, rpcerr.ExecutedYes)
+	})
+}
+
+func TestRunStreamsPlainResultBetweenEvents(t *testing.T) {
+	eng, rec := newEngine(t), new(recorder)
+	register(t, eng, "f", func() int { return 7 })
+	r := newRequest(newCommand("a", "f"))
+	r.Stream, r.Events = true, true
+	prepare(t, eng, r).Run(t.Context(), rec)
+	rec.wantResults(t, "a=null")
+	if want := []string{string(hook.CommandStarted), "7", string(hook.CommandFinished)}; !slices.Equal(rec.log, want) {
+		t.Errorf("received %q, want %q", rec.log, want)
+	}
+}
+
+func TestThrottleRetriesRejectedCommands(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		eng := newEngine(t)
+		slow := func() int { <-time.After(time.Second); return 1 }
+		register(t, eng, "f", registry.NewFunction(slow, nil, registry.Options{MaxConcurrent: 1, MaxQueued: -1}))
+		run(t, eng, newCommand("a", "f"), newCommand("b", "f"), newCommand("c", "f")).wantResults(t, "a=1", "b=1", "c=1")
+	})
+}
+
+func TestFanOutGathersResultsAndFallbacks(t *testing.T) {
+	eng := newEngine(t)
+	register(t, eng, "f", func() int { return 3 }, "shard=3")
+	register(t, eng, "f", func() (int, error) { return 0, errors.New("boom") }, "shard=2")
+	register(t, eng, "f", func() int { return 1 }, "shard=1")
+	c := newCommand("a", "f")
+	c.Options = &wire.CommandOptions{FanOut: []string{"shard=*", "shard=1"}}
+	run(t, eng, c).wantFailure(t, "a[shard=2]", rpcerr.Failed, rpcerr.ExecutedYes)
+
+	c.Options.Optional = &wire.Optional{Fallback: codec.Raw(codec.JSON{}, []byte("-1"))}
+	rec := run(t, eng, c)
+	rec.wantResults(t, "a=[1,-1,3]")
+	if out := rec.response.LeftOut; len(out) != 1 || out[0].Name != "a" || out[0].Loc != "shard=2" {
+		t.Errorf("LeftOut = %+v, want a at shard=2", out)
+	}
+}
+
+func TestLostInputIsRecomputedOnlyIfIdempotent(t *testing.T) {
+	for idempotent, wantRuns := range map[bool]int{false: 1, true: 2} {
+		eng, rec, runs := newEngine(t), new(recorder), 0
+		eng.node.Config.KeepBytes, eng.node.Config.MaxParallel = 10, 1
+		eng.results.Open()
+		e := prepare(t, eng, newRequest(newCommand("a", "make"), newCommand("b", "lose"), newCommand("c", "len", "a", "b")))
+		large := func() string { runs++; return strings.Repeat("x", 100) }
+		register(t, eng, "make", registry.NewFunction(large, nil, registry.Options{Idempotent: idempotent}))
+		register(t, eng, "lose", func() { eng.releaseLease(wire.LeaseOf(e.result(0))) })
+		register(t, eng, "len", func(s string, _ any) int { return len(s) })
+		e.Run(t.Context(), rec)
+		if idempotent {
+			rec.wantResults(t, "c=100")
+		} else {
+			rec.wantFailure(t, "c", rpcerr.Unavailable, rpcerr.ExecutedNo)
+		}
+		if leases, _, _ := eng.results.Stats(); runs != wantRuns || leases != 0 {
+			t.Errorf("idempotent %v: %d runs and %d leases, want %d and 0", idempotent, runs, leases, wantRuns)
+		}
+		if err := eng.results.Close(); err != nil {
+			t.Error(err)
+		}
+	}
+}
+
+func TestEntryAuthorizerHidesWhereFunctionsAre(t *testing.T) {
+	eng := newEngine(t)
+	eng.node.Options.AuthorizeEntry = func(context.Context, *hook.Invocation) error { return errors.New("denied") }
+	register(t, eng, "local", func() { t.Error("the function ran") })
+	addMember(eng, "m", &wire.Catalog{Functions: []wire.Offer{{Name: "remote"}}})
+	for _, function := range []string{"local", "remote", "unknown"} {
+		run(t, eng, newCommand(function, function)).wantFailure(t, function, rpcerr.PermissionDenied, rpcerr.ExecutedNo)
+	}
+}
+
+func TestExecutionRetains(t *testing.T) {
+	eng := newEngine(t)
+	register(t, eng, "plain", func() int { return 1 })
+	register(t, eng, "context", func(context.Context) {})
+	register(t, eng, "large", func() string { return "more than ten bytes" })
+	for function, want := range map[string]Retained{
+		"plain": {}, "context": {Context: true}, "large": {Call: true}, "unknown": RetainAll,
+	} {
+		e := prepare(t, eng, newRequest(newCommand("a", function)))
+		e.Run(t.Context(), new(recorder))
+		if diff := cmp.Diff(want, e.Retains(10)); diff != "" {
+			t.Errorf("%s (-want +got):\n%s", function, diff)
+		}
+	}
+}
