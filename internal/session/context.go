@@ -9,42 +9,41 @@ import (
 	"github.com/mpreg/mpreg/internal/tracing"
 )
 
-// RequestContext is the context of a request that came in on a link. It saves
-// allocations: it is part of the request's own allocation, and is not a child of the
-// link's context, because the session of the link ends its requests one by one. Contexts
-// of the standard library would take nine allocations.
-type RequestContext struct {
-	Values context.Context // has the values of the context that Serve was called with
-	Trace  *tracing.Trace  // that the request belongs to; nil if there is none
+// requestContext is the context of a request received on a link. It is pooled with the request,
+// whereas standard contexts would cost nine allocations. It is not a child of the link's context:
+// the session cancels each request itself.
+type requestContext struct {
+	values context.Context // provides the values of the context passed to Server.Serve
+	trace  *tracing.Trace  // may be nil
 
-	early   interrupter    // is called when the context ends before the request does; may be nil
-	telling sync.WaitGroup // counts running calls of early
+	interrupter  interrupter    // called on cancellation; may be nil
+	interrupting sync.WaitGroup // running calls of interrupter
 
-	mu       sync.Mutex
-	deadline time.Time
-	timer    *time.Timer   // for the deadline; used again
-	expires  bool          // timer is set
-	done     chan struct{} // made by the first call of Done
-	err      error         // context.Canceled or context.DeadlineExceeded
-	cause    error         // why mpreg itself ended the context; may be nil
-	after    []*afterFunc
+	mu         sync.Mutex
+	deadline   time.Time
+	timer      *time.Timer   // for the deadline; reused
+	timerArmed bool          // timer was started and not stopped in time
+	done       chan struct{} // created lazily by Done
+	err        error         // context.Canceled or context.DeadlineExceeded
+	cause      error         // why mpreg canceled the context; may be nil
+	after      []*afterFunc
 }
 
-// interrupter answers a request whose context ends before the request does.
-type interrupter interface{ Interrupt() }
+// interrupter responds to a request that is canceled while it runs.
+type interrupter interface{ interrupt() }
 
-// afterFunc is a function that runs when a context ends.
+// afterFunc gives a callback a comparable identity.
 type afterFunc struct{ f func() }
 
 // Deadline implements context.Context.
-func (c *RequestContext) Deadline() (time.Time, bool) {
+func (c *requestContext) Deadline() (time.Time, bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.deadline, !c.deadline.IsZero()
 }
 
 // Done implements context.Context.
-func (c *RequestContext) Done() <-chan struct{} {
+func (c *requestContext) Done() <-chan struct{} {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.done == nil {
@@ -57,27 +56,26 @@ func (c *RequestContext) Done() <-chan struct{} {
 }
 
 // Err implements context.Context.
-func (c *RequestContext) Err() error {
+func (c *requestContext) Err() error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.err
 }
 
 // Value implements context.Context.
-func (c *RequestContext) Value(key any) any {
+func (c *requestContext) Value(key any) any {
 	if _, ok := key.(tracing.TraceKey); ok {
-		return c.Trace
+		return c.trace
 	}
 	if key == causeKey {
-		return c.standard()
+		return c.causeValue()
 	}
-	return c.Values.Value(key)
+	return c.values.Value(key)
 }
 
-// AfterFunc runs f in a goroutine of its own when the context ends. The context package
-// looks for this method: without it, each derived context would need a goroutine that
-// waits for c.
-func (c *RequestContext) AfterFunc(f func()) (stop func() bool) {
+// AfterFunc runs f in its own goroutine once c is done. Package context looks for this method;
+// without it, each derived context would need a goroutine.
+func (c *requestContext) AfterFunc(f func()) (stop func() bool) {
 	a := &afterFunc{f}
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -86,11 +84,11 @@ func (c *RequestContext) AfterFunc(f func()) (stop func() bool) {
 		return func() bool { return false }
 	}
 	c.after = append(c.after, a)
-	return func() bool { return c.forget(a) }
+	return func() bool { return c.removeAfterFunc(a) }
 }
 
-// forget removes a function of AfterFunc, and reports whether it had not started yet.
-func (c *RequestContext) forget(a *afterFunc) bool {
+// removeAfterFunc unregisters a and reports whether it had not started yet.
+func (c *requestContext) removeAfterFunc(a *afterFunc) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for i, other := range c.after {
@@ -104,8 +102,8 @@ func (c *RequestContext) forget(a *afterFunc) bool {
 	return false
 }
 
-// ExpireIn sets the deadline, d from now.
-func (c *RequestContext) ExpireIn(d time.Duration) {
+// setTimeout sets the deadline to d from now.
+func (c *requestContext) setTimeout(d time.Duration) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.deadline = time.Now().Add(d)
@@ -113,16 +111,15 @@ func (c *RequestContext) ExpireIn(d time.Duration) {
 	case c.err != nil:
 		return
 	case c.timer == nil:
-		c.timer = time.AfterFunc(d, func() { c.End(context.DeadlineExceeded, nil) })
+		c.timer = time.AfterFunc(d, func() { c.cancel(context.DeadlineExceeded, nil) })
 	default:
 		c.timer.Reset(d)
 	}
-	c.expires = true
+	c.timerArmed = true
 }
 
-// End ends the context, unless it has ended already. It does not wait for the functions
-// of AfterFunc.
-func (c *RequestContext) End(err, cause error) {
+// cancel cancels the context, unless it is already done. It does not wait for callbacks.
+func (c *requestContext) cancel(err, cause error) {
 	c.mu.Lock()
 	if c.err != nil {
 		c.mu.Unlock()
@@ -132,86 +129,66 @@ func (c *RequestContext) End(err, cause error) {
 	if c.done != nil {
 		close(c.done)
 	}
-	if c.expires && c.timer.Stop() {
-		c.expires = false
+	if c.timerArmed && c.timer.Stop() {
+		c.timerArmed = false
 	}
 	after := c.after
 	c.after = nil
-	early := c.early
-	if early != nil {
-		c.telling.Add(1)
+	i := c.interrupter
+	if i != nil {
+		c.interrupting.Add(1)
 	}
 	c.mu.Unlock()
 	for _, a := range after {
 		go a.f()
 	}
-	if early != nil {
-		go c.tell(early)
+	if i != nil {
+		go c.runInterrupter(i)
 	}
 }
 
-// Reset makes a context that has ended ready for another request. It reports false if that is not
-// possible, because the timer was about to end the context.
-func (c *RequestContext) Reset() bool {
+// reset prepares a canceled context for reuse. It returns false if the timer has fired, because its
+// callback could cancel the next request.
+func (c *requestContext) reset() bool {
 	c.mu.Lock()
-	timer, expires := c.timer, c.expires
+	timer, armed := c.timer, c.timerArmed
 	c.mu.Unlock()
-	if expires {
+	if armed {
 		return false
 	}
-	*c = RequestContext{}
+	*c = requestContext{}
 	c.timer = timer
 	return true
 }
 
-// Attend makes the end of the context call early.interrupt. If the context has ended, it
-// does so now.
-func (c *RequestContext) Attend(early interrupter) {
+// setInterrupter arranges for i to be called once c is done, which may be immediately.
+func (c *requestContext) setInterrupter(i interrupter) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.early = early
+	c.interrupter = i
 	if c.err != nil {
-		c.telling.Add(1)
-		go c.tell(early)
+		c.interrupting.Add(1)
+		go c.runInterrupter(i)
 	}
 }
 
-// tell calls early.interrupt for attend and end, which have added it to telling.
-func (c *RequestContext) tell(early interrupter) {
-	defer c.telling.Done()
-	early.Interrupt()
-}
-
-// Unattend undoes attend. If early.interrupt is running, it waits for it.
-func (c *RequestContext) Unattend() {
+// clearInterrupter undoes setInterrupter and waits for a running interrupt.
+func (c *requestContext) clearInterrupter() {
 	c.mu.Lock()
-	c.early = nil
+	c.interrupter = nil
 	c.mu.Unlock()
-	c.telling.Wait()
+	c.interrupting.Wait()
 }
 
-// causeKey is the key under which [context.Cause] asks a context for the standard context that
-// has ended it. If the context package ever asks otherwise, the cause is the error.
-var causeKey = func() any {
-	var asked keyProbe
-	_ = context.Cause(&asked)
-	return asked.key
-}()
-
-// keyProbe is a context that notes the key for which it is asked.
-type keyProbe struct {
-	context.Context
-	key any
+// runInterrupter calls i. The caller has incremented c.interrupting.
+func (c *requestContext) runInterrupter(i interrupter) {
+	defer c.interrupting.Done()
+	i.interrupt()
 }
 
-func (p *keyProbe) Value(key any) any { p.key = key; return nil }
-
-// Err says that the context has ended: only then is it asked.
-func (p *keyProbe) Err() error { return context.Canceled }
-
-// standard returns a value of causeKey: a standard context that has ended for the same reason, or
-// nil while c goes on. The caller's own context, from which c has its values, says nothing of c.
-func (c *RequestContext) standard() any {
+// causeValue returns the value of causeKey: a standard context canceled with the same cause, or nil
+// until c is done. The cause of c.values is unrelated to c.
+func (c *requestContext) causeValue() any {
 	c.mu.Lock()
 	err, cause := c.err, c.cause
 	c.mu.Unlock()
@@ -222,3 +199,22 @@ func (c *RequestContext) standard() any {
 	cancel(cmp.Or(cause, err))
 	return ended.Value(causeKey)
 }
+
+// causeKey is the private key with which [context.Cause] finds the canceled standard context. If
+// that mechanism changes, Cause falls back to Err.
+var causeKey = func() any {
+	var probe keyProbe
+	_ = context.Cause(&probe)
+	return probe.key
+}()
+
+// keyProbe is a context that records the key passed to Value.
+type keyProbe struct {
+	context.Context
+	key any
+}
+
+func (p *keyProbe) Value(key any) any { p.key = key; return nil }
+
+// Err reports cancellation, because [context.Cause] calls Value only then.
+func (p *keyProbe) Err() error { return context.Canceled }

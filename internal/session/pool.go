@@ -5,25 +5,25 @@ import (
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
-// contextMemory is the context of a request, and of its call if it has only one. A function may keep
-// it. If none has seen it, the next request takes the memory again.
+// maxPooledBytes is the size of the largest message or result buffer that is reused.
+const maxPooledBytes = 16 << 10
+
+// contextMemory holds the contexts of a request and of its single call. A function may retain them,
+// so they are reused only if no function saw them.
 type contextMemory struct {
-	RequestContext
+	requestContext
 	scope engine.Scope
 }
 
-// callMemory is all else that a plain call needs.
+// callMemory holds the other reusable state of a single call.
 type callMemory struct {
-	room wire.RequestBuffer
+	decodeBuffer wire.RequestBuffer
 	engine.Memory
 }
 
-// keptBuffer bounds the messages and the results whose buffers are used again.
-const keptBuffer = 16 << 10
-
-// newPendingRequest returns a request with all the memory that a plain call needs.
-func (n *Manager) newPendingRequest() *pendingRequest {
-	r, ok := n.spare.Get().(*pendingRequest)
+// newPendingRequest returns a pooled request with the memory for a single call.
+func (m *Manager) newPendingRequest() *pendingRequest {
+	r, ok := m.requestPool.Get().(*pendingRequest)
 	if !ok {
 		r = new(pendingRequest)
 	}
@@ -36,39 +36,40 @@ func (n *Manager) newPendingRequest() *pendingRequest {
 	return r
 }
 
-// recycle gives back the memory of a request that has ended and that its session has forgotten, as
-// far as nothing can have kept it.
+// recycle returns a finished, unregistered request to the pool, without the parts that may still be
+// referenced.
 func (r *pendingRequest) recycle() {
-	seen := engine.RetainAll
+	retained := engine.RetainAll
 	switch {
-	case r.flow != nil:
+	case r.window != nil:
 	case r.exec != nil:
-		seen = r.exec.Retains(keptBuffer)
-	case r.passed.Load() != notPassed:
-		seen = engine.Retained{} // only other nodes have seen it
+		retained = r.exec.Retains(maxPooledBytes)
+	case r.relayState.Load() != notRelayed:
+		retained = engine.Retained{} // only other nodes have seen it
 	}
-	r.buffer, r.result = clipped(r.buffer), clipped(r.result)
-	if r.scope.Detach(); seen.Context || r.delegated || !r.Reset() {
+	r.buffer, r.result = reusable(r.buffer), reusable(r.result)
+	r.scope.Detach()
+	if retained.Context || r.delegated || !r.reset() {
 		r.contextMemory = nil
 	}
-	if seen.Call || len(r.message) > keptBuffer {
-		r.callMemory = nil // an idle node must not hold the values that it refers to
+	if retained.Call || len(r.message) > maxPooledBytes {
+		r.callMemory = nil // an idle node must not keep its values alive
 	}
-	if seen.Arguments {
+	if retained.Arguments {
 		r.buffer = nil
 	}
-	if seen.Result {
+	if retained.Result {
 		r.result = nil
 	}
-	r.passage.Reset()
-	n := r.session.manager
+	r.relay.Reset()
+	m := r.session.manager
 	r.requestState = requestState{}
-	n.spare.Put(r)
+	m.requestPool.Put(r)
 }
 
-// clipped returns an empty buffer with the memory of b, or nil if that is too large to be kept.
-func clipped(b []byte) []byte {
-	if cap(b) > keptBuffer {
+// reusable returns b emptied, or nil if it is too large to pool.
+func reusable(b []byte) []byte {
+	if cap(b) > maxPooledBytes {
 		return nil
 	}
 	return b[:0]

@@ -2,6 +2,7 @@ package session
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net/http"
 	"net/url"
@@ -10,6 +11,7 @@ import (
 
 	"github.com/gorilla/websocket"
 
+	"github.com/mpreg/mpreg/internal/config"
 	"github.com/mpreg/mpreg/internal/gofunc"
 	"github.com/mpreg/mpreg/internal/hook"
 	"github.com/mpreg/mpreg/internal/logging"
@@ -17,63 +19,94 @@ import (
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
-// Principal is what a node grants the other end of a link. It does not change: if another token
-// comes, the link gets another standing.
-type Principal struct {
-	Identity     hook.Identity
-	Shown        hook.Credentials // to which it belongs, if the identity expires
-	Node         bool             // may join as a node, and is believed about the callers for which it calls
-	MayOffer     bool             // may offer functions
-	MayDelegate  bool             // may call for the callers of these functions
-	DelegateOnly bool             // may make no other calls
-	Locs         []string         // that these functions have besides their own
+// principal holds a peer's identity and permissions. It is immutable; reauthentication replaces it.
+type principal struct {
+	identity     hook.Identity
+	credentials  hook.Credentials // kept to recheck the identity
+	node         bool             // may join as a node and forward its callers' identities
+	mayOffer     bool             // may offer functions
+	mayDelegate  bool             // may call on behalf of the callers of those functions
+	delegateOnly bool             // may make no other calls
+	locs         []string         // added to the locs of its offers
 }
 
-// Chosen is the standing of a node that this one has dialed. The URL is configured, or came
-// from a node that is believed. So this node asks the other one for no token.
-var Chosen = &Principal{Node: true}
+// dialedNode is the principal of a node that this node dialed. It needs no token, because its URL
+// came from the configuration or from a trusted node.
+var dialedNode = &principal{node: true}
 
-// Unchecked returns the standing that belongs to a token if the node has no authenticator. If
-// the node has a token itself, only its holders are believed. Clients and workers are welcome
-// without it.
-func (n *Manager) Unchecked(token string) *Principal {
-	holder := n.node.Options.SharesToken(token)
-	return &Principal{Node: holder, MayOffer: true, MayDelegate: holder}
-}
+// TokenLookup checks a token that the node issued to a supervised worker, and returns the locs that the
+// worker's functions get in addition to their own.
+type TokenLookup func(token string) (locs []string, ok bool)
 
-// NotAllowed returns the error for an end of a link whose standing does not let it do something.
-// right is the field of Identity that would.
-func (n *Manager) NotAllowed(action, right string) *rpcerr.Error {
-	if n.node.Options.Authenticate == nil {
-		return rpcerr.New(rpcerr.Unauthenticated, rpcerr.ExecutedNo, "this node has a token and no authenticator, so only programs that show the same token may %s: give it to them by mpreg.WithToken", action)
+// authenticate returns the principal of a supervised worker.
+func (lookup TokenLookup) authenticate(token string) (*principal, *rpcerr.Error) {
+	if locs, ok := lookup(token); ok {
+		return &principal{
+			identity: hook.Identity{Name: "worker"}, locs: locs,
+			mayOffer: true, mayDelegate: true, delegateOnly: true,
+		}, nil
 	}
-	return rpcerr.New(rpcerr.PermissionDenied, rpcerr.ExecutedNo, "the token does not let its holder %s: the authenticator has to set Identity.%s for it", action, right)
+	return nil, rpcerr.New(rpcerr.Unauthenticated, rpcerr.ExecutedNo,
+		"this port is for processes that the node has started, and this token is not that of one that runs")
 }
 
-// Identify finds out the standing of the other end in a handshake. It is nil if the other end
-// has shown no token yet, and has to send one in a message.
-func (n *Manager) Identify(r *http.Request) (found *Principal, refusal *rpcerr.Error) {
-	if n.node.Options.RequireClientCert && (r.TLS == nil || len(r.TLS.VerifiedChains) == 0) {
-		refusal = rpcerr.New(rpcerr.Unauthenticated, rpcerr.ExecutedNo, "this node asks for a certificate of a CA that it knows")
-		n.node.ReportRejection(r.Context(), hook.Event{Peer: r.RemoteAddr}, "", refusal)
-		return nil, refusal
+// Authenticate checks the origin, credentials and host of an HTTP request. It returns the caller's
+// identity, or a rejection and its HTTP status.
+func (m *Manager) Authenticate(r *http.Request) (caller *hook.Identity, status int, rejection *rpcerr.Error) {
+	if !m.node.Configured() {
+		return nil, http.StatusServiceUnavailable, rpcerr.ErrNotServing
 	}
-	c := CredentialsOf(r)
-	if n.node.Options.Authenticate == nil {
-		return n.Unchecked(c.Token), nil
+	if e := m.CheckOrigin(r); e != nil {
+		return nil, http.StatusForbidden, e
+	}
+	p, rejection := m.identify(r)
+	switch {
+	case rejection != nil:
+		return nil, authStatus(rejection), rejection
+	case p == nil:
+		return nil, http.StatusUnauthorized, rpcerr.New(rpcerr.Unauthenticated, rpcerr.ExecutedNo,
+			"this node asks for a token: send it in the Authorization header")
+	case m.node.Options.Authenticate == nil && !m.node.Config.AllowsHost(r.Host, m.localURLs()):
+		return nil, http.StatusMisdirectedRequest, rpcerr.New(rpcerr.PermissionDenied, rpcerr.ExecutedNo,
+			"this node does not know %s as a name of its own: %s or %s can have it, or ask by IP address",
+			logging.Truncate(r.Host), config.EnvVar("AdvertisedURLs"), config.EnvVar("AllowedOrigins"))
+	}
+	return &p.identity, http.StatusOK, nil
+}
+
+// authStatus returns the HTTP status for an error of identify.
+func authStatus(rejection *rpcerr.Error) int {
+	if errors.Is(rejection, rpcerr.Internal) {
+		return http.StatusInternalServerError
+	}
+	return http.StatusUnauthorized
+}
+
+// identify authenticates an HTTP request. Both results are nil if a required token is missing; a
+// websocket peer may still send it in a message.
+func (m *Manager) identify(r *http.Request) (p *principal, rejection *rpcerr.Error) {
+	if m.node.Options.RequireClientCert && (r.TLS == nil || len(r.TLS.VerifiedChains) == 0) {
+		rejection = rpcerr.New(rpcerr.Unauthenticated, rpcerr.ExecutedNo,
+			"this node asks for a certificate of a CA that it knows")
+		m.node.ReportRejection(r.Context(), hook.Event{Peer: r.RemoteAddr}, "", rejection)
+		return nil, rejection
+	}
+	c := credentialsOf(r)
+	if m.node.Options.Authenticate == nil {
+		return m.defaultPrincipal(c.Token), nil
 	}
 	if c.Token == "" {
-		if n.node.Options.RequireClientCert { // which may say enough
-			found = n.Recognized(r.Context(), c)
+		if m.node.Options.RequireClientCert { // the certificate may suffice
+			p = m.tryVerify(r.Context(), c)
 		}
-		return found, nil
+		return p, nil
 	}
-	return n.Authenticated(r.Context(), c)
+	return m.verify(r.Context(), c)
 }
 
-// CredentialsOf returns what a handshake, or another HTTP request, shows.
-func CredentialsOf(r *http.Request) hook.Credentials {
-	headers := r.Header // a copy, because its address would keep all of r
+// credentialsOf extracts the credentials of an HTTP request.
+func credentialsOf(r *http.Request) hook.Credentials {
+	headers := r.Header // &r.Header would keep all of r alive
 	c := hook.Credentials{RemoteAddr: r.RemoteAddr, TLS: r.TLS, Headers: &headers}
 	if scheme, token, _ := strings.Cut(r.Header.Get("Authorization"), " "); strings.EqualFold(scheme, "Bearer") {
 		c.Token = token
@@ -86,34 +119,54 @@ func CredentialsOf(r *http.Request) hook.Credentials {
 	return c
 }
 
-// Authenticated asks the authenticator for the standing that belongs to credentials. A refusal
-// goes to the other end, and says little; the log has the reason.
-func (n *Manager) Authenticated(ctx context.Context, c hook.Credentials) (found *Principal, refusal *rpcerr.Error) {
+// defaultPrincipal returns the principal on a node without an authenticator. If the node has a
+// token, only its holders may join or delegate. Clients and workers do not need it.
+func (m *Manager) defaultPrincipal(token string) *principal {
+	holder := m.node.Options.SharesToken(token)
+	return &principal{node: holder, mayOffer: true, mayDelegate: holder}
+}
+
+// verify calls the authenticator. The rejection is sent to the peer, so only the log has the
+// reason.
+func (m *Manager) verify(ctx context.Context, c hook.Credentials) (p *principal, rejection *rpcerr.Error) {
 	defer func() {
 		if r := recover(); r != nil {
 			p := gofunc.NewPanic(r)
-			n.node.WarnThrottled(n.node.Log, c.RemoteAddr, "authenticator panicked: further panics for this host are not logged for an hour",
+			m.node.WarnThrottled(m.node.Log, c.RemoteAddr,
+				"authenticator panicked: further panics for this host are not logged for an hour",
 				"peer", c.RemoteAddr, "panic", logging.Truncate(fmt.Sprint(r)), "stack", string(p.Stack))
-			refusal = rpcerr.New(rpcerr.Internal, rpcerr.ExecutedNo, "the node could not check the credentials; its log says why")
+			rejection = rpcerr.New(rpcerr.Internal, rpcerr.ExecutedNo,
+				"the node could not check the credentials; its log says why")
 		}
 	}()
-	found, err := n.principalOf(ctx, c)
+	p, err := m.callAuthenticator(ctx, c)
 	if err != nil {
-		logged := n.node.Log.DebugContext
-		if n.node.LogThrottle.AllowUntrusted("credentials " + logging.HostOf(c.RemoteAddr) + " " + err.Error()) {
-			logged = n.node.Log.WarnContext
+		log := m.node.Log.DebugContext
+		if m.node.LogThrottle.AllowUntrusted("credentials " + logging.HostOf(c.RemoteAddr) + " " + err.Error()) {
+			log = m.node.Log.WarnContext
 		}
-		logged(ctx, "credentials refused: further ones like these are not logged for an hour", "peer", c.RemoteAddr, "err", logging.Truncate(err.Error()))
-		refusal = rpcerr.New(rpcerr.Unauthenticated, rpcerr.ExecutedNo, "the credentials were refused")
-		n.node.ReportRejection(ctx, hook.Event{Peer: c.RemoteAddr}, "", refusal)
-		return nil, refusal
+		log(ctx, "credentials refused: further ones like these are not logged for an hour",
+			"peer", c.RemoteAddr, "err", logging.Truncate(err.Error()))
+		rejection = rpcerr.New(rpcerr.Unauthenticated, rpcerr.ExecutedNo, "the credentials were refused")
+		m.node.ReportRejection(ctx, hook.Event{Peer: c.RemoteAddr}, "", rejection)
+		return nil, rejection
 	}
-	return found, nil
+	return p, nil
 }
 
-// principalOf asks the authenticator.
-func (n *Manager) principalOf(ctx context.Context, c hook.Credentials) (*Principal, error) {
-	identity, err := n.node.Options.Authenticate(ctx, c)
+// tryVerify is like verify, but returns nil on failure and logs nothing.
+func (m *Manager) tryVerify(ctx context.Context, c hook.Credentials) (p *principal) {
+	defer func() {
+		if recover() != nil { // verify logs the panic when a token arrives
+			p = nil
+		}
+	}()
+	p, _ = m.callAuthenticator(ctx, c)
+	return p
+}
+
+func (m *Manager) callAuthenticator(ctx context.Context, c hook.Credentials) (*principal, error) {
+	identity, err := m.node.Options.Authenticate(ctx, c)
 	if err != nil {
 		return nil, err
 	}
@@ -121,16 +174,16 @@ func (n *Manager) principalOf(ctx context.Context, c hook.Credentials) (*Princip
 		return nil, rpcerr.ErrTokenExpired
 	}
 	offers := identity.Node || identity.Worker
-	return &Principal{Identity: identity, Shown: c, Node: identity.Node, MayOffer: offers, MayDelegate: offers}, nil
+	return &principal{identity: identity, credentials: c, node: identity.Node, mayOffer: offers, mayDelegate: offers}, nil
 }
 
-// Recognized is authenticated for credentials that need not be enough. It returns nil if they are not.
-func (n *Manager) Recognized(ctx context.Context, c hook.Credentials) (found *Principal) {
-	defer func() {
-		if recover() != nil { // it will panic again, and be logged, when a token comes
-			found = nil
-		}
-	}()
-	found, _ = n.principalOf(ctx, c)
-	return found
+// permissionError returns the error for a forbidden action. permission names the field of Identity
+// that would allow it.
+func (m *Manager) permissionError(action, permission string) *rpcerr.Error {
+	if m.node.Options.Authenticate == nil {
+		return rpcerr.New(rpcerr.Unauthenticated, rpcerr.ExecutedNo,
+			"this node has a token and no authenticator, so only programs that show the same token may %s: give it to them by mpreg.WithToken", action)
+	}
+	return rpcerr.New(rpcerr.PermissionDenied, rpcerr.ExecutedNo,
+		"the token does not let its holder %s: the authenticator has to set Identity.%s for it", action, permission)
 }

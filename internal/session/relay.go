@@ -7,80 +7,81 @@ import (
 	"github.com/mpreg/mpreg/internal/link"
 )
 
-// The states of a request that is passed on. Its reader and the answer each end their part.
+// Relay states. A relay has two halves that may finish in either order: sending the call and
+// handling its response.
 const (
-	notPassed  = iota
-	passing    // both parts go on
-	halfPassed // one part has ended
+	notRelayed    = iota
+	relayActive   // neither half has finished
+	relayHalfDone // one half has finished
 )
 
-// passOn passes a call on if it asks for nothing but a result. It reports false if it has done nothing. The
-// reader of the link calls it, so it does not wait.
-func (s *session) passOn(r *pendingRequest) bool {
-	if s.Peer == nil || r.Err() != nil {
+// tryRelay relays a simple call from the read loop, without blocking. It returns false if the call
+// must take the regular path.
+func (s *session) tryRelay(r *pendingRequest) bool {
+	if s.peer == nil || r.Err() != nil {
 		return false
 	}
-	if r.passage == nil {
-		r.passage = new(engine.Relay)
+	if r.relay == nil {
+		r.relay = new(engine.Relay)
 	}
-	from := s.from(r.read, r.by)
-	if !s.manager.engine.PrepareRelay(r.passage, &from, r.read) {
+	origin := s.origin(r.decoded, r.principal)
+	if !s.manager.engine.PrepareRelay(r.relay, &origin, r.decoded) {
 		return false
 	}
-	r.hops = int(from.Hops)
-	if d := r.read.Timeout(); d > 0 {
-		r.ExpireIn(d)
+	r.hops = int(origin.Hops)
+	if d := r.decoded.Timeout(); d > 0 {
+		r.setTimeout(d)
 	}
-	r.passed.Store(passing) // first, because the response or a link error can arrive at once
-	if !r.passage.Send(r, s.link) {
-		r.passed.Store(notPassed)
+	r.relayState.Store(relayActive) // first, because the response or a link error can arrive at once
+	if !r.relay.Send(r, s.link) {
+		r.relayState.Store(notRelayed)
 		return false
 	}
-	r.Attend(r) // only now, so that a CANCEL follows its CALL
-	r.endPart()
+	r.setInterrupter(r) // only now, so that a CANCEL follows its CALL
+	r.finishRelayHalf()
 	return true
-}
-
-// endPart ends the part of the reader, or that of the answer. The one that ends last ends the request, or has
-// it go the way of all calls.
-func (r *pendingRequest) endPart() {
-	if r.passed.CompareAndSwap(passing, halfPassed) {
-		return
-	}
-	if r.answered.Load() {
-		r.session.finish(r)
-		return
-	}
-	r.Unattend()
-	r.session.manager.gate.Go(r)
 }
 
 // HandleResponse implements [rpc.Relay].
 func (r *pendingRequest) HandleResponse(frame []byte, large *link.Large, err error) {
-	p, s := r.passage, r.session
-	if !p.Receive(&r.RequestContext, frame, large, err, s.answerLimit()) {
-		r.endPart()
+	relay, s := r.relay, r.session
+	if !relay.Receive(&r.requestContext, frame, large, err, s.responseLimit()) {
+		r.finishRelayHalf()
 		return
 	}
-	r.settle()
-	if p.Reply(s.Peer, r.key.id, frame, r.leave) != nil {
-		late := s.Peer.NewFrame()
-		_ = late.RelayResponse(r.key.id, frame) // its head was read before
-		go func() {                             // waits until the caller has read more
-			defer r.endPart()
-			if err := s.Peer.Write(context.Background(), late, r.leave); err != nil {
+	r.claimResponse()
+	if relay.Reply(s.peer, r.key.id, frame, r.releaseSlot) != nil {
+		late := s.peer.NewFrame()
+		_ = late.RelayResponse(r.key.id, frame) // the header was already validated
+		go func() {                             // blocks until the caller reads more
+			defer r.finishRelayHalf()
+			if err := s.peer.Write(context.Background(), late, r.releaseSlot); err != nil {
 				s.log.Debug("answer not sent", "request", r.key.String(), "err", err)
 			}
 		}()
 		return
 	}
-	r.endPart()
+	r.finishRelayHalf()
 }
 
-// giveUp answers a call that was passed on and whose context has ended.
-func (r *pendingRequest) giveUp() {
-	if e := r.passage.Cancel(&r.RequestContext); e != nil {
+// cancelRelay fails a relayed call whose context is done, unless its response arrived first.
+func (r *pendingRequest) cancelRelay() {
+	if e := r.relay.Cancel(&r.requestContext); e != nil {
 		r.fail(e, nil)
-		go r.endPart() // it waits for this function to return
+		go r.finishRelayHalf() // it waits for this function to return
 	}
+}
+
+// finishRelayHalf marks one half as finished. The second call finishes the request, or resumes it
+// on the regular path if no response was sent.
+func (r *pendingRequest) finishRelayHalf() {
+	if r.relayState.CompareAndSwap(relayActive, relayHalfDone) {
+		return
+	}
+	if r.responded.Load() {
+		r.session.finish(r)
+		return
+	}
+	r.clearInterrupter()
+	r.session.manager.admission.Go(r)
 }

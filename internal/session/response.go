@@ -9,64 +9,70 @@ import (
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
-// Respond implements [replyTo].
+// Respond implements [engine.Responder].
 func (r *pendingRequest) Respond(response *wire.Response, failure *rpcerr.Error, idle bool) {
-	var leave func()
+	var release func()
 	if idle {
-		leave = r.leave
+		release = r.releaseSlot
 	}
 	switch {
 	case failure != nil:
-		r.fail(failure, leave)
-	case r.Err() != nil: // a result that comes too late is not sent, even if interrupt has not answered yet
+		r.fail(failure, release)
+	case r.Err() != nil: // drop a late result, even if interrupt has not responded yet
 		r.session.manager.engine.ReleaseLeases(response)
-		r.fail(r.exec.Interrupt(&r.RequestContext), leave)
+		r.fail(r.exec.Interrupt(&r.requestContext), release)
 	default:
-		if r.session.Peer != nil && r.exec.Compact(response) {
+		if r.session.peer != nil && r.exec.Compact(response) {
 			r.result = nil // the lease owns the buffer
 		}
-		r.respond(response, leave)
+		r.sendResponse(response, release)
 	}
 }
 
-// fail is respond with an error.
+// reject fails a request that has not started.
+func (r *pendingRequest) reject(e *rpcerr.Error) {
+	r.session.reportRejection(r.key.String(), e)
+	r.fail(e, r.releaseSlot)
+}
+
+// fail is like sendResponse for an error.
 func (r *pendingRequest) fail(e *rpcerr.Error, queued func()) {
 	e = e.At("", "", r.session.node.Name()).WithHop(r.hops)
 	r.session.log.Debug("request failed", "request", r.key.String(), "command", e.Command, "function", e.Function,
 		"code", int(e.Code), "executed", e.Executed.String(), "err", e.Message)
-	r.respond(&wire.Response{U: r.key.u, Error: e.ToWire()}, queued)
+	r.sendResponse(&wire.Response{U: r.key.u, Error: e.ToWire()}, queued)
 }
 
-// respond answers the request, unless that was done before. queued, if it is not nil, is called
-// when the answer has its room in the link's queue. Until then the request keeps its place in
-// the counts, which therefore bound the answers that wait for room.
-func (r *pendingRequest) respond(response *wire.Response, queued func()) {
+// sendResponse sends the response, unless one was already sent. queued, if not nil, is called once
+// the response is in the link's queue. The request holds its slot until then, which limits the
+// number of blocked responses.
+func (r *pendingRequest) sendResponse(response *wire.Response, queued func()) {
 	s := r.session
-	if !r.settle() {
+	if !r.claimResponse() {
 		s.manager.engine.ReleaseLeases(response)
 		return
 	}
-	if r.flow != nil {
-		r.flow.end()
+	if r.window != nil {
+		r.window.close()
 	}
 	var err error
-	if s.Peer != nil {
-		err = s.answerFrame(r, response, queued)
+	if s.peer != nil {
+		err = s.respondFrame(r, response, queued)
 	} else {
-		err = s.answerJSON(r, response, queued)
+		err = s.respondJSON(r, response, queued)
 	}
-	// The link bounds how long an answer can wait. A caller that does not get its answer has
-	// lost the link, and knows that.
+	// The link's write timeout limits the wait. A failure means that the link is lost, which the
+	// caller notices.
 	if err != nil {
 		s.log.Debug("answer not sent", "request", r.key.String(), "err", err)
 		s.manager.engine.ReleaseLeases(response)
 	}
 }
 
-// settle notes that the request is about to be answered, and takes it out of the session's table. It
-// reports false if that was done before.
-func (r *pendingRequest) settle() bool {
-	if !r.answered.CompareAndSwap(false, true) {
+// claimResponse marks the request as responded and removes it from the session's table. Only the
+// first call returns true.
+func (r *pendingRequest) claimResponse() bool {
+	if !r.responded.CompareAndSwap(false, true) {
 		return false
 	}
 	s := r.session
@@ -78,39 +84,28 @@ func (r *pendingRequest) settle() bool {
 	return true
 }
 
-// answerFrame sends an answer as a frame.
-func (s *session) answerFrame(r *pendingRequest, response *wire.Response, queued func()) error {
-	f := s.Peer.NewFrame()
-	if err := f.Response(r.key.id, response, s.answerLimit()); err != nil {
+func (s *session) respondFrame(r *pendingRequest, response *wire.Response, queued func()) error {
+	f := s.peer.NewFrame()
+	if err := f.Response(r.key.id, response, s.responseLimit()); err != nil {
 		f.Reset()
-		if err := f.Response(r.key.id, s.unsendable(r, err), 0); err != nil {
+		if err := f.Response(r.key.id, s.encodingFailure(r, err), 0); err != nil {
 			return err
 		}
 	}
-	if r.aside {
-		return s.Peer.WriteBatched(context.Background(), f, queued)
+	if r.inline {
+		return s.peer.WriteBatched(context.Background(), f, queued)
 	}
-	return s.Peer.Write(context.Background(), f, queued)
+	return s.peer.Write(context.Background(), f, queued)
 }
 
-// answerLimit returns the size up to which a frame suits both ends of the link.
-func (s *session) answerLimit() int64 {
-	limit := s.node.Config.MaxMessageBytes
-	if theirs := s.Peer.RemoteHello().Limits.MessageBytes; theirs > 0 {
-		limit = min(limit, theirs)
-	}
-	return limit
-}
-
-// answerJSON sends an answer as a JSON message.
-func (s *session) answerJSON(r *pendingRequest, response *wire.Response, queued func()) error {
-	if response.Error == nil && r.exec != nil && r.exec.HasLargeResult() { // an error may come while commands still run
-		if r.aside {
+func (s *session) respondJSON(r *pendingRequest, response *wire.Response, queued func()) error {
+	if response.Error == nil && r.exec != nil && r.exec.HasLargeResult() { // after an error, commands may still be running
+		if r.inline {
 			s.link.HandOffRead()
 		}
 		select {
-		case s.writing <- struct{}{}:
-			defer func() { <-s.writing }()
+		case s.largeWrite <- struct{}{}:
+			defer func() { <-s.largeWrite }()
 		case <-s.link.Done():
 			return s.link.Err()
 		}
@@ -119,32 +114,43 @@ func (s *session) answerJSON(r *pendingRequest, response *wire.Response, queued 
 	defer link.PutBuffer(buf)
 	var err error
 	if *buf, err = wire.AppendResponse((*buf)[:0], response, s.node.Config.MaxMessageBytes); err != nil {
-		*buf, _ = wire.AppendResponse((*buf)[:0], s.unsendable(r, err), 0)
+		*buf, _ = wire.AppendResponse((*buf)[:0], s.encodingFailure(r, err), 0)
 	}
-	if r.aside {
+	if r.inline {
 		return s.link.SendBatched(context.Background(), r.kind, *buf, queued)
 	}
 	return s.link.Send(context.Background(), r.kind, *buf, queued)
 }
 
-// unsendable returns what is sent in place of an answer that can't be written.
-func (s *session) unsendable(r *pendingRequest, err error) *wire.Response {
-	return &wire.Response{U: r.key.u, Error: rpcerr.From(err).WithExecuted(rpcerr.ExecutedYes).At("", "", s.node.Name()).WithHop(r.hops).ToWire()}
+// responseLimit returns the largest frame size that both peers accept.
+func (s *session) responseLimit() int64 {
+	limit := s.node.Config.MaxMessageBytes
+	if remote := s.peer.RemoteHello().Limits.MessageBytes; remote > 0 {
+		limit = min(limit, remote)
+	}
+	return limit
 }
 
-// answerFetch answers a request for a value that is held here, or by a node to which this one
-// has a link.
-func (r *pendingRequest) answerFetch(f *wire.Fetch) {
-	s := r.session.node
-	if r.session.Peer.RemoteHello().Node == "" {
-		r.fail(rpcerr.New(rpcerr.PermissionDenied, rpcerr.ExecutedNo, "only nodes fetch what is held under a lease"), r.leave)
+// encodingFailure returns the replacement for a response that cannot be encoded.
+func (s *session) encodingFailure(r *pendingRequest, err error) *wire.Response {
+	e := rpcerr.From(err).WithExecuted(rpcerr.ExecutedYes).At("", "", s.node.Name()).WithHop(r.hops)
+	return &wire.Response{U: r.key.u, Error: e.ToWire()}
+}
+
+// serveFetch responds with a leased result held by this node or by a linked node.
+func (r *pendingRequest) serveFetch(f *wire.Fetch) {
+	node := r.session.node
+	if r.session.peer.RemoteHello().Node == "" {
+		r.fail(rpcerr.New(rpcerr.PermissionDenied, rpcerr.ExecutedNo,
+			"only nodes fetch what is held under a lease"), r.releaseSlot)
 		return
 	}
-	if f.Node != s.ID && r.hops > cluster.MaxRelays {
-		r.fail(rpcerr.New(rpcerr.Unavailable, rpcerr.ExecutedNo, "the request for a held result was passed on %d times", r.hops), r.leave)
+	if f.Node != node.ID && r.hops > cluster.MaxRelays {
+		r.fail(rpcerr.New(rpcerr.Unavailable, rpcerr.ExecutedNo,
+			"the request for a held result was passed on %d times", r.hops), r.releaseSlot)
 		return
 	}
-	v, ok, err := r.session.manager.engine.Fetch(&r.RequestContext, f, r.hops, "")
+	v, ok, err := r.session.manager.engine.Fetch(&r.requestContext, f, r.hops, "")
 	response := &wire.Response{U: r.key.u}
 	switch {
 	case err != nil:
@@ -152,10 +158,10 @@ func (r *pendingRequest) answerFetch(f *wire.Fetch) {
 		if e.Code == rpcerr.Internal {
 			e = rpcerr.New(rpcerr.Unavailable, rpcerr.ExecutedNo, "%w", err)
 		}
-		r.fail(e, r.leave)
+		r.fail(e, r.releaseSlot)
 		return
 	case ok:
 		response.Results = []wire.Result{{Value: v}}
 	}
-	r.respond(response, r.leave)
+	r.sendResponse(response, r.releaseSlot)
 }

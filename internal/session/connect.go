@@ -1,0 +1,146 @@
+package session
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"net/http"
+	"slices"
+	"strings"
+
+	"github.com/gorilla/websocket"
+
+	"github.com/mpreg/mpreg/internal/cluster"
+	"github.com/mpreg/mpreg/internal/config"
+	"github.com/mpreg/mpreg/internal/hook"
+	"github.com/mpreg/mpreg/internal/link"
+	"github.com/mpreg/mpreg/internal/logging"
+	"github.com/mpreg/mpreg/internal/rpcerr"
+	"github.com/mpreg/mpreg/internal/wire"
+)
+
+// Accept upgrades r to a link and serves it until it closes. If lookup is not nil, it replaces the
+// node's authenticator.
+func (m *Manager) Accept(w http.ResponseWriter, r *http.Request, lookup TokenLookup) {
+	unavailable := func(err *rpcerr.Error) {
+		m.node.ReportRejection(r.Context(), hook.Event{Peer: r.RemoteAddr}, "", err)
+		http.Error(w, err.Message, http.StatusServiceUnavailable)
+	}
+	s, err := m.openSession(false)
+	if err != nil {
+		unavailable(err)
+		return
+	}
+	defer m.closeSession(s)
+	s.lookup = lookup
+	if m.node.Options.Authenticate != nil {
+		s.credentials = credentialsOf(r)
+	}
+	p, rejection := s.identify(r)
+	if rejection != nil {
+		http.Error(w, rejection.Message, authStatus(rejection))
+		return
+	}
+	s.principal = p
+	if e := m.CheckOrigin(r); e != nil {
+		http.Error(w, e.Message, http.StatusForbidden)
+		return
+	}
+	r, ok := withoutToken(r)
+	if !ok {
+		http.Error(w, "offer another subprotocol beside the one with the token, such as mpreg", http.StatusBadRequest)
+		return
+	}
+	if s.principal == nil {
+		if err := m.admitUnauthenticated(s); err != nil {
+			unavailable(err)
+			return
+		}
+	}
+	l, acceptErr := link.Accept(w, r, s.linkConfig(), func(*http.Request) bool { return true })
+	if acceptErr != nil {
+		m.node.Log.Debug("handshake failed", "peer", r.RemoteAddr, "err", acceptErr)
+		return
+	}
+	s.attach(l)
+	_ = s.serve()
+}
+
+// Dial implements [cluster.Network].
+func (m *Manager) Dial(ctx context.Context, url, target string, o link.DialOptions) (*cluster.Link, error) {
+	s, rejection := m.openSession(true)
+	if rejection != nil {
+		return nil, rejection
+	}
+	s.principal = dialedNode
+	o.Header, o.TLS = m.node.Options.AuthHeader(m.node.Log), m.node.Options.DialTLS(m.node.Log)
+	l, err := link.Dial(ctx, target, o, s.linkConfig())
+	if err != nil {
+		m.closeSession(s)
+		return nil, err
+	}
+	s.attach(l)
+	go func() { // a drain waits for it
+		defer m.closeSession(s)
+		_ = s.serve()
+	}()
+	if s.peer == nil {
+		err = fmt.Errorf("%s is no mpreg node: it does not speak %s", url, wire.Subprotocol)
+	} else {
+		err = rpcerr.FromPeer(s.peer.AwaitHandshake(ctx))
+	}
+	if err != nil {
+		l.Abort(err)
+		<-s.done
+	}
+	return s.clusterLink, err
+}
+
+// withoutToken returns r without the subprotocol that carries the token, which the node could
+// otherwise select and so leak in its response and logs. ok is false if no subprotocol remains:
+// browsers close the connection when none is selected.
+func withoutToken(r *http.Request) (rest *http.Request, ok bool) {
+	offered := websocket.Subprotocols(r)
+	others := slices.DeleteFunc(slices.Clone(offered), func(name string) bool {
+		return strings.HasPrefix(name, wire.LoginSubprotocol)
+	})
+	if len(others) == len(offered) {
+		return r, true
+	}
+	rest = r.Clone(r.Context())
+	rest.Header.Set("Sec-Websocket-Protocol", strings.Join(others, ", "))
+	return rest, len(others) > 0
+}
+
+// CheckOrigin prevents foreign web pages from using a visitor's access to the node. Only browsers
+// send an origin.
+func (m *Manager) CheckOrigin(r *http.Request) *rpcerr.Error {
+	text := r.Header.Get("Origin")
+	if m.node.Config.AllowsOrigin(text, r.Host, m.localURLs()) {
+		return nil
+	}
+	level := slog.LevelDebug
+	if m.shouldWarnOrigin(text, r.RemoteAddr) {
+		level = slog.LevelWarn
+	}
+	m.node.Log.Log(r.Context(), level, config.OriginHint(text), "peer", r.RemoteAddr, "origin", logging.Truncate(text))
+	e := rpcerr.New(rpcerr.PermissionDenied, rpcerr.ExecutedNo, "%s", config.OriginHint(text))
+	m.node.ReportRejection(r.Context(), hook.Event{Peer: r.RemoteAddr}, "origin", e)
+	return e
+}
+
+// maxOriginWarnings limits the rejected origins logged per host and hour. An operator may forget to
+// allow a few, but an attacker can send any number.
+const maxOriginWarnings = 3
+
+// shouldWarnOrigin reports whether to warn of a rejected origin: at most once an hour.
+func (m *Manager) shouldWarnOrigin(text, addr string) bool {
+	if !m.node.LogThrottle.AllowUntrusted("origin " + text) {
+		return false
+	}
+	return m.node.LogThrottle.AllowUntrustedN("origin of "+logging.HostOf(addr), maxOriginWarnings)
+}
+
+func (m *Manager) localURLs() []string {
+	return append(m.node.AdvertisedURLs(), m.node.Options.MountURL)
+}
