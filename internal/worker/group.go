@@ -15,81 +15,119 @@ import (
 	"github.com/mpreg/mpreg/internal/rpcerr"
 )
 
-// Bounds of what workers offer. The node tells every node of the cluster all of it.
-const (
-	maxWorkerOffers = 1 << 10 // of one worker
-	maxWorkerGroups = 1 << 13 // of all workers of the node
-	maxOfferBytes   = 8 << 20 // of all workers of the node
-)
+// maxAttempts limits the number of local workers tried for one call.
+const maxAttempts = 4
 
-// maxWorkerAttempts bounds how many workers of a node are tried for one call.
-const maxWorkerAttempts = 4
-
-// group is the workers that offer a function with the same locs. They share its
-// calls. The node offers the function as long as the group has a worker.
+// group balances calls across the workers that offer a function with the same locs. The node offers
+// the function while the group has members.
 type group struct {
 	name string
 	locs []string // sorted
 
-	retries *route.RetryBudget // for all calls of the node
-	counts  *observe.Counters
+	retries  *route.RetryBudget // shared by the whole node
+	counters *observe.Counters
 
-	// size is that of the largest offer that the group has had. The room for it is kept,
-	// so that a worker can make the same offer again. Guarded by the pool's mu.
+	// size is that of the group's largest offer so far. It stays reserved, so that a worker can
+	// repeat the offer. Guarded by Pool.mu.
 	size int64
 
 	mu      sync.Mutex
-	members []*groupMember
-	waiting list.List // of *waitingCall, in the order in which they came
-	next    int       // the member at which the next search begins, so that workers with equally many calls take turns
+	members []*member
+	waiting list.List // of *waitingCall, oldest first
+	next    int       // where the next search starts, to break ties round-robin
 }
 
-// groupMember is a worker in a group.
-type groupMember struct {
+// member is a worker in a group.
+type member struct {
 	worker  *Worker
 	offer   workerOffer
-	running int // calls without those that were given up, which may run on; guarded by the group's mu
+	running int // excludes canceled calls, which may still run; guarded by group.mu
 }
 
-// run runs a call at the worker that runs the fewest calls. If the call certainly did not
-// start there, run tries another worker. If the call may have started, run does so only if
-// both workers promise that the function may run twice.
-func (c *group) run(ctx context.Context, call *callState, idempotent bool) (codec.Value, *rpcerr.Error) {
+// add adds a worker to the group or updates its offer.
+func (g *group) add(w *Worker, o workerOffer) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	for _, m := range g.members {
+		if m.worker == w {
+			m.offer = o
+			g.dispatch(math.MaxInt)
+			return
+		}
+	}
+	g.members = append(g.members, &member{worker: w, offer: o})
+	g.dispatch(math.MaxInt)
+}
+
+// remove removes a worker from the group.
+func (g *group) remove(w *Worker) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.members = slices.DeleteFunc(g.members, func(m *member) bool { return m.worker == w })
+	g.dispatch(math.MaxInt)
+}
+
+// describe returns the first doc among the members, whether all are idempotent, and whether there
+// are none.
+func (g *group) describe() (doc string, idempotent, empty bool) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	idempotent = true
+	for _, m := range g.members {
+		idempotent = idempotent && m.offer.Idempotent
+		doc = cmp.Or(doc, m.offer.Doc)
+	}
+	return doc, idempotent, len(g.members) == 0
+}
+
+// function returns the registry function that calls the group.
+func (g *group) function(doc string, idempotent bool) *registry.Function {
+	return registry.NewExternal(func(ctx context.Context, external *registry.ExternalCall) (codec.Value, bool, *rpcerr.Error) {
+		call := &callState{ExternalCall: external}
+		v, err := g.run(ctx, call, idempotent)
+		return v, call.streamed, err
+	}, registry.Options{Doc: doc, Idempotent: idempotent})
+}
+
+// run executes a call at the least loaded worker. It retries at another worker if the call did not
+// start, or if it may have started and both workers' offers are idempotent.
+func (g *group) run(ctx context.Context, call *callState, idempotent bool) (codec.Value, *rpcerr.Error) {
 	if call.Forwarded {
-		c.retries.Deposit() // the router of this node has done so for the calls that begin here
+		g.retries.Deposit() // the router deposits for calls coordinated here
 	}
 	var failure *rpcerr.Error
 	var tried []*Worker
 
-	for range maxWorkerAttempts {
-		at := c.choose(ctx, slotRequest{tried, call.MayHaveRun || failure != nil && failure.Executed == rpcerr.ExecutedMaybe}, c.counts)
-		if at.refusal != nil {
-			failure = cmp.Or(failure, at.refusal)
+	for range maxAttempts {
+		mayHaveRun := call.MayHaveRun || failure != nil && failure.Executed == rpcerr.ExecutedMaybe
+		s := g.acquire(ctx, slotRequest{tried, mayHaveRun})
+		if s.err != nil {
+			failure = cmp.Or(failure, s.err)
 			break
 		}
-		if failure != nil && !c.retries.Withdraw() {
-			c.leave(at.member)
+		if failure != nil && !g.retries.Withdraw() {
+			g.release(s.member)
 			failure = rpcerr.NodeBudgetExhausted(failure)
 			break
 		}
 		if failure != nil {
-			c.counts.Add(observe.Retries, 1)
+			g.counters.Add(observe.Retries, 1)
 		}
-		v, err := at.member.worker.call(ctx, at.offer, call)
-		c.leave(at.member)
+		v, err := s.member.worker.call(ctx, s.offer, call)
+		g.release(s.member)
 		if err == nil {
 			return v, nil
 		}
-		tried = append(tried, at.member.worker)
+		tried = append(tried, s.member.worker)
 		if failure == nil || err.Executed != rpcerr.ExecutedNo {
 			failure = err
 		}
-		if rpcerr.IsLost(err) && !at.offer.Idempotent {
+		if rpcerr.IsLost(err) && !s.offer.Idempotent {
 			failure = notIdempotent(err)
 			break
 		}
-		again := rpcerr.Retryable(err) || rpcerr.IsLost(err) && idempotent
-		if !again || ctx.Err() != nil || call.emitted {
+		retry := rpcerr.Retryable(err) || rpcerr.IsLost(err) && idempotent
+		if !retry || ctx.Err() != nil || call.emitted {
 			break
 		}
 	}
@@ -97,62 +135,8 @@ func (c *group) run(ctx context.Context, call *callState, idempotent bool) (code
 	return codec.Value{}, failure
 }
 
-// notIdempotent returns e with a detail that keeps the node that routed the call from
-// trying it again. That node may have seen the function when all its workers promised
-// that it may run twice.
+// notIdempotent marks e so that the routing node does not retry. That node's catalog may date from
+// when all members were idempotent.
 func notIdempotent(e *rpcerr.Error) *rpcerr.Error {
 	return e.WithDetail(rpcerr.DetailIdempotent, false)
-}
-
-// join adds a worker to the group, or changes the worker's offer.
-func (c *group) join(w *Worker, o workerOffer) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	for _, h := range c.members {
-		if h.worker == w {
-			h.offer = o
-			c.settle(math.MaxInt)
-			return
-		}
-	}
-	c.members = append(c.members, &groupMember{worker: w, offer: o})
-	c.settle(math.MaxInt)
-}
-
-// part takes a worker out of the group.
-func (c *group) part(w *Worker) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.members = slices.DeleteFunc(c.members, func(h *groupMember) bool { return h.worker == w })
-	c.settle(math.MaxInt)
-}
-
-// describe returns the doc of the group, whether all of its workers promise that the
-// function may run twice, and whether the group has no worker.
-func (c *group) describe() (doc string, idempotent, empty bool) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	idempotent = true
-	for _, h := range c.members {
-		idempotent = idempotent && h.offer.Idempotent
-		doc = cmp.Or(doc, h.offer.Doc)
-	}
-	return doc, idempotent, len(c.members) == 0
-}
-
-// function returns the group as a function of the node.
-func (c *group) function(doc string, idempotent bool) *registry.Function {
-	return registry.NewExternal(func(ctx context.Context, external *registry.ExternalCall) (codec.Value, bool, *rpcerr.Error) {
-		call := &callState{ExternalCall: external}
-		v, err := c.run(ctx, call, idempotent)
-		return v, call.streamed, err
-	}, registry.Options{Doc: doc, Idempotent: idempotent})
-}
-
-// callState is a call's progress across its attempts at different workers.
-type callState struct {
-	*registry.ExternalCall
-	undoStart func() // of the latest attempt
-	emitted   bool   // the caller has received an item
-	streamed  bool   // the result was a stream
 }

@@ -10,144 +10,136 @@ import (
 	"github.com/mpreg/mpreg/internal/rpcerr"
 )
 
-// slot is a worker's room for a call, or says why the call gets none.
+// maxQueuedSlots caps how many of one worker's slots count toward the queue's capacity, which is
+// [admission.QueueFactor] calls per slot.
+const maxQueuedSlots = 1 << 14
+
+// slot is a reservation for one call at a worker, or the reason why there is none.
 type slot struct {
-	member  *groupMember
-	offer   workerOffer // of the worker at that moment
-	refusal *rpcerr.Error
+	member *member
+	offer  workerOffer // at the time of the reservation
+	err    *rpcerr.Error
 }
 
-// waitingCall is a call for which no worker of the group has room.
+// slotRequest restricts the workers that may run a call.
+type slotRequest struct {
+	tried      []*Worker // excluded
+	mayHaveRun bool      // requires an idempotent offer
+}
+
+// waitingCall is a call queued for a slot.
 type waitingCall struct {
 	slotRequest
-	found chan slot // has room for the one place
+	granted chan slot // buffered for one slot
 }
 
-// slotRequest is a call that looks for a worker.
-type slotRequest struct {
-	tried      []*Worker // that it does not go to again
-	mayHaveRun bool      // so it goes only to a worker that promises, by its offer, that it may run twice
-}
-
-// choose takes a place for a call at the worker that runs the fewest calls and has room. If all workers
-// run as many calls of the function as they take, the call waits for its turn, as it does for a function in
-// Go. The refusal says why no worker takes the call. Another node may still have one.
-func (c *group) choose(ctx context.Context, a slotRequest, counts *observe.Counters) slot {
-	c.mu.Lock()
-	found, busy := c.find(a, false)
+// acquire reserves a slot at the least loaded worker. If all are at their concurrency limit, the
+// call is queued, as for a Go function. After a rejection, another node may still run the call.
+func (g *group) acquire(ctx context.Context, req slotRequest) slot {
+	g.mu.Lock()
+	found, busy := g.tryAcquire(req, false)
 	if found.member != nil || busy == 0 {
-		c.mu.Unlock()
+		g.mu.Unlock()
 		return found
 	}
-	if room := admission.QueueFactor * busy; c.waiting.Len() >= room {
-		c.mu.Unlock()
+	if capacity := admission.QueueFactor * busy; g.waiting.Len() >= capacity {
+		g.mu.Unlock()
 		e := rpcerr.LimitError("max_concurrent", int64(busy), rpcerr.ExecutedNo,
-			"the workers of the function run %d calls already and %d wait, which are their bounds: try again, or elsewhere", busy, room)
-		return slot{refusal: e.WithDetail("queued", int64(room))}
+			"the workers of the function run %d calls already and %d wait, which are their bounds: try again, or elsewhere", busy, capacity)
+		return slot{err: e.WithDetail("queued", int64(capacity))}
 	}
-	w := &waitingCall{a, make(chan slot, 1)}
-	e := c.waiting.PushBack(w)
-	c.mu.Unlock()
-	counts.Add(observe.Queued, 1)
-	defer counts.Add(observe.Queued, -1)
+	w := &waitingCall{req, make(chan slot, 1)}
+	e := g.waiting.PushBack(w)
+	g.mu.Unlock()
+	g.counters.Add(observe.Queued, 1)
+	defer g.counters.Add(observe.Queued, -1)
 	select {
-	case found = <-w.found:
+	case found = <-w.granted:
 		return found
 	case <-ctx.Done():
 	}
-	c.mu.Lock()
-	c.waiting.Remove(e) // does nothing if settle has removed it
-	c.mu.Unlock()
+	g.mu.Lock()
+	g.waiting.Remove(e) // no-op if dispatch removed it
+	g.mu.Unlock()
 	select {
-	case found = <-w.found: // it came at the same time, and another call can use it
+	case found = <-w.granted: // raced with the cancellation: pass the slot on
 		if found.member != nil {
-			c.leave(found.member)
+			g.release(found.member)
 		}
 	default:
 	}
-	return slot{refusal: rpcerr.FromContext(ctx, rpcerr.ExecutedNo)}
+	return slot{err: rpcerr.FromContext(ctx, rpcerr.ExecutedNo)}
 }
 
-// find takes a place for a call. If all workers that could take the call run as many calls of the function as
-// they take, it returns no place, and how many calls these run. The caller holds mu.
-func (c *group) find(a slotRequest, waited bool) (found slot, busy int) {
-	var best *groupMember
+// release returns a slot reserved by acquire.
+func (g *group) release(m *member) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	m.running--
+	m.worker.inFlight.Add(-1)
+	g.dispatch(1)
+}
+
+// tryAcquire reserves a slot without waiting. If all eligible workers are at their concurrency
+// limit, it returns the number of their slots as busy. The caller holds g.mu.
+func (g *group) tryAcquire(req slotRequest, waited bool) (found slot, busy int) {
+	var best *member
 	var full *rpcerr.Error
-	for i := range c.members {
-		h := c.members[(c.next+i)%len(c.members)]
-		if !h.suits(a) {
+	for i := range g.members {
+		m := g.members[(g.next+i)%len(g.members)]
+		if !m.eligible(req) {
 			continue
 		}
-		most := h.offer.MaxConcurrent
-		if most > 0 && h.running >= most {
-			busy += min(most, maxWorkerQueue)
+		limit := m.offer.MaxConcurrent
+		if limit > 0 && m.running >= limit {
+			busy += min(limit, maxQueuedSlots)
 			continue
 		}
-		// A call that has waited for its turn does not wait for those of other functions too, which nothing
-		// would tell this group of.
-		if e := h.worker.full(); e != nil && (most == 0 || !waited) {
+		// A queued call ignores the per-link limit, because this group is not notified when calls
+		// of other functions finish.
+		if e := m.worker.checkCapacity(); e != nil && (limit == 0 || !waited) {
 			full = e
 			continue
 		}
-		if best == nil || h.worker.InFlight.Load() < best.worker.InFlight.Load() {
-			best = h
+		if best == nil || m.worker.inFlight.Load() < best.worker.inFlight.Load() {
+			best = m
 		}
 	}
 	switch {
 	case best != nil:
-		c.next++
+		g.next++
 		best.running++
-		best.worker.InFlight.Add(1)
+		best.worker.inFlight.Add(1)
 		return slot{member: best, offer: best.offer}, 0
 	case busy > 0:
 		return slot{}, busy
 	case full != nil:
-		return slot{refusal: full}, 0
+		return slot{err: full}, 0
 	default:
-		return slot{refusal: rpcerr.New(rpcerr.NotFound, rpcerr.ExecutedNo, "the function %q was withdrawn a moment ago by the last worker that had it %s: try again", c.name, registry.DescribeLocs(c.locs))}, 0
+		return slot{err: rpcerr.New(rpcerr.NotFound, rpcerr.ExecutedNo,
+			"the function %q was withdrawn a moment ago by the last worker that had it %s: try again", g.name, registry.DescribeLocs(g.locs))}, 0
 	}
 }
 
-// maxWorkerQueue bounds what one worker adds to the calls that may wait, a quarter of it.
-const maxWorkerQueue = 1 << 14
-
-// settle gives places to at most so many of the calls that wait, the first ones first, and refuses those that
-// no worker is left for. So whenever there is room for a call, none that could use it waits. The caller holds
-// mu.
-func (c *group) settle(most int) {
-	for e := c.waiting.Front(); e != nil && most > 0; {
+// dispatch grants slots to up to limit queued calls, oldest first, and rejects those with no
+// eligible worker left. So no call waits while a slot that it could use is free. The caller holds
+// g.mu.
+func (g *group) dispatch(limit int) {
+	for e := g.waiting.Front(); e != nil && limit > 0; {
 		next := e.Next()
 		w, _ := e.Value.(*waitingCall)
-		if found, busy := c.find(w.slotRequest, true); busy == 0 {
-			c.waiting.Remove(e)
-			w.found <- found
+		if found, busy := g.tryAcquire(w.slotRequest, true); busy == 0 {
+			g.waiting.Remove(e)
+			w.granted <- found
 			if found.member != nil {
-				most--
+				limit--
 			}
 		}
 		e = next
 	}
 }
 
-// suits reports whether a call may go to the worker.
-func (h *groupMember) suits(a slotRequest) bool {
-	return !slices.Contains(a.tried, h.worker) && (h.offer.Idempotent || !a.mayHaveRun)
-}
-
-// full says why the worker takes no further call, and returns nil if it does. Calls of other groups may begin
-// at the same moment, so the number of calls on a link may exceed its bound by as many.
-func (w *Worker) full() *rpcerr.Error {
-	if most := int64(w.self.Config.MaxInFlightPerLink); w.InFlight.Load() >= most {
-		return rpcerr.InFlightError("in_flight_per_link", most, "calls are running at the worker")
-	}
-	return nil
-}
-
-// leave gives back the place that choose took.
-func (c *group) leave(h *groupMember) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	h.running--
-	h.worker.InFlight.Add(-1)
-	c.settle(1)
+// eligible reports whether the member may run the call.
+func (m *member) eligible(req slotRequest) bool {
+	return !slices.Contains(req.tried, m.worker) && (m.offer.Idempotent || !req.mayHaveRun)
 }

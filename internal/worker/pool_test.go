@@ -16,14 +16,13 @@ import (
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
-// payroll is the model of a registry that workers join and leave. It is one flat list of
-// all offers.
-type payroll struct {
-	own   map[string]bool // what the program registered, by name and locs
-	hands []handed
+// poolModel is a reference model of the pool: a flat list of all offers.
+type poolModel struct {
+	local   map[string]bool // what the program registered, by name and locs
+	entries []modelOffer
 }
 
-type handed struct {
+type modelOffer struct {
 	key    string
 	worker int
 	offer  wire.WorkerOffer
@@ -31,50 +30,50 @@ type handed struct {
 
 func offerKey(name string, locs []string) string { return name + " " + strings.Join(locs, " ") }
 
-// join reports whether what a worker offers is taken, and takes it.
-func (p *payroll) join(worker int, offers []wire.WorkerOffer) bool {
+// register adds a worker's offers and reports whether they were accepted.
+func (p *poolModel) register(worker int, offers []wire.WorkerOffer) bool {
 	for _, o := range offers {
-		if p.own[offerKey(o.Function, o.Locs)] {
+		if p.local[offerKey(o.Function, o.Locs)] {
 			return false
 		}
 	}
 	for _, o := range offers {
-		h := handed{offerKey(o.Function, o.Locs), worker, o}
-		i := slices.IndexFunc(p.hands, func(x handed) bool { return x.key == h.key && x.worker == worker })
+		m := modelOffer{offerKey(o.Function, o.Locs), worker, o}
+		i := slices.IndexFunc(p.entries, func(x modelOffer) bool { return x.key == m.key && x.worker == worker })
 		if i >= 0 {
-			p.hands[i] = h
+			p.entries[i] = m
 		} else {
-			p.hands = append(p.hands, h)
+			p.entries = append(p.entries, m)
 		}
 	}
 	return true
 }
 
-func (p *payroll) part(worker int, offers []wire.WorkerOffer) {
-	p.hands = slices.DeleteFunc(p.hands, func(h handed) bool {
-		return h.worker == worker && (offers == nil || slices.ContainsFunc(offers, func(o wire.WorkerOffer) bool {
-			return o.Function == h.offer.Function && (len(o.Locs) == 0 || slices.Equal(o.Locs, h.offer.Locs))
+func (p *poolModel) unregister(worker int, offers []wire.WorkerOffer) {
+	p.entries = slices.DeleteFunc(p.entries, func(m modelOffer) bool {
+		return m.worker == worker && (offers == nil || slices.ContainsFunc(offers, func(o wire.WorkerOffer) bool {
+			return o.Function == m.offer.Function && (len(o.Locs) == 0 || slices.Equal(o.Locs, m.offer.Locs))
 		}))
 	})
 }
 
 // offers returns the offers of the model, in the form of describedOffers.
-func (p *payroll) offers() map[string]string {
+func (p *poolModel) offers() map[string]string {
 	list := make(map[string]string)
-	for key := range p.own {
+	for key := range p.local {
 		list[key] = "() false \"\""
 	}
-	for _, h := range p.hands {
+	for _, m := range p.entries {
 		idempotent, doc := true, ""
-		for _, other := range p.hands {
-			if other.key == h.key {
+		for _, other := range p.entries {
+			if other.key == m.key {
 				idempotent = idempotent && other.offer.Idempotent
 				if doc == "" {
 					doc = other.offer.Doc
 				}
 			}
 		}
-		list[h.key] = fmt.Sprintf("(...any) any %t %q", idempotent, doc)
+		list[m.key] = fmt.Sprintf("(...any) any %t %q", idempotent, doc)
 	}
 	return list
 }
@@ -87,9 +86,8 @@ func describedOffers(r *registry.Registry) map[string]string {
 	return list
 }
 
-// TestRegistryOfWorkers: workers join, change their offers and leave, and the program
-// registers and withdraws functions of its own. The registry has the same offers as the
-// model after each step, and tells the cluster only of changes.
+// TestRegistryOfWorkers checks that the registry matches the model while workers and the program
+// register and unregister functions, and that it notifies the cluster only of changes.
 func TestRegistryOfWorkers(t *testing.T) {
 	drawOffer := rapid.Custom(func(t *rapid.T) wire.WorkerOffer {
 		return wire.WorkerOffer{
@@ -100,32 +98,32 @@ func TestRegistryOfWorkers(t *testing.T) {
 		}
 	})
 	rapid.Check(t, func(t *rapid.T) {
-		told := 0
+		notified := 0
 		r := new(registry.Registry)
-		registry.NewLocal(r, nil, func() { told++ })
-		all := newPool(r, maxOfferBytes)
-		model := &payroll{own: map[string]bool{}}
+		registry.NewLocal(r, nil, func() { notified++ })
+		pool := newPool(r, maxOfferBytes)
+		model := &poolModel{local: map[string]bool{}}
 		workers := make([]*Worker, 3)
 		for i := range workers {
 			workers[i] = &Worker{groups: make(map[*group]struct{})}
 		}
 		step := func(change func()) {
-			before, toldBefore := describedOffers(r), told
+			before, notifiedBefore := describedOffers(r), notified
 			change()
 			now := describedOffers(r)
 			if diff := cmp.Diff(model.offers(), now); diff != "" {
 				t.Fatalf("(-model +registry):\n%s", diff)
 			}
-			if changed := !cmp.Equal(before, now); changed != (told > toldBefore) {
-				t.Fatalf("changed %t, told %d times", changed, told-toldBefore)
+			if changed := !cmp.Equal(before, now); changed != (notified > notifiedBefore) {
+				t.Fatalf("changed %t, notified %d times", changed, notified-notifiedBefore)
 			}
 			for i, w := range workers {
-				if n := len(slices.DeleteFunc(slices.Clone(model.hands), func(h handed) bool { return h.worker != i })); n != len(w.groups) {
+				if n := len(slices.DeleteFunc(slices.Clone(model.entries), func(m modelOffer) bool { return m.worker != i })); n != len(w.groups) {
 					t.Fatalf("worker %d is in %d groups, want %d", i, len(w.groups), n)
 				}
 			}
-			if len(all.groups) > 0 && len(model.hands) == 0 {
-				t.Fatalf("%d groups are left", len(all.groups))
+			if len(pool.groups) > 0 && len(model.entries) == 0 {
+				t.Fatalf("%d groups are left", len(pool.groups))
 			}
 		}
 		t.Repeat(map[string]func(*rapid.T){
@@ -133,20 +131,20 @@ func TestRegistryOfWorkers(t *testing.T) {
 				i := rapid.IntRange(0, 2).Draw(t, "worker")
 				offers := rapid.SliceOfN(drawOffer, 0, 4).Draw(t, "offers")
 				step(func() {
-					if err := all.Register(workers[i], offers, 0); (err == nil) != model.join(i, offers) {
+					if err := pool.Register(workers[i], offers, 0); (err == nil) != model.register(i, offers) {
 						t.Fatalf("got %v", err)
 					}
 				})
 			},
-			"part": func(t *rapid.T) {
+			"leave": func(t *rapid.T) {
 				i := rapid.IntRange(0, 2).Draw(t, "worker")
 				offers := rapid.SliceOfN(drawOffer, 0, 2).Draw(t, "offers")
 				if rapid.Bool().Draw(t, "everything") {
 					offers = nil
 				}
 				step(func() {
-					all.Unregister(workers[i], offers)
-					model.part(i, offers)
+					pool.Unregister(workers[i], offers)
+					model.unregister(i, offers)
 				})
 			},
 			"register": func(t *rapid.T) {
@@ -158,7 +156,7 @@ func TestRegistryOfWorkers(t *testing.T) {
 						t.Fatalf("got %v", err)
 					}
 					if !taken {
-						model.own[key] = true
+						model.local[key] = true
 					}
 				})
 			},
@@ -166,10 +164,10 @@ func TestRegistryOfWorkers(t *testing.T) {
 				o := drawOffer.Draw(t, "offer")
 				step(func() {
 					had := false
-					for key := range model.own {
+					for key := range model.local {
 						if key == offerKey(o.Function, o.Locs) || len(o.Locs) == 0 && strings.HasPrefix(key, o.Function+" ") {
 							had = true
-							delete(model.own, key)
+							delete(model.local, key)
 						}
 					}
 					if got := r.Unregister(o.Function, o.Locs...); got != had {
@@ -181,9 +179,9 @@ func TestRegistryOfWorkers(t *testing.T) {
 	})
 }
 
-// TestCrewsBound: the offers of all workers together have a bound.
-func TestCrewsBound(t *testing.T) {
-	all := newPool(new(registry.Registry), maxOfferBytes)
+// TestPoolOfferLimit checks the limits on the number of offers per worker and per node.
+func TestPoolOfferLimit(t *testing.T) {
+	pool := newPool(new(registry.Registry), maxOfferBytes)
 	offers := func(from, n int) []wire.WorkerOffer {
 		list := make([]wire.WorkerOffer, n)
 		for i := range list {
@@ -191,42 +189,43 @@ func TestCrewsBound(t *testing.T) {
 		}
 		return list
 	}
-	for i := range maxWorkerGroups / maxWorkerOffers {
+	for i := range maxGroups / maxWorkerOffers {
 		w := &Worker{groups: make(map[*group]struct{})}
-		if err := all.Register(w, offers(i*maxWorkerOffers, maxWorkerOffers), 0); err != nil {
+		if err := pool.Register(w, offers(i*maxWorkerOffers, maxWorkerOffers), 0); err != nil {
 			t.Fatal(err)
 		}
-		if err := all.Register(w, offers(0, 1), 0); (err == nil) != (i == 0) {
+		if err := pool.Register(w, offers(0, 1), 0); (err == nil) != (i == 0) {
 			t.Fatalf("one more of worker %d: %v", i, err)
 		}
 	}
-	more := &Worker{groups: make(map[*group]struct{})}
-	err := all.Register(more, offers(maxWorkerGroups, 1), 0)
-	if err == nil || err.Code != rpcerr.ResourceExhausted || err.Details[wire.DetailLimit] != "offers_of_workers" || err.Details[wire.DetailMax] != int64(maxWorkerGroups) {
+	extraLocs := &Worker{groups: make(map[*group]struct{})}
+	err := pool.Register(extraLocs, offers(maxGroups, 1), 0)
+	if err == nil || err.Code != rpcerr.ResourceExhausted ||
+		err.Details[wire.DetailLimit] != "offers_of_workers" || err.Details[wire.DetailMax] != int64(maxGroups) {
 		t.Errorf("got %v", err)
 	}
-	if err := all.Register(more, offers(0, maxWorkerOffers), 0); err != nil {
+	if err := pool.Register(extraLocs, offers(0, maxWorkerOffers), 0); err != nil {
 		t.Errorf("what others offer too: %v", err)
 	}
-	if n := all.registry.Count(); n != maxWorkerGroups {
+	if n := pool.registry.Count(); n != maxGroups {
 		t.Errorf("%d offers", n)
 	}
 }
 
-// TestCrewsRoom: the bytes of names, locs and docs of all workers' offers have a bound. A
-// worker that leaves makes room for others.
-func TestCrewsRoom(t *testing.T) {
+// TestPoolByteLimit checks the limit on the total size of offers, and that unregistering frees
+// capacity.
+func TestPoolByteLimit(t *testing.T) {
 	offer := func(name string, doc int, locs ...string) []wire.WorkerOffer {
 		return []wire.WorkerOffer{{Function: name, Doc: strings.Repeat("x", doc), Locs: locs}}
 	}
-	const room = 100 // bytes; an offer takes 8 besides its text, a loc 4
-	all := newPool(new(registry.Registry), room)
+	const capacity = 100 // bytes; an offer takes 8 besides its text, a loc 4
+	pool := newPool(new(registry.Registry), capacity)
 	a := &Worker{groups: make(map[*group]struct{})}
 	b := &Worker{groups: make(map[*group]struct{})}
 	for i, step := range []struct {
-		worker *Worker
-		offers []wire.WorkerOffer
-		taken  bool
+		worker   *Worker
+		offers   []wire.WorkerOffer
+		accepted bool
 	}{
 		{a, offer("f", 0, strings.Repeat("l", 88)), false}, // 101
 		{a, offer("f", 92), false},                         // 101
@@ -238,16 +237,17 @@ func TestCrewsRoom(t *testing.T) {
 		{a, offer("f", 42), false},                         // 101
 		{a, append(offer("f", 41), offer("h", 0)...), false},
 	} {
-		err := all.Register(step.worker, step.offers, 0)
-		if (err == nil) != step.taken {
+		err := pool.Register(step.worker, step.offers, 0)
+		if (err == nil) != step.accepted {
 			t.Fatalf("step %d: got %v", i, err)
 		}
-		if err != nil && (err.Code != rpcerr.ResourceExhausted || err.Details[wire.DetailLimit] != "offer_bytes" || err.Details[wire.DetailMax] != int64(room)) {
+		if err != nil && (err.Code != rpcerr.ResourceExhausted ||
+			err.Details[wire.DetailLimit] != "offer_bytes" || err.Details[wire.DetailMax] != int64(capacity)) {
 			t.Errorf("step %d: got %v %v", i, err, err.Details)
 		}
 	}
-	all.Unregister(b, nil)
-	if err := all.Register(a, append(offer("f", 41), offer("h", 41)...), 0); err != nil {
+	pool.Unregister(b, nil)
+	if err := pool.Register(a, append(offer("f", 41), offer("h", 41)...), 0); err != nil {
 		t.Errorf("when a worker has gone: %v", err)
 	}
 }

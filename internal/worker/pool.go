@@ -1,0 +1,204 @@
+package worker
+
+import (
+	"cmp"
+	"errors"
+	"slices"
+	"sync"
+
+	"github.com/mpreg/mpreg/internal/link"
+	"github.com/mpreg/mpreg/internal/nodestate"
+	"github.com/mpreg/mpreg/internal/registry"
+	"github.com/mpreg/mpreg/internal/route"
+	"github.com/mpreg/mpreg/internal/rpcerr"
+	"github.com/mpreg/mpreg/internal/wire"
+)
+
+// Limits on workers' offers, which are gossiped to the whole cluster.
+const (
+	maxWorkerOffers = 1 << 10 // per worker
+	maxGroups       = 1 << 13 // per node
+	maxOfferBytes   = 8 << 20 // per node
+)
+
+// Pool holds all workers of a node, and keeps their functions in its registry. It is safe for
+// concurrent use.
+type Pool struct {
+	node     *nodestate.State
+	registry *registry.Registry
+	retries  *route.RetryBudget
+
+	mu     sync.Mutex                    // acquired after the registry's lock
+	groups map[*registry.Function]*group // by the function that represents the group in the registry
+}
+
+// NewPool returns an empty pool. Retries on another worker are paid from the node's retry budget.
+func NewPool(node *nodestate.State, r *registry.Registry, retries *route.RetryBudget) *Pool {
+	return &Pool{node: node, registry: r, retries: retries, groups: make(map[*registry.Function]*group)}
+}
+
+// Register adds all of a worker's offers, or none if it returns an error. maxCallBytes, unless 0, is
+// the size of the largest call that the worker accepts.
+func (p *Pool) Register(w *Worker, offers []wire.WorkerOffer, maxCallBytes int64) *rpcerr.Error {
+	list, err := normalizeOffers(offers, w.locs)
+	if err != nil {
+		return err
+	}
+	// The node's catalog travels in one message, and peers usually have the same size limit. Half of
+	// it is left for Go functions.
+	capacity := min(maxOfferBytes, p.node.Config.MaxMessageBytes/2)
+	p.update(func(tx *registry.Tx) {
+		if err = p.checkOffers(tx, w, list, capacity); err != nil {
+			return
+		}
+		if maxCallBytes != 0 {
+			w.maxCallBytes.Store(maxCallBytes) // before the first call can arrive
+		}
+		for _, o := range list {
+			g := p.groups[tx.Get(o.Function, o.Locs)]
+			if g == nil {
+				g = &group{name: o.Function, locs: o.Locs, retries: p.retries, counters: &p.node.Counters}
+			}
+			g.add(w, o)
+			g.size = max(g.size, offerSize(o))
+			w.groups[g] = struct{}{}
+			p.publish(tx, g)
+		}
+	})
+	return err
+}
+
+// Unregister withdraws offers of w. An offer without locs matches all offers of that name; a nil
+// slice matches all offers.
+func (p *Pool) Unregister(w *Worker, offers []wire.WorkerOffer) {
+	sets := make(map[string][][]string) // by name
+	for _, o := range offers {
+		if len(o.Locs) > 0 {
+			o.Locs = slices.Concat(o.Locs, w.locs)
+		}
+		if set, err := registry.LocSet(o.Locs); err == nil { // invalid locs match nothing
+			sets[o.Function] = append(sets[o.Function], set)
+		}
+	}
+	p.update(func(tx *registry.Tx) {
+		for g := range w.groups {
+			if offers != nil && !slices.ContainsFunc(sets[g.name], func(set []string) bool {
+				return len(set) == 0 || slices.Equal(set, g.locs)
+			}) {
+				continue
+			}
+			delete(w.groups, g)
+			g.remove(w)
+			p.publish(tx, g)
+		}
+	})
+}
+
+// Disconnect withdraws the functions of w, fails its calls, and returns how many there were.
+func (p *Pool) Disconnect(w *Worker, cause error) int {
+	lost := rpcerr.New(rpcerr.Unavailable, rpcerr.ExecutedMaybe, "the worker that ran the function is gone: %w", cause)
+	w.mu.Lock()
+	w.disconnected = lost
+	calls := w.calls
+	w.calls = nil
+	w.mu.Unlock()
+	p.Unregister(w, nil) // before the replies, so that no retry picks this worker
+	tooLarge := ""
+	if closed, ok := errors.AsType[*link.CloseError](cause); ok && closed.Remote && closed.Code == link.StatusTooBig {
+		tooLarge = largestCall(calls)
+	}
+	for u, c := range calls {
+		if u == tooLarge {
+			c.reply <- callReply{err: callTooLarge(c.size)}
+			continue
+		}
+		c.reply <- callReply{err: lost}
+	}
+	return len(calls)
+}
+
+// Count returns the number of workers with at least one offer.
+func (p *Pool) Count() int {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	offering := make(map[*Worker]struct{})
+	for _, g := range p.groups {
+		g.mu.Lock()
+		for _, m := range g.members {
+			offering[m.worker] = struct{}{}
+		}
+		g.mu.Unlock()
+	}
+	return len(offering)
+}
+
+// update runs f with the registry and the pool locked.
+func (p *Pool) update(f func(*registry.Tx)) {
+	p.registry.Update(func(tx *registry.Tx) {
+		p.mu.Lock()
+		defer p.mu.Unlock()
+		f(tx)
+	})
+}
+
+// checkOffers checks offers for conflicts and against the limits. The caller holds p.mu.
+func (p *Pool) checkOffers(tx *registry.Tx, w *Worker, offers []workerOffer, capacity int64) *rpcerr.Error {
+	perWorker, newOffers, newLocs, size := len(w.groups), 0, 0, int64(0)
+	for _, g := range p.groups {
+		size += g.size
+	}
+	for _, o := range offers {
+		existing := tx.Get(o.Function, o.Locs)
+		if existing == nil {
+			newOffers++
+			newLocs += len(o.Locs)
+			perWorker++
+			size += offerSize(o)
+			continue
+		}
+		g := p.groups[existing]
+		if g == nil {
+			return rpcerr.New(rpcerr.InvalidRequest, rpcerr.ExecutedNo,
+				"the function %q %s is the node's own: offer it with other locs", o.Function, registry.DescribeLocs(o.Locs))
+		}
+		if _, in := w.groups[g]; !in {
+			perWorker++
+		}
+		size += max(0, offerSize(o)-g.size)
+	}
+	if err := tx.CheckCapacity(newOffers, newLocs); err != nil {
+		return rpcerr.New(rpcerr.ResourceExhausted, rpcerr.ExecutedNo,
+			"%w", err).WithDetail(wire.DetailLimit, "offers_of_node")
+	}
+	return cmp.Or(
+		checkLimit("offers_per_link", "functions of the worker", int64(perWorker), maxWorkerOffers),
+		checkLimit("offers_of_workers", "functions of workers", int64(len(p.groups)+newOffers), maxGroups),
+		checkLimit("offer_bytes", "bytes of names, locs and docs of what workers offer", size, capacity),
+	)
+}
+
+// publish updates a group's offer in the registry. Calls may be using the old offer, so it is replaced,
+// not modified.
+func (p *Pool) publish(tx *registry.Tx, g *group) {
+	before := tx.Get(g.name, g.locs)
+	doc, idempotent, empty := g.describe()
+	if before != nil && !empty && before.Doc == doc && before.Idempotent == idempotent {
+		return
+	}
+	delete(p.groups, before)
+	var fn *registry.Function
+	if !empty {
+		fn = g.function(doc, idempotent)
+		p.groups[fn] = g
+	}
+	tx.Set(g.name, g.locs, fn)
+}
+
+// checkLimit returns an error if n exceeds limit.
+func checkLimit(name, what string, n, limit int64) *rpcerr.Error {
+	if n <= limit {
+		return nil
+	}
+	return rpcerr.LimitError(name, limit, rpcerr.ExecutedNo,
+		"there would be %d %s, and the bound %s is %d", n, what, name, limit)
+}
