@@ -14,120 +14,129 @@ import (
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
-// Handler answers the HTTP requests of a node.
+// Paths of the call API.
+const (
+	pathCall = "/call"
+	pathRun  = "/run"
+)
+
+// Handler serves the HTTP requests of a node. It is safe for concurrent use.
 type Handler struct {
-	node     *nodestate.State
-	gate     *admission.Controller
-	cluster  *cluster.Cluster
-	engine   *engine.Engine
-	sessions *session.Manager
+	node      *nodestate.State
+	admission *admission.Controller
+	cluster   *cluster.Cluster
+	engine    *engine.Engine
+	sessions  *session.Manager
 
-	pages     http.ServeMux // routes added by the application
-	webShares hostQuotas
-	render    func(*wire.Response) ([]byte, error)
+	routes http.ServeMux // added by the application
+	quotas hostQuotas
+	render func(*wire.Response) ([]byte, error)
 }
 
-// NewHandler returns the handler of n. render encodes the response to POST /run.
-func NewHandler(n *nodestate.State, gate *admission.Controller, members *cluster.Cluster, eng *engine.Engine, sessions *session.Manager,
-	render func(*wire.Response) ([]byte, error)) *Handler {
-	return &Handler{node: n, gate: gate, cluster: members, engine: eng, sessions: sessions, render: render}
+// NewHandler returns the handler of a node. render encodes the response to POST /run.
+func NewHandler(
+	node *nodestate.State, admission *admission.Controller, cluster *cluster.Cluster, engine *engine.Engine,
+	sessions *session.Manager, render func(*wire.Response) ([]byte, error),
+) *Handler {
+	return &Handler{node: node, admission: admission, cluster: cluster, engine: engine, sessions: sessions, render: render}
 }
 
-// HTTP implements mpreg.Server.HTTP.
-func (s *Handler) HTTP() http.Handler { return http.HandlerFunc(s.serveWeb) }
+// HTTP returns a handler for websockets, the application's routes and the built-in routes, in that
+// order of precedence.
+func (h *Handler) HTTP() http.Handler { return http.HandlerFunc(h.route) }
 
-func (s *Handler) serveWeb(w http.ResponseWriter, r *http.Request) {
+func (h *Handler) route(w http.ResponseWriter, r *http.Request) {
 	if websocket.IsWebSocketUpgrade(r) {
-		s.ServeHTTP(w, r)
+		h.ServeHTTP(w, r)
 		return
 	}
-	if _, pattern := s.pages.Handler(r); pattern != "" {
-		s.pages.ServeHTTP(w, r)
+	if _, pattern := h.routes.Handler(r); pattern != "" {
+		h.routes.ServeHTTP(w, r)
 		return
 	}
 	switch path := r.URL.Path; {
 	case path == "/healthz":
-		s.ServeHealth(w, r)
+		h.ServeHealth(w, r)
 	case path == "/readyz":
-		s.ServeReady(w, r)
+		h.ServeReady(w, r)
 	case path == pathCall, strings.HasPrefix(path, pathCall+"/"):
-		s.serveCall(w, r)
+		h.serveCall(w, r)
 	case path == pathRun:
-		s.serveRun(w, r)
+		h.serveRun(w, r)
 	case path == pathOpenAPI:
-		s.serveOpenAPI(w, r)
+		h.serveOpenAPI(w, r)
 	default:
-		s.ServeHTTP(w, r) // says what the node takes
+		h.ServeHTTP(w, r) // explains how to connect
 	}
 }
 
-// Handle implements mpreg.Server.Handle.
-func (s *Handler) Handle(pattern string, h http.Handler) {
-	s.pages.Handle(pattern, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		by, status, refusal := s.sessions.Authenticate(r)
-		if refusal != nil {
-			if status == http.StatusUnauthorized {
-				w.Header().Set("WWW-Authenticate", "Bearer")
-			}
-			http.Error(w, refusal.Message, status)
-			return
-		}
-		if refusal := s.engine.AuthorizeHTTP(r, by); refusal != nil {
-			http.Error(w, refusal.Message, http.StatusForbidden)
-			return
-		}
-		h.ServeHTTP(w, r)
-	}))
-}
-
-// HandlePublic implements mpreg.Server.HandlePublic.
-func (s *Handler) HandlePublic(pattern string, h http.Handler) { s.pages.Handle(pattern, h) }
-
-// ServeHealth implements mpreg.Server.ServeHealth.
-func (s *Handler) ServeHealth(w http.ResponseWriter, _ *http.Request) {
-	tell(w, s.node.Reached(nodestate.Serving) && !s.node.Reached(nodestate.Stopped), "the node does not serve")
-}
-
-// ServeReady implements mpreg.Server.ServeReady.
-func (s *Handler) ServeReady(w http.ResponseWriter, _ *http.Request) {
-	reason := s.NotReadyReason()
-	tell(w, reason == "", reason)
-}
-
-// NotReadyReason says why no calls should be sent to this node. It is empty if they should.
-func (s *Handler) NotReadyReason() string {
-	switch {
-	case !s.node.Reached(nodestate.Serving):
-		return "the node does not serve yet"
-	case s.node.Draining():
-		return "the node drains"
-	case !s.cluster.Joined():
-		return "the node has not met its cluster yet"
-	default:
-		return ""
-	}
-}
-
-func tell(w http.ResponseWriter, fine bool, otherwise string) {
-	w.Header().Set("Cache-Control", "no-store")
-	if !fine {
-		http.Error(w, otherwise, http.StatusServiceUnavailable)
-		return
-	}
-	w.Header().Set("Content-Type", "text/plain; charset=utf-8")
-	_, _ = w.Write([]byte("ok\n")) // fails if the other end has gone
-}
-
-// ServeHTTP implements mpreg.Server.ServeHTTP.
-func (s *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+// ServeHTTP accepts a websocket and rejects any other request.
+func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if !websocket.IsWebSocketUpgrade(r) {
 		status := http.StatusBadRequest
-		if r.ProtoMajor < 2 { // a field Upgrade would make a message of HTTP/2 malformed, and 426 demands one
+		if r.ProtoMajor < 2 { // 426 requires an Upgrade header, which HTTP/2 forbids
 			status = http.StatusUpgradeRequired
 			w.Header().Set("Upgrade", "websocket")
 		}
 		http.Error(w, "this is an mpreg node: connect with a websocket", status)
 		return
 	}
-	s.sessions.Accept(w, r, nil)
+	h.sessions.Accept(w, r, nil)
+}
+
+// Handle adds a route that requires authentication and authorization.
+func (h *Handler) Handle(pattern string, next http.Handler) {
+	h.routes.Handle(pattern, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		identity, status, rejection := h.sessions.Authenticate(r)
+		if rejection != nil {
+			if status == http.StatusUnauthorized {
+				w.Header().Set("WWW-Authenticate", "Bearer")
+			}
+			http.Error(w, rejection.Message, status)
+			return
+		}
+		if rejection := h.engine.AuthorizeHTTP(r, identity); rejection != nil {
+			http.Error(w, rejection.Message, http.StatusForbidden)
+			return
+		}
+		next.ServeHTTP(w, r)
+	}))
+}
+
+// HandlePublic adds a route without access checks.
+func (h *Handler) HandlePublic(pattern string, next http.Handler) { h.routes.Handle(pattern, next) }
+
+// ServeHealth is the liveness probe. It succeeds while the node is serving or draining.
+func (h *Handler) ServeHealth(w http.ResponseWriter, _ *http.Request) {
+	writeProbe(w, h.node.Reached(nodestate.Serving) && !h.node.Reached(nodestate.Stopped), "the node does not serve")
+}
+
+// ServeReady is the readiness probe. It fails with the [Handler.NotReadyReason], if there is one.
+func (h *Handler) ServeReady(w http.ResponseWriter, _ *http.Request) {
+	reason := h.NotReadyReason()
+	writeProbe(w, reason == "", reason)
+}
+
+// NotReadyReason returns why the node should not receive calls, or "" if it is ready.
+func (h *Handler) NotReadyReason() string {
+	switch {
+	case !h.node.Reached(nodestate.Serving):
+		return "the node does not serve yet"
+	case h.node.Draining():
+		return "the node drains"
+	case !h.cluster.Joined():
+		return "the node has not met its cluster yet"
+	default:
+		return ""
+	}
+}
+
+func writeProbe(w http.ResponseWriter, ok bool, reason string) {
+	w.Header().Set("Cache-Control", "no-store")
+	if !ok {
+		http.Error(w, reason, http.StatusServiceUnavailable)
+		return
+	}
+	w.Header().Set("Content-Type", "text/plain; charset=utf-8")
+	_, _ = w.Write([]byte("ok\n")) // fails only if the client has disconnected
 }

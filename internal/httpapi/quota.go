@@ -9,8 +9,8 @@ import (
 	"github.com/mpreg/mpreg/internal/logging"
 )
 
-// hostQuotas has the shares of callers that come by HTTP. Such a caller has no link, so the host that
-// it calls from counts as one client.
+// hostQuotas holds the quotas of HTTP callers. They have no link, so each host counts as one
+// client.
 type hostQuotas struct {
 	mu    sync.Mutex
 	hosts map[string]*hostQuota
@@ -19,58 +19,61 @@ type hostQuotas struct {
 type hostQuota struct {
 	quota *admission.Quota
 
-	calls int // that have it; guarded by the mu of webShares
+	refs int // guarded by hostQuotas.mu
 }
 
-// of returns the share of a host, until release is called.
-func (w *hostQuotas) of(host string, gate *admission.Controller) (s *admission.Quota, release func()) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	found := w.hosts[host]
-	if found == nil {
-		found = &hostQuota{quota: gate.NewQuota()}
-		if w.hosts == nil {
-			w.hosts = make(map[string]*hostQuota)
+// acquire returns the quota of host, which is valid until release is called.
+func (q *hostQuotas) acquire(host string, admission *admission.Controller) (quota *admission.Quota, release func()) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	entry := q.hosts[host]
+	if entry == nil {
+		entry = &hostQuota{quota: admission.NewQuota()}
+		if q.hosts == nil {
+			q.hosts = make(map[string]*hostQuota)
 		}
-		w.hosts[host] = found
+		q.hosts[host] = entry
 	}
-	found.calls++
-	return found.quota, func() {
-		w.mu.Lock()
-		defer w.mu.Unlock()
-		if found.calls--; found.calls == 0 {
-			delete(w.hosts, host)
+	entry.refs++
+	return entry.quota, func() {
+		q.mu.Lock()
+		defer q.mu.Unlock()
+		if entry.refs--; entry.refs == 0 {
+			delete(q.hosts, host)
 		}
 	}
 }
 
-// countedBody is the body of a request, whose bytes count among those that the node holds as they
-// arrive.
+// countedBody charges the bytes of a request body to the node and the quota as they arrive.
 type countedBody struct {
 	io.Reader
 
-	gate  *admission.Controller
-	share *admission.Quota
-	held  int64
+	admission *admission.Controller
+	quota     *admission.Quota
+	held      int64
 }
 
 func (b *countedBody) Read(p []byte) (n int, err error) {
 	n, err = b.Reader.Read(p)
-	if e := b.gate.ReceiveBytes(b.share, int64(n)); e != nil {
+	if e := b.admission.ReceiveBytes(b.quota, int64(n)); e != nil {
 		return n, e
 	}
 	b.held += int64(n)
 	return n, err
 }
 
-// release takes back what Read has counted.
-func (b *countedBody) release() { b.gate.AddBytes(b.share, -b.held) }
+// release returns the bytes that Read charged.
+func (b *countedBody) release() { b.admission.AddBytes(b.quota, -b.held) }
 
-// begin gives the call its share of the node. end has to be called when the call has ended.
-func (c *httpCall) begin() (end func()) {
-	of, release := c.server.webShares.of(logging.HostOf(c.r.RemoteAddr), c.server.gate)
-	c.share = of
-	c.body = &countedBody{Reader: http.MaxBytesReader(c.w, c.r.Body, c.server.node.Config.MaxMessageBytes), gate: c.server.gate, share: of}
+// acquireQuota attaches the host's quota to the call. Call end when the call has finished.
+func (c *httpCall) acquireQuota() (end func()) {
+	quota, release := c.handler.quotas.acquire(logging.HostOf(c.r.RemoteAddr), c.handler.admission)
+	c.quota = quota
+	c.body = &countedBody{
+		Reader:    http.MaxBytesReader(c.w, c.r.Body, c.handler.node.Config.MaxMessageBytes),
+		admission: c.handler.admission,
+		quota:     quota,
+	}
 	return func() {
 		c.body.release()
 		release()
