@@ -17,31 +17,29 @@ import (
 	"github.com/mpreg/mpreg/internal/supervisor/process"
 )
 
-// leaveTime is how long the processes may take to end after the last request.
-const leaveTime = 5 * time.Second
+// gracePeriod is how long processes may take to exit after Stop.
+const gracePeriod = 5 * time.Second
 
-// Spec is processes with the same command.
-type Spec struct {
-	N       int
-	Command func() *exec.Cmd
-	Locs    []string
-}
-
-// Supervisor is the processes that the node runs. They have a port of their own, on loopback, and a token for
-// each. So they need neither a certificate nor a way to the node's other port, and a token is of no use
-// anywhere else.
+// Supervisor runs the worker processes of a node.
 type Supervisor struct {
 	node   *nodestate.State
 	accept AcceptFunc
 
 	mu      sync.Mutex
-	pending []Spec        // that begin when the node serves
-	crew    *process.Pool // nil before the first process is started
-	port    *http.Server
+	pending []processSpec // started once the node is serving
+	pool    *process.Pool // nil until the first process starts
+	server  *http.Server
 	serving sync.WaitGroup
 	url     string
-	over    bool                // no process is started any more
+	stopped bool
 	tokens  map[string][]string // the locs of each running process, by its token
+}
+
+// processSpec describes a set of identical processes.
+type processSpec struct {
+	count   int
+	command func() *exec.Cmd
+	locs    []string
 }
 
 // AcceptFunc serves a worker's websocket, whose token it checks with lookup.
@@ -52,104 +50,107 @@ func New(node *nodestate.State, accept AcceptFunc) *Supervisor {
 	return &Supervisor{node: node, accept: accept}
 }
 
-// Add starts processes, or notes them for begin.
-func (t *Supervisor) Add(n int, command func() *exec.Cmd, locs []string) error {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	if t.over || t.node.Draining() {
+// Add runs n processes whose offers get the additional locs. If the node is not serving yet, they
+// wait for Start. It fails once the node is draining.
+func (s *Supervisor) Add(n int, command func() *exec.Cmd, locs []string) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.stopped || s.node.Draining() {
 		return errors.New("mpreg: Supervise: the node is draining or has stopped")
 	}
-	t.pending = append(t.pending, Spec{n, command, locs})
-	if !t.node.Reached(nodestate.Serving) {
+	s.pending = append(s.pending, processSpec{n, command, locs})
+	if !s.node.Reached(nodestate.Serving) {
 		return nil
 	}
-	return t.start()
+	return s.startLocked()
 }
 
-// Start starts the processes that were added before the node served.
-func (t *Supervisor) Start() error {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	return t.start()
+// Start starts the processes that were added before the node was serving.
+func (s *Supervisor) Start() error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.startLocked()
 }
 
-// start starts the processes that wait for it. mu is held.
-func (t *Supervisor) start() error {
-	if len(t.pending) == 0 {
+// Stop asks the processes to exit. Those that outlast the grace period are killed.
+func (s *Supervisor) Stop() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.stopped = true
+	if s.pool != nil {
+		s.pool.Stop(gracePeriod)
+	}
+}
+
+// Wait waits for the processes to exit, killing them once ctx is done, and closes the listener. It
+// must follow Stop.
+func (s *Supervisor) Wait(ctx context.Context) {
+	if s.pool == nil {
+		return
+	}
+	s.pool.Wait(ctx)
+	_ = s.server.Close()
+	s.serving.Wait()
+}
+
+// startLocked starts the pending processes.
+func (s *Supervisor) startLocked() error {
+	if len(s.pending) == 0 {
 		return nil
 	}
-	if t.crew == nil {
-		if err := t.listen(); err != nil {
+	if s.pool == nil {
+		if err := s.listen(); err != nil {
 			return err
 		}
-		t.crew = process.New(t.node.Log)
+		s.pool = process.New(s.node.Log)
 	}
-	for _, q := range t.pending {
-		for range q.N {
-			t.crew.Start(func() (*exec.Cmd, func()) { return t.prepare(q, t.node.Config.ClusterID) })
+	for _, spec := range s.pending {
+		for range spec.count {
+			s.pool.Start(func() (*exec.Cmd, func()) { return s.prepare(spec) })
 		}
 	}
-	t.pending = nil
+	s.pending = nil
 	return nil
 }
 
-// listen opens the port of the processes.
-func (t *Supervisor) listen() error {
-	l, err := new(net.ListenConfig).Listen(t.node.Context(), "tcp", "127.0.0.1:0")
+// listen starts the loopback server that the processes connect to.
+func (s *Supervisor) listen() error {
+	l, err := new(net.ListenConfig).Listen(s.node.Context(), "tcp", "127.0.0.1:0")
 	if err != nil {
-		return fmt.Errorf("mpreg: node %s can't listen for the workers that it starts: %w", t.node.Name(), err)
+		return fmt.Errorf("mpreg: node %s can't listen for the workers that it starts: %w", s.node.Name(), err)
 	}
-	t.url, t.tokens = "ws://"+l.Addr().String(), make(map[string][]string)
-	t.port = &http.Server{
-		Handler:           http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { t.accept(w, r, t.known) }),
-		ReadHeaderTimeout: t.node.Config.HandshakeTimeout,
-		BaseContext:       func(net.Listener) context.Context { return t.node.Context() },
+	s.url, s.tokens = "ws://"+l.Addr().String(), make(map[string][]string)
+	s.server = &http.Server{
+		Handler:           http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { s.accept(w, r, s.lookup) }),
+		ReadHeaderTimeout: s.node.Config.HandshakeTimeout,
+		BaseContext:       func(net.Listener) context.Context { return s.node.Context() },
 	}
-	t.serving.Go(func() { _ = t.port.Serve(l) })
+	s.serving.Go(func() { _ = s.server.Serve(l) })
 	return nil
 }
 
-// known is the door of the port.
-func (t *Supervisor) known(token string) (locs []string, ok bool) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	locs, ok = t.tokens[token]
+// lookup is the [session.TokenLookup] of the loopback server.
+func (s *Supervisor) lookup(token string) (locs []string, ok bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	locs, ok = s.tokens[token]
 	return locs, ok
 }
 
-// prepare returns the command of a process that is about to be started.
-func (t *Supervisor) prepare(q Spec, cluster string) (cmd *exec.Cmd, ended func()) {
-	if cmd = q.Command(); cmd == nil {
+// prepare returns the command for one run of a process, with a new token. cleanup revokes the
+// token.
+func (s *Supervisor) prepare(spec processSpec) (cmd *exec.Cmd, cleanup func()) {
+	if cmd = spec.command(); cmd == nil {
 		return nil, func() {}
 	}
 	token := rand.Text()
-	t.mu.Lock()
-	t.tokens[token] = q.Locs
-	t.mu.Unlock()
-	cmd.Env = config.WorkerEnv(cmd.Env, t.url, token, cluster)
+	s.mu.Lock()
+	s.tokens[token] = spec.locs
+	s.mu.Unlock()
+	cmd.Env = config.WorkerEnv(cmd.Env, s.url, token, s.node.Config.ClusterID)
 	return cmd, func() {
-		t.mu.Lock()
-		defer t.mu.Unlock()
-		delete(t.tokens, token)
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		delete(s.tokens, token)
 	}
-}
-
-// Stop asks the processes to end.
-func (t *Supervisor) Stop() {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	t.over = true
-	if t.crew != nil {
-		t.crew.Stop(leaveTime)
-	}
-}
-
-// Wait waits until the processes have ended, or kills them when last ends. leave was called before.
-func (t *Supervisor) Wait(last context.Context) {
-	if t.crew == nil {
-		return
-	}
-	t.crew.Wait(last)
-	_ = t.port.Close()
-	t.serving.Wait()
 }

@@ -4,6 +4,6 @@ package process
 
 import "os/exec"
 
-func alone(*exec.Cmd) {}
+func isolate(*exec.Cmd) {}
 
 func kill(cmd *exec.Cmd) { _ = cmd.Process.Kill() }

@@ -7,17 +7,17 @@ import (
 	"syscall"
 )
 
-// alone gives a process a group of its own. Otherwise a terminal would interrupt it together with this
-// program, which may still need it to finish its work.
-func alone(cmd *exec.Cmd) {
+// isolate puts a process in its own process group. Otherwise Ctrl-C would interrupt it along with
+// this program, which may still need it to drain.
+func isolate(cmd *exec.Cmd) {
 	if cmd.SysProcAttr == nil {
 		cmd.SysProcAttr = new(syscall.SysProcAttr)
 	}
-	cmd.SysProcAttr.Setpgid = !cmd.SysProcAttr.Setsid // a session has a group of its own
-	endWithParent(cmd.SysProcAttr)
+	cmd.SysProcAttr.Setpgid = !cmd.SysProcAttr.Setsid // a new session already has its own group
+	killWithParent(cmd.SysProcAttr)
 }
 
-// kill ends a process and its children.
+// kill kills a process and its process group.
 func kill(cmd *exec.Cmd) {
 	_ = syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL)
 	_ = cmd.Process.Kill()

@@ -2,5 +2,5 @@ package process
 
 import "syscall"
 
-// endWithParent has the system kill a process when this program ends, however it ends.
-func endWithParent(a *syscall.SysProcAttr) { a.Pdeathsig = syscall.SIGKILL }
+// killWithParent makes the kernel kill the process when this program exits for any reason.
+func killWithParent(a *syscall.SysProcAttr) { a.Pdeathsig = syscall.SIGKILL }

@@ -4,4 +4,4 @@ package process
 
 import "syscall"
 
-func endWithParent(*syscall.SysProcAttr) {}
+func killWithParent(*syscall.SysProcAttr) {}

@@ -1,9 +1,3 @@
-// Package process keeps processes running, and ends them with this one.
-//
-// The standard input of a process is a pipe of which this program holds the other end, and nothing is
-// ever written to it. It ends when the process should end. It also ends if this program is killed,
-// whatever the system, and for the children of the process too. So a process that reads its standard
-// input never outlives this program. On Linux no other process does either.
 package process
 
 import (
@@ -21,83 +15,84 @@ import (
 )
 
 const (
-	minPause = 100 * time.Millisecond // before a process is started again
-	maxPause = 30 * time.Second       // a process that has run for longer than this counts as well again
+	minBackoff = 100 * time.Millisecond // before a restart
+	maxBackoff = 30 * time.Second       // a run longer than this resets the backoff
 
-	// pipeTime is how long the children of a process that has ended may keep its output open.
-	pipeTime = 5 * time.Second
+	// waitDelay is how long the children of an exited process may keep its output open.
+	waitDelay = 5 * time.Second
 )
 
-// Pool is processes that run together, and end together.
+// Pool is a set of processes that are restarted until the pool stops.
 type Pool struct {
 	log     *slog.Logger
 	running sync.WaitGroup
 
-	leaving, killed context.Context // no process is started after leaving has ended
-	leave, kill     context.CancelFunc
-	late            *time.Timer // kills those that have not left
+	stopping, killed context.Context // no process starts once stopping is done
+	stop, kill       context.CancelFunc
+	killTimer        *time.Timer // fires after the grace period
 }
 
-// New returns a crew without processes.
+// New returns an empty pool that logs its processes' output and exits to log.
 func New(log *slog.Logger) *Pool {
-	c := &Pool{log: log}
-	c.leaving, c.leave = context.WithCancel(context.Background())
-	c.killed, c.kill = context.WithCancel(context.Background())
-	return c
+	p := &Pool{log: log}
+	p.stopping, p.stop = context.WithCancel(context.Background())
+	p.killed, p.kill = context.WithCancel(context.Background())
+	return p
 }
 
-// Start has a process run until the crew ends: whenever it has ended, it is started again. prepare
-// returns the command of each start, and what to call when the process has ended.
-func (c *Pool) Start(prepare func() (cmd *exec.Cmd, ended func())) {
-	c.running.Go(func() {
-		pause := backoff.Backoff{Min: minPause, Max: maxPause}
-		for c.leaving.Err() == nil {
-			begun := time.Now()
-			name, err := c.run(prepare)
-			if c.leaving.Err() != nil {
+// Start runs a process and restarts it with exponential backoff until Stop. prepare returns the
+// command for each run, and a function to call after that run.
+func (p *Pool) Start(prepare func() (cmd *exec.Cmd, cleanup func())) {
+	p.running.Go(func() {
+		delays := backoff.Backoff{Min: minBackoff, Max: maxBackoff}
+		for p.stopping.Err() == nil {
+			started := time.Now()
+			name, err := p.run(prepare)
+			if p.stopping.Err() != nil {
 				return
 			}
-			if time.Since(begun) > maxPause {
-				pause.Reset()
+			if time.Since(started) > maxBackoff {
+				delays.Reset()
 			}
-			wait := pause.Duration()
-			c.log.Warn("worker process ended: it is started again after a pause", "worker", name, "err", err, "for", time.Since(begun), "pause", wait)
+			wait := delays.Duration()
+			p.log.Warn("worker process ended: it is started again after a pause",
+				"worker", name, "err", err, "for", time.Since(started), "pause", wait)
 			select {
 			case <-time.After(wait):
-			case <-c.leaving.Done():
+			case <-p.stopping.Done():
 			}
 		}
 	})
 }
 
-// Stop asks all processes to end, by the end of their standard input. Those that run on for longer than
-// within are killed. [Pool.Wait] has to be called after it.
-func (c *Pool) Stop(within time.Duration) {
-	c.leave()
-	c.late = time.AfterFunc(within, c.kill)
+// Stop asks all processes to exit by closing their standard input, and kills those still running
+// after grace. [Pool.Wait] must follow.
+func (p *Pool) Stop(grace time.Duration) {
+	p.stop()
+	p.killTimer = time.AfterFunc(grace, p.kill)
 }
 
-// Wait waits until all processes have ended. When ctx ends, it kills those that still run.
-func (c *Pool) Wait(ctx context.Context) {
-	defer c.late.Stop()
-	defer c.kill()
-	defer context.AfterFunc(ctx, c.kill)()
-	c.running.Wait()
+// Wait waits for all processes to exit. It kills them once ctx is done.
+func (p *Pool) Wait(ctx context.Context) {
+	defer p.killTimer.Stop()
+	defer p.kill()
+	defer context.AfterFunc(ctx, p.kill)()
+	p.running.Wait()
 }
 
-// errEnded is why a process ended that says nothing of a failure.
-var errEnded = errors.New("exit status 0")
+// errCleanExit describes an exit without a failure.
+var errCleanExit = errors.New("exit status 0")
 
-// run runs a process once. The error says how it ended.
-func (c *Pool) run(prepare func() (*exec.Cmd, func())) (name string, err error) {
-	cmd, ended := prepare()
-	defer ended()
+// run runs a process once. The error describes its exit and is never nil.
+func (p *Pool) run(prepare func() (*exec.Cmd, func())) (name string, err error) {
+	cmd, cleanup := prepare()
+	defer cleanup()
 	if cmd == nil {
 		return "", errors.New("there is no command")
 	}
 	name = nameOf(cmd)
-	log := c.log.With("worker", name)
-	out := &lines{log: log}
+	log := p.log.With("worker", name)
+	out := &lineLogger{log: log}
 	if cmd.Stdout == nil {
 		cmd.Stdout = out
 	}
@@ -105,43 +100,43 @@ func (c *Pool) run(prepare func() (*exec.Cmd, func())) (name string, err error) 
 		cmd.Stderr = out
 	}
 	if cmd.WaitDelay == 0 {
-		cmd.WaitDelay = pipeTime
+		cmd.WaitDelay = waitDelay
 	}
-	alone(cmd)
-	lifeline, err := cmd.StdinPipe()
+	isolate(cmd)
+	stdin, err := cmd.StdinPipe()
 	if err != nil {
 		return name, fmt.Errorf("its standard input has to be free: %w", err)
 	}
-	runtime.LockOSThread() // Linux ends the process with the thread that has started it
+	runtime.LockOSThread() // Pdeathsig fires when the starting thread exits
 	defer runtime.UnlockOSThread()
 	if err := cmd.Start(); err != nil {
 		return name, err
 	}
 	log.Info("worker process started", "pid", cmd.Process.Pid)
-	defer context.AfterFunc(c.leaving, func() { _ = lifeline.Close() })()
-	defer context.AfterFunc(c.killed, func() {
+	defer context.AfterFunc(p.stopping, func() { _ = stdin.Close() })()
+	defer context.AfterFunc(p.killed, func() {
 		log.Warn("worker process is killed: it did not end in time", "pid", cmd.Process.Pid)
 		kill(cmd)
 	})()
 	err = cmd.Wait()
 	out.flush()
 	if err == nil {
-		return name, errEnded
+		return name, errCleanExit
 	}
-	if out.last != "" { // the last line of a stack says what was wrong
+	if out.last != "" { // the last line of a traceback names the cause
 		err = fmt.Errorf("%w, after %q", err, out.last)
 	}
 	return name, err
 }
 
-// maxName bounds the length of a name.
-const maxName = 120
+// maxNameBytes limits the length of a process name.
+const maxNameBytes = 120
 
-// nameOf returns the command line of a process, which names it in the log.
+// nameOf returns the truncated command line, which identifies a process in the log.
 func nameOf(cmd *exec.Cmd) string {
 	name := strings.Join(cmd.Args, " ")
-	if len(name) > maxName {
-		name = strings.ToValidUTF8(name[:maxName], "") + "…"
+	if len(name) > maxNameBytes {
+		name = strings.ToValidUTF8(name[:maxNameBytes], "") + "…"
 	}
 	return name
 }

@@ -9,6 +9,7 @@ import (
 	"os"
 	"os/exec"
 	"runtime"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -19,12 +20,12 @@ import (
 	"github.com/mpreg/mpreg/internal/testkit"
 )
 
-// role is the variable that makes this program a process of a crew.
-const role = "CREW_TEST_ROLE"
+// role is the environment variable that turns the test binary into a child process.
+const role = "POOL_TEST_ROLE"
 
 func TestMain(m *testing.M) {
 	act, ok := map[string]func(){
-		"obedient": func() {
+		"cooperative": func() {
 			fmt.Fprintln(os.Stdout, "ready")
 			_, _ = io.Copy(io.Discard, os.Stdin)
 			fmt.Fprintln(os.Stdout, "leaves")
@@ -37,9 +38,9 @@ func TestMain(m *testing.M) {
 			fmt.Fprint(os.Stderr, "out of memory")
 			os.Exit(3)
 		},
-		"employer": func() {
+		"parent": func() {
 			process.New(testkit.Quiet).Start(func() (*exec.Cmd, func()) {
-				cmd := command(os.Getenv("CREW_TEST_CHILD"))
+				cmd := command(os.Getenv("POOL_TEST_CHILD"))
 				cmd.Stdout = os.Stdout
 				return cmd, func() {}
 			})
@@ -60,37 +61,38 @@ func command(as string) *exec.Cmd {
 	return cmd
 }
 
-// keep has a crew keep a process, and returns what is called at each of its ends.
-func keep(c *process.Pool, as string) (starts, ends <-chan struct{}) {
+// start adds a process to the pool. The channels receive a value at each start and exit.
+func start(pool *process.Pool, as string) (starts, ends <-chan struct{}) {
 	began, ended := make(chan struct{}, 100), make(chan struct{}, 100)
-	c.Start(func() (*exec.Cmd, func()) {
+	pool.Start(func() (*exec.Cmd, func()) {
 		began <- struct{}{}
 		return command(as), func() { ended <- struct{}{} }
 	})
 	return began, ended
 }
 
-// logged waits until the log has a line with this text, and returns all lines since the last time.
-func logged(t *testing.T, log *testkit.Journal, text string) string {
+// logged waits until all texts are logged, in any order, and returns the lines that it consumed.
+func logged(t *testing.T, log *testkit.Journal, texts ...string) string {
 	t.Helper()
 	var all strings.Builder
-	testkit.Eventually(t, "the log has "+text, func() bool {
+	testkit.Eventually(t, "the log has "+strings.Join(texts, " and "), func() bool {
 		for _, line := range log.Take() {
 			all.WriteString(line + "\n")
 		}
-		return strings.Contains(all.String(), text)
+		return !slices.ContainsFunc(texts, func(text string) bool { return !strings.Contains(all.String(), text) })
 	})
 	return all.String()
 }
 
-// TestLeave: a process ends when its standard input does, and what it prints is in the log.
-func TestLeave(t *testing.T) {
+// TestStop checks that a process exits when its standard input closes, and that its output is
+// logged.
+func TestStop(t *testing.T) {
 	log := &testkit.Journal{All: true}
-	c := process.New(log.Logger())
-	starts, ends := keep(c, "obedient")
-	logged(t, log, "INFO ready")
-	c.Stop(testkit.Patience)
-	c.Wait(t.Context())
+	pool := process.New(log.Logger())
+	starts, ends := start(pool, "cooperative")
+	logged(t, log, "INFO ready", "worker process started")
+	pool.Stop(testkit.Patience)
+	pool.Wait(t.Context())
 	if got := log.Take(); len(got) != 1 || got[0] != "INFO leaves" {
 		t.Errorf("got %q", got)
 	}
@@ -99,24 +101,23 @@ func TestLeave(t *testing.T) {
 	}
 }
 
-// TestStubborn: a process that does not end by itself is killed, at the latest when the program has no
-// more time for it.
+// TestStubborn checks that a process that ignores Stop is killed.
 func TestStubborn(t *testing.T) {
 	for name, test := range map[string]struct {
-		within, patience time.Duration
+		grace, timeout time.Duration
 	}{
-		"after its time":        {time.Millisecond, time.Hour},
-		"when there is no more": {time.Hour, time.Millisecond},
+		"grace period ends": {time.Millisecond, time.Hour},
+		"context expires":   {time.Hour, time.Millisecond},
 	} {
 		t.Run(name, func(t *testing.T) {
 			log := &testkit.Journal{All: true}
-			c := process.New(log.Logger())
-			keep(c, "stubborn")
-			logged(t, log, "INFO ready")
-			c.Stop(test.within)
-			ctx, cancel := context.WithTimeout(t.Context(), test.patience)
+			pool := process.New(log.Logger())
+			start(pool, "stubborn")
+			logged(t, log, "INFO ready", "worker process started")
+			pool.Stop(test.grace)
+			ctx, cancel := context.WithTimeout(t.Context(), test.timeout)
 			defer cancel()
-			c.Wait(ctx)
+			pool.Wait(ctx)
 			if got := log.Take(); len(got) != 1 || !strings.HasPrefix(got[0], "WARN worker process is killed") {
 				t.Errorf("got %q", got)
 			}
@@ -124,11 +125,12 @@ func TestStubborn(t *testing.T) {
 	}
 }
 
-// TestAgain: a process that fails is started again after pauses that grow, and its last words are logged.
+// TestAgain checks that a failing process is restarted with backoff, and that its last line is
+// logged.
 func TestAgain(t *testing.T) {
 	log := &testkit.Journal{All: true}
-	c := process.New(log.Logger())
-	starts, ends := keep(c, "broken")
+	pool := process.New(log.Logger())
+	starts, ends := start(pool, "broken")
 	for range 3 {
 		testkit.Within(t, "a start", starts)
 		testkit.Within(t, "an end", ends)
@@ -139,11 +141,11 @@ func TestAgain(t *testing.T) {
 			t.Errorf("%q is missing in\n%s", want, lines)
 		}
 	}
-	c.Stop(testkit.Patience)
-	c.Wait(t.Context())
+	pool.Stop(testkit.Patience)
+	pool.Wait(t.Context())
 }
 
-// TestNoProcess: a command that can't run is tried again, too.
+// TestNoProcess checks that a command that cannot start is retried.
 func TestNoProcess(t *testing.T) {
 	for want, cmd := range map[string]*exec.Cmd{
 		"there is no command":               nil,
@@ -151,50 +153,52 @@ func TestNoProcess(t *testing.T) {
 		"its standard input has to be free": {Path: os.Args[0], Stdin: strings.NewReader("")},
 	} {
 		log := new(testkit.Journal)
-		c := process.New(log.Logger())
-		c.Start(func() (*exec.Cmd, func()) { return cmd, func() {} })
+		pool := process.New(log.Logger())
+		pool.Start(func() (*exec.Cmd, func()) { return cmd, func() {} })
 		logged(t, log, want)
-		c.Stop(0)
-		c.Wait(t.Context())
+		pool.Stop(0)
+		pool.Wait(t.Context())
 	}
 }
 
-// TestOrphans: no process outlives this program, even if this program is killed. A process that does not
-// read its standard input is ended by Linux.
+// TestOrphans checks that no process outlives a killed parent. On Linux that includes processes
+// that ignore their standard input.
 func TestOrphans(t *testing.T) {
-	children := []string{"obedient"}
+	children := []string{"cooperative"}
 	if runtime.GOOS == "linux" {
 		children = append(children, "stubborn")
 	}
 	for _, child := range children {
 		t.Run(child, func(t *testing.T) {
-			employer := command("employer")
-			employer.Env = append(employer.Env, "CREW_TEST_CHILD="+child)
-			stdout, err := employer.StdoutPipe()
+			parent := command("parent")
+			parent.Env = append(parent.Env, "POOL_TEST_CHILD="+child)
+			stdout, err := parent.StdoutPipe()
 			testkit.Must(t, err)
-			testkit.Must(t, employer.Start())
+			testkit.Must(t, parent.Start())
 			out := bufio.NewReader(stdout)
 			if line, err := out.ReadString('\n'); line != "ready\n" {
 				t.Fatalf("got %q, %v", line, err)
 			}
-			testkit.Must(t, employer.Process.Kill())
+			testkit.Must(t, parent.Process.Kill())
 			ended := testkit.Later(func() ([]byte, error) { return io.ReadAll(out) }) // the child has the pipe as long as it runs
 			testkit.Must(t, testkit.Within(t, "the end of the child", ended).Err)
-			_ = employer.Wait()
+			_ = parent.Wait()
 		})
 	}
 }
 
-// TestLines: each line is a record, however it comes, and a long one is several.
+// TestLines checks that each line becomes one record however it is written, and that long lines are
+// split.
 func TestLines(t *testing.T) {
 	log := &testkit.Journal{All: true}
-	c := process.New(slog.New(log))
-	c.Start(func() (*exec.Cmd, func()) {
-		return exec.CommandContext(context.Background(), "/bin/sh", "-c", `printf 'a\r\n\nb'; printf 'c\n%20000d' 7; printf '\377'; exec cat`), func() {}
+	pool := process.New(slog.New(log))
+	pool.Start(func() (*exec.Cmd, func()) {
+		return exec.CommandContext(context.Background(), "/bin/sh", "-c",
+			`printf 'a\r\n\nb'; printf 'c\n%20000d' 7; printf '\377'; exec cat`), func() {}
 	})
 	lines := logged(t, log, "bc")
-	c.Stop(testkit.Patience)
-	c.Wait(t.Context())
+	pool.Stop(testkit.Patience)
+	pool.Wait(t.Context())
 	var got []string
 	for line := range strings.Lines(lines + strings.Join(log.Take(), "\n")) {
 		if text, ok := strings.CutPrefix(line, "INFO "); ok && !strings.HasPrefix(text, "worker process") {
