@@ -7,6 +7,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 
 	"github.com/mpreg/mpreg/internal/config"
 	"github.com/mpreg/mpreg/internal/nodestate"
@@ -84,4 +85,29 @@ func TestWorkerQueueUnderLoad(t *testing.T) {
 	if slices.ContainsFunc(g.members, func(m *member) bool { return m.running != 0 }) {
 		t.Error("a slot was not released")
 	}
+}
+
+func TestQueueIsBoundedFIFO(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g := &group{counters: new(observe.Counters)}
+		g.add(newTestWorker(), workerOffer{WorkerOffer: wire.WorkerOffer{MaxConcurrent: 1}})
+		first := g.acquire(t.Context(), slotRequest{})
+		var order []int
+		for i := range 4 {
+			go func() {
+				s := g.acquire(t.Context(), slotRequest{})
+				order = append(order, i)
+				g.release(s.member)
+			}()
+			synctest.Wait()
+		}
+		if err := g.acquire(t.Context(), slotRequest{}).err; err == nil || err.Details["queued"] != int64(4) {
+			t.Errorf("got %v, want a full queue of 4", err)
+		}
+		g.release(first.member)
+		synctest.Wait()
+		if want := []int{0, 1, 2, 3}; !slices.Equal(order, want) {
+			t.Errorf("order = %v, want %v", order, want)
+		}
+	})
 }

@@ -1,0 +1,104 @@
+package httpapi
+
+import (
+	"log/slog"
+	"net/http"
+	"net/http/httptest"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/mpreg/mpreg/codec"
+	"github.com/mpreg/mpreg/internal/admission"
+	"github.com/mpreg/mpreg/internal/nodestate"
+	"github.com/mpreg/mpreg/internal/rpcerr"
+	"github.com/mpreg/mpreg/internal/wire"
+)
+
+func newTestHandler() *Handler {
+	node := nodestate.New("node")
+	node.Log = slog.New(slog.DiscardHandler)
+	return NewHandler(node, admission.New(node), nil, nil, nil, nil)
+}
+
+func TestRoutesBeforeServing(t *testing.T) {
+	h := newTestHandler()
+	h.HandlePublic("/call/overridden", http.NotFoundHandler())
+	for request, want := range map[string]int{
+		"GET /healthz":         http.StatusServiceUnavailable,
+		"GET /readyz":          http.StatusServiceUnavailable,
+		"GET /call/f":          http.StatusMethodNotAllowed,
+		"GET /call/overridden": http.StatusNotFound,
+		"GET /callback":        http.StatusUpgradeRequired,
+		"OPTIONS /run":         http.StatusNoContent,
+	} {
+		method, path, _ := strings.Cut(request, " ")
+		w := httptest.NewRecorder()
+		h.HTTP().ServeHTTP(w, httptest.NewRequestWithContext(t.Context(), method, path, nil))
+		if w.Code != want {
+			t.Errorf("%s: status %d, want %d", request, w.Code, want)
+		}
+	}
+}
+
+func TestStreamFormats(t *testing.T) {
+	item, err := codec.Encode(codec.CBOR{}, []int{1, 2})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for accept, want := range map[string]string{
+		"text/html, Text/Event-Stream;q=0.5":      "data: [1,2]\n\nevent: end\ndata: null\n\n",
+		"application/x-ndjson, text/event-stream": "[1,2]\n",
+	} {
+		w := httptest.NewRecorder()
+		c := &httpCall{handler: newTestHandler(), w: w, accept: negotiate([]string{accept})}
+		if err := c.Item(t.Context(), item); err != nil {
+			t.Fatal(err)
+		}
+		c.endStream()
+		if got := w.Body.String(); got != want || !w.Flushed {
+			t.Errorf("Accept %s: got %q, flushed %t; want %q", accept, got, w.Flushed, want)
+		}
+	}
+}
+
+func TestErrorStatus(t *testing.T) {
+	for _, tt := range []struct {
+		code       rpcerr.Code
+		limit      string
+		status     int
+		retryAfter string
+	}{
+		{rpcerr.ResourceExhausted, "message_bytes", 413, ""},
+		{rpcerr.ResourceExhausted, "depth", 413, ""},
+		{rpcerr.ResourceExhausted, "max_concurrent", 429, "1"},
+		{rpcerr.Unavailable, "", 503, "1"},
+		{rpcerr.DeadlineExceeded, "", 504, ""},
+		{2001, "", 422, ""},
+	} {
+		w := httptest.NewRecorder()
+		c := &httpCall{handler: newTestHandler(), w: w}
+		c.fail(rpcerr.New(tt.code, rpcerr.ExecutedNo, "failed").WithDetail(wire.DetailLimit, tt.limit))
+		if got := w.Header().Get("Retry-After"); w.Code != tt.status || got != tt.retryAfter {
+			t.Errorf("%+v: got status %d, Retry-After %q", tt, w.Code, got)
+		}
+	}
+}
+
+func TestHostQuotas(t *testing.T) {
+	h := newTestHandler()
+	a1, releaseA1 := h.quotas.acquire("a", h.admission)
+	a2, releaseA2 := h.quotas.acquire("a", h.admission)
+	b, releaseB := h.quotas.acquire("b", h.admission)
+	if a1 != a2 || a1 == b {
+		t.Errorf("quotas %p, %p, %p; want one per host", a1, a2, b)
+	}
+	var hosts []int
+	for _, release := range []func(){releaseA1, releaseA2, releaseB} {
+		release()
+		hosts = append(hosts, len(h.quotas.hosts))
+	}
+	if want := []int{2, 1, 0}; !slices.Equal(hosts, want) {
+		t.Errorf("hosts after each release: %v, want %v", hosts, want)
+	}
+}

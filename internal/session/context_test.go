@@ -1,0 +1,74 @@
+package session
+
+import (
+	"context"
+	"errors"
+	"io"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+func TestContextCancel(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := &requestContext{values: t.Context()}
+		child, cancel := context.WithCancel(c)
+		defer cancel()
+		if stop := c.AfterFunc(func() { t.Error("a stopped callback ran") }); !stop() {
+			t.Error("stop() = false before cancellation")
+		}
+		c.cancel(context.Canceled, io.EOF)
+		c.cancel(context.DeadlineExceeded, nil) // ignored
+		for name, ctx := range map[string]context.Context{"request": c, "child": child} {
+			<-ctx.Done()
+			if !errors.Is(ctx.Err(), context.Canceled) || !errors.Is(context.Cause(ctx), io.EOF) {
+				t.Errorf("%s: error %v, cause %v; want canceled, EOF", name, ctx.Err(), context.Cause(ctx))
+			}
+		}
+		synctest.Wait()
+	})
+}
+
+func TestContextReuse(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var c requestContext
+		c.setTimeout(time.Second)
+		c.cancel(context.Canceled, nil)
+		if !c.reset() {
+			t.Fatal("reset() = false, although the timer was stopped")
+		}
+		want := time.Now().Add(time.Minute)
+		c.setTimeout(time.Minute)
+		<-c.Done()
+		if !time.Now().Equal(want) || !errors.Is(c.Err(), context.DeadlineExceeded) {
+			t.Errorf("%v at %v, want a timeout at %v", c.Err(), time.Now(), want)
+		}
+		if c.reset() {
+			t.Error("reset() = true after the timer fired")
+		}
+	})
+}
+
+type interruptFunc func()
+
+func (f interruptFunc) interrupt() { f() }
+
+func TestContextInterrupter(t *testing.T) {
+	for order, want := range map[string]int{"set cancel cancel": 1, "cancel set": 1, "set clear cancel": 0} {
+		var c requestContext
+		calls := 0
+		steps := map[string]func(){
+			"set":    func() { c.setInterrupter(interruptFunc(func() { calls++ })) },
+			"cancel": func() { c.cancel(context.Canceled, nil) },
+			"clear":  c.clearInterrupter,
+		}
+		for step := range strings.FieldsSeq(order) {
+			steps[step]()
+		}
+		c.clearInterrupter() // waits for the interrupt
+		if calls != want {
+			t.Errorf("%s: %d interrupts, want %d", order, calls, want)
+		}
+	}
+}

@@ -1,0 +1,82 @@
+package worker
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/mpreg/mpreg/internal/config"
+	"github.com/mpreg/mpreg/internal/link"
+	"github.com/mpreg/mpreg/internal/nodestate"
+	"github.com/mpreg/mpreg/internal/registry"
+	"github.com/mpreg/mpreg/internal/rpcerr"
+	"github.com/mpreg/mpreg/internal/wire"
+)
+
+func newTestWorker() *Worker {
+	return New(&nodestate.State{Config: config.Config{MaxInFlightPerLink: 8}}, nil, nil, link.Binary, nil)
+}
+
+func TestDeliverOnce(t *testing.T) {
+	w := newTestWorker()
+	u, replies, _ := w.addCall(t.Context(), 0)
+	if w.CallContext(u) != t.Context() {
+		t.Error("CallContext did not return the context of the pending call")
+	}
+	message := []byte("result")
+	if !w.Deliver(u, link.Binary, message) {
+		t.Fatal("the response was not delivered")
+	}
+	clear(message) // the read loop reuses its buffer
+	if got := string((<-replies).message); got != "result" {
+		t.Errorf("got %q, want result", got)
+	}
+	if w.Deliver(u, link.Binary, message) || w.CallContext(u) != nil {
+		t.Error("the call is still pending after its response")
+	}
+}
+
+func TestDeliverBeyondWindow(t *testing.T) {
+	w := newTestWorker()
+	u, replies, _ := w.addCall(t.Context(), 2)
+	for range 10 {
+		w.Deliver(u, link.Binary, []byte("item")) // must not block
+	}
+	var failed []bool
+	for len(replies) > 0 {
+		failed = append(failed, (<-replies).err != nil)
+	}
+	// Two items and a final response fit.
+	if want := []bool{false, false, false, true}; !slices.Equal(failed, want) {
+		t.Errorf("failed replies: %v, want %v", failed, want)
+	}
+}
+
+func TestDisconnectFailsCalls(t *testing.T) {
+	w, pool := newTestWorker(), newPool(new(registry.Registry), maxOfferBytes)
+	if err := pool.Register(w, []wire.WorkerOffer{{Function: "f"}}, 0); err != nil {
+		t.Fatal(err)
+	}
+	send := func(size int) <-chan callReply {
+		u, replies, _ := w.addCall(t.Context(), 0)
+		w.setCallSize(u, size)
+		return replies
+	}
+	small, large := send(10), send(1000)
+	if n := pool.Disconnect(w, &link.CloseError{Code: link.StatusTooBig, Remote: true}); n != 2 || pool.Count() != 0 {
+		t.Fatalf("%d failed calls and %d workers, want 2 and 0", n, pool.Count())
+	}
+	_, _, late := w.addCall(t.Context(), 0)
+	for name, tt := range map[string]struct {
+		err      *rpcerr.Error
+		code     rpcerr.Code
+		executed rpcerr.Executed
+	}{
+		"small": {(<-small).err, rpcerr.Unavailable, rpcerr.ExecutedMaybe},
+		"large": {(<-large).err, rpcerr.ResourceExhausted, rpcerr.ExecutedMaybe},
+		"late":  {late, rpcerr.Unavailable, rpcerr.ExecutedNo},
+	} {
+		if tt.err == nil || tt.err.Code != tt.code || tt.err.Executed != tt.executed {
+			t.Errorf("%s call: got %v, want %v, executed %v", name, tt.err, tt.code, tt.executed)
+		}
+	}
+}
