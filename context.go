@@ -8,22 +8,22 @@ import (
 	"github.com/mpreg/mpreg/internal/engine"
 )
 
-// Info describes a call to the function that runs for it; see [InfoFromContext].
+// Info describes the call that a function is serving; see [InfoFromContext].
 type Info struct {
-	Request  string            // the request's id, as its caller chose it; other callers may use the same id
+	Request  string            // the request's ID, chosen by the caller; other callers may use the same ID
 	Command  string            // the command's name within its request
 	Function string            // the name under which the function was called
 	Locs     []string          // the locs that the caller asked for
 	Node     string            // the name of the node that runs the function
-	NodeID   string            // the id of that node
-	Peer     string            // the address of the caller; empty for a call from within the node
-	Identity Identity          // the caller, as the Authenticator found; zero if the node has none
+	NodeID   string            // the ID of that node
+	Peer     string            // the address of the caller; empty for an in-process call
+	Identity Identity          // the caller, according to the Authenticator; zero if the node has none
 	Headers  map[string]string // the headers that the caller sent; must not be modified
 	Trace    string            // the W3C traceparent of the context; see ContextWithTrace
 }
 
-// InfoFromContext returns what a function may know about the call that it serves. ctx is
-// the context that the function was given. Outside of a call the Info is zero.
+// InfoFromContext returns information about the current call, given the context passed to
+// the function. Outside a call it returns the zero Info.
 func InfoFromContext(ctx context.Context) Info {
 	s, ok := engine.InfoFromContext(ctx)
 	if !ok {
@@ -31,12 +31,12 @@ func InfoFromContext(ctx context.Context) Info {
 	}
 	traceparent, _ := TraceFromContext(ctx)
 	identity := *s.Origin.Identity
-	identity.Claims = maps.Clone(identity.Claims) // later calls have the same
+	identity.Claims = maps.Clone(identity.Claims) // shared with later calls
 	return Info{
 		Request:  s.Request,
 		Command:  s.Command,
 		Function: s.Function,
-		Locs:     slices.Clone(s.Locs), // later calls have the same
+		Locs:     slices.Clone(s.Locs), // shared with later calls
 		Node:     s.Node.Name(),
 		NodeID:   s.Node.ID,
 		Peer:     s.Origin.Peer,
@@ -46,15 +46,16 @@ func InfoFromContext(ctx context.Context) Info {
 	}
 }
 
-// FromContext returns, in a function that a node runs, the client of that node. Calls
-// through this client run for the function's caller: they carry on the caller's identity,
-// headers and trace, and also its deadline if ctx is passed on. Values are encoded as the
-// node's [WithCodec] says. The client is never nil; outside of a function its calls fail
-// with [Unavailable].
+// FromContext returns a client of the node that is running the current function. Its calls
+// act on behalf of the function's caller: they propagate the caller's identity, headers and
+// trace, and its deadline if they are given ctx. Values are encoded with the node's codec;
+// see [WithCodec].
+//
+// The client is never nil. Outside a function, its calls fail with [Unavailable].
 func FromContext(ctx context.Context) *Client {
 	caller := engine.NestedCaller(ctx)
 	if caller == nil {
-		return newClient(failedTransport{errNowhere}, nil, callOptions{})
+		return newClient(failedTransport{errNoNode}, nil, callOptions{})
 	}
 	return newClient(localTransport{caller}, nil, callOptions{})
 }

@@ -1,20 +1,20 @@
 // Package mpreg lets programs call each other's functions. A call names a function
 // and the data that it works on, and the cluster finds the machine that has both.
 //
-// A program imports this package, registers typed Go functions and serves them: it is
-// then a node, and several nodes form a cluster. A client opens a websocket to any node
-// and can call the functions of all, one at a time or as a graph of calls that use each
-// other's results. Clients can be Go programs, browsers, Python programs or shells.
+// A program becomes a node by registering typed Go functions and serving them, and nodes
+// form a cluster. A client opens a websocket to any node and can call the functions of all
+// nodes, individually or as a graph of calls that use each other's results. Clients can be
+// Go programs, browsers, Python programs or shells.
 //
 //	mpreg.MustRegister("add", func(a, b int) int { return a + b })
-//	err := mpreg.Serve(ctx) // until ctx ends and all accepted requests are answered
+//	err := mpreg.Serve(ctx) // until ctx is done and accepted requests have finished
 //
 //	c := mpreg.NewClient("ws://127.0.0.1:6747")
 //	sum, err := mpreg.Call[int](ctx, c, "add", 1, 2)
 //
 // # Terms
 //
-//   - A node is a [Server] that serves.
+//   - A node is a running [Server].
 //   - A function is a Go function that is registered under a name, with any number of
 //     locs. A loc is a label of the data or device that the function runs against, such
 //     as "dataset-7" or "gpu". A call can name locs too, and goes to a function that has
@@ -30,64 +30,59 @@
 //     [Function] of it with [Func].
 //   - Run a node: [NewServer], [Server.Serve] and [Config].
 //   - Call functions: [NewClient], [Call], [Stream], [CallAll] and [Bind]. [Client.With]
-//     sets locs, time limits and other options of calls. Within a node, [Server.Client]
+//     sets locs, timeouts and other call options. Within a node, [Server.Client]
 //     and [FromContext] return clients that need no connection.
 //   - Send a graph of calls: [NewRequest] and [Client.Do].
 //   - Control and observe calls: [WithAuthenticator], [WithAuthorizer],
 //     [WithInterceptors], [WithObserver] and [InfoFromContext].
 //   - Form a cluster: [Config].Peers has the URLs of other nodes. [Server.Members] and
-//     [Server.Watch] report which nodes there are.
+//     [Server.Watch] report the membership.
 //   - Test: package mpregtest runs whole clusters in a test.
 //
 // # Errors
 //
-// A call fails with an [*Error]. It says which command and which function failed, on
-// which node, and whether the function may have run ([Executed]). To test for a [Code],
-// use errors.Is(err, mpreg.NotFound). Errors of deadlines and cancellation also match
-// context.DeadlineExceeded and context.Canceled.
+// A failed call returns an [*Error], which identifies the command, function and node, and
+// whether the function may have run ([Executed]). To test for a [Code], use errors.Is(err,
+// mpreg.NotFound). Timeouts and cancellations also match context.DeadlineExceeded and
+// context.Canceled.
 //
-// If a call did not start at one node, it is tried at other nodes. If it may have
-// started, it is tried again only if its function is [Idempotent].
+// A call that did not start is retried on other nodes. A call that may have started is
+// retried only if its function is [Idempotent].
 //
 // # Values
 //
-// Arguments and results can be all values that encoding/json can carry. Numbers keep
-// their kind: decoded into an any, a number is an int64, uint64, *big.Int or float64. A
-// parameter or result of type [Value] is passed on in its encoded form. A function that
-// returns an [iter.Seq2] is a stream; see [Func] and [Stream].
+// Arguments and results can be any values that encoding/json supports. Numbers keep their
+// kind: decoded into an any, a number is an int64, uint64, *big.Int or float64. A parameter
+// or result of type [Value] stays encoded. A function that returns an [iter.Seq2] is a
+// stream; see [Func] and [Stream].
 //
 // # Caveats
 //
-// Security: by default a node listens on 127.0.0.1, and every program that can reach the
-// node can call all of its functions. Before you let other machines reach it, give it a
-// certificate and a token: see [TLSFromFiles] and [TokenFromFile]. The nodes of a cluster
-// trust each other: if a node passes on a call, other nodes believe what it says about the
-// caller.
+// Security: by default a node listens on 127.0.0.1, and any program that can reach it can
+// call all its functions. Configure a certificate and a token before exposing it to other
+// machines; see [TLSFromFiles] and [TokenFromFile]. Nodes trust each other to forward a
+// caller's identity.
 //
 // At most once: a call runs at most once, not exactly once. A call that fails may have
 // done its work, and its error says so. A [Request] is not a transaction: if one of its
 // commands fails, others may have run.
 //
-// Nothing is stored: a call is made now or fails. [WaitForRoute] makes calls wait for a
-// node, but no longer than their context. If a node dies, the calls that it was running
-// are lost. Streams are not resumed.
+// No persistence: a call runs now or fails. With [WaitForRoute] it waits for a node until
+// its context is done. If a node dies, its running calls are lost. Streams are not resumed.
 //
-// Memory: the caller, the node that runs the function and the node that coordinates the
-// request each hold a value in memory as a whole, in its encoded form. No value can be
-// larger than [Config].MaxMessageBytes; send larger or endless data as a stream. A node
-// that keeps results for other commands writes them to temporary files when they exceed
-// [Config].LeaseMemoryBytes.
+// Memory: the caller, the executing node and the coordinating node each hold a whole
+// encoded value in memory. No value can exceed [Config].MaxMessageBytes; send larger or
+// unbounded data as a stream. Results kept for other commands spill to temporary files
+// beyond [Config].LeaseMemoryBytes.
 //
-// Deadlines: a call has no deadline unless its context has one or the caller sets a
-// [Timeout]. When the deadline passes, the caller gets its error, but a function that
-// does not watch its context runs on. It still counts as a call in flight, and a node
-// that drains waits for it.
+// Deadlines: a call has no deadline unless its context or a [Timeout] sets one. At the
+// deadline the caller gets an error, but a function that ignores its context keeps running.
+// It still counts as in flight, and a draining node waits for it.
 //
-// Load: a node runs any number of calls of a function at a time, unless [MaxConcurrent]
-// bounds them.
+// Load: concurrent calls of a function are unlimited unless [MaxConcurrent] is set.
 //
-// Delay: other nodes learn of a new function within moments, not at once. A call that
-// enters the cluster at another node right after Register can fail with [NotFound].
+// Propagation: registrations reach other nodes after a short delay. A call sent to another
+// node right after Register can fail with [NotFound].
 //
 // Names as arguments: clients in other languages can send requests without explicit
 // references. In such a request, a string that equals the name of another command stands
@@ -104,8 +99,8 @@ import (
 
 var defaultServer = sync.OnceValue(newServer)
 
-// Default returns the default server, which the functions [Register], [MustRegister] and
-// [Serve] use. It is the same in every call.
+// Default returns the single default server, which [Register], [MustRegister] and [Serve]
+// use.
 func Default() *Server { return defaultServer() }
 
 // Register offers a function on the default server; see [Registry.Register].
@@ -113,14 +108,13 @@ func Register(name string, fn any, locs ...string) error {
 	return Default().Register(name, fn, locs...)
 }
 
-// MustRegister is like [Register], but panics if there is an error. Use it when the
-// program starts.
+// MustRegister is like [Register] but panics on error. It is intended for program startup.
 func MustRegister(name string, fn any, locs ...string) {
 	Default().MustRegister(name, fn, locs...)
 }
 
-// Serve configures the default server with [ConfigFromEnv] and opts, and runs it until
-// ctx ends and the server has drained; see [Server.Serve]. The default server serves
+// Serve configures the default server with [ConfigFromEnv] and opts, and runs it until ctx
+// is done and the server has drained; see [Server.Serve]. The default server can serve only
 // once.
 func Serve(ctx context.Context, opts ...ServerOption) error {
 	cfg, err := ConfigFromEnv()
@@ -133,10 +127,10 @@ func Serve(ctx context.Context, opts ...ServerOption) error {
 	return Default().Serve(ctx)
 }
 
-// Value is an encoded argument or result. A function that has a parameter or result of
-// this type gets or returns the encoded bytes, and no node on the way decodes them. A
-// Value may be a part of the message that it came in. While you keep the Value, the whole
-// message stays in memory. See [codec.Value].
+// A Value is an encoded argument or result. A function with a parameter or result of this
+// type handles the encoded bytes, and no intermediate node decodes them. A Value may alias
+// the message that it arrived in, and then keeps the whole message in memory. See
+// [codec.Value].
 type Value = codec.Value
 
 // Kwargs are keyword arguments. As the last argument of a call, a Kwargs is sent as the

@@ -20,21 +20,19 @@ import (
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
-// A reference may stand anywhere in an argument, also in a field of a struct
-// that only the codec knows how to encode. So a *Command and a *Ref encode
-// themselves as a placeholder, a string that no program can have made up, and the
-// encoded argument is searched for placeholders; but only if one was encoded.
+// A reference may appear anywhere in an argument, even in a struct field that only the
+// codec can encode. Command and Ref therefore marshal to an unguessable placeholder string,
+// and the encoded argument is searched if any placeholder was written.
 //
-// JSON and CBOR ask a value how it wants to be encoded. The codec of an application
-// may not ask, and may write a *Command as an empty object without an error. Its
-// arguments are searched for references before they are encoded.
+// A custom codec may ignore marshalers and silently write a *Command as an empty object, so
+// its arguments are searched by reflection before they are encoded.
 
-// placeholder is what placeholders begin with.
+// placeholder is the prefix of all placeholders.
 var placeholder = "\x00mpreg-ref:" + rand.Text() + ":"
 
-// marks counts the placeholders that were encoded in this process. If it has not changed
+// placeholderCount counts the placeholders that were encoded in this process. If it has not changed
 // while an argument was encoded, the argument has no placeholder.
-var marks atomic.Uint64
+var placeholderCount atomic.Uint64
 
 // MarshalJSON implements json.Marshaler. It writes a placeholder, which [Client.Do] replaces
 // by a reference to the command's result. Outside the command's request the placeholder
@@ -44,23 +42,23 @@ func (c Command) MarshalJSON() ([]byte, error) { return json.Marshal(c.placehold
 // MarshalJSON implements json.Marshaler, as [Command.MarshalJSON] does.
 func (r Ref) MarshalJSON() ([]byte, error) { return json.Marshal(r.placeholder()) }
 
-// MarshalCBOR implements cbor.Marshaler, as [Command.MarshalJSON] does json.Marshaler.
+// MarshalCBOR implements cbor.Marshaler; see [Command.MarshalJSON].
 func (c Command) MarshalCBOR() ([]byte, error) { return codec.CBOR{}.Append(nil, c.placeholder()) }
 
-// MarshalCBOR implements cbor.Marshaler, as [Command.MarshalJSON] does json.Marshaler.
+// MarshalCBOR implements cbor.Marshaler; see [Command.MarshalJSON].
 func (r Ref) MarshalCBOR() ([]byte, error) { return codec.CBOR{}.Append(nil, r.placeholder()) }
 
 func (c Command) placeholder() string {
-	marks.Add(1)
+	placeholderCount.Add(1)
 	return fmt.Sprintf("%s%d:c%d", placeholder, c.request.id, c.index)
 }
 
 func (r Ref) placeholder() string {
-	marks.Add(1)
+	placeholderCount.Add(1)
 	return fmt.Sprintf("%s%d:r%d", placeholder, r.command.request.id, r.index)
 }
 
-// resolve returns the reference that a placeholder stands for. ok is false if s is no
+// resolve returns the reference for the placeholder s. ok is false if s is not a
 // placeholder.
 func (r *Request) resolve(s string) (ref Ref, ok bool, err error) {
 	rest, ok := strings.CutPrefix(s, placeholder)
@@ -69,24 +67,24 @@ func (r *Request) resolve(s string) (ref Ref, ok bool, err error) {
 	}
 	id, which, _ := strings.Cut(rest, ":")
 	if id != strconv.FormatUint(r.id, 10) || which == "" {
-		return Ref{}, true, errForeign
+		return Ref{}, true, errOtherRequest
 	}
 	index, err := strconv.Atoi(which[1:])
 	switch {
 	case err != nil:
-		return Ref{}, true, errForeign
+		return Ref{}, true, errOtherRequest
 	case which[0] == 'c' && index < len(r.commands):
 		return Ref{command: r.commands[index]}, true, nil
 	case which[0] == 'r' && index < len(r.refs):
 		return *r.refs[index], true, nil
 	default:
-		return Ref{}, true, errForeign
+		return Ref{}, true, errOtherRequest
 	}
 }
 
 // encode returns the command for the wire, without its locs.
 func (c *Command) encode(cdc codec.Codec, names []string) (wire.Command, error) {
-	out := wire.Command{Name: names[c.index], Function: c.function, Options: c.how}
+	out := wire.Command{Name: names[c.index], Function: c.function, Options: c.options}
 	args := c.args
 	var kwargs Kwargs
 	if n := len(args); n > 0 {
@@ -113,7 +111,7 @@ func (c *Command) encode(cdc codec.Codec, names []string) (wire.Command, error) 
 			return out, argumentError(fmt.Sprintf("keyword %q", key), err)
 		}
 	}
-	if err := e.put(&out, args); err != nil {
+	if err := e.encodePuts(&out, args); err != nil {
 		return out, err
 	}
 	if err := e.encodeKey(&out); err != nil {
@@ -126,9 +124,9 @@ func (c *Command) encode(cdc codec.Codec, names []string) (wire.Command, error) 
 	return out, nil
 }
 
-// argumentError returns the error of an argument that can't be sent.
+// argumentError returns the error of an argument that cannot be sent.
 func argumentError(what string, err error) error {
-	if errors.Is(err, errForeign) {
+	if errors.Is(err, errOtherRequest) {
 		return err
 	}
 	return unencodable(what, err)
@@ -140,21 +138,21 @@ type argumentEncoder struct {
 	command *Command
 	codec   codec.Codec
 	names   []string            // of all commands
-	refs    map[string]wire.Ref // by their places; nil if there are none
+	refs    map[string]wire.Ref // by JSON pointer; nil if there are none
 }
 
-// encode encodes the argument at a place. If the application's own codec encodes the others, an
-// argument with references becomes CBOR, in which their places can be found.
+// encode encodes the argument at the JSON pointer place. With a custom codec, an argument
+// that contains references is encoded as CBOR so that they can be located.
 func (e *argumentEncoder) encode(place string, arg any) (Value, error) {
 	if c, ok := arg.(*Command); ok && c != nil && c.request == e.command.request { // most references need no search
-		e.refer(place, Ref{command: c})
+		e.addRef(place, Ref{command: c})
 		return nullIn(e.codec), nil
 	}
 	switch e.codec.(type) {
 	case codec.JSON, codec.CBOR:
-		before := marks.Load()
+		before := placeholderCount.Load()
 		v, err := gofunc.EncodePart(e.codec, arg)
-		if err != nil || marks.Load() == before || !hasPlaceholder(v) {
+		if err != nil || placeholderCount.Load() == before || !hasPlaceholder(v) {
 			return v, err
 		}
 		return e.references(place, v)
@@ -170,15 +168,16 @@ func (e *argumentEncoder) encode(place string, arg any) (Value, error) {
 	return e.references(place, v)
 }
 
-// refer notes the reference at a place.
-func (e *argumentEncoder) refer(place string, ref Ref) {
+// addRef records a reference at the JSON pointer place.
+func (e *argumentEncoder) addRef(place string, ref Ref) {
 	if e.refs == nil {
 		e.refs = make(map[string]wire.Ref)
 	}
 	e.refs[place] = wire.Ref{Command: e.names[ref.command.index], Path: ref.path}
 }
 
-// nullIn returns what stands in the place of a reference: null in JSON, or in CBOR for all other codecs.
+// nullIn returns the null that replaces a reference: in JSON for JSON, and in CBOR
+// otherwise.
 func nullIn(c codec.Codec) Value {
 	if _, ok := c.(codec.JSON); ok {
 		return codec.Raw(c, []byte("null"))
@@ -186,25 +185,25 @@ func nullIn(c codec.Codec) Value {
 	return codec.Raw(codec.CBOR{}, []byte{0xf6})
 }
 
-// hasPlaceholder reports whether there is a placeholder in an argument. Of a placeholder's
-// beginning, JSON escapes the first character only.
+// hasPlaceholder reports whether arg contains a placeholder. It skips the first byte of the
+// prefix, which JSON escapes.
 func hasPlaceholder(arg Value) bool { return bytes.Contains(arg.Bytes(), []byte(placeholder[1:])) }
 
-// refersToCommand reports whether a command, or a part of its result, is in the arguments of a
-// call, which has no other commands. marked says that a placeholder was encoded meanwhile.
+// refersToCommand reports whether the arguments of a single call contain a Command or Ref.
+// marked is whether any placeholder was written while they were encoded.
 func refersToCommand(c codec.Codec, args []any, inv *Invocation, marked bool) bool {
 	switch c.(type) {
 	case codec.JSON, codec.CBOR:
 		return marked && (slices.ContainsFunc(inv.Args, hasPlaceholder) ||
 			slices.ContainsFunc(slices.Collect(maps.Values(inv.Kwargs)), hasPlaceholder))
 	default: // a codec of the application knows nothing of placeholders
-		own := slices.Clone(args) // else the list of every call would be on the heap
+		own := slices.Clone(args) // keeps args from escaping on the common path
 		return (&referenceSearch{}).in(reflect.ValueOf(own))
 	}
 }
 
-// references notes the references within an argument, which is JSON or CBOR, and returns the
-// argument with null in their places: placeholders mean nothing to other programs.
+// references records the references in a JSON or CBOR argument and replaces their
+// placeholders, which mean nothing to other processes, with null.
 func (e *argumentEncoder) references(place string, arg Value) (Value, error) {
 	var tree any
 	if err := arg.Decode(&tree); err != nil {
@@ -216,7 +215,7 @@ func (e *argumentEncoder) references(place string, arg Value) (Value, error) {
 		if !ok || err != nil {
 			return err
 		}
-		e.refer(place+plan.FormatPointer(path...), ref)
+		e.addRef(place+plan.FormatPointer(path...), ref)
 		paths = append(paths, slices.Clone(path))
 		return nil
 	})
@@ -248,7 +247,7 @@ type referenceSearch struct {
 	seen map[seenValue]bool // a value may contain itself
 }
 
-// seenValue is what a pointer, a map or a slice leads to.
+// seenValue identifies the target of a pointer, map or slice.
 type seenValue struct {
 	at     uintptr
 	typ    reflect.Type
@@ -261,7 +260,7 @@ func (s *referenceSearch) in(v reflect.Value) bool {
 	case reflect.Interface:
 		return s.in(v.Elem())
 	case reflect.Pointer:
-		return !v.IsNil() && s.fresh(v, 0) && s.in(v.Elem())
+		return !v.IsNil() && s.visit(v, 0) && s.in(v.Elem())
 	case reflect.Struct:
 		if t := v.Type(); t == reflect.TypeFor[Command]() || t == reflect.TypeFor[Ref]() {
 			return true
@@ -272,7 +271,7 @@ func (s *referenceSearch) in(v reflect.Value) bool {
 			}
 		}
 	case reflect.Slice, reflect.Array:
-		if flat(v.Type().Elem()) || v.Kind() == reflect.Slice && !s.fresh(v, v.Len()) {
+		if isScalar(v.Type().Elem()) || v.Kind() == reflect.Slice && !s.visit(v, v.Len()) {
 			return false
 		}
 		for i := range v.Len() {
@@ -281,7 +280,7 @@ func (s *referenceSearch) in(v reflect.Value) bool {
 			}
 		}
 	case reflect.Map:
-		if flat(v.Type().Elem()) || !s.fresh(v, 0) {
+		if isScalar(v.Type().Elem()) || !s.visit(v, 0) {
 			return false
 		}
 		for each := v.MapRange(); each.Next(); {
@@ -293,8 +292,8 @@ func (s *referenceSearch) in(v reflect.Value) bool {
 	return false
 }
 
-// fresh reports whether v is seen for the first time, and notes it.
-func (s *referenceSearch) fresh(v reflect.Value, length int) bool {
+// visit marks v as seen and reports whether it was new.
+func (s *referenceSearch) visit(v reflect.Value, length int) bool {
 	key := seenValue{v.Pointer(), v.Type(), length}
 	if s.seen[key] {
 		return false
@@ -306,8 +305,8 @@ func (s *referenceSearch) fresh(v reflect.Value, length int) bool {
 	return true
 }
 
-// flat reports whether a value of this type has no other values in it.
-func flat(t reflect.Type) bool {
+// isScalar reports whether values of type t cannot contain other values.
+func isScalar(t reflect.Type) bool {
 	switch t.Kind() {
 	case reflect.Interface, reflect.Pointer, reflect.Struct, reflect.Slice, reflect.Array, reflect.Map:
 		return false
@@ -316,7 +315,7 @@ func flat(t reflect.Type) bool {
 	}
 }
 
-// eachString calls f for each text within a decoded value, with the path that leads to it.
+// eachString calls f with each string in a decoded value and its path.
 func eachString(v any, path []string, f func(path []string, s string) error) error {
 	switch v := v.(type) {
 	case string:
@@ -333,7 +332,7 @@ func eachString(v any, path []string, f func(path []string, s string) error) err
 				return err
 			}
 		}
-	case map[any]any: // CBOR, with a key that is no text
+	case map[any]any: // CBOR, with non-string keys
 		for key, x := range v {
 			if err := eachString(x, append(path, fmt.Sprint(key)), f); err != nil {
 				return err
@@ -343,8 +342,8 @@ func eachString(v any, path []string, f func(path []string, s string) error) err
 	return nil
 }
 
-// Source is the result of a command of the same request, or a part of it: a *[Command], or a
-// *[Ref] that [Command.Field] returned.
+// A Source is the result of a command in the same request, or a part of it: a *[Command],
+// or a *[Ref] returned by [Command.Field].
 type Source interface{ ref() (Ref, bool) }
 
 func (c *Command) ref() (Ref, bool) {
@@ -361,38 +360,38 @@ func (r *Ref) ref() (Ref, bool) {
 	return *r, true
 }
 
-// placed is a result that goes into a place of a command's arguments.
-type placed struct {
-	place string // as Put was given it
+// insertion records a call of [Command.Put].
+type insertion struct {
+	place string // as passed to Put
 	from  Source
 }
 
-// Put puts a result into a place that a Go value can't hold it in, such as a typed field of a
-// struct:
+// Put inserts a result into the command's arguments where a Go value cannot hold a
+// reference, such as in a typed struct field:
 //
 //	r.Add("describe", Options{Lang: "en"}).Put("image", img)
 //
-// place is the name of a field of the last argument, as encoding/json has it. If there is no
-// argument, or if the last is a [Kwargs], it is the name of a keyword argument. A place that
-// begins with "/" is a pointer within the command, as in the JSON protocol: "/args/0/image",
-// "/kwargs/options/image". Whatever stands at the place is replaced. An object may lack the place,
-// but if it is a struct, that must have a field of this name; everything around the place must be
-// there.
+// place is the JSON name of a field of the last argument. If there are no arguments or the
+// last is a [Kwargs], it names a keyword argument. If it begins with "/", it is a pointer
+// into the command, as in the JSON protocol: "/args/0/image", "/kwargs/options/image".
+//
+// Any existing value is replaced. The enclosing object must exist but need not contain the
+// key, except that a struct must declare the field.
 func (c *Command) Put(place string, from Source) *Command {
-	c.puts = append(c.puts, placed{place, from})
+	c.puts = append(c.puts, insertion{place, from})
 	return c
 }
 
-// put puts the results of Put into a command that is encoded but for them. last is the last of
-// its positional arguments; given are all of these.
-func (e *argumentEncoder) put(out *wire.Command, given []any) error {
+// encodePuts adds the references from [Command.Put] to out. given are the positional
+// arguments before encoding.
+func (e *argumentEncoder) encodePuts(out *wire.Command, given []any) error {
 	for _, p := range e.command.puts {
 		from, ok := Ref{}, false
 		if p.from != nil {
 			from, ok = p.from.ref()
 		}
 		if !ok || from.command.request != e.command.request {
-			return errForeign
+			return errOtherRequest
 		}
 		place := p.place
 		switch n := len(given); {
@@ -402,7 +401,7 @@ func (e *argumentEncoder) put(out *wire.Command, given []any) error {
 		default:
 			place = plan.FormatPointer("args", strconv.Itoa(n-1), place)
 		}
-		if err := e.clear(out, given, place); err != nil {
+		if err := e.ensurePath(out, given, place); err != nil {
 			return newError(InvalidArgument, ExecutedNo, "Put(%q): %w", p.place, err)
 		}
 		if _, again := e.refs[place]; again {
@@ -416,8 +415,8 @@ func (e *argumentEncoder) put(out *wire.Command, given []any) error {
 	return nil
 }
 
-// clear sees to it that there is something to be replaced at a place.
-func (e *argumentEncoder) clear(out *wire.Command, given []any, place string) error {
+// ensurePath makes sure that there is a value to replace at the JSON pointer place.
+func (e *argumentEncoder) ensurePath(out *wire.Command, given []any, place string) error {
 	steps, err := plan.ParsePointer(place)
 	if err != nil {
 		return err
@@ -436,7 +435,7 @@ func (e *argumentEncoder) clear(out *wire.Command, given []any, place string) er
 			out.Kwargs = make(map[string]Value)
 		}
 		if len(inner) > 0 {
-			v, err = withPlace(v, nil, inner)
+			v, err = withPath(v, nil, inner)
 		}
 		out.Kwargs[key] = v
 		return err
@@ -450,20 +449,20 @@ func (e *argumentEncoder) clear(out *wire.Command, given []any, place string) er
 		}
 		switch out.Args[i].Codec().(type) {
 		case codec.JSON, codec.CBOR:
-		default: // of the application, in which no place can be found
+		default: // a custom codec cannot be searched
 			if out.Args[i], err = gofunc.EncodePart(codec.CBOR{}, given[i]); err != nil {
 				return fmt.Errorf("with a result in it, the argument is sent as CBOR: %w", err)
 			}
 		}
-		out.Args[i], err = withPlace(out.Args[i], reflect.TypeOf(given[i]), inner)
+		out.Args[i], err = withPath(out.Args[i], reflect.TypeOf(given[i]), inner)
 		return err
 	}
 	return errors.New("a pointer leads to /args/INDEX or /kwargs/KEY")
 }
 
-// withPlace returns v with null at a place that the object around it lacks. If t, the type of
-// which v was made, is a struct, it must have the field: another name is a mistake.
-func withPlace(v Value, t reflect.Type, path []string) (Value, error) {
+// withPath returns v with null added at path if it is missing. If v was encoded from a
+// struct type t, that type must declare the field.
+func withPath(v Value, t reflect.Type, path []string) (Value, error) {
 	if _, there := v.Get(path...); there {
 		return v, nil
 	}

@@ -14,9 +14,9 @@ import (
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
-// Request is a call graph: commands whose arguments may be the results of other
-// commands. One goroutine builds it. After that, any number of goroutines may call
-// [Client.Do] with it, any number of times.
+// A Request is a call graph: a set of commands whose arguments may be the results of other
+// commands. It must be built by one goroutine, and may then be passed to [Client.Do]
+// repeatedly and concurrently.
 type Request struct {
 	commands     []*Command
 	refs         []*Ref // made by Field; a placeholder names a Ref by its index here
@@ -28,9 +28,9 @@ type Request struct {
 	id uint64 // among the requests of this process
 }
 
-// Command is one command of a [Request]. A Command, or a part of its result that
-// [Command.Field] names, may stand anywhere in an argument of another command of the
-// request. The result replaces it there.
+// A Command is one call in a [Request]. A Command or a [Command.Field] may appear anywhere
+// in the arguments of another command of the same request, where it is replaced by its
+// result.
 type Command struct {
 	request  *Request
 	index    int
@@ -38,13 +38,13 @@ type Command struct {
 	function string
 	args     []any
 	locs     []string
-	puts     []placed
-	how      *wire.CommandOptions // nil if nothing special was asked for
+	puts     []insertion
+	options  *wire.CommandOptions // nil if none are set
 	key      any                  // see Key
-	spare    *spare               // nil if the command is not optional
+	fallback *fallbackSpec        // nil if the command is not optional
 }
 
-// Ref is a part of a command's result, made by [Command.Field].
+// A Ref refers to part of a command's result; see [Command.Field].
 type Ref struct {
 	command *Command
 	index   int // in its request's refs
@@ -53,40 +53,39 @@ type Ref struct {
 
 var requestIDs atomic.Uint64
 
-// NewRequest returns a request without commands.
+// NewRequest returns an empty request.
 func NewRequest() *Request { return &Request{id: requestIDs.Add(1)} }
 
-// Add adds a command, which is a call of a function with arguments. If the last
-// argument is a [Kwargs], it has the keyword arguments. [Client.Do] encodes the
-// arguments, so they must not change before.
+// Add adds a command that calls fn. A final argument of type [Kwargs] holds keyword
+// arguments. The arguments must not be modified until [Client.Do] has encoded them.
 func (r *Request) Add(fn string, args ...any) *Command {
 	c := &Command{request: r, index: len(r.commands), function: fn, args: args}
 	r.commands = append(r.commands, c)
 	return c
 }
 
-// Return asks for the results of these commands, besides the results of the leaves.
-// A leaf is a command that no other command refers to.
+// Return requests the results of commands in addition to those of the leaves, the commands
+// that no other command refers to.
 func (r *Request) Return(commands ...*Command) *Request {
 	r.wanted = append(r.wanted, commands...)
 	return r
 }
 
-// ReturnIntermediate asks for the results of all commands, level by level, in
-// [Response.Levels]. It is for debugging.
+// ReturnIntermediate requests the results of all commands, in [Response.Levels]. It is
+// intended for debugging.
 func (r *Request) ReturnIntermediate() *Request {
 	r.intermediate = true
 	return r
 }
 
-// IncludeSummary asks for [Response.Summary].
+// IncludeSummary requests [Response.Summary].
 func (r *Request) IncludeSummary() *Request {
 	r.summary = true
 	return r
 }
 
-// Named gives the command a name, which errors, logs and [Response.Results] use. Names
-// are unique in a request. A command without a name gets one from its function.
+// Named sets the command's name, as used in errors, logs and [Response.Results]. It must be
+// unique within the request. The default is derived from the function's name.
 func (c *Command) Named(name string) *Command {
 	c.name = name
 	return c
@@ -99,9 +98,9 @@ func (c *Command) At(locs ...string) *Command {
 	return c
 }
 
-// Field returns a reference to a part of the command's result. Each step of the path is
-// the key of an object, or an index of a list, as a string or an integer. If the result
-// does not have the part, the command that refers to it fails.
+// Field returns a reference to part of the command's result. Each path element is an object
+// key or a list index, given as a string or an integer. If the path does not exist, the
+// referring command fails.
 func (c *Command) Field(path ...any) *Ref {
 	ref := &Ref{command: c, index: len(c.request.refs), path: make([]string, len(path))}
 	for i, step := range path {
@@ -111,23 +110,22 @@ func (c *Command) Field(path ...any) *Ref {
 	return ref
 }
 
-// ParseRequest reads a request in the form of the JSON protocol: an object with "cmds",
-// and the other fields that docs/PROTOCOL.md lists. It is for tools that get requests
-// from files or other programs. The results are in [Response.Results]. Commands can't be
-// added to the request. The error is an *[Error].
+// ParseRequest parses a request of the JSON protocol: an object with "cmds" and the other
+// fields listed in docs/PROTOCOL.md. It is intended for tools that read requests from files
+// or other programs. Commands cannot be added to a parsed request, and its results are in
+// [Response.Results]. Any error is an *[Error].
 func ParseRequest(message []byte) (*Request, error) {
 	parsed, err := wire.ParseRequest(message)
 	if err != nil {
-		return nil, asError(err).ran(ExecutedNo)
+		return nil, asError(err).withExecuted(ExecutedNo)
 	}
 	r := NewRequest()
 	r.parsed = parsed
 	return r, nil
 }
 
-// MarshalJSON writes the request in the form that [ParseRequest] reads, and that "mpreg run"
-// runs from a file. The error is an *[Error], for example because an argument can't be
-// sent as JSON.
+// MarshalJSON encodes r in the format read by [ParseRequest] and "mpreg run". It returns an
+// *[Error] if, for example, an argument cannot be encoded as JSON.
 func (r *Request) MarshalJSON() ([]byte, error) {
 	out, _, err := r.encode(codec.JSON{}, nil)
 	if err != nil {
@@ -135,7 +133,7 @@ func (r *Request) MarshalJSON() ([]byte, error) {
 	}
 	message, err := wire.AppendRequest(nil, out)
 	if err != nil {
-		return nil, asError(err).ran(ExecutedNo)
+		return nil, asError(err).withExecuted(ExecutedNo)
 	}
 	return message, nil
 }
@@ -162,7 +160,7 @@ func (r *Request) encode(c codec.Codec, locs []string) (*wire.Request, []string,
 	}
 	for _, cmd := range r.wanted {
 		if cmd == nil || cmd.request != r {
-			return nil, nil, errForeign
+			return nil, nil, errOtherRequest
 		}
 		out.Return = append(out.Return, names[cmd.index])
 	}
@@ -208,9 +206,9 @@ func (r *Request) names() []string {
 	return names
 }
 
-var errForeign = newError(InvalidRequest, ExecutedNo, "an argument or Return has a command of another request")
+var errOtherRequest = newError(InvalidRequest, ExecutedNo, "an argument or Return has a command of another request")
 
-// keyText returns a key as it is sent: a text, or the digits of an integer.
+// keyText returns the wire form of a string or integer key.
 func keyText(key any) (text string, ok bool) {
 	switch v := reflect.ValueOf(key); {
 	case v.Kind() == reflect.String:
@@ -223,24 +221,24 @@ func keyText(key any) (text string, ok bool) {
 	return "", false
 }
 
-// Prefer is [Prefer] for this command alone.
+// Prefer applies [Prefer] to this command only.
 func (c *Command) Prefer(locs ...string) *Command {
-	c.manner().Prefer = append(c.manner().Prefer, locs...)
+	c.ensureOptions().Prefer = append(c.ensureOptions().Prefer, locs...)
 	return c
 }
 
-// Key is [Key] for this command alone. key is a text, an integer, or the result of another command or
-// a part of it, which must be a text or a number:
+// Key applies [Key] to this command only. key is a string, an integer, or a [Source] whose
+// value is a string or a number:
 //
 //	r.Add("cart", id).Key(user.Field("id"))
 //
-// The node that received the request gets the result that a key is taken from, however large it is.
+// A result that supplies a key is sent to the coordinating node regardless of its size.
 func (c *Command) Key(key any) *Command {
 	c.key = key
 	return c
 }
 
-// encodeKey adds the key to a command that is encoded but for it.
+// encodeKey adds the routing key to out.
 func (e *argumentEncoder) encodeKey(out *wire.Command) error {
 	if m := out.Options; m != nil && m.FanOut != nil && len(m.FanOut) == 0 {
 		return newError(InvalidArgument, ExecutedNo, "AtEach was given no loc: leave the command out if there is none")
@@ -250,7 +248,7 @@ func (e *argumentEncoder) encodeKey(out *wire.Command) error {
 	case Source:
 		from, ok := key.ref()
 		if !ok || from.command.request != e.command.request {
-			return errForeign
+			return errOtherRequest
 		}
 		if e.refs == nil {
 			e.refs = make(map[string]wire.Ref)
@@ -271,17 +269,17 @@ func (e *argumentEncoder) encodeKey(out *wire.Command) error {
 	return nil
 }
 
-// manner returns the manner of the command, which it makes if there is none.
-func (c *Command) manner() *wire.CommandOptions {
-	if c.how == nil {
-		c.how = new(wire.CommandOptions)
+// ensureOptions returns the command's options, allocating them if needed.
+func (c *Command) ensureOptions() *wire.CommandOptions {
+	if c.options == nil {
+		c.options = new(wire.CommandOptions)
 	}
-	return c.how
+	return c.options
 }
 
-// spread gives the commands of a request the manner of the client's view. What a command says itself
-// counts.
-func spread(m *wire.CommandOptions, commands []wire.Command) {
+// mergeOptions applies the options of a client view to commands. A command's own key takes
+// precedence.
+func mergeOptions(m *wire.CommandOptions, commands []wire.Command) {
 	if m == nil {
 		return
 	}
@@ -299,45 +297,45 @@ func spread(m *wire.CommandOptions, commands []wire.Command) {
 	}
 }
 
-// AtEach has the function called once for each of these locs, at the same time, and each time on any node
-// that offers the function there. The result is the list of the results, in this order. The function reads
-// its loc from [Info].Locs, which has those of [Command.At] before it. An offer with several of the locs is
-// called for each of them.
+// AtEach calls the function concurrently once per loc, each time on any node that offers it
+// with that loc. The result is the list of results in the same order. The function finds
+// its loc in [Info].Locs, after those of [Command.At]. An offer with several of the locs is
+// called once for each.
 //
-// A loc that ends with "*" stands for all that are offered when the request comes in and that begin so, in
-// the order of texts: "shard=*". If there is none, the command fails with [NotFound]. No loc is called
-// twice, however often it is meant.
+// A loc that ends in "*", such as "shard=*", expands in lexical order to all locs with that
+// prefix that are offered when the request arrives. If there are none, the command fails
+// with [NotFound]. Duplicate locs are called once.
 //
-// [Command.Optional] is about each of the calls: the list then has the fallback in place of a result, and
-// [Response.Missing] names the locs.
+// [Command.Optional] applies to each call: the fallback replaces failed entries in the
+// list, and [Response.Missing] reports their locs.
 func (c *Command) AtEach(locs ...string) *Command {
-	c.manner().FanOut = append(slices.Grow(c.manner().FanOut, 1), locs...) // never nil, so that no loc is a mistake that is found
+	c.ensureOptions().FanOut = append(slices.Grow(c.ensureOptions().FanOut, 1), locs...) // non-nil, so that an empty list is detected
 	return c
 }
 
-// spare is what stands for the result of a command that is optional.
-type spare struct {
+// fallbackSpec records a call of [Command.Optional].
+type fallbackSpec struct {
 	after time.Duration
 	value any
 }
 
-// Optional has fallback take the place of the command's result if the command fails, or takes longer than
-// after, counted from its start. 0 is no limit. The request goes on without the command, also if its
-// function ignores that its context has ended. [Response.Err] says why there is a fallback.
+// Optional substitutes fallback for the command's result if the command fails or runs
+// longer than after. 0 means no time limit. The request continues even if the function
+// ignores cancellation. [Response.Err] reports why the fallback was used.
 //
-// If another command uses a [Command.Field] that the fallback lacks, it gets null. A command whose result
-// only optional commands use is optional, too: if it fails, these have their fallback. Its time counts
-// for itself, so give it a limit of its own if it can be slow.
+// A [Command.Field] that the fallback lacks evaluates to null. A command used only by
+// optional commands is implicitly optional: if it fails, they use their fallbacks. Their
+// time limits do not cover it, so give it its own if it can be slow.
 //
-// The deadline of the request stays: when it has passed, the request fails.
+// The request still fails when its own deadline passes.
 func (c *Command) Optional(after time.Duration, fallback any) *Command {
-	c.spare = &spare{max(after, 0), fallback}
+	c.fallback = &fallbackSpec{max(after, 0), fallback}
 	return c
 }
 
-// encodeFallback adds the fallback to a command that is encoded but for it.
+// encodeFallback adds the fallback of an optional command to out.
 func (e *argumentEncoder) encodeFallback(out *wire.Command) error {
-	f := e.command.spare
+	f := e.command.fallback
 	if f == nil {
 		return nil
 	}

@@ -13,30 +13,29 @@ import (
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
-// Response holds the results of a [Request]. Several goroutines may read it.
+// A Response holds the results of a [Request]. It is safe for concurrent reads.
 type Response struct {
-	// Results has the results of the leaves, and of the commands given to
-	// [Request.Return], by the names of the commands.
+	// Results maps command names to results, for leaves and commands passed to
+	// [Request.Return].
 	Results map[string]Value
 
-	// Levels has the results level by level. It is empty unless the request asked for
-	// it.
+	// Levels holds the results by level. It is empty without [Request.ReturnIntermediate].
 	Levels []Level
 
-	// Summary says how the execution went. It is nil unless the request asked for it.
+	// Summary holds execution statistics. It is nil without [Request.IncludeSummary].
 	Summary *Summary
 
-	// LeftOut has the optional commands that failed, for which a fallback stands. [Response.Err] and
-	// [Response.Missing] look there.
+	// LeftOut lists the failed optional commands whose fallback was used. See also
+	// [Response.Err] and [Response.Missing].
 	LeftOut []LeftOut
 
 	request *Request
 	names   []string
 }
 
-// Level has the results of the commands of one level. The level of a command is the
-// length of the longest path to it from a command without inputs. Commands start when
-// their own inputs are ready, so levels overlap in time.
+// A Level holds the results of the commands at one depth of the graph, measured as the
+// longest path from a command without inputs. Commands start as soon as their inputs are
+// ready, so levels overlap in time.
 type Level struct {
 	Index    int
 	Results  map[string]Value // by the names of the commands
@@ -44,18 +43,17 @@ type Level struct {
 	Duration time.Duration    // from the start of the first command to Ended
 }
 
-// Summary says how the execution of a request went.
+// A Summary holds the execution statistics of a request.
 type Summary struct {
-	Duration         time.Duration   // of the execution, without the time that messages travel between client and node
+	Duration         time.Duration   // execution time, excluding transit between client and node
 	Levels           []time.Duration // how long each level took
 	SlowestLevel     int             // the index of the level that took longest
-	ParallelCommands int             // commands that ran while another one did
-	Hops             int             // commands that ran on another node than the one that the client asked
+	ParallelCommands int             // commands that overlapped with another
+	Hops             int             // commands that ran on a node other than the coordinator
 }
 
-// Get decodes the result of a command. A response has only the results of leaves and of
-// commands given to [Request.Return]. For other commands the error is an *[Error] with
-// [NotFound].
+// Get decodes the result of c. Unless c is a leaf or was passed to [Request.Return], it
+// returns an *[Error] with [NotFound].
 func Get[T any](r *Response, c *Command) (T, error) {
 	var out T
 	v, err := r.Value(c)
@@ -109,19 +107,19 @@ func newResponse(request *Request, names []string, w *wire.Response) *Response {
 	return r
 }
 
-// fromMilliseconds returns a time of the protocol as a Duration.
+// fromMilliseconds converts a duration from its wire form.
 func fromMilliseconds(ms float64) time.Duration { return time.Duration(ms * float64(time.Millisecond)) }
 
-// LeftOut says why a fallback stands for the result of an optional command.
+// LeftOut describes the failure of an optional command whose fallback was used.
 type LeftOut struct {
 	Command string // its name
-	Loc     string // of the call that failed, if the command ran [Command.AtEach] of several locs; else empty
+	Loc     string // the loc of the failed [Command.AtEach] call; otherwise empty
 	Err     *Error
 }
 
-// Err says why a fallback stands for the result of an optional command, or of some of its calls if it ran
-// [Command.AtEach] of several locs. The error is an *[Error], or joins several. It is nil if the command has
-// ended well.
+// Err reports why the fallback was used for the optional command c, or for some of its
+// [Command.AtEach] calls. It returns an *[Error], several joined ones, or nil if c
+// succeeded.
 func (r *Response) Err(c *Command) error {
 	var list []error
 	for _, out := range r.leftOutOf(c) {
@@ -133,8 +131,8 @@ func (r *Response) Err(c *Command) error {
 	return errors.Join(list...)
 }
 
-// Missing returns the locs of [Command.AtEach] for which the list of results has the fallback. A loc with a "*"
-// at its end was offered nowhere, so that the list has nothing for it.
+// Missing returns the [Command.AtEach] locs whose results were replaced by the fallback. A
+// loc that ends in "*" matched no offer and has no entry in the list of results.
 func (r *Response) Missing(c *Command) []string {
 	var locs []string
 	for _, out := range r.leftOutOf(c) {
@@ -145,7 +143,7 @@ func (r *Response) Missing(c *Command) []string {
 	return locs
 }
 
-// leftOutOf returns what was left out of the result of a command.
+// leftOutOf returns the entries of r.LeftOut for c.
 func (r *Response) leftOutOf(c *Command) []LeftOut {
 	if c == nil || c.request != r.request || c.index >= len(r.names) {
 		return nil
@@ -153,10 +151,9 @@ func (r *Response) leftOutOf(c *Command) []LeftOut {
 	return slices.DeleteFunc(slices.Clone(r.LeftOut), func(out LeftOut) bool { return out.Command != r.names[c.index] })
 }
 
-// AppendJSON appends the response to dst, as "mpreg run -o json" prints it: an object with the
-// results by the names of their commands. If the request asked for levels or a summary, the
-// object has the members results, levels and summary instead. The results are the bytes that
-// came, unless they came in another codec.
+// AppendJSON appends r to dst as "mpreg run -o json" prints it: an object that maps command
+// names to results. If levels or a summary were requested, the object has the members
+// results, levels and summary instead. Results that arrived as JSON are copied verbatim.
 func (r *Response) AppendJSON(dst []byte) ([]byte, error) {
 	if r.Levels == nil && r.Summary == nil {
 		return appendResults(dst, r.Results)
@@ -210,7 +207,7 @@ func appendResults(dst []byte, results map[string]Value) ([]byte, error) {
 	return append(dst, '}'), nil
 }
 
-// summary is a [Summary] for programs.
+// summary is the JSON form of a [Summary].
 type summary struct {
 	DurationMS       float64   `json:"duration_ms"`
 	LevelsMS         []float64 `json:"levels_ms"`
@@ -227,5 +224,5 @@ func summaryJSON(s *Summary) summary {
 	return summary{observe.Milliseconds(round(s.Duration)), levels, s.SlowestLevel, s.ParallelCommands, s.Hops}
 }
 
-// round undoes what the way through a number of milliseconds has changed.
+// round removes the error introduced by floating-point milliseconds.
 func round(d time.Duration) time.Duration { return d.Round(time.Microsecond) }
