@@ -22,6 +22,12 @@ func (s *Server) Watch(ctx context.Context) iter.Seq[MemberEvent] {
 	}
 }
 
+// A MemberEvent reports a change in another node; see [Server.Watch].
+type MemberEvent struct {
+	Kind   MemberEventKind `json:"kind"`
+	Member Member          `json:"member"` // the node as it is when the event is read
+}
+
 // MemberEventKind identifies the change that a [MemberEvent] reports.
 type MemberEventKind string
 
@@ -37,9 +43,3 @@ const (
 	MemberDeparted  MemberEventKind = "left"      // the node announced that it is draining or stopping
 	MemberDied      MemberEventKind = "died"      // the node crashed, or was silent for too long
 )
-
-// A MemberEvent reports a change in another node; see [Server.Watch].
-type MemberEvent struct {
-	Kind   MemberEventKind `json:"kind"`
-	Member Member          `json:"member"` // the node as it is when the event is read
-}

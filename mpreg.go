@@ -97,6 +97,17 @@ import (
 	"github.com/mpreg/mpreg/codec"
 )
 
+// A Value is an encoded argument or result. A function with a parameter or result of this
+// type handles the encoded bytes, and no intermediate node decodes them. A Value may alias
+// the message that it arrived in, and then keeps the whole message in memory. See
+// [codec.Value].
+type Value = codec.Value
+
+// Kwargs are keyword arguments. As the last argument of a call, a Kwargs is sent as the
+// call's keyword arguments. As the last parameter of a function, it receives all keyword
+// arguments.
+type Kwargs map[string]any
+
 var defaultServer = sync.OnceValue(newServer)
 
 // Default returns the single default server, which [Register], [MustRegister] and [Serve]
@@ -126,14 +137,3 @@ func Serve(ctx context.Context, opts ...ServerOption) error {
 	}
 	return Default().Serve(ctx)
 }
-
-// A Value is an encoded argument or result. A function with a parameter or result of this
-// type handles the encoded bytes, and no intermediate node decodes them. A Value may alias
-// the message that it arrived in, and then keeps the whole message in memory. See
-// [codec.Value].
-type Value = codec.Value
-
-// Kwargs are keyword arguments. As the last argument of a call, a Kwargs is sent as the
-// call's keyword arguments. As the last parameter of a function, it receives all keyword
-// arguments.
-type Kwargs map[string]any

@@ -1,12 +1,15 @@
 package mpreg
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"log/slog"
 	"maps"
 	"net"
+	"reflect"
 	"slices"
+	"strconv"
 	"time"
 
 	"github.com/mpreg/mpreg/codec"
@@ -16,47 +19,10 @@ import (
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
-// Prefer routes calls to a node that offers all of locs if one is available and not
-// overloaded, and to any other node otherwise. Use it to favor a zone or an in-memory copy.
-// To require locs, use [At].
-//
-// A node counts as overloaded if it rejects calls because of a limit, or if its calls take
-// at least 10 ms and four times as long as elsewhere. A [Key] and the location of large
-// inputs take precedence.
-func Prefer(locs ...string) CallOption {
-	return callOption(func(o *callOptions) {
-		if len(locs) > 0 {
-			m := o.cloneCommandOptions()
-			m.Prefer = slices.Concat(m.Prefer, locs)
-		}
-	})
-}
-
-// Key routes calls with the same key to the same node, among those that offer the function
-// with the call's locs, so that a node can cache data per user or document. If that node
-// rejects the call, drains or is gone, the next node in the key's order runs it. All nodes
-// derive the same order from node names, so use names that are stable across restarts.
-//
-// A key is a hint, not a lock: during membership changes, two nodes may run calls with the
-// same key concurrently. An integer is equivalent to its decimal string, and the empty
-// string means no key. [OnNode] and [At] take precedence.
-func Key[K ~string | ~int | ~int8 | ~int16 | ~int32 | ~int64 | ~uint | ~uint8 | ~uint16 | ~uint32 | ~uint64](key K) CallOption {
-	text, _ := keyText(key)
-	return callOption(func(o *callOptions) {
-		if text != "" || o.command != nil {
-			o.cloneCommandOptions().Key = text
-		}
-	})
-}
-
-// cloneCommandOptions replaces o.command, which views share, with a copy and returns it.
-func (o *callOptions) cloneCommandOptions() *wire.CommandOptions {
-	m := new(wire.CommandOptions)
-	if o.command != nil {
-		*m = *o.command
-	}
-	o.command = m
-	return m
+// An Option configures either a node or a client.
+type Option interface {
+	ServerOption
+	ClientOption
 }
 
 // A ServerOption configures a node beyond its [Config]. Pass it to [NewServer] or [Serve].
@@ -64,12 +30,6 @@ type ServerOption interface{ applyServer(*serverSettings) }
 
 // A ClientOption configures a [Client]. Pass it to [NewClient].
 type ClientOption interface{ applyClient(*clientOptions) }
-
-// An Option configures either a node or a client.
-type Option interface {
-	ServerOption
-	ClientOption
-}
 
 // A CallOption configures calls. Pass it to [Client.With] to affect one view, or to
 // [NewClient] to affect all calls of the client.
@@ -81,54 +41,6 @@ type CallOption interface {
 	applyCall(*callOptions)
 }
 
-// DialFunc opens a network connection, as net.Dialer.DialContext does.
-type DialFunc func(ctx context.Context, network, addr string) (net.Conn, error)
-
-type clientOptions struct {
-	clientconn.Options
-	middleware
-	call callOptions
-}
-
-type callOptions struct {
-	locs      []string
-	timeout   time.Duration
-	node      string
-	headers   map[string]string
-	clusterID string
-	allLocs   bool // CallAll calls every offer
-	anyNode   bool // set for the node lookup of CallAll
-
-	command    *wire.CommandOptions // of each command; nil if there is none
-	idempotent bool                 // calls are safe to retry
-	wait       bool                 // wait for a connection and for a node that can run the call
-	hedge      bool                 // make a second attempt if the first takes long
-	hedgeAfter time.Duration        // 0 means the 95th percentile latency
-	onEvent    func(Event)
-
-	stream *streamState // takes the items of this one call; nil if the caller wants the whole result
-}
-
-type commonOption func(*config.CommonOptions)
-
-func (f commonOption) applyServer(o *serverSettings) { f(&o.node.CommonOptions) }
-
-func (f commonOption) applyClient(o *clientOptions) { f(&o.CommonOptions) }
-
-type serverOption func(*serverSettings)
-
-func (f serverOption) applyServer(o *serverSettings) { f(o) }
-
-type clientOption func(*clientOptions)
-
-func (f clientOption) applyClient(o *clientOptions) { f(o) }
-
-type callOption func(*callOptions)
-
-func (f callOption) applyCall(o *callOptions) { f(o) }
-
-func (f callOption) applyClient(o *clientOptions) { f(&o.call) }
-
 // WithLogger sets the logger of a node or client. The default is slog.Default() at startup.
 // Records have the attributes node, peer, request and command where they apply.
 func WithLogger(l *slog.Logger) Option {
@@ -139,6 +51,13 @@ func WithLogger(l *slog.Logger) Option {
 // contain a certificate unless the node is mounted. Clients and nodes also use c to dial
 // wss:// URLs; for that it is unnecessary if the system's root certificates suffice.
 func WithTLS(c *tls.Config) Option { return commonOption(config.WithTLS(c)) }
+
+// WithToken sets the bearer token that a client or node sends in the Authorization header
+// when it dials.
+//
+// A node with a token and no [Authenticator] requires the same token of joining nodes.
+// Clients and workers need none.
+func WithToken(token string) Option { return commonOption(config.WithToken(token)) }
 
 // WithCodec sets the codec for a client's arguments and results. On a node it applies to
 // the node's own client; see [Server.Client]. The default is JSON.
@@ -162,12 +81,25 @@ func WithTracer(t Tracer) Option {
 	return middlewareOption(func(o *middleware) { o.tracer = t })
 }
 
+// WithPeers sets a function that supplies node URLs, for example from a service registry,
+// in addition to those of [Config].Peers or [NewClient]. A client then needs no other URLs.
+//
+// A node calls f at startup, every 30 s, and every 2 s while it has no link to another
+// node. If f fails, the previous URLs stay in use. A client calls f while connecting, if
+// its other URLs have not responded within 250 ms each.
+func WithPeers(f func(context.Context) (urls []string, err error)) Option {
+	return commonOption(func(o *config.CommonOptions) { o.Peers = f })
+}
+
 // WithDialer sets the function that a client or node uses to open connections, for example
 // through a proxy or a test network. For wss:// URLs, TLS runs over the returned
 // connection. The default is a net.Dialer.
 func WithDialer(dial DialFunc) Option {
 	return commonOption(func(o *config.CommonOptions) { o.Dial = config.DialFunc(dial) })
 }
+
+// DialFunc opens a network connection, as net.Dialer.DialContext does.
+type DialFunc func(ctx context.Context, network, addr string) (net.Conn, error)
 
 // WithListener makes the node accept connections from l instead of listening on the host
 // and port of its [Config]. [Server.Serve] closes l.
@@ -218,23 +150,6 @@ func WithObserver(obs Observer) ServerOption {
 	return serverOption(func(o *serverSettings) { o.observers = append(o.observers, obs) })
 }
 
-// WithPeers sets a function that supplies node URLs, for example from a service registry,
-// in addition to those of [Config].Peers or [NewClient]. A client then needs no other URLs.
-//
-// A node calls f at startup, every 30 s, and every 2 s while it has no link to another
-// node. If f fails, the previous URLs stay in use. A client calls f while connecting, if
-// its other URLs have not responded within 250 ms each.
-func WithPeers(f func(context.Context) (urls []string, err error)) Option {
-	return commonOption(func(o *config.CommonOptions) { o.Peers = f })
-}
-
-// WithToken sets the bearer token that a client or node sends in the Authorization header
-// when it dials.
-//
-// A node with a token and no [Authenticator] requires the same token of joining nodes.
-// Clients and workers need none.
-func WithToken(token string) Option { return commonOption(config.WithToken(token)) }
-
 // WithMaxMessageBytes limits the decompressed size of the responses that a client accepts.
 // 0 selects the default of 64 MiB, and a negative n means no limit. For nodes, see
 // [Config].MaxMessageBytes.
@@ -260,12 +175,6 @@ func WithKeepalive(interval, timeout time.Duration) ClientOption {
 	return clientOption(func(o *clientOptions) { o.PingInterval, o.PingTimeout = interval, timeout })
 }
 
-// WithClusterID makes calls fail with [WrongCluster] if the client is connected to a node
-// of another cluster. Default: the cluster is not checked.
-func WithClusterID(id string) CallOption {
-	return callOption(func(o *callOptions) { o.clusterID = id })
-}
-
 // At adds locs (labels of the data or device that a function runs against). The calls go
 // to a node that offers the function with all of them. In a [Request], they are added to
 // the locs of each command.
@@ -273,11 +182,37 @@ func At(locs ...string) CallOption {
 	return callOption(func(o *callOptions) { o.locs = slices.Clip(append(o.locs, locs...)) })
 }
 
-// Timeout limits the duration of each call, request or stream. An earlier context deadline
-// takes precedence. The default, 0, adds no limit. If d is negative, calls fail with
-// [DeadlineExceeded] without being executed.
-func Timeout(d time.Duration) CallOption {
-	return callOption(func(o *callOptions) { o.timeout = d })
+// Prefer routes calls to a node that offers all of locs if one is available and not
+// overloaded, and to any other node otherwise. Use it to favor a zone or an in-memory copy.
+// To require locs, use [At].
+//
+// A node counts as overloaded if it rejects calls because of a limit, or if its calls take
+// at least 10 ms and four times as long as elsewhere. A [Key] and the location of large
+// inputs take precedence.
+func Prefer(locs ...string) CallOption {
+	return callOption(func(o *callOptions) {
+		if len(locs) > 0 {
+			m := o.cloneCommandOptions()
+			m.Prefer = slices.Concat(m.Prefer, locs)
+		}
+	})
+}
+
+// Key routes calls with the same key to the same node, among those that offer the function
+// with the call's locs, so that a node can cache data per user or document. If that node
+// rejects the call, drains or is gone, the next node in the key's order runs it. All nodes
+// derive the same order from node names, so use names that are stable across restarts.
+//
+// A key is a hint, not a lock: during membership changes, two nodes may run calls with the
+// same key concurrently. An integer is equivalent to its decimal string, and the empty
+// string means no key. [OnNode] and [At] take precedence.
+func Key[K ~string | ~int | ~int8 | ~int16 | ~int32 | ~int64 | ~uint | ~uint8 | ~uint16 | ~uint32 | ~uint64](key K) CallOption {
+	text, _ := keyText(key)
+	return callOption(func(o *callOptions) {
+		if text != "" || o.command != nil {
+			o.cloneCommandOptions().Key = text
+		}
+	})
 }
 
 // OnNode pins calls to the node with the given ID or name. They fail with [NotFound] if the
@@ -285,6 +220,13 @@ func Timeout(d time.Duration) CallOption {
 // unreachable. If several nodes share the name, the most recently started one is used.
 func OnNode(node string) CallOption {
 	return callOption(func(o *callOptions) { o.node = node })
+}
+
+// Timeout limits the duration of each call, request or stream. An earlier context deadline
+// takes precedence. The default, 0, adds no limit. If d is negative, calls fail with
+// [DeadlineExceeded] without being executed.
+func Timeout(d time.Duration) CallOption {
+	return callOption(func(o *callOptions) { o.timeout = d })
 }
 
 // Header adds a header to calls. Every function that runs for them sees it in
@@ -328,11 +270,23 @@ func OnEvent(f func(Event)) CallOption {
 	return callOption(func(o *callOptions) { o.onEvent = f })
 }
 
+// WithClusterID makes calls fail with [WrongCluster] if the client is connected to a node
+// of another cluster. Default: the cluster is not checked.
+func WithClusterID(id string) CallOption {
+	return callOption(func(o *callOptions) { o.clusterID = id })
+}
+
 type serverSettings struct {
 	middleware
 	node           config.ServerOptions
 	observers      []Observer
 	authorizeDrain hook.Authorizer // for mpreg.drain; nil rejects all callers
+}
+
+type clientOptions struct {
+	clientconn.Options
+	middleware
+	call callOptions
 }
 
 // middleware is the application code that wraps calls, on both clients and servers.
@@ -341,8 +295,100 @@ type middleware struct {
 	tracer       Tracer
 }
 
+type commonOption func(*config.CommonOptions)
+
+func (f commonOption) applyServer(o *serverSettings) { f(&o.node.CommonOptions) }
+
+func (f commonOption) applyClient(o *clientOptions) { f(&o.CommonOptions) }
+
+type serverOption func(*serverSettings)
+
+func (f serverOption) applyServer(o *serverSettings) { f(o) }
+
+type clientOption func(*clientOptions)
+
+func (f clientOption) applyClient(o *clientOptions) { f(o) }
+
 type middlewareOption func(*middleware)
 
 func (f middlewareOption) applyServer(o *serverSettings) { f(&o.middleware) }
 
 func (f middlewareOption) applyClient(o *clientOptions) { f(&o.middleware) }
+
+type callOption func(*callOptions)
+
+func (f callOption) applyCall(o *callOptions) { f(o) }
+
+func (f callOption) applyClient(o *clientOptions) { f(&o.call) }
+
+type callOptions struct {
+	locs      []string
+	timeout   time.Duration
+	node      string
+	headers   map[string]string
+	clusterID string
+	allLocs   bool // CallAll calls every offer
+	anyNode   bool // set for the node lookup of CallAll
+
+	command    *wire.CommandOptions // of each command; nil if there is none
+	idempotent bool                 // calls are safe to retry
+	wait       bool                 // wait for a connection and for a node that can run the call
+	hedge      bool                 // make a second attempt if the first takes long
+	hedgeAfter time.Duration        // 0 means the 95th percentile latency
+	onEvent    func(Event)
+
+	stream *streamState // takes the items of this one call; nil if the caller wants the whole result
+}
+
+// apply copies the execution options to r.
+func (o *callOptions) apply(r *wire.Request) {
+	r.ClusterID = cmp.Or(o.clusterID, r.ClusterID)
+	r.Stream, r.Events = o.stream != nil, r.Events || o.onEvent != nil
+	r.WaitForRoute = r.WaitForRoute || o.wait
+	if o.hedge {
+		r.Hedge, r.HedgeMS = true, float64(o.hedgeAfter)/float64(time.Millisecond)
+	}
+}
+
+// cloneCommandOptions replaces o.command, which views share, with a copy and returns it.
+func (o *callOptions) cloneCommandOptions() *wire.CommandOptions {
+	m := new(wire.CommandOptions)
+	if o.command != nil {
+		*m = *o.command
+	}
+	o.command = m
+	return m
+}
+
+// mergeOptions applies the options of a client view to commands. A command's own key takes
+// precedence.
+func mergeOptions(m *wire.CommandOptions, commands []wire.Command) {
+	if m == nil {
+		return
+	}
+	for i := range commands {
+		c := &commands[i]
+		own := wire.CommandOptions{}
+		if c.Options != nil {
+			own = *c.Options
+		}
+		own.Prefer = slices.Concat(m.Prefer, own.Prefer)
+		if _, refers := c.Refs[wire.KeyPath]; !refers && own.Key == "" {
+			own.Key = m.Key
+		}
+		c.Options = &own
+	}
+}
+
+// keyText returns the wire form of a string or integer key.
+func keyText(key any) (text string, ok bool) {
+	switch v := reflect.ValueOf(key); {
+	case v.Kind() == reflect.String:
+		return v.String(), true
+	case v.CanInt():
+		return strconv.FormatInt(v.Int(), 10), true
+	case v.CanUint():
+		return strconv.FormatUint(v.Uint(), 10), true
+	}
+	return "", false
+}

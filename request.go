@@ -1,16 +1,14 @@
 package mpreg
 
 import (
+	"cmp"
+	"context"
 	"errors"
-	"fmt"
-	"reflect"
 	"slices"
 	"strconv"
 	"sync/atomic"
-	"time"
 
 	"github.com/mpreg/mpreg/codec"
-	"github.com/mpreg/mpreg/internal/gofunc"
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
@@ -26,29 +24,6 @@ type Request struct {
 	parsed       *wire.Request // made by ParseRequest; nil if the request was built
 
 	id uint64 // among the requests of this process
-}
-
-// A Command is one call in a [Request]. A Command or a [Command.Field] may appear anywhere
-// in the arguments of another command of the same request, where it is replaced by its
-// result.
-type Command struct {
-	request  *Request
-	index    int
-	name     string // if it is empty, names generates one
-	function string
-	args     []any
-	locs     []string
-	puts     []insertion
-	options  *wire.CommandOptions // nil if none are set
-	key      any                  // see Key
-	fallback *fallbackSpec        // nil if the command is not optional
-}
-
-// A Ref refers to part of a command's result; see [Command.Field].
-type Ref struct {
-	command *Command
-	index   int // in its request's refs
-	path    []string
 }
 
 var requestIDs atomic.Uint64
@@ -84,32 +59,6 @@ func (r *Request) IncludeSummary() *Request {
 	return r
 }
 
-// Named sets the command's name, as used in errors, logs and [Response.Results]. It must be
-// unique within the request. The default is derived from the function's name.
-func (c *Command) Named(name string) *Command {
-	c.name = name
-	return c
-}
-
-// At adds locs (labels of the data or device that a function runs against). The command
-// runs on a node that offers its function with all of them.
-func (c *Command) At(locs ...string) *Command {
-	c.locs = append(c.locs, locs...)
-	return c
-}
-
-// Field returns a reference to part of the command's result. Each path element is an object
-// key or a list index, given as a string or an integer. If the path does not exist, the
-// referring command fails.
-func (c *Command) Field(path ...any) *Ref {
-	ref := &Ref{command: c, index: len(c.request.refs), path: make([]string, len(path))}
-	for i, step := range path {
-		ref.path[i] = fmt.Sprint(step)
-	}
-	c.request.refs = append(c.request.refs, ref)
-	return ref
-}
-
 // ParseRequest parses a request of the JSON protocol: an object with "cmds" and the other
 // fields listed in docs/PROTOCOL.md. It is intended for tools that read requests from files
 // or other programs. Commands cannot be added to a parsed request, and its results are in
@@ -136,6 +85,48 @@ func (r *Request) MarshalJSON() ([]byte, error) {
 		return nil, asError(err).withExecuted(ExecutedNo)
 	}
 	return message, nil
+}
+
+// Explain reports where the connected node would run each command of r, and why, without
+// executing anything. Load changes constantly, so a later call may be routed differently.
+//
+// An [InvalidRequest] error is the one that [Client.Do] would return. [NotFound] means that
+// the node is too old to support Explain.
+func (c *Client) Explain(ctx context.Context, r *Request) ([]Placement, error) {
+	if r == nil {
+		return nil, newError(InvalidRequest, ExecutedNo, "the request is nil")
+	}
+	out, _, err := r.encode(codec.JSON{}, c.call.locs)
+	if err != nil {
+		return nil, err
+	}
+	mergeOptions(c.call.command, out.Commands)
+	out.Node = cmp.Or(c.call.node, out.Node)
+	message, err := wire.AppendRequest(nil, out)
+	if err != nil {
+		return nil, asError(err).withExecuted(ExecutedNo)
+	}
+	asker := *c
+	asker.call.locs, asker.call.node, asker.call.command, asker.call.stream = nil, "", nil, nil // these are for the request
+	list, err := Call[[]Placement](ctx, &asker, "mpreg.explain", codec.Raw(codec.JSON{}, message))
+	if errors.Is(err, InvalidRequest) { // the error concerns r, not mpreg.explain
+		e := *asError(err)
+		e.Command, e.Function, e.Executed = "", "", ExecutedNo
+		return nil, &e
+	}
+	return list, err
+}
+
+// A Placement describes where a command would run, as reported by [Client.Explain] and
+// mpreg.explain.
+type Placement struct {
+	Command  string   `json:"command"`
+	Function string   `json:"function"`
+	Locs     []string `json:"locs,omitempty"`
+	After    []string `json:"after,omitempty"` // the commands whose results it waits for
+	Node     string   `json:"node,omitempty"`  // the name of the node; empty if no node can run it, or if a result decides
+	Why      string   `json:"why"`
+	Others   []string `json:"others,omitempty"` // other nodes that offer the function with the same locs
 }
 
 // encode returns the request for the wire, and the names of its commands. It adds locs to
@@ -204,153 +195,4 @@ func (r *Request) names() []string {
 		}
 	}
 	return names
-}
-
-var errOtherRequest = newError(InvalidRequest, ExecutedNo, "an argument or Return has a command of another request")
-
-// keyText returns the wire form of a string or integer key.
-func keyText(key any) (text string, ok bool) {
-	switch v := reflect.ValueOf(key); {
-	case v.Kind() == reflect.String:
-		return v.String(), true
-	case v.CanInt():
-		return strconv.FormatInt(v.Int(), 10), true
-	case v.CanUint():
-		return strconv.FormatUint(v.Uint(), 10), true
-	}
-	return "", false
-}
-
-// Prefer applies [Prefer] to this command only.
-func (c *Command) Prefer(locs ...string) *Command {
-	c.ensureOptions().Prefer = append(c.ensureOptions().Prefer, locs...)
-	return c
-}
-
-// Key applies [Key] to this command only. key is a string, an integer, or a [Source] whose
-// value is a string or a number:
-//
-//	r.Add("cart", id).Key(user.Field("id"))
-//
-// A result that supplies a key is sent to the coordinating node regardless of its size.
-func (c *Command) Key(key any) *Command {
-	c.key = key
-	return c
-}
-
-// encodeKey adds the routing key to out.
-func (e *argumentEncoder) encodeKey(out *wire.Command) error {
-	if m := out.Options; m != nil && m.FanOut != nil && len(m.FanOut) == 0 {
-		return newError(InvalidArgument, ExecutedNo, "AtEach was given no loc: leave the command out if there is none")
-	}
-	switch key := e.command.key.(type) {
-	case nil:
-	case Source:
-		from, ok := key.ref()
-		if !ok || from.command.request != e.command.request {
-			return errOtherRequest
-		}
-		if e.refs == nil {
-			e.refs = make(map[string]wire.Ref)
-		}
-		e.refs[wire.KeyPath] = wire.Ref{Command: e.names[from.command.index], Path: from.path}
-	default:
-		text, ok := keyText(key)
-		if !ok || text == "" {
-			return newError(InvalidArgument, ExecutedNo, "Key(%v): a key is a text that is not empty, an integer, or a result", key)
-		}
-		m := wire.CommandOptions{}
-		if out.Options != nil {
-			m = *out.Options
-		}
-		m.Key = text
-		out.Options = &m
-	}
-	return nil
-}
-
-// ensureOptions returns the command's options, allocating them if needed.
-func (c *Command) ensureOptions() *wire.CommandOptions {
-	if c.options == nil {
-		c.options = new(wire.CommandOptions)
-	}
-	return c.options
-}
-
-// mergeOptions applies the options of a client view to commands. A command's own key takes
-// precedence.
-func mergeOptions(m *wire.CommandOptions, commands []wire.Command) {
-	if m == nil {
-		return
-	}
-	for i := range commands {
-		c := &commands[i]
-		own := wire.CommandOptions{}
-		if c.Options != nil {
-			own = *c.Options
-		}
-		own.Prefer = slices.Concat(m.Prefer, own.Prefer)
-		if _, refers := c.Refs[wire.KeyPath]; !refers && own.Key == "" {
-			own.Key = m.Key
-		}
-		c.Options = &own
-	}
-}
-
-// AtEach calls the function concurrently once per loc, each time on any node that offers it
-// with that loc. The result is the list of results in the same order. The function finds
-// its loc in [Info].Locs, after those of [Command.At]. An offer with several of the locs is
-// called once for each.
-//
-// A loc that ends in "*", such as "shard=*", expands in lexical order to all locs with that
-// prefix that are offered when the request arrives. If there are none, the command fails
-// with [NotFound]. Duplicate locs are called once.
-//
-// [Command.Optional] applies to each call: the fallback replaces failed entries in the
-// list, and [Response.Missing] reports their locs.
-func (c *Command) AtEach(locs ...string) *Command {
-	c.ensureOptions().FanOut = append(slices.Grow(c.ensureOptions().FanOut, 1), locs...) // non-nil, so that an empty list is detected
-	return c
-}
-
-// fallbackSpec records a call of [Command.Optional].
-type fallbackSpec struct {
-	after time.Duration
-	value any
-}
-
-// Optional substitutes fallback for the command's result if the command fails or runs
-// longer than after. 0 means no time limit. The request continues even if the function
-// ignores cancellation. [Response.Err] reports why the fallback was used.
-//
-// A [Command.Field] that the fallback lacks evaluates to null. A command used only by
-// optional commands is implicitly optional: if it fails, they use their fallbacks. Their
-// time limits do not cover it, so give it its own if it can be slow.
-//
-// The request still fails when its own deadline passes.
-func (c *Command) Optional(after time.Duration, fallback any) *Command {
-	c.fallback = &fallbackSpec{max(after, 0), fallback}
-	return c
-}
-
-// encodeFallback adds the fallback of an optional command to out.
-func (e *argumentEncoder) encodeFallback(out *wire.Command) error {
-	f := e.command.fallback
-	if f == nil {
-		return nil
-	}
-	v, err := gofunc.EncodePart(e.codec, f.value)
-	if err == nil && hasPlaceholder(v) {
-		err = errors.New("a result can't be a fallback")
-	}
-	if err != nil {
-		return unencodable("the fallback", err)
-	}
-	m := wire.CommandOptions{}
-	if out.Options != nil {
-		m = *out.Options
-	}
-	m.Optional = &wire.Optional{AfterMS: float64(f.after) / float64(time.Millisecond), Fallback: v}
-	out.Options = &m
-	return nil
 }

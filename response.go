@@ -52,30 +52,11 @@ type Summary struct {
 	Hops             int             // commands that ran on a node other than the coordinator
 }
 
-// Get decodes the result of c. Unless c is a leaf or was passed to [Request.Return], it
-// returns an *[Error] with [NotFound].
-func Get[T any](r *Response, c *Command) (T, error) {
-	var out T
-	v, err := r.Value(c)
-	if err != nil {
-		return out, err
-	}
-	err = decodeResult(v, &out, r.names[c.index], c.function)
-	return out, err
-}
-
-// Value returns the encoded result of a command. Its errors are those of [Get].
-func (r *Response) Value(c *Command) (Value, error) {
-	if c.request != r.request || c.index >= len(r.names) {
-		return Value{}, newError(NotFound, ExecutedYes, "the command was not part of the request when it was sent").
-			at("", c.function, "")
-	}
-	v, ok := r.Results[r.names[c.index]]
-	if !ok {
-		return Value{}, newError(NotFound, ExecutedYes, "the result was not returned, as other commands use it: ask for it with Return").
-			at(r.names[c.index], c.function, "")
-	}
-	return v, nil
+// LeftOut describes the failure of an optional command whose fallback was used.
+type LeftOut struct {
+	Command string // its name
+	Loc     string // the loc of the failed [Command.AtEach] call; otherwise empty
+	Err     *Error
 }
 
 func newResponse(request *Request, names []string, w *wire.Response) *Response {
@@ -107,14 +88,30 @@ func newResponse(request *Request, names []string, w *wire.Response) *Response {
 	return r
 }
 
-// fromMilliseconds converts a duration from its wire form.
-func fromMilliseconds(ms float64) time.Duration { return time.Duration(ms * float64(time.Millisecond)) }
+// Get decodes the result of c. Unless c is a leaf or was passed to [Request.Return], it
+// returns an *[Error] with [NotFound].
+func Get[T any](r *Response, c *Command) (T, error) {
+	var out T
+	v, err := r.Value(c)
+	if err != nil {
+		return out, err
+	}
+	err = decodeResult(v, &out, r.names[c.index], c.function)
+	return out, err
+}
 
-// LeftOut describes the failure of an optional command whose fallback was used.
-type LeftOut struct {
-	Command string // its name
-	Loc     string // the loc of the failed [Command.AtEach] call; otherwise empty
-	Err     *Error
+// Value returns the encoded result of a command. Its errors are those of [Get].
+func (r *Response) Value(c *Command) (Value, error) {
+	if c.request != r.request || c.index >= len(r.names) {
+		return Value{}, newError(NotFound, ExecutedYes, "the command was not part of the request when it was sent").
+			at("", c.function, "")
+	}
+	v, ok := r.Results[r.names[c.index]]
+	if !ok {
+		return Value{}, newError(NotFound, ExecutedYes, "the result was not returned, as other commands use it: ask for it with Return").
+			at(r.names[c.index], c.function, "")
+	}
+	return v, nil
 }
 
 // Err reports why the fallback was used for the optional command c, or for some of its
@@ -223,6 +220,9 @@ func summaryJSON(s *Summary) summary {
 	}
 	return summary{observe.Milliseconds(round(s.Duration)), levels, s.SlowestLevel, s.ParallelCommands, s.Hops}
 }
+
+// fromMilliseconds converts a duration from its wire form.
+func fromMilliseconds(ms float64) time.Duration { return time.Duration(ms * float64(time.Millisecond)) }
 
 // round removes the error introduced by floating-point milliseconds.
 func round(d time.Duration) time.Duration { return d.Round(time.Microsecond) }
