@@ -24,7 +24,8 @@ func Bind[F any](c *Client, fn string, stub *F) error {
 	t := reflect.TypeFor[F]()
 	call := stubOf(t)
 	if call == nil {
-		return fmt.Errorf("mpreg: binding %q: want a func(context.Context, A...) ([R,] error) or a func(context.Context, A...) iter.Seq2[R, error], got %s", fn, t)
+		return fmt.Errorf("mpreg: binding %q: want a func(context.Context, A...) ([R,] error) "+
+			"or a func(context.Context, A...) iter.Seq2[R, error], got %s", fn, t)
 	}
 	if stub == nil {
 		return fmt.Errorf("mpreg: binding %q: the pointer to the function variable is nil", fn)

@@ -217,7 +217,8 @@ func (s *referenceSearch) in(v reflect.Value) bool {
 		if t := v.Type(); t == reflect.TypeFor[Command]() || t == reflect.TypeFor[Ref]() {
 			return true
 		}
-		for i := range v.NumField() {
+		n := v.NumField() // v.Fields would build a StructField for each
+		for i := range n {
 			if s.in(v.Field(i)) {
 				return true
 			}
