@@ -47,6 +47,11 @@ var released = []struct {
 	{"MPREG_PING_INTERVAL", "PingInterval", 15 * time.Second, "-1s", -time.Second},
 	{"MPREG_PING_TIMEOUT", "PingTimeout", 10 * time.Second, "250ms", 250 * time.Millisecond},
 	{"MPREG_DRAIN_TIMEOUT", "DrainTimeout", 30 * time.Second, "2h", 2 * time.Hour},
+	{"MPREG_TLS_CERT", "TLSCert", "", "node.pem", "node.pem"},
+	{"MPREG_TLS_KEY", "TLSKey", "", "node-key.pem", "node-key.pem"},
+	{"MPREG_TLS_CA", "TLSCA", "", "ca.pem", "ca.pem"},
+	{"MPREG_TLS_CLIENT_CA", "TLSClientCA", "", "clients.pem", "clients.pem"},
+	{"MPREG_TOKEN_FILE", "TokenFile", "", "cluster.token", "cluster.token"},
 }
 
 // TestReleasedEnvironment: a node that is configured for a released version starts

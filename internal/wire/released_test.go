@@ -26,9 +26,9 @@ import (
 //   - A JSON message is written with the same members for the same values. There may be
 //     more: a released reader ignores those that it does not know.
 
-// releasedHash is the hash of the files in testdata/released. A release replaces them
-// with those of testdata, which have all their vectors, and changes it; nothing else does.
-const releasedHash = "433c5a794f7aef3c368d9e381e806244651e8d91b6afab8b158b2bef84bc3c08"
+// releasedHash is the hash of the files in testdata/released. It changes only when a
+// release adds its vectors; test/releasetest checks that none is missing.
+const releasedHash = "746a23f515f4499096cab7b1fd6d5a7a7c913431bd6f03ddb921e728ef0b977f"
 
 func TestReleasedVectorsAreFrozen(t *testing.T) {
 	hash := sha256.New()
