@@ -2,7 +2,6 @@ package releasetest_test
 
 import (
 	"encoding/json"
-	"os"
 	"os/exec"
 	"strings"
 	"testing"
@@ -23,8 +22,8 @@ func TestCommandLine(t *testing.T) {
 				s.calls()
 				s.fails()
 				s.lists()
-				if v == today {
-					s.asksForMore()
+				if !v.first {
+					s.laterCommands()
 				}
 				served.leave()
 				offers.leave()
@@ -46,13 +45,23 @@ func (s script) command(input string, args ...string) (out, complaint string, st
 	s.t.Helper()
 	var said strings.Builder
 	cmd := exec.CommandContext(s.t.Context(), s.version.command, args...)
-	cmd.Env = append(os.Environ(), "MPREG_URL="+s.url, "MPREG_TOKEN=", "MPREG_CA=")
+	cmd.Env = environ("MPREG_URL=" + s.url)
 	cmd.Stdin, cmd.Stderr = strings.NewReader(input), &said
 	printed, err := cmd.Output()
 	if cmd.ProcessState == nil {
 		s.t.Fatal(err)
 	}
 	return string(printed), said.String(), cmd.ProcessState.ExitCode()
+}
+
+// output runs a command line that must succeed and returns its standard output.
+func (s script) output(args ...string) string {
+	s.t.Helper()
+	out, stderr, status := s.command("", args...)
+	if status != 0 {
+		s.t.Fatalf("%s mpreg %q: status %d: %s%s", s.version.name, args, status, out, stderr)
+	}
+	return out
 }
 
 func (s script) calls() {
@@ -133,8 +142,8 @@ func (s script) lists() {
 	}
 }
 
-// asksForMore runs commands that ask for functions which a released node lacks.
-func (s script) asksForMore() {
+// laterCommands runs commands that the first release lacks.
+func (s script) laterCommands() {
 	for want, args := range map[string][]string{
 		"mpreg.status": {"functions", "--all"},
 		"2 alive":      {"top", "-c", "1", "-i", "1ms"},
@@ -143,4 +152,24 @@ func (s script) asksForMore() {
 			s.t.Errorf("mpreg %q: status %d, %s%s", args, status, out, complaint)
 		}
 	}
+}
+
+// TestFlagsRecorded checks that the list that cmd/mpreg is tested against has every
+// command and flag in a release's help.
+func TestFlagsRecorded(t *testing.T) {
+	recorded := readFile(t, root, "cmd/mpreg/testdata/released.txt")
+	eachRelease(t, func(t *testing.T, old, _ *version) {
+		_, commands, _ := strings.Cut(run(t, old.command, "--help"), "Commands:")
+		for _, command := range submatches(t, `(?m)^  ([a-z]+(?: [a-z]+)*)`, commands) {
+			if !strings.Contains(recorded, "may mpreg "+command+"\n") {
+				t.Errorf("released.txt lacks mpreg %s", command)
+			}
+			help := run(t, old.command, strings.Fields(command+" --help")...)
+			for _, flag := range submatches(t, `(?m)^  (?:-\w,|   ) (--[a-z-]+)`, help) {
+				if !strings.Contains(recorded, "may mpreg "+command+": "+flag+" ") && !strings.Contains(recorded, "may mpreg: "+flag+" ") {
+					t.Errorf("released.txt lacks mpreg %s %s", command, flag)
+				}
+			}
+		}
+	})
 }

@@ -1,12 +1,10 @@
-// Package releasetest tests that released versions and today's work together. It has
-// tests only.
+// Package releasetest checks compatibility with the releases in .ci/released. It has
+// only tests.
 //
-// Each commit that .ci/released names is built from the history of this clone. Its
-// nodes, clients, workers and command line run in clusters with today's, as processes
-// on 127.0.0.1. What they call, and what that must give, is one program in testdata,
-// which was written for the first release and is compiled with both versions: a program
-// that has worked compiles and works with every later version.
+// Each release is built from the git history. Its nodes, clients, workers and CLI run in
+// clusters with today's, as processes on 127.0.0.1. testdata/program stands in for a
+// user's program and is compiled against both versions. HTTP responses, metrics and file
+// formats are compared by giving both versions the same input.
 //
-// Where the clone has no such history the tests are skipped. With
-// MPREG_TEST_RELEASED=require in the environment they fail instead.
+// Without the git history the tests are skipped, or fail if MPREG_TEST_RELEASED=require.
 package releasetest

@@ -9,21 +9,23 @@ import (
 // status is what the command line says of a node.
 type status struct {
 	Node    string         `json:"node"`
+	Ready   bool           `json:"ready"`
 	Members map[string]int `json:"members"`
 	Seeds   []struct {
 		URL   string `json:"url"`
+		Node  string `json:"node"`
 		Error string `json:"error"`
 	} `json:"seeds"`
 }
 
 // await asks for a node's status, by the command line of a version, until it is as
 // wanted.
-func (n *node) await(v *version, what string, ready func(status) bool) {
+func (n *node) await(v *version, what string, ready func(status) bool, flags ...string) {
 	n.t.Helper()
 	end := time.Now().Add(patience)
 	for {
 		var s status
-		out := run(n.t, v.command, "status", "--url", n.url, "-o", "json")
+		out := run(n.t, v.command, append([]string{"status", "--url", n.url, "-o", "json"}, flags...)...)
 		if err := json.Unmarshal([]byte(out), &s); err != nil || s.Node != n.name {
 			n.t.Fatalf("the status of %s: %v: %s", n.name, err, out)
 		}

@@ -42,12 +42,27 @@ func serve(t *testing.T, v *version, name string, s settings) *node {
 	return listening(start(t, env, v.program, args...), name)
 }
 
+// serveCommand starts a node with "mpreg serve".
+func serveCommand(t *testing.T, v *version, name string, flags ...string) *node {
+	t.Helper()
+	args := append([]string{"serve", "--port=0", "--name", name, "--resources", name}, flags...)
+	return listening(start(t, "", v.command, args...), name)
+}
+
+// awaitRoutes waits until n can route calls to each of the others.
+func (n *node) awaitRoutes(others ...*node) {
+	n.t.Helper()
+	for _, other := range others {
+		n.mustDo(request{route: "POST /call/seen?wait=true&at=" + other.name})
+	}
+}
+
 // listening waits for the URL that a process prints when it serves.
 func listening(p *process, name string) *node {
 	p.t.Helper()
 	p.name = name
 	url := p.line()
-	if !strings.HasPrefix(url, "ws://127.0.0.1:") {
+	if !strings.HasPrefix(url, "ws://127.0.0.1:") && !strings.HasPrefix(url, "wss://127.0.0.1:") {
 		p.t.Fatalf("%s says %q, want its URL", name, url)
 	}
 	return &node{p, name, url}

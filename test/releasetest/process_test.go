@@ -7,6 +7,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -37,12 +38,7 @@ func start(t *testing.T, env, program string, args ...string) *process {
 		t.Fatal(err)
 	}
 	p := &process{t: t, name: filepath.Base(program) + " " + strings.Join(args, " "), cmd: exec.Command(program, args...)}
-	p.cmd.Dir, p.cmd.Stderr = dir, &p.errors
-	for _, variable := range os.Environ() {
-		if !strings.HasPrefix(variable, "MPREG_") {
-			p.cmd.Env = append(p.cmd.Env, variable)
-		}
-	}
+	p.cmd.Dir, p.cmd.Env, p.cmd.Stderr = dir, environ(), &p.errors
 	out, err := p.cmd.StdoutPipe()
 	if err != nil {
 		t.Fatal(err)
@@ -64,6 +60,11 @@ func start(t *testing.T, env, program string, args ...string) *process {
 		}
 	})
 	return p
+}
+
+// environ returns the process environment without its mpreg settings, plus extra.
+func environ(extra ...string) []string {
+	return append(slices.DeleteFunc(os.Environ(), func(v string) bool { return strings.HasPrefix(v, "MPREG_") }), extra...)
 }
 
 // line reads a line of what the process prints.

@@ -14,28 +14,55 @@ import (
 // root is the top of this repository.
 const root = "../.."
 
-// version is a version of mpreg, built.
+// firstRelease has no HTTP API, metrics, access file, contexts, command options or
+// client libraries.
+const firstRelease = "0ba33ea6eec6fe7295688ca20b417d76a00a0bfa"
+
+// version is a build of a release or of the working tree.
 type version struct {
-	name    string // new, or old for a released one
-	tree    string // its source
-	program string // testdata/program, compiled with it
-	command string // its mpreg
+	name    string // "old" for a release, "new" for the working tree
+	first   bool   // it is firstRelease
+	tree    string // source directory
+	program string // testdata/program, compiled against it
+	command string // its mpreg binary
 }
 
-// eachRelease runs a test with each released version, and today's.
-func eachRelease(t *testing.T, test func(t *testing.T, released, today *version)) {
+// releases returns the commits in .ci/released, oldest first.
+func releases(t *testing.T) (commits []string) {
 	t.Helper()
-	text, err := os.ReadFile(filepath.Join(root, ".ci", "released"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	found := false
-	for line := range strings.Lines(string(text)) {
-		commit, _, _ := strings.Cut(strings.TrimSpace(line), " ")
-		if commit == "" || commit == "#" {
-			continue
+	for line := range strings.Lines(readFile(t, root, ".ci", "released")) {
+		if commit, _, _ := strings.Cut(strings.TrimSpace(line), " "); commit != "" && commit != "#" {
+			commits = append(commits, commit)
 		}
-		found = true
+	}
+	if len(commits) < 2 || commits[0] != firstRelease {
+		t.Fatalf(".ci/released is missing releases: it lists %q", commits)
+	}
+	return commits
+}
+
+// eachRelease runs test once per release.
+func eachRelease(t *testing.T, test func(t *testing.T, old, today *version)) {
+	t.Helper()
+	eachCommit(t, releases(t), test)
+}
+
+// eachLaterRelease is eachRelease for features that firstRelease lacks.
+func eachLaterRelease(t *testing.T, test func(t *testing.T, old, today *version)) {
+	t.Helper()
+	eachCommit(t, releases(t)[1:], test)
+}
+
+// bothWays runs test with the two versions in either order.
+func bothWays(t *testing.T, old, today *version, test func(t *testing.T, v, other *version)) {
+	t.Helper()
+	t.Run("old to new", func(t *testing.T) { test(t, old, today) })
+	t.Run("new to old", func(t *testing.T) { test(t, today, old) })
+}
+
+func eachCommit(t *testing.T, commits []string, test func(t *testing.T, old, today *version)) {
+	t.Helper()
+	for _, commit := range commits {
 		t.Run(commit[:7], func(t *testing.T) {
 			released, err := unpacked(commit)
 			if err != nil && os.Getenv("MPREG_TEST_RELEASED") != "require" {
@@ -54,9 +81,6 @@ func eachRelease(t *testing.T, test func(t *testing.T, released, today *version)
 			}
 			test(t, old, today)
 		})
-	}
-	if !found {
-		t.Error(".ci/released names no commit")
 	}
 }
 
@@ -87,8 +111,12 @@ func built(name, tree string) (*version, error) {
 		if err := writeModule(module, tree); err != nil {
 			return nil, err
 		}
-		v := &version{name, tree, filepath.Join(dir, "program"), filepath.Join(dir, "mpreg")}
-		if err := compile(module, v.program, "."); err != nil {
+		v := &version{name, filepath.Base(tree) == firstRelease, tree, filepath.Join(dir, "program"), filepath.Join(dir, "mpreg")}
+		tags := "-tags="
+		if v.first {
+			tags += "firstrelease"
+		}
+		if err := compile(module, v.program, tags, "."); err != nil {
 			return nil, fmt.Errorf("the program does not compile with the %s version: %w", name, err)
 		}
 		return v, compile(tree, v.command, "./cmd/mpreg")
@@ -120,8 +148,8 @@ func writeModule(dir, tree string) error {
 
 // compile builds with the flags of the other tests, so that Go's cache has the standard
 // library and all modules already.
-func compile(dir, binary, pkg string) error {
-	cmd := exec.Command("go", "build", "-buildvcs=false", "-mod=mod", "-o", binary, pkg)
+func compile(dir, binary string, args ...string) error {
+	cmd := exec.Command("go", append([]string{"build", "-buildvcs=false", "-mod=mod", "-o", binary}, args...)...)
 	cmd.Dir = dir
 	cmd.Env = append(os.Environ(), "GOWORK=off")
 	_, err := output(cmd)

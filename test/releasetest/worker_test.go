@@ -1,9 +1,7 @@
 package releasetest_test
 
 import (
-	"os"
-	"os/exec"
-	"path/filepath"
+	"slices"
 	"testing"
 )
 
@@ -43,65 +41,34 @@ func (c talk) called(want string) string {
 	return c.hear(want)["u"].(string)
 }
 
-// TestWorkerPrograms: the released workers in Python and JavaScript work with a node of
-// today, and are called through a released one.
+// TestWorkerPrograms connects a release's example workers to today's node and calls them
+// through nodes of both versions.
 func TestWorkerPrograms(t *testing.T) {
 	eachRelease(t, func(t *testing.T, old, today *version) {
 		a := serve(t, old, "old-node", settings{})
 		b := serve(t, today, "new-node", settings{peers: []*node{a}})
-		for _, row := range []struct {
-			file, required   string
-			probes           [][]string // the first that works runs the worker
-			function, at, of string
-			want             string
-		}{
-			{
-				"worker.py", "MPREG_TEST_PYTHON",
-				[][]string{{"/usr/bin/python3", "-B", "-c", "import websockets"}, {"python3", "-B", "-c", "import websockets"}},
-				"survey", "python", `["to","be"]`, `{"mean": 2, "median": 2.0, "longest": ["to", "be"]}` + "\n",
-			},
-			{
-				"worker.js", "MPREG_TEST_NODE",
-				[][]string{
-					{"node", "--no-warnings", "-e", `if (typeof WebSocket !== "function") require("ws")`},
-					{"node", "--no-warnings", "--experimental-websocket", "-e", `if (typeof WebSocket !== "function") throw 1`},
-				},
-				"list", "node", `["to","be"]`, "\"to and be\"\n",
-			},
-		} {
-			t.Run(row.file, func(t *testing.T) {
-				command := interpreter(row.probes)
-				if command == nil && os.Getenv(row.required) != "require" {
-					t.Skip("nothing here runs it")
+		eachLanguage(t, func(t *testing.T, l language) {
+			call := map[string]struct{ file, function, loc, want string }{
+				"python":     {"worker.py", "survey", "python", `{"mean": 2, "median": 2.0, "longest": ["to", "be"]}`},
+				"javascript": {"worker.*js", "list", "node", `"to and be"`},
+			}[l.name]
+			args := slices.Concat([]string{"MPREG_URL=" + b.url}, l.interpreter, []string{old.find(t, "examples/workers/"+call.file)})
+			if old.first { // its workers take the URL as an argument and print the response to HELLO
+				if line := start(t, "", "env", append(args, b.url)...).line(); line != "ADDED" {
+					t.Fatalf("the worker printed %q", line)
 				}
-				if command == nil {
-					t.Fatalf("%s=require wants what runs it, and there is nothing", row.required)
+			} else {
+				start(t, "", "env", args...)
+				a.mustDo(request{route: "POST /call/" + call.function + "?wait=true", body: `[["ready"]]`})
+			}
+			for _, entry := range []*node{b, a} {
+				out := script{t, old, entry.url}.output("call", "-o", "json", call.function, `["to","be"]`, "--loc", call.loc)
+				if out != call.want+"\n" {
+					t.Errorf("through %s: got %s, want %s", entry.name, out, call.want)
 				}
-				command = append(command, filepath.Join(old.tree, "examples", "workers", row.file), b.url)
-				worker := start(t, "", command[0], command[1:]...)
-				if line := worker.line(); line != "ADDED" {
-					t.Fatalf("it says %q", line)
-				}
-				s := script{t, old, a.url}
-				for _, at := range []*node{b, a} {
-					s.url = at.url
-					if out, complaint, _ := s.command("", "call", "-o", "json", row.function, row.of, "--loc", row.at); out != row.want {
-						t.Errorf("by %s: got %s%s, want %s", at.name, out, complaint, row.want)
-					}
-				}
-			})
-		}
+			}
+		})
 		b.leave()
 		a.leave()
 	})
-}
-
-// interpreter returns the first command line that works, without what it ran.
-func interpreter(probes [][]string) []string {
-	for _, probe := range probes {
-		if exec.Command(probe[0], probe[1:]...).Run() == nil {
-			return probe[:len(probe)-2]
-		}
-	}
-	return nil
 }

@@ -3,17 +3,22 @@ package releasetest_test
 import (
 	"errors"
 	"log/slog"
+	"maps"
+	"slices"
+	"strconv"
 	"testing"
 	"time"
+
+	"github.com/google/go-cmp/cmp"
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/internal/testkit"
 )
 
-// TestManners: a released node refuses a request whose commands say how they are run, before it runs
-// anything. Today's node has released ones run the calls that come of such a request.
-func TestManners(t *testing.T) {
-	eachRelease(t, func(t *testing.T, old, today *version) {
+// TestCommandOptions checks that a node of the first release rejects command options
+// before it runs anything, but executes the calls that today's coordinator derives from them.
+func TestCommandOptions(t *testing.T) {
+	eachCommit(t, []string{firstRelease}, func(t *testing.T, old, today *version) {
 		released := serve(t, old, "old-1", settings{})
 		asked := serve(t, today, "new-1", settings{peers: []*node{released}})
 		client := func(n *node) *mpreg.Client {
@@ -38,6 +43,7 @@ func TestManners(t *testing.T) {
 			ws := dial(t, released)
 			ws.say(`{"u":"1",` + string(message[1:]))
 			ws.hear(`{"role":"rpc-response","u":"1","error":{"code":1004}}`)
+			ws.Close() // otherwise the drain waits for its close handshake
 		}
 		if _, err := client(released).With(mpreg.Key("k")).Call(t.Context(), "echo", 1); !errors.Is(err, mpreg.InvalidRequest) {
 			t.Errorf("a call with a key: %v", err)
@@ -52,5 +58,26 @@ func TestManners(t *testing.T) {
 		}
 		released.leave()
 		asked.leave()
+	})
+}
+
+// TestKeyAffinity checks that both versions route a key to the same node, so that a
+// rolling upgrade does not move keys.
+func TestKeyAffinity(t *testing.T) {
+	eachLaterRelease(t, func(t *testing.T, old, today *version) {
+		nodes := four(t, old, today)
+		placement := func(entry *node) (names []string) {
+			entry.awaitRoutes(slices.Collect(maps.Values(nodes))...)
+			client := testkit.Connect(t, entry.url, mpreg.Timeout(patience))
+			for key := range 32 {
+				ran, err := mpreg.Call[struct{ Node string }](t.Context(), client.With(mpreg.Key(strconv.Itoa(key))), "seen")
+				testkit.Must(t, err)
+				names = append(names, ran.Node)
+			}
+			return names
+		}
+		if diff := cmp.Diff(placement(nodes["old-1"]), placement(nodes["new-1"])); diff != "" {
+			t.Errorf("node of each key (-released +today):\n%s", diff)
+		}
 	})
 }

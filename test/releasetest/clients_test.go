@@ -1,0 +1,172 @@
+package releasetest_test
+
+import (
+	"context"
+	"iter"
+	"math"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+
+	"github.com/mpreg/mpreg"
+	"github.com/mpreg/mpreg/internal/testkit"
+)
+
+type language struct {
+	name, extension string
+	interpreter     []string
+}
+
+// eachLanguage runs test for Python and JavaScript, with the first interpreter that
+// supports websockets.
+func eachLanguage(t *testing.T, test func(t *testing.T, l language)) {
+	t.Helper()
+	polyfill, err := filepath.Abs("../clienttest/testdata/ws.mjs")
+	testkit.Must(t, err)
+	for _, l := range []struct {
+		name, extension, variable string
+		probe                     []string
+		interpreters              [][]string
+	}{
+		{
+			"python", ".py", "MPREG_TEST_PYTHON", []string{"-c", "import websockets"},
+			[][]string{{"/usr/bin/python3", "-B"}, {"python3", "-B"}},
+		},
+		{
+			"javascript", ".mjs", "MPREG_TEST_NODE", []string{"--input-type=module", "-e", "WebSocket"},
+			[][]string{{"node"}, {"node", "--experimental-websocket"}, {"node", "--import=" + polyfill}},
+		},
+	} {
+		t.Run(l.name, func(t *testing.T) {
+			for _, interpreter := range l.interpreters {
+				if exec.Command(interpreter[0], slices.Concat(interpreter[1:], l.probe)...).Run() == nil {
+					test(t, language{l.name, l.extension, interpreter})
+					return
+				}
+			}
+			if os.Getenv(l.variable) == "require" {
+				t.Fatalf("%s=require, but no interpreter supports websockets", l.variable)
+			}
+			t.Skip("no interpreter supports websockets")
+		})
+	}
+}
+
+// script returns the arguments for env that run one of v's client test scripts with v's
+// client library. JavaScript imports the library by a relative path.
+func (l language) script(t *testing.T, v *version, name string) []string {
+	t.Helper()
+	return slices.Concat([]string{"PYTHONPATH=" + v.find(t, "clients/python")}, l.interpreter,
+		[]string{v.find(t, "*/clienttest/testdata/"+name+l.extension)})
+}
+
+// TestClientLibraries runs a release's own client test script, which is both a caller and
+// a worker, against today's nodes. It must print what the release's test expects.
+func TestClientLibraries(t *testing.T) {
+	eachLaterRelease(t, func(t *testing.T, old, _ *version) {
+		want := submatches(t, "const outcome = `([^`]*)`", readFile(t, old.find(t, "*/clienttest/cluster_test.go")))[0]
+		eachLanguage(t, func(t *testing.T, l language) {
+			restarting, restart := context.WithCancel(t.Context())
+			defer restart()
+			b := scriptServer(t, mpreg.Config{Name: "b"}, restart)
+			testkit.Run(t, b)
+			a := scriptServer(t, mpreg.Config{Name: "a", Peers: []string{b.URL()}}, restart)
+			stop := testkit.Run(t, a)
+			testkit.Acquainted(t, a, b)
+			stopped := make(chan error, 1)
+			context.AfterFunc(restarting, func() { stopped <- stop() })
+
+			got := run(t, "env", append(l.script(t, old, "cluster"), a.URL(), b.URL())...)
+			if l.name == "javascript" { // it has a single number type
+				got = strings.Replace(got, "keywords 225\n", "keywords 225.0\n", 1)
+			}
+			if diff := cmp.Diff(want, got); diff != "" {
+				t.Fatalf("(-released +today):\n%s", diff)
+			}
+			testkit.Must(t, <-stopped)
+		})
+	})
+}
+
+// scriptServer returns a node with the functions that the client test script calls.
+func scriptServer(t *testing.T, cfg mpreg.Config, restart func()) *mpreg.Server {
+	t.Helper()
+	s := testkit.NewServer(t, cfg, mpreg.WithToken("node"),
+		mpreg.WithAuthenticator(func(_ context.Context, c mpreg.Credentials) (mpreg.Identity, error) {
+			return mpreg.Identity{Name: c.Token, Node: c.Token == "node", Worker: c.Token == "worker"}, nil
+		}))
+	type growth struct {
+		Rate  float64 `json:"rate"`
+		Years float64 `json:"years"`
+	}
+	// The script may cancel "forever" before it starts, so "canceled" waits only while it runs.
+	var running sync.Mutex
+	for name, fn := range map[string]any{
+		"add":  func(a, b int) int { return a + b },
+		"grow": func(start float64, g growth) float64 { return start * math.Pow(1+g.Rate, g.Years) },
+		"count": func(n int) iter.Seq2[int, error] {
+			return func(yield func(int, error) bool) {
+				for i := range n {
+					if !yield(i, nil) {
+						return
+					}
+				}
+			}
+		},
+		"forever":  func(ctx context.Context) { running.Lock(); defer running.Unlock(); <-ctx.Done() },
+		"canceled": func() bool { running.Lock(); defer running.Unlock(); return true },
+		"restart":  func() bool { restart(); return true },
+	} {
+		testkit.Must(t, s.Register(name, fn))
+	}
+	testkit.Must(t, s.Register("where", func() string { return cfg.Name }, cfg.Name))
+	return s
+}
+
+// TestSupervisedWorkers runs a release's workers under today's supervisor and calls them
+// through a released node.
+func TestSupervisedWorkers(t *testing.T) {
+	eachLaterRelease(t, func(t *testing.T, old, _ *version) {
+		eachLanguage(t, func(t *testing.T, l language) {
+			entry := serve(t, old, "entry", settings{})
+			s := testkit.NewServer(t, mpreg.Config{Peers: []string{entry.url}})
+			args := l.script(t, old, "worker")
+			testkit.Must(t, s.Supervise(1, func() *exec.Cmd {
+				cmd := exec.Command("env", args...)
+				cmd.Env = environ()
+				return cmd
+			}, "pool"))
+			stop := testkit.Run(t, s)
+			client := testkit.Connect(t, entry.url, mpreg.Timeout(patience))
+
+			for _, loc := range []string{"small", "large"} {
+				got, err := mpreg.Call[string](t.Context(), client.With(mpreg.At(loc, "pool"), mpreg.WaitForRoute()), l.name+"_size")
+				if got != loc || err != nil {
+					t.Fatalf("offer at %s: got %q, %v", loc, got, err)
+				}
+			}
+			const items = 200 // more than the flow control window
+			next := 0
+			for n, err := range mpreg.Stream[int](t.Context(), client.With(mpreg.WaitForRoute()), l.name+"_count", items) {
+				if n != next || err != nil {
+					t.Fatalf("item %d: got %d, %v", next, n, err)
+				}
+				next++
+			}
+			if next != items {
+				t.Errorf("got %d items, want %d", next, items)
+			}
+			_, err := s.Client().Call(t.Context(), l.name+"_busy")
+			if e := testkit.AsError(t, err); e.Code != mpreg.ResourceExhausted || e.Executed != mpreg.ExecutedNo {
+				t.Errorf("busy worker: got %v", e)
+			}
+			testkit.Must(t, stop())
+		})
+	})
+}

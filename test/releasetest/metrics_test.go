@@ -1,0 +1,66 @@
+package releasetest_test
+
+import (
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/mpreg/mpreg/internal/testkit"
+)
+
+// TestMetrics runs the same workload on both versions. Today's node must export every
+// released series with the same name, type, labels and buckets.
+func TestMetrics(t *testing.T) {
+	eachLaterRelease(t, func(t *testing.T, old, today *version) {
+		released, current := metricsWorkload(t, old), metricsWorkload(t, today)
+		// Requiring every name in the release's source proves that the workload is complete.
+		released.awaitMetrics(old.grep(t, `"(mpreg_\w+)"`, "mpregprom/*.go"))
+		current.awaitMetrics(released.metrics())
+	})
+}
+
+// metricsWorkload returns a node that has handled local, forwarded, remote, failed and
+// canceled calls.
+func metricsWorkload(t *testing.T, v *version) *node {
+	t.Helper()
+	n := serve(t, v, "measured", settings{})
+	peer := serve(t, v, "peer", settings{peers: []*node{n}})
+	n.awaitRoutes(n, peer)
+	peer.awaitRoutes(n)
+	for _, function := range []string{"fail", "coded", "add", "nothing"} {
+		n.do(request{route: "POST /call/" + function + "?at=measured"})
+	}
+	ws := dial(t, n)
+	ws.say(`{"role":"rpc","u":"1","cmds":[{"name":"a","fun":"stuck","locs":["measured"]}]}`)
+	running(t, []*process{n.process})
+	ws.say(`{"role":"cancel","u":"1"}`)
+	return n
+}
+
+// volatileLabels matches labels whose values differ between processes or builds.
+var volatileLabels = regexp.MustCompile(`\b(node_id|version)="[^"]*"`)
+
+// metrics returns the node's metric names, TYPE lines, and series without their values.
+func (n *node) metrics() (list []string) {
+	n.t.Helper()
+	text := volatileLabels.ReplaceAllString(n.mustDo(request{route: "GET /metrics"}), "$1")
+	for _, expr := range []string{`# TYPE (\w+)`, `# (TYPE .*)`, `(?m)^(\w+\{.*\} |\w+ )`} {
+		list = append(list, submatches(n.t, expr, text)...)
+	}
+	return list
+}
+
+// awaitMetrics polls because a node may record a call after it has responded.
+func (n *node) awaitMetrics(want []string) {
+	n.t.Helper()
+	var absent []string
+	defer func() {
+		if len(absent) > 0 {
+			n.t.Logf("missing:\n%s", strings.Join(absent, "\n"))
+		}
+	}()
+	testkit.Eventually(n.t, "the node exports all released metrics", func() bool {
+		absent = missing(n.metrics(), want)
+		return len(absent) == 0
+	})
+}
