@@ -9,7 +9,6 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"sync"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
@@ -106,7 +105,7 @@ func scriptServer(t *testing.T, cfg mpreg.Config, restart func()) *mpreg.Server 
 		Years float64 `json:"years"`
 	}
 	// The script may cancel "forever" before it starts, so "canceled" waits only while it runs.
-	var running sync.Mutex
+	running := make(chan bool, 1)
 	for name, fn := range map[string]any{
 		"add":  func(a, b int) int { return a + b },
 		"grow": func(start float64, g growth) float64 { return start * math.Pow(1+g.Rate, g.Years) },
@@ -119,8 +118,8 @@ func scriptServer(t *testing.T, cfg mpreg.Config, restart func()) *mpreg.Server 
 				}
 			}
 		},
-		"forever":  func(ctx context.Context) { running.Lock(); defer running.Unlock(); <-ctx.Done() },
-		"canceled": func() bool { running.Lock(); defer running.Unlock(); return true },
+		"forever":  func(ctx context.Context) { running <- true; <-ctx.Done(); <-running },
+		"canceled": func() bool { running <- true; return <-running },
 		"restart":  func() bool { restart(); return true },
 	} {
 		testkit.Must(t, s.Register(name, fn))

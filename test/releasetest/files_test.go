@@ -48,7 +48,7 @@ func TestRequestFiles(t *testing.T) {
 		for _, entry := range []*node{nodes["old-1"], nodes["new-1"]} {
 			for _, cli := range []*version{old, today} {
 				for file, want := range results {
-					got := script{t, cli, entry.url}.output("run", "-o", "json", filepath.Join("testdata/requests", file))
+					got := script{t, cli, entry.url}.output("run", "-o", "json", filepath.Join("testdata", "requests", file))
 					if !cmp.Equal(parse(t, got), parse(t, want)) {
 						t.Errorf("%s, %s CLI, through %s: got %s, want %s", file, cli.name, entry.name, got, want)
 					}
@@ -77,9 +77,9 @@ func TestContexts(t *testing.T) {
 			cli(old, append([]string{"context", "set", name, "--url", n.url, "--ca", c.ca()}, flags...)...)
 		}
 		cli(old, "context", "use", "token")
-		file := filepath.Join(home, "mpreg/contexts.json")
+		file := filepath.Join(home, "mpreg", "contexts.json")
 		if runtime.GOOS == "darwin" {
-			file = filepath.Join(home, "Library/Application Support/mpreg/contexts.json")
+			file = filepath.Join(home, "Library", "Application Support", "mpreg", "contexts.json")
 		}
 		saved := readFile(t, file)
 		if absent := missing(submatches(t, `"(\w+)":`, saved), old.grep(t, `json:"(\w+)`, "cmd/mpreg/context_file.go")); len(absent) > 0 {
