@@ -63,6 +63,7 @@ linters:
             - "!${config-path}/mpregprom/**"
             - "!${config-path}/mpregotel/**"
             - "!${config-path}/dashboards/**"
+            - "!${config-path}/test/integrations/**"
           deny:
             - pkg: github.com/prometheus
               desc: "a program that embeds a node should carry only the code that it uses: metrics are in mpregprom"
@@ -258,8 +259,8 @@ linters:
       - path: ^(cmd|examples|bench)/
         linters: [errcheck]
         text: fmt\.Fprint
-      # No program imports the benchmarks, so their replace breaks none.
-      - path: ^bench/go\.mod$
+      # No program imports these modules, so their replace breaks none.
+      - path: ^(bench|test/integrations)/go\.mod$
         linters: [gomoddirectives]
       # main ends the process.
       - path: ^(cmd|examples|bench)/

@@ -10,10 +10,25 @@ import (
 
 	"go.opentelemetry.io/otel/attribute"
 	"go.opentelemetry.io/otel/codes"
-	semconv "go.opentelemetry.io/otel/semconv/v1.45.0"
 	"go.opentelemetry.io/otel/trace"
 
 	"github.com/mpreg/mpreg"
+)
+
+// OpenTelemetry's semantic conventions, version 1.45. They are repeated here because importing
+// that semconv package would force a recent OpenTelemetry on every user of this module.
+// TestSemanticConventions in test/integrations compares the two.
+const (
+	schemaURL = "https://opentelemetry.io/schemas/1.45.0"
+
+	keySystem        = attribute.Key("rpc.system.name")
+	keyMethod        = attribute.Key("rpc.method")
+	keyStatusCode    = attribute.Key("rpc.status_code")
+	keyErrorType     = attribute.Key("error.type")
+	keyServerAddress = attribute.Key("server.address")
+	keyServerPort    = attribute.Key("server.port")
+	keyPeerAddress   = attribute.Key("network.peer.address")
+	keyPeerPort      = attribute.Key("network.peer.port")
 )
 
 // The attributes that OpenTelemetry does not define. Log lines of nodes have the same keys without
@@ -44,11 +59,11 @@ func details(step *mpreg.Step) []attribute.KeyValue {
 	if _, notIP := netip.ParseAddr(host); err != nil || notIP != nil {
 		return list
 	}
-	return place(list, semconv.NetworkPeerAddressKey, host, semconv.NetworkPeerPortKey, port)
+	return appendAddress(list, keyPeerAddress, host, keyPeerPort, port)
 }
 
-// place appends an address and its port, if that is a number.
-func place(list []attribute.KeyValue, address attribute.Key, host string, number attribute.Key, port string) []attribute.KeyValue {
+// appendAddress appends an address and its port, if that is a number.
+func appendAddress(list []attribute.KeyValue, address attribute.Key, host string, number attribute.Key, port string) []attribute.KeyValue {
 	list = append(list, address.String(host))
 	if n, err := strconv.Atoi(port); err == nil {
 		list = append(list, number.Int(n))
@@ -60,16 +75,16 @@ func place(list []attribute.KeyValue, address attribute.Key, host string, number
 func fail(span trace.Span, kind trace.SpanKind, err error) {
 	e, ok := errors.AsType[*mpreg.Error](err)
 	if !ok {
-		span.SetAttributes(semconv.ErrorTypeOther)
+		span.SetAttributes(keyErrorType.String("_OTHER"))
 		span.SetStatus(codes.Error, "")
 		return
 	}
 	code := strings.TrimPrefix(e.Code.String(), "code ") // applications' codes are only numbers
-	span.SetAttributes(semconv.RPCStatusCode(code), keyExecuted.String(e.Executed.String()))
+	span.SetAttributes(keyStatusCode.String(code), keyExecuted.String(e.Executed.String()))
 	if kind == trace.SpanKindServer && slices.Contains(callersFault, e.Code) {
 		return
 	}
-	span.SetAttributes(semconv.ErrorTypeKey.String(code))
+	span.SetAttributes(keyErrorType.String(code))
 	span.SetStatus(codes.Error, "")
 }
 

@@ -93,8 +93,11 @@ func appendTraceparent(text []byte, span trace.SpanContext) []byte {
 	return hex.AppendEncode(text, flags[:])
 }
 
+// flagRandom is trace.FlagsRandom, which older versions of OpenTelemetry lack.
+const flagRandom trace.TraceFlags = 0x02
+
 // knownFlags are the flags that W3C Trace Context defines.
-const knownFlags = trace.FlagsSampled | trace.FlagsRandom
+const knownFlags = trace.FlagsSampled | flagRandom
 
 // spanOf returns the span that a traceparent of mpreg names, which is never malformed. It is
 // invalid if the traceparent is empty.

@@ -4,36 +4,22 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
-	"net/http/httptest"
-	"os"
 
-	"go.opentelemetry.io/otel/exporters/otlp/otlptrace/otlptracehttp"
 	sdktrace "go.opentelemetry.io/otel/sdk/trace"
+	"go.opentelemetry.io/otel/sdk/trace/tracetest"
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/mpregotel"
 )
 
-// traces returns an option for nodes and clients, and a function that sends the last spans.
-func traces(ctx context.Context) (tracer mpreg.Option, shutdown func(context.Context) error, err error) {
-	exporter, err := otlptracehttp.New(ctx) // to OTEL_EXPORTER_OTLP_ENDPOINT, or to localhost:4318
-	if err != nil {
-		return nil, nil, err
-	}
-	provider := sdktrace.NewTracerProvider(sdktrace.WithBatcher(exporter))
-	return mpreg.WithTracer(mpregotel.Tracer(provider)), provider.Shutdown, nil
-}
-
-// A program sends the spans of its node and of its client to a collector.
+// A node and a client export their spans. This example keeps them in memory; a real program uses an
+// exporter such as otlptracehttp.
 func Example() {
-	var c collector // stands for OpenTelemetry's
-	server := httptest.NewServer(&c)
-	defer server.Close()
-	os.Setenv("OTEL_EXPORTER_OTLP_ENDPOINT", server.URL)
-
 	ctx := context.Background()
-	tracer, shutdown, err := traces(ctx)
-	check(err)
+	exporter := tracetest.NewInMemoryExporter()
+	provider := sdktrace.NewTracerProvider(sdktrace.WithBatcher(exporter))
+	tracer := mpreg.WithTracer(mpregotel.Tracer(provider))
+
 	quiet := mpreg.WithLogger(slog.New(slog.DiscardHandler))
 	node, err := mpreg.NewServer(mpreg.Config{}, tracer, quiet)
 	check(err)
@@ -49,12 +35,15 @@ func Example() {
 	check(client.Close())
 	stop()
 	check(<-served)
-	check(shutdown(ctx))
-	fmt.Print(c.tree())
-	// Output:
+	check(provider.ForceFlush(ctx))
+	for _, span := range exporter.GetSpans() {
+		fmt.Println(span.Name, span.SpanKind, "has a parent:", span.Parent.IsValid())
+	}
+	check(provider.Shutdown(ctx))
+	// Unordered output:
 	// 3 <nil>
-	// shop add client
-	//   shop add server
+	// add client has a parent: false
+	// add server has a parent: true
 }
 
 // Most programs need spans of only some of their calls.

@@ -18,8 +18,6 @@ import (
 	"math/rand/v2"
 	"slices"
 
-	"go.opentelemetry.io/otel/attribute"
-	semconv "go.opentelemetry.io/otel/semconv/v1.45.0"
 	"go.opentelemetry.io/otel/trace"
 
 	"github.com/mpreg/mpreg"
@@ -64,7 +62,7 @@ type tracer struct {
 }
 
 func newTracer(provider trace.TracerProvider) *tracer {
-	return &tracer{Tracer: provider.Tracer("github.com/mpreg/mpreg/mpregotel", trace.WithSchemaURL(semconv.SchemaURL))}
+	return &tracer{Tracer: provider.Tracer("github.com/mpreg/mpreg/mpregotel", trace.WithSchemaURL(schemaURL))}
 }
 
 // begin does what an [mpreg.Tracer] does, for a context that has the parent of the span. Samplers
@@ -111,4 +109,4 @@ func kindOf(step *mpreg.Step) trace.SpanKind {
 }
 
 // system is the attribute that all spans have.
-var system = attribute.KeyValue{Key: semconv.RPCSystemNameKey, Value: attribute.StringValue("mpreg")}
+var system = keySystem.String("mpreg")

@@ -13,10 +13,13 @@ import (
 	sdktrace "go.opentelemetry.io/otel/sdk/trace"
 	"go.opentelemetry.io/otel/sdk/trace/tracetest"
 	"go.opentelemetry.io/otel/trace"
+	"go.uber.org/goleak"
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/mpregotel"
 )
+
+func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 // recorder returns a provider, and what it has recorded.
 func recorder() (*sdktrace.TracerProvider, *tracetest.SpanRecorder) {
@@ -99,6 +102,18 @@ func TestTracestate(t *testing.T) {
 	}
 }
 
+// TestTraceFlags checks that the sampled and random flags of a trace are propagated.
+func TestTraceFlags(t *testing.T) {
+	provider, _ := recorder()
+	for _, flags := range []string{"-00", "-01", "-02", "-03"} {
+		ctx := mpreg.ContextWithTrace(t.Context(), "00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331"+flags)
+		ctx, _ = mpregotel.Tracer(provider)(ctx, request)
+		if got, _ := mpreg.TraceFromContext(ctx); !strings.HasSuffix(got, flags) {
+			t.Errorf("traceparent = %q, want suffix %q", got, flags)
+		}
+	}
+}
+
 // TestFailure checks what a span tells of an error. It never has the message, which may repeat an
 // argument.
 func TestFailure(t *testing.T) {
@@ -148,11 +163,10 @@ func TestCallee(t *testing.T) {
 		function := fmt.Sprint("f", i/2)
 		_, end := tracer(t.Context(), mpreg.Step{Kind: mpreg.StepHop, Function: function, URL: url})
 		end(nil)
-		span := spans.Ended()[0]
-		spans.Reset()
+		span := spans.Ended()[i]
 		var got []string
 		for _, a := range span.Attributes() {
-			got = append(got, fmt.Sprintf("%s=%s", a.Key, a.Value.String()))
+			got = append(got, fmt.Sprintf("%s=%v", a.Key, a.Value.AsInterface()))
 		}
 		want = strings.TrimSpace("rpc.system.name=mpreg rpc.method=" + function + " " + want)
 		if text := strings.Join(got, " "); text != want || span.Name() != function {
@@ -174,19 +188,19 @@ func TestSampled(t *testing.T) {
 		{"not recorded", never, always, 0},
 		{"recorded", always, never, 4},
 	} {
+		before := len(spans.Started())
 		ctx, _ := row.here(t.Context(), call)
 		first, _ := mpreg.TraceFromContext(ctx)
 		ctx, _ = row.there(mpreg.ContextWithTrace(t.Context(), first), request)
 		ctx, _ = provider.Tracer("test").Start(ctx, "own")
 		ctx, _ = row.there(ctx, hop)
 		last, _ := mpreg.TraceFromContext(ctx)
-		if got := len(spans.Started()); got != row.want {
+		if got := len(spans.Started()) - before; got != row.want {
 			t.Errorf("%s: %d spans", row.name, got)
 		}
 		if len(first) != 55 || first[:35] != last[:35] || first[53:] != last[53:] {
 			t.Errorf("%s: the trace %q became %q", row.name, first, last)
 		}
-		spans.Reset()
 	}
 }
 

@@ -7,7 +7,6 @@ import (
 	"sync/atomic"
 
 	"go.opentelemetry.io/otel/attribute"
-	semconv "go.opentelemetry.io/otel/semconv/v1.45.0"
 	"go.opentelemetry.io/otel/trace"
 
 	"github.com/mpreg/mpreg"
@@ -51,7 +50,7 @@ func (s *starts) of(kind trace.SpanKind, step *mpreg.Step) []trace.SpanStartOpti
 func callee(key startKey) []attribute.KeyValue {
 	list := []attribute.KeyValue{system}
 	if key.function != "" {
-		list = append(list, semconv.RPCMethod(key.function))
+		list = append(list, keyMethod.String(key.function))
 	}
 	u, err := url.Parse(key.url)
 	if err != nil || u.Host == "" {
@@ -61,5 +60,5 @@ func callee(key startKey) []attribute.KeyValue {
 	if port == "" {
 		port = map[string]string{"ws": "80", "wss": "443"}[u.Scheme]
 	}
-	return place(list, semconv.ServerAddressKey, u.Hostname(), semconv.ServerPortKey, port)
+	return appendAddress(list, keyServerAddress, u.Hostname(), keyServerPort, port)
 }

@@ -11,11 +11,11 @@ import (
 )
 
 // TestGo: the Go code in the documents is also in examples, which are compiled and run: of this
-// package, of the root package, or of those beside it. Only white space may differ, so that
-// documents can lay code out for their readers.
+// package, of the root package, of those beside it, or of test/integrations. Only white space may
+// differ, so that documents can lay code out for their readers.
 func TestGo(t *testing.T) {
 	var files []string
-	for _, pattern := range []string{"example_*_test.go", root + "/example_*_test.go", root + "/*/example_test.go"} {
+	for _, pattern := range []string{"example_*_test.go", root + "/example_*_test.go", root + "/*/example_test.go", "../integrations/example_test.go"} {
 		found, err := filepath.Glob(pattern)
 		if err != nil || len(found) == 0 {
 			t.Fatalf("no examples are called %s: %v", pattern, err)

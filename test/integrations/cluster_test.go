@@ -1,4 +1,4 @@
-package mpregotel_test
+package integrations_test
 
 import (
 	"context"

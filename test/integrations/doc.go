@@ -1,0 +1,9 @@
+// Package integrations tests mpregotel and mpregprom against the newest OpenTelemetry and
+// Prometheus libraries.
+//
+// It is a separate module because every requirement of the main module, even one that only a test
+// needs, becomes a minimum version for programs that import mpreg. The OTLP exporter, for example,
+// requires gRPC. To move to newer versions, run in this directory:
+//
+//	go get -t -u . && go mod tidy
+package integrations
