@@ -2,8 +2,10 @@ package mpreg_test
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"strings"
+	"time"
 
 	"github.com/mpreg/mpreg"
 )
@@ -166,4 +168,138 @@ func ExampleParseRequest() {
 	}
 	fmt.Println(resp.Results)
 	// Output: map[second:["HI THERE!","and me too"]]
+}
+
+// A key decides which node runs a call, so that this node can keep what belongs to the key in memory.
+// Prefer leaves the choice open if no node has the loc.
+func ExampleKey() {
+	visits := make(map[string]int)
+	node, stop := startNode(map[string]any{
+		"visit": func(user string) int { visits[user]++; return visits[user] },
+	})
+	defer stop()
+
+	client := node.Client().With(mpreg.Key("ada"), mpreg.Prefer("zone=a"))
+	for range 2 {
+		fmt.Println(mpreg.Call[int](context.Background(), client, "visit", "ada"))
+	}
+	// Output:
+	// 1 <nil>
+	// 2 <nil>
+}
+
+// A search asks each shard once. The function learns from its context which shard it is to search.
+func ExampleCommand_AtEach() {
+	node, stop := startNode(nil)
+	defer stop()
+	search := func(ctx context.Context, word string) string {
+		return word + " in " + mpreg.InfoFromContext(ctx).Locs[0]
+	}
+	if err := node.Register("search", search, "shard=0", "shard=1", "shard=2"); err != nil {
+		fmt.Println(err)
+		return
+	}
+
+	r := mpreg.NewRequest()
+	hits := r.Add("search", "go").AtEach("shard=*")
+
+	resp, err := node.Client().Do(context.Background(), r)
+	if err != nil {
+		fmt.Println(err)
+		return
+	}
+	fmt.Println(mpreg.Get[[]string](resp, hits))
+	// Output: [go in shard=0 go in shard=1 go in shard=2] <nil>
+}
+
+// A page does not wait for its slow part. Err tells why the part is missing.
+func ExampleCommand_Optional() {
+	node, stop := startNode(map[string]any{
+		"title": func() string { return "News" },
+		"ads": func(ctx context.Context) (string, error) {
+			<-ctx.Done() // it takes too long
+			return "", ctx.Err()
+		},
+	})
+	defer stop()
+
+	r := mpreg.NewRequest()
+	ads := r.Add("ads").Optional(10*time.Millisecond, "no ads")
+	page := r.Add("echos", r.Add("title"), ads)
+
+	resp, err := node.Client().Do(context.Background(), r)
+	if err != nil {
+		fmt.Println(err)
+		return
+	}
+	fmt.Println(mpreg.Get[[]string](resp, page))
+	fmt.Println(errors.Is(resp.Err(ads), mpreg.DeadlineExceeded))
+	// Output:
+	// [News no ads] <nil>
+	// true
+}
+
+// If only another command needs a large result, the result stays on the node that made
+// it. Here it goes directly from the node that runs load to the node that runs count. The
+// node that received the request does not carry it.
+func Example_largeIntermediate() {
+	entry, stopEntry := startPeer(mpreg.Config{Name: "entry"}, nil)
+	defer stopEntry()
+	peers := []string{entry.URL()}
+	store, stopStore := startPeer(mpreg.Config{Name: "store", Peers: peers}, map[string]any{
+		"load": func(n int) string { return strings.Repeat("data ", n) },
+	})
+	defer stopStore()
+	worker, stopWorker := startPeer(mpreg.Config{Name: "worker", Peers: peers}, map[string]any{
+		"count": func(text string) int { return len(strings.Fields(text)) },
+	})
+	defer stopWorker()
+
+	names := map[string]string{store.ID(): store.Name(), worker.ID(): worker.Name()}
+	client := mpreg.NewClient(entry.URL(),
+		mpreg.WaitForRoute(), mpreg.Timeout(time.Minute), // the entry may not know the other nodes yet
+		mpreg.OnEvent(func(e mpreg.Event) {
+			if e.Kind == mpreg.CommandFinished {
+				fmt.Println(e.Function, "at", names[e.NodeID], "made", e.Bytes, "bytes")
+			}
+		}))
+	defer func() { _ = client.Close() }()
+
+	r := mpreg.NewRequest()
+	count := r.Add("count", r.Add("load", 200_000))
+	resp, err := client.Do(context.Background(), r)
+	if err != nil {
+		fmt.Println(err)
+		return
+	}
+	fmt.Println(mpreg.Get[int](resp, count))
+	// Output:
+	// load at store made 1000002 bytes
+	// count at worker made 6 bytes
+	// 200000 <nil>
+}
+
+// The function of OnEvent is told of each step of a request while the request runs.
+func ExampleOnEvent() {
+	node, stop := startNode(map[string]any{
+		"upper": strings.ToUpper,
+		"words": strings.Fields,
+	})
+	defer stop()
+	client := mpreg.NewClient(node.URL())
+	defer client.Close()
+
+	r := mpreg.NewRequest()
+	upper := r.Add("upper", "one node, one client")
+	r.Add("words", upper)
+	_, err := client.With(mpreg.OnEvent(func(e mpreg.Event) {
+		fmt.Println(e.Command, e.Kind, e.Bytes)
+	})).Do(context.Background(), r)
+	fmt.Println(err)
+	// Output:
+	// upper started 0
+	// upper finished 22
+	// words started 0
+	// words finished 30
+	// <nil>
 }
