@@ -7,6 +7,8 @@ import (
 	"iter"
 	"slices"
 	"strings"
+	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/mpreg/mpreg"
@@ -286,29 +288,6 @@ func ExampleClient_CallAll() {
 	// b: mpreg: code 2404: no "k" here (function "cache", node "b", hop 1, executed)
 }
 
-// startStubborn runs a node that offers put. A call of put ends only when the node stops,
-// and the node does not wait for it.
-func startStubborn(started chan<- struct{}) (node *mpreg.Server, stop func()) {
-	node, err := mpreg.NewServer(mpreg.Config{DrainTimeout: time.Millisecond}, mpreg.WithLogger(testkit.Quiet))
-	if err != nil {
-		panic(err)
-	}
-	if err := node.Register("put", func(ctx context.Context, _ string) error {
-		close(started)
-		<-ctx.Done()
-		return ctx.Err()
-	}); err != nil {
-		panic(err)
-	}
-	ctx, cancel := context.WithCancel(context.Background())
-	served := make(chan error, 1)
-	go func() { served <- node.Serve(ctx) }()
-	if err := node.Ready(ctx); err != nil {
-		panic(err)
-	}
-	return node, func() { cancel(); <-served }
-}
-
 // An interceptor of a client runs around every call of the client. This one repeats a
 // call if the node has not executed it, and numbers the attempts.
 func ExampleInterceptor_client() {
@@ -383,17 +362,49 @@ func ExampleWaitForRoute() {
 // The function may have run there. The client sends the call to the other node only
 // because the option Idempotent says that a second run does no harm.
 func ExampleIdempotent() {
-	started := make(chan struct{})
-	first, stop := startStubborn(started)
-	second, stopSecond := startNode(map[string]any{"put": func(key string) string { return "put " + key }})
-	defer stopSecond()
-	client := mpreg.NewClient(first.URL() + "," + second.URL())
+	running := make(chan string, 1)
+	var attempts atomic.Int32
+	put := func(ctx context.Context, key string) (string, error) {
+		if attempts.Add(1) > 1 {
+			return "put " + key, nil
+		}
+		running <- mpreg.InfoFromContext(ctx).Node
+		<-ctx.Done() // until its node stops
+		return "", ctx.Err()
+	}
+	a, stopA := startImpatient("a", put)
+	defer stopA()
+	b, stopB := startImpatient("b", put)
+	defer stopB()
+	client := mpreg.NewClient(a.URL() + "," + b.URL())
 	defer client.Close()
 
-	go func() {
-		<-started
-		stop()
+	go func() { // the client may have connected to either node
+		if <-running == "a" {
+			stopA()
+		} else {
+			stopB()
+		}
 	}()
 	fmt.Println(mpreg.Call[string](context.Background(), client.With(mpreg.Idempotent()), "put", "k"))
 	// Output: put k <nil>
+}
+
+// startImpatient runs a node that offers put, and that cancels running calls when it stops.
+// stop may be called more than once.
+func startImpatient(name string, put any) (node *mpreg.Server, stop func()) {
+	node, err := mpreg.NewServer(mpreg.Config{Name: name, DrainTimeout: time.Millisecond}, mpreg.WithLogger(testkit.Quiet))
+	if err != nil {
+		panic(err)
+	}
+	if err := node.Register("put", put); err != nil {
+		panic(err)
+	}
+	ctx, cancel := context.WithCancel(context.Background())
+	served := make(chan error, 1)
+	go func() { served <- node.Serve(ctx) }()
+	if err := node.Ready(ctx); err != nil {
+		panic(err)
+	}
+	return node, sync.OnceFunc(func() { cancel(); <-served })
 }

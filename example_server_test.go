@@ -257,13 +257,8 @@ func Example_cluster() {
 	}); err != nil {
 		log.Fatal(err)
 	}
-	for range time.Tick(time.Millisecond) { // until a knows the functions of b
-		if members := a.Members(); len(members) == 2 && len(members[1].Functions) == 2 {
-			break
-		}
-	}
 
-	client := mpreg.NewClient(a.URL() + "," + b.URL())
+	client := mpreg.NewClient(a.URL()+","+b.URL(), mpreg.WaitForRoute()) // the nodes may not know each other yet
 	r := mpreg.NewRequest()
 	sum := r.Add("sum", r.Add("rows").At("2024"), r.Add("rows").At("2025"))
 	resp, err := client.Do(ctx, r)
@@ -295,7 +290,7 @@ func Example_drain() {
 		"where": func(ctx context.Context) string { return mpreg.InfoFromContext(ctx).Node },
 	})
 	defer stopB()
-	client := mpreg.NewClient(a.URL() + "," + b.URL())
+	client := mpreg.NewClient(a.URL()+","+b.URL(), mpreg.WaitForRoute()) // the nodes may not know each other yet
 	defer func() { _ = client.Close() }()
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()

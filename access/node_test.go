@@ -7,7 +7,6 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"testing"
 
@@ -92,12 +91,8 @@ func TestGateway(t *testing.T) {
 		t.Errorf("an unknown token: %v", err)
 	}
 
-	lines := log.Take()
-	for _, want := range []string{"audit: call allowed caller=billing", "audit: call refused caller=billing"} {
-		if !slices.ContainsFunc(lines, func(line string) bool { return strings.Contains(line, want) }) {
-			t.Errorf("the log has no line with %q: %q", want, lines)
-		}
-	}
+	log.Await(t, "audit: call allowed caller=billing")
+	log.Await(t, "audit: call refused caller=billing")
 }
 
 // TestPages: the pages of a node are for callers that may open them.

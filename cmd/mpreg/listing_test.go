@@ -137,7 +137,7 @@ func TestNode(t *testing.T) {
 	if failed.Error.Name != "not_found" || failed.Error.Hint != hint {
 		t.Errorf("a call on a node that is not known: %+v, want not_found and the hint %q", failed, hint)
 	}
-	for _, stop := range []func() (int, string){stopSecond, stopFirst} {
+	for _, stop := range []func(...string) (int, string){stopSecond, stopFirst} {
 		if status, log := stop(); status != exitOK {
 			t.Errorf("status %d:\n%s", status, log)
 		}

@@ -58,7 +58,7 @@ func TestSecretsStaySecret(t *testing.T) {
 	run(secrets["a token that is refused"], "call", "echo")
 	run(secrets["the token of the cluster"], "call", "echo")
 	shown.WriteString(metricsOf(t, nodeURL, ann))
-	_, log := stop()
+	_, log := stop("node stopped")
 	for what, secret := range secrets {
 		if strings.Contains(log, secret) {
 			t.Errorf("%s is in the log", what)

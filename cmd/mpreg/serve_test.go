@@ -15,11 +15,12 @@ import (
 
 // serve starts "mpreg serve ARGS" in this process. It returns the node's URL
 // and a function that stops the node and returns the exit status and the log.
-func serve(t *testing.T, args ...string) (nodeURL string, stop func() (int, string)) {
+// The node logs asynchronously, so stop first waits until the log contains each text in await.
+func serve(t *testing.T, args ...string) (nodeURL string, stop func(await ...string) (int, string)) {
 	t.Helper()
 	ctx, cancel := context.WithCancel(t.Context())
 	out, stdout := io.Pipe()
-	var log bytes.Buffer
+	var log journal
 	ended := make(chan int, 1)
 	go func() {
 		defer stdout.Close()
@@ -31,12 +32,15 @@ func serve(t *testing.T, args ...string) (nodeURL string, stop func() (int, stri
 		cancel()
 		t.Fatalf("no first line: %v; status %d, standard error:\n%s", err, <-ended, log.String())
 	}
-	return strings.TrimSuffix(line, "\n"), func() (int, string) {
+	return strings.TrimSuffix(line, "\n"), func(await ...string) (int, string) {
 		t.Helper()
 		cancel()
 		rest, err := io.ReadAll(lines)
 		if err != nil || len(rest) > 0 {
 			t.Errorf("after the URL came %q, %v", rest, err)
+		}
+		for _, text := range await {
+			eventually(t, "the log contains "+text, func() bool { return strings.Contains(log.String(), text) })
 		}
 		return <-ended, log.String()
 	}
@@ -58,12 +62,9 @@ func TestServe(t *testing.T) {
 		t.Errorf("the node is called %q, want %q", got, want)
 	}
 
-	status, log := stop()
+	status, log := stop("node stopped")
 	if status != exitOK {
 		t.Errorf("status %d, want %d", status, exitOK)
-	}
-	if log == "" {
-		t.Error("at level debug the log is empty")
 	}
 	for line := range strings.Lines(log) {
 		if !json.Valid([]byte(line)) {

@@ -56,6 +56,12 @@ func (j *journal) Write(p []byte) (int, error) {
 	return j.text.Write(p)
 }
 
+func (j *journal) String() string {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	return j.text.String()
+}
+
 // has reports whether a line of JSON tells of an event.
 func (j *journal) has(event, name string) bool {
 	j.mu.Lock()

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/mpreg/mpreg"
 )
@@ -51,7 +52,7 @@ func TestRoutes(t *testing.T) {
 // Calls that run when the service is told to stop are answered. Until they have
 // ended, the HTTP routes answer with status 503.
 func TestStop(t *testing.T) {
-	var log bytes.Buffer
+	log := logBuffer{stopped: make(chan struct{})}
 	s := newTestService(t, slog.New(slog.NewTextHandler(&log, nil)))
 	begun, released := make(chan struct{}), make(chan struct{})
 	release := sync.OnceFunc(func() { close(released) })
@@ -108,9 +109,10 @@ func TestStop(t *testing.T) {
 	if err := <-served; err != nil {
 		t.Errorf("serve returned %v", err)
 	}
+	logged := log.final(t)
 	for _, line := range []string{`msg="node serves" part=mpreg node=orders`, `msg="request failed" part=http method=POST path=/orders status=503`} {
-		if !strings.Contains(log.String(), line) {
-			t.Errorf("the service's logger has no line with %s:\n%s", line, &log)
+		if !strings.Contains(logged, line) {
+			t.Errorf("the service's logger has no line with %s:\n%s", line, logged)
 		}
 	}
 }
@@ -217,4 +219,35 @@ func (c *customer) expect(method, path, body string, status int, answer string) 
 	if got, text, _ := c.ask(method, path, body); got != status || text != answer {
 		c.t.Errorf("%s %s: %d %s\nwant %d %s", method, path, got, text, status, answer)
 	}
+}
+
+// logBuffer collects the service's log. The node logs asynchronously, so lines can arrive after
+// serve has returned.
+type logBuffer struct {
+	stopped chan struct{} // closed by the node's last line
+
+	mu   sync.Mutex
+	text bytes.Buffer
+}
+
+func (b *logBuffer) Write(line []byte) (int, error) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if bytes.Contains(line, []byte(`msg="node stopped"`)) {
+		close(b.stopped)
+	}
+	return b.text.Write(line)
+}
+
+// final waits for the node's last line and returns the log.
+func (b *logBuffer) final(t *testing.T) string {
+	t.Helper()
+	select {
+	case <-b.stopped:
+	case <-time.After(time.Minute):
+		t.Error("the node never logged that it stopped")
+	}
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.text.String()
 }

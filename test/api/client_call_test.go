@@ -8,6 +8,7 @@ import (
 	"runtime"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/mpreg/mpreg"
@@ -19,56 +20,8 @@ import (
 // the goroutine that reads the link runs it. Another caller uses the same link meanwhile: all its
 // calls are answered.
 func TestCallEnds(t *testing.T) {
-	const briefCalls = 100
-	far := testkit.NewServer(t, mpreg.Config{Name: "far"})
-	var client *mpreg.Client // the one that calls
-	const turns = 32         // each call has its own channels, so that a late function misleads no later row
-	started, over, turn := [turns]chan struct{}{}, [turns]chan error{}, 0
-	for i := range turns {
-		started[i], over[i] = make(chan struct{}, 1), make(chan error, 1)
-	}
-	release := make(chan struct{})
-	testkit.Must(t, far.Register("act", func(ctx context.Context, how string, turn int) (string, error) {
-		switch how {
-		case "waits for its context":
-			started[turn] <- struct{}{}
-			<-ctx.Done()
-			over[turn] <- ctx.Err()
-			return "", ctx.Err()
-		case "ignores its context":
-			started[turn] <- struct{}{}
-			<-release
-		case "panics":
-			panic("out of order")
-		case "ends its goroutine":
-			runtime.Goexit()
-		case "fails":
-			return "", mpreg.Errorf(2001, "out of paper")
-		case "calls back":
-			return mpreg.Call[string](ctx, client, "act", "is called back", 0)
-		}
-		return how, nil
-	}))
-	testkit.Run(t, far)
-	defer close(release) // before the node drains
-	near := testkit.Serve(t, mpreg.Config{Name: "near", Peers: []string{far.URL()}})
-	testkit.Acquainted(t, near, far)
-	for way, url := range map[string]string{"directly": far.URL(), "through another node": near.URL()} {
-		client = testkit.Connect(t, url)
-		brief := func(t *testing.T) {
-			for range briefCalls {
-				if got, err := mpreg.Call[string](t.Context(), client, "act", "is brief", 0); err != nil || got != "is brief" {
-					t.Errorf("a brief call: %q, %v", got, err)
-					return
-				}
-			}
-		}
-		for _, row := range []struct {
-			how      string
-			deadline bool
-			want     error
-			executed mpreg.Executed
-		}{
+	for way, relayed := range map[string]bool{"directly": false, "through another node": true} {
+		for _, row := range []callEnd{
 			{how: "waits for its context", deadline: true, want: context.DeadlineExceeded, executed: mpreg.ExecutedMaybe},
 			{how: "waits for its context", want: context.Canceled, executed: mpreg.ExecutedMaybe},
 			{how: "ignores its context", deadline: true, want: context.DeadlineExceeded, executed: mpreg.ExecutedMaybe},
@@ -79,45 +32,107 @@ func TestCallEnds(t *testing.T) {
 			{how: "calls back"},
 		} {
 			t.Run(fmt.Sprintf("%s/%s/deadline=%t", way, row.how, row.deadline), func(t *testing.T) {
-				try := func(timeout time.Duration) testkit.Outcome[string] {
-					brief(t)
-					ctx, cancel := context.WithCancel(t.Context())
-					defer cancel()
-					if row.deadline {
-						ctx, cancel = context.WithTimeout(ctx, timeout)
-						defer cancel()
-					}
-					var other sync.WaitGroup
-					defer other.Wait()
-					other.Go(func() { brief(t) })
-					turn++
-					call := testkit.Later(func() (string, error) { return mpreg.Call[string](ctx, client, "act", row.how, turn) })
-					if errors.Is(row.want, context.Canceled) {
-						testkit.Within(t, "the start of the function", started[turn])
-						cancel()
-					}
-					return testkit.Within(t, "the end of the call", call)
-				}
-				got := try(20 * time.Millisecond)
-				if row.deadline && len(started[turn]) == 0 { // the machine was so busy that the time was over before the start
-					got = try(3 * time.Second)
-				}
-				if row.want == nil {
-					if got.Err != nil || got.Value != "is called back" {
-						t.Errorf("got %q, %v", got.Value, got.Err)
-					}
+				if !row.deadline {
+					testCallEnd(t, row, relayed, nil)
 					return
 				}
-				e, ok := errors.AsType[*mpreg.Error](got.Err)
-				if !ok || !errors.Is(e, row.want) || e.Executed != row.executed && e.Executed != mpreg.ExecutedYes {
-					t.Errorf("got %v, want %v and executed: %s", got.Err, row.want, row.executed)
-				}
-				if row.how == "waits for its context" {
-					if err := testkit.Within(t, "the end of the function's context", over[turn]); err == nil {
-						t.Error("the context has no error")
-					}
-				}
+				// Only fake time guarantees that the function starts before the deadline.
+				synctest.Test(t, func(t *testing.T) { testCallEnd(t, row, relayed, testkit.NewNetwork("near", "far")) })
 			})
+		}
+	}
+}
+
+// callEnd is a case of TestCallEnds.
+type callEnd struct {
+	how      string
+	deadline bool
+	want     error
+	executed mpreg.Executed
+}
+
+// testCallEnd runs one case on network, or over TCP if network is nil.
+func testCallEnd(t *testing.T, row callEnd, relayed bool, network testkit.Network) {
+	var farOpts, nearOpts []mpreg.ServerOption
+	var clientOpts []mpreg.ClientOption
+	if network != nil {
+		dial := mpreg.WithDialer(network.Dial)
+		farOpts = append(farOpts, dial, mpreg.WithListener(network["far"]))
+		nearOpts = append(nearOpts, dial, mpreg.WithListener(network["near"]))
+		clientOpts = append(clientOpts, dial)
+	}
+	far := testkit.NewServer(t, mpreg.Config{Name: "far"}, farOpts...)
+	var client *mpreg.Client // the one that calls
+	started, over, release := make(chan struct{}, 1), make(chan error, 1), make(chan struct{})
+	testkit.Must(t, far.Register("act", func(ctx context.Context, how string) (string, error) {
+		switch how {
+		case "waits for its context":
+			started <- struct{}{}
+			<-ctx.Done()
+			over <- ctx.Err()
+			return "", ctx.Err()
+		case "ignores its context":
+			started <- struct{}{}
+			<-release
+		case "panics":
+			panic("out of order")
+		case "ends its goroutine":
+			runtime.Goexit()
+		case "fails":
+			return "", mpreg.Errorf(2001, "out of paper")
+		case "calls back":
+			return mpreg.Call[string](ctx, client, "act", "is called back")
+		}
+		return how, nil
+	}))
+	testkit.Run(t, far)
+	defer close(release) // before the node drains
+	entry := far
+	if relayed {
+		entry = testkit.Serve(t, mpreg.Config{Name: "near", Peers: []string{far.URL()}}, nearOpts...)
+		testkit.Acquainted(t, entry, far)
+	}
+	client = testkit.Connect(t, entry.URL(), clientOpts...)
+	briefCalls(t, client)
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	if row.deadline {
+		ctx, cancel = context.WithTimeout(ctx, time.Second)
+		defer cancel()
+	}
+	var other sync.WaitGroup
+	other.Go(func() { briefCalls(t, client) })
+	call := testkit.Later(func() (string, error) { return mpreg.Call[string](ctx, client, "act", row.how) })
+	if errors.Is(row.want, context.Canceled) {
+		testkit.Within(t, "the start of the function", started)
+		cancel()
+	}
+	got := testkit.Within(t, "the end of the call", call)
+	other.Wait()
+	briefCalls(t, client) // the link is still usable
+	if row.want == nil {
+		if got.Err != nil || got.Value != "is called back" {
+			t.Errorf("got %q, %v", got.Value, got.Err)
+		}
+		return
+	}
+	e, ok := errors.AsType[*mpreg.Error](got.Err)
+	if !ok || !errors.Is(e, row.want) || e.Executed != row.executed && e.Executed != mpreg.ExecutedYes {
+		t.Errorf("got %v, want %v and executed: %s", got.Err, row.want, row.executed)
+	}
+	if row.how == "waits for its context" {
+		if err := testkit.Within(t, "the end of the function's context", over); err == nil {
+			t.Error("the context has no error")
+		}
+	}
+}
+
+// briefCalls makes enough fast calls of "act" for the node to run the function inline.
+func briefCalls(t *testing.T, client *mpreg.Client) {
+	for range 100 {
+		if got, err := mpreg.Call[string](t.Context(), client, "act", "is brief"); err != nil || got != "is brief" {
+			t.Errorf("a brief call: %q, %v", got, err)
+			return
 		}
 	}
 }

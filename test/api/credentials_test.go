@@ -187,8 +187,9 @@ func TestOpenNode(t *testing.T) {
 		l, err := net.Listen("tcp", "127.0.0.1:0")
 		testkit.Must(t, err)
 		log := new(testkit.Journal)
-		testkit.Serve(t, row.cfg, mpreg.WithListener(everywhere{l}), mpreg.WithLogger(log.Logger()))
-		text := strings.Join(log.Take(), "\n")
+		s := testkit.NewServer(t, row.cfg, mpreg.WithListener(everywhere{l}), mpreg.WithLogger(log.Logger()))
+		testkit.Must(t, testkit.Run(t, s)())
+		text := strings.Join(log.Final(t), "\n")
 		for _, setting := range []string{"MPREG_TLS_CERT", "MPREG_TOKEN_FILE"} {
 			if strings.Contains(text, setting) != slices.Contains(row.settings, setting) {
 				t.Errorf("%+v: want %q, logged %q", row.cfg, row.settings, text)

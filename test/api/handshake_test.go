@@ -1,9 +1,7 @@
 package mpreg_test
 
 import (
-	"bytes"
 	"io"
-	"log/slog"
 	"net"
 	"net/http"
 	"strings"
@@ -145,8 +143,8 @@ func openPage(t *testing.T, url, origin, host string) (status int, body string) 
 // TestOriginRefused: the page and, once for each origin, the log are told which setting
 // lets it in.
 func TestOriginRefused(t *testing.T) {
-	var log bytes.Buffer
-	s := testkit.NewServer(t, mpreg.Config{}, mpreg.WithLogger(slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelWarn}))))
+	var log testkit.Journal
+	s := testkit.NewServer(t, mpreg.Config{}, mpreg.WithLogger(log.Logger()))
 	stop := testkit.Run(t, s)
 	const (
 		one  = "a web page was refused: http://localhost:5173 in MPREG_ALLOWED_ORIGINS, Config.AllowedOrigins lets it in"
@@ -158,9 +156,10 @@ func TestOriginRefused(t *testing.T) {
 		}
 	}
 	testkit.Must(t, stop())
+	logged := strings.Join(log.Final(t), "\n")
 	for _, text := range []string{one, file, "https://evil.example in MPREG_ALLOWED_ORIGINS"} {
-		if got := strings.Count(log.String(), text); got != 1 {
-			t.Errorf("%d lines with %q in\n%s", got, text, log.String())
+		if got := strings.Count(logged, text); got != 1 {
+			t.Errorf("%d lines with %q in\n%s", got, text, logged)
 		}
 	}
 }

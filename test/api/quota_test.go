@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	"github.com/gorilla/websocket"
 
@@ -26,18 +27,24 @@ func TestBytesOfOneClient(t *testing.T) {
 	doubling += "," + fmt.Sprintf(wait, "c7")
 	for name, commands := range map[string]string{"messages": large, "results": doubling} {
 		t.Run(name, func(t *testing.T) {
-			s := testkit.Serve(t, mpreg.Config{MaxInFlightBytes: most, MaxLeaseBytes: 1}) // results that wait in a file cost no memory
-			greedy, other := testkit.Dial(t, s.URL(), websocket.Dialer{}), testkit.Connect(t, s.URL())
-			for i := range 12 {
-				greedy.Send(fmt.Sprintf(`{"role":"rpc","u":"%d","wait_for_route":true,"cmds":[%s]}`, i, commands))
-			}
-			a := greedy.Receive()
-			if a.Error == nil || a.Error.Code != int(mpreg.ResourceExhausted) || a.Error.Details["limit"] != "in_flight_bytes" || a.Error.Details["executed"] != "no" {
-				t.Errorf("the client that holds too much gets %s", a.Text)
-			}
-			if _, err := other.Call(t.Context(), "echo", strings.Repeat("y", most/4)); err != nil {
-				t.Errorf("another client: %v", err)
-			}
+			synctest.Test(t, func(t *testing.T) {
+				network := testkit.NewNetwork("node")
+				cfg := mpreg.Config{MaxInFlightBytes: most, MaxLeaseBytes: 1} // results that wait in a file cost no memory
+				testkit.Serve(t, cfg, mpreg.WithListener(network["node"]))
+				greedy := testkit.Dial(t, "ws://node", websocket.Dialer{NetDialContext: network.Dial})
+				other := testkit.Connect(t, "ws://node", mpreg.WithDialer(network.Dial))
+				for i := range 12 {
+					greedy.Send(fmt.Sprintf(`{"role":"rpc","u":"%d","wait_for_route":true,"cmds":[%s]}`, i, commands))
+					synctest.Wait() // results count only once they exist, so concurrent commands can overshoot the quota
+				}
+				a := greedy.Receive()
+				if a.Error == nil || a.Error.Code != int(mpreg.ResourceExhausted) || a.Error.Details["limit"] != "in_flight_bytes" || a.Error.Details["executed"] != "no" {
+					t.Errorf("the client that holds too much gets %s", a.Text)
+				}
+				if _, err := other.Call(t.Context(), "echo", strings.Repeat("y", most/4)); err != nil {
+					t.Errorf("another client: %v", err)
+				}
+			})
 		})
 	}
 }
@@ -88,7 +95,8 @@ func TestProvidersOfManyLocs(t *testing.T) {
 // TestKeysOfPeers checks that neither the status nor the log tells the query of a peer's URL.
 func TestKeysOfPeers(t *testing.T) {
 	log := &testkit.Journal{All: true}
-	s := testkit.Serve(t, mpreg.Config{Peers: []string{testkit.Nowhere + "/mpreg?key=s3cret"}}, mpreg.WithLogger(log.Logger()))
+	s := testkit.NewServer(t, mpreg.Config{Peers: []string{testkit.Nowhere + "/mpreg?key=s3cret"}}, mpreg.WithLogger(log.Logger()))
+	stop := testkit.Run(t, s)
 	testkit.Eventually(t, "the peer was dialed", func() bool {
 		seeds := testkit.Status(t, s).Seeds
 		return len(seeds) == 1 && seeds[0].Error != ""
@@ -96,7 +104,9 @@ func TestKeysOfPeers(t *testing.T) {
 	if seed := testkit.Status(t, s).Seeds[0]; seed.URL != testkit.Nowhere+"/mpreg?…" || strings.Contains(seed.Error, "s3cret") {
 		t.Errorf("got %+v", seed)
 	}
-	if lines := strings.Join(log.Take(), "\n"); !strings.Contains(lines, "/mpreg?…") || strings.Contains(lines, "s3cret") {
+	log.Await(t, "/mpreg?…")
+	testkit.Must(t, stop())
+	if lines := strings.Join(log.Final(t), "\n"); strings.Contains(lines, "s3cret") {
 		t.Errorf("the log has\n%s", lines)
 	}
 }
@@ -105,7 +115,8 @@ func TestKeysOfPeers(t *testing.T) {
 // a panic at another place is logged too.
 func TestPanicsInTheLog(t *testing.T) {
 	log := new(testkit.Journal)
-	s := testkit.Serve(t, mpreg.Config{}, mpreg.WithLogger(log.Logger()))
+	s := testkit.NewServer(t, mpreg.Config{}, mpreg.WithLogger(log.Logger()))
+	stop := testkit.Run(t, s)
 	var none []int
 	testkit.Must(t, s.Register("f", func(n int) int {
 		if n == 0 {
@@ -118,7 +129,8 @@ func TestPanicsInTheLog(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	lines := log.Take()
+	testkit.Must(t, stop())
+	lines := log.Final(t)
 	if len(lines) != 2 || !strings.Contains(lines[0], "panic=zero stack=goroutine") || !strings.Contains(lines[1], "index out of range [1]") {
 		t.Errorf("got %d lines: %q", len(lines), lines)
 	}

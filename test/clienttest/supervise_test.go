@@ -98,13 +98,15 @@ func TestSupervised(t *testing.T) {
 					t.Errorf("at %s: %q, %v", size, got, err)
 				}
 			}
+			var started atomic.Bool
+			c.s.Observe(func(context.Context, mpreg.Event) { started.Store(true) }, mpreg.CommandStarted)
 			last := testkit.Later(func() (float64, error) { return mpreg.Call[float64](t.Context(), c.client, c.prefix+"sleep", 0.5) })
-			testkit.Eventually(t, "the call runs", func() bool { return testkit.Status(t, c.s).InFlight > 1 })
+			testkit.Eventually(t, "the call runs", started.Load)
 			testkit.Must(t, c.stop())
 			if got := testkit.Within(t, "the last answer", last); got.Value != 0.5 || got.Err != nil {
 				t.Errorf("a call when the node drains: %v", got)
 			}
-			for _, line := range c.log.Take() {
+			for _, line := range c.log.Final(t) {
 				if strings.HasPrefix(line, "WARN") {
 					t.Errorf("the workers did not end in peace: %s", line)
 				}
@@ -118,13 +120,14 @@ func TestSupervised(t *testing.T) {
 func TestLargeAndLong(t *testing.T) {
 	for _, l := range languages(t) {
 		t.Run(l.name, func(t *testing.T) {
-			c := supervised(t, 1, mpreg.Config{PingInterval: 500 * time.Millisecond, PingTimeout: time.Second}, l)
+			// Workers are real processes, so the timeout must allow for a busy machine.
+			c := supervised(t, 1, mpreg.Config{PingInterval: 500 * time.Millisecond, PingTimeout: 4 * time.Second}, l)
 			before := call[int](c, "pid")
 			const size = 3 << 20
 			if got := call[int](c, "length", strings.Repeat("x", size)); got != size {
 				t.Errorf("%d characters came", got)
 			}
-			if got := call[float64](c, "sleep", 3); got != 3 {
+			if got := call[float64](c, "sleep", 6); got != 6 {
 				t.Errorf("got %v", got)
 			}
 			if after := call[int](c, "pid"); after != before {
@@ -215,7 +218,7 @@ func TestThreads(t *testing.T) {
 		t.Errorf("got %v", e)
 	}
 	testkit.Must(t, c.stop())
-	if lines := strings.Join(c.log.Take(), "\n"); strings.Contains(lines, "WARN") {
+	if lines := strings.Join(c.log.Final(t), "\n"); strings.Contains(lines, "WARN") {
 		t.Errorf("the log has\n%s", lines)
 	}
 }

@@ -217,7 +217,7 @@ func TestNoNodeRefusesItself(t *testing.T) {
 		testkit.Must(t, err)
 		stop := testkit.Run(t, s)
 		testkit.Must(t, stop())
-		for _, line := range log.Take() {
+		for _, line := range log.Final(t) {
 			if strings.Contains(line, "does not serve") {
 				t.Fatal(line)
 			}

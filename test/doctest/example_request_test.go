@@ -58,7 +58,10 @@ func Example_page() {
 		}, shard))
 	}
 	check(server.Register("rank", func(hits [][]string) []string { return slices.Concat(hits...) }))
-	check(server.Register("ads", func(string) ([]string, error) { return nil, errors.New("no ads today") }))
+	check(server.Register("ads", func(ctx context.Context, _ string) ([]string, error) {
+		<-ctx.Done() // too slow
+		return nil, ctx.Err()
+	}))
 	check(server.Register("page", func(hits, ads []string) string { return strings.Join(slices.Concat(hits, ads), ", ") }))
 	r := mpreg.NewRequest()
 
@@ -71,7 +74,7 @@ func Example_page() {
 	resp, err := client.Do(ctx, r)
 	check(err)
 	fmt.Println(mpreg.Get[string](resp, page))
-	fmt.Println(errors.Is(resp.Err(ads), mpreg.Failed), resp.Missing(hits))
+	fmt.Println(errors.Is(resp.Err(ads), mpreg.DeadlineExceeded), resp.Missing(hits))
 	// Output:
 	// go in shard=0, go in shard=1 <nil>
 	// true []

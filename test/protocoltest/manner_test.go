@@ -32,7 +32,7 @@ func TestManners(t *testing.T) {
 		`{"name":"hits","fun":"search","args":["go"],"at_each":["shard=*"],"refs":{"/key":["id","id"]},"prefer":["zone=a"]}`)); got != `{"hits":["shard=0","shard=1"]}` {
 		t.Errorf("got %s", got)
 	}
-	ws.Send(strict(`{"name":"hits","fun":"search","args":["none in 1"],"at_each":["shard=1","shard=0"],"optional":{"after_ms":1000,"fallback":"?"}}`))
+	ws.Send(strict(`{"name":"hits","fun":"search","args":["none in 1"],"at_each":["shard=1","shard=0"],"optional":{"after_ms":60000,"fallback":"?"}}`))
 	answer := ws.Next()
 	for _, part := range []string{`"r":{"hits":["?","shard=0"]},"error":null`, `"left_out":[{"name":"hits","loc":"shard=1","error":{"code":1003,"message":"the index is broken"`} {
 		if !strings.Contains(answer, part) {

@@ -101,7 +101,12 @@ func TestStrangersDoNotFillTheLog(t *testing.T) {
 		testkit.Must(t, err)
 		_, _ = io.ReadAll(c)
 	}
-	if lines := log.Take(); len(lines) < 5 || len(lines) > 7 {
+	var lines []string
+	testkit.Eventually(t, "each kind of rejection is logged", func() bool {
+		lines = append(lines, log.Take()...)
+		return len(lines) >= 5
+	})
+	if len(lines) > 7 {
 		t.Errorf("%d warnings:\n%s", len(lines), strings.Join(lines, "\n"))
 	}
 }
