@@ -2,6 +2,7 @@ package mpregprom_test
 
 import (
 	"errors"
+	"os"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -64,7 +65,11 @@ func TestInfo(t *testing.T) {
 		t.Errorf("before the default server serves: %q", got)
 	}
 	s := testkit.Serve(t, mpreg.Config{Name: "a", ClusterID: "blue"})
-	want := []string{"info{blue a " + s.ID() + " (devel)} 1"}
+	version := "(devel)"
+	if v := os.Getenv("MPREG_TEST_VERSION"); v != "" { // in test/integrations, mpreg is a dependency
+		version = v
+	}
+	want := []string{"info{blue a " + s.ID() + " " + version + "} 1"}
 	if diff := cmp.Diff(want, read(t, register(t, s), "info")); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)
 	}

@@ -21,6 +21,7 @@ func TestNewestVersions(t *testing.T) {
 	}
 	args = append(args, "github.com/mpreg/mpreg/mpregotel", "github.com/mpreg/mpreg/mpregprom")
 	cmd := exec.CommandContext(t.Context(), "go", args...)
+	cmd.Env = append(cmd.Environ(), "MPREG_TEST_VERSION=v0.0.0") // as required in go.mod
 	out, err := cmd.CombinedOutput()
 	t.Logf("%v\n%s", cmd, out)
 	if err != nil {
