@@ -7,7 +7,9 @@ import (
 	"errors"
 	"io"
 	"net/url"
+	"os"
 	"os/exec"
+	"os/signal"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -151,20 +153,25 @@ func TestInterruptedCall(t *testing.T) {
 		})
 	})
 	binary := build(t)
-	for signal, want := range map[syscall.Signal]int{syscall.SIGINT: 130, syscall.SIGTERM: 143, syscall.SIGHUP: 129} {
+	// Under nohup SIGHUP is ignored, and a child inherits that.
+	// It gets the default disposition of signals that its parent handles.
+	handled := make(chan os.Signal, 1)
+	signal.Notify(handled, syscall.SIGHUP)
+	defer signal.Stop(handled)
+	for sig, want := range map[syscall.Signal]int{syscall.SIGINT: 130, syscall.SIGTERM: 143, syscall.SIGHUP: 129} {
 		call := exec.CommandContext(t.Context(), binary, "call", "--url", url, "stuck")
 		if err := call.Start(); err != nil {
 			t.Fatal(err)
 		}
 		<-started
-		if err := call.Process.Signal(signal); err != nil {
+		if err := call.Process.Signal(sig); err != nil {
 			t.Fatal(err)
 		}
 		if err := <-canceled; !errors.Is(err, context.Canceled) {
-			t.Errorf("%v: the function's context ended with %v", signal, err)
+			t.Errorf("%v: the function's context ended with %v", sig, err)
 		}
 		if _ = call.Wait(); call.ProcessState.ExitCode() != want {
-			t.Errorf("%v: %v, want status %d", signal, call.ProcessState, want)
+			t.Errorf("%v: %v, want status %d", sig, call.ProcessState, want)
 		}
 	}
 }
