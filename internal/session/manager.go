@@ -98,7 +98,7 @@ func (m *Manager) Len() int {
 }
 
 // Traffic returns the bytes received and sent on all links, before TLS.
-func (m *Manager) Traffic() (in, out int64) { return m.traffic.In.Load(), m.traffic.Out.Load() }
+func (m *Manager) Traffic() (in, out int64) { return m.traffic.Bytes() }
 
 // LinkCounts mirrors mpreg.LinkCounts.
 type LinkCounts struct {
