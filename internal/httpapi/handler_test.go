@@ -10,8 +10,11 @@ import (
 
 	"github.com/mpreg/mpreg/codec"
 	"github.com/mpreg/mpreg/internal/admission"
+	"github.com/mpreg/mpreg/internal/engine"
 	"github.com/mpreg/mpreg/internal/nodestate"
+	"github.com/mpreg/mpreg/internal/registry"
 	"github.com/mpreg/mpreg/internal/rpcerr"
+	"github.com/mpreg/mpreg/internal/session"
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
@@ -100,5 +103,18 @@ func TestHostQuotas(t *testing.T) {
 	}
 	if want := []int{2, 1, 0}; !slices.Equal(hosts, want) {
 		t.Errorf("hosts after each release: %v, want %v", hosts, want)
+	}
+}
+
+// TestOriginBeforeConfiguration covers the default server, which has no logger until it serves.
+func TestOriginBeforeConfiguration(t *testing.T) {
+	node := nodestate.New("node")
+	sessions := session.NewManager(node, nil, new(registry.Local), nil, nil, new(engine.Engine))
+	r := httptest.NewRequestWithContext(t.Context(), http.MethodPost, "/call/echo", nil)
+	r.Header.Set("Origin", "https://other.example")
+	w := httptest.NewRecorder()
+	NewHandler(node, nil, nil, nil, sessions, nil).HTTP().ServeHTTP(w, r)
+	if w.Code != http.StatusServiceUnavailable {
+		t.Errorf("status %d, want 503", w.Code)
 	}
 }

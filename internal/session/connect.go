@@ -115,6 +115,9 @@ func withoutToken(r *http.Request) (rest *http.Request, ok bool) {
 // CheckOrigin prevents foreign web pages from using a visitor's access to the node. Only browsers
 // send an origin.
 func (m *Manager) CheckOrigin(r *http.Request) *rpcerr.Error {
+	if !m.node.Configured() {
+		return rpcerr.ErrNotServing // the allowed origins are not known yet
+	}
 	text := r.Header.Get("Origin")
 	if m.node.Config.AllowsOrigin(text, r.Host, m.localURLs()) {
 		return nil
