@@ -20,7 +20,12 @@ func InvokeFunction(ctx context.Context, inv *hook.Invocation) (codec.Value, err
 		return codec.Value{}, rpcerr.New(rpcerr.Internal, rpcerr.ExecutedNo,
 			"an interceptor replaced the context of the call instead of deriving from it")
 	}
-	return call.invoke(ctx, inv)
+	v, err := call.invoke(ctx, inv)
+	if err != nil && call.streamErr != nil {
+		call.streamErr = rpcerr.Export(call.streamErr) // once, so that every retry returns the same error
+		err = call.streamErr
+	}
+	return v, err
 }
 
 // invoke calls the function, unless an earlier invocation has already sent stream items.

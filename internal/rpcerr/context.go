@@ -16,14 +16,17 @@ func ContextError(err error, executed Executed) *Error {
 
 // cancelCause marks a cancellation by mpreg. An application's own cause may also be an Error, from
 // an unrelated call, and must not be mistaken for one.
-type cancelCause struct{ err *Error }
+type cancelCause struct {
+	err      *Error
+	exported error // converted once, so that errors.Is matches what errors.As found
+}
 
 func (c *cancelCause) Error() string { return c.err.Error() }
 
-func (c *cancelCause) Unwrap() error { return Export(c.err) }
+func (c *cancelCause) Unwrap() error { return c.exported }
 
 // AsCause returns a context cancellation cause from which [FromContext] recovers e.
-func (e *Error) AsCause() error { return &cancelCause{e} }
+func (e *Error) AsCause() error { return &cancelCause{e, Export(e)} }
 
 // HasCause reports whether ctx was canceled with a cause from [Error.AsCause].
 func HasCause(ctx context.Context) bool {

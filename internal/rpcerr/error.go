@@ -91,7 +91,7 @@ func (e *Error) Is(target error) bool {
 		return e.Code == Canceled
 	}
 	code, ok := target.(Code)
-	if _, wraps := target.(interface{ Unwrap() error }); !ok && !wraps && public.Bare(target) {
+	if _, wraps := target.(interface{ Unwrap() error }); !ok && !wraps && public.IsPublic(target) {
 		code, ok = public.FindCode(target)
 	}
 	return ok && code == e.Code
