@@ -197,18 +197,45 @@ func stuck(started chan<- struct{}) func(func(string, any, ...string)) {
 	}
 }
 
+// expiring is a context whose deadline passes when a channel is closed.
+type expiring struct {
+	context.Context
+	expired chan struct{}
+}
+
+func (c expiring) Done() <-chan struct{} { return c.expired }
+
+func (c expiring) Err() error {
+	select {
+	case <-c.expired:
+		return context.DeadlineExceeded
+	default:
+		return nil
+	}
+}
+
 func TestCallTimesOut(t *testing.T) {
-	started := make(chan struct{})
-	url := startNode(t, stuck(started))
-	ended := outcome{status: exitNotExecuted}
-	// On a busy machine the time may be over before the call is sent.
-	for timeout := 100 * time.Millisecond; ended.status == exitNotExecuted && timeout < time.Minute; timeout *= 2 {
-		ended = execute(t.Context(), "", "call", "-o", "json", "--timeout", timeout.String(), "--url", url, "stuck")
-	}
-	got := parseFailure(t, exitFailed, ended)
-	if got.Error.Name != "deadline_exceeded" || got.Error.Hint != "give it more time with --timeout" {
-		t.Errorf("got %+v, want deadline_exceeded", got)
-	}
+	t.Run("while the function runs", func(t *testing.T) {
+		started := make(chan struct{})
+		url := startNode(t, stuck(started))
+		ctx := expiring{context.WithoutCancel(t.Context()), started}
+		got := parseFailure(t, exitFailed, execute(ctx, "", "call", "-o", "json", "--timeout", "1h", "--url", url, "stuck"))
+		if got.Error.Name != "deadline_exceeded" || got.Error.Hint != "give it more time with --timeout" {
+			t.Errorf("got %+v, want deadline_exceeded", got)
+		}
+	})
+	t.Run("the flag sets the deadline", func(t *testing.T) {
+		url := startNode(t, func(register func(name string, fn any, locs ...string)) {
+			register("days", func(ctx context.Context) int {
+				deadline, _ := ctx.Deadline()
+				return int(time.Until(deadline).Hours() / 24)
+			})
+		})
+		got := execute(t.Context(), "", "call", "-o", "json", "--timeout", "84h", "--url", url, "days")
+		if got.status != 0 || got.out != "3\n" {
+			t.Errorf("got %+v, want a deadline in 3 days", got)
+		}
+	})
 }
 
 func TestCallInterrupted(t *testing.T) {
