@@ -50,9 +50,8 @@ linters:
 
   settings:
     depguard:
-      # Imports run downwards only: root -> internal/{link,gossip,plan,route,lease} ->
-      # internal/wire -> codec. A pattern ending in $ is one package, else a
-      # prefix. Each list is checked by itself; a file can be in several.
+      # test/layouttest checks the order of all internal packages. A pattern ending in $ is one
+      # package, otherwise a prefix. Each list is checked by itself; a file can be in several.
       rules:
         core:
           list-mode: lax
@@ -126,16 +125,6 @@ linters:
               desc: "dotenv reads text, and knows nothing of nodes"
             - pkg: os$
               desc: "dotenv does no I/O"
-        lease:
-          list-mode: lax
-          files: ["${config-path}/internal/resultstore/lease/*.go"]
-          allow:
-            - github.com/mpreg/mpreg/codec
-            - github.com/mpreg/mpreg/internal/wire
-            - github.com/mpreg/mpreg/internal/resultstore/lease
-          deny:
-            - pkg: github.com/mpreg/mpreg
-              desc: "lease may import wire and codec only"
         pure:
           list-mode: lax
           files:

@@ -71,7 +71,7 @@ func logs(call *ast.CallExpr) bool {
 	case *ast.Ident:
 		name = f.Name
 	}
-	return regexp.MustCompile(`^((Debug|Info|Warn|Error)(Context)?|Log|With|warn|logged)$`).MatchString(name)
+	return regexp.MustCompile(`^((Debug|Info|Warn|Error)(Context)?|Log|With|WarnThrottled|warn|log)$`).MatchString(name)
 }
 
 // keysOf returns the keys at the end of the arguments, each before its value.
