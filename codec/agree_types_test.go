@@ -142,7 +142,7 @@ func typeOf(r *rand.Rand, depth int, leaves []reflect.Type) reflect.Type {
 
 // randomize sets v to a random value that JSON can carry.
 func randomize(r *rand.Rand, v reflect.Value) {
-	if own := ownValue(r, v.Type()); own != nil {
+	if own := specialValue(r, v.Type()); own != nil {
 		v.Set(reflect.ValueOf(own))
 		return
 	}
@@ -193,7 +193,7 @@ func randomize(r *rand.Rand, v reflect.Value) {
 		case *embeds:
 			x.Inner.Note = "" // the outer one hides it
 		case *options:
-			// CBOR has this text as it is, and JSON with quotes: behind JSON, quotes of its
+			// CBOR has this text as it is, and JSON with quotes: after JSON, quotes of its
 			// own can't be told from those.
 			x.S = strings.Trim(x.S, `"`)
 		}
@@ -207,8 +207,8 @@ func randomize(r *rand.Rand, v reflect.Value) {
 	}
 }
 
-// ownValue returns a random value of a type that is not made by its kind, else nil.
-func ownValue(r *rand.Rand, t reflect.Type) any {
+// specialValue returns a random value of a type that is not made by its kind, else nil.
+func specialValue(r *rand.Rand, t reflect.Type) any {
 	switch t {
 	case reflect.TypeFor[time.Time]():
 		if r.IntN(4) == 0 {

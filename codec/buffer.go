@@ -5,17 +5,17 @@ import (
 	"sync"
 )
 
-// buffers has memory to write values into. The size of a value is known when it has been
-// written. A new slice would grow several times on the way. So a value is written into one
-// of these buffers and then copied, which takes one allocation of the right size.
+// buffers pools scratch buffers. The encoded size of a value is not known in advance, so a
+// new slice would grow several times. Encoding into a scratch buffer and copying the result
+// takes one allocation of the right size.
 var buffers = sync.Pool{New: func() any { return new([]byte) }}
 
-// keptBuffer bounds the buffers that are used again.
-const keptBuffer = 64 << 10
+// maxPooledBuffer is the largest capacity that is returned to the pool.
+const maxPooledBuffer = 64 << 10
 
-// appendWhole calls write, which appends v to dst. If dst has no memory, appendWhole makes it.
-func appendWhole(dst []byte, v any, write func(dst []byte, v any, left int) ([]byte, error)) ([]byte, error) {
-	if cap(dst) > 0 || makesRoom(v) {
+// appendBuffered appends v to dst with write, through a scratch buffer if dst has no capacity.
+func appendBuffered(dst []byte, v any, write func(dst []byte, v any, left int) ([]byte, error)) ([]byte, error) {
+	if cap(dst) > 0 || allocatesOnce(v) {
 		return write(dst, v, MaxDepth)
 	}
 	buf := buffers.Get().(*[]byte) //nolint:forcetypeassert // the pool holds nothing else
@@ -24,15 +24,15 @@ func appendWhole(dst []byte, v any, write func(dst []byte, v any, left int) ([]b
 	if err != nil {
 		return dst, err
 	}
-	if cap(out) > keptBuffer {
-		return out, nil // to copy so much would cost more than the room at its end
+	if cap(out) > maxPooledBuffer {
+		return out, nil // a copy would cost more than the unused capacity
 	}
 	*buf = out
 	return bytes.Clone(out), nil
 }
 
-// makesRoom reports whether v is written with one allocation anyway.
-func makesRoom(v any) bool {
+// allocatesOnce reports whether encoding v takes one allocation even without a scratch buffer.
+func allocatesOnce(v any) bool {
 	switch v.(type) {
 	case nil, bool, int, int64, uint64, float64, string, []byte, Value:
 		return true

@@ -23,9 +23,9 @@ import (
 // value is ready to use.
 type CBOR struct{}
 
-// Limits of decoding, besides MaxDepth. A count that the remaining bytes can't hold is
-// refused before anything is allocated. These limits bound what a large message can
-// allocate: 16 bytes for each element of an []any, some hundred for each pair.
+// Decoding limits in addition to MaxDepth. A count that exceeds the remaining input is
+// rejected before allocating. These limits cap what a large message can allocate: 16 bytes
+// per element of an []any, a few hundred per pair.
 const (
 	maxCBORElements = 1 << 24
 	maxCBORPairs    = 1 << 22
@@ -37,7 +37,7 @@ func (CBOR) Name() string { return "cbor" }
 // Append appends v as CBOR. Channels, functions, complex numbers, text that is
 // not UTF-8, cycles and nesting beyond [MaxDepth] are errors.
 func (c CBOR) Append(dst []byte, v any) ([]byte, error) {
-	out, err := appendWhole(dst, v, appendCBOR)
+	out, err := appendBuffered(dst, v, appendCBOR)
 	if err != nil {
 		return dst, encodeError(c, v, err)
 	}
@@ -49,35 +49,35 @@ func (c CBOR) Append(dst []byte, v any) ([]byte, error) {
 // if it holds a pointer. Indefinite lengths, duplicate keys, text that is not UTF-8,
 // undefined simple values and nesting beyond [MaxDepth] are errors.
 func (c CBOR) Decode(data []byte, v any) error {
-	if err := c.decode(data, v, needNone); err != nil {
+	if err := c.decode(data, v, modeLenient); err != nil {
 		return decodeError(c, v, err)
 	}
 	return nil
 }
 
-// decode is Decode. need is that of a decoder.
-func (CBOR) decode(data []byte, v any, need need) error {
+// decode implements Decode for the given mode.
+func (CBOR) decode(data []byte, v any, mode decodeMode) error {
 	done, err := decodeCBORFast(data, v)
 	if done || err != nil {
 		return err
 	}
-	return decodeCBOR(data, v, need)
+	return decodeCBOR(data, v, mode)
 }
 
-// decodeCBOR decodes into any type.
-func decodeCBOR(data []byte, v any, need need) error {
+// decodeCBOR is the general path, which handles every type.
+func decodeCBOR(data []byte, v any, mode decodeMode) error {
 	if err := checkCBOR(data, MaxDepth); err != nil {
 		return err
 	}
 	dst := reflect.ValueOf(v)
 	if dst.Kind() != reflect.Pointer || dst.IsNil() {
-		return cborReader.Unmarshal(data, v) // which says what is wrong with v
+		return cborReader.Unmarshal(data, v) // reports the invalid destination
 	}
-	return decodeInto(data, 0, dst, true, need)
+	return decodeInto(data, 0, dst, true, mode)
 }
 
-// decodeCBORFast decodes into types for which the library is slower or not needed. If
-// done is false and there is no error, decodeCBOR has to decode the value.
+// decodeCBORFast handles types for which the library is slower or unnecessary. If done is
+// false and err is nil, the caller must fall back to decodeCBOR.
 func decodeCBORFast(data []byte, v any) (done bool, err error) {
 	switch dst := v.(type) {
 	case *any:
@@ -112,13 +112,13 @@ func decodeCBORFast(data []byte, v any) (done bool, err error) {
 		*dst = Value{CBOR{}, bulk.Clone(data)}
 		return true, nil
 	}
-	p, dst := plainTarget(v)
+	p, dst := fastTarget(v)
 	return p != nil && p.decodeCBOR(data, dst), nil
 }
 
-// settleCBOR turns a value that the library decoded into an any into the types of the
-// package documentation. It enters at most left levels of slices and maps.
-func settleCBOR(x any, left int) (any, error) {
+// normalizeCBOR converts a value that the library decoded into an any to the types listed in
+// the package documentation. It descends at most left levels.
+func normalizeCBOR(x any, left int) (any, error) {
 	switch x := x.(type) {
 	case *big.Int:
 		return narrow(x), nil
@@ -127,7 +127,7 @@ func settleCBOR(x any, left int) (any, error) {
 			return nil, ErrDepth
 		}
 		for i := range x {
-			fixed, err := settleCBOR(x[i], left-1)
+			fixed, err := normalizeCBOR(x[i], left-1)
 			if err != nil {
 				return nil, err
 			}
@@ -139,19 +139,19 @@ func settleCBOR(x any, left int) (any, error) {
 		}
 		fixed := make(map[any]any, len(x))
 		for key, elem := range x {
-			key, err := settleCBOR(key, left-1)
+			key, err := normalizeCBOR(key, left-1)
 			if err != nil {
 				return nil, err
 			}
 			if !isKeyKind(key) {
 				return nil, errMapKey
 			}
-			if fixed[key], err = settleCBOR(elem, left-1); err != nil {
+			if fixed[key], err = normalizeCBOR(elem, left-1); err != nil {
 				return nil, err
 			}
 		}
 		if len(fixed) < len(x) {
-			return nil, errSameKey // one of the two keys was a bignum
+			return nil, errDuplicateKey // one of the two keys was a bignum
 		}
 		return textMap(fixed), nil
 	}
@@ -172,7 +172,7 @@ func appendLibCBOR(dst []byte, v any, left int) ([]byte, error) {
 	}
 	buf := cborBuffers.Get().(*bytes.Buffer) //nolint:forcetypeassert // the pool holds nothing else
 	defer func() {
-		if buf.Cap() <= keptCBOR {
+		if buf.Cap() <= maxPooledCBOR {
 			cborBuffers.Put(buf)
 		}
 	}()
@@ -186,15 +186,14 @@ func appendLibCBOR(dst []byte, v any, left int) ([]byte, error) {
 	return bulk.Append(dst, buf.Bytes()), nil
 }
 
-// keptCBOR bounds the buffers that are used again. To write into a buffer and copy the
-// result takes one allocation of the right size; to write into dst would take several,
-// because dst grows.
-const keptCBOR = 64 << 10
+// maxPooledCBOR is the largest capacity that is returned to the pool. Copying from a pooled
+// buffer takes one allocation, whereas growing dst would take several.
+const maxPooledCBOR = 64 << 10
 
 var cborBuffers = sync.Pool{New: func() any { return new(bytes.Buffer) }}
 
-// cborEncoded knows the types whose values must be checked for cycles before the
-// library encodes them: the library does not notice cycles.
+// cborEncoded identifies the types whose values need a check before encoding, because the
+// library does not detect cycles.
 var cborEncoded = typeSet{
 	inCBOR: true,
 	opaque: []reflect.Type{
@@ -202,24 +201,24 @@ var cborEncoded = typeSet{
 		reflect.TypeFor[json.Marshaler](),
 		reflect.TypeFor[encoding.TextMarshaler](),
 	},
-	loops: true,
-	// The library prefers the text of a type to its JSON, and decoding its JSON.
+	walkRecursive: true,
+	// The library prefers MarshalText to MarshalJSON, but the decoder prefers UnmarshalJSON.
 	special: func(t reflect.Type) bool {
 		p := reflect.PointerTo(t)
 		return p.Implements(reflect.TypeFor[json.Marshaler]()) && p.Implements(reflect.TypeFor[encoding.TextMarshaler]()) &&
 			!p.Implements(reflect.TypeFor[cbor.Marshaler]()) && t != timeType && t != reflect.TypeFor[big.Int]()
 	},
-	held:      func(v reflect.Value) bool { return v.Type() == numberType }, // which would become text
-	keepEmpty: true,
-	own: map[reflect.Type]*ownForm{
-		timeType:   {check: checkTime, tree: func(v reflect.Value) (any, error) { return v.Interface(), nil }, key: always},
+	changesKind: func(v reflect.Value) bool { return v.Type() == numberType }, // which would become text
+	keepEmpty:   true,
+	custom: map[reflect.Type]*customEncoding{
+		timeType:   {check: checkTime, tree: func(v reflect.Value) (any, error) { return v.Interface(), nil }, key: alwaysExpand},
 		numberType: {check: checkNumber, tree: numberText},
 	},
 }
 
-// cborDecoded knows the types that settle has to correct after the library decoded
-// into them: the library leaves maps with keys of type any, and big integers for
-// numbers that fit an int64 or a uint64.
+// cborDecoded identifies the types to normalize after the library has decoded into them: it
+// produces maps with keys of type any, and big integers for numbers that fit an int64 or
+// uint64.
 var cborDecoded = typeSet{
 	inCBOR: true,
 	opaque: []reflect.Type{
@@ -248,8 +247,8 @@ var cborWriter = must(cbor.EncOptions{
 }.UserBufferEncMode())
 
 var cborReader = must(cbor.DecOptions{
-	// If a map has a key twice, readers disagree about its value. RFC 8949, section
-	// 5.6, calls such a map invalid.
+	// Decoders disagree on the value of a duplicate key. RFC 8949, section 5.6, calls such a
+	// map invalid.
 	DupMapKey:        cbor.DupMapKeyEnforcedAPF,
 	MaxNestedLevels:  MaxDepth,
 	MaxArrayElements: maxCBORElements,
@@ -282,8 +281,7 @@ func definedSimpleValues() (*cbor.SimpleValueRegistry, error) {
 	return cbor.NewSimpleValueRegistryFromDefaults(reject...)
 }
 
-// must panics if err is not nil. The options are constant, so the first test would
-// find a mistake in them.
+// must panics if err is not nil. The options are constant, so any test catches a mistake.
 func must[T any](mode T, err error) T {
 	if err != nil {
 		panic(err)
@@ -291,7 +289,7 @@ func must[T any](mode T, err error) T {
 	return mode
 }
 
-// transcoder lets the library encode and decode types that know JSON but not CBOR.
+// transcoder lets the library handle types that have JSON methods but no CBOR methods.
 type transcoder struct{ from, to Codec }
 
 // Transcode implements cbor.Transcoder.

@@ -13,17 +13,17 @@ import (
 // can't choose between a map[string]any and a map[any]any by the keys of a map, so
 // with the library each map would have to be built twice.
 func parseCBOR(data []byte) (any, error) {
-	// This check ensures that the bytes of all lengths are there, so that it is safe to
-	// allocate memory for them. After it only the meaning of items can be wrong.
+	// Validating lengths against the input first makes it safe to allocate for them. Only
+	// semantic errors remain afterwards.
 	if err := checkCBOR(data, MaxDepth); err != nil {
 		return nil, err
 	}
 	p := cborParser{data: data}
-	return p.whole()
+	return p.parse()
 }
 
-// whole returns the whole data, which is well-formed.
-func (p *cborParser) whole() (any, error) {
+// parse decodes all of p.data, which must be well-formed.
+func (p *cborParser) parse() (any, error) {
 	x, _ := p.value(0)
 	if p.err != nil {
 		return nil, p.err
@@ -33,18 +33,18 @@ func (p *cborParser) whole() (any, error) {
 
 // cborParser decodes any trees from well-formed data.
 type cborParser struct {
-	data   []byte
-	single bool // a float32 stays one, so that JSON has 0.1 for it and not 0.10000000149011612
-	err    error
+	data        []byte
+	keepFloat32 bool // so that JSON gets 0.1 rather than 0.10000000149011612
+	err         error
 }
 
-// fail keeps err and ends the walk.
+// fail records err and stops the walk.
 func (p *cborParser) fail(err error) (any, int) {
 	p.err = err
 	return nil, cborMalformed
 }
 
-// value decodes the item at i, and also returns the index behind the item.
+// value decodes the item at i, and also returns the index after the item.
 func (p *cborParser) value(i int) (any, int) {
 	major, low, n, next := readHead(p.data, i)
 	switch major {
@@ -77,7 +77,7 @@ func (p *cborParser) value(i int) (any, int) {
 	case cborTag:
 		return p.tagged(i, n, next)
 	}
-	if p.single && major|low == cborFloat32 {
+	if p.keepFloat32 && major|low == cborFloat32 {
 		return math.Float32frombits(uint32(n)), next
 	}
 	return simple(major|low, n), next
@@ -152,7 +152,7 @@ func (p *cborParser) mapping(i int, n uint64) (any, int) {
 			mixed[key] = x
 		}
 		if len(texts)+len(mixed) == before {
-			return p.fail(errSameKey)
+			return p.fail(errDuplicateKey)
 		}
 	}
 	if mixed != nil {

@@ -108,7 +108,7 @@ func appendCBORBytes(dst, v []byte) []byte {
 	if v == nil {
 		return append(dst, cborNull)
 	}
-	if len(v) < keptBuffer { // for more, Grow would clear the memory before it is written
+	if len(v) < maxPooledBuffer { // for larger values, avoid the cost of Grow zeroing the memory
 		dst = bulk.Grow(dst, headSize(len(v))+len(v))
 	}
 	return bulk.Append(appendHead(dst, cborBytes, uint64(len(v))), v)
@@ -217,8 +217,8 @@ func appendCBORMap[T any](
 	if left == 0 {
 		return dst, errCyclic
 	}
-	var few [16]string // most maps need no memory for their keys
-	keys := few[:0]
+	var scratch [16]string // avoids an allocation for most maps
+	keys := scratch[:0]
 	for key := range m {
 		keys = append(keys, key)
 	}
@@ -230,7 +230,7 @@ func appendCBORMap[T any](
 			dst, err = element(dst, m[key], left-1)
 		}
 		if err != nil {
-			return dst, at(err, key)
+			return dst, atKey(err, key)
 		}
 	}
 	return dst, nil
@@ -261,7 +261,7 @@ func appendCBORMixedMap(dst []byte, m map[any]any, left int) ([]byte, error) {
 	for key, value := range m {
 		encoded, err := appendCBOR(nil, key, left-1)
 		if err != nil {
-			return dst, at(err, fmt.Sprint(key))
+			return dst, atKey(err, fmt.Sprint(key))
 		}
 		entries = append(entries, entry{string(encoded), value})
 	}
@@ -270,7 +270,7 @@ func appendCBORMixedMap(dst []byte, m map[any]any, left int) ([]byte, error) {
 	for _, e := range entries {
 		var err error
 		if dst, err = appendCBOR(append(dst, e.key...), e.value, left-1); err != nil {
-			return dst, at(err, Raw(CBOR{}, []byte(e.key)).String())
+			return dst, atKey(err, Raw(CBOR{}, []byte(e.key)).String())
 		}
 	}
 	return dst, nil
@@ -281,15 +281,15 @@ var (
 	anyMap   = reflect.TypeFor[map[string]any]()
 )
 
-// appendCBOROther appends v of a type that appendCBOR does not know.
+// appendCBOROther handles the types that have no case in appendCBOR.
 func appendCBOROther(dst []byte, v any, left int) ([]byte, error) {
 	rv := reflect.ValueOf(v)
-	if plain := reflect.Indirect(rv); plain.IsValid() {
-		if p := plainOf(plain.Type()); p != nil {
+	if elem := reflect.Indirect(rv); elem.IsValid() {
+		if p := fastTypeOf(elem.Type()); p != nil {
 			if p.depth > left {
 				return dst, errCyclic
 			}
-			return p.appendCBOR(dst, plain)
+			return p.appendCBOR(dst, elem)
 		}
 	}
 	if t := rv.Type(); !cborEncoded.isOpaque(t) {

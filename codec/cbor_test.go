@@ -177,7 +177,7 @@ func TestCBORErrors(t *testing.T) {
 	}
 	err := codec.CBOR{}.Decode([]byte("\xa1\x63age\x61x"), new(person))
 	const want = `decode cbor into *codec_test.person: age is the string "x", and must be a whole number`
-	if err == nil || !strings.HasPrefix(err.Error(), want) { // an int of 32 bits has bounds behind it
+	if err == nil || !strings.HasPrefix(err.Error(), want) { // an int of 32 bits has bounds after it
 		t.Errorf("got %v, want %s", err, want)
 	}
 	for _, v := range []any{"\xff", []string{"\xff"}, map[string]any{"\xff": 1}, struct{ S string }{"\xff"}} {

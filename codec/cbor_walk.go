@@ -31,7 +31,7 @@ const (
 	cborFloat64   = cborSimple | 27
 )
 
-// Tags that have a meaning here. Other tags are dropped, and their content is decoded.
+// Supported tags. Other tags are dropped and their content is decoded.
 const (
 	tagTimeText  = 0
 	tagTimeUnix  = 1
@@ -44,8 +44,8 @@ func isCBORNull(first byte) bool { return first == cborNull || first == cborUnde
 // maxHead is the size of the largest head.
 const maxHead = 9
 
-// headSize returns how many bytes appendHead appends for n. With it a caller can make
-// room for head and content together, which saves an allocation if dst is nil.
+// headSize returns the number of bytes that appendHead appends for n. Reserving head and
+// content together saves an allocation if dst is nil.
 func headSize(n int) int {
 	switch n := uint64(n); {
 	case n < 24:
@@ -77,7 +77,7 @@ func appendHead(dst []byte, major byte, n uint64) []byte {
 
 // readHead reads the head of the item at i: its major type, the lower bits of its
 // first byte, and its argument n. The argument is a length, a number or the bits of a
-// float. next is the index behind the head. Indefinite lengths and simple values
+// float. next is the index after the head. Indefinite lengths and simple values
 // without a meaning are malformed, as they are for the library.
 func readHead(data []byte, i int) (major, low byte, n uint64, next int) {
 	if i >= len(data) {
@@ -104,7 +104,7 @@ func readHead(data []byte, i int) (major, low byte, n uint64, next int) {
 	return major, low, n, i + size
 }
 
-// skipCBOR returns one of these numbers instead of an index if the data is refused.
+// Error codes that skipCBOR returns in place of an index.
 const (
 	cborMalformed = -1
 	cborDeep      = -2
@@ -113,8 +113,8 @@ const (
 	cborLongInt   = -5
 )
 
-// skipCBOR returns the index behind the item at i, which may nest at most left
-// levels. If something is wrong with the item, it returns one of the numbers above.
+// skipCBOR returns the index after the item at i, or a negative error code. The item may
+// nest at most left levels.
 func skipCBOR(data []byte, i, left int) int {
 	major, _, n, i := readHead(data, i)
 	if i < 0 {
@@ -141,14 +141,13 @@ func skipCBOR(data []byte, i, left int) int {
 // maxBignum is the size of the byte string, with its head, of an integer of MaxIntBits.
 const maxBignum = MaxIntBits/8 + 3
 
-// maxTags is how many tags an item may have. When the library drops a tag, it reads
-// everything behind the tag again. Real data has one or two tags on an item.
+// maxTags limits the tags on one item, because the library rescans the content for each tag
+// it drops. Real data has one or two.
 const maxTags = 16
 
-// walkTagged passes over the tags of an item and calls content for the item itself.
-// The first tag ends at i. Each further tag counts as a level. The arguments of
-// content are the index of the item and the levels that are left there. content
-// returns the index behind the item, or a negative number.
+// walkTagged skips an item's tags, the first of which ends at i. Each further tag counts as
+// a nesting level. It then calls content with the item's index and the remaining depth;
+// content returns the index after the item, or a negative error code.
 func walkTagged(data []byte, tag uint64, i, left int, content func(i, left int) int) int {
 	for tags := 1; i >= 0 && i < len(data) && data[i]&0xe0 == cborTag; tags++ {
 		if tags == maxTags {
@@ -172,7 +171,7 @@ func walkTagged(data []byte, tag uint64, i, left int, content func(i, left int) 
 // walkCBOR calls item for each item of an array of n elements or a map of n pairs.
 // The first item is at i. The arguments of item are the number of the item, counted
 // from 0, and its index. In a map, keys have even numbers and values have odd
-// numbers. item returns the index behind the item, or a negative number to end the
+// numbers. item returns the index after the item, or a negative number to end the
 // walk.
 func walkCBOR(data []byte, i, left int, major byte, n uint64, item func(n, i int) int) int {
 	if left == 0 {

@@ -22,36 +22,36 @@
 //	1e400                        an error: it overflows float64
 //	(none)          NaN, ±Inf    float64      an error: JSON has no such number
 //
-// A float64 has about 16 digits. What decodes a longer number in JSON into an any gets the
-// nearest float64. To transcode such a number is an error that wraps [ErrInexact], unless
-// the number is a float64 that was printed with more digits, such as 0.10000000000000000555.
+// A float64 has about 16 digits. Decoding a longer JSON number into an any yields the
+// nearest float64. Transcoding it fails with [ErrInexact], unless the number is a float64
+// printed with extra digits, such as 0.10000000000000000555.
 //
-// Structs are written by encoding/json, which writes the float64 1 as "1". So a float
-// without a fraction that is in a float field of a struct, or in a list there, comes out
-// of JSON as an integer if it is decoded into an any. From CBOR it comes out as a float.
-// In a field of type any, and outside structs, floats stay floats in JSON too.
+// Structs follow encoding/json, which encodes the float64 1 as "1". An integral float in a
+// float field, or in a list field of floats, therefore decodes into an any as an integer
+// from JSON but as a float from CBOR. In fields of type any, and outside structs, floats
+// stay floats in JSON too.
 //
-// # What fits a Go type
+// # Decoding rules
 //
-// The same rules hold for JSON and CBOR, and for a value that was transcoded:
+// The same rules apply to JSON, CBOR and transcoded values:
 //
-//   - A whole number fits an integer however it is written: 2.0 and 2e0 are 2. An integer
-//     fits a float.
-//   - An array takes exactly as many elements as it has.
-//   - null in a field leaves the field as it is. null in a list or a map is an error if
-//     the element can't be nil and has no method that reads null.
-//   - A [time.Duration] is nanoseconds, or text such as "1m30s". A [time.Time] is text in
-//     RFC 3339 with a time zone.
-//   - A type with UnmarshalJSON or UnmarshalText is read by that method alone.
-//   - Keys that are in an object and not in the struct are ignored. [Value.DecodeArgument]
-//     and [Value.DecodeResult] refuse an object that has other keys only.
-//   - If an object has the keys "X" and "x" for a field X, the name of the field counts.
-//     Among other names the last in the order of CBOR counts.
-//   - Half of a character, such as "\ud83d", is read as U+FFFD. DecodeArgument, DecodeResult
-//     and transcoding refuse it.
+//   - An integer type accepts an integral number in any notation: 2.0 and 2e0 are 2. A
+//     float type accepts an integer.
+//   - An array requires a list of exactly its length.
+//   - null leaves a field unchanged. In a list or map, null is an error if the element
+//     cannot be nil and has no method that decodes null.
+//   - A [time.Duration] is nanoseconds, or text such as "1m30s". A [time.Time] is RFC 3339
+//     text with a time zone.
+//   - A type with UnmarshalJSON or UnmarshalText is decoded only by that method.
+//   - Unknown keys are ignored. [Value.DecodeArgument] and [Value.DecodeResult] reject an
+//     object that has only unknown keys.
+//   - If an object has the keys "X" and "x" for a field X, the exact match wins. Among
+//     case-insensitive matches, the last in CBOR key order wins.
+//   - An unpaired surrogate, such as "\ud83d", decodes as U+FFFD. DecodeArgument,
+//     DecodeResult and transcoding reject it.
 //
-// The error says which part does not fit, what it is, and what it must be. errors.As
-// finds a *json.UnmarshalTypeError in it.
+// A type mismatch error gives the path, the received value and the expected type.
+// errors.As finds a *json.UnmarshalTypeError in it.
 //
 // # Other kinds
 //
@@ -77,12 +77,12 @@
 //	invalid UTF-8          U+FFFD                   an error, use []byte
 //	duplicate keys         the last one wins        an error
 //
-// Bytes that went through JSON are text in base64, and decode into a []byte or a [N]byte
-// from both codecs. A value is written with its own MarshalJSON or MarshalText, in this
-// order, also if the method is on the pointer and the value has no address. If the method is
-// that of an embedded field, it is an error if another field has a value. In both codecs
-// json tags name the fields of structs, but CBOR prefers a cbor tag. CBOR ignores the json
-// option "string" when it writes; both codecs read such a field as text and without quotes.
+// Bytes that passed through JSON are base64 text, which both codecs decode into a []byte or
+// [N]byte. A value is encoded with its MarshalJSON or else its MarshalText method, even if
+// the method has a pointer receiver and the value is not addressable. If the method is
+// promoted from an embedded field, any other non-zero field is an error. Both codecs name
+// struct fields by their json tags, but CBOR prefers a cbor tag. CBOR ignores the json option
+// "string" when encoding; both codecs decode such a field with or without quotes.
 //
 // # Limits
 //
@@ -95,13 +95,11 @@
 // elements in the slices of the destination.
 package codec
 
-// Codec turns Go values into bytes and back. Many goroutines may call its
-// methods at the same time.
+// Codec converts between Go values and bytes. Its methods must be safe for concurrent use.
 //
-// An application's own codec needs only these methods; see the example. To
-// transcode a value, its codec decodes the value into an *any, and the other
-// codec appends the result. So with an *any, Decode should give the types that
-// the package documentation lists, and Append should take them.
+// A custom codec needs only these methods; see the example. Transcoding decodes a value
+// into an *any and appends the result with the other codec. Decode should therefore produce
+// the types listed in the package documentation for an *any, and Append should accept them.
 type Codec interface {
 	// Name returns the name of the codec on the wire: 1 to 32 characters of
 	// [a-z0-9.+-]. Two codecs with the same name must be able to read each other's
@@ -113,36 +111,34 @@ type Codec interface {
 	// the capacity of dst may have changed.
 	Append(dst []byte, v any) ([]byte, error)
 
-	// Decode decodes data into the variable that v points to. data must be
-	// exactly one value; bytes behind the value are an error. The variable must
-	// not share the memory of data. If Decode fails, the content of the variable
-	// is unspecified.
+	// Decode decodes data into the variable that v points to. data must be exactly one value;
+	// trailing bytes are an error. The result must not alias data. If Decode fails, the
+	// content of the variable is unspecified.
 	Decode(data []byte, v any) error
 }
 
 // Walker is implemented by codecs that can find a part of an encoded value without
 // decoding the value. [JSON] and [CBOR] are Walkers.
 type Walker interface {
-	// Find returns the bounds of the value at path: it is data[start:end]. A step
-	// of a path is a key of an object, or a decimal index into an array, without
-	// leading zeros. The empty path is the whole value (in JSON without the white
-	// space around it). If an object has a key twice, the value that decoding
-	// would keep counts.
+	// Find locates the value at path, which is data[start:end]. Each path element is an object
+	// key or a decimal array index without leading zeros. The empty path selects the whole
+	// value, without surrounding JSON white space. For a duplicate key, Find returns the value
+	// that decoding would keep.
 	//
-	// Find reads all of data in one pass, whatever the path is. ok is false if
-	// there is no value at path, and also if data is malformed in any place.
+	// Find always scans all of data, in one pass. ok is false if there is no value at path or
+	// if any part of data is malformed.
 	Find(data []byte, path ...string) (start, end int, ok bool)
 }
 
 // Limits of encoded and decoded values. They are the same for [JSON] and [CBOR].
 const (
-	// MaxDepth is how many levels arrays and maps may nest. Real data stays below
-	// 100 levels, and 1000 recursive calls fit any stack.
+	// MaxDepth is the maximum nesting depth of arrays and maps. Real data stays below 100
+	// levels, and 1000 recursive calls fit any stack.
 	MaxDepth = 1000
 
-	// MaxIntBits is the size of the largest integer without its sign. That integer
-	// has 9865 digits. The time to read an integer grows with the square of its
-	// digits: without a limit one message could keep a processor busy for hours.
+	// MaxIntBits is the maximum bit length of an integer, excluding its sign: 9865 decimal
+	// digits. Parsing time is quadratic in the number of digits, so without a limit one
+	// message could occupy a CPU for hours.
 	MaxIntBits = 32768
 )
 

@@ -12,29 +12,30 @@ import (
 	"github.com/mpreg/mpreg/internal/jsontext"
 )
 
-// decoder reads one value of JSON or CBOR into Go variables. The same code reads both,
-// so that a value means the same in both. The data must have been checked before: it is
-// one well-formed value within the limits.
+// decoder decodes one JSON or CBOR value into a Go variable. Sharing the code keeps the
+// semantics of both codecs identical. The data must already be validated as one well-formed
+// value within the limits.
 type decoder struct {
-	data   []byte
-	inCBOR bool
-	need   need
-	hops   int // pointers on the way, which end nowhere if the destination is cyclic
-	spared int // values that were passed over after an error
+	data     []byte
+	inCBOR   bool
+	mode     decodeMode
+	hops     int // pointers followed, to detect a cyclic destination
+	deferred int // values skipped because their error was deferred
 }
 
-// need says which objects must have a key that is a field of the struct they are read into.
-type need uint8
+// decodeMode selects which non-empty objects must match at least one field of the destination
+// struct.
+type decodeMode uint8
 
 const (
-	needNone     need = iota
-	needResult        // those of a struct that has a field without omitempty and omitzero
-	needArgument      // all objects
+	modeLenient  decodeMode = iota
+	modeResult              // if the struct has a field without omitempty or omitzero
+	modeArgument            // all objects
 )
 
-// decodeInto decodes data, which is checked, into the variable that dst points to.
-func decodeInto(data []byte, start int, dst reflect.Value, inCBOR bool, need need) error {
-	d := decoder{data: data, inCBOR: inCBOR, need: need}
+// decodeInto decodes validated data into the variable that dst points to.
+func decodeInto(data []byte, start int, dst reflect.Value, inCBOR bool, mode decodeMode) error {
+	d := decoder{data: data, inCBOR: inCBOR, mode: mode}
 	_, err := d.value(d.targets().of(dst.Type().Elem()), start, dst.Elem())
 	return err
 }
@@ -48,7 +49,7 @@ func targetsOf(inCBOR bool) *targets {
 	return &jsonTargets
 }
 
-// skip returns the index behind the item at i.
+// skip returns the index after the item at i.
 func (d *decoder) skip(i int) int {
 	if d.inCBOR {
 		return skipCBOR(d.data, i, MaxDepth)
@@ -56,7 +57,7 @@ func (d *decoder) skip(i int) int {
 	return jsontext.SkipValue(d.data, i, MaxDepth)
 }
 
-// value reads the item at i into v, which has the type of t. It returns the index behind
+// value reads the item at i into v, which has the type of t. It returns the index after
 // the item.
 func (d *decoder) value(t *target, i int, v reflect.Value) (int, error) {
 	switch t.form {
@@ -66,18 +67,18 @@ func (d *decoder) value(t *target, i int, v reflect.Value) (int, error) {
 		if d.inCBOR {
 			c = CBOR{}
 		}
-		*v.Addr().Interface().(*Value) = Value{c, bulk.Clone(d.data[i:end])} //nolint:forcetypeassert // as the form says
+		*v.Addr().Interface().(*Value) = Value{c, bulk.Clone(d.data[i:end])} //nolint:forcetypeassert // guaranteed by t.form
 		return end, nil
 	case formAny:
 		return d.any(t, i, v)
 	case formInterface:
-		return d.held(t, i, v)
+		return d.iface(t, i, v)
 	case formPointer:
 		return d.pointer(t, i, v)
 	case formJSON, formCBOR, formLibrary:
-		return d.own(t, i, v)
-	case formSealed:
-		return d.sealed(t, i, v)
+		return d.unmarshal(t, i, v)
+	case formCustom:
+		return d.custom(t, i, v)
 	}
 	it := d.item(i)
 	switch {
@@ -85,11 +86,11 @@ func (d *decoder) value(t *target, i int, v reflect.Value) (int, error) {
 		if t.form == formSlice || t.form == formMap {
 			v.SetZero()
 		}
-		return it.end, nil // null leaves other values as they are
+		return it.end, nil // null leaves other types unchanged
 	case t.form == formStruct && it.kind == itemMap:
 		return d.fields(t, it, v)
 	case t.list != nil && it.kind == itemList:
-		return d.listed(t, it, v)
+		return d.structFromList(t, it, v)
 	case t.form == formMap && it.kind == itemMap:
 		return d.mapping(t, it, v)
 	case t.form == formSlice && it.kind == itemList:
@@ -98,7 +99,7 @@ func (d *decoder) value(t *target, i int, v reflect.Value) (int, error) {
 		return d.array(t, it, v)
 	}
 	if !d.scalar(t, &it, v) {
-		return 0, d.misfit(t, &it)
+		return 0, d.mismatch(t, &it)
 	}
 	return it.end, it.err
 }
@@ -107,7 +108,7 @@ func (d *decoder) value(t *target, i int, v reflect.Value) (int, error) {
 // item is decoded into what it points to, as with encoding/json.
 func (d *decoder) any(t *target, i int, v reflect.Value) (int, error) {
 	if !d.inCBOR && !v.IsNil() && v.Elem().Kind() == reflect.Pointer && !v.Elem().IsNil() {
-		return d.held(t, i, v)
+		return d.iface(t, i, v)
 	}
 	x, end, err := d.tree(i)
 	switch {
@@ -133,9 +134,9 @@ func (d *decoder) tree(i int) (x any, end int, err error) {
 	return x, end, p.err
 }
 
-// held reads an item into the variable that the pointer in an interface points to.
-// Without a pointer only null fits, and text fits an error.
-func (d *decoder) held(t *target, i int, v reflect.Value) (int, error) {
+// iface decodes an item through the pointer that an interface holds. Without a pointer it
+// accepts only null, or a string if the interface is error.
+func (d *decoder) iface(t *target, i int, v reflect.Value) (int, error) {
 	it := d.item(i)
 	switch held := v.Elem(); {
 	case it.kind == itemNull:
@@ -147,7 +148,7 @@ func (d *decoder) held(t *target, i int, v reflect.Value) (int, error) {
 		v.Set(reflect.ValueOf(errors.New(it.text(d.data))))
 		return it.end, nil
 	}
-	return 0, d.misfit(t, &it)
+	return 0, d.mismatch(t, &it)
 }
 
 var errorType = reflect.TypeFor[error]()
@@ -168,21 +169,21 @@ func (d *decoder) pointer(t *target, i int, v reflect.Value) (int, error) {
 	return end, err
 }
 
-// own reads an item with a method of the type, or with the library.
-func (d *decoder) own(t *target, i int, v reflect.Value) (int, error) {
+// unmarshal decodes an item with the type's unmarshal method or with the CBOR library.
+func (d *decoder) unmarshal(t *target, i int, v reflect.Value) (int, error) {
 	end := d.skip(i)
-	if err := d.callOwn(t, d.data[i:end:end], v.Addr().Interface()); err != nil {
-		return 0, d.ownError(t, i, err)
+	if err := d.callUnmarshaler(t, d.data[i:end:end], v.Addr().Interface()); err != nil {
+		return 0, d.unmarshalError(t, i, err)
 	}
 	return end, nil
 }
 
-func (d *decoder) callOwn(t *target, part []byte, dst any) error {
+func (d *decoder) callUnmarshaler(t *target, part []byte, dst any) error {
 	if t.form == formLibrary {
 		if err := cborReader.Unmarshal(part, dst); err != nil {
 			return err
 		}
-		return cborDecoded.settle(reflect.ValueOf(dst), 0, settleCBOR)
+		return cborDecoded.normalize(reflect.ValueOf(dst), 0, normalizeCBOR)
 	}
 	if u, ok := dst.(cbor.Unmarshaler); ok && t.form == formCBOR {
 		return u.UnmarshalCBOR(part)
@@ -194,28 +195,28 @@ func (d *decoder) callOwn(t *target, part []byte, dst any) error {
 		}
 		part = in.data
 	}
-	return dst.(json.Unmarshaler).UnmarshalJSON(part) //nolint:forcetypeassert // as the form says
+	return dst.(json.Unmarshaler).UnmarshalJSON(part) //nolint:forcetypeassert // guaranteed by t.form
 }
 
-// ownError is the error of a type's own method. A method that decodes a part with
-// encoding/json says what is wrong in the words of Go.
-func (d *decoder) ownError(t *target, i int, err error) error {
-	if wrong, ok := err.(*json.UnmarshalTypeError); ok && wrong.Field == "" { //nolint:errorlint // a wrapped one says more
+// unmarshalError converts the error of an unmarshal method. Type errors from encoding/json are
+// reworded because they use Go terms.
+func (d *decoder) unmarshalError(t *target, i int, err error) error {
+	if wrong, ok := err.(*json.UnmarshalTypeError); ok && wrong.Field == "" { //nolint:errorlint // a wrapped error has more context
 		it := d.item(i)
-		m := d.misfit(t, &it)
-		m.want = wants(d.targets().of(wrong.Type))
+		m := d.mismatch(t, &it)
+		m.want = expected(d.targets().of(wrong.Type))
 		return m
 	}
 	it := d.item(i)
-	return d.refused(&it, err)
+	return d.methodError(&it, err)
 }
 
-// refused is the error of a method that was given an item. A type that holds a time has
-// an error with Go's layout of times, which says nothing to callers in other languages.
-func (d *decoder) refused(it *item, err error) *misfit {
-	m := &misfit{err: err}
+// rejected wraps the error that an unmarshal method returned for an item. Time parse errors
+// are reworded because Go's layout strings mean nothing to callers in other languages.
+func (d *decoder) methodError(it *item, err error) *mismatchError {
+	m := &mismatchError{err: err}
 	if _, ok := errors.AsType[*time.ParseError](err); ok && it.kind == itemText {
-		m.says = wrongTime(it.text(d.data))
+		m.reason = invalidTimeReason(it.text(d.data))
 	}
 	return m
 }

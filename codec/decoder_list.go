@@ -8,32 +8,32 @@ import (
 	"github.com/mpreg/mpreg/internal/jsontext"
 )
 
-// entries goes through the elements of a list, or through the keys and values of an
-// object. next is the index of the next one.
-type entries struct {
+// cursor iterates over the elements of a list or the keys and values of an object. next is
+// the index of the next entry.
+type cursor struct {
 	next int
-	left uint64 // in CBOR: how many are left
+	left uint64 // remaining entries; CBOR only
 	more bool
 }
 
-func (d *decoder) enter(it *item) entries {
+func (d *decoder) enter(it *item) cursor {
 	if d.inCBOR {
 		n := it.n
 		if it.kind == itemMap {
 			n *= 2
 		}
-		return entries{it.start, n, n > 0}
+		return cursor{it.start, n, n > 0}
 	}
 	i := jsontext.SkipSpace(d.data, it.start)
 	if c := d.data[i]; c == ']' || c == '}' {
-		return entries{next: i + 1}
+		return cursor{next: i + 1}
 	}
-	return entries{next: i, more: true}
+	return cursor{next: i, more: true}
 }
 
-// pass goes on behind an entry that ends at i. At the end, next is the index behind the
-// list or object.
-func (d *decoder) pass(e *entries, i int) {
+// advance moves past the entry that ends at i. After the last entry, next is the index after
+// the list or object.
+func (d *decoder) advance(e *cursor, i int) {
 	if d.inCBOR {
 		e.next = i
 		e.left--
@@ -52,7 +52,7 @@ func (d *decoder) element(t *target, i int, v reflect.Value) (int, error) {
 	if !t.null {
 		if c := d.data[i]; c == 'n' && !d.inCBOR || c >= cborTag && d.inCBOR {
 			if it := d.item(i); it.kind == itemNull {
-				return 0, d.misfit(t, &it)
+				return 0, d.mismatch(t, &it)
 			}
 		}
 	}
@@ -79,7 +79,7 @@ func (d *decoder) slice(t *target, it item, v reflect.Value) (int, error) {
 		if err != nil {
 			return 0, inElement(err, k)
 		}
-		d.pass(&e, end)
+		d.advance(&e, end)
 	}
 	v.SetLen(k)
 	return e.next, nil
@@ -90,16 +90,16 @@ func (d *decoder) array(t *target, it item, v reflect.Value) (int, error) {
 	k := 0
 	for ; e.more; k++ {
 		if k == v.Len() {
-			return 0, d.misfit(t, &it)
+			return 0, d.mismatch(t, &it)
 		}
 		end, err := d.element(t.elem, e.next, v.Index(k))
 		if err != nil {
 			return 0, inElement(err, k)
 		}
-		d.pass(&e, end)
+		d.advance(&e, end)
 	}
 	if k != v.Len() {
-		return 0, d.misfit(t, &it)
+		return 0, d.mismatch(t, &it)
 	}
 	return e.next, nil
 }
@@ -119,18 +119,18 @@ func (d *decoder) mapping(t *target, it item, v reflect.Value) (int, error) {
 		if err != nil {
 			return 0, err
 		}
-		d.pass(&e, end)
+		d.advance(&e, end)
 		if end, err = d.element(t.elem, e.next, elem); err != nil {
 			text, _ := d.keyBytes(start)
 			return 0, inField(err, string(text))
 		}
 		v.SetMapIndex(key, elem)
 		added++
-		d.pass(&e, end)
+		d.advance(&e, end)
 	}
-	// CBOR refuses a key that is there twice. Keys that were in the map before hide it.
-	if d.inCBOR && v.Len() < count+added && (count == 0 || d.repeats(&it)) {
-		return 0, errSameKey
+	// CBOR rejects duplicate keys. The length alone is inconclusive if the map was not empty.
+	if d.inCBOR && v.Len() < count+added && (count == 0 || d.hasDuplicateKey(&it)) {
+		return 0, errDuplicateKey
 	}
 	return e.next, nil
 }
@@ -162,14 +162,14 @@ func (d *decoder) key(t *target, i int, v reflect.Value) (int, error) {
 	if err == nil && (!v.Comparable() || t.form == formAny && !isKeyKind(v.Interface())) {
 		err = errMapKey
 	}
-	if m, ok := err.(*misfit); ok { //nolint:errorlint // made here and never wrapped on the way out
+	if m, ok := err.(*mismatchError); ok { //nolint:errorlint // never wrapped within this package
 		text, _ := d.keyBytes(i)
-		err = &misfit{says: fmt.Sprintf("has the key %q, which %s", excerpt(text), m.Reason()), err: m.err}
+		err = &mismatchError{reason: fmt.Sprintf("has the key %q, which %s", excerpt(text), m.Reason()), err: m.err}
 	}
 	return end, err
 }
 
-// keyBytes returns the text of the key at i, and the index behind the key.
+// keyBytes returns the text of the key at i, and the index after the key.
 func (d *decoder) keyBytes(i int) (text []byte, end int) {
 	if !d.inCBOR {
 		end = jsontext.SkipString(d.data, i)
@@ -187,5 +187,5 @@ func (d *decoder) keyBytes(i int) (text []byte, end int) {
 			return []byte(text), end
 		}
 	}
-	return slices.Clip(d.data[i:end]), end // no name of a field
+	return slices.Clip(d.data[i:end]), end // matches no field name
 }

@@ -9,9 +9,9 @@ import (
 	"github.com/mpreg/mpreg/internal/jsontext"
 )
 
-// expander takes a value apart, down to the parts that a library writes as it should. The
-// result is a tree that appendJSON or appendCBOR encodes. It has the same fields as the
-// library would write. Few values need it; see errExpand.
+// expander decomposes a value into parts that the library encodes correctly. The result is
+// a tree for appendJSON or appendCBOR, with the same fields as the library would encode.
+// Few values need this; see errExpand.
 type expander struct {
 	types  *typeSet
 	inCBOR bool
@@ -32,20 +32,20 @@ type member struct {
 
 // value expands v, which may nest at most left levels.
 func (x *expander) value(v reflect.Value, left int) (any, error) {
-	sh := x.types.of(v.Type())
+	info := x.types.of(v.Type())
 	switch {
 	case left <= 0:
 		return nil, errCyclic
-	case sh.mute:
+	case info.fieldlessError:
 		if v.Kind() == reflect.Pointer && v.IsNil() {
 			return nil, nil //nolint:nilnil // the value is null
 		}
 		err, _ := reflect.TypeAssert[error](v)
 		return err.Error(), nil
-	case sh.own != nil:
-		return sh.own.tree(v)
-	case sh.special, !sh.open:
-		return x.leaf(v, sh.special)
+	case info.custom != nil:
+		return info.custom.tree(v)
+	case info.special, !info.needsWalk:
+		return x.leaf(v, info.special)
 	}
 	switch v.Kind() {
 	case reflect.Interface, reflect.Pointer:
@@ -53,7 +53,7 @@ func (x *expander) value(v reflect.Value, left int) (any, error) {
 			return nil, nil //nolint:nilnil // the value is null
 		}
 		if v.Kind() == reflect.Interface {
-			return v.Elem().Interface(), nil // its own type says how it is written
+			return v.Elem().Interface(), nil // the dynamic type determines the encoding
 		}
 		return x.value(v.Elem(), left-1)
 	case reflect.Slice, reflect.Array:
@@ -77,13 +77,13 @@ func (x *expander) value(v reflect.Value, left int) (any, error) {
 	return x.leaf(v, false)
 }
 
-// leaf returns a part that is written by a library. A special part is written by its
-// MarshalJSON or MarshalText in both codecs.
+// leaf returns a part that the library encodes. A special part is encoded by its
+// MarshalJSON or MarshalText method in both codecs.
 func (x *expander) leaf(v reflect.Value, special bool) (any, error) {
 	if x.inCBOR && !special {
 		return v.Interface(), nil
 	}
-	text, err := appendStdJSON(nil, addressed(v).Interface())
+	text, err := appendStdJSON(nil, pointerTo(v).Interface())
 	return Value{JSON{}, text}, err
 }
 
@@ -99,7 +99,7 @@ func (x *expander) mapping(v reflect.Value, left int) (any, error) {
 		}
 		if out[key], err = x.value(entries.Value(), left-1); err != nil {
 			text, _ := textKey(key)
-			return nil, at(err, text)
+			return nil, atKey(err, text)
 		}
 	}
 	return textMap(out), nil
@@ -114,7 +114,7 @@ func (x *expander) key(v reflect.Value) (any, error) {
 		return v.String(), nil
 	}
 	if v.Kind() != reflect.Pointer {
-		if m, ok := reflect.TypeAssert[encoding.TextMarshaler](addressed(v)); ok {
+		if m, ok := reflect.TypeAssert[encoding.TextMarshaler](pointerTo(v)); ok {
 			text, err := m.MarshalText()
 			return string(text), err
 		}
@@ -144,7 +144,7 @@ func (x *expander) fields(v reflect.Value, left int) (any, error) {
 		}
 		value, err := x.value(part, left-1)
 		if err != nil {
-			return nil, at(err, f.Key)
+			return nil, atKey(err, f.Key)
 		}
 		if f.Quoted && !x.inCBOR {
 			text, err := appendJSON(nil, value, left)
@@ -173,15 +173,15 @@ func (x *expander) list(v reflect.Value, left int) (any, error) {
 		}
 		value, err := x.value(part, left-1)
 		if err != nil {
-			return nil, at(err, f.Key)
+			return nil, atKey(err, f.Key)
 		}
 		out = append(out, value)
 	}
 	return out, nil
 }
 
-// numbered returns the fields as a map in which the keys of some are integers: the option
-// "keyasint" of the library.
+// numbered returns the fields as a map, with integer keys for those that have the
+// "keyasint" option.
 func (o object) numbered(t reflect.Type) map[any]any {
 	asInt := make(map[string]bool)
 	for _, f := range fieldsOf(t, true) {
@@ -198,13 +198,13 @@ func (o object) numbered(t reflect.Type) map[any]any {
 	return out
 }
 
-// writtenField returns a field of the struct v. ok is false if the field is left out.
+// writtenField returns field f of struct v. ok is false if the field is omitted.
 func writtenField(v reflect.Value, f *Field) (part reflect.Value, ok bool) {
 	v, ok = fieldAt(v, f.Index)
 	return v, ok && (!f.OmitEmpty || !isEmpty(v)) && (!f.OmitZero || !isZero(v))
 }
 
-// isEmpty is the rule of the option "omitempty".
+// isEmpty implements the "omitempty" rule.
 func isEmpty(v reflect.Value) bool {
 	switch v.Kind() {
 	case reflect.Array, reflect.Map, reflect.Slice, reflect.String:
@@ -215,12 +215,12 @@ func isEmpty(v reflect.Value) bool {
 	return v.IsZero()
 }
 
-// isZero is the rule of the option "omitzero".
+// isZero implements the "omitzero" rule.
 func isZero(v reflect.Value) bool {
 	if v.Kind() == reflect.Pointer && v.IsNil() || v.Kind() == reflect.Interface && v.IsNil() {
 		return true
 	}
-	for _, x := range []any{v.Interface(), addressed(v).Interface()} {
+	for _, x := range []any{v.Interface(), pointerTo(v).Interface()} {
 		if z, ok := x.(interface{ IsZero() bool }); ok {
 			return z.IsZero()
 		}
@@ -240,7 +240,7 @@ func appendCBORMembers(dst []byte, o object, left int) ([]byte, error) {
 			dst, err = appendCBOR(dst, m.value, left-1)
 		}
 		if err != nil {
-			return dst, at(err, m.key)
+			return dst, atKey(err, m.key)
 		}
 	}
 	return dst, nil
@@ -257,7 +257,7 @@ func appendJSONMembers(dst []byte, o object, left int) ([]byte, error) {
 		}
 		var err error
 		if dst, err = appendJSON(append(jsontext.AppendQuoted(dst, m.key), ':'), m.value, left-1); err != nil {
-			return dst, at(err, m.key)
+			return dst, atKey(err, m.key)
 		}
 	}
 	return append(dst, '}'), nil

@@ -1,10 +1,10 @@
 package codec
 
-// DecodeJSON is the way in which JSON decodes into types that are not plain.
+// DecodeJSON is the way in which JSON decodes into types that are not on the fast path.
 func DecodeJSON(data []byte, v any, argument bool) error {
-	need := needNone
+	mode := modeLenient
 	if argument {
-		need = needArgument
+		mode = modeArgument
 	}
-	return decodeJSON(data, v, need)
+	return decodeJSON(data, v, mode)
 }

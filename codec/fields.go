@@ -8,25 +8,25 @@ import (
 	"unicode"
 )
 
-// Field is a field of a struct, or of a struct that it embeds, as the codecs see it. Its
-// Index is the one within the outermost struct.
+// Field describes a direct or promoted struct field as the codecs see it. Its Index is
+// relative to the outermost struct.
 type Field struct {
 	reflect.StructField
-	Key       string // its name in an object
-	Tagged    bool   // its tag gives the name
-	OmitEmpty bool   // an empty value is not written: the option "omitempty"
-	OmitZero  bool   // a zero value is not written: the option "omitzero"
-	AsInt     bool   // CBOR writes the key as an integer: the option "keyasint"
-	Quoted    bool   // JSON writes it as text: the option "string"
-	ByPointer bool   // it is in a struct that is embedded by pointer, which may be nil
-	ReadOnly  bool   // decoding can't set it: it, or an embedded pointer to its struct, is not exported
+	Key       string // the object key
+	Tagged    bool   // the key comes from a struct tag
+	OmitEmpty bool   // "omitempty": empty values are omitted
+	OmitZero  bool   // "omitzero": zero values are omitted
+	AsInt     bool   // "keyasint": CBOR encodes the key as an integer
+	Quoted    bool   // "string": JSON encodes the value as a string
+	ByPointer bool   // promoted through an embedded pointer, which may be nil
+	ReadOnly  bool   // cannot be decoded: it, or an embedded pointer to its struct, is unexported
 }
 
-// Optional reports whether a written object may lack the field.
+// Optional reports whether the field may be absent from an encoded object.
 func (f *Field) Optional() bool { return f.OmitEmpty || f.OmitZero || f.ByPointer }
 
-// Fields returns the fields that [JSON] reads and writes of the struct type t, in order.
-// The rules are those of encoding/json.
+// Fields returns the fields of struct type t that [JSON] encodes and decodes, in order. It
+// follows the rules of encoding/json.
 func Fields(t reflect.Type) []Field { return slices.Clone(fieldsOf(t, false)) }
 
 // fieldLists caches fieldsOf by codec: reflect.Type → []Field.
@@ -39,11 +39,11 @@ func fieldsOf(t reflect.Type, inCBOR bool) []Field {
 	if inCBOR {
 		lists = &fieldLists[1]
 	}
-	known, ok := lists.Load(t)
+	cached, ok := lists.Load(t)
 	if !ok {
-		known, _ = lists.LoadOrStore(t, collectFields(t, inCBOR))
+		cached, _ = lists.LoadOrStore(t, collectFields(t, inCBOR))
 	}
-	return known.([]Field) //nolint:forcetypeassert // the map holds nothing else
+	return cached.([]Field) //nolint:forcetypeassert // the map holds nothing else
 }
 
 func collectFields(t reflect.Type, inCBOR bool) []Field {
@@ -53,7 +53,7 @@ func collectFields(t reflect.Type, inCBOR bool) []Field {
 	for _, f := range c.all {
 		byKey[f.Key] = append(byKey[f.Key], f)
 	}
-	return slices.DeleteFunc(c.all, func(f Field) bool { return !f.wins(byKey[f.Key]) })
+	return slices.DeleteFunc(c.all, func(f Field) bool { return !f.dominates(byKey[f.Key]) })
 }
 
 type fieldCollector struct {
@@ -65,7 +65,7 @@ type fieldCollector struct {
 // structs that t is embedded in.
 func (c *fieldCollector) collect(t reflect.Type, at Field, within []reflect.Type) {
 	if slices.Contains(within, t) {
-		return // t embeds itself, and the fields are there already, at a higher level
+		return // t embeds itself; its fields were collected at a shallower depth
 	}
 	within = append(within, t)
 	for i := range t.NumField() {
@@ -76,7 +76,7 @@ func (c *fieldCollector) collect(t reflect.Type, at Field, within []reflect.Type
 			continue
 		}
 		name, options, _ := strings.Cut(tag, ",")
-		if !c.inCBOR && !isKey(name) {
+		if !c.inCBOR && !isValidTagName(name) {
 			name = ""
 		}
 		if name == "" && f.embedsStruct() {
@@ -111,9 +111,9 @@ func (c *fieldCollector) tag(f *Field) string {
 	return f.Tag.Get("json")
 }
 
-// isKey reports whether encoding/json uses the name in a tag. It ignores, for example, a
+// isValidTagName reports whether encoding/json uses the name in a tag. It ignores, for example, a
 // name that contains a quote or a backslash.
-func isKey(name string) bool {
+func isValidTagName(name string) bool {
 	return !strings.ContainsFunc(name, func(r rune) bool {
 		return !unicode.IsLetter(r) && !unicode.IsDigit(r) && !strings.ContainsRune("!#$%&()*+-./:;<=>?@[]^_{|}~ ", r)
 	})
@@ -143,10 +143,9 @@ func quotable(t reflect.Type) bool {
 	return false
 }
 
-// wins reports whether f is the field that counts among fields with the same key: the
-// field at the highest level. If several are there, the tagged field counts. If that does
-// not decide, no field counts.
-func (f *Field) wins(same []Field) bool {
+// dominates reports whether f wins among fields with the same key. The shallowest field wins,
+// then the tagged one. If there is still a tie, none does.
+func (f *Field) dominates(same []Field) bool {
 	for i := range same {
 		switch g := &same[i]; {
 		case slices.Equal(g.Index, f.Index), len(g.Index) > len(f.Index):

@@ -2,15 +2,15 @@ package codec
 
 import "github.com/mpreg/mpreg/internal/jsontext"
 
-// shortPath is the number of nodes that Find needs no allocation for: a path of 7
-// steps has as many.
+// shortPath is the number of nodes that Find handles without allocating, enough for a path
+// of 7 steps.
 const shortPath = 8
 
 // Find implements [Walker].
 func (JSON) Find(data []byte, path ...string) (start, end int, ok bool) {
-	var few [shortPath]Span
-	t := pathTree{path: path, spans: few[:]}
-	if len(path) >= len(few) {
+	var scratch [shortPath]Span
+	t := pathTree{path: path, spans: scratch[:]}
+	if len(path) >= len(scratch) {
 		t.spans = make([]Span, len(path)+1)
 	}
 	if !t.findJSON(data) {
@@ -19,10 +19,9 @@ func (JSON) Find(data []byte, path ...string) (start, end int, ok bool) {
 	return t.found(len(path))
 }
 
-// FindAll returns the bounds that [JSON.Find] finds for each of the paths, or the
-// zero Span if Find finds nothing. It reads data once, however many paths there are:
-// the time is in proportion to the size of data plus the size of the paths, except
-// for a logarithm to sort the paths.
+// FindAll returns the span that [JSON.Find] would find for each path, or the zero Span if
+// there is none. It scans data once, in time linear in the size of data and paths, plus the
+// time to sort the paths.
 func (JSON) FindAll(data []byte, paths [][]string) []Span {
 	t, ends := newPathTree(paths)
 	return t.all(ends, t.findJSON(data))
@@ -33,11 +32,10 @@ func (t *pathTree) findJSON(data []byte) bool {
 	return end >= 0 && jsontext.SkipSpace(data, end) == len(data)
 }
 
-// json skips the value at i. Meanwhile it notes where the values of node n and of the
-// nodes below n stand, so that everything is read once.
+// json skips the value at i, recording the spans of node n and its descendants in the same
+// pass.
 //
-// data is a parameter and no field of t: so the compiler can keep the nodes on the
-// stack.
+// data is a parameter rather than a field of t so that the nodes can stay on the stack.
 func (t *pathTree) json(data []byte, i, left, n int) int {
 	if i >= len(data) {
 		return -1
@@ -56,7 +54,7 @@ func (t *pathTree) json(data []byte, i, left, n int) int {
 		below := t.elements(n)
 		end = jsontext.WalkArray(data, i, left, func(k, i int) int {
 			if k == below.index {
-				return t.json(data, i, left-1, below.take())
+				return t.json(data, i, left-1, below.next())
 			}
 			return jsontext.SkipValue(data, i, left-1)
 		})
@@ -67,18 +65,17 @@ func (t *pathTree) json(data []byte, i, left, n int) int {
 	return end
 }
 
-// jsonMember is member for a key in its quotes.
+// jsonMember is like member but takes a quoted key.
 func (t *pathTree) jsonMember(n int, quoted []byte) int {
 	return t.member(n, jsontext.UnquoteKey(quoted))
 }
 
-// Find implements [Walker]. It finds keys that are integers or bools by the text that
-// they have in JSON. It finds nothing at a key that is there twice, because such data
-// does not decode.
+// Find implements [Walker]. Integer and bool keys match their JSON text. A duplicate key is
+// not found, because such data does not decode.
 func (CBOR) Find(data []byte, path ...string) (start, end int, ok bool) {
-	var few [shortPath]Span
-	t := pathTree{path: path, spans: few[:]}
-	if len(path) >= len(few) {
+	var scratch [shortPath]Span
+	t := pathTree{path: path, spans: scratch[:]}
+	if len(path) >= len(scratch) {
 		t.spans = make([]Span, len(path)+1)
 	}
 	if !t.findCBOR(data) {
@@ -87,8 +84,8 @@ func (CBOR) Find(data []byte, path ...string) (start, end int, ok bool) {
 	return t.found(len(path))
 }
 
-// FindAll returns the bounds that [CBOR.Find] finds for each of the paths, or the
-// zero Span if Find finds nothing. It takes as long as [JSON.FindAll].
+// FindAll returns the span that [CBOR.Find] would find for each path, or the zero Span if
+// there is none. It has the same complexity as [JSON.FindAll].
 func (CBOR) FindAll(data []byte, paths [][]string) []Span {
 	t, ends := newPathTree(paths)
 	return t.all(ends, t.findCBOR(data))
@@ -96,7 +93,7 @@ func (CBOR) FindAll(data []byte, paths [][]string) []Span {
 
 func (t *pathTree) findCBOR(data []byte) bool { return t.cbor(data, 0, MaxDepth, 0) == len(data) }
 
-// cbor does for the item at i what the method json does for a value.
+// cbor is the CBOR counterpart of the json method.
 func (t *pathTree) cbor(data []byte, i, left, n int) int {
 	t.spans[n].Start = i
 	end := t.cborInside(data, i, left, n)
@@ -104,8 +101,8 @@ func (t *pathTree) cbor(data []byte, i, left, n int) int {
 	return end
 }
 
-// cborInside notes only the nodes below n. cbor notes n itself, because the span of n
-// begins with the tags of the item, and i may be behind them.
+// cborInside records only the descendants of n. cbor records n itself, because its span
+// includes the item's tags, which may precede i.
 func (t *pathTree) cborInside(data []byte, i, left, n int) int {
 	if t.isLeaf(n) {
 		return skipCBOR(data, i, left)
@@ -120,7 +117,7 @@ func (t *pathTree) cborInside(data []byte, i, left, n int) int {
 		below := t.elements(n)
 		return walkCBOR(data, next, left, major, count, func(k, i int) int {
 			if k == below.index {
-				return t.cbor(data, i, left-1, below.take())
+				return t.cbor(data, i, left-1, below.next())
 			}
 			return skipCBOR(data, i, left-1)
 		})
@@ -138,7 +135,7 @@ func (t *pathTree) cborInside(data []byte, i, left, n int) int {
 			case t.spans[below].Start == 0:
 				return t.cbor(data, i, left-1, below)
 			default:
-				t.spans[below].Start = -1 // the key is there twice, so nothing is found at it
+				t.spans[below].Start = -1 // a duplicate key is not found
 			}
 			return skipCBOR(data, i, left-1)
 		})
@@ -146,7 +143,7 @@ func (t *pathTree) cborInside(data []byte, i, left, n int) int {
 	return skipCBOR(data, i, left)
 }
 
-// cborMember is member for the key data[i:end].
+// cborMember is like member but takes the encoded key data[i:end].
 func (t *pathTree) cborMember(data []byte, i, end, n int) int {
 	major, _, _, next := readHead(data, i)
 	key := data[next:end]

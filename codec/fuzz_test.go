@@ -123,7 +123,7 @@ func sameTree(a, b any) bool {
 	return a == b
 }
 
-// beyondNumbers reports whether err refuses a number that JSON allows.
+// beyondNumbers reports whether err rejects a number that JSON allows.
 func beyondNumbers(err error) bool {
 	var syntax *json.SyntaxError
 	return err != nil && !errors.As(err, &syntax)
@@ -251,7 +251,7 @@ func FuzzCBORDecode(f *testing.F) {
 	})
 }
 
-// isYearError reports whether err refuses a time that the library reads but
+// isYearError reports whether err rejects a time that the library reads but
 // could not write.
 func isYearError(err error) bool {
 	return err != nil && strings.Contains(err.Error(), "time of the year")

@@ -7,16 +7,17 @@ import (
 	"github.com/mpreg/mpreg/internal/jsontext"
 )
 
-// Index finds parts of one value again and again. [Value.Get] reads the whole value each time. An Index
-// does that once, and then notes where the parts of each array and object are that a path leads
-// through. Its notes take a quarter of the memory of the value at most. It is safe for concurrent use.
+// Index speeds up repeated lookups in one value. [Value.Get] scans the whole value on every
+// call, whereas an Index caches offsets within the arrays and objects that a path
+// traverses. The cache takes at most a quarter of the value's size. An Index is safe for
+// concurrent use.
 type Index struct {
 	value Value
 
-	mu     sync.Mutex
-	asked  bool                 // Get was called before: a value that is asked once needs no notes
-	valid  bool                 // the value is well-formed
-	places map[int]*indexedPart // arrays and objects, by where they begin
+	mu    sync.Mutex
+	used  bool                 // Get was called before; a single lookup needs no cache
+	valid bool                 // the value is well-formed
+	parts map[int]*indexedPart // arrays and objects by start offset
 }
 
 // NewIndex returns an index of v.
@@ -25,19 +26,19 @@ func NewIndex(v Value) *Index { return &Index{value: v} }
 // Value returns the value that was given to NewIndex.
 func (x *Index) Value() Value { return x.value }
 
-// Get returns the same as [Value.Get] of the value.
+// Get is equivalent to [Value.Get] on the indexed value.
 func (x *Index) Get(path ...string) (Value, bool) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	c := x.value.Codec()
 	_, cbor := c.(CBOR)
-	if _, json := c.(JSON); !x.asked || len(path) == 0 || !json && !cbor {
-		x.asked = true
+	if _, json := c.(JSON); !x.used || len(path) == 0 || !json && !cbor {
+		x.used = true
 		return x.value.Get(path...)
 	}
 	data := x.value.Bytes()
-	if x.places == nil {
-		x.places = make(map[int]*indexedPart)
+	if x.parts == nil {
+		x.parts = make(map[int]*indexedPart)
 		_, x.valid = x.value.Get()
 	}
 	if !x.valid {
@@ -48,12 +49,12 @@ func (x *Index) Get(path ...string) (Value, bool) {
 		at.Start = jsontext.SkipSpace(data, 0)
 	}
 	for len(path) > 0 {
-		p := x.places[at.Start]
+		p := x.parts[at.Start]
 		if p == nil && at.End-at.Start > indexStep {
 			p = indexPart(data[:at.End], at.Start, cbor)
-			x.places[at.Start] = p
+			x.parts[at.Start] = p
 		}
-		if p == nil || p.whole {
+		if p == nil || p.fullScan {
 			part, ok := Value{c, data[at.Start:at.End:at.End]}.Get(path...)
 			return part, ok
 		}
@@ -66,26 +67,26 @@ func (x *Index) Get(path ...string) (Value, bool) {
 	return Value{c, data[at.Start:at.End:at.End]}, true
 }
 
-// indexStep is about how many bytes of an array are read to find an element. Smaller parts are read
-// as a whole.
+// indexStep is roughly the number of bytes scanned to find an array element. Smaller parts
+// are not indexed.
 const indexStep = 4 << 10
 
-// minMember is the least average size of the members of an object that is worth notes. A note takes
-// about 100 bytes.
-const minMember = 400
+// minMemberSize is the smallest average member size for which an object is indexed. An entry
+// takes about 100 bytes.
+const minMemberSize = 400
 
-// indexedPart says where the elements of an array or the members of an object are.
+// indexedPart holds the offsets of an array's elements or an object's members.
 type indexedPart struct {
-	whole    bool            // nothing was noted: the part has to be read as a whole
-	elements []indexMark     // some elements of an array, in order; the first is the first of all
-	count    int             // of all elements
-	members  map[string]Span // of an object; a zero Span stands for a key that is there twice and does not decode
+	fullScan bool            // not indexed; lookups scan the whole part
+	elements []indexMark     // sampled array elements in order, starting with element 0
+	count    int             // array length
+	members  map[string]Span // object members; a zero Span marks a duplicate key, which does not decode
 }
 
-// indexMark is where an element of an array begins.
+// indexMark is the offset of an array element.
 type indexMark struct{ number, at int }
 
-// indexPart makes the notes for what begins at i, in well-formed data.
+// indexPart indexes the value at i in well-formed data.
 func indexPart(data []byte, i int, cbor bool) *indexedPart {
 	p := new(indexedPart)
 	size, members := len(data)-i, 0
@@ -96,10 +97,10 @@ func indexPart(data []byte, i int, cbor bool) *indexedPart {
 		p.count = n + 1
 		return skipItem(data, i, cbor)
 	}
-	// Once there are too many members, the rest is read in vain, but only once.
+	// With too many members the rest of the scan is wasted, but it happens only once.
 	member := func(key []byte, i int) int {
 		end := skipItem(data, i, cbor)
-		if members++; members <= size/minMember {
+		if members++; members <= size/minMemberSize {
 			if p.members == nil {
 				p.members = make(map[string]Span)
 			}
@@ -129,28 +130,28 @@ func indexPart(data []byte, i int, cbor bool) *indexedPart {
 					return member(key, i)
 				}
 				end := skipCBOR(data, i, MaxDepth)
-				key, p.whole = cborKey(data, i, end, p.whole)
+				key, p.fullScan = cborKey(data, i, end, p.fullScan)
 				return end
 			})
 		case cborTag:
-			p.whole = true
+			p.fullScan = true
 		}
 	}
-	p.whole = p.whole || members > size/minMember
-	if p.whole {
+	p.fullScan = p.fullScan || members > size/minMemberSize
+	if p.fullScan {
 		p.members = nil
 	}
 	return p
 }
 
-// cborKey returns the text of the key data[i:end]. A key that is no text may have the same text as
-// another one, so that the whole object has to be read.
-func cborKey(data []byte, i, end int, whole bool) ([]byte, bool) {
+// cborKey returns the text of the key data[i:end]. A non-text key may collide with the text
+// of another key, so it forces a full scan of the object.
+func cborKey(data []byte, i, end int, fullScan bool) ([]byte, bool) {
 	major, _, _, next := readHead(data, i)
 	if major != cborText {
 		return nil, true
 	}
-	return data[next:end], whole
+	return data[next:end], fullScan
 }
 
 func skipItem(data []byte, i int, cbor bool) int {
@@ -160,7 +161,7 @@ func skipItem(data []byte, i int, cbor bool) int {
 	return jsontext.SkipValue(data, i, MaxDepth)
 }
 
-// find returns where the element or member is to which a step leads.
+// find returns the span of the element or member that step selects.
 func (p *indexedPart) find(data []byte, step string, cbor bool) (Span, bool) {
 	if p.members != nil {
 		s := p.members[step]
@@ -178,7 +179,7 @@ func (p *indexedPart) find(data []byte, step string, cbor bool) (Span, bool) {
 	for range n - p.elements[k].number {
 		i = skipItem(data, i, cbor)
 		if !cbor {
-			i = jsontext.SkipSpace(data, jsontext.SkipSpace(data, i)+1) // behind the comma
+			i = jsontext.SkipSpace(data, jsontext.SkipSpace(data, i)+1) // after the comma
 		}
 	}
 	return Span{i, skipItem(data, i, cbor)}, true

@@ -28,18 +28,18 @@ const (
 	itemMap             //
 )
 
-// item is what stands at a place of the data.
+// item is the parsed head of an encoded value.
 type item struct {
 	kind  itemKind
-	json  bool // it is JSON, so the content of a text has quotes
+	json  bool // JSON text includes its quotes
 	neg   bool
 	n     uint64 // the number, or in CBOR the count of a list or an object
 	f     float64
 	tag   uint64 // in CBOR: the last tag, or noTag
 	from  int    // where the item begins, with its tags
-	start int    // where its content begins: behind the head in CBOR, behind the bracket in JSON
-	end   int    // the index behind it; 0 for lists and objects
-	err   error  // set by scalar: the item fits, and has another fault
+	start int    // where its content begins: after the head in CBOR, after the bracket in JSON
+	end   int    // the index after it; 0 for lists and objects
+	err   error  // set by scalar if the type matches but the value is invalid
 }
 
 const noTag = math.MaxUint64
@@ -115,8 +115,8 @@ func (it *item) text(data []byte) string {
 	return bulk.String(data[it.start:it.end])
 }
 
-// content returns what a text or bytes stand for where bytes are wanted. JSON writes
-// bytes as base64, and so does CBOR behind JSON.
+// content returns the item as bytes. Text is decoded as base64, which is how bytes appear
+// in JSON and in CBOR transcoded from JSON.
 func (it *item) content(data []byte) (content []byte, ok bool) {
 	switch it.kind {
 	case itemBytes:
@@ -128,14 +128,14 @@ func (it *item) content(data []byte) (content []byte, ok bool) {
 	return nil, false
 }
 
-// whole returns a whole number as n, or as -1-n if neg, however it is written: 2.0 and
-// 2e0 are 2.
-func (it *item) whole(data []byte) (n uint64, neg, ok bool) {
+// integer returns an integral number as n, or as -1-n if neg, in any notation: 2.0 and 2e0
+// are 2.
+func (it *item) integer(data []byte) (n uint64, neg, ok bool) {
 	switch it.kind {
 	case itemInt:
 		return it.n, it.neg, true
 	case itemFloat:
-		n, ok = wholeFloat(math.Abs(it.f))
+		n, ok = floatToUint(math.Abs(it.f))
 		if it.f < 0 && n > 0 {
 			return n - 1, true, ok
 		}
@@ -148,7 +148,7 @@ func (it *item) whole(data []byte) (n uint64, neg, ok bool) {
 		n, err := strconv.ParseUint(string(text), 10, 64)
 		if err != nil {
 			f, err := strconv.ParseFloat(string(text), 64)
-			if n, ok = wholeFloat(f); err != nil || !ok || !hasDigits(text, n) {
+			if n, ok = floatToUint(f); err != nil || !ok || !hasDigits(text, n) {
 				return 0, false, false
 			}
 		}
@@ -163,11 +163,11 @@ func (it *item) whole(data []byte) (n uint64, neg, ok bool) {
 	return 0, false, false
 }
 
-// wholeFloat returns a float that is not negative as a whole number. ok is false for a
-// float that has a fraction or is so large that its digits in JSON are those of another
-// number, as 1234567890123456768 is written 1234567890123456800.0.
-func wholeFloat(f float64) (n uint64, ok bool) {
-	const exact = 1 << 53 // all whole numbers below it are floats
+// floatToUint converts a non-negative float to an integer. ok is false if f has a fraction
+// or is so large that JSON prints a different number: 1234567890123456768 prints as
+// 1234567890123456800.0.
+func floatToUint(f float64) (n uint64, ok bool) {
+	const exact = 1 << 53 // smaller integers are exactly representable
 	if f != math.Trunc(f) || f >= 1<<64 {
 		return 0, false
 	}
@@ -175,8 +175,8 @@ func wholeFloat(f float64) (n uint64, ok bool) {
 	return n, f <= exact || hasDigits(strconv.AppendFloat(nil, f, 'f', -1, 64), n)
 }
 
-// hasDigits reports whether n is what text says, a number without a sign such as 2.0 or
-// 1e3. The text may have an exponent of any size, so it is not read as a number.
+// hasDigits reports whether text, an unsigned number such as 2.0 or 1e3, equals n. It
+// compares digits because the exponent may be arbitrarily large.
 func hasDigits(text []byte, n uint64) bool {
 	mantissa, exponent, _ := bytes.Cut(bytes.ToLower(text), []byte("e"))
 	whole, fraction, _ := bytes.Cut(mantissa, []byte("."))
@@ -223,7 +223,7 @@ func (it *item) float(data []byte, bits int) (f float64, ok bool) {
 	return 0, false
 }
 
-// big returns a whole number of any size, or nil.
+// big returns an integer of any size, or nil.
 func (it *item) big(data []byte) *big.Int {
 	if it.kind == itemBig {
 		n := new(big.Int).SetBytes(data[it.start:it.end])
@@ -232,7 +232,7 @@ func (it *item) big(data []byte) *big.Int {
 		}
 		return n
 	}
-	if n, neg, ok := it.whole(data); ok {
+	if n, neg, ok := it.integer(data); ok {
 		out := new(big.Int).SetUint64(n)
 		if neg {
 			out.Not(out)
@@ -255,7 +255,7 @@ func (it *item) duration(data []byte) (time.Duration, bool) {
 		d, err := time.ParseDuration(it.text(data))
 		return d, err == nil
 	}
-	n, neg, ok := it.whole(data)
+	n, neg, ok := it.integer(data)
 	if !ok || n > math.MaxInt64 {
 		return 0, false
 	}

@@ -7,9 +7,9 @@ import (
 	"github.com/mpreg/mpreg/internal/jsontext"
 )
 
-// decodeJSONFast decodes into the most frequent types without reflection. The result
-// is the same as with encoding/json. If done is false and there is no error,
-// decodeJSON has to decode the value; it also returns most errors.
+// decodeJSONFast decodes into the most common types without reflection, with the same
+// result as encoding/json. If done is false and err is nil, the caller must continue on the
+// general path, which also reports most errors.
 func decodeJSONFast(data []byte, v any) (done bool, err error) {
 	switch dst := v.(type) {
 	case *any:
@@ -59,11 +59,11 @@ func holdsPointer(x any) bool {
 // malformed or nests too deep, ok is false and there is no error.
 func parseJSON(data []byte) (x any, ok bool, err error) {
 	p := jsonParser{data: data}
-	return p.whole()
+	return p.parse()
 }
 
-// whole is parseJSON for the data of p.
-func (p *jsonParser) whole() (x any, ok bool, err error) {
+// parse decodes all of p.data; see parseJSON.
+func (p *jsonParser) parse() (x any, ok bool, err error) {
 	x, end := p.value(jsontext.SkipSpace(p.data, 0), MaxDepth)
 	if p.err != nil {
 		return nil, false, p.err
@@ -81,7 +81,7 @@ type jsonParser struct {
 	err   error // the error of a value that is well-formed but can't be decoded
 }
 
-// value decodes the value at i. It also returns the index behind the value, or -1.
+// value decodes the value at i. It also returns the index after the value, or -1.
 func (p *jsonParser) value(i, left int) (any, int) {
 	if i >= len(p.data) {
 		return nil, -1

@@ -174,8 +174,8 @@ func appendJSONObject[T any](
 	if left == 0 {
 		return dst, errCyclic
 	}
-	var few [16]string // most maps need no memory for their keys
-	keys := few[:0]
+	var scratch [16]string // avoids an allocation for most maps
+	keys := scratch[:0]
 	for key := range m {
 		keys = append(keys, key)
 	}
@@ -188,24 +188,24 @@ func appendJSONObject[T any](
 		dst = append(jsontext.AppendQuoted(dst, key), ':')
 		var err error
 		if dst, err = element(dst, m[key], left-1); err != nil {
-			return dst, at(err, key)
+			return dst, atKey(err, key)
 		}
 	}
 	return append(dst, '}'), nil
 }
 
-// appendJSONOther appends v of a type that appendJSON does not know.
+// appendJSONOther handles the types that have no case in appendJSON.
 func appendJSONOther(dst []byte, v any, left int) ([]byte, error) {
 	rv := reflect.ValueOf(v)
-	if plain := reflect.Indirect(rv); plain.IsValid() {
-		if p := plainOf(plain.Type()); p != nil && !p.floats {
-			if out, ok := p.appendJSON(dst, plain); ok {
+	if elem := reflect.Indirect(rv); elem.IsValid() {
+		if p := fastTypeOf(elem.Type()); p != nil && !p.floats {
+			if out, ok := p.appendJSON(dst, elem); ok {
 				return out, nil
 			}
 		}
 	}
-	if holdsKinds(rv.Type()) {
-		return appendJSONKinds(dst, rv, left)
+	if mayHoldFloats(rv.Type()) {
+		return appendJSONFloats(dst, rv, left)
 	}
 	switch err := jsonEncoded.check(rv, 0); {
 	case err == errExpand: //nolint:errorlint // never wrapped

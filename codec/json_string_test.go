@@ -8,7 +8,7 @@ import (
 	"github.com/mpreg/mpreg/codec"
 )
 
-// TestBrokenText: a string that would arrive as another is refused, as an argument, as a result and
+// TestBrokenText: a string that would arrive as another is rejected, as an argument, as a result and
 // on its way into CBOR. Decode reads it as encoding/json does.
 func TestBrokenText(t *testing.T) {
 	for text, want := range map[string]string{ // want is the string, or what the error says

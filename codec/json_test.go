@@ -188,7 +188,7 @@ func TestJSONDecodeErrors(t *testing.T) {
 		t.Errorf("got %v, want an *json.UnmarshalTypeError for age", err)
 	}
 	const want = `decode json into *codec_test.person: age is the string "x", and must be a whole number`
-	if !strings.HasPrefix(err.Error(), want) { // an int of 32 bits has bounds behind it
+	if !strings.HasPrefix(err.Error(), want) { // an int of 32 bits has bounds after it
 		t.Errorf("got %q, want %q", err, want)
 	}
 }

@@ -6,10 +6,9 @@ import (
 	"github.com/mpreg/mpreg/internal/jsontext"
 )
 
-// Strings returns the strings of data that are values, not keys. They may stand at
-// any depth, and come in order. Each string is decoded, and comes with its position,
-// quotes included. If data is malformed, or nests deeper than [MaxDepth], the
-// sequence ends there.
+// Strings iterates in order over the string values of data at any depth, excluding keys. It
+// yields each decoded string with its span, quotes included. Iteration stops where data is
+// malformed or nests deeper than [MaxDepth].
 func (JSON) Strings(data []byte) iter.Seq2[Span, string] {
 	return func(yield func(Span, string) bool) {
 		walkStrings(data, jsontext.SkipSpace(data, 0), MaxDepth, yield)
@@ -61,7 +60,7 @@ func (JSON) Elements(data []byte, f func(element Span) bool) bool {
 	return end >= 0 && jsontext.SkipSpace(data, end) == len(data)
 }
 
-// visit calls f with the position of the value at i. It returns the index behind the
+// visit calls f with the position of the value at i. It returns the index after the
 // value, or -1 to end the walk.
 func visit(data []byte, i int, f func(Span) bool) int {
 	end := jsontext.SkipValue(data, i, MaxDepth-1)

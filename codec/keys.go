@@ -7,11 +7,11 @@ import (
 	"strconv"
 )
 
-// errMapKey refuses keys that a Go map can't hold or can't find again: arrays and
-// maps, bytes, big integers, times and NaN.
+// errMapKey rejects keys that a Go map cannot store or look up: arrays, maps, bytes, big
+// integers, times and NaN.
 var errMapKey = errors.New("map key is no text, integer, float, bool or null")
 
-var errSameKey = errors.New("map has the same key twice")
+var errDuplicateKey = errors.New("map has the same key twice")
 
 // isKeyKind reports whether a decoded value may be a map's key.
 func isKeyKind(x any) bool {

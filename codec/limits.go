@@ -11,7 +11,7 @@ import (
 // maxDigits is how many digits an integer of MaxIntBits can have.
 const maxDigits = 9865
 
-// errLongInt refuses integers beyond MaxIntBits.
+// errLongInt rejects integers beyond MaxIntBits.
 var errLongInt = fmt.Errorf("integer is longer than %d bits", MaxIntBits)
 
 // isLong reports whether n is beyond MaxIntBits. A negative n counts as -1-n,
@@ -24,7 +24,7 @@ func isLong(n *big.Int) bool {
 }
 
 // checkJSON returns an error if data is beyond a limit. It runs before encoding/json,
-// and leaves it to encoding/json to refuse malformed data.
+// and leaves it to encoding/json to reject malformed data.
 func checkJSON(data []byte) error {
 	if jsonTooDeep(data) {
 		return ErrDepth
@@ -38,8 +38,8 @@ func checkJSON(data []byte) error {
 // jsonTooDeep reports whether arrays and objects nest deeper than MaxDepth in
 // data.
 func jsonTooDeep(data []byte) bool {
-	// Nearly all data has too few brackets to nest so deep. To count them is many times
-	// faster than to look at strings.
+	// Most data has too few brackets to reach the limit, and counting them is much faster than
+	// scanning strings.
 	if len(data) <= MaxDepth || bytes.Count(data, leftBracket)+bytes.Count(data, leftBrace) <= MaxDepth {
 		return false
 	}
@@ -68,8 +68,7 @@ var leftBracket, leftBrace = []byte{'['}, []byte{'{'}
 // jsonLongInt reports whether data has an integer of more than maxDigits digits.
 // big.Int would read such an integer, even if that takes hours.
 func jsonLongInt(data []byte) bool {
-	// A run of more than maxDigits digits covers one of these places, so other places
-	// need no look.
+	// Any run of more than maxDigits digits covers one of these offsets.
 	for i := maxDigits; i < len(data); i += maxDigits {
 		start, end := i, i
 		for start > 0 && jsontext.IsDigit(data[start-1]) {
@@ -85,8 +84,8 @@ func jsonLongInt(data []byte) bool {
 	return false
 }
 
-// hasLongInt is jsonLongInt for data that has a run of so many digits. The digits may
-// be part of a string or of a fraction.
+// hasLongInt is the slow path of jsonLongInt. It ignores digits that belong to a string or
+// a float.
 func hasLongInt(data []byte) bool {
 	for i := 0; i >= 0 && i < len(data); {
 		switch {

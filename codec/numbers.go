@@ -51,15 +51,15 @@ func checkExact(text []byte, f float64) error {
 // 0.10000000000000000555 are the same float. Numbers that are nearly 0 may become 0.
 func isExact(text []byte, f float64) bool {
 	const (
-		always = 15  // digits that each float keeps
-		most   = 767 // digits that a float can have
-		normal = 0x1p-1022
+		safeDigits     = 15  // digits that every float64 preserves
+		maxFloatDigits = 767 // digits in the longest exact float64
+		normal         = 0x1p-1022
 	)
-	if len(text) <= always || math.Abs(f) < normal {
+	if len(text) <= safeDigits || math.Abs(f) < normal {
 		return true
 	}
 	digits := significant(text)
-	return len(digits) <= most &&
+	return len(digits) <= maxFloatDigits &&
 		bytes.Equal(digits, significant(strconv.AppendFloat(nil, f, 'e', len(digits)-1, 64)))
 }
 
@@ -72,17 +72,17 @@ func significant(text []byte) []byte {
 	return bytes.Trim(slices.Concat(whole, fraction), "0")
 }
 
-// excerpt returns the beginning of a number, for messages.
+// excerpt truncates text for error messages.
 func excerpt(text []byte) string {
-	const shown = 32
-	if len(text) <= shown {
+	const maxShown = 32
+	if len(text) <= maxShown {
 		return string(text)
 	}
-	return string(text[:shown]) + "…"
+	return string(text[:maxShown]) + "…"
 }
 
 // validNumber returns n as it is written in JSON, where the empty json.Number
-// stands for 0, as in encoding/json.
+// means 0, as in encoding/json.
 func validNumber(n json.Number) ([]byte, error) {
 	if n == "" {
 		return []byte("0"), nil
@@ -115,7 +115,7 @@ func appendFloat(dst []byte, f float64, bits int) ([]byte, error) {
 		return dst, fmt.Errorf("%v is not a number in JSON: use null or text, or encode as cbor", f)
 	}
 	dst = appendShortest(dst, f, bits)
-	if f == math.Trunc(f) && math.Abs(f) < 1e21 { // from there on it has an exponent
+	if f == math.Trunc(f) && math.Abs(f) < 1e21 { // larger numbers have an exponent
 		dst = append(dst, ".0"...)
 	}
 	return dst, nil

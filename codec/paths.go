@@ -12,25 +12,23 @@ import (
 // value that a path leads to or through; node 0 is the whole value. For a single path
 // no tree is built: the first n steps of the path lead to node n.
 type pathTree struct {
-	path []string // the path, if there is one
+	path []string // set for a single path
 
-	nodes []pathNode // the tree, if there are several paths
-	below map[pathStep]int
+	nodes    []pathNode // set for multiple paths
+	children map[pathStep]int
 
-	// spans has, for each node, the position of the value that was read last. If an
-	// object has a key twice, the later value replaces the earlier one, but nodes
-	// below the key may still have positions within the earlier value. Such a
-	// position does not begin behind the beginning of the parent's position, and is
-	// not valid.
+	// spans holds the most recent span of each node. With a duplicate key the later value
+	// wins, but descendants may still point into the earlier one. A span that does not start
+	// after the start of its parent is stale.
 	spans []Span
 }
 
-// pathNode links a node with the nodes around it. Siblings are a list, which 0 ends.
-// Siblings whose keys are indexes come first, in order, so that a walk over an array
-// compares each element with one sibling only.
+// pathNode is a node of a pathTree. Siblings form a list terminated by 0. Those with
+// numeric keys come first, in order, so an array walk compares each element with only one
+// sibling.
 type pathNode struct{ parent, child, sibling, index int }
 
-// pathStep leads from a node to one below it.
+// pathStep is an edge from a node to a child.
 type pathStep struct {
 	from int
 	key  string
@@ -38,15 +36,15 @@ type pathStep struct {
 
 // newPathTree returns the tree of several paths, and the node that each path leads to.
 func newPathTree(paths [][]string) (t pathTree, ends []int) {
-	t = pathTree{nodes: []pathNode{{index: -1}}, below: make(map[pathStep]int)}
+	t = pathTree{nodes: []pathNode{{index: -1}}, children: make(map[pathStep]int)}
 	ends = make([]int, len(paths))
 	for k, path := range paths {
 		for _, key := range path {
 			step := pathStep{ends[k], key}
-			n, ok := t.below[step]
+			n, ok := t.children[step]
 			if !ok {
 				n = len(t.nodes)
-				t.below[step] = n
+				t.children[step] = n
 				t.nodes = append(t.nodes, pathNode{parent: step.from, index: arrayIndex(key)})
 			}
 			ends[k] = n
@@ -57,8 +55,7 @@ func newPathTree(paths [][]string) (t pathTree, ends []int) {
 	return t, ends
 }
 
-// link builds the lists of siblings. It begins with the nodes that come last, and
-// puts each further node before its siblings.
+// link builds the sibling lists by prepending nodes in reverse order.
 func (t *pathTree) link() {
 	order := make([]int, len(t.nodes)-1)
 	for k := range order {
@@ -80,7 +77,7 @@ func (t *pathTree) parent(n int) int {
 	return t.nodes[n].parent
 }
 
-// isLeaf reports whether no path leads on from node n.
+// isLeaf reports whether node n has no children.
 func (t *pathTree) isLeaf(n int) bool {
 	if t.nodes == nil {
 		return n == len(t.path)
@@ -97,16 +94,16 @@ func (t *pathTree) member(n int, key []byte) int {
 		}
 		return 0
 	}
-	return t.below[pathStep{n, string(key)}]
+	return t.children[pathStep{n, string(key)}]
 }
 
-// pathElements goes through the nodes below a node whose value is an array.
+// pathElements iterates over the children of an array node.
 type pathElements struct {
 	tree        *pathTree
 	node, index int // the next node, and the index of its element; -1 if there is none
 }
 
-// elements returns the nodes below node n. n must not be a leaf.
+// elements returns the children of node n, which must not be a leaf.
 func (t *pathTree) elements(n int) pathElements {
 	if t.nodes == nil {
 		return pathElements{t, n + 1, arrayIndex(t.path[n])}
@@ -115,9 +112,9 @@ func (t *pathTree) elements(n int) pathElements {
 	return pathElements{t, child, t.nodes[child].index}
 }
 
-// take returns the next node and goes on to the node behind it. For a single path
-// there is no further node, and index stays: no element comes twice.
-func (e *pathElements) take() int {
+// next returns the next node and advances to its sibling. A single path has no siblings,
+// and index can stay unchanged because no element is visited twice.
+func (e *pathElements) next() int {
 	n := e.node
 	if e.tree.nodes != nil {
 		e.node = e.tree.nodes[n].sibling

@@ -20,7 +20,7 @@ func (d *decoder) scalar(t *target, it *item, v reflect.Value) bool {
 		v.SetBool(it.n == 1)
 		return true
 	case formInt:
-		n, neg, ok := it.whole(d.data)
+		n, neg, ok := it.integer(d.data)
 		if !ok || n > math.MaxInt64 {
 			return false
 		}
@@ -34,7 +34,7 @@ func (d *decoder) scalar(t *target, it *item, v reflect.Value) bool {
 		v.SetInt(x)
 		return true
 	case formUint:
-		n, neg, ok := it.whole(d.data)
+		n, neg, ok := it.integer(d.data)
 		if !ok || neg || v.OverflowUint(n) {
 			return false
 		}
@@ -71,13 +71,13 @@ func (d *decoder) setBytes(it *item, v reflect.Value) bool {
 	return len(content) == v.Len() && copy(v.Bytes(), content) == v.Len()
 }
 
-// wants says what fits a type.
-func wants(t *target) string {
+// expected describes the values that t accepts.
+func expected(t *target) string {
 	switch t.form {
 	case formBool:
 		return "true or false"
 	case formInt, formUint:
-		return wantsWhole(t)
+		return expectedInteger(t)
 	case formBig:
 		return "a whole number"
 	case formFloat, formNumber:
@@ -89,7 +89,7 @@ func wants(t *target) string {
 	case formTime:
 		return "a time in RFC 3339, such as " + timeExample
 	case formPointer:
-		return wants(t.elem) + ", or null"
+		return expected(t.elem) + ", or null"
 	case formSlice:
 		if t.bytes {
 			return "a string in base64"
@@ -105,7 +105,7 @@ func wants(t *target) string {
 			return "an object, or a list of " + strconv.Itoa(len(t.list))
 		}
 		return "an object"
-	case formSealed:
+	case formCustom:
 		if t.typ == userType {
 			return "an object"
 		}
@@ -116,8 +116,9 @@ func wants(t *target) string {
 	return ""
 }
 
-// wantsInstead says which numbers a type takes that did not take a number, which was whole or not.
-func wantsInstead(t *target, whole bool) string {
+// expectedNumber describes the range of t after it has rejected a number. whole is true if
+// that number was an integer.
+func expectedNumber(t *target, whole bool) string {
 	switch {
 	case t.form == formFloat:
 		return fmt.Sprintf("a number that a float%d holds", t.typ.Bits())
@@ -126,11 +127,11 @@ func wantsInstead(t *target, whole bool) string {
 	case whole && t.form == formUint && t.typ.Bits() == 64:
 		return fmt.Sprintf("a whole number from 0 to %d", uint64(math.MaxUint64))
 	}
-	return wantsWhole(t)
+	return expectedInteger(t)
 }
 
-// wantsWhole says which whole numbers a type takes.
-func wantsWhole(t *target) string {
+// expectedInteger describes the range of an integer type.
+func expectedInteger(t *target) string {
 	switch bits := t.typ.Bits(); {
 	case t.form == formUint && bits == 64:
 		return "a whole number from 0 on"
@@ -145,9 +146,9 @@ func wantsWhole(t *target) string {
 
 const timeExample = "2006-05-24T15:30:00Z or 2006-05-24T17:30:00+02:00"
 
-// misfit returns the error of an item that does not fit t.
-func (d *decoder) misfit(t *target, it *item) *misfit {
-	m := &misfit{typ: t.typ, want: wants(t)}
+// mismatch returns the error for an item that cannot be decoded into t.
+func (d *decoder) mismatch(t *target, it *item) *mismatchError {
+	m := &mismatchError{typ: t.typ, want: expected(t)}
 	switch it.kind {
 	case itemNull:
 		m.kind, m.got = "null", "null"
@@ -160,7 +161,7 @@ func (d *decoder) misfit(t *target, it *item) *misfit {
 	case itemList:
 		n := 0
 		for e := d.enter(it); e.more; n++ {
-			d.pass(&e, d.skip(e.next))
+			d.advance(&e, d.skip(e.next))
 		}
 		m.kind, m.got = "array", fmt.Sprintf("a list of %d", n)
 	case itemMap:
@@ -173,15 +174,15 @@ func (d *decoder) misfit(t *target, it *item) *misfit {
 		number := excerpt([]byte(text.String()))
 		m.kind, m.got = "number", "the number "+number
 		if t.form == formInt || t.form == formUint || t.form == formFloat {
-			m.kind += " " + number // as encoding/json says it of a number that does not fit
-			m.want = wantsInstead(t, it.big(d.data) != nil)
+			m.kind += " " + number // matches encoding/json
+			m.want = expectedNumber(t, it.big(d.data) != nil)
 		}
 	}
 	return m
 }
 
-// noFields says that an object with these keys has none of the fields of a struct.
-func noFields(keys, fields []string) string {
+// unknownFieldsReason describes an object whose keys match no struct field.
+func unknownFieldsReason(keys, fields []string) string {
 	if len(fields) == 0 {
 		return fmt.Sprintf("has the field %q, and must have none", excerpt([]byte(keys[0])))
 	}
@@ -190,9 +191,9 @@ func noFields(keys, fields []string) string {
 			return fmt.Sprintf("has no field %q: did you mean %q?", excerpt([]byte(key)), near)
 		}
 	}
-	const shown = 8
-	list := strings.Join(fields[:min(shown, len(fields))], ", ")
-	if len(fields) > shown {
+	const maxShown = 8
+	list := strings.Join(fields[:min(maxShown, len(fields))], ", ")
+	if len(fields) > maxShown {
 		list += ", …"
 	}
 	return fmt.Sprintf("has no field %q: the fields are %s", excerpt([]byte(keys[0])), list)

@@ -9,21 +9,21 @@ import (
 	"time"
 )
 
-// special sets v, which has a form of its own, to an item. It reports whether the item
-// fits v.
+// special decodes an item into a duration, time, big integer, json.Number or
+// encoding.TextUnmarshaler. It reports whether the item fits v.
 func (d *decoder) special(t *target, it *item, v reflect.Value) bool {
 	dst := v.Addr().Interface()
 	switch t.form {
 	case formDuration:
 		x, ok := it.duration(d.data)
-		*dst.(*time.Duration) = x //nolint:forcetypeassert // as the form says
+		*dst.(*time.Duration) = x //nolint:forcetypeassert // guaranteed by t.form
 		return ok
 	case formTime:
-		return d.time(it, dst.(*time.Time)) //nolint:forcetypeassert // as the form says
+		return d.time(it, dst.(*time.Time)) //nolint:forcetypeassert // guaranteed by t.form
 	case formBig:
 		n := it.big(d.data)
 		if n != nil {
-			dst.(*big.Int).Set(n) //nolint:forcetypeassert // as the form says
+			dst.(*big.Int).Set(n) //nolint:forcetypeassert // guaranteed by t.form
 		}
 		return n != nil
 	case formNumber:
@@ -32,8 +32,8 @@ func (d *decoder) special(t *target, it *item, v reflect.Value) bool {
 		if it.kind != itemText {
 			return false
 		}
-		if err := dst.(encoding.TextUnmarshaler).UnmarshalText([]byte(it.text(d.data))); err != nil { //nolint:forcetypeassert // as the form says
-			it.err = d.refused(it, err)
+		if err := dst.(encoding.TextUnmarshaler).UnmarshalText([]byte(it.text(d.data))); err != nil { //nolint:forcetypeassert // guaranteed by t.form
+			it.err = d.methodError(it, err)
 		}
 		return true
 	}
@@ -70,7 +70,7 @@ func (d *decoder) time(it *item, dst *time.Time) bool {
 	case it.kind == itemText:
 		text := it.text(d.data)
 		if err := dst.UnmarshalText([]byte(text)); err != nil {
-			it.err = &misfit{says: wrongTime(text), err: err}
+			it.err = &mismatchError{reason: invalidTimeReason(text), err: err}
 		}
 		return true
 	case d.inCBOR && it.tag == tagTimeUnix:
@@ -87,8 +87,8 @@ func (d *decoder) time(it *item, dst *time.Time) bool {
 	return false
 }
 
-// wrongTime says what a text lacks that should be a time.
-func wrongTime(text string) string {
+// invalidTimeReason explains why text is not a valid time.
+func invalidTimeReason(text string) string {
 	for _, layout := range []string{"2006-01-02T15:04:05", "2006-01-02 15:04:05", "2006-01-02T15:04", "2006-01-02 15:04"} {
 		if _, err := time.Parse(layout, text); err == nil {
 			return fmt.Sprintf("is the time %q without a time zone, and must have one, as in %s", text, timeExample)

@@ -12,11 +12,11 @@ import (
 	"github.com/fxamacker/cbor/v2"
 )
 
-// form says how a value of a Go type is read.
+// form selects how a Go type is decoded.
 type form uint8
 
 const (
-	formNone      form = iota // nothing but null can be read, as for a channel
+	formNone      form = iota // accepts only null, such as a channel
 	formBool                  //
 	formInt                   //
 	formUint                  //
@@ -35,13 +35,13 @@ const (
 	formMap                   //
 	formStruct                //
 	formJSON                  // the type has UnmarshalJSON
-	formCBOR                  // the type has UnmarshalCBOR, which counts in CBOR only
+	formCBOR                  // the type has UnmarshalCBOR; CBOR only
 	formText                  // the type has UnmarshalText
-	formSealed                // the codecs have a form of their own for it: see HasOwnForm
-	formLibrary               // only the CBOR library knows how to read it
+	formCustom                // see HasOwnForm
+	formLibrary               // decoded by the CBOR library
 )
 
-// target describes a Go type for decoding. It is made once for each type and codec.
+// target describes a Go type for decoding. It is built once per type and codec.
 type target struct {
 	typ  reflect.Type
 	form form
@@ -49,13 +49,13 @@ type target struct {
 	key  *target // of a map
 
 	bytes bool // of a slice or an array: its elements are bytes
-	raw   bool // the same, but they have methods of their own: CBOR writes them as a byte string all the same
+	raw   bool // byte elements with custom methods, which CBOR still encodes as a byte string
 	null  bool // an element of this type may be null
 
 	// Of a struct:
 	fields []targetField
 	byKey  map[string]int // the index in fields
-	list   []targetField  // the elements of the list that CBOR writes: the option "toarray"
+	list   []targetField  // the elements of a "toarray" struct
 }
 
 type targetField struct {
@@ -63,42 +63,42 @@ type targetField struct {
 	*target
 }
 
-// targets knows the targets of one codec. The methods are safe for concurrent use.
+// targets caches the targets of one codec. It is safe for concurrent use.
 type targets struct {
 	inCBOR bool
-	known  sync.Map // reflect.Type → *target
+	cache  sync.Map // reflect.Type → *target
 }
 
 var jsonTargets, cborTargets = targets{}, targets{inCBOR: true}
 
 func (s *targets) of(t reflect.Type) *target {
-	if known, ok := s.known.Load(t); ok {
-		return known.(*target) //nolint:forcetypeassert // the map holds nothing else
+	if cached, ok := s.cache.Load(t); ok {
+		return cached.(*target) //nolint:forcetypeassert // the map holds nothing else
 	}
 	b := targetBuilder{targets: s, made: make(map[reflect.Type]*target)}
 	out := b.of(t)
-	for t, made := range b.made { // only now are they complete: a type may be within itself
-		s.known.Store(t, made)
+	for t, made := range b.made { // publish last: recursive types are incomplete until now
+		s.cache.Store(t, made)
 	}
 	return out
 }
 
-// targetBuilder makes the target of a type and of all types within it.
+// targetBuilder builds the targets of a type and all types that it contains.
 type targetBuilder struct {
 	*targets
 	made map[reflect.Type]*target
 }
 
 func (b *targetBuilder) of(typ reflect.Type) *target {
-	if known, ok := b.known.Load(typ); ok {
-		return known.(*target) //nolint:forcetypeassert // the map holds nothing else
+	if cached, ok := b.cache.Load(typ); ok {
+		return cached.(*target) //nolint:forcetypeassert // the map holds nothing else
 	}
 	if made, ok := b.made[typ]; ok {
 		return made
 	}
 	t := &target{typ: typ}
 	b.made[typ] = t
-	t.form = b.ownForm(typ)
+	t.form = b.specialForm(typ)
 	if t.form == formNone {
 		t.form = kindForm(typ)
 	}
@@ -142,8 +142,8 @@ var (
 	textUnmarshaler = reflect.TypeFor[encoding.TextUnmarshaler]()
 )
 
-// ownForm returns the form of a type that is not read by its kind, else formNone.
-func (s *targets) ownForm(t reflect.Type) form {
+// specialForm returns the form of a type that is not decoded by its kind, or formNone.
+func (s *targets) specialForm(t reflect.Type) form {
 	switch t {
 	case reflect.TypeFor[Value]():
 		return formValue
@@ -164,7 +164,7 @@ func (s *targets) ownForm(t reflect.Type) form {
 		return formNone
 	}
 	if HasOwnForm(t) {
-		return formSealed
+		return formCustom
 	}
 	p := reflect.PointerTo(t)
 	switch {
@@ -215,8 +215,8 @@ func kindForm(t reflect.Type) form {
 	return formNone
 }
 
-// addFields sets the fields of a struct. A field is also known by the name that it has in
-// the other codec: an object keeps its keys when it is transcoded.
+// addFields collects the fields of a struct. A field also matches its name in the other
+// codec, because transcoding preserves keys.
 func (b *targetBuilder) addFields(t *target) {
 	t.byKey = make(map[string]int)
 	if writtenAsArray(t.typ) {
@@ -272,8 +272,8 @@ func equalIndex(a, b []int) bool {
 	return true
 }
 
-// field returns the index of the field that a key stands for, or -1. Keys that differ
-// from a field's name only in their case count if there is no field of their own.
+// field returns the index of the field for key, or -1. It prefers an exact match to a
+// case-insensitive one.
 func (t *target) field(key []byte) int {
 	if i, ok := t.byKey[string(key)]; ok {
 		return i

@@ -9,70 +9,67 @@ import (
 	"sync"
 )
 
-// typeSet knows the types whose values must be walked, for one codec and one
-// direction. These are types with interfaces, because only the value shows what an
-// interface holds, and recursive types if loops is set. Values of other types need no
-// walk. The answer for a type is worked out once. The methods are safe for concurrent
-// use.
+// typeSet determines, for one codec and direction, which types need their values walked:
+// those that contain interfaces, whose dynamic types are unknown, and recursive types if
+// walkRecursive is set. It caches the results and is safe for concurrent use.
 type typeSet struct {
-	inCBOR bool           // fields have the names and options of CBOR
-	opaque []reflect.Type // interfaces: a type that implements one encodes or decodes itself
-	loops  bool           // walk recursive types too
-	shapes sync.Map       // reflect.Type → *shape
+	inCBOR        bool           // fields have the names and options of CBOR
+	opaque        []reflect.Type // interfaces: a type that implements one encodes or decodes itself
+	walkRecursive bool           // walk recursive types too
+	cache         sync.Map       // reflect.Type → *typeInfo
 
-	// special reports whether the library would not write an opaque type as the type
-	// itself says. nil: there are no such types.
+	// special reports whether the library would ignore the preferred marshal method of an
+	// opaque type. It is nil if there are no such types.
 	special func(t reflect.Type) bool
-	// addressed: values of special types are written right if they have an address.
-	addressed bool
-	// held reports whether the library would write a value as another because an interface
-	// holds it.
-	held func(v reflect.Value) bool
-	// keepEmpty: the library knows omitempty in another way for types with methods.
+	// addressableOK is set if addressable values of special types are encoded correctly.
+	addressableOK bool
+	// changesKind reports whether the library would change the kind of a value held in an interface.
+	changesKind func(v reflect.Value) bool
+	// keepEmpty is set if the library applies omitempty differently to types with marshal
+	// methods.
 	keepEmpty bool
-	// own has the types that this package writes, besides those that all codecs write so.
-	own map[reflect.Type]*ownForm
+	// custom holds codec-specific encodings, in addition to those of sharedEncoding.
+	custom map[reflect.Type]*customEncoding
 }
 
-// shape is the answer of a typeSet for a type.
-type shape struct {
-	open    bool // values of this type have to be walked
-	special bool // as typeSet.special says
-	mute    bool // an error of which the library would write nothing
-	own     *ownForm
-	fields  [][]int // of a struct: the fields to walk, with those of the structs that it embeds
-	empty   [][]int // of a struct: the fields that the library would write though they are empty, despite omitempty
+// typeInfo is the cached analysis of one type.
+type typeInfo struct {
+	needsWalk      bool // values of this type have to be walked
+	special        bool // see typeSet.special
+	fieldlessError bool // an error that the library would encode as an empty object
+	custom         *customEncoding
+	fields         [][]int // struct fields to walk, including promoted ones
+	empty          [][]int // omitempty fields that the library would encode even when empty
 }
 
-// of returns the shape of t.
-func (s *typeSet) of(t reflect.Type) *shape {
-	if known, ok := s.shapes.Load(t); ok {
-		return known.(*shape) //nolint:forcetypeassert // the map holds nothing else
+// of returns the typeInfo of t.
+func (s *typeSet) of(t reflect.Type) *typeInfo {
+	if cached, ok := s.cache.Load(t); ok {
+		return cached.(*typeInfo) //nolint:forcetypeassert // the map holds nothing else
 	}
-	sh := &shape{open: s.open(t, make(map[reflect.Type]bool)), special: s.isSpecial(t), mute: s.isMute(t), own: s.ownOf(t)}
-	if sh.open && t.Kind() == reflect.Struct && sh.own == nil {
+	info := &typeInfo{needsWalk: s.needsWalk(t, make(map[reflect.Type]bool)), special: s.isSpecial(t), fieldlessError: s.isFieldlessError(t), custom: s.customOf(t)}
+	if info.needsWalk && t.Kind() == reflect.Struct && info.custom == nil {
 		for _, f := range fieldsOf(t, s.inCBOR) {
-			if s.open(f.Type, make(map[reflect.Type]bool)) {
-				sh.fields = append(sh.fields, f.Index)
+			if s.needsWalk(f.Type, make(map[reflect.Type]bool)) {
+				info.fields = append(info.fields, f.Index)
 			}
 			if s.keepsEmpty(&f) {
-				sh.empty = append(sh.empty, f.Index)
+				info.empty = append(info.empty, f.Index)
 			}
 		}
 	}
-	s.shapes.Store(t, sh)
-	return sh
+	s.cache.Store(t, info)
+	return info
 }
 
-// open reports whether values of t have to be walked. It searches the types that t is
-// made of. seen has the types that were searched before. The entry of a type is true
-// while the search is inside the type: if the search then meets the type again, the
-// type contains itself.
-func (s *typeSet) open(t reflect.Type, seen map[reflect.Type]bool) bool {
+// needsWalk reports whether values of t must be walked, by searching its component types. seen
+// holds the visited types. An entry is true while its type is being searched, so meeting it
+// again means that the type is recursive.
+func (s *typeSet) needsWalk(t reflect.Type, seen map[reflect.Type]bool) bool {
 	if inside, ok := seen[t]; ok {
-		return inside && s.loops
+		return inside && s.walkRecursive
 	}
-	if s.ownOf(t) != nil {
+	if s.customOf(t) != nil {
 		return true
 	}
 	if s.isOpaque(t) {
@@ -84,15 +81,15 @@ func (s *typeSet) open(t reflect.Type, seen map[reflect.Type]bool) bool {
 	case reflect.Interface:
 		return true
 	case reflect.Pointer, reflect.Slice:
-		// These elements always have an address.
-		return (!s.addressed || !s.isSpecial(t.Elem())) && s.open(t.Elem(), seen)
+		// These elements are always addressable.
+		return (!s.addressableOK || !s.isSpecial(t.Elem())) && s.needsWalk(t.Elem(), seen)
 	case reflect.Array:
-		return s.open(t.Elem(), seen)
+		return s.needsWalk(t.Elem(), seen)
 	case reflect.Map:
-		return s.open(t.Key(), seen) || s.open(t.Elem(), seen)
+		return s.needsWalk(t.Key(), seen) || s.needsWalk(t.Elem(), seen)
 	case reflect.Struct:
 		for _, f := range fieldsOf(t, s.inCBOR) {
-			if s.keepsEmpty(&f) || s.open(f.Type, seen) {
+			if s.keepsEmpty(&f) || s.needsWalk(f.Type, seen) {
 				return true
 			}
 		}
@@ -113,9 +110,9 @@ func (s *typeSet) isSpecial(t reflect.Type) bool {
 	return s.special != nil && s.isOpaque(t) && s.special(t)
 }
 
-// isMute reports whether t is an error that has no text for the library: it has no
-// exported fields, or is a pointer to such a struct, as the errors of package errors are.
-func (s *typeSet) isMute(t reflect.Type) bool {
+// isFieldlessError reports whether t is an error whose message the library would lose: a struct
+// without exported fields, or a pointer to one, like those of package errors.
+func (s *typeSet) isFieldlessError(t reflect.Type) bool {
 	if !t.Implements(errorType) || t.Kind() == reflect.Interface || s.isOpaque(t) {
 		return false
 	}
@@ -125,25 +122,25 @@ func (s *typeSet) isMute(t reflect.Type) bool {
 	return t.Kind() == reflect.Struct && !s.isOpaque(t) && len(Fields(t)) == 0
 }
 
-// ownOf returns how this package writes values of t, or nil if a library does.
-func (s *typeSet) ownOf(t reflect.Type) *ownForm {
-	if own, ok := s.own[t]; ok {
-		return own
+// customOf returns the custom encoding of t, or nil if the library encodes it.
+func (s *typeSet) customOf(t reflect.Type) *customEncoding {
+	if custom, ok := s.custom[t]; ok {
+		return custom
 	}
-	if promotes(t) >= 0 {
-		return ownPromoted
+	if promotedField(t) >= 0 {
+		return promotedEncoding
 	}
-	return ownForms(t)
+	return sharedEncoding(t)
 }
 
-// keepsEmpty reports whether the library writes the field f even if it is empty and has the
-// option omitempty: the library for CBOR looks at what a method of the type returns.
+// keepsEmpty reports whether the library encodes an empty f despite omitempty. The CBOR
+// library tests the output of the marshal method, not the value.
 func (s *typeSet) keepsEmpty(f *Field) bool {
-	k := f.Type.Kind() // structs are empty for no codec, and nil pointers for both
+	k := f.Type.Kind() // the codecs agree on structs (never empty) and nil pointers (empty)
 	return s.keepEmpty && f.OmitEmpty && k != reflect.Struct && k != reflect.Pointer && s.isOpaque(f.Type)
 }
 
-// fieldAt returns a field of the struct v, or false if it is in an embedded nil.
+// fieldAt returns a field of struct v, or false if an embedded pointer on its path is nil.
 func fieldAt(v reflect.Value, index []int) (reflect.Value, bool) {
 	for n, i := range index {
 		if n > 0 && v.Kind() == reflect.Pointer {
@@ -161,23 +158,23 @@ func fieldAt(v reflect.Value, index []int) (reflect.Value, bool) {
 // slice, an interface in it, a pointer in the interface, and a struct.
 const maxHops = 4 * MaxDepth
 
-// errExpand says that a library would write a value wrongly, and expand has to take it
-// apart.
+// errExpand signals that the library would encode a value incorrectly, so an expander must
+// decompose it.
 var errExpand = errors.New("a part of the value needs its own way")
 
-// check walks v before a library encodes it recursively. It returns errCyclic if the
-// library might never end, and errExpand if the library would lose something.
+// check walks v before the library encodes it. It returns errCyclic if the library might
+// recurse forever, and errExpand if it would lose data.
 func (s *typeSet) check(v reflect.Value, hops int) error {
-	sh := s.of(v.Type())
-	if sh.own != nil {
-		if err := sh.own.check(v); err != nil || !sh.special {
+	info := s.of(v.Type())
+	if info.custom != nil {
+		if err := info.custom.check(v); err != nil || !info.special {
 			return err
 		}
 	}
-	if sh.mute || sh.special && (!s.addressed || !v.CanAddr()) {
+	if info.fieldlessError || info.special && (!s.addressableOK || !v.CanAddr()) {
 		return errExpand
 	}
-	if !sh.open || sh.special {
+	if !info.needsWalk || info.special {
 		return nil
 	}
 	if hops > maxHops {
@@ -188,7 +185,7 @@ func (s *typeSet) check(v reflect.Value, hops int) error {
 		if v.IsNil() {
 			return nil
 		}
-		if v.Kind() == reflect.Interface && s.held(v.Elem()) {
+		if v.Kind() == reflect.Interface && s.changesKind(v.Elem()) {
 			return errExpand
 		}
 		return s.check(v.Elem(), hops+1)
@@ -208,12 +205,12 @@ func (s *typeSet) check(v reflect.Value, hops int) error {
 			}
 		}
 	case reflect.Struct:
-		for _, index := range sh.empty {
+		for _, index := range info.empty {
 			if f, ok := fieldAt(v, index); ok && isEmpty(f) {
 				return errExpand
 			}
 		}
-		for _, index := range sh.fields {
+		for _, index := range info.fields {
 			if f, ok := fieldAt(v, index); ok {
 				if err := s.check(f, hops+1); err != nil {
 					return err
@@ -225,23 +222,23 @@ func (s *typeSet) check(v reflect.Value, hops int) error {
 }
 
 func (s *typeSet) checkKey(v reflect.Value, hops int) error {
-	switch own := s.of(v.Type()).own; {
-	case own == nil:
+	switch custom := s.of(v.Type()).custom; {
+	case custom == nil:
 		return s.check(v, hops)
-	case own.key == nil:
+	case custom.key == nil:
 		return nil
 	default:
-		return own.key(v)
+		return custom.key(v)
 	}
 }
 
-func isWholeFloat(v reflect.Value) bool { return v.CanFloat() && v.Float() == math.Trunc(v.Float()) }
+func isIntegralFloat(v reflect.Value) bool { return v.CanFloat() && v.Float() == math.Trunc(v.Float()) }
 
-// settle walks v after a library decoded into it. It replaces the values in
+// normalize walks v after a library decoded into it. It replaces the values in
 // interfaces by the values that fix returns for them.
-func (s *typeSet) settle(v reflect.Value, hops int, fix func(any, int) (any, error)) error {
-	sh := s.of(v.Type())
-	if !sh.open {
+func (s *typeSet) normalize(v reflect.Value, hops int, fix func(any, int) (any, error)) error {
+	info := s.of(v.Type())
+	if !info.needsWalk {
 		return nil
 	}
 	if hops > maxHops {
@@ -250,22 +247,22 @@ func (s *typeSet) settle(v reflect.Value, hops int, fix func(any, int) (any, err
 	switch v.Kind() {
 	case reflect.Pointer:
 		if !v.IsNil() {
-			return s.settle(v.Elem(), hops+1, fix)
+			return s.normalize(v.Elem(), hops+1, fix)
 		}
 	case reflect.Interface:
-		return s.settleInterface(v, hops, fix)
+		return s.normalizeInterface(v, hops, fix)
 	case reflect.Slice, reflect.Array:
 		for i := range v.Len() {
-			if err := s.settle(v.Index(i), hops+1, fix); err != nil {
+			if err := s.normalize(v.Index(i), hops+1, fix); err != nil {
 				return err
 			}
 		}
 	case reflect.Map:
-		return s.settleMap(v, hops, fix)
+		return s.normalizeMap(v, hops, fix)
 	case reflect.Struct:
-		for _, index := range sh.fields {
+		for _, index := range info.fields {
 			if f, ok := fieldAt(v, index); ok {
-				if err := s.settle(f, hops+1, fix); err != nil {
+				if err := s.normalize(f, hops+1, fix); err != nil {
 					return err
 				}
 			}
@@ -274,13 +271,13 @@ func (s *typeSet) settle(v reflect.Value, hops int, fix func(any, int) (any, err
 	return nil
 }
 
-func (s *typeSet) settleInterface(v reflect.Value, hops int, fix func(any, int) (any, error)) error {
+func (s *typeSet) normalizeInterface(v reflect.Value, hops int, fix func(any, int) (any, error)) error {
 	if v.IsNil() || !v.CanSet() {
 		return nil
 	}
 	held := v.Elem()
 	if _, isInt := reflect.TypeAssert[*big.Int](held); held.Kind() == reflect.Pointer && !isInt {
-		return s.settle(held, hops+1, fix) // the pointer was there before, and the library decoded into it
+		return s.normalize(held, hops+1, fix) // the pointer was there before, and the library decoded into it
 	}
 	x, err := fix(held.Interface(), MaxDepth)
 	if err != nil {
@@ -294,9 +291,9 @@ func (s *typeSet) settleInterface(v reflect.Value, hops int, fix func(any, int) 
 	return nil
 }
 
-// settleMap settles copies of the keys and values and puts them back, because they
-// can't be changed in a map.
-func (s *typeSet) settleMap(v reflect.Value, hops int, fix func(any, int) (any, error)) error {
+// normalizeMap normalizes copies of the keys and values and stores them back, because map
+// entries are not addressable.
+func (s *typeSet) normalizeMap(v reflect.Value, hops int, fix func(any, int) (any, error)) error {
 	key, elem := reflect.New(v.Type().Key()).Elem(), reflect.New(v.Type().Elem()).Elem()
 	count := v.Len()
 	for entries := v.MapRange(); entries.Next(); {
@@ -305,11 +302,11 @@ func (s *typeSet) settleMap(v reflect.Value, hops int, fix func(any, int) (any, 
 		if !key.Equal(key) {
 			continue // a value under NaN can't be replaced
 		}
-		if err := s.settle(elem, hops+1, fix); err != nil {
+		if err := s.normalize(elem, hops+1, fix); err != nil {
 			return err
 		}
-		if s.of(key.Type()).open {
-			if err := s.settle(key, hops+1, fix); err != nil {
+		if s.of(key.Type()).needsWalk {
+			if err := s.normalize(key, hops+1, fix); err != nil {
 				return err
 			}
 			if _, isInt := reflect.TypeAssert[*big.Int](key); isInt {
@@ -320,7 +317,7 @@ func (s *typeSet) settleMap(v reflect.Value, hops int, fix func(any, int) (any, 
 		v.SetMapIndex(key, elem)
 	}
 	if v.Len() < count {
-		return errSameKey
+		return errDuplicateKey
 	}
 	return nil
 }

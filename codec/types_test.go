@@ -90,7 +90,7 @@ func TestUntouchedInterfaces(t *testing.T) {
 	}
 }
 
-func TestTypesWithoutAWayOfTheirOwn(t *testing.T) {
+func TestTypesWithoutCustomEncoding(t *testing.T) {
 	type name string
 	type names []any
 	tests := []struct {

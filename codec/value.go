@@ -11,14 +11,13 @@ import (
 	"github.com/mpreg/mpreg/internal/jsontext"
 )
 
-// Value is one encoded value and the codec that it is encoded with. It is
-// immutable, and several goroutines may use it at the same time. The zero Value is
-// null, in JSON.
+// Value is an encoded value together with its codec. It is immutable and safe for
+// concurrent use. The zero Value is JSON null.
 //
-// A Value may stand in a field of a struct, in a slice or in a map. Decoding puts
-// the encoded form of the part that stands there into the Value, and encoding
-// writes it back. The bytes stay the same if the codec does, except that JSON loses
-// its white space within a struct. Otherwise the Value is transcoded.
+// A Value may be a struct field, slice element or map value. Decoding stores the
+// corresponding encoded part in it, and encoding writes that back. With the same codec the
+// bytes are preserved, except that JSON inside a struct loses its white space. Otherwise
+// the Value is transcoded.
 type Value struct {
 	codec Codec // nil: the zero Value
 	data  []byte
@@ -43,9 +42,9 @@ func Encode(c Codec, v any) (Value, error) {
 	return Value{c, data}, nil
 }
 
-// Raw makes a Value of data, which must be one value encoded with c; nil means JSON.
-// The Value keeps data, which must not change any more. Raw does not check data: if it
-// is not exactly one value, every message or value that contains it is malformed.
+// Raw wraps data, which must be one value encoded with c; nil means JSON. The Value retains
+// data, so the caller must not modify it afterwards. Raw does not validate data: if it is
+// not exactly one value, every message or value that contains it is malformed.
 func Raw(c Codec, data []byte) Value {
 	if c == nil {
 		c = JSON{}
@@ -96,50 +95,48 @@ func (v Value) Decode(dst any) error {
 	return v.Codec().Decode(v.Bytes(), dst)
 }
 
-// DecodeArgument is Decode for a value that a function is called with. It also refuses
-// what would leave the variable without a value that was sent: null for a type that can't
-// be nil and does not read null itself, and an object of which no key is a field of the
-// struct that it is decoded into. An empty object fits every struct, and null in a field
-// means that the field was left out.
+// DecodeArgument is like Decode, for a function argument. It also rejects input that would
+// leave the variable unset: null for a type that cannot be nil and does not decode null
+// itself, and an object whose keys match no field of the destination struct. An empty
+// object is valid for every struct, and a null field is treated as omitted.
 func (v Value) DecodeArgument(dst any) error {
 	if p, ok := dst.(*Value); ok && p != nil {
 		*p = v
 		return nil
 	}
 	if v.IsNull() {
-		if err := refuseNull(v, dst); err != nil {
+		if err := checkNullable(v, dst); err != nil {
 			return err
 		}
 	}
-	return v.decode(dst, needArgument)
+	return v.decode(dst, modeArgument)
 }
 
-// DecodeResult is Decode for a value that a function returned. It also refuses an object of
-// which no key is a field of the struct that it is decoded into, unless omitempty or omitzero
-// say of all fields of the struct that they may be missing. null leaves the variable as it
-// is, because a function without a result returns null.
+// DecodeResult is like Decode, for a function result. It also rejects an object whose keys
+// match no field of the destination struct, unless all fields are omitempty or omitzero.
+// null leaves the variable unchanged, because a function without a result returns null.
 func (v Value) DecodeResult(dst any) error {
 	if p, ok := dst.(*Value); ok && p != nil {
 		*p = v
 		return nil
 	}
-	return v.decode(dst, needResult)
+	return v.decode(dst, modeResult)
 }
 
-func (v Value) decode(dst any, need need) error {
+func (v Value) decode(dst any, mode decodeMode) error {
 	switch c := v.Codec().(type) {
 	case JSON:
-		return c.decode(v.Bytes(), dst, need)
+		return c.decode(v.Bytes(), dst, mode)
 	case CBOR:
-		return c.decode(v.Bytes(), dst, need)
+		return c.decode(v.Bytes(), dst, mode)
 	default:
 		return c.Decode(v.Bytes(), dst)
 	}
 }
 
-// refuseText returns an error if a string of data, which is JSON, would change. A json.RawMessage has
-// the string as it was sent.
-func refuseText(data []byte, dst any) error {
+// checkUnicode returns an error if decoding would alter a string in the JSON data. A
+// json.RawMessage is exempt because it keeps the original bytes.
+func checkUnicode(data []byte, dst any) error {
 	broken := jsontext.InvalidUnicode(data)
 	if broken == "" {
 		return nil
@@ -147,19 +144,18 @@ func refuseText(data []byte, dst any) error {
 	if _, ok := dst.(*json.RawMessage); ok {
 		return nil
 	}
-	return &misfit{says: "has a string with " + broken}
+	return &mismatchError{reason: "has a string with " + broken}
 }
 
-// refuseNull returns an error if dst points to a variable that null leaves without a
-// value.
-func refuseNull(v Value, dst any) error {
+// checkNullable returns an error if null would leave the variable that dst points to unset.
+func checkNullable(v Value, dst any) error {
 	p := reflect.ValueOf(dst)
 	if p.Kind() != reflect.Pointer || p.IsNil() {
-		return nil // Decode says so
+		return nil // decoding reports the invalid destination
 	}
 	_, isCBOR := v.Codec().(CBOR)
 	if t := targetsOf(isCBOR).of(p.Type().Elem()); !t.null {
-		return &misfit{typ: t.typ, kind: "null", got: "null", want: wants(t)}
+		return &mismatchError{typ: t.typ, kind: "null", got: "null", want: expected(t)}
 	}
 	return nil
 }
@@ -196,7 +192,7 @@ func (v Value) In(c Codec) (Value, error) {
 	return Value{c, data}, nil
 }
 
-// tree decodes v for another codec: numbers must not change.
+// tree decodes v for transcoding, preserving numbers exactly.
 func (v Value) tree(to Codec) (any, error) {
 	switch v.Codec().(type) {
 	case JSON:
@@ -204,22 +200,21 @@ func (v Value) tree(to Codec) (any, error) {
 			return nil, errors.New("a string has " + broken)
 		}
 		p := jsonParser{data: v.Bytes(), exact: true}
-		if x, ok, err := p.whole(); ok || err != nil {
+		if x, ok, err := p.parse(); ok || err != nil {
 			return x, err
 		}
 	case CBOR:
 		if _, ok := to.(JSON); ok && checkCBOR(v.Bytes(), MaxDepth) == nil {
-			p := cborParser{data: v.Bytes(), single: true}
-			return p.whole()
+			p := cborParser{data: v.Bytes(), keepFloat32: true}
+			return p.parse()
 		}
 	}
 	return v.Any()
 }
 
-// Get returns the value at path within v, which shares the bytes of v. [Walker.Find]
-// says what a path is. Get returns false if there is no value at path, or if v is
-// malformed. If v's codec is no [Walker], Get transcodes v, and the result is in
-// CBOR.
+// Get returns the value at path, which shares the bytes of v; see [Walker.Find] for the
+// path syntax. It returns false if there is no such value or v is malformed. If v's codec
+// is not a [Walker], Get transcodes v and the result is in CBOR.
 func (v Value) Get(path ...string) (Value, bool) {
 	w, ok := v.Codec().(Walker)
 	if !ok {
@@ -240,12 +235,12 @@ func (v Value) Get(path ...string) (Value, bool) {
 	return Value{v.Codec(), data[start:end:end]}, true
 }
 
-// String returns v as JSON, for logs. It cuts the text at 256 bytes and adds "…". If
-// v is large or can't be written in JSON, String returns a description instead. To
-// get the encoded value, use Bytes.
+// String returns v as JSON for logging, truncated to 256 bytes plus "…". If v is too large
+// to transcode or has no JSON form, String returns a description instead. Use Bytes for the
+// encoded value.
 func (v Value) String() string {
 	const (
-		shown     = 256
+		maxShown  = 256
 		transcode = 64 << 10 // more work than a log line is worth
 	)
 	data := v.Bytes()
@@ -260,11 +255,11 @@ func (v Value) String() string {
 		}
 		data = in.data
 	}
-	if len(data) <= shown {
+	if len(data) <= maxShown {
 		return string(data)
 	}
-	end := shown
-	for end > shown-utf8.UTFMax && !utf8.RuneStart(data[end]) {
+	end := maxShown
+	for end > maxShown-utf8.UTFMax && !utf8.RuneStart(data[end]) {
 		end--
 	}
 	return string(data[:end]) + "…"

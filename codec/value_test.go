@@ -183,7 +183,7 @@ func TestGetShares(t *testing.T) {
 	}
 }
 
-func TestOwnCodec(t *testing.T) {
+func TestCustomCodec(t *testing.T) {
 	tree := map[string]any{"a": []any{int64(1), 1.5, uint64(math.MaxUint64)}, "s": "x"}
 	v := encode(t, hexJSON{}, tree)
 	for _, c := range []codec.Codec{codec.JSON{}, codec.CBOR{}, hexJSON{}} {

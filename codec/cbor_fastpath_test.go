@@ -37,7 +37,7 @@ type plainRow struct {
 	inner string //nolint:unused // both ways must ignore it
 }
 
-// viaLibrary encodes and decodes a T as part of a map, which is not plain.
+// viaLibrary encodes and decodes a T as part of a map, which is not on the fast path.
 func viaLibrary(t testing.TB, v reflect.Value) ([]byte, error) {
 	t.Helper()
 	m := reflect.MakeMap(reflect.MapOf(reflect.TypeFor[string](), v.Type()))
@@ -73,7 +73,7 @@ func sameAsLibrary(t testing.TB, data []byte, of reflect.Type) {
 	}
 }
 
-func plainTypes() *rapid.Generator[reflect.Type] {
+func fastPathTypes() *rapid.Generator[reflect.Type] {
 	scalars := rapid.SampledFrom([]reflect.Type{
 		reflect.TypeFor[bool](), reflect.TypeFor[string](), reflect.TypeFor[plainText](), reflect.TypeFor[plainCount](),
 		reflect.TypeFor[int](), reflect.TypeFor[int8](), reflect.TypeFor[int64](), reflect.TypeFor[uint](), reflect.TypeFor[uint8](),
@@ -155,15 +155,15 @@ func fill(t *rapid.T, v reflect.Value) {
 	}
 }
 
-// TestPlainTypes: without the library, values are written to the same bytes, and good
+// TestFastPathTypes: without the library, values are written to the same bytes, and good
 // and bad data is read to the same result.
-func TestPlainTypes(t *testing.T) {
+func TestFastPathTypes(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
-		v := reflect.New(plainTypes().Draw(rt, "type")).Elem()
+		v := reflect.New(fastPathTypes().Draw(rt, "type")).Elem()
 		fill(rt, v)
 		want, libErr := viaLibrary(t, v)
 		if libErr != nil && !strings.Contains(libErr.Error(), "UTF-8") {
-			return // the library refuses two fields of one name
+			return // the library rejects two fields of one name
 		}
 		for _, x := range []any{v.Interface(), v.Addr().Interface()} {
 			got, err := codec.CBOR{}.Append([]byte("before"), x)
@@ -187,15 +187,15 @@ func TestPlainTypes(t *testing.T) {
 			sameAsLibrary(t, bad, v.Type())
 			sameAsLibrary(t, append(bad, 0), v.Type())
 		}
-		other := reflect.New(plainTypes().Draw(rt, "another type")).Elem()
+		other := reflect.New(fastPathTypes().Draw(rt, "another type")).Elem()
 		sameAsLibrary(t, want, other.Type())
 	})
 }
 
-// TestPlainIntoUsed decodes into a value that is not zero, as the library does:
+// TestFastPathIntoUsed decodes into a value that is not zero, as the library does:
 // fields are replaced, fields that data does not name stay, and existing elements of
 // a slice are decoded into.
-func TestPlainIntoUsed(t *testing.T) {
+func TestFastPathIntoUsed(t *testing.T) {
 	row := plainRow{Name: "stays", N: 1, Sum: [4]byte{1, 2, 3, 4}, Raw: []byte("old"), Not: "stays"}
 	old := row.Raw
 	data := encode(t, codec.CBOR{}, map[string]any{"N": 7, "Raw": []byte("new"), "Sum": []byte{9, 8, 7, 6}}).Bytes()
@@ -219,9 +219,9 @@ func TestPlainIntoUsed(t *testing.T) {
 	}
 }
 
-// TestPlainKeys: keys that are out of order, unknown or there twice are left to the
+// TestFastPathKeys: keys that are out of order, unknown or there twice are left to the
 // library.
-func TestPlainKeys(t *testing.T) {
+func TestFastPathKeys(t *testing.T) {
 	for data, want := range map[string]string{
 		"\xa2\x61A\x01\x61B\x02":          "{1 2}",
 		"\xa2\x61B\x02\x61A\x01":          "{1 2}",
@@ -243,8 +243,8 @@ func TestPlainKeys(t *testing.T) {
 	}
 }
 
-// TestPlainErrors: errors name the place, as the errors of a tree do.
-func TestPlainErrors(t *testing.T) {
+// TestFastPathErrors: errors name the place, as the errors of a tree do.
+func TestFastPathErrors(t *testing.T) {
 	_, err := codec.CBOR{}.Append(nil, []plainRow{{}, {Rows: []struct{ S plainText }{{"\xff"}}}})
 	const want = "encode []codec_test.plainRow as cbor: at /1/Rows/0/S: string is not valid UTF-8: use []byte for bytes"
 	if err == nil || err.Error() != want {
@@ -262,8 +262,8 @@ func TestPlainErrors(t *testing.T) {
 	}
 }
 
-// FuzzPlain compares the quick way of reading a struct with the library.
-func FuzzPlain(f *testing.F) {
+// FuzzFastPath compares the fast path for decoding a struct with the library.
+func FuzzFastPath(f *testing.F) {
 	rows := []plainRow{{}, {
 		Name: "a", N: -1, I8: 1, U16: 500, U64: math.MaxUint64, F32: 1.5, F64: -0.1, OK: true, Raw: []byte("raw"),
 		List: []int64{1, -70000}, Rows: []struct{ S plainText }{{"x"}, {""}},

@@ -9,20 +9,20 @@ import (
 	"github.com/mpreg/mpreg/internal/bulk"
 )
 
-// decodeCBOR reads data into v, which has the type p. It reports false if data differs
-// from what Append writes for that type: if it has null for a number, a tag, or keys
-// in another order. Then the general way has to decode data, which knows all forms that
-// fit the type. The parts of v that decodeCBOR has set by then have the values of data.
-func (p *plainType) decodeCBOR(data []byte, v reflect.Value) bool {
-	d := plainCBOR{data}
+// decodeCBOR decodes data into v, which has type p. It reports false if data differs from
+// what Append produces for the type, for example by a null for a number, a tag, or
+// reordered keys. The caller must then fall back to the general path. Any parts of v that
+// were already set hold values from data.
+func (p *fastType) decodeCBOR(data []byte, v reflect.Value) bool {
+	d := fastCBORDecoder{data}
 	return d.value(p, 0, v) == len(data)
 }
 
-type plainCBOR struct{ data []byte }
+type fastCBORDecoder struct{ data []byte }
 
-// value sets v to the item at i. It returns the index behind the item, or a negative
+// value sets v to the item at i. It returns the index after the item, or a negative
 // number if the item does not fit.
-func (d *plainCBOR) value(p *plainType, i int, v reflect.Value) int {
+func (d *fastCBORDecoder) value(p *fastType, i int, v reflect.Value) int {
 	if p.kind == reflect.Pointer {
 		if i < len(d.data) && isCBORNull(d.data[i]) {
 			v.SetZero()
@@ -43,7 +43,7 @@ func (d *plainCBOR) value(p *plainType, i int, v reflect.Value) int {
 			return cborMalformed
 		}
 		end := i + int(n)
-		if !setPlainContent(p, major, d.data[i:end], v) {
+		if !setCBORString(p, major, d.data[i:end], v) {
 			return cborMalformed
 		}
 		return end
@@ -58,27 +58,27 @@ func (d *plainCBOR) value(p *plainType, i int, v reflect.Value) int {
 		v.SetZero() // Append writes nil as null
 		return i
 	}
-	if !setPlainNumber(major|low, major, n, v) {
+	if !setCBORNumber(major|low, major, n, v) {
 		return cborMalformed
 	}
 	return i
 }
 
-// time sets v to the time whose text begins at i, behind a tag.
-func (d *plainCBOR) time(p *plainType, i int, tag uint64, v reflect.Value) int {
+// time sets v to the time whose text begins at i, after a tag.
+func (d *fastCBORDecoder) time(p *fastType, i int, tag uint64, v reflect.Value) int {
 	major, _, n, i := readHead(d.data, i)
 	if !p.time || tag != tagTimeText || i < 0 || major != cborText || n > uint64(len(d.data)-i) {
 		return cborMalformed
 	}
 	end := i + int(n)
-	if v.Addr().Interface().(*time.Time).UnmarshalText(d.data[i:end]) != nil { //nolint:forcetypeassert // as p says
-		return cborMalformed // decodeCBOR says what is wrong with the text
+	if v.Addr().Interface().(*time.Time).UnmarshalText(d.data[i:end]) != nil { //nolint:forcetypeassert // guaranteed by p.time
+		return cborMalformed // the general path reports the error
 	}
 	return end
 }
 
-// setPlainContent sets v to a text or to bytes. It reports whether they fit v.
-func setPlainContent(p *plainType, major byte, content []byte, v reflect.Value) bool {
+// setCBORString sets v to a text or byte string and reports whether the type matches.
+func setCBORString(p *fastType, major byte, content []byte, v reflect.Value) bool {
 	switch {
 	case p.kind == reflect.String && major == cborText && utf8.Valid(content):
 		v.SetString(bulk.String(content))
@@ -92,9 +92,9 @@ func setPlainContent(p *plainType, major byte, content []byte, v reflect.Value) 
 	return true
 }
 
-// setPlainNumber sets v to the number or bool whose head has first and bits. It reports
-// whether that fits v.
-func setPlainNumber(first, major byte, bits uint64, v reflect.Value) bool {
+// setCBORNumber sets v to the number or bool with the given initial byte and argument, and
+// reports whether it fits.
+func setCBORNumber(first, major byte, bits uint64, v reflect.Value) bool {
 	switch {
 	case major == cborUint && v.CanInt():
 		if bits > math.MaxInt64 || v.OverflowInt(int64(bits)) {
@@ -123,9 +123,9 @@ func setPlainNumber(first, major byte, bits uint64, v reflect.Value) bool {
 	return true
 }
 
-// fields reads the n pairs at i into a struct. The keys must be in order, so no key
-// can be there twice. Keys may be missing.
-func (d *plainCBOR) fields(p *plainType, i int, n uint64, v reflect.Value) int {
+// fields decodes the n pairs at i into a struct. Keys may be missing but must be sorted,
+// which rules out duplicates.
+func (d *fastCBORDecoder) fields(p *fastType, i int, n uint64, v reflect.Value) int {
 	if p.kind != reflect.Struct || n > uint64(len(p.sorted)) {
 		return cborMalformed
 	}
@@ -138,7 +138,7 @@ func (d *plainCBOR) fields(p *plainType, i int, n uint64, v reflect.Value) int {
 			return cborMalformed
 		}
 		f := &p.sorted[next]
-		if i = d.value(f.plainType, i+len(f.inCBOR), f.of(v)); i < 0 {
+		if i = d.value(f.fastType, i+len(f.inCBOR), f.of(v)); i < 0 {
 			return i
 		}
 		next++
@@ -146,13 +146,13 @@ func (d *plainCBOR) fields(p *plainType, i int, n uint64, v reflect.Value) int {
 	return i
 }
 
-func (d *plainCBOR) hasKey(i int, key string) bool {
+func (d *fastCBORDecoder) hasKey(i int, key string) bool {
 	return len(d.data)-i >= len(key) && string(d.data[i:i+len(key)]) == key
 }
 
-// elements reads the n items at i into a nil slice. Other slices are left to the
-// library, which decodes into their elements.
-func (d *plainCBOR) elements(p *plainType, i int, n uint64, v reflect.Value) int {
+// elements decodes the n items at i into a nil slice. Other slices take the general path,
+// which decodes into existing elements.
+func (d *fastCBORDecoder) elements(p *fastType, i int, n uint64, v reflect.Value) int {
 	if p.elem == nil || n > uint64(len(d.data)-i) || n > maxCBORElements || !v.IsNil() {
 		return cborMalformed
 	}
@@ -160,7 +160,7 @@ func (d *plainCBOR) elements(p *plainType, i int, n uint64, v reflect.Value) int
 		v.Set(reflect.MakeSlice(v.Type(), 0, 0))
 		return i
 	}
-	v.Grow(int(n)) // MakeSlice would allocate the slice itself, too
+	v.Grow(int(n)) // MakeSlice would also allocate the slice header
 	v.SetLen(int(n))
 	for k := range int(n) {
 		if i = d.value(p.elem, i, v.Index(k)); i < 0 {

@@ -8,8 +8,8 @@ import (
 	"time"
 )
 
-// appendCBOR appends v, which has the type p, and whose levels were counted.
-func (p *plainType) appendCBOR(dst []byte, v reflect.Value) ([]byte, error) {
+// appendCBOR appends v, which has type p. The caller must have checked the depth.
+func (p *fastType) appendCBOR(dst []byte, v reflect.Value) ([]byte, error) {
 	if p.time {
 		at, _ := reflect.TypeAssert[time.Time](v)
 		return appendCBORTime(dst, at)
@@ -48,7 +48,7 @@ func (p *plainType) appendCBOR(dst []byte, v reflect.Value) ([]byte, error) {
 	return appendHead(dst, cborUint, v.Uint()), nil
 }
 
-func (p *plainType) appendCBORFields(dst []byte, v reflect.Value) ([]byte, error) {
+func (p *fastType) appendCBORFields(dst []byte, v reflect.Value) ([]byte, error) {
 	n := len(p.sorted)
 	for i := range p.sorted {
 		if f := &p.sorted[i]; p.omits && !f.written(f.of(v)) {
@@ -64,13 +64,13 @@ func (p *plainType) appendCBORFields(dst []byte, v reflect.Value) ([]byte, error
 		}
 		var err error
 		if dst, err = f.appendCBOR(append(dst, f.inCBOR...), part); err != nil {
-			return dst, at(err, f.name)
+			return dst, atKey(err, f.name)
 		}
 	}
 	return dst, nil
 }
 
-func (p *plainType) appendCBORElements(dst []byte, v reflect.Value) ([]byte, error) {
+func (p *fastType) appendCBORElements(dst []byte, v reflect.Value) ([]byte, error) {
 	if v.IsNil() {
 		return append(dst, cborNull), nil
 	}

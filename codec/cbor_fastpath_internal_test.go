@@ -7,9 +7,9 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-// TestPlainNil: a nil slice, which is written as null, does not leave the whole value
+// TestFastPathNil: a nil slice, which is written as null, does not leave the whole value
 // to the library.
-func TestPlainNil(t *testing.T) {
+func TestFastPathNil(t *testing.T) {
 	type part struct {
 		A []byte
 		B []float64
@@ -20,7 +20,7 @@ func TestPlainNil(t *testing.T) {
 		t.Fatal(err)
 	}
 	got := part{A: []byte("old"), C: []string{"old"}}
-	if !plainOf(reflect.TypeFor[part]()).decodeCBOR(data, reflect.ValueOf(&got).Elem()) {
+	if !fastTypeOf(reflect.TypeFor[part]()).decodeCBOR(data, reflect.ValueOf(&got).Elem()) {
 		t.Error("it is left to the library")
 	}
 	if diff := cmp.Diff(part{B: []float64{1}}, got); diff != "" {

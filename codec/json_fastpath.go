@@ -11,9 +11,9 @@ import (
 	"github.com/mpreg/mpreg/internal/jsontext"
 )
 
-// appendJSON appends v, which has the type p, as encoding/json writes it within a struct.
-// It reports false if v has no such form, as NaN has none: encoding/json says why.
-func (p *plainType) appendJSON(dst []byte, v reflect.Value) (out []byte, ok bool) {
+// appendJSON appends v, which has type p, as encoding/json encodes a struct field. It
+// reports false for unsupported values such as NaN, leaving the error to encoding/json.
+func (p *fastType) appendJSON(dst []byte, v reflect.Value) (out []byte, ok bool) {
 	if p.time {
 		at, _ := reflect.TypeAssert[time.Time](v)
 		out, err := at.AppendText(append(dst, '"'))
@@ -54,7 +54,7 @@ func (p *plainType) appendJSON(dst []byte, v reflect.Value) (out []byte, ok bool
 	return strconv.AppendUint(dst, v.Uint(), 10), true
 }
 
-func (p *plainType) appendJSONFields(dst []byte, v reflect.Value) (out []byte, ok bool) {
+func (p *fastType) appendJSONFields(dst []byte, v reflect.Value) (out []byte, ok bool) {
 	dst = append(dst, '{')
 	for i := range p.fields {
 		f := &p.fields[i]
@@ -72,7 +72,7 @@ func (p *plainType) appendJSONFields(dst []byte, v reflect.Value) (out []byte, o
 	return append(dst, '}'), true
 }
 
-func (p *plainType) appendJSONElements(dst []byte, v reflect.Value) (out []byte, ok bool) {
+func (p *fastType) appendJSONElements(dst []byte, v reflect.Value) (out []byte, ok bool) {
 	dst = append(dst, '[')
 	for i := range v.Len() {
 		if i > 0 {
@@ -90,14 +90,14 @@ func appendBase64(dst, data []byte) []byte {
 	return append(base64.StdEncoding.AppendEncode(dst, data), '"')
 }
 
-// appendByteNumbers appends an array of bytes as the list of numbers that it is in JSON.
+// appendByteNumbers appends a byte array as a JSON array of numbers.
 func appendByteNumbers(dst []byte, v reflect.Value) []byte {
-	const most = len("255,")
+	const maxWidth = len("255,")
 	n := v.Len()
-	dst = append(slices.Grow(dst, most*n+len("[]")), '[')
-	// The bytes stand at the end of the room that the longest numbers would take. So each is read
-	// before a number is written in its place.
-	start := len(dst) + (most-1)*n
+	dst = append(slices.Grow(dst, maxWidth*n+len("[]")), '[')
+	// Stage the bytes at the end of the worst-case output, so that each is read before it is
+	// overwritten.
+	start := len(dst) + (maxWidth-1)*n
 	data := dst[start : start+n]
 	reflect.Copy(reflect.ValueOf(data), v)
 	for i, c := range data {

@@ -6,24 +6,24 @@ import (
 	"sync"
 )
 
-// kindHolders caches holdsKinds: reflect.Type → bool.
-var kindHolders sync.Map
+// floatHolders caches mayHoldFloats: reflect.Type → bool.
+var floatHolders sync.Map
 
-// holdsKinds reports whether t is made only of slices, arrays, maps and pointers,
+// mayHoldFloats reports whether t is made only of slices, arrays, maps and pointers,
 // down to floats or interfaces. Examples are [][]float64, map[string][]any, and a
 // named type for map[string]any. With encoding/json the floats in such types would
 // not keep their kind.
-func holdsKinds(t reflect.Type) bool {
-	known, ok := kindHolders.Load(t)
+func mayHoldFloats(t reflect.Type) bool {
+	cached, ok := floatHolders.Load(t)
 	if !ok {
-		known = searchKinds(t, nil)
-		kindHolders.Store(t, known)
+		cached = searchFloats(t, nil)
+		floatHolders.Store(t, cached)
 	}
-	return known.(bool) //nolint:forcetypeassert // the map holds nothing else
+	return cached.(bool) //nolint:forcetypeassert // the map holds nothing else
 }
 
-// searchKinds is holdsKinds without the cache. outer are the types that t was found in.
-func searchKinds(t reflect.Type, outer []reflect.Type) bool {
+// searchFloats is mayHoldFloats without the cache. outer are the types that t was found in.
+func searchFloats(t reflect.Type, outer []reflect.Type) bool {
 	if slices.Contains(outer, t) { // t contains only itself
 		return false
 	}
@@ -35,15 +35,15 @@ func searchKinds(t reflect.Type, outer []reflect.Type) bool {
 	case reflect.Float32, reflect.Float64, reflect.Interface:
 		return true
 	case reflect.Pointer, reflect.Slice, reflect.Array:
-		return searchKinds(t.Elem(), outer)
+		return searchFloats(t.Elem(), outer)
 	case reflect.Map:
-		return t.Key().Kind() == reflect.String && searchKinds(t.Elem(), outer)
+		return t.Key().Kind() == reflect.String && searchFloats(t.Elem(), outer)
 	}
 	return false
 }
 
-// appendJSONKinds appends v, whose type holdsKinds accepts.
-func appendJSONKinds(dst []byte, v reflect.Value, left int) ([]byte, error) {
+// appendJSONFloats appends v, whose type mayHoldFloats accepts.
+func appendJSONFloats(dst []byte, v reflect.Value, left int) ([]byte, error) {
 	switch v.Kind() {
 	case reflect.Float32, reflect.Float64:
 		return appendFloat(dst, v.Float(), v.Type().Bits())
@@ -57,9 +57,9 @@ func appendJSONKinds(dst []byte, v reflect.Value, left int) ([]byte, error) {
 		if v.Kind() == reflect.Interface {
 			return appendJSON(dst, v.Elem().Interface(), left)
 		}
-		return appendJSONKinds(dst, v.Elem(), left-1)
+		return appendJSONFloats(dst, v.Elem(), left-1)
 	case reflect.Map:
-		return appendJSONKindsMap(dst, v, left)
+		return appendJSONFloatMap(dst, v, left)
 	}
 	if v.Kind() == reflect.Slice && v.IsNil() {
 		return append(dst, "null"...), nil
@@ -73,14 +73,14 @@ func appendJSONKinds(dst []byte, v reflect.Value, left int) ([]byte, error) {
 			dst = append(dst, ',')
 		}
 		var err error
-		if dst, err = appendJSONKinds(dst, v.Index(i), left-1); err != nil {
+		if dst, err = appendJSONFloats(dst, v.Index(i), left-1); err != nil {
 			return dst, atIndex(err, i)
 		}
 	}
 	return append(dst, ']'), nil
 }
 
-func appendJSONKindsMap(dst []byte, v reflect.Value, left int) ([]byte, error) {
+func appendJSONFloatMap(dst []byte, v reflect.Value, left int) ([]byte, error) {
 	if v.IsNil() {
 		return append(dst, "null"...), nil
 	}
@@ -88,5 +88,5 @@ func appendJSONKindsMap(dst []byte, v reflect.Value, left int) ([]byte, error) {
 	for entries := v.MapRange(); entries.Next(); {
 		m[entries.Key().String()] = entries.Value()
 	}
-	return appendJSONObject(dst, m, left, appendJSONKinds)
+	return appendJSONObject(dst, m, left, appendJSONFloats)
 }

@@ -13,31 +13,30 @@ import (
 	"github.com/mpreg/mpreg/internal/jsontext"
 )
 
-// decodeJSON reads data into v, which has the type p, in one pass. It reports false if data
-// is malformed or unusual: if it has null for a number, 2.0 for an integer, a key in other
-// letters, or half of a character. Then the general way has to decode data, which knows all
-// forms that fit the type, and has the errors. The parts of v that decodeJSON has set by
-// then have the values of data.
-func (p *plainType) decodeJSON(data []byte, v reflect.Value) bool {
-	d := plainJSON{data, p.depth == 0}
+// decodeJSON decodes data into v, which has type p, in one pass. It reports false if data
+// is malformed or unusual: null for a number, 2.0 for an integer, a key in a different
+// case, or an unpaired surrogate. The caller must then fall back to the general path, which
+// also reports errors. Any parts of v that were already set hold values from data.
+func (p *fastType) decodeJSON(data []byte, v reflect.Value) bool {
+	d := fastJSONDecoder{data, p.depth == 0}
 	end := d.value(p, jsontext.SkipSpace(data, 0), MaxDepth, v)
 	return end >= 0 && jsontext.SkipSpace(data, end) == len(data)
 }
 
-// plainJSON reads plain values. Its methods return the index behind what they have read, or
-// -1 for what is left to the general way.
-type plainJSON struct {
-	data []byte
-	sole bool // the data is one value, without parts: it is not set if something follows it
+// fastJSONDecoder is the JSON fast path. Its methods return the index after the consumed input,
+// or -1 to fall back to the general path.
+type fastJSONDecoder struct {
+	data   []byte
+	scalar bool // the destination is a scalar, which is not set if there is trailing data
 }
 
-// ends reports whether a value that ends at i may be set.
-func (d plainJSON) ends(i int) bool {
-	return i >= 0 && (!d.sole || jsontext.SkipSpace(d.data, i) == len(d.data))
+// validEnd reports whether a value that ends at i may be set.
+func (d fastJSONDecoder) validEnd(i int) bool {
+	return i >= 0 && (!d.scalar || jsontext.SkipSpace(d.data, i) == len(d.data))
 }
 
 // value sets v to the value at i, which may nest at most left levels.
-func (d plainJSON) value(p *plainType, i, left int, v reflect.Value) int {
+func (d fastJSONDecoder) value(p *fastType, i, left int, v reflect.Value) int {
 	if i >= len(d.data) {
 		return -1
 	}
@@ -76,45 +75,44 @@ func (d plainJSON) value(p *plainType, i, left int, v reflect.Value) int {
 	return d.integer(i, v)
 }
 
-func (d plainJSON) bool(i int, v reflect.Value) int {
+func (d fastJSONDecoder) bool(i int, v reflect.Value) int {
 	end := jsontext.SkipWord(d.data, i, "true")
 	isTrue := end >= 0
 	if !isTrue {
 		end = jsontext.SkipWord(d.data, i, "false")
 	}
-	if !d.ends(end) {
+	if !d.validEnd(end) {
 		return -1
 	}
 	v.SetBool(isTrue)
 	return end
 }
 
-func (d plainJSON) text(i int, v reflect.Value) int {
+func (d fastJSONDecoder) text(i int, v reflect.Value) int {
 	end, simple := jsontext.ScanString(d.data, i)
 	switch {
-	case !d.ends(end) || d.data[i] != '"':
+	case !d.validEnd(end) || d.data[i] != '"':
 		return -1
 	case simple:
 		v.SetString(bulk.String(d.data[i+1 : end-1]))
 	case jsontext.InvalidUnicode(d.data[i:end]) != "":
-		return -1 // which some callers refuse
+		return -1 // which some callers reject
 	default:
 		v.SetString(jsontext.Unquote(d.data[i:end]))
 	}
 	return end
 }
 
-// content returns a string that stands for something else than text. It is empty if the string has
-// escapes.
-func (d plainJSON) content(i int) (content []byte, end int) {
+// content returns the raw bytes of the string at i. It fails if the string has escapes.
+func (d fastJSONDecoder) content(i int) (content []byte, end int) {
 	end, simple := jsontext.ScanString(d.data, i)
-	if !d.ends(end) || !simple || d.data[i] != '"' {
+	if !d.validEnd(end) || !simple || d.data[i] != '"' {
 		return nil, -1
 	}
 	return d.data[i+1 : end-1], end
 }
 
-func (d plainJSON) base64(i int, v reflect.Value) int {
+func (d fastJSONDecoder) base64(i int, v reflect.Value) int {
 	text, end := d.content(i)
 	if end < 0 {
 		return -1
@@ -128,17 +126,17 @@ func (d plainJSON) base64(i int, v reflect.Value) int {
 	return end
 }
 
-func (d plainJSON) time(i int, v reflect.Value) int {
+func (d fastJSONDecoder) time(i int, v reflect.Value) int {
 	text, end := d.content(i)
-	if end < 0 || v.Addr().Interface().(*time.Time).UnmarshalText(text) != nil { //nolint:forcetypeassert // as the type says
+	if end < 0 || v.Addr().Interface().(*time.Time).UnmarshalText(text) != nil { //nolint:forcetypeassert // guaranteed by the fastType
 		return -1
 	}
 	return end
 }
 
-func (d plainJSON) float(p *plainType, i int, v reflect.Value) int {
+func (d fastJSONDecoder) float(p *fastType, i int, v reflect.Value) int {
 	end := jsontext.SkipNumber(d.data, i)
-	if !d.ends(end) {
+	if !d.validEnd(end) {
 		return -1
 	}
 	bits := 64
@@ -153,14 +151,14 @@ func (d plainJSON) float(p *plainType, i int, v reflect.Value) int {
 	return end
 }
 
-func (d plainJSON) integer(i int, v reflect.Value) int {
+func (d fastJSONDecoder) integer(i int, v reflect.Value) int {
 	negative := d.data[i] == '-'
 	if negative {
 		i++
 	}
 	n, end := d.digits(i)
 	switch {
-	case !d.ends(end), end < len(d.data) && (d.data[end] == '.' || d.data[end]|0x20 == 'e'):
+	case !d.validEnd(end), end < len(d.data) && (d.data[end] == '.' || d.data[end]|0x20 == 'e'):
 		return -1
 	case v.CanUint():
 		if negative || v.OverflowUint(n) {
@@ -180,21 +178,21 @@ func (d plainJSON) integer(i int, v reflect.Value) int {
 	return end
 }
 
-// digits reads a whole number without a sign, of up to 19 digits.
-func (d plainJSON) digits(i int) (n uint64, end int) {
-	const most = 19 // such numbers have less than 64 bits
+// digits parses an unsigned integer of up to 19 digits.
+func (d fastJSONDecoder) digits(i int) (n uint64, end int) {
+	const maxLen = 19 // always fits in 64 bits
 	start := i
 	for ; i < len(d.data) && jsontext.IsDigit(d.data[i]); i++ {
 		n = n*10 + uint64(d.data[i]-'0')
 	}
-	if size := i - start; size == 0 || size > most || size > 1 && d.data[start] == '0' {
+	if size := i - start; size == 0 || size > maxLen || size > 1 && d.data[start] == '0' {
 		return 0, -1
 	}
 	return n, i
 }
 
-// bytes reads a list of as many numbers as out has bytes.
-func (d plainJSON) bytes(i int, out []byte) int {
+// bytes decodes a list of exactly len(out) numbers.
+func (d fastJSONDecoder) bytes(i int, out []byte) int {
 	if d.data[i] != '[' {
 		return -1
 	}
@@ -218,9 +216,9 @@ func (d plainJSON) bytes(i int, out []byte) int {
 	return i + 1
 }
 
-// elements reads a list into an empty slice. Existing elements are decoded into, in the
-// general way.
-func (d plainJSON) elements(p *plainType, i, left int, v reflect.Value) int {
+// elements decodes a list into an empty slice. Other slices take the general path, which
+// decodes into existing elements.
+func (d fastJSONDecoder) elements(p *fastType, i, left int, v reflect.Value) int {
 	if d.data[i] != '[' || v.Len() > 0 {
 		return -1
 	}
@@ -229,8 +227,8 @@ func (d plainJSON) elements(p *plainType, i, left int, v reflect.Value) int {
 		v.Set(reflect.MakeSlice(v.Type(), 0, 0))
 		return i + 1
 	}
-	v.SetZero() // others may have a part of its memory
-	v.Grow(d.room(p.elem, i, v.Type().Elem().Size()))
+	v.SetZero() // the backing array may be shared
+	v.Grow(d.initialCap(p.elem, i, v.Type().Elem().Size()))
 	for n := 0; ; n++ {
 		if n == v.Cap() {
 			v.Grow(1)
@@ -249,9 +247,8 @@ func (d plainJSON) elements(p *plainType, i, left int, v reflect.Value) int {
 	}
 }
 
-// next passes over the comma behind the value that ends at i, or over the bracket that ends
-// a list or an object.
-func (d plainJSON) next(i int, bracket byte) int {
+// next skips the comma or closing bracket after the value that ends at i.
+func (d fastJSONDecoder) next(i int, bracket byte) int {
 	if i < 0 {
 		return -1
 	}
@@ -262,10 +259,9 @@ func (d plainJSON) next(i int, bracket byte) int {
 	return i + 1
 }
 
-// room returns for how many elements a slice gets memory at first. A list of numbers, whose first is
-// at i, has as many as it has commas. Other elements have commas of their own, so for them it is
-// what fits a cache line.
-func (d plainJSON) room(elem *plainType, i int, size uintptr) int {
+// initialCap estimates the capacity for a list whose first element is at i. For numbers it counts
+// commas. Other elements may contain commas, so they get one cache line.
+func (d fastJSONDecoder) initialCap(elem *fastType, i int, size uintptr) int {
 	if elem.kind < reflect.Bool || elem.kind > reflect.Float64 {
 		const line = 64
 		return int(line / max(size, 1))
@@ -277,9 +273,9 @@ func (d plainJSON) room(elem *plainType, i int, size uintptr) int {
 var comma = []byte{','}
 
 // fields reads an object into a struct.
-func (d plainJSON) fields(p *plainType, i, left int, v reflect.Value) int {
-	const most = 64 // the bits of seen
-	if d.data[i] != '{' || len(p.fields) > most {
+func (d fastJSONDecoder) fields(p *fastType, i, left int, v reflect.Value) int {
+	const maxFields = 64 // the bits of seen
+	if d.data[i] != '{' || len(p.fields) > maxFields {
 		return -1
 	}
 	i = jsontext.SkipSpace(d.data, i+1)
@@ -288,7 +284,7 @@ func (d plainJSON) fields(p *plainType, i, left int, v reflect.Value) int {
 	}
 	next, seen := 0, uint64(0)
 	for {
-		n := next // objects mostly have the order of the fields
+		n := next // keys are usually in field order
 		if n < len(p.fields) && d.hasKey(i, p.fields[n].inJSON) {
 			i += len(p.fields[n].inJSON)
 		} else if n, i = d.key(p, i, left); i < 0 {
@@ -301,7 +297,7 @@ func (d plainJSON) fields(p *plainType, i, left int, v reflect.Value) int {
 			seen |= 1 << n
 			next = n + 1
 			f := &p.fields[n]
-			i = d.value(f.plainType, jsontext.SkipSpace(d.data, i), left-1, f.of(v))
+			i = d.value(f.fastType, jsontext.SkipSpace(d.data, i), left-1, f.of(v))
 		}
 		if i = d.next(i, '}'); i < 0 {
 			return -1
@@ -312,18 +308,18 @@ func (d plainJSON) fields(p *plainType, i, left int, v reflect.Value) int {
 		i = jsontext.SkipSpace(d.data, i)
 	}
 	if seen == 0 {
-		return -1 // the general way decides whether an object without any of the fields fits
+		return -1 // the general path decides whether an object may match no field
 	}
 	return i
 }
 
-func (d plainJSON) hasKey(i int, key string) bool {
+func (d fastJSONDecoder) hasKey(i int, key string) bool {
 	return len(d.data)-i >= len(key) && string(d.data[i:i+len(key)]) == key
 }
 
-// key reads the key at i and the colon. It returns the number of the field that has this key.
-// If there is none, it passes over the value and returns -1.
-func (d plainJSON) key(p *plainType, i, left int) (field, end int) {
+// key consumes the key at i and its colon, and returns the index of the matching field. For
+// an unknown key it also skips the value, and field is -1.
+func (d fastJSONDecoder) key(p *fastType, i, left int) (field, end int) {
 	start := i
 	text, i := d.content(i)
 	if i < 0 {

@@ -28,7 +28,7 @@ func sameAsGeneral(t testing.TB, data []byte, of reflect.Type) {
 		if argument {
 			err = codec.Raw(codec.JSON{}, data).DecodeArgument(got.Interface())
 			if codec.Raw(codec.JSON{}, data).IsNull() {
-				continue // refused before it is decoded
+				continue // rejected before it is decoded
 			}
 		} else {
 			err = errors.Unwrap(codec.JSON{}.Decode(data, got.Interface()))
@@ -43,11 +43,11 @@ func sameAsGeneral(t testing.TB, data []byte, of reflect.Type) {
 	}
 }
 
-// TestPlainTypesInJSON: without encoding/json, values are written to the same text, and good
+// TestFastPathTypesInJSON: without encoding/json, values are written to the same text, and good
 // and bad text is read to the same result and the same error.
-func TestPlainTypesInJSON(t *testing.T) {
+func TestFastPathTypesInJSON(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
-		v := reflect.New(plainTypes().Draw(rt, "type")).Elem()
+		v := reflect.New(fastPathTypes().Draw(rt, "type")).Elem()
 		fill(rt, v)
 		var std bytes.Buffer
 		enc := json.NewEncoder(&std)
@@ -82,7 +82,7 @@ func TestPlainTypesInJSON(t *testing.T) {
 		}
 		text = restyle(rt, nil, tree)
 		sameAsGeneral(t, text, v.Type())
-		sameAsGeneral(t, text, plainTypes().Draw(rt, "another type"))
+		sameAsGeneral(t, text, fastPathTypes().Draw(rt, "another type"))
 	})
 }
 
@@ -148,9 +148,9 @@ func restyle(t *rapid.T, dst []byte, tree any) []byte {
 	return dst
 }
 
-// TestPlainJSONIntoUsed decodes into a value that is not zero: fields are replaced, fields that
+// TestFastPathJSONIntoUsed decodes into a value that is not zero: fields are replaced, fields that
 // the text does not name stay, and existing elements of a slice are decoded into.
-func TestPlainJSONIntoUsed(t *testing.T) {
+func TestFastPathJSONIntoUsed(t *testing.T) {
 	type pair struct{ A, B int }
 	type row struct {
 		Name, Stays string
@@ -185,9 +185,9 @@ type (
 	}
 )
 
-// TestPlainEmbedded: the fields of an embedded struct are those of the struct around it, also if its
+// TestFastPathEmbedded: the fields of an embedded struct are those of the struct around it, also if its
 // type is not exported.
-func TestPlainEmbedded(t *testing.T) {
+func TestFastPathEmbedded(t *testing.T) {
 	page := plainPage{plainBase{1, 2}, "a"}
 	shelf := plainShelf{page, []plainPage{page, {}}}
 	const want = `{"ID":1,"Rev":2,"Title":"a","Pages":[{"ID":1,"Rev":2,"Title":"a"},{"ID":0,"Rev":0,"Title":""}]}`
@@ -202,8 +202,8 @@ func TestPlainEmbedded(t *testing.T) {
 	}
 }
 
-// FuzzPlainJSON compares the quick way of reading a struct with the general one.
-func FuzzPlainJSON(f *testing.F) {
+// FuzzFastPathJSON compares the fast path for decoding a struct with the general one.
+func FuzzFastPathJSON(f *testing.F) {
 	rows := []plainRow{{}, {
 		Name: "a", N: -1, I8: 1, U16: 500, U64: math.MaxUint64, F32: 1.5, F64: -0.1, OK: true, Raw: []byte("raw"),
 		List: []int64{1, -70000}, Rows: []struct{ S plainText }{{"x"}, {""}},

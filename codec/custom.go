@@ -1,0 +1,164 @@
+package codec
+
+import (
+	"encoding"
+	"encoding/json"
+	"net/url"
+	"reflect"
+	"slices"
+	"time"
+
+	"github.com/fxamacker/cbor/v2"
+)
+
+// customEncoding overrides the encoding of a type that the library would alter or encode as an
+// empty object.
+type customEncoding struct {
+	// check returns errExpand if the library must not encode v, or another error if v cannot
+	// be encoded at all.
+	check func(v reflect.Value) error
+	// tree returns the value to encode instead.
+	tree func(v reflect.Value) (any, error)
+	// key is like check, for map keys. If nil, the library encodes all keys correctly.
+	key func(v reflect.Value) error
+}
+
+var (
+	timeType   = reflect.TypeFor[time.Time]()
+	numberType = reflect.TypeFor[json.Number]()
+	userType   = reflect.TypeFor[url.Userinfo]()
+)
+
+func alwaysExpand(reflect.Value) error { return errExpand }
+
+var (
+	userinfoEncoding = &customEncoding{check: alwaysExpand, tree: userTree}
+	binaryEncoding   = &customEncoding{check: alwaysExpand, tree: bytesTree}
+)
+
+// sharedEncoding returns the custom encoding that both codecs use for t, or nil.
+func sharedEncoding(t reflect.Type) *customEncoding {
+	switch {
+	case t == userType:
+		return userinfoEncoding
+	case isBinaryOnly(t):
+		return binaryEncoding
+	}
+	return nil
+}
+
+// HasOwnForm reports whether the codecs have a built-in encoding for a struct type that has
+// no encodable fields and no JSON, CBOR or text methods. This applies to [url.Userinfo] and
+// to types that implement only MarshalBinary and UnmarshalBinary.
+func HasOwnForm(t reflect.Type) bool { return sharedEncoding(t) != nil }
+
+// isBinaryOnly reports whether t is encoded with MarshalBinary. For compatibility, exported
+// fields and other marshal methods take precedence.
+func isBinaryOnly(t reflect.Type) bool {
+	p := reflect.PointerTo(t)
+	return t.Kind() == reflect.Struct && t.NumField() > 0 &&
+		p.Implements(reflect.TypeFor[encoding.BinaryMarshaler]()) && p.Implements(reflect.TypeFor[encoding.BinaryUnmarshaler]()) &&
+		!slices.ContainsFunc(preferredInterfaces, p.Implements) && len(Fields(t)) == 0
+}
+
+// preferredInterfaces lists the interfaces that take precedence over MarshalBinary.
+var preferredInterfaces = []reflect.Type{
+	reflect.TypeFor[json.Marshaler](), reflect.TypeFor[encoding.TextMarshaler](), reflect.TypeFor[cbor.Marshaler](),
+	jsonUnmarshaler, textUnmarshaler, cborUnmarshaler, errorType,
+}
+
+// bytesTree returns the result of MarshalBinary. The zero value becomes an empty object,
+// the only form that the first release supports.
+func bytesTree(v reflect.Value) (any, error) {
+	if v.IsZero() {
+		return map[string]any{}, nil
+	}
+	m, _ := reflect.TypeAssert[encoding.BinaryMarshaler](pointerTo(v))
+	data, err := m.MarshalBinary()
+	return slices.Concat([]byte{}, data), err // never null
+}
+
+// pointerTo returns a pointer to v, or to a copy.
+func pointerTo(v reflect.Value) reflect.Value {
+	if v.CanAddr() {
+		return v.Addr()
+	}
+	p := reflect.New(v.Type())
+	p.Elem().Set(v)
+	return p
+}
+
+// user is the encoded form of a [url.Userinfo]. The first release sends an empty object.
+type user struct {
+	Username string  `json:",omitempty"`
+	Password *string `json:",omitempty"`
+}
+
+func userTree(v reflect.Value) (any, error) {
+	u, _ := reflect.TypeAssert[*url.Userinfo](pointerTo(v))
+	out := user{Username: u.Username()}
+	if password, ok := u.Password(); ok {
+		out.Password = &password
+	}
+	return out, nil
+}
+
+// info converts u to a [url.Userinfo].
+func (u user) info() url.Userinfo {
+	if u.Password == nil {
+		return *url.User(u.Username)
+	}
+	return *url.UserPassword(u.Username, *u.Password)
+}
+
+// checkTime bypasses the CBOR library for the zero time, which it would encode as null.
+func checkTime(v reflect.Value) error {
+	if t, _ := reflect.TypeAssert[time.Time](v); t.IsZero() {
+		return errExpand
+	}
+	return nil
+}
+
+// checkNumber rejects an invalid json.Number, as JSON does. The CBOR library would treat it
+// as an ordinary string.
+func checkNumber(v reflect.Value) error {
+	if v.Len() == 0 {
+		return errExpand
+	}
+	_, err := validNumber(json.Number(v.String()))
+	return err
+}
+
+// numberText returns a json.Number as a string, the only CBOR form that the first release
+// accepts for it.
+func numberText(v reflect.Value) (any, error) {
+	text, err := validNumber(json.Number(v.String()))
+	return string(text), err
+}
+
+// custom decodes the forms that userTree and bytesTree produce.
+func (d *decoder) custom(t *target, i int, v reflect.Value) (int, error) {
+	it := d.item(i)
+	if it.kind == itemNull {
+		return it.end, nil
+	}
+	dst := v.Addr().Interface()
+	if info, ok := dst.(*url.Userinfo); ok {
+		var u user
+		end, err := d.value(d.targets().of(reflect.TypeFor[user]()), i, reflect.ValueOf(&u).Elem())
+		*info = u.info()
+		return end, err
+	}
+	if it.kind == itemMap && !d.enter(&it).more {
+		v.SetZero()
+		return d.skip(i), nil
+	}
+	content, ok := it.content(d.data)
+	if !ok {
+		return 0, d.mismatch(t, &it)
+	}
+	if err := dst.(encoding.BinaryUnmarshaler).UnmarshalBinary(content); err != nil { //nolint:forcetypeassert // checked by isBinaryOnly
+		return 0, &mismatchError{err: err}
+	}
+	return it.end, nil
+}

@@ -1,0 +1,210 @@
+package codec
+
+import (
+	"cmp"
+	"reflect"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+)
+
+// fastType describes a type that is eligible for the fast path: a bool, number, string,
+// bytes or time, or a pointer, slice or struct of these. Structs may embed others and may
+// use only the omitempty and omitzero options. In both codecs the results are identical to
+// those of the much slower general path, which handles byte arrays element by element and
+// scans the data twice.
+type fastType struct {
+	kind   reflect.Kind
+	depth  int         // nesting depth of its values
+	fields []fastField // the fields of a struct, in order
+	sorted []fastField // the same, in the order of their keys in CBOR
+	elem   *fastType   // of a slice or a pointer; nil for bytes
+	time   bool        // it is a time.Time; kind is Invalid
+	floats bool        // it is a float, or made of slices of and pointers to floats
+	omits  bool        // some field may be omitted
+}
+
+type fastField struct {
+	*fastType
+	inCBOR string // the encoded key
+	inJSON string // the key in quotes, with a colon
+	name   string
+	within []int // index path of the enclosing embedded structs
+	index  int
+
+	omitEmpty, omitZero bool
+}
+
+// of returns the field of the struct v.
+func (f *fastField) of(v reflect.Value) reflect.Value {
+	for _, index := range f.within {
+		v = v.Field(index)
+	}
+	return v.Field(f.index)
+}
+
+// written reports whether the field is written if its value is v.
+func (f *fastField) written(v reflect.Value) bool {
+	if f.omitEmpty && isEmpty(v) {
+		return false
+	}
+	if f.omitZero && f.time {
+		at, _ := reflect.TypeAssert[time.Time](v)
+		return !at.IsZero()
+	}
+	return !f.omitZero || !v.IsZero()
+}
+
+// fastTypes caches fastTypeOf: reflect.Type → *fastType.
+var fastTypes sync.Map
+
+// fastTypeOf returns nil if t is not eligible for the fast path.
+func fastTypeOf(t reflect.Type) *fastType { return nestedFastType(t, nil) }
+
+// nestedFastType is like fastTypeOf for a type nested in outer. The result can be cached
+// regardless of outer: a type that contains one of its enclosing types is itself recursive.
+func nestedFastType(t reflect.Type, outer []reflect.Type) *fastType {
+	cached, ok := fastTypes.Load(t)
+	if !ok {
+		cached = newFastType(t, outer)
+		fastTypes.Store(t, cached)
+	}
+	return cached.(*fastType) //nolint:forcetypeassert // the map holds nothing else
+}
+
+// fastTarget returns the variable that v points to and its fastType, if it has one.
+func fastTarget(v any) (*fastType, reflect.Value) {
+	p := reflect.ValueOf(v)
+	if p.Kind() != reflect.Pointer || p.IsNil() {
+		return nil, p
+	}
+	switch v.(type) { // skip the cache lookup for the most common types
+	case *int:
+		return fastInt, p.Elem()
+	case *float64:
+		return fastFloat, p.Elem()
+	case *string:
+		return fastString, p.Elem()
+	}
+	return fastTypeOf(p.Type().Elem()), p.Elem()
+}
+
+var (
+	fastInt    = &fastType{kind: reflect.Int}
+	fastFloat  = &fastType{kind: reflect.Float64, floats: true}
+	fastString = &fastType{kind: reflect.String}
+)
+
+// newFastType is the uncached form of nestedFastType.
+func newFastType(t reflect.Type, outer []reflect.Type) *fastType {
+	if t == timeType {
+		return &fastType{time: true}
+	}
+	if cborEncoded.customOf(t) != nil || cborEncoded.isOpaque(t) || cborDecoded.isOpaque(t) || cborEncoded.isFieldlessError(reflect.PointerTo(t)) || slices.Contains(outer, t) {
+		return nil
+	}
+	p := &fastType{kind: t.Kind()}
+	switch t.Kind() {
+	case reflect.Float32, reflect.Float64:
+		p.floats = true
+		return p
+	case reflect.Bool, reflect.String,
+		reflect.Int, reflect.Int8, reflect.Int16, reflect.Int32, reflect.Int64,
+		reflect.Uint, reflect.Uint8, reflect.Uint16, reflect.Uint32, reflect.Uint64:
+		return p
+	case reflect.Array:
+		if t.Elem() == byteType {
+			return p
+		}
+	case reflect.Slice:
+		switch {
+		case t.Elem() == byteType:
+			return p
+		case t.Elem().Kind() == reflect.Uint8: // also bytes, but reflect does not treat them as such
+			return nil
+		}
+		if p.elem = nestedFastType(t.Elem(), append(outer, t)); p.elem != nil {
+			p.depth, p.floats = 1+p.elem.depth, p.elem.floats
+			return p
+		}
+	case reflect.Pointer:
+		if p.elem = nestedFastType(t.Elem(), append(outer, t)); p.elem != nil {
+			p.depth, p.floats = p.elem.depth, p.elem.floats
+			return p
+		}
+	case reflect.Struct:
+		if p.setFields(t, append(outer, t)) {
+			return p
+		}
+	}
+	return nil
+}
+
+var byteType = reflect.TypeFor[byte]()
+
+// setFields collects the fields of struct t. It reports false if a field needs the general
+// path: it has an ineligible type, is an embedded pointer, has an unsupported tag option,
+// shares its name with another field, or is named differently in the two codecs.
+func (p *fastType) setFields(t reflect.Type, outer []reflect.Type) bool {
+	p.depth = 1
+	for sf := range t.Fields() {
+		tag := sf.Tag.Get("json")
+		if sf.Name == "_" || sf.Tag.Get("cbor") != "" {
+			return false
+		}
+		if tag == "-" || !sf.IsExported() && !sf.Anonymous {
+			continue
+		}
+		f := fastField{fastType: nestedFastType(sf.Type, outer), index: sf.Index[0]}
+		fields := []fastField{f}
+		if f.fastType == nil {
+			return false
+		}
+		if sf.Anonymous {
+			if tag != "" || f.kind != reflect.Struct {
+				return false
+			}
+			fields = slices.Clone(f.fields)
+			for i := range fields {
+				fields[i].within = slices.Concat([]int{f.index}, fields[i].within)
+			}
+		} else if !fields[0].setTag(sf.Name, tag) ||
+			fields[0].omitZero && !f.time && (sf.Type.Implements(zeroer) || reflect.PointerTo(sf.Type).Implements(zeroer)) {
+			return false
+		}
+		for _, f := range fields {
+			if slices.ContainsFunc(p.fields, func(g fastField) bool { return g.name == f.name }) {
+				return false
+			}
+			p.fields = append(p.fields, f)
+			p.depth, p.omits = max(p.depth, 1+f.depth), p.omits || f.omitEmpty || f.omitZero
+		}
+	}
+	p.sorted = slices.Clone(p.fields)
+	slices.SortFunc(p.sorted, func(a, b fastField) int { return strings.Compare(a.inCBOR, b.inCBOR) })
+	return true
+}
+
+// zeroer is implemented by types that define which values omitzero omits.
+var zeroer = reflect.TypeFor[interface{ IsZero() bool }]()
+
+// setTag applies a struct tag. It reports false if the tag needs the general path.
+func (f *fastField) setTag(name, tag string) bool {
+	tagged, options, _ := strings.Cut(tag, ",")
+	f.name = cmp.Or(tagged, name)
+	for option := range strings.SplitSeq(options, ",") {
+		switch option {
+		case "omitempty":
+			f.omitEmpty = true
+		case "omitzero":
+			f.omitZero = true
+		case "":
+		default:
+			return false
+		}
+	}
+	key, err := appendCBORString(nil, f.name)
+	f.inCBOR, f.inJSON = string(key), `"`+f.name+`":`
+	return err == nil && isValidTagName(f.name)
+}
