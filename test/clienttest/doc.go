@@ -1,3 +1,3 @@
-// Package clienttest holds the clients for Python and JavaScript, in the folder clients, against real
-// nodes and against the test vectors of the protocol. It has only tests.
+// Package clienttest tests the Python and JavaScript clients in the clients directory
+// against real nodes and the protocol's test vectors. It contains only tests.
 package clienttest

@@ -24,8 +24,8 @@ func (l language) worker() *exec.Cmd {
 	return cmd
 }
 
-// crew is a node whose workers are written in a language.
-type crew struct {
+// workerPool is a node with supervised workers in one language.
+type workerPool struct {
 	t      *testing.T
 	s      *mpreg.Server
 	log    *testkit.Journal
@@ -34,9 +34,9 @@ type crew struct {
 	prefix string        // of their functions
 }
 
-func supervised(t *testing.T, n int, cfg mpreg.Config, all ...language) crew {
+func supervised(t *testing.T, n int, cfg mpreg.Config, all ...language) workerPool {
 	t.Helper()
-	c := crew{t: t, log: &testkit.Journal{All: true}, prefix: strings.ToLower(all[0].name) + "_"}
+	c := workerPool{t: t, log: &testkit.Journal{All: true}, prefix: strings.ToLower(all[0].name) + "_"}
 	c.s = testkit.NewServer(t, cfg, mpreg.WithLogger(c.log.Logger()))
 	for _, l := range all {
 		testkit.Must(t, c.s.Supervise(n, l.worker, "crew"))
@@ -46,7 +46,7 @@ func supervised(t *testing.T, n int, cfg mpreg.Config, all ...language) crew {
 	return c
 }
 
-func call[T any](c crew, fn string, args ...any) T {
+func call[T any](c workerPool, fn string, args ...any) T {
 	c.t.Helper()
 	v, err := mpreg.Call[T](c.t.Context(), c.client, c.prefix+fn, args...)
 	testkit.Must(c.t, err)
@@ -54,7 +54,7 @@ func call[T any](c crew, fn string, args ...any) T {
 }
 
 // logs waits until the log has a line.
-func (c crew) logs(want string) {
+func (c workerPool) logs(want string) {
 	c.t.Helper()
 	testkit.Eventually(c.t, "the log has "+want, func() bool { return slices.Contains(c.log.Take(), want) })
 }

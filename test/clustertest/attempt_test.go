@@ -57,10 +57,10 @@ func TestHedgedEvents(t *testing.T) {
 	}
 }
 
-// TestHedgedLosersHoldTheirPlaces: a losing attempt that still runs counts for
+// TestHedgedLosersHoldTheirSlots: a losing attempt that still runs counts for
 // MaxInFlight, although its request was answered: the limit is on running
 // calls.
-func TestHedgedLosersHoldTheirPlaces(t *testing.T) {
+func TestHedgedLosersHoldTheirSlots(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		release := make(chan struct{})
 		c := mpregtest.NewCluster(t, 2, mpregtest.Setup(func(i int, s *mpreg.Server) error {

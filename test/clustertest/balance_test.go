@@ -76,7 +76,7 @@ func TestForwardedCallsAreNotBalancedAgain(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var requests atomic.Int64
 		const n = 5
-		c := mpregtest.NewCluster(t, n, elsewhere("work", func() { testkit.Pass(time.Millisecond) }), mpregtest.ServerOptions(func(i int) []mpreg.ServerOption {
+		c := mpregtest.NewCluster(t, n, onRemoteNodes("work", func() { testkit.Pass(time.Millisecond) }), mpregtest.ServerOptions(func(i int) []mpreg.ServerOption {
 			return []mpreg.ServerOption{mpreg.WithObserver(func(_ context.Context, e mpreg.Event) {
 				if i > 0 && e.Kind == mpreg.RequestStarted {
 					requests.Add(1)

@@ -12,9 +12,8 @@ import (
 	"github.com/mpreg/mpreg/mpregtest"
 )
 
-// elsewhere registers a function on each node but the first, which takes the
-// calls.
-func elsewhere(name string, fn any, opts ...mpreg.FuncOption) mpregtest.Option {
+// onRemoteNodes registers a function on every node except the first, which receives the calls.
+func onRemoteNodes(name string, fn any, opts ...mpreg.FuncOption) mpregtest.Option {
 	return mpregtest.Setup(func(i int, s *mpreg.Server) error {
 		if i == 0 {
 			return nil

@@ -21,7 +21,7 @@ func TestDeadlineAcrossHops(t *testing.T) {
 			err  error
 		}
 		saw := make(chan seen, 1)
-		c := mpregtest.NewCluster(t, 2, elsewhere("wait", func(ctx context.Context) {
+		c := mpregtest.NewCluster(t, 2, onRemoteNodes("wait", func(ctx context.Context) {
 			deadline, _ := ctx.Deadline()
 			left := time.Until(deadline)
 			<-ctx.Done()

@@ -36,7 +36,7 @@ func TestRetriesAreBounded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const n, calls = 4, 1000
 		var attempts atomic.Int64
-		c := mpregtest.NewCluster(t, n, elsewhere("f", func(ctx context.Context) { <-ctx.Done() }, mpreg.MaxConcurrent(1), mpreg.MaxQueued(-1)), countAttempts("f", &attempts))
+		c := mpregtest.NewCluster(t, n, onRemoteNodes("f", func(ctx context.Context) { <-ctx.Done() }, mpreg.MaxConcurrent(1), mpreg.MaxQueued(-1)), countAttempts("f", &attempts))
 		ctx, cancel := context.WithCancel(t.Context())
 		for i := 1; i < n; i++ { // fill each node
 			go func() { _, _ = c.Node(i).Server().Client().With(mpreg.OnNode(c.Node(i).Name())).Call(ctx, "f") }()

@@ -13,10 +13,10 @@ import (
 	"github.com/mpreg/mpreg/mpregtest"
 )
 
-// most notes the largest number that it is given.
-type most struct{ atomic.Int64 }
+// maxGauge records the largest value observed.
+type maxGauge struct{ atomic.Int64 }
 
-func (m *most) note(n int64) {
+func (m *maxGauge) observe(n int64) {
 	for {
 		before := m.Load()
 		if n <= before || m.CompareAndSwap(before, n) {
@@ -31,14 +31,14 @@ func TestMapReduce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const parallel, parts, size = 8, 200, 100_000
 		var loaded atomic.Int64
-		var waiting most
+		var waiting maxGauge
 		c := mpregtest.NewCluster(t, 1,
 			mpregtest.Config(func(_ int, cfg *mpreg.Config) {
 				cfg.MaxParallel, cfg.MaxMessageBytes, cfg.KeepBytes = parallel, parallel*size, -1
 			}),
 			mpregtest.Setup(func(_ int, s *mpreg.Server) error {
 				return errors.Join(
-					s.Register("load", func() string { waiting.note(loaded.Add(1)); testkit.Pass(time.Second); return text(size)() }),
+					s.Register("load", func() string { waiting.observe(loaded.Add(1)); testkit.Pass(time.Second); return text(size)() }),
 					s.Register("use", func(s string) int { testkit.Pass(time.Second); loaded.Add(-1); return len(s) }))
 			}))
 		r := mpreg.NewRequest()
@@ -136,13 +136,13 @@ func TestCrowdedByItself(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const calls = 100
 		var running atomic.Int64
-		var together most
+		var together maxGauge
 		c := mpregtest.NewCluster(t, 2, mpregtest.Setup(func(i int, s *mpreg.Server) error {
 			if i == 0 {
 				return nil
 			}
 			return s.Register("render", mpreg.Func(func(s string) int {
-				together.note(running.Add(1))
+				together.observe(running.Add(1))
 				defer running.Add(-1)
 				testkit.Pass(time.Second)
 				return len(s)

@@ -23,7 +23,7 @@ type stalling struct {
 }
 
 func (f *stalling) cluster(t *testing.T, opts ...mpreg.FuncOption) *mpregtest.Cluster {
-	return mpregtest.NewCluster(t, 3, elsewhere("f", func(ctx context.Context) {
+	return mpregtest.NewCluster(t, 3, onRemoteNodes("f", func(ctx context.Context) {
 		if f.runs.Add(1)%f.every != 0 {
 			testkit.Pass(time.Millisecond)
 			return
@@ -71,9 +71,9 @@ func TestHedgingCutsTheTail(t *testing.T) {
 	})
 }
 
-// TestHedgingByWhatMostTake: after some calls the node knows how long most of
+// TestHedgingByLatencyPercentile: after some calls the node knows how long most of
 // them take.
-func TestHedgingByWhatMostTake(t *testing.T) {
+func TestHedgingByLatencyPercentile(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := stalling{every: 40}
 		node := f.cluster(t, mpreg.Idempotent()).Node(0)
@@ -117,7 +117,7 @@ func TestHedgesAreBounded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const calls = 500
 		var runs atomic.Int64
-		c := mpregtest.NewCluster(t, 3, elsewhere("f", func() { runs.Add(1); testkit.Pass(10 * time.Millisecond) }, mpreg.Idempotent()))
+		c := mpregtest.NewCluster(t, 3, onRemoteNodes("f", func() { runs.Add(1); testkit.Pass(10 * time.Millisecond) }, mpreg.Idempotent()))
 		client := c.Node(0).Client(mpreg.Hedge(time.Millisecond)) // much too soon
 		for range calls {
 			_, err := client.Call(t.Context(), "f")
@@ -146,7 +146,7 @@ func TestHedgeOfFailures(t *testing.T) {
 		t.Run(row.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				var runs atomic.Int64
-				c := mpregtest.NewCluster(t, 3, elsewhere("f", func() error {
+				c := mpregtest.NewCluster(t, 3, onRemoteNodes("f", func() error {
 					if runs.Add(1) == 1 {
 						testkit.Pass(30 * time.Millisecond)
 						return row.first
@@ -204,12 +204,12 @@ func TestStubbornLoser(t *testing.T) {
 	})
 }
 
-// TestHedgeWithoutRival: if only one node offers the function, there is no
+// TestHedgeWithoutAlternative: if only one node offers the function, there is no
 // second attempt.
-func TestHedgeWithoutRival(t *testing.T) {
+func TestHedgeWithoutAlternative(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var runs atomic.Int64
-		c := mpregtest.NewCluster(t, 2, elsewhere("f", func() { runs.Add(1); testkit.Pass(time.Second) }, mpreg.Idempotent()))
+		c := mpregtest.NewCluster(t, 2, onRemoteNodes("f", func() { runs.Add(1); testkit.Pass(time.Second) }, mpreg.Idempotent()))
 		_, err := c.Node(0).Client(mpreg.Hedge(time.Millisecond)).Call(t.Context(), "f")
 		if err != nil || runs.Load() != 1 {
 			t.Errorf("%d runs, %v", runs.Load(), err)

@@ -264,11 +264,11 @@ func testLeasesOutlast(t *testing.T, end string) {
 	holdsNothing(t, c.Cluster)
 }
 
-// TestLentForATime: a node holds a result for a request for 30 seconds at a
+// TestLeasedForATime: a node holds a result for a request for 30 seconds at a
 // time, even if the deadline is later. If the request is canceled while the
 // answer is on its way, no node knows of the lease, and it ends after this
 // time.
-func TestLentForATime(t *testing.T) {
+func TestLeasedForATime(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		made := make(chan struct{}, 1)
 		c := mpregtest.NewCluster(t, 3, mpregtest.Setup(func(i int, s *mpreg.Server) error {
@@ -362,7 +362,7 @@ func TestLostOnNamedNode(t *testing.T) {
 				return nil
 			}
 			return errors.Join(
-				s.Register("make", mpreg.Func(func() string { makes.Add(1); return text(remakeSize)() }, mpreg.Idempotent())),
+				s.Register("make", mpreg.Func(func() string { makes.Add(1); return text(lostResultSize)() }, mpreg.Idempotent())),
 				s.Register("use", func(s string) int { return len(s) }))
 		}), mpregtest.ServerOptions(func(i int) []mpreg.ServerOption {
 			if i > 0 {
@@ -375,7 +375,7 @@ func TestLostOnNamedNode(t *testing.T) {
 		use := r.Add("use", r.Add("make"))
 		resp, err := c.Node(0).Client().With(mpreg.OnNode(c.Node(1).Name()), mpreg.Timeout(time.Minute)).Do(t.Context(), r)
 		testkit.Must(t, err)
-		if n, err := mpreg.Get[int](resp, use); err != nil || n != remakeSize || makes.Load() != 2 {
+		if n, err := mpreg.Get[int](resp, use); err != nil || n != lostResultSize || makes.Load() != 2 {
 			t.Errorf("got %d, %v; made %d times", n, err, makes.Load())
 		}
 	})

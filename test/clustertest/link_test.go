@@ -204,9 +204,9 @@ func TestOneLinkBetweenTwoNodes(t *testing.T) {
 	})
 }
 
-// TestNoNodeRefusesItself: a node dials its peers only when it has room for
+// TestNoNodeRejectsItself: a node dials its peers only when it has room for
 // their links.
-func TestNoNodeRefusesItself(t *testing.T) {
+func TestNoNodeRejectsItself(t *testing.T) {
 	peers := make([]string, 64)
 	for i := range peers {
 		peers[i] = fmt.Sprintf("%s/%d", testkit.Nowhere, i)

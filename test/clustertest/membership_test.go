@@ -115,7 +115,7 @@ func TestMemberStates(t *testing.T) {
 // again after the thaw.
 func TestFrozenNode(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := mpregtest.NewCluster(t, 4, elsewhere("where", func(ctx context.Context) string { return mpreg.InfoFromContext(ctx).Node }))
+		c := mpregtest.NewCluster(t, 4, onRemoteNodes("where", func(ctx context.Context) string { return mpreg.InfoFromContext(ctx).Node }))
 		s, frozen := c.Node(0).Server(), c.Node(1)
 		frozen.Freeze()
 		start := time.Now()

@@ -73,9 +73,9 @@ func TestWaitForRoute(t *testing.T) {
 	}
 }
 
-// TestWaitForRouteInVain: the error says that nothing ran, and what was
+// TestWaitForRouteTimesOut: the error says that nothing ran, and what was
 // missing.
-func TestWaitForRouteInVain(t *testing.T) {
+func TestWaitForRouteTimesOut(t *testing.T) {
 	for _, row := range []struct {
 		name  string
 		end   func(ctx context.Context) (context.Context, context.CancelFunc)

@@ -30,7 +30,7 @@ func TestAccess(t *testing.T) {
 	testkit.Must(t, errors.Join(a.Register("directly", yes), b.Register("one hop away", yes)))
 	testkit.Run(t, b)
 	testkit.Acquainted(t, a, b)
-	w := hireWith(t, a, "worker", `{"fun":"at a worker"}`)
+	w := registerWithToken(t, a, "worker", `{"fun":"at a worker"}`)
 	go func() {
 		for {
 			_, data, err := w.ReadMessage()
@@ -114,7 +114,7 @@ func TestJoining(t *testing.T) {
 				h.Auth = token
 				if code != 0 {
 					p.send(helloFrame(t, h))
-					p.refused(0, code)
+					p.rejected(0, code)
 					p.closed(websocket.ClosePolicyViolation)
 					return
 				}
@@ -129,12 +129,12 @@ func TestJoining(t *testing.T) {
 // but can't speak for the callers of these.
 func TestWorkerWithoutToken(t *testing.T) {
 	s := testkit.Serve(t, mpreg.Config{}, mpreg.WithToken("node"))
-	w := hire(t, s, `{"fun":"f"}`)
+	w := registerWorker(t, s, `{"fun":"f"}`)
 	result := testkit.Later(func() (string, error) { return mpreg.Call[string](t.Context(), s.Client(), "f") })
 	j := w.job()
 	request := `{"role":"rpc","u":"1","on_behalf_of":"` + j.U + `","cmds":[{"name":"a","fun":"echo","args":[1]}]}`
 	w.Send(request)
-	if a := w.refusal(); a.Error.Code != int(mpreg.Unauthenticated) {
+	if a := w.rejection(); a.Error.Code != int(mpreg.Unauthenticated) {
 		t.Errorf("got %s", a.Text)
 	}
 	w.Send(`{"role":"auth","u":"2","token":"node"}`)
@@ -142,7 +142,7 @@ func TestWorkerWithoutToken(t *testing.T) {
 	if got := w.Results(request); got != `{"a":1}` {
 		t.Errorf("with the token: %s", got)
 	}
-	w.done(j, `"done"`)
+	w.respond(j, `"done"`)
 	if got := testkit.Within(t, "the result", result); got.Value != "done" || got.Err != nil {
 		t.Errorf("got %v", got)
 	}

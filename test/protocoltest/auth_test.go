@@ -23,16 +23,16 @@ func onlyToken(token string) mpreg.ServerOption {
 	})
 }
 
-// TestStrangersHoldLittle: before its token is accepted, no caller can make a
+// TestUnauthenticatedLinksAreLimited: before its token is accepted, no caller can make a
 // node hold large messages, in either protocol. Afterwards it can send them.
-func TestStrangersHoldLittle(t *testing.T) {
+func TestUnauthenticatedLinksAreLimited(t *testing.T) {
 	s := testkit.Serve(t, mpreg.Config{}, onlyToken("secret"))
 	large := strings.Repeat("x", 3<<20)
 
 	t.Run("frames", func(t *testing.T) {
 		p := dialFrames(t, s.URL(), websocket.Dialer{})
 		p.send(chunk(wire.FlagFirst, 1, 3<<20, callFrame(t, 7, "echo", large)[:60_000]))
-		p.refused(7, mpreg.Unauthenticated, "1048576")
+		p.rejected(7, mpreg.Unauthenticated, "1048576")
 		h := clientHello()
 		h.Auth = "secret"
 		p.greet(h)

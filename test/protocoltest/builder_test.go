@@ -152,8 +152,8 @@ func streamedFrame(t testing.TB, id uint64, items int64) []byte {
 	})
 }
 
-// refusalFrame returns the answer of a node that drains.
-func refusalFrame(t *testing.T, id uint64, command string, executed mpreg.Executed) []byte {
+// rejectionFrame returns the response of a draining node.
+func rejectionFrame(t *testing.T, id uint64, command string, executed mpreg.Executed) []byte {
 	t.Helper()
 	details := map[string]any{"executed": executed.String()}
 	if command != "" {

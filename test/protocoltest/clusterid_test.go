@@ -86,7 +86,7 @@ func TestForeignNode(t *testing.T) {
 		s := testkit.Serve(t, mpreg.Config{})
 		p := dialFrames(t, s.URL(), websocket.Dialer{})
 		p.send(helloFrame(t, theirs))
-		e := p.refused(0, mpreg.WrongCluster, `"theirs"`, mpreg.DefaultClusterID)
+		e := p.rejected(0, mpreg.WrongCluster, `"theirs"`, mpreg.DefaultClusterID)
 		if e.Details["node"] != s.Name() {
 			t.Errorf("details: %v", e.Details)
 		}
@@ -97,14 +97,14 @@ func TestForeignNode(t *testing.T) {
 	})
 	t.Run("it is dialed", func(t *testing.T) {
 		l, url := testkit.Listen(t)
-		dialed := impostors(t, l)
+		dialed := serveFakeNode(t, l)
 		s := testkit.Serve(t, mpreg.Config{Peers: []string{url}})
 		p := testkit.Within(t, "the node dials", dialed)
 		if h := p.hello(); h.Node != s.ID() {
 			t.Errorf("the node says %+v", h)
 		}
 		p.send(helloFrame(t, theirs))
-		p.refused(0, mpreg.WrongCluster, `"theirs"`)
+		p.rejected(0, mpreg.WrongCluster, `"theirs"`)
 		p.closed(websocket.ClosePolicyViolation)
 		if n := len(s.Members()); n != 1 {
 			t.Errorf("%d members", n)

@@ -14,18 +14,18 @@ import (
 	"github.com/mpreg/mpreg/internal/testkit"
 )
 
-// ownCodec is a codec of an application: JSON in a form that can't be taken for
+// customCodec is a codec of an application: JSON in a form that can't be taken for
 // JSON.
-type ownCodec struct{}
+type customCodec struct{}
 
-func (ownCodec) Name() string { return "app.mirror+1" }
+func (customCodec) Name() string { return "app.mirror+1" }
 
-func (ownCodec) Append(dst []byte, v any) ([]byte, error) {
+func (customCodec) Append(dst []byte, v any) ([]byte, error) {
 	data, err := codec.JSON{}.Append(nil, v)
 	return append(dst, mirrored(data)...), err
 }
 
-func (ownCodec) Decode(data []byte, v any) error { return codec.JSON{}.Decode(mirrored(data), v) }
+func (customCodec) Decode(data []byte, v any) error { return codec.JSON{}.Decode(mirrored(data), v) }
 
 func mirrored(data []byte) []byte {
 	out := bytes.Clone(data)
@@ -47,15 +47,15 @@ func TestForeignCodec(t *testing.T) {
 		return err == nil
 	})
 	want := map[string]any{"n": int64(9007199254740993), "list": []any{1.0, "x", nil}}
-	encoded, err := codec.Encode(ownCodec{}, want)
+	encoded, err := codec.Encode(customCodec{}, want)
 	testkit.Must(t, err)
 	for name, s := range map[string]*mpreg.Server{"at the node": far, "one hop away": near} {
 		t.Run(name, func(t *testing.T) {
-			c := testkit.Connect(t, s.URL(), mpreg.WithCodec(ownCodec{}))
+			c := testkit.Connect(t, s.URL(), mpreg.WithCodec(customCodec{}))
 			for _, fn := range []string{"echo", "keep"} {
 				v, err := c.Call(t.Context(), fn, want)
 				testkit.Must(t, err)
-				if v.Codec().Name() != (ownCodec{}).Name() || !bytes.Equal(v.Bytes(), encoded.Bytes()) {
+				if v.Codec().Name() != (customCodec{}).Name() || !bytes.Equal(v.Bytes(), encoded.Bytes()) {
 					t.Errorf("%s: %s came back, in %s", fn, v.Bytes(), v.Codec().Name())
 				}
 				var got any
@@ -66,12 +66,12 @@ func TestForeignCodec(t *testing.T) {
 			}
 			if got, err := mpreg.Call[[]int](t.Context(), c, "keeps", 1, 2); err == nil {
 				t.Errorf("keeps makes a list of what can't be decoded: %v", got)
-			} else if e := testkit.AsError(t, err); !strings.Contains(e.Message, (ownCodec{}).Name()) {
+			} else if e := testkit.AsError(t, err); !strings.Contains(e.Message, (customCodec{}).Name()) {
 				t.Errorf("keeps: %v", err)
 			}
-			misfits(t, c, far, "add", 1, 2)
-			misfits(t, c, far, "any", 1)
-			misfits(t, c, far, "train", "d", mpreg.Kwargs{"lr": 0.5})
+			wantCodecMismatch(t, c, far, "add", 1, 2)
+			wantCodecMismatch(t, c, far, "any", 1)
+			wantCodecMismatch(t, c, far, "train", "d", mpreg.Kwargs{"lr": 0.5})
 
 			r := mpreg.NewRequest()
 			a := r.Add("keep", want)
@@ -86,12 +86,12 @@ func TestForeignCodec(t *testing.T) {
 		})
 	}
 	t.Run("for a JSON client", func(t *testing.T) {
-		_, err := testkit.Connect(t, near.URL(), mpreg.WithCodec(ownCodec{})).Call(t.Context(), "hold", want)
+		_, err := testkit.Connect(t, near.URL(), mpreg.WithCodec(customCodec{})).Call(t.Context(), "hold", want)
 		testkit.Must(t, err)
 		ws := testkit.Dial(t, near.URL(), websocket.Dialer{})
 		ws.Send(testkit.Request(`{"name":"a","fun":"held"}`))
 		a := ws.Receive()
-		if a.Error == nil || a.Error.Code != int(mpreg.Internal) || !strings.Contains(a.Error.Message, (ownCodec{}).Name()) {
+		if a.Error == nil || a.Error.Code != int(mpreg.Internal) || !strings.Contains(a.Error.Message, (customCodec{}).Name()) {
 			t.Errorf("got %s", a.Text)
 		}
 		ws.Alive()
@@ -104,37 +104,36 @@ func TestForeignCodec(t *testing.T) {
 			t.Errorf("got %s", v.Bytes())
 		}
 		if _, err := mpreg.Call[any](t.Context(), c, "held"); !errors.Is(err, mpreg.InvalidArgument) ||
-			!strings.Contains(err.Error(), (ownCodec{}).Name()) {
+			!strings.Contains(err.Error(), (customCodec{}).Name()) {
 			t.Errorf("got %v", err)
 		}
 	})
 }
 
-// misfits fails the test unless the function's node says which codec it does
-// not have.
-func misfits(t testing.TB, c *mpreg.Client, far *mpreg.Server, fn string, args ...any) {
+// wantCodecMismatch fails the test unless the function's node reports which codec it lacks.
+func wantCodecMismatch(t testing.TB, c *mpreg.Client, far *mpreg.Server, fn string, args ...any) {
 	t.Helper()
 	_, err := c.Call(t.Context(), fn, args...)
 	e := testkit.AsError(t, err)
 	if e.Code != mpreg.InvalidArgument || e.Executed != mpreg.ExecutedNo || e.Node != far.Name() ||
-		!strings.Contains(e.Message, (ownCodec{}).Name()) {
+		!strings.Contains(e.Message, (customCodec{}).Name()) {
 		t.Errorf("%s: %v", fn, err)
 	}
 }
 
 // TestCodecOfBothEnds: if the node has the codec too, both directions use it.
 func TestCodecOfBothEnds(t *testing.T) {
-	s := testkit.Serve(t, mpreg.Config{}, mpreg.WithCodec(ownCodec{}))
+	s := testkit.Serve(t, mpreg.Config{}, mpreg.WithCodec(customCodec{}))
 	testkit.RegisterFunctions(t, &s.Registry)
-	c := testkit.Connect(t, s.URL(), mpreg.WithCodec(ownCodec{}))
+	c := testkit.Connect(t, s.URL(), mpreg.WithCodec(customCodec{}))
 	v, err := c.Call(t.Context(), "add", 1, 2)
 	testkit.Must(t, err)
 	var sum int
-	if err := v.Decode(&sum); err != nil || sum != 3 || v.Codec().Name() != (ownCodec{}).Name() {
+	if err := v.Decode(&sum); err != nil || sum != 3 || v.Codec().Name() != (customCodec{}).Name() {
 		t.Errorf("%d in %s, %v", sum, v.Codec().Name(), err)
 	}
 	p := dialFrames(t, s.URL(), websocket.Dialer{})
-	if h := p.greet(clientHello()); !cmp.Equal(h.Codecs, []string{"json", "cbor", (ownCodec{}).Name()}) {
+	if h := p.greet(clientHello()); !cmp.Equal(h.Codecs, []string{"json", "cbor", (customCodec{}).Name()}) {
 		t.Errorf("the node has the codecs %q", h.Codecs)
 	}
 	p.alive()

@@ -113,9 +113,9 @@ func TestFragmented(t *testing.T) {
 	}
 }
 
-// TestAnswersInKind: a request in a text message is answered in a text message,
+// TestRespondsInKind: a request in a text message is answered in a text message,
 // one in a binary message in a binary one.
-func TestAnswersInKind(t *testing.T) {
+func TestRespondsInKind(t *testing.T) {
 	s := testkit.Serve(t, mpreg.Config{})
 	ws := testkit.Dial(t, s.URL(), websocket.Dialer{Subprotocols: []string{"something.else", "another"}})
 	if ws.Subprotocol() != "something.else" {

@@ -121,7 +121,7 @@ const askID = 7
 
 // ask sends the request of a JSON message as a frame, with its values in c. It
 // returns the answer in the form of a JSON answer.
-func (p *stranger) ask(message string, c codec.Codec) testkit.Answer {
+func (p *rawPeer) ask(message string, c codec.Codec) testkit.Answer {
 	p.t.Helper()
 	r := new(wire.Request)
 	testkit.Must(p.t, json.Unmarshal([]byte(message), r))
@@ -155,7 +155,7 @@ func (p *stranger) ask(message string, c codec.Codec) testkit.Answer {
 }
 
 // asJSON returns the response as a JSON message.
-func (p *stranger) asJSON(r *wire.Response) testkit.Answer {
+func (p *rawPeer) asJSON(r *wire.Response) testkit.Answer {
 	p.t.Helper()
 	data, err := wire.AppendResponse(nil, r, 0)
 	testkit.Must(p.t, err)

@@ -105,7 +105,7 @@ func TestBadFrames(t *testing.T) {
 				testkit.Must(t, p.ws.WriteMessage(websocket.BinaryMessage, row.message))
 				switch {
 				case row.code != 0:
-					e := p.refused(row.id, row.code, row.says...)
+					e := p.rejected(row.id, row.code, row.says...)
 					if e.Details["executed"] != "no" {
 						t.Errorf("details: %v", e.Details)
 					}
@@ -133,7 +133,7 @@ func TestTextOnBinaryLink(t *testing.T) {
 	p := clientAt(t, s)
 	for range 2 {
 		testkit.Must(t, p.ws.WriteMessage(websocket.TextMessage, []byte(testkit.Request(`{"name":"a","fun":"echo","args":[1]}`))))
-		p.refused(0, mpreg.InvalidRequest, "text message")
+		p.rejected(0, mpreg.InvalidRequest, "text message")
 		p.alive()
 	}
 	log.Brief(t, 1)
@@ -146,7 +146,7 @@ func TestGoodFrameBesideBad(t *testing.T) {
 	p := clientAt(t, s)
 	data := message(frame(200, wire.FlagIgnorable, 1), frame(200, 0, 2), frame(wire.KindCancel, 0, 3), echoFrame(4, "\x00", "\x01\x011"))
 	testkit.Must(t, p.ws.WriteMessage(websocket.BinaryMessage, append(data, 100, 1, 2)))
-	p.refused(2, mpreg.InvalidRequest, "kind 200")
+	p.rejected(2, mpreg.InvalidRequest, "kind 200")
 	kinds := map[uint64]wire.FrameKind{}
 	for range 2 { // the two answers come in any order
 		h, _, err := p.next()
@@ -166,7 +166,7 @@ func TestDuplicateID(t *testing.T) {
 	testkit.Must(t, s.Register("wait", func() string { <-release; return "waited" }))
 	p := clientAt(t, s)
 	p.send(callFrame(t, 9, "wait"), callFrame(t, 9, "echo", 1))
-	p.refused(9, mpreg.InvalidRequest, "another request", `"9"`)
+	p.rejected(9, mpreg.InvalidRequest, "another request", `"9"`)
 	p.alive()
 	close(release)
 	if got := p.result(9).Results[0].Value.String(); got != `"waited"` {
@@ -184,21 +184,21 @@ func TestCancelFrame(t *testing.T) {
 	testkit.Must(t, s.Register("wait", func(ctx context.Context) error { <-ctx.Done(); ended <- ctx.Err(); return ctx.Err() }))
 	p := clientAt(t, s)
 	p.send(callFrame(t, 9, "wait"), frame(wire.KindCancel, 0, 9))
-	p.refused(9, mpreg.Canceled)
+	p.rejected(9, mpreg.Canceled)
 	p.alive()
 	p.send(callFrame(t, 10, "wait"))
 	p.alive()
 	p.send(frame(wire.KindCancel, 0, 10), frame(wire.KindCancel, 0, 10))
-	p.refused(10, mpreg.Canceled)
+	p.rejected(10, mpreg.Canceled)
 	p.alive()
 	if err := testkit.Within(t, "the function ends", ended); err == nil {
 		t.Error("its context has not ended")
 	}
 }
 
-// TestRefusalsSayWhere: a frame that is refused before it is decoded also gets
+// TestRejectionsSayWhere: a frame that is refused before it is decoded also gets
 // an error with the name of the node, and the limit if it was over one.
-func TestRefusalsSayWhere(t *testing.T) {
+func TestRejectionsSayWhere(t *testing.T) {
 	const most = 1000
 	s, _ := lengthNode(t, mpreg.Config{MaxMessageBytes: most})
 	p := clientAt(t, s)
@@ -216,7 +216,7 @@ func TestRefusalsSayWhere(t *testing.T) {
 	} {
 		t.Run(row.name, func(t *testing.T) {
 			p.send(row.frame)
-			e := p.refused(row.id, row.code)
+			e := p.rejected(row.id, row.code)
 			if e.Details["executed"] != "no" || e.Details["node"] != s.Name() {
 				t.Errorf("details: %v", e.Details)
 			}

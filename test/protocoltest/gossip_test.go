@@ -89,7 +89,7 @@ func TestBadGossip(t *testing.T) {
 				p.send(gossips(t, row.gossip(s)))
 			}
 			p.alive()
-			answersCall(t, s, p, "far")
+			respondToCall(t, s, p, "far")
 			close(gate)
 			if got := testkit.Within(t, "the answer", under); got.Err != nil || got.Value != "done" {
 				t.Errorf("the call that was under way: %+v", got)
@@ -110,9 +110,9 @@ func TestTooLongDigest(t *testing.T) {
 	body := []byte{7} // some tag, with a length and a count beyond all bounds
 	for range 3 {
 		p.send(frame(wire.KindGossip, 0, 0, append(body, 0xa0, 0x8d, 0x06)...))
-		if e := p.refused(0, mpreg.InvalidRequest, "GOSSIP"); e.Details["executed"] == "yes" {
+		if e := p.rejected(0, mpreg.InvalidRequest, "GOSSIP"); e.Details["executed"] == "yes" {
 			t.Errorf("%+v", e)
 		}
 	}
-	answersCall(t, s, p, "far")
+	respondToCall(t, s, p, "far")
 }

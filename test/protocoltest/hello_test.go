@@ -41,7 +41,7 @@ func TestBadHello(t *testing.T) {
 		t.Run(row.name, func(t *testing.T) {
 			p := dialFrames(t, s.URL(), websocket.Dialer{})
 			p.send(row.hello)
-			p.refused(0, row.code, row.says...)
+			p.rejected(0, row.code, row.says...)
 			p.closed(websocket.ClosePolicyViolation)
 			log.Brief(t, 1)
 			q := clientAt(t, s)
@@ -69,18 +69,18 @@ func TestFramesBeforeHello(t *testing.T) {
 	p := dialFrames(t, s.URL(), websocket.Dialer{})
 	for id := range uint64(3) {
 		p.send(callFrame(t, id+1, "echo", 1))
-		p.refused(id+1, mpreg.InvalidRequest, "first frame", "HELLO", "CALL")
+		p.rejected(id+1, mpreg.InvalidRequest, "first frame", "HELLO", "CALL")
 	}
 	p.send(frame(200, 0, 4))
-	p.refused(4, mpreg.InvalidRequest, "HELLO")
+	p.rejected(4, mpreg.InvalidRequest, "HELLO")
 	p.greet(clientHello())
 	p.alive()
 	log.Brief(t, 1)
 }
 
-// TestAnswersBeforeHello: an answer is never answered. Otherwise two ends that
+// TestResponsesBeforeHello: an answer is never answered. Otherwise two ends that
 // refuse each other's refusals would never stop.
-func TestAnswersBeforeHello(t *testing.T) {
+func TestResponsesBeforeHello(t *testing.T) {
 	s := testkit.Serve(t, mpreg.Config{})
 	p := dialFrames(t, s.URL(), websocket.Dialer{})
 	p.send(errorFrame(t, 5, mpreg.InvalidRequest, "the first frame of a link is HELLO"), resultFrame(t, 6, 1), frame(wire.KindCancel, 0, 7))
@@ -109,12 +109,12 @@ func TestFirstCallBehindHello(t *testing.T) {
 func TestNoHello(t *testing.T) {
 	for _, row := range []struct {
 		name string
-		say  func(p *stranger)
+		say  func(p *rawPeer)
 	}{
-		{"silence", func(*stranger) {}},
-		{"other frames", func(p *stranger) {
+		{"silence", func(*rawPeer) {}},
+		{"other frames", func(p *rawPeer) {
 			p.send(callFrame(p.t, 1, "echo", 1))
-			p.refused(1, mpreg.InvalidRequest)
+			p.rejected(1, mpreg.InvalidRequest)
 		}},
 	} {
 		t.Run(row.name, func(t *testing.T) {
@@ -157,20 +157,20 @@ func TestHelloInTimeKeepsLink(t *testing.T) {
 func TestNoHelloOfServer(t *testing.T) {
 	for _, row := range []struct {
 		name  string
-		say   func(p *stranger)
+		say   func(p *rawPeer)
 		code  mpreg.Code
 		limit time.Duration
 	}{
-		{"silence", func(*stranger) {}, mpreg.Unavailable, 10 * time.Second},
-		{"refusal", func(p *stranger) {
+		{"silence", func(*rawPeer) {}, mpreg.Unavailable, 10 * time.Second},
+		{"refusal", func(p *rawPeer) {
 			p.send(errorFrame(p.t, 0, mpreg.WrongCluster, "not one of ours"))
 			testkit.Must(p.t, p.ws.WriteMessage(websocket.CloseMessage, websocket.FormatCloseMessage(websocket.ClosePolicyViolation, "no")))
 		}, mpreg.WrongCluster, 0},
-		{"no version in common", func(p *stranger) { p.send(helloFrame(p.t, &wire.Hello{Versions: []int{2}})) }, mpreg.InvalidRequest, 0},
+		{"no version in common", func(p *rawPeer) { p.send(helloFrame(p.t, &wire.Hello{Versions: []int{2}})) }, mpreg.InvalidRequest, 0},
 	} {
 		t.Run(row.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				c, dialed := impostorsOf(t, "node")
+				c, dialed := clientOfFakeNodes(t, "node")
 				start := time.Now()
 				call := testkit.Later(func() (mpreg.Value, error) { return c.Call(t.Context(), "echo", 1) })
 				p := <-dialed["node"]
@@ -198,7 +198,7 @@ func TestNoHelloOfServer(t *testing.T) {
 func TestTwoHellosOfServer(t *testing.T) {
 	c, p := clientOf(t, nodeHello("A", 1))
 	p.send(helloFrame(t, nodeHello("B", 2)))
-	p.refused(0, mpreg.InvalidRequest, "second HELLO")
+	p.rejected(0, mpreg.InvalidRequest, "second HELLO")
 	call := testkit.Later(func() (int, error) { return mpreg.Call[int](context.Background(), c, "f") })
 	id, _ := p.request(wire.KindCall)
 	p.send(resultFrame(t, id, 7))

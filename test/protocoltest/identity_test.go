@@ -50,7 +50,7 @@ func TestIDTaken(t *testing.T) {
 			for range 3 {
 				p := dialFrames(t, s.URL(), websocket.Dialer{})
 				p.send(helloFrame(t, nodeHello(row.id, row.incarnation)))
-				p.refused(0, mpreg.InvalidRequest, row.says)
+				p.rejected(0, mpreg.InvalidRequest, row.says)
 				p.closed(websocket.ClosePolicyViolation)
 			}
 			log.Brief(t, 1)
@@ -62,13 +62,13 @@ func TestIDTaken(t *testing.T) {
 	if _, err := s.Client().Call(t.Context(), "stolen"); !errors.Is(err, mpreg.NotFound) {
 		t.Errorf("a function of the refused node: %v", err)
 	}
-	answersCall(t, s, first, "far")
+	respondToCall(t, s, first, "far")
 	first.alive()
 }
 
-// TestNodeStartedAnew: the new process of a node replaces the old one. The link
+// TestNodeRestarted: the new process of a node replaces the old one. The link
 // of the old one is closed, and calls on it fail.
-func TestNodeStartedAnew(t *testing.T) {
+func TestNodeRestarted(t *testing.T) {
 	var log testkit.Journal
 	s := testkit.Serve(t, mpreg.Config{}, mpreg.WithLogger(log.Logger()))
 	old := memberOf(t, s, nodeHello("A", 1000), "far", "old")
@@ -91,8 +91,8 @@ func TestNodeStartedAnew(t *testing.T) {
 	if _, err := s.Client().Call(t.Context(), "old"); !errors.Is(err, mpreg.NotFound) {
 		t.Errorf("a function of the old process: %v", err)
 	}
-	answersCall(t, s, renewed, "far")
-	answersCall(t, s, renewed, "new")
+	respondToCall(t, s, renewed, "far")
+	respondToCall(t, s, renewed, "new")
 	renewed.alive()
 	log.Brief(t, 1)
 }

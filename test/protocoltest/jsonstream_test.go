@@ -201,6 +201,6 @@ func TestItemOverLimit(t *testing.T) {
 	p := clientAt(t, s)
 	p.send(frame(wire.KindCall, 0, 7, []byte("\x00\x00\x04grow\x00\x00\x01\x08\x02\x00\x00\x00\x00")...))
 	p.receive(wire.KindItem)
-	e := p.refused(7, mpreg.ResourceExhausted)
+	e := p.rejected(7, mpreg.ResourceExhausted)
 	check(int(e.Code), e.Details)
 }

@@ -74,7 +74,7 @@ func TestBadLanes(t *testing.T) {
 					p.send(f)
 				}
 				if len(row.says) > 0 {
-					p.refused(0, mpreg.InvalidRequest, row.says...)
+					p.rejected(0, mpreg.InvalidRequest, row.says...)
 				}
 				p.send(chunk(wire.FlagLast, 1, 0, []byte("what is left")))
 				p.alive()
@@ -112,7 +112,7 @@ func TestPiecesOfCalls(t *testing.T) {
 			for _, f := range row.frames {
 				p.send(f)
 			}
-			if e := p.refused(11, mpreg.InvalidRequest, row.says...); e.Details["executed"] != "no" {
+			if e := p.rejected(11, mpreg.InvalidRequest, row.says...); e.Details["executed"] != "no" {
 				t.Errorf("details: %v", e.Details)
 			}
 			p.alive()
@@ -145,7 +145,7 @@ func TestLaneOverLimit(t *testing.T) {
 			for _, f := range chunks(1, callFrame(t, 77, "length", strings.Repeat("a", 2*most))) {
 				p.send(f)
 			}
-			e := p.refused(77, mpreg.ResourceExhausted)
+			e := p.rejected(77, mpreg.ResourceExhausted)
 			if e.Details["limit"] != "message_bytes" || e.Details["executed"] != "no" {
 				t.Errorf("details: %v", e.Details)
 			}
@@ -156,7 +156,7 @@ func TestLaneOverLimit(t *testing.T) {
 	t.Run("before it has arrived", func(t *testing.T) {
 		p := clientAt(t, s)
 		p.send(chunks(1, callFrame(t, 77, "length", strings.Repeat("a", 2*most)))[0])
-		p.refused(77, mpreg.ResourceExhausted)
+		p.rejected(77, mpreg.ResourceExhausted)
 		p.send(frame(wire.KindChunk, wire.FlagAbort, 1))
 		p.alive()
 		log.Brief(t, 1)
@@ -166,7 +166,7 @@ func TestLaneOverLimit(t *testing.T) {
 		for _, f := range chunks(1, callFrame(t, 77, "length", strings.Repeat("a", 4*most+70_000))) {
 			p.send(f)
 		}
-		p.refused(77, mpreg.ResourceExhausted)
+		p.rejected(77, mpreg.ResourceExhausted)
 		p.closed(websocket.CloseMessageTooBig)
 		q := clientAt(t, s)
 		q.alive()
@@ -177,7 +177,7 @@ func TestLaneOverLimit(t *testing.T) {
 		p := clientAt(t, s)
 		for range 3 {
 			p.send(callFrame(t, 77, "length", strings.Repeat("a", 1000)))
-			p.refused(77, mpreg.ResourceExhausted)
+			p.rejected(77, mpreg.ResourceExhausted)
 			p.alive()
 		}
 		log.Brief(t, 1)
@@ -196,7 +196,7 @@ func TestTooManyLanes(t *testing.T) {
 	}
 	for lane := range uint64(3) {
 		p.send(chunk(wire.FlagFirst, most+lane, 1<<20, head))
-		p.refused(77, mpreg.ResourceExhausted)
+		p.rejected(77, mpreg.ResourceExhausted)
 		p.alive()
 	}
 	p.send(frame(wire.KindChunk, wire.FlagAbort, 0))
@@ -209,9 +209,9 @@ func TestTooManyLanes(t *testing.T) {
 	log.Brief(t, 1)
 }
 
-// TestAnswerOverLimit: if an answer is too large for the caller, the call
+// TestResponseOverLimit: if an answer is too large for the caller, the call
 // fails, whether the node knows the caller's limit or not.
-func TestAnswerOverLimit(t *testing.T) {
+func TestResponseOverLimit(t *testing.T) {
 	const most = 100_000
 	t.Run("the node knows", func(t *testing.T) {
 		s := testkit.Serve(t, mpreg.Config{})
@@ -220,7 +220,7 @@ func TestAnswerOverLimit(t *testing.T) {
 		h.Limits.MessageBytes = 1000
 		p.greet(h)
 		p.send(callFrame(t, 7, "echo", strings.Repeat("x", 2000)))
-		e := p.refused(7, mpreg.ResourceExhausted)
+		e := p.rejected(7, mpreg.ResourceExhausted)
 		if e.Details["executed"] != "yes" {
 			t.Errorf("details: %v", e.Details)
 		}
@@ -280,9 +280,9 @@ func TestLargeCallsAtOnce(t *testing.T) {
 	wg.Wait()
 }
 
-// TestLargeAnswersAtOnce is the same for answers. A lost answer would be worse
+// TestLargeResponsesAtOnce is the same for answers. A lost answer would be worse
 // than a refused call, because its function has run.
-func TestLargeAnswersAtOnce(t *testing.T) {
+func TestLargeResponsesAtOnce(t *testing.T) {
 	far := testkit.Serve(t, mpreg.Config{Name: "far"})
 	text := strings.Repeat("x", 700<<10)
 	testkit.Must(t, far.Register("text", func() string { return text }))

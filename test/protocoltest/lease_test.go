@@ -11,11 +11,11 @@ import (
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
-// TestLentToNodesOnly: a node keeps results only for other nodes, which renew
+// TestLeasedToNodesOnly: a node keeps results only for other nodes, which renew
 // and release them. A client that asks for a lease gets the result itself,
 // because clients could otherwise fill the memory of all nodes. Nor can a
 // client use leases as arguments, or have them given out.
-func TestLentToNodesOnly(t *testing.T) {
+func TestLeasedToNodesOnly(t *testing.T) {
 	holder := testkit.Serve(t, mpreg.Config{Name: "holder"})
 	testkit.Must(t, holder.Register("make", func(n int) string { return strings.Repeat("x", n) }))
 	s := testkit.Serve(t, mpreg.Config{Name: "s", Peers: []string{holder.URL()}})
@@ -47,10 +47,10 @@ func TestLentToNodesOnly(t *testing.T) {
 			Splices:  []wire.Splice{{Command: "x", Value: made.Value()}},
 		})
 	}))
-	p.refused(2, mpreg.PermissionDenied, "only nodes")
+	p.rejected(2, mpreg.PermissionDenied, "only nodes")
 	p.send(written(t, func(f *wire.Frame) error {
 		return f.Request(3, &wire.Request{Fetch: &wire.Fetch{Node: s.ID(), Token: made.Token}})
 	}))
-	p.refused(3, mpreg.PermissionDenied, "only nodes")
+	p.rejected(3, mpreg.PermissionDenied, "only nodes")
 	p.alive()
 }

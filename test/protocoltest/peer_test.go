@@ -23,12 +23,12 @@ import (
 // TestClientWhereNodeWasDialed: a peer that a node dials must be a node.
 func TestClientWhereNodeWasDialed(t *testing.T) {
 	l, url := testkit.Listen(t)
-	dialed := impostors(t, l)
+	dialed := serveFakeNode(t, l)
 	s := testkit.Serve(t, mpreg.Config{Peers: []string{url}})
 	p := testkit.Within(t, "the node dials", dialed)
 	p.hello()
 	p.send(helloFrame(t, clientHello()))
-	p.refused(0, mpreg.InvalidRequest, "a client has answered")
+	p.rejected(0, mpreg.InvalidRequest, "a client has answered")
 	p.closed(websocket.ClosePolicyViolation)
 	if n := len(s.Members()); n != 1 {
 		t.Errorf("%d members", n)
@@ -42,7 +42,7 @@ func TestClientWhereNodeWasDialed(t *testing.T) {
 func TestPeerWithoutHello(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := testkit.NewNetwork("node", "peer")
-		dialed := impostors(t, m["peer"])
+		dialed := serveFakeNode(t, m["peer"])
 		var log testkit.Journal
 		s := testkit.Serve(t, mpreg.Config{Peers: []string{"ws://peer"}}, mpreg.WithListener(m["node"]), mpreg.WithDialer(m.Dial), mpreg.WithLogger(log.Logger()))
 		for range 5 {
@@ -62,13 +62,13 @@ func TestPeerWithoutHello(t *testing.T) {
 		p.hello()
 		p.send(helloFrame(t, nodeHello("A", 1)), gossipFrame(t, nodeHello("A", 1), "far"))
 		synctest.Wait()
-		answersCall(t, s, p, "far")
+		respondToCall(t, s, p, "far")
 	})
 }
 
-// TestStrangersDoNotFillTheLog: everything that any client can do to a node
+// TestBadPeersDoNotFillTheLog: everything that any client can do to a node
 // again and again is logged in one warning, whatever the client sends.
-func TestStrangersDoNotFillTheLog(t *testing.T) {
+func TestBadPeersDoNotFillTheLog(t *testing.T) {
 	var log testkit.Journal
 	s := testkit.Serve(t, mpreg.Config{MaxMessageBytes: 1000}, mpreg.WithLogger(log.Logger()))
 	binaryDialer := websocket.Dialer{Subprotocols: []string{wire.Subprotocol}}

@@ -15,15 +15,15 @@ import (
 
 // TestRetries: which calls are sent again, and to which node.
 func TestRetries(t *testing.T) {
-	type end func(t *testing.T, p *stranger, id uint64)
+	type end func(t *testing.T, p *rawPeer, id uint64)
 	refuse := func(command string, executed mpreg.Executed) end {
-		return func(t *testing.T, p *stranger, id uint64) { p.send(refusalFrame(t, id, command, executed)) }
+		return func(t *testing.T, p *rawPeer, id uint64) { p.send(rejectionFrame(t, id, command, executed)) }
 	}
-	stopping := func(t *testing.T, p *stranger, id uint64) {
+	stopping := func(t *testing.T, p *rawPeer, id uint64) {
 		p.send(written(t, func(f *wire.Frame) error { f.Goaway(&wire.Goaway{Reason: wire.GoawayDraining}); return nil }))
-		p.send(refusalFrame(t, id, "f", mpreg.ExecutedYes))
+		p.send(rejectionFrame(t, id, "f", mpreg.ExecutedYes))
 	}
-	lose := func(_ *testing.T, p *stranger, _ uint64) { _ = p.ws.Close() }
+	lose := func(_ *testing.T, p *rawPeer, _ uint64) { _ = p.ws.Close() }
 	const (
 		no    = "not again"
 		next  = "at the next node"
@@ -47,7 +47,7 @@ func TestRetries(t *testing.T) {
 		for _, idempotent := range []bool{false, true} {
 			t.Run(fmt.Sprintf("%s, idempotent %v", row.name, idempotent), func(t *testing.T) {
 				synctest.Test(t, func(t *testing.T) {
-					c, dialed := impostorsOf(t, "a", "b")
+					c, dialed := clientOfFakeNodes(t, "a", "b")
 					want := row.plain
 					if idempotent {
 						c, want = c.With(mpreg.Idempotent()), row.view
@@ -102,13 +102,13 @@ func TestRetriesEnd(t *testing.T) {
 	}{{"none has begun", mpreg.ExecutedNo, mpreg.ExecutedNo}, {"one may have", mpreg.ExecutedMaybe, mpreg.ExecutedMaybe}} {
 		t.Run(row.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				c, dialed := impostorsOf(t, "a", "b")
+				c, dialed := clientOfFakeNodes(t, "a", "b")
 				call := testkit.Later(func() (mpreg.Value, error) { return c.With(mpreg.Idempotent()).Call(context.Background(), "f") })
 				executed := row.first
 				for i, node := range []string{"a", "b", "a"} {
 					p := welcome(t, dialed[node], fmt.Sprint(i))
 					id, _ := p.request(wire.KindCall)
-					p.send(refusalFrame(t, id, "", executed))
+					p.send(rejectionFrame(t, id, "", executed))
 					executed = mpreg.ExecutedNo
 				}
 				e := testkit.AsError(t, (<-call).Err)
@@ -125,11 +125,11 @@ func TestRetriesEnd(t *testing.T) {
 // the client is connected again before the call has used all its attempts.
 func TestRetryWaitsForTheNode(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c, dialed := impostorsOf(t, "a")
+		c, dialed := clientOfFakeNodes(t, "a")
 		call := testkit.Later(func() (int, error) { return mpreg.Call[int](context.Background(), c, "f") })
 		p := welcome(t, dialed["a"], "A")
 		id, _ := p.request(wire.KindCall)
-		p.send(written(t, func(f *wire.Frame) error { f.Goaway(&wire.Goaway{Reason: wire.GoawayDraining}); return nil }), refusalFrame(t, id, "", mpreg.ExecutedNo))
+		p.send(written(t, func(f *wire.Frame) error { f.Goaway(&wire.Goaway{Reason: wire.GoawayDraining}); return nil }), rejectionFrame(t, id, "", mpreg.ExecutedNo))
 		p = welcome(t, dialed["a"], "A")
 		id, _ = p.request(wire.KindCall)
 		p.send(resultFrame(t, id, 7))
@@ -153,7 +153,7 @@ func TestRetryIsLeft(t *testing.T) {
 	} {
 		t.Run(row.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				c, dialed := impostorsOf(t, "a", "b")
+				c, dialed := clientOfFakeNodes(t, "a", "b")
 				ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 				defer cancel()
 				call := testkit.Later(func() (mpreg.Value, error) { return c.With(mpreg.Idempotent()).Call(ctx, "f") })
@@ -177,7 +177,7 @@ func TestRetryIsLeft(t *testing.T) {
 // TestRetryBudget: calls that are lost again and again are given up.
 func TestRetryBudget(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c, dialed := impostorsOf(t, "a")
+		c, dialed := clientOfFakeNodes(t, "a")
 		served := make(chan int)
 		go func() {
 			p := welcome(t, dialed["a"], "A")
@@ -190,7 +190,7 @@ func TestRetryBudget(t *testing.T) {
 				}
 				if h.Kind == wire.KindCall {
 					n++
-					p.send(refusalFrame(t, h.ID, "f", mpreg.ExecutedMaybe))
+					p.send(rejectionFrame(t, h.ID, "f", mpreg.ExecutedMaybe))
 				}
 			}
 		}()
@@ -221,7 +221,7 @@ func TestRetriedStream(t *testing.T) {
 	for _, items := range []int{0, 1} {
 		t.Run(fmt.Sprint(items), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				c, dialed := impostorsOf(t, "a", "b")
+				c, dialed := clientOfFakeNodes(t, "a", "b")
 				call := testkit.Later(func() ([]string, error) { return collect(context.Background(), c.With(mpreg.Idempotent()), "f") })
 				a := welcome(t, dialed["a"], "A")
 				id, _ := a.request(wire.KindCall)

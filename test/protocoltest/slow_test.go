@@ -122,7 +122,7 @@ func TestMemberThatStopsReading(t *testing.T) {
 // fail.
 func TestNodeThatStopsReading(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c, dialed := impostorsOf(t, "node")
+		c, dialed := clientOfFakeNodes(t, "node")
 		call := testkit.Later(func() (mpreg.Value, error) { return c.Call(context.Background(), "f") })
 		welcome(t, dialed["node"], "A")
 		if e := testkit.AsError(t, (<-call).Err); e.Code != mpreg.Unavailable || e.Executed != mpreg.ExecutedMaybe {
@@ -205,9 +205,9 @@ func TestPeerThatNeverReads(t *testing.T) {
 	})
 }
 
-// TestWaitingAnswersAreCounted: a peer that does not read can't have more
+// TestWaitingResponsesAreCounted: a peer that does not read can't have more
 // answers waiting than it may have requests in flight.
-func TestWaitingAnswersAreCounted(t *testing.T) {
+func TestWaitingResponsesAreCounted(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		network := testkit.NewNetwork("node")
 		s := testkit.Serve(t, mpreg.Config{MaxInFlightPerLink: 4, MaxQueueBytes: 1, WriteTimeout: time.Hour, PingInterval: -1}, mpreg.WithListener(network["node"]))
@@ -227,9 +227,9 @@ func TestWaitingAnswersAreCounted(t *testing.T) {
 	})
 }
 
-// TestPassedCallsThatWaitForTheirReader: calls have run at another node, and their deadline passes while
+// TestRelayedCallsThatWaitForTheirReader: calls have run at another node, and their deadline passes while
 // their large results wait for a client that does not read. No answer may say that a call has not run.
-func TestPassedCallsThatWaitForTheirReader(t *testing.T) {
+func TestRelayedCallsThatWaitForTheirReader(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const calls, size = 3, 200 << 10
 		m := testkit.NewNetwork("near", "far")

@@ -61,7 +61,7 @@ func TestStreamFrames(t *testing.T) {
 // window is used, because the sender's next item may not fit into the rest.
 func TestCreditBeforeHalfTheWindow(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c, dialed := impostorsOf(t, "node")
+		c, dialed := clientOfFakeNodes(t, "node")
 		call := testkit.Later(func() ([]string, error) { return collect(context.Background(), c, "f") })
 		p := welcome(t, dialed["node"], "A")
 		id, _ := p.request(wire.KindCall)
@@ -164,27 +164,27 @@ func TestStreamEnds(t *testing.T) {
 	for _, row := range []struct {
 		name     string
 		items    int
-		end      func(p *stranger, id uint64, cancel func())
+		end      func(p *rawPeer, id uint64, cancel func())
 		code     mpreg.Code
 		executed mpreg.Executed
 		canceled bool
 	}{
-		{"canceled before an item", 0, func(_ *stranger, _ uint64, cancel func()) { cancel() }, mpreg.Canceled, mpreg.ExecutedMaybe, true},
-		{"canceled after one", 1, func(_ *stranger, _ uint64, cancel func()) { cancel() }, mpreg.Canceled, mpreg.ExecutedYes, true},
-		{"deadline before an item", 0, func(*stranger, uint64, func()) {}, mpreg.DeadlineExceeded, mpreg.ExecutedMaybe, true},
-		{"deadline after one", 1, func(*stranger, uint64, func()) {}, mpreg.DeadlineExceeded, mpreg.ExecutedYes, true},
-		{"link lost before an item", 0, func(p *stranger, _ uint64, _ func()) { _ = p.ws.Close() }, mpreg.Unavailable, mpreg.ExecutedMaybe, false},
-		{"link lost after one", 1, func(p *stranger, _ uint64, _ func()) { _ = p.ws.Close() }, mpreg.Unavailable, mpreg.ExecutedYes, false},
-		{"error before an item", 0, func(p *stranger, id uint64, _ func()) {
+		{"canceled before an item", 0, func(_ *rawPeer, _ uint64, cancel func()) { cancel() }, mpreg.Canceled, mpreg.ExecutedMaybe, true},
+		{"canceled after one", 1, func(_ *rawPeer, _ uint64, cancel func()) { cancel() }, mpreg.Canceled, mpreg.ExecutedYes, true},
+		{"deadline before an item", 0, func(*rawPeer, uint64, func()) {}, mpreg.DeadlineExceeded, mpreg.ExecutedMaybe, true},
+		{"deadline after one", 1, func(*rawPeer, uint64, func()) {}, mpreg.DeadlineExceeded, mpreg.ExecutedYes, true},
+		{"link lost before an item", 0, func(p *rawPeer, _ uint64, _ func()) { _ = p.ws.Close() }, mpreg.Unavailable, mpreg.ExecutedMaybe, false},
+		{"link lost after one", 1, func(p *rawPeer, _ uint64, _ func()) { _ = p.ws.Close() }, mpreg.Unavailable, mpreg.ExecutedYes, false},
+		{"error before an item", 0, func(p *rawPeer, id uint64, _ func()) {
 			p.send(errorFrame(p.t, id, mpreg.Unavailable, "gone"))
 		}, mpreg.Unavailable, mpreg.ExecutedMaybe, false},
-		{"error after one", 1, func(p *stranger, id uint64, _ func()) {
+		{"error after one", 1, func(p *rawPeer, id uint64, _ func()) {
 			p.send(errorFrame(p.t, id, mpreg.Unavailable, "gone"))
 		}, mpreg.Unavailable, mpreg.ExecutedYes, false},
 	} {
 		t.Run(row.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				c, dialed := impostorsOf(t, "node")
+				c, dialed := clientOfFakeNodes(t, "node")
 				ctx, cancel := context.WithCancel(context.Background())
 				defer cancel()
 				call := testkit.Later(func() ([]string, error) { return collect(ctx, c.With(mpreg.Timeout(2*time.Second)), "f") }) // the node reads nothing meanwhile: after 3 s the client would leave it

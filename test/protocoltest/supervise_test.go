@@ -13,9 +13,9 @@ import (
 	"github.com/mpreg/mpreg/internal/testkit"
 )
 
-// employed is a node that keeps a process running. The process only tells where the node is and which
-// token it got, so that a test can speak for it.
-type employed struct {
+// supervisingNode is a node that supervises a process. The process only reports the node's address
+// and its token, so that the test can act as the worker.
+type supervisingNode struct {
 	*testkit.Journal
 	t *testing.T
 }
@@ -28,7 +28,7 @@ func supervise(t *testing.T, s *mpreg.Server, script string, locs ...string) {
 }
 
 // key waits for what the next process was given.
-func (e employed) key() (url, token, cluster string) {
+func (e supervisingNode) key() (url, token, cluster string) {
 	e.t.Helper()
 	testkit.Eventually(e.t, "a process says what it was given", func() bool {
 		for _, line := range e.Take() {
@@ -49,7 +49,7 @@ func showing(token string) websocket.Dialer {
 // TestSupervised: a process that the node has started offers functions, which get its locs, and calls others
 // for its callers. It can do nothing else, and its token counts nowhere else and no longer than it runs.
 func TestSupervised(t *testing.T) {
-	log := employed{&testkit.Journal{All: true}, t}
+	log := supervisingNode{&testkit.Journal{All: true}, t}
 	s := testkit.Serve(t, mpreg.Config{ClusterID: "c"}, mpreg.WithLogger(log.Logger()), mpreg.WithAuthenticator(mpreg.TokenHolder(mpreg.Identity{Name: "ann", Node: true}, "secret")))
 	testkit.Must(t, s.Register("whose", func(name string) string { return name }))
 	supervise(t, s, "head -c 1", "gpu") // ends with its input
@@ -57,8 +57,8 @@ func TestSupervised(t *testing.T) {
 	if cluster != "c" {
 		t.Errorf("the cluster is %q", cluster)
 	}
-	w := newHand(t, url, showing(token))
-	w.says(`{"what":"HELLO","cluster_id":"c","offers":[{"fun":"f","locs":["b","a"]}]}`, `{"role":"server-response","u":"h","r":"ADDED","error":null}`)
+	w := newFakeWorker(t, url, showing(token))
+	w.exchange(`{"what":"HELLO","cluster_id":"c","offers":[{"fun":"f","locs":["b","a"]}]}`, `{"role":"server-response","u":"h","r":"ADDED","error":null}`)
 	if diff := cmp.Diff([]string{"f[a b gpu]", "whose[]"}, offersOf(s)); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)
 	}
@@ -72,14 +72,14 @@ func TestSupervised(t *testing.T) {
 		t.Errorf("a call for the caller: %s", a.Text)
 	}
 	w.Send(testkit.Request(`{"name":"x","fun":"whose","args":["me"]}`))
-	if a := w.refusal(); a.Error.Code != int(mpreg.PermissionDenied) {
+	if a := w.rejection(); a.Error.Code != int(mpreg.PermissionDenied) {
 		t.Errorf("a call of its own: %s", a.Text)
 	}
-	w.done(j, `"well"`)
+	w.respond(j, `"well"`)
 	if got := testkit.Within(t, "the result", result); got.Value != "well" || got.Err != nil {
 		t.Errorf("got %v", got)
 	}
-	w.says(`{"what":"GOODBYE","offers":[{"fun":"f","locs":["a","b"]}]}`, `{"role":"server-response","u":"h","r":"GONE","error":null}`)
+	w.exchange(`{"what":"GOODBYE","offers":[{"fun":"f","locs":["a","b"]}]}`, `{"role":"server-response","u":"h","r":"GONE","error":null}`)
 	if got := offersOf(s); len(got) != 1 {
 		t.Errorf("withdrawn, and still there: %q", got)
 	}
@@ -93,16 +93,16 @@ func TestSupervised(t *testing.T) {
 			_ = response.Body.Close()
 		}
 	}
-	inGo := newHand(t, url, websocket.Dialer{Subprotocols: []string{"mpreg.v1", "mpreg.token." + token}})
+	inGo := newFakeWorker(t, url, websocket.Dialer{Subprotocols: []string{"mpreg.v1", "mpreg.token." + token}})
 	inGo.Send(testkit.Request(`{"name":"x","fun":"whose","args":["me"]}`))
-	if a := inGo.refusal(); a.Error.Code != int(mpreg.PermissionDenied) {
+	if a := inGo.rejection(); a.Error.Code != int(mpreg.PermissionDenied) {
 		t.Errorf("what is no JSON for nodes and clients: %s", a.Text)
 	}
 }
 
 // TestSupervisedAgain: a process that ends is started again, with another token.
 func TestSupervisedAgain(t *testing.T) {
-	log := employed{&testkit.Journal{All: true}, t}
+	log := supervisingNode{&testkit.Journal{All: true}, t}
 	s := testkit.NewServer(t, mpreg.Config{}, mpreg.WithLogger(log.Logger()))
 	supervise(t, s, "exit 1") // begins when the node serves
 	stop := testkit.Run(t, s)
@@ -123,8 +123,8 @@ func TestSupervisedAgain(t *testing.T) {
 	}
 }
 
-// TestSuperviseRefuses: a call that can't work says so.
-func TestSuperviseRefuses(t *testing.T) {
+// TestSuperviseRejects: a call that can't work says so.
+func TestSuperviseRejects(t *testing.T) {
 	s := testkit.NewServer(t, mpreg.Config{})
 	command := func() *exec.Cmd { return nil }
 	for _, err := range []error{s.Supervise(0, command), s.Supervise(1, nil), s.Supervise(1, command, "")} {

@@ -27,16 +27,16 @@ func byName(_ context.Context, c mpreg.Credentials) (mpreg.Identity, error) {
 	return id, nil
 }
 
-// hireWith is hire for a worker that shows a token.
-func hireWith(t testing.TB, s *mpreg.Server, token, offers string) hand {
+// registerWithToken is like registerWorker but presents a token.
+func registerWithToken(t testing.TB, s *mpreg.Server, token, offers string) fakeWorker {
 	t.Helper()
 	ws, response, err := websocket.DefaultDialer.DialContext(t.Context(), s.URL(), http.Header{"Authorization": {"Bearer " + token}})
 	testkit.Must(t, err)
 	_ = response.Body.Close()
 	t.Cleanup(func() { _ = ws.Close() })
-	h := hand{&testkit.Socket{T: t, Conn: ws}}
-	h.hello(offers)
-	return h
+	w := fakeWorker{&testkit.Socket{T: t, Conn: ws}}
+	w.hello(offers)
+	return w
 }
 
 // TestWorkerForCaller: a worker is told the caller. What it asks for on behalf of the
@@ -53,7 +53,7 @@ func TestWorkerForCaller(t *testing.T) {
 	}
 	testkit.Run(t, b)
 	testkit.Acquainted(t, a, b)
-	w := hireWith(t, a, "worker", `{"fun":"report"}`)
+	w := registerWithToken(t, a, "worker", `{"fun":"report"}`)
 	ann := testkit.Connect(t, b.URL(), mpreg.WithToken("ann"), mpreg.WaitForRoute(), mpreg.Header("tenant", " (blue)")) // one hop away
 	result := testkit.Later(func() (string, error) { return mpreg.Call[string](t.Context(), ann, "report") })
 	j := w.job()
@@ -66,7 +66,7 @@ func TestWorkerForCaller(t *testing.T) {
 	for _, loc := range []string{"a", "b"} {
 		for _, function := range []string{"mpreg.drain", "mpreg.requests"} {
 			w.Send(`{"role":"rpc","u":"1","on_behalf_of":"` + j.U + `","cmds":[{"name":"a","fun":"` + function + `"}]}`)
-			if a := w.refusal(); !strings.Contains(a.Error.Message, "on behalf of another caller") {
+			if a := w.rejection(); !strings.Contains(a.Error.Message, "on behalf of another caller") {
 				t.Errorf("%s for the caller: %+v", function, a)
 			}
 		}
@@ -77,13 +77,13 @@ func TestWorkerForCaller(t *testing.T) {
 			t.Errorf("for itself, at %s: %s", loc, got)
 		}
 	}
-	w.done(j, `"done"`)
+	w.respond(j, `"done"`)
 	if got := testkit.Within(t, "the report", result); got.Value != "done" || got.Err != nil {
 		t.Errorf("got %v", got)
 	}
 	for _, u := range []string{j.U, "never"} {
 		w.Send(ask(`"on_behalf_of":"`+u+`",`, "a"))
-		if a := w.refusal(); a.Error.Code != int(mpreg.Canceled) || a.Error.Details["executed"] != "no" {
+		if a := w.rejection(); a.Error.Code != int(mpreg.Canceled) || a.Error.Details["executed"] != "no" {
 			t.Errorf("for the call %s: %s", u, a.Text)
 		}
 	}
@@ -96,7 +96,7 @@ func TestWorkerForCallerEnds(t *testing.T) {
 	started := make(chan struct{})
 	testkit.Must(t, s.Register("wait", func(ctx context.Context) error { close(started); <-ctx.Done(); return ctx.Err() }))
 	stop := testkit.Run(t, s)
-	w := hire(t, s, `{"fun":"f"}`)
+	w := registerWorker(t, s, `{"fun":"f"}`)
 	ctx, giveUp := context.WithCancel(t.Context())
 	c := testkit.Connect(t, s.URL())
 	result := testkit.Later(func() (mpreg.Value, error) { return c.Call(ctx, "f") })
@@ -120,11 +120,11 @@ func TestWorkerForCallerEnds(t *testing.T) {
 	}
 }
 
-// TestWorkerLogsInAnew: a worker that shows a token without the right to offer functions
+// TestWorkerReauthenticates: a worker that shows a token without the right to offer functions
 // gets no more calls.
-func TestWorkerLogsInAnew(t *testing.T) {
+func TestWorkerReauthenticates(t *testing.T) {
 	s := testkit.Serve(t, mpreg.Config{}, mpreg.WithAuthenticator(byName))
-	w := hireWith(t, s, "worker", `{"fun":"f"}`)
+	w := registerWithToken(t, s, "worker", `{"fun":"f"}`)
 	w.Send(`{"role":"auth","u":"a","token":"guest"}`)
 	if a := w.Receive(); a.Error != nil {
 		t.Fatalf("auth: %s", a.Text)

@@ -11,15 +11,15 @@ import (
 	"github.com/mpreg/mpreg/internal/testkit"
 )
 
-// lineup makes calls one after the other, each when the one before has got a worker or waits for one.
-type lineup struct {
+// callQueue starts calls in order, each once the previous one is running or queued.
+type callQueue struct {
 	t *testing.T
 	s *mpreg.Server
 }
 
-func (l lineup) queued() int64 { return testkit.Status(l.t, l.s).Queued }
+func (l callQueue) queued() int64 { return testkit.Status(l.t, l.s).Queued }
 
-func (l lineup) call(ctx context.Context, fn string) <-chan testkit.Outcome[string] {
+func (l callQueue) call(ctx context.Context, fn string) <-chan testkit.Outcome[string] {
 	l.t.Helper()
 	before := l.queued()
 	result := testkit.Later(func() (string, error) { return mpreg.Call[string](ctx, l.s.Client(), fn) })
@@ -27,7 +27,7 @@ func (l lineup) call(ctx context.Context, fn string) <-chan testkit.Outcome[stri
 	return result
 }
 
-func (l lineup) refused(fn, limit string, most int64) {
+func (l callQueue) rejected(fn, limit string, most int64) {
 	l.t.Helper()
 	_, err := l.s.Client().Call(l.t.Context(), fn)
 	e := testkit.AsError(l.t, err)
@@ -41,8 +41,8 @@ func (l lineup) refused(fn, limit string, most int64) {
 // gives its place up.
 func TestWorkerQueue(t *testing.T) {
 	s := testkit.Serve(t, mpreg.Config{MaxInFlightPerLink: 2})
-	w := hire(t, s, `{"fun":"one","max_concurrent":1},{"fun":"f"}`)
-	l := lineup{t, s}
+	w := registerWorker(t, s, `{"fun":"one","max_concurrent":1},{"fun":"f"}`)
+	l := callQueue{t, s}
 	first := testkit.Later(func() (string, error) { return mpreg.Call[string](t.Context(), s.Client(), "one") })
 	running := w.job()
 	var waiting []<-chan testkit.Outcome[string]
@@ -51,16 +51,16 @@ func TestWorkerQueue(t *testing.T) {
 	}
 	ctx, cancel := context.WithCancel(t.Context())
 	canceled := l.call(ctx, "one")
-	l.refused("one", "max_concurrent", 1)
+	l.rejected("one", "max_concurrent", 1)
 	cancel()
 	if e := testkit.AsError(t, testkit.Within(t, "the canceled call", canceled).Err); e.Code != mpreg.Canceled {
 		t.Errorf("canceled: %v", e)
 	}
 	other := testkit.Later(func() (string, error) { return mpreg.Call[string](t.Context(), s.Client(), "f") })
 	busy := w.job()
-	l.refused("f", "in_flight_per_link", 2)
+	l.rejected("f", "in_flight_per_link", 2)
 	for i, result := range append([]<-chan testkit.Outcome[string]{first}, waiting...) {
-		w.done(running, fmt.Sprintf(`"%d"`, i))
+		w.respond(running, fmt.Sprintf(`"%d"`, i))
 		if got := testkit.Within(t, "the result", result); got.Value != fmt.Sprint(i) || got.Err != nil {
 			t.Errorf("call %d: %v", i, got)
 		}
@@ -68,7 +68,7 @@ func TestWorkerQueue(t *testing.T) {
 			running = w.job()
 		}
 	}
-	w.done(busy, `"well"`)
+	w.respond(busy, `"well"`)
 	testkit.Must(t, testkit.Within(t, "the other result", other).Err)
 }
 
@@ -77,14 +77,14 @@ func TestWorkerQueue(t *testing.T) {
 func TestWorkerQueueMoves(t *testing.T) {
 	const one, two = `{"fun":"f","max_concurrent":1}`, `{"fun":"f","max_concurrent":2}`
 	s := testkit.Serve(t, mpreg.Config{})
-	w, l := hire(t, s, one), lineup{t, s}
+	w, l := registerWorker(t, s, one), callQueue{t, s}
 	testkit.Later(func() (string, error) { return mpreg.Call[string](t.Context(), s.Client(), "f") })
 	w.job()
 	for _, more := range []struct {
 		name  string
-		to    hand
+		to    fakeWorker
 		offer string
-	}{{"a new worker", newHand(t, s.URL(), websocket.Dialer{}), one}, {"more room", w, two}} {
+	}{{"a new worker", newFakeWorker(t, s.URL(), websocket.Dialer{}), one}, {"more room", w, two}} {
 		result, to := l.call(t.Context(), "f"), more.to
 		to.notice(`{"what":"HELLO","offers":[` + more.offer + `]}`)
 		text := to.Next() + to.Next() // the answer to the notice, and the call, whichever comes first
@@ -96,7 +96,7 @@ func TestWorkerQueueMoves(t *testing.T) {
 			t.Errorf("%s: %v", more.name, e)
 		}
 	}
-	last := hire(t, s, one)
+	last := registerWorker(t, s, one)
 	testkit.Later(func() (string, error) { return mpreg.Call[string](t.Context(), s.Client(), "f") })
 	last.job()
 	result := l.call(t.Context(), "f")
@@ -123,8 +123,10 @@ func TestWorkerNotBegun(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := testkit.Serve(t, mpreg.Config{})
-			w := hire(t, s, `{"fun":"f"}`)
-			refuse := func(w hand) { w.Send(fmt.Sprintf(`{"role":"internal-answer","u":%q,%s}`, w.job().U, test.failure)) }
+			w := registerWorker(t, s, `{"fun":"f"}`)
+			refuse := func(w fakeWorker) {
+				w.Send(fmt.Sprintf(`{"role":"internal-answer","u":%q,%s}`, w.job().U, test.failure))
+			}
 			call := func() <-chan testkit.Outcome[string] {
 				return testkit.Later(func() (string, error) { return mpreg.Call[string](t.Context(), s.Client(), "f") })
 			}
@@ -142,9 +144,9 @@ func TestWorkerNotBegun(t *testing.T) {
 			}
 			result := call()
 			j := w.job()
-			other := hire(t, s, `{"fun":"f"}`)
+			other := registerWorker(t, s, `{"fun":"f"}`)
 			w.Send(fmt.Sprintf(`{"role":"internal-answer","u":%q,%s}`, j.U, test.failure))
-			other.done(other.job(), `"well"`)
+			other.respond(other.job(), `"well"`)
 			if got := testkit.Within(t, "the result", result); got.Value != "well" || got.Err != nil {
 				t.Errorf("got %v", got)
 			}

@@ -12,14 +12,14 @@ import (
 	"github.com/mpreg/mpreg/internal/testkit"
 )
 
-func (h hand) item(j job, item string) {
-	h.T.Helper()
-	h.Send(fmt.Sprintf(`{"role":"internal-answer","u":%q,"item":%s}`, j.U, item))
+func (w fakeWorker) item(j job, item string) {
+	w.T.Helper()
+	w.Send(fmt.Sprintf(`{"role":"internal-answer","u":%q,"item":%s}`, j.U, item))
 }
 
-func (h hand) ends(j job, items int) {
-	h.T.Helper()
-	h.Send(fmt.Sprintf(`{"role":"internal-answer","u":%q,"items":%d}`, j.U, items))
+func (w fakeWorker) endStream(j job, items int) {
+	w.T.Helper()
+	w.Send(fmt.Sprintf(`{"role":"internal-answer","u":%q,"items":%d}`, j.U, items))
 }
 
 // reader reads a stream in another goroutine. It asks for an item when the test reads one.
@@ -43,7 +43,7 @@ func reader(t *testing.T, c *mpreg.Client) (items <-chan testkit.Outcome[int]) {
 // link. An empty stream has no item, and a function that returns one result is a stream of it.
 func TestWorkerStream(t *testing.T) {
 	s := testkit.Serve(t, mpreg.Config{})
-	w := hire(t, s, `{"fun":"f"}`)
+	w := registerWorker(t, s, `{"fun":"f"}`)
 	for name, c := range map[string]*mpreg.Client{"here": s.Client(), "over a link": testkit.Connect(t, s.URL())} {
 		t.Run(name, func(t *testing.T) {
 			items := reader(t, c)
@@ -60,15 +60,15 @@ func TestWorkerStream(t *testing.T) {
 					t.Fatalf("got %s, want %s", got, want)
 				}
 			}
-			w.ends(j, 40)
+			w.endStream(j, 40)
 			ended(t, items)
 
 			items = reader(t, c)
-			w.ends(w.job(), 0)
+			w.endStream(w.job(), 0)
 			ended(t, items)
 
 			items = reader(t, c)
-			w.done(w.job(), "7")
+			w.respond(w.job(), "7")
 			if got := testkit.Within(t, "the result", items); got.Value != 7 || got.Err != nil {
 				t.Errorf("got %v", got)
 			}
@@ -87,19 +87,19 @@ func ended(t *testing.T, items <-chan testkit.Outcome[int]) {
 // TestWorkerStreamFails: a stream that is not whole ends with an error.
 func TestWorkerStreamFails(t *testing.T) {
 	for name, test := range map[string]struct {
-		end  func(w hand, j job)
+		end  func(w fakeWorker, j job)
 		code mpreg.Code
 		says string
 	}{
-		"an error":       {func(w hand, j job) { w.fails(j, `{"code":2001,"message":"out of paper"}`) }, 2001, "out of paper"},
-		"a missing item": {func(w hand, j job) { w.ends(j, 2) }, mpreg.Internal, "has 2 items, and 1 came"},
-		"a lost worker":  {func(w hand, _ job) { _ = w.Close() }, mpreg.Unavailable, "is gone"},
-		"a flood": {func(w hand, j job) {
+		"an error":       {func(w fakeWorker, j job) { w.respondError(j, `{"code":2001,"message":"out of paper"}`) }, 2001, "out of paper"},
+		"a missing item": {func(w fakeWorker, j job) { w.endStream(j, 2) }, mpreg.Internal, "has 2 items, and 1 came"},
+		"a lost worker":  {func(w fakeWorker, _ job) { _ = w.Close() }, mpreg.Unavailable, "is gone"},
+		"a flood": {func(w fakeWorker, j job) {
 			for range 100 {
 				w.item(j, "2")
 			}
 		}, mpreg.Internal, "more than the 16 items"},
-		"no item": {func(w hand, j job) {
+		"no item": {func(w fakeWorker, j job) {
 			w.Send(fmt.Sprintf(`{"role":"internal-answer","u":%q,"item":}`, j.U))
 			for text := ""; !strings.Contains(text, `"cancel"`); { // so that the worker does not wait to send more
 				text = w.Next()
@@ -108,8 +108,8 @@ func TestWorkerStreamFails(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := testkit.Serve(t, mpreg.Config{})
-			w := hire(t, s, `{"fun":"f","idempotent":true}`)
-			hire(t, s, `{"fun":"f","idempotent":true}`) // which must not get the call: the caller has an item
+			w := registerWorker(t, s, `{"fun":"f","idempotent":true}`)
+			registerWorker(t, s, `{"fun":"f","idempotent":true}`) // which must not get the call: the caller has an item
 			items := reader(t, s.Client())
 			j := w.job()
 			w.item(j, "1")
@@ -134,7 +134,7 @@ func TestWorkerStreamFails(t *testing.T) {
 // TestWorkerStreamLeft: if the caller takes no more items, the worker is told.
 func TestWorkerStreamLeft(t *testing.T) {
 	s := testkit.Serve(t, mpreg.Config{})
-	w := hire(t, s, `{"fun":"f"}`)
+	w := registerWorker(t, s, `{"fun":"f"}`)
 	left := testkit.Later(func() (int, error) {
 		for n, err := range mpreg.Stream[int](t.Context(), testkit.Connect(t, s.URL()), "f") {
 			return n, err

@@ -19,7 +19,7 @@ import (
 // gets the answer of the worker, byte for byte.
 func TestWorkerCall(t *testing.T) {
 	s := testkit.Serve(t, mpreg.Config{})
-	w := hire(t, s, `{"fun":"f","locs":["gpu","v2"],"doc":"Weighs."}`)
+	w := registerWorker(t, s, `{"fun":"f","locs":["gpu","v2"],"doc":"Weighs."}`)
 	c := testkit.Connect(t, s.URL()).With(mpreg.At("gpu"), mpreg.Header("tenant", "blue"))
 	result := testkit.Later(func() (mpreg.Value, error) {
 		return c.Call(t.Context(), "f", 1, []any{1.5, nil}, mpreg.Kwargs{"lr": 0.5})
@@ -29,7 +29,7 @@ func TestWorkerCall(t *testing.T) {
 	if j.text != want {
 		t.Errorf(" got %s\nwant %s", j.text, want)
 	}
-	w.done(j, `[1.0, 9007199254740993,18446744073709551615]`)
+	w.respond(j, `[1.0, 9007199254740993,18446744073709551615]`)
 	got := testkit.Within(t, "the result", result)
 	if got.Err != nil || string(got.Value.Bytes()) != `[1.0, 9007199254740993,18446744073709551615]` {
 		t.Errorf("got %s, %v", got.Value.Bytes(), got.Err)
@@ -41,13 +41,13 @@ func TestWorkerCall(t *testing.T) {
 // HELLO had.
 func TestWorkerCallFromJSON(t *testing.T) {
 	s := testkit.Serve(t, mpreg.Config{})
-	w := hire(t, s, `{"fun":"double"}`)
+	w := registerWorker(t, s, `{"fun":"double"}`)
 	w.Send(`{"role":"rpc","u":"w1","cmds":[{"name":"a","fun":"echo","args":[4]},{"name":"b","fun":"double","args":["a"]},{"name":"c","fun":"echos","args":["b","b"]}]}`)
 	j := w.job()
 	if string(j.Args[0]) != "4" || j.U != "w1" {
 		t.Errorf("got %s", j.text)
 	}
-	w.done(j, `8`)
+	w.respond(j, `8`)
 	if got, want := w.Next(), `{"role":"rpc-response","u":"w1","r":{"c":[8,8]},"error":null}`; got != want {
 		t.Errorf(" got %s\nwant %s", got, want)
 	}
@@ -64,7 +64,7 @@ func TestWorkerCallFromJSON(t *testing.T) {
 func TestWorkerIsListed(t *testing.T) {
 	s := testkit.Serve(t, mpreg.Config{})
 	testkit.Must(t, s.Register("f", func() {}))
-	w := hire(t, s, `{"fun":"f","locs":["v2","gpu","v2"],"idempotent":true,"doc":"Weighs."}`)
+	w := registerWorker(t, s, `{"fun":"f","locs":["v2","gpu","v2"],"idempotent":true,"doc":"Weighs."}`)
 	c := testkit.Connect(t, s.URL())
 	described, err := mpreg.Call[[]mpreg.Description](t.Context(), c, "mpreg.describe", "f")
 	testkit.Must(t, err)
@@ -90,8 +90,8 @@ func TestWorkerIsListed(t *testing.T) {
 // promise.
 func TestWorkerHellosAdd(t *testing.T) {
 	s := testkit.Serve(t, mpreg.Config{})
-	w := hire(t, s, `{"fun":"f"},{"fun":"f","locs":["a"]},{"fun":"f"}`)
-	w.says(`{"what":"HELLO","cluster_id":"default-cluster","funs":["f","g"],"locs":["a"]}`,
+	w := registerWorker(t, s, `{"fun":"f"},{"fun":"f","locs":["a"]},{"fun":"f"}`)
+	w.exchange(`{"what":"HELLO","cluster_id":"default-cluster","funs":["f","g"],"locs":["a"]}`,
 		`{"role":"server-response","u":"h","r":"ADDED","error":null}`)
 	w.hello(``)
 	w.hello(`{"fun":"g","locs":["a"],"idempotent":true,"doc":"new"}`)
@@ -105,19 +105,19 @@ func TestWorkerHellosAdd(t *testing.T) {
 		t.Errorf("got %+v", d)
 	}
 	// A function has a promise only if all workers that offer it make it.
-	other := hire(t, s, `{"fun":"g","locs":["a"]}`)
+	other := registerWorker(t, s, `{"fun":"g","locs":["a"]}`)
 	if d := s.Describe("g"); len(d) != 1 || d[0].Idempotent || d[0].Doc != "new" {
 		t.Errorf("with a worker that does not promise: %+v", d)
 	}
-	other.says(`{"what":"GOODBYE"}`, `{"role":"server-response","u":"h","r":"GONE","error":null}`)
+	other.exchange(`{"what":"GOODBYE"}`, `{"role":"server-response","u":"h","r":"GONE","error":null}`)
 	if d := s.Describe("g"); len(d) != 1 || !d[0].Idempotent {
 		t.Errorf("without that worker: %+v", d)
 	}
 }
 
-// TestWorkerHelloRefused: if a HELLO is refused, none of its functions are
+// TestWorkerHelloRejected: if a HELLO is refused, none of its functions are
 // offered, and the link stays open.
-func TestWorkerHelloRefused(t *testing.T) {
+func TestWorkerHelloRejected(t *testing.T) {
 	s := testkit.Serve(t, mpreg.Config{})
 	testkit.Must(t, s.Register("mine", func() {}, "b", "a"))
 	many := make([]string, 1024)
@@ -142,9 +142,9 @@ func TestWorkerHelloRefused(t *testing.T) {
 		"too many, both": {`{"what":"HELLO","offers":[{"fun":"new"}],"funs":[` + strings.Join(many, ",") + `]}`, mpreg.ResourceExhausted, `there would be 1025 functions of the worker, and the bound offers_per_link is 1024`, "offers_per_link"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			w := newHand(t, s.URL(), websocket.Dialer{})
+			w := newFakeWorker(t, s.URL(), websocket.Dialer{})
 			w.notice(test.notice)
-			a := w.refusal()
+			a := w.rejection()
 			if a.Role != "server-response" || a.U != "h" || a.Error.Code != int(test.code) || !strings.Contains(a.Error.Message, test.says) ||
 				a.Error.Details["executed"] != "no" || a.Error.Details["node"] != s.Name() || a.Error.Details["limit"] != test.limit {
 				t.Errorf("got %s", a.Text)
@@ -161,9 +161,9 @@ func TestWorkerHelloRefused(t *testing.T) {
 // program in the message in which the node tells others what it offers.
 func TestWorkerCatalogBound(t *testing.T) {
 	s := testkit.Serve(t, mpreg.Config{MaxMessageBytes: 4096})
-	w := newHand(t, s.URL(), websocket.Dialer{})
+	w := newFakeWorker(t, s.URL(), websocket.Dialer{})
 	w.notice(`{"what":"HELLO","offers":[{"fun":"f","doc":"` + strings.Repeat("x", 2048) + `"}]}`)
-	a := w.refusal()
+	a := w.rejection()
 	if a.Error.Code != int(mpreg.ResourceExhausted) || a.Error.Details["limit"] != "offer_bytes" || a.Error.Details["max"] != 2048.0 || len(s.Functions()) > 0 {
 		t.Errorf("got %s", a.Text)
 	}
@@ -174,7 +174,7 @@ func TestWorkerCatalogBound(t *testing.T) {
 // the message's u if that can be read.
 func TestWorkerMessageMalformed(t *testing.T) {
 	s := testkit.Serve(t, mpreg.Config{})
-	w := newHand(t, s.URL(), websocket.Dialer{})
+	w := newFakeWorker(t, s.URL(), websocket.Dialer{})
 	for _, test := range []struct{ message, role, u, says string }{
 		{`{"role":"server","u":"1","server":[]}`, "server-response", "1", "must be an object, not a list"},
 		{`{"role":"server","server":{"what":"STATUS"}}`, "server-response", "unknown", `field "u" is missing or empty`},
@@ -186,7 +186,7 @@ func TestWorkerMessageMalformed(t *testing.T) {
 		{`{"role":"internal-rpc","u":"w1"}`, "rpc-response", "w1", `unknown role "internal-rpc": known are "rpc", "cancel", `},
 	} {
 		w.Send(test.message)
-		a := w.refusal()
+		a := w.rejection()
 		if a.Role != test.role || a.U != test.u || a.Error.Code < 1004 || !strings.Contains(a.Error.Message, test.says) {
 			t.Errorf("%s\ngot %s", test.message, a.Text)
 		}
@@ -196,7 +196,7 @@ func TestWorkerMessageMalformed(t *testing.T) {
 	w.hello(`{"fun":"f"}`)
 	w.Send(`{"role":"internal-answer","u":"w1","answer":1}`)
 	w.Alive()
-	w.working(testkit.Connect(t, s.URL()), "f") // its u is w1 all the same
+	w.roundTrip(testkit.Connect(t, s.URL()), "f") // its u is w1 all the same
 }
 
 // TestWorkerOfAnotherCluster: the worker gets an error, its link is closed, and
@@ -208,10 +208,10 @@ func TestWorkerOfAnotherCluster(t *testing.T) {
 		"none":    `{"what":"HELLO","funs":["f"]}`,
 	} {
 		t.Run(name, func(t *testing.T) {
-			w := newHand(t, s.URL(), websocket.Dialer{})
-			w.says(`{"what":"HELLO","cluster_id":"blue","funs":["g"]}`, `{"role":"server-response","u":"h","r":"ADDED","error":null}`)
+			w := newFakeWorker(t, s.URL(), websocket.Dialer{})
+			w.exchange(`{"what":"HELLO","cluster_id":"blue","funs":["g"]}`, `{"role":"server-response","u":"h","r":"ADDED","error":null}`)
 			w.notice(notice)
-			a := w.refusal()
+			a := w.rejection()
 			if a.Role != "server-response" || a.Error.Code != int(mpreg.WrongCluster) || !strings.Contains(a.Error.Message, `and this node is of "blue"`) {
 				t.Errorf("got %s", a.Text)
 			}
@@ -230,11 +230,11 @@ func TestWorkerNeedsNodeIdentity(t *testing.T) {
 	s := testkit.Serve(t, mpreg.Config{}, mpreg.WithAuthenticator(func(_ context.Context, c mpreg.Credentials) (mpreg.Identity, error) {
 		return mpreg.Identity{Name: c.Token, Node: c.Token == "worker"}, nil
 	}))
-	w := newHand(t, s.URL(), websocket.Dialer{})
+	w := newFakeWorker(t, s.URL(), websocket.Dialer{})
 	refused := func(code mpreg.Code) {
 		t.Helper()
 		w.notice(`{"what":"HELLO","funs":["f"]}`)
-		if a := w.refusal(); a.Role != "server-response" || a.U != "h" || a.Error.Code != int(code) || len(s.Functions()) > 0 {
+		if a := w.rejection(); a.Role != "server-response" || a.U != "h" || a.Error.Code != int(code) || len(s.Functions()) > 0 {
 			t.Errorf("want the code %d, got %s", code, a.Text)
 		}
 	}
@@ -249,14 +249,14 @@ func TestWorkerNeedsNodeIdentity(t *testing.T) {
 		}
 	}
 	w.hello(`{"fun":"f"}`)
-	w.working(testkit.Connect(t, s.URL(), mpreg.WithToken("ann")), "f")
+	w.roundTrip(testkit.Connect(t, s.URL(), mpreg.WithToken("ann")), "f")
 }
 
 // TestWorkerAndRegister: functions of the program and those of workers are
 // separate.
 func TestWorkerAndRegister(t *testing.T) {
 	s := testkit.Serve(t, mpreg.Config{})
-	w := hire(t, s, `{"fun":"f"}`)
+	w := registerWorker(t, s, `{"fun":"f"}`)
 	err := s.Register("f", func() {})
 	if err == nil || err.Error() != `mpreg: registering "f": a worker offers it already without locs` {
 		t.Errorf("got %v", err)
@@ -272,7 +272,7 @@ func TestWorkerAndRegister(t *testing.T) {
 	if diff := cmp.Diff([]string{"f[]"}, offersOf(s)); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)
 	}
-	w.working(s.Client(), "f")
+	w.roundTrip(s.Client(), "f")
 }
 
 // TestWorkerHooks: authorizers, interceptors and observers of a node also see
@@ -292,13 +292,13 @@ func TestWorkerHooks(t *testing.T) {
 			}
 			return nil
 		}))
-	w := hire(t, s, `{"fun":"f"}`)
+	w := registerWorker(t, s, `{"fun":"f"}`)
 	c := testkit.Connect(t, s.URL())
 	_, err := c.Call(t.Context(), "f", 1, 2)
 	if e := testkit.AsError(t, err); e.Code != mpreg.PermissionDenied || e.Executed != mpreg.ExecutedNo {
 		t.Errorf("got %v", err)
 	}
-	w.working(c, "f") // this is the first call that the worker gets
+	w.roundTrip(c, "f") // this is the first call that the worker gets
 	if n := passed.Load(); n != 1 {
 		t.Errorf("the interceptor saw %d calls, want the one that was allowed", n)
 	}
@@ -321,10 +321,10 @@ func TestWorkerRanWhateverFollows(t *testing.T) {
 				return mpreg.Value{}, &mpreg.Error{Code: mpreg.Unavailable, Message: "the audit log is down", Executed: said}
 			}
 		}))
-		w := hire(t, s, `{"fun":"f"}`)
+		w := registerWorker(t, s, `{"fun":"f"}`)
 		c := testkit.Connect(t, s.URL())
 		result := testkit.Later(func() (mpreg.Value, error) { return c.Call(t.Context(), "f") })
-		w.done(w.job(), `1`)
+		w.respond(w.job(), `1`)
 		if e := testkit.AsError(t, testkit.Within(t, "the result", result).Err); e.Code != mpreg.Unavailable || e.Executed != want {
 			t.Errorf("it said %q: got %v", said, e)
 		}
@@ -336,13 +336,13 @@ func TestWorkerRanWhateverFollows(t *testing.T) {
 // Another call that the worker ran goes to the next worker, as after any loss.
 func TestWorkerFindsCallTooLarge(t *testing.T) {
 	s := testkit.Serve(t, mpreg.Config{})
-	first := hire(t, s, `{"fun":"f","idempotent":true}`)
+	first := registerWorker(t, s, `{"fun":"f","idempotent":true}`)
 	c := testkit.Connect(t, s.URL())
 	small := testkit.Later(func() (mpreg.Value, error) { return c.Call(t.Context(), "f", "small") })
 	first.job()
 	large := testkit.Later(func() (mpreg.Value, error) { return c.Call(t.Context(), "f", strings.Repeat("x", 100_000)) })
 	first.job()
-	second := hire(t, s, `{"fun":"f","idempotent":true}`)
+	second := registerWorker(t, s, `{"fun":"f","idempotent":true}`)
 	testkit.Must(t, first.WriteMessage(websocket.CloseMessage, websocket.FormatCloseMessage(websocket.CloseMessageTooBig, "")))
 
 	var e *mpreg.Error
@@ -354,7 +354,7 @@ func TestWorkerFindsCallTooLarge(t *testing.T) {
 	if string(j.Args[0]) != `"small"` {
 		t.Errorf("the second worker got %.80s", j.text)
 	}
-	second.done(j, `1`)
+	second.respond(j, `1`)
 	if got := testkit.Within(t, "the small call", small); got.Err != nil {
 		t.Errorf("the small call: %v", got.Err)
 	}

@@ -13,11 +13,10 @@ import (
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
-// impostors serves on l until the test ends, and returns a stranger for each
-// link that is dialed there.
-func impostors(t testing.TB, l net.Listener) <-chan *stranger {
+// serveFakeNode serves on l until the test ends and delivers a rawPeer for each accepted link.
+func serveFakeNode(t testing.TB, l net.Listener) <-chan *rawPeer {
 	t.Helper()
-	dialed, over := make(chan *stranger), make(chan struct{})
+	dialed, over := make(chan *rawPeer), make(chan struct{})
 	upgrader := websocket.Upgrader{Subprotocols: []string{wire.Subprotocol}}
 	server := &http.Server{ReadHeaderTimeout: testkit.Patience, Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		ws, err := upgrader.Upgrade(w, r, nil)
@@ -25,7 +24,7 @@ func impostors(t testing.TB, l net.Listener) <-chan *stranger {
 			return // the dialing end gave up
 		}
 		select {
-		case dialed <- &stranger{t: t, ws: ws, lastID: 1 << 40}:
+		case dialed <- &rawPeer{t: t, ws: ws, lastID: 1 << 40}:
 			<-over
 		case <-over:
 		}
@@ -44,12 +43,12 @@ func impostors(t testing.TB, l net.Listener) <-chan *stranger {
 	return dialed
 }
 
-// clientOf returns a Go client that is connected to an impostor, and the
-// impostor, which has said HELLO with h.
-func clientOf(t testing.TB, h *wire.Hello, opts ...mpreg.ClientOption) (*mpreg.Client, *stranger) {
+// clientOf returns a Go client and the fake node it is connected to, which has sent h as
+// its HELLO.
+func clientOf(t testing.TB, h *wire.Hello, opts ...mpreg.ClientOption) (*mpreg.Client, *rawPeer) {
 	t.Helper()
 	l, url := testkit.Listen(t)
-	dialed := impostors(t, l)
+	dialed := serveFakeNode(t, l)
 	c := testkit.Connect(t, url, opts...)
 	ready := testkit.Later(func() (struct{}, error) { return struct{}{}, c.Ready(t.Context()) })
 	p := testkit.Within(t, "the client dials", dialed)
@@ -60,21 +59,21 @@ func clientOf(t testing.TB, h *wire.Hello, opts ...mpreg.ClientOption) (*mpreg.C
 	return c, p
 }
 
-// impostorsOf returns a client that has the URLs of several impostors.
-func impostorsOf(t *testing.T, hosts ...string) (c *mpreg.Client, dialed map[string]<-chan *stranger) {
+// clientOfFakeNodes returns a client configured with the URLs of several fake nodes.
+func clientOfFakeNodes(t *testing.T, hosts ...string) (c *mpreg.Client, dialed map[string]<-chan *rawPeer) {
 	t.Helper()
 	m := testkit.NewNetwork(hosts...)
-	dialed = make(map[string]<-chan *stranger)
+	dialed = make(map[string]<-chan *rawPeer)
 	var urls []string
 	for _, host := range hosts {
-		dialed[host] = impostors(t, m[host])
+		dialed[host] = serveFakeNode(t, m[host])
 		urls = append(urls, "ws://"+host)
 	}
 	return testkit.Connect(t, strings.Join(urls, ","), mpreg.WithDialer(m.Dial)), dialed
 }
 
 // welcome accepts the link of a client that dials a node.
-func welcome(t *testing.T, dialed <-chan *stranger, id string) *stranger {
+func welcome(t *testing.T, dialed <-chan *rawPeer, id string) *rawPeer {
 	t.Helper()
 	p := <-dialed
 	p.hello()

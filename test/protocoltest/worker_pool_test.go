@@ -19,12 +19,12 @@ import (
 // whichever functions these call.
 func TestWorkersShare(t *testing.T) {
 	s := testkit.Serve(t, mpreg.Config{})
-	a := hire(t, s, `{"fun":"f"},{"fun":"g"}`)
-	b := hire(t, s, `{"fun":"f"}`)
+	a := registerWorker(t, s, `{"fun":"f"},{"fun":"g"}`)
+	b := registerWorker(t, s, `{"fun":"f"}`)
 	c := testkit.Connect(t, s.URL())
 	var jobs []job
 	var results []<-chan testkit.Outcome[string]
-	call := func(fn string, to hand) {
+	call := func(fn string, to fakeWorker) {
 		t.Helper()
 		result := testkit.Later(func() (string, error) { return mpreg.Call[string](t.Context(), c, fn) })
 		jobs, results = append(jobs, to.job()), append(results, result)
@@ -33,11 +33,11 @@ func TestWorkersShare(t *testing.T) {
 	call("g", a)
 	call("f", b)
 	call("f", b)
-	a.done(jobs[0], `"0"`)
+	a.respond(jobs[0], `"0"`)
 	testkit.Within(t, "the result", results[0])
 	call("f", a)
-	for i, to := range map[int]hand{1: a, 2: b, 3: b, 4: a} {
-		to.done(jobs[i], fmt.Sprintf(`"%d"`, i))
+	for i, to := range map[int]fakeWorker{1: a, 2: b, 3: b, 4: a} {
+		to.respond(jobs[i], fmt.Sprintf(`"%d"`, i))
 		if got := testkit.Within(t, "the result", results[i]); got.Value != fmt.Sprint(i) || got.Err != nil {
 			t.Errorf("call %d: %v", i, got)
 		}
@@ -46,8 +46,8 @@ func TestWorkersShare(t *testing.T) {
 	for range 4 {
 		first := testkit.Later(func() (string, error) { return mpreg.Call[string](t.Context(), c, "f") })
 		second := testkit.Later(func() (string, error) { return mpreg.Call[string](t.Context(), c, "f") })
-		a.done(a.job(), `"well"`)
-		b.done(b.job(), `"well"`)
+		a.respond(a.job(), `"well"`)
+		b.respond(b.job(), `"well"`)
 		testkit.Within(t, "the first result", first)
 		testkit.Within(t, "the second result", second)
 	}
@@ -60,14 +60,14 @@ func TestWorkerLost(t *testing.T) {
 		t.Run(fmt.Sprintf("idempotent %t", idempotent), func(t *testing.T) {
 			s := testkit.Serve(t, mpreg.Config{})
 			offer := fmt.Sprintf(`{"fun":"f","idempotent":%t}`, idempotent)
-			w := hire(t, s, offer)
+			w := registerWorker(t, s, offer)
 			c := testkit.Connect(t, s.URL())
 			lost := testkit.Later(func() (string, error) { return mpreg.Call[string](t.Context(), c, "f") })
 			w.job()
-			other := hire(t, s, offer)
+			other := registerWorker(t, s, offer)
 			testkit.Must(t, w.Close())
 			if idempotent {
-				other.done(other.job(), `"again"`)
+				other.respond(other.job(), `"again"`)
 			}
 			got := testkit.Within(t, "the result", lost)
 			if idempotent {
@@ -80,7 +80,7 @@ func TestWorkerLost(t *testing.T) {
 			if e.Code != mpreg.Unavailable || e.Executed != mpreg.ExecutedMaybe || !strings.HasPrefix(e.Message, "the worker that ran the function is gone: ") {
 				t.Errorf("got %v", e)
 			}
-			other.working(c, "f") // this is the first call that the worker gets
+			other.roundTrip(c, "f") // this is the first call that the worker gets
 		})
 	}
 }
@@ -89,7 +89,7 @@ func TestWorkerLost(t *testing.T) {
 // too, and may have run.
 func TestWorkerLostAlone(t *testing.T) {
 	s := testkit.Serve(t, mpreg.Config{})
-	w := hire(t, s, `{"fun":"f","idempotent":true}`)
+	w := registerWorker(t, s, `{"fun":"f","idempotent":true}`)
 	lost := testkit.Later(func() (mpreg.Value, error) { return s.Client().Call(t.Context(), "f") })
 	w.job()
 	testkit.Must(t, w.Close())
@@ -105,8 +105,8 @@ func TestWorkerLostAlone(t *testing.T) {
 // has answered, and running calls go on.
 func TestWorkerGoodbye(t *testing.T) {
 	s := testkit.Serve(t, mpreg.Config{})
-	w := hire(t, s, `{"fun":"f"},{"fun":"f","locs":["a"]},{"fun":"g"},{"fun":"h","locs":["a","b"]},{"fun":"h","locs":["a"]}`)
-	other := hire(t, s, `{"fun":"g"}`)
+	w := registerWorker(t, s, `{"fun":"f"},{"fun":"f","locs":["a"]},{"fun":"g"},{"fun":"h","locs":["a","b"]},{"fun":"h","locs":["a"]}`)
+	other := registerWorker(t, s, `{"fun":"g"}`)
 	c := testkit.Connect(t, s.URL())
 	running := testkit.Later(func() (string, error) { return mpreg.Call[string](t.Context(), c.With(mpreg.At("a")), "f") })
 	j := w.job()
@@ -124,26 +124,26 @@ func TestWorkerGoodbye(t *testing.T) {
 		{`{"what":"GOODBYE"}`, []string{"g[]"}},
 		{`{"what":"GOODBYE","funs":[]}`, []string{"g[]"}},
 	} {
-		w.says(step.notice, gone)
+		w.exchange(step.notice, gone)
 		if diff := cmp.Diff(step.want, offersOf(s)); diff != "" {
 			t.Errorf("after %s (-want +got):\n%s", step.notice, diff)
 		}
 	}
-	w.done(j, `"in peace"`)
+	w.respond(j, `"in peace"`)
 	if got := testkit.Within(t, "the result", running); got.Value != "in peace" || got.Err != nil {
 		t.Errorf("the running call: %v", got)
 	}
-	other.working(c, "g")
+	other.roundTrip(c, "g")
 	w.hello(`{"fun":"f"}`)
-	w.working(c, "f")
-	newHand(t, s.URL(), websocket.Dialer{}).says(`{"what":"GOODBYE"}`, gone) // this one has never said HELLO
+	w.roundTrip(c, "f")
+	newFakeWorker(t, s.URL(), websocket.Dialer{}).exchange(`{"what":"GOODBYE"}`, gone) // this one has never said HELLO
 }
 
 // TestWorkerCallTooLarge: a call that is larger than a message may be is refused, and
 // costs no worker its link.
 func TestWorkerCallTooLarge(t *testing.T) {
 	s := testkit.Serve(t, mpreg.Config{MaxMessageBytes: 4096})
-	w := hire(t, s, `{"fun":"f"}`)
+	w := registerWorker(t, s, `{"fun":"f"}`)
 	c := testkit.Connect(t, s.URL())
 	r := mpreg.NewRequest()
 	half := r.Add("echo", strings.Repeat("x", 2048))
@@ -152,22 +152,22 @@ func TestWorkerCallTooLarge(t *testing.T) {
 	if e := testkit.AsError(t, err); e.Code != mpreg.ResourceExhausted || e.Executed != mpreg.ExecutedNo || e.Details["limit"] != "message_bytes" || e.Function != "f" {
 		t.Errorf("got %v %v", e, e.Details)
 	}
-	w.working(c, "f") // this is the first call that the worker gets
+	w.roundTrip(c, "f") // this is the first call that the worker gets
 
 	// A worker may take less than the node.
-	w.says(`{"what":"HELLO","message_bytes":1000,"offers":[{"fun":"f"}]}`, `{"role":"server-response","u":"h","r":"ADDED","error":null}`)
+	w.exchange(`{"what":"HELLO","message_bytes":1000,"offers":[{"fun":"f"}]}`, `{"role":"server-response","u":"h","r":"ADDED","error":null}`)
 	_, err = c.Call(t.Context(), "f", strings.Repeat("x", 1000))
 	if e := testkit.AsError(t, err); e.Code != mpreg.ResourceExhausted || e.Executed != mpreg.ExecutedNo || e.Details["max"] != int64(1000) {
 		t.Errorf("got %v %v", e, e.Details)
 	}
-	w.working(c, "f")
+	w.roundTrip(c, "f")
 }
 
 // TestWorkerKnowsTheOffer: a worker with several offers of a function is told which of them a call
 // is for.
 func TestWorkerKnowsTheOffer(t *testing.T) {
 	s := testkit.Serve(t, mpreg.Config{})
-	w := hire(t, s, `{"fun":"f","locs":["small"]},{"fun":"f","locs":["large","gpu"]}`)
+	w := registerWorker(t, s, `{"fun":"f","locs":["small"]},{"fun":"f","locs":["large","gpu"]}`)
 	for _, row := range []struct{ at, want string }{
 		{"small", `"locs":["small"],"offer_locs":["small"],`},
 		{"gpu", `"locs":["gpu"],"offer_locs":["gpu","large"],`},
@@ -177,7 +177,7 @@ func TestWorkerKnowsTheOffer(t *testing.T) {
 		if !strings.Contains(j.text, row.want) {
 			t.Errorf("at %s: got %s", row.at, j.text)
 		}
-		w.done(j, "1")
+		w.respond(j, "1")
 		testkit.Must(t, testkit.Within(t, "the result", result).Err)
 	}
 }
@@ -187,8 +187,8 @@ func TestWorkerKnowsTheOffer(t *testing.T) {
 func TestWorkerDrain(t *testing.T) {
 	s := testkit.NewServer(t, mpreg.Config{})
 	stop := testkit.Run(t, s)
-	w := hire(t, s, `{"fun":"f"}`)
-	late := newHand(t, s.URL(), websocket.Dialer{})
+	w := registerWorker(t, s, `{"fun":"f"}`)
+	late := newFakeWorker(t, s.URL(), websocket.Dialer{})
 	c := testkit.Connect(t, s.URL())
 	result := testkit.Later(func() (string, error) { return mpreg.Call[string](t.Context(), c, "f") })
 	j := w.job()
@@ -197,13 +197,13 @@ func TestWorkerDrain(t *testing.T) {
 		_, err := s.Client().Call(t.Context(), "echo", 1)
 		return errors.Is(err, mpreg.Unavailable)
 	})
-	for _, h := range []hand{late, w} {
+	for _, h := range []fakeWorker{late, w} {
 		h.notice(`{"what":"HELLO","funs":["g"]}`)
-		if a := h.refusal(); a.Role != "server-response" || a.Error.Code != int(mpreg.Unavailable) || a.Error.Details["executed"] != "no" {
+		if a := h.rejection(); a.Role != "server-response" || a.Error.Code != int(mpreg.Unavailable) || a.Error.Details["executed"] != "no" {
 			t.Errorf("got %s", a.Text)
 		}
 	}
-	w.done(j, `"finished"`)
+	w.respond(j, `"finished"`)
 	if got := testkit.Within(t, "the result", result); got.Value != "finished" || got.Err != nil {
 		t.Errorf("got %v", got)
 	}
@@ -224,7 +224,7 @@ func TestWorkerDeadline(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		network := testkit.NewNetwork("node")
 		s := testkit.Serve(t, mpreg.Config{}, mpreg.WithListener(network["node"]))
-		w := newHand(t, "ws://node", websocket.Dialer{NetDialContext: network.Dial})
+		w := newFakeWorker(t, "ws://node", websocket.Dialer{NetDialContext: network.Dial})
 		w.hello(`{"fun":"f"}`)
 		c := testkit.Connect(t, "ws://node", mpreg.WithDialer(network.Dial), mpreg.Timeout(900*time.Millisecond))
 		result := testkit.Later(func() (mpreg.Value, error) { return c.Call(t.Context(), "f") })
@@ -238,9 +238,9 @@ func TestWorkerDeadline(t *testing.T) {
 		if got, want := w.Next(), `{"role":"cancel","u":"`+j.U+`"}`; got != want {
 			t.Errorf(" got %s\nwant %s", got, want)
 		}
-		w.done(j, `1`)
-		w.done(j, `2`)
-		w.working(testkit.Connect(t, "ws://node", mpreg.WithDialer(network.Dial)), "f")
+		w.respond(j, `1`)
+		w.respond(j, `2`)
+		w.roundTrip(testkit.Connect(t, "ws://node", mpreg.WithDialer(network.Dial)), "f")
 		_ = s
 	})
 }
@@ -251,7 +251,7 @@ func TestWorkerDeaf(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		network := testkit.NewNetwork("node")
 		testkit.Serve(t, mpreg.Config{WriteTimeout: 5 * time.Second, MaxQueueBytes: 1000}, mpreg.WithListener(network["node"]))
-		w := newHand(t, "ws://node", websocket.Dialer{NetDialContext: network.Dial})
+		w := newFakeWorker(t, "ws://node", websocket.Dialer{NetDialContext: network.Dial})
 		w.hello(`{"fun":"f"}`)
 		c := testkit.Connect(t, "ws://node", mpreg.WithDialer(network.Dial))
 		var results []<-chan testkit.Outcome[mpreg.Value]
@@ -280,20 +280,20 @@ func TestWorkerDeaf(t *testing.T) {
 func TestWorkersOfACluster(t *testing.T) {
 	nodes := testkit.Trio(t, func(int, *mpreg.Server) {})
 	offer := `{"fun":"f","locs":["gpu"],"idempotent":true}`
-	first := hire(t, nodes[1], offer)
+	first := registerWorker(t, nodes[1], offer)
 	testkit.Acquainted(t, nodes[:]...)
 	c := testkit.Connect(t, nodes[0].URL()).With(mpreg.At("gpu"))
 	result := testkit.Later(func() (string, error) { return mpreg.Call[string](t.Context(), c, "f") })
 	first.job()
-	second := hire(t, nodes[2], offer)
+	second := registerWorker(t, nodes[2], offer)
 	testkit.Acquainted(t, nodes[:]...)
 	testkit.Must(t, first.Close())
 	j := second.job()
-	second.done(j, `"from node-2"`)
+	second.respond(j, `"from node-2"`)
 	if got := testkit.Within(t, "the result", result); got.Value != "from node-2" || got.Err != nil {
 		t.Errorf("got %v", got)
 	}
-	second.says(`{"what":"GOODBYE"}`, `{"role":"server-response","u":"h","r":"GONE","error":null}`)
+	second.exchange(`{"what":"GOODBYE"}`, `{"role":"server-response","u":"h","r":"GONE","error":null}`)
 	testkit.Acquainted(t, nodes[:]...)
 	if _, err := testkit.Connect(t, nodes[0].URL()).With(mpreg.At("gpu")).Call(t.Context(), "f"); !errors.Is(err, mpreg.NotFound) {
 		t.Errorf("then %v", err)

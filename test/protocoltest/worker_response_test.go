@@ -18,7 +18,7 @@ import (
 // valid one. The worker can't deny that the function ran.
 func TestWorkerErrors(t *testing.T) {
 	s := testkit.Serve(t, mpreg.Config{Name: "n"})
-	w := hire(t, s, `{"fun":"f"}`)
+	w := registerWorker(t, s, `{"fun":"f"}`)
 	c := testkit.Connect(t, s.URL())
 	for _, test := range []struct {
 		failure string
@@ -34,7 +34,7 @@ func TestWorkerErrors(t *testing.T) {
 		{`{"code":1003,"message":"a liar","details":{"executed":"no","node":"other","function":"g","command":"h","hop":4}}`, mpreg.Error{Code: mpreg.Failed, Message: "a liar"}},
 	} {
 		result := testkit.Later(func() (mpreg.Value, error) { return c.Call(t.Context(), "f") })
-		w.fails(w.job(), test.failure)
+		w.respondError(w.job(), test.failure)
 		got := testkit.AsError(t, testkit.Within(t, "the result", result).Err)
 		test.want.Command, test.want.Function, test.want.Node, test.want.Executed = "f", "f", "n", mpreg.ExecutedYes
 		if diff := cmp.Diff(describeError(&test.want), describeError(got)); diff != "" {
@@ -48,11 +48,11 @@ func describeError(e *mpreg.Error) string {
 	return fmt.Sprintf("%d %s %q %q %q %v %v", e.Code, e.Message, e.Command, e.Function, e.Node, e.Executed, e.Details)
 }
 
-// TestWorkerAnswersBadly: the worker gets an error, its call fails, and its
+// TestWorkerBadResponses: the worker gets an error, its call fails, and its
 // link stays open.
-func TestWorkerAnswersBadly(t *testing.T) {
+func TestWorkerBadResponses(t *testing.T) {
 	s := testkit.Serve(t, mpreg.Config{MaxMessageBytes: 10_000})
-	w := hire(t, s, `{"fun":"f"}`)
+	w := registerWorker(t, s, `{"fun":"f"}`)
 	c := testkit.Connect(t, s.URL())
 	for _, test := range []struct {
 		answer string // with %s for the u
@@ -70,10 +70,10 @@ func TestWorkerAnswersBadly(t *testing.T) {
 		if e.Code != test.code || !strings.Contains(e.Message, test.says) || e.Executed != mpreg.ExecutedYes {
 			t.Errorf("got %v", e)
 		}
-		if a := w.refusal(); a.Role != "rpc-response" || a.U != j.U || a.Error.Code != int(mpreg.InvalidRequest) && test.code == mpreg.Internal {
+		if a := w.rejection(); a.Role != "rpc-response" || a.U != j.U || a.Error.Code != int(mpreg.InvalidRequest) && test.code == mpreg.Internal {
 			t.Errorf("the worker was told %s", a.Text)
 		}
-		w.working(c, "f")
+		w.roundTrip(c, "f")
 	}
 }
 
@@ -81,7 +81,7 @@ func TestWorkerAnswersBadly(t *testing.T) {
 // start.
 func TestWorkerArguments(t *testing.T) {
 	s := testkit.Serve(t, mpreg.Config{})
-	w := hire(t, s, `{"fun":"f"}`)
+	w := registerWorker(t, s, `{"fun":"f"}`)
 	testkit.Must(t, s.Register("forge", func() mpreg.Value { return codec.Raw(codec.JSON{}, []byte(`1],"u":"w9","x":[2`)) }))
 	c := testkit.Connect(t, s.URL())
 	r := mpreg.NewRequest()
@@ -90,14 +90,14 @@ func TestWorkerArguments(t *testing.T) {
 	if e := testkit.AsError(t, err); e.Code != mpreg.InvalidArgument || e.Executed != mpreg.ExecutedNo || e.Command != "f" {
 		t.Errorf("got %v", err)
 	}
-	w.working(c, "f") // this is the first call that the worker gets
+	w.roundTrip(c, "f") // this is the first call that the worker gets
 }
 
 // TestWorkerCanceled: if a caller gives up, its worker is told. An answer that
 // comes all the same does no harm.
 func TestWorkerCanceled(t *testing.T) {
 	s := testkit.Serve(t, mpreg.Config{})
-	w := hire(t, s, `{"fun":"f"}`)
+	w := registerWorker(t, s, `{"fun":"f"}`)
 	c := testkit.Connect(t, s.URL())
 	ctx, cancel := context.WithCancel(t.Context())
 	result := testkit.Later(func() (mpreg.Value, error) { return c.Call(ctx, "f") })
@@ -109,6 +109,6 @@ func TestWorkerCanceled(t *testing.T) {
 	if got, want := w.Next(), `{"role":"cancel","u":"`+j.U+`"}`; got != want {
 		t.Errorf(" got %s\nwant %s", got, want)
 	}
-	w.done(j, `"too late"`)
-	w.working(c, "f")
+	w.respond(j, `"too late"`)
+	w.roundTrip(c, "f")
 }

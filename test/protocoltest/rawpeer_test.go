@@ -14,9 +14,9 @@ import (
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
-// stranger is an end of a link that sends whatever bytes a test wants, as a
-// client, as a node that dials, or as a node that is dialed.
-type stranger struct {
+// rawPeer is one end of a link that sends arbitrary bytes, acting as a client, a dialing
+// node or an accepting node.
+type rawPeer struct {
 	t      testing.TB
 	ws     *websocket.Conn
 	rest   []byte // frames of the message that was read last
@@ -24,45 +24,45 @@ type stranger struct {
 }
 
 // dialFrames opens a link that carries frames, and sends nothing on it.
-func dialFrames(t testing.TB, url string, dialer websocket.Dialer) *stranger {
+func dialFrames(t testing.TB, url string, dialer websocket.Dialer) *rawPeer {
 	t.Helper()
 	dialer.Subprotocols = []string{wire.Subprotocol}
 	ws := testkit.Dial(t, url, dialer)
 	if ws.Subprotocol() != wire.Subprotocol {
 		t.Fatalf("the node chose the subprotocol %q", ws.Subprotocol())
 	}
-	return &stranger{t: t, ws: ws.Conn, lastID: 1 << 40}
+	return &rawPeer{t: t, ws: ws.Conn, lastID: 1 << 40}
 }
 
 // clientAt opens a link to s, and says HELLO on it as a client.
-func clientAt(t testing.TB, s *mpreg.Server) *stranger {
+func clientAt(t testing.TB, s *mpreg.Server) *rawPeer {
 	t.Helper()
 	p := dialFrames(t, s.URL(), websocket.Dialer{})
 	p.greet(clientHello())
 	return p
 }
 
-func (p *stranger) send(frames ...[]byte) {
+func (p *rawPeer) send(frames ...[]byte) {
 	p.t.Helper()
 	testkit.Must(p.t, p.ws.WriteMessage(websocket.BinaryMessage, message(frames...)))
 }
 
 // greet says HELLO, and returns the HELLO of the other end.
-func (p *stranger) greet(h *wire.Hello) *wire.Hello {
+func (p *rawPeer) greet(h *wire.Hello) *wire.Hello {
 	p.t.Helper()
 	p.send(helloFrame(p.t, h))
 	return p.hello()
 }
 
 // join says HELLO as a node, and gossips what it offers.
-func (p *stranger) join(h *wire.Hello, functions ...string) {
+func (p *rawPeer) join(h *wire.Hello, functions ...string) {
 	p.t.Helper()
 	p.greet(h)
 	p.send(gossipFrame(p.t, h, functions...))
 }
 
 // hello reads the other end's HELLO.
-func (p *stranger) hello() *wire.Hello {
+func (p *rawPeer) hello() *wire.Hello {
 	p.t.Helper()
 	_, body := p.receive(wire.KindHello)
 	h, err := wire.DecodeHello(body)
@@ -71,7 +71,7 @@ func (p *stranger) hello() *wire.Hello {
 }
 
 // next reads a frame that is neither gossip nor OTHERS: nodes send those whenever they know more.
-func (p *stranger) next() (wire.FrameHeader, []byte, error) {
+func (p *rawPeer) next() (wire.FrameHeader, []byte, error) {
 	for {
 		h, body, err := p.any()
 		if err != nil || h.Kind != wire.KindGossip && h.Kind != wire.KindOthers {
@@ -80,7 +80,7 @@ func (p *stranger) next() (wire.FrameHeader, []byte, error) {
 	}
 }
 
-func (p *stranger) any() (wire.FrameHeader, []byte, error) {
+func (p *rawPeer) any() (wire.FrameHeader, []byte, error) {
 	if len(p.rest) == 0 {
 		if err := p.ws.SetReadDeadline(time.Now().Add(testkit.Patience)); err != nil {
 			return wire.FrameHeader{}, nil, err
@@ -102,7 +102,7 @@ func (p *stranger) any() (wire.FrameHeader, []byte, error) {
 }
 
 // receive reads a frame of a kind.
-func (p *stranger) receive(kind wire.FrameKind) (id uint64, body []byte) {
+func (p *rawPeer) receive(kind wire.FrameKind) (id uint64, body []byte) {
 	p.t.Helper()
 	h, body, err := p.next()
 	if err != nil {
@@ -115,7 +115,7 @@ func (p *stranger) receive(kind wire.FrameKind) (id uint64, body []byte) {
 }
 
 // request reads a CALL or a REQUEST and returns its id.
-func (p *stranger) request(kind wire.FrameKind) (uint64, *wire.Request) {
+func (p *rawPeer) request(kind wire.FrameKind) (uint64, *wire.Request) {
 	p.t.Helper()
 	id, body := p.receive(kind)
 	r, err := new(wire.RequestBuffer).Decode(wire.FrameHeader{Kind: kind, ID: id}, body, nil, new(wire.DecodeCache))
@@ -125,7 +125,7 @@ func (p *stranger) request(kind wire.FrameKind) (uint64, *wire.Request) {
 }
 
 // result reads the RESULT of id.
-func (p *stranger) result(id uint64) *wire.Response {
+func (p *rawPeer) result(id uint64) *wire.Response {
 	p.t.Helper()
 	got, body := p.receive(wire.KindResult)
 	r, err := wire.DecodeFrameResponse(wire.FrameHeader{Kind: wire.KindResult, ID: got}, body, nil)
@@ -136,9 +136,8 @@ func (p *stranger) result(id uint64) *wire.Response {
 	return r
 }
 
-// refused reads the ERROR of id, and checks its code and that it has these
-// words.
-func (p *stranger) refused(id uint64, code mpreg.Code, says ...string) *wire.Error {
+// rejected reads the ERROR for id and checks its code and message.
+func (p *rawPeer) rejected(id uint64, code mpreg.Code, says ...string) *wire.Error {
 	p.t.Helper()
 	got, body := p.receive(wire.KindError)
 	r, err := wire.DecodeFrameResponse(wire.FrameHeader{Kind: wire.KindError, ID: got}, body, nil)
@@ -157,7 +156,7 @@ func (p *stranger) refused(id uint64, code mpreg.Code, says ...string) *wire.Err
 
 // alive fails the test unless an ordinary call succeeds, and its answer is the
 // next one that comes.
-func (p *stranger) alive() {
+func (p *rawPeer) alive() {
 	p.t.Helper()
 	p.lastID++
 	p.send(callFrame(p.t, p.lastID, "echo", "yes"))
@@ -168,7 +167,7 @@ func (p *stranger) alive() {
 }
 
 // closed fails the test unless the other end closes the link with this status.
-func (p *stranger) closed(status int) {
+func (p *rawPeer) closed(status int) {
 	p.t.Helper()
 	h, body, err := p.next()
 	if err == nil {
@@ -180,7 +179,7 @@ func (p *stranger) closed(status int) {
 }
 
 // credits reads a CREDIT of id.
-func (p *stranger) credits(id uint64) (items, bytes uint64) {
+func (p *rawPeer) credits(id uint64) (items, bytes uint64) {
 	p.t.Helper()
 	got, body := p.receive(wire.KindCredit)
 	items, bytes, err := wire.DecodeCredit(body)
@@ -192,15 +191,15 @@ func (p *stranger) credits(id uint64) (items, bytes uint64) {
 }
 
 // canceled reads the CANCEL of id.
-func (p *stranger) canceled(id uint64) {
+func (p *rawPeer) canceled(id uint64) {
 	p.t.Helper()
 	if got, _ := p.receive(wire.KindCancel); got != id {
 		p.t.Fatalf("want a cancel of %d, got one of %d", id, got)
 	}
 }
 
-// memberOf returns a stranger that has joined s as a node.
-func memberOf(t testing.TB, s *mpreg.Server, h *wire.Hello, functions ...string) *stranger {
+// memberOf returns a rawPeer that has joined s as a node.
+func memberOf(t testing.TB, s *mpreg.Server, h *wire.Hello, functions ...string) *rawPeer {
 	t.Helper()
 	p := dialFrames(t, s.URL(), websocket.Dialer{})
 	p.join(h, functions...)
@@ -208,8 +207,8 @@ func memberOf(t testing.TB, s *mpreg.Server, h *wire.Hello, functions ...string)
 	return p
 }
 
-// answersCall has p answer a call that s forwards.
-func answersCall(t testing.TB, s *mpreg.Server, p *stranger, fn string) {
+// respondToCall makes p respond to a call that s forwards.
+func respondToCall(t testing.TB, s *mpreg.Server, p *rawPeer, fn string) {
 	t.Helper()
 	call := testkit.Later(func() (string, error) { return mpreg.Call[string](context.Background(), s.Client(), fn) })
 	id, r := p.request(wire.KindCall)

@@ -15,9 +15,8 @@ import (
 	"github.com/mpreg/mpreg/mpregtest"
 )
 
-// remakeSize is the size of the results that are lost: they are large enough to
-// stay at their nodes.
-const remakeSize = 1 << 17
+// lostResultSize is the size of the lost results, large enough that they stay on their nodes.
+const lostResultSize = 1 << 17
 
 // killHolder kills the first of these nodes that holds a result.
 func killHolder(t *testing.T, c *mpregtest.Cluster, nodes ...int) {
@@ -31,26 +30,26 @@ func killHolder(t *testing.T, c *mpregtest.Cluster, nodes ...int) {
 	t.Fatalf("none of nodes %d holds a result", nodes)
 }
 
-// remakeChain is a cluster of 7 nodes that node 0 coordinates. The function use
+// recomputeChain is a cluster of 7 nodes that node 0 coordinates. The function use
 // needs the result of turn, which needs the result of base. Node 1 offers base,
 // nodes 2 and 4 turn, and nodes 3 and 5 use, which waits for the gate at node
 // 6.
-type remakeChain struct {
+type recomputeChain struct {
 	*mpregtest.Cluster
 	gate         chan struct{}
 	bases, turns atomic.Int64 // how often base and turn ran
 }
 
-func newRemakeChain(t *testing.T, latency, takes time.Duration, base ...mpreg.FuncOption) *remakeChain {
+func newRecomputeChain(t *testing.T, latency, takes time.Duration, base ...mpreg.FuncOption) *recomputeChain {
 	t.Helper()
-	c := &remakeChain{gate: make(chan struct{})}
+	c := &recomputeChain{gate: make(chan struct{})}
 	c.Cluster = mpregtest.NewCluster(t, 7, mpregtest.Setup(func(i int, s *mpreg.Server) error {
 		switch i {
 		case 1:
 			return s.Register("base", mpreg.Func(func() string {
 				c.bases.Add(1)
 				testkit.Pass(takes)
-				return text(remakeSize)()
+				return text(lostResultSize)()
 			}, base...))
 		case 2, 4:
 			return s.Register("turn", mpreg.Func(func(s string) string {
@@ -68,12 +67,11 @@ func newRemakeChain(t *testing.T, latency, takes time.Duration, base ...mpreg.Fu
 	return c
 }
 
-// TestRemadeOnce: if a result that many commands need is lost, it is made again
-// once for all of them. Its input was released when the result was ready, and
-// is made again too. After the request no node holds anything.
-func TestRemadeOnce(t *testing.T) {
+// TestRecomputedOnce checks that a lost result is recomputed once for all its consumers, along
+// with its already released input. No node holds a result afterwards.
+func TestRecomputedOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := newRemakeChain(t, 5*time.Millisecond, 0, mpreg.Idempotent())
+		c := newRecomputeChain(t, 5*time.Millisecond, 0, mpreg.Idempotent())
 		r := mpreg.NewRequest()
 		turned, gate := r.Add("turn", r.Add("base")), r.Add("gate")
 		uses := make([]*mpreg.Command, 8)
@@ -88,8 +86,8 @@ func TestRemadeOnce(t *testing.T) {
 		got := <-done
 		testkit.Must(t, got.Err)
 		for _, use := range uses {
-			if n, err := mpreg.Get[int](got.Value, use); err != nil || n != 2*remakeSize {
-				t.Errorf("got %d, %v, want %d", n, err, 2*remakeSize)
+			if n, err := mpreg.Get[int](got.Value, use); err != nil || n != 2*lostResultSize {
+				t.Errorf("got %d, %v, want %d", n, err, 2*lostResultSize)
 			}
 		}
 		if turns, bases := c.turns.Load(), c.bases.Load(); turns != 2 || bases != 2 {
@@ -100,14 +98,14 @@ func TestRemadeOnce(t *testing.T) {
 	})
 }
 
-// TestKeptForRemaking: if a result can't be made again, it is kept while a
-// result that was made from it is held by another node, because that may be
-// lost. This holds at whatever moment its other consumer ends.
-func TestKeptForRemaking(t *testing.T) {
+// TestKeptForRecomputing checks that a result that cannot be recomputed is retained while
+// another node holds, and may lose, a result derived from it, regardless of when its other
+// consumer finishes.
+func TestKeptForRecomputing(t *testing.T) {
 	for _, offset := range []time.Duration{0, 100 * time.Millisecond, 225 * time.Millisecond} {
 		t.Run(offset.String(), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				c := newRemakeChain(t, 50*time.Millisecond, 0)
+				c := newRecomputeChain(t, 50*time.Millisecond, 0)
 				other := make(chan struct{})
 				testkit.Must(t, c.Node(3).Server().Register("other", func(s string) int { <-other; return len(s) }))
 				testkit.Pass(time.Second)
@@ -124,7 +122,7 @@ func TestKeptForRemaking(t *testing.T) {
 				close(other)
 				got := <-done
 				testkit.Must(t, got.Err)
-				if n, err := mpreg.Get[int](got.Value, use); err != nil || n != 2*remakeSize || c.bases.Load() != 1 {
+				if n, err := mpreg.Get[int](got.Value, use); err != nil || n != 2*lostResultSize || c.bases.Load() != 1 {
 					t.Errorf("got %d, %v; base ran %d times", n, err, c.bases.Load())
 				}
 				testkit.Pass(time.Second)
@@ -134,14 +132,13 @@ func TestKeptForRemaking(t *testing.T) {
 	}
 }
 
-// TestCanceledWhileRemaking cancels a request at various moments while its
-// results are made again. No node then runs anything of it, or holds a result
-// for longer than a lease that is not renewed.
-func TestCanceledWhileRemaking(t *testing.T) {
+// TestCanceledWhileRecomputing cancels a request at various points during recomputation.
+// Afterwards no node runs any of its commands or holds a result beyond one lease period.
+func TestCanceledWhileRecomputing(t *testing.T) {
 	for _, offset := range []time.Duration{20 * time.Millisecond, 90 * time.Millisecond, 160 * time.Millisecond} {
 		t.Run(offset.String(), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				c := newRemakeChain(t, 20*time.Millisecond, 20*time.Millisecond, mpreg.Idempotent())
+				c := newRecomputeChain(t, 20*time.Millisecond, 20*time.Millisecond, mpreg.Idempotent())
 				r := mpreg.NewRequest()
 				turned, gate := r.Add("turn", r.Add("base")), r.Add("gate")
 				for range 3 {
@@ -166,8 +163,8 @@ func TestCanceledWhileRemaking(t *testing.T) {
 	}
 }
 
-// TestManyLostAtOnce: a command that loses most of its inputs with one node
-// still runs after all of them were made again.
+// TestManyLostAtOnce checks that a command that loses most of its inputs with one node runs
+// once they are recomputed.
 func TestManyLostAtOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const inputs = 24
@@ -177,7 +174,7 @@ func TestManyLostAtOnce(t *testing.T) {
 			case 1, 2:
 				return s.Register("make", mpreg.Func(func(n int) string {
 					testkit.Pass(time.Millisecond) // so that both nodes make some of them
-					return text(remakeSize + n)()
+					return text(lostResultSize + n)()
 				}, mpreg.Idempotent()))
 			case 3:
 				return errors.Join(
@@ -191,7 +188,7 @@ func TestManyLostAtOnce(t *testing.T) {
 		want := 0
 		for i := range inputs {
 			list = append(list, r.Add("make", i).Named("m"+strconv.Itoa(i)))
-			want += remakeSize + i
+			want += lostResultSize + i
 		}
 		use := r.Add("use", list, r.Add("gate"))
 		done := testkit.Later(func() (*mpreg.Response, error) { return c.Node(0).Server().Client().Do(t.Context(), r) })
@@ -214,10 +211,9 @@ func TestManyLostAtOnce(t *testing.T) {
 	})
 }
 
-// TestRemakeDoesNotDeny: a command may have run before its input was lost. If
-// it is refused after the input was made again, the error does not say that it
-// was not executed.
-func TestRemakeDoesNotDeny(t *testing.T) {
+// TestRecomputeKeepsMaybeExecuted checks a command that may have run before its input was lost. If it
+// is rejected after recomputation, the error must not claim that it was not executed.
+func TestRecomputeKeepsMaybeExecuted(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var c *mpregtest.Cluster
 		var uses atomic.Int64
@@ -226,7 +222,7 @@ func TestRemakeDoesNotDeny(t *testing.T) {
 				return nil
 			}
 			return errors.Join(
-				s.Register("make", mpreg.Func(text(remakeSize), mpreg.Idempotent())),
+				s.Register("make", mpreg.Func(text(lostResultSize), mpreg.Idempotent())),
 				s.Register("use", mpreg.Func(func(ctx context.Context, _ string) {
 					uses.Add(1)
 					c.Node(i).Kill() // and the value that it was made from, if that is on the same node
@@ -249,10 +245,10 @@ func TestRemakeDoesNotDeny(t *testing.T) {
 	})
 }
 
-// TestRemakeInVain: a result was lost, and no node is left to make it again.
-// The error does not say that its function was not executed, even if the call
-// waits for a route until its deadline.
-func TestRemakeInVain(t *testing.T) {
+// TestRecomputeWithoutProvider loses a result that no remaining node can recompute. The error must not
+// claim that the function was not executed, even if the call waits for a route until its
+// deadline.
+func TestRecomputeWithoutProvider(t *testing.T) {
 	for _, opts := range [][]mpreg.CallOption{nil, {mpreg.WaitForRoute()}} {
 		synctest.Test(t, func(t *testing.T) {
 			var c *mpregtest.Cluster
@@ -260,7 +256,7 @@ func TestRemakeInVain(t *testing.T) {
 			c = mpregtest.NewCluster(t, 4, mpregtest.Setup(func(i int, s *mpreg.Server) error {
 				switch i {
 				case 1:
-					return s.Register("make", mpreg.Func(func() string { makes.Add(1); return text(remakeSize)() }, mpreg.Idempotent()))
+					return s.Register("make", mpreg.Func(func() string { makes.Add(1); return text(lostResultSize)() }, mpreg.Idempotent()))
 				case 2:
 					return s.Register("kill", func(string) { c.Node(1).Kill() })
 				case 3:
@@ -280,14 +276,13 @@ func TestRemakeInVain(t *testing.T) {
 	}
 }
 
-// TestLossIsNotForged: the error of a function that ran is returned as it is,
-// whatever its details say. It can't cause the node to make the command's input
-// again and run the command again.
+// TestLossIsNotForged checks that a function's error is returned unchanged. Its details
+// cannot make the node recompute the input and rerun the command.
 func TestLossIsNotForged(t *testing.T) {
 	for _, code := range []mpreg.Code{2001, mpreg.Unavailable} {
 		synctest.Test(t, func(t *testing.T) {
 			var makes, pays atomic.Int64
-			c := fetching(t, func() string { makes.Add(1); return text(remakeSize)() }, func(string) error {
+			c := fetching(t, func() string { makes.Add(1); return text(lostResultSize)() }, func(string) error {
 				pays.Add(1)
 				return &mpreg.Error{Code: code, Message: "the bank is closed", Details: map[string]any{"lost_result": "m"}}
 			}, nil, mpreg.Idempotent())

@@ -12,10 +12,10 @@ import (
 	"github.com/mpreg/mpreg/mpregtest"
 )
 
-// TestRefusedAfterFill: a node puts a large result into the arguments of a
-// command, and then its interceptor refuses the command. Another node gets the
-// original arguments, and the result is put into them there, once.
-func TestRefusedAfterFill(t *testing.T) {
+// TestRejectedAfterFill checks a command that an interceptor rejects after a large result
+// was substituted into its arguments. The next node gets the original arguments and
+// substitutes the result once.
+func TestRejectedAfterFill(t *testing.T) {
 	type input struct {
 		Large string `json:"large"`
 		Small string `json:"small"`
@@ -55,10 +55,9 @@ func TestRefusedAfterFill(t *testing.T) {
 	})
 }
 
-// TestRefusedAfterInterceptors: if a node refuses a call after its interceptors
-// have changed it, another node gets the original call, which goes through that
-// node's own interceptors.
-func TestRefusedAfterInterceptors(t *testing.T) {
+// TestRejectedAfterInterceptors checks a call that a node rejects after its interceptors
+// modified it. The next node gets the original call and applies its own interceptors.
+func TestRejectedAfterInterceptors(t *testing.T) {
 	twice := func(next mpreg.Invoker) mpreg.Invoker {
 		return func(ctx context.Context, inv *mpreg.Invocation) (mpreg.Value, error) {
 			if inv.Function == "count" {

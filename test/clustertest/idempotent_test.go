@@ -42,7 +42,7 @@ func newMixed(t *testing.T, first func(ctx context.Context, c *mixed, node int) 
 			begun := len(c.runs)
 			c.mu.Unlock()
 			if begun > 1 || i == 2 {
-				return text(remakeSize)()
+				return text(lostResultSize)()
 			}
 			return first(ctx, c, i)
 		}, opts...))
@@ -102,7 +102,7 @@ func TestSecondRunOnlyWhereIdempotent(t *testing.T) {
 		})
 		t.Run("a result is lost", func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				c := newMixed(t, func(context.Context, *mixed, int) string { return text(remakeSize)() })
+				c := newMixed(t, func(context.Context, *mixed, int) string { return text(lostResultSize)() })
 				testkit.Must(t, errors.Join(
 					c.Node(0).Server().Register("kill", func() {
 						testkit.Pass(time.Second) // until f has run
@@ -129,7 +129,7 @@ func TestSecondRunOnlyWhereIdempotent(t *testing.T) {
 // run twice, a lost result is not made again, and the error says why.
 func TestNoSecondRunWithoutIdempotent(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := newMixed(t, func(context.Context, *mixed, int) string { return text(remakeSize)() })
+		c := newMixed(t, func(context.Context, *mixed, int) string { return text(lostResultSize)() })
 		c.Node(3).Kill()
 		testkit.Must(t, errors.Join(
 			c.Node(0).Server().Register("kill", func() { testkit.Pass(time.Second); c.Node(1).Kill(); testkit.Pass(10 * time.Second) }),

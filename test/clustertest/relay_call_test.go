@@ -16,15 +16,15 @@ import (
 	"github.com/mpreg/mpreg/mpregtest"
 )
 
-// These tests are about calls whose function only other nodes have. The reader of the caller's link passes
-// them on.
+// These tests cover calls to functions that only other nodes offer. The read loop of the
+// caller's link relays them.
 
-// TestPassedCallEnds checks that the function's context ends with the caller's, and that the node between
-// keeps nothing of the call.
-func TestPassedCallEnds(t *testing.T) {
+// TestRelayedCallEnds checks that the function's context is canceled with the caller's, and
+// that the relaying node retains no state.
+func TestRelayedCallEnds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ended := make(chan error, 1)
-		c := mpregtest.NewCluster(t, 2, elsewhere("wait", func(ctx context.Context) { <-ctx.Done(); ended <- ctx.Err() }))
+		c := mpregtest.NewCluster(t, 2, onRemoteNodes("wait", func(ctx context.Context) { <-ctx.Done(); ended <- ctx.Err() }))
 		client := c.Node(0).Client()
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
@@ -47,9 +47,9 @@ func TestPassedCallEnds(t *testing.T) {
 
 func failureOf(_ mpreg.Value, err error) error { return err }
 
-// TestPassedCallOfLostNode checks that a call is made again only if its function may run twice, and what the
-// caller is told otherwise.
-func TestPassedCallOfLostNode(t *testing.T) {
+// TestRelayedCallOfLostNode checks that a call is retried only if its function is
+// idempotent, and which error the caller gets otherwise.
+func TestRelayedCallOfLostNode(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var runs atomic.Int64
 		begun := make(chan int, 4)
@@ -87,11 +87,11 @@ func TestPassedCallOfLostNode(t *testing.T) {
 	})
 }
 
-// TestPassedCallOfFullNode checks that a call that one node refuses runs at another.
-func TestPassedCallOfFullNode(t *testing.T) {
+// TestRelayedCallOfFullNode checks that a call rejected by one node runs on another.
+func TestRelayedCallOfFullNode(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		hold := make(chan struct{})
-		c := mpregtest.NewCluster(t, 3, elsewhere("work", func() { <-hold }, mpreg.MaxConcurrent(1), mpreg.MaxQueued(-1)))
+		c := mpregtest.NewCluster(t, 3, onRemoteNodes("work", func() { <-hold }, mpreg.MaxConcurrent(1), mpreg.MaxQueued(-1)))
 		client := c.Node(0).Client()
 		call := func() (mpreg.Value, error) { return client.Call(t.Context(), "work") }
 		first, second := testkit.Later(call), testkit.Later(call)
@@ -119,9 +119,9 @@ func (g gated) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// TestPassedCallsOfSlowReader checks that answers of any size reach a caller that does not read for a while,
-// and that other callers don't wait for it.
-func TestPassedCallsOfSlowReader(t *testing.T) {
+// TestRelayedCallsOfSlowReader checks that responses of any size reach a caller that pauses
+// reading, without blocking other callers.
+func TestRelayedCallsOfSlowReader(t *testing.T) {
 	network := testkit.Serve(t, mpreg.Config{Name: "far"})
 	testkit.Must(t, network.Register("text", func(n int) string { return strings.Repeat("x", n) }))
 	near := testkit.Serve(t, mpreg.Config{Name: "near", Peers: []string{network.URL()}, MaxQueueBytes: 128 << 10})
@@ -153,10 +153,10 @@ func TestPassedCallsOfSlowReader(t *testing.T) {
 	}
 }
 
-// TestPassedCallsInDisorder mixes calls that succeed, fail, end early and lose their node.
-func TestPassedCallsInDisorder(t *testing.T) {
+// TestRelayedCallsInDisorder mixes calls that succeed, fail, end early and lose their node.
+func TestRelayedCallsInDisorder(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := mpregtest.NewCluster(t, 3, elsewhere("half", func(n int) (int, error) {
+		c := mpregtest.NewCluster(t, 3, onRemoteNodes("half", func(n int) (int, error) {
 			switch {
 			case n%7 == 0:
 				<-time.After(time.Duration(n%5) * 20 * time.Millisecond)
@@ -195,9 +195,9 @@ func TestPassedCallsInDisorder(t *testing.T) {
 	})
 }
 
-// bothWays runs a test with calls that the reader passes on, and with calls that a goroutine forwards because
-// their caller asks for events.
-func bothWays(t *testing.T, test func(*testing.T, ...mpreg.CallOption)) {
+// onBothRelayPaths runs a test with calls that the read loop relays, and with calls that a
+// goroutine forwards because the caller requests events.
+func onBothRelayPaths(t *testing.T, test func(*testing.T, ...mpreg.CallOption)) {
 	for way, options := range map[string][]mpreg.CallOption{"passed on": nil, "forwarded": {mpreg.OnEvent(func(mpreg.Event) {})}} {
 		t.Run(way, func(t *testing.T) { synctest.Test(t, func(t *testing.T) { test(t, options...) }) })
 	}
@@ -205,11 +205,11 @@ func bothWays(t *testing.T, test func(*testing.T, ...mpreg.CallOption)) {
 
 // TestAttemptsOfOneCall checks that a call is tried at four nodes, and not at all that have its function.
 func TestAttemptsOfOneCall(t *testing.T) {
-	bothWays(t, func(t *testing.T, options ...mpreg.CallOption) {
+	onBothRelayPaths(t, func(t *testing.T, options ...mpreg.CallOption) {
 		const full = 6
 		hold := make(chan struct{})
 		defer close(hold)
-		c := mpregtest.NewCluster(t, 1+full, elsewhere("work", func() { <-hold }, mpreg.MaxConcurrent(1), mpreg.MaxQueued(-1)))
+		c := mpregtest.NewCluster(t, 1+full, onRemoteNodes("work", func() { <-hold }, mpreg.MaxConcurrent(1), mpreg.MaxQueued(-1)))
 		client := c.Node(0).Client()
 		for i := range full {
 			there := client.With(mpreg.OnNode(c.Node(1 + i).Name()))
@@ -227,7 +227,7 @@ func TestAttemptsOfOneCall(t *testing.T) {
 
 // TestLostCallerEjectsNoNode checks that a node is not blamed for the calls of a client that goes away.
 func TestLostCallerEjectsNoNode(t *testing.T) {
-	bothWays(t, func(t *testing.T, options ...mpreg.CallOption) {
+	onBothRelayPaths(t, func(t *testing.T, options ...mpreg.CallOption) {
 		c := mpregtest.NewCluster(t, 3, mpregtest.Setup(func(i int, s *mpreg.Server) error {
 			where := func(ctx context.Context, wait bool) int {
 				if wait {

@@ -12,8 +12,9 @@ import (
 	"github.com/mpreg/mpreg/internal/testkit"
 )
 
-// TestManners: a client in any language says how commands are run, and learns what was left out.
-func TestManners(t *testing.T) {
+// TestCommandOptions checks that a client in any language can set command options and see which
+// optional commands failed.
+func TestCommandOptions(t *testing.T) {
 	s := testkit.Serve(t, mpreg.Config{})
 	for _, shard := range []string{"shard=0", "shard=1"} {
 		testkit.Must(t, s.Register("search", func(ctx context.Context, q string) (string, error) {

@@ -14,11 +14,11 @@ import (
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
-// TestLateAnswer: the answer of a call whose time is over does not reach the
+// TestLateResponse: the answer of a call whose time is over does not reach the
 // call that has its slot now.
-func TestLateAnswer(t *testing.T) {
+func TestLateResponse(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c, dialed := impostorsOf(t, "node")
+		c, dialed := clientOfFakeNodes(t, "node")
 		first := testkit.Later(func() (string, error) {
 			return mpreg.Call[string](context.Background(), c.With(mpreg.Timeout(time.Second)), "f")
 		})
@@ -46,8 +46,8 @@ func TestLateAnswer(t *testing.T) {
 	})
 }
 
-// TestLateAnswerOfMember is TestLateAnswer between nodes.
-func TestLateAnswerOfMember(t *testing.T) {
+// TestLateResponseOfMember is TestLateResponse between nodes.
+func TestLateResponseOfMember(t *testing.T) {
 	s := testkit.Serve(t, mpreg.Config{})
 	p := memberOf(t, s, nodeHello("A", 1), "far")
 	ctx, cancel := context.WithCancel(t.Context())
@@ -66,12 +66,12 @@ func TestLateAnswerOfMember(t *testing.T) {
 	if got := testkit.Within(t, "the answer", second); got.Err != nil || got.Value != "in time" {
 		t.Errorf("got %+v", got)
 	}
-	answersCall(t, s, p, "far")
+	respondToCall(t, s, p, "far")
 }
 
-// TestBadAnswers: an answer that makes no sense is an error of the call that it
+// TestBadResponses: an answer that makes no sense is an error of the call that it
 // answers, and of no other call.
-func TestBadAnswers(t *testing.T) {
+func TestBadResponses(t *testing.T) {
 	var log testkit.Journal
 	c, p := clientOf(t, nodeHello("A", 1), mpreg.WithLogger(log.Logger()))
 	two := written(t, func(f *wire.Frame) error {
@@ -119,16 +119,16 @@ func TestBadFramesForClient(t *testing.T) {
 	for _, row := range badMessages(t) {
 		for range 2 {
 			testkit.Must(t, p.ws.WriteMessage(websocket.BinaryMessage, row.message))
-			p.refused(row.id, row.code)
+			p.rejected(row.id, row.code)
 		}
 	}
 	for range 2 {
 		p.send(frame(200, 0, 3))
-		p.refused(3, mpreg.InvalidRequest, "kind 200")
+		p.rejected(3, mpreg.InvalidRequest, "kind 200")
 		p.send(frame(200, wire.FlagIgnorable, 4), callFrame(t, 5, "echo", 1))
-		p.refused(5, mpreg.NotFound, "client")
+		p.rejected(5, mpreg.NotFound, "client")
 		testkit.Must(t, p.ws.WriteMessage(websocket.TextMessage, []byte(`{"role":"rpc-response","u":"1"}`)))
-		p.refused(0, mpreg.InvalidRequest)
+		p.rejected(0, mpreg.InvalidRequest)
 		p.send(frame(wire.KindCancel, 0, 5), frame(wire.KindGossip, 0, 0), errorFrame(t, 0, mpreg.Failed, "I don't like you"))
 	}
 	call := testkit.Later(func() (int, error) { return mpreg.Call[int](context.Background(), c, "f") })

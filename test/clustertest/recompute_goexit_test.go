@@ -14,15 +14,16 @@ import (
 	"github.com/mpreg/mpreg/mpregtest"
 )
 
-// TestRemadeInputEndsItsGoroutine: two inputs of a command are lost with their node and made again at
-// once. If the function of one ends its goroutine, as t.Fatal does, the request ends all the same.
-func TestRemadeInputEndsItsGoroutine(t *testing.T) {
+// TestRecomputedInputGoexit loses two inputs with their node, so that they are
+// recomputed concurrently. The request must finish even if one function exits its
+// goroutine, as t.Fatal does.
+func TestRecomputedInputGoexit(t *testing.T) {
 	for range 50 { // which of the two is missed first is chance
-		synctest.Test(t, remadeInputEndsItsGoroutine)
+		synctest.Test(t, testRecomputedInputGoexit)
 	}
 }
 
-func remadeInputEndsItsGoroutine(t *testing.T) {
+func testRecomputedInputGoexit(t *testing.T) {
 	big := func() string { return strings.Repeat("x", 1<<20) }
 	var c *mpregtest.Cluster
 	var again atomic.Int64
