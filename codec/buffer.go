@@ -3,6 +3,8 @@ package codec
 import (
 	"bytes"
 	"sync"
+
+	"github.com/mpreg/mpreg/internal/poison"
 )
 
 // buffers pools scratch buffers. The encoded size of a value is not known in advance, so a
@@ -28,6 +30,7 @@ func appendBuffered(dst []byte, v any, write func(dst []byte, v any, left int) (
 		return out, nil // a copy would cost more than the unused capacity
 	}
 	*buf = out
+	defer poison.Bytes(out)
 	return bytes.Clone(out), nil
 }
 

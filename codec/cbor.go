@@ -13,6 +13,7 @@ import (
 	"github.com/fxamacker/cbor/v2"
 
 	"github.com/mpreg/mpreg/internal/bulk"
+	"github.com/mpreg/mpreg/internal/poison"
 )
 
 // CBOR is the codec "cbor": RFC 8949, as fxamacker/cbor reads and writes it,
@@ -173,6 +174,7 @@ func appendLibCBOR(dst []byte, v any, left int) ([]byte, error) {
 	buf := cborBuffers.Get().(*bytes.Buffer) //nolint:forcetypeassert // the pool holds nothing else
 	defer func() {
 		if buf.Cap() <= maxPooledCBOR {
+			poison.Bytes(buf.Bytes())
 			cborBuffers.Put(buf)
 		}
 	}()

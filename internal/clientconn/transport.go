@@ -10,7 +10,8 @@ import (
 
 // Transport executes requests on a remote node or on the node in this process.
 type Transport interface {
-	// Exchange sends a request and returns its response, which may alias rt.Buffer.
+	// Exchange sends a request and returns its response, which may be stored in rt.Buffer. The
+	// values in it stay valid.
 	Exchange(ctx context.Context, rt *RoundTrip) (*wire.Response, error)
 	Codec() codec.Codec // preferred for arguments
 	Ready(ctx context.Context) error
@@ -22,9 +23,8 @@ type RoundTrip struct {
 	Request *wire.Request
 	Buffer  *rpc.Exchange // nil for an in-process transport
 
-	Receiver    rpc.Receiver // receives stream items and events; may be nil
-	Idempotent  bool         // the request may safely run twice
-	AnyNode     bool         // any node can respond for the whole cluster
-	CopyResults bool         // results must stay valid after Buffer is reused
-	Pinned      bool         // set on failure: the link may still read the request's arguments
+	Receiver   rpc.Receiver // receives stream items and events; may be nil
+	Idempotent bool         // the request may safely run twice
+	AnyNode    bool         // any node can respond for the whole cluster
+	Pinned     bool         // set on failure: the link may still read the request's arguments
 }

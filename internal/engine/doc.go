@@ -23,8 +23,8 @@
 // # State
 //
 // An Execution embeds a job, which all its commands share. Each run of a command has a callState, and
-// a [Scope] as its function's context. For a single command these can come from a pool: see [Memory],
-// [Execution.Reuse] and [Execution.Retains].
+// a [Scope] as its function's context. All but the Scope can come from a pool: see [Memory] and
+// [Execution.Confined].
 //
 // # Concurrency
 //

@@ -11,8 +11,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/google/go-cmp/cmp"
-
 	"github.com/mpreg/mpreg/codec"
 	"github.com/mpreg/mpreg/internal/hook"
 	"github.com/mpreg/mpreg/internal/registry"
@@ -225,18 +223,14 @@ func TestEntryAuthorizerHidesWhereFunctionsAre(t *testing.T) {
 	}
 }
 
-func TestExecutionRetains(t *testing.T) {
+func TestExecutionConfined(t *testing.T) {
 	eng := newEngine(t)
-	register(t, eng, "plain", func() int { return 1 })
-	register(t, eng, "context", func(context.Context) {})
-	register(t, eng, "large", func() string { return "more than ten bytes" })
-	for function, want := range map[string]Retained{
-		"plain": {}, "context": {Context: true}, "large": {Call: true}, "unknown": RetainAll,
-	} {
-		e := prepare(t, eng, newRequest(newCommand("a", function)))
-		e.Run(t.Context(), new(recorder))
-		if diff := cmp.Diff(want, e.Retains(10)); diff != "" {
-			t.Errorf("%s (-want +got):\n%s", function, diff)
-		}
+	call, graph := newRequest(newCommand("a", "f")), newRequest(newCommand("a", "f"), newCommand("b", "f"))
+	if !prepare(t, eng, call).Confined() || prepare(t, eng, graph).Confined() {
+		t.Error("want a single command to be confined, and a graph not")
+	}
+	eng.node.Options.Invoker = InvokeFunction
+	if prepare(t, eng, call).Confined() {
+		t.Error("an intercepted command is confined")
 	}
 }

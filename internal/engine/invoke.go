@@ -12,11 +12,14 @@ import (
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
+// callKey is the context key under which interceptors pass the *callState to InvokeFunction.
+type callKey struct{}
+
 // InvokeFunction is the innermost invoker of the interceptor chain. It calls the function that the
 // command was routed to.
 func InvokeFunction(ctx context.Context, inv *hook.Invocation) (codec.Value, error) {
-	call := callOf(ctx)
-	if call == nil {
+	call, ok := ctx.Value(callKey{}).(*callState)
+	if !ok {
 		return codec.Value{}, rpcerr.New(rpcerr.Internal, rpcerr.ExecutedNo,
 			"an interceptor replaced the context of the call instead of deriving from it")
 	}

@@ -20,7 +20,6 @@ type job struct {
 	origin  Origin
 	request *wire.Request
 	codec   codec.Codec // for results
-	buffer  *[]byte     // single-use buffer for a plain call's result; may be nil
 
 	reader *link.Link // the link whose read goroutine runs the request, if any
 
@@ -52,17 +51,7 @@ func (j *job) encode(x any) (codec.Value, error) {
 			return v, nil
 		}
 	}
-	if _, encoded := x.(codec.Value); encoded || j.buffer == nil {
-		return codec.Encode(j.codec, x)
-	}
-	to := j.buffer
-	j.buffer = nil
-	data, err := j.codec.Append((*to)[:0], x)
-	if err != nil {
-		return codec.Value{}, err
-	}
-	*to = data
-	return codec.Raw(j.codec, data), nil
+	return codec.Encode(j.codec, x)
 }
 
 // movable reports whether a request that waits for a route could wait on another node instead: it has

@@ -137,6 +137,7 @@ func (p *Relay) Reset() {
 		p.quota = nil
 		p.request, p.caller = wire.Request{}, wire.Caller{}
 		p.engine, p.choice, p.member, p.link = nil, cluster.Choice{}, nil, nil
+		p.unsent, p.frame, p.large, p.err = false, nil, nil, nil
 	}
 }
 

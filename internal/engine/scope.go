@@ -2,7 +2,6 @@ package engine
 
 import (
 	"context"
-	"sync/atomic"
 
 	"github.com/mpreg/mpreg/internal/hook"
 	"github.com/mpreg/mpreg/internal/link"
@@ -10,8 +9,8 @@ import (
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
-// A Scope is the context of a call. A function may keep its context, so the scope holds everything that
-// must outlive the call.
+// A Scope is the context of a call. Application code may keep it, so it is never reused and does not
+// refer to the call's [Memory].
 type Scope struct {
 	context.Context // of the request, or of one attempt of its command
 
@@ -23,8 +22,7 @@ type Scope struct {
 	function    string
 	locs        []string
 	headers     wire.Headers
-	reader      *link.Link                // see job.reader
-	call        atomic.Pointer[callState] // nil after Detach
+	reader      *link.Link // see job.reader
 }
 
 // bind makes s the scope of c, derived from ctx.
@@ -33,7 +31,6 @@ func (s *Scope) bind(ctx context.Context, c *callState) {
 	s.Context, s.engine, s.origin, s.reader = ctx, j.engine, j.origin, j.reader
 	s.requestKey, s.requestID, s.headers = j.request.U, j.request.ID, j.request.Headers
 	s.commandName, s.function, s.locs = cmd.Name, cmd.Function, cmd.Locs
-	s.call.Store(c)
 	c.Scope = s
 }
 
@@ -52,23 +49,10 @@ func (s *Scope) Value(key any) any {
 // goroutine.
 func (s *Scope) AfterFunc(f func()) (stop func() bool) { return context.AfterFunc(s.Context, f) }
 
-// Detach unlinks the scope from its finished call, whose memory may then be reused.
-func (s *Scope) Detach() { s.call.Store(nil) }
-
 // scopeOf returns the scope of the call that ctx belongs to, or nil outside a call.
 func scopeOf(ctx context.Context) *Scope {
 	s, _ := ctx.Value(scopeKey{}).(*Scope)
 	return s
-}
-
-// callOf returns the call that ctx belongs to, or nil if there is none or it was detached. Only the
-// code that runs the call may use it.
-func callOf(ctx context.Context) *callState {
-	s := scopeOf(ctx)
-	if s == nil {
-		return nil
-	}
-	return s.call.Load()
 }
 
 // handOffRead must be called before a call blocks. If the call runs inline, another goroutine takes

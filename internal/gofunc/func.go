@@ -25,7 +25,7 @@ type Func struct {
 	takesContext bool
 	returnsError bool
 	variadic     bool
-	takesValue   bool          // a parameter contains a codec.Value
+	exposed      []int         // indexes of the parameters whose address application code may see
 	keywords     *keywordParam // nil if it takes no keywords
 	checks       []check       // by parameter; nil if there is nothing to validate
 	frames       sync.Pool     // of *frame
@@ -55,10 +55,6 @@ func Direct[A, R any](f *Func, fn func(A) R) {
 		return reflect.ValueOf(fn(*a))
 	}
 }
-
-// Retains reports what the function can retain after it returns: its context, and the memory of its
-// encoded arguments. Only a [codec.Value] can share that memory; other types are decoded into their own.
-func (f *Func) Retains() (context, arguments bool) { return f.takesContext, f.takesValue }
 
 // Streams reports whether the function returns a stream.
 func (f *Func) Streams() bool { return f.stream }
@@ -110,8 +106,10 @@ func (f *Func) compile(fn any) error {
 		if err := checkType(in, toDecode, optional); err != nil {
 			return fmt.Errorf("parameter %d of %s: %w", i, t, err)
 		}
+		if exposesAddress(in) {
+			f.exposed = append(f.exposed, len(f.params))
+		}
 		f.params = append(f.params, in)
-		f.takesValue = f.takesValue || containsValue(in, map[reflect.Type]bool{})
 	}
 	if err := f.compileResults(t); err != nil {
 		return err

@@ -99,26 +99,6 @@ func TestNewRejectsSignature(t *testing.T) {
 	}
 }
 
-func TestRetains(t *testing.T) {
-	type tree struct {
-		Children []*tree
-		Values   map[string]codec.Value
-	}
-	for _, tt := range []struct {
-		fn        any
-		ctx, args bool
-	}{
-		{func([]byte, any) {}, false, false},
-		{func(context.Context) {}, true, false},
-		{func(...codec.Value) {}, false, true},
-		{func(tree) {}, false, true},
-	} {
-		if ctx, args := newFunc(t, tt.fn).Retains(); ctx != tt.ctx || args != tt.args {
-			t.Errorf("%T: got %t, %t; want %t, %t", tt.fn, ctx, args, tt.ctx, tt.args)
-		}
-	}
-}
-
 func TestVariadicSchemas(t *testing.T) {
 	s := newFunc(t, func(...string) bool { return true }).Schemas()
 	got := fmt.Sprintf("%s %t %s %s", s.Params, s.Variadic, s.Keywords, s.Result)

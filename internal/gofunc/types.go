@@ -139,18 +139,19 @@ var (
 	valueType   = reflect.TypeFor[codec.Value]()
 )
 
-// containsValue reports whether t has a [codec.Value] at any depth.
-func containsValue(t reflect.Type, seen map[reflect.Type]bool) bool {
-	if t == valueType || seen[t] {
-		return t == valueType
-	}
-	seen[t] = true
-	switch t.Kind() {
-	case reflect.Pointer, reflect.Slice, reflect.Array, reflect.Map:
-		return containsValue(t.Elem(), seen)
-	case reflect.Struct:
+// exposesAddress reports whether decoding into a variable of type t can give application code a
+// pointer into that variable, as the receiver of a method such as UnmarshalJSON.
+func exposesAddress(t reflect.Type) bool {
+	switch {
+	case t == valueType:
+		return false
+	case reflect.PointerTo(t).NumMethod() > t.NumMethod():
+		return true
+	case t.Kind() == reflect.Array:
+		return exposesAddress(t.Elem())
+	case t.Kind() == reflect.Struct:
 		for field := range t.Fields() {
-			if containsValue(field.Type, seen) {
+			if exposesAddress(field.Type) {
 				return true
 			}
 		}

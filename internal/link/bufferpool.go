@@ -2,6 +2,8 @@ package link
 
 import (
 	"sync"
+
+	"github.com/mpreg/mpreg/internal/poison"
 )
 
 var messageBuffers = sync.Pool{New: func() any { return new([]byte) }}
@@ -16,6 +18,7 @@ func GetBuffer() *[]byte {
 // still reference and which would pin memory that is rarely needed.
 func PutBuffer(buf *[]byte) {
 	if cap(*buf) <= LargeMessage {
+		poison.Bytes(*buf)
 		messageBuffers.Put(buf)
 	}
 }

@@ -5,6 +5,8 @@ import (
 	"io"
 	"runtime"
 	"sync"
+
+	"github.com/mpreg/mpreg/internal/poison"
 )
 
 // segmentBytes is the size of the segments into which large frames are read.
@@ -163,6 +165,7 @@ func (f *Large) fill(r io.Reader, prefix []byte, n int) (got int, err error) {
 func (f *Large) release() {
 	for _, p := range f.segments {
 		if len(p) == segmentBytes {
+			poison.Bytes(p)
 			segmentPool.Put((*[segmentBytes]byte)(p))
 		}
 	}

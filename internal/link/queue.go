@@ -3,6 +3,8 @@ package link
 import (
 	"encoding/binary"
 	"iter"
+
+	"github.com/mpreg/mpreg/internal/poison"
 )
 
 // LargeMessage is the size in bytes above which a message is queued by reference, because
@@ -134,6 +136,7 @@ func (q *queue) take() batch {
 
 // recycle keeps a written batch for reuse.
 func (q *queue) recycle(b batch) {
+	poison.Bytes(b.arena)
 	clear(b.msgs) // do not retain large messages
 	if cap(b.arena) <= maxRetainedArena && cap(b.msgs) <= maxRetainedMessages {
 		q.spare = batch{arena: b.arena[:0], msgs: b.msgs[:0]}

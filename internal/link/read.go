@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/gorilla/websocket"
+
+	"github.com/mpreg/mpreg/internal/poison"
 )
 
 const (
@@ -178,7 +180,10 @@ func (l *Link) readFast() (handled, ownsLoop bool) {
 	if u, ok := l.reader.in.(*unpacker); ok {
 		u.setLimit(l.limit.Load())
 	}
-	return true, l.reader.in.Message(kind, payload)
+	if ownsLoop = l.reader.in.Message(kind, payload); ownsLoop {
+		poison.Bytes(payload)
+	}
+	return true, ownsLoop
 }
 
 // readMessage reads one message through the websocket library and delivers it.
@@ -217,6 +222,7 @@ func (l *Link) readMessage(kind Kind, r io.Reader) error {
 			return errHandedOff
 		}
 	}
+	poison.Bytes(data)
 	buf.release(len(data))
 	return nil
 }

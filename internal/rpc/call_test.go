@@ -103,11 +103,11 @@ func TestRetainedValueSurvivesExchangeReuse(t *testing.T) {
 			server.respond(id, result(digits(digit, 3)))
 		}
 		x := rpc.NewExchange()
-		response, err := client.peer.DoWith(t.Context(), x, request(), true)
+		response, err := client.peer.DoWith(t.Context(), x, request())
 		must(t, err)
 		retained := response.Results[0].Value
 		x.Reset()
-		response, err = client.peer.DoWith(t.Context(), x, request(), false)
+		response, err = client.peer.DoWith(t.Context(), x, request())
 		wantResult(t, outcome{response, err}, digits('2', 3))
 		if got := string(retained.Bytes()); got != "111" {
 			t.Errorf("retained value = %s, want 111", got)

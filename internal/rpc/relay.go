@@ -22,8 +22,11 @@ type RelayState struct {
 	frame wire.Frame
 }
 
-// Reset drops the response.
-func (x *RelayState) Reset() { x.reply = reply{} }
+// Reset drops the references to the request and the response.
+func (x *RelayState) Reset() {
+	x.reply = reply{}
+	x.frame.Reset()
+}
 
 // ExpectResponse registers a Relay for a response, and returns the ID to pass to Forward.
 func (p *Peer) ExpectResponse(x *RelayState, relay Relay) (id uint64, err error) {

@@ -9,8 +9,8 @@ import (
 	"github.com/mpreg/mpreg/internal/tracing"
 )
 
-// requestContext is the context of a request received on a link. It is pooled with the request,
-// whereas standard contexts would cost nine allocations. It is not a child of the link's context:
+// requestContext is the context of a request received on a link. It takes one allocation,
+// whereas standard contexts would take nine. It is not a child of the link's context:
 // the session cancels each request itself.
 type requestContext struct {
 	values context.Context // provides the values of the context passed to Server.Serve
@@ -19,14 +19,13 @@ type requestContext struct {
 	interrupter  interrupter    // called on cancellation; may be nil
 	interrupting sync.WaitGroup // running calls of interrupter
 
-	mu         sync.Mutex
-	deadline   time.Time
-	timer      *time.Timer   // for the deadline; reused
-	timerArmed bool          // timer was started and not stopped in time
-	done       chan struct{} // created lazily by Done
-	err        error         // context.Canceled or context.DeadlineExceeded
-	cause      error         // why mpreg canceled the context; may be nil
-	after      []*afterFunc
+	mu       sync.Mutex
+	deadline time.Time
+	timer    *time.Timer   // for the deadline; may be nil
+	done     chan struct{} // created lazily by Done
+	err      error         // context.Canceled or context.DeadlineExceeded
+	cause    error         // why mpreg canceled the context; may be nil
+	after    []*afterFunc
 }
 
 // interrupter responds to a request that is canceled while it runs.
@@ -109,13 +108,11 @@ func (c *requestContext) setTimeout(d time.Duration) {
 	c.deadline = time.Now().Add(d)
 	switch {
 	case c.err != nil:
-		return
 	case c.timer == nil:
 		c.timer = time.AfterFunc(d, func() { c.cancel(context.DeadlineExceeded, nil) })
 	default:
 		c.timer.Reset(d)
 	}
-	c.timerArmed = true
 }
 
 // cancel cancels the context, unless it is already done. It does not wait for callbacks.
@@ -129,8 +126,8 @@ func (c *requestContext) cancel(err, cause error) {
 	if c.done != nil {
 		close(c.done)
 	}
-	if c.timerArmed && c.timer.Stop() {
-		c.timerArmed = false
+	if c.timer != nil {
+		c.timer.Stop()
 	}
 	after := c.after
 	c.after = nil
@@ -145,20 +142,6 @@ func (c *requestContext) cancel(err, cause error) {
 	if i != nil {
 		go c.runInterrupter(i)
 	}
-}
-
-// reset prepares a canceled context for reuse. It returns false if the timer has fired, because its
-// callback could cancel the next request.
-func (c *requestContext) reset() bool {
-	c.mu.Lock()
-	timer, armed := c.timer, c.timerArmed
-	c.mu.Unlock()
-	if armed {
-		return false
-	}
-	*c = requestContext{}
-	c.timer = timer
-	return true
 }
 
 // setInterrupter arranges for i to be called once c is done, which may be immediately.

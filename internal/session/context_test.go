@@ -30,22 +30,15 @@ func TestContextCancel(t *testing.T) {
 	})
 }
 
-func TestContextReuse(t *testing.T) {
+func TestContextTimeout(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var c requestContext
 		c.setTimeout(time.Second)
-		c.cancel(context.Canceled, nil)
-		if !c.reset() {
-			t.Fatal("reset() = false, although the timer was stopped")
-		}
 		want := time.Now().Add(time.Minute)
 		c.setTimeout(time.Minute)
 		<-c.Done()
 		if !time.Now().Equal(want) || !errors.Is(c.Err(), context.DeadlineExceeded) {
 			t.Errorf("%v at %v, want a timeout at %v", c.Err(), time.Now(), want)
-		}
-		if c.reset() {
-			t.Error("reset() = true after the timer fired")
 		}
 	})
 }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/mpreg/mpreg/codec"
 	"github.com/mpreg/mpreg/internal/admission"
+	"github.com/mpreg/mpreg/internal/bulk"
 	"github.com/mpreg/mpreg/internal/engine"
 	"github.com/mpreg/mpreg/internal/link"
 	"github.com/mpreg/mpreg/internal/rpcerr"
@@ -16,17 +17,8 @@ import (
 // pendingRequest is a request in progress. The goroutine that runs it owns and recycles it. Others
 // find it in the session's table and may use it only while they hold session.mu.
 type pendingRequest struct {
-	requestState
-	*contextMemory
-	*callMemory
-	relay       *engine.Relay    // allocated by the first relayed call
-	decodeCache wire.DecodeCache // strings of the previous call
-	buffer      []byte           // backs message
-	result      []byte           // backs the encoded result of a single call
-}
+	*contexts
 
-// requestState is the part of a pendingRequest that is zeroed between requests.
-type requestState struct {
 	ticket    admission.Ticket
 	session   *session
 	key       requestKey
@@ -40,9 +32,12 @@ type requestState struct {
 	exec       *engine.Execution
 	window     *sendWindow // nil unless the request asks for items or events
 	responded  atomic.Bool
-	delegated  bool         // a worker's nested call: its parent may cancel the context late, so it is not reused
-	inline     bool         // runs on the read goroutine
-	relayState atomic.Int32 // notRelayed, relayActive or relayHalfDone
+	inline     bool          // runs on the read goroutine
+	relayState atomic.Int32  // notRelayed, relayActive or relayHalfDone
+	relay      *engine.Relay // allocated by the first relayed call, and kept in the pool
+
+	decodeBuffer wire.RequestBuffer // backs decoded
+	memory       engine.Memory      // backs exec
 }
 
 // start admits a request and decodes it on another goroutine, so that a large message does not
@@ -145,11 +140,10 @@ func (s *session) admit(kind link.Kind, key requestKey, size int, class admissio
 	return r, nil
 }
 
-// setMessage stores message, copying it unless it is owned.
+// setMessage stores message, copying it unless it is owned. The request's values refer to it.
 func (r *pendingRequest) setMessage(message []byte, owned bool) {
 	if !owned {
-		r.buffer = append(r.buffer[:0], message...)
-		message = r.buffer
+		message = bulk.Clone(message)
 	}
 	r.message = message
 }
@@ -163,7 +157,7 @@ func (r *pendingRequest) Work() {
 // execute runs an admitted request. On timeout or cancellation the response is sent at once, even
 // if the function ignores its context.
 func (r *pendingRequest) execute() {
-	request, err := r.decode()
+	request, err := r.decode(nil)
 	if err != nil {
 		r.reject(rpcerr.From(err).WithExecuted(rpcerr.ExecutedNo))
 		return
@@ -195,7 +189,7 @@ func (r *pendingRequest) execute() {
 		r.reject(rpcerr.From(err))
 		return
 	}
-	r.exec.Reuse(&r.scope, &r.result)
+	r.exec.SetScope(&r.scope)
 	if relayed {
 		r.exec.Resume(r.relay)
 	}
@@ -207,8 +201,8 @@ func (r *pendingRequest) execute() {
 	r.clearInterrupter() // so that a drain also waits for an early response
 }
 
-// decode returns the decoded request.
-func (r *pendingRequest) decode() (*wire.Request, error) {
+// decode returns the decoded request. cache may be nil.
+func (r *pendingRequest) decode(cache *wire.DecodeCache) (*wire.Request, error) {
 	p := r.session.peer
 	switch {
 	case r.decoded != nil:
@@ -227,14 +221,19 @@ func (r *pendingRequest) decode() (*wire.Request, error) {
 	if err != nil {
 		return nil, err
 	}
-	return r.decodeBuffer.Decode(head, body, p.Codecs(), &r.decodeCache)
+	if cache == nil {
+		cache = new(wire.DecodeCache)
+	}
+	return r.decodeBuffer.Decode(head, body, p.Codecs(), cache)
 }
 
-// decodeCall tries to decode the message and reports whether it is a valid single call.
+// decodeCall tries to decode the message on the read loop, and reports whether it is a valid single
+// call.
 func (r *pendingRequest) decodeCall() bool {
+	cache := &r.session.decodeCache
 	if r.session.peer == nil {
-		r.decoded = r.decodeBuffer.TryDecodeJSON(r.message, r.key.u, &r.decodeCache)
-	} else if request, err := r.decode(); err == nil {
+		r.decoded = r.decodeBuffer.TryDecodeJSON(r.message, r.key.u, cache)
+	} else if request, err := r.decode(cache); err == nil {
 		r.decoded = request
 	}
 	return r.decoded != nil && r.decoded.IsCall()
@@ -253,7 +252,7 @@ func (r *pendingRequest) prepare(origin engine.Origin, request *wire.Request) (e
 	if err := s.node.CheckCluster(request); err != nil {
 		return err
 	}
-	if r.exec, err = s.manager.engine.Prepare(origin, request, s.resultCodec(request), &r.Memory); err != nil {
+	if r.exec, err = s.manager.engine.Prepare(origin, request, s.resultCodec(request), &r.memory); err != nil {
 		return err
 	}
 

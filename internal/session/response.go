@@ -22,8 +22,8 @@ func (r *pendingRequest) Respond(response *wire.Response, failure *rpcerr.Error,
 		r.session.manager.engine.ReleaseLeases(response)
 		r.fail(r.exec.Interrupt(&r.requestContext), release)
 	default:
-		if r.session.peer != nil && r.exec.Compact(response) {
-			r.result = nil // the lease owns the buffer
+		if r.session.peer != nil {
+			r.exec.Compact(response)
 		}
 		r.sendResponse(response, release)
 	}

@@ -4,6 +4,8 @@ import (
 	"encoding/binary"
 	"fmt"
 	"math/bits"
+
+	"github.com/mpreg/mpreg/internal/poison"
 )
 
 // Subprotocol is the WebSocket subprotocol that selects the binary encoding.
@@ -115,6 +117,7 @@ type segment struct {
 
 // Reset empties the frame and releases referenced values. It keeps a small buffer for reuse.
 func (f *Frame) Reset() {
+	poison.Bytes(f.buf)
 	f.buf = f.buf[:0]
 	if cap(f.buf) > maxRetainedBuffer {
 		f.buf = nil

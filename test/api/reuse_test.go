@@ -4,6 +4,8 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"log/slog"
+	"strconv"
 	"testing"
 
 	"github.com/gorilla/websocket"
@@ -100,6 +102,132 @@ func TestCancelDuringNestedWorkerCall(t *testing.T) {
 		}
 		if got, err := mpreg.Call[int](t.Context(), other, "double", i); err != nil || got != 2*i {
 			t.Fatalf("call %d of another client = %d, %v", i, got, err)
+		}
+	}
+}
+
+// zeroCopy keeps what its decoding method is given: the input, and a pointer into itself.
+type zeroCopy struct {
+	input  []byte
+	inline [32]byte
+	view   []byte
+}
+
+func (z *zeroCopy) UnmarshalJSON(data []byte) error {
+	z.input, z.view = data, append(z.inline[:0], data...)
+	return nil
+}
+
+// TestDecodersMayKeepMemory checks that neither a node nor a client reuses memory that it has shown
+// to an application's UnmarshalJSON.
+func TestDecodersMayKeepMemory(t *testing.T) {
+	const calls = 40
+	stored := make(chan zeroCopy, 2*calls)
+	s := testkit.Serve(t, mpreg.Config{})
+	s.MustRegister("store", func(z zeroCopy) mpreg.Value {
+		stored <- z
+		return codec.Raw(codec.JSON{}, z.input)
+	})
+	c := testkit.Connect(t, s.URL())
+	for i := range calls {
+		z, err := mpreg.Call[zeroCopy](t.Context(), c, "store", i)
+		testkit.Must(t, err)
+		stored <- z
+	}
+	for i := range 2 * calls {
+		if z, want := <-stored, strconv.Itoa(i/2); string(z.input) != want || string(z.view) != want {
+			t.Fatalf("kept value %d is now %q and %q, want %s", i, z.input, z.view, want)
+		}
+	}
+}
+
+// contextLog is a log handler that passes on the context of each record of a panic.
+type contextLog struct {
+	slog.Handler
+	keep func(context.Context)
+}
+
+func (contextLog) Enabled(context.Context, slog.Level) bool { return true }
+func (h contextLog) WithAttrs([]slog.Attr) slog.Handler     { return h }
+func (h contextLog) Handle(ctx context.Context, r slog.Record) error {
+	if r.Message == "function panicked" {
+		h.keep(ctx)
+	}
+	return nil
+}
+
+// TestKeptContextsAreStable checks that a context describes its own call for as long as any kind of
+// application code keeps it.
+func TestKeptContextsAreStable(t *testing.T) {
+	const calls = 20
+	kept := make(chan context.Context, calls)
+	keep := func(ctx context.Context) { kept <- ctx }
+	observer := func(kind mpreg.EventKind) func(*mpreg.Server) {
+		return func(s *mpreg.Server) { s.Observe(func(ctx context.Context, _ mpreg.Event) { keep(ctx) }, kind) }
+	}
+	for name, row := range map[string]struct {
+		function string
+		option   mpreg.ServerOption
+		setup    func(*mpreg.Server)
+	}{
+		"function":           {function: "keep"},
+		"logger":             {function: "panic", option: mpreg.WithLogger(slog.New(contextLog{slog.DiscardHandler, keep}))},
+		"rejection observer": {function: "busy", setup: observer(mpreg.RequestRefused)},
+		"authorizer": {function: "echo", option: mpreg.WithAuthorizer(func(ctx context.Context, inv *mpreg.Invocation) error {
+			if inv.Function != "busy" {
+				keep(ctx)
+			}
+			return nil
+		})},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := testkit.Serve(t, mpreg.Config{}, row.option)
+			busy := make(chan struct{})
+			s.MustRegister("keep", keep)
+			s.MustRegister("panic", func(...int) { panic("bug") })
+			s.MustRegister("busy", mpreg.Func(func() { busy <- struct{}{}; <-busy }, mpreg.MaxConcurrent(1), mpreg.MaxQueued(-1)))
+			if row.setup != nil {
+				row.setup(s)
+			}
+			c := testkit.Connect(t, s.URL())
+			blocked := testkit.Later(func() (mpreg.Value, error) { return c.Call(t.Context(), "busy") })
+			<-busy
+			var contexts []context.Context
+			for i := range calls {
+				_, _ = c.With(mpreg.Header("call", strconv.Itoa(i))).Call(t.Context(), row.function) // most are meant to fail
+				contexts = append(contexts, testkit.Within(t, "the context", kept))
+			}
+			close(busy)
+			testkit.Must(t, (<-blocked).Err)
+			for i, ctx := range contexts {
+				<-ctx.Done()
+				if info := mpreg.InfoFromContext(ctx); info.Headers["call"] != strconv.Itoa(i) || ctx.Value(t) != nil {
+					t.Errorf("the context of call %d describes %+v", i, info)
+				}
+			}
+		})
+	}
+}
+
+// TestInterceptorCallsNextLate checks that an interceptor can respond first and run the function
+// afterwards, as a cache does to refresh an entry.
+func TestInterceptorCallsNextLate(t *testing.T) {
+	const calls = 20
+	refreshes := make(chan func() (mpreg.Value, error), calls)
+	s := testkit.Serve(t, mpreg.Config{}, mpreg.WithInterceptors(func(next mpreg.Invoker) mpreg.Invoker {
+		return func(ctx context.Context, inv *mpreg.Invocation) (mpreg.Value, error) {
+			refreshes <- func() (mpreg.Value, error) { return next(context.WithoutCancel(ctx), inv) }
+			return mpreg.Value{}, nil
+		}
+	}))
+	c := testkit.Connect(t, s.URL())
+	for i := range calls {
+		_, err := c.Call(t.Context(), "echo", i)
+		testkit.Must(t, err)
+	}
+	for i := range calls {
+		if v, err := (<-refreshes)(); err != nil || v.String() != strconv.Itoa(i) {
+			t.Errorf("refresh %d = %v, %v", i, v, err)
 		}
 	}
 }

@@ -18,8 +18,8 @@ func TestDependencies(t *testing.T) {
 	}
 }
 
-// utilities may be used by any package, and use none.
-var utilities = []string{"bulk", "jsontext", "nearest"}
+// utilities may be used by any package, and use none but poison.
+var utilities = []string{"bulk", "jsontext", "nearest", "poison"}
 
 // mechanisms know nothing about a node. Each may use only the packages listed for it.
 var mechanisms = map[string][]string{
@@ -52,7 +52,7 @@ func TestLayers(t *testing.T) {
 		uses, isMechanism := mechanisms[name]
 		switch layer := slices.Index(layers, name); {
 		case slices.Contains(utilities, name):
-			allowed = func(string) bool { return false }
+			allowed = func(dep string) bool { return dep == "poison" }
 		case isMechanism:
 			allowed = func(dep string) bool { return slices.Contains(uses, dep) || slices.Contains(utilities, dep) }
 		case layer >= 0:

@@ -1,0 +1,6 @@
+//go:build race || mpregpoison
+
+package poison
+
+// Enabled reports whether poison mode is on.
+const Enabled = true
