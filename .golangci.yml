@@ -93,6 +93,7 @@ linters:
             - github.com/mpreg/mpreg/internal/bulk
             - github.com/mpreg/mpreg/internal/jsontext
             - github.com/mpreg/mpreg/internal/nearest
+            - github.com/mpreg/mpreg/internal/poison
           deny:
             - pkg: github.com/mpreg/mpreg
               desc: "codec is the lowest layer"
@@ -102,20 +103,24 @@ linters:
           allow:
             - github.com/mpreg/mpreg/codec
             - github.com/mpreg/mpreg/internal/jsontext
+            - github.com/mpreg/mpreg/internal/poison
             - github.com/mpreg/mpreg/internal/wire
           deny:
             - pkg: github.com/mpreg/mpreg
-              desc: "wire may import codec and jsontext only"
+              desc: "wire may import codec and utilities only"
         link:
           list-mode: lax
           files: ["${config-path}/internal/link/*.go"]
           allow:
             - github.com/mpreg/mpreg/codec
+            - github.com/mpreg/mpreg/internal/bulk
+            - github.com/mpreg/mpreg/internal/jsontext
+            - github.com/mpreg/mpreg/internal/poison
             - github.com/mpreg/mpreg/internal/wire
             - github.com/mpreg/mpreg/internal/link
           deny:
             - pkg: github.com/mpreg/mpreg
-              desc: "link may import wire and codec only"
+              desc: "link may import wire, codec and utilities only"
         dotenv:
           list-mode: lax
           files: ["${config-path}/internal/config/dotenv/*.go"]

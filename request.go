@@ -1,6 +1,7 @@
 package mpreg
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -64,7 +65,7 @@ func (r *Request) IncludeSummary() *Request {
 // or other programs. Commands cannot be added to a parsed request, and its results are in
 // [Response.Results]. Any error is an *[Error].
 func ParseRequest(message []byte) (*Request, error) {
-	parsed, err := wire.ParseRequest(message)
+	parsed, err := wire.ParseRequest(bytes.Clone(message))
 	if err != nil {
 		return nil, asError(err).withExecuted(ExecutedNo)
 	}

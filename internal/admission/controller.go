@@ -16,10 +16,12 @@ type Controller struct {
 	node     *nodestate.State
 	pool     pool
 	listings *Semaphore
+	results  resultBudget
 
-	pending sync.WaitGroup // unanswered requests and held results: what a drain waits for
-	running atomic.Int64   // requests that hold a slot
-	bytes   atomic.Int64   // of their messages, inputs and results
+	pending  sync.WaitGroup // unanswered requests and held results: what a drain waits for
+	running  atomic.Int64   // requests that hold a slot
+	bytes    atomic.Int64   // of their messages, inputs and results, and of buffered
+	buffered atomic.Int64   // bytes of uploads and write queues
 
 	mu   sync.Mutex
 	held int // results held for other nodes
@@ -66,8 +68,8 @@ func (c *Controller) Admit(kind RequestKind, quota *Quota, size int) (Ticket, *r
 	case kind == Nested && running < (1+nestedFactor)*int64(config.MaxInFlight):
 	case running >= int64(config.MaxInFlight):
 		return Ticket{}, rpcerr.InFlightError("in_flight", int64(config.MaxInFlight), "requests are running on this node")
-	case running > 0:
-		if e := c.checkCapacity(quota, int64(size)); e != nil {
+	case !c.idle(0):
+		if e := c.checkCapacity(quota, 0, int64(size)); e != nil {
 			return Ticket{}, e
 		}
 	}

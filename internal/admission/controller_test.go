@@ -62,7 +62,7 @@ func TestMemoryLimits(t *testing.T) {
 	admit(t, c, admission.External, a, 40)
 	_, e := c.Admit(admission.External, a, 21) // 61 bytes for a, with 60 free
 	wantLimit(t, e, "in_flight_bytes")
-	wantLimit(t, c.ReceiveBytes(a, 21), "in_flight_bytes")
+	wantLimit(t, rpcerr.From(c.NewUpload(a).Grow(21)), "in_flight_bytes")
 	admit(t, c, admission.External, b, 21)
 	if errA, errB := c.CheckMemory(a), c.CheckMemory(b); !errors.Is(errA, rpcerr.ResourceExhausted) || errB != nil {
 		t.Errorf("CheckMemory = %v and %v, want only the first to fail", errA, errB)
@@ -105,30 +105,27 @@ func TestDrainWaitsForHeldResults(t *testing.T) {
 	})
 }
 
-func TestUnreadReservations(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		q := newController(10, 800).NewQuota() // 100 unread bytes
-		if !q.TryReserveUnread(150) {
-			t.Fatal("a lone oversized result was rejected")
+func TestUploads(t *testing.T) {
+	c := newController(10, 100)
+	grow := func(u *admission.Upload, n int64) {
+		t.Helper()
+		if err := u.Grow(n); err != nil {
+			t.Fatal(err)
 		}
-		q.AddUnread(-90)
-		ctx, cancel := context.WithCancel(t.Context())
-		large, small := make(chan error, 1), make(chan error, 1)
-		go func() { large <- q.ReserveUnread(ctx, 41) }()
-		synctest.Wait()
-		go func() { small <- q.ReserveUnread(t.Context(), 30) }()
-		synctest.Wait()
-		if len(small) != 0 {
-			t.Error("a small reservation overtook a waiting one")
-		}
-		cancel()
-		if l, s := <-large, <-small; !errors.Is(l, rpcerr.Canceled) || s != nil {
-			t.Errorf("got %v and %v, want canceled and nil", l, s)
-		}
-		if q.TryReserveUnread(11) || !q.TryReserveUnread(10) {
-			t.Error("want exactly 10 bytes left")
-		}
-	})
+	}
+	first, second := c.NewUpload(c.NewQuota()), c.NewUpload(c.NewQuota())
+	grow(first, 60)
+	grow(first, 1000) // a lone upload always fits
+	_, e := c.Admit(admission.External, nil, 1)
+	wantLimit(t, e, "in_flight_bytes")
+	first.Release()
+
+	grow(first, 10)
+	grow(second, 45)
+	grow(second, 45) // as much as Admit allows at once
+	wantLimit(t, rpcerr.From(first.Grow(1)), "in_flight_bytes")
+	second.Release()
+	grow(first, 1)
 }
 
 type task func()

@@ -4,5 +4,9 @@
 // and tracks the work that a drain waits for. A [Quota] keeps one client from starving the others.
 // A [Semaphore] limits the concurrent calls of one function.
 //
-// All three are safe for concurrent use. A [Ticket] belongs to the goroutine that runs its request.
+// On every transport, a request's memory is charged to an [Upload] while it arrives, to a [Ticket]
+// while it runs, and as unread until its response is written. A [Reservation] delays a call whose
+// result would be too much.
+//
+// All types are safe for concurrent use, except that an Upload and a Ticket belong to one goroutine.
 package admission

@@ -12,31 +12,24 @@ import (
 type Quota struct {
 	Hedges route.RetryBudget // limits the client's hedged attempts
 
-	bytes   atomic.Int64 // of its requests' messages and results
-	unread  unreadLimiter
-	listing *Semaphore
+	bytes      atomic.Int64 // of its requests' messages and results
+	results    int64        // reserved or unread; guarded by resultBudget.mu
+	maxResults int64
+	listing    *Semaphore
 }
 
 // NewQuota returns the quota of a new client.
 func (c *Controller) NewQuota() *Quota {
-	cfg := &c.node.Config
-	return &Quota{
-		unread:  unreadLimiter{limit: cfg.MaxInFlightBytes / unreadDivisor},
-		listing: NewSemaphore(1, cfg.MaxInFlightPerLink),
-	}
+	return &Quota{maxResults: c.resultLimit(clientResultDivisor), listing: NewSemaphore(1, c.node.Config.MaxInFlightPerLink)}
 }
 
-// ReserveUnread waits until the client has read enough results for size more bytes to fit. It fails
-// only if ctx is done.
-func (q *Quota) ReserveUnread(ctx context.Context, size int64) error {
-	return q.unread.reserve(ctx, size)
+// NewSharedQuota is like NewQuota for what may be many clients, such as the callers behind a proxy.
+// They have no budget for results besides the node's, so that one of them cannot stall the others.
+func (c *Controller) NewSharedQuota() *Quota {
+	q := c.NewQuota()
+	q.maxResults = c.resultLimit(nodeResultDivisor)
+	return q
 }
-
-// TryReserveUnread is like ReserveUnread, but reports false instead of waiting.
-func (q *Quota) TryReserveUnread(size int64) bool { return q.unread.tryReserve(size) }
-
-// AddUnread adjusts a reservation by delta bytes.
-func (q *Quota) AddUnread(delta int64) { q.unread.add(delta) }
 
 // maxListings limits the callers that wait to build a list.
 const maxListings = 1 << 16

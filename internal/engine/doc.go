@@ -17,7 +17,7 @@
 //  5. Store. A large intermediate result stays on its node under a lease, and is recomputed if it
 //     is lost (intermediate.go, lease.go, recompute.go).
 //
-// Throughout, results count against the client's quota (quota.go, resultsize.go), and progress goes
+// Throughout, results count against the client's quota (quota.go), and progress goes
 // to the observers and the tracer (events.go, timeline.go, trace.go).
 //
 // # State

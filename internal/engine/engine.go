@@ -20,7 +20,6 @@ type Engine struct {
 	Retries   route.RetryBudget // for all calls that this node coordinates
 	hedges    route.RetryBudget
 	latencies route.Latencies // of hedged functions
-	sizes     resultSizes
 }
 
 // New returns the engine of a node.

@@ -69,6 +69,19 @@ var localRequests atomic.Uint64
 // goroutine. The request runs on another goroutine, so Do can return when ctx is done while a function
 // that ignores ctx still counts as in flight.
 func (p *InProcess) Do(ctx context.Context, r *wire.Request, receiver rpc.Receiver) (*wire.Response, error) {
+	return p.do(ctx, r, receiver, nil)
+}
+
+// Serve is like Do for a transport, and passes the outcome to write. As on a link, the response counts
+// against the memory limit and delays a drain until it is written.
+func (p *InProcess) Serve(ctx context.Context, r *wire.Request, receiver rpc.Receiver, write func(*wire.Response, error)) {
+	written := make(chan struct{})
+	defer close(written)
+	write(p.do(ctx, r, receiver, written))
+}
+
+// do implements Do. If written is not nil, the request does not finish until it is closed.
+func (p *InProcess) do(ctx context.Context, r *wire.Request, receiver rpc.Receiver, written <-chan struct{}) (*wire.Response, error) {
 	if err := ctx.Err(); err != nil {
 		return nil, rpcerr.ContextError(err, rpcerr.ExecutedNo)
 	}
@@ -87,7 +100,7 @@ func (p *InProcess) Do(ctx context.Context, r *wire.Request, receiver rpc.Receiv
 	r.U = "local-" + strconv.FormatUint(localRequests.Add(1), 36)
 	exec, ticket, rejection := p.admit(origin, r)
 	if rejection != nil {
-		p.engine.node.ReportRejection(ctx, hook.Event{Request: r.U}, "", rejection)
+		p.engine.node.ReportRejection(ctx, hook.Event{Request: r.U, Peer: origin.Peer}, "", rejection)
 		return nil, rejection.At("", "", p.engine.node.Name())
 	}
 	responses := make(chan localResponse, 1)
@@ -97,7 +110,7 @@ func (p *InProcess) Do(ctx context.Context, r *wire.Request, receiver rpc.Receiv
 		callbacks = make(chan func() error)
 		defer cancel(nil) // the receiver may panic
 	}
-	p.engine.admission.Go(&localRequest{ctx, cancel, ticket, exec, responses, receiver, callbacks})
+	p.engine.admission.Go(&localRequest{ctx, cancel, ticket, exec, responses, written, receiver, callbacks})
 	for waiting := true; waiting; {
 		select {
 		case result := <-responses:
@@ -123,9 +136,6 @@ func (p *InProcess) Do(ctx context.Context, r *wire.Request, receiver rpc.Receiv
 
 // admit plans a request and obtains its admission ticket. After an error nothing may run.
 func (p *InProcess) admit(origin Origin, r *wire.Request) (*Execution, admission.Ticket, *rpcerr.Error) {
-	if err := p.engine.node.CheckCluster(r); err != nil {
-		return nil, admission.Ticket{}, err
-	}
 	if err := r.Validate(); err != nil {
 		return nil, admission.Ticket{}, rpcerr.From(err).WithExecuted(rpcerr.ExecutedNo)
 	}
@@ -138,7 +148,7 @@ func (p *InProcess) admit(origin Origin, r *wire.Request) (*Execution, admission
 	if p.parent != nil { // a client's quota must not block its running calls
 		class, quota = admission.Nested, nil
 	}
-	ticket, rejection := p.engine.admission.Admit(class, quota, 0)
+	ticket, rejection := p.engine.admission.Admit(class, quota, r.Size)
 	return exec, ticket, rejection
 }
 
@@ -149,6 +159,7 @@ type localRequest struct {
 	ticket    admission.Ticket
 	exec      *Execution
 	responses chan<- localResponse // capacity 1
+	written   <-chan struct{}      // closed when the caller is done with the response; may be nil
 
 	receiver  rpc.Receiver        // receives items and events; may be nil
 	callbacks chan<- func() error // calls of the receiver, to be run by Do
@@ -169,6 +180,9 @@ func (r *localRequest) Respond(response *wire.Response, failure *rpcerr.Error, i
 		r.ticket.ReleaseSlot()
 	}
 	r.responses <- localResponse{response, failure}
+	if r.written != nil {
+		<-r.written
+	}
 }
 
 // Item implements [Responder].

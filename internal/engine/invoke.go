@@ -115,6 +115,14 @@ type typedCall callState
 // Started implements gofunc.Caller.
 func (c *typedCall) Started() { c.invoked.Store(true) }
 
+// Returned implements gofunc.Caller. Encoding a large result takes long enough for any number of other
+// calls to start, so they must learn of it first.
+func (c *typedCall) Returned(size int64) {
+	if controller := c.job.engine.admission; size >= controller.LargeResult() && c.sendItem == nil {
+		controller.RecordResult((*callState)(c).command().Function, size)
+	}
+}
+
 // Encode implements gofunc.Caller.
 func (c *typedCall) Encode(x any) (codec.Value, error) { return c.job.encode(x) }
 

@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 
 	"github.com/mpreg/mpreg/codec"
+	"github.com/mpreg/mpreg/internal/admission"
 	"github.com/mpreg/mpreg/internal/link"
 	"github.com/mpreg/mpreg/internal/nodestate"
 	"github.com/mpreg/mpreg/internal/rpcerr"
@@ -33,7 +34,8 @@ type job struct {
 	items     atomic.Int64                 // stream items sent to the caller
 	racers    sync.WaitGroup               // goroutines of races, which may outlive the response
 	racing    atomic.Int32                 // attempts of races that are still running
-	unread    atomic.Int64                 // bytes charged to the client's quota for unread results
+
+	reservation atomic.Pointer[admission.Reservation] // for the result of a single command
 
 	finished bool // nothing is running any more; guarded by watchMu
 	idle     bool // nothing was running at the time of the response

@@ -3,84 +3,118 @@ package engine
 import (
 	"context"
 
+	"github.com/mpreg/mpreg/codec"
 	"github.com/mpreg/mpreg/internal/admission"
+	"github.com/mpreg/mpreg/internal/wire"
 )
 
-// chargesQuota reports whether the request's unread results count against a client's quota. Nested
-// requests are exempt, because they belong to work already admitted.
+// chargesQuota reports whether the request's results count against a client's budget. Nested requests
+// are exempt, because they belong to work already admitted.
 func (j *job) chargesQuota() bool { return j.origin.Quota != nil && !j.origin.nested }
 
-// reserveUnread raises the request's reservation for unread results to size bytes, waiting for the
-// client to read if necessary. It fails only when ctx is done.
-func (j *job) reserveUnread(ctx context.Context, size int64) error {
-	more := size - j.unread.Load()
-	if more <= 0 || !j.chargesQuota() {
-		return nil
+// reserveResult waits until the client has budget for a result of function. It fails only when ctx is
+// done. The reservation may be nil. A stream needs none, because it has flow control.
+func (j *job) reserveResult(ctx context.Context, function string) (*admission.Reservation, error) {
+	controller := j.engine.admission
+	if !j.chargesQuota() || j.request.Stream {
+		return nil, nil //nolint:nilnil // a nil reservation is valid
 	}
-	if j.tryReserveUnread(size) {
-		return nil
+	if r, ok := controller.TryReserveResult(j.origin.Quota, function); ok {
+		return r, nil
 	}
 	if j.reader != nil {
 		j.reader.HandOffRead()
 	}
-	if err := j.origin.Quota.ReserveUnread(ctx, more); err != nil {
-		return err
-	}
-	j.unread.Add(more)
-	return nil
+	return controller.ReserveResult(ctx, j.origin.Quota, function)
 }
 
-// tryReserveUnread is like reserveUnread, but reports false instead of waiting.
-func (j *job) tryReserveUnread(size int64) bool {
-	more := size - j.unread.Load()
-	if more <= 0 {
-		return true
+// withReservation runs a command of a graph within the client's budget for results. Afterwards the
+// graph accounts for the result: if it stayed reserved, the graph would wait for its own end.
+func (c *callState) withReservation(ctx context.Context, run func() (codec.Value, error)) (v codec.Value, err error) {
+	function := c.command().Function
+	reservation, err := c.job.reserveResult(ctx, function)
+	if err != nil {
+		return codec.Value{}, err
 	}
-	if !j.origin.Quota.TryReserveUnread(more) {
-		return false
+	defer func() { reservation.Finish(int64(len(v.Bytes()))) }()
+	if v, err = run(); err == nil {
+		c.job.recordResult(function, v)
 	}
-	j.unread.Add(more)
-	return true
+	return v, err
 }
 
-// setUnread replaces the reservation with the actual size of the results.
-func (j *job) setUnread(size int64) {
-	if j.chargesQuota() && size != j.unread.Load() {
-		j.origin.Quota.AddUnread(size - j.unread.Swap(size))
+// recordResult records the size of a function's result, if that is in this node's memory.
+func (j *job) recordResult(function string, v codec.Value) {
+	if !j.request.Stream && wire.LeaseOf(v) == nil {
+		j.engine.admission.RecordResult(function, int64(len(v.Bytes())))
 	}
 }
 
-// reserveIntermediate waits for quota for a result that only other commands need. The result counts as
-// unread while the command runs, and is leased afterward. The caller must then call done.
-func (c *callState) reserveIntermediate(ctx context.Context) (done func(), err error) {
-	j, size := c.job, c.job.engine.sizes.estimate(c.command().Function)
-	if size == 0 || !j.chargesQuota() {
-		return func() {}, nil
-	}
-	if err := j.origin.Quota.ReserveUnread(ctx, size); err != nil {
-		return nil, err
-	}
-	return func() { j.origin.Quota.AddUnread(-size) }, nil
-}
-
-// acquireSlot acquires the function's semaphore. The expected result size may have grown during the
-// wait. If the client must first read other results, the slot is released meanwhile, so that other
-// clients do not wait for this one.
+// acquireSlot acquires the function's semaphore. During the wait, a single command's reservation may
+// expire, or its function may turn out to need one. If the client must first read other results, the
+// slot is released meanwhile, so that other clients do not wait for this one.
 func (c *callState) acquireSlot(ctx context.Context, sem *admission.Semaphore) error {
+	j, function := c.job, c.command().Function
 	for {
-		if err := sem.Acquire(ctx, &c.job.node.Counters); err != nil {
+		if err := sem.Acquire(ctx, &j.node.Counters); err != nil {
 			return err
 		}
-		if !c.job.chargesQuota() || len(c.job.request.Commands) > 1 {
+		if !j.chargesQuota() || j.request.Stream || len(j.request.Commands) > 1 || !j.reservation.Load().Empty() {
 			return nil
 		}
-		size := c.job.engine.sizes.estimate(c.command().Function)
-		if c.job.tryReserveUnread(size) {
+		reservation, ok := j.engine.admission.TryReserveResult(j.origin.Quota, function)
+		if ok {
+			j.replaceReservation(reservation)
 			return nil
 		}
 		sem.Release()
-		if err := c.job.reserveUnread(ctx, size); err != nil {
+		reservation, err := j.reserveResult(ctx, function)
+		if err != nil {
 			return err
 		}
+		j.replaceReservation(reservation)
 	}
+}
+
+// replaceReservation sets the reservation of a single command, and releases the previous one.
+func (j *job) replaceReservation(r *admission.Reservation) { j.reservation.Swap(r).Release() }
+
+// chargeResponse accounts for a response until the returned number of bytes is passed to
+// releaseResponse. A large response keeps the request's message alive, so that counts too.
+func (e *Execution) chargeResponse() (unread int64) {
+	controller := e.engine.admission
+	size := int64(len(e.single.value.Bytes()))
+	if e.graph != nil {
+		size = e.heldBytes
+	}
+	if size >= controller.LargeResult() {
+		unread = size + int64(e.request.Size)
+		controller.AddBytes(e.origin.Quota, unread-e.heldBytes)
+		e.heldBytes = unread
+		if e.chargesQuota() {
+			controller.AddUnread(e.origin.Quota, unread)
+		}
+	}
+	e.reservation.Swap(nil).Finish(size)
+	return unread
+}
+
+// releaseResponse undoes chargeResponse, and releases the results of a graph.
+func (e *Execution) releaseResponse(unread int64) {
+	controller := e.engine.admission
+	if e.heldBytes > 0 {
+		controller.AddBytes(e.origin.Quota, -e.heldBytes)
+	}
+	if unread > 0 && e.chargesQuota() {
+		controller.AddUnread(e.origin.Quota, -unread)
+	}
+}
+
+// sendItem delivers a stream item, which counts against the memory limit while it waits for the caller.
+func (e *Execution) sendItem(ctx context.Context, command string, v codec.Value) error {
+	if controller, size := e.engine.admission, int64(len(v.Bytes())); size >= controller.LargeResult() {
+		controller.AddBytes(e.origin.Quota, size)
+		defer controller.AddBytes(e.origin.Quota, -size)
+	}
+	return e.responder.Item(ctx, command, e.items.Add(1)-1, v)
 }

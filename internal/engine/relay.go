@@ -45,10 +45,10 @@ type Relay struct {
 func (eng *Engine) PrepareRelay(p *Relay, origin *Origin, request *wire.Request) bool {
 	cmd := &request.Commands[0]
 	if !eng.canRelay() || request.Node != "" || request.OnBehalfOf != "" || request.WaitForRoute || request.Hedge ||
-		request.Stream || request.Events || len(request.Splices) > 0 || cmd.Options != nil || eng.node.CheckCluster(request) != nil {
+		request.Stream || request.Events || len(request.Splices) > 0 || cmd.Options != nil || eng.checkRequest(origin, request) != nil {
 		return false
 	}
-	if origin.Node != "" && request.LeaseThreshold > 0 || eng.sizes.estimate(cmd.Function) > 0 {
+	if request.LeaseThreshold > 0 || eng.admission.ExpectsLargeResult(cmd.Function) {
 		return false // the result may be large: it must be accounted for, or held under a lease
 	}
 	q := route.Query{Function: cmd.Function, Locs: cmd.Locs, From: origin.Node, Hops: int(origin.Hops), MayHaveRun: request.MayHaveRun}
@@ -97,7 +97,7 @@ func (p *Relay) Send(handler rpc.Relay, reader *link.Link) bool {
 // bytes, which Reply can return undecoded. Anything else is kept for [Execution.Resume].
 func (p *Relay) Receive(ctx context.Context, frame []byte, large *link.Large, err error, limit int64) bool {
 	p.member.AddInFlight(-1)
-	if err != nil || large != nil || !wire.IsResult(frame) || int64(len(frame)) > min(limit, largeResult) {
+	if err != nil || large != nil || !wire.IsResult(frame) || int64(len(frame)) > min(limit, p.engine.admission.LargeResult()) {
 		p.frame, p.large, p.err = bytes.Clone(frame), large, err
 		return false
 	}
@@ -155,9 +155,6 @@ func (p *Relay) buildRequest(request *wire.Request, origin *Origin) {
 	r.Hops = origin.Hops + 1
 	if t := tracing.FromRequest(request); t != nil {
 		t.Inject(r)
-	}
-	if origin.Node == "" {
-		r.LeaseThreshold = 0 // a client has no use for a lease
 	}
 	p.caller = wire.Caller{Name: origin.Identity.Name, Claims: origin.Identity.Claims}
 	r.Caller = &p.caller

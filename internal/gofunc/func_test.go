@@ -24,6 +24,7 @@ type options struct {
 type caller struct{ started bool }
 
 func (c *caller) Started()                              { c.started = true }
+func (*caller) Returned(int64)                          {}
 func (*caller) Encode(x any) (codec.Value, error)       { return codec.Encode(codec.JSON{}, x) }
 func (*caller) TakesItems() bool                        { return false }
 func (*caller) Emit(context.Context, codec.Value) error { return errors.ErrUnsupported }

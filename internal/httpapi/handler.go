@@ -87,7 +87,7 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 // Handle adds a route that requires authentication and authorization.
 func (h *Handler) Handle(pattern string, next http.Handler) {
 	h.routes.Handle(pattern, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		identity, status, rejection := h.sessions.Authenticate(r)
+		caller, status, rejection := h.sessions.Authenticate(r)
 		if rejection != nil {
 			if status == http.StatusUnauthorized {
 				w.Header().Set("WWW-Authenticate", "Bearer")
@@ -95,11 +95,12 @@ func (h *Handler) Handle(pattern string, next http.Handler) {
 			http.Error(w, rejection.Message, status)
 			return
 		}
-		if rejection := h.engine.AuthorizeHTTP(r, identity); rejection != nil {
+		defer caller.Done()
+		if rejection := h.engine.AuthorizeHTTP(r, caller.Identity); rejection != nil {
 			http.Error(w, rejection.Message, http.StatusForbidden)
 			return
 		}
-		next.ServeHTTP(w, r)
+		next.ServeHTTP(w, caller.Request)
 	}))
 }
 

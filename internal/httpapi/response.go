@@ -70,17 +70,25 @@ func (c *httpCall) writeResult(v codec.Value) {
 		c.fail(rpcerr.New(rpcerr.Internal, rpcerr.ExecutedYes, "the result can't be sent as JSON: %w", err))
 		return
 	}
-	c.write(typeJSON, append(slices.Clip(v.Bytes()), '\n'))
+	c.writeJSON(v.Bytes())
 }
+
+// writeJSON writes text and a final newline.
+func (c *httpCall) writeJSON(text []byte) { c.write(typeJSON, text, []byte{'\n'}) }
 
 // writeChunkBytes is how much the caller must read within Config.WriteTimeout.
 const writeChunkBytes = 64 << 10
 
-func (c *httpCall) write(mediaType string, body []byte) {
+// write writes a body that is given in parts, because joining them would copy a large result.
+func (c *httpCall) write(mediaType string, parts ...[]byte) {
+	size := 0
+	for _, part := range parts {
+		size += len(part)
+	}
 	c.w.Header().Set("Content-Type", mediaType)
-	c.w.Header().Set("Content-Length", strconv.Itoa(len(body)))
-	for chunk := range slices.Chunk(body, writeChunkBytes) {
-		if c.send(chunk) != nil {
+	c.w.Header().Set("Content-Length", strconv.Itoa(size))
+	for _, part := range parts {
+		if c.send(part) != nil {
 			return // the caller has disconnected
 		}
 	}
@@ -88,13 +96,18 @@ func (c *httpCall) write(mediaType string, body []byte) {
 
 // send writes part of the response. As on a link, a caller that stops reading times out.
 func (c *httpCall) send(data []byte) error {
-	deadline := time.Time{}
-	if d := c.handler.node.Config.WriteTimeout; d > 0 {
-		deadline = time.Now().Add(d)
+	control := http.NewResponseController(c.w)
+	for chunk := range slices.Chunk(data, writeChunkBytes) {
+		deadline := time.Time{}
+		if d := c.handler.node.Config.WriteTimeout; d > 0 {
+			deadline = time.Now().Add(d)
+		}
+		_ = control.SetWriteDeadline(deadline) // an application's server may not support deadlines
+		if _, err := c.w.Write(chunk); err != nil {
+			return err
+		}
 	}
-	_ = http.NewResponseController(c.w).SetWriteDeadline(deadline) // an application's server may not support deadlines
-	_, err := c.w.Write(data)
-	return err
+	return nil
 }
 
 // Item implements [rpc.Receiver]. It writes and flushes a stream item.

@@ -27,6 +27,7 @@ const (
 // chunks of different lanes may be interleaved.
 type assembler struct {
 	h        Handler
+	meter    Meter
 	limit    int64            // maximum frame size in bytes
 	overrun  func(size int64) // called when too much of a frame was discarded
 	open     map[uint64]*inboundLane
@@ -36,11 +37,13 @@ type assembler struct {
 
 // inboundLane is a lane opened by the peer.
 type inboundLane struct {
-	total    uint64 // announced frame size
-	received uint64
-	frame    *Large // nil if the frame is oversized
-	head     []byte // prefix of an oversized frame
-	reported bool   // Oversized was called for the frame
+	total     uint64 // announced frame size
+	received  uint64
+	frame     *Large // nil if the frame is oversized
+	upload    Upload // accounts for frame
+	rejection error  // why upload could not grow
+	head      []byte // prefix of an oversized frame
+	reported  bool   // the frame was reported as oversized or rejected
 }
 
 // chunkFrame is a parsed CHUNK frame.
@@ -136,7 +139,7 @@ func (a *assembler) openLane(c chunkFrame) {
 	}
 	in := &inboundLane{total: c.total}
 	if c.total <= uint64(min(a.limit, math.MaxInt)) {
-		in.frame = &Large{total: int(c.total)}
+		in.frame, in.upload = &Large{total: int(c.total)}, beginUpload(a.meter, c.body)
 	}
 	a.open[c.lane] = in
 }
@@ -156,7 +159,7 @@ func (in *inboundLane) check(size int, last bool) error {
 
 // add stores the body of a chunk. Only the prefix of an oversized frame is kept.
 func (a *assembler) add(in *inboundLane, body []byte) {
-	if in.frame != nil && !a.reserve(in.frame, len(body)) {
+	if in.frame != nil && !a.reserve(in, len(body)) {
 		if in.frame.size > 0 {
 			in.appendHead(in.frame.Head()[:min(in.frame.size, laneHead)])
 		}
@@ -177,18 +180,34 @@ func (a *assembler) add(in *inboundLane, body []byte) {
 	}
 }
 
-// reserve reserves n more bytes for f. It returns false if that would exceed the memory limit.
-func (a *assembler) reserve(f *Large, n int) bool {
+// reserve reserves n more bytes for a lane's frame. It returns false if that would exceed the memory
+// limit of the link or the meter.
+func (a *assembler) reserve(in *inboundLane, n int) bool {
+	f := in.frame
 	more := int64(f.shortfall(n, f.capacity()))
-	if a.reserved+more > lanesFactor*a.limit {
+	if a.reserved+more > lanesFactor*a.limit || !a.charge(in, more) {
 		return false
 	}
 	f.reserve(n)
-	a.reserved += more
-	if f.wantsContiguous() && a.reserved+int64(f.total-f.capacity()) <= a.limit { // the other half is left to other frames
-		a.reserved += int64(f.total - f.capacity())
+	rest := int64(f.total - f.capacity())
+	if f.wantsContiguous() && a.reserved+rest <= a.limit { // the other half is left to other frames
+		if !a.charge(in, rest) {
+			return false
+		}
 		f.allocContiguous(a.run)
 	}
+	return true
+}
+
+// charge accounts for n more bytes of a lane, unless the meter rejects them or has done so before.
+func (a *assembler) charge(in *inboundLane, n int64) bool {
+	if in.rejection == nil && n > 0 {
+		in.rejection = in.upload.Grow(n)
+	}
+	if in.rejection != nil {
+		return false
+	}
+	a.reserved += n
 	return true
 }
 
@@ -197,6 +216,7 @@ func (a *assembler) drop(in *inboundLane) {
 	if in.frame != nil {
 		a.reserved -= int64(in.frame.capacity())
 		in.frame.release()
+		in.upload.Release()
 		in.frame = nil
 	}
 }
@@ -206,13 +226,16 @@ func (in *inboundLane) appendHead(body []byte) {
 	in.head = append(in.head, body[:min(len(body), laneHead)]...)
 }
 
-// reportOversized calls Handler.Oversized, once per frame.
+// reportOversized reports a discarded frame, once.
 func (a *assembler) reportOversized(in *inboundLane) {
-	if !in.reported {
-		in.reported = true
+	switch {
+	case in.reported:
+	case in.rejection != nil:
+		a.meter.Rejected(LargeFrame, in.head, in.rejection)
+	default:
 		a.h.Oversized(LargeFrame, in.head, clamp(in.total))
-		in.head = nil
 	}
+	in.reported, in.head = true, nil
 }
 
 // directTarget returns the frame into which the size bytes of a chunk's body can be read
@@ -222,7 +245,7 @@ func (a *assembler) directTarget(c chunkFrame, size uint64) *Large {
 	if in == nil || in.frame == nil || c.first || c.abort || size == 0 || size > LargeMessage {
 		return nil
 	}
-	if left := in.total - in.received; size > left || c.last && size < left || !a.reserve(in.frame, int(size)) {
+	if left := in.total - in.received; size > left || c.last && size < left || !a.reserve(in, int(size)) {
 		return nil
 	}
 	return in.frame
@@ -251,6 +274,7 @@ func (a *assembler) finish(id uint64, in *inboundLane) (err error) {
 		frame := in.frame
 		a.reserved -= int64(frame.capacity())
 		in.frame = nil
+		in.upload.Release()
 		a.deliver(frame)
 	}
 	return nil
@@ -270,6 +294,13 @@ func (a *assembler) closeLane(id uint64) {
 	if in := a.open[id]; in != nil {
 		a.drop(in)
 		delete(a.open, id)
+	}
+}
+
+// closeAll closes the lanes that are open when the link ends.
+func (a *assembler) closeAll() {
+	for id := range a.open {
+		a.closeLane(id)
 	}
 }
 

@@ -4,16 +4,13 @@ import (
 	"bytes"
 	"io"
 	"runtime"
-	"sync"
 
-	"github.com/mpreg/mpreg/internal/poison"
+	"github.com/mpreg/mpreg/internal/bulk"
 )
 
-// segmentBytes is the size of the segments into which large frames are read.
-const segmentBytes = 64 << 10
-
-// segmentPool holds unused segments. Join copies them, so no other package retains one.
-var segmentPool = sync.Pool{New: func() any { return new([segmentBytes]byte) }}
+// segmentBytes is the size of the pooled segments into which large frames are read. Join
+// copies them, so no other package retains one.
+const segmentBytes = bulk.SegmentSize
 
 const (
 	// minContiguous is the size of the smallest frame that gets a contiguous buffer while
@@ -122,8 +119,7 @@ func (f *Large) reserve(n int) {
 			f.segments = append(f.segments, make([]byte, left))
 			return
 		}
-		s, _ := segmentPool.Get().(*[segmentBytes]byte)
-		f.segments = append(f.segments, s[:])
+		f.segments = append(f.segments, bulk.NewSegment())
 	}
 }
 
@@ -165,8 +161,7 @@ func (f *Large) fill(r io.Reader, prefix []byte, n int) (got int, err error) {
 func (f *Large) release() {
 	for _, p := range f.segments {
 		if len(p) == segmentBytes {
-			poison.Bytes(p)
-			segmentPool.Put((*[segmentBytes]byte)(p))
+			bulk.FreeSegment(p)
 		}
 	}
 	f.segments, f.contiguous, f.allocating = nil, nil, nil

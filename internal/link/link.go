@@ -52,12 +52,12 @@ const closeTimeout = 5 * time.Second
 type Handler interface {
 	// Message is called for each message or small frame, in order, and for a LargeFrame
 	// when its last chunk arrives, unless the Handler is a LargeHandler. data is reused
-	// after the call, except that of a LargeFrame, which the Handler may keep.
+	// after the call, unless it is a LargeFrame or has more than 64 KiB; see [Keep].
 	Message(kind Kind, data []byte)
 
-	// Oversized replaces Message for a message above Config.MaxMessage. head holds its
-	// first 64 KiB or more, if it is that long, and is reused after the call; the rest is
-	// discarded. size is the message size or, above 4 × MaxMessage, the number of bytes
+	// Oversized replaces Message for a message above Config.MaxMessage. head is the
+	// message if it has at most 64 KiB, and otherwise its [jsontext.Outline]. It is reused
+	// after the call. size is the message size or, above 4 × MaxMessage, the number of bytes
 	// read, in which case the link then closes with StatusTooBig. If a compressed message
 	// is rejected for its announced length, head is nil and size is 0.
 	//
@@ -131,6 +131,7 @@ func newLink(ws *websocket.Conn, c *conn, cfg Config) *Link {
 		l.limit.Store(min(cfg.MaxUntrustedMessage, cfg.MaxMessage))
 	}
 	l.flushFunc = l.flush
+	l.queue.backlog.meter = cfg.Meter
 	l.keepalive = keepalive{interval: cfg.PingInterval, timeout: cfg.PingTimeout}
 	c.beforeRead = l.beforeRead
 	c.processing.Store(false) // the reader starts with Serve

@@ -30,6 +30,8 @@ type queue struct {
 	total queueCost // cost of the messages of both batches
 	bulk  lanes     // large frames, on a framed link
 
+	backlog backlog // bytes in the arenas of both batches
+
 	ping       bool
 	wantPong   bool
 	pong       []byte // payload of the latest ping; RFC 6455, section 5.5.3, allows ignoring older ones
@@ -39,6 +41,7 @@ type queue struct {
 // batch is a run of messages that are written together.
 type batch struct {
 	arena     []byte // holds the bytes of small messages, back to back
+	copied    int    // bytes in arena and in the full arenas before it
 	packStart int    // offset in arena of the last message of packed frames
 	msgs      []message
 	count     int // messages or, on a framed link, frames
@@ -61,11 +64,26 @@ func (t queueCost) admits(cost, limit int) bool {
 	return t == 0 || int(t)+cost <= limit
 }
 
-// addCopy appends a copy of a message. When the arena grows, earlier messages stay in the old
-// arena, which lives until the batch is written.
+// nextArena starts a new arena if a large one has no space for a message of size bytes. Messages
+// keep their arena alive, so growing it further would multiply the queue's memory.
+func (b *batch) nextArena(size int) {
+	if cap(b.arena) >= maxRetainedArena && size > cap(b.arena)-len(b.arena) {
+		b.arena = make([]byte, 0, max(size, maxRetainedArena))
+	}
+}
+
+// countCopy accounts for n more bytes in the arena.
+func (q *queue) countCopy(n int) {
+	q.copied += n
+	q.backlog.add(n)
+}
+
+// addCopy appends a copy of a message.
 func (q *queue) addCopy(kind Kind, data []byte) {
+	q.nextArena(len(data))
 	at := len(q.arena)
 	q.arena = append(q.arena, data...)
+	q.countCopy(len(data))
 	q.addRef(kind, q.arena[at:len(q.arena):len(q.arena)], nil)
 }
 
@@ -86,15 +104,18 @@ func (q *queue) charge(cost int) {
 // pack appends a length-prefixed frame to the last message, or to a new one if that is
 // full. A message stays contiguous even when arena grows, so it can be written as is.
 func (q *queue) pack(parts [][]byte, size int) {
-	if n := len(q.msgs); n == 0 || len(q.msgs[n-1].data)+binary.MaxVarintLen32+size > packBytes {
+	if n, space := len(q.msgs), binary.MaxVarintLen32+size; n == 0 || len(q.msgs[n-1].data)+space > packBytes {
+		q.nextArena(max(space, packBytes))
 		q.msgs = append(q.msgs, message{kind: Binary})
 		q.packStart = len(q.arena)
 	}
+	before := len(q.arena)
 	q.arena = binary.AppendUvarint(q.arena, uint64(size))
 	for _, p := range parts {
 		q.arena = append(q.arena, p...)
 	}
 	q.msgs[len(q.msgs)-1].data = q.arena[q.packStart:len(q.arena):len(q.arena)]
+	q.countCopy(len(q.arena) - before)
 	q.charge(size + overhead)
 }
 
@@ -136,6 +157,7 @@ func (q *queue) take() batch {
 
 // recycle keeps a written batch for reuse.
 func (q *queue) recycle(b batch) {
+	q.backlog.add(-b.copied)
 	poison.Bytes(b.arena)
 	clear(b.msgs) // do not retain large messages
 	if cap(b.arena) <= maxRetainedArena && cap(b.msgs) <= maxRetainedMessages {
@@ -146,6 +168,7 @@ func (q *queue) recycle(b batch) {
 // drop drops the messages that the flusher has not taken.
 func (q *queue) drop() {
 	q.total -= queueCost(q.cost)
+	q.backlog.add(-q.copied)
 	q.batch = batch{}
 	q.bulk.drop()
 }

@@ -62,7 +62,9 @@ func (l *Link) Serve(h Handler) error {
 	r := &l.reader
 	r.in = passthrough{h, &r.inline}
 	if l.framed {
-		r.in = newUnpacker(h, l.cfg.MaxMessage, &l.discarding, l.closeTooBig, &r.inline, r.allocators.Go)
+		u := newUnpacker(h, l.cfg.MaxMessage, &l.discarding, l.closeTooBig, &r.inline, r.allocators.Go)
+		r.in, u.lanes.meter = u, l.cfg.Meter
+		defer u.lanes.closeAll()
 	}
 	r.inline.pinned, r.inline.resumeRead = true, l.resumeRead
 	l.startKeepalive()
@@ -83,6 +85,9 @@ func (l *Link) Serve(h Handler) error {
 	<-l.done
 	r.allocators.Wait()
 	l.flushers.Wait()
+	l.mu.Lock()
+	l.queue.backlog.close()
+	l.mu.Unlock()
 	return l.Err()
 }
 
@@ -199,31 +204,31 @@ func (l *Link) readMessage(kind Kind, r io.Reader) error {
 		}
 		prefixLen = rest
 	}
-	data, err := buf.fill(r, prefixLen, max(limit, maxRetainedRead)+1)
-	size := int64(len(data))
-	if err == nil && size > limit {
-		var skipped int64
-		skipped, err = io.CopyN(io.Discard, r, oversizeFactor*limit-size+1)
-		size += max(skipped, 0)
+	head, err := buf.fill(r, prefixLen)
+	m := largeMessage{data: head, size: int64(len(head))}
+	if err == nil {
+		m, err = readLarge(head, r, limit, l.cfg.Meter)
+	}
+	if l.framed && (m.size > limit || m.rejection != nil) {
+		m.data = head // frames have no outline
 	}
 	switch {
 	case err == nil, errors.Is(err, websocket.ErrReadLimit):
 		// The message has still not ended. After ErrReadLimit the next call of NextReader
 		// will fail.
-		in.Oversized(kind, data, size)
+		in.Oversized(kind, m.data, m.size)
 		l.closeTooBig(oversizeFactor * limit)
 	case !errors.Is(err, io.EOF):
 		return err
 	case l.discarding.Load():
-	case size > limit:
-		in.Oversized(kind, data, size)
-	default:
-		if !in.Message(kind, data) {
-			return errHandedOff
-		}
+	case m.size > limit, m.rejection != nil && l.framed: // its frames cannot be told apart
+		in.Oversized(kind, m.data, m.size)
+	case m.rejection != nil:
+		l.cfg.Meter.Rejected(kind, m.data, m.rejection)
+	case !in.Message(kind, m.data):
+		return errHandedOff
 	}
-	poison.Bytes(data)
-	buf.release(len(data))
+	poison.Bytes(head)
 	return nil
 }
 

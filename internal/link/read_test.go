@@ -99,15 +99,15 @@ func TestFrames(t *testing.T) {
 		},
 		"above the limit by one": {
 			frames: [][]byte{frame(fin|opText, []byte(a(limit+1))), frame(fin|opText, []byte("b"))},
-			want:   []received{{Kind: link.Text, Data: a(limit + 1), Oversized: true, Size: limit + 1}, text("b")},
+			want:   []received{{Kind: link.Text, Data: a(link.LargeMessage), Oversized: true, Size: limit + 1}, text("b")},
 		},
 		"four times the limit": {
 			frames: [][]byte{frame(opBinary, []byte(a(limit))), frame(fin|opContinue, []byte(a(3*limit))), frame(fin|opText, []byte("b"))},
-			want:   []received{{Kind: link.Binary, Data: a(limit + 1), Oversized: true, Size: 4 * limit}, text("b")},
+			want:   []received{{Kind: link.Binary, Data: a(link.LargeMessage), Oversized: true, Size: 4 * limit}, text("b")},
 		},
 		"above four times the limit": {
 			frames: [][]byte{frame(fin|opText, []byte(a(5*limit))), frame(fin|opText, []byte("never"))},
-			want:   []received{{Kind: link.Text, Data: a(limit + 1), Oversized: true, Size: 4*limit + 1}},
+			want:   []received{{Kind: link.Text, Data: a(link.LargeMessage), Oversized: true, Size: 4*limit + 1}},
 			code:   link.StatusTooBig,
 		},
 		"compressed": {
@@ -118,12 +118,12 @@ func TestFrames(t *testing.T) {
 		"compressed above the limit": {
 			compression: true,
 			frames:      [][]byte{frame(fin|rsv1|opText, deflate(t, zeros(2*limit))), frame(fin|opText, []byte("b"))},
-			want:        []received{{Kind: link.Text, Data: strings.Repeat("\x00", limit+1), Oversized: true, Size: 2 * limit}, text("b")},
+			want:        []received{{Kind: link.Text, Data: strings.Repeat("\x00", link.LargeMessage), Oversized: true, Size: 2 * limit}, text("b")},
 		},
 		"compression bomb": {
 			compression: true,
 			frames:      [][]byte{frame(fin|rsv1|opText, deflate(t, zeros(40*limit))), frame(fin|opText, []byte("never"))},
-			want:        []received{{Kind: link.Text, Data: strings.Repeat("\x00", limit+1), Oversized: true, Size: 4*limit + 1}},
+			want:        []received{{Kind: link.Text, Data: strings.Repeat("\x00", link.LargeMessage), Oversized: true, Size: 4*limit + 1}},
 			code:        link.StatusTooBig,
 		},
 		"announced beyond the outer bound": {

@@ -1,43 +1,45 @@
 package link
 
 import (
+	"bytes"
+	"errors"
 	"io"
-	"weak"
+
+	"github.com/mpreg/mpreg/internal/bulk"
+	"github.com/mpreg/mpreg/internal/jsontext"
 )
 
-// maxRetainedRead is the size of the largest message buffer that a link keeps. Handler.Oversized
-// gets at least as many bytes of a message.
-const maxRetainedRead = 64 << 10
-
-// readBuffer holds one message at a time. It keeps a large buffer only through a weak
-// pointer, so a stream of large messages allocates little and an idle link retains
-// nothing. (A sync.Pool would lose the buffer whenever the reader changes processors.) The
-// zero value is ready to use.
-type readBuffer struct {
-	small    []byte // at most maxRetainedRead
-	large    []byte // in use until release
-	last     weak.Pointer[[]byte]
-	sizeHint int // size of the last large message: the next probably has a similar size
+// Keep returns the data of Handler.Message in memory that the Handler owns. Only a message of up to
+// LargeMessage bytes needs a copy.
+func Keep(data []byte) []byte {
+	if len(data) > LargeMessage {
+		return data
+	}
+	return bytes.Clone(data)
 }
+
+// readBuffer holds a message of up to LargeMessage bytes, or the head of a larger one, until the next
+// is read. The zero value is ready to use.
+type readBuffer struct{ data []byte }
 
 // start returns n bytes of memory for the beginning of a message.
 func (b *readBuffer) start(n int) []byte {
-	if cap(b.small) < n {
-		b.small = make([]byte, 0, 4<<10)
+	if cap(b.data) < n {
+		b.data = make([]byte, 0, 4<<10)
 	}
-	return b.small[:n]
+	return b.data[:n]
 }
 
-// fill reads until r ends, returning io.EOF, or until the message has limit bytes. The
-// first prefixLen bytes are already in the buffer returned by start. The result is valid
-// until release.
-func (b *readBuffer) fill(r io.Reader, prefixLen int, limit int64) ([]byte, error) {
-	data := b.small[:prefixLen]
-	for int64(len(data)) < limit {
+// fill reads until r ends, returning io.EOF, or until the message has LargeMessage bytes. The first
+// prefixLen bytes are already in the buffer returned by start.
+func (b *readBuffer) fill(r io.Reader, prefixLen int) ([]byte, error) {
+	data := b.data[:prefixLen]
+	for len(data) < LargeMessage {
 		if len(data) == cap(data) {
-			data = b.grow(data, min(max(4<<10, 2*int64(cap(data))), limit))
+			data = append(make([]byte, 0, max(4<<10, 2*cap(data))), data...)
+			b.data = data
 		}
-		n, err := r.Read(data[len(data):min(int64(cap(data)), limit)])
+		n, err := r.Read(data[len(data):cap(data)])
 		data = data[:len(data)+n]
 		if err != nil {
 			return data, err
@@ -46,27 +48,42 @@ func (b *readBuffer) fill(r io.Reader, prefixLen int, limit int64) ([]byte, erro
 	return data, nil
 }
 
-// grow returns a copy of data with a capacity of at least size.
-func (b *readBuffer) grow(data []byte, size int64) []byte {
-	if size <= maxRetainedRead {
-		b.small = append(make([]byte, 0, size), data...)
-		return b.small
-	}
-	if last := b.last.Value(); last != nil && int64(cap(*last)) >= size {
-		b.large = (*last)[:0]
-	} else {
-		b.large = make([]byte, 0, max(size, int64(b.sizeHint)))
-	}
-	b.large = append(b.large, data...)
-	b.last = weak.Pointer[[]byte]{} // the last buffer is in use now, or was too small
-	return b.large
+// A largeMessage is the outcome of reading a message that does not fit the readBuffer.
+type largeMessage struct {
+	data      []byte // the message or, if that was discarded, its outline
+	size      int64  // bytes read
+	rejection error  // from the Meter
 }
 
-// release leaves a large buffer to the garbage collector. n bytes of it were used.
-func (b *readBuffer) release(n int) {
-	if b.large != nil {
-		large := b.large
-		b.large = nil
-		b.last, b.sizeHint = weak.Make(&large), n+1 // with one more byte, fill sees the end without growing
+var errOverLimit = errors.New("the message is over the limit")
+
+// readLarge reads the rest of a message that begins with head. It discards a message that exceeds limit
+// or that the meter rejects. The error is io.EOF if the message has ended, and nil if it is still going
+// on after oversizeFactor times the limit.
+func readLarge(head []byte, r io.Reader, limit int64, meter Meter) (m largeMessage, err error) {
+	upload := beginUpload(meter, head)
+	var buf bulk.Buffer
+	r = io.MultiReader(bytes.NewReader(head), r)
+	err = buf.Fill(r, func(n int64) error {
+		if m.size += n; m.size > limit {
+			return errOverLimit
+		}
+		m.rejection = upload.Grow(n)
+		return m.rejection
+	})
+	discard := m.rejection != nil || m.size > limit
+	var outline jsontext.Outline // the ID may be at the end
+	if discard {
+		buf.Each(func(p []byte) { _, _ = outline.Write(p) })
+	} else if err == nil {
+		m.data, err = buf.Join(nil), io.EOF
 	}
+	buf.Release()
+	upload.Release()
+	if !discard {
+		return m, err
+	}
+	skipped, err := io.CopyN(&outline, r, oversizeFactor*limit-m.size+1)
+	m.data, m.size = outline.Bytes(), m.size+max(skipped, 0)
+	return m, err
 }

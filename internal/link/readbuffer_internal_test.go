@@ -4,8 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"io"
-	"runtime"
-	"runtime/debug"
+	"strings"
 	"testing"
 	"testing/iotest"
 
@@ -19,7 +18,7 @@ func TestReadBuffer(t *testing.T) {
 		var b readBuffer
 		sizes := rapid.SliceOf(rapid.OneOf(
 			rapid.IntRange(0, 10_000),
-			rapid.SampledFrom([]int{maxRetainedRead - 1, maxRetainedRead, maxRetainedRead + 1, limit - 1, limit, limit + 1, 2 * limit}),
+			rapid.SampledFrom([]int{LargeMessage - 1, LargeMessage, LargeMessage + 1, limit - 1, limit, limit + 1, 2 * limit}),
 		)).Draw(t, "sizes")
 		for i, n := range sizes {
 			message := bytes.Repeat([]byte{byte(i)}, n)
@@ -27,17 +26,20 @@ func TestReadBuffer(t *testing.T) {
 			if rapid.Bool().Draw(t, "end with data") {
 				r = iotest.DataErrReader(r)
 			}
-			got, err := b.fill(r, 0, limit)
-			if want := message[:min(n, limit)]; !bytes.Equal(got, want) {
-				t.Fatalf("message %d: %d bytes, want %d", i, len(got), len(want))
+			head, err := b.fill(r, 0)
+			m := largeMessage{data: head, size: int64(len(head))}
+			if err == nil {
+				m, err = readLarge(head, r, limit, unmetered{})
 			}
-			if n < limit && err != io.EOF || n > limit && err != nil {
-				t.Fatalf("message %d of %d bytes: %v", i, n, err)
+			if n > limit {
+				m.data, message = nil, nil // only its outline is kept
 			}
-			if cap(b.small) > maxRetainedRead {
-				t.Fatalf("keeps %d bytes", cap(b.small))
+			if !bytes.Equal(m.data, message) || m.size != int64(n) || !errors.Is(err, io.EOF) {
+				t.Fatalf("message %d of %d bytes: kept %d of %d bytes, %v", i, n, len(m.data), m.size, err)
 			}
-			b.release(len(got))
+			if cap(b.data) > LargeMessage {
+				t.Fatalf("keeps %d bytes", cap(b.data))
+			}
 		}
 	})
 }
@@ -45,33 +47,69 @@ func TestReadBuffer(t *testing.T) {
 func TestReadBufferFails(t *testing.T) {
 	var b readBuffer
 	broken := errors.New("broken")
-	got, err := b.fill(io.MultiReader(bytes.NewReader([]byte("some")), iotest.ErrReader(broken)), 0, 100)
+	got, err := b.fill(io.MultiReader(bytes.NewReader([]byte("some")), iotest.ErrReader(broken)), 0)
 	if string(got) != "some" || !errors.Is(err, broken) {
 		t.Errorf("fill returned %q, %v", got, err)
 	}
+	meter := &limitedMeter{limit: 100}
+	if _, err := readLarge(got, iotest.ErrReader(broken), 100, meter); !errors.Is(err, broken) || meter.held != 0 {
+		t.Errorf("readLarge returned %v, with %d bytes held", err, meter.held)
+	}
 }
 
-// TestReadBufferLetsGo checks that the memory of a large message does not outlive a
-// collection, and that without one it is used again.
-func TestReadBufferLetsGo(t *testing.T) {
-	var b readBuffer
-	message := make([]byte, 1<<20)
-	read := func() *byte {
-		data, err := b.fill(bytes.NewReader(message), 0, 1<<21)
-		if err != io.EOF || len(data) != len(message) {
-			t.Fatalf("%d bytes, %v", len(data), err)
+// limitedMeter allows one upload at a time, of up to limit bytes.
+type limitedMeter struct {
+	unmetered
+	limit, held int64
+}
+
+var errNoMemory = errors.New("no memory")
+
+func (m *limitedMeter) BeginUpload([]byte) Upload { return m }
+func (m *limitedMeter) Release()                  { m.held = 0 }
+func (m *limitedMeter) Queued(delta int64)        { m.held += delta }
+
+func (m *limitedMeter) Grow(n int64) error {
+	if m.held+n > m.limit {
+		return errNoMemory
+	}
+	m.held += n
+	return nil
+}
+
+func TestRejectedMessageKeepsItsID(t *testing.T) {
+	message := `{"cmds":[{"args":["` + strings.Repeat("x", 1<<20) + `"]}],"u":"7"}`
+	meter := &limitedMeter{limit: 200_000}
+	m, err := readLarge([]byte(message[:10]), strings.NewReader(message[10:]), 2<<20, meter)
+	if !errors.Is(err, io.EOF) || !errors.Is(m.rejection, errNoMemory) || m.size != int64(len(message)) || meter.held != 0 {
+		t.Errorf("read %d bytes, holds %d: %v, %v", m.size, meter.held, err, m.rejection)
+	}
+	if want := `{"cmds":[{}],"u":"7"}`; string(m.data) != want {
+		t.Errorf("kept %s, want %s", m.data, want)
+	}
+}
+
+func TestBacklog(t *testing.T) {
+	meter := new(limitedMeter)
+	q := queue{backlog: backlog{meter: meter}}
+	want := func(steps int64) {
+		t.Helper()
+		if meter.held != steps*LargeMessage {
+			t.Errorf("%d bytes reported, want %d", meter.held, steps*LargeMessage)
 		}
-		defer b.release(len(data))
-		return &data[0]
 	}
-	defer debug.SetGCPercent(debug.SetGCPercent(-1)) // collect only when the test says so
-	first := read()
-	if again := read(); again != first {
-		t.Error("the memory of a large message was not used again")
-	}
-	runtime.KeepAlive(first)
-	runtime.GC()
-	if b.last.Value() != nil {
-		t.Error("the memory of a large message is held after a collection")
-	}
+	data := make([]byte, 40<<10)
+	q.addCopy(Text, data)
+	want(0)
+	q.pack([][]byte{data}, len(data))
+	want(1)
+	writing := q.take()
+	q.addCopy(Text, data)
+	q.addCopy(Text, data)
+	want(2)
+	q.recycle(writing)
+	want(1)
+	q.backlog.close()
+	q.drop()
+	want(0)
 }

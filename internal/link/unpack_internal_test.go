@@ -60,9 +60,12 @@ func (u *testUnpacker) read(r io.Reader) {
 	if ended {
 		return
 	}
-	data, _ := u.buf.fill(r, rest, math.MaxInt64)
+	data, err := u.buf.fill(r, rest)
+	if err == nil {
+		m, _ := readLarge(data, r, unlimited, unmetered{})
+		data = m.data
+	}
 	u.unpacker.Message(Binary, data)
-	u.buf.release(len(data))
 }
 
 // readers are different ways to read the same bytes of a message.

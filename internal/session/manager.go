@@ -31,6 +31,9 @@ type Manager struct {
 	traffic     link.Traffic
 	requestPool sync.Pool // of *pendingRequest
 
+	// All unauthenticated peers share one quota, so that they cannot fill the node's memory.
+	unauthenticatedQuota func() *admission.Quota
+
 	mu              sync.Mutex
 	sessions        map[*session]struct{}
 	unauthenticated int // sessions that have yet to authenticate
@@ -45,6 +48,8 @@ func NewManager(
 		node: node, admission: admission, offers: offers, results: results, cluster: cluster, engine: engine,
 		workers:  worker.NewPool(node, offers.Registry, &engine.Retries),
 		sessions: make(map[*session]struct{}),
+
+		unauthenticatedQuota: sync.OnceValue(admission.NewSharedQuota), // the limits are not known yet
 	}
 }
 

@@ -50,9 +50,16 @@ func (lookup TokenLookup) authenticate(token string) (*principal, *rpcerr.Error)
 		"this port is for processes that the node has started, and this token is not that of one that runs")
 }
 
-// Authenticate checks the origin, credentials and host of an HTTP request. It returns the caller's
-// identity, or a rejection and its HTTP status.
-func (m *Manager) Authenticate(r *http.Request) (caller *hook.Identity, status int, rejection *rpcerr.Error) {
+// An HTTPCaller is the authenticated sender of an HTTP request.
+type HTTPCaller struct {
+	Identity *hook.Identity
+	Request  *http.Request // its context is canceled if it outlasts the caller's credentials
+	Done     func()        // must be called when the request has been served
+}
+
+// Authenticate checks the origin, credentials and host of an HTTP request. It returns the caller, or a
+// rejection and its HTTP status.
+func (m *Manager) Authenticate(r *http.Request) (caller *HTTPCaller, status int, rejection *rpcerr.Error) {
 	if !m.node.Configured() {
 		return nil, http.StatusServiceUnavailable, rpcerr.ErrNotServing
 	}
@@ -64,14 +71,18 @@ func (m *Manager) Authenticate(r *http.Request) (caller *hook.Identity, status i
 	case rejection != nil:
 		return nil, authStatus(rejection), rejection
 	case p == nil:
-		return nil, http.StatusUnauthorized, rpcerr.New(rpcerr.Unauthenticated, rpcerr.ExecutedNo,
+		status, rejection = http.StatusUnauthorized, rpcerr.New(rpcerr.Unauthenticated, rpcerr.ExecutedNo,
 			"this node asks for a token: send it in the Authorization header")
 	case m.node.Options.Authenticate == nil && !m.node.Config.AllowsHost(r.Host, m.localURLs()):
-		return nil, http.StatusMisdirectedRequest, rpcerr.New(rpcerr.PermissionDenied, rpcerr.ExecutedNo,
+		status, rejection = http.StatusMisdirectedRequest, rpcerr.New(rpcerr.PermissionDenied, rpcerr.ExecutedNo,
 			"this node does not know %s as a name of its own: %s or %s can have it, or ask by IP address",
 			logging.Truncate(r.Host), config.EnvVar("AdvertisedURLs"), config.EnvVar("AllowedOrigins"))
+	default:
+		ctx, stop := m.cancelOnExpiry(r.Context(), p)
+		return &HTTPCaller{&p.identity, r.WithContext(ctx), stop}, http.StatusOK, nil
 	}
-	return &p.identity, http.StatusOK, nil
+	m.node.ReportRejection(r.Context(), hook.Event{Peer: r.RemoteAddr}, "", rejection)
+	return nil, status, rejection
 }
 
 // authStatus returns the HTTP status for an error of identify.

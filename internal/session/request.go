@@ -6,7 +6,6 @@ import (
 
 	"github.com/mpreg/mpreg/codec"
 	"github.com/mpreg/mpreg/internal/admission"
-	"github.com/mpreg/mpreg/internal/bulk"
 	"github.com/mpreg/mpreg/internal/engine"
 	"github.com/mpreg/mpreg/internal/link"
 	"github.com/mpreg/mpreg/internal/rpcerr"
@@ -58,6 +57,9 @@ const maxInlineBytes = 16 << 10
 
 // startCall is like start for a message that is probably a single call. The read goroutine runs
 // fast functions inline and relays calls of remote ones, since a handoff would cost more.
+//
+// A fast function may start to block, and each such call stalls the link until the read loop is handed
+// off. So no call runs inline while an earlier one still does.
 func (s *session) startCall(kind link.Kind, key requestKey, message []byte, owned bool, class admission.RequestKind) {
 	if len(message) > maxInlineBytes {
 		s.start(kind, key, message, owned, class)
@@ -72,7 +74,8 @@ func (s *session) startCall(kind link.Kind, key requestKey, message []byte, owne
 	if r.decodeCall() {
 		cmd := &r.decoded.Commands[0]
 		switch o, everywhere := s.manager.offers.Match(cmd.Function, cmd.Locs); {
-		case o != nil && o.Fn.Inlinable(s.inFlight.Load() == 1):
+		case o != nil && !s.inlining.Load() && o.Fn.Inlinable(s.inFlight.Load() == 1):
+			s.inlining.Store(true)
 			r.inline = true
 			s.link.RunInline(r)
 			return
@@ -143,7 +146,7 @@ func (s *session) admit(kind link.Kind, key requestKey, size int, class admissio
 // setMessage stores message, copying it unless it is owned. The request's values refer to it.
 func (r *pendingRequest) setMessage(message []byte, owned bool) {
 	if !owned {
-		message = bulk.Clone(message)
+		message = link.Keep(message)
 	}
 	r.message = message
 }
@@ -242,20 +245,10 @@ func (r *pendingRequest) decodeCall() bool {
 // prepare sets up the execution. If it fails, nothing has run.
 func (r *pendingRequest) prepare(origin engine.Origin, request *wire.Request) (err error) {
 	s := r.session
-	if origin.Node == "" {
-		request.LeaseThreshold = 0 // a client has no use for a lease
-		if len(request.Splices) > 0 {
-			return rpcerr.New(rpcerr.PermissionDenied, rpcerr.ExecutedNo,
-				"only nodes pass on calls whose arguments are held elsewhere")
-		}
-	}
-	if err := s.node.CheckCluster(request); err != nil {
-		return err
-	}
+	request.Size = len(r.message)
 	if r.exec, err = s.manager.engine.Prepare(origin, request, s.resultCodec(request), &r.memory); err != nil {
 		return err
 	}
-
 	if request.Stream || request.Events {
 		r.openWindow(request)
 	}
@@ -293,6 +286,9 @@ func (s *session) finish(r *pendingRequest) {
 	r.releaseSlot()
 	r.ticket.Finish()
 	s.CloseIfIdle()
+	if r.inline {
+		s.inlining.Store(false)
+	}
 	r.recycle()
 	s.running.Done()
 }

@@ -41,9 +41,10 @@ const argumentDepth = 4
 
 var comma = []byte{','}
 
-// tooManyEntries reports whether a JSON request exceeds MaxEntries. It counts commas, so
-// it can run before anything is allocated. The result is unspecified for malformed data.
-func tooManyEntries(data []byte) bool {
+// tooManyEntries reports whether JSON text exceeds MaxEntries in its outer maxDepth levels.
+// It counts commas, so it can run before anything is allocated. The result is unspecified
+// for malformed data.
+func tooManyEntries(data []byte, maxDepth int) bool {
 	if len(data) <= MaxEntries || bytes.Count(data, comma) <= MaxEntries {
 		return false // fast path for nearly all messages
 	}
@@ -55,7 +56,7 @@ func tooManyEntries(data []byte) bool {
 		case '}', ']':
 			depth--
 		case ',':
-			if depth <= argumentDepth {
+			if depth <= maxDepth {
 				entries++
 			}
 		case '"':

@@ -1,7 +1,6 @@
 package wire
 
 import (
-	"bytes"
 	"cmp"
 	"encoding/json"
 	"strconv"
@@ -67,6 +66,10 @@ type Request struct {
 	// OnBehalfOf is the ID of a call that the sending worker is executing. The request is
 	// made on behalf of that call's caller. Only JSON messages carry it.
 	OnBehalfOf string `json:"on_behalf_of" validate:"maxbytes=128"`
+
+	// Size is the size in bytes of the message that carried the request, or 0 in process. The
+	// transport sets it.
+	Size int `json:"-"`
 
 	// Only binary frames carry the following fields.
 
@@ -178,9 +181,9 @@ func (r *Request) Validate() error {
 }
 
 // ParseRequest is like DecodeRequest for a request that has not been sent yet, such as one
-// in a file. It discards "u" and does not retain data. Errors are of type *Error.
+// in a file. It discards "u". The request may alias data. Errors are of type *Error.
 func ParseRequest(data []byte) (*Request, error) {
-	r, err := readRequest(bytes.Clone(data))
+	r, err := readRequest(data)
 	if err != nil {
 		return nil, err
 	}
@@ -194,7 +197,7 @@ func ParseRequest(data []byte) (*Request, error) {
 
 // readRequest decodes a request without validating it.
 func readRequest(data []byte) (*Request, error) {
-	if tooManyEntries(data) {
+	if tooManyEntries(data, argumentDepth) {
 		return nil, entriesLimitError()
 	}
 	block := new(struct {
@@ -225,7 +228,7 @@ func readRequestSlow(data []byte) (*Request, error) {
 		return &m.Request, m.applyConstraints(data)
 	}
 	legacy := new(Request)
-	if tooManyEntries(m.Legacy) {
+	if tooManyEntries(m.Legacy, argumentDepth) {
 		return nil, entriesLimitError()
 	}
 	if err := decode(m.Legacy, legacy); err != nil {

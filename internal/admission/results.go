@@ -1,0 +1,257 @@
+package admission
+
+import (
+	"container/list"
+	"context"
+	"sync"
+	"time"
+
+	"github.com/mpreg/mpreg/internal/rpcerr"
+)
+
+// A result cannot be rejected: its function has run. So clients that read slowly are throttled before
+// their calls start. A call of a function whose latest result was large reserves that size, and waits
+// while its client or the node has used up the budget for results. Other calls never wait.
+//
+// The expected size is only a guess, possibly from another client's call, so it must not hold back
+// calls for long. The first result corrects it for the waiting calls, and so does a call that has no
+// result after reservationTTL. Beyond that, only results that really are unread delay a call.
+const (
+	nodeResultDivisor   = 2 // the node's budget is 1/2 of MaxInFlightBytes
+	clientResultDivisor = 8 // a client's budget is 1/8
+
+	reservationTTL = time.Second
+)
+
+// Before a function's first result, a burst of calls could exceed any limit. So these calls reserve
+// firstResultSize of the node's budget. That is seldom right, so they wait for at most firstResultWait.
+const (
+	firstResultSize = 4 << 20
+	firstResultWait = 100 * time.Millisecond
+	minFirstCalls   = 4 // that start at once, however small the budget
+)
+
+// Bounds of [Controller.LargeResult].
+const (
+	minLargeResult = 4 << 10
+	maxLargeResult = 64 << 10
+)
+
+// resultBudget tracks the large results that clients have not read or that are being computed.
+type resultBudget struct {
+	sizes resultSizes
+
+	mu      sync.Mutex // also guards Quota.results and all Reservations
+	bytes   int64
+	waiting list.List // FIFO of *Reservation
+}
+
+// A Reservation is a call's share of the budget for results. A nil *Reservation is valid and empty.
+type Reservation struct {
+	controller *Controller
+	quota      *Quota
+	function   string
+	size       int64         // expected while the call waits, reserved afterwards
+	first      bool          // the function has had no result yet
+	granted    chan struct{} // closed when the call may start
+	expiry     *time.Timer   // nil until then
+}
+
+// LargeResult returns the size from which a result counts against the memory limit. Smaller results
+// are limited by their number: a full link of them fits the client's budget.
+func (c *Controller) LargeResult() int64 {
+	cfg := &c.node.Config
+	size := cfg.MaxInFlightBytes / clientResultDivisor / int64(max(cfg.MaxInFlightPerLink, 1))
+	return min(max(size, minLargeResult), maxLargeResult)
+}
+
+// ExpectsLargeResult reports whether a call of function needs a reservation.
+func (c *Controller) ExpectsLargeResult(function string) bool {
+	size, called := c.results.sizes.get(function)
+	return size > 0 || !called
+}
+
+// RecordResult records the size of a function's latest result.
+func (c *Controller) RecordResult(function string, size int64) {
+	if size < minLargeResult || size < c.LargeResult() {
+		size = 0
+	}
+	c.results.sizes.set(function, size)
+}
+
+// TryReserveResult is like ReserveResult, but reports false instead of waiting.
+func (c *Controller) TryReserveResult(quota *Quota, function string) (*Reservation, bool) {
+	r := c.newReservation(quota, function)
+	if r == nil {
+		return nil, true
+	}
+	c.results.mu.Lock()
+	defer c.results.mu.Unlock()
+	if !r.tryGrant() {
+		return nil, false
+	}
+	return r, true
+}
+
+// ReserveResult waits until a client's call of function may start. It fails only if ctx is done. On
+// success the caller must call [Reservation.Finish].
+func (c *Controller) ReserveResult(ctx context.Context, quota *Quota, function string) (*Reservation, error) {
+	r := c.newReservation(quota, function)
+	if r == nil {
+		return r, nil
+	}
+	b := &c.results
+	b.mu.Lock()
+	if r.tryGrant() {
+		b.mu.Unlock()
+		return r, nil
+	}
+	element := b.waiting.PushBack(r)
+	if r.first {
+		defer time.AfterFunc(firstResultWait, func() { r.endFirstWait(element) }).Stop()
+	}
+	b.mu.Unlock()
+	select {
+	case <-r.granted:
+		return r, nil
+	case <-ctx.Done():
+	}
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.waiting.Remove(element)
+	r.first = false
+	if r.expiry != nil { // granted concurrently
+		r.release()
+		c.grantWaiting()
+	}
+	return nil, rpcerr.FromContext(ctx, rpcerr.ExecutedNo)
+}
+
+// AddUnread adjusts the bytes of results that wait for a client to read them.
+func (c *Controller) AddUnread(quota *Quota, size int64) {
+	c.results.mu.Lock()
+	defer c.results.mu.Unlock()
+	c.results.bytes += size
+	quota.results += size
+	if size < 0 {
+		c.grantWaiting()
+	}
+}
+
+// Empty reports whether r reserves nothing, as after its expiry.
+func (r *Reservation) Empty() bool {
+	if r == nil {
+		return true
+	}
+	r.controller.results.mu.Lock()
+	defer r.controller.results.mu.Unlock()
+	return r.size == 0
+}
+
+// Finish releases the reservation of a call whose result has the given size. Waiting calls of the same
+// function then expect that size, unless their client has better evidence: calls or results of its own.
+func (r *Reservation) Finish(size int64) {
+	if r == nil {
+		return
+	}
+	b := &r.controller.results
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	r.release()
+	b.sizes.markCalled(r.function)
+	for e := b.waiting.Front(); e != nil; e = e.Next() {
+		if w, _ := e.Value.(*Reservation); w.function == r.function && (w.first || w.quota == r.quota || w.quota.results == 0) {
+			w.size, w.first = size, w.first && size < r.controller.LargeResult()
+		}
+	}
+	r.controller.grantWaiting()
+}
+
+// Release is like Finish for a call that has no result yet.
+func (r *Reservation) Release() {
+	if r == nil {
+		return
+	}
+	r.controller.results.mu.Lock()
+	defer r.controller.results.mu.Unlock()
+	r.release()
+	r.controller.grantWaiting()
+}
+
+// newReservation returns nil if the function's latest result was small.
+func (c *Controller) newReservation(quota *Quota, function string) *Reservation {
+	size, called := c.results.sizes.get(function)
+	if !called {
+		size = min(firstResultSize, c.resultLimit(nodeResultDivisor*minFirstCalls))
+	}
+	if size == 0 {
+		return nil
+	}
+	return &Reservation{controller: c, quota: quota, function: function, size: size, first: !called, granted: make(chan struct{})}
+}
+
+// endFirstWait starts a call that is still waiting for its function's first result, unless that is
+// being encoded and known to be large.
+func (r *Reservation) endFirstWait(element *list.Element) {
+	b := &r.controller.results
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if !r.first || r.expiry != nil {
+		return
+	}
+	r.first = false
+	if r.size, _ = b.sizes.get(r.function); r.size == 0 {
+		b.waiting.Remove(element)
+		r.grant()
+	}
+}
+
+// tryGrant reserves the expected size unless a budget is used up. The size need not fit, so that a
+// large result neither waits forever nor is overtaken by smaller ones. The caller holds the lock.
+func (r *Reservation) tryGrant() bool {
+	c := r.controller
+	if !c.hasResultBudget() || !r.first && r.quota.results >= r.quota.maxResults {
+		return false
+	}
+	r.grant()
+	return true
+}
+
+// grant lets the call start. The caller holds the lock.
+func (r *Reservation) grant() {
+	c := r.controller
+	c.results.bytes += r.size
+	r.quota.results += r.size
+	r.expiry = time.AfterFunc(reservationTTL, func() { r.Finish(0) })
+	close(r.granted)
+}
+
+// release undoes tryGrant. It is idempotent. The caller holds the lock.
+func (r *Reservation) release() {
+	r.expiry.Stop()
+	r.controller.results.bytes -= r.size
+	r.quota.results -= r.size
+	r.size = 0
+}
+
+// hasResultBudget reports whether the node has budget left. The caller holds the lock.
+func (c *Controller) hasResultBudget() bool {
+	return c.results.bytes < c.resultLimit(nodeResultDivisor)
+}
+
+// resultLimit returns a fraction of MaxInFlightBytes that is enough to start one call.
+func (c *Controller) resultLimit(divisor int64) int64 {
+	return max(c.node.Config.MaxInFlightBytes/divisor, 1)
+}
+
+// grantWaiting starts the waiting calls that have budget. The caller holds the lock.
+func (c *Controller) grantWaiting() {
+	waiting := &c.results.waiting
+	for e := waiting.Front(); e != nil && c.hasResultBudget(); {
+		next := e.Next()
+		if r, _ := e.Value.(*Reservation); r.tryGrant() {
+			waiting.Remove(e)
+		}
+		e = next
+	}
+}

@@ -1,0 +1,98 @@
+package httpapi
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/json"
+	"errors"
+	"mime"
+	"net/http"
+
+	"github.com/mpreg/mpreg/codec"
+	"github.com/mpreg/mpreg/internal/bulk"
+	"github.com/mpreg/mpreg/internal/rpcerr"
+	"github.com/mpreg/mpreg/internal/wire"
+)
+
+// readBody reads the body as an upload, within the limits of size and memory. If prefix is not nil, its
+// result for the size of the body precedes the body.
+func (c *httpCall) readBody(prefix func(size int) []byte) ([]byte, *rpcerr.Error) {
+	limit := c.handler.node.Config.MaxMessageBytes
+	upload := c.handler.admission.NewUpload(c.quota)
+	defer upload.Release()
+	var body bulk.Buffer
+	defer body.Release()
+	err := body.Fill(http.MaxBytesReader(c.w, c.r.Body, limit), upload.Grow)
+	switch e := err.(type) { //nolint:errorlint // Fill does not wrap errors
+	case nil:
+	case *rpcerr.Error:
+		return nil, e
+	case *http.MaxBytesError:
+		return nil, rpcerr.LimitError("message_bytes", limit, rpcerr.ExecutedNo,
+			"the request has more than the %d bytes that this node takes", limit)
+	default:
+		return nil, rpcerr.New(rpcerr.InvalidRequest, rpcerr.ExecutedNo, "the request did not arrive as a whole: %w", err)
+	}
+	if prefix == nil {
+		return body.Join(nil), nil
+	}
+	return body.Join(prefix(body.Len())), nil
+}
+
+// readRequest decodes the body of POST /run.
+func (c *httpCall) readRequest() (*wire.Request, *rpcerr.Error) {
+	body, e := c.readBody(nil)
+	if e != nil {
+		return nil, e
+	}
+	request, err := wire.ParseRequest(body)
+	if err != nil {
+		return nil, rpcerr.From(err).WithExecuted(rpcerr.ExecutedNo)
+	}
+	request.Size, request.Stream, request.Events = len(body), false, false
+	return request, nil
+}
+
+// readCall decodes the body of POST /call into a request that calls function.
+func (c *httpCall) readCall(function string) (*wire.Request, *rpcerr.Error) {
+	mediaType, _, _ := mime.ParseMediaType(c.r.Header.Get("Content-Type"))
+	var prefix func(int) []byte
+	if mediaType == typeBytes {
+		prefix = wire.ByteStringHead // encodes the body without another copy
+	}
+	body, e := c.readBody(prefix)
+	if e != nil {
+		return nil, e
+	}
+	command := wire.Command{Name: function, Function: function}
+	var err error
+	switch {
+	case mediaType == typeBytes:
+		command.Args = []codec.Value{codec.Raw(codec.CBOR{}, body)}
+	case mediaType == typeCBOR && len(body) > 0:
+		err = command.SetArguments(codec.Raw(codec.CBOR{}, body))
+	case len(bytes.TrimSpace(body)) > 0: // JSON regardless of the header: curl defaults to a form type
+		err = command.SetArguments(codec.Raw(codec.JSON{}, body))
+	}
+	if err != nil {
+		return nil, invalidArguments(err)
+	}
+	return &wire.Request{Commands: []wire.Command{command}, Stream: c.accept.streams(), Size: len(body)}, nil
+}
+
+// invalidArguments converts an error of SetArguments into a rejection.
+func invalidArguments(err error) *rpcerr.Error {
+	if limit, ok := errors.AsType[*wire.Error](err); ok {
+		return rpcerr.FromWire(limit).WithExecuted(rpcerr.ExecutedNo)
+	}
+	if errors.Is(err, codec.ErrDepth) {
+		return rpcerr.LimitError("depth", codec.MaxDepth, rpcerr.ExecutedNo,
+			"the arguments are nested deeper than %d levels", codec.MaxDepth)
+	}
+	if syntax, ok := errors.AsType[*json.SyntaxError](err); ok {
+		return rpcerr.New(rpcerr.InvalidRequest, rpcerr.ExecutedNo,
+			"malformed JSON at byte %d: %w: the body has to be the arguments, such as [1, 2] or \"text\" or {\"rate\": 0.5}", syntax.Offset, syntax)
+	}
+	return rpcerr.New(rpcerr.InvalidRequest, rpcerr.ExecutedNo,
+		"the body can't be read: %w", cmp.Or(errors.Unwrap(err), err))
+}

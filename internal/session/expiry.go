@@ -1,0 +1,157 @@
+package session
+
+import (
+	"context"
+	"time"
+
+	"github.com/mpreg/mpreg/internal/link"
+	"github.com/mpreg/mpreg/internal/rpcerr"
+	"github.com/mpreg/mpreg/internal/wire"
+)
+
+// Credentials are checked again when they expire and after each Identity.Recheck. Once they are invalid,
+// the caller can start no request, and those that are running have at most DrainTimeout to finish.
+
+// errExpired is the cause of a request's cancellation at the end of that time.
+var errExpired = rpcerr.New(rpcerr.Unauthenticated, rpcerr.ExecutedMaybe,
+	"the caller's credentials expired or were revoked before the call ended")
+
+// nextCheck returns the time until p must be renewed. ok is false if it is valid forever.
+func (p *principal) nextCheck() (d time.Duration, ok bool) {
+	expires, recheck := p.identity.Expires, p.identity.Recheck
+	if expires.IsZero() {
+		return recheck, recheck > 0
+	}
+	if d = time.Until(expires); recheck > 0 {
+		d = min(d, recheck)
+	}
+	return d, true
+}
+
+// renew returns the current principal for the credentials of p, or nil if they are no longer valid.
+func (m *Manager) renew(ctx context.Context, p *principal) *principal {
+	if expires := p.identity.Expires; !expires.IsZero() && !time.Now().Before(expires) {
+		return nil
+	}
+	renewed := m.tryVerify(ctx, p.credentials)
+	if renewed == nil || p.node && !renewed.node {
+		return nil
+	}
+	return renewed
+}
+
+// cancelOnExpiry returns the context for an HTTP request of p. The caller must call stop.
+func (m *Manager) cancelOnExpiry(ctx context.Context, p *principal) (_ context.Context, stop func()) {
+	if _, expires := p.nextCheck(); !expires {
+		return ctx, func() {}
+	}
+	ctx, cancel := context.WithCancelCause(ctx)
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		for ; p != nil; p = m.renew(ctx, p) {
+			if d, expires := p.nextCheck(); !expires || !sleep(ctx, d) {
+				return
+			}
+		}
+		if sleep(ctx, m.node.Config.DrainTimeout) {
+			cancel(errExpired.AsCause())
+		}
+	}()
+	return ctx, func() {
+		cancel(nil)
+		<-done
+	}
+}
+
+// sleep waits for d, and reports false if ctx is done first.
+func sleep(ctx context.Context, d time.Duration) bool {
+	select {
+	case <-time.After(d):
+		return true
+	case <-ctx.Done():
+		return false
+	}
+}
+
+// scheduleExpiry sets the timer for the next check of the session's principal.
+func (s *session) scheduleExpiry() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.expiry != nil {
+		s.expiry.Stop()
+	}
+	if p := s.principal; p != nil {
+		if d, expires := p.nextCheck(); expires {
+			s.expiry = time.AfterFunc(d, func() { s.checkPrincipal(p) })
+		}
+	}
+}
+
+// stopExpiry stops the timer, which could keep a closed session alive for a long time.
+func (s *session) stopExpiry() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.expiry != nil {
+		s.expiry.Stop()
+	}
+}
+
+// checkPrincipal renews p, unless the peer has replaced it. If that fails, a binary peer's link is
+// retired, and the peer reconnects with its current token. A JSON peer can present a new token on the
+// same link.
+func (s *session) checkPrincipal(p *principal) {
+	if s.currentPrincipal() != p {
+		return
+	}
+	renewed, cfg := s.manager.renew(s.ctx, p), &s.node.Config
+	s.mu.Lock()
+	switch {
+	case s.principal != p:
+		s.mu.Unlock()
+	case renewed != nil:
+		s.principal = renewed
+		s.mu.Unlock()
+		s.scheduleExpiry()
+		s.revokeForbiddenOffers()
+	case s.peer == nil:
+		s.principal, s.tokenExpired = nil, true
+		s.expiry = time.AfterFunc(min(cfg.DrainTimeout, cfg.HandshakeTimeout), s.cancelExpired)
+		s.mu.Unlock()
+	default:
+		s.expiry = time.AfterFunc(cfg.DrainTimeout, func() {
+			s.link.BeginClose(link.StatusPolicy, rpcerr.ErrTokenExpired.Error())
+		})
+		s.mu.Unlock()
+		s.retireExpired()
+	}
+}
+
+// cancelExpired cancels the requests of a JSON peer that has presented no new token. The link closes
+// when the peer has had HandshakeTimeout to do so.
+func (s *session) cancelExpired() {
+	left := s.node.Config.HandshakeTimeout - s.node.Config.DrainTimeout
+	if left <= 0 {
+		s.closeIfUnauthenticated()
+		return
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.principal == nil {
+		s.pending.each(func(r *pendingRequest) { r.cancel(context.Canceled, errExpired.AsCause()) })
+		s.expiry = time.AfterFunc(left, s.closeIfUnauthenticated)
+	}
+}
+
+// retireExpired makes a binary peer whose credentials are invalid leave the link.
+func (s *session) retireExpired() {
+	if s.peerIsNode() {
+		s.manager.cluster.RetireLink(s.clusterLink)
+		return
+	}
+	s.closeWhenIdle.Store(true)
+	s.peer.TrySend(func(f *wire.Frame) {
+		f.Goaway(&wire.Goaway{Reason: wire.GoawayOther, Message: rpcerr.ErrTokenExpired.Error()})
+	})
+	s.CloseIfIdle()
+}

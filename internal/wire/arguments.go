@@ -1,0 +1,100 @@
+package wire
+
+import (
+	"encoding/binary"
+	"unicode/utf8"
+
+	"github.com/mpreg/mpreg/codec"
+	"github.com/mpreg/mpreg/internal/jsontext"
+)
+
+// CBOR major types.
+const (
+	majorBytes = 2
+	majorArray = 4
+	majorMap   = 5
+	majorTag   = 6
+)
+
+// SetArguments sets c's arguments from a JSON or CBOR body, which they may alias. An array holds
+// positional arguments, an object holds keyword arguments, and any other value is the only argument.
+// The error is the codec's, or an *Error if there are more than MaxEntries.
+func (c *Command) SetArguments(body codec.Value) error {
+	data := body.Bytes()
+	_, isCBOR := body.Codec().(codec.CBOR)
+	if isCBOR && cborLength(data) > MaxEntries || !isCBOR && tooManyEntries(data, 1) {
+		return entriesLimitError()
+	}
+	if !isCBOR && c.setArgumentsFast(data) {
+		return nil
+	}
+	c.Args, c.Kwargs = nil, nil
+	if !body.IsNull() && (body.Decode(&c.Args) == nil || body.Decode(&c.Kwargs) == nil) {
+		return nil
+	}
+	c.Args, c.Kwargs = make([]codec.Value, 1), nil
+	return body.Codec().Decode(data, &c.Args[0]) // unlike body.Decode, this validates
+}
+
+// setArgumentsFast is SetArguments for most JSON, without a copy. It reports false for the rest.
+func (c *Command) setArgumentsFast(data []byte) bool {
+	d, i := fastReader{data: data}, jsontext.SkipSpace(data, 0)
+	argument := func(_, i int) int {
+		v, end := d.value(i, argumentDepth)
+		c.Args = append(c.Args, v)
+		return end
+	}
+	var end int
+	switch {
+	case i == len(data):
+		return false
+	case data[i] == '[':
+		end = d.list(i, argument)
+	case data[i] == '{':
+		end = d.values(i, &c.Kwargs)
+	default:
+		end = argument(0, i)
+	}
+	return end >= 0 && jsontext.SkipSpace(data, end) == len(data) && utf8.Valid(data)
+}
+
+// cborLength returns the number of entries that an array or map announces, or 0 for any other value.
+func cborLength(data []byte) uint64 {
+	for len(data) > 0 {
+		major, n, size := data[0]>>5, uint64(data[0]&31), 0
+		if n >= 24 {
+			size, n = 1<<(n-24), 0
+		}
+		if size > 8 || size >= len(data) {
+			break
+		}
+		for _, b := range data[1 : 1+size] {
+			n = n<<8 | uint64(b)
+		}
+		if major == majorArray || major == majorMap {
+			return n
+		}
+		if major != majorTag {
+			break
+		}
+		data = data[1+size:]
+	}
+	return 0
+}
+
+// ByteStringHead returns the head of a CBOR byte string of the given size, in the shortest form.
+func ByteStringHead(size int) []byte {
+	const major = majorBytes << 5
+	switch n := uint64(size); {
+	case n < 24:
+		return []byte{major | byte(n)}
+	case n < 1<<8:
+		return []byte{major | 24, byte(n)}
+	case n < 1<<16:
+		return binary.BigEndian.AppendUint16([]byte{major | 25}, uint16(n))
+	case n < 1<<32:
+		return binary.BigEndian.AppendUint32([]byte{major | 26}, uint32(n))
+	default:
+		return binary.BigEndian.AppendUint64([]byte{major | 27}, n)
+	}
+}

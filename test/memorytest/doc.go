@@ -1,0 +1,8 @@
+// Package memorytest checks that MaxInFlightBytes bounds the memory of a node on every transport, when
+// callers send or leave unread ten times that much.
+//
+// The test measures the live heap in fake time. The benchmark runs the node as a process of its own,
+// and reports its peak resident memory above idle as a multiple of the limit:
+//
+//	go test ./test/memorytest -run '^$' -bench . -benchtime 1x
+package memorytest

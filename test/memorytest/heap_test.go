@@ -1,0 +1,70 @@
+package memorytest_test
+
+import (
+	"context"
+	"runtime"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/mpreg/mpreg"
+	"github.com/mpreg/mpreg/internal/testkit"
+)
+
+const testLimit = 8 << 20
+
+func liveHeap() int64 {
+	runtime.GC()
+	runtime.GC() // pools survive the first collection
+	var stats runtime.MemStats
+	runtime.ReadMemStats(&stats)
+	return int64(stats.HeapAlloc)
+}
+
+func TestLiveHeap(t *testing.T) {
+	for _, s := range scenarios(testLimit) {
+		for name, connect := range transports {
+			t.Run(s.name+"/"+name, func(t *testing.T) {
+				synctest.Test(t, func(t *testing.T) { testLiveHeap(t, s, connect) })
+			})
+		}
+	}
+}
+
+func testLiveHeap(t *testing.T, s scenario, connect transport) {
+	t.Helper()
+	hosts := testkit.NewNetwork("node")
+	node, err := newNode(testLimit, mpreg.WithListener(hosts["node"]))
+	testkit.Must(t, err)
+	testkit.Run(t, node)
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	n := &network{url: "ws://node:1", connect: hosts.Dial, closed: ctx}
+	callAll, err := s.start(ctx, n, connect)
+	testkit.Must(t, err)
+
+	idle := liveHeap()
+	callAll()
+	testkit.Pass(3 * time.Second) // reservations expire
+	held := liveHeap() - idle
+	t.Logf("%.1f times the limit", float64(held)/testLimit)
+	if runtime.KeepAlive(callAll); held < testLimit/16 || held > 3*testLimit {
+		t.Errorf("%d MiB are in use with a limit of %d MiB", held>>20, testLimit>>20)
+	}
+
+	cancel()
+	n.callers.Wait()
+	testkit.Pass(time.Second)
+	// A call this large is admitted beside another only if all memory was released.
+	c := testkit.Connect(t, n.url, mpreg.WithDialer(hosts.Dial))
+	go func() { _, _ = c.Call(t.Context(), "hold", nil) }()
+	synctest.Wait()
+	_, err = c.With(mpreg.Timeout(time.Second)).Call(t.Context(), "hold", strings.Repeat("x", testLimit-10<<10))
+	if e := testkit.AsError(t, err); e.Code != mpreg.DeadlineExceeded {
+		t.Errorf("after the callers have left: %v", err)
+	}
+	synctest.Wait()
+	_, err = c.Call(t.Context(), "export", 1) // would wait forever for a leaked reservation
+	testkit.Must(t, err)
+}

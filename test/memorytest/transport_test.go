@@ -1,0 +1,116 @@
+package memorytest_test
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"net"
+	"strings"
+	"sync"
+	"sync/atomic"
+
+	"github.com/gorilla/websocket"
+
+	"github.com/mpreg/mpreg"
+	"github.com/mpreg/mpreg/codec"
+)
+
+// A caller sends a call with one JSON argument, without copying that. It ignores the outcome.
+type caller func(id int, function string, argument []byte)
+
+// A transport connects a caller.
+type transport func(context.Context, *network) (caller, error)
+
+var transports = map[string]transport{"binary": connectBinary, "json": connectJSON, "http": connectHTTP}
+
+func connectBinary(ctx context.Context, n *network) (caller, error) {
+	c := mpreg.NewClient(n.url, mpreg.WithDialer(n.dial))
+	n.callers.Go(func() {
+		<-ctx.Done()
+		_ = c.Close()
+	})
+	return func(_ int, function string, argument []byte) {
+		_, _ = c.Call(ctx, function, codec.Raw(codec.JSON{}, argument))
+	}, c.Ready(ctx)
+}
+
+func connectJSON(ctx context.Context, n *network) (caller, error) {
+	ws, response, err := (&websocket.Dialer{NetDialContext: n.dial}).DialContext(ctx, n.url, nil)
+	if err != nil {
+		return nil, err
+	}
+	n.callers.Go(func() { _, _ = io.Copy(io.Discard, ws.NetConn()) })
+	writing := make(chan struct{}, 1) // fake time cannot pass while a goroutine waits for a mutex
+	return func(id int, function string, argument []byte) {
+		writing <- struct{}{}
+		defer func() { <-writing }()
+		if w, err := ws.NextWriter(websocket.TextMessage); err == nil {
+			_, _ = fmt.Fprintf(w, `{"role":"rpc","u":"%d","cmds":[{"name":"a","fun":%q,"args":[`, id, function)
+			_, _ = w.Write(argument)
+			_, _ = io.WriteString(w, "]}]}")
+			_ = w.Close()
+		}
+	}, response.Body.Close()
+}
+
+// maxHTTPCalls limits the connections of a scenario, since HTTP needs one for each call.
+const maxHTTPCalls = 400
+
+func connectHTTP(ctx context.Context, n *network) (caller, error) {
+	host := strings.TrimPrefix(n.url, "ws://")
+	return func(id int, function string, argument []byte) {
+		if id >= maxHTTPCalls {
+			return
+		}
+		conn, err := n.dial(ctx, "tcp", host)
+		if err != nil {
+			return
+		}
+		n.callers.Go(func() { _, _ = io.Copy(io.Discard, conn) })
+		_, _ = fmt.Fprintf(conn, "POST /call/%s HTTP/1.1\r\nHost: %s\r\nContent-Length: %d\r\n\r\n", function, host, len(argument))
+		_, _ = conn.Write(argument)
+	}, nil
+}
+
+// A network makes connections that can stall. They close when closed does.
+type network struct {
+	url     string
+	connect func(ctx context.Context, network, addr string) (net.Conn, error)
+	closed  context.Context
+	callers sync.WaitGroup
+
+	stallReads atomic.Bool
+	writeLimit atomic.Int64 // bytes after which a connection stops sending; 0 for no limit
+}
+
+func (n *network) dial(ctx context.Context, network, addr string) (net.Conn, error) {
+	conn, err := n.connect(ctx, network, addr)
+	if err != nil {
+		return nil, err
+	}
+	context.AfterFunc(n.closed, func() { _ = conn.Close() })
+	return &stallingConn{Conn: conn, network: n}, nil
+}
+
+type stallingConn struct {
+	net.Conn
+	network *network
+	written atomic.Int64
+}
+
+func (c *stallingConn) Read(p []byte) (int, error) {
+	if c.network.stallReads.Load() {
+		<-c.network.closed.Done()
+	}
+	return c.Conn.Read(p)
+}
+
+func (c *stallingConn) Write(p []byte) (int, error) {
+	limit := c.network.writeLimit.Load()
+	if excess := c.written.Add(int64(len(p))) - limit; limit > 0 && excess > 0 {
+		n, _ := c.Conn.Write(p[:max(int64(len(p))-excess, 0)])
+		<-c.network.closed.Done()
+		return n, net.ErrClosed
+	}
+	return c.Conn.Write(p)
+}
