@@ -2,6 +2,7 @@ package engine
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"github.com/mpreg/mpreg/codec"
@@ -12,7 +13,8 @@ import (
 	"github.com/mpreg/mpreg/internal/rpcerr"
 )
 
-// maxAttempts limits how many nodes are tried for one command.
+// maxAttempts limits how many nodes are tried for one command. The first rejection of its arguments by
+// each version of the function does not count.
 const maxAttempts = 4
 
 // An attempt is the result of running a command on one target.
@@ -66,12 +68,14 @@ func (eng *Engine) tryTargets(ctx context.Context, call *callState, q *query) (c
 		if failure = a.err; ctx.Err() != nil || !eng.mayRetry(call, q, a) {
 			return codec.Value{}, failure
 		}
-		tried, limit = append(tried, a.choice.Target.Node), limit-1
-		excludeMismatch(q, a)
+		tried = append(tried, a.choice.Target.Node)
+		if !excludeMismatch(q, a) {
+			limit--
+		}
 	}
-	for n := range limit {
+	for n := 0; n < limit; {
 		q.MayHaveRun = q.MayHaveRun || mayHaveRun(failure)
-		choice, err := eng.choose(q, tried)
+		choice, err := eng.chooseAccepting(q, tried)
 		if err != nil {
 			if failure == nil {
 				failure = err
@@ -92,7 +96,7 @@ func (eng *Engine) tryTargets(ctx context.Context, call *callState, q *query) (c
 		call.assign(choice)
 		var a attempt
 		if delay := eng.hedgeDelay(call, q, choice); n == 0 && delay > 0 {
-			a, tried = eng.runHedged(call, *q, choice, delay)
+			a, tried = eng.runHedged(call, *q, choice, delay, tried)
 		} else {
 			if a = eng.runAttempt(ctx, call, q, choice); a.err != nil {
 				tried = append(tried, choice.Target.Node)
@@ -107,16 +111,34 @@ func (eng *Engine) tryTargets(ctx context.Context, call *callState, q *query) (c
 		if ctx.Err() != nil || !eng.mayRetry(call, q, a) {
 			break
 		}
-		excludeMismatch(q, a)
+		if !excludeMismatch(q, a) {
+			n++
+		}
 	}
 	return codec.Value{}, failure
 }
 
-// excludeMismatch keeps retries away from a signature that rejected the arguments.
-func excludeMismatch(q *query, a attempt) {
-	if isArgumentMismatch(a.err) {
-		q.Rejected = append(q.Rejected, a.choice.Target.Shape)
+// excludeMismatch keeps retries away from a signature that rejected the arguments. It reports whether
+// the signature is a new one.
+func excludeMismatch(q *query, a attempt) bool {
+	shape := a.choice.Target.Shape
+	if q.Hops > 0 || !isArgumentMismatch(a.err) || slices.Contains(q.Rejected, shape) {
+		return false
 	}
+	q.Rejected = append(q.Rejected, shape)
+	return true
+}
+
+// chooseAccepting is like choose. Once every signature has rejected the arguments, it falls back on
+// nodes whose parameter types may differ nonetheless; see [route.Shape.Exact].
+func (eng *Engine) chooseAccepting(q *query, tried []*route.Node) (cluster.Choice, error) {
+	choice, err := eng.choose(q, tried)
+	if err == nil || len(q.Rejected) == 0 {
+		return choice, err
+	}
+	relaxed := *q
+	relaxed.Rejected = slices.DeleteFunc(slices.Clone(q.Rejected), func(s route.Shape) bool { return !s.Exact() })
+	return eng.choose(&relaxed, tried)
 }
 
 // try runs a command on the chosen target and updates the target's health.
@@ -131,7 +153,7 @@ func (eng *Engine) try(ctx context.Context, call *callState, q *query, choice cl
 		}
 	}
 	if e := eng.authorizeRemote(ctx, call, q, choice); e != nil {
-		choice.Release(eng.node.Clock())
+		choice.Target.Health.Record(eng.node.Clock(), 0, route.Inconclusive, choice.Probe)
 		return attempt{choice: choice, err: e}
 	}
 	a := attempt{choice: choice, err: errGoexit} // remains after runtime.Goexit
@@ -195,7 +217,8 @@ func (eng *Engine) mayRetry(call *callState, q *query, a attempt) bool {
 		return false
 	}
 	if isArgumentMismatch(e) {
-		return q.node == "" && !q.LocalOnly && eng.cluster.Routes.SignaturesDiffer(&q.Query)
+		return q.node == "" && !q.LocalOnly && !eng.offers.IsBuiltin(q.Function) &&
+			(!a.choice.Target.Shape.Exact() || eng.cluster.Routes.SignaturesDiffer(&q.Query))
 	}
 	return rpcerr.Retryable(e) || rpcerr.IsLost(e) && eng.idempotent(q, a.choice)
 }
@@ -206,7 +229,8 @@ func (eng *Engine) idempotent(q *query, choice cluster.Choice) bool {
 }
 
 // classify returns what a call's error implies about its target's health. Except for a panic, a
-// function's error or a rejection counts only if other targets return fewer of them.
+// function's error or a rejection counts only if other targets return fewer of them. Arguments that do
+// not match never count.
 func classify(err error) route.Outcome {
 	if err == nil {
 		return route.Success
@@ -215,9 +239,9 @@ func classify(err error) route.Outcome {
 	switch e.Code {
 	case rpcerr.Canceled, rpcerr.DeadlineExceeded:
 		return route.Canceled
-	case rpcerr.NotFound:
+	case rpcerr.NotFound, rpcerr.InvalidArgument:
 		if e.Executed == rpcerr.ExecutedNo {
-			return route.Inconclusive // the function was withdrawn: nothing ran
+			return route.Inconclusive // the function was withdrawn, or the caller is at fault
 		}
 	case rpcerr.Internal:
 		if e.Details["cause"] == nil { // otherwise a nested call failed

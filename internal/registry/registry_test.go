@@ -85,7 +85,9 @@ func TestTakeDeltaReturnsNetChange(t *testing.T) {
 	r.Unregister("transient")
 	r.Unregister("removed")
 	equal(t, "second delta", r.TakeDelta(), &wire.Delta{
-		Added:   []wire.Offer{{Name: "replaced", Locs: []string{"a"}, Signature: f.Typed.String(), Doc: "new"}},
+		Added: []wire.Offer{{
+			Name: "replaced", Locs: []string{"a"}, Signature: f.Typed.String(), Doc: "new", Fingerprint: f.Typed.Fingerprint(),
+		}},
 		Removed: []wire.OfferKey{{Name: "removed", Locs: []string{"a"}}},
 	})
 	equal(t, "third delta", r.TakeDelta(), new(wire.Delta))

@@ -8,21 +8,28 @@ import "github.com/mpreg/mpreg/internal/wire"
 type batch[R any] struct {
 	node    *Node
 	run     R
-	shapes  map[string]Shape      // by signature
+	shapes  map[signature]Shape
 	sets    map[string]*locSet[R] // the first new set per key; later ones share its locs
 	targets []Target[R]           // preallocated and unused
 	needed  int                   // lower bound on the targets still needed
 }
 
-func newBatch[R any](n *Node, run R) *batch[R] {
-	return &batch[R]{node: n, run: run, shapes: make(map[string]Shape), sets: make(map[string]*locSet[R])}
+// signature is what determines an offer's shape.
+type signature struct {
+	text        string
+	fingerprint uint32
 }
 
-func (b *batch[R]) shapeOf(signature string) Shape {
-	s, ok := b.shapes[signature]
+func newBatch[R any](n *Node, run R) *batch[R] {
+	return &batch[R]{node: n, run: run, shapes: make(map[signature]Shape), sets: make(map[string]*locSet[R])}
+}
+
+func (b *batch[R]) shapeOf(o *wire.Offer) Shape {
+	key := signature{o.Signature, o.Fingerprint}
+	s, ok := b.shapes[key]
 	if !ok {
-		s = ShapeOf(signature)
-		b.shapes[signature] = s
+		s = ShapeOf(o.Signature, o.Fingerprint)
+		b.shapes[key] = s
 	}
 	return s
 }
@@ -52,7 +59,7 @@ func (b *batch[R]) newTarget() *Target[R] {
 // targetFor returns the node's target for an offer, given its previous target or nil. It
 // reuses before only if the offer is unchanged, because readers may hold it.
 func (b *batch[R]) targetFor(o *wire.Offer, before *Target[R]) *Target[R] {
-	shape := b.shapeOf(o.Signature)
+	shape := b.shapeOf(o)
 	if before != nil && before.Idempotent == o.Idempotent && before.Shape == shape {
 		return before
 	}

@@ -1,7 +1,6 @@
 package route
 
 import (
-	"hash/fnv"
 	"slices"
 	"strings"
 
@@ -12,12 +11,26 @@ import (
 // argument mismatches. The zero value is an unknown signature. It is sized to fill the
 // rest of a [Target]'s cache line.
 type Shape struct {
-	known    bool
-	variadic bool
-	params   uint8
+	form     uint8               // the flags below, and the number of parameters
 	kinds    [maxKinds / 2]uint8 // four bits for each of the first parameters
-	checksum uint8               // of the signature text, since different signatures may have the same kinds
+	checksum [3]uint8            // of the text and the fingerprint, since different signatures may have the same kinds
 }
+
+// Bits of Shape.form.
+const (
+	formParams   = 1<<5 - 1 // the kinds of functions with more parameters are unknown
+	formKnown    = 1 << 5
+	formVariadic = 1 << 6
+	formExact    = 1 << 7
+)
+
+// Exact reports whether functions of this shape all have the same parameter types. That is
+// unknown for workers, and for nodes that send no fingerprint.
+func (s Shape) Exact() bool { return s.form&formExact != 0 }
+
+// workerSignature is what nodes announce for a worker's function. Unlike a Go function with
+// this signature, it takes keyword arguments.
+const workerSignature = "(...any) any"
 
 // maxKinds is the number of parameters whose kind is recorded. Later ones accept
 // anything.
@@ -34,24 +47,31 @@ const (
 	kindAny // accepts several kinds, but not keyword arguments
 )
 
-// ShapeOf returns the shape of a [wire.Offer] signature such as "(string, ...int) bool".
-func ShapeOf(signature string) Shape {
+// ShapeOf returns the shape of a [wire.Offer], given its fingerprint and a signature such as
+// "(string, ...int) bool".
+func ShapeOf(signature string, fingerprint uint32) Shape {
 	params, ok := parameters(signature)
-	if !ok || len(params) > 255 {
+	if !ok || signature == workerSignature && fingerprint == 0 {
 		return Shape{}
 	}
-	s := Shape{known: true, params: uint8(len(params))}
+	sum := mix(hashOf(signature) ^ uint64(fingerprint))
+	s := Shape{checksum: [3]uint8{uint8(sum), uint8(sum >> 8), uint8(sum >> 16)}}
+	if fingerprint != 0 {
+		s.form = formExact
+	}
+	if len(params) > formParams {
+		return s
+	}
+	s.form |= formKnown | uint8(len(params))
 	for i, param := range params {
-		if i == len(params)-1 {
-			param, s.variadic = strings.CutPrefix(param, "...")
+		param, variadic := strings.CutPrefix(param, "...")
+		if variadic {
+			s.form |= formVariadic
 		}
 		if i < maxKinds {
 			s.kinds[i/2] |= kindOf(param) << (i % 2 * 4)
 		}
 	}
-	h := fnv.New32a()
-	_, _ = h.Write([]byte(signature)) // never fails
-	s.checksum = uint8(h.Sum32())
 	return s
 }
 
@@ -115,13 +135,13 @@ type Arguments struct {
 // accepts reports whether the function may accept a. It returns false only for a certain
 // mismatch.
 func (s Shape) accepts(a *Arguments) bool {
-	given, params := len(a.List), int(s.params)
+	given, params, variadic := len(a.List), int(s.form&formParams), s.form&formVariadic != 0
 	switch {
-	case !s.known:
+	case s.form&formKnown == 0:
 		return true
-	case s.variadic && (a.Keywords || given < params-1):
+	case variadic && (a.Keywords || given < params-1):
 		return false
-	case s.variadic:
+	case variadic:
 	case given == params && !a.Keywords:
 	case given == params-1 && s.kind(params-1) == kindUnknown: // the last parameter may be optional or take keywords
 	default:

@@ -26,7 +26,7 @@ func TestParameters(t *testing.T) {
 		}
 	}
 	for _, strange := range []string{"", "int", "(", "(int", `("`} {
-		if got := ShapeOf(strange); got != (Shape{}) {
+		if got := ShapeOf(strange, 0); got != (Shape{}) {
 			t.Errorf("%q: got %+v", strange, got)
 		}
 	}
@@ -64,7 +64,7 @@ func TestShapesRejectOnlyMismatches(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		shape := ShapeOf(f.String())
+		shape := ShapeOf(f.String(), f.Fingerprint())
 		for _, args := range append(lists, nil) {
 			for _, c := range []codec.Codec{codec.JSON{}, codec.CBOR{}} {
 				for _, named := range []map[string]codec.Value{nil, {"N": codec.Raw(nil, []byte("1"))}} {
@@ -130,7 +130,7 @@ func TestCallsGoWhereTheyFit(t *testing.T) {
 	check("as before", Query{Arguments: with(`"x"`)}, before)
 	check("as now", Query{Arguments: with(`"x"`, `1`)}, after)
 	check("as never", Query{Arguments: with(`1`)}, before, after)
-	check("refused before", Query{Arguments: with(`1`), Rejected: []Shape{ShapeOf("(string)")}}, after)
+	check("refused before", Query{Arguments: with(`1`), Rejected: []Shape{ShapeOf("(string)", 0)}}, after)
 	if !h.SignaturesDiffer(&Query{Function: "f"}) {
 		t.Error("the signatures differ")
 	}
@@ -140,7 +140,7 @@ func TestCallsGoWhereTheyFit(t *testing.T) {
 	}
 	check("as before, when no node takes it any more", Query{Arguments: with(`"x"`)}, before, after)
 	own := h.register("f")
-	own.Shape = ShapeOf("(string)")
+	own.Shape = ShapeOf("(string)", 0)
 	check("as before, and this node takes it", Query{Arguments: with(`"x"`)}, &h.node)
 	check("as now, and this node does not take it", Query{Arguments: with(`"x"`, `1`)}, before, after)
 }

@@ -1,5 +1,7 @@
 package wire
 
+import "encoding/binary"
+
 // Catalog lists what a node offers. Gossip distributes it in [Metadata.Parts], encoded by
 // [AppendCatalog], and a [Delta] updates it. The zero value is an empty catalog.
 type Catalog struct {
@@ -14,6 +16,10 @@ type Offer struct {
 	Signature  string // human-readable; also guides routing while nodes disagree on it
 	Doc        string
 	Idempotent bool // whether the function may run twice for one call
+
+	// Fingerprint is a hash of the structure of the parameters, which tells apart versions of a
+	// function that have the same Signature. It is 0 if the node does not know or send it.
+	Fingerprint uint32
 }
 
 // Catalog limits, in addition to MaxName. A single oversized offer makes the node's whole
@@ -117,11 +123,11 @@ func (t *tableWriter) offers(list []Offer) {
 		t.set(o.Locs)
 		t.str(o.Signature)
 		t.str(o.Doc)
-		options := 0
+		options := uint64(o.Fingerprint) << offerFingerprintShift
 		if o.Idempotent {
-			options = offerIdempotent
+			options |= offerIdempotent
 		}
-		t.uvarint(options)
+		t.body = binary.AppendUvarint(t.body, options)
 	}
 }
 
@@ -135,7 +141,8 @@ func (d *tableReader) offers(field string) []Offer {
 	for i := range list {
 		o := &list[i]
 		o.Name, o.Locs, o.Signature, o.Doc = d.str(field), d.set(field), d.str(field), d.str(field)
-		o.Idempotent = d.uvarint(field)&offerIdempotent != 0
+		options := d.uvarint(field)
+		o.Idempotent, o.Fingerprint = options&offerIdempotent != 0, uint32(options>>offerFingerprintShift)
 		if d.err != nil {
 			return nil
 		}

@@ -18,6 +18,8 @@ const (
 const (
 	offerIdempotent = 1
 	deltaResources  = 1
+
+	offerFingerprintShift = 10 // released nodes ignore these bits
 )
 
 // stringReader is like frameReader for string input. The strings that it returns alias the

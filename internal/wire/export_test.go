@@ -101,5 +101,6 @@ func (c *Catalog) Diff(next *Catalog) *Delta {
 
 // equal compares two offers with the same key.
 func (o *Offer) equal(other *Offer) bool {
-	return o.Signature == other.Signature && o.Doc == other.Doc && o.Idempotent == other.Idempotent
+	return o.Signature == other.Signature && o.Doc == other.Doc && o.Idempotent == other.Idempotent &&
+		o.Fingerprint == other.Fingerprint
 }

@@ -114,6 +114,7 @@ var offers = rapid.Custom(func(t *rapid.T) wire.Offer {
 	return wire.Offer{
 		Name: names.Draw(t, "name"), Locs: stringLists.Draw(t, "locs"), Signature: rapid.String().Draw(t, "signature"),
 		Doc: rapid.String().Draw(t, "doc"), Idempotent: rapid.Bool().Draw(t, "idempotent"),
+		Fingerprint: rapid.Uint32().Draw(t, "fingerprint"),
 	}
 })
 

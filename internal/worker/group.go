@@ -15,8 +15,14 @@ import (
 	"github.com/mpreg/mpreg/internal/rpcerr"
 )
 
-// maxAttempts limits the number of local workers tried for one call.
-const maxAttempts = 4
+const (
+	// maxAttempts limits the number of local workers tried for one call.
+	maxAttempts = 4
+
+	// maxMismatches more workers may reject a call's arguments. Workers declare no parameters, so
+	// during an upgrade only trying finds one that accepts them.
+	maxMismatches = 12
+)
 
 // group balances calls across the workers that offer a function with the same locs. The node offers
 // the function while the group has members.
@@ -98,14 +104,14 @@ func (g *group) run(ctx context.Context, call *callState, idempotent bool) (code
 	var failure *rpcerr.Error
 	var tried []*Worker
 
-	for range maxAttempts {
+	for mismatches := 0; len(tried) < maxAttempts+min(mismatches, maxMismatches); {
 		mayHaveRun := call.MayHaveRun || failure != nil && failure.Executed == rpcerr.ExecutedMaybe
 		s := g.acquire(ctx, slotRequest{tried, mayHaveRun})
 		if s.err != nil {
 			failure = cmp.Or(failure, s.err)
 			break
 		}
-		if failure != nil && !g.retries.Withdraw() {
+		if failure != nil && !isMismatch(failure) && !g.retries.Withdraw() {
 			g.release(s.member)
 			failure = rpcerr.NodeBudgetExhausted(failure)
 			break
@@ -119,20 +125,29 @@ func (g *group) run(ctx context.Context, call *callState, idempotent bool) (code
 			return v, nil
 		}
 		tried = append(tried, s.member.worker)
-		if failure == nil || err.Executed != rpcerr.ExecutedNo {
+		if failure == nil || isMismatch(failure) || err.Executed != rpcerr.ExecutedNo {
 			failure = err
+		}
+		if isMismatch(err) {
+			mismatches++
 		}
 		if rpcerr.IsLost(err) && !s.offer.Idempotent {
 			failure = notIdempotent(err)
 			break
 		}
-		retry := rpcerr.Retryable(err) || rpcerr.IsLost(err) && idempotent
+		retry := isMismatch(err) || rpcerr.Retryable(err) || rpcerr.IsLost(err) && idempotent
 		if !retry || ctx.Err() != nil || call.emitted {
 			break
 		}
 	}
 
 	return codec.Value{}, failure
+}
+
+// isMismatch reports whether a worker rejected a call's arguments without running the function.
+// Retrying it is free, because it does not indicate a worker in trouble.
+func isMismatch(e *rpcerr.Error) bool {
+	return e.Code == rpcerr.InvalidArgument && e.Executed == rpcerr.ExecutedNo
 }
 
 // notIdempotent marks e so that the routing node does not retry. That node's catalog may date from

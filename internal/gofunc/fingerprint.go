@@ -1,0 +1,57 @@
+package gofunc
+
+import (
+	"fmt"
+	"hash/fnv"
+	"io"
+	"reflect"
+
+	"github.com/mpreg/mpreg/codec"
+)
+
+// Fingerprint returns a hash of the structure of the function's parameters, which is never 0.
+// Unlike [Func.String], it changes when a field of a named type does, at any depth. It cannot see
+// changes in code, such as a Validate method.
+func (f *Func) Fingerprint() uint32 {
+	h := fnv.New32a()
+	w := typeWriter{out: h, seen: make(map[reflect.Type]int)}
+	for _, p := range f.params {
+		w.write(p)
+	}
+	return max(h.Sum32(), 1)
+}
+
+// typeWriter describes types by what determines the values that they accept.
+type typeWriter struct {
+	out  io.Writer
+	seen map[reflect.Type]int // in order of appearance; ends recursion and keeps the output linear
+}
+
+func (w *typeWriter) write(t reflect.Type) {
+	if n, ok := w.seen[t]; ok {
+		w.printf("#%d;", n)
+		return
+	}
+	w.seen[t] = len(w.seen)
+	w.printf("%s %s %t(", t.Kind(), t.Name(), decodesItself(t))
+	switch t.Kind() {
+	case reflect.Pointer, reflect.Slice:
+		w.write(t.Elem())
+	case reflect.Array:
+		w.printf("%d ", t.Len())
+		w.write(t.Elem())
+	case reflect.Map:
+		w.write(t.Key())
+		w.write(t.Elem())
+	case reflect.Struct:
+		for _, field := range codec.Fields(t) {
+			w.printf("%q %q ", field.Key, field.Tag) // tags hold validation rules
+			w.write(field.Type)
+		}
+	}
+	w.printf(");")
+}
+
+func (w *typeWriter) printf(format string, args ...any) {
+	_, _ = fmt.Fprintf(w.out, format, args...) // a hash never fails
+}
