@@ -90,8 +90,8 @@ func (eng *Engine) notFound(q *query) *rpcerr.Error {
 }
 
 // A preferred target is overloaded if its latency exceeds both overloadLatency and overloadFactor times
-// that of another target. A rejection for a limit doubles its apparent latency. One in overloadSampling
-// calls still goes there, because nothing else would reveal its recovery.
+// that of another target. A rejection for a limit doubles its apparent latency. It still gets one call in
+// overloadSampling, and one whenever its estimates expire, because nothing else would reveal its recovery.
 const (
 	overloadFactor   = 4
 	overloadLatency  = 10 * time.Millisecond
@@ -99,8 +99,8 @@ const (
 )
 
 // choosePreferred picks a target that also has the preferred locs, unless another holds the command's
-// inputs or the preferred one is overloaded. It reports false if ordinary routing should decide: the
-// command has a key, for example, or no preferred target is healthy.
+// inputs or the preferred one is overloaded or failing. It reports false if ordinary routing should decide:
+// the command has a key, for example, or no preferred target is healthy.
 func (eng *Engine) choosePreferred(q *query, tried []*route.Node) (cluster.Choice, bool) {
 	if q.Key != 0 || q.Hops > 0 || q.node != "" {
 		return cluster.Choice{}, false
@@ -121,17 +121,31 @@ func (eng *Engine) choosePreferred(q *query, tried []*route.Node) (cluster.Choic
 	if !choice.Probe && !choice.Target.Healthy() {
 		return cluster.Choice{}, false
 	}
-	if latency := choice.Target.Health.Latency(); latency > overloadLatency && rand.IntN(overloadSampling) > 0 {
-		other, miss := eng.cluster.Routes.Choose(&q.Query, tried)
-		if miss == route.Found && other.Target != choice.Target && other.Target.Healthy() &&
-			latency > overloadFactor*other.Target.Health.Latency() {
-			choice.Release(eng.node.Clock())
+	if !choice.Probe {
+		if other, ok := eng.chooseInstead(choice, q, tried); ok {
 			return other, true
 		}
-		other.Release(eng.node.Clock())
 	}
 	choice.Preferred = true
 	return choice, true
+}
+
+// chooseInstead picks a replacement for a preferred target that is overloaded or failing.
+func (eng *Engine) chooseInstead(preferred cluster.Choice, q *query, tried []*route.Node) (cluster.Choice, bool) {
+	target, routes := preferred.Target, eng.cluster.Routes
+	latency := target.Health.Latency()
+	if latency <= overloadLatency && !target.Health.Failing() || rand.IntN(overloadSampling) == 0 {
+		return cluster.Choice{}, false
+	}
+	other, miss := routes.Choose(&q.Query, tried)
+	if miss == route.Found && other.Target != target && other.Target.Healthy() && !routes.Expired(target, other.Target) {
+		overloaded := latency > max(overloadLatency, overloadFactor*other.Target.Health.Latency())
+		if overloaded && !other.Target.IsOutlier(target) || target.IsOutlier(other.Target) {
+			return other, true
+		}
+	}
+	other.Release(eng.node.Clock())
+	return cluster.Choice{}, false
 }
 
 // preferredLocs returns the query's required and preferred locs.

@@ -3,7 +3,6 @@ package route
 import (
 	"cmp"
 	"maps"
-	"math/rand/v2"
 	"slices"
 	"strings"
 	"sync"
@@ -41,8 +40,15 @@ func (c *candidates[R]) at(i int) *Target[R] {
 	return nil
 }
 
-// random returns a random target.
-func (c *candidates[R]) random() *Target[R] { return c.at(rand.IntN(c.n)) }
+// on returns the first target on the node with the given ID, or nil.
+func (c *candidates[R]) on(node string) *Target[R] {
+	for i := range c.n {
+		if target := c.at(i); target.Node.ID == node {
+			return target
+		}
+	}
+	return nil
+}
 
 // flatten merges the groups into one slice and returns the number of targets copied.
 func (c *candidates[R]) flatten() (copied int) {

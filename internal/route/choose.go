@@ -145,8 +145,11 @@ func (t *Table[R]) chooseAmong(c *candidates[R], lc *localCandidate[R], q *Query
 		return t.chooseByKey(local, c, q.Key), Found
 	}
 	if len(q.Holders) > 0 {
-		if target := t.bestHolder(local, c, q); target != nil || q.RequireHolder {
-			return choiceOf(target)
+		if choice := t.bestHolder(local, c, q); choice.Target != nil {
+			return choice, Found
+		}
+		if q.RequireHolder {
+			return Choice[R]{}, NotOffered
 		}
 	}
 	target, l := t.pick(local, c, n)
@@ -167,50 +170,61 @@ func (t *Table[R]) chooseUnmeasured(target, local *Target[R], q *Query, tried []
 	return Choice[R]{Target: target}
 }
 
-// SignaturesDiffer reports whether the candidates for q have different signatures. Only
-// then is a call with rejected arguments worth retrying on another node.
+// SignaturesDiffer reports whether the candidates for q have different shapes.
 func (t *Table[R]) SignaturesDiffer(q *Query) bool {
 	if route, _ := t.cache.find(q); route != nil {
 		return route.local.mixed
 	}
 	var buf [8]group[R]
-	c := candidatesOf(t.match(buf[:0], q.Function, q.Locs, len(buf)))
+	c := candidatesOf(t.match(buf[:0], q.Function, q.Locs, maxCachedGroups)) // a sample might miss the only other shape
 	lc := newLocalCandidate(t.local.Offer(q.Function, q.Locs), &c, q.Locs)
 	return lc.mixed
 }
 
-// choiceOf converts a target, which may be nil, to the results of Choose.
-func choiceOf[R any](target *Target[R]) (Choice[R], Reason) {
-	if target == nil {
-		return Choice[R]{}, NotOffered
+// bestHolder chooses the candidate that holds the most input bytes. It skips unhealthy
+// targets and error rate outliers, except to find out whether they have recovered. The
+// choice has no target if none qualifies.
+func (t *Table[R]) bestHolder(local *Target[R], c *candidates[R], q *Query) Choice[R] {
+	for _, h := range q.Holders {
+		target := local
+		if h.Node != t.local.Node.ID {
+			target = c.on(h.Node)
+		}
+		switch {
+		case target == nil:
+		case !target.Healthy():
+			if t.tryProbe(target) {
+				return Choice[R]{Target: target, Probe: true}
+			}
+		case !t.failsMore(target, local, c):
+			return Choice[R]{Target: target}
+		}
 	}
-	return Choice[R]{Target: target}, Found
+	return Choice[R]{}
 }
 
-// bestHolder returns the candidate that holds the most input bytes, skipping unhealthy
-// targets and error rate outliers. It returns nil if none qualifies.
-func (t *Table[R]) bestHolder(local *Target[R], c *candidates[R], q *Query) *Target[R] {
-	for _, h := range q.Holders {
-		if h.Node == t.local.Node.ID {
-			if local != nil && local.Healthy() && !local.isOutlier(c.random()) {
-				return local
-			}
-			continue
-		}
-		for i := range c.n {
-			if target := c.at(i); target.Node.ID == h.Node && target.Healthy() && !target.isOutlier(local) && !target.isOutlier(c.random()) {
-				return target
-			}
-		}
+// failsMore reports whether target has a current error rate that makes it an outlier
+// compared with local, which may be nil, or with another random candidate.
+func (t *Table[R]) failsMore(target, local *Target[R], c *candidates[R]) bool {
+	i, j := drawTwo(t.random(), c.n)
+	other := c.at(i)
+	if other == target {
+		other = c.at(j)
 	}
-	return nil
+	return (target.IsOutlier(local) || target.IsOutlier(other)) &&
+		!t.Expired(target, other) && (local == nil || !t.Expired(target, local))
+}
+
+// tryProbe reserves the probe of an unhealthy target if one is due.
+func (t *Table[R]) tryProbe(target *Target[R]) bool {
+	return !target.Node.suspect.Load() && target.Health.tryProbe(t.local.Clock())
 }
 
 // chooseUnhealthy completes a choice that picked an ejected or suspect target. It probes
 // that target if a probe is due. Otherwise it prefers any healthy target, and uses the
 // unhealthy one as a last resort.
 func (t *Table[R]) chooseUnhealthy(target, local *Target[R], q *Query, tried []*Node) Choice[R] {
-	if !target.Node.suspect.Load() && target.Health.ejected() && target.Health.tryProbe(t.local.Clock()) {
+	if t.tryProbe(target) {
 		return Choice[R]{Target: target, Probe: true}
 	}
 	if local != nil && local.Healthy() {

@@ -21,7 +21,8 @@
 //     most bytes wins.
 //   - Otherwise the less loaded of two candidates wins: the local one and a random remote
 //     one, or two random remote ones if there is no local candidate. Load is (calls in
-//     flight + 1) × latency, with a penalty for the higher error rate.
+//     flight + 1) × latency, with a penalty for the higher error rate. The loser
+//     still gets the call now and then, so that a target that has recovered is noticed.
 //
 // # Invariants
 //

@@ -54,7 +54,7 @@ func (t *Table[R]) chooseByKey(local *Target[R], c *candidates[R], key uint64) C
 	switch {
 	case first == healthy || healthy == nil:
 		return Choice[R]{Target: first}
-	case !first.Node.suspect.Load() && first.Health.tryProbe(t.local.Clock()):
+	case t.tryProbe(first):
 		return Choice[R]{Target: first, Probe: true}
 	}
 	return Choice[R]{Target: healthy}

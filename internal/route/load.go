@@ -1,36 +1,57 @@
 package route
 
-// One call in exploreEvery goes to the slower of two targets, to detect its recovery.
-const exploreEvery = 32
+import "time"
+
+// A target that loses every comparison gets no calls, so nothing would correct its
+// estimates. It therefore wins one comparison in exploreEvery, which is enough at high
+// call rates, and any comparison in which its estimates have expired.
+const (
+	exploreEvery = 32
+	expireAfter  = int64(15 * time.Second)
+
+	// hopLatency is roughly the cost of forwarding a call.
+	hopLatency = int64(time.Millisecond)
+)
 
 // pick chooses among n remote candidates and local, which may be nil, and returns the
 // target and its load. It uses a single random number.
 func (t *Table[R]) pick(local *Target[R], c *candidates[R], n int) (*Target[R], load) {
 	random := t.random()
-	if local != nil {
-		// The local target always competes, because it saves a network hop.
-		i, _ := drawTwo(random, n)
-		target := c.at(i)
-		localLoad, remoteLoad := t.loadOf(local), t.loadOf(target)
-		if remoteLoad.less(localLoad) && (random%exploreEvery > 0 || localLoad.latency >= lastResort) {
-			return target, remoteLoad
-		}
-		return local, localLoad
-	}
-	if n == 1 {
-		target := c.at(0)
-		return target, t.loadOf(target)
-	}
 	i, j := drawTwo(random, n)
-	target, other := c.at(i), c.at(j)
-	x, y := t.loadOf(target), t.loadOf(other)
-	if y.less(x) {
-		target, other, x, y = other, target, y, x
+	target, other := local, c.at(i) // the local target always competes, because it saves a hop
+	if local == nil {
+		if n == 1 {
+			return other, t.loadOf(other)
+		}
+		target = c.at(j)
 	}
-	if random%exploreEvery == 0 && y.latency < lastResort && x.less(y) {
-		target, x = other, y
+	x, y := t.loadOf(target), t.loadOf(other)
+	switch {
+	case y.less(x):
+		target, other, x, y = other, target, y, x
+	case local != nil && x.unbeatable():
+		return target, x
+	}
+	if (random%exploreEvery == 0 || t.Expired(other, target)) && y.latency < lastResort && x.less(y) {
+		return other, y
 	}
 	return target, x
+}
+
+// Expired reports whether target should get a call in place of rival because its
+// estimates are too old to hold against it.
+//
+// The rival's last sample stands in for the current time, which saves reading the clock
+// on almost every call. Calls in flight are not an estimate and still count. If the rival
+// itself is rarely called, nothing expires: a broken target would get every other call.
+func (t *Table[R]) Expired(target, rival *Target[R]) bool {
+	sampledAt := rival.Health.sampledAt.Load()
+	if sampledAt-target.Health.sampledAt.Load() <= expireAfter {
+		return false
+	}
+	inFlight := rival.Node.inFlight.Load()
+	interval := t.local.Clock() - sampledAt + rival.Health.latency.Load()/(max(inFlight, 0)+1)
+	return target.Node.inFlight.Load() <= inFlight && interval < expireAfter/2
 }
 
 // drawTwo derives two distinct indexes below n from random; both are 0 if n is 1. Taking
@@ -52,7 +73,7 @@ type load struct {
 	inFlight  int64 // calls in flight on the node
 	latency   int64 // nanoseconds
 	errorRate int32 // scaled by rateScale
-	pending   bool  // no call has finished; latency is the age of the first one
+	pending   bool  // no latency sample yet; latency is the age of the first call
 }
 
 // lastResort is the latency assigned to an ejected or suspect target.
@@ -101,6 +122,10 @@ func expectedAttempts(errorRate int32) float64 {
 	return rateScale / float64(rateScale+rateScale/1024-errorRate)
 }
 
+// unbeatable reports whether a local target with this load is better than any remote one
+// could be, which makes exploring pointless.
+func (l load) unbeatable() bool { return l.inFlight == 0 && l.latency < hopLatency && l.errorRate == 0 }
+
 // unmeasured reports whether l may be a placeholder rather than a measurement.
 func (l load) unmeasured() bool { return l.latency == 0 || l.latency >= lastResort }
 
@@ -129,6 +154,9 @@ func (t *Table[R]) loadOfSlow(target *Target[R], l load) load {
 	if began == 0 {
 		return load{}
 	}
-	l.latency, l.pending = max(t.local.Clock()-began, 1), true
+	l.latency, l.pending = 1, true
+	if l.inFlight > 0 { // otherwise the first call was not made, or gave no sample
+		l.latency = max(t.local.Clock()-began, 1)
+	}
 	return l
 }

@@ -17,7 +17,7 @@ type Local[R any] struct {
 	Offer func(function string, locs []string) LocalOffer[R]
 
 	// Clock returns nanoseconds since an arbitrary epoch, never 0. Reading a clock costs
-	// as much as a choice, so it is called only for ejected or unmeasured targets.
+	// as much as a choice, so it is called only for ejected, unmeasured or stale targets.
 	Clock func() int64
 }
 

@@ -50,9 +50,9 @@ func (t *Target[R]) eligible(q *Query) bool {
 	return (t.Idempotent || !q.MayHaveRun) && (q.Rejected == nil || !slices.Contains(q.Rejected, t.Shape))
 }
 
-// isOutlier reports whether the target's error rate exceeds that of other by more than 50
+// IsOutlier reports whether the target's error rate exceeds that of other by more than 50
 // percentage points. other may be nil.
-func (t *Target[R]) isOutlier(other *Target[R]) bool {
+func (t *Target[R]) IsOutlier(other *Target[R]) bool {
 	return other != nil && t.Health.errorRate.Load()-other.Health.errorRate.Load() > rateScale/2
 }
 
@@ -61,7 +61,7 @@ func (t *Target[R]) isOutlier(other *Target[R]) bool {
 // be lost.
 //
 // A failing target is ejected and receives only probes. A slow target need not be,
-// because load balancing avoids it; one choice in [exploreEvery] keeps its latency
+// because load balancing avoids it; see [exploreEvery] for how its estimates stay
 // current.
 //
 // Timestamps are from [Local.Clock].
@@ -83,10 +83,10 @@ const rateScale = 1 << 16
 const (
 	// A latency sample has weight 1/latencyWeight, or more after a gap between calls:
 	//
-	//	average += (sample - average) × max(1/8, gap/(gap + latencyDecay))
+	//	average += (sample - average) × clamp(gap/latencyDecay, 1/8, 1)
 	//
-	// One outlier thus barely affects a busy target, while a target that is rarely called
-	// because it was slow converges within a few calls.
+	// One outlier thus barely affects a busy target, while one call corrects the estimate of
+	// a target that is rarely called, however slow it was.
 	latencyWeight = 8
 	latencyDecay  = time.Second
 
@@ -95,8 +95,8 @@ const (
 	// consecutive errors rank a target below one with none.
 	errorRateWeight = 16
 
-	// minFailureLatency is the minimum latency recorded for a failure, so that failing
-	// fast does not attract calls.
+	// minFailureLatency is the minimum latency recorded for a fault or rejection, so that
+	// failing fast does not attract calls.
 	minFailureLatency = 10 * time.Millisecond
 
 	// maxPenaltyLatency caps the latency that failures accumulate, so that a few dozen
@@ -108,7 +108,8 @@ const (
 	//	min(minEjection × 2^(ejections-1), maxEjection) × (0.75 to 1.25)
 	//
 	// A lower threshold would eject by chance; a higher one would fail calls needlessly.
-	// The jitter keeps callers from all returning at once.
+	// The jitter keeps callers from all returning at once. The longest pause is 20 s, so that
+	// a repaired target is back within 30 s.
 	//
 	// The target then receives one probe at a time. restoreAfter successes restore it,
 	// and one fault ejects it for longer. The backoff resets only after resetAfter
@@ -117,7 +118,7 @@ const (
 	restoreAfter = 3
 	resetAfter   = 100
 	minEjection  = time.Second
-	maxEjection  = 30 * time.Second
+	maxEjection  = 16 * time.Second
 )
 
 // Outcome classifies a finished call for health tracking.
@@ -136,6 +137,9 @@ const (
 // Latency returns the average call latency, or 0 if it is unknown.
 func (h *Health) Latency() time.Duration { return time.Duration(h.latency.Load()) }
 
+// Failing reports whether most recent calls failed.
+func (h *Health) Failing() bool { return h.errorRate.Load() > rateScale/2 }
+
 // ejected reports whether the target receives only probes.
 func (h *Health) ejected() bool { return h.ejectedUntil.Load() != 0 }
 
@@ -146,17 +150,20 @@ func (h *Health) Record(now int64, d time.Duration, outcome Outcome, probe bool)
 		h.updateErrorRate(now, false)
 	case CallError, TargetFault:
 		h.updateErrorRate(now, true)
-	case Inconclusive, Canceled, Overloaded:
+	case Inconclusive, Canceled:
+		// These may yield no sample, and an expired estimate would keep attracting calls.
+		if h.latency.Load() == 0 || now-h.sampledAt.Load() > expireAfter {
+			h.latency.Store(0)
+			h.sampledAt.Store(now)
+		}
+	case Overloaded:
 	}
 	switch outcome {
 	case Success:
 		h.recordSuccess(probe)
 		h.recordLatency(now, d)
-	case CallError:
+	case CallError: // how fast a call fails says nothing about how fast it would succeed
 		h.recordSuccess(probe)
-		if h.latency.Load() == 0 {
-			h.recordLatency(now, max(d, minFailureLatency))
-		}
 		h.sampledAt.Store(now)
 	case Canceled:
 		if int64(d) > h.latency.Load() {
@@ -253,10 +260,10 @@ func (h *Health) updateErrorRate(now int64, failed bool) {
 // ewmaStep returns how far a moving average moves, given a sample's difference from it
 // and the gap since the previous sample.
 func ewmaStep(difference, gap, weight int64) int64 {
-	if gap <= int64(latencyDecay)/(weight-1) {
+	if gap <= int64(latencyDecay)/weight {
 		return difference / weight
 	}
-	return int64(float64(difference) * float64(gap) / float64(gap+int64(latencyDecay)))
+	return int64(float64(difference) * min(float64(gap)/float64(latencyDecay), 1))
 }
 
 // penalize at least doubles the average latency, up to maxPenaltyLatency.

@@ -35,11 +35,13 @@ func TestAverage(t *testing.T) {
 		{"nothing", nil, 0},
 		{"the first", []call{{1, 8 * ms, Success}}, 8 * ms},
 		{"an eighth", []call{{1, 8 * ms, Success}, {2, 16 * ms, Success}}, 9 * ms},
-		{"half after a second", []call{{1, 8 * ms, Success}, {1 + second, 16 * ms, Success}}, 12 * ms},
-		{"nine tenths after nine", []call{{1, 10 * ms, Success}, {1 + 9*second, 20 * ms, Success}}, 19 * ms},
+		{"half after half a second", []call{{1, 8 * ms, Success}, {1 + second/2, 16 * ms, Success}}, 12 * ms},
+		{"all after a second", []call{{1, time.Hour, Success}, {1 + second, 20 * ms, Success}}, 20 * ms},
+		{"canceled after expiry", []call{{1, time.Hour, Success}, {2 + expireAfter, 7 * ms, Canceled}}, 7 * ms},
+		{"inconclusive before expiry", []call{{1, time.Hour, Success}, {expireAfter, 1, Inconclusive}}, time.Hour},
+		{"inconclusive after expiry", []call{{1, time.Hour, Success}, {2 + expireAfter, 1, Inconclusive}}, 0},
 		{"a function's own failure", []call{{1, 8 * ms, Success}, {2, 1, CallError}}, 8 * ms},
-		{"a function that only fails", []call{{1, 1, CallError}}, minFailureLatency},
-		{"slowly", []call{{1, time.Second, CallError}}, time.Second},
+		{"a function that only fails", []call{{1, 1, CallError}}, 0},
 		{"a caller's fault", []call{{1, 1, Inconclusive}}, 0},
 		{"given up sooner than others end", []call{{1, 8 * ms, Success}, {2, 7 * ms, Canceled}}, 8 * ms},
 		{"given up later", []call{{1, 8 * ms, Success}, {2, 16 * ms, Canceled}}, 9 * ms},
@@ -109,7 +111,7 @@ func TestEjectedReturns(t *testing.T) {
 		}
 		h.Record(now, took, v, true)
 	}
-	for times, seconds := range []int64{2, 4, 8, 16, 30, 30} {
+	for times, seconds := range []int64{2, 4, 8, 16, 16, 16} {
 		probe(Success, ms)
 		probe(Canceled, ms) // says nothing about the target
 		probe(TargetFault, ms)
