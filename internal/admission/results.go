@@ -65,10 +65,10 @@ func (c *Controller) LargeResult() int64 {
 	return min(max(size, minLargeResult), maxLargeResult)
 }
 
-// ExpectsLargeResult reports whether a call of function needs a reservation.
+// ExpectsLargeResult reports whether the latest result of function was large.
 func (c *Controller) ExpectsLargeResult(function string) bool {
-	size, called := c.results.sizes.get(function)
-	return size > 0 || !called
+	size, _ := c.results.sizes.get(function)
+	return size > 0
 }
 
 // RecordResult records the size of a function's latest result.

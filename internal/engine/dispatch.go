@@ -148,8 +148,8 @@ func (eng *Engine) try(ctx context.Context, call *callState, q *query, choice cl
 		if q = &narrowed; choice.Preferred {
 			q.Locs = preferredLocs(q)
 		}
-		if choice.Target.Node == &eng.node.Local { // at most one attempt is local, so no function is reading the locs
-			call.Scope.locs = q.Locs
+		if choice.Target.Node == &eng.node.Local {
+			ctx = call.scope.withLocs(q.Locs)
 		}
 	}
 	if e := eng.authorizeRemote(ctx, call, q, choice); e != nil {

@@ -96,7 +96,7 @@ func checkFanOut(c *wire.Command, locs, others int) *rpcerr.Error {
 // gather returns the results of a fan-out's parts as a list.
 func (e *Execution) gather(call *callState) (codec.Value, error) {
 	if len(call.splices) > 0 { // some results are leased
-		in, err := e.engine.loadInputs(call, call)
+		in, err := e.engine.loadInputs(call.scope, call)
 		if err != nil {
 			return codec.Value{}, err
 		}

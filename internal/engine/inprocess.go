@@ -82,8 +82,8 @@ func (p *InProcess) Serve(ctx context.Context, r *wire.Request, receiver rpc.Rec
 
 // do implements Do. If written is not nil, the request does not finish until it is closed.
 func (p *InProcess) do(ctx context.Context, r *wire.Request, receiver rpc.Receiver, written <-chan struct{}) (*wire.Response, error) {
-	if err := ctx.Err(); err != nil {
-		return nil, rpcerr.ContextError(err, rpcerr.ExecutedNo)
+	if ctx.Err() != nil {
+		return nil, rpcerr.FromContext(ctx, rpcerr.ExecutedNo)
 	}
 	origin := p.origin
 	if p.parent != nil {

@@ -22,7 +22,7 @@ type inputs struct {
 // semaphore first, so that queued commands hold no inputs. The caller must call done after the command.
 // An error means that the command did not start.
 func (eng *Engine) prepareInputs(ctx context.Context, call *callState) (done func(), err error) {
-	call.handOffRead()
+	call.scope.handOffRead()
 	sem := call.fn.Semaphore
 	if sem != nil {
 		if err := call.acquireSlot(ctx, sem); err != nil {

@@ -37,7 +37,7 @@ func (c *callState) invoke(ctx context.Context, inv *hook.Invocation) (codec.Val
 		return codec.Value{}, cmp.Or(c.streamErr, rpcerr.ErrStreamRetried) // the caller must not get the items again
 	}
 	v, err := c.callFunction(ctx, inv)
-	c.completed = err == nil
+	c.completed.Store(err == nil)
 	if c.emitted.Load() > 0 {
 		c.streamErr = err
 	}
@@ -101,7 +101,7 @@ func (c *callState) callExternal(ctx context.Context, run registry.ExternalFunc,
 	v, streamed, err := run(ctx, external)
 	switch {
 	case err == nil:
-		c.streamed = streamed
+		c.streamed.Store(streamed)
 		return v, nil
 	case ranBefore && err.Executed == rpcerr.ExecutedNo:
 		return codec.Value{}, err.WithExecuted(rpcerr.ExecutedMaybe)

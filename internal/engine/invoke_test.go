@@ -72,7 +72,7 @@ func BenchmarkInvoke(b *testing.B) {
 				call.invocation, call.fn = sent, fn
 				b.ReportAllocs()
 				for b.Loop() {
-					if _, err := call.callFunction(call, &call.invocation); err != nil {
+					if _, err := call.callFunction(call.scope, &call.invocation); err != nil {
 						b.Fatal(err)
 					}
 				}

@@ -45,6 +45,7 @@ func NodeOrigin(peer, node string, r *wire.Request) Origin {
 func (o *Origin) Nest(parent context.Context, r *wire.Request) {
 	s := scopeOf(parent)
 	o.nested, o.self, o.Identity, o.Quota = true, s.origin.self, s.origin.Identity, s.origin.Quota
+	o.entry = o.entry && !o.self // the entry authorizer does not apply to the node's own calls
 	if len(s.headers) > 0 {
 		headers := maps.Clone(s.headers)
 		maps.Copy(headers, r.Headers)

@@ -34,6 +34,8 @@ type Relay struct {
 	start   int64         // by the node's clock
 	unsent  bool          // the link was lost before the request was sent
 
+	reservation *admission.Reservation // before the function's first result
+
 	// A response that the fast path cannot handle, kept for Resume.
 	frame []byte
 	large *link.Large
@@ -60,14 +62,19 @@ func (eng *Engine) PrepareRelay(p *Relay, origin *Origin, request *wire.Request)
 		return false
 	}
 	member := cluster.MemberOf(choice)
-	if member == nil || choice.Probe {
+	var via *cluster.Link
+	if member != nil {
+		via = member.Link()
+	}
+	ok := via != nil
+	if ok && origin.Quota != nil {
+		p.reservation, ok = eng.admission.TryReserveResult(origin.Quota, cmd.Function)
+	}
+	if !ok {
 		choice.Release(eng.node.Clock())
 		return false
 	}
-	p.engine, p.quota, p.hops, p.choice, p.member, p.link = eng, origin.Quota, int(origin.Hops), choice, member, member.Link()
-	if p.link == nil {
-		return false
-	}
+	p.engine, p.quota, p.hops, p.choice, p.member, p.link = eng, origin.Quota, int(origin.Hops), choice, member, via
 	p.buildRequest(request, origin)
 	return true
 }
@@ -84,6 +91,8 @@ func (p *Relay) Send(handler rpc.Relay, reader *link.Link) bool {
 	}
 	if err != nil || p.unsent && peer.Abandon(p.id, false) {
 		p.member.AddInFlight(-1)
+		p.choice.Release(p.engine.node.Clock())
+		p.takeReservation().Release()
 		return false
 	}
 	if p.hops == 0 {
@@ -127,12 +136,20 @@ func (p *Relay) Cancel(ctx context.Context) *rpcerr.Error {
 // soon the context is done.
 func (e *Execution) Resume(p *Relay) {
 	e.relayed = p.attempt
+	e.replaceReservation(p.takeReservation())
 	e.tryStart(0)
 }
 
-// Reset drops the relay's references but keeps its buffers. p may be nil.
+func (p *Relay) takeReservation() *admission.Reservation {
+	r := p.reservation
+	p.reservation = nil
+	return r
+}
+
+// Reset ends a finished relay. It drops the references but keeps its buffers. p may be nil.
 func (p *Relay) Reset() {
 	if p != nil && p.engine != nil {
+		p.takeReservation().Finish(0) // the result, if any, was small
 		p.pending.Reset()
 		p.quota = nil
 		p.request, p.caller = wire.Request{}, wire.Caller{}

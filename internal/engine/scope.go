@@ -31,7 +31,14 @@ func (s *Scope) bind(ctx context.Context, c *callState) {
 	s.Context, s.engine, s.origin, s.reader = ctx, j.engine, j.origin, j.reader
 	s.requestKey, s.requestID, s.headers = j.request.U, j.request.ID, j.request.Headers
 	s.commandName, s.function, s.locs = cmd.Name, cmd.Function, cmd.Locs
-	c.Scope = s
+	c.scope = s
+}
+
+// withLocs returns a copy of s with other locs. Observers may already have s.
+func (s *Scope) withLocs(locs []string) *Scope {
+	other := *s
+	other.locs = locs
+	return &other
 }
 
 // scopeKey is the context key for the enclosing Scope.

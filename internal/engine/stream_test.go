@@ -51,7 +51,7 @@ func (s *streamCall) invoke(fn any) (codec.Value, error) {
 		return codec.Value{}, err
 	}
 	s.fn = f
-	return s.callFunction(s, &s.invocation)
+	return s.callFunction(s.scope, &s.invocation)
 }
 
 // TestStreamItems: items of all types reach the caller in order, and the result of a

@@ -53,7 +53,7 @@ func TestWaitingIsOverOnceDenied(t *testing.T) {
 			e.tryStart(0)
 			ended := make(chan error, 1)
 			go func() {
-				_, err := e.engine.waitForRoute(call, call, query{Query: route.Query{Function: "late"}})
+				_, err := e.engine.waitForRoute(call.scope, call, query{Query: route.Query{Function: "late"}})
 				ended <- err
 			}()
 			synctest.Wait() // until the command waits for the route

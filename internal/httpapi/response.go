@@ -53,6 +53,11 @@ func (a acceptType) codec() codec.Codec {
 
 // writeResult writes v in the accepted type, falling back to JSON.
 func (c *httpCall) writeResult(v codec.Value) {
+	if c.accept == typeCBOR { // a worker's result is in JSON
+		if converted, err := v.In(codec.CBOR{}); err == nil {
+			v = converted
+		}
+	}
 	data := v.Bytes()
 	_, isCBOR := v.Codec().(codec.CBOR)
 	switch {
@@ -114,6 +119,9 @@ func (c *httpCall) send(data []byte) error {
 func (c *httpCall) Item(_ context.Context, v codec.Value) error {
 	v, err := v.In(codec.JSON{})
 	if err != nil {
+		return err
+	}
+	if err := wire.CheckResultSize(c.handler.node.Config.MaxMessageBytes, wire.Result{Value: v}); err != nil {
 		return err
 	}
 	if c.items == 0 {

@@ -69,3 +69,16 @@ func tooManyEntries(data []byte, maxDepth int) bool {
 	}
 	return entries > MaxEntries
 }
+
+// CheckResultSize applies the message limit to results that are sent without a message around them.
+// Errors are of type *Error.
+func CheckResultSize(limit int64, results ...Result) error {
+	size := int64(0)
+	for i := range results {
+		size += int64(len(results[i].Value.Bytes()))
+	}
+	if size > limit {
+		return responseTooLarge(limit).With(DetailExecuted, "yes")
+	}
+	return nil
+}
