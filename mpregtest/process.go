@@ -8,6 +8,7 @@ import (
 	"sync"
 
 	"github.com/mpreg/mpreg"
+	"github.com/mpreg/mpreg/internal/nodestate"
 )
 
 // process is one life of a node: a Server, and what ends it.
@@ -33,7 +34,7 @@ func newProcess(c *Cluster, index int, name string) (*process, error) {
 	for _, f := range c.options.configs {
 		f(index, &cfg)
 	}
-	opts := []mpreg.ServerOption{mpreg.WithLogger(p.output.logger()), mpreg.WithInterceptors(p.mortal)}
+	opts := []mpreg.ServerOption{mpreg.WithLogger(p.output.logger())}
 	for _, f := range c.options.servers {
 		opts = append(opts, f(index)...)
 	}
@@ -60,7 +61,7 @@ var errMounted = errors.New("ServerOptions returns mpreg.WithMount, but the node
 
 // serve runs the server. It is the process's goroutine.
 func (p *process) serve() {
-	p.err = p.server.Serve(p.serving)
+	p.err = p.server.Serve(nodestate.WithKill(p.serving, p.life))
 	p.stop()
 	p.die()
 	p.output.close() // an abandoned function could otherwise log after the test
@@ -71,22 +72,6 @@ func (p *process) serve() {
 func (p *process) kill() {
 	p.die()
 	p.stop()
-}
-
-// mortal ends the contexts of functions when the process is killed. The
-// contexts of calls that came over a link end with the link. Without mortal, a
-// call from within the node would keep the dead server in its drain.
-func (p *process) mortal(next mpreg.Invoker) mpreg.Invoker {
-	return func(ctx context.Context, inv *mpreg.Invocation) (mpreg.Value, error) {
-		ctx, cancel := context.WithCancel(ctx)
-		defer cancel()
-		defer context.AfterFunc(p.life, cancel)()
-		v, err := next(ctx, inv)
-		if err != nil && p.life.Err() != nil {
-			return mpreg.Value{}, mpreg.Errorf(mpreg.Unavailable, "the node was killed while the function ran")
-		}
-		return v, err
-	}
 }
 
 // output passes log lines on to the test, until it is closed: after its end a

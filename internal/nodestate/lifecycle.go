@@ -47,7 +47,20 @@ func (s *State) Start(ctx context.Context) bool {
 		return false
 	}
 	s.base, s.abort = context.WithCancelCause(context.WithoutCancel(ctx))
+	if alive, ok := ctx.Value(killKey{}).(context.Context); ok {
+		context.AfterFunc(alive, func() { s.Abort(errKilled) })
+	}
 	return true
+}
+
+type killKey struct{}
+
+var errKilled = rpcerr.New(rpcerr.Unavailable, rpcerr.ExecutedMaybe, "the node was killed while the function ran")
+
+// WithKill returns a context for Start that simulates a crash: once alive is done, all requests are
+// canceled instead of drained.
+func WithKill(ctx, alive context.Context) context.Context {
+	return context.WithValue(ctx, killKey{}, alive)
 }
 
 // Context returns the parent of all request contexts.
