@@ -5,6 +5,7 @@ import (
 	"crypto/sha256"
 	"errors"
 	"fmt"
+	"iter"
 	"maps"
 	"slices"
 	"strings"
@@ -23,6 +24,7 @@ type call struct {
 	cancel  time.Duration // the caller gives up after this time; 0 is never
 	delay   time.Duration // how much a busy machine may delay its end; 0 in fake time
 	options options
+	route   string // how it was sent by HTTP; empty for a Go client
 
 	items    int // items of a stream that came before an error
 	left     bool
@@ -42,6 +44,8 @@ type options struct {
 	leave      int           // the loop over a stream ends after this many items; 0 is never
 	dally      time.Duration // how long the loop takes for each item
 	idempotent bool          // the client may repeat the whole call
+	traced     bool          // the call's trace names it
+	header     bool          // callHeader names it
 }
 
 func (c *call) list() []mpreg.CallOption {
@@ -56,6 +60,12 @@ func (c *call) list() []mpreg.CallOption {
 	if o.events {
 		list = append(list, mpreg.OnEvent(c.event))
 	}
+	if o.header {
+		list = append(list, mpreg.Header(callHeader, c.id))
+	}
+	if o.traced {
+		list = append(list, mpreg.Header("traceparent", traceOf(c.id)))
+	}
 	if o.idempotent {
 		list = append(list, mpreg.Idempotent())
 	}
@@ -65,6 +75,9 @@ func (c *call) list() []mpreg.CallOption {
 func (c *call) String() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "%s, a %s by client %d at %v with %v", c.id, c.graph.shape, c.client, c.at, c.timeout)
+	if c.route != "" {
+		fmt.Fprintf(&b, ", by HTTP %s", c.route)
+	}
 	if c.cancel > 0 {
 		fmt.Fprintf(&b, ", given up after %v", c.cancel)
 	}
@@ -80,15 +93,25 @@ func (c *call) String() string {
 	return b.String()
 }
 
-// do makes the call, and checks what can be checked at once.
+// do makes the call with a Go client.
 func (c *call) do(ctx context.Context, client *mpreg.Client) {
+	c.perform(ctx, 0, func(ctx context.Context) error { return c.run(ctx, client.With(c.list()...)) })
+}
+
+// perform makes the call with send, and checks what can be checked at once. The caller waits for
+// grace beyond the deadline.
+func (c *call) perform(ctx context.Context, grace time.Duration, send func(context.Context) error) {
+	for i := range c.graph.commands {
+		w := &c.graph.commands[i].work
+		w.Traced, w.Header = c.options.traced, c.options.header
+	}
 	start := time.Now()
-	ctx, cancel := context.WithTimeout(ctx, c.timeout)
+	ctx, cancel := context.WithTimeout(ctx, c.timeout+grace)
 	defer cancel()
 	if c.cancel > 0 {
 		defer time.AfterFunc(c.cancel, cancel).Stop()
 	}
-	err := c.run(ctx, client.With(c.list()...))
+	err := send(ctx)
 	c.took = time.Since(start)
 	if err != nil && !errors.As(err, &c.err) {
 		c.wrong(groundless, "the error is a %T: %v", err, err)
@@ -97,7 +120,7 @@ func (c *call) do(ctx context.Context, client *mpreg.Client) {
 	if c.cancel > 0 {
 		end = min(end, c.cancel)
 	}
-	if c.took > end+overdue+c.delay {
+	if c.took > end+grace+overdue+c.delay {
 		c.wrong(late, "it ended %v after its end", c.took-end)
 	}
 	if c.err != nil {
@@ -114,9 +137,10 @@ const overdue = time.Millisecond
 // run makes the call and checks its results.
 func (c *call) run(ctx context.Context, client *mpreg.Client) error {
 	if c.graph.shape == "stream" {
-		return c.stream(ctx, client)
+		cmd := &c.graph.commands[0]
+		return c.stream(ctx, mpreg.Stream[result](ctx, client.With(mpreg.At(cmd.locs...)), cmd.function.name, cmd.work))
 	}
-	request, sent := c.graph.request()
+	request := c.graph.request()
 	if c.options.levels {
 		request.ReturnIntermediate().IncludeSummary()
 	}
@@ -127,18 +151,23 @@ func (c *call) run(ctx context.Context, client *mpreg.Client) error {
 	if c.options.levels {
 		c.checkLevels(response)
 	}
+	c.checkResults(response.Results)
+	return nil
+}
+
+// checkResults checks the results, by the names of their commands.
+func (c *call) checkResults(results map[string]mpreg.Value) {
 	want := c.graph.expected()
-	if len(response.Results) != len(want) {
-		c.wrong(wrongResult, "%d results, want %d", len(response.Results), len(want))
+	if len(results) != len(want) {
+		c.wrong(wrongResult, "%d results, want %d", len(results), len(want))
 	}
 	for i, tree := range want {
-		if got, err := mpreg.Get[any](response, sent[i]); err != nil {
+		if got, err := results[commandName(i)].Any(); err != nil {
 			c.wrong(wrongResult, "the result of %s: %v", commandName(i), err)
 		} else if !same(got, tree) {
 			c.wrong(wrongResult, "the result of %s is wrong: %.200v, want %.200v", commandName(i), got, tree)
 		}
 	}
-	return nil
 }
 
 // checkLevels checks what the response says about the execution.
@@ -152,12 +181,12 @@ func (c *call) checkLevels(response *mpreg.Response) {
 	}
 }
 
-// stream calls a stream and checks its items.
-func (c *call) stream(ctx context.Context, client *mpreg.Client) error {
+// stream reads a stream and checks its items.
+func (c *call) stream(ctx context.Context, items iter.Seq2[result, error]) error {
 	cmd := &c.graph.commands[0]
 	name, w := cmd.function.name, cmd.work
 	n := 0
-	for item, err := range mpreg.Stream[result](ctx, client.With(mpreg.At(cmd.locs...)), name, w) {
+	for item, err := range items {
 		if err != nil {
 			c.items = n
 			return err

@@ -1,6 +1,7 @@
 package chaos_test
 
 import (
+	"context"
 	"math/rand/v2"
 	"slices"
 	"sync"
@@ -15,6 +16,7 @@ type caller struct {
 	nodes []int // the nodes whose URLs it has
 	at    int   // the node that it is part of, if it has no URLs
 	cbor  bool
+	http  *httpCaller // if not nil, it makes the calls, and there is no client
 
 	open func() *mpreg.Client
 
@@ -34,6 +36,10 @@ func newCaller(r *rand.Rand, nodes, hidden int) *caller {
 
 // connect makes the first client.
 func (c *caller) connect(cluster *mpregtest.Cluster, opts []mpreg.ClientOption) {
+	if c.http != nil {
+		c.http.transport.DialContext = cluster.Dial
+		return
+	}
 	if len(c.nodes) == 0 {
 		c.open = func() *mpreg.Client { return cluster.Node(c.at).Server().Client() }
 		return
@@ -43,6 +49,15 @@ func (c *caller) connect(cluster *mpregtest.Cluster, opts []mpreg.ClientOption) 
 	}
 	c.open = func() *mpreg.Client { return cluster.ClientOf(c.nodes, opts...) }
 	c.client = c.open()
+}
+
+// do makes a call.
+func (c *caller) do(ctx context.Context, call *call) {
+	if c.http != nil {
+		c.http.do(ctx, call)
+		return
+	}
+	call.do(ctx, c.get())
 }
 
 // get returns the client for the next call.

@@ -18,7 +18,7 @@ type fault struct {
 	node  int
 	other int   // the other end of a cut
 	group []int // one side of a partition
-	which int   // the function that is withdrawn, or the client that hangs up
+	which int   // the function that is withdrawn, the client that hangs up, or the worker
 }
 
 func (f fault) String() string {
@@ -38,7 +38,10 @@ func (f fault) String() string {
 }
 
 // undo has the action that ends each fault.
-var undo = map[string]string{"kill": "restart", "drain": "restart", "freeze": "thaw", "partition": "heal", "cut": "heal", "withdraw": "offer", "hang up": "", "replace": ""}
+var undo = map[string]string{
+	"kill": "restart", "drain": "restart", "freeze": "thaw", "partition": "heal", "cut": "heal", "withdraw": "offer", "hang up": "", "replace": "",
+	"kill worker": "restart worker",
+}
 
 // newFaults returns the faults of a scenario, in order. Each ends some seconds
 // after it began, and several can last at the same time. Without kinds there
@@ -80,6 +83,7 @@ type injector struct {
 	scenario *scenario
 	cluster  *mpregtest.Cluster
 	ledger   *ledger
+	workers  *workers
 	down     map[int]bool
 	ending   sync.WaitGroup // drains and clients that are ending
 	mu       sync.Mutex
@@ -133,8 +137,18 @@ func (i *injector) strike(f fault) bool {
 			return false
 		}
 		i.ending.Go(func() { _ = client.Close() }) // this may have to wait for a frozen node
+	case "kill worker":
+		if !i.workers.kill(f.node, f.which) {
+			return false
+		}
+	case "restart worker":
+		i.workers.start(f.node, f.which)
 	case "withdraw":
-		n.Server().Unregister(i.scenario.functions[f.which].name)
+		function := i.scenario.functions[f.which]
+		if function.workers[f.node] {
+			return false
+		}
+		n.Server().Unregister(function.name)
 	case "offer":
 		// A node that was restarted in between offers the function already, and
 		// returns an error.

@@ -3,7 +3,6 @@ package chaos_test
 import (
 	"context"
 	"fmt"
-	"iter"
 	"math/rand/v2"
 
 	"github.com/mpreg/mpreg"
@@ -18,11 +17,8 @@ type function struct {
 	streams    bool             // it takes no inputs, and returns a stream
 	limited    bool             // only few calls run at a time, and few wait
 	offers     map[int][]string // locs, by the indices of the nodes
-}
-
-// keywords are the arguments of functions that take their inputs as keywords.
-type keywords struct {
-	In []any `json:"in"`
+	workers    map[int]bool     // the nodes where workers offer it instead of Go code
+	params     params
 }
 
 // newFunctions spreads functions over the nodes. There is at least one of each
@@ -44,6 +40,24 @@ func newFunctions(r *rand.Rand, nodes int) []*function {
 		all = append(all, f)
 	}
 	return all
+}
+
+// diversify varies the functions' parameters, and moves some of their offers to workers.
+func diversify(r *rand.Rand, functions []*function, nodes int) {
+	for _, f := range functions {
+		if f.params = params(r.IntN(int(numParams))); f.params == noContext && !f.plain() {
+			f.params = decoded
+		}
+		if f.params == noContext || r.IntN(2) == 0 {
+			continue
+		}
+		f.workers = make(map[int]bool)
+		for node := range nodes {
+			if _, ok := f.offers[node]; ok && r.IntN(3) > 0 {
+				f.workers[node] = true
+			}
+		}
+	}
 }
 
 // pick returns some of the strings, perhaps none.
@@ -97,7 +111,7 @@ func (f *function) replace(node int, s *mpreg.Server, l *ledger) error {
 
 func (f *function) offer(node int, name string, l *ledger, register func(name string, fn any, locs ...string) error) error {
 	locs, ok := f.offers[node]
-	if !ok {
+	if !ok || f.workers[node] {
 		return nil
 	}
 	var opts []mpreg.FuncOption
@@ -110,36 +124,22 @@ func (f *function) offer(node int, name string, l *ledger, register func(name st
 	return register(f.name, mpreg.Func(f.code(name, l), opts...), locs...)
 }
 
-// code returns the Go function, for a node with this name.
-func (f *function) code(node string, l *ledger) any {
-	run := func(ctx context.Context, w work, inputs []any) (result, error) {
-		defer l.begin(w.Key, node)()
-		if err := w.pause(ctx, 1); err != nil {
+// execute is the body of a function that returns one result, in Go or in a worker. nested calls
+// another function on behalf of the caller.
+func (f *function) execute(ctx context.Context, w work, inputs []any, nested func(string, work) (result, error)) (result, error) {
+	if err := w.pause(ctx, 1); err != nil {
+		return result{}, err
+	}
+	if w.Via != "" {
+		got, err := nested(w.Via, w.inner())
+		if err != nil {
 			return result{}, err
 		}
-		if w.Via != "" {
-			in := w.inner()
-			if _, err := mpreg.Call[result](ctx, mpreg.FromContext(ctx), w.Via, in); err != nil {
-				return result{}, err
-			}
+		if want := w.inner().compute(w.Via, []any{}); got != want {
+			return result{}, mpreg.Errorf(wrongCode, "the nested call of %s returned %v, want %v", w.Key, got, want)
 		}
-		return w.compute(f.name, inputs), w.failure()
 	}
-	switch {
-	case f.streams:
-		return func(ctx context.Context, w work) iter.Seq2[result, error] {
-			return func(yield func(result, error) bool) {
-				defer l.begin(w.Key, node)()
-				if err := f.stream(ctx, w, yield); err != nil {
-					yield(result{}, err)
-				}
-			}
-		}
-	case f.keywords:
-		return func(ctx context.Context, w work, k keywords) (result, error) { return run(ctx, w, k.In) }
-	default:
-		return func(ctx context.Context, w work, inputs ...any) (result, error) { return run(ctx, w, inputs) }
-	}
+	return w.compute(f.name, inputs), w.failure()
 }
 
 // stream yields the items of a stream until its reader stops.

@@ -111,6 +111,8 @@ func newGraph(r *rand.Rand, id, shape string, functions []*function, nodes int) 
 		}
 		c.work.burden(r)
 		switch {
+		case shape == "single" && r.IntN(12) == 0: // a panic is logged with the context of its call
+			c.work.Fails, c.work.Panics = true, true
 		case shape == "bulk" && i < len(edges)-1:
 			c.work.Size = 32<<10 + r.IntN(512<<10)
 		case shape == "shared" && i == 0:
@@ -146,9 +148,15 @@ func (c *command) assign(r *rand.Rand, shape string, functions []*function, node
 			c.work.Items %= 10
 			c.work.Size /= c.work.Items + 1
 		}
+	case c.function.params == noContext:
+		c.work.Stubborn = true
+	case inner.plain() && len(c.function.workers) > 0 && r.IntN(2) == 0:
+		c.work.Via, c.inner = inner.name, inner
+		if inner.params != noContext { // otherwise it would outlive its caller
+			c.work.Inner = time.Duration(r.Int64N(int64(300 * time.Millisecond)))
+		}
 	case inner.plain() && r.IntN(8) == 0:
-		c.work.Via = inner.name
-		c.inner = inner
+		c.work.Via, c.inner = inner.name, inner
 	}
 }
 
@@ -178,7 +186,7 @@ func (w *work) burden(r *rand.Rand) {
 	case 1, 2, 3:
 		w.Takes = time.Duration(r.Int64N(int64(100 * time.Millisecond)))
 	}
-	w.Fails = r.IntN(60) == 0
+	w.Fails, w.Panics = r.IntN(60) == 0, r.IntN(2) == 0
 	if r.IntN(4) == 0 {
 		w.Size = r.IntN(4 << 10)
 	}
@@ -206,8 +214,13 @@ func (g *graph) fails() bool {
 	return slices.ContainsFunc(g.commands, func(c command) bool { return c.work.Fails })
 }
 
-// request returns the graph as it is sent, and its commands.
-func (g *graph) request() (*mpreg.Request, []*mpreg.Command) {
+// panics reports whether a command was told to panic.
+func (g *graph) panics() bool {
+	return slices.ContainsFunc(g.commands, func(c command) bool { return c.work.Fails && c.work.Panics })
+}
+
+// request returns the graph as it is sent.
+func (g *graph) request() *mpreg.Request {
 	r := mpreg.NewRequest()
 	sent := make([]*mpreg.Command, len(g.commands))
 	for i, c := range g.commands {
@@ -237,7 +250,7 @@ func (g *graph) request() (*mpreg.Request, []*mpreg.Command) {
 	for _, i := range g.wanted {
 		r.Return(sent[i])
 	}
-	return r, sent
+	return r
 }
 
 func commandName(i int) string { return fmt.Sprintf("c%d", i) }
@@ -248,7 +261,7 @@ func (f *function) arguments(w work, inputs []any) []any {
 	case f.streams:
 		return []any{w}
 	case f.keywords:
-		return []any{w, mpreg.Kwargs{"in": inputs}}
+		return []any{w, mpreg.Kwargs{"in": inputs, "key": w.Key}}
 	}
 	return append([]any{w}, inputs...)
 }

@@ -16,6 +16,7 @@ const (
 	untrue      = "untrue errors"     // errors that say wrongly whether their command was executed
 	groundless  = "groundless errors" // errors that nothing explains
 	leak        = "leaks"
+	recycled    = "recycled objects" // retained by a hook or a function, and no longer about their call
 )
 
 // complaint is one thing that is wrong with a call.
@@ -71,6 +72,12 @@ func (c *call) judge(end time.Duration) {
 		if !c.graph.fails() || c.err.Executed != mpreg.ExecutedYes {
 			c.wrong(groundless, "no function failed like this")
 		}
+	case mpreg.Internal:
+		if !c.graph.panics() || c.err.Executed != mpreg.ExecutedYes || !strings.Contains(c.err.Message, "panic") {
+			c.wrong(groundless, "no function panicked like this")
+		}
+	case wrongCode:
+		c.wrong(wrongResult, "a function received wrong data")
 	default:
 		c.wrong(groundless, "an error that has no reason")
 	}
@@ -99,7 +106,7 @@ func (c *call) audit(l *ledger) (repeated int) {
 		}
 		starts := l.starts(cmd.work.Key)
 		n, name := len(starts), commandName(i)
-		if c.graph.shape == "stream" {
+		if c.graph.shape == "stream" || c.route == "/call" {
 			name = cmd.function.name
 		}
 		told := c.err != nil && (c.err.Command == name || c.err.Command == "")

@@ -14,6 +14,7 @@ type ledger struct {
 	started map[string][]string // the nodes where a command was started, by its key
 	running map[string]int      // how many executions of each command run now
 	file    io.Writer           // if not nil, starts are written there, a line for each, and not kept
+	keeper  *keeper             // retains what functions receive; may be nil
 }
 
 func newLedger() *ledger {
@@ -62,6 +63,13 @@ func (l *ledger) busy() (left []string) {
 	}
 	slices.Sort(left)
 	return left
+}
+
+// reset forgets all starts.
+func (l *ledger) reset() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	clear(l.started)
 }
 
 // total returns the number of all starts.

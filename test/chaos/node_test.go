@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"log/slog"
 	"math/rand/v2"
 	"os"
 	"runtime"
@@ -25,6 +24,7 @@ const nodeVariable = "CHAOS_NODE"
 type nodeRole struct {
 	Index  int
 	Seed   uint64 // of the functions
+	Hooks  uint64 // the seed of the hooks
 	Ports  []int  // of all nodes
 	Ledger string // the file for the starts of functions
 	Logs   bool
@@ -35,7 +35,9 @@ func nodeURL(port int) string { return fmt.Sprintf("ws://127.0.0.1:%d", port) }
 // soakFunctions returns the functions of a soak. The first node, which is never killed, offers them all
 // with all locs. The last node registers every third of them otherwise than the other nodes do.
 func soakFunctions(seed uint64, nodes int) []*function {
-	all := newFunctions(rand.New(rand.NewPCG(seed, 4)), nodes)
+	r := rand.New(rand.NewPCG(seed, 4))
+	all := newFunctions(r, nodes)
+	diversify(r, all, nodes)
 	for i, f := range all {
 		f.offers[0] = []string{"cpu", "data", "gpu"}
 		if f.odd = ""; i%3 == 0 {
@@ -61,29 +63,27 @@ func playNode(role string) error {
 }
 
 func (r nodeRole) serve(starts io.Writer, in io.Reader, out io.Writer) error {
-	logger := slog.New(slog.DiscardHandler)
-	if r.Logs {
-		logger = slog.New(slog.NewTextHandler(os.Stderr, nil))
-	}
+	l := newLedger()
+	l.file, l.keeper = starts, new(keeper)
+	hooks := hooksOf(r.Hooks, r.Index)
 	cfg := mpreg.Config{Name: nodeName(r.Index), Host: "127.0.0.1", Port: r.Ports[r.Index]}
 	for i, port := range r.Ports {
 		if i != r.Index {
 			cfg.Peers = append(cfg.Peers, nodeURL(port))
 		}
 	}
-	server, err := mpreg.NewServer(cfg, mpreg.WithLogger(logger))
+	server, err := mpreg.NewServer(cfg, hooks.options(l.keeper, r.Logs)...)
 	if err != nil {
 		return err
 	}
-	l := newLedger()
-	l.file = starts
+	hooks.attach(l.keeper, server)
 	functions := soakFunctions(r.Seed, len(r.Ports))
 	for _, f := range functions {
 		if err := f.register(r.Index, server, l); err != nil {
 			return err
 		}
 	}
-	if err := server.Register("usage", measureUsage); err != nil {
+	if err := errors.Join(server.Register("usage", measureUsage), server.Register("kept", l.keeper.verify)); err != nil {
 		return err
 	}
 
@@ -113,6 +113,9 @@ func (r nodeRole) serve(starts io.Writer, in io.Reader, out io.Writer) error {
 	}
 	err = <-served
 	<-ended
+	if problems := l.keeper.verify().Problems; len(problems) > 0 {
+		err = errors.Join(err, fmt.Errorf("%d %s, first %s", len(problems), recycled, problems[0]))
+	}
 	return err
 }
 

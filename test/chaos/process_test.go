@@ -21,6 +21,7 @@ import (
 type processes struct {
 	t       *testing.T
 	seed    uint64
+	starts  uint64 // so far; each start gets other hooks
 	ports   []int
 	ledgers []string // the files where the nodes record which functions they start
 	nodes   []*nodeProcess
@@ -64,8 +65,9 @@ func (p *processes) start(i int) {
 	p.t.Helper()
 	binary, err := os.Executable()
 	testkit.Must(p.t, err)
-	role, err := json.Marshal(nodeRole{Index: i, Seed: p.seed, Ports: p.ports, Ledger: p.ledgers[i], Logs: *logs})
+	role, err := json.Marshal(nodeRole{Index: i, Seed: p.seed, Hooks: p.seed + p.starts, Ports: p.ports, Ledger: p.ledgers[i], Logs: *logs})
 	testkit.Must(p.t, err)
+	p.starts++
 	cmd := exec.Command(binary)
 	cmd.Env = append(os.Environ(), nodeVariable+"="+string(role))
 	cmd.Stderr = os.Stderr
@@ -118,7 +120,7 @@ func (p *processes) takeStarts(l *ledger) {
 			if !ok || node != nodeName(i) {
 				p.t.Fatalf("%s has recorded %q", nodeName(i), line)
 			}
-			l.started[key] = append(l.started[key], node)
+			l.begin(key, node)()
 		}
 	}
 }

@@ -2,8 +2,6 @@ package chaos_test
 
 import (
 	"fmt"
-	"io"
-	"log/slog"
 	"math/rand/v2"
 	"slices"
 	"strings"
@@ -12,16 +10,20 @@ import (
 	"time"
 
 	"github.com/mpreg/mpreg"
+	"github.com/mpreg/mpreg/internal/testkit"
 	"github.com/mpreg/mpreg/mpregtest"
 )
 
 // run runs the scenario in a bubble, and counts what happened.
 func (s *scenario) run(t *testing.T, sum *tally) {
 	l := newLedger()
+	l.keeper = new(keeper)
 	opts := []mpregtest.Option{
 		mpregtest.Latency(s.latency),
 		mpregtest.Config(s.configure),
+		mpregtest.ServerOptions(func(node int) []mpreg.ServerOption { return hooksOf(s.seed, node).options(l.keeper, *logs) }),
 		mpregtest.Setup(func(node int, server *mpreg.Server) error {
+			hooksOf(s.seed, node).attach(l.keeper, server)
 			for _, f := range s.functions {
 				if err := f.register(node, server, l); err != nil {
 					return err
@@ -32,28 +34,31 @@ func (s *scenario) run(t *testing.T, sum *tally) {
 	}
 	var common []mpreg.ClientOption
 	if !*logs {
-		discard := mpreg.WithLogger(slog.New(slog.NewTextHandler(io.Discard, nil)))
-		opts = append(opts, mpregtest.ServerOptions(func(int) []mpreg.ServerOption { return []mpreg.ServerOption{discard} }))
-		common = append(common, discard)
+		common = append(common, mpreg.WithLogger(testkit.Quiet))
 	}
-	c := mpregtest.NewCluster(t, s.nodes, opts...)
+	c := mpregtest.NewCluster(bareNodes{t}, s.nodes, opts...)
 	for _, from := range s.clients {
 		from.connect(c, common)
+		if from.http != nil {
+			defer from.http.transport.CloseIdleConnections()
+		}
 	}
+	workers := startWorkers(t, s, l, c.Dial, func(node int) string { return "ws://" + nodeName(node) })
+	c.WaitConverged()
 
 	start := time.Now()
 	var calling sync.WaitGroup
 	for _, call := range s.calls {
 		calling.Go(func() {
 			<-time.After(call.at)
-			call.do(t.Context(), s.clients[call.client].get())
+			s.clients[call.client].do(t.Context(), call)
 			if s.steady() {
 				<-time.After(promptly)
 				call.ceased(l)
 			}
 		})
 	}
-	inject := &injector{scenario: s, cluster: c, ledger: l, down: make(map[int]bool), count: make(map[string]int)}
+	inject := &injector{scenario: s, cluster: c, ledger: l, workers: workers, down: make(map[int]bool), count: make(map[string]int)}
 	for _, f := range s.faults {
 		<-time.After(time.Until(start.Add(f.at)))
 		if inject.strike(f) {
@@ -64,6 +69,7 @@ func (s *scenario) run(t *testing.T, sum *tally) {
 	inject.mend()
 	sum.scenarios, sum.faults, sum.wrong = 1, inject.count, make(map[string]int)
 	s.await(t, &calling, sum)
+	workers.await(t)
 	c.WaitConverged()
 	servers := make([]*mpreg.Client, s.nodes)
 	for i, n := range c.Nodes() {
@@ -75,7 +81,14 @@ func (s *scenario) run(t *testing.T, sum *tally) {
 	}
 	s.works(t)
 	s.conclude(t, l, inject.failed, sum)
+	addAll(&sum.paths, workers.takeCounts())
+	sum.verified(t, l.keeper.verify())
 }
+
+// bareNodes makes mpregtest omit its own interceptor, so that a node without hooks has none.
+type bareNodes struct{ testing.TB }
+
+func (bareNodes) WithoutInterceptor() {}
 
 // configure configures a node.
 func (s *scenario) configure(node int, cfg *mpreg.Config) {
@@ -93,7 +106,7 @@ func (s *scenario) configure(node int, cfg *mpreg.Config) {
 // except that a function is not offered for a while.
 func (s *scenario) calm() bool { return len(s.kinds) == 0 }
 func (s *scenario) steady() bool {
-	return s.calm() || slices.Equal(s.kinds, []string{"hang up", "withdraw", "replace"})
+	return s.calm() || slices.Equal(s.kinds, []string{"hang up", "withdraw", "replace", "kill worker"})
 }
 func (s *scenario) gentle() bool {
 	return s.calm() || slices.Equal(s.kinds, []string{"drain", "replace"})
@@ -146,10 +159,13 @@ func restless(t *testing.T, nodes []*mpreg.Client, l *ledger) []string {
 	}
 }
 
-// works fails the test unless each client can call each function.
+// works fails the test unless each Go client can call each function.
 func (s *scenario) works(t *testing.T) {
 	r := rand.New(rand.NewPCG(s.seed, 1))
 	for i, from := range s.clients {
+		if from.http != nil {
+			continue // it has no state to recover
+		}
 		client := from.get()
 		if err := client.Ready(t.Context()); err != nil {
 			t.Errorf("client %d is not ready: %v", i, err)
@@ -182,7 +198,7 @@ func (s *scenario) conclude(t *testing.T, l *ledger, failed []error, sum *tally)
 		sum.ended(c)
 		sum.repeated += c.audit(l)
 		switch e := c.err; {
-		case e == nil, e.Code == ownCode, e.Code == mpreg.Canceled, e.Code == mpreg.DeadlineExceeded, e.Details["cause"] != nil:
+		case e == nil, e.Code == ownCode, e.Code == mpreg.Internal, e.Code == mpreg.Canceled, e.Code == mpreg.DeadlineExceeded, e.Details["cause"] != nil:
 		case e.Code == mpreg.ResourceExhausted && (e.Details["limit"] == "max_concurrent" || s.inFlight > 0 && e.Details["limit"] == "in_flight_bytes"):
 		case s.calm(), s.gentle() && e.Executed != mpreg.ExecutedNo && e.Details["attempts"] == nil:
 			c.wrong(groundless, "nothing had happened that could be noticed")

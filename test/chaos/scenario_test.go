@@ -43,7 +43,7 @@ func newScenario(seed uint64) *scenario {
 	s.keep = []int64{0, 0, 1 << 10, -1}[r.IntN(4)]
 	s.inFlight = []int64{0, 0, 2 << 20}[r.IntN(3)]
 	s.parallel = []int{0, 0, 1, 2}[r.IntN(4)]
-	rate := 8 // calls a second
+	rate := 6 // calls a second
 	if *long {
 		rate = 10 + r.IntN(30)
 	}
@@ -52,18 +52,24 @@ func newScenario(seed uint64) *scenario {
 	case 1:
 		s.kinds, s.drain = []string{"drain", "replace"}, 30*time.Second // longer than any call takes
 	case 2:
-		s.kinds = []string{"kill"}
+		s.kinds = []string{"kill", "kill worker"}
 	case 3:
 		s.kinds = []string{"freeze", "partition", "cut"}
 	case 4:
-		s.kinds = []string{"hang up", "withdraw", "replace"}
+		s.kinds = []string{"hang up", "withdraw", "replace", "kill worker"}
 	default:
-		s.kinds = []string{"kill", "drain", "freeze", "partition", "cut", "hang up", "withdraw", "replace"}
+		s.kinds = []string{"kill", "drain", "freeze", "partition", "cut", "hang up", "withdraw", "replace", "kill worker"}
 	}
 	s.functions = newFunctions(r, s.nodes)
+	diversify(r, s.functions, s.nodes)
 	for range 3 + r.IntN(3) {
 		s.clients = append(s.clients, newCaller(r, s.nodes, s.hidden))
 	}
+	var urls []string
+	for node := range s.nodes - s.hidden {
+		urls = append(urls, "http://"+nodeName(node))
+	}
+	s.clients = append(s.clients, &caller{http: &httpCaller{urls: urls, steady: s.steady(), gentle: s.gentle()}})
 	s.faults = newFaults(r, s)
 	for i := range rate * int(s.lasts/time.Second) {
 		s.calls = append(s.calls, s.newCall(r, fmt.Sprintf("r%d", i)))
@@ -80,6 +86,15 @@ func (s *scenario) newCall(r *rand.Rand, id string) *call {
 	if r.IntN(12) == 0 {
 		c.cancel = 1 + time.Duration(r.Int64N(int64(2*time.Second)))
 	}
+	if w := c.graph.commands[0].work; w.Inner > 0 { // some callers leave during the nested call
+		switch during := w.Takes + 1 + time.Duration(r.Int64N(int64(w.Inner))); r.IntN(5) {
+		case 0:
+			c.timeout = during
+		case 1:
+			c.cancel = during
+		}
+	}
+	c.options.traced, c.options.header = r.IntN(3) == 0, r.IntN(3) == 0
 	c.options.idempotent = r.IntN(8) == 0
 	c.options.wait = r.IntN(6) == 0
 	c.options.events = r.IntN(6) == 0

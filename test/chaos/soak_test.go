@@ -5,6 +5,8 @@ package chaos_test
 import (
 	"fmt"
 	"math/rand/v2"
+	"net"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -22,8 +24,8 @@ const (
 )
 
 // TestSoak has three nodes, each a process of its own, run calls in real time while nodes are killed,
-// drained and frozen, and functions are replaced. It goes on in rounds. After each all must be at rest,
-// and its calls are compared with what the nodes have recorded.
+// drained and frozen, workers are killed, and functions are replaced. It goes on in rounds. After each
+// all must be at rest, and its calls are compared with what the nodes and workers have recorded.
 func TestSoak(t *testing.T) {
 	lasts := soakRound
 	if *soak == 0 {
@@ -43,19 +45,26 @@ func TestSoak(t *testing.T) {
 // runningSoak is a soak that runs.
 type runningSoak struct {
 	*scenario
-	t     *testing.T
-	nodes *processes
-	each  []*mpreg.Client // a client of each node
+	t       *testing.T
+	nodes   *processes
+	each    []*mpreg.Client // a client of each node
+	ledger  *ledger         // of the workers, which run in this process
+	workers *workers
 }
 
 func newSoak(t *testing.T, seed uint64) *runningSoak {
 	s := &runningSoak{
 		scenario: &scenario{seed: seed, nodes: soakNodes, lasts: soakRound, functions: soakFunctions(seed, soakNodes)},
-		t:        t, nodes: startProcesses(t, soakNodes, seed),
+		t:        t, nodes: startProcesses(t, soakNodes, seed), ledger: newLedger(),
 	}
+	s.workers = startWorkers(t, s.scenario, s.ledger, new(net.Dialer).DialContext, func(node int) string { return s.nodes.url(node) })
+	byHTTP := new(httpCaller)
+	t.Cleanup(byHTTP.transport.CloseIdleConnections)
+	s.clients = append(s.clients, &caller{http: byHTTP})
 	r := rand.New(rand.NewPCG(seed, 5))
 	for i := range soakNodes {
 		s.each = append(s.each, testkit.Connect(t, s.nodes.url(i), mpreg.WithoutDiscovery()))
+		byHTTP.urls = append(byHTTP.urls, "http"+strings.TrimPrefix(s.nodes.url(i), "ws"))
 		urls := s.nodes.url(r.Perm(soakNodes)[:1+i]...)
 		s.clients = append(s.clients, &caller{client: testkit.Connect(t, urls)}, &caller{client: testkit.Connect(t, urls, mpreg.WithCodec(codec.CBOR{}))})
 	}
@@ -74,10 +83,11 @@ func (s *runningSoak) round(round int, lasts time.Duration) tally {
 				c := s.newCall(r, fmt.Sprintf("r%d-%d-%d", round, i, len(calls[i])))
 				if c.delay = time.Minute; i < soakQuick {
 					c.graph = newGraph(r, c.id, "single", s.functions, soakNodes)
-					c.graph.commands[0].work.Takes = 0
+					w := &c.graph.commands[0].work
+					w.Takes, w.Inner = 0, 0
 					<-time.After(10 * time.Millisecond)
 				}
-				c.do(s.t.Context(), s.clients[c.client].get())
+				s.clients[c.client].do(s.t.Context(), c)
 				calls[i] = append(calls[i], c)
 			}
 		})
@@ -87,13 +97,20 @@ func (s *runningSoak) round(round int, lasts time.Duration) tally {
 	for _, client := range s.each {
 		testkit.Must(s.t, client.Ready(s.t.Context()))
 	}
-	l := newLedger()
+	s.workers.await(s.t)
+	l := s.ledger
+	defer l.reset()
 	for _, left := range restless(s.t, s.each, l) {
 		sum.wrong[leak]++
 		s.t.Errorf("%v after round %d there is still: %s", patience, round, left)
 	}
 	s.nodes.takeStarts(l)
-	sum.commands = l.total()
+	sum.commands, sum.paths = l.total(), s.workers.takeCounts()
+	for i, client := range s.each {
+		report, err := mpreg.Call[keptReport](s.t.Context(), client.With(mpreg.OnNode(nodeName(i))), "kept")
+		testkit.Must(s.t, err)
+		sum.verified(s.t, report)
+	}
 	for _, some := range calls {
 		for _, c := range some {
 			sum.ended(c)
@@ -106,8 +123,9 @@ func (s *runningSoak) round(round int, lasts time.Duration) tally {
 	return sum
 }
 
-// strike has one fault follow the other until end, and returns how many there were of each kind. The
-// first node is only frozen, so that what it uses can be compared from round to round.
+// strike has one fault follow the other until end, and returns how many there were of each kind. A
+// worker is down during each. The first node is only frozen, so that what it uses can be compared
+// from round to round.
 func (s *runningSoak) strike(r *rand.Rand, end time.Time) map[string]int {
 	count := make(map[string]int)
 	pause := func() { <-time.After(time.Duration(r.Int64N(int64(3 * time.Second)))) }
@@ -117,6 +135,10 @@ func (s *runningSoak) strike(r *rand.Rand, end time.Time) map[string]int {
 			kind = "freeze"
 		}
 		count[kind]++
+		worker, which := r.IntN(soakNodes), r.IntN(workersPerNode)
+		if s.workers.kill(worker, which) {
+			count["kill worker"]++
+		}
 		switch kind {
 		case "kill":
 			s.nodes.kill(node)
@@ -130,6 +152,7 @@ func (s *runningSoak) strike(r *rand.Rand, end time.Time) map[string]int {
 			pause()
 			s.nodes.thaw(node)
 		}
+		s.workers.start(worker, which)
 		pause()
 	}
 	return count

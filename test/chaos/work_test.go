@@ -18,6 +18,9 @@ import (
 // so.
 const ownCode mpreg.Code = 2001
 
+// wrongCode is the code with which a function reports that it received wrong data.
+const wrongCode mpreg.Code = 2002
+
 // work is the first argument of each function. It says what the function must
 // do.
 type work struct {
@@ -29,6 +32,40 @@ type work struct {
 	Via      string        `json:"via"`      // the function that is called for the result, if any
 	Stubborn bool          `json:"stubborn"` // the function does not heed its context
 	Fails    bool          `json:"fails"`    // the function returns an error with ownCode
+	Panics   bool          `json:"panics"`   // a Go function that fails panics instead
+	Inner    time.Duration `json:"inner"`    // how long the function Via takes
+	Traced   bool          `json:"traced"`   // the call has the trace that traceOf returns
+	Header   bool          `json:"header"`   // the call has its id in callHeader
+}
+
+// callHeader is the header that holds the id of a call.
+const callHeader = "call"
+
+// traceOf returns a traceparent whose trace id spells the id of a call, which has at most 16 bytes.
+func traceOf(id string) string {
+	return fmt.Sprintf("00-%x-0000000000000001-01", fmt.Sprintf("%-16s", id))
+}
+
+// callOfTrace is the inverse of traceOf. It returns "" if there is no trace.
+func callOfTrace(traceparent string) string {
+	var id string
+	_, _ = fmt.Sscanf(traceparent, "00-%32x", &id)
+	return strings.TrimSpace(id)
+}
+
+// callOfKey returns the id of the call that a command belongs to.
+func callOfKey(key string) string {
+	id, _, _ := strings.Cut(key, "/")
+	return id
+}
+
+// checkCaller returns an error unless the function got exactly the header and trace of its own call.
+func (w work) checkCaller(headers map[string]string, traceparent string) error {
+	want := map[bool]string{true: callOfKey(w.Key)}
+	if header, trace := headers[callHeader], callOfTrace(traceparent); header != want[w.Header] || trace != want[w.Traced] {
+		return mpreg.Errorf(wrongCode, "%s got the header of %q and the trace of %q", w.Key, header, trace)
+	}
+	return nil
 }
 
 // result is what functions return, and the items of streams.
@@ -50,7 +87,9 @@ func (w work) compute(function string, inputs any) result {
 }
 
 // inner returns the work for the function that this one calls.
-func (w work) inner() work { return work{Key: w.Key + "/inner", Seed: w.Seed + 1} }
+func (w work) inner() work {
+	return work{Key: w.Key + "/inner", Seed: w.Seed + 1, Takes: w.Inner, Traced: w.Traced, Header: w.Header}
+}
 
 // item returns item n of the stream that a function with this name returns.
 func (w work) item(function string, n int) result {
