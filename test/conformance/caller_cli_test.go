@@ -1,0 +1,99 @@
+package conformance_test
+
+import (
+	"bufio"
+	"bytes"
+	"context"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"sync"
+	"testing"
+
+	"github.com/mpreg/mpreg/internal/testkit"
+)
+
+// cliDir holds the CLI, and is its working and home directory. TestMain creates it.
+var cliDir string
+
+// buildCLI builds without the race detector, which would slow down the start of every process.
+var buildCLI = sync.OnceValue(func() error {
+	build := exec.Command("go", "build", "-race=false", "-buildvcs=false", "-ldflags=-s", "-o", cliDir, "../../cmd/mpreg")
+	if out, err := build.CombinedOutput(); err != nil {
+		return fmt.Errorf("building the CLI: %w\n%s", err, out)
+	}
+	return nil
+})
+
+// A cliCaller starts one process per request.
+type cliCaller struct{ env []string }
+
+func connectCLI(t *testing.T, e endpoint) sendFunc {
+	testkit.Must(t, buildCLI())
+	return cliCaller{[]string{
+		"HOME=" + cliDir,
+		"MPREG_URL=" + strings.Join(e.urls, ","),
+		"MPREG_TOKEN=" + e.token,
+		"MPREG_CA=" + e.caFile,
+	}}.send
+}
+
+// maxCommandLine is the size above which arguments go to "mpreg run" on standard input.
+const maxCommandLine = 16 << 10
+
+func (c cliCaller) send(ctx context.Context, r request) response {
+	cmd, plain := r.plainCall()
+	graph := encode(r.graph())
+	plain = plain && len(graph) <= maxCommandLine
+	args := []string{"run", "-"}
+	if plain {
+		args = callArguments(cmd, r.onItem != nil)
+	}
+	process := exec.CommandContext(ctx, filepath.Join(cliDir, "mpreg"), append(args, "--output=json", "--timeout="+r.timeout.String())...)
+	process.Cancel = func() error { return process.Process.Signal(os.Interrupt) }
+	process.WaitDelay = testkit.Patience
+	var stderr bytes.Buffer
+	process.Dir, process.Env, process.Stdin, process.Stderr = cliDir, c.env, bytes.NewReader(graph), &stderr
+	output, err := runProcess(process, r)
+	switch {
+	case err != nil:
+		return parseError(stderr.Bytes())
+	case plain:
+		return resultOf(cmd, output)
+	}
+	return parseResults(output)
+}
+
+func callArguments(cmd command, stream bool) []string {
+	args := []string{"call", cmd.Fun}
+	for _, arg := range cmd.Args {
+		args = append(args, string(arg))
+	}
+	for key, arg := range cmd.Kwargs {
+		args = append(args, "--kw="+key+"="+string(arg))
+	}
+	if stream {
+		args = append(args, "--stream")
+	}
+	return args
+}
+
+// runProcess returns the output of a process, or passes each line to r.onItem if that is set.
+func runProcess(process *exec.Cmd, r request) ([]byte, error) {
+	if r.onItem == nil {
+		return process.Output()
+	}
+	stdout, err := process.StdoutPipe()
+	if err != nil {
+		return nil, err
+	}
+	if err := process.Start(); err != nil {
+		return nil, err
+	}
+	for lines := bufio.NewScanner(stdout); lines.Scan(); {
+		r.onItem(bytes.Clone(lines.Bytes()))
+	}
+	return nil, process.Wait()
+}

@@ -1,0 +1,126 @@
+package conformance_test
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/mpreg/mpreg"
+	"github.com/mpreg/mpreg/codec"
+	"github.com/mpreg/mpreg/internal/testkit"
+)
+
+func connectGoJSON(t *testing.T, e endpoint) sendFunc { return connectGo(t, e, codec.JSON{}) }
+
+func connectGoCBOR(t *testing.T, e endpoint) sendFunc { return connectGo(t, e, codec.CBOR{}) }
+
+func connectInProcess(_ *testing.T, e endpoint) sendFunc {
+	return goCaller{e.node.Client(), codec.JSON{}}.send
+}
+
+func connectGo(t *testing.T, e endpoint, c codec.Codec) sendFunc {
+	opts := []mpreg.ClientOption{mpreg.WithCodec(c), mpreg.WithoutDiscovery()}
+	if e.tls != nil {
+		opts = append(opts, mpreg.WithTLS(e.tls), mpreg.WithToken(e.token))
+	}
+	return goCaller{testkit.Connect(t, strings.Join(e.urls, ","), opts...), c}.send
+}
+
+// A goCaller calls through an mpreg.Client.
+type goCaller struct {
+	client *mpreg.Client
+	codec  codec.Codec
+}
+
+func (g goCaller) send(ctx context.Context, r request) response {
+	client := g.client.With(mpreg.Timeout(r.timeout))
+	for key, value := range r.headers {
+		client = client.With(mpreg.Header(key, value))
+	}
+	cmd, plain := r.plainCall()
+	switch {
+	case r.onItem != nil:
+		for item, err := range client.Stream(ctx, cmd.Fun, g.arguments(cmd)...) {
+			if err != nil {
+				return response{Err: failureOf(err)}
+			}
+			r.onItem(encode(item))
+		}
+		return response{}
+	case plain:
+		value, err := client.Call(ctx, cmd.Fun, g.arguments(cmd)...)
+		if err != nil {
+			return response{Err: failureOf(err)}
+		}
+		return resultOf(cmd, encode(value))
+	}
+	got, err := client.Do(ctx, g.graph(r))
+	if err != nil {
+		return response{Err: failureOf(err)}
+	}
+	resp := parseResults(encode(got.Results))
+	for _, out := range got.LeftOut {
+		resp.LeftOut = append(resp.LeftOut, leftOut{out.Command, failureOf(out.Err)})
+	}
+	return resp
+}
+
+func (g goCaller) graph(r request) *mpreg.Request {
+	graph := mpreg.NewRequest()
+	added := map[string]*mpreg.Command{}
+	for _, cmd := range r.commands {
+		c := graph.Add(cmd.Fun, g.arguments(cmd)...).Named(cmd.Name)
+		for place, ref := range cmd.Refs {
+			var steps []any
+			for _, step := range ref[1:] {
+				steps = append(steps, step)
+			}
+			c.Put(place, added[ref[0]].Field(steps...))
+		}
+		if o := cmd.Optional; o != nil {
+			c.Optional(time.Duration(o.AfterMS)*time.Millisecond, g.value(o.Fallback))
+		}
+		added[cmd.Name] = c
+	}
+	return graph
+}
+
+func (g goCaller) arguments(cmd command) []any {
+	args := make([]any, 0, len(cmd.Args)+1)
+	for _, arg := range cmd.Args {
+		args = append(args, g.value(arg))
+	}
+	if cmd.Kwargs == nil {
+		return args
+	}
+	kwargs := mpreg.Kwargs{}
+	for key, arg := range cmd.Kwargs {
+		kwargs[key] = g.value(arg)
+	}
+	return append(args, kwargs)
+}
+
+// value converts JSON to the caller's codec. The client would send it unconverted.
+func (g goCaller) value(data json.RawMessage) mpreg.Value {
+	v, err := codec.Raw(codec.JSON{}, data).In(g.codec)
+	if err != nil {
+		panic(err)
+	}
+	return v
+}
+
+// failureOf converts an error to its form in the JSON protocol.
+func failureOf(err error) *failure {
+	e, ok := errors.AsType[*mpreg.Error](err)
+	if !ok || errors.Is(e, context.Canceled) != (e.Code == mpreg.Canceled) {
+		return &failure{Message: fmt.Sprintf("malformed error: %#v", err)}
+	}
+	d := details{"executed": e.Executed.String(), "command": e.Command, "function": e.Function, "node": e.Node}
+	maps.Copy(d, e.Details)
+	return &failure{e.Code, e.Message, d}
+}

@@ -1,0 +1,135 @@
+package conformance_test
+
+import (
+	"context"
+	"crypto/tls"
+	"encoding/json"
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/mpreg/mpreg"
+)
+
+// A caller adapts one way of calling mpreg. Requests and responses are plain JSON data, so an
+// adapter can pass them to a program in another language.
+type caller struct {
+	name    string
+	connect func(t *testing.T, e endpoint) sendFunc
+}
+
+// A sendFunc sends a request and waits for its response. Canceling ctx must cancel the request in
+// the way that a user of the caller would. It is called concurrently, and never retries.
+type sendFunc func(ctx context.Context, r request) response
+
+// An endpoint tells a caller how to reach the cluster.
+type endpoint struct {
+	urls   []string // callers that cannot fail over use the first
+	token  string   // empty in the bare profile, as are caFile and tls
+	caFile string
+	tls    *tls.Config
+	node   *mpreg.Server // the node at urls[0], for the in-process caller
+}
+
+type request struct {
+	commands []command // a command refers only to earlier ones
+	timeout  time.Duration
+	headers  map[string]string
+
+	// onItem, if set, requests a stream. The adapter consumes no more items until it returns.
+	onItem func(json.RawMessage)
+}
+
+// A command has the form of the JSON protocol.
+type command struct {
+	Name     string                     `json:"name"`
+	Fun      string                     `json:"fun"`
+	Args     []json.RawMessage          `json:"args,omitempty"`
+	Kwargs   map[string]json.RawMessage `json:"kwargs,omitempty"`
+	Refs     map[string][]string        `json:"refs,omitempty"`
+	Optional *optional                  `json:"optional,omitempty"`
+}
+
+type optional struct {
+	AfterMS  int64           `json:"after_ms"`
+	Fallback json.RawMessage `json:"fallback"`
+}
+
+// plainCall returns the command of a request that is not a graph.
+func (r request) plainCall() (command, bool) {
+	cmd := r.commands[0]
+	return cmd, len(r.commands) == 1 && cmd.Name == cmd.Fun && cmd.Optional == nil
+}
+
+// graph returns the commands as a request document.
+func (r request) graph() map[string]any {
+	return map[string]any{"refs": "strict", "cmds": r.commands}
+}
+
+// A response has the form of the JSON protocol. The results of a stream are ignored.
+type response struct {
+	Results map[string]json.RawMessage `json:"r"`
+	LeftOut []leftOut                  `json:"left_out"`
+	Err     *failure                   `json:"error"`
+}
+
+type leftOut struct {
+	Name string   `json:"name"`
+	Err  *failure `json:"error"`
+}
+
+type failure struct {
+	Code    mpreg.Code `json:"code"`
+	Message string     `json:"message"`
+	Details details    `json:"details,omitempty"`
+}
+
+type details = map[string]any
+
+func (r response) String() string { return fmt.Sprintf("%.500s", encode(r)) }
+
+func resultOf(cmd command, value json.RawMessage) response {
+	return response{Results: map[string]json.RawMessage{cmd.Name: value}}
+}
+
+// disconnected is the response of a caller that has no client library to interpret a broken
+// connection.
+func disconnected(ctx context.Context, err error) response {
+	code := mpreg.Unavailable
+	if ctx.Err() != nil {
+		code = mpreg.Canceled
+	}
+	return response{Err: &failure{code, err.Error(), details{"executed": maybe}}}
+}
+
+// malformed reports output that an adapter cannot parse. No scenario expects its code.
+func malformed(output []byte) response {
+	return response{Err: &failure{Message: fmt.Sprintf("malformed output: %.200q", output)}}
+}
+
+// parseError parses an object with the member "error", as HTTP and the CLI report it.
+func parseError(output []byte) response {
+	var r response
+	if json.Unmarshal(output, &r) != nil || r.Err == nil {
+		return malformed(output)
+	}
+	return r
+}
+
+// parseResults parses an object that maps command names to results.
+func parseResults(output []byte) response {
+	var r response
+	if json.Unmarshal(output, &r.Results) != nil {
+		return malformed(output)
+	}
+	return r
+}
+
+// encode returns the JSON of a value that the suite itself constructs.
+func encode(v any) json.RawMessage {
+	data, err := json.Marshal(v)
+	if err != nil {
+		panic(err)
+	}
+	return data
+}

@@ -1,0 +1,156 @@
+package conformance_test
+
+import (
+	"context"
+	"encoding/json"
+	"net"
+	"strconv"
+	"sync"
+	"sync/atomic"
+	"testing"
+
+	"github.com/gorilla/websocket"
+
+	"github.com/mpreg/mpreg/internal/testkit"
+)
+
+func connectWebsocket(t *testing.T, e endpoint) sendFunc {
+	s := dialSocket(t, e, func(message) {})
+	return func(ctx context.Context, r request) response { return s.send(ctx, r, "") }
+}
+
+// A socket speaks the JSON protocol without any code of mpreg. It is safe for concurrent use.
+type socket struct {
+	conn    *websocket.Conn
+	closed  chan struct{}
+	lastID  atomic.Int64
+	pending sync.Map // request ID -> chan message
+	writing sync.Mutex
+}
+
+// A message has the fields of all messages of the protocol. Role and U come first, because the node
+// finds the ID of an oversized message only near its start.
+type message struct {
+	Role string `json:"role"`
+	U    string `json:"u"`
+
+	Token  string `json:"token,omitempty"`
+	Server any    `json:"server,omitempty"`
+
+	// Requests, and calls to a worker.
+	Refs       string            `json:"refs,omitempty"`
+	Cmds       []command         `json:"cmds,omitempty"`
+	OnBehalfOf string            `json:"on_behalf_of,omitempty"`
+	TimeoutMS  float64           `json:"timeout_ms,omitempty"`
+	Headers    map[string]string `json:"headers,omitempty"`
+	Stream     bool              `json:"stream,omitempty"`
+	Window     int               `json:"window,omitempty"`
+
+	// Calls to a worker.
+	Command string                     `json:"command,omitempty"`
+	Args    []json.RawMessage          `json:"args,omitempty"`
+	Kwargs  map[string]json.RawMessage `json:"kwargs,omitempty"`
+	Caller  struct{ Name string }      `json:"caller,omitzero"`
+
+	// Responses and streams.
+	R       json.RawMessage `json:"r,omitempty"`
+	LeftOut []leftOut       `json:"left_out,omitempty"`
+	Answer  json.RawMessage `json:"answer,omitempty"`
+	Err     *failure        `json:"error,omitempty"`
+	Item    json.RawMessage `json:"item,omitempty"`
+	Items   *int            `json:"items,omitempty"`
+	N       int             `json:"n,omitempty"`
+}
+
+// window is the number of unacknowledged items that a socket accepts.
+const window = 16
+
+// dialSocket connects and authenticates. Messages that belong to no request go to handle, which
+// must not block.
+func dialSocket(t *testing.T, e endpoint, handle func(message)) *socket {
+	dialer := websocket.Dialer{TLSClientConfig: e.tls}
+	conn, _, err := dialer.DialContext(t.Context(), e.urls[0], nil)
+	testkit.Must(t, err)
+	s := &socket{conn: conn, closed: make(chan struct{})}
+	go s.read(handle)
+	t.Cleanup(s.close)
+	if e.token != "" { // if the node rejects it, requests fail
+		_, err = s.roundTrip(t.Context(), message{Role: "auth", Token: e.token}, nil)
+		testkit.Must(t, err)
+	}
+	return s
+}
+
+func (s *socket) close() {
+	_ = s.conn.Close()
+	<-s.closed
+}
+
+func (s *socket) read(handle func(message)) {
+	defer close(s.closed)
+	for {
+		var m message
+		if s.conn.ReadJSON(&m) != nil {
+			return
+		}
+		if inbox, ok := s.pending.Load(m.U); ok {
+			inbox.(chan message) <- m
+		} else {
+			handle(m)
+		}
+	}
+}
+
+// write ignores errors, because the read loop notices a broken connection too.
+func (s *socket) write(m message) {
+	s.writing.Lock()
+	defer s.writing.Unlock()
+	_ = s.conn.WriteJSON(m)
+}
+
+// send sends r, on behalf of a worker's call if onBehalfOf is not empty.
+func (s *socket) send(ctx context.Context, r request, onBehalfOf string) response {
+	m := message{
+		Role: "rpc", Refs: "strict", Cmds: r.commands, OnBehalfOf: onBehalfOf,
+		TimeoutMS: float64(r.timeout.Milliseconds()), Headers: r.headers,
+	}
+	if r.onItem != nil {
+		m.Stream, m.Window = true, window
+	}
+	m, err := s.roundTrip(ctx, m, r.onItem)
+	switch {
+	case err != nil:
+		return disconnected(ctx, err)
+	case m.Err != nil:
+		return response{Err: m.Err}
+	}
+	resp := parseResults(m.R)
+	resp.LeftOut = m.LeftOut
+	return resp
+}
+
+// roundTrip sends m under a new ID and returns the response.
+func (s *socket) roundTrip(ctx context.Context, m message, onItem func(json.RawMessage)) (message, error) {
+	id := "request-" + strconv.FormatInt(s.lastID.Add(1), 10)
+	inbox := make(chan message, window+1)
+	s.pending.Store(id, inbox)
+	defer s.pending.Delete(id)
+	m.U = id
+	s.write(m)
+	defer context.AfterFunc(ctx, func() { s.write(message{Role: "cancel", U: id}) })()
+	for {
+		select {
+		case m = <-inbox:
+		case <-s.closed:
+			if len(inbox) == 0 {
+				return message{}, net.ErrClosed
+			}
+			m = <-inbox
+		}
+		if m.Role != "rpc-item" {
+			return m, nil
+		}
+		onItem(m.Item)
+		s.write(message{Role: "ack", U: id, N: 1})
+	}
+}

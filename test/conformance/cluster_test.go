@@ -1,0 +1,136 @@
+package conformance_test
+
+import (
+	"crypto/sha256"
+	"fmt"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"testing"
+
+	"github.com/prometheus/client_golang/prometheus" //nolint:depguard // the secured profile has metrics
+
+	"github.com/mpreg/mpreg"
+	"github.com/mpreg/mpreg/access"
+	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/mpregprom"
+)
+
+// The tokens of the secured profile. Each is also the name of its holder.
+const (
+	callerToken = "alice"
+	workerToken = "worker"
+	nodeToken   = "node"
+)
+
+// A cluster has the nodes and workers of one path. It stops when its test ends.
+type cluster struct {
+	path
+	owner  *testing.T
+	probes probes
+	nodes  []*node
+	entry  *node // the node that the caller contacts
+	host   host  // where the functions run
+
+	// In the secured profile only.
+	ca         *testkit.CA
+	cert, key  string
+	accessFile *access.File
+	metrics    *prometheus.Registry // of the entry node
+}
+
+// settings apply to the entry node, in addition to those of the profile.
+type settings struct {
+	config  mpreg.Config
+	options []mpreg.ServerOption
+}
+
+func startCluster(t *testing.T, p path, s settings) *cluster {
+	c := &cluster{path: p, owner: t}
+	if p.profile == secured {
+		c.ca = testkit.NewCA(t)
+		c.cert, c.key = c.ca.Issue("node")
+		c.accessFile = writeAccessFile(t)
+	}
+	c.entry = c.addNode(s, p.executor == local)
+	if p.profile == secured {
+		c.metrics = prometheus.NewRegistry()
+		testkit.Must(t, mpregprom.Register(c.metrics, c.entry.Server))
+	}
+	c.host = c.entry
+	if p.executor != local {
+		c.host = c.addHost()
+	}
+	return c
+}
+
+// addHost adds a worker or a node that provides the functions, whichever the executor calls for.
+func (c *cluster) addHost() host {
+	if c.executor == worker {
+		return startWorker(c.owner, c.endpoint(workerToken), &c.probes)
+	}
+	return c.addNode(settings{}, true)
+}
+
+func (c *cluster) addNode(s settings, withFunctions bool) *node {
+	cfg, opts := s.config, []mpreg.ServerOption(nil)
+	cfg.Name = fmt.Sprint("node-", len(c.nodes))
+	cfg.HandshakeTimeout, cfg.WriteTimeout = testkit.Patience, testkit.Patience // outlast stalls of the machine
+	if c.entry != nil {
+		cfg.Peers = []string{c.entry.URL()}
+	}
+	if c.profile == secured {
+		cfg.TLSCert, cfg.TLSKey, cfg.TLSCA = c.cert, c.key, c.ca.File
+		opts = append(c.accessFile.Options(testkit.Quiet), mpreg.WithToken(nodeToken))
+	}
+	n := newNode(c.owner, cfg, append(opts, s.options...))
+	if withFunctions {
+		n.register(c.owner, &c.probes)
+	}
+	n.serve(c.owner)
+	c.nodes = append(c.nodes, n)
+	var servers []*mpreg.Server
+	for _, n := range c.nodes {
+		servers = append(servers, n.Server)
+	}
+	testkit.Acquainted(c.owner, servers...)
+	return n
+}
+
+// executingNode returns the node that runs the functions, or that their worker is connected to.
+func (c *cluster) executingNode() *node {
+	if n, ok := c.host.(*node); ok {
+		return n
+	}
+	return c.entry
+}
+
+// endpoint returns the way to the entry node.
+func (c *cluster) endpoint(token string) endpoint {
+	e := endpoint{urls: []string{c.entry.URL()}, node: c.entry.Server}
+	if c.profile == secured {
+		e.token, e.caFile, e.tls = token, c.ca.File, c.ca.Trusted()
+	}
+	return e
+}
+
+// writeAccessFile allows the caller every function except "forbidden", and one that does not exist.
+func writeAccessFile(t *testing.T) *access.File {
+	allowed := functions(nil, nil)
+	delete(allowed, "forbidden")
+	allowed["missing"] = function{}
+	var text []byte
+	for token, rights := range map[string]string{
+		callerToken: "call = " + string(encode(slices.Collect(maps.Keys(allowed)))),
+		workerToken: "offer = true",
+		nodeToken:   "node = true",
+	} {
+		text = fmt.Appendf(text, "[[caller]]\nname = %q\ntoken = \"sha256:%x\"\n%s\n", token, sha256.Sum256([]byte(token)), rights)
+	}
+	name := filepath.Join(t.TempDir(), "access.toml")
+	testkit.Must(t, os.WriteFile(name, text, 0o600))
+	file, err := access.Open(name)
+	testkit.Must(t, err)
+	return file
+}

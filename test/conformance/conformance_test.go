@@ -1,0 +1,100 @@
+package conformance_test
+
+import (
+	"os"
+	"slices"
+	"sync"
+	"testing"
+
+	"go.uber.org/goleak"
+)
+
+func TestMain(m *testing.M) {
+	var err error
+	if cliDir, err = os.MkdirTemp("", "conformance"); err != nil {
+		panic(err)
+	}
+	goleak.VerifyTestMain(m, goleak.Cleanup(func(status int) {
+		_ = os.RemoveAll(cliDir)
+		os.Exit(status)
+	}))
+}
+
+// The dimensions of the matrix. Their names are unique across dimensions.
+var (
+	callers = []caller{
+		{"go-json", connectGoJSON},
+		{"go-cbor", connectGoCBOR},
+		{"in-process", connectInProcess},
+		{"websocket", connectWebsocket},
+		{"http", connectHTTP},
+		{"cli", connectCLI},
+	}
+	executors = []string{local, remote, worker}
+	profiles  = []string{bare, secured}
+)
+
+const (
+	local  = "local"  // the functions run on the node that the caller contacts
+	remote = "remote" // they run on another node
+	worker = "worker" // they run in a worker of the contacted node
+
+	bare    = "bare"    // no options, so that the node takes its fast paths
+	secured = "secured" // TLS, an access file and Prometheus metrics
+)
+
+// A path is one way from a caller to a function.
+type path struct {
+	caller   caller
+	executor string
+	profile  string
+}
+
+func paths() []path {
+	var all []path
+	for _, c := range callers {
+		for _, e := range executors {
+			for _, p := range profiles {
+				all = append(all, path{c, e, p})
+			}
+		}
+	}
+	return all
+}
+
+func (p path) String() string { return p.caller.name + "," + p.executor + "," + p.profile }
+
+// runs reports whether s applies to p.
+func (p path) runs(s scenario) bool {
+	return !slices.ContainsFunc([]string{p.caller.name, p.executor, p.profile}, func(name string) bool {
+		return exclusionOf(s, name) >= 0
+	})
+}
+
+// concurrentPaths is higher than the limit of t.Parallel on a small machine, because scenarios
+// spend much of their time waiting for timers.
+const concurrentPaths = 8
+
+func TestConformance(t *testing.T) {
+	var running sync.WaitGroup
+	slots := make(chan struct{}, concurrentPaths)
+	for _, p := range paths() {
+		slots <- struct{}{}
+		running.Go(func() {
+			defer func() { <-slots }()
+			t.Run(p.String(), func(t *testing.T) { testPath(t, p) })
+		})
+	}
+	running.Wait()
+}
+
+// testPath runs the scenarios in sequence, on one cluster and one connection.
+func testPath(t *testing.T, p path) {
+	shared := startCluster(t, p, settings{})
+	send := p.caller.connect(t, shared.endpoint(callerToken))
+	for _, s := range scenarios {
+		if p.runs(s) {
+			t.Run(s.name, func(t *testing.T) { runCell(t, s, shared, send) })
+		}
+	}
+}

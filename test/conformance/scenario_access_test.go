@@ -1,0 +1,112 @@
+package conformance_test
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"sync/atomic"
+	"time"
+
+	"github.com/mpreg/mpreg"
+	"github.com/mpreg/mpreg/internal/testkit"
+)
+
+func callerIdentity(c *cell) {
+	p := c.newProbe()
+	for _, r := range []request{call("block", p.key), call("nested", "block", p.key)} {
+		_, running := c.startRunning(r, p)
+		c.wantJSON(running.host.info(running.ctx).Caller, callerToken)
+	}
+}
+
+func accessDenied(c *cell) {
+	p := c.newProbe()
+	c.wantError(c.do(call("forbidden", p.key, nil)), mpreg.PermissionDenied, no)
+	c.wantError(c.do(graph(step("sum", "add", 1, 2), step("hidden", "forbidden", p.key, ref{"sum"}))), mpreg.PermissionDenied, no)
+	c.wantRuns(p, 0)
+}
+
+func unknownToken(c *cell) {
+	p := c.newProbe()
+	c.connect(c.endpoint("mallory"))
+	c.wantError(c.do(call("record", p.key, nil)), mpreg.Unauthenticated, no)
+	c.wantRuns(p, 0)
+}
+
+// An invalidation gives the cell a cluster and a valid token, and calls use. The token becomes
+// invalid soon afterwards. use reports whether the token was accepted.
+type invalidation func(c *cell, cfg mpreg.Config, use func() bool)
+
+// authenticator replaces that of the access file, which looks for revoked tokens only every 30 s.
+func authenticator(caller func() (mpreg.Identity, error)) mpreg.ServerOption {
+	return mpreg.WithAuthenticator(func(_ context.Context, c mpreg.Credentials) (mpreg.Identity, error) {
+		if c.Token == callerToken {
+			return caller()
+		}
+		return mpreg.Identity{Name: c.Token, Node: c.Token == nodeToken, Worker: c.Token == workerToken}, nil
+	})
+}
+
+func revoke(c *cell, cfg mpreg.Config, use func() bool) {
+	var revoked atomic.Bool
+	c.ownCluster(cfg, authenticator(func() (mpreg.Identity, error) {
+		if revoked.Load() {
+			return mpreg.Identity{}, errors.New("revoked")
+		}
+		return mpreg.Identity{Name: callerToken, Recheck: 10 * time.Millisecond}, nil
+	}))
+	if !use() {
+		c.Fatal("a valid token was rejected")
+	}
+	revoked.Store(true)
+}
+
+func expire(c *cell, cfg mpreg.Config, use func() bool) {
+	var expires atomic.Value
+	expires.Store(time.Time{})
+	c.ownCluster(cfg, authenticator(func() (mpreg.Identity, error) {
+		return mpreg.Identity{Name: callerToken, Expires: expires.Load().(time.Time)}, nil
+	}))
+	c.withTimeLimit(func(limit time.Duration) bool {
+		expires.Store(time.Now().Add(limit))
+		c.connect(c.endpoint(callerToken))
+		return use()
+	})
+}
+
+func rejectsCalls(invalidate invalidation) func(*cell) {
+	return func(c *cell) {
+		invalidate(c, mpreg.Config{}, func() bool { return c.do(call("add", 1, 2)).Err == nil })
+		testkit.Eventually(c, "a call is unauthenticated", func() bool {
+			p := c.newProbe()
+			got := c.do(call("record", p.key, nil))
+			if got.Err == nil {
+				return false
+			}
+			// A connection that is still opening when its token lapses fails as unavailable.
+			c.wantDetails(got, details{"executed": no})
+			c.wantRuns(p, 0)
+			return got.Err.Code == mpreg.Unauthenticated
+		})
+	}
+}
+
+func endsStream(invalidate invalidation) func(*cell) {
+	return func(c *cell) {
+		var req pending
+		var running run
+		invalidate(c, mpreg.Config{DrainTimeout: 10 * time.Millisecond}, func() bool {
+			p := c.newProbe()
+			r := call("trickle", p.key)
+			r.onItem = func(json.RawMessage) {}
+			req = c.start(r)
+			var early *response
+			running, early = c.awaitRun(req, p)
+			return early == nil
+		})
+		if got := c.await(req); got.Err == nil || got.Err.Details["executed"] == no {
+			c.Errorf("got %v, want an error that admits the run", got)
+		}
+		c.awaitDone(running)
+	}
+}

@@ -1,0 +1,104 @@
+package conformance_test
+
+import (
+	"strings"
+
+	"github.com/mpreg/mpreg"
+)
+
+func executedOnce(c *cell) {
+	p := c.newProbe()
+	c.wantResult(c.do(call("record", p.key, nil)), "done")
+	c.wantRuns(p, 1)
+}
+
+func unknownFunction(c *cell) {
+	got := c.do(call("missing"))
+	c.wantError(got, mpreg.NotFound, no)
+	c.wantDetails(got, details{"function": "missing"})
+}
+
+func badArguments(c *cell) {
+	p := c.newProbe()
+	c.wantError(c.do(call("fail", p.key)), mpreg.InvalidArgument, no)
+	c.wantError(c.do(call("fail", p.key, 7)), mpreg.InvalidArgument, no)
+	c.wantRuns(p, 0)
+}
+
+func panics(c *cell) {
+	p := c.newProbe()
+	got := c.do(call("fail", p.key, "panic"))
+	c.wantError(got, mpreg.Internal, yes)
+	if text := string(encode(got)); strings.Contains(text, "_test.go") || strings.Contains(text, "goroutine") {
+		c.Errorf("the error reveals the stack: %s", text)
+	}
+	c.wantRuns(p, 1)
+	c.wantUsable()
+}
+
+func lostExecutor(c *cell) {
+	c.ownCluster(mpreg.Config{})
+	p := c.newProbe()
+	req, _ := c.startRunning(call("block", p.key), p)
+	c.addHost()
+	c.host.crash()
+	got := c.await(req)
+	c.wantError(got, mpreg.Unavailable, maybe)
+	c.wantDetails(got, details{"function": "block", "node": c.executingNode().Name()})
+	c.wantUsable()
+	c.wantRuns(p, 1)
+}
+
+func idempotentRetry(c *cell) {
+	c.ownCluster(mpreg.Config{})
+	p := c.newProbe()
+	req, _ := c.startRunning(call("block-idempotent", p.key), p)
+	spare := c.addHost()
+	c.host.crash()
+	if second, early := c.awaitRun(req, p); second.host != spare {
+		c.Fatalf("the call was not retried on the spare executor: %v", early)
+	}
+	p.release()
+	c.wantResult(c.await(req), "done")
+	c.wantRuns(p, 2)
+}
+
+func lostRetry(c *cell) {
+	c.ownCluster(mpreg.Config{})
+	p := c.newProbe()
+	req, _ := c.startRunning(call("block-idempotent", p.key), p)
+	c.host.crash()
+	c.wantError(c.await(req), mpreg.Unavailable, maybe)
+	c.wantRuns(p, 1)
+}
+
+func lostCoordinator(c *cell) {
+	c.ownCluster(mpreg.Config{})
+	p := c.newProbe()
+	req, running := c.startRunning(call("block", p.key), p)
+	c.entry.crash()
+	c.wantError(c.await(req), mpreg.Unavailable, maybe)
+	c.awaitCanceled(running)
+	c.wantRuns(p, 1)
+}
+
+func plainError(c *cell) {
+	p := c.newProbe()
+	got := c.do(call("fail", p.key, "plain"))
+	c.wantError(got, mpreg.Failed, yes)
+	c.wantJSON(got.Err.Message, "boom")
+	c.wantRuns(p, 1)
+}
+
+func applicationError(c *cell) {
+	p := c.newProbe()
+	got := c.do(graph(step("printing", "fail", p.key, "code")))
+	c.wantError(got, outOfPaper, yes)
+	c.wantJSON(got.Err.Message, "out of paper")
+	want := details{"tray": 2, "command": "printing", "function": "fail", "node": c.executingNode().Name(), "hop": nil}
+	if c.executor == remote {
+		want["hop"] = 1
+	}
+	c.wantDetails(got, want)
+	c.wantRuns(p, 1)
+}

@@ -1,0 +1,81 @@
+package conformance_test
+
+import (
+	"encoding/json"
+	"slices"
+	"strings"
+
+	"github.com/mpreg/mpreg"
+	"github.com/mpreg/mpreg/internal/testkit"
+)
+
+func (c *cell) wantLimit(got response, limit, executed string) {
+	c.Helper()
+	c.wantError(got, mpreg.ResourceExhausted, executed)
+	c.wantDetails(got, details{"limit": limit})
+}
+
+func limitInFlight(c *cell) {
+	c.ownCluster(mpreg.Config{MaxInFlight: 1})
+	wantRoomForOne(c, "in_flight", "")
+}
+
+func limitInFlightBytes(c *cell) {
+	c.ownCluster(mpreg.Config{MaxInFlightBytes: 64 << 10})
+	wantRoomForOne(c, "in_flight_bytes", strings.Repeat("x", 40<<10))
+}
+
+// wantRoomForOne checks that the entry node runs only one request with this payload at a time.
+func wantRoomForOne(c *cell, limit, payload string) {
+	first, second := c.newProbe(), c.newProbe()
+	req, _ := c.startRunning(call("block-with", first.key, payload), first)
+	c.wantLimit(c.do(call("record", second.key, payload)), limit, no)
+	c.wantRuns(second, 0)
+	first.release()
+	c.wantResult(c.await(req), "done")
+	c.awaitIdle()
+	c.wantResult(c.do(call("record", second.key, payload)), "done")
+}
+
+func limitConcurrent(c *cell) {
+	const queued = 4
+	p := c.newProbe()
+	r := call("block-serially", p.key)
+	first, _ := c.startRunning(r, p)
+	responses := make(chan response, queued+1)
+	for range queued + 1 {
+		c.requests.Go(func() { responses <- c.send(c.ctx, r) })
+	}
+	c.wantLimit(testkit.Within(c, "the rejection", responses), "max_concurrent", no)
+	c.wantRuns(p, 1)
+	p.release()
+	c.wantResult(c.await(first), "done")
+	for range queued {
+		c.wantResult(testkit.Within(c, "a queued call", responses), "done")
+	}
+	c.wantRuns(p, 1+queued)
+}
+
+const maxMessageBytes = 32 << 10
+
+func limitRequestSize(c *cell) {
+	c.ownCluster(mpreg.Config{MaxMessageBytes: maxMessageBytes})
+	p := c.newProbe()
+	c.wantLimit(c.do(call("record", p.key, strings.Repeat("x", maxMessageBytes))), "message_bytes", no)
+	c.wantRuns(p, 0)
+	c.wantUsable()
+}
+
+func limitResultSize(c *cell) {
+	c.ownCluster(mpreg.Config{MaxMessageBytes: maxMessageBytes})
+	c.wantLimit(c.do(call("repeat", "x", maxMessageBytes)), "message_bytes", yes)
+	c.wantUsable()
+}
+
+func limitArguments(c *cell) {
+	const maxEntries = 1 << 20
+	r := call("add")
+	r.commands[0].Args = slices.Repeat([]json.RawMessage{encode(0)}, maxEntries+1)
+	c.wantLimit(c.do(r), "entries", no)
+	c.wantUsable()
+}

@@ -1,0 +1,104 @@
+package conformance_test
+
+import (
+	"encoding/json"
+	"sync"
+
+	"github.com/mpreg/mpreg"
+	"github.com/mpreg/mpreg/internal/testkit"
+)
+
+// collect requests a stream and returns its items and how it ended.
+func (c *cell) collect(r request) ([]json.RawMessage, response) {
+	c.Helper()
+	items := []json.RawMessage{}
+	r.onItem = func(item json.RawMessage) { items = append(items, item) }
+	end := c.do(r)
+	return items, end
+}
+
+// wantItems checks that a stream delivers exactly these items and succeeds.
+func (c *cell) wantItems(r request, want []int) {
+	c.Helper()
+	items, end := c.collect(r)
+	c.wantJSON(end.Err, nil)
+	c.wantJSON(items, want)
+}
+
+// startStream requests a stream and discards its items. The channel gets a value at the first.
+func (c *cell) startStream(r request) (pending, <-chan bool) {
+	began := make(chan bool, 1)
+	signal := sync.OnceFunc(func() { began <- true })
+	r.onItem = func(json.RawMessage) { signal() }
+	return c.start(r), began
+}
+
+func streamOrder(c *cell) {
+	want := make([]int, 150) // more than the windows of two hops
+	for i := range want {
+		want[i] = i
+	}
+	c.wantItems(call("count", len(want), false), want)
+	c.wantItems(call("count", 0, false), []int{})
+}
+
+func streamConversions(c *cell) {
+	c.wantResult(c.do(call("count", 3, false)), []int{0, 1, 2})
+	c.wantItems(call("add", 1, 2), []int{3})
+	c.wantJSON(c.do(graph(
+		step("list", "count", 3, false),
+		step("whole", "identity", ref{"list"}),
+		step("part", "identity", ref{"list", "2"}),
+	)).Results, map[string]any{"whole": []int{0, 1, 2}, "part": 2})
+}
+
+func streamError(c *cell) {
+	items, end := c.collect(call("count", 2, true))
+	c.wantJSON(items, []int{0, 1})
+	c.wantError(end, outOfPaper, yes)
+	c.wantJSON(end.Err.Message, "out of paper")
+	c.wantDetails(end, details{"function": "count", "node": c.executingNode().Name()})
+}
+
+func streamBackpressure(c *cell) {
+	const maxAhead = 4 << 20 / itemBytes // windows, pipes and socket buffers together hold far less
+	p, reader := c.newProbe(), c.newProbe()
+	r := call("flood", p.key)
+	r.onItem = func(json.RawMessage) { <-reader.released.Done() }
+	c.startRunning(r, p)
+
+	// The function has stalled if it makes no progress during a whole other call.
+	var ahead int64
+	testkit.Eventually(c, "the function stalls", func() bool {
+		ahead = p.yielded.Load()
+		c.wantUsable()
+		if ahead > maxAhead {
+			c.Fatalf("the function is %d items ahead of its caller", ahead)
+		}
+		return ahead > 0 && p.yielded.Load() == ahead
+	})
+	reader.release()
+	testkit.Eventually(c, "the function resumes", func() bool { return p.yielded.Load() > ahead })
+}
+
+func streamCallerLeaves(c *cell) {
+	p := c.newProbe()
+	req, began := c.startStream(call("flood", p.key))
+	testkit.Within(c, "the first item", began)
+	req.cancel()
+	c.wantError(c.await(req), mpreg.Canceled, maybe, yes)
+	c.awaitDone(<-p.started)
+	testkit.Eventually(c, "the function returns", func() bool { return p.released.Err() != nil })
+}
+
+func streamLostExecutor(c *cell) {
+	c.ownCluster(mpreg.Config{})
+	p := c.newProbe()
+	req, began := c.startStream(call("trickle", p.key))
+	testkit.Within(c, "the first item", began)
+	testkit.Within(c, "the run", p.started)
+	c.addHost()
+	c.host.crash()
+	c.wantError(c.await(req), mpreg.Unavailable, yes)
+	c.wantRuns(p, 1)
+}

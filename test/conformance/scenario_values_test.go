@@ -1,0 +1,77 @@
+package conformance_test
+
+import (
+	"encoding/json"
+	"strings"
+
+	"github.com/mpreg/mpreg"
+	"github.com/mpreg/mpreg/codec"
+)
+
+func roundTrip(c *cell) {
+	for _, value := range []json.RawMessage{
+		[]byte(`null`),
+		[]byte(`[0, -1, 1.0, -0.5, 9007199254740993, 18446744073709551615, -123456789012345678901234567890]`),
+		[]byte(`["", "<&>\"\\", "\u0000\n\u2028", "ü 日本語 🙂", "\ud83d\ude42"]`),
+		[]byte(`{"": [], "a/b": {"ü": [null, true, false, {}]}, "deep": ` + strings.Repeat("[", 100) + strings.Repeat("]", 100) + `}`),
+	} {
+		c.wantResult(c.do(call("identity", value)), value)
+	}
+}
+
+func byteValues(c *cell) {
+	c.wantResult(c.do(call("reverse", []byte{0, 'a', 0xfe, 0xff})), []byte{0xff, 0xfe, 'a', 0})
+}
+
+func keywords(c *cell) {
+	r := call("greet")
+	r.commands[0].Kwargs = map[string]json.RawMessage{"name": encode("Ada"), "age": encode(36)}
+	c.wantResult(c.do(r), "Ada is 36")
+
+	r = call("join", []string{"a", "b"})
+	r.commands[0].Kwargs = map[string]json.RawMessage{"separator": encode("=")}
+	c.wantResult(c.do(r), "a=b")
+}
+
+// churn makes requests that would overwrite the memory of earlier ones if it were reused.
+func churn(c *cell) {
+	for range 3 {
+		c.wantResult(c.do(call("identity", strings.Repeat("#", 100))), strings.Repeat("#", 100))
+	}
+}
+
+func storedValue(c *cell) {
+	p := c.newProbe()
+	value := map[string]any{"owner": "alice", "items": []int{1, 2, 3}}
+	c.wantResult(c.do(call("record", p.key, value)), "done")
+	churn(c)
+	c.wantJSON((<-p.started).value, value)
+}
+
+func headers(c *cell) {
+	p := c.newProbe()
+	for _, r := range []request{call("block", p.key), call("nested", "block", p.key)} {
+		r.headers = map[string]string{"tenant": "blue", "Language": "日本語"}
+		_, running := c.startRunning(r, p)
+		c.wantJSON(running.host.info(running.ctx).Headers, r.headers)
+	}
+}
+
+func keptContext(c *cell) {
+	p := c.newProbe()
+	req, kept := c.startRunning(call("block", p.key), p)
+	want := encode(mpreg.InfoFromContext(kept.ctx))
+	p.release()
+	c.wantResult(c.await(req), "done")
+	c.awaitDone(kept)
+
+	churn(c)
+	other := c.newProbe()
+	c.startRunning(call("block-stubbornly", other.key), other)
+	c.wantJSON(mpreg.InfoFromContext(kept.ctx), want)
+
+	// Its client still works, but only with a context that is not done.
+	client := goCaller{mpreg.FromContext(kept.ctx), codec.JSON{}}
+	c.wantError(client.send(kept.ctx, call("add", 1, 2)), mpreg.Canceled, no)
+	c.wantResult(client.send(c.ctx, call("add", 1, 2)), 3)
+}

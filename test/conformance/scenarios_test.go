@@ -1,0 +1,138 @@
+package conformance_test
+
+// A scenario checks one guarantee, in the same way on every path.
+type scenario struct {
+	name      string
+	run       func(*cell)
+	guarantee string
+}
+
+var scenarios = []scenario{
+	{"executed/once", executedOnce, "A successful call runs its function once."},
+	{"executed/unknown-function", unknownFunction, "An unknown function is `not_found`, not executed."},
+	{"executed/bad-arguments", badArguments, "Arguments that do not fit are `invalid_argument`, not executed."},
+	{"executed/panic", panics, "A panic is `internal`, executed, not retried, and reveals no stack."},
+	{"executed/lost-executor", lostExecutor, "A call whose executor crashes may have run, and is not retried."},
+	{"executed/idempotent-retry", idempotentRetry, "An idempotent call moves to another executor after a crash."},
+	{"executed/lost-retry", lostRetry, "A retry that finds no executor does not deny the first run."},
+	{"executed/lost-coordinator", lostCoordinator, "A call whose coordinator crashes may have run, and is canceled."},
+
+	{"errors/plain", plainError, "A function's error is `failed`, with its message."},
+	{"errors/application", applicationError, "An application's code and details arrive, with the place of the failure."},
+
+	{"deadline/propagates", deadlinePropagates, "The function and its nested calls get the caller's deadline."},
+	{"deadline/expires", deadlineExpires, "The caller gets `deadline_exceeded`, even if the function keeps running."},
+
+	{"cancel/call", cancelCall, "Cancellation reaches the function."},
+	{"cancel/nested", cancelNested, "Cancellation reaches the calls that the function makes."},
+	{"cancel/disconnect", cancelByDisconnect, "Losing the caller's connection cancels its calls."},
+
+	{"drain/coordinator", drainCoordinator, "A draining node finishes its calls and rejects new ones."},
+	{"drain/executor", drainExecutor, "A draining executor finishes its calls while new ones run elsewhere."},
+	{"drain/failover", drainFailover, "A client moves to its next URL and keeps its running calls."},
+	{"drain/timeout", drainTimeout, "After `DrainTimeout`, running calls are canceled and fail."},
+
+	{"limits/in-flight", limitInFlight, "`MaxInFlight` rejects excess requests, until a slot is free."},
+	{"limits/in-flight-bytes", limitInFlightBytes, "`MaxInFlightBytes` does the same by size."},
+	{"limits/concurrent", limitConcurrent, "`MaxConcurrent` queues four calls per slot and rejects the rest."},
+	{"limits/request-size", limitRequestSize, "A request above `MaxMessageBytes` is not executed."},
+	{"limits/result-size", limitResultSize, "A result above `MaxMessageBytes` is an error, executed."},
+	{"limits/arguments", limitArguments, "A request with too many arguments is not executed."},
+
+	{"values/round-trip", roundTrip, "Large integers, Unicode, null and nested values arrive unchanged."},
+	{"values/bytes", byteValues, "Bytes arrive unchanged, as base64 in JSON."},
+	{"values/keywords", keywords, "Keyword arguments arrive, alone or after positional ones."},
+	{"values/stored", storedValue, "A `Value` that a function stores survives later requests."},
+
+	{"context/headers", headers, "Headers reach the function and its nested calls."},
+	{"context/kept", keptContext, "A context that a function keeps still describes its own call."},
+
+	{"graph/references", graphReferences, "Commands use whole results and parts of results."},
+	{"graph/large-result", graphLargeResult, "A result above `KeepBytes` reaches the command that uses it."},
+	{"graph/fail-fast", graphFailFast, "The first failure cancels running commands and starts no others."},
+
+	{"partial/fallback", fallback, "A fallback replaces an optional command that fails or is late."},
+	{"partial/reported", fallbackReported, "The response says which fallbacks were used, and why."},
+	{"partial/deadline", fallbackAfterDeadline, "No fallback is used once the request's own deadline has passed."},
+
+	{"stream/order", streamOrder, "Items arrive in order, once each."},
+	{"stream/conversions", streamConversions, "A stream can be read as a list, and a result as a stream."},
+	{"stream/error", streamError, "An error follows the items that preceded it."},
+	{"stream/backpressure", streamBackpressure, "A slow caller stalls its function, and no other call."},
+	{"stream/caller-leaves", streamCallerLeaves, "The function stops when its caller leaves."},
+	{"stream/lost-executor", streamLostExecutor, "A stream that has delivered an item is never retried."},
+
+	{"isolation/blocked", blockedFunction, "A fast function that starts to block does not block other calls."},
+	{"isolation/large-result", largeResultOfOthers, "One caller's large result does not throttle another's calls."},
+
+	{"access/identity", callerIdentity, "The function and its nested calls see the caller's identity."},
+	{"access/denied", accessDenied, "A function outside the access file is not executed."},
+	{"access/unknown-token", unknownToken, "A caller with an unknown token executes nothing."},
+
+	{"credentials/revoked", rejectsCalls(revoke), "A revoked token makes no new calls."},
+	{"credentials/expired", rejectsCalls(expire), "An expired token makes no new calls."},
+	{"credentials/revoked-stream", endsStream(revoke), "A stream ends after its token is revoked."},
+	{"credentials/expired-stream", endsStream(expire), "A stream ends after its token expires."},
+
+	{"observation/calls", metricsCountCalls, "Metrics count each call once, with its outcome."},
+	{"observation/rejections", metricsCountRejections, "Metrics count each rejection once, with its limit."},
+	{"observation/kept-context", keptObserverContext, "A context that an observer keeps still describes its own request."},
+}
+
+// An exclusion says why scenarios do not apply to some callers, executors or profiles.
+type exclusion struct {
+	scenarios []string // names or glob patterns
+	on        []string
+	reason    string
+}
+
+var exclusions = []exclusion{
+	{
+		[]string{"executed/lost-executor", "executed/idempotent-retry", "executed/lost-retry", "drain/executor", "stream/lost-executor"},
+		[]string{local}, "The executor is the coordinator, which has its own scenario.",
+	},
+	{
+		[]string{"executed/lost-coordinator", "cancel/disconnect", "drain/failover"},
+		[]string{"in-process"}, "The caller is part of the coordinator.",
+	},
+	{
+		[]string{"drain/failover"},
+		[]string{"websocket", "http"}, "Failover is a feature of client libraries.",
+	},
+	{
+		[]string{"executed/bad-arguments"},
+		[]string{worker}, "The node does not know the parameters of a worker's function.",
+	},
+	{
+		[]string{"values/stored", "context/kept"},
+		[]string{worker}, "A worker shares no memory with the node.",
+	},
+	{
+		[]string{"limits/in-flight-bytes", "limits/request-size", "limits/result-size", "limits/arguments"},
+		[]string{"in-process"}, "The limit applies to messages, and an in-process call has none.",
+	},
+	{
+		[]string{"limits/arguments"},
+		[]string{remote, worker, secured}, "The request is expensive to build, and is rejected before it is authorized or routed.",
+	},
+	{
+		[]string{"access/*", "credentials/*"},
+		[]string{"in-process"}, "In-process calls need no credentials.",
+	},
+	{
+		[]string{"access/*", "credentials/*", "observation/calls", "observation/rejections"},
+		[]string{bare}, "The profile has no credentials and no metrics.",
+	},
+	{
+		[]string{"context/headers"},
+		[]string{"http", "cli"}, "Gap: the caller cannot send request headers yet.",
+	},
+	{
+		[]string{"partial/reported"},
+		[]string{"http"}, "Gap: `POST /run` does not report fallbacks yet.",
+	},
+	{
+		[]string{"partial/reported"},
+		[]string{"cli"}, "Gap: `mpreg run` reports fallbacks only in a warning for people.",
+	},
+}

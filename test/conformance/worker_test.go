@@ -1,0 +1,181 @@
+package conformance_test
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"reflect"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/mpreg/mpreg"
+	"github.com/mpreg/mpreg/internal/testkit"
+)
+
+// A jsonWorker serves the functions over the JSON protocol, as a program in another language does.
+type jsonWorker struct {
+	socket    *socket
+	functions map[string]function
+	calls     sync.Map // call ID -> *workerCall
+	running   sync.WaitGroup
+}
+
+// A workerCall is a call in progress. The function's context carries it.
+type workerCall struct {
+	message
+	cancel  context.CancelFunc
+	unacked chan struct{} // one entry per unacknowledged item
+}
+
+type workerCallKey struct{}
+
+func startWorker(t *testing.T, e endpoint, probes *probes) *jsonWorker {
+	w := new(jsonWorker)
+	w.functions = functions(w, probes)
+	w.socket = dialSocket(t, e, w.handle)
+	w.running.Go(func() {
+		<-w.socket.closed
+		for _, call := range w.calls.Range {
+			call.(*workerCall).cancel()
+		}
+	})
+	t.Cleanup(func() {
+		w.socket.close()
+		w.running.Wait()
+	})
+	var offers []any
+	for name, f := range w.functions {
+		offers = append(offers, map[string]any{"fun": name, "idempotent": f.idempotent, "max_concurrent": f.maxConcurrent})
+	}
+	w.announce(t, map[string]any{"what": "HELLO", "offers": offers})
+	return w
+}
+
+func (w *jsonWorker) announce(t *testing.T, notice map[string]any) {
+	m, err := w.socket.roundTrip(t.Context(), message{Role: "server", Server: notice}, nil)
+	testkit.Must(t, err)
+	if m.Err != nil {
+		t.Fatalf("%s was rejected: %s", notice["what"], m.Err.Message)
+	}
+}
+
+// handle runs on the socket's read loop.
+func (w *jsonWorker) handle(m message) {
+	if m.Role == "internal-rpc" {
+		w.start(m)
+		return
+	}
+	call, ok := w.calls.Load(m.U)
+	switch {
+	case ok && m.Role == "cancel":
+		call.(*workerCall).cancel()
+	case ok && m.Role == "ack":
+		for range m.N {
+			<-call.(*workerCall).unacked
+		}
+	}
+}
+
+func (w *jsonWorker) start(m message) {
+	call := &workerCall{message: m, unacked: make(chan struct{}, m.Window)}
+	ctx := context.WithValue(context.Background(), workerCallKey{}, call)
+	if m.TimeoutMS > 0 {
+		ctx, call.cancel = context.WithTimeout(ctx, time.Duration(m.TimeoutMS*float64(time.Millisecond)))
+	} else {
+		ctx, call.cancel = context.WithCancel(ctx)
+	}
+	w.calls.Store(m.U, call)
+	w.running.Go(func() {
+		defer w.calls.Delete(m.U)
+		defer call.cancel()
+		answer := w.run(ctx, call)
+		if ctx.Err() == nil { // otherwise the node responds to the caller by itself
+			answer.Role, answer.U = "internal-answer", m.U
+			w.socket.write(answer)
+		}
+	})
+}
+
+// run calls the function and returns the final answer.
+func (w *jsonWorker) run(ctx context.Context, call *workerCall) (answer message) {
+	defer func() {
+		if recover() != nil {
+			answer = errorAnswer(mpreg.Errorf(mpreg.Internal, "the function panicked"))
+		}
+	}()
+	result, err := invoke(ctx, w.functions[call.Command].fn, call.message)
+	if err != nil {
+		return errorAnswer(err)
+	}
+	items, isStream := result.(stream)
+	if !isStream {
+		return message{Answer: encode(result)}
+	}
+	list, sent := []any{}, 0
+	for item, err := range items {
+		if err != nil {
+			return errorAnswer(err)
+		}
+		if !call.Stream {
+			list = append(list, item)
+			continue
+		}
+		select {
+		case call.unacked <- struct{}{}:
+		case <-ctx.Done():
+			return errorAnswer(ctx.Err())
+		}
+		w.socket.write(message{Role: "internal-answer", U: call.U, Item: encode(item)})
+		sent++
+	}
+	if call.Stream {
+		return message{Items: &sent}
+	}
+	return message{Answer: encode(list)}
+}
+
+// invoke decodes the arguments and calls fn. Keyword arguments fill the last parameter.
+func invoke(ctx context.Context, fn any, call message) (any, error) {
+	f, args := reflect.ValueOf(fn), call.Args
+	if len(call.Kwargs) > 0 {
+		args = append(args, encode(call.Kwargs))
+	}
+	in := []reflect.Value{reflect.ValueOf(ctx)}
+	for i, arg := range args {
+		param := reflect.New(f.Type().In(i + 1))
+		if err := json.Unmarshal(arg, param.Interface()); err != nil {
+			return nil, err
+		}
+		in = append(in, param.Elem())
+	}
+	out := f.Call(in)
+	err, _ := reflect.TypeAssert[error](out[1])
+	return out[0].Interface(), err
+}
+
+func errorAnswer(err error) message {
+	if e, ok := errors.AsType[*mpreg.Error](err); ok {
+		return message{Err: &failure{e.Code, e.Message, e.Details}}
+	}
+	return message{Err: &failure{Code: mpreg.Failed, Message: err.Error()}}
+}
+
+func (w *jsonWorker) info(ctx context.Context) callInfo {
+	call := ctx.Value(workerCallKey{}).(*workerCall)
+	return callInfo{Function: call.Command, Caller: call.Caller.Name, Headers: call.Headers}
+}
+
+// call ignores the cancellation of ctx, because the node must end the nested call by itself.
+func (w *jsonWorker) call(ctx context.Context, fun, key string) (any, error) {
+	id := ctx.Value(workerCallKey{}).(*workerCall).U
+	resp := w.socket.send(context.WithoutCancel(ctx), call(fun, key), id)
+	if resp.Err != nil {
+		return nil, mpreg.Errorf(resp.Err.Code, "%s", resp.Err.Message)
+	}
+	return resp.Results[fun], nil
+}
+
+func (w *jsonWorker) drain(t *testing.T) { w.announce(t, map[string]any{"what": "GOODBYE"}) }
+
+func (w *jsonWorker) crash() { w.socket.close() }
