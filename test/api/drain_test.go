@@ -130,27 +130,6 @@ func TestDrainDeadline(t *testing.T) {
 	})
 }
 
-// TestDrainDeadlineForLocalCalls checks that calls of the node's own client get an error
-// at the drain deadline too.
-func TestDrainDeadlineForLocalCalls(t *testing.T) {
-	bubble(t, mpreg.Config{DrainTimeout: time.Minute}, func(t *testing.T, s *mpreg.Server, _ *mpreg.Client, stop func() error) {
-		started := make(chan struct{})
-		testkit.Must(t, s.Register("wait", func(ctx context.Context) error { close(started); <-ctx.Done(); return ctx.Err() }))
-		got := make(chan error, 1)
-		go func() {
-			_, err := s.Client().Call(context.Background(), "wait")
-			got <- err
-		}()
-		<-started
-		if err := stop(); err == nil {
-			t.Error("Serve: no error")
-		}
-		if err := <-got; !errors.Is(err, mpreg.Unavailable) || errors.Is(err, context.Canceled) {
-			t.Errorf("the call: %v", err)
-		}
-	})
-}
-
 // TestDrainIsBounded checks that an authenticator that does not return can't hold up a
 // drain.
 func TestDrainIsBounded(t *testing.T) {

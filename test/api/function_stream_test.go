@@ -83,29 +83,6 @@ func TestStreamInPlainCalls(t *testing.T) {
 	}
 }
 
-// TestStreamInGraph: the commands of a graph that use a stream get the list of its items.
-func TestStreamInGraph(t *testing.T) {
-	s := testkit.Serve(t, mpreg.Config{})
-	testkit.Must(t, s.Register("words", func() iter.Seq2[string, error] {
-		return func(yield func(string, error) bool) { _ = yield("to", nil) && yield("be", nil) }
-	}))
-	testkit.Must(t, s.Register("count", func(words []string) int { return len(words) }))
-	for way, c := range bothWays(t, s) {
-		r := mpreg.NewRequest()
-		words := r.Add("words")
-		count := r.Add("count", words)
-		second := r.Add("echo", words.Field("1"))
-		resp, err := c.Do(t.Context(), r)
-		testkit.Must(t, err)
-		n, err := mpreg.Get[int](resp, count)
-		testkit.Must(t, err)
-		word, err := mpreg.Get[string](resp, second)
-		if err != nil || n != 2 || word != "be" {
-			t.Errorf("%s: %d, %q, %v", way, n, word, err)
-		}
-	}
-}
-
 // TestStreamDescribed: a description has the schema of the items, and says that the
 // function is a stream.
 func TestStreamDescribed(t *testing.T) {

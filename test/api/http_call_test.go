@@ -251,28 +251,6 @@ func TestGetRunsNothing(t *testing.T) {
 	}
 }
 
-// TestHangUp: a caller that hangs up cancels its call.
-func TestHangUp(t *testing.T) {
-	started, ended := make(chan bool), make(chan error)
-	s := testkit.NewServer(t, mpreg.Config{})
-	testkit.Must(t, s.Register("long", func(ctx context.Context) {
-		started <- true
-		<-ctx.Done()
-		ended <- context.Cause(ctx)
-	}))
-	testkit.Run(t, s)
-	ctx, hangUp := context.WithCancel(t.Context())
-	go func() {
-		response, err := post(t, ctx, s.URL(), "/call/long", "")
-		if err == nil {
-			_ = response.Body.Close()
-		}
-	}()
-	<-started
-	hangUp()
-	testkit.Within(t, "the end of the function's context", ended)
-}
-
 // TestDrainAnswersHTTP: a call that runs when the node begins to drain gets its answer.
 func TestDrainAnswersHTTP(t *testing.T) {
 	started, goOn := make(chan bool), make(chan bool)

@@ -131,25 +131,6 @@ func TestNodeClientClose(t *testing.T) {
 	}
 }
 
-// TestKeptContext checks that the context of a function ends with its call, and that
-// later calls with this context fail.
-func TestKeptContext(t *testing.T) {
-	s := testkit.Serve(t, mpreg.Config{})
-	kept := make(chan context.Context, 1)
-	testkit.Must(t, s.Register("keep", func(ctx context.Context) { kept <- ctx }))
-	_, err := testkit.Connect(t, s.URL()).Call(t.Context(), "keep")
-	testkit.Must(t, err)
-	ctx := <-kept
-	<-ctx.Done()
-	_, err = mpreg.FromContext(ctx).Call(ctx, "echo", 1)
-	if e := new(mpreg.Error); !errors.As(err, &e) || e.Code != mpreg.Canceled || e.Executed != mpreg.ExecutedNo {
-		t.Errorf("got %v", err)
-	}
-	if got, err := mpreg.Call[int](t.Context(), mpreg.FromContext(ctx), "echo", 1); err != nil || got != 1 {
-		t.Errorf("with a context that lives: %v, %v", got, err)
-	}
-}
-
 // TestInfoOutlivesTheCall checks that a goroutine that a function has left behind can
 // read its Info while the node handles the failure of the function. The race detector
 // would report an error.

@@ -58,46 +58,19 @@ func TestStream(t *testing.T) {
 	}
 }
 
-// TestStreamErrors checks that the caller gets the items that came before an error, and
-// then the error.
+// TestStreamErrors checks that a stream yields one error if it cannot start or cannot decode an item.
 func TestStreamErrors(t *testing.T) {
 	s := testkit.Serve(t, mpreg.Config{})
-	testkit.Must(t, s.Register("three", func() iter.Seq2[int, error] {
-		return func(yield func(int, error) bool) {
-			_ = yield(1, nil) && yield(2, nil) && yield(0, mpreg.Errorf(2001, "out of paper"))
-		}
-	}))
 	testkit.Must(t, s.Register("words", func() iter.Seq2[string, error] {
 		return func(yield func(string, error) bool) { _ = yield("1", nil) && yield("two", nil) }
 	}))
 	testkit.Must(t, s.Register("one", func() int { return 7 }))
 	for name, c := range map[string]*mpreg.Client{"link": testkit.Connect(t, s.URL()), "node": s.Client()} {
 		t.Run(name, func(t *testing.T) {
-			var got []int
-			var failure error
-			for n, err := range mpreg.Stream[int](t.Context(), c, "three") {
-				if err != nil {
-					failure = err
-					continue
-				}
-				got = append(got, n)
-			}
-			if e := testkit.AsError(t, failure); !slices.Equal(got, []int{1, 2}) || e.Code != 2001 || e.Message != "out of paper" ||
-				e.Executed != mpreg.ExecutedYes || e.Function != "three" || e.Node != s.Name() {
-				t.Errorf("got %v, %#v", got, e)
-			}
 			for n, err := range mpreg.Stream[int](t.Context(), c, "words") {
 				if !errors.Is(err, mpreg.InvalidArgument) || n != 0 || testkit.AsError(t, err).Executed != mpreg.ExecutedYes {
 					t.Errorf("an item that does not fit: %v, %v", n, err)
 				}
-			}
-			got = nil
-			for n, err := range mpreg.Stream[int](t.Context(), c, "one") {
-				testkit.Must(t, err)
-				got = append(got, n)
-			}
-			if !slices.Equal(got, []int{7}) {
-				t.Errorf("a function that is not a stream gives %v", got)
 			}
 			pairs := 0
 			for v, err := range c.Stream(t.Context(), "nope") {

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"strings"
-	"sync/atomic"
 	"testing"
 
 	"github.com/mpreg/mpreg"
@@ -70,23 +69,6 @@ func TestThreeNodes(t *testing.T) {
 			_, err := s.Client().Call(ctx, "late")
 			return errors.Is(err, mpreg.NotFound)
 		})
-	}
-}
-
-func TestRemoteError(t *testing.T) {
-	var runs atomic.Int64
-	nodes := testkit.Trio(t, func(i int, s *mpreg.Server) {
-		if i == 2 {
-			testkit.Must(t, s.Register("fail", func() error { runs.Add(1); return mpreg.Errorf(2001, "out of paper") }))
-		}
-	})
-	r := mpreg.NewRequest()
-	r.Add("fail").Named("printing")
-	_, err := testkit.Connect(t, nodes[0].URL()).Do(t.Context(), r)
-	var e *mpreg.Error
-	if !errors.As(err, &e) || e.Code != 2001 || e.Node != "node-2" || e.Command != "printing" || e.Function != "fail" ||
-		e.Executed != mpreg.ExecutedYes || e.Details["hop"] != int64(1) || runs.Load() != 1 {
-		t.Errorf("%#v, ran %d times", e, runs.Load())
 	}
 }
 

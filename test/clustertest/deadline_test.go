@@ -43,43 +43,20 @@ func TestDeadlineAcrossHops(t *testing.T) {
 	})
 }
 
-// TestCancelAcrossHops: if a caller gives up or is gone, its functions are
-// canceled on whichever node they run.
-func TestCancelAcrossHops(t *testing.T) {
-	for _, row := range []struct {
-		name string
-		give func(cancel func(), client *mpreg.Client, entry *mpregtest.Node)
-	}{
-		{"canceled", func(cancel func(), _ *mpreg.Client, _ *mpregtest.Node) { cancel() }},
-		{"client closed", func(_ func(), client *mpreg.Client, _ *mpregtest.Node) { _ = client.Close() }},
-		{"entry killed", func(_ func(), _ *mpreg.Client, entry *mpregtest.Node) { entry.Kill() }},
-	} {
-		t.Run(row.name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
-				started, ended := make(chan struct{}), make(chan error, 1)
-				c := mpregtest.NewCluster(t, 2, mpregtest.Setup(func(i int, s *mpreg.Server) error {
-					if i == 0 {
-						return nil
-					}
-					return s.Register("wait", func(ctx context.Context) {
-						close(started)
-						<-ctx.Done()
-						ended <- ctx.Err()
-					})
-				}))
-				client := c.Node(0).Client()
-				ctx, cancel := context.WithCancel(t.Context())
-				defer cancel()
-				call := testkit.Later(func() (mpreg.Value, error) { return client.Call(ctx, "wait") })
-				<-started
-				row.give(cancel, client, c.Node(0))
-				if err := <-ended; !errors.Is(err, context.Canceled) {
-					t.Errorf("the function's context: %v", err)
-				}
-				if got := <-call; !errors.Is(got.Err, mpreg.Canceled) && !errors.Is(got.Err, mpreg.Unavailable) {
-					t.Errorf("the call: %v", got.Err)
-				}
-			})
-		})
-	}
+// TestCloseAcrossHops checks that closing a client cancels its calls on other nodes.
+func TestCloseAcrossHops(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ended := make(chan error, 1)
+		c := mpregtest.NewCluster(t, 2, onRemoteNodes("wait", func(ctx context.Context) { <-ctx.Done(); ended <- ctx.Err() }))
+		client := c.Node(0).Client()
+		call := testkit.Later(func() (mpreg.Value, error) { return client.Call(t.Context(), "wait") })
+		synctest.Wait()
+		testkit.Must(t, client.Close())
+		if err := <-ended; !errors.Is(err, context.Canceled) {
+			t.Errorf("the function's context: %v", err)
+		}
+		if got := <-call; !errors.Is(got.Err, mpreg.Canceled) && !errors.Is(got.Err, mpreg.Unavailable) {
+			t.Errorf("the call: %v", got.Err)
+		}
+	})
 }

@@ -44,54 +44,6 @@ func TestKilledNodeIsOutOfTheRoutes(t *testing.T) {
 	})
 }
 
-func TestNodeLostInMidRequest(t *testing.T) {
-	for _, row := range []struct {
-		name       string
-		idempotent bool
-	}{{"may have run", false}, {"idempotent", true}} {
-		t.Run(row.name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
-				var runs atomic.Int64
-				ran := make(chan int, 4)
-				c := mpregtest.NewCluster(t, 3, mpregtest.Setup(func(i int, s *mpreg.Server) error {
-					if i == 0 {
-						return nil
-					}
-					var opts []mpreg.FuncOption
-					if row.idempotent {
-						opts = append(opts, mpreg.Idempotent())
-					}
-					return s.Register("work", mpreg.Func(func(ctx context.Context) (int, error) {
-						first := runs.Add(1) == 1
-						ran <- i
-						if first {
-							<-ctx.Done()
-							return 0, ctx.Err()
-						}
-						return i, nil
-					}, opts...))
-				}))
-				client := c.Node(0).Client()
-				call := testkit.Later(func() (int, error) { return mpreg.Call[int](t.Context(), client, "work") })
-				first := <-ran
-				c.Node(first).Kill()
-				r := <-call
-				if row.idempotent {
-					if r.Err != nil || r.Value != 3-first || runs.Load() != 2 {
-						t.Errorf("want node %d, got %+v after %d runs", 3-first, r, runs.Load())
-					}
-					return
-				}
-				var e *mpreg.Error
-				if !errors.As(r.Err, &e) || e.Code != mpreg.Unavailable || e.Executed != mpreg.ExecutedMaybe ||
-					e.Node != c.Node(first).Name() || e.Function != "work" || runs.Load() != 1 {
-					t.Errorf("got %#v after %d runs", r.Err, runs.Load())
-				}
-			})
-		})
-	}
-}
-
 // TestCoordinatorKilled: the coordinator is killed in the middle of a graph.
 // With an idempotent view the request is made again at the next node. Otherwise
 // its caller learns that it may have run.

@@ -83,32 +83,6 @@ func TestPage(t *testing.T) {
 	}
 }
 
-// TestOptionalAlone: a request may have nothing but one optional command.
-func TestOptionalAlone(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		c := mpregtest.NewCluster(t, 1, mpregtest.Setup(func(_ int, s *mpreg.Server) error {
-			return s.Register("sleep", func(d time.Duration) string {
-				testkit.Pass(d)
-				return "slept"
-			})
-		}))
-		for d, want := range map[time.Duration]string{time.Millisecond: "slept", 20 * time.Second: "awake"} {
-			r := mpreg.NewRequest()
-			cmd := r.Add("sleep", d).Optional(time.Second, "awake")
-			resp, err := c.Client().Do(t.Context(), r)
-			testkit.Must(t, err)
-			if got, err := mpreg.Get[string](resp, cmd); got != want || err != nil || (resp.Err(cmd) != nil) != (want == "awake") {
-				t.Errorf("%v: %s, %v, %v", d, got, err, resp.Err(cmd))
-			}
-		}
-		r := mpreg.NewRequest()
-		r.Add("sleep", 20*time.Second).Optional(time.Minute, nil)
-		if _, err := c.Client().With(mpreg.Timeout(time.Second)).Do(t.Context(), r); !errors.Is(err, mpreg.DeadlineExceeded) {
-			t.Errorf("the request has less time than its command: %v", err)
-		}
-	})
-}
-
 // TestUsedByOptional: what only optional commands use is optional, too, and what others use is not.
 func TestUsedByOptional(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

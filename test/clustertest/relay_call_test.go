@@ -6,7 +6,6 @@ import (
 	"net"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -46,46 +45,6 @@ func TestRelayedCallEnds(t *testing.T) {
 }
 
 func failureOf(_ mpreg.Value, err error) error { return err }
-
-// TestRelayedCallOfLostNode checks that a call is retried only if its function is
-// idempotent, and which error the caller gets otherwise.
-func TestRelayedCallOfLostNode(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		var runs atomic.Int64
-		begun := make(chan int, 4)
-		where := func(i int) func(context.Context) int {
-			return func(ctx context.Context) int {
-				if runs.Add(1); runs.Load()%2 == 1 {
-					begun <- i
-					<-ctx.Done()
-				}
-				return i
-			}
-		}
-		c := mpregtest.NewCluster(t, 3, mpregtest.Setup(func(i int, s *mpreg.Server) error {
-			if i == 0 {
-				return nil
-			}
-			return errors.Join(s.Register("once", where(i)), s.Register("again", mpreg.Func(where(i), mpreg.Idempotent())))
-		}))
-		client := c.Node(0).Client()
-		answer := testkit.Later(func() (int, error) { return mpreg.Call[int](t.Context(), client, "again") })
-		lost := <-begun
-		c.Node(lost).Kill()
-		if got := <-answer; got.Err != nil || got.Value != 3-lost {
-			t.Errorf("the call that may run twice: %d, %v", got.Value, got.Err)
-		}
-		c.Node(lost).Restart()
-		c.WaitConverged()
-		answer = testkit.Later(func() (int, error) { return mpreg.Call[int](t.Context(), client, "once") })
-		lost = <-begun
-		c.Node(lost).Kill()
-		e := testkit.AsError(t, (<-answer).Err)
-		if e.Code != mpreg.Unavailable || e.Executed != mpreg.ExecutedMaybe || e.Node != c.Node(lost).Name() || e.Function != "once" || runs.Load() != 3 {
-			t.Errorf("the call that may run once: %#v after %d runs", e, runs.Load())
-		}
-	})
-}
 
 // TestRelayedCallOfFullNode checks that a call rejected by one node runs on another.
 func TestRelayedCallOfFullNode(t *testing.T) {

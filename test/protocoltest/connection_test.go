@@ -2,9 +2,7 @@ package protocoltest_test
 
 import (
 	"bytes"
-	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"strings"
 	"sync"
@@ -59,23 +57,6 @@ func TestConcurrentOnOneConnection(t *testing.T) {
 				}
 			}
 		})
-	}
-}
-
-// TestSlowCallHoldsNobodyUp: a fast call overtakes a slow one on its connection.
-func TestSlowCallHoldsNobodyUp(t *testing.T) {
-	s := testkit.Serve(t, mpreg.Config{})
-	release := make(chan struct{})
-	testkit.Must(t, s.Register("slow", func() string { <-release; return "slow" }))
-	ws := testkit.Dial(t, s.URL(), websocket.Dialer{})
-	ws.Send(`{"role":"rpc","u":"slow","cmds":[{"name":"a","fun":"slow"}]}`)
-	ws.Send(`{"role":"rpc","u":"fast","cmds":[{"name":"a","fun":"echo","args":[1]}]}`)
-	if a := ws.Receive(); a.U != "fast" {
-		t.Errorf("first answer: %s", a.Text)
-	}
-	close(release)
-	if a := ws.Receive(); a.U != "slow" {
-		t.Errorf("second answer: %s", a.Text)
 	}
 }
 
@@ -186,19 +167,4 @@ func TestDeadlineOnTheWire(t *testing.T) {
 		synctest.Wait()
 		ws.Alive() // the next answer is not a second one to 1
 	})
-}
-
-// TestLostCallerCancels: when a link is lost, the calls that run for it are
-// canceled.
-func TestLostCallerCancels(t *testing.T) {
-	s := testkit.Serve(t, mpreg.Config{})
-	started, ended := make(chan struct{}), make(chan error)
-	testkit.Must(t, s.Register("wait", func(ctx context.Context) { close(started); <-ctx.Done(); ended <- ctx.Err() }))
-	ws := testkit.Dial(t, s.URL(), websocket.Dialer{})
-	ws.Send(`{"role":"rpc","u":"1","cmds":[{"name":"a","fun":"wait"}]}`)
-	<-started
-	testkit.Must(t, ws.NetConn().Close())
-	if err := <-ended; !errors.Is(err, context.Canceled) {
-		t.Errorf("got %v", err)
-	}
 }

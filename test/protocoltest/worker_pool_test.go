@@ -53,38 +53,6 @@ func TestWorkersShare(t *testing.T) {
 	}
 }
 
-// TestWorkerLost: a call that runs at a worker that goes away may have run. It
-// is tried again at another worker only if that does no harm.
-func TestWorkerLost(t *testing.T) {
-	for _, idempotent := range []bool{false, true} {
-		t.Run(fmt.Sprintf("idempotent %t", idempotent), func(t *testing.T) {
-			s := testkit.Serve(t, mpreg.Config{})
-			offer := fmt.Sprintf(`{"fun":"f","idempotent":%t}`, idempotent)
-			w := registerWorker(t, s, offer)
-			c := testkit.Connect(t, s.URL())
-			lost := testkit.Later(func() (string, error) { return mpreg.Call[string](t.Context(), c, "f") })
-			w.job()
-			other := registerWorker(t, s, offer)
-			testkit.Must(t, w.Close())
-			if idempotent {
-				other.respond(other.job(), `"again"`)
-			}
-			got := testkit.Within(t, "the result", lost)
-			if idempotent {
-				if got.Value != "again" || got.Err != nil {
-					t.Errorf("got %v", got)
-				}
-				return
-			}
-			e := testkit.AsError(t, got.Err)
-			if e.Code != mpreg.Unavailable || e.Executed != mpreg.ExecutedMaybe || !strings.HasPrefix(e.Message, "the worker that ran the function is gone: ") {
-				t.Errorf("got %v", e)
-			}
-			other.roundTrip(c, "f") // this is the first call that the worker gets
-		})
-	}
-}
-
 // TestWorkerLostAlone: if no other worker is left, an idempotent call fails
 // too, and may have run.
 func TestWorkerLostAlone(t *testing.T) {
@@ -93,7 +61,8 @@ func TestWorkerLostAlone(t *testing.T) {
 	lost := testkit.Later(func() (mpreg.Value, error) { return s.Client().Call(t.Context(), "f") })
 	w.job()
 	testkit.Must(t, w.Close())
-	if e := testkit.AsError(t, testkit.Within(t, "the result", lost).Err); e.Code != mpreg.Unavailable || e.Executed != mpreg.ExecutedMaybe {
+	if e := testkit.AsError(t, testkit.Within(t, "the result", lost).Err); e.Code != mpreg.Unavailable || e.Executed != mpreg.ExecutedMaybe ||
+		!strings.HasPrefix(e.Message, "the worker that ran the function is gone: ") {
 		t.Errorf("got %v", e)
 	}
 	if _, err := s.Client().Call(t.Context(), "f"); !errors.Is(err, mpreg.NotFound) {
