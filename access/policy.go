@@ -106,7 +106,7 @@ var lookup = verdict{allowed: true, why: "every caller may look up what it may c
 func (p *policy) decide(name, function string, locs []string) verdict {
 	c := p.byName[name]
 	if c == nil {
-		return verdict{why: fmt.Sprintf("the access file has no caller called %q", name)}
+		return verdict{why: fmt.Sprintf("no caller in the access file is called %q", name)}
 	}
 	pattern := c.grant(function)
 	switch {

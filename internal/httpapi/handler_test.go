@@ -55,6 +55,7 @@ func TestStreamFormats(t *testing.T) {
 	} {
 		w := httptest.NewRecorder()
 		c := &httpCall{handler: newTestHandler(), w: w, accept: negotiate([]string{accept})}
+		c.handler.node.Config.MaxMessageBytes = 100
 		if err := c.Item(t.Context(), item); err != nil {
 			t.Fatal(err)
 		}

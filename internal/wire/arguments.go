@@ -22,7 +22,7 @@ const (
 func (c *Command) SetArguments(body codec.Value) error {
 	data := body.Bytes()
 	_, isCBOR := body.Codec().(codec.CBOR)
-	if isCBOR && cborLength(data) > MaxEntries || !isCBOR && tooManyEntries(data, 1) {
+	if isCBOR && cborLength(data) > MaxEntries || !isCBOR && tooManyCommas(data, 1, MaxEntries-1) {
 		return entriesLimitError()
 	}
 	if !isCBOR && c.setArgumentsFast(data) {

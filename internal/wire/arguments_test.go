@@ -12,7 +12,7 @@ import (
 
 func TestSetArguments(t *testing.T) {
 	const tooMany = "more than 1048576"
-	many := "[" + strings.Repeat("0,", wire.MaxEntries+1) + "0]"
+	many := "[" + strings.Repeat("0,", wire.MaxEntries) + "0]"
 	for _, tt := range []struct {
 		codec      codec.Codec
 		body, want string

@@ -41,11 +41,14 @@ const argumentDepth = 4
 
 var comma = []byte{','}
 
-// tooManyEntries reports whether JSON text exceeds MaxEntries in its outer maxDepth levels.
-// It counts commas, so it can run before anything is allocated. The result is unspecified
-// for malformed data.
-func tooManyEntries(data []byte, maxDepth int) bool {
-	if len(data) <= MaxEntries || bytes.Count(data, comma) <= MaxEntries {
+// tooManyEntries reports whether a JSON request exceeds MaxEntries. It counts commas, so
+// it can run before anything is allocated. The result is unspecified for malformed data.
+func tooManyEntries(data []byte) bool { return tooManyCommas(data, argumentDepth, MaxEntries) }
+
+// tooManyCommas reports whether the outer maxDepth levels of JSON text have more than limit
+// separators.
+func tooManyCommas(data []byte, maxDepth, limit int) bool {
+	if len(data) <= limit || bytes.Count(data, comma) <= limit {
 		return false // fast path for nearly all messages
 	}
 	depth, entries := 0, 0
@@ -67,7 +70,7 @@ func tooManyEntries(data []byte, maxDepth int) bool {
 			i = end - 1
 		}
 	}
-	return entries > MaxEntries
+	return entries > limit
 }
 
 // CheckResultSize applies the message limit to results that are sent without a message around them.

@@ -197,7 +197,7 @@ func ParseRequest(data []byte) (*Request, error) {
 
 // readRequest decodes a request without validating it.
 func readRequest(data []byte) (*Request, error) {
-	if tooManyEntries(data, argumentDepth) {
+	if tooManyEntries(data) {
 		return nil, entriesLimitError()
 	}
 	block := new(struct {
@@ -228,7 +228,7 @@ func readRequestSlow(data []byte) (*Request, error) {
 		return &m.Request, m.applyConstraints(data)
 	}
 	legacy := new(Request)
-	if tooManyEntries(m.Legacy, argumentDepth) {
+	if tooManyEntries(m.Legacy) {
 		return nil, entriesLimitError()
 	}
 	if err := decode(m.Legacy, legacy); err != nil {

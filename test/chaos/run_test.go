@@ -36,7 +36,7 @@ func (s *scenario) run(t *testing.T, sum *tally) {
 	if !*logs {
 		common = append(common, mpreg.WithLogger(testkit.Quiet))
 	}
-	c := mpregtest.NewCluster(bareNodes{t}, s.nodes, opts...)
+	c := mpregtest.NewCluster(t, s.nodes, opts...)
 	for _, from := range s.clients {
 		from.connect(c, common)
 		if from.http != nil {
@@ -84,11 +84,6 @@ func (s *scenario) run(t *testing.T, sum *tally) {
 	addAll(&sum.paths, workers.takeCounts())
 	sum.verified(t, l.keeper.verify())
 }
-
-// bareNodes makes mpregtest omit its own interceptor, so that a node without hooks has none.
-type bareNodes struct{ testing.TB }
-
-func (bareNodes) WithoutInterceptor() {}
 
 // configure configures a node.
 func (s *scenario) configure(node int, cfg *mpreg.Config) {

@@ -1,0 +1,122 @@
+package mpreg_test
+
+import (
+	"context"
+	"fmt"
+	"iter"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/mpreg/mpreg"
+	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/mpregtest"
+)
+
+// onBothPaths runs test in fake time with functions on the node that clients connect to, and on
+// another node.
+func onBothPaths(t *testing.T, test func(t *testing.T, executor *mpreg.Server, connect func() *mpreg.Client)) {
+	t.Helper()
+	for executor, name := range []string{"local", "remote"} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				c := mpregtest.NewCluster(t, 2, mpregtest.Config(func(_ int, cfg *mpreg.Config) { cfg.MaxInFlightBytes = 16 << 20 }))
+				test(t, c.Node(executor).Server(), func() *mpreg.Client {
+					c.WaitConverged()
+					return c.Node(0).Client()
+				})
+			})
+		})
+	}
+}
+
+// TestFastFunctionsStartToBlock checks that calls of functions that were fast enough to run inline do
+// not each stall the link.
+func TestFastFunctionsStartToBlock(t *testing.T) {
+	onBothPaths(t, func(t *testing.T, s *mpreg.Server, connect func() *mpreg.Client) {
+		const functions, calls = 10, 400
+		var blocking atomic.Bool
+		var blocked atomic.Int64
+		release := make(chan struct{})
+		for i := range functions {
+			s.MustRegister(fmt.Sprint("lookup", i), func() {
+				if blocking.Load() {
+					blocked.Add(1)
+					<-release
+				}
+			})
+		}
+		c := connect()
+		call := func(i int) {
+			if _, err := c.Call(t.Context(), fmt.Sprint("lookup", i%functions)); err != nil {
+				t.Error(err)
+			}
+		}
+		for i := range calls {
+			call(i)
+		}
+		blocking.Store(true)
+		var callers sync.WaitGroup
+		for i := range calls {
+			callers.Go(func() { call(i) })
+		}
+		testkit.Pass(5 * time.Millisecond) // a stall takes 1 or 2 ms
+		if n := blocked.Load(); n != calls {
+			t.Errorf("%d of %d calls have started", n, calls)
+		}
+		close(release)
+		callers.Wait()
+	})
+}
+
+// TestLargeResultOfAnotherClient checks that one large result holds back other calls of the function
+// only until the first of them has returned, and never for more than a second.
+func TestLargeResultOfAnotherClient(t *testing.T) {
+	const calls = 50
+	for _, tt := range []struct {
+		name            string
+		duration, delay time.Duration
+		stream          bool
+	}{
+		{name: "short calls", duration: 200 * time.Millisecond, delay: 200 * time.Millisecond},
+		{name: "long polls", duration: time.Hour, delay: time.Second},
+		{name: "streams", duration: time.Hour, stream: true},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			onBothPaths(t, func(t *testing.T, s *mpreg.Server, connect func() *mpreg.Client) {
+				var started atomic.Int64
+				s.MustRegister("query", func(ctx context.Context, size int, d time.Duration) iter.Seq2[string, error] {
+					return func(yield func(string, error) bool) {
+						started.Add(1)
+						select {
+						case <-time.After(d):
+						case <-ctx.Done():
+						}
+						yield(strings.Repeat("x", size), nil)
+					}
+				})
+				_, err := connect().Call(t.Context(), "query", 3<<20, 0)
+				testkit.Must(t, err)
+				c := connect()
+				for range calls {
+					go func() {
+						if !tt.stream {
+							_, _ = c.Call(t.Context(), "query", 1, tt.duration)
+							return
+						}
+						for range mpreg.Stream[string](t.Context(), c, "query", 1, tt.duration) {
+							break
+						}
+					}()
+				}
+				testkit.Pass(tt.delay + 10*time.Millisecond)
+				if n := started.Load() - 1; n != calls {
+					t.Errorf("%d of %d calls have started", n, calls)
+				}
+			})
+		})
+	}
+}
