@@ -26,7 +26,7 @@ func estimateSize(v reflect.Value, depth int) (size int64) {
 	case reflect.Pointer, reflect.Interface:
 		size = estimateSize(v.Elem(), depth-1)
 	case reflect.Struct:
-		for i := range v.NumField() {
+		for i := range v.NumField() { //nolint:modernize // Fields builds a StructField for each, on the path of every call
 			if field := v.Field(i); field.CanInterface() || v.Type() == reflect.TypeFor[codec.Value]() {
 				size += estimateSize(field, depth-1)
 			}
