@@ -98,7 +98,7 @@ func (c *Controller) TryReserveResult(quota *Quota, function string) (*Reservati
 func (c *Controller) ReserveResult(ctx context.Context, quota *Quota, function string) (*Reservation, error) {
 	r := c.newReservation(quota, function)
 	if r == nil {
-		return nil, nil //nolint:nilnil // a nil reservation is valid
+		return nil, nil
 	}
 	b := &c.results
 	b.mu.Lock()

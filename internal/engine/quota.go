@@ -17,7 +17,7 @@ func (j *job) chargesQuota() bool { return j.origin.Quota != nil && !j.origin.ne
 func (j *job) reserveResult(ctx context.Context, function string) (*admission.Reservation, error) {
 	controller := j.engine.admission
 	if !j.chargesQuota() || j.request.Stream {
-		return nil, nil //nolint:nilnil // a nil reservation is valid
+		return nil, nil
 	}
 	if r, ok := controller.TryReserveResult(j.origin.Quota, function); ok {
 		return r, nil
