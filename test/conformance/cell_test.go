@@ -204,13 +204,17 @@ func (c *cell) wantUsable() {
 // wantJSON compares two values as JSON. Numbers must have the same digits.
 func (c *cell) wantJSON(got, want any) {
 	c.Helper()
-	normalize := func(v any) (tree any) {
-		decoder := json.NewDecoder(bytes.NewReader(encode(v)))
+	gotText, wantText := encode(got), encode(want)
+	if bytes.Equal(gotText, wantText) {
+		return
+	}
+	decode := func(text []byte) (tree any) {
+		decoder := json.NewDecoder(bytes.NewReader(text))
 		decoder.UseNumber()
 		testkit.Must(c, decoder.Decode(&tree))
 		return tree
 	}
-	if !reflect.DeepEqual(normalize(got), normalize(want)) { // cmp.Diff is exponential in the depth of lists
-		c.Errorf("\n got %.500s\nwant %.500s", encode(got), encode(want))
+	if !reflect.DeepEqual(decode(gotText), decode(wantText)) { // cmp.Diff is exponential in the depth of lists
+		c.Errorf("\n got %.500s\nwant %.500s", gotText, wantText)
 	}
 }

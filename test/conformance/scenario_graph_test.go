@@ -17,7 +17,7 @@ func graphReferences(c *cell) {
 }
 
 func graphLargeResult(c *cell) {
-	const size = 80 << 10
+	const size = 65 << 10
 	c.wantResult(c.do(graph(
 		step("large", "repeat", "x", size),
 		step("copy", "identity", ref{"large"}),

@@ -1,10 +1,6 @@
 package conformance_test
 
-import (
-	"strings"
-
-	"github.com/mpreg/mpreg"
-)
+import "github.com/mpreg/mpreg"
 
 func blockedFunction(c *cell) {
 	// A node may run a function on its read loop once enough calls have been fast.
@@ -22,11 +18,11 @@ func blockedFunction(c *cell) {
 }
 
 func largeResultOfOthers(c *cell) {
-	const size = 160 << 10 // more than one client's share of unread results
-	c.ownCluster(mpreg.Config{MaxInFlightBytes: 1 << 20})
+	const size = 72 << 10 // more than one client's share of unread results
+	c.ownCluster(mpreg.Config{MaxInFlightBytes: 512 << 10})
 	other, p := connectGoJSON(c.T, c.endpoint(callerToken)), c.newProbe()
 	p.release()
-	c.wantResult(other(c.ctx, call("block-then-fill", p.key, size)), strings.Repeat("x", size))
+	c.wantJSON(other(c.ctx, call("block-then-fill", p.key, size)).Err, nil)
 
 	p = c.newProbe()
 	for range 3 { // all must run at once

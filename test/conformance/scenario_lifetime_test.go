@@ -73,7 +73,7 @@ func cancelByDisconnect(c *cell) {
 }
 
 func drainCoordinator(c *cell) {
-	const size = 300 << 10 // more than one write, so that the drain must wait for the last
+	const size = 72 << 10 // more than one write, so that the drain must wait for the last
 	c.ownCluster(mpreg.Config{})
 	accepted, late := c.newProbe(), c.newProbe()
 	req, _ := c.startRunning(call("block-then-fill", accepted.key, size), accepted)

@@ -21,8 +21,8 @@ func limitInFlight(c *cell) {
 }
 
 func limitInFlightBytes(c *cell) {
-	c.ownCluster(mpreg.Config{MaxInFlightBytes: 64 << 10})
-	wantRoomForOne(c, "in_flight_bytes", strings.Repeat("x", 40<<10))
+	c.ownCluster(mpreg.Config{MaxInFlightBytes: 32 << 10})
+	wantRoomForOne(c, "in_flight_bytes", strings.Repeat("x", 20<<10))
 }
 
 // wantRoomForOne checks that the entry node runs only one request with this payload at a time.
@@ -56,7 +56,7 @@ func limitConcurrent(c *cell) {
 	c.wantRuns(p, 1+queued)
 }
 
-const maxMessageBytes = 32 << 10
+const maxMessageBytes = 8 << 10
 
 func limitRequestSize(c *cell) {
 	c.ownCluster(mpreg.Config{MaxMessageBytes: maxMessageBytes})

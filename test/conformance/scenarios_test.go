@@ -113,7 +113,7 @@ var exclusions = []exclusion{
 	},
 	{
 		[]string{"limits/arguments"},
-		[]string{remote, worker, secured}, "The request is expensive to build, and is rejected before it is authorized or routed.",
+		[]string{"go-cbor", "cli", remote, worker, secured}, "The request is expensive, so it runs once per decoder: frames, JSON and HTTP.",
 	},
 	{
 		[]string{"access/*", "credentials/*"},
