@@ -1,6 +1,7 @@
 package chaos_test
 
 import (
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -140,6 +141,10 @@ func restless(t *testing.T, nodes []*mpreg.Client, l *ledger) []string {
 		left := l.busy()
 		for i, client := range nodes {
 			status, err := mpreg.Call[mpreg.Status](t.Context(), client, "mpreg.status")
+			if errors.Is(err, mpreg.ResourceExhausted) { // a function that ignores its context may still hold memory
+				left = append(left, fmt.Sprintf("%s is full: %v", nodeName(i), err))
+				continue
+			}
 			if err != nil {
 				t.Fatalf("the status of %s: %v", nodeName(i), err)
 			}
