@@ -97,7 +97,8 @@ func (c *Cluster) Notify(id string, fill func(*wire.Frame)) {
 }
 
 // relays returns m's observers, which should have a link to it. Those linked to this node come
-// first; otherwise the order is random.
+// first; otherwise the order is random. If none is linked, another linked node comes first, so that
+// a call need not wait for a dial to time out.
 func (c *Cluster) relays(m *Member, q *route.Query) []*Member {
 	if q.Hops >= MaxRelays {
 		return nil
@@ -116,6 +117,14 @@ func (c *Cluster) relays(m *Member, q *route.Query) []*Member {
 			linked = append(linked, relay)
 		default:
 			others = append(others, relay)
+		}
+	}
+	if len(linked) == 0 && len(others) > 0 && q.Hops+1 < MaxRelays {
+		for _, relay := range c.members {
+			if relay != m && relay.ID != q.From && relay.state == gossip.Alive && relay.best.Load() != nil {
+				linked = append(linked, relay)
+				break
+			}
 		}
 	}
 	for _, list := range [][]*Member{linked, others} {
