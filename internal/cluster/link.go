@@ -61,7 +61,7 @@ var (
 	errReplaced = errors.New("the node was restarted")
 
 	// errNodeDied aborts the silent links to a member that was declared dead.
-	errNodeDied = errors.New("nothing was heard from the node, and the cluster has declared it dead")
+	errNodeDied = errors.New("nothing was received from the node, and the cluster has declared it dead")
 )
 
 // NewLink returns the Link for a new connection. It carries no calls before [Cluster.AddLink].

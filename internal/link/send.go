@@ -85,7 +85,7 @@ func (l *Link) lockWithSpace(ctx context.Context, total *queueCost, size int) er
 		case <-freed:
 		case <-l.done:
 		case <-ctx.Done():
-			return fmt.Errorf("link to %s: waiting for room to send %d bytes: %w", l.peer, size, context.Cause(ctx))
+			return fmt.Errorf("link to %s: waiting for queue space to send %d bytes: %w", l.peer, size, context.Cause(ctx))
 		}
 		l.mu.Lock()
 	}

@@ -18,7 +18,7 @@ import (
 
 var (
 	// errFull reports that a value was not stored.
-	errFull = errors.New("no room for another lease")
+	errFull = errors.New("no capacity for another lease")
 
 	// ErrGone reports that a lease has expired, was released or never existed.
 	ErrGone = errors.New("the lease is gone: it was released, or ran out")

@@ -48,7 +48,7 @@ func (s *session) Oversized(h wire.FrameHeader, size int64) {
 	e := s.oversizedError()
 	if s.currentPrincipal() != nil && size <= s.node.Config.MaxMessageBytes {
 		e = rpcerr.New(rpcerr.ResourceExhausted, rpcerr.ExecutedNo,
-			"more large frames arrive at once than this node has room for: try again").
+			"more large frames arrive at once than this node can buffer: try again").
 			WithDetail(wire.DetailLimit, rpcerr.LimitLargeFrames)
 	}
 	s.reject(link.Binary, requestKey{id: h.ID}, e)

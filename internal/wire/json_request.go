@@ -22,7 +22,7 @@ func AppendRequest(dst []byte, r *Request) ([]byte, error) {
 	dst = append(dst, ']')
 	if r.hasCommandOptions() {
 		if r.Refs != RefsExplicit {
-			return nil, Errorf(InvalidRequest, "a command has a manner in which it is run, which a request in names mode can't have in JSON")
+			return nil, Errorf(InvalidRequest, "command options need explicit references in JSON")
 		}
 		dst = appendString(append(dst, `,"refs":`...), refsStrict)
 	} else if r.Refs != "" {

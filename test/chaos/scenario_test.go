@@ -43,7 +43,7 @@ func newScenario(seed uint64) *scenario {
 	s.keep = []int64{0, 0, 1 << 10, -1}[r.IntN(4)]
 	s.inFlight = []int64{0, 0, 2 << 20}[r.IntN(3)]
 	s.parallel = []int{0, 0, 1, 2}[r.IntN(4)]
-	rate := 6 // calls a second
+	rate := 8 // calls a second
 	if *long {
 		rate = 10 + r.IntN(30)
 	}
