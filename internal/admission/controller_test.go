@@ -115,17 +115,19 @@ func TestUploads(t *testing.T) {
 	}
 	first, second := c.NewUpload(c.NewQuota()), c.NewUpload(c.NewQuota())
 	grow(first, 60)
-	grow(first, 1000) // a lone upload always fits
-	_, e := c.Admit(admission.External, nil, 1)
+	grow(first, 1000)                                          // a lone upload always fits
+	admit(t, c, admission.External, c.NewQuota(), 50).Finish() // and leaves half for others
+	_, e := c.Admit(admission.External, nil, 51)
 	wantLimit(t, e, "in_flight_bytes")
 	first.Release()
 
 	grow(first, 10)
 	grow(second, 45)
 	grow(second, 45) // as much as Admit allows at once
-	wantLimit(t, rpcerr.From(first.Grow(1)), "in_flight_bytes")
+	wantLimit(t, rpcerr.From(second.Grow(1)), "in_flight_bytes")
+	wantLimit(t, rpcerr.From(first.Grow(41)), "in_flight_bytes")
 	second.Release()
-	grow(first, 1)
+	grow(first, 41)
 }
 
 type task func()

@@ -24,7 +24,7 @@ func (c *Controller) NewQuota() *Quota {
 }
 
 // NewSharedQuota is like NewQuota for what may be many clients, such as the callers behind a proxy.
-// They have no budget for results besides the node's, so that one of them cannot stall the others.
+// Their budget for results is as large as the node's, so that one of them cannot stall the others.
 func (c *Controller) NewSharedQuota() *Quota {
 	q := c.NewQuota()
 	q.maxResults = c.resultLimit(nodeResultDivisor)

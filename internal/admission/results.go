@@ -131,11 +131,17 @@ func (c *Controller) ReserveResult(ctx context.Context, quota *Quota, function s
 func (c *Controller) AddUnread(quota *Quota, size int64) {
 	c.results.mu.Lock()
 	defer c.results.mu.Unlock()
-	c.results.bytes += size
-	quota.results += size
+	c.addResults(quota, size)
 	if size < 0 {
 		c.grantWaiting()
 	}
+}
+
+// addResults charges a client's results, of which the node counts at most half of its budget. One
+// client thus never delays another. The caller holds the lock.
+func (c *Controller) addResults(quota *Quota, size int64) {
+	quota.results += size
+	c.results.bytes += cappedChange(quota.results, size, c.resultLimit(2*nodeResultDivisor))
 }
 
 // Empty reports whether r reserves nothing, as after its expiry.
@@ -209,8 +215,11 @@ func (r *Reservation) endFirstWait(element *list.Element) {
 // tryGrant reserves the expected size unless a budget is used up. The size need not fit, so that a
 // large result neither waits forever nor is overtaken by smaller ones. The caller holds the lock.
 func (r *Reservation) tryGrant() bool {
-	c := r.controller
-	if !c.hasResultBudget() || !r.first && r.quota.results >= r.quota.maxResults {
+	c, limit := r.controller, r.quota.maxResults
+	if r.first {
+		limit = c.resultLimit(nodeResultDivisor)
+	}
+	if !c.hasResultBudget() || r.quota.results >= limit {
 		return false
 	}
 	r.grant()
@@ -219,9 +228,7 @@ func (r *Reservation) tryGrant() bool {
 
 // grant lets the call start. The caller holds the lock.
 func (r *Reservation) grant() {
-	c := r.controller
-	c.results.bytes += r.size
-	r.quota.results += r.size
+	r.controller.addResults(r.quota, r.size)
 	r.expiry = time.AfterFunc(reservationTTL, func() { r.Finish(0) })
 	close(r.granted)
 }
@@ -229,8 +236,7 @@ func (r *Reservation) grant() {
 // release undoes tryGrant. It is idempotent. The caller holds the lock.
 func (r *Reservation) release() {
 	r.expiry.Stop()
-	r.controller.results.bytes -= r.size
-	r.quota.results -= r.size
+	r.controller.addResults(r.quota, -r.size)
 	r.size = 0
 }
 

@@ -87,11 +87,13 @@ func TestWrongEstimateIsCorrected(t *testing.T) {
 				c.RecordResult("f", 10*budget)
 				first := reserve(t, c, c.NewQuota(), 100)
 				second := reserve(t, c, c.NewQuota(), 100)
+				third := reserve(t, c, c.NewQuota(), 100)
 				wantStarted(t, first, 1)
-				wantStarted(t, second, 0)
+				wantStarted(t, second, 1)
+				wantStarted(t, third, 0) // two clients can use up the node's budget
 				correct(<-first)
 				wantStarted(t, first, 99)
-				wantStarted(t, second, 100)
+				wantStarted(t, third, 100)
 			})
 		})
 	}
@@ -113,11 +115,13 @@ func TestResultBudgetOfNode(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newController(10, 8*budget)
 		c.RecordResult("f", budget)
-		shared := reserve(t, c, c.NewSharedQuota(), 4)
-		wantStarted(t, shared, 4)
+		shared := reserve(t, c, c.NewSharedQuota(), 5)
+		wantStarted(t, shared, 4) // counted as 2
+		q := c.NewQuota()
+		c.AddUnread(q, 100*budget) // also counted as 2
 		other := reserve(t, c, c.NewQuota(), 1)
 		wantStarted(t, other, 0)
-		(<-shared).Release()
+		c.AddUnread(q, -100*budget)
 		wantStarted(t, other, 1)
 	})
 }

@@ -90,6 +90,9 @@ func (c *callState) callExternal(ctx context.Context, run registry.ExternalFunc,
 		},
 	}
 	if c.sendItem != nil {
+		queued := &queuedItems{controller: c.job.engine.admission, quota: c.job.origin.Quota}
+		defer queued.release()
+		external.Queued = queued.add
 		external.Emit = func(ctx context.Context, item codec.Value) *rpcerr.Error {
 			if err := (*typedCall)(c).Emit(ctx, item); err != nil {
 				return rpcerr.From(typedError(ctx, err)).WithExecuted(rpcerr.ExecutedYes)

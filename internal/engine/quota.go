@@ -2,6 +2,7 @@ package engine
 
 import (
 	"context"
+	"sync"
 
 	"github.com/mpreg/mpreg/codec"
 	"github.com/mpreg/mpreg/internal/admission"
@@ -110,11 +111,39 @@ func (e *Execution) releaseResponse(unread int64) {
 	}
 }
 
-// sendItem delivers a stream item, which counts against the memory limit while it waits for the caller.
+// sendItem delivers a stream item, which counts against the client's quota while it waits. For a
+// forwarded call only the client's node counts it: here it would block that node's other clients.
 func (e *Execution) sendItem(ctx context.Context, command string, v codec.Value) error {
-	if controller, size := e.engine.admission, int64(len(v.Bytes())); size >= controller.LargeResult() {
+	controller, size := e.engine.admission, int64(len(v.Bytes()))
+	if e.origin.Quota != nil && size >= controller.LargeResult() {
 		controller.AddBytes(e.origin.Quota, size)
 		defer controller.AddBytes(e.origin.Quota, -size)
 	}
 	return e.responder.Item(ctx, command, e.items.Add(1)-1, v)
+}
+
+// queuedItems charges a client for the items that a worker has sent ahead.
+type queuedItems struct {
+	controller *admission.Controller
+
+	mu    sync.Mutex
+	quota *admission.Quota // nil if there is none, and after release
+	bytes int64
+}
+
+func (q *queuedItems) add(size int64) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if q.quota != nil {
+		q.bytes += size
+		q.controller.AddBytes(q.quota, size)
+	}
+}
+
+// release frees the items that were never consumed, and ignores those that still arrive.
+func (q *queuedItems) release() {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	q.controller.AddBytes(q.quota, -q.bytes)
+	q.quota, q.bytes = nil, 0
 }

@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"encoding/json"
 	"errors"
+	"io"
 	"mime"
 	"net/http"
 
@@ -22,7 +23,16 @@ func (c *httpCall) readBody(prefix func(size int) []byte) ([]byte, *rpcerr.Error
 	defer upload.Release()
 	var body bulk.Buffer
 	defer body.Release()
-	err := body.Fill(http.MaxBytesReader(c.w, c.r.Body, limit), upload.Grow)
+	reader := http.MaxBytesReader(c.w, c.r.Body, limit)
+	err := body.Fill(reader, upload.Grow)
+	if _, rejected := errors.AsType[*rpcerr.Error](err); rejected {
+		body.Release()
+		upload.Release()
+		// Many clients read no response until they have sent the whole body.
+		if _, readErr := io.Copy(io.Discard, reader); readErr != nil {
+			err = readErr
+		}
+	}
 	switch e := err.(type) { //nolint:errorlint // Fill does not wrap errors
 	case nil:
 	case *rpcerr.Error:

@@ -18,7 +18,7 @@ func newTestWorker() *Worker {
 
 func TestDeliverOnce(t *testing.T) {
 	w := newTestWorker()
-	u, replies, _ := w.addCall(t.Context(), 0)
+	u, replies, _ := w.addCall(t.Context(), 0, nil)
 	if w.CallContext(u) != t.Context() {
 		t.Error("CallContext did not return the context of the pending call")
 	}
@@ -37,7 +37,7 @@ func TestDeliverOnce(t *testing.T) {
 
 func TestDeliverBeyondWindow(t *testing.T) {
 	w := newTestWorker()
-	u, replies, _ := w.addCall(t.Context(), 2)
+	u, replies, _ := w.addCall(t.Context(), 2, nil)
 	for range 10 {
 		w.Deliver(u, link.Binary, []byte("item")) // must not block
 	}
@@ -57,7 +57,7 @@ func TestDisconnectFailsCalls(t *testing.T) {
 		t.Fatal(err)
 	}
 	send := func(size int) <-chan callReply {
-		u, replies, _ := w.addCall(t.Context(), 0)
+		u, replies, _ := w.addCall(t.Context(), 0, nil)
 		w.setCallSize(u, size)
 		return replies
 	}
@@ -65,7 +65,7 @@ func TestDisconnectFailsCalls(t *testing.T) {
 	if n := pool.Disconnect(w, &link.CloseError{Code: link.StatusTooBig, Remote: true}); n != 2 || pool.Count() != 0 {
 		t.Fatalf("%d failed calls and %d workers, want 2 and 0", n, pool.Count())
 	}
-	_, _, late := w.addCall(t.Context(), 0)
+	_, _, late := w.addCall(t.Context(), 0, nil)
 	for name, tt := range map[string]struct {
 		err      *rpcerr.Error
 		code     rpcerr.Code

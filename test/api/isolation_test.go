@@ -2,7 +2,9 @@ package mpreg_test
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
+	"io"
 	"iter"
 	"strings"
 	"sync"
@@ -10,6 +12,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/gorilla/websocket"
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/internal/testkit"
@@ -119,4 +123,75 @@ func TestLargeResultOfAnotherClient(t *testing.T) {
 			})
 		})
 	}
+}
+
+// TestClientOverItsQuota checks that a client that has got far more memory than its share is rejected
+// itself, and delays no other client.
+func TestClientOverItsQuota(t *testing.T) {
+	onBothPaths(t, func(t *testing.T, s *mpreg.Server, connect func() *mpreg.Client) {
+		const streams, size = 10, 2 << 20
+		start := make(chan struct{})
+		s.MustRegister("items", func() iter.Seq2[[]byte, error] {
+			return func(yield func([]byte, error) bool) {
+				for <-start; yield(make([]byte, size), nil); {
+					continue
+				}
+			}
+		})
+		s.MustRegister("export", func() []byte { return make([]byte, size) })
+		greedy, other := connect(), connect()
+		for range streams {
+			go func() {
+				for range mpreg.Stream[mpreg.Value](t.Context(), greedy, "items") {
+					<-t.Context().Done()
+				}
+			}()
+		}
+		testkit.Pass(time.Second)
+		close(start)
+		testkit.Pass(time.Second)
+		if _, err := greedy.Call(t.Context(), "export"); testkit.AsError(t, err).Details["limit"] != "in_flight_bytes" {
+			t.Errorf("the client with paused streams: %v", err)
+		}
+		for range 2 {
+			_, err := other.With(mpreg.Timeout(50*time.Millisecond)).Call(t.Context(), "export")
+			testkit.Must(t, err)
+		}
+	})
+}
+
+// TestQueuedItemsOfWorker checks that the items that a worker has sent ahead count for their caller
+// until the stream ends.
+func TestQueuedItemsOfWorker(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const items, size = 12, 1 << 20
+		network := testkit.NewNetwork("node")
+		s := testkit.Serve(t, mpreg.Config{MaxInFlightBytes: 16 << 20}, mpreg.WithListener(network["node"]))
+		s.MustRegister("wait", func(ctx context.Context) { <-ctx.Done() })
+		worker := testkit.Dial(t, "ws://node", websocket.Dialer{NetDialContext: network.Dial})
+		worker.Send(`{"role":"server","u":"h","server":{"what":"HELLO","offers":[{"fun":"items"}]}}`)
+		worker.Next()
+		c := testkit.Connect(t, "ws://node", mpreg.WithDialer(network.Dial))
+		go func() { _, _ = c.Call(t.Context(), "wait") }() // an idle node admits anything
+		ctx, cancel := context.WithCancel(t.Context())
+		go func() {
+			for range mpreg.Stream[mpreg.Value](ctx, c, "items") {
+				<-ctx.Done()
+			}
+		}()
+		var call struct{ U string }
+		testkit.Must(t, json.Unmarshal([]byte(worker.Next()), &call))
+		go func() { _, _ = io.Copy(io.Discard, worker.NetConn()) }()
+		for range items {
+			worker.Send(fmt.Sprintf(`{"role":"internal-answer","u":%q,"item":"%s"}`, call.U, strings.Repeat("x", size)))
+		}
+		synctest.Wait()
+		if _, err := c.Call(t.Context(), "echo", 1); testkit.AsError(t, err).Details["limit"] != "in_flight_bytes" {
+			t.Errorf("during the stream: %v", err)
+		}
+		cancel()
+		testkit.Pass(time.Second)
+		_, err := c.Call(t.Context(), "echo", 1)
+		testkit.Must(t, err)
+	})
 }
