@@ -30,8 +30,9 @@ func appendBuffered(dst []byte, v any, write func(dst []byte, v any, left int) (
 		return out, nil // a copy would cost more than the unused capacity
 	}
 	*buf = out
-	defer poison.Bytes(out)
-	return bytes.Clone(out), nil
+	dst = bytes.Clone(out)
+	poison.Bytes(out)
+	return dst, nil
 }
 
 // allocatesOnce reports whether encoding v takes one allocation even without a scratch buffer.

@@ -65,6 +65,11 @@ func (c *Controller) LargeResult() int64 {
 	return min(max(size, minLargeResult), maxLargeResult)
 }
 
+// IsLargeResult reports whether size is at least LargeResult. It is cheap for small sizes.
+func (c *Controller) IsLargeResult(size int64) bool {
+	return size >= minLargeResult && size >= c.LargeResult()
+}
+
 // ExpectsLargeResult reports whether the latest result of function was large.
 func (c *Controller) ExpectsLargeResult(function string) bool {
 	size, _ := c.results.sizes.get(function)
@@ -73,7 +78,7 @@ func (c *Controller) ExpectsLargeResult(function string) bool {
 
 // RecordResult records the size of a function's latest result.
 func (c *Controller) RecordResult(function string, size int64) {
-	if size < minLargeResult || size < c.LargeResult() {
+	if !c.IsLargeResult(size) {
 		size = 0
 	}
 	c.results.sizes.set(function, size)
@@ -167,7 +172,7 @@ func (r *Reservation) Finish(size int64) {
 	b.sizes.markCalled(r.function)
 	for e := b.waiting.Front(); e != nil; e = e.Next() {
 		if w, _ := e.Value.(*Reservation); w.function == r.function && (w.first || w.quota == r.quota || w.quota.results == 0) {
-			w.size, w.first = size, w.first && size < r.controller.LargeResult()
+			w.size, w.first = size, w.first && !r.controller.IsLargeResult(size)
 		}
 	}
 	r.controller.grantWaiting()

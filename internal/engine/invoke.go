@@ -121,7 +121,10 @@ func (c *typedCall) Started() { c.invoked.Store(true) }
 // Returned implements gofunc.Caller. Encoding a large result takes long enough for any number of other
 // calls to start, so they must learn of it first.
 func (c *typedCall) Returned(size int64) {
-	if controller := c.job.engine.admission; size >= controller.LargeResult() && c.sendItem == nil {
+	if scratch := cap(c.job.scratch); scratch > 0 && size > int64(scratch/2) {
+		c.job.scratch = nil // the codec's own buffer saves growing this one
+	}
+	if controller := c.job.engine.admission; controller.IsLargeResult(size) && c.sendItem == nil {
 		controller.RecordResult((*callState)(c).command().Function, size)
 	}
 }

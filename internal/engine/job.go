@@ -21,6 +21,7 @@ type job struct {
 	origin  Origin
 	request *wire.Request
 	codec   codec.Codec // for results
+	scratch []byte      // single-use memory for the result of a single command; may be nil
 
 	reader *link.Link // the link whose read goroutine runs the request, if any
 
@@ -53,7 +54,12 @@ func (j *job) encode(x any) (codec.Value, error) {
 			return v, nil
 		}
 	}
-	return codec.Encode(j.codec, x)
+	if _, encoded := x.(codec.Value); encoded || j.scratch == nil {
+		return codec.Encode(j.codec, x)
+	}
+	data, err := j.codec.Append(j.scratch, x)
+	j.scratch = nil
+	return codec.Raw(j.codec, data), err
 }
 
 // movable reports whether a request that waits for a route could wait on another node instead: it has

@@ -88,7 +88,7 @@ func (e *Execution) chargeResponse() (unread int64) {
 	if e.graph != nil {
 		size = e.heldBytes
 	}
-	if size >= controller.LargeResult() {
+	if controller.IsLargeResult(size) {
 		unread = size + int64(e.request.Size)
 		controller.AddBytes(e.origin.Quota, unread-e.heldBytes)
 		e.heldBytes = unread
@@ -115,7 +115,7 @@ func (e *Execution) releaseResponse(unread int64) {
 // forwarded call only the client's node counts it: here it would block that node's other clients.
 func (e *Execution) sendItem(ctx context.Context, command string, v codec.Value) error {
 	controller, size := e.engine.admission, int64(len(v.Bytes()))
-	if e.origin.Quota != nil && size >= controller.LargeResult() {
+	if e.origin.Quota != nil && controller.IsLargeResult(size) {
 		controller.AddBytes(e.origin.Quota, size)
 		defer controller.AddBytes(e.origin.Quota, -size)
 	}

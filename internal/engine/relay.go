@@ -106,7 +106,8 @@ func (p *Relay) Send(handler rpc.Relay, reader *link.Link) bool {
 // bytes, which Reply can return undecoded. Anything else is kept for [Execution.Resume].
 func (p *Relay) Receive(ctx context.Context, frame []byte, large *link.Large, err error, limit int64) bool {
 	p.member.AddInFlight(-1)
-	if err != nil || large != nil || !wire.IsResult(frame) || int64(len(frame)) > min(limit, p.engine.admission.LargeResult()) {
+	if err != nil || large != nil || !wire.IsResult(frame) || int64(len(frame)) > limit ||
+		p.engine.admission.IsLargeResult(int64(len(frame))) {
 		p.frame, p.large, p.err = bytes.Clone(frame), large, err
 		return false
 	}

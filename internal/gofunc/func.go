@@ -20,6 +20,7 @@ type Func struct {
 	params       []reflect.Type // excluding the context; []T for a variadic T
 	result       reflect.Type   // the item type for a stream; nil if there is no result
 	lossless     bool           // the result type needs no check for data loss
+	resultSize   sizer          // may be nil
 	kwargs       reflect.Type   // the map type that takes all keywords
 	stream       bool           // the result is an iterator
 	takesContext bool
@@ -118,6 +119,9 @@ func (f *Func) compile(fn any) error {
 		f.keywords = newKeywordParam(f.params[n-1], f.kwargs)
 	}
 	f.lossless = f.result != nil && lossless(f.result)
+	if f.result != nil && !f.stream {
+		f.resultSize = newSizer(f.result, maxSizeDepth)
+	}
 	f.frames.New = func() any { return f.newFrame() }
 	var err error
 	f.checks, err = newChecks(f.params)

@@ -3,34 +3,95 @@ package gofunc
 import (
 	"reflect"
 
+	"github.com/fxamacker/cbor/v2"
+
 	"github.com/mpreg/mpreg/codec"
 )
 
-// maxSizeDepth limits the levels that estimateSize visits, and so its cost for any value.
-const maxSizeDepth = 6
+// A sizer guesses the encoded size of a value in constant time, from the first element of each list.
+// It reads only what encoding reads too.
+type sizer func(reflect.Value) int64
 
-// estimateSize guesses the encoded size of v in constant time, from the first element of each list.
-func estimateSize(v reflect.Value, depth int) (size int64) {
-	if depth == 0 {
-		return 1
+// maxSizeDepth limits the levels that a sizer visits, which also ends recursive types.
+const maxSizeDepth = 5
+
+// newSizer returns the sizer for t, or nil if its size is fixed or cannot be guessed.
+func newSizer(t reflect.Type, depth int) sizer {
+	p := reflect.PointerTo(t)
+	switch {
+	case t == valueType, t.Kind() == reflect.Interface:
+		return dynamicSize
+	case depth == 0, marshalsItself(t, toEncode), p.Implements(reflect.TypeFor[cbor.Marshaler]()):
+		return nil
 	}
-	switch v.Kind() {
-	case reflect.String:
-		size = int64(v.Len())
-	case reflect.Slice, reflect.Array:
-		if v.Len() > 0 {
-			size = int64(v.Len()) * estimateSize(v.Index(0), depth-1)
-		}
-	case reflect.Map:
-		size = int64(v.Len()) // reading an entry would allocate
-	case reflect.Pointer, reflect.Interface:
-		size = estimateSize(v.Elem(), depth-1)
+	switch t.Kind() {
+	case reflect.String, reflect.Map:
+		return length
+	case reflect.Slice:
+		return sliceSizer(newSizer(t.Elem(), depth-1))
+	case reflect.Pointer:
+		return pointerSizer(newSizer(t.Elem(), depth-1))
 	case reflect.Struct:
-		for i := range v.NumField() { //nolint:modernize // Fields builds a StructField for each, on the path of every call
-			if field := v.Field(i); field.CanInterface() || v.Type() == reflect.TypeFor[codec.Value]() {
-				size += estimateSize(field, depth-1)
+		return structSizer(t, depth-1)
+	}
+	return nil
+}
+
+func length(v reflect.Value) int64 { return int64(v.Len()) }
+
+// dynamicSize is the sizer for a Value or an interface.
+func dynamicSize(v reflect.Value) int64 {
+	if value, ok := reflect.TypeAssert[codec.Value](v); ok {
+		return int64(len(value.Bytes()))
+	}
+	if v = v.Elem(); v.Kind() == reflect.String || v.Kind() == reflect.Slice {
+		return length(v)
+	}
+	return 0
+}
+
+func sliceSizer(element sizer) sizer {
+	if element == nil {
+		return length
+	}
+	return func(v reflect.Value) int64 {
+		if v.Len() == 0 {
+			return 0
+		}
+		const limit = 1 << 30 // against overflow
+		return min(length(v), limit) * min(1+element(v.Index(0)), limit)
+	}
+}
+
+func pointerSizer(element sizer) sizer {
+	if element == nil {
+		return nil
+	}
+	return func(v reflect.Value) int64 {
+		if v.IsNil() {
+			return 0
+		}
+		return element(v.Elem())
+	}
+}
+
+func structSizer(t reflect.Type, depth int) sizer {
+	var indexes [][]int
+	var sizers []sizer
+	for _, field := range codec.Fields(t) {
+		if s := newSizer(field.Type, depth); s != nil && !field.ReadOnly {
+			indexes, sizers = append(indexes, field.Index), append(sizers, s)
+		}
+	}
+	if sizers == nil {
+		return nil
+	}
+	return func(v reflect.Value) (size int64) {
+		for i, index := range indexes {
+			if field, err := v.FieldByIndexErr(index); err == nil { // an embedded pointer may be nil
+				size += sizers[i](field)
 			}
 		}
+		return size
 	}
-	return min(max(size, 1), 1<<30)
 }

@@ -1,33 +1,46 @@
 package gofunc
 
 import (
+	"encoding/json"
 	"reflect"
 	"testing"
 
 	"github.com/mpreg/mpreg/codec"
 )
 
-func TestEstimateSize(t *testing.T) {
+func TestSizer(t *testing.T) {
 	type row struct {
 		Name   string
-		hidden []byte
+		Hidden []byte `json:"-"`
+		Any    any
 		Next   *row
 	}
+	type pointer *pointer
+	type Named struct{ Name string }
+	type embeds struct{ *Named }
 	cycle := &row{Name: "abc"}
 	cycle.Next = cycle
 	for _, tt := range []struct {
-		value    any
-		min, max int64
+		value any
+		want  int64 // -1 if there is no sizer
 	}{
-		{nil, 1, 1},
-		{make([]byte, 1000), 1000, 1000},
-		{map[int]bool{1: true, 2: true}, 2, 2},
-		{codec.Raw(nil, make([]byte, 1000)), 1000, 1010},
-		{[]row{{Name: "123456789", hidden: make([]byte, 1000)}, {}, {}}, 30, 30},
-		{cycle, 3, 20},
+		{1, -1},
+		{struct{ N int }{}, -1},
+		{pointer(nil), -1},
+		{json.RawMessage("{}"), -1}, // its method may need a lock
+		{make([]byte, 1000), 1000},
+		{map[int]bool{1: true, 2: true}, 2},
+		{codec.Raw(nil, make([]byte, 1000)), 1000},
+		{[]row{{Name: "12345", Hidden: make([]byte, 1000), Any: "6789"}, {}, {}}, 30},
+		{embeds{}, 0},
+		{cycle, 6},
 	} {
-		if got := estimateSize(reflect.ValueOf(tt.value), maxSizeDepth); got < tt.min || got > tt.max {
-			t.Errorf("%T: got %d, want %d to %d", tt.value, got, tt.min, tt.max)
+		got := int64(-1)
+		if size := newSizer(reflect.TypeOf(tt.value), maxSizeDepth); size != nil {
+			got = size(reflect.ValueOf(tt.value))
+		}
+		if got != tt.want {
+			t.Errorf("%T: got %d, want %d", tt.value, got, tt.want)
 		}
 	}
 }
