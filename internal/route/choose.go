@@ -124,12 +124,12 @@ func (t *Table[R]) chooseAmong(c *candidates[R], lc *localCandidate[R], q *Query
 			return Choice[R]{}, Exhausted
 		}
 	}
-	if lc.mixed {
+	if lc.mixed && n > 0 {
 		accepting := c.accepting(q)
 		switch accepts := local != nil && local.Shape.accepts(&q.Arguments); {
 		case accepts:
 			c, n = &accepting, accepting.n
-		case accepting.n > 0 && n > 0:
+		case accepting.n > 0:
 			local, c, n = nil, &accepting, accepting.n
 		}
 	}

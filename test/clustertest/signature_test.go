@@ -66,3 +66,24 @@ func TestSignaturesChangeNodeByNode(t *testing.T) {
 		}
 	})
 }
+
+// TestFewestLocsWinAmongSignatures checks that another signature does not bring back a candidate that
+// routing has ruled out.
+func TestFewestLocsWinAmongSignatures(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := mpregtest.NewCluster(t, 3, mpregtest.Setup(func(i int, s *mpreg.Server) error {
+			switch i {
+			case 0:
+				return s.Register("where", func(int) int { return i })
+			case 1:
+				return s.Register("where", func(int64) int { return i }, "gpu")
+			}
+			return s.Register("where", func(float64) int { return i }, "gpu")
+		}))
+		for range 200 {
+			if got, err := mpreg.Call[int](t.Context(), c.Node(0).Server().Client(), "where", 1); got != 0 || err != nil {
+				t.Fatalf("ran on node %d, %v; want node 0", got, err)
+			}
+		}
+	})
+}
