@@ -183,7 +183,7 @@ func TestQueuedItemsOfWorker(t *testing.T) {
 		testkit.Must(t, json.Unmarshal([]byte(worker.Next()), &call))
 		go func() { _, _ = io.Copy(io.Discard, worker.NetConn()) }()
 		for range items {
-			worker.Send(fmt.Sprintf(`{"role":"internal-answer","u":%q,"item":"%s"}`, call.U, strings.Repeat("x", size)))
+			worker.Send(fmt.Sprintf(`{"role":"internal-answer","u":%q,"item":%q}`, call.U, strings.Repeat("x", size)))
 		}
 		synctest.Wait()
 		if _, err := c.Call(t.Context(), "echo", 1); testkit.AsError(t, err).Details["limit"] != "in_flight_bytes" {
