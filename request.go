@@ -61,7 +61,7 @@ func (r *Request) IncludeSummary() *Request {
 }
 
 // ParseRequest parses a request of the JSON protocol: an object with "cmds" and the other
-// fields listed in docs/PROTOCOL.md. It is intended for tools that read requests from files
+// fields listed in docs/protocol/json.md. It is intended for tools that read requests from files
 // or other programs. Commands cannot be added to a parsed request, and its results are in
 // [Response.Results]. Any error is an *[Error].
 func ParseRequest(message []byte) (*Request, error) {

@@ -11,7 +11,7 @@
 //	file, err := access.Open("access.toml")
 //	server, err := mpreg.NewServer(cfg, file.Options(nil)...)
 //
-// docs/ACCESS.md has all settings of the file. Only programs that import this package carry its
+// docs/guides/authorization.md has all settings of the file. Only programs that import this package carry its
 // libraries.
 package access
 

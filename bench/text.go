@@ -15,7 +15,7 @@ import (
 // library to encode and decode it.
 var mpregText = contender{name: "mpreg json text", servers: []server{echoNode(echoMessage)}, connect: connectText}
 
-// textRequest and textResponse are messages of docs/PROTOCOL.md, with the
+// textRequest and textResponse are messages of docs/protocol/json.md, with the
 // fields that an echo needs.
 type textRequest struct {
 	Role     string        `json:"role"`

@@ -18,7 +18,7 @@ import (
 	"github.com/mpreg/mpreg/mpregotel"
 )
 
-// What docs/OBSERVABILITY.md tells operators to type.
+// What docs/operations/monitoring.md tells operators to type.
 const (
 	slowSince = `ALERTS_FOR_STATE{alertname="MpregFunctionSlowOnOneNode"}`
 	traceID   = "0af7651916cd43dd8448eb211c80319c"
@@ -28,7 +28,7 @@ const (
 // TestSlowFunction: one query and one trace tell which function is slow, at which node, and since
 // when, though the nodes record 1 trace in 100.
 func TestSlowFunction(t *testing.T) {
-	docs, err := os.ReadFile("../docs/OBSERVABILITY.md")
+	docs, err := os.ReadFile("../docs/operations/monitoring.md")
 	testkit.Must(t, err)
 	for _, typed := range []string{slowSince, recorded} {
 		if !strings.Contains(string(docs), typed) {

@@ -1,5 +1,5 @@
 // Package mpregprom makes the metrics of a node for Prometheus: what it does with calls, by
-// function, and the condition that it is in. docs/OBSERVABILITY.md lists them, and the
+// function, and the condition that it is in. docs/operations/monitoring.md lists them, and the
 // directory dashboards has a dashboard for Grafana and alerts.
 package mpregprom
 

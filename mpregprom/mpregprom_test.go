@@ -46,7 +46,7 @@ func (a *asked) Register(c prometheus.Collector) error {
 
 // TestDocumented: a page of the documentation has a line for each metric, with its labels.
 func TestDocumented(t *testing.T) {
-	pages, err := filepath.Glob("../docs/*.md")
+	pages, err := filepath.Glob("../docs/*/*.md")
 	testkit.Must(t, err)
 	var docs strings.Builder
 	for _, page := range pages {

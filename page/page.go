@@ -1,5 +1,5 @@
 // Package page shows a cluster in a browser: its nodes and links, its functions, and a form to
-// call them. docs/PAGE.md describes the page.
+// call them. docs/operations/web-ui.md describes the page.
 package page
 
 import (

@@ -22,9 +22,9 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-var pictures = flag.String("page.pictures", "", "directory for new pictures of the page; ../docs for those of docs/PAGE.md")
+var pictures = flag.String("page.pictures", "", "directory for new pictures of the page; ../docs/images for those of docs/operations/web-ui.md")
 
-var many = flag.Int("page.nodes", 20, "how many nodes TestManyReal runs; the picture of docs/PAGE.md has 300")
+var many = flag.Int("page.nodes", 20, "how many nodes TestManyReal runs; the picture of docs/operations/web-ui.md has 300")
 
 // searched are the keyword arguments of search.query.
 type searched struct {

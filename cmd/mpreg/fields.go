@@ -8,7 +8,7 @@ import (
 	"strings"
 )
 
-// The fields of a request and its commands, as in docs/PROTOCOL.md. Fields that
+// The fields of a request and its commands, as in docs/protocol/json.md. Fields that
 // ask for further messages besides the response are left out, because this
 // command does not read such messages.
 var (

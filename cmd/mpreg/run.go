@@ -39,7 +39,7 @@ If standard error is a terminal, it shows where and when each command runs.
   mpreg run request.json
   mpreg run --explain request.json
 
-docs/PROTOCOL.md has all fields of a request, docs/REQUESTS.md what they are good for.`
+docs/protocol/json.md has all fields of a request, docs/guides/fan-out.md what they are good for.`
 }
 
 // Run reads the request, runs it and prints its results as one object.

@@ -1,6 +1,6 @@
 // Package wire encodes and decodes the messages of the mpreg protocol. There are two
 // encodings: JSON text, used by simple clients and workers, and the binary frames of
-// subprotocol "mpreg.v1", used by nodes and Go clients. docs/PROTOCOL.md specifies both,
+// subprotocol "mpreg.v1", used by nodes and Go clients. docs/protocol/json.md specifies both,
 // and testdata holds its test vectors.
 //
 // The encodings share one model. A [Request] is a list of commands (function calls) and

@@ -10,7 +10,7 @@ import (
 	"testing"
 )
 
-// TestProtocolExamples keeps docs/PROTOCOL.md true: every message that it shows
+// TestProtocolExamples keeps docs/protocol/json.md true: every message that it shows
 // is a vector, which the tests read.
 func TestProtocolExamples(t *testing.T) {
 	sent, answered := map[string]bool{}, map[string]bool{}
@@ -24,7 +24,7 @@ func TestProtocolExamples(t *testing.T) {
 			answered[compact(string(v.Message))] = true
 		}
 	}
-	doc, err := os.ReadFile("../../docs/PROTOCOL.md")
+	doc, err := os.ReadFile("../../docs/protocol/json.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -69,7 +69,7 @@ func TestProtocolFrames(t *testing.T) {
 			texts[info+string(v.Text)] = v.Error == nil
 		}
 	}
-	doc, err := os.ReadFile("../../docs/PROTOCOL.md")
+	doc, err := os.ReadFile("../../docs/protocol/json.md")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -10,7 +10,7 @@ import (
 // commonly pin. Go selects the highest version that any module requires, even if only that module's
 // tests use it. Tests that need more belong in the module test/integrations.
 func TestModuleRequirements(t *testing.T) {
-	// docs/OBSERVABILITY.md and docs/TRACES.md promise the versions of client_golang and otel.
+	// docs/operations/monitoring.md and docs/operations/tracing.md promise the versions of client_golang and otel.
 	// The others are what those two require.
 	minimum := map[string]string{
 		"github.com/prometheus/client_golang": "v1.22.0",

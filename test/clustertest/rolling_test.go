@@ -100,7 +100,7 @@ func (s *service) dial(ctx context.Context, network, addr string) (net.Conn, err
 	return s.c.Dial(ctx, network, s.c.Node(node).Name()+":80")
 }
 
-// socket is a client that speaks JSON, and knows what docs/PROTOCOL.md says of a drain: which requests
+// socket is a client that speaks JSON, and knows what docs/protocol/json.md says of a drain: which requests
 // were not begun, so that it can send them to the next node.
 type socket struct {
 	dialer websocket.Dialer

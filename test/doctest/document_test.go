@@ -1,6 +1,7 @@
 package doctest_test
 
 import (
+	"io/fs"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -22,12 +23,12 @@ type document struct {
 func documents(t *testing.T) []document {
 	t.Helper()
 	names := []string{"README.md", "CONTRIBUTING.md", "SECURITY.md", "clients/README.md", "examples/service/README.md"}
-	found, err := filepath.Glob(filepath.Join(root, "docs", "*.md"))
-	if err != nil || len(found) == 0 {
-		t.Fatalf("no docs: %v", err)
-	}
-	for _, path := range found {
-		names = append(names, "docs/"+filepath.Base(path))
+	for _, pattern := range []string{"docs/*.md", "docs/*/*.md"} {
+		found, err := fs.Glob(os.DirFS(root), pattern)
+		if err != nil || len(found) == 0 {
+			t.Fatalf("no document matches %s: %v", pattern, err)
+		}
+		names = append(names, found...)
 	}
 	list := make([]document, len(names))
 	for i, name := range names {

@@ -15,10 +15,10 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-// TestLogKeys: docs/OBSERVABILITY.md lists the keys of all log lines.
+// TestLogKeys: docs/operations/monitoring.md lists the keys of all log lines.
 func TestLogKeys(t *testing.T) {
 	var listed []string
-	for _, row := range regexp.MustCompile("(?m)^\\| `.*?` \\|").FindAllString(read(t, "docs/OBSERVABILITY.md").section(t, "Logs").text, -1) {
+	for _, row := range regexp.MustCompile("(?m)^\\| `.*?` \\|").FindAllString(read(t, "docs/operations/monitoring.md").section(t, "Logs").text, -1) {
 		for _, key := range regexp.MustCompile("`([a-z_]+)`").FindAllStringSubmatch(row, -1) {
 			listed = append(listed, key[1])
 		}

@@ -109,7 +109,7 @@ func TestFiles(t *testing.T) {
 	}
 }
 
-// TestVariables: docs/CONFIGURATION.md has all variables with their fields, and
+// TestVariables: docs/reference/configuration.md has all variables with their fields, and
 // no document has any others.
 func TestVariables(t *testing.T) {
 	want := map[string]string{}
@@ -118,11 +118,11 @@ func TestVariables(t *testing.T) {
 	}
 	got := map[string]string{}
 	row := regexp.MustCompile("(?m)^\\| `(MPREG_\\w+)` \\| `(\\w+)` \\|")
-	for _, match := range row.FindAllStringSubmatch(read(t, "docs/CONFIGURATION.md").text, -1) {
+	for _, match := range row.FindAllStringSubmatch(read(t, "docs/reference/configuration.md").text, -1) {
 		got[match[1]] = match[2]
 	}
 	if diff := cmp.Diff(want, got); diff != "" {
-		t.Errorf("variables and fields (-Config +docs/CONFIGURATION.md):\n%s", diff)
+		t.Errorf("variables and fields (-Config +docs/reference/configuration.md):\n%s", diff)
 	}
 	commandLine := []string{"MPREG_URL", "MPREG_TOKEN", "MPREG_CA", "MPREG_ACCESS", "MPREG_CONTEXT", "MPREG_CONTEXT_FILE", "MPREG_SUPERVISED"}
 	for _, d := range documents(t) {
@@ -134,9 +134,9 @@ func TestVariables(t *testing.T) {
 	}
 }
 
-// TestOptions: docs/CONFIGURATION.md has all options.
+// TestOptions: docs/reference/configuration.md has all options.
 func TestOptions(t *testing.T) {
-	text := read(t, "docs/CONFIGURATION.md").section(t, "Options").text
+	text := read(t, "docs/reference/configuration.md").section(t, "Options").text
 	found := 0
 	for name, result := range exported(t, ".") {
 		if !slices.Contains([]string{"Option", "ServerOption", "ClientOption", "CallOption", "IdempotentOption"}, result) {

@@ -53,11 +53,11 @@ func TestPython(t *testing.T) {
 	}
 }
 
-// TestWorker runs the worker that docs/PROTOCOL.md shows, and calls it.
+// TestWorker runs the worker that docs/protocol/json.md shows, and calls it.
 func TestWorker(t *testing.T) {
 	python := interpreter(t, "PYTHON", websockets...)
 	server := testkit.Serve(t, mpreg.Config{})
-	script := read(t, "docs/PROTOCOL.md").section(t, "A worker in Python").block(t, "python")
+	script := read(t, "docs/protocol/json.md").section(t, "A worker in Python").block(t, "python")
 	if !strings.Contains(script, readmeURL) {
 		t.Fatalf("does not connect to %s:\n%s", readmeURL, script)
 	}
@@ -89,7 +89,7 @@ func TestWorker(t *testing.T) {
 func TestBrowser(t *testing.T) {
 	client, err := filepath.Abs(filepath.Join(root, "clients", "js", "mpreg.mjs"))
 	testkit.Must(t, err)
-	socket, err := filepath.Abs(filepath.Join(root, "internal", "clienttest", "testdata", "ws.mjs"))
+	socket, err := filepath.Abs(filepath.Join(root, "test", "clienttest", "testdata", "ws.mjs"))
 	testkit.Must(t, err)
 	node := interpreter(t, "NODE",
 		[]string{"node", "--experimental-websocket", "--no-warnings", "--input-type=module", "-e", "WebSocket"},

@@ -10,7 +10,7 @@ import (
 	"github.com/mpreg/mpreg/internal/testkit"
 )
 
-// pairs makes the function of the Python worker in docs/PROTOCOL.md wait until two calls
+// pairs makes the function of the Python worker in docs/protocol/json.md wait until two calls
 // run, if the text of a call is "pair".
 const pairs = `
 import json, threading
@@ -27,12 +27,12 @@ def with_texts(text):
 json.loads = with_texts
 `
 
-// TestWorkerGoesOn: the Python worker of docs/PROTOCOL.md reads on while functions run, and
+// TestWorkerGoesOn: the Python worker of docs/protocol/json.md reads on while functions run, and
 // after a result that the node does not take.
 func TestWorkerGoesOn(t *testing.T) {
 	python := interpreter(t, "PYTHON", websockets...)
 	s := testkit.Serve(t, mpreg.Config{MaxMessageBytes: 1 << 16})
-	script := pairs + strings.ReplaceAll(read(t, "docs/PROTOCOL.md").section(t, "A worker in Python").block(t, "python"), readmeURL, s.URL())
+	script := pairs + strings.ReplaceAll(read(t, "docs/protocol/json.md").section(t, "A worker in Python").block(t, "python"), readmeURL, s.URL())
 	worker := exec.CommandContext(t.Context(), python[0], append(python[1:], script)...)
 	testkit.Must(t, worker.Start())
 	defer func() {

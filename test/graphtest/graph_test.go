@@ -1,5 +1,5 @@
 // Package graphtest sends a node random call graphs over JSON, and compares its
-// answers with those of a model. The model follows docs/PROTOCOL.md and uses
+// answers with those of a model. The model follows docs/protocol/json.md and uses
 // none of the library's code.
 package graphtest
 

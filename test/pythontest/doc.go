@@ -1,5 +1,5 @@
 // Package pythontest tests the JSON protocol with programs that are not written
-// in Go, and use only what docs/PROTOCOL.md says. It has only tests.
+// in Go, and use only what docs/protocol/json.md says. It has only tests.
 //
 // The programs are Python scripts in testdata: a caller and a worker. Each runs
 // with two websockets, which frame their messages differently: that of the

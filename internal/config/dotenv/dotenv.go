@@ -1,5 +1,5 @@
 // Package dotenv parses .env files in the dialects of shells, Docker and systemd.
-// docs/CONFIGURATION.md describes the syntax.
+// docs/reference/configuration.md describes the syntax.
 //
 // For backward compatibility it also accepts unusual forms such as NAME: value.
 package dotenv
