@@ -1,5 +1,5 @@
-# Alerts for nodes of mpreg clusters. A label of your own in the scrape configuration, such as
-# cluster, keeps several clusters apart: add it to the "by" lists.
+# Alerts for mpreg nodes. To monitor several clusters, add a label such as "cluster" to the scrape
+# configuration and to the "by" lists.
 groups:
   - name: mpreg
     rules:
@@ -8,24 +8,24 @@ groups:
         for: 2m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} should get no calls"
-          description: The node has not met its cluster, or it drains for longer than usual. /readyz says which.
+          summary: "{{ $labels.instance }} is not ready"
+          description: The node has not joined its cluster, or is taking long to drain. /readyz reports which.
 
       - alert: MpregMemberLost
         expr: max by (job) (mpreg_members{state=~"suspect|dead"}) > 0
         for: 1m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $value }} node(s) of {{ $labels.job }} are gone without a goodbye"
-          description: A node crashed, hangs, or is cut off. "mpreg peers" lists the nodes and their states.
+          summary: "{{ $value }} node(s) of {{ $labels.job }} stopped responding"
+          description: A node has crashed, hangs or is partitioned. "mpreg peers" lists the nodes and their states.
 
       - alert: MpregClusterDivided
         expr: max by (job) (mpreg_members{state="alive"}) != min by (job) (mpreg_members{state="alive"})
         for: 2m
         labels: {severity: critical}
         annotations:
-          summary: Nodes of {{ $labels.job }} disagree about which nodes there are
-          description: Some nodes do not reach each other. Compare "mpreg peers" of two of them.
+          summary: Nodes of {{ $labels.job }} disagree about the member list
+          description: Some nodes cannot reach each other. Compare "mpreg peers" on two of them.
 
       - alert: MpregCallsFail
         expr: |
@@ -34,7 +34,7 @@ groups:
         for: 5m
         labels: {severity: critical}
         annotations:
-          summary: "{{ $value | humanizePercentage }} of the calls of {{ $labels.function }} fail"
+          summary: "{{ $value | humanizePercentage }} of the calls to {{ $labels.function }} fail"
           description: The dashboard's row "Which function, which node" shows where.
 
       - record: mpreg:call_duration_seconds:median5m
@@ -42,15 +42,19 @@ groups:
           histogram_quantile(0.5, sum by (le, job, function, instance)
             (rate(mpreg_call_duration_seconds_bucket{role=~"local|remote"}[5m])))
 
+      # The load balancer avoids a node after one slow call, so the median there may come from that call
+      # alone. The last condition ignores a node with fewer than 10 calls.
       - alert: MpregFunctionSlowOnOneNode
         expr: |
           mpreg:call_duration_seconds:median5m > 0.05
             and mpreg:call_duration_seconds:median5m > on (job, function) group_left
             4 * min by (job, function) (mpreg:call_duration_seconds:median5m)
+            and sum by (job, function, instance)
+              (increase(mpreg_call_duration_seconds_bucket{role=~"local|remote", le="+Inf"}[5m])) >= 10
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.function }} is slow at {{ $labels.instance }}, and not elsewhere"
+          summary: "{{ $labels.function }} is slow on {{ $labels.instance }} but not on other nodes"
           description: Half of its calls there take {{ $value | humanizeDuration }} or more.
 
       - alert: MpregNodeFull
@@ -58,7 +62,7 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} refuses requests: {{ $labels.limit }}"
+          summary: "{{ $labels.instance }} is rejecting requests: {{ $labels.limit }}"
           description: Add nodes, or raise the limit if the node has memory to spare.
 
       - alert: MpregRetriesSpent
@@ -66,13 +70,13 @@ groups:
         for: 2m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} has no retries left"
-          description: More than one call in ten has to be made again, so that failures reach the callers.
+          summary: "{{ $labels.instance }} has exhausted its retry budget"
+          description: More than 10% of the calls need a retry, so failures now reach the callers.
 
       - alert: MpregContextIgnored
         expr: sum by (job, instance, function) (mpreg_ignoring_calls) > 0
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.function }} runs on at {{ $labels.instance }} after its callers are gone"
-          description: The function does not watch its context. Such calls take places and memory, and hold up a drain.
+          summary: "{{ $labels.function }} keeps running on {{ $labels.instance }} after cancellation"
+          description: The function ignores its context. Such calls hold concurrency slots and memory, and delay a drain.

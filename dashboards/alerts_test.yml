@@ -14,8 +14,8 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, job: mpreg, instance: b}
             exp_annotations:
-              summary: b should get no calls
-              description: The node has not met its cluster, or it drains for longer than usual. /readyz says which.
+              summary: b is not ready
+              description: The node has not joined its cluster, or is taking long to drain. /readyz reports which.
 
   - name: a member that crashed, and nodes that disagree about it
     interval: 30s
@@ -32,15 +32,15 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, job: mpreg}
             exp_annotations:
-              summary: 1 node(s) of mpreg are gone without a goodbye
-              description: A node crashed, hangs, or is cut off. "mpreg peers" lists the nodes and their states.
+              summary: 1 node(s) of mpreg stopped responding
+              description: A node has crashed, hangs or is partitioned. "mpreg peers" lists the nodes and their states.
       - eval_time: 8m
         alertname: MpregClusterDivided
         exp_alerts:
           - exp_labels: {severity: critical, job: mpreg}
             exp_annotations:
-              summary: Nodes of mpreg disagree about which nodes there are
-              description: Some nodes do not reach each other. Compare "mpreg peers" of two of them.
+              summary: Nodes of mpreg disagree about the member list
+              description: Some nodes cannot reach each other. Compare "mpreg peers" on two of them.
 
   - name: one call in ten of one function fails
     interval: 30s
@@ -55,7 +55,7 @@ tests:
         exp_alerts:
           - exp_labels: {severity: critical, job: mpreg, function: f}
             exp_annotations:
-              summary: 10% of the calls of f fail
+              summary: 10% of the calls to f fail
               description: The dashboard's row "Which function, which node" shows where.
 
   - name: a function that takes ten times as long on one node, and one that is slow everywhere
@@ -76,8 +76,20 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, job: mpreg, instance: b, function: f}
             exp_annotations:
-              summary: f is slow at b, and not elsewhere
+              summary: f is slow on b but not on other nodes
               description: Half of its calls there take 550ms or more.
+
+  - name: a node with a few calls, all slow, does not alert
+    interval: 30s
+    input_series:
+      - {series: 'mpreg_call_duration_seconds_bucket{job="mpreg", instance="a", function="f", role="local", le="0.1"}', values: 0+100x60}
+      - {series: 'mpreg_call_duration_seconds_bucket{job="mpreg", instance="a", function="f", role="local", le="1"}', values: 0+100x60}
+      - {series: 'mpreg_call_duration_seconds_bucket{job="mpreg", instance="a", function="f", role="local", le="+Inf"}', values: 0+100x60}
+      - {series: 'mpreg_call_duration_seconds_bucket{job="mpreg", instance="b", function="f", role="remote", le="0.1"}', values: 0+0x60}
+      - {series: 'mpreg_call_duration_seconds_bucket{job="mpreg", instance="b", function="f", role="remote", le="1"}', values: 0+0.5x60}
+      - {series: 'mpreg_call_duration_seconds_bucket{job="mpreg", instance="b", function="f", role="remote", le="+Inf"}', values: 0+0.5x60}
+    alert_rule_test:
+      - {eval_time: 15m, alertname: MpregFunctionSlowOnOneNode}
 
   - name: a node that is full, and one that drains
     interval: 30s
@@ -90,7 +102,7 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, job: mpreg, instance: a, limit: in_flight}
             exp_annotations:
-              summary: "a refuses requests: in_flight"
+              summary: "a is rejecting requests: in_flight"
               description: Add nodes, or raise the limit if the node has memory to spare.
 
   - name: a node that has spent its retries
@@ -104,8 +116,8 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, job: mpreg, instance: a}
             exp_annotations:
-              summary: a has no retries left
-              description: More than one call in ten has to be made again, so that failures reach the callers.
+              summary: a has exhausted its retry budget
+              description: More than 10% of the calls need a retry, so failures now reach the callers.
 
   - name: a function that does not watch its context
     interval: 30s
@@ -118,5 +130,5 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, job: mpreg, instance: a, function: f}
             exp_annotations:
-              summary: f runs on at a after its callers are gone
-              description: The function does not watch its context. Such calls take places and memory, and hold up a drain.
+              summary: f keeps running on a after cancellation
+              description: The function ignores its context. Such calls hold concurrency slots and memory, and delay a drain.

@@ -23,7 +23,6 @@ import (
 type cluster struct {
 	nodes [3]*mpreg.Server
 	slow  atomic.Int64 // how long the function "work" takes at the last node, in nanoseconds
-	reads atomic.Int64 // calls of the function "read"
 }
 
 func newCluster(t *testing.T, opts ...mpreg.ServerOption) *cluster {
@@ -51,13 +50,14 @@ func (c *cluster) register(t *testing.T, i int, s *mpreg.Server) {
 		}
 		return x
 	}, s.Name())
+	var reads atomic.Int64 // per node, so that the slow calls cannot all land on one node
 	add("read", mpreg.Func(func() {
-		if c.reads.Add(1)%10 == 0 {
+		if reads.Add(1)%10 == 0 {
 			testkit.Pass(50 * time.Millisecond)
 		}
 	}, mpreg.Idempotent()))
 	if i < 2 {
-		add("print", mpreg.Func(func() { testkit.Pass(20 * time.Millisecond) }, mpreg.MaxConcurrent(1), mpreg.MaxQueued(1)))
+		add("print", mpreg.Func(func() { testkit.Pass(10 * time.Millisecond) }, mpreg.MaxConcurrent(1), mpreg.MaxQueued(1)))
 	}
 	if i == 0 {
 		add("stubborn", func() { testkit.Pass(2 * time.Second) })
