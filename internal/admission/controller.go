@@ -63,11 +63,11 @@ func (c *Controller) Admit(kind RequestKind, quota *Quota, size int) (Ticket, *r
 		return Ticket{}, rpcerr.ErrNotServing
 	case c.node.Draining() && (kind == External || running == 0 && c.held == 0 || c.node.Context().Err() != nil):
 		return Ticket{}, rpcerr.New(rpcerr.Unavailable, rpcerr.ExecutedNo,
-			"the node is draining: send the request to another, or again later")
+			"node is draining; retry on another node")
 	case kind == Fetch && running < 2*int64(config.MaxInFlight):
 	case kind == Nested && running < (1+nestedFactor)*int64(config.MaxInFlight):
 	case running >= int64(config.MaxInFlight):
-		return Ticket{}, rpcerr.InFlightError("in_flight", int64(config.MaxInFlight), "requests are running on this node")
+		return Ticket{}, rpcerr.InFlightError("in_flight", int64(config.MaxInFlight), "requests running on this node")
 	case !c.idle(0):
 		if e := c.checkCapacity(quota, 0, int64(size)); e != nil {
 			return Ticket{}, e

@@ -6,7 +6,7 @@
 //
 // On every transport, a request's memory is charged to an [Upload] while it arrives, to a [Ticket]
 // while it runs, and as unread until its response is written. A [Reservation] delays a call whose
-// result would be too much.
+// expected result would exceed the memory limit.
 //
 // All types are safe for concurrent use, except that an Upload and a Ticket belong to one goroutine.
 package admission

@@ -96,7 +96,7 @@ func (s *Semaphore) dequeue(elem *list.Element, ready chan struct{}) bool {
 
 func (s *Semaphore) queueFullError() error {
 	e := rpcerr.New(rpcerr.ResourceExhausted, rpcerr.ExecutedNo,
-		"the node runs %d calls of this function already and %d wait, which are its bounds: try again, or elsewhere",
+		"concurrency limit reached (%d running, %d queued); retry later",
 		s.limit, s.maxQueued)
 	e.Details = map[string]any{wire.DetailLimit: "max_concurrent", wire.DetailMax: int64(s.limit), "queued": int64(s.maxQueued)}
 	return e

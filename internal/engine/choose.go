@@ -50,15 +50,15 @@ func (eng *Engine) choose(q *query, tried []*route.Node) (cluster.Choice, error)
 		return eng.cluster.ChooseBuiltin(&q.Query, tried)
 	case route.Exhausted:
 		return cluster.Choice{}, rpcerr.New(rpcerr.NotFound, rpcerr.ExecutedNo,
-			"the function %q was withdrawn a moment ago by the only node that had it %s: try again",
+			"function %q %s was just unregistered by its only provider; retry the call",
 			q.Function, registry.DescribeLocs(q.Locs))
 	case route.NotIdempotent:
 		return cluster.Choice{}, rpcerr.New(rpcerr.NotFound, rpcerr.ExecutedNo,
-			"the call may have run before, and no node is left that offers the function %q %s and may run it twice",
+			"cannot retry: the call may already have run, and no remaining node provides function %q %s as idempotent",
 			q.Function, registry.DescribeLocs(q.Locs))
 	case route.TooManyHops:
 		return cluster.Choice{}, rpcerr.New(rpcerr.NotFound, rpcerr.ExecutedNo,
-			"the call was passed on %d times, and no node had the function any more: try again", q.Hops)
+			"call was forwarded %d times without reaching a node that still provides the function; retry the call", q.Hops)
 	default:
 		return cluster.Choice{}, eng.notFound(q)
 	}
@@ -69,10 +69,10 @@ func (eng *Engine) chooseNode(q *query, tried []*route.Node) (cluster.Choice, er
 	m := eng.cluster.Find(q.node)
 	if m == nil {
 		return cluster.Choice{}, rpcerr.New(rpcerr.NotFound, rpcerr.ExecutedNo,
-			"this node knows no node of the cluster with the id or the name %q", q.node)
+			"unknown node %q: no cluster member has that ID or name", q.node)
 	}
 	if slices.Contains(tried, &m.Node) || q.Hops >= route.MaxHops {
-		return cluster.Choice{}, rpcerr.New(rpcerr.Unavailable, rpcerr.ExecutedNo, "node %q can't be reached now", q.node)
+		return cluster.Choice{}, rpcerr.New(rpcerr.Unavailable, rpcerr.ExecutedNo, "node %q is unreachable", q.node)
 	}
 	return m.Choice(eng.cluster.Routes.Idempotent(&m.Node, q.Function, q.Locs)), nil
 }

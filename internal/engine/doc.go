@@ -2,7 +2,7 @@
 // and runs it locally or forwards it.
 //
 // A node has one [Engine]. [Engine.Prepare] turns a request into an [Execution], and [Execution.Run]
-// sends its outcome to a [Responder]. [InProcess] does both for callers without a link. [Relay] is a
+// sends its outcome to a [Responder]. [InProcess] does both for in-process callers. [Relay] is a
 // fast path that forwards a plain call without an execution.
 //
 // # Life of a request
@@ -31,9 +31,9 @@
 // Engine and InProcess are safe for concurrent use. An Execution belongs to the goroutine that calls
 // Run; others may call only Interrupt and Abandon. Run starts goroutines for parallel commands, hedges,
 // fetches and lease renewal, and waits for all of them. They may call the Responder's Item and Event
-// concurrently. An execution that runs on a link's read goroutine hands off the read loop before it
-// blocks.
+// concurrently. An execution that runs on a connection's read goroutine hands off the read loop
+// before it blocks.
 //
 // A command that may have run is retried only if its function is idempotent and no stream item was
-// sent. Once the caller is told that a command did not run, it never starts.
+// sent. A command that was reported as not executed never starts afterwards.
 package engine

@@ -66,7 +66,7 @@ func (in *inputs) add(size int64) error {
 	defer in.mu.Unlock()
 	in.bytes += size
 	if limit := maxHeldFactor * in.engine.node.Config.MaxMessageBytes; in.bytes > limit {
-		return heldLimitError("the results that the command uses", limit)
+		return heldLimitError("the command's inputs", limit)
 	}
 	return nil
 }

@@ -21,7 +21,7 @@ func InvokeFunction(ctx context.Context, inv *hook.Invocation) (codec.Value, err
 	call, ok := ctx.Value(callKey{}).(*callState)
 	if !ok {
 		return codec.Value{}, rpcerr.New(rpcerr.Internal, rpcerr.ExecutedNo,
-			"an interceptor replaced the context of the call instead of deriving from it")
+			"interceptor passed a context that is not derived from the call's context")
 	}
 	v, err := call.invoke(ctx, inv)
 	if err != nil && call.streamErr != nil {

@@ -51,7 +51,7 @@ func (e *Execution) resolveKeys(index int, v codec.Value) {
 		in := &e.graph.intermediates[consumer]
 		if in.key = key; !found || !ok {
 			in.keyErr = rpcerr.New(rpcerr.InvalidArgument, rpcerr.ExecutedNo,
-				"the key of the command is to be the result of %q, which has no text and no number at %q",
+				`invalid routing key: result "%s%s" is not a number or a non-empty string`,
 				e.request.Commands[index].Name, plan.FormatPointer(from.Path...))
 		}
 	}

@@ -115,13 +115,13 @@ func (e *Execution) recompute(ctx context.Context, index int, lost *wire.Lease) 
 
 // rerun runs a command again, after recomputing those of its inputs that were released.
 func (e *Execution) rerun(ctx context.Context, index int, lost *wire.Lease) error {
-	cmd, gone := &e.request.Commands[index], "is not kept any more"
+	cmd, gone := &e.request.Commands[index], "was already released"
 	if lost != nil {
 		gone = fmt.Sprintf("was lost with node %q", e.engine.cluster.NodeName(lost.Node))
 	}
 	if !e.idempotent(index) {
 		return rpcerr.New(rpcerr.Unavailable, rpcerr.ExecutedNo,
-			"the result of %q %s, and its function %q is not idempotent: it is not run again", cmd.Name, gone, cmd.Function)
+			"result of %q %s and cannot be recomputed: function %q is not idempotent", cmd.Name, gone, cmd.Function)
 	}
 	for _, input := range e.plan.Steps[index].Inputs {
 		e.mu.Lock()
@@ -141,7 +141,7 @@ func (e *Execution) rerun(ctx context.Context, index int, lost *wire.Lease) erro
 		failure.Executed = rpcerr.ExecutedYes // it ran the first time
 		if failure.Code == rpcerr.NotFound || failure.Code == rpcerr.ResourceExhausted || failure.Code == rpcerr.Unavailable {
 			failure.Code = rpcerr.Unavailable
-			failure.Message = fmt.Sprintf("its result %s, and can't be made again: %s", gone, o.err.Message)
+			failure.Message = fmt.Sprintf("result %s and cannot be recomputed: %s", gone, o.err.Message)
 		}
 		return &failure
 	}

@@ -144,13 +144,13 @@ func TestStreamFailures(t *testing.T) {
 				yield(1, nil)
 				panic("secret")
 			}
-		}, []string{"1"}, rpcerr.Internal, "the function panicked"},
+		}, []string{"1"}, rpcerr.Internal, "function panicked"},
 		"a panic after an error": {func() iter.Seq2[int, error] {
 			return func(yield func(int, error) bool) {
 				yield(1, errors.New("first"))
 				panic("secret")
 			}
-		}, nil, rpcerr.Internal, "the function panicked"},
+		}, nil, rpcerr.Internal, "function panicked"},
 		"an item that can't be sent": {func() iter.Seq2[any, error] {
 			return items[any](1, errItem{}, 2)
 		}, []string{"1"}, rpcerr.Internal, "no such item"},
@@ -159,7 +159,7 @@ func TestStreamFailures(t *testing.T) {
 				defer func() { _ = recover() }()
 				_ = yield(1, nil) && yield(errItem{panics: true}, nil) && yield(2, nil)
 			}
-		}, []string{"1"}, rpcerr.Internal, "the function panicked"},
+		}, []string{"1"}, rpcerr.Internal, "function panicked"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := newStreamCall(t.Context(), -1, nil)

@@ -69,7 +69,7 @@ func (eng *Engine) waitForRoute(ctx context.Context, call *callState, q query) (
 		}
 		if draining != nil && eng.node.Reached(nodestate.DrainAnnounced) {
 			return codec.Value{}, rpcerr.New(rpcerr.Unavailable, rpcerr.ExecutedNo,
-				"the node is draining, and the call still waits for a node that can run it: send it to another")
+				"node started draining while the call was waiting for a provider; retry on another node")
 		}
 	}
 }
@@ -103,9 +103,9 @@ func isMissingRoute(err error) bool {
 func waitError(ctx context.Context, missing *rpcerr.Error) *rpcerr.Error {
 	e := rpcerr.FromContext(ctx, rpcerr.ExecutedNo)
 	if rpcerr.HasCause(ctx) {
-		e.Message += "; the call waited for a node that could run it: " + missing.Message
+		e.Message += "; the call was waiting for a provider: " + missing.Message
 	} else {
-		e.Message = "no node that could run the call came in time: " + missing.Message
+		e.Message = "gave up waiting for a provider: " + missing.Message
 	}
 	e.Command, e.Function, e.Details = missing.Command, missing.Function, missing.Details
 	return e

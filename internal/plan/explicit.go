@@ -57,7 +57,7 @@ func (c *collector) collectExplicit(i int) error {
 			// A parent sorts directly before one of its descendants, so comparing
 			// neighbors detects any overlap.
 			if a, b := &refs[n-1], &refs[n]; hasPrefix(b.inner, a.inner) {
-				return invalidRequest(cmd.Name, "command %q: the places %s and %s overlap; a place has one reference",
+				return invalidRequest(cmd.Name, "command %q: references at %s and %s overlap; remove one of them",
 					cmd.Name, a.Pointer, b.Pointer).With(detailPlace, b.Pointer)
 			}
 			n++
@@ -91,9 +91,9 @@ func (c *collector) parseRef(i int, pointer string, ref wire.Ref) (parsedRef, er
 		return parsedRef{}, invalidRequest(cmd.Name, "command %q, reference at %q: the request has no command %q",
 			cmd.Name, pointer, ref.Command).With(detailPlace, pointer).With(detailReference, ref.Command)
 	case from == i:
-		return bad("a command cannot use its own result")
+		return bad("a command cannot refer to its own result")
 	case size > maxPathBytes || len(ref.Path) > codec.MaxDepth:
-		return bad("its path into the result is over %d bytes or %d steps", maxPathBytes, codec.MaxDepth)
+		return bad("result path exceeds %d bytes or %d segments", maxPathBytes, codec.MaxDepth)
 	}
 	if pointer == wire.KeyPath {
 		return parsedRef{Binding: Binding{Pointer: pointer, From: from, Path: ref.Path}}, c.addInput(i, from, 1+len(ref.Path))
@@ -116,7 +116,7 @@ func (c *collector) parseRef(i int, pointer string, ref wire.Ref) (parsedRef, er
 // findArgument returns the argument of cmd that the pointer tokens select.
 func findArgument(cmd *wire.Command, tokens []string) (arg int, kwarg string, err error) {
 	if len(tokens) < 2 || tokens[0] != "args" && tokens[0] != "kwargs" {
-		return 0, "", errors.New("it must point to an argument or into it: /args/INDEX… or /kwargs/KEY…")
+		return 0, "", errors.New("pointer must start with /args/INDEX or /kwargs/KEY")
 	}
 	if tokens[0] == "kwargs" {
 		if _, ok := cmd.Kwargs[tokens[1]]; !ok {
@@ -126,10 +126,10 @@ func findArgument(cmd *wire.Command, tokens []string) (arg int, kwarg string, er
 	}
 	arg, ok := parseIndex(tokens[1])
 	if !ok {
-		return 0, "", fmt.Errorf("%q is no index: write decimal digits without leading zeros", tokens[1])
+		return 0, "", fmt.Errorf("invalid index %q: use decimal digits without leading zeros", tokens[1])
 	}
 	if arg >= len(cmd.Args) {
-		return 0, "", fmt.Errorf("the command has %d arguments, counted from 0", len(cmd.Args))
+		return 0, "", fmt.Errorf("index out of range for %d arguments (indexes start at 0)", len(cmd.Args))
 	}
 	return arg, "", nil
 }
@@ -153,7 +153,7 @@ func (c *collector) bind(i int, refs []parsedRef) error {
 	for n, span := range locate(v, paths) {
 		b := refs[n].Binding
 		if span == (codec.Span{}) {
-			return invalidRequest(c.cmds[i].Name, "command %q, reference at %q: there is no such place in the argument; put null there",
+			return invalidRequest(c.cmds[i].Name, "command %q, reference at %q: path does not exist in the argument; add a null placeholder there",
 				c.cmds[i].Name, b.Pointer).With(detailPlace, b.Pointer)
 		}
 		b.Span = span
@@ -173,7 +173,7 @@ func (c *collector) spliceable(i int, t *parsedRef) (codec.Value, error) {
 	}
 	converted, err := v.In(codec.CBOR{})
 	if err != nil {
-		return codec.Value{}, invalidRequest(c.cmds[i].Name, "command %q, reference at %q: the argument cannot be looked into: %v",
+		return codec.Value{}, invalidRequest(c.cmds[i].Name, "command %q, reference at %q: cannot decode the argument: %v",
 			c.cmds[i].Name, t.Pointer, err).With(detailPlace, t.Pointer)
 	}
 	if !c.cloned {

@@ -1,6 +1,7 @@
 package plan_test
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
@@ -64,6 +65,18 @@ func TestExplicit(t *testing.T) {
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) { checkResults(t, tt.cmds, plan.Explicit, tt.wanted, tt.want) })
 	}
+}
+
+// Switching modes alone would turn the reference "a" into a literal, so the hint must name both steps.
+func TestExplicitModeHint(t *testing.T) {
+	a, mixed := command("a", "echo", `1`), refer(command("out", "echos", `"a"`, `null`), "/args/1", "a")
+	_, err := plan.New([]wire.Command{a, mixed}, plan.Names, nil)
+	for _, step := range []string{`"refs":"explicit"`, `replace each reference by name with an entry in "refs"`} {
+		if err == nil || !strings.Contains(err.Error(), step) {
+			t.Errorf("got %v, want a hint with %s", err, step)
+		}
+	}
+	checkResults(t, []wire.Command{a, refer(mixed, "/args/0", "a")}, plan.Explicit, nil, map[string]string{"out": `[1,1]`})
 }
 
 func TestExplicitBindings(t *testing.T) {

@@ -26,7 +26,7 @@ func indexNames(cmds []wire.Command) (*nameIndex, error) {
 	for i := range cmds {
 		name := cmds[i].Name
 		if name == "" {
-			return nil, wire.Errorf(wire.InvalidRequest, "command %d of the request has no name", i)
+			return nil, wire.Errorf(wire.InvalidRequest, "command %d has no name", i)
 		}
 		if _, ok := n.index[name]; !ok {
 			n.index[name] = i
@@ -38,7 +38,7 @@ func indexNames(cmds []wire.Command) (*nameIndex, error) {
 	}
 	if duplicates != nil {
 		return nil, wire.Errorf(wire.InvalidRequest,
-			"several commands have the same name: %s; give each its own", formatNames(duplicates, ", ")).
+			"duplicate command names: %s; names must be unique within a request", formatNames(duplicates, ", ")).
 			With(wire.DetailCommand, duplicates[0]).With(detailDuplicates, duplicates)
 	}
 	return n, nil

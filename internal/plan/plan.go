@@ -132,7 +132,7 @@ func New(cmds []wire.Command, mode Mode, wanted []string) (*Plan, error) {
 // Init is like [New] but reuses p, so that planning a single command does not allocate.
 func (p *Plan) Init(cmds []wire.Command, mode Mode, wanted []string) (*Plan, error) {
 	if len(cmds) == 0 {
-		return nil, wire.Errorf(wire.InvalidRequest, "the request has no commands; give at least one")
+		return nil, wire.Errorf(wire.InvalidRequest, "request has no commands")
 	}
 	if p.initSingle(cmds, mode, wanted) {
 		return p, nil

@@ -16,10 +16,10 @@ func ParsePointer(pointer string) ([]string, error) {
 		return nil, nil
 	}
 	if pointer[0] != '/' {
-		return nil, errors.New(`a pointer starts with "/"`)
+		return nil, errors.New(`pointer must start with "/"`)
 	}
 	if n := strings.Count(pointer, "/"); n > codec.MaxDepth {
-		return nil, fmt.Errorf("it is %d levels deep, values have at most %d", n, codec.MaxDepth)
+		return nil, fmt.Errorf("pointer is %d levels deep; the limit is %d", n, codec.MaxDepth)
 	}
 	tokens := strings.Split(pointer[1:], "/")
 	for i, token := range tokens {
@@ -46,7 +46,7 @@ func unescape(token string) (string, error) {
 			case i < len(token) && token[i] == '1':
 				c = '/'
 			default:
-				return "", errors.New(`"~" is followed by 0 or 1`)
+				return "", errors.New(`"~" must be followed by 0 or 1`)
 			}
 		}
 		b.WriteByte(c)

@@ -35,7 +35,8 @@ func (c *collector) collect(i int, mode Mode) error {
 		err = c.collectExplicit(i)
 	case len(c.cmds[i].Refs) > 0:
 		err = invalidRequest(c.cmds[i].Name,
-			`command %q has refs, which need "refs":"explicit" in the request; without it results are referred to by name`,
+			`command %q has "refs", which requires "refs":"explicit" in the request; that makes every string a literal, `+
+				`so also replace each reference by name with an entry in "refs"`,
 			c.cmds[i].Name)
 	default:
 		err = c.collectNamed(i)
@@ -110,7 +111,7 @@ func (c *collector) scan(i int, at Binding, v codec.Value) error {
 func (c *collector) addInput(i, from, weight int) error {
 	if c.count += weight; c.count > maxReferences {
 		return wire.Errorf(wire.ResourceExhausted,
-			"command %q: with its references, and the steps of their paths, the request has more than %d; split it",
+			"command %q: request exceeds the limit of %d references and path segments; split the request",
 			c.cmds[i].Name, maxReferences).
 			With(wire.DetailCommand, c.cmds[i].Name).
 			With(wire.DetailLimit, "references").With(wire.DetailMax, int64(maxReferences))

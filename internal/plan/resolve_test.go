@@ -155,7 +155,7 @@ func TestResolveCannotConvert(t *testing.T) {
 func TestNewCannotLookInside(t *testing.T) {
 	bad := wire.Command{Name: "b", Args: []codec.Value{codec.Raw(opaque{}, []byte("not opaque"))}}
 	_, err := plan.New([]wire.Command{{Name: "a"}, refer(bad, "/args/0/x", "a")}, plan.Explicit, nil)
-	checkRejected(t, err, wire.InvalidRequest, details{"command": "b", "place": "/args/0/x"}, "looked into")
+	checkRejected(t, err, wire.InvalidRequest, details{"command": "b", "place": "/args/0/x"}, "cannot decode the argument")
 	p := newPlan(t, plan.Explicit, wire.Command{Name: "a"}, refer(bad, "/args/0", "a"))
 	if args, _, _, err := p.Resolve(1, resultsOf(raw(`1`))); err != nil || args[0].String() != "1" {
 		t.Errorf("Resolve returned %v, %v; want 1", args, err)

@@ -36,7 +36,7 @@ func Splice(
 	for n := range splices {
 		switch {
 		case n >= len(fetched) || fetched[n].leased():
-			return nil, nil, wire.Errorf(wire.Internal, "command %q: the result of %q, for %q, was not fetched",
+			return nil, nil, wire.Errorf(wire.Internal, "command %q: result of %q was not fetched for the reference at %q",
 				command, splices[n].Command, bindings[n].argumentPath()).With(wire.DetailCommand, command)
 		case !fetched[n].OK && !splices[n].Optional:
 			return nil, nil, s.missingPathError(&bindings[n])
@@ -65,7 +65,7 @@ func spliceBindings(
 		}
 		problem := checkBinding(&bindings[n], args, kwargs)
 		if problem == "" && n > 0 && !bindings[n-1].before(&bindings[n]) {
-			problem = "it does not come behind the one before"
+			problem = "overlaps or precedes the previous splice"
 		}
 		if problem != "" {
 			return nil, invalidRequest(command, "command %q, splice %d: %s", command, n, problem)
@@ -80,7 +80,7 @@ func checkBinding(b *Binding, args []codec.Value, kwargs map[string]codec.Value)
 	case b.Arg < -1 || b.Arg >= len(args):
 		return fmt.Sprintf("the command has no argument %d", b.Arg)
 	case b.Arg >= 0 && b.Kwarg != "":
-		return "it is in two arguments"
+		return "targets both a positional and a keyword argument"
 	case b.Arg < 0 && !ok:
 		return fmt.Sprintf("the command has no keyword argument %q", b.Kwarg)
 	case b.Whole():
@@ -89,9 +89,9 @@ func checkBinding(b *Binding, args []codec.Value, kwargs map[string]codec.Value)
 	v := b.argument(args, kwargs)
 	switch {
 	case !walkable(v):
-		return fmt.Sprintf("values in %s cannot be spliced", v.Codec().Name())
+		return fmt.Sprintf("codec %s does not support splicing", v.Codec().Name())
 	case b.Span.Start < 0 || b.Span.Start >= b.Span.End || b.Span.End > len(v.Bytes()):
-		return fmt.Sprintf("bytes %d to %d are no place in an argument of %d bytes", b.Span.Start, b.Span.End, len(v.Bytes()))
+		return fmt.Sprintf("invalid byte range %d to %d in an argument of %d bytes", b.Span.Start, b.Span.End, len(v.Bytes()))
 	}
 	return ""
 }

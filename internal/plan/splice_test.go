@@ -115,7 +115,7 @@ func TestResolveChecksWhatGoesAlong(t *testing.T) {
 		details{"command": "out", "place": "/args/0/1", "reference": "here", "path": []string{"y"}}, "json")
 	_, _, _, err = p.Resolve(2, resultsOf(lease(0), raw(`{"z":1}`)))
 	checkRejected(t, err, wire.InvalidArgument,
-		details{"command": "out", "place": "/args/0/1", "reference": "here", "path": []string{"y"}}, "nothing")
+		details{"command": "out", "place": "/args/0/1", "reference": "here", "path": []string{"y"}}, "has no value")
 	p.SetMaxValue(7) // [,] and four bytes
 	if _, _, _, err = p.Resolve(2, resultsOf(lease(0), raw(`{"y":1234}`))); err != nil {
 		t.Error(err)
@@ -148,7 +148,7 @@ func TestSpliceErrors(t *testing.T) {
 		"argument":              {splices: list(at(3, 0, 0)), code: wire.InvalidRequest, details: bad, message: "no argument 3"},
 		"negative argument":     {splices: list(at(-2, 0, 0)), code: wire.InvalidRequest, details: bad, message: "no argument -2"},
 		"keyword":               {splices: list(key("x", 0, 0)), code: wire.InvalidRequest, details: bad, message: `"x"`},
-		"argument and keyword":  {splices: list(wire.Splice{Kwarg: "k"}), code: wire.InvalidRequest, details: bad, message: "two arguments"},
+		"argument and keyword":  {splices: list(wire.Splice{Kwarg: "k"}), code: wire.InvalidRequest, details: bad, message: "both a positional and a keyword argument"},
 		"negative start":        {splices: list(at(0, -1, 2)), code: wire.InvalidRequest, details: bad, message: "-1 to 2"},
 		"negative end":          {splices: list(at(0, 0, -1)), code: wire.InvalidRequest, details: bad, message: "0 to -1"},
 		"behind the end":        {splices: list(at(0, 1, 6)), code: wire.InvalidRequest, details: bad, message: "of 5 bytes"},
@@ -165,7 +165,7 @@ func TestSpliceErrors(t *testing.T) {
 		"one part short":        {splices: list(at(0, 1, 2), splice), fetched: []plan.Part{one}, code: wire.InvalidRequest, details: bad, message: "splice 1"},
 		"not fetched":           {splices: list(splice), fetched: []plan.Part{}, code: wire.Internal, details: bad, message: `"in"`},
 		"still a lease":         {splices: list(splice), fetched: []plan.Part{{Value: lease(0), OK: true}}, code: wire.Internal, details: bad, message: "fetched"},
-		"no such part":          {splices: list(splice), fetched: []plan.Part{{}}, code: wire.InvalidArgument, details: where, message: `the result of "in" has nothing at "/x/0"`},
+		"no such part":          {splices: list(splice), fetched: []plan.Part{{}}, code: wire.InvalidArgument, details: where, message: `the result of "in" has no value at "/x/0"`},
 		"can't be put there":    {splices: list(splice), fetched: []plan.Part{{Value: encode(t, codec.CBOR{}, math.Inf(1)), OK: true}}, code: wire.InvalidArgument, details: where, message: "as json"},
 		"more than may be made": {splices: list(splice, at(0, 3, 4), key("k", 1, 5)), limit: 16, code: wire.ResourceExhausted, details: details{"command": "out", "limit": "value_bytes", "max": int64(16)}, message: "16 bytes"},
 	}

@@ -142,7 +142,7 @@ func (s *splicer) convert(v codec.Value, bindings []Binding, parts []Part) (int,
 
 func (s *splicer) tooLargeError() error {
 	return wire.Errorf(wire.ResourceExhausted,
-		"command %q: with the results put in place its arguments are over %d bytes; refer to less of them, or in fewer places",
+		"command %q: arguments exceed %d bytes after resolving references; use fewer references or select smaller fields",
 		s.command, s.max).
 		With(wire.DetailCommand, s.command).
 		With(wire.DetailLimit, "value_bytes").With(wire.DetailMax, int64(s.max))
@@ -150,13 +150,13 @@ func (s *splicer) tooLargeError() error {
 
 // missingPathError reports a path that does not exist in a result.
 func (s *splicer) missingPathError(b *Binding) error {
-	return s.invalidArgument(b, "command %q, reference at %q: the result of %q has nothing at %q",
+	return s.invalidArgument(b, "command %q, reference at %q: the result of %q has no value at %q",
 		s.command, b.argumentPath(), s.sources.source(b.From), FormatPointer(b.Path...))
 }
 
 // conversionError reports a part that cannot be encoded in the argument's codec.
 func (s *splicer) conversionError(b *Binding, c codec.Codec, err error) error {
-	return s.invalidArgument(b, "command %q, reference at %q: the result of %q can't be put there as %s: %v",
+	return s.invalidArgument(b, "command %q, reference at %q: cannot convert the result of %q to %s: %v",
 		s.command, b.argumentPath(), s.sources.source(b.From), c.Name(), err)
 }
 

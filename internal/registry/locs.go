@@ -28,7 +28,7 @@ func LocSet(locs []string) ([]string, error) {
 	slices.Sort(set)
 	set = slices.Compact(set)
 	if len(set) > wire.MaxLocs {
-		return nil, fmt.Errorf("%d locs are more than %d", len(set), wire.MaxLocs)
+		return nil, fmt.Errorf("too many locs: %d (limit %d)", len(set), wire.MaxLocs)
 	}
 	for _, loc := range set {
 		if err := CheckName("loc", loc); err != nil {
@@ -43,21 +43,21 @@ func DescribeLocs(locs []string) string {
 	if len(locs) == 0 {
 		return "without locs"
 	}
-	return fmt.Sprintf("with the locs %q", locs)
+	return fmt.Sprintf("with locs %q", locs)
 }
 
 // NotFoundError returns the error for a call that matches no offer. offers lists the locs of each
 // offer of the function; the error names the locs that the closest one lacks.
 func NotFoundError(name string, locs []string, offers [][]string) *rpcerr.Error {
 	if len(offers) == 0 {
-		return rpcerr.New(rpcerr.NotFound, rpcerr.ExecutedNo, "no node offers the function %q", name)
+		return rpcerr.New(rpcerr.NotFound, rpcerr.ExecutedNo, "no node provides function %q", name)
 	}
 	closest := slices.MinFunc(offers, func(a, b []string) int {
 		return cmp.Compare(len(missingLocs(locs, a)), len(missingLocs(locs, b)))
 	})
 	missing := missingLocs(locs, closest)
 	e := rpcerr.New(rpcerr.NotFound, rpcerr.ExecutedNo,
-		"no node offers the function %q %s: the closest offer is %s and lacks %q",
+		"no node provides function %q %s; the closest match, registered %s, lacks %q",
 		name, DescribeLocs(locs), DescribeLocs(closest), missing)
 	e.Details = map[string]any{"missing_locs": missing, "closest_offer": closest}
 	return e

@@ -23,13 +23,13 @@ func IsReserved(name string) bool {
 func CheckName(what, name string) error {
 	switch {
 	case name == "":
-		return fmt.Errorf("the %s is empty", what)
+		return fmt.Errorf("%s is empty", what)
 	case !utf8.ValidString(name):
-		return fmt.Errorf("the %s %q is not valid UTF-8", what, name)
+		return fmt.Errorf("%s %q is not valid UTF-8", what, name)
 	case utf8.RuneCountInString(name) > wire.MaxName:
-		return fmt.Errorf("the %s is longer than %d characters", what, wire.MaxName)
+		return fmt.Errorf("%s is longer than %d characters", what, wire.MaxName)
 	case strings.ContainsFunc(name, unicode.IsControl):
-		return fmt.Errorf("the %s %q has control characters", what, name)
+		return fmt.Errorf("%s %q contains control characters", what, name)
 	}
 	return nil
 }
@@ -42,10 +42,10 @@ func checkMetadata(f *Function) error {
 		limit      int
 	}{{"doc", f.Doc, wire.MaxDoc}, {"signature", f.Typed.String(), wire.MaxSignature}} {
 		if !utf8.ValidString(field.text) {
-			return fmt.Errorf("its %s is not valid UTF-8", field.what)
+			return fmt.Errorf("%s is not valid UTF-8", field.what)
 		}
 		if n := utf8.RuneCountInString(field.text); n > field.limit {
-			return fmt.Errorf("its %s has %d characters; the limit is %d", field.what, n, field.limit)
+			return fmt.Errorf("%s is too long: %d characters (limit %d)", field.what, n, field.limit)
 		}
 	}
 	return nil
@@ -58,10 +58,10 @@ type catalogSize struct{ offers, locs int }
 // checkCapacity returns an error if adding more would exceed the wire limits.
 func (s catalogSize) checkCapacity(more catalogSize) error {
 	if n := s.offers + more.offers; n > wire.MaxOffers {
-		return fmt.Errorf("a node would offer %d functions, more than %d", n, wire.MaxOffers)
+		return fmt.Errorf("too many functions on this node: %d (limit %d)", n, wire.MaxOffers)
 	}
 	if n := s.locs + more.locs; n > wire.MaxEntries {
-		return fmt.Errorf("a node's functions would have %d locs, taken together, more than %d", n, wire.MaxEntries)
+		return fmt.Errorf("too many locs across this node's functions: %d (limit %d)", n, wire.MaxEntries)
 	}
 	return nil
 }

@@ -7,5 +7,5 @@
 // I/O.
 //
 // A Store is safe for concurrent use after [Store.Open]. It holds no lock during file I/O or while
-// it calls its user's callbacks.
+// it runs callbacks.
 package resultstore

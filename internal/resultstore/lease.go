@@ -18,13 +18,13 @@ import (
 
 var (
 	// errFull reports that a value was not stored.
-	errFull = errors.New("no capacity for another lease")
+	errFull = errors.New("cannot store the result")
 
 	// ErrGone reports that a lease has expired, was released or never existed.
-	ErrGone = errors.New("the lease is gone: it was released, or ran out")
+	ErrGone = errors.New("lease was released or has expired")
 )
 
-var errClosed = fmt.Errorf("%w: the store is closed", errFull)
+var errClosed = fmt.Errorf("%w: store is closed", errFull)
 
 // maxReads limits concurrent reads from the spool.
 const maxReads = 4
@@ -108,11 +108,11 @@ func (t *leaseTable) put(v codec.Value, ttl time.Duration, onEnd func()) (wire.T
 		defer t.busy.Done()
 		if err := l.extent.write(t.config.dir, v); err != nil {
 			t.warnOnce.Do(func() {
-				t.config.log.Warn("a leased value could not be written to a file: such values are refused",
+				t.config.log.Warn("a leased value could not be written to a file; sending results to the coordinator instead",
 					"dir", t.config.dir, "err", err)
 			})
 			t.logCloseError(t.releaseExtent(l.extent))
-			return wire.Token{}, fmt.Errorf("%w: its file can't be written", errFull) // omit the path, which peers must not see
+			return wire.Token{}, fmt.Errorf("%w: cannot write the spill file", errFull) // omit the path, which peers must not see
 		}
 		l.value = nil
 	}
@@ -249,7 +249,7 @@ func (t *leaseTable) reserve(l *lease, size int64) error {
 	case t.closed:
 		return errClosed
 	case size > t.config.maxTotal-used:
-		return fmt.Errorf("%w: of %d bytes %d are taken, the value has %d", errFull, t.config.maxTotal, used, size)
+		return fmt.Errorf("%w: limit is %d bytes, %d in use, %d needed", errFull, t.config.maxTotal, used, size)
 	case size <= t.config.maxMemory-t.memory:
 		t.memory += size
 	default:
@@ -265,7 +265,7 @@ func (t *leaseTable) reserveFile(l *lease, size int64) error {
 	}
 	start, ok := t.spool.space.alloc(size)
 	if !ok {
-		return fmt.Errorf("%w: the file has no gap for %d bytes", errFull, size)
+		return fmt.Errorf("%w: spill file has no free range of %d bytes", errFull, size)
 	}
 	t.disk += size
 	t.spool.values++
@@ -283,8 +283,8 @@ func (t *leaseTable) read(e *extent) (codec.Value, error) {
 	t.logCloseError(t.releaseExtent(e))
 	if err != nil {
 		// err contains the file's path, which peers must not see.
-		t.config.log.Error("a leased value could not be read from its file", "err", err)
-		return codec.Value{}, fmt.Errorf("its file can't be read: %w", ErrGone)
+		t.config.log.Error("cannot read a leased value from the spill file", "err", err)
+		return codec.Value{}, fmt.Errorf("cannot read the spill file: %w", ErrGone)
 	}
 	return v, nil
 }
@@ -315,6 +315,6 @@ func (t *leaseTable) unref(e *extent) bool {
 
 func (t *leaseTable) logCloseError(err error) {
 	if err != nil {
-		t.config.log.Warn("the file of leased values is left behind", "err", err)
+		t.config.log.Warn("cannot remove the spill file of leased values", "err", err)
 	}
 }

@@ -1,16 +1,16 @@
-// Package route selects the node that runs a call. It tracks what each node offers and
-// how its recent calls went, and picks a matching node with a short expected wait.
+// Package route selects the node that runs a call. It tracks each node's functions,
+// latency and error rate, and picks a matching node with a low expected latency.
 //
 // The package does no I/O, starts no goroutines and reads time only from [Local.Clock].
 //
 // # Model
 //
-// A [Node] offers functions, each with a set of locs (labels for the data or device that
+// A [Node] provides functions, each with a set of locs (labels for the data or device that
 // the function uses). A node may also have resources: locs that apply to all its
 // functions. A [Target] is one function with particular locs on one node, and its
 // [Health] summarizes recent calls. A [Table] holds the targets from the catalogs of all
 // remote nodes, indexed by function, then by loc set, then grouped by resources. It does
-// not store the offers of the [Local] node, but looks them up on demand.
+// not store the functions of the [Local] node, but looks them up on demand.
 //
 // A [Query] names a function and the locs that a call requires. A target matches if its
 // own locs and its node's resources cover them. The candidates are the matching targets
@@ -21,8 +21,8 @@
 //     most bytes wins.
 //   - Otherwise the less loaded of two candidates wins: the local one and a random remote
 //     one, or two random remote ones if there is no local candidate. Load is (calls in
-//     flight + 1) × latency, with a penalty for the higher error rate. The loser
-//     still gets the call now and then, so that a target that has recovered is noticed.
+//     flight + 1) × latency, with a penalty for the higher error rate. The other
+//     candidate still gets an occasional call, so that its recovery is detected.
 //
 // # Invariants
 //
@@ -32,12 +32,12 @@
 //     counters. Target slices are append-only and are copied on removal.
 //   - An update invalidates the affected cache entries under the table's lock, so later
 //     choices never see a stale route.
-//   - Queries for functions that no node offers retain no memory.
+//   - Queries for functions that no node provides retain no memory.
 //
 // # Performance
 //
 // With a thousand nodes, a cached choice takes about 50 ns, mostly CPU cache misses and
 // one random number. The route cache holds 16 lists of up to four locs per function.
 // Other queries search the table in about 300 ns. Neither path allocates. The cost of a
-// delta depends only on its size. An offer takes about 100 bytes.
+// delta depends only on its size. A target takes about 100 bytes.
 package route

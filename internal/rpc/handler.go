@@ -66,7 +66,7 @@ func (p *Peer) beforeHello(head wire.FrameHeader) {
 		// These frames refer to calls, and there are none yet. Ignore them: two ends that
 		// respond to responses would loop forever.
 	default:
-		p.SendError(head.ID, wire.Failure(wire.InvalidRequest, "no", "the first frame of a link must be HELLO, not %v", head.Kind))
+		p.SendError(head.ID, wire.Failure(wire.InvalidRequest, "no", "first frame on a connection must be HELLO, not %v", head.Kind))
 	}
 }
 
@@ -105,7 +105,7 @@ func (p *Peer) dispatch(head wire.FrameHeader, body, frame []byte, owned bool) {
 		}
 	default:
 		if head.Flags&wire.FlagIgnorable == 0 {
-			p.SendError(head.ID, wire.Failure(wire.InvalidRequest, "no", "unknown kind of frame: %v", head.Kind))
+			p.SendError(head.ID, wire.Failure(wire.InvalidRequest, "no", "unknown frame kind: %v", head.Kind))
 		}
 	}
 }
@@ -143,18 +143,18 @@ func (p *Peer) Oversized(_ link.Kind, frame []byte, size int64) {
 	}
 	switch head.Kind {
 	case wire.KindResult, wire.KindError:
-		e := wire.Failure(wire.ResourceExhausted, "yes", "the answer has %d bytes, more than this end takes: see WithMaxMessageBytes and Config.MaxMessageBytes", size)
+		e := wire.Failure(wire.ResourceExhausted, "yes", "response of %d bytes exceeds the receiver's limit; raise WithMaxMessageBytes or Config.MaxMessageBytes", size)
 		e.Details[wire.DetailLimit] = "message_bytes"
 		p.endCall(head.ID, e)
 	case wire.KindHello:
-		p.Reject(wire.Failure(wire.ResourceExhausted, "no", "a HELLO of %d bytes, more than this end takes: see Config.MaxMessageBytes", size))
+		p.Reject(wire.Failure(wire.ResourceExhausted, "no", "HELLO of %d bytes exceeds the receiver's limit; raise Config.MaxMessageBytes", size))
 	case wire.KindItem:
-		e := wire.Failure(wire.ResourceExhausted, "yes", "an item has %d bytes, more than this end takes: see WithMaxMessageBytes and Config.MaxMessageBytes", size)
+		e := wire.Failure(wire.ResourceExhausted, "yes", "stream item of %d bytes exceeds the receiver's limit; raise WithMaxMessageBytes or Config.MaxMessageBytes", size)
 		e.Details[wire.DetailLimit] = "message_bytes"
 		p.failCall(head.ID, e)
 	default:
 		if p.oversized.CompareAndSwap(false, true) {
-			p.warn("frame over the limit discarded; further ones of this link are not logged", "kind", head.Kind.String(), "bytes", size)
+			p.warn("oversized frame discarded (logged once per connection)", "kind", head.Kind.String(), "bytes", size)
 		}
 		p.owner.Oversized(head, size)
 	}
@@ -174,10 +174,10 @@ func (p *Peer) Malformed(frame []byte, err error) {
 		p.SendError(head.ID, wireError(err))
 	case wire.KindResult, wire.KindError:
 		p.warnOnce(err)
-		p.endCall(head.ID, wire.Failure(wire.Internal, "maybe", "the answer of %s can't be read: %w", p.Link.RemoteAddr(), err))
+		p.endCall(head.ID, wire.Failure(wire.Internal, "maybe", "cannot read response from %s: %w", p.Link.RemoteAddr(), err))
 	case wire.KindItem, wire.KindEvent:
 		p.warnOnce(err)
-		p.failCall(head.ID, wire.Failure(wire.Internal, "maybe", "the stream of %s can't be read: %w", p.Link.RemoteAddr(), err))
+		p.failCall(head.ID, wire.Failure(wire.Internal, "maybe", "cannot read stream from %s: %w", p.Link.RemoteAddr(), err))
 	case wire.KindHello:
 		p.Reject(wireError(err))
 	default:
@@ -194,7 +194,7 @@ func (p *Peer) rejectMalformed(err error) {
 // warnOnce logs the first malformed frame of a link.
 func (p *Peer) warnOnce(err error) {
 	if p.malformed.CompareAndSwap(false, true) {
-		p.warn("malformed frame; further ones of this link are not logged", "err", err)
+		p.warn("malformed frame (logged once per connection)", "err", err)
 	}
 }
 
@@ -221,7 +221,7 @@ func (p *Peer) onLinkError(head wire.FrameHeader, body []byte) {
 	}
 	e := response.Error
 	if p.rejection.CompareAndSwap(nil, e) && p.Accepted() { // during the handshake, AwaitHandshake returns it
-		p.warn("the other end complains", "code", int(e.Code), "err", e.Message)
+		p.warn("peer reported an error", "code", int(e.Code), "err", e.Message)
 	}
 }
 

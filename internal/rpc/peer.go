@@ -1,4 +1,4 @@
-// Package rpc implements the binary protocol on a framed link: the HELLO handshake,
+// Package rpc implements the binary protocol on a framed connection: the HELLO handshake,
 // request multiplexing, cancellation, flow-controlled streams and relaying.
 //
 // A [Peer] sends requests and matches responses to them. It passes incoming requests and
@@ -225,7 +225,7 @@ func (p *Peer) SendHello(ctx context.Context, h *wire.Hello) error {
 // onHello handles the peer's HELLO.
 func (p *Peer) onHello(body []byte) {
 	if p.helloReceived {
-		p.rejectMalformed(wire.Failure(wire.InvalidRequest, "no", "a second HELLO: each end of a link sends one"))
+		p.rejectMalformed(wire.Failure(wire.InvalidRequest, "no", "duplicate HELLO: send only one per connection"))
 		return
 	}
 	p.helloReceived = true
@@ -235,7 +235,7 @@ func (p *Peer) onHello(body []byte) {
 		return
 	}
 	if !slices.Contains(h.Versions, protocolVersion) {
-		p.Reject(wire.Failure(wire.InvalidRequest, "no", "no version in common: this end has %d, the other %v", protocolVersion, h.Versions))
+		p.Reject(wire.Failure(wire.InvalidRequest, "no", "no common protocol version: receiver supports %d, sender supports %v", protocolVersion, h.Versions))
 		return
 	}
 	p.remoteHello = h
@@ -280,7 +280,7 @@ func (p *Peer) AwaitHandshake(ctx context.Context) error {
 	if p.Accepted() { // raced with ctx: calls may already use the link
 		return nil
 	}
-	return wire.Failure(wire.Unavailable, "no", "no HELLO came from %s: %w", p.Link.RemoteAddr(), context.Cause(ctx))
+	return wire.Failure(wire.Unavailable, "no", "no HELLO received from %s: %w", p.Link.RemoteAddr(), context.Cause(ctx))
 }
 
 // ExpectHello closes the link unless the handshake completes in time. The caller must stop
@@ -288,7 +288,7 @@ func (p *Peer) AwaitHandshake(ctx context.Context) error {
 func (p *Peer) ExpectHello(within time.Duration) *time.Timer {
 	return time.AfterFunc(within, func() {
 		if !p.Accepted() {
-			p.Link.BeginClose(link.StatusPolicy, "no HELLO came in time")
+			p.Link.BeginClose(link.StatusPolicy, "timed out waiting for HELLO")
 		}
 	})
 }

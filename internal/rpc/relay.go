@@ -49,7 +49,7 @@ func (p *Peer) Forward(x *RelayState, id uint64, r *wire.Request, from *link.Lin
 
 // errTooLarge means that a request cannot be forwarded. The client gets the error of
 // [Peer.Do] instead.
-var errTooLarge = errors.New("the other end takes no message of this size")
+var errTooLarge = errors.New("message exceeds the peer's size limit")
 
 // Abandon unregisters a forwarded request and, if notify is set, sends a CANCEL. It
 // returns false if the response was already claimed.

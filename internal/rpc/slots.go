@@ -51,7 +51,7 @@ func (s *slotTable[T]) put(v T) (id uint64, err error) {
 	}
 	if len(s.free) == 0 {
 		if int64(len(s.slots)) >= s.limit {
-			return 0, fmt.Errorf("%w: the limit is %d", errSlotsFull, s.limit)
+			return 0, fmt.Errorf("%w (limit %d)", errSlotsFull, s.limit)
 		}
 		s.free = append(s.free, uint32(len(s.slots)))
 		s.slots = append(s.slots, slot[T]{})

@@ -7,9 +7,9 @@ import (
 
 // ContextError converts the result of a context's Err method.
 func ContextError(err error, executed Executed) *Error {
-	code, message := Canceled, "the caller gave up"
+	code, message := Canceled, "call canceled by the caller"
 	if errors.Is(err, context.DeadlineExceeded) {
-		code, message = DeadlineExceeded, "the deadline passed before the call ended"
+		code, message = DeadlineExceeded, "call timed out"
 	}
 	return &Error{Code: code, Message: message, Executed: executed, Cause: err}
 }

@@ -29,7 +29,37 @@ func New(code Code, executed Executed, format string, args ...any) *Error {
 	if _, several := err.(interface{ Unwrap() []error }); several {
 		cause = err
 	}
-	return &Error{Code: code, Message: err.Error(), Executed: executed, Cause: cause}
+	message := err.Error()
+	if cause != nil {
+		message = trimNestedPrefixes(message, code)
+	}
+	return &Error{Code: code, Message: message, Executed: executed, Cause: cause}
+}
+
+// prefix starts the text of every error of this module.
+const prefix = "mpreg: "
+
+// trimNestedPrefixes prepares the text of a wrapped error for use as the message of an Error with
+// the given code. It removes each nested error's prefix, and its code if that is the same, because
+// [Error.Error] prints both. A nested error starts the text or a line, or follows ": ".
+func trimNestedPrefixes(text string, code Code) string {
+	if !strings.Contains(text, prefix) {
+		return text
+	}
+	var b strings.Builder
+	for {
+		before, after, found := strings.Cut(text, prefix)
+		b.WriteString(before)
+		if !found {
+			return b.String()
+		}
+		if s := b.String(); s == "" || strings.HasSuffix(s, ": ") || strings.HasSuffix(s, "\n") {
+			text = strings.TrimPrefix(after, code.String()+": ")
+		} else {
+			b.WriteString(prefix)
+			text = after
+		}
+	}
 }
 
 // From returns the internal, public or wire error in err's tree as an *Error. It wraps any other
@@ -41,7 +71,7 @@ func From(err error) *Error {
 	if w, ok := errors.AsType[*wire.Error](err); ok {
 		return FromWire(w)
 	}
-	return &Error{Code: Internal, Message: err.Error(), Cause: err}
+	return &Error{Code: Internal, Message: trimNestedPrefixes(err.Error(), Internal), Cause: err}
 }
 
 // Error returns the code, message, location and execution status.

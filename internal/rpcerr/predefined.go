@@ -8,7 +8,7 @@ import (
 )
 
 // ErrNotServing rejects work that arrives before the node is serving.
-var ErrNotServing = New(Unavailable, ExecutedNo, "the node does not serve yet")
+var ErrNotServing = New(Unavailable, ExecutedNo, "node is not serving yet")
 
 // ErrClosed is the value of mpreg.ErrClosed.
 var ErrClosed = errors.New("mpreg: client is closed")
@@ -17,7 +17,7 @@ var ErrClosed = errors.New("mpreg: client is closed")
 var ErrTokenExpired = errors.New("the token has expired")
 
 // ErrStreamRetried is returned to an interceptor that repeats a stream that completed successfully.
-var ErrStreamRetried error = New(Internal, ExecutedYes, "an interceptor sends a stream again of which items have come")
+var ErrStreamRetried error = New(Internal, ExecutedYes, "interceptor retried a stream that had already sent items")
 
 // Keys of Error.Details, in addition to those of package wire.
 const (
@@ -35,9 +35,9 @@ const DrainedReason = "drained"
 func LinkLostError(cause error) *Error {
 	closed, ok := errors.AsType[*link.CloseError](cause)
 	if ok && closed.Code == link.StatusGoingAway && closed.Reason == DrainedReason {
-		return New(Unavailable, ExecutedNo, "the node stopped before it took the request: %w", cause)
+		return New(Unavailable, ExecutedNo, "node shut down before accepting the request: %w", cause)
 	}
-	return New(Unavailable, ExecutedMaybe, "the link was lost before the answer came: %w", cause)
+	return New(Unavailable, ExecutedMaybe, "connection lost before the response arrived: %w", cause)
 }
 
 // LimitError returns a ResourceExhausted error whose details hold a limit's name and value.
@@ -48,22 +48,22 @@ func LimitError(limit string, value int64, executed Executed, format string, arg
 }
 
 // InFlightError returns the LimitError for work rejected under load. what follows the value in the
-// message, as in "requests are running on this node".
+// message, as in "requests running on this node".
 func InFlightError(limit string, value int64, what string) *Error {
-	return LimitError(limit, value, ExecutedNo, "%d %s already, which is the limit: try again later", value, what)
+	return LimitError(limit, value, ExecutedNo, "in-flight limit reached (%d %s); retry later", value, what)
 }
 
 // ClientBudgetExhausted returns a copy of failure that says that the client's retry budget
 // prevented a retry.
 func ClientBudgetExhausted(failure *Error) *Error {
 	e := failure.WithDetail(detailRetryBudget, "exhausted")
-	e.Message += "; it was not tried again, because the client's retry budget is exhausted: too many calls fail"
+	e.Message += "; not retried: the client's retry budget is exhausted because too many calls are failing"
 	return e
 }
 
 // NodeBudgetExhausted returns a copy of e that says that the node's retry budget prevented a retry.
 func NodeBudgetExhausted(e *Error) *Error {
 	c := e.WithDetail(detailRetryBudget, "exhausted")
-	c.Message += "; it was not tried elsewhere, because the retry budget is exhausted: too many calls fail"
+	c.Message += "; not retried: the node's retry budget is exhausted because too many calls are failing"
 	return c
 }

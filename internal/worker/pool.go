@@ -96,7 +96,7 @@ func (p *Pool) Unregister(w *Worker, offers []wire.WorkerOffer) {
 
 // Disconnect withdraws the functions of w, fails its calls, and returns how many there were.
 func (p *Pool) Disconnect(w *Worker, cause error) int {
-	lost := rpcerr.New(rpcerr.Unavailable, rpcerr.ExecutedMaybe, "the worker that ran the function is gone: %w", cause)
+	lost := rpcerr.New(rpcerr.Unavailable, rpcerr.ExecutedMaybe, "worker disconnected during the call: %w", cause)
 	w.mu.Lock()
 	w.disconnected = lost
 	calls := w.calls
@@ -159,7 +159,7 @@ func (p *Pool) checkOffers(tx *registry.Tx, w *Worker, offers []workerOffer, cap
 		g := p.groups[existing]
 		if g == nil {
 			return rpcerr.New(rpcerr.InvalidRequest, rpcerr.ExecutedNo,
-				"the function %q %s is the node's own: offer it with other locs", o.Function, registry.DescribeLocs(o.Locs))
+				"function %q %s is already registered by the node itself; use different locs", o.Function, registry.DescribeLocs(o.Locs))
 		}
 		if _, in := w.groups[g]; !in {
 			perWorker++
@@ -171,9 +171,9 @@ func (p *Pool) checkOffers(tx *registry.Tx, w *Worker, offers []workerOffer, cap
 			"%w", err).WithDetail(wire.DetailLimit, "offers_of_node")
 	}
 	return cmp.Or(
-		checkLimit("offers_per_link", "functions of the worker", int64(perWorker), maxWorkerOffers),
-		checkLimit("offers_of_workers", "functions of workers", int64(len(p.groups)+newOffers), maxGroups),
-		checkLimit("offer_bytes", "bytes of names, locs and docs of what workers offer", size, capacity),
+		checkLimit("offers_per_link", "functions from this worker", int64(perWorker), maxWorkerOffers),
+		checkLimit("offers_of_workers", "functions from all workers", int64(len(p.groups)+newOffers), maxGroups),
+		checkLimit("offer_bytes", "bytes of worker function names, locs and docs", size, capacity),
 	)
 }
 
@@ -200,5 +200,5 @@ func checkLimit(name, what string, n, limit int64) *rpcerr.Error {
 		return nil
 	}
 	return rpcerr.LimitError(name, limit, rpcerr.ExecutedNo,
-		"there would be %d %s, and the bound %s is %d", n, what, name, limit)
+		"registering would result in %d %s; the %s limit is %d", n, what, name, limit)
 }

@@ -45,7 +45,7 @@ func (g *group) acquire(ctx context.Context, req slotRequest) slot {
 	if capacity := admission.QueueFactor * busy; g.waiting.Len() >= capacity {
 		g.mu.Unlock()
 		e := rpcerr.LimitError("max_concurrent", int64(busy), rpcerr.ExecutedNo,
-			"the workers of the function run %d calls already and %d wait, which are their bounds: try again, or elsewhere", busy, capacity)
+			"worker concurrency limit reached (%d running, %d queued); retry later", busy, capacity)
 		return slot{err: e.WithDetail("queued", int64(capacity))}
 	}
 	w := &waitingCall{req, make(chan slot, 1)}
@@ -117,7 +117,7 @@ func (g *group) tryAcquire(req slotRequest, waited bool) (found slot, busy int) 
 		return slot{err: full}, 0
 	default:
 		return slot{err: rpcerr.New(rpcerr.NotFound, rpcerr.ExecutedNo,
-			"the function %q was withdrawn a moment ago by the last worker that had it %s: try again", g.name, registry.DescribeLocs(g.locs))}, 0
+			"function %q %s was just unregistered by its last worker; retry the call", g.name, registry.DescribeLocs(g.locs))}, 0
 	}
 }
 
