@@ -28,7 +28,7 @@ func Bind[F any](c *Client, fn string, stub *F) error {
 			"or a func(context.Context, A...) iter.Seq2[R, error], got %s", fn, t)
 	}
 	if stub == nil {
-		return fmt.Errorf("mpreg: binding %q: the pointer to the function variable is nil", fn)
+		return fmt.Errorf("mpreg: binding %q: stub is a nil pointer", fn)
 	}
 	reflect.ValueOf(stub).Elem().Set(reflect.MakeFunc(t, func(in []reflect.Value) []reflect.Value {
 		ctx, _ := reflect.TypeAssert[context.Context](in[0])

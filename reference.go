@@ -56,7 +56,7 @@ func (r *Ref) ref() (Ref, bool) {
 	return *r, true
 }
 
-var errOtherRequest = newError(InvalidRequest, ExecutedNo, "an argument or Return has a command of another request")
+var errOtherRequest = newError(InvalidRequest, ExecutedNo, "an argument or Return refers to a command of another request")
 
 // A reference may appear anywhere in an argument, even in a struct field that only the
 // codec can encode. Command and Ref therefore marshal to an unguessable placeholder string,
@@ -182,7 +182,7 @@ func (e *argumentEncoder) references(place string, arg Value) (Value, error) {
 		spans = codec.JSON{}.FindAll(data, paths)
 	}
 	if slices.Contains(spans, codec.Span{}) {
-		return Value{}, errors.New("a command stands where no reference can lead")
+		return Value{}, errors.New("a Command or Ref is at a position that a reference cannot address")
 	}
 	slices.SortFunc(spans, func(a, b codec.Span) int { return cmp.Compare(a.Start, b.Start) })
 	var out []byte

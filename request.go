@@ -95,7 +95,7 @@ func (r *Request) MarshalJSON() ([]byte, error) {
 // the node is too old to support Explain.
 func (c *Client) Explain(ctx context.Context, r *Request) ([]Placement, error) {
 	if r == nil {
-		return nil, newError(InvalidRequest, ExecutedNo, "the request is nil")
+		return nil, newError(InvalidRequest, ExecutedNo, "request is nil")
 	}
 	out, _, err := r.encode(codec.JSON{}, c.call.locs)
 	if err != nil {
@@ -161,7 +161,7 @@ func (r *Request) encode(c codec.Codec, locs []string) (*wire.Request, []string,
 
 func (r *Request) encodeParsed(locs []string) (*wire.Request, []string, error) {
 	if len(r.commands) > 0 {
-		return nil, nil, newError(InvalidRequest, ExecutedNo, "commands can't be added to a request that was parsed")
+		return nil, nil, newError(InvalidRequest, ExecutedNo, "cannot add commands to a parsed request")
 	}
 	out := *r.parsed
 	out.ReturnIntermediate = out.ReturnIntermediate || r.intermediate

@@ -103,12 +103,12 @@ func Get[T any](r *Response, c *Command) (T, error) {
 // Value returns the encoded result of a command. Its errors are those of [Get].
 func (r *Response) Value(c *Command) (Value, error) {
 	if c.request != r.request || c.index >= len(r.names) {
-		return Value{}, newError(NotFound, ExecutedYes, "the command was not part of the request when it was sent").
+		return Value{}, newError(NotFound, ExecutedYes, "command was not part of the request when it was sent").
 			at("", c.function, "")
 	}
 	v, ok := r.Results[r.names[c.index]]
 	if !ok {
-		return Value{}, newError(NotFound, ExecutedYes, "the result was not returned, as other commands use it: ask for it with Return").
+		return Value{}, newError(NotFound, ExecutedYes, "intermediate result was not returned: pass the command to Request.Return").
 			at(r.names[c.index], c.function, "")
 	}
 	return v, nil

@@ -78,15 +78,15 @@ func TestDecide(t *testing.T) {
 		{"billing", "invoice.pay", []string{"eu"}, true, `"billing" may call invoice.*`},
 		{"billing", "invoice.pay", []string{"eu", "test-1"}, true, `"billing" may call invoice.*`},
 		{"billing", "invoice.pay", nil, true, `"billing" may call invoice.*`},
-		{"billing", "invoice.pay", []string{"eu", "us"}, false, `"billing" may call at eu, test-*, and the function is at us`},
+		{"billing", "invoice.pay", []string{"eu", "us"}, false, `"billing" may call only at eu, test-*, but the function is at us`},
 		{"billing", "invoice", []string{"eu"}, false, `"billing" may call only invoice.*, echo`},
 		{"billing", "mpreg.status", []string{"eu"}, false, `"billing" may call only invoice.*, echo`},
-		{"billing", "mpreg.describe", nil, true, "every caller may look up what it may call"},
-		{"nodes", "echo", nil, false, `"nodes" may call nothing: its entry has no call`},
+		{"billing", "mpreg.describe", nil, true, "every caller may list and describe the functions that it may call"},
+		{"nodes", "echo", nil, false, `"nodes" may not call any function: its entry has no call list`},
 		{"ops", "anything", []string{"us"}, true, `"ops" may call *`},
-		{"ops", "mpreg.requests", nil, false, `does not name it`}, // it shows what other callers do
+		{"ops", "mpreg.requests", nil, false, `must name it explicitly`}, // it shows what other callers do
 		{"status", "mpreg.status", nil, true, `"status" may call mpreg.*`},
-		{"status", "mpreg.requests", nil, false, `the entry of "status" does not name it`},
+		{"status", "mpreg.requests", nil, false, `the call list of "status" must name it explicitly`},
 		{"watch", "mpreg.requests", nil, true, `"watch" may call mpreg.requests`},
 		{"", "echo", nil, false, `is called ""`},
 	} {
@@ -133,15 +133,15 @@ func TestIdentify(t *testing.T) {
 func TestFilesThatCantWork(t *testing.T) {
 	entry := "[[caller]]\nname = \"a\"\n"
 	for text, want := range map[string]string{
-		"[[caller]]\ntoken = \"x\"":                                     "it has no name",
+		"[[caller]]\ntoken = \"x\"":                                     "name is required",
 		entry:                                                           "no token, certificate or claims",
-		entry + "token = \"secret\"":                                    "mpreg token makes both",
-		entry + "token = 7":                                             "mpreg token makes both",
+		entry + "token = \"secret\"":                                    "mpreg token generates a token and its hash",
+		entry + "token = 7":                                             "mpreg token generates a token and its hash",
 		entry + "certificate = \"*\"":                                   "may be any",
-		entry + "certificate = \"a\"\ncal = [\"x\"]":                    "line 4: there is no setting caller.cal",
+		entry + "certificate = \"a\"\ncal = [\"x\"]":                    "line 4: unknown setting caller.cal",
 		entry + "certificate = \"a\"\nrate = \"secret\"":                "line 4",
 		entry + "certificate = \"a\"\nrate = -1":                        "must not be negative",
-		entry + "certificate = \"a\"\n" + entry + "certificate = \"b\"": "another caller has this name",
+		entry + "certificate = \"a\"\n" + entry + "certificate = \"b\"": "duplicate caller name",
 		entry + "claims = {sub = \"a\"}":                                "say in [jwt]",
 		"token = \"secret":                                              "line 1",
 		"[jwt]\nissuer = \"a\"":                                         "all three",

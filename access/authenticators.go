@@ -37,10 +37,10 @@ func JWT(issuedBy, audience, keys string, identity func(claims map[string]any) (
 func Certificate(name string, identity mpreg.Identity) mpreg.Authenticator {
 	return func(_ context.Context, c mpreg.Credentials) (mpreg.Identity, error) {
 		if c.TLS == nil || len(c.TLS.VerifiedChains) == 0 {
-			return mpreg.Identity{}, errors.New("it has shown no certificate")
+			return mpreg.Identity{}, errors.New("no client certificate presented")
 		}
 		if shown := c.TLS.PeerCertificates[0]; !isNamed(shown, name) {
-			return mpreg.Identity{}, fmt.Errorf("the certificate of %s is not that of %s", shown.Subject, name)
+			return mpreg.Identity{}, fmt.Errorf("certificate %s does not match %s", shown.Subject, name)
 		}
 		return identity, nil
 	}

@@ -62,7 +62,7 @@ func read(name string) (*policy, error) {
 	if d.JWT == nil {
 		for _, c := range d.Caller {
 			if len(c.Claims) > 0 {
-				return nil, fmt.Errorf("%s: the caller %q is known by the claims of a JWT: say in [jwt] which tokens are accepted", name, c.Name)
+				return nil, fmt.Errorf("%s: caller %q has claims, which require a [jwt] table with issuer, audience and keys", name, c.Name)
 			}
 		}
 		return p, nil
@@ -79,7 +79,7 @@ func explained(err error) error {
 	if unknown, ok := errors.AsType[*toml.StrictMissingError](err); ok {
 		first := unknown.Errors[0]
 		row, _ := first.Position()
-		return fmt.Errorf("line %d: there is no setting %s", row, strings.Join(first.Key(), "."))
+		return fmt.Errorf("line %d: unknown setting %s", row, strings.Join(first.Key(), "."))
 	}
 	if wrong, ok := errors.AsType[*toml.DecodeError](err); ok {
 		row, column := wrong.Position()
@@ -91,10 +91,10 @@ func explained(err error) error {
 // add checks an entry, and takes it in.
 func (p *policy) add(c *caller) error {
 	if c.Name == "" {
-		return errors.New("it has no name")
+		return errors.New("name is required")
 	}
 	if p.byName[c.Name] != nil {
-		return errors.New("another caller has this name")
+		return errors.New("duplicate caller name")
 	}
 	tokens, ok := c.Token.([]any)
 	if !ok && c.Token != nil {
@@ -107,19 +107,19 @@ func (p *policy) add(c *caller) error {
 			return err
 		}
 		if other := p.holder(h); other != nil {
-			return fmt.Errorf("the caller %q has the same token", other.Name)
+			return fmt.Errorf("token is already used by caller %q", other.Name)
 		}
 		c.tokens = append(c.tokens, h)
 	}
 	switch {
 	case len(c.tokens) == 0 && c.Certificate == "" && len(c.Claims) == 0:
-		return errors.New("it has no token, certificate or claims by which it would be known")
+		return errors.New("one of token, certificate or claims is required")
 	case c.Rate < 0 || c.Burst < 0:
-		return errors.New("its rate and burst must not be negative")
+		return errors.New("rate and burst must not be negative")
 	case c.Burst > 0 && c.Rate == 0:
-		return errors.New("it has a burst, and no rate")
+		return errors.New("burst requires rate")
 	case c.Certificate != "" && strings.Trim(c.Certificate, "*. ") == "":
-		return errors.New("its certificate may be any: write a name, such as CN=billing or *.example.com")
+		return errors.New("certificate pattern matches every certificate: use a name such as CN=billing or *.example.com")
 	}
 	p.byName[c.Name] = c
 	p.callers = append(p.callers, c)
@@ -130,7 +130,7 @@ func parseHash(text string) (h hash, err error) {
 	digits, ok := strings.CutPrefix(text, "sha256:")
 	data, err := hex.DecodeString(digits)
 	if !ok || err != nil || len(data) != len(h) {
-		return h, errors.New("a token stands here as its hash, sha256: and 64 digits: mpreg token makes both")
+		return h, errors.New("invalid token hash: want sha256: followed by 64 hex digits (mpreg token generates a token and its hash)")
 	}
 	return hash(data), nil
 }

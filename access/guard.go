@@ -69,7 +69,7 @@ func (g *guard) authorize(ctx context.Context, inv *mpreg.Invocation) error {
 		return mpreg.Errorf(mpreg.PermissionDenied, "%s", v.why)
 	}
 	if !g.withinRate(p.byName[name]) {
-		return mpreg.Errorf(mpreg.ResourceExhausted, "%q calls more than %v times a second", name, p.byName[name].Rate)
+		return mpreg.Errorf(mpreg.ResourceExhausted, "rate limit exceeded for %q (%v calls per second)", name, p.byName[name].Rate)
 	}
 	if firstMatch(p.audit, inv.Function) != "" {
 		g.audit.write(ctx, "call allowed", &info, inv.Function, v.reason())

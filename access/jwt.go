@@ -44,7 +44,7 @@ type key struct {
 // reader reads the keys. Their file lies beside the access file, unless its name is a full path.
 func (i *issuer) reader(dir string) (*tokenReader, error) {
 	if i.Issuer == "" || i.Audience == "" || i.Keys == "" {
-		return nil, errors.New("issuer, audience and keys are needed, all three")
+		return nil, errors.New("issuer, audience and keys are all required")
 	}
 	name := i.Keys
 	if !filepath.IsAbs(name) {
@@ -92,14 +92,14 @@ func parseKeys(text []byte) (keys []key, err error) {
 	for block, rest := pem.Decode(text); block != nil; block, rest = pem.Decode(rest) {
 		value, err := x509.ParsePKIXPublicKey(block.Bytes)
 		if err != nil {
-			return nil, fmt.Errorf("%s is no public key: %w", block.Type, err)
+			return nil, fmt.Errorf("PEM block %s is not a public key: %w", block.Type, err)
 		}
 		if keys, err = appendKey(keys, "", value); err != nil {
 			return nil, err
 		}
 	}
 	if len(keys) == 0 {
-		return nil, errors.New("it has no keys: want a JWKS, or public keys in PEM form")
+		return nil, errors.New("no keys found: want a JWKS or PEM-encoded public keys")
 	}
 	return keys, nil
 }
@@ -115,12 +115,12 @@ func appendKey(keys []key, id string, value any) ([]key, error) {
 	case []byte:
 		algorithm = "HS256"
 		if len(k) < 32 {
-			return nil, errors.New("a key of HS256 has at least 32 bytes, or others can guess it")
+			return nil, errors.New("HS256 key is too short: want at least 32 bytes")
 		}
 	case *rsa.PublicKey:
 		algorithm = "RS256"
 		if k.N.BitLen() < 2048 {
-			return nil, errors.New("a key of RS256 has at least 2,048 bits")
+			return nil, errors.New("RS256 key is too short: want at least 2,048 bits")
 		}
 	case ed25519.PublicKey:
 		algorithm = "EdDSA"
@@ -130,7 +130,7 @@ func appendKey(keys []key, id string, value any) ([]key, error) {
 		}
 	}
 	if algorithm == "" {
-		return nil, errors.New("it has a key that is for none of HS256, ES256, EdDSA and RS256")
+		return nil, errors.New("unsupported key type: want a key for HS256, ES256, EdDSA or RS256")
 	}
 	return append(keys, key{id, algorithm, value}), nil
 }
@@ -142,7 +142,7 @@ type claims jwt.MapClaims
 func (r *tokenReader) read(token string) (c claims, until int64, err error) {
 	found := jwt.MapClaims{}
 	if _, err := r.parser.ParseWithClaims(token, found, r.keysFor); err != nil {
-		return nil, 0, fmt.Errorf("the token is none of the file's, and no valid JWT: %w", err)
+		return nil, 0, fmt.Errorf("token is neither a known token nor a valid JWT: %w", err)
 	}
 	expires, err := found.GetExpirationTime()
 	if err != nil {
@@ -161,7 +161,7 @@ func (r *tokenReader) keysFor(token *jwt.Token) (any, error) {
 		}
 	}
 	if len(set.Keys) == 0 {
-		return nil, fmt.Errorf("the keys have none for the algorithm %s with the id %q", token.Method.Alg(), id)
+		return nil, fmt.Errorf("no key for algorithm %s with key ID %q", token.Method.Alg(), id)
 	}
 	return set, nil
 }

@@ -60,7 +60,7 @@ func TestGateway(t *testing.T) {
 		wants string
 	}{
 		{"invoice.pay", []string{"eu"}, 0, nil, "invoice.pay"},
-		{"invoice.pay", []string{"us"}, mpreg.PermissionDenied, nil, "may call at eu"},
+		{"invoice.pay", []string{"us"}, mpreg.PermissionDenied, nil, "may call only at eu"},
 		{"rows", []string{"eu"}, mpreg.PermissionDenied, nil, "may call only invoice.*"},
 		{"mpreg.status", nil, mpreg.PermissionDenied, nil, "may call only invoice.*"},
 		{"mpreg.describe", nil, 0, []any{"invoice.pay"}, "invoice.pay"},

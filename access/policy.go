@@ -56,17 +56,17 @@ func (p *policy) identify(token string, certificate *x509.Certificate) (known, e
 				return known{c, claims.texts(), until}, nil
 			}
 		}
-		return known{}, fmt.Errorf("no caller in %s has the claims of this token", p.name)
+		return known{}, fmt.Errorf("no caller in %s matches the claims of this token", p.name)
 	}
 	if certificate == nil {
-		return known{}, errors.New("it has shown neither a token nor a certificate")
+		return known{}, errors.New("no token or client certificate presented")
 	}
 	for _, c := range p.callers {
 		if c.Certificate != "" && isNamed(certificate, c.Certificate) {
 			return known{caller: c}, nil
 		}
 	}
-	return known{}, fmt.Errorf("no caller in %s has the certificate of %s", p.name, certificate.Subject)
+	return known{}, fmt.Errorf("no caller in %s matches certificate %s", p.name, certificate.Subject)
 }
 
 // isNamed reports whether a certificate is for a name: a part of its subject, such as
@@ -100,28 +100,28 @@ func (v *verdict) reason() string {
 }
 
 // lookup is the verdict for functions that tell a caller what it may call.
-var lookup = verdict{allowed: true, why: "every caller may look up what it may call"}
+var lookup = verdict{allowed: true, why: "every caller may list and describe the functions that it may call"}
 
 // decide says whether a caller may call a function that is offered with some locs.
 func (p *policy) decide(name, function string, locs []string) verdict {
 	c := p.byName[name]
 	if c == nil {
-		return verdict{why: fmt.Sprintf("no caller in the access file is called %q", name)}
+		return verdict{why: fmt.Sprintf("caller %q is not in the access file", name)}
 	}
 	pattern := c.grant(function)
 	switch {
 	case pattern == "" && isLookup(function):
 		return lookup
 	case pattern == "" && len(c.Call) == 0:
-		return verdict{why: fmt.Sprintf("%q may call nothing: its entry has no call", name)}
+		return verdict{why: fmt.Sprintf("%q may not call any function: its entry has no call list", name)}
 	case pattern == "" && byNameOnly[function] != "":
-		return verdict{why: fmt.Sprintf("%s %s, and the entry of %q does not name it", function, byNameOnly[function], name)}
+		return verdict{why: fmt.Sprintf("%s %s, so the call list of %q must name it explicitly", function, byNameOnly[function], name)}
 	case pattern == "":
 		return verdict{why: fmt.Sprintf("%q may call only %s", name, strings.Join(c.Call, ", "))}
 	}
 	for _, loc := range locs {
 		if len(c.At) > 0 && firstMatch(c.At, loc) == "" {
-			return verdict{why: fmt.Sprintf("%q may call at %s, and the function is at %s: name a loc in the call", name, strings.Join(c.At, ", "), loc)}
+			return verdict{why: fmt.Sprintf("%q may call only at %s, but the function is at %s: specify an allowed loc in the call", name, strings.Join(c.At, ", "), loc)}
 		}
 	}
 	return verdict{allowed: true, caller: name, pattern: pattern}

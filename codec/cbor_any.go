@@ -174,7 +174,7 @@ func (p *cborParser) tagged(i int, tag uint64, next int) (any, int) {
 			t = t.UTC() // the value has no zone, and the local zone would differ from node to node
 		}
 		if year := t.Year(); year < 0 || year > 9999 {
-			return p.fail(fmt.Errorf("time of the year %d is out of range", year))
+			return p.fail(fmt.Errorf("year %d is out of range", year))
 		}
 		return t, end
 	case tagPosBignum, tagNegBignum:

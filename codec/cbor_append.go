@@ -154,7 +154,7 @@ func appendCBORString(dst []byte, s string) ([]byte, error) {
 // not be read back.
 func appendCBORTime(dst []byte, t time.Time) ([]byte, error) {
 	if year := t.Year(); year < 0 || year > 9999 {
-		return dst, fmt.Errorf("time of the year %d can't be written: RFC 3339 has the years 0 to 9999", year)
+		return dst, fmt.Errorf("year %d is out of range: RFC 3339 allows 0 to 9999", year)
 	}
 	var text [len(time.RFC3339Nano)]byte
 	return appendCBORString(appendHead(dst, cborTag, tagTimeText), string(t.AppendFormat(text[:0], time.RFC3339Nano)))

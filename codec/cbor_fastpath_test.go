@@ -246,7 +246,7 @@ func TestFastPathKeys(t *testing.T) {
 // TestFastPathErrors: errors name the place, as the errors of a tree do.
 func TestFastPathErrors(t *testing.T) {
 	_, err := codec.CBOR{}.Append(nil, []plainRow{{}, {Rows: []struct{ S plainText }{{"\xff"}}}})
-	const want = "encode []codec_test.plainRow as cbor: at /1/Rows/0/S: string is not valid UTF-8: use []byte for bytes"
+	const want = "encode []codec_test.plainRow as cbor: at /1/Rows/0/S: string is not valid UTF-8: use []byte for binary data"
 	if err == nil || err.Error() != want {
 		t.Errorf("got %v, want %s", err, want)
 	}

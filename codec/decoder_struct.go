@@ -106,7 +106,7 @@ func (d *decoder) field(f *targetField, i int, v reflect.Value) (int, error) {
 		if n > 0 && v.Kind() == reflect.Pointer {
 			if v.IsNil() {
 				if !v.CanSet() {
-					return 0, &mismatchError{reason: "can't be set: it is in an embedded struct whose type is not exported"}
+					return 0, &mismatchError{reason: "cannot be set: it is in an embedded struct of unexported type"}
 				}
 				v.Set(reflect.New(v.Type().Elem()))
 			}

@@ -254,7 +254,7 @@ func FuzzCBORDecode(f *testing.F) {
 // isYearError reports whether err rejects a time that the library reads but
 // could not write.
 func isYearError(err error) bool {
-	return err != nil && strings.Contains(err.Error(), "time of the year")
+	return err != nil && strings.Contains(err.Error(), "year ") && strings.Contains(err.Error(), " is out of range")
 }
 
 // FuzzCBORTime: a time is the same after it was written as text and read again.

@@ -9,9 +9,9 @@ import (
 
 // errMapKey rejects keys that a Go map cannot store or look up: arrays, maps, bytes, big
 // integers, times and NaN.
-var errMapKey = errors.New("map key is no text, integer, float, bool or null")
+var errMapKey = errors.New("map key must be a string, integer, float, bool or null")
 
-var errDuplicateKey = errors.New("map has the same key twice")
+var errDuplicateKey = errors.New("duplicate map key")
 
 // isKeyKind reports whether a decoded value may be a map's key.
 func isKeyKind(x any) bool {
@@ -51,7 +51,7 @@ func textKeys(m map[any]any) (map[string]any, error) {
 	for key, x := range m {
 		text, ok := textKey(key)
 		if !ok {
-			return nil, fmt.Errorf("map key %v of type %T can't be written in JSON", key, key)
+			return nil, fmt.Errorf("map key %v of type %T cannot be encoded as JSON", key, key)
 		}
 		if _, ok := texts[text]; ok {
 			return nil, fmt.Errorf("map keys %q and %v are the same in JSON", text, key)

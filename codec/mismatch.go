@@ -53,9 +53,9 @@ func (m *mismatchError) Reason() string {
 	case m.reason != "":
 		return m.reason
 	case m.err != nil:
-		return "is refused: " + m.err.Error()
+		return "is invalid: " + m.err.Error()
 	case m.want == "":
-		return "is " + m.got + ", and nothing fits there"
+		return "is " + m.got + ", but its Go type cannot be decoded"
 	}
 	return "is " + m.got + ", and must be " + m.want
 }

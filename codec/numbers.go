@@ -44,7 +44,7 @@ func checkExact(text []byte, f float64) error {
 	if isExact(text, f) {
 		return nil
 	}
-	return fmt.Errorf("the number %s would change: %w", excerpt(text), ErrInexact)
+	return fmt.Errorf("number %s would lose precision: %w", excerpt(text), ErrInexact)
 }
 
 // isExact reports whether text is f, written with any number of digits: 0.1 and
@@ -112,7 +112,7 @@ func isFinite(f float64) bool { return !math.IsNaN(f) && !math.IsInf(f, 0) }
 // read as an integer. bits is the size of the float that f came from.
 func appendFloat(dst []byte, f float64, bits int) ([]byte, error) {
 	if !isFinite(f) {
-		return dst, fmt.Errorf("%v is not a number in JSON: use null or text, or encode as cbor", f)
+		return dst, fmt.Errorf("JSON cannot represent %v: use null or a string, or encode as CBOR", f)
 	}
 	dst = appendShortest(dst, f, bits)
 	if f == math.Trunc(f) && math.Abs(f) < 1e21 { // larger numbers have an exponent

@@ -77,6 +77,6 @@ func checkPromoted(v reflect.Value) error {
 		overridesMarshaler.Store(t, true)
 		return nil //nolint:nilerr // the struct does not write the embedded value alone
 	}
-	return fmt.Errorf("the field %s of a %s would get lost, because the embedded %s writes the whole struct: give the embedded field a name",
+	return fmt.Errorf("field %s of %s would be dropped because the embedded %s marshals the whole struct: give the embedded field a name",
 		t.Field(lost).Name, t, t.Field(embedded).Type)
 }

@@ -49,7 +49,7 @@ func TestPromotedMethods(t *testing.T) {
 			labelled{Time: at, Label: "x"}, &labelled{Label: "x"}, []any{map[string]labelled{"a": {Label: "x"}}},
 			struct{ In *labelled }{&labelled{Label: "x"}}, endpoint{&addr, 1},
 		} {
-			if v, err := codec.Encode(c, x); err == nil || !strings.Contains(err.Error(), "would get lost") {
+			if v, err := codec.Encode(c, x); err == nil || !strings.Contains(err.Error(), "would be dropped") {
 				t.Errorf("%s: %+v became %s, %v", c.Name(), x, v, err)
 			}
 		}

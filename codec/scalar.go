@@ -121,7 +121,7 @@ func expected(t *target) string {
 func expectedNumber(t *target, whole bool) string {
 	switch {
 	case t.form == formFloat:
-		return fmt.Sprintf("a number that a float%d holds", t.typ.Bits())
+		return fmt.Sprintf("a number within the range of float%d", t.typ.Bits())
 	case whole && t.form == formInt && t.typ.Bits() == 64:
 		return fmt.Sprintf("a whole number from %d to %d", int64(math.MinInt64), int64(math.MaxInt64))
 	case whole && t.form == formUint && t.typ.Bits() == 64:
@@ -134,7 +134,7 @@ func expectedNumber(t *target, whole bool) string {
 func expectedInteger(t *target) string {
 	switch bits := t.typ.Bits(); {
 	case t.form == formUint && bits == 64:
-		return "a whole number from 0 on"
+		return "a non-negative whole number"
 	case bits == 64:
 		return "a whole number"
 	case t.form == formUint:

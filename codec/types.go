@@ -160,7 +160,7 @@ const maxHops = 4 * MaxDepth
 
 // errExpand signals that the library would encode a value incorrectly, so an expander must
 // decompose it.
-var errExpand = errors.New("a part of the value needs its own way")
+var errExpand = errors.New("value contains a type that needs custom encoding")
 
 // check walks v before the library encodes it. It returns errCyclic if the library might
 // recurse forever, and errExpand if it would lose data.

@@ -70,9 +70,9 @@ var (
 
 	histogramCells = [histogramKinds]*cells{durations, sizes, sizes}
 	histogramDescs = [histogramKinds]*prometheus.Desc{
-		callDesc("mpreg_call_duration_seconds", "Time from the moment when a call could start to its end, with all attempts."),
-		callDesc("mpreg_call_argument_bytes", "Encoded size of the arguments of calls."),
-		callDesc("mpreg_call_result_bytes", "Encoded size of the results of calls that succeeded."),
+		callDesc("mpreg_call_duration_seconds", "Call duration, from when its inputs were ready until it finished, including retries."),
+		callDesc("mpreg_call_argument_bytes", "Encoded size of call arguments."),
+		callDesc("mpreg_call_result_bytes", "Encoded size of the results of successful calls."),
 	}
 )
 
@@ -87,7 +87,7 @@ func newCalls(node string, most int) *calls {
 		unknown:   &function{name: unknown},
 		codes:     first[mpreg.Code, string]{most: maxCodes, other: other},
 		ended: prometheus.NewCounterVec(prometheus.CounterOpts{
-			Name: "mpreg_calls_total", Help: "Calls that have ended, by outcome: ok, or the code of the error.",
+			Name: "mpreg_calls_total", Help: "Completed calls, by outcome: ok or the error code.",
 		}, []string{"function", "role", "outcome"}),
 	}
 }

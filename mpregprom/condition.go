@@ -36,41 +36,41 @@ const (
 )
 
 var readings = []reading{
-	{gauge, "mpreg_ready", "", "1 if calls should be sent to this node, as /readyz says, else 0.",
+	{gauge, "mpreg_ready", "", "1 if the node is ready for calls, as reported by /readyz, otherwise 0.",
 		func(s *mpreg.Status) values { return values{"": map[bool]float64{true: 1}[s.Ready]} }},
-	{gauge, "mpreg_requests_in_flight", "", "Requests that run.",
+	{gauge, "mpreg_requests_in_flight", "", "Requests currently running.",
 		func(s *mpreg.Status) values { return one(s.InFlight) }},
-	{gauge, "mpreg_calls_queued", "", "Calls that wait because as many run as MaxConcurrent allows.",
+	{gauge, "mpreg_calls_queued", "", "Calls queued because their function's MaxConcurrent limit is reached.",
 		func(s *mpreg.Status) values { return one(s.Queued) }},
-	{gauge, "mpreg_ignoring_calls", "function", "Calls that still run a second or more after their context has ended.",
+	{gauge, "mpreg_ignoring_calls", "function", "Calls still running a second or more after their context was canceled or expired.",
 		func(s *mpreg.Status) values { return each(s.Ignoring) }},
-	{counter, "mpreg_refusals_total", "limit", "Requests, commands and links that were refused before any of them ran, by the limit that was reached or another reason.",
+	{counter, "mpreg_refusals_total", "limit", "Requests, commands and connections rejected before execution, by limit or other reason.",
 		func(s *mpreg.Status) values { return refusals(s.Refused) }},
-	{counter, "mpreg_retries_total", "", "Attempts after a failed one, at other nodes or workers.",
+	{counter, "mpreg_retries_total", "", "Retries of failed attempts on other nodes or workers.",
 		func(s *mpreg.Status) values { return one(s.Retries) }},
-	{counter, "mpreg_hedges_total", "", "Second attempts beside a slow one.",
+	{counter, "mpreg_hedges_total", "", "Hedged attempts started for slow calls.",
 		func(s *mpreg.Status) values { return one(s.Hedges) }},
-	{gauge, "mpreg_retry_budget", "", "Retries and hedges that the node may make now.",
+	{gauge, "mpreg_retry_budget", "", "Retries and hedges remaining in the node's retry budget.",
 		func(s *mpreg.Status) values { return one(s.RetryBudget) }},
-	{counter, "mpreg_remakes_total", "", "Commands that ran again because their result was lost.",
+	{counter, "mpreg_remakes_total", "", "Commands recomputed because their result was lost.",
 		func(s *mpreg.Status) values { return one(s.Remakes) }},
-	{counter, "mpreg_left_out_total", "", "Optional commands that failed, for which a fallback stands.",
+	{counter, "mpreg_left_out_total", "", "Optional commands that failed and were replaced by their fallback.",
 		func(s *mpreg.Status) values { return one(s.LeftOut) }},
-	{gauge, "mpreg_held_result_bytes", "where", "Results that the node keeps because commands on other nodes use them, in memory and on disk.",
+	{gauge, "mpreg_held_result_bytes", "where", "Size of the intermediate results held for other nodes, in memory and on disk.",
 		func(s *mpreg.Status) values { return pair("memory", s.Leases.MemoryBytes, "disk", s.Leases.DiskBytes) }},
-	{gauge, "mpreg_members", "state", "Nodes of the cluster as this node sees them, itself included, by state.", func(s *mpreg.Status) values {
+	{gauge, "mpreg_members", "state", "Cluster members known to this node, including itself, by state.", func(s *mpreg.Status) values {
 		m := s.Members
 		return each(map[string]int{"alive": m.Alive, "suspect": m.Suspect, "dead": m.Dead, "left": m.Left})
 	}},
-	{gauge, "mpreg_links", "kind", "Open websockets, by what is at the other end.", func(s *mpreg.Status) values {
+	{gauge, "mpreg_links", "kind", "Open websocket connections, by kind of peer.", func(s *mpreg.Status) values {
 		l := s.LinkKinds
 		return each(map[string]int{"client": l.Clients, "json_client": l.JSONClients, "worker": l.Workers, "node": l.Nodes, "opening": l.Opening})
 	}},
-	{counter, "mpreg_reconnects_total", "", "Links to nodes that were opened again after the last one had broken.",
+	{counter, "mpreg_reconnects_total", "", "Connections to other nodes reopened after a failure.",
 		func(s *mpreg.Status) values { return one(s.Reconnects) }},
-	{counter, "mpreg_link_bytes_total", "direction", "Bytes on all links, before TLS.",
+	{counter, "mpreg_link_bytes_total", "direction", "Bytes transferred on all connections, excluding TLS overhead.",
 		func(s *mpreg.Status) values { return pair("in", s.LinkBytes.In, "out", s.LinkBytes.Out) }},
-	{counter, "mpreg_gossip_bytes_total", "direction", "Bytes by which nodes tell each other about the cluster, a part of mpreg_link_bytes_total.",
+	{counter, "mpreg_gossip_bytes_total", "direction", "Bytes of membership gossip, included in mpreg_link_bytes_total.",
 		func(s *mpreg.Status) values { return pair("in", s.GossipBytes.In, "out", s.GossipBytes.Out) }},
 }
 
@@ -105,7 +105,7 @@ func newCondition(s *mpreg.Server, c *calls) *condition {
 		}
 		condition.descs = append(condition.descs, prometheus.NewDesc(readings[i].name, readings[i].help, labels, nil))
 	}
-	condition.info = prometheus.NewDesc("mpreg_info", "What the node is. Its value is always 1.", []string{"node", "node_id", "cluster_id", "version"}, nil)
+	condition.info = prometheus.NewDesc("mpreg_info", "Identity and version of the node. The value is always 1.", []string{"node", "node_id", "cluster_id", "version"}, nil)
 	return condition
 }
 

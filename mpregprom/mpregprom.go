@@ -36,7 +36,7 @@ func Register(r prometheus.Registerer, s *mpreg.Server, opts ...Option) error {
 	calls := newCalls(s.ID(), o.functions)
 	err := r.Register(&collector{calls, newCondition(s, calls)})
 	if _, twice := errors.AsType[prometheus.AlreadyRegisteredError](err); twice {
-		return fmt.Errorf("mpregprom: the registerer has the metrics of a node already: give those of each node a label, by prometheus.WrapRegistererWith: %w", err)
+		return fmt.Errorf("mpregprom: another node's metrics are already registered: label each node's metrics with prometheus.WrapRegistererWith: %w", err)
 	}
 	if err != nil {
 		return fmt.Errorf("mpregprom: %w", err)

@@ -97,7 +97,7 @@ type Cluster struct {
 func NewCluster(t testing.TB, n int, opts ...Option) *Cluster {
 	t.Helper()
 	if n < 1 {
-		t.Fatalf("mpregtest: a cluster of %d nodes: it needs one at least", n)
+		t.Fatalf("mpregtest: invalid cluster size %d: want at least 1 node", n)
 	}
 	c := &Cluster{t: t, output: &output{to: t.Output()}, gone: make(map[string]string)}
 	for _, opt := range opts {
@@ -217,7 +217,7 @@ func (c *Cluster) stop() {
 	for _, node := range c.nodes {
 		stopping.Go(func() {
 			if err := node.Stop(); err != nil {
-				c.t.Errorf("mpregtest: %s did not come to rest at the test's end: %v", node.host, err)
+				c.t.Errorf("mpregtest: %s did not shut down cleanly at the end of the test: %v", node.host, err)
 			}
 		})
 	}

@@ -99,7 +99,7 @@ func TestBadOptions(t *testing.T) {
 		"config": {1, mpregtest.Config(func(_ int, cfg *mpreg.Config) { cfg.Port = -1 }), []string{"node-0", "Config.Port"}},
 		"options": {1, mpregtest.ServerOptions(func(int) []mpreg.ServerOption {
 			return []mpreg.ServerOption{mpreg.WithMount("ws://elsewhere")}
-		}), []string{"node-0", "ServerOptions returns mpreg.WithMount"}},
+		}), []string{"node-0", "remove mpreg.WithMount from ServerOptions"}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			recorded(t, func(tb testing.TB) { mpregtest.NewCluster(tb, row.n, row.opt) }).says(t, row.want...)
@@ -129,13 +129,13 @@ func TestWaitTellsWho(t *testing.T) {
 			c := mpregtest.NewCluster(tb, 3, alone()...)
 			c.Node(1).Kill()
 			c.WaitConverged()
-		}).says(t, "after 1m0s", "\n  node-0 does not know node-2\n  node-2 does not know node-0")
+		}).says(t, "within 1m0s", "\n  node-0 has not discovered node-2\n  node-2 has not discovered node-0")
 		if took := time.Since(start); took != time.Minute {
 			t.Errorf("it took %v of fake time", took)
 		}
 		recorded(t, func(tb testing.TB) {
 			mpregtest.NewCluster(tb, 6, mpregtest.Config(func(_ int, cfg *mpreg.Config) { cfg.Peers = nil }))
-		}).says(t, "node-0 does not know node-1", "and 10 more")
+		}).says(t, "node-0 has not discovered node-1", "and 10 more")
 	})
 }
 
@@ -159,7 +159,7 @@ func TestRestless(t *testing.T) {
 			}))...)
 			go c.Node(0).Server().Client().Call(tb.Context(), "stubborn")
 			<-started
-		}).says(t, "node-0 did not come to rest at the test's end")
+		}).says(t, "node-0 did not shut down cleanly at the end of the test")
 		close(release)
 	})
 }

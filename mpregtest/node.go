@@ -115,7 +115,7 @@ func (n *Node) Restart() {
 	t := n.cluster.t
 	t.Helper()
 	if _, running := n.current(); running {
-		t.Fatalf("mpregtest: restarting %s, which runs: Stop or Kill it first", n.host)
+		t.Fatalf("mpregtest: cannot restart %s while it is running: call Stop or Kill first", n.host)
 	}
 	if err := n.create(); err != nil {
 		t.Fatalf("mpregtest: restarting %s: %v", n.host, err)

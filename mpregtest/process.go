@@ -57,7 +57,7 @@ func newProcess(c *Cluster, index int, name string) (*process, error) {
 	return p, nil
 }
 
-var errMounted = errors.New("ServerOptions returns mpreg.WithMount, but the nodes of a test cluster listen themselves: leave it out in tests")
+var errMounted = errors.New("test nodes use their own listener: remove mpreg.WithMount from ServerOptions")
 
 // serve runs the server. It is the process's goroutine.
 func (p *process) serve() {

@@ -68,7 +68,7 @@ func (c *Cluster) WaitConverged() {
 			if more := len(doubts) - mostDoubts; more > 0 {
 				doubts = append(doubts[:mostDoubts], fmt.Sprintf("and %d more", more))
 			}
-			c.t.Fatalf("mpregtest: after %v the nodes don't agree on which of them are there:\n  %s", patience, strings.Join(doubts, "\n  "))
+			c.t.Fatalf("mpregtest: cluster did not converge within %v:\n  %s", patience, strings.Join(doubts, "\n  "))
 		}
 	}
 }
@@ -98,7 +98,7 @@ func (c *Cluster) doubts() []string {
 		doubts = append(doubts, unnoticed(p.host)...)
 		select {
 		case <-p.done:
-			doubts = append(doubts, fmt.Sprintf("%s does not serve any more: %v", node.host, p.err))
+			doubts = append(doubts, fmt.Sprintf("%s stopped serving: %v", node.host, p.err))
 		default:
 			views, hosts = append(views, newView(node.host, p.server)), append(hosts, p.host)
 		}
@@ -166,12 +166,12 @@ func (v view) doubts(others []view, gone map[string]string) (doubts []string) {
 	}
 	if !alone { // a node that is alone can't tell whether the others are gone, or itself is cut off
 		for _, name := range v.suspect {
-			doubts = append(doubts, fmt.Sprintf("%s does not know yet whether %s is gone", v.name, name))
+			doubts = append(doubts, fmt.Sprintf("%s still suspects %s", v.name, name))
 		}
 	}
 	for id := range v.members {
 		if name, ok := gone[id]; ok {
-			doubts = append(doubts, fmt.Sprintf("%s still takes for alive the %s that was stopped or killed", v.name, name))
+			doubts = append(doubts, fmt.Sprintf("%s still lists the stopped or killed %s as alive", v.name, name))
 		}
 	}
 	return doubts
@@ -183,16 +183,16 @@ func (v view) doubt(other view) string {
 	known, ok := v.members[other.id]
 	switch {
 	case v.part == other.part && !ok:
-		return fmt.Sprintf("%s does not know %s", v.name, other.name)
+		return fmt.Sprintf("%s has not discovered %s", v.name, other.name)
 	case v.part == other.part && known != other.members[other.id]:
-		return fmt.Sprintf("%s does not know what %s offers: it has\n    %s\n  and offers\n    %s",
+		return fmt.Sprintf("%s has outdated registrations for %s: got\n    %s\n  want\n    %s",
 			v.name, other.name, known, other.members[other.id])
 	case v.part == other.part || !ok:
 		return ""
 	case other.part == noPart:
-		return fmt.Sprintf("%s still takes for alive %s, which is frozen", v.name, other.name)
+		return fmt.Sprintf("%s still lists the frozen %s as alive", v.name, other.name)
 	}
-	return fmt.Sprintf("%s still takes for alive %s, which it can't reach", v.name, other.name)
+	return fmt.Sprintf("%s still lists the unreachable %s as alive", v.name, other.name)
 }
 
 // offer describes what a member offers, for comparisons and for failures.

@@ -27,17 +27,17 @@ func TestViews(t *testing.T) {
 	}{
 		"all": {map[string]string{"a": "nothing", "b": "nothing", "c": "something"}, 0, 0, nil},
 		"old offer": {offers("a", "b", "c"), 0, 0, []string{
-			"node-0 does not know what node-2 offers: it has\n    nothing\n  and offers\n    something",
+			"node-0 has outdated registrations for node-2: got\n    nothing\n  want\n    something",
 		}},
-		"not all":            {offers("a"), 0, 0, []string{"node-0 does not know node-1", "node-0 does not know node-2"}},
-		"not itself":         {offers("b"), 0, 1, []string{"node-0 does not know node-0"}},
+		"not all":            {offers("a"), 0, 0, []string{"node-0 has not discovered node-1", "node-0 has not discovered node-2"}},
+		"not itself":         {offers("b"), 0, 1, []string{"node-0 has not discovered node-0"}},
 		"all of its part":    {offers("a", "b"), 0, 1, nil},
 		"all but frozen":     {offers("a", "b"), 0, noPart, nil},
 		"alone":              {offers("a"), 1, noPart, nil},
-		"of another part":    {offers("a", "b", "c"), 0, 1, []string{"node-0 still takes for alive node-2, which it can't reach"}},
-		"of two others":      {offers("a", "b"), 1, 2, []string{"node-0 still takes for alive node-1, which it can't reach"}},
-		"frozen":             {offers("a", "b"), noPart, noPart, []string{"node-0 still takes for alive node-1, which is frozen"}},
-		"killed":             {offers("a", "d"), 1, 1, []string{"node-0 still takes for alive the node-3 that was stopped or killed"}},
+		"of another part":    {offers("a", "b", "c"), 0, 1, []string{"node-0 still lists the unreachable node-2 as alive"}},
+		"of two others":      {offers("a", "b"), 1, 2, []string{"node-0 still lists the unreachable node-1 as alive"}},
+		"frozen":             {offers("a", "b"), noPart, noPart, []string{"node-0 still lists the frozen node-1 as alive"}},
+		"killed":             {offers("a", "d"), 1, 1, []string{"node-0 still lists the stopped or killed node-3 as alive"}},
 		"not of the cluster": {offers("a", "stranger"), 1, 1, nil},
 	} {
 		views := []view{
@@ -81,7 +81,7 @@ func TestDoubts(t *testing.T) {
 		synctest.Wait()
 		p.host.Close()
 		<-p.done
-		says("client has not noticed that its connection to node-0:80 was lost\nnode-0 does not serve any more: " + p.err.Error())
+		says("client has not noticed that its connection to node-0:80 was lost\nnode-0 stopped serving: " + p.err.Error())
 		near.Close()
 		c.nodes[0].Kill() // so that a failure to serve is not reported as one of this test
 		says("")
