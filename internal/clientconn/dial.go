@@ -48,7 +48,7 @@ func (c *Conn) dialPeersFunc(ctx context.Context) (*link.Link, error) {
 		return nil, err
 	}
 	if len(urls) == 0 {
-		return nil, errors.New("the function returned no URL")
+		return nil, errors.New("the WithPeers callback returned no URLs")
 	}
 	rand.Shuffle(len(urls), func(i, j int) { urls[i], urls[j] = urls[j], urls[i] }) // all clients may get the same list
 	l, winner, errs := link.Race(ctx, len(urls), c.goroutines.Go, func(ctx context.Context, i int) (*link.Link, error) {
@@ -78,7 +78,7 @@ func (c *Conn) open(ctx context.Context, to target) (*link.Link, error) {
 	}
 	if !l.Framed() {
 		l.Abort(nil)
-		return nil, fmt.Errorf("%s is not an mpreg node: it does not speak %s", to.url, wire.Subprotocol)
+		return nil, fmt.Errorf("%s is not an mpreg node: subprotocol %s not supported", to.url, wire.Subprotocol)
 	}
 	cl.Attach(l, c.log.With("peer", l.RemoteAddr()).Warn)
 	c.mu.Lock()
@@ -90,7 +90,7 @@ func (c *Conn) open(ctx context.Context, to target) (*link.Link, error) {
 	}
 	if err == nil && to.cluster != "" && cl.RemoteHello().Cluster != to.cluster {
 		err = rpcerr.New(rpcerr.WrongCluster, rpcerr.ExecutedNo,
-			"the node at %s is of the cluster %q, and not of %q", to.url, cl.RemoteHello().Cluster, to.cluster)
+			"node at %s belongs to cluster %q, not %q", to.url, cl.RemoteHello().Cluster, to.cluster)
 	}
 	if err != nil {
 		l.Abort(err)

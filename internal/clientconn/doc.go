@@ -1,8 +1,8 @@
 // Package clientconn keeps a client connected to a cluster and retries its requests.
 //
-// A [Conn] implements [Transport] over a link to one node at a time. It fails over when the link
-// breaks or the node drains, goes silent or is overloaded. It tries the configured URLs first and
-// then referrals, the URLs of other members that its last node advertised.
+// A [Conn] implements [Transport] over a connection to one node at a time. It fails over when the
+// connection breaks or the node drains, stops responding or is overloaded. It tries the configured
+// URLs first and then referrals, the URLs of other members that its last node advertised.
 //
 // A Conn is safe for concurrent use, and [Conn.Close] waits for its goroutines. A [RoundTrip]
 // belongs to one call at a time.

@@ -16,7 +16,7 @@ const (
 )
 
 // errSilent reports that a link was abandoned although its node may recover.
-var errSilent = errors.New("the node is silent though calls wait for it")
+var errSilent = errors.New("node unresponsive with calls pending")
 
 // serve monitors l until it cannot take new calls, and returns the reason. If the node drains or
 // goes silent, the link stays open for pending responses.
@@ -39,7 +39,7 @@ func (c *Conn) serve(l *link.Link) error {
 		case <-cl.ended:
 			return cl.err
 		case <-cl.leaving:
-			return errors.New("the node takes no further requests")
+			return errors.New("node is not accepting new requests")
 		case <-probe:
 		}
 		if now := l.LastReceived(); now != lastReceived {

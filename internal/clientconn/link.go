@@ -57,7 +57,7 @@ func (cl *clientLink) Idle() {
 
 // Request rejects the request, because clients offer no functions.
 func (cl *clientLink) Request(h wire.FrameHeader, _ []byte, _ bool) {
-	cl.SendError(h.ID, wire.Errorf(wire.NotFound, "a client offers no functions"))
+	cl.SendError(h.ID, wire.Errorf(wire.NotFound, "clients do not provide functions"))
 }
 
 // RequestLarge rejects the request, like Request.
@@ -65,7 +65,7 @@ func (cl *clientLink) RequestLarge(h wire.FrameHeader, _ *link.Large) { cl.Reque
 
 // Oversized rejects a frame that exceeds the message size limit.
 func (cl *clientLink) Oversized(h wire.FrameHeader, size int64) {
-	cl.SendError(h.ID, wire.Errorf(wire.ResourceExhausted, "the frame has %d bytes, more than this client takes", size))
+	cl.SendError(h.ID, wire.Errorf(wire.ResourceExhausted, "frame of %d bytes exceeds the client's message size limit", size))
 }
 
 // Cancel does nothing: clients run no requests.

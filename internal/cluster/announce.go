@@ -67,7 +67,7 @@ func (c *Cluster) announce(m *gossip.Machine, now time.Duration) {
 	if delta == nil || m.NeedsSnapshot(string(delta)) {
 		if metadata, err = wire.AppendCatalog(nil, c.offers.Catalog()); err != nil {
 			c.deferLog(func() {
-				c.node.Log.Error("the list of the node's functions can't be encoded: other nodes do not learn of the change",
+				c.node.Log.Error("cannot encode function catalog; peers will not see the change",
 					"err", err)
 			})
 			c.catalogBytes = -1

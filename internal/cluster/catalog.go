@@ -100,7 +100,7 @@ func (c *Cluster) logInvalidCatalog(m *Member, err error) {
 	if c.node.LogThrottle.Allow("unreadable catalog " + m.ID) {
 		name, id := m.name, m.ID
 		c.deferLog(func() {
-			c.node.Log.Warn("the list of a node's functions can't be read: its earlier list is used",
+			c.node.Log.Warn("cannot decode peer's function catalog; keeping the previous one",
 				"peer_name", name, "peer_id", id, "err", err)
 		})
 	}

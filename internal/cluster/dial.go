@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/mpreg/mpreg/internal/config"
@@ -64,7 +65,7 @@ func (c *Cluster) connect(ctx context.Context, m *Member, canRelay bool) error {
 	}
 	if reason := c.dialBlocked(m); reason != "" {
 		c.mu.Unlock()
-		return rpcerr.New(rpcerr.Unavailable, rpcerr.ExecutedNo, "there is no link to the node: %s", reason)
+		return rpcerr.New(rpcerr.Unavailable, rpcerr.ExecutedNo, "cannot connect to node: %s", reason)
 	}
 	a, urls := c.startDial(m, gossip.Dial{Node: m.ID, URLs: m.urls}), len(m.urls)
 	wait := time.Until(a.started.Add(maxDialTime(urls)))
@@ -85,10 +86,10 @@ func (c *Cluster) connect(ctx context.Context, m *Member, canRelay bool) error {
 		if canRelay {
 			return errSlowDial
 		}
-		return rpcerr.New(rpcerr.Unavailable, rpcerr.ExecutedNo, "there is no link to the node: %w", errNoResponse)
+		return rpcerr.New(rpcerr.Unavailable, rpcerr.ExecutedNo, "cannot connect to node: %w", errNoResponse)
 	}
 	if a.err != nil {
-		return rpcerr.New(rpcerr.Unavailable, rpcerr.ExecutedNo, "there is no link to the node: %w", a.err)
+		return rpcerr.New(rpcerr.Unavailable, rpcerr.ExecutedNo, "cannot connect to node: %w", a.err)
 	}
 	return nil
 }
@@ -115,20 +116,25 @@ func (m *Member) pendingLink() (up <-chan struct{}, timeout time.Duration) {
 func (c *Cluster) dialBlocked(m *Member) string {
 	switch {
 	case c.closed:
-		return "this node is stopping"
+		return "local node is shutting down"
 	case m.state == gossip.Dead || m.state == gossip.Left:
-		return "it has left or is dead"
+		return "it has left the cluster or is dead"
 	case len(m.urls) == 0:
-		return "it can't be dialed, and has not opened a link to this node"
+		return "it accepts no inbound connections and has not connected to this node"
 	case m.dialFailures == 0:
 		return ""
 	case m.attempt != nil || m.state == gossip.Suspect:
-		return fmt.Sprintf("the last attempt failed: %v", m.dialErr)
+		return lastDialFailure(m)
 	case time.Now().Before(m.retryAt):
-		return fmt.Sprintf("the next attempt is made in %v; the last attempt failed: %v",
-			time.Until(m.retryAt).Round(time.Millisecond), m.dialErr)
+		return fmt.Sprintf("retrying in %v; %s", time.Until(m.retryAt).Round(time.Millisecond), lastDialFailure(m))
 	}
 	return ""
+}
+
+// lastDialFailure describes m's last dial error for use inside another error, which prints the
+// prefix. Cluster.mu must be held.
+func lastDialFailure(m *Member) string {
+	return "last attempt failed: " + strings.TrimPrefix(fmt.Sprint(m.dialErr), "mpreg: ")
 }
 
 // dial starts a dial of a member or seed that the gossip machine requested. It does not block.
@@ -186,10 +192,10 @@ func (c *Cluster) runDial(d gossip.Dial) error {
 	switch result.Outcome {
 	case gossip.Self:
 		if d.Seed != "" && c.node.LogThrottle.Allow("self "+d.Seed) {
-			c.node.Log.Info("a peer's URL leads to the node itself", "url", config.RedactQuery(d.Seed, d.Seed))
+			c.node.Log.Info("peer URL points to this node", "url", config.RedactQuery(d.Seed, d.Seed))
 		}
 	case gossip.WrongNode:
-		err = fmt.Errorf("another node answers at its URL: %s (%s)", l.Peer.RemoteHello().Name, l.Peer.RemoteHello().Node)
+		err = fmt.Errorf("its URL now belongs to a different node: %s (%s)", l.Peer.RemoteHello().Name, l.Peer.RemoteHello().Node)
 	}
 	c.step(func(m *gossip.Machine, now time.Duration) {
 		c.seeds.recordDial(d.Seed, result.Node, err)

@@ -15,19 +15,19 @@ import (
 )
 
 // errSlowDial reports that a call stopped waiting for a dial in order to try a relay.
-var errSlowDial = rpcerr.New(rpcerr.Unavailable, rpcerr.ExecutedNo, "there is no link to the node yet")
+var errSlowDial = rpcerr.New(rpcerr.Unavailable, rpcerr.ExecutedNo, "still connecting to node")
 
 // errNoResponse reports that a dial timed out.
-var errNoResponse = errors.New("the node does not answer")
+var errNoResponse = errors.New("no response")
 
-var errNoURL = errors.New("the node has no URL")
+var errNoURL = errors.New("node advertises no URL")
 
 const reasonSelf = "self"
 
 // errSelf rejects a link from a node to itself. Either end may detect this; the other recognizes
 // the error by its details.
 var errSelf = &rpcerr.Error{
-	Code: rpcerr.InvalidRequest, Message: "the URL leads back to this node", Executed: rpcerr.ExecutedNo,
+	Code: rpcerr.InvalidRequest, Message: "URL points to this node", Executed: rpcerr.ExecutedNo,
 	Details: map[string]any{rpcerr.DetailReason: reasonSelf},
 }
 
@@ -77,10 +77,10 @@ func (c *Cluster) logDialFailure(d gossip.Dial, url string, err error) {
 	switch {
 	case IsSelf(err), c.node.Draining():
 	case (d.Seed != "" || coded && d.Node != "") && c.node.LogThrottle.Allow(dialKey(url, err)):
-		c.node.Log.Warn("no link to a peer: the node keeps trying; failures like this one are not logged again for an hour",
+		c.node.Log.Warn("cannot connect to peer; retrying (logged at most once an hour)",
 			"url", redacted, "err", reason)
 	default:
-		c.node.Log.Debug("no link to a peer", "url", redacted, "peer_id", d.Node, "err", reason)
+		c.node.Log.Debug("cannot connect to peer", "url", redacted, "peer_id", d.Node, "err", reason)
 	}
 }
 

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net"
 	"os"
+	"strings"
 	"sync/atomic"
 	"syscall"
 	"testing"
@@ -75,6 +76,27 @@ func TestSendBacksOffAfterFailedDial(t *testing.T) {
 			_, err := c.Send(t.Context(), m, new(wire.Request), new(route.Query), nil)
 			if got := network.dials.Load(); got != step.dials || !errors.Is(err, rpcerr.Unavailable) {
 				t.Errorf("call %d: %v after %d dials, want Unavailable after %d", i, err, got, step.dials)
+			}
+		}
+	})
+}
+
+// rejectingNetwork fails every dial with an error that has the "mpreg: " prefix.
+type rejectingNetwork struct{ fakeNetwork }
+
+func (*rejectingNetwork) Dial(context.Context, string, string, link.DialOptions) (*Link, error) {
+	return nil, rpcerr.New(rpcerr.Unauthenticated, rpcerr.ExecutedNo, "invalid credentials")
+}
+
+func TestDialErrorHasOnePrefix(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newTestCluster(t)
+		c.network = new(rejectingNetwork)
+		m := addMember(c, "a", gossip.Alive)
+		for _, when := range []string{"dialing", "backing off"} {
+			_, err := c.Send(t.Context(), m, new(wire.Request), new(route.Query), nil)
+			if text := fmt.Sprint(err); strings.Count(text, "mpreg: ") != 1 || !strings.Contains(text, "invalid credentials") {
+				t.Errorf("%s: %v", when, err)
 			}
 		}
 	})

@@ -1,7 +1,7 @@
-// Package cluster maintains a node's member list, its links to other nodes and its routing table.
+// Package cluster maintains a node's member list, its peer connections and its routing table.
 //
 // A [Cluster] connects the [gossip.Machine], which decides membership, to the network and the
-// clock. It dials seeds and members, announces the local offers and sends requests, directly or
+// clock. It dials seeds and members, announces local functions and sends requests, directly or
 // through a relay. A [Member] is another node, and a [Link] is a connection to one.
 //
 // All methods are safe for concurrent use. One mutex per Cluster guards the gossip machine, the

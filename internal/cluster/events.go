@@ -84,7 +84,7 @@ func (c *Cluster) logEvent(e gossip.Event, m *Member) {
 		}
 		c.node.Log.Log(c.node.Context(), level, text, "peer_name", name, "peer_id", id, "url", urls)
 		if duplicate {
-			c.node.Log.Warn("two nodes have the same name: OnNode with this name calls the one that was started last",
+			c.node.Log.Warn("duplicate node name; OnNode selects the most recently started node",
 				"peer_name", name, "peer_id", id)
 		}
 	})
@@ -98,8 +98,8 @@ func (c *Cluster) logWarning(w gossip.Warning) {
 }
 
 var warningMessages = map[gossip.WarningKind]string{
-	gossip.IDConflict:     "another process uses this node's id, or has used it: this node contradicts what it says",
-	gossip.TooManyMembers: "the cluster has more nodes than this one can keep track of: it ignores the rest",
-	gossip.Malformed:      "gossip that contradicts itself is ignored",
-	gossip.StampExhausted: "this node can't contradict what other nodes say of it any more: restart it",
+	gossip.IDConflict:     "node ID conflict: another process is using or has used this ID; refuting its gossip",
+	gossip.TooManyMembers: "member limit reached; ignoring additional nodes",
+	gossip.Malformed:      "ignoring inconsistent gossip",
+	gossip.StampExhausted: "gossip counters exhausted: this node can no longer refute suspicions; restart it",
 }

@@ -55,7 +55,7 @@ func (l *Link) Gossip(g *wire.Gossip, size int) {
 func (l *Link) sendGossip(g *wire.Gossip) {
 	f := l.Peer.NewFrame()
 	if err := f.Gossip(g); err != nil {
-		l.cluster.node.Log.Error("gossip can't be written", "err", err)
+		l.cluster.node.Log.Error("cannot encode gossip", "err", err)
 		l.Peer.Recycle(f)
 		return
 	}

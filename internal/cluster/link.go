@@ -51,17 +51,17 @@ type Session interface {
 
 // goawayMessages explains to the peer and in logs why a link is retired.
 var goawayMessages = map[wire.GoawayReason]string{
-	wire.GoawayDuplicate: "another link between these nodes is used",
-	wire.GoawayUnused:    "neither node needs the link",
+	wire.GoawayDuplicate: "duplicate connection",
+	wire.GoawayUnused:    "idle connection",
 	wire.GoawayOther:     rpcerr.ErrTokenExpired.Error(),
 }
 
 var (
 	// errReplaced aborts the links to a member's previous incarnation.
-	errReplaced = errors.New("the node was restarted")
+	errReplaced = errors.New("node restarted")
 
 	// errNodeDied aborts the silent links to a member that was declared dead.
-	errNodeDied = errors.New("nothing was received from the node, and the cluster has declared it dead")
+	errNodeDied = errors.New("node stopped responding and was declared dead")
 )
 
 // NewLink returns the Link for a new connection. It carries no calls before [Cluster.AddLink].
@@ -113,14 +113,14 @@ func (c *Cluster) checkHello(h *wire.Hello) *rpcerr.Error {
 	case h.Node == c.node.ID, m != nil && h.Incarnation < m.incarnation && m.best.Load() != nil:
 		return errIDTaken(h.Node)
 	case c.closed:
-		return rpcerr.New(rpcerr.Unavailable, rpcerr.ExecutedNo, "the node is draining")
+		return rpcerr.New(rpcerr.Unavailable, rpcerr.ExecutedNo, "node is draining")
 	}
 	return nil
 }
 
 func errIDTaken(id string) *rpcerr.Error {
 	return rpcerr.New(rpcerr.InvalidRequest, rpcerr.ExecutedNo,
-		"another node of the cluster has the id %s: ids must be unique", id)
+		"node ID %s is already in use in this cluster", id)
 }
 
 // AddLink attaches l to the member that sent h. It fails if that node is rejected or the link has
@@ -133,7 +133,7 @@ func (c *Cluster) AddLink(l *Link, h *wire.Hello) *rpcerr.Error {
 	}
 	if l.removed { // the link ended during the handshake
 		c.mu.Unlock()
-		return rpcerr.New(rpcerr.Unavailable, rpcerr.ExecutedNo, "the link has ended")
+		return rpcerr.New(rpcerr.Unavailable, rpcerr.ExecutedNo, "connection closed")
 	}
 	m := c.ensureMember(h.Node)
 	if m.lost {
@@ -212,7 +212,7 @@ func (c *Cluster) RemoveLink(l *Link, cause error) {
 	for _, o := range orphans {
 		o.session.CloseIfIdle()
 	}
-	c.node.Log.Debug("link to a node ended", "peer_name", name, "peer_id", m.ID, "err", cause)
+	c.node.Log.Debug("peer connection closed", "peer_name", name, "peer_id", m.ID, "err", cause)
 }
 
 // HandleGoaway records that the peer neither sends nor accepts new requests on l, because it is

@@ -127,7 +127,7 @@ func (c *Cluster) LinkedNodes() (list []string) {
 func (c *Cluster) Providers(function string, locs ...string) ([]Provider, error) {
 	if len(locs) > registry.MaxCallLocs {
 		return nil, rpcerr.New(rpcerr.InvalidArgument, rpcerr.ExecutedNo,
-			"%d locs are more than the %d that a call can ask for", len(locs), registry.MaxCallLocs)
+			"too many locs: %d (limit %d per call)", len(locs), registry.MaxCallLocs)
 	}
 	node := c.node
 	list := []Provider{}

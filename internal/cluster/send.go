@@ -18,7 +18,7 @@ import (
 const MaxRelays = 2
 
 // ErrNoLink reports that a call was not sent because there is no link to its target.
-var ErrNoLink = rpcerr.New(rpcerr.Unavailable, rpcerr.ExecutedNo, "the link to the node was just lost")
+var ErrNoLink = rpcerr.New(rpcerr.Unavailable, rpcerr.ExecutedNo, "connection to node lost")
 
 // Send sends a request to m and returns the response. It uses an existing link, a new link or a
 // relay.

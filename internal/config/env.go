@@ -38,7 +38,7 @@ const variableSupervised = envPrefix + "SUPERVISED"
 const variableAccess = envPrefix + "ACCESS"
 
 // accessIgnoredWarning is logged if an access file is configured but not enforced.
-const accessIgnoredWarning = variableAccess + " has no effect in this program, and callers may do everything: use the package access"
+const accessIgnoredWarning = variableAccess + " is ignored by this program, so its rules are not enforced; load it with package access"
 
 // FromEnv implements mpreg.ConfigFromEnv.
 func FromEnv() (Config, error) {
@@ -227,9 +227,9 @@ func (e environment) unknown() []string {
 }
 
 func describeUnknown(name string) string {
-	text := "the variable " + name + " has no effect: there is none of this name"
+	text := "unknown environment variable " + name
 	if other := nearest.Name(name, knownVariables()); other != "" {
-		text += "; is " + other + " meant?"
+		text += "; did you mean " + other + "?"
 	}
 	return text
 }
@@ -252,11 +252,11 @@ func (e environment) lint() []string {
 	for i, invalid := range e.file.Invalid {
 		if i == maxReported {
 			last := e.file.Invalid[len(e.file.Invalid)-1]
-			list = append(list, fmt.Sprintf("%d more lines of %s are ignored, from line %d to line %d",
+			list = append(list, fmt.Sprintf("ignoring %d more invalid lines of %s (lines %d to %d)",
 				len(e.file.Invalid)-maxReported, dotEnv, invalid.Line, last.Line))
 			break
 		}
-		list = append(list, fmt.Sprintf("line %d of %s %s, and is ignored", invalid.Line, dotEnv, invalid.Text))
+		list = append(list, fmt.Sprintf("line %d of %s %s; ignoring it", invalid.Line, dotEnv, invalid.Text))
 	}
 	return list
 }

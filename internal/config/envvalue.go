@@ -37,6 +37,8 @@ func normalizeValue(_ context.Context, key, name, _, text string) (plain string,
 		text, err = normalizeBool(text)
 	case typ == reflect.TypeFor[time.Duration]():
 		text, err = normalizeDuration(text)
+	case key == "PORT" && isUnlimited(text): // normalizeInt would suggest -1, which is not a port
+		text, err = "", fmt.Errorf("invalid port %q: must be between 0 and 65535", text)
 	default:
 		text, err = normalizeInt(text, typ, strings.HasSuffix(name, "_BYTES"))
 	}
@@ -47,7 +49,7 @@ func normalizeValue(_ context.Context, key, name, _, text string) (plain string,
 }
 
 // commentHint is for values that include a comment, which docker run --env-file does not strip.
-const commentHint = "remove the comment, which is a part of the value here"
+const commentHint = "remove the trailing comment, which was read as part of the value"
 
 // unquote removes surrounding quotes, which docker run --env-file does not strip.
 func unquote(text string) string {
@@ -66,7 +68,7 @@ func normalizeBool(text string) (string, error) {
 	case "0", "f", "false", "n", "no", "off":
 		return "false", nil
 	}
-	return "", fmt.Errorf("%q is neither true nor false", text)
+	return "", fmt.Errorf("invalid boolean %q: use true or false", text)
 }
 
 // isUnlimited reports whether text is a common way to write "no limit".
@@ -81,12 +83,12 @@ func normalizeDuration(text string) (string, error) {
 		return joined, nil
 	}
 	if isUnlimited(text) {
-		return "", fmt.Errorf("%q is no time: write -1s for no limit", text)
+		return "", fmt.Errorf("invalid duration %q: use -1s for no limit", text)
 	}
 	if f, err := strconv.ParseFloat(joined, 64); err == nil && !math.IsNaN(f) {
-		return "", fmt.Errorf("%q has a missing unit: write %ss for seconds, or %sms for milliseconds", text, joined, joined)
+		return "", fmt.Errorf("invalid duration %q: missing unit; use %ss for seconds or %sms for milliseconds", text, joined, joined)
 	}
-	return "", fmt.Errorf("%q is no time: it looks like 1m30s, 10s or 250ms", text)
+	return "", fmt.Errorf("invalid duration %q: use a value such as 1m30s, 10s or 250ms", text)
 }
 
 var (
@@ -107,11 +109,11 @@ func normalizeInt(text string, typ reflect.Type, size bool) (string, error) {
 	if n, err := strconv.ParseInt(plain, 0, typ.Bits()); err == nil { // it may be hexadecimal
 		return strconv.FormatInt(n, 10), nil
 	} else if errors.Is(err, strconv.ErrRange) {
-		return "", fmt.Errorf("%q is out of range: the largest number is %d", text, int64(math.MaxInt64)>>(64-typ.Bits()))
+		return "", fmt.Errorf("%q is out of range (maximum %d)", text, int64(math.MaxInt64)>>(64-typ.Bits()))
 	}
 	if match := thousands.FindStringSubmatch(text); match != nil {
 		small, large := strings.TrimSuffix(match[1]+"."+match[2], ".000"), match[1]+match[2]
-		return "", fmt.Errorf("%q can mean %s or %s: write it without the point, such as %s%s", text, small, large, large, match[3])
+		return "", fmt.Errorf("ambiguous number %q (%s or %s): omit the separator, as in %s%s", text, small, large, large, match[3])
 	}
 	number, unit := text, 1.0
 	if match := byteSize.FindStringSubmatch(text); size && match != nil {
@@ -120,7 +122,7 @@ func normalizeInt(text string, typ reflect.Type, size bool) (string, error) {
 		if match[2] == "" {
 			unit = 1
 		} else if match[3] == "" {
-			return "", fmt.Errorf("%q can mean powers of 1000 or of 1024: write %s%siB for %s bytes, or the number of bytes",
+			return "", fmt.Errorf("ambiguous size %q (powers of 1000 or 1024): use %s%siB for %s bytes, or a plain byte count",
 				text, number, strings.ToUpper(match[2]), scaledInt(number, unit, 64))
 		}
 	}
@@ -128,12 +130,12 @@ func normalizeInt(text string, typ reflect.Type, size bool) (string, error) {
 		return plain, nil
 	}
 	if isUnlimited(text) {
-		return "", fmt.Errorf("%q is no whole number: write -1 for no limit", text)
+		return "", fmt.Errorf("invalid integer %q: use -1 for no limit", text)
 	}
 	if size {
-		return "", fmt.Errorf("%q is no number of bytes: it looks like 67108864 or 64MiB", text)
+		return "", fmt.Errorf("invalid size %q: use a value such as 67108864 or 64MiB", text)
 	}
-	return "", fmt.Errorf("%q is no whole number: it looks like %d", text, DefaultPort)
+	return "", fmt.Errorf("invalid integer %q: use a value such as %d", text, DefaultPort)
 }
 
 // scaledInt multiplies a number such as 6.7108864e+07 by unit. It returns "" unless the product is

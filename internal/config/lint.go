@@ -15,7 +15,7 @@ func LogWarnings(log *slog.Logger, c *Config, o *ServerOptions) {
 	if o.ListenTLS(log) != nil && o.MountURL == "" {
 		for _, url := range c.AdvertisedURLs {
 			if rest, ok := strings.CutPrefix(url, "ws://"); ok {
-				warnings = append(warnings, fmt.Sprintf("%s is advertised, but the node listens with TLS: write wss://%s", url, rest))
+				warnings = append(warnings, fmt.Sprintf("advertised URL %s is plaintext but the node listens with TLS; use wss://%s", url, rest))
 			}
 		}
 	}
@@ -32,7 +32,7 @@ func (c *Config) lint() []string {
 	var list []string
 	add := func(field, value, reason string) {
 		if reason != "" {
-			list = append(list, fmt.Sprintf("%s, Config.%s: %s is useless: %s", EnvVar(field), field, value, reason))
+			list = append(list, fmt.Sprintf("%s (Config.%s): suspicious value %s: %s", EnvVar(field), field, value, reason))
 		}
 	}
 	for _, text := range c.Peers {
@@ -41,7 +41,7 @@ func (c *Config) lint() []string {
 	for _, text := range c.AdvertisedURLs {
 		reason := cmp.Or(lintURL(text), lintAdvertisedURL(text))
 		if c.Unreachable {
-			reason = "a node that is unreachable advertises no URL"
+			reason = "ignored because Config.Unreachable is set"
 		}
 		add("AdvertisedURLs", text, reason)
 	}
@@ -51,7 +51,7 @@ func (c *Config) lint() []string {
 	quoted := func(field, name string) {
 		text, _, _ := strings.Cut(name, " #") // docker run --env-file keeps comments and quotes
 		if meant := unquote(strings.TrimSpace(text)); meant != name {
-			list = append(list, fmt.Sprintf("%s, Config.%s: all quotes, spaces and comments in %q are a part of it, and it differs from %q",
+			list = append(list, fmt.Sprintf("%s (Config.%s): quotes, spaces and comments in %q are part of the value; did you mean %q?",
 				EnvVar(field), field, name, meant))
 		}
 	}
@@ -68,7 +68,7 @@ func (c *Config) lint() []string {
 
 func lintName(text string) string {
 	if isTemplate(text) {
-		return "this is a template that was not filled in"
+		return "unexpanded template placeholder"
 	}
 	return ""
 }
@@ -76,7 +76,7 @@ func lintName(text string) string {
 // lintLoc warns about a loc that looks like a list in the wrong syntax, or returns "".
 func lintLoc(text string) string {
 	if strings.ContainsAny(text, ";|") || strings.HasPrefix(text, "[") || strings.HasSuffix(text, "]") && !strings.Contains(text, "[") {
-		return "it is one loc; separate several by commas, without brackets and quotes"
+		return "read as a single loc; separate locs with commas, without brackets or quotes"
 	}
 	return ""
 }
@@ -90,11 +90,11 @@ func lintURL(text string) string {
 	}
 	switch {
 	case err != nil || strings.ContainsAny(u.Host, ";|"):
-		return "it is no URL; separate several by commas"
+		return "invalid URL; separate multiple URLs with commas"
 	case u.Hostname() == "":
-		return "it has no host"
+		return "missing host"
 	case u.Port() == "0" || !isPort(u.Port()):
-		return "its port is not from 1 to 65535"
+		return "port must be between 1 and 65535"
 	}
 	return ""
 }
@@ -106,17 +106,17 @@ func lintHost(text string) string {
 	host, _, _ := strings.Cut(rest, "/")
 	switch {
 	case isTemplate(rest) || strings.ContainsAny(host, "$<>{}()"):
-		return "its host was not filled in"
+		return "unexpanded placeholder in host"
 	case strings.Contains(host, "*"):
-		return "a * is no host: write that of this node"
+		return "host cannot contain *; use the node's hostname or IP address"
 	case strings.HasPrefix(host, "[") || strings.Count(host, ":") < 2 || strings.ContainsAny(host, ";|,"):
 		return ""
 	}
 	address, port := host[:strings.LastIndexByte(host, ':')], host[strings.LastIndexByte(host, ':')+1:]
 	if _, err := netip.ParseAddr(address); err == nil {
-		return "an IPv6 address is in brackets: write [" + address + "]:" + port
+		return "IPv6 addresses need brackets; use [" + address + "]:" + port
 	}
-	return "it has too many colons: it looks like ws://host:port"
+	return "too many colons; expected ws://host:port"
 }
 
 // lintAdvertisedURL explains why other hosts cannot use a URL, or returns "".
@@ -130,9 +130,9 @@ func lintAdvertisedURL(text string) string {
 	case err != nil:
 		return ""
 	case ip.IsUnspecified():
-		return "this is no address of one host: write that of this host"
+		return "other hosts cannot dial a wildcard address; use this host's address"
 	case ip.Zone() != "":
-		return "its zone has a meaning on this host only"
+		return "an IPv6 zone is only valid on this host"
 	}
 	return ""
 }
@@ -150,13 +150,13 @@ func lintOrigin(text string) string {
 	case text == "*" || err != nil || u.Hostname() == "*":
 		return ""
 	case strings.HasPrefix(u.Scheme, "ws"):
-		return "a page has the scheme http or https: write http" + u.Scheme[len("ws"):] + "://" + u.Host
+		return "an origin's scheme must be http or https; use http" + u.Scheme[len("ws"):] + "://" + u.Host
 	case strings.Contains(strings.TrimPrefix(u.Hostname(), wildcardPrefix), "*"):
-		return "a * stands only for all names below a domain: write " + u.Scheme + "://*.example.com"
+		return "* is only valid as the first label, to match subdomains; use " + u.Scheme + "://*.example.com"
 	case strings.HasPrefix(u.Host, "."):
-		return "for all names below a domain write " + u.Scheme + "://*" + u.Host
+		return "to match subdomains, use " + u.Scheme + "://*" + u.Host
 	case !isPort(u.Port()):
-		return "its port is not from 1 to 65535"
+		return "port must be between 1 and 65535"
 	}
 	return ""
 }

@@ -46,16 +46,16 @@ type ServerOptions struct {
 func (o *ServerOptions) validate() error {
 	c := o.ListenTLS(slog.Default())
 	if !o.Mounted && c != nil && len(c.Certificates) == 0 && c.GetCertificate == nil && c.GetConfigForClient == nil {
-		return errors.New("mpreg: WithTLS: a server needs a certificate in its tls.Config")
+		return errors.New("mpreg: WithTLS: tls.Config has no server certificate")
 	}
 	if !o.Mounted {
 		return nil
 	}
 	if o.Listener != nil {
-		return errors.New("mpreg: WithMount and WithListener: a node that is mounted does not listen")
+		return errors.New("mpreg: WithMount and WithListener are mutually exclusive")
 	}
 	if o.RequireClientCert {
-		return errors.New("mpreg: WithMount: the server that a node is mounted on asks for certificates, and not the node: leave out the CA of callers")
+		return errors.New("mpreg: WithMount: a mounted node cannot verify client certificates; set the client CA on the enclosing HTTP server instead")
 	}
 	if err := CheckURLs([]string{o.MountURL}); err != nil {
 		return fmt.Errorf("mpreg: WithMount: %s", err.Message)

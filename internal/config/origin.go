@@ -91,14 +91,14 @@ func (o origin) allows(page origin) bool {
 // suggestOrigin suggests a fix for an invalid origin.
 func suggestOrigin(text string) string {
 	if text == "null" {
-		return "a page of a file or a sandbox has it, and only * lets such pages in"
+		return "file and sandboxed pages send this origin; only * allows them"
 	}
 	switch strings.ToLower(text) {
 	case "all", "any", "true", "yes", "self", "'self'":
-		return "write * for all pages; those of the node's own origin may always connect"
+		return "use * to allow every origin; the node's own origin is always allowed"
 	}
 	if isNone(text) {
-		return "leave it empty if there is none"
+		return "use an empty value for none"
 	}
 	withScheme := text
 	if !strings.Contains(text, "://") {
@@ -106,12 +106,12 @@ func suggestOrigin(text string) string {
 	}
 	u, err := url.Parse(withScheme)
 	if err != nil || u.Host == "" {
-		return "it looks like https://app.example.com"
+		return "expected an origin such as https://app.example.com"
 	}
 	if withScheme != text && isIPOrLocalhost(u.Hostname()) {
 		u.Scheme = "http"
 	}
-	return "write " + u.Scheme + "://" + u.Host
+	return "use " + u.Scheme + "://" + u.Host
 }
 
 // AllowsOrigin reports whether a request with these Origin and Host headers may use the node at
@@ -162,10 +162,10 @@ func (c *Config) AllowsHost(hostHeader string, ownURLs []string) bool {
 
 // OriginHint names the setting that would allow a rejected origin.
 func OriginHint(text string) string {
-	setting := EnvVar("AllowedOrigins") + ", Config.AllowedOrigins"
+	setting := EnvVar("AllowedOrigins") + " (Config.AllowedOrigins)"
 	_, plain, ok := parseOriginHeader(text)
 	if !ok {
-		return "a web page without an origin, such as a file, was refused: only * in " + setting + " lets it in, and all others"
+		return "origin not allowed: the page has no origin (a local file, for example); serve it over HTTP and add its origin to " + setting
 	}
-	return "a web page was refused: " + logging.Truncate(plain) + " in " + setting + " lets it in"
+	return "origin not allowed: add " + logging.Truncate(plain) + " to " + setting + " to allow it"
 }

@@ -44,9 +44,9 @@ func (c *Config) validate() error {
 		field, index, _ := strings.Cut(f.StructField(), "[")
 		at := ""
 		if index != "" {
-			at = " (entry " + strings.TrimSuffix(index, "]") + ")"
+			at = "[" + index
 		}
-		problems = append(problems, fmt.Errorf("mpreg: Config.%s%s, in the environment %s: %s",
+		problems = append(problems, fmt.Errorf("mpreg: Config.%s%s (%s): %s",
 			field, at, EnvVar(field), describeFieldError(f)))
 	}
 	return errors.Join(problems...)
@@ -57,7 +57,7 @@ func describeFieldError(f validator.FieldError) string {
 	text := fmt.Sprint(f.Value())
 	tag := f.ActualTag()
 	if tag == "required_with" {
-		return "it is missing: a certificate and its private key belong together, and a node that asks others for certificates has its own"
+		return "missing: a certificate and its private key must be set together, and a client CA requires both"
 	}
 	if text == "" {
 		tag = "required"
@@ -66,21 +66,25 @@ func describeFieldError(f validator.FieldError) string {
 	case "nouser":
 		return userinfoMessage
 	case "url", "startswith=ws://|startswith=wss://", "startswith=ws://|startswith=wss://|startswith=dns+ws://|startswith=dns+wss://":
-		return text + " is no URL of a node: " + suggestURL(text)
+		hint := suggestURL(text)
+		if isNone(text) { // unlike a client's URL, these settings may be empty
+			hint = "use an empty value for none"
+		}
+		return "invalid node URL " + strconv.Quote(text) + ": " + hint
 	case "origin":
-		return text + " is no web origin: " + suggestOrigin(text)
+		return "invalid origin " + strconv.Quote(text) + ": " + suggestOrigin(text)
 	case "utf8":
-		return fmt.Sprintf("%q is not UTF-8: save the script or the file that sets it as UTF-8", text)
+		return fmt.Sprintf("%q is not valid UTF-8: save the script or file that sets it as UTF-8", text)
 	case "required":
-		return "the entry is empty: is there a comma too many?"
+		return "empty entry: check for an extra comma"
 	case "max", "maxbytes":
 		return describeTooLong(f, text)
 	case "gte", "lte":
-		return text + " does not fit as a port, which is a number from 0 to 65535"
+		return "invalid port " + text + ": must be between 0 and 65535"
 	case "lte=0|gte=512":
-		return text + " does not fit: a message needs 512 bytes or more, and 0 means the default of 64 MiB"
+		return "invalid message size limit " + text + ": must be at least 512 bytes, or 0 for the default of 64 MiB"
 	}
-	return text + " does not fit as the address to listen on: " + suggestHost(text)
+	return "invalid listen address " + strconv.Quote(text) + ": " + suggestHost(text)
 }
 
 // suggestHost suggests a fix for an invalid listen address.
@@ -93,21 +97,21 @@ func suggestHost(text string) string {
 		u = &url.URL{Host: text}
 	}
 	if host, port, err := net.SplitHostPort(u.Host); err == nil && host != "" && port != "" {
-		return fmt.Sprintf("write %s, and the port %s in its own setting", host, port)
+		return fmt.Sprintf("use %s, and set port %s separately", host, port)
 	}
 	if u.Scheme != "" {
-		return "write " + u.Hostname()
+		return "use " + u.Hostname()
 	}
-	return "it looks like 127.0.0.1, ::1, 0.0.0.0 or node.example.com"
+	return "expected a host such as 127.0.0.1, ::1, 0.0.0.0 or node.example.com"
 }
 
 func describeTooLong(f validator.FieldError, text string) string {
 	if f.Kind() == reflect.Slice {
-		return fmt.Sprintf("it has %d entries, and at most %s are allowed", reflect.ValueOf(f.Value()).Len(), f.Param())
+		return fmt.Sprintf("too many entries: %d (limit %s)", reflect.ValueOf(f.Value()).Len(), f.Param())
 	}
 	unit, n := "characters", utf8.RuneCountInString(text)
 	if f.ActualTag() == "maxbytes" {
 		unit, n = "bytes", len(text)
 	}
-	return fmt.Sprintf("%s has %d %s, and at most %s are allowed", text, n, unit, f.Param())
+	return fmt.Sprintf("%s is too long: %d %s (limit %s)", text, n, unit, f.Param())
 }

@@ -25,7 +25,7 @@ func (f *Func) decode(fr *frame, args []codec.Value, kwargs map[string]codec.Val
 			return f.arityError(len(args))
 		}
 		if len(kwargs) > 0 {
-			return invalidArgument("a variadic function takes no keyword arguments")
+			return invalidArgument("variadic functions do not accept keyword arguments")
 		}
 		if err := f.decodeVariadic(fr, args[last:]); err != nil {
 			return err
@@ -52,9 +52,9 @@ func (f *Func) decodeKeywords(fr *frame, given int, kwargs map[string]codec.Valu
 	case given == takes && len(kwargs) == 0:
 		return nil
 	case f.keywords == nil && len(kwargs) > 0:
-		return invalidArgument("the function takes no keyword arguments: its signature is %s", f)
+		return invalidArgument("function does not accept keyword arguments; signature is %s", f)
 	case given == takes && f.keywords != nil:
-		return invalidArgument("argument %d is given both by its place and by keywords: give one", takes-1)
+		return invalidArgument("argument %d passed both positionally and as keyword arguments; use one form", takes-1)
 	case given == takes-1 && f.keywords != nil:
 		return f.keywords.fill(fr.params[takes-1], kwargs)
 	default:
@@ -69,9 +69,9 @@ func (f *Func) arityError(given int) error {
 	case f.variadic:
 		want = "at least " + arguments(n-1)
 	case f.keywords != nil:
-		want += fmt.Sprintf(", or %d and keywords for the last", n-1)
+		want += fmt.Sprintf(", or %d plus keyword arguments", n-1)
 	}
-	return invalidArgument("want %s, got %d: the signature is %s", want, given, f)
+	return invalidArgument("want %s, got %d; signature is %s", want, given, f)
 }
 
 func arguments(n int) string {
@@ -108,12 +108,12 @@ func describeMismatch(err error) error {
 	if !ok {
 		return err
 	}
-	path, what := mismatch.Place(), "it"
+	path, what := mismatch.Place(), "value"
 	switch {
 	case strings.HasPrefix(path, "["):
-		what = "its element " + path
+		what = "element " + path
 	case path != "":
-		what = fmt.Sprintf("its field %q", path)
+		what = fmt.Sprintf("field %q", path)
 	}
 	return &mismatchError{what + " " + mismatch.Reason(), err}
 }
@@ -127,7 +127,7 @@ func (e *mismatchError) Error() string { return e.text }
 func (e *mismatchError) Unwrap() error { return e.cause }
 
 func argumentError(i int, want reflect.Type, err error) error {
-	e := invalidArgument("argument %d does not fit %s: %w", i, typeName(want), describeMismatch(err))
+	e := invalidArgument("cannot decode argument %d as %s: %w", i, typeName(want), describeMismatch(err))
 	e.Details["argument"] = int64(i) // the type that remote callers decode
 	return e
 }

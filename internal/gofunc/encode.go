@@ -133,7 +133,7 @@ func isLossless(t reflect.Type, seen map[reflect.Type]bool) bool {
 // checkUTF8 returns an error if encoding x as v replaced invalid UTF-8.
 func checkUTF8(v codec.Value, x any) error {
 	if replacedInvalidUTF8(v, x) {
-		return errors.New("a string is not valid UTF-8: use []byte for bytes")
+		return errors.New("string is not valid UTF-8; use []byte for binary data")
 	}
 	return nil
 }

@@ -92,7 +92,7 @@ func (f *Func) compile(fn any) error {
 		return fmt.Errorf("want a function, got %T", fn)
 	}
 	if f.fn.IsNil() {
-		return errors.New("the function is nil")
+		return errors.New("function is nil")
 	}
 	t := f.fn.Type()
 	f.variadic = t.IsVariadic()
@@ -146,13 +146,13 @@ func (f *Func) compileResults(t reflect.Type) error {
 			f.result, f.stream = item, true
 		}
 		if f.result.Implements(errorType) {
-			return fmt.Errorf("%s returns a %s: declare it as error, or it would be sent as a result", t, f.result)
+			return fmt.Errorf("%s returns %s, which would be sent as a result; declare the return type as error", t, f.result)
 		}
 		if err := checkType(f.result, toEncode, true); err != nil {
 			return fmt.Errorf("result of %s: %w", t, err)
 		}
 		return nil
 	default:
-		return fmt.Errorf("%s has %d results: a function may have one, and an error; return a struct", t, len(results))
+		return fmt.Errorf("%s returns %d values, but at most one result and an error are supported; return a struct", t, len(results))
 	}
 }

@@ -118,9 +118,9 @@ func (k *keywordParam) unknownError(name string) error {
 		msg += fmt.Sprintf("did you mean %q? ", near)
 	}
 	if len(keys) == 0 {
-		msg += "the function has none"
+		msg += "the function accepts no keywords"
 	} else {
-		msg += "the keywords are " + strings.Join(keys, ", ")
+		msg += "valid keywords are " + strings.Join(keys, ", ")
 	}
 	e := invalidArgument("%s", msg)
 	e.Details["keyword"] = name
@@ -157,7 +157,7 @@ func fillKwargs(param reflect.Value, kwargs map[string]codec.Value) error {
 }
 
 func keywordError(name string, want reflect.Type, err error) error {
-	e := invalidArgument("keyword %q does not fit %s: %w", name, typeName(want), describeMismatch(err))
+	e := invalidArgument("cannot decode keyword %q as %s: %w", name, typeName(want), describeMismatch(err))
 	e.Details["keyword"] = name
 	return e
 }

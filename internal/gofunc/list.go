@@ -55,7 +55,7 @@ func (l *itemList) add(v codec.Value) error {
 		return nil
 	}
 	e := wire.Errorf(wire.ResourceExhausted,
-		"the items have more than the %d bytes that a message may have: call it as a stream, which gets them one by one", l.limit)
+		"collected stream items exceed the message size limit of %d bytes; call the function as a stream", l.limit)
 	e.Details = map[string]any{wire.DetailExecuted: "yes", wire.DetailLimit: "result_bytes", wire.DetailMax: l.limit}
 	return e
 }

@@ -48,15 +48,15 @@ type lossError struct {
 }
 
 func (l *lossError) Error() string {
-	what, hint := fmt.Sprintf("a %s", l.typ), "export them, or give it MarshalJSON"
+	what, hint := fmt.Sprintf("type %s", l.typ), "export its fields or implement MarshalJSON"
 	if l.path != "" {
-		what = fmt.Sprintf("its part %s (%s)", strings.TrimPrefix(l.path, "."), l.typ)
-		hint = `export them, give it MarshalJSON, or leave it out by the tag json:"-"`
+		what = fmt.Sprintf("value at %s (%s)", strings.TrimPrefix(l.path, "."), l.typ)
+		hint = `export its fields, implement MarshalJSON, or omit it with the tag json:"-"`
 	}
 	if reflect.PointerTo(l.typ).Implements(reflect.TypeFor[encoding.BinaryMarshaler]()) {
-		hint = "send the bytes that its MarshalBinary returns"
+		hint = "send the result of its MarshalBinary method instead"
 	}
-	return fmt.Sprintf("%s would arrive empty: none of its fields can be sent; %s", what, hint)
+	return fmt.Sprintf("%s has no encodable fields and would arrive empty; %s", what, hint)
 }
 
 // prepend adds a step to the front of the path.

@@ -16,7 +16,7 @@ type Panic struct {
 // runtime.Goexit.
 func NewPanic(value any) *Panic {
 	if value == nil {
-		value = "the function called runtime.Goexit"
+		value = "function called runtime.Goexit"
 	}
 	return &Panic{Value: value, Stack: debug.Stack()}
 }

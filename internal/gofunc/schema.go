@@ -37,7 +37,7 @@ func (f *Func) Schemas() Schemas {
 		if i == len(f.params)-1 && f.lastIsOptional() {
 			empty := json.RawMessage("{}")
 			schema.Default = empty
-			schema.Description = strings.TrimPrefix(schema.Description+"; may be left out", "; ")
+			schema.Description = strings.TrimPrefix(schema.Description+"; optional", "; ")
 		}
 		s.Params[i] = encodeSchema(schema)
 	}
@@ -178,7 +178,7 @@ func (s *schemaBuilder) duration() *jsonschema.Schema {
 		return &jsonschema.Schema{Type: "integer", Description: "a duration in nanoseconds"}
 	}
 	return &jsonschema.Schema{
-		Types: []string{"integer", "string"}, Description: `a duration: nanoseconds, or text such as "1m30s"`,
+		Types: []string{"integer", "string"}, Description: `a duration in nanoseconds, or a string such as "1m30s"`,
 		Pattern: `^[-+]?(0|(([0-9]+\.?[0-9]*|\.[0-9]+)(ns|us|µs|μs|ms|s|m|h))+)$`,
 	}
 }

@@ -44,14 +44,14 @@ func (c *typeChecker) check(t reflect.Type, optional bool) error {
 	case reflect.Func, reflect.Chan:
 		return funcOrChanError(t, c.direction)
 	case reflect.UnsafePointer, reflect.Complex64, reflect.Complex128, reflect.Uintptr:
-		return fmt.Errorf("a %s can't be sent", t)
+		return fmt.Errorf("unsupported type %s", t)
 	case reflect.Interface:
 		if c.direction == toDecode && t.NumMethod() > 0 {
-			return fmt.Errorf("nothing can be decoded into the interface %s: take a concrete type, any or mpreg.Value", t)
+			return fmt.Errorf("cannot decode into interface %s; use a concrete type, any or mpreg.Value", t)
 		}
 	case reflect.Pointer:
 		if isPointerCycle(t) {
-			return fmt.Errorf("a %s never comes to an end", t)
+			return fmt.Errorf("unsupported type %s: pointer cycle", t)
 		}
 		return c.check(t.Elem(), optional)
 	case reflect.Slice, reflect.Array:
@@ -59,16 +59,16 @@ func (c *typeChecker) check(t reflect.Type, optional bool) error {
 	case reflect.Map:
 		readable := c.direction == toDecode && isDecodableKey(t.Key())
 		if !readable && !isEncodableKey(t.Key()) {
-			return fmt.Errorf("a %s can't be sent: its keys must be strings or integers", t)
+			return fmt.Errorf("unsupported type %s: map keys must be strings or integers", t)
 		}
 		if !optional && !readable {
-			return fmt.Errorf("a %s can't be read: its keys have MarshalText, and need UnmarshalText too", t)
+			return fmt.Errorf("cannot decode %s: its key type implements MarshalText but not UnmarshalText", t)
 		}
 		return c.check(t.Elem(), optional)
 	case reflect.Struct:
 		fields := codec.Fields(t)
 		if !optional && t.NumField() > 0 && !slices.ContainsFunc(fields, func(f codec.Field) bool { return !f.ReadOnly }) {
-			return fmt.Errorf("a %s would always arrive empty: none of its fields can be sent; export them, or give it UnmarshalJSON", t)
+			return fmt.Errorf("type %s has no decodable fields and would always arrive empty; export its fields or implement UnmarshalJSON", t)
 		}
 		for _, f := range fields {
 			if err := c.check(f.Type, true); err != nil {
@@ -85,13 +85,13 @@ func funcOrChanError(t reflect.Type, d direction) error {
 	_, stream := streamItem(t)
 	switch {
 	case d == toDecode || !t.CanSeq() && !t.CanSeq2():
-		return fmt.Errorf("a %s can't be sent", t)
+		return fmt.Errorf("unsupported type %s", t)
 	case stream:
-		return fmt.Errorf("a %s can't be sent as a part of something: a stream is the function's result itself", t)
+		return fmt.Errorf("unsupported type %s: a stream must be the function's result and cannot be nested in another value", t)
 	case t.Kind() == reflect.Func && t.CanSeq2():
-		return fmt.Errorf("a %s can't be sent: for a stream the second of each pair must be an error: return an iter.Seq2[T, error]", t)
+		return fmt.Errorf("unsupported type %s: a stream's second value must be an error; return iter.Seq2[T, error]", t)
 	default:
-		return fmt.Errorf("a %s can't be sent: for a stream return an iter.Seq2[T, error]", t)
+		return fmt.Errorf("unsupported type %s: to stream results, return iter.Seq2[T, error]", t)
 	}
 }
 

@@ -202,14 +202,14 @@ func validationError(argument int, keywords *keywordParam, t reflect.Type, err e
 		if f.Param() != "" {
 			rule += "=" + f.Param()
 		}
-		problems[i] = fmt.Sprintf("%s breaks the rule %q", path, rule)
+		problems[i] = fmt.Sprintf("%s fails rule %q", path, rule)
 		names[i] = path
 	}
-	what := fmt.Sprintf("argument %d is", argument)
+	what := fmt.Sprintf("argument %d", argument)
 	if keywords != nil {
-		what = "the keyword arguments are"
+		what = "keyword arguments"
 	}
-	e := invalidArgument("%s not valid: %s", what, strings.Join(problems, "; "))
+	e := invalidArgument("invalid %s: %s", what, strings.Join(problems, "; "))
 	e.Details["argument"], e.Details["fields"] = int64(argument), names
 	if keywords != nil {
 		e.Details["keyword"] = keywords.keywordOf(fieldPath(fields[0], t))

@@ -1,5 +1,5 @@
 // Package gossip implements the cluster membership protocol. It tracks which nodes are
-// alive, where they can be dialed and what they offer.
+// alive, where they can be dialed and which functions they provide.
 //
 // A [Machine] runs the protocol for the local node. It is a pure state machine: the
 // caller feeds it events and the current time, and [Machine.TakeOutput] returns the
@@ -11,8 +11,8 @@
 //
 //   - A link is an open connection between two nodes, regardless of which one dialed.
 //   - A view is a node's knowledge of the cluster: one record per node.
-//   - A node's metadata is its encoded offers, opaque to this package. The wire protocol
-//     calls it the body.
+//   - A node's metadata is its encoded function catalog, opaque to this package. The wire
+//     protocol calls it the body.
 //   - A node's observers monitor it: they maintain a link to it and report it when it is
 //     unreachable. The reported node is the report's subject.
 //   - An incarnation identifies one run of a process. A node that restarts with the same

@@ -39,9 +39,9 @@ func (c *httpCall) readBody(prefix func(size int) []byte) ([]byte, *rpcerr.Error
 		return nil, e
 	case *http.MaxBytesError:
 		return nil, rpcerr.LimitError("message_bytes", limit, rpcerr.ExecutedNo,
-			"the request has more than the %d bytes that this node takes", limit)
+			"request body exceeds the limit of %d bytes", limit)
 	default:
-		return nil, rpcerr.New(rpcerr.InvalidRequest, rpcerr.ExecutedNo, "the request did not arrive as a whole: %w", err)
+		return nil, rpcerr.New(rpcerr.InvalidRequest, rpcerr.ExecutedNo, "incomplete request body: %w", err)
 	}
 	if prefix == nil {
 		return body.Join(nil), nil
@@ -97,12 +97,12 @@ func invalidArguments(err error) *rpcerr.Error {
 	}
 	if errors.Is(err, codec.ErrDepth) {
 		return rpcerr.LimitError("depth", codec.MaxDepth, rpcerr.ExecutedNo,
-			"the arguments are nested deeper than %d levels", codec.MaxDepth)
+			"arguments are nested deeper than %d levels", codec.MaxDepth)
 	}
 	if syntax, ok := errors.AsType[*json.SyntaxError](err); ok {
 		return rpcerr.New(rpcerr.InvalidRequest, rpcerr.ExecutedNo,
-			"malformed JSON at byte %d: %w: the body has to be the arguments, such as [1, 2] or \"text\" or {\"rate\": 0.5}", syntax.Offset, syntax)
+			"malformed JSON at byte %d: %w; the body must hold the arguments as JSON, such as [1, 2] or \"text\" or {\"rate\": 0.5}", syntax.Offset, syntax)
 	}
 	return rpcerr.New(rpcerr.InvalidRequest, rpcerr.ExecutedNo,
-		"the body can't be read: %w", cmp.Or(errors.Unwrap(err), err))
+		"invalid request body: %w", cmp.Or(errors.Unwrap(err), err))
 }

@@ -78,7 +78,7 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 			status = http.StatusUpgradeRequired
 			w.Header().Set("Upgrade", "websocket")
 		}
-		http.Error(w, "this is an mpreg node: connect with a websocket", status)
+		http.Error(w, "this is an mpreg node: connect with a WebSocket client", status)
 		return
 	}
 	h.sessions.Accept(w, r, nil)
@@ -109,7 +109,7 @@ func (h *Handler) HandlePublic(pattern string, next http.Handler) { h.routes.Han
 
 // ServeHealth is the liveness probe. It succeeds while the node is serving or draining.
 func (h *Handler) ServeHealth(w http.ResponseWriter, _ *http.Request) {
-	writeProbe(w, h.node.Reached(nodestate.Serving) && !h.node.Reached(nodestate.Stopped), "the node does not serve")
+	writeProbe(w, h.node.Reached(nodestate.Serving) && !h.node.Reached(nodestate.Stopped), "node is not serving")
 }
 
 // ServeReady is the readiness probe. It fails with the [Handler.NotReadyReason], if there is one.
@@ -122,11 +122,11 @@ func (h *Handler) ServeReady(w http.ResponseWriter, _ *http.Request) {
 func (h *Handler) NotReadyReason() string {
 	switch {
 	case !h.node.Reached(nodestate.Serving):
-		return "the node does not serve yet"
+		return "node is not serving yet"
 	case h.node.Draining():
-		return "the node drains"
+		return "node is draining"
 	case !h.cluster.Joined():
-		return "the node has not met its cluster yet"
+		return "node has not joined its cluster yet"
 	default:
 		return ""
 	}

@@ -72,7 +72,7 @@ func (c *httpCall) writeResult(v codec.Value) {
 	}
 	v, err := v.In(codec.JSON{})
 	if err != nil {
-		c.fail(rpcerr.New(rpcerr.Internal, rpcerr.ExecutedYes, "the result can't be sent as JSON: %w", err))
+		c.fail(rpcerr.New(rpcerr.Internal, rpcerr.ExecutedYes, "cannot encode result as JSON: %w", err))
 		return
 	}
 	c.writeJSON(v.Bytes())
@@ -152,7 +152,7 @@ func (c *httpCall) writeLine(event string, data []byte) error {
 		line.WriteString("\n")
 	}
 	if err := c.send(line.Bytes()); err != nil {
-		return rpcerr.New(rpcerr.Canceled, rpcerr.ExecutedYes, "the caller takes no more items: %w", err)
+		return rpcerr.New(rpcerr.Canceled, rpcerr.ExecutedYes, "caller stopped reading the stream: %w", err)
 	}
 	return http.NewResponseController(c.w).Flush()
 }

@@ -135,7 +135,7 @@ func hexRune(digits []byte) rune {
 // in the JSON text data. It returns "" if there is none.
 func InvalidUnicode(data []byte) string {
 	if !utf8.Valid(data) {
-		return "bytes that are no UTF-8"
+		return "invalid UTF-8"
 	}
 	escape := []byte(`\u`)
 	for i := 0; ; {
@@ -150,7 +150,7 @@ func InvalidUnicode(data []byte) string {
 		}
 		r, size := unescapeRune(data[i:])
 		if r == utf8.RuneError && utf16.IsSurrogate(hexRune(data[i+2:i+size])) {
-			return "half of a character, " + string(data[i:i+size])
+			return "an unpaired surrogate " + string(data[i:i+size])
 		}
 		i += size
 	}

@@ -34,7 +34,7 @@ func Accept(w http.ResponseWriter, r *http.Request, cfg Config, checkOrigin func
 	h := &hijacker{ResponseWriter: w, cfg: cfg}
 	ws, err := upgrader.Upgrade(h, r, header)
 	if err != nil {
-		return nil, fmt.Errorf("link from %s: %w", r.RemoteAddr, err)
+		return nil, fmt.Errorf("connection from %s: %w", r.RemoteAddr, err)
 	}
 	h.conn.in.masked = true
 	return newLink(ws, h.conn, cfg), nil
@@ -86,7 +86,7 @@ type hijacker struct {
 func (h *hijacker) Hijack() (net.Conn, *bufio.ReadWriter, error) {
 	c, rw, err := http.NewResponseController(h.ResponseWriter).Hijack()
 	if err != nil {
-		return nil, nil, fmt.Errorf("take over the HTTP connection: %w", err)
+		return nil, nil, fmt.Errorf("hijacking HTTP connection: %w", err)
 	}
 	h.conn = newConn(c, h.cfg.WriteTimeout)
 	return h.conn, rw, nil

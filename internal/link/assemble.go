@@ -61,13 +61,13 @@ func parseChunk(frame []byte) (c chunkFrame, err error) {
 	c.first, c.last, c.abort = flags&wire.FlagFirst != 0, flags&wire.FlagLast != 0, flags&wire.FlagAbort != 0
 	id, n := binary.Uvarint(frame[2:])
 	if n <= 0 {
-		return c, errors.New("chunk: its lane is no varint")
+		return c, errors.New("chunk: invalid lane varint")
 	}
 	c.lane, c.head = id, 2+n
 	if c.first && !c.abort {
 		total, n := binary.Uvarint(frame[c.head:])
 		if n <= 0 || total < minFrame {
-			return c, fmt.Errorf("lane %d: first chunk without the size of a frame", id)
+			return c, fmt.Errorf("lane %d: first chunk has no valid frame size", id)
 		}
 		c.total, c.head = total, c.head+n
 	}
@@ -87,7 +87,7 @@ func (a *assembler) chunk(frame []byte) error {
 	}
 	if c.first {
 		if in := a.open[c.lane]; in != nil {
-			a.fail(c.lane, in.prefix(nil), fmt.Errorf("lane %d: a second first chunk; what came before is dropped", c.lane))
+			a.fail(c.lane, in.prefix(nil), fmt.Errorf("lane %d: new frame started before the last one ended; partial frame dropped", c.lane))
 		}
 		a.openLane(c)
 	}
@@ -97,7 +97,7 @@ func (a *assembler) chunk(frame []byte) error {
 	}
 	in.received += uint64(len(c.body))
 	if err := in.check(len(c.body), c.last); err != nil {
-		a.fail(c.lane, in.prefix(c.body), fmt.Errorf("lane %d is dropped: %w", c.lane, err))
+		a.fail(c.lane, in.prefix(c.body), fmt.Errorf("lane %d dropped: %w", c.lane, err))
 		return nil
 	}
 	a.add(in, c.body)
@@ -148,11 +148,11 @@ func (a *assembler) openLane(c chunkFrame) {
 func (in *inboundLane) check(size int, last bool) error {
 	switch {
 	case size > LargeMessage:
-		return fmt.Errorf("a chunk of %d bytes, %d are allowed", size, LargeMessage)
+		return fmt.Errorf("chunk of %d bytes exceeds the limit of %d", size, LargeMessage)
 	case in.received > in.total:
-		return fmt.Errorf("%d bytes arrived, %d were announced", in.received, in.total)
+		return fmt.Errorf("received %d bytes, but %d were declared", in.received, in.total)
 	case last && in.received < in.total:
-		return fmt.Errorf("it ends after %d bytes, %d were announced", in.received, in.total)
+		return fmt.Errorf("frame ended after %d of %d declared bytes", in.received, in.total)
 	}
 	return nil
 }
@@ -269,7 +269,7 @@ func (a *assembler) finish(id uint64, in *inboundLane) (err error) {
 	case in.frame == nil:
 		a.reportOversized(in)
 	case wire.FrameKind(in.frame.Head()[0]) == wire.KindChunk:
-		return fmt.Errorf("lane %d: a chunk in chunks", id)
+		return fmt.Errorf("lane %d: nested chunk", id)
 	default:
 		frame := in.frame
 		a.reserved -= int64(frame.capacity())

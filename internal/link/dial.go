@@ -73,7 +73,7 @@ func (o *DialOptions) addresses(ctx context.Context, rawURL string) ([]string, e
 	}
 	addresses, err := o.Resolver.resolve(ctx, u.Hostname())
 	if err == nil && len(addresses) == 0 {
-		err = fmt.Errorf("the name %q has no address", u.Hostname())
+		err = fmt.Errorf("no addresses for host %q", u.Hostname())
 	}
 	return addresses, err
 }

@@ -299,7 +299,7 @@ func (d *Dialer) dial() (*Link, error) {
 		if winner < len(d.urls) {
 			d.rotate(winner)
 		}
-		d.cfg.Logger.Debug("link up", slog.String("url", urls[winner]))
+		d.cfg.Logger.Debug("connection established", slog.String("url", urls[winner]))
 		return l, nil
 	}
 	return nil, slices.DeleteFunc(errs, func(err error) bool { return errors.Is(err, errHedgeSkipped) })
@@ -310,7 +310,7 @@ func (d *Dialer) dial() (*Link, error) {
 const hedgeDelay = 3 * time.Second
 
 // errHedgeSkipped means that the first dial of a URL finished before the hedge was due.
-var errHedgeSkipped = errors.New("the first attempt has failed")
+var errHedgeSkipped = errors.New("first attempt failed")
 
 // attempts returns the attempt function for [Race]: one dial per URL, then one hedge per URL.
 func (d *Dialer) attempts(urls []string) func(context.Context, int) (*Link, error) {
@@ -344,7 +344,7 @@ func (d *Dialer) attempts(urls []string) func(context.Context, int) (*Link, erro
 }
 
 // errLostRace aborts a link that connected after the winner.
-var errLostRace = errors.New("another link was up first")
+var errLostRace = errors.New("another connection was established first")
 
 // serve publishes l to callers until it ends, and returns the cause.
 func (d *Dialer) serve(l *Link) error {
@@ -360,7 +360,7 @@ func (d *Dialer) serve(l *Link) error {
 	up := time.Now()
 	err := d.cfg.Serve(l)
 	if err == nil {
-		err = errors.New("link ended")
+		err = errors.New("connection ended")
 	}
 	if time.Since(up) >= stableAfter || l.healthy.Load() {
 		d.backoff.Reset()
@@ -387,7 +387,7 @@ func (d *Dialer) pause(err error, lost bool) {
 	d.next = time.Now().Add(delay)
 	d.broadcast()
 	d.mu.Unlock()
-	d.cfg.Logger.Debug("no link", slog.Any("err", err), slog.Duration("retry", delay))
+	d.cfg.Logger.Debug("connection attempt failed", slog.Any("err", err), slog.Duration("retry", delay))
 	timer := time.NewTimer(delay)
 	defer timer.Stop()
 	select {

@@ -333,7 +333,7 @@ func ignoreCloseSent(err error) error {
 func (l *Link) writeFailure(err error) error {
 	// The websocket library replaces os.ErrDeadlineExceeded by an error of its own.
 	if timeout, ok := errors.AsType[net.Error](err); ok && timeout.Timeout() {
-		return fmt.Errorf("link to %s: %w after %v", l.peer, errWriteTimeout, l.cfg.WriteTimeout)
+		return fmt.Errorf("connection to %s: %w after %v", l.peer, errWriteTimeout, l.cfg.WriteTimeout)
 	}
-	return fmt.Errorf("link to %s: write: %w", l.peer, err)
+	return fmt.Errorf("connection to %s: write: %w", l.peer, err)
 }

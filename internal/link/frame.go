@@ -95,7 +95,7 @@ func (l *Link) flushForwarded() {
 // sizeOf returns the size of a frame. It fails on a link that is not framed.
 func (l *Link) sizeOf(parts [][]byte) (size int, err error) {
 	if !l.framed {
-		return 0, fmt.Errorf("link to %s: a frame in parts needs a framed link; this one speaks %q", l.peer, l.subprotocol)
+		return 0, fmt.Errorf("connection to %s: multi-part frames require a framed subprotocol, not %q", l.peer, l.subprotocol)
 	}
 	for _, p := range parts {
 		size += len(p)

@@ -15,7 +15,7 @@ type Task interface{ Work() }
 const watchdogInterval = time.Millisecond
 
 // errHandedOff means that another goroutine now owns the read loop.
-var errHandedOff = errors.New("another goroutine reads")
+var errHandedOff = errors.New("read loop handed off")
 
 // RunInline runs t on the read goroutine after the handler returns, which for a short task
 // is cheaper than a goroutine switch. If t takes more than about a millisecond, another

@@ -131,7 +131,7 @@ func (l *Link) tick() {
 		l.flushAsync()
 	case dead:
 		l.mu.Unlock()
-		l.end(fmt.Errorf("link to %s: %w within %v", l.peer, errPingTimeout, l.cfg.PingTimeout))
+		l.end(fmt.Errorf("connection to %s: %w within %v", l.peer, errPingTimeout, l.cfg.PingTimeout))
 		return
 	}
 	l.arm(next)

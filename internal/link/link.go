@@ -218,10 +218,10 @@ func (l *Link) beginClose(code int, reason string, cause error) {
 // wraps err, which may be nil. Abort does not block.
 func (l *Link) Abort(err error) {
 	if err == nil {
-		l.end(fmt.Errorf("link to %s: aborted", l.peer))
+		l.end(fmt.Errorf("connection to %s aborted", l.peer))
 		return
 	}
-	l.end(fmt.Errorf("link to %s: aborted: %w", l.peer, err))
+	l.end(fmt.Errorf("connection to %s aborted: %w", l.peer, err))
 }
 
 // end is the only function that ends the link. The first cause wins.
@@ -242,7 +242,7 @@ func (l *Link) end(err error) {
 	if l.callerReads != nil {
 		l.callerReads.reclaim()
 	}
-	l.cfg.Logger.Debug("link ended", slog.String("peer", l.peer), slog.Any("err", err))
+	l.cfg.Logger.Debug("connection ended", slog.String("peer", l.peer), slog.Any("err", err))
 }
 
 // advanceClose records that a close frame was sent or received. It ends the link if that

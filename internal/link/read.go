@@ -248,7 +248,7 @@ func (l *Link) readLimit() int64 {
 }
 
 func (l *Link) closeTooBig(size int64) {
-	l.BeginClose(StatusTooBig, fmt.Sprintf("message above %d bytes", size))
+	l.BeginClose(StatusTooBig, fmt.Sprintf("message exceeds %d bytes", size))
 }
 
 // readEnded ends the link after a read error. If the connection still works, it starts the

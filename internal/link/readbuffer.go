@@ -55,7 +55,7 @@ type largeMessage struct {
 	rejection error  // from the Meter
 }
 
-var errOverLimit = errors.New("the message is over the limit")
+var errOverLimit = errors.New("message exceeds the size limit")
 
 // readLarge reads the rest of a message that begins with head. It discards a message that exceeds limit
 // or that the meter rejects. The error is io.EOF if the message has ended, and nil if it is still going

@@ -63,7 +63,7 @@ func (r *Resolver) resolve(ctx context.Context, host string) ([]string, error) {
 		return []string{host}, nil
 	}
 	if strings.ContainsAny(host, ":;,| ") { // for example, two URLs mistaken for one
-		return nil, dialOpError(&net.AddrError{Err: "no name of a host", Addr: host})
+		return nil, dialOpError(&net.AddrError{Err: "invalid hostname", Addr: host})
 	}
 	query, cached := r.startLookup(host)
 	var late <-chan time.Time // nil if nothing is cached
@@ -84,7 +84,7 @@ func (r *Resolver) resolve(ctx context.Context, host string) ([]string, error) {
 	case <-late:
 		return cached, nil
 	case <-ctx.Done():
-		return nil, fmt.Errorf("the name %q is still being looked up: %w", host, context.Cause(ctx))
+		return nil, fmt.Errorf("DNS lookup of %q still pending: %w", host, context.Cause(ctx))
 	}
 }
 

@@ -66,7 +66,7 @@ func (l *Link) awaitWrite(ctx context.Context, written <-chan struct{}, size int
 	case <-written:
 		return nil
 	case <-ctx.Done():
-		return fmt.Errorf("link to %s: sending %d bytes: %w", l.peer, size, context.Cause(ctx))
+		return fmt.Errorf("connection to %s: sending %d bytes: %w", l.peer, size, context.Cause(ctx))
 	case <-l.done:
 		return closedError(l.Err())
 	}
@@ -85,7 +85,7 @@ func (l *Link) lockWithSpace(ctx context.Context, total *queueCost, size int) er
 		case <-freed:
 		case <-l.done:
 		case <-ctx.Done():
-			return fmt.Errorf("link to %s: waiting for queue space to send %d bytes: %w", l.peer, size, context.Cause(ctx))
+			return fmt.Errorf("connection to %s: waiting for queue space to send %d bytes: %w", l.peer, size, context.Cause(ctx))
 		}
 		l.mu.Lock()
 	}
@@ -122,7 +122,7 @@ func (l *Link) TrySend(kind Kind, data []byte) error {
 
 func (l *Link) queueFull(total queueCost) error {
 	return &wrappedError{
-		fmt.Sprintf("link to %s: %v: %d bytes wait for the peer to read", l.peer, ErrQueueFull, total),
+		fmt.Sprintf("connection to %s: %v: %d bytes not yet read by the peer", l.peer, ErrQueueFull, total),
 		[]error{ErrQueueFull},
 	}
 }

@@ -45,9 +45,9 @@ func (u *unpacker) setLimit(limit int64) { u.limit, u.lanes.limit = limit, limit
 func (u *unpacker) Message(kind Kind, data []byte) bool {
 	switch {
 	case kind != Binary:
-		u.recordError(errors.New("text message where frames are expected: send binary ones"))
+		u.recordError(errors.New("unexpected text message: frames must be sent in binary messages"))
 	case len(data) == 0:
-		u.recordError(errors.New("websocket message without a frame"))
+		u.recordError(errors.New("empty websocket message"))
 	default:
 		u.rest = data
 	}
@@ -74,7 +74,7 @@ func (u *unpacker) Oversized(_ Kind, data []byte, size int64) {
 		u.h.Malformed(data[n:], unchunkedError(first))
 		return
 	}
-	u.recordError(fmt.Errorf("websocket message of %d bytes: send frames above %d bytes in chunks, small ones in several messages",
+	u.recordError(fmt.Errorf("websocket message of %d bytes is too large: chunk frames over %d bytes, and split smaller frames across messages",
 		size, LargeMessage))
 	u.reportError()
 }
@@ -99,7 +99,7 @@ func (u *unpacker) next() {
 	u.rest = nil
 	size, n := binary.Uvarint(data)
 	if n <= 0 {
-		u.recordError(fmt.Errorf("the length of a frame is no varint: % x", data[:min(len(data), binary.MaxVarintLen64)]))
+		u.recordError(fmt.Errorf("invalid frame length varint: % x", data[:min(len(data), binary.MaxVarintLen64)]))
 		return
 	}
 	data = data[n:]
@@ -112,17 +112,17 @@ func (u *unpacker) next() {
 }
 
 func truncatedError(size uint64, left int) error {
-	return fmt.Errorf("a frame's length is %d, and %d bytes are left of the message", size, left)
+	return fmt.Errorf("frame length %d exceeds the %d bytes remaining in the message", size, left)
 }
 
 func unchunkedError(size uint64) error {
-	return fmt.Errorf("frame of %d bytes in one piece: above %d bytes send it in chunks", size, LargeMessage)
+	return fmt.Errorf("unchunked frame of %d bytes: frames over %d bytes must be chunked", size, LargeMessage)
 }
 
 func (u *unpacker) frame(frame []byte) {
 	switch size := len(frame); {
 	case size < minFrame:
-		u.recordError(fmt.Errorf("frame of %d bytes: the least has %d", size, minFrame))
+		u.recordError(fmt.Errorf("frame of %d bytes is too short (minimum %d)", size, minFrame))
 	case wire.FrameKind(frame[0]) == wire.KindChunk:
 		u.recordError(u.lanes.chunk(frame))
 	case size > LargeMessage:

@@ -113,7 +113,7 @@ func (q *logQueue) write() {
 		q.mu.Unlock()
 		line.write()
 		if lost > 0 {
-			line.record = slog.NewRecord(time.Now(), slog.LevelWarn, "log lines were lost, because the log could not be written", 0)
+			line.record = slog.NewRecord(time.Now(), slog.LevelWarn, "log records dropped: log output is blocked", 0)
 			line.record.Add("lines", lost)
 			line.write()
 		}

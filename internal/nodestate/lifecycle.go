@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 
 	"github.com/mpreg/mpreg/internal/rpcerr"
 )
@@ -55,7 +56,7 @@ func (s *State) Start(ctx context.Context) bool {
 
 type killKey struct{}
 
-var errKilled = rpcerr.New(rpcerr.Unavailable, rpcerr.ExecutedMaybe, "the node was killed while the function ran")
+var errKilled = rpcerr.New(rpcerr.Unavailable, rpcerr.ExecutedMaybe, "node was killed while the function was running")
 
 // WithKill returns a context for Start that simulates a crash: once alive is done, all requests are
 // canceled instead of drained.
@@ -73,7 +74,7 @@ func (s *State) Abort(cause *rpcerr.Error) { s.abort(cause.AsCause()) }
 func (s *State) Stop(result error) {
 	s.Watchdog.Close()
 	s.result = result
-	s.Abort(rpcerr.New(rpcerr.Unavailable, rpcerr.ExecutedMaybe, "the node has stopped"))
+	s.Abort(rpcerr.New(rpcerr.Unavailable, rpcerr.ExecutedMaybe, "node stopped"))
 	s.Enter(Stopped)
 }
 
@@ -84,7 +85,7 @@ func (s *State) WaitAccepting(ctx context.Context) error {
 		return err
 	}
 	if s.Draining() {
-		return errors.New("mpreg: the node is draining")
+		return errors.New("mpreg: node is draining")
 	}
 	return nil
 }
@@ -102,10 +103,20 @@ func (s *State) WaitReady(ctx context.Context) error {
 		}
 	}
 	if err := ctx.Err(); err != nil { // even if the node stopped at the same time
-		return fmt.Errorf("mpreg: waiting for the node: %w", err)
+		return fmt.Errorf("mpreg: waiting for node to be ready: %w", err)
 	}
 	if s.result != nil {
-		return fmt.Errorf("mpreg: the node has stopped: %w", s.result)
+		return stoppedError{s.result}
 	}
-	return errors.New("mpreg: the node has stopped")
+	return errors.New("mpreg: node stopped")
 }
+
+// stoppedError wraps the error that Serve returned.
+type stoppedError struct{ cause error }
+
+// Error prints the "mpreg: " prefix once, although the cause usually has it too.
+func (e stoppedError) Error() string {
+	return "mpreg: node stopped: " + strings.TrimPrefix(e.cause.Error(), "mpreg: ")
+}
+
+func (e stoppedError) Unwrap() error { return e.cause }

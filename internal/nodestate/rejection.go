@@ -57,7 +57,7 @@ func (s *State) CheckCluster(r *wire.Request) *rpcerr.Error {
 // cluster.
 func (s *State) WrongClusterError(what, cluster string) *rpcerr.Error {
 	return rpcerr.New(rpcerr.WrongCluster, rpcerr.ExecutedNo,
-		"the %s is for the cluster %q, and this node is of %q", what, cluster, s.Config.ClusterID)
+		"%s is for cluster %q, but this node belongs to cluster %q", what, cluster, s.Config.ClusterID)
 }
 
 // WarnThrottled logs a message that an unauthenticated peer at addr can trigger at will: as a

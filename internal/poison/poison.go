@@ -1,4 +1,4 @@
-// Package poison exposes the use of memory after its release.
+// Package poison detects use of memory after it has been released.
 //
 // In poison mode, a buffer is overwritten when it is released, and a pooled object is never reused.
 // A stale reference then sees garbage or a zeroed object every time, and not only when another

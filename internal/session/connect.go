@@ -48,7 +48,7 @@ func (m *Manager) Accept(w http.ResponseWriter, r *http.Request, lookup TokenLoo
 	}
 	r, ok := withoutToken(r)
 	if !ok {
-		http.Error(w, "offer another subprotocol beside the one with the token, such as mpreg", http.StatusBadRequest)
+		http.Error(w, "the token subprotocol must be accompanied by another subprotocol, such as mpreg", http.StatusBadRequest)
 		return
 	}
 	if s.principal == nil {
@@ -85,7 +85,7 @@ func (m *Manager) Dial(ctx context.Context, url, target string, o link.DialOptio
 		_ = s.serve()
 	}()
 	if s.peer == nil {
-		err = fmt.Errorf("%s is no mpreg node: it does not speak %s", url, wire.Subprotocol)
+		err = fmt.Errorf("%s is not an mpreg node: subprotocol %s not supported", url, wire.Subprotocol)
 	} else {
 		err = rpcerr.FromPeer(s.peer.AwaitHandshake(ctx))
 	}

@@ -14,7 +14,7 @@ import (
 
 // errExpired is the cause of a request's cancellation at the end of that time.
 var errExpired = rpcerr.New(rpcerr.Unauthenticated, rpcerr.ExecutedMaybe,
-	"the caller's credentials expired or were revoked before the call ended")
+	"caller's credentials expired or were revoked during the call")
 
 // nextCheck returns the time until p must be renewed. ok is false if it is valid forever.
 func (p *principal) nextCheck() (d time.Duration, ok bool) {

@@ -36,7 +36,7 @@ func (s *session) RequestLarge(h wire.FrameHeader, f *link.Large) {
 func (s *session) acceptID(h wire.FrameHeader) bool {
 	if h.ID == 0 {
 		s.reject(link.Binary, requestKey{}, rpcerr.New(rpcerr.InvalidRequest, rpcerr.ExecutedNo,
-			"the id of a request must not be 0"))
+			"request ID must not be 0"))
 		return false
 	}
 	s.clusterLink.MarkUsed()
@@ -48,7 +48,7 @@ func (s *session) Oversized(h wire.FrameHeader, size int64) {
 	e := s.oversizedError()
 	if s.currentPrincipal() != nil && size <= s.node.Config.MaxMessageBytes {
 		e = rpcerr.New(rpcerr.ResourceExhausted, rpcerr.ExecutedNo,
-			"more large frames arrive at once than this node can buffer: try again").
+			"too many large frames in transit for this node to buffer; retry later").
 			WithDetail(wire.DetailLimit, rpcerr.LimitLargeFrames)
 	}
 	s.reject(link.Binary, requestKey{id: h.ID}, e)

@@ -145,10 +145,10 @@ func (m *Manager) openSession(dialed bool) (*session, *rpcerr.Error) {
 	serving := m.node.Reached(nodestate.Serving) && !m.node.Reached(nodestate.Stopped)
 	switch {
 	case !serving || m.node.Draining() && !dialed: // running functions may need other nodes
-		return nil, rpcerr.New(rpcerr.Unavailable, rpcerr.ExecutedNo, "the node does not serve")
+		return nil, rpcerr.New(rpcerr.Unavailable, rpcerr.ExecutedNo, "node is not serving")
 	case len(m.sessions) >= m.node.Config.MaxLinks && !dialed: // clients must not keep this node from dialing others
 		return nil, rpcerr.LimitError("links", int64(m.node.Config.MaxLinks), rpcerr.ExecutedNo,
-			"the node has %d links already", len(m.sessions))
+			"connection limit reached (%d open)", len(m.sessions))
 	}
 	s := &session{
 		manager: m, node: m.node, ctx: m.node.Context(), dialed: dialed,
@@ -189,7 +189,7 @@ func (m *Manager) admitUnauthenticated(s *session) *rpcerr.Error {
 	defer m.mu.Unlock()
 	if limit := max(m.node.Config.MaxLinks/unauthenticatedDivisor, 1); m.unauthenticated >= limit {
 		return rpcerr.LimitError("links_without_token", int64(limit), rpcerr.ExecutedNo,
-			"the node has %d links already that have shown no token: send it in the Authorization header, or try again", limit)
+			"too many unauthenticated connections (limit %d): send the token in the Authorization header or retry later", limit)
 	}
 	m.unauthenticated++
 	s.unauthenticated = true

@@ -47,7 +47,7 @@ func (lookup TokenLookup) authenticate(token string) (*principal, *rpcerr.Error)
 		}, nil
 	}
 	return nil, rpcerr.New(rpcerr.Unauthenticated, rpcerr.ExecutedNo,
-		"this port is for processes that the node has started, and this token is not that of one that runs")
+		"this port is reserved for supervised workers, and the token does not belong to a running one")
 }
 
 // An HTTPCaller is the authenticated sender of an HTTP request.
@@ -72,10 +72,10 @@ func (m *Manager) Authenticate(r *http.Request) (caller *HTTPCaller, status int,
 		return nil, authStatus(rejection), rejection
 	case p == nil:
 		status, rejection = http.StatusUnauthorized, rpcerr.New(rpcerr.Unauthenticated, rpcerr.ExecutedNo,
-			"this node asks for a token: send it in the Authorization header")
+			"authentication required: send a token in the Authorization header")
 	case m.node.Options.Authenticate == nil && !m.node.Config.AllowsHost(r.Host, m.localURLs()):
 		status, rejection = http.StatusMisdirectedRequest, rpcerr.New(rpcerr.PermissionDenied, rpcerr.ExecutedNo,
-			"this node does not know %s as a name of its own: %s or %s can have it, or ask by IP address",
+			"unrecognized host %s: add its URL to %s or %s, or connect by IP address",
 			logging.Truncate(r.Host), config.EnvVar("AdvertisedURLs"), config.EnvVar("AllowedOrigins"))
 	default:
 		ctx, stop := m.cancelOnExpiry(r.Context(), p)
@@ -98,7 +98,7 @@ func authStatus(rejection *rpcerr.Error) int {
 func (m *Manager) identify(r *http.Request) (p *principal, rejection *rpcerr.Error) {
 	if m.node.Options.RequireClientCert && (r.TLS == nil || len(r.TLS.VerifiedChains) == 0) {
 		rejection = rpcerr.New(rpcerr.Unauthenticated, rpcerr.ExecutedNo,
-			"this node asks for a certificate of a CA that it knows")
+			"a client certificate signed by a trusted CA is required")
 		m.node.ReportRejection(r.Context(), hook.Event{Peer: r.RemoteAddr}, "", rejection)
 		return nil, rejection
 	}
@@ -144,10 +144,10 @@ func (m *Manager) verify(ctx context.Context, c hook.Credentials) (p *principal,
 		if r := recover(); r != nil {
 			p := gofunc.NewPanic(r)
 			m.node.WarnThrottled(m.node.Log, c.RemoteAddr,
-				"authenticator panicked: further panics for this host are not logged for an hour",
+				"authenticator panicked (logged at most once an hour per host)",
 				"peer", c.RemoteAddr, "panic", logging.Truncate(fmt.Sprint(r)), "stack", string(p.Stack))
 			rejection = rpcerr.New(rpcerr.Internal, rpcerr.ExecutedNo,
-				"the node could not check the credentials; its log says why")
+				"cannot verify credentials; see the node's log")
 		}
 	}()
 	p, err := m.callAuthenticator(ctx, c)
@@ -156,9 +156,9 @@ func (m *Manager) verify(ctx context.Context, c hook.Credentials) (p *principal,
 		if m.node.LogThrottle.AllowUntrusted("credentials " + logging.HostOf(c.RemoteAddr) + " " + err.Error()) {
 			log = m.node.Log.WarnContext
 		}
-		log(ctx, "credentials refused: further ones like these are not logged for an hour",
+		log(ctx, "credentials rejected (logged at most once an hour)",
 			"peer", c.RemoteAddr, "err", logging.Truncate(err.Error()))
-		rejection = rpcerr.New(rpcerr.Unauthenticated, rpcerr.ExecutedNo, "the credentials were refused")
+		rejection = rpcerr.New(rpcerr.Unauthenticated, rpcerr.ExecutedNo, "invalid credentials")
 		m.node.ReportRejection(ctx, hook.Event{Peer: c.RemoteAddr}, "", rejection)
 		return nil, rejection
 	}
@@ -193,8 +193,8 @@ func (m *Manager) callAuthenticator(ctx context.Context, c hook.Credentials) (*p
 func (m *Manager) permissionError(action, permission string) *rpcerr.Error {
 	if m.node.Options.Authenticate == nil {
 		return rpcerr.New(rpcerr.Unauthenticated, rpcerr.ExecutedNo,
-			"this node has a token and no authenticator, so only programs that show the same token may %s: give it to them by mpreg.WithToken", action)
+			"the node's token is required to %s: pass it with mpreg.WithToken", action)
 	}
 	return rpcerr.New(rpcerr.PermissionDenied, rpcerr.ExecutedNo,
-		"the token does not let its holder %s: the authenticator has to set Identity.%s for it", action, permission)
+		"not permitted to %s: the authenticator must set Identity.%s for this token", action, permission)
 }

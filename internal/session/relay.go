@@ -56,7 +56,7 @@ func (r *pendingRequest) HandleResponse(frame []byte, large *link.Large, err err
 		go func() {                             // blocks until the caller reads more
 			defer r.finishRelayHalf()
 			if err := s.peer.Write(context.Background(), late, r.releaseSlot); err != nil {
-				s.log.Debug("answer not sent", "request", r.key.String(), "err", err)
+				s.log.Debug("response not sent", "request", r.key.String(), "err", err)
 			}
 		}()
 		return

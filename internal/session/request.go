@@ -101,7 +101,7 @@ func (s *session) startLarge(key requestKey, f *link.Large) {
 func (s *session) admit(kind link.Kind, key requestKey, size int, class admission.RequestKind) (*pendingRequest, *rpcerr.Error) {
 	if s.inFlight.Load() >= int64(s.node.Config.MaxInFlightPerLink) && !s.peerIsNode() {
 		return nil, rpcerr.InFlightError("in_flight_per_link", int64(s.node.Config.MaxInFlightPerLink),
-			"requests are running on this connection")
+			"requests running on this connection")
 	}
 	s.mu.Lock()
 	duplicate := s.pending.get(key) != nil
@@ -112,7 +112,7 @@ func (s *session) admit(kind link.Kind, key requestKey, size int, class admissio
 		return nil, s.unauthenticatedError()
 	case duplicate:
 		return nil, rpcerr.New(rpcerr.InvalidRequest, rpcerr.ExecutedNo,
-			"another request with the id %q is running on this connection", key)
+			"request ID %q is already in use on this connection", key)
 	}
 	quota := s.quota
 	if s.peerIsNode() {
@@ -127,7 +127,7 @@ func (s *session) admit(kind link.Kind, key requestKey, size int, class admissio
 		s.inFlight.Add(-1)
 		ticket.Finish()
 		s.CloseIfIdle()
-		return nil, rpcerr.New(rpcerr.Unavailable, rpcerr.ExecutedNo, "the token of this link has expired: connect again")
+		return nil, rpcerr.New(rpcerr.Unavailable, rpcerr.ExecutedNo, "this connection's token expired; reconnect")
 	}
 	s.running.Add(1)
 	r := s.manager.newPendingRequest()
@@ -177,7 +177,7 @@ func (r *pendingRequest) execute() {
 		defer stop()
 	} else if r.principal.delegateOnly {
 		r.reject(rpcerr.New(rpcerr.PermissionDenied, rpcerr.ExecutedNo,
-			"a worker that the node has started may call only on behalf of the callers of its functions: for other calls, connect to another port of the cluster"))
+			"a supervised worker may only make calls on behalf of its callers; for other calls, connect to a node's regular port"))
 		return
 	}
 	relayed := r.relayState.Load() != notRelayed
@@ -279,7 +279,7 @@ func (r *pendingRequest) interrupt() {
 // finish releases and recycles a request that has stopped running.
 func (s *session) finish(r *pendingRequest) {
 	if !r.responded.Load() { // a bug in the node, but the caller must not hang
-		r.fail(rpcerr.New(rpcerr.Internal, rpcerr.ExecutedMaybe, "the request ended without an answer"), nil)
+		r.fail(rpcerr.New(rpcerr.Internal, rpcerr.ExecutedMaybe, "request ended without a response"), nil)
 	}
 	r.clearInterrupter() // in case the function called runtime.Goexit
 	r.cancel(context.Canceled, nil)

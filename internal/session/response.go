@@ -64,7 +64,7 @@ func (r *pendingRequest) sendResponse(response *wire.Response, queued func()) {
 	// The link's write timeout limits the wait. A failure means that the link is lost, which the
 	// caller notices.
 	if err != nil {
-		s.log.Debug("answer not sent", "request", r.key.String(), "err", err)
+		s.log.Debug("response not sent", "request", r.key.String(), "err", err)
 		s.manager.engine.ReleaseLeases(response)
 	}
 }
@@ -142,12 +142,12 @@ func (r *pendingRequest) serveFetch(f *wire.Fetch) {
 	node := r.session.node
 	if r.session.peer.RemoteHello().Node == "" {
 		r.fail(rpcerr.New(rpcerr.PermissionDenied, rpcerr.ExecutedNo,
-			"only nodes fetch what is held under a lease"), r.releaseSlot)
+			"only nodes may fetch leased results"), r.releaseSlot)
 		return
 	}
 	if f.Node != node.ID && r.hops > cluster.MaxRelays {
 		r.fail(rpcerr.New(rpcerr.Unavailable, rpcerr.ExecutedNo,
-			"the request for a held result was passed on %d times", r.hops), r.releaseSlot)
+			"fetch of a leased result was relayed too many times (%d hops)", r.hops), r.releaseSlot)
 		return
 	}
 	v, ok, err := r.session.manager.engine.Fetch(&r.requestContext, f, r.hops, "")

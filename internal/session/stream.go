@@ -45,7 +45,7 @@ func (r *pendingRequest) Item(ctx context.Context, command string, seq int64, v 
 		return err
 	}
 	// The link is lost, which the session will soon notice. The function is not at fault.
-	return rpcerr.New(rpcerr.Canceled, rpcerr.ExecutedYes, "the caller takes no more items: %w", err)
+	return rpcerr.New(rpcerr.Canceled, rpcerr.ExecutedYes, "caller stopped reading the stream: %w", err)
 }
 
 func (s *session) sendItem(ctx context.Context, r *pendingRequest, command string, seq int64, v codec.Value) error {

@@ -10,7 +10,7 @@ import (
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
-var errResponded = errors.New("the request was answered already")
+var errResponded = errors.New("response already sent")
 
 // sendWindow applies the caller's flow control to stream items, and keeps items and events from
 // following the response.

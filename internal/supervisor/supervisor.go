@@ -56,7 +56,7 @@ func (s *Supervisor) Add(n int, command func() *exec.Cmd, locs []string) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.stopped || s.node.Draining() {
-		return errors.New("mpreg: Supervise: the node is draining or has stopped")
+		return errors.New("mpreg: Supervise: node is draining or stopped")
 	}
 	s.pending = append(s.pending, processSpec{n, command, locs})
 	if !s.node.Reached(nodestate.Serving) {
@@ -117,7 +117,7 @@ func (s *Supervisor) startLocked() error {
 func (s *Supervisor) listen() error {
 	l, err := new(net.ListenConfig).Listen(s.node.Context(), "tcp", "127.0.0.1:0")
 	if err != nil {
-		return fmt.Errorf("mpreg: node %s can't listen for the workers that it starts: %w", s.node.Name(), err)
+		return fmt.Errorf("mpreg: node %s cannot listen for supervised workers: %w", s.node.Name(), err)
 	}
 	s.url, s.tokens = "ws://"+l.Addr().String(), make(map[string][]string)
 	s.server = &http.Server{

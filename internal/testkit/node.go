@@ -99,7 +99,7 @@ func FreePort(t testing.TB) string {
 			return port
 		}
 	}
-	t.Fatal("no port is free")
+	t.Fatal("no free port")
 	return ""
 }
 

@@ -24,7 +24,7 @@ func Eventually(t testing.TB, what string, ok func() bool) {
 		select {
 		case <-tick.C:
 		case <-ctx.Done():
-			t.Fatalf("never: %s", what)
+			t.Fatalf("timed out waiting for: %s", what)
 		}
 	}
 }
@@ -37,11 +37,11 @@ func Within[T any](t testing.TB, what string, c <-chan T) T {
 	select {
 	case v, ok := <-c:
 		if !ok {
-			t.Fatalf("none comes: %s", what)
+			t.Fatalf("channel closed waiting for: %s", what)
 		}
 		return v
 	case <-timeout.C:
-		t.Fatalf("never: %s", what)
+		t.Fatalf("timed out waiting for: %s", what)
 		panic("unreachable")
 	}
 }

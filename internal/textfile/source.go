@@ -51,10 +51,10 @@ func (s *Source[T]) Latest(log *slog.Logger) T {
 	next := &snapshot[T]{value: v.value, checkedAt: time.Now(), files: s.stat()}
 	if !slices.EqualFunc(next.files, v.files, unchanged) {
 		if value, err := s.load(); err != nil {
-			log.Warn("files have changed and can't be used: what they said before stays in force", "files", s.names, "err", err)
+			log.Warn("cannot reload changed files; keeping the previous contents", "files", s.names, "err", err)
 		} else {
 			next.value = value
-			log.Info("files have changed and were read again", "files", s.names)
+			log.Info("reloaded changed files", "files", s.names)
 		}
 	}
 	s.current.Store(next)

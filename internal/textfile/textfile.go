@@ -37,7 +37,7 @@ func Decode(data []byte) ([]byte, error) {
 	}
 	text, _, err := transform.Bytes(unicode.BOMOverride(fallback), data)
 	if err != nil {
-		return nil, fmt.Errorf("it is no text in UTF-16: %w", err)
+		return nil, fmt.Errorf("invalid UTF-16: %w", err)
 	}
 	return bytes.TrimPrefix(text, []byte("\ufeff")), nil
 }

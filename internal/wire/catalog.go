@@ -75,7 +75,7 @@ func (b *fieldChecker) offers(field string, list []Offer) {
 // iterate over.
 func (b *fieldChecker) key(name string, locs []string) {
 	if b.locs += len(locs); b.locs > MaxEntries && b.err == nil {
-		b.err = limitError("locs_entries", MaxEntries, "the functions have more than %d locs, taken together", MaxEntries)
+		b.err = limitError("locs_entries", MaxEntries, "the functions have more than %d locs in total", MaxEntries)
 	}
 	if b.err != nil {
 		return

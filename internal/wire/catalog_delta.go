@@ -141,7 +141,7 @@ func DecodeDelta(text string) (*Delta, error) {
 	d := new(Delta)
 	options := in.uvarint("options")
 	if options > deltaResources {
-		in.fail("options", "is %d, which is not known here", options)
+		in.fail("options", "has unknown value %d", options)
 	}
 	resources := in.set("resources")
 	if d.SetsResources = options == deltaResources; d.SetsResources {

@@ -9,7 +9,7 @@ import (
 // The names of catalogs and deltas in error messages, and the version of their encoding.
 const (
 	catalogLabel = "catalog"
-	deltaLabel   = "change of a catalog"
+	deltaLabel   = "catalog delta"
 
 	catalogVersion = 1
 )
@@ -50,7 +50,7 @@ func catalogError(label string, err *Error) *Error {
 
 func (d *stringReader) u8(field string) uint8 {
 	if d.rest == "" {
-		d.fail(field, "is cut off")
+		d.fail(field, "is truncated")
 		return 0
 	}
 	b := d.rest[0]
@@ -76,9 +76,9 @@ func (d *stringReader) uvarintSlow(field string) uint64 {
 		d.rest = d.rest[size:]
 		return n
 	case size < 0 || len(d.rest) >= len(scratch):
-		d.fail(field, "has a number of more than 64 bits")
+		d.fail(field, "overflows 64 bits")
 	default:
-		d.fail(field, "is cut off")
+		d.fail(field, "is truncated")
 	}
 	return 0
 }
@@ -87,7 +87,7 @@ func (d *stringReader) uvarintSlow(field string) uint64 {
 func (d *stringReader) bytes(field string) string {
 	n := d.uvarint(field)
 	if n > uint64(len(d.rest)) {
-		d.fail(field, "is cut off: %d bytes are announced, and %d are there", n, len(d.rest))
+		d.fail(field, "is truncated: %d bytes declared, %d remaining", n, len(d.rest))
 		return ""
 	}
 	s := d.rest[:n]
@@ -100,7 +100,7 @@ func (d *stringReader) bytes(field string) string {
 func (d *stringReader) count(field string, minSize int) int {
 	n := d.uvarint(field)
 	if n > uint64(len(d.rest)/minSize) {
-		d.fail(field, "is cut off: %d entries are announced, and %d bytes are there", n, len(d.rest))
+		d.fail(field, "is truncated: %d entries declared, %d bytes remaining", n, len(d.rest))
 		return 0
 	}
 	return int(n)
@@ -116,7 +116,7 @@ type tableReader struct {
 // tables reads the leading version and tables.
 func (d *tableReader) tables() {
 	if version := d.u8("version"); version != catalogVersion {
-		d.fail("version", "is %d, and %d is what is known here", version, catalogVersion)
+		d.fail("version", "is %d, but only %d is supported", version, catalogVersion)
 		return
 	}
 	const minStringSize, minSetSize = 2, 2
@@ -125,7 +125,7 @@ func (d *tableReader) tables() {
 	for i := range n {
 		s := d.bytes("strings")
 		if s == "" {
-			d.fail("strings", "has an empty one")
+			d.fail("strings", "has an empty entry")
 		} else if !utf8.ValidString(s) {
 			d.fail("strings", "is not valid UTF-8")
 		}
@@ -147,7 +147,7 @@ func (d *tableReader) tables() {
 func (d *tableReader) members() []string {
 	n := d.count("sets", 1)
 	if n == 0 {
-		d.fail("sets", "has an empty one")
+		d.fail("sets", "has an empty entry")
 		return nil
 	}
 	list := make([]string, n)
@@ -165,7 +165,7 @@ func (d *tableReader) str(field string) string {
 	if n < uint64(len(d.strings)) {
 		return d.strings[n]
 	}
-	d.fail(field, "has string number %d, which does not exist", n)
+	d.fail(field, "has out-of-range string index %d", n)
 	return ""
 }
 
@@ -175,7 +175,7 @@ func (d *tableReader) set(field string) []string {
 	if n < uint64(len(d.sets)) {
 		return d.sets[n]
 	}
-	d.fail(field, "has set number %d, which does not exist", n)
+	d.fail(field, "has out-of-range set index %d", n)
 	return nil
 }
 
@@ -186,14 +186,14 @@ func (d *tableReader) end() error {
 		tag := d.uvarint("tlvs")
 		d.bytes("tlvs")
 		if tag%2 == 0 && d.err == nil {
-			d.fail("tlvs", "has tag %d, which is not known here and must not be skipped", tag)
+			d.fail("tlvs", "has unknown required tag %d", tag)
 		}
 		if d.err != nil {
 			break
 		}
 	}
 	if len(d.rest) > 0 {
-		d.reject("%d bytes are behind its last field", len(d.rest))
+		d.reject("%d trailing bytes", len(d.rest))
 	}
 	if d.err != nil {
 		return d.err

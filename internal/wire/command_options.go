@@ -93,7 +93,7 @@ func (f *Frame) commandOptions(c *Command) error {
 		var content Frame
 		content.uvarint(microseconds(opts.Optional.After()))
 		if err := content.value(opts.Optional.Fallback); err != nil {
-			return c.notExecuted(Errorf(InvalidArgument, "the fallback can't be sent: %v", err))
+			return c.notExecuted(Errorf(InvalidArgument, "cannot encode fallback: %v", err))
 		}
 		f.uvarint(tagOptional)
 		f.nested(&content)
@@ -114,7 +114,7 @@ func (d *frameReader) commandOptions() *CommandOptions {
 			d.unknownTag(tag)
 			continue
 		case seen&(1<<tag) != 0:
-			d.fail(commandOptionNames[tag], "is there twice")
+			d.fail(commandOptionNames[tag], "is duplicated")
 			return opts
 		}
 		seen |= 1 << tag

@@ -63,18 +63,20 @@ func (r *Request) readCommandOptions(data []byte) error {
 		if len(in.Key) > 0 && string(in.Key) != "null" {
 			var ok bool
 			if opts.Key, ok = KeyOf(codec.Raw(codec.JSON{}, in.Key)); !ok {
-				return c.notExecuted(Errorf(InvalidRequest, `field "cmds[%d].key" must be a text that is not empty, or a number`, i))
+				return c.notExecuted(Errorf(InvalidRequest, `field "cmds[%d].key" must be a non-empty string or a number`, i))
 			}
 		}
 		if in.Each != nil && len(in.Each) == 0 {
-			return c.notExecuted(Errorf(InvalidRequest, `field "cmds[%d].at_each" is empty: leave the command out if there is no loc`, i))
+			return c.notExecuted(Errorf(InvalidRequest, `field "cmds[%d].at_each" is empty: list at least one loc or omit the command`, i))
 		}
 		if opts.Prefer == nil && opts.Key == "" && opts.FanOut == nil && opts.Optional == nil {
 			continue
 		}
 		if !strict {
 			return c.notExecuted(Errorf(InvalidRequest,
-				`the command has "prefer", "key", "at_each" or "optional", which need "refs":"strict" in the request`))
+				`"prefer", "key", "at_each" and "optional" need "refs":"strict" in the request; `+
+					`strict mode passes command names as literal strings, so also replace each reference by name `+
+					`with null and list it in its command, as in "args":[null],"refs":{"/args/0":["NAME"]}`))
 		}
 		c.Options = &opts
 	}
@@ -100,14 +102,14 @@ func (r *Request) rejectUnknownFields(data []byte) error {
 	}
 	for _, name := range sortedKeys(topLevel) {
 		if !slices.Contains(known.request, name) {
-			return Errorf(InvalidRequest, `the request has the member %q, which is not known here: with "refs":"strict" it is not ignored`, truncate(name))
+			return Errorf(InvalidRequest, `unknown request field %q: "refs":"strict" rejects unknown fields`, truncate(name))
 		}
 	}
 	for i := range m.Commands {
 		for _, name := range sortedKeys(m.Commands[i]) {
 			if !slices.Contains(known.command, name) {
 				return r.Commands[i].notExecuted(Errorf(InvalidRequest,
-					`the command has the member %q, which is not known here: with "refs":"strict" it is not ignored`, truncate(name)))
+					`unknown command field %q: "refs":"strict" rejects unknown fields`, truncate(name)))
 			}
 		}
 	}
@@ -150,7 +152,7 @@ func appendCommandOptions(dst []byte, c *Command) ([]byte, error) {
 		dst = appendFloat(append(dst, `,"optional":{"after_ms":`...), opts.Optional.AfterMS)
 		var err error
 		if dst, err = appendValue(append(dst, `,"fallback":`...), opts.Optional.Fallback); err != nil {
-			return nil, c.notExecuted(Errorf(InvalidArgument, "the fallback can't be sent as JSON: %v", err))
+			return nil, c.notExecuted(Errorf(InvalidArgument, "cannot encode fallback as JSON: %v", err))
 		}
 		dst = append(dst, '}')
 	}

@@ -80,11 +80,11 @@ func DecodeOthers(body []byte) ([]string, error) {
 	d := frameReader{kind: KindOthers, rest: body}
 	urls := d.names("urls")
 	if len(urls) > maxOthers {
-		d.fail("urls", "has %d entries, more than %d", len(urls), maxOthers)
+		d.fail("urls", "has %d entries (limit %d)", len(urls), maxOthers)
 	}
 	for i, u := range urls {
 		if len(u) > maxURL {
-			d.fail(fmt.Sprintf("urls[%d]", i), "has %d bytes, more than %d", len(u), maxURL)
+			d.fail(fmt.Sprintf("urls[%d]", i), "has %d bytes (limit %d)", len(u), maxURL)
 		}
 	}
 	d.end()

@@ -1,12 +1,12 @@
 // Package wire encodes and decodes the messages of the mpreg protocol. There are two
 // encodings: JSON text, used by simple clients and workers, and the binary frames of
-// subprotocol "mpreg.v1", used by nodes and Go clients. docs/protocol/json.md specifies both,
-// and testdata holds its test vectors.
+// subprotocol "mpreg.v1", used by nodes and Go clients. docs/protocol specifies both, and
+// testdata holds the test vectors.
 //
 // The encodings share one model. A [Request] is a list of commands (function calls) and
 // yields a [Response]. A command may require locs: labels for the data or devices that its
 // function needs. An [Event] reports the progress of a request. [Gossip] carries cluster
-// membership, and a [Catalog] lists what a node offers.
+// membership, and a [Catalog] lists the functions that a node provides.
 //
 // # Decoding and encoding
 //

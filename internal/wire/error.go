@@ -13,7 +13,7 @@ import (
 // 64 bits wide on all platforms, as on the wire.
 type Code int64
 
-// Protocol error codes. docs/protocol/json.md specifies when each is sent.
+// Protocol error codes. docs/reference/errors.md specifies when each is sent.
 const (
 	NotFound          Code = 1001
 	Internal          Code = 1002

@@ -31,7 +31,7 @@ type Event struct {
 // it returns an *Error and a slice that is only good for reuse as a buffer.
 func AppendEvent(dst []byte, u string, e *Event) ([]byte, error) {
 	if sum := e.AtMS + e.DurationMS; math.IsNaN(sum) || math.IsInf(sum, 0) {
-		return dst, Errorf(Internal, "the event can't be sent as JSON: a time is no number").With(DetailCommand, e.Name)
+		return dst, Errorf(Internal, "cannot encode event as JSON: a time is not a finite number").With(DetailCommand, e.Name)
 	}
 	dst = appendString(append(dst, `{"role":"rpc-event","u":`...), u)
 	dst = appendString(append(dst, `,"name":`...), e.Name)
@@ -95,7 +95,7 @@ func DecodeEvent(body []byte) (*Event, error) {
 		case tag != tagError:
 			d.unknownTag(tag)
 		case e.Error != nil:
-			d.fail("error", "is there twice")
+			d.fail("error", "is duplicated")
 		default:
 			d.nested(data, func() { e.Error = d.error() })
 		}

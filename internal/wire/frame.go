@@ -38,7 +38,7 @@ const (
 	KindOthers  FrameKind = 19
 )
 
-// String returns the kind's name in docs/protocol/json.md, or "kind N" if it is unknown.
+// String returns the kind's name in docs/protocol/binary.md, or "kind N" if it is unknown.
 func (k FrameKind) String() string {
 	names := [...]string{
 		KindHello: "HELLO", KindCall: "CALL", KindRequest: "REQUEST", KindResult: "RESULT", KindError: "ERROR",
@@ -78,11 +78,11 @@ type FrameHeader struct {
 func DecodeFrameHeader(frame []byte) (h FrameHeader, body []byte, err error) {
 	const minSize = 3
 	if len(frame) < minSize {
-		return FrameHeader{}, nil, Errorf(InvalidRequest, "malformed frame: it has %d bytes, and a kind, flags and an id take %d", len(frame), minSize)
+		return FrameHeader{}, nil, Errorf(InvalidRequest, "malformed frame: %d bytes is shorter than the minimum header of %d", len(frame), minSize)
 	}
 	id, n := binary.Uvarint(frame[2:])
 	if n <= 0 {
-		return FrameHeader{}, nil, Errorf(InvalidRequest, "malformed frame: its id is cut off, or is longer than 64 bits")
+		return FrameHeader{}, nil, Errorf(InvalidRequest, "malformed frame: ID is truncated or overflows 64 bits")
 	}
 	return FrameHeader{FrameKind(frame[0]), frame[1], id}, frame[2+n:], nil
 }

@@ -37,7 +37,7 @@ var mapDecoder = func() cbor.DecMode {
 // the sender, so it mentions no Go types.
 func decodeMap(data []byte, dst any) error {
 	if !isCBORMap(data) {
-		return errors.New("it must be a CBOR map")
+		return errors.New("expected a CBOR map")
 	}
 	err := mapDecoder.Unmarshal(data, dst)
 	if err == nil {
@@ -52,11 +52,11 @@ func isCBORMap(data []byte) bool { return len(data) > 0 && data[0]>>5 == 5 }
 // mapError translates a CBOR decoding error into protocol terms.
 func mapError(err error) error {
 	if typeErr, ok := errors.AsType[*cbor.UnmarshalTypeError](err); ok {
-		where := "it"
+		where := "value"
 		if parts := strings.SplitN(typeErr.StructFieldName, ".", 3); len(parts) == 3 {
 			where = fmt.Sprintf("field %q", parts[2]) // strip the package and type names
 		}
-		return fmt.Errorf("%s can't be made of a CBOR %s", where, typeErr.CBORType)
+		return fmt.Errorf("%s cannot be a CBOR %s", where, typeErr.CBORType)
 	}
 	if typeErr, ok := errors.AsType[interface {
 		error
@@ -66,7 +66,7 @@ func mapError(err error) error {
 		return fmt.Errorf("field %q %s", typeErr.Place(), typeErr.Reason())
 	}
 	if dupErr, ok := errors.AsType[*cbor.DupMapKeyError](err); ok {
-		return fmt.Errorf("the key %q is there twice", truncate(fmt.Sprint(dupErr.Key)))
+		return fmt.Errorf("duplicate key %q", truncate(fmt.Sprint(dupErr.Key)))
 	}
 	return errors.New("malformed CBOR: " + truncate(strings.TrimPrefix(err.Error(), "cbor: ")))
 }

@@ -24,7 +24,7 @@ func (f *Frame) lease(v codec.Value) bool {
 // lease reads a lease in place of a result.
 func (d *frameReader) lease(field string) codec.Value {
 	if !d.allowLeases {
-		d.fail(field, "has a value in codec number %d, a lease, which can't stand here", valueLease)
+		d.fail(field, "has a lease (codec number %d), which is not allowed here", valueLease)
 		return codec.Value{}
 	}
 	l := &Lease{Node: d.node(field), Token: d.token(field), Size: int64(d.uvarintMax(field, math.MaxInt64))}
@@ -35,14 +35,14 @@ func (d *frameReader) lease(field string) codec.Value {
 func (d *frameReader) node(field string) string {
 	id := d.name(field)
 	if len(id) > maxNodeID {
-		d.reject(limitError(field+"_bytes", maxNodeID, "field %q names a node with more than %d bytes", d.path(field), maxNodeID))
+		d.reject(limitError(field+"_bytes", maxNodeID, "field %q has a node ID longer than %d bytes", d.path(field), maxNodeID))
 	}
 	return id
 }
 
 func (d *frameReader) token(field string) (t Token) {
 	if len(d.rest) < len(t) {
-		d.fail(field, "is cut off: a token has %d bytes", len(t))
+		d.fail(field, "is truncated: a token is %d bytes", len(t))
 		return t
 	}
 	d.rest = d.rest[copy(t[:], d.rest):]
@@ -68,9 +68,9 @@ func (d *frameReader) fetch() *Request {
 	d.requestTLVs(r)
 	switch {
 	case r.Stream:
-		d.fail("stream", "is for calls only")
+		d.fail("stream", "is only allowed for single calls")
 	case len(r.Splices) > 0:
-		d.fail("splices", "are for a CALL only")
+		d.fail("splices", "is only allowed in CALL frames")
 	}
 	r.Fetch = &Fetch{Node: r.Node, Token: d.token("token"), Path: d.strs("path")}
 	r.Node = ""

@@ -48,13 +48,13 @@ func (d *frameReader) path(field string) string {
 // end rejects trailing bytes. Later protocol versions may add TLVs but not fields.
 func (d *frameReader) end() {
 	if d.err == nil && len(d.rest) > 0 {
-		d.reject(Errorf(InvalidRequest, "malformed %v frame: %d bytes are behind its last field", d.kind, len(d.rest)))
+		d.reject(Errorf(InvalidRequest, "malformed %v frame: %d trailing bytes", d.kind, len(d.rest)))
 	}
 }
 
 func (d *frameReader) u8(field string) uint8 {
 	if len(d.rest) == 0 {
-		d.fail(field, "is cut off")
+		d.fail(field, "is truncated")
 		return 0
 	}
 	b := d.rest[0]
@@ -71,9 +71,9 @@ func (d *frameReader) uvarint(field string) uint64 {
 	n, size := binary.Uvarint(d.rest)
 	if size <= 0 {
 		if size < 0 {
-			d.fail(field, "has a number of more than 64 bits")
+			d.fail(field, "overflows 64 bits")
 		} else {
-			d.fail(field, "is cut off")
+			d.fail(field, "is truncated")
 		}
 		return 0
 	}
@@ -100,7 +100,7 @@ func (d *frameReader) bytes(field string) []byte {
 	}
 	n := d.uvarint(field)
 	if n > uint64(len(d.rest)) {
-		d.fail(field, "is cut off: %d bytes are announced, and %d are there", n, len(d.rest))
+		d.fail(field, "is truncated: %d bytes declared, %d remaining", n, len(d.rest))
 		return nil
 	}
 	data := d.rest[:n:n]
@@ -123,7 +123,7 @@ func (d *frameReader) toString(field string, data []byte) string {
 func (d *frameReader) uvarintMax(field string, limit uint64) uint64 {
 	n := d.uvarint(field)
 	if n > limit {
-		d.fail(field, "is %d: it must be at most %d", n, limit)
+		d.fail(field, "is %d, must be at most %d", n, limit)
 		return 0
 	}
 	return n
@@ -149,7 +149,7 @@ func (d *frameReader) nested(content []byte, read func()) {
 func (d *frameReader) count(field string, minSize int) int {
 	n := d.uvarint(field)
 	if remaining := uint64(len(d.rest)); n > remaining || n*uint64(minSize) > remaining {
-		d.fail(field, "is cut off: %d entries are announced, and %d bytes are there", n, len(d.rest))
+		d.fail(field, "is truncated: %d entries declared, %d bytes remaining", n, len(d.rest))
 		return 0
 	}
 	if d.entries += n; d.entries > MaxEntries {

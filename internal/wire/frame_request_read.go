@@ -41,7 +41,7 @@ func (d *frameReader) cachedString(cached *string, field string, data []byte) st
 // names. Errors are of type *Error.
 func (buf *RequestBuffer) Decode(h FrameHeader, body []byte, codecs CodecLookup, cache *DecodeCache) (*Request, error) {
 	if h.ID == 0 {
-		return nil, Errorf(InvalidRequest, "malformed %v frame: its id must not be 0", h.Kind)
+		return nil, Errorf(InvalidRequest, "malformed %v frame: ID must not be 0", h.Kind)
 	}
 	d := frameReader{kind: h.Kind, rest: body, codecs: codecs, cache: cache}
 	var r *Request
@@ -53,7 +53,7 @@ func (buf *RequestBuffer) Decode(h FrameHeader, body []byte, codecs CodecLookup,
 	case KindFetch:
 		r = d.fetch()
 	default:
-		return nil, Errorf(InvalidRequest, "a frame of %v is no request", h.Kind)
+		return nil, Errorf(InvalidRequest, "expected a request frame, got %v", h.Kind)
 	}
 	d.end()
 	if d.err == nil {
@@ -138,7 +138,7 @@ func (d *frameReader) request() *Request {
 	d.prefix(r)
 	options := d.uvarint("options")
 	if options >= optionsEnd {
-		d.fail("options", "has bits that are not known here: %#x", options)
+		d.fail("options", "has unknown bits: %#x", options)
 	}
 	if options&optionExplicit != 0 {
 		r.Refs = RefsExplicit
@@ -147,7 +147,7 @@ func (d *frameReader) request() *Request {
 	r.IncludeSummary = options&optionSummary != 0
 	d.requestTLVs(r)
 	if len(r.Splices) > 0 {
-		d.fail("splices", "are for a CALL only")
+		d.fail("splices", "is only allowed in CALL frames")
 	}
 	r.Return = d.names("return")
 	const minSize = 6 // one length prefix per field
@@ -206,7 +206,7 @@ func (d *frameReader) kwargs(c *Command) {
 	for range n {
 		key := d.str("kwargs")
 		if _, dup := c.Kwargs[key]; dup {
-			d.fail("kwargs", "has %q twice", truncate(key))
+			d.fail("kwargs", "has duplicate key %q", truncate(key))
 		}
 		c.Kwargs[key] = d.value("kwargs")
 		if d.err != nil {
@@ -225,17 +225,17 @@ func (d *frameReader) refs(c *Command) {
 	for range n {
 		argPath := d.str("refs")
 		if _, dup := c.Refs[argPath]; dup {
-			d.fail("refs", "has the place %q twice", truncate(argPath))
+			d.fail("refs", "has duplicate path %q", truncate(argPath))
 		}
 		path := d.strs("refs")
 		switch {
 		case d.err != nil:
 			return
 		case len(path) == 0 || path[0] == "":
-			d.fail("refs", "has a reference that names no command")
+			d.fail("refs", "has a reference without a command name")
 			return
 		case utf8.RuneCountInString(path[0]) > MaxName:
-			d.reject(limitError("refs_characters", MaxName, `field "refs" names a command with more than %d characters`, MaxName))
+			d.reject(limitError("refs_characters", MaxName, `field "refs" has a command name longer than %d characters`, MaxName))
 			return
 		}
 		c.Refs[argPath] = Ref{Command: path[0], Path: path[1:]}

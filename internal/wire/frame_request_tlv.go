@@ -66,7 +66,7 @@ func (f *Frame) requestTLVs(id uint64, r *Request) error {
 	} else if r.Caller != nil {
 		data, err := codec.CBOR{}.Append(nil, r.Caller)
 		if err != nil {
-			return Errorf(Internal, "the caller's identity can't be sent: %v", err)
+			return Errorf(Internal, "cannot encode caller identity: %v", err)
 		}
 		f.uvarint(tagCaller)
 		f.bytes(data)
@@ -200,7 +200,7 @@ func (d *frameReader) requestTLVs(r *Request) {
 		case tag >= uint64(len(tagNames)) || tagNames[tag] == "":
 			d.unknownTag(tag)
 		case seen&(1<<tag) != 0:
-			d.fail(tagNames[tag], "is there twice")
+			d.fail(tagNames[tag], "is duplicated")
 		default:
 			seen |= 1 << tag
 			d.requestTLV(r, tag, data)
@@ -239,7 +239,7 @@ func (d *frameReader) requestTLV(r *Request, tag uint64, data []byte) {
 func (d *frameReader) accept(field string, data []byte) string {
 	text := d.cachedString(&d.cache.accept, field, data)
 	if text != "" && !isCodecName(text) {
-		d.fail(field, "is %q: the name of a codec has 1 to %d characters of a-z, 0-9, '.', '+' and '-'", truncate(text), maxCodecName)
+		d.fail(field, "is %q: codec names must be 1 to %d characters from a-z, 0-9, '.', '+' and '-'", truncate(text), maxCodecName)
 	}
 	return text
 }
@@ -280,11 +280,11 @@ func (d *frameReader) execOption(r *Request, tag uint64, field string) {
 	case tagLease:
 		r.LeaseThreshold, r.LeaseTTL = int64(d.uvarintMax(field, math.MaxInt64)), d.micros(field)
 		if r.LeaseThreshold == 0 {
-			d.fail(field, "is for a result of any size: the least size is 1")
+			d.fail(field, "must have a minimum size of at least 1")
 		}
 	case tagCommandOptions:
 		if d.kind != KindCall {
-			d.fail(field, "is for a CALL only")
+			d.fail(field, "is only allowed in CALL frames")
 			return
 		}
 		r.Commands[0].Options = d.commandOptions()
@@ -296,7 +296,7 @@ func (d *frameReader) execOption(r *Request, tag uint64, field string) {
 // unknownTag rejects even tags and ignores odd ones.
 func (d *frameReader) unknownTag(tag uint64) {
 	if tag%2 == 0 {
-		d.fail("tlvs", "has tag %d, which is not known here and must not be skipped", tag)
+		d.fail("tlvs", "has unknown required tag %d", tag)
 	}
 }
 

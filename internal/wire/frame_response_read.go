@@ -30,7 +30,7 @@ func (buf *ResponseBuffer) Decode(h FrameHeader, body []byte, codecs CodecLookup
 	case KindError:
 		r = d.errorResponse()
 	default:
-		return nil, Errorf(InvalidRequest, "a frame of %v is no response", h.Kind)
+		return nil, Errorf(InvalidRequest, "expected a response frame, got %v", h.Kind)
 	}
 	d.end()
 	if d.err != nil {
@@ -69,7 +69,7 @@ func (d *frameReader) result(buf *ResponseBuffer) *Response {
 	for i := range r.Results {
 		name := d.str("r")
 		if names[name] {
-			d.fail("r", "has %q twice", truncate(name))
+			d.fail("r", "has duplicate key %q", truncate(name))
 		}
 		if r.Results[i] = (Result{name, d.value("r")}); d.err != nil {
 			return r
@@ -112,7 +112,7 @@ func (d *frameReader) details(data []byte) map[string]any {
 	if !isCBORMap(data) {
 		d.fail("details", "must be null or a CBOR map")
 	} else if err := (codec.CBOR{}).Decode(data, &details); err != nil {
-		d.fail("details", "is malformed CBOR, or has keys that are no text")
+		d.fail("details", "is malformed CBOR or has non-string keys")
 	}
 	for key, detail := range details {
 		normalized, ok := normalizeDetail(detail)

@@ -44,7 +44,7 @@ func (f *Frame) resultTLVs(r *Response, limit int64) error {
 }
 
 func reportError(err error) *Error {
-	return Errorf(Internal, "the report on the execution can't be sent as CBOR: %v", err)
+	return Errorf(Internal, "cannot encode execution report as CBOR: %v", err)
 }
 
 // encodeLevels encodes levels and fails if they exceed limit. It omits accumulated
@@ -83,25 +83,25 @@ func (d *frameReader) resultTLVs(r *Response) {
 			return
 		case tag == tagLevels:
 			if !once(&levels) {
-				d.fail("intermediate_results", "is there twice")
+				d.fail("intermediate_results", "is duplicated")
 				return
 			}
 			r.Intermediate = d.levels(data)
 		case tag == tagSummary:
 			if !once(&summary) {
-				d.fail("execution_summary", "is there twice")
+				d.fail("execution_summary", "is duplicated")
 				return
 			}
 			r.Summary = d.summary(data)
 		case tag == tagItems:
 			if !once(&r.Streamed) {
-				d.fail("items", "is there twice")
+				d.fail("items", "is duplicated")
 				return
 			}
 			d.nested(data, func() { r.Items = int64(d.uvarintMax("items", math.MaxInt64)) })
 		case tag == tagLeftOut:
 			if r.LeftOut != nil {
-				d.fail("left_out", "is there twice")
+				d.fail("left_out", "is duplicated")
 				return
 			}
 			d.nested(data, func() { r.LeftOut = d.leftOut() })

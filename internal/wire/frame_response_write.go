@@ -50,7 +50,7 @@ func (f *Frame) result(r *Response, limit int64) error {
 	for i := range r.Results {
 		f.str(r.Results[i].Name)
 		if err := f.value(r.Results[i].Value); err != nil && !f.lease(r.Results[i].Value) {
-			return Errorf(Internal, "the result can't be sent: %v", err).With(DetailCommand, r.Results[i].Name)
+			return Errorf(Internal, "cannot encode result: %v", err).With(DetailCommand, r.Results[i].Name)
 		}
 	}
 	return nil
@@ -71,7 +71,7 @@ func (f *Frame) error(e *Error) error {
 	}
 	data, err := codec.CBOR{}.Append(nil, details)
 	if err != nil {
-		return Errorf(Internal, "the details of the error can't be sent: %v", err)
+		return Errorf(Internal, "cannot encode error details: %v", err)
 	}
 	f.buf = append(f.buf, valueCBOR)
 	f.bytes(data)

@@ -18,13 +18,13 @@ func (f *Frame) spliceTLVs(r *Request) error {
 		return nil
 	}
 	if !r.IsCall() {
-		return Errorf(Internal, "a request with splices can only be sent if it is a call")
+		return Errorf(Internal, "splices are only allowed in single calls")
 	}
 	var content Frame
 	for i := range r.Splices {
 		content.Reset()
 		if err := content.splice(&r.Splices[i]); err != nil {
-			return r.Commands[0].notExecuted(Errorf(Internal, "splice %d can't be sent: %v", i, err))
+			return r.Commands[0].notExecuted(Errorf(Internal, "cannot encode splice %d: %v", i, err))
 		}
 		f.uvarint(tagSplice)
 		f.nested(&content)
@@ -68,7 +68,7 @@ func (d *frameReader) splice(r *Request, data []byte) {
 		s.Start, s.End = int(d.uvarintMax(field, math.MaxInt)), int(d.uvarintMax(field, math.MaxInt))
 		options := d.uvarint(field)
 		if options > optionOptional {
-			d.fail(field, "has options that are not known here: %#x", options)
+			d.fail(field, "has unknown options: %#x", options)
 		}
 		s.Optional = options == optionOptional
 		s.Command, s.Pointer = d.chars(field, MaxName), d.chars(field, maxPointer)
@@ -84,7 +84,7 @@ func (d *frameReader) splice(r *Request, data []byte) {
 func (d *frameReader) chars(field string, limit int) string {
 	s := d.str(field)
 	if len(s) > limit && utf8.RuneCountInString(s) > limit {
-		d.reject(limitError(field+"_characters", int64(limit), "field %q has a text with more than %d characters", d.path(field), limit))
+		d.reject(limitError(field+"_characters", int64(limit), "field %q has a string longer than %d characters", d.path(field), limit))
 	}
 	return s
 }
@@ -100,11 +100,11 @@ func (d *frameReader) checkSplices(r *Request) {
 		case d.err != nil:
 			return
 		case !ok:
-			d.fail("splices", "has a place in an argument that is not there")
+			d.fail("splices", "refers to a nonexistent argument")
 		case s.Start >= s.End && !s.whole(), s.End > size:
-			d.fail("splices", "has the place from %d to %d, in an argument of %d bytes", s.Start, s.End, size)
+			d.fail("splices", "has invalid range %d to %d for an argument of %d bytes", s.Start, s.End, size)
 		case i > 0 && !s.after(&r.Splices[i-1]):
-			d.fail("splices", "has places that overlap, or are not in order")
+			d.fail("splices", "has overlapping or unordered ranges")
 		}
 	}
 }

@@ -37,7 +37,7 @@ func (o UnknownCodec) Append(dst []byte, _ any) ([]byte, error) { return dst, o.
 func (o UnknownCodec) Decode([]byte, any) error { return o.missing() }
 
 func (o UnknownCodec) missing() error {
-	return fmt.Errorf("the codec %q is not known here: pass it to WithCodec at this end too", o.name)
+	return fmt.Errorf("unknown codec %q: pass it to WithCodec on this side too", o.name)
 }
 
 // value writes v in its own codec. It rejects leases, because the receiver of an argument
@@ -58,7 +58,7 @@ func (f *Frame) value(v codec.Value) error {
 			return errLease
 		}
 		if !isCodecName(name) {
-			return fmt.Errorf("its codec has the name %q: a name has 1 to %d characters of a-z, 0-9, '.', '+' and '-'", truncate(name), maxCodecName)
+			return fmt.Errorf("invalid codec name %q: codec names must be 1 to %d characters from a-z, 0-9, '.', '+' and '-'", truncate(name), maxCodecName)
 		}
 		f.buf = append(f.buf, valueNamed)
 		f.str(name)
@@ -72,7 +72,7 @@ func (f *Frame) args(c *Command) error {
 	f.count(len(c.Args))
 	for i, arg := range c.Args {
 		if err := f.value(arg); err != nil {
-			return c.notExecuted(Errorf(InvalidArgument, "argument %d can't be sent: %v", i, err))
+			return c.notExecuted(Errorf(InvalidArgument, "cannot encode argument %d: %v", i, err))
 		}
 	}
 	return nil
@@ -88,7 +88,7 @@ func (f *Frame) kwargs(c *Command) error {
 	for _, key := range appendSortedKeys(scratch[:0], c.Kwargs) {
 		f.str(key)
 		if err := f.value(c.Kwargs[key]); err != nil {
-			return c.notExecuted(Errorf(InvalidArgument, "keyword %q can't be sent: %v", key, err))
+			return c.notExecuted(Errorf(InvalidArgument, "cannot encode keyword %q: %v", key, err))
 		}
 	}
 	return nil
@@ -109,7 +109,7 @@ func (d *frameReader) value(field string) codec.Value {
 	case valueLease:
 		return d.lease(field)
 	default:
-		d.fail(field, "has a value in codec number %d, which does not exist", number)
+		d.fail(field, "has unknown codec number %d", number)
 		return codec.Value{}
 	}
 }
@@ -118,7 +118,7 @@ func (d *frameReader) value(field string) codec.Value {
 func (d *frameReader) encoded(field string) []byte {
 	data := d.bytes(field)
 	if len(data) == 0 {
-		d.fail(field, "has a value of 0 bytes")
+		d.fail(field, "has a zero-length value")
 	}
 	return data
 }
@@ -132,7 +132,7 @@ func (d *frameReader) codec(field string) codec.Codec {
 	case name == "cbor":
 		return codec.CBOR{}
 	case !isCodecName(name):
-		d.fail(field, "has a value in a codec named %q: a name has 1 to %d characters of a-z, 0-9, '.', '+' and '-'", truncate(name), maxCodecName)
+		d.fail(field, "has invalid codec name %q: codec names must be 1 to %d characters from a-z, 0-9, '.', '+' and '-'", truncate(name), maxCodecName)
 		return codec.JSON{}
 	}
 	if d.codecs != nil {

@@ -33,7 +33,7 @@ func (d *frameReader) sections(g *Gossip) {
 			continue
 		}
 		if seen&(1<<tag) != 0 {
-			d.fail(sectionNames[tag], "is there twice")
+			d.fail(sectionNames[tag], "is duplicated")
 			return
 		}
 		seen |= 1 << tag
@@ -126,7 +126,7 @@ func (d *frameReader) wanted(field string, key *uint64) { *key = d.u64(field) }
 func (d *frameReader) buckets(field string) []uint64 {
 	const size = 8
 	if len(d.rest) != GossipBuckets*size {
-		d.fail(field, "has %d bytes: it must have %d", len(d.rest), GossipBuckets*size)
+		d.fail(field, "has %d bytes, must have %d", len(d.rest), GossipBuckets*size)
 		return nil
 	}
 	hashes := make([]uint64, GossipBuckets)
@@ -172,7 +172,7 @@ func (d *frameReader) rawStrings(field string) []string {
 func (d *frameReader) u64(field string) uint64 {
 	const size = 8
 	if len(d.rest) < size {
-		d.fail(field, "is cut off")
+		d.fail(field, "is truncated")
 		return 0
 	}
 	n := binary.LittleEndian.Uint64(d.rest)

@@ -6,7 +6,7 @@ import "fmt"
 // peers reject the same frames.
 func (g *Gossip) validate() *Error {
 	if n := g.entries(); n > MaxEntries {
-		return limitError("entries", MaxEntries, "its lists have %d entries together, and may have %d", n, MaxEntries)
+		return limitError("entries", MaxEntries, "lists have %d entries in total (limit %d)", n, MaxEntries)
 	}
 	var b fieldChecker
 	b.lists(g)
@@ -59,7 +59,7 @@ func (b *fieldChecker) lists(g *Gossip) {
 		b.atMost("digest", len(g.Digest.Entries), maxGossipList, "entries")
 	}
 	if n := len(g.Buckets); n != 0 && n != GossipBuckets {
-		b.fail("buckets", "has %d entries: it must have %d", n, GossipBuckets)
+		b.fail("buckets", "has %d entries, must have %d", n, GossipBuckets)
 	}
 }
 
@@ -116,10 +116,10 @@ func (b *fieldChecker) deltas(field string, list []string) {
 
 func (b *fieldChecker) stamp(s Stamp) {
 	if s.Incarnation < 1 || s.Incarnation > MaxIncarnation {
-		b.fail("stamp.incarnation", "is %d: it must be from 1 to %d", s.Incarnation, int64(MaxIncarnation))
+		b.fail("stamp.incarnation", "is %d, must be between 1 and %d", s.Incarnation, int64(MaxIncarnation))
 	}
 	b.number("stamp.version", s.Version, MaxVersion)
 	if s.State > Left {
-		b.fail("stamp.state", "is %d: it must be at most %d", uint8(s.State), uint8(Left))
+		b.fail("stamp.state", "is %d, must be at most %d", uint8(s.State), uint8(Left))
 	}
 }

@@ -79,7 +79,7 @@ func (d *frameReader) header(r *Request, data []byte, shared bool) {
 		return
 	}
 	if _, dup := r.Headers[key]; dup {
-		d.fail("headers", "has %q twice", truncate(key))
+		d.fail("headers", "has duplicate key %q", truncate(key))
 		return
 	}
 	if r.Headers == nil {

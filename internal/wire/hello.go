@@ -42,7 +42,7 @@ func (f *Frame) Hello(h *Hello) error {
 	}
 	data, err := codec.CBOR{}.Append(f.buf, h)
 	if err != nil {
-		return f.abort(Errorf(Internal, "the HELLO frame can't be written: %v", errors.Unwrap(err))) // strip the Go type name
+		return f.abort(Errorf(Internal, "cannot encode HELLO frame: %v", errors.Unwrap(err))) // strip the Go type name
 	}
 	f.buf = data
 	return nil

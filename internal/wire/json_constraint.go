@@ -32,14 +32,14 @@ func (r *Request) applyConstraints(data []byte) error {
 		}
 		switch {
 		case c.Version != "":
-			return reject(InvalidRequest, `"version_constraint" can't be met: functions have no versions here; leave it out, and tell versions apart by "locs"`)
+			return reject(InvalidRequest, `"version_constraint" is not supported: remove it and select a version with "locs"`)
 		case c.Function != "":
-			return reject(InvalidRequest, `"function_id" can't be met: functions have no ids here; leave it out, and name the function in "fun"`)
+			return reject(InvalidRequest, `"function_id" is not supported: remove it and name the function in "fun"`)
 		case c.Cluster == "" || c.Cluster == r.ClusterID:
 		case r.ClusterID == "":
 			r.ClusterID = c.Cluster
 		default:
-			return reject(WrongCluster, "the command is for the cluster %q, and others of the request are for %q: a request runs in one cluster", truncate(c.Cluster), truncate(r.ClusterID))
+			return reject(WrongCluster, "command targets cluster %q, but the request targets %q: a request cannot span clusters", truncate(c.Cluster), truncate(r.ClusterID))
 		}
 	}
 	return nil

@@ -24,7 +24,7 @@ func decode(data []byte, dst any) error {
 		return Errorf(InvalidRequest, "malformed message: the message must be an object, not null")
 	}
 	if !utf8.Valid(data) {
-		return Errorf(InvalidRequest, "malformed JSON at byte %d: it is not valid UTF-8", validPrefix(data)+1)
+		return Errorf(InvalidRequest, "malformed JSON at byte %d: invalid UTF-8", validPrefix(data)+1)
 	}
 	return nil
 }
@@ -121,11 +121,11 @@ func wrongTypeError(path string, err *json.UnmarshalTypeError) *Error {
 	want := jsonType(err.Type)
 	switch {
 	case want == "":
-		return Errorf(InvalidRequest, "malformed message: %s can't be %s", where, got)
+		return Errorf(InvalidRequest, "malformed message: %s cannot be %s", where, got)
 	case number == "":
 		return Errorf(InvalidRequest, "malformed message: %s must be %s, not %s", where, want, got)
 	case want == got:
-		return Errorf(InvalidRequest, "malformed message: %s is too large a number: %s", where, number)
+		return Errorf(InvalidRequest, "malformed message: %s is out of range: %s", where, number)
 	default:
 		return Errorf(InvalidRequest, "malformed message: %s must be %s, not %s", where, want, number)
 	}
@@ -148,7 +148,7 @@ func jsonType(t reflect.Type) string {
 	case reflect.Float64:
 		return "a number"
 	case reflect.Int, reflect.Int64:
-		return "a whole number"
+		return "an integer"
 	default:
 		return ""
 	}

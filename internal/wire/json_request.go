@@ -22,7 +22,7 @@ func AppendRequest(dst []byte, r *Request) ([]byte, error) {
 	dst = append(dst, ']')
 	if r.hasCommandOptions() {
 		if r.Refs != RefsExplicit {
-			return nil, Errorf(InvalidRequest, "command options need explicit references in JSON")
+			return nil, Errorf(InvalidRequest, "command options require explicit references in JSON")
 		}
 		dst = appendString(append(dst, `,"refs":`...), refsStrict)
 	} else if r.Refs != "" {
@@ -91,7 +91,7 @@ func appendCommand(dst []byte, c *Command) ([]byte, error) {
 		}
 		var err error
 		if dst, err = appendValue(dst, arg); err != nil {
-			return nil, c.notExecuted(Errorf(InvalidArgument, "argument %d can't be sent as JSON: %v", i, err))
+			return nil, c.notExecuted(Errorf(InvalidArgument, "cannot encode argument %d as JSON: %v", i, err))
 		}
 	}
 	dst = append(dst, ']')
@@ -104,7 +104,7 @@ func appendCommand(dst []byte, c *Command) ([]byte, error) {
 			dst = append(appendString(dst, key), ':')
 			var err error
 			if dst, err = appendValue(dst, c.Kwargs[key]); err != nil {
-				return nil, c.notExecuted(Errorf(InvalidArgument, "keyword %q can't be sent as JSON: %v", key, err))
+				return nil, c.notExecuted(Errorf(InvalidArgument, "cannot encode keyword %q as JSON: %v", key, err))
 			}
 		}
 		dst = append(dst, '}')

@@ -63,7 +63,7 @@ func appendValue(dst []byte, v codec.Value) ([]byte, error) {
 	return append(dst, v.Bytes()...), nil
 }
 
-var errInvalidJSON = errors.New("it says that it is JSON, and is not")
+var errInvalidJSON = errors.New("value is labeled as JSON but is not valid JSON")
 
 // appendChecked is like appendValue for unvalidated bytes, which may come from another
 // process or from the application.
@@ -141,7 +141,7 @@ func (b *limitedWriter) reserve(n int) bool {
 
 func responseTooLarge(limit int64) *Error {
 	return limitError("message_bytes", limit,
-		"the response is larger than the %d bytes that a message may have: ask for fewer or smaller results", limit)
+		"response exceeds the message size limit of %d bytes; request fewer or smaller results", limit)
 }
 
 func (b *limitedWriter) literal(s string) {
@@ -169,7 +169,7 @@ func (b *limitedWriter) encode(v any) {
 	}
 	out, err := codec.JSON{}.Append(b.buf, v)
 	if err != nil {
-		b.err = Errorf(Internal, "the report on the execution can't be sent as JSON: %v", err)
+		b.err = Errorf(Internal, "cannot encode execution report as JSON: %v", err)
 		return
 	}
 	b.buf = out
@@ -182,7 +182,7 @@ func (b *limitedWriter) member(i int, name string, v codec.Value) {
 	}
 	v, err := checkedJSON(v)
 	if err != nil {
-		b.err = Errorf(Internal, "the result can't be sent as JSON: %v", err).With(DetailCommand, name)
+		b.err = Errorf(Internal, "cannot encode result as JSON: %v", err).With(DetailCommand, name)
 		return
 	}
 	if i > 0 {

@@ -19,7 +19,7 @@ type Lease struct {
 	Size  int64 // of the encoded result, in bytes
 }
 
-var errLease = errors.New("the value is held by another node: it has to be fetched first")
+var errLease = errors.New("value is held by another node and must be fetched first")
 
 // Name implements codec.Codec.
 func (l *Lease) Name() string { return "lease" }

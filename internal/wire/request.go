@@ -246,5 +246,5 @@ func readRequestSlow(data []byte) (*Request, error) {
 
 func entriesLimitError() *Error {
 	return limitError("entries", MaxEntries,
-		"the request has more than %d commands, arguments, keywords, locs and references; split it, or pass lists as one argument", MaxEntries)
+		"request has more than %d commands, arguments, keywords, locs and references in total; split it or pass lists as single arguments", MaxEntries)
 }

@@ -156,7 +156,7 @@ func fieldError(path string, f validator.FieldError) *Error {
 		limit, _ := strconv.ParseInt(f.Param(), 10, 64)
 		return limitError(name+"_"+unit, limit, "field %q has more than %d %s", path, limit, unit)
 	default:
-		return Errorf(InvalidRequest, "field %q is not as the protocol has it", path)
+		return Errorf(InvalidRequest, "field %q is invalid", path)
 	}
 }
 
@@ -250,6 +250,6 @@ func (b *fieldChecker) id(field, s string) {
 // number checks that n is in [1, limit].
 func (b *fieldChecker) number(field string, n, limit uint64) {
 	if n == 0 || n > limit {
-		b.fail(field, "is %d: it must be from 1 to %d", n, limit)
+		b.fail(field, "is %d, must be between 1 and %d", n, limit)
 	}
 }

@@ -18,7 +18,7 @@ import (
 )
 
 // vector is one entry of the files in testdata, which are cited in
-// docs/protocol/json.md and written so that other implementations can read them.
+// docs/protocol and written so that other implementations can read them.
 type vector struct {
 	Name    string          `json:"name"`
 	Message text            `json:"message"`

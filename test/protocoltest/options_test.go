@@ -53,3 +53,24 @@ func TestCommandOptions(t *testing.T) {
 		t.Errorf("an unknown member: %+v", e)
 	}
 }
+
+// TestStrictModeHint follows the hint for command options in a request that refers to results by
+// name. Adding "refs":"strict" alone would turn those references into literal strings.
+func TestStrictModeHint(t *testing.T) {
+	ws := testkit.Dial(t, testkit.Serve(t, mpreg.Config{}).URL(), websocket.Dialer{})
+	const byName = `"args":["first"]`
+	request := testkit.Request(`{"name":"first","fun":"echo","args":[7]},{"name":"second","fun":"echo",` + byName + `,"key":"k"}`)
+	ws.Send(request)
+	e := ws.Receive().Error
+	if e == nil || e.Code != int(mpreg.InvalidRequest) {
+		t.Fatalf("got %+v, want invalid_request", e)
+	}
+	_, example, ok := strings.Cut(e.Message, "as in ")
+	if !ok || !strings.Contains(e.Message, `"refs":"strict"`) || !strings.Contains(e.Message, "literal strings") {
+		t.Fatalf("the hint does not explain how to keep references: %s", e.Message)
+	}
+	request = strings.NewReplacer(`"u"`, `"refs":"strict","u"`, byName, strings.Replace(example, "NAME", "first", 1)).Replace(request)
+	if got, want := ws.Results(request), `{"second":7}`; got != want {
+		t.Errorf("after following the hint: got %s, want %s", got, want)
+	}
+}

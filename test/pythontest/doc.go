@@ -1,10 +1,8 @@
-// Package pythontest tests the JSON protocol with programs that are not written
-// in Go, and use only what docs/protocol/json.md says. It has only tests.
+// Package pythontest tests the JSON protocol with Python programs that rely only on
+// docs/protocol/json.md and docs/protocol/workers.md. It contains only tests.
 //
-// The programs are Python scripts in testdata: a caller and a worker. Each runs
-// with two websockets, which frame their messages differently: that of the
-// package websockets, if a Python has it, and one of some sixty lines that
-// needs only the standard library. Without python3 the tests are skipped;
-// without websockets half of them are missing. With MPREG_TEST_PYTHON=require
-// in the environment they fail instead.
+// The scripts in testdata are a client and a worker. Each runs with two websocket
+// implementations that frame messages differently: the websockets package, and a minimal
+// one that needs only the standard library. All tests are skipped without python3, and
+// half of them without websockets. Set MPREG_TEST_PYTHON=require to fail instead.
 package pythontest

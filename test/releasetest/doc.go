@@ -1,9 +1,9 @@
-// Package releasetest checks compatibility with the releases in .ci/released. It has
-// only tests.
+// Package releasetest checks compatibility with the releases in .ci/released. It
+// contains only tests.
 //
 // Each release is built from the git history. Its nodes, clients, workers and CLI run in
-// clusters with today's, as processes on 127.0.0.1. testdata/program stands in for a
-// user's program and is compiled against both versions. HTTP responses, metrics and file
+// clusters with the current version, as processes on 127.0.0.1. testdata/program represents
+// a user's program and is compiled against both versions. HTTP responses, metrics and file
 // formats are compared by giving both versions the same input.
 //
 // Without the git history the tests are skipped, or fail if MPREG_TEST_RELEASED=require.

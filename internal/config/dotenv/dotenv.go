@@ -25,7 +25,7 @@ type File struct {
 // are usually meant for other programs.
 type InvalidLine struct {
 	Line   int
-	Text   string // what is wrong, such as "is no NAME=value"
+	Text   string // what is wrong, such as "is not a NAME=value assignment"
 	Source string // the line itself; may hold secrets, so keep it out of messages
 }
 
@@ -34,7 +34,7 @@ type InvalidLine struct {
 type Note struct {
 	Name string // the variable that the line sets
 	Line int
-	Text string // what the line does, such as "has no = and sets nothing"
+	Text string // what the line does, such as "has no = sign, so it sets nothing"
 	Kind Kind
 }
 
@@ -147,7 +147,7 @@ func (p *parser) statement() (problem string) {
 	p.line, p.start = p.lineNumber(), p.offset()
 	if end < 0 && p.isBare(line, line[head:], first) {
 		p.name, _, _ = strings.Cut(strings.TrimSpace(line[head:]), " ")
-		p.note(harmless, "has no = and sets nothing")
+		p.note(harmless, "has no = sign, so it sets nothing")
 		p.rest = p.rest[len(line):]
 		return ""
 	}
@@ -162,25 +162,25 @@ func (p *parser) statement() (problem string) {
 		return problem
 	}
 	if len(words) > 1 { // as in "setenv NAME=value"
-		p.note(harmless, "has several words before the =, and sets nothing")
+		p.note(harmless, "has more than one word before the = sign, so it sets nothing")
 		return ""
 	}
 	return p.set(value)
 }
 
-const noAssignment = "is no NAME=value"
+const noAssignment = "is not a NAME=value assignment"
 
 // set assigns value to the current variable.
 func (p *parser) set(value string) (problem string) {
 	if len(value) > maxValue {
-		return fmt.Sprintf("has, with its references, a value of more than %d bytes", maxValue)
+		return fmt.Sprintf("expands to more than %d bytes", maxValue)
 	}
 	if !utf8.ValidString(value) {
-		p.note(harmless, "is not UTF-8, and some of its characters are lost: save the file as UTF-8")
+		p.note(harmless, "is not valid UTF-8, so some characters were lost; save the file as UTF-8")
 		value = string([]rune(value))
 	}
 	if before, ok := p.file.Values[p.name]; ok && before != value {
-		p.note(harmless, "sets it once more, which replaces the value before")
+		p.note(harmless, "overrides an earlier assignment")
 	}
 	p.file.Values[p.name] = value
 	return ""

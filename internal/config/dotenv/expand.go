@@ -84,7 +84,7 @@ func (p *parser) reference(text string, e escapes, depth int) (value string, siz
 	whole := text[:end+1]
 	match := braced.FindStringSubmatch(text[2:end])
 	if match == nil {
-		p.note(harmless, "has a reference of a form that is not known here, and is left as it is")
+		p.note(harmless, "uses unsupported substitution syntax, which is left unexpanded")
 		return whole, len(whole)
 	}
 	name, operator, argument := match[1], match[2], match[3]
@@ -107,7 +107,7 @@ func (p *parser) reference(text string, e escapes, depth int) (value string, siz
 		}
 	case '?':
 		if !set {
-			p.note(Required, strings.TrimSuffix("demands the variable "+name+", which is not set: "+argument, ": "))
+			p.note(Required, strings.TrimSuffix("requires variable "+name+", which is not set: "+argument, ": "))
 		}
 	}
 	return value, len(whole)
@@ -147,7 +147,7 @@ func (p *parser) get(name, reference string) string {
 	if ok {
 		return value
 	}
-	p.note(Unset, "refers to a variable that is not set; if the $ is no reference, put the value in single quotes")
+	p.note(Unset, "refers to an unset variable; for a literal $, put the value in single quotes")
 	if upperCaseName.MatchString(name) {
 		return ""
 	}

@@ -7,7 +7,7 @@ import (
 	"unicode/utf8"
 )
 
-const openQuote = "has a quote that does not end"
+const openQuote = "has an unterminated quote"
 
 // quotedAssignment matches an assignment inside a multi-line quoted value.
 var quotedAssignment = regexp.MustCompile(`\n[ \t]*(export[ \t]+)?[A-Za-z_]\w*=`)

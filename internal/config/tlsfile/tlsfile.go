@@ -70,7 +70,7 @@ func (f Files) load() (c configs, err error) {
 	}
 	if f.ClientCA != "" {
 		if f.Cert == "" {
-			return c, fmt.Errorf("the CA %s is for callers, and only a node with a certificate of its own can ask them for one", f.ClientCA)
+			return c, fmt.Errorf("client CA %s requires a server certificate and key", f.ClientCA)
 		}
 		if c.server.ClientCAs, err = readCAs(f.ClientCA); err != nil {
 			return c, err
@@ -84,9 +84,9 @@ func (f Files) load() (c configs, err error) {
 func (f Files) loadKeyPair() (pair tls.Certificate, err error) {
 	switch {
 	case f.Key == "":
-		return pair, fmt.Errorf("the certificate %s needs its private key", f.Cert)
+		return pair, fmt.Errorf("certificate %s is set without a private key", f.Cert)
 	case f.Cert == "":
-		return pair, fmt.Errorf("the private key %s needs its certificate", f.Key)
+		return pair, fmt.Errorf("private key %s is set without a certificate", f.Key)
 	}
 	cert, err := textfile.Read(f.Cert)
 	if err != nil {
@@ -97,10 +97,10 @@ func (f Files) loadKeyPair() (pair tls.Certificate, err error) {
 		return pair, err
 	}
 	if pair, err = tls.X509KeyPair(cert, key); err != nil {
-		return pair, fmt.Errorf("%s with the key %s: %w", f.Cert, f.Key, err)
+		return pair, fmt.Errorf("loading certificate %s with key %s: %w", f.Cert, f.Key, err)
 	}
 	if time.Now().After(pair.Leaf.NotAfter) {
-		return pair, fmt.Errorf("the certificate %s has expired on %s", f.Cert, pair.Leaf.NotAfter.Format(time.DateOnly))
+		return pair, fmt.Errorf("certificate %s expired on %s", f.Cert, pair.Leaf.NotAfter.Format(time.DateOnly))
 	}
 	return pair, nil
 }
@@ -117,7 +117,7 @@ func readCAs(name string) (*x509.CertPool, error) {
 	}
 	certificates, err := x509.ParseCertificates(data)
 	if err != nil || len(certificates) == 0 {
-		return nil, fmt.Errorf("%s has no certificate in PEM form", name)
+		return nil, fmt.Errorf("%s contains no PEM certificate", name)
 	}
 	for _, certificate := range certificates {
 		roots.AddCert(certificate)

@@ -55,7 +55,7 @@ func (p *Pool) Start(prepare func() (cmd *exec.Cmd, cleanup func())) {
 				delays.Reset()
 			}
 			wait := delays.Duration()
-			p.log.Warn("worker process ended: it is started again after a pause",
+			p.log.Warn("worker process exited; restarting after backoff",
 				"worker", name, "err", err, "for", time.Since(started), "pause", wait)
 			select {
 			case <-time.After(wait):
@@ -88,7 +88,7 @@ func (p *Pool) run(prepare func() (*exec.Cmd, func())) (name string, err error) 
 	cmd, cleanup := prepare()
 	defer cleanup()
 	if cmd == nil {
-		return "", errors.New("there is no command")
+		return "", errors.New("command function returned nil")
 	}
 	name = nameOf(cmd)
 	log := p.log.With("worker", name)
@@ -105,7 +105,7 @@ func (p *Pool) run(prepare func() (*exec.Cmd, func())) (name string, err error) 
 	isolate(cmd)
 	stdin, err := cmd.StdinPipe()
 	if err != nil {
-		return name, fmt.Errorf("its standard input has to be free: %w", err)
+		return name, fmt.Errorf("the command's Stdin must be unset: %w", err)
 	}
 	runtime.LockOSThread() // Pdeathsig fires when the starting thread exits
 	defer runtime.UnlockOSThread()
@@ -115,7 +115,7 @@ func (p *Pool) run(prepare func() (*exec.Cmd, func())) (name string, err error) 
 	log.Info("worker process started", "pid", cmd.Process.Pid)
 	defer context.AfterFunc(p.stopping, func() { _ = stdin.Close() })()
 	defer context.AfterFunc(p.killed, func() {
-		log.Warn("worker process is killed: it did not end in time", "pid", cmd.Process.Pid)
+		log.Warn("worker process did not exit in time; killing it", "pid", cmd.Process.Pid)
 		kill(cmd)
 	})()
 	err = cmd.Wait()
@@ -124,7 +124,7 @@ func (p *Pool) run(prepare func() (*exec.Cmd, func())) (name string, err error) 
 		return name, errCleanExit
 	}
 	if out.last != "" { // the last line of a traceback names the cause
-		err = fmt.Errorf("%w, after %q", err, out.last)
+		err = fmt.Errorf("%w (last output: %q)", err, out.last)
 	}
 	return name, err
 }
