@@ -29,8 +29,7 @@ func ExampleCall() {
 	// Output: ["one" "node," "one" "client"] <nil>
 }
 
-// The method of Client has no type argument. Its result stays encoded until the program
-// decodes it.
+// Client.Call returns the result still encoded, as a Value.
 func ExampleClient_Call() {
 	node, stop := startNode(map[string]any{
 		"words": strings.Fields,
@@ -44,12 +43,11 @@ func ExampleClient_Call() {
 	// Output: ["one","node,","one","client"] <nil>
 }
 
-// With returns a view of a client: it uses the same connection, and its calls have
-// further options.
+// With returns a view that shares the client's connection and adds options to its calls.
 func ExampleClient_With() {
 	node, stop := startNode(map[string]any{
 		"wait": func(ctx context.Context) error {
-			<-ctx.Done() // the function's context has the deadline of the caller
+			<-ctx.Done() // the function's context has the caller's deadline
 			return ctx.Err()
 		},
 	})
@@ -63,8 +61,8 @@ func ExampleClient_With() {
 	// Output: true true
 }
 
-// If the last parameter of a function is a struct, it takes keyword arguments. The tags
-// of its fields name and check them. Callers may leave them out.
+// A final struct parameter receives keyword arguments. Its field tags name and validate them.
+// Callers may omit them.
 func ExampleKwargs() {
 	type options struct {
 		Rate   float64 `json:"rate" validate:"gte=0,lte=1"`
@@ -90,9 +88,8 @@ func ExampleKwargs() {
 	// mpreg: invalid_argument: the keyword arguments are not valid: rate breaks the rule "lte=1" (function "train", node "node-1", not executed)
 }
 
-// Functions are registered with locs, which are labels of the data or devices that they
-// run against. A call names the locs that it needs. It goes to the offer that has them
-// all and has the fewest others.
+// Locs label the data or devices that a function runs against. A call is routed to the
+// registration that has all the requested locs and the fewest others.
 func ExampleAt() {
 	node, stop := startNode(nil)
 	defer stop()
@@ -123,7 +120,7 @@ func ExampleAt() {
 	// true
 }
 
-// A bound function is called like a local one, and the compiler checks the calls.
+// A bound function is called like a local one, with compile-time type checking.
 func ExampleBind() {
 	node, stop := startNode(map[string]any{
 		"add": func(a, b int) int { return a + b },
@@ -141,7 +138,7 @@ func ExampleBind() {
 	// Output: 5 <nil>
 }
 
-// A process that runs a node calls the cluster through this node, without a connection.
+// A process that runs a node can call the cluster through that node, without a connection.
 func ExampleServer_Client() {
 	node, stop := startNode(map[string]any{
 		"add": func(a, b int) int { return a + b },
@@ -152,8 +149,8 @@ func ExampleServer_Client() {
 	// Output: 5 <nil>
 }
 
-// Every error has a code, for which errors.Is can test. It also says whether the function
-// may have run. If it did not run, the call can be repeated without harm.
+// Use errors.Is to test an error's code. The error also reports whether the function may have
+// run. If it did not, the call is safe to retry.
 func ExampleError() {
 	node, stop := startNode(map[string]any{
 		"pay": func(cents int) error { return errors.New("the card was declined") },
@@ -179,8 +176,8 @@ func ExampleError() {
 	// mpreg: failed: the card was declined (function "pay", node "node-1", executed)
 }
 
-// A function can return an error with a code of the application, from 2000 on. Its caller
-// can test for this code.
+// A function can return application-defined codes, 2000 and above, which callers test with
+// errors.Is.
 func ExampleErrorf() {
 	const soldOut mpreg.Code = 2001
 	node, stop := startNode(map[string]any{
@@ -211,8 +208,8 @@ func fibonacci() iter.Seq2[int, error] {
 	}
 }
 
-// Stream decodes the items as they come. The function would run for ever, but it stops
-// when the loop is left.
+// Stream decodes items as they arrive. Breaking out of the loop stops the function, which would
+// otherwise run forever.
 func ExampleStream() {
 	node, stop := startNode(map[string]any{"fibonacci": fibonacci})
 	defer stop()
@@ -228,8 +225,8 @@ func ExampleStream() {
 	// Output: 0 1 1 2 3 5 8 13 21 34
 }
 
-// The method of Client has no type argument, so the items stay encoded. If the stream
-// fails, the last pair has the error.
+// Client.Stream yields the items still encoded. If the stream fails, the last pair holds the
+// error.
 func ExampleClient_Stream() {
 	node, stop := startNode(map[string]any{
 		"lines": func(n int) iter.Seq2[string, error] {
@@ -256,8 +253,8 @@ func ExampleClient_Stream() {
 	// null mpreg: code 2001: the paper is torn (function "lines", node "node-1", executed)
 }
 
-// CallAll calls the function on every node that offers it. Each node has a reply or an
-// error of its own.
+// CallAll calls the function on every node that provides it, and yields a reply or an error for
+// each.
 func ExampleClient_CallAll() {
 	a, _, stop := startTwo("cache", func(node string) any {
 		return func(key string) (string, error) {
@@ -271,7 +268,7 @@ func ExampleClient_CallAll() {
 	client := mpreg.NewClient(a.URL())
 	defer client.Close()
 
-	var lines []string // replies come in any order
+	var lines []string // replies arrive in any order
 	for reply, err := range client.CallAll(context.Background(), "cache", "k") {
 		if err != nil {
 			lines = append(lines, fmt.Sprint(reply.Node, ": ", err))
@@ -288,8 +285,8 @@ func ExampleClient_CallAll() {
 	// b: mpreg: code 2404: no "k" here (function "cache", node "b", hop 1, executed)
 }
 
-// An interceptor of a client runs around every call of the client. This one repeats a
-// call if the node has not executed it, and numbers the attempts.
+// A client interceptor wraps every call of the client. This one retries calls that were not
+// executed, and sends the attempt number in a header.
 func ExampleInterceptor_client() {
 	retry := func(next mpreg.Invoker) mpreg.Invoker {
 		return func(ctx context.Context, inv *mpreg.Invocation) (mpreg.Value, error) {
@@ -320,8 +317,8 @@ func ExampleInterceptor_client() {
 	// Output: "HELLO" <nil>
 }
 
-// One of the two nodes never answers. If a call has gone there, it is tried at the other
-// node after 10 ms, and the first attempt is canceled.
+// One of the two nodes never responds. A call routed to it is hedged on the other node after
+// 10 ms, and the first attempt is canceled.
 func ExampleHedge() {
 	a, _, stop := startTwo("lookup", func(node string) any {
 		return mpreg.Func(func(ctx context.Context, key string) (string, error) {
@@ -340,7 +337,7 @@ func ExampleHedge() {
 	// Output: value of k <nil>
 }
 
-// The second call is made before any node offers the function, and waits for it.
+// The second call starts before the function is registered, and waits for it.
 func ExampleWaitForRoute() {
 	node, stop := startNode(nil)
 	defer stop()
@@ -358,9 +355,9 @@ func ExampleWaitForRoute() {
 	// HELLO <nil>
 }
 
-// The client knows two nodes, and the one that it is connected to stops during the call.
-// The function may have run there. The client sends the call to the other node only
-// because the option Idempotent says that a second run does no harm.
+// The client has the URLs of two nodes, and the connected one stops during the call. The
+// function may have run there, so the client retries on the other node only because the call is
+// marked Idempotent.
 func ExampleIdempotent() {
 	running := make(chan string, 1)
 	var attempts atomic.Int32
@@ -390,8 +387,8 @@ func ExampleIdempotent() {
 	// Output: put k <nil>
 }
 
-// startImpatient runs a node that offers put, and that cancels running calls when it stops.
-// stop may be called more than once.
+// startImpatient runs a node that provides put and cancels running calls when it stops. stop
+// may be called more than once.
 func startImpatient(name string, put any) (node *mpreg.Server, stop func()) {
 	node, err := mpreg.NewServer(mpreg.Config{Name: name, DrainTimeout: time.Millisecond}, mpreg.WithLogger(testkit.Quiet))
 	if err != nil {

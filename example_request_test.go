@@ -10,8 +10,8 @@ import (
 	"github.com/mpreg/mpreg"
 )
 
-// A command that is an argument of another command stands for its result. All four
-// commands go to the node in one request, and each runs as soon as its inputs are there.
+// A command used as an argument is replaced by its result. All four commands are sent in one
+// request, and each runs as soon as its inputs are ready.
 func ExampleRequest() {
 	node, stop := startNode(map[string]any{
 		"words": strings.Fields,
@@ -38,7 +38,8 @@ func ExampleRequest() {
 	// Output: on the origin of species (5 words) <nil>
 }
 
-// A response has the results that no other command uses. Return asks for further results.
+// By default, a response holds only the results that no other command uses. Return adds
+// intermediate results.
 func ExampleRequest_Return() {
 	node, stop := startNode(map[string]any{
 		"square": func(n int) int { return n * n },
@@ -62,7 +63,7 @@ func ExampleRequest_Return() {
 	// 81
 }
 
-// An argument can also be a field of a result. The function gets only this field.
+// An argument can refer to one field of a result. The function receives only that field.
 func ExampleCommand_Field() {
 	type picture struct {
 		Size  [2]int   `json:"size"`
@@ -87,7 +88,7 @@ func ExampleCommand_Field() {
 	// Output: "Hello Ada, you are on 640 pixels"
 }
 
-// A typed field can't hold a command. Put names the field that the result goes into.
+// A typed struct field cannot hold a command. Put names the field that receives the result.
 func ExampleCommand_Put() {
 	type picture struct {
 		Width int `json:"width"`
@@ -144,9 +145,8 @@ func ExampleCommand_At() {
 	// Output: 42 <nil>
 }
 
-// ParseRequest reads a request in JSON, the form in which clients in other languages send
-// it. In this form, a string that equals the name of another command stands for that
-// command's result.
+// ParseRequest parses the JSON format that clients in other languages send. In it, a string
+// that equals the name of another command refers to that command's result.
 func ExampleParseRequest() {
 	node, stop := startNode(map[string]any{
 		"upper": strings.ToUpper,
@@ -170,8 +170,8 @@ func ExampleParseRequest() {
 	// Output: map[second:["HI THERE!","and me too"]]
 }
 
-// A key decides which node runs a call, so that this node can keep what belongs to the key in memory.
-// Prefer leaves the choice open if no node has the loc.
+// Calls with the same key go to the same node, which can therefore cache data for that key.
+// Prefer falls back to any provider if none has the loc.
 func ExampleKey() {
 	visits := make(map[string]int)
 	node, stop := startNode(map[string]any{
@@ -188,7 +188,7 @@ func ExampleKey() {
 	// 2 <nil>
 }
 
-// A search asks each shard once. The function learns from its context which shard it is to search.
+// This search fans out to every shard. The function reads its shard from the context.
 func ExampleCommand_AtEach() {
 	node, stop := startNode(nil)
 	defer stop()
@@ -212,7 +212,7 @@ func ExampleCommand_AtEach() {
 	// Output: [go in shard=0 go in shard=1 go in shard=2] <nil>
 }
 
-// A page does not wait for its slow part. Err tells why the part is missing.
+// The slow part of a page is replaced by a fallback. Response.Err reports why.
 func ExampleCommand_Optional() {
 	node, stop := startNode(map[string]any{
 		"title": func() string { return "News" },
@@ -239,9 +239,8 @@ func ExampleCommand_Optional() {
 	// true
 }
 
-// If only another command needs a large result, the result stays on the node that made
-// it. Here it goes directly from the node that runs load to the node that runs count. The
-// node that received the request does not carry it.
+// A large intermediate result stays on the node that produced it. Here it moves directly from
+// the node that runs load to the node that runs count, bypassing the coordinator.
 func Example_largeIntermediate() {
 	entry, stopEntry := startPeer(mpreg.Config{Name: "entry"}, nil)
 	defer stopEntry()
@@ -257,7 +256,7 @@ func Example_largeIntermediate() {
 
 	names := map[string]string{store.ID(): store.Name(), worker.ID(): worker.Name()}
 	client := mpreg.NewClient(entry.URL(),
-		mpreg.WaitForRoute(), mpreg.Timeout(time.Minute), // the entry may not know the other nodes yet
+		mpreg.WaitForRoute(), mpreg.Timeout(time.Minute), // entry may not have discovered the other nodes yet
 		mpreg.OnEvent(func(e mpreg.Event) {
 			if e.Kind == mpreg.CommandFinished {
 				fmt.Println(e.Function, "at", names[e.NodeID], "made", e.Bytes, "bytes")
@@ -279,7 +278,7 @@ func Example_largeIntermediate() {
 	// 200000 <nil>
 }
 
-// The function of OnEvent is told of each step of a request while the request runs.
+// OnEvent reports the progress of each command while the request runs.
 func ExampleOnEvent() {
 	node, stop := startNode(map[string]any{
 		"upper": strings.ToUpper,

@@ -21,8 +21,7 @@ import (
 	"github.com/mpreg/mpreg/internal/testkit"
 )
 
-// A function that takes a context can ask who its caller is, and what the caller has
-// sent.
+// A function that takes a context can look up its caller and the request's headers.
 func ExampleInfoFromContext() {
 	node, stop := startNode(map[string]any{
 		"whoami": func(ctx context.Context) string {
@@ -38,8 +37,8 @@ func ExampleInfoFromContext() {
 	// Output: "whoami on node-1, for acme" <nil>
 }
 
-// A function can call other functions on behalf of its own caller: headers, identity,
-// trace and deadline are passed on.
+// A function can call other functions on behalf of its own caller: headers, identity, trace and
+// deadline propagate.
 func ExampleFromContext() {
 	node, stop := startNode(map[string]any{
 		"tenant": func(ctx context.Context) string { return mpreg.InfoFromContext(ctx).Headers["tenant"] },
@@ -56,8 +55,8 @@ func ExampleFromContext() {
 	// Output: "Welcome, acme" <nil>
 }
 
-// A function can take and return encoded values. It passes on every byte and digit of
-// them, and decodes only the fields that it needs.
+// A function can accept and return encoded values. This one preserves every byte and digit of
+// them, and decodes only the field that it needs.
 func ExampleValue() {
 	node, stop := startNode(map[string]any{
 		"newer": func(a, b mpreg.Value) (mpreg.Value, error) {
@@ -86,8 +85,7 @@ func ExampleValue() {
 	// Output: {"id":18446744073709551615,"version":2,"weight":1.0} <nil>
 }
 
-// Func adds options to a function, such as a text for its callers, and the number of
-// calls that may run at a time.
+// Func adds options to a function, such as documentation and a concurrency limit.
 func ExampleFunc() {
 	node, stop := startNode(map[string]any{
 		"add": mpreg.Func(func(a, b int) int { return a + b },
@@ -101,9 +99,9 @@ func ExampleFunc() {
 	// Output: add (int, int) int true The sum of two numbers.
 }
 
-// A function that returns an iter.Seq2 is a stream. Its items reach the caller while it
-// runs, and it stops when the caller leaves the loop. A caller that does not ask for a
-// stream gets a list.
+// A function that returns an iter.Seq2 is a stream. Items reach the caller as they are
+// produced, and the function stops when the caller breaks out of the loop. A non-streaming call
+// receives all items as a list.
 func ExampleFunc_stream() {
 	node, stop := startNode(map[string]any{
 		"countdown": func(ctx context.Context, from int) iter.Seq2[string, error] {
@@ -147,8 +145,8 @@ func ExampleFunc_stream() {
 	// [0,1,4,9,16] <nil>
 }
 
-// MaxConcurrent bounds the calls of a function that run at a time. Further calls wait, or
-// are refused so that another node can run them.
+// MaxConcurrent limits the concurrent calls of a function. Excess calls are queued, or rejected
+// so that another node can run them.
 func ExampleMaxConcurrent() {
 	printing, done := make(chan bool), make(chan bool)
 	node, stop := startNode(map[string]any{
@@ -179,8 +177,8 @@ func ExampleMaxConcurrent() {
 	// printed page 1 <nil>
 }
 
-// An application has a node's websockets at one path of its own server, and the node's health
-// at others.
+// An application mounts the node's websocket endpoint and health checks at paths of its own
+// HTTP server.
 func ExampleServer_HTTP() {
 	ctx, stop := context.WithCancel(context.Background())
 	defer stop()
@@ -214,7 +212,7 @@ func ExampleServer_HTTP() {
 	// /mpreg: 426 this is an mpreg node: connect with a websocket
 }
 
-// The processes start when the node serves.
+// The worker processes start when the node starts serving.
 func ExampleServer_Supervise() {
 	server, failure := mpreg.NewServer(mpreg.Config{})
 	if failure != nil {
@@ -226,8 +224,8 @@ func ExampleServer_Supervise() {
 	// Output: <nil>
 }
 
-// Two nodes form a cluster: the second has the URL of the first. A client can send a
-// request to either of them, and each command runs on the node that has its data.
+// Two nodes form a cluster when one has the other's URL as a peer. A client can send a request
+// to either, and each command runs on the node that has its data.
 func Example_cluster() {
 	ctx, stop := context.WithTimeout(context.Background(), time.Minute)
 	node := func(name, dataset string, rows []int, peers ...string) (*mpreg.Server, <-chan error) {
@@ -258,7 +256,7 @@ func Example_cluster() {
 		log.Fatal(err)
 	}
 
-	client := mpreg.NewClient(a.URL()+","+b.URL(), mpreg.WaitForRoute()) // the nodes may not know each other yet
+	client := mpreg.NewClient(a.URL()+","+b.URL(), mpreg.WaitForRoute()) // the nodes may not have discovered each other yet
 	r := mpreg.NewRequest()
 	sum := r.Add("sum", r.Add("rows").At("2024"), r.Add("rows").At("2025"))
 	resp, err := client.Do(ctx, r)
@@ -275,8 +273,8 @@ func Example_cluster() {
 	// <nil> <nil>
 }
 
-// When a node is told to stop, it finishes the calls that it has accepted. A client that
-// knows another node sends its further calls there, so none of its calls fails.
+// During graceful shutdown, a node finishes the calls that it has accepted. A client that knows
+// another node sends new calls there, so no call fails.
 func Example_drain() {
 	begun, finish := make(chan bool), make(chan bool)
 	a, stopA := startPeer(mpreg.Config{Name: "a"}, map[string]any{
@@ -290,7 +288,7 @@ func Example_drain() {
 		"where": func(ctx context.Context) string { return mpreg.InfoFromContext(ctx).Node },
 	})
 	defer stopB()
-	client := mpreg.NewClient(a.URL()+","+b.URL(), mpreg.WaitForRoute()) // the nodes may not know each other yet
+	client := mpreg.NewClient(a.URL()+","+b.URL(), mpreg.WaitForRoute()) // the nodes may not have discovered each other yet
 	defer func() { _ = client.Close() }()
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
@@ -318,8 +316,8 @@ func Example_drain() {
 	// "done" <nil>
 }
 
-// An interceptor of a node runs around every command that the node executes. This one
-// refuses callers that are not members.
+// A server interceptor wraps every command that the node executes. This one rejects callers
+// without a member header.
 func ExampleInterceptor() {
 	members := func(next mpreg.Invoker) mpreg.Invoker {
 		return func(ctx context.Context, inv *mpreg.Invocation) (mpreg.Value, error) {
@@ -397,14 +395,13 @@ func ExampleWithAuthenticator() {
 	// mpreg: permission_denied: ada may not erase (function "erase", node "node-1", not executed)
 }
 
-// startNode runs a node that offers functions. stop drains the node and waits for its
-// end. The examples use it because they are about other things; [Example] shows how to
-// run a node.
+// startNode runs a node with the given functions. stop drains the node and waits for it to
+// stop. It keeps the examples short; [Example] shows how to run a node.
 func startNode(functions map[string]any, opts ...mpreg.ServerOption) (node *mpreg.Server, stop func()) {
 	return startPeer(mpreg.Config{Name: "node-1"}, functions, opts...)
 }
 
-// startPeer is like startNode, for a node with another configuration.
+// startPeer is like startNode, but takes a configuration.
 func startPeer(cfg mpreg.Config, functions map[string]any, opts ...mpreg.ServerOption) (node *mpreg.Server, stop func()) {
 	quiet := mpreg.WithLogger(slog.New(slog.DiscardHandler))
 	node, err := mpreg.NewServer(cfg, append(opts, quiet)...)
@@ -430,8 +427,8 @@ func startPeer(cfg mpreg.Config, functions map[string]any, opts ...mpreg.ServerO
 	}
 }
 
-// startTwo runs two nodes, a and b. Each offers, under name, the function that fn returns
-// for the node. When startTwo returns, the nodes know each other's functions.
+// startTwo runs two nodes, a and b. Each registers under name the function that fn returns for
+// it. startTwo returns once the nodes have discovered each other's functions.
 func startTwo(name string, fn func(node string) any) (a, b *mpreg.Server, stop func()) {
 	ctx, cancel := context.WithCancel(context.Background())
 	start := func(node string, peers ...string) (*mpreg.Server, <-chan error) {

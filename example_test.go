@@ -9,7 +9,7 @@ import (
 	"github.com/mpreg/mpreg"
 )
 
-// Point can be an argument or a result, like every type that encoding/json can carry.
+// Point can be an argument or a result, like any type that encoding/json supports.
 type Point struct {
 	X float64 `json:"x"`
 	Y float64 `json:"y"`
@@ -17,8 +17,8 @@ type Point struct {
 
 func distance(a, b Point) float64 { return math.Hypot(a.X-b.X, a.Y-b.Y) }
 
-// A node offers a function, and a client calls it. Here both are in one process. In two
-// processes, the client needs only the URL of the node.
+// This example runs a node and calls it from a client in the same process. A client in another
+// process needs only the node's URL.
 func Example() {
 	node, err := mpreg.NewServer(mpreg.Config{}) // on a free port of 127.0.0.1
 	if err != nil {
@@ -33,7 +33,7 @@ func Example() {
 	served := make(chan error, 1)
 	go func() { served <- node.Serve(ctx) }()
 	defer func() {
-		stop() // the node answers the calls that still run
+		stop() // running calls finish first
 		fmt.Println("stopped:", <-served)
 	}()
 	if err := node.Ready(ctx); err != nil {

@@ -41,7 +41,7 @@ type CallOption interface {
 	applyCall(*callOptions)
 }
 
-// WithLogger sets the logger of a node or client. The default is slog.Default() at startup.
+// WithLogger sets the logger of a node or client. The default is [slog.Default] at startup.
 // Records have the attributes node, peer, request and command where they apply.
 func WithLogger(l *slog.Logger) Option {
 	return commonOption(func(o *config.CommonOptions) { o.Logger = l })
@@ -59,12 +59,12 @@ func WithTLS(c *tls.Config) Option { return commonOption(config.WithTLS(c)) }
 // Clients and workers need none.
 func WithToken(token string) Option { return commonOption(config.WithToken(token)) }
 
-// WithCodec sets the codec for a client's arguments and results. On a node it applies to
-// the node's own client; see [Server.Client]. The default is JSON.
+// WithCodec sets the codec for a client's arguments and results. On a node it applies to the
+// node's own client; see [Server.Client]. The default is [codec.JSON].
 //
-// CBOR is faster than JSON and supports byte strings and NaN. A custom codec must be set on
-// every client and node that decodes its values, but not on nodes that only relay them. On
-// connections of the JSON protocol, values are converted to JSON.
+// [codec.CBOR] is faster than JSON and supports byte strings and NaN. A custom codec must be
+// set on every client and node that decodes its values, but not on nodes that only relay them.
+// On connections of the JSON protocol, values are converted to JSON.
 func WithCodec(c codec.Codec) Option {
 	return commonOption(func(o *config.CommonOptions) { o.Codec = c })
 }
@@ -82,23 +82,23 @@ func WithTracer(t Tracer) Option {
 }
 
 // WithPeers sets a function that supplies node URLs, for example from a service registry,
-// in addition to those of [Config].Peers or [NewClient]. A client then needs no other URLs.
+// in addition to those of [Config.Peers] or [NewClient]. A client then needs no other URLs.
 //
-// A node calls f at startup, every 30 s, and every 2 s while it has no link to another
-// node. If f fails, the previous URLs stay in use. A client calls f while connecting, if
-// its other URLs have not responded within 250 ms each.
+// A node calls f at startup, every 30 s, and every 2 s while it is not connected to another
+// node. If f fails, the previous URLs stay in use. A client calls f while connecting, if its
+// other URLs have not responded within 250 ms each.
 func WithPeers(f func(context.Context) (urls []string, err error)) Option {
 	return commonOption(func(o *config.CommonOptions) { o.Peers = f })
 }
 
 // WithDialer sets the function that a client or node uses to open connections, for example
-// through a proxy or a test network. For wss:// URLs, TLS runs over the returned
-// connection. The default is a net.Dialer.
+// through a proxy or a test network. For wss:// URLs, TLS runs over the returned connection.
+// The default is a [net.Dialer].
 func WithDialer(dial DialFunc) Option {
 	return commonOption(func(o *config.CommonOptions) { o.Dial = config.DialFunc(dial) })
 }
 
-// DialFunc opens a network connection, as net.Dialer.DialContext does.
+// DialFunc opens a network connection, as [net.Dialer.DialContext] does.
 type DialFunc func(ctx context.Context, network, addr string) (net.Conn, error)
 
 // WithListener makes the node accept connections from l instead of listening on the host
@@ -130,8 +130,8 @@ func WithAuthorizer(a Authorizer) ServerOption {
 // worker sends to this node, wherever it runs, so that a gateway can protect the nodes
 // behind it. In-process calls and calls forwarded by other nodes are exempt.
 //
-// The Authorizer is called for each attempt, which then goes to an offer that has at least
-// the authorized locs. If no node offers the function, it is called with nil OfferLocs
+// The Authorizer is called for each attempt, which then goes to a registration that has at
+// least the authorized locs. If no node provides the function, it is called with nil OfferLocs
 // before the call waits or fails.
 func WithEntryAuthorizer(a Authorizer) ServerOption {
 	return serverOption(func(o *serverSettings) { o.node.AuthorizeEntry = importAuthorizer(a) })
@@ -152,7 +152,7 @@ func WithObserver(obs Observer) ServerOption {
 
 // WithMaxMessageBytes limits the decompressed size of the responses that a client accepts.
 // 0 selects the default of 64 MiB, and a negative n means no limit. For nodes, see
-// [Config].MaxMessageBytes.
+// [Config.MaxMessageBytes].
 func WithMaxMessageBytes(n int64) ClientOption {
 	return clientOption(func(o *clientOptions) { o.MaxMessage = n })
 }
@@ -175,15 +175,15 @@ func WithKeepalive(interval, timeout time.Duration) ClientOption {
 	return clientOption(func(o *clientOptions) { o.PingInterval, o.PingTimeout = interval, timeout })
 }
 
-// At adds locs (labels of the data or device that a function runs against). The calls go
-// to a node that offers the function with all of them. In a [Request], they are added to
-// the locs of each command.
+// At adds locs (labels of the data or device that a function runs against). The calls go to a
+// node that provides the function with all of them. In a [Request], they are added to the locs
+// of each command.
 func At(locs ...string) CallOption {
 	return callOption(func(o *callOptions) { o.locs = slices.Clip(append(o.locs, locs...)) })
 }
 
-// Prefer routes calls to a node that offers all of locs if one is available and not
-// overloaded, and to any other node otherwise. Use it to favor a zone or an in-memory copy.
+// Prefer routes calls to a provider that has all of locs if one is available and not
+// overloaded, and to any other provider otherwise. Use it to favor a zone or an in-memory copy.
 // To require locs, use [At].
 //
 // A node counts as overloaded if it rejects calls because of a limit, or if its calls take
@@ -198,7 +198,7 @@ func Prefer(locs ...string) CallOption {
 	})
 }
 
-// Key routes calls with the same key to the same node, among those that offer the function
+// Key routes calls with the same key to the same node, among those that provide the function
 // with the call's locs, so that a node can cache data per user or document. If that node
 // rejects the call, drains or is gone, the next node in the key's order runs it. All nodes
 // derive the same order from node names, so use names that are stable across restarts.
@@ -216,7 +216,7 @@ func Key[K ~string | ~int | ~int8 | ~int16 | ~int32 | ~int64 | ~uint | ~uint8 | 
 }
 
 // OnNode pins calls to the node with the given ID or name. They fail with [NotFound] if the
-// node does not exist or does not offer the function, and with [Unavailable] if it is
+// node does not exist or does not provide the function, and with [Unavailable] if it is
 // unreachable. If several nodes share the name, the most recently started one is used.
 func OnNode(node string) CallOption {
 	return callOption(func(o *callOptions) { o.node = node })
@@ -230,7 +230,7 @@ func Timeout(d time.Duration) CallOption {
 }
 
 // Header adds a header to calls. Every function that runs for them sees it in
-// [Info].Headers. Keys are case-sensitive, except for "traceparent" and "tracestate", which
+// [Info.Headers]. Keys are case-sensitive, except for "traceparent" and "tracestate", which
 // have the effect of [ContextWithTrace].
 func Header(key, value string) CallOption {
 	return callOption(func(o *callOptions) {
@@ -242,9 +242,9 @@ func Header(key, value string) CallOption {
 	})
 }
 
-// WaitForRoute makes calls wait until the client is connected and a node offers the
-// function with their locs, instead of failing immediately with [Unavailable] or
-// [NotFound]. Only the context limits the wait, so set a deadline.
+// WaitForRoute makes calls wait until the client is connected and a node provides the function
+// with their locs, instead of failing immediately with [Unavailable] or [NotFound]. Only the
+// context limits the wait, so set a deadline.
 func WaitForRoute() CallOption {
 	return callOption(func(o *callOptions) { o.wait = true })
 }
@@ -270,8 +270,8 @@ func OnEvent(f func(Event)) CallOption {
 	return callOption(func(o *callOptions) { o.onEvent = f })
 }
 
-// WithClusterID makes calls fail with [WrongCluster] if the client is connected to a node
-// of another cluster. Default: the cluster is not checked.
+// WithClusterID makes calls fail with [WrongCluster] if the client is connected to a node of
+// another cluster. By default, the cluster ID is not checked.
 func WithClusterID(id string) CallOption {
 	return callOption(func(o *callOptions) { o.clusterID = id })
 }
@@ -327,7 +327,7 @@ type callOptions struct {
 	node      string
 	headers   map[string]string
 	clusterID string
-	allLocs   bool // CallAll calls every offer
+	allLocs   bool // CallAll calls every registration
 	anyNode   bool // set for the node lookup of CallAll
 
 	command    *wire.CommandOptions // of each command; nil if there is none

@@ -72,12 +72,12 @@ var placeholder = "\x00mpreg-ref:" + rand.Text() + ":"
 // while an argument was encoded, the argument has no placeholder.
 var placeholderCount atomic.Uint64
 
-// MarshalJSON implements json.Marshaler. It writes a placeholder, which [Client.Do] replaces
-// by a reference to the command's result. Outside the command's request the placeholder
-// has no meaning.
+// MarshalJSON implements [json.Marshaler]. It writes a placeholder, which [Client.Do] replaces
+// by a reference to the command's result. Outside the command's request the placeholder has no
+// meaning.
 func (c Command) MarshalJSON() ([]byte, error) { return json.Marshal(c.placeholder()) }
 
-// MarshalJSON implements json.Marshaler, as [Command.MarshalJSON] does.
+// MarshalJSON implements [json.Marshaler], as [Command.MarshalJSON] does.
 func (r Ref) MarshalJSON() ([]byte, error) { return json.Marshal(r.placeholder()) }
 
 // MarshalCBOR implements cbor.Marshaler; see [Command.MarshalJSON].
@@ -148,7 +148,7 @@ func refersToCommand(c codec.Codec, args []any, inv *Invocation, marked bool) bo
 	case codec.JSON, codec.CBOR:
 		return marked && (slices.ContainsFunc(inv.Args, hasPlaceholder) ||
 			slices.ContainsFunc(slices.Collect(maps.Values(inv.Kwargs)), hasPlaceholder))
-	default: // a codec of the application knows nothing of placeholders
+	default: // a custom codec may not write placeholders
 		own := slices.Clone(args) // keeps args from escaping on the common path
 		return (&referenceSearch{}).in(reflect.ValueOf(own))
 	}

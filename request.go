@@ -14,8 +14,8 @@ import (
 )
 
 // A Request is a call graph: a set of commands whose arguments may be the results of other
-// commands. It must be built by one goroutine, and may then be passed to [Client.Do]
-// repeatedly and concurrently.
+// commands. Create one with [NewRequest]. It must be built by one goroutine, and may then be
+// passed to [Client.Do] repeatedly and concurrently.
 type Request struct {
 	commands     []*Command
 	refs         []*Ref // made by Field; a placeholder names a Ref by its index here
@@ -125,9 +125,9 @@ type Placement struct {
 	Function string   `json:"function"`
 	Locs     []string `json:"locs,omitempty"`
 	After    []string `json:"after,omitempty"` // the commands whose results it waits for
-	Node     string   `json:"node,omitempty"`  // the name of the node; empty if no node can run it, or if a result decides
+	Node     string   `json:"node,omitempty"`  // the name of the node; empty if no node can run it, or if the choice depends on a result
 	Why      string   `json:"why"`
-	Others   []string `json:"others,omitempty"` // other nodes that offer the function with the same locs
+	Others   []string `json:"others,omitempty"` // other nodes that provide the function with the same locs
 }
 
 // encode returns the request for the wire, and the names of its commands. It adds locs to

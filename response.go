@@ -38,7 +38,7 @@ type Response struct {
 // ready, so levels overlap in time.
 type Level struct {
 	Index    int
-	Results  map[string]Value // by the names of the commands
+	Results  map[string]Value // by command name
 	Ended    time.Time        // when the last command ended, by the node's clock
 	Duration time.Duration    // from the start of the first command to Ended
 }
@@ -52,7 +52,7 @@ type Summary struct {
 	Hops             int             // commands that ran on a node other than the coordinator
 }
 
-// LeftOut describes the failure of an optional command whose fallback was used.
+// A LeftOut describes the failure of an optional command whose fallback was used.
 type LeftOut struct {
 	Command string // its name
 	Loc     string // the loc of the failed [Command.AtEach] call; otherwise empty
@@ -128,8 +128,8 @@ func (r *Response) Err(c *Command) error {
 	return errors.Join(list...)
 }
 
-// Missing returns the [Command.AtEach] locs whose results were replaced by the fallback. A
-// loc that ends in "*" matched no offer and has no entry in the list of results.
+// Missing returns the [Command.AtEach] locs whose results were replaced by the fallback. A loc
+// that ends in "*" matched no registration and has no entry in the list of results.
 func (r *Response) Missing(c *Command) []string {
 	var locs []string
 	for _, out := range r.leftOutOf(c) {
