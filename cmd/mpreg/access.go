@@ -7,14 +7,14 @@ import (
 )
 
 type accessCommand struct {
-	Check accessCheck `cmd:"" help:"Say whether a caller may call a function, and why."`
+	Check accessCheck `cmd:"" help:"Report whether a caller may call a function, and why."`
 }
 
 type accessCheck struct {
-	File string   `arg:"" help:"The access file."`
-	Fun  string   `arg:"" help:"Name of the function."`
-	As   string   `required:"" placeholder:"NAME" help:"Name of the caller in the file."`
-	Loc  []string `sep:"none" placeholder:"L" help:"A loc that the call names; may be repeated."`
+	File string   `arg:"" help:"Access file."`
+	Fun  string   `arg:"" help:"Function name."`
+	As   string   `required:"" placeholder:"NAME" help:"Caller name, as listed in the access file."`
+	Loc  []string `sep:"none" placeholder:"L" help:"Loc (label) that the call requires. Repeatable."`
 	format
 }
 

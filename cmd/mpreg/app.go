@@ -25,40 +25,40 @@ type stdio struct {
 
 // app is the command line.
 type app struct {
-	Serve      serveCommand      `cmd:"" help:"Start a node. The first line on standard output is its URL, once it is ready; logs go to standard error. SIGTERM or SIGINT drains it; a second one ends it at once."`
-	Call       callCommand       `cmd:"" help:"Call a function, and print its result."`
-	Run        runCommand        `cmd:"" help:"Run a request of several commands that use each other's results, and print the results."`
-	Peers      peersCommand      `cmd:"" help:"List the nodes of the cluster; the one that answers comes first, with a *."`
-	Functions  functionsCommand  `cmd:"" help:"List the functions of the cluster; --all adds those that every node has, such as echo and echos."`
-	Describe   describeCommand   `cmd:"" help:"Show how a function is called, and which nodes offer it."`
-	Status     statusCommand     `cmd:"" help:"Show the condition of one node: that of --url or --node."`
-	Top        topCommand        `cmd:"" help:"Show nodes and functions while they work: calls, errors and times."`
-	Watch      watchCommand      `cmd:"" help:"Tell of nodes and functions as they come, change and go, one line each."`
-	Ping       pingCommand       `cmd:"" help:"Measure round trips to a node, and sum them up."`
-	Bench      benchCommand      `cmd:"" help:"Put load on a function, and show how many calls it serves and how long they take."`
-	Drain      drainCommand      `cmd:"" help:"Stop a node gently, if its access file allows you that."`
-	Doctor     doctorCommand     `cmd:"" help:"Find out why a node can't be reached or used: what works, what does not, and what to do."`
-	Context    contextCommand    `cmd:"" help:"Keep the URLs, tokens and CAs of clusters under names."`
-	Cert       certCommand       `cmd:"" help:"Make a certificate for a node or a caller, and a CA for the cluster if there is none."`
-	Token      tokenCommand      `cmd:"" help:"Make a token for a cluster or a caller."`
-	Access     accessCommand     `cmd:"" help:"Work with files that say which callers may do what."`
-	Completion completionCommand `cmd:"" help:"Print a script that lets bash, zsh or fish complete command lines of mpreg."`
+	Serve      serveCommand      `cmd:"" help:"Start a node."`
+	Call       callCommand       `cmd:"" help:"Call a function and print its result."`
+	Run        runCommand        `cmd:"" help:"Run a call graph from a JSON file and print its results."`
+	Peers      peersCommand      `cmd:"" help:"List the cluster's nodes."`
+	Functions  functionsCommand  `cmd:"" help:"List the cluster's functions."`
+	Describe   describeCommand   `cmd:"" help:"Show a function's signature and providers."`
+	Status     statusCommand     `cmd:"" help:"Show the status of one node."`
+	Top        topCommand        `cmd:"" help:"Show live call rates, error rates and latency."`
+	Watch      watchCommand      `cmd:"" help:"Print changes to nodes and functions as they happen."`
+	Ping       pingCommand       `cmd:"" help:"Measure the round-trip time to a node."`
+	Bench      benchCommand      `cmd:"" help:"Measure a function's throughput and latency under load."`
+	Drain      drainCommand      `cmd:"" help:"Shut down a node gracefully."`
+	Doctor     doctorCommand     `cmd:"" help:"Diagnose connection and authentication problems."`
+	Context    contextCommand    `cmd:"" help:"Manage saved connection settings."`
+	Cert       certCommand       `cmd:"" help:"Create a TLS certificate for a node or a client."`
+	Token      tokenCommand      `cmd:"" help:"Generate a token for a cluster or a client."`
+	Access     accessCommand     `cmd:"" help:"Test the authorization rules in an access file."`
+	Completion completionCommand `cmd:"" help:"Print a completion script for bash, zsh or fish."`
 	Complete   completeCommand   `cmd:"" hidden:"" passthrough:""`
-	Version    versionCommand    `cmd:"" help:"Print the version; --version does so too."`
+	Version    versionCommand    `cmd:"" help:"Print the version (same as --version)."`
 }
 
 // Help shows what all commands have in common.
 func (*app) Help() string {
-	return `Results are printed to standard output, errors and logs to standard error.
+	return `Results go to standard output. Errors and logs go to standard error.
 
-Flags override the environment. A file .env in the current directory counts as part of the environment.
+Flags override environment variables, which are also read from a .env file in the current directory.
 
 Exit status:
 
-  0    all went well; a node that was told to stop has drained
-  1    the call failed, and its function may have run; or the node failed
-  2    the command line, a file or the configuration is wrong
-  3    the call failed, and surely nothing was executed; or mpreg doctor has found a fault
+  0    success, including a node that shut down gracefully
+  1    the call failed and the function may have run, or the node failed
+  2    invalid command line, file or configuration
+  3    the call failed and nothing was executed, or doctor found a problem
   130  interrupted by SIGINT (SIGTERM: 143, SIGHUP: 129)`
 }
 
@@ -84,7 +84,7 @@ func parse(ctx context.Context, args []string, std stdio) (*kong.Context, error)
 	environment := new(variables)
 	parser, err := kong.New(&app{}, append(flagMappers(),
 		kong.Name("mpreg"),
-		kong.Description("Start a node of an mpreg cluster, call the cluster's functions, and see what it consists of."),
+		kong.Description("Run mpreg nodes, call functions and inspect a cluster."),
 		kong.Writers(std.out, std.err),
 		kong.Exit(func(int) { helped = true }),
 		kong.ConfigureHelp(kong.HelpOptions{Compact: true}),
@@ -118,6 +118,12 @@ func commandFor(args []string) []string {
 	return args
 }
 
+// withoutPrefix removes "mpreg: " from the start of a message and from the errors nested in it, so
+// that a line has the prefix only once.
+func withoutPrefix(text string) string {
+	return strings.ReplaceAll(strings.TrimPrefix(text, "mpreg: "), ": mpreg: ", ": ")
+}
+
 // report prints the error that a command ended with, if any.
 func report(w io.Writer, err error) {
 	if err == nil || errors.Is(err, errUnwell) {
@@ -127,8 +133,8 @@ func report(w io.Writer, err error) {
 		failure.write(w)
 		return
 	}
-	fmt.Fprintf(w, "mpreg: %s\n", strings.TrimPrefix(unshield(err.Error()), "mpreg: "))
+	fmt.Fprintf(w, "mpreg: %s\n", withoutPrefix(unshield(err.Error())))
 	if _, ok := errors.AsType[*kong.ParseError](err); ok {
-		fmt.Fprintln(w, "mpreg --help, or --help after a command, shows the usage")
+		fmt.Fprintln(w, `run "mpreg --help" or "mpreg <command> --help" for usage`)
 	}
 }

@@ -18,21 +18,21 @@ import (
 )
 
 type benchCommand struct {
-	Callers uint16  `default:"16" placeholder:"N" help:"How many calls are under way at most. [${default}]"`
-	For     timeout `placeholder:"TIME" help:"Begin calls for this long. [5s, unless there is a --count]"`
-	Count   uint32  `short:"c" placeholder:"N" help:"End after this many calls."`
-	Rate    float64 `placeholder:"N" help:"Begin this many calls a second, instead of as many as possible."`
+	Callers uint16  `default:"16" placeholder:"N" help:"Maximum number of concurrent calls. [${default}]"`
+	For     timeout `placeholder:"TIME" help:"How long to send calls. [5s, unless --count is set]"`
+	Count   uint32  `short:"c" placeholder:"N" help:"Stop after this many calls."`
+	Rate    float64 `placeholder:"N" help:"Calls to start per second. [unlimited]"`
 	callFlags
 	target
-	Fun  string   `arg:"" optional:"" default:"echos" help:"The function's name. [${default}]"`
-	Args []string `arg:"" optional:"" name:"arg" help:"The arguments, each JSON or else a string."`
+	Fun  string   `arg:"" optional:"" default:"echos" help:"Function name. [${default}]"`
+	Args []string `arg:"" optional:"" name:"arg" help:"Arguments. Each is parsed as JSON, or else sent as a string."`
 }
 
 // Help shows what the flags don't.
 func (*benchCommand) Help() string {
-	return `The calls are real: the function runs for each. They share one connection. One call goes first and is not counted; if it fails, no others follow. A call that has no answer after --timeout, or else 5s, has failed. SIGINT ends the command with its summary. The exit status is 1 if any call failed.
+	return `Every call really runs the function. All calls share one connection. An uncounted warm-up call is sent first; if it fails, the benchmark does not start. A call fails if it has no response within --timeout (5s if unset). SIGINT stops the benchmark and prints the summary. The exit status is 1 if any call failed.
 
-With --rate, a call that is due while all callers are busy has its wait counted, as a user would feel it.
+With --rate, latency is measured from each call's scheduled start, so it includes time spent waiting for a free caller.
 
   mpreg bench
   mpreg bench predict '[1, 2.5]' --loc gpu --callers 64 --for 30s
@@ -43,9 +43,9 @@ With --rate, a call that is due while all callers are busy has its wait counted,
 func (c *benchCommand) Run(ctx context.Context, std stdio) error {
 	switch {
 	case c.Callers == 0:
-		return usageError{errors.New("--callers: want at least 1")}
+		return usageError{errors.New("--callers must be at least 1")}
 	case c.Rate != 0 && c.Rate < 0.001 || math.IsNaN(c.Rate):
-		return usageError{errors.New("--rate: want at least 0.001 calls a second")}
+		return usageError{errors.New("--rate must be at least 0.001 calls per second")}
 	case c.For == 0 && c.Count == 0:
 		c.For = timeout(5 * time.Second)
 	}
@@ -174,7 +174,7 @@ func briefMS(ms float64) string { return brief(seconds(ms / 1e3)) }
 
 func (r *benchResult) picture() []row {
 	line := func(format string, args ...any) row { return row{plain.of(fmt.Sprintf(format, args...))} }
-	picture := []row{line("%d calls of %s in %s, up to %d at a time: %s served a second, %d failed",
+	picture := []row{line("%d calls to %s in %s, concurrency %d: %s successful calls/s, %d failed",
 		r.Calls, r.Function, brief(seconds(r.Seconds)), r.Callers, amount(r.Rate), r.Failed)}
 	if len(r.Histogram) > 0 {
 		most := slices.MaxFunc(r.Histogram, func(a, b bucket) int { return cmp.Compare(a.Calls, b.Calls) }).Calls
@@ -187,7 +187,7 @@ func (r *benchResult) picture() []row {
 		picture = append(picture, grid("rrl", bars, unbounded)...)
 	}
 	for _, code := range slices.Sorted(maps.Keys(r.Errors)) {
-		picture = append(picture, nil, line("%d × %s, first: %s", r.Errors[code].Calls, code, r.Errors[code].First))
+		picture = append(picture, nil, line("%d × %s, first error: %s", r.Errors[code].Calls, code, r.Errors[code].First))
 	}
 	return picture
 }

@@ -57,7 +57,7 @@ func TestBench(t *testing.T) {
 	if r := decoded[*benchResult](t, "bench", "-c", "30"); r.Calls != 30 || r.Failed != 0 || r.P50 <= 0 || r.P50 > r.Max {
 		t.Errorf("without a function: %+v", r)
 	}
-	expect(t, exitFailed, "10 × code 2001, first: out of paper", "bench", "fails", "4", "--loc", "printer", "-c", "40")
+	expect(t, exitFailed, "10 × code 2001, first error: out of paper", "bench", "fails", "4", "--loc", "printer", "-c", "40")
 	expect(t, exitFailed, "error: out of paper", "bench", "fails", "1")
 	if n := calls.Load(); n != 1+40+1 {
 		t.Errorf("the function ran %d times", n)

@@ -18,23 +18,23 @@ import (
 
 type callCommand struct {
 	callFlags
-	Stream bool `help:"If the function returns a stream, print each item on its own line as it comes, instead of a list of all items at the end."`
+	Stream bool `help:"Print stream items one per line as they arrive, instead of as a list at the end."`
 	target
-	Fun  string   `arg:"" help:"The function's name."`
-	Args []string `arg:"" optional:"" name:"arg" help:"The arguments, each JSON or else a string."`
+	Fun  string   `arg:"" help:"Function name."`
+	Args []string `arg:"" optional:"" name:"arg" help:"Arguments. Each is parsed as JSON, or else sent as a string."`
 }
 
 // callFlags say where a call goes, and what its keyword arguments are.
 type callFlags struct {
-	Loc    []string `sep:"none" placeholder:"L" help:"Call a node that offers the function with this loc, a label of the data or device that it runs against; may be repeated."`
-	Kw     []string `sep:"none" placeholder:"K=JSON" help:"A keyword argument; may be repeated. A value that is not JSON is a string."`
-	Prefer []string `sep:"none" placeholder:"L" help:"Call a node that offers the function with this loc if one is up and not overloaded, and another one if not; may be repeated."`
-	Key    string   `placeholder:"KEY" help:"Calls with the same key go to the same node, while that is up."`
+	Loc    []string `sep:"none" placeholder:"L" help:"Require a provider with this loc (a label such as a dataset or device). Repeatable."`
+	Kw     []string `sep:"none" placeholder:"K=JSON" help:"Keyword argument. A value that is not valid JSON is sent as a string. Repeatable."`
+	Prefer []string `sep:"none" placeholder:"L" help:"Prefer providers with this loc, and fall back to others if they are down or overloaded. Repeatable."`
+	Key    string   `placeholder:"KEY" help:"Routing key. Calls with the same key go to the same node while it is up."`
 }
 
 // Help shows what the flags don't.
 func (*callCommand) Help() string {
-	return `An argument that is JSON is passed on as it is, numbers to the last digit. Anything else is a string. An argument after -- may begin with a hyphen; a negative number may do so anywhere.
+	return `Arguments that are valid JSON are sent unchanged, so numbers keep their full precision. Anything else is sent as a string. Put arguments that start with a hyphen after --; negative numbers are accepted anywhere.
 
   mpreg call add 1 -2
   mpreg call train '[0.5, 1]' --kw lr=0.1 --loc gpu
@@ -63,7 +63,7 @@ func (c *callCommand) Run(ctx context.Context, std stdio) error {
 				return c.failed(err, false)
 			}
 			if err := printing(std.out, result); err != nil {
-				return fmt.Errorf("the function was executed, but its result can't be printed: %w", err)
+				return fmt.Errorf("function ran, but its result cannot be printed: %w", err)
 			}
 		}
 		return nil
@@ -76,7 +76,7 @@ func (c *callFlags) prepare(t *target, function string, words []string) (*mpreg.
 		return nil, nil, err
 	}
 	if slices.Contains(c.Loc, "") {
-		return nil, nil, usageError{errors.New("--loc: a loc must not be empty; without --loc, any node that offers the function may run it")}
+		return nil, nil, usageError{errors.New("--loc must not be empty; omit it to use any provider of the function")}
 	}
 	args, err := c.arguments(words)
 	if err != nil {
@@ -89,7 +89,7 @@ func (c *callFlags) prepare(t *target, function string, words []string) (*mpreg.
 // checkName refuses an empty name of a function, as an unset variable of a shell gives it.
 func checkName(function string) error {
 	if function == "" {
-		return usageError{errors.New("the function's name is empty; is a variable not set?")}
+		return usageError{errors.New("function name is empty; check for an unset shell variable")}
 	}
 	return nil
 }
@@ -108,10 +108,10 @@ func (c *callFlags) arguments(words []string) ([]any, error) {
 	for _, kw := range c.Kw {
 		key, value, ok := strings.Cut(kw, "=")
 		if !ok || key == "" {
-			return nil, fmt.Errorf("--kw %s: write it as name=value", kw)
+			return nil, fmt.Errorf("--kw %s: expected name=value", kw)
 		}
 		if _, ok := kwargs[key]; ok {
-			return nil, fmt.Errorf("--kw %s: this keyword is given twice", key)
+			return nil, fmt.Errorf("--kw %s: duplicate keyword", key)
 		}
 		kwargs[key] = argument(value)
 	}

@@ -115,7 +115,7 @@ func TestCallSeparator(t *testing.T) {
 	url := startNode(t, nil)
 	for _, separator := range []string{";", "|", " "} {
 		got := parseFailure(t, exitUsage, execute(t.Context(), "", "call", "-o", "json", "--url", url+separator+url, "echo"))
-		if want := "separate several URLs in --url or MPREG_URL by commas"; got.Error.Hint != want {
+		if want := "separate multiple URLs in --url or MPREG_URL with commas"; got.Error.Hint != want {
 			t.Errorf("%q: hint %q, want %q", separator, got.Error.Hint, want)
 		}
 	}
@@ -144,7 +144,7 @@ func parseFailure(t *testing.T, status int, got outcome) (f failure) {
 
 func TestCallRefused(t *testing.T) {
 	url := startNode(t, functions)
-	lists := "mpreg functions --url " + url + " lists what the cluster offers, with locs"
+	lists := "mpreg functions --url " + url + " lists the available functions and their locs"
 	describes := "mpreg describe --url " + url + " scale shows its signature"
 	for _, test := range []struct {
 		name string
@@ -220,7 +220,7 @@ func TestCallTimesOut(t *testing.T) {
 		url := startNode(t, stuck(started))
 		ctx := expiring{context.WithoutCancel(t.Context()), started}
 		got := parseFailure(t, exitFailed, execute(ctx, "", "call", "-o", "json", "--timeout", "1h", "--url", url, "stuck"))
-		if got.Error.Name != "deadline_exceeded" || got.Error.Hint != "give it more time with --timeout" {
+		if got.Error.Name != "deadline_exceeded" || got.Error.Hint != "increase --timeout" {
 			t.Errorf("got %+v, want deadline_exceeded", got)
 		}
 	})
@@ -346,7 +346,7 @@ func TestCallStreamIntoBrokenPipe(t *testing.T) {
 	})
 	var stderr bytes.Buffer
 	status := run(t.Context(), []string{"call", "--stream", "--url", url, "endless"}, stdio{out: brokenPipe{}, err: &stderr})
-	if want := "mpreg: the function was executed, but its result can't be printed: broken pipe\n"; status != exitFailed || stderr.String() != want {
+	if want := "mpreg: function ran, but its result cannot be printed: broken pipe\n"; status != exitFailed || stderr.String() != want {
 		t.Errorf("status %d, standard error %q, want %d, %q", status, stderr.String(), exitFailed, want)
 	}
 	<-stopped
@@ -356,7 +356,7 @@ func TestCallPrintsIntoBrokenPipe(t *testing.T) {
 	url := startNode(t, nil)
 	var stderr bytes.Buffer
 	status := run(t.Context(), []string{"call", "--url", url, "echo", "1"}, stdio{out: brokenPipe{}, err: &stderr})
-	if status != exitFailed || stderr.String() != "mpreg: the function was executed, but its result can't be printed: broken pipe\n" {
+	if status != exitFailed || stderr.String() != "mpreg: function ran, but its result cannot be printed: broken pipe\n" {
 		t.Errorf("status %d, standard error %q", status, stderr.String())
 	}
 }

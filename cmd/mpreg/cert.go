@@ -25,21 +25,21 @@ import (
 )
 
 type certCommand struct {
-	Names  []string `arg:"" optional:"" help:"Host names and addresses of the node. Default: those of this machine."`
-	Client bool     `help:"Make a certificate for a caller, which is not to be a node. The first name says which caller."`
-	Dir    string   `default:"." placeholder:"DIR" help:"Directory of the files. [the current one]"`
+	Names  []string `arg:"" optional:"" help:"Host names and IP addresses of the node. [those of this machine]"`
+	Client bool     `help:"Create a client certificate, which a node cannot use. The first name identifies the caller."`
+	Dir    string   `default:"." placeholder:"DIR" help:"Directory for the CA and certificate files. [current directory]"`
 	format
 }
 
 // Help shows how the output is used.
 func (*certCommand) Help() string {
-	return `The first certificate makes a CA, too: ca.pem, and its private key ca-key.pem. The output has the variables for a node, or for a caller with --client:
+	return `The first run also creates a CA: ca.pem and its private key, ca-key.pem. The output sets the environment variables for a node, or for a client with --client:
 
   mpreg cert >> .env
 
-For another machine, name it: "mpreg cert db1.example.com 10.0.0.5" writes db1.example.com.pem and db1.example.com-key.pem. Copy these and ca.pem there. The private key of the CA stays here, and is needed for further certificates.
+For another machine, pass its names: "mpreg cert db1.example.com 10.0.0.5" writes db1.example.com.pem and db1.example.com-key.pem. Copy both files and ca.pem to that machine. Keep ca-key.pem here; you need it to issue more certificates.
 
-A certificate is valid for 825 days. The same command renews it, and running nodes notice that.`
+Certificates are valid for 825 days. Run the same command again to renew one. Running nodes reload it without a restart.`
 }
 
 // The periods are in days. Some systems refuse certificates of longer ones, also of a CA of
@@ -61,12 +61,12 @@ func (c *certCommand) Run(std stdio) error {
 		host = strings.Trim(c.Names[0], "[]")
 		name = strings.NewReplacer("*", "_", ":", "_").Replace(host) // of a file, on all systems
 	case c.Client:
-		return usageError{errors.New("name the caller, as in mpreg cert --client billing")}
+		return usageError{errors.New("--client requires a caller name, as in: mpreg cert --client billing")}
 	default:
 		c.Names = ownNames()
 	}
 	if !filepath.IsLocal(name) || strings.ContainsAny(name, `/\`) {
-		return usageError{fmt.Errorf("%q is no name of a host or a caller", name)}
+		return usageError{fmt.Errorf("invalid host or caller name %q", name)}
 	}
 	cert, key := filepath.Join(c.Dir, name+".pem"), filepath.Join(c.Dir, name+"-key.pem")
 	if err := replaceable(cert, ca); err != nil {
@@ -127,9 +127,9 @@ func (c *certCommand) authority() (*tls.Certificate, error) {
 	case err == nil:
 		return &ca, nil
 	case exists(cert) && !exists(key):
-		return nil, fmt.Errorf("%s is here without its private key: make certificates where %s is, or name another directory with --dir", cert, key)
+		return nil, fmt.Errorf("found %s but not its private key %s; run this command where the key is, or choose another directory with --dir", cert, key)
 	case exists(cert) || exists(key):
-		return nil, fmt.Errorf("%s and %s are no CA: %w", cert, key, err)
+		return nil, fmt.Errorf("cannot load the CA from %s and %s: %w", cert, key, err)
 	}
 	if err := os.MkdirAll(c.Dir, 0o750); err != nil {
 		return nil, err
@@ -159,7 +159,7 @@ func replaceable(name string, ca *tls.Certificate) error {
 			return nil
 		}
 	}
-	return fmt.Errorf("%s exists, and is no certificate of the CA in this directory: move it away, or name another directory with --dir", name)
+	return fmt.Errorf("%s already exists and is not a certificate issued by this directory's CA; move it, or choose another directory with --dir", name)
 }
 
 // issue writes a certificate and its private key. Without a CA the certificate signs itself.

@@ -88,9 +88,9 @@ func TestCertRenews(t *testing.T) {
 		t.Errorf("the private key: %v, %v", info.Mode(), err)
 	}
 	for says, args := range map[string][]string{
-		"is no certificate of the CA": {"ca"}, // would replace ca.pem
-		"is no name of a host":        {"../x"},
-		"name the caller":             {"--client"},
+		"is not a certificate issued by": {"ca"}, // would replace ca.pem
+		"invalid host or caller name":    {"../x"},
+		"requires a caller name":         {"--client"},
 	} {
 		got := execute(t.Context(), "", append([]string{"cert", "--dir", dir}, args...)...)
 		if got.status != exitUsage || got.out != "" || !strings.Contains(got.err, says) {
@@ -100,7 +100,7 @@ func TestCertRenews(t *testing.T) {
 	if err := os.Remove(filepath.Join(dir, "ca-key.pem")); err != nil {
 		t.Fatal(err)
 	}
-	if got := execute(t.Context(), "", "cert", "--dir", dir); got.status != exitUsage || !strings.Contains(got.err, "without its private key") {
+	if got := execute(t.Context(), "", "cert", "--dir", dir); got.status != exitUsage || !strings.Contains(got.err, "but not its private key") {
 		t.Errorf("without the key of the CA: %+v", got)
 	}
 }

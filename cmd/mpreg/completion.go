@@ -19,12 +19,12 @@ import (
 var scripts embed.FS
 
 type completionCommand struct {
-	Shell string `arg:"" enum:"bash,zsh,fish" help:"bash, zsh or fish."`
+	Shell string `arg:"" enum:"bash,zsh,fish" help:"Shell: bash, zsh or fish."`
 }
 
 // Help shows what the flags don't.
 func (*completionCommand) Help() string {
-	return `The shell then completes commands, flags and their values, and asks the cluster for the names of functions and nodes. Put the line for your shell into the file that it reads when it starts:
+	return `The script completes commands, flags and flag values, and queries the cluster for function and node names. Add the line for your shell to its startup file:
 
   source <(mpreg completion bash)    # ~/.bashrc
   source <(mpreg completion zsh)     # ~/.zshrc, after compinit

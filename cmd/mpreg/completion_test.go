@@ -52,7 +52,7 @@ func TestComplete(t *testing.T) {
 			t.Errorf("%q: %+v\n(-want +got):\n%s", test.typed, got, diff)
 		}
 	}
-	if got, want := execute(t.Context(), "", "complete", "pi").out, "ping\tMeasure round trips to a node, and sum them up\n"; got != want {
+	if got, want := execute(t.Context(), "", "complete", "pi").out, "ping\tMeasure the round-trip time to a node\n"; got != want {
 		t.Errorf("with its explanation: %q, want %q", got, want)
 	}
 }
@@ -68,7 +68,7 @@ func TestCompletionScripts(t *testing.T) {
 		"zsh": {`compdef() { : }; compadd() { shift 4; echo "$@" }; _files() { echo files }; source <(mpreg completion zsh)
 			words=(mpreg peers --output j); CURRENT=4; _mpreg; words=(mpreg pee); CURRENT=2; _mpreg; words=(mpreg run ''); CURRENT=3; _mpreg`, "json\npeers\nfiles\n"},
 		"fish": {`mpreg completion fish | source; complete -C 'mpreg peers --output j'; complete -C 'mpreg access '`,
-			"json\ncheck\tSay whether a caller may call a function, and why\n"},
+			"json\ncheck\tReport whether a caller may call a function, and why\n"},
 	} {
 		t.Run(shell, func(t *testing.T) {
 			if _, err := exec.LookPath(shell); err != nil {

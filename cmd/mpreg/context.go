@@ -8,9 +8,9 @@ import (
 )
 
 type contextCommand struct {
-	List   contextList   `cmd:"" default:"withargs" help:"List the contexts; the current one has a *."`
-	Set    contextSet    `cmd:"" help:"Make a context, or change it."`
-	Use    contextUse    `cmd:"" help:"Make a context the current one."`
+	List   contextList   `cmd:"" default:"withargs" help:"List contexts, marking the current one with *."`
+	Set    contextSet    `cmd:"" help:"Create or update a context."`
+	Use    contextUse    `cmd:"" help:"Set the current context."`
 	Remove contextRemove `cmd:"" help:"Remove a context."`
 }
 
@@ -18,7 +18,7 @@ type contextList struct{ format }
 
 // Help shows what the flags don't.
 func (*contextList) Help() string {
-	return `Contexts are in mpreg/contexts.json in your directory for configuration, such as ~/.config, or in the file that MPREG_CONTEXT_FILE names. The list shows no tokens.
+	return `A context is a named set of URLs and credentials. Contexts are stored in mpreg/contexts.json under your configuration directory (such as ~/.config), or in the file named by MPREG_CONTEXT_FILE. Tokens are never printed.
 
   mpreg context list`
 }
@@ -68,25 +68,25 @@ func (f format) changeContexts(w io.Writer, change func(*contextFile) error) err
 		return usageError{err}
 	}
 	if err := file.save(); err != nil {
-		return fmt.Errorf("the contexts are not changed: %w", err)
+		return fmt.Errorf("contexts not saved: %w", err)
 	}
 	return f.listContexts(w, file)
 }
 
 type contextSet struct {
-	Name      string  `arg:"" name:"context" help:"Name of the context."`
-	URL       *string `placeholder:"URL" help:"URL of a node; several are separated by commas."`
-	Token     *string `xor:"token" placeholder:"TOKEN" help:"Token to save in the context. Others on this machine can see a command line: prefer --token-file."`
+	Name      string  `arg:"" name:"context" help:"Context name."`
+	URL       *string `placeholder:"URL" help:"Node URLs, separated by commas."`
+	Token     *string `xor:"token" placeholder:"TOKEN" help:"Token to save in the context. Command lines are visible to other users, so prefer --token-file."`
 	TokenFile *string `xor:"token" placeholder:"FILE" help:"File whose first line is the token."`
-	CA        *string `name:"ca" placeholder:"FILE" help:"PEM file of the CAs to trust, instead of the system's."`
-	TLSCert   *string `placeholder:"FILE" help:"Certificate for nodes that ask for one."`
-	TLSKey    *string `placeholder:"FILE" help:"Private key of --tls-cert."`
+	CA        *string `name:"ca" placeholder:"FILE" help:"PEM file of CAs to trust instead of the system roots."`
+	TLSCert   *string `placeholder:"FILE" help:"Client certificate for mutual TLS."`
+	TLSKey    *string `placeholder:"FILE" help:"Private key for --tls-cert."`
 	format
 }
 
 // Help shows what the flags don't.
 func (*contextSet) Help() string {
-	return `A flag that you leave out keeps its value, and an empty one removes it.
+	return `Omitted flags keep their saved values. Pass an empty value to clear a setting.
 
   mpreg context set prod --url wss://db1.example.com:6747 --token-file prod.token --ca ca.pem
   mpreg peers --context prod`
@@ -102,7 +102,7 @@ func (c *contextSet) Run(std stdio) error {
 		if name != nil && *name != "" {
 			*name = within(here, *name)
 			if _, err := os.ReadFile(*name); err != nil {
-				return usageError{fmt.Errorf("the contexts are not changed: %w", err)}
+				return usageError{fmt.Errorf("contexts not saved: %w", err)}
 			}
 		}
 	}
@@ -126,14 +126,14 @@ func (c *contextSet) Run(std stdio) error {
 }
 
 type contextUse struct {
-	Name string `arg:"" optional:"" name:"context" help:"Name of the context."`
-	None bool   `help:"Have no current context."`
+	Name string `arg:"" optional:"" name:"context" help:"Context name."`
+	None bool   `help:"Clear the current context."`
 	format
 }
 
 // Help shows what the flags don't.
 func (*contextUse) Help() string {
-	return `Commands use the current context unless --context, --url, MPREG_CONTEXT or MPREG_URL says otherwise.
+	return `Commands use the current context unless --context, --url, MPREG_CONTEXT or MPREG_URL is set.
 
   mpreg context use prod
   mpreg context use --none`
@@ -142,10 +142,10 @@ func (*contextUse) Help() string {
 // Run sets the current context.
 func (c *contextUse) Run(std stdio) error {
 	if c.None == (c.Name != "") {
-		return usageError{errors.New("name a context, or say --none")}
+		return usageError{errors.New("specify either a context name or --none")}
 	}
 	if !c.None && inEnvironment("MPREG_CONTEXT", "MPREG_URL") != "" {
-		fmt.Fprintln(std.err, "mpreg: MPREG_CONTEXT or MPREG_URL is set here, and counts before the current context")
+		fmt.Fprintln(std.err, "mpreg: MPREG_CONTEXT or MPREG_URL is set and overrides the current context")
 	}
 	return c.changeContexts(std.out, func(file *contextFile) (err error) {
 		if file.Current = c.Name; !c.None {
@@ -156,13 +156,13 @@ func (c *contextUse) Run(std stdio) error {
 }
 
 type contextRemove struct {
-	Name string `arg:"" name:"context" help:"Name of the context."`
+	Name string `arg:"" name:"context" help:"Context name."`
 	format
 }
 
 // Help shows what the flags don't.
 func (*contextRemove) Help() string {
-	return `The files that the context names stay.
+	return `Token and certificate files that the context refers to are not deleted.
 
   mpreg context remove staging`
 }

@@ -68,7 +68,7 @@ func readContexts() (*contextFile, error) {
 		err = f.decode(data)
 	}
 	if err != nil {
-		return nil, usageError{fmt.Errorf("the contexts in %s can't be read: %w; mend the file, or name a node with --url", f.path, err)}
+		return nil, usageError{fmt.Errorf("cannot read contexts from %s: %w; fix the file, or use --url instead of a context", f.path, err)}
 	}
 	return f, nil
 }
@@ -77,7 +77,7 @@ func readContexts() (*contextFile, error) {
 func (f *contextFile) decode(data []byte) error {
 	if syntax, ok := errors.AsType[*json.SyntaxError](json.Unmarshal(data, new(json.RawMessage))); ok {
 		line, column := position(data, int(syntax.Offset))
-		return fmt.Errorf("malformed JSON in line %d, column %d", line, column) // the text there may be a token
+		return fmt.Errorf("malformed JSON at line %d, column %d", line, column) // the text there may be a token
 	}
 	decoder := json.NewDecoder(bytes.NewReader(data))
 	decoder.DisallowUnknownFields()
@@ -95,11 +95,11 @@ func (f *contextFile) decode(data []byte) error {
 // checkContext refuses a context that no command could use.
 func checkContext(name, urls string) error {
 	if !contextName.MatchString(name) {
-		return fmt.Errorf("%q is no name for a context: use letters, digits, and . _ - between them", name)
+		return fmt.Errorf("invalid context name %q: use letters and digits, optionally separated by '.', '_' or '-'", name)
 	}
 	for url := range strings.SplitSeq(urls, ",") {
 		if !nodeURL.MatchString(url) {
-			return fmt.Errorf("the context %s needs a URL such as wss://db1.example.com:6747, without a user or a password", name)
+			return fmt.Errorf("context %s needs a URL such as wss://db1.example.com:6747, without a user name or password", name)
 		}
 	}
 	return nil
@@ -116,9 +116,9 @@ func (f *contextFile) find(name string) (savedContext, error) {
 	case ok:
 		return c, nil
 	case len(f.Contexts) == 0:
-		return c, usageError{fmt.Errorf("there is no context %q, and no other: mpreg context set makes one", name)}
+		return c, usageError{fmt.Errorf(`unknown context %q: none are defined; create one with "mpreg context set"`, name)}
 	}
-	return c, usageError{fmt.Errorf("there is no context %q: %s has %s", name, f.path, strings.Join(f.names(), ", "))}
+	return c, usageError{fmt.Errorf("unknown context %q: %s defines %s", name, f.path, strings.Join(f.names(), ", "))}
 }
 
 // save replaces the file at once, so that a full disk loses nothing. Only its owner can read it.
@@ -128,7 +128,7 @@ func (f *contextFile) save() error {
 		path = target
 	}
 	if info, err := os.Stat(path); f.path == "" || err == nil && !info.Mode().IsRegular() {
-		return usageError{errors.New("there is no place for contexts: let MPREG_CONTEXT_FILE name a file")}
+		return usageError{errors.New("no configuration directory for contexts; set MPREG_CONTEXT_FILE to a file path")}
 	}
 	data, err := json.MarshalIndent(f, "", "  ")
 	if err != nil {
@@ -174,19 +174,19 @@ func (t *target) applyContext(line *kong.Context) error {
 	case t.implied != nil: // kong calls the hook of an embedded struct twice
 		return nil
 	case typed("context") && t.Context == "":
-		return errors.New("--context is empty; is a variable not set?")
+		return errors.New("--context is empty; check for an unset shell variable")
 	case typed("context"):
 	case typed("url"), variable && t.Context == "":
 		return nil
 	case variable:
-		return errors.New("MPREG_CONTEXT and MPREG_URL are both set, in the environment or in .env: choose with --context or --url")
+		return errors.New("MPREG_CONTEXT and MPREG_URL are both set (in the environment or .env); pass --context or --url to choose one")
 	}
 	file, err := readContexts()
 	if err != nil {
 		return err
 	}
 	if file.missing { // the default URL may lead to another cluster than the one that was meant
-		return fmt.Errorf("MPREG_CONTEXT_FILE names %s, which does not exist, and nothing was sent: mend it, or say --url", file.path)
+		return fmt.Errorf("MPREG_CONTEXT_FILE: %s does not exist, so nothing was sent; fix the variable, or use --url instead of a context", file.path)
 	}
 	if t.Context == "" {
 		if t.Context = file.Current; t.Context == "" {
@@ -223,7 +223,7 @@ func (t *target) applyContext(line *kong.Context) error {
 func meansCurrent(current string) error {
 	for _, name := range []string{"MPREG_CONTEXT", "MPREG_URL"} {
 		if _, set, err := mpreg.LookupEnv(name); set || err != nil {
-			return fmt.Errorf("%s is empty or can't be read, and nothing was sent: mend it, or say --url or --context %s", name, current)
+			return fmt.Errorf("%s is empty or unreadable, so nothing was sent; fix the variable, or pass --url or --context %s", name, current)
 		}
 	}
 	return nil

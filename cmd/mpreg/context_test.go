@@ -29,7 +29,7 @@ func TestWhichContext(t *testing.T) {
 		{"MPREG_URL=ws://other MPREG_TOKEN=local MPREG_CA=ca.pem", "--context staging", staging},
 		{"MPREG_TOKEN=brief", "--context login", "wss://login.example.com {brief    }"},
 		{"MPREG_URL=ws://other MPREG_CONTEXT=prod", "", "are both set"},
-		{"", "--context prud", `there is no context "prud": testdata/contexts.json has login, prod, staging`},
+		{"", "--context prud", `unknown context "prud": testdata/contexts.json defines login, prod, staging`},
 		{"MPREG_URL=ws://other MPREG_TOKEN=local", "--context login", "wss://login.example.com {    }"},
 		{"MPREG_URL=", "", "MPREG_URL is empty"},
 		{"MPREG_CONTEXT=", "", "MPREG_CONTEXT is empty"},
@@ -60,15 +60,15 @@ func TestContexts(t *testing.T) {
 	t.Setenv("MPREG_CONTEXT_FILE", file)
 	t.Chdir(t.TempDir())
 	must(t, os.WriteFile("token", []byte("secret\n"), 0o600))
-	expect(t, exitUsage, "which does not exist, and nothing was sent", "peers")
+	expect(t, exitUsage, "does not exist, so nothing was sent", "peers")
 	expect(t, exitUsage, "needs a URL", "context", "set", "a")
 	expect(t, exitUsage, "needs a URL", "context", "set", "a", "--url", "wss://me:secret@host")
-	expect(t, exitUsage, "no name for a context", "context", "set", "a b", "--url", url)
-	expect(t, exitUsage, "not changed", "context", "set", "a", "--url", url, "--ca", "missing")
-	expect(t, exitUsage, "and no other", "context", "use", "a")
+	expect(t, exitUsage, "invalid context name", "context", "set", "a b", "--url", url)
+	expect(t, exitUsage, "contexts not saved", "context", "set", "a", "--url", url, "--ca", "missing")
+	expect(t, exitUsage, "none are defined", "context", "use", "a")
 	expect(t, exitOK, "(saved)", "context", "set", "a", "--url", url, "--token", "wrong")
 	expect(t, exitOK, `"token":"(saved)"`, "context", "-o", "json")
-	expect(t, exitNotExecuted, "is the token for the context a the right one?", "peers", "--context", "a")
+	expect(t, exitNotExecuted, "check the token for context a", "peers", "--context", "a")
 	expect(t, exitOK, url, "context", "set", "a", "--token-file", "token")
 	expect(t, exitOK, "a*", "context", "use", "a")
 	t.Chdir(t.TempDir())
@@ -97,7 +97,7 @@ func TestContextFileKept(t *testing.T) {
 		says    string
 	}{
 		{whole, exitOK, "prod*"},
-		{whole[:30], exitUsage, "malformed JSON in line 3"},
+		{whole[:30], exitUsage, "malformed JSON at line 3"},
 		{bytes.Replace(whole, []byte(`"ca"`), []byte(`"cas"`), 1), exitUsage, `unknown field "cas"`},
 	} {
 		must(t, os.WriteFile(file, row.content, 0o600))

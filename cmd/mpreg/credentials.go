@@ -10,11 +10,11 @@ import (
 
 // credentials are what a command shows to a node, and which nodes it trusts.
 type credentials struct {
-	Token     string `env:"MPREG_TOKEN" placeholder:"TOKEN" help:"Token to show to the node. Others on this machine can see a command line, but not the environment. [$$${env}]"`
-	TokenFile string `env:"MPREG_TOKEN_FILE" placeholder:"FILE" help:"File whose first line is the token, unless --token says otherwise. [$$${env}]"`
-	CA        string `name:"ca" aliases:"tls-ca" env:"MPREG_CA,MPREG_TLS_CA" placeholder:"FILE" help:"PEM file of the CAs to trust for wss://, instead of the system's."`
-	TLSCert   string `env:"MPREG_TLS_CERT" placeholder:"FILE" help:"Certificate for nodes that ask for one. [$$${env}]"`
-	TLSKey    string `env:"MPREG_TLS_KEY" placeholder:"FILE" help:"Private key of --tls-cert. [$$${env}]"`
+	Token     string `env:"MPREG_TOKEN" placeholder:"TOKEN" help:"Token to present to the node. Command lines are visible to other users, so prefer the environment variable. [$$${env}]"`
+	TokenFile string `env:"MPREG_TOKEN_FILE" placeholder:"FILE" help:"File whose first line is the token. --token takes precedence. [$$${env}]"`
+	CA        string `name:"ca" aliases:"tls-ca" env:"MPREG_CA,MPREG_TLS_CA" placeholder:"FILE" help:"PEM file of CAs to trust for wss:// instead of the system roots."`
+	TLSCert   string `env:"MPREG_TLS_CERT" placeholder:"FILE" help:"Client certificate for mutual TLS. [$$${env}]"`
+	TLSKey    string `env:"MPREG_TLS_KEY" placeholder:"FILE" help:"Private key for --tls-cert. [$$${env}]"`
 }
 
 // options returns the options of a client that has these credentials.
@@ -25,19 +25,19 @@ func (c *credentials) options() ([]mpreg.ClientOption, error) {
 	} else if c.TokenFile != "" {
 		option, err := mpreg.TokenFromFile(c.TokenFile)
 		if err != nil {
-			return nil, about(err, "--token-file, in the environment MPREG_TOKEN_FILE")
+			return nil, about(err, "--token-file (MPREG_TOKEN_FILE)")
 		}
 		options = append(options, option)
 	}
 	if c.CA != "" {
 		if _, err := mpreg.TLSFromFiles(mpreg.TLSFiles{CA: c.CA}); err != nil {
-			return nil, about(err, "--ca, in the environment MPREG_CA or MPREG_TLS_CA")
+			return nil, about(err, "--ca (MPREG_CA or MPREG_TLS_CA)")
 		}
 	}
 	if c.CA != "" || c.TLSCert != "" || c.TLSKey != "" {
 		option, err := mpreg.TLSFromFiles(mpreg.TLSFiles{Cert: c.TLSCert, Key: c.TLSKey, CA: c.CA})
 		if err != nil {
-			return nil, about(err, "--tls-cert and --tls-key, in the environment MPREG_TLS_CERT and MPREG_TLS_KEY")
+			return nil, about(err, "--tls-cert and --tls-key (MPREG_TLS_CERT and MPREG_TLS_KEY)")
 		}
 		options = append(options, option)
 	}

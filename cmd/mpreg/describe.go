@@ -17,7 +17,7 @@ import (
 
 type describeCommand struct {
 	target
-	Fun string `arg:"" help:"The function's name."`
+	Fun string `arg:"" help:"Function name."`
 }
 
 // description is an offer in an answer of mpreg.describe. See member for why it
@@ -35,7 +35,7 @@ type description struct {
 
 // Help shows an example.
 func (*describeCommand) Help() string {
-	return `With -o json the answer has JSON Schemas of the parameters and the result.
+	return `With -o json, the output includes JSON Schemas for the parameters and the result.
 
   mpreg describe echo`
 }
@@ -143,7 +143,7 @@ func (d *description) values() []field {
 		last, note := i == len(d.Params)-1, ""
 		switch {
 		case last && d.Variadic:
-			note = ", any number of times"
+			note = ", variadic"
 		case last && given(d.Keywords):
 			p, note = d.Keywords, ", or keyword arguments" // no keyword argument is required
 		}

@@ -25,7 +25,7 @@ func TestDescribe(t *testing.T) {
   nodes       node-1
   idempotent  no
   argument 1  string (base64), or null
-  argument 2  number, any number of times
+  argument 2  number, variadic
 
 train(string, main.settings) bool
   Trains.
@@ -91,7 +91,7 @@ func TestDescribeUnknown(t *testing.T) {
 		if !bytes.Contains(out.Bytes(), []byte(map[string]string{"text": "executed  no\n", "json": `"executed":"no"`}[output])) {
 			t.Errorf("as %s: it says that nope was executed: %s", output, out.String())
 		}
-		if status := exitStatus(t.Context(), err); status != exitNotExecuted || !bytes.Contains(out.Bytes(), []byte("nope")) || !bytes.Contains(out.Bytes(), []byte("mpreg functions --url "+url+" lists what the cluster offers, with locs")) {
+		if status := exitStatus(t.Context(), err); status != exitNotExecuted || !bytes.Contains(out.Bytes(), []byte("nope")) || !bytes.Contains(out.Bytes(), []byte("mpreg functions --url "+url+" lists the available functions and their locs")) {
 			t.Errorf("as %s: status %d, %s", output, status, out.String())
 		}
 	}

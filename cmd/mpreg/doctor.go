@@ -19,11 +19,11 @@ import (
 type doctorCommand struct{ target }
 
 // errUnwell ends a command that has printed itself what does not work.
-var errUnwell = errors.New("something does not work")
+var errUnwell = errors.New("a check failed")
 
 // Help shows what the flags don't.
 func (*doctorCommand) Help() string {
-	return `Each URL is looked at by itself, step by step: resolve the name, reach the port, TLS, log in, the version of the node and its clock. After a step that fails come the reason and what to do. A step may take as long as --timeout says, or else 5s. The exit status is 3 if anything does not work.
+	return `For each URL, doctor checks DNS resolution, the TCP connection, TLS, authentication, the node's version and clock skew. It stops at the first failed check and prints the cause and a suggested fix. Each check times out after --timeout (5s if unset). The exit status is 3 if any check fails.
 
   mpreg doctor
   mpreg doctor --url wss://10.0.0.1:6747,wss://10.0.0.2:6747 --ca ca.pem`
@@ -146,7 +146,7 @@ func (x *examination) run(ctx context.Context) []finding {
 func (x *examination) resolve(ctx context.Context) (found, do string, err error) {
 	addresses, err := net.DefaultResolver.LookupHost(ctx, x.url.Hostname())
 	if err != nil {
-		return "", "is the name in the URL right, and does this machine's resolver know it?", err
+		return "", "check the host name in the URL and this machine's DNS settings", err
 	}
 	return strings.Join(addresses, ", "), "", nil
 }
@@ -156,9 +156,9 @@ func (x *examination) reach(ctx context.Context) (found, do string, err error) {
 	conn, err := new(net.Dialer).DialContext(ctx, "tcp", x.address())
 	if err != nil {
 		if ctx.Err() != nil {
-			return "", "is the host up, and does a firewall let this port through?", err
+			return "", "check that the host is up and that no firewall blocks the port", err
 		}
-		return "", "is a node listening there? it prints its URL when it starts", err
+		return "", "check that a node is listening at this address; a node prints its URL at startup", err
 	}
 	defer conn.Close()
 	return fmt.Sprintf("%s in %.3f ms", conn.RemoteAddr(), milliseconds(time.Since(start))), "", nil
@@ -188,13 +188,13 @@ func (x *examination) secure(ctx context.Context) (found, do string, err error) 
 	defer conn.Close()
 	secured, ok := conn.(*tls.Conn)
 	if !ok || len(secured.ConnectionState().PeerCertificates) == 0 {
-		return "", "", errors.New("the node has shown no certificate")
+		return "", "", errors.New("node presented no certificate")
 	}
 	end := secured.ConnectionState().PeerCertificates[0].NotAfter
 	if time.Until(end) < soon {
-		do = "the certificate ends soon: give the node a new one"
+		do = "the node's certificate expires soon; renew it"
 	}
-	return "the certificate is trusted, until " + end.UTC().Format(time.DateTime) + " UTC", do, nil
+	return "certificate trusted, expires " + end.UTC().Format(time.DateTime) + " UTC", do, nil
 }
 
 func (x *examination) tlsAdvice(err error) string {
@@ -203,11 +203,11 @@ func (x *examination) tlsAdvice(err error) string {
 	_, plain := errors.AsType[tls.RecordHeaderError](err)
 	switch {
 	case otherName:
-		return "use a name that the certificate has, or give the node a certificate with this one"
+		return "connect with a host name listed in the certificate, or reissue the certificate with this name"
 	case isInvalid && invalid.Reason == x509.Expired:
-		return "give the node a new certificate, or set this machine's clock"
+		return "renew the node's certificate, or correct this machine's clock"
 	case plain:
-		return "a node without TLS has a URL that begins with ws://"
+		return "the node does not use TLS; use a ws:// URL"
 	}
 	return (&callFailure{err: err, target: &x.target}).unavailableHint(new(mpreg.Error))
 }
@@ -228,7 +228,7 @@ func (x *examination) logIn(ctx context.Context) (found, do string, err error) {
 		return "", do, err
 	}
 	if s.State == "draining" {
-		do = "the node is about to stop, and takes no new calls: use another one"
+		do = "the node is draining and rejects new calls; use another node"
 	}
 	return fmt.Sprintf("%s of cluster %q is %s; members: %s", s.Node, s.Cluster, s.State, s.members()), do, nil
 }

@@ -47,11 +47,11 @@ func TestDoctor(t *testing.T) {
 		"all is well":     {exitOK, []string{"--url", plain}, "resolve,reach,log in,version,clock", ""},
 		"a token":         {exitOK, []string{"--url", guarded, "--token", "secret"}, "resolve,reach,log in,version,clock", ""},
 		"TLS":             {exitOK, []string{"--url", secure, "--ca", ca}, "resolve,reach,TLS,log in,version,clock", ""},
-		"no token":        {exitNotExecuted, []string{"--url", guarded}, "resolve,reach,log in: FAILED", "give a token with --token or MPREG_TOKEN"},
-		"no CA":           {exitNotExecuted, []string{"--url", secure}, "resolve,reach,TLS: FAILED", "--ca or MPREG_CA names a file with the CA to trust"},
-		"TLS without it":  {exitNotExecuted, []string{"--url", strings.Replace(plain, "ws", "wss", 1)}, "resolve,reach,TLS: FAILED", "a node without TLS has a URL that begins with ws://"},
-		"no URL":          {exitNotExecuted, []string{"--url", "127.0.0.1:1"}, "log in: FAILED", "--url or MPREG_URL names the node, --token or MPREG_TOKEN the token"},
-		"one of two runs": {exitNotExecuted, []string{"--url", plain + ", " + closed}, "resolve,reach,log in,version,clock,resolve,reach: FAILED", "is a node listening there? it prints its URL when it starts"},
+		"no token":        {exitNotExecuted, []string{"--url", guarded}, "resolve,reach,log in: FAILED", "provide a token with --token or MPREG_TOKEN"},
+		"no CA":           {exitNotExecuted, []string{"--url", secure}, "resolve,reach,TLS: FAILED", "pass the cluster's CA certificate with --ca or MPREG_CA"},
+		"TLS without it":  {exitNotExecuted, []string{"--url", strings.Replace(plain, "ws", "wss", 1)}, "resolve,reach,TLS: FAILED", "the node does not use TLS; use a ws:// URL"},
+		"no URL":          {exitNotExecuted, []string{"--url", "127.0.0.1:1"}, "log in: FAILED", "check the URL (--url or MPREG_URL) and the token (--token or MPREG_TOKEN)"},
+		"one of two runs": {exitNotExecuted, []string{"--url", plain + ", " + closed}, "resolve,reach,log in,version,clock,resolve,reach: FAILED", "check that a node is listening at this address; a node prints its URL at startup"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			steps, all := examine(t, test.status, test.args...)
@@ -68,7 +68,7 @@ func TestDoctorVersion(t *testing.T) {
 	url, stop := serve(t, "--port", "0", "--log-level", "error")
 	defer stop()
 	_, all := examine(t, exitOK, "--url", url)
-	if found, want := all[0].Steps[3].Found, version()+"; this command has "+version(); found != want {
+	if found, want := all[0].Steps[3].Found, version()+"; CLI version: "+version(); found != want {
 		t.Errorf("%q, want %q", found, want)
 	}
 }

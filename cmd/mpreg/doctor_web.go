@@ -33,14 +33,14 @@ func (x *examination) version(ctx context.Context) (found, do string, err error)
 		return "", "", err
 	}
 	defer response.Body.Close()
-	ours := "this command has " + version()
+	ours := "CLI version: " + version()
 	lines := bufio.NewScanner(io.LimitReader(response.Body, mostMetrics))
 	for response.StatusCode == http.StatusOK && lines.Scan() {
 		if match := built.FindStringSubmatch(lines.Text()); match != nil {
 			return match[1] + "; " + ours, "", nil
 		}
 	}
-	return fmt.Sprintf("not told: /metrics has no version for this caller (HTTP %d); %s", response.StatusCode, ours), "", nil
+	return fmt.Sprintf("unknown: /metrics reported no version to this caller (HTTP %d); %s", response.StatusCode, ours), "", nil
 }
 
 // clock compares the node's clock with this machine's.
@@ -53,7 +53,7 @@ func (x *examination) clock(ctx context.Context) (found, do string, err error) {
 	defer response.Body.Close()
 	there, err := http.ParseTime(response.Header.Get("Date"))
 	if err != nil {
-		return "not told", "", nil //nolint:nilerr // a proxy may leave the date out, and nothing is wrong then
+		return "unknown: the response has no valid Date header", "", nil //nolint:nilerr // a proxy may leave the date out, and nothing is wrong then
 	}
 	skew := skewOf(there, before, time.Now())
 	switch {
@@ -62,9 +62,9 @@ func (x *examination) clock(ctx context.Context) (found, do string, err error) {
 	case skew < -mostSkew:
 		err = fmt.Errorf("the node's clock is %v behind this machine's", -skew)
 	default:
-		return "the same as here, to a few seconds", "", nil
+		return "in sync with this machine (within a few seconds)", "", nil
 	}
-	return "", "set both clocks by NTP: tokens and certificates have dates", err
+	return "", "synchronize both clocks with NTP; token and certificate expiry depends on them", err
 }
 
 // skewOf returns by how much another clock is surely ahead, or behind if it is
@@ -129,7 +129,7 @@ func (c *credentials) tlsConfig() (*tls.Config, error) {
 		}
 		config.RootCAs = x509.NewCertPool()
 		if !config.RootCAs.AppendCertsFromPEM(text) {
-			return nil, usageError{errors.New(c.CA + " has no certificate in PEM form")}
+			return nil, usageError{errors.New(c.CA + " contains no PEM certificate")}
 		}
 	}
 	if c.TLSCert != "" {

@@ -11,14 +11,14 @@ import (
 
 type drainCommand struct {
 	target
-	Name string `arg:"" name:"node" help:"Name or id of the node."`
+	Name string `arg:"" name:"node" help:"Node name or ID."`
 }
 
 // Help shows what the flags don't.
 func (*drainCommand) Help() string {
-	return `The node does what it does at SIGTERM: it takes no new requests, finishes those that it has, and stops. The command returns when the node takes no new requests. systemd or Kubernetes may then start the node again.
+	return `As on SIGTERM, the node stops accepting requests, finishes those in flight and exits. The command returns as soon as the node stops accepting requests. A supervisor such as systemd or Kubernetes may restart the node.
 
-The node refuses unless its own access file has an entry for you with call = ["mpreg.peers", "mpreg.drain"]. A * does not grant mpreg.drain.
+The node's own access file must grant you call = ["mpreg.peers", "mpreg.drain"]. The wildcard * does not include mpreg.drain.
 
   mpreg drain trainer-2`
 }
@@ -26,7 +26,7 @@ The node refuses unless its own access file has an entry for you with call = ["m
 // Run finds the id of the node, and has the node drain.
 func (c *drainCommand) Run(ctx context.Context, std stdio) error {
 	if c.Node != "" && c.Node != c.Name {
-		return usageError{errors.New("--node and the argument name different nodes")}
+		return usageError{errors.New("--node and the <node> argument specify different nodes")}
 	}
 	members, err := ask[[]member](ctx, &c.target, "mpreg.peers")
 	if err != nil {
@@ -43,20 +43,20 @@ func (c *drainCommand) Run(ctx context.Context, std stdio) error {
 		return err
 	}
 	return c.print(std.out, map[string]string{"node": node.Name, "node_id": node.ID, "state": "draining"},
-		printable(node.Name)+" drains: it takes no new requests, and stops when it has answered the others")
+		printable(node.Name)+" is draining: it rejects new requests and will exit when those in flight finish")
 }
 
 // find returns the one running node that the argument names.
 func (c *drainCommand) find(members []member) (found member, err error) {
 	var ids []string
-	why := "the cluster has no node %q"
+	why := "no node %q in the cluster"
 	for _, m := range members {
 		switch {
 		case m.ID != c.Name && m.Name != c.Name:
 		case m.offers():
 			found, ids = m, append(ids, m.ID)
 		default:
-			why = "the node %q drains already, or has stopped"
+			why = "node %q is already draining or has stopped"
 		}
 	}
 	switch len(ids) {
@@ -68,5 +68,5 @@ func (c *drainCommand) find(members []member) (found member, err error) {
 	case 1:
 		return found, nil
 	}
-	return found, usageError{fmt.Errorf("%d nodes have the name %q, and none was drained: name one by its id: %s", len(ids), c.Name, strings.Join(ids, ", "))}
+	return found, usageError{fmt.Errorf("%d nodes are named %q, so none was drained; specify one by ID: %s", len(ids), c.Name, strings.Join(ids, ", "))}
 }

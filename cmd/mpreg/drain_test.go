@@ -53,20 +53,20 @@ func TestDrain(t *testing.T) {
 	eventually(t, "four nodes", func() bool { return entry.Status().Members.Alive == 4 })
 	t.Setenv("MPREG_URL", entry.URL())
 	t.Setenv("MPREG_TOKEN", "ops")
-	expect(t, exitNotExecuted, `the entry of "admin" does not name it`, "drain", "entry", "--token", "admin")
-	expect(t, exitNotExecuted, `the entry of "ops" does not name it`, "drain", "strict")
-	expect(t, exitNotExecuted, `the cluster has no node ""`, "drain", "")
+	expect(t, exitNotExecuted, `the call list of "admin" must name it explicitly`, "drain", "entry", "--token", "admin")
+	expect(t, exitNotExecuted, `the call list of "ops" must name it explicitly`, "drain", "strict")
+	expect(t, exitNotExecuted, `no node "" in the cluster`, "drain", "")
 	expect(t, exitUsage, twin.ID(), "drain", "twin")
 	expect(t, exitUsage, "different nodes", "drain", "entry", "--node", "strict")
 	expect(t, exitOK, "mpreg.drain", "functions", "--all") // the caller may not see all that every node has
-	expect(t, exitOK, "twin drains", "drain", twin.ID())
+	expect(t, exitOK, "twin is draining", "drain", twin.ID())
 	for s, want := range map[*mpreg.Server]string{entry: "running", strict: "running", twin: "draining", other: "running"} {
 		if got := s.Status().State; got != want {
 			t.Errorf("%s is %s, want %s", s.Name(), got, want)
 		}
 	}
 	eventually(t, "three nodes", func() bool { return entry.Status().Members.Left == 1 })
-	expect(t, exitNotExecuted, "drains already", "drain", twin.ID())
+	expect(t, exitNotExecuted, "already draining", "drain", twin.ID())
 	if got := decoded[map[string]string](t, "drain", "entry"); got["node_id"] != entry.ID() || entry.Status().State != "draining" {
 		t.Errorf("the node of the URL: %v, and it is %s", got, entry.Status().State)
 	}

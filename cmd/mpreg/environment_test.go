@@ -50,13 +50,13 @@ func TestFileOfVariables(t *testing.T) {
 // a word.
 func TestFileWithFaults(t *testing.T) {
 	url := startNode(t, nil)
-	const misspelt = "the variable MPREG_TOKNE has no effect: there is none of this name; is MPREG_TOKEN meant?"
+	const misspelt = "unknown environment variable MPREG_TOKNE; did you mean MPREG_TOKEN?"
 	for file, want := range map[string]outcome{
 		"MPREG_URL=" + url + "\nnot a line\n":     {exitOK, "1\n", ""},
 		"MPREG_URL=" + url + "\nMPREG_TOKNE=t\n":  {exitOK, "1\n", "mpreg: warning: " + misspelt + "\n"},
-		"MPREG_URL=$NOBODY_HAS_SET_THIS\n":        {exitUsage, "", "line 1 of .env refers to a variable that is not set"},
-		"MPREG_URL=\"" + url + "\" x\nA=1\n":      {exitUsage, "", "MPREG_URL: line 1 of .env is no NAME=value"},
-		"A=1\n{\"MPREG_URL\": \"" + url + "\"}\n": {exitUsage, "", "MPREG_URL: line 2 of .env is no NAME=value"},
+		"MPREG_URL=$NOBODY_HAS_SET_THIS\n":        {exitUsage, "", "line 1 of .env refers to an unset variable"},
+		"MPREG_URL=\"" + url + "\" x\nA=1\n":      {exitUsage, "", "MPREG_URL: line 1 of .env is not a NAME=value assignment"},
+		"A=1\n{\"MPREG_URL\": \"" + url + "\"}\n": {exitUsage, "", "MPREG_URL: line 2 of .env is not a NAME=value assignment"},
 	} {
 		inDirectory(t, file)
 		got := execute(t.Context(), "", "call", "echo", "1")

@@ -20,8 +20,8 @@ func TestRunExplain(t *testing.T) {
 	lines := strings.Split(got.out, "\n")
 	for i, words := range [][]string{
 		{"COMMAND", "FUNCTION", "NODE", "WHY"},
-		{"a", "where", "only this node offers the function with gpu"},
-		{"b", "fail", "only this node"},
+		{"a", "where", "only provider with locs gpu"},
+		{"b", "fail", "only provider"},
 		{"c", "missing", " - ", "no node"},
 	} {
 		for _, word := range words {
@@ -48,7 +48,7 @@ func TestRunTimeline(t *testing.T) {
 	const request = `{"refs":"strict","cmds":[{"name":"a","fun":"echo","args":[1]},{"name":"b","fun":"fail","optional":{"fallback":2}},` +
 		`{"name":"c","fun":"echos","args":[null,null],"refs":{"/args/0":["a"],"/args/1":["b"]}}]}`
 	got := execute(t.Context(), request, "run", "-", "--url", url, "-o", "json", "--timeline", file)
-	if got.status != exitOK || got.out != `{"c":[1,2]}`+"\n" || !strings.Contains(got.err, `a fallback stands for an optional result`) {
+	if got.status != exitOK || got.out != `{"c":[1,2]}`+"\n" || !strings.Contains(got.err, `optional command failed, using its fallback: failed: the disk is full`) {
 		t.Errorf("%+v", got)
 	}
 	data, err := os.ReadFile(file)
@@ -76,7 +76,7 @@ func TestRunTimeline(t *testing.T) {
 		t.Errorf("(-want +got):\n%s", diff)
 	}
 	got = execute(t.Context(), request, "run", "-", "--url", url, "--timeline", filepath.Join(file, "x"))
-	if got.status != exitOK || !strings.Contains(got.err, "the timeline is not written") {
+	if got.status != exitOK || !strings.Contains(got.err, "cannot write the timeline") {
 		t.Errorf("a file that can't be written: %+v", got)
 	}
 }

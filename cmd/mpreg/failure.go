@@ -188,6 +188,7 @@ func encoder(w io.Writer) *json.Encoder {
 
 // warn prints a problem that does not stop the command.
 func (t *target) warn(w io.Writer, text string) {
+	text = withoutPrefix(text)
 	if t.Output == "json" {
 		_ = encoder(w).Encode(map[string]string{"warning": text}) // there is nowhere to report a failure
 		return

@@ -77,8 +77,8 @@ func TestFailure(t *testing.T) {
 		{
 			"a panic",
 			&mpreg.Error{Code: mpreg.Internal, Message: "panicked", Function: "f", Node: "n1", Executed: mpreg.ExecutedYes},
-			"error: panicked\n  code      internal (1002)\n  function  f\n  node      n1\n  executed  yes\n  hint      the log of node n1 has the details\n",
-			`{"error":{"code":1002,"name":"internal","message":"panicked","details":{"executed":"yes","function":"f","node":"n1"},"hint":"the log of node n1 has the details"}}` + "\n",
+			"error: panicked\n  code      internal (1002)\n  function  f\n  node      n1\n  executed  yes\n  hint      see the log of node n1 for details\n",
+			`{"error":{"code":1002,"name":"internal","message":"panicked","details":{"executed":"yes","function":"f","node":"n1"},"hint":"see the log of node n1 for details"}}` + "\n",
 		},
 		{
 			"text that would look like ours, and control the terminal",

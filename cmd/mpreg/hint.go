@@ -31,7 +31,7 @@ func (f *callFailure) hint(e *mpreg.Error) string {
 	case e.Code == mpreg.DeadlineExceeded:
 		return f.timeoutHint(e)
 	case e.Code == mpreg.Internal && e.Node != "" && e.Details["cause"] == nil: // otherwise the error is that of another call
-		return fmt.Sprintf("the log of node %s has the details", e.Node)
+		return fmt.Sprintf("see the log of node %s for details", e.Node)
 	}
 	return ""
 }
@@ -41,7 +41,7 @@ func (f *callFailure) hint(e *mpreg.Error) string {
 // known here.
 func (f *callFailure) refusalHint(e *mpreg.Error) string {
 	if f.wrongSeparator(e) {
-		return "separate several URLs in --url or MPREG_URL by commas"
+		return "separate multiple URLs in --url or MPREG_URL with commas"
 	}
 	_, isReference := e.Details["reference"] // to a result that does not fit
 	switch e.Code {
@@ -49,7 +49,7 @@ func (f *callFailure) refusalHint(e *mpreg.Error) string {
 		return f.notFoundHint()
 	case mpreg.InvalidArgument:
 		if e.Node == "" { // no node has seen the call, so the URL or the token is wrong
-			return "--url or MPREG_URL names the node, --token or MPREG_TOKEN the token"
+			return "check the URL (--url or MPREG_URL) and the token (--token or MPREG_TOKEN)"
 		}
 		if !isReference {
 			return f.target.commandLine("describe", e.Function) + " shows its signature"
@@ -58,18 +58,18 @@ func (f *callFailure) refusalHint(e *mpreg.Error) string {
 		return f.timeoutHint(e)
 	case mpreg.Internal:
 		if e.Node != "" {
-			return fmt.Sprintf("the log of node %s has the details", e.Node)
+			return fmt.Sprintf("see the log of node %s for details", e.Node)
 		}
 	case mpreg.Unauthenticated:
 		switch {
 		case f.target.implied != nil && f.target.Token != "" && f.target.Token == f.target.implied.Token:
-			return "is the token for the context " + f.target.Context + " the right one?"
+			return "check the token for context " + f.target.Context
 		case f.target.Token != "":
-			return "is the token of --token or MPREG_TOKEN the right one?"
+			return "check the token in --token or MPREG_TOKEN"
 		case f.target.TokenFile != "":
-			return "is the token in " + f.target.TokenFile + " the right one?"
+			return "check the token in " + f.target.TokenFile
 		}
-		return "give a token with --token or MPREG_TOKEN"
+		return "provide a token with --token or MPREG_TOKEN"
 	case mpreg.Unavailable:
 		return f.unavailableHint(e)
 	case mpreg.ResourceExhausted:
@@ -97,16 +97,16 @@ func (f *callFailure) notFoundHint() string {
 		question = fmt.Sprintf("did you mean %q? ", f.meant)
 	}
 	if f.target.Node != "" {
-		return question + f.target.commandLine("peers") + " lists the nodes, and what each of them offers"
+		return question + f.target.commandLine("peers") + " lists the nodes and their functions"
 	}
-	return question + f.target.commandLine("functions") + " lists what the cluster offers, with locs"
+	return question + f.target.commandLine("functions") + " lists the available functions and their locs"
 }
 
 func (f *callFailure) timeoutHint(e *mpreg.Error) string {
 	if _, foreign := e.Details["cause"]; foreign || f.target.Timeout == 0 {
 		return "" // the deadline is not that of --timeout
 	}
-	return "give it more time with --timeout"
+	return "increase --timeout"
 }
 
 func (f *callFailure) unavailableHint(e *mpreg.Error) string {
@@ -115,13 +115,13 @@ func (f *callFailure) unavailableHint(e *mpreg.Error) string {
 	said := f.err.Error()
 	switch {
 	case unreachable(f.err):
-		return "is a node listening at " + f.target.URL + "? --url or MPREG_URL names another"
+		return "check that a node is listening at " + f.target.URL + ", or set --url or MPREG_URL"
 	case untrusted:
-		return "--ca or MPREG_CA names a file with the CA to trust"
+		return "pass the cluster's CA certificate with --ca or MPREG_CA"
 	case plain:
-		return "a node without TLS has a URL that begins with ws://"
+		return "the node does not use TLS; use a ws:// URL"
 	case strings.Contains(said, "HTTP 400") && strings.Contains(said, "HTTPS"): // as Go's servers and nginx say it
-		return "the node has TLS: its URL begins with wss://"
+		return "the node uses TLS; use a wss:// URL"
 	case e.Node != "":
 		return f.repeatHint(e)
 	}
@@ -133,7 +133,7 @@ func (f *callFailure) repeatHint(e *mpreg.Error) string {
 	if !f.nothingExecuted(e) {
 		return ""
 	}
-	return "nothing was executed: it is safe to try again"
+	return "nothing was executed, so it is safe to retry"
 }
 
 // commandLine returns another command line for the same cluster. It has flags

@@ -9,7 +9,7 @@ import (
 
 func TestHint(t *testing.T) {
 	const no, yes, maybe = mpreg.ExecutedNo, mpreg.ExecutedYes, mpreg.ExecutedMaybe
-	const again, slow = "nothing was executed: it is safe to try again", "give it more time with --timeout"
+	const again, slow = "nothing was executed, so it is safe to retry", "increase --timeout"
 	plain := target{URL: defaultURL()}
 	hurried := target{URL: defaultURL(), Timeout: timeout(time.Second)}
 	limit := func(name string) map[string]any { return map[string]any{"limit": name} }
@@ -21,20 +21,20 @@ func TestHint(t *testing.T) {
 		want   string
 	}{
 		{"unknown function", plain, false, mpreg.Error{Code: mpreg.NotFound, Function: "f", Executed: no},
-			"mpreg functions lists what the cluster offers, with locs"},
+			"mpreg functions lists the available functions and their locs"},
 		{"arguments don't fit a function with any name", plain, false, mpreg.Error{Code: mpreg.InvalidArgument, Function: "f'; reboot", Node: "n", Executed: no},
 			`mpreg describe 'f'\''; reboot' shows its signature`},
 		{"with flags", target{URL: "wss://h", credentials: credentials{CA: "my ca.pem", Token: "secret"}}, false, mpreg.Error{Code: mpreg.NotFound, Executed: no},
-			"mpreg functions --url wss://h --token TOKEN --ca 'my ca.pem' lists what the cluster offers, with locs"},
+			"mpreg functions --url wss://h --token TOKEN --ca 'my ca.pem' lists the available functions and their locs"},
 		{"unknown function of a node", target{URL: "wss://h", Node: "n"}, false, mpreg.Error{Code: mpreg.NotFound, Function: "f", Executed: no},
-			"mpreg peers --url wss://h lists the nodes, and what each of them offers"},
+			"mpreg peers --url wss://h lists the nodes and their functions"},
 		{"nothing to describe", plain, false, mpreg.Error{Code: mpreg.NotFound, Function: "mpreg.describe", Node: "n", Executed: yes},
-			"mpreg functions lists what the cluster offers, with locs"},
+			"mpreg functions lists the available functions and their locs"},
 		{"a function found nothing", plain, false, mpreg.Error{Code: mpreg.NotFound, Node: "n", Executed: yes}, ""},
 		{"arguments don't fit", plain, false, mpreg.Error{Code: mpreg.InvalidArgument, Function: "f", Node: "n", Executed: no},
 			"mpreg describe f shows its signature"},
 		{"no URL", plain, false, mpreg.Error{Code: mpreg.InvalidArgument, Function: "f", Executed: no},
-			"--url or MPREG_URL names the node, --token or MPREG_TOKEN the token"},
+			"check the URL (--url or MPREG_URL) and the token (--token or MPREG_TOKEN)"},
 		{"a result has no such part", plain, true,
 			mpreg.Error{Code: mpreg.InvalidArgument, Function: "f", Node: "n", Executed: no, Details: map[string]any{"reference": "a"}}, ""},
 		{"a function does not like it", plain, false, mpreg.Error{Code: mpreg.InvalidArgument, Function: "f", Node: "n", Executed: yes}, ""},
@@ -43,19 +43,19 @@ func TestHint(t *testing.T) {
 		{"a deadline that is not ours", plain, false, mpreg.Error{Code: mpreg.DeadlineExceeded, Executed: yes}, ""},
 		{"the deadline of a call that the function made", hurried, false,
 			mpreg.Error{Code: mpreg.DeadlineExceeded, Executed: yes, Details: map[string]any{"cause": map[string]any{}}}, ""},
-		{"no token", plain, false, mpreg.Error{Code: mpreg.Unauthenticated, Executed: no}, "give a token with --token or MPREG_TOKEN"},
+		{"no token", plain, false, mpreg.Error{Code: mpreg.Unauthenticated, Executed: no}, "provide a token with --token or MPREG_TOKEN"},
 		{"wrong token", target{credentials: credentials{Token: "t", TokenFile: "f"}}, false, mpreg.Error{Code: mpreg.Unauthenticated, Executed: no},
-			"is the token of --token or MPREG_TOKEN the right one?"},
+			"check the token in --token or MPREG_TOKEN"},
 		{"wrong token of a file", target{credentials: credentials{TokenFile: "my file"}}, false, mpreg.Error{Code: mpreg.Unauthenticated, Executed: no},
-			"is the token in my file the right one?"},
+			"check the token in my file"},
 		{"a function was refused", plain, false, mpreg.Error{Code: mpreg.Unauthenticated, Executed: yes}, ""},
-		{"panic", plain, false, mpreg.Error{Code: mpreg.Internal, Node: "n", Executed: yes}, "the log of node n has the details"},
-		{"fault before the function", plain, false, mpreg.Error{Code: mpreg.Internal, Node: "n", Executed: no}, "the log of node n has the details"},
+		{"panic", plain, false, mpreg.Error{Code: mpreg.Internal, Node: "n", Executed: yes}, "see the log of node n for details"},
+		{"fault before the function", plain, false, mpreg.Error{Code: mpreg.Internal, Node: "n", Executed: no}, "see the log of node n for details"},
 		{"draining", plain, false, mpreg.Error{Code: mpreg.Unavailable, Node: "n", Executed: no}, again},
 		{"draining, of a graph", plain, true, mpreg.Error{Code: mpreg.Unavailable, Node: "n", Executed: no}, again},
 		{"no websocket there", plain, false, mpreg.Error{Code: mpreg.Unavailable, Executed: no}, ""},
 		{"http of a TLS node", plain, false, mpreg.Error{Code: mpreg.Unavailable, Executed: no,
-			Message: `no websocket there: HTTP 400 Bad Request: "Client sent an HTTP request to an HTTPS server."`}, "the node has TLS: its URL begins with wss://"},
+			Message: `no websocket there: HTTP 400 Bad Request: "Client sent an HTTP request to an HTTPS server."`}, "the node uses TLS; use a wss:// URL"},
 		{"link lost", plain, false, mpreg.Error{Code: mpreg.Unavailable, Executed: maybe}, ""},
 		{"busy", plain, false, mpreg.Error{Code: mpreg.ResourceExhausted, Executed: no, Details: limit("in_flight")}, again},
 		{"busy function", plain, false, mpreg.Error{Code: mpreg.ResourceExhausted, Command: "f", Executed: no, Details: limit("max_concurrent")}, again},

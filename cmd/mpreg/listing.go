@@ -16,7 +16,7 @@ import (
 
 // listing is a command that shows the cluster in tables.
 type listing struct {
-	Wide bool `help:"Shorten nothing, however long the lines become."`
+	Wide bool `help:"Do not truncate columns."`
 	target
 }
 
@@ -69,7 +69,7 @@ type peersCommand struct{ listing }
 
 // Help shows an example.
 func (*peersCommand) Help() string {
-	return `Nodes that have left or died stay in the list for some minutes.
+	return `The node that responded is listed first and marked with *. Nodes that have left or died remain listed for a few minutes.
 
   mpreg peers --wide
   mpreg peers -o json | jq -r '.[].name'`
@@ -129,7 +129,7 @@ func age(since, now time.Time) string {
 }
 
 type functionsCommand struct {
-	All bool `help:"List also the functions that every node has, such as echo and echos."`
+	All bool `help:"Include built-in functions such as echo and echos."`
 	listing
 }
 
@@ -141,7 +141,7 @@ var builtins = []string{
 
 // Help shows an example.
 func (*functionsCommand) Help() string {
-	return `A function has a line for each set of locs with which it is offered.
+	return `A function is listed once for each set of locs (labels) that it is registered with.
 
   mpreg functions --all`
 }
@@ -154,7 +154,7 @@ func (c *functionsCommand) Run(ctx context.Context, std stdio) error {
 	return c.list(ctx, std, "mpreg.functions", func(members []member) *table {
 		list := offerings(members)
 		if len(list) == 0 {
-			fmt.Fprintln(std.err, "mpreg: no node offers functions of its own; --all lists those that every node has, such as echo")
+			fmt.Fprintln(std.err, "mpreg: no functions are registered; use --all to list built-in functions such as echo")
 		}
 		return functionsTable(list)
 	})

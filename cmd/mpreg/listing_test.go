@@ -132,7 +132,7 @@ func TestNode(t *testing.T) {
 	if !strings.Contains(got.out, "\nsecond* ") || !strings.Contains(got.out, "\nfirst ") {
 		t.Errorf("the peers of the second: %+v", got)
 	}
-	hint := "mpreg peers --url " + first + " lists the nodes, and what each of them offers"
+	hint := "mpreg peers --url " + first + " lists the nodes and their functions"
 	failed := parseFailure(t, exitNotExecuted, execute(t.Context(), "", "call", "--url", first, "--node", "third", "-o", "json", "echo", "1"))
 	if failed.Error.Name != "not_found" || failed.Error.Hint != hint {
 		t.Errorf("a call on a node that is not known: %+v, want not_found and the hint %q", failed, hint)
@@ -217,7 +217,7 @@ where     big,gpu  node-1  () string
 // TestNoFunctions: a newcomer learns that there are functions all the same.
 func TestNoFunctions(t *testing.T) {
 	got := execute(t.Context(), "", "functions", "--url", startNode(t, nil))
-	want := outcome{exitOK, "FUNCTION  LOCS  NODES  SIGNATURE\n", "mpreg: no node offers functions of its own; --all lists those that every node has, such as echo\n"}
+	want := outcome{exitOK, "FUNCTION  LOCS  NODES  SIGNATURE\n", "mpreg: no functions are registered; use --all to list built-in functions such as echo\n"}
 	if diff := cmp.Diff(want, got, cmp.AllowUnexported(outcome{})); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)
 	}

@@ -1,10 +1,19 @@
-// Command mpreg starts a node, calls functions, runs call graphs, and tells what
-// a cluster consists of.
+// Mpreg runs a node, calls functions, executes call graphs and inspects a cluster.
 //
-// Exit status: 0 if all went well; 1 if a node failed, or a call whose function
-// may have run; 2 if the command line, a file or the configuration is wrong; 3 if
-// a call failed and surely nothing was executed, or mpreg doctor has found a
-// fault; 128 and the signal's number if it was interrupted. A node that was told to stop and has drained ends with 0.
+// Usage:
+//
+//	mpreg <command> [flags]
+//
+// Run "mpreg --help" for the list of commands, and "mpreg <command> --help" for a
+// command's flags and examples.
+//
+// The exit status is:
+//
+//	0      success, including a node that shut down gracefully
+//	1      the call failed and the function may have run, or the node failed
+//	2      invalid command line, file or configuration
+//	3      the call failed and nothing was executed, or mpreg doctor found a problem
+//	128+n  interrupted by signal n
 package main
 
 import (

@@ -108,35 +108,35 @@ func TestUsageErrors(t *testing.T) {
 		{"nothing", nil, `mpreg: expected one of "serve", "call", "run", "peers", "functions", ...`},
 		{"unknown command", []string{"cal"}, `mpreg: unexpected argument cal, did you mean "call"?`},
 		{"no function", []string{"call"}, `mpreg: expected "<fun>`},
-		{"an empty function", []string{"call", "", "1"}, "mpreg: the function's name is empty; is a variable not set?\n"},
-		{"an empty function to describe", []string{"describe", ""}, "mpreg: the function's name is empty; is a variable not set?\n"},
-		{"an empty loc", []string{"call", "echo", "1", "--loc", ""}, "mpreg: --loc: a loc must not be empty; "},
-		{"negative fraction as a timeout", []string{"call", "echo", "--timeout", "-.5s"}, "mpreg: --timeout: want a time that is not negative, got -.5s\n"},
+		{"an empty function", []string{"call", "", "1"}, "mpreg: function name is empty; check for an unset shell variable\n"},
+		{"an empty function to describe", []string{"describe", ""}, "mpreg: function name is empty; check for an unset shell variable\n"},
+		{"an empty loc", []string{"call", "echo", "1", "--loc", ""}, "mpreg: --loc must not be empty; "},
+		{"negative fraction as a timeout", []string{"call", "echo", "--timeout", "-.5s"}, "mpreg: --timeout: invalid duration -.5s: must not be negative\n"},
 		{"unknown flag", []string{"call", "echo", "--lock", "x"}, `mpreg: unknown flag --lock`},
-		{"keyword without a value", []string{"call", "echo", "--kw", "lr"}, `mpreg: --kw lr: write it as name=value`},
-		{"keyword without a name", []string{"call", "echo", "--kw", "=1"}, `mpreg: --kw =1: write it as name=value`},
-		{"keyword twice", []string{"call", "echo", "--kw", "lr=1", "--kw", "lr=2"}, `mpreg: --kw lr: this keyword is given twice`},
-		{"negative timeout", []string{"call", "echo", "--timeout=-1s"}, "mpreg: --timeout: want a time that is not negative, got -1s\n"},
-		{"negative timeout apart", []string{"call", "echo", "--timeout", "-1s"}, "mpreg: --timeout: want a time that is not negative, got -1s\n"},
-		{"negative timeout of a graph", []string{"run", "--timeout", "-1m30s", "-"}, "mpreg: --timeout: want a time that is not negative, got -1m30s\n"},
-		{"negative number as a timeout", []string{"call", "--timeout", "-1", "echo"}, `mpreg: --timeout: want a time such as 1.5s or 2m, got "-1"`},
-		{"no duration", []string{"call", "echo", "--timeout", "soon"}, `mpreg: --timeout: want a time such as 1.5s or 2m, got "soon"`},
+		{"keyword without a value", []string{"call", "echo", "--kw", "lr"}, `mpreg: --kw lr: expected name=value`},
+		{"keyword without a name", []string{"call", "echo", "--kw", "=1"}, `mpreg: --kw =1: expected name=value`},
+		{"keyword twice", []string{"call", "echo", "--kw", "lr=1", "--kw", "lr=2"}, `mpreg: --kw lr: duplicate keyword`},
+		{"negative timeout", []string{"call", "echo", "--timeout=-1s"}, "mpreg: --timeout: invalid duration -1s: must not be negative\n"},
+		{"negative timeout apart", []string{"call", "echo", "--timeout", "-1s"}, "mpreg: --timeout: invalid duration -1s: must not be negative\n"},
+		{"negative timeout of a graph", []string{"run", "--timeout", "-1m30s", "-"}, "mpreg: --timeout: invalid duration -1m30s: must not be negative\n"},
+		{"negative number as a timeout", []string{"call", "--timeout", "-1", "echo"}, `mpreg: --timeout: invalid duration "-1": expected a value such as 1.5s or 2m`},
+		{"no duration", []string{"call", "echo", "--timeout", "soon"}, `mpreg: --timeout: invalid duration "soon": expected a value such as 1.5s or 2m`},
 		{"too many files", []string{"run", "a.json", "-1"}, "mpreg: unexpected argument -1\n"},
 		{"unknown output", []string{"call", "echo", "-o", "xml"}, `mpreg: --output must be one of "text","json" but got "xml"`},
 		{"no file", []string{"run", "testdata/missing.json"}, `mpreg: reading the request: open testdata/missing.json: `},
-		{"no port", []string{"serve", "--port", "http"}, `mpreg: --port: "http" is no port: it looks like 6747`},
-		{"port too large", []string{"serve", "--port", "65536"}, `mpreg: --port: 65536 does not fit as a port, which is a number from 0 to 65535`},
+		{"no port", []string{"serve", "--port", "http"}, `mpreg: --port: invalid port "http": expected a number such as 6747`},
+		{"port too large", []string{"serve", "--port", "65536"}, `mpreg: --port: invalid port 65536: must be between 0 and 65535`},
 		{"nothing to describe", []string{"describe"}, `mpreg: expected "<fun>"`},
-		{"negative timeout of a listing", []string{"peers", "--timeout", "-1s"}, "mpreg: --timeout: want a time that is not negative, got -1s\n"},
+		{"negative timeout of a listing", []string{"peers", "--timeout", "-1s"}, "mpreg: --timeout: invalid duration -1s: must not be negative\n"},
 		{"an argument too many", []string{"status", "first"}, "mpreg: unexpected argument first\n"},
-		{"no host", []string{"serve", "--host", "a_b"}, `mpreg: --host: a_b does not fit `},
+		{"no host", []string{"serve", "--host", "a_b"}, `mpreg: --host: invalid listen address "a_b"`},
 		{"no name", []string{"serve", "--name", strings.Repeat("n", 257)}, `mpreg: --name: nnn`},
 		{"no cluster", []string{"serve", "--cluster-id", strings.Repeat("c", 257)}, `mpreg: --cluster-id: ccc`},
-		{"no loc", []string{"serve", "--resources", "gpu," + strings.Repeat("r", 257)}, `mpreg: --resources (entry 1): rrr`},
-		{"no peer", []string{"serve", "--peers", "ws://a,b"}, `mpreg: --peers (entry 1): b is no URL of a node`},
-		{"no advertised URL", []string{"serve", "--advertise", "ws://a,http://b"}, `mpreg: --advertise (entry 1): http://b is no URL of a node`},
+		{"no loc", []string{"serve", "--resources", "gpu," + strings.Repeat("r", 257)}, `mpreg: --resources[1]: rrr`},
+		{"no peer", []string{"serve", "--peers", "ws://a,b"}, `mpreg: --peers[1]: invalid node URL "b"`},
+		{"no advertised URL", []string{"serve", "--advertise", "ws://a,http://b"}, `mpreg: --advertise[1]: invalid node URL "http://b"`},
 		{"advertised and unreachable", []string{"serve", "--advertise", "ws://a", "--unreachable"}, `mpreg: --advertise and --unreachable can't be used together`},
-		{"no log level", []string{"serve", "--log-level", "loud"}, `mpreg: --log-level: "loud" is no level: want debug, info, warn or error`},
+		{"no log level", []string{"serve", "--log-level", "loud"}, `mpreg: --log-level: invalid log level "loud": expected debug, info, warn or error`},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			got := execute(t.Context(), "", test.args...)
@@ -192,7 +192,7 @@ func TestEveryCommand(t *testing.T) {
 			t.Errorf("the help of %s has no example", command.Path())
 		}
 		for _, match := range examples {
-			if _, err := parse(t.Context(), strings.Fields(match[1]), std); err != nil && !strings.Contains(err.Error(), "there is no context") {
+			if _, err := parse(t.Context(), strings.Fields(match[1]), std); err != nil && !strings.Contains(err.Error(), "unknown context") {
 				t.Errorf("%s: %v", match[0], err)
 			}
 		}

@@ -46,7 +46,7 @@ func TestLevelOfRunningNode(t *testing.T) {
 	if got := execute(t.Context(), "", "call", "--url", nodeURL, "echo", "1"); got.status != exitOK {
 		t.Errorf("%+v", got)
 	}
-	if _, log := stop("node stopped"); !strings.Contains(log, `"msg":"link opened"`) {
+	if _, log := stop("node stopped"); !strings.Contains(log, `"msg":"connection opened"`) {
 		t.Errorf("the log has no debug line: %s", log)
 	}
 }

@@ -12,15 +12,15 @@ import (
 )
 
 type pingCommand struct {
-	Count    uint    `short:"c" default:"5" placeholder:"N" help:"End after this many calls; 0 is never. [${default}]"`
-	Interval timeout `short:"i" default:"1s" placeholder:"TIME" help:"Time from one call to the next. [${default}]"`
+	Count    uint    `short:"c" default:"5" placeholder:"N" help:"Stop after this many calls; 0 runs until interrupted. [${default}]"`
+	Interval timeout `short:"i" default:"1s" placeholder:"TIME" help:"Time between calls. [${default}]"`
 	target
-	Name string `arg:"" optional:"" name:"node" help:"Id or name of the node, as in --node; without it, the node of --url."`
+	Name string `arg:"" optional:"" name:"node" help:"Node name or ID, as for --node. [the node at --url]"`
 }
 
 // Help shows what the flags don't.
 func (*pingCommand) Help() string {
-	return `Each call goes to the function echo and back, through the node of --url if that is another one. A call that has no answer after --timeout, or else 5s, is lost. SIGINT ends the command with its summary. The exit status is 0 if the node has answered at all.
+	return `Each ping calls the built-in function echo. Pings to another node are relayed by the node at --url. A call counts as lost if it has no response within --timeout (5s if unset). SIGINT stops the command and prints the summary. The exit status is 0 if at least one call succeeded.
 
   mpreg ping
   mpreg ping trainer-2 --count 100 --interval 10ms`
@@ -67,9 +67,9 @@ func (c *pingCommand) Run(ctx context.Context, std stdio) error {
 func (c *pingCommand) takeName() error {
 	switch {
 	case strings.Contains(c.Name, "://"):
-		return usageError{fmt.Errorf("%s is a URL, and the argument is the name or id of a node: put --url before it", c.Name)}
+		return usageError{fmt.Errorf("expected a node name or ID, got the URL %s; pass URLs with --url", c.Name)}
 	case c.Name != "" && c.Node != "" && c.Name != c.Node:
-		return usageError{errors.New("--node and the argument name different nodes")}
+		return usageError{errors.New("--node and the <node> argument specify different nodes")}
 	case c.Name != "":
 		c.Node = c.Name
 	}

@@ -56,9 +56,9 @@ func TestPingRefused(t *testing.T) {
 		t.Errorf("a node that does not exist: %+v", missing)
 	}
 	for want, args := range map[string][]string{
-		"mpreg: --node and the argument name different nodes\n": {"a", "--node", "b"},
-		"mpreg: ws://a:1 is a URL, ":                            {"ws://a:1"},
-		"mpreg: --count: ":                                      {"-c", "-1"},
+		"mpreg: --node and the <node> argument specify different nodes\n": {"a", "--node", "b"},
+		"mpreg: expected a node name or ID, got the URL ws://a:1; ":       {"ws://a:1"},
+		"mpreg: --count: ": {"-c", "-1"},
 	} {
 		got := execute(t.Context(), "", append([]string{"ping", "--url", url}, args...)...)
 		if got.status != exitUsage || !strings.HasPrefix(got.err, want) {

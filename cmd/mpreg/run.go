@@ -18,28 +18,28 @@ import (
 
 type runCommand struct {
 	target
-	File string `arg:"" placeholder:"FILE" help:"A JSON file with {\"cmds\":[...]} as on the wire; - is standard input."`
+	File string `arg:"" placeholder:"FILE" help:"JSON request file of the form {\"cmds\":[...]}, or - for standard input."`
 
-	Explain  bool   `help:"Run nothing: tell where each command would run now, and why."`
-	Quiet    bool   `short:"q" help:"Show no progress on a terminal."`
-	Timeline string `placeholder:"FILE" help:"Write to this file when and where each command ran, for ui.perfetto.dev and chrome://tracing."`
+	Explain  bool   `help:"Show where each command would run and why, without running anything."`
+	Quiet    bool   `short:"q" help:"Do not show progress."`
+	Timeline string `placeholder:"FILE" help:"Write a trace of the commands to this file, for ui.perfetto.dev or chrome://tracing."`
 }
 
 // Help shows what the flags don't.
 func (*runCommand) Help() string {
-	return `A command has a name, a function, and perhaps arguments, keyword arguments and locs. A string that is another command's name stands for that command's result. The results of the commands that no other refers to are printed:
+	return `Each command has a name, a function, and optional arguments, keyword arguments and locs (labels). A string argument that equals another command's name is replaced by that command's result. Results that no other command uses are printed.
 
   {"cmds": [
     {"name": "data", "fun": "load", "args": ["2024"], "locs": ["disk"]},
     {"name": "model", "fun": "train", "args": ["data"], "kwargs": {"lr": 0.1}}
   ]}
 
-If standard error is a terminal, it shows where and when each command runs.
+If standard error is a terminal, it shows each command's node and progress.
 
   mpreg run request.json
   mpreg run --explain request.json
 
-docs/protocol/json.md has all fields of a request, docs/guides/fan-out.md what they are good for.`
+See docs/guides/call-graphs.md for a guide and docs/protocol/json.md for all request fields.`
 }
 
 // Run reads the request, runs it and prints its results as one object.
@@ -56,7 +56,7 @@ func (c *runCommand) Run(ctx context.Context, std stdio) error {
 		return usageError{c.failed(err, true)}
 	}
 	for _, field := range unknownFields(data) {
-		c.warn(std.err, fmt.Sprintf("%s: the unknown field %s has no effect%s", c.name(), field, field.question()))
+		c.warn(std.err, fmt.Sprintf("%s: ignoring unknown field %s%s", c.name(), field, field.question()))
 	}
 	if c.Explain {
 		return c.explain(ctx, std.out, request)
@@ -69,7 +69,7 @@ func (c *runCommand) Run(ctx context.Context, std stdio) error {
 		return withoutOthers(data, err)
 	}
 	for _, out := range response.LeftOut {
-		c.warn(std.err, "a fallback stands for an optional result: "+out.Err.Error())
+		c.warn(std.err, "optional command failed, using its fallback: "+out.Err.Error())
 	}
 	return c.printResponse(std.out, response)
 }
@@ -116,7 +116,7 @@ func (c *runCommand) run(ctx context.Context, std stdio, request *mpreg.Request)
 	stop()
 	if c.Timeline != "" {
 		if failure := t.save(c.Timeline, names); failure != nil {
-			c.warn(std.err, fmt.Sprintf("the timeline is not written: %v", failure))
+			c.warn(std.err, fmt.Sprintf("cannot write the timeline: %v", failure))
 		}
 	}
 	return response, err
@@ -222,7 +222,7 @@ func parseRequest(file string, data []byte) (*mpreg.Request, error) {
 		return e
 	}
 	if len(bytes.TrimSpace(data)) == 0 {
-		return nil, malformed(file, "it is empty: a request looks like %s", requestExample)
+		return nil, malformed(file, "empty input; expected a request such as %s", requestExample)
 	}
 	var whole json.RawMessage
 	if syntax, ok := errors.AsType[*json.SyntaxError](json.Unmarshal(data, &whole)); ok {
@@ -233,7 +233,7 @@ func parseRequest(file string, data []byte) (*mpreg.Request, error) {
 	if e, ok := errors.AsType[*mpreg.Error](err); ok {
 		for _, field := range unknownFields(data) {
 			if field.meant != "" && strings.Contains(e.Message, fmt.Sprintf("%q", field.at+field.meant)) { // it is missing
-				e.Message += fmt.Sprintf("; there is an unknown field %s%s", field, field.question())
+				e.Message += fmt.Sprintf("; found unknown field %s%s", field, field.question())
 			}
 		}
 	}

@@ -166,11 +166,11 @@ func TestRunReadsWhatEditorsWrite(t *testing.T) {
 func TestRunWarns(t *testing.T) {
 	url := startNode(t, nil)
 	for output, warnings := range map[string]string{
-		"text": `mpreg: standard input: the unknown field "stream" has no effect
-mpreg: standard input: the unknown field "cmds[0].loc" has no effect: did you mean "locs"?
+		"text": `mpreg: standard input: ignoring unknown field "stream"
+mpreg: standard input: ignoring unknown field "cmds[0].loc": did you mean "locs"?
 `,
-		"json": `{"warning":"standard input: the unknown field \"stream\" has no effect"}
-{"warning":"standard input: the unknown field \"cmds[0].loc\" has no effect: did you mean \"locs\"?"}
+		"json": `{"warning":"standard input: ignoring unknown field \"stream\""}
+{"warning":"standard input: ignoring unknown field \"cmds[0].loc\": did you mean \"locs\"?"}
 `,
 	} {
 		got := execute(t.Context(), `{"stream":true,"cmds":[{"name":"a","fun":"echo","args":[1],"loc":["gpu"]}]}`, "run", "-", "--url", url, "-o", output)
@@ -215,19 +215,19 @@ func TestRunRefused(t *testing.T) {
 func TestParseRequestSaysWhere(t *testing.T) {
 	const command = `{"name":"a","fun":"echo","args":[1]}`
 	for _, test := range []struct{ name, request, want string }{
-		{"empty", " \n\t", "f.json: it is empty: "},
-		{"a comma too many", "{\"cmds\":[\n  " + command + ",\n]}", "f.json:3:1: malformed JSON: a comma too many: delete the one before this place"},
-		{"on the first line", `{"cmds":[}`, "f.json:1:10: malformed JSON: a ] is missing before this place"},
-		{"characters, not bytes", "{\n \"日本\": x", "f.json:2:8: malformed JSON: only true, false and null "},
-		{"an end too soon", "{\"cmds\":[\n" + command + "\n]", "f.json:3:1: malformed JSON: it ends too soon: the { at 1:1 is not closed"},
-		{"more after it", "{\"cmds\":[" + command + "]}\n\nx", "f.json:3:1: malformed JSON: the JSON has ended before this place"},
-		{"a bare word", "{cmds:[]}", "f.json:1:2: malformed JSON: write names in double quotes: "},
+		{"empty", " \n\t", "f.json: empty input; "},
+		{"a comma too many", "{\"cmds\":[\n  " + command + ",\n]}", "f.json:3:1: malformed JSON: extra comma before this position"},
+		{"on the first line", `{"cmds":[}`, "f.json:1:10: malformed JSON: missing ] before this position"},
+		{"characters, not bytes", "{\n \"日本\": x", "f.json:2:8: malformed JSON: unquoted word: "},
+		{"an end too soon", "{\"cmds\":[\n" + command + "\n]", "f.json:3:1: malformed JSON: unexpected end of input: the { at 1:1 is not closed"},
+		{"more after it", "{\"cmds\":[" + command + "]}\n\nx", "f.json:3:1: malformed JSON: unexpected data after the request"},
+		{"a bare word", "{cmds:[]}", "f.json:1:2: malformed JSON: keys need double quotes: "},
 		{"no object", `[` + command + `]`, "malformed message: the message must be an object, not a list"},
 		{"no function", `{"cmds":[{"name":"a"}]}`, `field "cmds[0].fun" is missing or empty`},
 		{"a longer name", `{"cmds":[{"name":"a","function":"echo","loc":["x"]}]}`,
-			`field "cmds[0].fun" is missing or empty; there is an unknown field "cmds[0].function": did you mean "fun"?`},
+			`field "cmds[0].fun" is missing or empty; found unknown field "cmds[0].function": did you mean "fun"?`},
 		{"a longer name of the list", `{"commands":[{"name":"a","fun":"echo"}]}`,
-			`field "cmds" is missing or empty; there is an unknown field "commands": did you mean "cmds"?`},
+			`field "cmds" is missing or empty; found unknown field "commands": did you mean "cmds"?`},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			_, err := parseRequest("f.json", []byte(test.request))

@@ -19,32 +19,34 @@ import (
 // serveCommand's flags are pointers if the environment has a variable for them:
 // a flag that was not given must not override the variable.
 type serveCommand struct {
-	Host        *string  `placeholder:"HOST" help:"Address to listen on; 127.0.0.1 unless MPREG_HOST says otherwise."`
+	Host        *string  `placeholder:"HOST" help:"Address to listen on. [127.0.0.1, $$MPREG_HOST]"`
 	Port        *port    `placeholder:"PORT" help:"Port to listen on; 0 picks a free one. [${port}, $$MPREG_PORT]"`
-	Name        *string  `placeholder:"NAME" help:"The node's name in logs, errors and listings. [$$MPREG_NAME]"`
-	ClusterID   *string  `placeholder:"ID" help:"The cluster that the node belongs to. [$$MPREG_CLUSTER_ID]"`
-	Resources   []string `placeholder:"LOC" help:"Locs that every function of this node offers, separated by commas. [$$MPREG_RESOURCES]"`
-	Peers       []string `placeholder:"URL" help:"URLs of other nodes of the cluster, separated by commas; one suffices. dns+ws://name:port is every address of a name. [$$MPREG_PEERS]"`
-	Advertise   []string `xor:"reach" placeholder:"URL" help:"URLs by which others reach this node, the best first, separated by commas, instead of the one that it listens on. [$$MPREG_ADVERTISED_URLS]"`
-	Unreachable *bool    `xor:"reach" help:"Other nodes can't reach this node, for example behind NAT; they call it over the links that it opens. [$$MPREG_UNREACHABLE]"`
-	TLSCert     *string  `placeholder:"FILE" help:"Certificate of the node, in PEM form. The node then listens at wss://. [$$MPREG_TLS_CERT]"`
-	TLSKey      *string  `placeholder:"FILE" help:"Private key of the certificate. [$$MPREG_TLS_KEY]"`
-	TLSCA       *string  `name:"tls-ca" placeholder:"FILE" help:"The CAs that the node trusts when it dials other nodes, instead of the system's. [$$MPREG_TLS_CA]"`
-	TLSClientCA *string  `placeholder:"FILE" help:"Ask callers and nodes for a certificate of these CAs. [$$MPREG_TLS_CLIENT_CA]"`
-	TokenFile   *string  `placeholder:"FILE" help:"File with the token that the node shows to other nodes, and asks of callers and nodes. [$$MPREG_TOKEN_FILE]"`
-	Access      string   `env:"MPREG_ACCESS" placeholder:"FILE" help:"File that says which callers may do what. [$$${env}]"`
-	Pprof       bool     `help:"Offer profiles of the process at /debug/pprof/, to callers that may call functions."`
-	OpenMetrics bool     `help:"Show /metrics to every program that reaches the node, not only to those that may call functions."`
-	LogFormat   string   `aliases:"log" enum:"text,json" default:"text" placeholder:"FORMAT" help:"How log lines are written: text or json. [${default}]"`
-	LogLevel    level    `default:"info" placeholder:"LEVEL" help:"The least level that is logged: debug, info, warn or error. PUT /log/level changes it while the node runs. [${default}]"`
+	Name        *string  `placeholder:"NAME" help:"Node name, shown in logs, errors and listings. [$$MPREG_NAME]"`
+	ClusterID   *string  `placeholder:"ID" help:"ID of the cluster to join. [$$MPREG_CLUSTER_ID]"`
+	Resources   []string `placeholder:"LOC" help:"Comma-separated locs (labels) that apply to every function on this node. [$$MPREG_RESOURCES]"`
+	Peers       []string `placeholder:"URL" help:"Comma-separated URLs of seed nodes; one is enough. dns+ws://name:port expands to every address of the name. [$$MPREG_PEERS]"`
+	Advertise   []string `xor:"reach" placeholder:"URL" help:"Comma-separated URLs to advertise instead of the listen address, in order of preference. [$$MPREG_ADVERTISED_URLS]"`
+	Unreachable *bool    `xor:"reach" help:"Declare that other nodes cannot dial this one, as behind NAT. They call it over the connections that it opens. [$$MPREG_UNREACHABLE]"`
+	TLSCert     *string  `placeholder:"FILE" help:"PEM certificate for the node. Enables wss://. [$$MPREG_TLS_CERT]"`
+	TLSKey      *string  `placeholder:"FILE" help:"Private key for --tls-cert. [$$MPREG_TLS_KEY]"`
+	TLSCA       *string  `name:"tls-ca" placeholder:"FILE" help:"PEM file of CAs to trust when dialing other nodes, instead of the system roots. [$$MPREG_TLS_CA]"`
+	TLSClientCA *string  `placeholder:"FILE" help:"Require clients and nodes to present a certificate issued by these CAs. [$$MPREG_TLS_CLIENT_CA]"`
+	TokenFile   *string  `placeholder:"FILE" help:"File with the cluster token. The node presents it to other nodes and requires it from clients and nodes. [$$MPREG_TOKEN_FILE]"`
+	Access      string   `env:"MPREG_ACCESS" placeholder:"FILE" help:"Access file with per-caller authorization rules. [$$${env}]"`
+	Pprof       bool     `help:"Serve profiles at /debug/pprof/ to callers that are allowed to call functions."`
+	OpenMetrics bool     `help:"Serve /metrics without authentication."`
+	LogFormat   string   `aliases:"log" enum:"text,json" default:"text" placeholder:"FORMAT" help:"Log format: text or json. [${default}]"`
+	LogLevel    level    `default:"info" placeholder:"LEVEL" help:"Minimum log level: debug, info, warn or error. Change it at run time with PUT /log/level. [${default}]"`
 	format
 }
 
 // Help shows what the flags don't.
 func (*serveCommand) Help() string {
-	return `The node offers the functions that every node has, such as echo. Workers in other languages can connect to it and offer more. To offer functions in Go, write a program that imports the library.
+	return `The node provides the built-in functions, such as echo. Workers in other languages can connect to it and register more. To provide Go functions, write a program that imports the library.
 
-Flags override the environment. A file .env in the current directory counts as part of the environment.
+Once ready, the node prints its URL as the first line of standard output. Logs go to standard error. SIGTERM or SIGINT starts a graceful shutdown; a second signal stops the node immediately.
+
+Flags override environment variables, which are also read from a .env file in the current directory.
 
   mpreg serve
   mpreg serve --port 6748 --name second --peers ws://127.0.0.1:6747`
@@ -75,7 +77,7 @@ func (c *serveCommand) Run(ctx context.Context, std stdio) error {
 		return usageError{errors.New(c.flagNames().Replace(err.Error()))}
 	}
 	if cfg.TokenFile == "" && c.Access == "" && inEnvironment("MPREG_TOKEN") != "" {
-		log.Warn("MPREG_TOKEN is for commands that call a node, and this node asks for no token: give it --token-file, or MPREG_TOKEN_FILE")
+		log.Warn("MPREG_TOKEN only applies to client commands, so this node requires no token; set --token-file or MPREG_TOKEN_FILE to require one")
 	}
 	if err := c.addMetrics(server); err != nil {
 		return err
@@ -139,7 +141,7 @@ func (p *port) UnmarshalText(text []byte) error {
 	if err != nil {
 		var other int64
 		if other, err = strconv.ParseInt(digits, 0, 32); err != nil { // hexadecimal, for example
-			return fmt.Errorf("%q is no port: it looks like %d", text, mpreg.DefaultPort)
+			return fmt.Errorf("invalid port %q: expected a number such as %d", text, mpreg.DefaultPort)
 		}
 		n = int(other)
 	}
@@ -156,7 +158,7 @@ func (l *level) UnmarshalText(text []byte) error {
 		text = text[:len("warn")]
 	}
 	if err := (*slog.Level)(l).UnmarshalText(text); err != nil {
-		return fmt.Errorf("%q is no level: want debug, info, warn or error", text)
+		return fmt.Errorf("invalid log level %q: expected debug, info, warn or error", text)
 	}
 	return nil
 }
@@ -183,7 +185,7 @@ func (c *serveCommand) flagNames() *strings.Replacer {
 	var pairs []string
 	name := func(given bool, flag, field, variable string) {
 		if given {
-			pairs = append(pairs, "Config."+field, flag, ", in the environment "+variable, "")
+			pairs = append(pairs, "Config."+field, flag, " ("+variable+")", "")
 		}
 	}
 	name(c.Host != nil, "--host", "Host", "MPREG_HOST")

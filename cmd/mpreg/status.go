@@ -47,7 +47,7 @@ type seed struct {
 
 // Help shows an example.
 func (*statusCommand) Help() string {
-	return `With -o json the answer has all that the node counts.
+	return `Reports on the node at --url, or the one selected with --node. With -o json, the output includes all of the node's counters.
 
   mpreg status --node trainer-2`
 }
@@ -90,7 +90,7 @@ func (s *status) text() []byte {
 	line("goroutines", strconv.Itoa(s.Goroutines))
 	line("leases", s.Leases.String())
 	for _, function := range slices.Sorted(maps.Keys(s.Ignoring)) {
-		line("ignoring", fmt.Sprintf("%s: %d past their deadline or canceled", function, s.Ignoring[function]))
+		line("ignoring", fmt.Sprintf("%s: %d still running after timeout or cancellation", function, s.Ignoring[function]))
 	}
 	line("members", s.members())
 	return aligned(lines)

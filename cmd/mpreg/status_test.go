@@ -36,8 +36,8 @@ in flight   0
 functions   0
 goroutines  0
 leases      3, 1023 B in memory, 1.5 GiB on disk
-ignoring    cl\x1b[2Jassify: 1 past their deadline or canceled
-ignoring    train: 2 past their deadline or canceled
+ignoring    cl\x1b[2Jassify: 1 still running after timeout or cancellation
+ignoring    train: 2 still running after timeout or cancellation
 `,
 		},
 		"leases in memory": {

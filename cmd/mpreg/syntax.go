@@ -12,8 +12,8 @@ import (
 const requestExample = `{"cmds":[{"name":"a","fun":"echo","args":[1]}]}`
 
 const (
-	noJSON       = "this is no JSON (YAML is none either): a request looks like " + requestExample
-	commaTooMany = "a comma too many: delete the one before this place"
+	noJSON       = "input is not JSON (YAML is not supported); expected a request such as " + requestExample
+	commaTooMany = "extra comma before this position"
 )
 
 // syntaxRule gives the advice for text that is no JSON.
@@ -27,38 +27,38 @@ type syntaxRule struct {
 // syntaxRules are tried in turn. The first rules are about text in quotes, where the
 // characters of the later rules mean nothing.
 var syntaxRules = []syntaxRule{
-	{"in string literal", nil, regexp.MustCompile(`^[\r\n]`), `a text must end in its line: close it with ", or write \n for a line break`},
-	{"in string literal", nil, regexp.MustCompile(`^\t`), `write \t for a tab in a text`},
-	{"in string literal", nil, nil, `write a control character in a text as \u and four hexadecimal digits`},
-	{"in string escape code", nil, nil, `write \\ for a backslash in a text`},
-	{`in \u`, nil, nil, `four hexadecimal digits must follow \u; write \\ for a backslash in a text`},
+	{"in string literal", nil, regexp.MustCompile(`^[\r\n]`), `unterminated string: close it with ", or write \n for a line break`},
+	{"in string literal", nil, regexp.MustCompile(`^\t`), `tab in string: write it as \t`},
+	{"in string literal", nil, nil, `control character in string: write it as \u and four hexadecimal digits`},
+	{"in string escape code", nil, nil, `invalid escape: write \\ for a backslash`},
+	{`in \u`, nil, nil, `\u must be followed by four hexadecimal digits; write \\ for a backslash`},
 
-	{"", nil, regexp.MustCompile(`^(//|/\*|#)`), "JSON has no comments: delete this one"},
+	{"", nil, regexp.MustCompile(`^(//|/\*|#)`), "comments are not allowed"},
 	{"", regexp.MustCompile(`^\s*([^\s{["]|$)`), nil, noJSON},
-	{"", nil, regexp.MustCompile("^['`‘’“”„«»]"), `write texts and names in straight double quotes: "a"`},
-	{"after top-level value", nil, nil, "the JSON has ended before this place: a file has one request, with { } around all of it"},
+	{"", nil, regexp.MustCompile("^['`‘’“”„«»]"), `strings and keys need straight double quotes: "a"`},
+	{"after top-level value", nil, nil, "unexpected data after the request: the file must contain a single JSON object"},
 
 	{"looking for beginning", regexp.MustCompile(`,$`), regexp.MustCompile(`^[]},]`), commaTooMany},
-	{"looking for beginning", nil, regexp.MustCompile(`^,`), "a comma too many: delete this one"},
-	{"looking for beginning of value", regexp.MustCompile(`\[$`), regexp.MustCompile(`^}`), "a ] is missing before this place"},
-	{"looking for beginning of object key", nil, nil, `write names in double quotes: {"name": "a"}`},
-	{"looking for beginning of value", regexp.MustCompile(`:$`), regexp.MustCompile(`^[]}]`), "a value is missing before this place"},
-	{"looking for beginning of value", nil, regexp.MustCompile(`^[+.]`), "a number looks like 0.5, -2 or 1e3"},
-	{"looking for beginning of value", nil, regexp.MustCompile(`^\pL`), "only true, false and null stand without quotes: write other words in double quotes"},
-	{"in literal", nil, nil, "only true, false and null stand without quotes: write other words in double quotes"},
-	{"in numeric literal", nil, nil, "a number looks like 0.5, -2 or 1e3"},
-	{"after decimal point", nil, nil, "a number looks like 0.5, -2 or 1e3"},
-	{"in exponent", nil, nil, "a number looks like 0.5, -2 or 1e3"},
-	{"after object key:value pair", nil, regexp.MustCompile(`^]`), "a } is missing before this place"},
-	{"after array element", nil, regexp.MustCompile(`^}`), "a ] is missing before this place"},
-	{"after array element", nil, regexp.MustCompile(`^:`), "a list has no names: write { } around names and values"},
-	{"after object key:value pair", regexp.MustCompile(`[^\w.]-?0$`), regexp.MustCompile(`^\d`), "a number does not begin with a 0 that other digits follow"},
-	{"after array element", regexp.MustCompile(`[^\w.]-?0$`), regexp.MustCompile(`^\d`), "a number does not begin with a 0 that other digits follow"},
-	{"after object key:value pair", nil, regexp.MustCompile(`^["\w{[-]`), "a comma is missing before this place"},
-	{"after array element", nil, regexp.MustCompile(`^["\w{[-]`), "a comma is missing before this place"},
-	{"after object key:value pair", nil, nil, "a comma or a } is missing before this place"},
-	{"after array element", nil, nil, "a comma or a ] is missing before this place"},
-	{"after object key", nil, nil, "a colon is missing between a name and its value"},
+	{"looking for beginning", nil, regexp.MustCompile(`^,`), "extra comma"},
+	{"looking for beginning of value", regexp.MustCompile(`\[$`), regexp.MustCompile(`^}`), "missing ] before this position"},
+	{"looking for beginning of object key", nil, nil, `keys need double quotes: {"name": "a"}`},
+	{"looking for beginning of value", regexp.MustCompile(`:$`), regexp.MustCompile(`^[]}]`), "missing value before this position"},
+	{"looking for beginning of value", nil, regexp.MustCompile(`^[+.]`), "invalid number: expected a form such as 0.5, -2 or 1e3"},
+	{"looking for beginning of value", nil, regexp.MustCompile(`^\pL`), "unquoted word: everything except true, false and null needs double quotes"},
+	{"in literal", nil, nil, "unquoted word: everything except true, false and null needs double quotes"},
+	{"in numeric literal", nil, nil, "invalid number: expected a form such as 0.5, -2 or 1e3"},
+	{"after decimal point", nil, nil, "invalid number: expected a form such as 0.5, -2 or 1e3"},
+	{"in exponent", nil, nil, "invalid number: expected a form such as 0.5, -2 or 1e3"},
+	{"after object key:value pair", nil, regexp.MustCompile(`^]`), "missing } before this position"},
+	{"after array element", nil, regexp.MustCompile(`^}`), "missing ] before this position"},
+	{"after array element", nil, regexp.MustCompile(`^:`), "key inside an array: use { } for keys and values"},
+	{"after object key:value pair", regexp.MustCompile(`[^\w.]-?0$`), regexp.MustCompile(`^\d`), "numbers must not have leading zeros"},
+	{"after array element", regexp.MustCompile(`[^\w.]-?0$`), regexp.MustCompile(`^\d`), "numbers must not have leading zeros"},
+	{"after object key:value pair", nil, regexp.MustCompile(`^["\w{[-]`), "missing comma before this position"},
+	{"after array element", nil, regexp.MustCompile(`^["\w{[-]`), "missing comma before this position"},
+	{"after object key:value pair", nil, nil, "missing comma or } before this position"},
+	{"after array element", nil, nil, "missing comma or ] before this position"},
+	{"after object key", nil, nil, "missing colon between a key and its value"},
 }
 
 // syntaxAdvice says how to mend text that is no JSON. The error of encoding/json says
@@ -107,5 +107,5 @@ func endAdvice(data []byte) string {
 	}
 	last := open[len(open)-1]
 	line, column := position(data, last+1)
-	return fmt.Sprintf("it ends too soon: the %c at %d:%d is not closed", data[last], line, column)
+	return fmt.Sprintf("unexpected end of input: the %c at %d:%d is not closed", data[last], line, column)
 }

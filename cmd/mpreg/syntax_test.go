@@ -8,18 +8,18 @@ import (
 
 func TestSyntaxAdvice(t *testing.T) {
 	const (
-		comment = "JSON has no comments: delete this one"
-		quotes  = `write texts and names in straight double quotes: "a"`
-		words   = "only true, false and null stand without quotes: write other words in double quotes"
-		number  = "a number looks like 0.5, -2 or 1e3"
-		zero    = "a number does not begin with a 0 that other digits follow"
-		comma   = "a comma is missing before this place"
+		comment = "comments are not allowed"
+		quotes  = `strings and keys need straight double quotes: "a"`
+		words   = "unquoted word: everything except true, false and null needs double quotes"
+		number  = "invalid number: expected a form such as 0.5, -2 or 1e3"
+		zero    = "numbers must not have leading zeros"
+		comma   = "missing comma before this position"
 	)
 	for text, want := range map[string]string{
 		"{\"a\":[1,\n]}":         commaTooMany,
 		`{"a":1,}`:               commaTooMany,
 		`[1,,2]`:                 commaTooMany,
-		`[,1]`:                   "a comma too many: delete this one",
+		`[,1]`:                   "extra comma",
 		"// first\n{}":           comment,
 		"# first\n{}":            comment,
 		"{ // first\n}":          comment,
@@ -33,7 +33,7 @@ func TestSyntaxAdvice(t *testing.T) {
 		"- name: a":              noJSON,
 		"name: a":                noJSON,
 		"true: a":                noJSON,
-		`{a:1}`:                  `write names in double quotes: {"name": "a"}`,
+		`{a:1}`:                  `keys need double quotes: {"name": "a"}`,
 		`{"a":True}`:             words,
 		`{"a":nil}`:              words,
 		`{"a":é}`:                words,
@@ -44,32 +44,32 @@ func TestSyntaxAdvice(t *testing.T) {
 		`{"a":1ex}`:              number,
 		`{"a":012}`:              zero,
 		`[-01]`:                  zero,
-		`{"a":}`:                 "a value is missing before this place",
+		`{"a":}`:                 "missing value before this position",
 		`{"a":1 "b":2}`:          comma,
 		`[{} {}]`:                comma,
 		`[10 2]`:                 comma,
-		`[{"a":1]`:               "a } is missing before this place",
-		`{"a":[1}`:               "a ] is missing before this place",
-		`["a":1]`:                "a list has no names: write { } around names and values",
-		`{"a"=1}`:                "a colon is missing between a name and its value",
-		`"cmds":[]`:              "the JSON has ended before this place: a file has one request, with { } around all of it",
-		`{}{}`:                   "the JSON has ended before this place: a file has one request, with { } around all of it",
-		`{"a":"C:\dir"}`:         `write \\ for a backslash in a text`,
-		`{"a":"it\'s"}`:          `write \\ for a backslash in a text`,
-		`{"a":"C:\user"}`:        `four hexadecimal digits must follow \u; write \\ for a backslash in a text`,
-		"{\"a\":\"b\n\"}":        `a text must end in its line: close it with ", or write \n for a line break`,
-		"{\"a\":\"b\t\"}":        `write \t for a tab in a text`,
-		"{\"a\":\"b\x01\"}":      `write a control character in a text as \u and four hexadecimal digits`,
-		`{"a":1;}`:               "a comma or a } is missing before this place",
-		`[1;2]`:                  "a comma or a ] is missing before this place",
-		"{\"a\":[1,\n {\"b\":1}": "it ends too soon: the [ at 1:6 is not closed",
-		`{"a":[tru`:              "it ends too soon: the [ at 1:6 is not closed",
-		`{"a":-`:                 "it ends too soon: the { at 1:1 is not closed",
+		`[{"a":1]`:               "missing } before this position",
+		`{"a":[1}`:               "missing ] before this position",
+		`["a":1]`:                "key inside an array: use { } for keys and values",
+		`{"a"=1}`:                "missing colon between a key and its value",
+		`"cmds":[]`:              "unexpected data after the request: the file must contain a single JSON object",
+		`{}{}`:                   "unexpected data after the request: the file must contain a single JSON object",
+		`{"a":"C:\dir"}`:         `invalid escape: write \\ for a backslash`,
+		`{"a":"it\'s"}`:          `invalid escape: write \\ for a backslash`,
+		`{"a":"C:\user"}`:        `\u must be followed by four hexadecimal digits; write \\ for a backslash`,
+		"{\"a\":\"b\n\"}":        `unterminated string: close it with ", or write \n for a line break`,
+		"{\"a\":\"b\t\"}":        `tab in string: write it as \t`,
+		"{\"a\":\"b\x01\"}":      `control character in string: write it as \u and four hexadecimal digits`,
+		`{"a":1;}`:               "missing comma or } before this position",
+		`[1;2]`:                  "missing comma or ] before this position",
+		"{\"a\":[1,\n {\"b\":1}": "unexpected end of input: the [ at 1:6 is not closed",
+		`{"a":[tru`:              "unexpected end of input: the [ at 1:6 is not closed",
+		`{"a":-`:                 "unexpected end of input: the { at 1:1 is not closed",
 		`{"a":tr ue}`:            words,
 		`{"a":- 1}`:              number,
 		"tru":                    noJSON,
-		"{\"a\":\n \"[\\\"":      `it ends too soon: the " at 2:2 is not closed`,
-		`{"a":[[],"\"`:           `it ends too soon: the " at 1:10 is not closed`,
+		"{\"a\":\n \"[\\\"":      `unexpected end of input: the " at 2:2 is not closed`,
+		`{"a":[[],"\"`:           `unexpected end of input: the " at 1:10 is not closed`,
 	} {
 		var value json.RawMessage
 		syntax, ok := errors.AsType[*json.SyntaxError](json.Unmarshal([]byte(text), &value))

@@ -17,11 +17,11 @@ import (
 
 // target is the node to call, how long to wait, and how to print the answer.
 type target struct {
-	URL     string  `default:"${url}" env:"MPREG_URL" placeholder:"URL" help:"URL of a node of the cluster; several, separated by commas, are tried in turn. [${default}, $$${env}]"`
-	Context string  `env:"MPREG_CONTEXT" placeholder:"NAME" help:"Take URL, token and certificates from this context; see mpreg context. [$$${env}]"`
-	Node    string  `placeholder:"NODE" help:"Id or name of the node that must execute the call; --url only says which node to connect to."`
-	Timeout timeout `placeholder:"TIME" help:"Give up after this time, such as 1.5s or 2m; 0 is never. If no node listens, a call gives up after 2s at most. [0]"`
-	Output  string  `short:"o" enum:"text,json" default:"text" placeholder:"FORMAT" help:"text, for people: strings without quotes, and lists and objects indented; or json, for programs: byte for byte what was returned, and errors as JSON. [${default}]"`
+	URL     string  `default:"${url}" env:"MPREG_URL" placeholder:"URL" help:"Node URL, or a comma-separated list to try in turn. [${default}, $$${env}]"`
+	Context string  `env:"MPREG_CONTEXT" placeholder:"NAME" help:"Use the URL and credentials of this saved context; see mpreg context. [$$${env}]"`
+	Node    string  `placeholder:"NODE" help:"Name or ID of the node that must run the call. --url only selects the node to connect to."`
+	Timeout timeout `placeholder:"TIME" help:"Timeout, such as 1.5s or 2m; 0 means none. If no node is listening, a call fails within 2s. [0]"`
+	Output  string  `short:"o" enum:"text,json" default:"text" placeholder:"FORMAT" help:"Output format: text (unquoted strings, indented arrays and objects) or json (the exact result, and errors as JSON). [${default}]"`
 
 	credentials
 
@@ -41,9 +41,9 @@ func (t *timeout) UnmarshalText(text []byte) error {
 	d, err := time.ParseDuration(strings.Join(strings.Fields(value), "")) // 1m 30s
 	switch {
 	case err != nil:
-		return fmt.Errorf("want a time such as 1.5s or 2m, got %q", value)
+		return fmt.Errorf("invalid duration %q: expected a value such as 1.5s or 2m", value)
 	case d < 0:
-		return fmt.Errorf("want a time that is not negative, got %s", value)
+		return fmt.Errorf("invalid duration %s: must not be negative", value)
 	}
 	*t = timeout(d)
 	return nil

@@ -31,8 +31,8 @@ func TestToken(t *testing.T) {
 		t.Errorf("a call with a token: %+v", got)
 	}
 	for hint, flags := range map[string][]string{
-		"give a token with --token or MPREG_TOKEN":              nil,
-		"is the token of --token or MPREG_TOKEN the right one?": {"--token", "guess"},
+		"provide a token with --token or MPREG_TOKEN": nil,
+		"check the token in --token or MPREG_TOKEN":   {"--token", "guess"},
 	} {
 		args := append([]string{"call", "--url", url, "-o", "json", "echo", "1"}, flags...)
 		got := parseFailure(t, exitNotExecuted, execute(t.Context(), "", args...))
@@ -73,7 +73,7 @@ func TestCA(t *testing.T) {
 		t.Errorf("a call with --ca: %+v", got)
 	}
 	refused := parseFailure(t, exitNotExecuted, execute(t.Context(), "", "call", "--url", url, "-o", "json", "echo", "1"))
-	if hint := "--ca or MPREG_CA names a file with the CA to trust"; refused.Error.Name != "unavailable" || refused.Error.Hint != hint {
+	if hint := "pass the cluster's CA certificate with --ca or MPREG_CA"; refused.Error.Name != "unavailable" || refused.Error.Hint != hint {
 		t.Errorf("without a CA: %+v, want unavailable and the hint %q", refused, hint)
 	}
 
@@ -88,9 +88,9 @@ func TestCAUnreadable(t *testing.T) {
 	if err := os.WriteFile(file, []byte("no certificate"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	const named = "mpreg: --ca, in the environment MPREG_CA or MPREG_TLS_CA: "
+	const named = "mpreg: --ca (MPREG_CA or MPREG_TLS_CA): "
 	for name, want := range map[string]string{
-		file:             named + file + " has no certificate in PEM form\n",
+		file:             named + file + " contains no PEM certificate\n",
 		file + "missing": named + "open " + file + "missing: ",
 	} {
 		got := execute(t.Context(), "", "call", "--ca", name, "echo", "1")
@@ -101,7 +101,7 @@ func TestCAUnreadable(t *testing.T) {
 }
 
 func TestBadURL(t *testing.T) {
-	const hint = "--url or MPREG_URL names the node, --token or MPREG_TOKEN the token"
+	const hint = "check the URL (--url or MPREG_URL) and the token (--token or MPREG_TOKEN)"
 	for _, url := range []string{"http://127.0.0.1:6747", "127.0.0.1:6747", "ws://", "ws://user:secret@127.0.0.1:6747"} {
 		got := parseFailure(t, exitUsage, execute(t.Context(), "", "call", "-o", "json", "--url", url, "echo", "1"))
 		if got.Error.Name != "invalid_argument" || got.Error.Details.Executed != "no" || got.Error.Hint != hint {
@@ -147,7 +147,7 @@ func TestCallWithoutNode(t *testing.T) {
 		if f.Error.Name != "unavailable" || f.Error.Details.Executed != "no" || !strings.Contains(got.err, "refused") {
 			t.Errorf("%q: %s\nwant unavailable, not executed, connection refused", flags, got.err)
 		}
-		if want := "is a node listening at " + url + "? --url or MPREG_URL names another"; f.Error.Hint != want {
+		if want := "check that a node is listening at " + url + ", or set --url or MPREG_URL"; f.Error.Hint != want {
 			t.Errorf("%q: hint %q, want %q", flags, f.Error.Hint, want)
 		}
 	}

@@ -10,17 +10,17 @@ import (
 )
 
 type tokenCommand struct {
-	File string `arg:"" optional:"" help:"A new file for the token. The output is then the variable that names the file."`
+	File string `arg:"" optional:"" help:"Write the token to this new file and print the environment variable that points to it."`
 	format
 }
 
 // Help shows how the output is used.
 func (*tokenCommand) Help() string {
-	return `For a cluster whose nodes all ask for one token:
+	return `To create a token shared by all nodes of a cluster:
 
   mpreg token cluster.token >> .env
 
-Without FILE the token itself is printed, and its hash on standard error.`
+Without a file, the token is printed to standard output and its hash to standard error.`
 }
 
 // Run makes a token.
@@ -43,7 +43,7 @@ func (c *tokenCommand) Run(std stdio) error {
 func writeNew(name string, data []byte) error {
 	file, err := os.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
 	if errors.Is(err, fs.ErrExist) {
-		return fmt.Errorf("%s exists, and nodes may use it: remove it first, or name another file", name)
+		return fmt.Errorf("%s already exists and may be in use; choose another file, or remove it first", name)
 	}
 	if err != nil {
 		return err

@@ -16,17 +16,17 @@ import (
 )
 
 type topCommand struct {
-	Interval timeout `short:"i" default:"2s" placeholder:"TIME" help:"Time from one look to the next. [${default}]"`
-	Count    uint    `short:"c" placeholder:"N" help:"Print this many tables, one below the other, and end."`
+	Interval timeout `short:"i" default:"2s" placeholder:"TIME" help:"Refresh interval. [${default}]"`
+	Count    uint    `short:"c" placeholder:"N" help:"Print this many samples and exit."`
 	Sort     string  `enum:"calls,errors,time,name" default:"calls" placeholder:"BY" help:"Sort by calls, errors, time or name. [${default}]"`
 	target
 }
 
 // Help shows what the flags don't.
 func (*topCommand) Help() string {
-	return `The figures are those since the last look. A call counts at the node where it ran, unless every node has its function, as echo. Times are exact to a factor of two. Nodes that need a look come first, and --node shows one node alone.
+	return `Figures cover the time since the previous sample. Calls are counted on the node that ran them; calls to built-in functions such as echo are not counted. Latencies are accurate to within a factor of two. Unhealthy nodes are listed first. Use --node to show a single node.
 
-On a terminal the keys c, e, t and n sort, and q ends the command. A pipe gets a table for each look, or a line of JSON.
+On a terminal, press c, e, t or n to sort and q to quit. When output is redirected, each sample is printed as a table, or as one line with -o json.
 
   mpreg top
   mpreg top --count 1 -o json | jq '.functions[0]'`
@@ -60,7 +60,7 @@ func (c *topCommand) Run(ctx context.Context, std stdio) error {
 		case err != nil && c.Count > 0:
 			return c.failed(err, false)
 		case err != nil:
-			c.warn(std.err, "no answer, trying again: "+printable(err.Error()))
+			c.warn(std.err, "no response, retrying: "+printable(err.Error()))
 		default:
 			o.sort(c.Sort)
 			if err := c.print(std.out, o, plainPicture(o.picture(unbounded, unbounded))+"\n"); err != nil {
@@ -104,7 +104,7 @@ func (c *topCommand) live(ctx context.Context, std stdio, s *survey, shown *over
 	for {
 		foot := faint.of("sorted by " + c.Sort + " · c calls  e errors  t time  n name · q quit")
 		if failure != nil {
-			foot = red.of("no answer since " + shown.Time.Format(time.TimeOnly) + ", trying again: " + failure.Error())
+			foot = red.of("no response since " + shown.Time.Format(time.TimeOnly) + ", retrying: " + failure.Error())
 		}
 		shown.sort(c.Sort)
 		columns, rows := d.size()
@@ -187,7 +187,7 @@ var (
 // picture returns a summary, the nodes and the functions. If both tables are long, each gets half of the rows.
 func (o *overview) picture(columns, rows int) []row {
 	states := make(map[string]int)
-	nodes := []row{titles("NODE", "STATE", "REQUESTS", "LINKS", "CALLS/S", "ERRORS/S", "P50", "P99", "")}
+	nodes := []row{titles("NODE", "STATE", "REQUESTS", "CONNS", "CALLS/S", "ERRORS/S", "P50", "P99", "")}
 	for _, n := range o.Nodes {
 		states[n.State]++
 		figures := append(row{plain.of(strconv.Itoa(n.InFlight)), plain.of(strconv.Itoa(n.Links))}, n.figures()...)

@@ -38,7 +38,7 @@ func TestOverview(t *testing.T) {
 	o.sort("calls")
 	want := `shop · 3 alive, 1 dead · 70 calls/s, 1.5 errors/s · 03:00:00
 
-NODE   STATE  REQUESTS  LINKS  CALLS/S  ERRORS/S    P50    P99
+NODE   STATE  REQUESTS  CONNS  CALLS/S  ERRORS/S    P50    P99
 carla  dead          -      -        -         -      -      -
 dora   alive         -      -        -         -      -      -  no link
 bert   alive         2      5       50         0  768µs  1.0ms

@@ -11,7 +11,7 @@ type versionCommand struct{ format }
 
 // Help shows an example.
 func (*versionCommand) Help() string {
-	return `This is the version of the command. mpreg doctor shows that of a node.
+	return `This prints the version of the CLI. Use mpreg doctor to see a node's version.
 
   mpreg version -o json`
 }

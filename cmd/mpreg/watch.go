@@ -11,13 +11,13 @@ import (
 )
 
 type watchCommand struct {
-	Interval timeout `short:"i" default:"1s" placeholder:"TIME" help:"Time from one look to the next; what comes and goes between two looks is not seen. [${default}]"`
+	Interval timeout `short:"i" default:"1s" placeholder:"TIME" help:"Polling interval. Changes that are undone between two polls are missed. [${default}]"`
 	target
 }
 
 // Help shows what the flags don't.
 func (*watchCommand) Help() string {
-	return `The first lines tell what is here already; then a line follows for each node and function that came, changed or is gone. A function is gone when no node offers it any more. While no node answers, the command tries again. SIGINT ends it with status 0.
+	return `Existing nodes and functions are printed first, with the event "here". After that, each line reports one that was added ("came"), updated ("changed") or removed ("gone"). A function is removed when its last provider is. If no node responds, the command keeps retrying. SIGINT stops it with exit status 0.
 
   mpreg watch
   mpreg watch -o json | jq 'select(.event == "gone")'`
@@ -53,12 +53,12 @@ func (c *watchCommand) Run(ctx context.Context, std stdio) error {
 			return nil
 		case err != nil:
 			if !blind {
-				c.warn(std.err, "no answer, trying again: "+printable(err.Error()))
+				c.warn(std.err, "no response, retrying: "+printable(err.Error()))
 			}
 			blind = true
 			continue
 		case blind:
-			c.warn(std.err, "the cluster answers again")
+			c.warn(std.err, "the cluster is responding again")
 			blind = false
 		}
 		if err := c.tell(std, "", changes(members, now)); err != nil {

@@ -115,11 +115,11 @@ func TestWatchThroughOutage(t *testing.T) {
 		defer problems.mu.Unlock()
 		return strings.Count(problems.text.String(), text)
 	}
-	eventually(t, "a warning", func() bool { return warned("no answer, trying again") == 1 })
+	eventually(t, "a warning", func() bool { return warned("no response, retrying") == 1 })
 	_, stop = serve(t, append(flags, "--name", "new")...)
 	eventually(t, "the next node", func() bool { return out.has("came", "new") && out.has("gone", "old") })
 	cancel()
-	if status := <-ended; status != exitOK || warned("no answer, trying again") != 1 || warned("answers again") != 1 {
+	if status := <-ended; status != exitOK || warned("no response, retrying") != 1 || warned("responding again") != 1 {
 		t.Errorf("status %d, and on standard error:\n%s", status, &problems.text)
 	}
 	stop()

@@ -96,7 +96,7 @@ func (w *waterfall) picture(now time.Time, columns, rows int) []row {
 		counts[e.Kind]++
 	}
 	shown := notable(steps, max(rows-2, 1))
-	lines := []row{titles("COMMAND", "FUNCTION", "NODE", "", "TOOK", "RESULT")}
+	lines := []row{titles("COMMAND", "FUNCTION", "NODE", "", "TIME", "RESULT")}
 	for _, e := range shown {
 		result, colour := plain.of(byteSize(int64(e.Bytes))), cyan
 		switch e.Kind {

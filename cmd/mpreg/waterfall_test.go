@@ -38,7 +38,7 @@ func TestWaterfall(t *testing.T) {
 	note("load", mpreg.CommandFinished, 0, 100)
 	note("train", mpreg.CommandStarted, 100, 100)
 	note("check", mpreg.CommandFailed, 200, 201)
-	want := `COMMAND  FUNCTION  NODE                                     TOOK   RESULT
+	want := `COMMAND  FUNCTION  NODE                                     TIME   RESULT
 load     f         anna  ▆▆▆▆▆▆▆▆                          100ms  2.0 KiB
 train    f         anna          ▆▆▆▆▆▆▆▆▆▆▆▆▆▆▆▆▆▆▆▆▆▆▆▆  300ms  running
 check    f         anna                  ▆                 1.0ms   failed
