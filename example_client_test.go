@@ -85,7 +85,7 @@ func ExampleKwargs() {
 	// Output:
 	// "digits: rate 0.1, 3 epochs" <nil>
 	// "digits: rate 0, 0 epochs" <nil>
-	// mpreg: invalid_argument: the keyword arguments are not valid: rate breaks the rule "lte=1" (function "train", node "node-1", not executed)
+	// mpreg: invalid_argument: invalid keyword arguments: rate fails rule "lte=1" (function "train", node "node-1", not executed)
 }
 
 // Locs label the data or devices that a function runs against. A call is routed to the
@@ -195,6 +195,21 @@ func ExampleErrorf() {
 	// Output:
 	// true
 	// mpreg: code 2001: there is no tea left (function "order", node "node-1", executed)
+}
+
+// Errorf wraps errors with %w. A wrapped mpreg error does not repeat the "mpreg:" prefix, nor its
+// code if that is the same.
+func ExampleErrorf_wrap() {
+	cause := mpreg.Errorf(mpreg.Unavailable, "database is down")
+
+	fmt.Println(mpreg.Errorf(mpreg.Unavailable, "loading order: %w", cause))
+	err := mpreg.Errorf(2001, "loading order: %w", cause)
+	fmt.Println(err)
+	fmt.Println(errors.Is(err, cause))
+	// Output:
+	// mpreg: unavailable: loading order: database is down
+	// mpreg: code 2001: loading order: unavailable: database is down
+	// true
 }
 
 // fibonacci is a stream, because it returns an iter.Seq2[T, error].

@@ -209,7 +209,7 @@ func ExampleServer_HTTP() {
 	// Output:
 	// /readyz: 200 ok
 	// /node/healthz: 200 ok
-	// /mpreg: 426 this is an mpreg node: connect with a websocket
+	// /mpreg: 426 this is an mpreg node: connect with a WebSocket client
 }
 
 // The worker processes start when the node starts serving.
