@@ -1,18 +1,20 @@
-// Package access lets a file decide which callers may do what at a node:
+// Package access authenticates and authorizes a node's callers according to a TOML access file:
 //
 //	[[caller]]
 //	name = "billing"
-//	token = "sha256:…"             # mpreg token prints it
-//	call = ["invoice.*", "echo"]   # denied unless it stands here
+//	token = "sha256:…"             # printed by mpreg token
+//	call = ["invoice.*", "echo"]   # all other functions are denied
 //
-// The node then decides about every call that enters the cluster at it, whichever node runs the
-// function:
+// A node that uses the file authorizes every call that enters the cluster through it, wherever
+// the function runs:
 //
 //	file, err := access.Open("access.toml")
+//	...
 //	server, err := mpreg.NewServer(cfg, file.Options(nil)...)
 //
-// docs/guides/authorization.md has all settings of the file. Only programs that import this package carry its
-// libraries.
+// See docs/guides/authorization.md for the file format. [JWT] and [Certificate] are
+// authenticators for programs that do not use a file. This package is separate from mpreg so
+// that only programs that import it link the TOML and JWT libraries.
 package access
 
 import (
@@ -23,12 +25,14 @@ import (
 	"github.com/mpreg/mpreg/internal/textfile"
 )
 
-// File is an access file. It is read again when it has changed.
+// A File is an access file. It is reloaded when it changes; while it is invalid, the previous
+// version stays in effect. A File is safe for concurrent use.
 type File struct {
 	source *textfile.Source[*policy]
 }
 
-// Open reads an access file. The error says what is wrong in it, and where.
+// Open loads the named access file. If the file is invalid, the error identifies the line or
+// entry.
 func Open(name string) (*File, error) {
 	source, err := textfile.Open(func() (*policy, error) { return read(name) }, name)
 	if err != nil {
@@ -37,15 +41,16 @@ func Open(name string) (*File, error) {
 	return &File{source}, nil
 }
 
-// Check says whether a caller may call a function that is offered with some locs, and why. It
-// leaves out the caller's rate.
+// Check reports whether caller may call a function that is registered with locs, and why. It
+// ignores rate limits.
 func (f *File) Check(caller, function string, locs ...string) (allowed bool, why string) {
 	v := f.source.Latest(slog.Default()).decide(caller, function, locs)
 	return v.allowed, v.reason()
 }
 
-// Options returns the options of a node that follows the file. The log gets a line for each refusal
-// and for each call that the file wants to know of; nil means [slog.Default].
+// Options returns the server options that enforce f: an authenticator, an entry authorizer, a
+// drain authorizer and an interceptor. Denied calls, and allowed calls that match the file's
+// audit patterns, are logged to log. A nil log means [slog.Default].
 func (f *File) Options(log *slog.Logger) []mpreg.ServerOption {
 	if log == nil {
 		log = slog.Default()

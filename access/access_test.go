@@ -65,7 +65,8 @@ certificate = "CN=watch"
 call = ["mpreg.*", "mpreg.requests"]
 `
 
-// TestDecide: only what an entry allows is allowed, and the reason names the entry.
+// TestDecide checks that only what an entry allows is allowed, and that the reason names the
+// entry.
 func TestDecide(t *testing.T) {
 	p, err := read(file(t, fmt.Sprintf(example, hashOf("b"), hashOf("old"), hashOf("new"))))
 	testkit.Must(t, err)
@@ -88,7 +89,7 @@ func TestDecide(t *testing.T) {
 		{"status", "mpreg.status", nil, true, `"status" may call mpreg.*`},
 		{"status", "mpreg.requests", nil, false, `the call list of "status" must name it explicitly`},
 		{"watch", "mpreg.requests", nil, true, `"watch" may call mpreg.requests`},
-		{"", "echo", nil, false, `is called ""`},
+		{"", "echo", nil, false, `caller "" is not in the access file`},
 	} {
 		if got := p.decide(row.name, row.function, row.locs); got.allowed != row.allowed || !strings.Contains(got.reason(), row.why) {
 			t.Errorf("%s calls %s at %q: %+v, want %+v", row.name, row.function, row.locs, got, row)
@@ -129,22 +130,22 @@ func TestIdentify(t *testing.T) {
 	}
 }
 
-// TestFilesThatCantWork: the error says where, and does not repeat a secret.
+// TestFilesThatCantWork checks that errors locate the problem and never quote a secret.
 func TestFilesThatCantWork(t *testing.T) {
 	entry := "[[caller]]\nname = \"a\"\n"
 	for text, want := range map[string]string{
 		"[[caller]]\ntoken = \"x\"":                                     "name is required",
-		entry:                                                           "no token, certificate or claims",
+		entry:                                                           "one of token, certificate or claims is required",
 		entry + "token = \"secret\"":                                    "mpreg token generates a token and its hash",
 		entry + "token = 7":                                             "mpreg token generates a token and its hash",
-		entry + "certificate = \"*\"":                                   "may be any",
+		entry + "certificate = \"*\"":                                   "matches every certificate",
 		entry + "certificate = \"a\"\ncal = [\"x\"]":                    "line 4: unknown setting caller.cal",
 		entry + "certificate = \"a\"\nrate = \"secret\"":                "line 4",
 		entry + "certificate = \"a\"\nrate = -1":                        "must not be negative",
 		entry + "certificate = \"a\"\n" + entry + "certificate = \"b\"": "duplicate caller name",
-		entry + "claims = {sub = \"a\"}":                                "say in [jwt]",
+		entry + "claims = {sub = \"a\"}":                                "require a [jwt] table",
 		"token = \"secret":                                              "line 1",
-		"[jwt]\nissuer = \"a\"":                                         "all three",
+		"[jwt]\nissuer = \"a\"":                                         "are all required",
 	} {
 		if _, err := read(file(t, text)); err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "secret") {
 			t.Errorf("%s\nwant %q, got %v", text, want, err)
@@ -167,8 +168,8 @@ func TestMatches(t *testing.T) {
 	}
 }
 
-// TestJWT: a token is accepted if a key of its algorithm has signed it for this audience, by
-// this issuer, and it has not expired.
+// TestJWT checks that a token needs a valid signature, the right issuer and audience, and an
+// expiry in the future.
 func TestJWT(t *testing.T) {
 	secret := []byte("a secret of thirty-two bytes....")
 	rsaKey, err := rsa.GenerateKey(rand.Reader, 2048)
@@ -235,8 +236,8 @@ func TestJWT(t *testing.T) {
 	}
 }
 
-// TestKeysChange: a token that a new key has signed is accepted as soon as the file has that key, and
-// tokens of the earlier key are not.
+// TestKeysChange checks key rotation: the new key is accepted once it is in the file, and the
+// old one no longer is.
 func TestKeysChange(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		dir := t.TempDir()

@@ -10,8 +10,8 @@ import (
 	"github.com/mpreg/mpreg"
 )
 
-// audit writes what callers did to the log. A caller could have it write at will, so that it leaves
-// lines out above a rate, and says how many.
+// audit writes the audit log. It is rate-limited so that callers cannot flood the log, and
+// reports how many records it dropped.
 type audit struct {
 	log  *slog.Logger
 	room *limits.Limiter

@@ -9,10 +9,14 @@ import (
 	"github.com/mpreg/mpreg"
 )
 
-// JWT returns an authenticator for tokens of a login service: JWTs of this issuer for this audience.
-// keys names a file with a JWKS, or with public keys in PEM form. identity gives the holder of some
-// claims its identity; the link needs another token when the JWT expires. Together with others it is for
-// [mpreg.AnyOf].
+// JWT returns an authenticator that accepts JSON Web Tokens with the given issuer and audience.
+// keys names a file that holds a JWKS or PEM-encoded public keys, and is reloaded when it
+// changes. JWT returns an error if issuedBy, audience or keys is empty, or if the file is
+// invalid.
+//
+// identity maps the claims of a valid token to the caller's identity, or rejects the caller
+// with an error. Unless it sets [mpreg.Identity.Expires], the connection needs a new token when
+// the JWT expires. Use [mpreg.AnyOf] to combine the authenticator with others.
 func JWT(issuedBy, audience, keys string, identity func(claims map[string]any) (mpreg.Identity, error)) (mpreg.Authenticator, error) {
 	reader, err := (&issuer{Issuer: issuedBy, Audience: audience, Keys: keys}).reader(".")
 	if err != nil {
@@ -31,9 +35,10 @@ func JWT(issuedBy, audience, keys string, identity func(claims map[string]any) (
 	}, nil
 }
 
-// Certificate returns an authenticator that gives the holder of a certificate this identity. name is a
-// host name of the certificate, such as *.example.com, or CN=billing. The node has to ask for
-// certificates, as [mpreg.TLSFiles].ClientCA has it do.
+// Certificate returns an authenticator that grants identity to callers with a verified client
+// certificate that matches name. name is a DNS name pattern such as *.example.com, or a common
+// name such as CN=billing. The node must request client certificates, for example by setting
+// [mpreg.TLSFiles.ClientCA].
 func Certificate(name string, identity mpreg.Identity) mpreg.Authenticator {
 	return func(_ context.Context, c mpreg.Credentials) (mpreg.Identity, error) {
 		if c.TLS == nil || len(c.TLS.VerifiedChains) == 0 {

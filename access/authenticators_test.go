@@ -17,7 +17,7 @@ import (
 	"github.com/mpreg/mpreg/internal/testkit"
 )
 
-// TestAnyOf: a node knows callers by a token, a certificate or a JWT.
+// TestAnyOf authenticates callers by token, certificate and JWT on one node.
 func TestAnyOf(t *testing.T) {
 	ca := testkit.NewCA(t)
 	cert, key := ca.Issue("node")

@@ -8,7 +8,7 @@ import (
 	"github.com/mpreg/mpreg/access"
 )
 
-// A node follows an access file.
+// This example creates a node that enforces an access file.
 func Example() {
 	if err := serve(); err != nil {
 		fmt.Println(err)

@@ -14,14 +14,14 @@ import (
 	"github.com/mpreg/mpreg/internal/textfile"
 )
 
-// document is an access file as it is written.
+// document is the TOML structure of an access file.
 type document struct {
 	Audit  []string `toml:"audit"`
 	Caller []caller `toml:"caller"`
 	JWT    *issuer  `toml:"jwt"`
 }
 
-// caller is an entry: how a caller is known, and what it may do.
+// caller is one [[caller]] entry: its credentials and permissions.
 type caller struct {
 	Name        string            `toml:"name"`
 	Token       any               `toml:"token"` // one or more
@@ -38,10 +38,10 @@ type caller struct {
 	tokens []hash
 }
 
-// hash is the SHA-256 of a token. Tokens are long and random, so that their hashes need no salt.
+// hash is the SHA-256 of a token. Tokens are long and random, so no salt is needed.
 type hash [sha256.Size]byte
 
-// read returns the policy of a file.
+// read loads the policy from the named file.
 func read(name string) (*policy, error) {
 	text, err := textfile.Read(name)
 	if err != nil {
@@ -73,8 +73,8 @@ func read(name string) (*policy, error) {
 	return p, nil
 }
 
-// explained says where a file is wrong. The errors of the library quote the file, and secrets
-// with it.
+// explained reduces a TOML error to its position and cause. The library's errors quote the
+// file, which may contain secrets.
 func explained(err error) error {
 	if unknown, ok := errors.AsType[*toml.StrictMissingError](err); ok {
 		first := unknown.Errors[0]
@@ -88,7 +88,7 @@ func explained(err error) error {
 	return err
 }
 
-// add checks an entry, and takes it in.
+// add validates c and adds it to p.
 func (p *policy) add(c *caller) error {
 	if c.Name == "" {
 		return errors.New("name is required")

@@ -14,28 +14,27 @@ import (
 	"github.com/mpreg/mpreg/codec"
 )
 
-// recheck is how long a token or certificate counts before the node looks again whether the file
-// still has it.
+// recheck is how often a connection's credentials are checked against the current file.
 const recheck = 30 * time.Second
 
-// guard has a node follow an access file.
+// guard enforces an access file on one node.
 type guard struct {
 	file  *File
 	audit *audit
 	log   *slog.Logger
 
 	mu    sync.Mutex
-	rates map[string]*rate // by the names of callers
+	rates map[string]*rate // by caller name
 }
 
-// rate is how fast a caller calls. It outlives a change of the file that leaves the numbers.
+// rate is a caller's rate limiter. It survives reloads that do not change its settings.
 type rate struct {
 	*limits.Limiter
 	perSecond float64
 	burst     int
 }
 
-// authenticate is the Authenticator of the node.
+// authenticate is the node's [mpreg.Authenticator].
 func (g *guard) authenticate(_ context.Context, c mpreg.Credentials) (mpreg.Identity, error) {
 	var certificate *x509.Certificate
 	if c.TLS != nil && len(c.TLS.VerifiedChains) > 0 {
@@ -52,7 +51,7 @@ func (g *guard) authenticate(_ context.Context, c mpreg.Credentials) (mpreg.Iden
 	return identity, nil
 }
 
-// authorize is the Authorizer of the node for calls that enter the cluster here.
+// authorize is the node's entry authorizer.
 func (g *guard) authorize(ctx context.Context, inv *mpreg.Invocation) error {
 	info := mpreg.InfoFromContext(ctx)
 	name, p := info.Identity.Name, g.file.source.Latest(g.log)
@@ -77,8 +76,8 @@ func (g *guard) authorize(ctx context.Context, inv *mpreg.Invocation) error {
 	return nil
 }
 
-// mayDrain decides whether a caller may stop this node. The call may have entered the cluster at a node
-// with another file, or with none.
+// mayDrain is the node's drain authorizer. The call may have entered the cluster through a node
+// with a different access file, or none.
 func (g *guard) mayDrain(ctx context.Context, inv *mpreg.Invocation) error {
 	info := mpreg.InfoFromContext(ctx)
 	v := g.file.source.Latest(g.log).decide(info.Identity.Name, inv.Function, inv.OfferLocs)
@@ -89,7 +88,7 @@ func (g *guard) mayDrain(ctx context.Context, inv *mpreg.Invocation) error {
 	return nil
 }
 
-// withinRate counts a call, and reports whether the caller's rate has room for it.
+// withinRate counts a call and reports whether it is within the caller's rate limit.
 func (g *guard) withinRate(c *caller) bool {
 	if c.Rate == 0 {
 		return true
@@ -105,11 +104,11 @@ func (g *guard) withinRate(c *caller) bool {
 	return r.Allow()
 }
 
-// mayDescribe says whether a caller may see the description of a function: it may if it may call it.
+// mayDescribe lets a caller describe only the functions that it may call.
 func (p *policy) mayDescribe(name string, args []mpreg.Value) verdict {
 	var function string
 	if len(args) != 1 || args[0].Decode(&function) != nil {
-		return lookup // the function will refuse these arguments
+		return lookup // the function will reject these arguments
 	}
 	if firstMatch(p.byName[name].Call, function) == "" {
 		return verdict{why: p.decide(name, function, nil).why}
@@ -117,8 +116,8 @@ func (p *policy) mayDescribe(name string, args []mpreg.Value) verdict {
 	return lookup
 }
 
-// onlyAllowed is an interceptor that leaves functions out of the list of functions which the caller
-// may not call.
+// onlyAllowed is an interceptor that filters the result of mpreg.functions down to the
+// functions that the caller may call.
 func (g *guard) onlyAllowed(next mpreg.Invoker) mpreg.Invoker {
 	return func(ctx context.Context, inv *mpreg.Invocation) (mpreg.Value, error) {
 		v, err := next(ctx, inv)
@@ -126,7 +125,7 @@ func (g *guard) onlyAllowed(next mpreg.Invoker) mpreg.Invoker {
 			return v, err
 		}
 		c := g.file.source.Latest(g.log).byName[mpreg.InfoFromContext(ctx).Identity.Name]
-		if c == nil || firstMatch(c.Call, inv.Function) != "" { // a call of this node itself, or of a caller that may see all
+		if c == nil || firstMatch(c.Call, inv.Function) != "" { // an in-process call, or a caller that may list everything
 			return v, nil
 		}
 		var list []mpreg.FunctionInfo

@@ -19,29 +19,29 @@ import (
 	"github.com/mpreg/mpreg/internal/textfile"
 )
 
-// issuer is the table [jwt] of an access file: which tokens of a login service are accepted.
+// issuer is the [jwt] table of an access file, which defines the accepted tokens.
 type issuer struct {
 	Issuer   string `toml:"issuer"`
 	Audience string `toml:"audience"`
 	Keys     string `toml:"keys"`
 }
 
-// tokenReader checks JWTs. Login services change their keys, so the file of the keys is read again
-// when it has changed.
+// tokenReader verifies JWTs. Issuers rotate their keys, so the key file is reloaded when it
+// changes.
 type tokenReader struct {
 	parser *jwt.Parser
 	keys   *textfile.Source[[]key]
 }
 
-// key verifies signatures of one algorithm. The algorithm is that of the key and not that which
-// a token names, so that a token can't choose a weaker one.
+// key is a verification key. Its type determines the algorithm, so a token cannot select a
+// weaker one.
 type key struct {
 	id        string // empty if it has none
 	algorithm string
 	value     any
 }
 
-// reader reads the keys. Their file lies beside the access file, unless its name is a full path.
+// reader loads the keys. A relative file name is resolved against dir.
 func (i *issuer) reader(dir string) (*tokenReader, error) {
 	if i.Issuer == "" || i.Audience == "" || i.Keys == "" {
 		return nil, errors.New("issuer, audience and keys are all required")
@@ -72,7 +72,7 @@ func readKeys(name string) ([]key, error) {
 	return keys, nil
 }
 
-// parseKeys reads a JWKS, or public keys in PEM form.
+// parseKeys parses a JWKS or PEM-encoded public keys.
 func parseKeys(text []byte) (keys []key, err error) {
 	var set jose.JSONWebKeySet
 	if json.Unmarshal(text, &set) == nil {
@@ -135,10 +135,10 @@ func appendKey(keys []key, id string, value any) ([]key, error) {
 	return append(keys, key{id, algorithm, value}), nil
 }
 
-// claims are what a JWT says of its holder.
+// claims are the claims of a verified JWT.
 type claims jwt.MapClaims
 
-// read checks a token, and returns its claims and when it expires.
+// read verifies token and returns its claims and its expiry in Unix seconds.
 func (r *tokenReader) read(token string) (c claims, until int64, err error) {
 	found := jwt.MapClaims{}
 	if _, err := r.parser.ParseWithClaims(token, found, r.keysFor); err != nil {
@@ -166,8 +166,8 @@ func (r *tokenReader) keysFor(token *jwt.Token) (any, error) {
 	return set, nil
 }
 
-// have reports whether the claims have all the wanted ones. A claim that is a list has each of
-// its entries.
+// have reports whether c matches all the wanted patterns. A list claim matches if any element
+// does.
 func (c claims) have(wanted map[string]string) bool {
 	for name, pattern := range wanted {
 		fits := func(value any) bool {
@@ -185,7 +185,7 @@ func (c claims) have(wanted map[string]string) bool {
 	return true
 }
 
-// texts returns the claims that are texts, for functions that want to know more of their caller.
+// texts returns the string-valued claims, for [mpreg.Identity.Claims].
 func (c claims) texts() map[string]string {
 	texts := make(map[string]string)
 	for name, value := range c {

@@ -15,7 +15,7 @@ import (
 	"github.com/mpreg/mpreg/internal/testkit"
 )
 
-// entry is a caller of an access file that is known by a token.
+// entry returns an access file entry for a caller with a token.
 func entry(name, token, rest string) string {
 	return fmt.Sprintf("[[caller]]\nname = %q\ntoken = \"sha256:%x\"\n%s\n", name, sha256.Sum256([]byte(token)), rest)
 }
@@ -25,7 +25,8 @@ func write(t *testing.T, name string, entries ...string) {
 	testkit.Must(t, os.WriteFile(name, []byte(strings.Join(entries, "\n")), 0o600))
 }
 
-// gateway starts a node that follows an access file, and a node behind it that trusts its token.
+// gateway starts a node that enforces an access file, and a node behind it that trusts its
+// token.
 func gateway(t *testing.T, entries ...string) (url, file string, log *testkit.Journal) {
 	t.Helper()
 	file, log = filepath.Join(t.TempDir(), "access.toml"), &testkit.Journal{All: true}
@@ -95,7 +96,7 @@ func TestGateway(t *testing.T) {
 	log.Await(t, "audit: call refused caller=billing")
 }
 
-// TestPages: the pages of a node are for callers that may open them.
+// TestPages checks that the access file also protects a node's HTTP handlers.
 func TestPages(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "access.toml")
 	write(t, file, entry("scraper", "s", "call = [\"GET /page\"]"), entry("other", "o", "call = [\"echo\"]"))
@@ -123,7 +124,7 @@ func TestPages(t *testing.T) {
 	}
 }
 
-// TestFileChanges: what the file says now holds, also for links that are open.
+// TestFileChanges checks that a reloaded file applies to open connections.
 func TestFileChanges(t *testing.T) {
 	url, file, _ := gateway(t, entry("a", "a", "call = [\"echo\"]"))
 	a := testkit.Connect(t, url, mpreg.WithToken("a"))

@@ -10,7 +10,7 @@ import (
 	"strings"
 )
 
-// policy is what an access file says. It does not change.
+// policy is a parsed access file. It is immutable.
 type policy struct {
 	name    string // of the file
 	audit   []string
@@ -31,14 +31,15 @@ func (p *policy) holder(h hash) (found *caller) {
 	return found
 }
 
-// known is a caller that was found by its token or certificate.
+// known is an authenticated caller.
 type known struct {
 	*caller
 	claims map[string]string // of its JWT
 	until  int64             // when the JWT expires, in Unix seconds; 0 if it has none
 }
 
-// identify finds the caller that a token and a certificate belong to. The error is for the log.
+// identify returns the caller for a token or certificate. Its error is logged but not sent to
+// the peer.
 func (p *policy) identify(token string, certificate *x509.Certificate) (known, error) {
 	if token != "" {
 		if c := p.holder(sha256.Sum256([]byte(token))); c != nil {
@@ -69,8 +70,8 @@ func (p *policy) identify(token string, certificate *x509.Certificate) (known, e
 	return known{}, fmt.Errorf("no caller in %s matches certificate %s", p.name, certificate.Subject)
 }
 
-// isNamed reports whether a certificate is for a name: a part of its subject, such as
-// CN=billing, or one of its host names.
+// isNamed reports whether pattern matches the certificate's common name, written as CN=billing,
+// or one of its DNS names.
 func isNamed(certificate *x509.Certificate, pattern string) bool {
 	if kind, value, ok := strings.Cut(pattern, "="); ok {
 		return strings.EqualFold(strings.TrimSpace(kind), "CN") && matches(strings.TrimSpace(value), certificate.Subject.CommonName)
@@ -83,15 +84,16 @@ func isNamed(certificate *x509.Certificate, pattern string) bool {
 	return false
 }
 
-// verdict says whether a call is allowed, and why.
+// verdict is an authorization decision.
 type verdict struct {
 	allowed bool
-	why     string // empty if the caller has a pattern that fits
+	why     string // empty if a pattern allowed the call
 	caller  string
 	pattern string
 }
 
-// reason returns why. Most calls are allowed, and need no text for that.
+// reason explains the verdict. For allowed calls, the common case, it formats the text only on
+// demand.
 func (v *verdict) reason() string {
 	if v.why != "" {
 		return v.why
@@ -99,10 +101,10 @@ func (v *verdict) reason() string {
 	return fmt.Sprintf("%q may call %s", v.caller, v.pattern)
 }
 
-// lookup is the verdict for functions that tell a caller what it may call.
+// lookup is the verdict for the discovery functions; see isLookup.
 var lookup = verdict{allowed: true, why: "every caller may list and describe the functions that it may call"}
 
-// decide says whether a caller may call a function that is offered with some locs.
+// decide reports whether the named caller may call a function that is registered with locs.
 func (p *policy) decide(name, function string, locs []string) verdict {
 	c := p.byName[name]
 	if c == nil {
@@ -127,14 +129,14 @@ func (p *policy) decide(name, function string, locs []string) verdict {
 	return verdict{allowed: true, caller: name, pattern: pattern}
 }
 
-// byNameOnly has the functions that no pattern grants, with the reason. A pattern such as mpreg.* is there
-// for a caller that looks at the cluster.
+// byNameOnly maps the functions that wildcards do not grant to the reason. A pattern such as
+// mpreg.* is meant for monitoring the cluster.
 var byNameOnly = map[string]string{
 	"mpreg.requests": "shows the requests of all callers",
 	"mpreg.drain":    "stops a node",
 }
 
-// grant returns what allows the caller to call a function, or "".
+// grant returns the pattern that allows c to call function, or "".
 func (c *caller) grant(function string) string {
 	if byNameOnly[function] == "" {
 		return firstMatch(c.Call, function)
@@ -145,12 +147,12 @@ func (c *caller) grant(function string) string {
 	return ""
 }
 
-// isLookup reports whether a function only tells what the cluster offers.
+// isLookup reports whether function only lists or describes the cluster's functions.
 func isLookup(function string) bool {
 	return function == "mpreg.functions" || function == "mpreg.describe"
 }
 
-// firstMatch returns the first pattern that fits text, or "".
+// firstMatch returns the first pattern that matches text, or "".
 func firstMatch(patterns []string, text string) string {
 	for _, pattern := range patterns {
 		if matches(pattern, text) {
@@ -160,7 +162,7 @@ func firstMatch(patterns []string, text string) string {
 	return ""
 }
 
-// matches reports whether a pattern fits the whole text. A * fits any text.
+// matches reports whether pattern matches all of text. A * matches any substring.
 func matches(pattern, text string) bool {
 	parts := strings.Split(pattern, "*")
 	rest, ok := strings.CutPrefix(text, parts[0])

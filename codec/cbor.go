@@ -16,12 +16,12 @@ import (
 	"github.com/mpreg/mpreg/internal/poison"
 )
 
-// CBOR is the codec "cbor": RFC 8949, as fxamacker/cbor reads and writes it,
-// with the numbers of the package documentation. It carries values that JSON
-// cannot: bytes, times, NaN and infinities, and maps whose keys are not text. Each
-// value has one encoding: map keys are sorted and integers are as short as
-// possible, as in section 4.2.1 of the RFC, but floats keep their size. The zero
-// value is ready to use.
+// CBOR is the codec named "cbor". It implements RFC 8949 compatibly with fxamacker/cbor, and
+// treats numbers as the package documentation describes. Unlike JSON, it supports byte strings,
+// times, NaN, infinities and non-string map keys.
+//
+// The encoding is deterministic: map keys are sorted and integers use their shortest form, as
+// in section 4.2.1 of the RFC, but floats keep their size. The zero value is ready to use.
 type CBOR struct{}
 
 // Decoding limits in addition to MaxDepth. A count that exceeds the remaining input is
@@ -35,8 +35,8 @@ const (
 // Name returns "cbor".
 func (CBOR) Name() string { return "cbor" }
 
-// Append appends v as CBOR. Channels, functions, complex numbers, text that is
-// not UTF-8, cycles and nesting beyond [MaxDepth] are errors.
+// Append appends the CBOR encoding of v to dst. It returns an error for channels, functions,
+// complex numbers, invalid UTF-8, cycles and nesting beyond [MaxDepth].
 func (c CBOR) Append(dst []byte, v any) ([]byte, error) {
 	out, err := appendBuffered(dst, v, appendCBOR)
 	if err != nil {
@@ -45,10 +45,10 @@ func (c CBOR) Append(dst []byte, v any) ([]byte, error) {
 	return out, nil
 }
 
-// Decode decodes data into the variable that v points to. Tags 0 to 3 are times and
-// bignums. Decode drops other tags and decodes their content. An any is replaced even
-// if it holds a pointer. Indefinite lengths, duplicate keys, text that is not UTF-8,
-// undefined simple values and nesting beyond [MaxDepth] are errors.
+// Decode decodes data into the variable that v points to. Tags 0 to 3 are times and bignums.
+// Decode drops other tags and decodes their content. An any is replaced even if it holds a
+// pointer. Indefinite lengths, duplicate keys, invalid UTF-8, undefined simple values and
+// nesting beyond [MaxDepth] are errors.
 func (c CBOR) Decode(data []byte, v any) error {
 	if err := c.decode(data, v, modeLenient); err != nil {
 		return decodeError(c, v, err)

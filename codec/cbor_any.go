@@ -9,9 +9,9 @@ import (
 	"github.com/mpreg/mpreg/internal/bulk"
 )
 
-// parseCBOR decodes data into the types of the package documentation. The library
-// can't choose between a map[string]any and a map[any]any by the keys of a map, so
-// with the library each map would have to be built twice.
+// parseCBOR decodes data into the types of the package documentation. The library cannot choose
+// between map[string]any and map[any]any based on the keys, so using it would build each map
+// twice.
 func parseCBOR(data []byte) (any, error) {
 	// Validating lengths against the input first makes it safe to allocate for them. Only
 	// semantic errors remain afterwards.

@@ -149,9 +149,9 @@ func appendCBORString(dst []byte, s string) ([]byte, error) {
 	return bulk.Append(appendHead(bulk.Grow(dst, headSize(len(s))+len(s)), cborText, uint64(len(s))), s), nil
 }
 
-// appendCBORTime appends t with tag 0. That includes the zero time, which the library
-// would write as null. RFC 3339 has no years of more than four digits, so they could
-// not be read back.
+// appendCBORTime appends t with tag 0. That includes the zero time, which the library would
+// write as null. Years of more than four digits are rejected because RFC 3339 cannot represent
+// them.
 func appendCBORTime(dst []byte, t time.Time) ([]byte, error) {
 	if year := t.Year(); year < 0 || year > 9999 {
 		return dst, fmt.Errorf("year %d is out of range: RFC 3339 allows 0 to 9999", year)
@@ -236,8 +236,7 @@ func appendCBORMap[T any](
 	return dst, nil
 }
 
-// compareCBORText orders texts as their encodings are ordered. An encoding begins
-// with the length.
+// compareCBORText orders strings by their encodings, which begin with the length.
 func compareCBORText(a, b string) int {
 	if len(a) != len(b) {
 		return len(a) - len(b)

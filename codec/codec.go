@@ -1,15 +1,14 @@
-// Package codec encodes values: the arguments and results that travel between
-// nodes. A [Codec] turns Go values into bytes and back. This package has two
-// codecs, [JSON] and [CBOR], and an application can write others. A [Value] is
-// one encoded value together with its codec: it passes through any number of
-// nodes without being decoded.
+// Package codec encodes the arguments and results of mpreg calls. A [Codec] converts between Go
+// values and bytes. The package provides [JSON] and [CBOR], and applications can implement
+// their own. A [Value] is an encoded value together with its codec, which nodes relay without
+// decoding.
 //
 // # Numbers keep their kind
 //
-// A number that is decoded into an any has the type that it was written with:
-// the type is the same from JSON and from CBOR, and the same at the top, in a
-// slice, in a map and in a field of a struct. An any tree (nil, bool, string,
-// numbers, []any, map[string]any, …) is written back with these types.
+// When a number is decoded into an any, its type depends on how it was written. The type is the
+// same for JSON and CBOR, and at any position: at the top level or in a slice, map or struct
+// field. Encoding a tree of such values (nil, bool, string, numbers, []any, map[string]any, …)
+// preserves these types.
 //
 //	written         in CBOR      as any       written back in JSON
 //	1               integer      int64        1
@@ -26,10 +25,10 @@
 // nearest float64. Transcoding it fails with [ErrInexact], unless the number is a float64
 // printed with extra digits, such as 0.10000000000000000555.
 //
-// Structs follow encoding/json, which encodes the float64 1 as "1". An integral float in a
-// float field, or in a list field of floats, therefore decodes into an any as an integer
-// from JSON but as a float from CBOR. In fields of type any, and outside structs, floats
-// stay floats in JSON too.
+// Structs follow [encoding/json], which encodes the float64 1 as "1". An integral float in a
+// float field, or in a list field of floats, therefore decodes into an any as an integer from
+// JSON but as a float from CBOR. In fields of type any, and outside structs, floats stay floats
+// in JSON too.
 //
 // # Decoding rules
 //
@@ -50,8 +49,8 @@
 //   - An unpaired surrogate, such as "\ud83d", decodes as U+FFFD. DecodeArgument,
 //     DecodeResult and transcoding reject it.
 //
-// A type mismatch error gives the path, the received value and the expected type.
-// errors.As finds a *json.UnmarshalTypeError in it.
+// A type mismatch error gives the path, the received value and the expected type. [errors.As]
+// finds a [*encoding/json.UnmarshalTypeError] in it.
 //
 // # Other kinds
 //
@@ -86,16 +85,15 @@
 //
 // # Limits
 //
-// Arrays and maps nest at most [MaxDepth] levels, both when they are decoded and
-// when they are encoded. So neither a hostile message nor a cyclic value
-// overflows the stack. Integers have at most [MaxIntBits] bits. CBOR takes arrays of
-// up to 2^24 elements, maps of up to 2^22 pairs, up to 16 tags on an item, and no
-// indefinite lengths. The caller must bound the number of bytes: the memory that
-// decoding allocates is in proportion to that number, and to the size of the
-// elements in the slices of the destination.
+// Arrays and maps may nest at most [MaxDepth] levels when encoding or decoding, so neither a
+// malicious message nor a cyclic value can overflow the stack. Integers have at most
+// [MaxIntBits] bits. CBOR accepts arrays of up to 2^24 elements, maps of up to 2^22 pairs, up
+// to 16 tags on an item, and no indefinite lengths. The caller must limit the input size:
+// decoding allocates memory in proportion to it, and to the element sizes of the destination's
+// slices.
 package codec
 
-// Codec converts between Go values and bytes. Its methods must be safe for concurrent use.
+// A Codec converts between Go values and bytes. Its methods must be safe for concurrent use.
 //
 // A custom codec needs only these methods; see the example. Transcoding decodes a value
 // into an *any and appends the result with the other codec. Decode should therefore produce
@@ -117,8 +115,8 @@ type Codec interface {
 	Decode(data []byte, v any) error
 }
 
-// Walker is implemented by codecs that can find a part of an encoded value without
-// decoding the value. [JSON] and [CBOR] are Walkers.
+// A Walker is a codec that can locate part of an encoded value without decoding it. [JSON] and
+// [CBOR] are Walkers.
 type Walker interface {
 	// Find locates the value at path, which is data[start:end]. Each path element is an object
 	// key or a decimal array index without leading zeros. The empty path selects the whole

@@ -8,8 +8,8 @@ import (
 	"github.com/mpreg/mpreg/codec"
 )
 
-// A Value passes through without being decoded. When it is decoded into an any, its
-// numbers keep their kinds.
+// A Value is relayed without being decoded. When it is decoded into an any, numbers keep their
+// kind.
 func Example() {
 	v := codec.Raw(codec.JSON{}, []byte(`[1, 1.0, 18446744073709551615]`))
 	x, err := v.Any()
@@ -38,7 +38,7 @@ func ExampleValue_Get() {
 	// Output: "dog" true
 }
 
-// Shouting is a codec that writes text in capitals. It carries only strings.
+// Shouting is a codec that encodes strings in upper case. It supports no other types.
 type Shouting struct{}
 
 func (Shouting) Name() string { return "shouting" }
@@ -63,8 +63,8 @@ func (Shouting) Decode(data []byte, v any) error {
 	return nil
 }
 
-// Any type with these three methods is a codec. Its values are transcoded if another
-// codec is needed.
+// Any type with these three methods is a codec. Its values are transcoded when another codec is
+// needed.
 func ExampleCodec() {
 	v, err := codec.Encode(Shouting{}, "hello")
 	if err != nil {

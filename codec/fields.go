@@ -8,7 +8,7 @@ import (
 	"unicode"
 )
 
-// Field describes a direct or promoted struct field as the codecs see it. Its Index is
+// A Field describes a direct or promoted struct field as the codecs see it. Its Index is
 // relative to the outermost struct.
 type Field struct {
 	reflect.StructField

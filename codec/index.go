@@ -7,10 +7,9 @@ import (
 	"github.com/mpreg/mpreg/internal/jsontext"
 )
 
-// Index speeds up repeated lookups in one value. [Value.Get] scans the whole value on every
-// call, whereas an Index caches offsets within the arrays and objects that a path
-// traverses. The cache takes at most a quarter of the value's size. An Index is safe for
-// concurrent use.
+// An Index speeds up repeated lookups in one value. [Value.Get] scans the whole value on every
+// call, whereas an Index caches offsets within the arrays and objects that a path traverses.
+// The cache takes at most a quarter of the value's size. An Index is safe for concurrent use.
 type Index struct {
 	value Value
 
@@ -23,7 +22,7 @@ type Index struct {
 // NewIndex returns an index of v.
 func NewIndex(v Value) *Index { return &Index{value: v} }
 
-// Value returns the value that was given to NewIndex.
+// Value returns the indexed value.
 func (x *Index) Value() Value { return x.value }
 
 // Get is equivalent to [Value.Get] on the indexed value.

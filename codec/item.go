@@ -107,7 +107,7 @@ func cborItem(data []byte, i int) item {
 	return it
 }
 
-// text returns the content of a text.
+// text returns the content of a string.
 func (it *item) text(data []byte) string {
 	if it.json {
 		return jsontext.Unquote(data[it.start:it.end])

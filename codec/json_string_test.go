@@ -14,10 +14,10 @@ func TestBrokenText(t *testing.T) {
 	for text, want := range map[string]string{ // want is the string, or what the error says
 		`"\ud83d\ude00 \uD83D\uDE00"`: "😀 😀",
 		`"\\ud83d \ufffd �"`:          `\ud83d � �`,
-		`"\\\ud83d"`:                  `half of a character, \ud83d`,
-		`"a\ude00\ud83d"`:             `half of a character, \ude00`,
-		`"\ud83dx"`:                   `half of a character, \ud83d`,
-		"\"\xff\"":                    "bytes that are no UTF-8",
+		`"\\\ud83d"`:                  `an unpaired surrogate \ud83d`,
+		`"a\ude00\ud83d"`:             `an unpaired surrogate \ude00`,
+		`"\ud83dx"`:                   `an unpaired surrogate \ud83d`,
+		"\"\xff\"":                    "invalid UTF-8",
 	} {
 		v := codec.Raw(codec.JSON{}, []byte(text))
 		for name, decode := range map[string]func(x *string) error{

@@ -34,10 +34,9 @@ func walkStrings(data []byte, i, left int, yield func(Span, string) bool) int {
 	return jsontext.SkipValue(data, i, left)
 }
 
-// Members calls f for each member of an object, in order. data is the object. The
-// arguments of f are the decoded key, which is valid only during the call, and the
-// position of the value. f ends the walk by returning false. Members returns true if
-// data is one well-formed object and f did not end the walk.
+// Members calls f for each member of the object in data, in order, with the decoded key and the
+// span of the value. The key is valid only during the call. If f returns false, the iteration
+// stops. Members reports whether data is one well-formed object and f never returned false.
 func (JSON) Members(data []byte, f func(key []byte, value Span) bool) bool {
 	start := jsontext.SkipSpace(data, 0)
 	if start >= len(data) || data[start] != '{' {
@@ -50,7 +49,7 @@ func (JSON) Members(data []byte, f func(key []byte, value Span) bool) bool {
 	return end >= 0 && jsontext.SkipSpace(data, end) == len(data)
 }
 
-// Elements calls f for each element of an array, as Members does for an object.
+// Elements is like [JSON.Members] for the elements of an array.
 func (JSON) Elements(data []byte, f func(element Span) bool) bool {
 	start := jsontext.SkipSpace(data, 0)
 	if start >= len(data) || data[start] != '[' {

@@ -24,7 +24,7 @@ func isKeyKind(x any) bool {
 	return false
 }
 
-// textKey returns the text that a map's key has in JSON.
+// textKey returns the JSON form of a map key.
 func textKey(key any) (string, bool) {
 	switch key := key.(type) {
 	case string:
@@ -41,8 +41,8 @@ func textKey(key any) (string, bool) {
 	return "", false
 }
 
-// textKeys returns m with its keys as text. A key that has no text is an error, and
-// so are two keys with the same text.
+// textKeys returns m with its keys as text. It fails if a key has no JSON form or two keys
+// collide.
 func textKeys(m map[any]any) (map[string]any, error) {
 	if m == nil {
 		return nil, nil //nolint:nilnil // a nil map is a value: null

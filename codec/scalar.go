@@ -10,7 +10,7 @@ import (
 	"github.com/mpreg/mpreg/internal/nearest"
 )
 
-// scalar sets v to a number, a text, a bool or bytes. It reports whether the item fits v.
+// scalar sets v to a number, a string, a bool or bytes. It reports whether the item fits v.
 func (d *decoder) scalar(t *target, it *item, v reflect.Value) bool {
 	switch t.form {
 	case formBool:

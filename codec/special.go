@@ -64,7 +64,7 @@ func (d *decoder) number(it *item, v reflect.Value) bool {
 	return true
 }
 
-// time sets a time.Time, which is a text in RFC 3339, or in CBOR also a tagged number.
+// time sets a time.Time, which is an RFC 3339 string or, in CBOR, a tagged number.
 func (d *decoder) time(it *item, dst *time.Time) bool {
 	switch {
 	case it.kind == itemText:

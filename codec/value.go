@@ -11,8 +11,8 @@ import (
 	"github.com/mpreg/mpreg/internal/jsontext"
 )
 
-// Value is an encoded value together with its codec. It is immutable and safe for
-// concurrent use. The zero Value is JSON null.
+// A Value is an encoded value together with its codec. It is immutable and safe for concurrent
+// use. The zero Value is JSON null.
 //
 // A Value may be a struct field, slice element or map value. Decoding stores the
 // corresponding encoded part in it, and encoding writes that back. With the same codec the
@@ -95,10 +95,10 @@ func (v Value) Decode(dst any) error {
 	return v.Codec().Decode(v.Bytes(), dst)
 }
 
-// DecodeArgument is like Decode, for a function argument. It also rejects input that would
-// leave the variable unset: null for a type that cannot be nil and does not decode null
-// itself, and an object whose keys match no field of the destination struct. An empty
-// object is valid for every struct, and a null field is treated as omitted.
+// DecodeArgument is like [Value.Decode], for a function argument. It also rejects input that
+// would leave the variable unset: null for a type that cannot be nil and does not decode null
+// itself, and an object whose keys match no field of the destination struct. An empty object is
+// valid for every struct, and a null field is treated as omitted.
 func (v Value) DecodeArgument(dst any) error {
 	if p, ok := dst.(*Value); ok && p != nil {
 		*p = v
@@ -112,8 +112,8 @@ func (v Value) DecodeArgument(dst any) error {
 	return v.decode(dst, modeArgument)
 }
 
-// DecodeResult is like Decode, for a function result. It also rejects an object whose keys
-// match no field of the destination struct, unless all fields are omitempty or omitzero.
+// DecodeResult is like [Value.Decode], for a function result. It also rejects an object whose
+// keys match no field of the destination struct, unless all fields are omitempty or omitzero.
 // null leaves the variable unchanged, because a function without a result returns null.
 func (v Value) DecodeResult(dst any) error {
 	if p, ok := dst.(*Value); ok && p != nil {
@@ -169,10 +169,9 @@ func (v Value) Any() (any, error) {
 	return x, nil
 }
 
-// In returns v encoded with c; nil means JSON. If v's codec has the same name as c,
-// In returns v itself. Otherwise it decodes v and encodes it again, which fails if c
-// cannot express the value, such as NaN in JSON, or a number in JSON that a float64 would
-// round; see [ErrInexact].
+// In returns v encoded with c; nil means JSON. If v's codec has the same name as c, In returns
+// v itself. Otherwise it transcodes v. That fails if c cannot represent the value, such as NaN
+// in JSON, or if a JSON number would lose precision as a float64; see [ErrInexact].
 func (v Value) In(c Codec) (Value, error) {
 	if c == nil {
 		c = JSON{}
@@ -235,9 +234,9 @@ func (v Value) Get(path ...string) (Value, bool) {
 	return Value{v.Codec(), data[start:end:end]}, true
 }
 
-// String returns v as JSON for logging, truncated to 256 bytes plus "…". If v is too large
-// to transcode or has no JSON form, String returns a description instead. Use Bytes for the
-// encoded value.
+// String returns v as JSON for logging, truncated to 256 bytes plus "…". If v is too large to
+// transcode or has no JSON form, String returns a description instead. Use [Value.Bytes] for
+// the encoded value.
 func (v Value) String() string {
 	const (
 		maxShown  = 256

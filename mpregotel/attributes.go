@@ -31,8 +31,8 @@ const (
 	keyPeerPort      = attribute.Key("network.peer.port")
 )
 
-// The attributes that OpenTelemetry does not define. Log lines of nodes have the same keys without
-// the prefix, so that a span leads to its lines.
+// Attributes specific to mpreg. Node logs use the same keys without the prefix, so spans and
+// log records can be correlated.
 const (
 	keyNode     = attribute.Key("mpreg.node")
 	keyNodeID   = attribute.Key("mpreg.node_id")
@@ -42,7 +42,7 @@ const (
 	keyExecuted = attribute.Key("mpreg.executed")
 )
 
-// details returns the attributes of a step that only a recorded span has.
+// details returns the attributes that are set only on recorded spans.
 func details(step *mpreg.Step) []attribute.KeyValue {
 	list := make([]attribute.KeyValue, 0, 7)
 	for _, a := range [...]struct {
@@ -71,7 +71,7 @@ func appendAddress(list []attribute.KeyValue, address attribute.Key, host string
 	return list
 }
 
-// fail records how a step failed.
+// fail records err on span.
 func fail(span trace.Span, kind trace.SpanKind, err error) {
 	e, ok := errors.AsType[*mpreg.Error](err)
 	if !ok {
@@ -79,7 +79,7 @@ func fail(span trace.Span, kind trace.SpanKind, err error) {
 		span.SetStatus(codes.Error, "")
 		return
 	}
-	code := strings.TrimPrefix(e.Code.String(), "code ") // applications' codes are only numbers
+	code := strings.TrimPrefix(e.Code.String(), "code ") // application codes have no names
 	span.SetAttributes(keyStatusCode.String(code), keyExecuted.String(e.Executed.String()))
 	if kind == trace.SpanKindServer && slices.Contains(callersFault, e.Code) {
 		return
@@ -88,8 +88,8 @@ func fail(span trace.Span, kind trace.SpanKind, err error) {
 	span.SetStatus(codes.Error, "")
 }
 
-// callersFault are the codes that do not count as errors of the node that answers with them:
-// otherwise a caller's mistakes would look like trouble in the cluster.
+// callersFault lists the codes that do not mark a server span as failed, so that client
+// mistakes do not look like cluster problems.
 var callersFault = []mpreg.Code{
 	mpreg.InvalidRequest, mpreg.WrongCluster, mpreg.InvalidArgument, mpreg.Canceled,
 	mpreg.Unauthenticated, mpreg.PermissionDenied, mpreg.ResourceExhausted,

@@ -10,8 +10,8 @@ import (
 	"github.com/mpreg/mpreg/mpregotel"
 )
 
-// BenchmarkTracer measures what a span costs that is not sampled, as most are: that of a client's
-// call, which begins a trace, and that of the request at the node, which goes on with it.
+// BenchmarkTracer measures the common case of unsampled spans: the client's root span and the
+// node's request span.
 func BenchmarkTracer(b *testing.B) {
 	tracer := mpregotel.Tracer(sdktrace.NewTracerProvider(sdktrace.WithSampler(sdktrace.ParentBased(sdktrace.NeverSample()))))
 	call := mpreg.Step{Kind: mpreg.StepCall, Command: "f", Function: "f", URL: "ws://127.0.0.1:6747"}

@@ -12,10 +12,10 @@ import (
 	"github.com/mpreg/mpreg"
 )
 
-// A context can name a parent twice: as the span of OpenTelemetry, and as the trace of mpreg. In a
-// function, the first is often the inner one: the function has begun a span of its own. But after
-// [mpreg.ContextWithTrace] the second one is. To tell these cases apart, the context of a step
-// remembers the trace that was set for its span.
+// A context can hold two parents: an OpenTelemetry span and an mpreg trace. The span is the
+// more recent if a function has started its own, and the trace is after
+// [mpreg.ContextWithTrace]. To distinguish these cases, a step's context records the
+// traceparent of its span.
 
 // stepContext is the context of a step, with the traceparent of the step's span.
 type stepContext struct {
@@ -32,32 +32,33 @@ func (c *stepContext) Value(key any) any {
 	return c.Context.Value(key)
 }
 
-// withSpan makes a span the parent of all calls that are made with the context that it returns.
+// withSpan returns a context whose calls are children of span.
 func withSpan(ctx context.Context, span trace.SpanContext, recorded bool) stepContext {
 	var buffer [len("00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01")]byte
 	parent := appendTraceparent(buffer[:0], span)
 	outer, _ := mpreg.TraceFromContext(ctx)
 	if !recorded && len(outer) == len(parent) && outer[:35] == string(parent[:35]) && outer[52:] == string(parent[52:]) {
-		return stepContext{ctx, outer} // the span before it does as well, and most calls are not recorded
+		return stepContext{ctx, outer} // the outer span will do, and most calls are not recorded
 	}
 	text := string(parent)
 	return stepContext{mpreg.ContextWithTrace(ctx, text, span.TraceState().String()), text}
 }
 
-// parentKind says where a context has the parent of a step's span.
+// parentKind identifies where a context holds the parent of a step's span.
 type parentKind uint8
 
 const (
-	noParent      parentKind = iota // the span begins a trace
-	parentInSpan                    // in the span of OpenTelemetry
-	parentInTrace                   // in the trace of mpreg
+	noParent      parentKind = iota // the span is a root
+	parentInSpan                    // in the OpenTelemetry span
+	parentInTrace                   // in the mpreg trace
 )
 
-// parentOf returns where ctx has the parent of a step's span, and whether the parent is recorded.
+// parentOf returns where ctx holds the parent of a step's span, and whether the parent is
+// recorded.
 func parentOf(ctx context.Context, step *mpreg.Step) (kind parentKind, recorded bool) {
 	parent, _ := mpreg.TraceFromContext(ctx)
-	// The context of a request that came in on a link has the values of that in which the node
-	// serves. A span in there is not the parent of the request.
+	// A request received over a connection inherits the values of the context passed to Serve.
+	// A span in that context is not the request's parent.
 	if step.Kind != mpreg.StepRequest || step.Peer == "" {
 		outer, _ := ctx.Value(stepContextKey{}).(*stepContext)
 		if outer == nil && parent == "" || outer != nil && outer.traceparent == parent {
@@ -74,7 +75,7 @@ func parentOf(ctx context.Context, step *mpreg.Step) (kind parentKind, recorded 
 	return parentInTrace, strings.IndexByte("13579bdf", parent[54]) >= 0 // the last digit of the flags
 }
 
-// underParent returns ctx with the parent of a step's span as OpenTelemetry's span.
+// underParent returns ctx with the step's parent as its OpenTelemetry span.
 func underParent(ctx context.Context, kind parentKind) context.Context {
 	switch {
 	case kind == parentInTrace:
@@ -85,7 +86,7 @@ func underParent(ctx context.Context, kind parentKind) context.Context {
 	return ctx
 }
 
-// appendTraceparent appends the header that names a span.
+// appendTraceparent appends the traceparent header for span.
 func appendTraceparent(text []byte, span trace.SpanContext) []byte {
 	id, parent, flags := span.TraceID(), span.SpanID(), [1]byte{byte(span.TraceFlags() & knownFlags)}
 	text = append(hex.AppendEncode(append(text, "00-"...), id[:]), '-')
@@ -99,8 +100,8 @@ const flagRandom trace.TraceFlags = 0x02
 // knownFlags are the flags that W3C Trace Context defines.
 const knownFlags = trace.FlagsSampled | flagRandom
 
-// spanOf returns the span that a traceparent of mpreg names, which is never malformed. It is
-// invalid if the traceparent is empty.
+// spanOf parses a traceparent that mpreg has already validated. If it is empty, the result is
+// invalid.
 func spanOf(traceparent, tracestate string) trace.SpanContext {
 	if traceparent == "" {
 		return trace.SpanContext{}
@@ -116,11 +117,11 @@ func spanOf(traceparent, tracestate string) trace.SpanContext {
 		}
 	}
 	c.TraceFlags = trace.TraceFlags(flags[0]) & knownFlags
-	c.TraceState, _ = trace.ParseTraceState(tracestate) // without one, the trace still goes on
+	c.TraceState, _ = trace.ParseTraceState(tracestate) // the trace continues without an invalid tracestate
 	return trace.NewSpanContext(c)
 }
 
-// unsampled returns the first span of a trace that is not recorded.
+// unsampled returns a random root span context that is not sampled.
 func unsampled() trace.SpanContext {
 	var c trace.SpanContextConfig
 	binary.NativeEndian.PutUint64(c.TraceID[:], rand.Uint64())

@@ -46,7 +46,7 @@ func Example() {
 	// add server has a parent: true
 }
 
-// Most programs need spans of only some of their calls.
+// Sampled records only a fraction of the traces, which is enough for most programs.
 func ExampleSampled() {
 	provider := sdktrace.NewTracerProvider()
 

@@ -1,16 +1,17 @@
-// Package mpregotel makes OpenTelemetry spans of the calls of nodes and clients:
+// Package mpregotel traces mpreg nodes and clients with OpenTelemetry:
 //
 //	tracer := mpreg.WithTracer(mpregotel.Tracer(provider))
 //	server, err := mpreg.NewServer(cfg, tracer)
 //	client := mpreg.NewClient(url, tracer)
 //
-// A call is one trace over all nodes that take part. The traces of other instrumentations go on in
-// it: the span in the context of a call is the parent of the call's span, and the context of a
-// function has the span that is the parent of what the function does. Between programs, the trace
-// travels as W3C Trace Context, whatever propagators the process has.
+// A call produces one trace across all the nodes involved, and integrates with other
+// instrumentation: the span in the caller's context is the parent of the call's span, and a
+// function's context carries the parent for any spans that the function starts. Between
+// processes, traces propagate as W3C Trace Context, regardless of the configured propagators.
 //
-// Spans follow the conventions of OpenTelemetry for remote procedure calls. They have no arguments,
-// results, headers or tokens, and no error messages, because those may repeat arguments.
+// Spans follow the OpenTelemetry semantic conventions for RPC. They omit arguments, results,
+// headers and tokens, and also error messages, which may quote arguments. See
+// docs/operations/tracing.md.
 package mpregotel
 
 import (
@@ -23,9 +24,9 @@ import (
 	"github.com/mpreg/mpreg"
 )
 
-// Tracer returns a Tracer whose spans go to provider. It is for [mpreg.WithTracer], and any number
-// of nodes and clients can share it. The provider's sampler is asked about each span. Without a
-// provider Tracer returns nil, and there are no spans.
+// Tracer returns a tracer for [mpreg.WithTracer] that creates spans with provider, whose
+// sampler decides which are recorded. Any number of nodes and clients can share it. If provider
+// is nil, Tracer returns nil, which disables tracing.
 func Tracer(provider trace.TracerProvider) mpreg.Tracer {
 	if provider == nil {
 		return nil
@@ -37,10 +38,12 @@ func Tracer(provider trace.TracerProvider) mpreg.Tracer {
 	}
 }
 
-// Sampled is [Tracer] for programs with many calls. Only a share of the traces that begin here is
-// recorded, such as 0.01. A trace that comes from a caller is recorded if the caller records it.
-// OpenTelemetry's samplers can do the same, but cost two to three times as much for each call that
-// is not recorded. The provider's sampler is asked about the others, so leave it at its default.
+// Sampled is like [Tracer] but records only the given share, from 0 to 1, of the traces that
+// start in this process. A trace propagated by a caller is recorded if the caller sampled it.
+//
+// It is intended for high call rates: OpenTelemetry's samplers can do the same, but cost two to
+// three times as much per unrecorded call. The provider's sampler still applies to the traces
+// that Sampled selects, so leave it at its default.
 func Sampled(provider trace.TracerProvider, share float64) mpreg.Tracer {
 	if provider == nil {
 		return nil
@@ -55,7 +58,7 @@ func Sampled(provider trace.TracerProvider, share float64) mpreg.Tracer {
 	}
 }
 
-// tracer makes a span of each step.
+// tracer creates a span for each step.
 type tracer struct {
 	trace.Tracer
 	starts starts
@@ -65,8 +68,8 @@ func newTracer(provider trace.TracerProvider) *tracer {
 	return &tracer{Tracer: provider.Tracer("github.com/mpreg/mpreg/mpregotel", trace.WithSchemaURL(schemaURL))}
 }
 
-// begin does what an [mpreg.Tracer] does, for a context that has the parent of the span. Samplers
-// see the attributes that the span starts with; only a span that is recorded gets the others.
+// begin starts the span for step. ctx must hold the parent span. Samplers see only the initial
+// attributes; the rest are added if the span is recorded.
 func (t *tracer) begin(ctx context.Context, step *mpreg.Step) (context.Context, func(error)) {
 	kind := kindOf(step)
 	options := t.starts.of(kind, step)
@@ -95,8 +98,7 @@ func (t *tracer) begin(ctx context.Context, step *mpreg.Step) (context.Context, 
 	}
 }
 
-// kindOf returns the kind of a step's span. A request that came from within the node is part of
-// what runs there.
+// kindOf returns the span kind for step. An in-process request is an internal span.
 func kindOf(step *mpreg.Step) trace.SpanKind {
 	switch {
 	case step.Kind == mpreg.StepCall, step.Kind == mpreg.StepHop:
@@ -108,5 +110,5 @@ func kindOf(step *mpreg.Step) trace.SpanKind {
 	}
 }
 
-// system is the attribute that all spans have.
+// system is set on every span.
 var system = keySystem.String("mpreg")

@@ -27,7 +27,7 @@ func recorder() (*sdktrace.TracerProvider, *tracetest.SpanRecorder) {
 	return sdktrace.NewTracerProvider(sdktrace.WithSpanProcessor(spans)), spans
 }
 
-// The steps of a call that has come in on a link.
+// The steps of a call received over a connection.
 var (
 	call    = mpreg.Step{Kind: mpreg.StepCall, Function: "f"}
 	request = mpreg.Step{Kind: mpreg.StepRequest, Function: "f", Peer: "127.0.0.1:50000"}
@@ -114,7 +114,7 @@ func TestTraceFlags(t *testing.T) {
 	}
 }
 
-// TestFailure checks what a span tells of an error. It never has the message, which may repeat an
+// TestFailure checks how a span records an error. It must omit the message, which may quote an
 // argument.
 func TestFailure(t *testing.T) {
 	provider, spans := recorder()
@@ -153,7 +153,7 @@ func TestFailure(t *testing.T) {
 	}
 }
 
-// TestCallee checks what a span says of the node that is asked, however many functions there are.
+// TestCallee checks the attributes of the called node, for any number of functions.
 func TestCallee(t *testing.T) {
 	provider, spans := recorder()
 	tracer := mpregotel.Tracer(provider)

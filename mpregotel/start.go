@@ -12,10 +12,10 @@ import (
 	"github.com/mpreg/mpreg"
 )
 
-// starts are the options with which spans start: their kind, and the attributes by which a sampler
-// may decide. They are remembered, because every call needs them, also if its span is not recorded.
+// starts caches span start options: the kind, and the attributes that samplers see. Every call
+// needs them, even if its span is not recorded.
 type starts struct {
-	known atomic.Pointer[map[startKey][]trace.SpanStartOption] // the map is replaced, not changed
+	known atomic.Pointer[map[startKey][]trace.SpanStartOption] // copy on write
 }
 
 type startKey struct {
@@ -23,7 +23,7 @@ type startKey struct {
 	function, url string
 }
 
-// maxStarts bounds what is remembered, because callers can make up names of functions.
+// maxStarts limits the cache, because callers control the function names.
 const maxStarts = 500
 
 // of returns the options for a step.
@@ -41,12 +41,12 @@ func (s *starts) of(kind trace.SpanKind, step *mpreg.Step) []trace.SpanStartOpti
 		if known != nil {
 			maps.Copy(more, *known)
 		}
-		s.known.CompareAndSwap(known, &more) // after a race, the next call remembers the options
+		s.known.CompareAndSwap(known, &more) // after a race, the next call caches the options
 	}
 	return options
 }
 
-// callee returns the attributes that say what is called.
+// callee returns the attributes that identify the function and the server.
 func callee(key startKey) []attribute.KeyValue {
 	list := []attribute.KeyValue{system}
 	if key.function != "" {

@@ -9,9 +9,9 @@ import (
 	"github.com/mpreg/mpreg"
 )
 
-// Most calls are not recorded. Most of these run at the node that they came to, and their functions
-// ask for no trace. So their contexts name the trace only if something asks for it: a function that
-// begins a span or reads its Info, or a command that is passed on.
+// Most calls are not recorded, run on the node that received them, and never look at their
+// trace. Their contexts therefore create it lazily: when a function starts a span or reads its
+// Info, or a command is forwarded.
 
 // unrecorded is the context of a step that is not recorded.
 type unrecorded struct {
@@ -32,7 +32,8 @@ func (c *unrecorded) Value(key any) any {
 	return c.Context.Value(key)
 }
 
-// name names the trace. Other nodes have to know that it is not recorded, also if it begins here.
+// name creates the traceparent. Other nodes must learn that the trace is not sampled, even if
+// it starts here.
 func (c *unrecorded) name() {
 	switch c.parent {
 	case noParent:
@@ -45,8 +46,8 @@ func (c *unrecorded) name() {
 	}
 }
 
-// span returns what OpenTelemetry finds in the context. It is not kept, because few functions ask
-// for it, and these seldom ask twice.
+// span returns the context value that OpenTelemetry looks up. It is not cached, because few
+// functions need it and they rarely need it twice.
 func (c *unrecorded) span() any {
 	if c.parent == parentInSpan {
 		return c.Context.Value(spanKey)
@@ -56,8 +57,8 @@ func (c *unrecorded) span() any {
 	return trace.ContextWithSpanContext(context.Background(), span.WithRemote(c.parent == parentInTrace)).Value(spanKey)
 }
 
-// OpenTelemetry and mpreg keep to themselves for which keys a context returns the span and the
-// trace. A context that is asked for them learns the keys.
+// The context keys of OpenTelemetry's span and mpreg's trace are unexported, so they are
+// captured by observing a lookup.
 var (
 	spanKey  = keyOf(func(ctx context.Context) { trace.SpanFromContext(ctx) })
 	traceKey = keyOf(func(ctx context.Context) { mpreg.TraceFromContext(ctx) })
@@ -69,7 +70,7 @@ func keyOf(ask func(context.Context)) any {
 	return asked.key
 }
 
-// askedContext remembers the last key for which it was asked.
+// askedContext records the last key that was looked up.
 type askedContext struct {
 	context.Context
 	key any

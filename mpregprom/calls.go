@@ -11,43 +11,43 @@ import (
 	"github.com/mpreg/mpreg"
 )
 
-// role says what a node had to do with a call.
+// role is the part that a node plays in a call.
 type role int
 
 const (
-	local     role = iota // a caller of this node asked, and the call ran here, or nowhere
-	forwarded             // a caller of this node asked, and the call ran at another node
-	remote                // another node asked, and the call ran here
-	relayed               // another node asked, and the call was passed on to a third
+	local     role = iota // from this node's own caller; ran here or not at all
+	forwarded             // from this node's own caller; ran on another node
+	remote                // from another node; ran here
+	relayed               // from another node; relayed to a third
 	roles
 )
 
 func (r role) String() string { return [...]string{"local", "forwarded", "remote", "relayed"}[r] }
 
-// These stand for many names in labels, whose values must not grow without end.
+// Catch-all label values, which keep cardinality bounded.
 const (
-	other   = "other"   // names above the limit
-	unknown = "unknown" // functions that never ran: callers can misspell names in any number of ways
+	other   = "other"   // names beyond the limit
+	unknown = "unknown" // functions that never ran, such as misspelled ones
 )
 
-// maxCodes bounds the codes of applications that are outcomes of their own.
+// maxCodes limits the application codes that get their own outcome label.
 const maxCodes = 20
 
-// calls counts the commands that a node runs or passes on. It is safe for concurrent use.
+// calls counts the commands that a node runs or forwards. It is safe for concurrent use.
 type calls struct {
-	node      string // the node's id
+	node      string // the node's ID
 	functions first[string, *function]
 	unknown   *function
-	codes     first[mpreg.Code, string] // those that the protocol does not define
+	codes     first[mpreg.Code, string] // application codes
 
 	ended *prometheus.CounterVec
 }
 
-// function has the metrics of a function. They are looked up once: to find them by their
-// labels takes longer than to count.
+// function caches the metrics of one function, because a lookup by label is slower than an
+// update.
 type function struct {
 	name  string
-	roles [roles]atomic.Pointer[series] // nil until the function has had the role
+	roles [roles]atomic.Pointer[series] // nil until first used
 }
 
 // series are the metrics of a function in a role.
@@ -56,7 +56,7 @@ type series struct {
 	histograms [histogramKinds]*histogram
 }
 
-// These are the histograms of a series.
+// The histograms of a series.
 const (
 	duration = iota
 	arguments
@@ -123,11 +123,11 @@ func (c *calls) series(f *function, r role) *series {
 	for i, cells := range histogramCells {
 		s.histograms[i] = cells.newHistogram()
 	}
-	f.roles[r].CompareAndSwap(nil, s) // another goroutine may have been faster
+	f.roles[r].CompareAndSwap(nil, s) // another goroutine may have stored one first
 	return f.roles[r].Load()
 }
 
-// observe is an [mpreg.Observer] of commands that have ended.
+// observe is an [mpreg.Observer] of finished commands.
 func (c *calls) observe(_ context.Context, e mpreg.Event) {
 	f, r := c.function(&e), c.role(&e)
 	s := c.series(f, r)
@@ -155,8 +155,8 @@ func (c *calls) role(e *mpreg.Event) role {
 	}
 }
 
-// function returns the metrics for the function of an event. A function gets its own when one
-// of its calls has run, or could have run at this node.
+// function returns the metrics for the function of an event. A function gets its own label once
+// one of its calls has run or was routed to this node.
 func (c *calls) function(e *mpreg.Event) *function {
 	if f, found := c.functions.known()[e.Function]; found {
 		return f
@@ -169,7 +169,7 @@ func (c *calls) function(e *mpreg.Event) *function {
 
 // named returns the metrics for a function that exists.
 func (c *calls) named(name string) *function {
-	switch name { // its metrics would have the same labels
+	switch name { // avoid colliding with the catch-all labels
 	case other:
 		return c.functions.other
 	case unknown:

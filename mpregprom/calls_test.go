@@ -18,7 +18,7 @@ import (
 	"github.com/mpreg/mpreg/mpregtest"
 )
 
-// TestRoles: each node on the way of a call counts it, and says what it had to do with it.
+// TestRoles checks that each node on a call's path counts it with the right role.
 func TestRoles(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var nodes [3]*prometheus.Registry
@@ -61,8 +61,7 @@ func TestRoles(t *testing.T) {
 	})
 }
 
-// TestOutcomes: calls are counted by function and by what became of them. Names that callers
-// misspell are one function.
+// TestOutcomes checks the function and outcome labels. Misspelled names share one label.
 func TestOutcomes(t *testing.T) {
 	s := testkit.Serve(t, mpreg.Config{})
 	metrics := register(t, s)
@@ -123,8 +122,7 @@ func TestNames(t *testing.T) {
 	}
 }
 
-// TestBounds: the metrics do not grow without end, whatever functions there are and whatever
-// codes their errors have.
+// TestBounds checks that label cardinality is bounded for functions and error codes.
 func TestBounds(t *testing.T) {
 	s := testkit.Serve(t, mpreg.Config{})
 	metrics := register(t, s, mpregprom.MaxFunctions(2))

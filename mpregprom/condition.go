@@ -9,25 +9,25 @@ import (
 	"github.com/mpreg/mpreg"
 )
 
-// condition has the metrics that are read from the status of a node when they are asked for.
+// condition collects the metrics that are read from [mpreg.Status] at scrape time.
 type condition struct {
 	server  *mpreg.Server
-	calls   *calls             // knows which functions have metrics of their own
-	descs   []*prometheus.Desc // of readings, in their order
+	calls   *calls             // bounds the function label
+	descs   []*prometheus.Desc // parallel to readings
 	info    *prometheus.Desc
 	version string
 }
 
-// reading is a metric that is read from the status of a node.
+// reading defines one metric derived from [mpreg.Status].
 type reading struct {
 	kind  prometheus.ValueType
 	name  string
-	label string // by which the values are told apart; empty if there is only one
+	label string // empty if the metric has a single value
 	help  string
 	read  func(*mpreg.Status) values
 }
 
-// values are the values of a metric, by its label.
+// values maps label values to samples.
 type values map[string]float64
 
 const (
@@ -88,8 +88,8 @@ func each[N int | int64](counts map[string]N) values {
 	return v
 }
 
-// refusals is each, with zeros for the limits that mean that a node is full. Prometheus sees
-// no increase in a counter that begins with its first refusals.
+// refusals is like each but adds zeros for the capacity limits. Prometheus misses the first
+// increase of a counter that does not start at zero.
 func refusals(counts map[string]int64) values {
 	v := values{"in_flight": 0, "in_flight_per_link": 0, "in_flight_bytes": 0, "links": 0, "max_concurrent": 0}
 	maps.Copy(v, each(counts))
@@ -119,7 +119,7 @@ func (c *condition) describe(to chan<- *prometheus.Desc) {
 func (c *condition) collect(to chan<- prometheus.Metric) {
 	s := c.server.Status()
 	if s.NodeID == "" {
-		return // the default server has no status before it serves
+		return // the default server has no status until it starts serving
 	}
 	to <- prometheus.MustNewConstMetric(c.info, gauge, 1, s.Node, s.NodeID, s.Cluster, c.version)
 	for i := range readings {
@@ -141,8 +141,7 @@ func (c *condition) collect(to chan<- prometheus.Metric) {
 	}
 }
 
-// bounded returns values by function, with one for all functions that have no metrics of their
-// own.
+// bounded merges the values of functions beyond the limit into "other".
 func (c *condition) bounded(v values) values {
 	sums := make(values, len(v))
 	for name, n := range v {

@@ -59,7 +59,7 @@ func TestCondition(t *testing.T) {
 	})
 }
 
-// TestInfo: a node says which one it is, once it has a configuration.
+// TestInfo checks that mpreg_info appears once the node is configured.
 func TestInfo(t *testing.T) {
 	if got := read(t, register(t, mpreg.Default()), ""); got != nil {
 		t.Errorf("before the default server serves: %q", got)

@@ -15,7 +15,7 @@ import (
 	"github.com/mpreg/mpreg/mpregprom"
 )
 
-// A node has its metrics on its own port. They are for callers that may call functions.
+// A node serves its metrics on its own port, under the same access control as calls.
 func ExampleRegister() {
 	ctx, stop := context.WithCancel(context.Background())
 	server, err := mpreg.NewServer(mpreg.Config{}, mpreg.WithLogger(testkit.Quiet))

@@ -7,17 +7,17 @@ import (
 	"sync/atomic"
 )
 
-// first has a value for each of the first keys that it is given, and another one for all
-// further keys. It is safe for concurrent use, and takes a lock only to add a value.
+// first is a map of limited size: the first keys get their own values, and all later keys share
+// other. It is safe for concurrent use, and locks only to insert.
 type first[K comparable, V any] struct {
 	most  int
 	other V
 
 	adding sync.Mutex
-	values atomic.Pointer[map[K]V] // replaced by a copy when a key is added
+	values atomic.Pointer[map[K]V] // copy on write
 }
 
-// known returns the keys that have their own values. The map must not be changed.
+// known returns the keys that have their own values. The map must not be modified.
 func (f *first[K, V]) known() map[K]V {
 	if values := f.values.Load(); values != nil {
 		return *values
@@ -25,8 +25,7 @@ func (f *first[K, V]) known() map[K]V {
 	return nil
 }
 
-// get returns the value of a key. If the key is new and there is room for it, it gets the value
-// of fresh.
+// get returns the value for key. If key is new and the map is not full, fresh creates it.
 func (f *first[K, V]) get(key K, fresh func() V) V {
 	values := f.known()
 	if v, found := values[key]; found {
@@ -51,5 +50,5 @@ func (f *first[K, V]) get(key K, fresh func() V) V {
 	return more[key]
 }
 
-// all returns the values of the keys that have their own.
+// all returns all values except other.
 func (f *first[K, V]) all() []V { return slices.Collect(maps.Values(f.known())) }

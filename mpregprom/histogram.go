@@ -11,17 +11,17 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 )
 
-// schema says how fine native histograms are: 2^schema buckets from one power of 2 to the next.
+// schema is the resolution of native histograms: 2^schema buckets per power of two.
 const schema = 3
 
-// cells are the buckets of histograms. The bounds of classic and of native buckets divide all
-// numbers into cells, so that one count in a cell counts in both. A [prometheus.Histogram]
-// counts in each of them, which takes three times as long, and each call is in three histograms.
+// cells partitions the number line at the bounds of both the classic and the native buckets, so
+// that one increment updates both. A [prometheus.Histogram] updates them separately, which
+// takes three times as long, and every call is recorded in three histograms.
 type cells struct {
 	classic []float64 // upper bounds, ascending
 	bounds  []float64 // upper bounds of all cells but the last, ascending
-	native  []int32   // which native bucket each cell is in; what is in the first cell counts as 0
-	starts  []uint16  // by [cells.prefix]: the cell of the least number with this prefix
+	native  []int32   // the native bucket of each cell; the first cell is the zero bucket
+	starts  []uint16  // by [cells.prefix]: the cell of the smallest number with this prefix
 }
 
 // newCells returns cells for classic buckets, and for native ones between 2^low, which is less
@@ -51,11 +51,11 @@ func newCells(low, high int, classic []float64) *cells {
 	return c
 }
 
-// mantissa is how many bits at the end of a number are not in its prefix. A prefix has the
-// exponent and 4 bits more, so that few cells have numbers with the same one.
+// mantissa is the number of low bits that a prefix drops. A prefix keeps the exponent and 4
+// more bits, so it spans few cells.
 const mantissa = 52 - 4
 
-// prefix returns the first bits of a number, counted from those of the first bound.
+// prefix returns the high bits of v, relative to those of the first bound.
 func (c *cells) prefix(v float64) int {
 	return int(math.Float64bits(v)>>mantissa) - int(math.Float64bits(c.bounds[0])>>mantissa)
 }
@@ -69,7 +69,7 @@ func (c *cells) find(v float64) int {
 	return cell
 }
 
-// histogram counts numbers that are not negative. It is safe for concurrent use.
+// histogram counts non-negative values. It is safe for concurrent use.
 type histogram struct {
 	cells  *cells
 	since  time.Time
@@ -91,7 +91,7 @@ func (h *histogram) observe(v float64) {
 	}
 }
 
-// read returns the histogram as Prometheus gets it.
+// read returns a snapshot in the Prometheus data model.
 func (h *histogram) read() *dto.Histogram {
 	c := h.cells
 	out := &dto.Histogram{
@@ -117,7 +117,7 @@ func (h *histogram) read() *dto.Histogram {
 	return out
 }
 
-// buckets are the native buckets that are not empty, in their order.
+// buckets lists the non-empty native buckets in order.
 type buckets []struct {
 	index int32
 	n     int64
@@ -134,7 +134,7 @@ func (b *buckets) add(index int32, n int64) {
 	}{index, n})
 }
 
-// encode returns the buckets as runs without gaps, and the difference of each to the one before.
+// encode returns the buckets as contiguous spans and delta-encoded counts.
 func (b buckets) encode() (spans []*dto.BucketSpan, deltas []int64) {
 	next, before := int32(0), int64(0)
 	for _, bucket := range b {

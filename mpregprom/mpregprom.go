@@ -1,6 +1,13 @@
-// Package mpregprom makes the metrics of a node for Prometheus: what it does with calls, by
-// function, and the condition that it is in. docs/operations/monitoring.md lists them, and the
-// directory dashboards has a dashboard for Grafana and alerts.
+// Package mpregprom exports a node's metrics to Prometheus: call counts, latencies and sizes by
+// function, and the node's status.
+//
+//	metrics := prometheus.NewRegistry()
+//	err := mpregprom.Register(metrics, server)
+//	...
+//	server.Handle("GET /metrics", promhttp.HandlerFor(metrics, promhttp.HandlerOpts{}))
+//
+// See docs/operations/monitoring.md for the list of metrics, and the dashboards directory for a
+// Grafana dashboard and alerting rules.
 package mpregprom
 
 import (
@@ -12,20 +19,20 @@ import (
 	"github.com/mpreg/mpreg"
 )
 
-// An Option is an option of [Register].
+// An Option configures [Register].
 type Option func(*options)
 
 type options struct{ functions int }
 
-// MaxFunctions sets how many functions have metrics of their own, 100 by default. Each costs
-// some 50 series for each role in which the node has to do with it. All further functions
-// count as one, "other".
+// MaxFunctions limits the number of distinct values of the function label. The default is 100.
+// Each function adds about 50 series for each value of the role label. Functions beyond the
+// limit are counted together as "other".
 func MaxFunctions(n int) Option { return func(o *options) { o.functions = n } }
 
-// Register adds the metrics of a node to r. Calls that began before that are not counted.
+// Register registers the metrics of s with r. Calls that started earlier are not counted.
 //
-// The error says why r refuses the metrics. If r has those of another node, because several
-// nodes run in one process, give each of them a label:
+// It returns an error if r rejects the metrics, for example because it already has those of
+// another node. To run several nodes in one process, give each a label:
 //
 //	mpregprom.Register(prometheus.WrapRegistererWith(prometheus.Labels{"node": s.Name()}, r), s)
 func Register(r prometheus.Registerer, s *mpreg.Server, opts ...Option) error {
@@ -45,7 +52,7 @@ func Register(r prometheus.Registerer, s *mpreg.Server, opts ...Option) error {
 	return nil
 }
 
-// collector has all metrics of a node, so that a registerer takes all or none.
+// collector combines all of a node's metrics, so that registration is atomic.
 type collector struct {
 	calls     *calls
 	condition *condition

@@ -15,8 +15,7 @@ import (
 	"github.com/mpreg/mpreg/mpregprom"
 )
 
-// TestSeveralNodes: a registerer takes the metrics of one node. With a label for each node it
-// takes more.
+// TestSeveralNodes checks that a registerer accepts several nodes only if each has a label.
 func TestSeveralNodes(t *testing.T) {
 	a, b := testkit.Serve(t, mpreg.Config{Name: "a"}), testkit.Serve(t, mpreg.Config{Name: "b"})
 	r := register(t, a)
@@ -32,7 +31,7 @@ func TestSeveralNodes(t *testing.T) {
 	}
 }
 
-// asked is a registerer that only notes what it is asked to register.
+// asked is a registerer that only records its collectors.
 type asked struct {
 	prometheus.Registerer
 

@@ -1,6 +1,5 @@
-// Package mpregtest runs whole clusters in a test: several nodes in one
-// process, on a network in memory. The test kills, stops, restarts and freezes
-// them and cuts them off from each other while it calls them.
+// Package mpregtest runs a cluster of nodes on an in-memory network within a test. The test can
+// kill, stop, restart, freeze and partition the nodes while it calls them.
 //
 //	c := mpregtest.NewCluster(t, 3, mpregtest.Setup(func(i int, s *mpreg.Server) error {
 //		return s.Register("where", func() string { return s.Name() })
@@ -9,51 +8,46 @@
 //	c.WaitConverged() // until the others have noticed
 //	where, err := mpreg.Call[string](t.Context(), c.Client(), "where")
 //
-// Nothing touches the machine's network, and nothing needs a port. The nodes
-// are called node-0, node-1 and so on. The cluster's clients reach them at
-// ws://node-0 and so on, and so do connections that are made with
-// [Cluster.Dial].
+// A cluster uses no sockets or ports. Its nodes are named node-0, node-1 and so on, and are
+// reachable at ws://node-0 and so on from the cluster's clients and through [Cluster.Dial].
 //
 // # Fake time
 //
-// A cluster works in a bubble of testing/synctest, where timeouts, backoffs and
-// keepalives take no time and happen in order:
+// A cluster can run in a [testing/synctest] bubble, where timeouts, backoffs and keepalives
+// fire in order and take no real time:
 //
 //	synctest.Test(t, func(t *testing.T) {
 //		c := mpregtest.NewCluster(t, 3)
 //		…
 //	})
 //
-// The cluster must be made inside the bubble, with the bubble's own t, and used
-// only there: bubbles can't share it, and code outside that wakes a goroutine
-// of the bubble ends the program. A function that waits for a real socket, a
-// process or a mutex stops the bubble's clock meanwhile. A function that waits
-// for a channel, a timer or its context does not.
+// Create the cluster inside the bubble, with the bubble's own t, and use it only there. Bubbles
+// cannot share a cluster, and waking one of its goroutines from outside crashes the program.
+// The bubble's clock stops while a function blocks on a real socket, a process or a mutex, but
+// not while it blocks on a channel, a timer or its context.
 //
-// # What can go wrong
+// # Fault injection
 //
-//   - a crash: [Node.Kill], and [Node.Restart]
-//   - a rolling update: [Node.Stop], and Restart
-//   - a host that stands still: [Node.Freeze], [Node.Thaw]
-//   - a network that falls apart: [Cluster.Partition], [Cluster.Heal]
-//   - a route that is lost in one direction: [Cluster.Cut], Heal
-//   - a network that is slow: [Latency]
+//   - crash: [Node.Kill], then [Node.Restart]
+//   - rolling update: [Node.Stop], then [Node.Restart]
+//   - paused host: [Node.Freeze], then [Node.Thaw]
+//   - network partition: [Cluster.Partition], then [Cluster.Heal]
+//   - one-way partition: [Cluster.Cut], then [Cluster.Heal]
+//   - slow network: [Latency]
 //
-// [Cluster.Bytes] tells how many bytes crossed the network between two nodes,
-// and so which nodes carried a large value, and how often.
+// After each change, [Cluster.WaitConverged] waits until the nodes that can reach each other
+// agree on the membership. Detecting a silent node takes several seconds, which pass instantly
+// in a bubble.
 //
-// After each of these changes [Cluster.WaitConverged] waits until the nodes
-// agree on which nodes are there, as far as they can reach each other. Nodes
-// need some seconds of silence to take a node for gone. In a bubble these are
-// seconds of fake time, which take no time.
+// [Cluster.Bytes] counts the traffic between two nodes, which shows the nodes that transferred
+// a large value, and how often.
 //
-// # What is not like production
+// # Differences from production
 //
-// All nodes share one process. A function of a killed node runs on until it
-// heeds its context, and the test sees what it does to memory that they share.
-// A frozen node goes on computing: only its network stands still. A connection
-// has no latency, unless [Latency] sets one. It holds 64 KiB; after that the
-// writer waits for the reader.
+// All nodes share one process. A function on a killed node keeps running until it observes its
+// context, and its writes to shared memory remain visible. A frozen node keeps computing; only
+// its network stops. Connections have no latency unless [Latency] sets one. They buffer 64 KiB,
+// after which the writer blocks until the reader catches up.
 package mpregtest
 
 import (
@@ -68,32 +62,33 @@ import (
 	"github.com/mpreg/mpreg"
 )
 
-// Cluster is a number of nodes and the network between them. It is made by
-// [NewCluster]. Its methods may be called concurrently. Those that report to
-// the test may be called only by the test's own goroutine: NewCluster,
-// [Cluster.WaitConverged] and [Node.Restart].
+// A Cluster is a set of nodes and the network between them. Create one with [NewCluster].
+//
+// Its methods are safe for concurrent use, except that those that can fail the test must be
+// called from the test's goroutine: NewCluster, [Cluster.WaitConverged] and [Node.Restart].
 type Cluster struct {
 	t         testing.TB
 	options   options
 	network   *network
-	clients   *host   // the host of the clients that Client returned
-	outside   *host   // the host that Dial dials from; WaitConverged ignores it, as callers may never read there
+	clients   *host   // where the cluster's clients run
+	outside   *host   // where Dial dials from; WaitConverged ignores it, because callers may never read
 	nodes     []*Node // never changes
 	processes sync.WaitGroup
 	output    *output
 
 	mu   sync.Mutex
-	gone map[string]string // the ids of servers that no longer run, and the names of their nodes
+	gone map[string]string // node names by the IDs of stopped or killed servers
 }
 
-// NewCluster starts n nodes that have each other as peers, see [Seeds], and
-// waits until each node knows all others and what they offer. When the test
-// ends, it heals the network, thaws frozen nodes and drains all nodes; the test
-// fails if a node does not come to rest. Nodes and clients log to the test's
-// output unless they have a logger of their own.
+// NewCluster starts n nodes with each other as peers (see [Seeds]) and waits until every node
+// has discovered all the others and their functions. Nodes and clients log to the test's output
+// unless they have their own logger.
 //
-// The test fails at once if a node can't be made, or if the nodes don't find
-// each other within a minute; see [NoWait].
+// When the test ends, the cluster heals the network, thaws frozen nodes and drains all nodes.
+// The test fails if a node does not shut down cleanly.
+//
+// NewCluster calls t.Fatal if a node cannot be created, or if the cluster does not converge
+// within a minute; see [NoWait].
 func NewCluster(t testing.TB, n int, opts ...Option) *Cluster {
 	t.Helper()
 	if n < 1 {
@@ -115,7 +110,7 @@ func NewCluster(t testing.TB, n int, opts ...Option) *Cluster {
 			t.Fatalf("mpregtest: %s: %v", node.host, err)
 		}
 	}
-	// All nodes listen by now, so the first attempt to reach a peer succeeds.
+	// All nodes are listening now, so the first attempt to reach a peer succeeds.
 	t.Cleanup(c.stop)
 	for _, node := range c.nodes {
 		node.serve()
@@ -133,8 +128,7 @@ func NewCluster(t testing.TB, n int, opts ...Option) *Cluster {
 
 func hostName(i int) string { return fmt.Sprintf("node-%d", i) }
 
-// peers returns the URLs of the peers of the node with this index. Its own URL
-// is not among them.
+// peers returns the seed URLs for the node at index, excluding its own.
 func (c *Cluster) peers(index int) []string {
 	seeds := c.nodes
 	if n := c.options.seeds; n > 0 && n < len(seeds) {
@@ -149,26 +143,24 @@ func (c *Cluster) peers(index int) []string {
 	return urls
 }
 
-// Node returns the node with an index, counted from 0. It panics if there is
-// none.
+// Node returns the node at the zero-based index i. It panics if i is out of range.
 func (c *Cluster) Node(i int) *Node { return c.nodes[i] }
 
-// Nodes returns all nodes, also those that don't run. The slice is the
-// caller's.
+// Nodes returns all nodes, including those that are not running. The caller may modify the
+// slice.
 func (c *Cluster) Nodes() []*Node { return append([]*Node(nil), c.nodes...) }
 
-// Client returns a new client that has the URLs of all nodes, and connects to the
-// first of them that answers. It is closed when the test ends.
+// Client returns a new client with the URLs of all nodes. It connects to the first that
+// responds, and is closed when the test ends.
 func (c *Cluster) Client(opts ...mpreg.ClientOption) *mpreg.Client {
 	return c.client(c.nodes, opts)
 }
 
-// ClientOf returns a new client that has the URLs of these nodes only, in this
-// order: it connects to the first of them that answers, and to another one when
-// that node is gone. It is closed when the test ends. ClientOf panics if an
-// index is out of range.
+// ClientOf returns a new client with the URLs of only the given nodes, in that order. It
+// connects to the first that responds, and fails over if that node goes away. It is closed when
+// the test ends. ClientOf panics if an index is out of range.
 //
-//	client := c.ClientOf([]int{2, 0}) // connects to node 2, and falls back on node 0
+//	client := c.ClientOf([]int{2, 0}) // connects to node 2, fails over to node 0
 func (c *Cluster) ClientOf(nodes []int, opts ...mpreg.ClientOption) *mpreg.Client {
 	some := make([]*Node, len(nodes))
 	for i, index := range nodes {
@@ -177,11 +169,9 @@ func (c *Cluster) ClientOf(nodes []int, opts ...mpreg.ClientOption) *mpreg.Clien
 	return c.client(some, opts)
 }
 
-// Dial opens a connection to a node from outside of the cluster, as
-// net.Dialer.DialContext does: for a client of your own, with
-// [mpreg.WithDialer], or for another library's websocket. addr is the name of a
-// node and any port: node-0:80. The connection breaks when its node is killed.
-// The caller has to close it.
+// Dial connects to a node from outside the cluster, like [net.Dialer.DialContext]. Use it with
+// [mpreg.WithDialer] or another websocket library. addr is a node name with any port, such as
+// node-0:80. The connection breaks if the node is killed. The caller must close it.
 func (c *Cluster) Dial(ctx context.Context, network, addr string) (net.Conn, error) {
 	return c.outside.dial(ctx, network, addr)
 }
@@ -200,8 +190,8 @@ func (c *Cluster) client(nodes []*Node, opts []mpreg.ClientOption) *mpreg.Client
 	return client
 }
 
-// mend lets everything pass everywhere. Without it, closing nodes at the end of
-// a test would wait for answers that don't come.
+// mend removes all network faults, so that shutdown at the end of a test does not wait for
+// responses that never arrive.
 func (c *Cluster) mend() {
 	c.Heal()
 	for _, node := range c.nodes {
@@ -209,8 +199,8 @@ func (c *Cluster) mend() {
 	}
 }
 
-// stop ends the nodes, all at once: a node that waits until its deadline does
-// not make the others wait.
+// stop stops all nodes concurrently, so that one that reaches its drain timeout does not delay
+// the others.
 func (c *Cluster) stop() {
 	c.mend()
 	var stopping sync.WaitGroup
@@ -222,30 +212,27 @@ func (c *Cluster) stop() {
 		})
 	}
 	stopping.Wait()
-	c.processes.Wait() // also the killed ones
+	c.processes.Wait() // including the killed ones
 	c.output.close()
 }
 
-// Partition divides the network: nothing passes any more between nodes that
-// have no group in common. Groups are indices of nodes. The nodes that are in
-// no group form one more, so Partition([]int{0}) is enough to isolate node 0. A
-// node may be in several groups, and is a bridge between them.
+// Partition splits the network so that nodes can communicate only if they share a group. Each
+// group lists node indexes. Unlisted nodes form one more group, so Partition([]int{0}) isolates
+// node 0. A node in several groups bridges them.
 //
 //	c.Partition([]int{0, 1}, []int{2, 3, 4})
-//	c.WaitConverged() // each side takes the other for gone
+//	c.WaitConverged() // each side considers the other dead
 //	c.Heal()
-//	c.WaitConverged() // and finds it again
+//	c.WaitConverged() // the sides have rejoined
 //
-// As when a cable is pulled, there is silence, not an error. Connections stay
-// open; a writer notices nothing until 64 KiB wait, and a dial gets no answer
-// until its context ends. Bytes that were not read yet are held too. They
-// arrive after [Cluster.Heal] on connections that are still open, as TCP sends
-// lost bytes again.
+// As with an unplugged cable, traffic stalls without an error. Connections stay open, writes
+// succeed until 64 KiB are buffered, and dials block until their context is done. Unread bytes
+// are held too. After [Cluster.Heal] they are delivered on the connections that are still open,
+// as if TCP had retransmitted them.
 //
-// Clients, and connections of [Cluster.Dial], reach the nodes of all groups.
-// Nodes that are restarted stay in their groups. Another Partition replaces
-// this one, and also what [Cluster.Cut] cut. Partition panics if an index is
-// out of range.
+// Clients and [Cluster.Dial] can reach the nodes of all groups. A restarted node stays in its
+// groups. Each call replaces the previous partition and any [Cluster.Cut]. Partition panics if
+// an index is out of range.
 func (c *Cluster) Partition(groups ...[]int) {
 	var rest []int
 	cuts := make(map[route]struct{})
@@ -269,13 +256,13 @@ func (c *Cluster) Partition(groups ...[]int) {
 	c.network.cut(cuts)
 }
 
-// Cut stops everything that the node with index from sends to the node with
-// index to, in addition to what is cut already. The other direction stays open.
-// Bytes and dials are treated as by [Cluster.Partition]. No new connection
-// between the two is made, as that takes both directions. On an open connection
-// the other direction goes on; TCP would stall after some time, for want of an
-// acknowledgement. [Cluster.Heal] ends the cut. Cut panics if an index is out
-// of range.
+// Cut blocks traffic from the node at index from to the node at index to, in addition to any
+// existing cuts, until [Cluster.Heal]. Bytes and dials are held as by [Cluster.Partition]. Cut
+// panics if an index is out of range.
+//
+// The two nodes cannot open new connections, which need both directions. On existing
+// connections the other direction keeps working, whereas real TCP would eventually stall for
+// lack of acknowledgements.
 func (c *Cluster) Cut(from, to int) {
 	cut := c.route(from, to)
 	c.network.change(func() {
@@ -286,10 +273,9 @@ func (c *Cluster) Cut(from, to int) {
 	})
 }
 
-// Heal ends what [Cluster.Partition] and [Cluster.Cut] did: bytes that were
-// held arrive, and dials that wait get their answer. Frozen nodes stay frozen.
-// Nodes that gave each other up need a moment to find each other again, see
-// [Cluster.WaitConverged].
+// Heal undoes [Cluster.Partition] and [Cluster.Cut]: held bytes are delivered and blocked dials
+// complete. Frozen nodes stay frozen. Nodes that considered each other dead need a moment to
+// reconnect; see [Cluster.WaitConverged].
 func (c *Cluster) Heal() { c.network.cut(nil) }
 
 func (c *Cluster) route(from, to int) route { return route{c.nodes[from].host, c.nodes[to].host} }

@@ -89,7 +89,7 @@ func TestBadOptions(t *testing.T) {
 		opt  mpregtest.Option
 		want []string
 	}{
-		"no node": {0, nil, []string{"0 nodes"}},
+		"no node": {0, nil, []string{"invalid cluster size 0"}},
 		"setup": {2, mpregtest.Setup(func(i int, _ *mpreg.Server) error {
 			if i == 1 {
 				return errors.New("no disk")
@@ -120,8 +120,8 @@ func TestBadOptions(t *testing.T) {
 	})
 }
 
-// TestWaitTellsWho: if nodes don't find each other, the failure says which node
-// does not know which.
+// TestWaitTellsWho checks that a convergence failure names the nodes that have not discovered
+// each other.
 func TestWaitTellsWho(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		start := time.Now()
@@ -139,7 +139,7 @@ func TestWaitTellsWho(t *testing.T) {
 	})
 }
 
-// TestWaitForNobody: one node agrees with itself, and no nodes agree too.
+// TestWaitForNobody checks that a cluster with one or no running nodes converges.
 func TestWaitForNobody(t *testing.T) {
 	c := mpregtest.NewCluster(t, 2, alone()...)
 	c.Node(0).Kill()
@@ -148,7 +148,7 @@ func TestWaitForNobody(t *testing.T) {
 	c.WaitConverged()
 }
 
-// TestRestless: a node that can't come to rest fails the test.
+// TestRestless checks that a node that cannot shut down fails the test.
 func TestRestless(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		release := make(chan struct{})
@@ -222,8 +222,8 @@ func TestClientsAreClosed(t *testing.T) {
 	}
 }
 
-// secured returns a TLS configuration for all ends of a cluster of two nodes: a
-// certificate that signs itself, and trust in nothing else.
+// secured returns a TLS configuration for a two-node cluster that trusts only its own
+// self-signed certificate.
 func secured(t *testing.T) *tls.Config {
 	t.Helper()
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
@@ -244,7 +244,7 @@ func secured(t *testing.T) *tls.Config {
 	return &tls.Config{Certificates: []tls.Certificate{{Certificate: [][]byte{der}, PrivateKey: key}}, RootCAs: pool}
 }
 
-// TestTLS: a cluster whose links are all encrypted.
+// TestTLS: a cluster whose connections are all encrypted.
 func TestTLS(t *testing.T) {
 	secure := mpreg.WithTLS(secured(t))
 	c := mpregtest.NewCluster(t, 2, mpregtest.Setup(functions),

@@ -7,11 +7,10 @@ import (
 	"time"
 )
 
-// conn is one end of a connection in memory. As with a socket, bytes that were
-// written before one end was closed can still be read at the other end. A write
-// at the other end fails at once.
+// conn is one end of an in-memory connection. As with a socket, after one end is closed the
+// other can still read the bytes already written, but its writes fail immediately.
 type conn struct {
-	host, peer    *host   // the host of this end, and that of the other
+	host, peer    *host   // the local and remote hosts
 	in, out       *stream // the other end's out and in
 	local, remote addr
 }
@@ -32,13 +31,13 @@ func (c *conn) Read(p []byte) (int, error) {
 	return n, c.failure("read", err)
 }
 
-// Write implements net.Conn. The bytes of concurrent calls are not mixed.
+// Write implements net.Conn. Concurrent writes are not interleaved.
 func (c *conn) Write(p []byte) (int, error) {
 	n, err := c.out.write(p)
 	return n, c.failure("write", err)
 }
 
-// Close implements net.Conn. Calls that wait at this end return net.ErrClosed.
+// Close implements net.Conn. Calls blocked on this end return net.ErrClosed.
 func (c *conn) Close() error {
 	if !c.in.closeReader() {
 		return c.failure("close", net.ErrClosed)
@@ -48,17 +47,16 @@ func (c *conn) Close() error {
 	return nil
 }
 
-// cut breaks the connection at both ends at once, as the end of this end's
-// process does. Bytes on their way are lost. If the network holds back what
-// this end sends, the other end learns of the cut when the network passes it
-// on. Both ends still have to be closed.
+// cut breaks both ends of the connection, as a crash of this end's process would. Bytes in
+// transit are lost. If this end's traffic is held, the other end learns of the cut only when it
+// is released. Both ends must still be closed.
 func (c *conn) cut() {
 	c.in.cutReader()
 	c.out.cutWriter()
 }
 
-// lost reports whether the other end is closed or cut, this end could know of
-// it, and this end is not closed yet: its owner has still to notice.
+// lost reports whether the other end is visibly closed or cut while this end is still open,
+// which means that its owner has not noticed yet.
 func (c *conn) lost() bool { return c.in.lost() }
 
 // LocalAddr implements net.Conn.
@@ -82,10 +80,10 @@ func (c *conn) SetWriteDeadline(t time.Time) error {
 	return c.failure("set", c.out.setWriteDeadline(t))
 }
 
-// failure wraps an error as package net does: callers look for a timeout in it,
-// for net.ErrClosed, and for a plain io.EOF.
+// failure wraps err as package net does, because callers test for timeouts, net.ErrClosed and
+// an unwrapped io.EOF.
 func (c *conn) failure(op string, err error) error {
-	if err == nil || err == io.EOF { //nolint:errorlint // no other one comes from a stream
+	if err == nil || err == io.EOF { //nolint:errorlint // streams never wrap io.EOF
 		return err
 	}
 	return &net.OpError{Op: op, Net: c.local.Network(), Source: c.local, Addr: c.remote, Err: err}

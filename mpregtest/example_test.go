@@ -10,11 +10,11 @@ import (
 	"github.com/mpreg/mpreg/mpregtest"
 )
 
-// The tests in this file show how tests of an application may look. They are
-// not Example functions, because those have no *testing.T.
+// The tests in this file are examples of application tests. They are not Example functions,
+// because those have no *testing.T.
 
-// doubles registers what the application offers. All nodes offer it but the
-// first, which passes calls on.
+// doubles registers the application's function on every node except the first, which only
+// forwards calls.
 func doubles(i int, s *mpreg.Server) error {
 	if i == 0 {
 		return nil
@@ -22,8 +22,8 @@ func doubles(i int, s *mpreg.Server) error {
 	return s.Register("double", func(n int) int { return 2 * n }, s.Name())
 }
 
-// double fails the test unless a call ends with the error want, or with the
-// right result if want is nil.
+// double fails the test unless a call returns the error want or, if want is nil, the correct
+// result.
 func double(t *testing.T, when string, client *mpreg.Client, want error) {
 	t.Helper()
 	got, err := mpreg.Call[int](t.Context(), client, "double", 21)
@@ -32,8 +32,8 @@ func double(t *testing.T, when string, client *mpreg.Client, want error) {
 	}
 }
 
-// TestExample: does the cluster still answer when a node crashes? Does the
-// error say what is missing when no node is left that offers the function?
+// TestExample checks that calls survive a crash, and fail with NotFound once no provider is
+// left.
 func TestExample(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) { // timeouts and retries take no time
 		c := mpregtest.NewCluster(t, 3, mpregtest.Setup(doubles))
@@ -56,7 +56,7 @@ func TestExample(t *testing.T) {
 	})
 }
 
-// TestExampleFreeze: how long does a host that stands still delay callers?
+// TestExampleFreeze checks how a paused host affects callers.
 func TestExampleFreeze(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := mpregtest.NewCluster(t, 3, mpregtest.Setup(doubles), quiet())
@@ -76,7 +76,7 @@ func TestExampleFreeze(t *testing.T) {
 	})
 }
 
-// TestExamplePartition: what does each side of a divided network still do?
+// TestExamplePartition checks what each side of a partition can still call.
 func TestExamplePartition(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := mpregtest.NewCluster(t, 5, mpregtest.Setup(doubles), quiet())
@@ -94,8 +94,7 @@ func TestExamplePartition(t *testing.T) {
 	})
 }
 
-// TestExampleCut: does a node that still hears the other notice that the other
-// no longer hears it?
+// TestExampleCut checks that nodes detect a one-way partition.
 func TestExampleCut(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := mpregtest.NewCluster(t, 2, mpregtest.Setup(doubles), quiet())
@@ -111,7 +110,7 @@ func TestExampleCut(t *testing.T) {
 	})
 }
 
-// TestExampleLatency: what does a call cost between two sites?
+// TestExampleLatency measures the latency of a call between two sites.
 func TestExampleLatency(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const latency = 20 * time.Millisecond
@@ -127,7 +126,7 @@ func TestExampleLatency(t *testing.T) {
 	})
 }
 
-// TestExampleSeeds: is one address in the configuration enough?
+// TestExampleSeeds checks that one seed is enough, and that the cluster outlives it.
 func TestExampleSeeds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := mpregtest.NewCluster(t, 4, mpregtest.Setup(doubles), mpregtest.Seeds(1))

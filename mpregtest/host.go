@@ -7,12 +7,10 @@ import (
 	"slices"
 )
 
-// backlog is how many connections of a host may wait to be accepted. Further
-// ones are refused.
+// backlog limits the connections waiting to be accepted. Excess ones are refused.
 const backlog = 1024
 
-// host is a machine on the network, for one life: a node that starts again
-// joins again. The host is its own net.Listener.
+// host is a machine on the network, and its own net.Listener. A restarted node gets a new host.
 type host struct {
 	network *network
 	name    string
@@ -21,13 +19,12 @@ type host struct {
 
 	// Guarded by network.mu.
 	listening bool
-	dead      bool               // its connections are cut, and it makes no new ones
-	frozen    bool               // it neither sends nor receives for now
-	conns     map[*conn]struct{} // its ends of connections that it has not closed
+	dead      bool               // its connections are cut, and it cannot open new ones
+	frozen    bool               // its traffic is held in both directions
+	conns     map[*conn]struct{} // its open connection ends
 }
 
-// listen has the host take connections. Those that come before the first Accept
-// wait for it.
+// listen starts listening. Connections are queued until they are accepted.
 func (h *host) listen() net.Listener {
 	h.network.mu.Lock()
 	defer h.network.mu.Unlock()
@@ -45,7 +42,7 @@ func (h *host) Accept() (net.Conn, error) {
 	}
 }
 
-// Close implements net.Listener. Connections that were not accepted break.
+// Close implements net.Listener. It breaks connections that were not accepted.
 func (h *host) Close() error {
 	if !h.unlisten() {
 		return &net.OpError{Op: "close", Net: h.Addr().Network(), Addr: h.Addr(), Err: net.ErrClosed}
@@ -70,8 +67,8 @@ func (h *host) unlisten() (was bool) {
 	return was
 }
 
-// Addr implements net.Listener. The address has no port, because a node's URL
-// is made of it.
+// Addr implements net.Listener. The address has no port, because the node's URL is derived from
+// it.
 func (h *host) Addr() net.Addr { return addr(h.name) }
 
 // dial is an mpreg.DialFunc.
@@ -83,8 +80,8 @@ func (h *host) dial(ctx context.Context, network, address string) (net.Conn, err
 	return c, nil
 }
 
-// connect takes one round trip, and waits for as long as the network holds back
-// anything between the two hosts. Then the connection is made or refused.
+// connect waits for one round trip, and for as long as traffic between the hosts is held. It
+// then succeeds or is refused.
 func (h *host) connect(ctx context.Context, address string) (*conn, error) {
 	if err := ctx.Err(); err != nil {
 		return nil, err
@@ -111,24 +108,23 @@ func (h *host) connect(ctx context.Context, address string) (*conn, error) {
 	}
 }
 
-// freeze stops the host from sending and receiving, or lets it do both again. A
-// host that was cut can't be frozen: others must learn that its connections
-// broke.
+// freeze holds or releases the host's traffic. A dead host cannot be frozen, because its peers
+// must learn that its connections broke.
 func (h *host) freeze(frozen bool) {
 	h.network.change(func() { h.frozen = frozen && !h.dead })
 }
 
-// cut breaks all connections of the host, for good.
+// cut permanently breaks all connections of the host.
 func (h *host) cut() {
-	h.network.change(func() { h.dead = true }) // this also ends its dials
+	h.network.change(func() { h.dead = true }) // this also fails its pending dials
 	for _, c := range h.open() {
 		c.cut()
 	}
-	_ = h.Close() // it may be closed already
+	_ = h.Close() // it may already be closed
 	h.freeze(false)
 }
 
-// open returns the host's ends of connections that it has not closed.
+// open returns the host's open connection ends.
 func (h *host) open() []*conn {
 	h.network.mu.Lock()
 	defer h.network.mu.Unlock()

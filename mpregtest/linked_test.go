@@ -13,7 +13,7 @@ import (
 	"github.com/mpreg/mpreg/mpregtest"
 )
 
-// names returns the names of the nodes that a node takes for alive, sorted.
+// names returns the names of the nodes that a node lists as alive, sorted.
 func names(n *mpregtest.Node) []string {
 	var all []string
 	for _, m := range n.Server().Members() {

@@ -47,7 +47,7 @@ func agree(t *testing.T, c *mpregtest.Cluster, nodes ...*mpregtest.Node) {
 	}
 }
 
-// TestSeeds: which nodes each node is told of.
+// TestSeeds checks the peers that each node is configured with.
 func TestSeeds(t *testing.T) {
 	for seeds, want := range map[int][]string{
 		-1: {"12", "02", "01"},
@@ -70,8 +70,8 @@ func TestSeeds(t *testing.T) {
 	}
 }
 
-// TestSeedsAreEnough: nodes that were told of one node find all, and then no
-// longer need that one.
+// TestSeedsAreEnough checks that nodes discover each other through one seed, and then no longer
+// need it.
 func TestSeedsAreEnough(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := mpregtest.NewCluster(t, 6, mpregtest.Seeds(1), mpregtest.Setup(hostsOwn), quiet())
@@ -111,8 +111,8 @@ func TestPartitionAndHeal(t *testing.T) {
 	})
 }
 
-// TestShortPartition: no node gives up a node that was silent for a moment, and
-// calls that were made meanwhile are answered.
+// TestShortPartition checks that a brief partition marks no node as dead, and that calls made
+// during it complete.
 func TestShortPartition(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := mpregtest.NewCluster(t, 3, mpregtest.Setup(hostsOwn))
@@ -170,7 +170,7 @@ func TestPartOfARestart(t *testing.T) {
 	}
 }
 
-// TestFreezeAndThaw: a node that stood still comes back as the same Server.
+// TestFreezeAndThaw checks that a frozen node rejoins as the same Server.
 func TestFreezeAndThaw(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := mpregtest.NewCluster(t, 4, mpregtest.Setup(hostsOwn), quiet())
@@ -238,8 +238,7 @@ func TestFreezeAll(t *testing.T) {
 	})
 }
 
-// TestEndInSilence: the end of a test does not wait for answers that can't
-// come.
+// TestEndInSilence checks that cleanup does not wait for responses that cannot arrive.
 func TestEndInSilence(t *testing.T) {
 	for name, silence := range map[string]func(*mpregtest.Cluster){
 		"freeze":    func(c *mpregtest.Cluster) { c.Node(0).Freeze(); c.Node(1).Freeze() },
@@ -291,8 +290,7 @@ func TestCut(t *testing.T) {
 	}
 }
 
-// TestSlowCluster: latency delays what nodes tell each other, and does no other
-// harm.
+// TestSlowCluster checks that latency only delays gossip.
 func TestSlowCluster(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := mpregtest.NewCluster(t, 4, mpregtest.Setup(hostsOwn), mpregtest.Latency(100*time.Millisecond), quiet())

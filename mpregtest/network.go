@@ -13,21 +13,20 @@ type network struct {
 	latency time.Duration // of each connection, one way
 	traffic traffic
 
-	mu      sync.Mutex         // also guards the fields of hosts that say so; never held while waiting
-	hosts   map[string]*host   // the latest of each name
-	ends    map[*conn]struct{} // the ends of all connections that are not closed
-	port    int                // the last port that was given to a dialing end
-	cuts    map[route]struct{} // the routes on which nothing passes
-	changed chan struct{}      // closed when dials that wait should try again
+	mu      sync.Mutex         // also guards some fields of host; never held while waiting
+	hosts   map[string]*host   // the latest host with each name
+	ends    map[*conn]struct{} // all open connection ends
+	port    int                // the last ephemeral port assigned
+	cuts    map[route]struct{} // the blocked routes
+	changed chan struct{}      // closed when blocked dials should retry
 }
 
-// route is the way from one host to another. It has their names, so that a cut
-// outlives a host's restart.
+// route is the direction from one host to another. It uses names so that a cut survives a
+// restart.
 type route struct{ from, to string }
 
-// firstPort is the first port of dialing ends. It is as high as on real
-// networks, so that readers of a log do not take these ports for ports that are
-// listened on.
+// firstPort is the first ephemeral port. It is in the usual range so that logs do not make it
+// look like a listening port.
 const firstPort = 49152
 
 func newNetwork(latency time.Duration) *network {
@@ -38,8 +37,7 @@ func newNetwork(latency time.Duration) *network {
 	}
 }
 
-// join adds a host. It takes the name over from an earlier host, which can't be
-// reached any more and is no longer frozen.
+// join adds a host. Any earlier host with the same name is thawed and becomes unreachable.
 func (n *network) join(name string) *host {
 	h := &host{
 		network: n, name: name,
@@ -55,9 +53,8 @@ func (n *network) join(name string) *host {
 	return h
 }
 
-// connect makes a connection between two hosts and queues its far end to be
-// accepted. If the network holds back the answer, it returns a channel instead,
-// which is closed when the caller should try again.
+// connect opens a connection between two hosts and queues its far end for Accept. If traffic is
+// held, it instead returns a channel that is closed when the caller should retry.
 func (n *network) connect(from *host, address string) (c *conn, again <-chan struct{}, err error) {
 	name, port, err := net.SplitHostPort(address)
 	if err != nil {
@@ -81,11 +78,11 @@ func (n *network) connect(from *host, address string) (c *conn, again <-chan str
 	for _, end := range []*conn{near, far} {
 		end.host.conns[end], n.ends[end] = struct{}{}, struct{}{}
 	}
-	to.queue <- far // there is room, and mu is held
+	to.queue <- far // cannot block: capacity was checked under mu
 	return near, nil, nil
 }
 
-// change changes what passes where, and tells all connections and waiting
+// change calls f with mu held, then applies the new topology to all connections and blocked
 // dials.
 func (n *network) change(f func()) {
 	n.mu.Lock()
@@ -100,7 +97,7 @@ func (n *network) change(f func()) {
 	n.changed = make(chan struct{})
 }
 
-// cut lets nothing pass on these routes, and everything on all others.
+// cut blocks exactly the given routes.
 func (n *network) cut(routes map[route]struct{}) {
 	n.change(func() { n.cuts = routes })
 }
@@ -114,12 +111,10 @@ func (n *network) passes(from, to *host) bool {
 // links reports whether two hosts can connect; mu is held.
 func (n *network) links(a, b *host) bool { return n.passes(a, b) && n.passes(b, a) }
 
-// noPart is the part of the network that a frozen host is in.
+// noPart is the component number of a frozen host.
 const noPart = -1
 
-// parts returns for each host the number of the part that it is in, or noPart.
-// Hosts of the same part reach each other, directly or through others of the
-// part.
+// parts returns the number of each host's connected component, or noPart.
 func (n *network) parts(hosts []*host) []int {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -150,7 +145,7 @@ func (n *network) parts(hosts []*host) []int {
 	return parts
 }
 
-// addr is an address on the network: a host's name, and a port where there is one.
+// addr is an address on the network: a host name with an optional port.
 type addr string
 
 func (addr) Network() string  { return "memory" }

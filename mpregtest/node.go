@@ -7,9 +7,9 @@ import (
 	"github.com/mpreg/mpreg"
 )
 
-// Node is one node of a [Cluster]: a name and an address. Each start gives it a
-// new Server. Its methods may be called concurrently, also by functions of the
-// cluster unless their comments say otherwise.
+// A Node is one node of a [Cluster]. It keeps its name and address across restarts, but gets a
+// new [mpreg.Server] each time. Unless noted otherwise, its methods are safe for concurrent
+// use, including from registered functions.
 type Node struct {
 	cluster *Cluster
 	index   int
@@ -21,44 +21,40 @@ type Node struct {
 	running bool     // it was neither stopped nor killed
 }
 
-// Server returns the node's Server. After a [Node.Restart] that is a new one:
-// it has what [Setup] registers, but nothing that was registered on the old one
-// otherwise.
+// Server returns the node's current server. After [Node.Restart] it is a new one, with only the
+// functions that [Setup] registers.
 func (n *Node) Server() *mpreg.Server {
 	p, _ := n.current()
 	return p.server
 }
 
-// Name returns the node's name: node-0 for the first, unless [Config] changed it.
+// Name returns the node's name, such as node-0, or the name set with [Config].
 func (n *Node) Name() string { return n.Server().Name() }
 
-// URL returns the URL by which the node is reached, whether it runs or not: the
-// Server.URL of the time when it last served.
+// URL returns the node's [mpreg.Server.URL] as of its last start, even if it is no longer
+// running.
 func (n *Node) URL() string {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	return n.url
 }
 
-// Client returns a new client that connects to this node only. It is closed
-// when the test ends. The node's own client is Server().Client().
+// Client returns a new client with only this node's URL. It is closed when the test ends. For
+// an in-process client, use Server().Client().
 func (n *Node) Client(opts ...mpreg.ClientOption) *mpreg.Client {
 	return n.cluster.client([]*Node{n}, opts)
 }
 
-// Kill ends the node as a crash does. When it returns, all connections of the
-// node are broken at both ends, and bytes on their way are lost. The node can't
-// be reached, reaches no other node, and logs no more. The contexts of its
-// functions end. Only callers in the node itself see what these functions
-// return.
+// Kill simulates a crash. When it returns, all the node's connections are broken at both ends,
+// and bytes in transit are lost. The node can no longer send, receive or log. The contexts of
+// its running functions are canceled, and only in-process callers see their results.
 //
-// Kill does not wait for these functions, so a function may call it. Nor does
-// it wait until the other nodes notice, as [Cluster.WaitConverged] does. The
-// end of the test waits for the functions, for up to the node's
-// Config.DrainTimeout.
+// Kill does not wait for those functions, so one of them may call it. The end of the test waits
+// for them, for up to [mpreg.Config.DrainTimeout]. Use [Cluster.WaitConverged] to wait until
+// the other nodes notice the crash.
 //
-// The other nodes notice the end of a frozen node as they do with any other.
-// Behind a [Cluster.Partition] they notice it only when the network heals.
+// Other nodes notice the crash even if the node was frozen. Across a [Cluster.Partition], they
+// notice it only after the network heals.
 func (n *Node) Kill() {
 	p, _ := n.end()
 	p.output.close()
@@ -66,23 +62,21 @@ func (n *Node) Kill() {
 	p.kill()
 }
 
-// Freeze has the node's host stand still, like a virtual machine that is
-// paused: it neither sends nor receives. Its connections stay open, and the
-// other ends are not told. Bytes in both directions are held until [Node.Thaw].
-// Dials to the node, and its own dials, get no answer until their context ends
-// or the node is thawed.
+// Freeze pauses the node's network, as if its virtual machine were suspended. Its connections
+// stay open without any notice to the peers, and bytes in both directions are held until
+// [Node.Thaw]. Dials to and from the node block until it is thawed or their context is done.
 //
 //	c.Node(1).Freeze()
-//	c.WaitConverged() // the others take it for gone, after some seconds
+//	c.WaitConverged() // after several seconds, the others consider it dead
 //	c.Node(1).Thaw()
-//	c.WaitConverged() // and find it again, the same Server as before
+//	c.WaitConverged() // the same Server has rejoined
 //
-// The node goes on computing, and its timers go on. Freeze lasts until Thaw,
-// Kill or Restart. It does nothing to a node that was killed.
+// The node's goroutines and timers keep running. It stays frozen until Thaw, Kill or Restart.
+// Freeze has no effect on a killed node.
 func (n *Node) Freeze() { n.freeze(true) }
 
-// Thaw ends a Freeze: bytes that were held arrive, and dials that wait get
-// their answer. It does nothing to a node that is not frozen.
+// Thaw undoes [Node.Freeze]: held bytes are delivered and blocked dials complete. It has no
+// effect on a node that is not frozen.
 func (n *Node) Thaw() { n.freeze(false) }
 
 func (n *Node) freeze(frozen bool) {
@@ -90,11 +84,11 @@ func (n *Node) freeze(frozen bool) {
 	p.host.freeze(frozen)
 }
 
-// Stop drains the node, as the end of Serve's context does, and as SIGTERM does
-// with the command mpreg serve. It returns what Serve returned: nil if all
-// requests of the node were answered. If the node does not run, it returns nil
-// at once. A function of the node must not call it, because the drain would
-// wait for that function.
+// Stop shuts the node down gracefully, like canceling the context of [mpreg.Server.Serve] or
+// sending SIGTERM to mpreg serve. It returns the result of Serve, which is nil if all requests
+// completed. If the node is not running, it returns nil immediately.
+//
+// The node's own functions must not call Stop, because the drain would wait for them.
 func (n *Node) Stop() error {
 	p, was := n.end()
 	if !was {
@@ -105,12 +99,13 @@ func (n *Node) Stop() error {
 	return p.err
 }
 
-// Restart starts the node again after Kill or Stop: a new Server with the same
-// name and address, and with what [Setup] registers. It returns when the node
-// serves; the others may need a moment to find it, see [Cluster.WaitConverged].
-// The node is no longer frozen. If the network is divided, the node is in the
-// same part as before. The test fails at once if the node runs already or can't
-// be made.
+// Restart starts the node again after [Node.Kill] or [Node.Stop], as a new server with the same
+// name and address and the functions that [Setup] registers. The node is no longer frozen, but
+// stays in its partition.
+//
+// Restart returns once the node is serving. Other nodes may need a moment to discover it; see
+// [Cluster.WaitConverged]. Restart calls t.Fatal if the node is already running or cannot be
+// created.
 func (n *Node) Restart() {
 	t := n.cluster.t
 	t.Helper()
@@ -132,7 +127,7 @@ func (n *Node) current() (p *process, running bool) {
 	return n.process, n.running
 }
 
-// end marks the node as no longer running, and reports whether it ran.
+// end marks the node as stopped and reports whether it was running.
 func (n *Node) end() (p *process, was bool) {
 	n.mu.Lock()
 	p, was = n.process, n.running
@@ -147,8 +142,7 @@ func (n *Node) end() (p *process, was bool) {
 	return p, was
 }
 
-// create makes a Server that does not serve yet. From then on its address takes
-// connections.
+// create creates a server that listens but is not yet serving.
 func (n *Node) create() error {
 	p, err := newProcess(n.cluster, n.index, n.host)
 	if err != nil {
@@ -167,7 +161,7 @@ func (n *Node) serve() {
 	n.cluster.processes.Go(n.process.serve)
 }
 
-// ready waits until the node serves, and records its URL.
+// ready waits until the node is serving and records its URL.
 func (n *Node) ready() error {
 	ctx, cancel := context.WithTimeout(context.Background(), patience)
 	defer cancel()

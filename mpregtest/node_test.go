@@ -219,5 +219,5 @@ func TestStopTooLate(t *testing.T) {
 func TestRestartRunning(t *testing.T) {
 	recorded(t, func(tb testing.TB) {
 		mpregtest.NewCluster(tb, 1, alone()...).Node(0).Restart()
-	}).says(t, "cannot restart node-0 while it is running", "Stop or Kill it first")
+	}).says(t, "cannot restart node-0 while it is running", "call Stop or Kill first")
 }

@@ -11,23 +11,23 @@ import (
 	"github.com/mpreg/mpreg/internal/nodestate"
 )
 
-// process is one life of a node: a Server, and what ends it.
+// process is one run of a node, from its start until it stops or is killed.
 type process struct {
 	server *mpreg.Server
 	host   *host
 	output *output
 
-	serving context.Context // ends when the server is to drain
+	serving context.Context // canceled to drain the server
 	stop    context.CancelFunc
-	life    context.Context // ends when the process is killed
+	life    context.Context // canceled to kill the process
 	die     context.CancelFunc
 
 	done chan struct{} // closed when Serve has returned
-	err  error         // and what it returned
+	err  error         // the result of Serve
 }
 
-// newProcess makes the server of the node with this index, and registers what
-// it offers. The server listens, but does not serve yet.
+// newProcess creates the server for the node at index and registers its functions. The server
+// listens but is not yet serving.
 func newProcess(c *Cluster, index int, name string) (*process, error) {
 	p := &process{output: &output{to: c.t.Output()}, done: make(chan struct{})}
 	cfg := mpreg.Config{Name: name, Peers: c.peers(index)}
@@ -42,7 +42,7 @@ func newProcess(c *Cluster, index int, name string) (*process, error) {
 	opts = append(opts, mpreg.WithDialer(p.host.dial))
 	var err error
 	if p.server, err = mpreg.NewServer(cfg, append(opts, mpreg.WithListener(p.host.listen()))...); err != nil {
-		if _, e := mpreg.NewServer(cfg, opts...); e == nil { // only the listener, which the test did not give, is in the way
+		if _, e := mpreg.NewServer(cfg, opts...); e == nil { // the only conflict is with the listener added here
 			return nil, errMounted
 		}
 		return nil, err
@@ -68,14 +68,14 @@ func (p *process) serve() {
 	close(p.done)
 }
 
-// kill makes the server end as soon as it can. It does not wait for the end.
+// kill aborts the server without waiting for it.
 func (p *process) kill() {
 	p.die()
 	p.stop()
 }
 
-// output passes log lines on to the test, until it is closed: after its end a
-// test must not be written to.
+// output forwards log lines to the test until it is closed, because a finished test must not be
+// written to.
 type output struct {
 	mu     sync.Mutex
 	to     io.Writer

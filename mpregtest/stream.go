@@ -11,34 +11,32 @@ import (
 	"time"
 )
 
-// streamBytes is how much a stream holds. A writer of more has to wait for the
-// reader, as with the buffers of a socket. Without this bound no test would
-// notice a peer that does not read.
+// streamBytes is the buffer size of a stream. As with a socket, a writer blocks when it is
+// full. Without a limit, tests could not detect a peer that stops reading.
 const streamBytes = 64 << 10
 
-// stream is one direction of a connection. Bytes pass from one host to another
-// only here, so everything that a network does to them is done here.
+// stream is one direction of a connection. All traffic passes through streams, so they
+// implement all network faults.
 //
-// Waits are on a sync.Cond, not on a lock, so that time goes on meanwhile in a
-// synctest bubble.
+// It blocks on a sync.Cond rather than a mutex, so that time advances in a synctest bubble.
 type stream struct {
-	latency time.Duration // events at one end are seen this much later at the other
+	latency time.Duration // one-way delay
 	crossed *atomic.Int64 // counts the bytes that were read
 
 	mu         sync.Mutex
-	changed    sync.Cond    // tells of changes to the fields below, which mu guards
+	changed    sync.Cond    // signals changes to the fields below, which mu guards
 	buf        bytes.Buffer // written but not read, at most streamBytes
-	travelling int          // how many of these bytes, the last ones, have not arrived yet
-	writing    bool         // a write is under way; others wait, so that their bytes are not mixed
+	travelling int          // trailing bytes of buf that are still in transit
+	writing    bool         // a write is in progress; others wait so that bytes are not interleaved
 
-	// What the network holds back for now. An end that is closed or cut knows
-	// it at once. The other end learns of it when the network lets it pass.
+	// The directions that are currently blocked. An end sees its own close or cut immediately;
+	// the other end sees it once the direction is unblocked.
 	held  bool // nothing passes from the writer to the reader
 	muted bool // nothing passes from the reader to the writer
 
 	readerClosed, writerClosed bool
 	readerGone, writerGone     bool // the same, after the latency
-	readerCut, writerCut       bool // that end was cut, and nothing passes any more
+	readerCut, writerCut       bool // that end was cut permanently
 
 	readDeadline, writeDeadline deadline
 }
@@ -107,8 +105,7 @@ func (s *stream) write(p []byte) (n int, err error) {
 	}
 }
 
-// unwritable says why nothing can be written, either for good or until another
-// deadline is set; mu is held.
+// unwritable returns the error for a write, or nil if one can proceed. mu must be held.
 func (s *stream) unwritable() error {
 	switch {
 	case s.writerClosed:
@@ -123,8 +120,7 @@ func (s *stream) unwritable() error {
 	return nil
 }
 
-// later changes the stream when the latency has passed. mu is held by its
-// caller, and while f runs.
+// later calls f with mu held once the latency has passed. The caller must hold mu.
 func (s *stream) later(f func()) {
 	if s.latency <= 0 {
 		f()
@@ -139,7 +135,7 @@ func (s *stream) later(f func()) {
 	})
 }
 
-// hold sets what the network holds back.
+// hold sets which directions are blocked.
 func (s *stream) hold(held, muted bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -147,8 +143,7 @@ func (s *stream) hold(held, muted bool) {
 	s.changed.Broadcast()
 }
 
-// lost reports whether the writer is gone, the reader could know it, and the
-// reader has not closed yet.
+// lost reports whether the writer is visibly gone while the reader is still open.
 func (s *stream) lost() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -181,8 +176,7 @@ func (s *stream) closeWriter() {
 	s.later(func() { s.writerGone = true })
 }
 
-// cutReader breaks the stream at once because the reader's end is cut,
-// cutWriter because the writer's end is.
+// cutReader and cutWriter break the stream immediately from the respective end.
 func (s *stream) cutReader() { s.cut(&s.readerCut) }
 func (s *stream) cutWriter() { s.cut(&s.writerCut) }
 
@@ -214,11 +208,11 @@ func (s *stream) setWriteDeadline(t time.Time) error {
 	return nil
 }
 
-// deadline is a point in time that ends waits. The lock of the sync.Cond that
-// these waits use guards it.
+// deadline is a read or write deadline. It is guarded by the lock of the sync.Cond that it
+// wakes.
 type deadline struct {
 	passed bool
-	timer  *time.Timer // of the deadline that is set and has not passed
+	timer  *time.Timer // for a pending deadline
 }
 
 // set replaces the deadline; the zero time removes it.

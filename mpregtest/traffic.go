@@ -5,21 +5,21 @@ import (
 	"sync/atomic"
 )
 
-// Clients stands in [Cluster.Bytes] for everything that is not a node: the
-// cluster's clients, and the connections of [Cluster.Dial].
+// Clients is the index that [Cluster.Bytes] accepts for all endpoints other than nodes: the
+// cluster's clients and the connections of [Cluster.Dial].
 const Clients = -1
 
-// The hosts that Clients stands for.
+// The hosts that Clients represents.
 const (
 	clientsHost = "client"
 	outsideHost = "outside"
 )
 
-// traffic counts the bytes that crossed the network. Its zero value is ready, and it
-// is safe for concurrent use.
+// traffic counts the bytes that crossed the network. Its zero value is ready to use, and it is
+// safe for concurrent use.
 type traffic struct {
 	mu     sync.Mutex
-	counts map[route]*atomic.Int64 // by the hosts' names, so that counts outlive a restart
+	counts map[route]*atomic.Int64 // by host name, so that counts survive a restart
 }
 
 // count returns the counter of the bytes from one host to another.
@@ -36,25 +36,21 @@ func (t *traffic) count(from, to string) *atomic.Int64 {
 	return t.counts[way]
 }
 
-// Bytes returns how many bytes the node with index to has read of those that
-// the node with index from sent it, since the cluster began. It counts all
-// connections between the two, whichever of them dialed, and goes on when they
-// restart. [Clients] as one of the two stands for everything that is not a
-// node. Bytes that were sent but not read do not count yet, and never will if
-// the connection breaks.
+// Bytes returns the number of bytes that the node at index to has read from the node at index
+// from since the cluster started. Either index may be [Clients]. The count covers all
+// connections between the two, whichever dialed, and accumulates across restarts. It excludes
+// bytes that were sent but not read, including those lost when a connection breaks.
 //
-// Everything that a connection carries counts: also gossip, which is up to a
-// few hundred bytes a second, and the framing of values. So a test compares the
-// numbers before and after, and allows for that:
+// All traffic counts, including framing and up to a few hundred bytes per second of gossip.
+// Compare the counts before and after an operation, with some tolerance:
 //
 //	before := c.Bytes(1, 2)
-//	… // node 2 uses a value of 1 MiB that node 1 made
+//	… // node 2 uses a 1 MiB result from node 1
 //	if n := c.Bytes(1, 2) - before; n < 1<<20 || n > 1<<20+64<<10 {
 //		t.Errorf("%d bytes crossed from node 1 to node 2", n)
 //	}
 //
-// Bytes that a node passes to itself cross no network. Bytes panics if an index
-// is out of range.
+// Calls within one node do not use the network. Bytes panics if an index is out of range.
 func (c *Cluster) Bytes(from, to int) int64 {
 	var sum int64
 	for _, a := range c.hostNames(from) {

@@ -11,34 +11,32 @@ import (
 )
 
 const (
-	// patience is how long nodes may take to do what they must. It is meant for
-	// a busy machine: a shorter limit would fail there.
+	// patience is the timeout for startup and convergence. It is generous so that tests pass on
+	// a busy machine.
 	patience = time.Minute
 
-	// The pause between two looks at the nodes grows from a length that suits a
-	// small cluster in memory to one that costs little in a large cluster.
+	// The polling interval starts short, for small clusters, and grows to keep polling cheap in
+	// large ones.
 	firstPause, lastPause = time.Millisecond, 50 * time.Millisecond
 
-	// mostDoubts bounds the length of a failure: in a cluster of 50 nodes any
-	// two may disagree.
+	// mostDoubts limits the length of the failure message, because every pair of nodes may
+	// disagree.
 	mostDoubts = 20
 )
 
-// WaitConverged waits until each running node knows exactly which other nodes
-// run, and what functions and resources they offer. This is about the nodes
-// that it can reach, directly or through others: a node must no longer take for
-// alive a node that was stopped or killed, is frozen, or is in another part of
-// a divided network. Nor may it merely suspect that a node is gone, unless it
-// is left alone, since it can't tell then. WaitConverged also waits until nodes
-// and clients have noticed which connections were lost. What a frozen node
-// knows does not count.
+// WaitConverged waits until every running node has an accurate view of the nodes that it can
+// reach, directly or through others, including their functions and resources. No node may list
+// as alive a node that is stopped, killed, frozen or in another partition. Nor may it still
+// list one as suspect, unless it is isolated and so cannot confirm the failure. The views of
+// frozen nodes are ignored. WaitConverged also waits until nodes and clients have noticed their
+// lost connections.
 //
-// A test has to wait for this after a Kill, a Restart, a Partition, a Register
-// or a SetResources before it can count on the change everywhere. A client may
-// then still have to connect anew; its Ready method waits for that.
+// Call it after Kill, Restart, Partition, Register or SetResources before relying on the change
+// across the cluster. A client may still need to reconnect afterwards; see
+// [mpreg.Client.Ready].
 //
-// The test fails at once if that takes more than a minute. The failure says
-// which node does not know which.
+// If the cluster does not converge within a minute, WaitConverged calls t.Fatal with the
+// discrepancies.
 func (c *Cluster) WaitConverged() {
 	c.t.Helper()
 	timeout, stop := after(patience)
@@ -52,9 +50,9 @@ func (c *Cluster) WaitConverged() {
 		case agreed:
 			return
 		default:
-			// After a Heal or a Thaw, nodes may still agree on the state before
-			// it, and have held messages to read. In a bubble they read them
-			// when time goes on.
+			// Right after Heal or Thaw, nodes may still agree on the old state because they
+			// have not read the held messages. In a bubble they read them when time advances,
+			// so check twice.
 			agreed, pause = true, firstPause
 		}
 		paused, _ := after(pause)
@@ -73,15 +71,15 @@ func (c *Cluster) WaitConverged() {
 	}
 }
 
-// after returns a channel that is closed when d has passed. The channels of
-// time's own timers don't work in bubbles: the race detector crashes when two
-// goroutines of a bubble look at such channels at once (golang/go#78156).
+// after returns a channel that is closed when d has passed. It avoids timer channels because
+// the race detector crashes when two goroutines of a bubble use them concurrently
+// (golang/go#78156).
 func after(d time.Duration) (passed <-chan struct{}, stop func() bool) {
 	c := make(chan struct{})
 	return c, time.AfterFunc(d, func() { close(c) }).Stop
 }
 
-// doubts says where the nodes' knowledge of each other is wrong.
+// doubts lists the discrepancies between the nodes' views and the actual cluster.
 func (c *Cluster) doubts() []string {
 	gone := c.former()
 	doubts := unnoticed(c.clients)
@@ -92,9 +90,8 @@ func (c *Cluster) doubts() []string {
 		if !running {
 			continue
 		}
-		// Lost connections are checked first: until they are all noticed,
-		// messages that came in on them can bring back a node that the view
-		// lacks already.
+		// Check lost connections first: until they are noticed, messages buffered on them can
+		// restore a node that the view has already dropped.
 		doubts = append(doubts, unnoticed(p.host)...)
 		select {
 		case <-p.done:
@@ -114,7 +111,7 @@ func (c *Cluster) doubts() []string {
 	return doubts
 }
 
-// unnoticed says which connections of a host are lost and still in use.
+// unnoticed lists the lost connections that h has not closed yet.
 func unnoticed(h *host) (doubts []string) {
 	for _, conn := range h.open() {
 		if conn.lost() {
@@ -124,21 +121,20 @@ func unnoticed(h *host) (doubts []string) {
 	return doubts
 }
 
-// former returns the ids of servers that no longer run, with the names of their
-// nodes. It is a copy: servers that end later are not in it.
+// former returns a snapshot of c.gone.
 func (c *Cluster) former() map[string]string {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return maps.Clone(c.gone)
 }
 
-// view is what a node knows of the nodes that are alive.
+// view is one node's view of the membership.
 type view struct {
 	name    string
 	id      string
-	part    int               // of the network, or noPart
-	members map[string]string // what the members offer, by their ids
-	suspect []string          // the names of nodes that it suspects to be gone
+	part    int               // its connected component, or noPart
+	members map[string]string // the registrations of alive members, by ID
+	suspect []string          // the names of suspect members
 }
 
 func newView(name string, s *mpreg.Server) view {
@@ -154,8 +150,7 @@ func newView(name string, s *mpreg.Server) view {
 	return v
 }
 
-// doubts says what a node does not know correctly yet about the others. gone
-// has the names of nodes whose servers no longer run, by the servers' ids.
+// doubts lists the errors in v. gone maps the IDs of stopped or killed servers to node names.
 func (v view) doubts(others []view, gone map[string]string) (doubts []string) {
 	alone := true
 	for _, other := range others {
@@ -164,7 +159,7 @@ func (v view) doubts(others []view, gone map[string]string) (doubts []string) {
 		}
 		alone = alone && (other.id == v.id || other.part != v.part)
 	}
-	if !alone { // a node that is alone can't tell whether the others are gone, or itself is cut off
+	if !alone { // an isolated node cannot tell whether the others failed or it is cut off
 		for _, name := range v.suspect {
 			doubts = append(doubts, fmt.Sprintf("%s still suspects %s", v.name, name))
 		}
@@ -177,8 +172,7 @@ func (v view) doubts(others []view, gone map[string]string) (doubts []string) {
 	return doubts
 }
 
-// doubt says what a node does not know correctly yet about another node, if
-// anything.
+// doubt describes the error in v's entry for other, or returns "".
 func (v view) doubt(other view) string {
 	known, ok := v.members[other.id]
 	switch {
@@ -195,7 +189,7 @@ func (v view) doubt(other view) string {
 	return fmt.Sprintf("%s still lists the unreachable %s as alive", v.name, other.name)
 }
 
-// offer describes what a member offers, for comparisons and for failures.
+// offer formats a member's registrations for comparisons and failure messages.
 func offer(m mpreg.Member) string {
 	functions := make([]string, len(m.Functions))
 	for i, f := range m.Functions {

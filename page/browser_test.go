@@ -70,7 +70,7 @@ func openBrowser(t *testing.T) *browser {
 	return b
 }
 
-// do has the browser do something, and waits for its answer.
+// do sends a command to the browser and waits for its response.
 func (b *browser) do(method string, params map[string]any, result any) {
 	b.t.Helper()
 	b.last++

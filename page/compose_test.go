@@ -32,7 +32,7 @@ func TestCompose(t *testing.T) {
 	down := func() { b.press("ArrowDown", 40) }
 	b.push("Run")
 	b.sees("#console [role=alert]", "Add a command first.")
-	add("search.shart", `no node offers the function "search.shart"`)
+	add("search.shart", `no node provides function "search.shart"`)
 
 	add("search.shard", "1. search.shard")
 	b.types("blue pen")

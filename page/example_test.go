@@ -9,7 +9,7 @@ import (
 	"github.com/mpreg/mpreg/page"
 )
 
-// A program that has an HTTP server of its own shows the page below a path.
+// A program with its own HTTP server can serve the web UI under a path prefix.
 func ExampleAdd() {
 	server, err := mpreg.NewServer(mpreg.Config{}, mpreg.WithMount("ws://127.0.0.1:8080/node/"))
 	if err != nil {

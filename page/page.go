@@ -1,5 +1,6 @@
-// Package page shows a cluster in a browser: its nodes and links, its functions, and a form to
-// call them. docs/operations/web-ui.md describes the page.
+// Package page serves mpreg's web UI, which shows a cluster's nodes, connections and functions,
+// and has a form for making calls. Call [Add] to enable it on a node. See
+// docs/operations/web-ui.md.
 package page
 
 import (
@@ -19,26 +20,28 @@ import (
 //go:embed files
 var embedded embed.FS
 
-// policy lets the page load and ask only what is at its own origin. Names of nodes and functions
-// come from others: should one ever reach the page as markup, it could not run or send anything.
+// policy is the Content-Security-Policy, which restricts the UI to its own origin. Node and
+// function names are untrusted: if one were ever rendered as markup, it could not run scripts
+// or send data.
 const policy = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; " +
 	"base-uri 'none'; form-action 'none'; frame-ancestors 'none'"
 
-// types are the types of the files by their extensions. The tables of the machine may have others.
+// types maps file extensions to content types, because the system's MIME tables may differ.
 var types = map[string]string{
 	".html": "text/html; charset=utf-8", ".css": "text/css; charset=utf-8",
 	".mjs": "text/javascript; charset=utf-8", ".svg": "image/svg+xml",
 }
 
-// Add shows the page at the root of what [mpreg.Server.HTTP] answers, and has its files at /page/.
-// A node that is mounted in an HTTP server shows it where that handler is mounted.
+// Add serves the web UI at the root of [mpreg.Server.HTTP], with its assets under /page/. For a
+// mounted node, the UI appears wherever the application mounts that handler. Add must be called
+// at most once per server.
 //
-// The files are public, and tell nothing: what the page shows it gets by calls, for which it asks
-// for a token if the node does. Add must be called once for a server.
+// The assets are public and contain no cluster data. The UI fetches its data with ordinary
+// calls, and prompts for a token if the node requires one.
 func Add(s *mpreg.Server) {
 	entries, err := fs.ReadDir(embedded, "files")
 	if err != nil {
-		panic(err) // the directory is part of the program
+		panic(err) // the directory is embedded
 	}
 	for _, entry := range entries {
 		content, err := embedded.ReadFile(path.Join("files", entry.Name()))
@@ -54,14 +57,14 @@ func Add(s *mpreg.Server) {
 	s.HandlePublic("GET /page/mpreg.mjs", file("mpreg.mjs", js.Module))
 }
 
-// file answers with a file of the page. Browsers ask each time whether it has changed, so that
-// the page fits the node after an update.
+// file returns a handler that serves one asset. Browsers revalidate it on every use, so the UI
+// matches the node after an upgrade.
 func file(name string, content []byte) http.Handler {
 	tag := fmt.Sprintf(`"%x"`, sha256.Sum256(content))
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		for key, value := range map[string]string{
 			"Content-Type": types[path.Ext(name)], "X-Content-Type-Options": "nosniff",
-			"Content-Security-Policy": policy, "X-Frame-Options": "DENY", // for browsers that don't know frame-ancestors
+			"Content-Security-Policy": policy, "X-Frame-Options": "DENY", // for browsers without frame-ancestors
 			"Cross-Origin-Opener-Policy": "same-origin", "Referrer-Policy": "no-referrer",
 			"Cache-Control": "no-cache", "Etag": tag,
 		} {

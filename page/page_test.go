@@ -51,7 +51,7 @@ func shop(t *testing.T, s *mpreg.Server, loc string) {
 
 func home(s *mpreg.Server) string { return "http" + strings.TrimPrefix(s.URL(), "ws") + "/" }
 
-// shoot has a picture made of the page, if the test was told to.
+// shoot takes a screenshot if -page.pictures is set.
 func shoot(b *browser, name string) {
 	b.t.Helper()
 	if *pictures != "" {
@@ -163,8 +163,8 @@ func TestKilled(t *testing.T) {
 	b.do("Page.navigate", map[string]any{"url": "about:blank"}, nil) // so that its websocket ends
 }
 
-// TestToken: the page asks for a token, says that a wrong one is refused, and keeps the right one out of what
-// outlasts the page.
+// TestToken checks that the UI prompts for a token, reports a wrong one, and does not persist
+// the right one.
 func TestToken(t *testing.T) {
 	b := openBrowser(t)
 	s := testkit.NewServer(t, mpreg.Config{}, mpreg.WithAuthenticator(mpreg.TokenHolder(mpreg.Identity{Name: "staff"}, "secret")))
@@ -176,7 +176,7 @@ func TestToken(t *testing.T) {
 	b.sees("#login", "asks for a token")
 	b.enter("#token", "wrong")
 	b.press("Enter", 13)
-	b.sees("#refusal", "refused")
+	b.sees("#refusal", "invalid credentials")
 	b.enter("#token", "secret")
 	b.press("Enter", 13)
 	b.sees("#functions", "prices.quote")
@@ -194,7 +194,7 @@ const failing = `{"cmds": [
   {"name": "price", "fun": "prices.quote", "args": ["pen", "stock"]}
 ]}`
 
-// TestRefused: the page says why the node does not let it in, and what a caller of few rights may not see.
+// TestRefused checks that the UI explains rejected connections and denied calls.
 func TestRefused(t *testing.T) {
 	b := openBrowser(t)
 	b.size(1280, 800, "light")
@@ -308,7 +308,8 @@ func TestLastRequests(t *testing.T) {
 	}
 }
 
-// TestMany: the page of a cluster of 300 nodes shows first what needs a look, and the nodes by their links.
+// TestMany checks that, with 300 nodes, the UI lists problems first and arranges the nodes by
+// their connections.
 func TestMany(t *testing.T) {
 	b := openBrowser(t)
 	s := testkit.NewServer(t, mpreg.Config{})
@@ -327,7 +328,7 @@ func TestMany(t *testing.T) {
 	b.sees("#functions", "At worker-7")
 }
 
-// TestManyReal: the page gets to know every node of a cluster in which most pairs have no link.
+// TestManyReal checks that the UI discovers every node of a sparsely connected cluster.
 func TestManyReal(t *testing.T) {
 	b := openBrowser(t)
 	c := mpregtest.NewCluster(t, *many, mpregtest.Seeds(2), mpregtest.Setup(func(i int, s *mpreg.Server) error {

@@ -1,9 +1,10 @@
-// Package js has the client for JavaScript, for programs that deliver it to web pages.
+// Package js embeds the JavaScript client, so that Go programs can serve it to browsers.
 package js
 
 import _ "embed"
 
-// Module is the text of mpreg.mjs, a module for browsers and Node.
+// Module is the source of mpreg.mjs, an ES module for browsers and Node.js. It must not be
+// modified.
 //
 //go:embed mpreg.mjs
 var Module []byte
