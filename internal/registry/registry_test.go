@@ -60,12 +60,12 @@ func TestInvalidOffersAreRejected(t *testing.T) {
 	var r Registry
 	must(t, r.Register("f", noop("")))
 	for want, err := range map[string]error{
-		"name is empty":      r.Register("", noop("")),
-		"reserved for built-in":     r.Register("mpreg.f", noop("")),
-		"control characters": r.Register("g", noop(""), "a\x00b"),
-		"function is nil":    r.Register("g", nil),
-		"not valid UTF-8":    r.Register("g", noop("\xff")),
-		"already registered": r.Register("f", noop("")),
+		"name is empty":         r.Register("", noop("")),
+		"reserved for built-in": r.Register("mpreg.f", noop("")),
+		"control characters":    r.Register("g", noop(""), "a\x00b"),
+		"function is nil":       r.Register("g", nil),
+		"not valid UTF-8":       r.Register("g", noop("\xff")),
+		"already registered":    r.Register("f", noop("")),
 	} {
 		if err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("error = %v, want it to contain %q", err, want)

@@ -52,7 +52,7 @@ func TestThreeNodes(t *testing.T) {
 	}
 
 	_, err = c.With(mpreg.At("dataset-9", "dataset-2")).Call(ctx, "rows")
-	if !errors.Is(err, mpreg.NotFound) || !strings.Contains(err.Error(), `lacks ["dataset-9"]`) || !strings.Contains(err.Error(), `closest offer is with the locs ["dataset-2"]`) {
+	if !errors.Is(err, mpreg.NotFound) || !strings.Contains(err.Error(), `lacks ["dataset-9"]`) || !strings.Contains(err.Error(), `closest match, registered with locs ["dataset-2"]`) {
 		t.Errorf("a loc that no node has: %v", err)
 	}
 

@@ -148,7 +148,7 @@ func TestNoSecondRunWithoutIdempotent(t *testing.T) {
 			}
 			e := testkit.AsError(t, err)
 			if len(c.runs) != 1 || e.Code != mpreg.Unavailable || e.Executed != mpreg.ExecutedYes ||
-				!strings.Contains(e.Message, `no node is left that offers the function "f" without locs and may run it twice`) {
+				!strings.Contains(e.Message, `no remaining node provides function "f" without locs as idempotent`) {
 				t.Errorf("f ran at %v: %v", c.runs, e)
 			}
 			return

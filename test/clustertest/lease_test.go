@@ -197,7 +197,7 @@ func testHolderKilled(t *testing.T, idempotent bool) {
 	if !errors.Is(got.Err, mpreg.Unavailable) {
 		t.Fatalf("got %d, %v, want unavailable", got.Value, got.Err)
 	}
-	for _, part := range []string{`the result of "a" was lost with node`, `"make" is not idempotent`, "not executed"} {
+	for _, part := range []string{`result of "a" was lost with node`, `"make" is not idempotent`, "not executed"} {
 		if !strings.Contains(got.Err.Error(), part) {
 			t.Errorf("%q is not in %q", part, got.Err)
 		}

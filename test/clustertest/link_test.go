@@ -218,7 +218,7 @@ func TestNoNodeRejectsItself(t *testing.T) {
 		stop := testkit.Run(t, s)
 		testkit.Must(t, stop())
 		for _, line := range log.Final(t) {
-			if strings.Contains(line, "does not serve") {
+			if strings.Contains(line, "is not serving") {
 				t.Fatal(line)
 			}
 		}

@@ -237,23 +237,23 @@ func TestExplain(t *testing.T) {
 		keyed, err := c.Client().Explain(t.Context(), r)
 		testkit.Must(t, err)
 		want := []mpreg.Placement{
-			{Command: "gpu", Function: "gpu", Locs: []string{"gpu"}, Node: "node-1", Why: "only this node offers the function with gpu"},
-			{Command: "any", Function: "any", After: []string{"gpu"}, Node: "node-2", Why: "it is preferred: it has zone=2; a node that holds large inputs comes first", Others: []string{"node-0", "node-1"}},
-			{Command: "keyed", Function: "any", Node: keyed[2].Node, Why: `the key "k" leads there`, Others: keyed[2].Others},
-			{Command: "by result", Function: "any", After: []string{"gpu"}, Why: "its key is a result: the same key leads to the same node", Others: []string{"node-0", "node-1", "node-2"}},
-			{Command: "echo", Function: "echo", Node: "node-0", Why: "every node has the function", Others: []string{"node-1", "node-2"}},
+			{Command: "gpu", Function: "gpu", Locs: []string{"gpu"}, Node: "node-1", Why: "only provider with locs gpu"},
+			{Command: "any", Function: "any", After: []string{"gpu"}, Node: "node-2", Why: "has the preferred locs zone=2; a node holding large inputs takes priority", Others: []string{"node-0", "node-1"}},
+			{Command: "keyed", Function: "any", Node: keyed[2].Node, Why: `key affinity for "k"`, Others: keyed[2].Others},
+			{Command: "by result", Function: "any", After: []string{"gpu"}, Why: "key affinity; the key comes from another command's result", Others: []string{"node-0", "node-1", "node-2"}},
+			{Command: "echo", Function: "echo", Node: "node-0", Why: "built-in function, available on every node", Others: []string{"node-1", "node-2"}},
 			{Command: "none", Function: "none", Why: got[5].Why},
 		}
 		for i := range 3 {
 			zone := fmt.Sprint("zone=", i)
 			want = append(want, mpreg.Placement{
 				Command: "each[" + zone + "]", Function: "any", Locs: []string{zone}, Node: fmt.Sprint("node-", i),
-				Why: "only this node offers the function with " + zone,
+				Why: "only provider with locs " + zone,
 			})
 		}
 		want = append(want, mpreg.Placement{
 			Command: "each", Function: "any", After: []string{"each[zone=0]", "each[zone=1]", "each[zone=2]"}, Node: "node-0",
-			Why: "it lists the results of the calls at each loc",
+			Why: "the coordinator collects the fan-out results",
 		})
 		if diff := cmp.Diff(want, got); diff != "" || ran.Load() > 0 || got[5].Why == "" {
 			t.Errorf("%d calls ran (-want +got):\n%s", ran.Load(), diff)
