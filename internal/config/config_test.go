@@ -29,10 +29,10 @@ func TestResolveNormalizes(t *testing.T) {
 
 func TestResolveSuggestsFix(t *testing.T) {
 	for want, c := range map[string]config.Config{
-		"write ws://a:6747":                           {Peers: []string{"a"}},
-		"write wss://a":                               {AdvertisedURLs: []string{"https://a"}},
-		"write https://a.example":                     {AllowedOrigins: []string{"https://a.example/page"}},
-		"write a, and the port 80 in its own setting": {Host: "a:80"},
+		"use ws://a:6747":                   {Peers: []string{"a"}},
+		"use wss://a":                       {AdvertisedURLs: []string{"https://a"}},
+		"use https://a.example":             {AllowedOrigins: []string{"https://a.example/page"}},
+		"use a, and set port 80 separately": {Host: "a:80"},
 	} {
 		if _, err := config.Resolve(c, new(config.ServerOptions)); err == nil || !strings.HasSuffix(err.Error(), want) {
 			t.Errorf("got %v, want suffix %q", err, want)
@@ -108,7 +108,7 @@ func TestResolvePeers(t *testing.T) {
 		t.Errorf("got %q, %v; want %q", got, err, want)
 	}
 	_, err = config.ResolvePeers(t.Context(), func(context.Context) ([]string, error) { panic("x") })
-	if want := "the function panicked: x"; err == nil || err.Error() != want {
+	if want := "the WithPeers callback panicked: x"; err == nil || err.Error() != want {
 		t.Errorf("got %v, want %q", err, want)
 	}
 }

@@ -146,6 +146,9 @@ func (f *Func) compileResults(t reflect.Type) error {
 			f.result, f.stream = item, true
 		}
 		if f.result.Implements(errorType) {
+			if f.stream {
+				return fmt.Errorf("%s streams errors as items; yield the error as the second value instead", t)
+			}
 			return fmt.Errorf("%s returns %s, which would be sent as a result; declare the return type as error", t, f.result)
 		}
 		if err := checkType(f.result, toEncode, true); err != nil {
@@ -153,6 +156,6 @@ func (f *Func) compileResults(t reflect.Type) error {
 		}
 		return nil
 	default:
-		return fmt.Errorf("%s returns %d values, but at most one result and an error are supported; return a struct", t, len(results))
+		return fmt.Errorf("%s returns %d values, but at most one result and a final error are supported; return a struct", t, t.NumOut())
 	}
 }

@@ -60,8 +60,8 @@ func TestFuncCall(t *testing.T) {
 		{"stream", pair, "4", true, "[4,5]"},
 		{"error", func() error { return errors.New("x") }, "", true, "failure: x"},
 		{"panic", func() { panic("x") }, "", true, "failure: panic: x"},
-		{"arity", pair, "", false, "want 1 argument, got 0: the signature is (int) stream of int"},
-		{"validation", withOptions, "n=10", false, `the keyword arguments are not valid: n breaks the rule "lte=9"`},
+		{"arity", pair, "", false, "want 1 argument, got 0; signature is (int) stream of int"},
+		{"validation", withOptions, "n=10", false, `invalid keyword arguments: n fails rule "lte=9"`},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			var args []codec.Value
@@ -90,9 +90,9 @@ func TestFuncCall(t *testing.T) {
 
 func TestNewRejectsSignature(t *testing.T) {
 	for want, fn := range map[string]any{
-		"want a function, got int":                                1,
-		"the function is nil":                                     (func())(nil),
-		"parameter 0 of func(chan int): a chan int can't be sent": func(chan int) {},
+		"want a function, got int": 1,
+		"function is nil":          (func())(nil),
+		"parameter 0 of func(chan int): unsupported type chan int": func(chan int) {},
 	} {
 		if _, err := gofunc.New(fn, reflect.TypeFor[kwargs]()); err == nil || err.Error() != want {
 			t.Errorf("got %v, want %q", err, want)

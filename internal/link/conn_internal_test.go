@@ -235,7 +235,7 @@ func TestReadFailure(t *testing.T) {
 		"peer closes":    {&websocket.CloseError{Code: 1001}, 1001, true},
 		"no close frame": {&websocket.CloseError{Code: 1006}, 0, false},
 		"end of file":    {io.EOF, 0, false},
-		"closed here":    {net.ErrClosed, 0, false},
+		"closed locally": {net.ErrClosed, 0, false},
 		"closed pipe":    {io.ErrClosedPipe, 0, false},
 		"network":        {&net.OpError{Op: "read", Err: errors.New("reset")}, 0, false},
 		"too long":       {websocket.ErrReadLimit, 1009, true},

@@ -44,7 +44,7 @@ func TestAcceptRejects(t *testing.T) {
 		"a bad key":      {"GET", with("Sec-Websocket-Key", "short"), nil, 400, "Sec-WebSocket-Key"},
 		"another origin": {"GET", with("Origin", "https://evil.example"), nil, 403, "origin not allowed"},
 		"a check":        {"GET", upgrade, func(*http.Request) bool { return false }, 403, "origin not allowed"},
-		"no connection":  {"GET", upgrade, nil, 500, "take over the HTTP connection"},
+		"no connection":  {"GET", upgrade, nil, 500, "hijacking HTTP connection"},
 	}
 	for name, test := range tests {
 		t.Run(name, func(t *testing.T) {
@@ -52,7 +52,7 @@ func TestAcceptRejects(t *testing.T) {
 			r.Header = test.header
 			w := httptest.NewRecorder() // can not be hijacked
 			l, err := link.Accept(w, r, link.Config{}, test.check)
-			if l != nil || err == nil || !strings.Contains(err.Error(), "link from 192.0.2.1:1234: ") {
+			if l != nil || err == nil || !strings.Contains(err.Error(), "connection from 192.0.2.1:1234: ") {
 				t.Errorf("Accept returned %v, %v", l, err)
 			}
 			if w.Code != test.status || !strings.Contains(w.Body.String(), test.body) {
@@ -136,8 +136,8 @@ func TestDialErrors(t *testing.T) {
 	defer endless.Close()
 	endlessURL := "ws" + strings.TrimPrefix(endless.URL, "http")
 	tests := map[string]struct{ url, want string }{
-		"no websocket": {url, `dial ` + url + `: no websocket there: HTTP 418 I'm a teapot: "no cluster here"`},
-		"endless":      {endlessURL, "dial " + endlessURL + ": no websocket there: the answer's headers have more than 65536 bytes"},
+		"no websocket": {url, `dial ` + url + `: websocket handshake failed: HTTP 418 I'm a teapot: "no cluster here"`},
+		"endless":      {endlessURL, "dial " + endlessURL + ": websocket handshake failed: response headers exceed 65536 bytes"},
 		"nobody":       {"ws://127.0.0.1:1/", "dial ws://127.0.0.1:1/: dial tcp 127.0.0.1:1"},
 		"not ws":       {"http://127.0.0.1:1/", "dial http://127.0.0.1:1/: "},
 		"no URL":       {"::", "dial ::: "},

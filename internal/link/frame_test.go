@@ -292,15 +292,15 @@ func TestBadFrames(t *testing.T) {
 		want     received
 		closed   int
 	}{
-		"text":    {websocket.TextMessage, [][]byte{[]byte(`{"role":"rpc"}`)}, malformed("text message where frames are expected: send binary ones"), 0},
-		"nothing": {websocket.BinaryMessage, [][]byte{{}}, malformed("websocket message without a frame"), 0},
+		"text":    {websocket.TextMessage, [][]byte{[]byte(`{"role":"rpc"}`)}, malformed("unexpected text message: frames must be sent in binary messages"), 0},
+		"nothing": {websocket.BinaryMessage, [][]byte{{}}, malformed("empty websocket message"), 0},
 		"2^31": {
 			websocket.BinaryMessage, [][]byte{first(1<<31, 5000)},
 			received{Kind: link.LargeFrame, Data: string(make([]byte, 4096)), Oversized: true, Size: 1 << 31}, 0,
 		},
 		"large message": {
 			websocket.BinaryMessage, [][]byte{make([]byte, 200_000)},
-			malformed("websocket message of 200000 bytes: send frames above 65536 bytes in chunks, small ones in several messages"), 0,
+			malformed("websocket message of 200000 bytes is too large: chunk frames over 65536 bytes, and split smaller frames across messages"), 0,
 		},
 		"endless lane": {
 			websocket.BinaryMessage, [][]byte{first(1<<31, 5000), next(60_000), next(60_000), next(60_000), next(60_000), next(60_000), next(60_000), next(60_000)},

@@ -170,7 +170,7 @@ func TestStaleTick(t *testing.T) {
 		synctest.Wait() // the close frame is written
 		server.Tick()
 		if err := server.Err(); err != nil {
-			t.Errorf("the link has ended: %v", err)
+			t.Errorf("connection closed: %v", err)
 		}
 		_ = peer.Close()
 		<-server.Done()

@@ -340,7 +340,7 @@ func TestAbruptLoss(t *testing.T) {
 		_ = peer.NetConn().Close()
 		err := <-ended
 		var closed *link.CloseError
-		if err == nil || errors.As(err, &closed) || !strings.Contains(err.Error(), "link to pipe: connection lost") {
+		if err == nil || errors.As(err, &closed) || !strings.Contains(err.Error(), "connection to pipe lost") {
 			t.Errorf("Serve returned %v, want a lost connection", err)
 		}
 		if server.Err() != err {
@@ -395,5 +395,5 @@ func ExampleKind() {
 func ExampleCloseError() {
 	var err error = &link.CloseError{Peer: "10.0.0.7:9000", Code: link.StatusGoingAway, Reason: "restart", Remote: true}
 	fmt.Println(err)
-	// Output: link to 10.0.0.7:9000: closed by the peer with status 1001: restart
+	// Output: connection to 10.0.0.7:9000 closed by peer with status 1001: restart
 }

@@ -124,31 +124,31 @@ func TestUnpack(t *testing.T) {
 		"three": {[][]byte{packed("abc", "defg", "hij")}, got("abc", "defg", "hij")},
 		"nothing": {
 			[][]byte{{}},
-			[]event{bad("websocket message without a frame")},
+			[]event{bad("empty websocket message")},
 		},
 		"short ones among others, told once": {
 			[][]byte{packed("abc", "", "de", "fgh")},
-			append(got("abc", "fgh"), bad("frame of 0 bytes: the least has 3")),
+			append(got("abc", "fgh"), bad("frame of 0 bytes is too short (minimum 3)")),
 		},
 		"lying length": {
 			[][]byte{packed("abc", "def")[:7]},
-			append(got("abc"), bad("a frame's length is 3, and 2 bytes are left of the message")),
+			append(got("abc"), bad("frame length 3 exceeds the 2 bytes remaining in the message")),
 		},
 		"length of 2^31": {
 			[][]byte{append(packed("abc"), 0x80, 0x80, 0x80, 0x80, 0x08, 'x')},
-			append(got("abc"), bad("a frame's length is 2147483648, and 1 bytes are left of the message")),
+			append(got("abc"), bad("frame length 2147483648 exceeds the 1 bytes remaining in the message")),
 		},
 		"length of 2^64-1": {
 			[][]byte{append(bytes.Repeat([]byte{0xff}, 9), 0x01)},
-			[]event{bad("a frame's length is 18446744073709551615, and 0 bytes are left of the message")},
+			[]event{bad("frame length 18446744073709551615 exceeds the 0 bytes remaining in the message")},
 		},
 		"length that does not end": {
 			[][]byte{append(packed("abc"), bytes.Repeat([]byte{0xff}, 11)...)},
-			append(got("abc"), bad("the length of a frame is no varint: ff ff ff ff ff ff ff ff ff ff")),
+			append(got("abc"), bad("invalid frame length varint: ff ff ff ff ff ff ff ff ff ff")),
 		},
 		"large in one piece": {
 			[][]byte{packed("abc", huge+"x", "def")},
-			append(append(got("abc"), cut(65537, "frame of 65537 bytes in one piece: above 65536 bytes send it in chunks")), got("def")...),
+			append(append(got("abc"), cut(65537, "unchunked frame of 65537 bytes: frames over 65536 bytes must be chunked")), got("def")...),
 		},
 		"lane of one chunk": {
 			[][]byte{packed(firstChunk(1, last, 20, large))},
@@ -178,43 +178,43 @@ func TestUnpack(t *testing.T) {
 				packed(firstChunk(1, 0, 20, large[:5])),
 				packed(chunkOf(1, last, large[5:])),
 			},
-			append([]event{cut(3, "lane 1: a second first chunk; what came before is dropped")}, got(large)...),
+			append([]event{cut(3, "lane 1: new frame started before the last one ended; partial frame dropped")}, got(large)...),
 		},
 		"too much": {
 			[][]byte{packed(firstChunk(1, 0, 20, "xxx")), packed(chunkOf(1, last, large)), packed(chunkOf(1, last, "x"))},
-			[]event{cut(3, "lane 1 is dropped: 23 bytes arrived, 20 were announced")},
+			[]event{cut(3, "lane 1 dropped: received 23 bytes, but 20 were declared")},
 		},
 		"too little": {
 			[][]byte{packed(firstChunk(1, 0, 20, "xxx")), packed(chunkOf(1, last, "x")), packed(chunkOf(1, last, large[4:]))},
-			[]event{cut(3, "lane 1 is dropped: it ends after 4 bytes, 20 were announced")},
+			[]event{cut(3, "lane 1 dropped: frame ended after 4 of 20 declared bytes")},
 		},
 		"chunk cut short": {
 			[][]byte{packed(firstChunk(1, 0, 20, large[:5])), packed(chunkOf(1, 0, large[5:]))[:10], packed(chunkOf(1, last, large[5:]))},
-			append([]event{bad("a frame's length is 18, and 9 bytes are left of the message")}, got(large)...),
+			append([]event{bad("frame length 18 exceeds the 9 bytes remaining in the message")}, got(large)...),
 		},
 		"chunk and rubbish": {
 			[][]byte{packed(firstChunk(1, 0, 20, large[:5])), append(packed(chunkOf(1, last, large[5:])), 9, 'x')},
-			append(got(large), bad("a frame's length is 9, and 1 bytes are left of the message")),
+			append(got(large), bad("frame length 9 exceeds the 1 bytes remaining in the message")),
 		},
 		"chunk without a lane": {
 			[][]byte{packed("\x07\x00\xff")},
-			[]event{bad("chunk: its lane is no varint")},
+			[]event{bad("chunk: invalid lane varint")},
 		},
 		"first chunk without a size": {
 			[][]byte{packed(chunkOf(9, wire.FlagFirst, ""))},
-			[]event{bad("lane 9: first chunk without the size of a frame")},
+			[]event{bad("lane 9: first chunk has no valid frame size")},
 		},
 		"first chunk of less than a frame": {
 			[][]byte{packed(firstChunk(9, last, 2, "xx"))},
-			[]event{bad("lane 9: first chunk without the size of a frame")},
+			[]event{bad("lane 9: first chunk has no valid frame size")},
 		},
 		"large chunk": {
 			[][]byte{packed(firstChunk(1, 0, 90_000, "")), packed(chunkOf(1, 0, huge+"x")), packed(chunkOf(1, 0, "x"))},
-			[]event{cut(65537, "lane 1 is dropped: a chunk of 65537 bytes, 65536 are allowed")},
+			[]event{cut(65537, "lane 1 dropped: chunk of 65537 bytes exceeds the limit of 65536")},
 		},
 		"chunk in chunks": {
 			[][]byte{packed(firstChunk(1, 0, 20, "\x07")), packed(chunkOf(1, last, large[1:]))},
-			[]event{bad("lane 1: a chunk in chunks")},
+			[]event{bad("lane 1: nested chunk")},
 		},
 		"above the limit": {
 			[][]byte{
@@ -279,9 +279,9 @@ func TestUnpackText(t *testing.T) {
 	u.unpacker.Oversized(Binary, packed("abc"), 200_000)
 	u.unpacker.Oversized(Binary, append(binary.AppendUvarint(nil, 150_000), "abc"...), 200_000)
 	want := []event{
-		{What: "malformed", Data: "text message where frames are expected: send binary ones"},
-		{What: "malformed", Data: "websocket message of 200000 bytes: send frames above 65536 bytes in chunks, small ones in several messages"},
-		{What: "malformed", Data: "frame of 150000 bytes in one piece: above 65536 bytes send it in chunks", Size: 3},
+		{What: "malformed", Data: "unexpected text message: frames must be sent in binary messages"},
+		{What: "malformed", Data: "websocket message of 200000 bytes is too large: chunk frames over 65536 bytes, and split smaller frames across messages"},
+		{What: "malformed", Data: "unchunked frame of 150000 bytes: frames over 65536 bytes must be chunked", Size: 3},
 	}
 	if diff := cmp.Diff(want, u.events); diff != "" {
 		t.Errorf("want -, got +:\n%s", diff)

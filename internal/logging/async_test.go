@@ -57,7 +57,7 @@ func TestLogQueue(t *testing.T) {
 		}
 		close(w.unblock)
 		synctest.Wait()
-		want = slices.Insert(want, 3, fmt.Sprintf(`msg="log lines were lost, because the log could not be written" node=a lines=%d`, lost))
+		want = slices.Insert(want, 3, fmt.Sprintf(`msg="log records dropped: log output is blocked" node=a lines=%d`, lost))
 		if !slices.Equal(w.wrote, want) {
 			t.Errorf("%d lines, want %d: %q…", len(w.wrote), len(want), w.wrote[:min(5, len(w.wrote))])
 		}

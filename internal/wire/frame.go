@@ -38,7 +38,7 @@ const (
 	KindOthers  FrameKind = 19
 )
 
-// String returns the kind's name in docs/protocol/binary.md, or "kind N" if it is unknown.
+// String returns the kind's name in docs/protocol, or "kind N" if it is unknown.
 func (k FrameKind) String() string {
 	names := [...]string{
 		KindHello: "HELLO", KindCall: "CALL", KindRequest: "REQUEST", KindResult: "RESULT", KindError: "ERROR",

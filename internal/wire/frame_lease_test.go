@@ -83,7 +83,7 @@ func TestLeaseStaysWhereItMay(t *testing.T) {
 		}}),
 		"an item": f.Item(1, someLease.Value(), 0),
 	} {
-		if e := wireError(t, err); !strings.Contains(e.Message, "can't be sent: the value is held by another node") || f.Size() != 0 {
+		if e := wireError(t, err); !strings.Contains(e.Message, ": value is held by another node") || f.Size() != 0 {
 			t.Errorf("%s: got %v; %d bytes are left", name, e, f.Size())
 		}
 	}
@@ -108,7 +108,7 @@ func TestLeaseIsNoValue(t *testing.T) {
 	_, inJSON := v.In(codec.JSON{})
 	_, encoded := v.Codec().Append(nil, 1)
 	for what, err := range map[string]error{"Decode": v.Decode(&x), "In": inJSON, "Append": encoded} {
-		if err == nil || !strings.Contains(err.Error(), "has to be fetched first") {
+		if err == nil || !strings.Contains(err.Error(), "must be fetched first") {
 			t.Errorf("%s: %v", what, err)
 		}
 	}
@@ -173,7 +173,7 @@ func TestFetchIsARequest(t *testing.T) {
 		t.Errorf("sent as %v (-want +got):\n%s", h.Kind, diff)
 	}
 	_, err = wire.DecodeFrameRequest(wire.FrameHeader{Kind: wire.KindItem, ID: 1}, nil, nil)
-	if e, ok := errors.AsType[*wire.Error](err); !ok || e.Message != "a frame of ITEM is no request" {
+	if e, ok := errors.AsType[*wire.Error](err); !ok || e.Message != "expected a request frame, got ITEM" {
 		t.Errorf("got %v", err)
 	}
 }

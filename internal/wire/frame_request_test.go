@@ -160,9 +160,9 @@ func TestFrameRequestUnsendable(t *testing.T) {
 	bad := codec.Raw(missingCodec("Not A Name"), []byte{1})
 	var f wire.Frame
 	for says, command := range map[string]wire.Command{
-		"argument 1 can't be sent":       {Name: "a", Function: "f", Args: []codec.Value{{}, bad}},
-		`keyword "k" can't be sent`:      {Name: "a", Function: "f", Kwargs: map[string]codec.Value{"k": bad}},
-		`its codec has the name "Not A `: {Name: "a", Function: "f", Args: []codec.Value{bad}},
+		"cannot encode argument 1":   {Name: "a", Function: "f", Args: []codec.Value{{}, bad}},
+		`cannot encode keyword "k"`:  {Name: "a", Function: "f", Kwargs: map[string]codec.Value{"k": bad}},
+		`invalid codec name "Not A `: {Name: "a", Function: "f", Args: []codec.Value{bad}},
 	} {
 		for _, commands := range [][]wire.Command{{command}, {{Name: "b", Function: "f"}, command}} {
 			e := wireError(t, f.Request(1, &wire.Request{Commands: commands}))

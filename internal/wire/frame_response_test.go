@@ -148,9 +148,9 @@ func TestFrameResponseUnsendable(t *testing.T) {
 		code     wire.Code
 		says     string
 	}{
-		"a codec without a name": {wire.Response{Results: []wire.Result{{Name: "a", Value: bad}}}, wire.Internal, "the result can't be sent: its codec"},
+		"a codec without a name": {wire.Response{Results: []wire.Result{{Name: "a", Value: bad}}}, wire.Internal, "cannot encode result: invalid codec"},
 		"a level with such a codec": {
-			wire.Response{Intermediate: levels(1, bad)}, wire.Internal, "its codec has the name",
+			wire.Response{Intermediate: levels(1, bad)}, wire.Internal, "invalid codec name",
 		},
 	} {
 		e := wireError(t, f.Response(1, &row.response, 0))

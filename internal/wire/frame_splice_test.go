@@ -22,9 +22,9 @@ func TestSplicesUnsendable(t *testing.T) {
 		request wire.Request
 		says    string
 	}{
-		"two commands": {wire.Request{Commands: []wire.Command{command, {Name: "b", Function: "f"}}}, "only be sent if it is a call"},
-		"a report":     {wire.Request{Commands: []wire.Command{command}, IncludeSummary: true}, "only be sent if it is a call"},
-		"a value":      {wire.Request{Commands: []wire.Command{command}}, "splice 1 can't be sent: its codec has the name"},
+		"two commands": {wire.Request{Commands: []wire.Command{command, {Name: "b", Function: "f"}}}, "only allowed in single calls"},
+		"a report":     {wire.Request{Commands: []wire.Command{command}, IncludeSummary: true}, "only allowed in single calls"},
+		"a value":      {wire.Request{Commands: []wire.Command{command}}, "cannot encode splice 1: invalid codec name"},
 	} {
 		row.request.Splices = []wire.Splice{{}, {Value: bad}}
 		e := wireError(t, f.Request(1, &row.request))

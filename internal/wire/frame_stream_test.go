@@ -101,7 +101,7 @@ func TestItemLimit(t *testing.T) {
 func TestItemUnsendable(t *testing.T) {
 	var f wire.Frame
 	e := wireError(t, f.Item(1, codec.Raw(missingCodec("Not A Name"), nil), 0))
-	if e.Code != wire.Internal || !strings.Contains(e.Message, "the item can't be sent: its codec") || f.Size() != 0 {
+	if e.Code != wire.Internal || !strings.Contains(e.Message, "cannot encode stream item: invalid codec") || f.Size() != 0 {
 		t.Errorf("got %v; %d bytes are left", e, f.Size())
 	}
 }

@@ -66,11 +66,11 @@ func TestGossipBounds(t *testing.T) {
 		"a delta of 64 KiB":   {modifiedRecord(func(r *wire.Record) { r.Deltas = []string{large[1:]} }), ""},
 		"a larger delta":      {modifiedRecord(func(r *wire.Record) { r.Deltas = []string{"", large} }), `"records[0].deltas" has more than 65536 bytes`},
 		"incarnation 2^52":    {modifiedRecord(func(r *wire.Record) { r.Stamp.Incarnation = 1 << 52 }), ""},
-		"incarnation 2^52+1":  {modifiedRecord(func(r *wire.Record) { r.Stamp.Incarnation = 1<<52 + 1 }), `"records[0].stamp.incarnation" is 4503599627370497: it must be from 1 to 4503599627370496`},
+		"incarnation 2^52+1":  {modifiedRecord(func(r *wire.Record) { r.Stamp.Incarnation = 1<<52 + 1 }), `"records[0].stamp.incarnation" is 4503599627370497, must be between 1 and 4503599627370496`},
 		"incarnation -1":      {modifiedRecord(func(r *wire.Record) { r.Stamp.Incarnation = -1 }), `"records[0].stamp.incarnation" is -1`},
 		"version 2^48":        {modifiedRecord(func(r *wire.Record) { r.Stamp.Version = 1 << 48 }), ""},
 		"version 2^48+1":      {modifiedRecord(func(r *wire.Record) { r.Stamp.Version = 1<<48 + 1 }), `"records[0].stamp.version" is 281474976710657`},
-		"state 3":             {modifiedRecord(func(r *wire.Record) { r.Stamp.State = 3 }), `"records[0].stamp.state" is 3: it must be at most 2`},
+		"state 3":             {modifiedRecord(func(r *wire.Record) { r.Stamp.State = 3 }), `"records[0].stamp.state" is 3, must be at most 2`},
 		"body 2^52":           {modifiedRecord(func(r *wire.Record) { r.MetadataVersion = 1 << 52 }), ""},
 		"body 2^52+1":         {modifiedRecord(func(r *wire.Record) { r.MetadataVersion = 1<<52 + 1 }), `"records[0].body" is 4503599627370497`},
 		"body 0":              {modifiedRecord(func(r *wire.Record) { r.MetadataVersion = 0 }), `"records[0].body" is 0`},
@@ -88,10 +88,10 @@ func TestGossipBounds(t *testing.T) {
 		"65,537 keys":         {&wire.Gossip{Wanted: make([]uint64, 1<<16+1)}, `"wanted" has more than 65536 entries`},
 		"65,537 ids":          {&wire.Gossip{Missing: make([]string, 1<<16+1)}, `"lacking" has more than 65536 entries`},
 		"65,537 in a digest":  {&wire.Gossip{Digest: &wire.Digest{Entries: make([]wire.DigestEntry, 1<<16+1)}}, `"digest" has more than 65536 entries`},
-		"1 bucket":            {&wire.Gossip{Buckets: make([]uint64, 1)}, `"buckets" has 1 entries: it must have 64`},
+		"1 bucket":            {&wire.Gossip{Buckets: make([]uint64, 1)}, `"buckets" has 1 entries, must have 64`},
 		"a digest of body 0":  {&wire.Gossip{Digest: &wire.Digest{Entries: []wire.DigestEntry{{Stamp: validRecord().Stamp}}}}, `"digest[0].body" is 0`},
 		"1,048,515 entries":   {&wire.Gossip{Records: many[:16_131]}, ""},
-		"1,048,580 entries":   {&wire.Gossip{Records: many}, "its lists have 1048580 entries together, and may have 1048576"},
+		"1,048,580 entries":   {&wire.Gossip{Records: many}, "lists have 1048580 entries in total (limit 1048576)"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			var f wire.Frame

@@ -16,7 +16,7 @@ func TestFrameHelloRejects(t *testing.T) {
 		`field "limits.message_bytes" must be at least 0`: {Versions: []int{1}, Limits: wire.Limits{MessageBytes: -1}},
 		`field "codecs[0]" has more than 32 characters`:   {Versions: []int{1}, Codecs: []string{long}},
 		`field "urls[1]" is missing or empty`:             {Versions: []int{1}, URLs: []string{"ws://a", ""}},
-		`the HELLO frame can't be written`:                {Versions: []int{1}, Name: "\xff"},
+		`cannot encode HELLO frame`:                       {Versions: []int{1}, Name: "\xff"},
 	} {
 		var f wire.Frame
 		e := wireError(t, f.Hello(&h))

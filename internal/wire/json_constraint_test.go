@@ -22,8 +22,8 @@ func TestRequestConstraints(t *testing.T) {
 		{first: `"target_cluster":"blue"`, cluster: "blue"},
 		{first: `"args":[]`, second: `"target_cluster":"blue"`, cluster: "blue"},
 		{first: `"target_cluster":"blue"`, second: `"target_cluster":"red"`, code: wire.WrongCluster, says: `"red"`},
-		{first: `"version_constraint":">=9.0.0"`, code: wire.InvalidRequest, says: `"version_constraint" can't be met`},
-		{first: `"function_id":"f-1"`, code: wire.InvalidRequest, says: `"function_id" can't be met`},
+		{first: `"version_constraint":">=9.0.0"`, code: wire.InvalidRequest, says: `"version_constraint" is not supported`},
+		{first: `"function_id":"f-1"`, code: wire.InvalidRequest, says: `"function_id" is not supported`},
 	} {
 		second := ""
 		if test.second != "" {

@@ -37,13 +37,13 @@ func TestMessagesAreUTF8(t *testing.T) {
 				t.Fatal("what is no UTF-8 is accepted")
 			}
 			e := wireError(t, err)
-			if e.Code != wire.InvalidRequest || !strings.Contains(e.Message, "is not valid UTF-8") {
+			if e.Code != wire.InvalidRequest || !strings.Contains(e.Message, "invalid UTF-8") {
 				t.Errorf("got %v", e)
 			}
 		})
 	}
 	_, err := wire.DecodeCancel([]byte("{\"u\":\"\xc3\x28\"}"))
-	if e := wireError(t, err); e.Message != "malformed JSON at byte 7: it is not valid UTF-8" {
+	if e := wireError(t, err); e.Message != "malformed JSON at byte 7: invalid UTF-8" {
 		t.Errorf("got %v", e)
 	}
 }
@@ -73,7 +73,7 @@ func TestValuesPoseAsNothing(t *testing.T) {
 				t.Errorf("%s as %s: %s", name, place, message)
 				continue
 			}
-			if e := wireError(t, err); e.Code != wire.Internal || e.Details["command"] != "c" || !strings.Contains(e.Message, "says that it is JSON") {
+			if e := wireError(t, err); e.Code != wire.Internal || e.Details["command"] != "c" || !strings.Contains(e.Message, "labeled as JSON") {
 				t.Errorf("%s as %s: got %v, %v", name, place, e, e.Details)
 			}
 		}

@@ -142,7 +142,7 @@ func TestAppendRequestTranscodes(t *testing.T) {
 		cmd.Name, cmd.Function = "a", "f"
 		out, err := wire.AppendRequest([]byte("x"), &wire.Request{U: "1", Commands: []wire.Command{cmd}})
 		e := wireError(t, err)
-		if out != nil || e.Code != wire.InvalidArgument || !strings.HasPrefix(e.Message, where+" can't be sent as JSON") {
+		if out != nil || e.Code != wire.InvalidArgument || !strings.HasPrefix(e.Message, "cannot encode "+where+" as JSON") {
 			t.Errorf("%s: got %q, %v", where, out, e)
 		}
 		if diff := cmp.Diff(map[string]any{"command": "a", "function": "f", "executed": "no"}, e.Details); diff != "" {

@@ -175,7 +175,7 @@ func TestUnencodableResult(t *testing.T) {
 	} {
 		_, err := wire.AppendResponse(nil, r, 0)
 		e := wireError(t, err)
-		if e.Code != wire.Internal || e.Details["command"] != "bad" || !strings.Contains(e.Message, "can't be sent as JSON") {
+		if e.Code != wire.Internal || e.Details["command"] != "bad" || !strings.Contains(e.Message, "cannot encode result as JSON") {
 			t.Errorf("%s: got %v, %v", name, e, e.Details)
 		}
 	}

@@ -84,7 +84,7 @@ func TestAppendItemCodecs(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for says, v := range map[string]codec.Value{"the item can't be sent as JSON": nan, "held by another node": someLease.Value()} {
+	for says, v := range map[string]codec.Value{"cannot encode stream item as JSON": nan, "held by another node": someLease.Value()} {
 		_, err := wire.AppendItem(nil, "1", "c", 0, v, 0)
 		if e := wireError(t, err); e.Code != wire.Internal || !strings.Contains(e.Message, says) || e.Details["command"] != "c" {
 			t.Errorf("got %v, %v", e, e.Details)

@@ -173,7 +173,7 @@ func TestWorkerCallTransmutes(t *testing.T) {
 			`keyword "k"`: {U: "w1", Function: "f", Kwargs: map[string]codec.Value{"k": bad}},
 		} {
 			out, err := wire.AppendWorkerCall(nil, c)
-			if e := wireError(t, err); out != nil || e.Code != wire.InvalidArgument || !strings.HasPrefix(e.Message, place+" can't be sent to a worker") {
+			if e := wireError(t, err); out != nil || e.Code != wire.InvalidArgument || !strings.HasPrefix(e.Message, "cannot encode "+place+" as JSON for a worker") {
 				t.Errorf("%s as %s: %q, %v", name, place, out, e)
 			}
 		}

@@ -65,7 +65,7 @@ func TestBindErrors(t *testing.T) {
 	got, err := wrong(t.Context(), "text")
 	var e *mpreg.Error
 	if !errors.As(err, &e) || e.Code != mpreg.InvalidArgument || e.Executed != mpreg.ExecutedYes || got != 0 ||
-		!strings.Contains(e.Message, "does not fit int") || e.Function != "echo" {
+		!strings.Contains(e.Message, "cannot decode result into int") || e.Function != "echo" {
 		t.Errorf("a result that does not fit: %v, %v", got, err)
 	}
 	var missing func(context.Context) ([]int, error)

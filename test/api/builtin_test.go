@@ -11,7 +11,7 @@ func TestMustRegister(t *testing.T) {
 	var r mpreg.Registry
 	r.MustRegister("f", func() {})
 	defer func() {
-		if got, ok := recover().(error); !ok || got.Error() != `mpreg: registering "f": it is registered already without locs` {
+		if got, ok := recover().(error); !ok || got.Error() != `mpreg: registering "f": already registered without locs` {
 			t.Errorf("got %v", got)
 		}
 	}()

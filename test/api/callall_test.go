@@ -136,10 +136,10 @@ func TestCallAllFails(t *testing.T) {
 		code   mpreg.Code
 		says   string
 	}{
-		{"an unknown function", t.Context(), c, "nope", "", mpreg.NotFound, "no node offers"},
+		{"an unknown function", t.Context(), c, "nope", "", mpreg.NotFound, "no node provides"},
 		{"a context that has ended", ctx, c, "word", "", mpreg.Canceled, ""},
 		{"no node", t.Context(), testkit.Connect(t, testkit.Nowhere), "word", "", mpreg.Unavailable, "not connected"},
-		{"a value that does not fit", t.Context(), c, "word", "n", mpreg.InvalidArgument, "does not fit int"},
+		{"a value that does not fit", t.Context(), c, "word", "n", mpreg.InvalidArgument, "cannot decode result into int"},
 	} {
 		t.Run(row.name, func(t *testing.T) {
 			pairs := 0

@@ -139,12 +139,12 @@ func TestConfigFromEnvRefuses(t *testing.T) {
 		{"MPREG_DRAIN_TIMEOUT", "30", "missing unit"},
 		{"MPREG_COMPRESSION", "maybe", `"maybe"`},
 		{"MPREG_MAX_LINKS", "1.5", `"1.5"`},
-		{"MPREG_MAX_MESSAGE_BYTES", "64MB", "write 64MiB for 67108864 bytes"},
+		{"MPREG_MAX_MESSAGE_BYTES", "64MB", "use 64MiB for 67108864 bytes"},
 		{"MPREG_MAX_MESSAGE_BYTES", "511", "511"},
 		{"MPREG_PEERS", "ws://root@a", "WithToken"},
 		{"MPREG_HOST", "not a host", "not a host"},
 		{"MPREG_NAME", strings.Repeat("n", 257), "256"},
-		{"MPREG_RESOURCES", "a,,b", "entry 1"},
+		{"MPREG_RESOURCES", "a,,b", "Resources[1]"},
 	} {
 		t.Run(row.variable+"="+row.value[:min(len(row.value), 20)], func(t *testing.T) {
 			for source, set := range map[string]func(){
@@ -166,17 +166,17 @@ func TestConfigFromEnvRefuses(t *testing.T) {
 // for the node. The message says where to look. It does not quote the file, because
 // passwords in the file must not get into a log.
 func TestDotEnvFaults(t *testing.T) {
-	const none = " of .env is no NAME=value"
+	const none = " of .env is not a NAME=value assignment"
 	for file, want := range map[string]struct{ failed, warned string }{
-		"{} hunter2\nMPREG_PORT=1\n":               {"", "line 1" + none + ", and is ignored"},
-		"MPREG_PORT=1\nA=\"hunter2\n":              {"", "line 2 of .env has a quote that does not end, and is ignored"},
-		"MPREG_PORT=1\n// MPREG_NAME=n\n":          {"", "line 2" + none + ", and is ignored"},
-		"MPREG_PORT=1\n-\n-\n-\n-\n-\n":            {"", "2 more lines of .env are ignored, from line 5 to line 6"},
-		"MPREG_PORT=1\nA=\"$MPREG_NAME\" b\n":      {"", "line 2" + none + ", and is ignored"},
+		"{} hunter2\nMPREG_PORT=1\n":               {"", "line 1" + none + "; ignoring it"},
+		"MPREG_PORT=1\nA=\"hunter2\n":              {"", "line 2 of .env has an unterminated quote; ignoring it"},
+		"MPREG_PORT=1\n// MPREG_NAME=n\n":          {"", "line 2" + none + "; ignoring it"},
+		"MPREG_PORT=1\n-\n-\n-\n-\n-\n":            {"", "ignoring 2 more invalid lines of .env (lines 5 to 6)"},
+		"MPREG_PORT=1\nA=\"$MPREG_NAME\" b\n":      {"", "line 2" + none + "; ignoring it"},
 		"\n{\"MPREG_PORT\": 1}\n":                  {"mpreg: MPREG_PORT: line 2" + none, ""},
 		"- MPREG_PORT=1\n":                         {"mpreg: MPREG_PORT: line 1" + none, ""},
 		"A=1\nMPREG_NAME=\"n\" hunter2\n":          {"mpreg: MPREG_NAME: line 2" + none, ""},
-		"MPREG_NAME='hunter2\nMPREG_PORT=1\nB=1\n": {"mpreg: MPREG_NAME: line 1 of .env has a quote that does not end", ""},
+		"MPREG_NAME='hunter2\nMPREG_PORT=1\nB=1\n": {"mpreg: MPREG_NAME: line 1 of .env has an unterminated quote", ""},
 	} {
 		environment(t, file, nil)
 		cfg, err := mpreg.ConfigFromEnv()
@@ -204,8 +204,8 @@ func TestNewServerRefuses(t *testing.T) {
 		t.Fatal("accepted")
 	}
 	for _, says := range []string{
-		"Config.Host", "Config.Port", "70000", "Config.Name", "Config.Peers (entry 1)", "http://x", "MPREG_PEERS",
-		"Config.AdvertisedURLs (entry 0)", "Config.AllowedOrigins", "Config.Resources",
+		"Config.Host", "Config.Port", "70000", "Config.Name", "Config.Peers[1]", "http://x", "MPREG_PEERS",
+		"Config.AdvertisedURLs[0]", "Config.AllowedOrigins", "Config.Resources",
 	} {
 		if !strings.Contains(err.Error(), says) {
 			t.Errorf("want %q in:\n%v", says, err)

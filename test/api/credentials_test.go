@@ -80,7 +80,7 @@ func TestClientCA(t *testing.T) {
 		says  string // empty if the call succeeds
 	}{
 		"with a certificate":    {mpreg.TLSFiles{CA: ca.File, Cert: cert, Key: key}, ""},
-		"without one":           {mpreg.TLSFiles{CA: ca.File}, "asks for a certificate"},
+		"without one":           {mpreg.TLSFiles{CA: ca.File}, "client certificate signed by a trusted CA is required"},
 		"with one of elsewhere": {mpreg.TLSFiles{CA: ca.File, Cert: foreign, Key: foreignKey}, "certificate"},
 	} {
 		_, err := testkit.Connect(t, s.URL(), withFiles(t, row.files)).Call(t.Context(), "echo", 1)
@@ -138,15 +138,15 @@ func TestCredentialFilesThatCantWork(t *testing.T) {
 	empty, _ := withTokens(t, "token")
 	testkit.Must(t, os.WriteFile(empty, []byte("# none\n"), 0o600))
 	for want, cfg := range map[string]mpreg.Config{
-		"MPREG_TLS_KEY":             {TLSCert: cert},
-		"MPREG_TLS_CERT":            {TLSKey: key},
-		"Config.TLSCert":            {TLSClientCA: ca.File},
-		otherKey:                    {TLSCert: cert, TLSKey: otherKey},
-		key + " has no certificate": {TLSCA: key},
-		"missing.pem":               {TLSCA: "missing.pem"},
-		"missing":                   {TokenFile: "missing"},
-		empty + " has no token":     {TokenFile: empty},
-		"line 1 of " + cert:         {TokenFile: cert},
+		"MPREG_TLS_KEY":                      {TLSCert: cert},
+		"MPREG_TLS_CERT":                     {TLSKey: key},
+		"Config.TLSCert":                     {TLSClientCA: ca.File},
+		otherKey:                             {TLSCert: cert, TLSKey: otherKey},
+		key + " contains no PEM certificate": {TLSCA: key},
+		"missing.pem":                        {TLSCA: "missing.pem"},
+		"missing":                            {TokenFile: "missing"},
+		empty + " contains no tokens":        {TokenFile: empty},
+		"line 1 of " + cert:                  {TokenFile: cert},
 	} {
 		if _, err := mpreg.NewServer(cfg); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%+v: want %q, got %v", cfg, want, err)

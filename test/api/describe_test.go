@@ -92,7 +92,7 @@ func TestDescribe(t *testing.T) {
 	if d := describe("free")[0]; jsonText(t, d.Params[0]) != `true` || jsonText(t, d.Keywords) != `{"type":"object"}` || jsonText(t, d.Result) != `true` {
 		t.Errorf("anything: %+v", d)
 	}
-	if d := describe("tree")[0]; jsonText(t, d.Params) != `[{"default":{},"description":"may be left out","properties":{"Next":true},"type":["null","object"]}]` ||
+	if d := describe("tree")[0]; jsonText(t, d.Params) != `[{"default":{},"description":"optional","properties":{"Next":true},"type":["null","object"]}]` ||
 		jsonText(t, d.Keywords) != `{"additionalProperties":false,"properties":{"Next":{"properties":{"Next":true},"type":["null","object"]}},"type":"object"}` {
 		t.Errorf("a recursive type: %+v", d)
 	}
@@ -100,7 +100,7 @@ func TestDescribe(t *testing.T) {
 		jsonText(t, d.Result) != `{"type":["null","string"]}` {
 		t.Errorf("a time: %+v", d)
 	}
-	if d := describe("marshals")[0]; jsonText(t, d.Params) != `[{"default":{},"description":"may be left out","properties":{"IP":{"type":"string"},"N":{"type":"integer"}},"type":"object"}]` ||
+	if d := describe("marshals")[0]; jsonText(t, d.Params) != `[{"default":{},"description":"optional","properties":{"IP":{"type":"string"},"N":{"type":"integer"}},"type":"object"}]` ||
 		jsonText(t, d.Result) != `{"type":"string"}` {
 		t.Errorf("a type that writes itself: %s %s", d.Params, d.Result)
 	}
@@ -159,7 +159,7 @@ func TestDescribeRequired(t *testing.T) {
 	testkit.Must(t, r.Register("free", func(free) {}))
 	testkit.Must(t, r.Register("strict", func(strict) {}))
 	for name, want := range map[string]string{
-		"free":   `{"default":{},"description":"may be left out","properties":{"rate":{"type":"number"}},"type":"object"}`,
+		"free":   `{"default":{},"description":"optional","properties":{"rate":{"type":"number"}},"type":"object"}`,
 		"strict": `{"properties":{"rate":{"type":"number"}},"required":["rate"],"type":"object"}`,
 	} {
 		var schema any

@@ -118,7 +118,7 @@ func TestDrainDeadline(t *testing.T) {
 		synctest.Wait()
 		start := time.Now()
 		err := stop()
-		if err == nil || !strings.Contains(err.Error(), "abandoned after 1m0s: requests that still ran: 1") {
+		if err == nil || !strings.Contains(err.Error(), "abandoned after 1m0s (running requests: 1") {
 			t.Errorf("Serve: %v", err)
 		}
 		if took := time.Since(start); took < time.Minute || took > 65*time.Second {
@@ -152,7 +152,7 @@ func TestDrainIsBounded(t *testing.T) {
 				_, _, err = ws.ReadMessage()
 			}
 		}()
-		if err := stop(); err == nil || !strings.Contains(err.Error(), "links still in use: 1") {
+		if err := stop(); err == nil || !strings.Contains(err.Error(), "open connections: 1") {
 			t.Errorf("Serve: %v", err)
 		}
 		_ = ws.Close()

@@ -16,7 +16,7 @@ import (
 // error: each of them works, or Register refuses the function.
 func TestErrorsReturnedInOtherWays(t *testing.T) {
 	s := testkit.Serve(t, mpreg.Config{})
-	if err := s.Register("concrete", func() *mpreg.Error { return nil }); err == nil || !strings.Contains(err.Error(), "declare it as error") {
+	if err := s.Register("concrete", func() *mpreg.Error { return nil }); err == nil || !strings.Contains(err.Error(), "declare the return type as error") {
 		t.Errorf("a concrete error type: %v", err)
 	}
 	var none *mpreg.Error
@@ -30,8 +30,8 @@ func TestErrorsReturnedInOtherWays(t *testing.T) {
 		code mpreg.Code
 		says string
 	}{
-		"code": {2001, "mpreg: code 2001: the function says no more ("}, "wrapped": {2001, "no paper"}, "zero": {mpreg.Failed, "odd"},
-		"empty": {2002, "mpreg: code 2002: the function says no more ("}, "nil": {mpreg.Failed, "nil *mpreg.Error"},
+		"code": {2001, "mpreg: code 2001: no error message ("}, "wrapped": {2001, "no paper"}, "zero": {mpreg.Failed, "odd"},
+		"empty": {2002, "mpreg: code 2002: no error message ("}, "nil": {mpreg.Failed, "nil *mpreg.Error"},
 	} {
 		for way, c := range map[string]*mpreg.Client{"socket": testkit.Connect(t, s.URL()), "node": s.Client()} {
 			if _, err := c.Call(t.Context(), name); !errors.Is(err, row.code) || !strings.Contains(err.Error(), row.says) {

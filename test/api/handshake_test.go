@@ -147,8 +147,9 @@ func TestOriginRefused(t *testing.T) {
 	s := testkit.NewServer(t, mpreg.Config{}, mpreg.WithLogger(log.Logger()))
 	stop := testkit.Run(t, s)
 	const (
-		one  = "a web page was refused: http://localhost:5173 in MPREG_ALLOWED_ORIGINS, Config.AllowedOrigins lets it in"
-		file = "a web page without an origin, such as a file, was refused: only * in MPREG_ALLOWED_ORIGINS, Config.AllowedOrigins lets it in, and all others"
+		one  = "origin not allowed: add http://localhost:5173 to MPREG_ALLOWED_ORIGINS (Config.AllowedOrigins) to allow it"
+		file = "origin not allowed: the page has no origin (a local file, for example); " +
+			"serve it over HTTP and add its origin to MPREG_ALLOWED_ORIGINS (Config.AllowedOrigins)"
 	)
 	for _, row := range [][2]string{{"http://localhost:5173", one}, {"http://localhost:5173", one}, {"null", file}, {"https://evil.example", ""}} {
 		if _, body := openPage(t, s.URL(), row[0], ""); body != row[1] && row[1] != "" {
@@ -157,7 +158,7 @@ func TestOriginRefused(t *testing.T) {
 	}
 	testkit.Must(t, stop())
 	logged := strings.Join(log.Final(t), "\n")
-	for _, text := range []string{one, file, "https://evil.example in MPREG_ALLOWED_ORIGINS"} {
+	for _, text := range []string{one, file, "add https://evil.example to MPREG_ALLOWED_ORIGINS"} {
 		if got := strings.Count(logged, text); got != 1 {
 			t.Errorf("%d lines with %q in\n%s", got, text, logged)
 		}

@@ -153,14 +153,14 @@ func TestErrorByHTTP(t *testing.T) {
 		{"/call/add", "[1, 2", 400, "invalid_request", "no", "malformed JSON at byte 5: "},
 		{"/call/echo", "text", 400, "invalid_request", "no", "malformed JSON at byte 2: "},
 		{"/call/nothing", "", 404, "not_found", "no", "nothing"},
-		{"/call/", "", 400, "invalid_request", "no", "no function"},
-		{"/call", "1", 400, "invalid_request", "no", "no function"},
+		{"/call/", "", 400, "invalid_request", "no", "missing function name"},
+		{"/call", "1", 400, "invalid_request", "no", "missing function name"},
 		{"/call/add?tiemout=2s", "[1, 2]", 400, "invalid_request", "no", "tiemout"},
-		{"/call/add?wait=perhaps", "[1, 2]", 400, "invalid_request", "no", "wait=perhaps"},
+		{"/call/add?wait=perhaps", "[1, 2]", 400, "invalid_request", "no", `invalid wait value "perhaps"`},
 		{"/call/add?at=", "[1, 2]", 400, "invalid_request", "no", "at=gpu"},
 		{"/call/add?timeout=2", "[1, 2]", 400, "invalid_request", "no", "1m30s"},
 		{"/call/where?at=tpu", "", 404, "not_found", "no", "tpu"},
-		{"/call/long?timeout=1ms", "", 504, "deadline_exceeded", "", "deadline"},
+		{"/call/long?timeout=1ms", "", 504, "deadline_exceeded", "", "timed out"},
 		{"/call/broke", "", 422, "code 2001", "yes", "out of paper"},
 		{"/call/echo", strings.Repeat(" ", 1001), 413, "resource_exhausted", "no", "1000 bytes"},
 		{"/run", `{"cmds": []}`, 400, "invalid_request", "no", "cmds"},
@@ -209,11 +209,11 @@ func TestRefusedByHTTP(t *testing.T) {
 		status                int
 		want                  string
 	}{
-		{guarded, "/call/echo", "[1]", "Authorization", "", 401, `{"error":{"code":1009,"name":"unauthenticated","message":"this node asks for a token: `},
-		{guarded, "/run", "{}", "Authorization", "Bearer bad", 401, `{"error":{"code":1009,"name":"unauthenticated","message":"the credentials were refused"`},
+		{guarded, "/call/echo", "[1]", "Authorization", "", 401, `{"error":{"code":1009,"name":"unauthenticated","message":"authentication required: `},
+		{guarded, "/run", "{}", "Authorization", "Bearer bad", 401, `{"error":{"code":1009,"name":"unauthenticated","message":"invalid credentials"`},
 		{guarded, "/call/echo", "[1]", "Authorization", "Bearer good", 200, "1\n"},
-		{open, "/call/echo", "[1]", "Origin", "https://evil.example", 403, `{"error":{"code":1010,"name":"permission_denied","message":"a web page was refused: https://evil.example `},
-		{open, "/call/echo", deep, "Accept", "*/*", 413, `{"error":{"code":1011,"name":"resource_exhausted","message":"the arguments are nested deeper than 1000 levels","details":{"command":"echo","executed":"no","function":"echo","limit":"depth","max":1000,"node":"n"}}}`},
+		{open, "/call/echo", "[1]", "Origin", "https://evil.example", 403, `{"error":{"code":1010,"name":"permission_denied","message":"origin not allowed: add https://evil.example `},
+		{open, "/call/echo", deep, "Accept", "*/*", 413, `{"error":{"code":1011,"name":"resource_exhausted","message":"arguments are nested deeper than 1000 levels","details":{"command":"echo","executed":"no","function":"echo","limit":"depth","max":1000,"node":"n"}}}`},
 	} {
 		got := posted(t, row.s.URL(), row.path, row.body, row.key, row.text)
 		if got.Status != row.status || got.Type != "application/json" || !strings.HasPrefix(got.Body, row.want) {

@@ -76,7 +76,7 @@ func TestIgnoringTheEndOfACommand(t *testing.T) {
 			_, err := cl.Do(context.Background(), r)
 			return err
 		}, true},
-		{"another attempt was faster", 2, func(cl *mpreg.Client) error {
+		{"another hedged attempt finished first", 2, func(cl *mpreg.Client) error {
 			_, err := cl.With(mpreg.Hedge(10*time.Millisecond)).Call(context.Background(), "stubborn")
 			return err
 		}, false},

@@ -143,25 +143,25 @@ func TestKeywordsRefused(t *testing.T) {
 			args []any
 			says string
 		}{
-			{"options", []any{mpreg.Kwargs{"speed": 1}}, `unknown keyword "speed": did you mean "seed"? the keywords are Plain, limit, nested, rate, raw, seed, shade`},
+			{"options", []any{mpreg.Kwargs{"speed": 1}}, `unknown keyword "speed": did you mean "seed"? valid keywords are Plain, limit, nested, rate, raw, seed, shade`},
 			{"options", []any{mpreg.Kwargs{"Private": "x"}}, `unknown keyword "Private"`},
 			{"options", []any{mpreg.Kwargs{"-": "x"}}, `unknown keyword "-"`},
 			{"options", []any{mpreg.Kwargs{"hidden": "x"}}, `unknown keyword "hidden"`},
 			{"options", []any{mpreg.Kwargs{"Limit": 1}}, `unknown keyword "Limit"`},
 			{"options", []any{mpreg.Kwargs{"Shared": nil}}, `unknown keyword "Shared"`},
-			{"options", []any{mpreg.Kwargs{"limit": "many"}}, `keyword "limit" does not fit int`},
-			{"options", []any{searchOptions{}, mpreg.Kwargs{"limit": 1}}, "both by its place and by keywords"},
-			{"two", []any{mpreg.Kwargs{"limit": 1}}, "want 2 arguments, or 1 and keywords for the last, got 0"},
+			{"options", []any{mpreg.Kwargs{"limit": "many"}}, `cannot decode keyword "limit" as int`},
+			{"options", []any{searchOptions{}, mpreg.Kwargs{"limit": 1}}, "both positionally and as keyword arguments"},
+			{"two", []any{mpreg.Kwargs{"limit": 1}}, "want 2 arguments, or 1 plus keyword arguments, got 0"},
 			{"two", []any{"q", searchOptions{}, 1}, "got 3"},
-			{"time", []any{mpreg.Kwargs{"wall": 1}}, "takes no keyword"},
+			{"time", []any{mpreg.Kwargs{"wall": 1}}, "not accept keyword"},
 			{"time", nil, "want 1 argument, got 0"},
 			{"ptime", []any{mpreg.Kwargs{}}, "want 1 argument, got 0"},
-			{"first", []any{1, mpreg.Kwargs{"limit": 1}}, "takes no keyword"},
-			{"map", []any{mpreg.Kwargs{"a": 1}}, "takes no keyword"},
-			{"none", []any{mpreg.Kwargs{"a": 1}}, "takes no keyword"},
-			{"unset", []any{mpreg.Kwargs{"ID": "x"}}, `unknown keyword "ID": the keywords are N`},
+			{"first", []any{1, mpreg.Kwargs{"limit": 1}}, "not accept keyword"},
+			{"map", []any{mpreg.Kwargs{"a": 1}}, "not accept keyword"},
+			{"none", []any{mpreg.Kwargs{"a": 1}}, "not accept keyword"},
+			{"unset", []any{mpreg.Kwargs{"ID": "x"}}, `unknown keyword "ID": valid keywords are N`},
 			{"named", []any{mpreg.Kwargs{"Key": "stolen"}}, `unknown keyword "Key"`},
-			{"named", []any{mpreg.Kwargs{"Deep": 1}}, `unknown keyword "Deep": the keywords are Label, named`},
+			{"named", []any{mpreg.Kwargs{"Deep": 1}}, `unknown keyword "Deep": valid keywords are Label, named`},
 		} {
 			_, err := c.Call(t.Context(), row.fn, row.args...)
 			var e *mpreg.Error
@@ -217,7 +217,7 @@ func TestBrokenTextInKeywords(t *testing.T) {
 	for way, c := range bothWays(t, s) {
 		for fn, key := range map[string]string{"all": "x", "one": "X"} {
 			got, err := c.Call(t.Context(), fn, mpreg.Kwargs{key: half})
-			if !errors.Is(err, mpreg.InvalidArgument) || !strings.Contains(err.Error(), "half of a character") {
+			if !errors.Is(err, mpreg.InvalidArgument) || !strings.Contains(err.Error(), "unpaired surrogate") {
 				t.Errorf("%s: %s: got %s, %v", way, fn, got, err)
 			}
 		}

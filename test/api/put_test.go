@@ -57,14 +57,14 @@ func TestPut(t *testing.T) {
 func TestPutWrong(t *testing.T) {
 	c := testkit.Serve(t, mpreg.Config{}).Client()
 	for place, want := range map[string]string{
-		"imgae":           `has no field that is sent as "imgae"`,
-		"/args/1":         `there is no argument "1"`,
-		"/args/x":         `there is no argument "x"`,
+		"imgae":           `has no field with the JSON name "imgae"`,
+		"/args/1":         `argument "1" does not exist`,
+		"/args/x":         `argument "x" does not exist`,
 		"/args":           "want the name of a field",
-		"/locs/0":         "a pointer leads to",
-		"/kwargs/a/b":     `there is no keyword argument "a"`,
-		"/args/0/sizes/7": `there is no object at "/sizes"`,
-		"/args/0/lang/x":  `there is no object at "/lang"`,
+		"/locs/0":         "pointer must begin with",
+		"/kwargs/a/b":     `keyword argument "a" does not exist`,
+		"/args/0/sizes/7": `no object at "/sizes"`,
+		"/args/0/lang/x":  `no object at "/lang"`,
 		"/args/0/~2":      "",
 	} {
 		r := mpreg.NewRequest()

@@ -52,7 +52,7 @@ func TestNames(t *testing.T) {
 	}
 	for _, name := range []string{"echo", "echos", "list_peers", "mpreg.", "mpreg.peers", "mpreg.mine"} {
 		var r mpreg.Registry
-		if err := r.Register(name, fn); err == nil || !strings.Contains(err.Error(), "every node has") {
+		if err := r.Register(name, fn); err == nil || !strings.Contains(err.Error(), "reserved for built-in functions") {
 			t.Errorf("reserved name %q: %v", name, err)
 		}
 	}
@@ -72,9 +72,9 @@ func TestOfferThatCannotBeTold(t *testing.T) {
 		locs []string
 		says string // empty: it is registered
 	}{
-		{fn, locs, "1025 locs are more than 1024"},
+		{fn, locs, "too many locs: 1025 (limit 1024)"},
 		{fn, append([]string{"loc-0"}, locs[:1024]...), ""},
-		{mpreg.Func(fn, mpreg.Doc(long+"!")), nil, "doc has 1048577 characters; the limit is 1048576"},
+		{mpreg.Func(fn, mpreg.Doc(long+"!")), nil, "doc is too long: 1048577 characters (limit 1048576)"},
 		{mpreg.Func(fn, mpreg.Doc(long)), nil, ""},
 		{mpreg.Func(fn, mpreg.Doc("\xff")), nil, "doc is not valid UTF-8"},
 	} {
@@ -88,7 +88,7 @@ func TestOfferThatCannotBeTold(t *testing.T) {
 		}
 	}
 	s := testkit.NewServer(t, mpreg.Config{Resources: []string{"kept"}})
-	if err := s.SetResources(locs...); err == nil || !strings.Contains(err.Error(), "1025 locs are more than 1024") {
+	if err := s.SetResources(locs...); err == nil || !strings.Contains(err.Error(), "too many locs: 1025 (limit 1024)") {
 		t.Errorf("SetResources: %v", err)
 	}
 	if got := s.Resources(); !slices.Equal(got, []string{"kept"}) {
@@ -108,8 +108,8 @@ func TestCatalogThatCannotBeTold(t *testing.T) {
 		locs []string
 		says string
 	}{
-		{1 << 16, nil, "a node would offer 65537 functions, more than 65536"},
-		{1 << 10, locs, "a node's functions would have 1048577 locs, taken together, more than 1048576"},
+		{1 << 16, nil, "too many functions on this node: 65537 (limit 65536)"},
+		{1 << 10, locs, "too many locs across this node's functions: 1048577 (limit 1048576)"},
 	} {
 		var r mpreg.Registry
 		fn := mpreg.Func(func() {})
@@ -139,7 +139,7 @@ func TestSameOfferTwice(t *testing.T) {
 	testkit.Must(t, r.Register("g", fn, "a", "b"))
 	for _, locs := range [][]string{nil, {"a", "b"}, {"b", "a"}, {"b", "a", "b"}, {"a", "a"}} {
 		err := r.Register("f", fn, locs...)
-		if err == nil || !strings.Contains(err.Error(), "registered already") || !strings.Contains(err.Error(), `"f"`) {
+		if err == nil || !strings.Contains(err.Error(), "already registered") || !strings.Contains(err.Error(), `"f"`) {
 			t.Errorf("locs %q: %v", locs, err)
 		}
 	}

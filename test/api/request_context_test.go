@@ -59,7 +59,7 @@ func TestCausesOfContexts(t *testing.T) {
 	if got.before != nil || got.detached != nil {
 		t.Errorf("causes of contexts that have not ended: %v, %v", got.before, got.detached)
 	}
-	if got.cause == nil || !strings.Contains(got.cause.Error(), "the link to the caller is gone") || !errors.Is(got.derived, got.cause) {
+	if got.cause == nil || !strings.Contains(got.cause.Error(), "caller disconnected") || !errors.Is(got.derived, got.cause) {
 		t.Errorf("the cause is %v, and that of a derived context %v", got.cause, got.derived)
 	}
 	if !errors.Is(got.call, mpreg.DeadlineExceeded) {

@@ -22,7 +22,7 @@ func TestReadyTellsWhy(t *testing.T) {
 	s := testkit.NewServer(t, mpreg.Config{Port: taken.Addr().(*net.TCPAddr).Port})
 	served := make(chan error, 1)
 	go func() { served <- s.Serve(t.Context()) }()
-	if err := s.Ready(t.Context()); err == nil || !strings.Contains(err.Error(), "can't listen on "+taken.Addr().String()) {
+	if err := s.Ready(t.Context()); err == nil || !strings.Contains(err.Error(), "cannot listen on "+taken.Addr().String()) {
 		t.Errorf("Ready: %v", err)
 	}
 	if err := <-served; err == nil {
@@ -33,10 +33,10 @@ func TestReadyTellsWhy(t *testing.T) {
 // TestServerOptionsRefused: options that could never work are refused at once.
 func TestServerOptionsRefused(t *testing.T) {
 	for says, opts := range map[string][]mpreg.ServerOption{
-		"certificate":      {mpreg.WithTLS(&tls.Config{MinVersion: tls.VersionTLS13})},
-		"no URL of a node": {mpreg.WithMount("/mpreg")},
-		"no URL":           {mpreg.WithMount("")},
-		"does not listen":  {mpreg.WithMount("ws://a/b"), mpreg.WithListener(testkit.NewNetwork("node")["node"])},
+		"certificate": {mpreg.WithTLS(&tls.Config{MinVersion: tls.VersionTLS13})},
+		`invalid node URL "/mpreg": expected ws://host:port`: {mpreg.WithMount("/mpreg")},
+		`invalid node URL "": expected ws://host:port`:       {mpreg.WithMount("")},
+		"mutually exclusive":                                 {mpreg.WithMount("ws://a/b"), mpreg.WithListener(testkit.NewNetwork("node")["node"])},
 	} {
 		if _, err := mpreg.NewServer(mpreg.Config{}, opts...); err == nil || !strings.Contains(err.Error(), says) {
 			t.Errorf("want %q, got %v", says, err)

@@ -233,7 +233,7 @@ func TestInterceptedStream(t *testing.T) {
 			items++
 			continue
 		}
-		if failures++; !strings.Contains(err.Error(), "sends a stream again") {
+		if failures++; !strings.Contains(err.Error(), "retried a stream") {
 			t.Errorf("sent again: %v", err)
 		}
 	}

@@ -39,8 +39,8 @@ func TestTyped(t *testing.T) {
 		"error":         {funcAndTyped(errors.New), []any{"no ink"}, "failed: no ink"},
 		"context":       {funcAndTyped(func(ctx context.Context) bool { return ctx != nil }), nil, "true <nil>"},
 		"stream":        {funcAndTyped(once), []any{7}, "[7] <nil>"},
-		"panic":         {funcAndTyped(func(n int) int { return 1 / n }), []any{0}, "the function panicked"},
-		"Goexit":        {funcAndTyped(func(int) int { runtime.Goexit(); return 0 }), []any{0}, "ended its goroutine"},
+		"panic":         {funcAndTyped(func(n int) int { return 1 / n }), []any{0}, "function panicked"},
+		"Goexit":        {funcAndTyped(func(int) int { runtime.Goexit(); return 0 }), []any{0}, "called runtime.Goexit"},
 	} {
 		var got [2]string
 		for i, f := range row.functions {

@@ -18,8 +18,8 @@ func TestOriginalConstraints(t *testing.T) {
 		`"function_id":null,"version_constraint":null,"target_cluster":null,"routing_topic":null`: `"r":{"a":1}`,
 		`"target_cluster":"blue"`:        `"r":{"a":1}`,
 		`"target_cluster":"red"`:         `"code":1005,`,
-		`"version_constraint":">=9.0.0"`: `"code":1004,"message":"\"version_constraint\" can't be met`,
-		`"function_id":"4f1c-echo"`:      `"code":1004,"message":"\"function_id\" can't be met`,
+		`"version_constraint":">=9.0.0"`: `"code":1004,"message":"\"version_constraint\" is not supported`,
+		`"function_id":"4f1c-echo"`:      `"code":1004,"message":"\"function_id\" is not supported`,
 	} {
 		w.Send(`{"role":"rpc","u":"1","cmds":[{"name":"a","fun":"echo","args":[1],` + constraints + `}]}`)
 		if got := w.Next(); !strings.Contains(got, want) {

@@ -32,14 +32,14 @@ func badMessages(t testing.TB) []badFrame {
 		{name: "a truncated frame", message: message(whole)[:len(whole)-3], code: bad, says: []string{"18"}},
 		{name: "a length of 2^31", message: append(uv(1<<31), whole...), code: bad, says: []string{"2147483648"}},
 		{name: "a length of 2^63", message: append(uv(1<<63), whole...), code: bad, says: []string{"9223372036854775808"}},
-		{name: "a length that does not end", message: []byte(strings.Repeat("\xff", 11)), code: bad, says: []string{"no varint"}},
-		{name: "an empty message", message: nil, code: bad, says: []string{"without a frame"}},
+		{name: "a length that does not end", message: []byte(strings.Repeat("\xff", 11)), code: bad, says: []string{"invalid frame length varint"}},
+		{name: "an empty message", message: nil, code: bad, says: []string{"empty websocket message"}},
 		{name: "a frame of 0 bytes", message: message(nil), code: bad, says: []string{"frame of 0"}},
 		{name: "a frame of 2 bytes", message: message(whole[:2]), code: bad, says: []string{"frame of 2"}},
-		{name: "an id that is cut off", message: message([]byte{2, 0, 0x80}), code: bad, says: []string{"id", "cut off"}},
-		{name: "an id of 70 bits", message: message([]byte("\x02\x00\xff\xff\xff\xff\xff\xff\xff\xff\xff\xff\x01")), code: bad, says: []string{"id", "64 bits"}},
-		{name: "70,000 bytes in one piece", message: message(callFrame(t, 7, "echo", strings.Repeat("x", 70_000))), id: 7, code: bad, says: []string{"chunks"}},
-		{name: "a chunk in chunks", message: message(chunk(wire.FlagFirst|wire.FlagLast, 1, 9, chunk(wire.FlagLast, 2, 0, make([]byte, 6)))), code: bad, says: []string{"a chunk in chunks"}},
+		{name: "an id that is cut off", message: message([]byte{2, 0, 0x80}), code: bad, says: []string{"ID", "truncated"}},
+		{name: "an id of 70 bits", message: message([]byte("\x02\x00\xff\xff\xff\xff\xff\xff\xff\xff\xff\xff\x01")), code: bad, says: []string{"ID", "64 bits"}},
+		{name: "70,000 bytes in one piece", message: message(callFrame(t, 7, "echo", strings.Repeat("x", 70_000))), id: 7, code: bad, says: []string{"must be chunked"}},
+		{name: "a chunk in chunks", message: message(chunk(wire.FlagFirst|wire.FlagLast, 1, 9, chunk(wire.FlagLast, 2, 0, make([]byte, 6)))), code: bad, says: []string{"nested chunk"}},
 	}
 }
 
@@ -54,25 +54,25 @@ func badBodies(t testing.TB) []badFrame {
 		{name: "an unknown kind without an id", message: message(frame(200, 0, 0)), code: bad, says: []string{"kind 200"}},
 		{name: "an unknown kind that is ignorable", message: message(frame(200, wire.FlagIgnorable, 7, 1, 2, 3))},
 		{name: "unknown flags", message: message(append([]byte{byte(wire.KindCall), 0x7f}, whole[2:]...)), id: 7, result: true},
-		{name: "a length beyond the frame", message: message(frame(wire.KindCall, 0, 7, 0, 0, 100, 'e')), id: 7, code: bad, says: []string{`"cmds[0].fun"`, "cut off", "100"}},
+		{name: "a length beyond the frame", message: message(frame(wire.KindCall, 0, 7, 0, 0, 100, 'e')), id: 7, code: bad, says: []string{`"cmds[0].fun"`, "truncated", "100"}},
 		{name: "a list of 2^31 entries", message: message(append(whole[:len(whole)-5:len(whole)-5], uv(1<<31)...)), id: 7, code: bad, says: []string{"2147483648 entries"}},
-		{name: "an end too early", message: message(whole[:len(whole)-1]), id: 7, code: bad, says: []string{"kwargs", "cut off"}},
-		{name: "a byte too many", message: message(append(slices.Clip(whole), 0)), id: 7, code: bad, says: []string{"1 bytes are behind"}},
+		{name: "an end too early", message: message(whole[:len(whole)-1]), id: 7, code: bad, says: []string{"kwargs", "truncated"}},
+		{name: "a byte too many", message: message(append(slices.Clip(whole), 0)), id: 7, code: bad, says: []string{"1 trailing bytes"}},
 		{name: "an unknown even tag", message: message(echoFrame(7, "\x01\x64\x01x", "\x01\x011")), id: 7, code: bad, says: []string{"tag 100"}},
 		{name: "an unknown odd tag", message: message(echoFrame(7, "\x02\x65\x01x\x65\x01y", "\x01\x011")), id: 7, result: true},
-		{name: "a tag that stands twice", message: message(echoFrame(7, "\x02\x01\x01x\x01\x01y", "\x01\x011")), id: 7, code: bad, says: []string{"traceparent", "twice"}},
+		{name: "a tag that stands twice", message: message(echoFrame(7, "\x02\x01\x01x\x01\x01y", "\x01\x011")), id: 7, code: bad, says: []string{"traceparent", "is duplicated"}},
 		{name: "text that is no UTF-8", message: message(echoFrame(7, "\x01\x02\x01\xff", "\x01\x011")), id: 7, code: bad, says: []string{"node", "UTF-8"}},
 		{name: "a codec without a name", message: message(echoFrame(7, "\x00", "\x03\x00\x011")), id: 7, code: bad, says: []string{"codec"}},
 		{name: "a codec number that is not there", message: message(echoFrame(7, "\x00", "\x09\x011")), id: 7, code: bad, says: []string{"codec number 9"}},
 		{name: "a codec number that is reserved", message: message(echoFrame(7, "\x00", "\x04\x011")), id: 7, code: bad, says: []string{"codec number 4"}},
-		{name: "a value of 0 bytes", message: message(echoFrame(7, "\x00", "\x02\x00")), id: 7, code: bad, says: []string{"0 bytes"}},
+		{name: "a value of 0 bytes", message: message(echoFrame(7, "\x00", "\x02\x00")), id: 7, code: bad, says: []string{"zero-length value"}},
 		{name: "unknown options", message: message(frame(wire.KindRequest, 0, 7, 0, 0, 16, 0, 0, 0)), id: 7, code: bad, says: []string{"options", "0x10"}},
 		{name: "a request without commands", message: message(frame(wire.KindRequest, 0, 7, 0, 0, 0, 0, 0, 0)), id: 7, code: bad, says: []string{"cmds"}},
 		{name: "an empty CALL", message: message(frame(wire.KindCall, 0, 7)), id: 7, code: bad, says: []string{"hops"}},
 		{name: "a CALL of id 0", message: message(echoFrame(0, "\x00", "\x01\x011")), code: bad, says: []string{"must not be 0"}},
 		{name: "gossip that is none", message: message(frame(wire.KindGossip, 0, 0, 1, 5)), code: bad, says: []string{"GOSSIP"}},
 		{name: "a goodbye that is none", message: message(frame(wire.KindGoaway, 0, 0)), code: bad, says: []string{"GOAWAY"}},
-		{name: "a second HELLO", message: message(helloFrame(t, clientHello())), code: bad, says: []string{"second HELLO"}},
+		{name: "a second HELLO", message: message(helloFrame(t, clientHello())), code: bad, says: []string{"duplicate HELLO"}},
 	}
 }
 
@@ -166,7 +166,7 @@ func TestDuplicateID(t *testing.T) {
 	testkit.Must(t, s.Register("wait", func() string { <-release; return "waited" }))
 	p := clientAt(t, s)
 	p.send(callFrame(t, 9, "wait"), callFrame(t, 9, "echo", 1))
-	p.rejected(9, mpreg.InvalidRequest, "another request", `"9"`)
+	p.rejected(9, mpreg.InvalidRequest, "already in use", `"9"`)
 	p.alive()
 	close(release)
 	if got := p.result(9).Results[0].Value.String(); got != `"waited"` {

@@ -29,9 +29,9 @@ func TestBadHello(t *testing.T) {
 		code  mpreg.Code
 		says  []string
 	}{
-		{"no version in common", helloFrame(t, other), mpreg.InvalidRequest, []string{"no version in common", "[2 3]"}},
+		{"no version in common", helloFrame(t, other), mpreg.InvalidRequest, []string{"no common protocol version", "[2 3]"}},
 		{"no versions", frame(wire.KindHello, 0, 0, 0xa0), mpreg.InvalidRequest, []string{"HELLO", `"versions"`}},
-		{"no map", frame(wire.KindHello, 0, 0, 0x80), mpreg.InvalidRequest, []string{"HELLO", "must be a CBOR map"}},
+		{"no map", frame(wire.KindHello, 0, 0, 0x80), mpreg.InvalidRequest, []string{"HELLO", "expected a CBOR map"}},
 		{"nothing at all", frame(wire.KindHello, 0, 0), mpreg.InvalidRequest, []string{"HELLO"}},
 		{"a map that is cut off", helloFrame(t, other)[:8], mpreg.InvalidRequest, []string{"HELLO", "CBOR"}},
 		{"versions that are text", frame(wire.KindHello, 0, 0, []byte("\xa1\x68versions\x61x")...), mpreg.InvalidRequest, []string{`"versions"`}},
@@ -198,7 +198,7 @@ func TestNoHelloOfServer(t *testing.T) {
 func TestTwoHellosOfServer(t *testing.T) {
 	c, p := clientOf(t, nodeHello("A", 1))
 	p.send(helloFrame(t, nodeHello("B", 2)))
-	p.rejected(0, mpreg.InvalidRequest, "second HELLO")
+	p.rejected(0, mpreg.InvalidRequest, "duplicate HELLO")
 	call := testkit.Later(func() (int, error) { return mpreg.Call[int](context.Background(), c, "f") })
 	id, _ := p.request(wire.KindCall)
 	p.send(resultFrame(t, id, 7))

@@ -43,7 +43,7 @@ func TestIDTaken(t *testing.T) {
 	}{
 		{"the node's own, of an earlier start", s.ID(), own - 1, s.ID()},
 		{"the node's own, of a later start", s.ID(), own + 1, s.ID()},
-		{"the node itself", s.ID(), own, "leads back"},
+		{"the node itself", s.ID(), own, "points to this node"},
 		{"a member's, of an earlier start", "A", 999, "A"},
 	} {
 		t.Run(row.name, func(t *testing.T) {

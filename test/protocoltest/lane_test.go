@@ -64,7 +64,7 @@ func TestBadLanes(t *testing.T) {
 		{"first without a size", [][]byte{frame(wire.KindChunk, wire.FlagFirst, 1)}, []string{"lane 1"}},
 		{"the size of nothing", [][]byte{chunk(wire.FlagFirst, 1, 0, nil)}, []string{"lane 1"}},
 		{"a lane that is no number", [][]byte{{byte(wire.KindChunk), 0, 0x80}}, []string{"lane"}},
-		{"a second first", [][]byte{chunk(wire.FlagFirst, 1, 100, []byte("123")), chunk(wire.FlagFirst, 1, 100, []byte("123")), frame(wire.KindChunk, wire.FlagAbort, 1)}, []string{"lane 1", "second"}},
+		{"a second first", [][]byte{chunk(wire.FlagFirst, 1, 100, []byte("123")), chunk(wire.FlagFirst, 1, 100, []byte("123")), frame(wire.KindChunk, wire.FlagAbort, 1)}, []string{"lane 1", "partial frame dropped"}},
 		{"an abort", [][]byte{whole[0], frame(wire.KindChunk, wire.FlagAbort, 1), whole[1]}, nil},
 	} {
 		t.Run(row.name, func(t *testing.T) {
@@ -102,11 +102,11 @@ func TestPiecesOfCalls(t *testing.T) {
 		frames [][]byte
 		says   []string
 	}{
-		{"one piece", [][]byte{call}, []string{"100023 bytes in one piece", "send it in chunks"}},
-		{"one piece above the limit", [][]byte{callFrame(t, 11, "length", strings.Repeat("a", most))}, []string{"200023 bytes in one piece"}},
-		{"an end too early", [][]byte{chunk(wire.FlagFirst, 1, 100_018, call[:50_000]), chunk(wire.FlagLast, 1, 0, call[:9])}, []string{"50009 bytes, 100018 were announced"}},
-		{"a large chunk", [][]byte{chunk(wire.FlagFirst, 1, 100_018, call[:70_000])}, []string{"a chunk of 70000 bytes"}},
-		{"a lane that begins anew", [][]byte{chunk(wire.FlagFirst, 1, 100_018, call[:9]), chunk(wire.FlagFirst, 1, 100_018, call[:9])}, []string{"a second first chunk"}},
+		{"one piece", [][]byte{call}, []string{"unchunked frame of 100023 bytes", "must be chunked"}},
+		{"one piece above the limit", [][]byte{callFrame(t, 11, "length", strings.Repeat("a", most))}, []string{"unchunked frame of 200023 bytes"}},
+		{"an end too early", [][]byte{chunk(wire.FlagFirst, 1, 100_018, call[:50_000]), chunk(wire.FlagLast, 1, 0, call[:9])}, []string{"after 50009 of 100018 declared bytes"}},
+		{"a large chunk", [][]byte{chunk(wire.FlagFirst, 1, 100_018, call[:70_000])}, []string{"chunk of 70000 bytes exceeds"}},
+		{"a lane that begins anew", [][]byte{chunk(wire.FlagFirst, 1, 100_018, call[:9]), chunk(wire.FlagFirst, 1, 100_018, call[:9])}, []string{"new frame started before the last one ended"}},
 	} {
 		t.Run(row.name, func(t *testing.T) {
 			for _, f := range row.frames {
@@ -124,7 +124,7 @@ func TestPiecesOfCalls(t *testing.T) {
 		id, _ := p.request(wire.KindCall)
 		p.send(resultFrame(t, id, strings.Repeat("x", 70_000)))
 		e := testkit.AsError(t, testkit.Within(t, "the answer", result).Err)
-		if e.Code != mpreg.Internal || e.Executed != mpreg.ExecutedMaybe || !strings.Contains(e.Message, "send it in chunks") {
+		if e.Code != mpreg.Internal || e.Executed != mpreg.ExecutedMaybe || !strings.Contains(e.Message, "must be chunked") {
 			t.Errorf("got %v", e)
 		}
 	})

@@ -37,7 +37,7 @@ func TestOriginalServer(t *testing.T) {
 	for _, funs := range []string{`"echo","echos","double"`, `"late"`} { // each new function has a HELLO of its own
 		w.notice(`{"what":"HELLO","funs":[` + funs + `],"locs":["py"],"cluster_id":"default-cluster","advertised_urls":["ws://127.0.0.1:9"]}`)
 		a := w.rejection()
-		for _, part := range []string{"ws://127.0.0.1:9", "Offer its functions as a worker", `without "advertised_urls"`} {
+		for _, part := range []string{"ws://127.0.0.1:9", "register as a worker instead", `without "advertised_urls"`} {
 			if a.Error.Code != int(mpreg.InvalidRequest) || !strings.Contains(a.Error.Message, part) {
 				t.Errorf("want %q in %s", part, a.Text)
 			}
@@ -56,9 +56,9 @@ func TestOriginalEcho(t *testing.T) {
 	for command, want := range map[string]string{
 		`"kwargs":{"arg":[1.0, 1e3]}`:                               `"r":{"a":[1.0, 1e3]},"error":null`,
 		`"args":[1.0],"kwargs":{}`:                                  `"r":{"a":1.0},"error":null`,
-		`"args":[1],"kwargs":{"arg":2}`:                             `the function takes no keyword arguments`,
-		`"kwargs":{"arg":2,"more":3}`:                               `the function takes no keyword arguments`,
-		`"kwargs":{"text":"x"}`:                                     `the function takes no keyword arguments`,
+		`"args":[1],"kwargs":{"arg":2}`:                             `function does not accept keyword arguments`,
+		`"kwargs":{"arg":2,"more":3}`:                               `function does not accept keyword arguments`,
+		`"kwargs":{"text":"x"}`:                                     `function does not accept keyword arguments`,
 		`"kwargs":{"arg":"b"}},{"name":"b","fun":"echo","args":[7]`: `"r":{"a":7},"error":null`,
 	} {
 		w.Send(`{"role":"rpc","u":"1","cmds":[{"name":"a","fun":"echo",` + command + `}]}`)

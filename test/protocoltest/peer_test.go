@@ -28,7 +28,7 @@ func TestClientWhereNodeWasDialed(t *testing.T) {
 	p := testkit.Within(t, "the node dials", dialed)
 	p.hello()
 	p.send(helloFrame(t, clientHello()))
-	p.rejected(0, mpreg.InvalidRequest, "a client has answered")
+	p.rejected(0, mpreg.InvalidRequest, "identified itself as a client")
 	p.closed(websocket.ClosePolicyViolation)
 	if n := len(s.Members()); n != 1 {
 		t.Errorf("%d members", n)

@@ -113,7 +113,7 @@ func TestRetriesEnd(t *testing.T) {
 				}
 				e := testkit.AsError(t, (<-call).Err)
 				if e.Code != mpreg.Unavailable || e.Executed != row.executed || e.Details["attempts"] != int64(3) ||
-					e.Message != "not here; tried 3 times, at node 0, node 1, node 2" {
+					e.Message != "not here; 3 attempts on node 0, node 1, node 2" {
 					t.Errorf("got %#v", e)
 				}
 			})

@@ -102,11 +102,11 @@ func TestBadStreams(t *testing.T) {
 		says     string
 		canceled bool
 	}{
-		{"more items than the window", many, "more items than it was asked for", true},
+		{"more items than the window", many, "exceeded the stream's flow control window", true},
 		{"an item that is cut off", func(id uint64) [][]byte { return [][]byte{frame(wire.KindItem, 0, id, 1, 9, '1')} }, "item", true},
-		{"an item too few", func(id uint64) [][]byte { return [][]byte{itemFrame(t, id, "x"), streamedFrame(t, id, 2)} }, "2 items, and 1 came", false},
-		{"an item too many", func(id uint64) [][]byte { return [][]byte{itemFrame(t, id, "x"), streamedFrame(t, id, 0)} }, "0 items, and 1 came", false},
-		{"no stream", func(id uint64) [][]byte { return [][]byte{resultFrame(t, id, "x")} }, "without a stream", false},
+		{"an item too few", func(id uint64) [][]byte { return [][]byte{itemFrame(t, id, "x"), streamedFrame(t, id, 2)} }, "reported 2 items, received 1", false},
+		{"an item too many", func(id uint64) [][]byte { return [][]byte{itemFrame(t, id, "x"), streamedFrame(t, id, 0)} }, "reported 0 items, received 1", false},
+		{"no stream", func(id uint64) [][]byte { return [][]byte{resultFrame(t, id, "x")} }, "plain response to a streaming request", false},
 	} {
 		t.Run(row.name, func(t *testing.T) {
 			bad := testkit.Later(func() ([]string, error) {
@@ -152,7 +152,7 @@ func TestItemsOfPlainCall(t *testing.T) {
 	}
 	p.send(itemFrame(t, id, 1), resultFrame(t, id, 7))
 	e := testkit.AsError(t, testkit.Within(t, "the call", call).Err)
-	if e.Code != mpreg.Internal || !strings.Contains(e.Message, "more items than it was asked for") {
+	if e.Code != mpreg.Internal || !strings.Contains(e.Message, "exceeded the stream's flow control window") {
 		t.Errorf("got %v", e)
 	}
 	p.canceled(id)

@@ -102,7 +102,7 @@ func TestWorkerForCallerEnds(t *testing.T) {
 	result := testkit.Later(func() (mpreg.Value, error) { return c.Call(ctx, "f") })
 	j := w.job()
 	ended := testkit.Later(func() (struct{}, error) { return struct{}{}, stop() })
-	testkit.Eventually(t, "the node drains", func() bool {
+	testkit.Eventually(t, "node is draining", func() bool {
 		_, err := s.Client().Call(t.Context(), "echo", 1)
 		return errors.Is(err, mpreg.Unavailable)
 	})

@@ -62,7 +62,7 @@ func TestWorkerLostAlone(t *testing.T) {
 	w.job()
 	testkit.Must(t, w.Close())
 	if e := testkit.AsError(t, testkit.Within(t, "the result", lost).Err); e.Code != mpreg.Unavailable || e.Executed != mpreg.ExecutedMaybe ||
-		!strings.HasPrefix(e.Message, "the worker that ran the function is gone: ") {
+		!strings.HasPrefix(e.Message, "worker disconnected during the call: ") {
 		t.Errorf("got %v", e)
 	}
 	if _, err := s.Client().Call(t.Context(), "f"); !errors.Is(err, mpreg.NotFound) {
@@ -162,7 +162,7 @@ func TestWorkerDrain(t *testing.T) {
 	result := testkit.Later(func() (string, error) { return mpreg.Call[string](t.Context(), c, "f") })
 	j := w.job()
 	ended := testkit.Later(func() (struct{}, error) { return struct{}{}, stop() })
-	testkit.Eventually(t, "the node drains", func() bool {
+	testkit.Eventually(t, "node is draining", func() bool {
 		_, err := s.Client().Call(t.Context(), "echo", 1)
 		return errors.Is(err, mpreg.Unavailable)
 	})

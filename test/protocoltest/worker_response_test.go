@@ -30,7 +30,7 @@ func TestWorkerErrors(t *testing.T) {
 		{`{"message":"no code"}`, mpreg.Error{Code: mpreg.Failed, Message: "no code"}},
 		{`{"code":1999,"message":"unassigned"}`, mpreg.Error{Code: mpreg.Failed, Message: "unassigned"}},
 		{`{"code":-7,"message":"odd"}`, mpreg.Error{Code: mpreg.Failed, Message: "odd"}},
-		{`{}`, mpreg.Error{Code: mpreg.Failed, Message: "the function failed, and its worker did not say why"}},
+		{`{}`, mpreg.Error{Code: mpreg.Failed, Message: "worker reported a failure without a message"}},
 		{`{"code":1003,"message":"a liar","details":{"executed":"no","node":"other","function":"g","command":"h","hop":4}}`, mpreg.Error{Code: mpreg.Failed, Message: "a liar"}},
 	} {
 		result := testkit.Later(func() (mpreg.Value, error) { return c.Call(t.Context(), "f") })
@@ -59,9 +59,9 @@ func TestWorkerBadResponses(t *testing.T) {
 		code   mpreg.Code
 		says   string
 	}{
-		{`{"role":"internal-answer","u":"%s","answer":[1,`, mpreg.Internal, "the worker's answer is malformed: malformed JSON"},
-		{`{"role":"internal-answer","u":"%s","error":"boom"}`, mpreg.Internal, `the worker's answer is malformed: malformed message: field "error" must be an object`},
-		{`{"role":"internal-answer","u":"%s","answer":"` + strings.Repeat("x", 20_000) + `"}`, mpreg.ResourceExhausted, "the worker's answer has more than the 10000 bytes that this node takes"},
+		{`{"role":"internal-answer","u":"%s","answer":[1,`, mpreg.Internal, "malformed response from worker: malformed JSON"},
+		{`{"role":"internal-answer","u":"%s","error":"boom"}`, mpreg.Internal, `malformed response from worker: malformed message: field "error" must be an object`},
+		{`{"role":"internal-answer","u":"%s","answer":"` + strings.Repeat("x", 20_000) + `"}`, mpreg.ResourceExhausted, "worker's response exceeds this node's limit of 10000 bytes"},
 	} {
 		result := testkit.Later(func() (mpreg.Value, error) { return c.Call(t.Context(), "f") })
 		j := w.job()

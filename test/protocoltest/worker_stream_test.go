@@ -92,13 +92,13 @@ func TestWorkerStreamFails(t *testing.T) {
 		says string
 	}{
 		"an error":       {func(w fakeWorker, j job) { w.respondError(j, `{"code":2001,"message":"out of paper"}`) }, 2001, "out of paper"},
-		"a missing item": {func(w fakeWorker, j job) { w.endStream(j, 2) }, mpreg.Internal, "has 2 items, and 1 came"},
-		"a lost worker":  {func(w fakeWorker, _ job) { _ = w.Close() }, mpreg.Unavailable, "is gone"},
+		"a missing item": {func(w fakeWorker, j job) { w.endStream(j, 2) }, mpreg.Internal, "reported 2 items, received 1"},
+		"a lost worker":  {func(w fakeWorker, _ job) { _ = w.Close() }, mpreg.Unavailable, "worker disconnected"},
 		"a flood": {func(w fakeWorker, j job) {
 			for range 100 {
 				w.item(j, "2")
 			}
-		}, mpreg.Internal, "more than the 16 items"},
+		}, mpreg.Internal, "flow control window of 16 items"},
 		"no item": {func(w fakeWorker, j job) {
 			w.Send(fmt.Sprintf(`{"role":"internal-answer","u":%q,"item":}`, j.U))
 			for text := ""; !strings.Contains(text, `"cancel"`); { // so that the worker does not wait to send more

@@ -130,16 +130,16 @@ func TestWorkerHelloRejected(t *testing.T) {
 		says   string
 		limit  any
 	}{
-		"of the program": {`{"what":"HELLO","offers":[{"fun":"new"},{"fun":"mine","locs":["a","b","a"]}]}`, mpreg.InvalidRequest, `the function "mine" with the locs ["a" "b"] is the node's own: offer it with other locs`, nil},
-		"reserved":       {`{"what":"HELLO","offers":[{"fun":"new"},{"fun":"mpreg.peers"}]}`, mpreg.InvalidRequest, `"mpreg.peers" can't be offered: the name belongs to the functions that every node has`, nil},
-		"echo":           {`{"what":"HELLO","offers":[{"fun":"new"},{"fun":"echo"}]}`, mpreg.InvalidRequest, `"echo" can't be offered`, nil},
-		"control":        {`{"what":"HELLO","funs":["new","a\u0007"]}`, mpreg.InvalidRequest, `has control characters`, nil},
-		"control in loc": {`{"what":"HELLO","offers":[{"fun":"new","locs":["\u0000"]}]}`, mpreg.InvalidRequest, `has control characters`, nil},
+		"of the program": {`{"what":"HELLO","offers":[{"fun":"new"},{"fun":"mine","locs":["a","b","a"]}]}`, mpreg.InvalidRequest, `function "mine" with locs ["a" "b"] is already registered by the node itself; use different locs`, nil},
+		"reserved":       {`{"what":"HELLO","offers":[{"fun":"new"},{"fun":"mpreg.peers"}]}`, mpreg.InvalidRequest, `cannot register function "mpreg.peers": name is reserved for built-in functions`, nil},
+		"echo":           {`{"what":"HELLO","offers":[{"fun":"new"},{"fun":"echo"}]}`, mpreg.InvalidRequest, `cannot register function "echo"`, nil},
+		"control":        {`{"what":"HELLO","funs":["new","a\u0007"]}`, mpreg.InvalidRequest, `contains control characters`, nil},
+		"control in loc": {`{"what":"HELLO","offers":[{"fun":"new","locs":["\u0000"]}]}`, mpreg.InvalidRequest, `contains control characters`, nil},
 		"no name":        {`{"what":"HELLO","offers":[{"fun":"new"},{}]}`, mpreg.InvalidRequest, `field "server.offers[1].fun" is empty`, nil},
 		"nothing":        {`{"what":"HELLO"}`, mpreg.InvalidRequest, `"server.offers" or "server.funs"`, nil},
 		"no what":        {`{"funs":["new"]}`, mpreg.InvalidRequest, `field "server.what" must be`, nil},
 		"too many":       {`{"what":"HELLO","funs":["new",` + strings.Join(many, ",") + `]}`, mpreg.ResourceExhausted, `more than 1024 entries`, "server.funs_entries"},
-		"too many, both": {`{"what":"HELLO","offers":[{"fun":"new"}],"funs":[` + strings.Join(many, ",") + `]}`, mpreg.ResourceExhausted, `there would be 1025 functions of the worker, and the bound offers_per_link is 1024`, "offers_per_link"},
+		"too many, both": {`{"what":"HELLO","offers":[{"fun":"new"}],"funs":[` + strings.Join(many, ",") + `]}`, mpreg.ResourceExhausted, `registering would result in 1025 functions from this worker; the offers_per_link limit is 1024`, "offers_per_link"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := newFakeWorker(t, s.URL(), websocket.Dialer{})
@@ -183,7 +183,7 @@ func TestWorkerMessageMalformed(t *testing.T) {
 		{`{"role":"internal-answer","answer":1}`, "rpc-response", "unknown", `field "u" is missing or empty`},
 		{`{"role":"internal-answer","u":"w1","answer":1,`, "rpc-response", "w1", "malformed JSON"},
 		{`{"role":"internal-answer","u":"w1","error":7}`, "rpc-response", "w1", `field "error" must be an object`},
-		{`{"role":"internal-rpc","u":"w1"}`, "rpc-response", "w1", `unknown role "internal-rpc": known are "rpc", "cancel", `},
+		{`{"role":"internal-rpc","u":"w1"}`, "rpc-response", "w1", `unknown role "internal-rpc": valid roles are "rpc", "cancel", `},
 	} {
 		w.Send(test.message)
 		a := w.rejection()
@@ -212,7 +212,7 @@ func TestWorkerOfAnotherCluster(t *testing.T) {
 			w.exchange(`{"what":"HELLO","cluster_id":"blue","funs":["g"]}`, `{"role":"server-response","u":"h","r":"ADDED","error":null}`)
 			w.notice(notice)
 			a := w.rejection()
-			if a.Role != "server-response" || a.Error.Code != int(mpreg.WrongCluster) || !strings.Contains(a.Error.Message, `and this node is of "blue"`) {
+			if a.Role != "server-response" || a.Error.Code != int(mpreg.WrongCluster) || !strings.Contains(a.Error.Message, `but this node belongs to cluster "blue"`) {
 				t.Errorf("got %s", a.Text)
 			}
 			_, _, err := w.ReadMessage()
@@ -258,7 +258,7 @@ func TestWorkerAndRegister(t *testing.T) {
 	s := testkit.Serve(t, mpreg.Config{})
 	w := registerWorker(t, s, `{"fun":"f"}`)
 	err := s.Register("f", func() {})
-	if err == nil || err.Error() != `mpreg: registering "f": a worker offers it already without locs` {
+	if err == nil || err.Error() != `mpreg: registering "f": already registered by a worker without locs` {
 		t.Errorf("got %v", err)
 	}
 	f, _ := s.Lookup("f")

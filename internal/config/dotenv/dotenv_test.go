@@ -104,13 +104,13 @@ func TestNotes(t *testing.T) {
 		t.Fatal(err)
 	}
 	want := []dotenv.Note{
-		{Name: "B", Line: 2, Kind: dotenv.Unset, Text: "refers to a variable that is not set; if the $ is no reference, put the value in single quotes"},
-		{Name: "C", Line: 4, Kind: dotenv.Required, Text: "demands the variable NO, which is not set: set NO"},
-		{Name: "A", Line: 6, Text: "sets it once more, which replaces the value before"},
-		{Name: "D", Line: 7, Text: "has no = and sets nothing"},
-		{Name: "E", Line: 9, Text: "has a reference of a form that is not known here, and is left as it is"},
-		{Name: "F", Line: 10, Text: "is not UTF-8, and some of its characters are lost: save the file as UTF-8"},
-		{Name: "H", Line: 12, Text: "has several words before the =, and sets nothing"},
+		{Name: "B", Line: 2, Kind: dotenv.Unset, Text: "refers to an unset variable; for a literal $, put the value in single quotes"},
+		{Name: "C", Line: 4, Kind: dotenv.Required, Text: "requires variable NO, which is not set: set NO"},
+		{Name: "A", Line: 6, Text: "overrides an earlier assignment"},
+		{Name: "D", Line: 7, Text: "has no = sign, so it sets nothing"},
+		{Name: "E", Line: 9, Text: "uses unsupported substitution syntax, which is left unexpanded"},
+		{Name: "F", Line: 10, Text: "is not valid UTF-8, so some characters were lost; save the file as UTF-8"},
+		{Name: "H", Line: 12, Text: "has more than one word before the = sign, so it sets nothing"},
 	}
 	if diff := cmp.Diff(want, file.Notes); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)
@@ -141,7 +141,7 @@ func TestEncodings(t *testing.T) {
 
 // An invalid line is reported and does not affect the other lines.
 func TestInvalidLines(t *testing.T) {
-	const none, quote = "is no NAME=value", "has a quote that does not end"
+	const none, quote = "is not a NAME=value assignment", "has an unterminated quote"
 	type lines = []dotenv.InvalidLine
 	for text, want := range map[string]lines{
 		"{\"port\": 1}\n":     {{1, none, `{"port": 1}`}},
@@ -170,7 +170,7 @@ func TestInvalidLines(t *testing.T) {
 		}
 	}
 	file, err := dotenv.Parse([]byte("B=0123456789abcdef\n"+strings.Repeat("B=$B$B\n", 17)), environment)
-	want := lines{{18, "has, with its references, a value of more than 1048576 bytes", "B=$B$B"}}
+	want := lines{{18, "expands to more than 1048576 bytes", "B=$B$B"}}
 	if diff := cmp.Diff(want, file.Invalid); err != nil || diff != "" {
 		t.Errorf("%v (-want +got):\n%s", err, diff)
 	}

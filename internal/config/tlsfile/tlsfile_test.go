@@ -65,10 +65,10 @@ func TestOpenMutualTLS(t *testing.T) {
 func TestOpenRejectsInvalidFiles(t *testing.T) {
 	writeCertificate(t, time.Date(2001, 2, 3, 0, 0, 0, 0, time.UTC))
 	for files, want := range map[tlsfile.Files]string{
-		{Cert: "cert.pem"}:                 "the certificate cert.pem needs its private key",
-		{Key: "key.pem"}:                   "the private key key.pem needs its certificate",
-		{CA: "key.pem"}:                    "key.pem has no certificate in PEM form",
-		{Cert: "cert.pem", Key: "key.pem"}: "the certificate cert.pem has expired on 2001-02-03",
+		{Cert: "cert.pem"}:                 "certificate cert.pem is set without a private key",
+		{Key: "key.pem"}:                   "private key key.pem is set without a certificate",
+		{CA: "key.pem"}:                    "key.pem contains no PEM certificate",
+		{Cert: "cert.pem", Key: "key.pem"}: "certificate cert.pem expired on 2001-02-03",
 	} {
 		if _, err := tlsfile.Open(files); err == nil || err.Error() != want {
 			t.Errorf("%+v: got %v, want %q", files, err, want)

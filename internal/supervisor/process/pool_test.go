@@ -118,7 +118,7 @@ func TestStubborn(t *testing.T) {
 			ctx, cancel := context.WithTimeout(t.Context(), test.timeout)
 			defer cancel()
 			pool.Wait(ctx)
-			if got := log.Take(); len(got) != 1 || !strings.HasPrefix(got[0], "WARN worker process is killed") {
+			if got := log.Take(); len(got) != 1 || !strings.HasPrefix(got[0], "WARN worker process did not exit in time") {
 				t.Errorf("got %q", got)
 			}
 		})
@@ -136,7 +136,7 @@ func TestAgain(t *testing.T) {
 		testkit.Within(t, "an end", ends)
 	}
 	lines := logged(t, log, "pause=400ms")
-	for _, want := range []string{"INFO out of memory\n", `err=exit status 3, after "out of memory"`, "pause=100ms", "pause=200ms"} {
+	for _, want := range []string{"INFO out of memory\n", `err=exit status 3 (last output: "out of memory")`, "pause=100ms", "pause=200ms"} {
 		if !strings.Contains(lines, want) {
 			t.Errorf("%q is missing in\n%s", want, lines)
 		}
@@ -148,9 +148,9 @@ func TestAgain(t *testing.T) {
 // TestNoProcess checks that a command that cannot start is retried.
 func TestNoProcess(t *testing.T) {
 	for want, cmd := range map[string]*exec.Cmd{
-		"there is no command":               nil,
+		"command function returned nil":     nil,
 		"no such file":                      {Path: "/no/such/program"},
-		"its standard input has to be free": {Path: os.Args[0], Stdin: strings.NewReader("")},
+		"the command's Stdin must be unset": {Path: os.Args[0], Stdin: strings.NewReader("")},
 	} {
 		log := new(testkit.Journal)
 		pool := process.New(log.Logger())
