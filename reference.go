@@ -56,7 +56,7 @@ func (r *Ref) ref() (Ref, bool) {
 	return *r, true
 }
 
-var errOtherRequest = newError(InvalidRequest, ExecutedNo, "an argument or Return has a command of another request")
+var errOtherRequest = newError(InvalidRequest, ExecutedNo, "an argument or Return refers to a command of another request")
 
 // A reference may appear anywhere in an argument, even in a struct field that only the
 // codec can encode. Command and Ref therefore marshal to an unguessable placeholder string,
@@ -72,12 +72,12 @@ var placeholder = "\x00mpreg-ref:" + rand.Text() + ":"
 // while an argument was encoded, the argument has no placeholder.
 var placeholderCount atomic.Uint64
 
-// MarshalJSON implements json.Marshaler. It writes a placeholder, which [Client.Do] replaces
-// by a reference to the command's result. Outside the command's request the placeholder
-// has no meaning.
+// MarshalJSON implements [json.Marshaler]. It writes a placeholder, which [Client.Do] replaces
+// by a reference to the command's result. Outside the command's request the placeholder has no
+// meaning.
 func (c Command) MarshalJSON() ([]byte, error) { return json.Marshal(c.placeholder()) }
 
-// MarshalJSON implements json.Marshaler, as [Command.MarshalJSON] does.
+// MarshalJSON implements [json.Marshaler], as [Command.MarshalJSON] does.
 func (r Ref) MarshalJSON() ([]byte, error) { return json.Marshal(r.placeholder()) }
 
 // MarshalCBOR implements cbor.Marshaler; see [Command.MarshalJSON].
@@ -148,7 +148,7 @@ func refersToCommand(c codec.Codec, args []any, inv *Invocation, marked bool) bo
 	case codec.JSON, codec.CBOR:
 		return marked && (slices.ContainsFunc(inv.Args, hasPlaceholder) ||
 			slices.ContainsFunc(slices.Collect(maps.Values(inv.Kwargs)), hasPlaceholder))
-	default: // a codec of the application knows nothing of placeholders
+	default: // a custom codec may not write placeholders
 		own := slices.Clone(args) // keeps args from escaping on the common path
 		return (&referenceSearch{}).in(reflect.ValueOf(own))
 	}
@@ -182,7 +182,7 @@ func (e *argumentEncoder) references(place string, arg Value) (Value, error) {
 		spans = codec.JSON{}.FindAll(data, paths)
 	}
 	if slices.Contains(spans, codec.Span{}) {
-		return Value{}, errors.New("a command stands where no reference can lead")
+		return Value{}, errors.New("a Command or Ref is at a position that a reference cannot address")
 	}
 	slices.SortFunc(spans, func(a, b codec.Span) int { return cmp.Compare(a.Start, b.Start) })
 	var out []byte

@@ -38,7 +38,7 @@ type Response struct {
 // ready, so levels overlap in time.
 type Level struct {
 	Index    int
-	Results  map[string]Value // by the names of the commands
+	Results  map[string]Value // by command name
 	Ended    time.Time        // when the last command ended, by the node's clock
 	Duration time.Duration    // from the start of the first command to Ended
 }
@@ -52,7 +52,7 @@ type Summary struct {
 	Hops             int             // commands that ran on a node other than the coordinator
 }
 
-// LeftOut describes the failure of an optional command whose fallback was used.
+// A LeftOut describes the failure of an optional command whose fallback was used.
 type LeftOut struct {
 	Command string // its name
 	Loc     string // the loc of the failed [Command.AtEach] call; otherwise empty
@@ -103,12 +103,12 @@ func Get[T any](r *Response, c *Command) (T, error) {
 // Value returns the encoded result of a command. Its errors are those of [Get].
 func (r *Response) Value(c *Command) (Value, error) {
 	if c.request != r.request || c.index >= len(r.names) {
-		return Value{}, newError(NotFound, ExecutedYes, "the command was not part of the request when it was sent").
+		return Value{}, newError(NotFound, ExecutedYes, "command was not part of the request when it was sent").
 			at("", c.function, "")
 	}
 	v, ok := r.Results[r.names[c.index]]
 	if !ok {
-		return Value{}, newError(NotFound, ExecutedYes, "the result was not returned, as other commands use it: ask for it with Return").
+		return Value{}, newError(NotFound, ExecutedYes, "intermediate result was not returned: pass the command to Request.Return").
 			at(r.names[c.index], c.function, "")
 	}
 	return v, nil
@@ -128,8 +128,8 @@ func (r *Response) Err(c *Command) error {
 	return errors.Join(list...)
 }
 
-// Missing returns the [Command.AtEach] locs whose results were replaced by the fallback. A
-// loc that ends in "*" matched no offer and has no entry in the list of results.
+// Missing returns the [Command.AtEach] locs whose results were replaced by the fallback. A loc
+// that ends in "*" matched no registration and has no entry in the list of results.
 func (r *Response) Missing(c *Command) []string {
 	var locs []string
 	for _, out := range r.leftOutOf(c) {

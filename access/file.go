@@ -14,14 +14,14 @@ import (
 	"github.com/mpreg/mpreg/internal/textfile"
 )
 
-// document is an access file as it is written.
+// document is the TOML structure of an access file.
 type document struct {
 	Audit  []string `toml:"audit"`
 	Caller []caller `toml:"caller"`
 	JWT    *issuer  `toml:"jwt"`
 }
 
-// caller is an entry: how a caller is known, and what it may do.
+// caller is one [[caller]] entry: its credentials and permissions.
 type caller struct {
 	Name        string            `toml:"name"`
 	Token       any               `toml:"token"` // one or more
@@ -38,10 +38,10 @@ type caller struct {
 	tokens []hash
 }
 
-// hash is the SHA-256 of a token. Tokens are long and random, so that their hashes need no salt.
+// hash is the SHA-256 of a token. Tokens are long and random, so no salt is needed.
 type hash [sha256.Size]byte
 
-// read returns the policy of a file.
+// read loads the policy from the named file.
 func read(name string) (*policy, error) {
 	text, err := textfile.Read(name)
 	if err != nil {
@@ -62,7 +62,7 @@ func read(name string) (*policy, error) {
 	if d.JWT == nil {
 		for _, c := range d.Caller {
 			if len(c.Claims) > 0 {
-				return nil, fmt.Errorf("%s: the caller %q is known by the claims of a JWT: say in [jwt] which tokens are accepted", name, c.Name)
+				return nil, fmt.Errorf("%s: caller %q has claims, which require a [jwt] table with issuer, audience and keys", name, c.Name)
 			}
 		}
 		return p, nil
@@ -73,13 +73,13 @@ func read(name string) (*policy, error) {
 	return p, nil
 }
 
-// explained says where a file is wrong. The errors of the library quote the file, and secrets
-// with it.
+// explained reduces a TOML error to its position and cause. The library's errors quote the
+// file, which may contain secrets.
 func explained(err error) error {
 	if unknown, ok := errors.AsType[*toml.StrictMissingError](err); ok {
 		first := unknown.Errors[0]
 		row, _ := first.Position()
-		return fmt.Errorf("line %d: there is no setting %s", row, strings.Join(first.Key(), "."))
+		return fmt.Errorf("line %d: unknown setting %s", row, strings.Join(first.Key(), "."))
 	}
 	if wrong, ok := errors.AsType[*toml.DecodeError](err); ok {
 		row, column := wrong.Position()
@@ -88,13 +88,13 @@ func explained(err error) error {
 	return err
 }
 
-// add checks an entry, and takes it in.
+// add validates c and adds it to p.
 func (p *policy) add(c *caller) error {
 	if c.Name == "" {
-		return errors.New("it has no name")
+		return errors.New("name is required")
 	}
 	if p.byName[c.Name] != nil {
-		return errors.New("another caller has this name")
+		return errors.New("duplicate caller name")
 	}
 	tokens, ok := c.Token.([]any)
 	if !ok && c.Token != nil {
@@ -107,19 +107,19 @@ func (p *policy) add(c *caller) error {
 			return err
 		}
 		if other := p.holder(h); other != nil {
-			return fmt.Errorf("the caller %q has the same token", other.Name)
+			return fmt.Errorf("token is already used by caller %q", other.Name)
 		}
 		c.tokens = append(c.tokens, h)
 	}
 	switch {
 	case len(c.tokens) == 0 && c.Certificate == "" && len(c.Claims) == 0:
-		return errors.New("it has no token, certificate or claims by which it would be known")
+		return errors.New("one of token, certificate or claims is required")
 	case c.Rate < 0 || c.Burst < 0:
-		return errors.New("its rate and burst must not be negative")
+		return errors.New("rate and burst must not be negative")
 	case c.Burst > 0 && c.Rate == 0:
-		return errors.New("it has a burst, and no rate")
+		return errors.New("burst requires rate")
 	case c.Certificate != "" && strings.Trim(c.Certificate, "*. ") == "":
-		return errors.New("its certificate may be any: write a name, such as CN=billing or *.example.com")
+		return errors.New("certificate pattern matches every certificate: use a name such as CN=billing or *.example.com")
 	}
 	p.byName[c.Name] = c
 	p.callers = append(p.callers, c)
@@ -130,7 +130,7 @@ func parseHash(text string) (h hash, err error) {
 	digits, ok := strings.CutPrefix(text, "sha256:")
 	data, err := hex.DecodeString(digits)
 	if !ok || err != nil || len(data) != len(h) {
-		return h, errors.New("a token stands here as its hash, sha256: and 64 digits: mpreg token makes both")
+		return h, errors.New("invalid token hash: want sha256: followed by 64 hex digits (mpreg token generates a token and its hash)")
 	}
 	return hash(data), nil
 }

@@ -19,32 +19,32 @@ import (
 	"github.com/mpreg/mpreg/internal/textfile"
 )
 
-// issuer is the table [jwt] of an access file: which tokens of a login service are accepted.
+// issuer is the [jwt] table of an access file, which defines the accepted tokens.
 type issuer struct {
 	Issuer   string `toml:"issuer"`
 	Audience string `toml:"audience"`
 	Keys     string `toml:"keys"`
 }
 
-// tokenReader checks JWTs. Login services change their keys, so the file of the keys is read again
-// when it has changed.
+// tokenReader verifies JWTs. Issuers rotate their keys, so the key file is reloaded when it
+// changes.
 type tokenReader struct {
 	parser *jwt.Parser
 	keys   *textfile.Source[[]key]
 }
 
-// key verifies signatures of one algorithm. The algorithm is that of the key and not that which
-// a token names, so that a token can't choose a weaker one.
+// key is a verification key. Its type determines the algorithm, so a token cannot select a
+// weaker one.
 type key struct {
 	id        string // empty if it has none
 	algorithm string
 	value     any
 }
 
-// reader reads the keys. Their file lies beside the access file, unless its name is a full path.
+// reader loads the keys. A relative file name is resolved against dir.
 func (i *issuer) reader(dir string) (*tokenReader, error) {
 	if i.Issuer == "" || i.Audience == "" || i.Keys == "" {
-		return nil, errors.New("issuer, audience and keys are needed, all three")
+		return nil, errors.New("issuer, audience and keys are all required")
 	}
 	name := i.Keys
 	if !filepath.IsAbs(name) {
@@ -72,7 +72,7 @@ func readKeys(name string) ([]key, error) {
 	return keys, nil
 }
 
-// parseKeys reads a JWKS, or public keys in PEM form.
+// parseKeys parses a JWKS or PEM-encoded public keys.
 func parseKeys(text []byte) (keys []key, err error) {
 	var set jose.JSONWebKeySet
 	if json.Unmarshal(text, &set) == nil {
@@ -92,14 +92,14 @@ func parseKeys(text []byte) (keys []key, err error) {
 	for block, rest := pem.Decode(text); block != nil; block, rest = pem.Decode(rest) {
 		value, err := x509.ParsePKIXPublicKey(block.Bytes)
 		if err != nil {
-			return nil, fmt.Errorf("%s is no public key: %w", block.Type, err)
+			return nil, fmt.Errorf("PEM block %s is not a public key: %w", block.Type, err)
 		}
 		if keys, err = appendKey(keys, "", value); err != nil {
 			return nil, err
 		}
 	}
 	if len(keys) == 0 {
-		return nil, errors.New("it has no keys: want a JWKS, or public keys in PEM form")
+		return nil, errors.New("no keys found: want a JWKS or PEM-encoded public keys")
 	}
 	return keys, nil
 }
@@ -115,12 +115,12 @@ func appendKey(keys []key, id string, value any) ([]key, error) {
 	case []byte:
 		algorithm = "HS256"
 		if len(k) < 32 {
-			return nil, errors.New("a key of HS256 has at least 32 bytes, or others can guess it")
+			return nil, errors.New("HS256 key is too short: want at least 32 bytes")
 		}
 	case *rsa.PublicKey:
 		algorithm = "RS256"
 		if k.N.BitLen() < 2048 {
-			return nil, errors.New("a key of RS256 has at least 2,048 bits")
+			return nil, errors.New("RS256 key is too short: want at least 2,048 bits")
 		}
 	case ed25519.PublicKey:
 		algorithm = "EdDSA"
@@ -130,19 +130,19 @@ func appendKey(keys []key, id string, value any) ([]key, error) {
 		}
 	}
 	if algorithm == "" {
-		return nil, errors.New("it has a key that is for none of HS256, ES256, EdDSA and RS256")
+		return nil, errors.New("unsupported key type: want a key for HS256, ES256, EdDSA or RS256")
 	}
 	return append(keys, key{id, algorithm, value}), nil
 }
 
-// claims are what a JWT says of its holder.
+// claims are the claims of a verified JWT.
 type claims jwt.MapClaims
 
-// read checks a token, and returns its claims and when it expires.
+// read verifies token and returns its claims and its expiry in Unix seconds.
 func (r *tokenReader) read(token string) (c claims, until int64, err error) {
 	found := jwt.MapClaims{}
 	if _, err := r.parser.ParseWithClaims(token, found, r.keysFor); err != nil {
-		return nil, 0, fmt.Errorf("the token is none of the file's, and no valid JWT: %w", err)
+		return nil, 0, fmt.Errorf("token is neither a known token nor a valid JWT: %w", err)
 	}
 	expires, err := found.GetExpirationTime()
 	if err != nil {
@@ -161,13 +161,13 @@ func (r *tokenReader) keysFor(token *jwt.Token) (any, error) {
 		}
 	}
 	if len(set.Keys) == 0 {
-		return nil, fmt.Errorf("the keys have none for the algorithm %s with the id %q", token.Method.Alg(), id)
+		return nil, fmt.Errorf("no key for algorithm %s with key ID %q", token.Method.Alg(), id)
 	}
 	return set, nil
 }
 
-// have reports whether the claims have all the wanted ones. A claim that is a list has each of
-// its entries.
+// have reports whether c matches all the wanted patterns. A list claim matches if any element
+// does.
 func (c claims) have(wanted map[string]string) bool {
 	for name, pattern := range wanted {
 		fits := func(value any) bool {
@@ -185,7 +185,7 @@ func (c claims) have(wanted map[string]string) bool {
 	return true
 }
 
-// texts returns the claims that are texts, for functions that want to know more of their caller.
+// texts returns the string-valued claims, for [mpreg.Identity.Claims].
 func (c claims) texts() map[string]string {
 	texts := make(map[string]string)
 	for name, value := range c {

@@ -9,9 +9,9 @@ import (
 	"github.com/mpreg/mpreg/internal/bulk"
 )
 
-// parseCBOR decodes data into the types of the package documentation. The library
-// can't choose between a map[string]any and a map[any]any by the keys of a map, so
-// with the library each map would have to be built twice.
+// parseCBOR decodes data into the types of the package documentation. The library cannot choose
+// between map[string]any and map[any]any based on the keys, so using it would build each map
+// twice.
 func parseCBOR(data []byte) (any, error) {
 	// Validating lengths against the input first makes it safe to allocate for them. Only
 	// semantic errors remain afterwards.
@@ -174,7 +174,7 @@ func (p *cborParser) tagged(i int, tag uint64, next int) (any, int) {
 			t = t.UTC() // the value has no zone, and the local zone would differ from node to node
 		}
 		if year := t.Year(); year < 0 || year > 9999 {
-			return p.fail(fmt.Errorf("time of the year %d is out of range", year))
+			return p.fail(fmt.Errorf("year %d is out of range", year))
 		}
 		return t, end
 	case tagPosBignum, tagNegBignum:

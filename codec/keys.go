@@ -9,9 +9,9 @@ import (
 
 // errMapKey rejects keys that a Go map cannot store or look up: arrays, maps, bytes, big
 // integers, times and NaN.
-var errMapKey = errors.New("map key is no text, integer, float, bool or null")
+var errMapKey = errors.New("map key must be a string, integer, float, bool or null")
 
-var errDuplicateKey = errors.New("map has the same key twice")
+var errDuplicateKey = errors.New("duplicate map key")
 
 // isKeyKind reports whether a decoded value may be a map's key.
 func isKeyKind(x any) bool {
@@ -24,7 +24,7 @@ func isKeyKind(x any) bool {
 	return false
 }
 
-// textKey returns the text that a map's key has in JSON.
+// textKey returns the JSON form of a map key.
 func textKey(key any) (string, bool) {
 	switch key := key.(type) {
 	case string:
@@ -41,8 +41,8 @@ func textKey(key any) (string, bool) {
 	return "", false
 }
 
-// textKeys returns m with its keys as text. A key that has no text is an error, and
-// so are two keys with the same text.
+// textKeys returns m with its keys as text. It fails if a key has no JSON form or two keys
+// collide.
 func textKeys(m map[any]any) (map[string]any, error) {
 	if m == nil {
 		return nil, nil //nolint:nilnil // a nil map is a value: null
@@ -51,7 +51,7 @@ func textKeys(m map[any]any) (map[string]any, error) {
 	for key, x := range m {
 		text, ok := textKey(key)
 		if !ok {
-			return nil, fmt.Errorf("map key %v of type %T can't be written in JSON", key, key)
+			return nil, fmt.Errorf("map key %v of type %T cannot be encoded as JSON", key, key)
 		}
 		if _, ok := texts[text]; ok {
 			return nil, fmt.Errorf("map keys %q and %v are the same in JSON", text, key)

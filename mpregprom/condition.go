@@ -9,25 +9,25 @@ import (
 	"github.com/mpreg/mpreg"
 )
 
-// condition has the metrics that are read from the status of a node when they are asked for.
+// condition collects the metrics that are read from [mpreg.Status] at scrape time.
 type condition struct {
 	server  *mpreg.Server
-	calls   *calls             // knows which functions have metrics of their own
-	descs   []*prometheus.Desc // of readings, in their order
+	calls   *calls             // bounds the function label
+	descs   []*prometheus.Desc // parallel to readings
 	info    *prometheus.Desc
 	version string
 }
 
-// reading is a metric that is read from the status of a node.
+// reading defines one metric derived from [mpreg.Status].
 type reading struct {
 	kind  prometheus.ValueType
 	name  string
-	label string // by which the values are told apart; empty if there is only one
+	label string // empty if the metric has a single value
 	help  string
 	read  func(*mpreg.Status) values
 }
 
-// values are the values of a metric, by its label.
+// values maps label values to samples.
 type values map[string]float64
 
 const (
@@ -36,41 +36,41 @@ const (
 )
 
 var readings = []reading{
-	{gauge, "mpreg_ready", "", "1 if calls should be sent to this node, as /readyz says, else 0.",
+	{gauge, "mpreg_ready", "", "1 if the node is ready for calls, as reported by /readyz, otherwise 0.",
 		func(s *mpreg.Status) values { return values{"": map[bool]float64{true: 1}[s.Ready]} }},
-	{gauge, "mpreg_requests_in_flight", "", "Requests that run.",
+	{gauge, "mpreg_requests_in_flight", "", "Requests currently running.",
 		func(s *mpreg.Status) values { return one(s.InFlight) }},
-	{gauge, "mpreg_calls_queued", "", "Calls that wait because as many run as MaxConcurrent allows.",
+	{gauge, "mpreg_calls_queued", "", "Calls queued because their function's MaxConcurrent limit is reached.",
 		func(s *mpreg.Status) values { return one(s.Queued) }},
-	{gauge, "mpreg_ignoring_calls", "function", "Calls that still run a second or more after their context has ended.",
+	{gauge, "mpreg_ignoring_calls", "function", "Calls still running a second or more after their context was canceled or expired.",
 		func(s *mpreg.Status) values { return each(s.Ignoring) }},
-	{counter, "mpreg_refusals_total", "limit", "Requests, commands and links that were refused before any of them ran, by the limit that was reached or another reason.",
+	{counter, "mpreg_refusals_total", "limit", "Requests, commands and connections rejected before execution, by limit or other reason.",
 		func(s *mpreg.Status) values { return refusals(s.Refused) }},
-	{counter, "mpreg_retries_total", "", "Attempts after a failed one, at other nodes or workers.",
+	{counter, "mpreg_retries_total", "", "Retries of failed attempts on other nodes or workers.",
 		func(s *mpreg.Status) values { return one(s.Retries) }},
-	{counter, "mpreg_hedges_total", "", "Second attempts beside a slow one.",
+	{counter, "mpreg_hedges_total", "", "Hedged attempts started for slow calls.",
 		func(s *mpreg.Status) values { return one(s.Hedges) }},
-	{gauge, "mpreg_retry_budget", "", "Retries and hedges that the node may make now.",
+	{gauge, "mpreg_retry_budget", "", "Retries and hedges remaining in the node's retry budget.",
 		func(s *mpreg.Status) values { return one(s.RetryBudget) }},
-	{counter, "mpreg_remakes_total", "", "Commands that ran again because their result was lost.",
+	{counter, "mpreg_remakes_total", "", "Commands recomputed because their result was lost.",
 		func(s *mpreg.Status) values { return one(s.Remakes) }},
-	{counter, "mpreg_left_out_total", "", "Optional commands that failed, for which a fallback stands.",
+	{counter, "mpreg_left_out_total", "", "Optional commands that failed and were replaced by their fallback.",
 		func(s *mpreg.Status) values { return one(s.LeftOut) }},
-	{gauge, "mpreg_held_result_bytes", "where", "Results that the node keeps because commands on other nodes use them, in memory and on disk.",
+	{gauge, "mpreg_held_result_bytes", "where", "Size of the intermediate results held for other nodes, in memory and on disk.",
 		func(s *mpreg.Status) values { return pair("memory", s.Leases.MemoryBytes, "disk", s.Leases.DiskBytes) }},
-	{gauge, "mpreg_members", "state", "Nodes of the cluster as this node sees them, itself included, by state.", func(s *mpreg.Status) values {
+	{gauge, "mpreg_members", "state", "Cluster members known to this node, including itself, by state.", func(s *mpreg.Status) values {
 		m := s.Members
 		return each(map[string]int{"alive": m.Alive, "suspect": m.Suspect, "dead": m.Dead, "left": m.Left})
 	}},
-	{gauge, "mpreg_links", "kind", "Open websockets, by what is at the other end.", func(s *mpreg.Status) values {
+	{gauge, "mpreg_links", "kind", "Open websocket connections, by kind of peer.", func(s *mpreg.Status) values {
 		l := s.LinkKinds
 		return each(map[string]int{"client": l.Clients, "json_client": l.JSONClients, "worker": l.Workers, "node": l.Nodes, "opening": l.Opening})
 	}},
-	{counter, "mpreg_reconnects_total", "", "Links to nodes that were opened again after the last one had broken.",
+	{counter, "mpreg_reconnects_total", "", "Connections to other nodes reopened after a failure.",
 		func(s *mpreg.Status) values { return one(s.Reconnects) }},
-	{counter, "mpreg_link_bytes_total", "direction", "Bytes on all links, before TLS.",
+	{counter, "mpreg_link_bytes_total", "direction", "Bytes transferred on all connections, excluding TLS overhead.",
 		func(s *mpreg.Status) values { return pair("in", s.LinkBytes.In, "out", s.LinkBytes.Out) }},
-	{counter, "mpreg_gossip_bytes_total", "direction", "Bytes by which nodes tell each other about the cluster, a part of mpreg_link_bytes_total.",
+	{counter, "mpreg_gossip_bytes_total", "direction", "Bytes of membership gossip, included in mpreg_link_bytes_total.",
 		func(s *mpreg.Status) values { return pair("in", s.GossipBytes.In, "out", s.GossipBytes.Out) }},
 }
 
@@ -88,8 +88,8 @@ func each[N int | int64](counts map[string]N) values {
 	return v
 }
 
-// refusals is each, with zeros for the limits that mean that a node is full. Prometheus sees
-// no increase in a counter that begins with its first refusals.
+// refusals is like each but adds zeros for the capacity limits. Prometheus misses the first
+// increase of a counter that does not start at zero.
 func refusals(counts map[string]int64) values {
 	v := values{"in_flight": 0, "in_flight_per_link": 0, "in_flight_bytes": 0, "links": 0, "max_concurrent": 0}
 	maps.Copy(v, each(counts))
@@ -105,7 +105,7 @@ func newCondition(s *mpreg.Server, c *calls) *condition {
 		}
 		condition.descs = append(condition.descs, prometheus.NewDesc(readings[i].name, readings[i].help, labels, nil))
 	}
-	condition.info = prometheus.NewDesc("mpreg_info", "What the node is. Its value is always 1.", []string{"node", "node_id", "cluster_id", "version"}, nil)
+	condition.info = prometheus.NewDesc("mpreg_info", "Identity and version of the node. The value is always 1.", []string{"node", "node_id", "cluster_id", "version"}, nil)
 	return condition
 }
 
@@ -119,7 +119,7 @@ func (c *condition) describe(to chan<- *prometheus.Desc) {
 func (c *condition) collect(to chan<- prometheus.Metric) {
 	s := c.server.Status()
 	if s.NodeID == "" {
-		return // the default server has no status before it serves
+		return // the default server has no status until it starts serving
 	}
 	to <- prometheus.MustNewConstMetric(c.info, gauge, 1, s.Node, s.NodeID, s.Cluster, c.version)
 	for i := range readings {
@@ -141,8 +141,7 @@ func (c *condition) collect(to chan<- prometheus.Metric) {
 	}
 }
 
-// bounded returns values by function, with one for all functions that have no metrics of their
-// own.
+// bounded merges the values of functions beyond the limit into "other".
 func (c *condition) bounded(v values) values {
 	sums := make(values, len(v))
 	for name, n := range v {
