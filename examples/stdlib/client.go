@@ -12,18 +12,23 @@ import (
 	"github.com/mpreg/mpreg"
 )
 
-// ask starts o.nodes processes that serve the packages, and sends one request
-// to the first of them. It prints where the packages are, the answer, and where
-// each command ran.
+// intro explains the example and introduces the list of nodes.
+const intro = `This example searches Go standard library packages with one request to a local mpreg cluster.
+Each node is a separate process that indexes the exported names and doc comments of some packages:
+`
+
+// ask starts o.nodes node processes and sends one request to the first. It
+// prints each node's packages, the search results, and where each call ran.
 func ask(ctx context.Context, stdout io.Writer, o options) (err error) {
 	ctx, nodes := newFleet(ctx)
 	defer func() { err = errors.Join(err, nodes.end()) }()
+	fmt.Fprint(stdout, intro)
 	for _, share := range deal(packages, o.nodes) {
 		p, err := nodes.start(ctx, share)
 		if err != nil {
 			return err
 		}
-		fmt.Fprintf(stdout, "%s, PID %d, %s: %s\n", p.name, p.pid(), p.url, strings.Join(share, ", "))
+		fmt.Fprintf(stdout, "  %s (PID %d, %s) indexes %s\n", p.name, p.pid(), p.url, strings.Join(share, ", "))
 	}
 	url := nodes.urls()[0]
 	client := mpreg.NewClient(url, mpreg.WithLogger(newLog()))
@@ -35,11 +40,11 @@ func ask(ctx context.Context, stdout io.Writer, o options) (err error) {
 	if err != nil {
 		return err
 	}
-	_, err = fmt.Fprintf(stdout, "\n%s\nOne request to %s: %s", answer, url, ran)
+	_, err = fmt.Fprintf(stdout, "\n%s\nThe client sent one request to %s (%s).\n%s", answer, nodes.processes[0].name, url, ran)
 	return err
 }
 
-// deal gives each of n hands every nth package.
+// deal splits the packages into n groups, round-robin.
 func deal(packages []string, n int) [][]string {
 	hands := make([][]string, n)
 	for i, pkg := range packages {
@@ -65,15 +70,15 @@ func inquire(ctx context.Context, client *mpreg.Client, question string, limit i
 }
 
 const (
-	// offersTimeout is much longer than nodes take to tell each other what they
-	// offer. If it passes, something is wrong, and waiting does not help.
+	// offersTimeout is far longer than registrations need to propagate. If it
+	// expires, something is broken and waiting longer will not help.
 	offersTimeout = 30 * time.Second
 	pollInterval  = 10 * time.Millisecond
 )
 
-// awaitOffers waits until the client's node knows a node for each of the
-// packages. Nodes tell each other what they offer once they are connected,
-// shortly after they begin to serve.
+// awaitOffers waits until the client's node knows a provider for every package.
+// Nodes exchange their registrations once they are connected, shortly after
+// they start.
 func awaitOffers(ctx context.Context, client *mpreg.Client, packages []string) error {
 	ctx, cancel := context.WithTimeout(ctx, offersTimeout)
 	defer cancel()
@@ -93,7 +98,7 @@ func awaitOffers(ctx context.Context, client *mpreg.Client, packages []string) e
 		select {
 		case <-poll.C:
 		case <-ctx.Done():
-			return fmt.Errorf("waiting for nodes that offer %s: %w", strings.Join(missing, ", "), ctx.Err())
+			return fmt.Errorf("waiting for providers of %s: %w", strings.Join(missing, ", "), ctx.Err())
 		}
 	}
 }

@@ -7,22 +7,21 @@ import (
 	"strings"
 )
 
-// Declaration is an exported name of a package. It is what a search finds.
+// Declaration describes an exported name. It is the unit of search.
 type Declaration struct {
 	Package   string `json:"package"`   // import path
 	Symbol    string `json:"symbol"`    // unique in its package: Server, Server.ReadTimeout
 	Kind      string `json:"kind"`      // const, var, type, field, method or func
 	Signature string `json:"signature"` // one line of Go
-	Position  string `json:"position"`  // file:line, the file relative to GOROOT
+	Position  string `json:"position"`  // file:line, relative to GOROOT
 }
 
 // declarer is called for each exported name and its doc comments, in source
 // order.
 type declarer func(symbol, kind, signature string, at token.Pos, docs ...*ast.CommentGroup)
 
-// declarations reports the names that a file exports. It leaves out methods of
-// unexported types and embedded fields: developers do not look them up by these
-// names.
+// declarations reports the names that a file exports. It skips embedded fields
+// and methods of unexported types, which developers rarely look up by name.
 func declarations(file *ast.File, declare declarer) {
 	for _, decl := range file.Decls {
 		switch decl := decl.(type) {
@@ -135,9 +134,8 @@ func docs(decl *ast.GenDecl, doc, comment *ast.CommentGroup) []*ast.CommentGroup
 	return []*ast.CommentGroup{doc, comment}
 }
 
-// source prints a node on one line: the empty file set has no line numbers, so
-// the printer keeps no line breaks. If a node can't be printed, its signature
-// is empty.
+// source prints a node on one line. The file set is empty, so the printer has
+// no line breaks to preserve. It returns "" if the node cannot be printed.
 func source(node ast.Node) string {
 	var b strings.Builder
 	if err := printer.Fprint(&b, token.NewFileSet(), node); err != nil {

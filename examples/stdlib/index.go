@@ -23,9 +23,9 @@ var packages = []string{
 	"context", "database/sql", "encoding/json", "strings",
 }
 
-// goroot returns the directory of the Go toolchain's source. A binary that was
-// built with -trimpath does not know it, and a binary that was copied to
-// another machine has a wrong one. In both cases goroot asks the go command.
+// goroot returns the root of the Go source tree. The built-in GOROOT is empty
+// under -trimpath and may be wrong if the binary was copied from another
+// machine. In both cases goroot asks the go command.
 func goroot(ctx context.Context) (string, error) {
 	if root := build.Default.GOROOT; hasSource(root) {
 		return root, nil
@@ -36,7 +36,7 @@ func goroot(ctx context.Context) (string, error) {
 	}
 	root := string(bytes.TrimSpace(out))
 	if !hasSource(root) {
-		return "", fmt.Errorf("find the Go source: there is none in %q, the GOROOT of the go command", root)
+		return "", fmt.Errorf("find the Go source: GOROOT %q has no src directory", root)
 	}
 	return root, nil
 }
@@ -64,17 +64,17 @@ func indexAll(root string, packages []string) ([]*Index, error) {
 	return indexes, nil
 }
 
-// nameWeight is how often a declaration's name counts in its text: a search for
-// a deadline should find SetDeadline before a function that only mentions one.
+// nameWeight is how many times a declaration's name is counted, so that a
+// search for "deadline" ranks SetDeadline above a function that only mentions
+// one.
 const nameWeight = 3
 
-// Index holds what one package exports, by the words of its names and doc
-// comments. It does not change once it is built, so any number of goroutines
-// may search it.
+// Index is an inverted index of the names and doc comments that one package
+// exports. It is immutable once built and safe for concurrent use.
 type Index struct {
 	pkg      string
 	entries  []entry
-	length   int // words of all entries
+	length   int // total words in all entries
 	postings map[string][]posting
 }
 
@@ -83,15 +83,14 @@ type entry struct {
 	length int // words
 }
 
-// posting says that a word occurs in an entry, and how often.
+// posting records how often a word occurs in an entry.
 type posting struct {
 	entry, count int
 }
 
-// IndexPackage parses the source of the package with this import path under
-// goroot, and indexes its exported declarations. On any machine it reads the
-// files that a build for linux/amd64 without cgo would read, so that an answer
-// depends only on the Go version.
+// IndexPackage parses the package pkg under goroot and indexes its exported
+// declarations. It always selects the files for linux/amd64 without cgo, so
+// results depend only on the Go version.
 func IndexPackage(goroot, pkg string) (*Index, error) {
 	files := build.Default
 	files.GOOS, files.GOARCH, files.CgoEnabled = "linux", "amd64", false
@@ -124,7 +123,7 @@ func IndexPackage(goroot, pkg string) (*Index, error) {
 	return ix, nil
 }
 
-// addFile indexes the text of a file. Positions show the name that it is given.
+// addFile indexes one source file. The name is used in positions.
 func (ix *Index) addFile(name string, text []byte) error {
 	set := token.NewFileSet()
 	file, err := parser.ParseFile(set, name, text, parser.ParseComments|parser.SkipObjectResolution)

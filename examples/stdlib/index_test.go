@@ -146,8 +146,8 @@ func TestIndexCounts(t *testing.T) {
 	}
 }
 
-// Each position is the line of the toolchain's source that declares the symbol,
-// and a function's signature is the beginning of this line.
+// Each position points to the source line that declares the symbol, and for a
+// function that line starts with its signature.
 func TestPositions(t *testing.T) {
 	root, err := goroot(t.Context())
 	if err != nil {

@@ -8,22 +8,22 @@ import (
 	"github.com/mpreg/mpreg"
 )
 
-// inquiry is the one request that answers a question, with its commands:
+// inquiry holds the request that performs a search, and its commands:
 //
-//	stats at each package → weigh → search at each package → rank → summarise
+//	stats (per package) → weigh → search (per package) → rank → summarise
 //
-// The two rounds are those of a search engine with several shards: the first
-// one makes the weights that all shards need to score alike in the second. The
-// request does not say which packages there are: the cluster knows what it
-// offers.
+// As in a sharded search engine, there are two rounds: the first computes
+// global word weights so that the shards' scores in the second are comparable.
+// The request does not list the packages, because the cluster knows which locs
+// are registered.
 type inquiry struct {
 	request                              *mpreg.Request
 	stats, weigh, found, ranked, summary *mpreg.Command
 }
 
-// newInquiry asks all packages for their best declarations, at most limit of
-// them. Other commands refer to a command by its Go value, not by name, so a
-// question that reads "weigh" is only a question.
+// newInquiry builds a request for the best limit declarations across all
+// packages. Commands refer to each other by Go value rather than by name, so
+// the question "weigh" is not mistaken for a reference.
 func newInquiry(question string, limit int) *inquiry {
 	r := mpreg.NewRequest().IncludeSummary()
 	q := &inquiry{request: r}
@@ -32,28 +32,28 @@ func newInquiry(question string, limit int) *inquiry {
 	q.found = r.Add("search", q.weigh.Field("result"), limit).AtEach("*")
 	q.ranked = r.Add("rank", q.found, limit)
 	q.summary = r.Add("summarise", q.ranked.Field("result", "hits"), q.ranked.Field("result", "tally"), q.weigh.Field("result"))
-	r.Return(q.stats, q.weigh, q.found, q.ranked) // because they say where they ran
+	r.Return(q.stats, q.weigh, q.found, q.ranked) // their results record where they ran
 	return q
 }
 
-// step is a call of a function, and where it ran.
+// step is one function call and the process that ran it.
 type step struct {
 	name string
 	Place
 }
 
-// at returns the calls of a command that ran at each package.
+// at returns the calls made by a fan-out command, one per package.
 func at[T any](resp *mpreg.Response, c *mpreg.Command, function string, pkg func(T) string) ([]step, error) {
 	list, err := mpreg.Get[[]Ran[T]](resp, c)
 	steps := make([]step, len(list))
 	for i, r := range list {
-		steps[i] = step{function + " " + pkg(r.Result), r.Place}
+		steps[i] = step{function + " for " + pkg(r.Result), r.Place}
 	}
 	return steps, err
 }
 
-// execution describes how the inquiry was executed: how long each level of the
-// graph took, and which process ran each of its calls.
+// execution reports how long each stage of the call graph took and which
+// process ran each call.
 func (q *inquiry) execution(resp *mpreg.Response) (string, error) {
 	stats, err := at(resp, q.stats, "stats", func(s Stats) string { return s.Package })
 	if err != nil {
@@ -64,15 +64,15 @@ func (q *inquiry) execution(resp *mpreg.Response) (string, error) {
 		return "", err
 	}
 	levels := []struct {
-		level     int // the results at the packages are listed between others
+		level     int // index in Summary.Levels; levels 1 and 4 collect the fan-out results
 		steps     []step
 		described string
 	}{
-		{0, stats, "each at its package"},
-		{2, []step{{name: "weigh"}}, "of all stats"},
-		{3, found, "each at its package, by these weights"},
-		{5, []step{{name: "rank"}}, "of all that was found"},
-		{6, []step{{name: "summarise"}}, "of the ranking's hits and tally, and the weights"},
+		{0, stats, "count the query words in every package, in parallel"},
+		{2, []step{{name: "weigh"}}, "combine the counts into word weights (rarer words weigh more)"},
+		{3, found, "score every package's declarations with those weights, in parallel"},
+		{5, []step{{name: "rank"}}, "merge the best matches from all packages into one ranking"},
+		{6, []step{{name: "summarise"}}, "format the two tables above"},
 	}
 	for i, c := range map[int]*mpreg.Command{1: q.weigh, 3: q.ranked, 4: q.summary} {
 		if levels[i].steps[0].Place, err = mpreg.Get[Place](resp, c); err != nil {
@@ -87,11 +87,13 @@ func (q *inquiry) execution(resp *mpreg.Response) (string, error) {
 		}
 	}
 	var b strings.Builder
-	fmt.Fprintf(&b, "%d calls in %s, %d of them on other nodes\n", calls, milliseconds(resp.Summary.Duration), resp.Summary.Hops)
-	for _, l := range levels {
-		fmt.Fprintf(&b, "\n  %s  %s\n", milliseconds(resp.Summary.Levels[l.level]), l.described)
+	fmt.Fprintf(&b, "That node coordinated %d function calls in %s and routed %d of them to other nodes.\n",
+		calls, milliseconds(resp.Summary.Duration), resp.Summary.Hops)
+	b.WriteString("Each per-package call ran on the node that indexes the package.\n")
+	for i, l := range levels {
+		fmt.Fprintf(&b, "\n  Step %d (%s): %s\n", i+1, milliseconds(resp.Summary.Levels[l.level]), l.described)
 		for _, s := range l.steps {
-			fmt.Fprintf(&b, "    %-*s  %s  PID %d\n", width, s.name, s.Node, s.PID)
+			fmt.Fprintf(&b, "    %-*s  ran on %s (PID %d)\n", width, s.name, s.Node, s.PID)
 		}
 	}
 	return b.String(), nil

@@ -47,7 +47,7 @@ func single(t *testing.T) *mpreg.Client {
 	return client
 }
 
-// The answer is the same as that of the scan.
+// The results match those of the reference scan.
 func TestInquire(t *testing.T) {
 	client, all := single(t), scan(t)
 	tests := []struct {
@@ -76,7 +76,7 @@ func TestInquire(t *testing.T) {
 func TestInquireErrors(t *testing.T) {
 	client := single(t)
 	_, _, err := inquire(t.Context(), client, "?!", 10)
-	if !errors.Is(err, mpreg.Failed) || !strings.Contains(err.Error(), `the question "?!" has no word to search for`) {
+	if !errors.Is(err, mpreg.Failed) || !strings.Contains(err.Error(), `query "?!" contains no words`) {
 		t.Errorf("no word: error %v", err)
 	}
 	canceled, cancel := context.WithCancel(t.Context())
@@ -90,8 +90,8 @@ func TestInquireErrors(t *testing.T) {
 	}
 }
 
-// Each command of the request returns the same as its function does when the
-// test calls it with the results of the functions before it.
+// Each command returns the same result as a direct call of its function with
+// the same inputs.
 func TestInquiry(t *testing.T) {
 	const question, limit = "deadline weigh", 7
 	q := newInquiry(question, limit)
@@ -150,10 +150,10 @@ func TestDeal(t *testing.T) {
 		all := slices.Concat(hands...)
 		slices.Sort(all)
 		if diff := cmp.Diff(slices.Sorted(slices.Values(packages)), all); diff != "" || len(hands) != n {
-			t.Errorf("%d hands, want %d; packages (-dealt +held):\n%s", len(hands), n, diff)
+			t.Errorf("%d groups, want %d; packages (-want +got):\n%s", len(hands), n, diff)
 		}
 		if least := len(packages) / n; len(hands[n-1]) != least || len(hands[0]) > least+1 {
-			t.Errorf("of %d hands the first has %d packages, the last %d", n, len(hands[0]), len(hands[n-1]))
+			t.Errorf("of %d groups, the first has %d packages, the last %d", n, len(hands[0]), len(hands[n-1]))
 		}
 	}
 }

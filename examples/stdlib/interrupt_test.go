@@ -15,8 +15,8 @@ import (
 	"testing"
 )
 
-// If the program is interrupted while its third node starts, it stops the two
-// that serve, and waits for all three.
+// If the program is interrupted while its third node is starting, it stops the
+// first two and waits for all three.
 func TestInterrupt(t *testing.T) {
 	pipe, root := stuckSource(t, "crypto/tls") // the first package of node-3
 	cmd := program(t)
@@ -32,7 +32,7 @@ func TestInterrupt(t *testing.T) {
 	}
 	var printed strings.Builder
 	out := bufio.NewReader(stdout)
-	for range 2 {
+	for range strings.Count(intro, "\n") + 2 {
 		line, err := out.ReadString('\n')
 		if err != nil {
 			t.Fatal(err, cmd.Wait(), &stderr)
@@ -45,7 +45,7 @@ func TestInterrupt(t *testing.T) {
 	if err := os.Remove(pipe.Name()); err != nil { // no process can open it any more
 		t.Error(err)
 	}
-	pipe.Close() // and processes that read it get its end
+	pipe.Close() // and current readers get EOF
 	checkInterrupted(t, cmd, out, &stderr)
 	for _, n := range printedNodes(printed.String()) {
 		if !gone(n.pid) {
@@ -66,8 +66,8 @@ func checkInterrupted(t *testing.T, cmd *exec.Cmd, out *bufio.Reader, stderr *by
 	}
 }
 
-// stuckSource returns a tree like that of the Go toolchain's source. Reading
-// one package of it blocks until the returned pipe is closed.
+// stuckSource returns a copy of the Go source tree in which reading one package
+// blocks until the returned pipe is closed.
 func stuckSource(t *testing.T, stuck string) (pipe *os.File, root string) {
 	t.Helper()
 	source, err := goroot(t.Context())

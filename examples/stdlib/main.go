@@ -1,17 +1,18 @@
-// Stdlib searches the Go toolchain's own source with one request to three
-// processes.
+// Stdlib searches the Go standard library's source with one request to a
+// cluster of three processes.
 //
-// The program starts itself three times. Each of these processes is a node: it
-// parses some of eight packages, and offers the functions stats and search for
-// each of them. So the cluster has eight functions of each name. The package is
-// the loc that tells them apart: a label of the data that a function runs
-// against. The program itself is only a client of the first node.
+// The program starts three copies of itself. Each copy is a node that indexes
+// some of eight packages and registers the functions stats and search once for
+// each of them. The import path is the loc (label) that distinguishes the eight
+// registrations of each function. The original process acts as a client of the
+// first node.
 //
-// Its request asks all packages for their statistics, weighs the question's
-// words by them, searches all packages, ranks the hits and summarises them.
-// These are five commands, of which two run at each package: nineteen calls. The
-// request names neither nodes nor packages. Each call runs where its package is,
-// as soon as its inputs are there. Its result says which process ran it.
+// The request collects word counts from every package, computes a weight for
+// each query word, searches every package, ranks the hits and formats them. Two
+// of these five commands fan out to all eight packages, for a total of nineteen
+// calls. The request names no node and no package: each call runs on the node
+// that has its package as soon as its inputs are ready, and its result records
+// which process ran it.
 //
 //	go run ./examples/stdlib                        # deadline timeout
 //	go run ./examples/stdlib -n 5 verify certificate
@@ -31,8 +32,12 @@ import (
 )
 
 const usage = `usage: stdlib [-n hits] [-nodes processes] [word...]
-Searches Go's standard library for the words; by default "deadline timeout", 10 hits,
-with the packages in 3 processes.
+
+Starts a local mpreg cluster and uses it to search eight packages of the Go
+standard library for the given words (default "deadline timeout").
+
+  -n hits           number of results to show (default 10)
+  -nodes processes  number of nodes to start, from 1 to 8 (default 3)
 `
 
 func main() {
@@ -55,19 +60,19 @@ func main() {
 func clientMain(o options) error {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
-	context.AfterFunc(ctx, stop) // a second interrupt does not wait until the nodes have ended
+	context.AfterFunc(ctx, stop) // a second interrupt exits without waiting for the nodes
 	return ask(ctx, os.Stdout, o)
 }
 
-// options are the options of the command line.
+// options holds the parsed command line.
 type options struct {
-	limit    int    // hits
-	nodes    int    // processes
+	limit    int    // number of results
+	nodes    int    // number of node processes
 	question string // the words to search for
 
-	// These are for the processes that ask starts.
+	// The remaining fields are set only in the node processes that ask starts.
 	node     string   // the node's name
-	peers    []string // the URLs of the nodes before it
+	peers    []string // the URLs of the nodes started earlier
 	packages []string // the packages that it serves
 }
 
@@ -84,10 +89,9 @@ func parse(args []string) (options, error) {
 	}
 	switch {
 	case o.limit < 1:
-		return options{}, fmt.Errorf("-n %d: ask for one hit at least\n%s", o.limit, usage)
+		return options{}, fmt.Errorf("invalid -n %d: must be at least 1\n%s", o.limit, usage)
 	case o.nodes < 1 || o.nodes > len(packages):
-		return options{}, fmt.Errorf("-nodes %d: the %d packages take 1 to %d processes\n%s",
-			o.nodes, len(packages), len(packages), usage)
+		return options{}, fmt.Errorf("invalid -nodes %d: must be between 1 and %d\n%s", o.nodes, len(packages), usage)
 	}
 	if o.node != "" {
 		o.packages = flags.Args()
@@ -100,8 +104,7 @@ func parse(args []string) (options, error) {
 	return o, nil
 }
 
-// newLog returns a logger that shows a user warnings and errors besides the
-// answer.
+// newLog returns a logger that prints only warnings and errors.
 func newLog() *slog.Logger {
 	return slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: slog.LevelWarn}))
 }

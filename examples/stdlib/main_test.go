@@ -11,8 +11,8 @@ import (
 	"go.uber.org/goleak"
 )
 
-// asProgram is an environment variable. If it is set, the test binary runs as
-// the program: tests start such processes, and these start further ones.
+// asProgram names an environment variable that makes the test binary run main
+// instead of the tests. Child processes inherit it.
 const asProgram = "MPREG_STDLIB_AS_PROGRAM"
 
 func TestMain(m *testing.M) {
@@ -22,7 +22,7 @@ func TestMain(m *testing.M) {
 	}
 	err := errors.Join(
 		os.Setenv(asProgram, "1"),
-		// Under the race detector a process would otherwise end a second later.
+		// Without this, the race detector delays each process's exit by a second.
 		os.Setenv("GORACE", os.Getenv("GORACE")+" atexit_sleep_ms=0"))
 	if err != nil {
 		panic(err)
@@ -54,9 +54,9 @@ func TestParse(t *testing.T) {
 	}
 	for _, test := range []struct{ args, want string }{
 		{"-n many", `invalid value "many"`},
-		{"-n 0", "-n 0: ask for one hit at least"},
-		{"-nodes 0", "-nodes 0: the 8 packages take 1 to 8 processes"},
-		{"-nodes 9", "-nodes 9: the 8 packages take 1 to 8 processes"},
+		{"-n 0", "invalid -n 0: must be at least 1"},
+		{"-nodes 0", "invalid -nodes 0: must be between 1 and 8"},
+		{"-nodes 9", "invalid -nodes 9: must be between 1 and 8"},
 		{"-port 1", "flag provided but not defined: -port"},
 	} {
 		_, err := parse(strings.Fields(test.args))

@@ -13,18 +13,16 @@ import (
 	"github.com/mpreg/mpreg"
 )
 
-// drainTimeout is how long running calls may take to end when a node is
-// stopped.
+// drainTimeout is how long a stopping node waits for running calls.
 const drainTimeout = 5 * time.Second
 
-// nodeMain runs the process of a node. It stops on SIGTERM, and when its
-// standard input ends: nothing is ever written there, so that happens only if
-// the process that started it is gone.
+// nodeMain runs a node process. It stops on SIGTERM or when standard input is
+// closed, which happens if the parent process exits.
 func nodeMain(o options) error {
-	signal.Ignore(os.Interrupt) // a terminal interrupts the whole process group, but the program that started the node stops it
+	signal.Ignore(os.Interrupt) // Ctrl-C reaches the whole process group; let the parent stop the node
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM)
 	defer stop()
-	go func() { // a read can't be canceled: this goroutine ends with the process
+	go func() { // the read cannot be canceled, so this goroutine runs until the process exits
 		_, _ = io.Copy(io.Discard, os.Stdin)
 		stop()
 	}()
@@ -34,8 +32,7 @@ func nodeMain(o options) error {
 	return nil
 }
 
-// serveNode serves o.packages, and prints the node's URL as soon as the node
-// can be used.
+// serveNode serves o.packages and prints the node's URL once it is ready.
 func serveNode(ctx context.Context, stdout io.Writer, o options) error {
 	root, err := goroot(ctx)
 	if err != nil {
@@ -59,9 +56,9 @@ func serveNode(ctx context.Context, stdout io.Writer, o options) error {
 	})
 }
 
-// newNode returns a node with a function for each step of an inquiry. Functions
-// that need an index are registered once for each index, with its package as
-// the loc. The others have no loc.
+// newNode returns a node that provides a function for each step of an inquiry.
+// Functions that need an index are registered once per index, with the package
+// as their loc. The others have no loc.
 func newNode(cfg mpreg.Config, indexes []*Index, opts ...mpreg.ServerOption) (*mpreg.Server, error) {
 	node, err := mpreg.NewServer(cfg, opts...)
 	if err != nil {
@@ -91,13 +88,12 @@ func newNode(cfg mpreg.Config, indexes []*Index, opts ...mpreg.ServerOption) (*m
 	return node, errors.Join(errs...)
 }
 
-// serve runs the node for as long as use takes, and waits until the node has
-// ended.
+// serve runs the node until use returns, then waits for it to shut down.
 func serve(ctx context.Context, node *mpreg.Server, use func(context.Context) error) error {
 	ctx, stop := context.WithCancel(ctx)
 	served := make(chan error, 1)
 	go func() {
-		defer stop() // use need not wait for a node that has ended by itself
+		defer stop() // cancel use if the node stops first
 		served <- node.Serve(ctx)
 	}()
 	err := node.Ready(ctx)
@@ -108,21 +104,20 @@ func serve(ctx context.Context, node *mpreg.Server, use func(context.Context) er
 	return errors.Join(err, <-served)
 }
 
-// Place is where a command ran.
+// Place identifies the process that ran a call.
 type Place struct {
-	Node string `json:"node"` // its name
+	Node string `json:"node"` // node name
 	PID  int    `json:"pid"`
 }
 
-// Ran is a function's result with the place where the function ran. The
-// function itself adds the place, not its caller, so it is where the function
-// really ran.
+// Ran is a function's result together with the process that produced it. The
+// function records the process itself, so it shows where the call actually ran.
 type Ran[T any] struct {
 	Place
 	Result T `json:"result"`
 }
 
-// results returns the results without the places where they were made.
+// results strips the places from a list of results.
 func results[T any](list []Ran[T]) []T {
 	out := make([]T, len(list))
 	for i, r := range list {
@@ -131,8 +126,7 @@ func results[T any](list []Ran[T]) []T {
 	return out
 }
 
-// ran adds to a result the place where ctx's command runs, which is this
-// process.
+// ran wraps a result with the current node's name and process ID.
 func ran[T any](ctx context.Context, result T) Ran[T] {
 	return Ran[T]{Place{Node: mpreg.InfoFromContext(ctx).Node, PID: os.Getpid()}, result}
 }

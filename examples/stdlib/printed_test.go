@@ -11,15 +11,16 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-// This file has the checks of what the program prints.
+// This file checks the program's output.
 
 var (
-	nodeLine  = regexp.MustCompile(`(?m)^(\S+), PID (\d+), (ws://127\.0\.0\.1:\d+): (.+)$`)
+	nodeLine  = regexp.MustCompile(`(?m)^  (\S+) \(PID (\d+), (ws://127\.0\.0\.1:\d+)\) indexes (.+)$`)
 	hitLine   = regexp.MustCompile(`(?m)^ *(\d+) +(\d+\.\d{3}) +(\S+) +(\S+)$`)
 	tallyLine = regexp.MustCompile(`(?m)^ +(\S+) +(\d+) +(\d+) +(\d+)$`)
-	totalLine = regexp.MustCompile(`(?m)^One request to (\S+): (\d+) calls in \d+\.\d\d ms, (\d+) of them on other nodes$`)
-	levelLine = regexp.MustCompile(`(?m)^  \d+\.\d\d ms  (.+)$`)
-	ranLine   = regexp.MustCompile(`(?m)^    (\w+(?: \S+)?) +(\S+)  PID (\d+)$`)
+	totalLine = regexp.MustCompile(`(?m)^The client sent one request to (\S+) \((\S+)\)\.\n` +
+		`That node coordinated (\d+) function calls in \d+\.\d\d ms and routed (\d+) of them to other nodes\.$`)
+	levelLine = regexp.MustCompile(`(?m)^  Step \d \(\d+\.\d\d ms\): (.+)$`)
+	ranLine   = regexp.MustCompile(`(?m)^    (\w+(?: for \S+)?) +ran on (\S+) \(PID (\d+)\)$`)
 )
 
 // printedNode is a node as it is printed.
@@ -38,16 +39,16 @@ func printedNodes(printed string) []printedNode {
 	return nodes
 }
 
-// checkPrinted checks all that was printed for a question with these terms.
+// checkPrinted checks the complete output for a question with these terms.
 func checkPrinted(t *testing.T, printed string, all []*scanned, nodes, limit int, terms []string) {
 	t.Helper()
 	where, rest, _ := strings.Cut(printed, "\n\n")
-	answer, ran, found := strings.Cut(rest, "\nOne request to ")
+	answer, ran, found := strings.Cut(rest, "\nThe client sent one request to ")
 	if !found {
 		t.Fatalf("the output does not say what ran where:\n%s", printed)
 	}
 	checkAnswer(t, answer, all, limit, terms)
-	checkPlaces(t, printedNodes(where), "One request to "+ran, nodes)
+	checkPlaces(t, printedNodes(where), "The client sent one request to "+ran, nodes)
 }
 
 // checkAnswer compares a printed answer with that of the scan.
@@ -69,8 +70,8 @@ func checkAnswer(t *testing.T, answer string, all []*scanned, limit int, terms [
 	if want := heading(all, terms); !strings.HasPrefix(answer, want) {
 		t.Errorf("the heading is not %q:\n%s", want, answer)
 	}
-	if nothing := strings.Contains(answer, "Nothing found"); nothing != (len(hits) == 0) {
-		t.Errorf("%d hits, but printed was:\n%s", len(hits), answer)
+	if nothing := strings.Contains(answer, "No matches"); nothing != (len(hits) == 0) {
+		t.Errorf("%d hits, but the output is:\n%s", len(hits), answer)
 	}
 }
 
@@ -89,7 +90,7 @@ func checkPlaces(t *testing.T, nodes []printedNode, ran string, want int) {
 		}
 		place := fmt.Sprintf("%s %d", n.name, n.pid)
 		places = append(places, place)
-		wantSteps = append(wantSteps, "stats "+pkg+" "+place, "search "+pkg+" "+place)
+		wantSteps = append(wantSteps, "stats for "+pkg+" "+place, "search for "+pkg+" "+place)
 	}
 	var steps, others []string
 	elsewhere := 0
@@ -104,7 +105,7 @@ func checkPlaces(t *testing.T, nodes []printedNode, ran string, want int) {
 		}
 		others = append(others, step)
 		if !slices.Contains(places, place) {
-			t.Errorf("%s ran on %s, which is none of %q", step, place, places)
+			t.Errorf("%s ran on %s, want one of %q", step, place, places)
 		}
 	}
 	if diff := cmp.Diff(sorted(wantSteps), sorted(steps)); diff != "" {
@@ -113,16 +114,16 @@ func checkPlaces(t *testing.T, nodes []printedNode, ran string, want int) {
 	if diff := cmp.Diff([]string{"weigh", "rank", "summarise"}, others); diff != "" {
 		t.Errorf("other commands (-want +printed):\n%s", diff)
 	}
-	total := []string{fmt.Sprintf("%s 19 %d", nodes[0].url, elsewhere)}
+	total := []string{fmt.Sprintf("%s %s 19 %d", nodes[0].name, nodes[0].url, elsewhere)}
 	if diff := cmp.Diff(total, rows(totalLine, ran)); diff != "" {
-		t.Errorf("URL, commands, commands on other nodes (-want +printed):\n%s", diff)
+		t.Errorf("coordinator, URL, calls, remote calls (-want +printed):\n%s", diff)
 	}
 	if levels := rows(levelLine, ran); len(levels) != 5 {
 		t.Errorf("%d levels, want 5:\n%s", len(levels), ran)
 	}
 }
 
-// rows returns the groups of each match, a match a line.
+// rows returns one string per match, with its groups joined by spaces.
 func rows(line *regexp.Regexp, text string) []string {
 	var rows []string
 	for _, m := range line.FindAllStringSubmatch(text, -1) {
@@ -162,7 +163,7 @@ func heading(all []*scanned, terms []string) string {
 				in++
 			}
 		}
-		parts = append(parts, fmt.Sprintf("%s (in %d)", term, in))
+		parts = append(parts, fmt.Sprintf("%q (found in %d)", term, in))
 	}
-	return fmt.Sprintf("%d declarations of %d packages, asked for %s\n\n", len(all), len(packages), strings.Join(parts, ", "))
+	return fmt.Sprintf("Searched %d declarations in %d packages for %s.\n\n", len(all), len(packages), strings.Join(parts, ", "))
 }

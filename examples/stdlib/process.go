@@ -14,22 +14,22 @@ import (
 	"syscall"
 )
 
-// stopTimeout is how long a process may take to end before it is killed. It is
-// longer than the process itself allows for its drain.
+// stopTimeout is how long a process has to exit before it is killed. It must
+// exceed drainTimeout.
 const stopTimeout = 2 * drainTimeout
 
-// process is a node in a process of its own: this program, started again.
+// process is a child process that runs this program as a node.
 type process struct {
 	name, url string
 	cmd       *exec.Cmd
-	life      context.Context // ends when the process is told to stop
+	life      context.Context // canceled to stop the process
 	stop      context.CancelFunc
-	ended     chan struct{} // closed when the process has ended and wait has returned
-	err       error         // how it ended; nil if it was told to
+	ended     chan struct{} // closed after the process has exited and wait has returned
+	err       error         // why it exited; nil after a requested, clean shutdown
 }
 
-// startProcess starts a node, and returns when the node serves. The caller must
-// wait for the process. If ctx ends earlier, the start fails.
+// startProcess starts a node and returns once it is ready. It fails if ctx is
+// canceled first. The caller must call wait.
 func startProcess(ctx context.Context, name string, peers, packages []string) (*process, error) {
 	program, err := os.Executable()
 	if err != nil {
@@ -40,10 +40,10 @@ func startProcess(ctx context.Context, name string, peers, packages []string) (*
 	defer context.AfterFunc(ctx, p.stop)()
 
 	args := append([]string{"-node", name, "-peers", strings.Join(peers, ",")}, packages...)
-	p.cmd = exec.CommandContext(p.life, program, args...) //nolint:gosec // it is this program
+	p.cmd = exec.CommandContext(p.life, program, args...) //nolint:gosec // runs this same executable
 	p.cmd.Stderr = os.Stderr
 	p.cmd.WaitDelay = stopTimeout
-	stdin, inErr := p.cmd.StdinPipe() // stays open until the process has ended: see nodeMain
+	stdin, inErr := p.cmd.StdinPipe() // stays open until the process exits; see nodeMain
 	stdout, outErr := p.cmd.StdoutPipe()
 	p.cmd.Cancel = func() error { return terminate(p.cmd.Process, stdin) }
 	err = errors.Join(inErr, outErr, ctx.Err())
@@ -56,19 +56,19 @@ func startProcess(ctx context.Context, name string, peers, packages []string) (*
 	}
 	line, err := bufio.NewReader(stdout).ReadString('\n')
 	if err != nil {
-		_ = stdin.Close() // the process may still run
+		_ = stdin.Close() // the process may still be running
 		p.wait()
 		if ctx.Err() != nil {
 			return nil, fmt.Errorf("start %s: %w", name, context.Cause(ctx))
 		}
-		return nil, p.err // the process has said why on its standard error
+		return nil, p.err // the process has printed the cause to standard error
 	}
 	p.url = strings.TrimSpace(line)
 	return p, nil
 }
 
-// terminate tells a process to drain and to end. Windows has no SIGTERM; there
-// the end of the standard input says the same.
+// terminate asks a process to drain and exit. Windows has no SIGTERM, so there
+// it closes the process's standard input instead.
 func terminate(p *os.Process, stdin io.Closer) error {
 	if runtime.GOOS == "windows" {
 		return stdin.Close()
@@ -78,37 +78,38 @@ func terminate(p *os.Process, stdin io.Closer) error {
 
 func (p *process) pid() int { return p.cmd.Process.Pid }
 
-// wait waits until the process has ended, and records how.
+// wait waits for the process to exit and records the outcome in p.err.
 func (p *process) wait() {
 	err := p.cmd.Wait()
 	told := p.life.Err()
 	p.stop()
 	switch {
-	case told != nil && (err == nil || errors.Is(err, told)): // it drained
+	case told != nil && (err == nil || errors.Is(err, told)): // clean shutdown
 	case err == nil:
-		p.err = fmt.Errorf("%s, PID %d, ended without being told to", p.name, p.pid())
+		p.err = fmt.Errorf("%s (PID %d) exited unexpectedly", p.name, p.pid())
 	default:
-		p.err = fmt.Errorf("%s, PID %d, ended: %w", p.name, p.pid(), err)
+		p.err = fmt.Errorf("%s (PID %d) failed: %w", p.name, p.pid(), err)
 	}
 }
 
-// fleet is the processes of the nodes. None of them outlives this process: end
-// stops them and waits for them, and if end is never reached, they notice it
-// and stop by themselves.
+// fleet manages the node processes. None outlives this process: end stops them
+// and waits, and if this process dies first, they see standard input close and
+// exit.
 type fleet struct {
 	processes []*process
 	cancel    context.CancelFunc
 }
 
-// newFleet returns a fleet, and a context for starting and using its processes.
-// The context ends when a process ends, because its packages are gone then.
+// newFleet returns a fleet and a context for starting and using its processes.
+// The context is canceled when any process exits, because that node's packages
+// can no longer be searched.
 func newFleet(ctx context.Context) (context.Context, *fleet) {
 	ctx, cancel := context.WithCancel(ctx)
 	return ctx, &fleet{cancel: cancel}
 }
 
-// start adds a node that holds the packages and has the earlier nodes as its
-// peers. It returns when the node serves.
+// start adds a node that indexes the packages and uses the earlier nodes as
+// peers. It returns once the node is ready.
 func (f *fleet) start(ctx context.Context, packages []string) (*process, error) {
 	p, err := startProcess(ctx, fmt.Sprintf("node-%d", len(f.processes)+1), f.urls(), packages)
 	if err != nil {
@@ -131,9 +132,9 @@ func (f *fleet) urls() []string {
 	return urls
 }
 
-// end stops the processes and waits until they have drained. The last one stops
-// first, so that no node misses a peer. The error tells of the processes that
-// ended in any other way.
+// end stops the processes and waits for them to drain. It goes in reverse order
+// so that no node loses a configured peer. The error reports every process that
+// did not shut down cleanly.
 func (f *fleet) end() error {
 	f.cancel()
 	var errs []error

@@ -30,12 +30,12 @@ func program(t *testing.T, args ...string) *exec.Cmd {
 	return exec.CommandContext(t.Context(), binary, args...) // TestMain makes it the program
 }
 
-// gone reports whether no process has this id. A process that has ended still
-// has its id until its parent has waited for it.
+// gone reports whether no process has this ID. An exited process keeps its ID
+// until its parent waits for it.
 func gone(pid int) bool { return errors.Is(syscall.Kill(pid, 0), syscall.ESRCH) }
 
-// The whole program, run as users do: it runs in three other processes, prints
-// the answer that the scan finds, and leaves no process behind.
+// The program, run as a user would run it, starts three processes, prints the
+// same results as the reference scan, and leaves no process behind.
 func TestProgram(t *testing.T) {
 	cmd := program(t)
 	var stderr bytes.Buffer
@@ -48,7 +48,7 @@ func TestProgram(t *testing.T) {
 	seen := map[int]bool{cmd.Process.Pid: true, os.Getpid(): true}
 	for _, n := range printedNodes(string(out)) {
 		if seen[n.pid] {
-			t.Errorf("%s has the PID %d, as another process", n.name, n.pid)
+			t.Errorf("%s shares PID %d with another process", n.name, n.pid)
 		}
 		seen[n.pid] = true
 		if !gone(n.pid) {
@@ -57,8 +57,8 @@ func TestProgram(t *testing.T) {
 	}
 }
 
-// witness is standard output. When the answer is printed, it asks each node for
-// its place.
+// witness replaces standard output. When the results are printed, it asks each
+// node for its name and PID.
 type witness struct {
 	bytes.Buffer
 	t    *testing.T
@@ -67,7 +67,7 @@ type witness struct {
 
 func (w *witness) Write(p []byte) (int, error) {
 	n, err := w.Buffer.Write(p)
-	if !bytes.Contains(p, []byte("One request to")) {
+	if !bytes.Contains(p, []byte("The client sent one request to")) {
 		return n, err
 	}
 	for _, node := range printedNodes(w.String()) {
@@ -82,8 +82,8 @@ func (w *witness) Write(p []byte) (int, error) {
 	return n, err
 }
 
-// The answer does not depend on how many processes hold the packages. These
-// processes still run when it is printed.
+// The results do not depend on the number of nodes, and the nodes are still
+// running when the results are printed.
 func TestAsk(t *testing.T) {
 	for _, nodes := range []int{1, 2, 8} {
 		t.Run(fmt.Sprint(nodes), func(t *testing.T) {
@@ -99,15 +99,17 @@ func TestAsk(t *testing.T) {
 	}
 }
 
-// canceler is standard output. It cancels the context as soon as something is
-// printed.
+// canceler replaces standard output. It cancels the context as soon as a node
+// is listed.
 type canceler struct {
 	bytes.Buffer
 	cancel context.CancelFunc
 }
 
 func (c *canceler) Write(p []byte) (int, error) {
-	c.cancel()
+	if nodeLine.Match(p) {
+		c.cancel()
+	}
 	return c.Buffer.Write(p)
 }
 
@@ -124,12 +126,12 @@ func TestAskCanceled(t *testing.T) {
 		t.Errorf("one node should have started and be gone: %+v", nodes)
 	}
 	out.Reset()
-	if err := ask(ctx, out, o); !errors.Is(err, context.Canceled) || out.Len() > 0 {
+	if err := ask(ctx, out, o); !errors.Is(err, context.Canceled) || out.String() != intro {
 		t.Errorf("canceled before: error %v, printed %q", err, out)
 	}
 }
 
-// A node that ends by itself is an error, and the other nodes end too.
+// An unexpected node exit is an error and stops the other nodes.
 func TestFleetLosesNode(t *testing.T) {
 	ctx, nodes := newFleet(t.Context())
 	for _, pkg := range []string{"strings", "context"} {
@@ -143,7 +145,7 @@ func TestFleetLosesNode(t *testing.T) {
 	}
 	<-ctx.Done()
 	err := nodes.end()
-	if want := fmt.Sprintf("node-1, PID %d, ended: signal: killed", lost.pid()); err == nil || err.Error() != want {
+	if want := fmt.Sprintf("node-1 (PID %d) failed: signal: killed", lost.pid()); err == nil || err.Error() != want {
 		t.Errorf("error %v, want %s", err, want)
 	}
 }
@@ -151,7 +153,7 @@ func TestFleetLosesNode(t *testing.T) {
 func TestFleetStartFails(t *testing.T) {
 	ctx, nodes := newFleet(t.Context())
 	p, err := nodes.start(ctx, []string{"no/such"})
-	if p != nil || err == nil || !strings.HasPrefix(err.Error(), "node-1, PID ") || !strings.HasSuffix(err.Error(), ", ended: exit status 1") {
+	if p != nil || err == nil || !strings.HasPrefix(err.Error(), "node-1 (PID ") || !strings.HasSuffix(err.Error(), ") failed: exit status 1") {
 		t.Errorf("%v, error %v", p, err)
 	}
 	if err := nodes.end(); err != nil {
@@ -159,8 +161,7 @@ func TestFleetStartFails(t *testing.T) {
 	}
 }
 
-// A node's process exits with status 0 if it is told to stop, and if the
-// process that started it is gone.
+// A node exits with status 0 on SIGTERM and when its parent is gone.
 func TestNodeStops(t *testing.T) {
 	for name, stop := range map[string]func(*os.Process, io.Closer) error{
 		"SIGTERM":             func(p *os.Process, _ io.Closer) error { return p.Signal(syscall.SIGTERM) },

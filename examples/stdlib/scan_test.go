@@ -14,10 +14,10 @@ import (
 	"testing"
 )
 
-// The tests compare the program's answers with those of a second search, which
-// shares no code with the index and its search. It reads the source as lines of
-// text, as gofmt lays them out, without go/ast. It finds words by regular
-// expressions, and scores one list of all declarations by the textbook formula.
+// The tests compare the program's results with a reference search that shares
+// no code with it. The reference reads gofmt-formatted source line by line
+// without go/ast, finds words with regular expressions, and scores a single
+// list of all declarations with the textbook formula.
 
 // scanned is a declaration and its words.
 type scanned struct {
@@ -53,7 +53,7 @@ type scanner struct {
 	doc       []string // the comment lines just above
 	inGroup   bool     // within the ( ) of a declaration
 	groupDoc  []string
-	owner     string // the type within whose { } this is, or none
+	owner     string // the enclosing type, if any
 	ownerKind string
 }
 

@@ -7,8 +7,8 @@ import (
 	"slices"
 )
 
-// These are the usual constants of BM25: how soon further occurrences of a word
-// stop to count, and how much the length of a text counts against it.
+// These are the usual BM25 parameters: k1, which limits the effect of repeated
+// words, and b, which penalizes long texts.
 const (
 	saturation = 1.2
 	lengthBias = 0.75
@@ -18,7 +18,7 @@ const (
 type Stats struct {
 	Package      string `json:"package"`
 	Declarations int    `json:"declarations"`
-	Length       int    `json:"length"` // words of all its declarations
+	Length       int    `json:"length"` // total words in all declarations
 	Terms        []Term `json:"terms"`
 }
 
@@ -26,28 +26,28 @@ type Stats struct {
 type Term struct {
 	Word   string  `json:"word"`
 	In     int     `json:"in"`               // declarations that contain it
-	Weight float64 `json:"weight,omitempty"` // how much it tells; 0 before Weigh
+	Weight float64 `json:"weight,omitempty"` // inverse document frequency; 0 until Weigh sets it
 }
 
-// Corpus is all packages taken as one. Its weights make the scores of all
-// packages comparable.
+// Corpus holds the combined statistics of all packages. Its weights make scores
+// comparable across packages.
 type Corpus struct {
 	Declarations int     `json:"declarations"`
-	MeanLength   float64 `json:"mean_length"` // words a declaration
+	MeanLength   float64 `json:"mean_length"` // words per declaration
 	Terms        []Term  `json:"terms"`
 }
 
-// Hit is a declaration that answers the question. A higher score is better.
+// Hit is a declaration that matches the question. A higher score is better.
 type Hit struct {
 	Declaration
 	Score float64 `json:"score"`
 }
 
-// Found is what one package has for the question: its best hits, best first.
+// Found holds one package's best hits, best first.
 type Found struct {
 	Package      string `json:"package"`
 	Declarations int    `json:"declarations"` // searched
-	Matched      int    `json:"matched"`      // with a word of the question
+	Matched      int    `json:"matched"`      // containing at least one word of the question
 	Hits         []Hit  `json:"hits"`
 }
 
@@ -66,8 +66,8 @@ type Tally struct {
 	Ranked       int    `json:"ranked"`
 }
 
-// Stats counts in how many of the package's declarations each word of the
-// question occurs. A question without any word is an error.
+// Stats counts the declarations that contain each word of the question. It
+// returns an error if the question contains no words.
 func (ix *Index) Stats(question string) (Stats, error) {
 	s := Stats{Package: ix.pkg, Declarations: len(ix.entries), Length: ix.length}
 	for _, word := range Words(question) {
@@ -76,15 +76,15 @@ func (ix *Index) Stats(question string) (Stats, error) {
 		}
 	}
 	if len(s.Terms) == 0 {
-		return Stats{}, fmt.Errorf("the question %q has no word to search for", question)
+		return Stats{}, fmt.Errorf("query %q contains no words", question)
 	}
 	return s, nil
 }
 
-// Weigh adds up the packages' statistics and gives each word its weight: the
-// rarer a word is, the more it weighs. If a package scored by its own counts,
-// its only "deadline" would score as high as the ten best ones of another
-// package.
+// Weigh sums the packages' statistics and assigns each word a weight: rarer
+// words weigh more. Scores computed from per-package counts would not be
+// comparable, because a word that is rare in one package may be common in
+// another.
 func Weigh(stats []Stats) Corpus {
 	var c Corpus
 	length := 0
@@ -109,11 +109,10 @@ func Weigh(stats []Stats) Corpus {
 	return c
 }
 
-// Search scores the package's declarations against the words of the corpus by
-// BM25 (Robertson and Zaragoza, The Probabilistic Relevance Framework, 2009),
-// and returns the best, at most limit. The weights are the same for all
-// packages, so a hit that is left out here can't be among the best limit of all
-// packages.
+// Search scores the package's declarations with BM25 (Robertson and Zaragoza,
+// The Probabilistic Relevance Framework, 2009) and returns at most limit hits.
+// All packages use the same weights, so a hit dropped here cannot be among the
+// best limit hits overall.
 func (ix *Index) Search(c Corpus, limit int) Found {
 	scores := make(map[int]float64)
 	for _, term := range c.Terms {
@@ -135,9 +134,9 @@ func (ix *Index) Search(c Corpus, limit int) Found {
 	}
 }
 
-// Rank merges what the packages found into the best limit hits of all.
+// Rank merges the packages' hits and keeps the best limit of them.
 func Rank(found []Found, limit int) Ranking {
-	hits := []Hit{} // not nil: in JSON an empty answer should be a list too
+	hits := []Hit{} // non-nil, so that no hits encode as [] rather than null
 	for _, f := range found {
 		hits = append(hits, f.Hits...)
 	}
@@ -153,9 +152,9 @@ func Rank(found []Found, limit int) Ranking {
 	return r
 }
 
-// best sorts hits and returns the first limit of them. Equal scores are common,
-// for example of methods that share a doc comment. Then the names decide, so
-// that the same question always has the same answer.
+// best sorts hits and returns the first limit of them. Ties are common, for
+// example between methods with the same doc comment, and are broken by name to
+// keep the order deterministic.
 func best(hits []Hit, limit int) []Hit {
 	slices.SortFunc(hits, func(a, b Hit) int {
 		return cmp.Or(

@@ -30,7 +30,7 @@ func TestStats(t *testing.T) {
 	}
 
 	_, err = ix.Stats("?!")
-	if want := `the question "?!" has no word to search for`; err == nil || err.Error() != want {
+	if want := `query "?!" contains no words`; err == nil || err.Error() != want {
 		t.Errorf("error %v, want %s", err, want)
 	}
 }
@@ -97,8 +97,8 @@ func TestRank(t *testing.T) {
 	}
 }
 
-// Each package sends only its best hits. The best hits of all packages are
-// always among them.
+// Truncating each package's hits before ranking never drops one of the best
+// hits overall.
 func TestCutBeforeRankLosesNothing(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		text := rapid.Map(rapid.SliceOfN(rapid.SampledFrom([]string{"red", "green", "blue"}), 1, 6),
@@ -136,21 +136,27 @@ func TestSummarise(t *testing.T) {
 		{Declaration{"net/http", "Server.ReadDeadline", "field", "ReadDeadline time.Time", "src/net/http/s.go:7"}, 12.3456},
 		{Declaration{"net/http", "At", "func", "func At(t time.Time)", "src/net/http/a.go:99"}, 1},
 	}
-	want := `12 declarations of 2 packages, asked for deadline (in 2), gone (in 0)
+	want := `Searched 12 declarations in 2 packages for "deadline" (found in 2), "gone" (found in 0).
 
+Best matches (a higher score is more relevant):
+  #   score  declaration                   source
   1  12.346  net/http.Server.ReadDeadline  src/net/http/s.go:7
              field ReadDeadline time.Time
   2   1.000  net/http.At                   src/net/http/a.go:99
              func At(t time.Time)
 
-   package  declarations  match  above
-  net/http             5      2      2
-   strings             7      0      0
+Declarations per package:
+  package   searched  matched  listed above
+  net/http         5        2             2
+  strings          7        0             0
 `
 	if diff := cmp.Diff(want, Summarise(hits, tally, corpus)); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)
 	}
-	want = "12 declarations of 2 packages, asked for deadline (in 2), gone (in 0)\n\nNothing found: try other words.\n"
+	want = `Searched 12 declarations in 2 packages for "deadline" (found in 2), "gone" (found in 0).
+
+No matches. Try different words.
+`
 	if diff := cmp.Diff(want, Summarise([]Hit{}, tally, corpus)); diff != "" {
 		t.Errorf("nothing found (-want +got):\n%s", diff)
 	}

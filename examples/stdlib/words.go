@@ -5,11 +5,11 @@ import (
 	"unicode"
 )
 
-// Words splits text into the words that are indexed and searched for. Letters
-// and digits make a word. An identifier is split where a new word begins in it,
-// so that "deadline" finds SetReadDeadline and [Conn.SetDeadline]. Words are
-// lower case and lose the s of a plural. That is crude, but it treats a
-// question and a doc comment alike.
+// Words splits text into index terms. A word is a run of letters and digits.
+// Mixed-case identifiers are split too, so that "deadline" finds
+// SetReadDeadline and [Conn.SetDeadline]. Words are lowercased and a trailing
+// plural s is removed. This stemming is crude, but it applies equally to
+// questions and doc comments.
 func Words(text string) []string {
 	var words []string
 	for run := range strings.FieldsFuncSeq(text, func(r rune) bool {

@@ -32,9 +32,8 @@ func TestWords(t *testing.T) {
 	}
 }
 
-// Splitting the words of a text again gives the same words, so that the words
-// of a declaration can be searched for. Words that end in several plurals are
-// an exception.
+// Words is idempotent, so every indexed word can be searched for. Words with
+// several plural endings are an exception.
 func TestWordsOfWords(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		text := rapid.StringMatching(`([A-Z]?[a-z0-9]{0,5}[a-rt-z0-9]s?[ ._]){0,8}`).Draw(t, "text")
