@@ -1,6 +1,6 @@
-// Package conformance checks that every guarantee of mpreg holds on every path that a call can
-// take. It contains only tests.
+// Package conformance checks that mpreg's guarantees hold on every path that a call can take.
+// It contains only tests.
 //
-// A scenario states one guarantee. A path combines a caller, an executor and a profile, and a cell
+// A scenario checks one guarantee. A path combines a caller, an executor and a profile, and a cell
 // is one scenario on one path. README.md has the matrix and explains how to extend it.
 package conformance

@@ -91,5 +91,5 @@ func matrix() string {
 	for i, e := range exclusions {
 		fmt.Fprintf(&table, "%d. %s\n", i+1, e.reason)
 	}
-	return fmt.Sprintf("\n%d scenarios on %d paths make %d cells that apply.\n\n%s", len(scenarios), len(paths()), cells, &table)
+	return fmt.Sprintf("\nThe suite has %d scenarios, %d paths and %d applicable cells.\n\n%s", len(scenarios), len(paths()), cells, &table)
 }
