@@ -1,4 +1,5 @@
-// Curl offers functions until it is interrupted, so that you can call them from a shell.
+// Curl serves a few functions that you can call from a shell. It runs until it
+// is interrupted.
 package main
 
 import (
@@ -16,7 +17,7 @@ import (
 
 func add(a, b int) int { return a + b }
 
-// interest says how an amount grows.
+// interest holds the keyword arguments of grow.
 type interest struct {
 	Rate  float64 `json:"rate" validate:"required"`
 	Years int     `json:"years" validate:"gte=0,lte=1000"`
@@ -26,7 +27,7 @@ func grow(amount float64, by interest) float64 {
 	return amount * math.Pow(1+by.Rate, float64(by.Years))
 }
 
-// predict stands for a model that lives on a GPU.
+// predict is a stand-in for a model that runs on a GPU.
 func predict(features []float64) float64 {
 	sum := 0.0
 	for _, x := range features {
@@ -35,7 +36,7 @@ func predict(features []float64) float64 {
 	return sum
 }
 
-// count is a stream: its items go out as they are made.
+// count is a streaming function: each item is sent as soon as it is yielded.
 func count(ctx context.Context, n int) iter.Seq2[int, error] {
 	return func(yield func(int, error) bool) {
 		for i := range n {
@@ -56,7 +57,7 @@ func main() {
 	defer stop()
 	if err := run(ctx); err != nil {
 		fmt.Fprintln(os.Stderr, "curl:", err)
-		os.Exit(1) //nolint:gocritic // stop only listens for signals
+		os.Exit(1) //nolint:gocritic // skipping the deferred stop is harmless
 	}
 }
 

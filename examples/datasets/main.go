@@ -1,12 +1,12 @@
 // Datasets moves a model from one node to another while clients call it.
 //
-// Two nodes, east and west, offer a function under the same name, predict. Each
-// predicts by a straight line that is fitted to its own dataset. The name of
-// the dataset is a loc, a label of the data that a function runs against: it
-// tells the two functions apart. Callers name the dataset, never the node.
+// Two nodes, east and west, each register a function named predict, backed by a
+// linear model fitted to that node's dataset. The dataset's name is the loc
+// (label) that distinguishes the two registrations. Callers name the dataset,
+// never the node.
 //
-// Then the dataset of west moves to east, while calls go on at both nodes. Each
-// call is answered by the right model. Only the name of the node in the answers
+// The program then moves west's dataset to east while both nodes keep receiving
+// calls. Every call reaches the right model; only the node name in the results
 // shows that the model has moved.
 //
 //	go run ./examples/datasets
@@ -35,12 +35,12 @@ func main() {
 	}
 }
 
-// patience is much more time than the program needs. If it passes, something is
-// wrong.
-const patience = time.Minute
+// runTimeout is far longer than the program needs. If it expires, something is
+// broken.
+const runTimeout = time.Minute
 
 func run(ctx context.Context, stdout io.Writer) (err error) {
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	ctx, cancel := context.WithTimeout(ctx, runTimeout)
 	defer cancel()
 	forbes, hubble := newModel("forbes-1857", forbes1857), newModel("hubble-1929", hubble1929)
 	east, stopEast, err := start(ctx, "east")
@@ -54,13 +54,13 @@ func run(ctx context.Context, stdout io.Writer) (err error) {
 	}
 	defer func() { err = errors.Join(err, stopWest()) }()
 
-	if err := offer(east, forbes); err != nil {
+	if err := provide(east, forbes); err != nil {
 		return err
 	}
-	if err := offer(west, hubble); err != nil {
+	if err := provide(west, hubble); err != nil {
 		return err
 	}
-	err = errors.Join(awaitOffer(ctx, east, west, hubble), awaitOffer(ctx, west, east, forbes))
+	err = errors.Join(awaitProvider(ctx, east, west, hubble), awaitProvider(ctx, west, east, forbes))
 	if err != nil {
 		return err
 	}
@@ -68,7 +68,7 @@ func run(ctx context.Context, stdout io.Writer) (err error) {
 		return err
 	}
 
-	fmt.Fprintf(stdout, "\n%s moves from west to east, while calls go on.\n\n", hubble.name)
+	fmt.Fprintf(stdout, "\nMoving %s from west to east while clients keep calling both nodes.\n\n", hubble.name)
 	calls, err := moveCalled(ctx, hubble, west, east, forbes, hubble)
 	if err != nil {
 		return err
@@ -76,13 +76,13 @@ func run(ctx context.Context, stdout io.Writer) (err error) {
 	if err := show(ctx, stdout, []*mpreg.Server{east, west}, []*Model{forbes, hubble}); err != nil {
 		return err
 	}
-	fmt.Fprintf(stdout, "\nNo call was lost, and no answer was wrong:\n%s", calls)
+	fmt.Fprintf(stdout, "\nEvery call succeeded and returned the right prediction. Calls served:\n%s", calls)
 	return nil
 }
 
-// moveCalled moves a model while both nodes get calls for all models, and
-// returns the counts of the answers. It waits for calls of the model before the
-// move and after it.
+// moveCalled moves a model while both nodes receive calls for all models, and
+// returns the response counts. It waits for calls to the model to succeed both
+// before and after the move.
 func moveCalled(ctx context.Context, m *Model, from, to *mpreg.Server, models ...*Model) (*traffic, error) {
 	calls, ctx := begin(ctx, []*mpreg.Server{from, to}, models)
 	err := calls.await(ctx, m, from)
@@ -98,10 +98,10 @@ func moveCalled(ctx context.Context, m *Model, from, to *mpreg.Server, models ..
 	return calls, err
 }
 
-// show prints the datasets of each node, and a prediction by each model.
+// show prints each node's datasets and one prediction from each model.
 func show(ctx context.Context, stdout io.Writer, nodes []*mpreg.Server, models []*Model) error {
 	for _, node := range nodes {
-		fmt.Fprintf(stdout, "%s has %q\n", node.Name(), datasets(node.Functions()))
+		fmt.Fprintf(stdout, "datasets on %s: %q\n", node.Name(), datasets(node.Functions()))
 	}
 	for _, m := range models {
 		x := m.rows[0].x
@@ -109,7 +109,7 @@ func show(ctx context.Context, stdout io.Writer, nodes []*mpreg.Server, models [
 		if err != nil {
 			return err
 		}
-		fmt.Fprintf(stdout, "predict(%g) at %s: %.2f, by %s\n", x, m.name, p.Value, p.Node)
+		fmt.Fprintf(stdout, "predict(%g) with loc %s = %.2f (ran on %s)\n", x, m.name, p.Value, p.Node)
 	}
 	return nil
 }

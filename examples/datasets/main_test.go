@@ -13,23 +13,23 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-const wantOutput = `east has ["forbes-1857"]
-west has ["hubble-1929"]
-predict(194.5) at forbes-1857: 20.64, by east
-predict(0.032) at hubble-1929: -26.25, by west
+const wantOutput = `datasets on east: ["forbes-1857"]
+datasets on west: ["hubble-1929"]
+predict(194.5) with loc forbes-1857 = 20.64 (ran on east)
+predict(0.032) with loc hubble-1929 = -26.25 (ran on west)
 
-hubble-1929 moves from west to east, while calls go on.
+Moving hubble-1929 from west to east while clients keep calling both nodes.
 
-east has ["forbes-1857" "hubble-1929"]
-west has []
-predict(194.5) at forbes-1857: 20.64, by east
-predict(0.032) at hubble-1929: -26.25, by east
+datasets on east: ["forbes-1857" "hubble-1929"]
+datasets on west: []
+predict(194.5) with loc forbes-1857 = 20.64 (ran on east)
+predict(0.032) with loc hubble-1929 = -26.25 (ran on east)
 
-No call was lost, and no answer was wrong:
+Every call succeeded and returned the right prediction. Calls served:
 `
 
-// Both nodes answer calls for the model that moves, and only the node that has
-// the other model answers for that one. Calls enter at both nodes.
+// Calls enter through both nodes. Both serve the model that moves, and only
+// east serves the other one.
 func TestRun(t *testing.T) {
 	var out bytes.Buffer
 	if err := run(t.Context(), &out); err != nil {
@@ -39,19 +39,19 @@ func TestRun(t *testing.T) {
 	if diff := cmp.Diff(wantOutput, printed); diff != "" {
 		t.Errorf("output (-want +printed):\n%s", diff)
 	}
-	lines := regexp.MustCompile(`^(?:  forbes-1857 by east: \d+\n)?  hubble-1929 by east: (\d+)\n  hubble-1929 by west: (\d+)\n$`).FindStringSubmatch(counts)
+	lines := regexp.MustCompile(`^(?:  forbes-1857 on east: \d+\n)?  hubble-1929 on east: (\d+)\n  hubble-1929 on west: (\d+)\n$`).FindStringSubmatch(counts)
 	if lines == nil {
-		t.Fatalf("counts of answers:\n%s", counts)
+		t.Fatalf("unexpected call counts:\n%s", counts)
 	}
 	for _, count := range lines[1:] {
 		if n, err := strconv.Atoi(count); err != nil || n < 2*enough {
-			t.Errorf("a count of %s, %v, want %d at least:\n%s", count, err, 2*enough, counts)
+			t.Errorf("count %s, error %v, want at least %d:\n%s", count, err, 2*enough, counts)
 		}
 	}
 }
 
-// A canceled run prints nothing. Its error may be that its context has ended,
-// or that a node has stopped because of it.
+// A canceled run prints nothing. It fails with either the context's error or
+// that of a node stopped by the cancellation.
 func TestRunCanceled(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()

@@ -6,9 +6,9 @@ import (
 	"github.com/mpreg/mpreg"
 )
 
-// Model is the straight line through the rows of a dataset, by least squares.
+// Model is a least-squares line fitted to a dataset.
 type Model struct {
-	name             string // of the dataset; it is also the loc
+	name             string // dataset name, also used as the loc
 	rows             []row
 	intercept, slope float64
 }
@@ -41,12 +41,12 @@ func newModel(name string, rows []row) *Model {
 // at returns the line's value at x.
 func (m *Model) at(x float64) float64 { return m.intercept + m.slope*x }
 
-// Predict is the function that a node with the dataset offers.
+// Predict is the function registered by the node that has the dataset.
 func (m *Model) Predict(ctx context.Context, x float64) Prediction {
 	return Prediction{Value: m.at(x), Model: m.name, Node: mpreg.InfoFromContext(ctx).Node}
 }
 
-// forbes1857 is the boiling point of water in °F and the pressure of the air in
+// forbes1857 is the boiling point of water in °F and the air pressure in
 // inches of mercury at 17 places in the Alps and in Scotland: J. D. Forbes,
 // Transactions of the Royal Society of Edinburgh 21, 1857.
 var forbes1857 = []row{

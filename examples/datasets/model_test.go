@@ -7,8 +7,8 @@ import (
 	"pgregory.net/rapid"
 )
 
-// The coefficients are those of the literature: Weisberg, Applied Linear
-// Regression, for Forbes' data; 454 km/s and Mpc is what Hubble's table gives.
+// The coefficients match published values: Weisberg, Applied Linear Regression,
+// for Forbes's data, and 454 km/s per Mpc for Hubble's table.
 func TestModels(t *testing.T) {
 	for _, test := range []struct {
 		model            *Model
@@ -28,7 +28,7 @@ func TestModels(t *testing.T) {
 
 func near(a, b float64) bool { return math.Abs(a-b) < 5e-6 }
 
-// Of points on a line the model is this line.
+// Fitting collinear points recovers their line.
 func TestNewModel(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		line := Model{

@@ -12,8 +12,8 @@ import (
 	"github.com/mpreg/mpreg"
 )
 
-// start returns a node that serves on a free port of 127.0.0.1, in one cluster
-// with its peers. stop drains the node, and waits until it has ended.
+// start starts a node on a free port of 127.0.0.1 and joins it to its peers.
+// The stop function drains the node and waits for it to shut down.
 func start(ctx context.Context, name string, peers ...string) (node *mpreg.Server, stop func() error, err error) {
 	log := slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: slog.LevelWarn}))
 	node, err = mpreg.NewServer(mpreg.Config{Name: name, Peers: peers}, mpreg.WithLogger(log))
@@ -33,31 +33,31 @@ func start(ctx context.Context, name string, peers ...string) (node *mpreg.Serve
 	return node, stop, nil
 }
 
-// offer registers predict on a node, for calls that name the model's dataset.
-func offer(node *mpreg.Server, m *Model) error {
+// provide registers predict on a node, with the model's dataset as the loc.
+func provide(node *mpreg.Server, m *Model) error {
 	return node.Register("predict", m.Predict, m.name)
 }
 
-// move moves a model from one node to another, so that some node offers it at
-// any moment. The new node offers it, the old node learns of that, and then the
-// old node withdraws it. Calls that run on the old node finish there. A node
-// that has not heard of the move yet may still send a call to the old node,
-// which passes it on to the new one.
+// move moves a model between nodes without ever leaving it unavailable. It
+// registers the model on the new node, waits until the old node sees that, and
+// only then unregisters it there. Calls already running on the old node finish
+// normally. A node with a stale view may still send a call to the old node,
+// which forwards it to the new one.
 func move(ctx context.Context, m *Model, from, to *mpreg.Server) error {
-	if err := offer(to, m); err != nil {
+	if err := provide(to, m); err != nil {
 		return err
 	}
-	if err := awaitOffer(ctx, from, to, m); err != nil {
+	if err := awaitProvider(ctx, from, to, m); err != nil {
 		return err
 	}
 	if !from.Unregister("predict", m.name) {
-		return fmt.Errorf("%s did not offer %s", from.Name(), m.name)
+		return fmt.Errorf("%s does not provide %s", from.Name(), m.name)
 	}
 	return nil
 }
 
-// awaitOffer waits until node knows that other offers the model.
-func awaitOffer(ctx context.Context, node, other *mpreg.Server, m *Model) error {
+// awaitProvider waits until node knows that other provides the model.
+func awaitProvider(ctx context.Context, node, other *mpreg.Server, m *Model) error {
 	return await(ctx, func() bool {
 		return slices.ContainsFunc(node.Members(), func(member mpreg.Member) bool {
 			return member.ID == other.ID() && slices.Contains(datasets(member.Functions), m.name)
@@ -65,7 +65,7 @@ func awaitOffer(ctx context.Context, node, other *mpreg.Server, m *Model) error 
 	})
 }
 
-// datasets returns the names of the datasets that a node predicts by.
+// datasets returns the locs under which predict is registered.
 func datasets(functions []mpreg.FunctionInfo) []string {
 	var names []string
 	for _, f := range functions {

@@ -11,12 +11,11 @@ import (
 	"github.com/mpreg/mpreg"
 )
 
-// enough is how many answers of each kind await waits for.
+// enough is the number of responses of each kind that await waits for.
 const enough = 100
 
-// traffic calls models until it is told to end. It has one caller for each
-// model at each node. The first call that fails or gets a wrong answer ends all
-// callers.
+// traffic calls the models continuously, with one caller per model and node.
+// The first failed call or wrong prediction stops all callers.
 type traffic struct {
 	stop    context.CancelCauseFunc
 	done    chan struct{}
@@ -28,12 +27,12 @@ type traffic struct {
 	err      error
 }
 
-// kind tells answers apart: by the model, by the node that ran the function,
-// and by the node at which the call entered.
+// kind classifies responses by model, by the node that ran the function (by),
+// and by the node that received the call (at).
 type kind struct{ model, by, at string }
 
-// begin starts a caller for each model at each node. The context that it
-// returns ends when a caller fails.
+// begin starts one caller per model and node. The returned context is canceled
+// when a caller fails.
 func begin(ctx context.Context, nodes []*mpreg.Server, models []*Model) (*traffic, context.Context) {
 	ctx, stop := context.WithCancelCause(ctx)
 	t := &traffic{stop: stop, done: make(chan struct{}), nodes: nodes, answered: make(map[kind]int)}
@@ -49,7 +48,7 @@ func begin(ctx context.Context, nodes []*mpreg.Server, models []*Model) (*traffi
 	return t, ctx
 }
 
-// call calls over its own connection, as a client on another machine would.
+// call sends calls over its own connection, as a remote client would.
 func (t *traffic) call(ctx context.Context, node *mpreg.Server, m *Model) error {
 	client := mpreg.NewClient(node.URL())
 	defer client.Close()
@@ -61,7 +60,7 @@ func (t *traffic) call(ctx context.Context, node *mpreg.Server, m *Model) error 
 		}
 		p, err := predict(ctx, client, m, m.rows[i%len(m.rows)].x)
 		if err != nil {
-			return fmt.Errorf("a call at %s: %w", node.Name(), err)
+			return fmt.Errorf("call through %s: %w", node.Name(), err)
 		}
 		t.mu.Lock()
 		t.answered[kind{m.name, p.Node, node.Name()}]++
@@ -69,14 +68,14 @@ func (t *traffic) call(ctx context.Context, node *mpreg.Server, m *Model) error 
 	}
 }
 
-// predict has the cluster predict by a model, and checks the prediction.
+// predict calls a model through the cluster and verifies the result.
 func predict(ctx context.Context, client *mpreg.Client, m *Model, x float64) (Prediction, error) {
 	p, err := mpreg.Call[Prediction](ctx, client.With(mpreg.At(m.name)), "predict", x)
 	if err != nil {
 		return Prediction{}, err
 	}
 	if p.Model != m.name || p.Value != m.at(x) {
-		return Prediction{}, fmt.Errorf("%+v is not the prediction of %s for %g: %g", p, m.name, x, m.at(x))
+		return Prediction{}, fmt.Errorf("predict(%g) = %+v, want %g from model %s", x, p, m.at(x), m.name)
 	}
 	return p, nil
 }
@@ -90,8 +89,8 @@ func (t *traffic) fail(err error) {
 	t.stop(err)
 }
 
-// await waits until the node by has answered enough calls for a model from each
-// of the nodes at which calls enter.
+// await waits until the node by has served enough calls for the model through
+// each entry node.
 func (t *traffic) await(ctx context.Context, m *Model, by *mpreg.Server) error {
 	return await(ctx, func() bool {
 		t.mu.Lock()
@@ -110,7 +109,7 @@ func (t *traffic) end() error {
 	return t.err
 }
 
-// String counts the answers by model and node.
+// String lists the number of responses per model and node.
 func (t *traffic) String() string {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -120,7 +119,7 @@ func (t *traffic) String() string {
 	}
 	var lines []string
 	for k, n := range counts {
-		lines = append(lines, fmt.Sprintf("  %s by %s: %d\n", k.model, k.by, n))
+		lines = append(lines, fmt.Sprintf("  %s on %s: %d\n", k.model, k.by, n))
 	}
 	slices.SortFunc(lines, cmp.Compare[string])
 	return strings.Join(lines, "")

@@ -9,7 +9,7 @@ import (
 	"github.com/mpreg/mpreg"
 )
 
-// alone starts a node that ends with the test.
+// alone starts a single node that stops when the test ends.
 func alone(t *testing.T) *mpreg.Server {
 	t.Helper()
 	node, stop, err := start(t.Context(), "alone")
@@ -24,22 +24,21 @@ func alone(t *testing.T) *mpreg.Server {
 	return node
 }
 
-// A call that fails, or gets a wrong answer, ends the traffic. Its error is
-// reported.
+// A failed call or wrong prediction stops the traffic and is reported.
 func TestTrafficFails(t *testing.T) {
 	line := newModel("line", []row{{0, 0}, {1, 1}})
 	for name, test := range map[string]struct {
-		offered *Model // under the name of line
-		want    string
+		registered *Model // registered under line's loc
+		want       string
 	}{
-		"no node has it":   {nil, `a call at alone: mpreg: not_found: `},
-		"another line":     {&Model{name: "line", intercept: 1, slope: 1}, `a call at alone: {Value:1 Model:line Node:alone} is not the prediction of line for 0: 0`},
-		"another's answer": {&Model{name: "other", slope: 1}, `a call at alone: {Value:0 Model:other Node:alone} is not the prediction of line for 0: 0`},
+		"no provider": {nil, `call through alone: mpreg: not_found: `},
+		"wrong value": {&Model{name: "line", intercept: 1, slope: 1}, `call through alone: predict(0) = {Value:1 Model:line Node:alone}, want 0 from model line`},
+		"wrong model": {&Model{name: "other", slope: 1}, `call through alone: predict(0) = {Value:0 Model:other Node:alone}, want 0 from model line`},
 	} {
 		t.Run(name, func(t *testing.T) {
 			node := alone(t)
-			if test.offered != nil {
-				if err := node.Register("predict", test.offered.Predict, line.name); err != nil {
+			if test.registered != nil {
+				if err := node.Register("predict", test.registered.Predict, line.name); err != nil {
 					t.Fatal(err)
 				}
 			}
@@ -55,20 +54,20 @@ func TestTrafficFails(t *testing.T) {
 
 func TestTrafficCounts(t *testing.T) {
 	node, line := alone(t), newModel("line", []row{{0, 0}, {1, 1}})
-	if err := offer(node, line); err != nil {
+	if err := provide(node, line); err != nil {
 		t.Fatal(err)
 	}
 	calls, ctx := begin(t.Context(), []*mpreg.Server{node}, []*Model{line, line})
 	err := errors.Join(calls.await(ctx, line, node), calls.end())
 	if n := calls.answered[kind{"line", "alone", "alone"}]; err != nil || n < enough || len(calls.answered) != 1 {
-		t.Errorf("error %v, %d answers of %d kinds; want %d at least, of 1 kind", err, n, len(calls.answered), enough)
+		t.Errorf("error %v, %d responses of %d kinds; want at least %d of 1 kind", err, n, len(calls.answered), enough)
 	}
 }
 
 // A model can't be moved from a node that does not have it.
 func TestMoveFails(t *testing.T) {
 	node, line := alone(t), newModel("line", []row{{0, 0}, {1, 1}})
-	if err := offer(node, line); err != nil {
+	if err := provide(node, line); err != nil {
 		t.Fatal(err)
 	}
 	if err := move(t.Context(), line, node, node); err == nil || !strings.Contains(err.Error(), "registered already") {

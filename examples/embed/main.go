@@ -1,10 +1,10 @@
 // Embed mounts a node in an HTTP service that has its own routes, logger and
 // shutdown.
 //
-// The service takes orders. Its own JSON routes call the node's functions, and
-// so does any client that connects a websocket to /mpreg. Without flags the
-// program starts the service on a free port of 127.0.0.1, sends it some
-// requests by HTTP and by websocket, and stops it.
+// The service takes orders. Its JSON routes call the node's functions, and
+// clients can call the same functions over a WebSocket at /mpreg. Without
+// flags, the program starts the service on a free port of 127.0.0.1, sends it a
+// few HTTP and WebSocket requests, and exits.
 //
 //	go run ./examples/embed
 //	go run ./examples/embed -serve    # until interrupted
@@ -24,13 +24,15 @@ import (
 )
 
 const usage = `usage: embed [-serve]
-Takes orders by HTTP and by websocket. Shows both and ends; with -serve it serves
-until interrupted.
+
+Starts an order service, sends it sample requests over HTTP and WebSocket, and exits.
+
+  -serve  skip the sample requests and serve until interrupted
 `
 
 func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
-	context.AfterFunc(ctx, stop) // a second signal ends the program at once
+	context.AfterFunc(ctx, stop) // a second signal exits immediately
 	err := run(ctx, os.Stdout, os.Args[1:])
 	stop()
 	if err != nil {
@@ -72,12 +74,11 @@ func run(ctx context.Context, stdout io.Writer, args []string) error {
 		shown <- err
 	}()
 	err = s.serve(ctx)
-	stop() // also if the service ended by itself
+	stop() // in case the service stopped on its own
 	return errors.Join(err, <-shown)
 }
 
-// show prints the URLs of the service. Unless the service is to stay, it then
-// gives the tour.
+// show prints the service's URLs and, unless stay is set, runs the tour.
 func show(ctx context.Context, stdout io.Writer, s *service, stay bool) error {
 	if err := s.node.Ready(ctx); err != nil {
 		return err

@@ -23,8 +23,8 @@ GET /health: 200 {"node":"orders","state":"running"}
 POST /orders {"product":"tea","quantity":3}: 201 {"id":1,"product":"tea","quantity":3,"cents":960}
 POST /orders {"product":"tea","quantity":0}: 400 {"error":"argument 0 is not valid: quantity breaks the rule \"gte=1\""}
 POST /orders {"product":"gold","quantity":1}: 404 {"error":"\"gold\" is not sold here"}
-orders.place by websocket: number 2, 2 coffee, 900 cents
-orders.place by websocket: mpreg: code 2001: "gold" is not sold here (function "orders.place", node "orders", executed)
+orders.place over WebSocket: order 2, 2 coffee, 900 cents
+orders.place over WebSocket: mpreg: code 2001: "gold" is not sold here (function "orders.place", node "orders", executed)
 GET /orders: 200 [{"id":1,"product":"tea","quantity":3,"cents":960},{"id":2,"product":"coffee","quantity":2,"cents":900}]
 GET /mpreg: 426 this is an mpreg node: connect with a websocket
 `
@@ -40,8 +40,8 @@ func TestRun(t *testing.T) {
 	}
 }
 
-// With -serve the program prints only the URLs, and serves until the context
-// ends.
+// With -serve the program prints only the URLs and serves until the context is
+// canceled.
 func TestRunServe(t *testing.T) {
 	ctx, stop := context.WithCancel(t.Context())
 	defer stop()

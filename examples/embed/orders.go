@@ -11,22 +11,22 @@ import (
 const unknownProduct mpreg.Code = 2001
 
 // Order is what a customer sends. Its validate tags are checked before place
-// runs, whether the order came by HTTP or by websocket.
+// runs, whether the order arrived over HTTP or WebSocket.
 type Order struct {
 	Product  string `json:"product" validate:"required"`
 	Quantity int    `json:"quantity" validate:"gte=1,lte=100"`
 }
 
-// Receipt is an order that was taken.
+// Receipt confirms an accepted order.
 type Receipt struct {
-	ID int `json:"id"` // 1 for the first
+	ID int `json:"id"` // starts at 1
 	Order
 	Cents int `json:"cents"`
 }
 
-// book takes orders. Its methods are the functions of the node. They know
-// nothing of HTTP, and of mpreg only how to give an error a code. It is safe
-// for concurrent use.
+// book records orders. Its methods are registered as the node's functions. They
+// do not depend on HTTP, and use mpreg only to attach a code to an error. It is
+// safe for concurrent use.
 type book struct {
 	prices map[string]int // in cents; read-only
 
@@ -35,7 +35,7 @@ type book struct {
 }
 
 func newBook(prices map[string]int) *book {
-	return &book{prices: prices, receipts: []Receipt{}} // an empty slice is [] in JSON, a nil slice would be null
+	return &book{prices: prices, receipts: []Receipt{}} // non-nil, so that it encodes as [] rather than null
 }
 
 func (b *book) place(o Order) (Receipt, error) {

@@ -12,23 +12,23 @@ import (
 )
 
 const (
-	// callTimeout bounds how long a route waits for a function that it calls.
+	// callTimeout limits each function call made by a route.
 	callTimeout = 5 * time.Second
 
-	// maxBody bounds the JSON of an order, in bytes.
+	// maxBody is the maximum size of a request body, in bytes.
 	maxBody = 64 << 10
 )
 
-// api has the HTTP routes of the service. They call the same functions as
-// websocket clients do, but through the node's own client. It needs no
-// connection, and finds the functions on any node of the cluster.
+// api implements the service's HTTP routes. They call the same functions as
+// WebSocket clients do, but through the node's in-process client, which needs
+// no connection and can reach any node in the cluster.
 type api struct {
 	client *mpreg.Client
 	log    *slog.Logger
 }
 
-// health tells a load balancer whether to send requests here: as soon as the
-// node begins to drain, the status is 503.
+// health is the load balancer's health check. It returns 503 as soon as the
+// node starts draining.
 func (a *api) health(w http.ResponseWriter, r *http.Request) {
 	status, err := mpreg.Call[mpreg.Status](r.Context(), a.client, "mpreg.status")
 	if err != nil {
@@ -38,8 +38,8 @@ func (a *api) health(w http.ResponseWriter, r *http.Request) {
 	a.answer(w, r, http.StatusOK, map[string]string{"node": status.Node, "state": status.State})
 }
 
-// placeOrder passes the body on as it is. The node decodes and checks it, as it
-// does with orders that come by websocket.
+// placeOrder forwards the body unchanged. The node decodes and validates it,
+// just as it does for WebSocket calls.
 func (a *api) placeOrder(w http.ResponseWriter, r *http.Request) {
 	order, err := io.ReadAll(http.MaxBytesReader(w, r.Body, maxBody))
 	if err != nil {
@@ -67,15 +67,15 @@ func (a *api) answer(w http.ResponseWriter, r *http.Request, status int, body an
 	w.Header().Set("Content-Type", "application/json")
 	w.WriteHeader(status)
 	if err := json.NewEncoder(w).Encode(body); err != nil {
-		a.log.DebugContext(r.Context(), "answer not sent", "path", r.URL.Path, "err", err)
+		a.log.DebugContext(r.Context(), "cannot write response", "path", r.URL.Path, "err", err)
 	}
 }
 
-// fail answers with the status that fits the error. Errors that the customer
-// can't help go to the log in full, and the customer gets only the status.
+// fail responds with the HTTP status for err. Server-side errors are logged in
+// full, and the customer sees only the status text.
 func (a *api) fail(w http.ResponseWriter, r *http.Request, err error) {
 	if r.Context().Err() != nil {
-		return // the client no longer waits for an answer
+		return // the client has disconnected
 	}
 	status := httpStatus(err)
 	message := http.StatusText(status)

@@ -11,13 +11,13 @@ import (
 	"github.com/mpreg/mpreg"
 )
 
-// stopTimeout bounds how long HTTP requests may take to finish after the node
-// has drained.
+// stopTimeout is how long HTTP requests have to finish after the node has
+// drained.
 const stopTimeout = 10 * time.Second
 
-// service is an HTTP server with a node behind one of its routes. /health and
-// /orders are JSON routes; clients that call the node's functions connect a
-// websocket to /mpreg.
+// service is an HTTP server with a node mounted on one route. /health and
+// /orders are JSON routes, and /mpreg accepts WebSocket connections from mpreg
+// clients.
 type service struct {
 	listener net.Listener
 	web      *http.Server
@@ -27,7 +27,7 @@ type service struct {
 // newService returns a service that serve will run on l.
 func newService(l net.Listener, log *slog.Logger) (*service, error) {
 	node, err := mpreg.NewServer(mpreg.Config{Name: "orders"},
-		mpreg.WithMount("ws://"+l.Addr().String()+"/mpreg"), // where others reach the route /mpreg below
+		mpreg.WithMount("ws://"+l.Addr().String()+"/mpreg"), // the public URL of the /mpreg route below
 		mpreg.WithLogger(log.With("part", "mpreg")))
 	if err != nil {
 		return nil, err
@@ -54,18 +54,17 @@ func newService(l net.Listener, log *slog.Logger) (*service, error) {
 	return &service{listener: l, web: web, node: node}, nil
 }
 
-// serve runs the service until ctx ends, and then stops it without cutting off
-// any client. The node drains first, because Shutdown does not wait for
-// websockets: they no longer belong to the HTTP server. Meanwhile the routes
-// still answer, with status 503, so that a load balancer learns from /health to
-// send its requests elsewhere. Then the HTTP server finishes its requests and
-// ends.
+// serve runs the service until ctx is canceled, then shuts it down gracefully.
+// The node drains first, because http.Server.Shutdown does not wait for
+// hijacked connections such as WebSockets. While it drains, the routes return
+// 503, so a load balancer that polls /health stops sending traffic. The HTTP
+// server shuts down last.
 func (s *service) serve(ctx context.Context) error {
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
 	web := make(chan error, 1)
 	go func() {
-		defer stop() // without its HTTP server the node can't be reached
+		defer stop() // the node is unreachable without the HTTP server
 		web <- s.web.Serve(s.listener)
 	}()
 	err := s.node.Serve(ctx)

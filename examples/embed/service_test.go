@@ -49,8 +49,8 @@ func TestRoutes(t *testing.T) {
 	c.expect("GET", "/orders", "", 200, `[{"id":1,"product":"coffee","quantity":100,"cents":45000}]`)
 }
 
-// Calls that run when the service is told to stop are answered. Until they have
-// ended, the HTTP routes answer with status 503.
+// Calls in flight at shutdown complete. Until they do, the HTTP routes return
+// 503.
 func TestStop(t *testing.T) {
 	log := logBuffer{stopped: make(chan struct{})}
 	s := newTestService(t, slog.New(slog.NewTextHandler(&log, nil)))
@@ -94,7 +94,7 @@ func TestStop(t *testing.T) {
 	late := mpreg.NewClient(s.node.URL())
 	defer late.Close()
 	if _, err := late.Call(t.Context(), "orders.list"); !errors.Is(err, mpreg.Unavailable) {
-		t.Errorf("a client that comes late gets %v, want Unavailable", err)
+		t.Errorf("a new client got %v, want Unavailable", err)
 	}
 	select {
 	case err := <-served:
@@ -104,7 +104,7 @@ func TestStop(t *testing.T) {
 
 	release()
 	if err := <-answered; err != nil {
-		t.Errorf("the call that ran: %v", err)
+		t.Errorf("in-flight call: %v", err)
 	}
 	if err := <-served; err != nil {
 		t.Errorf("serve returned %v", err)
@@ -117,7 +117,7 @@ func TestStop(t *testing.T) {
 	}
 }
 
-// If its HTTP server fails, the service ends.
+// The service stops if its HTTP server fails.
 func TestListenerFails(t *testing.T) {
 	s := newTestService(t, slog.New(slog.DiscardHandler))
 	_, served := start(t, s)
@@ -160,8 +160,8 @@ func newTestService(t *testing.T, log *slog.Logger) *service {
 	return s
 }
 
-// start runs s until stop is called or the test ends. The end of the test waits
-// for s.
+// start runs s until stop is called or the test ends. Test cleanup waits for s
+// to stop.
 func start(t *testing.T, s *service) (stop func(), served <-chan error) {
 	t.Helper()
 	ctx, stop := context.WithCancel(context.Background())

@@ -10,8 +10,8 @@ import (
 	"github.com/mpreg/mpreg"
 )
 
-// tour uses a running service by HTTP and by websocket, and shows that both
-// reach the same orders.
+// tour calls a running service over HTTP and WebSocket to show that both share
+// the same orders.
 func tour(ctx context.Context, stdout io.Writer, s *service) error {
 	web := &visitor{base: "http://" + s.listener.Addr().String(), stdout: stdout}
 	defer web.client.CloseIdleConnections()
@@ -35,10 +35,10 @@ func tour(ctx context.Context, stdout io.Writer, s *service) error {
 	if err != nil {
 		return err
 	}
-	fmt.Fprintf(stdout, "orders.place by websocket: number %d, %d %s, %d cents\n",
+	fmt.Fprintf(stdout, "orders.place over WebSocket: order %d, %d %s, %d cents\n",
 		receipt.ID, receipt.Quantity, receipt.Product, receipt.Cents)
 	_, err = node.Call(ctx, "orders.place", Order{Product: "gold", Quantity: 1})
-	fmt.Fprintf(stdout, "orders.place by websocket: %v\n", err)
+	fmt.Fprintf(stdout, "orders.place over WebSocket: %v\n", err)
 
 	if err := web.ask(ctx, http.MethodGet, "/orders", ""); err != nil {
 		return err
@@ -46,7 +46,7 @@ func tour(ctx context.Context, stdout io.Writer, s *service) error {
 	return web.ask(ctx, http.MethodGet, "/mpreg", "")
 }
 
-// visitor sends HTTP requests and prints the answers.
+// visitor sends HTTP requests and prints the responses.
 type visitor struct {
 	base   string
 	stdout io.Writer

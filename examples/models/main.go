@@ -1,11 +1,12 @@
-// Models calls models of scikit-learn from Go.
+// Models calls scikit-learn models from Go.
 //
-// A node runs two processes of model.py. Each has a model of handwritten digits
-// and one of wines, and offers both as the function predict. The dataset is the
-// loc that tells them apart. The program has each model classify the rows that
-// it was not trained with, one row a call, and counts the right answers.
+// A node supervises two model.py worker processes. Each trains one model on
+// handwritten digits and one on wines, and registers both as the function
+// predict, with the dataset name as the loc (label). The program sends each
+// model its held-out test rows, one row per call, and counts the correct
+// predictions.
 //
-//	go run ./examples/models    # in the clone; it needs python3-sklearn and python3-websockets
+//	go run ./examples/models    # from the repository root; needs python3-sklearn and python3-websockets
 package main
 
 import (
@@ -37,12 +38,12 @@ func main() {
 }
 
 const (
-	processes = 2
-	callers   = 8           // calls at a time
-	patience  = time.Minute // in which the models are trained
+	processes   = 2
+	callers     = 8           // concurrent calls
+	callTimeout = time.Minute // includes the time to train the models
 )
 
-// question is a row of a dataset, with its class.
+// question is a test row and its correct class.
 type question struct {
 	Row   []float64 `json:"row"`
 	Class int       `json:"class"`
@@ -59,7 +60,7 @@ func run(ctx context.Context, stdout io.Writer) (err error) {
 		return err
 	}
 	err = node.Supervise(processes, func() *exec.Cmd {
-		return exec.CommandContext(context.WithoutCancel(ctx), "/usr/bin/python3", script) //nolint:gosec // it is beside this file
+		return exec.CommandContext(context.WithoutCancel(ctx), "/usr/bin/python3", script) //nolint:gosec // the example's own script
 	})
 	if err != nil {
 		return err
@@ -79,12 +80,13 @@ func run(ctx context.Context, stdout io.Writer) (err error) {
 	return nil
 }
 
-// examine has the model of a dataset classify all rows that it does not know.
+// examine classifies a dataset's test rows and prints the accuracy and call
+// rate.
 func examine(ctx context.Context, stdout io.Writer, node *mpreg.Server, dataset string) error {
 	if err := node.Ready(ctx); err != nil {
 		return err
 	}
-	model := node.Client().With(mpreg.At(dataset), mpreg.WaitForRoute(), mpreg.Timeout(patience))
+	model := node.Client().With(mpreg.At(dataset), mpreg.WaitForRoute(), mpreg.Timeout(callTimeout))
 	var exam []question
 	for q, err := range mpreg.Stream[question](ctx, model, "exam") {
 		if err != nil {
@@ -116,11 +118,11 @@ func examine(ctx context.Context, stdout io.Writer, node *mpreg.Server, dataset 
 		return context.Cause(ctx)
 	}
 	took := time.Since(begun)
-	fmt.Fprintf(stdout, "%-7s %d of %d right, %.0f calls/s\n", dataset+":", right.Load(), len(exam), float64(len(exam))/took.Seconds())
+	fmt.Fprintf(stdout, "%-7s %d of %d correct, %.0f calls/s\n", dataset+":", right.Load(), len(exam), float64(len(exam))/took.Seconds())
 	return nil
 }
 
-// script returns the path of model.py, which is beside this file.
+// script returns the path of model.py, which is in this file's directory.
 func script() (path string, err error) {
 	for _, folder := range []string{".", filepath.Join("examples", "models")} {
 		path, err = filepath.Abs(filepath.Join(folder, "model.py"))
@@ -131,5 +133,5 @@ func script() (path string, err error) {
 			return path, nil
 		}
 	}
-	return "", errors.New("model.py is not here: run the example in the clone of mpreg, as go run ./examples/models")
+	return "", errors.New("model.py not found: run \"go run ./examples/models\" from the repository root")
 }

@@ -1,5 +1,5 @@
-// Quickstart calls functions of a node over a websocket. node.go has the
-// functions, and starts the node.
+// Quickstart starts a node and calls its functions over a WebSocket. The
+// functions and the node are in node.go.
 package main
 
 import (
@@ -28,7 +28,7 @@ func run(ctx context.Context, stdout io.Writer) (err error) {
 	client := mpreg.NewClient(node.URL())
 	defer client.Close()
 
-	// A call. Its result is decoded into the type argument.
+	// Call decodes the result into its type argument.
 	words, err := mpreg.Call[[]string](ctx, client, "words", "functions find each other")
 	if err != nil {
 		return err
@@ -42,9 +42,10 @@ func run(ctx context.Context, stdout io.Writer) (err error) {
 	}
 	fmt.Fprintf(stdout, "shout:   %q\n", loud)
 
-	// Dependent calls in one request: a command in an argument stands for its result.
+	// A request can hold dependent calls. Passing a command as an argument passes
+	// its result.
 	r := mpreg.NewRequest()
-	long := r.Add("longest", r.Add("words", "each runs when its inputs are there"))
+	long := r.Add("longest", r.Add("words", "each runs when its inputs are ready"))
 	r.Add("shout", long, mpreg.Kwargs{"marks": 1})
 	resp, err := client.Do(ctx, r)
 	if err != nil {
@@ -52,7 +53,7 @@ func run(ctx context.Context, stdout io.Writer) (err error) {
 	}
 	fmt.Fprintf(stdout, "graph:   %s\n", resp.Results["shout"])
 
-	// An error has a code, and says whether the function ran.
+	// An error carries a code and reports whether the function ran.
 	_, err = client.Call(ctx, "longest", []string{})
 	fmt.Fprintf(stdout, "error:   %v\nits code is noWords: %t\n", err, errors.Is(err, noWords))
 	return nil

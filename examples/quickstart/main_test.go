@@ -20,7 +20,7 @@ its code is noWords: true
 `
 
 func TestRun(t *testing.T) {
-	for range 2 { // nothing that the first run leaves behind disturbs the second
+	for range 2 { // the first run must leave no state behind
 		var out bytes.Buffer
 		if err := run(t.Context(), &out); err != nil {
 			t.Fatal(err)

@@ -10,11 +10,12 @@ import (
 	"github.com/mpreg/mpreg"
 )
 
-// noWords is an error code of this program. Codes from 2000 on are free for
+// noWords is an application error code. Codes from 2000 up are reserved for
 // applications.
 const noWords mpreg.Code = 2001
 
-// longest is an ordinary Go function. Its caller gets the error with its code.
+// longest is an ordinary Go function. Callers receive its error with the code
+// intact.
 func longest(words []string) (string, error) {
 	if len(words) == 0 {
 		return "", mpreg.Errorf(noWords, "there are no words to choose from")
@@ -32,8 +33,8 @@ func shout(s string, o shoutOptions) string {
 	return strings.ToUpper(s) + strings.Repeat("!", o.Marks)
 }
 
-// start returns a node that serves the functions on a free port of 127.0.0.1.
-// stop lets running calls finish, and waits until the node has ended.
+// start starts a node that serves the functions on a free port of 127.0.0.1.
+// The stop function drains the node and waits for it to shut down.
 func start(ctx context.Context) (node *mpreg.Server, stop func() error, err error) {
 	node, err = mpreg.NewServer(mpreg.Config{Name: "quickstart"})
 	if err != nil {
@@ -48,7 +49,7 @@ func start(ctx context.Context) (node *mpreg.Server, stop func() error, err erro
 	}
 
 	err = errors.Join(
-		node.Register("words", strings.Fields), // any function will do, also one of the standard library
+		node.Register("words", strings.Fields), // any Go function works, including those in the standard library
 		node.Register("longest", longest),
 		node.Register("shout", shout),
 		node.Ready(ctx))

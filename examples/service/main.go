@@ -1,5 +1,6 @@
-// Service is a small shop of three processes, to start a service of your own from. Two stores keep the orders
-// of a region each, and a third process makes reports of them. README.md shows how to run it.
+// Service is a small three-process shop that you can use as a template for your
+// own service. Two stores each keep the orders of one region, and a third
+// process builds reports from them. See README.md for how to run it.
 package main
 
 import (
@@ -42,11 +43,11 @@ func run(ctx context.Context, args []string) error {
 		defer client.Close()
 		return tour(ctx, client, os.Stdout)
 	}
-	return errors.New(`say "store REGION", "reports" or "tour"; examples/service/README.md has the steps`)
+	return errors.New(`expected "store REGION", "reports" or "tour" (see examples/service/README.md)`)
 }
 
-// serve runs a node until ctx ends and the node has answered its last call. Port, peers, certificate and token
-// come from the environment.
+// serve runs a node until ctx is canceled and the node has drained. The port,
+// peers, certificate and token come from the environment.
 func serve(ctx context.Context, name string, register func(*mpreg.Server) error) error {
 	cfg, err := mpreg.ConfigFromEnv()
 	if err != nil {
@@ -62,7 +63,7 @@ func serve(ctx context.Context, name string, register func(*mpreg.Server) error)
 	if err := errors.Join(register(server), mpregprom.Register(prometheus.DefaultRegisterer, server)); err != nil {
 		return err
 	}
-	server.Handle("GET /metrics", promhttp.Handler()) // for callers that have the token
+	server.Handle("GET /metrics", promhttp.Handler()) // requires the token
 	page.Add(server)
 	return server.Serve(ctx)
 }

@@ -7,7 +7,7 @@ import (
 	"github.com/mpreg/mpreg"
 )
 
-// Revenue is what an article has brought in.
+// Revenue is the total sales of one article.
 type Revenue struct {
 	Article string `json:"article"`
 	Cents   int64  `json:"cents"`
@@ -15,10 +15,11 @@ type Revenue struct {
 
 func registerReports(server *mpreg.Server) error {
 	return server.Register("reports.revenue", mpreg.Func(revenue, mpreg.Idempotent(), mpreg.MaxConcurrent(4),
-		mpreg.Doc("Sums up lists of orders by article, the best article first.")))
+		mpreg.Doc("Totals lists of orders by article, highest revenue first.")))
 }
 
-// revenue knows nothing of stores: the request says where the orders come from.
+// revenue does not depend on the stores: the request determines where its
+// orders come from.
 func revenue(lists ...[]Order) []Revenue {
 	cents := make(map[string]int64)
 	for _, orders := range lists {

@@ -42,7 +42,7 @@ func TestOrders(t *testing.T) {
 	}
 }
 
-// TestExportsGoStraight: the node that coordinates the report gets the two imports, and no export.
+// The report's coordinator receives the two imports but neither export.
 func TestExportsGoStraight(t *testing.T) {
 	c := shop(t)
 	if err := tour(t.Context(), c.ClientOf([]int{1}), io.Discard); err != nil {
@@ -50,6 +50,6 @@ func TestExportsGoStraight(t *testing.T) {
 	}
 	exports, imports := c.Node(0).Server().Status().LinkBytes.In, c.Node(1).Server().Status().LinkBytes.In
 	if exports < 1<<20 || imports > exports*5/4 {
-		t.Errorf("the reports have read %d bytes, and the coordinator %d", exports, imports)
+		t.Errorf("the reports node read %d bytes and the coordinator read %d", exports, imports)
 	}
 }

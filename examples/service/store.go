@@ -10,26 +10,28 @@ import (
 	"github.com/mpreg/mpreg"
 )
 
-// Order is what a customer has bought. A node checks the tags before a function gets an Order.
+// Order is a customer's purchase. The node checks the validate tags before
+// calling a function.
 type Order struct {
 	ID      int    `json:"id" validate:"gt=0"`
 	Article string `json:"article" validate:"required"`
 	Cents   int64  `json:"cents" validate:"gt=0"`
 }
 
-// Progress says how far an import is.
+// Progress reports how many orders an import has stored.
 type Progress struct {
 	Done int `json:"done"`
 	Of   int `json:"of"`
 }
 
-// The codes of this service. Callers test for them with errors.Is.
+// Application error codes. Callers test for them with errors.Is.
 const (
 	noSuchOrder mpreg.Code = 2001
 	idTaken     mpreg.Code = 2002
 )
 
-// store has the orders of a region. It keeps them in memory: your database goes here.
+// store holds one region's orders in memory. A real service would use a
+// database here.
 type store struct {
 	region string
 
@@ -39,28 +41,29 @@ type store struct {
 
 func newStore(region string) *store { return &store{region: region, orders: make(map[int]Order)} }
 
-// at returns the loc of the orders of a region.
+// at returns the loc (label) for a region's orders.
 func at(region string) string { return "region=" + region }
 
-// register offers the functions under the same names as the other stores do. The loc tells them apart.
+// register registers the store's functions. All stores use the same function
+// names and differ only in their loc.
 func (s *store) register(server *mpreg.Server) error {
-	offer := func(name string, fn any, opts ...mpreg.FuncOption) error {
+	register := func(name string, fn any, opts ...mpreg.FuncOption) error {
 		return server.Register(name, mpreg.Func(fn, append(opts, mpreg.Idempotent())...), at(s.region))
 	}
 	return errors.Join(
-		offer("orders.place", s.place, mpreg.Doc("Keeps an order.")),
-		offer("orders.get", s.get, mpreg.Doc("Returns the order with an id.")),
-		offer("orders.import", s.importAll, mpreg.Doc("Keeps many orders, and tells how far it is.")),
-		offer("orders.export", s.export, mpreg.Doc("Returns all orders."), mpreg.MaxConcurrent(2)), // each call holds a copy of all
+		register("orders.place", s.place, mpreg.Doc("Stores an order.")),
+		register("orders.get", s.get, mpreg.Doc("Returns the order with the given ID.")),
+		register("orders.import", s.importAll, mpreg.Doc("Stores a list of orders and streams its progress.")),
+		register("orders.export", s.export, mpreg.Doc("Returns all orders."), mpreg.MaxConcurrent(2)), // each call copies every order
 	)
 }
 
-// place takes the same order twice without harm, so a caller may repeat a call whose answer was lost.
+// place is idempotent, so a caller can safely retry after a lost response.
 func (s *store) place(o Order) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if before, ok := s.orders[o.ID]; ok && before != o {
-		return mpreg.Errorf(idTaken, "another order has the id %d in %s", o.ID, s.region)
+		return mpreg.Errorf(idTaken, "order ID %d is already in use in %s", o.ID, s.region)
 	}
 	s.orders[o.ID] = o
 	return nil
@@ -71,15 +74,16 @@ func (s *store) get(id int) (Order, error) {
 	defer s.mu.RUnlock()
 	o, ok := s.orders[id]
 	if !ok {
-		return o, mpreg.Errorf(noSuchOrder, "there is no order %d in %s", id, s.region)
+		return o, mpreg.Errorf(noSuchOrder, "order %d not found in %s", id, s.region)
 	}
 	return o, nil
 }
 
-// progressEvery is after how many orders an import tells its caller how far it is.
+// progressEvery is the number of orders between progress reports.
 const progressEvery = 10_000
 
-// importAll is a stream. It stops at the first error, and when its caller has gone.
+// importAll is a streaming function. It stops at the first error or when the
+// caller goes away.
 func (s *store) importAll(orders []Order) iter.Seq2[Progress, error] {
 	return func(yield func(Progress, error) bool) {
 		for i, o := range orders {

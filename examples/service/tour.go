@@ -11,8 +11,8 @@ import (
 	"github.com/mpreg/mpreg"
 )
 
-// connect returns a client with the URL, the CA and the token of the environment. Its calls wait for processes
-// that are starting.
+// connect returns a client that takes its URL, CA and token from the
+// environment. Its calls wait for providers that are still starting.
 func connect() (*mpreg.Client, error) {
 	cfg, err := mpreg.ConfigFromEnv()
 	if err != nil {
@@ -55,7 +55,7 @@ func tour(ctx context.Context, client *mpreg.Client, out io.Writer) error {
 	for _, id := range []int{7, 99_999} {
 		switch order, err := mpreg.Call[Order](ctx, eu, "orders.get", id); {
 		case errors.Is(err, noSuchOrder):
-			fmt.Fprintf(out, "order %d: there is none\n", id)
+			fmt.Fprintf(out, "order %d: not found\n", id)
 		case err != nil:
 			return err
 		default:
@@ -63,7 +63,8 @@ func tour(ctx context.Context, client *mpreg.Client, out io.Writer) error {
 		}
 	}
 
-	// The exports run at the same time. They go from the stores straight to the reports, and not through this program.
+	// The two exports run in parallel. Their results go directly from the stores to
+	// the reports node, without passing through this program.
 	r := mpreg.NewRequest()
 	sum := r.Add("reports.revenue", r.Add("orders.export").At(at("eu")), r.Add("orders.export").At(at("us")))
 	response, err := client.Do(ctx, r)
@@ -77,7 +78,7 @@ func tour(ctx context.Context, client *mpreg.Client, out io.Writer) error {
 	return err
 }
 
-// samples makes up n orders.
+// samples generates n orders.
 func samples(n int) []Order {
 	kinds := []Order{{Article: "pen", Cents: 250}, {Article: "ink", Cents: 799}, {Article: "paper", Cents: 520}}
 	orders := make([]Order, n)

@@ -2,23 +2,23 @@ package main
 
 import (
 	"context"
-	"errors"
+	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
 )
 
-// language is a language that has a worker here.
+// language describes how to run the worker for one language.
 type language struct {
-	name   string
-	offers string // the function of its worker
-	script string
+	name     string
+	function string // the function that its worker registers
+	script   string
 
-	// interpreters are the commands that may run the script, the best first. A probe fails with those that
-	// can't.
+	// interpreters lists the candidate commands for running the script, in order of
+	// preference. The first that runs probe successfully is used.
 	interpreters [][]string
 	probe        []string
-	missing      skipped // why the worker is skipped if none can
+	missing      skipped // the reason to report if no interpreter works
 }
 
 var languages = []language{
@@ -26,39 +26,40 @@ var languages = []language{
 		"Node", "list", "worker.mjs",
 		[][]string{{"node", "--no-warnings"}, {"node", "--no-warnings", "--experimental-websocket"}},
 		[]string{"-e", `if (typeof WebSocket !== "function") require("ws")`},
-		"there is no node on the PATH that has a WebSocket: take Node 22, or npm install ws",
+		"no node with WebSocket support found on PATH: install Node 22 or run npm install ws",
 	},
 	{
 		"Python", "survey", "worker.py",
-		[][]string{{"/usr/bin/python3"}, {"python3"}}, // packages of the distribution are installed for the first
+		[][]string{{"/usr/bin/python3"}, {"python3"}}, // distribution packages are installed for the first
 		[]string{"-c", "import websockets"},
-		"no python3 here has websockets: install python3-websockets, or pip install websockets",
+		"no python3 with the websockets module found: install python3-websockets or run pip install websockets",
 	},
 }
 
-// skipped says why a worker can't run here.
+// skipped is the reason that a worker cannot run on this machine.
 type skipped string
 
 func (s skipped) Error() string { return string(s) }
 
-// command returns the command that runs the worker. The error is a skipped if it can't run here.
+// command returns a function that builds the worker's command. If no
+// interpreter works, the error has type skipped.
 func (l language) command(ctx context.Context) (func() *exec.Cmd, error) {
 	script, err := find(l.script)
 	if err != nil {
 		return nil, err
 	}
 	for _, args := range l.interpreters {
-		if exec.CommandContext(ctx, args[0], append(args[1:], l.probe...)...).Run() != nil { //nolint:gosec // the interpreters above
+		if exec.CommandContext(ctx, args[0], append(args[1:], l.probe...)...).Run() != nil { //nolint:gosec // fixed list of interpreters
 			continue
 		}
 		return func() *exec.Cmd {
-			return exec.CommandContext(context.WithoutCancel(ctx), args[0], append(args[1:], script)...) //nolint:gosec // and the scripts beside this file
+			return exec.CommandContext(context.WithoutCancel(ctx), args[0], append(args[1:], script)...) //nolint:gosec // the example's own script
 		}, nil
 	}
 	return nil, l.missing
 }
 
-// find returns the path of a script, which is beside this file.
+// find returns the path of a script in this file's directory.
 func find(script string) (path string, err error) {
 	for _, folder := range []string{".", filepath.Join("examples", "workers")} {
 		path, err = filepath.Abs(filepath.Join(folder, script))
@@ -69,5 +70,5 @@ func find(script string) (path string, err error) {
 			return path, nil
 		}
 	}
-	return "", errors.New("the scripts are not here: run the example in the clone of mpreg, as go run ./examples/workers")
+	return "", fmt.Errorf(`%s not found: run "go run ./examples/workers" from the repository root`, script)
 }

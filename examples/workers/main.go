@@ -1,13 +1,13 @@
-// Workers calls functions of programs in other languages.
+// Workers calls functions written in JavaScript and Python from Go.
 //
-// It runs a node, which runs two workers: worker.mjs and worker.py. Each of them
-// offers a function. Callers use these functions like those that are written in
-// Go: alone, or in one request that needs all three languages.
+// It starts a node that supervises two workers, worker.mjs and worker.py, each
+// of which registers one function. These are called exactly like Go functions:
+// individually, or together in one request that uses all three languages.
 //
 //	go run ./examples/workers
 //
-// Nothing needs to be installed: a worker that can't run here is skipped, and
-// the output says why.
+// Node and Python are optional. A worker that cannot run is skipped, and the
+// output says why.
 package main
 
 import (
@@ -23,10 +23,10 @@ import (
 	"github.com/mpreg/mpreg"
 )
 
-// patience is how long a worker may take to start.
-const patience = time.Minute
+// startTimeout is how long a worker has to start.
+const startTimeout = time.Minute
 
-const text = "workers offer functions in whatever language they were written"
+const text = "workers serve functions in whatever language they were written"
 
 func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
@@ -43,16 +43,16 @@ func run(ctx context.Context, stdout io.Writer) (err error) {
 	if err != nil {
 		return err
 	}
-	defer func() { err = errors.Join(err, stop()) }() // the workers end with the node
-	fmt.Fprintln(stdout, "Go offers words and report")
-	there := map[string]bool{}
+	defer func() { err = errors.Join(err, stop()) }() // stopping the node stops the workers
+	fmt.Fprintln(stdout, "Go provides words and report")
+	available := map[string]bool{}
 	for _, l := range languages {
 		command, err := l.command(ctx)
-		if ctx.Err() != nil { // the command may have failed only because of this
+		if ctx.Err() != nil { // cancellation may be why the probe failed
 			return context.Cause(ctx)
 		}
 		if skip, ok := errors.AsType[skipped](err); ok {
-			fmt.Fprintf(stdout, "%s is skipped: %s\n", l.name, skip)
+			fmt.Fprintf(stdout, "Skipping %s: %s\n", l.name, skip)
 			continue
 		}
 		if err == nil {
@@ -61,39 +61,39 @@ func run(ctx context.Context, stdout io.Writer) (err error) {
 		if err != nil {
 			return err
 		}
-		there[l.name] = true
-		fmt.Fprintf(stdout, "%s offers %s\n", l.name, l.offers)
+		available[l.name] = true
+		fmt.Fprintf(stdout, "%s provides %s\n", l.name, l.function)
 	}
 	// The first calls wait until the workers have started.
-	return call(ctx, stdout, node.Client().With(mpreg.WaitForRoute(), mpreg.Timeout(patience)), there)
+	return call(ctx, stdout, node.Client().With(mpreg.WaitForRoute(), mpreg.Timeout(startTimeout)), available)
 }
 
-// call calls the functions of the languages that are there.
-func call(ctx context.Context, stdout io.Writer, client *mpreg.Client, there map[string]bool) error {
-	if there["Node"] {
+// call calls the functions of the available workers.
+func call(ctx context.Context, stdout io.Writer, client *mpreg.Client, available map[string]bool) error {
+	if available["Node"] {
 		list, err := mpreg.Call[string](ctx, client, "list", []string{"eins", "zwei", "drei"}, mpreg.Kwargs{"language": "de"})
 		if err != nil {
 			return err
 		}
 		fmt.Fprintf(stdout, "list:   %q\n", list)
 	}
-	if there["Python"] {
+	if available["Python"] {
 		found, err := mpreg.Call[survey](ctx, client, "survey", []string{"one", "two", "three"}, mpreg.Kwargs{"longest": 1})
 		if err != nil {
 			return err
 		}
 		fmt.Fprintf(stdout, "survey: %+v\n", found)
 
-		// An exception in a worker's function is the error of the call.
+		// An exception in a worker's function becomes the call's error.
 		_, err = client.Call(ctx, "survey", []string{})
 		fmt.Fprintf(stdout, "error:  %v\n", err)
 	}
-	if !there["Node"] || !there["Python"] {
-		fmt.Fprintln(stdout, "graph:  skipped, as it needs both")
+	if !available["Node"] || !available["Python"] {
+		fmt.Fprintln(stdout, "graph:  skipped (needs both workers)")
 		return nil
 	}
 
-	// One request to three languages. No command says where it runs.
+	// One request uses all three languages, without saying where any command runs.
 	r := mpreg.NewRequest()
 	found := r.Add("survey", r.Add("words", text))
 	list := r.Add("list", found.Field("longest"))

@@ -20,12 +20,12 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 // wantOutput returns what run prints if these languages are missing.
 func wantOutput(missing map[string]error) string {
 	var b strings.Builder
-	fmt.Fprintln(&b, "Go offers words and report")
+	fmt.Fprintln(&b, "Go provides words and report")
 	for _, l := range languages {
 		if why := missing[l.name]; why != nil {
-			fmt.Fprintf(&b, "%s is skipped: %v\n", l.name, why)
+			fmt.Fprintf(&b, "Skipping %s: %v\n", l.name, why)
 		} else {
-			fmt.Fprintf(&b, "%s offers %s\n", l.name, l.offers)
+			fmt.Fprintf(&b, "%s provides %s\n", l.name, l.function)
 		}
 	}
 	if missing["Node"] == nil {
@@ -36,7 +36,7 @@ func wantOutput(missing map[string]error) string {
 		fmt.Fprintln(&b, `error:  mpreg: failed: no words, nothing to survey (function "survey", node "go", executed)`)
 	}
 	if len(missing) > 0 {
-		fmt.Fprintln(&b, "graph:  skipped, as it needs both")
+		fmt.Fprintln(&b, "graph:  skipped (needs both workers)")
 	} else {
 		fmt.Fprintln(&b, "graph:  the longest words are functions, whatever, and language; the mean is 6.0 letters")
 	}
@@ -60,10 +60,10 @@ func TestRun(t *testing.T) {
 	for l, why := range missing {
 		t.Logf("%s is not tested: %v", l, why)
 		if os.Getenv("MPREG_TEST_"+strings.ToUpper(l)) == "require" {
-			t.Errorf("MPREG_TEST_%s=require wants %s", strings.ToUpper(l), l)
+			t.Errorf("MPREG_TEST_%s=require, but %s is unavailable", strings.ToUpper(l), l)
 		}
 	}
-	for range 2 { // nothing that the first run leaves behind disturbs the second
+	for range 2 { // the first run must leave no state behind
 		var out bytes.Buffer
 		if err := run(t.Context(), &out); err != nil {
 			t.Fatal(err)
@@ -74,7 +74,7 @@ func TestRun(t *testing.T) {
 	}
 }
 
-// If no other language can run, the rest works all the same.
+// The program still succeeds when workers are unavailable.
 func TestRunAlone(t *testing.T) {
 	t.Setenv("PATH", t.TempDir())
 	missing := absent(t)
@@ -101,8 +101,7 @@ func TestRunCanceled(t *testing.T) {
 	}
 }
 
-// If run is interrupted while it looks for a language, it does not report the
-// language as missing.
+// An interrupt during a probe is not reported as a missing language.
 func TestRunInterrupted(t *testing.T) {
 	path := t.TempDir()
 	started := filepath.Join(path, "started")
@@ -111,7 +110,7 @@ func TestRunInterrupted(t *testing.T) {
 		t.Fatal(err)
 	}
 	t.Setenv("PATH", path)
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute) // nothing takes so long
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute) // only guards against a hang
 	defer cancel()
 	go func() {
 		defer cancel()
@@ -122,7 +121,7 @@ func TestRunInterrupted(t *testing.T) {
 		}
 	}()
 	var out bytes.Buffer
-	if err := run(ctx, &out); !errors.Is(err, context.Canceled) || strings.Contains(out.String(), "skipped") {
+	if err := run(ctx, &out); !errors.Is(err, context.Canceled) || strings.Contains(strings.ToLower(out.String()), "skip") {
 		t.Errorf("run returned %v and printed %q", err, &out)
 	}
 }

@@ -22,8 +22,8 @@ func report(longest string, mean float64) string {
 	return fmt.Sprintf("the longest words are %s; the mean is %.1f letters", longest, mean)
 }
 
-// start returns a node that serves the functions of this program. stop lets
-// running calls finish, and waits until the node has ended.
+// start starts a node that serves this program's Go functions. The stop
+// function drains the node and waits for it to shut down.
 func start(ctx context.Context) (node *mpreg.Server, stop func() error, err error) {
 	log := slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: slog.LevelWarn}))
 	node, err = mpreg.NewServer(mpreg.Config{Name: "go"}, mpreg.WithLogger(log))
