@@ -6,12 +6,30 @@ import (
 	"encoding/hex"
 	"encoding/json"
 	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 )
 
-// TestProtocolExamples keeps docs/protocol/json.md true: every message that it shows
-// is a vector, which the tests read.
+// specification returns the concatenated pages of docs/protocol.
+func specification(t *testing.T) string {
+	t.Helper()
+	pages, err := filepath.Glob("../../docs/protocol/*.md")
+	if err != nil || len(pages) == 0 {
+		t.Fatalf("no pages in docs/protocol: %v", err)
+	}
+	var all strings.Builder
+	for _, page := range pages {
+		text, err := os.ReadFile(page)
+		if err != nil {
+			t.Fatal(err)
+		}
+		all.Write(text)
+	}
+	return all.String()
+}
+
+// TestProtocolExamples checks that every JSON message in docs/protocol is a test vector.
 func TestProtocolExamples(t *testing.T) {
 	sent, answered := map[string]bool{}, map[string]bool{}
 	for _, file := range []string{"request.json", "cancel.json", "auth.json", "ack.json", "worker_server.json", "worker_answer.json"} {
@@ -24,12 +42,8 @@ func TestProtocolExamples(t *testing.T) {
 			answered[compact(string(v.Message))] = true
 		}
 	}
-	doc, err := os.ReadFile("../../docs/protocol/json.md")
-	if err != nil {
-		t.Fatal(err)
-	}
 	examples := 0
-	for line := range strings.Lines(string(doc)) {
+	for line := range strings.Lines(specification(t)) {
 		line = strings.TrimSpace(line)
 		if message, ok := strings.CutPrefix(line, "→ "); ok {
 			examples++
@@ -44,13 +58,13 @@ func TestProtocolExamples(t *testing.T) {
 			}
 		}
 	}
-	if examples < 20 {
+	if examples < 50 {
 		t.Errorf("only %d examples were found", examples)
 	}
 }
 
-// TestProtocolFrames does the same for the binary protocol. Each hex block is a frame or,
-// if labeled so, a batch of frames, a catalog or a delta.
+// TestProtocolFrames does the same for the binary protocol. A "hex" block is one frame,
+// "hexmessage" a batch of frames, "hexcatalog" a catalog and "hexchange" a delta.
 func TestProtocolFrames(t *testing.T) {
 	known := map[string]string{}
 	for _, file := range []string{
@@ -69,12 +83,8 @@ func TestProtocolFrames(t *testing.T) {
 			texts[info+string(v.Text)] = v.Error == nil
 		}
 	}
-	doc, err := os.ReadFile("../../docs/protocol/json.md")
-	if err != nil {
-		t.Fatal(err)
-	}
 	examples := 0
-	for i, block := range strings.Split(string(doc), "```hex")[1:] {
+	for i, block := range strings.Split(specification(t), "```hex")[1:] {
 		info, lines, _ := strings.Cut(block, "\n")
 		frames := [][]byte{annotated(t, lines)}
 		switch info = strings.TrimSpace(info); info {
@@ -83,7 +93,7 @@ func TestProtocolFrames(t *testing.T) {
 		case "catalog", "change":
 			examples++
 			if !texts[info+string(frames[0])] {
-				t.Errorf("block %d: no vector is the %s % x", i, info, frames[0])
+				t.Errorf("block %d: no vector has the %s % x", i, info, frames[0])
 			}
 			continue
 		}
@@ -94,13 +104,12 @@ func TestProtocolFrames(t *testing.T) {
 			}
 		}
 	}
-	if examples < 10 {
+	if examples < 25 {
 		t.Errorf("only %d examples were found", examples)
 	}
 }
 
-// annotated returns the bytes of a block, which are in front of two spaces on
-// each of its lines.
+// annotated returns the bytes of a hex block. Each line has bytes, two spaces and a note.
 func annotated(t *testing.T, block string) []byte {
 	var out []byte
 	for line := range strings.Lines(block) {
@@ -110,19 +119,19 @@ func annotated(t *testing.T, block string) []byte {
 		digits, note, _ := strings.Cut(line, "  ")
 		data, err := hex.DecodeString(strings.ReplaceAll(digits, " ", ""))
 		if err != nil || strings.TrimSpace(note) == "" {
-			t.Errorf("%q is no bytes and a note: %v", line, err)
+			t.Errorf("line %q: want hex bytes followed by a note: %v", line, err)
 		}
 		out = append(out, data...)
 	}
 	return out
 }
 
-// packed takes a message apart.
+// packed splits a message into its frames.
 func packed(t *testing.T, message []byte) (frames [][]byte) {
 	for len(message) > 0 {
 		size, n := binary.Uvarint(message)
 		if n <= 0 || size > uint64(len(message)-n) {
-			t.Fatalf("a length is wrong in front of % x", message)
+			t.Fatalf("invalid frame length at the start of % x", message)
 		}
 		frames = append(frames, message[n:n+int(size)])
 		message = message[n+int(size):]

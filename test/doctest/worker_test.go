@@ -1,7 +1,9 @@
 package doctest_test
 
 import (
+	"bytes"
 	"context"
+	"errors"
 	"os/exec"
 	"strings"
 	"testing"
@@ -10,8 +12,46 @@ import (
 	"github.com/mpreg/mpreg/internal/testkit"
 )
 
-// pairs makes the function of the Python worker in docs/protocol/json.md wait until two calls
-// run, if the text of a call is "pair".
+// startProtocolWorker runs the Python worker in docs/protocol/workers.md against the node at url
+// until the test ends. prelude is Python code that runs first.
+func startProtocolWorker(t *testing.T, python []string, url, prelude string) {
+	t.Helper()
+	script := read(t, "docs/protocol/workers.md").section(t, "A worker in Python").block(t, "python")
+	if !strings.Contains(script, readmeURL) {
+		t.Fatalf("the worker does not connect to %s:\n%s", readmeURL, script)
+	}
+	script = prelude + strings.ReplaceAll(script, readmeURL, url)
+	worker := exec.CommandContext(t.Context(), python[0], append(python[1:], script)...)
+	var stderr bytes.Buffer
+	worker.Stderr = &stderr
+	testkit.Must(t, worker.Start())
+	t.Cleanup(func() {
+		_ = worker.Process.Kill()
+		_ = worker.Wait()
+		if t.Failed() {
+			t.Logf("worker's stderr: %s", &stderr)
+		}
+	})
+}
+
+// TestProtocolWorker checks that the documented Python worker returns results and errors.
+func TestProtocolWorker(t *testing.T) {
+	python := interpreter(t, "PYTHON", websockets...)
+	server := testkit.Serve(t, mpreg.Config{})
+	startProtocolWorker(t, python, server.URL(), "")
+	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	defer cancel()
+	call := server.Client().With(mpreg.At("python"), mpreg.WaitForRoute())
+	got, err := mpreg.Call[string](ctx, call, "shout", "hi")
+	if err != nil || got != "HI" {
+		t.Errorf(`shout("hi") = %q, %v, want "HI"`, got, err)
+	}
+	if _, err := call.Call(ctx, "shout", 1); !errors.Is(err, mpreg.Failed) {
+		t.Errorf("shout(1): %v, want failed", err)
+	}
+}
+
+// pairs is a prelude that makes shout("pair") block until two such calls are running.
 const pairs = `
 import json, threading
 both = threading.Barrier(2, timeout=60)
@@ -27,18 +67,12 @@ def with_texts(text):
 json.loads = with_texts
 `
 
-// TestWorkerGoesOn: the Python worker of docs/protocol/json.md reads on while functions run, and
-// after a result that the node does not take.
+// TestWorkerGoesOn checks that the documented Python worker keeps reading while functions run, and
+// after the node has rejected a result.
 func TestWorkerGoesOn(t *testing.T) {
 	python := interpreter(t, "PYTHON", websockets...)
 	s := testkit.Serve(t, mpreg.Config{MaxMessageBytes: 1 << 16})
-	script := pairs + strings.ReplaceAll(read(t, "docs/protocol/json.md").section(t, "A worker in Python").block(t, "python"), readmeURL, s.URL())
-	worker := exec.CommandContext(t.Context(), python[0], append(python[1:], script)...)
-	testkit.Must(t, worker.Start())
-	defer func() {
-		_ = worker.Process.Kill()
-		_ = worker.Wait()
-	}()
+	startProtocolWorker(t, python, s.URL(), pairs)
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
 	c := s.Client().With(mpreg.WaitForRoute())
