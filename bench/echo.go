@@ -31,16 +31,16 @@ var rivals = []string{netRPC.name, jsonRPC.name, natsMicro.name, grpcGo.name}
 
 func echoTables(s settings, results []*result) []table {
 	t := table{
-		title:   fmt.Sprintf("An echo of %d B over one connection. CPU time, allocations and bytes are those of a call, with %d callers:", s.echo, manyCallers),
-		columns: []string{"echo", "1 caller: p50, µs", "to " + baseline},
+		title:   fmt.Sprintf("Echo of a %d B payload over one connection. CPU time, allocations and allocated bytes are per call, with %d callers:", s.echo, manyCallers),
+		columns: []string{"echo", "1 caller: p50, µs", "vs " + baseline},
 	}
 	for _, callers := range echoCallers[1:] {
 		t.columns = append(t.columns, strconv.Itoa(callers)+" callers: calls/s")
 	}
 	for _, rival := range rivals {
-		t.columns = append(t.columns, strconv.Itoa(manyCallers)+", to "+rival)
+		t.columns = append(t.columns, strconv.Itoa(manyCallers)+" callers vs "+rival)
 	}
-	t.columns = append(t.columns, "CPU, µs", "to "+baseline, "allocations, client + server", "bytes, client + server")
+	t.columns = append(t.columns, "CPU, µs", "vs "+baseline, "allocations, client + server", "bytes, client + server")
 	for _, r := range results {
 		one, many := r.series[0], r.series[echoMany]
 		row := []string{r.name, number(one.median(p50)), one.to(seriesOf(results, baseline, 0), p50)}
@@ -79,15 +79,15 @@ func versions() string {
 	if len(all) == 0 {
 		return ""
 	}
-	return "The versions: " + strings.Join(all, ", ") + "."
+	return "Library versions: " + strings.Join(all, ", ") + "."
 }
 
 // echoPlot draws the three figures by which most readers compare.
 func echoPlot(results []*result) string {
 	panels := []panel{
-		{title: fmt.Sprintf("Calls a second, %d callers", manyCallers), better: "more is better"},
-		{title: "CPU time of a call, µs", better: "less is better"},
-		{title: "One caller: time of a call, µs", better: "less is better"},
+		{title: fmt.Sprintf("Calls per second, %d callers", manyCallers), better: "higher is better"},
+		{title: "CPU time per call, µs", better: "lower is better"},
+		{title: "Median latency, 1 caller, µs", better: "lower is better"},
 	}
 	var rows []string
 	for _, r := range results {

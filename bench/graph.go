@@ -88,10 +88,10 @@ func together(ctx context.Context, c *mpreg.Client, data []byte) ([]byte, error)
 func graphTables(s settings, results []*result) []table {
 	large := mebibytes(s.chain)
 	t := table{
-		title: fmt.Sprintf("Three functions on three nodes, each of which takes what the one before returned: %d B, or %s:", graphSmall, large),
+		title: fmt.Sprintf("A chain of three functions on three nodes, each taking the previous one's result. The value is %d B, or %s in the last two columns:", graphSmall, large),
 		columns: []string{
-			"graph", "1 caller: p50, µs", "to " + graphCalls, fmt.Sprintf("%d callers: graphs/s", manyCallers), "to " + graphCalls,
-			"CPU, µs", "to " + graphCalls, large + ": p50, µs", "to " + graphCalls,
+			"graph", "1 caller: p50, µs", "vs " + graphCalls, fmt.Sprintf("%d callers: graphs/s", manyCallers), "vs " + graphCalls,
+			"CPU, µs", "vs " + graphCalls, large + ": p50, µs", "vs " + graphCalls,
 		},
 	}
 	for _, r := range results {

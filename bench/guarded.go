@@ -25,8 +25,8 @@ import (
 // guardings are ways to guard a node that echoes.
 var guardings = []contender{
 	{name: "TLS", servers: []server{guardedNode(true, false)}, connect: guardedClient},
-	{name: "an access file", servers: []server{guardedNode(false, true)}, connect: guardedClient},
-	{name: "TLS and an access file", servers: []server{guardedNode(true, true)}, connect: guardedClient},
+	{name: "access file", servers: []server{guardedNode(false, true)}, connect: guardedClient},
+	{name: "TLS and access file", servers: []server{guardedNode(true, true)}, connect: guardedClient},
 }
 
 // accessText has a caller with the token "token", and a rate that no measurement reaches.

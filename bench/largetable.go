@@ -31,10 +31,10 @@ var largeSection = race("large", transfers, func(s settings) []task {
 func transferTable(size int, results []*result) table {
 	bare := bareWebsocket.name
 	t := table{
-		title: "Transfers of " + mebibytes(size) + ", one after the other. Memory is the most that the client and the servers had, as a multiple of the value:",
+		title: "Sequential transfers of " + mebibytes(size) + ". Memory is the peak use of the client and of the servers, as a multiple of the value's size:",
 		columns: []string{
-			"transfer", "to the server: MB/s", "to " + bare, "client's memory", "server's memory",
-			"from the server: MB/s", "to " + bare, "client's memory", "server's memory",
+			"transfer", "upload: MB/s", "vs " + bare, "client memory", "server memory",
+			"download: MB/s", "vs " + bare, "client memory", "server memory",
 		},
 	}
 	speed := func(s sample) float64 { return float64(size) / 1e6 / s.P50.Seconds() }
@@ -53,10 +53,10 @@ func transferTable(size int, results []*result) table {
 // besideTable has the figures of small calls during a transfer.
 func besideTable(size int, results []*result) table {
 	t := table{
-		title: "Small calls of one caller, while " + mebibytes(size) + " go over the same connection as one value:",
+		title: "Latency of one caller's small calls while a single " + mebibytes(size) + " value is transferred on the same connection:",
 		columns: []string{
-			"small calls", "alone: p50, µs", "p99, µs", "on the way to the server: p50, µs", "p99, µs", "worst, µs", "transfer, ms",
-			"on the way back: p50, µs", "p99, µs", "worst, µs", "transfer, ms",
+			"small calls", "no transfer: p50, µs", "p99, µs", "during upload: p50, µs", "p99, µs", "max, µs", "transfer, ms",
+			"during download: p50, µs", "p99, µs", "max, µs", "transfer, ms",
 		},
 	}
 	for _, r := range results {

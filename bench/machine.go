@@ -66,6 +66,6 @@ func watchMachine() func() string {
 			return ""
 		}
 		own := float64(cpuTime()+childTime()-cpu) / float64(time.Since(start)) / float64(runtime.NumCPU())
-		return fmt.Sprintf(" Other processes had %.0f %% of their time.", 100*now.others(before, own))
+		return fmt.Sprintf(" Other processes used %.0f %% of the CPU.", 100*now.others(before, own))
 	}
 }

@@ -1,5 +1,5 @@
-// Command bench measures mpreg beside other ways to call a function over a
-// connection, in one run. See README.md.
+// Command bench compares mpreg with other RPC libraries in a single run. See
+// README.md.
 package main
 
 import (
@@ -40,17 +40,17 @@ func run(ctx context.Context, args []string, out, usage io.Writer) error {
 	s := settings{bulk: 100 << 20, large: 16 << 20, chain: 1 << 20}
 	flags := flag.NewFlagSet("bench", flag.ContinueOnError)
 	flags.SetOutput(usage)
-	flags.StringVar(&s.pattern, "run", "", "measure the rows whose \"section/row\" matches this `REGEXP`, such as ^echo/mpreg")
-	flags.IntVar(&s.rounds, "rounds", 15, "the median is that of `N` rounds")
-	flags.DurationVar(&s.span, "for", 200*time.Millisecond, "how long each measurement of a round takes")
-	flags.IntVar(&s.echo, "bytes", echoBytes, "how many bytes of data an echoed message has")
-	flags.StringVar(&s.profiles, "profile", "", "write profiles of each process into this `DIR`; this makes all calls slower")
-	flags.StringVar((*string)(&s.page), "write", "", "also write the tables and the plot into this `PAGE`, such as ../docs/PERFORMANCE.md")
+	flags.StringVar(&s.pattern, "run", "", "run only the rows whose \"section/row\" name matches `REGEXP`, such as ^echo/mpreg")
+	flags.IntVar(&s.rounds, "rounds", 15, "report the median of `N` rounds")
+	flags.DurationVar(&s.span, "for", 200*time.Millisecond, "duration of each measurement in a round")
+	flags.IntVar(&s.echo, "bytes", echoBytes, "size of the echo payload in bytes")
+	flags.StringVar(&s.profiles, "profile", "", "write each process's CPU and allocation profiles to `DIR` (slows down calls)")
+	flags.StringVar((*string)(&s.page), "write", "", "also update the tables and the plot of the Markdown file `PAGE`, such as ../docs/PERFORMANCE.md")
 	if err := flags.Parse(args); err != nil {
 		return err
 	}
 	if flags.NArg() > 0 || s.rounds < 1 || s.span <= 0 || s.echo < 0 {
-		return fmt.Errorf("%q: want -rounds of 1 or more, -for of more than 0, -bytes of 0 or more, and nothing but flags", args)
+		return fmt.Errorf("invalid arguments %q: want -rounds of 1 or more, a positive -for, -bytes of 0 or more, and no positional arguments", args)
 	}
 	chosen, err := choose(s.pattern)
 	if err != nil {
@@ -80,7 +80,7 @@ func tables(ctx context.Context, s settings, chosen []section, out io.Writer) er
 		for _, t := range tables {
 			t.write(&text)
 		}
-		fmt.Fprintf(&text, "Measured on %s by `go run . %s`, with %s on %s/%s and %d cores.%s\n\n", time.Now().UTC().Format(time.DateOnly),
+		fmt.Fprintf(&text, "Measured on %s with `go run . %s` (%s, %s/%s, %d cores).%s\n\n", time.Now().UTC().Format(time.DateOnly),
 			s.flags(section), runtime.Version(), runtime.GOOS, runtime.GOARCH, runtime.NumCPU(), business())
 		if _, err := io.WriteString(out, text.String()); err != nil {
 			return err

@@ -21,7 +21,7 @@ func TestMain(m *testing.M) {
 // A test can show that they work, but not how fast they are. TestContenders has
 // the contenders that are left out here.
 func TestTables(t *testing.T) {
-	chosen, err := choose(`^(echo|time)/(mpreg cbor|net/rpc)$|^large/bare|^graph/|^options/(nothing|TLS)$|^overload/|^slow/`)
+	chosen, err := choose(`^(echo|time)/(mpreg cbor|net/rpc)$|^large/bare|^graph/|^options/(no options|TLS)$|^overload/|^slow/`)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -64,9 +64,9 @@ func TestRunRefuses(t *testing.T) {
 		{"-run=(", "missing closing"},
 		{"-run=unknown", "echo/net/rpc"}, // the error lists the rows
 		{"-rounds=0", "-rounds of 1 or more"},
-		{"-for=0s", "-for of more than 0"},
+		{"-for=0s", "a positive -for"},
 		{"-bytes=-1", "-bytes of 0 or more"},
-		{"stray", "nothing but flags"},
+		{"stray", "no positional arguments"},
 		{"-profile=/nonexistent/dir", "-profile"},
 		{"-write=/nonexistent/page.md", "-write"},
 	} {

@@ -90,7 +90,7 @@ func (t task) String() string {
 func (t task) run(ctx context.Context, operations map[string]sized) (sample, error) {
 	of, ok := operations[t.Operation]
 	if !ok {
-		return sample{}, fmt.Errorf("there is no operation %q", t.Operation)
+		return sample{}, fmt.Errorf("unknown operation %q", t.Operation)
 	}
 	op := of(t.Size)
 	if t.Beside == "" {
@@ -98,7 +98,7 @@ func (t task) run(ctx context.Context, operations map[string]sized) (sample, err
 	}
 	beside, ok := operations[t.Beside]
 	if !ok {
-		return sample{}, fmt.Errorf("there is no operation %q", t.Beside)
+		return sample{}, fmt.Errorf("unknown operation %q", t.Beside)
 	}
 	return during(ctx, t.Callers, op, beside(t.BesideSize))
 }

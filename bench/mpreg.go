@@ -46,7 +46,7 @@ var mpregOptions = contender{
 // mpregRelay calls a node that passes the calls on to the node with the
 // function.
 var mpregRelay = contender{
-	name:    "mpreg cbor, through a node between",
+	name:    "mpreg cbor, relayed",
 	servers: []server{echoNode(echoMessage), mpregNode(mpreg.Config{}, nil)},
 	connect: echoClient(cbor),
 }

@@ -16,15 +16,15 @@ import (
 
 // watchings are ways to watch a node that echoes.
 var watchings = []contender{
-	observed("an observer", func(s *mpreg.Server) error {
+	observed("observer", func(s *mpreg.Server) error {
 		s.Observe(func(context.Context, mpreg.Event) {})
 		return nil
 	}),
 	observed("metrics", withMetrics),
-	traced("1 trace in 100 of the node", oneInHundred, nothingTraced),
-	traced("1 trace in 100 of node and client", oneInHundred, oneInHundred),
-	traced("the same, by a sampler of OpenTelemetry", oneInHundredBySampler, oneInHundredBySampler),
-	traced("all traces of node and client", allTraced, allTraced),
+	traced("tracing 1 %, node only", oneInHundred, nothingTraced),
+	traced("tracing 1 %, node and client", oneInHundred, oneInHundred),
+	traced("tracing 1 %, both, OpenTelemetry sampler", oneInHundredBySampler, oneInHundredBySampler),
+	traced("tracing 100 %, node and client", allTraced, allTraced),
 }
 
 func observed(name string, watch func(*mpreg.Server) error) contender {

@@ -3,7 +3,7 @@ package main
 import "fmt"
 
 // plain is the row of optionSection that all others are compared with.
-const plain = "nothing"
+const plain = "no options"
 
 // optionSection measures what it costs to watch and to guard a node.
 var optionSection = race("options", append(append([]contender{mpregEcho(plain, echoMessage, cbor)}, watchings...), guardings...),
@@ -11,10 +11,10 @@ var optionSection = race("options", append(append([]contender{mpregEcho(plain, e
 
 func optionTables(_ settings, results []*result) []table {
 	t := table{
-		title: fmt.Sprintf("The echo by mpreg cbor, while a node has this. Allocations and CPU time are those of a call at both ends, with %d callers:", manyCallers),
+		title: fmt.Sprintf("The mpreg cbor echo with each option enabled. CPU time and allocations are per call, for client and server combined, with %d callers:", manyCallers),
 		columns: []string{
-			"option", "1 caller: p50, µs", "to " + plain, fmt.Sprintf("%d callers: calls/s", manyCallers), "to " + plain,
-			"CPU, µs", "to " + plain, "allocations",
+			"option", "1 caller: p50, µs", "vs " + plain, fmt.Sprintf("%d callers: calls/s", manyCallers), "vs " + plain,
+			"CPU, µs", "vs " + plain, "allocations",
 		},
 	}
 	one, many := seriesOf(results, plain, 0), seriesOf(results, plain, 1)

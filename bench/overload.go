@@ -12,9 +12,9 @@ import (
 
 // The rows of overloadSection: how many calls a node gets.
 const (
-	overloadFull = "as much as it serves"
-	overloadOnce = "1 × that"
-	overloadTen  = "10 × that"
+	overloadFull = "saturated"
+	overloadOnce = "1 × capacity"
+	overloadTen  = "10 × capacity"
 )
 
 var overloadSection = section{
@@ -159,7 +159,7 @@ func spinOn(clients []*mpreg.Client) (ops []operation) {
 		ops = append(ops, func(ctx context.Context) error {
 			n, err := mpreg.Call[int](ctx, c, spinFunction, data)
 			if err == nil && n != len(data) {
-				err = fmt.Errorf("of %d bytes, %d arrived", len(data), n)
+				err = fmt.Errorf("sent %d bytes, but the node received %d", len(data), n)
 			}
 			return err
 		})
@@ -187,10 +187,10 @@ func watched(samples *series, row string, node *mpreg.Client, load func(context.
 
 func overloadTable(results []*overloadResult) table {
 	t := table{
-		title: fmt.Sprintf("A function of %v of CPU time: %d may run and %d wait at a time; %d B a call, %d connections. The node is a process of its own.",
+		title: fmt.Sprintf("A function that uses %v of CPU time, with a concurrency limit of %d and a queue of %d. Calls carry %d B over %d connections, and the node runs in its own process:",
 			spinTime, overloadPlaces(), overloadQueue*overloadPlaces(), overloadPayload, overloadClients),
 		columns: []string{
-			"asked for", "calls/s", "served/s", "to " + overloadFull, "refused/s", "p50, µs", "p99, µs", "to " + overloadFull, "heap at most, MiB",
+			"load", "offered/s", "served/s", "vs " + overloadFull, "rejected/s", "p50, µs", "p99, µs", "vs " + overloadFull, "peak heap, MiB",
 		},
 	}
 	full := results[0]

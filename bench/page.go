@@ -37,7 +37,7 @@ func (p page) around(section string) (before, after string, err error) {
 	before, rest, ok := strings.Cut(string(text), begin)
 	_, after, closed := strings.Cut(rest, end)
 	if !ok || !closed {
-		return "", "", fmt.Errorf("-write: %s has no place for the section %s: add the lines\n%s%s", p, section, begin, end)
+		return "", "", fmt.Errorf("-write: %s has no markers for section %s: add these lines\n%s%s", p, section, begin, end)
 	}
 	return before + begin, end + after, nil
 }

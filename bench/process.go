@@ -93,10 +93,10 @@ func startProcess(ctx context.Context, p part) (*process, error) {
 // ask sends an order, or the part, and returns the report of it.
 func (p *process) ask(message any) (r report, err error) {
 	if err := p.orders.Encode(message); err != nil {
-		return report{}, fmt.Errorf("%s: the process has ended: %w", p.name, err)
+		return report{}, fmt.Errorf("%s: process exited: %w", p.name, err)
 	}
 	if err := p.reports.Decode(&r); err != nil {
-		return report{}, fmt.Errorf("%s: the process has ended: %w", p.name, err)
+		return report{}, fmt.Errorf("%s: process exited: %w", p.name, err)
 	}
 	if r.Failure != "" {
 		return report{}, fmt.Errorf("%s: %s", p.name, r.Failure)
@@ -106,6 +106,6 @@ func (p *process) ask(message any) (r report, err error) {
 
 // Close ends the process and waits for it.
 func (p *process) Close() error {
-	_ = p.input.Close() // it fails if the process has ended already
+	_ = p.input.Close() // it fails if process exited already
 	return p.command.Wait()
 }

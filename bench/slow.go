@@ -13,7 +13,7 @@ import (
 
 // The rows of slowSection: the speeds of the nodes that have the function.
 const (
-	slowNone = "three alike"
+	slowNone = "all equal"
 	slowOne  = "one 10 × slower"
 )
 
@@ -150,7 +150,7 @@ func awaitShare(ctx context.Context, nodes []*waiter) error {
 		select {
 		case <-tick.C:
 		case <-ctx.Done():
-			return fmt.Errorf("a node that is no longer slow gets no calls: %w", ctx.Err())
+			return fmt.Errorf("waiting for the recovered node to regain its share of calls: %w", ctx.Err())
 		}
 		now := callsOf(nodes)
 		if shareOf(before, now) >= 1/float64(2*len(nodes)) {
@@ -182,9 +182,9 @@ func shareOf(before, after []int64) float64 {
 
 func slowTable(results []*slowResult) table {
 	t := table{
-		title: fmt.Sprintf("A function of %v on three nodes, called by %d callers through a fourth. The share is that of one node, whose calls take %v in the second row, and then %v again.",
+		title: fmt.Sprintf("Three nodes provide a function that takes %v, and %d callers call it through a fourth node. In the second row, one node takes %v per call and then returns to %v:",
 			slowBase, slowCallers, slowFactor*slowBase, slowBase),
-		columns: []string{"nodes", "calls/s", "to " + slowNone, "p50, µs", "p99, µs", "to " + slowNone, "its share, %", "half of a third again, after ms"},
+		columns: []string{"nodes", "calls/s", "vs " + slowNone, "p50, µs", "p99, µs", "vs " + slowNone, "that node's share, %", "recovery, ms"},
 	}
 	base := &slowResult{}
 	if i := slices.IndexFunc(results, func(r *slowResult) bool { return r.name == slowNone }); i >= 0 {

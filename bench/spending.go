@@ -20,12 +20,12 @@ type purpose struct {
 // Purposes that count wherever one of their functions is on the stack, because
 // what is above them are parts of the same work.
 var deepPurposes = []purpose{
-	{"memory: allocate, collect garbage", []string{
+	{"allocation and GC", []string{
 		"runtime.mallocgc", "runtime.gc", "runtime.bgsweep", "runtime.bgscavenge", "runtime.wbBufFlush", "runtime.growslice", "runtime.newobject",
 	}},
-	{"read from the socket", []string{"internal/poll.(*FD).Read", "internal/poll.(*FD).RawRead"}},
-	{"write to the socket", []string{"internal/poll.(*FD).Write", "internal/poll.(*FD).RawWrite"}},
-	{"goroutines: schedule, grow, wait", []string{
+	{"socket reads", []string{"internal/poll.(*FD).Read", "internal/poll.(*FD).RawRead"}},
+	{"socket writes", []string{"internal/poll.(*FD).Write", "internal/poll.(*FD).RawWrite"}},
+	{"scheduling, stack growth, locks", []string{
 		"runtime.schedule", "runtime.mcall", "runtime.goready", "runtime.ready", "runtime.findRunnable", "runtime.wakep", "runtime.mstart",
 		"runtime.newproc", "runtime.newstack", "runtime.copystack", "runtime.selectgo", "runtime.chan", "runtime.send", "runtime.recv", "runtime.sem", "runtime.lock", "runtime.unlock",
 		"sync.(*Mutex)", "sync.(*RWMutex)", "sync.(*Cond)", "internal/sync.(*Mutex)",
@@ -34,12 +34,12 @@ var deepPurposes = []purpose{
 
 // Purposes of the innermost function that is in one of these packages.
 var purposes = []purpose{
-	{"encode and decode values", []string{"github.com/mpreg/mpreg/codec.", "encoding/", "github.com/fxamacker/cbor"}},
+	{"value encoding and decoding", []string{"github.com/mpreg/mpreg/codec.", "encoding/", "github.com/fxamacker/cbor"}},
 	{"websocket", []string{"github.com/gorilla/websocket."}},
-	{"frames", []string{"github.com/mpreg/mpreg/internal/link.", "github.com/mpreg/mpreg/internal/rpc.", "github.com/mpreg/mpreg/internal/wire."}},
-	{"call the function", []string{"github.com/mpreg/mpreg/internal/gofunc.", "reflect.Value.Call", "reflect.Value.call"}},
-	{"the call: find, admit, run, answer", []string{"github.com/mpreg/mpreg.", "github.com/mpreg/mpreg/internal/", "net/rpc."}},
-	{"the benchmark", []string{"main.", "github.com/mpreg/mpreg/bench."}},
+	{"framing", []string{"github.com/mpreg/mpreg/internal/link.", "github.com/mpreg/mpreg/internal/rpc.", "github.com/mpreg/mpreg/internal/wire."}},
+	{"function invocation", []string{"github.com/mpreg/mpreg/internal/gofunc.", "reflect.Value.Call", "reflect.Value.call"}},
+	{"routing, admission, dispatch", []string{"github.com/mpreg/mpreg.", "github.com/mpreg/mpreg/internal/", "net/rpc."}},
+	{"benchmark harness", []string{"main.", "github.com/mpreg/mpreg/bench."}},
 }
 
 // otherPurpose is that of all other samples.

@@ -12,12 +12,12 @@ func TestPurposeOf(t *testing.T) {
 		want  string
 		stack []string // from the innermost function
 	}{
-		{"memory: allocate, collect garbage", []string{"runtime.nextFreeFast", "runtime.mallocgc", "github.com/mpreg/mpreg/codec.CBOR.Append"}},
-		{"write to the socket", []string{"syscall.write", "internal/poll.(*FD).Write", "github.com/gorilla/websocket.(*Conn).write"}},
-		{"encode and decode values", []string{"reflect.Value.Field", "github.com/mpreg/mpreg/codec.CBOR.Append", "github.com/mpreg/mpreg.Call"}},
-		{"call the function", []string{"runtime.memmove", "reflect.Value.call", "github.com/mpreg/mpreg/internal/gofunc.(*Func).Call"}},
-		{"the call: find, admit, run, answer", []string{"time.Now", "github.com/mpreg/mpreg.(*Client).Call", "main.echoed.func1", "sync.(*WaitGroup).Go.func1"}},
-		{"the benchmark", []string{"bytes.Equal", "main.echoed.func1"}},
+		{"allocation and GC", []string{"runtime.nextFreeFast", "runtime.mallocgc", "github.com/mpreg/mpreg/codec.CBOR.Append"}},
+		{"socket writes", []string{"syscall.write", "internal/poll.(*FD).Write", "github.com/gorilla/websocket.(*Conn).write"}},
+		{"value encoding and decoding", []string{"reflect.Value.Field", "github.com/mpreg/mpreg/codec.CBOR.Append", "github.com/mpreg/mpreg.Call"}},
+		{"function invocation", []string{"runtime.memmove", "reflect.Value.call", "github.com/mpreg/mpreg/internal/gofunc.(*Func).Call"}},
+		{"routing, admission, dispatch", []string{"time.Now", "github.com/mpreg/mpreg.(*Client).Call", "main.echoed.func1", "sync.(*WaitGroup).Go.func1"}},
+		{"benchmark harness", []string{"bytes.Equal", "main.echoed.func1"}},
 		{otherPurpose, []string{"runtime.memmove", "bufio.(*Reader).Read"}},
 	} {
 		if got := purposeOf(row.stack); got != row.want {
@@ -41,7 +41,7 @@ func TestSpent(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if s.share("the benchmark") > 0.5 {
+		if s.share("benchmark harness") > 0.5 {
 			return
 		}
 		if time.Since(begun) > time.Minute {

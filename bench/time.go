@@ -11,7 +11,7 @@ var timeSection = race("time", []contender{mpregEcho("mpreg cbor", echoMessage, 
 // timeTables has a row for each purpose. Each end of each contender has a column.
 func timeTables(s settings, results []*result) []table {
 	t := table{
-		title:   fmt.Sprintf("Where the CPU time of an echo of %d B goes, in µs a call, with %d callers:", s.echo, manyCallers),
+		title:   fmt.Sprintf("CPU time of a %d B echo in µs per call, with %d callers:", s.echo, manyCallers),
 		columns: []string{"CPU time, µs"},
 	}
 	var names []string
@@ -23,7 +23,7 @@ func timeTables(s settings, results []*result) []table {
 	for i, name := range names {
 		rows[i] = []string{name}
 	}
-	rows[len(names)] = []string{"together"}
+	rows[len(names)] = []string{"total"}
 	for _, r := range results {
 		var ofClient, ofServer spending
 		for _, s := range r.series[0] {

@@ -50,7 +50,7 @@ func beProcess(ctx context.Context, in io.Reader, out io.Writer) error {
 func (p part) begin(ctx context.Context) (*worker, error) {
 	c, ok := find(p.Section, p.Contender)
 	if !ok {
-		return nil, errors.New("there is no such contender")
+		return nil, errors.New("unknown contender")
 	}
 	if p.Server != clientPart {
 		address, running, err := c.servers[p.Server](ctx, p.Addresses)

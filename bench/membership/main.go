@@ -1,8 +1,7 @@
-// Command membership measures how quickly the nodes of a cluster learn which
-// nodes are there and what they offer: mpreg beside hashicorp/memberlist, in
-// one run. All nodes are in this process, each on its own network host on
-// loopback. Cables are cut and processes killed in the same way for both
-// contenders. See README.md.
+// Command membership compares how quickly mpreg and hashicorp/memberlist
+// propagate membership and function changes. All nodes run in this process,
+// each on its own loopback address, and both libraries are subjected to the
+// same faults. See README.md.
 package main
 
 import (
@@ -37,16 +36,16 @@ func main() {
 func run(ctx context.Context, args []string, out, progress io.Writer) error {
 	flags := flag.NewFlagSet("membership", flag.ContinueOnError)
 	flags.SetOutput(progress)
-	nodes := flags.String("nodes", "10,30,100", "measure clusters of these `SIZES`")
-	only := flags.String("only", "", "measure what has a \"scenario/contender\" that matches this `REGEXP`, such as ^start/")
-	rounds := flags.Int("rounds", 0, "run each scenario `N` times with each contender (3; with -quick 1)")
-	limit := flags.Duration("limit", 0, "give up on a measurement that takes longer than `D`, and watch idle clusters no longer than it; 0 is 10 minutes for a start, 2 for the rest")
-	brief := flags.Bool("quick", false, "measure and wait briefly: to see that it works")
+	nodes := flags.String("nodes", "10,30,100", "comma-separated cluster `SIZES`")
+	only := flags.String("only", "", "run only the measurements whose \"scenario/contender\" name matches `REGEXP`, such as ^start/")
+	rounds := flags.Int("rounds", 0, "run each scenario `N` times per contender (default 3, or 1 with -quick)")
+	limit := flags.Duration("limit", 0, "limit each measurement and the idle period to `D` (default 10m for startup, 90s for idling, 2m for the rest)")
+	brief := flags.Bool("quick", false, "use short waits, as a smoke test")
 	if err := flags.Parse(args); err != nil {
 		return err
 	}
 	if flags.NArg() > 0 || *rounds < 0 {
-		return fmt.Errorf("%q: want -rounds of 1 or more, and nothing but flags", args)
+		return fmt.Errorf("invalid arguments %q: want -rounds of 1 or more, and no positional arguments", args)
 	}
 	s := thorough
 	if *brief {
@@ -78,7 +77,7 @@ func parseSizes(list string) ([]int, error) {
 	for field := range strings.SplitSeq(list, ",") {
 		size, err := strconv.Atoi(strings.TrimSpace(field))
 		if err != nil || size < minNodes || size > 1000 {
-			return nil, fmt.Errorf("-nodes: %q is no size from %d to 1000", field, minNodes)
+			return nil, fmt.Errorf("-nodes: invalid size %q: must be between %d and 1000", field, minNodes)
 		}
 		sizes = append(sizes, size)
 	}
@@ -88,9 +87,9 @@ func parseSizes(list string) ([]int, error) {
 // report runs the scenarios and prints the tables.
 func report(ctx context.Context, s settings, sizes []int, chosen []choice, out, progress io.Writer) error {
 	_, err := fmt.Fprintf(out, `%s; all nodes in one process. Rounds: %d; medians.
-Bytes are those that a node sends, without what TCP, UDP and IP add.
-Ideal: each catalog (%d functions, %s) once to each other node.
-Idle: %v. The partition lasts %v, the load of all cores %v.
+Traffic is bytes sent, excluding TCP, UDP and IP headers.
+Ideal traffic sends each catalog (%d functions, %s) once to every other node.
+The idle period lasts %v, the partition %v and the CPU load %v.
 
 `, machine(time.Now()), s.rounds, offersPerNode, data(float64(len(text(catalogOf(0))))), s.idle, s.split, s.load)
 	if err != nil {

@@ -68,7 +68,7 @@ func TestRunRefuses(t *testing.T) {
 		{"-nodes=10,5", `"5"`},
 		{"-nodes=many", `"many"`},
 		{"-rounds=-1", "-rounds of 1 or more"},
-		{"stray", "nothing but flags"},
+		{"stray", "no positional arguments"},
 	} {
 		var out strings.Builder
 		err := run(t.Context(), []string{row.arg}, &out, io.Discard)

@@ -10,13 +10,13 @@ import (
 )
 
 var (
-	startRow     = &row{"all members and catalogs, after the last start", seconds}
-	trafficRow   = &row{"start-up traffic ÷ ideal", significant}
-	idleRow      = &row{"idle: traffic per node", rate}
-	cpuRow       = &row{"idle: of a core, per node", percent}
+	startRow     = &row{"convergence after the last node starts", seconds}
+	trafficRow   = &row{"startup traffic ÷ ideal", significant}
+	idleRow      = &row{"idle traffic per node", rate}
+	cpuRow       = &row{"idle CPU per node, share of a core", percent}
 	goroutineRow = &row{"goroutines per node", tenths}
 	heapRow      = &row{"heap per node, with all catalogs", data}
-	functionRow  = &row{"a new function known everywhere", seconds}
+	functionRow  = &row{"new function seen by all", seconds}
 )
 
 // startScenario starts a cluster, leaves it alone, and then changes its
@@ -85,9 +85,9 @@ func functions(ctx context.Context, t *trial) error {
 }
 
 var (
-	leaveRow  = &row{"a graceful leave known everywhere", seconds}
-	killRow   = &row{"a killed process known everywhere", seconds}
-	freezeRow = &row{"a frozen host known everywhere", seconds}
+	leaveRow  = &row{"graceful leave seen by all", seconds}
+	killRow   = &row{"killed process detected by all", seconds}
+	freezeRow = &row{"frozen host detected by all", seconds}
 )
 
 var leaveScenario = scenario{"leave", []*row{leaveRow}, func(ctx context.Context, t *trial) error {
@@ -137,8 +137,8 @@ func departures(ctx context.Context, t *trial, r *row, depart func(node int) err
 }
 
 var (
-	healRow    = &row{"a healed 50/50 partition: all members", seconds}
-	healAllRow = &row{"… and the functions added in both parts", seconds}
+	healRow    = &row{"50/50 partition heals: members", seconds}
+	healAllRow = &row{"50/50 partition heals: new functions", seconds}
 )
 
 // partitionScenario splits a cluster for longer than the nodes need to take the
@@ -170,7 +170,7 @@ var partitionScenario = scenario{"partition", []*row{healRow, healAllRow}, func(
 	return t.await(ctx, healAllRow, begin, t.expectCatalogs(changed...), t.healLimit)
 }}
 
-var loadRow = &row{"false deaths with loaded cores", count}
+var loadRow = &row{"false deaths under CPU load", count}
 
 // loadScenario keeps all cores busy with other work, and records how often a
 // node took another one for dead.
