@@ -11,14 +11,13 @@ import (
 	"github.com/mpreg/mpreg/internal/testkit"
 )
 
-// TestOrigin: the setting that the README shows lets the page in that it speaks of, and
-// without the setting the page stays out.
+// TestOrigin checks that the page in the clients guide can connect with the setting shown, and not without.
 func TestOrigin(t *testing.T) {
-	section := read(t, "README.md").section(t, "From a browser")
-	page := regexp.MustCompile("delivers[ \n]your[ \n]page[ \n]at[ \n]`(.*?)`").FindStringSubmatch(section.text)
-	setting := regexp.MustCompile(`^MPREG_ALLOWED_ORIGINS=(\S+) mpreg serve `).FindStringSubmatch(section.block(t, "sh"))
+	section := read(t, "docs/guides/clients.md").section(t, "Browsers")
+	page := regexp.MustCompile("server\\sis\\sat\\s`(.*?)`").FindStringSubmatch(section.text)
+	setting := regexp.MustCompile(`^MPREG_ALLOWED_ORIGINS=(\S+) mpreg serve$`).FindStringSubmatch(section.block(t, "sh"))
 	if page == nil || setting == nil {
-		t.Fatal("the README names no page, or no setting for it")
+		t.Fatal("the guide names no origin, or no setting for it")
 	}
 	for _, origins := range [][]string{nil, {setting[1]}} {
 		s := testkit.Serve(t, mpreg.Config{AllowedOrigins: origins})

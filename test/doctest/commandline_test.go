@@ -1,140 +1,65 @@
 package doctest_test
 
 import (
-	"bufio"
-	"bytes"
-	"encoding/json"
 	"os"
-	"os/exec"
 	"path/filepath"
-	"regexp"
-	"slices"
 	"strings"
-	"syscall"
 	"testing"
 
+	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/internal/testkit"
 )
 
-// TestCommandLine runs the command lines that the README shows.
-func TestCommandLine(t *testing.T) {
-	block := read(t, "README.md").section(t, "From the command line").block(t, "sh")
-	start, calls, ok := strings.Cut(block, "\n\n")
-	if !ok || !strings.HasPrefix(start, "mpreg serve --port 6747 ") {
-		t.Fatalf("does not begin with a node:\n%s", block)
-	}
-	t.Setenv("MPREG_URL", node(t, install(t), "serve", "--port", "0"))
-
-	command := regexp.MustCompile(`(?ms)^(\w.*?)    # (.*?)$`)
-	found := command.FindAllStringSubmatch(calls, -1)
-	if len(found) == 0 {
-		t.Fatalf("no commands with their results:\n%s", calls)
-	}
-	for _, match := range found {
-		if got := run(t, "sh", "-c", match[1]); compact(t, got) != compact(t, match[2]) {
-			t.Errorf("%s\nprints %s, the README says %s", match[1], got, match[2])
-		}
-	}
-}
-
-// TestCurl runs the calls by curl that the README shows.
-func TestCurl(t *testing.T) {
-	if _, err := exec.LookPath("curl"); err != nil {
-		t.Skip("there is no curl")
-	}
-	start, calls, _ := strings.Cut(read(t, "README.md").section(t, "With curl").block(t, "sh"), "\n\n")
-	program := filepath.Join(t.TempDir(), "program")
-	run(t, "go", "build", "-buildvcs=false", "-o", program, filepath.Join(root, strings.Fields(start)[2]))
+// TestFirstCluster follows the tutorial for a cluster of three.
+func TestFirstCluster(t *testing.T) {
+	program := build(t, "./examples/curl")
+	install(t)
+	d := onFreePorts(t, read(t, "docs/getting-started/cluster.md"), "ws")
 	t.Chdir(t.TempDir())
-	port := testkit.FreePort(t)
-	url := "127.0.0.1:" + port
-	t.Setenv("MPREG_PORT", port)
-	cmd := exec.Command(program)
-	testkit.Must(t, cmd.Start())
-	t.Cleanup(func() {
-		_ = cmd.Process.Signal(os.Interrupt)
-		if err := cmd.Wait(); err != nil {
-			t.Errorf("%v: %v", cmd, err)
-		}
-	})
-	testkit.Eventually(t, "a node", func() bool { return exec.Command("curl", "-sf", url+"/readyz").Run() == nil })
-	for _, match := range regexp.MustCompile(`(?ms)^(\w.*?)    # (.*?)$`).FindAllStringSubmatch(calls, -1) {
-		command := strings.ReplaceAll(strings.Replace(match[1], "curl ", "curl -s ", 1), "localhost:6747", url)
-		if got := strings.Join(strings.Fields(run(t, "sh", "-c", command)), " "); got != match[2] {
-			t.Errorf("%s\nprints %s, the README says %s", match[1], got, match[2])
-		}
-	}
+	start := d.section(t, "Start three nodes")
+	stops := terminals(t, strings.ReplaceAll(start.block(t, "sh"), "go run ./examples/curl", program), os.Interrupt)
+	awaitCommand(t, "mpreg call add 1 2 --node b && mpreg call add 1 2 --node c")
+	session(t, start)
+	session(t, d.section(t, "Call through any node"))
+	stops[1]()
+	session(t, d.section(t, "Stop a node"))
 }
 
-// TestSafeOnNetwork runs the commands that make a cluster safe, as the README shows them.
-func TestSafeOnNetwork(t *testing.T) {
-	parts := strings.Split(read(t, "README.md").section(t, "Safe on a network").block(t, "sh"), "\n\n")
-	if len(parts) != 3 {
-		t.Fatalf("want settings, nodes and calls, got %q", parts)
-	}
-	mpreg := install(t)
-	t.Chdir(t.TempDir())
-	run(t, "sh", "-c", parts[0])
-	first := ""
-	for line := range strings.Lines(parts[1]) {
-		args := strings.Fields(strings.ReplaceAll(line, "wss://localhost:6747", first))
-		if i := slices.Index(args, "#"); i > 0 {
-			args = args[:i]
-		}
-		args[slices.Index(args, "--port")+1] = "0"
-		if url := node(t, mpreg, args[1:]...); first == "" {
-			first = url
-		}
-	}
-	t.Setenv("MPREG_URL", first)
-	testkit.Eventually(t, "three nodes", func() bool { return strings.Count(run(t, "mpreg", "peers"), "wss://") == 3 })
-	for line := range strings.Lines(parts[2]) {
-		command, want, _ := strings.Cut(line, "#")
-		out, _ := exec.CommandContext(t.Context(), "sh", "-c", command).CombinedOutput() // two of them are refused
-		if !strings.Contains(string(out), strings.TrimSpace(want)) {
-			t.Errorf("%s\nprints %s, the README says %s", command, out, want)
-		}
-	}
-}
+// TestSecuredCluster follows the tutorial for a cluster with TLS and a token.
+func TestSecuredCluster(t *testing.T) {
+	install(t)
+	original := read(t, "docs/getting-started/security.md")
+	d := onFreePorts(t, original, "wss")
+	home := t.TempDir()
+	t.Setenv("HOME", home)
+	create := original.section(t, "Create a certificate and a token") // mpreg cert prints the default port
+	run(t, "sh", "-ec", create.block(t, "sh"))
+	t.Chdir(filepath.Join(home, "mpreg-secure"))
+	session(t, create)
+	terminals(t, d.section(t, "Start the nodes").block(t, "sh"), os.Interrupt)
+	awaitCommand(t, "mpreg call echo 1 --node b && mpreg call echo 1 --node c")
+	session(t, d.section(t, "Call from the shell"))
 
-// install builds the command line, and returns its path, in a directory of the variable PATH.
-func install(t *testing.T) string {
-	t.Helper()
-	bin := t.TempDir()
-	build := exec.CommandContext(t.Context(), "go", "build", "-race=false", "-buildvcs=false", "-o", bin, "./cmd/mpreg")
-	build.Dir = root
-	if out, err := build.CombinedOutput(); err != nil {
-		t.Fatalf("%v: %s", err, out)
-	}
-	t.Setenv("PATH", bin+string(os.PathListSeparator)+os.Getenv("PATH"))
-	return filepath.Join(bin, "mpreg")
-}
-
-// node starts a node, and returns its URL.
-func node(t *testing.T, name string, args ...string) string {
-	t.Helper()
-	cmd := exec.Command(name, args...)
-	out, err := cmd.StdoutPipe()
+	client, err := secureClient(os.Getenv("MPREG_URL"))
 	testkit.Must(t, err)
-	testkit.Must(t, cmd.Start())
-	t.Cleanup(func() {
-		_ = cmd.Process.Signal(syscall.SIGTERM)
-		if err := cmd.Wait(); err != nil {
-			t.Errorf("%v: %v", cmd, err)
-		}
-	})
-	lines := bufio.NewScanner(out)
-	if !lines.Scan() || !strings.HasPrefix(lines.Text(), "ws") {
-		t.Fatalf("the first line of its output is %q, want its URL", lines.Text())
+	defer client.Close()
+	if got, err := mpreg.Call[string](t.Context(), client, "echo", "hi"); got != "hi" || err != nil {
+		t.Errorf("echo from Go = %q, %v", got, err)
 	}
-	return lines.Text()
+
+	// The other machine's node loads its files and settings, but is not started: its hosts do not exist.
+	machines := d.section(t, "Add other machines")
+	run(t, "sh", "-ec", machines.block(t, "sh"))
+	run(t, "sh", "-ec", "mkdir db1; cp db1.example.com.pem db1.example.com-key.pem ca.pem cluster.token db1")
+	t.Chdir("db1")
+	testkit.Must(t, os.WriteFile(".env", []byte(machines.block(t, "ini")), 0o600))
+	cfg, err := mpreg.ConfigFromEnv()
+	testkit.Must(t, err)
+	_, err = mpreg.NewServer(cfg)
+	testkit.Must(t, err)
 }
 
-func compact(t *testing.T, text string) string {
-	t.Helper()
-	var b bytes.Buffer
-	if err := json.Compact(&b, []byte(text)); err != nil {
-		t.Fatalf("%v: %q", err, text)
-	}
-	return b.String()
+// TestCurl runs the calls in the HTTP guide.
+func TestCurl(t *testing.T) {
+	session(t, startCurlExample(t, read(t, "docs/guides/http.md")))
 }

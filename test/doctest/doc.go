@@ -1,9 +1,9 @@
-// Package doctest checks README.md, CONTRIBUTING.md and docs. It has only
-// tests. They compile and run the code that the documents show, in Go, Python,
-// JavaScript and the shell. They also check that links lead somewhere, and that
-// names, variables and options exist.
+// Package doctest tests the manual. It compiles and runs the Go, Python, JavaScript and shell code that
+// the Markdown files show, and checks that their links, names, variables and options exist.
 //
-// Without a Python that has websockets, or a Node that has a WebSocket, the
-// code in that language is skipped. With MPREG_TEST_PYTHON=require and
-// MPREG_TEST_NODE=require in the environment the tests fail instead.
+// In a "console" block, a line that starts with "$ " is a command, "> " continues it, and the following
+// lines are its output, in which "..." matches any text.
+//
+// Python code is skipped if no Python has the websockets package, and JavaScript code if Node.js has no
+// WebSocket. With MPREG_TEST_PYTHON=require and MPREG_TEST_NODE=require, those tests fail instead.
 package doctest

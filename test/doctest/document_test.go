@@ -18,8 +18,7 @@ type document struct {
 	text string
 }
 
-// documents returns all documents but those of bench, which is a module of its
-// own.
+// documents returns the pages of the manual, whose code and names are checked.
 func documents(t *testing.T) []document {
 	t.Helper()
 	names := []string{"README.md", "CONTRIBUTING.md", "SECURITY.md", "clients/README.md", "examples/service/README.md"}
@@ -33,6 +32,27 @@ func documents(t *testing.T) []document {
 	list := make([]document, len(names))
 	for i, name := range names {
 		list[i] = read(t, name)
+	}
+	return list
+}
+
+// markdownFiles returns every Markdown file in the repository, including those of nested modules.
+func markdownFiles(t *testing.T) []document {
+	t.Helper()
+	var list []document
+	err := fs.WalkDir(os.DirFS(root), ".", func(name string, entry fs.DirEntry, err error) error {
+		switch {
+		case err != nil:
+			return err
+		case entry.IsDir() && (entry.Name() == ".git" || entry.Name() == "node_modules"):
+			return fs.SkipDir
+		case !entry.IsDir() && strings.HasSuffix(name, ".md"):
+			list = append(list, read(t, name))
+		}
+		return nil
+	})
+	if err != nil || len(list) == 0 {
+		t.Fatalf("found %d Markdown files: %v", len(list), err)
 	}
 	return list
 }

@@ -2,12 +2,10 @@ package doctest_test
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"iter"
 	"log/slog"
-	"math"
-	"strings"
+	"os/exec"
+	"slices"
 
 	"github.com/mpreg/mpreg"
 )
@@ -21,14 +19,22 @@ var quiet = mpreg.WithLogger(slog.New(slog.DiscardHandler))
 func serve(cfg mpreg.Config, opts ...mpreg.ServerOption) (*mpreg.Server, *mpreg.Client, func()) {
 	server, err := mpreg.NewServer(cfg, append(opts, quiet)...)
 	check(err)
-	ctx, stop := context.WithCancel(ctx)
-	served := make(chan error, 1)
-	go func() { served <- server.Serve(ctx) }()
-	check(server.Ready(ctx))
+	stop := background(server)
 	client := mpreg.NewClient(server.URL(), quiet)
 	return server, client, func() {
 		_ = client.Close()
 		stop()
+	}
+}
+
+// background runs server until the returned function is called.
+func background(server *mpreg.Server) (stop func()) {
+	ctx, cancel := context.WithCancel(ctx)
+	served := make(chan error, 1)
+	go func() { served <- server.Serve(ctx) }()
+	check(server.Ready(ctx))
+	return func() {
+		cancel()
 		check(<-served)
 	}
 }
@@ -39,117 +45,59 @@ func check(err error) {
 	}
 }
 
-func Example_keywords() {
-	server, client, stop := serve(mpreg.Config{})
-	defer stop()
-
-	type Options struct {
-		Rate  float64 `json:"rate" validate:"required,gt=0,lte=1"`
-		Years int     `json:"years"` // 0 if the caller leaves it out
-	}
-	err := server.Register("grow", func(capital float64, o Options) float64 {
-		return capital * math.Pow(1+o.Rate, float64(o.Years))
-	})
-
-	check(err)
-	{
-		v, err := client.Call(ctx, "grow", 100, mpreg.Kwargs{"rate": 0.5, "years": 2}) // 225.0
-		fmt.Println(v, err)
-	}
-	_, err = client.Call(ctx, "grow", 100, mpreg.Kwargs{"years": 2})
-	fmt.Println(errors.Is(err, mpreg.InvalidArgument))
-	// Output:
-	// 225.0 <nil>
-	// true
-}
-
-func describe(client *mpreg.Client, raw []byte) (string, error) {
+func searchRegions(client *mpreg.Client, query string) ([]string, error) {
 	r := mpreg.NewRequest()
-	img := r.Add("decode", raw)
-	cls := r.Add("classify", img)                     // a command as an argument is its result
-	out := r.Add("describe", cls.Field("label"), img) // or a part of it, anywhere in an argument
+	eu := r.Add("search", query).At("region=eu")
+	us := r.Add("search", query).At("region=us")
+	top := r.Add("rank", eu, us)
 	resp, err := client.Do(ctx, r)
 	if err != nil {
-		return "", err
+		return nil, err
 	}
-	return mpreg.Get[string](resp, out)
+	return mpreg.Get[[]string](resp, top)
 }
 
-func Example_graph() {
+func Example_readmeGraph() {
 	server, client, stop := serve(mpreg.Config{})
 	defer stop()
-	check(server.Register("decode", func(raw []byte) string { return string(raw) }))
-	check(server.Register("classify", func(img string) map[string]any {
-		return map[string]any{"label": strings.TrimRight(img, "0123456789"), "certainty": 0.9}
-	}))
-	check(server.Register("describe", func(label, img string) string { return img + " is a " + label }))
-
-	fmt.Println(describe(client, []byte("cat7")))
-
-	r := mpreg.NewRequest()
-	r.Add("classify", r.Add("decode", []byte("dog3")))
-	{
-		watching := client.With(mpreg.OnEvent(func(e mpreg.Event) {
-			fmt.Println(e.Kind, e.Command, e.Bytes)
-		}))
-		resp, err := watching.Do(ctx, r)
-		fmt.Println(resp.Results, err)
+	for _, region := range []string{"eu", "us"} {
+		check(server.Register("search", func(query string) []string { return []string{region + "/" + query} }, "region="+region))
 	}
-	// Output:
-	// cat7 is a cat <nil>
-	// started decode 0
-	// finished decode 6
-	// started classify 0
-	// finished classify 31
-	// map[classify:{"certainty":0.9,"label":"dog"}] <nil>
+	check(server.Register("rank", func(a, b []string) []string { return slices.Concat(a, b) }))
+
+	fmt.Println(searchRegions(client, "ink"))
+	// Output: [eu/ink us/ink] <nil>
 }
 
-func Example_stream() {
-	server, client, stop := serve(mpreg.Config{})
+func Example_startJoin() {
+	seed, client, stop := serve(mpreg.Config{Name: "a"})
 	defer stop()
+	seedURL := seed.URL()
 
-	err := server.Register("count", func(n int) iter.Seq2[int, error] {
-		return func(yield func(int, error) bool) {
-			for i := range n {
-				if !yield(i, nil) { // waits for a slow caller; false: the caller wants no more
-					return
-				}
-			}
-		}
-	})
+	server, err := mpreg.NewServer(mpreg.Config{Name: "d", Peers: []string{seedURL}})
 
 	check(err)
-	for i, err := range mpreg.Stream[int](ctx, client, "count", 3) {
-		fmt.Println(i, err) // an error ends the stream
-	}
-	// Output:
-	// 0 <nil>
-	// 1 <nil>
-	// 2 <nil>
+	check(server.Register("whoami", server.Name))
+	defer background(server)()
+	fmt.Println(mpreg.Call[string](ctx, client.With(mpreg.WaitForRoute(), mpreg.Timeout(patience)), "whoami"))
+	// Output: d <nil>
 }
 
-func Example_locs() {
-	server, client, stop := serve(mpreg.Config{})
-	defer stop()
-	small := func(x int) string { return fmt.Sprint("small ", x) }
-	large := func(x int) string { return fmt.Sprint("large ", x) }
-	x := 1
-
-	err := errors.Join(
-		server.Register("predict", small, "model-a"),
-		server.Register("predict", large, "model-b", "gpu"),
-	)
-
-	check(err)
-	{
-		y, err := client.With(mpreg.At("gpu")).Call(ctx, "predict", x) // by large: it has all locs
-		fmt.Println(y, err)
+// secureClient is called by TestSecuredCluster.
+func secureClient(url string) (*mpreg.Client, error) {
+	ca, err := mpreg.TLSFromFiles(mpreg.TLSFiles{CA: "ca.pem"})
+	if err != nil {
+		return nil, err
 	}
-	r := mpreg.NewRequest()
-	r.Add("predict", x).At("model-a")
-	resp, err := client.Do(ctx, r)
-	fmt.Println(resp.Results, err)
-	// Output:
-	// "large 1" <nil>
-	// map[predict:"small 1"] <nil>
+	token, err := mpreg.TokenFromFile("cluster.token")
+	if err != nil {
+		return nil, err
+	}
+	return mpreg.NewClient(url, ca, token), nil
+}
+
+// superviseWorkers is called by TestSupervisedWorker.
+func superviseWorkers(server *mpreg.Server) error {
+	err := server.Supervise(2, func() *exec.Cmd { return exec.Command("python3", "worker.py") }, "zone=a")
+	return err
 }

@@ -3,16 +3,13 @@ package doctest_test
 import (
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
-
-	"github.com/mpreg/mpreg"
-	"github.com/mpreg/mpreg/internal/testkit"
 )
 
-// TestGo: the Go code in the documents is also in examples, which are compiled and run: of this
-// package, of the root package, of those beside it, or of test/integrations. Only white space may
-// differ, so that documents can lay code out for their readers.
+// TestGo checks that each Go block in the documents also occurs in an example that is compiled and run:
+// in this package, the root package, its sibling packages or test/integrations. Only white space may differ.
 func TestGo(t *testing.T) {
 	var files []string
 	for _, pattern := range []string{"example_*_test.go", root + "/example_*_test.go", root + "/*/example_test.go", "../integrations/example_test.go"} {
@@ -32,8 +29,8 @@ func TestGo(t *testing.T) {
 	}
 	for _, d := range documents(t) {
 		for _, block := range d.blocks("go") {
-			if strings.HasPrefix(block, "package main\n") {
-				continue // TestFirstProgram runs it
+			if slices.Contains(programPages, d.name) && programHeader.MatchString(block) {
+				continue // TestQuickStart runs it
 			}
 			if !strings.Contains(strings.Join(examples, ""), bare(block)) {
 				t.Errorf("%s shows code that no example runs:\n%s", d.name, block)
@@ -53,13 +50,11 @@ func bare(text string) string {
 	return b.String()
 }
 
-// TestError: an error message is the same as the README shows.
+// TestError checks that the output in the errors guide is the verified output of its example.
 func TestError(t *testing.T) {
-	server := testkit.Serve(t, mpreg.Config{Name: "a"})
-	testkit.Must(t, server.Register("predict", func() {}, "model-a"))
-	_, err := testkit.Connect(t, server.URL()).With(mpreg.At("tpu")).Call(t.Context(), "predict")
-	want := read(t, "README.md").section(t, "Errors").block(t, "")
-	if got := testkit.AsError(t, err).Error(); got != strings.Join(strings.Fields(want), " ") {
-		t.Errorf("the error is %q, the README has %q", got, want)
+	output := read(t, "docs/guides/errors.md").section(t, "Returning errors").block(t, "text")
+	want := "// Output:\n// " + strings.ReplaceAll(output, "\n", "\n// ") + "\n}"
+	if !strings.Contains(bare(read(t, "test/doctest/example_error_test.go").text), bare(want)) {
+		t.Errorf("no example prints:\n%s", output)
 	}
 }

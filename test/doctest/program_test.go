@@ -2,7 +2,6 @@ package doctest_test
 
 import (
 	"os"
-	"os/exec"
 	"path/filepath"
 	"regexp"
 	"strings"
@@ -11,41 +10,57 @@ import (
 	"github.com/mpreg/mpreg/internal/testkit"
 )
 
-// TestFirstProgram follows the README's instructions for newcomers: it makes a
-// module that uses a clone, and runs the first program in it.
-func TestFirstProgram(t *testing.T) {
-	section := read(t, "README.md").section(t, "A first program")
-	program := section.blocks("go")[0]
-	prints := regexp.MustCompile("`go mod tidy && go run \\.` prints `(.*?)` and `(.*?)`").FindStringSubmatch(section.text)
-	if prints == nil {
-		t.Fatal("the README does not say what it prints")
-	}
-	_, setup, _ := strings.Cut(section.block(t, ""), "mkdir hello && cd hello && ")
+// programPages show complete programs, in the order in which a reader follows them.
+var programPages = []string{"README.md", "docs/getting-started/one-node.md"}
 
-	clone, err := filepath.Abs(root)
-	testkit.Must(t, err)
-	parent := t.TempDir()
-	testkit.Must(t, os.Symlink(clone, filepath.Join(parent, "mpreg")))
-	dir := filepath.Join(parent, "hello")
-	testkit.Must(t, os.Mkdir(dir, 0o700))
-	sums, err := os.ReadFile(filepath.Join(root, "go.sum"))
-	testkit.Must(t, err)
-	testkit.Must(t, os.WriteFile(filepath.Join(dir, "go.sum"), sums, 0o600)) // so that the network is not needed
-	testkit.Must(t, os.WriteFile(filepath.Join(dir, "main.go"), []byte(program), 0o600))
-	shell := func(script string) string {
-		cmd := exec.CommandContext(t.Context(), "sh", "-ec", script)
-		cmd.Dir = dir
-		cmd.Stderr = os.Stderr
-		out, err := cmd.Output()
-		if err != nil {
-			t.Fatalf("%s: %v", script, err)
+// programHeader matches the start of a complete program, whose first line names its file.
+var programHeader = regexp.MustCompile(`^// (\w+/main\.go)\npackage main\n`)
+
+// TestQuickStart follows the README and then the first tutorial: it creates a module next to a clone, runs
+// the server, and calls it with the client program and from the shell.
+func TestQuickStart(t *testing.T) {
+	var both document // so that the pages get the same ports
+	for _, name := range programPages {
+		both = document{both.name + " " + name, both.text + read(t, name).text}
+	}
+	sums := read(t, "go.sum").text
+	install(t)
+	parent := besideClone(t)
+	both = onFreePorts(t, both, "ws")
+	quickStart := both.section(t, "Quick start")
+	steps := quickStart.blocks("sh")
+	if len(steps) != 2 || steps[1] != "go mod tidy\ngo run ./server" {
+		t.Fatalf("want one block that creates the module and one that starts the server, got %q", steps)
+	}
+
+	// The clone is a symbolic link, so its ".." is not parent. A sibling directory stands in for it.
+	t.Chdir(parent)
+	run(t, "sh", "-ec", "mkdir sibling; cd sibling; "+steps[0])
+	t.Chdir("hello")
+	// go mod tidy would download the test dependencies of imported packages. This works offline.
+	testkit.Must(t, os.WriteFile("go.sum", []byte(sums), 0o600))
+	t.Setenv("GOFLAGS", os.Getenv("GOFLAGS")+" -mod=mod")
+	for _, block := range both.blocks("go") {
+		if match := programHeader.FindStringSubmatch(block); match != nil {
+			testkit.Must(t, os.MkdirAll(filepath.Dir(match[1]), 0o700))
+			testkit.Must(t, os.WriteFile(match[1], []byte(block), 0o600))
 		}
-		return string(out)
 	}
-	shell(setup)
-	// go mod tidy would also need the modules for the tests of imported
-	// packages.
-	if got, want := shell("go run -mod=mod ."), prints[1]+"\n"+prints[2]+"\n"; got != want {
-		t.Errorf("it prints %q, the README says %q", got, want)
+	run(t, "go", "build", "-o", "bin/", "./...")
+	start := func(line string) (stop func()) { // go run does not forward signals
+		return terminal(t, strings.Replace(line, "go run ./", "bin/", 1), os.Interrupt)
 	}
+
+	fromShell := both.section(t, "Call the node from the shell")
+	stop := start(fromShell.block(t, "sh"))
+	awaitNode(t, os.Getenv("MPREG_URL"))
+	session(t, quickStart)
+	session(t, fromShell)
+	stop()
+
+	configured := both.section(t, "Configure the node")
+	start(configured.block(t, "sh"))
+	awaitNode(t, regexp.MustCompile(`ws://\S+`).FindString(configured.block(t, "console")))
+	session(t, configured)
+	session(t, both.section(t, "Run a node inside your program"))
 }

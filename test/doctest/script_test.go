@@ -1,7 +1,6 @@
 package doctest_test
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"os"
@@ -36,70 +35,96 @@ var websockets = [][]string{{"/usr/bin/python3", "-c", "import websockets"}, {"p
 // result finds the output of a program in the comment after the statement.
 var result = regexp.MustCompile(`(?m)    (?:#|//) (.*)$`)
 
-// TestPython runs the Python clients that the README shows: one with the client of this repository, and
-// one without.
+// TestPython runs the Python programs of the clients guide.
 func TestPython(t *testing.T) {
-	python := interpreter(t, "PYTHON", websockets...)
+	python := pythonWithClient(t)
+	guide := startCurlExample(t, read(t, "docs/guides/clients.md"))
+	for _, heading := range []string{"Python", "Raw websockets"} {
+		wantOutput(t, guide.section(t, heading).block(t, "python"), python)
+	}
+}
+
+// TestJavaScript runs the JavaScript programs of the clients guide, including the browser's, in Node.js.
+func TestJavaScript(t *testing.T) {
+	nodejs, resolve := nodeWithClient(t)
+	guide := startCurlExample(t, read(t, "docs/guides/clients.md"))
+	for _, heading := range []string{"JavaScript", "Browsers"} {
+		wantOutput(t, resolve(guide.section(t, heading).block(t, "js")), nodejs)
+	}
+}
+
+// TestGuideWorkers runs the workers of the workers guide and calls them as it shows.
+func TestGuideWorkers(t *testing.T) {
+	guide := read(t, "docs/guides/workers.md")
+	install(t)
+	try := func(t *testing.T, section document, command []string) {
+		server := testkit.Serve(t, mpreg.Config{})
+		t.Setenv("MPREG_URL", server.URL())
+		worker := exec.CommandContext(t.Context(), command[0], command[1:]...)
+		worker.Stderr = t.Output()
+		testkit.Must(t, worker.Start())
+		t.Cleanup(func() { _ = worker.Wait() }) // the test's context kills it
+		testkit.Eventually(t, "the worker's registration", func() bool { return server.Status().Functions > 0 })
+		session(t, section)
+	}
+	t.Run("Python", func(t *testing.T) {
+		section := guide.section(t, "Python")
+		try(t, section, append(pythonWithClient(t), section.block(t, "python")))
+	})
+	t.Run("JavaScript", func(t *testing.T) {
+		section := guide.section(t, "JavaScript")
+		nodejs, resolve := nodeWithClient(t)
+		try(t, section, append(nodejs, resolve(section.block(t, "js"))))
+	})
+}
+
+// TestSupervisedWorker has a node supervise the Python worker of the workers guide.
+func TestSupervisedWorker(t *testing.T) {
+	python, err := exec.LookPath(pythonWithClient(t)[0])
+	testkit.Must(t, err)
+	t.Setenv("PATH", filepath.Dir(python)+string(os.PathListSeparator)+os.Getenv("PATH"))
+	script := read(t, "docs/guides/workers.md").section(t, "Python").block(t, "python")
+	t.Chdir(t.TempDir())
+	testkit.Must(t, os.WriteFile("worker.py", []byte(script), 0o600))
+	server := testkit.NewServer(t, mpreg.Config{})
+	testkit.Must(t, superviseWorkers(server))
+	testkit.Run(t, server)
+
+	client := server.Client().With(mpreg.At("gpu", "zone=a"), mpreg.WaitForRoute(), mpreg.Timeout(patience))
+	got, err := mpreg.Call[[]int](t.Context(), client, "predict", [][]int{{1, 2}})
+	if err != nil || !slices.Equal(got, []int{3}) {
+		t.Errorf("predict = %v, %v, want [3]", got, err)
+	}
+}
+
+// pythonWithClient returns a command that runs a Python script, which may import mpreg.
+func pythonWithClient(t *testing.T) []string {
+	t.Helper()
 	clients, err := filepath.Abs(filepath.Join(root, "clients", "python"))
 	testkit.Must(t, err)
 	t.Setenv("PYTHONPATH", clients)
 	t.Setenv("PYTHONDONTWRITEBYTECODE", "1")
-	scripts := read(t, "README.md").section(t, "From Python").blocks("python")
-	if len(scripts) != 2 {
-		t.Fatalf("the README has %d clients", len(scripts))
-	}
-	for _, script := range scripts {
-		wantOutput(t, script, python)
-	}
+	return interpreter(t, "PYTHON", websockets...)
 }
 
-// TestWorker runs the worker that docs/protocol/json.md shows, and calls it.
-func TestWorker(t *testing.T) {
-	python := interpreter(t, "PYTHON", websockets...)
-	server := testkit.Serve(t, mpreg.Config{})
-	script := read(t, "docs/protocol/json.md").section(t, "A worker in Python").block(t, "python")
-	if !strings.Contains(script, readmeURL) {
-		t.Fatalf("does not connect to %s:\n%s", readmeURL, script)
-	}
-	script = strings.ReplaceAll(script, readmeURL, server.URL())
-	worker := exec.CommandContext(t.Context(), python[0], append(python[1:], script)...)
-	var stderr bytes.Buffer
-	worker.Stderr = &stderr
-	testkit.Must(t, worker.Start())
-	defer func() {
-		_ = worker.Process.Kill()
-		_ = worker.Wait()
-		if t.Failed() {
-			t.Logf("the worker wrote: %s", &stderr)
-		}
-	}()
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
-	defer cancel()
-	call := server.Client().With(mpreg.At("python"), mpreg.WaitForRoute())
-	got, err := mpreg.Call[string](ctx, call, "shout", "hi")
-	if err != nil || got != "HI" {
-		t.Errorf(`shout("hi") is %q, %v`, got, err)
-	}
-	if _, err := call.Call(ctx, "shout", 1); !errors.Is(err, mpreg.Failed) {
-		t.Errorf("shout(1): %v, want failed", err)
-	}
-}
-
-// TestBrowser runs the browser code that the README shows, in Node.
-func TestBrowser(t *testing.T) {
+// nodeWithClient returns a command that runs a JavaScript module, and a function that points the imports of
+// a module at the client in this repository.
+func nodeWithClient(t *testing.T) (command []string, resolve func(script string) string) {
+	t.Helper()
 	client, err := filepath.Abs(filepath.Join(root, "clients", "js", "mpreg.mjs"))
 	testkit.Must(t, err)
 	socket, err := filepath.Abs(filepath.Join(root, "test", "clienttest", "testdata", "ws.mjs"))
 	testkit.Must(t, err)
-	node := interpreter(t, "NODE",
+	command = interpreter(t, "NODE",
 		[]string{"node", "--experimental-websocket", "--no-warnings", "--input-type=module", "-e", "WebSocket"},
 		[]string{"node", "--input-type=module", "-e", "import " + strconv.Quote(socket)})
-	script := read(t, "README.md").section(t, "From a browser").block(t, "js")
-	script = strings.Replace(script, `"./mpreg.mjs"    // in clients/js`, strconv.Quote(client), 1)
-	if len(node) == 3 {
-		script = "import " + strconv.Quote(socket) + "\n" + script
+	imports := strings.NewReplacer(`"./mpreg.mjs"`, strconv.Quote(client), `"mpreg"`, strconv.Quote(client))
+	return command, func(script string) string {
+		if len(command) == 3 {
+			script = "import " + strconv.Quote(socket) + "\n" + script
+		}
+		return imports.Replace(script)
 	}
-	wantOutput(t, script, node)
 }
 
 // interpreter returns the first of these commands that succeeds, without its
@@ -119,18 +144,19 @@ func interpreter(t *testing.T, language string, probes ...[]string) []string {
 	return nil
 }
 
-// wantOutput runs a script on a node, and compares what it prints with its comment.
+// wantOutput runs a script and compares what it prints with its trailing comments.
 func wantOutput(t *testing.T, script string, command []string) {
 	t.Helper()
-	server := testkit.Serve(t, mpreg.Config{})
-	match := result.FindStringSubmatch(script)
-	if match == nil || !strings.Contains(script, readmeURL) {
-		t.Fatalf("does not say what it prints, or does not connect to %s:\n%s", readmeURL, script)
+	var want strings.Builder
+	for _, match := range result.FindAllStringSubmatch(script, -1) {
+		want.WriteString(match[1])
 	}
-	script = strings.ReplaceAll(script, readmeURL, server.URL())
+	if want.Len() == 0 {
+		t.Fatalf("no comment says what the script prints:\n%s", script)
+	}
 	got := run(t, command[0], append(command[1:], script)...)
-	if diff := cmp.Diff(spaceless(match[1]), spaceless(got)); diff != "" {
-		t.Errorf("output (-comment +printed):\n%s", diff)
+	if diff := cmp.Diff(spaceless(want.String()), spaceless(got)); diff != "" {
+		t.Errorf("output (-comments +printed):\n%s", diff)
 	}
 }
 
