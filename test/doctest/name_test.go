@@ -18,8 +18,8 @@ import (
 	"github.com/mpreg/mpreg"
 )
 
-// exported returns the exported names of a package of the repository. For
-// functions it also has the declared result.
+// exported returns the top-level names of a package in the repository. A function
+// with one result maps to the name of that result's type.
 func exported(t *testing.T, directory string) map[string]string {
 	t.Helper()
 	names := map[string]string{}
@@ -109,8 +109,8 @@ func TestFiles(t *testing.T) {
 	}
 }
 
-// TestVariables: docs/reference/configuration.md has all variables with their fields, and
-// no document has any others.
+// TestVariables: docs/reference/configuration.md lists every variable with its field, and
+// no document mentions an unknown variable.
 func TestVariables(t *testing.T) {
 	want := map[string]string{}
 	for _, field := range reflect.VisibleFields(reflect.TypeFor[mpreg.Config]()) {
@@ -134,7 +134,7 @@ func TestVariables(t *testing.T) {
 	}
 }
 
-// TestOptions: docs/reference/configuration.md has all options.
+// TestOptions: docs/reference/configuration.md lists every option.
 func TestOptions(t *testing.T) {
 	text := read(t, "docs/reference/configuration.md").section(t, "Options").text
 	found := 0
