@@ -1,16 +1,16 @@
-# Three nodes on one machine, with Prometheus and Grafana. From this directory, after the image was built:
+# Three nodes on one machine, with Prometheus and Grafana. Build the image, then run in this directory:
 #
 #   docker compose up
 #   mpreg call --url ws://localhost:6747 echo hi
 #
-# Grafana is at http://localhost:3000. Nothing here asks for a token, so only this machine can reach the ports.
+# Grafana is at http://localhost:3000. There is no authentication, so the ports are bound to 127.0.0.1.
 name: mpreg
 
 x-node: &node
   image: mpreg
   restart: unless-stopped
-  stop_grace_period: 45s # longer than the node's drain
-  tmpfs: /tmp # large results that other commands need
+  stop_grace_period: 45s # longer than MPREG_DRAIN_TIMEOUT
+  tmpfs: /tmp # for large intermediate results
   command: [serve, --open-metrics, --log-format=json]
 
 services:

@@ -1,4 +1,4 @@
-# Three nodes in the namespace "default", with TLS and a token. Make the secrets first:
+# Three nodes in the namespace "default", with TLS and a token. Create the secrets first:
 #
 #   mpreg cert --dir tls mpreg.default.svc '*.mpreg.default.svc'
 #   kubectl create secret generic mpreg-tls --from-file=ca.crt=tls/ca.pem \
@@ -6,7 +6,7 @@
 #   mpreg token cluster.token && kubectl create secret generic mpreg-token --from-file=token=cluster.token
 #   kubectl apply -f kubernetes.yaml
 #
-# A secret that cert-manager keeps has the same three names. Programs in the cluster connect to
+# A secret managed by cert-manager has the same three keys. Clients in the cluster connect to
 # dns+wss://mpreg.default.svc:6747, with ca.crt and the token.
 apiVersion: v1
 kind: Service
@@ -14,8 +14,8 @@ metadata:
   name: mpreg
   labels: {app: mpreg}
 spec:
-  clusterIP: None # its name stands for the addresses of all nodes
-  publishNotReadyAddresses: true # a node is ready when it has found the others
+  clusterIP: None # headless: the name resolves to every node
+  publishNotReadyAddresses: true # nodes must find each other before they are ready
   selector: {app: mpreg}
   ports:
     - {name: mpreg, port: 6747}
@@ -35,8 +35,8 @@ spec:
     metadata:
       labels: {app: mpreg}
     spec:
-      enableServiceLinks: false # they would set MPREG_PORT to a URL
-      terminationGracePeriodSeconds: 45 # longer than the node's drain
+      enableServiceLinks: false # service links would set MPREG_PORT to a URL
+      terminationGracePeriodSeconds: 45 # longer than MPREG_DRAIN_TIMEOUT
       securityContext: {runAsNonRoot: true, runAsUser: 65534, fsGroup: 65534, seccompProfile: {type: RuntimeDefault}}
       containers:
         - name: node
@@ -52,7 +52,7 @@ spec:
             - {name: MPREG_TLS_KEY, value: /etc/mpreg/tls/tls.key}
             - {name: MPREG_TLS_CA, value: /etc/mpreg/tls/ca.crt}
             - {name: MPREG_TOKEN_FILE, value: /etc/mpreg/token/token}
-            - {name: MPREG_MAX_IN_FLIGHT_BYTES, value: 512MiB} # half of the memory that the node may use
+            - {name: MPREG_MAX_IN_FLIGHT_BYTES, value: 512MiB} # half of the memory limit
             - {name: GOMEMLIMIT, value: 900MiB}
           ports:
             - {name: mpreg, containerPort: 6747}
@@ -72,7 +72,7 @@ spec:
       volumes:
         - {name: tls, secret: {secretName: mpreg-tls}}
         - {name: token, secret: {secretName: mpreg-token}}
-        - {name: tmp, emptyDir: {}} # large results that other commands need
+        - {name: tmp, emptyDir: {}} # for large intermediate results
 ---
 apiVersion: policy/v1
 kind: PodDisruptionBudget

@@ -1,4 +1,4 @@
-# For compose.yaml. dashboards/prometheus.yml has the lines for nodes with a token or TLS.
+# Used by compose.yaml. See dashboards/prometheus.yml for scraping nodes with a token or TLS.
 global: {scrape_interval: 5s, evaluation_interval: 5s}
 rule_files: [alerts.yml]
 scrape_configs:

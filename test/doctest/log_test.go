@@ -15,7 +15,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-// TestLogKeys: docs/operations/monitoring.md lists the keys of all log lines.
+// TestLogKeys: docs/operations/monitoring.md lists every log attribute key.
 func TestLogKeys(t *testing.T) {
 	var listed []string
 	for _, row := range regexp.MustCompile("(?m)^\\| `.*?` \\|").FindAllString(read(t, "docs/operations/monitoring.md").section(t, "Logs").text, -1) {
@@ -25,11 +25,11 @@ func TestLogKeys(t *testing.T) {
 	}
 	slices.Sort(listed)
 	if diff := cmp.Diff(logKeys(t), listed); diff != "" {
-		t.Errorf("keys of log lines (-there +listed):\n%s", diff)
+		t.Errorf("log keys (-code +docs):\n%s", diff)
 	}
 }
 
-// logKeys returns the keys with which the root package and the internal packages log, sorted.
+// logKeys returns the sorted attribute keys that the root and internal packages log.
 func logKeys(t *testing.T) []string {
 	t.Helper()
 	var keys []string
@@ -62,7 +62,7 @@ func logKeys(t *testing.T) []string {
 	return slices.Compact(keys)
 }
 
-// logs reports whether a call writes a log line, or gives a logger attributes.
+// logs reports whether a call writes a log record or adds attributes to a logger.
 func logs(call *ast.CallExpr) bool {
 	name := ""
 	switch f := call.Fun.(type) {
@@ -74,7 +74,7 @@ func logs(call *ast.CallExpr) bool {
 	return regexp.MustCompile(`^((Debug|Info|Warn|Error)(Context)?|Log|With|WarnThrottled|warn|log)$`).MatchString(name)
 }
 
-// keysOf returns the keys at the end of the arguments, each before its value.
+// keysOf returns the keys of the trailing key-value pairs in args.
 func keysOf(args []ast.Expr) (keys []string) {
 	for i := len(args) - 2; i >= 0; i -= 2 {
 		literal, ok := args[i].(*ast.BasicLit)
