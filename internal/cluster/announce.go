@@ -47,13 +47,14 @@ func (c *Cluster) prepareSnapshot() {
 // announce passes the changes of the local offers to the gossip machine. c.mu must be held.
 func (c *Cluster) announce(m *gossip.Machine, now time.Duration) {
 	c.dirty = false
-	change := c.offers.Registry.TakeDelta()
+	change, previous := c.offers.Registry.TakeDelta(), c.resources
 	if resources := c.offers.Resources(); !slices.Equal(resources, c.resources) {
 		change.Resources, change.SetsResources, c.resources = resources, true, resources
 	}
 	if !change.SetsResources && len(change.Removed)+len(change.Added) == 0 {
 		return
 	}
+	c.retireLocal(previous, change)
 	if c.snapshot != nil {
 		m.SetSnapshot(string(c.snapshot))
 		c.catalogBytes, c.snapshot = len(c.snapshot), nil

@@ -81,6 +81,7 @@ func (c *Cluster) updateCatalog(m *Member, parts, deltas []string) {
 			if m.routed {
 				c.Routes.Apply(&m.Node, nil, before, d)
 			}
+			c.retireRemoved(&m.offers, d)
 			m.offers.apply(d)
 		}
 		return
@@ -91,6 +92,7 @@ func (c *Cluster) updateCatalog(m *Member, parts, deltas []string) {
 	if m.routed {
 		c.Routes.Replace(&m.Node, nil, m.offers.all(), next)
 	}
+	c.retireAll(&m.offers)
 	m.offers = memberOffers{catalog: next}
 }
 

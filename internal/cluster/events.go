@@ -16,6 +16,7 @@ func (c *Cluster) handleEvent(e gossip.Event, fx *effects) {
 	m := c.ensureMember(e.ID)
 	if e.Kind == gossip.Forgotten {
 		c.removeRoutes(m)
+		delete(c.lost, m)
 		c.unpublish(m)
 		m.known = false
 		if len(m.links) == 0 {
@@ -43,6 +44,7 @@ func (c *Cluster) handleEvent(e gossip.Event, fx *effects) {
 		}
 		c.updateCatalog(m, info.Parts, e.Deltas)
 	}
+	c.recordLoss(m)
 	c.syncRoutes(m)
 	if e.Kind == gossip.Died {
 		fx.died = append(fx.died, m.ID)

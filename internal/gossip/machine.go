@@ -39,6 +39,8 @@ type Machine struct {
 	degradedUntil time.Duration // local soft evidence is distrusted until then, after a late tick
 	repairLink    *link         // the link with a view comparison in progress, or nil
 	repairStart   time.Duration
+	awaited       []uint64      // keys of unknown nodes that recent digests listed
+	awaitedAt     time.Duration // when the last of them was requested
 
 	refutations         int        // recent refutations; decremented every tick
 	deferredStamp       wire.Stamp // the highest stamp awaiting refutation, or zero

@@ -2,6 +2,7 @@ package gossip
 
 import (
 	"math/bits"
+	"slices"
 	"time"
 
 	"github.com/mpreg/mpreg/internal/wire"
@@ -10,6 +11,9 @@ import (
 const (
 	// repairTimeout is how long an unfinished comparison blocks the next one.
 	repairTimeout = time.Second
+
+	// awaitTimeout is how long a requested record counts as being on its way.
+	awaitTimeout = 3 * time.Second
 
 	// maxDigestEntries keeps a digest below maxMessageBytes.
 	maxDigestEntries = 1024
@@ -103,6 +107,7 @@ func (m *Machine) handleDigest(d *wire.Digest, l *link) {
 		case r == nil:
 			if capacity--; capacity >= 0 {
 				l.wanted = append(l.wanted, e.Key)
+				m.await(e.Key)
 			}
 		case r.olderThan(&wire.Record{Stamp: e.Stamp, MetadataVersion: e.MetadataVersion}):
 			l.wanted = append(l.wanted, e.Key)
@@ -116,6 +121,20 @@ func (m *Machine) handleDigest(d *wire.Digest, l *link) {
 		}
 	}
 	m.markDue(l)
+}
+
+// await records that the record of an unknown node was requested.
+func (m *Machine) await(key uint64) {
+	if m.now-m.awaitedAt > awaitTimeout || len(m.awaited) >= m.maxMembers {
+		m.awaited = nil
+	}
+	m.awaited, m.awaitedAt = append(m.awaited, key), m.now
+}
+
+// AwaitsMembers reports whether a peer has recently listed nodes whose records have not yet
+// arrived. A joining node gets that list no later than the peer's metadata.
+func (m *Machine) AwaitsMembers(now time.Duration) bool {
+	return now-m.awaitedAt <= awaitTimeout && slices.ContainsFunc(m.awaited, func(key uint64) bool { return m.view.byKey[key] == nil })
 }
 
 // handleWanted sends the records that the peer requested.

@@ -1,0 +1,160 @@
+package cluster
+
+import (
+	"slices"
+	"time"
+
+	"github.com/mpreg/mpreg/internal/gossip"
+	"github.com/mpreg/mpreg/internal/wire"
+)
+
+// A wildcard fan-out sees only the routing table, so it cannot tell a shard that never existed from one
+// whose provider has died. The cluster therefore keeps a dead member's catalog until gossip forgets the
+// member.
+
+// lostCatalog is what a member offered when it died. It is guarded by Cluster.mu.
+type lostCatalog struct {
+	resources []string
+	offers    map[string][][]string // loc sets by function
+	locs      map[string]bool       // all locs and resources; bounds the size of retired
+
+	// retired holds the shards that another provider has since withdrawn on purpose, with all the locs of
+	// that provider's offer.
+	retired map[shard][]string
+}
+
+type shard struct{ function, loc string }
+
+// recordLoss keeps the catalog of m if m has died, and drops it in any other state. The offers of a
+// member that leaves count as withdrawn. c.mu must be held.
+func (c *Cluster) recordLoss(m *Member) {
+	switch {
+	case m.state != gossip.Dead:
+		delete(c.lost, m)
+		if m.state == gossip.Left {
+			c.retireAll(&m.offers)
+		}
+	case m.routed:
+		catalog := m.offers.all()
+		lost := &lostCatalog{
+			resources: catalog.Resources,
+			offers:    make(map[string][][]string), locs: make(map[string]bool), retired: make(map[shard][]string),
+		}
+		for i := range catalog.Functions {
+			o := &catalog.Functions[i]
+			lost.offers[o.Name] = append(lost.offers[o.Name], o.Locs)
+			for _, loc := range o.Locs {
+				lost.locs[loc] = true
+			}
+		}
+		for _, loc := range catalog.Resources {
+			lost.locs[loc] = true
+		}
+		c.lost[m] = lost
+	}
+}
+
+// retire records that a live node has withdrawn an offer, so its shards no longer count as lost with an
+// earlier provider. Retiring an offer that the node still has is harmless: if the node dies, its own
+// catalog reports the loss. c.mu must be held.
+func (c *Cluster) retire(function string, locs, resources []string) {
+	var all []string
+	for _, lost := range c.lost {
+		if lost.offers[function] == nil {
+			continue
+		}
+		if all == nil {
+			all = slices.Concat(locs, resources)
+		}
+		for _, loc := range all {
+			if lost.locs[loc] {
+				lost.retired[shard{function, loc}] = all
+			}
+		}
+	}
+}
+
+// retireAll retires a catalog that is about to be replaced. c.mu must be held.
+func (c *Cluster) retireAll(offers *memberOffers) {
+	if len(c.lost) == 0 {
+		return
+	}
+	catalog := offers.all()
+	for i := range catalog.Functions {
+		c.retire(catalog.Functions[i].Name, catalog.Functions[i].Locs, catalog.Resources)
+	}
+}
+
+// retireRemoved retires what d is about to remove from a catalog. c.mu must be held.
+func (c *Cluster) retireRemoved(offers *memberOffers, d *wire.Delta) {
+	if d.SetsResources {
+		c.retireAll(offers)
+	}
+	for _, key := range d.Removed {
+		c.retire(key.Name, key.Locs, offers.base().Resources)
+	}
+}
+
+// retireLocal is retireRemoved for a change of this node's offers. c.mu must be held.
+func (c *Cluster) retireLocal(resources []string, d *wire.Delta) {
+	if len(c.lost) == 0 {
+		return
+	}
+	before := wire.Catalog{Resources: resources}
+	if d.SetsResources {
+		before.Functions = c.offers.Catalog().Functions
+	}
+	c.retireRemoved(&memberOffers{catalog: &before}, d)
+}
+
+// LostLocs returns the locs with which dead members offered a function, and the name of such a member
+// for each. Only offers that had all the required locs count. If node is not empty, only the member with
+// that ID counts. Live members may still provide some of the locs.
+func (c *Cluster) LostLocs(function, node string, required []string) map[string]string {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	hasRequired := func(locs []string) bool {
+		return !slices.ContainsFunc(required, func(loc string) bool { return !slices.Contains(locs, loc) })
+	}
+	found := make(map[string]string)
+	for m, lost := range c.lost {
+		if node != "" && node != m.ID {
+			continue
+		}
+		for _, locs := range lost.offers[function] {
+			all := slices.Concat(locs, lost.resources)
+			if !hasRequired(all) {
+				continue
+			}
+			for _, loc := range all {
+				if by, retired := lost.retired[shard{function, loc}]; !retired || !hasRequired(by) {
+					found[loc] = m.name
+				}
+			}
+		}
+	}
+	return found
+}
+
+// HasAllCatalogs reports whether the node has joined its cluster and has the catalog of every live member
+// that it knows of. Until then the routing table may lack offers.
+func (c *Cluster) HasAllCatalogs() bool {
+	if !c.Joined() {
+		return false
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.machine == nil || c.machine.AwaitsMembers(time.Since(c.epoch)) {
+		return c.machine == nil
+	}
+	for _, m := range c.members {
+		if m.known {
+			continue
+		}
+		info, inView := c.machine.Member(m.ID)
+		if inView && (info.State == gossip.Alive || info.State == gossip.Suspect) || !inView && len(m.links) > 0 {
+			return false
+		}
+	}
+	return true
+}
