@@ -19,11 +19,12 @@ import (
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
-// A Ref refers to part of a command's result; see [Command.Field].
+// A Ref refers to part of a command's result; see [Command.Field] and [Command.Each].
 type Ref struct {
 	command *Command
 	index   int // in its request's refs
 	path    []string
+	each    bool // it refers to each element of the list there
 }
 
 // Field returns a reference to part of the command's result. Each path element is an object
@@ -38,8 +39,35 @@ func (c *Command) Field(path ...any) *Ref {
 	return ref
 }
 
+// Each returns a reference to each element of the command's result, which must be a list or
+// null. A command that uses the reference is called once per element, and its result is the
+// list of those calls' results in the same order:
+//
+//	files := r.Add("list", dir)
+//	counts := r.Add("count", files.Each())
+//	total := r.Add("merge", counts)
+//
+// The calls run concurrently, up to Config.MaxParallel. Each is routed, authorized and retried
+// separately, and is named like "count[17]" in errors and events. The first failure cancels the
+// others, unless the command is [Command.Optional]: then the fallback replaces that element's
+// result, and [Response.Missing] reports its index.
+//
+// The reference may appear any number of times, also in [Command.Put] and [Command.Key], but a
+// command can map over only one list and cannot also use [Command.AtEach]. A request can have
+// 250,000 elements in all. Nodes that predate Each reject the request and run none of it.
+func (c *Command) Each() *Ref { return (&Ref{command: c}).Each() }
+
+// Each is like [Command.Each] for the list that r refers to. Calling it on the result of Each
+// has no further effect.
+func (r *Ref) Each() *Ref {
+	request := r.command.request
+	ref := &Ref{command: r.command, index: len(request.refs), path: r.path, each: true}
+	request.refs = append(request.refs, ref)
+	return ref
+}
+
 // A Source is the result of a command in the same request, or a part of it: a *[Command],
-// or a *[Ref] returned by [Command.Field].
+// or a *[Ref] returned by [Command.Field] or [Command.Each].
 type Source interface{ ref() (Ref, bool) }
 
 func (c *Command) ref() (Ref, bool) {
@@ -126,6 +154,9 @@ func (e *argumentEncoder) addRef(place string, ref Ref) {
 		e.refs = make(map[string]wire.Ref)
 	}
 	e.refs[place] = wire.Ref{Command: e.names[ref.command.index], Path: ref.path}
+	if ref.each {
+		e.elements = append(e.elements, place)
+	}
 }
 
 // nullIn returns the null that replaces a reference: in JSON for JSON, and in CBOR

@@ -25,9 +25,13 @@ type Response struct {
 	// Summary holds execution statistics. It is nil without [Request.IncludeSummary].
 	Summary *Summary
 
-	// LeftOut lists the failed optional commands whose fallback was used. See also
-	// [Response.Err] and [Response.Missing].
+	// LeftOut lists what the answer lacks: failed optional calls and missing shards. See
+	// also [Response.Err] and [Response.Missing].
 	LeftOut []LeftOut
+
+	// Shards maps the name of each [Command.AtEach] command to its shards, in the order of its
+	// results. See also [Response.ShardsOf]. Nodes that predate this field leave it empty.
+	Shards map[string][]string
 
 	request *Request
 	names   []string
@@ -52,10 +56,10 @@ type Summary struct {
 	Hops             int             // commands that ran on a node other than the coordinator
 }
 
-// A LeftOut describes the failure of an optional command whose fallback was used.
+// A LeftOut describes a failed optional call, or a shard that could not be called.
 type LeftOut struct {
 	Command string // its name
-	Loc     string // the loc of the failed [Command.AtEach] call; otherwise empty
+	Loc     string // the shard of [Command.AtEach], or the decimal index of an element of [Command.Each]; otherwise empty
 	Err     *Error
 }
 
@@ -66,6 +70,12 @@ func newResponse(request *Request, names []string, w *wire.Response) *Response {
 	}
 	for _, out := range w.LeftOut {
 		r.LeftOut = append(r.LeftOut, LeftOut{Command: out.Name, Loc: out.Loc, Err: fromWire(out.Error)})
+	}
+	if len(w.Shards) > 0 {
+		r.Shards = make(map[string][]string, len(w.Shards))
+		for _, s := range w.Shards {
+			r.Shards[s.Name] = s.Locs
+		}
 	}
 	for _, l := range w.Intermediate {
 		r.Levels = append(r.Levels, Level{
@@ -114,9 +124,8 @@ func (r *Response) Value(c *Command) (Value, error) {
 	return v, nil
 }
 
-// Err reports why the fallback was used for the optional command c, or for some of its
-// [Command.AtEach] calls. It returns an *[Error], several joined ones, or nil if c
-// succeeded.
+// Err reports why the result of c is a fallback, or why its list is incomplete. It returns an
+// *[Error], several joined ones, or nil if the result is complete.
 func (r *Response) Err(c *Command) error {
 	var list []error
 	for _, out := range r.leftOutOf(c) {
@@ -128,8 +137,23 @@ func (r *Response) Err(c *Command) error {
 	return errors.Join(list...)
 }
 
-// Missing returns the [Command.AtEach] locs whose results were replaced by the fallback. A loc
-// that ends in "*" matched no registration and has no entry in the list of results.
+// ShardsOf returns the shards of the [Command.AtEach] command c, in the order of its results.
+func (r *Response) ShardsOf(c *Command) []string {
+	if !r.has(c) {
+		return nil
+	}
+	return r.Shards[r.names[c.index]]
+}
+
+// has reports whether c was part of the request when it was sent.
+func (r *Response) has(c *Command) bool {
+	return c != nil && c.request == r.request && c.index < len(r.names)
+}
+
+// Missing returns the shards of a [Command.AtEach] command, or the decimal indexes of a
+// [Command.Each] command, that have no result. The list of results has the fallback for a failed
+// call. It has no entry for a shard whose last provider has died, or for a pattern such as
+// "shard=*" that matched nothing.
 func (r *Response) Missing(c *Command) []string {
 	var locs []string
 	for _, out := range r.leftOutOf(c) {
@@ -142,7 +166,7 @@ func (r *Response) Missing(c *Command) []string {
 
 // leftOutOf returns the entries of r.LeftOut for c.
 func (r *Response) leftOutOf(c *Command) []LeftOut {
-	if c == nil || c.request != r.request || c.index >= len(r.names) {
+	if !r.has(c) {
 		return nil
 	}
 	return slices.DeleteFunc(slices.Clone(r.LeftOut), func(out LeftOut) bool { return out.Command != r.names[c.index] })

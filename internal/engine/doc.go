@@ -7,9 +7,9 @@
 //
 // # Life of a request
 //
-//  1. Plan. Prepare expands fan-outs and finds the dependencies and the optional commands
-//     (execution.go, fanout.go, optional.go, options.go).
-//  2. Schedule. A command starts when its inputs are ready (graph.go, throttle.go, command.go).
+//  1. Plan. Prepare finds the dependencies and the optional commands (execution.go, optional.go).
+//  2. Schedule. A command starts when its inputs are ready (graph.go, throttle.go, command.go, key.go).
+//     A fan-out is expanded then, and its elements start lazily (fanout.go, shards.go, gather.go).
 //  3. Dispatch. The engine picks a target, and retries, hedges or waits for a route
 //     (dispatch.go, choose.go, hedge.go, wait.go).
 //  4. Run. A remote command is forwarded (forward.go). A local one loads its inputs (inputs.go,

@@ -47,7 +47,7 @@ func (e *Execution) commandStarted(ctx context.Context, o *outcome, node string)
 	if !e.wantsEvent(hook.CommandStarted) {
 		return
 	}
-	cmd, s := &e.request.Commands[o.index], &e.timeline.commands[o.index]
+	cmd, s := o.command, o.span
 	e.publish(ctx, &hook.Event{
 		Kind: hook.CommandStarted, Command: cmd.Name, Function: cmd.Function, NodeID: node,
 		ArgumentBytes: s.argBytes, Time: s.start,
@@ -63,7 +63,7 @@ func (e *Execution) commandEnded(ctx context.Context, o *outcome) {
 	if !e.wantsEvent(kind) {
 		return
 	}
-	cmd, s := &e.request.Commands[o.index], &e.timeline.commands[o.index]
+	cmd, s := o.command, o.span
 	event := hook.Event{
 		Kind: kind, Command: cmd.Name, Function: cmd.Function, NodeID: o.node, ArgumentBytes: s.argBytes,
 		Time: s.end, Duration: s.end.Sub(s.start),

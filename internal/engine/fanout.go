@@ -1,162 +1,247 @@
 package engine
 
 import (
+	"context"
 	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/mpreg/mpreg/codec"
-	"github.com/mpreg/mpreg/internal/registry"
+	"github.com/mpreg/mpreg/internal/plan"
 	"github.com/mpreg/mpreg/internal/rpcerr"
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
-// A fan-out command is expanded into one command per loc, plus a gather command that lists their
-// results under the original name. Each part is thus routed, retried and limited like any other
-// command.
+// A fan-out is a command that calls its function once per element: a shard, or an item of a list. It is
+// one step of the plan, and is expanded when its inputs are ready. The scheduler starts the elements as
+// slots become free, and each runs like any other command. Their results form a list; see gather.go.
 
-// A fanOutPart describes a command's role in a fan-out. It is zero for an ordinary command.
-type fanOutPart struct {
-	parent string // name of the fan-out command; empty for the gather command
-	loc    string
-	gather bool // the command collects the results of the parts
+// elementOverhead approximates the memory of one element in bytes, without its argument and result.
+const elementOverhead = 192
+
+// A fanOut is an expanded fan-out command.
+type fanOut struct {
+	// Immutable after expand.
+	record   *intermediate // of the command
+	command  *wire.Command
+	count    int
+	shards   []string         // one per element; nil in a map
+	missing  []wire.LeftOut   // shards and patterns that have no element
+	shared   []*plan.Override // by binding: parts of inputs that all elements use, or nil
+	key      plan.Part        // the routing key, if all elements take the same one from a result
+	ctx      context.Context  // of the elements
+	cancel   context.CancelCauseFunc
+	endTrace func(error)
+
+	// Cleared under Execution.mu once no element can run again.
+	elements []intermediate
+	items    []codec.Value // the list to map over; nil if it is the leased result of another fan-out
+
+	// Written only by the scheduler, until the fan-out has ended.
+	next, running int
+	succeeded     bool         // some element has returned a result
+	bytes, inline int64        // size of all results, and of those that are not leased
+	leased        bool         // some result is a lease, so the list exists only in parts
+	recomputable  bool         // some result is on another node and can be recomputed
+	failed        map[int]bool // elements whose result is the fallback
+	failure       *outcome     // the element that failed the command, if that is implicitly optional
+	ended         bool
 }
 
-// expand returns r with its fan-out commands expanded, the role of each resulting command, and the
-// optional patterns that matched no loc. Without a fan-out it returns r itself and nil slices.
-func (eng *Engine) expand(r *wire.Request) (*wire.Request, []fanOutPart, []wire.LeftOut, error) {
-	if !slices.ContainsFunc(r.Commands, func(c wire.Command) bool { return c.Options != nil && len(c.Options.FanOut) > 0 }) {
-		return r, nil, nil, nil
+// expand determines the elements of the fan-out command of o, and stores them in its record.
+func (e *Execution) expand(ctx context.Context, o *outcome) {
+	f := &fanOut{record: o.record, command: o.command, failed: make(map[int]bool)}
+	e.beginSpan(o)
+	ctx, f.endTrace = e.traceCommand(ctx, o)
+	var err *rpcerr.Error
+	if list := e.plan.Steps[o.index].List; list != nil {
+		err = e.findItems(f, list)
+	} else {
+		err = e.findShards(ctx, f)
 	}
-	if r.Refs != wire.RefsExplicit {
-		return nil, nil, nil, rpcerr.New(rpcerr.InvalidRequest, rpcerr.ExecutedNo,
-			"a command is to run at each of several locs: that needs explicit references")
+	if err == nil && e.graph.elements.Add(int64(f.count)) > wire.MaxElements {
+		err = tooManyElements()
 	}
-	out := *r
-	out.Commands = make([]wire.Command, 0, 2*len(r.Commands))
-	var parts []fanOutPart
-	var missing []wire.LeftOut
-	for i := range r.Commands {
-		c := &r.Commands[i]
-		if c.Options == nil || len(c.Options.FanOut) == 0 {
-			out.Commands, parts = append(out.Commands, *c), append(parts, fanOutPart{})
-			continue
-		}
-		locs, unmatched := eng.fanOutLocs(r.Node, c)
-		for _, pattern := range unmatched {
-			err := rpcerr.New(rpcerr.NotFound, rpcerr.ExecutedNo, "no node offers the function %q with a loc that begins with %q %s",
-				c.Function, strings.TrimSuffix(pattern, "*"), registry.DescribeLocs(c.Locs)).At(c.Name, c.Function, eng.node.Name())
-			if c.Options.Optional == nil {
-				return nil, nil, nil, err
-			}
-			missing = append(missing, wire.LeftOut{Name: c.Name, Loc: pattern, Error: err.ToWire()})
-		}
-		if err := checkFanOut(c, len(locs), len(out.Commands)+len(r.Commands)-i); err != nil {
-			return nil, nil, nil, err.At(c.Name, c.Function, eng.node.Name())
-		}
-		list := wire.Command{
-			Name: c.Name, Function: c.Function,
-			Args: make([]codec.Value, len(locs)), Refs: make(map[string]wire.Ref, len(locs)),
-		}
-		for n, loc := range locs {
-			one, options := *c, *c.Options
-			options.FanOut = nil
-			one.Name, one.Locs, one.Options = partName(c.Name, loc, n), mergeLocs([]string{loc}, c.Locs), &options
-			out.Commands, parts = append(out.Commands, one), append(parts, fanOutPart{parent: c.Name, loc: loc})
-			list.Refs["/args/"+strconv.Itoa(n)] = wire.Ref{Command: one.Name}
-		}
-		out.Commands, parts = append(out.Commands, list), append(parts, fanOutPart{gather: true})
+	if err != nil {
+		o.err, f.count, f.shards, f.items = err.At(o.command.Name, o.command.Function, e.node.Name()), 0, nil, nil
+		e.finishSpan(ctx, o)
 	}
-	return &out, parts, missing, nil
+	f.elements, f.shared = make([]intermediate, f.count), e.extractShared(o.index)
+	if key := e.plan.Steps[o.index].Key; key != nil && !key.Element {
+		f.key = e.inspect(key)
+	}
+	for i := range f.elements {
+		f.elements[i] = intermediate{index: o.index, parent: f, position: i}
+	}
+	e.engine.admission.AddBytes(e.origin.Quota, int64(f.count)*elementOverhead)
+	f.ctx, f.cancel = context.WithCancelCause(ctx)
+	e.mu.Lock()
+	o.record.fanOut = f
+	e.mu.Unlock()
 }
 
-// partName returns the name of the nth part of a fan-out, as shown in events and errors.
-func partName(command, loc string, n int) string {
-	if name := command + "[" + loc + "]"; len(name) <= wire.MaxName {
-		return name
-	}
-	number := "[" + strconv.Itoa(n) + "]"
-	return strings.ToValidUTF8(command[:min(len(command), wire.MaxName-len(number))], "") + number
+func tooManyElements() *rpcerr.Error {
+	return rpcerr.LimitError("elements", wire.MaxElements, rpcerr.ExecutedNo,
+		"the request's fan-outs have more than %d elements; batch the elements or split the request", wire.MaxElements)
 }
 
-// checkFanOut rejects a fan-out that would exceed the limit of commands per request or of locs per
-// command.
-func checkFanOut(c *wire.Command, locs, others int) *rpcerr.Error {
-	if locs+others > wire.MaxCommands {
-		return rpcerr.LimitError("cmds_entries", wire.MaxCommands, rpcerr.ExecutedNo,
-			"with a call at each of %d locs, the request has more than %d commands: ask for fewer at a time", locs, wire.MaxCommands)
+// findItems sets the elements of a command that maps over a list.
+func (e *Execution) findItems(f *fanOut, list *plan.Binding) *rpcerr.Error {
+	if err := e.inputError(list.From); err != nil {
+		return err
 	}
-	if len(c.Locs) >= registry.MaxCallLocs {
-		return rpcerr.LimitError("locs_entries", registry.MaxCallLocs, rpcerr.ExecutedNo,
-			"with one more loc for each call, the command has more than %d", registry.MaxCallLocs)
+	if source := e.graph.intermediates[list.From].fanOut; source != nil && source.leased {
+		f.count = source.count
+		return nil
 	}
+	part := e.inspect(list)
+	if !part.OK && !e.isFallback(list.From, list.Path) {
+		return rpcerr.New(rpcerr.InvalidArgument, rpcerr.ExecutedNo, "cannot map over %s: no such field", e.describeInput(list))
+	}
+	items, tooMany, ok := plan.Split(part.Value, wire.MaxElements)
+	switch {
+	case tooMany:
+		return tooManyElements()
+	case !ok:
+		return rpcerr.New(rpcerr.InvalidArgument, rpcerr.ExecutedNo, "cannot map over %s: not a list", e.describeInput(list))
+	}
+	f.items, f.count = items, len(items)
 	return nil
 }
 
-// gather returns the results of a fan-out's parts as a list.
-func (e *Execution) gather(call *callState) (codec.Value, error) {
-	if len(call.splices) > 0 { // some results are leased
-		in, err := e.engine.loadInputs(call.scope, call)
-		if err != nil {
-			return codec.Value{}, err
-		}
-		defer in.release()
+// label returns an element's shard, or its index in a map.
+func (f *fanOut) label(position int) string {
+	if f.shards != nil {
+		return f.shards[position]
 	}
-	args := call.invocation.Args
-	if args == nil {
-		args = []codec.Value{}
-	}
-	v, err := codec.Encode(e.codec, args)
-	if err != nil {
-		return codec.Value{}, rpcerr.New(rpcerr.Internal, rpcerr.ExecutedYes, "the results can't be listed: %w", err)
-	}
-	return v, nil
+	return strconv.Itoa(position)
 }
 
-// isGather reports whether a command only collects the results of a fan-out.
-func (e *Execution) isGather(index int) bool { return len(e.parts) > 0 && e.parts[index].gather }
-
-// fanOutLocs returns the distinct locs of a fan-out. A loc that ends in "*" expands to all currently
-// offered locs with that prefix, sorted; unmatched lists the patterns that have none.
-func (eng *Engine) fanOutLocs(node string, c *wire.Command) (locs, unmatched []string) {
-	seen := make(map[string]bool)
-	for _, loc := range c.Options.FanOut {
-		matches := []string{loc}
-		if prefix, all := strings.CutSuffix(loc, "*"); all {
-			if matches = eng.offeredLocs(node, c, prefix); len(matches) == 0 {
-				unmatched = append(unmatched, loc)
-			}
-		}
-		for _, loc := range matches {
-			if !seen[loc] {
-				seen[loc], locs = true, append(locs, loc)
-			}
-		}
+// elementName returns the name of an element in events and errors, such as "count[17]".
+func (f *fanOut) elementName(position int) string {
+	command := f.command.Name
+	if name := command + "[" + f.label(position) + "]"; len(name) <= wire.MaxName {
+		return name
 	}
-	return locs, unmatched
+	number := "[" + strconv.Itoa(position) + "]"
+	return strings.ToValidUTF8(command[:min(len(command), wire.MaxName-len(number))], "") + number
 }
 
-// offeredLocs returns the locs with the given prefix at which a command can run now. If node is not
-// empty, only the node with that id or name counts.
-func (eng *Engine) offeredLocs(node string, c *wire.Command, prefix string) []string {
-	id := node
-	if m := eng.cluster.Find(node); node != "" && m != nil {
-		id = m.ID
+// elementCommand returns the command that an element runs.
+func (f *fanOut) elementCommand(position int) *wire.Command {
+	c := *f.command
+	c.Name = f.elementName(position)
+	if f.shards != nil {
+		c.Locs, c.Sharded = shardLast(c.Locs, f.shards[position]), true
 	}
-	var locs []string
-	add := func(all []string) {
-		if slices.ContainsFunc(c.Locs, func(loc string) bool { return !slices.Contains(all, loc) }) {
-			return
+	return &c
+}
+
+// shardLast returns locs with shard at the end, which is where a function looks for it.
+func shardLast(locs []string, shard string) []string {
+	if len(locs) > 0 && locs[len(locs)-1] == shard {
+		return locs
+	}
+	return append(slices.DeleteFunc(slices.Clone(locs), func(loc string) bool { return loc == shard }), shard)
+}
+
+// shardOf returns the shard among the locs of a call, or "" if the call is not sharded.
+func shardOf(locs []string, sharded bool) string {
+	if !sharded {
+		return ""
+	}
+	return locs[len(locs)-1]
+}
+
+// startFanOut handles the outcome of expand.
+func (s *scheduler) startFanOut(o *outcome) {
+	f := o.record.fanOut
+	if f != nil {
+		s.graph.fanOuts = append(s.graph.fanOuts, f)
+	}
+	switch {
+	case s.failure != nil:
+	case f == nil || o.err != nil && o.err.Details[detailRequiredShards] != nil && fallbackOf(o.command) != nil:
+		s.abort(o.err) // a fallback is for failed calls, and must not hide an incomplete set of shards
+	case o.err != nil:
+		s.endFanOut(f, o)
+	default:
+		s.leftOut = append(s.leftOut, f.missing...)
+		if f.count > 0 {
+			s.ready = append(s.ready, f.record)
+		} else {
+			s.finishFanOut(f)
 		}
-		for _, loc := range all {
-			if strings.HasPrefix(loc, prefix) {
-				locs = append(locs, strings.Clone(loc))
-			}
+	}
+}
+
+// finishElement handles an element's outcome, and ends the fan-out after the last one.
+func (s *scheduler) finishElement(o *outcome) {
+	f := o.record.parent
+	f.running--
+	f.succeeded = f.succeeded || o.err == nil
+	switch {
+	case s.failure != nil || f.failure != nil:
+		s.discard(o)
+	case o.err != nil && fallbackOf(o.command) == nil && s.mayFallBack(s.ctx, o.index):
+		// The request goes on without this command. Its inputs stay until its other elements have stopped.
+		o.err, f.failure, f.next = f.commandError(o.err), o, f.count
+		f.cancel(rpcerr.Export(o.err))
+		s.ready = slices.DeleteFunc(s.ready, func(in *intermediate) bool { return in == f.record })
+	default:
+		if err := s.storeElement(f, o); err != nil {
+			s.abort(f.commandError(err))
 		}
 	}
-	if node == "" || id == eng.node.ID || id == eng.node.Name() {
-		eng.offers.EachLocs(c.Function, add)
+	if s.failure == nil && f.running == 0 && f.next == f.count {
+		s.finishFanOut(f)
 	}
-	eng.cluster.Routes.EachLocs(c.Function, id, add)
-	return registry.SortedSet(locs)
+}
+
+// commandError turns an element's error into that of the command, whose other elements may have run.
+func (f *fanOut) commandError(err *rpcerr.Error) *rpcerr.Error {
+	switch {
+	case err.Executed != rpcerr.ExecutedNo:
+		return err
+	case f.succeeded:
+		return err.WithExecuted(rpcerr.ExecutedYes)
+	case f.next > 1:
+		return err.WithExecuted(rpcerr.ExecutedMaybe)
+	}
+	return err
+}
+
+// finishFanOut ends a fan-out whose elements have all ended.
+func (s *scheduler) finishFanOut(f *fanOut) {
+	o := s.newOutcome(f.record)
+	if f.failure != nil {
+		o.err, o.label = f.failure.err, f.failure.label
+	} else if !f.leased {
+		o.value, o.err = s.gather(f)
+	}
+	if f.count == 0 && len(f.missing) > 0 && fallbackOf(f.command) != nil {
+		s.optional.failed[o.index] = rpcerr.FromWire(f.missing[0].Error) // the empty list is a fallback
+	}
+	if o.span != nil {
+		o.span.finish()
+	}
+	s.endFanOut(f, o)
+}
+
+// endFanOut makes o the outcome of the fan-out's command.
+func (s *scheduler) endFanOut(f *fanOut, o *outcome) {
+	f.end(o.err)
+	if f.leased = f.leased && o.err == nil; !f.leased {
+		s.releaseElements(f)
+	}
+	s.finishCommand(o)
+}
+
+// end cancels the elements' context and ends the command's trace step, once.
+func (f *fanOut) end(failure *rpcerr.Error) {
+	if !f.ended {
+		f.ended = true
+		f.cancel(nil)
+		endStep(f.endTrace, failure)
+	}
 }

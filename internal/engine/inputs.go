@@ -2,6 +2,7 @@ package engine
 
 import (
 	"context"
+	"math"
 	"sync"
 
 	"github.com/mpreg/mpreg/internal/plan"
@@ -87,7 +88,8 @@ func (in *inputs) splice(call *callState, parts []plan.Part) (err error) {
 		in.built = size
 	}
 	inv := &call.invocation
-	inv.Args, inv.Kwargs, err = plan.Splice(inv.Command, inv.Args, inv.Kwargs, call.splices, parts, maxValue(in.engine.node))
+	inv.Args, inv.Kwargs, err = plan.Splice(inv.Command, inv.Args, inv.Kwargs, call.splices, parts,
+		int(min(maxHeldFactor*in.engine.node.Config.MaxMessageBytes, math.MaxInt))) // no message has to carry them
 	return err
 }
 

@@ -64,7 +64,12 @@ func (j *job) encode(x any) (codec.Value, error) {
 
 // movable reports whether a request that waits for a route could wait on another node instead: it has
 // one command and is not nested.
-func (j *job) movable() bool { return len(j.request.Commands) == 1 && !j.origin.nested }
+func (j *job) movable() bool { return j.isSingle() && !j.origin.nested }
+
+// isSingle reports whether the request is one call, not a graph.
+func (j *job) isSingle() bool {
+	return len(j.request.Commands) == 1 && !j.request.Commands[0].FansOut()
+}
 
 // When a request's context is done, the caller gets a response at once, while commands may still be
 // starting or waiting. A response that says "not executed" must stay true, so an atomic decides which

@@ -19,14 +19,17 @@ func TestNothingStartsOnceDenied(t *testing.T) {
 		for _, first := range []string{"told", "started"} {
 			e, runs := newExecution(t, commands, false)
 			rc, cancel := context.WithCancelCause(t.Context())
-			var o outcome
+			o := &outcome{command: &e.request.Commands[0]}
+			if e.graph != nil {
+				o = e.newOutcome(&e.graph.intermediates[0])
+			}
 			if first == "started" {
-				o = e.runStep(t.Context(), 0)
+				e.runStep(t.Context(), o)
 			}
 			cancel(rpcerr.New(rpcerr.Unavailable, rpcerr.ExecutedMaybe, "stopped").AsCause()) // as at the deadline of a drain
 			response := e.Interrupt(rc)
 			if first == "told" {
-				o = e.runStep(t.Context(), 0) // as in a graph, whose context has not ended yet
+				e.runStep(t.Context(), o) // as in a graph, whose context has not ended yet
 			}
 			wantRuns, want := 0, rpcerr.ExecutedNo
 			if first == "started" {

@@ -100,15 +100,17 @@ func (e *Execution) renew() {
 	}
 }
 
-// leasesAt returns the unreleased leases on matching nodes, by command index.
-func (e *Execution) leasesAt(match func(node string) bool) map[int]*wire.Lease {
+// leasesAt returns the unreleased leases on matching nodes.
+func (e *Execution) leasesAt(match func(node string) bool) map[*intermediate]*wire.Lease {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	leases := make(map[int]*wire.Lease)
+	leases := make(map[*intermediate]*wire.Lease)
 	for index := range e.graph.intermediates {
-		if lease := wire.LeaseOf(e.graph.results[index]); lease != nil && !e.graph.intermediates[index].released && match(lease.Node) {
-			leases[index] = lease
-		}
+		e.graph.intermediates[index].eachResult(func(in *intermediate) {
+			if lease := wire.LeaseOf(in.result); lease != nil && !in.released && match(lease.Node) {
+				leases[in] = lease
+			}
+		})
 	}
 	return leases
 }
@@ -119,18 +121,18 @@ func (e *Execution) takeOver(ctx context.Context, node string) {
 	var fetches sync.WaitGroup
 	defer fetches.Wait()
 	slots := make(chan struct{}, maxFetches)
-	for index, lease := range e.leasesAt(func(at string) bool { return at == node }) {
+	for in, lease := range e.leasesAt(func(at string) bool { return at == node }) {
 		slots <- struct{}{}
 		fetches.Go(func() {
 			defer func() { <-slots }()
-			e.takeResult(ctx, index, lease)
+			e.takeResult(ctx, in, lease)
 		})
 	}
 }
 
 // takeResult is takeOver for one result. A command that still uses the old lease finds it lost and is
 // retried with the new one.
-func (e *Execution) takeResult(ctx context.Context, index int, old *wire.Lease) {
+func (e *Execution) takeResult(ctx context.Context, in *intermediate, old *wire.Lease) {
 	eng := e.engine
 	if eng.admission.ReserveBytes(old.Size) != nil {
 		return
@@ -146,9 +148,9 @@ func (e *Execution) takeResult(ctx context.Context, index int, old *wire.Lease) 
 		return
 	}
 	e.mu.Lock()
-	needed := !e.graph.intermediates[index].released && wire.LeaseOf(e.graph.results[index]) == old
+	needed := !in.released && wire.LeaseOf(in.result) == old
 	if needed {
-		e.graph.results[index] = v
+		in.result = v
 	}
 	e.mu.Unlock()
 	if needed {
@@ -174,6 +176,6 @@ func (e *Execution) releaseAll() {
 		r.running.Wait()
 	}
 	for index := range e.graph.intermediates {
-		e.release(index)
+		e.release(&e.graph.intermediates[index])
 	}
 }

@@ -23,7 +23,7 @@ func newCall(ctx context.Context, j *job) *callState {
 		j.request = new(wire.Request)
 	}
 	j.request.Commands = make([]wire.Command, 1)
-	call := &callState{job: j}
+	call := &callState{job: j, cmd: &j.request.Commands[0]}
 	new(Scope).bind(ctx, call)
 	return call
 }

@@ -60,7 +60,7 @@ func (c *callState) acquireSlot(ctx context.Context, sem *admission.Semaphore) e
 		if err := sem.Acquire(ctx, &j.node.Counters); err != nil {
 			return err
 		}
-		if !j.chargesQuota() || j.request.Stream || len(j.request.Commands) > 1 || !j.reservation.Load().Empty() {
+		if !j.chargesQuota() || j.request.Stream || !j.isSingle() || !j.reservation.Load().Empty() {
 			return nil
 		}
 		reservation, ok := j.engine.admission.TryReserveResult(j.origin.Quota, function)

@@ -3,6 +3,7 @@ package engine
 import (
 	"context"
 	"fmt"
+	"slices"
 	"sync"
 
 	"github.com/mpreg/mpreg/internal/observe"
@@ -15,10 +16,10 @@ import (
 const maxRecomputations = 3
 
 // losses counts how often each input of a command was lost.
-type losses map[int]int
+type losses map[*intermediate]int
 
 // record counts a loss and reports whether the input may be recomputed.
-func (l *losses) record(input int) bool {
+func (l *losses) record(input *intermediate) bool {
 	if *l == nil {
 		*l = make(losses)
 	}
@@ -34,39 +35,57 @@ type recomputation struct {
 
 // lostInput returns the input that err reports as lost, and its lease. The lease is nil if the call
 // failed for another reason.
-func (e *Execution) lostInput(call *callState, err error) (index int, lease *wire.Lease) {
+func (e *Execution) lostInput(call *callState, err error) (*intermediate, *wire.Lease) {
 	if e.graph == nil {
-		return 0, nil // only the coordinator can recompute an input
+		return nil, nil // only the coordinator can recompute an input
 	}
 	failure := rpcerr.From(err)
 	name, ok := failure.Details[detailLostResult].(string)
 	if !ok || failure.Executed == rpcerr.ExecutedYes { // a function's own error may have any details
-		return 0, nil
+		return nil, nil
 	}
-	for _, input := range e.plan.Steps[call.outcome.index].Inputs {
-		if e.request.Commands[input].Name != name {
-			continue
-		}
-		for i := range call.splices {
-			if s := &call.splices[i]; s.Command == name {
-				if lease := wire.LeaseOf(s.Value); lease != nil {
-					return input, lease
-				}
-			}
+	i := slices.IndexFunc(call.splices, func(s wire.Splice) bool { return s.Command == name && wire.LeaseOf(s.Value) != nil })
+	if i < 0 {
+		return nil, nil
+	}
+	for _, in := range e.inputsOf(call.outcome.index) {
+		if e.nameOf(in) == name {
+			return in, wire.LeaseOf(call.splices[i].Value)
 		}
 	}
-	return 0, nil
+	return nil, nil
+}
+
+// inputsOf returns the records of a command's inputs and of their elements.
+func (e *Execution) inputsOf(index int) (list []*intermediate) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	for _, input := range e.plan.Steps[index].Inputs {
+		e.graph.intermediates[input].eachResult(func(in *intermediate) { list = append(list, in) })
+	}
+	return list
+}
+
+// nameOf returns the name of a command or an element.
+func (e *Execution) nameOf(in *intermediate) string {
+	if in.parent != nil {
+		return in.parent.elementName(in.position)
+	}
+	return e.request.Commands[in.index].Name
 }
 
 // recomputeInputs recomputes a command's lost input. If its holder is unreachable, the other inputs on
 // that node are recomputed concurrently.
-func (e *Execution) recomputeInputs(ctx context.Context, index, input int, lost *wire.Lease) error {
+func (e *Execution) recomputeInputs(ctx context.Context, o *outcome, input *intermediate, lost *wire.Lease) error {
 	var running sync.WaitGroup
 	defer running.Wait()
 	if m := e.engine.cluster.ByID(lost.Node); lost.Node != e.node.ID && (m == nil || m.Link() == nil) {
 		slots := make(chan struct{}, e.node.Config.MaxParallel)
-		for _, other := range e.plan.Steps[index].Inputs {
-			lease := wire.LeaseOf(e.result(other))
+		for _, other := range e.inputsOf(o.index) {
+			if other.parent != nil && o.isElement() {
+				continue // each element of a map recomputes only its own item
+			}
+			lease := wire.LeaseOf(e.resultOf(other))
 			if other == input || lease == nil || lease.Node != lost.Node || !e.idempotent(other) {
 				continue
 			}
@@ -82,10 +101,9 @@ func (e *Execution) recomputeInputs(ctx context.Context, index, input int, lost 
 
 // recompute restores a lost or released result, or waits for a recomputation in progress. lost is the
 // result's lease, or nil if it had none.
-func (e *Execution) recompute(ctx context.Context, index int, lost *wire.Lease) error {
-	in := &e.graph.intermediates[index]
+func (e *Execution) recompute(ctx context.Context, in *intermediate, lost *wire.Lease) error {
 	e.mu.Lock()
-	if wire.LeaseOf(e.graph.results[index]) != lost || lost == nil && !in.released {
+	if wire.LeaseOf(in.result) != lost || lost == nil && !in.released {
 		e.mu.Unlock()
 		return nil // already recomputed for another consumer
 	}
@@ -94,14 +112,14 @@ func (e *Execution) recompute(ctx context.Context, index int, lost *wire.Lease) 
 		pending = &recomputation{done: make(chan struct{})}
 		in.recomputation = pending
 		e.mu.Unlock()
-		pending.err = e.goexitError(index) // what waiters see after runtime.Goexit
+		pending.err = e.goexitError(in.index) // what waiters see after runtime.Goexit
 		defer func() {
 			e.mu.Lock()
 			in.recomputation = nil
 			e.mu.Unlock()
 			close(pending.done)
 		}()
-		pending.err = e.rerun(ctx, index, lost)
+		pending.err = e.rerun(ctx, in, lost)
 		return pending.err
 	}
 	e.mu.Unlock()
@@ -114,18 +132,20 @@ func (e *Execution) recompute(ctx context.Context, index int, lost *wire.Lease) 
 }
 
 // rerun runs a command again, after recomputing those of its inputs that were released.
-func (e *Execution) rerun(ctx context.Context, index int, lost *wire.Lease) error {
-	cmd, gone := &e.request.Commands[index], "was already released"
+func (e *Execution) rerun(ctx context.Context, in *intermediate, lost *wire.Lease) error {
+	o := e.newOutcome(in)
+	cmd, gone := o.command, "was already released"
 	if lost != nil {
 		gone = fmt.Sprintf("was lost with node %q", e.engine.cluster.NodeName(lost.Node))
 	}
-	if !e.idempotent(index) {
+	if !e.idempotent(in) {
 		return rpcerr.New(rpcerr.Unavailable, rpcerr.ExecutedNo,
 			"result of %q %s and cannot be recomputed: function %q is not idempotent", cmd.Name, gone, cmd.Function)
 	}
-	for _, input := range e.plan.Steps[index].Inputs {
+	for _, index := range e.plan.Steps[in.index].Inputs {
+		input := &e.graph.intermediates[index]
 		e.mu.Lock()
-		lease, released := wire.LeaseOf(e.graph.results[input]), e.graph.intermediates[input].released
+		lease, released := wire.LeaseOf(input.result), input.released
 		e.mu.Unlock()
 		if released {
 			if err := e.recompute(ctx, input, lease); err != nil {
@@ -134,7 +154,7 @@ func (e *Execution) rerun(ctx context.Context, index int, lost *wire.Lease) erro
 		}
 	}
 	e.node.Counters.Add(observe.Recomputations, 1)
-	o := &outcome{index: index, recomputed: true}
+	o.recomputed = true
 	e.runCommand(ctx, o)
 	if o.err != nil {
 		failure := *o.err
@@ -148,7 +168,7 @@ func (e *Execution) rerun(ctx context.Context, index int, lost *wire.Lease) erro
 	if lost != nil {
 		e.engine.releaseLease(lost) // its holder may only have been unreachable
 	}
-	if err := e.storeResult(index, o.value); err != nil {
+	if err := e.storeResult(in, o.value, e.shouldHold(in, o.value)); err != nil {
 		return err
 	}
 	return nil

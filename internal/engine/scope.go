@@ -21,6 +21,7 @@ type Scope struct {
 	commandName string
 	function    string
 	locs        []string
+	sharded     bool // the last of locs is the shard of a fan-out
 	headers     wire.Headers
 	reader      *link.Link // see job.reader
 }
@@ -30,14 +31,16 @@ func (s *Scope) bind(ctx context.Context, c *callState) {
 	j, cmd := c.job, c.command()
 	s.Context, s.engine, s.origin, s.reader = ctx, j.engine, j.origin, j.reader
 	s.requestKey, s.requestID, s.headers = j.request.U, j.request.ID, j.request.Headers
-	s.commandName, s.function, s.locs = cmd.Name, cmd.Function, cmd.Locs
+	s.commandName, s.function, s.locs, s.sharded = cmd.Name, cmd.Function, cmd.Locs, cmd.Sharded
 	c.scope = s
 }
 
 // withLocs returns a copy of s with other locs. Observers may already have s.
 func (s *Scope) withLocs(locs []string) *Scope {
 	other := *s
-	other.locs = locs
+	if other.locs = locs; s.sharded {
+		other.locs = shardLast(locs, shardOf(s.locs, true))
+	}
 	return &other
 }
 
@@ -75,6 +78,7 @@ type CallInfo struct {
 	hook.Invocation // without arguments
 	Origin          Origin
 	Request         string
+	Shard           string
 	Node            *nodestate.State
 }
 
@@ -88,6 +92,7 @@ func InfoFromContext(ctx context.Context) (CallInfo, bool) {
 		Invocation: hook.Invocation{Function: s.function, Command: s.commandName, Locs: s.locs, Headers: s.headers},
 		Origin:     s.origin,
 		Request:    (&wire.Request{U: s.requestKey, ID: s.requestID}).Key(),
+		Shard:      shardOf(s.locs, s.sharded),
 		Node:       s.engine.node,
 	}, true
 }

@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"context"
 	"slices"
 	"time"
 
@@ -23,27 +24,41 @@ type span struct {
 	argBytes   int // measured only for command events
 }
 
-// begin records a command's start. A single command reuses the request's start time, because reading
+// beginSpan records a command's start. A single command reuses the request's start time, because reading
 // the clock costs more than the rest of an event.
-func (t *timeline) begin(index int) {
-	s := span{start: t.start}
-	if len(t.commands) > 1 {
-		s.start = time.Now()
+func (e *Execution) beginSpan(o *outcome) {
+	switch {
+	case o.span == nil:
+	case e.graph == nil:
+		*o.span = span{start: e.timeline.start}
+	default:
+		*o.span = span{start: time.Now()}
 	}
-	t.commands[index] = s
 }
 
-// finish records a command's end, unless recordSuccess already has.
-func (t *timeline) finish(index int) {
-	if s := &t.commands[index]; s.end.IsZero() {
+// finishSpan records and reports a command's end.
+func (e *Execution) finishSpan(ctx context.Context, o *outcome) {
+	if o.span == nil {
+		return
+	}
+	o.span.finish()
+	if e.reportsCommands() {
+		e.commandStarted(ctx, o, "") // if no node was found to run the command
+		e.commandEnded(ctx, o)
+	}
+}
+
+// finish records the end of s, unless recordSuccess already has.
+func (s *span) finish() {
+	if s.end.IsZero() {
 		s.end = time.Now()
 	}
 }
 
 // recordSuccess records the end of the successful attempt, given by the node's clock.
 func (c *callState) recordSuccess(clock int64) {
-	if c.job.timeline != nil && c.outcome != nil {
-		s := &c.job.timeline.commands[c.index]
+	if c.outcome != nil && c.outcome.span != nil {
+		s := c.outcome.span
 		s.end = s.start.Add(time.Duration(clock - c.job.node.ClockAt(s.start)))
 	}
 }
@@ -60,7 +75,7 @@ func (c *callState) measureArgs() {
 	for _, v := range c.invocation.Kwargs {
 		n += len(v.Bytes())
 	}
-	c.job.timeline.commands[c.index].argBytes = n
+	c.outcome.span.argBytes = n
 }
 
 // levelSpans returns, for each level, the time from its first start to its last end.

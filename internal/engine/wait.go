@@ -41,7 +41,8 @@ func (eng *Engine) waitForRoute(ctx context.Context, call *callState, q query) (
 			return v, err
 		}
 		missing := rpcerr.From(err).At(cmd.Name, cmd.Function, "")
-		if !call.job.beginWait(missing) {
+		// Other elements of a fan-out may have run, so the job must not report its command as not executed.
+		if !call.outcome.isElement() && !call.job.beginWait(missing) {
 			return codec.Value{}, waitError(waiting, missing)
 		}
 		// Poll only if a node is unreachable or itself reported the function missing: it may register it

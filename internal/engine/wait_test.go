@@ -46,7 +46,7 @@ func TestWaitingIsOverOnceDenied(t *testing.T) {
 			if row.early {
 				ctx = t.Context() // the context of the command ends a moment after that of the request
 			}
-			call, err := e.newCall(ctx, &outcome{})
+			call, err := e.newCall(ctx, &e.single)
 			if err != nil {
 				t.Fatal(err)
 			}

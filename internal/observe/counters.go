@@ -15,7 +15,8 @@ const (
 	Retries
 	Hedges
 	Recomputations
-	Fallbacks // failed optional commands
+	Fallbacks     // failed optional commands
+	MissingShards // shards that a wildcard fan-out could not call
 	Reconnects
 	GossipBytesIn
 	GossipBytesOut

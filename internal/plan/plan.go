@@ -21,6 +21,12 @@
 //
 // In both modes a substituted result is never itself scanned for references.
 //
+// # Fan-out
+//
+// A command that runs at each of several locs, or for each element of a list, is one step
+// whose result is the list of its calls' results. The executor expands it when its inputs
+// are ready, and supplies each call's element as an [Override].
+//
 // # Leases
 //
 // A result may remain on the node that produced it, represented by a [wire.Lease]. An
@@ -100,6 +106,8 @@ type Step struct {
 	// Key is the result, or part of one, used as the command's routing key, or nil. It is
 	// a dependency like any other input.
 	Key *Binding
+	// List is the list that the command maps over, or nil. It is Key or one of Bindings.
+	List *Binding
 }
 
 // Binding connects an argument path to the result that is substituted there.
@@ -112,6 +120,9 @@ type Binding struct {
 	Pointer string
 	From    int      // the command that produces the result
 	Path    []string // object keys and array indexes within the result; empty for all of it
+	Element bool     // each call gets one element of the list there; see Step.List
+
+	Source string // replaces the name of From; see Override
 }
 
 // Whole reports whether the binding replaces an entire argument.
@@ -162,7 +173,7 @@ func (p *Plan) Init(cmds []wire.Command, mode Mode, wanted []string) (*Plan, err
 // since they have no other command to refer to. It returns false if the request needs
 // full validation.
 func (p *Plan) initSingle(cmds []wire.Command, mode Mode, wanted []string) bool {
-	if len(cmds) != 1 || cmds[0].Name == "" || len(cmds[0].Refs) > 0 {
+	if len(cmds) != 1 || cmds[0].Name == "" || len(cmds[0].Refs) > 0 || cmds[0].Options.HasFanOutOptions() {
 		return false
 	}
 	for _, name := range wanted {

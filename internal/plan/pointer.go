@@ -83,10 +83,7 @@ func parseIndex(token string) (int, bool) {
 }
 
 // walkable reports whether the encoding of v can be traversed and spliced.
-func walkable(v codec.Value) bool {
-	name := v.Codec().Name()
-	return name == codec.JSON{}.Name() || name == codec.CBOR{}.Name()
-}
+func walkable(v codec.Value) bool { return CanSplice(v.Codec()) }
 
 // locate returns the span of each path in v, or a zero span if the path does not exist. v
 // must be walkable.

@@ -48,7 +48,7 @@ func (c *collector) collect(i int, mode Mode) error {
 	step.Bindings = c.bindings[bindings:len(c.bindings):len(c.bindings)]
 	step.Inputs = c.inputs[inputs:len(c.inputs):len(c.inputs)]
 	slices.Sort(step.Inputs)
-	return nil
+	return c.collectFanOut(i, mode)
 }
 
 // collectNamed collects the references of command i in names mode.

@@ -32,12 +32,20 @@ func (p Part) leased() bool { return p.OK && wire.LeaseOf(p.Value) != nil }
 func (p *Plan) Resolve(i int, result func(int) codec.Value) (
 	args []codec.Value, kwargs map[string]codec.Value, splices []wire.Splice, err error,
 ) {
+	return p.ResolveCall(i, p.cmds[i].Name, result, nil)
+}
+
+// ResolveCall is like [Plan.Resolve] for a call with the given name. overrides is nil or has
+// one entry per binding. An entry that is not nil replaces the binding's input.
+func (p *Plan) ResolveCall(i int, name string, result func(int) codec.Value, overrides []*Override) (
+	args []codec.Value, kwargs map[string]codec.Value, splices []wire.Splice, err error,
+) {
 	cmd := &p.cmds[i]
 	if len(p.Steps[i].Bindings) == 0 {
 		return cmd.Args, cmd.Kwargs, nil, nil
 	}
 	s := splicer{
-		command: cmd.Name, sources: p, optional: p.mode == Names,
+		command: name, overrides: overrides, sources: p, optional: p.mode == Names,
 		max: p.maxValue, remaining: cmp.Or(p.maxValue, math.MaxInt),
 	}
 	parts, err := p.parts(&s, i, result)
@@ -56,10 +64,13 @@ func (p *Plan) parts(s *splicer, i int, result func(int) codec.Value) ([]Part, e
 	parts := make([]Part, len(bindings))
 	var nested []int // bindings with a path
 	for n := range bindings {
-		if len(bindings[n].Path) == 0 {
+		switch {
+		case s.overrides != nil && s.overrides[n] != nil:
+			parts[n], s.leases = s.overrides[n].Part, true
+		case len(bindings[n].Path) == 0:
 			parts[n] = Part{result(bindings[n].From), true}
 			s.leases = s.leases || parts[n].leased()
-		} else {
+		default:
 			nested = append(nested, n)
 		}
 	}

@@ -1,6 +1,7 @@
 package plan
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 	"strconv"
@@ -17,6 +18,10 @@ type splicer struct {
 	leases    bool // some parts may be leases
 	max       int  // 0 means no limit
 	remaining int  // bytes left of max
+
+	overrides []*Override // nil, or one for each binding that fill has yet to handle
+	listBytes int         // size of the lists built from overrides
+	holes     int         // leased elements in them
 }
 
 // sources maps [Binding.From] to a command name.
@@ -39,12 +44,18 @@ func (s *splicer) fill(args []codec.Value, kwargs map[string]codec.Value, bindin
 		for n < len(bindings) && bindings[n].sameArgument(b) {
 			n++
 		}
-		v := b.argument(args, kwargs)
+		v, own, values := b.argument(args, kwargs), bindings[:n], parts[:n]
 		var err error
-		if s.leases && slices.ContainsFunc(parts[:n], Part.leased) {
-			splices, err = s.appendSplices(splices, v, bindings[:n], parts[:n])
-		} else {
-			v, err = s.substitute(v, bindings[:n], parts[:n])
+		if s.overrides != nil {
+			v, own, values, err = s.applyOverrides(v, own, values, s.overrides)
+			s.overrides = s.overrides[n:]
+		}
+		switch {
+		case len(own) == 0:
+		case s.leases && slices.ContainsFunc(values, Part.leased):
+			splices, err = s.appendSplices(splices, v, own, values)
+		default:
+			v, err = s.substitute(v, own, values)
 		}
 		if err != nil {
 			return nil, nil, nil, err
@@ -103,7 +114,7 @@ func (s *splicer) appendSplices(splices []wire.Splice, v codec.Value, bindings [
 		b := &bindings[n]
 		splice := wire.Splice{
 			Arg: b.Arg, Kwarg: b.Kwarg, Start: b.Span.Start, End: b.Span.End, Value: parts[n].Value,
-			Optional: s.optional, Command: s.sources.source(b.From), Pointer: b.argumentPath(),
+			Optional: s.optional, Command: cmp.Or(b.Source, s.sources.source(b.From)), Pointer: b.argumentPath(),
 		}
 		if parts[n].leased() {
 			splice.Path = b.Path

@@ -21,6 +21,14 @@ type CommandOptions struct {
 	// matches every loc with the prefix "shard=".
 	FanOut []string `json:"at_each" validate:"max=10000,dive,required,max=256"`
 
+	// RequireShards, if positive, fails a FanOut that has fewer shards, or a shard whose last
+	// provider has died.
+	RequireShards int `json:"require_shards" validate:"gte=0,lte=250000"`
+
+	// ForEach lists keys of [Command.Refs] that all refer to the same list. The function is
+	// called once per element, which takes the list's place there.
+	ForEach []string `json:"for_each" validate:"max=10000,dive,required,max=4096"`
+
 	// Optional substitutes a fallback for the result if the command fails.
 	Optional *Optional `json:"optional"`
 }
@@ -40,7 +48,13 @@ const KeyPath = "/key"
 // triviallyValid is the validation fast path; see [Request.triviallyValid].
 func (o *CommandOptions) triviallyValid() bool {
 	return o == nil || areTrivialNames(o.Prefer) && len(o.Key) <= trivialSize && areTrivialNames(o.FanOut) &&
+		areTrivialNames(o.ForEach) && o.RequireShards >= 0 && o.RequireShards <= MaxElements &&
 		(o.Optional == nil || o.Optional.AfterMS >= 0)
+}
+
+// HasFanOutOptions reports whether o, which may be nil, has any option that concerns a fan-out.
+func (o *CommandOptions) HasFanOutOptions() bool {
+	return o != nil && len(o.FanOut)+len(o.ForEach)+o.RequireShards > 0
 }
 
 // hasCommandOptions reports whether any command of r has options.
@@ -55,13 +69,18 @@ func (r *Request) hasCommandOptions() bool {
 
 // TLV tags of command options. All are even, because ignoring an option would be incorrect.
 const (
-	tagPrefer   = 2
-	tagKey      = 4
-	tagFanOut   = 6
-	tagOptional = 8
+	tagPrefer        = 2
+	tagKey           = 4
+	tagFanOut        = 6
+	tagOptional      = 8
+	tagForEach       = 10
+	tagRequireShards = 12
 )
 
-var commandOptionNames = [...]string{tagPrefer: "prefer", tagKey: "key", tagFanOut: "at_each", tagOptional: "optional"}
+var commandOptionNames = [...]string{
+	tagPrefer: "prefer", tagKey: "key", tagFanOut: "at_each", tagOptional: "optional",
+	tagForEach: "for_each", tagRequireShards: "require_shards",
+}
 
 // commandOptions writes the options of c, which may be nil, as TLVs.
 func (f *Frame) commandOptions(c *Command) error {
@@ -70,17 +89,12 @@ func (f *Frame) commandOptions(c *Command) error {
 		f.count(0)
 		return nil
 	}
-	count := 0
-	for _, present := range [...]bool{len(opts.Prefer) > 0, opts.Key != "", len(opts.FanOut) > 0, opts.Optional != nil} {
-		if present {
-			count++
-		}
-	}
-	f.count(count)
+	f.count(btoi(len(opts.Prefer) > 0) + btoi(opts.Key != "") + btoi(len(opts.FanOut) > 0) + btoi(opts.Optional != nil) +
+		btoi(len(opts.ForEach) > 0) + btoi(opts.RequireShards > 0))
 	for _, locs := range [...]struct {
 		tag  uint64
 		list []string
-	}{{tagPrefer, opts.Prefer}, {tagFanOut, opts.FanOut}} {
+	}{{tagPrefer, opts.Prefer}, {tagFanOut, opts.FanOut}, {tagForEach, opts.ForEach}} {
 		if len(locs.list) > 0 {
 			var content Frame
 			content.strs(locs.list)
@@ -89,6 +103,9 @@ func (f *Frame) commandOptions(c *Command) error {
 		}
 	}
 	f.stringTLV(tagKey, opts.Key)
+	if opts.RequireShards > 0 {
+		f.numbersTLV(tagRequireShards, uint64(opts.RequireShards))
+	}
 	if opts.Optional != nil {
 		var content Frame
 		content.uvarint(microseconds(opts.Optional.After()))
@@ -128,6 +145,10 @@ func (d *frameReader) commandOptions() *CommandOptions {
 			opts.Key = d.toString("key", data)
 		case tagFanOut:
 			d.nested(data, func() { opts.FanOut = d.names("at_each") })
+		case tagForEach:
+			d.nested(data, func() { opts.ForEach = d.strs("for_each") })
+		case tagRequireShards:
+			d.nested(data, func() { opts.RequireShards = int(d.uvarintMax("require_shards", MaxElements)) })
 		case tagOptional:
 			d.nested(data, func() {
 				opts.Optional = &Optional{AfterMS: milliseconds(d.micros("optional"))}

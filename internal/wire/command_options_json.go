@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"reflect"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 
@@ -17,7 +18,9 @@ import (
 const refsStrict = "strict"
 
 // commandOptionKeys are the JSON keys of CommandOptions.
-var commandOptionKeys = [][]byte{[]byte(`"prefer"`), []byte(`"key"`), []byte(`"at_each"`), []byte(`"optional"`)}
+var commandOptionKeys = [][]byte{
+	[]byte(`"prefer"`), []byte(`"key"`), []byte(`"at_each"`), []byte(`"optional"`), []byte(`"for_each"`), []byte(`"require_shards"`),
+}
 
 // knownFields returns the JSON field names of requests and commands.
 var knownFields = sync.OnceValue(func() (known struct{ request, command []string }) {
@@ -49,6 +52,8 @@ func (r *Request) readCommandOptions(data []byte) error {
 			Key      json.RawMessage `json:"key"`
 			Each     []string        `json:"at_each"`
 			Optional *Optional       `json:"optional"`
+			ForEach  []string        `json:"for_each"`
+			Shards   *int            `json:"require_shards"`
 		} `json:"cmds"`
 	}
 	if err := decode(data, &m); err != nil {
@@ -59,7 +64,15 @@ func (r *Request) readCommandOptions(data []byte) error {
 	}
 	for i := range m.Commands {
 		in, c := &m.Commands[i], &r.Commands[i]
-		opts := CommandOptions{Prefer: in.Prefer, FanOut: in.Each, Optional: in.Optional}
+		opts := CommandOptions{Prefer: in.Prefer, FanOut: in.Each, Optional: in.Optional, ForEach: in.ForEach}
+		if in.Shards != nil {
+			if opts.RequireShards = *in.Shards; *in.Shards < 1 {
+				return c.notExecuted(Errorf(InvalidRequest, `field "cmds[%d].require_shards" is %d; it must be at least 1`, i, *in.Shards))
+			}
+		}
+		if in.ForEach != nil && len(in.ForEach) == 0 {
+			return c.notExecuted(Errorf(InvalidRequest, `field "cmds[%d].for_each" is empty; list a key of the command's "refs"`, i))
+		}
 		if len(in.Key) > 0 && string(in.Key) != "null" {
 			var ok bool
 			if opts.Key, ok = KeyOf(codec.Raw(codec.JSON{}, in.Key)); !ok {
@@ -69,12 +82,12 @@ func (r *Request) readCommandOptions(data []byte) error {
 		if in.Each != nil && len(in.Each) == 0 {
 			return c.notExecuted(Errorf(InvalidRequest, `field "cmds[%d].at_each" is empty: list at least one loc or omit the command`, i))
 		}
-		if opts.Prefer == nil && opts.Key == "" && opts.FanOut == nil && opts.Optional == nil {
+		if opts.Prefer == nil && opts.Key == "" && !opts.HasFanOutOptions() && opts.Optional == nil {
 			continue
 		}
 		if !strict {
 			return c.notExecuted(Errorf(InvalidRequest,
-				`"prefer", "key", "at_each" and "optional" need "refs":"strict" in the request; `+
+				`"prefer", "key", "at_each", "for_each" and "optional" need "refs":"strict" in the request; `+
 					`strict mode passes command names as literal strings, so also replace each reference by name `+
 					`with null and list it in its command, as in "args":[null],"refs":{"/args/0":["NAME"]}`))
 		}
@@ -147,6 +160,12 @@ func appendCommandOptions(dst []byte, c *Command) ([]byte, error) {
 	}
 	if len(opts.FanOut) > 0 {
 		dst = appendStrings(append(dst, `,"at_each":`...), opts.FanOut)
+	}
+	if len(opts.ForEach) > 0 {
+		dst = appendStrings(append(dst, `,"for_each":`...), opts.ForEach)
+	}
+	if opts.RequireShards > 0 {
+		dst = strconv.AppendInt(append(dst, `,"require_shards":`...), int64(opts.RequireShards), 10)
 	}
 	if opts.Optional != nil {
 		dst = appendFloat(append(dst, `,"optional":{"after_ms":`...), opts.Optional.AfterMS)

@@ -29,6 +29,7 @@ const (
 	tagLease          = 13
 	tagCommandOptions = 14
 	tagMayHaveRun     = 17
+	tagSharded        = 19
 )
 
 // TLV tags of results.
@@ -37,6 +38,7 @@ const (
 	tagSummary = 3
 	tagItems   = 5
 	tagLeftOut = 7
+	tagShards  = 9
 )
 
 // requestTLVs writes the optional fields of a request.
@@ -90,8 +92,11 @@ func btoi(b bool) int {
 // execOptionCount returns the number of TLVs that execOptionTLVs writes, usually 0.
 func (r *Request) execOptionCount() int {
 	return len(r.Splices) + btoi(r.Stream) + btoi(r.Events) + btoi(r.WaitForRoute) + btoi(r.Hedge) +
-		btoi(r.LeaseThreshold > 0) + btoi(r.MayHaveRun) + btoi(r.callOptions() != nil)
+		btoi(r.LeaseThreshold > 0) + btoi(r.MayHaveRun) + btoi(r.callOptions() != nil) + btoi(r.sharded())
 }
+
+// sharded reports whether r is a CALL for one shard of a fan-out.
+func (r *Request) sharded() bool { return len(r.Commands) == 1 && r.Commands[0].Sharded && r.IsCall() }
 
 // callOptions returns the command options of a CALL, or nil. A REQUEST encodes options
 // after each command instead.
@@ -132,6 +137,9 @@ func (f *Frame) execOptionTLVs(r *Request) error {
 	}
 	if r.MayHaveRun {
 		f.numbersTLV(tagMayHaveRun)
+	}
+	if r.sharded() {
+		f.numbersTLV(tagSharded)
 	}
 	return nil
 }
@@ -179,7 +187,7 @@ var tagNames = [...]string{
 	tagTraceparent: "traceparent", tagNode: "node", tagHeader: "headers", tagCluster: "cluster_id",
 	tagCaller: "caller", tagAccept: "accept", tagU: "u", tagStream: "stream", tagEvents: "events",
 	tagWait: "wait_for_route", tagHedge: "hedge", tagSplice: "splices", tagLease: "keep",
-	tagCommandOptions: "manner", tagMayHaveRun: "again",
+	tagCommandOptions: "manner", tagMayHaveRun: "again", tagSharded: "sharded",
 }
 
 // requestTLVs reads the optional fields of a request.
@@ -290,6 +298,12 @@ func (d *frameReader) execOption(r *Request, tag uint64, field string) {
 		r.Commands[0].Options = d.commandOptions()
 	case tagMayHaveRun:
 		r.MayHaveRun = true
+	case tagSharded:
+		if d.kind != KindCall || len(r.Commands[0].Locs) == 0 {
+			d.fail(field, "is valid only in a CALL with locs")
+			return
+		}
+		r.Commands[0].Sharded = true
 	}
 }
 

@@ -9,9 +9,10 @@ import (
 )
 
 // resultTLVs writes the optional parts of a RESULT: execution reports, a stream's item
-// count and failed optional commands.
+// count, failed optional commands and the shards of fan-outs.
 func (f *Frame) resultTLVs(r *Response, limit int64) error {
-	count := btoi(r.Intermediate != nil) + btoi(r.Summary != nil) + btoi(r.Streamed) + btoi(len(r.LeftOut) > 0)
+	count := btoi(r.Intermediate != nil) + btoi(r.Summary != nil) + btoi(r.Streamed) + btoi(len(r.LeftOut) > 0) +
+		btoi(len(r.Shards) > 0)
 	f.count(count)
 	if r.Intermediate != nil {
 		data, err := encodeLevels(r.Intermediate, limit)
@@ -38,6 +39,12 @@ func (f *Frame) resultTLVs(r *Response, limit int64) error {
 			return err
 		}
 		f.uvarint(tagLeftOut)
+		f.nested(&content)
+	}
+	if len(r.Shards) > 0 {
+		var content Frame
+		content.shards(r.Shards)
+		f.uvarint(tagShards)
 		f.nested(&content)
 	}
 	return nil
@@ -105,6 +112,12 @@ func (d *frameReader) resultTLVs(r *Response) {
 				return
 			}
 			d.nested(data, func() { r.LeftOut = d.leftOut() })
+		case tag == tagShards:
+			if r.Shards != nil {
+				d.fail("shards", "appears twice")
+				return
+			}
+			d.nested(data, func() { r.Shards = d.shards() })
 		default:
 			d.unknownTag(tag)
 		}

@@ -12,6 +12,9 @@ const (
 	// MaxCommands is the maximum number of commands per request.
 	MaxCommands = 10_000
 
+	// MaxElements is the maximum number of calls that the fan-outs of one request make together.
+	MaxElements = 250_000
+
 	// MaxEntries limits a request's total number of commands, command fields, arguments,
 	// keywords, locs and references. Elements nested in an argument do not count. An entry
 	// can take two bytes on the wire but a hundred once decoded.

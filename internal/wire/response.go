@@ -17,8 +17,11 @@ type Response struct {
 	Intermediate []Level
 	Summary      *Summary
 
-	// LeftOut lists the failed optional commands in order of failure.
+	// LeftOut lists the failed optional calls and the missing shards, in order of failure.
 	LeftOut []LeftOut
+
+	// Shards lists the shards of each fan-out over locs.
+	Shards []Shards
 }
 
 // Result is one command's result.
@@ -93,14 +96,17 @@ func AppendResponse(dst []byte, r *Response, limit int64) ([]byte, error) {
 	if len(r.LeftOut) > 0 {
 		b.leftOut(r.LeftOut)
 	}
+	if len(r.Shards) > 0 {
+		b.shards(r.Shards)
+	}
 	b.literal("}")
 	return b.buf, b.err
 }
 
-// LeftOut describes a failed optional command whose result was replaced by its fallback.
+// LeftOut describes a part of a request that has no result: a failed optional call, or a missing shard.
 type LeftOut struct {
 	Name  string `json:"name"`          // command name
-	Loc   string `json:"loc,omitempty"` // loc of the failed call, for a fan-out command
+	Loc   string `json:"loc,omitempty"` // in a fan-out: the shard, or the element's index in decimal
 	Error *Error `json:"error"`
 }
 

@@ -1,0 +1,157 @@
+package plan
+
+import (
+	"slices"
+	"strconv"
+
+	"github.com/mpreg/mpreg/codec"
+	"github.com/mpreg/mpreg/internal/wire"
+)
+
+// collectFanOut validates the fan-out options of command i and records the list that it maps over.
+func (c *collector) collectFanOut(i int, mode Mode) error {
+	cmd, step := &c.cmds[i], &c.steps[i]
+	options := cmd.Options
+	switch {
+	case options == nil:
+		return nil
+	case options.RequireShards > 0 && len(options.FanOut) == 0:
+		return invalidRequest(cmd.Name, `command %q: "require_shards" needs "at_each"`, cmd.Name)
+	case len(options.FanOut) > 0 && len(options.ForEach) > 0:
+		return invalidRequest(cmd.Name, "command %q cannot both map over a list and run at each loc; use two commands", cmd.Name)
+	case cmd.FansOut() && mode != Explicit:
+		return invalidRequest(cmd.Name, "command %q: a fan-out needs explicit references", cmd.Name)
+	case len(options.ForEach) == 0:
+		return nil
+	}
+	bindings := make(map[string]*Binding, len(step.Bindings)+1)
+	for n := range step.Bindings {
+		bindings[step.Bindings[n].Pointer] = &step.Bindings[n]
+	}
+	bindings[wire.KeyPath] = step.Key
+	for _, pointer := range options.ForEach {
+		b := bindings[pointer]
+		if b == nil {
+			return invalidRequest(cmd.Name, `command %q: "for_each" lists %q, which is not a key of its "refs"`, cmd.Name, pointer).
+				With(detailPlace, pointer)
+		}
+		if step.List != nil && (step.List.From != b.From || !slices.Equal(step.List.Path, b.Path)) {
+			return invalidRequest(cmd.Name, "command %q maps over different lists at %q and %q; a command can map over only one",
+				cmd.Name, step.List.Pointer, pointer).With(detailPlace, pointer)
+		}
+		b.Element, step.List = true, b
+	}
+	return nil
+}
+
+// An Override is the value of a binding that the executor has resolved itself.
+type Override struct {
+	Part
+
+	// Source and Path apply if Value is a lease: they name the call that produced it, and select the part.
+	Source string
+	Path   []string
+
+	// Elements, if not nil, makes the value a list of these, some of which may be leases. As a whole argument
+	// the list is encoded in Codec, for which [CanSplice] must hold.
+	Elements []Override
+	Codec    codec.Codec
+}
+
+// bind returns b as a binding to o's lease, or unchanged if o has none.
+func (o *Override) bind(b Binding) Binding {
+	if o.leased() {
+		b.Source, b.Path = o.Source, o.Path
+	}
+	return b
+}
+
+// applyOverrides returns the bindings and parts of one argument v with the overrides applied. It writes
+// lists into a copy of v, with a null and a binding for each leased element. The elements thus go straight
+// from their holders to the executing node.
+func (s *splicer) applyOverrides(v codec.Value, bindings []Binding, parts []Part, overrides []*Override) (
+	_ codec.Value, newBindings []Binding, newParts []Part, err error,
+) {
+	c := v.Codec()
+	var data []byte // the start of the new argument; nil while that is unchanged
+	copied := 0     // bytes of v that data covers
+	for n, b := range bindings {
+		o := overrides[n]
+		if o == nil || o.Elements == nil {
+			if data != nil {
+				b.Span.Start, b.Span.End = b.Span.Start+len(data)-copied, b.Span.End+len(data)-copied
+			}
+			if o != nil {
+				b = o.bind(b)
+			}
+			newBindings, newParts = append(newBindings, b), append(newParts, parts[n])
+			continue
+		}
+		if b.Whole() {
+			c = o.Codec
+		}
+		list, leased, spans, err := s.encodeList(&b, c, o.Elements)
+		if err != nil {
+			return codec.Value{}, nil, nil, err
+		}
+		if !b.Whole() {
+			data, copied = append(data, v.Bytes()[copied:b.Span.Start]...), b.Span.End
+		}
+		for k, element := range leased {
+			hole := element.bind(b)
+			hole.Span = codec.Span{Start: len(data) + spans[k].Start, End: len(data) + spans[k].End}
+			newBindings, newParts = append(newBindings, hole), append(newParts, element.Part)
+		}
+		if data = append(data, list...); b.Whole() {
+			return codec.Raw(c, data), newBindings, newParts, nil
+		}
+	}
+	if data != nil {
+		v = codec.Raw(c, append(data, v.Bytes()[copied:]...))
+	}
+	return v, newBindings, newParts, nil
+}
+
+// encodeList encodes elements as a list with a null for each lease. It returns the leased elements and
+// the spans of their nulls.
+func (s *splicer) encodeList(b *Binding, c codec.Codec, elements []Override) (
+	list []byte, leased []*Override, spans []codec.Span, err error,
+) {
+	values := make([]codec.Value, len(elements))
+	var paths [][]string
+	for k := range elements {
+		if elements[k].leased() {
+			leased, paths = append(leased, &elements[k]), append(paths, []string{strconv.Itoa(k)})
+		} else {
+			values[k] = elements[k].Value
+		}
+	}
+	if list, err = c.Append(nil, values); err != nil {
+		return nil, nil, nil, s.conversionError(b, c, err)
+	}
+	s.listBytes, s.holes = s.listBytes+len(list), s.holes+len(leased)
+	if s.max > 0 && s.listBytes > s.max || s.holes > maxReferences {
+		return nil, nil, nil, s.tooLargeError()
+	}
+	return list, leased, locate(codec.Raw(c, list), paths), nil
+}
+
+// Split returns the elements of a list, or none for null. It reports false if v is neither. If there are
+// more than limit elements it returns tooMany instead, without allocating for them.
+func Split(v codec.Value, limit int) (elements []codec.Value, tooMany, ok bool) {
+	if !walkable(v) {
+		var err error
+		if v, err = v.In(codec.CBOR{}); err != nil {
+			return nil, false, false
+		}
+	}
+	if _, tooMany = v.Get(strconv.Itoa(limit)); tooMany {
+		return nil, true, true
+	}
+	return elements, false, v.Decode(&elements) == nil
+}
+
+// CanSplice reports whether a part of a value in codec c can be replaced without re-encoding the rest.
+func CanSplice(c codec.Codec) bool {
+	return c.Name() == codec.JSON{}.Name() || c.Name() == codec.CBOR{}.Name()
+}
