@@ -402,7 +402,7 @@ class Run {
     this.#wake();
   }
 
-  // A function gets the call as this: its caller, headers and locs, a signal that ends with it, and a
+  // A function gets the call as this: its caller, headers, locs and shard, a signal that ends with it, and a
   // cluster whose calls are made on behalf of the caller.
   async answer(run, cluster) {
     const { args, kwargs } = this.#call;

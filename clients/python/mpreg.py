@@ -28,7 +28,7 @@ from typing import Any
 
 import websockets
 
-__all__ = ["Busy", "Cluster", "Command", "Error", "Request", "caller", "cluster", "function", "locs", "serve", "Worker"]
+__all__ = ["Busy", "Cluster", "Command", "Error", "Request", "caller", "cluster", "function", "locs", "serve", "shard", "Worker"]
 
 LARGEST = 64 << 20  # bytes of a message, as nodes have it by default
 WINDOW = 64  # items of a stream that may be under way
@@ -386,6 +386,11 @@ def caller() -> dict[str, Any]:
 def locs() -> tuple[str, ...]:
     """Returns, in a function that is offered several times, the locs of the offer that the call is for."""
     return tuple(_call.get()[1].get("offer_locs", ()))
+
+
+def shard() -> str:
+    """Returns, in a function, the loc that this call of a fan-out is for, or "" in any other call."""
+    return str(_call.get()[1].get("shard", ""))
 
 
 def cluster() -> Cluster:

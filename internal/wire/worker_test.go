@@ -130,6 +130,7 @@ func TestWorkerCallVectors(t *testing.T) {
 			Kwargs      map[string]string `json:"kwargs"`
 			Locs        []string          `json:"locs"`
 			OfferLocs   []string          `json:"offer_locs"`
+			Shard       string            `json:"shard"`
 			TimeoutUS   int64             `json:"timeout_us"`
 			Traceparent string            `json:"traceparent"`
 			Headers     map[string]string `json:"headers"`
@@ -137,7 +138,7 @@ func TestWorkerCallVectors(t *testing.T) {
 			Window      int               `json:"window"`
 		}](t, v.Decoded)
 		c := &wire.WorkerCall{
-			U: in.U, Function: in.Command, Kwargs: raws(in.Kwargs), Locs: in.Locs, OfferLocs: in.OfferLocs,
+			U: in.U, Function: in.Command, Kwargs: raws(in.Kwargs), Locs: in.Locs, OfferLocs: in.OfferLocs, Shard: in.Shard,
 			Timeout: time.Duration(in.TimeoutUS) * time.Microsecond, Traceparent: in.Traceparent, Headers: in.Headers, Caller: in.Caller, Window: in.Window,
 		}
 		for _, arg := range in.Args {

@@ -17,8 +17,11 @@ import (
 )
 
 // worker returns the command of the script worker.
-func (l language) worker() *exec.Cmd {
-	args := append(slices.Clone(l.command[1:]), filepath.Join("testdata", "worker"+l.extension))
+func (l language) worker() *exec.Cmd { return l.script("worker") }
+
+// script returns the command of a script in testdata.
+func (l language) script(name string) *exec.Cmd {
+	args := append(slices.Clone(l.command[1:]), filepath.Join("testdata", name+l.extension))
 	cmd := exec.CommandContext(context.Background(), l.command[0], args...)
 	cmd.Env = append(os.Environ(), l.env)
 	return cmd
