@@ -57,6 +57,11 @@ func (o *CommandOptions) HasFanOutOptions() bool {
 	return o != nil && len(o.FanOut)+len(o.ForEach)+o.RequireShards > 0
 }
 
+// isZero reports whether o, which may be nil, sets no option.
+func (o *CommandOptions) isZero() bool {
+	return o == nil || len(o.Prefer) == 0 && o.Key == "" && !o.HasFanOutOptions() && o.Optional == nil
+}
+
 // hasCommandOptions reports whether any command of r has options.
 func (r *Request) hasCommandOptions() bool {
 	for i := range r.Commands {
@@ -146,15 +151,24 @@ func (d *frameReader) commandOptions() *CommandOptions {
 		case tagFanOut:
 			d.nested(data, func() { opts.FanOut = d.names("at_each") })
 		case tagForEach:
-			d.nested(data, func() { opts.ForEach = d.strs("for_each") })
+			d.nested(data, func() { opts.ForEach = d.names("for_each") })
+			if len(opts.ForEach) == 0 { // the function would silently get the whole list
+				d.fail("for_each", "is empty")
+			}
 		case tagRequireShards:
 			d.nested(data, func() { opts.RequireShards = int(d.uvarintMax("require_shards", MaxElements)) })
+			if opts.RequireShards == 0 {
+				d.fail("require_shards", "is 0, must be at least 1")
+			}
 		case tagOptional:
 			d.nested(data, func() {
 				opts.Optional = &Optional{AfterMS: milliseconds(d.micros("optional"))}
 				opts.Optional.Fallback = d.value("optional")
 			})
 		}
+	}
+	if opts.isZero() {
+		return nil
 	}
 	return opts
 }

@@ -87,11 +87,13 @@ func (r *Request) readCommandOptions(data []byte) error {
 		}
 		if !strict {
 			return c.notExecuted(Errorf(InvalidRequest,
-				`"prefer", "key", "at_each", "for_each" and "optional" need "refs":"strict" in the request; `+
+				`"prefer", "key", "at_each", "for_each", "require_shards" and "optional" need "refs":"strict" in the request; `+
 					`strict mode passes command names as literal strings, so also replace each reference by name `+
 					`with null and list it in its command, as in "args":[null],"refs":{"/args/0":["NAME"]}`))
 		}
-		c.Options = &opts
+		if !opts.isZero() { // "prefer" may be empty
+			c.Options = &opts
+		}
 	}
 	if !strict {
 		return nil

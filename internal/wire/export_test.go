@@ -37,10 +37,11 @@ type jsonResponse struct {
 	Intermediate []Level  `json:"intermediate_results"`
 	Summary      *Summary `json:"execution_summary"`
 
-	LeftOut []LeftOut `json:"left_out"`
+	LeftOut []LeftOut           `json:"left_out"`
+	Shards  map[string][]string `json:"shards"`
 }
 
-// DecodeResponse is the inverse of AppendResponse, except that results are unordered.
+// DecodeResponse is the inverse of AppendResponse, except that results are unordered and shards sorted by name.
 // Only tests need it, because Go clients receive binary frames.
 func DecodeResponse(data []byte) (*Response, error) {
 	var in jsonResponse
@@ -66,6 +67,9 @@ func DecodeResponse(data []byte) (*Response, error) {
 	}
 	for name, value := range in.R {
 		r.Results = append(r.Results, Result{name, value})
+	}
+	for _, name := range sortedKeys(in.Shards) {
+		r.Shards = append(r.Shards, Shards{name, in.Shards[name]})
 	}
 	return r, nil
 }

@@ -114,7 +114,7 @@ func (d *frameReader) resultTLVs(r *Response) {
 			d.nested(data, func() { r.LeftOut = d.leftOut() })
 		case tag == tagShards:
 			if r.Shards != nil {
-				d.fail("shards", "appears twice")
+				d.fail("shards", "is duplicated")
 				return
 			}
 			d.nested(data, func() { r.Shards = d.shards() })

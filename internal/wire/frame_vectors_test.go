@@ -73,6 +73,7 @@ func TestFrameRequestVectors(t *testing.T) {
 		Locs    []string               `json:"locs"`
 		Refs    map[string][]string    `json:"refs"`
 		Options *vectorOptions         `json:"manner"`
+		Sharded bool                   `json:"sharded"`
 	}
 	type request struct {
 		U            string            `json:"u"`
@@ -121,6 +122,7 @@ func TestFrameRequestVectors(t *testing.T) {
 		}
 		for _, c := range in.Cmds {
 			cmd := wire.Command{Name: c.Name, Function: c.Fun, Kwargs: unwrapValues(c.Kwargs), Locs: c.Locs, Refs: map[string]wire.Ref{}, Options: c.Options.options()}
+			cmd.Sharded = c.Sharded
 			for _, arg := range c.Args {
 				cmd.Args = append(cmd.Args, arg.Value)
 			}
@@ -154,10 +156,11 @@ func TestFrameResponseVectors(t *testing.T) {
 		Items    int64 `json:"items"`
 
 		LeftOut []wire.LeftOut `json:"left_out"`
+		Shards  []wire.Shards  `json:"shards"`
 	}
 	want := func(t *testing.T, data []byte) *wire.Response {
 		in := load[response](t, data)
-		out := &wire.Response{Summary: in.Summary, Error: in.Error, Streamed: in.Streamed, Items: in.Items, LeftOut: in.LeftOut}
+		out := &wire.Response{Summary: in.Summary, Error: in.Error, Streamed: in.Streamed, Items: in.Items, LeftOut: in.LeftOut, Shards: in.Shards}
 		for _, pair := range in.Results {
 			out.Results = append(out.Results, wire.Result{Name: load[string](t, pair[0]), Value: load[vectorValue](t, pair[1]).Value})
 		}

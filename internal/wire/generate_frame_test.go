@@ -143,6 +143,9 @@ func drawExecOptions(t *rapid.T, r *wire.Request) {
 		r.LeaseTTL = time.Duration(rapid.Int64Range(0, 1e15).Draw(t, "for")) * time.Microsecond
 	}
 	r.MayHaveRun = rapid.Bool().Draw(t, "again")
+	if c := &r.Commands[0]; r.IsCall() && len(c.Locs) > 0 {
+		c.Sharded = rapid.Bool().Draw(t, "sharded")
+	}
 	if r.IsCall() && rapid.Bool().Draw(t, "splices") {
 		r.Splices = splicesOf(t, &r.Commands[0])
 	}

@@ -84,14 +84,16 @@ func drawCommandOptions(t *rapid.T, fallbacks *rapid.Generator[codec.Value], aft
 		return nil
 	}
 	m := &wire.CommandOptions{
-		Prefer: rapid.SliceOfN(names, 0, 3).Draw(t, "prefer"),
-		Key:    rapid.StringN(0, 10, -1).Draw(t, "key"),
-		FanOut: rapid.SliceOfN(names, 0, 3).Draw(t, "each"),
+		Prefer:        rapid.SliceOfN(names, 0, 3).Draw(t, "prefer"),
+		Key:           rapid.StringN(0, 10, -1).Draw(t, "key"),
+		FanOut:        rapid.SliceOfN(names, 0, 3).Draw(t, "each"),
+		ForEach:       rapid.SliceOfN(names, 0, 3).Draw(t, "for_each"),
+		RequireShards: rapid.OneOf(rapid.Just(0), rapid.IntRange(1, wire.MaxElements)).Draw(t, "require_shards"),
 	}
 	if rapid.Bool().Draw(t, "optional") {
 		m.Optional = &wire.Optional{AfterMS: after.Draw(t, "after"), Fallback: fallbacks.Draw(t, "fallback")}
 	}
-	if len(m.Prefer) == 0 && m.Key == "" && len(m.FanOut) == 0 && m.Optional == nil {
+	if len(m.Prefer) == 0 && m.Key == "" && len(m.FanOut)+len(m.ForEach)+m.RequireShards == 0 && m.Optional == nil {
 		return nil
 	}
 	return m
@@ -165,6 +167,11 @@ var responses = rapid.Custom(func(t *rapid.T) *wire.Response {
 	for range rapid.IntRange(0, 2).Draw(t, "left out") {
 		r.LeftOut = append(r.LeftOut, wire.LeftOut{
 			Name: names.Draw(t, "name"), Loc: rapid.StringN(0, 5, -1).Draw(t, "loc"), Error: wire.Errorf(wire.NotFound, "%s", rapid.String().Draw(t, "why")),
+		})
+	}
+	for i := range rapid.IntRange(0, 3).Draw(t, "fan-outs") { // sorted, as DecodeResponse returns them
+		r.Shards = append(r.Shards, wire.Shards{
+			Name: fmt.Sprintf("%d%s", i, names.Draw(t, "name")), Locs: rapid.SliceOfN(names, 0, 3).Draw(t, "shards"),
 		})
 	}
 	if rapid.Bool().Draw(t, "summary") {

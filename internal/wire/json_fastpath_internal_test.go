@@ -22,6 +22,8 @@ func addFastPathSeeds(f *testing.F) {
 		`{"u":"1","headers":{"a":"b","c":null},"stream":true,"window":2.0,"events":false,"wait_for_route":null,"cmds":[{"name":"a","fun":"f"}]}`,
 		`{"u":"1","cmds":[{"name":"a","fun":"a","refs":{"/args/0":["b"],"/a~1":["c\u0061",12,"k",0]}},{"refs":{"":["a",-0]}},{"refs":{"":["a",1e1],"x":[]}}]}`,
 		`{"u":"1","headers":null,"window":"2","cmds":[{"name":"a","args":[]},{"args":[1,2,3,4],"refs":{}}]}`,
+		`{"u":"1","refs":"strict","cmds":[{"name":"a","fun":"f","args":[null],"refs":{"/args/0":["b"]},"for_each":["/args/0"]}]}`,
+		`{"u":"1","refs":"explicit","cmds":[{"name":"a","fun":"f","require_shards":2}]}`,
 		`{"role":"rpc-response","u":"1","r":{"a":[1.0],"b":{}},"error":null}`,
 		`{"role":"rpc-response","u":"1","r":{"a":1,"\u0061":2},"error":null}`,
 		`{"role":"rpc-response","u":"1","r":null,"error":{"code":1001,"message":"m"}}`, ` {"u" : "1" , "r" : { } } `,

@@ -40,10 +40,11 @@ func TestResponseVectors(t *testing.T) {
 		Items    int64         `json:"items"`
 
 		LeftOut []wire.LeftOut `json:"left_out"`
+		Shards  []wire.Shards  `json:"shards"`
 	}
 	want := func(t *testing.T, data []byte) *wire.Response {
 		in := load[response](t, data)
-		out := &wire.Response{U: in.U, Summary: in.Summary, Streamed: in.Streamed, Items: in.Items, LeftOut: in.LeftOut}
+		out := &wire.Response{U: in.U, Summary: in.Summary, Streamed: in.Streamed, Items: in.Items, LeftOut: in.LeftOut, Shards: in.Shards}
 		for name, value := range in.Results {
 			out.Results = append(out.Results, wire.Result{Name: name, Value: raw(value)})
 		}

@@ -39,8 +39,16 @@ func (f *Frame) shards(list []Shards) {
 func (d *frameReader) shards() []Shards {
 	const minSize = 2 // one length prefix per field
 	list := make([]Shards, d.count("shards", minSize))
+	seen := make(map[string]bool)
 	for i := range list {
-		list[i] = Shards{Name: d.name("shards"), Locs: d.strs("shards")}
+		name := d.name("shards")
+		if seen[name] {
+			d.fail("shards", "has duplicate key %q", truncate(name))
+		}
+		seen[name], list[i] = true, Shards{Name: name, Locs: d.names("shards")}
+		if d.err != nil {
+			return nil
+		}
 	}
 	return list
 }

@@ -47,6 +47,29 @@ func TestTriviallyValid(t *testing.T) {
 	}
 }
 
+// The same holds for command options.
+func TestOptionsTriviallyValid(t *testing.T) {
+	list := rapid.SliceOfN(rapid.OneOf(rapid.StringN(1, 5, -1), rapid.StringN(0, 300, -1)), 0, 2)
+	rapid.Check(t, func(t *rapid.T) {
+		o := &CommandOptions{
+			Prefer: list.Draw(t, "prefer"), FanOut: list.Draw(t, "at_each"), ForEach: list.Draw(t, "for_each"),
+			RequireShards: rapid.SampledFrom([]int{0, 1, MaxElements, -1, MaxElements + 1}).Draw(t, "require_shards"),
+		}
+		if err := validate(o); err != nil && o.triviallyValid() {
+			t.Fatalf("trivially valid, but %v", err)
+		}
+	})
+}
+
+// The limit in the struct tag of RequireShards is MaxElements.
+func TestRequireShardsLimit(t *testing.T) {
+	for n, valid := range map[int]bool{MaxElements: true, MaxElements + 1: false} {
+		if err := validate(&CommandOptions{RequireShards: n}); (err == nil) != valid {
+			t.Errorf("%d: got %v", n, err)
+		}
+	}
+}
+
 // Typical requests take the fast path, and large ones go to the validator.
 func TestTriviallyValidMeansSmall(t *testing.T) {
 	long := string(make([]byte, trivialSize+1))

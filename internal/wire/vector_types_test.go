@@ -91,10 +91,12 @@ type vectorFetch struct {
 
 // vectorOptions holds the command options in a test vector.
 type vectorOptions struct {
-	Prefer   []string `json:"prefer"`
-	Key      string   `json:"key"`
-	Each     []string `json:"at_each"`
-	Optional *struct {
+	Prefer        []string `json:"prefer"`
+	Key           string   `json:"key"`
+	Each          []string `json:"at_each"`
+	ForEach       []string `json:"for_each"`
+	RequireShards int      `json:"require_shards"`
+	Optional      *struct {
 		AfterMS  float64     `json:"after_ms"`
 		Fallback vectorValue `json:"fallback"`
 	} `json:"optional"`
@@ -104,7 +106,7 @@ func (f *vectorOptions) options() *wire.CommandOptions {
 	if f == nil {
 		return nil
 	}
-	m := &wire.CommandOptions{Prefer: f.Prefer, Key: f.Key, FanOut: f.Each}
+	m := &wire.CommandOptions{Prefer: f.Prefer, Key: f.Key, FanOut: f.Each, ForEach: f.ForEach, RequireShards: f.RequireShards}
 	if f.Optional != nil {
 		m.Optional = &wire.Optional{AfterMS: f.Optional.AfterMS, Fallback: f.Optional.Fallback.Value}
 	}
