@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"iter"
 	"sync"
+	"sync/atomic"
 
 	"github.com/mpreg/mpreg"
 )
@@ -29,6 +30,7 @@ type seen struct {
 // register offers all functions. stopping is closed when the node is told to stop.
 func register(r *mpreg.Registry, stopping <-chan struct{}) error {
 	began, gone := newSignals(), newSignals()
+	var ticks atomic.Int64
 	offers := map[string]any{
 		"add":   mpreg.Func(func(a, b int) int { return a + b }, mpreg.Idempotent(), mpreg.Doc("adds two numbers"), mpreg.MaxConcurrent(64)),
 		"kind":  func(x any) string { return fmt.Sprintf("%T %v", x, x) },
@@ -40,6 +42,11 @@ func register(r *mpreg.Registry, stopping <-chan struct{}) error {
 
 		"blob":   blob,
 		"digest": func(data []byte) string { sum := sha256.Sum256(data); return hex.EncodeToString(sum[:]) },
+
+		"digests": digests,
+
+		// tick returns how often it has been called.
+		"tick": func(...any) int64 { return ticks.Add(1) },
 
 		"count":  count,
 		"broken": broken,
@@ -91,6 +98,13 @@ func blob(n int) []byte {
 		data[i] = byte(x >> 24)
 	}
 	return data
+}
+
+func digests(list [][]byte) (sums []string) {
+	for _, data := range list {
+		sums = append(sums, fmt.Sprintf("%x", sha256.Sum256(data)))
+	}
+	return sums
 }
 
 func count(_ context.Context, n int) iter.Seq2[int, error] {

@@ -35,6 +35,8 @@ func main() {
 		err = hold(ctx, args[0], args[1])
 	case "whoami": // URL LOC TOKEN
 		err = whoami(ctx, args[0], args[1], args[2])
+	case "search": // URL
+		err = search(ctx, args[0])
 	case "config":
 		err = printConfig()
 	default:

@@ -1,0 +1,180 @@
+package releasetest_test
+
+import (
+	"crypto/sha256"
+	"fmt"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/google/go-cmp/cmp"
+
+	"github.com/mpreg/mpreg"
+	"github.com/mpreg/mpreg/codec"
+	"github.com/mpreg/mpreg/internal/testkit"
+)
+
+// TestFanOutRejected checks that a released node rejects for_each and require_shards, in both
+// protocols, before it runs any command of the request.
+func TestFanOutRejected(t *testing.T) {
+	eachRelease(t, func(t *testing.T, old, _ *version) {
+		n := serve(t, old, "old-1", settings{})
+		client := testkit.Connect(t, n.url, mpreg.WithLogger(slog.New(slog.DiscardHandler)), mpreg.Timeout(patience))
+		for name, build := range map[string]func(r *mpreg.Request){
+			"for_each":                func(r *mpreg.Request) { r.Add("tick", r.Add("echos", r.Add("tick")).Each()) },
+			"require_shards":          func(r *mpreg.Request) { r.Add("tick", r.Add("tick")).AtEach("old-1").RequireShards(1) },
+			"require_shards, as CALL": func(r *mpreg.Request) { r.Add("tick").AtEach("old-1").RequireShards(1) },
+		} {
+			r := mpreg.NewRequest()
+			build(r)
+			_, err := client.Do(t.Context(), r)
+			if e := testkit.AsError(t, err); e.Code != mpreg.InvalidRequest || e.Executed != mpreg.ExecutedNo {
+				t.Errorf("%s: %v", name, err)
+			}
+			message, err := r.MarshalJSON()
+			testkit.Must(t, err)
+			ws := dial(t, n)
+			ws.say(`{"u":"1",` + string(message[1:]))
+			ws.hear(`{"role":"rpc-response","u":"1","r":null,"error":{"code":1004,"details":{"executed":"no"}}}`)
+			ws.Close() // otherwise the drain waits for its close handshake
+		}
+		if ticks, err := mpreg.Call[int](t.Context(), client, "tick"); ticks != 1 || err != nil {
+			t.Errorf("tick returned %d, %v; want its first call", ticks, err)
+		}
+		n.leave()
+	})
+}
+
+// shardedCluster starts the released nodes old-0, old-1 and old-2, which have one shard each, and
+// a coordinator of today's version that provides no functions.
+func shardedCluster(t *testing.T, old *version) (coordinator *mpreg.Server, nodes []*node) {
+	t.Helper()
+	for i := range 3 {
+		nodes = append(nodes, serve(t, old, fmt.Sprint("old-", i), settings{peers: nodes, locs: fmt.Sprint(",shard=", i)}))
+	}
+	coordinator = testkit.Serve(t, mpreg.Config{Name: "coordinator", Peers: strings.Split(urls(nodes...), ",")})
+	for _, url := range append(strings.Split(urls(nodes...), ","), coordinator.URL()) {
+		client := testkit.Connect(t, url, mpreg.WaitForRoute(), mpreg.Timeout(patience))
+		for _, n := range nodes {
+			_, err := client.With(mpreg.At(n.name)).Call(t.Context(), "seen")
+			testkit.Must(t, err)
+		}
+		testkit.Must(t, client.Close())
+	}
+	return coordinator, nodes
+}
+
+// TestFanOutOnReleasedNodes checks that today's coordinator can run the elements of its fan-outs on
+// released nodes.
+func TestFanOutOnReleasedNodes(t *testing.T) {
+	eachRelease(t, func(t *testing.T, old, _ *version) {
+		coordinator, _ := shardedCluster(t, old)
+		for _, c := range []codec.Codec{codec.JSON{}, codec.CBOR{}} {
+			t.Run(c.Name(), func(t *testing.T) {
+				client := testkit.Connect(t, coordinator.URL(), mpreg.WithCodec(c), mpreg.Timeout(patience))
+				checkSmallElements(t, client)
+				checkLargeElements(t, coordinator, client)
+			})
+		}
+	})
+}
+
+func checkSmallElements(t *testing.T, client *mpreg.Client) {
+	t.Helper()
+	r := mpreg.NewRequest()
+	sums := r.Add("add", r.Add("same", []int{1, 2, 3}).Each(), 10)
+	partial := r.Add("add", r.Add("same", []any{1, "two"}).Each(), 10).Optional(time.Minute, -1)
+	each := r.Add("seen").AtEach("shard=*").RequireShards(3)
+	resp, err := client.Do(t.Context(), r)
+	testkit.Must(t, err)
+	checkResult(t, resp, sums, []int{11, 12, 13})
+	checkResult(t, resp, partial, []int{11, -1})
+	type seen struct {
+		Node string
+		Locs []string
+	}
+	checkResult(t, resp, each, []seen{{"old-0", []string{"shard=0"}}, {"old-1", []string{"shard=1"}}, {"old-2", []string{"shard=2"}}})
+	if got := resp.Missing(partial); !slices.Equal(got, []string{"1"}) {
+		t.Errorf("missing elements: %q", got)
+	}
+	if got := resp.ShardsOf(each); !slices.Equal(got, []string{"shard=0", "shard=1", "shard=2"}) {
+		t.Errorf("shards: %q", got)
+	}
+}
+
+// checkLargeElements passes large results from released nodes to others, one by one and as a list.
+// None of them may reach the coordinator.
+func checkLargeElements(t *testing.T, coordinator *mpreg.Server, client *mpreg.Client) {
+	t.Helper()
+	sizes := []int{1 << 20, 1<<20 + 1, 10} // the last is sent inline, beside two leases
+	var want []string
+	for _, size := range sizes {
+		data, err := mpreg.Call[[]byte](t.Context(), client, "blob", size)
+		testkit.Must(t, err)
+		want = append(want, fmt.Sprintf("%x", sha256.Sum256(data)))
+	}
+	r := mpreg.NewRequest()
+	blobs := r.Add("blob", r.Add("same", sizes).Each()).At("old-0")
+	oneByOne := r.Add("digest", blobs.Each()).At("old-1")
+	asList := r.Add("digests", blobs).At("old-2")
+	ofShards := r.Add("digests", r.Add("blob", sizes[0]).AtEach("shard=*")).At("old-1")
+	atShards := r.Add("digest", r.Add("blob", sizes[1]).At("old-2")).AtEach("shard=*")
+	before := testkit.Status(t, coordinator).LinkBytes.In
+	resp, err := client.Do(t.Context(), r)
+	testkit.Must(t, err)
+	if received := testkit.Status(t, coordinator).LinkBytes.In - before; received >= int64(sizes[0]) {
+		t.Errorf("the coordinator received %d bytes, so a large result did not stay on its node", received)
+	}
+	checkResult(t, resp, oneByOne, want)
+	checkResult(t, resp, asList, want)
+	checkResult(t, resp, ofShards, slices.Repeat(want[:1], 3))
+	checkResult(t, resp, atShards, slices.Repeat(want[1:2], 3))
+}
+
+func checkResult[T any](t *testing.T, resp *mpreg.Response, c *mpreg.Command, want T) {
+	t.Helper()
+	got, err := mpreg.Get[T](resp, c)
+	testkit.Must(t, err)
+	if diff := cmp.Diff(want, got); diff != "" {
+		t.Errorf("(-want +got):\n%s", diff)
+	}
+}
+
+// TestFanOutForReleasedClients checks that released clients understand today's responses to
+// at_each, with all shards and after the only provider of one has died. The first release's Go
+// client and CLI cannot send at_each.
+func TestFanOutForReleasedClients(t *testing.T) {
+	eachLaterRelease(t, func(t *testing.T, old, _ *version) {
+		coordinator, nodes := shardedCluster(t, old)
+		const body = `"refs":"strict","cmds":[{"name":"n","fun":"add","args":[1,2],"at_each":["shard=*"]}]}`
+		file := filepath.Join(t.TempDir(), "request.json")
+		testkit.Must(t, os.WriteFile(file, []byte("{"+body), 0o600))
+		check := func(printed, results string) {
+			t.Helper()
+			if got := run(t, old.program, "search", coordinator.URL()); got != printed+printed {
+				t.Errorf("Go client: got %q, want %q for each codec", got, printed)
+			}
+			got := run(t, old.command, "run", "--url", coordinator.URL(), "-o", "json", file)
+			if diff := cmp.Diff(parse(t, results), parse(t, got)); diff != "" {
+				t.Errorf("CLI (-want +got):\n%s", diff)
+			}
+			ws := dial(t, &node{url: coordinator.URL()})
+			defer ws.Close()
+			ws.say(`{"role":"rpc","u":"1",` + body)
+			ws.hear(`{"role":"rpc-response","u":"1","error":null,"r":` + results + `}`)
+		}
+		check("[{old-0} {old-1} {old-2}] [] false\n", `{"n":[3,3,3]}`)
+
+		victim, err := mpreg.Call[struct{ NodeID string }](t.Context(), coordinator.Client().With(mpreg.At("old-1")), "seen")
+		testkit.Must(t, err)
+		testkit.Must(t, nodes[1].cmd.Process.Kill())
+		testkit.Eventually(t, "the coordinator knows that old-1 is dead", func() bool {
+			return testkit.StateAt(coordinator, victim.NodeID) == mpreg.MemberDead
+		})
+		check("[{old-0} {old-2}] [shard=1] true\n", `{"n":[3,3]}`)
+	})
+}
