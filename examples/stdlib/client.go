@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"slices"
 	"strings"
 	"time"
 
@@ -33,9 +32,6 @@ func ask(ctx context.Context, stdout io.Writer, o options) (err error) {
 	url := nodes.urls()[0]
 	client := mpreg.NewClient(url, mpreg.WithLogger(newLog()))
 	defer client.Close()
-	if err := awaitOffers(ctx, client, packages); err != nil {
-		return err
-	}
 	answer, ran, err := inquire(ctx, client, o.question, o.limit)
 	if err != nil {
 		return err
@@ -53,11 +49,16 @@ func deal(packages []string, n int) [][]string {
 	return hands
 }
 
+// requestTimeout is far longer than registrations need to propagate. If it
+// expires, something is broken and waiting longer will not help.
+const requestTimeout = 30 * time.Second
+
 // inquire answers a question with one request. It returns the answer, and a
-// description of where each command ran.
+// description of where each command ran. The nodes have only just started, so
+// the request waits until its coordinator knows a provider for every package.
 func inquire(ctx context.Context, client *mpreg.Client, question string, limit int) (answer, ran string, err error) {
 	q := newInquiry(question, limit)
-	resp, err := client.Do(ctx, q.request)
+	resp, err := client.With(mpreg.WaitForRoute(), mpreg.Timeout(requestTimeout)).Do(ctx, q.request)
 	if err != nil {
 		return "", "", err
 	}
@@ -67,46 +68,4 @@ func inquire(ctx context.Context, client *mpreg.Client, question string, limit i
 	}
 	ran, err = q.execution(resp)
 	return summary.Result, ran, err
-}
-
-const (
-	// offersTimeout is far longer than registrations need to propagate. If it
-	// expires, something is broken and waiting longer will not help.
-	offersTimeout = 30 * time.Second
-	pollInterval  = 10 * time.Millisecond
-)
-
-// awaitOffers waits until the client's node knows a provider for every package.
-// Nodes exchange their registrations once they are connected, shortly after
-// they start.
-func awaitOffers(ctx context.Context, client *mpreg.Client, packages []string) error {
-	ctx, cancel := context.WithTimeout(ctx, offersTimeout)
-	defer cancel()
-	poll := time.NewTicker(pollInterval)
-	defer poll.Stop()
-	for {
-		members, err := mpreg.Call[[]mpreg.Member](ctx, client, "mpreg.peers")
-		if err != nil {
-			return err
-		}
-		missing := slices.DeleteFunc(slices.Clone(packages), func(pkg string) bool {
-			return offered(members, "stats", pkg) && offered(members, "search", pkg)
-		})
-		if len(missing) == 0 {
-			return nil
-		}
-		select {
-		case <-poll.C:
-		case <-ctx.Done():
-			return fmt.Errorf("waiting for providers of %s: %w", strings.Join(missing, ", "), ctx.Err())
-		}
-	}
-}
-
-func offered(members []mpreg.Member, function, loc string) bool {
-	return slices.ContainsFunc(members, func(m mpreg.Member) bool {
-		return slices.ContainsFunc(m.Functions, func(f mpreg.FunctionInfo) bool {
-			return f.Name == function && slices.Contains(f.Locs, loc)
-		})
-	})
 }

@@ -15,7 +15,8 @@ import (
 // As in a sharded search engine, there are two rounds: the first computes
 // global word weights so that the shards' scores in the second are comparable.
 // The request does not list the packages, because the cluster knows which locs
-// are registered.
+// are registered. It does require all of them, because a missing package would
+// skew the weights and the ranking.
 type inquiry struct {
 	request                              *mpreg.Request
 	stats, weigh, found, ranked, summary *mpreg.Command
@@ -27,9 +28,9 @@ type inquiry struct {
 func newInquiry(question string, limit int) *inquiry {
 	r := mpreg.NewRequest().IncludeSummary()
 	q := &inquiry{request: r}
-	q.stats = r.Add("stats", question).AtEach("*")
+	q.stats = r.Add("stats", question).AtEach("*").RequireShards(len(packages))
 	q.weigh = r.Add("weigh", q.stats)
-	q.found = r.Add("search", q.weigh.Field("result"), limit).AtEach("*")
+	q.found = r.Add("search", q.weigh.Field("result"), limit).AtEach("*").RequireShards(len(packages))
 	q.ranked = r.Add("rank", q.found, limit)
 	q.summary = r.Add("summarise", q.ranked.Field("result", "hits"), q.ranked.Field("result", "tally"), q.weigh.Field("result"))
 	r.Return(q.stats, q.weigh, q.found, q.ranked) // their results record where they ran
@@ -43,36 +44,38 @@ type step struct {
 }
 
 // at returns the calls made by a fan-out command, one per package.
-func at[T any](resp *mpreg.Response, c *mpreg.Command, function string, pkg func(T) string) ([]step, error) {
-	list, err := mpreg.Get[[]Ran[T]](resp, c)
-	steps := make([]step, len(list))
-	for i, r := range list {
-		steps[i] = step{function + " for " + pkg(r.Result), r.Place}
+func at(resp *mpreg.Response, c *mpreg.Command, function string) ([]step, error) {
+	places, err := mpreg.Get[[]Place](resp, c)
+	if err != nil {
+		return nil, err
 	}
-	return steps, err
+	steps := make([]step, len(places))
+	for i, pkg := range resp.ShardsOf(c) {
+		steps[i] = step{function + " for " + pkg, places[i]}
+	}
+	return steps, nil
 }
 
 // execution reports how long each stage of the call graph took and which
 // process ran each call.
 func (q *inquiry) execution(resp *mpreg.Response) (string, error) {
-	stats, err := at(resp, q.stats, "stats", func(s Stats) string { return s.Package })
+	stats, err := at(resp, q.stats, "stats")
 	if err != nil {
 		return "", err
 	}
-	found, err := at(resp, q.found, "search", func(f Found) string { return f.Package })
+	found, err := at(resp, q.found, "search")
 	if err != nil {
 		return "", err
 	}
-	levels := []struct {
-		level     int // index in Summary.Levels; levels 1 and 4 collect the fan-out results
+	levels := []struct { // in the order of Summary.Levels
 		steps     []step
 		described string
 	}{
-		{0, stats, "count the query words in every package, in parallel"},
-		{2, []step{{name: "weigh"}}, "combine the counts into word weights (rarer words weigh more)"},
-		{3, found, "score every package's declarations with those weights, in parallel"},
-		{5, []step{{name: "rank"}}, "merge the best matches from all packages into one ranking"},
-		{6, []step{{name: "summarise"}}, "format the two tables above"},
+		{stats, "wait until all packages are registered, then count the query words in each, in parallel"},
+		{[]step{{name: "weigh"}}, "combine the counts into word weights (rarer words weigh more)"},
+		{found, "score every package's declarations with those weights, in parallel"},
+		{[]step{{name: "rank"}}, "merge the best matches from all packages into one ranking"},
+		{[]step{{name: "summarise"}}, "format the two tables above"},
 	}
 	for i, c := range map[int]*mpreg.Command{1: q.weigh, 3: q.ranked, 4: q.summary} {
 		if levels[i].steps[0].Place, err = mpreg.Get[Place](resp, c); err != nil {
@@ -89,9 +92,10 @@ func (q *inquiry) execution(resp *mpreg.Response) (string, error) {
 	var b strings.Builder
 	fmt.Fprintf(&b, "That node coordinated %d function calls in %s and routed %d of them to other nodes.\n",
 		calls, milliseconds(resp.Summary.Duration), resp.Summary.Hops)
+	b.WriteString("That time includes waiting for the newly started nodes to exchange their registrations.\n")
 	b.WriteString("Each per-package call ran on the node that indexes the package.\n")
 	for i, l := range levels {
-		fmt.Fprintf(&b, "\n  Step %d (%s): %s\n", i+1, milliseconds(resp.Summary.Levels[l.level]), l.described)
+		fmt.Fprintf(&b, "\n  Step %d (%s): %s\n", i+1, milliseconds(resp.Summary.Levels[i]), l.described)
 		for _, s := range l.steps {
 			fmt.Fprintf(&b, "    %-*s  ran on %s (PID %d)\n", width, s.name, s.Node, s.PID)
 		}

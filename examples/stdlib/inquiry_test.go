@@ -17,7 +17,13 @@ import (
 // client of it. The node stops when the test ends.
 func single(t *testing.T) *mpreg.Client {
 	t.Helper()
-	node, err := newNode(mpreg.Config{Name: "single"}, stdlib(t), mpreg.WithLogger(newLog()))
+	return singleWith(t, stdlib(t))
+}
+
+// singleWith is like single for a node that has only the given indexes.
+func singleWith(t *testing.T, indexes []*Index) *mpreg.Client {
+	t.Helper()
+	node, err := newNode(mpreg.Config{Name: "single"}, indexes, mpreg.WithLogger(newLog()))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -84,9 +90,13 @@ func TestInquireErrors(t *testing.T) {
 	if _, _, err := inquire(canceled, client, "deadline", 10); !errors.Is(err, context.Canceled) {
 		t.Errorf("canceled: error %v", err)
 	}
-	err = awaitOffers(canceled, client, []string{"strings", "no/such"})
-	if !errors.Is(err, context.Canceled) {
-		t.Errorf("canceled while waiting: error %v", err)
+}
+
+// A cluster that lacks a package does not answer with the other seven.
+func TestMissingPackage(t *testing.T) {
+	_, err := singleWith(t, stdlib(t)[1:]).Do(t.Context(), newInquiry("deadline", 10).request)
+	if !errors.Is(err, mpreg.Unavailable) || !strings.Contains(err.Error(), "found 7 shards") {
+		t.Errorf("error %v", err)
 	}
 }
 
@@ -104,7 +114,7 @@ func TestInquiry(t *testing.T) {
 	for _, level := range resp.Levels {
 		levels = append(levels, len(level.Results))
 	}
-	if diff := cmp.Diff([]int{8, 1, 1, 8, 1, 1, 1}, levels); diff != "" {
+	if diff := cmp.Diff([]int{1, 1, 1, 1, 1}, levels); diff != "" {
 		t.Errorf("commands of each level (-want +got):\n%s", diff)
 	}
 	indexes := slices.SortedFunc(slices.Values(stdlib(t)), func(a, b *Index) int { return strings.Compare(a.pkg, b.pkg) })
