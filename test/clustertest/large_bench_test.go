@@ -35,6 +35,8 @@ func BenchmarkLargeGraph(b *testing.B) {
 		{"50 uses of 2 MB", []int{3}, shared(50, 2*mB)},
 		{"tree over 1,000 × 0.5 MB", []int{1, 3}, tree(1000, 500*kB)},
 		{"shuffle of 40 × 40 × 0.1 MB", []int{1, 3}, shuffle(40, 100*kB)},
+		{"map over 10,000 numbers", []int{3}, mapOver(10_000)},
+		{"map over 100,000 numbers", []int{3}, mapOver(100_000)},
 	} {
 		for _, nodes := range row.nodes {
 			b.Run(fmt.Sprintf("%s/nodes=%d", row.name, nodes), func(b *testing.B) {
@@ -75,6 +77,11 @@ func largeGraphs(b *testing.B, nodes int) *mpregtest.Cluster {
 			if i < nodes-1 || nodes == 1 {
 				s.MustRegister("use", length)
 			}
+			if i > 0 { // the first node coordinates, so every element is forwarded
+				s.MustRegister("increment", func(x int) int { return x + 1 })
+			}
+			s.MustRegister("numbers", numbers)
+			s.MustRegister("total", func(list []int) int { return len(list) + list[len(list)-1] })
 			s.MustRegister("split", split)
 			s.MustRegister("load", load)
 			s.MustRegister("filter", func(data string) string { return data[1:] + data[:1] })
@@ -90,6 +97,13 @@ func largeGraphs(b *testing.B, nodes int) *mpregtest.Cluster {
 			})
 			return nil
 		}))
+}
+
+// mapOver lists n numbers, calls a function for each, and merges the results.
+func mapOver(n int) func(*mpreg.Request) (*mpreg.Command, int) {
+	return func(r *mpreg.Request) (*mpreg.Command, int) {
+		return r.Add("total", r.Add("increment", r.Add("numbers", n).Each())), 2 * n
+	}
 }
 
 func quietNodes() mpregtest.Option {
