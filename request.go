@@ -14,8 +14,8 @@ import (
 )
 
 // A Request is a call graph: a set of commands whose arguments may be the results of other
-// commands. It must be built by one goroutine, and may then be passed to [Client.Do]
-// repeatedly and concurrently.
+// commands. Create one with [NewRequest]. It must be built by one goroutine, and may then be
+// passed to [Client.Do] repeatedly and concurrently.
 type Request struct {
 	commands     []*Command
 	refs         []*Ref // made by Field; a placeholder names a Ref by its index here
@@ -95,7 +95,7 @@ func (r *Request) MarshalJSON() ([]byte, error) {
 // the node is too old to support Explain.
 func (c *Client) Explain(ctx context.Context, r *Request) ([]Placement, error) {
 	if r == nil {
-		return nil, newError(InvalidRequest, ExecutedNo, "the request is nil")
+		return nil, newError(InvalidRequest, ExecutedNo, "request is nil")
 	}
 	out, _, err := r.encode(codec.JSON{}, c.call.locs)
 	if err != nil {
@@ -125,9 +125,9 @@ type Placement struct {
 	Function string   `json:"function"`
 	Locs     []string `json:"locs,omitempty"`
 	After    []string `json:"after,omitempty"` // the commands whose results it waits for
-	Node     string   `json:"node,omitempty"`  // the name of the node; empty if no node can run it, or if a result decides
+	Node     string   `json:"node,omitempty"`  // the name of the node; empty if no node can run it, or if the choice depends on a result
 	Why      string   `json:"why"`
-	Others   []string `json:"others,omitempty"` // other nodes that offer the function with the same locs
+	Others   []string `json:"others,omitempty"` // other nodes that provide the function with the same locs
 }
 
 // encode returns the request for the wire, and the names of its commands. It adds locs to
@@ -161,7 +161,7 @@ func (r *Request) encode(c codec.Codec, locs []string) (*wire.Request, []string,
 
 func (r *Request) encodeParsed(locs []string) (*wire.Request, []string, error) {
 	if len(r.commands) > 0 {
-		return nil, nil, newError(InvalidRequest, ExecutedNo, "commands can't be added to a request that was parsed")
+		return nil, nil, newError(InvalidRequest, ExecutedNo, "cannot add commands to a parsed request")
 	}
 	out := *r.parsed
 	out.ReturnIntermediate = out.ReturnIntermediate || r.intermediate
