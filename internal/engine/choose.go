@@ -1,7 +1,6 @@
 package engine
 
 import (
-	"math/rand/v2"
 	"slices"
 	"time"
 
@@ -87,77 +86,4 @@ func (eng *Engine) notFound(q *query) *rpcerr.Error {
 		}
 	}
 	return registry.NotFoundError(q.Function, q.Locs, offers)
-}
-
-// A preferred target is overloaded if its latency exceeds both overloadLatency and overloadFactor times
-// that of another target. A rejection for a limit doubles its apparent latency. It still gets one call in
-// overloadSampling, and one whenever its estimates expire, because nothing else would reveal its recovery.
-const (
-	overloadFactor   = 4
-	overloadLatency  = 10 * time.Millisecond
-	overloadSampling = 32
-)
-
-// choosePreferred picks a target that also has the preferred locs, unless another holds the command's
-// inputs or the preferred one is overloaded or failing. It reports false if ordinary routing should decide:
-// the command has a key, for example, or no preferred target is healthy.
-func (eng *Engine) choosePreferred(q *query, tried []*route.Node) (cluster.Choice, bool) {
-	if q.Key != 0 || q.Hops > 0 || q.node != "" {
-		return cluster.Choice{}, false
-	}
-	if len(q.Holders) > 0 {
-		held := q.Query
-		held.RequireHolder = true
-		if choice, miss := eng.cluster.Routes.Choose(&held, tried); miss == route.Found {
-			return choice, true
-		}
-	}
-	preferred := q.Query
-	preferred.Locs, preferred.Holders = preferredLocs(q), nil
-	choice, miss := eng.cluster.Routes.Choose(&preferred, tried)
-	if miss != route.Found {
-		return cluster.Choice{}, false
-	}
-	if !choice.Probe && !choice.Target.Healthy() {
-		return cluster.Choice{}, false
-	}
-	if !choice.Probe {
-		if other, ok := eng.chooseInstead(choice, q, tried); ok {
-			return other, true
-		}
-	}
-	choice.Preferred = true
-	return choice, true
-}
-
-// chooseInstead picks a replacement for a preferred target that is overloaded or failing.
-func (eng *Engine) chooseInstead(preferred cluster.Choice, q *query, tried []*route.Node) (cluster.Choice, bool) {
-	target, routes := preferred.Target, eng.cluster.Routes
-	latency := target.Health.Latency()
-	if latency <= overloadLatency && !target.Health.Failing() || rand.IntN(overloadSampling) == 0 {
-		return cluster.Choice{}, false
-	}
-	other, miss := routes.Choose(&q.Query, tried)
-	if miss == route.Found && other.Target != target && other.Target.Healthy() && !routes.Expired(target, other.Target) {
-		overloaded := latency > max(overloadLatency, overloadFactor*other.Target.Health.Latency())
-		if overloaded && !other.Target.IsOutlier(target) || target.IsOutlier(other.Target) {
-			return other, true
-		}
-	}
-	other.Release(eng.node.Clock())
-	return cluster.Choice{}, false
-}
-
-// preferredLocs returns the query's required and preferred locs.
-func preferredLocs(q *query) []string { return mergeLocs(q.prefer, q.Locs) }
-
-// mergeLocs returns locs followed by the missing elements of extra, up to the limit for a command.
-func mergeLocs(extra, locs []string) []string {
-	all := slices.Clip(locs)
-	for _, loc := range extra {
-		if len(all) < registry.MaxCallLocs && !slices.Contains(locs, loc) {
-			all = append(all, loc)
-		}
-	}
-	return all
 }

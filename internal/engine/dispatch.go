@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"time"
@@ -29,6 +30,7 @@ type attempt struct {
 // the function is idempotent on both nodes.
 func (eng *Engine) dispatch(ctx context.Context, call *callState, q *query) (codec.Value, error) {
 	if q.Hops > 0 {
+		q.Key = cmp.Or(q.Key, call.job.request.KeyHash)
 		return eng.tryTargets(ctx, call, q)
 	}
 	q.Arguments = route.Arguments{List: call.invocation.Args, Keywords: len(call.invocation.Kwargs) > 0}
@@ -52,12 +54,7 @@ func (eng *Engine) creditBudgets(quota *admission.Quota) {
 
 // tryTargets is dispatch without waiting for a route.
 func (eng *Engine) tryTargets(ctx context.Context, call *callState, q *query) (codec.Value, error) {
-	var tried []*route.Node // allocated on failure only
-	var failure error
-	limit := maxAttempts
-	if q.Hops > 0 {
-		limit = 1 // only the forwarding node retries; otherwise attempts would multiply
-	}
+	var h history
 	if first := call.job.relayed; first != nil {
 		call.job.relayed = nil
 		a := first(ctx)
@@ -65,57 +62,43 @@ func (eng *Engine) tryTargets(ctx context.Context, call *callState, q *query) (c
 			call.winner = a.choice
 			return a.value, nil
 		}
-		if failure = a.err; ctx.Err() != nil || !eng.mayRetry(call, q, a) {
-			return codec.Value{}, failure
-		}
-		tried = append(tried, a.choice.Target.Node)
-		if !excludeMismatch(q, a) {
-			limit--
+		h.tried = append(h.tried, a.choice.Target.Node)
+		if !eng.recordFailure(ctx, call, q, &h, a) {
+			return codec.Value{}, h.failure
 		}
 	}
-	for n := 0; n < limit; {
-		q.MayHaveRun = q.MayHaveRun || mayHaveRun(failure)
-		choice, err := eng.chooseAccepting(q, tried)
-		if err != nil {
-			if failure == nil {
-				failure = err
-				if e := eng.authorizeUnrouted(ctx, call); e != nil {
-					failure = e // do not reveal whether the function exists
-				}
-			}
-			break
-		}
-		if failure != nil {
-			if !eng.spendRetry(failure) {
-				choice.Release(eng.node.Clock())
-				failure = rpcerr.NodeBudgetExhausted(rpcerr.From(failure))
-				break
-			}
+	for {
+		q.MayHaveRun = q.MayHaveRun || mayHaveRun(h.failure)
+		choice, err := eng.chooseAccepting(q, h.tried)
+		switch {
+		case err != nil && h.failure != nil:
+			return codec.Value{}, h.failure
+		case err != nil:
+			return codec.Value{}, cmp.Or(eng.authorizeUnrouted(ctx, call), err) // do not reveal whether the function exists
+		case h.failure == nil:
+		case eng.spendRetry(&h, choice):
 			eng.node.Counters.Add(observe.Retries, 1)
+		default:
+			choice.Release(eng.node.Clock())
+			return codec.Value{}, rpcerr.NodeBudgetExhausted(rpcerr.From(h.failure))
 		}
 		call.assign(choice)
 		var a attempt
-		if delay := eng.hedgeDelay(call, q, choice); n == 0 && delay > 0 {
-			a, tried = eng.runHedged(call, *q, choice, delay, tried)
-		} else {
-			if a = eng.runAttempt(ctx, call, q, choice); a.err != nil {
-				tried = append(tried, choice.Target.Node)
-			}
+		if delay := eng.hedgeDelay(call, q, choice); !h.hedged && delay > 0 {
+			a, h.tried = eng.runHedged(call, *q, choice, delay, h.tried)
+		} else if a = eng.runAttempt(ctx, call, q, choice); a.err != nil {
+			h.tried = append(h.tried, choice.Target.Node)
 		}
 		if a.err == nil {
 			call.winner = a.choice
 			call.assign(a.choice) // a hedged command may have been assigned to the loser last
 			return a.value, nil
 		}
-		failure = afterAttempt(failure, a.err)
-		if ctx.Err() != nil || !eng.mayRetry(call, q, a) {
-			break
-		}
-		if !excludeMismatch(q, a) {
-			n++
+		h.hedged = h.hedged || !isArgumentMismatch(a.err)
+		if !eng.recordFailure(ctx, call, q, &h, a) {
+			return codec.Value{}, h.failure
 		}
 	}
-	return codec.Value{}, failure
 }
 
 // excludeMismatch keeps retries away from a signature that rejected the arguments. It reports whether
@@ -148,6 +131,10 @@ func (eng *Engine) try(ctx context.Context, call *callState, q *query, choice cl
 		if q = &narrowed; choice.Preferred {
 			q.Locs = preferredLocs(q)
 		}
+		if call.sendItem == nil { // a stream may run for any time
+			eng.unanswered.LoadOrStore(choice.Target, eng.node.Clock())
+			defer eng.unanswered.Delete(choice.Target)
+		}
 		if choice.Target.Node == &eng.node.Local {
 			ctx = call.scope.withLocs(q.Locs)
 		}
@@ -168,7 +155,7 @@ func (eng *Engine) try(ctx context.Context, call *callState, q *query, choice cl
 		}
 	}()
 	if offer != nil {
-		call.mayHaveRun = q.MayHaveRun
+		call.mayHaveRun, call.query.Key = q.MayHaveRun, q.Key // a clone has no query
 		a.value, a.err = eng.runLocal(ctx, call, offer)
 	} else {
 		a.value, a.err = eng.runRemote(ctx, call, cluster.MemberOf(choice), q)
@@ -188,16 +175,13 @@ func (eng *Engine) recordAttempt(
 		verdict = route.Canceled // the caller's lost link is not the target's fault
 	}
 	choice.Target.Health.Record(end, elapsed, verdict, choice.Probe)
+	if verdict != route.Canceled && verdict != route.TimedOut { // otherwise there may have been no response
+		choice.Target.Node.SetDown(verdict == route.TargetFault && isNodeDown(choice, err))
+	}
 	if err == nil && hops == 0 {
 		eng.latencies.Record(function, elapsed)
 	}
 	return elapsed
-}
-
-// spendRetry reports whether the retry budget allows another attempt. Retries after NotFound or an
-// argument mismatch are free, because neither indicates a node in trouble.
-func (eng *Engine) spendRetry(failure error) bool {
-	return rpcerr.From(failure).Code == rpcerr.NotFound || isArgumentMismatch(failure) || eng.Retries.Withdraw()
 }
 
 // isArgumentMismatch reports whether a function was not called because the arguments do not match its
@@ -229,16 +213,18 @@ func (eng *Engine) idempotent(q *query, choice cluster.Choice) bool {
 }
 
 // classify returns what a call's error implies about its target's health. Except for a panic, a
-// function's error or a rejection counts only if other targets return fewer of them. Arguments that do
-// not match never count.
+// function's error, a timeout or a rejection counts only if other targets have fewer of them. Arguments
+// that do not match never count.
 func classify(err error) route.Outcome {
 	if err == nil {
 		return route.Success
 	}
 	e := rpcerr.From(err)
 	switch e.Code {
-	case rpcerr.Canceled, rpcerr.DeadlineExceeded:
+	case rpcerr.Canceled:
 		return route.Canceled
+	case rpcerr.DeadlineExceeded:
+		return route.TimedOut
 	case rpcerr.NotFound, rpcerr.InvalidArgument:
 		if e.Executed == rpcerr.ExecutedNo {
 			return route.Inconclusive // the function was withdrawn, or the caller is at fault

@@ -262,7 +262,7 @@ func TestClassify(t *testing.T) {
 		{rpcerr.New(rpcerr.ResourceExhausted, rpcerr.ExecutedYes, "the function's disk is"), route.CallError},
 		{rpcerr.New(rpcerr.NotFound, rpcerr.ExecutedNo, "not mine"), route.Inconclusive}, // the function did not run
 		{rpcerr.New(rpcerr.Canceled, rpcerr.ExecutedMaybe, "a hedge that lost"), route.Canceled},
-		{rpcerr.New(rpcerr.DeadlineExceeded, rpcerr.ExecutedMaybe, "slow"), route.Canceled},
+		{rpcerr.New(rpcerr.DeadlineExceeded, rpcerr.ExecutedMaybe, "slow"), route.TimedOut},
 		{rpcerr.New(rpcerr.InvalidArgument, rpcerr.ExecutedNo, "want a number"), route.Inconclusive},
 		{rpcerr.New(rpcerr.InvalidArgument, rpcerr.ExecutedYes, "no such user"), route.CallError},
 		{rpcerr.New(rpcerr.PermissionDenied, rpcerr.ExecutedNo, "no"), route.CallError},

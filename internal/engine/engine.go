@@ -1,6 +1,8 @@
 package engine
 
 import (
+	"sync"
+
 	"github.com/mpreg/mpreg/internal/admission"
 	"github.com/mpreg/mpreg/internal/cluster"
 	"github.com/mpreg/mpreg/internal/nodestate"
@@ -20,6 +22,10 @@ type Engine struct {
 	Retries   route.RetryBudget // for all calls that this node coordinates
 	hedges    route.RetryBudget
 	latencies route.Latencies // of hedged functions
+
+	// unanswered maps a target to the start of its first call since it last finished one. Only calls with
+	// preferred locs count, and an entry lasts no longer than its call.
+	unanswered sync.Map
 }
 
 // New returns the engine of a node.

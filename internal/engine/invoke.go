@@ -84,6 +84,7 @@ func (c *callState) callFunction(ctx context.Context, inv *hook.Invocation) (cod
 func (c *callState) callExternal(ctx context.Context, run registry.ExternalFunc, inv *hook.Invocation) (codec.Value, error) {
 	external := &registry.ExternalCall{
 		Invocation: *inv, Caller: c.job.origin.Identity, Forwarded: c.job.origin.Hops > 0, MayHaveRun: c.mayHaveRun,
+		Key: c.query.Key,
 		Start: func() (undo func()) {
 			before := c.invoked.Swap(true)
 			return func() { c.invoked.Store(before) }

@@ -56,6 +56,8 @@ func (eng *Engine) PrepareRelay(p *Relay, origin *Origin, request *wire.Request)
 	q := route.Query{Function: cmd.Function, Locs: cmd.Locs, From: origin.Node, Hops: int(origin.Hops), MayHaveRun: request.MayHaveRun}
 	if q.Hops == 0 {
 		q.Arguments = route.Arguments{List: cmd.Args, Keywords: len(cmd.Kwargs) > 0}
+	} else {
+		q.Key = request.KeyHash
 	}
 	choice, miss := eng.cluster.Routes.Choose(&q, nil)
 	if miss != route.Found {

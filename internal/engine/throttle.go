@@ -70,6 +70,6 @@ func (e *Execution) waitForCapacity(ctx context.Context, err error) bool {
 	}
 	failure := rpcerr.From(err)
 	limit, _ := failure.Details[wire.DetailLimit].(string)
-	return failure.Code == rpcerr.ResourceExhausted && failure.Executed == rpcerr.ExecutedNo &&
+	return failure.Code == rpcerr.ResourceExhausted && failure.Executed != rpcerr.ExecutedYes &&
 		rpcerr.IsLoadLimit(limit) && e.graph.throttle.wait(ctx)
 }

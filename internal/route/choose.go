@@ -14,6 +14,9 @@ type Query struct {
 	LocalOnly  bool     // no other node may run the call
 	MayHaveRun bool     // an earlier attempt may have run, so the target must be idempotent
 
+	Avoid    []string // if not empty, targets that have all of these locs are excluded
+	BestRank bool     // never fall back on targets with more extra locs
+
 	Key uint64 // affinity key from HashKey; 0 if none
 
 	Holders []Holder // nodes that hold the call's inputs, most bytes first
@@ -64,16 +67,41 @@ const (
 
 // Choose picks a target for q, excluding the nodes in tried. Among the matching targets
 // with the fewest extra locs it selects by key, otherwise by input locality, otherwise
-// the less loaded of two random ones. The local node wins ties.
-func (t *Table[R]) Choose(q *Query, tried []*Node) (Choice[R], Reason) {
+// the less loaded of two random ones. The local node wins ties. If all of those targets
+// are excluded or unavailable, the ones with the next fewest extra locs take their place.
+func (t *Table[R]) Choose(q *Query, tried []*Node) (choice Choice[R], reason Reason) {
+	if len(q.Avoid) > 0 {
+		return t.chooseReplica(q, tried)
+	}
 	route, cacheable := t.cache.find(q)
 	if route == nil && cacheable {
 		route = t.fillCache(q)
 	}
 	if route == nil {
-		return t.chooseUncached(q, tried)
+		choice, reason = t.chooseUncached(q, tried)
+	} else {
+		choice, reason = t.chooseAmong(&route.candidates, &route.local, q, tried)
 	}
-	return t.chooseAmong(&route.candidates, &route.local, q, tried)
+	if reason == Found && (choice.Probe || choice.Target.available(q)) || !t.mayWiden(q, choice, reason) {
+		return choice, reason
+	}
+	if other, miss := t.chooseReplica(q, tried); miss == Found {
+		return other, Found
+	}
+	return choice, reason
+}
+
+// mayWiden reports whether a target with more extra locs may replace a choice that is
+// missing or unavailable.
+func (t *Table[R]) mayWiden(q *Query, choice Choice[R], reason Reason) bool {
+	switch {
+	case q.LocalOnly, q.BestRank:
+		return false
+	case reason == Found:
+		return q.Hops == 0 || choice.Target.Node != t.local.Node // otherwise the sender chose this node
+	default:
+		return reason == Exhausted || reason == NotIdempotent
+	}
 }
 
 // chooseUncached implements Choose for a query that cannot be cached.
@@ -135,14 +163,14 @@ func (t *Table[R]) chooseAmong(c *candidates[R], lc *localCandidate[R], q *Query
 	}
 	switch {
 	case n == 0 && local != nil:
-		return Choice[R]{Target: local}, Found
+		return Choice[R]{Target: local, Probe: !local.available(q) && t.tryProbe(local)}, Found
 	case n == 0:
 		return Choice[R]{}, notFound
 	case q.Hops >= MaxHops && local == nil:
 		return Choice[R]{}, TooManyHops
 	}
 	if q.Key != 0 {
-		return t.chooseByKey(local, c, q.Key), Found
+		return t.chooseByKey(local, c, q), Found
 	}
 	if len(q.Holders) > 0 {
 		if choice := t.bestHolder(local, c, q); choice.Target != nil {
@@ -154,15 +182,15 @@ func (t *Table[R]) chooseAmong(c *candidates[R], lc *localCandidate[R], q *Query
 	}
 	target, l := t.pick(local, c, n)
 	if l.unmeasured() {
-		return t.chooseUnmeasured(target, local, q, tried), Found
+		return t.chooseUnmeasured(target, local, c, q), Found
 	}
 	return Choice[R]{Target: target}, Found
 }
 
 // chooseUnmeasured completes a choice that picked an unhealthy or unmeasured target.
-func (t *Table[R]) chooseUnmeasured(target, local *Target[R], q *Query, tried []*Node) Choice[R] {
+func (t *Table[R]) chooseUnmeasured(target, local *Target[R], c *candidates[R], q *Query) Choice[R] {
 	if !target.Healthy() {
-		return t.chooseUnhealthy(target, local, q, tried)
+		return t.chooseUnhealthy(target, local, c)
 	}
 	if !q.DryRun {
 		target.Health.markStarted(t.local.Clock())
@@ -221,20 +249,20 @@ func (t *Table[R]) tryProbe(target *Target[R]) bool {
 }
 
 // chooseUnhealthy completes a choice that picked an ejected or suspect target. It probes
-// that target if a probe is due. Otherwise it prefers any healthy target, and uses the
+// that target if a probe is due. Otherwise it prefers any healthy candidate, and uses the
 // unhealthy one as a last resort.
-func (t *Table[R]) chooseUnhealthy(target, local *Target[R], q *Query, tried []*Node) Choice[R] {
+func (t *Table[R]) chooseUnhealthy(target, local *Target[R], c *candidates[R]) Choice[R] {
 	if t.tryProbe(target) {
 		return Choice[R]{Target: target, Probe: true}
 	}
 	if local != nil && local.Healthy() {
 		return Choice[R]{Target: local}
 	}
-	healthy := t.findHealthy(q.Function, q.Locs, func(target *Target[R]) bool {
-		return target.Node.ID == q.From || !target.eligible(q) || slices.Contains(tried, target.Node)
-	})
-	if healthy != nil {
-		return Choice[R]{Target: healthy}
+	start, _ := drawTwo(t.random(), c.n)
+	for i := range c.n {
+		if other := c.at((start + i) % c.n); other.Healthy() {
+			return Choice[R]{Target: other}
+		}
 	}
 	return Choice[R]{Target: target}
 }

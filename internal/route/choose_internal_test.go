@@ -157,7 +157,7 @@ func TestFewerLocsWin(t *testing.T) {
 	}{
 		{"g", nil, nil, n},
 		{"g", []string{"x"}, nil, &h.node},
-		{"g", nil, []*Node{n}, nil}, // no other node fits
+		{"g", nil, []*Node{n}, &h.node},
 		{"h", nil, nil, &h.node},
 		{"h", []string{"x"}, nil, &h.node},
 		{"h", []string{"x"}, []*Node{&h.node}, n},

@@ -24,6 +24,9 @@
 //     flight + 1) × latency, with a penalty for the higher error rate. The other
 //     candidate still gets an occasional call, so that its recovery is detected.
 //
+// If every candidate was tried, is ejected or is suspect, the matching targets with the
+// next fewest extra locs become the candidates.
+//
 // # Invariants
 //
 //   - A table reflects the current catalogs, regardless of the order of updates. A target

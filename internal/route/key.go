@@ -33,16 +33,19 @@ func mix(x uint64) uint64 {
 	return x ^ x>>31
 }
 
-// chooseByKey returns the highest-ranked target for key. While that target is unhealthy,
-// calls other than probes go to the next healthy one.
-func (t *Table[R]) chooseByKey(local *Target[R], c *candidates[R], key uint64) Choice[R] {
-	var first, healthy *Target[R]
+// KeyWeight returns the rendezvous weight for key of the n-th worker of a node.
+func KeyWeight(n int, key uint64) uint64 { return mix(mix(uint64(n)) ^ key) }
+
+// chooseByKey returns the highest-ranked target for q.Key. While that target is
+// unavailable, calls other than probes go to the next available one.
+func (t *Table[R]) chooseByKey(local *Target[R], c *candidates[R], q *Query) Choice[R] {
+	var first, available *Target[R]
 	consider := func(target *Target[R]) {
-		if outranks(target, first, key) {
+		if outranks(target, first, q.Key) {
 			first = target
 		}
-		if target.Healthy() && outranks(target, healthy, key) {
-			healthy = target
+		if target.available(q) && outranks(target, available, q.Key) {
+			available = target
 		}
 	}
 	if local != nil {
@@ -51,13 +54,13 @@ func (t *Table[R]) chooseByKey(local *Target[R], c *candidates[R], key uint64) C
 	for i := range c.n {
 		consider(c.at(i))
 	}
-	switch {
-	case first == healthy || healthy == nil:
+	if first == available {
 		return Choice[R]{Target: first}
-	case t.tryProbe(first):
-		return Choice[R]{Target: first, Probe: true}
 	}
-	return Choice[R]{Target: healthy}
+	if probe := t.tryProbe(first); probe || available == nil {
+		return Choice[R]{Target: first, Probe: probe}
+	}
+	return Choice[R]{Target: available}
 }
 
 // outranks reports whether target ranks above other, which may be nil, for key. The lower

@@ -40,8 +40,8 @@ func TestKeyOrder(t *testing.T) {
 	}
 }
 
-// TestKeyOfUnhealthy: while the node of a key is ejected, the next one in line gets its calls, except for a
-// probe when one is due. A suspect node gets none.
+// TestKeyOfUnhealthy: while the node of a key is ejected and down, the next one in line gets its calls, except
+// for a probe when one is due. A suspect node gets none.
 func TestKeyOfUnhealthy(t *testing.T) {
 	h, nodes := newFixture(t, 4)
 	q := &Query{Function: "f", Key: HashKey("user-42")}
@@ -57,6 +57,10 @@ func TestKeyOfUnhealthy(t *testing.T) {
 	}
 	first := h.target(t, nodes[3])
 	recordFaults(&first.Health, h.now, ejectAfter)
+	if c := choose(); c.Target != first || c.Probe {
+		t.Errorf("ejected, but its node responds: %+v", c)
+	}
+	nodes[3].SetDown(true)
 	if c := choose(); c.Target.Node != nodes[1] || c.Probe {
 		t.Errorf("ejected: %+v", c)
 	}

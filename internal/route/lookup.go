@@ -1,9 +1,6 @@
 package route
 
-import (
-	"math/rand/v2"
-	"slices"
-)
+import "slices"
 
 // Providers returns the IDs of nodes that offer a function, one per group of targets.
 func (t *Table[R]) Providers(function string) []string {
@@ -26,29 +23,6 @@ func (t *Table[R]) EachLocs(function, node string, visit func(locs []string)) {
 			visit(slices.Concat(g.set.locs, g.resources.locs))
 		}
 	})
-}
-
-// findHealthy returns a healthy matching target that is not skipped, or nil. It prefers
-// targets with fewer locs. It scans all targets and is meant only as a fallback after
-// failures.
-func (t *Table[R]) findHealthy(function string, locs []string, skip func(*Target[R]) bool) *Target[R] {
-	var buf, scratch [8]string
-	want := distinct(buf[:0], locs)
-	var best *Target[R]
-	t.eachGroup(function, func(g *group[R]) {
-		if best != nil || !g.resources.has(appendMissing(scratch[:0], g.set.locs, want)) {
-			return
-		}
-		start := rand.IntN(len(g.targets))
-		for i := range g.targets {
-			target := g.targets[(start+i)%len(g.targets)]
-			if target.Healthy() && !skip(target) {
-				best = target
-				return
-			}
-		}
-	})
-	return best
 }
 
 // OfferOf returns the locs of the offer that n would use for a call, which is its match

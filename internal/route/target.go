@@ -13,6 +13,7 @@ type Node struct {
 	ID       string
 	inFlight atomic.Int64 // calls awaiting its response; for the local node, running commands
 	suspect  atomic.Bool  // avoid the node if possible
+	down     atomic.Bool  // see SetDown
 
 	Owner any // what the node stands for; the table never looks at it
 
@@ -27,6 +28,14 @@ func (n *Node) AddInFlight(delta int64) { n.inFlight.Add(delta) }
 
 // SetSuspect sets whether calls avoid the node.
 func (n *Node) SetSuspect(suspect bool) { n.suspect.Store(suspect) }
+
+// SetDown records whether the latest call found the node unreachable or draining. It
+// writes only on a change, because every call reports.
+func (n *Node) SetDown(down bool) {
+	if n.down.Load() != down {
+		n.down.Store(down)
+	}
+}
 
 // Target is a function with particular locs on one node. It survives unrelated catalog
 // changes, which preserves its health history. Only Health is mutable. If R is a pointer
@@ -43,6 +52,13 @@ type Target[R any] struct {
 // Healthy reports whether the target is not ejected and its node is not suspect.
 func (t *Target[R]) Healthy() bool {
 	return !t.Health.ejected() && !t.Node.suspect.Load()
+}
+
+// available reports whether q should use the target. A key leaves an ejected target only
+// if its node is down: any caller can get a target ejected with input that makes the
+// function panic, and that must not move the keys of other callers.
+func (t *Target[R]) available(q *Query) bool {
+	return !t.Node.suspect.Load() && (!t.Health.ejected() || q.Key != 0 && !t.Node.down.Load())
 }
 
 // eligible reports whether the target may run q, given the call's earlier attempts.
@@ -130,6 +146,7 @@ const (
 	Success                     // the call succeeded
 	CallError                   // the call failed; only comparison with other targets can attribute it
 	Canceled                    // the caller gave up, so the duration is a lower bound
+	TimedOut                    // like Canceled, but the call also counts as an error
 	Overloaded                  // the target is healthy but at capacity, and rejected the call
 	TargetFault                 // the target caused the failure
 )
@@ -150,7 +167,11 @@ func (h *Health) Record(now int64, d time.Duration, outcome Outcome, probe bool)
 		h.updateErrorRate(now, false)
 	case CallError, TargetFault:
 		h.updateErrorRate(now, true)
-	case Inconclusive, Canceled:
+	case Inconclusive, Canceled, TimedOut:
+		// Callers also cancel for reasons of their own, so only an overdue call counts.
+		if usual := h.latency.Load(); outcome == TimedOut || outcome == Canceled && usual > 0 && int64(d) >= usual {
+			h.updateErrorRate(now, true)
+		}
 		// These may yield no sample, and an expired estimate would keep attracting calls.
 		if h.latency.Load() == 0 || now-h.sampledAt.Load() > expireAfter {
 			h.latency.Store(0)
@@ -165,7 +186,7 @@ func (h *Health) Record(now int64, d time.Duration, outcome Outcome, probe bool)
 	case CallError: // how fast a call fails says nothing about how fast it would succeed
 		h.recordSuccess(probe)
 		h.sampledAt.Store(now)
-	case Canceled:
+	case Canceled, TimedOut:
 		if int64(d) > h.latency.Load() {
 			h.recordLatency(now, d)
 		}

@@ -29,6 +29,7 @@ const (
 	tagLease          = 13
 	tagCommandOptions = 14
 	tagMayHaveRun     = 17
+	tagKeyHash        = 21
 )
 
 // TLV tags of results.
@@ -90,7 +91,7 @@ func btoi(b bool) int {
 // execOptionCount returns the number of TLVs that execOptionTLVs writes, usually 0.
 func (r *Request) execOptionCount() int {
 	return len(r.Splices) + btoi(r.Stream) + btoi(r.Events) + btoi(r.WaitForRoute) + btoi(r.Hedge) +
-		btoi(r.LeaseThreshold > 0) + btoi(r.MayHaveRun) + btoi(r.callOptions() != nil)
+		btoi(r.LeaseThreshold > 0) + btoi(r.MayHaveRun) + btoi(r.KeyHash != 0) + btoi(r.callOptions() != nil)
 }
 
 // callOptions returns the command options of a CALL, or nil. A REQUEST encodes options
@@ -132,6 +133,9 @@ func (f *Frame) execOptionTLVs(r *Request) error {
 	}
 	if r.MayHaveRun {
 		f.numbersTLV(tagMayHaveRun)
+	}
+	if r.KeyHash != 0 {
+		f.numbersTLV(tagKeyHash, r.KeyHash)
 	}
 	return nil
 }
@@ -180,6 +184,7 @@ var tagNames = [...]string{
 	tagCaller: "caller", tagAccept: "accept", tagU: "u", tagStream: "stream", tagEvents: "events",
 	tagWait: "wait_for_route", tagHedge: "hedge", tagSplice: "splices", tagLease: "keep",
 	tagCommandOptions: "manner", tagMayHaveRun: "again",
+	tagKeyHash: "key_hash",
 }
 
 // requestTLVs reads the optional fields of a request.
@@ -290,6 +295,8 @@ func (d *frameReader) execOption(r *Request, tag uint64, field string) {
 		r.Commands[0].Options = d.commandOptions()
 	case tagMayHaveRun:
 		r.MayHaveRun = true
+	case tagKeyHash:
+		r.KeyHash = d.uvarint(field)
 	}
 }
 

@@ -143,6 +143,7 @@ func drawExecOptions(t *rapid.T, r *wire.Request) {
 		r.LeaseTTL = time.Duration(rapid.Int64Range(0, 1e15).Draw(t, "for")) * time.Microsecond
 	}
 	r.MayHaveRun = rapid.Bool().Draw(t, "again")
+	r.KeyHash = rapid.Uint64().Draw(t, "key_hash")
 	if r.IsCall() && rapid.Bool().Draw(t, "splices") {
 		r.Splices = splicesOf(t, &r.Commands[0])
 	}

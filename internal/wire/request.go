@@ -100,6 +100,10 @@ type Request struct {
 	// idempotent function may run it.
 	MayHaveRun bool `json:"-"`
 
+	// KeyHash is the hash of a forwarded command's routing key, or 0. The receiver uses it
+	// to choose among its workers.
+	KeyHash uint64 `json:"-"`
+
 	// Splices apply to the arguments of the only command and do not overlap. They are
 	// ordered by argument (positional first, then keywords by key), then by offset.
 	Splices []Splice `json:"-" validate:"-"`

@@ -1,0 +1,116 @@
+package route
+
+import (
+	"cmp"
+	"slices"
+)
+
+// A replica is a target that matches a query, ranked by its number of extra locs.
+type replica[R any] struct {
+	target  *Target[R]
+	rank    int
+	avoided bool // it has all of Query.Avoid
+}
+
+// chooseReplica chooses among all nodes that match q, rank by rank, until it finds an
+// available target. If there is none, it returns an unavailable one of the best rank. It
+// allocates, so it serves only calls that the usual candidates cannot take.
+func (t *Table[R]) chooseReplica(q *Query, tried []*Node) (Choice[R], Reason) {
+	var lastResort Choice[R]
+	reason := NotOffered
+	for rest := t.replicas(q); len(rest) > 0; {
+		var c candidates[R]
+		var lc localCandidate[R]
+		first := rest[0]
+		for ; len(rest) > 0 && rest[0].rank == first.rank; rest = rest[1:] {
+			target := rest[0].target
+			lc.mixed = lc.mixed || target.Shape != first.target.Shape
+			switch {
+			case rest[0].avoided:
+			case target.Node == t.local.Node:
+				lc.target = target
+			default:
+				c.targets = append(c.targets, target)
+			}
+		}
+		if c.n = len(c.targets); q.BestRank {
+			rest = nil
+		}
+		switch choice, miss := t.chooseAmong(&c, &lc, q, tried); {
+		case miss != Found:
+			reason = miss
+		case choice.Probe || choice.Target.available(q):
+			return choice, Found
+		case lastResort.Target == nil:
+			lastResort = choice
+		}
+	}
+	if lastResort.Target != nil {
+		return lastResort, Found
+	}
+	return Choice[R]{}, reason
+}
+
+// replicas returns the best matches of each node, ordered by rank. A node's other matches
+// are left out, because it would not use them for the call.
+func (t *Table[R]) replicas(q *Query) []replica[R] {
+	all := t.appendRemoteReplicas(nil, q)
+	if local := t.local.Offer(q.Function, q.Locs); local.Target != nil {
+		avoided := len(q.Avoid) > 0 && t.local.Offer(q.Function, q.Avoid).Target == local.Target
+		all = append(all, replica[R]{local.Target, ExtraLocs(local.Locs, q.Locs), avoided})
+	}
+	slices.SortStableFunc(all, func(a, b replica[R]) int { return cmp.Compare(a.rank, b.rank) })
+	best := make(map[*Node]int)
+	return slices.DeleteFunc(all, func(r replica[R]) bool {
+		if rank, ok := best[r.target.Node]; ok && rank < r.rank {
+			return true
+		}
+		best[r.target.Node] = r.rank
+		return false
+	})
+}
+
+// appendRemoteReplicas appends every remote target that matches q.
+func (t *Table[R]) appendRemoteReplicas(dst []replica[R], q *Query) []replica[R] {
+	t.mu.RLock()
+	defer t.mu.RUnlock()
+	f := t.functions[q.Function]
+	if f == nil {
+		return dst
+	}
+	var common []string // wanted locs that are resources of some nodes
+	for _, loc := range q.Locs {
+		if len(t.resourcesByLoc[loc]) > 0 {
+			common = append(common, loc)
+		}
+	}
+	list := f.rarest(q.Locs, common)
+	if list == nil {
+		return dst
+	}
+	for _, sized := range list.sizes {
+		for _, s := range sized.sets {
+			for i := range s.groups {
+				g := &s.groups[i]
+				if !g.has(q.Locs) {
+					continue
+				}
+				rank, avoided := ExtraLocs(s.locs, q.Locs), len(q.Avoid) > 0 && g.has(q.Avoid)
+				for _, target := range g.targets {
+					dst = append(dst, replica[R]{target, rank, avoided})
+				}
+			}
+		}
+	}
+	return dst
+}
+
+// has reports whether the group's own locs and resources cover locs.
+func (g *group[R]) has(locs []string) bool {
+	for i, loc := range locs {
+		if !g.set.has(loc) && !g.resources.has(locs[i:i+1]) {
+			return false
+		}
+	}
+	return true
+}
