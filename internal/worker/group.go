@@ -95,8 +95,8 @@ func (g *group) function(doc string, idempotent bool) *registry.Function {
 	}, registry.Options{Doc: doc, Idempotent: idempotent})
 }
 
-// run executes a call at the least loaded worker. It retries at another worker if the call did not
-// start, or if it may have started and both workers' offers are idempotent.
+// run executes a call at the worker of its key, or else at the least loaded one. It retries at another
+// worker if the call did not start, or if it may have started and both workers' offers are idempotent.
 func (g *group) run(ctx context.Context, call *callState, idempotent bool) (codec.Value, *rpcerr.Error) {
 	if call.Forwarded {
 		g.retries.Deposit() // the router deposits for calls coordinated here
@@ -106,12 +106,12 @@ func (g *group) run(ctx context.Context, call *callState, idempotent bool) (code
 
 	for mismatches := 0; len(tried) < maxAttempts+min(mismatches, maxMismatches); {
 		mayHaveRun := call.MayHaveRun || failure != nil && failure.Executed == rpcerr.ExecutedMaybe
-		s := g.acquire(ctx, slotRequest{tried, mayHaveRun})
+		s := g.acquire(ctx, slotRequest{tried: tried, mayHaveRun: mayHaveRun, key: call.Key})
 		if s.err != nil {
 			failure = cmp.Or(failure, s.err)
 			break
 		}
-		if failure != nil && !isMismatch(failure) && !g.retries.Withdraw() {
+		if failure != nil && !isMismatch(failure) && !g.departed(tried) && !g.retries.Withdraw() {
 			g.release(s.member)
 			failure = rpcerr.NodeBudgetExhausted(failure)
 			break
@@ -142,6 +142,23 @@ func (g *group) run(ctx context.Context, call *callState, idempotent bool) (code
 	}
 
 	return codec.Value{}, failure
+}
+
+// departed reports whether a call has failed only once, at a worker that has since left the group. Such
+// a retry is free, because a worker takes all its calls with it, however many they are. Further retries
+// are not, because the call itself may be what makes workers crash.
+func (g *group) departed(tried []*Worker) bool {
+	if len(tried) != 1 {
+		return false
+	}
+	select {
+	case <-tried[0].link.Done(): // its offers may not be withdrawn yet
+		return true
+	default:
+	}
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return !slices.ContainsFunc(g.members, func(m *member) bool { return m.worker == tried[0] })
 }
 
 // isMismatch reports whether a worker rejected a call's arguments without running the function.

@@ -28,13 +28,17 @@ type Pool struct {
 	registry *registry.Registry
 	retries  *route.RetryBudget
 
-	mu     sync.Mutex                    // acquired after the registry's lock
-	groups map[*registry.Function]*group // by the function that represents the group in the registry
+	mu      sync.Mutex                    // acquired after the registry's lock
+	groups  map[*registry.Function]*group // by the function that represents the group in the registry
+	workers map[int]*Worker               // by number
 }
 
 // NewPool returns an empty pool. Retries on another worker are paid from the node's retry budget.
 func NewPool(node *nodestate.State, r *registry.Registry, retries *route.RetryBudget) *Pool {
-	return &Pool{node: node, registry: r, retries: retries, groups: make(map[*registry.Function]*group)}
+	return &Pool{
+		node: node, registry: r, retries: retries,
+		groups: make(map[*registry.Function]*group), workers: make(map[int]*Worker),
+	}
 }
 
 // Register adds all of a worker's offers, or none if it returns an error. maxCallBytes, unless 0, is
@@ -54,6 +58,7 @@ func (p *Pool) Register(w *Worker, offers []wire.WorkerOffer, maxCallBytes int64
 		if maxCallBytes != 0 {
 			w.maxCallBytes.Store(maxCallBytes) // before the first call can arrive
 		}
+		p.assignNumber(w)
 		for _, o := range list {
 			g := p.groups[tx.Get(o.Function, o.Locs)]
 			if g == nil {
@@ -66,6 +71,16 @@ func (p *Pool) Register(w *Worker, offers []wire.WorkerOffer, maxCallBytes int64
 		}
 	})
 	return err
+}
+
+// assignNumber gives a new worker the lowest free number. A replacement thus inherits the keys of its
+// predecessor and takes none from other workers. The caller holds p.mu.
+func (p *Pool) assignNumber(w *Worker) {
+	for n := 1; w.number == 0; n++ {
+		if p.workers[n] == nil {
+			w.number, p.workers[n] = n, w
+		}
+	}
 }
 
 // Unregister withdraws offers of w. An offer without locs matches all offers of that name; a nil
@@ -103,6 +118,11 @@ func (p *Pool) Disconnect(w *Worker, cause error) int {
 	w.calls = nil
 	w.mu.Unlock()
 	p.Unregister(w, nil) // before the replies, so that no retry picks this worker
+	p.mu.Lock()
+	if p.workers[w.number] == w {
+		delete(p.workers, w.number)
+	}
+	p.mu.Unlock()
 	tooLarge := ""
 	if closed, ok := errors.AsType[*link.CloseError](cause); ok && closed.Remote && closed.Code == link.StatusTooBig {
 		tooLarge = largestCall(calls)

@@ -7,6 +7,7 @@ import (
 	"github.com/mpreg/mpreg/internal/admission"
 	"github.com/mpreg/mpreg/internal/observe"
 	"github.com/mpreg/mpreg/internal/registry"
+	"github.com/mpreg/mpreg/internal/route"
 	"github.com/mpreg/mpreg/internal/rpcerr"
 )
 
@@ -25,6 +26,8 @@ type slot struct {
 type slotRequest struct {
 	tried      []*Worker // excluded
 	mayHaveRun bool      // requires an idempotent offer
+	key        uint64    // affinity key; 0 if none
+	overflow   bool      // the queue is full, so a call with a key may pass over busy workers
 }
 
 // waitingCall is a call queued for a slot.
@@ -33,11 +36,16 @@ type waitingCall struct {
 	granted chan slot // buffered for one slot
 }
 
-// acquire reserves a slot at the least loaded worker. If all are at their concurrency limit, the
-// call is queued, as for a Go function. After a rejection, another node may still run the call.
+// acquire reserves a slot at the worker of the call's key, or else at the least loaded one. If the
+// concurrency limit leaves none, the call is queued, as for a Go function.
+// After a rejection, another node may still run the call.
 func (g *group) acquire(ctx context.Context, req slotRequest) slot {
 	g.mu.Lock()
 	found, busy := g.tryAcquire(req, false)
+	if req.key != 0 && busy > 0 && g.waiting.Len() >= admission.QueueFactor*busy {
+		req.overflow = true
+		found, busy = g.tryAcquire(req, false)
+	}
 	if found.member != nil || busy == 0 {
 		g.mu.Unlock()
 		return found
@@ -80,19 +88,24 @@ func (g *group) release(m *member) {
 	g.dispatch(1)
 }
 
-// tryAcquire reserves a slot without waiting. If all eligible workers are at their concurrency
-// limit, it returns the number of their slots as busy. The caller holds g.mu.
+// tryAcquire reserves a slot without waiting. If the call has to wait for a concurrency limit, it
+// returns the number of slots that the queue serves as busy. The caller holds g.mu.
 func (g *group) tryAcquire(req slotRequest, waited bool) (found slot, busy int) {
-	var best *member
+	var best, awaited *member // the first choices with and without a free slot
 	var full *rpcerr.Error
+	slots := 0
 	for i := range g.members {
 		m := g.members[(g.next+i)%len(g.members)]
 		if !m.eligible(req) {
 			continue
 		}
 		limit := m.offer.MaxConcurrent
+		slots += min(limit, maxQueuedSlots)
 		if limit > 0 && m.running >= limit {
 			busy += min(limit, maxQueuedSlots)
+			if req.key != 0 && !req.overflow && req.prefers(m, awaited) {
+				awaited = m
+			}
 			continue
 		}
 		// A queued call ignores the per-link limit, because this group is not notified when calls
@@ -101,13 +114,17 @@ func (g *group) tryAcquire(req slotRequest, waited bool) (found slot, busy int) 
 			full = e
 			continue
 		}
-		if best == nil || m.worker.inFlight.Load() < best.worker.inFlight.Load() {
+		if req.prefers(m, best) {
 			best = m
 		}
 	}
 	switch {
+	case awaited != nil && req.prefers(awaited, best):
+		return slot{}, slots // calls with other keys share the queue
 	case best != nil:
-		g.next++
+		if req.key == 0 {
+			g.next++
+		}
 		best.running++
 		best.worker.inFlight.Add(1)
 		return slot{member: best, offer: best.offer}, 0
@@ -136,6 +153,19 @@ func (g *group) dispatch(limit int) {
 			}
 		}
 		e = next
+	}
+}
+
+// prefers reports whether m is a better choice than other, which may be nil. A key orders workers by
+// rendezvous hashing, as it does nodes.
+func (req slotRequest) prefers(m, other *member) bool {
+	switch {
+	case other == nil:
+		return true
+	case req.key != 0:
+		return route.KeyWeight(m.worker.number, req.key) > route.KeyWeight(other.worker.number, req.key)
+	default:
+		return m.worker.inFlight.Load() < other.worker.inFlight.Load()
 	}
 }
 

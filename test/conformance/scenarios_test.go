@@ -14,6 +14,7 @@ var scenarios = []scenario{
 	{"executed/panic", panics, "A panic is `internal`, executed, not retried, and reveals no stack."},
 	{"executed/lost-executor", lostExecutor, "A call whose executor crashes may have run, and is not retried."},
 	{"executed/idempotent-retry", idempotentRetry, "An idempotent call moves to another executor after a crash."},
+	{"executed/wide-retry", wideRetry, "So do all calls of a request that is wider than the retry budget."},
 	{"executed/lost-retry", lostRetry, "A retry that finds no executor does not deny the first run."},
 	{"executed/lost-coordinator", lostCoordinator, "A call whose coordinator crashes may have run, and is canceled."},
 
@@ -88,7 +89,7 @@ type exclusion struct {
 
 var exclusions = []exclusion{
 	{
-		[]string{"executed/lost-executor", "executed/idempotent-retry", "executed/lost-retry", "drain/executor", "stream/lost-executor"},
+		[]string{"executed/lost-executor", "executed/*-retry", "drain/executor", "stream/lost-executor"},
 		[]string{local}, "The executor is the coordinator, which has its own scenario.",
 	},
 	{

@@ -1,0 +1,34 @@
+package conformance_test
+
+import (
+	"fmt"
+
+	"github.com/mpreg/mpreg"
+)
+
+func wideRetry(c *cell) {
+	const width = 150 // more than the retry budget covers
+	c.ownCluster(mpreg.Config{})
+	p := c.newProbe()
+	var commands []command
+	for i := range width {
+		commands = append(commands, step(fmt.Sprint("call-", i), "block-idempotent", p.key))
+	}
+	req := c.start(graph(commands...))
+	awaitRuns := func(on host) {
+		for i := range width {
+			if r, early := c.awaitRun(req, p); r.host != on {
+				c.Fatalf("only %d of %d calls ran on the expected executor: %v", i, width, early)
+			}
+		}
+	}
+	awaitRuns(c.host)
+	spare := c.addHost()
+	c.host.crash()
+	awaitRuns(spare)
+	p.release()
+	if got := c.await(req); got.Err != nil || len(got.Results) != width {
+		c.Fatalf("got %v, want %d results", got, width)
+	}
+	c.wantRuns(p, 2*width)
+}
