@@ -30,6 +30,7 @@ const (
 	tagCommandOptions = 14
 	tagMayHaveRun     = 17
 	tagSharded        = 19
+	tagKeyHash        = 21
 )
 
 // TLV tags of results.
@@ -92,7 +93,7 @@ func btoi(b bool) int {
 // execOptionCount returns the number of TLVs that execOptionTLVs writes, usually 0.
 func (r *Request) execOptionCount() int {
 	return len(r.Splices) + btoi(r.Stream) + btoi(r.Events) + btoi(r.WaitForRoute) + btoi(r.Hedge) +
-		btoi(r.LeaseThreshold > 0) + btoi(r.MayHaveRun) + btoi(r.callOptions() != nil) + btoi(r.sharded())
+		btoi(r.LeaseThreshold > 0) + btoi(r.MayHaveRun) + btoi(r.KeyHash != 0) + btoi(r.callOptions() != nil) + btoi(r.sharded())
 }
 
 // sharded reports whether r is a CALL for one shard of a fan-out.
@@ -141,6 +142,9 @@ func (f *Frame) execOptionTLVs(r *Request) error {
 	if r.sharded() {
 		f.numbersTLV(tagSharded)
 	}
+	if r.KeyHash != 0 {
+		f.numbersTLV(tagKeyHash, r.KeyHash)
+	}
 	return nil
 }
 
@@ -187,7 +191,7 @@ var tagNames = [...]string{
 	tagTraceparent: "traceparent", tagNode: "node", tagHeader: "headers", tagCluster: "cluster_id",
 	tagCaller: "caller", tagAccept: "accept", tagU: "u", tagStream: "stream", tagEvents: "events",
 	tagWait: "wait_for_route", tagHedge: "hedge", tagSplice: "splices", tagLease: "keep",
-	tagCommandOptions: "manner", tagMayHaveRun: "again", tagSharded: "sharded",
+	tagCommandOptions: "manner", tagMayHaveRun: "again", tagSharded: "sharded", tagKeyHash: "key_hash",
 }
 
 // requestTLVs reads the optional fields of a request.
@@ -304,6 +308,8 @@ func (d *frameReader) execOption(r *Request, tag uint64, field string) {
 			return
 		}
 		r.Commands[0].Sharded = true
+	case tagKeyHash:
+		r.KeyHash = d.uvarint(field)
 	}
 }
 
