@@ -11,7 +11,7 @@
 //  2. Schedule. A command starts when its inputs are ready (graph.go, throttle.go, command.go, key.go).
 //     A fan-out is expanded then, and its elements start lazily (fanout.go, shards.go, gather.go).
 //  3. Dispatch. The engine picks a target, and retries, hedges or waits for a route
-//     (dispatch.go, choose.go, hedge.go, wait.go).
+//     (dispatch.go, choose.go, prefer.go, retry.go, hedge.go, wait.go).
 //  4. Run. A remote command is forwarded (forward.go). A local one loads its inputs (inputs.go,
 //     fetch.go) and passes the authorizers and interceptors (local.go, authorize.go, invoke.go).
 //  5. Store. A large intermediate result stays on its node under a lease, and is recomputed if it

@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"slices"
 	"strconv"
 
 	"github.com/mpreg/mpreg/internal/plan"
@@ -16,7 +17,7 @@ func (e *Execution) routingKey(call *intermediate, b *plan.Binding) (uint64, err
 	var part plan.Part
 	switch f := call.parent; {
 	case b.Element:
-		part, path = e.item(call, b).Part, append(path[:len(path):len(path)], strconv.Itoa(call.position))
+		part, path = e.item(call, b).Part, append(slices.Clip(path), strconv.Itoa(call.position))
 	case f != nil:
 		part = f.key
 	default:

@@ -65,7 +65,7 @@ func (p *Plan) parts(s *splicer, i int, result func(int) codec.Value) ([]Part, e
 	var nested []int // bindings with a path
 	for n := range bindings {
 		switch {
-		case s.overrides != nil && s.overrides[n] != nil:
+		case n < len(s.overrides) && s.overrides[n] != nil:
 			parts[n], s.leases = s.overrides[n].Part, true
 		case len(bindings[n].Path) == 0:
 			parts[n] = Part{result(bindings[n].From), true}
