@@ -99,7 +99,7 @@ func echoed(size int, echo func(context.Context, Message) (Message, error)) oper
 		want.N = int(last.Add(1) % 1e6)
 		got, err := echo(ctx, want)
 		if err == nil && !got.equal(want) {
-			err = fmt.Errorf("the echo of %q, %d is %q, %d, or differs in its data", want.Name, want.N, got.Name, got.N)
+			err = fmt.Errorf("echo mismatch: sent %q, %d; got %q, %d, or different data", want.Name, want.N, got.Name, got.N)
 		}
 		return err
 	}

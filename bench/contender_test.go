@@ -69,7 +69,7 @@ func TestEchoedChecks(t *testing.T) {
 	}{
 		{"right", func(*Message) {}, nil, ""},
 		{"number", func(m *Message) { m.N++ }, nil, `"benchmark", 2`},
-		{"last byte", func(m *Message) { m.Data = append(slices.Clone(m.Data[:99]), 0) }, nil, "differs in its data"},
+		{"last byte", func(m *Message) { m.Data = append(slices.Clone(m.Data[:99]), 0) }, nil, "different data"},
 		{"failure", func(*Message) {}, boom, "boom"},
 	} {
 		op := echoed(100, func(_ context.Context, m Message) (Message, error) {

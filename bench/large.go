@@ -79,7 +79,7 @@ func transferClient(ctx context.Context, address string) (client, error) {
 // arrived returns an error if not all bytes have arrived.
 func arrived(bytes, of int, err error) error {
 	if err == nil && bytes != of {
-		err = fmt.Errorf("%d bytes arrived of %d", bytes, of)
+		err = fmt.Errorf("received %d of %d bytes", bytes, of)
 	}
 	return err
 }

@@ -44,14 +44,14 @@ func TestTaskUnknownOperation(t *testing.T) {
 // process.
 func TestProcessFails(t *testing.T) {
 	if _, err := startProcess(t.Context(), part{Section: "echo", Contender: "nothing"}); err == nil ||
-		err.Error() != "echo/nothing, server 1: there is no such contender" {
+		err.Error() != "echo/nothing, server 1: unknown contender" {
 		t.Errorf("got %v", err)
 	}
 	p, err := startProcess(t.Context(), part{Section: "echo", Contender: netRPC.name})
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := p.ask(order{Task: &task{Operation: "x"}}); err == nil || !strings.Contains(err.Error(), "server 1: there is no operation") {
+	if _, err := p.ask(order{Task: &task{Operation: "x"}}); err == nil || !strings.Contains(err.Error(), "server 1: unknown operation") {
 		t.Errorf("got %v", err)
 	}
 	if err := p.Close(); err != nil {

@@ -49,8 +49,8 @@ func TestChoose(t *testing.T) {
 		pattern string
 		want    string
 	}{
-		{"^slow/", "slow:three alike,one 10 × slower"},
-		{"^echo/mpreg cbor$|^overload/1 ", "echo:mpreg cbor overload:1 × that"},
+		{"^slow/", "slow:all equal,one 10 × slower"},
+		{"^echo/mpreg cbor$|^overload/1 ", "echo:mpreg cbor overload:1 × capacity"},
 	} {
 		chosen, err := choose(row.pattern)
 		if err != nil {

@@ -70,7 +70,7 @@ func TestMoveFails(t *testing.T) {
 	if err := provide(node, line); err != nil {
 		t.Fatal(err)
 	}
-	if err := move(t.Context(), line, node, node); err == nil || !strings.Contains(err.Error(), "registered already") {
+	if err := move(t.Context(), line, node, node); err == nil || !strings.Contains(err.Error(), "already registered") {
 		t.Errorf("to where it is: error %v", err)
 	}
 	other := alone(t)

@@ -21,12 +21,12 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 const wantTour = `serving http://ADDR/orders and ws://ADDR/mpreg
 GET /health: 200 {"node":"orders","state":"running"}
 POST /orders {"product":"tea","quantity":3}: 201 {"id":1,"product":"tea","quantity":3,"cents":960}
-POST /orders {"product":"tea","quantity":0}: 400 {"error":"argument 0 is not valid: quantity breaks the rule \"gte=1\""}
+POST /orders {"product":"tea","quantity":0}: 400 {"error":"invalid argument 0: quantity fails rule \"gte=1\""}
 POST /orders {"product":"gold","quantity":1}: 404 {"error":"\"gold\" is not sold here"}
 orders.place over WebSocket: order 2, 2 coffee, 900 cents
 orders.place over WebSocket: mpreg: code 2001: "gold" is not sold here (function "orders.place", node "orders", executed)
 GET /orders: 200 [{"id":1,"product":"tea","quantity":3,"cents":960},{"id":2,"product":"coffee","quantity":2,"cents":900}]
-GET /mpreg: 426 this is an mpreg node: connect with a websocket
+GET /mpreg: 426 this is an mpreg node: connect with a WebSocket client
 `
 
 func TestRun(t *testing.T) {

@@ -29,7 +29,7 @@ func TestRoutes(t *testing.T) {
 		{"order", "POST", "/orders", `{"product":"coffee","quantity":100}`, 201, `{"id":1,"product":"coffee","quantity":100,"cents":45000}`},
 		{"listed", "GET", "/orders", "", 200, `[{"id":1,"product":"coffee","quantity":100,"cents":45000}]`},
 		{"unknown product", "POST", "/orders", `{"product":"gold","quantity":1}`, 404, `{"error":"\"gold\" is not sold here"}`},
-		{"too many", "POST", "/orders", `{"product":"tea","quantity":101}`, 400, `{"error":"argument 0 is not valid: quantity breaks the rule \"lte=100\""}`},
+		{"too many", "POST", "/orders", `{"product":"tea","quantity":101}`, 400, `{"error":"invalid argument 0: quantity fails rule \"lte=100\""}`},
 		{"too long", "POST", "/orders", strings.Repeat(" ", maxBody+1), 413, `{"error":"Request Entity Too Large"}`},
 		{"wrong method", "DELETE", "/orders", "", 405, "Method Not Allowed"},
 		{"unknown path", "GET", "/", "", 404, "404 page not found"},
@@ -40,9 +40,11 @@ func TestRoutes(t *testing.T) {
 		})
 	}
 
-	for _, body := range []string{``, `{`, `{} {}`, `7`, `{"product":"tea","quantity":"1"}`} {
+	for body, step := range map[string]string{
+		``: "encode", `{`: "encode", `{} {}`: "encode", `7`: "decode", `{"product":"tea","quantity":"1"}`: "decode",
+	} {
 		status, answer, _ := c.ask("POST", "/orders", body)
-		if status != http.StatusBadRequest || !strings.HasPrefix(answer, `{"error":"argument 0 `) {
+		if status != http.StatusBadRequest || !strings.HasPrefix(answer, `{"error":"cannot `+step+" argument 0") {
 			t.Errorf("order %q: %d %s, want 400 and what is wrong with argument 0", body, status, answer)
 		}
 	}
@@ -110,7 +112,7 @@ func TestStop(t *testing.T) {
 		t.Errorf("serve returned %v", err)
 	}
 	logged := log.final(t)
-	for _, line := range []string{`msg="node serves" part=mpreg node=orders`, `msg="request failed" part=http method=POST path=/orders status=503`} {
+	for _, line := range []string{`msg="node started" part=mpreg node=orders`, `msg="request failed" part=http method=POST path=/orders status=503`} {
 		if !strings.Contains(logged, line) {
 			t.Errorf("the service's logger has no line with %s:\n%s", line, logged)
 		}

@@ -1,4 +1,4 @@
-// A worker: it offers the function list to the node that has started it.
+// A worker that registers the function list with the node that started it.
 import { Cluster } from "../../clients/js/mpreg.mjs"; // or "mpreg", after npm install ./clients/js
 
 // list joins words as people do: "a, b, and c".

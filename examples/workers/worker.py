@@ -1,4 +1,4 @@
-"""A worker: it offers the function survey to the node that has started it."""
+"""A worker that registers the function survey with the node that started it."""
 
 import pathlib
 import statistics

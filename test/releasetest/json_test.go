@@ -13,7 +13,7 @@ import (
 )
 
 // talk is a connection of a client or a worker that knows of mpreg what
-// docs/protocol/json.md said when the first version was released.
+// docs/protocol said when the first version was released.
 type talk struct{ *testkit.Socket }
 
 func dial(t *testing.T, n *node) talk {
