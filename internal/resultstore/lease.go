@@ -108,7 +108,8 @@ func (t *leaseTable) put(v codec.Value, ttl time.Duration, onEnd func()) (wire.T
 		defer t.busy.Done()
 		if err := l.extent.write(t.config.dir, v); err != nil {
 			t.warnOnce.Do(func() {
-				t.config.log.Warn("a leased value could not be written to a file; sending results to the coordinator instead",
+				// Operators match this message, so it must not change.
+				t.config.log.Warn("a leased value could not be written to a file: such values are refused",
 					"dir", t.config.dir, "err", err)
 			})
 			t.logCloseError(t.releaseExtent(l.extent))
