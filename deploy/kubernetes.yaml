@@ -52,7 +52,7 @@ spec:
             - {name: MPREG_TLS_KEY, value: /etc/mpreg/tls/tls.key}
             - {name: MPREG_TLS_CA, value: /etc/mpreg/tls/ca.crt}
             - {name: MPREG_TOKEN_FILE, value: /etc/mpreg/token/token}
-            - {name: MPREG_MAX_IN_FLIGHT_BYTES, value: 512MiB} # half of the memory limit
+            - {name: MPREG_MAX_IN_FLIGHT_BYTES, value: 340MiB} # a third of the memory limit
             - {name: GOMEMLIMIT, value: 900MiB}
           ports:
             - {name: mpreg, containerPort: 6747}
