@@ -21,7 +21,7 @@ func TestCompose(t *testing.T) {
 	nodes, _ := threeNodes(t)
 	b.size(1280, 860, "light")
 	b.open(home(nodes[0]) + "#compose")
-	b.sees("#console", "of the next command")
+	b.sees("#console", "for the next command")
 	add := func(function, sees string) {
 		t.Helper()
 		b.enter("#next", function)
@@ -53,7 +53,7 @@ func TestCompose(t *testing.T) {
 	add("echos", "3. echos")
 	b.eval("(document.querySelectorAll('#console [type=checkbox]').forEach((e) => e.click()), 1)")
 	add("search.query", "4. search.query")
-	b.push("Remove the last")
+	b.push("Remove last")
 	add("echo", "4. echo")
 	tab()
 	for range 3 {
@@ -69,7 +69,7 @@ func TestCompose(t *testing.T) {
 	}
 	b.size(1280, 860, "light")
 	b.push("Edit as JSON")
-	b.sees("#console", "mpreg run takes this text too")
+	b.sees("#console", "mpreg run accepts the same JSON")
 	b.push("Run")
 	b.sees("#console pre", `"echo": 20`)
 

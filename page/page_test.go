@@ -111,7 +111,7 @@ func TestCluster(t *testing.T) {
 	first := nodes[0]
 	b.size(1280, 800, "light")
 	b.open(home(first))
-	b.sees("#picture", "3 links")
+	b.sees("#picture", "3 connections")
 	b.sees("#functions", "shard=1 bert")
 	ctx, stop := context.WithCancel(t.Context())
 	done := make(chan struct{})
@@ -136,7 +136,7 @@ func TestCluster(t *testing.T) {
 	<-done
 	testkit.Must(t, stopLast())
 	b.sees("#members", "left")
-	b.sees("#picture", "1 link")
+	b.sees("#picture", "1 connection")
 	const program = "<img src=x onerror=document.title='ran'>"
 	testkit.Must(t, nodes[1].Register(program, func() {}))
 	b.sees("#functions", program)
@@ -155,7 +155,7 @@ func TestKilled(t *testing.T) {
 	defer web.Close()
 	b.size(1280, 800, "light")
 	b.open(web.URL)
-	b.sees("#picture", "3 links")
+	b.sees("#picture", "3 connections")
 	c.Node(2).Kill()
 	b.sees("#members tbody tr:first-child", c.Node(2).Name())
 	b.sees("#members tbody tr:first-child", "dead since")
@@ -173,7 +173,7 @@ func TestToken(t *testing.T) {
 	testkit.Run(t, s)
 	b.size(1280, 800, "light")
 	b.open(home(s))
-	b.sees("#login", "asks for a token")
+	b.sees("#login", "requires a token")
 	b.enter("#token", "wrong")
 	b.press("Enter", 13)
 	b.sees("#refusal", "invalid credentials")
@@ -214,7 +214,7 @@ func TestRefused(t *testing.T) {
 	page.Add(guarded)
 	testkit.Run(t, guarded)
 	b.open(home(guarded))
-	b.sees("#notice", "you may not ask for the nodes: not for you")
+	b.sees("#notice", "you are not allowed to list nodes: not for you")
 	b.sees("#functions", "prices.quote")
 
 	private := testkit.NewServer(t, mpreg.Config{}, mpreg.WithAuthorizer(func(_ context.Context, call *mpreg.Invocation) error {
@@ -282,7 +282,7 @@ func TestLastRequests(t *testing.T) {
 	nodes, _ := threeNodes(t)
 	b.size(1280, 800, "light")
 	b.open(home(nodes[0]) + "#requests")
-	b.sees("#console", "at 3 nodes")
+	b.sees("#console", "on 3 nodes")
 	client := testkit.Connect(t, nodes[1].URL())
 	_, err := client.Call(t.Context(), "prices.quote", "pen", 0)
 	if err == nil {
@@ -323,7 +323,7 @@ func TestMany(t *testing.T) {
 	defer web.Close()
 	b.size(1280, 800, "light")
 	b.open(web.URL + "/#node/node7")
-	b.sees("#picture", "1,192 links between 300 nodes")
+	b.sees("#picture", "1,192 connections between 300 nodes")
 	b.sees("#members tbody tr:first-child", "worker-41")
 	b.sees("#functions", "At worker-7")
 }

@@ -47,7 +47,7 @@ export function composeConsole(cluster, nodes) {
       remove.hidden = commands.length === 0;
       next.focus();
     },
-  }, "Remove the last");
+  }, "Remove last");
 
   const read = () => {
     if (commands.length === 0) throw new Error("Add a command first.");
@@ -59,10 +59,10 @@ export function composeConsole(cluster, nodes) {
     place.replaceChildren(runConsole(cluster, nodes, commands.length > 0 ? asText(read()) : undefined));
     place.querySelector("textarea").focus();
   };
-  const adder = el("div", { class: "options" }, labelled("Function", "of the next command", next), names,
+  const adder = el("div", { class: "options" }, labelled("Function", "for the next command", next), names,
     el("button", { type: "button", click: add }, "Add"), remove);
   const place = el("div", {}, heading("Run a request"),
-    el("p", { class: "hint" }, "A command can take the results of those above it. It starts when these are ready."),
+    el("p", { class: "hint" }, "A command can use the results of the commands above it, and starts when they are ready."),
     requestRunner(cluster, nodes, [list, adder, problem], read, { "Edit as JSON": edit }));
   return place;
 }

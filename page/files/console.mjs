@@ -72,11 +72,11 @@ export function runConsole(cluster, nodes, request = example) {
       return JSON.parse(text.value);
     } catch (e) {
       text.focus();
-      throw new Error(`The request is no JSON: ${e.message}`);
+      throw new Error(`The request is not valid JSON: ${e.message}`);
     }
   };
-  const hint = request === example ? "An argument that is the name of another command stands for the result of that command."
-    : "The refs of a command say which results go into its arguments. mpreg run takes this text too.";
+  const hint = request === example ? "An argument that names another command is replaced by that command's result."
+    : "A command's refs list the results that go into its arguments. mpreg run accepts the same JSON.";
   return el("div", {}, heading("Run a request"), el("p", { class: "hint" }, hint),
     requestRunner(cluster, nodes, [labelled("Request", "in JSON", text)], read));
 }
@@ -125,7 +125,7 @@ function runner(verb, fields, run, nodes, others = {}) {
 function summary(events, took) {
   const ended = events.filter((e) => e.what === "finished");
   const size = ended.reduce((n, e) => n + (e.bytes ?? 0), 0);
-  return el("p", { class: "hint" }, `${time(took)} for this page, ${bytes(size)}`);
+  return el("p", { class: "hint" }, `${time(took)} round trip, ${bytes(size)}`);
 }
 
 function value(result) {

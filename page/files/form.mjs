@@ -18,16 +18,16 @@ export function argumentForm({ params, variadic, keywords, signature }, earlier 
   positional.forEach((schema, i) => {
     fields.push(argument(`Argument ${i + 1}`, types.length === params.length ? types[i] : "", schema, schema?.default === undefined));
   });
-  if (variadic) fields.push(jsonField(positional.length > 0 ? "Further arguments" : "Arguments", "a list in JSON", "[]"));
+  if (variadic) fields.push(jsonField(positional.length > 0 ? "More arguments" : "Arguments", "a JSON array", "[]"));
   const appended = variadic ? earlier.map(appendedResult) : [];
   const named = offered.map(([name, schema]) => [name, argument(name, typeOf(schema).join(" or "), schema, false)]);
-  const open = keywords && offered.length === 0 ? jsonField("Keyword arguments", "an object in JSON", "{}") : undefined;
+  const open = keywords && offered.length === 0 ? jsonField("Keyword arguments", "a JSON object", "{}") : undefined;
   const read = () => {
     const args = positional.map((_, i) => fields[i].read());
     while (args.length > 0 && args.at(-1) === undefined) args.pop(); // these may be left out
     if (variadic) {
       const more = fields.at(-1).read() ?? [];
-      if (!Array.isArray(more)) throw new Error("The arguments have to be a list, such as [1, 2].");
+      if (!Array.isArray(more)) throw new Error("The arguments must be an array, such as [1, 2].");
       args.push(...more, ...appended.flatMap((f) => f.read()));
     }
     const given = Object.fromEntries(named.map(([name, f]) => [name, f.read()]).filter(([, value]) => value !== undefined));
@@ -102,7 +102,7 @@ function json(name, input, required) {
     return JSON.parse(text);
   } catch (e) {
     input.focus();
-    throw new Error(text === "" ? `${name} is missing.` : `${name} is no JSON: ${e.message}`);
+    throw new Error(text === "" ? `${name} is missing.` : `${name} is not valid JSON: ${e.message}`);
   }
 }
 

@@ -58,7 +58,7 @@ function draw() {
   at("requests").hidden = failure !== undefined;
   if (failure) explain(failure);
   else if (!at("notice").hidden) at("notice").hidden = true;
-  show(at("connection"), el("span", { class: `state ${failure && !blind ? "dead" : "alive"}` }, failure ? (blind ? "connected" : "no answer") : entry.name));
+  show(at("connection"), el("span", { class: `state ${failure && !blind ? "dead" : "alive"}` }, failure ? (blind ? "connected" : "no response") : entry.name));
   if (!entry && !blind) return;
   show(at("cluster"), watch.status(entry?.id)?.cluster_id ?? "");
   at("overview").hidden = false;
@@ -73,9 +73,9 @@ async function explain(failure) {
   let text = failure.message;
   if (failure.code === codes.unavailable) {
     const answer = await fetch(new URL("call/echo", here), { method: "POST", body: "[1]" }).then((r) => r.json(), () => undefined);
-    text = answer?.error && answer.error.code !== codes.unauthenticated ? answer.error.message : "The node does not answer. The page goes on trying.";
+    text = answer?.error && answer.error.code !== codes.unauthenticated ? answer.error.message : "The node is not responding. Retrying.";
   }
-  if (failure.code === codes.permissionDenied) text = `You see only functions, because you may not ask for the nodes: ${text}.`;
+  if (failure.code === codes.permissionDenied) text = `Only functions are shown, because you are not allowed to list nodes: ${text}.`;
   at("notice").textContent = text;
   at("notice").hidden = false;
 }

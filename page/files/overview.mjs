@@ -65,7 +65,7 @@ function picture(watch, chosen) {
       return el("svg:a", { href: nodeLink(m, chosen), class: `${m.state}${m.id === chosen ? " chosen" : ""}`, tabindex: many ? -1 : undefined },
         el("title", {}, `${m.name}: ${m.state}`), el("circle", { cx: x, cy: y, r: small ? 2.6 : many ? 5 : 7 }),
         many ? null : label(m.name, x, y, nodes.length === 1 ? Math.PI / 2 : angle));
-    })), el("p", { class: "hint" }, `${count(links.length, "link")} between ${count(nodes.length, "node")}`));
+    })), el("p", { class: "hint" }, `${count(links.length, "connection")} between ${count(nodes.length, "node")}`));
 }
 
 // label writes a name outside the circle, on the side where its node stands.
@@ -80,7 +80,7 @@ function members(watch, chosen) {
   const locs = watch.members.some((m) => m.resources.length > 0);
   show(at("members"), el("table", {}, el("thead", {}, el("tr", {},
     el("th", {}, "Node"), el("th", {}, "State"), locs ? el("th", { class: "wide" }, "Locs") : null, el("th", { class: "number" }, "Running"), el("th", { class: "number wide" }, "Waiting"),
-    el("th", { class: "number wide" }, "Links"), el("th", { class: "number" }, "Functions"), el("th", { class: "number wide" }, "Up"))),
+    el("th", { class: "number wide" }, "Connections"), el("th", { class: "number" }, "Functions"), el("th", { class: "number wide" }, "Up"))),
   el("tbody", {}, watch.members.map((m) => {
     const status = reachable(m) ? watch.status(m.id) : undefined;
     const number = (value, more = "") => el("td", { class: `number${more}` }, value === undefined ? "" : value.toLocaleString("en"));
@@ -112,7 +112,7 @@ function table(watch, functions, chosen) {
   });
   const shown = found.slice(0, rowsAtMost);
   if (shown.length === 0) {
-    show(at("functions"), el("p", { class: "hint" }, functions.length > 0 ? "No function fits." : "The nodes offer no functions yet, only those that every node has, such as ",
+    show(at("functions"), el("p", { class: "hint" }, functions.length > 0 ? "No functions match." : "No functions are registered yet. Every node has built-in functions, such as ",
       functions.length > 0 ? null : el("a", { href: callLink("echo") }, el("code", {}, "echo")), functions.length > 0 ? null : "."));
     return;
   }

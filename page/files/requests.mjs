@@ -23,8 +23,8 @@ export function requestList(cluster, nodes, signal) {
     const failure = answers.find((a) => a.status === "rejected")?.reason;
     const answered = answers.filter((a) => a.status === "fulfilled");
     note.className = answered.length === 0 && failure ? "failure" : "hint";
-    note.textContent = answered.length === 0 ? failure?.message ?? "No node is known yet."
-      : `Requests of several commands, and calls that failed or took 100 ms or more, at ${count(answered.length, "node")}. A node keeps them from the first look on.`;
+    note.textContent = answered.length === 0 ? failure?.message ?? "No nodes found yet."
+      : `Requests that had several commands, failed, or took at least 100 ms, on ${count(answered.length, "node")}. Recording starts when this list is opened.`;
     const list = answered.flatMap((a) => a.value).sort((a, b) => Date.parse(b.start) - Date.parse(a.start)).slice(0, most);
     const shown = new Set(list.map((r) => r.key));
     for (const [key, row] of known) {
@@ -51,7 +51,7 @@ export function requestList(cluster, nodes, signal) {
     }
   };
   run();
-  return el("div", {}, heading("Last requests", note), el("div", { class: "requests" }, rows));
+  return el("div", {}, heading("Recent requests", note), el("div", { class: "requests" }, rows));
 }
 
 function entry(r, members) {

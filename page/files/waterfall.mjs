@@ -11,7 +11,7 @@ export function waterfall(events, members) {
   const rows = [...ended, ...still].sort((a, b) => a.start - b.start);
   return el("table", { class: "waterfall" }, el("thead", {}, el("tr", {},
     el("th", {}, "Command"), el("th", {}, "Node"), el("th", {}, ""),
-    el("th", { class: "number wide", title: "From the start of the request to that of the command" }, "Waited"),
+    el("th", { class: "number wide", title: "Time from the start of the request until the command started" }, "Waited"),
     el("th", { class: "number" }, "Took"), el("th", { class: "number" }, "Result"))),
   el("tbody", {}, rows.map((e) => {
     const length = e.duration_ms ?? end - e.start;
