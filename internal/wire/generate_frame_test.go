@@ -146,6 +146,7 @@ func drawExecOptions(t *rapid.T, r *wire.Request) {
 	if c := &r.Commands[0]; r.IsCall() && len(c.Locs) > 0 {
 		c.Sharded = rapid.Bool().Draw(t, "sharded")
 	}
+	r.KeyHash = rapid.Uint64().Draw(t, "key_hash")
 	if r.IsCall() && rapid.Bool().Draw(t, "splices") {
 		r.Splices = splicesOf(t, &r.Commands[0])
 	}
