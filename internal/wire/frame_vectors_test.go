@@ -100,6 +100,7 @@ func TestFrameRequestVectors(t *testing.T) {
 		Keep         int64             `json:"keep"`
 		KeepForUS    int64             `json:"keep_for_us"`
 		Again        bool              `json:"again"`
+		KeyHash      uint64            `json:"key_hash"`
 		Splices      []vectorSplice    `json:"splices"`
 		Fetch        *vectorFetch      `json:"fetch"`
 	}
@@ -113,6 +114,7 @@ func TestFrameRequestVectors(t *testing.T) {
 			Stream: in.Stream, Window: in.Window, WindowBytes: in.WindowBytes, Events: in.Events,
 			WaitForRoute: in.WaitForRoute, Hedge: in.Hedge, HedgeMS: in.HedgeMS,
 			LeaseThreshold: in.Keep, LeaseTTL: time.Duration(in.KeepForUS) * time.Microsecond, MayHaveRun: in.Again,
+			KeyHash: in.KeyHash,
 		}
 		for _, s := range in.Splices {
 			out.Splices = append(out.Splices, s.splice())
