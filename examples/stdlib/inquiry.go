@@ -67,15 +67,16 @@ func (q *inquiry) execution(resp *mpreg.Response) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	levels := []struct { // in the order of Summary.Levels
+	levels := []struct {
+		index     int // in Summary.Levels, where each fan-out is followed by a level that lists its results
 		steps     []step
 		described string
 	}{
-		{stats, "wait until all packages are registered, then count the query words in each, in parallel"},
-		{[]step{{name: "weigh"}}, "combine the counts into word weights (rarer words weigh more)"},
-		{found, "score every package's declarations with those weights, in parallel"},
-		{[]step{{name: "rank"}}, "merge the best matches from all packages into one ranking"},
-		{[]step{{name: "summarise"}}, "format the two tables above"},
+		{0, stats, "count the query words in each package, in parallel"},
+		{2, []step{{name: "weigh"}}, "combine the counts into word weights (rarer words weigh more)"},
+		{3, found, "score every package's declarations with those weights, in parallel"},
+		{5, []step{{name: "rank"}}, "merge the best matches from all packages into one ranking"},
+		{6, []step{{name: "summarise"}}, "format the two tables above"},
 	}
 	for i, c := range map[int]*mpreg.Command{1: q.weigh, 3: q.ranked, 4: q.summary} {
 		if levels[i].steps[0].Place, err = mpreg.Get[Place](resp, c); err != nil {
@@ -95,7 +96,7 @@ func (q *inquiry) execution(resp *mpreg.Response) (string, error) {
 	b.WriteString("That time includes waiting for the newly started nodes to exchange their registrations.\n")
 	b.WriteString("Each per-package call ran on the node that indexes the package.\n")
 	for i, l := range levels {
-		fmt.Fprintf(&b, "\n  Step %d (%s): %s\n", i+1, milliseconds(resp.Summary.Levels[i]), l.described)
+		fmt.Fprintf(&b, "\n  Step %d (%s): %s\n", i+1, milliseconds(resp.Summary.Levels[l.index]), l.described)
 		for _, s := range l.steps {
 			fmt.Fprintf(&b, "    %-*s  ran on %s (PID %d)\n", width, s.name, s.Node, s.PID)
 		}

@@ -114,7 +114,7 @@ func TestInquiry(t *testing.T) {
 	for _, level := range resp.Levels {
 		levels = append(levels, len(level.Results))
 	}
-	if diff := cmp.Diff([]int{1, 1, 1, 1, 1}, levels); diff != "" {
+	if diff := cmp.Diff([]int{len(packages), 1, 1, len(packages), 1, 1, 1}, levels); diff != "" {
 		t.Errorf("commands of each level (-want +got):\n%s", diff)
 	}
 	indexes := slices.SortedFunc(slices.Values(stdlib(t)), func(a, b *Index) int { return strings.Compare(a.pkg, b.pkg) })

@@ -193,6 +193,7 @@ func (s *scheduler) finishElement(o *outcome) {
 			s.abort(f.commandError(err))
 		}
 	}
+	s.recordShard(o)
 	if s.failure == nil && f.running == 0 && f.next == f.count {
 		s.finishFanOut(f)
 	}

@@ -223,7 +223,7 @@ func (e *Execution) shards() (list []wire.Shards) {
 		return nil
 	}
 	for i := range e.graph.intermediates {
-		if f := e.graph.intermediates[i].fanOut; f != nil && len(f.command.Options.FanOut) > 0 && f.failure == nil {
+		if f := e.graph.intermediates[i].fanOut; f != nil && f.command.HasShards() && f.failure == nil {
 			list = append(list, wire.Shards{Name: f.command.Name, Locs: f.shards})
 		}
 	}

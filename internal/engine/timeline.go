@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/mpreg/mpreg/codec"
 	"github.com/mpreg/mpreg/internal/observe"
 	"github.com/mpreg/mpreg/internal/wire"
 )
@@ -13,6 +14,7 @@ import (
 type timeline struct {
 	start     time.Time
 	commands  []span
+	shards    []shardRun           // only if the caller asked for levels or a summary
 	reporter  *Execution           // publishes command events; nil if nobody wants them
 	observers *observe.Subscribers // snapshot taken by Prepare
 	recorder  *observe.Recorder    // nil if the request is not recorded
@@ -78,16 +80,59 @@ func (c *callState) measureArgs() {
 	c.outcome.span.argBytes = n
 }
 
+// A shardRun is one call of a fan-out over locs. Levels and summaries list these calls like commands.
+type shardRun struct {
+	span
+	level  int
+	name   string
+	result codec.Value
+}
+
+// recordShard records an element that has ended, with its fallback if it has one.
+func (e *Execution) recordShard(o *outcome) {
+	if !o.command.Sharded || !e.request.ReturnIntermediate && !e.request.IncludeSummary || o.span.start.IsZero() {
+		return
+	}
+	run := shardRun{span: *o.span, level: e.plan.Steps[o.index].Level - 1, name: o.command.Name}
+	if e.request.ReturnIntermediate { // no result of such a request is leased
+		run.result = o.value
+	}
+	e.timeline.shards = append(e.timeline.shards, run)
+}
+
+// spans yields the level and span of each command and shard.
+func (e *Execution) spans(yield func(int, span) bool) {
+	for i, s := range e.timeline.commands {
+		level := e.plan.Steps[i].Level
+		if e.request.Commands[i].HasShards() {
+			s.start = s.end // the command itself only lists the results
+		}
+		if !yield(level, s) {
+			return
+		}
+	}
+	for i := range e.timeline.shards {
+		if run := &e.timeline.shards[i]; !yield(run.level, run.span) {
+			return
+		}
+	}
+}
+
 // levelSpans returns, for each level, the time from its first start to its last end.
 func (e *Execution) levelSpans() []span {
 	levels := make([]span, e.plan.Levels)
-	for i, s := range e.timeline.commands {
-		l := &levels[e.plan.Steps[i].Level]
+	for level, s := range e.spans {
+		l := &levels[level]
 		if l.start.IsZero() || s.start.Before(l.start) {
 			l.start = s.start
 		}
 		if s.end.After(l.end) {
 			l.end = s.end
+		}
+	}
+	for i := len(levels) - 2; i >= 0; i-- {
+		if next := levels[i+1].start; levels[i].start.IsZero() { // its fan-out had no shards
+			levels[i] = span{start: next, end: next}
 		}
 	}
 	return levels
@@ -107,6 +152,10 @@ func (e *Execution) levels() []wire.Level {
 	}
 	for i, step := range e.plan.Steps {
 		levels[step.Level].Results[e.request.Commands[i].Name] = e.result(i)
+	}
+	for i := range e.timeline.shards {
+		run := &e.timeline.shards[i]
+		levels[run.level].Results[run.name] = run.result
 	}
 	return levels
 }
@@ -135,7 +184,11 @@ func (e *Execution) summary() *wire.Summary {
 
 // overlapping counts the commands that ran at the same time as another one.
 func (e *Execution) overlapping() int {
-	spans := slices.SortedFunc(slices.Values(e.timeline.commands), func(a, b span) int { return a.start.Compare(b.start) })
+	var spans []span
+	for _, s := range e.spans {
+		spans = append(spans, s)
+	}
+	slices.SortFunc(spans, func(a, b span) int { return a.start.Compare(b.start) })
 	count := 0
 	var latest time.Time // latest end of the preceding spans
 	for i, s := range spans {

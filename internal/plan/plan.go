@@ -95,7 +95,8 @@ type Plan struct {
 // Step is a command's node in the graph.
 type Step struct {
 	// Level is the length of the longest path from a command without inputs,
-	// 0 for such a command itself.
+	// 0 for such a command itself. A fan-out over locs counts twice: its calls are one
+	// level below its list of results.
 	Level int
 	// Inputs are the commands that this one depends on, and Consumers those that depend
 	// on it. Both are sorted and unique.

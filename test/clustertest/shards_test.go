@@ -190,3 +190,24 @@ func TestShardIsLastLoc(t *testing.T) {
 		}
 	})
 }
+
+// TestLevelsOfFanOut: the calls of AtEach form a level of their own, below the list of their results.
+func TestLevelsOfFanOut(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := mpregtest.NewCluster(t, 1, mpregtest.Setup(func(_ int, s *mpreg.Server) error {
+			return s.Register("shard", func(ctx context.Context) string { testkit.Pass(time.Second); return ownShard(ctx) }, "s=0", "s=1")
+		}))
+		r := mpreg.NewRequest().ReturnIntermediate().IncludeSummary()
+		r.Add("echo", r.Add("shard").AtEach("s=*").Field(1))
+		resp, err := c.Client().Do(t.Context(), r)
+		testkit.Must(t, err)
+		var got []string
+		for _, level := range resp.Levels {
+			got = append(got, fmt.Sprint(level.Duration, level.Results))
+		}
+		want := []string{`1s map[shard[s=0]:"s=0" shard[s=1]:"s=1"]`, `0s map[shard:["s=0","s=1"]]`, `0s map[echo:"s=1"]`}
+		if !slices.Equal(got, want) || len(resp.Summary.Levels) != 3 || resp.Summary.ParallelCommands != 2 {
+			t.Errorf("levels %q, summary %+v", got, resp.Summary)
+		}
+	})
+}
