@@ -1,0 +1,41 @@
+package engine
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/mpreg/mpreg/codec"
+	"github.com/mpreg/mpreg/internal/wire"
+)
+
+// newMap returns a command that calls a function for each element of the result of list.
+func newMap(name, function, list string) wire.Command {
+	c := newCommand(name, function, list)
+	c.Options = &wire.CommandOptions{ForEach: []string{"/args/0"}}
+	return c
+}
+
+// plainCodec is a custom codec that does not know codec.Value.
+type plainCodec struct{ codec.Codec }
+
+func (plainCodec) Name() string { return "plain" }
+
+func (c plainCodec) Append(dst []byte, v any) ([]byte, error) {
+	if _, ok := v.([]codec.Value); ok {
+		return dst, fmt.Errorf("cannot encode %T", v)
+	}
+	return c.Codec.Append(dst, v)
+}
+
+func TestGatherInCustomCodec(t *testing.T) {
+	eng, rec := newEngine(t), new(recorder)
+	register(t, eng, "list", func() []int { return []int{1, 2} })
+	register(t, eng, "double", func(n int) int { return 2 * n })
+	r := newRequest(newCommand("l", "list"), newMap("m", "double", "l"))
+	e, err := eng.Prepare(ClientOrigin("peer", anonymous, nil), r, plainCodec{codec.JSON{}}, new(Memory))
+	if err != nil {
+		t.Fatal(err)
+	}
+	e.Run(t.Context(), rec)
+	rec.wantResults(t, "m=[2,4]")
+}
