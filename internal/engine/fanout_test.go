@@ -39,3 +39,15 @@ func TestGatherInCustomCodec(t *testing.T) {
 	e.Run(t.Context(), rec)
 	rec.wantResults(t, "m=[2,4]")
 }
+
+func TestRepeatedPatternIsMissingOnce(t *testing.T) {
+	c := newCommand("c", "f")
+	c.Options = &wire.CommandOptions{FanOut: []string{"a*", "b*", "a*"}, Optional: new(wire.Optional)}
+	r, eng, rec := newRequest(c), newEngine(t), new(recorder)
+	r.Node = eng.node.ID
+	prepare(t, eng, r).Run(t.Context(), rec)
+	rec.wantResults(t, "c=[]")
+	if got := rec.response.LeftOut; len(got) != 2 || got[0].Loc != "a*" || got[1].Loc != "b*" {
+		t.Errorf("left out %v, want a* and b*", got)
+	}
+}

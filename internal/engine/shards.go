@@ -33,6 +33,7 @@ const (
 // A shardSet is what the locs and patterns of a fan-out match at one moment.
 type shardSet struct {
 	locs      []string          // distinct, in the order of the results
+	patterns  []string          // distinct
 	unmatched []string          // patterns that match no provided loc
 	lost      map[string]string // matching locs whose last provider has died, with that provider's name
 	unsynced  bool              // the routing table may lack offers of live members
@@ -57,12 +58,16 @@ func (e *Execution) findShards(ctx context.Context, f *fanOut) *rpcerr.Error {
 	missing := func(loc string, err *rpcerr.Error) {
 		f.missing = append(f.missing, wire.LeftOut{Name: cmd.Name, Loc: loc, Error: err.At(cmd.Name, cmd.Function, e.node.Name()).ToWire()})
 	}
-	for _, pattern := range cmd.Options.FanOut {
-		if err := set.checkPattern(cmd, pattern); err != nil && fallbackOf(cmd) == nil {
-			return describe(err)
-		} else if err != nil {
-			missing(pattern, describe(err))
+	incomplete := set.unmatched
+	if set.unsynced {
+		incomplete = set.patterns
+	}
+	for _, pattern := range incomplete {
+		err := describe(set.checkPattern(cmd, pattern))
+		if fallbackOf(cmd) == nil {
+			return err
 		}
+		missing(pattern, err)
 	}
 	for _, loc := range set.lostLocs() {
 		missing(loc, rpcerr.New(rpcerr.Unavailable, rpcerr.ExecutedNo,
@@ -110,12 +115,16 @@ func (eng *Engine) matchShards(node string, cmd *wire.Command) (set shardSet) {
 		provided = eng.providedLocs(node, local, cmd)
 		set.lost = eng.cluster.LostLocs(cmd.Function, node, cmd.Locs) // last, so that no death goes unnoticed
 	}
-	seen := make(map[string]bool)
+	seen, expanded := make(map[string]bool), make(map[string]bool)
 	lost := slices.Sorted(maps.Keys(set.lost))
 	wanted := make(map[string]string)
 	for _, loc := range cmd.Options.FanOut {
 		matches := []string{loc}
 		if prefix, ok := strings.CutSuffix(loc, "*"); ok {
+			if expanded[loc] {
+				continue
+			}
+			expanded[loc], set.patterns = true, append(set.patterns, loc)
 			if matches = withPrefix(provided, prefix); len(matches) == 0 {
 				set.unmatched = append(set.unmatched, loc)
 			}
@@ -164,17 +173,11 @@ func (eng *Engine) providedLocs(node string, local bool, cmd *wire.Command) []st
 
 func (s *shardSet) lostLocs() []string { return slices.Sorted(maps.Keys(s.lost)) }
 
-// checkPattern returns an error if a loc of a fan-out is a pattern that matches nothing, or may match more
-// than this node knows.
+// checkPattern returns the error for a pattern that matches nothing, or may match more than this node knows.
 func (s *shardSet) checkPattern(cmd *wire.Command, pattern string) *rpcerr.Error {
-	switch {
-	case !isPattern(pattern):
-		return nil
-	case s.unsynced:
+	if s.unsynced {
 		return rpcerr.New(rpcerr.Unavailable, rpcerr.ExecutedNo,
 			"cannot expand %q: this node has not yet received the function lists of all members; retry later", pattern)
-	case !slices.Contains(s.unmatched, pattern):
-		return nil
 	}
 	also := ""
 	if len(cmd.Locs) > 0 {
