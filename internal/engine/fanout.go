@@ -59,7 +59,7 @@ func (e *Execution) expand(ctx context.Context, o *outcome) {
 	} else {
 		err = e.findShards(ctx, f)
 	}
-	if err == nil && e.graph.elements.Add(int64(f.count)) > wire.MaxElements {
+	if err == nil && !e.graph.reserveElements(f.count) {
 		err = tooManyElements()
 	}
 	if err != nil {
@@ -78,6 +78,19 @@ func (e *Execution) expand(ctx context.Context, o *outcome) {
 	e.mu.Lock()
 	o.record.fanOut = f
 	e.mu.Unlock()
+}
+
+// reserveElements counts n more elements, unless they would exceed the request's limit.
+func (g *graphState) reserveElements(n int) bool {
+	for {
+		before := g.elements.Load()
+		if before+int64(n) > wire.MaxElements {
+			return false
+		}
+		if g.elements.CompareAndSwap(before, before+int64(n)) {
+			return true
+		}
+	}
 }
 
 func tooManyElements() *rpcerr.Error {

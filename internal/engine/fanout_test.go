@@ -51,3 +51,17 @@ func TestRepeatedPatternIsMissingOnce(t *testing.T) {
 		t.Errorf("left out %v, want a* and b*", got)
 	}
 }
+
+func TestRejectedFanOutUsesNoElements(t *testing.T) {
+	eng, rec := newEngine(t), new(recorder)
+	eng.node.Config.MaxParallel = 1
+	register(t, eng, "one", func() []int { return []int{1} })
+	register(t, eng, "two", func() []int { return []int{1, 2} })
+	register(t, eng, "double", func(n int) int { return 2 * n })
+	wide := newMap("wide", "double", "two")
+	wide.Options.Optional = new(wire.Optional)
+	e := prepare(t, eng, newRequest(newCommand("two", "two"), wide, newCommand("one", "one"), newMap("narrow", "double", "one")))
+	e.graph.elements.Store(wire.MaxElements - 1)
+	e.Run(t.Context(), rec)
+	rec.wantResults(t, "wide=[]", "narrow=[2]")
+}
