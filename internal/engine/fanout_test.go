@@ -2,6 +2,7 @@ package engine
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 
 	"github.com/mpreg/mpreg/codec"
@@ -64,4 +65,20 @@ func TestRejectedFanOutUsesNoElements(t *testing.T) {
 	e.graph.elements.Store(wire.MaxElements - 1)
 	e.Run(t.Context(), rec)
 	rec.wantResults(t, "wide=[]", "narrow=[2]")
+}
+
+func TestLevelsDescribeLeases(t *testing.T) {
+	eng, rec := newEngine(t), new(recorder)
+	eng.node.Config.KeepBytes = 10
+	eng.results.Open()
+	t.Cleanup(func() { _ = eng.results.Close() })
+	register(t, eng, "large", func() string { return strings.Repeat("x", 98) })
+	register(t, eng, "length", func(s string) int { return len(s) })
+	r := newRequest(newCommand("a", "large"), newCommand("b", "length", "a"))
+	r.ReturnIntermediate = true
+	prepare(t, eng, r).Run(t.Context(), rec)
+	rec.wantResults(t, "b=98")
+	if got, want := rec.response.Intermediate[0].Results["a"].String(), `{"node":"`+eng.node.ID+`","size":100}`; got != want {
+		t.Errorf("a = %s, want %s", got, want)
+	}
 }
