@@ -145,8 +145,9 @@ func Split(v codec.Value, limit int) (elements []codec.Value, tooMany, ok bool) 
 			return nil, false, false
 		}
 	}
-	if _, tooMany = v.Get(strconv.Itoa(limit)); tooMany {
-		return nil, true, true
+	if _, beyond := v.Get(strconv.Itoa(limit)); beyond {
+		isList := v.Decode(new(struct{})) != nil // an object may have that key too
+		return nil, isList, isList
 	}
 	return elements, false, v.Decode(&elements) == nil
 }
