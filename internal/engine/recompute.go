@@ -48,7 +48,7 @@ func (e *Execution) lostInput(call *callState, err error) (*intermediate, *wire.
 	if i < 0 {
 		return nil, nil
 	}
-	for _, in := range e.inputsOf(call.outcome.index) {
+	for _, in := range e.inputsOf(call.outcome.record) {
 		if e.nameOf(in) == name {
 			return in, wire.LeaseOf(call.splices[i].Value)
 		}
@@ -56,12 +56,29 @@ func (e *Execution) lostInput(call *callState, err error) (*intermediate, *wire.
 	return nil, nil
 }
 
-// inputsOf returns the records of a command's inputs and of their elements.
-func (e *Execution) inputsOf(index int) (list []*intermediate) {
+// inputsOf returns the results that a call's arguments refer to, possibly with duplicates. Of a fan-out it
+// returns only the elements that the call uses, so recovering all calls of a map takes linear time.
+func (e *Execution) inputsOf(call *intermediate) (list []*intermediate) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	for _, input := range e.plan.Steps[index].Inputs {
-		e.graph.intermediates[input].eachResult(func(in *intermediate) { list = append(list, in) })
+	bindings := e.plan.Steps[call.index].Bindings
+	for n := range bindings {
+		b := &bindings[n]
+		input := &e.graph.intermediates[b.From]
+		f := input.fanOut
+		if f == nil || !f.leased {
+			list = append(list, input)
+			continue
+		}
+		position, one := call.position, b.Element
+		if !one {
+			position, one = f.position(b.Path)
+		}
+		if !one {
+			input.eachResult(func(in *intermediate) { list = append(list, in) })
+		} else if position < len(f.elements) {
+			list = append(list, &f.elements[position])
+		}
 	}
 	return list
 }
@@ -81,14 +98,13 @@ func (e *Execution) recomputeInputs(ctx context.Context, o *outcome, input *inte
 	defer running.Wait()
 	if m := e.engine.cluster.ByID(lost.Node); lost.Node != e.node.ID && (m == nil || m.Link() == nil) {
 		slots := make(chan struct{}, e.node.Config.MaxParallel)
-		for _, other := range e.inputsOf(o.index) {
-			if other.parent != nil && o.isElement() {
-				continue // each element of a map recomputes only its own item
-			}
+		seen := map[*intermediate]bool{input: true}
+		for _, other := range e.inputsOf(o.record) {
 			lease := wire.LeaseOf(e.resultOf(other))
-			if other == input || lease == nil || lease.Node != lost.Node || !e.idempotent(other) {
+			if seen[other] || lease == nil || lease.Node != lost.Node || !e.idempotent(other) {
 				continue
 			}
+			seen[other] = true
 			slots <- struct{}{}
 			running.Go(func() {
 				defer func() { <-slots }()
