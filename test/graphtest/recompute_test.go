@@ -51,3 +51,14 @@ func TestOnlyUsedElementsAreRecomputed(t *testing.T) {
 		}
 	})
 }
+
+// TestLocalInputOfLostElement checks that the coordinator keeps a large list that it could not recompute,
+// because the input of the list is gone and not idempotent.
+func TestLocalInputOfLostElement(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := mpreg.NewRequest()
+		if n := loseElements(t, r, r.Add("repeat", r.Add("once"), 50)); n != 50 {
+			t.Errorf("%d elements were recomputed, want 50", n)
+		}
+	})
+}
