@@ -1,6 +1,7 @@
 // Package graphtest sends a node random call graphs over JSON, and compares its
 // answers with those of a model. The model follows docs/protocol/json.md and uses
-// none of the library's code.
+// none of the library's code. TestOptions does the same on a cluster, for graphs that
+// combine fan-out, fallbacks, routing options and large results.
 package graphtest
 
 import (

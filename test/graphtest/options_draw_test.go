@@ -1,0 +1,311 @@
+package graphtest
+
+import (
+	"maps"
+	"math/rand/v2"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/mpreg/mpreg/codec"
+)
+
+// smallMessages is a message limit that the list of a wide fan-out exceeds.
+const smallMessages = 16 << 10
+
+var (
+	functions = []string{"plain", "idempotent", "stream"}
+	shardLocs = []string{"s=0", "s=1", "s=2", "s=3", "s=10", "t=a", "t=b"}
+)
+
+// A generator draws layouts and graphs. The same seed gives the same ones.
+type generator struct {
+	*rand.Rand
+	layout *layout
+	rough  bool // the current graph may have mistakes, such as a missing field
+}
+
+func pick[T any](g *generator, options ...T) T { return options[g.IntN(len(options))] }
+
+func (g *generator) chance(percent int) bool { return g.IntN(100) < percent }
+
+// mistake is like chance, but only in a rough graph. Otherwise most graphs would fail early.
+func (g *generator) mistake(percent int) bool { return g.rough && g.chance(percent) }
+
+func newGenerator(seed uint64) *generator {
+	g := &generator{Rand: rand.New(rand.NewPCG(seed, 0))}
+	l := &layout{
+		Codec:   []codec.Codec{codec.JSON{}, codec.CBOR{}, reversed{}}[seed%3],
+		Latency: pick(g, 0, time.Millisecond), Entry: g.IntN(liveNodes), InProcess: g.chance(30),
+		Calm: seed%7 < 2, Dead: seed%7 == 2, Crash: seed%7 == 3,
+	}
+	if l.Calm {
+		l.Latency = 0
+	}
+	l.Config.KeepBytes = pick[int64](g, -1, 0, 1, 30, 150, 150, 2000)
+	l.Config.MaxMessageBytes = pick[int64](g, 0, smallMessages)
+	l.Config.MaxParallel = pick(g, 0, 1, 2, 3, 5)
+	for node := range liveNodes + 1 {
+		for _, function := range functions {
+			if node < liveNodes || l.Dead {
+				l.Providers = append(l.Providers, g.providers(node, function)...)
+			}
+		}
+	}
+	for _, p := range l.Providers {
+		if l.Crash && p.Node == 0 {
+			l.Providers = append(l.Providers, provider{liveNodes, p.Function, p.Locs})
+		}
+	}
+	g.layout = l
+	return g
+}
+
+func (g *generator) providers(node int, function string) (list []provider) {
+	for range pick(g, 0, 1, 1, 1, 2) {
+		locs := slices.DeleteFunc(append(slices.Clone(shardLocs), "gpu"), func(string) bool { return g.chance(65) })
+		if len(list) == 0 || !slices.Equal(list[0].Locs, locs) {
+			list = append(list, provider{node, function, locs})
+		}
+	}
+	return list
+}
+
+// graph draws a graph that stays clear of the size limits.
+func (g *generator) graph(id string) *graph {
+	for {
+		out := &graph{ID: id, Intermediate: g.chance(15), Events: g.chance(40)}
+		if g.rough = g.chance(50); g.chance(12) {
+			out.Node = nodeName(g.IntN(liveNodes))
+		}
+		for i := range 1 + g.IntN(7) {
+			// The results of the steps so far tell which paths exist and where the lists are.
+			out.Steps = append(out.Steps, g.step("c"+strconv.Itoa(i), evaluate(g.layout, out)))
+		}
+		if evaluate(g.layout, out).fits() {
+			return out
+		}
+	}
+}
+
+func (g *generator) step(name string, m *model) *step {
+	s := &step{Name: name, Function: pick(g, functions...), Returned: g.chance(15)}
+	if _, custom := g.layout.Codec.(reversed); custom && s.Function == "stream" {
+		s.Function = "plain" // the items of a stream reach a custom codec as a []codec.Value
+	}
+	if g.mistake(3) {
+		s.Function = "unknown"
+	}
+	var each *ref
+	switch n := g.IntN(100); {
+	case n < 25:
+		g.drawShards(s, m)
+	case n < 70:
+		each = g.list(m)
+	}
+	g.drawArguments(s, m, each)
+	g.drawRouting(s, m, each)
+	if each != nil && s.list() == nil {
+		s.Args[0] = each
+	}
+	if g.chance(25) || g.mistake(30) {
+		s.Optional = &optional{Timeout: g.chance(50) && !g.layout.Crash, Fallback: g.literal(2)}
+	}
+	s.Behavior = behavior{
+		Kind: pick(g, "constant", "echo", "record", "record", "record"), Constant: g.literal(2),
+		Padding: pick(g, 0, 0, 200, 1200), Items: pick(g, 0, 1, 2, 3, 5, 24), Salt: g.IntN(1000),
+	}
+	if !g.layout.Calm && (s.Optional != nil || g.mistake(25)) {
+		s.Behavior.Failing = pick(g, 0, 20, 50, 100)
+	}
+	if !g.layout.Calm && (s.Optional != nil || g.chance(10)) {
+		s.Behavior.Slow = pick(g, 0, 0, 25)
+	}
+	return s
+}
+
+func (g *generator) drawShards(s *step, m *model) {
+	provided := m.matching(s, "", false)
+	for range pick(g, 1, 1, 2, 3) {
+		switch {
+		case g.mistake(20) || provided == nil:
+			s.AtEach = append(s.AtEach, pick(g, "none=*", "none=*", "none=1", "t=*", pick(g, shardLocs...)))
+		case g.chance(60):
+			s.AtEach = append(s.AtEach, pick(g, provided...)[:g.IntN(3)]+"*")
+		default:
+			s.AtEach = append(s.AtEach, pick(g, provided...))
+		}
+	}
+	if g.chance(15) {
+		if s.RequireShards = 1; g.rough {
+			s.RequireShards += g.IntN(5)
+		}
+	}
+}
+
+func (g *generator) drawArguments(s *step, m *model, each *ref) {
+	leaf := func() any {
+		if each != nil && g.chance(40) {
+			return each
+		}
+		if r := g.ref(m, func(any) bool { return true }); r != nil && g.chance(45) {
+			return r
+		}
+		return g.literal(1)
+	}
+	argument := func() any {
+		switch g.IntN(6) {
+		case 0:
+			return []any{leaf(), "between", leaf()}
+		case 1:
+			return map[string]any{"in": []any{leaf(), map[string]any{"deep": leaf()}}}
+		}
+		return leaf()
+	}
+	s.Args = [2]any{argument(), argument()}
+	if g.chance(20) {
+		s.Kwargs = map[string]any{"k": argument()}
+	}
+	if r, ok := leaf().(*ref); ok && g.chance(30) {
+		if object, isObject := s.Args[1].(map[string]any); isObject {
+			s.Args[1] = map[string]any{"in": object["in"]}
+		}
+		s.Put = r
+	}
+}
+
+func (g *generator) drawRouting(s *step, m *model, each *ref) {
+	if list := m.providers(s.Function, m.Node, nil, false); list != nil && (g.chance(30) && s.AtEach == nil || g.chance(10)) {
+		s.At = []string{pick(g, pick(g, list...).allLocs()...)}
+	} else if g.mistake(5) {
+		s.At = []string{"nowhere"}
+	}
+	if g.chance(25) {
+		s.Prefer = []string{pick(g, "zone=0", "zone=1", "gpu", "nowhere", pick(g, shardLocs...))}
+	}
+	isKey := func(v any) bool {
+		_, isInt := v.(int)
+		text, _ := v.(string)
+		return isInt || text != ""
+	}
+	switch g.IntN(10) {
+	case 0:
+		s.Key = pick[any](g, "k0", "k1", "k2", 1, "1")
+	case 1:
+		if r := g.ref(m, isKey); r != nil {
+			s.Key = r
+		}
+	case 2, 3:
+		if each == nil {
+			break
+		}
+		v, _ := m.steps[each.From].part(each.Path)
+		if items, _ := v.([]any); g.mistake(50) || !slices.ContainsFunc(items, func(v any) bool { return !isKey(v) }) {
+			s.Key = each
+		}
+	}
+}
+
+// list draws a reference to each element of a list. It returns nil if it finds none.
+func (g *generator) list(m *model) *ref {
+	r := g.ref(m, func(v any) bool {
+		items, isList := v.([]any)
+		return len(items) > 0 || (isList || v == nil) && g.chance(20)
+	})
+	if r != nil {
+		r.Each = true
+	}
+	return r
+}
+
+// ref draws a reference, usually to a part that exists and is suitable. It returns nil if it finds none.
+func (g *generator) ref(m *model, suitable func(any) bool) *ref {
+	for range 8 * min(len(m.steps), 1) {
+		r := &ref{From: max(g.IntN(len(m.steps)), g.IntN(len(m.steps)))}
+		from := m.steps[r.From]
+		v := from.value
+		for g.chance(50) {
+			if step, ok := g.descend(&v); ok {
+				r.Path = append(r.Path, step)
+			}
+		}
+		if g.mistake(4) || from.inFallback(r.Path) && g.chance(30) {
+			r.Path, v = append(r.Path, pick(g, "absent", "items", "0", "99", "-1", "01")), nil
+			return r
+		}
+		if suitable(v) || g.mistake(4) {
+			return r
+		}
+	}
+	return nil
+}
+
+// descend replaces *v by one of its members, if it has any.
+func (g *generator) descend(v *any) (step string, ok bool) {
+	if object, _ := (*v).(map[string]any); len(object) > 0 {
+		step = pick(g, slices.Sorted(maps.Keys(object))...)
+	} else if items, _ := (*v).([]any); len(items) > 0 {
+		step = strconv.Itoa(g.IntN(len(items)))
+	} else {
+		return "", false
+	}
+	*v, ok = walk(*v, []string{step})
+	return step, ok
+}
+
+func (g *generator) literal(depth int) any {
+	switch n := g.IntN(10); {
+	case depth > 0 && n < 4:
+		items := make([]any, g.IntN(4))
+		for i := range items {
+			items[i] = g.literal(depth - 1)
+		}
+		return items
+	case depth > 0 && n < 6:
+		return map[string]any{pick(g, "items", "key", "0"): g.literal(depth - 1)}
+	}
+	return pick[any](g, nil, true, 0, 1, -7, "", "k1", "c0", "é\"", "a string that is longer than thirty bytes")
+}
+
+// fits reports whether a request stays so far below the size limits that the codec does not matter. The
+// limits themselves are tested in test/clustertest.
+func (m *model) fits() bool {
+	const perEntry = 300 // bytes of an entry in LeftOut
+	limit := int(m.Config.MaxMessageBytes)
+	if limit == 0 {
+		limit = 8 * smallMessages // keeps the test fast
+	}
+	held, response := 0, 0
+	for i, e := range m.steps {
+		size, wide := len(canonical(e.value)), 0
+		if held += size; m.Intermediate || m.returns(i) {
+			response += 3 * size
+		}
+		response += perEntry * (len(e.leftOut) + 1)
+		for _, r := range m.Steps[i].refs() {
+			if v, _ := m.steps[r.From].part(r.Path); !r.Each && len(canonical(v)) > limit/4 {
+				wide++
+			}
+		}
+		if len(e.calls) > 30 || wide > 1 || size > limit/4 && !m.staysInParts(i) {
+			return false
+		}
+		for _, c := range e.calls {
+			if len(canonical(c.value)) > limit/4 || wide == 0 && len(canonical(c.args)) > limit/2 {
+				return false
+			}
+		}
+	}
+	return held < 3*limit && response < limit
+}
+
+// staysInParts reports whether the result of step i is a list that no message has to carry.
+func (m *model) staysInParts(i int) bool {
+	_, custom := m.Codec.(reversed)
+	isKey := func(s *step) bool {
+		key, _ := s.Key.(*ref)
+		list := s.list()
+		return key != nil && key.From == i || list != nil && list.From == i && list.Path != nil
+	}
+	return m.Steps[i].fansOut() && !custom && m.Config.KeepBytes >= 0 && !slices.ContainsFunc(m.Steps, isKey)
+}

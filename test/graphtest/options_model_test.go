@@ -1,0 +1,402 @@
+package graphtest
+
+import (
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/mpreg/mpreg"
+)
+
+// This file is the model of TestOptions. It evaluates a graph sequentially, by the rules in the
+// documentation of mpreg.Command, and knows nothing of leases, codecs or scheduling.
+
+// A graph describes a request. Each step refers only to earlier ones.
+type graph struct {
+	ID           string // distinguishes its calls from those of other requests
+	Steps        []*step
+	Node         string // for OnNode, or empty
+	Intermediate bool
+	Events       bool
+}
+
+// A step describes a command.
+type step struct {
+	Name, Function string
+	Args           [2]any         // may contain a *ref at any depth
+	Kwargs         map[string]any // likewise
+	Put            *ref           // into the keyword "put", or into a field of Args[1] if that is an object
+	At, Prefer     []string
+	AtEach         []string
+	RequireShards  int
+	Key            any // nil, a string, an int or a *ref
+	Optional       *optional
+	Returned       bool
+	Behavior       behavior
+}
+
+type optional struct {
+	Timeout  bool
+	Fallback any
+}
+
+// A ref refers to a part of the result of a step, or to each element of that part.
+type ref struct {
+	From int
+	Path []string
+	Each bool
+}
+
+// refs returns all references of s.
+func (s *step) refs() (list []*ref) {
+	note := func(v any, _ []string) (any, bool) {
+		r, ok := v.(*ref)
+		if ok && r != nil {
+			list = append(list, r)
+		}
+		return nil, ok
+	}
+	replace([]any{s.Args[0], s.Args[1], s.Kwargs, s.Put, s.Key}, nil, note)
+	return list
+}
+
+// list returns the list that s maps over, or nil.
+func (s *step) list() *ref {
+	for _, r := range s.refs() {
+		if r.Each {
+			return r
+		}
+	}
+	return nil
+}
+
+func (s *step) fansOut() bool { return s.AtEach != nil || s.list() != nil }
+
+// consumers returns the indexes of the steps that use step i.
+func (g *graph) consumers(i int) (list []int) {
+	for j, s := range g.Steps {
+		if slices.ContainsFunc(s.refs(), func(r *ref) bool { return r.From == i }) {
+			list = append(list, j)
+		}
+	}
+	return list
+}
+
+// returns reports whether the response has the result of step i.
+func (g *graph) returns(i int) bool { return g.Steps[i].Returned || len(g.consumers(i)) == 0 }
+
+// mayFail reports whether step i is optional, explicitly or implicitly.
+func (g *graph) mayFail(i int) bool {
+	return g.Steps[i].Optional != nil ||
+		!g.returns(i) && !slices.ContainsFunc(g.consumers(i), func(j int) bool { return !g.mayFail(j) })
+}
+
+// A failure is an expected error. It has several codes if timing decides among them.
+type failure struct {
+	name     string // of the command or element
+	loc      string // of its entry in LeftOut
+	codes    []mpreg.Code
+	executed mpreg.Executed
+	whole    bool // it is an element's failure that fails the whole command
+}
+
+func rejected(name string, codes ...mpreg.Code) *failure {
+	return &failure{name: name, codes: codes, executed: mpreg.ExecutedNo}
+}
+
+// A call is a command, or an element of a fan-out.
+type call struct {
+	name, label, shard string
+	args               []any // both arguments and the keywords; nil if the function does not run
+	nodes              []int // where it may run
+	key                string
+	value              any
+	failure            *failure
+}
+
+type state int
+
+const (
+	succeeded state = iota // possibly with fallbacks
+	omitted                // it failed, but is implicitly optional
+	fatal                  // it fails the request
+	skipped                // an input is fatal or skipped
+)
+
+// An evaluation is what the model expects of one step.
+type evaluation struct {
+	state    state
+	value    any
+	level    int
+	calls    []*call
+	expanded bool // it is a fan-out whose elements were determined
+	shards   []string
+
+	failures []*failure // if it is omitted or fatal, exactly one of these is reported
+	leftOut  []*failure // all of these are reported
+
+	fallback  bool            // the value is a fallback
+	fallbacks map[string]bool // indexes of the list whose entries are fallbacks
+}
+
+// inFallback reports whether the part of the value at path lies in a fallback.
+func (e *evaluation) inFallback(path []string) bool {
+	return e.fallback || len(path) > 0 && e.fallbacks[path[0]]
+}
+
+// part returns the part of the value at path. A part that a fallback lacks is null.
+func (e *evaluation) part(path []string) (any, bool) {
+	v, ok := walk(e.value, path)
+	return v, ok || e.inFallback(path)
+}
+
+// codes returns the codes that the consumers of an omitted step may fail with.
+func (e *evaluation) codes() (codes []mpreg.Code) {
+	for _, f := range e.failures {
+		codes = append(codes, f.codes...)
+	}
+	return codes
+}
+
+// A model evaluates one graph on one layout.
+type model struct {
+	*layout
+	*graph
+	steps []*evaluation
+}
+
+func evaluate(l *layout, g *graph) *model {
+	m := &model{layout: l, graph: g}
+	for i := range g.Steps {
+		m.steps = append(m.steps, m.evaluateStep(i))
+	}
+	return m
+}
+
+func (m *model) fails() bool {
+	return slices.ContainsFunc(m.steps, func(e *evaluation) bool { return e.state == fatal })
+}
+
+func (m *model) evaluateStep(i int) *evaluation {
+	s, e := m.Steps[i], &evaluation{fallbacks: map[string]bool{}}
+	for _, r := range s.refs() {
+		e.level = max(e.level, m.steps[r.From].level+1)
+		if m.steps[r.From].state >= fatal {
+			e.state = skipped
+		}
+	}
+	if s.AtEach != nil {
+		e.level++
+	}
+	switch {
+	case e.state == skipped:
+	case s.fansOut():
+		m.evaluateFanOut(i, e)
+	default:
+		c := &call{name: s.Name}
+		m.evaluateCall(s, c, 0)
+		e.calls, e.value = []*call{c}, c.value
+		if c.failure != nil && s.Optional != nil {
+			e.value, e.fallback, e.leftOut = s.Optional.Fallback, true, []*failure{c.failure}
+		} else if c.failure != nil {
+			e.failures = []*failure{c.failure}
+		}
+	}
+	if e.failures != nil && e.state == succeeded {
+		if e.state = fatal; m.mayFail(i) {
+			e.state = omitted
+		}
+	}
+	return e
+}
+
+func (m *model) evaluateFanOut(i int, e *evaluation) {
+	s, expand := m.Steps[i], m.expandList
+	if s.AtEach != nil {
+		expand = m.expandShards
+	}
+	list := []any{}
+	if f := expand(s, e); f != nil && s.Optional != nil && e.state != fatal {
+		e.value, e.fallback, e.leftOut = list, true, []*failure{f}
+		return
+	} else if f != nil {
+		e.failures = []*failure{f}
+		return
+	}
+	for position, c := range e.calls {
+		c.name = s.Name + "[" + c.label + "]"
+		switch m.evaluateCall(s, c, position); {
+		case c.failure == nil:
+			list = append(list, c.value)
+		case s.Optional != nil:
+			list, e.leftOut = append(list, s.Optional.Fallback), append(e.leftOut, c.failure)
+			e.fallbacks[strconv.Itoa(position)] = true
+		default:
+			c.failure.whole, e.failures = true, append(e.failures, c.failure)
+		}
+	}
+	e.value, e.expanded = list, true
+	e.fallback = s.Optional != nil && len(list) == 0 && len(e.leftOut) > 0
+}
+
+func (m *model) expandList(s *step, e *evaluation) *failure {
+	from := m.steps[s.list().From]
+	if from.state == omitted {
+		return rejected(s.Name, from.codes()...)
+	}
+	v, ok := from.part(s.list().Path)
+	items, isList := v.([]any)
+	if !ok || v != nil && !isList {
+		return rejected(s.Name, mpreg.InvalidArgument)
+	}
+	for n := range items {
+		e.calls = append(e.calls, &call{label: strconv.Itoa(n)})
+	}
+	return nil
+}
+
+func (m *model) expandShards(s *step, e *evaluation) *failure {
+	var shards, unmatched, lost []string
+	for _, loc := range s.AtEach {
+		matches := []string{loc}
+		if prefix, ok := strings.CutSuffix(loc, "*"); ok {
+			if matches = m.matching(s, prefix, false); len(matches) == 0 {
+				unmatched = append(unmatched, loc)
+			}
+			lost = append(lost, m.matching(s, prefix, true)...)
+		}
+		shards = append(shards, matches...)
+	}
+	shards, unmatched = distinct(shards), distinct(unmatched)
+	lost = slices.DeleteFunc(distinct(lost), func(loc string) bool { return slices.Contains(shards, loc) })
+	switch {
+	case s.RequireShards > 0 && (len(shards) < s.RequireShards || len(lost)+len(unmatched) > 0):
+		if s.Optional != nil {
+			e.state = fatal
+		}
+		return rejected(s.Name, mpreg.Unavailable)
+	case len(unmatched) > 0 && s.Optional == nil:
+		return rejected(s.Name, mpreg.NotFound)
+	}
+	for code, locs := range map[mpreg.Code][]string{mpreg.NotFound: unmatched, mpreg.Unavailable: lost} {
+		for _, loc := range locs {
+			f := rejected(s.Name, code)
+			f.loc, e.leftOut = loc, append(e.leftOut, f)
+		}
+	}
+	for _, shard := range shards {
+		e.calls = append(e.calls, &call{label: shard, shard: shard})
+	}
+	e.shards = shards
+	return nil
+}
+
+// matching returns the sorted locs with a prefix at which live or dead nodes provide the function of s.
+func (m *model) matching(s *step, prefix string, dead bool) (locs []string) {
+	for _, p := range m.providers(s.Function, m.Node, s.At, dead) {
+		locs = append(locs, slices.DeleteFunc(p.allLocs(), func(loc string) bool { return !strings.HasPrefix(loc, prefix) })...)
+	}
+	slices.Sort(locs)
+	return locs
+}
+
+func distinct(list []string) (out []string) {
+	for _, s := range list {
+		if !slices.Contains(out, s) {
+			out = append(out, s)
+		}
+	}
+	return out
+}
+
+// locsOf returns the locs that a call requires.
+func locsOf(s *step, c *call) []string {
+	if c.shard == "" {
+		return s.At
+	}
+	return append(slices.Clone(s.At), c.shard)
+}
+
+func (m *model) evaluateCall(s *step, c *call, position int) {
+	var codes []mpreg.Code
+	for _, r := range s.refs() {
+		if from := m.steps[r.From]; from.state == omitted {
+			codes = append(codes, from.codes()...)
+		}
+	}
+	var args []any
+	if codes == nil {
+		var argsOK, keyOK bool
+		args, argsOK = m.arguments(s, position)
+		if c.key, keyOK = m.keyOf(s, position); !argsOK || !keyOK {
+			codes = append(codes, mpreg.InvalidArgument)
+		}
+		for _, p := range m.providers(s.Function, m.Node, locsOf(s, c), false) {
+			c.nodes = append(c.nodes, p.Node)
+		}
+		if c.nodes == nil {
+			codes = append(codes, mpreg.NotFound)
+		}
+	}
+	switch fate := s.Behavior.fate(c.name); {
+	case codes != nil:
+		c.failure = rejected(c.name, codes...)
+	case fate == isSlow && s.Optional != nil && s.Optional.Timeout:
+		c.args, c.failure = args, &failure{name: c.name, codes: []mpreg.Code{mpreg.DeadlineExceeded}, executed: mpreg.ExecutedMaybe}
+	case fate == isFailing:
+		c.args, c.failure = args, &failure{name: c.name, codes: []mpreg.Code{injected}, executed: mpreg.ExecutedYes}
+	default:
+		c.args, c.value = args, s.Behavior.result(s.Function, c.shard, args)
+	}
+	if c.failure != nil {
+		c.failure.loc = c.label
+	}
+}
+
+// pathAt returns the path of the part that r stands for in the element at a position.
+func (r *ref) pathAt(position int) []string {
+	if !r.Each {
+		return r.Path
+	}
+	return append(slices.Clone(r.Path), strconv.Itoa(position))
+}
+
+// arguments returns both arguments and the keywords of a call, or false if a referenced part is missing.
+func (m *model) arguments(s *step, position int) (args []any, ok bool) {
+	second, kwargs := s.Args[1], map[string]any{}
+	for key, v := range s.Kwargs {
+		kwargs[key] = v
+	}
+	if object, isObject := second.(map[string]any); s.Put != nil && isObject {
+		second = map[string]any{"in": object["in"], "put": s.Put}
+	} else if s.Put != nil {
+		kwargs["put"] = s.Put
+	}
+	ok = true
+	args, _ = replace([]any{s.Args[0], second, kwargs}, nil, func(v any, _ []string) (any, bool) {
+		r, isRef := v.(*ref)
+		if !isRef {
+			return nil, false
+		}
+		part, found := m.steps[r.From].part(r.pathAt(position))
+		ok = ok && found
+		return part, true
+	}).([]any)
+	return args, ok
+}
+
+// keyOf returns the routing key of a call, or "" for none. It returns false if the key is invalid.
+func (m *model) keyOf(s *step, position int) (string, bool) {
+	key, lenient := s.Key, s.Key == nil
+	if r, ok := key.(*ref); ok {
+		key, _ = m.steps[r.From].part(r.pathAt(position))
+		lenient = m.steps[r.From].inFallback(r.pathAt(position))
+	}
+	switch key := key.(type) {
+	case int:
+		return strconv.Itoa(key), true
+	case string:
+		return key, key != "" || lenient
+	}
+	return "", lenient
+}
