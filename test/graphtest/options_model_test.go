@@ -1,6 +1,7 @@
 package graphtest
 
 import (
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -364,9 +365,7 @@ func (r *ref) pathAt(position int) []string {
 // arguments returns both arguments and the keywords of a call, or false if a referenced part is missing.
 func (m *model) arguments(s *step, position int) (args []any, ok bool) {
 	second, kwargs := s.Args[1], map[string]any{}
-	for key, v := range s.Kwargs {
-		kwargs[key] = v
-	}
+	maps.Copy(kwargs, s.Kwargs)
 	if object, isObject := second.(map[string]any); s.Put != nil && isObject {
 		second = map[string]any{"in": object["in"], "put": s.Put}
 	} else if s.Put != nil {

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/mpreg/mpreg"
+	"github.com/mpreg/mpreg/internal/testkit"
 )
 
 var (
@@ -76,7 +77,7 @@ func (r *rig) run(t *testing.T, g *graph, crashAfter time.Duration) {
 	}
 	var err error
 	c.response, err = client.Do(t.Context(), g.request())
-	time.Sleep(50 * time.Millisecond) // of fake time, for cancellations and releases to arrive
+	testkit.Pass(50 * time.Millisecond) // of fake time, for cancellations and releases to arrive
 	synctest.Wait()
 
 	if c.checkError(err); err == nil && !t.Failed() {
@@ -127,7 +128,7 @@ func (c *trial) checkError(err error) {
 			want = append(want, e.failures...)
 		}
 	}
-	got, _ := err.(*mpreg.Error) //nolint:errorlint // Do returns no wrapped errors
+	got, _ := err.(*mpreg.Error)
 	if err == nil && want == nil || got != nil && slices.ContainsFunc(want, func(f *failure) bool { return c.matches(f, got) }) {
 		return
 	}
@@ -319,7 +320,7 @@ func (c *trial) checkInvocation(s *step, want *call, got invocation) {
 func (c *trial) checkLeftovers() {
 	canceled := c.crashed || slices.ContainsFunc(c.steps, func(e *evaluation) bool { return e.state == fatal || e.state == omitted && e.expanded })
 	if canceled && c.leftovers() != nil {
-		time.Sleep(31 * time.Second) // a lease whose response raced with a cancellation has to expire
+		testkit.Pass(31 * time.Second) // a lease whose response raced with a cancellation has to expire
 		synctest.Wait()
 	}
 	for _, problem := range c.leftovers() {
