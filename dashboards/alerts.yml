@@ -73,6 +73,14 @@ groups:
           summary: "{{ $labels.instance }} has exhausted its retry budget"
           description: More than 10% of the calls need a retry, so failures now reach the callers.
 
+      # There is no "for", because a single incomplete answer matters.
+      - alert: MpregShardsMissing
+        expr: sum by (job) (increase(mpreg_missing_shards_total[10m])) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: Fan-outs in {{ $labels.job }} are missing shards
+          description: A shard's last provider has died, or a pattern matches no shard. "mpreg peers" lists the dead nodes.
+
       - alert: MpregContextIgnored
         expr: sum by (job, instance, function) (mpreg_ignoring_calls) > 0
         for: 10m

@@ -119,6 +119,22 @@ tests:
               summary: a has exhausted its retry budget
               description: More than 10% of the calls need a retry, so failures now reach the callers.
 
+  - name: one fan-out that misses shards, and a restart that resets the counter
+    interval: 30s
+    input_series:
+      - {series: 'mpreg_missing_shards_total{job="mpreg", instance="a"}', values: 0x9 3x50}
+      - {series: 'mpreg_missing_shards_total{job="mpreg", instance="b"}', values: 5x3 0x56}
+    alert_rule_test:
+      - {eval_time: 4m, alertname: MpregShardsMissing}
+      - eval_time: 6m
+        alertname: MpregShardsMissing
+        exp_alerts:
+          - exp_labels: {severity: warning, job: mpreg}
+            exp_annotations:
+              summary: Fan-outs in mpreg are missing shards
+              description: A shard's last provider has died, or a pattern matches no shard. "mpreg peers" lists the dead nodes.
+      - {eval_time: 16m, alertname: MpregShardsMissing}
+
   - name: a function that does not watch its context
     interval: 30s
     input_series:

@@ -56,6 +56,8 @@ var readings = []reading{
 		func(s *mpreg.Status) values { return one(s.Remakes) }},
 	{counter, "mpreg_left_out_total", "", "Optional commands that failed and were replaced by their fallback.",
 		func(s *mpreg.Status) values { return one(s.LeftOut) }},
+	{counter, "mpreg_missing_shards_total", "", "Shards that wildcard fan-outs could not call because their last provider died, and patterns that matched nothing.",
+		func(s *mpreg.Status) values { return one(s.MissingShards) }},
 	{gauge, "mpreg_held_result_bytes", "where", "Size of the intermediate results held for other nodes, in memory and on disk.",
 		func(s *mpreg.Status) values { return pair("memory", s.Leases.MemoryBytes, "disk", s.Leases.DiskBytes) }},
 	{gauge, "mpreg_members", "state", "Cluster members known to this node, including itself, by state.", func(s *mpreg.Status) values {

@@ -15,29 +15,30 @@ func TestReadings(t *testing.T) {
 		LinkKinds:  mpreg.LinkCounts{Clients: 9, JSONClients: 10, Workers: 11, Nodes: 12, Opening: 13},
 		Reconnects: 14, LinkBytes: mpreg.ByteCounts{In: 15, Out: 16}, GossipBytes: mpreg.ByteCounts{In: 17, Out: 18},
 		Ignoring: map[string]int{"f": 19}, Leases: mpreg.LeaseCounts{Count: 99, MemoryBytes: 20, DiskBytes: 21},
-		Members: mpreg.MemberCounts{Alive: 22, Suspect: 23, Dead: 24, Left: 25}, LeftOut: 27,
+		Members: mpreg.MemberCounts{Alive: 22, Suspect: 23, Dead: 24, Left: 25}, LeftOut: 27, MissingShards: 28,
 	}
 	got := make(map[string]values)
 	for _, r := range readings {
 		got[r.name] = r.read(&s)
 	}
 	want := map[string]values{
-		"mpreg_ready":              {"": 1},
-		"mpreg_requests_in_flight": {"": 2},
-		"mpreg_calls_queued":       {"": 3},
-		"mpreg_refusals_total":     {"links": 4, "draining": 26, "in_flight": 0, "in_flight_per_link": 0, "in_flight_bytes": 0, "max_concurrent": 0},
-		"mpreg_retries_total":      {"": 5},
-		"mpreg_hedges_total":       {"": 6},
-		"mpreg_remakes_total":      {"": 7},
-		"mpreg_left_out_total":     {"": 27},
-		"mpreg_retry_budget":       {"": 8},
-		"mpreg_links":              {"client": 9, "json_client": 10, "worker": 11, "node": 12, "opening": 13},
-		"mpreg_reconnects_total":   {"": 14},
-		"mpreg_link_bytes_total":   {"in": 15, "out": 16},
-		"mpreg_gossip_bytes_total": {"in": 17, "out": 18},
-		"mpreg_ignoring_calls":     {"f": 19},
-		"mpreg_held_result_bytes":  {"memory": 20, "disk": 21},
-		"mpreg_members":            {"alive": 22, "suspect": 23, "dead": 24, "left": 25},
+		"mpreg_ready":                {"": 1},
+		"mpreg_requests_in_flight":   {"": 2},
+		"mpreg_calls_queued":         {"": 3},
+		"mpreg_refusals_total":       {"links": 4, "draining": 26, "in_flight": 0, "in_flight_per_link": 0, "in_flight_bytes": 0, "max_concurrent": 0},
+		"mpreg_retries_total":        {"": 5},
+		"mpreg_hedges_total":         {"": 6},
+		"mpreg_remakes_total":        {"": 7},
+		"mpreg_left_out_total":       {"": 27},
+		"mpreg_missing_shards_total": {"": 28},
+		"mpreg_retry_budget":         {"": 8},
+		"mpreg_links":                {"client": 9, "json_client": 10, "worker": 11, "node": 12, "opening": 13},
+		"mpreg_reconnects_total":     {"": 14},
+		"mpreg_link_bytes_total":     {"in": 15, "out": 16},
+		"mpreg_gossip_bytes_total":   {"in": 17, "out": 18},
+		"mpreg_ignoring_calls":       {"f": 19},
+		"mpreg_held_result_bytes":    {"memory": 20, "disk": 21},
+		"mpreg_members":              {"alive": 22, "suspect": 23, "dead": 24, "left": 25},
 	}
 	if diff := cmp.Diff(want, got); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)

@@ -25,6 +25,7 @@ type status struct {
 	Functions  int            `json:"functions"`
 	Goroutines int            `json:"goroutines"`
 	Ignoring   map[string]int `json:"ignoring"` // calls by function
+	Missing    int64          `json:"missing_shards"`
 	Leases     leases         `json:"leases"`
 	Members    map[string]int `json:"members"` // how many by state
 	Seeds      []seed         `json:"seeds"`
@@ -91,6 +92,9 @@ func (s *status) text() []byte {
 	line("leases", s.Leases.String())
 	for _, function := range slices.Sorted(maps.Keys(s.Ignoring)) {
 		line("ignoring", fmt.Sprintf("%s: %d still running after timeout or cancellation", function, s.Ignoring[function]))
+	}
+	if s.Missing > 0 {
+		line("shards", fmt.Sprintf("%d missing from fan-outs since the node started", s.Missing))
 	}
 	line("members", s.members())
 	return aligned(lines)

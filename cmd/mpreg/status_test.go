@@ -44,6 +44,10 @@ ignoring    train: 2 still running after timeout or cancellation
 			`{"node":"n1","leases":{"count":1,"memory_bytes":65536}}`,
 			"node        n1\nuptime      0s\nlinks       0\nin flight   0\nfunctions   0\ngoroutines  0\nleases      1, 64.0 KiB in memory\n",
 		},
+		"missing shards": {
+			`{"node":"n1","missing_shards":21}`,
+			"node        n1\nuptime      0s\nlinks       0\nin flight   0\nfunctions   0\ngoroutines  0\nshards      21 missing from fan-outs since the node started\n",
+		},
 		"the least": {
 			`{"node":"n1"}`,
 			"node        n1\nuptime      0s\nlinks       0\nin flight   0\nfunctions   0\ngoroutines  0\n",
