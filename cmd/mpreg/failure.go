@@ -139,14 +139,20 @@ func (f *callFailure) write(w io.Writer) {
 	fact("node", e.Node)
 	fact("executed", e.Executed.String())
 	for _, key := range slices.Sorted(maps.Keys(e.Details)) {
-		fact(key, detail(e.Details[key]))
+		fact(key, detail(key, e.Details[key]))
 	}
 	fact("hint", f.hint(e))
 	_, _ = w.Write(text.Bytes()) // there is nowhere to report a failure
 }
 
+// maxShownShards limits the missing shards that an error lists as text.
+const maxShownShards = 20
+
 // detail returns a string as it is and anything else as JSON.
-func detail(value any) string {
+func detail(key string, value any) string {
+	if list, ok := value.([]any); ok && key == "missing_shards" && len(list) > maxShownShards {
+		return fmt.Sprintf("%s and %d more", detail(key, list[:maxShownShards]), len(list)-maxShownShards)
+	}
 	if s, ok := value.(string); ok {
 		return s
 	}
@@ -157,16 +163,16 @@ func detail(value any) string {
 	return string(data)
 }
 
-// writeJSON writes the error as it is on the wire, and adds the code's name and
-// the hint.
-func (f *callFailure) writeJSON(w io.Writer, e *mpreg.Error) {
-	type body struct {
-		Code    int            `json:"code"`
-		Name    string         `json:"name"`
-		Message string         `json:"message"`
-		Details map[string]any `json:"details"`
-		Hint    string         `json:"hint,omitempty"`
-	}
+// jsonError is an error as on the wire, with the code's name and a hint.
+type jsonError struct {
+	Code    int            `json:"code"`
+	Name    string         `json:"name"`
+	Message string         `json:"message"`
+	Details map[string]any `json:"details"`
+	Hint    string         `json:"hint,omitempty"`
+}
+
+func newJSONError(e *mpreg.Error) jsonError {
 	details := map[string]any{"executed": e.Executed.String()}
 	for key, value := range map[string]string{"command": e.Command, "function": e.Function, "node": e.Node} {
 		if value != "" {
@@ -174,8 +180,14 @@ func (f *callFailure) writeJSON(w io.Writer, e *mpreg.Error) {
 		}
 	}
 	maps.Copy(details, e.Details)
-	failure := body{Code: int(e.Code), Name: e.Code.String(), Message: e.Message, Details: details, Hint: f.hint(e)}
-	if err := encoder(w).Encode(map[string]body{"error": failure}); err != nil {
+	return jsonError{Code: int(e.Code), Name: e.Code.String(), Message: e.Message, Details: details}
+}
+
+// writeJSON writes the error for a program.
+func (f *callFailure) writeJSON(w io.Writer, e *mpreg.Error) {
+	failure := newJSONError(e)
+	failure.Hint = f.hint(e)
+	if err := encoder(w).Encode(map[string]jsonError{"error": failure}); err != nil {
 		fmt.Fprintf(w, "mpreg: printing the error %q: %v\n", e.Message, err)
 	}
 }

@@ -16,7 +16,9 @@ var (
 		"role", "u", "cmds", "refs", "return", "timeout_ms", "traceparent", "headers", "cluster_id", "node",
 		"return_intermediate_results", "include_execution_summary", "wait_for_route", "hedge", "hedge_ms",
 	}
-	commandFields = []string{"name", "fun", "args", "kwargs", "locs", "refs", "prefer", "key", "at_each", "optional"}
+	commandFields = []string{
+		"name", "fun", "args", "kwargs", "locs", "refs", "prefer", "key", "at_each", "for_each", "require_shards", "optional",
+	}
 )
 
 // unknownFields lists the fields of a request that have no effect. Nodes ignore

@@ -13,6 +13,7 @@ func TestUnknownFields(t *testing.T) {
 		want          []string
 	}{
 		{"none", `{` + all + `,"cmds":[{"name":"a","fun":"f","args":[],"kwargs":{},"locs":[],"refs":{}}]}`, nil},
+		{"fan-out", `{"refs":"strict","cmds":[{"name":"a","fun":"f","at_each":[],"for_each":[],"require_shards":1}]}`, nil},
 		{"as the decoder has it, whatever the case", `{"Cmds":[{"Name":"a","fun":"f"}],"cmds":[{"name":"a","FUN":"f"}]}`, nil},
 		{"of the request", `{"cmds":[{"name":"a","fun":"f"}],"retrun":[]}`, []string{`"retrun"`}},
 		{"of commands", `{"cmds":[{"name":"a","fun":"f"},{"name":"b","fun":"f","arg":1,"loc":[]}]}`, []string{`"cmds[1].arg"`, `"cmds[1].loc"`}},
@@ -36,6 +37,7 @@ func TestMeantField(t *testing.T) {
 	for name, want := range map[string]string{
 		"function": "fun", "func": "fun", "Function": "fun", "arguments": "args", "arg": "args", "keyword_args": "kwargs",
 		"loc": "locs", "locations": "locs", "references": "refs", "stream": "", "": "", "x": "",
+		"foreach": "for_each", "forEach": "for_each", "ateach": "at_each", "required_shards": "require_shards", "require": "require_shards",
 	} {
 		if got := meantField(name, commandFields); got != want {
 			t.Errorf("%q: %q, want %q", name, got, want)

@@ -15,14 +15,17 @@ type graph struct {
 		Name         string
 		Args, Kwargs json.RawMessage
 		Refs         map[string][]json.RawMessage
+		AtEach       json.RawMessage `json:"at_each"`
+		ForEach      json.RawMessage `json:"for_each"`
 	} `json:"cmds"`
 }
 
 // startsWith reports whether no command of a request can run before the named one has
-// ended, because all others use its result, perhaps through further commands.
+// ended, because all others use its result, perhaps through further commands. It is false for
+// an element of a fan-out, because older nodes do not say whether its other elements have run.
 func startsWith(request []byte, name string) bool {
 	var g graph
-	if json.Unmarshal(request, &g) != nil || len(g.Commands) == 0 {
+	if json.Unmarshal(request, &g) != nil || len(g.Commands) == 0 || g.mayBeElement(name) {
 		return false
 	}
 	after := map[string]bool{name: true}
@@ -41,6 +44,17 @@ func startsWith(request []byte, name string) bool {
 	return true
 }
 
+// mayBeElement reports whether a name has the form of an element's, such as count[17]. A command may have
+// the same name.
+func (g *graph) mayBeElement(name string) bool {
+	for i := range g.Commands {
+		if c := &g.Commands[i]; (c.AtEach != nil || c.ForEach != nil) && strings.HasPrefix(name, c.Name+"[") {
+			return true
+		}
+	}
+	return false
+}
+
 // inputs returns the names of the commands whose results a command uses.
 func (g *graph) inputs(i int) []string {
 	c := &g.Commands[i]
@@ -51,7 +65,7 @@ func (g *graph) inputs(i int) []string {
 			inputs = append(inputs, name)
 		}
 	}
-	if g.Refs == "explicit" {
+	if g.Refs == "explicit" || g.Refs == "strict" {
 		return inputs
 	}
 	for _, values := range []json.RawMessage{c.Args, c.Kwargs} {

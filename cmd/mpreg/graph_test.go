@@ -16,6 +16,8 @@ func TestStartsWith(t *testing.T) {
 		`{"refs":"explicit","cmds":[{"name":"a"},{"name":"b","args":["a"]}]}`:                                      false,
 		`{"refs":"explicit","cmds":[{"name":"a"},{"name":"b","args":[null],"refs":{"/args/0":["a","x",0]}}]}`:      true,
 		`{"refs":"explicit","cmds":[{"name":"a"},{"name":"b","args":[null],"refs":{"/args/0":[],"/args/1":[1]}}]}`: false,
+		`{"refs":"strict","cmds":[{"name":"a"},{"name":"b","args":["a"]}]}`:                                        false,
+		`{"refs":"strict","cmds":[{"name":"a","at_each":["x"]},{"name":"b","refs":{"/key":["a"]}}]}`:               true,
 	} {
 		if got := startsWith([]byte(request), "a"); got != want {
 			t.Errorf("%s: %t, want %t", request, got, want)

@@ -51,6 +51,9 @@ func (f *callFailure) refusalHint(e *mpreg.Error) string {
 		if e.Node == "" { // no node has seen the call, so the URL or the token is wrong
 			return "check the URL (--url or MPREG_URL) and the token (--token or MPREG_TOKEN)"
 		}
+		if strings.HasPrefix(e.Message, "cannot map over ") {
+			return `each reference in "for_each" must lead to a list or null`
+		}
 		if !isReference {
 			return f.target.commandLine("describe", e.Function) + " shows its signature"
 		}
@@ -122,6 +125,8 @@ func (f *callFailure) unavailableHint(e *mpreg.Error) string {
 		return "the node does not use TLS; use a ws:// URL"
 	case strings.Contains(said, "HTTP 400") && strings.Contains(said, "HTTPS"): // as Go's servers and nginx say it
 		return "the node uses TLS; use a wss:// URL"
+	case e.Details["required_shards"] != nil:
+		return f.target.commandLine("peers") + " lists the nodes, their states and their functions"
 	case e.Node != "":
 		return f.repeatHint(e)
 	}

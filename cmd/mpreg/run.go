@@ -20,6 +20,7 @@ type runCommand struct {
 	target
 	File string `arg:"" placeholder:"FILE" help:"JSON request file of the form {\"cmds\":[...]}, or - for standard input."`
 
+	Envelope bool   `help:"Print an object with the results, all fallbacks and missing shards, and the shard of each result."`
 	Explain  bool   `help:"Show where each command would run and why, without running anything."`
 	Quiet    bool   `short:"q" help:"Do not show progress."`
 	Timeline string `placeholder:"FILE" help:"Write a trace of the commands to this file, for ui.perfetto.dev or chrome://tracing."`
@@ -34,9 +35,20 @@ func (*runCommand) Help() string {
     {"name": "model", "fun": "train", "args": ["data"], "kwargs": {"lr": 0.1}}
   ]}
 
-If standard error is a terminal, it shows each command's node and progress.
+With "refs": "strict", strings are literals and a command lists its references in "refs". A command can then fan out. "for_each" calls its function once per element of a list, and "at_each" once per shard. "require_shards" fails the request if a shard is missing or there are too few.
+
+  {"refs": "strict", "cmds": [
+    {"name": "files", "fun": "list"},
+    {"name": "counts", "fun": "count", "args": [null],
+     "refs": {"/args/0": ["files"]}, "for_each": ["/args/0"]},
+    {"name": "sizes", "fun": "size",
+     "at_each": ["shard=*"], "require_shards": 2}
+  ]}
+
+Fallbacks and missing shards are reported on standard error. If that is a terminal, it also shows each command's node and progress.
 
   mpreg run request.json
+  mpreg run --envelope request.json
   mpreg run --explain request.json
 
 See docs/guides/call-graphs.md for a guide and docs/protocol/json.md for all request fields.`
@@ -68,8 +80,11 @@ func (c *runCommand) Run(ctx context.Context, std stdio) error {
 		}
 		return withoutOthers(data, err)
 	}
-	for _, out := range response.LeftOut {
-		c.warn(std.err, "optional command failed, using its fallback: "+out.Err.Error())
+	for _, warning := range leftOutWarnings(response) {
+		c.warn(std.err, warning)
+	}
+	if c.Envelope {
+		return c.printEnvelope(std.out, response)
 	}
 	return c.printResponse(std.out, response)
 }
@@ -86,10 +101,13 @@ func (c *runCommand) run(ctx context.Context, std stdio, request *mpreg.Request)
 		return c.do(ctx, request, true)
 	}
 	var t timeline
-	fall := &waterfall{}
+	fall, anyEnded := &waterfall{}, false
 	followed := c.target
 	followed.onEvent = func(e mpreg.Event) {
-		t.note(e)
+		if c.Timeline != "" {
+			t.note(e)
+		}
+		anyEnded = anyEnded || e.Kind != mpreg.CommandStarted
 		fall.note(e)
 	}
 	var beside sync.WaitGroup
@@ -108,7 +126,7 @@ func (c *runCommand) run(ctx context.Context, std stdio, request *mpreg.Request)
 	}
 	response, err := followed.do(ctx, request, true)
 	fall.end(time.Now())
-	if err != nil && len(t.ended) == 0 {
+	if err != nil && !anyEnded {
 		forgo() // no node may be there to ask
 	}
 	over()
@@ -232,8 +250,13 @@ func parseRequest(file string, data []byte) (*mpreg.Request, error) {
 	request, err := mpreg.ParseRequest(data)
 	if e, ok := errors.AsType[*mpreg.Error](err); ok {
 		for _, field := range unknownFields(data) {
-			if field.meant != "" && strings.Contains(e.Message, fmt.Sprintf("%q", field.at+field.meant)) { // it is missing
+			switch {
+			case field.meant == "":
+			case strings.Contains(e.Message, fmt.Sprintf("%q", field.at+field.meant)): // it is missing
 				e.Message += fmt.Sprintf("; found unknown field %s%s", field, field.question())
+			case strings.HasPrefix(e.Message, "unknown ") && strings.Contains(e.Message, fmt.Sprintf("field %q:", field.name)): // in strict mode
+				e.Message += fmt.Sprintf("; did you mean %q?", field.meant)
+				return nil, err
 			}
 		}
 	}

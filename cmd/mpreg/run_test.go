@@ -226,6 +226,8 @@ func TestParseRequestSaysWhere(t *testing.T) {
 		{"no function", `{"cmds":[{"name":"a"}]}`, `field "cmds[0].fun" is missing or empty`},
 		{"a longer name", `{"cmds":[{"name":"a","function":"echo","loc":["x"]}]}`,
 			`field "cmds[0].fun" is missing or empty; found unknown field "cmds[0].function": did you mean "fun"?`},
+		{"a misspelled field in strict mode", `{"refs":"strict","cmds":[{"name":"a","fun":"echo","foreach":["/args/0"]}]}`,
+			`unknown command field "foreach": "refs":"strict" rejects unknown fields; did you mean "for_each"?`},
 		{"a longer name of the list", `{"commands":[{"name":"a","fun":"echo"}]}`,
 			`field "cmds" is missing or empty; found unknown field "commands": did you mean "cmds"?`},
 	} {

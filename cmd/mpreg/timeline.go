@@ -1,7 +1,10 @@
 package main
 
 import (
+	"bufio"
+	"cmp"
 	"encoding/json"
+	"errors"
 	"io"
 	"os"
 	"slices"
@@ -11,13 +14,28 @@ import (
 )
 
 // timeline is what happened to the commands of a request, for programs that show traces.
-type timeline struct{ ended []mpreg.Event }
+type timeline struct{ ended []*span }
+
+// span is what a trace needs of a command or element that has ended.
+type span struct {
+	command, function, node string
+	kind                    mpreg.EventKind
+	start                   time.Time
+	duration                time.Duration
+	bytes                   int
+	failure                 string
+}
 
 // note takes an event of the request.
 func (t *timeline) note(e mpreg.Event) {
-	if e.Kind != mpreg.CommandStarted { // the end has the start, too
-		t.ended = append(t.ended, e)
+	if e.Kind == mpreg.CommandStarted { // the end has the start, too
+		return
 	}
+	s := &span{command: e.Command, function: e.Function, node: e.NodeID, kind: e.Kind, start: startOf(e), duration: e.Duration, bytes: e.Bytes}
+	if e.Err != nil {
+		s.failure = e.Err.Error()
+	}
+	t.ended = append(t.ended, s)
 }
 
 // traceEvent is an entry of the trace event format: a span, or the name of a process.
@@ -32,43 +50,43 @@ type traceEvent struct {
 	Args     map[string]any `json:"args,omitempty"`
 }
 
-// write writes the timeline. Each node is a process, with as many threads as commands ran there at a time.
-// names has the names of nodes by their ids.
+// write writes the timeline, one event at a time because a fan-out can have many. Each node is a process,
+// with as many threads as commands ran there at a time. names has the names of nodes by their ids.
 func (t *timeline) write(w io.Writer, names map[string]string) error {
-	slices.SortStableFunc(t.ended, byStart)
-	events := []traceEvent{}
-	var nodes []string
+	slices.SortStableFunc(t.ended, func(a, b *span) int { return a.start.Compare(b.start) })
+	out := bufio.NewWriter(w) // Flush reports any earlier write error
+	_, _ = out.WriteString(`{"displayTimeUnit":"ms","traceEvents":[`)
+	events, separator := json.NewEncoder(out), ""
+	emit := func(e *traceEvent) {
+		_, _ = out.WriteString(separator)
+		_, separator = events.Encode(e), "," // strings and integers always encode
+	}
+	processes := make(map[string]int)
 	busy := make(map[string][]time.Time) // by node: when each of its threads is free
-	for _, e := range t.ended {
-		process := slices.Index(nodes, e.NodeID)
-		if process < 0 {
-			process, nodes = len(nodes), append(nodes, e.NodeID)
-			name := names[e.NodeID]
-			switch {
-			case e.NodeID == "":
-				name = "no node"
-			case name == "":
-				name = e.NodeID
-			}
-			events = append(events, traceEvent{Name: "process_name", Phase: "M", Process: process + 1, Args: map[string]any{"name": name}})
+	for _, s := range t.ended {
+		if processes[s.node] == 0 {
+			processes[s.node] = len(processes) + 1
+			name := cmp.Or(names[s.node], s.node, "no node")
+			emit(&traceEvent{Name: "process_name", Phase: "M", Process: processes[s.node], Args: map[string]any{"name": name}})
 		}
-		threads := busy[e.NodeID]
-		thread := slices.IndexFunc(threads, func(free time.Time) bool { return !free.After(startOf(e)) })
+		threads := busy[s.node]
+		thread := slices.IndexFunc(threads, func(free time.Time) bool { return !free.After(s.start) })
 		if thread < 0 {
 			thread, threads = len(threads), append(threads, time.Time{})
 		}
-		threads[thread] = e.Time
-		busy[e.NodeID] = threads
-		args := map[string]any{"function": e.Function, "bytes": e.Bytes}
-		if e.Err != nil {
-			args["error"] = e.Err.Error()
+		threads[thread] = s.start.Add(s.duration)
+		busy[s.node] = threads
+		args := map[string]any{"function": s.function, "bytes": s.bytes}
+		if s.failure != "" {
+			args["error"] = s.failure
 		}
-		events = append(events, traceEvent{
-			Name: e.Command, Category: string(e.Kind), Phase: "X", Start: startOf(e).Sub(startOf(t.ended[0])).Microseconds(),
-			Duration: max(e.Duration.Microseconds(), 1), Process: process + 1, Thread: thread + 1, Args: args,
+		emit(&traceEvent{
+			Name: s.command, Category: string(s.kind), Phase: "X", Start: s.start.Sub(t.ended[0].start).Microseconds(),
+			Duration: max(s.duration.Microseconds(), 1), Process: processes[s.node], Thread: thread + 1, Args: args,
 		})
 	}
-	return json.NewEncoder(w).Encode(map[string]any{"traceEvents": events, "displayTimeUnit": "ms"})
+	_, _ = out.WriteString("]}\n")
+	return out.Flush()
 }
 
 // save writes the timeline to a file.
@@ -77,9 +95,5 @@ func (t *timeline) save(file string, names map[string]string) error {
 	if err != nil {
 		return err
 	}
-	if err := t.write(f, names); err != nil {
-		_ = f.Close()
-		return err
-	}
-	return f.Close()
+	return errors.Join(t.write(f, names), f.Close())
 }

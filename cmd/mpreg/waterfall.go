@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"sync"
@@ -16,24 +17,60 @@ import (
 // concurrently.
 type waterfall struct {
 	mu     sync.Mutex
-	latest []mpreg.Event     // of each command, in the order of their starts
+	latest []mpreg.Event     // of each command that is running or may be shown
 	index  map[string]int    // in latest, by command
 	names  map[string]string // of nodes, by id
 	ended  time.Time         // zero while the request runs
+
+	kept        int                     // len(latest) after the last prune
+	pruned      map[mpreg.EventKind]int // counts the commands that were removed from latest
+	first, last time.Time               // the earliest start and the latest event
 }
+
+// keptCommands is how many ended commands survive a prune. It exceeds the height of a terminal.
+const keptCommands = 500
 
 // note takes an event of the request.
 func (w *waterfall) note(e mpreg.Event) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
+	if w.index == nil {
+		w.index, w.pruned = make(map[string]int), make(map[mpreg.EventKind]int)
+		w.first, w.last = startOf(e), e.Time
+	}
+	if startOf(e).Before(w.first) {
+		w.first = startOf(e)
+	}
+	if e.Time.After(w.last) {
+		w.last = e.Time
+	}
 	if i, ok := w.index[e.Command]; ok {
 		w.latest[i] = e
 		return
 	}
-	if w.index == nil {
-		w.index = make(map[string]int)
+	if len(w.latest) >= w.kept+keptCommands {
+		w.prune()
 	}
 	w.index[e.Command], w.latest = len(w.latest), append(w.latest, e)
+}
+
+// prune replaces the ended commands that cannot be shown with counts, so that a picture costs the same
+// however many elements a fan-out has.
+func (w *waterfall) prune() {
+	slices.SortFunc(w.latest, byNotability)
+	clear(w.index)
+	kept, ended := w.latest[:0], 0
+	for i := range w.latest {
+		e := &w.latest[i]
+		if e.Kind != mpreg.CommandStarted {
+			if ended++; ended > keptCommands {
+				w.pruned[e.Kind]++
+				continue
+			}
+		}
+		w.index[e.Command], kept = len(kept), append(kept, *e)
+	}
+	w.latest, w.kept = kept, len(kept)
 }
 
 // name takes the names of nodes.
@@ -77,6 +114,7 @@ func startOf(e mpreg.Event) time.Time { return e.Time.Add(-e.Duration) }
 func (w *waterfall) picture(now time.Time, columns, rows int) []row {
 	w.mu.Lock()
 	steps, names, ended := slices.Clone(w.latest), w.names, w.ended
+	start, whole, counts := w.first, max(w.last.Sub(w.first), 1), maps.Clone(w.pruned)
 	w.mu.Unlock()
 	if len(steps) == 0 {
 		return nil
@@ -85,8 +123,7 @@ func (w *waterfall) picture(now time.Time, columns, rows int) []row {
 	if !ended.IsZero() {
 		now, unfinished = ended, "canceled"
 	}
-	start := startOf(slices.MinFunc(steps, byStart))
-	whole, counts := time.Duration(1), make(map[mpreg.EventKind]int)
+	all := len(steps) + counts[mpreg.CommandFinished] + counts[mpreg.CommandFailed]
 	for i := range steps {
 		e := &steps[i]
 		if e.Kind == mpreg.CommandStarted && now.After(e.Time) {
@@ -111,7 +148,7 @@ func (w *waterfall) picture(now time.Time, columns, rows int) []row {
 		})
 	}
 	summary := fmt.Sprintf("%s: %d finished", brief(whole), counts[mpreg.CommandFinished]) + also(counts[mpreg.CommandFailed], "failed") +
-		also(counts[mpreg.CommandStarted], unfinished) + also(len(steps)-len(shown), "not shown")
+		also(counts[mpreg.CommandStarted], unfinished) + also(all-len(shown), "not shown")
 	return append(grid("lllrrr", lines, columns), row{faint.of(summary)})
 }
 
@@ -125,13 +162,18 @@ func also(n int, what string) string {
 
 func byStart(a, b mpreg.Event) int { return startOf(a).Compare(startOf(b)) }
 
-// notable returns at most n commands, by their starts: those that failed, those that run, and the longest.
+// byNotability orders commands: failed, then running, then finished ones, each with the longest first.
+func byNotability(a, b mpreg.Event) int {
+	rank := func(kind mpreg.EventKind) int {
+		return slices.Index([]mpreg.EventKind{mpreg.CommandFailed, mpreg.CommandStarted, mpreg.CommandFinished}, kind)
+	}
+	return cmp.Or(rank(a.Kind)-rank(b.Kind), cmp.Compare(b.Duration, a.Duration), byStart(a, b))
+}
+
+// notable returns the n most notable commands, in the order of their starts.
 func notable(steps []mpreg.Event, n int) []mpreg.Event {
 	if len(steps) > n {
-		rank := map[mpreg.EventKind]int{mpreg.CommandFailed: 2, mpreg.CommandStarted: 1}
-		slices.SortStableFunc(steps, func(a, b mpreg.Event) int {
-			return cmp.Or(rank[b.Kind]-rank[a.Kind], cmp.Compare(b.Duration, a.Duration))
-		})
+		slices.SortFunc(steps, byNotability)
 		steps = steps[:n]
 	}
 	slices.SortStableFunc(steps, byStart)

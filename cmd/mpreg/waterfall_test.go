@@ -2,6 +2,7 @@ package main
 
 import (
 	"io"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -64,5 +65,35 @@ func TestRunOnTerminal(t *testing.T) {
 			strings.Contains(text, "node-1") != shows || strings.Contains(text, "2 finished") != shows {
 			t.Errorf("%s: status %d, %q and %q", flag, status, &out, text)
 		}
+	}
+}
+
+// TestWaterfallOfWideFanOut checks that the state stays bounded, and that the picture still counts every
+// element and shows the notable ones.
+func TestWaterfallOfWideFanOut(t *testing.T) {
+	var w waterfall
+	note := func(name string, kind mpreg.EventKind, from, took int) {
+		start, d := time.UnixMilli(int64(from)), time.Duration(took)*time.Millisecond
+		w.note(mpreg.Event{Kind: mpreg.CommandStarted, Command: name, Function: "f", Time: start})
+		w.note(mpreg.Event{Kind: kind, Command: name, Function: "f", Time: start.Add(d), Duration: d})
+	}
+	note("first", mpreg.CommandFinished, 0, 0)
+	note("running", mpreg.CommandStarted, 1000, 0)
+	note("slow", mpreg.CommandFinished, 2000, 500)
+	note("broken", mpreg.CommandFailed, 3000, 0)
+	for i := range 100_000 {
+		note("m["+strconv.Itoa(i)+"]", mpreg.CommandFinished, 4000+i/10, 1)
+		if len(w.latest) > 2*keptCommands+1 || len(w.index) != len(w.latest) {
+			t.Fatalf("%d events and %d names after element %d", len(w.latest), len(w.index), i)
+		}
+	}
+	var got []string
+	lines := strings.Split(plainPicture(w.picture(time.UnixMilli(5000), 80, 5)), "\n")
+	for _, line := range lines[1:4] {
+		got = append(got, strings.Fields(line)[0])
+	}
+	want := []string{"running", "slow", "broken", "14s: 100002 finished, 1 failed, 1 running, 100001 not shown"}
+	if diff := cmp.Diff(want, append(got, lines[4:]...)); diff != "" {
+		t.Errorf("(-want +got):\n%s", diff)
 	}
 }
