@@ -2,13 +2,29 @@
 
 import { bytes, el, time } from "./dom.mjs";
 
+const mostRows = 200; // a fan-out can have 250,000 elements
+
+/** Returns the rows that fit: the first of each function, then the failed, unfinished and longest ones. */
+function notable(rows) {
+  if (rows.length <= mostRows) return rows;
+  const first = new Map();
+  for (const e of rows) if (!first.has(e.fun)) first.set(e.fun, e);
+  const rank = (e) => (e.what === "failed" ? 2 : e.what === "started" ? 1 : 0);
+  const ranked = [...rows].sort((a, b) => rank(b) - rank(a) || (b.duration_ms ?? 0) - (a.duration_ms ?? 0));
+  return [...new Set([...[...first.values()].slice(0, mostRows / 2), ...ranked.slice(0, mostRows)])].slice(0, mostRows);
+}
+
 /** Returns a table of the commands that these events are about: where each ran, when, and what became of it. */
 export function waterfall(events, members) {
   const names = new Map(members.map((m) => [m.id, m.name]));
   const ended = events.filter((e) => e.what !== "started").map((e) => ({ ...e, start: Math.max(e.t_ms - (e.duration_ms ?? 0), 0) }));
-  const still = events.filter((e) => e.what === "started" && !ended.some((other) => other.name === e.name)).map((e) => ({ ...e, start: e.t_ms }));
-  const end = Math.max(...events.map((e) => e.t_ms), 0.001);
-  const rows = [...ended, ...still].sort((a, b) => a.start - b.start);
+  const over = new Set(ended.map((e) => e.name));
+  const still = events.filter((e) => e.what === "started" && !over.has(e.name)).map((e) => ({ ...e, start: e.t_ms }));
+  const end = events.reduce((latest, e) => Math.max(latest, e.t_ms), 0.001);
+  const rows = notable([...ended, ...still]).sort((a, b) => a.start - b.start);
+  const all = ended.length + still.length;
+  const failed = ended.filter((e) => e.what === "failed").length;
+  const note = `Showing ${rows.length} of ${all} commands and elements; ${failed} failed in total.`;
   return el("table", { class: "waterfall" }, el("thead", {}, el("tr", {},
     el("th", {}, "Command"), el("th", {}, "Node"), el("th", {}, ""),
     el("th", { class: "number wide", title: "From the start of the request to that of the command" }, "Waited"),
@@ -22,5 +38,6 @@ export function waterfall(events, members) {
       el("td", { class: "number wide" }, time(e.start)),
       el("td", { class: "number" }, e.what === "started" ? "canceled" : time(length)),
       el("td", { class: "number" }, e.what === "failed" ? el("span", { class: "failure" }, "failed") : e.what === "finished" ? bytes(e.bytes) : ""));
-  })));
+  })),
+  rows.length < all ? el("tfoot", {}, el("tr", {}, el("td", { colspan: 6, class: "hint" }, note))) : null);
 }
