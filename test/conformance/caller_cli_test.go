@@ -50,6 +50,8 @@ func (c cliCaller) send(ctx context.Context, r request) response {
 	args := []string{"run", "-"}
 	if plain {
 		args = callArguments(cmd, r.onItem != nil)
+	} else if r.mayBePartial() {
+		args = append(args, "--envelope")
 	}
 	process := exec.CommandContext(ctx, filepath.Join(cliDir, "mpreg"), append(args, "--output=json", "--timeout="+r.timeout.String())...)
 	process.Cancel = func() error { return process.Process.Signal(os.Interrupt) }
@@ -62,6 +64,8 @@ func (c cliCaller) send(ctx context.Context, r request) response {
 		return parseError(stderr.Bytes())
 	case plain:
 		return resultOf(cmd, output)
+	case r.mayBePartial():
+		return parseEnvelope(output)
 	}
 	return parseResults(output)
 }

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -65,8 +66,9 @@ func (g goCaller) send(ctx context.Context, r request) response {
 	}
 	resp := parseResults(encode(got.Results))
 	for _, out := range got.LeftOut {
-		resp.LeftOut = append(resp.LeftOut, leftOut{out.Command, failureOf(out.Err)})
+		resp.LeftOut = append(resp.LeftOut, leftOut{out.Command, out.Loc, failureOf(out.Err)})
 	}
+	resp.Shards = got.Shards
 	return resp
 }
 
@@ -80,7 +82,17 @@ func (g goCaller) graph(r request) *mpreg.Request {
 			for _, step := range ref[1:] {
 				steps = append(steps, step)
 			}
-			c.Put(place, added[ref[0]].Field(steps...))
+			from := added[ref[0]].Field(steps...)
+			if slices.Contains(cmd.ForEach, place) {
+				from = from.Each()
+			}
+			c.Put(place, from)
+		}
+		if cmd.AtEach != nil {
+			c.AtEach(cmd.AtEach...)
+		}
+		if cmd.RequireShards > 0 {
+			c.RequireShards(cmd.RequireShards)
 		}
 		if o := cmd.Optional; o != nil {
 			c.Optional(time.Duration(o.AfterMS)*time.Millisecond, g.value(o.Fallback))

@@ -4,8 +4,12 @@ import (
 	"bufio"
 	"bytes"
 	"context"
+	"encoding/json"
 	"io"
+	"maps"
 	"net/http"
+	"net/url"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -25,7 +29,7 @@ func connectHTTP(t *testing.T, e endpoint) sendFunc {
 
 func (h httpCaller) send(ctx context.Context, r request) response {
 	cmd, plain := r.plainCall()
-	route, body := "/call/"+cmd.Fun, any(cmd.Args)
+	route, body := "/call/"+cmd.Fun, any(append([]json.RawMessage{}, cmd.Args...)) // null would be an argument
 	switch {
 	case !plain, cmd.Args != nil && cmd.Kwargs != nil:
 		route, body = "/run", r.graph()
@@ -46,15 +50,41 @@ func (h httpCaller) send(ctx context.Context, r request) response {
 		return disconnected(ctx, err)
 	case resp.StatusCode != http.StatusOK:
 		return parseError(output)
+	case r.mayBePartial():
+		return checkLeftOutHeader(parseEnvelope(output), resp.Header.Get("Mpreg-Left-Out"))
 	case route == "/run":
 		return parseResults(output)
 	}
 	return resultOf(cmd, output)
 }
 
+// checkLeftOutHeader returns r if the header agrees with it.
+func checkLeftOutHeader(r response, header string) response {
+	commands := map[string][]string{}
+	for _, out := range r.LeftOut {
+		commands[out.Name] = slices.DeleteFunc(append(commands[out.Name], out.Loc), func(loc string) bool { return loc == "" })
+	}
+	var got struct {
+		Count    int
+		Commands map[string][]string
+	}
+	if len(r.LeftOut) == 0 && header == "" ||
+		json.Unmarshal([]byte(header), &got) == nil && got.Count == len(r.LeftOut) && maps.EqualFunc(got.Commands, commands, slices.Equal) {
+		return r
+	}
+	return malformed([]byte("Mpreg-Left-Out: " + header))
+}
+
 func (h httpCaller) post(ctx context.Context, route string, body any, r request) (*http.Response, error) {
+	query := url.Values{}
 	if r.timeout > 0 {
-		route += "?timeout=" + r.timeout.String()
+		query.Set("timeout", r.timeout.String())
+	}
+	if r.mayBePartial() {
+		query.Set("envelope", "true")
+	}
+	if len(query) > 0 {
+		route += "?" + query.Encode()
 	}
 	req, err := http.NewRequestWithContext(ctx, http.MethodPost, h.url+route, bytes.NewReader(encode(body)))
 	if err != nil {

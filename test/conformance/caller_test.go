@@ -5,6 +5,7 @@ import (
 	"crypto/tls"
 	"encoding/json"
 	"fmt"
+	"slices"
 	"testing"
 	"time"
 
@@ -48,6 +49,10 @@ type command struct {
 	Kwargs   map[string]json.RawMessage `json:"kwargs,omitempty"`
 	Refs     map[string][]string        `json:"refs,omitempty"`
 	Optional *optional                  `json:"optional,omitempty"`
+
+	AtEach        []string `json:"at_each,omitempty"`
+	ForEach       []string `json:"for_each,omitempty"`
+	RequireShards int      `json:"require_shards,omitempty"`
 }
 
 type optional struct {
@@ -58,7 +63,12 @@ type optional struct {
 // plainCall returns the command of a request that is not a graph.
 func (r request) plainCall() (command, bool) {
 	cmd := r.commands[0]
-	return cmd, len(r.commands) == 1 && cmd.Name == cmd.Fun && cmd.Optional == nil
+	return cmd, len(r.commands) == 1 && cmd.Name == cmd.Fun && !r.mayBePartial()
+}
+
+// mayBePartial reports whether the response can have fallbacks or shards.
+func (r request) mayBePartial() bool {
+	return slices.ContainsFunc(r.commands, func(cmd command) bool { return cmd.Optional != nil || cmd.AtEach != nil })
 }
 
 // graph returns the commands as a request document.
@@ -70,11 +80,13 @@ func (r request) graph() map[string]any {
 type response struct {
 	Results map[string]json.RawMessage `json:"r"`
 	LeftOut []leftOut                  `json:"left_out"`
+	Shards  map[string][]string        `json:"shards"`
 	Err     *failure                   `json:"error"`
 }
 
 type leftOut struct {
 	Name string   `json:"name"`
+	Loc  string   `json:"loc"`
 	Err  *failure `json:"error"`
 }
 
@@ -123,6 +135,18 @@ func parseResults(output []byte) response {
 		return malformed(output)
 	}
 	return r
+}
+
+// parseEnvelope parses the envelope that HTTP and the CLI return on request.
+func parseEnvelope(output []byte) response {
+	var e struct {
+		response
+		Results map[string]json.RawMessage `json:"results"`
+	}
+	if json.Unmarshal(output, &e) != nil || e.LeftOut == nil || e.Shards == nil {
+		return malformed(output)
+	}
+	return response{Results: e.Results, LeftOut: e.LeftOut, Shards: e.Shards}
 }
 
 // encode returns the JSON of a value that the suite itself constructs.

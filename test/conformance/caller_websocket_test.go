@@ -50,16 +50,19 @@ type message struct {
 	Command string                     `json:"command,omitempty"`
 	Args    []json.RawMessage          `json:"args,omitempty"`
 	Kwargs  map[string]json.RawMessage `json:"kwargs,omitempty"`
+	Locs    []string                   `json:"locs,omitempty"`
+	Shard   string                     `json:"shard,omitempty"`
 	Caller  struct{ Name string }      `json:"caller,omitzero"`
 
 	// Responses and streams.
-	R       json.RawMessage `json:"r,omitempty"`
-	LeftOut []leftOut       `json:"left_out,omitempty"`
-	Answer  json.RawMessage `json:"answer,omitempty"`
-	Err     *failure        `json:"error,omitempty"`
-	Item    json.RawMessage `json:"item,omitempty"`
-	Items   *int            `json:"items,omitempty"`
-	N       int             `json:"n,omitempty"`
+	R       json.RawMessage     `json:"r,omitempty"`
+	LeftOut []leftOut           `json:"left_out,omitempty"`
+	Shards  map[string][]string `json:"shards,omitempty"`
+	Answer  json.RawMessage     `json:"answer,omitempty"`
+	Err     *failure            `json:"error,omitempty"`
+	Item    json.RawMessage     `json:"item,omitempty"`
+	Items   *int                `json:"items,omitempty"`
+	N       int                 `json:"n,omitempty"`
 }
 
 // window is the number of unacknowledged items that a socket accepts.
@@ -125,7 +128,7 @@ func (s *socket) send(ctx context.Context, r request, onBehalfOf string) respons
 		return response{Err: m.Err}
 	}
 	resp := parseResults(m.R)
-	resp.LeftOut = m.LeftOut
+	resp.LeftOut, resp.Shards = m.LeftOut, m.Shards
 	return resp
 }
 

@@ -90,12 +90,17 @@ func (c *cluster) addNode(s settings, withFunctions bool) *node {
 	}
 	n.serve(c.owner)
 	c.nodes = append(c.nodes, n)
+	c.awaitCatalogs()
+	return n
+}
+
+// awaitCatalogs waits until every node knows the functions of all others.
+func (c *cluster) awaitCatalogs() {
 	var servers []*mpreg.Server
 	for _, n := range c.nodes {
 		servers = append(servers, n.Server)
 	}
 	testkit.Acquainted(c.owner, servers...)
-	return n
 }
 
 // executingNode returns the node that runs the functions, or that their worker is connected to.

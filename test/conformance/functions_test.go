@@ -28,13 +28,19 @@ type callInfo struct {
 	Function string
 	Caller   string
 	Headers  map[string]string
+	Locs     []string
+	Shard    string
 }
 
 type function struct {
 	fn            any // func(context.Context, A...) (R, error)
 	idempotent    bool
 	maxConcurrent int
+	locs          []string
 }
+
+// shards are the locs of the sharded functions.
+var shards = []string{"shard=a", "shard=b", "shard=c"}
 
 type stream = iter.Seq2[any, error]
 
@@ -53,6 +59,9 @@ func functions(h host, p *probes) map[string]function {
 		"repeat":   {fn: s.repeat},
 		"join":     {fn: s.join},
 		"greet":    {fn: s.greet},
+
+		"shard":    {fn: s.shard, locs: shards},
+		"last-loc": {fn: s.lastLoc, locs: shards},
 
 		"record":    {fn: s.record},
 		"forbidden": {fn: s.record}, // not in the access file
@@ -107,6 +116,13 @@ type greeting struct {
 
 func (service) greet(_ context.Context, g greeting) (string, error) {
 	return fmt.Sprintf("%s is %d", g.Name, g.Age), nil
+}
+
+func (s service) shard(ctx context.Context) (string, error) { return s.host.info(ctx).Shard, nil }
+
+func (s service) lastLoc(ctx context.Context) (string, error) {
+	locs := s.host.info(ctx).Locs
+	return locs[len(locs)-1], nil
 }
 
 func (s service) record(ctx context.Context, key string, v mpreg.Value) (string, error) {

@@ -32,7 +32,7 @@ func (n *node) register(t *testing.T, probes *probes) {
 		if f.idempotent {
 			opts = append(opts, mpreg.Idempotent())
 		}
-		testkit.Must(t, n.Register(name, mpreg.Func(f.fn, opts...)))
+		testkit.Must(t, n.Register(name, mpreg.Func(f.fn, opts...), f.locs...))
 	}
 }
 
@@ -50,7 +50,7 @@ func (n *node) serve(t *testing.T) {
 
 func (*node) info(ctx context.Context) callInfo {
 	info := mpreg.InfoFromContext(ctx)
-	return callInfo{Function: info.Function, Caller: info.Identity.Name, Headers: info.Headers}
+	return callInfo{Function: info.Function, Caller: info.Identity.Name, Headers: info.Headers, Locs: info.Locs, Shard: info.Shard}
 }
 
 func (*node) call(ctx context.Context, fun, key string) (any, error) {

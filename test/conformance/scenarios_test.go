@@ -51,8 +51,18 @@ var scenarios = []scenario{
 	{"graph/large-result", graphLargeResult, "A result above `KeepBytes` reaches the command that uses it."},
 	{"graph/fail-fast", graphFailFast, "The first failure cancels running commands and starts no others."},
 
+	{"fan-out/map", mapOverResult, "A command maps over a result, a field or another map, in order."},
+	{"fan-out/large-results", mapOverLargeResults, "Element results above `KeepBytes` reach the commands that use them."},
+	{"fan-out/failure", mapFails, "A failed element fails the request, and the error names it."},
+	{"fan-out/shard-list", shardList, "The response lists the shard of each result, which is the call's last loc."},
+	{"fan-out/own-shard", ownShard, "A function is told its shard, and only in a fan-out."},
+	{"fan-out/require-shards", requireShards, "Fewer shards than required are `unavailable`, not executed."},
+
 	{"partial/fallback", fallback, "A fallback replaces an optional command that fails or is late."},
 	{"partial/reported", fallbackReported, "The response says which fallbacks were used, and why."},
+	{"partial/element", elementFallback, "A fallback replaces one element of a map, and the response names it."},
+	{"partial/shard", shardFallback, "The response names each shard with a fallback, and each pattern without a match."},
+	{"partial/missing-shard", missingShard, "A shard whose last provider has died is reported, or is an error if required."},
 	{"partial/deadline", fallbackAfterDeadline, "No fallback is used once the request's own deadline has passed."},
 
 	{"stream/order", streamOrder, "Items arrive in order, once each."},
@@ -128,11 +138,7 @@ var exclusions = []exclusion{
 		[]string{"http", "cli"}, "Gap: the caller cannot send request headers yet.",
 	},
 	{
-		[]string{"partial/reported"},
-		[]string{"http"}, "Gap: `POST /run` does not report fallbacks yet.",
-	},
-	{
-		[]string{"partial/reported"},
-		[]string{"cli"}, "Gap: `mpreg run` reports fallbacks only in a warning for people.",
+		[]string{"fan-out/own-shard"},
+		[]string{worker}, "Gap: a call to a worker has no field for the shard yet.",
 	},
 }

@@ -46,7 +46,11 @@ func startWorker(t *testing.T, e endpoint, probes *probes) *jsonWorker {
 	})
 	var offers []any
 	for name, f := range w.functions {
-		offers = append(offers, map[string]any{"fun": name, "idempotent": f.idempotent, "max_concurrent": f.maxConcurrent})
+		offer := map[string]any{"fun": name, "idempotent": f.idempotent, "max_concurrent": f.maxConcurrent}
+		if f.locs != nil {
+			offer["locs"] = f.locs
+		}
+		offers = append(offers, offer)
 	}
 	w.announce(t, map[string]any{"what": "HELLO", "offers": offers})
 	return w
@@ -163,7 +167,7 @@ func errorAnswer(err error) message {
 
 func (w *jsonWorker) info(ctx context.Context) callInfo {
 	call := ctx.Value(workerCallKey{}).(*workerCall)
-	return callInfo{Function: call.Command, Caller: call.Caller.Name, Headers: call.Headers}
+	return callInfo{Function: call.Command, Caller: call.Caller.Name, Headers: call.Headers, Locs: call.Locs, Shard: call.Shard}
 }
 
 // call ignores the cancellation of ctx, because the node must end the nested call by itself.

@@ -1,0 +1,126 @@
+package conformance_test
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/mpreg/mpreg"
+	"github.com/mpreg/mpreg/internal/testkit"
+)
+
+// forEach makes cmd map over the list that one of its arguments refers to.
+func forEach(cmd command, place string) command {
+	cmd.ForEach = []string{place}
+	return cmd
+}
+
+// atEach returns a command that calls a function at each shard.
+func atEach(fun string, patterns ...string) command {
+	return command{Name: "each", Fun: fun, AtEach: patterns}
+}
+
+// wantLeftOut checks the entries of left_out in any order. Each is written as "NAME LOC CODE".
+func (c *cell) wantLeftOut(got response, want ...string) {
+	c.Helper()
+	var entries []string
+	for _, out := range got.LeftOut {
+		entries = append(entries, out.Name+" "+out.Loc+" "+out.Err.Code.String())
+	}
+	slices.Sort(entries)
+	c.wantJSON(entries, want)
+}
+
+func mapOverResult(c *cell) {
+	got := c.do(graph(
+		step("row", "identity", map[string]any{"counts": []int{3, 1, 2}, "none": []int{}}),
+		forEach(step("words", "repeat", "x", ref{"row", "counts"}), "/args/1"),
+		step("joined", "join", ref{"words"}, joinOptions{"-"}),
+		forEach(step("doubled", "repeat", ref{"words"}, 2), "/args/0"),
+		forEach(step("empty", "identity", ref{"row", "none"}), "/args/0"),
+	))
+	c.wantJSON(got, parseResults([]byte(`{"joined":"xxx-x-xx","doubled":["xxxxxx","xx","xxxx"],"empty":[]}`)))
+}
+
+func mapOverLargeResults(c *cell) {
+	const size = 65 << 10
+	c.wantResult(c.do(graph(
+		step("letters", "identity", []string{"a", "b"}),
+		forEach(step("large", "repeat", ref{"letters"}, size), "/args/0"),
+		forEach(step("copies", "identity", ref{"large"}), "/args/0"),
+		step("joined", "join", ref{"copies"}, joinOptions{"-"}),
+	)), strings.Repeat("a", size)+"-"+strings.Repeat("b", size))
+}
+
+// mapWithFailure maps over a list whose second element makes the function panic.
+func mapWithFailure() request {
+	return graph(
+		step("counts", "identity", []int{1, -1, 2}),
+		forEach(step("words", "repeat", "x", ref{"counts"}), "/args/1"),
+	)
+}
+
+func mapFails(c *cell) {
+	got := c.do(mapWithFailure())
+	c.wantError(got, mpreg.Internal, yes)
+	c.wantDetails(got, details{"command": "words[1]", "function": "repeat"})
+}
+
+func elementFallback(c *cell) {
+	r := mapWithFailure()
+	r.commands[1].Optional = &optional{Fallback: encode("?")}
+	got := c.do(r)
+	c.wantResult(got, []string{"x", "?", "xx"})
+	c.wantLeftOut(got, "words 1 internal")
+}
+
+func shardList(c *cell) {
+	got := c.do(graph(atEach("last-loc", "shard=c", "shard=*")))
+	want := []string{"shard=c", "shard=a", "shard=b"}
+	c.wantResult(got, want)
+	c.wantJSON(got.Shards, map[string][]string{"each": want})
+	c.wantLeftOut(got)
+}
+
+func ownShard(c *cell) {
+	c.wantResult(c.do(graph(atEach("shard", "shard=*"))), shards)
+	c.wantResult(c.do(call("shard")), "")
+}
+
+func requireShards(c *cell) {
+	cmd := atEach("last-loc", "shard=*")
+	cmd.RequireShards = len(shards)
+	c.wantResult(c.do(graph(cmd)), shards)
+	cmd.RequireShards++
+	got := c.do(graph(cmd))
+	c.wantError(got, mpreg.Unavailable, no)
+	c.wantDetails(got, details{"required_shards": cmd.RequireShards})
+}
+
+func shardFallback(c *cell) {
+	cmd := atEach("last-loc", "shard=a", "shard=z", "spare=*")
+	cmd.Optional = &optional{Fallback: encode("?")}
+	got := c.do(graph(cmd))
+	c.wantResult(got, []string{"shard=a", "?"})
+	c.wantJSON(got.Shards, map[string][]string{"each": {"shard=a", "shard=z"}})
+	c.wantLeftOut(got, "each shard=z not_found", "each spare=* not_found")
+}
+
+func missingShard(c *cell) {
+	c.ownCluster(mpreg.Config{})
+	doomed := c.addNode(settings{}, false)
+	testkit.Must(c, doomed.Register("last-loc", func() string { return "" }, "shard=lost"))
+	c.awaitCatalogs()
+	doomed.crash()
+	testkit.Eventually(c, "the provider is dead", func() bool { return testkit.StateAt(c.entry.Server, doomed.ID()) == mpreg.MemberDead })
+
+	cmd := atEach("last-loc", "shard=*")
+	got := c.do(graph(cmd))
+	c.wantResult(got, shards)
+	c.wantLeftOut(got, "each shard=lost unavailable")
+	c.wantJSON(c.entry.Status().MissingShards, 1)
+
+	cmd.RequireShards = 1
+	got = c.do(graph(cmd))
+	c.wantError(got, mpreg.Unavailable, no)
+	c.wantDetails(got, details{"missing_shards": []string{"shard=lost"}})
+}
