@@ -73,6 +73,7 @@ func TestFrameRequestVectors(t *testing.T) {
 		Locs    []string               `json:"locs"`
 		Refs    map[string][]string    `json:"refs"`
 		Options *vectorOptions         `json:"manner"`
+		Sharded bool                   `json:"sharded"`
 	}
 	type request struct {
 		U            string            `json:"u"`
@@ -99,6 +100,7 @@ func TestFrameRequestVectors(t *testing.T) {
 		Keep         int64             `json:"keep"`
 		KeepForUS    int64             `json:"keep_for_us"`
 		Again        bool              `json:"again"`
+		KeyHash      uint64            `json:"key_hash"`
 		Splices      []vectorSplice    `json:"splices"`
 		Fetch        *vectorFetch      `json:"fetch"`
 	}
@@ -112,6 +114,7 @@ func TestFrameRequestVectors(t *testing.T) {
 			Stream: in.Stream, Window: in.Window, WindowBytes: in.WindowBytes, Events: in.Events,
 			WaitForRoute: in.WaitForRoute, Hedge: in.Hedge, HedgeMS: in.HedgeMS,
 			LeaseThreshold: in.Keep, LeaseTTL: time.Duration(in.KeepForUS) * time.Microsecond, MayHaveRun: in.Again,
+			KeyHash: in.KeyHash,
 		}
 		for _, s := range in.Splices {
 			out.Splices = append(out.Splices, s.splice())
@@ -121,6 +124,7 @@ func TestFrameRequestVectors(t *testing.T) {
 		}
 		for _, c := range in.Cmds {
 			cmd := wire.Command{Name: c.Name, Function: c.Fun, Kwargs: unwrapValues(c.Kwargs), Locs: c.Locs, Refs: map[string]wire.Ref{}, Options: c.Options.options()}
+			cmd.Sharded = c.Sharded
 			for _, arg := range c.Args {
 				cmd.Args = append(cmd.Args, arg.Value)
 			}
@@ -154,10 +158,11 @@ func TestFrameResponseVectors(t *testing.T) {
 		Items    int64 `json:"items"`
 
 		LeftOut []wire.LeftOut `json:"left_out"`
+		Shards  []wire.Shards  `json:"shards"`
 	}
 	want := func(t *testing.T, data []byte) *wire.Response {
 		in := load[response](t, data)
-		out := &wire.Response{Summary: in.Summary, Error: in.Error, Streamed: in.Streamed, Items: in.Items, LeftOut: in.LeftOut}
+		out := &wire.Response{Summary: in.Summary, Error: in.Error, Streamed: in.Streamed, Items: in.Items, LeftOut: in.LeftOut, Shards: in.Shards}
 		for _, pair := range in.Results {
 			out.Results = append(out.Results, wire.Result{Name: load[string](t, pair[0]), Value: load[vectorValue](t, pair[1]).Value})
 		}
