@@ -138,8 +138,4 @@ var exclusions = []exclusion{
 		[]string{"context/headers"},
 		[]string{"http", "cli"}, "Gap: the caller cannot send request headers yet.",
 	},
-	{
-		[]string{"fan-out/own-shard"},
-		[]string{worker}, "Gap: a call to a worker has no field for the shard yet.",
-	},
 }
