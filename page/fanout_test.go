@@ -31,6 +31,7 @@ func TestWideFanOut(t *testing.T) {
 		{"name":"first","fun":"echo","args":[null],"refs":{"/args/0":["price",0]}}]}`)
 	b.push("Run")
 	b.sees("#console .waterfall tfoot", "Showing 200 of 2002 commands and elements; 1 failed in total.")
+	b.sees("#console [role=status] .failure", "Partial answer without price[1999]")
 	b.sees("#console .waterfall tr.failed", "price[1999]")
 	b.sees("#console .waterfall tbody tr:first-child", "list")
 	b.sees("#console .waterfall tbody tr:last-child", "first")

@@ -105,7 +105,7 @@ export class Cluster {
 
   /**
    * Returns a view on the same connection whose calls have these settings: at (a loc or several), timeout
-   * (in milliseconds), node, wait, idempotent, headers, onEvent, signal (an AbortSignal).
+   * (in milliseconds), node, wait, idempotent, headers, onEvent, onLeftOut, signal (an AbortSignal).
    */
   with(settings) {
     const view = Object.create(this);
@@ -183,13 +183,14 @@ class Connection {
   }
 
   /** Has a request executed. One that certainly did not start goes to another node. */
-  async run(message, { timeout, node, wait, headers, idempotent, onEvent, signal, onBehalfOf }, onItem) {
+  async run(message, { timeout, node, wait, headers, idempotent, onEvent, onLeftOut, signal, onBehalfOf }, onItem) {
     const more = { node, wait_for_route: wait, headers, on_behalf_of: onBehalfOf, events: onEvent ? true : undefined };
     const deadline = timeout === undefined ? undefined : performance.now() + timeout;
     for (let attempt = 0; ; attempt++) {
       const left = deadline === undefined ? undefined : Math.max(deadline - performance.now(), 1e-3);
       const pending = { onItem, onEvent, begun: false };
       const answer = await this.#attempt({ ...message, ...more, timeout_ms: left }, pending, signal);
+      if (answer.left_out) onLeftOut?.(answer.left_out);
       if (!answer.error) return answer.r;
       const e = fromWire(answer.error);
       const again = e.code === codes.unavailable && (e.executed === "no" || idempotent);

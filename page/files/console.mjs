@@ -101,13 +101,14 @@ function runner(verb, fields, run, nodes, others = {}) {
     cancel();
     const { signal } = running;
     const events = [];
+    let leftOut = [];
     const begun = performance.now();
-    out.replaceChildren(el("p", { class: "hint" }, "runs"));
+    out.replaceChildren(el("p", { class: "hint" }, "running"));
     steps.replaceChildren();
     stop.hidden = false;
     try {
-      const result = await action({ signal, onEvent: (e) => events.push(e) }, out);
-      if (result !== undefined) out.replaceChildren(summary(events, performance.now() - begun), value(result));
+      const result = await action({ signal, onEvent: (e) => events.push(e), onLeftOut: (list) => { leftOut = list; } }, out);
+      if (result !== undefined) out.replaceChildren(summary(events, performance.now() - begun), ...partial(leftOut), value(result));
     } catch (e) {
       out.replaceChildren(signal.aborted ? el("p", { class: "hint" }, "canceled") : failure(e));
     }
@@ -126,6 +127,14 @@ function summary(events, took) {
   const ended = events.filter((e) => e.what === "finished");
   const size = ended.reduce((n, e) => n + (e.bytes ?? 0), 0);
   return el("p", { class: "hint" }, `${time(took)} round trip, ${bytes(size)}`);
+}
+
+// partial returns a warning that names the first few fallbacks and missing shards, if there are any.
+function partial(leftOut) {
+  if (leftOut.length === 0) return [];
+  const names = leftOut.slice(0, 5).map(({ name, loc }) => (loc ? `${name}[${loc}]` : name));
+  const more = leftOut.length > names.length ? ` and ${leftOut.length - names.length} more` : "";
+  return [el("p", { class: "failure" }, `Partial answer without ${names.join(", ")}${more}: ${leftOut[0].error.message}`)];
 }
 
 function value(result) {
