@@ -21,7 +21,10 @@ import inspect
 import itertools
 import json
 import os
+import re
 import signal
+import ssl
+import sys
 import threading
 from collections.abc import AsyncIterator, Callable
 from typing import Any
@@ -207,11 +210,23 @@ class _Pending:
         self.items, self.options, self.begun = items, options, False
 
 
+def _cannot_connect(url: str, failure: Exception) -> str:
+    """Describes a failed connection attempt, without the credentials that the URL may contain."""
+    reason = str(failure) or type(failure).__name__
+    if isinstance(failure, websockets.InvalidURI):
+        reason = "invalid URL; expected ws://host:port or wss://host:port"
+    elif isinstance(failure, ssl.SSLCertVerificationError) and failure.verify_code in (18, 19, 20, 21):  # unknown issuer
+        reason = f"{failure.verify_message}; to trust a private CA, set SSL_CERT_FILE or pass ssl="
+    elif isinstance(failure, websockets.InvalidMessage) and url.startswith("ws:"):
+        reason += "; if the node uses TLS, use wss://"
+    return f"cannot connect to {re.sub(r'[^/]*@|[?].*', '', url)}: {reason}"
+
+
 class _Connection:
     """A websocket to one of several nodes, kept up."""
 
     def __init__(self, urls: tuple[str, ...], token: str | None, ssl: Any):
-        self._urls, self._token, self._ssl = itertools.cycle(urls), token, ssl
+        self._urls, self._token, self._ssl = itertools.cycle(urls), token and token.rstrip("\r\n"), ssl
         self._count, self._ids = len(urls), itertools.count(1)
         self._opening, self._closed = asyncio.Lock(), False
         self._socket: Any = None
@@ -269,6 +284,7 @@ class _Connection:
             if self._closed:
                 raise Error(UNAVAILABLE, "the client is closed", {"executed": "no"})
             why: Exception | None = None
+            reasons, invalid = [], 0
             for url in itertools.islice(self._urls, self._count) if self._socket is None else ():
                 options = {"ssl": self._ssl} if self._ssl is not None else {}
                 try:
@@ -276,6 +292,8 @@ class _Connection:
                     await self._log_in(socket)
                 except (OSError, asyncio.TimeoutError, websockets.WebSocketException) as failure:
                     why = failure
+                    reasons.append(_cannot_connect(url, failure))
+                    invalid += isinstance(failure, websockets.InvalidURI)
                     continue
                 if self._closed:  # meanwhile
                     await socket.close()
@@ -283,7 +301,8 @@ class _Connection:
                 self._socket, self._reader = socket, asyncio.create_task(self._read(socket))
                 break
             if self._socket is None:
-                raise Error(UNAVAILABLE, f"no node answers: {why}", {"executed": "no"}) from why
+                code = INVALID_ARGUMENT if invalid == self._count else UNAVAILABLE
+                raise Error(code, "; ".join(reasons) or "the client is closed", {"executed": "no"}) from why
             return self._socket
 
     async def _log_in(self, socket: Any) -> None:
@@ -367,6 +386,8 @@ def function(*locs: str, name: str = "", idempotent: bool = False, max_concurren
     """Offers the function below it, under its name, when serve is called. locs are labels of the data
     that it runs against. A function that is not async runs in a thread. If it yields, callers can take
     the items one by one. Calls beyond max_concurrent wait at the node."""
+    if len(locs) == 1 and callable(locs[0]):  # @function without parentheses
+        return function(name=name, idempotent=idempotent, max_concurrent=max_concurrent)(locs[0])
 
     def offer(run: Callable[..., Any]) -> Callable[..., Any]:
         _offered.append(_Function(run, {
@@ -484,7 +505,7 @@ class Worker:
         if os.environ.get("MPREG_SUPERVISED"):
             loop = asyncio.get_running_loop()
             threading.Thread(target=self._watch, args=(loop,), daemon=True).start()
-        pause = 0.25
+        pause, reported = 0.25, set()
         while not self._leaving.is_set():
             try:
                 socket = await self.cluster._connection.connected()
@@ -493,12 +514,20 @@ class Worker:
                 ended = asyncio.ensure_future(socket.wait_closed())
                 await asyncio.wait({self._answer, ended}, return_when=asyncio.FIRST_COMPLETED)
                 if self._answer.done() and (error := self._answer.result()["error"]):
-                    raise Error(error["code"], error["message"], error.get("details"))
+                    if error["code"] != UNAVAILABLE:
+                        await socket.close()  # an open socket delays the program's exit by 10 s
+                    raise Error(error["code"], f"cannot register functions: {error['message']}", error.get("details"))
+                if self._answer.done() and reported:
+                    reported.clear()
+                    print("mpreg: connected and registered", file=sys.stderr, flush=True)
                 pause = 0.25
                 await ended
             except Error as error:
                 if error.code != UNAVAILABLE:
                     raise
+                if error.message not in reported and not self._leaving.is_set():
+                    reported.add(error.message)
+                    print(f"mpreg: {error.message}; retrying", file=sys.stderr, flush=True)
             with contextlib.suppress(asyncio.TimeoutError):
                 await asyncio.wait_for(self._leaving.wait(), pause)
             pause = min(2 * pause, 10)
@@ -549,7 +578,8 @@ class Worker:
         except Busy as error:
             await self.send(call, _failure(error.code, error.message) | {"executed": "no"})
         except Error as error:
-            await self.send(call, _failure(error.code, error.message, error.details))
+            cause = {"cause": _failure(error.code, error.message, error.details)["error"]} if "function" in error.details else {}
+            await self.send(call, _failure(error.code, error.message, error.details | cause))
         except Exception as error:
             await self.send(call, _failure(FAILED, str(error) or type(error).__name__))
 

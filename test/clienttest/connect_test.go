@@ -1,0 +1,111 @@
+package clienttest_test
+
+import (
+	"bufio"
+	"errors"
+	"os/exec"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/mpreg/mpreg"
+	"github.com/mpreg/mpreg/internal/testkit"
+)
+
+// TestPrivateCA checks the documented ways to trust a cluster's CA, and the hints that lead to them.
+func TestPrivateCA(t *testing.T) {
+	ca := testkit.NewCA(t)
+	cert, key := ca.Issue("node")
+	s := testkit.Serve(t, mpreg.Config{TLSCert: cert, TLSKey: key}, mpreg.WithAuthenticator(mpreg.TokenHolder(mpreg.Identity{}, "secret")))
+	plain := strings.Replace(s.URL(), "wss", "ws", 1)
+	for _, l := range languages(t) {
+		for _, row := range []struct {
+			language string
+			env      []string
+			want     string
+		}{
+			{"JavaScript", []string{"NODE_EXTRA_CA_CERTS=" + ca.File}, "connected\n"},
+			{"Python", []string{"SSL_CERT_FILE=" + ca.File}, "connected\n"},
+			{"Python", []string{"TEST_CA=" + ca.File, "MPREG_TOKEN=secret\n"}, "connected\n"},
+			{"Python", nil, "; to trust a private CA, set SSL_CERT_FILE"},
+			{"Python", []string{"MPREG_URL=" + plain}, "; if the node uses TLS, use wss://"},
+			{"Python", []string{"MPREG_URL=" + strings.Replace(plain, "//", "//user:pw@", 1) + "/?k=v"}, "cannot connect to " + plain + "/: "},
+		} {
+			if row.language != l.name {
+				continue
+			}
+			cmd := l.script("connect")
+			cmd.Env = append(append(cmd.Env, "MPREG_URL="+s.URL(), "MPREG_TOKEN=secret"), row.env...)
+			if out, err := cmd.CombinedOutput(); err != nil || !strings.Contains(string(out), row.want) {
+				t.Errorf("%s with %q: got %q, %v, want %q", l.name, row.env, out, err, row.want)
+			}
+		}
+	}
+}
+
+// pythonWorker starts connect.py as a worker. next returns the next line of its standard error, or "" at its end.
+func pythonWorker(t *testing.T, env ...string) (next func() string) {
+	t.Helper()
+	l := languages(t)[0]
+	if l.name != "Python" {
+		t.Skip("there is no Python with websockets")
+	}
+	script := l.script("connect")
+	cmd := exec.CommandContext(t.Context(), script.Path, append(script.Args[1:], "worker")...)
+	cmd.Env = append(script.Environ(), env...)
+	stderr, err := cmd.StderrPipe()
+	testkit.Must(t, err)
+	testkit.Must(t, cmd.Start())
+	limit := time.AfterFunc(patience, func() { _ = cmd.Process.Kill() })
+	t.Cleanup(func() {
+		limit.Stop()
+		_ = cmd.Wait() // the test's context kills it
+	})
+	lines := bufio.NewReader(stderr)
+	return func() string {
+		line, _ := lines.ReadString('\n')
+		return line
+	}
+}
+
+// TestPythonWorkerRetries checks that a worker reports a failure to connect once, and then its recovery.
+func TestPythonWorkerRetries(t *testing.T) {
+	port, err := strconv.Atoi(testkit.FreePort(t))
+	testkit.Must(t, err)
+	url := "ws://127.0.0.1:" + strconv.Itoa(port)
+	next := pythonWorker(t, "MPREG_URL="+url)
+	if line := next(); !strings.HasPrefix(line, "mpreg: cannot connect to "+url+": ") || !strings.HasSuffix(line, "; retrying\n") {
+		t.Fatalf("got %q", line)
+	}
+	testkit.Pass(400 * time.Millisecond) // for a second attempt
+	s := testkit.Serve(t, mpreg.Config{Port: port})
+	if line := next(); line != "mpreg: connected and registered\n" {
+		t.Fatalf("got %q", line)
+	}
+
+	s.MustRegister("div", func() error { return errors.New("division by zero") })
+	_, err = s.Client().Call(t.Context(), "outer") // whose decorator has no parentheses
+	if err == nil || !strings.Contains(err.Error(), `from nested call "div"`) {
+		t.Errorf("got %v, want the error of div", err)
+	}
+}
+
+// TestPythonWorkerGivesUp checks that a worker exits promptly if retrying cannot help.
+func TestPythonWorkerGivesUp(t *testing.T) {
+	s := testkit.Serve(t, mpreg.Config{}, mpreg.WithAuthenticator(mpreg.TokenHolder(mpreg.Identity{Name: "app"}, "secret")))
+	for want, env := range map[string][]string{
+		"invalid URL; expected ws://host:port":                    {"MPREG_URL=" + strings.TrimPrefix(s.URL(), "ws://")},
+		"cannot register functions: authentication required":      {"MPREG_URL=" + s.URL()},
+		`caller "app" may not register functions; set offer = tr`: {"MPREG_URL=" + s.URL(), "MPREG_TOKEN=secret"},
+	} {
+		next, start, last := pythonWorker(t, env...), time.Now(), ""
+		for line := next(); line != ""; line = next() {
+			last = line
+		}
+		const closeTimeout = 10 * time.Second // of the websockets package
+		if took := time.Since(start); !strings.Contains(last, want) || took >= closeTimeout {
+			t.Errorf("%q: got %q after %v, want %q at once", env, last, took, want)
+		}
+	}
+}
