@@ -34,6 +34,10 @@
 //     may be the results of other commands.
 //   - The coordinator is the node that receives a request and schedules its commands.
 //   - A link, in names such as [Config.MaxLinks], is a websocket connection.
+//   - A view is a [Client] returned by [Client.With]. It shares the original's connection and
+//     adds call options.
+//   - A mounted node is served by your own HTTP server, as an [net/http.Handler], instead of
+//     listening on a port itself.
 //
 // # Overview
 //

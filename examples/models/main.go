@@ -7,6 +7,15 @@
 // predictions.
 //
 //	go run ./examples/models    # from the repository root; needs python3-sklearn and python3-websockets
+//
+// With 8 callers, on 2 cores shared with other programs, it reports:
+//
+//	digits: 437 of 450 correct, 970 calls/s
+//	wine:   45 of 45 correct, 1,301 calls/s
+//
+// Both datasets ship with scikit-learn and come from the UCI Machine Learning
+// Repository: the digits from E. Alpaydin and C. Kaynak, the wines from
+// M. Forina and others.
 package main
 
 import (

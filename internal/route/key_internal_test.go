@@ -9,7 +9,7 @@ import (
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
-// TestKeyOrder: the order of nodes for a key, as docs/protocol/json.md has it, computed by another program. Nodes
+// TestKeyOrder: the order of nodes for a key, as docs/protocol/cluster.md has it, computed by another program. Nodes
 // of different versions must agree on it.
 func TestKeyOrder(t *testing.T) {
 	h, nodes := newFixture(t, 4) // this node is node-4
