@@ -16,6 +16,11 @@ const intro = `This example searches Go standard library packages with one reque
 Each node is a separate process that indexes the exported names and doc comments of some packages:
 `
 
+// outro says what to try next.
+const outro = `
+To search for other words: go run ./examples/stdlib WORD... The request is built in examples/stdlib/inquiry.go.
+`
+
 // ask starts o.nodes node processes and sends one request to the first. It
 // prints each node's packages, the search results, and where each call ran.
 func ask(ctx context.Context, stdout io.Writer, o options) (err error) {
@@ -36,7 +41,7 @@ func ask(ctx context.Context, stdout io.Writer, o options) (err error) {
 	if err != nil {
 		return err
 	}
-	_, err = fmt.Fprintf(stdout, "\n%s\nThe client sent one request to %s (%s).\n%s", answer, nodes.processes[0].name, url, ran)
+	_, err = fmt.Fprintf(stdout, "\n%s\nThe client sent one request to %s (%s).\n%s%s", answer, nodes.processes[0].name, url, ran, outro)
 	return err
 }
 

@@ -10,7 +10,7 @@ import (
 
 // inquiry holds the request that performs a search, and its commands:
 //
-//	stats (per package) → weigh → search (per package) → rank → summarise
+//	stats (per package) → weigh → search (per package) → rank → summarize
 //
 // As in a sharded search engine, there are two rounds: the first computes
 // global word weights so that the shards' scores in the second are comparable.
@@ -32,7 +32,7 @@ func newInquiry(question string, limit int) *inquiry {
 	q.weigh = r.Add("weigh", q.stats)
 	q.found = r.Add("search", q.weigh.Field("result"), limit).AtEach("*").RequireShards(len(packages))
 	q.ranked = r.Add("rank", q.found, limit)
-	q.summary = r.Add("summarise", q.ranked.Field("result", "hits"), q.ranked.Field("result", "tally"), q.weigh.Field("result"))
+	q.summary = r.Add("summarize", q.ranked.Field("result", "hits"), q.ranked.Field("result", "tally"), q.weigh.Field("result"))
 	r.Return(q.stats, q.weigh, q.found, q.ranked) // their results record where they ran
 	return q
 }
@@ -76,7 +76,7 @@ func (q *inquiry) execution(resp *mpreg.Response) (string, error) {
 		{2, []step{{name: "weigh"}}, "combine the counts into word weights (rarer words weigh more)"},
 		{3, found, "score every package's declarations with those weights, in parallel"},
 		{5, []step{{name: "rank"}}, "merge the best matches from all packages into one ranking"},
-		{6, []step{{name: "summarise"}}, "format the two tables above"},
+		{6, []step{{name: "summarize"}}, "format the two tables above"},
 	}
 	for i, c := range map[int]*mpreg.Command{1: q.weigh, 3: q.ranked, 4: q.summary} {
 		if levels[i].steps[0].Place, err = mpreg.Get[Place](resp, c); err != nil {

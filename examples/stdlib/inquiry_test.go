@@ -136,7 +136,7 @@ func TestInquiry(t *testing.T) {
 	same(t, resp, q.found, found)
 	ranking := Rank(results(found), limit)
 	same(t, resp, q.ranked, here(ranking))
-	same(t, resp, q.summary, here(Summarise(ranking.Hits, ranking.Tally, corpus)))
+	same(t, resp, q.summary, here(Summarize(ranking.Hits, ranking.Tally, corpus)))
 }
 
 // here returns a result as the node in this process returns it.

@@ -71,8 +71,8 @@ func newNode(cfg mpreg.Config, indexes []*Index, opts ...mpreg.ServerOption) (*m
 		node.Register("rank", func(ctx context.Context, found []Ran[Found], limit int) Ran[Ranking] {
 			return ran(ctx, Rank(results(found), limit))
 		}),
-		node.Register("summarise", func(ctx context.Context, hits []Hit, tally []Tally, c Corpus) Ran[string] {
-			return ran(ctx, Summarise(hits, tally, c))
+		node.Register("summarize", func(ctx context.Context, hits []Hit, tally []Tally, c Corpus) Ran[string] {
+			return ran(ctx, Summarize(hits, tally, c))
 		}),
 	}
 	for _, ix := range indexes {

@@ -47,6 +47,9 @@ func checkPrinted(t *testing.T, printed string, all []*scanned, nodes, limit int
 	if !found {
 		t.Fatalf("the output does not say what ran where:\n%s", printed)
 	}
+	if !strings.HasSuffix(ran, outro) {
+		t.Errorf("the output does not end with what to try next:\n%s", printed)
+	}
 	checkAnswer(t, answer, all, limit, terms)
 	checkPlaces(t, printedNodes(where), "The client sent one request to "+ran, nodes)
 }
@@ -111,7 +114,7 @@ func checkPlaces(t *testing.T, nodes []printedNode, ran string, want int) {
 	if diff := cmp.Diff(sorted(wantSteps), sorted(steps)); diff != "" {
 		t.Errorf("commands at packages (-want +printed):\n%s", diff)
 	}
-	if diff := cmp.Diff([]string{"weigh", "rank", "summarise"}, others); diff != "" {
+	if diff := cmp.Diff([]string{"weigh", "rank", "summarize"}, others); diff != "" {
 		t.Errorf("other commands (-want +printed):\n%s", diff)
 	}
 	total := []string{fmt.Sprintf("%s %s 19 %d", nodes[0].name, nodes[0].url, elsewhere)}

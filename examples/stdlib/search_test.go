@@ -126,7 +126,7 @@ func TestCutBeforeRankLosesNothing(t *testing.T) {
 	})
 }
 
-func TestSummarise(t *testing.T) {
+func TestSummarize(t *testing.T) {
 	corpus := Corpus{Declarations: 12, Terms: []Term{{Word: "deadline", In: 2}, {Word: "gone"}}}
 	tally := []Tally{
 		{Package: "strings", Declarations: 7},
@@ -150,14 +150,14 @@ Declarations per package:
   net/http         5        2             2
   strings          7        0             0
 `
-	if diff := cmp.Diff(want, Summarise(hits, tally, corpus)); diff != "" {
+	if diff := cmp.Diff(want, Summarize(hits, tally, corpus)); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)
 	}
 	want = `Searched 12 declarations in 2 packages for "deadline" (found in 2), "gone" (found in 0).
 
 No matches. Try different words.
 `
-	if diff := cmp.Diff(want, Summarise([]Hit{}, tally, corpus)); diff != "" {
+	if diff := cmp.Diff(want, Summarize([]Hit{}, tally, corpus)); diff != "" {
 		t.Errorf("nothing found (-want +got):\n%s", diff)
 	}
 }

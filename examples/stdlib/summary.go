@@ -7,9 +7,9 @@ import (
 	"strings"
 )
 
-// Summarise formats the results as two tables: the hits, and the number of
+// Summarize formats the results as two tables: the hits, and the number of
 // matches per package.
-func Summarise(hits []Hit, tally []Tally, c Corpus) string {
+func Summarize(hits []Hit, tally []Tally, c Corpus) string {
 	var b strings.Builder
 	terms := make([]string, len(c.Terms))
 	for i, t := range c.Terms {
