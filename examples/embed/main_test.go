@@ -21,7 +21,7 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 const wantTour = `serving http://ADDR/orders and ws://ADDR/mpreg
 GET /health: 200 {"node":"orders","state":"running"}
 POST /orders {"product":"tea","quantity":3}: 201 {"id":1,"product":"tea","quantity":3,"cents":960}
-POST /orders {"product":"tea","quantity":0}: 400 {"error":"invalid argument 0: quantity fails rule \"gte=1\""}
+POST /orders {"product":"tea","quantity":0}: 400 {"error":"invalid args[0]: quantity fails rule \"gte=1\""}
 POST /orders {"product":"gold","quantity":1}: 404 {"error":"\"gold\" is not sold here"}
 orders.place over WebSocket: order 2, 2 coffee, 900 cents
 orders.place over WebSocket: mpreg: code 2001: "gold" is not sold here (function "orders.place", node "orders", executed)

@@ -29,7 +29,7 @@ func TestRoutes(t *testing.T) {
 		{"order", "POST", "/orders", `{"product":"coffee","quantity":100}`, 201, `{"id":1,"product":"coffee","quantity":100,"cents":45000}`},
 		{"listed", "GET", "/orders", "", 200, `[{"id":1,"product":"coffee","quantity":100,"cents":45000}]`},
 		{"unknown product", "POST", "/orders", `{"product":"gold","quantity":1}`, 404, `{"error":"\"gold\" is not sold here"}`},
-		{"too many", "POST", "/orders", `{"product":"tea","quantity":101}`, 400, `{"error":"invalid argument 0: quantity fails rule \"lte=100\""}`},
+		{"too many", "POST", "/orders", `{"product":"tea","quantity":101}`, 400, `{"error":"invalid args[0]: quantity fails rule \"lte=100\""}`},
 		{"too long", "POST", "/orders", strings.Repeat(" ", maxBody+1), 413, `{"error":"Request Entity Too Large"}`},
 		{"wrong method", "DELETE", "/orders", "", 405, "Method Not Allowed"},
 		{"unknown path", "GET", "/", "", 404, "404 page not found"},
@@ -44,8 +44,8 @@ func TestRoutes(t *testing.T) {
 		``: "encode", `{`: "encode", `{} {}`: "encode", `7`: "decode", `{"product":"tea","quantity":"1"}`: "decode",
 	} {
 		status, answer, _ := c.ask("POST", "/orders", body)
-		if status != http.StatusBadRequest || !strings.HasPrefix(answer, `{"error":"cannot `+step+" argument 0") {
-			t.Errorf("order %q: %d %s, want 400 and what is wrong with argument 0", body, status, answer)
+		if status != http.StatusBadRequest || !strings.HasPrefix(answer, `{"error":"cannot `+step+" args[0]") {
+			t.Errorf("order %q: %d %s, want 400 and what is wrong with args[0]", body, status, answer)
 		}
 	}
 	c.expect("GET", "/orders", "", 200, `[{"id":1,"product":"coffee","quantity":100,"cents":45000}]`)

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -63,9 +64,10 @@ func (c *Cluster) connect(ctx context.Context, m *Member, canRelay bool) error {
 		}
 		c.mu.Lock()
 	}
+	name := cmp.Or(m.name, m.ID)
 	if reason := c.dialBlocked(m); reason != "" {
 		c.mu.Unlock()
-		return rpcerr.New(rpcerr.Unavailable, rpcerr.ExecutedNo, "cannot connect to node: %s", reason)
+		return rpcerr.New(rpcerr.Unavailable, rpcerr.ExecutedNo, "node %q is unreachable: %s", name, reason)
 	}
 	a, urls := c.startDial(m, gossip.Dial{Node: m.ID, URLs: m.urls}), len(m.urls)
 	wait := time.Until(a.started.Add(maxDialTime(urls)))
@@ -86,10 +88,10 @@ func (c *Cluster) connect(ctx context.Context, m *Member, canRelay bool) error {
 		if canRelay {
 			return errSlowDial
 		}
-		return rpcerr.New(rpcerr.Unavailable, rpcerr.ExecutedNo, "cannot connect to node: %w", errNoResponse)
+		return rpcerr.New(rpcerr.Unavailable, rpcerr.ExecutedNo, "node %q is unreachable: %w", name, errNoResponse)
 	}
 	if a.err != nil {
-		return rpcerr.New(rpcerr.Unavailable, rpcerr.ExecutedNo, "cannot connect to node: %w", a.err)
+		return rpcerr.New(rpcerr.Unavailable, rpcerr.ExecutedNo, "node %q is unreachable: %w", name, a.err)
 	}
 	return nil
 }
@@ -117,8 +119,10 @@ func (c *Cluster) dialBlocked(m *Member) string {
 	switch {
 	case c.closed:
 		return "local node is shutting down"
-	case m.state == gossip.Dead || m.state == gossip.Left:
-		return "it has left the cluster or is dead"
+	case m.state == gossip.Dead:
+		return "it is dead"
+	case m.state == gossip.Left:
+		return "it has left the cluster"
 	case len(m.urls) == 0:
 		return "it accepts no inbound connections and has not connected to this node"
 	case m.dialFailures == 0:

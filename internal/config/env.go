@@ -228,6 +228,12 @@ func (e environment) unknown() []string {
 
 func describeUnknown(name string) string {
 	text := "unknown environment variable " + name
+	switch name { // guesses that are not misspellings
+	case "MPREG_LOC", "MPREG_LOCS", "MPREG_LABELS":
+		return text + "; did you mean " + EnvVar("Resources") + "?"
+	case "MPREG_LOG_LEVEL":
+		return text + "; use mpreg serve --log-level or, in Go, mpreg.WithLogger"
+	}
 	if other := nearest.Name(name, knownVariables()); other != "" {
 		text += "; did you mean " + other + "?"
 	}

@@ -6,7 +6,9 @@ import (
 	"log/slog"
 	"net/netip"
 	"net/url"
+	"reflect"
 	"strings"
+	"time"
 )
 
 // LogWarnings logs the settings and environment variables that are accepted but probably mistaken.
@@ -62,6 +64,11 @@ func (c *Config) lint() []string {
 	for _, loc := range c.Resources {
 		quoted("Resources", loc)
 		add("Resources", loc, cmp.Or(lintName(loc), lintLoc(loc)))
+	}
+	for field, value := range reflect.ValueOf(*c).Fields() {
+		if d, ok := reflect.TypeAssert[time.Duration](value); ok && 0 < d && d < time.Millisecond {
+			add(field.Name, d.String(), "less than 1ms; in Go, multiply by a unit such as time.Second")
+		}
 	}
 	return list
 }

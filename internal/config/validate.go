@@ -41,6 +41,10 @@ func (c *Config) validate() error {
 	}
 	problems := make([]error, 0, len(fields))
 	for _, f := range fields {
+		if f.ActualTag() == "required_with" {
+			problems = append(problems, c.missingTLSFile(f.StructField()))
+			continue
+		}
 		field, index, _ := strings.Cut(f.StructField(), "[")
 		at := ""
 		if index != "" {
@@ -52,13 +56,22 @@ func (c *Config) validate() error {
 	return errors.Join(problems...)
 }
 
+// missingTLSFile returns the error for an unset TLS field that another one requires.
+func (c *Config) missingTLSFile(field string) error {
+	set := "TLSClientCA"
+	switch {
+	case c.TLSCert != "":
+		set = "TLSCert"
+	case c.TLSKey != "":
+		set = "TLSKey"
+	}
+	return fmt.Errorf("mpreg: Config.%s (%s) is set, but Config.%s (%s) is not", set, EnvVar(set), field, EnvVar(field))
+}
+
 // describeFieldError explains a validation failure and suggests a fix.
 func describeFieldError(f validator.FieldError) string {
 	text := fmt.Sprint(f.Value())
 	tag := f.ActualTag()
-	if tag == "required_with" {
-		return "missing: a certificate and its private key must be set together, and a client CA requires both"
-	}
 	if text == "" {
 		tag = "required"
 	}

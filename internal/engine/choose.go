@@ -1,7 +1,9 @@
 package engine
 
 import (
+	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/mpreg/mpreg/internal/cluster"
@@ -80,10 +82,23 @@ func (eng *Engine) chooseNode(q *query, tried []*route.Node) (cluster.Choice, er
 // offer lacks.
 func (eng *Engine) notFound(q *query) *rpcerr.Error {
 	offers := eng.offers.LocSets(q.Function)
-	if q.node == "" {
-		if closest := eng.cluster.Routes.Closest(q.Function, q.Locs); closest != nil {
-			offers = append(offers, closest)
-		}
+	if q.node != "" {
+		return eng.notFoundHere(q, offers)
+	}
+	if closest := eng.cluster.Routes.Closest(q.Function, q.Locs); closest != nil {
+		offers = append(offers, closest)
 	}
 	return registry.NotFoundError(q.Function, q.Locs, offers)
+}
+
+// notFoundHere is notFound for a request that names this node. It does not name the other providers,
+// because the caller may not be allowed to list the cluster's members.
+func (eng *Engine) notFoundHere(q *query, offers [][]string) *rpcerr.Error {
+	e := registry.NotFoundError(q.Function, q.Locs, offers)
+	e.Message = strings.Replace(e.Message, "no node provides", fmt.Sprintf("node %q does not provide", eng.node.Name()), 1)
+	providers, _ := eng.cluster.Providers(q.Function, q.Locs...) // fails only for too many locs, which nothing matches
+	if slices.ContainsFunc(providers, func(p cluster.Provider) bool { return p.ID != eng.node.ID }) {
+		e.Message += "; another node has a matching registration"
+	}
+	return e
 }

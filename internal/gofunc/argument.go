@@ -54,7 +54,7 @@ func (f *Func) decodeKeywords(fr *frame, given int, kwargs map[string]codec.Valu
 	case f.keywords == nil && len(kwargs) > 0:
 		return invalidArgument("function does not accept keyword arguments; signature is %s", f)
 	case given == takes && f.keywords != nil:
-		return invalidArgument("argument %d passed both positionally and as keyword arguments; use one form", takes-1)
+		return invalidArgument("args[%d] passed both positionally and as keyword arguments; use one form", takes-1)
 	case given == takes-1 && f.keywords != nil:
 		return f.keywords.fill(fr.params[takes-1], kwargs)
 	default:
@@ -127,7 +127,7 @@ func (e *mismatchError) Error() string { return e.text }
 func (e *mismatchError) Unwrap() error { return e.cause }
 
 func argumentError(i int, want reflect.Type, err error) error {
-	e := invalidArgument("cannot decode argument %d as %s: %w", i, typeName(want), describeMismatch(err))
+	e := invalidArgument("cannot decode args[%d] as %s: %w", i, typeName(want), describeMismatch(err))
 	e.Details["argument"] = int64(i) // the type that remote callers decode
 	return e
 }

@@ -98,7 +98,10 @@ func (f *Func) compile(fn any) error {
 	f.variadic = t.IsVariadic()
 	for i := range t.NumIn() {
 		in := t.In(i)
-		if i == 0 && in == contextType {
+		if in == contextType {
+			if i > 0 {
+				return fmt.Errorf("parameter %d of %s: context.Context must be the first parameter", i, t)
+			}
 			f.takesContext = true
 			continue
 		}

@@ -187,6 +187,24 @@ func fieldPath(f validator.FieldError, t reflect.Type) string {
 	return strings.ReplaceAll(path, embedded, f.StructField())
 }
 
+// describeViolation says how a field fails validation. The rule "required" cannot tell an omitted
+// value from a zero one, unless the field can be nil.
+func describeViolation(f validator.FieldError) string {
+	switch kind := f.Kind(); {
+	case f.Param() != "":
+		return fmt.Sprintf("fails rule %q", f.Tag()+"="+f.Param())
+	case f.Tag() != "required":
+		return fmt.Sprintf("fails rule %q", f.Tag())
+	case kind == reflect.String || kind == reflect.Struct || kind == reflect.Array:
+		return "is required and must not be empty"
+	case kind == reflect.Bool:
+		return "is required and must be true"
+	case reflect.Int <= kind && kind <= reflect.Float64:
+		return "is required and must not be zero"
+	}
+	return "is required"
+}
+
 // validationError lists the invalid fields by their JSON names. For keyword arguments it also names
 // the first invalid keyword.
 func validationError(argument int, keywords *keywordParam, t reflect.Type, err error) error {
@@ -198,14 +216,10 @@ func validationError(argument int, keywords *keywordParam, t reflect.Type, err e
 	names := make([]any, len(fields))
 	for i, f := range fields {
 		path := fieldPath(f, t)
-		rule := f.Tag()
-		if f.Param() != "" {
-			rule += "=" + f.Param()
-		}
-		problems[i] = fmt.Sprintf("%s fails rule %q", path, rule)
+		problems[i] = path + " " + describeViolation(f)
 		names[i] = path
 	}
-	what := fmt.Sprintf("argument %d", argument)
+	what := fmt.Sprintf("args[%d]", argument)
 	if keywords != nil {
 		what = "keyword arguments"
 	}

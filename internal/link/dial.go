@@ -3,6 +3,7 @@ package link
 import (
 	"context"
 	"crypto/tls"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"io"
@@ -46,7 +47,7 @@ type DialOptions struct {
 func Dial(ctx context.Context, url string, opts DialOptions, cfg Config) (*Link, error) {
 	addresses, err := opts.addresses(ctx, url)
 	if err != nil {
-		return nil, fmt.Errorf("dial %s: %w", url, err)
+		return nil, connectError(url, "", err)
 	}
 	if len(addresses) == 1 {
 		return dialAt(ctx, url, addresses[0], opts, cfg)
@@ -105,20 +106,48 @@ func dialAt(ctx context.Context, url, address string, opts DialOptions, cfg Conf
 		_ = d.conn.Close()
 	}
 	if err != nil {
-		return nil, dialError(ctx, url, resp, err)
+		return nil, connectError(url, address, dialError(ctx, resp, err))
 	}
 	return newLink(ws, d.conn, cfg), nil
 }
 
-func dialError(ctx context.Context, url string, resp *http.Response, err error) error {
+// dialError adds the context's cause or the server's response to an error of the websocket library.
+func dialError(ctx context.Context, resp *http.Response, err error) error {
 	if cause := context.Cause(ctx); cause != nil && !errors.Is(err, cause) {
 		err = fmt.Errorf("%w (%w)", cause, err)
 	}
 	if !errors.Is(err, websocket.ErrBadHandshake) || resp == nil {
-		return fmt.Errorf("dial %s: %w", url, err)
+		return err
 	}
 	snippet, _ := io.ReadAll(io.LimitReader(resp.Body, 200)) // the websocket library has the body in memory
-	return fmt.Errorf("dial %s: %w", url, &StatusError{Code: resp.StatusCode, Body: strings.TrimSpace(string(snippet)), err: err})
+	return &StatusError{Code: resp.StatusCode, Body: strings.TrimSpace(string(snippet)), err: err}
+}
+
+// connectError describes a failed dial of url. It names the address only if the URL does not.
+func connectError(url, address string, err error) error {
+	if !strings.Contains(url, address) {
+		url += " at " + address
+	}
+	reason := err.Error()
+	if op, ok := errors.AsType[*net.OpError](err); ok && op.Op == "dial" && op.Err != nil { // its text repeats the address
+		reason = strings.Replace(reason, op.Error(), strings.TrimPrefix(op.Err.Error(), "connect: "), 1)
+	}
+	return &wrappedError{fmt.Sprintf("cannot connect to %s: %s%s", url, reason, tlsHint(err)), []error{err}}
+}
+
+// tlsHint returns the remedy for a mismatch between the TLS settings of the two ends, or "".
+func tlsHint(err error) string {
+	if _, ok := errors.AsType[x509.UnknownAuthorityError](err); ok {
+		return "; to trust a private CA, set MPREG_TLS_CA or, in a Go client, use mpreg.TLSFromFiles"
+	}
+	if _, ok := errors.AsType[tls.RecordHeaderError](err); ok {
+		return "; enable TLS on the node, or use ws://"
+	}
+	status, ok := errors.AsType[*StatusError](err)
+	if ok && status.Code == http.StatusBadRequest && strings.Contains(status.Body, "HTTPS") { // as net/http and nginx respond
+		return "; use wss://"
+	}
+	return ""
 }
 
 // dialAttempt is the network state of a dial to one address.

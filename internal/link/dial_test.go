@@ -136,11 +136,11 @@ func TestDialErrors(t *testing.T) {
 	defer endless.Close()
 	endlessURL := "ws" + strings.TrimPrefix(endless.URL, "http")
 	tests := map[string]struct{ url, want string }{
-		"no websocket": {url, `dial ` + url + `: websocket handshake failed: HTTP 418 I'm a teapot: "no cluster here"`},
-		"endless":      {endlessURL, "dial " + endlessURL + ": websocket handshake failed: response headers exceed 65536 bytes"},
-		"nobody":       {"ws://127.0.0.1:1/", "dial ws://127.0.0.1:1/: dial tcp 127.0.0.1:1"},
-		"not ws":       {"http://127.0.0.1:1/", "dial http://127.0.0.1:1/: "},
-		"no URL":       {"::", "dial ::: "},
+		"no websocket": {url, `cannot connect to ` + url + `: websocket handshake failed: HTTP 418 I'm a teapot: "no cluster here"`},
+		"endless":      {endlessURL, "cannot connect to " + endlessURL + ": websocket handshake failed: response headers exceed 65536 bytes"},
+		"nobody":       {"ws://127.0.0.1:1/", "cannot connect to ws://127.0.0.1:1/: connect"},
+		"not ws":       {"http://127.0.0.1:1/", "cannot connect to http://127.0.0.1:1/: "},
+		"no URL":       {"::", "cannot connect to ::: "},
 	}
 	for name, test := range tests {
 		t.Run(name, func(t *testing.T) {
@@ -245,7 +245,7 @@ func TestTLS(t *testing.T) {
 	}
 
 	_, err = link.Dial(t.Context(), url, link.DialOptions{}, link.Config{})
-	if err == nil || !strings.HasPrefix(err.Error(), "dial "+url+": TLS handshake: ") {
+	if err == nil || !strings.HasPrefix(err.Error(), "cannot connect to "+url+": TLS handshake: ") {
 		t.Errorf("Dial with the system's roots: %v", err)
 	}
 }

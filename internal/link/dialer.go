@@ -85,7 +85,6 @@ type Dialer struct {
 	lostAt  time.Time     // when a stable or healthy link last ended
 	err     error         // why the last attempt failed or the last link ended
 	last    time.Time     // when the last attempt began
-	next    time.Time     // when the next attempt begins
 	delay   time.Duration // before the next attempt
 	changed chan struct{} // closed and replaced when any of these changes
 }
@@ -108,9 +107,9 @@ func NewDialer(cfg DialerConfig) *Dialer {
 
 // Link returns the current link. It waits, until ctx is done, for an attempt in progress
 // or for the first attempt after a loss. After a failed attempt it fails fast until the
-// next one starts, so that the caller can choose another peer; the error wraps the cause
-// and states the time of the next attempt. Link starts an attempt if there was none within
-// the current backoff delay. After Close it returns [ErrClosed].
+// next one starts, so that the caller can choose another peer; the error wraps the cause.
+// Link starts an attempt if there was none within the current backoff delay. After Close
+// it returns [ErrClosed].
 func (d *Dialer) Link(ctx context.Context) (*Link, error) { return d.await(ctx, nil, false) }
 
 // Next is like Link, but never returns last, which may be nil: it waits until Serve has
@@ -146,7 +145,7 @@ func (d *Dialer) await(ctx context.Context, last *Link, waitNext bool) (*Link, e
 		select {
 		case <-changed:
 		case <-ctx.Done():
-			return nil, fmt.Errorf("dialing %s: %w", strings.Join(d.cfg.URLs, ", "), context.Cause(ctx))
+			return nil, fmt.Errorf("cannot connect to %s: %w", strings.Join(d.cfg.URLs, ", "), context.Cause(ctx))
 		}
 		d.mu.Lock()
 	}
@@ -173,7 +172,7 @@ func (d *Dialer) Ready(ctx context.Context) error {
 		case <-changed:
 		case <-ctx.Done():
 			if last == nil {
-				return fmt.Errorf("dialing %s: %w", strings.Join(d.cfg.URLs, ", "), context.Cause(ctx))
+				return fmt.Errorf("cannot connect to %s: %w", strings.Join(d.cfg.URLs, ", "), context.Cause(ctx))
 			}
 			return fmt.Errorf("%w: %w", context.Cause(ctx), last)
 		}
@@ -241,11 +240,7 @@ func (d *Dialer) broadcast() {
 
 // unavailable returns the error that says why there is no link; mu is held.
 func (d *Dialer) unavailable() error {
-	wait := max(time.Until(d.next), 0).Round(time.Millisecond)
-	return &wrappedError{
-		fmt.Sprintf("%v: next attempt in %v: %v", errUnavailable, wait, d.err),
-		[]error{errUnavailable, d.err},
-	}
+	return &wrappedError{fmt.Sprint(d.err), []error{errUnavailable, d.err}}
 }
 
 // run is the Dialer's goroutine.
@@ -384,7 +379,6 @@ func (d *Dialer) pause(err error, lost bool) {
 	}
 	d.link, d.dialing = nil, false
 	d.err, d.delay, d.lost = err, delay, lost
-	d.next = time.Now().Add(delay)
 	d.broadcast()
 	d.mu.Unlock()
 	d.cfg.Logger.Debug("connection attempt failed", slog.Any("err", err), slog.Duration("retry", delay))

@@ -250,7 +250,7 @@ func TestDialerFailsFast(t *testing.T) {
 		n := newNetwork(t, "ws://a")
 		n.set(n.down, "ws://a", true)
 		d := n.dialer("ws://a")
-		text := regexp.MustCompile(`^no connection: next attempt in \d+(\.\d+)?m?s: ws://a: refused$`)
+		text := regexp.MustCompile(`^ws://a: refused$`)
 		failed := 0
 		for n.count() < 30 {
 			start := time.Now()

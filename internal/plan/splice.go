@@ -78,7 +78,7 @@ func spliceBindings(
 func checkBinding(b *Binding, args []codec.Value, kwargs map[string]codec.Value) string {
 	switch _, ok := kwargs[b.Kwarg]; {
 	case b.Arg < -1 || b.Arg >= len(args):
-		return fmt.Sprintf("the command has no argument %d", b.Arg)
+		return fmt.Sprintf("the command has no args[%d]", b.Arg)
 	case b.Arg >= 0 && b.Kwarg != "":
 		return "targets both a positional and a keyword argument"
 	case b.Arg < 0 && !ok:

@@ -145,8 +145,8 @@ func TestSpliceErrors(t *testing.T) {
 		details details
 		message string
 	}{
-		"argument":              {splices: list(at(3, 0, 0)), code: wire.InvalidRequest, details: bad, message: "no argument 3"},
-		"negative argument":     {splices: list(at(-2, 0, 0)), code: wire.InvalidRequest, details: bad, message: "no argument -2"},
+		"argument":              {splices: list(at(3, 0, 0)), code: wire.InvalidRequest, details: bad, message: "no args[3]"},
+		"negative argument":     {splices: list(at(-2, 0, 0)), code: wire.InvalidRequest, details: bad, message: "no args[-2]"},
 		"keyword":               {splices: list(key("x", 0, 0)), code: wire.InvalidRequest, details: bad, message: `"x"`},
 		"argument and keyword":  {splices: list(wire.Splice{Kwarg: "k"}), code: wire.InvalidRequest, details: bad, message: "both a positional and a keyword argument"},
 		"negative start":        {splices: list(at(0, -1, 2)), code: wire.InvalidRequest, details: bad, message: "-1 to 2"},

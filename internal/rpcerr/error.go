@@ -96,6 +96,9 @@ func (e *Error) Error() string {
 	if hop, ok := e.Details[wire.DetailHop].(int64); ok && hop > 0 {
 		part("hop %d", hop)
 	}
+	if function := e.origin(); function != "" {
+		part("from nested call %q", function)
+	}
 	switch e.Executed {
 	case ExecutedNo:
 		part("not executed")
@@ -110,6 +113,20 @@ func (e *Error) Error() string {
 		b.WriteString(")")
 	}
 	return b.String()
+}
+
+// origin returns the function of the innermost nested call whose message e repeats unchanged, or "".
+func (e *Error) origin() (function string) {
+	for details := e.Details; ; {
+		cause, _ := details["cause"].(map[string]any)
+		if message, ok := cause["message"].(string); !ok || message != e.Message {
+			return function
+		}
+		details, _ = cause["details"].(map[string]any)
+		if name, ok := details["function"].(string); ok {
+			function = name
+		}
+	}
 }
 
 // Is matches e's code, as a Code or an mpreg.Code, and the corresponding context error.

@@ -188,13 +188,17 @@ func (m *Manager) callAuthenticator(ctx context.Context, c hook.Credentials) (*p
 	return &principal{identity: identity, credentials: c, node: identity.Node, mayOffer: offers, mayDelegate: offers}, nil
 }
 
-// permissionError returns the error for a forbidden action. permission names the field of Identity
-// that would allow it.
-func (m *Manager) permissionError(action, permission string) *rpcerr.Error {
-	if m.node.Options.Authenticate == nil {
+// permissionError returns the error for a forbidden action. setting and field name what would allow
+// it, in an access file and in an Identity.
+func (s *session) permissionError(action, setting, field string) *rpcerr.Error {
+	if s.node.Options.Authenticate == nil {
 		return rpcerr.New(rpcerr.Unauthenticated, rpcerr.ExecutedNo,
 			"the node's token is required to %s: pass it with mpreg.WithToken", action)
 	}
+	caller := "this caller"
+	if p := s.currentPrincipal(); p != nil && p.identity.Name != "" {
+		caller = fmt.Sprintf("caller %q", p.identity.Name)
+	}
 	return rpcerr.New(rpcerr.PermissionDenied, rpcerr.ExecutedNo,
-		"not permitted to %s: the authenticator must set Identity.%s for this token", action, permission)
+		"%s may not %s; set %s = true in the access file, or Identity.%s in the authenticator", caller, action, setting, field)
 }

@@ -160,7 +160,7 @@ func TestFrameRequestUnsendable(t *testing.T) {
 	bad := codec.Raw(missingCodec("Not A Name"), []byte{1})
 	var f wire.Frame
 	for says, command := range map[string]wire.Command{
-		"cannot encode argument 1":   {Name: "a", Function: "f", Args: []codec.Value{{}, bad}},
+		"cannot encode args[1]":      {Name: "a", Function: "f", Args: []codec.Value{{}, bad}},
 		`cannot encode keyword "k"`:  {Name: "a", Function: "f", Kwargs: map[string]codec.Value{"k": bad}},
 		`invalid codec name "Not A `: {Name: "a", Function: "f", Args: []codec.Value{bad}},
 	} {

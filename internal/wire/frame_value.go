@@ -72,7 +72,7 @@ func (f *Frame) args(c *Command) error {
 	f.count(len(c.Args))
 	for i, arg := range c.Args {
 		if err := f.value(arg); err != nil {
-			return c.notExecuted(Errorf(InvalidArgument, "cannot encode argument %d: %v", i, err))
+			return c.notExecuted(Errorf(InvalidArgument, "cannot encode args[%d]: %v", i, err))
 		}
 	}
 	return nil

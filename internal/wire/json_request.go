@@ -91,7 +91,7 @@ func appendCommand(dst []byte, c *Command) ([]byte, error) {
 		}
 		var err error
 		if dst, err = appendValue(dst, arg); err != nil {
-			return nil, c.notExecuted(Errorf(InvalidArgument, "cannot encode argument %d as JSON: %v", i, err))
+			return nil, c.notExecuted(Errorf(InvalidArgument, "cannot encode args[%d] as JSON: %v", i, err))
 		}
 	}
 	dst = append(dst, ']')

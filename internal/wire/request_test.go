@@ -136,7 +136,7 @@ func TestAppendRequestTranscodes(t *testing.T) {
 		t.Errorf("%v\n got %s\nwant %s", err, got, want)
 	}
 	for where, cmd := range map[string]wire.Command{
-		"argument 1":  {Args: []codec.Value{raw("1"), encode(math.NaN())}},
+		"args[1]":     {Args: []codec.Value{raw("1"), encode(math.NaN())}},
 		`keyword "k"`: {Kwargs: map[string]codec.Value{"k": encode(math.Inf(1))}},
 	} {
 		cmd.Name, cmd.Function = "a", "f"

@@ -170,7 +170,7 @@ func TestWorkerCallTransmutes(t *testing.T) {
 		"what no codec here can read": codec.Raw(wire.UnknownCodec{}, []byte("x")),
 	} {
 		for place, c := range map[string]*wire.WorkerCall{
-			"argument 0":  {U: "w1", Function: "f", Args: []codec.Value{bad}},
+			"args[0]":     {U: "w1", Function: "f", Args: []codec.Value{bad}},
 			`keyword "k"`: {U: "w1", Function: "f", Kwargs: map[string]codec.Value{"k": bad}},
 		} {
 			out, err := wire.AppendWorkerCall(nil, c)

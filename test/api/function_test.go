@@ -161,9 +161,9 @@ func TestShapes(t *testing.T) {
 		}{
 			{"nothing", []any{1}, []string{"want 0 arguments, got 1"}},
 			{"sum", nil, []string{"want at least 1 argument, got 0", "(int, ...int) int"}},
-			{"sum", []any{1, 2, "x"}, []string{"argument 2", "int"}},
-			{"points", []any{point{}, 3}, []string{"argument 1", "point"}},
-			{"both", []any{1e30}, []string{"argument 0", "int"}},
+			{"sum", []any{1, 2, "x"}, []string{"args[2]", "int"}},
+			{"points", []any{point{}, 3}, []string{"args[1]", "point"}},
+			{"both", []any{1e30}, []string{"args[0]", "int"}},
 			{"sum", []any{nil, mpreg.Kwargs{"x": 1}}, []string{"variadic"}},
 		} {
 			_, err := c.Call(t.Context(), row.fn, row.args...)

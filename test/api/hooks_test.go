@@ -136,7 +136,7 @@ func TestServerInterceptor(t *testing.T) {
 		{"panics", nil, mpreg.Internal, mpreg.ExecutedNo, "panicked"},
 		{"replaced", nil, mpreg.Internal, mpreg.ExecutedNo, "context"},
 		{"fails", []any{1}, 2002, mpreg.ExecutedYes, "as the function said: "},
-		{"f", []any{"x"}, mpreg.InvalidArgument, mpreg.ExecutedNo, "argument 0"},
+		{"f", []any{"x"}, mpreg.InvalidArgument, mpreg.ExecutedNo, "args[0]"},
 	} {
 		_, err := c.Call(t.Context(), row.fn, row.args...)
 		var e *mpreg.Error

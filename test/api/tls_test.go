@@ -63,10 +63,10 @@ func TestTLS(t *testing.T) {
 		tls  *tls.Config
 		says string
 	}{
-		"another CA":       {s.URL(), &tls.Config{RootCAs: trustsOthers}, "certificate"},
+		"another CA":       {s.URL(), &tls.Config{RootCAs: trustsOthers}, "use mpreg.TLSFromFiles"},
 		"the system's CAs": {s.URL(), nil, "certificate"},
 		"another name":     {s.URL(), &tls.Config{RootCAs: trusts, ServerName: "example.com"}, "example.com"},
-		"without TLS":      {strings.Replace(s.URL(), "wss", "ws", 1), nil, "400"},
+		"without TLS":      {strings.Replace(s.URL(), "wss", "ws", 1), nil, `HTTP 400 Bad Request: "Client sent an HTTP request to an HTTPS server."; use wss://`},
 	} {
 		_, err := testkit.Connect(t, row.url, mpreg.WithTLS(row.tls)).Call(t.Context(), "echo", 1)
 		var e *mpreg.Error
@@ -80,7 +80,7 @@ func TestTLS(t *testing.T) {
 	}
 	plain := testkit.Serve(t, mpreg.Config{})
 	_, err := testkit.Connect(t, strings.Replace(plain.URL(), "ws", "wss", 1)).Call(t.Context(), "echo", 1)
-	if !errors.Is(err, mpreg.Unavailable) || !strings.Contains(err.Error(), "TLS") {
+	if !errors.Is(err, mpreg.Unavailable) || !strings.Contains(err.Error(), "enable TLS on the node, or use ws://") {
 		t.Errorf("TLS to a node without TLS: %v", err)
 	}
 	testkit.Dial(t, s.URL(), websocket.Dialer{TLSClientConfig: &tls.Config{RootCAs: trusts}}).Alive()

@@ -78,7 +78,7 @@ func badRequests() []badMessage {
 func badCalls() []badMessage {
 	return []badMessage{
 		{"wrong arity", testkit.Request(`{"name":"a","fun":"add","args":[1]}`), "7", mpreg.InvalidArgument, []string{"want 2 arguments, got 1", "(int, int) int"}},
-		{"a value that does not fit", testkit.Request(`{"name":"a","fun":"add","args":[1,"two"]}`), "7", mpreg.InvalidArgument, []string{"argument 1", "int"}},
+		{"a value that does not fit", testkit.Request(`{"name":"a","fun":"add","args":[1,"two"]}`), "7", mpreg.InvalidArgument, []string{"args[1]", "int"}},
 		{"an unknown keyword", testkit.Request(`{"name":"a","fun":"train","args":["d"],"kwargs":{"lr":0.5,"speed":9}}`), "7", mpreg.InvalidArgument, []string{`"speed"`, "epochs, lr"}},
 		{"keywords for a function without", testkit.Request(`{"name":"a","fun":"add","args":[1],"kwargs":{"b":2}}`), "7", mpreg.InvalidArgument, []string{"does not accept keyword"}},
 		{"keywords for a variadic function", testkit.Request(`{"name":"a","fun":"echos","args":[1],"kwargs":{"b":2}}`), "7", mpreg.InvalidArgument, []string{"variadic"}},
