@@ -150,12 +150,12 @@ func (e *Execution) fanOutInput(b *plan.Binding) *plan.Override {
 	case len(b.Path) > 0:
 		return new(plan.Override)
 	}
-	list := &plan.Override{Part: plan.Part{OK: true}, Codec: e.codec, Elements: make([]plan.Override, f.count)}
-	for i := range list.Elements {
-		list.Elements[i] = *e.elementInput(f, i, nil)
-		list.OK = list.OK && list.Elements[i].OK
+	elements, ok := make([]plan.Override, f.count), true
+	for i := range elements {
+		elements[i] = *e.elementInput(f, i, nil)
+		ok = ok && elements[i].OK
 	}
-	return list
+	return &plan.Override{Part: plan.Part{OK: ok}, Codec: e.codec, Elements: elements}
 }
 
 // position returns the element that the first step of path selects, if any.
@@ -169,19 +169,20 @@ func (f *fanOut) position(path []string) (int, bool) {
 
 // elementInput returns the part at path of an element's result.
 func (e *Execution) elementInput(f *fanOut, position int, path []string) *plan.Override {
-	o := new(plan.Override)
+	var v codec.Value
 	e.mu.Lock()
-	if o.OK = position < len(f.elements); o.OK {
-		o.Value = f.elements[position].result
+	ok := position < len(f.elements)
+	if ok {
+		v = f.elements[position].result
 	}
 	e.mu.Unlock()
 	switch {
-	case wire.LeaseOf(o.Value) != nil:
-		o.Source, o.Path = f.elementName(position), path
-	case o.OK && len(path) > 0:
-		o.Value, o.OK = o.Value.Get(path...)
+	case wire.LeaseOf(v) != nil:
+		return &plan.Override{Part: plan.Part{Value: v, OK: true}, Source: f.elementName(position), Path: path}
+	case ok && len(path) > 0:
+		v, ok = v.Get(path...)
 	}
-	return o
+	return &plan.Override{Part: plan.Part{Value: v, OK: ok}}
 }
 
 // extractShared returns the fields of inputs that all elements of a fan-out use, by binding. Looking them

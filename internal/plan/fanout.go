@@ -79,7 +79,7 @@ func (s *splicer) applyOverrides(v codec.Value, bindings []Binding, parts []Part
 		o := overrides[n]
 		if o == nil || o.Elements == nil {
 			if data != nil {
-				b.Span.Start, b.Span.End = b.Span.Start+len(data)-copied, b.Span.End+len(data)-copied
+				b.Span = codec.Span{Start: b.Span.Start + len(data) - copied, End: b.Span.End + len(data) - copied}
 			}
 			if o != nil {
 				b = o.bind(b)
