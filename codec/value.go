@@ -35,11 +35,31 @@ func Encode(c Codec, v any) (Value, error) {
 	if c == nil {
 		c = JSON{}
 	}
+	if list, ok := v.([]Value); ok {
+		v = listFor(c, list)
+	}
 	data, err := c.Append(nil, v)
 	if err != nil {
 		return Value{}, err
 	}
 	return Value{c, data}, nil
+}
+
+// listFor returns list in the form in which c can encode it. A custom codec gets the elements decoded: one
+// that works by reflection would silently write each Value as an empty object. If an element cannot be
+// decoded into an any, the codec gets the Values, which it may support.
+func listFor(c Codec, list []Value) any {
+	if name := c.Name(); list == nil || name == (JSON{}).Name() || name == (CBOR{}).Name() {
+		return list
+	}
+	decoded := make([]any, len(list))
+	for i, v := range list {
+		var err error
+		if decoded[i], err = v.Any(); err != nil {
+			return list
+		}
+	}
+	return decoded
 }
 
 // Raw wraps data, which must be one value encoded with c; nil means JSON. The Value retains

@@ -59,31 +59,12 @@ func (e *Execution) gather(f *fanOut) (codec.Value, *rpcerr.Error) {
 	for i := range values {
 		values[i] = f.elements[i].result
 	}
-	v, err := encodeList(e.codec, values)
+	v, err := codec.Encode(e.codec, values)
 	if err != nil {
 		return codec.Value{}, rpcerr.New(rpcerr.Internal, rpcerr.ExecutedYes, "cannot encode the results as a list: %w", err).
 			At(f.command.Name, f.command.Function, e.node.Name())
 	}
 	return v, nil
-}
-
-// encodeList encodes values as a list. A custom codec gets them decoded: one that works by reflection would
-// silently write each codec.Value as an empty object.
-func encodeList(c codec.Codec, values []codec.Value) (codec.Value, error) {
-	if plan.CanSplice(c) {
-		return codec.Encode(c, values)
-	}
-	list := make([]any, len(values))
-	for i, v := range values {
-		v, err := v.In(c)
-		if err == nil {
-			list[i], err = v.Any()
-		}
-		if err != nil {
-			return codec.Value{}, err
-		}
-	}
-	return codec.Encode(c, list)
 }
 
 // releaseElements releases the results and the memory of a fan-out's elements.

@@ -151,24 +151,13 @@ func (e *Execution) levels() []wire.Level {
 		}
 	}
 	for i, step := range e.plan.Steps {
-		levels[step.Level].Results[e.request.Commands[i].Name] = describeLease(e.result(i))
+		levels[step.Level].Results[e.request.Commands[i].Name] = wire.DescribeLease(e.result(i))
 	}
 	for i := range e.timeline.shards {
 		run := &e.timeline.shards[i]
 		levels[run.level].Results[run.name] = run.result
 	}
 	return levels
-}
-
-// describeLease replaces a lease by its node and size. An in-process caller could not decode the lease.
-func describeLease(v codec.Value) codec.Value {
-	if lease := wire.LeaseOf(v); lease != nil {
-		v, _ = codec.Encode(codec.JSON{}, struct { // cannot fail
-			Node string `json:"node"`
-			Size int64  `json:"size"`
-		}{lease.Node, lease.Size})
-	}
-	return v
 }
 
 // summary returns how long each level took, and which one took longest.

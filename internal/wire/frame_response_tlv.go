@@ -173,7 +173,7 @@ func newFrameLevel(l *Level) (*frameLevel, error) {
 	}
 	for name, v := range l.Results {
 		var f Frame
-		if err := f.value(reportValue(v)); err != nil {
+		if err := f.value(DescribeLease(v)); err != nil {
 			return nil, err
 		}
 		encoded := make([]byte, 0, f.Size())

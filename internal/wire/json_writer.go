@@ -213,7 +213,7 @@ func (b *limitedWriter) levels(levels []Level) {
 		b.literal(`,"level_results":{`)
 		from := len(b.buf)
 		for n, name := range sortedKeys(l.Results) {
-			b.member(n, name, reportValue(l.Results[name]))
+			b.member(n, name, DescribeLease(l.Results[name]))
 		}
 		if len(accumulated) > 0 && len(b.buf) > from {
 			accumulated = append(accumulated, ',')

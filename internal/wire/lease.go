@@ -39,9 +39,9 @@ func LeaseOf(v codec.Value) *Lease {
 	return l
 }
 
-// reportValue returns v as shown in an execution report, where a lease appears as its node
+// DescribeLease returns v as shown in an execution report, where a lease appears as its node
 // and size.
-func reportValue(v codec.Value) codec.Value {
+func DescribeLease(v codec.Value) codec.Value {
 	l := LeaseOf(v)
 	if l == nil {
 		return v

@@ -90,9 +90,6 @@ func (g *generator) graph(id string) *graph {
 
 func (g *generator) step(name string, m *model) *step {
 	s := &step{Name: name, Function: pick(g, functions...), Returned: g.chance(15)}
-	if _, custom := g.layout.Codec.(reversed); custom && s.Function == "stream" {
-		s.Function = "plain" // the items of a stream reach a custom codec as a []codec.Value
-	}
 	if g.mistake(3) {
 		s.Function = "unknown"
 	}
