@@ -189,3 +189,23 @@ func TestMapRecomputesLostElements(t *testing.T) {
 		})
 	}
 }
+
+// TestMapWithManyFailures: the errors of an optional map do not make its response too large.
+func TestMapWithManyFailures(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := mapCluster(t, 2, func(cfg *mpreg.Config) { cfg.MaxMessageBytes = 1 << 20 }, func(_ int, s *mpreg.Server) {
+			s.MustRegister("fail", func(int) error { return errors.New(strings.Repeat("x", 2000)) })
+		})
+		r := mpreg.NewRequest()
+		all := r.Add("fail", r.Add("numbers", 1000).Each()).Optional(0, nil)
+		resp, err := c.Node(0).Client().Do(t.Context(), r)
+		testkit.Must(t, err)
+		if n := len(resp.Missing(all)); n != 1000 {
+			t.Fatalf("%d elements are missing", n)
+		}
+		if first, last := resp.LeftOut[0].Err, resp.LeftOut[999].Err; len(first.Message) != 2000 ||
+			last.Code != mpreg.Failed || last.Executed != mpreg.ExecutedYes {
+			t.Errorf("the first error is %.80v, the last %.80v", first, last)
+		}
+	})
+}
