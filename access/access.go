@@ -2,7 +2,7 @@
 //
 //	[[caller]]
 //	name = "billing"
-//	token = "sha256:…"             # printed by mpreg token
+//	token = "sha256:…"             # printed by mpreg token --hash FILE
 //	call = ["invoice.*", "echo"]   # all other functions are denied
 //
 // A node that uses the file authorizes every call that enters the cluster through it, wherever

@@ -6,11 +6,14 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
+	"maps"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/pelletier/go-toml/v2"
 
+	"github.com/mpreg/mpreg/internal/nearest"
 	"github.com/mpreg/mpreg/internal/textfile"
 )
 
@@ -79,13 +82,58 @@ func explained(err error) error {
 	if unknown, ok := errors.AsType[*toml.StrictMissingError](err); ok {
 		first := unknown.Errors[0]
 		row, _ := first.Position()
-		return fmt.Errorf("line %d: unknown setting %s", row, strings.Join(first.Key(), "."))
+		return fmt.Errorf("line %d: unknown setting %s%s", row, strings.Join(first.Key(), "."), suggestSetting(first.Key()))
 	}
 	if wrong, ok := errors.AsType[*toml.DecodeError](err); ok {
 		row, column := wrong.Position()
+		if key := wrong.Key(); len(key) > 0 && strings.Contains(wrong.Error(), "cannot decode TOML") {
+			if table, name := splitKey(key); settings[table][name] != "" {
+				return fmt.Errorf("line %d: %s must be %s", row, name, settings[table][name])
+			}
+		}
 		return fmt.Errorf("line %d, column %d: %s", row, column, strings.TrimPrefix(wrong.Error(), "toml: "))
 	}
 	return err
+}
+
+// settings describes the value of each setting, by table and key.
+var settings = map[string]map[string]string{
+	"": {
+		"audit":  `a list of function names, such as ["invoice.*"]`,
+		"caller": "written as [[caller]]",
+		"jwt":    "written as [jwt]",
+	},
+	"caller": {
+		"name":        "a string",
+		"token":       "a hash or a list of hashes",
+		"certificate": `a string, such as "CN=billing"`,
+		"claims":      `a table of strings, such as { groups = "admins" }`,
+		"call":        `a list of function names, such as ["invoice.*"]`,
+		"at":          `a list of locs, such as ["eu"]`,
+		"rate":        "a number of calls per second, such as 10",
+		"burst":       "a whole number of calls, such as 10",
+		"offer":       "true or false",
+		"node":        "true or false",
+	},
+	"jwt": {"issuer": "a string", "audience": "a string", "keys": `a file name, such as "keys.json"`},
+}
+
+// splitKey splits a non-empty key into its table and its last part.
+func splitKey(key toml.Key) (table, name string) {
+	last := len(key) - 1
+	return strings.Join(key[:last], "."), key[last]
+}
+
+// suggestSetting returns a "did you mean" suffix for an unknown key, or "".
+func suggestSetting(key toml.Key) string {
+	if len(key) == 0 {
+		return ""
+	}
+	table, name := splitKey(key)
+	if other := nearest.Name(name, slices.Sorted(maps.Keys(settings[table]))); other != "" {
+		return fmt.Sprintf("; did you mean %q?", other)
+	}
+	return ""
 }
 
 // add validates c and adds it to p.
@@ -130,7 +178,7 @@ func parseHash(text string) (h hash, err error) {
 	digits, ok := strings.CutPrefix(text, "sha256:")
 	data, err := hex.DecodeString(digits)
 	if !ok || err != nil || len(data) != len(h) {
-		return h, errors.New("invalid token hash: want sha256: followed by 64 hex digits (mpreg token generates a token and its hash)")
+		return h, errors.New("invalid token hash: want sha256: followed by 64 hex digits (mpreg token generates a token and its hash; mpreg token --hash FILE prints the hash of an existing one)")
 	}
 	return hash(data), nil
 }

@@ -1,6 +1,7 @@
 package access
 
 import (
+	"cmp"
 	"context"
 	"crypto/x509"
 	"log/slog"
@@ -93,7 +94,7 @@ func (g *guard) withinRate(c *caller) bool {
 	if c.Rate == 0 {
 		return true
 	}
-	burst := max(c.Burst, int(c.Rate), 1)
+	burst := cmp.Or(c.Burst, max(int(c.Rate), 1))
 	g.mu.Lock()
 	r := g.rates[c.Name]
 	if r == nil || r.perSecond != c.Rate || r.burst != burst {

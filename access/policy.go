@@ -119,7 +119,7 @@ func (p *policy) decide(name, function string, locs []string) verdict {
 	case pattern == "" && byNameOnly[function] != "":
 		return verdict{why: fmt.Sprintf("%s %s, so the call list of %q must name it explicitly", function, byNameOnly[function], name)}
 	case pattern == "":
-		return verdict{why: fmt.Sprintf("%q may call only %s", name, strings.Join(c.Call, ", "))}
+		return verdict{why: fmt.Sprintf("%q may not call %.256q; it may call only %s", name, function, strings.Join(c.Call, ", "))}
 	}
 	for _, loc := range locs {
 		if len(c.At) > 0 && firstMatch(c.At, loc) == "" {
