@@ -9,6 +9,7 @@ import (
 	"github.com/mpreg/mpreg/internal/admission"
 	"github.com/mpreg/mpreg/internal/cluster"
 	"github.com/mpreg/mpreg/internal/engine"
+	"github.com/mpreg/mpreg/internal/logging"
 	"github.com/mpreg/mpreg/internal/nodestate"
 	"github.com/mpreg/mpreg/internal/session"
 	"github.com/mpreg/mpreg/internal/wire"
@@ -66,19 +67,36 @@ func (h *Handler) route(w http.ResponseWriter, r *http.Request) {
 	case path == pathOpenAPI:
 		h.serveOpenAPI(w, r)
 	default:
-		h.ServeHTTP(w, r) // explains how to connect
+		requireUpgrade(w, r, noEndpoint(r.URL.EscapedPath()))
 	}
+}
+
+// noEndpoint returns the response to a request for a path that no route serves.
+func noEndpoint(path string) string {
+	const usage = "call functions with POST /call/NAME, or connect with a WebSocket client"
+	switch {
+	case path == "/" || path == "":
+		return "this is an mpreg node: " + usage
+	case strings.HasPrefix(path, "/health"), strings.HasPrefix(path, "/ready"):
+		return "no such endpoint: " + logging.Truncate(path) + "; the health checks are /healthz and /readyz"
+	}
+	return "no such endpoint: " + logging.Truncate(path) + "; " + usage
+}
+
+// requireUpgrade rejects a request that is not a websocket handshake.
+func requireUpgrade(w http.ResponseWriter, r *http.Request, message string) {
+	status := http.StatusBadRequest
+	if r.ProtoMajor < 2 { // 426 requires an Upgrade header, which HTTP/2 forbids
+		status = http.StatusUpgradeRequired
+		w.Header().Set("Upgrade", "websocket")
+	}
+	http.Error(w, message, status)
 }
 
 // ServeHTTP accepts a websocket and rejects any other request.
 func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if !websocket.IsWebSocketUpgrade(r) {
-		status := http.StatusBadRequest
-		if r.ProtoMajor < 2 { // 426 requires an Upgrade header, which HTTP/2 forbids
-			status = http.StatusUpgradeRequired
-			w.Header().Set("Upgrade", "websocket")
-		}
-		http.Error(w, "this is an mpreg node: connect with a WebSocket client", status)
+		requireUpgrade(w, r, "this is an mpreg node: connect with a WebSocket client")
 		return
 	}
 	h.sessions.Accept(w, r, nil)
@@ -92,7 +110,7 @@ func (h *Handler) Handle(pattern string, next http.Handler) {
 			if status == http.StatusUnauthorized {
 				w.Header().Set("WWW-Authenticate", "Bearer")
 			}
-			http.Error(w, rejection.Message, status)
+			http.Error(w, withBearerHint(rejection).Message, status)
 			return
 		}
 		defer caller.Done()
