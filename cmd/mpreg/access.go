@@ -14,7 +14,7 @@ type accessCheck struct {
 	File string   `arg:"" help:"Access file."`
 	Fun  string   `arg:"" help:"Function name."`
 	As   string   `required:"" placeholder:"NAME" help:"Caller name, as listed in the access file."`
-	Loc  []string `sep:"none" placeholder:"L" help:"Loc (label) that the call requires. Repeatable."`
+	Loc  []string `aliases:"at" sep:"none" placeholder:"L" help:"Loc (label) that the call requires. Repeatable. Alias: --at."`
 	format
 }
 

@@ -19,7 +19,7 @@ func TestAccessCheck(t *testing.T) {
 		want outcome
 	}{
 		{[]string{"--as", "billing", "--loc", "eu", file, "invoice.pay"}, outcome{exitOK, "allowed: \"billing\" may call invoice.*\n", ""}},
-		{[]string{"--as", "billing", file, "rows"}, outcome{exitFailed, "", "mpreg: denied: \"billing\" may call only invoice.*\n"}},
+		{[]string{"--as", "billing", file, "rows"}, outcome{exitFailed, "", "mpreg: denied: \"billing\" may not call \"rows\"; it may call only invoice.*\n"}},
 		{[]string{"--as", "billing", file + "x", "rows"}, outcome{exitUsage, "", "mpreg: access file: open " + file + "x: no such file or directory\n"}},
 	} {
 		if got := execute(t.Context(), "", append([]string{"access", "check"}, row.args...)...); got != row.want {

@@ -32,12 +32,12 @@ type app struct {
 	Functions  functionsCommand  `cmd:"" help:"List the cluster's functions."`
 	Describe   describeCommand   `cmd:"" help:"Show a function's signature and providers."`
 	Status     statusCommand     `cmd:"" help:"Show the status of one node."`
-	Top        topCommand        `cmd:"" help:"Show live call rates, error rates and latency."`
-	Watch      watchCommand      `cmd:"" help:"Print changes to nodes and functions as they happen."`
-	Ping       pingCommand       `cmd:"" help:"Measure the round-trip time to a node."`
-	Bench      benchCommand      `cmd:"" help:"Measure a function's throughput and latency under load."`
+	Top        topCommand        `cmd:"" set:"timeout=5s" help:"Show live call rates, error rates and latency."`
+	Watch      watchCommand      `cmd:"" set:"timeout=5s" help:"Print changes to nodes and functions as they happen."`
+	Ping       pingCommand       `cmd:"" set:"timeout=5s" help:"Measure the round-trip time to a node."`
+	Bench      benchCommand      `cmd:"" set:"timeout=5s" help:"Measure a function's throughput and latency under load."`
 	Drain      drainCommand      `cmd:"" help:"Shut down a node gracefully."`
-	Doctor     doctorCommand     `cmd:"" help:"Diagnose connection and authentication problems."`
+	Doctor     doctorCommand     `cmd:"" set:"timeout=5s" help:"Diagnose connection and authentication problems."`
 	Context    contextCommand    `cmd:"" help:"Manage saved connection settings."`
 	Cert       certCommand       `cmd:"" help:"Create a TLS certificate for a node or a client."`
 	Token      tokenCommand      `cmd:"" help:"Generate a token for a cluster or a client."`
@@ -56,9 +56,10 @@ Flags override environment variables, which are also read from a .env file in th
 Exit status:
 
   0    success, including a node that shut down gracefully
-  1    the call failed and the function may have run, or the node failed
+  1    the call failed and a function may have run, the node failed,
+       access check denied the call, or a call of bench failed
   2    invalid command line, file or configuration
-  3    the call failed and nothing was executed, or doctor found a problem
+  3    the call failed and no function ran, or doctor found a problem
   130  interrupted by SIGINT (SIGTERM: 143, SIGHUP: 129)`
 }
 
@@ -133,8 +134,13 @@ func report(w io.Writer, err error) {
 		failure.write(w)
 		return
 	}
-	fmt.Fprintf(w, "mpreg: %s\n", withoutPrefix(unshield(err.Error())))
-	if _, ok := errors.AsType[*kong.ParseError](err); ok {
+	text := withoutPrefix(unshield(err.Error()))
+	_, unparsed := errors.AsType[*kong.ParseError](err)
+	if unparsed && strings.HasPrefix(text, `expected "<fun>`) {
+		text = "missing function name"
+	}
+	fmt.Fprintf(w, "mpreg: %s\n", text)
+	if unparsed {
 		fmt.Fprintln(w, `run "mpreg --help" or "mpreg <command> --help" for usage`)
 	}
 }

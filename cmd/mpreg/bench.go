@@ -18,19 +18,19 @@ import (
 )
 
 type benchCommand struct {
-	Callers uint16  `default:"16" placeholder:"N" help:"Maximum number of concurrent calls. [${default}]"`
-	For     timeout `placeholder:"TIME" help:"How long to send calls. [5s, unless --count is set]"`
+	Callers uint16  `default:"16" placeholder:"N" help:"Maximum number of concurrent calls. [default: ${default}]"`
+	For     timeout `placeholder:"TIME" help:"How long to send calls. [default: 5s, unless --count is set]"`
 	Count   uint32  `short:"c" placeholder:"N" help:"Stop after this many calls."`
-	Rate    float64 `placeholder:"N" help:"Calls to start per second. [unlimited]"`
+	Rate    float64 `placeholder:"N" help:"Calls to start per second. [default: unlimited]"`
 	callFlags
 	target
-	Fun  string   `arg:"" optional:"" default:"echos" help:"Function name. [${default}]"`
+	Fun  string   `arg:"" optional:"" default:"echos" help:"Function name. [default: ${default}]"`
 	Args []string `arg:"" optional:"" name:"arg" help:"Arguments. Each is parsed as JSON, or else sent as a string."`
 }
 
 // Help shows what the flags don't.
 func (*benchCommand) Help() string {
-	return `Every call really runs the function. All calls share one connection. An uncounted warm-up call is sent first; if it fails, the benchmark does not start. A call fails if it has no response within --timeout (5s if unset). SIGINT stops the benchmark and prints the summary. The exit status is 1 if any call failed.
+	return `Every call really runs the function. All calls share one connection. An uncounted warm-up call is sent first; if it fails, the benchmark does not start. A call fails if it has no response within --timeout. SIGINT stops the benchmark and prints the summary. The exit status is 1 if any call failed.
 
 With --rate, latency is measured from each call's scheduled start, so it includes time spent waiting for a free caller.
 
@@ -172,14 +172,27 @@ func (r *benchResult) close(elapsed time.Duration) {
 
 func briefMS(ms float64) string { return brief(seconds(ms / 1e3)) }
 
+// mergeByLabel merges adjacent buckets whose bounds round to the same text.
+func mergeByLabel(buckets []bucket) (merged []bucket) {
+	for _, b := range buckets {
+		if last := len(merged) - 1; last >= 0 && briefMS(merged[last].Below) == briefMS(b.Below) {
+			b.Calls += merged[last].Calls
+			merged = merged[:last]
+		}
+		merged = append(merged, b)
+	}
+	return merged
+}
+
 func (r *benchResult) picture() []row {
 	line := func(format string, args ...any) row { return row{plain.of(fmt.Sprintf(format, args...))} }
-	picture := []row{line("%d calls to %s in %s, concurrency %d: %s successful calls/s, %d failed",
-		r.Calls, r.Function, brief(seconds(r.Seconds)), r.Callers, amount(r.Rate), r.Failed)}
+	picture := []row{line("%s to %s in %s, concurrency %d: %s successful calls/s, %d failed",
+		callCount(r.Calls), r.Function, brief(seconds(r.Seconds)), r.Callers, amount(r.Rate), r.Failed)}
 	if len(r.Histogram) > 0 {
-		most := slices.MaxFunc(r.Histogram, func(a, b bucket) int { return cmp.Compare(a.Calls, b.Calls) }).Calls
+		buckets := mergeByLabel(r.Histogram)
+		most := slices.MaxFunc(buckets, func(a, b bucket) int { return cmp.Compare(a.Calls, b.Calls) }).Calls
 		bars := []row{titles("BELOW", "CALLS", "")}
-		for _, b := range r.Histogram {
+		for _, b := range buckets {
 			length := int((50*b.Calls + most - 1) / most) // a single call shows
 			bars = append(bars, row{plain.of(briefMS(b.Below)), plain.of(strconv.FormatInt(b.Calls, 10)), plain.of(strings.Repeat("▆", length))})
 		}

@@ -26,7 +26,7 @@ type callCommand struct {
 
 // callFlags say where a call goes, and what its keyword arguments are.
 type callFlags struct {
-	Loc    []string `sep:"none" placeholder:"L" help:"Require a provider with this loc (a label such as a dataset or device). Repeatable."`
+	Loc    []string `aliases:"at" sep:"none" placeholder:"L" help:"Require a provider with this loc (a label such as a dataset or device). Repeatable. Alias: --at."`
 	Kw     []string `sep:"none" placeholder:"K=JSON" help:"Keyword argument. A value that is not valid JSON is sent as a string. Repeatable."`
 	Prefer []string `sep:"none" placeholder:"L" help:"Prefer providers with this loc, and fall back to others if they are down or overloaded. Repeatable."`
 	Key    string   `placeholder:"KEY" help:"Routing key. Calls with the same key go to the same node while it is up."`
@@ -78,6 +78,7 @@ func (c *callFlags) prepare(t *target, function string, words []string) (*mpreg.
 	if slices.Contains(c.Loc, "") {
 		return nil, nil, usageError{errors.New("--loc must not be empty; omit it to use any provider of the function")}
 	}
+	t.words = words
 	args, err := c.arguments(words)
 	if err != nil {
 		return nil, nil, usageError{err}

@@ -25,9 +25,9 @@ import (
 )
 
 type certCommand struct {
-	Names  []string `arg:"" optional:"" help:"Host names and IP addresses of the node. [those of this machine]"`
+	Names  []string `arg:"" optional:"" help:"Host names and IP addresses of the node. [default: this machine's names and addresses]"`
 	Client bool     `help:"Create a client certificate, which a node cannot use. The first name identifies the caller."`
-	Dir    string   `default:"." placeholder:"DIR" help:"Directory for the CA and certificate files. [current directory]"`
+	Dir    string   `default:"." placeholder:"DIR" help:"Directory for the CA and certificate files. [default: current directory]"`
 	format
 }
 

@@ -12,7 +12,7 @@ import (
 type credentials struct {
 	Token     string `env:"MPREG_TOKEN" placeholder:"TOKEN" help:"Token to present to the node. Command lines are visible to other users, so prefer the environment variable. [$$${env}]"`
 	TokenFile string `env:"MPREG_TOKEN_FILE" placeholder:"FILE" help:"File whose first line is the token. --token takes precedence. [$$${env}]"`
-	CA        string `name:"ca" aliases:"tls-ca" env:"MPREG_CA,MPREG_TLS_CA" placeholder:"FILE" help:"PEM file of CAs to trust for wss:// instead of the system roots."`
+	CA        string `name:"ca" aliases:"tls-ca" env:"MPREG_CA,MPREG_TLS_CA" placeholder:"FILE" help:"PEM file of CAs to trust for wss:// instead of the system roots. [$$${env}, $$MPREG_TLS_CA]"`
 	TLSCert   string `env:"MPREG_TLS_CERT" placeholder:"FILE" help:"Client certificate for mutual TLS. [$$${env}]"`
 	TLSKey    string `env:"MPREG_TLS_KEY" placeholder:"FILE" help:"Private key for --tls-cert. [$$${env}]"`
 }

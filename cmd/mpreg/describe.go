@@ -61,17 +61,7 @@ func (c *describeCommand) show(ctx context.Context, std stdio) error {
 	if c.Output == "json" {
 		return c.showJSON(ctx, std.out, "mpreg.describe", c.Fun)
 	}
-	request := mpreg.NewRequest()
-	describe, peers := request.Add("mpreg.describe", c.Fun), request.Add("mpreg.peers")
-	response, err := c.do(ctx, request, false)
-	if err != nil {
-		return err
-	}
-	list, err := mpreg.Get[[]description](response, describe)
-	if err != nil {
-		return err
-	}
-	members, err := mpreg.Get[[]member](response, peers)
+	list, members, err := askWithPeers[[]description](ctx, &c.target, "mpreg.describe", c.Fun)
 	if err != nil {
 		return err
 	}

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"crypto/x509"
@@ -23,7 +24,7 @@ var errUnwell = errors.New("a check failed")
 
 // Help shows what the flags don't.
 func (*doctorCommand) Help() string {
-	return `For each URL, doctor checks DNS resolution, the TCP connection, TLS, authentication, the node's version and clock skew. It stops at the first failed check and prints the cause and a suggested fix. Each check times out after --timeout (5s if unset). The exit status is 3 if any check fails.
+	return `For each URL, doctor checks DNS resolution, the TCP connection, TLS, authentication, the node's version and clock skew. It stops at the first failed check and prints the cause and a suggested fix. A check marked - could not be made, which is not a failure. --timeout applies to each check. The exit status is 3 if any check fails.
 
   mpreg doctor
   mpreg doctor --url wss://10.0.0.1:6747,wss://10.0.0.2:6747 --ca ca.pem`
@@ -35,7 +36,12 @@ type finding struct {
 	OK    bool   `json:"ok"`
 	Found string `json:"found"`
 	Do    string `json:"do,omitempty"`
+
+	label string // replaces Step in text output, if set
 }
+
+// inconclusive starts the finding of a check that could not be made. It is not a failure.
+const inconclusive = "unknown: "
 
 // diagnosis has the findings about a URL. The last one may be a failure, which
 // ends the examination, and so may that of the clock.
@@ -94,10 +100,13 @@ func (d *diagnosis) text() []byte {
 	lines := [][]string{{printable(d.URL)}}
 	for _, f := range d.Steps {
 		mark := "ok"
-		if !f.OK {
+		switch {
+		case !f.OK:
 			mark = "FAILED"
+		case strings.HasPrefix(f.Found, inconclusive):
+			mark = "-"
 		}
-		lines = append(lines, []string{"  " + mark, f.Step, printable(f.Found)})
+		lines = append(lines, []string{"  " + mark, cmp.Or(f.label, f.Step), printable(f.Found)})
 		if f.Do != "" {
 			lines = append(lines, []string{"", "", "-> " + printable(f.Do)})
 		}
@@ -128,6 +137,10 @@ func (x *examination) run(ctx context.Context) []finding {
 		}
 		steps = append(steps, step{"log in", x.logIn}, step{"version", x.version}, step{"clock", x.clock})
 	}
+	label := ""
+	if x.url == nil {
+		label = "URL"
+	}
 	for _, s := range steps {
 		limited, cancel := context.WithTimeout(ctx, x.limit())
 		found, do, err := s.take(limited)
@@ -135,7 +148,7 @@ func (x *examination) run(ctx context.Context) []finding {
 		if err != nil {
 			found = strings.TrimPrefix(err.Error(), "mpreg: ")
 		}
-		x.steps = append(x.steps, finding{Step: s.name, OK: err == nil, Found: found, Do: do})
+		x.steps = append(x.steps, finding{Step: s.name, OK: err == nil, Found: found, Do: do, label: label})
 		if err != nil {
 			break
 		}
@@ -221,7 +234,11 @@ func (x *examination) logIn(ctx context.Context) (found, do string, err error) {
 	}
 	defer client.Close()
 	s, err := mpreg.Call[status](ctx, client, "mpreg.status")
+	if denied(err, "mpreg.status") {
+		return "authenticated; this caller may not call mpreg.status, so the node's state is not shown", "", nil
+	}
 	if err != nil {
+		err = x.withURLSuggestion(err)
 		if e, ok := errors.AsType[*mpreg.Error](err); ok {
 			do = (&callFailure{err: err, target: &x.target}).hint(e)
 		}

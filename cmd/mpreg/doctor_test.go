@@ -47,10 +47,10 @@ func TestDoctor(t *testing.T) {
 		"all is well":     {exitOK, []string{"--url", plain}, "resolve,reach,log in,version,clock", ""},
 		"a token":         {exitOK, []string{"--url", guarded, "--token", "secret"}, "resolve,reach,log in,version,clock", ""},
 		"TLS":             {exitOK, []string{"--url", secure, "--ca", ca}, "resolve,reach,TLS,log in,version,clock", ""},
-		"no token":        {exitNotExecuted, []string{"--url", guarded}, "resolve,reach,log in: FAILED", "provide a token with --token or MPREG_TOKEN"},
+		"no token":        {exitNotExecuted, []string{"--url", guarded}, "resolve,reach,log in: FAILED", "provide a token with --token-file, MPREG_TOKEN_FILE or MPREG_TOKEN"},
 		"no CA":           {exitNotExecuted, []string{"--url", secure}, "resolve,reach,TLS: FAILED", "pass the cluster's CA certificate with --ca or MPREG_CA"},
 		"TLS without it":  {exitNotExecuted, []string{"--url", strings.Replace(plain, "ws", "wss", 1)}, "resolve,reach,TLS: FAILED", "the node does not use TLS; use a ws:// URL"},
-		"no URL":          {exitNotExecuted, []string{"--url", "127.0.0.1:1"}, "log in: FAILED", "check the URL (--url or MPREG_URL) and the token (--token or MPREG_TOKEN)"},
+		"no URL":          {exitNotExecuted, []string{"--url", "127.0.0.1:1"}, "log in: FAILED", "check the URL in --url or MPREG_URL"},
 		"one of two runs": {exitNotExecuted, []string{"--url", plain + ", " + closed}, "resolve,reach,log in,version,clock,resolve,reach: FAILED", "check that a node is listening at this address; a node prints its URL at startup"},
 	} {
 		t.Run(name, func(t *testing.T) {

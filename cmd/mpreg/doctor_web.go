@@ -40,7 +40,14 @@ func (x *examination) version(ctx context.Context) (found, do string, err error)
 			return match[1] + "; " + ours, "", nil
 		}
 	}
-	return fmt.Sprintf("unknown: /metrics reported no version to this caller (HTTP %d); %s", response.StatusCode, ours), "", nil
+	why := fmt.Sprintf("/metrics reported no version (HTTP %d)", response.StatusCode)
+	switch response.StatusCode {
+	case http.StatusUpgradeRequired, http.StatusNotFound:
+		why = "this node does not serve /metrics"
+	case http.StatusUnauthorized, http.StatusForbidden:
+		why = "this caller may not read /metrics"
+	}
+	return inconclusive + why + "; " + ours, "", nil
 }
 
 // clock compares the node's clock with this machine's.
@@ -53,7 +60,7 @@ func (x *examination) clock(ctx context.Context) (found, do string, err error) {
 	defer response.Body.Close()
 	there, err := http.ParseTime(response.Header.Get("Date"))
 	if err != nil {
-		return "unknown: the response has no valid Date header", "", nil //nolint:nilerr // a proxy may leave the date out, and nothing is wrong then
+		return inconclusive + "the response has no valid Date header", "", nil //nolint:nilerr // a proxy may leave the date out, and nothing is wrong then
 	}
 	skew := skewOf(there, before, time.Now())
 	switch {
@@ -105,16 +112,11 @@ func (c *credentials) firstToken() (string, error) {
 	if token := strings.TrimSpace(c.Token); token != "" || c.TokenFile == "" {
 		return token, nil
 	}
-	text, err := plainText(os.ReadFile(c.TokenFile))
-	if err != nil {
+	tokens, err := readTokens(c.TokenFile)
+	if len(tokens) == 0 {
 		return "", err
 	}
-	for line := range strings.Lines(string(text)) {
-		if token := strings.TrimSpace(line); token != "" && token[0] != '#' {
-			return token, nil
-		}
-	}
-	return "", nil
+	return tokens[0], nil
 }
 
 // tlsConfig returns what the client's own configuration says, for connections

@@ -126,9 +126,15 @@ func (f *callFailure) write(w io.Writer) {
 		}
 	}
 	line("error: ", e.Message)
+	width := minFactWidth
+	for key := range e.Details {
+		if n := cells(printable(key)); n <= maxFactWidth {
+			width = max(width, n)
+		}
+	}
 	fact := func(name, value string) {
 		if value != "" {
-			line(fmt.Sprintf("  %-9s ", printable(name)), value)
+			line(fmt.Sprintf("  %-*s ", width, printable(name)), value)
 		}
 	}
 	fact("code", fmt.Sprintf("%s (%d)", e.Code.String(), int(e.Code)))
@@ -145,11 +151,50 @@ func (f *callFailure) write(w io.Writer) {
 	_, _ = w.Write(text.Bytes()) // there is nowhere to report a failure
 }
 
+// The names of an error's facts are padded to a common width in this range.
+const (
+	minFactWidth = 9
+	maxFactWidth = 24
+)
+
+// causeText describes the error of a nested call, followed by its own causes, one per line. It returns
+// "" if value is not such an error.
+func causeText(value any) string {
+	cause, _ := value.(map[string]any)
+	details, _ := cause["details"].(map[string]any)
+	message, _ := cause["message"].(string)
+	text, _ := details["function"].(string)
+	if text == "" || message == "" {
+		return ""
+	}
+	if node, _ := details["node"].(string); node != "" {
+		text += " on node " + node
+	}
+	text += ": " + message
+	rest, inner := maps.Clone(details), causeText(details["cause"])
+	for _, key := range []string{"function", "node", "command", "executed", "hop"} {
+		delete(rest, key)
+	}
+	if inner != "" {
+		delete(rest, "cause")
+		inner = "\n" + inner
+	}
+	if len(rest) > 0 {
+		text += " " + detail("", rest)
+	}
+	return text + inner
+}
+
 // maxShownShards limits the missing shards that an error lists as text.
 const maxShownShards = 20
 
-// detail returns a string as it is and anything else as JSON.
+// detail returns a string as it is, the error of a nested call as text, and anything else as JSON.
 func detail(key string, value any) string {
+	if key == "cause" {
+		if text := causeText(value); text != "" {
+			return text
+		}
+	}
 	if list, ok := value.([]any); ok && key == "missing_shards" && len(list) > maxShownShards {
 		return fmt.Sprintf("%s and %d more", detail(key, list[:maxShownShards]), len(list)-maxShownShards)
 	}

@@ -48,11 +48,17 @@ func (f *callFailure) refusalHint(e *mpreg.Error) string {
 	case mpreg.NotFound:
 		return f.notFoundHint()
 	case mpreg.InvalidArgument:
+		if e.Node == "" && strings.HasPrefix(e.Message, invalidURL) {
+			return "check the URL in --url or MPREG_URL"
+		}
 		if e.Node == "" { // no node has seen the call, so the URL or the token is wrong
 			return "check the URL (--url or MPREG_URL) and the token (--token or MPREG_TOKEN)"
 		}
 		if strings.HasPrefix(e.Message, "cannot map over ") {
 			return `each reference in "for_each" must lead to a list or null`
+		}
+		if flags := f.keywordFlags(e); flags != "" {
+			return "pass keyword arguments as flags: " + flags
 		}
 		if !isReference {
 			return f.target.commandLine("describe", e.Function) + " shows its signature"
@@ -64,15 +70,11 @@ func (f *callFailure) refusalHint(e *mpreg.Error) string {
 			return fmt.Sprintf("see the log of node %s for details", e.Node)
 		}
 	case mpreg.Unauthenticated:
-		switch {
-		case f.target.implied != nil && f.target.Token != "" && f.target.Token == f.target.implied.Token:
-			return "check the token for context " + f.target.Context
-		case f.target.Token != "":
-			return "check the token in --token or MPREG_TOKEN"
-		case f.target.TokenFile != "":
-			return "check the token in " + f.target.TokenFile
+		return f.credentialsHint(e)
+	case mpreg.PermissionDenied:
+		if e.Function == "mpreg.drain" && strings.Contains(e.Message, "access file") {
+			return `see "Adding an access file to a secured cluster" in docs/guides/authorization.md`
 		}
-		return "provide a token with --token or MPREG_TOKEN"
 	case mpreg.Unavailable:
 		return f.unavailableHint(e)
 	case mpreg.ResourceExhausted:
@@ -81,6 +83,48 @@ func (f *callFailure) refusalHint(e *mpreg.Error) string {
 		}
 	}
 	return ""
+}
+
+// credentialsHint is the hint for a caller that the node did not authenticate.
+func (f *callFailure) credentialsHint(e *mpreg.Error) string {
+	t, needsCertificate := f.target, strings.Contains(e.Message, "client certificate")
+	switch {
+	case needsCertificate && t.TLSCert != "":
+		return "check that the CA in the node's --tls-client-ca issued " + t.TLSCert
+	case needsCertificate:
+		return "pass a client certificate with --tls-cert and --tls-key; mpreg cert --client NAME creates one in the CA's directory"
+	case t.implied != nil && t.Token != "" && t.Token == t.implied.Token:
+		return "check the token for context " + t.Context
+	case t.Token != "":
+		return "check the token in --token or MPREG_TOKEN"
+	case t.TokenFile != "":
+		return fmt.Sprintf("check the token in %s; if the node has an access file, it must list the output of mpreg token --hash %s",
+			t.TokenFile, quoted(t.TokenFile))
+	}
+	return "provide a token with --token-file, MPREG_TOKEN_FILE or MPREG_TOKEN"
+}
+
+// keywordArgument matches an argument that was probably meant for --kw.
+var keywordArgument = regexp.MustCompile(`^[\pL_][\pL\d_-]*=`)
+
+// keywordFlags returns the call's trailing name=value arguments as --kw flags, if the error shows that
+// the function takes keyword arguments in their place. Otherwise it returns "".
+func (f *callFailure) keywordFlags(e *mpreg.Error) string {
+	words := f.target.words
+	first := len(words)
+	for first > 0 && keywordArgument.MatchString(words[first-1]) {
+		first--
+	}
+	notObject := e.Details["argument"] == int64(first) && strings.Contains(e.Message, "must be an object")
+	if !notObject && !strings.Contains(e.Message, fmt.Sprintf("or %d plus keyword arguments", first)) {
+		return ""
+	}
+	var flags []string
+	for _, word := range words[first:] {
+		name, value, _ := strings.Cut(word, "=")
+		flags = append(flags, "--kw "+name+"="+quoted(value))
+	}
+	return strings.Join(flags, " ")
 }
 
 // separated fits a URL whose host contains what people write between several URLs.
@@ -127,6 +171,8 @@ func (f *callFailure) unavailableHint(e *mpreg.Error) string {
 		return "the node uses TLS; use a wss:// URL"
 	case e.Details["required_shards"] != nil:
 		return f.target.commandLine("peers") + " lists the nodes, their states and their functions"
+	case f.target.Node != "" && (strings.Contains(said, "it is dead") || strings.Contains(said, "it has left the cluster")):
+		return "choose another node, or omit --node; " + f.target.commandLine("peers") + " lists the nodes and their states"
 	case e.Node != "":
 		return f.repeatHint(e)
 	}

@@ -71,6 +71,8 @@ type peersCommand struct{ listing }
 func (*peersCommand) Help() string {
 	return `The node that responded is listed first and marked with *. Nodes that have left or died remain listed for a few minutes.
 
+RESOURCES are the locs (labels) that apply to every function on the node. LOAD is a recent count of the commands running on it; the responding node counts this query too. AGE is the time since the responding node learned of its current state.
+
   mpreg peers --wide
   mpreg peers -o json | jq -r '.[].name'`
 }
@@ -141,7 +143,7 @@ var builtins = []string{
 
 // Help shows an example.
 func (*functionsCommand) Help() string {
-	return `A function is listed once for each set of locs (labels) that it is registered with.
+	return `A function is listed once for each set of locs (labels) that it is registered with. NODES is blank (-) if you may not call mpreg.peers.
 
   mpreg functions --all`
 }
@@ -151,32 +153,50 @@ func (c *functionsCommand) Run(ctx context.Context, std stdio) error {
 	if c.All {
 		return c.listAll(ctx, std)
 	}
-	return c.list(ctx, std, "mpreg.functions", func(members []member) *table {
+	err := c.list(ctx, std, "mpreg.functions", func(members []member) *table {
 		list := offerings(members)
 		if len(list) == 0 {
 			fmt.Fprintln(std.err, "mpreg: no functions are registered; use --all to list built-in functions such as echo")
 		}
 		return functionsTable(list)
 	})
+	if denied(err, "mpreg.peers") {
+		return c.listWithoutNodes(ctx, std)
+	}
+	return err
+}
+
+// listWithoutNodes lists the functions for a caller that may not list the nodes.
+func (c *functionsCommand) listWithoutNodes(ctx context.Context, std stdio) error {
+	offers, err := ask[[]offer](ctx, &c.target, "mpreg.functions")
+	if err != nil {
+		return err
+	}
+	if len(offers) == 0 {
+		fmt.Fprintln(std.err, "mpreg: no function that this caller may call is registered; use --all to include built-in functions")
+	}
+	list := make([]offering, len(offers))
+	for i, o := range offers {
+		list[i].offer = o
+	}
+	return functionsTable(list).write(std.out, c.Wide)
 }
 
 // listAll lists also what every node has, with what mpreg.describe says of it.
 func (c *functionsCommand) listAll(ctx context.Context, std stdio) error {
-	request := mpreg.NewRequest()
-	functions, peers := request.Add("mpreg.functions"), request.Add("mpreg.peers")
-	response, err := c.do(ctx, request, false)
-	if err != nil {
-		return err
-	}
-	listed, err := mpreg.Get[[]json.RawMessage](response, functions)
-	if err != nil {
-		return err
-	}
-	members, err := mpreg.Get[[]member](response, peers)
+	listed, members, err := askWithPeers[[]json.RawMessage](ctx, &c.target, "mpreg.functions")
 	if err != nil {
 		return err
 	}
 	list := offerings(members)
+	if members == nil {
+		list = make([]offering, len(listed))
+		for i, data := range listed {
+			if err := json.Unmarshal(data, &list[i].offer); err != nil {
+				return err
+			}
+		}
+	}
 	common, err := c.describeBuiltins(ctx)
 	if err != nil {
 		return err

@@ -10,9 +10,10 @@
 // The exit status is:
 //
 //	0      success, including a node that shut down gracefully
-//	1      the call failed and the function may have run, or the node failed
+//	1      the call failed and a function may have run, the node failed,
+//	       mpreg access check denied the call, or a call of mpreg bench failed
 //	2      invalid command line, file or configuration
-//	3      the call failed and nothing was executed, or mpreg doctor found a problem
+//	3      the call failed and no function ran, or mpreg doctor found a problem
 //	128+n  interrupted by signal n
 package main
 

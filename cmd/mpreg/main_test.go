@@ -107,7 +107,7 @@ func TestUsageErrors(t *testing.T) {
 	}{
 		{"nothing", nil, `mpreg: expected one of "serve", "call", "run", "peers", "functions", ...`},
 		{"unknown command", []string{"cal"}, `mpreg: unexpected argument cal, did you mean "call"?`},
-		{"no function", []string{"call"}, `mpreg: expected "<fun>`},
+		{"no function", []string{"call"}, "mpreg: missing function name\n"},
 		{"an empty function", []string{"call", "", "1"}, "mpreg: function name is empty; check for an unset shell variable\n"},
 		{"an empty function to describe", []string{"describe", ""}, "mpreg: function name is empty; check for an unset shell variable\n"},
 		{"an empty loc", []string{"call", "echo", "1", "--loc", ""}, "mpreg: --loc must not be empty; "},
@@ -126,7 +126,7 @@ func TestUsageErrors(t *testing.T) {
 		{"no file", []string{"run", "testdata/missing.json"}, `mpreg: reading the request: open testdata/missing.json: `},
 		{"no port", []string{"serve", "--port", "http"}, `mpreg: --port: invalid port "http": expected a number such as 6747`},
 		{"port too large", []string{"serve", "--port", "65536"}, `mpreg: --port: invalid port 65536: must be between 0 and 65535`},
-		{"nothing to describe", []string{"describe"}, `mpreg: expected "<fun>"`},
+		{"nothing to describe", []string{"describe"}, "mpreg: missing function name\n"},
 		{"negative timeout of a listing", []string{"peers", "--timeout", "-1s"}, "mpreg: --timeout: invalid duration -1s: must not be negative\n"},
 		{"an argument too many", []string{"status", "first"}, "mpreg: unexpected argument first\n"},
 		{"no host", []string{"serve", "--host", "a_b"}, `mpreg: --host: invalid listen address "a_b"`},

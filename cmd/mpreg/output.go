@@ -18,7 +18,7 @@ import (
 
 // format is the flag -o of the commands that call no node.
 type format struct {
-	Output string `short:"o" enum:"text,json" default:"text" placeholder:"FORMAT" help:"Output format: text or json. [${default}]"`
+	Output string `short:"o" enum:"text,json" default:"text" placeholder:"FORMAT" help:"Output format: text or json. [default: ${default}]"`
 }
 
 // print prints a line for people, or the value as a line of JSON.

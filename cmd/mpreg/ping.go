@@ -12,15 +12,15 @@ import (
 )
 
 type pingCommand struct {
-	Count    uint    `short:"c" default:"5" placeholder:"N" help:"Stop after this many calls; 0 runs until interrupted. [${default}]"`
-	Interval timeout `short:"i" default:"1s" placeholder:"TIME" help:"Time between calls. [${default}]"`
+	Count    uint    `short:"c" default:"5" placeholder:"N" help:"Stop after this many calls; 0 runs until interrupted. [default: ${default}]"`
+	Interval timeout `short:"i" default:"1s" placeholder:"TIME" help:"Time between calls. [default: ${default}]"`
 	target
-	Name string `arg:"" optional:"" name:"node" help:"Node name or ID, as for --node. [the node at --url]"`
+	Name string `arg:"" optional:"" name:"node" help:"Node name or ID, as for --node. [default: the node at --url]"`
 }
 
 // Help shows what the flags don't.
 func (*pingCommand) Help() string {
-	return `Each ping calls the built-in function echo. Pings to another node are relayed by the node at --url. A call counts as lost if it has no response within --timeout (5s if unset). SIGINT stops the command and prints the summary. The exit status is 0 if at least one call succeeded.
+	return `Each ping calls the built-in function echo. Pings to another node are relayed by the node at --url. A call counts as lost if it has no response within --timeout. SIGINT stops the command and prints the summary. The exit status is 0 if at least one call succeeded.
 
   mpreg ping
   mpreg ping trainer-2 --count 100 --interval 10ms`
@@ -169,9 +169,17 @@ func (s *roundTrips) text() string {
 	if s.Sent > 0 {
 		lost = 100 * float64(s.Sent-s.Answered) / float64(s.Sent)
 	}
-	text := fmt.Sprintf("\n%d calls to %s, %d answered, %.3g%% lost", s.Sent, printable(s.Node), s.Answered, lost)
+	text := fmt.Sprintf("\n%s to %s, %d succeeded, %.3g%% lost", callCount(int64(s.Sent)), printable(s.Node), s.Answered, lost)
 	if s.Answered > 0 {
 		text += fmt.Sprintf("\nround trip min/avg/max/mdev = %.3f/%.3f/%.3f/%.3f ms", s.Min, s.Avg, s.Max, s.Mdev)
 	}
 	return text
+}
+
+// callCount returns "1 call", "2 calls" and so on.
+func callCount(n int64) string {
+	if n == 1 {
+		return "1 call"
+	}
+	return fmt.Sprintf("%d calls", n)
 }

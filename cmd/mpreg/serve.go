@@ -19,8 +19,8 @@ import (
 // serveCommand's flags are pointers if the environment has a variable for them:
 // a flag that was not given must not override the variable.
 type serveCommand struct {
-	Host        *string  `placeholder:"HOST" help:"Address to listen on. [127.0.0.1, $$MPREG_HOST]"`
-	Port        *port    `placeholder:"PORT" help:"Port to listen on; 0 picks a free one. [${port}, $$MPREG_PORT]"`
+	Host        *string  `placeholder:"HOST" help:"Address to listen on. [default: 127.0.0.1; $$MPREG_HOST]"`
+	Port        *port    `placeholder:"PORT" help:"Port to listen on; 0 picks a free one. [default: ${port}; $$MPREG_PORT]"`
 	Name        *string  `placeholder:"NAME" help:"Node name, shown in logs, errors and listings. [$$MPREG_NAME]"`
 	ClusterID   *string  `placeholder:"ID" help:"ID of the cluster to join. [$$MPREG_CLUSTER_ID]"`
 	Resources   []string `placeholder:"LOC" help:"Comma-separated locs (labels) that apply to every function on this node. [$$MPREG_RESOURCES]"`
@@ -35,8 +35,8 @@ type serveCommand struct {
 	Access      string   `env:"MPREG_ACCESS" placeholder:"FILE" help:"Access file with per-caller authorization rules. [$$${env}]"`
 	Pprof       bool     `help:"Serve profiles at /debug/pprof/ to callers that are allowed to call functions."`
 	OpenMetrics bool     `help:"Serve /metrics without authentication."`
-	LogFormat   string   `aliases:"log" enum:"text,json" default:"text" placeholder:"FORMAT" help:"Log format: text or json. [${default}]"`
-	LogLevel    level    `default:"info" placeholder:"LEVEL" help:"Minimum log level: debug, info, warn or error. Change it at run time with PUT /log/level. [${default}]"`
+	LogFormat   string   `aliases:"log" enum:"text,json" default:"text" placeholder:"FORMAT" help:"Log format: text or json. [default: ${default}]"`
+	LogLevel    level    `default:"info" placeholder:"LEVEL" help:"Minimum log level: debug, info, warn or error. Change it at run time with PUT /log/level. [default: ${default}]"`
 	format
 }
 

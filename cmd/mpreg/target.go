@@ -17,16 +17,17 @@ import (
 
 // target is the node to call, how long to wait, and how to print the answer.
 type target struct {
-	URL     string  `default:"${url}" env:"MPREG_URL" placeholder:"URL" help:"Node URL, or a comma-separated list to try in turn. [${default}, $$${env}]"`
+	URL     string  `default:"${url}" env:"MPREG_URL" placeholder:"URL" help:"Node URL, or a comma-separated list to try in turn. [default: ${default}; $$${env}]"`
 	Context string  `env:"MPREG_CONTEXT" placeholder:"NAME" help:"Use the URL and credentials of this saved context; see mpreg context. [$$${env}]"`
 	Node    string  `placeholder:"NODE" help:"Name or ID of the node that must run the call. --url only selects the node to connect to."`
-	Timeout timeout `placeholder:"TIME" help:"Timeout, such as 1.5s or 2m; 0 means none. If no node is listening, a call fails within 2s. [0]"`
-	Output  string  `short:"o" enum:"text,json" default:"text" placeholder:"FORMAT" help:"Output format: text (unquoted strings, indented arrays and objects) or json (the exact result, and errors as JSON). [${default}]"`
+	Timeout timeout `placeholder:"TIME" help:"Timeout, such as 1.5s or 2m; 0 selects the default. If no node is listening, a call fails within 2s. [default: ${timeout=none}]"`
+	Output  string  `short:"o" enum:"text,json" default:"text" placeholder:"FORMAT" help:"Output format: text (unquoted strings, indented arrays and objects) or json (the exact result, and errors as JSON). [default: ${default}]"`
 
 	credentials
 
 	implied *savedContext     // what the context has set; nil if none counts
 	onEvent func(mpreg.Event) // nil if the command wants no events
+	words   []string          // the call's positional arguments as typed, for hints
 }
 
 // defaultURL is the URL of a node with the default configuration.
@@ -61,7 +62,44 @@ func (t *target) limit() time.Duration {
 // failed returns the error of a call, to be printed in the target's format.
 // graph says whether the request may have had several commands.
 func (t *target) failed(err error, graph bool) error {
-	return &callFailure{err: err, target: t, graph: graph}
+	return &callFailure{err: t.withURLSuggestion(err), target: t, graph: graph}
+}
+
+// invalidURL starts the message of the client's error for a malformed URL.
+const invalidURL = "invalid node URL "
+
+// withURLSuggestion corrects the URL that the client suggests in place of one without a scheme. The
+// client considers neither the TLS flags nor a bare port. Other errors are returned unchanged.
+func (t *target) withURLSuggestion(err error) error {
+	e, ok := errors.AsType[*mpreg.Error](err)
+	if !ok || e.Code != mpreg.InvalidArgument || e.Node != "" {
+		return err
+	}
+	for text := range strings.SplitSeq(t.URL, ",") {
+		text = strings.TrimSpace(text)
+		head := fmt.Sprintf("%s%q: use ", invalidURL, text)
+		address, ok := strings.CutPrefix(e.Message, head+"ws://")
+		if !ok || strings.Contains(text, "/") {
+			continue
+		}
+		if _, err := strconv.ParseUint(text, 10, 16); err == nil {
+			address = "127.0.0.1:" + text
+		}
+		scheme := "ws://"
+		if t.CA != "" || t.TLSCert != "" {
+			scheme = "wss://"
+		}
+		corrected := *e
+		corrected.Message = head + scheme + address
+		return &corrected
+	}
+	return err
+}
+
+// denied reports whether a node authenticated the caller, but did not allow it to call function.
+func denied(err error, function string) bool {
+	e, ok := errors.AsType[*mpreg.Error](err)
+	return ok && e.Code == mpreg.PermissionDenied && e.Function == function && e.Node != ""
 }
 
 // client returns a client of the target. It logs nothing: all that matters is
@@ -99,15 +137,35 @@ func (t *target) do(ctx context.Context, request *mpreg.Request, graph bool) (*m
 	return response, nil
 }
 
-// ask calls one of the functions that every node has, without arguments.
-func ask[T any](ctx context.Context, t *target, function string) (result T, err error) {
+// ask calls one of the functions that every node has.
+func ask[T any](ctx context.Context, t *target, function string, args ...any) (result T, err error) {
 	request := mpreg.NewRequest()
-	command := request.Add(function)
+	command := request.Add(function, args...)
 	response, err := t.do(ctx, request, false)
 	if err != nil {
 		return result, err
 	}
 	return mpreg.Get[T](response, command)
+}
+
+// askWithPeers calls a built-in function and lists the members, in one request. members is nil if the
+// caller may not call mpreg.peers.
+func askWithPeers[T any](ctx context.Context, t *target, function string, args ...any) (result T, members []member, err error) {
+	request := mpreg.NewRequest()
+	command, peers := request.Add(function, args...), request.Add("mpreg.peers")
+	response, err := t.do(ctx, request, false)
+	if denied(err, "mpreg.peers") {
+		result, err = ask[T](ctx, t, function, args...)
+		return result, nil, err
+	}
+	if err != nil {
+		return result, nil, err
+	}
+	if result, err = mpreg.Get[T](response, command); err != nil {
+		return result, nil, err
+	}
+	members, err = mpreg.Get[[]member](response, peers)
+	return result, members, err
 }
 
 // showJSON calls one of the functions that every node has, and prints the

@@ -31,8 +31,8 @@ func TestToken(t *testing.T) {
 		t.Errorf("a call with a token: %+v", got)
 	}
 	for hint, flags := range map[string][]string{
-		"provide a token with --token or MPREG_TOKEN": nil,
-		"check the token in --token or MPREG_TOKEN":   {"--token", "guess"},
+		"provide a token with --token-file, MPREG_TOKEN_FILE or MPREG_TOKEN": nil,
+		"check the token in --token or MPREG_TOKEN":                          {"--token", "guess"},
 	} {
 		args := append([]string{"call", "--url", url, "-o", "json", "echo", "1"}, flags...)
 		got := parseFailure(t, exitNotExecuted, execute(t.Context(), "", args...))
@@ -101,8 +101,11 @@ func TestCAUnreadable(t *testing.T) {
 }
 
 func TestBadURL(t *testing.T) {
-	const hint = "check the URL (--url or MPREG_URL) and the token (--token or MPREG_TOKEN)"
-	for _, url := range []string{"http://127.0.0.1:6747", "127.0.0.1:6747", "ws://", "ws://user:secret@127.0.0.1:6747"} {
+	const urlOnly = "check the URL in --url or MPREG_URL"
+	for url, hint := range map[string]string{
+		"http://127.0.0.1:6747": urlOnly, "127.0.0.1:6747": urlOnly, "ws://": urlOnly,
+		"ws://user:secret@127.0.0.1:6747": "check the URL (--url or MPREG_URL) and the token (--token or MPREG_TOKEN)",
+	} {
 		got := parseFailure(t, exitUsage, execute(t.Context(), "", "call", "-o", "json", "--url", url, "echo", "1"))
 		if got.Error.Name != "invalid_argument" || got.Error.Details.Executed != "no" || got.Error.Hint != hint {
 			t.Errorf("%s: %+v, want invalid_argument and the hint %q", url, got, hint)

@@ -16,9 +16,9 @@ import (
 )
 
 type topCommand struct {
-	Interval timeout `short:"i" default:"2s" placeholder:"TIME" help:"Refresh interval. [${default}]"`
+	Interval timeout `short:"i" default:"2s" placeholder:"TIME" help:"Refresh interval. [default: ${default}]"`
 	Count    uint    `short:"c" placeholder:"N" help:"Print this many samples and exit."`
-	Sort     string  `enum:"calls,errors,time,name" default:"calls" placeholder:"BY" help:"Sort by calls, errors, time or name. [${default}]"`
+	Sort     string  `enum:"calls,errors,time,name" default:"calls" placeholder:"BY" help:"Sort by calls, errors, time or name. [default: ${default}]"`
 	target
 }
 

@@ -11,7 +11,7 @@ import (
 )
 
 type watchCommand struct {
-	Interval timeout `short:"i" default:"1s" placeholder:"TIME" help:"Polling interval. Changes that are undone between two polls are missed. [${default}]"`
+	Interval timeout `short:"i" default:"1s" placeholder:"TIME" help:"Polling interval. Changes that are undone between two polls are missed. [default: ${default}]"`
 	target
 }
 
