@@ -110,7 +110,7 @@ func TestSkew(t *testing.T) {
 }
 
 func TestDiagnosisText(t *testing.T) {
-	d := diagnosis{URL: "ws://a", Steps: []finding{{"resolve", true, "10.0.0.1", ""}, {"reach", false, "re\x1bfused", "start it"}}}
+	d := diagnosis{URL: "ws://a", Steps: []finding{{Step: "resolve", OK: true, Found: "10.0.0.1", Do: ""}, {Step: "reach", OK: false, Found: "re\x1bfused", Do: "start it"}}}
 	want := "ws://a\n  ok      resolve  10.0.0.1\n  FAILED  reach    re\\x1bfused\n                   -> start it\n"
 	if diff := cmp.Diff(want, string(d.text())); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)

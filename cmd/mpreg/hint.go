@@ -87,11 +87,9 @@ func (f *callFailure) refusalHint(e *mpreg.Error) string {
 
 // credentialsHint is the hint for a caller that the node did not authenticate.
 func (f *callFailure) credentialsHint(e *mpreg.Error) string {
-	t, needsCertificate := f.target, strings.Contains(e.Message, "client certificate")
+	t := f.target
 	switch {
-	case needsCertificate && t.TLSCert != "":
-		return "check that the CA in the node's --tls-client-ca issued " + t.TLSCert
-	case needsCertificate:
+	case strings.Contains(e.Message, "client certificate"):
 		return "pass a client certificate with --tls-cert and --tls-key; mpreg cert --client NAME creates one in the CA's directory"
 	case t.implied != nil && t.Token != "" && t.Token == t.implied.Token:
 		return "check the token for context " + t.Context
@@ -165,6 +163,8 @@ func (f *callFailure) unavailableHint(e *mpreg.Error) string {
 		return "check that a node is listening at " + f.target.URL + ", or set --url or MPREG_URL"
 	case untrusted:
 		return "pass the cluster's CA certificate with --ca or MPREG_CA"
+	case f.target.TLSCert != "" && strings.Contains(said, "remote error: tls: unknown certificate authority"):
+		return "check that a CA in the node's --tls-client-ca issued " + f.target.TLSCert
 	case plain:
 		return "the node does not use TLS; use a ws:// URL"
 	case strings.Contains(said, "HTTP 400") && strings.Contains(said, "HTTPS"): // as Go's servers and nginx say it

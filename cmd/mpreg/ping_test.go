@@ -13,7 +13,7 @@ import (
 
 func TestRoundTrips(t *testing.T) {
 	trips := roundTrips{Node: "n\x1b1"}
-	if got, want := trips.text(), "\n0 calls to n\\x1b1, 0 answered, 0% lost"; got != want {
+	if got, want := trips.text(), "\n0 calls to n\\x1b1, 0 succeeded, 0% lost"; got != want {
 		t.Errorf("of none: %q, want %q", got, want)
 	}
 	for _, r := range []roundTrip{{MS: 2}, {MS: 4}, {err: errors.New("gone")}, {MS: 4}, {MS: 4}, {MS: 5}, {MS: 5}, {MS: 7}, {MS: 9}} {
@@ -22,7 +22,7 @@ func TestRoundTrips(t *testing.T) {
 			t.Errorf("call %d has the number %d", trips.Sent, r.Seq)
 		}
 	}
-	want := "\n9 calls to n\\x1b1, 8 answered, 11.1% lost\nround trip min/avg/max/mdev = 2.000/5.000/9.000/2.000 ms"
+	want := "\n9 calls to n\\x1b1, 8 succeeded, 11.1% lost\nround trip min/avg/max/mdev = 2.000/5.000/9.000/2.000 ms"
 	if diff := cmp.Diff(want, trips.text()); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)
 	}
@@ -34,7 +34,7 @@ func TestPing(t *testing.T) {
 		got := execute(t.Context(), "", append([]string{"ping", "--url", url, "-c", "3", "-i", "1ms"}, node...)...)
 		lines := strings.Split(got.out, "\n")
 		if got.status != exitOK || got.err != "" || len(lines) != 7 || !strings.HasPrefix(lines[2], "node-1: seq=3 time=") ||
-			lines[4] != "3 calls to node-1, 3 answered, 0% lost" || !strings.HasPrefix(lines[5], "round trip min/avg/max/mdev = ") {
+			lines[4] != "3 calls to node-1, 3 succeeded, 0% lost" || !strings.HasPrefix(lines[5], "round trip min/avg/max/mdev = ") {
 			t.Errorf("%q: %+v", node, got)
 		}
 	}
