@@ -103,7 +103,7 @@ var settings = map[string]map[string]string{
 		"caller": "written as [[caller]]",
 		"jwt":    "written as [jwt]",
 	},
-	"caller": {
+	"caller": { //nolint:gosec // descriptions, not credentials
 		"name":        "a string",
 		"token":       "a hash or a list of hashes",
 		"certificate": `a string, such as "CN=billing"`,

@@ -190,11 +190,12 @@ func (c *functionsCommand) listAll(ctx context.Context, std stdio) error {
 	}
 	list := offerings(members)
 	if members == nil {
-		list = make([]offering, len(listed))
-		for i, data := range listed {
-			if err := json.Unmarshal(data, &list[i].offer); err != nil {
+		for _, data := range listed {
+			var o offer
+			if err := json.Unmarshal(data, &o); err != nil {
 				return err
 			}
+			list = append(list, offering{offer: o})
 		}
 	}
 	common, err := c.describeBuiltins(ctx)

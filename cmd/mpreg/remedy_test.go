@@ -11,7 +11,6 @@ import (
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/access"
-	"github.com/mpreg/mpreg/internal/testkit"
 )
 
 // The tests in this file provoke an error, then do what it suggests.
@@ -136,10 +135,10 @@ func TestKeywordHint(t *testing.T) {
 }
 
 func TestStoppedNodeHint(t *testing.T) {
-	entry := testkit.Serve(t, mpreg.Config{Name: "entry"})
-	t.Setenv("MPREG_URL", entry.URL())
-	_, stop := serve(t, "--port", "0", "--name", "gone", "--peers", entry.URL())
-	eventually(t, "two nodes", func() bool { return entry.Status().Members.Alive == 2 })
+	entry := startNode(t, nil)
+	t.Setenv("MPREG_URL", entry)
+	_, stop := serve(t, "--port", "0", "--name", "gone", "--peers", entry)
+	eventually(t, "two nodes", func() bool { return execute(t.Context(), "", "call", "echos", "--node", "gone").status == exitOK })
 	expect(t, exitNotExecuted, "Adding an access file to a secured cluster", "drain", "gone")
 	stop()
 	eventually(t, "the hint", func() bool { // until the connection closes, the node rejects the call itself
