@@ -125,7 +125,8 @@ func (r *Response) Value(c *Command) (Value, error) {
 }
 
 // Err reports why the result of c is a fallback, or why its list is incomplete. It returns an
-// *[Error], several joined ones, or nil if the result is complete.
+// *[Error], several joined ones, or nil. It does not cover the inputs of c;
+// [Response.LeftOut] covers the whole request.
 func (r *Response) Err(c *Command) error {
 	var list []error
 	for _, out := range r.leftOutOf(c) {

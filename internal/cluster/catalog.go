@@ -81,8 +81,10 @@ func (c *Cluster) updateCatalog(m *Member, parts, deltas []string) {
 			if m.routed {
 				c.Routes.Apply(&m.Node, nil, before, d)
 			}
-			c.retireRemoved(&m.offers, d)
-			m.offers.apply(d)
+			c.retireChanged(&m.offers, d)
+			if m.offers.apply(d); d.SetsResources {
+				c.retireAll(&m.offers)
+			}
 		}
 		return
 	}
@@ -94,6 +96,7 @@ func (c *Cluster) updateCatalog(m *Member, parts, deltas []string) {
 	}
 	c.retireAll(&m.offers)
 	m.offers = memberOffers{catalog: next}
+	c.retireAll(&m.offers)
 }
 
 // logInvalidCatalog logs an undecodable catalog, which no node of this version sends. m keeps its

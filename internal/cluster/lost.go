@@ -18,22 +18,19 @@ type lostCatalog struct {
 	offers    map[string][][]string // loc sets by function
 	locs      map[string]bool       // all locs and resources; bounds the size of retired
 
-	// retired holds the shards that another provider has since withdrawn on purpose, with all the locs of
+	// retired holds the shards that another node has since registered or withdrawn, with all the locs of
 	// that provider's offer.
 	retired map[shard][]string
 }
 
 type shard struct{ function, loc string }
 
-// recordLoss keeps the catalog of m if m has died, and drops it in any other state. The offers of a
-// member that leaves count as withdrawn. c.mu must be held.
+// recordLoss keeps the catalog of m if m has died, and drops it in any other state. A member that
+// leaves retires no shard of a dead one: a rolling restart must not hide that its replica has died. c.mu must be held.
 func (c *Cluster) recordLoss(m *Member) {
 	switch {
 	case m.state != gossip.Dead:
 		delete(c.lost, m)
-		if m.state == gossip.Left {
-			c.retireAll(&m.offers)
-		}
 	case m.routed:
 		catalog := m.offers.all()
 		lost := &lostCatalog{
@@ -54,9 +51,9 @@ func (c *Cluster) recordLoss(m *Member) {
 	}
 }
 
-// retire records that a live node has withdrawn an offer, so its shards no longer count as lost with an
-// earlier provider. Retiring an offer that the node still has is harmless: if the node dies, its own
-// catalog reports the loss. c.mu must be held.
+// retire records that a live node has registered or withdrawn an offer, so its shards no longer count as
+// lost with an earlier provider. If that node dies with the offer, its own catalog reports the loss.
+// c.mu must be held.
 func (c *Cluster) retire(function string, locs, resources []string) {
 	var all []string
 	for _, lost := range c.lost {
@@ -74,7 +71,7 @@ func (c *Cluster) retire(function string, locs, resources []string) {
 	}
 }
 
-// retireAll retires a catalog that is about to be replaced. c.mu must be held.
+// retireAll retires a catalog that is new or about to be replaced. c.mu must be held.
 func (c *Cluster) retireAll(offers *memberOffers) {
 	if len(c.lost) == 0 {
 		return
@@ -85,17 +82,20 @@ func (c *Cluster) retireAll(offers *memberOffers) {
 	}
 }
 
-// retireRemoved retires what d is about to remove from a catalog. c.mu must be held.
-func (c *Cluster) retireRemoved(offers *memberOffers, d *wire.Delta) {
+// retireChanged retires the offers that d is about to remove from a catalog or add to it. c.mu must be held.
+func (c *Cluster) retireChanged(offers *memberOffers, d *wire.Delta) {
 	if d.SetsResources {
 		c.retireAll(offers)
 	}
 	for _, key := range d.Removed {
 		c.retire(key.Name, key.Locs, offers.base().Resources)
 	}
+	for i := range d.Added {
+		c.retire(d.Added[i].Name, d.Added[i].Locs, offers.base().Resources)
+	}
 }
 
-// retireLocal is retireRemoved for a change of this node's offers. c.mu must be held.
+// retireLocal is retireChanged for a change of this node's offers. c.mu must be held.
 func (c *Cluster) retireLocal(resources []string, d *wire.Delta) {
 	if len(c.lost) == 0 {
 		return
@@ -104,7 +104,7 @@ func (c *Cluster) retireLocal(resources []string, d *wire.Delta) {
 	if d.SetsResources {
 		before.Functions = c.offers.Catalog().Functions
 	}
-	c.retireRemoved(&memberOffers{catalog: &before}, d)
+	c.retireChanged(&memberOffers{catalog: &before}, d)
 }
 
 // LostLocs returns the locs with which dead members offered a function, and the name of such a member

@@ -156,7 +156,8 @@ func (e *Execution) rerun(ctx context.Context, in *intermediate, lost *wire.Leas
 	}
 	if !e.idempotent(in) {
 		return rpcerr.New(rpcerr.Unavailable, rpcerr.ExecutedNo,
-			"result of %q %s and cannot be recomputed: function %q is not idempotent", cmd.Name, gone, cmd.Function)
+			"result of %q %s and cannot be recomputed: function %q is not idempotent", cmd.Name, gone, cmd.Function).
+			WithDetail(detailLostResult, cmd.Name)
 	}
 	for _, index := range e.plan.Steps[in.index].Inputs {
 		input := &e.graph.intermediates[index]

@@ -26,10 +26,8 @@ func (eng *Engine) recordFailure(ctx context.Context, call *callState, q *query,
 	if ctx.Err() != nil || !eng.mayRetry(call, q, a) {
 		return false
 	}
-	lost := rpcerr.IsLost(a.err)
-	gone := lost || isNodeDown(a.choice, a.err)
-	h.departed = gone && (!lost || !q.MayHaveRun) // a call that is lost twice may be the cause
-	if gone && previous != nil && rpcerr.From(previous).Code == rpcerr.ResourceExhausted {
+	h.departed = rpcerr.IsLost(a.err) || isNodeDown(a.choice, a.err)
+	if h.departed && previous != nil && rpcerr.From(previous).Code == rpcerr.ResourceExhausted {
 		// The node that rejected the call is still there, and a graph waits for it to have capacity.
 		h.failure = afterAttempt(a.err, previous)
 	}
@@ -63,7 +61,8 @@ func (eng *Engine) hasSuccessor(q *query, choice cluster.Choice) bool {
 // Retries after NotFound or an argument mismatch are free, because neither indicates a node in trouble.
 // So is moving a call from a departed node or worker to a healthy target. All calls in flight there fail at
 // once, however many they are, and each is then served once, as it would have been anyway. If the other
-// targets fail too, they are ejected, and the budget applies again.
+// targets fail too, they are ejected, and the budget applies again. maxAttempts bounds a call that itself
+// crashes its providers.
 func (eng *Engine) spendRetry(h *history, next cluster.Choice) bool {
 	return rpcerr.From(h.last).Code == rpcerr.NotFound || isArgumentMismatch(h.last) ||
 		h.departed && next.Target.Healthy() || eng.Retries.Withdraw()

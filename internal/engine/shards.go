@@ -34,7 +34,7 @@ const (
 type shardSet struct {
 	locs      []string          // distinct, in the order of the results
 	patterns  []string          // distinct
-	unmatched []string          // patterns that match no provided loc
+	unmatched []string          // patterns that match no provided loc, and required names that nobody provides
 	lost      map[string]string // matching locs whose last provider has died, with that provider's name
 	unsynced  bool              // the routing table may lack offers of live members
 }
@@ -106,7 +106,9 @@ func (e *Execution) awaitShards(ctx context.Context, cmd *wire.Command) (set sha
 // prefix, sorted. If node is not empty, only the node with that id or name counts.
 func (eng *Engine) matchShards(node string, cmd *wire.Command) (set shardSet) {
 	var provided []string
-	if slices.ContainsFunc(cmd.Options.FanOut, isPattern) {
+	hasPattern := slices.ContainsFunc(cmd.Options.FanOut, isPattern)
+	checkNames := cmd.Options.RequireShards > 0 && !eng.offers.IsBuiltin(cmd.Function) // tables do not list builtins
+	if hasPattern || checkNames {
 		if m := eng.cluster.Find(node); node != "" && m != nil {
 			node = m.ID
 		}
@@ -131,6 +133,11 @@ func (eng *Engine) matchShards(node string, cmd *wire.Command) (set shardSet) {
 			for _, loc := range withPrefix(lost, prefix) {
 				wanted[loc] = set.lost[loc]
 			}
+		} else if _, found := slices.BinarySearch(provided, loc); checkNames && !found {
+			matches, set.unmatched = nil, append(set.unmatched, loc)
+			if node, died := set.lost[loc]; died {
+				wanted[loc] = node
+			}
 		}
 		for _, loc := range matches {
 			if !seen[loc] {
@@ -139,7 +146,7 @@ func (eng *Engine) matchShards(node string, cmd *wire.Command) (set shardSet) {
 		}
 	}
 	maps.DeleteFunc(wanted, func(loc, _ string) bool { return seen[loc] })
-	set.lost = wanted
+	set.lost, set.unsynced = wanted, set.unsynced && (hasPattern || len(set.unmatched) > 0)
 	return set
 }
 
@@ -197,7 +204,7 @@ func (s *shardSet) checkRequired(cmd *wire.Command) *rpcerr.Error {
 	if s.unsynced {
 		reason += "; this node has not yet received the function lists of all members"
 	} else if len(s.unmatched) > 0 {
-		reason += fmt.Sprintf("; no shard matches %q", s.unmatched[0])
+		reason += fmt.Sprintf("; no node provides %q", s.unmatched[0])
 	}
 	err := rpcerr.New(rpcerr.Unavailable, rpcerr.ExecutedNo, "incomplete fan-out: found %d shards, and at least %d are required%s",
 		len(s.locs), required, reason).WithDetail(detailRequiredShards, int64(required))
@@ -226,7 +233,7 @@ func (e *Execution) shards() (list []wire.Shards) {
 		return nil
 	}
 	for i := range e.graph.intermediates {
-		if f := e.graph.intermediates[i].fanOut; f != nil && f.command.HasShards() && f.failure == nil {
+		if f := e.graph.intermediates[i].fanOut; f != nil && f.command.HasShards() && e.inputError(i) == nil {
 			list = append(list, wire.Shards{Name: f.command.Name, Locs: f.shards})
 		}
 	}

@@ -3,6 +3,7 @@ package clustertest_test
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -176,7 +177,7 @@ func TestMapRecomputesLostElements(t *testing.T) {
 				close(gate)
 				outcome := <-done
 				if !row.idempotent && !row.drains {
-					if !errors.Is(outcome.Err, mpreg.Unavailable) || !strings.Contains(outcome.Err.Error(), `"page[`) {
+					if e := testkit.AsError(t, outcome.Err); e.Code != mpreg.Unavailable || !strings.HasPrefix(fmt.Sprint(e.Details["lost_result"]), "page[") {
 						t.Errorf("got %v", outcome.Err)
 					}
 					return
@@ -206,6 +207,29 @@ func TestMapWithManyFailures(t *testing.T) {
 		if first, last := resp.LeftOut[0].Err, resp.LeftOut[999].Err; len(first.Message) != 2000 ||
 			last.Code != mpreg.Failed || last.Executed != mpreg.ExecutedYes {
 			t.Errorf("the first error is %.80v, the last %.80v", first, last)
+		}
+	})
+}
+
+// TestMapSurvivesLossOfZone: elements that are lost on one node of their preferred zone and then on the other
+// still move to another zone, although they are more than the retry budget.
+func TestMapSurvivesLossOfZone(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := mapCluster(t, 4, func(*mpreg.Config) {}, func(i int, s *mpreg.Server) {
+			testkit.Must(t, s.SetResources([]string{1: "zone=a", 2: "zone=a", 3: "zone=b"}[i]))
+			s.MustRegister("slow", mpreg.Func(func(x int) int { testkit.Pass(time.Second); return x }, mpreg.Idempotent()))
+		})
+		r := mpreg.NewRequest()
+		all := r.Add("slow", r.Add("numbers", 256).Each()).Prefer("zone=a")
+		done := testkit.Later(func() (*mpreg.Response, error) { return c.Node(0).Client().Do(t.Context(), r) })
+		for _, node := range c.Nodes()[1:3] {
+			testkit.Pass(300 * time.Millisecond)
+			node.Kill()
+		}
+		outcome := <-done
+		testkit.Must(t, outcome.Err)
+		if got, _ := mpreg.Get[[]int](outcome.Value, all); !slices.Equal(got, numbers(256)) {
+			t.Errorf("got %v", got)
 		}
 	})
 }

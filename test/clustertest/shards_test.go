@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -67,8 +68,16 @@ func TestMissingShards(t *testing.T) {
 		"forgotten":                  {func(*testing.T, *mpregtest.Cluster) { testkit.Pass(11 * time.Minute) }, []string{"s=0", "s=1"}, nil},
 		"the replica dies too":       {func(_ *testing.T, c *mpregtest.Cluster) { c.Node(1).Kill() }, []string{"s=0"}, []string{"s=1", "s=2"}},
 		"the replica stops": {
-			func(t *testing.T, c *mpregtest.Cluster) { testkit.Must(t, c.Node(1).Stop()) }, []string{"s=0"}, []string{"s=2"},
+			func(t *testing.T, c *mpregtest.Cluster) { testkit.Must(t, c.Node(1).Stop()) }, []string{"s=0"}, []string{"s=1", "s=2"},
 		},
+		"the replica unregisters": {
+			func(_ *testing.T, c *mpregtest.Cluster) { c.Node(1).Server().Unregister("shard", "s=1") }, []string{"s=0"}, []string{"s=2"},
+		},
+		"restarted, then stopped": {func(t *testing.T, c *mpregtest.Cluster) {
+			c.Node(2).Restart()
+			c.WaitConverged()
+			testkit.Must(t, c.Node(2).Stop())
+		}, []string{"s=0", "s=1"}, nil},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -128,6 +137,15 @@ func TestRequireShards(t *testing.T) {
 		c.WaitConverged()
 		wantIncomplete(run(1, false), "[s=2]")
 		wantIncomplete(run(1, true), "[s=2]")
+		for name, missing := range map[string]string{"s=2": "[s=2]", "s=9": "<nil>"} {
+			r := mpreg.NewRequest()
+			r.Add("shard").AtEach("s=0", name).RequireShards(1).Optional(0, "")
+			_, err := c.Node(0).Client().Do(t.Context(), r)
+			wantIncomplete(err, missing)
+			if places, err := c.Node(0).Client().Explain(t.Context(), r); err != nil || !strings.Contains(places[0].Why, name) {
+				t.Errorf("Explain: %v, %v", places, err)
+			}
+		}
 		if e := testkit.AsError(t, run(3, false, mpreg.WaitForRoute(), mpreg.Timeout(time.Second))); e.Code != mpreg.DeadlineExceeded ||
 			e.Executed != mpreg.ExecutedNo {
 			t.Errorf("waiting in vain: %v", e)

@@ -61,7 +61,7 @@ func Example_guidePartialAnswer() {
 	r := mpreg.NewRequest()
 	hits := r.Add("search", "go").AtEach("shard=*").Optional(30*time.Second, []string{})
 	resp, err := client.Do(ctx, r)
-	if err == nil && resp.Err(hits) != nil {
+	if err == nil && len(resp.LeftOut) > 0 {
 		fmt.Println("partial answer without", resp.Missing(hits))
 	}
 	// Output: partial answer without [shard=1]

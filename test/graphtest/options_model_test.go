@@ -265,6 +265,8 @@ func (m *model) expandShards(s *step, e *evaluation) *failure {
 				unmatched = append(unmatched, loc)
 			}
 			lost = append(lost, m.matching(s, prefix, true)...)
+		} else if s.RequireShards > 0 && !slices.Contains(m.matching(s, loc, false), loc) {
+			unmatched = append(unmatched, loc)
 		}
 		shards = append(shards, matches...)
 	}
