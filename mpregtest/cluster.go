@@ -184,15 +184,15 @@ func (c *Cluster) client(nodes []*Node, opts []mpreg.ClientOption) *mpreg.Client
 	ours := []mpreg.ClientOption{mpreg.WithLogger(c.output.logger()), mpreg.WithDialer(c.clients.dial)}
 	client := mpreg.NewClient(strings.Join(urls, ","), append(ours, opts...)...)
 	c.t.Cleanup(func() {
-		c.mend()
+		c.clearFaults()
 		_ = client.Close()
 	})
 	return client
 }
 
-// mend removes all network faults, so that shutdown at the end of a test does not wait for
+// clearFaults removes all network faults, so that shutdown at the end of a test does not wait for
 // responses that never arrive.
-func (c *Cluster) mend() {
+func (c *Cluster) clearFaults() {
 	c.Heal()
 	for _, node := range c.nodes {
 		node.Thaw()
@@ -202,7 +202,7 @@ func (c *Cluster) mend() {
 // stop stops all nodes concurrently, so that one that reaches its drain timeout does not delay
 // the others.
 func (c *Cluster) stop() {
-	c.mend()
+	c.clearFaults()
 	var stopping sync.WaitGroup
 	for _, node := range c.nodes {
 		stopping.Go(func() {

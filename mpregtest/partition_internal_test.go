@@ -50,7 +50,7 @@ func TestPartition(t *testing.T) {
 		{"thawed", func() { c.Node(3).Thaw() }, []string{"13", "023", "013", "012"}},
 		{"no groups", func() { c.Partition() }, []string{"123", "023", "013", "012"}},
 		{"all alone", func() { c.Partition([]int{0}, []int{1}, []int{2}, []int{3}) }, []string{"", "", "", ""}},
-		{"mended", c.mend, []string{"123", "023", "013", "012"}},
+		{"faults cleared", c.clearFaults, []string{"123", "023", "013", "012"}},
 	} {
 		step.do()
 		if diff := cmp.Diff(step.want, c.picture()); diff != "" {

@@ -61,7 +61,7 @@ var syntaxRules = []syntaxRule{
 	{"after object key", nil, nil, "missing colon between a key and its value"},
 }
 
-// syntaxAdvice says how to mend text that is no JSON. The error of encoding/json says
+// syntaxAdvice says how to fix invalid JSON. The error of encoding/json says
 // what the decoder was looking for, which does not tell a comment from a comma too many.
 func syntaxAdvice(data []byte, syntax *json.SyntaxError) string {
 	said := syntax.Error()

@@ -94,7 +94,7 @@ func BenchmarkRun(b *testing.B) {
 				g := p.Start()
 				for ready := g.Ready(); len(ready) > 0; {
 					i := ready[len(ready)-1]
-					if _, _, _, err := p.Resolve(i, result); err != nil {
+					if _, _, _, err := p.ResolveCommand(i, result); err != nil {
 						b.Fatal(err)
 					}
 					ready = append(ready[:len(ready)-1], g.Done(i)...)
@@ -150,7 +150,7 @@ func BenchmarkResolve(b *testing.B) {
 				in := func(int) codec.Value { return result }
 				b.ReportAllocs()
 				for b.Loop() {
-					if _, _, _, err := p.Resolve(1, in); err != nil {
+					if _, _, _, err := p.ResolveCommand(1, in); err != nil {
 						b.Fatal(err)
 					}
 				}
@@ -171,7 +171,7 @@ func BenchmarkSplice(b *testing.B) {
 			if err != nil {
 				b.Fatal(err)
 			}
-			args, kwargs, splices, err := p.Resolve(1, resultsOf(lease(0)))
+			args, kwargs, splices, err := p.ResolveCommand(1, resultsOf(lease(0)))
 			if err != nil {
 				b.Fatal(err)
 			}

@@ -229,7 +229,7 @@ func TestResolveModel(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		args, kwargs, _, err := p.Resolve(0, resultsOf(results...))
+		args, kwargs, _, err := p.ResolveCommand(0, resultsOf(results...))
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -189,7 +189,7 @@ func TestOneCommand(t *testing.T) {
 		if diff := cmp.Diff([]plan.Step{{}}, p.Steps); diff != "" || p.Levels != 1 {
 			t.Errorf("%d levels, want 1; steps (-want +got):\n%s", p.Levels, diff)
 		}
-		args, kwargs, _, err := p.Resolve(0, nil)
+		args, kwargs, _, err := p.ResolveCommand(0, nil)
 		if err != nil || &args[0] != &cmds[0].Args[0] || len(kwargs) != 1 {
 			t.Errorf("Resolve returned %v, %v, %v; want the command's own arguments", args, kwargs, err)
 		}

@@ -29,15 +29,10 @@ func (p Part) leased() bool { return p.OK && wire.LeaseOf(p.Value) != nil }
 // explicit mode returns a *[wire.Error] with code 1006. A failed conversion has that code
 // in both modes. Arguments that would exceed MaxValue fail with code 1011 before they are
 // allocated.
-func (p *Plan) Resolve(i int, result func(int) codec.Value) (
-	args []codec.Value, kwargs map[string]codec.Value, splices []wire.Splice, err error,
-) {
-	return p.ResolveCall(i, p.cmds[i].Name, result, nil)
-}
-
-// ResolveCall is like [Plan.Resolve] for a call with the given name. overrides is nil or has
-// one entry per binding. An entry that is not nil replaces the binding's input.
-func (p *Plan) ResolveCall(i int, name string, result func(int) codec.Value, overrides []*Override) (
+//
+// name is the call's name in errors. overrides is nil or has one entry per binding. An entry
+// that is not nil replaces the binding's input.
+func (p *Plan) Resolve(i int, name string, result func(int) codec.Value, overrides []*Override) (
 	args []codec.Value, kwargs map[string]codec.Value, splices []wire.Splice, err error,
 ) {
 	cmd := &p.cmds[i]

@@ -71,7 +71,7 @@ func TestResolveAcrossCodecs(t *testing.T) {
 				out = refer(refer(out, "/args/1", "in"), "/kwargs/kw/0", "in", "list", "3")
 				p := newPlan(t, plan.Explicit, wire.Command{Name: "in"}, out)
 				in := encode(t, from, result)
-				args, kwargs, _, err := p.Resolve(1, resultsOf(in, codec.Value{}))
+				args, kwargs, _, err := p.ResolveCommand(1, resultsOf(in, codec.Value{}))
 				if err != nil {
 					t.Fatal(err)
 				}
@@ -127,7 +127,7 @@ func TestResolveNothingThere(t *testing.T) {
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			p := newPlan(t, plan.Explicit, tt.cmd, in)
-			_, _, _, err := p.Resolve(0, resultsOf(codec.Value{}, raw(tt.result)))
+			_, _, _, err := p.ResolveCommand(0, resultsOf(codec.Value{}, raw(tt.result)))
 			checkRejected(t, err, wire.InvalidArgument,
 				details{"command": "out", "place": tt.place, "reference": "in", "path": tt.path},
 				`"out"`, tt.place, `"in"`)
@@ -139,15 +139,15 @@ func TestResolveCannotConvert(t *testing.T) {
 	in := wire.Command{Name: "in"}
 	nan := encode(t, codec.CBOR{}, math.NaN())
 	p := newPlan(t, plan.Names, in, command("out", "echo", `["in"]`))
-	_, _, _, err := p.Resolve(1, resultsOf(nan))
+	_, _, _, err := p.ResolveCommand(1, resultsOf(nan))
 	checkRejected(t, err, wire.InvalidArgument,
 		details{"command": "out", "place": "/args/0", "reference": "in", "path": []string(nil)}, `"out"`, `"in"`, "json")
 	p = newPlan(t, plan.Names, in, with(command("out", "kw"), "a/b", `{"x":"in"}`))
-	_, _, _, err = p.Resolve(1, resultsOf(nan))
+	_, _, _, err = p.ResolveCommand(1, resultsOf(nan))
 	checkRejected(t, err, wire.InvalidArgument,
 		details{"command": "out", "place": "/kwargs/a~1b", "reference": "in", "path": []string(nil)}, `"out"`, `"in"`, "json")
 	p = newPlan(t, plan.Explicit, in, refer(with(command("out", "echo"), "k", `[null]`), "/kwargs/k/0", "in"))
-	_, _, _, err = p.Resolve(1, resultsOf(nan))
+	_, _, _, err = p.ResolveCommand(1, resultsOf(nan))
 	checkRejected(t, err, wire.InvalidArgument,
 		details{"command": "out", "place": "/kwargs/k/0", "reference": "in", "path": []string(nil)}, `"out"`, `"in"`, "json")
 }
@@ -157,7 +157,7 @@ func TestNewCannotLookInside(t *testing.T) {
 	_, err := plan.New([]wire.Command{{Name: "a"}, refer(bad, "/args/0/x", "a")}, plan.Explicit, nil)
 	checkRejected(t, err, wire.InvalidRequest, details{"command": "b", "place": "/args/0/x"}, "cannot decode the argument")
 	p := newPlan(t, plan.Explicit, wire.Command{Name: "a"}, refer(bad, "/args/0", "a"))
-	if args, _, _, err := p.Resolve(1, resultsOf(raw(`1`))); err != nil || args[0].String() != "1" {
+	if args, _, _, err := p.ResolveCommand(1, resultsOf(raw(`1`))); err != nil || args[0].String() != "1" {
 		t.Errorf("Resolve returned %v, %v; want 1", args, err)
 	}
 }
@@ -171,7 +171,7 @@ func TestMaxValue(t *testing.T) {
 	fill := func(limit, step int, result string) ([]codec.Value, error) {
 		p := newPlan(t, plan.Names, cmds...)
 		p.SetMaxValue(limit)
-		args, _, _, err := p.Resolve(step, resultsOf(raw(result)))
+		args, _, _, err := p.ResolveCommand(step, resultsOf(raw(result)))
 		return args, err
 	}
 	// [12345,0] and [12345] have 16 bytes; a whole argument is not built.
@@ -205,7 +205,7 @@ func TestDoubling(t *testing.T) {
 func TestResolveKeepsBytes(t *testing.T) {
 	cmds := []wire.Command{command("a", "echo"), command("b", "echo", " [ 1.0 , \"a\" , {\"a\" : \"a.n\" , \"\\u0061\":1e2} ]\n")}
 	p := newPlan(t, plan.Names, cmds...)
-	args, _, _, err := p.Resolve(1, resultsOf(raw(` {"n" : 18446744073709551615} `)))
+	args, _, _, err := p.ResolveCommand(1, resultsOf(raw(` {"n" : 18446744073709551615} `)))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -45,7 +45,7 @@ func TestResolveLeavesLeases(t *testing.T) {
 	out := with(with(command("out", "echo", `"in"`, `["small.1", "in.x.0", "small.nothing"]`, `["small"]`, `"small"`),
 		"k", ` "in.y" `), "l", `"data"`)
 	p := newPlan(t, plan.Names, in, small, out)
-	args, kwargs, splices, err := p.Resolve(2, resultsOf(lease(0), raw(`[1,"s"]`)))
+	args, kwargs, splices, err := p.ResolveCommand(2, resultsOf(lease(0), raw(`[1,"s"]`)))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -100,7 +100,7 @@ func TestResolveChecksWhatGoesAlong(t *testing.T) {
 	big, here := command("big", "echo"), command("here", "echo")
 	p := newPlan(t, plan.Explicit, big, here,
 		refer(refer(command("out", "echo", `[null,null]`), "/args/0/0", "big", "x"), "/args/0/1", "here", "y"))
-	_, _, splices, err := p.Resolve(2, resultsOf(lease(0), encode(t, codec.CBOR{}, map[string]any{"y": "é"})))
+	_, _, splices, err := p.ResolveCommand(2, resultsOf(lease(0), encode(t, codec.CBOR{}, map[string]any{"y": "é"})))
 	if err != nil || len(splices) != 2 {
 		t.Fatalf("%d splices, %v", len(splices), err)
 	}
@@ -110,17 +110,17 @@ func TestResolveChecksWhatGoesAlong(t *testing.T) {
 	if s := splices[0]; s.Pointer != "/args/0/0" || s.Optional || !slices.Equal(s.Path, []string{"x"}) {
 		t.Errorf("the lease's place is %+v", s)
 	}
-	_, _, _, err = p.Resolve(2, resultsOf(lease(0), encode(t, codec.CBOR{}, map[string]any{"y": math.NaN()})))
+	_, _, _, err = p.ResolveCommand(2, resultsOf(lease(0), encode(t, codec.CBOR{}, map[string]any{"y": math.NaN()})))
 	checkRejected(t, err, wire.InvalidArgument,
 		details{"command": "out", "place": "/args/0/1", "reference": "here", "path": []string{"y"}}, "json")
-	_, _, _, err = p.Resolve(2, resultsOf(lease(0), raw(`{"z":1}`)))
+	_, _, _, err = p.ResolveCommand(2, resultsOf(lease(0), raw(`{"z":1}`)))
 	checkRejected(t, err, wire.InvalidArgument,
 		details{"command": "out", "place": "/args/0/1", "reference": "here", "path": []string{"y"}}, "has no value")
 	p.SetMaxValue(7) // [,] and four bytes
-	if _, _, _, err = p.Resolve(2, resultsOf(lease(0), raw(`{"y":1234}`))); err != nil {
+	if _, _, _, err = p.ResolveCommand(2, resultsOf(lease(0), raw(`{"y":1234}`))); err != nil {
 		t.Error(err)
 	}
-	_, _, _, err = p.Resolve(2, resultsOf(lease(0), raw(`{"y":12345}`)))
+	_, _, _, err = p.ResolveCommand(2, resultsOf(lease(0), raw(`{"y":12345}`)))
 	checkRejected(t, err, wire.ResourceExhausted,
 		details{"command": "out", "limit": "value_bytes", "max": int64(7)}, `"out"`, "7")
 }
@@ -202,7 +202,7 @@ func TestSpliceModel(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		args, kwargs, splices, want := p.Resolve(0, resultsOf(results...))
+		args, kwargs, splices, want := p.ResolveCommand(0, resultsOf(results...))
 		if splices != nil {
 			t.Fatalf("splices without a lease: %v", splices)
 		}
@@ -212,7 +212,7 @@ func TestSpliceModel(t *testing.T) {
 				mixed[j] = lease(j)
 			}
 		}
-		a, k, splices, err := p.Resolve(0, resultsOf(mixed...))
+		a, k, splices, err := p.ResolveCommand(0, resultsOf(mixed...))
 		if err == nil {
 			for _, s := range splices {
 				if whole := s.Start == 0 && s.End == 0; !whole && wire.LeaseOf(s.Value) == nil && s.Value.Codec().Name() == "opaque" {

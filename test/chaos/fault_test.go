@@ -162,8 +162,8 @@ func (i *injector) strike(f fault) bool {
 	return true
 }
 
-// mend ends all faults.
-func (i *injector) mend() {
+// clearFaults ends all faults.
+func (i *injector) clearFaults() {
 	i.cluster.Heal()
 	for index, n := range i.cluster.Nodes() {
 		n.Thaw()

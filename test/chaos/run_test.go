@@ -67,7 +67,7 @@ func (s *scenario) run(t *testing.T, sum *tally) {
 		}
 	}
 	<-time.After(time.Until(start.Add(s.lasts)))
-	inject.mend()
+	inject.clearFaults()
 	sum.scenarios, sum.faults, sum.wrong = 1, inject.count, make(map[string]int)
 	s.await(t, &calling, sum)
 	workers.await(t)
