@@ -74,6 +74,9 @@ func (cl *clientLink) Cancel(uint64) {}
 // Credit does nothing: clients send no stream items.
 func (cl *clientLink) Credit(uint64, uint64, uint64) {}
 
+// Input returns nil: clients run no requests.
+func (cl *clientLink) Input(uint64) *rpc.InputReceiver { return nil }
+
 // Renew does nothing: clients hold no leases.
 func (cl *clientLink) Renew(wire.Token, time.Duration) {}
 

@@ -131,7 +131,7 @@ func (eng *Engine) try(ctx context.Context, call *callState, q *query, choice cl
 		if q = &narrowed; choice.Preferred {
 			q.Locs = preferredLocs(q)
 		}
-		if call.sendItem == nil { // a stream may run for any time
+		if call.sendItem == nil && call.input == nil { // a stream may run for any time
 			eng.unanswered.LoadOrStore(choice.Target, eng.node.Clock())
 			defer eng.unanswered.Delete(choice.Target)
 		}
@@ -193,8 +193,8 @@ func isArgumentMismatch(err error) bool {
 
 // mayRetry reports whether a failed attempt may be retried on another node.
 func (eng *Engine) mayRetry(call *callState, q *query, a attempt) bool {
-	if call.emitted.Load() > 0 {
-		return false // the caller has some of the items
+	if call.emitted.Load() > 0 || call.input.Claimed() {
+		return false // stream items cannot be replayed
 	}
 	e := rpcerr.From(a.err)
 	if e.Executed != rpcerr.ExecutedYes && e.Details[detailLostResult] != nil || e.Details[rpcerr.DetailIdempotent] == false {

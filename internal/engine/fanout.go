@@ -45,6 +45,7 @@ type fanOut struct {
 	recomputable  bool         // some result is on another node and can be recomputed
 	failed        map[int]bool // elements whose result is the fallback
 	failure       *outcome     // the element that failed the command, if that is implicitly optional
+	fed           bool         // the list is too large for an argument, but all consumers take it as a stream
 	ended         bool
 }
 

@@ -45,7 +45,7 @@ func (s *scheduler) checkListSize(f *fanOut) *rpcerr.Error {
 		err = rpcerr.LimitError("message_bytes", limit, rpcerr.ExecutedYes,
 			"the results of the first %d of %d elements exceed the message limit of %d bytes; return less or split the request",
 			f.next-f.running, f.count, limit)
-	case f.record.usedWhole && f.bytes > maxHeldFactor*limit:
+	case f.bytes > maxHeldFactor*limit && s.needsWholeList(f):
 		err = heldLimitError("the results of the fan-out", maxHeldFactor*limit).WithExecuted(rpcerr.ExecutedYes)
 	default:
 		return nil
@@ -92,6 +92,8 @@ func (e *Execution) overrides(call *intermediate) []*plan.Override {
 			list[n] = e.item(call, &bindings[n])
 		case f != nil && f.shared[n] != nil:
 			list[n] = f.shared[n]
+		case e.feeds(call.index, &bindings[n]):
+			list[n] = e.feed(&bindings[n])
 		default:
 			list[n] = e.fanOutInput(&bindings[n])
 		}

@@ -82,6 +82,9 @@ func (c *callState) callFunction(ctx context.Context, inv *hook.Invocation) (cod
 
 // callExternal runs a worker's function.
 func (c *callState) callExternal(ctx context.Context, run registry.ExternalFunc, inv *hook.Invocation) (codec.Value, error) {
+	if wire.InputOf(inv.Args...) != nil {
+		return codec.Value{}, rpcerr.New(rpcerr.InvalidArgument, rpcerr.ExecutedNo, "a worker's function cannot take an input stream; pass a list")
+	}
 	external := &registry.ExternalCall{
 		Invocation: *inv, Caller: c.job.origin.Identity, Forwarded: c.job.origin.Hops > 0, MayHaveRun: c.mayHaveRun,
 		Shard: shardOf(c.cmd.Locs, c.cmd.Sharded), Key: c.query.Key,

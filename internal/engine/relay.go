@@ -47,7 +47,7 @@ type Relay struct {
 func (eng *Engine) PrepareRelay(p *Relay, origin *Origin, request *wire.Request) bool {
 	cmd := &request.Commands[0]
 	if !eng.canRelay() || request.Node != "" || request.OnBehalfOf != "" || request.WaitForRoute || request.Hedge ||
-		request.Stream || request.Events || len(request.Splices) > 0 || cmd.Options != nil || eng.checkRequest(origin, request) != nil {
+		request.Stream || request.Events || len(request.Splices) > 0 || request.Input() != nil || cmd.Options != nil || eng.checkRequest(origin, request) != nil {
 		return false
 	}
 	if request.LeaseThreshold > 0 || eng.admission.ExpectsLargeResult(cmd.Function) {

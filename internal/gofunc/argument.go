@@ -19,6 +19,9 @@ func invalidArgument(format string, args ...any) *wire.Error {
 
 // decode fills fr with the arguments.
 func (f *Func) decode(fr *frame, args []codec.Value, kwargs map[string]codec.Value) error {
+	if err := f.checkInputPosition(args); err != nil {
+		return err
+	}
 	if f.variadic {
 		last := len(f.params) - 1
 		if len(args) < last {
@@ -35,6 +38,9 @@ func (f *Func) decode(fr *frame, args []codec.Value, kwargs map[string]codec.Val
 		return err
 	}
 	for i, arg := range args {
+		if f.takesInputAt(i) {
+			continue // see openInput
+		}
 		if i == len(f.params)-1 && f.keywords != nil && arg.IsNull() {
 			f.keywords.setNull(fr.params[i])
 		} else if err := arg.DecodeArgument(fr.ptrs[i]); err != nil {

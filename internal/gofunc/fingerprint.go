@@ -15,7 +15,10 @@ import (
 func (f *Func) Fingerprint() uint32 {
 	h := fnv.New32a()
 	w := typeWriter{out: h, seen: make(map[reflect.Type]int)}
-	for _, p := range f.params {
+	for i, p := range f.params {
+		if f.takesInputAt(i) {
+			w.printf("%s of ", f.input.typ.Kind())
+		}
 		w.write(p)
 	}
 	return max(h.Sum32(), 1)

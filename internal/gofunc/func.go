@@ -27,6 +27,7 @@ type Func struct {
 	returnsError bool
 	variadic     bool
 	exposed      []int         // indexes of the parameters whose address application code may see
+	input        *inputParam   // nil if it takes no input stream
 	keywords     *keywordParam // nil if it takes no keywords
 	checks       []check       // by parameter; nil if there is nothing to validate
 	frames       sync.Pool     // of *frame
@@ -48,7 +49,7 @@ func New(fn any, kwargs reflect.Type) (*Func, error) {
 // f is in use. It does nothing if A is a context or R is an interface such as error, which need
 // special handling.
 func Direct[A, R any](f *Func, fn func(A) R) {
-	if f.takesContext || reflect.TypeFor[R]().Kind() == reflect.Interface {
+	if f.takesContext || f.input != nil || reflect.TypeFor[R]().Kind() == reflect.Interface {
 		return
 	}
 	f.direct = func(argument any) reflect.Value {
@@ -71,6 +72,10 @@ func (f *Func) String() string {
 		}
 		if f.variadic && i == len(f.params)-1 {
 			b.WriteString("..." + typeName(p.Elem()))
+			continue
+		}
+		if f.takesInputAt(i) {
+			b.WriteString(f.input.String())
 			continue
 		}
 		b.WriteString(typeName(p))
@@ -105,12 +110,20 @@ func (f *Func) compile(fn any) error {
 			f.takesContext = true
 			continue
 		}
+		err := inputHint(in)
+		if item, ok := inputItem(in); ok {
+			err = f.addInput(in, item)
+			in = reflect.SliceOf(item)
+		}
+		if err != nil {
+			return fmt.Errorf("parameter %d of %s: %w", i, t, err)
+		}
 		last := i == t.NumIn()-1
 		optional := last && (f.variadic || newKeywordParam(in, f.kwargs).mayBeEmpty())
 		if err := checkType(in, toDecode, optional); err != nil {
 			return fmt.Errorf("parameter %d of %s: %w", i, t, err)
 		}
-		if exposesAddress(in) {
+		if exposesAddress(in) && !f.takesInputAt(len(f.params)) {
 			f.exposed = append(f.exposed, len(f.params))
 		}
 		f.params = append(f.params, in)

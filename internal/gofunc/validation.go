@@ -148,7 +148,7 @@ func (f *Func) validate(fr *frame, given int) error {
 
 // validateParam validates parameter i. keywords is set if it was filled from keyword arguments.
 func (f *Func) validateParam(fr *frame, i int, keywords bool) error {
-	if i >= len(f.checks) || f.checks[i] == "" {
+	if i >= len(f.checks) || f.checks[i] == "" || f.takesInputAt(i) {
 		return nil
 	}
 	var err error

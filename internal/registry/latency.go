@@ -55,5 +55,5 @@ func (f *Function) Inlinable(alone bool) bool {
 		limit = handoffCost
 	}
 	return f.latency.score.Load() >= minInlineScore && f.latency.median.Load() < int64(limit) &&
-		f.External == nil && f.Semaphore == nil && !f.Lists && !f.Typed.Streams()
+		f.External == nil && f.Semaphore == nil && !f.Lists && !f.Typed.Streams() && !f.Typed.TakesInput()
 }

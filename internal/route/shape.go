@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/mpreg/mpreg/codec"
+	"github.com/mpreg/mpreg/internal/wire"
 )
 
 // Shape is a compact summary of a signature. It distinguishes signatures and detects most
@@ -44,7 +45,8 @@ const (
 	kindBool
 	kindArray
 	kindObject
-	kindAny // accepts several kinds, but not keyword arguments
+	kindAny   // accepts several kinds, but not keyword arguments
+	kindInput // an input stream; as a parameter it also accepts other kinds
 )
 
 // ShapeOf returns the shape of a [wire.Offer], given its fingerprint and a signature such as
@@ -110,6 +112,8 @@ func kindOf(name string) uint8 {
 	switch name {
 	case "any", "[]uint8":
 		return kindAny
+	case "io.Reader":
+		return kindInput
 	case "string":
 		return kindString
 	case "bool":
@@ -122,8 +126,20 @@ func kindOf(name string) uint8 {
 		return kindArray
 	case strings.HasPrefix(name, "map["):
 		return kindObject
+	case strings.HasPrefix(name, "iter.Seq2["):
+		return kindInput
 	}
 	return kindUnknown
+}
+
+// inputPosition returns the parameter that takes an input stream, or -1 if none is known to.
+func (s Shape) inputPosition() int {
+	for i := range maxKinds {
+		if s.kind(i) == kindInput {
+			return i
+		}
+	}
+	return -1
 }
 
 // Arguments describes the arguments of a call.
@@ -149,7 +165,7 @@ func (s Shape) accepts(a *Arguments) bool {
 	}
 	for i := range a.List {
 		want := s.kind(min(i, params-1))
-		if want == kindUnknown || want == kindAny {
+		if want == kindUnknown || want == kindAny || want == kindInput {
 			continue
 		}
 		if got := kindOfValue(a.List[i]); got != kindUnknown && got != want {
@@ -173,6 +189,8 @@ func kindOfValue(v codec.Value) uint8 {
 	switch v.Codec().(type) {
 	case codec.JSON:
 		return kindOfJSON(data)
+	case *wire.Input:
+		return kindInput
 	case codec.CBOR:
 		if len(data) > 0 {
 			return kindOfCBOR(data[0])

@@ -62,7 +62,7 @@ func (p *Peer) handle(frame []byte, owned bool) {
 func (p *Peer) beforeHello(head wire.FrameHeader) {
 	switch head.Kind {
 	case wire.KindResult, wire.KindError, wire.KindCancel, wire.KindItem, wire.KindEvent,
-		wire.KindCredit, wire.KindRenew, wire.KindRelease:
+		wire.KindCredit, wire.KindRenew, wire.KindRelease, wire.KindPull, wire.KindInput, wire.KindEnd:
 		// These frames refer to calls, and there are none yet. Ignore them: two ends that
 		// respond to responses would loop forever.
 	default:
@@ -83,6 +83,10 @@ func (p *Peer) dispatch(head wire.FrameHeader, body, frame []byte, owned bool) {
 		p.onItem(head, body, owned)
 	case wire.KindEvent:
 		p.onEvent(head, body)
+	case wire.KindPull:
+		p.onPull(head, body)
+	case wire.KindInput, wire.KindEnd:
+		p.onInput(head, body, owned)
 	case wire.KindCredit, wire.KindRenew, wire.KindRelease:
 		p.onNotification(head, body)
 	case wire.KindGossip:
@@ -175,7 +179,10 @@ func (p *Peer) Malformed(frame []byte, err error) {
 	case wire.KindResult, wire.KindError:
 		p.warnOnce(err)
 		p.endCall(head.ID, wire.Failure(wire.Internal, "maybe", "cannot read response from %s: %w", p.Link.RemoteAddr(), err))
-	case wire.KindItem, wire.KindEvent:
+	case wire.KindInput, wire.KindEnd:
+		p.warnOnce(err)
+		p.FailInput(head.ID, wireError(err))
+	case wire.KindItem, wire.KindEvent, wire.KindPull:
 		p.warnOnce(err)
 		p.failCall(head.ID, wire.Failure(wire.Internal, "maybe", "cannot read stream from %s: %w", p.Link.RemoteAddr(), err))
 	case wire.KindHello:

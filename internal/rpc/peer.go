@@ -37,6 +37,8 @@ type Owner interface {
 	Oversized(h wire.FrameHeader, size int64)
 	// Credit extends the send window of a streaming request.
 	Credit(id uint64, items, bytes uint64)
+	// Input returns the receiver for the input stream of one of the peer's requests, or nil.
+	Input(id uint64) *InputReceiver
 	// Renew makes the lease on a result held for other nodes expire after d.
 	Renew(t wire.Token, d time.Duration)
 	// Release ends such a lease.

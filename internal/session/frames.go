@@ -51,6 +51,10 @@ func (s *session) Oversized(h wire.FrameHeader, size int64) {
 			"too many large frames in transit for this node to buffer; retry later").
 			WithDetail(wire.DetailLimit, rpcerr.LimitLargeFrames)
 	}
+	if h.Kind == wire.KindInput {
+		s.peer.FailInput(h.ID, e.ToWire())
+		return
+	}
 	s.reject(link.Binary, requestKey{id: h.ID}, e)
 }
 

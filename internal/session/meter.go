@@ -7,11 +7,13 @@ import (
 )
 
 // BeginUpload implements [link.Meter]. It exempts what belongs to calls already admitted: responses
-// from nodes, and the messages of a worker that is running a call.
+// from nodes, the items of input streams, and the messages of a worker that is running a call.
 func (s *session) BeginUpload(head []byte) link.Upload {
 	quota := s.quota
 	switch w := s.worker.Load(); {
 	case w != nil && w.Busy():
+		return nil
+	case s.isInputItem(head):
 		return nil
 	case s.peerIsNode():
 		if h, _, err := wire.DecodeFrameHeader(head); err == nil && !isRequest(h) {

@@ -8,6 +8,7 @@ import (
 	"github.com/mpreg/mpreg/internal/admission"
 	"github.com/mpreg/mpreg/internal/engine"
 	"github.com/mpreg/mpreg/internal/link"
+	"github.com/mpreg/mpreg/internal/rpc"
 	"github.com/mpreg/mpreg/internal/rpcerr"
 	"github.com/mpreg/mpreg/internal/tracing"
 	"github.com/mpreg/mpreg/internal/wire"
@@ -29,7 +30,8 @@ type pendingRequest struct {
 	hops      int           // number of nodes that relayed the request
 
 	exec       *engine.Execution
-	window     *sendWindow // nil unless the request asks for items or events
+	window     *sendWindow        // nil unless the request asks for items or events
+	input      *rpc.InputReceiver // nil without an input stream; guarded by session.mu
 	responded  atomic.Bool
 	inline     bool          // runs on the read goroutine
 	relayState atomic.Int32  // notRelayed, relayActive or relayHalfDone
@@ -114,11 +116,7 @@ func (s *session) admit(kind link.Kind, key requestKey, size int, class admissio
 		return nil, rpcerr.New(rpcerr.InvalidRequest, rpcerr.ExecutedNo,
 			"request ID %q is already in use on this connection", key)
 	}
-	quota := s.quota
-	if s.peerIsNode() {
-		quota = nil
-	}
-	ticket, err := s.manager.admission.Admit(class, quota, size)
+	ticket, err := s.manager.admission.Admit(class, s.clientQuota(), size)
 	if err != nil {
 		return nil, err
 	}
@@ -252,6 +250,9 @@ func (r *pendingRequest) prepare(origin engine.Origin, request *wire.Request) (e
 	if request.Stream || request.Events {
 		r.openWindow(request)
 	}
+	if input := request.Input(); input != nil {
+		r.openInput(input)
+	}
 	return nil
 }
 
@@ -283,6 +284,7 @@ func (s *session) finish(r *pendingRequest) {
 	}
 	r.clearInterrupter() // in case the function called runtime.Goexit
 	r.cancel(context.Canceled, nil)
+	r.input.Close()
 	r.releaseSlot()
 	r.ticket.Finish()
 	s.CloseIfIdle()

@@ -36,6 +36,9 @@ const (
 	KindEvent   FrameKind = 16
 	KindGossip  FrameKind = 17
 	KindOthers  FrameKind = 19
+	KindPull    FrameKind = 20
+	KindInput   FrameKind = 21
+	KindEnd     FrameKind = 22
 )
 
 // String returns the kind's name in docs/protocol, or "kind N" if it is unknown.
@@ -44,7 +47,7 @@ func (k FrameKind) String() string {
 		KindHello: "HELLO", KindCall: "CALL", KindRequest: "REQUEST", KindResult: "RESULT", KindError: "ERROR",
 		KindCancel: "CANCEL", KindChunk: "CHUNK", KindGoaway: "GOAWAY", KindItem: "ITEM", KindCredit: "CREDIT",
 		KindFetch: "FETCH", KindRenew: "RENEW", KindRelease: "RELEASE", KindEvent: "EVENT", KindGossip: "GOSSIP",
-		KindOthers: "OTHERS",
+		KindOthers: "OTHERS", KindPull: "PULL", KindInput: "INPUT", KindEnd: "END",
 	}
 	if int(k) >= len(names) || names[k] == "" {
 		return fmt.Sprintf("kind %d", uint8(k))

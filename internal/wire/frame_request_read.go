@@ -187,13 +187,26 @@ func (d *frameReader) args(c *Command, buf []codec.Value) {
 		buf = make([]codec.Value, 0, n)
 	}
 	for range n {
-		v := d.value("args")
+		var v codec.Value
+		if len(d.rest) > 0 && d.rest[0] == valueInput {
+			v = d.input(buf)
+		} else {
+			v = d.value("args")
+		}
 		if d.err != nil {
 			return
 		}
 		buf = append(buf, v)
 	}
 	c.Args = buf
+}
+
+// input reads the placeholder of an input stream, which follows the given arguments.
+func (d *frameReader) input(earlier []codec.Value) codec.Value {
+	if d.rest = d.rest[1:]; d.kind != KindCall || InputOf(earlier...) != nil {
+		d.fail("args", "may have only one input stream, and only in a CALL")
+	}
+	return new(Input).Value()
 }
 
 func (d *frameReader) kwargs(c *Command) {

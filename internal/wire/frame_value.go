@@ -15,6 +15,7 @@ const (
 	valueCBOR  = 2
 	valueNamed = 3
 	valueLease = 4 // see [Lease]
+	valueInput = 5 // see [Input]; only among the positional arguments of a CALL
 )
 
 // maxCodecName is the maximum length of a codec name, in bytes.
@@ -57,6 +58,9 @@ func (f *Frame) value(v codec.Value) error {
 		if LeaseOf(v) != nil {
 			return errLease
 		}
+		if InputOf(v) != nil {
+			return errInput
+		}
 		if !isCodecName(name) {
 			return fmt.Errorf("invalid codec name %q: codec names must be 1 to %d characters from a-z, 0-9, '.', '+' and '-'", truncate(name), maxCodecName)
 		}
@@ -71,7 +75,9 @@ func (f *Frame) value(v codec.Value) error {
 func (f *Frame) args(c *Command) error {
 	f.count(len(c.Args))
 	for i, arg := range c.Args {
-		if err := f.value(arg); err != nil {
+		if InputOf(arg) != nil {
+			f.buf = append(f.buf, valueInput)
+		} else if err := f.value(arg); err != nil {
 			return c.notExecuted(Errorf(InvalidArgument, "cannot encode args[%d]: %v", i, err))
 		}
 	}

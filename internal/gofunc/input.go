@@ -1,0 +1,264 @@
+package gofunc
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"reflect"
+	"sync/atomic"
+
+	"github.com/mpreg/mpreg/codec"
+	"github.com/mpreg/mpreg/internal/wire"
+)
+
+var (
+	readerType = reflect.TypeFor[io.Reader]()
+	bytesType  = reflect.TypeFor[[]byte]()
+)
+
+// inputParam is a parameter that takes an input stream. Func.params has a slice of its items in its place,
+// because it also accepts a list, and is checked and described like one.
+type inputParam struct {
+	index int          // in Func.params
+	typ   reflect.Type // io.Reader, or the shape of an iter.Seq2[item, error]
+	item  reflect.Type
+}
+
+// inputItem returns the item type if a parameter of type t takes an input stream.
+func inputItem(t reflect.Type) (item reflect.Type, ok bool) {
+	if t == readerType {
+		return bytesType, true
+	}
+	return streamItem(t)
+}
+
+// addInput records that the next parameter, of type t, takes an input stream.
+func (f *Func) addInput(t, item reflect.Type) error {
+	if f.input != nil {
+		return errors.New("a function can take only one input stream")
+	}
+	f.input = &inputParam{index: len(f.params), typ: t, item: item}
+	return nil
+}
+
+// takesInputAt reports whether parameter i takes an input stream.
+func (f *Func) takesInputAt(i int) bool { return f.input != nil && f.input.index == i }
+
+// TakesInput reports whether the function has a parameter for an input stream.
+func (f *Func) TakesInput() bool { return f.input != nil }
+
+func (p *inputParam) String() string {
+	if p.typ == readerType {
+		return readerType.String()
+	}
+	return "iter.Seq2[" + typeName(p.item) + ", error]"
+}
+
+// checkInputPosition rejects an input stream that is passed for any other parameter. One of type Value
+// would otherwise accept the placeholder.
+func (f *Func) checkInputPosition(args []codec.Value) error {
+	for i := range args {
+		if wire.InputOf(args[i]) != nil && !f.takesInputAt(i) {
+			e := invalidArgument("args[%d] is an input stream, but the function takes none there; signature is %s", i, f)
+			e.Details["argument"] = int64(i)
+			return e
+		}
+	}
+	return nil
+}
+
+// An inputStream is the input of one call. The function may keep it, but it fails once the call has ended.
+type inputStream struct {
+	f       *Func
+	ctx     context.Context
+	cancel  context.CancelCauseFunc
+	input   *wire.Input   // nil if the argument is a list
+	busy    chan struct{} // full while the source is in use
+	ranged  atomic.Bool
+	failure atomic.Pointer[error] // the error that the function was given, if any
+
+	// Used only by the reading goroutine.
+	source wire.Source // nil until input is claimed
+	count  int64       // items read
+	err    error       // why there are no more items; io.EOF at the end
+	unread []byte      // the rest of an io.Reader's current item
+}
+
+var errCallEnded = errors.New("input stream used after its call ended")
+
+// openInput sets the function's input parameter from arg, which is an input stream or a list.
+func (f *Func) openInput(ctx context.Context, fr *frame, arg codec.Value) (*inputStream, error) {
+	s := &inputStream{f: f, input: wire.InputOf(arg), busy: make(chan struct{}, 1)}
+	switch {
+	case s.input.Claimed():
+		return nil, wire.ErrInputClaimed()
+	case s.input == nil:
+		items, err := f.input.split(arg)
+		if err != nil {
+			return nil, argumentError(f.input.index, f.params[f.input.index], err)
+		}
+		s.source = &items
+	}
+	s.ctx, s.cancel = context.WithCancelCause(ctx)
+	if param := fr.params[f.input.index]; f.input.typ == readerType {
+		param.Set(reflect.ValueOf((*inputReader)(s)))
+	} else {
+		param.Set(reflect.MakeFunc(f.input.typ, s.iterate))
+	}
+	return s, nil
+}
+
+// split returns the items of a list. An io.Reader also accepts a single byte string.
+func (p *inputParam) split(arg codec.Value) (items listSource, err error) {
+	if arg.IsNull() {
+		return nil, nil
+	}
+	if p.typ == readerType && arg.DecodeArgument(new([]byte)) == nil {
+		return listSource{arg}, nil
+	}
+	return items, arg.DecodeArgument((*[]codec.Value)(&items))
+}
+
+// listSource is the [wire.Source] of a list.
+type listSource []codec.Value
+
+// Next implements [wire.Source].
+func (l *listSource) Next(context.Context) (codec.Value, error) {
+	if len(*l) == 0 {
+		return codec.Value{}, io.EOF
+	}
+	item := (*l)[0]
+	*l = (*l)[1:]
+	return item, nil
+}
+
+// next passes the next item to decode. It returns io.EOF only at the end of a complete stream.
+func (s *inputStream) next(decode func(codec.Value) error) error {
+	if s.err != nil {
+		return s.err
+	}
+	item, err := s.receive()
+	if err == nil {
+		if err = decode(item); err != nil {
+			err = s.itemError(err)
+		}
+		s.count++
+	}
+	if err != nil && err != io.EOF { //nolint:errorlint // a wrapped EOF is a failure
+		err = s.fail(err)
+	}
+	s.err = err
+	return err
+}
+
+// receive waits for the next encoded item. The first call claims the stream.
+func (s *inputStream) receive() (codec.Value, error) {
+	s.busy <- struct{}{}
+	defer func() { <-s.busy }()
+	if s.ctx.Err() != nil {
+		return codec.Value{}, s.ctx.Err()
+	}
+	if s.source == nil {
+		if s.source = s.input.Claim(); s.source == nil {
+			return codec.Value{}, wire.ErrInputClaimed()
+		}
+	}
+	return s.source.Next(s.ctx)
+}
+
+// itemError reports an item that does not fit the parameter.
+func (s *inputStream) itemError(err error) error {
+	p := s.f.input
+	e := wire.Failure(wire.InvalidArgument, "yes", "invalid item %d of args[%d], want %s: %w",
+		s.count, p.index, typeName(p.item), describeMismatch(err))
+	e.Details["argument"], e.Details["item"] = int64(p.index), s.count
+	return e
+}
+
+// fail records why the input is incomplete, and returns the error for the function. That never matches
+// io.EOF, as the cause of a lost connection or of a failed producer might.
+func (s *inputStream) fail(err error) error {
+	switch {
+	case errors.Is(context.Cause(s.ctx), errCallEnded):
+		return errCallEnded
+	case s.ctx.Err() != nil:
+		err = s.ctx.Err()
+	}
+	s.failure.CompareAndSwap(nil, &err)
+	return &inputError{err}
+}
+
+// inputError is what a function gets in place of an item.
+type inputError struct{ cause error }
+
+func (e *inputError) Error() string {
+	if w, ok := e.cause.(*wire.Error); ok { //nolint:errorlint // only its own message
+		return "input stream: " + w.Message
+	}
+	return "input stream: " + e.cause.Error()
+}
+
+// Is reports whether the call was canceled or timed out with target.
+func (e *inputError) Is(target error) bool { return target == e.cause }
+
+// close ends the stream. It waits for a goroutine that the function left reading, because the source
+// belongs to the call.
+func (s *inputStream) close() {
+	s.cancel(errCallEnded)
+	s.busy <- struct{}{}
+	<-s.busy
+}
+
+// outcome returns the error of the stream's call, given that of the function. A call whose input failed
+// cannot succeed, even if the function ignored that.
+func (s *inputStream) outcome(err error) error {
+	failure := s.failure.Load()
+	if _, passedOn := errors.AsType[*inputError](err); failure != nil && (err == nil || passedOn) {
+		return *failure
+	}
+	return err
+}
+
+// iterate implements an iter.Seq2[T, error].
+func (s *inputStream) iterate(args []reflect.Value) []reflect.Value {
+	yield, itemType := args[0], s.f.input.item
+	var err error
+	if s.ranged.Swap(true) {
+		err = s.fail(wire.Failure(wire.Internal, "yes", "the function ranged over its input stream twice"))
+	}
+	for err == nil {
+		item := reflect.New(itemType)
+		err = s.next(func(v codec.Value) error { return s.f.decodeItem(v, item) })
+		if err == nil && !yield.Call([]reflect.Value{item.Elem(), noError})[0].Bool() {
+			return nil
+		}
+	}
+	if err != io.EOF { //nolint:errorlint // next returns it unwrapped
+		yield.Call([]reflect.Value{reflect.Zero(itemType), reflect.ValueOf(err)})
+	}
+	return nil
+}
+
+var noError = reflect.Zero(errorType)
+
+// decodeItem decodes and validates an item of the input stream into the variable that dst points to.
+func (f *Func) decodeItem(v codec.Value, dst reflect.Value) error {
+	if err := v.DecodeArgument(dst.Interface()); err != nil {
+		return err
+	}
+	return f.validateItem(dst)
+}
+
+// inputHint explains why a parameter of type t, which is not supported, cannot take an input stream.
+func inputHint(t reflect.Type) error {
+	if t.Kind() == reflect.Interface && t != readerType && t.Implements(readerType) {
+		return fmt.Errorf("unsupported type %s: to receive a stream of bytes, declare the parameter as io.Reader", t)
+	}
+	if (t.Kind() == reflect.Func || t.Kind() == reflect.Chan) && t.CanSeq() && !decodesItself(t) {
+		return fmt.Errorf("unsupported type %s: to receive a stream, declare the parameter as iter.Seq2[T, error]", t)
+	}
+	return nil
+}
+
+func (f *Func) validateItem(reflect.Value) error { return nil } // MERGE

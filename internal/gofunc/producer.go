@@ -1,0 +1,154 @@
+package gofunc
+
+import (
+	"context"
+	"io"
+	"iter"
+	"reflect"
+	"sync"
+
+	"github.com/mpreg/mpreg/codec"
+	"github.com/mpreg/mpreg/internal/wire"
+)
+
+// IsIterator reports whether an argument is an iter.Seq2[T, error] or an iter.Seq[T].
+func IsIterator(arg any) bool {
+	t := reflect.TypeOf(arg)
+	if t == nil || t.Kind() != reflect.Func {
+		return false
+	}
+	_, ok := streamItem(t)
+	return ok || t.CanSeq() && !marshalsItself(t, toEncode)
+}
+
+// A Producer is the [wire.Source] of a caller's iterator. The iterator is application code that may block,
+// so it runs on a goroutine of its own, from the first Next until it returns.
+type Producer struct {
+	seq     any
+	codec   codec.Codec
+	caller  context.Context // as passed to the call
+	items   chan codec.Value
+	stopped chan struct{} // closed by Stop
+	ended   chan struct{} // closed when the iterator has returned
+	start   sync.Once
+
+	mu  sync.Mutex
+	err *wire.Error // why the iterator failed
+}
+
+// NewProducer returns the producer for the iterator seq of a call with the context ctx. The caller must
+// stop it when the call has ended.
+func NewProducer(ctx context.Context, seq any, c codec.Codec) *Producer {
+	return &Producer{
+		seq: seq, codec: c, caller: ctx,
+		items: make(chan codec.Value), stopped: make(chan struct{}), ended: make(chan struct{}),
+	}
+}
+
+// Next implements [wire.Source].
+func (p *Producer) Next(ctx context.Context) (codec.Value, error) {
+	p.start.Do(func() { go p.run() })
+	select {
+	case item := <-p.items:
+		return item, nil
+	case <-ctx.Done():
+		return codec.Value{}, ctx.Err()
+	case <-p.ended:
+	}
+	if err := p.Err(); err != nil {
+		return codec.Value{}, err
+	}
+	return codec.Value{}, io.EOF
+}
+
+// Stop makes the iterator's next yield return false. It does not wait for that.
+func (p *Producer) Stop() { close(p.stopped) }
+
+// Err returns why the iterator failed, or nil.
+func (p *Producer) Err() *wire.Error {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.err
+}
+
+func (p *Producer) fail(code wire.Code, format string, args ...any) {
+	e := wire.Failure(code, "yes", format, args...)
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.err == nil {
+		p.err = e
+	}
+}
+
+// run runs the iterator.
+func (p *Producer) run() {
+	returned := false
+	defer func() {
+		if !returned {
+			p.fail(wire.Internal, "input stream failed: %w", NewPanic(recover()))
+		}
+		close(p.ended)
+	}()
+	switch seq, v := p.seq, reflect.ValueOf(p.seq); {
+	case v.IsNil():
+	case v.Type() == reflect.TypeFor[iter.Seq2[[]byte, error]]():
+		chunks, _ := seq.(iter.Seq2[[]byte, error])
+		chunks(func(chunk []byte, err error) bool { return p.yield(chunk, err) })
+	default:
+		v.Call([]reflect.Value{reflect.MakeFunc(v.Type().In(0), p.yieldValues)})
+	}
+	returned = true
+	// Many iterators stop silently on cancellation. A truncated stream must not look complete.
+	if err := p.caller.Err(); err == context.DeadlineExceeded { //nolint:errorlint // Err returns it unwrapped
+		p.fail(wire.DeadlineExceeded, "input stream interrupted: %w", err)
+	} else if err != nil {
+		p.fail(wire.Canceled, "input stream interrupted: %w", err)
+	}
+}
+
+// yieldValues is yield for an iterator of any type.
+func (p *Producer) yieldValues(args []reflect.Value) []reflect.Value {
+	var err error
+	if len(args) == 2 {
+		err, _ = reflect.TypeAssert[error](args[1])
+	}
+	if p.yield(args[0].Interface(), err) {
+		return wantMore
+	}
+	return wantNoMore
+}
+
+// yield encodes an item and waits until it is taken.
+func (p *Producer) yield(item any, err error) bool {
+	if err != nil {
+		p.fail(wire.Canceled, "input stream failed: %w", err)
+	}
+	if p.Err() != nil {
+		return false
+	}
+	v, err := p.encode(item)
+	if err != nil {
+		p.fail(wire.InvalidArgument, "cannot encode an item of the input stream: %w", err)
+		return false
+	}
+	select {
+	case p.items <- v:
+		return true
+	case <-p.stopped:
+		p.fail(wire.Canceled, "the call has ended")
+		return false
+	}
+}
+
+// encode encodes an item. Bytes travel in CBOR rather than JSON, where base64 would double their cost.
+func (p *Producer) encode(item any) (v codec.Value, err error) {
+	returned := false
+	defer recoverPanic(&returned, &err) // the iterator might swallow a marshaler's panic, and so drop the item
+	c := p.codec
+	if _, isBytes := item.([]byte); isBytes && c.Name() == (codec.JSON{}).Name() {
+		c = codec.CBOR{}
+	}
+	_, v, err = AppendArgument(nil, c, item)
+	returned = true
+	return v, err
+}

@@ -1,0 +1,73 @@
+package gofunc
+
+import (
+	"io"
+	"slices"
+
+	"github.com/mpreg/mpreg/codec"
+)
+
+// inputReader is an inputStream of byte strings as an io.Reader.
+type inputReader inputStream
+
+// Read implements [io.Reader].
+func (r *inputReader) Read(p []byte) (int, error) {
+	if len(p) == 0 {
+		return 0, nil
+	}
+	if err := r.fill(); err != nil {
+		return 0, err
+	}
+	n := copy(p, r.unread)
+	r.unread = r.unread[n:]
+	return n, nil
+}
+
+// WriteTo implements [io.WriterTo], which saves io.Copy a copy of the data.
+func (r *inputReader) WriteTo(w io.Writer) (written int64, err error) {
+	for err == nil {
+		if err = r.fill(); err == io.EOF { //nolint:errorlint // next returns it unwrapped
+			return written, nil
+		} else if err != nil {
+			break
+		}
+		var n int
+		n, err = w.Write(slices.Clip(r.unread))
+		if written, r.unread = written+int64(n), r.unread[n:]; err == nil && len(r.unread) > 0 {
+			err = io.ErrShortWrite
+		}
+	}
+	return written, err
+}
+
+// fill waits until there are unread bytes.
+func (r *inputReader) fill() (err error) {
+	for len(r.unread) == 0 && err == nil {
+		err = (*inputStream)(r).next(func(v codec.Value) error {
+			var ok bool
+			if r.unread, ok = ByteString(v); ok {
+				return nil
+			}
+			return v.DecodeArgument(&r.unread)
+		})
+	}
+	return err
+}
+
+// ByteString returns the content of a CBOR byte string of at least 256 bytes without copying it. It reports
+// false for any other value.
+func ByteString(v codec.Value) (content []byte, ok bool) {
+	const size16, size32 = 0x59, 0x5a // heads of byte strings, by the width of their size
+	data := v.Bytes()
+	if _, inCBOR := v.Codec().(codec.CBOR); !inCBOR || len(data) < 256 || data[0] != size16 && data[0] != size32 {
+		return nil, false
+	}
+	head, size := 1+2<<(data[0]-size16), uint64(0)
+	for _, b := range data[1:head] {
+		size = size<<8 | uint64(b)
+	}
+	if size != uint64(len(data)-head) {
+		return nil, false
+	}
+	return slices.Clip(data[head:]), true
+}

@@ -1,0 +1,198 @@
+package rpc
+
+import (
+	"bytes"
+	"context"
+	"io"
+	"sync"
+	"time"
+
+	"github.com/mpreg/mpreg/codec"
+	"github.com/mpreg/mpreg/internal/wire"
+)
+
+// The window of an input stream adapts to its rate, because the receiver reserves memory for all of it:
+// thousands of slow streams cost little, and an upload fills the connection. It doubles if half of it is
+// consumed within inputResizeInterval and the node has memory to spare, and otherwise halves.
+const (
+	minInputWindow      = 16 << 10
+	maxInputWindow      = 2 << 20
+	inputResizeInterval = time.Second
+)
+
+// A Budget accounts for the memory of input streams. Its methods must not block.
+type Budget interface {
+	// TryReserve charges bytes if there is memory to spare, and reports whether it did.
+	TryReserve(bytes int64) bool
+	// Charge adjusts the charged bytes unconditionally.
+	Charge(bytes int64)
+}
+
+// InputReceiver is the [wire.Source] of an incoming call's input stream. The read loop fills it. It grants
+// no credit until the first item is requested.
+type InputReceiver struct {
+	peer    *Peer
+	id      uint64
+	budget  Budget
+	arrived chan struct{} // signaled on a new item or err
+
+	mu        sync.Mutex
+	queue     fifo[codec.Value]
+	err       error // follows the queued items; io.EOF after END
+	count     int64 // items received
+	window    int64 // 0 before the first credit
+	credit    int64 // granted and not yet used
+	queued    int64 // cost of the queued items
+	charged   int64 // to the budget
+	grantedAt time.Time
+}
+
+// NewInputReceiver returns the receiver for the input stream of the peer's request id. The [Owner] must
+// return it from Input, and close it when the request ends.
+func (p *Peer) NewInputReceiver(id uint64, budget Budget) *InputReceiver {
+	return &InputReceiver{peer: p, id: id, budget: budget, arrived: make(chan struct{}, 1)}
+}
+
+// Next implements [wire.Source].
+func (r *InputReceiver) Next(ctx context.Context) (codec.Value, error) {
+	for {
+		item, ok, credit, err := r.take()
+		if credit > 0 {
+			f := r.peer.NewFrame()
+			f.Pull(r.id, credit)
+			_ = r.peer.Write(ctx, f, nil) // a lost link cancels ctx
+		}
+		if ok || err != nil {
+			return item, err
+		}
+		select {
+		case <-r.arrived:
+		case <-ctx.Done():
+			return codec.Value{}, r.peer.contextError(ctx, "yes")
+		}
+	}
+}
+
+// take removes the oldest item, if any, and returns the credit to grant now.
+func (r *InputReceiver) take() (item codec.Value, ok bool, credit int64, err error) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if item, ok = r.queue.pop(); ok {
+		r.queued -= wire.InputCost(item)
+	} else {
+		err = r.err
+	}
+	if r.err == nil && r.credit+r.queued <= r.window/2 {
+		r.resize()
+		credit = r.window - r.credit - r.queued
+		r.credit += credit
+	}
+	r.settle()
+	return item, ok, credit, err
+}
+
+// resize adapts the window when half of it has been consumed. mu is held.
+func (r *InputReceiver) resize() {
+	now := time.Now()
+	switch {
+	case now.Sub(r.grantedAt) >= inputResizeInterval:
+		r.window = max(r.window/2, minInputWindow)
+	case r.window < maxInputWindow && r.budget.TryReserve(r.window):
+		r.charged += r.window
+		r.window *= 2
+	}
+	r.grantedAt = now
+}
+
+// settle charges the budget for the window, or for the queue if a large item has made that larger. mu is held.
+func (r *InputReceiver) settle() {
+	if due := max(r.window, r.queued); due != r.charged {
+		r.budget.Charge(due - r.charged)
+		r.charged = due
+	}
+}
+
+// add queues an item. Exceeding the window fails the stream; otherwise the peer could use unbounded memory.
+func (r *InputReceiver) add(item codec.Value) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	switch cost := wire.InputCost(item); {
+	case r.err != nil:
+	case r.credit <= 0:
+		r.err = wire.Failure(wire.InvalidRequest, "yes", "the caller exceeded the input stream's flow control window")
+	default:
+		r.queue.push(item)
+		r.count, r.credit, r.queued = r.count+1, r.credit-cost, r.queued+cost
+		r.settle()
+	}
+	signal(r.arrived)
+}
+
+// end completes the stream if all of the given number of items have arrived.
+func (r *InputReceiver) end(items int64) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	switch {
+	case r.err != nil:
+	case items == r.count:
+		r.err = io.EOF
+	default:
+		r.err = wire.Failure(wire.InvalidRequest, "yes", "incomplete input stream: the caller reported %d items, received %d", items, r.count)
+	}
+	signal(r.arrived)
+}
+
+// fail ends the stream with e after the queued items, unless it has already ended.
+func (r *InputReceiver) fail(e *wire.Error) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.err == nil {
+		r.err = e.With(wire.DetailExecuted, "yes")
+	}
+	signal(r.arrived)
+}
+
+// Close drops the unread items and releases their memory. r may be nil.
+func (r *InputReceiver) Close() {
+	if r == nil {
+		return
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.err = wire.Failure(wire.Canceled, "yes", "the call has ended")
+	r.queue, r.window, r.queued = fifo[codec.Value]{}, 0, 0
+	r.settle()
+	signal(r.arrived)
+}
+
+// onInput handles an INPUT or END. body may be retained only if owned.
+func (p *Peer) onInput(head wire.FrameHeader, body []byte, owned bool) {
+	r := p.owner.Input(head.ID)
+	if r == nil {
+		return // the call has finished
+	}
+	if head.Kind == wire.KindEnd {
+		if items, err := wire.DecodeEnd(body); err != nil {
+			r.fail(wireError(err))
+		} else {
+			r.end(items)
+		}
+		return
+	}
+	if !owned {
+		body = bytes.Clone(body)
+	}
+	if item, err := wire.DecodeInputItem(body, p.codecs); err != nil {
+		r.fail(wireError(err))
+	} else {
+		r.add(item)
+	}
+}
+
+// FailInput fails the input stream of the peer's request id, one of whose frames was discarded. Otherwise
+// the function would miss an item without noticing.
+func (p *Peer) FailInput(id uint64, e *wire.Error) {
+	if r := p.owner.Input(id); r != nil {
+		r.fail(e)
+	}
+}

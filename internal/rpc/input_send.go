@@ -1,0 +1,134 @@
+package rpc
+
+import (
+	"context"
+	"io"
+	"sync"
+
+	"github.com/mpreg/mpreg/internal/wire"
+)
+
+// inputSender sends the input stream of an outgoing call. It claims the stream when the first credit
+// arrives, so a call that is rejected or lost before then can be retried.
+type inputSender struct {
+	peer     *Peer
+	input    *wire.Input
+	ctx      context.Context // canceled by stop
+	cancel   context.CancelFunc
+	credited chan struct{} // signaled when credit has grown
+	running  sync.WaitGroup
+
+	mu      sync.Mutex
+	credit  int64 // negative after an item that was larger than the remaining credit
+	started bool  // the peer has pulled, so the function runs
+	stopped bool
+}
+
+func newInputSender(ctx context.Context, p *Peer, input *wire.Input) *inputSender {
+	s := &inputSender{peer: p, input: input, credited: make(chan struct{}, 1)}
+	s.ctx, s.cancel = context.WithCancel(ctx)
+	return s
+}
+
+// onPull handles a PULL.
+func (p *Peer) onPull(head wire.FrameHeader, body []byte) {
+	r, ok := p.slots.get(head.ID)
+	if !ok || r.input == nil {
+		return
+	}
+	credit, err := wire.DecodePull(body)
+	if err != nil {
+		p.failCall(head.ID, wire.Failure(wire.Internal, "maybe", "cannot decode credit from %s: %w", p.Link.RemoteAddr(), err))
+		return
+	}
+	r.input.grant(head.ID, credit)
+}
+
+// maxCredit keeps the sum of a peer's grants from overflowing.
+const maxCredit = 1 << 60
+
+// grant adds credit for call id, and starts sending on the first call. It does not block.
+func (s *inputSender) grant(id uint64, credit int64) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.credit = min(s.credit+credit, maxCredit)
+	signal(s.credited)
+	if s.started || s.stopped {
+		return
+	}
+	s.started = true
+	source := s.input.Claim()
+	s.running.Go(func() {
+		if err := s.send(id, source); err != nil && s.ctx.Err() == nil {
+			s.peer.failCall(id, err)
+		}
+	})
+}
+
+// send sends the items of source, which may be nil, and then END. After an error the call must be
+// canceled, which the function cannot mistake for the end of its input.
+func (s *inputSender) send(id uint64, source wire.Source) *wire.Error {
+	if source == nil {
+		return wire.ErrInputClaimed()
+	}
+	for count, cost := int64(0), int64(0); s.spend(cost); count++ {
+		item, err := source.Next(s.ctx)
+		f := s.peer.NewFrame()
+		switch {
+		case err == io.EOF: //nolint:errorlint // a wrapped EOF is a failure
+			f.End(id, count)
+			_ = s.peer.Write(s.ctx, f, nil) // a lost link fails the call
+			return nil
+		case err == nil:
+			err = f.InputItem(id, item, s.peer.remoteHello.Limits.MessageBytes)
+		}
+		if err != nil {
+			return wireError(err).With(wire.DetailExecuted, "yes")
+		}
+		if s.peer.Write(s.ctx, f, nil) != nil {
+			break
+		}
+		cost = wire.InputCost(item)
+	}
+	return nil
+}
+
+// spend deducts the cost of a sent item and waits until some credit is left. It reports false if the call
+// has ended.
+func (s *inputSender) spend(cost int64) bool {
+	for ; s.ctx.Err() == nil; cost = 0 {
+		s.mu.Lock()
+		s.credit -= cost
+		open := s.credit > 0
+		s.mu.Unlock()
+		if open {
+			return true
+		}
+		select {
+		case <-s.credited:
+		case <-s.ctx.Done():
+		}
+	}
+	return false
+}
+
+// stop ends the sending, and reports whether the peer had pulled. s may be nil.
+func (s *inputSender) stop() (started bool) {
+	if s == nil {
+		return false
+	}
+	s.mu.Lock()
+	s.stopped, started = true, s.started
+	s.mu.Unlock()
+	s.cancel()
+	s.running.Wait()
+	return started
+}
+
+// signal sends on a channel of capacity 1, unless it is full.
+func signal(c chan<- struct{}) {
+	select {
+	case c <- struct{}{}:
+	default:
+	}
+}

@@ -1,0 +1,132 @@
+package wire
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"sync/atomic"
+
+	"github.com/mpreg/mpreg/codec"
+)
+
+// FeatureInput in a HELLO announces that the sender accepts input streams.
+const FeatureInput = "input"
+
+// A Source produces the items of an input stream, on demand. It is not safe for concurrent use.
+type Source interface {
+	// Next waits for the next item. It returns io.EOF, unwrapped, only if the stream is complete. It must
+	// not be called after an error.
+	Next(ctx context.Context) (codec.Value, error)
+}
+
+// Input is a placeholder for an argument whose items are sent while the call runs. Like [Lease], it
+// implements [codec.Codec] so that it can be passed wherever a value can.
+//
+// Items cannot be replayed, so only one attempt of a call may claim them. Until then the call may be retried.
+type Input struct {
+	source  Source
+	claimed atomic.Bool
+}
+
+// NewInput returns an input stream with the items of source.
+func NewInput(source Source) *Input { return &Input{source: source} }
+
+// Attach sets the source of a decoded input stream. Call it before the request is executed.
+func (in *Input) Attach(source Source) { in.source = source }
+
+// Claim returns the source of the items, or nil if it was claimed before.
+func (in *Input) Claim() Source {
+	if in.claimed.Swap(true) {
+		return nil
+	}
+	return in.source
+}
+
+// Claimed reports whether a function has started to read the stream. in may be nil.
+func (in *Input) Claimed() bool { return in != nil && in.claimed.Load() }
+
+// ErrInputClaimed returns the error of an attempt whose input stream was claimed by another.
+func ErrInputClaimed() *Error {
+	return Failure(InvalidRequest, "yes", "cannot retry: an earlier attempt has already read from the input stream")
+}
+
+var errInput = errors.New("value is an input stream, which only a parameter of type iter.Seq2[T, error] or io.Reader accepts")
+
+// Name implements codec.Codec.
+func (in *Input) Name() string { return "input" }
+
+// Append implements codec.Codec. It always fails.
+func (in *Input) Append(dst []byte, _ any) ([]byte, error) { return dst, errInput }
+
+// Decode implements codec.Codec. It always fails.
+func (in *Input) Decode([]byte, any) error { return errInput }
+
+// Value returns the placeholder value for in.
+func (in *Input) Value() codec.Value { return codec.Raw(in, nil) }
+
+// InputOf returns the input stream among args, or nil.
+func InputOf(args ...codec.Value) *Input {
+	for i := range args {
+		if in, ok := args[i].Codec().(*Input); ok {
+			return in
+		}
+	}
+	return nil
+}
+
+// Input returns the input stream of r, or nil. Only a single call can have one.
+func (r *Request) Input() *Input {
+	if len(r.Commands) != 1 {
+		return nil
+	}
+	return InputOf(r.Commands[0].Args...)
+}
+
+// Supports reports whether the sender of h announced a feature.
+func (h *Hello) Supports(feature string) bool { return slices.Contains(h.Features, feature) }
+
+// inputItemOverhead approximates the memory of a queued item besides its bytes, so that one window
+// limits both the size and the number of items.
+const inputItemOverhead = 64
+
+// InputCost returns the credit that an item of an input stream uses.
+func InputCost(item codec.Value) int64 { return int64(len(item.Bytes())) + inputItemOverhead }
+
+// Pull writes a PULL frame, which grants credit for the input stream of request id.
+func (f *Frame) Pull(id uint64, credit int64) {
+	f.begin(KindPull, id)
+	f.uvarint(clamp(credit, maxWindowBytes))
+}
+
+// DecodePull decodes the body of a PULL frame. Errors are of type *Error.
+func DecodePull(body []byte) (credit int64, err error) {
+	return decodeCount(KindPull, "credit", body)
+}
+
+// InputItem writes an INPUT frame for request id. It is like [Frame.Item].
+func (f *Frame) InputItem(id uint64, item codec.Value, limit int64) error {
+	return f.item(KindInput, id, item, limit)
+}
+
+// DecodeInputItem decodes the body of an INPUT frame. It is like [DecodeItem].
+func DecodeInputItem(body []byte, codecs CodecLookup) (codec.Value, error) {
+	return decodeItem(KindInput, body, codecs)
+}
+
+// End writes an END frame, which completes the input stream of request id after the given number of items.
+func (f *Frame) End(id uint64, items int64) {
+	f.begin(KindEnd, id)
+	f.uvarint(clamp(items, maxWindowBytes))
+}
+
+// DecodeEnd decodes the body of an END frame. Errors are of type *Error.
+func DecodeEnd(body []byte) (items int64, err error) { return decodeCount(KindEnd, "items", body) }
+
+func decodeCount(kind FrameKind, field string, body []byte) (int64, error) {
+	d := frameReader{kind: kind, rest: body}
+	n := d.uvarintMax(field, maxWindowBytes)
+	if d.end(); d.err != nil {
+		return 0, d.err
+	}
+	return int64(n), nil
+}
