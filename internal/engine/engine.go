@@ -23,6 +23,12 @@ type Engine struct {
 	hedges    route.RetryBudget
 	latencies route.Latencies // of hedged functions
 
+	// How long the hooks of forwarded commands take; see forwardsInline.
+	authorizerLatency, observerLatency registry.Latency
+
+	tasks   sync.Pool // of *task
+	flights sync.Pool // of *flight
+
 	// unanswered maps a target to the start of its first call since it last finished one. Only calls with
 	// preferred locs count, and an entry lasts no longer than its call.
 	unanswered sync.Map

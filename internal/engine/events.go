@@ -70,12 +70,16 @@ func (e *Execution) commandEnded(ctx context.Context, o *outcome) {
 	}
 	if o.err != nil {
 		event.Err = o.err
-	} else if lease := wire.LeaseOf(o.value); lease != nil {
-		event.Bytes = int(lease.Size)
 	} else {
-		event.Bytes = len(o.value.Bytes())
+		event.Bytes = s.resultBytes
 	}
+	if o.node == e.node.ID {
+		e.publish(ctx, &event)
+		return
+	}
+	start := e.node.Clock()
 	e.publish(ctx, &event)
+	e.engine.observerLatency.Add(time.Duration(e.node.Clock() - start))
 }
 
 // wantsEvent reports whether an observer or the caller wants command events of this kind.
@@ -136,3 +140,8 @@ func (c *callState) reportLimit(ctx context.Context, err error) {
 
 // reportsCommands reports whether an observer or the caller wants command events.
 func (j *job) reportsCommands() bool { return j.timeline != nil && j.timeline.reporter != nil }
+
+// reportsStarts reports whether an observer or the caller wants to know when a command starts.
+func (j *job) reportsStarts() bool {
+	return j.reportsCommands() && j.timeline.reporter.wantsEvent(hook.CommandStarted)
+}

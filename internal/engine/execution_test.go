@@ -13,6 +13,7 @@ import (
 
 	"github.com/mpreg/mpreg/codec"
 	"github.com/mpreg/mpreg/internal/hook"
+	"github.com/mpreg/mpreg/internal/link"
 	"github.com/mpreg/mpreg/internal/registry"
 	"github.com/mpreg/mpreg/internal/rpcerr"
 	"github.com/mpreg/mpreg/internal/wire"
@@ -25,9 +26,19 @@ type recorder struct {
 	failure   *rpcerr.Error
 	idle      bool
 	log       []string // items and events
+	done      chan struct{}
 }
 
-func (r *recorder) Respond(response *wire.Response, failure *rpcerr.Error, idle bool) {
+// run executes e and waits until it is done.
+func (r *recorder) run(ctx context.Context, e *Execution) {
+	r.done = make(chan struct{})
+	e.Start(ctx, r, nil)
+	<-r.done
+}
+
+func (r *recorder) Done() { close(r.done) }
+
+func (r *recorder) Respond(response *wire.Response, failure *rpcerr.Error, idle bool, _ *link.Link) {
 	r.responses++
 	r.response, r.failure, r.idle = response, failure, idle
 }
@@ -96,7 +107,7 @@ func prepare(t *testing.T, eng *Engine, r *wire.Request) *Execution {
 func run(t *testing.T, eng *Engine, commands ...wire.Command) *recorder {
 	t.Helper()
 	rec := new(recorder)
-	prepare(t, eng, newRequest(commands...)).Run(t.Context(), rec)
+	rec.run(t.Context(), prepare(t, eng, newRequest(commands...)))
 	return rec
 }
 
@@ -124,7 +135,7 @@ func TestRunRespondsEarlyAndReturnsLast(t *testing.T) {
 		e := prepare(t, eng, newRequest(newCommand("a", "slow"), newCommand("b", "fail")))
 		rec, returned := new(recorder), false
 		go func() {
-			e.Run(t.Context(), rec)
+			rec.run(t.Context(), e)
 			returned = true
 		}()
 		synctest.Wait()
@@ -144,7 +155,7 @@ func TestRunRespondsAfterGoexit(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		eng, rec := newEngine(t), new(recorder)
 		register(t, eng, "f", runtime.Goexit)
-		go prepare(t, eng, newRequest(newCommand("a", "f"))).Run(t.Context(), rec)
+		go rec.run(t.Context(), prepare(t, eng, newRequest(newCommand("a", "f"))))
 		synctest.Wait()
 		rec.wantFailure(t, "a", rpcerr.Internal, rpcerr.ExecutedYes)
 	})
@@ -155,7 +166,7 @@ func TestRunStreamsPlainResultBetweenEvents(t *testing.T) {
 	register(t, eng, "f", func() int { return 7 })
 	r := newRequest(newCommand("a", "f"))
 	r.Stream, r.Events = true, true
-	prepare(t, eng, r).Run(t.Context(), rec)
+	rec.run(t.Context(), prepare(t, eng, r))
 	rec.wantResults(t, "a=null")
 	if want := []string{string(hook.CommandStarted), "7", string(hook.CommandFinished)}; !slices.Equal(rec.log, want) {
 		t.Errorf("received %q, want %q", rec.log, want)
@@ -198,7 +209,7 @@ func TestLostInputIsRecomputedOnlyIfIdempotent(t *testing.T) {
 		register(t, eng, "make", registry.NewFunction(large, nil, registry.Options{Idempotent: idempotent}))
 		register(t, eng, "lose", func() { eng.releaseLease(wire.LeaseOf(e.result(0))) })
 		register(t, eng, "len", func(s string, _ any) int { return len(s) })
-		e.Run(t.Context(), rec)
+		rec.run(t.Context(), e)
 		if idempotent {
 			rec.wantResults(t, "c=100")
 		} else {
@@ -226,8 +237,8 @@ func TestEntryAuthorizerHidesWhereFunctionsAre(t *testing.T) {
 func TestExecutionConfined(t *testing.T) {
 	eng := newEngine(t)
 	call, graph := newRequest(newCommand("a", "f")), newRequest(newCommand("a", "f"), newCommand("b", "f"))
-	if !prepare(t, eng, call).Confined() || prepare(t, eng, graph).Confined() {
-		t.Error("want a single command to be confined, and a graph not")
+	if !prepare(t, eng, call).Confined() || !prepare(t, eng, graph).Confined() {
+		t.Error("want a single command and a graph to be confined")
 	}
 	eng.node.Options.Invoker = InvokeFunction
 	if prepare(t, eng, call).Confined() {

@@ -199,8 +199,10 @@ func (s *scheduler) finishElement(o *outcome) {
 		s.discard(o)
 	case o.err != nil && fallbackOf(o.command) == nil && s.mayFallBack(s.ctx, o.index):
 		// The request goes on without this command. Its inputs stay until its other elements have stopped.
-		o.err, f.failure, f.next = f.commandError(o.err), o, f.count
+		o.err, f.next = f.commandError(o.err), f.count
+		f.failure = new(*o)
 		f.cancel(rpcerr.Export(o.err))
+		s.cancelFlights()
 		s.ready = slices.DeleteFunc(s.ready, func(in *intermediate) bool { return in == f.record })
 	default:
 		if err := s.storeElement(f, o); err != nil {
@@ -228,7 +230,8 @@ func (f *fanOut) commandError(err *rpcerr.Error) *rpcerr.Error {
 
 // finishFanOut ends a fan-out whose elements have all ended.
 func (s *scheduler) finishFanOut(f *fanOut) {
-	o := s.newOutcome(f.record)
+	o := new(outcome)
+	s.initOutcome(o, f.record)
 	if f.failure != nil {
 		o.err, o.label = f.failure.err, f.failure.label
 	} else if !f.leased {

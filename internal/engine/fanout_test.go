@@ -37,7 +37,7 @@ func TestGatherInCustomCodec(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	e.Run(t.Context(), rec)
+	rec.run(t.Context(), e)
 	rec.wantResults(t, "m=[2,4]")
 }
 
@@ -46,7 +46,7 @@ func TestRepeatedPatternIsMissingOnce(t *testing.T) {
 	c.Options = &wire.CommandOptions{FanOut: []string{"a*", "b*", "a*"}, Optional: new(wire.Optional)}
 	r, eng, rec := newRequest(c), newEngine(t), new(recorder)
 	r.Node = eng.node.ID
-	prepare(t, eng, r).Run(t.Context(), rec)
+	rec.run(t.Context(), prepare(t, eng, r))
 	rec.wantResults(t, "c=[]")
 	if got := rec.response.LeftOut; len(got) != 2 || got[0].Loc != "a*" || got[1].Loc != "b*" {
 		t.Errorf("left out %v, want a* and b*", got)
@@ -63,7 +63,7 @@ func TestRejectedFanOutUsesNoElements(t *testing.T) {
 	wide.Options.Optional = new(wire.Optional)
 	e := prepare(t, eng, newRequest(newCommand("two", "two"), wide, newCommand("one", "one"), newMap("narrow", "double", "one")))
 	e.graph.elements.Store(wire.MaxElements - 1)
-	e.Run(t.Context(), rec)
+	rec.run(t.Context(), e)
 	rec.wantResults(t, "wide=[]", "narrow=[2]")
 }
 
@@ -76,7 +76,7 @@ func TestLevelsDescribeLeases(t *testing.T) {
 	register(t, eng, "length", func(s string) int { return len(s) })
 	r := newRequest(newCommand("a", "large"), newCommand("b", "length", "a"))
 	r.ReturnIntermediate = true
-	prepare(t, eng, r).Run(t.Context(), rec)
+	rec.run(t.Context(), prepare(t, eng, r))
 	rec.wantResults(t, "b=98")
 	if got, want := rec.response.Intermediate[0].Results["a"].String(), `{"node":"`+eng.node.ID+`","size":100}`; got != want {
 		t.Errorf("a = %s, want %s", got, want)

@@ -22,7 +22,7 @@ func (s *scheduler) storeElement(f *fanOut, o *outcome) *rpcerr.Error {
 	size := int64(len(o.value.Bytes()))
 	// Many small results add up to a list that no message could carry, so the later ones are leased too.
 	hold := s.mayHold(o.record) && (size > s.node.Config.KeepBytes || f.inline > s.node.Config.MaxMessageBytes/2)
-	if err := s.storeResult(o.record, o.value, hold); err != nil {
+	if err := s.storeResult(o, hold); err != nil {
 		return err
 	}
 	s.noteCopies(o)

@@ -8,6 +8,7 @@ import (
 	"github.com/mpreg/mpreg/codec"
 	"github.com/mpreg/mpreg/internal/admission"
 	"github.com/mpreg/mpreg/internal/hook"
+	"github.com/mpreg/mpreg/internal/link"
 	"github.com/mpreg/mpreg/internal/rpc"
 	"github.com/mpreg/mpreg/internal/rpcerr"
 	"github.com/mpreg/mpreg/internal/tracing"
@@ -103,6 +104,7 @@ func (p *InProcess) do(ctx context.Context, r *wire.Request, receiver rpc.Receiv
 		p.engine.node.ReportRejection(ctx, hook.Event{Request: r.U, Peer: origin.Peer}, "", rejection)
 		return nil, rejection.At("", "", p.engine.node.Name())
 	}
+	exec.blocks = exec.blocks || written != nil
 	responses := make(chan localResponse, 1)
 	ctx, cancel := context.WithCancelCause(ctx)
 	var callbacks chan func() error
@@ -110,7 +112,7 @@ func (p *InProcess) do(ctx context.Context, r *wire.Request, receiver rpc.Receiv
 		callbacks = make(chan func() error)
 		defer cancel(nil) // the receiver may panic
 	}
-	p.engine.admission.Go(&localRequest{ctx, cancel, ticket, exec, responses, written, receiver, callbacks})
+	p.engine.admission.Go(&localRequest{ctx, cancel, ticket, exec, responses, written, receiver, callbacks, nil})
 	for waiting := true; waiting; {
 		select {
 		case result := <-responses:
@@ -163,19 +165,25 @@ type localRequest struct {
 
 	receiver  rpc.Receiver        // receives items and events; may be nil
 	callbacks chan<- func() error // calls of the receiver, to be run by Do
+	stop      func() bool
 }
 
-// Work runs the request on a goroutine of the admission controller.
+// Work starts the request on a goroutine of the admission controller.
 func (r *localRequest) Work() {
 	base := r.exec.node.Context()
-	defer r.ticket.Finish()
-	defer r.cancel(nil)
-	defer context.AfterFunc(base, func() { r.cancel(context.Cause(base)) })()
-	r.exec.Run(r.ctx, r)
+	r.stop = context.AfterFunc(base, func() { r.cancel(context.Cause(base)) })
+	r.exec.Start(r.ctx, r, nil)
+}
+
+// Done implements [Responder].
+func (r *localRequest) Done() {
+	r.stop()
+	r.cancel(nil)
+	r.ticket.Finish()
 }
 
 // Respond implements [Responder].
-func (r *localRequest) Respond(response *wire.Response, failure *rpcerr.Error, idle bool) {
+func (r *localRequest) Respond(response *wire.Response, failure *rpcerr.Error, idle bool, _ *link.Link) {
 	if idle {
 		r.ticket.ReleaseSlot()
 	}

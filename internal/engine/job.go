@@ -8,7 +8,6 @@ import (
 
 	"github.com/mpreg/mpreg/codec"
 	"github.com/mpreg/mpreg/internal/admission"
-	"github.com/mpreg/mpreg/internal/link"
 	"github.com/mpreg/mpreg/internal/nodestate"
 	"github.com/mpreg/mpreg/internal/rpcerr"
 	"github.com/mpreg/mpreg/internal/wire"
@@ -23,9 +22,7 @@ type job struct {
 	codec   codec.Codec // for results
 	scratch []byte      // single-use memory for the result of a single command; may be nil
 
-	reader *link.Link // the link whose read goroutine runs the request, if any
-
-	relayed func(context.Context) attempt // returns the attempt of a resumed Relay; may be nil
+	blocks bool // the tracer or the responder may block, so a response is never handled on a read goroutine
 
 	timeline *timeline // nil unless an observer or the caller needs it
 
@@ -38,9 +35,9 @@ type job struct {
 
 	reservation atomic.Pointer[admission.Reservation] // for the result of a single command
 
-	finished bool // nothing is running any more; guarded by watchMu
-	idle     bool // nothing was running at the time of the response
-	failed   bool // a failure was sent; used only by the request's goroutine
+	finished  bool // nothing is running any more; guarded by watchMu
+	idle      bool // nothing was running at the time of the response
+	responded bool // the response or a failure was sent
 
 	watchMu sync.Mutex
 	unwatch func() // ends the watch that watchCanceled started; may be nil
@@ -119,26 +116,27 @@ func (j *job) latestStarted() int { return int(j.latest.Load()) - 1 }
 
 // Interrupt returns the error for a request whose context is done before its response. The error refers
 // to the last command started. If it says "not executed", that command will never run.
-func (j *job) Interrupt(ctx context.Context) *rpcerr.Error {
+func (e *Execution) Interrupt(ctx context.Context) *rpcerr.Error {
+	j := &e.job
 	if j.latest.CompareAndSwap(0, noMoreStarts) || j.latest.Load() == noMoreStarts {
 		return rpcerr.FromContext(ctx, rpcerr.ExecutedNo).At("", "", j.node.Name())
 	}
 	if missing := j.missing.Load(); missing != nil && j.missing.CompareAndSwap(missing, noMoreWaits) {
 		return waitError(ctx, missing).At("", "", j.node.Name())
 	}
-	cmd := &j.request.Commands[j.latestStarted()]
+	index := j.latestStarted()
+	cmd := &j.request.Commands[index]
 	executed := rpcerr.ExecutedMaybe
 	if j.items.Load() > 0 {
 		executed = rpcerr.ExecutedYes
 	}
-	return rpcerr.FromContext(ctx, executed).At(cmd.Name, cmd.Function, j.node.Name())
-}
-
-// Abandon records that the caller no longer waits. A function that ignores the cancellation is logged.
-func (j *job) Abandon() {
-	if latest := j.latestStarted(); latest >= 0 {
-		j.watchCanceled(latest)
+	failure := rpcerr.FromContext(ctx, executed).At(cmd.Name, cmd.Function, j.node.Name())
+	if e.graph != nil {
+		if followers := int(e.graph.intermediates[index].followers.Load()); followers > 0 {
+			return e.withChain(failure, index, followers)
+		}
 	}
+	return failure
 }
 
 // watchCanceled arranges to log a command's function if it keeps running after cancellation.

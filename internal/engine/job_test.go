@@ -19,17 +19,18 @@ func TestNothingStartsOnceDenied(t *testing.T) {
 		for _, first := range []string{"told", "started"} {
 			e, runs := newExecution(t, commands, false)
 			rc, cancel := context.WithCancelCause(t.Context())
-			o := &outcome{command: &e.request.Commands[0]}
+			o := &e.single
 			if e.graph != nil {
-				o = e.newOutcome(&e.graph.intermediates[0])
+				o = e.newTask(t.Context(), &e.graph.intermediates[0])
 			}
+			o.ctx, o.waits = t.Context(), true
 			if first == "started" {
-				e.runStep(t.Context(), o)
+				o.advance()
 			}
 			cancel(rpcerr.New(rpcerr.Unavailable, rpcerr.ExecutedMaybe, "stopped").AsCause()) // as at the deadline of a drain
 			response := e.Interrupt(rc)
 			if first == "told" {
-				e.runStep(t.Context(), o) // as in a graph, whose context has not ended yet
+				o.advance() // as in a graph, whose context has not ended yet
 			}
 			wantRuns, want := 0, rpcerr.ExecutedNo
 			if first == "started" {

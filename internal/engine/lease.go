@@ -3,9 +3,11 @@ package engine
 import (
 	"context"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/mpreg/mpreg/internal/gossip"
+	"github.com/mpreg/mpreg/internal/link"
 	"github.com/mpreg/mpreg/internal/resultstore"
 	"github.com/mpreg/mpreg/internal/wire"
 )
@@ -48,11 +50,12 @@ func (eng *Engine) renewLease(l *wire.Lease, d time.Duration) {
 // A renewal keeps a request's remote leases alive while it runs, and takes over the results of a node
 // that drains.
 type renewal struct {
-	timer   *time.Timer // guarded by Execution.mu
-	stopped bool        // guarded by Execution.mu
-	running sync.WaitGroup
-	onDrain func(node string) // called when a node drains; does not block
-	stop    func()            // unsubscribes onDrain and cancels its takeovers
+	timer    *time.Timer // guarded by Execution.mu
+	stopped  bool        // guarded by Execution.mu
+	running  sync.WaitGroup
+	tookOver atomic.Bool       // a takeover has started, which may take long to end
+	onDrain  func(node string) // called when a node drains; does not block
+	stop     func()            // unsubscribes onDrain and cancels its takeovers
 }
 
 // startRenewal records that node holds a result for the request. The first call starts the renewal.
@@ -69,6 +72,7 @@ func (e *Execution) startRenewal(node string) {
 			e.mu.Lock()
 			defer e.mu.Unlock()
 			if !r.stopped {
+				r.tookOver.Store(true)
 				r.running.Go(func() { e.takeOver(ctx, node) })
 			}
 		}
@@ -161,7 +165,7 @@ func (e *Execution) takeResult(ctx context.Context, in *intermediate, old *wire.
 }
 
 // releaseAll stops the renewal and releases the remaining results, after all commands have finished.
-func (e *Execution) releaseAll() {
+func (e *Execution) releaseAll(reader *link.Link) {
 	e.mu.Lock()
 	r := e.graph.renewal
 	if r != nil {
@@ -173,6 +177,9 @@ func (e *Execution) releaseAll() {
 	e.mu.Unlock()
 	if r != nil {
 		r.stop()
+		if r.tookOver.Load() {
+			reader.HandOffRead()
+		}
 		r.running.Wait()
 	}
 	for index := range e.graph.intermediates {

@@ -39,6 +39,7 @@ func newEngine(t testing.TB) *Engine {
 	node.Configure(cfg, config.ServerOptions{})
 	var members *cluster.Cluster
 	controller := admission.New(node)
+	t.Cleanup(func() { controller.Close(true) })
 	offers := registry.NewLocal(new(registry.Registry), &node.Local, func() { members.OffersChanged() })
 	results := resultstore.New(node, controller, func(string) bool { return false })
 	members = cluster.New(node, offers, results)

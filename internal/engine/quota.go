@@ -13,27 +13,30 @@ import (
 // are exempt, because they belong to work already admitted.
 func (j *job) chargesQuota() bool { return j.origin.Quota != nil && !j.origin.nested }
 
-// reserveResult waits until the client has budget for a result of function. It fails only when ctx is
-// done. The reservation may be nil. A stream needs none, because it has flow control.
-func (j *job) reserveResult(ctx context.Context, function string) (*admission.Reservation, error) {
-	controller := j.engine.admission
+// tryReserveResult reserves budget for a result of function, and reports false if the client has none left.
+// The reservation may be nil. A stream needs none, because it has flow control.
+func (j *job) tryReserveResult(function string) (*admission.Reservation, bool) {
 	if !j.chargesQuota() || j.request.Stream {
-		return nil, nil
+		return nil, true
 	}
-	if r, ok := controller.TryReserveResult(j.origin.Quota, function); ok {
+	return j.engine.admission.TryReserveResult(j.origin.Quota, function)
+}
+
+// reserveResult is like tryReserveResult, but waits. It fails only when ctx is done.
+func (c *callState) reserveResult(ctx context.Context) (*admission.Reservation, error) {
+	j, function := c.job, c.command().Function
+	if r, ok := j.tryReserveResult(function); ok {
 		return r, nil
 	}
-	if j.reader != nil {
-		j.reader.HandOffRead()
-	}
-	return controller.ReserveResult(ctx, j.origin.Quota, function)
+	c.scope.handOffRead()
+	return j.engine.admission.ReserveResult(ctx, j.origin.Quota, function)
 }
 
 // withReservation runs a command of a graph within the client's budget for results. Afterwards the
 // graph accounts for the result: if it stayed reserved, the graph would wait for its own end.
 func (c *callState) withReservation(ctx context.Context, run func() (codec.Value, error)) (v codec.Value, err error) {
 	function := c.command().Function
-	reservation, err := c.job.reserveResult(ctx, function)
+	reservation, err := c.reserveResult(ctx)
 	if err != nil {
 		return codec.Value{}, err
 	}
@@ -69,7 +72,7 @@ func (c *callState) acquireSlot(ctx context.Context, sem *admission.Semaphore) e
 			return nil
 		}
 		sem.Release()
-		reservation, err := j.reserveResult(ctx, function)
+		reservation, err := c.reserveResult(ctx)
 		if err != nil {
 			return err
 		}

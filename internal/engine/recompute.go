@@ -36,8 +36,8 @@ type recomputation struct {
 // lostInput returns the input that err reports as lost, and its lease. The lease is nil if the call
 // failed for another reason.
 func (e *Execution) lostInput(call *callState, err error) (*intermediate, *wire.Lease) {
-	if e.graph == nil {
-		return nil, nil // only the coordinator can recompute an input
+	if call == nil {
+		return nil, nil
 	}
 	failure := rpcerr.From(err)
 	name, ok := failure.Details[detailLostResult].(string)
@@ -149,7 +149,7 @@ func (e *Execution) recompute(ctx context.Context, in *intermediate, lost *wire.
 
 // rerun runs a command again, after recomputing those of its inputs that were released.
 func (e *Execution) rerun(ctx context.Context, in *intermediate, lost *wire.Lease) error {
-	o := e.newOutcome(in)
+	o := e.newTask(ctx, in)
 	cmd, gone := o.command, "was already released"
 	if lost != nil {
 		gone = fmt.Sprintf("was lost with node %q", e.engine.cluster.NodeName(lost.Node))
@@ -171,9 +171,8 @@ func (e *Execution) rerun(ctx context.Context, in *intermediate, lost *wire.Leas
 		}
 	}
 	e.node.Counters.Add(observe.Recomputations, 1)
-	o.recomputed = true
-	e.runCommand(ctx, o)
-	if o.err != nil {
+	o.recomputed, o.waits = true, true
+	if o.advance(); o.err != nil {
 		failure := *o.err
 		failure.Executed = rpcerr.ExecutedYes // it ran the first time
 		if failure.Code == rpcerr.NotFound || failure.Code == rpcerr.ResourceExhausted || failure.Code == rpcerr.Unavailable {
@@ -185,7 +184,7 @@ func (e *Execution) rerun(ctx context.Context, in *intermediate, lost *wire.Leas
 	if lost != nil {
 		e.engine.releaseLease(lost) // its holder may only have been unreachable
 	}
-	if err := e.storeResult(in, o.value, e.shouldHold(in, o.value)); err != nil {
+	if err := e.storeResult(&o.outcome, e.shouldHold(in, o.value)); err != nil {
 		return err
 	}
 	return nil

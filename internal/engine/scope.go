@@ -23,13 +23,13 @@ type Scope struct {
 	locs        []string
 	sharded     bool // the last of locs is the shard of a fan-out
 	headers     wire.Headers
-	reader      *link.Link // see job.reader
+	reader      *link.Link // whose read goroutine runs the call; may be nil
 }
 
 // bind makes s the scope of c, derived from ctx.
 func (s *Scope) bind(ctx context.Context, c *callState) {
 	j, cmd := c.job, c.command()
-	s.Context, s.engine, s.origin, s.reader = ctx, j.engine, j.origin, j.reader
+	s.Context, s.engine, s.origin = ctx, j.engine, j.origin
 	s.requestKey, s.requestID, s.headers = j.request.U, j.request.ID, j.request.Headers
 	s.commandName, s.function, s.locs, s.sharded = cmd.Name, cmd.Function, cmd.Locs, cmd.Sharded
 	c.scope = s
@@ -67,11 +67,7 @@ func scopeOf(ctx context.Context) *Scope {
 
 // handOffRead must be called before a call blocks. If the call runs inline, another goroutine takes
 // over the link's read loop.
-func (s *Scope) handOffRead() {
-	if s.reader != nil {
-		s.reader.HandOffRead()
-	}
-}
+func (s *Scope) handOffRead() { s.reader.HandOffRead() }
 
 // CallInfo describes a call to its function. Its maps and slices are shared with other calls.
 type CallInfo struct {

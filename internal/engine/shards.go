@@ -43,7 +43,9 @@ type shardSet struct {
 func (e *Execution) findShards(ctx context.Context, f *fanOut) *rpcerr.Error {
 	cmd := f.command
 	ctx, cancel := withOptionalTimeout(ctx, cmd)
-	defer cancel()
+	if cancel != nil {
+		defer cancel()
+	}
 	set, gaveUp := e.awaitShards(ctx, cmd)
 	e.node.Counters.Add(observe.MissingShards, int64(len(set.lost)+len(set.unmatched)))
 	describe := func(err *rpcerr.Error) *rpcerr.Error {

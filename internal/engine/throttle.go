@@ -14,7 +14,7 @@ import (
 // not fail. The zero value is ready to use.
 type throttle struct {
 	mu      sync.Mutex
-	running int             // commands on their own goroutines that are not parked
+	running int             // started commands that are not parked
 	waiting []chan struct{} // parked commands, in FIFO order
 }
 

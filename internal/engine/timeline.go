@@ -22,8 +22,8 @@ type timeline struct {
 
 // A span is the interval in which a command ran.
 type span struct {
-	start, end time.Time
-	argBytes   int // measured only for command events
+	start, end            time.Time
+	argBytes, resultBytes int // measured only for command events and chains
 }
 
 // beginSpan records a command's start. A single command reuses the request's start time, because reading
@@ -43,7 +43,12 @@ func (e *Execution) finishSpan(ctx context.Context, o *outcome) {
 	if o.span == nil {
 		return
 	}
-	o.span.finish()
+	if o.span.finish(); o.span.resultBytes == 0 { // otherwise another node reported it
+		o.span.resultBytes = len(o.value.Bytes())
+		if lease := wire.LeaseOf(o.value); lease != nil {
+			o.span.resultBytes = int(lease.Size)
+		}
+	}
 	if e.reportsCommands() {
 		e.commandStarted(ctx, o, "") // if no node was found to run the command
 		e.commandEnded(ctx, o)
@@ -67,7 +72,7 @@ func (c *callState) recordSuccess(clock int64) {
 
 // measureArgs records the encoded size of the arguments, for events.
 func (c *callState) measureArgs() {
-	if !c.job.reportsCommands() || c.outcome == nil {
+	if !c.job.reportsCommands() && !c.job.request.Chain || c.outcome == nil {
 		return
 	}
 	n := 0

@@ -5,8 +5,8 @@ import (
 	"math/rand/v2"
 	"time"
 
-	"github.com/mpreg/mpreg/codec"
 	"github.com/mpreg/mpreg/internal/nodestate"
+	"github.com/mpreg/mpreg/internal/route"
 	"github.com/mpreg/mpreg/internal/rpcerr"
 	"github.com/mpreg/mpreg/internal/wire"
 )
@@ -18,61 +18,84 @@ const (
 	maxBackoff = 2 * time.Second
 )
 
-// waitForRoute is like tryTargets, but waits for a node that can run the command until ctx is done.
-func (eng *Engine) waitForRoute(ctx context.Context, call *callState, q query) (codec.Value, error) {
-	v, err := eng.tryTargets(ctx, call, &q)
-	if !isMissingRoute(err) {
-		return v, err
+// A routeWaiter is the state of a command that waits for a node that can run it.
+type routeWaiter struct {
+	ctx      context.Context // ends in time for a response
+	cancel   context.CancelFunc
+	waiters  *route.Waiters
+	function string
+	anyNode  bool
+	change   <-chan struct{}
+	draining <-chan struct{} // nil if the call cannot wait on another node
+	backoff  time.Duration
+}
+
+// awaitRoute waits until it is worth routing the command again.
+func (t *task) awaitRoute() step {
+	if t.waiter == nil { // a route may have appeared before the subscription, so do not wait yet
+		t.waiter = t.newRouteWaiter()
+	} else if err := t.waiter.wait(t.call, t.history.failure); err != nil {
+		return t.dispatchFailed(err)
 	}
-	cmd := call.command()
-	waiting, cancel := withResponseMargin(ctx)
-	defer cancel()
-	var draining <-chan struct{} // nil if the call cannot wait on another node
-	if call.job.movable() {
-		draining = eng.node.Entered(nodestate.DrainAnnounced)
+	t.waiter.change, t.history = t.waiter.waiters.Next(t.waiter.function), history{}
+	return stepRoute
+}
+
+func (t *task) newRouteWaiter() *routeWaiter {
+	eng, q := t.exec.engine, &t.call.query
+	w := &routeWaiter{
+		waiters: &eng.cluster.Routes.Waiters, function: q.Function, backoff: minBackoff,
+		anyNode: q.node != "" || eng.offers.IsBuiltin(q.Function),
 	}
-	waiters, backoff := &eng.cluster.Routes.Waiters, minBackoff
-	anyNode := q.node != "" || eng.offers.IsBuiltin(q.Function)
-	waiters.Add(q.Function, anyNode)
-	defer waiters.Remove(q.Function, anyNode)
-	for {
-		change := waiters.Next(q.Function) // subscribe first, so that no change is missed
-		if v, err = eng.tryTargets(ctx, call, &q); !isMissingRoute(err) {
-			return v, err
-		}
-		missing := rpcerr.From(err).At(cmd.Name, cmd.Function, "")
-		// Other elements of a fan-out may have run, so the job must not report its command as not executed.
-		if !call.outcome.isElement() && !call.job.beginWait(missing) {
-			return codec.Value{}, waitError(waiting, missing)
-		}
-		// Poll only if a node is unreachable or itself reported the function missing: it may register it
-		// again before others see a change. In all other cases, change fires.
-		var retry <-chan time.Time
-		var timer *time.Timer
-		if missing.Code == rpcerr.Unavailable || missing.Details[wire.DetailHop] != nil {
-			timer = time.NewTimer(backoff/2 + rand.N(backoff))
-			retry = timer.C
-		}
-		select {
-		case <-change:
-		case <-retry:
-			backoff = min(2*backoff, maxBackoff)
-		case <-waiting.Done():
-		case <-draining:
-		}
-		if timer != nil {
-			timer.Stop()
-		}
-		// The order matters. On timeout endWait is skipped, so the job keeps missing for a concurrent
-		// Interrupt. Otherwise endWait stops the call if the caller was already told that it did not start.
-		if waiting.Err() != nil || !call.job.endWait(missing) {
-			return codec.Value{}, waitError(waiting, missing)
-		}
-		if draining != nil && eng.node.Reached(nodestate.DrainAnnounced) {
-			return codec.Value{}, rpcerr.New(rpcerr.Unavailable, rpcerr.ExecutedNo,
-				"node started draining while the call was waiting for a provider; retry on another node")
-		}
+	w.ctx, w.cancel = withResponseMargin(t.ctx)
+	if t.exec.movable() {
+		w.draining = eng.node.Entered(nodestate.DrainAnnounced)
 	}
+	w.waiters.Add(w.function, w.anyNode)
+	return w
+}
+
+// close ends the subscription. w may be nil.
+func (w *routeWaiter) close() {
+	if w != nil {
+		w.waiters.Remove(w.function, w.anyNode)
+		w.cancel()
+	}
+}
+
+// wait blocks until the routes change or a retry is due. err says why there was no route. An error ends the call.
+func (w *routeWaiter) wait(call *callState, err error) error {
+	cmd, j := call.command(), call.job
+	missing := rpcerr.From(err).At(cmd.Name, cmd.Function, "")
+	// Other elements of a fan-out may have run, so the job must not report its command as not executed.
+	if !call.outcome.isElement() && !j.beginWait(missing) {
+		return waitError(w.ctx, missing)
+	}
+	// Poll only if a node is unreachable or itself reported the function missing: it may register it
+	// again before others see a change. In all other cases, change fires.
+	var retry <-chan time.Time
+	if missing.Code == rpcerr.Unavailable || missing.Details[wire.DetailHop] != nil {
+		timer := time.NewTimer(w.backoff/2 + rand.N(w.backoff))
+		defer timer.Stop()
+		retry = timer.C
+	}
+	select {
+	case <-w.change:
+	case <-retry:
+		w.backoff = min(2*w.backoff, maxBackoff)
+	case <-w.ctx.Done():
+	case <-w.draining:
+	}
+	// The order matters. On timeout endWait is skipped, so the job keeps missing for a concurrent
+	// Interrupt. Otherwise endWait stops the call if the caller was already told that it did not start.
+	if w.ctx.Err() != nil || !j.endWait(missing) {
+		return waitError(w.ctx, missing)
+	}
+	if w.draining != nil && j.node.Reached(nodestate.DrainAnnounced) {
+		return rpcerr.New(rpcerr.Unavailable, rpcerr.ExecutedNo,
+			"node started draining while the call was waiting for a provider; retry on another node")
+	}
+	return nil
 }
 
 // responseMargin is how long before its deadline a call stops waiting, capped at a tenth of the

@@ -5,20 +5,24 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"github.com/mpreg/mpreg/internal/route"
 	"github.com/mpreg/mpreg/internal/rpcerr"
 )
 
 // cancelAfterErr is a context that ends right after its Err method has returned nil.
 type cancelAfterErr struct {
 	context.Context
-	end func()
+	end   func()
+	armed chan struct{} // closed when end may be called
 }
 
 func (c *cancelAfterErr) Err() error {
 	err := c.Context.Err()
-	if err == nil {
-		c.end()
+	select {
+	case <-c.armed:
+		if err == nil {
+			c.end()
+		}
+	default:
 	}
 	return err
 }
@@ -42,27 +46,30 @@ func TestWaitingIsOverOnceDenied(t *testing.T) {
 			inner, cancel := context.WithCancel(t.Context())
 			defer cancel()
 			var response *rpcerr.Error
-			ctx := context.Context(&cancelAfterErr{inner, func() { cancel(); response = e.Interrupt(inner) }})
+			ctx := context.Context(&cancelAfterErr{inner, func() { cancel(); response = e.Interrupt(inner) }, nil})
 			if row.early {
 				ctx = t.Context() // the context of the command ends a moment after that of the request
 			}
-			call, err := e.newCall(ctx, &e.single)
-			if err != nil {
-				t.Fatal(err)
+			e.request.WaitForRoute = true
+			waiter := &e.single
+			waiter.ctx, waiter.waits = ctx, true
+			armed := make(chan struct{})
+			if wrapped, ok := ctx.(*cancelAfterErr); ok {
+				wrapped.armed = armed
 			}
-			e.tryStart(0)
-			ended := make(chan error, 1)
+			ended := make(chan *rpcerr.Error, 1)
 			go func() {
-				_, err := e.engine.waitForRoute(call.scope, call, query{Query: route.Query{Function: "late"}})
-				ended <- err
+				waiter.advance()
+				ended <- waiter.err
 			}()
 			synctest.Wait() // until the command waits for the route
+			close(armed)
 			if row.early {
 				cancel()
 				response = e.Interrupt(inner)
 			}
 			offerLate(t, e.engine.offers.Registry, runs)
-			err = <-ended
+			err := <-ended
 			if response == nil || response.Executed != row.executed || *runs != row.runs || (err == nil) != (row.runs == 1) {
 				t.Errorf("%s: it ran %d times (%v), and its caller was told %v", row.name, *runs, err, response)
 			}

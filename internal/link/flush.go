@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"net"
 	"runtime"
+	"slices"
+	"sync"
 	"time"
 
 	"github.com/gorilla/websocket"
@@ -49,22 +51,66 @@ func (l *Link) scheduleFlush() {
 	}
 }
 
-// flushBatched flushes a response queued by a [Task], or defers to the reader as
-// scheduleFlush does. It releases mu, which must be held.
-func (l *Link) flushBatched(queued func()) {
-	if queued != nil {
-		queued()
+// FlushFrom flushes the queue without blocking. reader is the link whose read goroutine calls it, or nil. While
+// that is busy, the flush is deferred until its next read, so that messages caused by the same input share a write.
+func (l *Link) FlushFrom(reader *Link) {
+	if reader == nil || !reader.deferFlush(l) {
+		l.mu.Lock()
+		l.flushInline()
 	}
-	if l.conn.processing.Load() && l.queue.cost < flushBytes {
+}
+
+// flushFrom is FlushFrom for a caller that holds mu, which it releases.
+func (l *Link) flushFrom(reader *Link) {
+	switch {
+	case reader == nil || l.queue.cost >= flushBytes || !reader.conn.processing.Load():
+		l.flushInline()
+	case reader == l:
 		l.mu.Unlock()
-		return
+	default:
+		l.mu.Unlock()
+		l.FlushFrom(reader)
 	}
-	l.flushInline()
+}
+
+// deferredFlushes are the other links that a reader flushes before its next read. It needs a lock because a task
+// does not know when it loses the read loop.
+type deferredFlushes struct {
+	mu    sync.Mutex
+	links []*Link
+}
+
+// deferFlush has l's reader flush other, and reports false if that reader is not busy.
+func (l *Link) deferFlush(other *Link) bool {
+	d := &l.reader.deferred
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if !l.conn.processing.Load() {
+		return false
+	}
+	if !slices.Contains(d.links, other) {
+		d.links = append(d.links, other)
+	}
+	return true
+}
+
+// flushDeferred performs the flushes of other links. The reader has cleared processing.
+func (l *Link) flushDeferred() {
+	d := &l.reader.deferred
+	d.mu.Lock()
+	links := d.links
+	d.links = links[:0] // nothing is added until this reader is busy again
+	d.mu.Unlock()
+	for i, other := range links {
+		links[i] = nil
+		other.mu.Lock()
+		other.flushFromReader()
+	}
 }
 
 // beforeRead performs the flushes deferred to the reader, which has cleared processing.
 func (l *Link) beforeRead() {
-	l.flushForwarded()
+	l.flushDeferred()
 	l.mu.Lock()
 	if l.queue.empty() {
 		l.mu.Unlock()

@@ -30,36 +30,34 @@ func (l *Link) Framed() bool { return l.framed }
 // its last chunk is written, the peer is told to discard it. The parts may be reused after
 // success, but not after an error: a chunk may still be being written.
 func (l *Link) SendParts(ctx context.Context, parts [][]byte, queued func()) error {
-	size, err := l.sizeOf(parts)
-	if err != nil {
-		return err
-	}
-	return l.sendFrame(ctx, parts, size, queued)
+	return l.SendPartsFrom(ctx, nil, parts, queued)
 }
 
-// SendPartsBatched is like SendParts for the response of a [Task]. While the reader is
-// busy, a small frame is not flushed until its next read, so requests that arrived
-// together get their responses in one write.
-func (l *Link) SendPartsBatched(ctx context.Context, parts [][]byte, queued func()) error {
+// SendPartsFrom is like SendParts for a [Task] on the read goroutine of reader, which may be l, another link or
+// nil. It hands off that read loop before it blocks, and flushes like [Link.FlushFrom].
+func (l *Link) SendPartsFrom(ctx context.Context, reader *Link, parts [][]byte, queued func()) error {
 	size, err := l.sizeOf(parts)
 	if err != nil {
 		return err
 	}
 	if size > LargeMessage {
+		reader.HandOffRead()
 		return l.sendLarge(ctx, parts, size, queued)
 	}
-	if err := l.lockWithSpace(ctx, &l.queue.total, size); err != nil {
+	if err := l.lockWithSpace(ctx, reader, &l.queue.total, size); err != nil {
 		return err
 	}
 	l.queue.pack(parts, size)
-	l.flushBatched(queued)
+	if queued != nil {
+		queued()
+	}
+	l.flushFrom(reader)
 	return nil
 }
 
-// Forward queues a small frame on l, to be flushed by the reader of from before its next
-// read. This batches frames relayed between links. Only the Handler of from may call it.
-// It never blocks; if the queue is full, the error matches [ErrQueueFull].
-func (l *Link) Forward(from *Link, parts [][]byte, queued func()) error {
+// Queue queues a small frame without blocking, and the caller must call [Link.FlushFrom] afterwards. If the frame
+// is large or the queue is full, the error matches [ErrQueueFull].
+func (l *Link) Queue(parts [][]byte) error {
 	size, err := l.sizeOf(parts)
 	if err != nil {
 		return err
@@ -73,23 +71,7 @@ func (l *Link) Forward(from *Link, parts [][]byte, queued func()) error {
 		return l.queueFull(l.queue.total)
 	}
 	l.queue.pack(parts, size)
-	if queued != nil {
-		queued()
-	}
-	if !slices.Contains(from.reader.forwarded, l) {
-		from.reader.forwarded = append(from.reader.forwarded, l)
-	}
 	return nil
-}
-
-// flushForwarded flushes the links to which l's reader has forwarded frames.
-func (l *Link) flushForwarded() {
-	for i, other := range l.reader.forwarded {
-		l.reader.forwarded[i] = nil
-		other.mu.Lock()
-		other.flushFromReader()
-	}
-	l.reader.forwarded = l.reader.forwarded[:0]
 }
 
 // sizeOf returns the size of a frame. It fails on a link that is not framed.
@@ -110,23 +92,8 @@ func (l *Link) SetPeerLimit(bytes int64) {
 	l.queue.bulk.peerLimit = int(min(bytes, 1<<40))
 }
 
-func (l *Link) sendFrame(ctx context.Context, parts [][]byte, size int, queued func()) error {
-	if size > LargeMessage {
-		return l.sendLarge(ctx, parts, size, queued)
-	}
-	if err := l.lockWithSpace(ctx, &l.queue.total, size); err != nil {
-		return err
-	}
-	l.queue.pack(parts, size)
-	if queued != nil {
-		queued()
-	}
-	l.flushInline()
-	return nil
-}
-
 func (l *Link) sendLarge(ctx context.Context, parts [][]byte, size int, queued func()) error {
-	if err := l.lockWithSpace(ctx, &l.queue.bulk.total, size); err != nil {
+	if err := l.lockWithSpace(ctx, nil, &l.queue.bulk.total, size); err != nil {
 		return err
 	}
 	written := make(chan struct{})

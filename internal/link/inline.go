@@ -29,8 +29,16 @@ var errHandedOff = errors.New("read loop handed off")
 func (l *Link) RunInline(t Task) { l.reader.inline.task = t }
 
 // HandOffRead moves the read loop to another goroutine immediately. A [Task] calls it
-// before blocking. It does nothing if the loop has already been handed off.
-func (l *Link) HandOffRead() { l.reader.inline.handOff() }
+// before blocking. It does nothing if the loop has already been handed off, or if l is nil.
+func (l *Link) HandOffRead() {
+	if l != nil {
+		l.reader.inline.handOff()
+	}
+}
+
+// Stalled reports whether a task that lost the read loop is still running. Further tasks may block too, each
+// for as long as a handoff takes, so they should not run inline.
+func (l *Link) Stalled() bool { return l.reader.inline.detached.Load() > 0 }
 
 // inlineRunner runs a Handler's tasks on the read goroutine, and hands off the read loop
 // when one of them blocks it.
@@ -42,9 +50,10 @@ type inlineRunner struct {
 	// epoch is incremented when a task starts and when reading resumes, so it is odd while
 	// a task occupies the reader. The goroutine that makes it even owns the read loop.
 	epoch     atomic.Uint64
-	armed     atomic.Bool // timer is running
-	timer     *time.Timer // calls check
-	lastEpoch uint64      // epoch at the last check; guarded by armed
+	detached  atomic.Int32 // running tasks that have lost the read loop
+	armed     atomic.Bool  // timer is running
+	timer     *time.Timer  // calls check
+	lastEpoch uint64       // epoch at the last check; guarded by armed
 }
 
 // runPending runs the pending task, if any. If it returns false, the caller no longer owns
@@ -61,7 +70,9 @@ func (a *inlineRunner) run() (ownsLoop bool) {
 	returned := false
 	defer func() {
 		ownsLoop = a.epoch.CompareAndSwap(epoch, epoch+1)
-		if ownsLoop && !returned {
+		if !ownsLoop {
+			a.detached.Add(-1)
+		} else if !returned {
 			go a.resumeRead() // t called runtime.Goexit
 		}
 	}()
@@ -74,6 +85,7 @@ func (a *inlineRunner) run() (ownsLoop bool) {
 // watchdog fired first, that task may not be the caller; the extra handoff is harmless.
 func (a *inlineRunner) handOff() {
 	if epoch := a.epoch.Load(); epoch%2 == 1 && a.epoch.CompareAndSwap(epoch, epoch+1) {
+		a.detached.Add(1)
 		go a.resumeRead()
 	}
 }
@@ -98,6 +110,7 @@ func (a *inlineRunner) check() {
 	case epoch != a.lastEpoch || !a.epoch.CompareAndSwap(epoch, epoch+1):
 		a.arm(epoch)
 	default:
+		a.detached.Add(1)
 		a.armed.Store(false)
 		a.resumeRead()
 	}

@@ -82,7 +82,7 @@ func testRunInline(t *testing.T, memory, asks bool, frames int, act func(*link.L
 		tasks.Add(1)
 		server.RunInline(task(func() {
 			defer tasks.Done()
-			if err := server.SendPartsBatched(t.Context(), [][]byte{data}, nil); err != nil {
+			if err := server.SendPartsFrom(t.Context(), server, [][]byte{data}, nil); err != nil {
 				t.Error(err)
 			}
 			if data[2]%3 == 1 { // the number of the frame
@@ -213,7 +213,7 @@ func testResponsesTogether(t *testing.T) {
 	server, peer := framedPeer(t, newHost(t, link.Config{Framed: framed}, true))
 	serve(t, server, handler(func(_ link.Kind, data []byte) {
 		server.RunInline(task(func() {
-			if err := server.SendPartsBatched(t.Context(), [][]byte{data[:1], data[1:]}, nil); err != nil {
+			if err := server.SendPartsFrom(t.Context(), server, [][]byte{data[:1], data[1:]}, nil); err != nil {
 				t.Error(err)
 			}
 		}))
@@ -239,7 +239,7 @@ func TestMessagesTogether(t *testing.T) {
 		queued := 0
 		serve(t, server, handler(func(kind link.Kind, data []byte) {
 			server.RunInline(task(func() {
-				if err := server.SendBatched(t.Context(), kind, data, func() { queued++ }); err != nil {
+				if err := server.SendFrom(t.Context(), server, kind, data, func() { queued++ }); err != nil {
 					t.Error(err)
 				}
 			}))

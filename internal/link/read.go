@@ -24,11 +24,11 @@ const (
 
 // readState is the state of the read loop. A handoff transfers it to another goroutine.
 type readState struct {
-	in        consumer
-	buf       readBuffer
-	inline    inlineRunner
-	forwarded []*Link       // links that this reader must flush; see Forward
-	ended     chan struct{} // closed when the loop exits, if Serve has handed it off
+	in       consumer
+	buf      readBuffer
+	inline   inlineRunner
+	deferred deferredFlushes
+	ended    chan struct{} // closed when the loop exits, if Serve has handed it off
 
 	allocators sync.WaitGroup // goroutines that allocate buffers for large frames
 }
@@ -255,7 +255,8 @@ func (l *Link) closeTooBig(size int64) {
 // close handshake instead, to acknowledge the peer's close frame or report its protocol
 // error.
 func (l *Link) readEnded(err error) {
-	l.flushForwarded()
+	l.conn.processing.Store(false)
+	l.flushDeferred()
 	connected, cause := readFailure(l.peer, err)
 	closed, _ := errors.AsType[*CloseError](cause)
 	l.mu.Lock()

@@ -1,6 +1,7 @@
 package link
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 )
@@ -21,10 +22,19 @@ import (
 // On a framed link, data is one frame and kind is ignored. Any frame may overtake a large
 // one, including its cancellation, so a large frame is aborted when ctx is done.
 func (l *Link) Send(ctx context.Context, kind Kind, data []byte, queued func()) error {
+	return l.SendFrom(ctx, nil, kind, data, queued)
+}
+
+// SendFrom is like Send for a [Task] on the read goroutine of reader; see [Link.SendPartsFrom]. A large message
+// hands off the read loop before it is queued, so the responses of later tasks may overtake it.
+func (l *Link) SendFrom(ctx context.Context, reader *Link, kind Kind, data []byte, queued func()) error {
 	if l.framed {
-		return l.sendFrame(ctx, [][]byte{data}, len(data), queued)
+		return l.SendPartsFrom(ctx, reader, [][]byte{data}, queued)
 	}
-	if err := l.lockWithSpace(ctx, &l.queue.total, len(data)); err != nil {
+	if len(data) > LargeMessage {
+		reader.HandOffRead()
+	}
+	if err := l.lockWithSpace(ctx, reader, &l.queue.total, len(data)); err != nil {
 		return err
 	}
 	if queued == nil {
@@ -33,7 +43,7 @@ func (l *Link) Send(ctx context.Context, kind Kind, data []byte, queued func()) 
 	if len(data) <= LargeMessage {
 		l.queue.addCopy(kind, data)
 		queued()
-		l.flushInline()
+		l.flushFrom(reader)
 		return nil
 	}
 	written := make(chan struct{})
@@ -42,22 +52,6 @@ func (l *Link) Send(ctx context.Context, kind Kind, data []byte, queued func()) 
 	l.flushAsync()
 	l.mu.Unlock()
 	return l.awaitWrite(ctx, written, len(data))
-}
-
-// SendBatched is like Send for the response of a [Task] on an unframed link; see
-// [Link.SendPartsBatched]. A large message hands off the read loop before it is queued, so
-// the responses of later tasks may overtake it.
-func (l *Link) SendBatched(ctx context.Context, kind Kind, data []byte, queued func()) error {
-	if len(data) > LargeMessage {
-		l.HandOffRead() // Send blocks until the message is written
-		return l.Send(ctx, kind, data, queued)
-	}
-	if err := l.lockWithSpace(ctx, &l.queue.total, len(data)); err != nil {
-		return err
-	}
-	l.queue.addCopy(kind, data)
-	l.flushBatched(queued)
-	return nil
 }
 
 // awaitWrite waits until a large message or frame of size bytes is written.
@@ -74,13 +68,13 @@ func (l *Link) awaitWrite(ctx context.Context, written <-chan struct{}, size int
 
 // lockWithSpace locks mu and waits until total admits size bytes. Unless it fails, it
 // returns with mu held.
-func (l *Link) lockWithSpace(ctx context.Context, total *queueCost, size int) error {
+func (l *Link) lockWithSpace(ctx context.Context, reader *Link, total *queueCost, size int) error {
 	l.mu.Lock()
 	for l.closing == nil && l.err == nil && !total.admits(size+overhead, l.cfg.QueueBytes) {
 		freed := l.spaceSignal()
 		l.flushAsync() // the flush may be deferred to the reader, which may be this goroutine
 		l.mu.Unlock()
-		l.HandOffRead()
+		cmp.Or(reader, l).HandOffRead()
 		select {
 		case <-freed:
 		case <-l.done:

@@ -91,7 +91,7 @@ func BenchmarkRun(b *testing.B) {
 				if err != nil {
 					b.Fatal(err)
 				}
-				g := p.Start()
+				g := startProgress(p)
 				for ready := g.Ready(); len(ready) > 0; {
 					i := ready[len(ready)-1]
 					if _, _, _, err := p.ResolveCommand(i, result); err != nil {

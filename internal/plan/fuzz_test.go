@@ -67,7 +67,7 @@ func execute(t *testing.T, p *plan.Plan, cmds []wire.Command) error {
 	const limit = 1 << 16
 	p.SetMaxValue(limit)
 	results, count := make([]codec.Value, len(cmds)), 0
-	g := p.Start()
+	g := startProgress(p)
 	for ready := g.Ready(); len(ready) > 0; {
 		i := ready[0]
 		args, kwargs, _, err := p.ResolveCommand(i, func(j int) codec.Value {

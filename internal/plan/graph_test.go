@@ -133,7 +133,7 @@ func TestProgress(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		progress := p.Start()
+		progress := startProgress(p)
 		running := progress.Ready()
 		started := slices.Clone(running)
 		ended := make([]bool, len(g.uses))
@@ -175,7 +175,7 @@ func TestProgressTooEarly(t *testing.T) {
 			t.Error("a step that was not ready has ended, and Done did not panic")
 		}
 	}()
-	p.Start().Done(1)
+	startProgress(p).Done(1)
 }
 
 func TestCycle(t *testing.T) {
@@ -252,4 +252,25 @@ func TestResolveModel(t *testing.T) {
 			}
 		}
 	})
+}
+
+// progress is a Progress that returns the ready steps in ascending order.
+type progress struct {
+	plan.Progress
+	roots []int
+}
+
+func startProgress(p *plan.Plan) *progress {
+	g := new(progress)
+	g.Start(p, func(step int) { g.roots = append(g.roots, step) })
+	slices.Reverse(g.roots)
+	return g
+}
+
+func (g *progress) Ready() []int { return g.roots }
+
+func (g *progress) Done(i int) (ready []int) {
+	g.Progress.Done(i, func(step int) { ready = append(ready, step) })
+	slices.Reverse(ready)
+	return ready
 }

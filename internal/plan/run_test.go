@@ -78,7 +78,7 @@ func call(function string, args []codec.Value, kwargs map[string]codec.Value) co
 // run executes a request as an executor would, and returns the results.
 func run(p *plan.Plan, cmds []wire.Command) (map[string]string, error) {
 	results, count := make([]codec.Value, len(cmds)), 0
-	g := p.Start()
+	g := startProgress(p)
 	for ready := g.Ready(); len(ready) > 0; {
 		i := ready[0]
 		args, kwargs, _, err := p.ResolveCommand(i, func(j int) codec.Value { return results[j] })

@@ -24,13 +24,14 @@ const (
 	maxScore       = 3 * minInlineScore
 )
 
-// latency estimates how long a function's calls take on this node. Concurrent updates may be lost.
-type latency struct {
+// Latency estimates how long application code takes on this node. Concurrent updates may be lost.
+type Latency struct {
 	median atomic.Int64 // in nanoseconds; 0 before the first call
 	score  atomic.Int32 // rises with fast calls and falls with slow ones
 }
 
-func (l *latency) add(d time.Duration) {
+// Add records a duration.
+func (l *Latency) Add(d time.Duration) {
 	median, score := l.median.Load(), l.score.Load()
 	switch step := median/16 + 1; {
 	case median == 0:
@@ -47,6 +48,14 @@ func (l *latency) add(d time.Duration) {
 	}
 }
 
+// within reports whether the code has been consistently faster than limit.
+func (l *Latency) within(limit time.Duration) bool {
+	return l.score.Load() >= minInlineScore && l.median.Load() < int64(limit)
+}
+
+// Slow reports whether the code has run, and has not proved fast enough for a link's read goroutine.
+func (l *Latency) Slow() bool { return l.median.Load() != 0 && !l.within(maxInlineMedian) }
+
 // Inlinable reports whether f should run on a link's read goroutine. alone means that the link has
 // no other call that it could delay.
 func (f *Function) Inlinable(alone bool) bool {
@@ -54,6 +63,5 @@ func (f *Function) Inlinable(alone bool) bool {
 	if alone {
 		limit = handoffCost
 	}
-	return f.latency.score.Load() >= minInlineScore && f.latency.median.Load() < int64(limit) &&
-		f.External == nil && f.Semaphore == nil && !f.Lists && !f.Typed.Streams() && !f.Typed.TakesInput()
+	return f.latency.within(limit) && f.External == nil && f.Semaphore == nil && !f.Lists && !f.Typed.Streams() && !f.Typed.TakesInput()
 }

@@ -29,9 +29,9 @@ func TestInlinable(t *testing.T) {
 			const calls = 10_000
 			for i := range calls {
 				if row.slowEvery > 0 && i%row.slowEvery == 0 {
-					f.latency.add(slow)
+					f.latency.Add(slow)
 				} else {
-					f.latency.add(row.duration)
+					f.latency.Add(row.duration)
 				}
 				if f.Inlinable(true) {
 					alone++
@@ -58,7 +58,7 @@ func TestInlinableInterrupted(t *testing.T) {
 		if i%10 == 9 {
 			duration = 60 * time.Microsecond
 		}
-		if f.latency.add(duration); i >= minInlineScore && !f.Inlinable(false) {
+		if f.latency.Add(duration); i >= minInlineScore && !f.Inlinable(false) {
 			t.Fatalf("not inlinable after call %d", i)
 		}
 	}

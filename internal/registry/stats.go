@@ -43,7 +43,7 @@ func (r *Registry) Activity() []Activity {
 
 // RecordCall adds a finished call to the offer's statistics.
 func (o *Offer) RecordCall(d time.Duration, err error) {
-	o.Fn.latency.add(d)
+	o.Fn.latency.Add(d)
 	o.calls.add(d, err)
 }
 

@@ -1,5 +1,5 @@
 // Package rpc implements the binary protocol on a framed connection: the HELLO handshake,
-// request multiplexing, cancellation, flow-controlled streams and relaying.
+// request multiplexing, cancellation and flow-controlled streams in both directions.
 //
 // A [Peer] sends requests and matches responses to them. It passes incoming requests and
 // notifications to its [Owner].
@@ -138,10 +138,10 @@ func (p *Peer) Write(ctx context.Context, f *wire.Frame, queued func()) error {
 	return err
 }
 
-// WriteBatched is like Write for the response of a [link.Task]; see [link.Link.SendPartsBatched].
-func (p *Peer) WriteBatched(ctx context.Context, f *wire.Frame, queued func()) error {
+// WriteFrom is like Write for the read goroutine of reader; see [link.Link.SendPartsFrom].
+func (p *Peer) WriteFrom(ctx context.Context, reader *link.Link, f *wire.Frame, queued func()) error {
 	var scratch [4][]byte
-	err := p.Link.SendPartsBatched(ctx, f.Parts(scratch[:0]), queued)
+	err := p.Link.SendPartsFrom(ctx, reader, f.Parts(scratch[:0]), queued)
 	if err == nil {
 		p.Recycle(f)
 	}

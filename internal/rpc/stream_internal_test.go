@@ -120,7 +120,7 @@ func TestWindowBoundsEvents(t *testing.T) {
 	if n != 2*eventsPerCommand {
 		t.Errorf("%d events were kept, want %d", n, 2*eventsPerCommand)
 	}
-	if w.addEvent(&wire.Event{}); len(w.queue) != 1 {
+	if w.addEvent(&wire.Event{}); len(w.queue.items) != 1 {
 		t.Error("an event was lost although there is space")
 	}
 	if w.addItem(codec.Raw(codec.JSON{}, nil)) {
@@ -150,7 +150,7 @@ func TestWindowOfSlowReceiver(t *testing.T) {
 			fill(items)
 		}
 	}
-	if n := cap(w.queue); n > 2*streamWindow {
+	if n := cap(w.queue.items); n > 2*streamWindow {
 		t.Errorf("the queue of at most %d items has capacity %d", streamWindow, n)
 	}
 }

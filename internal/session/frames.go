@@ -12,15 +12,14 @@ import (
 // Request implements [rpc.Owner].
 func (s *session) Request(h wire.FrameHeader, frame []byte, owned bool) {
 	if s.acceptID(h) {
-		if h.Kind == wire.KindCall {
-			s.startCall(link.Binary, requestKey{id: h.ID}, frame, owned, admission.External)
-			return
+		switch key := (requestKey{id: h.ID}); {
+		case h.Kind != wire.KindFetch:
+			s.startSmall(link.Binary, key, frame, owned, admission.External)
+		case s.peerIsNode():
+			s.start(link.Binary, key, frame, owned, admission.Fetch)
+		default:
+			s.start(link.Binary, key, frame, owned, admission.External)
 		}
-		class := admission.External
-		if h.Kind == wire.KindFetch && s.peerIsNode() {
-			class = admission.Fetch
-		}
-		s.start(link.Binary, requestKey{id: h.ID}, frame, owned, class)
 	}
 }
 

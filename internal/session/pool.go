@@ -27,9 +27,7 @@ func (r *pendingRequest) recycle() {
 	if r.exec != nil && !r.exec.Confined() {
 		return
 	}
-	m, relay := r.session.manager, r.relay
-	relay.Reset()
+	m := r.session.manager
 	*r = pendingRequest{}
-	r.relay = relay
 	poison.Put(&m.requestPool, r)
 }

@@ -14,7 +14,7 @@ import (
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
-// pendingRequest is a request in progress. The goroutine that runs it owns and recycles it. Others
+// pendingRequest is a request in progress. Its execution owns it until Done recycles it. Others
 // find it in the session's table and may use it only while they hold session.mu.
 type pendingRequest struct {
 	*contexts
@@ -33,9 +33,8 @@ type pendingRequest struct {
 	window     *sendWindow        // nil unless the request asks for items or events
 	input      *rpc.InputReceiver // nil without an input stream; guarded by session.mu
 	responded  atomic.Bool
-	inline     bool          // runs on the read goroutine
-	relayState atomic.Int32  // notRelayed, relayActive or relayHalfDone
-	relay      *engine.Relay // allocated by the first relayed call, and kept in the pool
+	inline     bool        // starts on the read goroutine
+	undelegate func() bool // ends the watch on the call for which a worker makes the request; may be nil
 
 	decodeBuffer wire.RequestBuffer // backs decoded
 	memory       engine.Memory      // backs exec
@@ -53,16 +52,13 @@ func (s *session) start(kind link.Kind, key requestKey, message []byte, owned bo
 	s.manager.admission.Go(r)
 }
 
-// maxInlineBytes is the size of the largest call that the read loop decodes itself. Later messages
+// maxInlineBytes is the size of the largest request that the read loop decodes itself. Later messages
 // wait meanwhile.
 const maxInlineBytes = 16 << 10
 
-// startCall is like start for a message that is probably a single call. The read goroutine runs
-// fast functions inline and relays calls of remote ones, since a handoff would cost more.
-//
-// A fast function may start to block, and each such call stalls the link until the read loop is handed
-// off. So no call runs inline while an earlier one still does.
-func (s *session) startCall(kind link.Kind, key requestKey, message []byte, owned bool, class admission.RequestKind) {
+// startSmall is like start for a message that is probably small. The read goroutine runs fast functions inline
+// and forwards commands to other nodes, since a handoff would cost more.
+func (s *session) startSmall(kind link.Kind, key requestKey, message []byte, owned bool, class admission.RequestKind) {
 	if len(message) > maxInlineBytes {
 		s.start(kind, key, message, owned, class)
 		return
@@ -73,17 +69,10 @@ func (s *session) startCall(kind link.Kind, key requestKey, message []byte, owne
 		return
 	}
 	r.setMessage(message, owned)
-	if r.decodeCall() {
-		cmd := &r.decoded.Commands[0]
-		switch o, everywhere := s.manager.offers.Match(cmd.Function, cmd.Locs); {
-		case o != nil && !s.inlining.Load() && o.Fn.Inlinable(s.inFlight.Load() == 1):
-			s.inlining.Store(true)
-			r.inline = true
-			s.link.RunInline(r)
-			return
-		case o == nil && !everywhere && s.tryRelay(r):
-			return
-		}
+	if r.decodeInline() && !s.link.Stalled() && s.manager.engine.MayStartInline(r.decoded, s.inFlight.Load() == 1) {
+		r.inline = true
+		s.link.RunInline(r)
+		return
 	}
 	s.manager.admission.Go(r)
 }
@@ -149,57 +138,68 @@ func (r *pendingRequest) setMessage(message []byte, owned bool) {
 	r.message = message
 }
 
-// Work implements [admission.Task].
+// Work starts an admitted request. On timeout or cancellation the response is sent at once, even if the function
+// ignores its context.
 func (r *pendingRequest) Work() {
-	defer r.session.finish(r)
-	r.execute()
+	prepared := false
+	defer func() {
+		if !prepared { // also if an observer of the rejection called runtime.Goexit
+			r.Done()
+		}
+	}()
+	if prepared = r.prepare(); !prepared {
+		return
+	}
+	var reader *link.Link
+	if r.inline {
+		reader = r.session.link
+	}
+	r.exec.SetScope(&r.scope)
+	r.setInterrupter(r)
+	r.exec.Start(&r.requestContext, r, reader)
 }
 
-// execute runs an admitted request. On timeout or cancellation the response is sent at once, even
-// if the function ignores its context.
-func (r *pendingRequest) execute() {
+// prepare sets up the execution. It reports false if it has responded instead.
+func (r *pendingRequest) prepare() bool {
+	s := r.session
 	request, err := r.decode(nil)
 	if err != nil {
 		r.reject(rpcerr.From(err).WithExecuted(rpcerr.ExecutedNo))
-		return
+		return false
 	}
-	origin := r.session.origin(request, r.principal)
+	origin := s.origin(request, r.principal)
 	r.hops = int(origin.Hops)
 	r.trace = tracing.FromRequest(request)
+	var rejection *rpcerr.Error
 	if request.OnBehalfOf != "" {
-		stop, err := r.delegate(&origin, request)
-		if err != nil {
-			r.reject(err)
-			return
-		}
-		defer stop()
+		r.undelegate, rejection = r.delegate(&origin, request)
 	} else if r.principal.delegateOnly {
-		r.reject(rpcerr.New(rpcerr.PermissionDenied, rpcerr.ExecutedNo,
-			"a supervised worker may only make calls on behalf of its callers; for other calls, connect to a node's regular port"))
-		return
+		rejection = rpcerr.New(rpcerr.PermissionDenied, rpcerr.ExecutedNo,
+			"a supervised worker may only make calls on behalf of its callers; for other calls, connect to a node's regular port")
 	}
-	relayed := r.relayState.Load() != notRelayed
-	if d := request.Timeout(); d > 0 && !relayed {
+	if rejection != nil {
+		r.reject(rejection)
+		return false
+	}
+	if d := request.Timeout(); d > 0 {
 		r.setTimeout(d)
 	}
 	if request.Fetch != nil {
 		r.serveFetch(request.Fetch)
-		return
+		return false
 	}
-	if err := r.prepare(origin, request); err != nil {
+	request.Size = len(r.message)
+	if r.exec, err = s.manager.engine.Prepare(origin, request, s.resultCodec(request), &r.memory); err != nil {
 		r.reject(rpcerr.From(err))
-		return
+		return false
 	}
-	r.exec.SetScope(&r.scope)
-	if relayed {
-		r.exec.Resume(r.relay)
+	if request.Stream || request.Events {
+		r.openWindow(request)
 	}
-	if r.inline {
-		r.exec.SetInline(r.session.link)
+	if input := request.Input(); input != nil {
+		r.openInput(input)
 	}
-	r.setInterrupter(r)
-	r.exec.Run(&r.requestContext, r)
-	r.clearInterrupter() // so that a drain also waits for an early response
+	return true
 }
 
 // decode returns the decoded request. cache may be nil.
@@ -228,32 +228,15 @@ func (r *pendingRequest) decode(cache *wire.DecodeCache) (*wire.Request, error) 
 	return r.decodeBuffer.Decode(head, body, p.Codecs(), cache)
 }
 
-// decodeCall tries to decode the message on the read loop, and reports whether it is a valid single
-// call.
-func (r *pendingRequest) decodeCall() bool {
+// decodeInline tries to decode the message on the read loop, and reports whether it succeeded.
+func (r *pendingRequest) decodeInline() bool {
 	cache := &r.session.decodeCache
 	if r.session.peer == nil {
 		r.decoded = r.decodeBuffer.TryDecodeJSON(r.message, r.key.u, cache)
 	} else if request, err := r.decode(cache); err == nil {
 		r.decoded = request
 	}
-	return r.decoded != nil && r.decoded.IsCall()
-}
-
-// prepare sets up the execution. If it fails, nothing has run.
-func (r *pendingRequest) prepare(origin engine.Origin, request *wire.Request) (err error) {
-	s := r.session
-	request.Size = len(r.message)
-	if r.exec, err = s.manager.engine.Prepare(origin, request, s.resultCodec(request), &r.memory); err != nil {
-		return err
-	}
-	if request.Stream || request.Events {
-		r.openWindow(request)
-	}
-	if input := request.Input(); input != nil {
-		r.openInput(input)
-	}
-	return nil
+	return r.decoded != nil
 }
 
 // resultCodec returns the requested codec if this node has it, and otherwise JSON, which all peers
@@ -269,28 +252,25 @@ func (s *session) resultCodec(r *wire.Request) codec.Codec {
 
 // interrupt responds to a request whose context was canceled while it was running.
 func (r *pendingRequest) interrupt() {
-	if r.exec == nil {
-		r.cancelRelay()
-		return
-	}
 	r.exec.Abandon()
 	r.fail(r.exec.Interrupt(&r.requestContext), nil)
 }
 
-// finish releases and recycles a request that has stopped running.
-func (s *session) finish(r *pendingRequest) {
+// Done implements [engine.Responder]. It releases and recycles a request that has stopped running.
+func (r *pendingRequest) Done() {
+	s := r.session
+	r.clearInterrupter()     // so that a drain also waits for an early response
 	if !r.responded.Load() { // a bug in the node, but the caller must not hang
 		r.fail(rpcerr.New(rpcerr.Internal, rpcerr.ExecutedMaybe, "request ended without a response"), nil)
 	}
-	r.clearInterrupter() // in case the function called runtime.Goexit
+	if r.undelegate != nil {
+		r.undelegate()
+	}
 	r.cancel(context.Canceled, nil)
 	r.input.Close()
 	r.releaseSlot()
 	r.ticket.Finish()
 	s.CloseIfIdle()
-	if r.inline {
-		s.inlining.Store(false)
-	}
 	r.recycle()
 	s.running.Done()
 }

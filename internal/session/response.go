@@ -10,22 +10,22 @@ import (
 )
 
 // Respond implements [engine.Responder].
-func (r *pendingRequest) Respond(response *wire.Response, failure *rpcerr.Error, idle bool) {
+func (r *pendingRequest) Respond(response *wire.Response, failure *rpcerr.Error, idle bool, reader *link.Link) {
 	var release func()
 	if idle {
 		release = r.releaseSlot
 	}
 	switch {
 	case failure != nil:
-		r.fail(failure, release)
+		r.sendResponse(r.failureResponse(failure), release, reader)
 	case r.Err() != nil: // drop a late result, even if interrupt has not responded yet
 		r.session.manager.engine.ReleaseLeases(response)
-		r.fail(r.exec.Interrupt(&r.requestContext), release)
+		r.sendResponse(r.failureResponse(r.exec.Interrupt(&r.requestContext)), release, reader)
 	default:
 		if r.session.peer != nil {
 			r.exec.Compact(response)
 		}
-		r.sendResponse(response, release)
+		r.sendResponse(response, release, reader)
 	}
 }
 
@@ -37,16 +37,21 @@ func (r *pendingRequest) reject(e *rpcerr.Error) {
 
 // fail is like sendResponse for an error.
 func (r *pendingRequest) fail(e *rpcerr.Error, queued func()) {
+	r.sendResponse(r.failureResponse(e), queued, nil)
+}
+
+// failureResponse logs the request's error and returns its response.
+func (r *pendingRequest) failureResponse(e *rpcerr.Error) *wire.Response {
 	e = e.At("", "", r.session.node.Name()).WithHop(r.hops)
 	r.session.log.Debug("request failed", "request", r.key.String(), "command", e.Command, "function", e.Function,
 		"code", int(e.Code), "executed", e.Executed.String(), "err", e.Message)
-	r.sendResponse(&wire.Response{U: r.key.u, Error: e.ToWire()}, queued)
+	return &wire.Response{U: r.key.u, Error: e.ToWire()}
 }
 
 // sendResponse sends the response, unless one was already sent. queued, if not nil, is called once
 // the response is in the link's queue. The request holds its slot until then, which limits the
-// number of blocked responses.
-func (r *pendingRequest) sendResponse(response *wire.Response, queued func()) {
+// number of blocked responses. reader is the link whose read goroutine calls it, or nil.
+func (r *pendingRequest) sendResponse(response *wire.Response, queued func(), reader *link.Link) {
 	s := r.session
 	if !r.claimResponse() {
 		s.manager.engine.ReleaseLeases(response)
@@ -57,9 +62,9 @@ func (r *pendingRequest) sendResponse(response *wire.Response, queued func()) {
 	}
 	var err error
 	if s.peer != nil {
-		err = s.respondFrame(r, response, queued)
+		err = s.respondFrame(r, response, queued, reader)
 	} else {
-		err = s.respondJSON(r, response, queued)
+		err = s.respondJSON(r, response, queued, reader)
 	}
 	// The link's write timeout limits the wait. A failure means that the link is lost, which the
 	// caller notices.
@@ -84,7 +89,7 @@ func (r *pendingRequest) claimResponse() bool {
 	return true
 }
 
-func (s *session) respondFrame(r *pendingRequest, response *wire.Response, queued func()) error {
+func (s *session) respondFrame(r *pendingRequest, response *wire.Response, queued func(), reader *link.Link) error {
 	f := s.peer.NewFrame()
 	if err := f.Response(r.key.id, response, s.responseLimit()); err != nil {
 		f.Reset()
@@ -92,17 +97,12 @@ func (s *session) respondFrame(r *pendingRequest, response *wire.Response, queue
 			return err
 		}
 	}
-	if r.inline {
-		return s.peer.WriteBatched(context.Background(), f, queued)
-	}
-	return s.peer.Write(context.Background(), f, queued)
+	return s.peer.WriteFrom(context.Background(), reader, f, queued)
 }
 
-func (s *session) respondJSON(r *pendingRequest, response *wire.Response, queued func()) error {
+func (s *session) respondJSON(r *pendingRequest, response *wire.Response, queued func(), reader *link.Link) error {
 	if response.Error == nil && r.exec != nil && r.exec.HasLargeResult() { // after an error, commands may still be running
-		if r.inline {
-			s.link.HandOffRead()
-		}
+		reader.HandOffRead()
 		select {
 		case s.largeWrite <- struct{}{}:
 			defer func() { <-s.largeWrite }()
@@ -116,10 +116,7 @@ func (s *session) respondJSON(r *pendingRequest, response *wire.Response, queued
 	if *buf, err = wire.AppendResponse((*buf)[:0], response, s.node.Config.MaxMessageBytes); err != nil {
 		*buf, _ = wire.AppendResponse((*buf)[:0], s.encodingFailure(r, err), 0)
 	}
-	if r.inline {
-		return s.link.SendBatched(context.Background(), r.kind, *buf, queued)
-	}
-	return s.link.Send(context.Background(), r.kind, *buf, queued)
+	return s.link.SendFrom(context.Background(), reader, r.kind, *buf, queued)
 }
 
 // responseLimit returns the largest frame size that both peers accept.
@@ -163,5 +160,5 @@ func (r *pendingRequest) serveFetch(f *wire.Fetch) {
 	case ok:
 		response.Results = []wire.Result{{Value: v}}
 	}
-	r.sendResponse(response, r.releaseSlot)
+	r.sendResponse(response, r.releaseSlot, nil)
 }

@@ -28,6 +28,7 @@ const (
 	tagSplice         = 12
 	tagLease          = 13
 	tagCommandOptions = 14
+	tagChain          = 16
 	tagMayHaveRun     = 17
 	tagSharded        = 19
 	tagKeyHash        = 21
@@ -35,11 +36,12 @@ const (
 
 // TLV tags of results.
 const (
-	tagLevels  = 1
-	tagSummary = 3
-	tagItems   = 5
-	tagLeftOut = 7
-	tagShards  = 9
+	tagLevels   = 1
+	tagSummary  = 3
+	tagItems    = 5
+	tagLeftOut  = 7
+	tagShards   = 9
+	tagProgress = 11
 )
 
 // requestTLVs writes the optional fields of a request.
@@ -93,7 +95,8 @@ func btoi(b bool) int {
 // execOptionCount returns the number of TLVs that execOptionTLVs writes, usually 0.
 func (r *Request) execOptionCount() int {
 	return len(r.Splices) + btoi(r.Stream) + btoi(r.Events) + btoi(r.WaitForRoute) + btoi(r.Hedge) +
-		btoi(r.LeaseThreshold > 0) + btoi(r.MayHaveRun) + btoi(r.KeyHash != 0) + btoi(r.callOptions() != nil) + btoi(r.sharded())
+		btoi(r.LeaseThreshold > 0) + btoi(r.MayHaveRun) + btoi(r.KeyHash != 0) + btoi(r.callOptions() != nil) + btoi(r.sharded()) +
+		btoi(r.Chain)
 }
 
 // sharded reports whether r is a CALL for one shard of a fan-out.
@@ -135,6 +138,9 @@ func (f *Frame) execOptionTLVs(r *Request) error {
 		}
 		f.uvarint(tagCommandOptions)
 		f.nested(&content)
+	}
+	if r.Chain {
+		f.numbersTLV(tagChain)
 	}
 	if r.MayHaveRun {
 		f.numbersTLV(tagMayHaveRun)
@@ -192,6 +198,7 @@ var tagNames = [...]string{
 	tagCaller: "caller", tagAccept: "accept", tagU: "u", tagStream: "stream", tagEvents: "events",
 	tagWait: "wait_for_route", tagHedge: "hedge", tagSplice: "splices", tagLease: "keep",
 	tagCommandOptions: "manner", tagMayHaveRun: "again", tagSharded: "sharded", tagKeyHash: "key_hash",
+	tagChain: "chain",
 }
 
 // requestTLVs reads the optional fields of a request.
@@ -300,6 +307,8 @@ func (d *frameReader) execOption(r *Request, tag uint64, field string) {
 			return
 		}
 		r.Commands[0].Options = d.commandOptions()
+	case tagChain:
+		r.Chain = true
 	case tagMayHaveRun:
 		r.MayHaveRun = true
 	case tagSharded:

@@ -9,10 +9,10 @@ import (
 )
 
 // resultTLVs writes the optional parts of a RESULT: execution reports, a stream's item
-// count, failed optional commands and the shards of fan-outs.
+// count, failed optional commands, the shards of fan-outs and a chain's progress.
 func (f *Frame) resultTLVs(r *Response, limit int64) error {
 	count := btoi(r.Intermediate != nil) + btoi(r.Summary != nil) + btoi(r.Streamed) + btoi(len(r.LeftOut) > 0) +
-		btoi(len(r.Shards) > 0)
+		btoi(len(r.Shards) > 0) + btoi(r.Chain != nil)
 	f.count(count)
 	if r.Intermediate != nil {
 		data, err := encodeLevels(r.Intermediate, limit)
@@ -45,6 +45,14 @@ func (f *Frame) resultTLVs(r *Response, limit int64) error {
 		var content Frame
 		content.shards(r.Shards)
 		f.uvarint(tagShards)
+		f.nested(&content)
+	}
+	if r.Chain != nil {
+		var content Frame
+		if err := content.chainProgress(r.Chain); err != nil {
+			return err
+		}
+		f.uvarint(tagProgress)
 		f.nested(&content)
 	}
 	return nil
@@ -118,6 +126,12 @@ func (d *frameReader) resultTLVs(r *Response) {
 				return
 			}
 			d.nested(data, func() { r.Shards = d.shards() })
+		case tag == tagProgress:
+			if r.Chain != nil {
+				d.fail("chain", "is duplicated")
+				return
+			}
+			d.nested(data, func() { r.Chain = d.chainProgress() })
 		default:
 			d.unknownTag(tag)
 		}

@@ -28,20 +28,6 @@ func (f *Frame) Response(id uint64, r *Response, limit int64) error {
 	return nil
 }
 
-// IsResult reports whether a frame is a RESULT.
-func IsResult(frame []byte) bool { return len(frame) > 0 && FrameKind(frame[0]) == KindResult }
-
-// RelayResponse copies a RESULT or ERROR frame from another node, replacing its ID with id.
-func (f *Frame) RelayResponse(id uint64, frame []byte) error {
-	h, body, err := DecodeFrameHeader(frame)
-	if err != nil {
-		return err
-	}
-	f.Reset()
-	f.buf = append(AppendFrameHeader(f.buf, FrameHeader{Kind: h.Kind, Flags: h.Flags, ID: id}), body...)
-	return nil
-}
-
 func (f *Frame) result(r *Response, limit int64) error {
 	if err := f.resultTLVs(r, limit); err != nil {
 		return err

@@ -104,6 +104,10 @@ type Request struct {
 	// to choose among its workers.
 	KeyHash uint64 `json:"-"`
 
+	// Chain marks commands that the receiver runs itself, in order, each using the result of the one before.
+	// The response reports how far it got; see [ChainProgress].
+	Chain bool `json:"-"`
+
 	// Splices apply to the arguments of the only command and do not overlap. They are
 	// ordered by argument (positional first, then keywords by key), then by offset.
 	Splices []Splice `json:"-" validate:"-"`

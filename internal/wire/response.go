@@ -22,6 +22,9 @@ type Response struct {
 
 	// Shards lists the shards of each fan-out over locs.
 	Shards []Shards
+
+	// Chain is set in the response to a chain.
+	Chain *ChainProgress
 }
 
 // Result is one command's result.

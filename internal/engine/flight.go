@@ -1,0 +1,194 @@
+package engine
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"sync/atomic"
+
+	"github.com/mpreg/mpreg/internal/cluster"
+	"github.com/mpreg/mpreg/internal/link"
+	"github.com/mpreg/mpreg/internal/poison"
+	"github.com/mpreg/mpreg/internal/rpc"
+	"github.com/mpreg/mpreg/internal/rpcerr"
+	"github.com/mpreg/mpreg/internal/wire"
+)
+
+// A flight is a request to another node for which no goroutine waits. Its response resumes the task, usually
+// on the read goroutine of that node's link.
+type flight struct {
+	task *task
+	sent
+	index int // in Execution.flights
+
+	// Sending and the response may finish in either order. The second to finish resumes the task.
+	finished atomic.Int32
+
+	unsent    bool        // the link was lost before the request was queued
+	stopWatch func() bool // ends the watch on a context that may end before the request's; may be nil
+	frame     []byte
+	large     *link.Large
+	err       error
+
+	pending  rpc.Pending
+	outgoing outgoing
+	response wire.ResponseBuffer
+}
+
+// sent identifies a request that awaits its response. Unlike a flight, it is never reused.
+type sent struct {
+	ctx  context.Context
+	peer *rpc.Peer
+	id   uint64
+}
+
+// cancel fails the request with the error of ctx, which is done, unless its response has arrived.
+func (s sent) cancel(ctx context.Context) {
+	notify := !errors.Is(ctx.Err(), context.DeadlineExceeded) // the other node knows the deadline
+	s.peer.Cancel(s.id, rpcerr.ContextWireError(ctx, "maybe"), notify)
+}
+
+// send queues the attempt's request and suspends the task. It reports false, with nothing sent, if sending
+// would block.
+func (t *task) send() (suspended bool) {
+	e, a, on := t.exec, &t.attempt, t.carrier
+	via := cluster.MemberOf(a.choice).Link()
+	if via == nil || t.waits || t.call.sendItem != nil || t.call.input != nil {
+		return false
+	}
+	f, ok := e.engine.flights.Get().(*flight)
+	if !ok {
+		f = new(flight)
+	}
+	f.task, f.ctx, f.peer = t, a.ctx, via.Peer
+	r := t.call.forwardRequest(&f.outgoing, a)
+	t.extendChain(r, via.Peer)
+	var err error
+	if f.id, err = f.peer.Start(a.ctx, &f.pending, r, f); err != nil {
+		if t.chain = nil; !errors.Is(err, rpc.ErrLostUnsent) {
+			e.engine.recycleFlight(f)
+			return false
+		}
+		f.unsent = true
+	}
+	via.MarkUsed()
+	t.flight, t.step = f, stepReceive
+	e.addFlight(f) // only now, so that a CANCEL follows its CALL
+	if on.shared {
+		e.graph.scheduler.flushLater(via.Peer.Link)
+	}
+	if f.finished.Add(1) == 2 {
+		t.moveToPool()
+	}
+	if !on.shared {
+		via.Peer.Link.FlushFrom(on.reader)
+	}
+	return true
+}
+
+// HandleResponse implements [rpc.ResponseHandler].
+func (f *flight) HandleResponse(frame []byte, large *link.Large, err error) {
+	t, reader := f.task, f.peer.Link
+	f.frame, f.large, f.err = t.exec.keepFrame(frame), large, err
+	switch {
+	case f.finished.Add(1) < 2:
+	case frame == nil:
+		t.moveToPool()
+	default:
+		t.carrier = carrier{reader: reader}
+		reader.RunInline(t)
+	}
+}
+
+// keepFrame returns a copy of a response, which the result of its command will refer to.
+func (j *job) keepFrame(frame []byte) []byte {
+	if scratch := j.scratch; frame != nil && len(frame) <= cap(scratch) {
+		j.scratch = nil
+		return append(scratch, frame...)
+	}
+	return bytes.Clone(frame)
+}
+
+// receive ends the attempt of a flight.
+func (t *task) receive() step {
+	e, f, a := t.exec, t.flight, &t.attempt
+	t.flight = nil
+	e.removeFlight(f)
+	defer e.engine.recycleFlight(f)
+	if f.unsent {
+		return stepForward
+	}
+	response, err := (*wire.Response)(nil), f.err
+	if f.large != nil {
+		f.frame = f.large.Join()
+	}
+	if err == nil {
+		response, err = f.peer.DecodeResponse(&f.response, f.frame, &f.outgoing.request)
+	}
+	a.value, a.err = e.engine.remoteResult(t.call, a, response, rpcerr.FromPeer(err))
+	e.engine.endAttempt(t.call, a, t.receiveChain(response))
+	return t.attempted()
+}
+
+func (eng *Engine) recycleFlight(f *flight) {
+	f.pending.Reset()
+	f.response.Reset()
+	f.outgoing, f.sent, f.task = outgoing{}, sent{}, nil
+	f.unsent, f.stopWatch, f.frame, f.large, f.err = false, nil, nil, nil, nil
+	f.finished.Store(0)
+	poison.Put(&eng.flights, f)
+}
+
+// addFlight arranges for a flight to be canceled when its context is done. A watch on each context would
+// cost more than the rest of a relayed call, so whoever cancels the request, the graph or a fan-out calls
+// cancelFlights instead. Only a timeout or a tracer can end a context otherwise.
+func (e *Execution) addFlight(f *flight) {
+	e.mu.Lock()
+	f.index, e.flights = len(e.flights), append(e.flights, f)
+	e.mu.Unlock()
+	if s := f.sent; f.task.cancel != nil || e.node.Options.Tracer != nil {
+		f.stopWatch = context.AfterFunc(s.ctx, func() { s.cancel(s.ctx) })
+	}
+	if ctx := e.doneContext(f.ctx); ctx != nil {
+		f.cancel(ctx)
+	}
+}
+
+func (e *Execution) removeFlight(f *flight) {
+	if f.stopWatch != nil {
+		f.stopWatch()
+	}
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	n := len(e.flights) - 1
+	last := e.flights[n]
+	last.index, e.flights[f.index] = f.index, last
+	e.flights[n], e.flights = nil, e.flights[:n]
+}
+
+// cancelFlights cancels the flights whose context is done.
+func (e *Execution) cancelFlights() {
+	e.mu.Lock()
+	list := make([]sent, len(e.flights))
+	for i, f := range e.flights {
+		list[i] = f.sent
+	}
+	e.mu.Unlock()
+	for _, s := range list {
+		if ctx := e.doneContext(s.ctx); ctx != nil {
+			s.cancel(ctx)
+		}
+	}
+}
+
+// doneContext returns a command's context if that is done, else the request's if that is, else nil. The
+// cancellation of the request may not have reached the command yet.
+func (e *Execution) doneContext(ctx context.Context) context.Context {
+	switch {
+	case ctx.Err() != nil:
+		return ctx
+	case e.graph != nil && e.requestCtx.Err() != nil:
+		return e.requestCtx
+	}
+	return nil
+}

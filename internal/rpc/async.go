@@ -1,0 +1,77 @@
+package rpc
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/mpreg/mpreg/internal/link"
+	"github.com/mpreg/mpreg/internal/wire"
+)
+
+// A ResponseHandler receives the response to a request, so that no goroutine has to wait for it.
+type ResponseHandler interface {
+	// HandleResponse receives one of frame, large and err, and must not block. With a frame it runs as the
+	// link's handler, so it may call [link.Link.RunInline]. frame is valid until it returns.
+	HandleResponse(frame []byte, large *link.Large, err error)
+}
+
+// Pending holds the buffers of a request that was started. It may be reused once Start has returned and the
+// response was handled.
+type Pending struct {
+	reply reply
+	frame wire.Frame
+}
+
+// Reset drops the references to the request and the response.
+func (x *Pending) Reset() {
+	x.reply = reply{}
+	x.frame.Reset()
+}
+
+// ErrLostUnsent means that Start sent nothing, but that its handler is called with the loss of the link.
+var ErrLostUnsent = errors.New("connection lost before the request was sent")
+
+// errTooLarge means that only [Peer.Do] can send or reject a request.
+var errTooLarge = errors.New("request is too large to send without blocking")
+
+// Start queues a request with the deadline of ctx, without blocking, and returns its ID. The caller must flush
+// the link; see [link.Link.FlushFrom]. handler is called once, possibly before Start returns. On error nothing
+// was sent, and unless the error is ErrLostUnsent, handler is not called.
+func (p *Peer) Start(ctx context.Context, x *Pending, r *wire.Request, handler ResponseHandler) (uint64, error) {
+	if deadline, ok := ctx.Deadline(); ok {
+		r.SetTimeout(time.Until(deadline))
+	}
+	x.reply = reply{handler: handler}
+	id, err := p.slots.put(&x.reply)
+	if err != nil {
+		return 0, err
+	}
+	err = x.frame.Request(id, r)
+	if limit := p.remoteHello.Limits.MessageBytes; limit > 0 && int64(x.frame.Size()) > limit {
+		err = errTooLarge
+	}
+	if err == nil {
+		var scratch [4][]byte
+		err = p.Link.Queue(x.frame.Parts(scratch[:0]))
+	}
+	if err != nil {
+		if _, ok := p.take(id); !ok {
+			return id, ErrLostUnsent
+		}
+	}
+	return id, err
+}
+
+// Cancel fails a started request with e and, if notify is set, sends a CANCEL. It does nothing if the response
+// has arrived.
+func (p *Peer) Cancel(id uint64, e *wire.Error, notify bool) {
+	if p.endCall(id, e) && notify {
+		p.cancel(id)
+	}
+}
+
+// DecodeResponse decodes the response to r that a ResponseHandler received. It is stored in buf.
+func (p *Peer) DecodeResponse(buf *wire.ResponseBuffer, frame []byte, r *wire.Request) (*wire.Response, error) {
+	return p.decode(buf, frame, r)
+}
