@@ -1,0 +1,117 @@
+package rpcerr
+
+import (
+	"maps"
+	"slices"
+)
+
+// Keys of Error.Details that describe application errors.
+const (
+	detailData  = "data"  // the fields of the error that has the Error's own code
+	detailWraps = "wraps" // the errors with other codes, as a list of {"code", "data"}
+)
+
+// carried holds the application errors that an Error carries: their data by code. The data is nil
+// for a sentinel, and for fields that could not be encoded.
+type carried map[Code]any
+
+// add keeps the first data of each code, as errors.As finds the first error of each type.
+func (c carried) add(code Code, data any) {
+	if code >= firstApplicationCode && c[code] == nil {
+		c[code] = data
+	}
+}
+
+// addDetails adds the errors that a code and its details describe. The details may come from any
+// program, so parts of another shape are ignored.
+func (c carried) addDetails(code Code, details map[string]any) {
+	c.add(code, details[detailData])
+	wraps, _ := details[detailWraps].([]any)
+	for _, item := range wraps {
+		wrapped, _ := item.(map[string]any)
+		c.add(codeIn(wrapped), wrapped[detailData])
+	}
+	// A function that passes on the error of a nested call keeps its code, but moves its details.
+	if cause, ok := details["cause"].(map[string]any); ok && codeIn(cause) == code {
+		details, _ = cause["details"].(map[string]any)
+		c.addDetails(code, details)
+	}
+}
+
+// codeIn returns the code of an error object, or 0.
+func codeIn(object map[string]any) Code {
+	if code, _ := object["code"].(int64); int64(Code(code)) == code {
+		return Code(code)
+	}
+	return 0
+}
+
+// addTree adds what the public errors and codes in err's tree carry. It needs no registrations, so
+// a node passes on errors that it does not know.
+func (c carried) addTree(err error) {
+	if public.IsPublic(err) {
+		switch e, isError := public.Find(err); {
+		case !isError:
+			code, _ := public.FindCode(err)
+			c.add(code, nil)
+		case e == nil:
+			return // its Unwrap method would panic
+		default:
+			c.addDetails(e.Code, e.Details)
+		}
+	}
+	switch err := err.(type) { //nolint:errorlint // this is the traversal
+	case interface{ Unwrap() error }:
+		c.addTree(err.Unwrap())
+	case interface{ Unwrap() []error }:
+		for _, part := range err.Unwrap() {
+			c.addTree(part)
+		}
+	}
+}
+
+// Carrying returns e with details that describe the application errors in err's tree, from which
+// the caller restores them. err must come from the application: an error of the network may wrap
+// a registered one, such as io.EOF, by coincidence.
+func (e *Error) Carrying(err error) *Error {
+	err = Export(err)
+	found := carried{}
+	for _, r := range registrations() {
+		if e.Is(r.sentinel) {
+			continue // a context error, which the code of e already matches
+		}
+		if match := r.find(err); match != nil {
+			found.add(r.code, r.encode(match))
+		}
+	}
+	encoded := found[e.Code] != nil
+	found.addTree(err)
+	if data := found[e.Code]; encoded || data != nil && e.carried()[e.Code] == nil {
+		e = e.WithDetail(detailData, data)
+	}
+	delete(found, e.Code)
+	if len(found) == 0 {
+		return e
+	}
+	wraps := make([]any, 0, len(found))
+	for _, code := range slices.Sorted(maps.Keys(found)) {
+		wrapped := map[string]any{"code": int64(code)}
+		if data := found[code]; data != nil {
+			wrapped[detailData] = data
+		}
+		wraps = append(wraps, wrapped)
+	}
+	return e.WithDetail(detailWraps, wraps)
+}
+
+func (e *Error) carried() carried {
+	c := carried{}
+	c.addDetails(e.Code, e.Details)
+	return c
+}
+
+// Carries reports whether code is an application code of e or of an error that e wraps.
+func (e *Error) Carries(code Code) bool {
+	_, ok := e.carried()[code]
+	return ok
+}

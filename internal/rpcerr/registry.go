@@ -1,0 +1,132 @@
+package rpcerr
+
+import (
+	"errors"
+	"fmt"
+	"reflect"
+	"slices"
+	"sync"
+	"sync/atomic"
+)
+
+// A registration assigns an application code to a sentinel error or to an error type.
+type registration struct {
+	code     Code
+	sentinel error        // nil for a type
+	typ      reflect.Type // T, for errors of type T or *T; nil for a sentinel
+}
+
+// registry holds the registrations of the process, oldest first. The list is only appended to, so
+// readers need no lock.
+var registry struct {
+	sync.Mutex
+	list atomic.Pointer[[]registration]
+}
+
+func registrations() []registration {
+	if list := registry.list.Load(); list != nil {
+		return *list
+	}
+	return nil
+}
+
+// Register implements mpreg.RegisterError.
+func Register(code Code, err error) error {
+	r, invalid := newRegistration(code, err)
+	if invalid != nil {
+		return invalid
+	}
+	registry.Lock()
+	defer registry.Unlock()
+	list := registrations()
+	for _, old := range list {
+		switch {
+		case old == r:
+			return nil
+		case old.code == r.code:
+			return fmt.Errorf("cannot register %v: the code belongs to %v", r, old)
+		case old.sentinel == r.sentinel && old.typ == r.typ: //nolint:errorlint // a sentinel may wrap another
+			return fmt.Errorf("%v already has %s", r, old.code.String())
+		}
+	}
+	list = append(list, r)
+	registry.list.Store(&list)
+	return nil
+}
+
+func newRegistration(code Code, err error) (registration, error) {
+	v := reflect.ValueOf(err)
+	switch kind := v.Kind(); {
+	case code < firstApplicationCode:
+		return registration{}, fmt.Errorf("application codes start at %d", firstApplicationCode)
+	case err == nil:
+		return registration{}, errors.New("the error is nil; to register a type, pass a typed nil such as (*MyError)(nil)")
+	case public.IsPublic(err) && (kind != reflect.Pointer || v.IsNil()):
+		return registration{}, fmt.Errorf("%T needs no registration", err)
+	case kind == reflect.Pointer && v.IsNil():
+		if t := v.Type().Elem(); !isOpaque(t) {
+			return registration{code: code, typ: t}, nil
+		}
+		return registration{}, fmt.Errorf("type %T has no exported fields and would always arrive empty; "+
+			"export them, or implement MarshalJSON and UnmarshalJSON", err)
+	case (kind == reflect.Struct || kind == reflect.Slice || kind == reflect.Map) && v.IsZero() && !isOpaque(v.Type()):
+		return registration{code: code, typ: v.Type()}, nil
+	case !v.Comparable():
+		return registration{}, fmt.Errorf("a %T is not comparable, so it cannot be a sentinel; to register the type, pass its zero value", err)
+	}
+	return registration{code: code, sentinel: err}, nil
+}
+
+func (r registration) String() string {
+	if r.typ != nil {
+		return "type " + r.typ.String()
+	}
+	return fmt.Sprintf("error %q", r.sentinel)
+}
+
+// find returns the first error in err's tree that r describes, or nil.
+func (r registration) find(err error) error {
+	if r.typ == nil {
+		if errors.Is(err, r.sentinel) {
+			return r.sentinel
+		}
+		return nil
+	}
+	for _, t := range []reflect.Type{reflect.PointerTo(r.typ), r.typ} {
+		if target := reflect.New(t); t.Implements(errorType) && errors.As(err, target.Interface()) {
+			found, _ := reflect.TypeAssert[error](target.Elem())
+			return found
+		}
+	}
+	return nil
+}
+
+// CodeFor returns the code of the first registration that err matches, or else Failed.
+func CodeFor(err error) Code {
+	for _, r := range registrations() {
+		if r.find(err) != nil {
+			return r.code
+		}
+	}
+	return Failed
+}
+
+// IsRegistered reports whether an error is registered with code.
+func IsRegistered(code Code) bool {
+	return slices.ContainsFunc(registrations(), func(r registration) bool { return r.code == code })
+}
+
+// isRegisteredType reports whether t is a registered type or a pointer to one.
+func isRegisteredType(t reflect.Type) bool {
+	if t.Kind() == reflect.Pointer {
+		t = t.Elem()
+	}
+	return slices.ContainsFunc(registrations(), func(r registration) bool { return r.typ == t })
+}
+
+// isRegisteredError reports whether err itself, which must not be nil, is a registered sentinel or
+// has a registered type.
+func isRegisteredError(err error) bool {
+	return isRegisteredType(reflect.TypeOf(err)) ||
+		slices.ContainsFunc(registrations(), func(r registration) bool { return r.sentinel == err }) //nolint:errorlint // only err itself
+}

@@ -1,0 +1,62 @@
+package rpcerr
+
+import (
+	"errors"
+	"reflect"
+)
+
+// PublicCause returns what the public form of e wraps. Registered errors are rebuilt from the code
+// and details, and hidden in e.Cause, even if the function ran in this process. Whether they match
+// therefore does not depend on where it ran, and a lost connection does not pass for a function's
+// io.EOF.
+func (e *Error) PublicCause() error {
+	cause, list := Export(e.Cause), registrations()
+	if len(list) == 0 {
+		return cause
+	}
+	var causes []error
+	c := e.carried()
+	for _, r := range list {
+		if data, ok := c[r.code]; ok {
+			causes = append(causes, r.decode(data)...)
+		}
+	}
+	if cause = withoutRegistered(cause); cause != nil {
+		causes = append(causes, cause)
+	}
+	if len(causes) == 1 {
+		return causes[0]
+	}
+	return errors.Join(causes...)
+}
+
+// withoutRegistered returns an error that matches only the unregistered errors in err's tree, or nil
+// if there are none.
+func withoutRegistered(err error) error {
+	switch err.(type) { //nolint:errorlint // asks whether err is a leaf
+	case nil:
+		return nil
+	case interface{ Unwrap() error }, interface{ Unwrap() []error }:
+	default:
+		if isRegisteredError(err) {
+			return nil
+		}
+	}
+	if CodeFor(err) != Failed {
+		return &maskedError{err}
+	}
+	return err
+}
+
+// maskedError hides the registered errors in a tree. It has no Unwrap method, which would reveal them.
+type maskedError struct{ err error }
+
+func (m *maskedError) Error() string { return m.err.Error() }
+
+func (m *maskedError) Is(target error) bool {
+	return !isRegisteredError(target) && errors.Is(m.err, target)
+}
+
+func (m *maskedError) As(target any) bool {
+	return !isRegisteredType(reflect.TypeOf(target).Elem()) && errors.As(m.err, target)
+}
