@@ -153,7 +153,7 @@ func typedError(ctx context.Context, err error) error {
 	case *gofunc.Failure:
 		return rpcerr.FromFunction(ctx, e.Err)
 	case *wire.Error:
-		return rpcerr.FromWire(e)
+		return rpcerr.FromWire(e).Carrying(e.Cause) // such as the error of a Validate method
 	}
 	if ctx.Err() != nil && err == ctx.Err() { //nolint:errorlint // only the context's own error
 		return rpcerr.FromContext(ctx, rpcerr.ExecutedYes)
