@@ -1,0 +1,68 @@
+package errorstest_test
+
+import (
+	"database/sql"
+	"errors"
+	"fmt"
+	"strings"
+	"sync"
+	"testing"
+
+	"github.com/mpreg/mpreg"
+	"github.com/mpreg/mpreg/internal/testkit"
+)
+
+type opaqueError struct{ text string }
+
+func (e opaqueError) Error() string { return e.text }
+
+func TestInvalidRegistrationsPanic(t *testing.T) {
+	for _, row := range []struct {
+		code mpreg.Code
+		err  error
+		want string
+	}{
+		{1999, errUnlisted, "mpreg: RegisterError(1999): application codes start at 2000"},
+		{2100, nil, "the error is nil"},
+		{2001, errUnlisted, `the code belongs to error "sql: no rows in result set"`},
+		{2002, errUnlisted, "the code belongs to type errorstest_test.stockError"},
+		{2100, sql.ErrNoRows, "already has code 2001"},
+		{2100, (*rangeError)(nil), "already has code 2003"},
+		{2100, (*opaqueError)(nil), "no exported fields"},
+		{2100, fieldsError{"name"}, "not comparable"},
+		{2100, mpreg.Unavailable, "mpreg.Code needs no registration"},
+		{2100, (*mpreg.Error)(nil), "*mpreg.Error needs no registration"},
+	} {
+		func() {
+			defer func() {
+				if got := fmt.Sprint(recover()); !strings.Contains(got, row.want) {
+					t.Errorf("got the panic %q, want %q", got, row.want)
+				}
+			}()
+			mpreg.RegisterError(row.code, row.err)
+		}()
+	}
+}
+
+// TestRegisterWhileServing also covers repeated registrations, and sentinels that are struct values.
+func TestRegisterWhileServing(t *testing.T) {
+	s := testkit.Serve(t, mpreg.Config{})
+	sentinels := []error{opaqueError{}, opaqueError{"a"}, opaqueError{"b"}}
+	s.MustRegister("fail", func(i int) error { return sentinels[i] })
+	c := testkit.Connect(t, s.URL())
+	var running sync.WaitGroup
+	for n := range 4 * len(sentinels) {
+		running.Go(func() {
+			i := n % len(sentinels)
+			mpreg.RegisterError(mpreg.Code(2200+i), sentinels[i])
+			mpreg.RegisterError(2003, (*rangeError)(nil))
+			_, err := c.Call(t.Context(), "fail", i)
+			for k, sentinel := range sentinels {
+				if errors.Is(err, sentinel) != (k == i) {
+					t.Errorf("%v: wrong answer for sentinel %d", err, k)
+				}
+			}
+		})
+	}
+	running.Wait()
+}
