@@ -40,10 +40,14 @@ func (c carried) addDetails(code Code, details map[string]any) {
 
 // codeIn returns the code of an error object, or 0.
 func codeIn(object map[string]any) Code {
-	if code, _ := object["code"].(int64); int64(Code(code)) == code {
-		return Code(code)
+	code, _ := object["code"].(int64)
+	if f, ok := object["code"].(float64); ok { // the application decoded the details with encoding/json
+		code = int64(f)
 	}
-	return 0
+	if int64(Code(code)) != code {
+		return 0
+	}
+	return Code(code)
 }
 
 // addTree adds what the public errors and codes in err's tree carry. It needs no registrations, so
