@@ -158,7 +158,7 @@ func (f *function) stream(ctx context.Context, w work, yield func(result, error)
 // failure is the error of work that was told to fail.
 func (w work) failure() error {
 	if w.Fails {
-		return mpreg.Errorf(ownCode, "%s was told to fail", w.Key)
+		return &ownError{w.Key}
 	}
 	return nil
 }

@@ -50,6 +50,7 @@ func (c *call) judge(end time.Duration) {
 	if c.items > 0 && c.err.Executed != mpreg.ExecutedYes {
 		c.wrong(untrue, "%d items had come", c.items)
 	}
+	c.judgeRegistered()
 	switch code := c.err.Code; code {
 	case mpreg.Unavailable, mpreg.ResourceExhausted:
 	case mpreg.NotFound:

@@ -19,6 +19,7 @@ var (
 
 // TestMain is also the main function of the nodes of a soak.
 func TestMain(m *testing.M) {
+	registerErrors()
 	if role := os.Getenv(nodeVariable); role != "" {
 		if err := playNode(role); err != nil {
 			fmt.Fprintln(os.Stderr, err)

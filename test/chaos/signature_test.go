@@ -117,7 +117,7 @@ func (g goFunction) finish(ctx context.Context, w work, inputs []any) (result, e
 	r, err := g.execute(ctx, w, inputs, func(name string, inner work) (result, error) {
 		return mpreg.Call[result](ctx, mpreg.FromContext(ctx), name, inner)
 	})
-	if w.Panics && errors.Is(err, ownCode) {
+	if _, own := errors.AsType[*ownError](err); own && w.Panics {
 		panic(err)
 	}
 	return r, err

@@ -130,6 +130,8 @@ func (c *workerConn) respond(ctx context.Context, call *workerCall, m nodeMessag
 		failure := jsonError{Code: mpreg.Canceled, Message: err.Error()}
 		if e, ok := errors.AsType[*mpreg.Error](err); ok {
 			failure.Code, failure.Details = e.Code, e.Details
+		} else if e, ok := errors.AsType[*ownError](err); ok {
+			failure.Code, failure.Details = ownCode, object{"data": e, "wraps": []object{{"code": eofCode}}}
 		}
 		field, value = "error", failure
 	}
