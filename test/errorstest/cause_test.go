@@ -23,7 +23,7 @@ func TestUnwrap(t *testing.T) {
 	for _, c := range []*mpreg.Client{s.Client(), testkit.Connect(t, s.URL())} {
 		_, err := c.Call(t.Context(), "fail", "sentinel")
 		e := testkit.AsError(t, err)
-		if e.Unwrap() != sql.ErrNoRows || e.Message != noRows || e.Executed != mpreg.ExecutedYes || e.Details != nil { //nolint:errorlint // not a wrapper
+		if e.Unwrap() != sql.ErrNoRows || e.Message != noRows || e.Executed != mpreg.ExecutedYes || e.Details != nil {
 			t.Errorf("%v has the cause %#v and the details %v", e, e.Unwrap(), e.Details)
 		}
 		_, err = c.Call(t.Context(), "fail", "pointer type")
@@ -47,7 +47,7 @@ func TestUnregisteredErrors(t *testing.T) {
 	s.MustRegister("recoded", func() error { return mpreg.Errorf(3002, "%w", errMiss) })
 	for c, inProcess := range map[*mpreg.Client]bool{s.Client(): true, testkit.Connect(t, s.URL()): false} {
 		_, err := c.Call(t.Context(), "plain")
-		if e := testkit.AsError(t, err); e.Code != mpreg.Failed || e.Details != nil || (e.Unwrap() == errUnlisted) != inProcess { //nolint:errorlint // not a wrapper
+		if e := testkit.AsError(t, err); e.Code != mpreg.Failed || e.Details != nil || (e.Unwrap() == errUnlisted) != inProcess {
 			t.Errorf("in process %v: %v has the cause %v and the details %v", inProcess, e, e.Unwrap(), e.Details)
 		}
 		_, err = c.Call(t.Context(), "mixed")
