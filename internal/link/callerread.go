@@ -17,7 +17,7 @@ const (
 
 	// parkTimeout is how long the read loop stays parked when no caller reads. Input,
 	// including a disconnect, goes unnoticed meanwhile, which is no worse than that much
-	// network delay.
+	// network delay. That includes records that TLS has buffered but not yet returned.
 	parkTimeout = time.Millisecond
 )
 
@@ -45,9 +45,10 @@ type callerReads struct {
 }
 
 // newCallerReads returns nil if caller-driven reads are disabled or unsupported. A
-// deadline must be able to interrupt a read without losing data.
+// deadline must be able to interrupt a read without losing data. TLS allows that, since it
+// keeps a partial record, except during a renegotiation; see tlsClient.
 func newCallerReads(c *conn, cfg *Config) *callerReads {
-	switch c.Conn.(type) {
+	switch c.raw.(type) {
 	case *net.TCPConn, *net.UnixConn:
 	default:
 		return nil

@@ -88,11 +88,15 @@ func (c *echoClient) call(ctx context.Context, data string) (string, error) {
 // newEchoClient returns a client, the server's link and a channel for the client link's
 // error. Pings are disabled, so an unread response hangs the test. The server echoes every
 // frame but "silence".
-func newEchoClient(t *testing.T, through func(network string) string) (c *echoClient, server *link.Link, ended <-chan error) {
+func newEchoClient(t *testing.T, secure bool, through func(network string) string) (c *echoClient, server *link.Link, ended <-chan error) {
 	t.Helper()
-	h := newHost(t, link.Config{Framed: framed, PingInterval: -1}, false)
+	listen := newHost
+	if secure {
+		listen = newTLSHost
+	}
+	h := listen(t, link.Config{Framed: framed, PingInterval: -1}, false)
 	c = &echoClient{calls: map[uint64]*pendingCall{}}
-	opts := link.DialOptions{NetDial: func(ctx context.Context, network, _ string) (net.Conn, error) {
+	opts := link.DialOptions{TLS: h.tls, NetDial: func(ctx context.Context, network, _ string) (net.Conn, error) {
 		u, err := url.Parse(h.url)
 		if err != nil {
 			return nil, err
@@ -120,7 +124,7 @@ func newEchoClient(t *testing.T, through func(network string) string) (c *echoCl
 func direct(host string) string { return host }
 
 // inPieces starts a proxy that forwards the host's output two bytes at a time, which
-// separates websocket headers from their payloads.
+// separates websocket headers from their payloads, and splits TLS records.
 func inPieces(t *testing.T) func(host string) string {
 	t.Helper()
 	return func(host string) string {
@@ -163,9 +167,18 @@ func inPieces(t *testing.T) func(host string) string {
 
 // TestCallerReads exercises every transfer of the read side between the read loop and callers.
 func TestCallerReads(t *testing.T) {
-	for name, through := range map[string]func(string) string{"direct": direct, "in pieces": inPieces(t)} {
+	for name, test := range map[string]struct {
+		secure  bool
+		through func(string) string
+		rounds  int
+	}{
+		"direct":        {false, direct, 10},
+		"in pieces":     {false, inPieces(t), 10},
+		"TLS":           {true, direct, 10},
+		"TLS in pieces": {true, inPieces(t), 2},
+	} {
 		t.Run(name, func(t *testing.T) {
-			c, server, _ := newEchoClient(t, through)
+			c, server, _ := newEchoClient(t, test.secure, test.through)
 			call := func(ctx context.Context, n int) {
 				for i := range n {
 					want := string(bytes.Repeat([]byte{byte('a' + i%26)}, i%300))
@@ -175,7 +188,7 @@ func TestCallerReads(t *testing.T) {
 					}
 				}
 			}
-			for range 10 {
+			for range test.rounds {
 				for before := c.link.ReadByCallers(); c.link.ReadByCallers() < before+20 && !t.Failed(); { // after a stall the read loop resumes
 					call(context.Background(), 50)
 				}
@@ -213,18 +226,20 @@ func TestCallerReadsEnd(t *testing.T) {
 		"the client aborts": func(client, _ *link.Link) { client.Abort(nil) },
 		"the client closes": func(client, _ *link.Link) { client.BeginClose(link.StatusNormal, "") },
 	} {
-		for _, request := range []string{"", "silence"} {
-			t.Run(name+"/"+request, func(t *testing.T) {
-				c, server, ended := newEchoClient(t, direct)
+		for variant, test := range map[string]struct{ secure, waiting bool }{
+			"idle": {false, false}, "waiting": {false, true}, "TLS idle": {true, false}, "TLS waiting": {true, true},
+		} {
+			t.Run(name+"/"+variant, func(t *testing.T) {
+				c, server, ended := newEchoClient(t, test.secure, direct)
 				for c.link.ReadByCallers() == 0 {
 					if _, err := c.call(context.Background(), "x"); err != nil {
 						t.Fatal(err)
 					}
 				}
 				var caller sync.WaitGroup
-				if request != "" {
+				if test.waiting {
 					caller.Go(func() {
-						if got, err := c.call(context.Background(), request); err == nil {
+						if got, err := c.call(context.Background(), "silence"); err == nil {
 							t.Errorf("got %q from a link that has ended", got)
 						}
 					})

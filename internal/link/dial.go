@@ -194,7 +194,7 @@ func (d *dialAttempt) openTLS(ctx context.Context, network, addr string) (net.Co
 		}
 	}
 	cfg.NextProtos = []string{"http/1.1"} // a server that chose h2 could not upgrade
-	t := tls.Client(c, cfg)
+	t := tlsClient(c, cfg)
 	if err := t.HandshakeContext(connectCtx); err != nil {
 		_ = c.Close()
 		return nil, fmt.Errorf("TLS handshake: %w", err)

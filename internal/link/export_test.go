@@ -1,11 +1,15 @@
 package link
 
-import "context"
+import (
+	"context"
+	"time"
+)
 
 // Errors that only tests need to tell apart.
 var (
 	ErrWriteTimeout = errWriteTimeout
 	ErrPingTimeout  = errPingTimeout
+	ErrKeyUpdates   = errKeyUpdates
 	ErrUnavailable  = errUnavailable
 )
 
@@ -24,5 +28,35 @@ func (l *Link) Queued() int {
 // ReadByCallers returns how often a caller has acquired the read side.
 func (l *Link) ReadByCallers() uint64 { return l.callerReads.uses.Load() }
 
+// FastPaths reports whether senders write inline, and whether callers may read.
+func (l *Link) FastPaths() (inlineWrites, callerReads bool) {
+	return l.conn.nonblocking != nil, l.callerReads != nil
+}
+
+// Flushing reports whether the link has a flusher.
+func (l *Link) Flushing() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.flushing
+}
+
 // Tick runs the timer callback.
 func (l *Link) Tick() { l.tick() }
+
+// ExpireWriteDeadline runs a flusher that ends with an expired deadline, as if it had written
+// long ago. Nothing else may use the link meanwhile.
+func (l *Link) ExpireWriteDeadline() {
+	_ = l.conn.raw.SetWriteDeadline(time.Unix(1, 0))
+	l.mu.Lock()
+	l.startFlusher()
+	l.mu.Unlock()
+	l.flush()
+}
+
+// ReadWithin reports whether a message arrives before a read deadline of d. It is called before Serve.
+func (l *Link) ReadWithin(d time.Duration) bool {
+	_ = l.conn.Conn.SetReadDeadline(time.Now().Add(d))
+	defer l.conn.Conn.SetReadDeadline(time.Time{})
+	_, _, ok := l.conn.next(l.readLimit())
+	return ok
+}

@@ -26,6 +26,9 @@
 // There is no permanent write goroutine. [Link.Send] and [Link.SendParts] write what the
 // socket accepts without blocking, and start a goroutine that drains the rest. A peer that
 // stops reading can therefore block a sender only until the sender's context is done.
+//
+// TLS takes the same path, because the link encrypts into memory and writes the records
+// itself. A server needs [ListenerForTLS] for that.
 package link
 
 import (
@@ -134,6 +137,9 @@ func newLink(ws *websocket.Conn, c *conn, cfg Config) *Link {
 	l.queue.backlog.meter = cfg.Meter
 	l.keepalive = keepalive{interval: cfg.PingInterval, timeout: cfg.PingTimeout}
 	c.beforeRead = l.beforeRead
+	if c.tls != nil {
+		c.tls.attach(c.idle, l.Abort)
+	}
 	c.processing.Store(false) // the reader starts with Serve
 	if l.framed {
 		c.setBuffers(cfg.SendBuffer)

@@ -2,6 +2,8 @@ package link_test
 
 import (
 	"context"
+	"crypto/tls"
+	"crypto/x509"
 	"fmt"
 	"io"
 	"net"
@@ -106,15 +108,16 @@ func (h handler) Malformed([]byte, error)             {}
 // host accepts links on an in-memory or loopback listener.
 type host struct {
 	url    string
+	tls    *tls.Config // for clients; nil without TLS
 	dial   func(ctx context.Context, network, addr string) (net.Conn, error)
 	links  chan *link.Link
 	errors chan error
 }
 
-func newHost(t testing.TB, cfg link.Config, memory bool) *host {
-	t.Helper()
+// unstartedHost returns a host and the server that it needs.
+func unstartedHost(cfg link.Config) (*host, *httptest.Server) {
 	h := &host{links: make(chan *link.Link, 16), errors: make(chan error, 16)}
-	srv := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	return h, httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		l, err := link.Accept(w, r, cfg, nil)
 		if err != nil {
 			h.errors <- err
@@ -122,6 +125,26 @@ func newHost(t testing.TB, cfg link.Config, memory bool) *host {
 		}
 		h.links <- l
 	}))
+}
+
+// newTLSHost returns a host on loopback. If mounted is set, its listener is not prepared for links.
+func newTLSHost(t testing.TB, cfg link.Config, mounted bool) *host {
+	t.Helper()
+	h, srv := unstartedHost(cfg)
+	if !mounted {
+		srv.Listener = link.ListenerForTLS(srv.Listener)
+	}
+	srv.StartTLS()
+	t.Cleanup(srv.Close)
+	h.url = "ws" + strings.TrimPrefix(srv.URL, "http")
+	h.tls = &tls.Config{RootCAs: x509.NewCertPool(), ServerName: "127.0.0.1"}
+	h.tls.RootCAs.AddCert(srv.Certificate())
+	return h
+}
+
+func newHost(t testing.TB, cfg link.Config, memory bool) *host {
+	t.Helper()
+	h, srv := unstartedHost(cfg)
 	if memory {
 		_ = srv.Listener.Close()
 		pipes := newPipes()
@@ -136,7 +159,7 @@ func newHost(t testing.TB, cfg link.Config, memory bool) *host {
 // link dials the host and returns both ends, which end with the test.
 func (h *host) link(t testing.TB, cfg link.Config) (server, client *link.Link) {
 	t.Helper()
-	client, err := link.Dial(t.Context(), h.url, link.DialOptions{NetDial: h.dial}, cfg)
+	client, err := link.Dial(t.Context(), h.url, link.DialOptions{NetDial: h.dial, TLS: h.tls}, cfg)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -16,8 +16,7 @@ type nonblocking struct {
 	attempt func(fd uintptr) bool // bound once, so that a write allocates nothing
 }
 
-// newNonblocking returns nil for connections that have no socket, and for connections whose
-// writes can not be split at any byte, such as TLS.
+// newNonblocking returns nil unless c is a bare socket.
 func newNonblocking(c net.Conn) *nonblocking {
 	var raw syscall.RawConn
 	var err error

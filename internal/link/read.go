@@ -276,6 +276,22 @@ func (l *Link) readEnded(err error) {
 	case closing != nil && closeSent:
 		l.end(closing) // accept a disconnect in place of the peer's close frame
 	default:
-		l.end(cause)
+		l.endAfterAlert(cause)
 	}
+}
+
+// endAfterAlert ends the link after a failed read. If TLS has an alert that tells the peer
+// why, it is sent first, unless that would mean waiting.
+func (l *Link) endAfterAlert(cause error) {
+	l.mu.Lock()
+	flusher := l.conn.tls != nil && l.conn.nonblocking != nil && l.startFlusher()
+	l.mu.Unlock()
+	if !flusher {
+		l.end(cause)
+		return
+	}
+	l.conn.tryFlush()
+	l.end(cause)
+	l.mu.Lock()
+	l.stopFlusher()
 }

@@ -1,0 +1,129 @@
+package link
+
+import (
+	"bytes"
+	"crypto/tls"
+	"net"
+	"sync"
+
+	"github.com/mpreg/mpreg/internal/poison"
+)
+
+const (
+	// maxPendingRecords limits the bytes of key updates that wait for the next flush. That
+	// is over 2,000 updates, so a peer that exceeds it ends the link.
+	maxPendingRecords = 64 << 10
+
+	// maxPooledRecords is the size of the largest record buffer kept for reuse.
+	maxPooledRecords = 4 * maxWrite
+)
+
+// recordBuffers holds *bytes.Buffer values, so that an idle link retains no ciphertext buffer.
+var recordBuffers = sync.Pool{New: func() any { return new(bytes.Buffer) }}
+
+// tlsSocket is the connection below a tls.Conn. It separates encryption from I/O.
+//
+// A tls.Conn cannot resume a partial write, and its reader must wait for a blocked writer
+// in order to send a key update or an alert. So once a link has attached, tlsSocket only
+// collects the records that TLS writes, and the flusher writes them to the socket as it
+// would plaintext. Records that the reader produces go out with the next flush, which is
+// as early as RFC 8446, section 4.6.3, requires.
+type tlsSocket struct {
+	net.Conn
+
+	// Set by attach. Until then, reads and writes pass through.
+	beforeRead func()
+	abort      func(error)
+
+	mu      sync.Mutex    // held for a copy, never for I/O
+	records *bytes.Buffer // not yet taken by the flusher; nil if there are none
+	sealing bool          // the flusher is encrypting, and will take records
+
+	sealed *bytes.Buffer // the result of the last seal; owned by the flusher
+}
+
+// ListenerForTLS prepares a listener for a TLS server, which must wrap the result directly.
+// Links accepted from other TLS servers work too, but do every write on a background goroutine.
+func ListenerForTLS(l net.Listener) net.Listener { return tlsSocketListener{l} }
+
+type tlsSocketListener struct{ net.Listener }
+
+func (l tlsSocketListener) Accept() (net.Conn, error) {
+	c, err := l.Listener.Accept()
+	if err != nil {
+		return nil, err
+	}
+	return &tlsSocket{Conn: c}, nil
+}
+
+// tlsClient is tls.Client over a tlsSocket. A connection that may renegotiate gets none,
+// because in a handshake the reader waits for the response to its own writes.
+func tlsClient(c net.Conn, cfg *tls.Config) *tls.Conn {
+	if cfg.Renegotiation == tls.RenegotiateNever {
+		c = &tlsSocket{Conn: c}
+	}
+	return tls.Client(c, cfg)
+}
+
+// attach starts collecting records. It is called before the connection is shared.
+func (s *tlsSocket) attach(beforeRead func(), abort func(error)) {
+	s.beforeRead, s.abort = beforeRead, abort
+}
+
+// Read is called when TLS has no complete record left. Only then has the link run out of
+// input: tls.Conn.Read returns one record at a time.
+func (s *tlsSocket) Read(p []byte) (int, error) {
+	if s.beforeRead != nil {
+		s.beforeRead()
+	}
+	return s.Conn.Read(p)
+}
+
+// Write collects a record. After attach it neither blocks nor fails.
+func (s *tlsSocket) Write(record []byte) (int, error) {
+	if s.abort == nil {
+		return s.Conn.Write(record)
+	}
+	s.mu.Lock()
+	if s.records == nil {
+		s.records, _ = recordBuffers.Get().(*bytes.Buffer)
+	}
+	s.records.Write(record)
+	overflow := !s.sealing && s.records.Len() > maxPendingRecords
+	s.mu.Unlock()
+	if overflow {
+		s.abort(errKeyUpdates)
+	}
+	return len(record), nil
+}
+
+// seal encrypts a and b with t, the TLS connection above s. It returns all pending records,
+// which are valid until the next seal or release. After an error they may hold an alert,
+// and every later seal fails too.
+func (s *tlsSocket) seal(t net.Conn, a, b []byte) ([]byte, error) {
+	s.release()
+	s.mu.Lock()
+	s.sealing = true
+	s.mu.Unlock()
+	_, err := t.Write(a) // reports an earlier error even if a is empty
+	if err == nil && len(b) > 0 {
+		_, err = t.Write(b)
+	}
+	s.mu.Lock()
+	s.sealed, s.records, s.sealing = s.records, nil, false
+	s.mu.Unlock()
+	if s.sealed == nil {
+		return nil, err
+	}
+	return s.sealed.Bytes(), err
+}
+
+// release recycles the result of the last seal.
+func (s *tlsSocket) release() {
+	if s.sealed != nil && s.sealed.Cap() <= maxPooledRecords {
+		poison.Bytes(s.sealed.Bytes())
+		s.sealed.Reset()
+		recordBuffers.Put(s.sealed)
+	}
+	s.sealed = nil
+}
