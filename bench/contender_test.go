@@ -32,16 +32,20 @@ func testContender(t *testing.T, c contender) {
 		}
 		open, addresses = append(open, running), append(addresses, address)
 	}
-	cl, err := c.connect(t.Context(), addresses[len(addresses)-1])
+	cl, err := c.connect(t.Context(), entryAddress(addresses))
 	if err != nil {
 		t.Fatal(err)
 	}
 	for name, of := range cl.operations {
+		size, calls := 1000, 20
+		if name == scenarioOperation { // size may count the commands of a graph
+			size, calls = 4, 2
+		}
 		var running sync.WaitGroup
 		for range 8 {
-			op := of(1000)
+			op := of(size)
 			running.Go(func() {
-				for range 20 {
+				for range calls {
 					if err := op(t.Context()); err != nil {
 						t.Errorf("%s: %v", name, err)
 						return

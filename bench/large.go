@@ -19,17 +19,17 @@ const (
 	smallOperation = "small" // a few bytes both ways
 )
 
-// maxMessage bounds messages where large values are measured.
+// maxMessage is the message size limit of contenders that transfer large values.
 const maxMessage = 101 << 20
 
 var transfers = []contender{
 	{name: "mpreg cbor", servers: []server{transferNode}, connect: transferClient},
-	{name: "mpreg cbor, through a node between", servers: []server{transferNode, mpregNode(large, nil)}, connect: transferClient},
+	{name: "mpreg cbor, relayed", servers: []server{transferNode, mpregNode(large, nil)}, connect: transferClient},
 	{name: bareWebsocket.name, servers: []server{serveWebsocket(answerTransfer)}, connect: connectBare},
 }
 
-// largeValue returns a value that is in memory as a whole: a new one would share
-// one empty page.
+// largeValue touches every page of the value. Untouched pages would all map to one
+// zero page.
 func largeValue(size int) []byte {
 	data := make([]byte, size)
 	for i := 0; i < size; i += os.Getpagesize() {
@@ -84,9 +84,9 @@ func arrived(bytes, of int, err error) error {
 	return err
 }
 
-// bareHeader is the size of what comes before the data: the number of the call
-// and a length. In a request it is the length that the answer shall have, in an
-// answer that of the request.
+// bareHeader is the size of the call number and the length that precede the data.
+// A request holds the length of the desired response, and a response that of the
+// request.
 const bareHeader = 16
 
 func answerTransfer(request []byte) []byte {
@@ -114,7 +114,7 @@ func connectBare(ctx context.Context, address string) (client, error) {
 		binary.LittleEndian.PutUint64(data[8:], uint64(down))
 		return func(context.Context) error {
 			answer, err := e.call(func(number uint64) ([]byte, error) {
-				binary.LittleEndian.PutUint64(data, number) // one caller has the data
+				binary.LittleEndian.PutUint64(data, number) // only one caller uses data
 				return data, nil
 			})
 			if err != nil {

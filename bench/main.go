@@ -22,7 +22,7 @@ func main() {
 	stop()
 	switch {
 	case errors.Is(err, flag.ErrHelp):
-		// The flags were printed, as the user asked.
+		// The usage has been printed.
 	case err != nil:
 		fmt.Fprintln(os.Stderr, "bench:", err)
 		os.Exit(1)
@@ -31,13 +31,13 @@ func main() {
 
 func start(ctx context.Context) error {
 	if os.Getenv(processVariable) != "" {
-		return beProcess(ctx, os.Stdin, os.Stdout)
+		return runWorker(ctx, os.Stdin, os.Stdout)
 	}
 	return run(ctx, os.Args[1:], os.Stdout, os.Stderr)
 }
 
 func run(ctx context.Context, args []string, out, usage io.Writer) error {
-	s := settings{bulk: 100 << 20, large: 16 << 20, chain: 1 << 20}
+	s := settings{bulk: 100 << 20, large: 16 << 20}
 	flags := flag.NewFlagSet("bench", flag.ContinueOnError)
 	flags.SetOutput(usage)
 	flags.StringVar(&s.pattern, "run", "", "run only the rows whose \"section/row\" name matches `REGEXP`, such as ^echo/mpreg")
@@ -71,7 +71,7 @@ func tables(ctx context.Context, s settings, chosen []section, out io.Writer) er
 		}
 	}
 	for _, section := range chosen {
-		business := watchMachine()
+		otherLoad := watchMachine()
 		tables, err := section.run(ctx, s.of(section), section.rows)
 		if err != nil {
 			return err
@@ -81,7 +81,7 @@ func tables(ctx context.Context, s settings, chosen []section, out io.Writer) er
 			t.write(&text)
 		}
 		fmt.Fprintf(&text, "Measured on %s with `go run . %s` (%s, %s/%s, %d cores).%s\n\n", time.Now().UTC().Format(time.DateOnly),
-			s.flags(section), runtime.Version(), runtime.GOOS, runtime.GOARCH, runtime.NumCPU(), business())
+			s.flags(section), runtime.Version(), runtime.GOOS, runtime.GOARCH, runtime.NumCPU(), otherLoad())
 		if _, err := io.WriteString(out, text.String()); err != nil {
 			return err
 		}
@@ -92,7 +92,7 @@ func tables(ctx context.Context, s settings, chosen []section, out io.Writer) er
 	return nil
 }
 
-// flags returns the flags that have the tables of a section made again.
+// flags returns the flags that reproduce the tables of a section.
 func (s settings) flags(of section) string {
 	pattern := s.pattern
 	if !of.partly {

@@ -17,16 +17,16 @@ func TestMain(m *testing.M) {
 	goleak.VerifyTestMain(m)
 }
 
-// TestTables runs all sections as briefly and with as little data as possible.
-// A test can show that they work, but not how fast they are. TestContenders has
-// the contenders that are left out here.
+// TestTables runs every section briefly, with little data. It checks that they work, not
+// their speed. TestContenders covers the rows that are omitted here.
 func TestTables(t *testing.T) {
-	chosen, err := choose(`^(echo|time)/(mpreg cbor|net/rpc)$|^large/bare|^graph/|^options/(no options|TLS)$|^overload/|^slow/`)
+	chosen, err := choose(`^secured/secured relayed vs net|^graph/chain of 3$|^payload/2 kB struct, CBOR|^transport/in process|` +
+		`^(echo|time)/(mpreg cbor|net/rpc)$|^large/bare|^options/(no options|metrics)$|^overload/|^slow/`)
 	if err != nil {
 		t.Fatal(err)
 	}
 	var out strings.Builder
-	small := settings{rounds: 1, span: time.Millisecond, echo: echoBytes, bulk: 1 << 18, large: 1 << 18, chain: 1 << 17}
+	small := settings{rounds: 1, span: time.Millisecond, echo: echoBytes, bulk: 1 << 18, large: 1 << 18}
 	if err := tables(t.Context(), small, chosen, &out); err != nil {
 		t.Fatal(err)
 	}
@@ -52,14 +52,14 @@ func TestRunOneRow(t *testing.T) {
 		t.Fatal(err)
 	}
 	if got := strings.Count(out.String(), "\n| bare gorilla/websocket "); got != 1 {
-		t.Errorf("%d times the row that was asked for", got)
+		t.Errorf("the selected row appears %d times", got)
 	}
 	if strings.Contains(out.String(), "\n| "+baseline) {
-		t.Error("a row that was not asked for")
+		t.Error("a row appears that was not selected")
 	}
 }
 
-func TestRunRefuses(t *testing.T) {
+func TestRunRejects(t *testing.T) {
 	for _, row := range []struct{ arg, want string }{
 		{"-run=(", "missing closing"},
 		{"-run=unknown", "echo/net/rpc"}, // the error lists the rows
@@ -76,7 +76,7 @@ func TestRunRefuses(t *testing.T) {
 			t.Errorf("%s: got %v, want %q in it", row.arg, err, row.want)
 		}
 		if out.Len() > 0 {
-			t.Errorf("%s: measured nevertheless:\n%s", row.arg, out.String())
+			t.Errorf("%s: ran despite the error:\n%s", row.arg, out.String())
 		}
 	}
 }

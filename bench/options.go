@@ -2,11 +2,11 @@ package main
 
 import "fmt"
 
-// plain is the row of optionSection that all others are compared with.
+// plain is the reference row of optionSection.
 const plain = "no options"
 
-// optionSection measures what it costs to watch and to guard a node.
-var optionSection = race("options", append(append([]contender{mpregEcho(plain, echoMessage, cbor)}, watchings...), guardings...),
+// optionSection measures the cost of observers, metrics and tracing.
+var optionSection = race("options", append([]contender{mpregEcho(plain, echoMessage, cbor)}, watchings...),
 	echoTasks(1, manyCallers), optionTables)
 
 func optionTables(_ settings, results []*result) []table {

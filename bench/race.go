@@ -5,47 +5,22 @@ import (
 	"slices"
 )
 
-// result is what was measured for a contender.
+// result holds the measurements of a contender.
 type result struct {
 	contender
 	series []series // one for each task
 }
 
-// race returns a section in which contenders carry out the same tasks. In each
-// round all of them do, in turn.
+// race returns a section in which all contenders run the same tasks.
 func race(name string, list []contender, tasks func(settings) []task, tables func(settings, []*result) []table) section {
 	s := section{name: name, contenders: list}
 	for _, c := range list {
 		s.rows = append(s.rows, c.name)
 	}
-	s.run = func(ctx context.Context, set settings, rows []string) (_ []table, err error) {
-		var open closers
-		defer open.closeInto(&err)
-		todo := tasks(set)
-		profiles := set.profiles
-		if todo[0].Profile {
-			profiles = "" // a process can make one profile at a time
-		}
-		var results []*result
-		var matches []*match
-		for _, c := range list {
-			if !slices.Contains(rows, c.name) {
-				continue
-			}
-			m, err := c.open(ctx, name, profiles)
-			if err != nil {
-				return nil, err
-			}
-			open, matches = append(open, m), append(matches, m)
-			results = append(results, &result{contender: c, series: make([]series, len(todo))})
-		}
-		var probes []probe
-		for i, t := range todo { // what is compared comes soon after one another
-			for j, m := range matches {
-				probes = append(probes, m.probe(&results[j].series[i], t))
-			}
-		}
-		if err := interleave(ctx, set.rounds, probes); err != nil {
+	s.run = func(ctx context.Context, set settings, rows []string) ([]table, error) {
+		chosen := slices.DeleteFunc(slices.Clone(list), func(c contender) bool { return !slices.Contains(rows, c.name) })
+		results, err := runContenders(ctx, set, name, chosen, tasks(set))
+		if err != nil {
 			return nil, err
 		}
 		return tables(set, results), nil
@@ -53,13 +28,39 @@ func race(name string, list []contender, tasks func(settings) []task, tables fun
 	return s
 }
 
+// runContenders starts the processes of a section's contenders, runs the tasks in interleaved
+// rounds, and stops the processes.
+func runContenders(ctx context.Context, set settings, section string, list []contender, tasks []task) (results []*result, err error) {
+	var open closers
+	defer open.closeInto(&err)
+	profiles := set.profiles
+	if tasks[0].Profile {
+		profiles = "" // a process can record only one profile at a time
+	}
+	var matches []*match
+	for _, c := range list {
+		m, err := c.open(ctx, section, profiles)
+		if err != nil {
+			return nil, err
+		}
+		open, matches = append(open, m), append(matches, m)
+		results = append(results, &result{contender: c, series: make([]series, len(tasks))})
+	}
+	var probes []probe
+	for i, t := range tasks { // measurements that are compared run close together
+		for j, m := range matches {
+			probes = append(probes, m.probe(&results[j].series[i], t))
+		}
+	}
+	return results, interleave(ctx, set.rounds, probes)
+}
+
 func (s section) inLongRounds() section {
 	s.long = true
 	return s
 }
 
-// seriesOf returns what the contender with a name did in a task. It is empty if
-// the contender was not measured.
+// seriesOf returns the named contender's samples for a task, or nil if it was not measured.
 func seriesOf(results []*result, name string, task int) series {
 	for _, r := range results {
 		if r.name == name {
@@ -69,8 +70,8 @@ func seriesOf(results []*result, name string, task int) series {
 	return nil
 }
 
-// to prints a figure as a multiple of that of another series. It is the median
-// of the rounds' ratios: what slows the machine down for some rounds slows both.
+// to formats a figure as a multiple of the same figure of base. It takes the median of the
+// per-round ratios, because background load slows both sides of a round alike.
 func (s series) to(base series, figure func(sample) float64) string {
 	var ratios []float64
 	for i := range min(len(s), len(base)) {

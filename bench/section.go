@@ -12,33 +12,31 @@ import (
 type section struct {
 	name       string
 	rows       []string
-	contenders []contender // they run in processes of their own
-	partly     bool        // only some of the rows are to be measured
-	long       bool        // it has fewer and longer rounds, because a short one says little
+	contenders []contender // each runs in its own processes
+	partly     bool        // only some rows were selected
+	long       bool        // needs fewer and longer rounds
 
 	// run measures the given rows of the section.
 	run func(ctx context.Context, s settings, rows []string) ([]table, error)
 }
 
-// echoBytes is how many bytes of data an echoed message has, unless a flag says
-// otherwise.
+// echoBytes is the default size of the data in an echoed message.
 const echoBytes = 100
 
-// settings say how thoroughly to measure.
+// settings holds the parameters of a run.
 type settings struct {
-	rounds int           // the medians are taken over these rounds
-	span   time.Duration // how long one measurement takes
-	echo   int           // bytes of data in a message that is echoed
+	rounds int           // medians are taken over this many rounds
+	span   time.Duration // duration of one measurement
+	echo   int           // bytes of data in an echoed message
 	bulk   int           // bytes of the transfer during which small calls are made
-	large  int           // bytes of a transfer that is measured by itself
-	chain  int           // bytes of a large value that passes through a graph
+	large  int           // bytes of a transfer that is measured on its own
 
-	pattern  string // which rows to measure
-	page     page   // where the tables go besides the output
-	profiles string // the directory for profiles; empty if none are asked for
+	pattern  string // selects the rows to measure
+	page     page   // also receives the tables
+	profiles string // directory for profiles; empty for none
 }
 
-// longRounds is how many rounds a section that is long has in one.
+// longRounds is the number of normal rounds that one long round replaces.
 const longRounds = 3
 
 // of returns the settings for a section.
@@ -49,7 +47,11 @@ func (s settings) of(one section) settings {
 	return s
 }
 
-var sections = []section{echoSection, timeSection, largeSection, graphSection, optionSection, overloadSection, slowSection}
+// sections lists the sections in the order in which they run.
+var sections = []section{
+	securedSection, graphSection, payloadSection, transportSection,
+	echoSection, timeSection, largeSection, optionSection, overloadSection, slowSection,
+}
 
 // find returns a contender of a section.
 func find(name, contenderName string) (contender, bool) {

@@ -1,106 +1,97 @@
 package main
 
 import (
-	"context"
-	"crypto/ecdsa"
-	"crypto/elliptic"
+	"crypto/ed25519"
 	"crypto/rand"
 	"crypto/sha256"
 	"crypto/tls"
 	"crypto/x509"
-	"encoding/base64"
 	"fmt"
 	"io"
 	"math/big"
 	"net"
 	"os"
 	"path/filepath"
-	"strings"
 	"time"
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/access"
 )
 
-// guardings are ways to guard a node that echoes.
-var guardings = []contender{
-	{name: "TLS", servers: []server{guardedNode(true, false)}, connect: guardedClient},
-	{name: "access file", servers: []server{guardedNode(false, true)}, connect: guardedClient},
-	{name: "TLS and access file", servers: []server{guardedNode(true, true)}, connect: guardedClient},
+// smallValue is the size in bytes of the value in scenarios that do not measure payloads.
+const smallValue = 100
+
+// directCall runs on the node to which the client is connected, and relayedCall on another.
+var directCall, relayedCall = chain("a").calls, chain("b").calls
+
+var securedSection = compare("secured",
+	"A 100 B call in CBOR. Secured nodes have TLS, an access file and metrics; plain nodes have none of them. "+
+		"net/rpc runs over TLS and is never relayed. Each pair is subject / reference:",
+	[]scenario{
+		{"secured direct vs net/rpc", smallValue, manyCallers, securedCluster.run(directCall, cbor), bytesEcho.overGob(true)},
+		{"secured relayed vs net/rpc", smallValue, manyCallers, securedCluster.run(relayedCall, cbor), bytesEcho.overGob(true)},
+		overhead("secured direct", securedCluster, directCall),
+		overhead("secured relayed", securedCluster, relayedCall),
+		overhead("TLS", deployment{tls: true}, directCall),
+		overhead("access file", deployment{access: true}, directCall),
+	})
+
+// overhead compares a deployment with a plain cluster.
+func overhead(name string, d deployment, w workload) scenario {
+	return scenario{name + " vs plain", smallValue, manyCallers, d.run(w, cbor), plainCluster.run(w, cbor)}
 }
 
-// accessText has a caller with the token "token", and a rate that no measurement reaches.
-var accessText = fmt.Sprintf("[[caller]]\nname = \"caller\"\ntoken = \"sha256:%x\"\ncall = [\"other.*\", \"message\"]\nrate = 1e9\n", sha256.Sum256([]byte("token")))
+const clientToken, nodeToken = "app", "node"
 
-// guardedNode returns a server with TLS, an access file, or both. With TLS its
-// address is followed by a space and its certificate.
-func guardedNode(withTLS, withAccess bool) server {
-	return func(ctx context.Context, before []string) (string, io.Closer, error) {
-		var options []mpreg.ServerOption
-		suffix := ""
-		if withTLS {
-			certificate, err := selfSigned()
-			if err != nil {
-				return "", nil, err
-			}
-			suffix = " " + base64.StdEncoding.EncodeToString(certificate.Certificate[0])
-			options = append(options, mpreg.WithTLS(&tls.Config{Certificates: []tls.Certificate{certificate}, MinVersion: tls.VersionTLS13}))
-		}
-		if !withAccess {
-			address, running, err := mpregNode(mpreg.Config{}, options, registerEcho)(ctx, before)
-			return address + suffix, running, err
-		}
-		dir, err := os.MkdirTemp("", "bench")
-		if err != nil {
-			return "", nil, err
-		}
-		remove := closing(func() error { return os.RemoveAll(dir) })
-		name := filepath.Join(dir, "access.toml")
-		if err := os.WriteFile(name, []byte(accessText), 0o600); err != nil {
-			return "", nil, closedBecause(err, remove)
-		}
-		file, err := access.Open(name)
-		if err != nil {
-			return "", nil, closedBecause(err, remove)
-		}
-		address, running, err := mpregNode(mpreg.Config{}, append(options, file.Options(logger)...), registerEcho)(ctx, before)
-		if err != nil {
-			return "", nil, closedBecause(err, remove)
-		}
-		return address + suffix, closers{remove, running}, nil
-	}
-}
+// accessFile has a rate limit that is checked on every call, but never reached.
+const accessFile = `caller = [
+  {name = "app", token = "sha256:%x", call = ["invoice.*", "stage.*"], rate = 1e9},
+  {name = "nodes", token = "sha256:%x", node = true},
+]`
 
-// guardedClient connects to a guardedNode.
-func guardedClient(ctx context.Context, address string) (client, error) {
-	options := []mpreg.ClientOption{cbor, mpreg.WithToken("token")}
-	url, encoded, withTLS := strings.Cut(address, " ")
-	if withTLS {
-		der, err := base64.StdEncoding.DecodeString(encoded)
-		if err != nil {
-			return client{}, err
-		}
-		certificate, err := x509.ParseCertificate(der)
-		if err != nil {
-			return client{}, err
-		}
-		roots := x509.NewCertPool()
-		roots.AddCert(certificate)
-		options = append(options, mpreg.WithTLS(&tls.Config{RootCAs: roots, MinVersion: tls.VersionTLS13}))
-	}
-	return echoClient(options...)(ctx, url)
-}
-
-// selfSigned returns a certificate for 127.0.0.1.
-func selfSigned() (tls.Certificate, error) {
-	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
+// accessOptions writes an access file, and returns the options of a node that enforces it.
+// Closing file removes it.
+func accessOptions() (opts []mpreg.ServerOption, file io.Closer, err error) {
+	dir, err := os.MkdirTemp("", "bench")
 	if err != nil {
-		return tls.Certificate{}, err
+		return nil, nil, err
 	}
+	remove := closing(func() error { return os.RemoveAll(dir) })
+	name := filepath.Join(dir, "access.toml")
+	text := fmt.Appendf(nil, accessFile, sha256.Sum256([]byte(clientToken)), sha256.Sum256([]byte(nodeToken)))
+	if err := os.WriteFile(name, text, 0o600); err != nil {
+		return nil, nil, closedBecause(err, remove)
+	}
+	rules, err := access.Open(name)
+	if err != nil {
+		return nil, nil, closedBecause(err, remove)
+	}
+	return append(rules.Options(logger), mpreg.WithToken(nodeToken)), remove, nil
+}
+
+// tlsConfig returns a configuration that both presents and trusts a certificate for 127.0.0.1.
+// The key is fixed, so that all processes derive the same certificate. It protects nothing.
+func tlsConfig() (*tls.Config, error) {
+	key := ed25519.NewKeyFromSeed(make([]byte, ed25519.SeedSize))
 	template := &x509.Certificate{
-		SerialNumber: big.NewInt(1), NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().Add(24 * time.Hour),
-		IPAddresses: []net.IP{net.IPv4(127, 0, 0, 1)}, IsCA: true, BasicConstraintsValid: true,
+		SerialNumber: big.NewInt(1),
+		NotAfter:     time.Date(9999, time.January, 1, 0, 0, 0, 0, time.UTC),
+		IPAddresses:  []net.IP{net.IPv4(127, 0, 0, 1)},
 	}
-	der, err := x509.CreateCertificate(rand.Reader, template, template, &key.PublicKey, key)
-	return tls.Certificate{Certificate: [][]byte{der}, PrivateKey: key}, err
+	der, err := x509.CreateCertificate(rand.Reader, template, template, key.Public(), key)
+	if err != nil {
+		return nil, err
+	}
+	certificate, err := x509.ParseCertificate(der)
+	if err != nil {
+		return nil, err
+	}
+	roots := x509.NewCertPool()
+	roots.AddCert(certificate)
+	return &tls.Config{
+		Certificates: []tls.Certificate{{Certificate: [][]byte{der}, PrivateKey: key}},
+		RootCAs:      roots,
+		ServerName:   "127.0.0.1",
+		MinVersion:   tls.VersionTLS13,
+	}, nil
 }

@@ -42,8 +42,7 @@ func (w *heapWatch) begin() {
 	})
 }
 
-// end stops watching, and returns the largest number of bytes that were on the
-// heap.
+// end stops watching, and returns the peak heap size in bytes.
 func (w *heapWatch) end() uint64 {
 	w.mu.Lock()
 	if w.stop != nil {
@@ -72,14 +71,13 @@ func heapBytes() uint64 {
 	return s[0].Value.Uint64()
 }
 
-// settling is what a process does before a measurement, so that the measurement
-// has only what is its own.
+// settling is how a process isolates a measurement from the previous one.
 type settling int
 
 const (
 	unsettled settling = iota
-	collected          // the garbage of the measurement before is collected
-	emptied            // its memory is given back too, and the peak of memory begins anew
+	collected          // collect garbage
+	emptied            // also release free memory, and reset the peak
 )
 
 func (s settling) do() {
@@ -89,7 +87,7 @@ func (s settling) do() {
 		runtime.GC()
 	case emptied:
 		debug.FreeOSMemory()
-		_ = os.WriteFile("/proc/self/clear_refs", []byte("5"), 0) // only Linux has a peak
+		_ = os.WriteFile("/proc/self/clear_refs", []byte("5"), 0) // only Linux reports a peak
 	}
 }
 
@@ -97,7 +95,7 @@ func (s settling) do() {
 type usage struct {
 	Mallocs, Bytes uint64
 	CPU            time.Duration
-	Peak           uint64 // the most bytes that were in memory since it was emptied; 0 if the system doesn't tell
+	Peak           uint64 // peak resident bytes since the last reset; 0 if unknown
 }
 
 // used returns what this process has used since it started. It stops all
@@ -109,24 +107,25 @@ func used() usage {
 	return usage{m.Mallocs, m.TotalAlloc, cpuTime(), peakOf(string(status))}
 }
 
-// peakOf reads the peak of a process's memory in the text that Linux has for
-// each process.
+// peakOf returns the peak resident size, given the text of /proc/self/status.
 func peakOf(status string) uint64 {
 	for line := range strings.Lines(status) {
-		var kibibytes uint64
-		if n, _ := fmt.Sscanf(line, "VmHWM: %d kB", &kibibytes); n == 1 {
+		// Scanning every line would add hundreds of allocations to a measurement.
+		if size, ok := strings.CutPrefix(line, "VmHWM:"); ok {
+			var kibibytes uint64
+			_, _ = fmt.Sscan(size, &kibibytes) // 0 if malformed
 			return kibibytes << 10
 		}
 	}
 	return 0
 }
 
-// since returns what was used since before. The peak stays as it is.
+// since returns what was used since before. It keeps the peak.
 func (u usage) since(before usage) usage {
 	return usage{u.Mallocs - before.Mallocs, u.Bytes - before.Bytes, u.CPU - before.CPU, u.Peak}
 }
 
-// plus returns what two processes have used together.
+// plus returns the combined usage of two processes.
 func (u usage) plus(other usage) usage {
 	return usage{u.Mallocs + other.Mallocs, u.Bytes + other.Bytes, u.CPU + other.CPU, u.Peak + other.Peak}
 }

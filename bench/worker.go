@@ -10,22 +10,20 @@ import (
 	"runtime/pprof"
 )
 
-// worker is what runs in a process that was started by another: a server, or a
-// client with operations.
+// worker is the state of a child process: a server, or a client with operations.
 type worker struct {
 	io.Closer
 	address    string
 	operations map[string]sized
-	profile    bytes.Buffer // while a profile is made for a report
+	profile    bytes.Buffer // the CPU profile in progress
 }
 
-// beProcess is the main function of such a process. It carries out orders until
-// there are no more.
-func beProcess(ctx context.Context, in io.Reader, out io.Writer) error {
+// runWorker is the main function of a child process. It executes orders until its input ends.
+func runWorker(ctx context.Context, in io.Reader, out io.Writer) error {
 	orders, reports := json.NewDecoder(in), json.NewEncoder(out)
 	var p part
 	if err := orders.Decode(&p); err != nil {
-		return fmt.Errorf("no part was given: %w", err)
+		return fmt.Errorf("reading the role of this process: %w", err)
 	}
 	return profiled(p.Profile, func() error {
 		w, err := p.begin(ctx)
@@ -36,17 +34,17 @@ func beProcess(ctx context.Context, in io.Reader, out io.Writer) error {
 		for err == nil {
 			var o order
 			if err = orders.Decode(&o); err == nil {
-				err = reports.Encode(w.answer(ctx, o))
+				err = reports.Encode(w.respond(ctx, o))
 			}
 		}
 		if errors.Is(err, io.EOF) {
-			err = nil // there are no more orders
+			err = nil // the parent has finished
 		}
 		return closedBecause(err, w)
 	})
 }
 
-// begin starts the server or the client that the part is about.
+// begin starts the server or client that p describes.
 func (p part) begin(ctx context.Context) (*worker, error) {
 	c, ok := find(p.Section, p.Contender)
 	if !ok {
@@ -56,19 +54,27 @@ func (p part) begin(ctx context.Context) (*worker, error) {
 		address, running, err := c.servers[p.Server](ctx, p.Addresses)
 		return &worker{Closer: running, address: address}, err
 	}
-	cl, err := c.connect(ctx, p.Addresses[len(p.Addresses)-1])
+	cl, err := c.connect(ctx, entryAddress(p.Addresses))
 	return &worker{Closer: cl.Closer, operations: cl.operations}, err
 }
 
-func (w *worker) answer(ctx context.Context, o order) report {
-	r, err := w.carryOut(ctx, o)
+// entryAddress returns the address to which a client connects, or "" if there are no servers.
+func entryAddress(addresses []string) string {
+	if len(addresses) == 0 {
+		return ""
+	}
+	return addresses[len(addresses)-1]
+}
+
+func (w *worker) respond(ctx context.Context, o order) report {
+	r, err := w.execute(ctx, o)
 	if err != nil {
 		return report{Failure: err.Error()}
 	}
 	return r
 }
 
-func (w *worker) carryOut(ctx context.Context, o order) (r report, err error) {
+func (w *worker) execute(ctx context.Context, o order) (r report, err error) {
 	o.Settle.do()
 	if o.StartProfile {
 		w.profile.Reset()
