@@ -1,7 +1,9 @@
 package codec_test
 
 import (
+	"math/rand/v2"
 	"reflect"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -100,6 +102,57 @@ func BenchmarkDecode(b *testing.B) {
 				for b.Loop() {
 					dst.SetZero() // a slice that is there would be decoded into
 					if err := c.Decode(bench.data, bench.dst); err != nil {
+						b.Fatal(err)
+					}
+				}
+			})
+		}
+	}
+}
+
+// order is about 2 kB of nested structs and a map.
+type order struct {
+	ID     int64
+	Bill   owner
+	Items  []orderItem
+	Labels map[string]string
+}
+
+type orderItem struct {
+	SKU, Title string
+	Quantity   int
+	Price      float64
+	Tags       []string
+}
+
+// BenchmarkPayload measures what each side of a call does with a typical value.
+func BenchmarkPayload(b *testing.B) {
+	r := rand.New(rand.NewPCG(1, 2))
+	floats, doubles, ints := make([]float32, 1<<16), make([]float64, 1<<16), make([]int32, 1<<16)
+	for i := range floats {
+		floats[i], doubles[i], ints[i] = float32(r.NormFloat64()), r.NormFloat64(), r.Int32N(50_000)
+	}
+	item := orderItem{"SKU-100000", "Stainless steel bottle, 750 ml", 3, 19.99, []string{"kitchen", "outdoor"}}
+	small := order{1, owner{"somebody", 0.75}, slices.Repeat([]orderItem{item}, 16), map[string]string{"channel": "web", "tier": "gold"}}
+	for _, c := range codecs {
+		for _, bench := range []struct {
+			name string
+			v    any
+		}{
+			{"float32s", floats}, {"float64s", doubles}, {"int32s", ints}, {"bytes", make([]byte, 256<<10)},
+			{"order", small}, {"orders", slices.Repeat([]order{small}, 200)}, {"maps", sampleOrder},
+		} {
+			v := encode(b, c, bench.v)
+			b.Run(c.Name()+"/"+bench.name+"/encode", func(b *testing.B) {
+				b.ReportAllocs()
+				for b.Loop() {
+					encode(b, c, bench.v)
+				}
+			})
+			b.Run(c.Name()+"/"+bench.name+"/decode", func(b *testing.B) {
+				b.ReportAllocs()
+				for b.Loop() {
+					if err := v.DecodeArgument(reflect.New(reflect.TypeOf(bench.v)).Interface()); err != nil {
 						b.Fatal(err)
 					}
 				}

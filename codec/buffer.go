@@ -2,8 +2,10 @@ package codec
 
 import (
 	"bytes"
+	"math/bits"
 	"sync"
 
+	"github.com/mpreg/mpreg/internal/bulk"
 	"github.com/mpreg/mpreg/internal/poison"
 )
 
@@ -42,4 +44,26 @@ func allocatesOnce(v any) bool {
 		return true
 	}
 	return false
+}
+
+// reserve is called before each element of a list of n, which began at dst[start]. done elements
+// are written. Whenever their number has quadrupled, it grows dst for as many as will be written by
+// the next time. Plain append grows by a quarter, and so would copy a long list five times over.
+func reserve(dst []byte, start, done, n int) []byte {
+	if done&(done-1) != 0 || done < 16 {
+		return dst
+	}
+	return extrapolate(dst, start, done, n)
+}
+
+// extrapolate is the slow part of reserve, which is inlined. done is a power of two.
+func extrapolate(dst []byte, start, done, n int) []byte {
+	if bits.TrailingZeros(uint(done))%2 != 0 {
+		return dst
+	}
+	size := int(int64(len(dst)-start) * int64(min(n-done, 3*done)) / int64(done))
+	if size <= cap(dst)-len(dst) {
+		return dst
+	}
+	return bulk.Grow(dst, size+size/16) // later elements may be longer
 }

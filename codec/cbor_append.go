@@ -42,10 +42,6 @@ func appendCBOR(dst []byte, v any, left int) ([]byte, error) {
 		return appendCBORArray(dst, v, left, appendCBORText)
 	case map[string]string:
 		return appendCBORMap(dst, v, left, appendCBORText)
-	case []int:
-		return appendCBORArray(dst, v, left, appendCBORIntElement)
-	case []float64:
-		return appendCBORArray(slices.Grow(dst, maxHead*(len(v)+1)), v, left, appendCBORFloat)
 	case []map[string]any:
 		return appendCBORArray(dst, v, left, appendCBORAnyMap)
 	case time.Time:
@@ -70,8 +66,7 @@ func appendCBORNumber(dst []byte, v any) (out []byte, ok bool, err error) {
 	case int64:
 		return appendCBORInt(dst, v), true, nil
 	case float64:
-		out, err = appendCBORFloat(dst, v, 0)
-		return out, true, err
+		return appendCBORFloat(dst, v), true, nil
 	case uint64:
 		return appendHead(dst, cborUint, v), true, nil
 	case json.Number:
@@ -108,10 +103,24 @@ func appendCBORBytes(dst, v []byte) []byte {
 	if v == nil {
 		return append(dst, cborNull)
 	}
-	if len(v) < maxPooledBuffer { // for larger values, avoid the cost of Grow zeroing the memory
-		dst = bulk.Grow(dst, headSize(len(v))+len(v))
+	return appendCBORContent(dst, cborBytes, v)
+}
+
+// appendCBORContent appends a text or byte string.
+func appendCBORContent[S string | []byte](dst []byte, major byte, content S) []byte {
+	// Growing first saves the allocation for the head, but zeroes the memory, which append does not.
+	const maxZeroed = 4 << 10
+	if len(content) > maxZeroed {
+		return bulk.Append(appendHead(dst, major, uint64(len(content))), content)
 	}
-	return bulk.Append(appendHead(dst, cborBytes, uint64(len(v))), v)
+	if cap(dst)-len(dst) < maxHead+len(content) {
+		dst = bulk.Grow(dst, headSize(len(content))+len(content))
+	}
+	return append(appendHead(dst, major, uint64(len(content))), content...)
+}
+
+func appendCBORFloat(dst []byte, f float64) []byte {
+	return binary.BigEndian.AppendUint64(append(slices.Grow(dst, cborFloat64Size), cborFloat64), math.Float64bits(f))
 }
 
 func appendCBORInt(dst []byte, n int64) []byte {
@@ -137,16 +146,14 @@ func appendCBORBig(dst []byte, n *big.Int) ([]byte, error) {
 	if abs.IsUint64() {
 		return appendHead(dst, major, abs.Uint64()), nil
 	}
-	content := abs.Bytes()
-	dst = appendHead(dst, cborTag, tag)
-	return append(appendHead(dst, cborBytes, uint64(len(content))), content...), nil
+	return appendCBORContent(appendHead(dst, cborTag, tag), cborBytes, abs.Bytes()), nil
 }
 
 func appendCBORString(dst []byte, s string) ([]byte, error) {
 	if !utf8.ValidString(s) {
 		return dst, errUTF8
 	}
-	return bulk.Append(appendHead(bulk.Grow(dst, headSize(len(s))+len(s)), cborText, uint64(len(s))), s), nil
+	return appendCBORContent(dst, cborText, s), nil
 }
 
 // appendCBORTime appends t with tag 0. That includes the zero time, which the library would
@@ -157,7 +164,7 @@ func appendCBORTime(dst []byte, t time.Time) ([]byte, error) {
 		return dst, fmt.Errorf("year %d is out of range: RFC 3339 allows 0 to 9999", year)
 	}
 	var text [len(time.RFC3339Nano)]byte
-	return appendCBORString(appendHead(dst, cborTag, tagTimeText), string(t.AppendFormat(text[:0], time.RFC3339Nano)))
+	return appendCBORContent(appendHead(dst, cborTag, tagTimeText), cborText, t.AppendFormat(text[:0], time.RFC3339Nano)), nil
 }
 
 // appendCBORValue appends the bytes of an encoded value. It transcodes them if v is
@@ -177,14 +184,6 @@ func appendCBORElement(dst []byte, v Value, _ int) ([]byte, error) { return appe
 
 func appendCBORText(dst []byte, s string, _ int) ([]byte, error) { return appendCBORString(dst, s) }
 
-func appendCBORIntElement(dst []byte, n, _ int) ([]byte, error) {
-	return appendCBORInt(dst, int64(n)), nil
-}
-
-func appendCBORFloat(dst []byte, f float64, _ int) ([]byte, error) {
-	return binary.BigEndian.AppendUint64(append(slices.Grow(dst, maxHead), cborFloat64), math.Float64bits(f)), nil
-}
-
 func appendCBORAnyMap(dst []byte, m map[string]any, left int) ([]byte, error) {
 	return appendCBORMap(dst, m, left, appendCBOR)
 }
@@ -199,9 +198,10 @@ func appendCBORArray[T any](
 		return dst, errCyclic
 	}
 	dst = appendHead(dst, cborArray, uint64(len(s)))
+	start := len(dst)
 	for i, x := range s {
 		var err error
-		if dst, err = element(dst, x, left-1); err != nil {
+		if dst, err = element(reserve(dst, start, i, len(s)), x, left-1); err != nil {
 			return dst, atIndex(err, i)
 		}
 	}
@@ -283,13 +283,8 @@ var (
 // appendCBOROther handles the types that have no case in appendCBOR.
 func appendCBOROther(dst []byte, v any, left int) ([]byte, error) {
 	rv := reflect.ValueOf(v)
-	if elem := reflect.Indirect(rv); elem.IsValid() {
-		if p := fastTypeOf(elem.Type()); p != nil {
-			if p.depth > left {
-				return dst, errCyclic
-			}
-			return p.appendCBOR(dst, elem)
-		}
+	if out, done, err := appendCBORFast(dst, reflect.Indirect(rv), left); done {
+		return out, err
 	}
 	if t := rv.Type(); !cborEncoded.isOpaque(t) {
 		// The type may be a map[string]any or a []any under another name.

@@ -2,6 +2,8 @@ package codec_test
 
 import (
 	"bytes"
+	"encoding/json"
+	"errors"
 	"fmt"
 	"math"
 	"reflect"
@@ -37,40 +39,96 @@ type plainRow struct {
 	inner string //nolint:unused // both ways must ignore it
 }
 
-// viaLibrary encodes and decodes a T as part of a map, which is not on the fast path.
-func viaLibrary(t testing.TB, v reflect.Value) ([]byte, error) {
-	t.Helper()
-	m := reflect.MakeMap(reflect.MapOf(reflect.TypeFor[string](), v.Type()))
-	m.SetMapIndex(reflect.ValueOf(""), v)
-	data, err := codec.CBOR{}.Append(nil, m.Interface())
-	return bytes.TrimPrefix(data, inMap), err
+// plainOrder has the types that plainRow lacks.
+type plainOrder struct {
+	Labels map[string]string
+	Counts map[int16]uint32
+	Rows   map[plainText]*struct{ A, B []float32 }
+	Point  [2]float64
+	Extra  any
+	Meta   map[string]any
 }
 
-var inMap = []byte("\xa1\x60")
+var sampleOrder = plainOrder{
+	Labels: map[string]string{"b": "1", "aa": "", "": "é"},
+	Counts: map[int16]uint32{-300: 1, -1: 2, 9: 70000, 10: 4},
+	Rows:   map[plainText]*struct{ A, B []float32 }{"x": {A: []float32{0.1, -2}, B: []float32{}}, "y": nil},
+	Point:  [2]float64{1, -0.5},
+	Extra:  []any{int64(1), 2.0, "three", nil},
+	Meta:   map[string]any{"ok": true, "in": map[string]any{}},
+}
 
-// sameAsLibrary decodes data into a value of the type in both ways, and compares the
-// results.
-func sameAsLibrary(t testing.TB, data []byte, of reflect.Type) {
+// sameAsGeneral decodes data into a value of the type with and without the fast path, and compares
+// the results and the errors. The value first receives each of before.
+func sameAsGeneral(t testing.TB, c codec.Codec, data []byte, of reflect.Type, before ...[]byte) {
 	t.Helper()
-	got := reflect.New(of)
-	err := codec.CBOR{}.Decode(data, got.Interface())
-	lib := reflect.New(reflect.MapOf(reflect.TypeFor[string](), reflect.PointerTo(of)))
-	libErr := codec.CBOR{}.Decode(append(bytes.Clone(inMap), data...), lib.Interface())
-	if (err == nil) != (libErr == nil) {
-		t.Fatalf("%x into %v: error %v, the library %v", data, of, err, libErr)
+	for _, argument := range []bool{false, true} {
+		got, want := reflect.New(of).Interface(), reflect.New(of).Interface()
+		for _, old := range before {
+			_, _ = codec.DecodeGeneral(c, old, got, false), codec.DecodeGeneral(c, old, want, false)
+		}
+		var err error
+		switch in := bytes.Clone(data); {
+		case !argument:
+			err = errors.Unwrap(c.Decode(in, got))
+			clear(in) // the result must not alias it
+		case codec.Raw(c, in).IsNull():
+			continue // rejected before it is decoded
+		default:
+			err = codec.Raw(c, in).DecodeArgument(got)
+		}
+		wantErr := codec.DecodeGeneral(c, data, want, argument)
+		if fmt.Sprint(err) != fmt.Sprint(wantErr) {
+			t.Fatalf("%q into %v, as an argument %t: error %v, the general path %v", data, of, argument, err, wantErr)
+		}
+		if err == nil && !identical(reflect.ValueOf(got), reflect.ValueOf(want)) {
+			t.Fatalf("%q into %v, as an argument %t: %#v, the general path %#v", data, of, argument, got, want)
+		}
 	}
-	if err != nil {
-		return
+}
+
+// identical is like reflect.DeepEqual, but compares floats by their bits.
+func identical(a, b reflect.Value) bool {
+	if !a.IsValid() || !b.IsValid() || a.Type() != b.Type() {
+		return !a.IsValid() && !b.IsValid()
 	}
-	first, err := viaLibrary(t, got.Elem())
-	other := lib.Elem().MapIndex(reflect.ValueOf(""))
-	if other.IsNil() {
-		other = reflect.New(of) // null leaves a value as it was
+	same := true
+	switch a.Kind() {
+	case reflect.Float32, reflect.Float64:
+		return math.Float64bits(a.Float()) == math.Float64bits(b.Float())
+	case reflect.Pointer, reflect.Interface:
+		return identical(a.Elem(), b.Elem())
+	case reflect.Struct:
+		for i := range a.NumField() {
+			same = same && identical(a.Field(i), b.Field(i))
+		}
+	case reflect.Slice, reflect.Array:
+		same = a.Len() == b.Len() && (a.Kind() == reflect.Array || a.IsNil() == b.IsNil())
+		for i := range a.Len() {
+			same = same && identical(a.Index(i), b.Index(i))
+		}
+	case reflect.Map:
+		same = a.Len() == b.Len() && a.IsNil() == b.IsNil()
+		for key, elem := range a.Seq2() {
+			same = same && identical(elem, b.MapIndex(key))
+		}
+	default:
+		return a.Equal(b)
 	}
-	second, libErr := viaLibrary(t, other.Elem())
-	if err != nil || libErr != nil || !bytes.Equal(first, second) {
-		t.Fatalf("%x into %v: %x, the library %x, errors %v, %v", data, of, first, second, err, libErr)
-	}
+	return same
+}
+
+// plainVector is a slice under another name.
+type plainVector []float32
+
+// shout has marshal methods, so no type that contains it is on the fast path.
+type shout string
+
+func (s shout) MarshalText() ([]byte, error) { return []byte(s + "!"), nil }
+
+func (s *shout) UnmarshalText(text []byte) error {
+	*s = shout(bytes.TrimSuffix(text, []byte("!")))
+	return nil
 }
 
 func fastPathTypes() *rapid.Generator[reflect.Type] {
@@ -79,7 +137,12 @@ func fastPathTypes() *rapid.Generator[reflect.Type] {
 		reflect.TypeFor[int](), reflect.TypeFor[int8](), reflect.TypeFor[int64](), reflect.TypeFor[uint](), reflect.TypeFor[uint8](),
 		reflect.TypeFor[uint64](), reflect.TypeFor[float32](), reflect.TypeFor[float64](), reflect.TypeFor[[]byte](),
 		reflect.TypeFor[[0]byte](), reflect.TypeFor[[1]byte](), reflect.TypeFor[[33]byte](),
-		reflect.TypeFor[time.Time](),
+		reflect.TypeFor[time.Time](), reflect.TypeFor[time.Duration](), reflect.TypeFor[int32](), reflect.TypeFor[uint16](),
+		reflect.TypeFor[any](), reflect.TypeFor[plainVector](), reflect.TypeFor[map[string]string](), reflect.TypeFor[shout](),
+	})
+	keys := rapid.SampledFrom([]reflect.Type{
+		reflect.TypeFor[string](), reflect.TypeFor[plainText](), reflect.TypeFor[int](), reflect.TypeFor[plainCount](),
+		reflect.TypeFor[uint8](), reflect.TypeFor[uint64](), reflect.TypeFor[shout](),
 	})
 	names := []string{"Name", "N", "Data", "LongerThanMost", "Á"}
 	tags := []string{
@@ -96,6 +159,12 @@ func fastPathTypes() *rapid.Generator[reflect.Type] {
 			rapid.Custom(func(t *rapid.T) reflect.Type { return reflect.SliceOf(types(depth-1).Draw(t, "element")) }),
 			rapid.Custom(func(t *rapid.T) reflect.Type { return reflect.PointerTo(types(depth-1).Draw(t, "pointed to")) }),
 			rapid.Custom(func(t *rapid.T) reflect.Type {
+				return reflect.ArrayOf(rapid.IntRange(0, 2).Draw(t, "length"), types(depth-1).Draw(t, "element"))
+			}),
+			rapid.Custom(func(t *rapid.T) reflect.Type {
+				return reflect.MapOf(keys.Draw(t, "key"), types(depth-1).Draw(t, "element"))
+			}),
+			rapid.Custom(func(t *rapid.T) reflect.Type {
 				var fields []reflect.StructField
 				for _, name := range names[:rapid.IntRange(0, len(names)).Draw(t, "fields")] {
 					f := reflect.StructField{
@@ -110,6 +179,13 @@ func fastPathTypes() *rapid.Generator[reflect.Type] {
 		)
 	}
 	return types(3)
+}
+
+// dynamicValues are what fill puts into an any: plain trees, and values that need the general path.
+var dynamicValues = []any{
+	nil, true, "text", "\xff", 1, int64(-2), uint64(math.MaxUint64), 0.5, 1.0, 1e21, math.Copysign(0, -1), math.NaN(),
+	[]any(nil), []any{1.0, []string{"a"}}, map[string]any{"bb": 2.0, "c": map[string]string{"k": "v"}}, map[string]any{},
+	[]float64{1}, float32(1), []any{[]float64{1}}, json.Number("1"), time.Time{}, []byte("raw"), shout("a"), errors.New("failed"),
 }
 
 // fill sets v to a random value.
@@ -131,6 +207,21 @@ func fill(t *rapid.T, v reflect.Value) {
 		}
 		v.Set(reflect.New(v.Type().Elem()))
 		fill(t, v.Elem())
+	case reflect.Interface:
+		if x := rapid.SampledFrom(dynamicValues).Draw(t, "any"); x != nil {
+			v.Set(reflect.ValueOf(x))
+		}
+	case reflect.Map:
+		n := rapid.IntRange(-1, 3).Draw(t, "length")
+		if n >= 0 {
+			v.Set(reflect.MakeMap(v.Type()))
+		}
+		for range n {
+			key, elem := reflect.New(v.Type().Key()).Elem(), reflect.New(v.Type().Elem()).Elem()
+			fill(t, key)
+			fill(t, elem)
+			v.SetMapIndex(key, elem)
+		}
 	case reflect.Slice:
 		if n := rapid.IntRange(-1, 3).Draw(t, "length"); n >= 0 {
 			v.Set(reflect.MakeSlice(v.Type(), n, n))
@@ -156,17 +247,18 @@ func fill(t *rapid.T, v reflect.Value) {
 }
 
 // TestFastPathTypes: without the library, values are written to the same bytes, and good
-// and bad data is read to the same result.
+// and bad data is read to the same result and the same error.
 func TestFastPathTypes(t *testing.T) {
+	c := codec.CBOR{}
 	rapid.Check(t, func(rt *rapid.T) {
 		v := reflect.New(fastPathTypes().Draw(rt, "type")).Elem()
 		fill(rt, v)
-		want, libErr := viaLibrary(t, v)
+		want, libErr := codec.AppendGeneral(c, v.Addr().Interface())
 		if libErr != nil && !strings.Contains(libErr.Error(), "UTF-8") {
 			return // the library rejects two fields of one name
 		}
-		for _, x := range []any{v.Interface(), v.Addr().Interface()} {
-			got, err := codec.CBOR{}.Append([]byte("before"), x)
+		for _, x := range staticForms(v) {
+			got, err := c.Append([]byte("before"), x)
 			if (err == nil) != (libErr == nil) {
 				rt.Fatalf("%T: error %v, the library %v", x, err, libErr)
 			}
@@ -177,19 +269,35 @@ func TestFastPathTypes(t *testing.T) {
 		if libErr != nil {
 			return
 		}
-		sameAsLibrary(t, want, v.Type())
+		sameAsGeneral(t, c, want, v.Type())
 		for end := range want {
-			sameAsLibrary(t, want[:end], v.Type())
+			sameAsGeneral(t, c, want[:end], v.Type())
 		}
-		if len(want) > 0 {
-			bad := bytes.Clone(want)
-			bad[rapid.IntRange(0, len(bad)-1).Draw(rt, "place")] = rapid.Byte().Draw(rt, "byte")
-			sameAsLibrary(t, bad, v.Type())
-			sameAsLibrary(t, append(bad, 0), v.Type())
-		}
-		other := reflect.New(fastPathTypes().Draw(rt, "another type")).Elem()
-		sameAsLibrary(t, want, other.Type())
+		bad := bytes.Clone(want)
+		bad[rapid.IntRange(0, len(bad)-1).Draw(rt, "place")] = rapid.Byte().Draw(rt, "byte")
+		sameAsGeneral(t, c, bad, v.Type())
+		sameAsGeneral(t, c, append(bad, 0), v.Type())
+		sameAsGeneral(t, c, want, fastPathTypes().Draw(rt, "another type"))
+		sameIntoUsed(t, rt, c, want, v.Type())
 	})
+}
+
+// staticForms returns a pointer to v, and v itself unless that would lose its type.
+func staticForms(v reflect.Value) []any {
+	if v.Kind() == reflect.Interface {
+		return []any{v.Addr().Interface()}
+	}
+	return []any{v.Addr().Interface(), v.Interface()}
+}
+
+// sameIntoUsed is sameAsGeneral for a destination that holds a random value.
+func sameIntoUsed(t testing.TB, rt *rapid.T, c codec.Codec, data []byte, of reflect.Type) {
+	t.Helper()
+	used := reflect.New(of)
+	fill(rt, used.Elem())
+	if before, err := c.Append(nil, used.Interface()); err == nil {
+		sameAsGeneral(t, c, data, of, before)
+	}
 }
 
 // TestFastPathIntoUsed decodes into a value that is not zero, as the library does:
@@ -271,6 +379,9 @@ func FuzzFastPath(f *testing.F) {
 	for _, row := range rows {
 		f.Add(encode(f, codec.CBOR{}, row).Bytes())
 	}
+	f.Add(encode(f, codec.CBOR{}, sampleOrder).Bytes())
+	f.Add([]byte("\x85\xf9\x3c\x00\xfa\x7f\x80\x00\x01\xfb\x47\xef\xff\xff\xe0\x00\x00\x01\x20\xf6"))
+	f.Add([]byte("\xa3\x01\x01\x18\x01\x02\x611\x03"))
 	for _, seed := range cborSeeds {
 		f.Add([]byte(seed))
 	}
@@ -278,8 +389,10 @@ func FuzzFastPath(f *testing.F) {
 		for _, of := range []reflect.Type{
 			reflect.TypeFor[plainRow](), reflect.TypeFor[[]float64](), reflect.TypeFor[int64](), reflect.TypeFor[plainText](),
 			reflect.TypeFor[[]byte](), reflect.TypeFor[[8]byte](), reflect.TypeFor[float32](), reflect.TypeFor[uint8](),
+			reflect.TypeFor[plainOrder](), reflect.TypeFor[map[string]int](), reflect.TypeFor[map[int8]any](), reflect.TypeFor[[2]int](),
 		} {
-			sameAsLibrary(t, data, of)
+			sameAsGeneral(t, codec.CBOR{}, data, of)
 		}
+		sameAsElementwise(t, codec.CBOR{}, data)
 	})
 }

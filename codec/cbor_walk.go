@@ -91,17 +91,20 @@ func readHead(data []byte, i int) (major, low byte, n uint64, next int) {
 		}
 		return major, low, uint64(low), i
 	}
-	if low > 27 || major == cborSimple && low == 24 {
+	if major == cborSimple && low == 24 {
 		return 0, 0, 0, cborMalformed
 	}
-	size := 1 << (low - 24)
-	if len(data)-i < size {
-		return 0, 0, 0, cborMalformed
+	switch rest := data[i:]; {
+	case low == 24 && len(rest) >= 1:
+		return major, low, uint64(rest[0]), i + 1
+	case low == 25 && len(rest) >= 2:
+		return major, low, uint64(binary.BigEndian.Uint16(rest)), i + 2
+	case low == 26 && len(rest) >= 4:
+		return major, low, uint64(binary.BigEndian.Uint32(rest)), i + 4
+	case low == 27 && len(rest) >= 8:
+		return major, low, binary.BigEndian.Uint64(rest), i + 8
 	}
-	for _, c := range data[i : i+size] {
-		n = n<<8 | uint64(c)
-	}
-	return major, low, n, i + size
+	return 0, 0, 0, cborMalformed
 }
 
 // Error codes that skipCBOR returns in place of an index.

@@ -111,14 +111,10 @@ func (d *decoder) any(t *target, i int, v reflect.Value) (int, error) {
 		return d.iface(t, i, v)
 	}
 	x, end, err := d.tree(i)
-	switch {
-	case err != nil:
+	if err != nil {
 		return 0, err
-	case x == nil:
-		v.SetZero()
-	default:
-		v.Set(reflect.ValueOf(x))
 	}
+	setAny(v, x)
 	return end, nil
 }
 

@@ -62,11 +62,12 @@ func (d *decoder) element(t *target, i int, v reflect.Value) (int, error) {
 func (d *decoder) slice(t *target, it item, v reflect.Value) (int, error) {
 	e := d.enter(&it)
 	if v.Len() == 0 { // existing elements are decoded into
-		n := 0
-		if d.inCBOR {
-			n = int(it.n)
+		makeSlice(v, int(it.n)) // JSON has no count
+		if t.numbers != nil && e.more {
+			if end := d.numbers(t.numbers, e.next, v); end >= 0 {
+				return end, nil
+			}
 		}
-		v.Set(reflect.MakeSlice(t.typ, n, n))
 	}
 	k := 0
 	for ; e.more; k++ {
@@ -83,6 +84,27 @@ func (d *decoder) slice(t *target, it item, v reflect.Value) (int, error) {
 	}
 	v.SetLen(k)
 	return e.next, nil
+}
+
+// makeSlice sets v to a new slice of n zero elements. It does not reuse the old array, which may
+// be shared.
+func makeSlice(v reflect.Value, n int) {
+	if n == 0 {
+		v.Set(reflect.MakeSlice(v.Type(), 0, 0))
+		return
+	}
+	v.SetZero()
+	v.Grow(n) // MakeSlice would also allocate the slice header
+	v.SetLen(n)
+}
+
+// numbers tries the fast path on the elements at i, so that a long list of numbers is fast in any
+// type. It returns the index after the list, or -1.
+func (d *decoder) numbers(loops numberLoops, i int, v reflect.Value) int {
+	if d.inCBOR {
+		return loops.decodeCBOR(d.data, i, v)
+	}
+	return decodeJSONNumbers(loops, d.data, i, v)
 }
 
 func (d *decoder) array(t *target, it item, v reflect.Value) (int, error) {

@@ -9,21 +9,31 @@ import (
 	"time"
 )
 
-// fastType describes a type that is eligible for the fast path: a bool, number, string,
-// bytes or time, or a pointer, slice or struct of these. Structs may embed others and may
-// use only the omitempty and omitzero options. In both codecs the results are identical to
-// those of the much slower general path, which handles byte arrays element by element and
-// scans the data twice.
+// fastType describes a type that is eligible for the fast path: a bool, number, string, bytes,
+// time or any, or a pointer, slice, array, map or struct of these. Map keys are strings or
+// integers. Structs may embed others and may use only the omitempty and omitzero options. In
+// both codecs the results are identical to those of the much slower general path, which handles
+// byte arrays element by element and scans the data twice.
 type fastType struct {
-	kind   reflect.Kind
-	depth  int         // nesting depth of its values
-	fields []fastField // the fields of a struct, in order
-	sorted []fastField // the same, in the order of their keys in CBOR
-	elem   *fastType   // of a slice or a pointer; nil for bytes
-	time   bool        // it is a time.Time; kind is Invalid
-	floats bool        // it is a float, or made of slices of and pointers to floats
-	omits  bool        // some field may be omitted
+	kind    reflect.Kind
+	depth   int          // nesting depth of its values, without the content of an any
+	fields  []fastField  // the fields of a struct, in order
+	sorted  []fastField  // the same, in the order of their keys in CBOR
+	elem    *fastType    // of a pointer, slice, array or map; nil for bytes
+	key     *fastType    // of a map
+	values  reflect.Type // of a map: a slice of its elements
+	numbers numberLoops  // of a slice; nil if there are none for its elements
+	time    bool         // it is a time.Time; kind is Invalid
+	omits   bool         // some field may be omitted
+
+	// partial is set if the type contains a map, an any or an array of other than bytes. The
+	// general path then gets every value that the fast path cannot encode as CBOR.
+	partial bool
 }
+
+// depthMargin is the distance from MaxDepth within which the general path encodes, so that it
+// alone decides what is too deep. It covers plain trees, and pointers, which that path may count.
+const depthMargin = 4 * maxPlainDepth
 
 type fastField struct {
 	*fastType
@@ -86,13 +96,18 @@ func fastTarget(v any) (*fastType, reflect.Value) {
 		return fastFloat, p.Elem()
 	case *string:
 		return fastString, p.Elem()
+	case *any, *[]any, *map[string]any:
+		return nil, p // the tree parsers need no reflection
 	}
-	return fastTypeOf(p.Type().Elem()), p.Elem()
+	if fast := fastTypeOf(p.Type().Elem()); fast != nil && fast.depth <= MaxDepth {
+		return fast, p.Elem()
+	}
+	return nil, p
 }
 
 var (
 	fastInt    = &fastType{kind: reflect.Int}
-	fastFloat  = &fastType{kind: reflect.Float64, floats: true}
+	fastFloat  = &fastType{kind: reflect.Float64}
 	fastString = &fastType{kind: reflect.String}
 )
 
@@ -104,41 +119,56 @@ func newFastType(t reflect.Type, outer []reflect.Type) *fastType {
 	if cborEncoded.customOf(t) != nil || cborEncoded.isOpaque(t) || cborDecoded.isOpaque(t) || cborEncoded.isFieldlessError(reflect.PointerTo(t)) || slices.Contains(outer, t) {
 		return nil
 	}
-	p := &fastType{kind: t.Kind()}
-	switch t.Kind() {
-	case reflect.Float32, reflect.Float64:
-		p.floats = true
-		return p
-	case reflect.Bool, reflect.String,
-		reflect.Int, reflect.Int8, reflect.Int16, reflect.Int32, reflect.Int64,
-		reflect.Uint, reflect.Uint8, reflect.Uint16, reflect.Uint32, reflect.Uint64:
-		return p
-	case reflect.Array:
-		if t.Elem() == byteType {
-			return p
-		}
-	case reflect.Slice:
-		switch {
-		case t.Elem() == byteType:
-			return p
-		case t.Elem().Kind() == reflect.Uint8: // also bytes, but reflect does not treat them as such
-			return nil
-		}
-		if p.elem = nestedFastType(t.Elem(), append(outer, t)); p.elem != nil {
-			p.depth, p.floats = 1+p.elem.depth, p.elem.floats
-			return p
-		}
+	p, ok := &fastType{kind: t.Kind()}, false
+	switch outer = append(outer, t); p.kind {
+	case reflect.Bool, reflect.String, reflect.Float32, reflect.Float64:
+		ok = true
+	case reflect.Interface:
+		p.partial, ok = true, t.NumMethod() == 0
 	case reflect.Pointer:
-		if p.elem = nestedFastType(t.Elem(), append(outer, t)); p.elem != nil {
-			p.depth, p.floats = p.elem.depth, p.elem.floats
-			return p
-		}
+		ok = p.setElem(t, outer)
+	case reflect.Slice, reflect.Array:
+		// Named bytes are also written as bytes, but reflect does not treat them as such.
+		ok = t.Elem() == byteType || t.Elem().Kind() != reflect.Uint8 && p.setElem(t, outer)
+	case reflect.Map:
+		p.key, p.values = nestedFastType(t.Key(), outer), reflect.SliceOf(t.Elem())
+		ok = p.key != nil && (p.key.kind == reflect.String || p.key.isInteger()) && p.setElem(t, outer)
 	case reflect.Struct:
-		if p.setFields(t, append(outer, t)) {
-			return p
-		}
+		ok = p.setFields(t, outer)
+	default:
+		ok = p.isInteger()
 	}
-	return nil
+	if !ok {
+		return nil
+	}
+	return p
+}
+
+func (p *fastType) isInteger() bool { return reflect.Int <= p.kind && p.kind <= reflect.Uint64 }
+
+func (p *fastType) isFloat() bool { return p.kind == reflect.Float32 || p.kind == reflect.Float64 }
+
+// floatBits returns the size of a float type.
+func (p *fastType) floatBits() int {
+	if p.kind == reflect.Float32 {
+		return 32
+	}
+	return 64
+}
+
+// setElem describes the elements of t, and reports whether they are eligible.
+func (p *fastType) setElem(t reflect.Type, outer []reflect.Type) bool {
+	if p.elem = nestedFastType(t.Elem(), outer); p.elem == nil {
+		return false
+	}
+	p.depth, p.partial = p.elem.depth, p.elem.partial || p.kind == reflect.Map || p.kind == reflect.Array
+	if p.kind != reflect.Pointer {
+		p.depth++
+	}
+	if p.kind == reflect.Slice {
+		p.numbers = loopsByElem[t.Elem()]
+	}
+	return true
 }
 
 var byteType = reflect.TypeFor[byte]()
@@ -179,6 +209,7 @@ func (p *fastType) setFields(t reflect.Type, outer []reflect.Type) bool {
 			}
 			p.fields = append(p.fields, f)
 			p.depth, p.omits = max(p.depth, 1+f.depth), p.omits || f.omitEmpty || f.omitZero
+			p.partial = p.partial || f.partial
 		}
 	}
 	p.sorted = slices.Clone(p.fields)

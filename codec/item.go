@@ -120,7 +120,7 @@ func (it *item) text(data []byte) string {
 func (it *item) content(data []byte) (content []byte, ok bool) {
 	switch it.kind {
 	case itemBytes:
-		return append([]byte{}, data[it.start:it.end]...), true
+		return bulk.Clone(data[it.start:it.end]), true
 	case itemText:
 		content, err := base64.StdEncoding.DecodeString(it.text(data))
 		return content, err == nil
@@ -204,13 +204,7 @@ func hasDigits(text []byte, n uint64) bool {
 func (it *item) float(data []byte, bits int) (f float64, ok bool) {
 	switch it.kind {
 	case itemInt:
-		if it.neg && it.n < math.MaxUint64 {
-			return -float64(it.n + 1), true // in one step, so that it is rounded once
-		}
-		if it.neg {
-			return -1 << 64, true
-		}
-		return float64(it.n), true
+		return integerToFloat(it.n, it.neg), true
 	case itemFloat:
 		return it.f, true
 	case itemNumber:
@@ -221,6 +215,17 @@ func (it *item) float(data []byte, bits int) (f float64, ok bool) {
 		return f, !math.IsInf(f, 0)
 	}
 	return 0, false
+}
+
+// integerToFloat returns the float nearest to n, or to -1-n if neg.
+func integerToFloat(n uint64, neg bool) float64 {
+	switch {
+	case !neg:
+		return float64(n)
+	case n == math.MaxUint64:
+		return -1 << 64
+	}
+	return -float64(n + 1) // in one step, so that it is rounded once
 }
 
 // big returns an integer of any size, or nil.

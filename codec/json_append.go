@@ -153,9 +153,10 @@ func appendJSONArray[T any](
 		return dst, errCyclic
 	}
 	dst = append(dst, '[')
+	start := len(dst)
 	for i, x := range s {
 		if i > 0 {
-			dst = append(dst, ',')
+			dst = append(reserve(dst, start, i, len(s)), ',')
 		}
 		var err error
 		if dst, err = element(dst, x, left-1); err != nil {
@@ -198,12 +199,18 @@ func appendJSONObject[T any](
 func appendJSONOther(dst []byte, v any, left int) ([]byte, error) {
 	rv := reflect.ValueOf(v)
 	if elem := reflect.Indirect(rv); elem.IsValid() {
-		if p := fastTypeOf(elem.Type()); p != nil && !p.floats {
-			if out, ok := p.appendJSON(dst, elem); ok {
+		if p := fastTypeOf(elem.Type()); p != nil && p.depth+depthMargin <= left {
+			if out, ok := p.appendJSON(dst, elem, p.kind != reflect.Struct && mayHoldFloats(rv.Type())); ok {
 				return out, nil
 			}
 		}
 	}
+	return appendJSONGeneral(dst, v, left)
+}
+
+// appendJSONGeneral is the general path, which handles every type and reports all errors.
+func appendJSONGeneral(dst []byte, v any, left int) ([]byte, error) {
+	rv := reflect.ValueOf(v)
 	if mayHoldFloats(rv.Type()) {
 		return appendJSONFloats(dst, rv, left)
 	}

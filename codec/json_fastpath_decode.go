@@ -1,11 +1,8 @@
 package codec
 
 import (
-	"bytes"
 	"encoding/base64"
-	"math"
 	"reflect"
-	"strconv"
 	"strings"
 	"time"
 
@@ -47,32 +44,49 @@ func (d fastJSONDecoder) value(p *fastType, i, left int, v reflect.Value) int {
 		return d.text(i, v)
 	case reflect.Bool:
 		return d.bool(i, v)
-	case reflect.Pointer:
-		if d.data[i] == 'n' {
-			v.SetZero()
-			return jsontext.SkipWord(d.data, i, "null")
-		}
-		if v.IsNil() {
-			v.Set(reflect.New(v.Type().Elem()))
-		}
-		return d.value(p.elem, i, left, v.Elem())
-	case reflect.Slice:
-		switch {
-		case d.data[i] == 'n':
-			v.SetZero()
-			return jsontext.SkipWord(d.data, i, "null")
-		case p.elem == nil:
-			return d.base64(i, v)
-		}
-		return d.elements(p, i, left, v)
+	case reflect.Pointer, reflect.Slice, reflect.Map:
+		return d.nullable(p, i, left, v)
 	case reflect.Array:
-		return d.bytes(i, v.Bytes())
+		return d.array(p, i, left, v)
+	case reflect.Interface:
+		return d.tree(i, left, v)
 	case reflect.Float32, reflect.Float64:
 		return d.float(p, i, v)
 	case reflect.Invalid:
 		return d.time(i, v)
 	}
 	return d.integer(i, v)
+}
+
+func (d fastJSONDecoder) nullable(p *fastType, i, left int, v reflect.Value) int {
+	switch {
+	case d.data[i] == 'n':
+		v.SetZero()
+		return jsontext.SkipWord(d.data, i, "null")
+	case p.kind == reflect.Map:
+		return d.entries(p, i, left, v)
+	case p.elem == nil:
+		return d.base64(i, v)
+	case p.kind == reflect.Slice:
+		return d.elements(p, i, left, v)
+	case v.IsNil():
+		v.Set(reflect.New(v.Type().Elem()))
+	}
+	return d.value(p.elem, i, left, v.Elem())
+}
+
+// tree decodes into a nil any. Others take the general path, which follows a pointer in them.
+func (d fastJSONDecoder) tree(i, left int, v reflect.Value) int {
+	if !v.IsNil() {
+		return -1
+	}
+	p := jsonParser{data: d.data}
+	x, end := p.value(i, left)
+	if !d.validEnd(end) || jsontext.InvalidUnicode(d.data[i:end]) != "" {
+		return -1
+	}
+	setAny(v, x)
+	return end
 }
 
 func (d fastJSONDecoder) bool(i int, v reflect.Value) int {
@@ -135,16 +149,8 @@ func (d fastJSONDecoder) time(i int, v reflect.Value) int {
 }
 
 func (d fastJSONDecoder) float(p *fastType, i int, v reflect.Value) int {
-	end := jsontext.SkipNumber(d.data, i)
+	f, end := readJSONFloat(d.data, i, p.floatBits())
 	if !d.validEnd(end) {
-		return -1
-	}
-	bits := 64
-	if p.kind == reflect.Float32 {
-		bits = 32
-	}
-	f, err := strconv.ParseFloat(string(d.data[i:end]), bits)
-	if err != nil {
 		return -1
 	}
 	v.SetFloat(f)
@@ -152,138 +158,53 @@ func (d fastJSONDecoder) float(p *fastType, i int, v reflect.Value) int {
 }
 
 func (d fastJSONDecoder) integer(i int, v reflect.Value) int {
-	negative := d.data[i] == '-'
-	if negative {
-		i++
-	}
-	n, end := d.digits(i)
-	switch {
-	case !d.validEnd(end), end < len(d.data) && (d.data[end] == '.' || d.data[end]|0x20 == 'e'):
-		return -1
-	case v.CanUint():
-		if negative || v.OverflowUint(n) {
-			return -1
-		}
-		v.SetUint(n)
-		return end
-	case negative && n <= 1<<63:
-		n = -n
-	case negative || n > math.MaxInt64:
+	n, neg, end := readJSONInteger(d.data, i)
+	if !d.validEnd(end) || !setInteger(v, n, neg) {
 		return -1
 	}
-	if v.OverflowInt(int64(n)) {
-		return -1
-	}
-	v.SetInt(int64(n))
 	return end
 }
 
-// digits parses an unsigned integer of up to 19 digits.
-func (d fastJSONDecoder) digits(i int) (n uint64, end int) {
-	const maxLen = 19 // always fits in 64 bits
-	start := i
-	for ; i < len(d.data) && jsontext.IsDigit(d.data[i]); i++ {
-		n = n*10 + uint64(d.data[i]-'0')
-	}
-	if size := i - start; size == 0 || size > maxLen || size > 1 && d.data[start] == '0' {
-		return 0, -1
-	}
-	return n, i
-}
-
-// bytes decodes a list of exactly len(out) numbers.
-func (d fastJSONDecoder) bytes(i int, out []byte) int {
-	if d.data[i] != '[' {
+// skipPast skips the separator c at i, and the space around it. It returns -1 if i is negative or
+// something else is there.
+func skipPast(data []byte, i int, c byte) int {
+	if i = skipTo(data, i, c); i < 0 {
 		return -1
 	}
-	for k := range out {
-		n, end := d.digits(jsontext.SkipSpace(d.data, i+1))
-		if end < 0 || n > math.MaxUint8 {
-			return -1
-		}
-		out[k] = byte(n)
-		i = jsontext.SkipSpace(d.data, end)
-		if i >= len(d.data) || d.data[i] != ',' && k < len(out)-1 {
-			return -1
-		}
-	}
-	if len(out) == 0 {
-		i = jsontext.SkipSpace(d.data, i+1)
-	}
-	if i >= len(d.data) || d.data[i] != ']' {
-		return -1
-	}
-	return i + 1
+	return jsontext.SkipSpace(data, i)
 }
 
-// elements decodes a list into an empty slice. Other slices take the general path, which
-// decodes into existing elements.
-func (d fastJSONDecoder) elements(p *fastType, i, left int, v reflect.Value) int {
-	if d.data[i] != '[' || v.Len() > 0 {
-		return -1
-	}
-	i = jsontext.SkipSpace(d.data, i+1)
-	if i < len(d.data) && d.data[i] == ']' {
-		v.Set(reflect.MakeSlice(v.Type(), 0, 0))
-		return i + 1
-	}
-	v.SetZero() // the backing array may be shared
-	v.Grow(d.initialCap(p.elem, i, v.Type().Elem().Size()))
-	for n := 0; ; n++ {
-		if n == v.Cap() {
-			v.Grow(1)
-		}
-		v.SetLen(n + 1)
-		i = d.value(p.elem, i, left-1, v.Index(n))
-		end := d.next(i, ']')
-		if end < 0 {
-			v.SetZero()
-			return -1
-		}
-		if d.data[end-1] == ']' {
-			return end
-		}
-		i = jsontext.SkipSpace(d.data, end)
-	}
-}
-
-// next skips the comma or closing bracket after the value that ends at i.
-func (d fastJSONDecoder) next(i int, bracket byte) int {
+// skipTo is like skipPast, but stops right after c.
+func skipTo(data []byte, i int, c byte) int {
 	if i < 0 {
 		return -1
 	}
-	i = jsontext.SkipSpace(d.data, i)
-	if i >= len(d.data) || d.data[i] != ',' && d.data[i] != bracket {
+	if i = jsontext.SkipSpace(data, i); i == len(data) || data[i] != c {
 		return -1
 	}
 	return i + 1
 }
 
-// initialCap estimates the capacity for a list whose first element is at i. For numbers it counts
-// commas. Other elements may contain commas, so they get one cache line.
-func (d fastJSONDecoder) initialCap(elem *fastType, i int, size uintptr) int {
-	if elem.kind < reflect.Bool || elem.kind > reflect.Float64 {
-		const line = 64
-		return int(line / max(size, 1))
+// next skips the comma or closing bracket after the value that ends at i. more is true after a
+// comma.
+func (d fastJSONDecoder) next(i int, bracket byte) (end int, more bool) {
+	if end = skipPast(d.data, i, ','); end >= 0 {
+		return end, true
 	}
-	end := max(bytes.IndexByte(d.data[i:], ']'), 0)
-	return bytes.Count(d.data[i:i+end], comma) + 1
+	return skipTo(d.data, i, bracket), false
 }
-
-var comma = []byte{','}
 
 // fields reads an object into a struct.
 func (d fastJSONDecoder) fields(p *fastType, i, left int, v reflect.Value) int {
 	const maxFields = 64 // the bits of seen
-	if d.data[i] != '{' || len(p.fields) > maxFields {
+	if i = skipPast(d.data, i, '{'); i < 0 || len(p.fields) > maxFields {
 		return -1
 	}
-	i = jsontext.SkipSpace(d.data, i+1)
-	if i < len(d.data) && d.data[i] == '}' {
-		return i + 1
+	if end := skipTo(d.data, i, '}'); end >= 0 {
+		return end
 	}
 	next, seen := 0, uint64(0)
-	for {
+	for more := true; more; {
 		n := next // keys are usually in field order
 		if n < len(p.fields) && d.hasKey(i, p.fields[n].inJSON) {
 			i += len(p.fields[n].inJSON)
@@ -299,13 +220,7 @@ func (d fastJSONDecoder) fields(p *fastType, i, left int, v reflect.Value) int {
 			f := &p.fields[n]
 			i = d.value(f.fastType, jsontext.SkipSpace(d.data, i), left-1, f.of(v))
 		}
-		if i = d.next(i, '}'); i < 0 {
-			return -1
-		}
-		if d.data[i-1] == '}' {
-			break
-		}
-		i = jsontext.SkipSpace(d.data, i)
+		i, more = d.next(i, '}')
 	}
 	if seen == 0 {
 		return -1 // the general path decides whether an object may match no field
@@ -322,16 +237,12 @@ func (d fastJSONDecoder) hasKey(i int, key string) bool {
 func (d fastJSONDecoder) key(p *fastType, i, left int) (field, end int) {
 	start := i
 	text, i := d.content(i)
-	if i < 0 {
-		return -1, -1
-	}
-	i = jsontext.SkipSpace(d.data, i)
-	if i >= len(d.data) || d.data[i] != ':' {
+	if i = skipPast(d.data, i, ':'); i < 0 {
 		return -1, -1
 	}
 	for n := range p.fields {
 		if p.fields[n].name == string(text) {
-			return n, i + 1
+			return n, i
 		}
 	}
 	for n := range p.fields {
@@ -339,7 +250,7 @@ func (d fastJSONDecoder) key(p *fastType, i, left int) (field, end int) {
 			return -1, -1
 		}
 	}
-	end = jsontext.SkipValue(d.data, jsontext.SkipSpace(d.data, i+1), left-1)
+	end = jsontext.SkipValue(d.data, i, left-1)
 	if end < 0 || jsonLongInt(d.data[start:end]) || jsontext.InvalidUnicode(d.data[start:end]) != "" {
 		return -1, -1
 	}

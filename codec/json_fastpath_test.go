@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"maps"
 	"math"
 	"reflect"
@@ -18,62 +19,26 @@ import (
 	"github.com/mpreg/mpreg/codec"
 )
 
-// sameAsGeneral decodes data into a value of the type in both ways, and compares the
-// results and the errors.
-func sameAsGeneral(t testing.TB, data []byte, of reflect.Type) {
-	t.Helper()
-	for _, argument := range []bool{false, true} {
-		got, want := reflect.New(of), reflect.New(of)
-		var err error
-		if argument {
-			err = codec.Raw(codec.JSON{}, data).DecodeArgument(got.Interface())
-			if codec.Raw(codec.JSON{}, data).IsNull() {
-				continue // rejected before it is decoded
-			}
-		} else {
-			err = errors.Unwrap(codec.JSON{}.Decode(data, got.Interface()))
-		}
-		wantErr := codec.DecodeJSON(data, want.Interface(), argument)
-		if (err == nil) != (wantErr == nil) || err != nil && err.Error() != wantErr.Error() {
-			t.Fatalf("%s into %v, as an argument %t: error %v, the general way %v", data, of, argument, err, wantErr)
-		}
-		if err == nil && !reflect.DeepEqual(got.Interface(), want.Interface()) {
-			t.Fatalf("%s into %v, as an argument %t: %+v, the general way %+v", data, of, argument, got.Elem(), want.Elem())
-		}
-	}
-}
-
 // TestFastPathTypesInJSON: without encoding/json, values are written to the same text, and good
 // and bad text is read to the same result and the same error.
 func TestFastPathTypesInJSON(t *testing.T) {
+	c := codec.JSON{}
 	rapid.Check(t, func(rt *rapid.T) {
 		v := reflect.New(fastPathTypes().Draw(rt, "type")).Elem()
 		fill(rt, v)
-		var std bytes.Buffer
-		enc := json.NewEncoder(&std)
-		enc.SetEscapeHTML(false)
-		stdErr := enc.Encode(v.Interface())
-		text := bytes.TrimSuffix(std.Bytes(), []byte("\n"))
-		for _, x := range []any{v.Interface(), v.Addr().Interface()} {
-			got, err := codec.JSON{}.Append([]byte("before"), x)
-			if (err == nil) != (stdErr == nil) {
-				rt.Fatalf("%T: error %v, encoding/json %v", x, err, stdErr)
-			}
-			if err == nil && !isFloats(v.Type()) && string(got) != "before"+string(text) {
-				rt.Fatalf("%T: %s, encoding/json %s", x, got, text)
-			}
-		}
-		if stdErr != nil {
+		text, ok := sameText(rt, v)
+		if !ok {
 			return
 		}
-		sameAsGeneral(t, text, v.Type())
+		sameIntoUsed(t, rt, c, text, v.Type())
+		sameAsGeneral(t, c, text, v.Type())
 		for end := range text {
-			sameAsGeneral(t, text[:end], v.Type())
+			sameAsGeneral(t, c, text[:end], v.Type())
 		}
 		bad := bytes.Clone(text)
 		bad[rapid.IntRange(0, len(bad)-1).Draw(rt, "place")] = rapid.Byte().Draw(rt, "byte")
-		sameAsGeneral(t, bad, v.Type())
-		sameAsGeneral(t, append(bad, 0), v.Type())
+		sameAsGeneral(t, c, bad, v.Type())
+		sameAsGeneral(t, c, append(bad, 0), v.Type())
 		var tree any
 		dec := json.NewDecoder(bytes.NewReader(text))
 		dec.UseNumber()
@@ -81,15 +46,42 @@ func TestFastPathTypesInJSON(t *testing.T) {
 			rt.Fatal(err)
 		}
 		text = restyle(rt, nil, tree)
-		sameAsGeneral(t, text, v.Type())
-		sameAsGeneral(t, text, fastPathTypes().Draw(rt, "another type"))
+		sameAsGeneral(t, c, text, v.Type())
+		sameAsGeneral(t, c, text, fastPathTypes().Draw(rt, "another type"))
 	})
 }
 
-// isFloats reports whether t is written with a fraction in each number, unlike in
+// sameText compares the encoding of v with those of the general path and of encoding/json.
+func sameText(t *rapid.T, v reflect.Value) (text []byte, ok bool) {
+	var std bytes.Buffer
+	enc := json.NewEncoder(&std)
+	enc.SetEscapeHTML(false)
+	stdErr := enc.Encode(v.Interface())
+	text = bytes.TrimSuffix(std.Bytes(), []byte("\n"))
+	for _, x := range staticForms(v) {
+		got, err := codec.JSON{}.Append([]byte("before"), x)
+		want, wantErr := codec.AppendGeneral(codec.JSON{}, x)
+		if (err == nil) != (stdErr == nil) || fmt.Sprint(errors.Unwrap(err)) != fmt.Sprint(wantErr) {
+			t.Fatalf("%T: error %v, the general path %v, encoding/json %v", x, err, wantErr, stdErr)
+		}
+		if err == nil && string(got) != "before"+string(want) {
+			t.Fatalf("%T: %s, the general path %s", x, got, want)
+		}
+		if err == nil && !keepsKind(v.Type()) && string(got) != "before"+string(text) {
+			t.Fatalf("%T: %s, encoding/json %s", x, got, text)
+		}
+	}
+	return text, stdErr == nil
+}
+
+// keepsKind reports whether t may be written with a fraction in an integral float, unlike in
 // encoding/json.
-func isFloats(t reflect.Type) bool {
-	for t.Kind() == reflect.Slice || t.Kind() == reflect.Pointer {
+func keepsKind(t reflect.Type) bool {
+	if strings.Contains(t.String(), "interface {}") {
+		return true
+	}
+	for t.Kind() == reflect.Slice || t.Kind() == reflect.Array || t.Kind() == reflect.Pointer ||
+		t.Kind() == reflect.Map && t.Key().Kind() == reflect.String {
 		t = t.Elem()
 	}
 	return t.Kind() == reflect.Float32 || t.Kind() == reflect.Float64
@@ -211,6 +203,9 @@ func FuzzFastPathJSON(f *testing.F) {
 	for _, row := range rows {
 		f.Add(encode(f, codec.JSON{}, row).Bytes())
 	}
+	f.Add(encode(f, codec.JSON{}, sampleOrder).Bytes())
+	f.Add([]byte(`{"1":1,"-0":2,"1.0":3,"01":4,"\u0031":5}`))
+	f.Add([]byte(`[1, -0 ,2.50,1e2,16777217.0000001,18446744073709551615,null]`))
 	for _, seed := range jsonSeeds {
 		f.Add([]byte(seed))
 	}
@@ -224,8 +219,10 @@ func FuzzFastPathJSON(f *testing.F) {
 				P **int `json:"n,omitempty"`
 				Q *struct{ A []*string }
 			}](),
+			reflect.TypeFor[plainOrder](), reflect.TypeFor[map[string]int](), reflect.TypeFor[map[int8]any](), reflect.TypeFor[[2]int](),
 		} {
-			sameAsGeneral(t, data, of)
+			sameAsGeneral(t, codec.JSON{}, data, of)
 		}
+		sameAsElementwise(t, codec.JSON{}, data)
 	})
 }

@@ -111,14 +111,24 @@ func isFinite(f float64) bool { return !math.IsNaN(f) && !math.IsInf(f, 0) }
 // appendFloat appends f as encoding/json does, and adds ".0" if the text would be
 // read as an integer. bits is the size of the float that f came from.
 func appendFloat(dst []byte, f float64, bits int) ([]byte, error) {
-	if !isFinite(f) {
+	dst, ok := appendFinite(dst, f, bits, true)
+	if !ok {
 		return dst, fmt.Errorf("JSON cannot represent %v: use null or a string, or encode as CBOR", f)
 	}
+	return dst, nil
+}
+
+// appendFinite is like appendFloat, but adds ".0" only if keepKind is set. It reports whether f
+// is finite.
+func appendFinite(dst []byte, f float64, bits int, keepKind bool) (out []byte, ok bool) {
+	if !isFinite(f) {
+		return dst, false
+	}
 	dst = appendShortest(dst, f, bits)
-	if f == math.Trunc(f) && math.Abs(f) < 1e21 { // larger numbers have an exponent
+	if keepKind && f == math.Trunc(f) && math.Abs(f) < 1e21 { // larger numbers have an exponent
 		dst = append(dst, ".0"...)
 	}
-	return dst, nil
+	return dst, true
 }
 
 // appendShortest appends a finite f as encoding/json does.

@@ -19,27 +19,9 @@ func (d *decoder) scalar(t *target, it *item, v reflect.Value) bool {
 		}
 		v.SetBool(it.n == 1)
 		return true
-	case formInt:
+	case formInt, formUint:
 		n, neg, ok := it.integer(d.data)
-		if !ok || n > math.MaxInt64 {
-			return false
-		}
-		x := int64(n)
-		if neg {
-			x = -1 - x
-		}
-		if v.OverflowInt(x) {
-			return false
-		}
-		v.SetInt(x)
-		return true
-	case formUint:
-		n, neg, ok := it.integer(d.data)
-		if !ok || neg || v.OverflowUint(n) {
-			return false
-		}
-		v.SetUint(n)
-		return true
+		return ok && setInteger(v, n, neg)
 	case formFloat:
 		f, ok := it.float(d.data, v.Type().Bits())
 		if !ok || v.OverflowFloat(f) {
@@ -57,6 +39,23 @@ func (d *decoder) scalar(t *target, it *item, v reflect.Value) bool {
 		return (t.bytes || t.raw && it.kind == itemBytes) && d.setBytes(it, v)
 	}
 	return d.special(t, it, v)
+}
+
+// setInteger sets the integer v to n, or to -1-n if neg. It reports whether the number fits.
+func setInteger(v reflect.Value, n uint64, neg bool) bool {
+	if v.CanUint() {
+		if neg || v.OverflowUint(n) {
+			return false
+		}
+		v.SetUint(n)
+		return true
+	}
+	x, ok := toInteger[int64](n, neg)
+	if !ok || v.OverflowInt(x) {
+		return false
+	}
+	v.SetInt(x)
+	return true
 }
 
 func (d *decoder) setBytes(it *item, v reflect.Value) bool {

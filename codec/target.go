@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"math/big"
 	"reflect"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -51,6 +52,8 @@ type target struct {
 	bytes bool // of a slice or an array: its elements are bytes
 	raw   bool // byte elements with custom methods, which CBOR still encodes as a byte string
 	null  bool // an element of this type may be null
+
+	numbers numberLoops // of a slice; nil if there are none for its elements
 
 	// Of a struct:
 	fields []targetField
@@ -105,6 +108,9 @@ func (b *targetBuilder) of(typ reflect.Type) *target {
 	switch t.form {
 	case formPointer, formSlice, formArray:
 		t.elem = b.of(typ.Elem())
+		if t.form == formSlice {
+			t.numbers = loopsByElem[typ.Elem()]
+		}
 		if t.form != formPointer && typ.Elem().Kind() == reflect.Uint8 {
 			t.bytes, t.raw = t.elem.form == formUint, t.elem.form != formUint && b.inCBOR
 		}
@@ -234,7 +240,7 @@ func (b *targetBuilder) addFields(t *target) {
 			continue
 		}
 		for i := range t.fields {
-			if equalIndex(t.fields[i].Index, f.Index) {
+			if slices.Equal(t.fields[i].Index, f.Index) {
 				t.byKey[f.Key] = i
 				t.fields[i].Quoted = t.fields[i].Quoted || f.Quoted
 			}
@@ -258,18 +264,6 @@ func (t *target) embedsTime() bool {
 		}
 	}
 	return false
-}
-
-func equalIndex(a, b []int) bool {
-	if len(a) != len(b) {
-		return false
-	}
-	for i := range a {
-		if a[i] != b[i] {
-			return false
-		}
-	}
-	return true
 }
 
 // field returns the index of the field for key, or -1. It prefers an exact match to a

@@ -1,0 +1,135 @@
+package codec
+
+import (
+	"bytes"
+	"math"
+	"reflect"
+)
+
+// array decodes a list of exactly the length of the array v.
+func (d fastJSONDecoder) array(p *fastType, i, left int, v reflect.Value) int {
+	i = skipPast(d.data, i, '[')
+	if p.elem == nil {
+		return skipTo(d.data, d.bytes(i, v.Bytes()), ']')
+	}
+	for k := range v.Len() {
+		if k > 0 {
+			i = skipPast(d.data, i, ',')
+		}
+		if i < 0 {
+			return -1
+		}
+		i = d.value(p.elem, i, left-1, v.Index(k))
+	}
+	return skipTo(d.data, i, ']')
+}
+
+// bytes fills out from the elements at i.
+func (d fastJSONDecoder) bytes(i int, out []byte) int {
+	for k := range out {
+		if k > 0 {
+			i = skipPast(d.data, i, ',')
+		}
+		if i < 0 {
+			return -1
+		}
+		n, neg, _, end := readWholePart(d.data, i)
+		if end < 0 || end-i > len("255") || neg || n > math.MaxUint8 {
+			return -1
+		}
+		out[k], i = byte(n), end
+	}
+	return i
+}
+
+// elements decodes a list into an empty slice. Other slices take the general path, which
+// decodes into existing elements.
+func (d fastJSONDecoder) elements(p *fastType, i, left int, v reflect.Value) int {
+	if i = skipPast(d.data, i, '['); i < 0 || v.Len() > 0 {
+		return -1
+	}
+	if end := skipTo(d.data, i, ']'); end >= 0 {
+		makeSlice(v, 0)
+		return end
+	}
+	if p.numbers != nil {
+		return decodeJSONNumbers(p.numbers, d.data, i, v)
+	}
+	v.SetZero() // the backing array may be shared
+	v.Grow(d.initialCap(p.elem, i, v.Type().Elem().Size()))
+	for n, more := 0, true; more; n++ {
+		if n == v.Cap() {
+			v.Grow(max(n, 1)) // double it; a quarter at a time would copy a long list five times over
+		}
+		v.SetLen(n + 1)
+		i, more = d.next(d.value(p.elem, i, left-1, v.Index(n)), ']')
+	}
+	if i < 0 {
+		v.SetZero()
+	}
+	return i
+}
+
+// decodeJSONNumbers sets v to a list that is not empty and whose first element is at i. It returns
+// the index after the list, or -1 after setting v to nil.
+func decodeJSONNumbers(loops numberLoops, data []byte, i int, v reflect.Value) int {
+	makeSlice(v, countScalars(data, i))
+	if i = skipTo(data, loops.decodeJSON(data, i, v), ']'); i < 0 {
+		v.SetZero()
+	}
+	return i
+}
+
+// initialCap estimates the capacity for a list whose first element is at i. Elements that may
+// contain commas get one cache line.
+func (d fastJSONDecoder) initialCap(elem *fastType, i int, size uintptr) int {
+	if elem.kind == reflect.Bool || elem.isInteger() || elem.isFloat() {
+		return countScalars(d.data, i)
+	}
+	const line = 64
+	return int(line / max(size, 1))
+}
+
+// countScalars returns the length of a list of numbers or bools whose first element is at i.
+func countScalars(data []byte, i int) int {
+	end := max(bytes.IndexByte(data[i:], ']'), 0)
+	return bytes.Count(data[i:i+end], comma) + 1
+}
+
+var comma = []byte{','}
+
+// entries decodes an object into a nil map. Other maps take the general path, which adds to them.
+func (d fastJSONDecoder) entries(p *fastType, i, left int, v reflect.Value) int {
+	if i = skipPast(d.data, i, '{'); i < 0 || !v.IsNil() {
+		return -1
+	}
+	if end := skipTo(d.data, i, '}'); end >= 0 {
+		v.Set(reflect.MakeMap(v.Type()))
+		return end
+	}
+	b := newMapBuilder(v.Type(), 0)
+	for more := true; more; {
+		if i = skipPast(d.data, d.mapKey(p.key, i, b.key), ':'); i < 0 {
+			return -1
+		}
+		if i, more = d.next(d.value(p.elem, i, left-1, b.elem), '}'); i < 0 {
+			return -1
+		}
+		b.add()
+	}
+	v.Set(b.result)
+	return i
+}
+
+// mapKey sets v to the key at i. An integer key is in quotes.
+func (d fastJSONDecoder) mapKey(p *fastType, i int, v reflect.Value) int {
+	if p.kind == reflect.String {
+		return d.text(i, v)
+	}
+	text, end := d.content(i)
+	n, neg, size := readJSONInteger(text, 0)
+	if size != len(text) || !setInteger(v, n, neg) {
+		return -1
+	}
+	return end
+}
