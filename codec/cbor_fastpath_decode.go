@@ -14,15 +14,18 @@ import (
 // must then fall back to the general path. Any parts of v that were already set hold values from
 // data.
 func (p *fastType) decodeCBOR(data []byte, v reflect.Value) bool {
-	d := fastCBORDecoder{data, MaxDepth - p.depth}
-	return d.value(p, 0, v) == len(data)
+	d := fastCBORDecoder{data, MaxDepth - p.depth, newStringCache(p)}
+	end := d.value(p, 0, v)
+	d.strings.release()
+	return end == len(data)
 }
 
 // fastCBORDecoder is the CBOR fast path. Its methods return the index after the consumed input, or
 // a negative number to fall back to the general path.
 type fastCBORDecoder struct {
-	data []byte
-	left int // the levels that the content of an any may nest
+	data    []byte
+	left    int // the levels that the content of an any may nest
+	strings *stringCache
 }
 
 // value sets v to the item at i.
@@ -58,7 +61,7 @@ func (d *fastCBORDecoder) value(p *fastType, i int, v reflect.Value) int {
 			return i
 		}
 	case cborBytes, cborText:
-		if n <= uint64(len(d.data)-i) && setCBORString(p, major, d.data[i:i+int(n)], v) {
+		if n <= uint64(len(d.data)-i) && d.setString(p, major, d.data[i:i+int(n)], v) {
 			return i + int(n)
 		}
 	case cborArray:
@@ -106,11 +109,11 @@ func (d *fastCBORDecoder) time(p *fastType, i int, tag uint64, v reflect.Value) 
 	return end
 }
 
-// setCBORString sets v to a text or byte string and reports whether the type matches.
-func setCBORString(p *fastType, major byte, content []byte, v reflect.Value) bool {
+// setString sets v to a text or byte string and reports whether the type matches.
+func (d *fastCBORDecoder) setString(p *fastType, major byte, content []byte, v reflect.Value) bool {
 	switch {
 	case p.kind == reflect.String && major == cborText && utf8.Valid(content):
-		v.SetString(bulk.String(content))
+		v.SetString(d.strings.text(content))
 	case p.kind == reflect.Slice && major == cborBytes && p.elem == nil:
 		v.SetBytes(bulk.Clone(content))
 	case p.kind == reflect.Array && major == cborBytes && p.elem == nil && len(content) == v.Len():

@@ -25,6 +25,7 @@ type fastType struct {
 	numbers numberLoops  // of a slice; nil if there are none for its elements
 	time    bool         // it is a time.Time; kind is Invalid
 	omits   bool         // some field may be omitted
+	rows    bool         // it contains a slice, array or map of structs or of further containers
 
 	// partial is set if the type contains a map, an any or an array of other than bytes. The
 	// general path then gets every value that the fast path cannot encode as CBOR.
@@ -165,6 +166,7 @@ func (p *fastType) setElem(t reflect.Type, outer []reflect.Type) bool {
 	if p.kind != reflect.Pointer {
 		p.depth++
 	}
+	p.rows = p.elem.rows || p.kind != reflect.Pointer && p.elem.depth > 0
 	if p.kind == reflect.Slice {
 		p.numbers = loopsByElem[t.Elem()]
 	}
@@ -209,7 +211,7 @@ func (p *fastType) setFields(t reflect.Type, outer []reflect.Type) bool {
 			}
 			p.fields = append(p.fields, f)
 			p.depth, p.omits = max(p.depth, 1+f.depth), p.omits || f.omitEmpty || f.omitZero
-			p.partial = p.partial || f.partial
+			p.partial, p.rows = p.partial || f.partial, p.rows || f.rows
 		}
 	}
 	p.sorted = slices.Clone(p.fields)

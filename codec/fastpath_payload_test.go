@@ -223,3 +223,24 @@ func TestLongListsGrowLittle(t *testing.T) {
 		}
 	}
 }
+
+// TestRepeatedStrings: rows share equal strings, and keep those that only resemble each other.
+func TestRepeatedStrings(t *testing.T) {
+	type row struct{ Status string }
+	same := slices.Repeat([]row{{"shipped"}}, 1000)
+	similar := []row{{"a1-2z"}, {"a3-4z"}, {"a1-2z"}, {"a3-4z"}}
+	for _, c := range codecs {
+		for _, rows := range [][]row{same, similar} {
+			var got []row
+			var err error
+			v := encode(t, c, rows)
+			allocs := fewestAllocs(func() {
+				got = nil
+				err = v.Decode(&got)
+			})
+			if err != nil || !slices.Equal(got, rows) || allocs > 30 {
+				t.Errorf("%s: %d rows, equal %t, %v allocations, error %v", c.Name(), len(got), slices.Equal(got, rows), allocs, err)
+			}
+		}
+	}
+}

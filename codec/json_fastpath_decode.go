@@ -6,7 +6,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/mpreg/mpreg/internal/bulk"
 	"github.com/mpreg/mpreg/internal/jsontext"
 )
 
@@ -15,25 +14,27 @@ import (
 // case, or an unpaired surrogate. The caller must then fall back to the general path, which
 // also reports errors. Any parts of v that were already set hold values from data.
 func (p *fastType) decodeJSON(data []byte, v reflect.Value) bool {
-	d := fastJSONDecoder{data, p.depth == 0}
+	d := fastJSONDecoder{data, p.depth == 0, newStringCache(p)}
 	end := d.value(p, jsontext.SkipSpace(data, 0), MaxDepth, v)
+	d.strings.release()
 	return end >= 0 && jsontext.SkipSpace(data, end) == len(data)
 }
 
 // fastJSONDecoder is the JSON fast path. Its methods return the index after the consumed input,
 // or -1 to fall back to the general path.
 type fastJSONDecoder struct {
-	data   []byte
-	scalar bool // the destination is a scalar, which is not set if there is trailing data
+	data    []byte
+	scalar  bool // the destination is a scalar, which is not set if there is trailing data
+	strings *stringCache
 }
 
 // validEnd reports whether a value that ends at i may be set.
-func (d fastJSONDecoder) validEnd(i int) bool {
+func (d *fastJSONDecoder) validEnd(i int) bool {
 	return i >= 0 && (!d.scalar || jsontext.SkipSpace(d.data, i) == len(d.data))
 }
 
 // value sets v to the value at i, which may nest at most left levels.
-func (d fastJSONDecoder) value(p *fastType, i, left int, v reflect.Value) int {
+func (d *fastJSONDecoder) value(p *fastType, i, left int, v reflect.Value) int {
 	if i >= len(d.data) {
 		return -1
 	}
@@ -58,7 +59,7 @@ func (d fastJSONDecoder) value(p *fastType, i, left int, v reflect.Value) int {
 	return d.integer(i, v)
 }
 
-func (d fastJSONDecoder) nullable(p *fastType, i, left int, v reflect.Value) int {
+func (d *fastJSONDecoder) nullable(p *fastType, i, left int, v reflect.Value) int {
 	switch {
 	case d.data[i] == 'n':
 		v.SetZero()
@@ -76,7 +77,7 @@ func (d fastJSONDecoder) nullable(p *fastType, i, left int, v reflect.Value) int
 }
 
 // tree decodes into a nil any. Others take the general path, which follows a pointer in them.
-func (d fastJSONDecoder) tree(i, left int, v reflect.Value) int {
+func (d *fastJSONDecoder) tree(i, left int, v reflect.Value) int {
 	if !v.IsNil() {
 		return -1
 	}
@@ -89,7 +90,7 @@ func (d fastJSONDecoder) tree(i, left int, v reflect.Value) int {
 	return end
 }
 
-func (d fastJSONDecoder) bool(i int, v reflect.Value) int {
+func (d *fastJSONDecoder) bool(i int, v reflect.Value) int {
 	end := jsontext.SkipWord(d.data, i, "true")
 	isTrue := end >= 0
 	if !isTrue {
@@ -102,13 +103,13 @@ func (d fastJSONDecoder) bool(i int, v reflect.Value) int {
 	return end
 }
 
-func (d fastJSONDecoder) text(i int, v reflect.Value) int {
+func (d *fastJSONDecoder) text(i int, v reflect.Value) int {
 	end, simple := jsontext.ScanString(d.data, i)
 	switch {
 	case !d.validEnd(end) || d.data[i] != '"':
 		return -1
 	case simple:
-		v.SetString(bulk.String(d.data[i+1 : end-1]))
+		v.SetString(d.strings.text(d.data[i+1 : end-1]))
 	case jsontext.InvalidUnicode(d.data[i:end]) != "":
 		return -1 // which some callers reject
 	default:
@@ -118,7 +119,7 @@ func (d fastJSONDecoder) text(i int, v reflect.Value) int {
 }
 
 // content returns the raw bytes of the string at i. It fails if the string has escapes.
-func (d fastJSONDecoder) content(i int) (content []byte, end int) {
+func (d *fastJSONDecoder) content(i int) (content []byte, end int) {
 	end, simple := jsontext.ScanString(d.data, i)
 	if !d.validEnd(end) || !simple || d.data[i] != '"' {
 		return nil, -1
@@ -126,7 +127,7 @@ func (d fastJSONDecoder) content(i int) (content []byte, end int) {
 	return d.data[i+1 : end-1], end
 }
 
-func (d fastJSONDecoder) base64(i int, v reflect.Value) int {
+func (d *fastJSONDecoder) base64(i int, v reflect.Value) int {
 	text, end := d.content(i)
 	if end < 0 {
 		return -1
@@ -140,7 +141,7 @@ func (d fastJSONDecoder) base64(i int, v reflect.Value) int {
 	return end
 }
 
-func (d fastJSONDecoder) time(i int, v reflect.Value) int {
+func (d *fastJSONDecoder) time(i int, v reflect.Value) int {
 	text, end := d.content(i)
 	if end < 0 || v.Addr().Interface().(*time.Time).UnmarshalText(text) != nil { //nolint:forcetypeassert // guaranteed by the fastType
 		return -1
@@ -148,7 +149,7 @@ func (d fastJSONDecoder) time(i int, v reflect.Value) int {
 	return end
 }
 
-func (d fastJSONDecoder) float(p *fastType, i int, v reflect.Value) int {
+func (d *fastJSONDecoder) float(p *fastType, i int, v reflect.Value) int {
 	f, end := readJSONFloat(d.data, i, p.floatBits())
 	if !d.validEnd(end) {
 		return -1
@@ -157,7 +158,7 @@ func (d fastJSONDecoder) float(p *fastType, i int, v reflect.Value) int {
 	return end
 }
 
-func (d fastJSONDecoder) integer(i int, v reflect.Value) int {
+func (d *fastJSONDecoder) integer(i int, v reflect.Value) int {
 	n, neg, end := readJSONInteger(d.data, i)
 	if !d.validEnd(end) || !setInteger(v, n, neg) {
 		return -1
@@ -187,7 +188,7 @@ func skipTo(data []byte, i int, c byte) int {
 
 // next skips the comma or closing bracket after the value that ends at i. more is true after a
 // comma.
-func (d fastJSONDecoder) next(i int, bracket byte) (end int, more bool) {
+func (d *fastJSONDecoder) next(i int, bracket byte) (end int, more bool) {
 	if end = skipPast(d.data, i, ','); end >= 0 {
 		return end, true
 	}
@@ -195,7 +196,7 @@ func (d fastJSONDecoder) next(i int, bracket byte) (end int, more bool) {
 }
 
 // fields reads an object into a struct.
-func (d fastJSONDecoder) fields(p *fastType, i, left int, v reflect.Value) int {
+func (d *fastJSONDecoder) fields(p *fastType, i, left int, v reflect.Value) int {
 	const maxFields = 64 // the bits of seen
 	if i = skipPast(d.data, i, '{'); i < 0 || len(p.fields) > maxFields {
 		return -1
@@ -228,13 +229,13 @@ func (d fastJSONDecoder) fields(p *fastType, i, left int, v reflect.Value) int {
 	return i
 }
 
-func (d fastJSONDecoder) hasKey(i int, key string) bool {
+func (d *fastJSONDecoder) hasKey(i int, key string) bool {
 	return len(d.data)-i >= len(key) && string(d.data[i:i+len(key)]) == key
 }
 
 // key consumes the key at i and its colon, and returns the index of the matching field. For
 // an unknown key it also skips the value, and field is -1.
-func (d fastJSONDecoder) key(p *fastType, i, left int) (field, end int) {
+func (d *fastJSONDecoder) key(p *fastType, i, left int) (field, end int) {
 	start := i
 	text, i := d.content(i)
 	if i = skipPast(d.data, i, ':'); i < 0 {

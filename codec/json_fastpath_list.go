@@ -7,7 +7,7 @@ import (
 )
 
 // array decodes a list of exactly the length of the array v.
-func (d fastJSONDecoder) array(p *fastType, i, left int, v reflect.Value) int {
+func (d *fastJSONDecoder) array(p *fastType, i, left int, v reflect.Value) int {
 	i = skipPast(d.data, i, '[')
 	if p.elem == nil {
 		return skipTo(d.data, d.bytes(i, v.Bytes()), ']')
@@ -25,7 +25,7 @@ func (d fastJSONDecoder) array(p *fastType, i, left int, v reflect.Value) int {
 }
 
 // bytes fills out from the elements at i.
-func (d fastJSONDecoder) bytes(i int, out []byte) int {
+func (d *fastJSONDecoder) bytes(i int, out []byte) int {
 	for k := range out {
 		if k > 0 {
 			i = skipPast(d.data, i, ',')
@@ -44,7 +44,7 @@ func (d fastJSONDecoder) bytes(i int, out []byte) int {
 
 // elements decodes a list into an empty slice. Other slices take the general path, which
 // decodes into existing elements.
-func (d fastJSONDecoder) elements(p *fastType, i, left int, v reflect.Value) int {
+func (d *fastJSONDecoder) elements(p *fastType, i, left int, v reflect.Value) int {
 	if i = skipPast(d.data, i, '['); i < 0 || v.Len() > 0 {
 		return -1
 	}
@@ -82,7 +82,7 @@ func decodeJSONNumbers(loops numberLoops, data []byte, i int, v reflect.Value) i
 
 // initialCap estimates the capacity for a list whose first element is at i. Elements that may
 // contain commas get one cache line.
-func (d fastJSONDecoder) initialCap(elem *fastType, i int, size uintptr) int {
+func (d *fastJSONDecoder) initialCap(elem *fastType, i int, size uintptr) int {
 	if elem.kind == reflect.Bool || elem.isInteger() || elem.isFloat() {
 		return countScalars(d.data, i)
 	}
@@ -99,7 +99,7 @@ func countScalars(data []byte, i int) int {
 var comma = []byte{','}
 
 // entries decodes an object into a nil map. Other maps take the general path, which adds to them.
-func (d fastJSONDecoder) entries(p *fastType, i, left int, v reflect.Value) int {
+func (d *fastJSONDecoder) entries(p *fastType, i, left int, v reflect.Value) int {
 	if i = skipPast(d.data, i, '{'); i < 0 || !v.IsNil() {
 		return -1
 	}
@@ -122,7 +122,7 @@ func (d fastJSONDecoder) entries(p *fastType, i, left int, v reflect.Value) int 
 }
 
 // mapKey sets v to the key at i. An integer key is in quotes.
-func (d fastJSONDecoder) mapKey(p *fastType, i int, v reflect.Value) int {
+func (d *fastJSONDecoder) mapKey(p *fastType, i int, v reflect.Value) int {
 	if p.kind == reflect.String {
 		return d.text(i, v)
 	}
