@@ -10,7 +10,6 @@ import (
 	"slices"
 	"strings"
 	"time"
-	"unicode/utf8"
 
 	"github.com/mpreg/mpreg/internal/bulk"
 )
@@ -150,10 +149,11 @@ func appendCBORBig(dst []byte, n *big.Int) ([]byte, error) {
 }
 
 func appendCBORString(dst []byte, s string) ([]byte, error) {
-	if !utf8.ValidString(s) {
+	out := appendCBORContent(dst, cborText, s)
+	if !validText(out[len(out)-len(s):]) {
 		return dst, errUTF8
 	}
-	return appendCBORContent(dst, cborText, s), nil
+	return out, nil
 }
 
 // appendCBORTime appends t with tag 0. That includes the zero time, which the library would

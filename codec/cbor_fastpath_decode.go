@@ -4,7 +4,6 @@ import (
 	"math"
 	"reflect"
 	"time"
-	"unicode/utf8"
 
 	"github.com/mpreg/mpreg/internal/bulk"
 )
@@ -112,7 +111,7 @@ func (d *fastCBORDecoder) time(p *fastType, i int, tag uint64, v reflect.Value) 
 // setString sets v to a text or byte string and reports whether the type matches.
 func (d *fastCBORDecoder) setString(p *fastType, major byte, content []byte, v reflect.Value) bool {
 	switch {
-	case p.kind == reflect.String && major == cborText && utf8.Valid(content):
+	case p.kind == reflect.String && major == cborText && validText(content):
 		v.SetString(d.strings.text(content))
 	case p.kind == reflect.Slice && major == cborBytes && p.elem == nil:
 		v.SetBytes(bulk.Clone(content))

@@ -244,3 +244,18 @@ func TestRepeatedStrings(t *testing.T) {
 		}
 	}
 }
+
+// TestInvalidByteAnywhere: text is validated in words that overlap, and none may be left out.
+func TestInvalidByteAnywhere(t *testing.T) {
+	for n := 1; n <= 70; n++ {
+		for i := range n {
+			text := []byte(strings.Repeat("a", n))
+			data := encode(t, codec.CBOR{}, string(text)).Bytes()
+			text[i], data[len(data)-n+i] = 0x80, 0x80
+			_, err := codec.CBOR{}.Append(nil, string(text))
+			if err == nil || (codec.CBOR{}).Decode(data, new(string)) == nil {
+				t.Fatalf("%q is accepted", text)
+			}
+		}
+	}
+}
