@@ -1,7 +1,6 @@
 package wire
 
 import (
-	"encoding/binary"
 	"unicode/utf8"
 
 	"github.com/mpreg/mpreg/codec"
@@ -83,18 +82,11 @@ func cborLength(data []byte) uint64 {
 }
 
 // ByteStringHead returns the head of a CBOR byte string of the given size, in the shortest form.
-func ByteStringHead(size int) []byte {
-	const major = majorBytes << 5
-	switch n := uint64(size); {
-	case n < 24:
-		return []byte{major | byte(n)}
-	case n < 1<<8:
-		return []byte{major | 24, byte(n)}
-	case n < 1<<16:
-		return binary.BigEndian.AppendUint16([]byte{major | 25}, uint16(n))
-	case n < 1<<32:
-		return binary.BigEndian.AppendUint32([]byte{major | 26}, uint32(n))
-	default:
-		return binary.BigEndian.AppendUint64([]byte{major | 27}, n)
-	}
+func ByteStringHead(size int) []byte { return cborHead(majorBytes, uint64(size)) }
+
+// cborHead returns the head of an item. It differs from the unsigned integer n only in its major type.
+func cborHead(major byte, n uint64) []byte {
+	head, _ := codec.CBOR{}.Append(nil, n) // cannot fail
+	head[0] |= major << 5
+	return head
 }
