@@ -91,17 +91,20 @@ func readHead(data []byte, i int) (major, low byte, n uint64, next int) {
 		}
 		return major, low, uint64(low), i
 	}
-	if low > 27 || major == cborSimple && low == 24 {
+	if major == cborSimple && low == 24 {
 		return 0, 0, 0, cborMalformed
 	}
-	size := 1 << (low - 24)
-	if len(data)-i < size {
-		return 0, 0, 0, cborMalformed
+	switch rest := data[i:]; {
+	case low == 24 && len(rest) >= 1:
+		return major, low, uint64(rest[0]), i + 1
+	case low == 25 && len(rest) >= 2:
+		return major, low, uint64(binary.BigEndian.Uint16(rest)), i + 2
+	case low == 26 && len(rest) >= 4:
+		return major, low, uint64(binary.BigEndian.Uint32(rest)), i + 4
+	case low == 27 && len(rest) >= 8:
+		return major, low, binary.BigEndian.Uint64(rest), i + 8
 	}
-	for _, c := range data[i : i+size] {
-		n = n<<8 | uint64(c)
-	}
-	return major, low, n, i + size
+	return 0, 0, 0, cborMalformed
 }
 
 // Error codes that skipCBOR returns in place of an index.
@@ -126,7 +129,7 @@ func skipCBOR(data []byte, i, left int) int {
 			return cborMalformed
 		}
 		end := i + int(n)
-		if major == cborText && !utf8.Valid(data[i:end]) {
+		if major == cborText && !validText(data[i:end]) {
 			return cborBadText
 		}
 		return end
@@ -136,6 +139,26 @@ func skipCBOR(data []byte, i, left int) int {
 		return walkTagged(data, n, i, left, func(i, left int) int { return skipCBOR(data, i, left) })
 	}
 	return i
+}
+
+// validText is [utf8.Valid], but faster for short ASCII text, which most strings are.
+func validText(b []byte) bool {
+	const highBits = 0x8080808080808080
+	var seen uint64
+	switch n := len(b); {
+	case n > 64:
+		return utf8.Valid(b)
+	case n >= 8:
+		for i := 0; i < n-8; i += 8 {
+			seen |= binary.LittleEndian.Uint64(b[i:])
+		}
+		seen |= binary.LittleEndian.Uint64(b[n-8:])
+	case n >= 4:
+		seen = uint64(binary.LittleEndian.Uint32(b) | binary.LittleEndian.Uint32(b[n-4:]))
+	case n > 0:
+		seen = uint64(b[0] | b[n/2] | b[n-1])
+	}
+	return seen&highBits == 0 || utf8.Valid(b)
 }
 
 // maxBignum is the size of the byte string, with its head, of an integer of MaxIntBits.
