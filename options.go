@@ -60,7 +60,8 @@ func WithTLS(c *tls.Config) Option { return commonOption(config.WithTLS(c)) }
 func WithToken(token string) Option { return commonOption(config.WithToken(token)) }
 
 // WithCodec sets the codec for a client's arguments and results. On a node it applies to the
-// node's own client; see [Server.Client]. The default is [codec.JSON].
+// node's own client; see [Server.Client]. The default is [codec.JSON], except in calls through
+// a [Def]; see [Def.Bind].
 //
 // [codec.CBOR] is faster than JSON and supports byte strings and NaN. A custom codec must be
 // set on every client and node that decodes its values, but not on nodes that only relay them.
@@ -329,6 +330,8 @@ type callOptions struct {
 	clusterID string
 	allLocs   bool // CallAll calls every registration
 	anyNode   bool // set for the node lookup of CallAll
+
+	codec codec.Codec // overrides the transport's codec in single calls; may be nil
 
 	command    *wire.CommandOptions // of each command; nil if there is none
 	idempotent bool                 // calls are safe to retry

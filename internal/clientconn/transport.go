@@ -14,6 +14,7 @@ type Transport interface {
 	// values in it stay valid.
 	Exchange(ctx context.Context, rt *RoundTrip) (*wire.Response, error)
 	Codec() codec.Codec // preferred for arguments
+	HasCodec() bool     // the application chose the codec
 	Ready(ctx context.Context) error
 	Close() error
 }
@@ -22,6 +23,7 @@ type Transport interface {
 type RoundTrip struct {
 	Request *wire.Request
 	Buffer  *rpc.Exchange // nil for an in-process transport
+	Codec   codec.Codec   // for results; nil means the transport's
 
 	Receiver   rpc.Receiver // receives stream items and events; may be nil
 	Idempotent bool         // the request may safely run twice

@@ -48,10 +48,25 @@ func (p *InProcess) Codec() codec.Codec {
 	if p.codec != nil {
 		return p.codec
 	}
-	if p.engine.node.Configured() && p.engine.node.Options.Codec != nil {
+	if p.HasCodec() {
 		return p.engine.node.Options.Codec
 	}
 	return codec.JSON{}
+}
+
+// HasCodec reports whether the node is configured with a codec.
+func (p *InProcess) HasCodec() bool {
+	return p.engine.node.Configured() && p.engine.node.Options.Codec != nil
+}
+
+// WithCodec returns a copy of p that receives results in c, or p itself if c is nil.
+func (p *InProcess) WithCodec(c codec.Codec) *InProcess {
+	if c == nil {
+		return p
+	}
+	view := *p
+	view.codec = c
+	return &view
 }
 
 // Ready waits until the node can serve the caller's requests, or ctx is done.
