@@ -19,13 +19,12 @@ import (
 //	func(context.Context, A...) iter.Seq2[R, error] // a stream; see Stream
 //
 // Bind does not contact the cluster. If fn does not exist or has different parameters,
-// calls of *stub fail.
+// calls of *stub fail. To share a function's name and type with its provider, use a [Def].
 func Bind[F any](c *Client, fn string, stub *F) error {
 	t := reflect.TypeFor[F]()
 	call := stubOf(t)
 	if call == nil {
-		return fmt.Errorf("mpreg: binding %q: want a func(context.Context, A...) ([R,] error) "+
-			"or a func(context.Context, A...) iter.Seq2[R, error], got %s", fn, t)
+		return formError("binding", fn, t)
 	}
 	if stub == nil {
 		return fmt.Errorf("mpreg: binding %q: stub is a nil pointer", fn)
@@ -35,6 +34,12 @@ func Bind[F any](c *Client, fn string, stub *F) error {
 		return call(ctx, c, fn, t, stubArgs(t, in[1:]))
 	}))
 	return nil
+}
+
+// formError reports that functions of type t cannot be bound.
+func formError(action, fn string, t reflect.Type) error {
+	return fmt.Errorf("mpreg: %s %q: want a func(context.Context, A...) ([R,] error) "+
+		"or a func(context.Context, A...) iter.Seq2[R, error], got %s", action, fn, t)
 }
 
 var (

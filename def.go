@@ -1,0 +1,171 @@
+package mpreg
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"reflect"
+	"slices"
+
+	"github.com/mpreg/mpreg/codec"
+	"github.com/mpreg/mpreg/internal/registry"
+	"github.com/mpreg/mpreg/internal/registry/contract"
+)
+
+// A Def defines a remote function: its value is the function's name, and F is its type. Declare it
+// in a package that both providers and callers import, and the compiler checks both sides:
+//
+//	const Charge mpreg.Def[func(context.Context, Money, Card) (string, error)] = "payment.Charge"
+//
+//	err := Charge.Register(server, payments.Charge, nil)
+//	id, err := Charge.Bind(client)(ctx, total, card)
+//
+// F must have one of the forms that [Bind] accepts. In a [Request], name the function as
+// string(Charge).
+type Def[F any] string
+
+// Register registers fn under the name d and the given locs, which may be nil. r is typically a
+// *[Server] or a *[Registry]. It returns an error if F has an unsupported form, and otherwise
+// behaves like [Registry.Register] with [Func].
+func (d Def[F]) Register(r interface {
+	Register(name string, fn any, locs ...string) error
+}, fn F, locs []string, opts ...FuncOption,
+) error {
+	if t := reflect.TypeFor[F](); stubOf(t) == nil {
+		return formError("registering", string(d), t)
+	}
+	return r.Register(string(d), Func(fn, opts...), locs...)
+}
+
+// Bind returns a function that calls d through c with opts. It does not contact the cluster and is
+// cheap enough to use for each call, for example with a [Key]. It panics if F has an unsupported form.
+//
+// Unless c has a codec from [WithCodec], the calls use [codec.CBOR] if all types in F are concrete:
+// booleans, numbers, strings, and pointers, slices, arrays, maps and structs of them. They use JSON
+// if the codecs could disagree on any part: an interface, a type with a marshal or unmarshal method
+// (such as [time.Time]), an error, a protobuf message, a byte array, a [json.Number], or a field
+// with a cbor tag or the "string" option.
+func (d Def[F]) Bind(c *Client, opts ...CallOption) F {
+	view := c.With(opts...)
+	var stub F
+	if err := Bind(view, string(d), &stub); err != nil {
+		panic(err)
+	}
+	if !c.core.transport.HasCodec() && contract.Concrete(reflect.TypeFor[F]()) {
+		view.call.codec = codec.CBOR{}
+	}
+	return stub
+}
+
+// Check compares F with every registration of d that calls through c can reach (see [At] and
+// [OnNode]), because a running provider may have been built from another version of the definition.
+// It does not call the function. The caller needs permission to call mpreg.peers and mpreg.describe.
+//
+// A provider is compatible if it accepts every argument that F can send, and F accepts every result
+// that it can return. Either side may have additional optional fields. What a node cannot describe
+// passes: a worker's function, and the output of a custom marshaler.
+//
+// The error joins one *[Error] for each problem. A difference has the code [InvalidArgument], the
+// provider in Node, and a path such as "args[1].number" in the detail "field". A provider that
+// cannot be asked has the code of that failure. If there is no provider, the code is [NotFound].
+func (d Def[F]) Check(ctx context.Context, c *Client) error {
+	name, t := string(d), reflect.TypeFor[F]()
+	if stubOf(t) == nil {
+		return formError("checking", name, t)
+	}
+	want, err := contract.FromType(t, reflect.TypeFor[Kwargs](), c.encodedSchema)
+	if err != nil {
+		return fmt.Errorf("mpreg: checking %q: %w", name, err)
+	}
+	return c.check(ctx, name, want)
+}
+
+// check compares the providers of fn with a contract.
+func (c *Client) check(ctx context.Context, fn string, want *contract.Contract) error {
+	reports, err := c.describeProviders(ctx, fn)
+	if err != nil {
+		return err
+	}
+	if len(reports) == 0 {
+		return c.noProvider(fn)
+	}
+	var problems []error
+	for _, r := range reports {
+		for _, d := range r.Descriptions {
+			for _, diff := range want.Compare(&d) {
+				problems = append(problems, differenceError(&d, diff).at("", fn, r.Name))
+			}
+		}
+		if r.Err != nil {
+			problems = append(problems, uncheckedError(r.Err).at("", fn, r.Name))
+		}
+	}
+	return errors.Join(problems...)
+}
+
+func differenceError(d *contract.Description, diff contract.Difference) *Error {
+	at := ""
+	if len(d.Locs) > 0 {
+		at = fmt.Sprintf(" with locs %q", d.Locs)
+	}
+	e := newError(InvalidArgument, ExecutedNo, "incompatible provider%s: %s", at, diff)
+	if diff.Field != "" {
+		e.Details = map[string]any{"field": diff.Field}
+	}
+	return e
+}
+
+func uncheckedError(err error) *Error {
+	cause := asError(err)
+	code := cause.Code
+	if code == NotFound { // the node or its registration has just gone; other providers may exist
+		code = Unavailable
+	}
+	return newError(code, ExecutedNo, "cannot check the provider: %s", cause.Message)
+}
+
+// describeProviders asks each node that calls of fn through c can reach for its descriptions of fn.
+func (c *Client) describeProviders(ctx context.Context, fn string) ([]contract.Report, error) {
+	ask := &Client{core: c.core, call: callOptions{
+		timeout: c.call.timeout, headers: c.call.headers, clusterID: c.call.clusterID, wait: c.call.wait,
+		idempotent: true, anyNode: true, codec: codec.JSON{},
+	}}
+	members, err := Call[[]contract.Member](ctx, ask, "mpreg.peers")
+	if err != nil {
+		return nil, err
+	}
+	if node := c.call.node; node != "" {
+		members = slices.DeleteFunc(members, func(m contract.Member) bool { return m.ID != node && m.Name != node })
+	}
+	if registry.IsReserved(fn) { // no node lists its built-in functions
+		for i := range members {
+			members[i].Functions = []contract.Registration{{Name: fn}}
+		}
+	}
+	wanted := func(m *contract.Member, r contract.Registration) bool {
+		return r.Name == fn && contract.Matches(r.Locs, m.Resources, c.call.locs)
+	}
+	ask.call.wait = false // a node that is gone does not come back with the same ID
+	return contract.Describe(ctx, members, wanted, func(ctx context.Context, id, fn string) ([]contract.Description, error) {
+		return Call[[]contract.Description](ctx, ask.With(OnNode(id)), "mpreg.describe", fn)
+	}), nil
+}
+
+// encodedSchema returns the schema that a node reports for a result of type t.
+func (c *Client) encodedSchema(t reflect.Type) (json.RawMessage, error) {
+	const anyValue = "true"
+	if t.Implements(errorType) { // valid only as an argument
+		return json.RawMessage(anyValue), nil
+	}
+	var r Registry
+	fn := reflect.MakeFunc(reflect.FuncOf(nil, []reflect.Type{t}, false), nil)
+	if err := r.Register("schema", fn.Interface()); err == nil {
+		return r.Describe("schema")[0].Result, nil
+	}
+	switch c.codec().(type) {
+	case codec.JSON, codec.CBOR:
+		return nil, fmt.Errorf("type %s cannot be encoded", t)
+	}
+	return json.RawMessage(anyValue), nil // a custom codec has its own rules
+}

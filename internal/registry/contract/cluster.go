@@ -1,0 +1,99 @@
+package contract
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+)
+
+// A Member is a node as listed by mpreg.peers, which is the only built-in function that tells the
+// registrations of each node in every release.
+type Member struct {
+	ID        string         `json:"id"`
+	Name      string         `json:"name"`
+	State     string         `json:"state"`
+	Resources []string       `json:"resources"`
+	Functions []Registration `json:"functions"`
+}
+
+// Registration identifies a function on a node.
+type Registration struct {
+	Name string   `json:"name"`
+	Locs []string `json:"locs"`
+}
+
+// Running reports whether calls may still be routed to m.
+func (m *Member) Running() bool { return m.State != "dead" && m.State != "left" }
+
+// Matches reports whether a registration with the locs own, on a node with the given resources,
+// serves calls that request locs.
+func Matches(own, resources, locs []string) bool {
+	return !slices.ContainsFunc(locs, func(loc string) bool { return !slices.Contains(own, loc) && !slices.Contains(resources, loc) })
+}
+
+// A Report holds one node's descriptions of its own registrations.
+type Report struct {
+	*Member
+	Descriptions []Description // in the order of Functions, which holds only the wanted registrations
+	Err          error         // why Descriptions is incomplete
+}
+
+// DescribeFunc calls mpreg.describe on the node with the given ID.
+type DescribeFunc func(ctx context.Context, nodeID, function string) ([]Description, error)
+
+// maxConcurrentNodes limits the nodes that Describe asks at once.
+const maxConcurrentNodes = 16
+
+// Describe asks each running member for its registrations that wanted selects. It returns a report
+// for each member that has any, sorted by name.
+func Describe(ctx context.Context, members []Member, wanted func(*Member, Registration) bool, describe DescribeFunc) []Report {
+	var reports []Report
+	for _, m := range members {
+		m.Functions = slices.DeleteFunc(slices.Clone(m.Functions), func(r Registration) bool { return !wanted(&m, r) })
+		if m.Running() && len(m.Functions) > 0 {
+			reports = append(reports, Report{Member: &m})
+		}
+	}
+	slices.SortFunc(reports, func(a, b Report) int { return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(a.ID, b.ID)) })
+	var running sync.WaitGroup
+	slots := make(chan struct{}, maxConcurrentNodes)
+	for i := range reports {
+		slots <- struct{}{}
+		running.Go(func() {
+			defer func() { <-slots }()
+			r := &reports[i]
+			r.Err = errAborted
+			r.Err = r.collect(ctx, describe)
+		})
+	}
+	running.Wait()
+	return reports
+}
+
+// errAborted remains in a report if an interceptor calls runtime.Goexit.
+var errAborted = errors.New("the call of mpreg.describe did not return")
+
+// collect stops at the first error, so that a node that hangs costs only one timeout.
+func (r *Report) collect(ctx context.Context, describe DescribeFunc) error {
+	described := make(map[string][]Description)
+	for _, f := range r.Functions {
+		list, ok := described[f.Name]
+		if !ok {
+			var err error
+			if list, err = describe(ctx, r.ID, f.Name); err != nil {
+				return err
+			}
+			described[f.Name] = list
+		}
+		// The node that the client is connected to adds the registrations of other nodes after its own.
+		i := slices.IndexFunc(list, func(d Description) bool { return slices.Equal(d.Locs, f.Locs) })
+		if i < 0 {
+			return fmt.Errorf("the node no longer provides %q with locs %q", f.Name, f.Locs)
+		}
+		r.Descriptions = append(r.Descriptions, list[i])
+	}
+	return nil
+}

@@ -1,0 +1,193 @@
+// Package contract decides whether a registration satisfies what its callers rely on.
+//
+// A [Contract] comes from a Go function type ([FromType]) or from a saved description
+// ([FromDescription]). [Contract.Compare] checks it against a provider's [Description]: the
+// provider must accept every argument that callers may send, and callers must accept every result
+// that it may return. [Describe] collects the descriptions from a cluster.
+package contract
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"strings"
+)
+
+// Description holds the parts of a result of mpreg.describe that callers depend on.
+type Description struct {
+	Name      string            `json:"name"`
+	Locs      []string          `json:"locs"`
+	Signature string            `json:"signature"`
+	Params    []json.RawMessage `json:"params"`
+	Variadic  bool              `json:"variadic"`
+	Keywords  json.RawMessage   `json:"keywords"`
+	Result    json.RawMessage   `json:"result"`
+	Stream    bool              `json:"stream,omitempty"`
+}
+
+// A Difference is one way in which a provider breaks a contract.
+type Difference struct {
+	Field   string // such as args[0].items[].id or result; empty for the function as a whole
+	Problem string
+}
+
+func (d Difference) String() string {
+	if d.Field == "" {
+		return d.Problem
+	}
+	return d.Field + ": " + d.Problem
+}
+
+// A Contract is what callers send to a function and expect from it.
+type Contract struct {
+	signature
+
+	// saved is set if the callers are unknown. They may be written in any language, and rely on
+	// everything that the description promised. Otherwise they use one Go type.
+	saved bool
+}
+
+// signature is a parsed Description.
+type signature struct {
+	params   []param
+	minArgs  int // positional arguments that every call has
+	variadic bool
+	keywords bool    // the last parameter can be passed as keyword arguments
+	result   *schema // nil if there is none
+	stream   bool
+	untyped  bool // a worker's function, whose types are unknown
+}
+
+type param struct {
+	*schema
+	stream bool // known to be an input stream
+	list   bool // known to be a list, which has the same schema as a stream
+}
+
+// FromDescription returns the contract of all callers that conform to d.
+func FromDescription(d *Description) (*Contract, error) {
+	s, err := parseSignature(d)
+	return &Contract{signature: s, saved: true}, err
+}
+
+func parseSignature(d *Description) (signature, error) {
+	s := signature{variadic: d.Variadic, keywords: isSchema(d.Keywords), stream: d.Stream, minArgs: len(d.Params)}
+	s.untyped = s.variadic && s.keywords // no Go function is both
+	goTypes := paramTypes(d.Signature)
+	for i, data := range d.Params {
+		p := param{schema: new(schema)}
+		if err := json.Unmarshal(data, p.schema); err != nil {
+			return s, fmt.Errorf("invalid schema for args[%d]: %w", i, err)
+		}
+		if i < len(goTypes) {
+			p.stream = strings.HasPrefix(goTypes[i], "iter.Seq2[") || goTypes[i] == "io.Reader"
+			p.list = strings.HasPrefix(goTypes[i], "[")
+		}
+		s.params = append(s.params, p)
+	}
+	switch n := len(s.params); {
+	case n == 0 && s.variadic:
+		return s, errors.New("a variadic function must have a parameter")
+	case n > 0 && (s.variadic || s.params[n-1].Default != nil):
+		s.minArgs--
+	}
+	if isSchema(d.Result) {
+		if err := json.Unmarshal(d.Result, &s.result); err != nil {
+			return s, fmt.Errorf("invalid schema for the result: %w", err)
+		}
+	}
+	return s, nil
+}
+
+// isSchema reports whether data is a schema. Descriptions use null for an absent value.
+func isSchema(data json.RawMessage) bool { return len(data) > 0 && string(data) != "null" }
+
+// paramTypes returns the Go types of the parameters in a signature such as "(int, []string) bool".
+func paramTypes(signature string) []string {
+	var list []string
+	depth, start := 0, 1
+	for i, r := range signature {
+		switch r {
+		case '(', '[', '{':
+			depth++
+		case ')', ']', '}':
+			depth--
+		}
+		if i >= start && (depth == 0 || depth == 1 && r == ',') {
+			list, start = append(list, strings.TrimSpace(signature[start:i])), i+1
+		}
+		if depth == 0 {
+			break
+		}
+	}
+	return list
+}
+
+// Compare returns the ways in which provider breaks c. Nothing is known about the types of a
+// worker's function, so it breaks no contract.
+func (c *Contract) Compare(provider *Description) []Difference {
+	p, err := parseSignature(provider)
+	switch {
+	case err != nil:
+		return []Difference{{Problem: err.Error()}}
+	case p.untyped || c.untyped:
+		return nil
+	}
+	return append(c.compareParams(&p), c.compareResult(&p)...)
+}
+
+func (c *Contract) compareParams(p *signature) []Difference {
+	if c.minArgs < p.minArgs || !p.variadic && (c.variadic || len(c.params) > len(p.params)) {
+		return []Difference{{Problem: fmt.Sprintf("callers send %s, but the function takes %s", c.arity(), p.arity())}}
+	}
+	cmp := comparison{saved: c.saved, argument: true}
+	if c.keywords && (!p.keywords || len(c.params) != len(p.params)) {
+		cmp.reportf(argPath(len(c.params)-1), "callers may send keyword arguments, but the function does not take them here")
+	}
+	n := len(c.params)
+	if c.variadic {
+		n = max(n, len(p.params))
+	}
+	for i := range n {
+		at := min(i, len(p.params)-1)
+		sent, taken := c.params[min(i, len(c.params)-1)], p.params[at]
+		if sent.stream && taken.list {
+			cmp.reportf(argPath(i), "callers send a stream, but the function takes a list")
+		}
+		// The parameter that receives the keywords also accepts null.
+		cmp.compare(argPath(i), sent.schema, taken.schema, p.keywords && at == len(p.params)-1)
+	}
+	return cmp.differences
+}
+
+func argPath(i int) string { return fmt.Sprintf("args[%d]", i) }
+
+// arity describes the number of positional arguments.
+func (s *signature) arity() string {
+	switch {
+	case s.variadic:
+		return fmt.Sprintf("%d or more arguments", s.minArgs)
+	case s.minArgs < len(s.params):
+		return fmt.Sprintf("%d or %d arguments", s.minArgs, len(s.params))
+	case s.minArgs == 1:
+		return "1 argument"
+	}
+	return fmt.Sprintf("%d arguments", s.minArgs)
+}
+
+func (c *Contract) compareResult(p *signature) []Difference {
+	const path = "result"
+	cmp := comparison{saved: c.saved}
+	switch {
+	case c.stream && !p.stream:
+		cmp.reportf(path, "callers expect a stream, but the function does not return one")
+	case !c.stream && p.stream:
+		cmp.reportf(path, "the function returns a stream, but callers do not expect one")
+	case c.result == nil:
+	case p.result == nil:
+		cmp.reportf(path, "callers expect %s, but the function returns nothing", c.result)
+	default:
+		cmp.compare(path, p.result, c.result, !c.saved) // in Go, null leaves the zero value
+	}
+	return cmp.differences
+}

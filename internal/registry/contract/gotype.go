@@ -1,0 +1,151 @@
+package contract
+
+import (
+	"encoding"
+	"encoding/json"
+	"fmt"
+	"io"
+	"reflect"
+	"slices"
+
+	"github.com/mpreg/mpreg/codec"
+)
+
+// FromType returns the contract of callers that use a stub of type t, a func(context.Context, A...)
+// that returns ([R,] error) or an iter.Seq2[R, error]. A last parameter of type kwargs is sent as
+// keyword arguments.
+//
+// encoded returns the schema of a type's encoded values. That form applies to parameters too,
+// because it says what the stub sends, where a provider's schema says what it accepts.
+func FromType(t, kwargs reflect.Type, encoded func(reflect.Type) (json.RawMessage, error)) (*Contract, error) {
+	schemaOf := func(t reflect.Type, received bool) (*schema, error) {
+		data, err := encoded(t)
+		if err != nil {
+			return nil, err
+		}
+		s := new(schema)
+		err = json.Unmarshal(data, s)
+		(&annotator{received, make(map[reflect.Type]*schema)}).annotate(s, t)
+		return s, err
+	}
+	values := valuesOf(t)
+	c := &Contract{signature: signature{variadic: t.IsVariadic(), minArgs: len(values.params)}}
+	for i, v := range values.params {
+		s, err := schemaOf(v.typ, false)
+		if err != nil {
+			return nil, fmt.Errorf("%s: %w", argPath(i), err)
+		}
+		if v.stream {
+			s = &schema{Type: typeNames{"array"}, Items: s}
+		}
+		c.params = append(c.params, param{schema: s, stream: v.stream})
+	}
+	if c.variadic {
+		c.minArgs--
+	}
+	c.keywords = t.In(t.NumIn()-1) == kwargs
+	if r := values.result; r != nil {
+		s, err := schemaOf(r.typ, true)
+		if err != nil {
+			return nil, fmt.Errorf("result: %w", err)
+		}
+		c.result, c.stream = s, r.stream
+	}
+	return c, nil
+}
+
+// value is an argument or a result. For a stream, typ is the type of its items.
+type value struct {
+	typ    reflect.Type
+	stream bool
+}
+
+// values is what a stub sends and receives.
+type values struct {
+	params []value // for a variadic parameter, one element
+	result *value  // nil if there is none
+}
+
+var (
+	errorType       = reflect.TypeFor[error]()
+	jsonMarshaler   = reflect.TypeFor[json.Marshaler]()
+	jsonUnmarshaler = reflect.TypeFor[json.Unmarshaler]()
+	textMarshaler   = reflect.TypeFor[encoding.TextMarshaler]()
+	textUnmarshaler = reflect.TypeFor[encoding.TextUnmarshaler]()
+)
+
+func valuesOf(stub reflect.Type) values {
+	var v values
+	for i := 1; i < stub.NumIn(); i++ {
+		t := stub.In(i)
+		if stub.IsVariadic() && i == stub.NumIn()-1 {
+			t = t.Elem()
+		}
+		v.params = append(v.params, valueOf(t))
+	}
+	if t := stub.Out(0); t != errorType {
+		v.result = new(valueOf(t))
+	}
+	return v
+}
+
+func valueOf(t reflect.Type) value {
+	switch {
+	case t == reflect.TypeFor[io.Reader]():
+		return value{reflect.TypeFor[[]byte](), true}
+	case t.Kind() == reflect.Func && t.CanSeq2() && t.In(0).In(1) == errorType:
+		return value{t.In(0).In(0), true}
+	}
+	return value{t, false}
+}
+
+// An annotator adds to a schema what only its Go type can tell: which opaque parts are interfaces
+// or recursive, and which fields are pointers, and so optional.
+type annotator struct {
+	received  bool                     // the stub decodes the value
+	enclosing map[reflect.Type]*schema // the types around the current one
+}
+
+func (a *annotator) annotate(s *schema, t reflect.Type) {
+	if s == nil {
+		return
+	}
+	nilable := t.Kind() == reflect.Pointer || t.Kind() == reflect.Slice || t.Kind() == reflect.Map
+	for t.Kind() == reflect.Pointer {
+		t = t.Elem()
+	}
+	switch outer, p := a.enclosing[t], reflect.PointerTo(t); {
+	case outer != nil: // makes the schema cyclic; a comparison ends with the provider's, which is finite
+		*s = *outer
+		if s.Type = slices.DeleteFunc(slices.Clone(s.Type), func(kind string) bool { return kind == "null" }); nilable {
+			s.Type = append(s.Type, "null")
+		}
+	case s.opaque():
+		s.isInterface = t.Kind() == reflect.Interface
+	case a.received && p.Implements(jsonUnmarshaler) && !p.Implements(jsonMarshaler):
+		*s = schema{}
+	case a.received && p.Implements(textUnmarshaler) && !p.Implements(textMarshaler):
+		*s = schema{Type: typeNames{"null", "string"}}
+	default:
+		a.enclosing[t] = s
+		a.annotateParts(s, t)
+		delete(a.enclosing, t)
+	}
+}
+
+func (a *annotator) annotateParts(s *schema, t reflect.Type) {
+	switch t.Kind() {
+	case reflect.Slice, reflect.Array:
+		a.annotate(s.Items, t.Elem())
+	case reflect.Map:
+		a.annotate(s.Additional, t.Elem())
+	case reflect.Struct:
+		fields := codec.Fields(t)
+		s.Required = slices.DeleteFunc(s.Required, func(key string) bool {
+			return slices.ContainsFunc(fields, func(f codec.Field) bool { return f.Key == key && f.Type.Kind() == reflect.Pointer })
+		})
+		for _, f := range fields {
+			a.annotate(s.Properties[f.Key], f.Type)
+		}
+	}
+}

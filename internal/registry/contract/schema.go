@@ -1,0 +1,133 @@
+package contract
+
+import (
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strings"
+)
+
+// schema is the subset of JSON Schema that nodes use to describe Go types.
+type schema struct {
+	Type          typeNames          `json:"type"`
+	Format        string             `json:"format"`
+	Encoding      string             `json:"contentEncoding"`
+	Pattern       string             `json:"pattern"`
+	Minimum       *float64           `json:"minimum"`
+	Maximum       *float64           `json:"maximum"`
+	Items         *schema            `json:"items"`
+	MaxItems      *int               `json:"maxItems"` // the length of a Go array
+	Properties    map[string]*schema `json:"properties"`
+	Required      []string           `json:"required"`
+	Additional    *schema            `json:"additionalProperties"`
+	PropertyNames *schema            `json:"propertyNames"`
+	Default       json.RawMessage    `json:"default"`
+
+	never       bool // the schema false
+	isInterface bool // known to describe a Go interface type
+}
+
+// UnmarshalJSON also accepts the schemas true and false.
+func (s *schema) UnmarshalJSON(data []byte) error {
+	switch text := string(data); {
+	case text == "true", text == "false":
+		s.never = text == "false"
+		return nil
+	case !strings.HasPrefix(text, "{"):
+		return fmt.Errorf("want an object, got %.20s", text)
+	}
+	type plain schema
+	if err := json.Unmarshal(data, (*plain)(s)); err != nil {
+		return err
+	}
+	for key, property := range s.Properties {
+		if property == nil {
+			return fmt.Errorf("property %q is null", key)
+		}
+	}
+	return nil
+}
+
+// typeNames is the keyword "type", which is a name or a list of names.
+type typeNames []string
+
+// UnmarshalJSON accepts both forms.
+func (t *typeNames) UnmarshalJSON(data []byte) error {
+	var name string
+	if json.Unmarshal(data, &name) == nil {
+		*t = typeNames{name}
+		return nil
+	}
+	return json.Unmarshal(data, (*[]string)(t))
+}
+
+// opaque reports whether s allows any value. Besides interfaces, it then describes a type with a
+// custom marshaler, or a recursive type within itself.
+func (s *schema) opaque() bool { return s == nil || len(s.Type) == 0 }
+
+func (s *schema) is(kind string) bool { return slices.Contains(s.Type, kind) }
+
+// accepts reports whether s allows values of a JSON type.
+func (s *schema) accepts(kind string) bool { return s.is(kind) || kind == "integer" && s.is("number") }
+
+// isMap reports whether s, an object, has arbitrary keys instead of fields.
+func (s *schema) isMap() bool {
+	if s.Additional == nil {
+		return s.Properties == nil
+	}
+	return !s.Additional.never
+}
+
+// keyPattern returns the pattern of a map's keys, which is empty unless they are integers.
+func (s *schema) keyPattern() string {
+	if s.PropertyNames == nil {
+		return ""
+	}
+	return s.PropertyNames.Pattern
+}
+
+// String names the kind of value, for messages.
+func (s *schema) String() string {
+	var names []string
+	for _, kind := range s.Type {
+		if kind != "null" {
+			names = append(names, s.describe(kind))
+		}
+	}
+	if len(names) == 0 {
+		return "any value"
+	}
+	return strings.Join(names, " or ")
+}
+
+func (s *schema) describe(kind string) string {
+	switch {
+	case kind == "integer" && s.Minimum != nil && s.Maximum != nil:
+		return fmt.Sprintf("an integer from %.0f to %.0f", *s.Minimum, *s.Maximum)
+	case kind == "integer" && s.Minimum != nil:
+		return fmt.Sprintf("an integer of at least %.0f", *s.Minimum)
+	case kind == "integer":
+		return "an integer"
+	case kind == "number":
+		return "a float"
+	case kind == "string" && s.Encoding != "":
+		return "bytes"
+	case kind == "string" && s.Format != "":
+		return "a " + s.Format + " string"
+	case kind == "string" && s.Pattern != "":
+		return "a string of a fixed format"
+	case kind == "array" && s.MaxItems != nil:
+		return fmt.Sprintf("a list of length %d", *s.MaxItems)
+	case kind == "array":
+		return "a list"
+	case kind == "object" && !s.isMap():
+		return "an object"
+	case kind == "object" && strings.Contains(s.keyPattern(), "-?"):
+		return "a map with integer keys"
+	case kind == "object" && s.keyPattern() != "":
+		return "a map with non-negative integer keys"
+	case kind == "object":
+		return "a map"
+	}
+	return "a " + kind
+}
