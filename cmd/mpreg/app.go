@@ -31,6 +31,7 @@ type app struct {
 	Peers      peersCommand      `cmd:"" help:"List the cluster's nodes."`
 	Functions  functionsCommand  `cmd:"" help:"List the cluster's functions."`
 	Describe   describeCommand   `cmd:"" help:"Show a function's signature and providers."`
+	Check      checkCommand      `cmd:"" set:"timeout=5s" help:"Check the cluster's functions for breaking changes."`
 	Status     statusCommand     `cmd:"" help:"Show the status of one node."`
 	Top        topCommand        `cmd:"" set:"timeout=5s" help:"Show live call rates, error rates and latency."`
 	Watch      watchCommand      `cmd:"" set:"timeout=5s" help:"Print changes to nodes and functions as they happen."`
@@ -57,9 +58,11 @@ Exit status:
 
   0    success, including a node that shut down gracefully
   1    the call failed and a function may have run, the node failed,
-       access check denied the call, or a call of bench failed
+       access check denied the call, a call of bench failed,
+       or check found a breaking change
   2    invalid command line, file or configuration
-  3    the call failed and no function ran, or doctor found a problem
+  3    the call failed and no function ran, doctor found a problem,
+       or check could not reach a node
   130  interrupted by SIGINT (SIGTERM: 143, SIGHUP: 129)`
 }
 

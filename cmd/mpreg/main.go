@@ -11,9 +11,11 @@
 //
 //	0      success, including a node that shut down gracefully
 //	1      the call failed and a function may have run, the node failed,
-//	       mpreg access check denied the call, or a call of mpreg bench failed
+//	       mpreg access check denied the call, a call of mpreg bench failed,
+//	       or mpreg check found a breaking change
 //	2      invalid command line, file or configuration
-//	3      the call failed and no function ran, or mpreg doctor found a problem
+//	3      the call failed and no function ran, mpreg doctor found a problem,
+//	       or mpreg check could not reach a node
 //	128+n  interrupted by signal n
 package main
 

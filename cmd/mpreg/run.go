@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
 	"strings"
 	"sync"
 	"time"
@@ -56,7 +55,7 @@ See docs/guides/call-graphs.md for a guide and docs/protocol/json.md for all req
 
 // Run reads the request, runs it and prints its results as one object.
 func (c *runCommand) Run(ctx context.Context, std stdio) error {
-	data, err := c.read(ctx, std.in)
+	data, err := readInput(ctx, c.File, std.in)
 	switch {
 	case ctx.Err() != nil:
 		return fmt.Errorf("reading the request: %w", context.Cause(ctx))
@@ -205,30 +204,6 @@ func (c *runCommand) name() string {
 		return "standard input"
 	}
 	return c.File
-}
-
-// read returns the whole file, or all of standard input unless ctx ends before.
-func (c *runCommand) read(ctx context.Context, stdin io.Reader) ([]byte, error) {
-	if c.File != "-" {
-		return plainText(os.ReadFile(c.File))
-	}
-	type input struct {
-		data []byte
-		err  error
-	}
-	whole := make(chan input, 1)
-	// A read of a terminal can't be interrupted. If ctx ends first, the
-	// goroutine is left behind; the process ends at once anyway.
-	go func() {
-		data, err := plainText(io.ReadAll(stdin))
-		whole <- input{data, err}
-	}()
-	select {
-	case in := <-whole:
-		return in.data, in.err
-	case <-ctx.Done():
-		return nil, ctx.Err()
-	}
 }
 
 // parseRequest reads a request from a file. Its error says where the JSON is
