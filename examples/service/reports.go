@@ -2,25 +2,20 @@ package main
 
 import (
 	"cmp"
+	"context"
 	"slices"
 
 	"github.com/mpreg/mpreg"
 )
 
-// Revenue is the total sales of one article.
-type Revenue struct {
-	Article string `json:"article"`
-	Cents   int64  `json:"cents"`
-}
-
 func registerReports(server *mpreg.Server) error {
-	return server.Register("reports.revenue", mpreg.Func(revenue, mpreg.Idempotent(), mpreg.MaxConcurrent(4),
-		mpreg.Doc("Totals lists of orders by article, highest revenue first.")))
+	return TotalRevenue.Register(server, revenue, nil, mpreg.Idempotent(), mpreg.MaxConcurrent(4),
+		mpreg.Doc("Totals lists of orders by article, highest revenue first."))
 }
 
 // revenue does not depend on the stores: the request determines where its
 // orders come from.
-func revenue(lists ...[]Order) []Revenue {
+func revenue(_ context.Context, lists ...[]Order) ([]Revenue, error) {
 	cents := make(map[string]int64)
 	for _, orders := range lists {
 		for _, o := range orders {
@@ -34,5 +29,5 @@ func revenue(lists ...[]Order) []Revenue {
 	slices.SortFunc(report, func(a, b Revenue) int {
 		return cmp.Or(cmp.Compare(b.Cents, a.Cents), cmp.Compare(a.Article, b.Article))
 	})
-	return report
+	return report, nil
 }

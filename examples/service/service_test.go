@@ -21,23 +21,40 @@ func shop(t *testing.T) *mpregtest.Cluster {
 }
 
 func TestOrders(t *testing.T) {
-	client := shop(t).Client()
-	for _, step := range []struct {
-		region, function string
-		argument         any
-		want             error
-	}{
-		{"eu", "orders.place", Order{1, "pen", 250}, nil},
-		{"eu", "orders.place", Order{1, "pen", 250}, nil},
-		{"eu", "orders.place", Order{1, "ink", 799}, idTaken},
-		{"eu", "orders.import", []Order{{1, "ink", 799}}, idTaken},
-		{"eu", "orders.import", []Order{{2, "ink", -1}}, mpreg.InvalidArgument},
-		{"eu", "orders.get", 1, nil},
-		{"us", "orders.get", 1, noSuchOrder},
-		{"asia", "orders.get", 1, mpreg.NotFound},
-	} {
-		if _, err := client.With(mpreg.At(at(step.region))).Call(t.Context(), step.function, step.argument); !errors.Is(err, step.want) {
-			t.Errorf("%+v: %v", step, err)
+	client, ctx := shop(t).Client(mpreg.At(at("eu"))), t.Context()
+	pen, ink := Order{1, "pen", 250}, Order{1, "ink", 799}
+	for range 2 {
+		if err := PlaceOrder.Bind(client)(ctx, pen); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if got, err := GetOrder.Bind(client)(ctx, 1); got != pen || err != nil {
+		t.Errorf("getting the order: %v, %v", got, err)
+	}
+	importOne := func(o Order) (err error) {
+		for _, failure := range ImportOrders.Bind(client)(ctx, []Order{o}) {
+			err = failure
+		}
+		return err
+	}
+	for _, err := range []error{PlaceOrder.Bind(client)(ctx, ink), importOne(ink)} {
+		if conflict, ok := errors.AsType[*ConflictError](err); !ok || conflict.Existing != pen {
+			t.Errorf("reusing an ID: %v", err)
+		}
+	}
+	if err := importOne(Order{2, "ink", -1}); !errors.Is(err, mpreg.InvalidArgument) {
+		t.Errorf("a negative price: %v", err)
+	}
+}
+
+func TestRegions(t *testing.T) {
+	client, ctx := shop(t).Client(), t.Context()
+	if err := PlaceOrder.Bind(client, mpreg.At(at("eu")))(ctx, Order{1, "pen", 250}); err != nil {
+		t.Fatal(err)
+	}
+	for region, want := range map[string]error{"eu": nil, "us": ErrNoOrder, "asia": mpreg.NotFound} {
+		if _, err := GetOrder.Bind(client, mpreg.At(at(region)))(ctx, 1); !errors.Is(err, want) {
+			t.Errorf("%s: got %v, want %v", region, err, want)
 		}
 	}
 }

@@ -43,7 +43,7 @@ func connect() (*mpreg.Client, error) {
 // tour uses the service as another program would.
 func tour(ctx context.Context, client *mpreg.Client, out io.Writer) error {
 	for _, region := range []string{"eu", "us"} {
-		for p, err := range mpreg.Stream[Progress](ctx, client.With(mpreg.At(at(region))), "orders.import", samples(21_000)) {
+		for p, err := range ImportOrders.Bind(client, mpreg.At(at(region)))(ctx, samples(21_000)) {
 			if err != nil {
 				return err
 			}
@@ -51,10 +51,14 @@ func tour(ctx context.Context, client *mpreg.Client, out io.Writer) error {
 		}
 	}
 
-	eu := client.With(mpreg.At(at("eu")))
+	// A running store may have been built from another version of api.go.
+	if err := GetOrder.Check(ctx, client); err != nil {
+		return err
+	}
+	getOrder := GetOrder.Bind(client, mpreg.At(at("eu")))
 	for _, id := range []int{7, 99_999} {
-		switch order, err := mpreg.Call[Order](ctx, eu, "orders.get", id); {
-		case errors.Is(err, noSuchOrder):
+		switch order, err := getOrder(ctx, id); {
+		case errors.Is(err, ErrNoOrder):
 			fmt.Fprintf(out, "order %d: not found\n", id)
 		case err != nil:
 			return err
@@ -66,7 +70,8 @@ func tour(ctx context.Context, client *mpreg.Client, out io.Writer) error {
 	// The two exports run in parallel. Their results go directly from the stores to
 	// the reports node, without passing through this program.
 	r := mpreg.NewRequest()
-	sum := r.Add("reports.revenue", r.Add("orders.export").At(at("eu")), r.Add("orders.export").At(at("us")))
+	eu, us := r.Add(string(ExportOrders)).At(at("eu")), r.Add(string(ExportOrders)).At(at("us"))
+	sum := r.Add(string(TotalRevenue), eu, us)
 	response, err := client.Do(ctx, r)
 	if err != nil {
 		return err

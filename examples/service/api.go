@@ -1,0 +1,64 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"iter"
+
+	"github.com/mpreg/mpreg"
+)
+
+// This file is all that providers and callers share. In a larger project it
+// would be a package of its own.
+
+// The service's functions. A handler or a call that does not match its
+// definition does not compile.
+const (
+	PlaceOrder   mpreg.Def[func(context.Context, Order) error]                        = "orders.place"
+	GetOrder     mpreg.Def[func(ctx context.Context, id int) (Order, error)]          = "orders.get"
+	ImportOrders mpreg.Def[func(context.Context, []Order) iter.Seq2[Progress, error]] = "orders.import"
+	ExportOrders mpreg.Def[func(context.Context) ([]Order, error)]                    = "orders.export"
+	TotalRevenue mpreg.Def[func(context.Context, ...[]Order) ([]Revenue, error)]      = "reports.revenue"
+)
+
+// at returns the loc (label) for a region's orders.
+func at(region string) string { return "region=" + region }
+
+// Order is a customer's purchase. The node checks the validate tags before
+// calling a function.
+type Order struct {
+	ID      int    `json:"id" validate:"gt=0"`
+	Article string `json:"article" validate:"required"`
+	Cents   int64  `json:"cents" validate:"gt=0"`
+}
+
+// Progress reports how many orders an import has stored.
+type Progress struct {
+	Done int `json:"done"`
+	Of   int `json:"of"`
+}
+
+// Revenue is the total sales of one article.
+type Revenue struct {
+	Article string `json:"article"`
+	Cents   int64  `json:"cents"`
+}
+
+// ErrNoOrder means that the region has no order with the given ID.
+var ErrNoOrder = errors.New("no such order")
+
+// ConflictError means that a different order already has the ID.
+type ConflictError struct {
+	Existing Order `json:"existing"`
+}
+
+func (e *ConflictError) Error() string {
+	return fmt.Sprintf("order ID %d is already in use", e.Existing.ID)
+}
+
+// With a code, an error matches errors.Is and errors.As on every node.
+func init() { //nolint:gochecknoinits // every process needs the codes before its first call
+	mpreg.RegisterError(2001, ErrNoOrder)
+	mpreg.RegisterError(2002, (*ConflictError)(nil))
+}
