@@ -138,10 +138,8 @@ func (c *Client) describeProviders(ctx context.Context, fn string) ([]contract.R
 	if node := c.call.node; node != "" {
 		members = slices.DeleteFunc(members, func(m contract.Member) bool { return m.ID != node && m.Name != node })
 	}
-	if registry.IsReserved(fn) { // no node lists its built-in functions
-		for i := range members {
-			members[i].Functions = []contract.Registration{{Name: fn}}
-		}
+	if registry.IsReserved(fn) {
+		contract.AddBuiltin(members, fn)
 	}
 	wanted := func(m *contract.Member, r contract.Registration) bool {
 		return r.Name == fn && contract.Matches(r.Locs, m.Resources, c.call.locs)

@@ -128,10 +128,8 @@ func (c *checkCommand) describe(ctx context.Context, wanted func(name string) bo
 		return nil, nil, usageError{fmt.Errorf("--node: the cluster has no node %q", c.Node)}
 	}
 	for _, name := range builtins {
-		if !c.Save && wanted(name) { // every node has them, and none lists them
-			for i := range members {
-				members[i].Functions = append(members[i].Functions, contract.Registration{Name: name})
-			}
+		if !c.Save && wanted(name) {
+			contract.AddBuiltin(members, name)
 		}
 	}
 	reports := contract.Describe(ctx, members,

@@ -28,6 +28,13 @@ type Registration struct {
 // Running reports whether calls may still be routed to m.
 func (m *Member) Running() bool { return m.State != "dead" && m.State != "left" }
 
+// AddBuiltin adds a built-in function to each member. Every node has them, and none lists them.
+func AddBuiltin(members []Member, name string) {
+	for i := range members {
+		members[i].Functions = append(members[i].Functions, Registration{Name: name})
+	}
+}
+
 // Matches reports whether a registration with the locs own, on a node with the given resources,
 // serves calls that request locs.
 func Matches(own, resources, locs []string) bool {

@@ -167,6 +167,13 @@ var changes = []change{
 	function[func(ctx) iter.Seq2[int, error], func() int]("r", "r"),
 	function[func(ctx) iter.Seq2[one, error], func() iter.Seq2[two, error]]("", ""),
 	function[func(ctx) iter.Seq2[two, error], func() iter.Seq2[one, error]]("r.B", "r.B"),
+
+	// An input stream has the schema of a list, so only the signature tells them apart.
+	argument[iter.Seq2[one, error], iter.Seq2[two, error]]("", ""),
+	argument[iter.Seq2[two, error], iter.Seq2[one, error]]("a[].B", "a[].B"),
+	argument[iter.Seq2[int, error], []int]("a", "a"), argument[[]int, iter.Seq2[int, error]]("", ""),
+	argument[io.Reader, iter.Seq2[[]byte, error]]("", ""),
+	function[func(ctx, struct{ A, B int }, io.Reader) error, func(struct{ A, B int }, [][]byte)]("args[1]", "args[1]"),
 }
 
 func TestCompare(t *testing.T) {
@@ -194,25 +201,7 @@ func TestCompare(t *testing.T) {
 	}
 }
 
-// An input stream has the schema of a list, so only the signature tells them apart.
-func TestInputStreams(t *testing.T) {
-	for _, test := range []struct {
-		stub, list      reflect.Type
-		signature, want string
-	}{
-		{reflect.TypeFor[func(ctx, iter.Seq2[one, error]) error](), reflect.TypeFor[func([]two)](), "(iter.Seq2[p.two,error])", ""},
-		{reflect.TypeFor[func(ctx, iter.Seq2[two, error]) error](), reflect.TypeFor[func([]one)](), "(iter.Seq2[p.one,error])", "a[].B"},
-		{reflect.TypeFor[func(ctx, iter.Seq2[int, error]) error](), reflect.TypeFor[func([]int)](), "([]int)", "a"},
-		{reflect.TypeFor[func(ctx, []int) error](), reflect.TypeFor[func([]int)](), "(iter.Seq2[int,error])", ""},
-		{reflect.TypeFor[func(ctx, any, io.Reader) error](), reflect.TypeFor[func(any, [][]byte)](), "(p.T[a,b], io.Reader)", ""},
-		{reflect.TypeFor[func(ctx, any, io.Reader) error](), reflect.TypeFor[func(any, [][]byte)](), "(p.T[a,b], [][]uint8)", "args[1]"},
-	} {
-		provider := describe(t, test.list)
-		provider.Signature = test.signature
-		if got := fromType(t, test.stub).Compare(provider); fields(got) != test.want {
-			t.Errorf("%s, provider %s: got %q, want %q", test.stub, test.signature, got, test.want)
-		}
-	}
+func TestConcreteStreams(t *testing.T) {
 	for stub, want := range map[reflect.Type]bool{
 		reflect.TypeFor[func(ctx, io.Reader, iter.Seq2[one, error]) iter.Seq2[int, error]](): true,
 		reflect.TypeFor[func(ctx, iter.Seq2[any, error]) error]():                            false,
