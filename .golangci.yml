@@ -91,6 +91,7 @@ linters:
           allow:
             - github.com/mpreg/mpreg/codec
             - github.com/mpreg/mpreg/internal/bulk
+            - github.com/mpreg/mpreg/internal/hook/protohook
             - github.com/mpreg/mpreg/internal/jsontext
             - github.com/mpreg/mpreg/internal/nearest
             - github.com/mpreg/mpreg/internal/poison

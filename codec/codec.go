@@ -83,6 +83,12 @@
 // struct fields by their json tags, but CBOR prefers a cbor tag. CBOR ignores the json option
 // "string" when encoding; both codecs decode such a field with or without quotes.
 //
+// # Protobuf messages
+//
+// In a program that imports package mpregproto, both codecs encode messages as that package
+// describes, at any depth of a value. Otherwise a message is an ordinary struct, and it is an error
+// to encode or decode one that would lose data, such as a message of the Opaque API.
+//
 // # Limits
 //
 // Arrays and maps may nest at most [MaxDepth] levels when encoding or decoding, so neither a

@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/fxamacker/cbor/v2"
+
+	"github.com/mpreg/mpreg/internal/hook/protohook"
 )
 
 // customEncoding overrides the encoding of a type that the library would alter or encode as an
@@ -49,8 +51,11 @@ func sharedEncoding(t reflect.Type) *customEncoding {
 
 // HasOwnForm reports whether the codecs have a built-in encoding for a struct type that has
 // no encodable fields and no JSON, CBOR or text methods. This applies to [url.Userinfo] and
-// to types that implement only MarshalBinary and UnmarshalBinary.
-func HasOwnForm(t reflect.Type) bool { return sharedEncoding(t) != nil }
+// to types that implement only MarshalBinary and UnmarshalBinary. It also applies to protobuf
+// types that are not encoded like other Go types; see package mpregproto.
+func HasOwnForm(t reflect.Type) bool {
+	return sharedEncoding(t) != nil || messageEncoding(t, false) != nil
+}
 
 // isBinaryOnly reports whether t is encoded with MarshalBinary. For compatibility, exported
 // fields and other marshal methods take precedence.
@@ -136,11 +141,14 @@ func numberText(v reflect.Value) (any, error) {
 	return string(text), err
 }
 
-// custom decodes the forms that userTree and bytesTree produce.
+// custom decodes the forms that userTree and bytesTree produce, and protobuf types.
 func (d *decoder) custom(t *target, i int, v reflect.Value) (int, error) {
 	it := d.item(i)
 	if it.kind == itemNull {
 		return it.end, nil
+	}
+	if kind := protohook.KindOf(t.typ); kind != protohook.None && kind != protohook.Open {
+		return d.message(kind, t, i, v)
 	}
 	dst := v.Addr().Interface()
 	if info, ok := dst.(*url.Userinfo); ok {

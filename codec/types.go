@@ -1,6 +1,7 @@
 package codec
 
 import (
+	"cmp"
 	"errors"
 	"math"
 	"math/big"
@@ -130,7 +131,7 @@ func (s *typeSet) customOf(t reflect.Type) *customEncoding {
 	if promotedField(t) >= 0 {
 		return promotedEncoding
 	}
-	return sharedEncoding(t)
+	return cmp.Or(messageEncoding(t, s.inCBOR), sharedEncoding(t))
 }
 
 // keepsEmpty reports whether the library encodes an empty f despite omitempty. The CBOR

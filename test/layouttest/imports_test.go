@@ -10,7 +10,7 @@ import (
 // integration or a test needs.
 func TestDependencies(t *testing.T) {
 	for _, dep := range library(t)["mpreg"].Deps {
-		for _, heavy := range []string{"prometheus", "opentelemetry", "alecthomas/kong", "spf13/", "testing"} {
+		for _, heavy := range []string{"prometheus", "opentelemetry", "protobuf", "alecthomas/kong", "spf13/", "testing"} {
 			if strings.Contains(dep, heavy) {
 				t.Errorf("the root package depends on %s", dep)
 			}
@@ -19,7 +19,7 @@ func TestDependencies(t *testing.T) {
 }
 
 // utilities may be used by any package, and use none but poison.
-var utilities = []string{"bulk", "jsontext", "nearest", "poison"}
+var utilities = []string{"bulk", "hook/protohook", "jsontext", "nearest", "poison"}
 
 // mechanisms know nothing about a node. Each may use only the packages listed for it.
 var mechanisms = map[string][]string{
