@@ -15,6 +15,7 @@ import (
 	"sync/atomic"
 
 	"github.com/mpreg/mpreg/codec"
+	"github.com/mpreg/mpreg/internal/hook/protohook"
 	"github.com/mpreg/mpreg/internal/plan"
 	"github.com/mpreg/mpreg/internal/wire"
 )
@@ -247,6 +248,9 @@ func (s *referenceSearch) in(v reflect.Value) bool {
 	case reflect.Struct:
 		if t := v.Type(); t == reflect.TypeFor[Command]() || t == reflect.TypeFor[Ref]() {
 			return true
+		}
+		if protohook.IsMessage(v.Type()) {
+			return false // a message holds no reference, but points to state that other goroutines modify
 		}
 		n := v.NumField() // v.Fields would build a StructField for each
 		for i := range n {

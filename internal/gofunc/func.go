@@ -32,18 +32,38 @@ type Func struct {
 	checks       []check       // by parameter; nil if there is nothing to validate
 	frames       sync.Pool     // of *frame
 
+	typeErr     error           // why JSON and CBOR cannot carry its types; see checkType
+	ignoresTags bool            // validate tags have no effect
+	validator   func(any) error // the application's; may be nil
+
 	direct func(argument any) reflect.Value // optional fast path; takes a pointer to the argument
 }
 
 // New prepares fn, a func([ctx,] A...) ([R,] [error]), or explains why it cannot be called
 // remotely. A final parameter of the map type kwargs receives all keyword arguments.
-func New(fn any, kwargs reflect.Type) (*Func, error) {
-	f := &Func{kwargs: kwargs}
-	if err := f.compile(fn); err != nil {
-		return nil, err
+func New(fn any, kwargs reflect.Type, opts ...Option) (*Func, error) {
+	prepare := func(typeErr error) (*Func, error) {
+		f := &Func{kwargs: kwargs, typeErr: typeErr}
+		for _, opt := range opts {
+			opt(f)
+		}
+		if err := f.compile(fn); err != nil {
+			return nil, err
+		}
+		return f, nil
+	}
+	f, err := prepare(nil)
+	if err != nil {
+		return prepare(err) // a custom codec may carry the types
 	}
 	return f, nil
 }
+
+// An Option configures a [Func].
+type Option func(*Func)
+
+// CheckTypes returns an error if only a custom codec can carry the function's arguments and result.
+func (f *Func) CheckTypes() error { return f.typeErr }
 
 // Direct makes f, which must have been created from fn, call it without reflection. Call it before
 // f is in use. It does nothing if A is a context or R is an interface such as error, which need
@@ -105,23 +125,24 @@ func (f *Func) compile(fn any) error {
 		in := t.In(i)
 		if in == contextType {
 			if i > 0 {
-				return fmt.Errorf("parameter %d of %s: context.Context must be the first parameter", i, t)
+				return fmt.Errorf("%s: context.Context must be the first parameter", t)
 			}
 			f.takesContext = true
 			continue
 		}
+		position := len(f.params) // as callers count, without the context
 		err := inputHint(in)
 		if item, ok := inputItem(in); ok {
 			err = f.addInput(in, item)
 			in = reflect.SliceOf(item)
 		}
 		if err != nil {
-			return fmt.Errorf("parameter %d of %s: %w", i, t, err)
+			return fmt.Errorf("args[%d] of %s: %w", position, t, err)
 		}
 		last := i == t.NumIn()-1
 		optional := last && (f.variadic || newKeywordParam(in, f.kwargs).mayBeEmpty())
-		if err := checkType(in, toDecode, optional); err != nil {
-			return fmt.Errorf("parameter %d of %s: %w", i, t, err)
+		if err := f.checkType(in, toDecode, optional); err != nil {
+			return fmt.Errorf("args[%d] of %s: %w", position, t, err)
 		}
 		if exposesAddress(in) && !f.takesInputAt(len(f.params)) {
 			f.exposed = append(f.exposed, len(f.params))
@@ -140,7 +161,7 @@ func (f *Func) compile(fn any) error {
 	}
 	f.frames.New = func() any { return f.newFrame() }
 	var err error
-	f.checks, err = newChecks(f.params)
+	f.checks, err = f.newChecks()
 	return err
 }
 
@@ -167,7 +188,7 @@ func (f *Func) compileResults(t reflect.Type) error {
 			}
 			return fmt.Errorf("%s returns %s, which would be sent as a result; declare the return type as error", t, f.result)
 		}
-		if err := checkType(f.result, toEncode, true); err != nil {
+		if err := f.checkType(f.result, toEncode, true); err != nil {
 			return fmt.Errorf("result of %s: %w", t, err)
 		}
 		return nil

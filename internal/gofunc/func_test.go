@@ -90,9 +90,9 @@ func TestFuncCall(t *testing.T) {
 
 func TestNewRejectsSignature(t *testing.T) {
 	for want, fn := range map[string]any{
-		"want a function, got int": 1,
-		"function is nil":          (func())(nil),
-		"parameter 0 of func(chan int): unsupported type chan int": func(chan int) {},
+		"want a function, got int":                           1,
+		"function is nil":                                    (func())(nil),
+		"args[0] of func(uintptr): unsupported type uintptr": func(uintptr) {},
 	} {
 		if _, err := gofunc.New(fn, reflect.TypeFor[kwargs]()); err == nil || err.Error() != want {
 			t.Errorf("got %v, want %q", err, want)

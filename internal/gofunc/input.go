@@ -260,5 +260,3 @@ func inputHint(t reflect.Type) error {
 	}
 	return nil
 }
-
-func (f *Func) validateItem(reflect.Value) error { return nil } // MERGE

@@ -21,6 +21,8 @@ type keywordParam struct {
 	typ    reflect.Type           // the struct type; nil for the map
 	ptr    bool                   // the parameter is a pointer to it
 	fields map[string]codec.Field // by keyword
+
+	message bool // the struct is a protobuf message, which has its own rules for names
 }
 
 // newKeywordParam returns nil if a parameter of this type takes no keywords.
@@ -32,7 +34,8 @@ func newKeywordParam(t, kwargs reflect.Type) *keywordParam {
 	if t.Kind() == reflect.Pointer {
 		k.typ, k.ptr = t.Elem(), true
 	}
-	if k.typ.Kind() != reflect.Struct || decodesItself(k.typ) {
+	k.message = isObjectMessage(k.typ)
+	if k.typ.Kind() != reflect.Struct || decodesItself(k.typ) && !k.message {
 		return nil
 	}
 	k.fields = make(map[string]codec.Field)
@@ -65,7 +68,7 @@ func (k *keywordParam) mayBeEmpty() bool {
 // value, not a set of keywords.
 func decodesItself(t reflect.Type) bool {
 	p := reflect.PointerTo(t)
-	return codec.HasOwnForm(t) || p.Implements(reflect.TypeFor[json.Unmarshaler]()) ||
+	return hasOwnForm(t) || p.Implements(reflect.TypeFor[json.Unmarshaler]()) ||
 		p.Implements(reflect.TypeFor[encoding.TextUnmarshaler]()) ||
 		p.Implements(reflect.TypeFor[cbor.Unmarshaler]())
 }
@@ -79,6 +82,9 @@ func (k *keywordParam) fill(param reflect.Value, kwargs map[string]codec.Value) 
 	if k.ptr {
 		param.Set(reflect.New(k.typ))
 		param = param.Elem()
+	}
+	if k.message {
+		return fillMessage(param, kwargs)
 	}
 	for name, v := range kwargs {
 		f, ok := k.fields[name]

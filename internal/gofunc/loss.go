@@ -13,6 +13,7 @@ import (
 	"github.com/fxamacker/cbor/v2"
 
 	"github.com/mpreg/mpreg/codec"
+	"github.com/mpreg/mpreg/internal/hook/protohook"
 )
 
 // checkLoss returns an error if arg, encoded as v, contains a struct that holds data but has no
@@ -29,7 +30,8 @@ func checkLoss(v codec.Value, arg any) error {
 	return nil
 }
 
-// mayHaveEmptyObject is a cheap filter that spares most values the search.
+// mayHaveEmptyObject is a cheap filter that spares most values the search. It is false for a custom
+// codec, which may well encode unexported fields.
 func mayHaveEmptyObject(v codec.Value) bool {
 	const emptyMap = 5 << 5
 	switch v.Codec().(type) {
@@ -38,7 +40,7 @@ func mayHaveEmptyObject(v codec.Value) bool {
 	case codec.CBOR:
 		return bytes.IndexByte(v.Bytes(), emptyMap) >= 0
 	}
-	return true
+	return false
 }
 
 // lossError reports a struct that would arrive empty.
@@ -128,7 +130,7 @@ func (s *lossSearch) mayLose(t reflect.Type, seen map[reflect.Type]bool) bool {
 				return true
 			}
 		}
-		return len(fields) == 0 && t.NumField() > 0
+		return len(fields) == 0 && t.NumField() > 0 && !protohook.IsMessage(t)
 	}
 	return false
 }

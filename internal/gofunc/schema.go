@@ -33,7 +33,7 @@ func (f *Func) Schemas() Schemas {
 		if f.variadic && i == len(f.params)-1 {
 			p = p.Elem()
 		}
-		schema := (&schemaBuilder{direction: toDecode, kwargs: f.kwargs}).of(p)
+		schema := f.schemaBuilder(toDecode).of(p)
 		if i == len(f.params)-1 && f.lastIsOptional() {
 			empty := json.RawMessage("{}")
 			schema.Default = empty
@@ -55,8 +55,15 @@ func (f *Func) lastIsOptional() bool {
 	if f.keywords == nil {
 		return false
 	}
-	fr := f.newFrame()
-	return f.keywords.fill(fr.params[len(fr.params)-1], nil) == nil && f.validateParam(fr, len(f.params)-1, true) == nil
+	last := len(f.params) - 1
+	param := f.newFrame().params[last]
+	if f.keywords.fill(param, nil) != nil {
+		return false
+	}
+	if f.validator != nil && f.keywords.typ != nil { // describing a function runs no application code
+		return len(f.schemaBuilder(toDecode).of(f.keywords.typ).Required) == 0
+	}
+	return f.checks == nil || f.checks[last] == nil || f.checks[last](param) == nil
 }
 
 // schemaOf returns the JSON Schema of t. A parameter accepts what its schema allows, except for
@@ -64,7 +71,7 @@ func (f *Func) lastIsOptional() bool {
 // match a struct field. Recursive types and custom marshalers allow anything, because a loose
 // schema is better than a wrong one.
 func (f *Func) schemaOf(t reflect.Type, d direction) json.RawMessage {
-	return encodeSchema((&schemaBuilder{direction: d, kwargs: f.kwargs}).of(t))
+	return encodeSchema(f.schemaBuilder(d).of(t))
 }
 
 // keywordSchema returns the schema of an object of all keywords that fill t.
@@ -72,9 +79,12 @@ func (f *Func) keywordSchema(t reflect.Type) json.RawMessage {
 	if t.Kind() == reflect.Pointer {
 		t = t.Elem()
 	}
+	if f.keywords.message {
+		return encodeSchema(messageSchema(t, toDecode))
+	}
 	s := &jsonschema.Schema{Type: "object"}
 	if t != f.kwargs {
-		s = (&schemaBuilder{direction: toDecode, kwargs: f.kwargs}).object(t)
+		s = f.schemaBuilder(toDecode).object(t)
 		s.AdditionalProperties = falseSchema() // unknown keywords are rejected
 	}
 	return encodeSchema(s)
@@ -97,6 +107,11 @@ type schemaBuilder struct {
 	direction direction
 	kwargs    reflect.Type
 	stack     []reflect.Type // enclosing types, to detect recursion
+	validates bool           // the rule "required" has an effect
+}
+
+func (f *Func) schemaBuilder(d direction) *schemaBuilder {
+	return &schemaBuilder{direction: d, kwargs: f.kwargs, validates: !f.ignoresTags || f.validator != nil}
 }
 
 func (s *schemaBuilder) of(t reflect.Type) *jsonschema.Schema {
@@ -131,8 +146,8 @@ func (s *schemaBuilder) of(t reflect.Type) *jsonschema.Schema {
 		})
 	case reflect.Struct:
 		return s.object(t)
-	case reflect.Interface:
-		return &jsonschema.Schema{}
+	case reflect.Interface, reflect.Complex64, reflect.Complex128, reflect.Func, reflect.Chan, reflect.UnsafePointer:
+		return &jsonschema.Schema{} // all but the first need a custom codec
 	default:
 		return integerSchema(t)
 	}
@@ -154,6 +169,9 @@ func (s *schemaBuilder) custom(t reflect.Type) *jsonschema.Schema {
 	}
 	if t.Kind() == reflect.Pointer || t.Kind() == reflect.Interface {
 		return nil // the element type decides
+	}
+	if schema := messageSchema(t, s.direction); schema != nil {
+		return schema
 	}
 	p := reflect.PointerTo(t)
 	text, other := p.Implements(reflect.TypeFor[encoding.TextUnmarshaler]()), decodesItself(t)
@@ -215,7 +233,7 @@ func (s *schemaBuilder) object(t reflect.Type) *jsonschema.Schema {
 		}
 		out.Properties[f.Key] = property
 		out.PropertyOrder = append(out.PropertyOrder, f.Key)
-		if s.direction == toEncode && !f.Optional() || s.direction == toDecode && isRequired(&f) {
+		if s.direction == toEncode && !f.Optional() || s.direction == toDecode && s.validates && isRequired(&f) {
 			out.Required = append(out.Required, f.Key)
 		}
 	}
@@ -248,10 +266,16 @@ func isRequired(f *codec.Field) bool {
 	return !f.ByPointer && slices.Contains(strings.Split(rules, ","), "required")
 }
 
-// nullable adds null to a schema that has a single type.
+// nullable adds null to a schema that restricts the type.
 func nullable(s *jsonschema.Schema) *jsonschema.Schema {
 	if s.Type != "" {
-		s.Types, s.Type = []string{"null", s.Type}, ""
+		s.Types, s.Type = []string{s.Type}, ""
+	}
+	if s.Types != nil && !slices.Contains(s.Types, "null") {
+		s.Types = append([]string{"null"}, s.Types...)
+		if s.AnyOf != nil {
+			s.AnyOf = append(s.AnyOf, &jsonschema.Schema{Type: "null"})
+		}
 	}
 	return s
 }

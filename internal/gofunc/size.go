@@ -6,6 +6,7 @@ import (
 	"github.com/fxamacker/cbor/v2"
 
 	"github.com/mpreg/mpreg/codec"
+	"github.com/mpreg/mpreg/internal/hook/protohook"
 )
 
 // A sizer guesses the encoded size of a value in constant time, from the first element of each list.
@@ -21,6 +22,8 @@ func newSizer(t reflect.Type, depth int) sizer {
 	switch {
 	case t == valueType, t.Kind() == reflect.Interface:
 		return dynamicSize
+	case depth > 0 && protohook.IsMessage(t):
+		return structSizer(t, depth-1)
 	case depth == 0, marshalsItself(t, toEncode), p.Implements(reflect.TypeFor[cbor.Marshaler]()):
 		return nil
 	}

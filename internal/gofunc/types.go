@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/mpreg/mpreg/codec"
+	"github.com/mpreg/mpreg/internal/hook/protohook"
 )
 
 // direction says whether values of a type are received or sent.
@@ -22,20 +23,29 @@ const (
 
 // checkType returns an error if t cannot be an argument or result, so that registration fails
 // instead of the first call. optional is set for a parameter that may be omitted.
-func checkType(t reflect.Type, d direction, optional bool) error {
-	c := typeChecker{direction: d, seen: make(map[reflect.Type]bool)}
+//
+// Once the function is known to need a custom codec, it rejects only what no codec could carry.
+func (f *Func) checkType(t reflect.Type, d direction, optional bool) error {
+	c := typeChecker{direction: d, anyCodec: f.typeErr != nil, seen: make(map[reflect.Type]bool)}
 	return c.check(t, optional || d == toEncode)
 }
 
 // typeChecker checks a type recursively.
 type typeChecker struct {
 	direction
-	seen map[reflect.Type]bool
+	anyCodec bool
+	seen     map[reflect.Type]bool
 }
 
 // check returns an error if t is unsupported. An optional value need not be decodable, because the
 // function works without it.
 func (c *typeChecker) check(t reflect.Type, optional bool) error {
+	if c.anyCodec && isCodecSpecific(t) {
+		return nil
+	}
+	if err := checkMessage(t, c.direction); err != nil {
+		return err
+	}
 	if c.seen[t] || marshalsItself(t, c.direction) {
 		return nil
 	}
@@ -67,7 +77,8 @@ func (c *typeChecker) check(t reflect.Type, optional bool) error {
 		return c.check(t.Elem(), optional)
 	case reflect.Struct:
 		fields := codec.Fields(t)
-		if !optional && t.NumField() > 0 && !slices.ContainsFunc(fields, func(f codec.Field) bool { return !f.ReadOnly }) {
+		if !optional && t.NumField() > 0 && !protohook.IsMessage(t) &&
+			!slices.ContainsFunc(fields, func(f codec.Field) bool { return !f.ReadOnly }) {
 			return fmt.Errorf("type %s has no decodable fields and would always arrive empty; export its fields or implement UnmarshalJSON", t)
 		}
 		for _, f := range fields {
@@ -77,6 +88,15 @@ func (c *typeChecker) check(t reflect.Type, optional bool) error {
 		}
 	}
 	return nil
+}
+
+// isCodecSpecific reports whether it depends on the codec if values of type t can be sent.
+func isCodecSpecific(t reflect.Type) bool {
+	switch t.Kind() {
+	case reflect.Struct, reflect.Interface, reflect.Map, reflect.Complex64, reflect.Complex128:
+		return true
+	}
+	return false
 }
 
 // funcOrChanError rejects a function or channel type, with a hint if a stream was probably
@@ -129,7 +149,7 @@ func marshalsItself(t reflect.Type, d direction) bool {
 		return decodesItself(t)
 	}
 	p := reflect.PointerTo(t)
-	return codec.HasOwnForm(t) || p.Implements(reflect.TypeFor[json.Marshaler]()) ||
+	return hasOwnForm(t) || p.Implements(reflect.TypeFor[json.Marshaler]()) ||
 		p.Implements(reflect.TypeFor[encoding.TextMarshaler]())
 }
 

@@ -1,12 +1,12 @@
 package gofunc
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"reflect"
 	"strings"
 	"sync"
+	"time"
 
 	"github.com/go-playground/validator/v10"
 )
@@ -35,141 +35,128 @@ var sharedValidator = sync.OnceValue(func() *validator.Validate {
 // such structs.
 const embedded = "\x00"
 
-// check describes how to validate a parameter: not at all if empty, checkStruct, or one checkEach
-// per level of slices and maps around its structs.
-type check string
+// A check validates a decoded argument or an item of an input stream.
+type check func(reflect.Value) error
 
-const (
-	checkStruct check = "struct" // a struct or a pointer to one
-	checkEach   check = ",omitempty,dive"
-)
+// WithValidator makes a function pass its struct arguments to validate instead of checking their tags.
+// nil disables validation.
+func WithValidator(validate func(any) error) Option {
+	return func(f *Func) { f.ignoresTags, f.validator = true, validate }
+}
 
 // newChecks returns the check of each parameter. It returns nil if there is nothing to
 // validate, so that functions without validate tags pay nothing.
-func newChecks(params []reflect.Type) ([]check, error) {
-	var checks []check
-	for i, p := range params {
-		c, elem := checkOf(p)
-		if c == "" || !hasValidateTag(elem, nil) {
-			continue
+func (f *Func) newChecks() (checks []check, err error) {
+	for i, p := range f.params {
+		if f.takesInputAt(i) {
+			p = f.input.item
 		}
-		if checks == nil {
-			checks = make([]check, len(params))
+		c, err := f.newCheck(p)
+		if err != nil {
+			return nil, fmt.Errorf("args[%d] of %s: %w", i, f.fn.Type(), err)
 		}
-		checks[i] = c
-		if err := checkTags(elem, make(map[reflect.Type]bool)); err != nil {
-			return nil, fmt.Errorf("parameter %d: %w", i, err)
+		if c != nil {
+			if checks == nil {
+				checks = make([]check, len(f.params))
+			}
+			checks[i] = c
 		}
 	}
 	return checks, nil
 }
 
-func checkOf(t reflect.Type) (check, reflect.Type) {
-	var c check
+// newCheck returns the check for values of type t, or nil if they need none.
+func (f *Func) newCheck(t reflect.Type) (c check, err error) {
+	switch elem, levels := structOf(t); {
+	case elem == nil:
+	case !f.ignoresTags && hasValidateTag(elem):
+		c, err = tagCheck(t, levels), checkTags(elem)
+	case f.validator != nil && elem != valueType && !elem.ConvertibleTo(reflect.TypeFor[time.Time]()):
+		c = func(v reflect.Value) error { return eachStruct(v, f.validator) }
+	}
+	return c, err
+}
+
+// structOf returns the struct type that t consists of, or nil, and the levels of lists and maps around it.
+func structOf(t reflect.Type) (elem reflect.Type, levels int) {
 	for seen := make(map[reflect.Type]bool); !seen[t]; t = t.Elem() {
 		seen[t] = true // for recursive types such as type T []T
 		switch t.Kind() {
 		case reflect.Struct:
-			return cmp.Or(c, checkStruct), t
+			return t, levels
 		case reflect.Slice, reflect.Array, reflect.Map:
-			c += checkEach
+			levels++
 		case reflect.Pointer:
 		default:
-			return "", nil
+			return nil, 0
 		}
 	}
-	return "", nil
+	return nil, 0
 }
 
-// hasValidateTag reports whether t has a validate tag at any depth.
-func hasValidateTag(t reflect.Type, seen map[reflect.Type]bool) bool {
-	if seen[t] {
-		return false
-	}
-	if seen == nil {
-		seen = make(map[reflect.Type]bool)
-	}
-	seen[t] = true // slice and map types can be recursive too
-	switch t.Kind() {
-	case reflect.Pointer, reflect.Slice, reflect.Array, reflect.Map:
-		return hasValidateTag(t.Elem(), seen)
+// eachStruct passes the structs in v to validate, each as a value or a pointer as it is declared.
+func eachStruct(v reflect.Value, validate func(any) error) error {
+	switch v.Kind() {
 	case reflect.Struct:
-	default:
-		return false
-	}
-	for field := range t.Fields() {
-		if tag := field.Tag.Get("validate"); tag != "" && tag != "-" {
-			return true
+		return validate(v.Interface())
+	case reflect.Pointer:
+		if v.Elem().Kind() == reflect.Struct {
+			return validate(v.Interface())
 		}
-		if hasValidateTag(field.Type, seen) {
-			return true
-		}
-	}
-	return false
-}
-
-// checkTags returns an error for an unknown validate tag at any depth of t, so that registration
-// fails instead of the validator panicking during a call.
-func checkTags(t reflect.Type, seen map[reflect.Type]bool) (err error) {
-	if seen[t] {
-		return nil
-	}
-	seen[t] = true
-	switch t.Kind() {
-	case reflect.Pointer, reflect.Slice, reflect.Array, reflect.Map:
-		return checkTags(t.Elem(), seen)
-	case reflect.Struct:
-	default:
-		return nil
-	}
-	defer func() {
-		if r := recover(); r != nil {
-			err = fmt.Errorf("validate tags of %s: %v", t, r)
-		}
-	}()
-	_ = sharedValidator().Struct(reflect.New(t).Interface()) // only a panic matters
-	for _, f := range reflect.VisibleFields(t) {
-		if f.IsExported() && err == nil {
-			err = checkTags(f.Type, seen)
-		}
-	}
-	return err
-}
-
-// validate validates the decoded arguments, of which given were positional.
-func (f *Func) validate(fr *frame, given int) error {
-	for i := range f.checks {
-		if err := f.validateParam(fr, i, f.keywords != nil && i == given); err != nil {
-			return err
+		return eachStruct(v.Elem(), validate)
+	case reflect.Slice, reflect.Array, reflect.Map:
+		for key, element := range v.Seq2() {
+			if err := eachStruct(element, validate); err != nil {
+				return fmt.Errorf("element [%v]: %w", key, err)
+			}
 		}
 	}
 	return nil
 }
 
-// validateParam validates parameter i. keywords is set if it was filled from keyword arguments.
-func (f *Func) validateParam(fr *frame, i int, keywords bool) error {
-	if i >= len(f.checks) || f.checks[i] == "" || f.takesInputAt(i) {
+// tagCheck returns the check of the validate tags in t, whose structs are levels deep in lists and maps.
+func tagCheck(t reflect.Type, levels int) check {
+	dives := strings.TrimPrefix(strings.Repeat(",omitempty,dive", levels), ",")
+	return func(v reflect.Value) (err error) {
+		defer func() {
+			if r := recover(); r != nil { // such as max=3 on an any that holds a bool
+				err = fmt.Errorf("a value does not fit its validate tag: %v", r)
+			}
+		}()
+		for levels == 0 && v.Kind() == reflect.Pointer {
+			v = v.Elem()
+		}
+		if levels > 0 {
+			err = sharedValidator().Var(v.Interface(), dives)
+		} else if v.IsValid() {
+			err = sharedValidator().Struct(v.Addr().Interface())
+		}
+		if fields, ok := errors.AsType[validator.ValidationErrors](err); ok {
+			return newViolations(fields, t)
+		}
+		return err
+	}
+}
+
+// validate validates the decoded arguments, of which given were positional.
+func (f *Func) validate(fr *frame, given int) error {
+	for i, check := range f.checks {
+		if check == nil || f.takesInputAt(i) {
+			continue
+		}
+		if err := check(fr.params[i]); err != nil {
+			return f.validationError(i, f.keywords != nil && i == given, err)
+		}
+	}
+	return nil
+}
+
+// validateItem validates the item of the input stream that item points to.
+func (f *Func) validateItem(item reflect.Value) error {
+	if f.checks == nil || f.checks[f.input.index] == nil {
 		return nil
 	}
-	var err error
-	if c := f.checks[i]; c == checkStruct {
-		p := fr.params[i]
-		for p.Kind() == reflect.Pointer && !p.IsNil() {
-			p = p.Elem()
-		}
-		if p.Kind() == reflect.Struct {
-			err = sharedValidator().Struct(p.Addr().Interface())
-		}
-	} else {
-		err = sharedValidator().Var(fr.params[i].Interface(), string(c[1:]))
-	}
-	if err == nil {
-		return nil
-	}
-	if keywords {
-		return validationError(i, f.keywords, f.params[i], err)
-	}
-	return validationError(i, nil, f.params[i], err)
+	return f.checks[f.input.index](item.Elem())
 }
 
 // fieldPath returns a field's path within a parameter of type t, as the caller knows it. Namespace
@@ -205,28 +192,38 @@ func describeViolation(f validator.FieldError) string {
 	return "is required"
 }
 
-// validationError lists the invalid fields by their JSON names. For keyword arguments it also names
-// the first invalid keyword.
-func validationError(argument int, keywords *keywordParam, t reflect.Type, err error) error {
-	var fields validator.ValidationErrors
-	if !errors.As(err, &fields) {
-		return argumentError(argument, t, err)
-	}
-	problems := make([]string, len(fields))
-	names := make([]any, len(fields))
-	for i, f := range fields {
+// violations lists the fields that fail their validate tags, by their JSON names.
+type violations struct{ paths, problems []string }
+
+func newViolations(fields validator.ValidationErrors, t reflect.Type) *violations {
+	v := new(violations)
+	for _, f := range fields {
 		path := fieldPath(f, t)
-		problems[i] = path + " " + describeViolation(f)
-		names[i] = path
+		v.paths, v.problems = append(v.paths, path), append(v.problems, path+" "+describeViolation(f))
 	}
-	what := fmt.Sprintf("args[%d]", argument)
-	if keywords != nil {
+	return v
+}
+
+func (v *violations) Error() string { return strings.Join(v.problems, "; ") }
+
+// validationError reports that parameter i failed its check. keywords is set if it was filled from keyword
+// arguments.
+func (f *Func) validationError(i int, keywords bool, err error) error {
+	what := fmt.Sprintf("args[%d]", i)
+	if keywords {
 		what = "keyword arguments"
 	}
-	e := invalidArgument("invalid %s: %s", what, strings.Join(problems, "; "))
-	e.Details["argument"], e.Details["fields"] = int64(argument), names
-	if keywords != nil {
-		e.Details["keyword"] = keywords.keywordOf(fieldPath(fields[0], t))
+	e := invalidArgument("invalid %s: %w", what, err)
+	e.Details["argument"] = int64(i)
+	if v, ok := errors.AsType[*violations](err); ok {
+		names := make([]any, len(v.paths))
+		for n, path := range v.paths {
+			names[n] = path
+		}
+		e.Cause, e.Details["fields"] = nil, names
+		if keywords {
+			e.Details["keyword"] = f.keywords.keywordOf(v.paths[0])
+		}
 	}
 	return e
 }

@@ -1,0 +1,93 @@
+package gofunc
+
+import (
+	"reflect"
+
+	"github.com/google/jsonschema-go/jsonschema"
+
+	"github.com/mpreg/mpreg/codec"
+	"github.com/mpreg/mpreg/internal/hook/protohook"
+)
+
+// hasOwnForm reports whether the codecs encode t as something other than its exported fields.
+func hasOwnForm(t reflect.Type) bool {
+	return codec.HasOwnForm(t) && protohook.KindOf(t) != protohook.Partial
+}
+
+// checkMessage returns an error if t is a protobuf message that JSON and CBOR cannot carry in this program.
+func checkMessage(t reflect.Type, d direction) error {
+	switch kind := protohook.KindOf(t); {
+	case kind == protohook.Opaque:
+		return protohook.Unsupported(t)
+	case kind == protohook.Adapted && d == toDecode:
+		return protohook.CheckDecodable(t)
+	case kind == protohook.Partial && d == toDecode:
+		for _, f := range codec.Fields(t) {
+			if f.Type.Kind() == reflect.Interface { // a oneof
+				return protohook.Unsupported(t)
+			}
+		}
+	}
+	return nil
+}
+
+// messageSchema returns the schema of a message or enum that package mpregproto handles, or else nil.
+func messageSchema(t reflect.Type, d direction) *jsonschema.Schema {
+	if protohook.KindOf(t) != protohook.Adapted {
+		return nil
+	}
+	return protohook.Installed().Schema(reflect.New(t).Interface(), d == toDecode)
+}
+
+// isObjectMessage reports whether package mpregproto decodes t from an object.
+func isObjectMessage(t reflect.Type) bool {
+	s := messageSchema(t, toDecode)
+	return s != nil && s.Type == "object"
+}
+
+// fillMessage decodes keyword arguments into a message as one object, so that they follow its rules
+// for names and oneofs.
+func fillMessage(message reflect.Value, kwargs map[string]codec.Value) error {
+	var c codec.Codec = codec.JSON{}
+	for _, v := range kwargs {
+		if _, isJSON := v.Codec().(codec.JSON); !isJSON {
+			c = codec.CBOR{} // JSON lacks NaN
+		}
+	}
+	if kwargs == nil {
+		kwargs = map[string]codec.Value{}
+	}
+	object, err := codec.Encode(c, kwargs)
+	if err == nil {
+		err = object.DecodeArgument(message.Addr().Interface())
+	}
+	if err != nil {
+		return invalidArgument("cannot decode keyword arguments as %s: %w", typeName(message.Type()), describeMismatch(err))
+	}
+	return nil
+}
+
+// HasField reports whether name is the key of a field in the encoding of x. It is true if x is not a
+// struct or a pointer to one, and so may have any key.
+func HasField(x any, name string) bool {
+	v := reflect.ValueOf(x)
+	for v.Kind() == reflect.Pointer {
+		v = v.Elem()
+	}
+	if v.Kind() != reflect.Struct {
+		return true
+	}
+	if protohook.KindOf(v.Type()) == protohook.Adapted {
+		message := reflect.New(v.Type())
+		if v.CanAddr() {
+			message = v.Addr() // a dynamic message has its own descriptor
+		}
+		return protohook.Installed().HasField(message.Interface(), name)
+	}
+	for _, f := range codec.Fields(v.Type()) {
+		if f.Key == name {
+			return true
+		}
+	}
+	return false
+}
