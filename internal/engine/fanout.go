@@ -109,6 +109,9 @@ func (e *Execution) findItems(f *fanOut, list *plan.Binding) *rpcerr.Error {
 		return nil
 	}
 	part := e.inspect(list)
+	if err := part.Err(); err != nil {
+		return rpcerr.New(rpcerr.InvalidArgument, rpcerr.ExecutedNo, "cannot map over %s: %v", e.describeInput(list), err)
+	}
 	if !part.OK && !e.isFallback(list.From, list.Path) {
 		return rpcerr.New(rpcerr.InvalidArgument, rpcerr.ExecutedNo, "cannot map over %s: no such field", e.describeInput(list))
 	}

@@ -163,7 +163,7 @@ func (e *Execution) elementInput(f *fanOut, position int, path []string) *plan.O
 	case wire.LeaseOf(v) != nil:
 		return &plan.Override{Part: plan.Part{Value: v, OK: true}, Source: f.elementName(position), Path: path}
 	case ok && len(path) > 0:
-		v, ok = v.Get(path...)
+		return &plan.Override{Part: plan.PartAt(v, path)}
 	}
 	return &plan.Override{Part: plan.Part{Value: v, OK: ok}}
 }

@@ -26,6 +26,9 @@ func (e *Execution) routingKey(call *intermediate, b *plan.Binding) (uint64, err
 	if key, ok := wire.KeyOf(part.Value); ok && part.OK {
 		return route.HashKey(key), nil
 	}
+	if err := part.Err(); err != nil {
+		return 0, rpcerr.New(rpcerr.InvalidArgument, rpcerr.ExecutedNo, "cannot take a routing key from %s: %v", e.describeInput(b), err)
+	}
 	if e.isFallback(b.From, path) {
 		return 0, nil
 	}

@@ -15,6 +15,15 @@ type Part struct {
 	OK    bool // false if the path does not exist in the result
 }
 
+// Err returns why the result that p is taken from cannot be searched, such as a codec that this node
+// lacks. It is nil if the result is readable, even if the path does not exist.
+func (p Part) Err() (err error) {
+	if !walkable(p.Value) && wire.LeaseOf(p.Value) == nil {
+		_, err = p.Value.In(codec.CBOR{})
+	}
+	return err
+}
+
 func (p Part) leased() bool { return p.OK && wire.LeaseOf(p.Value) != nil }
 
 // Resolve returns the arguments of step i with results substituted. It calls result only
@@ -79,6 +88,11 @@ func (p *Plan) parts(s *splicer, i int, result func(int) codec.Value) ([]Part, e
 		s.extract(result(from), bindings, nested[:n], parts)
 		nested = nested[n:]
 	}
+	for n := range parts {
+		if err := s.checkReadable(&bindings[n], parts[n]); err != nil {
+			return nil, err
+		}
+	}
 	if s.optional {
 		return parts, nil
 	}
@@ -105,7 +119,7 @@ func (s *splicer) extract(v codec.Value, bindings []Binding, indexes []int, part
 	}
 	if len(indexes) == 1 {
 		n := indexes[0]
-		parts[n].Value, parts[n].OK = v.Get(bindings[n].Path...)
+		parts[n] = PartAt(v, bindings[n].Path)
 		return
 	}
 	paths := make([][]string, len(indexes))
@@ -117,15 +131,25 @@ func (s *splicer) extract(v codec.Value, bindings []Binding, indexes []int, part
 	}
 }
 
+// PartAt is like [Extract] for one path.
+func PartAt(v codec.Value, path []string) (p Part) {
+	if _, ok := v.Codec().(codec.Walker); !ok {
+		return Extract(v, [][]string{path})[0]
+	}
+	p.Value, p.OK = v.Get(path...)
+	return p
+}
+
 // Extract returns the parts of v at paths in a single pass. They share memory with v. A
-// part is not OK if its path does not exist or v cannot be decoded.
+// part is not OK if its path does not exist or v cannot be decoded; see [Part.Err].
 func Extract(v codec.Value, paths [][]string) []Part {
 	parts := make([]Part, len(paths))
 	if !walkable(v) {
-		var err error
-		if v, err = v.In(codec.CBOR{}); err != nil {
-			return parts
+		in, err := v.In(codec.CBOR{})
+		if err != nil {
+			return slices.Repeat([]Part{{Value: v}}, len(paths))
 		}
+		v = in
 	}
 	data := v.Bytes()
 	for k, span := range locate(v, paths) {

@@ -38,6 +38,8 @@ func Splice(
 		case n >= len(fetched) || fetched[n].leased():
 			return nil, nil, wire.Errorf(wire.Internal, "command %q: result of %q was not fetched for the reference at %q",
 				command, splices[n].Command, bindings[n].argumentPath()).With(wire.DetailCommand, command)
+		case !fetched[n].OK && fetched[n].Err() != nil:
+			return nil, nil, s.checkReadable(&bindings[n], fetched[n])
 		case !fetched[n].OK && !splices[n].Optional:
 			return nil, nil, s.missingPathError(&bindings[n])
 		}

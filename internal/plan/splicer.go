@@ -165,6 +165,18 @@ func (s *splicer) missingPathError(b *Binding) error {
 		s.command, b.argumentPath(), s.sources.source(b.From), FormatPointer(b.Path...))
 }
 
+// checkReadable returns an error if p is missing only because its result cannot be decoded here.
+func (s *splicer) checkReadable(b *Binding, p Part) error {
+	if p.OK {
+		return nil
+	}
+	if err := p.Err(); err != nil {
+		return s.invalidArgument(b, "command %q, reference at %q: cannot look up %q in the result of %q: %v",
+			s.command, b.argumentPath(), FormatPointer(b.Path...), s.sources.source(b.From), err)
+	}
+	return nil
+}
+
 // conversionError reports a part that cannot be encoded in the argument's codec.
 func (s *splicer) conversionError(b *Binding, c codec.Codec, err error) error {
 	return s.invalidArgument(b, "command %q, reference at %q: cannot convert the result of %q to %s: %v",
