@@ -2,6 +2,7 @@ package access
 
 import (
 	"bytes"
+	"cmp"
 	"crypto/sha256"
 	"encoding/hex"
 	"errors"
@@ -53,7 +54,7 @@ func read(name string) (*policy, error) {
 	var d document
 	decoder := toml.NewDecoder(bytes.NewReader(text)).DisallowUnknownFields()
 	if err := decoder.Decode(&d); err != nil {
-		return nil, fmt.Errorf("%s: %w", name, explained(err))
+		return nil, fmt.Errorf("%s: %w", name, cmp.Or(textfile.CheckUTF8(text), explained(err)))
 	}
 	p := &policy{name: name, audit: d.Audit, byName: make(map[string]*caller)}
 	for i := range d.Caller {

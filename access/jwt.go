@@ -76,6 +76,9 @@ func readKeys(name string) ([]key, error) {
 func parseKeys(text []byte) (keys []key, err error) {
 	var set jose.JSONWebKeySet
 	if json.Unmarshal(text, &set) == nil {
+		if err := textfile.CheckUTF8(text); err != nil { // a key ID would have changed
+			return nil, err
+		}
 		for _, k := range set.Keys {
 			if k.Use == "enc" {
 				continue

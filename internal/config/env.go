@@ -13,6 +13,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"unicode/utf8"
 
 	"github.com/sethvargo/go-envconfig"
 
@@ -46,14 +47,14 @@ func FromEnv() (Config, error) {
 	if err != nil {
 		return Config{}, err
 	}
-	cfg, err := configFrom(env)
-	if err != nil {
-		return Config{}, err
-	}
 	for _, name := range configVariables() {
 		if err := env.checkVariable(name, dotenv.Required); err != nil {
 			return Config{}, err
 		}
+	}
+	cfg, err := configFrom(env)
+	if err != nil {
+		return Config{}, err
 	}
 	envWarnings.set(env.lint())
 	return cfg, nil
@@ -190,7 +191,8 @@ func (e environment) checkVariable(name string, kind dotenv.Kind) error {
 		}
 	}
 	for _, note := range e.file.Notes {
-		if note.Name == name && note.Kind >= kind {
+		overridden := note.Kind == dotenv.Undecodable && utf8.ValidString(e.file.Values[name])
+		if note.Name == name && note.Kind >= kind && !overridden {
 			return fmt.Errorf("mpreg: %s: line %d of %s %s", name, note.Line, dotEnv, note.Text)
 		}
 	}

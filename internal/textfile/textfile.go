@@ -6,6 +6,7 @@ import (
 	"bytes"
 	"fmt"
 	"os"
+	"unicode/utf8"
 
 	"golang.org/x/text/encoding/unicode"
 	"golang.org/x/text/transform"
@@ -40,4 +41,16 @@ func Decode(data []byte) ([]byte, error) {
 		return nil, fmt.Errorf("invalid UTF-16: %w", err)
 	}
 	return bytes.TrimPrefix(text, []byte("\ufeff")), nil
+}
+
+// CheckUTF8 returns an error if text is not valid UTF-8, as in a file that was saved in a legacy code page.
+// Nothing in such a file says which one. Formats whose comments may be in any encoding check only their values.
+func CheckUTF8(text []byte) error {
+	number := 0
+	for line := range bytes.Lines(text) {
+		if number++; !utf8.Valid(line) {
+			return fmt.Errorf("line %d is not valid UTF-8; save the file as UTF-8", number)
+		}
+	}
+	return nil
 }

@@ -43,9 +43,10 @@ type Kind int
 
 // Kinds in order of increasing severity.
 const (
-	harmless Kind = iota // the value is usable
-	Unset                // the value refers to an unset variable
-	Required             // like Unset, but ${NAME:?message} requires the variable
+	harmless    Kind = iota // the value is usable
+	Unset                   // the value refers to an unset variable
+	Required                // like Unset, but ${NAME:?message} requires the variable
+	Undecodable             // the value is in a legacy code page, or refers to one that is; it is kept as it is
 )
 
 // maxValue limits a value's size in bytes. Otherwise a few lines that each double the previous
@@ -176,8 +177,7 @@ func (p *parser) set(value string) (problem string) {
 		return fmt.Sprintf("expands to more than %d bytes", maxValue)
 	}
 	if !utf8.ValidString(value) {
-		p.note(harmless, "is not valid UTF-8, so some characters were lost; save the file as UTF-8")
-		value = string([]rune(value))
+		p.note(Undecodable, "is not valid UTF-8; save the file as UTF-8")
 	}
 	if before, ok := p.file.Values[p.name]; ok && before != value {
 		p.note(harmless, "overrides an earlier assignment")

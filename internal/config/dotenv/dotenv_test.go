@@ -46,7 +46,7 @@ func TestParse(t *testing.T) {
 		"A=\"a\nb\"\nB='c\n# d'\nC=\"e\\\nf\"":          {"A": "a\nb", "B": "c\n# d", "C": "ef"},
 		`A="ws://$SET":6747` + "\n" + `B="x"y'z'\"`:     {"A": "ws://of the environment:6747", "B": `xyz"`},
 		`A="node"'s` + "\n" + `B=""`:                    {"A": "node's", "B": ""},
-		"A=\"\xfc\"\nB=Z\xfcrich\n# \xfc\nGr\xf6\xdfe=": {"A": "\ufffd", "B": "Z\ufffdrich", "Gr\xf6\xdfe": ""},
+		"A=\"\xfc\"\nB=Z\xfcrich\n# \xfc\nGr\xf6\xdfe=": {"A": "\xfc", "B": "Z\xfcrich", "Gr\xf6\xdfe": ""},
 	} {
 		file, err := dotenv.Parse([]byte(text), environment)
 		if err != nil {
@@ -109,7 +109,7 @@ func TestNotes(t *testing.T) {
 		{Name: "A", Line: 6, Text: "overrides an earlier assignment"},
 		{Name: "D", Line: 7, Text: "has no = sign, so it sets nothing"},
 		{Name: "E", Line: 9, Text: "uses unsupported substitution syntax, which is left unexpanded"},
-		{Name: "F", Line: 10, Text: "is not valid UTF-8, so some characters were lost; save the file as UTF-8"},
+		{Name: "F", Line: 10, Kind: dotenv.Undecodable, Text: "is not valid UTF-8; save the file as UTF-8"},
 		{Name: "H", Line: 12, Text: "has more than one word before the = sign, so it sets nothing"},
 	}
 	if diff := cmp.Diff(want, file.Notes); diff != "" {
