@@ -81,7 +81,15 @@ func (r *Request) MarshalJSON() ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	message, err := wire.AppendRequest(nil, out)
+	return marshalRequest(out)
+}
+
+// marshalRequest encodes r in the JSON protocol.
+func marshalRequest(r *wire.Request) ([]byte, error) {
+	if e := r.CheckText(); e != nil {
+		return nil, fromWire(e)
+	}
+	message, err := wire.AppendRequest(nil, r)
 	if err != nil {
 		return nil, asError(err).withExecuted(ExecutedNo)
 	}
@@ -103,9 +111,9 @@ func (c *Client) Explain(ctx context.Context, r *Request) ([]Placement, error) {
 	}
 	mergeOptions(c.call.command, out.Commands)
 	out.Node = cmp.Or(c.call.node, out.Node)
-	message, err := wire.AppendRequest(nil, out)
+	message, err := marshalRequest(out)
 	if err != nil {
-		return nil, asError(err).withExecuted(ExecutedNo)
+		return nil, err
 	}
 	asker := *c
 	asker.call.locs, asker.call.node, asker.call.command, asker.call.stream = nil, "", nil, nil // these are for the request

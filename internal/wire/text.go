@@ -1,0 +1,57 @@
+package wire
+
+import "unicode/utf8"
+
+// CheckText returns an error if a name, loc, key or header of r is not valid UTF-8. Both protocols would
+// replace the invalid bytes, so the request would mean something else on another node.
+func (r *Request) CheckText() *Error {
+	var c textChecker
+	c.check("node", r.Node)
+	c.check("cluster ID", r.ClusterID)
+	if r.Headers != nil { // even ranging over an empty map has a cost
+		for key, value := range r.Headers {
+			c.check("header", key)
+			if !utf8.ValidString(value) { // not quoted, because it may be a secret
+				return Failure(InvalidRequest, "no", "the value of header %q is not valid UTF-8; encode binary data as base64", truncate(key))
+			}
+		}
+	}
+	for i := range r.Commands {
+		c.command(&r.Commands[i])
+	}
+	return c.err
+}
+
+// textChecker keeps the first error.
+type textChecker struct{ err *Error }
+
+func (c *textChecker) check(what string, texts ...string) {
+	for _, text := range texts {
+		if text != "" && !utf8.ValidString(text) && c.err == nil {
+			c.err = Failure(InvalidRequest, "no", "%s %q is not valid UTF-8", what, truncate(text))
+		}
+	}
+}
+
+func (c *textChecker) command(cmd *Command) {
+	c.check("function name", cmd.Function)
+	if cmd.Name != cmd.Function {
+		c.check("command name", cmd.Name)
+	}
+	c.check("loc", cmd.Locs...)
+	if o := cmd.Options; o != nil {
+		c.check("key", o.Key)
+		c.check("loc", o.Prefer...)
+		c.check("loc", o.FanOut...)
+	}
+	if cmd.Kwargs == nil && cmd.Refs == nil {
+		return
+	}
+	for key := range cmd.Kwargs {
+		c.check("keyword", key)
+	}
+	for argPath, ref := range cmd.Refs {
+		c.check("argument path", argPath)
+		c.check("field", ref.Path...)
+	}
+}
