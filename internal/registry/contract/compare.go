@@ -49,6 +49,13 @@ func (c *comparison) compare(path string, sent, taken *schema, nullOK bool) {
 	if sent.is("null") && !taken.is("null") && !nullOK {
 		c.mismatch(path, "null", taken)
 	}
+	if known := taken.enumNames(); c.argument && len(known) > 0 { // a new value in a result is an addition
+		for _, name := range sent.enumNames() {
+			if !slices.Contains(known, name) {
+				c.reportf(path, "callers may send the value %s, but the function does not have it", name)
+			}
+		}
+	}
 	c.enclosing = append(c.enclosing, sent)
 	if sent.is("array") {
 		c.compare(path+"[]", sent.Items, taken.Items, false)

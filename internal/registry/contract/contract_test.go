@@ -201,6 +201,22 @@ func TestCompare(t *testing.T) {
 	}
 }
 
+func TestEnums(t *testing.T) {
+	enum := func(names string) *contract.Description {
+		s := json.RawMessage(`{"type":["string","integer"],"anyOf":[{"enum":[` + names + `]},{"type":"integer"}]}`)
+		return &contract.Description{Params: []json.RawMessage{s}, Result: s}
+	}
+	saved, err := contract.FromDescription(enum(`"A","B"`))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for names, want := range map[string]string{`"A","B","C"`: "", `"A"`: "a"} {
+		if got := saved.Compare(enum(names)); fields(got) != want {
+			t.Errorf("%s: got %q, want %q", names, got, want)
+		}
+	}
+}
+
 func TestConcreteStreams(t *testing.T) {
 	for stub, want := range map[reflect.Type]bool{
 		reflect.TypeFor[func(ctx, io.Reader, iter.Seq2[one, error]) iter.Seq2[int, error]](): true,

@@ -115,7 +115,7 @@ func (a *annotator) annotate(s *schema, t reflect.Type) {
 		t = t.Elem()
 	}
 	switch outer, p := a.enclosing[t], reflect.PointerTo(t); {
-	case outer != nil: // makes the schema cyclic; a comparison ends with the provider's, which is finite
+	case outer != nil && s.opaque(): // makes the schema cyclic; a comparison ends with the provider's, which is finite
 		*s = *outer
 		if s.Type = slices.DeleteFunc(slices.Clone(s.Type), func(kind string) bool { return kind == "null" }); nilable {
 			s.Type = append(s.Type, "null")
@@ -126,7 +126,7 @@ func (a *annotator) annotate(s *schema, t reflect.Type) {
 		*s = schema{}
 	case a.received && p.Implements(textUnmarshaler) && !p.Implements(textMarshaler):
 		*s = schema{Type: typeNames{"null", "string"}}
-	default:
+	case outer == nil:
 		a.enclosing[t] = s
 		a.annotateParts(s, t)
 		delete(a.enclosing, t)

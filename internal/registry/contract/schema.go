@@ -21,6 +21,8 @@ type schema struct {
 	Required      []string           `json:"required"`
 	Additional    *schema            `json:"additionalProperties"`
 	PropertyNames *schema            `json:"propertyNames"`
+	Enum          []json.RawMessage  `json:"enum"`
+	AnyOf         []schema           `json:"anyOf"`
 	Default       json.RawMessage    `json:"default"`
 
 	never       bool // the schema false
@@ -84,6 +86,17 @@ func (s *schema) keyPattern() string {
 		return ""
 	}
 	return s.PropertyNames.Pattern
+}
+
+// enumNames returns the names of a protobuf enum, quoted. It is empty for other types.
+func (s *schema) enumNames() []string {
+	var names []string
+	for _, alternative := range s.AnyOf {
+		for _, name := range alternative.Enum {
+			names = append(names, string(name))
+		}
+	}
+	return names
 }
 
 // String names the kind of value, for messages.
