@@ -1,9 +1,6 @@
 package gofunc
 
 import (
-	"encoding/binary"
-	"math"
-
 	"github.com/mpreg/mpreg/codec"
 	"github.com/mpreg/mpreg/internal/wire"
 )
@@ -66,27 +63,10 @@ func (l *itemList) value() (codec.Value, error) {
 		return codec.Encode(l.codec, append([]codec.Value{}, l.values...)) // never nil
 	}
 	if _, isCBOR := l.codec.(codec.CBOR); isCBOR {
-		head := cborArrayHead(l.count)
+		head := wire.ArrayHead(l.count)
 		start := maxCBORHead - len(head)
 		copy(l.data[start:], head)
 		return codec.Raw(codec.CBOR{}, l.data[start:]), nil
 	}
 	return codec.Raw(codec.JSON{}, append(l.data, ']')), nil
-}
-
-// cborArrayHead returns the head of an array of n elements: the major type 4 and the
-// length, in the shortest form.
-func cborArrayHead(n uint64) []byte {
-	const array = 4 << 5
-	switch {
-	case n < 24:
-		return []byte{array | byte(n)}
-	case n <= math.MaxUint8:
-		return []byte{array | 24, byte(n)}
-	case n <= math.MaxUint16:
-		return binary.BigEndian.AppendUint16([]byte{array | 25}, uint16(n))
-	case n <= math.MaxUint32:
-		return binary.BigEndian.AppendUint32([]byte{array | 26}, uint32(n))
-	}
-	return binary.BigEndian.AppendUint64([]byte{array | 27}, n)
 }

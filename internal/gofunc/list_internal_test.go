@@ -17,7 +17,7 @@ func (customCodec) Name() string { return "own" }
 
 // A list that needs a 64-bit length is too large to build, so test only its head.
 func TestLargestHead(t *testing.T) {
-	if got, want := cborArrayHead(math.MaxUint32+1), []byte{0x9b, 0, 0, 0, 1, 0, 0, 0, 0}; !bytes.Equal(got, want) {
+	if got, want := wire.ArrayHead(math.MaxUint32+1), []byte{0x9b, 0, 0, 0, 1, 0, 0, 0, 0}; !bytes.Equal(got, want) {
 		t.Errorf("got % x, want % x", got, want)
 	}
 }

@@ -84,6 +84,9 @@ func cborLength(data []byte) uint64 {
 // ByteStringHead returns the head of a CBOR byte string of the given size, in the shortest form.
 func ByteStringHead(size int) []byte { return cborHead(majorBytes, uint64(size)) }
 
+// ArrayHead returns the head of a CBOR array of n elements, in the shortest form.
+func ArrayHead(n uint64) []byte { return cborHead(majorArray, n) }
+
 // cborHead returns the head of an item. It differs from the unsigned integer n only in its major type.
 func cborHead(major byte, n uint64) []byte {
 	head, _ := codec.CBOR{}.Append(nil, n) // cannot fail

@@ -134,5 +134,6 @@ func failureOf(err error) *failure {
 	}
 	d := details{"executed": e.Executed.String(), "command": e.Command, "function": e.Function, "node": e.Node}
 	maps.Copy(d, e.Details)
+	d[detailMatches] = matches(err)
 	return &failure{e.Code, e.Message, d}
 }

@@ -10,6 +10,7 @@ import (
 )
 
 func TestMain(m *testing.M) {
+	registerErrors()
 	var err error
 	if cliDir, err = os.MkdirTemp("", "conformance"); err != nil {
 		panic(err)

@@ -68,6 +68,9 @@ func functions(h host, p *probes) map[string]function {
 		"fail":      {fn: s.fail},
 		"nested":    {fn: s.nested},
 
+		"fail-with":       {fn: s.failWith, locs: shards},
+		"fail-after-item": {fn: s.failAfterItem},
+
 		"block":            {fn: s.block},
 		"block-idempotent": {fn: s.block, idempotent: true},
 		"block-serially":   {fn: s.block, maxConcurrent: 1},

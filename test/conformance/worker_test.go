@@ -175,7 +175,7 @@ func (w *jsonWorker) call(ctx context.Context, fun, key string) (any, error) {
 	id := ctx.Value(workerCallKey{}).(*workerCall).U
 	resp := w.socket.send(context.WithoutCancel(ctx), call(fun, key), id)
 	if resp.Err != nil {
-		return nil, mpreg.Errorf(resp.Err.Code, "%s", resp.Err.Message)
+		return nil, &mpreg.Error{Code: resp.Err.Code, Message: resp.Err.Message, Details: resp.Err.Details}
 	}
 	return resp.Results[fun], nil
 }
