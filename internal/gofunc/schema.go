@@ -63,7 +63,7 @@ func (f *Func) lastIsOptional() bool {
 	if f.validator != nil && f.keywords.typ != nil { // describing a function runs no application code
 		return len(f.schemaBuilder(toDecode).of(f.keywords.typ).Required) == 0
 	}
-	return f.checks == nil || f.checks[last] == nil || f.checks[last](param) == nil
+	return last >= len(f.checks) || f.checks[last] == nil || f.checks[last](param) == nil
 }
 
 // schemaOf returns the JSON Schema of t. A parameter accepts what its schema allows, except for

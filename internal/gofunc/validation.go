@@ -153,7 +153,7 @@ func (f *Func) validate(fr *frame, given int) error {
 
 // validateItem validates the item of the input stream that item points to.
 func (f *Func) validateItem(item reflect.Value) error {
-	if f.checks == nil || f.checks[f.input.index] == nil {
+	if f.input.index >= len(f.checks) || f.checks[f.input.index] == nil {
 		return nil
 	}
 	return f.checks[f.input.index](item.Elem())

@@ -28,9 +28,11 @@ func TestValidateOption(t *testing.T) {
 	create := func(int, time.Time, mpreg.Value, map[string][]*product, product) {}
 	s.MustRegister("create", mpreg.Func(create, mpreg.Validate(v.Struct)))
 	s.MustRegister("unchecked", mpreg.Func(create, mpreg.Validate(nil)))
-	s.MustRegister("import", mpreg.Func(func(in iter.Seq2[product, error]) {
-		for range in { //nolint:revive // the call reports the error
+	s.MustRegister("import", mpreg.Func(func(in iter.Seq2[product, error]) (n int) {
+		for range in {
+			n++
 		}
+		return n
 	}, mpreg.Validate(v.Struct)))
 	wantErrorText(t, s.Register("tags", create), "sku")
 
