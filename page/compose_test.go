@@ -41,7 +41,7 @@ func TestCompose(t *testing.T) {
 	add("prices.quote", "2. prices.quote")
 	b.types("search.shard") // data, although a command has this name
 	b.press("Enter", 13)
-	b.sees("#console [role=alert]", "2. prices.quote: Argument 2 is missing.")
+	b.sees("#console [role=alert]", "2. prices.quote: args[1] is missing.")
 	tab()
 	down() // the result of the first command
 	b.push("Run")

@@ -247,7 +247,7 @@ func TestConsole(t *testing.T) {
 	b.enter("#console input", "pen")
 	b.press("Tab", 9)
 	b.press("Enter", 13)
-	b.sees("#console [role=alert]", "Argument 2 is missing.")
+	b.sees("#console [role=alert]", "args[1] is missing.")
 	b.do("Input.insertText", map[string]any{"text": "0"}, nil)
 	b.press("Enter", 13)
 	b.sees("#console [role=alert]", "0 pieces of pen are no order")

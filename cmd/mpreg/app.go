@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"unicode/utf8"
 
 	"github.com/alecthomas/kong"
 
@@ -82,6 +83,10 @@ func run(ctx context.Context, args []string, std stdio) int {
 // parse reads a command line. It returns nil if the command line asked for
 // help, which parse has printed then.
 func parse(ctx context.Context, args []string, std stdio) (*kong.Context, error) {
+	// Kong would replace the invalid bytes. The word is not quoted, because it may be a token.
+	if i := slices.IndexFunc(args, func(word string) bool { return !utf8.ValidString(word) }); i >= 0 {
+		return nil, usageError{fmt.Errorf("word %d after mpreg is not valid UTF-8; set the terminal or script to UTF-8", i+1)}
+	}
 	// Kong ends the process after it has printed a help text, and before it has
 	// looked at the rest of the line.
 	helped := false

@@ -12,6 +12,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"unicode/utf8"
 
 	"github.com/alecthomas/kong"
 
@@ -75,6 +76,9 @@ func readContexts() (*contextFile, error) {
 
 // decode refuses fields that it does not know, because the next change of the file would drop them.
 func (f *contextFile) decode(data []byte) error {
+	if !utf8.Valid(data) { // package json would replace the characters of a legacy code page
+		return errors.New("it is not valid UTF-8")
+	}
 	if syntax, ok := errors.AsType[*json.SyntaxError](json.Unmarshal(data, new(json.RawMessage))); ok {
 		line, column := position(data, int(syntax.Offset))
 		return fmt.Errorf("malformed JSON at line %d, column %d", line, column) // the text there may be a token

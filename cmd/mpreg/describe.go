@@ -137,7 +137,7 @@ func (d *description) values() []field {
 		case last && given(d.Keywords):
 			p, note = d.Keywords, ", or keyword arguments" // no keyword argument is required
 		}
-		add("argument "+strconv.Itoa(i+1), "", p, note)
+		add("args["+strconv.Itoa(i)+"]", "", p, note)
 	}
 	if given(d.Result) {
 		add("result", map[bool]string{true: "stream of "}[d.Stream], d.Result, "")

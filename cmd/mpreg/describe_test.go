@@ -24,8 +24,8 @@ func TestDescribe(t *testing.T) {
 	want := `train([]uint8, ...float64)
   nodes       node-1
   idempotent  no
-  argument 1  string (base64), or null
-  argument 2  number, variadic
+  args[0]     string (base64), or null
+  args[1]     number, variadic
 
 train(string, main.settings) bool
   Trains.
@@ -34,8 +34,8 @@ train(string, main.settings) bool
   locs        big,gpu
   nodes       node-1
   idempotent  yes
-  argument 1  string
-  argument 2  object, or keyword arguments
+  args[0]     string
+  args[1]     object, or keyword arguments
     lr        number  the learning rate
     tags      map of integer, or null
   result      boolean
@@ -65,7 +65,7 @@ func TestDescribeReserved(t *testing.T) {
   Returns its argument.
   nodes       every node
   idempotent  yes
-  argument 1  any
+  args[0]     any
   result      any
 `,
 	} {
@@ -123,8 +123,8 @@ g
 
 h
   idempotent  no
-  argument 1  any
-  argument 2  object, or keyword arguments
+  args[0]     any
+  args[1]     object, or keyword arguments
     k         string
 `
 	if diff := cmp.Diff(want, out.String()); diff != "" {

@@ -9,6 +9,7 @@ import (
 	"io/fs"
 	"os"
 	"strings"
+	"unicode/utf8"
 )
 
 type tokenCommand struct {
@@ -84,6 +85,9 @@ func readTokens(name string) (tokens []string, err error) {
 	}
 	for line := range strings.Lines(string(text)) {
 		if token := strings.TrimSpace(line); token != "" && token[0] != '#' {
+			if !utf8.ValidString(token) { // its hash would depend on the code page
+				return nil, fmt.Errorf("a token in %s is not valid UTF-8", name)
+			}
 			tokens = append(tokens, token)
 		}
 	}

@@ -16,7 +16,7 @@ export function argumentForm({ params, variadic, keywords, signature }, earlier 
   const positional = (keywords ? params.slice(0, variadic ? undefined : -1) : params).slice(0, variadic ? -1 : undefined);
   const offered = Object.entries(keywords?.properties ?? {});
   positional.forEach((schema, i) => {
-    fields.push(argument(`Argument ${i + 1}`, types.length === params.length ? types[i] : "", schema, schema?.default === undefined));
+    fields.push(argument(`args[${i}]`, types.length === params.length ? types[i] : "", schema, schema?.default === undefined));
   });
   if (variadic) fields.push(jsonField(positional.length > 0 ? "More arguments" : "Arguments", "a JSON array", "[]"));
   const appended = variadic ? earlier.map(appendedResult) : [];

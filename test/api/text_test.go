@@ -2,6 +2,8 @@ package mpreg_test
 
 import (
 	"context"
+	"net/http"
+	"net/http/httptest"
 	"os"
 	"strings"
 	"testing"
@@ -58,6 +60,14 @@ func TestRequestTextMustBeUTF8(t *testing.T) {
 	}
 	_, err := c.Client(mpreg.WithInterceptors(addHeader)).Call(ctx, "echo", 1)
 	rejected(err, "the value of header")
+
+	for _, path := range []string{"/call/Z%fcrich", "/call/echo?at=Z%fcrich", "/call/echo?node=Z%fcrich"} {
+		w := httptest.NewRecorder()
+		c.Node(0).Server().HTTP().ServeHTTP(w, httptest.NewRequest(http.MethodPost, "http://localhost"+path, strings.NewReader("[1]")))
+		if w.Code != http.StatusBadRequest || !strings.Contains(w.Body.String(), "not valid UTF-8") {
+			t.Errorf("%s: got %d %s", path, w.Code, w.Body)
+		}
+	}
 }
 
 func TestDotEnvInLegacyCodePage(t *testing.T) {
