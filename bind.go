@@ -3,6 +3,7 @@ package mpreg
 import (
 	"context"
 	"fmt"
+	"io"
 	"reflect"
 )
 
@@ -17,6 +18,8 @@ import (
 //	func(context.Context, A...) (R, error)
 //	func(context.Context, A...) error
 //	func(context.Context, A...) iter.Seq2[R, error] // a stream; see Stream
+//
+// One parameter may be an input stream: an iter.Seq2[T, error] or an [io.Reader].
 //
 // Bind does not contact the cluster. If fn does not exist or has different parameters,
 // calls of *stub fail. To share a function's name and type with its provider, use a [Def].
@@ -45,6 +48,7 @@ func formError(action, fn string, t reflect.Type) error {
 var (
 	contextType = reflect.TypeFor[context.Context]()
 	errorType   = reflect.TypeFor[error]()
+	readerType  = reflect.TypeFor[io.Reader]()
 )
 
 // stub is the body of a bound function of type t: it calls fn and returns the results.
@@ -129,6 +133,11 @@ func stubArgs(t reflect.Type, in []reflect.Value) []any {
 			for j := range v.Len() {
 				args = append(args, v.Index(j).Interface())
 			}
+			continue
+		}
+		if v.Type() == readerType {
+			r, _ := reflect.TypeAssert[io.Reader](v)
+			args = append(args, Input(r))
 			continue
 		}
 		args = append(args, v.Interface())

@@ -10,6 +10,7 @@ import (
 	"github.com/mpreg/mpreg/codec"
 	"github.com/mpreg/mpreg/internal/gofunc"
 	"github.com/mpreg/mpreg/internal/link"
+	"github.com/mpreg/mpreg/internal/rpcerr"
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
@@ -66,7 +67,7 @@ func (in *callInput) stop() {
 // cause: how the function reacted is only a consequence.
 func (in *callInput) finish(ctx context.Context, err error) error {
 	if failure := in.producer.Err(); failure != nil && err != nil && ctx.Err() == nil {
-		err = fromWire(failure)
+		err = exportError(rpcerr.FromWire(failure).Carrying(failure.Cause))
 	}
 	if err != nil {
 		in.last.Store(&err)

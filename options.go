@@ -376,7 +376,7 @@ func mergeOptions(m *wire.CommandOptions, commands []wire.Command) {
 			own = *c.Options
 		}
 		own.Prefer = slices.Concat(m.Prefer, own.Prefer)
-		if _, refers := c.Refs[wire.KeyPath]; !refers && own.Key == "" {
+		if !c.Refs.Has(wire.KeyPath) && own.Key == "" {
 			own.Key = m.Key
 		}
 		c.Options = &own

@@ -151,10 +151,7 @@ func (r *Request) resolve(s string) (ref Ref, ok bool, err error) {
 
 // addRef records a reference at the JSON pointer place.
 func (e *argumentEncoder) addRef(place string, ref Ref) {
-	if e.refs == nil {
-		e.refs = make(map[string]wire.Ref)
-	}
-	e.refs[place] = wire.Ref{Command: e.names[ref.command.index], Path: ref.path}
+	e.refs = append(e.refs, wire.Ref{Pointer: place, Command: e.names[ref.command.index], Path: ref.path})
 	if ref.each {
 		e.elements = append(e.elements, place)
 	}
@@ -164,10 +161,12 @@ func (e *argumentEncoder) addRef(place string, ref Ref) {
 // otherwise.
 func nullIn(c codec.Codec) Value {
 	if _, ok := c.(codec.JSON); ok {
-		return codec.Raw(c, []byte("null"))
+		return jsonNull
 	}
-	return codec.Raw(codec.CBOR{}, []byte{0xf6})
+	return cborNull
 }
+
+var jsonNull, cborNull = codec.Raw(codec.JSON{}, []byte("null")), codec.Raw(codec.CBOR{}, []byte{0xf6})
 
 // hasPlaceholder reports whether arg contains a placeholder. It skips the first byte of the
 // prefix, which JSON escapes.

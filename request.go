@@ -18,7 +18,8 @@ import (
 // passed to [Client.Do] repeatedly and concurrently.
 type Request struct {
 	commands     []*Command
-	refs         []*Ref // made by Field; a placeholder names a Ref by its index here
+	spare        []Command // allocated together, for the next commands
+	refs         []*Ref    // made by Field; a placeholder names a Ref by its index here
 	wanted       []*Command
 	intermediate bool
 	summary      bool
@@ -35,7 +36,13 @@ func NewRequest() *Request { return &Request{id: requestIDs.Add(1)} }
 // Add adds a command that calls fn. A final argument of type [Kwargs] holds keyword
 // arguments. The arguments must not be modified until [Client.Do] has encoded them.
 func (r *Request) Add(fn string, args ...any) *Command {
-	c := &Command{request: r, index: len(r.commands), function: fn, args: args}
+	if len(r.spare) == 0 {
+		r.spare = make([]Command, min(max(len(r.commands), 4), 64))
+		r.commands = slices.Grow(r.commands, len(r.spare))
+	}
+	c := &r.spare[0]
+	r.spare = r.spare[1:]
+	c.request, c.index, c.function, c.args = r, len(r.commands), fn, args
 	r.commands = append(r.commands, c)
 	return c
 }
@@ -144,7 +151,8 @@ func (r *Request) encode(c codec.Codec, locs []string) (*wire.Request, []string,
 	if r.parsed != nil {
 		return r.encodeParsed(locs)
 	}
-	names := r.names()
+	e := newArgumentEncoder(r, c)
+	names := e.names
 	out := &wire.Request{
 		Refs:               wire.RefsExplicit,
 		Commands:           make([]wire.Command, len(r.commands)),
@@ -152,8 +160,7 @@ func (r *Request) encode(c codec.Codec, locs []string) (*wire.Request, []string,
 		IncludeSummary:     r.summary,
 	}
 	for i, cmd := range r.commands {
-		var err error
-		if out.Commands[i], err = cmd.encode(c, names); err != nil {
+		if err := e.encodeCommand(&out.Commands[i], cmd); err != nil {
 			return nil, nil, asError(err).at(names[i], cmd.function, "")
 		}
 		out.Commands[i].Locs = slices.Concat(locs, cmd.locs)
@@ -187,16 +194,19 @@ func (r *Request) names() []string {
 	names := make([]string, len(r.commands))
 	taken := make(map[string]bool, len(r.commands))
 	for i, cmd := range r.commands {
-		names[i] = cmd.name
-		taken[cmd.name] = true
+		if names[i] = cmd.name; cmd.name != "" {
+			taken[cmd.name] = true
+		}
 	}
 	count := make(map[string]int)
 	for i, cmd := range r.commands {
 		for names[i] == "" {
-			count[cmd.function]++
+			n := count[cmd.function] + 1
+			count[cmd.function] = n
 			name := cmd.function
-			if n := count[cmd.function]; n > 1 {
-				name += "-" + strconv.Itoa(n)
+			if n > 1 {
+				var digits [20]byte
+				name += "-" + string(strconv.AppendInt(digits[:0], int64(n), 10))
 			}
 			if !taken[name] {
 				names[i], taken[name] = name, true

@@ -48,18 +48,17 @@ func (f *File) Check(caller, function string, locs ...string) (allowed bool, why
 	return v.allowed, v.reason()
 }
 
-// Options returns the server options that enforce f: an authenticator, an entry authorizer, a
-// drain authorizer and an interceptor. Denied calls, and allowed calls that match the file's
+// Options returns the server options that enforce f: an authenticator, an entry authorizer and a
+// drain authorizer. Denied calls, and allowed calls that match the file's
 // audit patterns, are logged to log. A nil log means [slog.Default].
 func (f *File) Options(log *slog.Logger) []mpreg.ServerOption {
 	if log == nil {
 		log = slog.Default()
 	}
-	g := &guard{file: f, audit: newAudit(log), log: log, rates: make(map[string]*rate)}
+	g := &guard{file: f, audit: newAudit(log), log: log}
 	return []mpreg.ServerOption{
 		mpreg.WithAuthenticator(g.authenticate),
-		mpreg.WithEntryAuthorizer(g.authorize),
+		listFilter{mpreg.WithEntryAuthorizer(g.authorize), g},
 		mpreg.WithDrainAuthorizer(g.mayDrain),
-		mpreg.WithInterceptors(g.onlyAllowed),
 	}
 }

@@ -5,14 +5,13 @@ import (
 	"context"
 	"crypto/x509"
 	"log/slog"
-	"slices"
 	"sync"
 	"time"
 
 	limits "golang.org/x/time/rate"
 
 	"github.com/mpreg/mpreg"
-	"github.com/mpreg/mpreg/codec"
+	"github.com/mpreg/mpreg/internal/hook"
 )
 
 // recheck is how often a connection's credentials are checked against the current file.
@@ -24,8 +23,7 @@ type guard struct {
 	audit *audit
 	log   *slog.Logger
 
-	mu    sync.Mutex
-	rates map[string]*rate // by caller name
+	rates sync.Map // caller name → *rate
 }
 
 // rate is a caller's rate limiter. It survives reloads that do not change its settings.
@@ -95,13 +93,14 @@ func (g *guard) withinRate(c *caller) bool {
 		return true
 	}
 	burst := cmp.Or(c.Burst, max(int(c.Rate), 1))
-	g.mu.Lock()
-	r := g.rates[c.Name]
+	stored, _ := g.rates.Load(c.Name)
+	r, _ := stored.(*rate)
 	if r == nil || r.perSecond != c.Rate || r.burst != burst {
-		r = &rate{limits.NewLimiter(limits.Limit(c.Rate), burst), c.Rate, burst}
-		g.rates[c.Name] = r
+		fresh := &rate{limits.NewLimiter(limits.Limit(c.Rate), burst), c.Rate, burst}
+		g.rates.CompareAndDelete(c.Name, stored)
+		stored, _ = g.rates.LoadOrStore(c.Name, fresh) // concurrent first calls share one limiter
+		r, _ = stored.(*rate)
 	}
-	g.mu.Unlock()
 	return r.Allow()
 }
 
@@ -117,23 +116,19 @@ func (p *policy) mayDescribe(name string, args []mpreg.Value) verdict {
 	return lookup
 }
 
-// onlyAllowed is an interceptor that filters the result of mpreg.functions down to the
-// functions that the caller may call.
-func (g *guard) onlyAllowed(next mpreg.Invoker) mpreg.Invoker {
-	return func(ctx context.Context, inv *mpreg.Invocation) (mpreg.Value, error) {
-		v, err := next(ctx, inv)
-		if err != nil || inv.Function != "mpreg.functions" {
-			return v, err
-		}
-		c := g.file.source.Latest(g.log).byName[mpreg.InfoFromContext(ctx).Identity.Name]
-		if c == nil || firstMatch(c.Call, inv.Function) != "" { // an in-process call, or a caller that may list everything
-			return v, nil
-		}
-		var list []mpreg.FunctionInfo
-		if err := v.Decode(&list); err != nil {
-			return v, err
-		}
-		list = slices.DeleteFunc(list, func(f mpreg.FunctionInfo) bool { return firstMatch(c.Call, f.Name) == "" })
-		return codec.Encode(v.Codec(), list)
-	}
+// listFilter is a server option that also limits mpreg.functions; see [hook.ListFilter].
+type listFilter struct {
+	mpreg.ServerOption
+	guard *guard
 }
+
+// MayList implements [hook.ListFilter]: a caller sees the functions that it may call.
+func (f listFilter) MayList(caller string) func(function string) bool {
+	c := f.guard.file.source.Latest(f.guard.log).byName[caller]
+	if c == nil || firstMatch(c.Call, "mpreg.functions") != "" { // an in-process call, or a caller that may list everything
+		return nil
+	}
+	return func(function string) bool { return firstMatch(c.Call, function) != "" }
+}
+
+var _ hook.ListFilter = listFilter{}

@@ -8,7 +8,7 @@ import (
 
 func TestBurst(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) { // time stands still
-		g := &guard{rates: make(map[string]*rate)}
+		g := &guard{}
 		for _, test := range []struct {
 			rate        float64
 			burst, want int

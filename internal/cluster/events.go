@@ -19,6 +19,7 @@ func (c *Cluster) handleEvent(e gossip.Event, fx *effects) {
 		delete(c.lost, m)
 		c.unpublish(m)
 		m.known = false
+		c.dropDirectory()
 		if len(m.links) == 0 {
 			delete(c.members, m.ID)
 		}
@@ -29,6 +30,7 @@ func (c *Cluster) handleEvent(e gossip.Event, fx *effects) {
 		return
 	}
 	m.name, m.urls = info.Name, info.URLs
+	c.dropDirectory()
 	m.SetName(m.name)
 	live := info.State == gossip.Alive || info.State == gossip.Suspect
 	if live && info.MetadataVersion == 0 {

@@ -151,6 +151,7 @@ func (c *Cluster) AddLink(l *Link, h *wire.Hello) *rpcerr.Error {
 		m.SetName(m.name)
 	}
 	m.incarnation = h.Incarnation
+	c.dropDirectory()
 	c.linkSeq++
 	l.member, l.seq = m, c.linkSeq
 	m.links = append(m.links, l)
@@ -204,6 +205,7 @@ func (c *Cluster) RemoveLink(l *Link, cause error) {
 	}
 	if len(m.links) == 0 && !m.known {
 		delete(c.members, m.ID)
+		c.dropDirectory()
 	}
 	fx.retired = append(fx.retired, retired...)
 	name := m.name

@@ -38,6 +38,7 @@ type ServerOptions struct {
 	Authenticate   hook.Authenticator
 	Authorize      hook.Authorizer // for commands that run here
 	AuthorizeEntry hook.Authorizer // for commands that clients send here
+	ListFilter     hook.ListFilter
 	Tracer         hook.Tracer
 	Invoker        hook.Invoker // the interceptor chain; nil if there are no interceptors
 }

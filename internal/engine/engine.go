@@ -26,8 +26,9 @@ type Engine struct {
 	// How long the hooks of forwarded commands take; see forwardsInline.
 	authorizerLatency, observerLatency registry.Latency
 
-	tasks   sync.Pool // of *task
-	flights sync.Pool // of *flight
+	tasks         sync.Pool // of *task
+	flights       sync.Pool // of *flight
+	localRequests sync.Pool // of *localRequest
 
 	// unanswered maps a target to the start of its first call since it last finished one. Only calls with
 	// preferred locs count, and an entry lasts no longer than its call.

@@ -84,9 +84,9 @@ func register(t *testing.T, eng *Engine, name string, fn any, locs ...string) {
 
 // newCommand returns a command whose arguments are the results of the named inputs.
 func newCommand(name, function string, inputs ...string) wire.Command {
-	c := wire.Command{Name: name, Function: function, Args: make([]codec.Value, len(inputs)), Refs: map[string]wire.Ref{}}
+	c := wire.Command{Name: name, Function: function, Args: make([]codec.Value, len(inputs))}
 	for i, input := range inputs {
-		c.Refs["/args/"+strconv.Itoa(i)] = wire.Ref{Command: input}
+		c.Refs = append(c.Refs, wire.Ref{Pointer: "/args/" + strconv.Itoa(i), Command: input})
 	}
 	return c
 }

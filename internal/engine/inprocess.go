@@ -8,7 +8,6 @@ import (
 	"github.com/mpreg/mpreg/codec"
 	"github.com/mpreg/mpreg/internal/admission"
 	"github.com/mpreg/mpreg/internal/hook"
-	"github.com/mpreg/mpreg/internal/link"
 	"github.com/mpreg/mpreg/internal/rpc"
 	"github.com/mpreg/mpreg/internal/rpcerr"
 	"github.com/mpreg/mpreg/internal/tracing"
@@ -113,134 +112,31 @@ func (p *InProcess) do(ctx context.Context, r *wire.Request, receiver rpc.Receiv
 	if !p.engine.node.Configured() {
 		return nil, rpcerr.ErrNotServing
 	}
-	r.U = "local-" + strconv.FormatUint(localRequests.Add(1), 36)
-	exec, ticket, rejection := p.admit(origin, r)
-	if rejection != nil {
+	var id [20]byte
+	r.U = string(strconv.AppendUint(append(id[:0], "local-"...), localRequests.Add(1), 36))
+	local := p.engine.newLocalRequest()
+	if rejection := p.admit(local, origin, r); rejection != nil {
 		p.engine.node.ReportRejection(ctx, hook.Event{Request: r.U, Peer: origin.Peer}, "", rejection)
 		return nil, rejection.At("", "", p.engine.node.Name())
 	}
-	exec.blocks = exec.blocks || written != nil
-	responses := make(chan localResponse, 1)
-	ctx, cancel := context.WithCancelCause(ctx)
-	var callbacks chan func() error
-	if receiver != nil {
-		callbacks = make(chan func() error)
-		defer cancel(nil) // the receiver may panic
-	}
-	p.engine.admission.Go(&localRequest{ctx, cancel, ticket, exec, responses, written, receiver, callbacks, nil})
-	for waiting := true; waiting; {
-		select {
-		case result := <-responses:
-			return result.response, result.err()
-		case callback := <-callbacks:
-			if err := callback(); err != nil {
-				cancel(err)
-				exec.Abandon()
-				return nil, err
-			}
-		case <-ctx.Done():
-			waiting = false
-		}
-	}
-	select {
-	case result := <-responses: // the request finished and canceled ctx itself
-		return result.response, result.err()
-	default:
-		exec.Abandon()
-		return nil, exec.Interrupt(ctx)
-	}
+	return local.run(ctx, receiver, written)
 }
 
 // admit plans a request and obtains its admission ticket. After an error nothing may run.
-func (p *InProcess) admit(origin Origin, r *wire.Request) (*Execution, admission.Ticket, *rpcerr.Error) {
+func (p *InProcess) admit(local *localRequest, origin Origin, r *wire.Request) (rejection *rpcerr.Error) {
 	if err := r.Validate(); err != nil {
-		return nil, admission.Ticket{}, rpcerr.From(err).WithExecuted(rpcerr.ExecutedNo)
+		return rpcerr.From(err).WithExecuted(rpcerr.ExecutedNo)
 	}
-	r.Accept = wire.AcceptName(p.Codec())
-	exec, err := p.engine.Prepare(origin, r, p.Codec(), new(Memory))
-	if err != nil {
-		return nil, admission.Ticket{}, rpcerr.From(err)
+	results := p.Codec()
+	r.Accept = wire.AcceptName(results)
+	var err error
+	if local.exec, err = p.engine.Prepare(origin, r, results, &local.memory); err != nil {
+		return rpcerr.From(err)
 	}
 	class, quota := admission.External, origin.Quota
 	if p.parent != nil { // a client's quota must not block its running calls
 		class, quota = admission.Nested, nil
 	}
-	ticket, rejection := p.engine.admission.Admit(class, quota, r.Size)
-	return exec, ticket, rejection
-}
-
-// A localRequest is a running in-process request.
-type localRequest struct {
-	ctx       context.Context
-	cancel    context.CancelCauseFunc
-	ticket    admission.Ticket
-	exec      *Execution
-	responses chan<- localResponse // capacity 1
-	written   <-chan struct{}      // closed when the caller is done with the response; may be nil
-
-	receiver  rpc.Receiver        // receives items and events; may be nil
-	callbacks chan<- func() error // calls of the receiver, to be run by Do
-	stop      func() bool
-}
-
-// Work starts the request on a goroutine of the admission controller.
-func (r *localRequest) Work() {
-	base := r.exec.node.Context()
-	r.stop = context.AfterFunc(base, func() { r.cancel(context.Cause(base)) })
-	r.exec.Start(r.ctx, r, nil)
-}
-
-// Done implements [Responder].
-func (r *localRequest) Done() {
-	r.stop()
-	r.cancel(nil)
-	r.ticket.Finish()
-}
-
-// Respond implements [Responder].
-func (r *localRequest) Respond(response *wire.Response, failure *rpcerr.Error, idle bool, _ *link.Link) {
-	if idle {
-		r.ticket.ReleaseSlot()
-	}
-	r.responses <- localResponse{response, failure}
-	if r.written != nil {
-		<-r.written
-	}
-}
-
-// Item implements [Responder].
-func (r *localRequest) Item(ctx context.Context, _ string, _ int64, v codec.Value) error {
-	return r.deliver(ctx, func() error { return r.receiver.Item(ctx, v) })
-}
-
-// Event implements [Responder].
-func (r *localRequest) Event(e *wire.Event) {
-	_ = r.deliver(r.ctx, func() error { // a caller that gave up wants no events
-		r.receiver.Event(e)
-		return nil
-	})
-}
-
-// deliver passes a callback to the goroutine that waits in Do.
-func (r *localRequest) deliver(ctx context.Context, callback func() error) error {
-	select {
-	case r.callbacks <- callback:
-		return nil
-	case <-ctx.Done():
-	case <-r.ctx.Done():
-	}
-	return rpcerr.FromContext(r.ctx, rpcerr.ExecutedYes)
-}
-
-// A localResponse is the outcome of an in-process request.
-type localResponse struct {
-	response *wire.Response
-	failure  *rpcerr.Error
-}
-
-func (r localResponse) err() error {
-	if r.failure == nil {
-		return nil
-	}
-	return r.failure
+	local.ticket, rejection = p.engine.admission.Admit(class, quota, r.Size)
+	return rejection
 }

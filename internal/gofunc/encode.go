@@ -26,8 +26,13 @@ func AppendArgument(dst []byte, c codec.Codec, arg any) ([]byte, codec.Value, er
 // another value. It leaves each json.Number as the codec encodes it: CBOR uses a string, which
 // keeps all digits.
 func EncodePart(c codec.Codec, arg any) (codec.Value, error) {
-	_, v, err := appendValue(nil, c, arg, finishPart)
+	_, v, err := AppendPart(nil, c, arg)
 	return v, err
+}
+
+// AppendPart is like EncodePart, but appends to dst as AppendArgument does.
+func AppendPart(dst []byte, c codec.Codec, arg any) ([]byte, codec.Value, error) {
+	return appendValue(dst, c, arg, finishPart)
 }
 
 // appendValue appends arg, and applies check if its type may lose data.

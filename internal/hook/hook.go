@@ -80,3 +80,10 @@ type Event struct {
 
 // Observer mirrors mpreg.Observer.
 type Observer func(context.Context, Event)
+
+// A ListFilter limits what mpreg.functions returns. The options of package access implement it, because an
+// interceptor for that one function would make every call slower.
+type ListFilter interface {
+	// MayList returns the test for the functions that a caller may see, or nil for all.
+	MayList(caller string) func(function string) bool
+}

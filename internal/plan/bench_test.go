@@ -42,9 +42,8 @@ func fanIn(n int) []wire.Command {
 // fanInExplicit is fanIn with explicit references.
 func fanInExplicit(n int) []wire.Command {
 	out := command("out", "echo", "["+strings.Repeat("null,", n-1)+"null]")
-	out.Refs = make(map[string]wire.Ref, n)
 	for i := range n {
-		out.Refs[fmt.Sprintf("/args/0/%d", i)] = wire.Ref{Command: fmt.Sprintf("in%d", i)}
+		out.Refs = append(out.Refs, wire.Ref{Pointer: fmt.Sprintf("/args/0/%d", i), Command: fmt.Sprintf("in%d", i)})
 	}
 	return append(sources(n), out)
 }

@@ -38,14 +38,15 @@ func (c *collector) collectExplicit(i int) error {
 	if len(cmd.Refs) == 0 {
 		return nil
 	}
-	refs := make([]parsedRef, 0, len(cmd.Refs))
-	for _, pointer := range slices.Sorted(maps.Keys(cmd.Refs)) {
-		t, err := c.parseRef(i, pointer, cmd.Refs[pointer])
+	var few [4]parsedRef
+	refs := slices.Grow(few[:0], len(cmd.Refs))
+	for n := range cmd.Refs {
+		t, err := c.parseRef(i, &cmd.Refs[n])
 		if err != nil {
 			return err
 		}
-		if pointer == wire.KeyPath {
-			c.steps[i].Key = &t.Binding
+		if t.Pointer == wire.KeyPath {
+			c.steps[i].Key = new(t.Binding)
 			continue
 		}
 		refs = append(refs, t)
@@ -75,13 +76,13 @@ func hasPrefix(path, outer []string) bool {
 }
 
 // parseRef validates one reference of command i without reading the argument's contents.
-func (c *collector) parseRef(i int, pointer string, ref wire.Ref) (parsedRef, error) {
-	cmd := &c.cmds[i]
+func (c *collector) parseRef(i int, ref *wire.Ref) (parsedRef, error) {
+	cmd, pointer := &c.cmds[i], ref.Pointer
 	bad := func(format string, args ...any) (parsedRef, error) {
 		return parsedRef{}, invalidRequest(cmd.Name, "command %q, reference at %q: %s", cmd.Name, pointer, fmt.Sprintf(format, args...)).
 			With(detailPlace, pointer)
 	}
-	from, ok := c.names.index[ref.Command]
+	from, ok := c.names.find(ref.Command)
 	size := len(ref.Path)
 	for _, step := range ref.Path {
 		size += len(step)
@@ -98,11 +99,16 @@ func (c *collector) parseRef(i int, pointer string, ref wire.Ref) (parsedRef, er
 	if pointer == wire.KeyPath {
 		return parsedRef{Binding: Binding{Pointer: pointer, From: from, Path: ref.Path}}, c.addInput(i, from, 1+len(ref.Path))
 	}
+	t := parsedRef{Binding: Binding{Arg: -1, Pointer: pointer, From: from, Path: ref.Path}}
+	if index, ok := strings.CutPrefix(pointer, "/args/"); ok { // most references are a whole argument
+		if t.Arg, ok = parseIndex(index); ok && t.Arg < len(cmd.Args) {
+			return t, c.addInput(i, from, 1+len(ref.Path))
+		}
+	}
 	tokens, err := ParsePointer(pointer)
 	if err != nil {
 		return bad("%v", err)
 	}
-	t := parsedRef{Binding: Binding{Arg: -1, Pointer: pointer, From: from, Path: ref.Path}}
 	if t.Arg, t.Kwarg, err = findArgument(cmd, tokens); err != nil {
 		return bad("%v", err)
 	}

@@ -90,10 +90,8 @@ func (m *model) substitute(t *rapid.T, cmd *wire.Command, pointer []string, v an
 			path = append(path, "missing")
 			m.missing++
 		}
-		if cmd.Refs == nil {
-			cmd.Refs = map[string]wire.Ref{}
-		}
-		cmd.Refs[join(pointer)] = wire.Ref{Command: m.names[j], Path: path}
+		cmd.Refs = append(cmd.Refs, wire.Ref{Pointer: join(pointer), Command: m.names[j], Path: path})
+		cmd.Refs.Sort()
 		return v, part
 	}
 	switch v := v.(type) {

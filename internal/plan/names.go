@@ -8,40 +8,64 @@ import (
 
 // nameIndex looks up commands by name.
 type nameIndex struct {
-	index map[string]int
-	// lengths[n] is set if some name has n bytes. It saves the map lookup for most
-	// strings.
+	cmds  []wire.Command
+	index map[string]int // nil if there are few commands
+	// lengths[n] is set if some name has n bytes. It saves the lookup for most strings, and is built only in
+	// names mode.
 	lengths []bool
 }
 
-// indexNames builds the index, rejecting empty and duplicate names.
-func indexNames(cmds []wire.Command) (*nameIndex, error) {
-	longest := 0
-	for i := range cmds {
-		longest = max(longest, len(cmds[i].Name))
+// maxUnindexed is the number of commands up to which a linear search is cheaper than a map.
+const maxUnindexed = 16
+
+// init builds the index, rejecting empty and duplicate names.
+func (n *nameIndex) init(cmds []wire.Command, mode Mode) error {
+	if n.cmds = cmds; len(cmds) > maxUnindexed {
+		n.index = make(map[string]int, len(cmds))
 	}
-	n := &nameIndex{index: make(map[string]int, len(cmds)), lengths: make([]bool, longest+1)}
 	var duplicates []string
 	reported := map[string]bool{}
+	longest := 0
 	for i := range cmds {
 		name := cmds[i].Name
 		if name == "" {
-			return nil, wire.Errorf(wire.InvalidRequest, "command %d has no name", i)
+			return wire.Errorf(wire.InvalidRequest, "command %d has no name", i)
 		}
-		if _, ok := n.index[name]; !ok {
+		longest = max(longest, len(name))
+		switch first, ok := n.find(name); {
+		case !ok:
 			n.index[name] = i
-			n.lengths[len(name)] = true
-		} else if !reported[name] {
+		case first != i && !reported[name]:
 			reported[name] = true
 			duplicates = append(duplicates, name)
 		}
 	}
 	if duplicates != nil {
-		return nil, wire.Errorf(wire.InvalidRequest,
+		return wire.Errorf(wire.InvalidRequest,
 			"duplicate command names: %s; names must be unique within a request", formatNames(duplicates, ", ")).
 			With(wire.DetailCommand, duplicates[0]).With(detailDuplicates, duplicates)
 	}
-	return n, nil
+	if mode == Names {
+		n.lengths = make([]bool, longest+1)
+		for i := range cmds {
+			n.lengths[len(cmds[i].Name)] = true
+		}
+	}
+	return nil
+}
+
+// find returns the first command with a name.
+func (n *nameIndex) find(name string) (int, bool) {
+	if n.index != nil {
+		i, ok := n.index[name]
+		return i, ok
+	}
+	for i := range n.cmds {
+		if n.cmds[i].Name == name {
+			return i, true
+		}
+	}
+	return 0, false
 }
 
 // match returns the command that s refers to, or -1, and the length of its name. s must
@@ -51,7 +75,7 @@ func indexNames(cmds []wire.Command) (*nameIndex, error) {
 // strings cost nothing extra.
 func (n *nameIndex) match(s string) (command, length int) {
 	if len(s) < len(n.lengths) && n.lengths[len(s)] {
-		if i, ok := n.index[s]; ok {
+		if i, ok := n.find(s); ok {
 			return i, len(s)
 		}
 	}
@@ -61,7 +85,7 @@ func (n *nameIndex) match(s string) (command, length int) {
 			return -1, 0
 		}
 		if n.lengths[end] {
-			if i, ok := n.index[s[:end]]; ok {
+			if i, ok := n.find(s[:end]); ok {
 				return i, end
 			}
 		}

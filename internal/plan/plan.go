@@ -16,7 +16,7 @@
 // A command's own name is a literal. So are strings in other codecs, because the mode is
 // meant for JSON-only clients.
 //
-// In explicit mode all strings are literals, and a command's Refs map argument paths to
+// In explicit mode all strings are literals, and a command's Refs connect argument paths to
 // results.
 //
 // In both modes a substituted result is never itself scanned for references.
@@ -149,22 +149,31 @@ func (p *Plan) Init(cmds []wire.Command, mode Mode, wanted []string) (*Plan, err
 	if p.initSingle(cmds, mode, wanted) {
 		return p, nil
 	}
-	names, err := indexNames(cmds)
-	if err != nil {
+	refs := 0
+	for i := range cmds {
+		refs += len(cmds[i].Refs)
+	}
+	refs = min(refs, maxReferences)
+	// One allocation backs all lists of indexes, unless references are by name.
+	block := indexBlock(make([]int, 5*len(cmds)+2*refs))
+	c := collector{
+		cmds: cmds, steps: make([]Step, len(cmds)), bindings: make([]Binding, 0, refs),
+		usedBy: block.take(len(cmds)), inputs: block.take(refs)[:0],
+	}
+	if err := c.names.init(cmds, mode); err != nil {
 		return nil, err
 	}
-	c := collector{cmds: cmds, names: names, steps: make([]Step, len(cmds)), usedBy: make([]int, len(cmds))}
 	for i := range cmds {
 		if err := c.collect(i, mode); err != nil {
 			return nil, err
 		}
 	}
 	*p = Plan{Steps: c.steps, cmds: c.cmds, mode: mode}
-	p.connect()
-	if err := p.assignLevels(); err != nil {
+	p.connect(&block)
+	if err := p.assignLevels(&block); err != nil {
 		return nil, err
 	}
-	if err := p.selectResults(names, wanted); err != nil {
+	if err := p.selectResults(&c.names, wanted, &block); err != nil {
 		return nil, err
 	}
 	return p, nil

@@ -14,7 +14,7 @@ import (
 type collector struct {
 	cmds   []wire.Command
 	cloned bool // cmds is a copy, no longer the caller's slice
-	names  *nameIndex
+	names  nameIndex
 	steps  []Step
 	// usedBy[j] is one more than the index of the last command seen to use command j. It
 	// deduplicates inputs.

@@ -52,7 +52,8 @@ func (p *Plan) Resolve(i int, name string, result func(int) codec.Value, overrid
 		command: name, overrides: overrides, sources: p, optional: p.mode == Names,
 		max: p.maxValue, remaining: cmp.Or(p.maxValue, math.MaxInt),
 	}
-	parts, err := p.parts(&s, i, result)
+	var few [4]Part
+	parts, err := p.parts(&s, i, result, few[:0])
 	if err != nil {
 		return nil, nil, nil, err
 	}
@@ -62,10 +63,10 @@ func (p *Plan) Resolve(i int, name string, result func(int) codec.Value, overrid
 // source implements sources.
 func (p *Plan) source(from int) string { return p.cmds[from].Name }
 
-// parts returns the value for each binding of step i.
-func (p *Plan) parts(s *splicer, i int, result func(int) codec.Value) ([]Part, error) {
+// parts returns the value for each binding of step i, in buf if they fit.
+func (p *Plan) parts(s *splicer, i int, result func(int) codec.Value, buf []Part) ([]Part, error) {
 	bindings := p.Steps[i].Bindings
-	parts := make([]Part, len(bindings))
+	parts := append(buf, make([]Part, len(bindings))...)
 	var nested []int // bindings with a path
 	for n := range bindings {
 		switch {

@@ -45,10 +45,9 @@ func with(c wire.Command, key, text string) wire.Command {
 
 // refer adds an explicit reference to c.
 func refer(c wire.Command, pointer, to string, path ...string) wire.Command {
-	if c.Refs = maps.Clone(c.Refs); c.Refs == nil {
-		c.Refs = map[string]wire.Ref{}
-	}
-	c.Refs[pointer] = wire.Ref{Command: to, Path: path}
+	c.Refs = slices.DeleteFunc(slices.Clone(c.Refs), func(r wire.Ref) bool { return r.Pointer == pointer })
+	c.Refs = append(c.Refs, wire.Ref{Pointer: pointer, Command: to, Path: path})
+	c.Refs.Sort()
 	return c
 }
 

@@ -1,8 +1,10 @@
 package registry
 
 import (
+	"maps"
 	"slices"
 	"strings"
+	"sync/atomic"
 
 	"github.com/mpreg/mpreg/internal/route"
 )
@@ -19,10 +21,33 @@ type offerIndex struct {
 	// Both maps are nil until there are more than maxUnindexed offers.
 	byKey map[string]*Offer   // by locsKey
 	byLoc map[string][]*Offer // by each loc, sorted like all
+
+	// snapshot is an immutable copy for lookups without a lock. A change removes it.
+	snapshot      atomic.Pointer[offerIndex]
+	lockedLookups atomic.Int64 // since the last change
+}
+
+// countLockedLookup takes a new snapshot once there have been as many lookups without one as there are offers.
+// That spreads its cost, however changes and lookups alternate. The registry is locked for reading.
+func (ix *offerIndex) countLockedLookup() {
+	if ix.lockedLookups.Add(1) != int64(len(ix.all)) {
+		return
+	}
+	snapshot := &offerIndex{all: slices.Clone(ix.all), byLoc: maps.Clone(ix.byLoc)}
+	for loc, offers := range snapshot.byLoc {
+		snapshot.byLoc[loc] = slices.Clone(offers)
+	}
+	ix.snapshot.Store(snapshot)
+}
+
+func (ix *offerIndex) dropSnapshot() {
+	ix.snapshot.Store(nil)
+	ix.lockedLookups.Store(0)
 }
 
 // add inserts an offer, whose set of locs must be unique.
 func (ix *offerIndex) add(o *Offer) {
+	ix.dropSnapshot()
 	ix.all = insertSorted(ix.all, o)
 	switch {
 	case ix.byKey != nil:
@@ -43,6 +68,7 @@ func (ix *offerIndex) index(o *Offer) {
 }
 
 func (ix *offerIndex) remove(o *Offer) {
+	ix.dropSnapshot()
 	ix.all = deleteSorted(ix.all, o)
 	if ix.byKey == nil {
 		return

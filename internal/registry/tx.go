@@ -12,7 +12,7 @@ func (r *Registry) Update(f func(*Tx)) {
 	tx := &Tx{registry: r}
 	r.mu.Lock()
 	f(tx)
-	r.mu.Unlock()
+	r.unlock()
 	if tx.changed {
 		r.notify()
 	}

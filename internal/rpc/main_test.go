@@ -39,13 +39,13 @@ type endpoint struct {
 	onRequest func(id uint64) // if set, replaces requests and runs on the read loop
 }
 
-func (e *endpoint) Hello(*wire.Hello)            { e.peer.Accept() }
-func (e *endpoint) Cancel(id uint64)             { e.events <- canceled(id) }
-func (e *endpoint) Input(uint64) *rpc.InputReceiver  { return nil }
-func (e *endpoint) Credit(_, items, size uint64) { e.events <- fmt.Sprint("credit ", items, size) }
-func (e *endpoint) Release(t wire.Token)         { e.events <- fmt.Sprint("release ", t[0]) }
-func (e *endpoint) Idle()                        { e.events <- "idle" }
-func (e *endpoint) ActivityResumed()             { e.events <- "resumed" }
+func (e *endpoint) Hello(*wire.Hello)               { e.peer.Accept() }
+func (e *endpoint) Cancel(id uint64)                { e.events <- canceled(id) }
+func (e *endpoint) Input(uint64) *rpc.InputReceiver { return nil }
+func (e *endpoint) Credit(_, items, size uint64)    { e.events <- fmt.Sprint("credit ", items, size) }
+func (e *endpoint) Release(t wire.Token)            { e.events <- fmt.Sprint("release ", t[0]) }
+func (e *endpoint) Idle()                           { e.events <- "idle" }
+func (e *endpoint) ActivityResumed()                { e.events <- "resumed" }
 
 func (e *endpoint) Request(h wire.FrameHeader, _ []byte, _ bool) {
 	if e.onRequest != nil {

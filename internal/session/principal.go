@@ -22,6 +22,7 @@ import (
 // principal holds a peer's identity and permissions. It is immutable; reauthentication replaces it.
 type principal struct {
 	identity     hook.Identity
+	caller       *wire.Caller     // identity for other nodes; may be nil
 	credentials  hook.Credentials // kept to recheck the identity
 	node         bool             // may join as a node and forward its callers' identities
 	mayOffer     bool             // may offer functions
@@ -185,7 +186,10 @@ func (m *Manager) callAuthenticator(ctx context.Context, c hook.Credentials) (*p
 		return nil, rpcerr.ErrTokenExpired
 	}
 	offers := identity.Node || identity.Worker
-	return &principal{identity: identity, credentials: c, node: identity.Node, mayOffer: offers, mayDelegate: offers}, nil
+	return &principal{
+		identity: identity, caller: wire.NewCaller(identity.Name, identity.Claims),
+		credentials: c, node: identity.Node, mayOffer: offers, mayDelegate: offers,
+	}, nil
 }
 
 // permissionError returns the error for a forbidden action. setting and field name what would allow

@@ -25,7 +25,7 @@ type CommandOptions struct {
 	// provider has died.
 	RequireShards int `json:"require_shards" validate:"gte=0,lte=250000"`
 
-	// ForEach lists keys of [Command.Refs] that all refer to the same list. The function is
+	// ForEach lists pointers of [Command.Refs] that all refer to the same list. The function is
 	// called once per element, which takes the list's place there.
 	ForEach []string `json:"for_each" validate:"max=10000,dive,required,max=4096"`
 

@@ -1,6 +1,9 @@
 package wire
 
-import "slices"
+import (
+	"maps"
+	"slices"
+)
 
 // Limits exported for tests.
 const (
@@ -107,4 +110,12 @@ func (c *Catalog) Diff(next *Catalog) *Delta {
 func (o *Offer) equal(other *Offer) bool {
 	return o.Signature == other.Signature && o.Doc == other.Doc && o.Idempotent == other.Idempotent &&
 		o.Fingerprint == other.Fingerprint
+}
+
+// Equal lets package cmp compare callers regardless of their cached encoding.
+func (c *Caller) Equal(other *Caller) bool {
+	if c == nil || other == nil {
+		return c == other
+	}
+	return c.Name == other.Name && maps.Equal(c.Claims, other.Claims)
 }

@@ -14,6 +14,7 @@ type frameReader struct {
 	rest   []byte
 	codecs CodecLookup
 	cache  *DecodeCache // set when decoding a request
+	arena  *arena       // set when decoding a REQUEST
 	err    *Error
 
 	allowLeases bool   // whether a lease may replace a value
@@ -116,6 +117,9 @@ func (d *frameReader) toString(field string, data []byte) string {
 		d.fail(field, "is not valid UTF-8")
 		return ""
 	}
+	if d.arena != nil {
+		return d.arena.string(data, len(d.rest))
+	}
 	return string(data)
 }
 
@@ -161,6 +165,16 @@ func (d *frameReader) count(field string, minSize int) int {
 
 // strs reads a list of UTF-8 strings.
 func (d *frameReader) strs(field string) []string {
+	if d.arena != nil {
+		list := take(&d.arena.strings, d.count(field, 1), d.arena.commands)
+		for i := range list {
+			list[i] = d.str(field)
+		}
+		if d.err != nil {
+			return nil
+		}
+		return list
+	}
 	list := d.rawStrings(field)
 	for _, s := range list {
 		if !utf8.ValidString(s) {

@@ -25,6 +25,7 @@ type DecodeCache struct {
 	name             string // command name
 	locs             []string
 	headers          headerCache
+	caller           *Caller
 }
 
 // cachedString converts data to a string, reusing or updating *cached.
@@ -35,8 +36,8 @@ func (d *frameReader) cachedString(cached *string, field string, data []byte) st
 	return *cached
 }
 
-// Decode decodes and validates the body of a CALL, REQUEST or FETCH frame, using buf for a
-// CALL. Values alias body, which must not be modified afterwards. U is optional; see
+// Decode decodes and validates the body of a CALL, REQUEST or FETCH frame into
+// buf. Values alias body, which must not be modified afterwards. U is optional; see
 // [Request.Key]. A CALL is in explicit mode, so its strings are not searched for command
 // names. Errors are of type *Error.
 func (buf *RequestBuffer) Decode(h FrameHeader, body []byte, codecs CodecLookup, cache *DecodeCache) (*Request, error) {
@@ -49,7 +50,8 @@ func (buf *RequestBuffer) Decode(h FrameHeader, body []byte, codecs CodecLookup,
 	case KindCall:
 		r = d.call(buf)
 	case KindRequest:
-		r = d.request()
+		d.arena = new(arena)
+		r = d.request(buf)
 	case KindFetch:
 		r = d.fetch()
 	default:
@@ -133,8 +135,9 @@ func (d *frameReader) prefix(r *Request) {
 // milliseconds converts d to milliseconds with microsecond precision.
 func milliseconds(d time.Duration) float64 { return float64(d/time.Microsecond) / 1000 }
 
-func (d *frameReader) request() *Request {
-	r := new(Request)
+func (d *frameReader) request(buf *RequestBuffer) *Request {
+	*buf = RequestBuffer{}
+	r := &buf.request
 	d.prefix(r)
 	options := d.uvarint("options")
 	if options >= optionsEnd {
@@ -158,7 +161,7 @@ func (d *frameReader) request() *Request {
 	}
 	r.Commands = make([]Command, n)
 	for i := range r.Commands {
-		d.command = i + 1
+		d.command, d.arena.commands = i+1, n-i
 		d.readCommand(&r.Commands[i])
 		if options&optionCommandOptions != 0 {
 			r.Commands[i].Options = d.commandOptions()
@@ -183,7 +186,9 @@ func (d *frameReader) readCommand(c *Command) {
 // args reads the positional arguments, into buf if they fit.
 func (d *frameReader) args(c *Command, buf []codec.Value) {
 	n := d.count("args", 1)
-	if n > cap(buf) {
+	if d.arena != nil {
+		buf = take(&d.arena.values, n, d.arena.commands)[:0]
+	} else if n > cap(buf) {
 		buf = make([]codec.Value, 0, n)
 	}
 	for range n {
@@ -234,12 +239,10 @@ func (d *frameReader) refs(c *Command) {
 	if n == 0 {
 		return
 	}
-	c.Refs = make(map[string]Ref, n)
-	for range n {
-		argPath := d.str("refs")
-		if _, dup := c.Refs[argPath]; dup {
-			d.fail("refs", "has duplicate path %q", truncate(argPath))
-		}
+	c.Refs = take(&d.arena.refs, n, d.arena.commands)
+	for i := range c.Refs {
+		ref := &c.Refs[i]
+		ref.Pointer = d.str("refs")
 		path := d.strs("refs")
 		switch {
 		case d.err != nil:
@@ -251,6 +254,9 @@ func (d *frameReader) refs(c *Command) {
 			d.reject(limitError("refs_characters", MaxName, `field "refs" has a command name longer than %d characters`, MaxName))
 			return
 		}
-		c.Refs[argPath] = Ref{Command: path[0], Path: path[1:]}
+		ref.Command, ref.Path = path[0], path[1:]
+	}
+	if pointer, duplicate := c.Refs.Sort(); duplicate {
+		d.fail("refs", "has duplicate path %q", truncate(pointer))
 	}
 }

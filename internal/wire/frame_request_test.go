@@ -27,7 +27,7 @@ func throughFrame(tb testing.TB, id uint64, r *wire.Request) (wire.FrameHeader, 
 // A request for more than its single result is not a CALL.
 func TestFrameRequestKind(t *testing.T) {
 	command := wire.Command{Name: "a", Function: "f"}
-	referring := wire.Command{Name: "a", Function: "f", Refs: map[string]wire.Ref{"/args/0": {Command: "b"}}}
+	referring := wire.Command{Name: "a", Function: "f", Refs: wire.Refs{{Pointer: "/args/0", Command: "b"}}}
 	for name, row := range map[string]struct {
 		request wire.Request
 		call    bool

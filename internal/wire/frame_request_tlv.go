@@ -69,9 +69,12 @@ func (f *Frame) requestTLVs(id uint64, r *Request) error {
 		f.uvarint(tagCaller)
 		f.bytes(anonymousCBOR)
 	} else if r.Caller != nil {
-		data, err := codec.CBOR{}.Append(nil, r.Caller)
-		if err != nil {
-			return Errorf(Internal, "cannot encode caller identity: %v", err)
+		data := r.Caller.encoded
+		if data == nil {
+			var err error
+			if data, err = (codec.CBOR{}).Append(nil, r.Caller); err != nil {
+				return Errorf(Internal, "cannot encode caller identity: %v", err)
+			}
 		}
 		f.uvarint(tagCaller)
 		f.bytes(data)
@@ -276,12 +279,16 @@ func (d *frameReader) caller(field string, data []byte) *Caller {
 	if bytes.Equal(data, anonymousCBOR) {
 		return anonymousCaller
 	}
+	if c := d.cache.caller; c != nil && bytes.Equal(data, c.encoded) {
+		return c
+	}
 	c := new(Caller)
 	if err := decodeMap(data, c); err != nil {
 		d.fail(field, "is malformed: %v", err)
 		return nil
 	}
-	return c
+	d.cache.caller = NewCaller(c.Name, c.Claims)
+	return d.cache.caller
 }
 
 // execOption reads one TLV written by Frame.execOptionTLVs.

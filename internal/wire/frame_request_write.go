@@ -120,10 +120,9 @@ func (f *Frame) command(c *Command) error {
 		return err
 	}
 	f.count(len(c.Refs))
-	var scratch [8]string
-	for _, argPath := range appendSortedKeys(scratch[:0], c.Refs) {
-		ref := c.Refs[argPath]
-		f.str(argPath)
+	for i := range c.Refs {
+		ref := &c.Refs[i]
+		f.str(ref.Pointer)
 		f.count(1 + len(ref.Path))
 		f.str(ref.Command)
 		for _, step := range ref.Path {

@@ -123,13 +123,14 @@ func TestFrameRequestVectors(t *testing.T) {
 			out.Fetch = &wire.Fetch{Node: in.Fetch.Node, Token: wire.Token(in.Fetch.Token), Path: in.Fetch.Path}
 		}
 		for _, c := range in.Cmds {
-			cmd := wire.Command{Name: c.Name, Function: c.Fun, Kwargs: unwrapValues(c.Kwargs), Locs: c.Locs, Refs: map[string]wire.Ref{}, Options: c.Options.options()}
+			cmd := wire.Command{Name: c.Name, Function: c.Fun, Kwargs: unwrapValues(c.Kwargs), Locs: c.Locs, Options: c.Options.options()}
 			cmd.Sharded = c.Sharded
 			for _, arg := range c.Args {
 				cmd.Args = append(cmd.Args, arg.Value)
 			}
 			for place, ref := range c.Refs {
-				cmd.Refs[place] = wire.Ref{Command: ref[0], Path: ref[1:]}
+				cmd.Refs = append(cmd.Refs, wire.Ref{Pointer: place, Command: ref[0], Path: ref[1:]})
+				cmd.Refs.Sort()
 			}
 			out.Commands = append(out.Commands, cmd)
 		}

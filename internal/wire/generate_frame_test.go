@@ -89,7 +89,7 @@ var frameCommands = rapid.Custom(func(t *rapid.T) wire.Command {
 		c.Name = names.Draw(t, "name")
 	}
 	if rapid.Bool().Draw(t, "refers") {
-		c.Refs = rapid.MapOfN(rapid.StringN(0, 10, -1), refs, 0, 3).Draw(t, "refs")
+		c.Refs = wire.RefsOf(rapid.MapOfN(rapid.StringN(0, 10, -1), refs, 0, 3).Draw(t, "refs"))
 	}
 	return c
 })

@@ -74,7 +74,7 @@ var commands = rapid.Custom(func(t *rapid.T) wire.Command {
 		Args:     rapid.SliceOfN(values, 0, 3).Draw(t, "args"),
 		Kwargs:   rapid.MapOfN(rapid.StringN(0, 10, -1), values, 0, 3).Draw(t, "kwargs"),
 		Locs:     rapid.SliceOfN(names, 0, 3).Draw(t, "locs"),
-		Refs:     rapid.MapOfN(rapid.StringN(0, 10, -1), refs, 0, 3).Draw(t, "refs"),
+		Refs:     wire.RefsOf(rapid.MapOfN(rapid.StringN(0, 10, -1), refs, 0, 3).Draw(t, "refs")),
 	}
 })
 

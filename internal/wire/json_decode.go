@@ -66,7 +66,7 @@ func malformed(err error, path string) *Error {
 	var syntax *json.SyntaxError
 	switch {
 	case errors.As(err, &wireErr):
-		return withRefPath(wireErr, err)
+		return wireErr
 	case errors.Is(err, codec.ErrDepth):
 		return limitError("depth", codec.MaxDepth, "malformed message: nested deeper than %d levels", codec.MaxDepth)
 	case errors.As(err, &syntax):
@@ -81,7 +81,7 @@ func malformed(err error, path string) *Error {
 	}
 }
 
-// withRefPath adds the argument path to wireErr if it occurred in a command's reference.
+// withRefPath adds the argument path to wireErr, which occurred in a command's references.
 // err is wireErr as wrapped by package codec.
 func withRefPath(wireErr *Error, err error) *Error {
 	part, ok := errors.AsType[interface {
@@ -91,10 +91,7 @@ func withRefPath(wireErr *Error, err error) *Error {
 	if !ok || wireErr.Code != InvalidRequest {
 		return wireErr
 	}
-	_, argPath, ok := strings.Cut(part.Place(), ".refs.")
-	if !ok {
-		return wireErr
-	}
+	argPath := part.Place()
 	wireErr = wireErr.With(DetailPlace, truncate(argPath))
 	wireErr.Message = fmt.Sprintf("malformed message: reference at %q: %s", truncate(argPath), wireErr.Message)
 	return wireErr
@@ -135,6 +132,9 @@ func wrongTypeError(path string, err *json.UnmarshalTypeError) *Error {
 func jsonType(t reflect.Type) string {
 	if t == nil {
 		return ""
+	}
+	if t == reflect.TypeFor[Refs]() {
+		return "an object"
 	}
 	switch t.Kind() {
 	case reflect.Struct, reflect.Map:

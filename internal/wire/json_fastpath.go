@@ -111,10 +111,9 @@ func (d *fastReader) command(i int, c *Command, buf []codec.Value) int {
 	})
 }
 
-func (d *fastReader) refs(i int, dst *map[string]Ref) int {
-	*dst = make(map[string]Ref)
-	return d.object(i, func(key []byte, i int) int {
-		ref := Ref{Path: []string{}}
+func (d *fastReader) refs(i int, dst *Refs) int {
+	end := d.object(i, func(key []byte, i int) int {
+		ref := Ref{Pointer: jsontext.Unquote(key), Path: []string{}}
 		end := d.list(i, func(n, i int) int {
 			if n == 0 {
 				return d.str(i, &ref.Command)
@@ -123,13 +122,16 @@ func (d *fastReader) refs(i int, dst *map[string]Ref) int {
 			ref.Path = append(ref.Path, step)
 			return end
 		})
-		argPath := jsontext.Unquote(key)
-		if _, dup := (*dst)[argPath]; dup || ref.Command == "" || len(ref.Command) > MaxName {
+		if ref.Command == "" || len(ref.Command) > MaxName {
 			return -1
 		}
-		(*dst)[argPath] = ref
+		*dst = append(*dst, ref)
 		return end
 	})
+	if _, duplicate := dst.Sort(); duplicate {
+		return -1
+	}
+	return end
 }
 
 // step reads one element of a reference path: a key or an integer index.

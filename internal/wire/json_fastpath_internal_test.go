@@ -69,7 +69,7 @@ func TestFastPath(t *testing.T) {
 		Headers: Headers{"k": "v"}, Stream: true, Window: 3, Events: true, WaitForRoute: true,
 		Commands: []Command{{
 			Name: "a", Function: "f", Args: []codec.Value{codec.Raw(codec.JSON{}, []byte("1"))},
-			Kwargs: map[string]codec.Value{"k": {}}, Locs: []string{"x"}, Refs: map[string]Ref{"/args/0": {Command: "b"}},
+			Kwargs: map[string]codec.Value{"k": {}}, Locs: []string{"x"}, Refs: Refs{{Pointer: "/args/0", Command: "b"}},
 		}},
 	})
 	if err != nil {

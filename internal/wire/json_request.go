@@ -124,15 +124,15 @@ func appendCommand(dst []byte, c *Command) ([]byte, error) {
 	return append(dst, '}'), nil
 }
 
-func appendRefs(dst []byte, refs map[string]Ref) []byte {
+func appendRefs(dst []byte, refs Refs) []byte {
 	dst = append(dst, '{')
-	for i, argPath := range sortedKeys(refs) {
+	for i, ref := range refs {
 		if i > 0 {
 			dst = append(dst, ',')
 		}
-		dst = append(appendString(dst, argPath), ':', '[')
-		dst = appendString(dst, refs[argPath].Command)
-		for _, step := range refs[argPath].Path {
+		dst = append(appendString(dst, ref.Pointer), ':', '[')
+		dst = appendString(dst, ref.Command)
+		for _, step := range ref.Path {
 			dst = appendString(append(dst, ','), step)
 		}
 		dst = append(dst, ']')

@@ -5,6 +5,8 @@ import (
 	"encoding/json"
 	"strconv"
 	"time"
+
+	"github.com/mpreg/mpreg/codec"
 )
 
 // Roles of JSON messages.
@@ -130,6 +132,18 @@ func (r *Request) Key() string {
 type Caller struct {
 	Name   string            `json:"name"`
 	Claims map[string]string `json:"claims,omitempty"`
+
+	encoded []byte // in CBOR; may be nil
+}
+
+// NewCaller returns a caller that is encoded only once, however many requests carry it. It must not be modified.
+func NewCaller(name string, claims map[string]string) *Caller {
+	if name == "" && len(claims) == 0 {
+		return anonymousCaller
+	}
+	c := &Caller{Name: name, Claims: claims}
+	c.encoded, _ = codec.CBOR{}.Append(nil, c) // an error is reported when a request is encoded
+	return c
 }
 
 // maxTimeout caps client-supplied timeouts so that they cannot overflow a time.Duration.

@@ -54,12 +54,13 @@ func TestRequestVectors(t *testing.T) {
 			WaitForRoute: in.WaitForRoute, Hedge: in.Hedge, HedgeMS: in.HedgeMS, OnBehalfOf: in.OnBehalfOf,
 		}
 		for _, c := range in.Cmds {
-			cmd := wire.Command{Name: c.Name, Function: c.Fun, Kwargs: raws(c.Kwargs), Locs: c.Locs, Refs: map[string]wire.Ref{}, Options: c.Options.options()}
+			cmd := wire.Command{Name: c.Name, Function: c.Fun, Kwargs: raws(c.Kwargs), Locs: c.Locs, Options: c.Options.options()}
 			for _, arg := range c.Args {
 				cmd.Args = append(cmd.Args, raw(arg))
 			}
 			for place, ref := range c.Refs {
-				cmd.Refs[place] = wire.Ref{Command: ref[0], Path: ref[1:]}
+				cmd.Refs = append(cmd.Refs, wire.Ref{Pointer: place, Command: ref[0], Path: ref[1:]})
+				cmd.Refs.Sort()
 			}
 			out.Commands = append(out.Commands, cmd)
 		}

@@ -50,8 +50,8 @@ func (c *textChecker) command(cmd *Command) {
 	for key := range cmd.Kwargs {
 		c.check("keyword", key)
 	}
-	for argPath, ref := range cmd.Refs {
-		c.check("argument path", argPath)
+	for _, ref := range cmd.Refs {
+		c.check("argument path", ref.Pointer)
 		c.check("field", ref.Path...)
 	}
 }

@@ -63,6 +63,9 @@ func (r *Request) validateSlow() error {
 		}
 		path := fmt.Sprintf("cmds[%d].", i)
 		err := validateAt(c, path)
+		if err == nil {
+			err = c.Refs.validate(path)
+		}
 		if err == nil && c.Options != nil {
 			err = validateAt(c.Options, path)
 		}
@@ -109,8 +112,8 @@ func (c *Command) triviallyValid() bool {
 			return false
 		}
 	}
-	for argPath := range c.Refs {
-		if len(argPath) > trivialSize {
+	for i := range c.Refs {
+		if len(c.Refs[i].Pointer) > trivialSize {
 			return false
 		}
 	}

@@ -76,7 +76,7 @@ func TestTriviallyValidMeansSmall(t *testing.T) {
 	usual := func() *Request {
 		return &Request{
 			U: "1", Refs: RefsExplicit, Return: []string{"c"}, TimeoutMS: 5, Headers: map[string]string{"h": ""},
-			Commands: []Command{{Name: "c", Function: "f", Locs: []string{"gpu"}, Refs: map[string]Ref{"/args/0": {}}}},
+			Commands: []Command{{Name: "c", Function: "f", Locs: []string{"gpu"}, Refs: Refs{{Pointer: "/args/0"}}}},
 		}
 	}
 	if !usual().triviallyValid() {
@@ -103,7 +103,7 @@ func TestTriviallyValidMeansSmall(t *testing.T) {
 		"locs":        func(r *Request) { r.Commands[0].Locs = make([]string, trivialSize+1) },
 		"loc":         func(r *Request) { r.Commands[0].Locs[0] = "" },
 		"keyword":     func(r *Request) { r.Commands[0].Kwargs = Results{long: {}} },
-		"place":       func(r *Request) { r.Commands[0].Refs[long] = Ref{} },
+		"place":       func(r *Request) { r.Commands[0].Refs[0].Pointer = long },
 		"headers": func(r *Request) {
 			for i := range MaxHeaders {
 				r.Headers[string(rune('一'+i))] = ""

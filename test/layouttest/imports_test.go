@@ -29,6 +29,7 @@ var mechanisms = map[string][]string{
 	"supervisor/process": nil,
 	"config/dotenv":      {"textfile"},
 	"config/tlsfile":     {"textfile"},
+	"registry/contract":  {"codec"},
 	"wire":               {"codec"},
 	"gofunc":             {"codec", "wire"},
 	"gossip":             {"codec", "wire"},

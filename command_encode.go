@@ -1,0 +1,327 @@
+package mpreg
+
+import (
+	"errors"
+	"fmt"
+	"reflect"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/mpreg/mpreg/codec"
+	"github.com/mpreg/mpreg/internal/gofunc"
+	"github.com/mpreg/mpreg/internal/plan"
+	"github.com/mpreg/mpreg/internal/wire"
+)
+
+// encodeCommand sets out to c for the wire, without its locs.
+func (e *argumentEncoder) encodeCommand(out *wire.Command, c *Command) error {
+	out.Name, out.Function, out.Options = e.names[c.index], c.function, c.options
+	e.command, e.refs, e.elements = c, e.refs[len(e.refs):], nil
+	args := c.args
+	var kwargs Kwargs
+	if n := len(args); n > 0 {
+		if last, ok := args[n-1].(Kwargs); ok {
+			args, kwargs = args[:n-1], last
+		}
+	}
+	if len(args) > 0 {
+		out.Args, e.values = e.values[:len(args):len(args)], e.values[len(args):]
+	}
+	for i, arg := range args {
+		var err error
+		if out.Args[i], err = e.encode(argumentPointer(i), arg); err != nil {
+			return argumentError(fmt.Sprintf("args[%d]", i), explainArgument(arg, err))
+		}
+	}
+	if kwargs != nil {
+		out.Kwargs = make(map[string]Value, len(kwargs))
+	}
+	for key, arg := range kwargs {
+		var err error
+		if out.Kwargs[key], err = e.encode(plan.FormatPointer("kwargs", key), arg); err != nil {
+			return argumentError(fmt.Sprintf("keyword %q", key), explainArgument(arg, err))
+		}
+	}
+	if err := e.encodePuts(out, args); err != nil {
+		return err
+	}
+	if err := e.encodeKey(out); err != nil {
+		return err
+	}
+	if err := e.encodeFallback(out); err != nil {
+		return err
+	}
+	if len(e.refs) > 0 {
+		out.Refs = slices.Clip(e.refs)
+		if pointer, duplicate := out.Refs.Sort(); duplicate {
+			return newError(InvalidArgument, ExecutedNo, "the arguments have two references at %q", pointer)
+		}
+	}
+	if e.elements != nil {
+		ownOptions(out).ForEach = slices.Sorted(slices.Values(e.elements))
+	}
+	return nil
+}
+
+// argumentPointer returns the JSON pointer of a positional argument.
+func argumentPointer(i int) string {
+	if common := [...]string{"/args/0", "/args/1", "/args/2", "/args/3"}; i < len(common) {
+		return common[i]
+	}
+	return "/args/" + strconv.Itoa(i)
+}
+
+// argumentError returns the error of an argument that cannot be sent.
+func argumentError(what string, err error) error {
+	if errors.Is(err, errOtherRequest) {
+		return err
+	}
+	return unencodable(what, err)
+}
+
+// argumentEncoder encodes the commands of a request, and collects the references in their arguments. The
+// commands share its memory.
+type argumentEncoder struct {
+	codec  codec.Codec
+	names  []string // of all commands
+	values []Value  // for the arguments of the remaining commands
+	buf    []byte   // empty; its capacity is for small encoded arguments
+
+	// Of the current command.
+	command  *Command
+	refs     wire.Refs
+	elements []string // the pointers of refs that come from Each
+}
+
+func newArgumentEncoder(r *Request, c codec.Codec) argumentEncoder {
+	args := 0
+	for _, cmd := range r.commands {
+		args += len(cmd.args)
+	}
+	return argumentEncoder{codec: c, names: r.names(), values: make([]Value, args), refs: make(wire.Refs, 0, args)}
+}
+
+// encode encodes the argument at the JSON pointer place. With a custom codec, an argument
+// that contains references is encoded as CBOR so that they can be located.
+func (e *argumentEncoder) encode(place string, arg any) (Value, error) {
+	switch arg := arg.(type) { // most references need no search
+	case *Command:
+		if e.owns(arg) {
+			e.addRef(place, Ref{command: arg})
+			return nullIn(e.codec), nil
+		}
+	case *Ref:
+		if arg != nil && e.owns(arg.command) {
+			e.addRef(place, *arg)
+			return nullIn(e.codec), nil
+		}
+	case []*Command:
+		if len(arg) > 0 && !slices.ContainsFunc(arg, func(c *Command) bool { return !e.owns(c) }) {
+			for i, c := range arg {
+				e.addRef(place+"/"+strconv.Itoa(i), Ref{command: c})
+			}
+			return codec.Encode(nullIn(e.codec).Codec(), make([]any, len(arg)))
+		}
+	}
+	switch e.codec.(type) {
+	case codec.JSON, codec.CBOR:
+		before := placeholderCount.Load()
+		v, err := e.encodeInBuffer(arg)
+		if err != nil || placeholderCount.Load() == before || !hasPlaceholder(v) {
+			return v, err
+		}
+		return e.references(place, v)
+	default:
+		if !(&referenceSearch{}).in(reflect.ValueOf(arg)) {
+			return gofunc.EncodePart(e.codec, arg)
+		}
+	}
+	v, err := gofunc.EncodePart(codec.CBOR{}, arg)
+	if err != nil {
+		return Value{}, fmt.Errorf("an argument that contains a reference is encoded as CBOR: %w", err)
+	}
+	return e.references(place, v)
+}
+
+// owns reports whether c belongs to the request.
+func (e *argumentEncoder) owns(c *Command) bool { return c != nil && c.request == e.command.request }
+
+// encodeInBuffer encodes an argument, in the shared buffer if it is small.
+func (e *argumentEncoder) encodeInBuffer(arg any) (Value, error) {
+	const minFree, bufferSize = 16, 256
+	if cap(e.buf) < minFree {
+		e.buf = make([]byte, 0, bufferSize)
+	}
+	buf, v, err := gofunc.AppendPart(e.buf, e.codec, arg)
+	e.buf = buf[len(buf):]
+	return v, err
+}
+
+// encodePuts adds the references from [Command.Put] to out. given are the positional
+// arguments before encoding.
+func (e *argumentEncoder) encodePuts(out *wire.Command, given []any) error {
+	for _, p := range e.command.puts {
+		from, ok := Ref{}, false
+		if p.from != nil {
+			from, ok = p.from.ref()
+		}
+		if !ok || from.command.request != e.command.request {
+			return errOtherRequest
+		}
+		place := p.place
+		switch n := len(given); {
+		case strings.HasPrefix(place, "/"):
+		case n == 0 || out.Kwargs != nil:
+			place = plan.FormatPointer("kwargs", place)
+		default:
+			place = plan.FormatPointer("args", strconv.Itoa(n-1), place)
+		}
+		if err := e.ensurePath(out, given, place); err != nil {
+			return newError(InvalidArgument, ExecutedNo, "Put(%q): %w", p.place, err)
+		}
+		if e.refs.Has(place) {
+			return newError(InvalidArgument, ExecutedNo, "Put(%q): path already holds a reference", p.place)
+		}
+		e.addRef(place, from)
+	}
+	return nil
+}
+
+// encodeKey adds the routing key to out.
+func (e *argumentEncoder) encodeKey(out *wire.Command) error {
+	if m := out.Options; m != nil && m.FanOut != nil && len(m.FanOut) == 0 {
+		return newError(InvalidArgument, ExecutedNo, "AtEach requires at least one loc: omit the command if there are none")
+	}
+	switch key := e.command.key.(type) {
+	case nil:
+	case Source:
+		from, ok := key.ref()
+		if !ok || from.command.request != e.command.request {
+			return errOtherRequest
+		}
+		e.addRef(wire.KeyPath, from)
+	default:
+		text, ok := keyText(key)
+		if !ok || text == "" {
+			return newError(InvalidArgument, ExecutedNo, "Key(%v): want a non-empty string, an integer, a Command or a Ref", key)
+		}
+		ownOptions(out).Key = text
+	}
+	return nil
+}
+
+// encodeFallback adds the fallback of an optional command to out.
+func (e *argumentEncoder) encodeFallback(out *wire.Command) error {
+	f := e.command.fallback
+	if f == nil {
+		return nil
+	}
+	v, err := gofunc.EncodePart(e.codec, f.value)
+	if err == nil && hasPlaceholder(v) {
+		err = errors.New("a fallback cannot refer to a command's result")
+	}
+	if err != nil {
+		return unencodable("the fallback", err)
+	}
+	ownOptions(out).Optional = &wire.Optional{AfterMS: float64(f.after) / float64(time.Millisecond), Fallback: v}
+	return nil
+}
+
+// ownOptions gives c a copy of its options and returns it. The original belongs to a [Command], which
+// concurrent requests may share.
+func ownOptions(c *wire.Command) *wire.CommandOptions {
+	options := new(wire.CommandOptions)
+	if c.Options != nil {
+		*options = *c.Options
+	}
+	c.Options = options
+	return options
+}
+
+// ensurePath makes sure that there is a value to replace at the JSON pointer place.
+func (e *argumentEncoder) ensurePath(out *wire.Command, given []any, place string) error {
+	steps, err := plan.ParsePointer(place)
+	if err != nil {
+		return err
+	}
+	if len(steps) < 2 {
+		return errors.New(`want the name of a field, or a pointer such as "/args/0/image"`)
+	}
+	key, inner := steps[1], steps[2:]
+	switch steps[0] {
+	case "kwargs":
+		v, there := out.Kwargs[key]
+		if len(inner) > 0 && !there {
+			return fmt.Errorf("keyword argument %q does not exist", key)
+		}
+		if out.Kwargs == nil {
+			out.Kwargs = make(map[string]Value)
+		}
+		if len(inner) > 0 {
+			v, err = withPath(v, nil, inner)
+		}
+		out.Kwargs[key] = v
+		return err
+	case "args":
+		i, err := strconv.Atoi(key)
+		if err != nil || i < 0 || i >= len(out.Args) {
+			return fmt.Errorf("argument %q does not exist (indexes start at 0)", key)
+		}
+		if len(inner) == 0 {
+			return nil
+		}
+		switch out.Args[i].Codec().(type) {
+		case codec.JSON, codec.CBOR:
+		default: // a custom codec cannot be searched
+			if out.Args[i], err = gofunc.EncodePart(codec.CBOR{}, given[i]); err != nil {
+				return fmt.Errorf("an argument that contains a reference is encoded as CBOR: %w", err)
+			}
+		}
+		out.Args[i], err = withPath(out.Args[i], given[i], inner)
+		return err
+	}
+	return errors.New("pointer must begin with /args/INDEX or /kwargs/KEY")
+}
+
+// withPath returns v with null added at path if it is missing. If v was encoded from the
+// struct x, its type must declare the field.
+func withPath(v Value, x any, path []string) (Value, error) {
+	if _, there := v.Get(path...); there {
+		return v, nil
+	}
+	around, last := path[:len(path)-1], path[len(path)-1]
+	if len(around) == 0 && !gofunc.HasField(x, last) {
+		return v, fmt.Errorf("%s has no field with the JSON name %q", strings.TrimLeft(reflect.TypeOf(x).String(), "*"), last)
+	}
+	object := v
+	if len(around) > 0 {
+		object, _ = v.Get(around...)
+	}
+	members := make(map[string]Value)
+	if object.Decode(&members) != nil || len(object.Bytes()) == 0 {
+		if len(around) == 0 {
+			return v, errors.New("argument is not an object")
+		}
+		return v, fmt.Errorf("no object at %q", plan.FormatPointer(around...))
+	}
+	if members == nil || object.IsNull() {
+		what := "argument"
+		if len(around) > 0 {
+			what = fmt.Sprintf("value at %q", plan.FormatPointer(around...))
+		}
+		return v, fmt.Errorf("%s is nil; pass a non-nil map or pointer, or a slice that has the element", what)
+	}
+	members[last] = Value{}
+	data, err := v.Codec().Append(nil, members)
+	if err != nil || len(around) == 0 {
+		return codec.Raw(v.Codec(), data), err
+	}
+	at := codec.JSON{}.FindAll
+	if _, ok := v.Codec().(codec.CBOR); ok {
+		at = codec.CBOR{}.FindAll
+	}
+	span := at(v.Bytes(), [][]string{around})[0]
+	return codec.Raw(v.Codec(), slices.Concat(v.Bytes()[:span.Start], data, v.Bytes()[span.End:])), nil
+}

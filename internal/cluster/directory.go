@@ -1,0 +1,95 @@
+package cluster
+
+import (
+	"cmp"
+
+	"github.com/mpreg/mpreg/internal/gossip"
+)
+
+// A directory is an immutable copy of what calls need to know about the members, so that they do not wait for
+// the lock that gossip holds.
+type directory struct {
+	byID   map[string]directoryEntry
+	byName map[string]*Member
+}
+
+type directoryEntry struct {
+	member    *Member
+	name, url string
+	state     gossip.State
+}
+
+// dropDirectory must be called when a member is added or removed, or its name, URLs, state or incarnation
+// change. c.mu must be held.
+func (c *Cluster) dropDirectory() { c.directory.Store(nil) }
+
+// lookUp returns the current directory. Only the first call after a change takes the lock.
+func (c *Cluster) lookUp() *directory {
+	if d := c.directory.Load(); d != nil {
+		return d
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if d := c.directory.Load(); d != nil {
+		return d
+	}
+	d := &directory{make(map[string]directoryEntry, len(c.members)), make(map[string]*Member, len(c.members))}
+	for id, m := range c.members {
+		d.byID[id] = m.directoryEntry()
+		if best := d.byName[m.name]; best == nil || m.preferredTo(best) {
+			d.byName[m.name] = m
+		}
+	}
+	c.directory.Store(d)
+	return d
+}
+
+// directoryEntry describes m. Cluster.mu must be held.
+func (m *Member) directoryEntry() directoryEntry {
+	e := directoryEntry{member: m, name: m.name, state: gossip.Alive}
+	if m.known {
+		e.state = m.state
+	}
+	if len(m.urls) > 0 {
+		e.url = m.urls[0]
+	}
+	return e
+}
+
+// ByID returns the member with the given ID, or nil.
+func (c *Cluster) ByID(id string) *Member { return c.lookUp().byID[id].member }
+
+// Find returns the member with the given ID or, failing that, name; or nil. Among members with the
+// same name it prefers the healthiest, then the most recently started.
+func (c *Cluster) Find(node string) *Member {
+	d := c.lookUp()
+	return cmp.Or(d.byID[node].member, d.byName[node])
+}
+
+// StateOf returns the state of the node with the given ID. An unknown node counts as alive.
+func (c *Cluster) StateOf(id string) gossip.State {
+	if e, ok := c.lookUp().byID[id]; ok {
+		return e.state
+	}
+	return gossip.Alive
+}
+
+// NodeName returns the name of the node with the given ID, or the ID if the name is unknown.
+func (c *Cluster) NodeName(id string) string { return cmp.Or(c.lookUp().byID[id].name, id) }
+
+// NameOf returns m's name.
+func (c *Cluster) NameOf(m *Member) string {
+	name, _ := c.Address(m)
+	return name
+}
+
+// Address returns m's name and its first URL, if any.
+func (c *Cluster) Address(m *Member) (name, url string) {
+	e := c.lookUp().byID[m.ID]
+	if e.member != m { // it was removed
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		e = m.directoryEntry()
+	}
+	return e.name, e.url
+}

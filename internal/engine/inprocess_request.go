@@ -1,0 +1,164 @@
+package engine
+
+import (
+	"context"
+	"sync/atomic"
+
+	"github.com/mpreg/mpreg/codec"
+	"github.com/mpreg/mpreg/internal/admission"
+	"github.com/mpreg/mpreg/internal/link"
+	"github.com/mpreg/mpreg/internal/poison"
+	"github.com/mpreg/mpreg/internal/rpc"
+	"github.com/mpreg/mpreg/internal/rpcerr"
+	"github.com/mpreg/mpreg/internal/wire"
+)
+
+// A localRequest is a running in-process request.
+type localRequest struct {
+	responded chan struct{} // capacity 1; kept in the pool
+	finished  atomic.Int32  // of the caller and the execution; the second recycles the request
+
+	ctx     context.Context
+	cancel  context.CancelCauseFunc
+	ticket  admission.Ticket
+	exec    *Execution
+	written <-chan struct{} // closed when the caller is done with the response; may be nil
+
+	receiver  rpc.Receiver      // receives items and events; may be nil
+	callbacks chan func() error // calls of the receiver, to be run by the caller
+	unwatch   func() bool       // ends the watch on the node's context; may be nil
+
+	outcome *localOutcome
+	memory  Memory
+}
+
+// A localOutcome holds what the caller of an in-process request keeps, and the context of its call.
+type localOutcome struct {
+	response wire.Response
+	result   [1]wire.Result
+	failure  *rpcerr.Error
+	scope    Scope
+}
+
+func (eng *Engine) newLocalRequest() *localRequest {
+	if r, ok := eng.localRequests.Get().(*localRequest); ok {
+		return r
+	}
+	return &localRequest{responded: make(chan struct{}, 1)}
+}
+
+// run starts an admitted request and waits for its response, or until ctx is done or the node stops.
+func (r *localRequest) run(ctx context.Context, receiver rpc.Receiver, written <-chan struct{}) (*wire.Response, error) {
+	exec := r.exec
+	node := exec.node.Context()
+	r.ctx, r.cancel = context.WithCancelCause(ctx)
+	r.outcome, r.receiver, r.written = new(localOutcome), receiver, written
+	exec.blocks = exec.blocks || written != nil
+	exec.SetScope(&r.outcome.scope)
+	if cancel := r.cancel; receiver != nil {
+		r.callbacks = make(chan func() error)
+		r.unwatch = context.AfterFunc(node, func() { cancel(context.Cause(node)) }) // a callback may block
+		defer func() {                                                              // also if it panics
+			cancel(nil)
+			exec.cancelFlights()
+		}()
+	}
+	exec.engine.admission.Go(r)
+	for waiting := true; waiting; {
+		select {
+		case <-r.responded:
+			return r.takeOutcome()
+		case callback := <-r.callbacks:
+			if err := callback(); err != nil {
+				r.cancel(err)
+				exec.Abandon()
+				return nil, err
+			}
+		case <-ctx.Done():
+			<-r.ctx.Done()
+			waiting = false
+		case <-node.Done():
+			r.cancel(context.Cause(node))
+			waiting = false
+		}
+	}
+	select {
+	case <-r.responded:
+		return r.takeOutcome()
+	default:
+		exec.Abandon()
+		return nil, exec.Interrupt(r.ctx)
+	}
+}
+
+// takeOutcome returns the response that has arrived, and ends the caller's use of r.
+func (r *localRequest) takeOutcome() (*wire.Response, error) {
+	outcome := r.outcome
+	if r.release(); outcome.failure != nil {
+		return nil, outcome.failure
+	}
+	return &outcome.response, nil
+}
+
+// release recycles r once both its caller and its execution are done with it.
+func (r *localRequest) release() {
+	if r.finished.Add(1) == 2 && r.receiver == nil && r.exec.Confined() {
+		pool, responded := &r.exec.engine.localRequests, r.responded
+		*r = localRequest{}
+		r.responded = responded
+		poison.Put(pool, r)
+	}
+}
+
+// Work starts the request on a goroutine of the admission controller.
+func (r *localRequest) Work() { r.exec.Start(r.ctx, r, nil) }
+
+// Respond implements [Responder].
+func (r *localRequest) Respond(response *wire.Response, failure *rpcerr.Error, idle bool, _ *link.Link) {
+	if idle {
+		r.ticket.ReleaseSlot()
+	}
+	out := r.outcome
+	if out.failure = failure; failure == nil {
+		out.response = *response
+		out.response.Results = append(out.result[:0], response.Results...)
+	}
+	r.responded <- struct{}{}
+	if r.written != nil {
+		<-r.written
+	}
+}
+
+// Done implements [Responder].
+func (r *localRequest) Done() {
+	if r.unwatch != nil {
+		r.unwatch()
+	}
+	r.cancel(nil)
+	r.ticket.Finish()
+	r.release()
+}
+
+// Item implements [Responder].
+func (r *localRequest) Item(ctx context.Context, _ string, _ int64, v codec.Value) error {
+	return r.deliver(ctx, func() error { return r.receiver.Item(ctx, v) })
+}
+
+// Event implements [Responder].
+func (r *localRequest) Event(e *wire.Event) {
+	_ = r.deliver(r.ctx, func() error { // a caller that gave up wants no events
+		r.receiver.Event(e)
+		return nil
+	})
+}
+
+// deliver passes a callback to the goroutine that waits in run.
+func (r *localRequest) deliver(ctx context.Context, callback func() error) error {
+	select {
+	case r.callbacks <- callback:
+		return nil
+	case <-ctx.Done():
+	case <-r.ctx.Done():
+	}
+	return rpcerr.FromContext(r.ctx, rpcerr.ExecutedYes)
+}

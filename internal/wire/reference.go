@@ -1,0 +1,122 @@
+package wire
+
+import (
+	"encoding/json"
+	"errors"
+	"slices"
+	"strconv"
+	"strings"
+	"unicode/utf8"
+
+	"github.com/mpreg/mpreg/codec"
+)
+
+// Refs are the references of a command, sorted by their distinct pointers. In JSON they are an object with
+// the pointers as keys.
+type Refs []Ref
+
+// RefsOf returns the references in a map from pointers to their sources.
+func RefsOf(byPointer map[string]Ref) (refs Refs) {
+	for pointer, ref := range byPointer {
+		ref.Pointer = pointer
+		refs = append(refs, ref)
+	}
+	refs.Sort()
+	return refs
+}
+
+// Sort puts the references in order. It reports a pointer that occurs twice.
+func (refs Refs) Sort() (duplicate string, found bool) {
+	if len(refs) < 2 {
+		return "", false
+	}
+	slices.SortFunc(refs, func(a, b Ref) int { return strings.Compare(a.Pointer, b.Pointer) })
+	for i := range refs[1:] {
+		if refs[i].Pointer == refs[i+1].Pointer {
+			return refs[i].Pointer, true
+		}
+	}
+	return "", false
+}
+
+// Has reports whether there is a reference at pointer. The references need not be sorted.
+func (refs Refs) Has(pointer string) bool {
+	return slices.ContainsFunc(refs, func(ref Ref) bool { return ref.Pointer == pointer })
+}
+
+// UnmarshalJSON implements [json.Unmarshaler].
+func (refs *Refs) UnmarshalJSON(data []byte) error {
+	var byPointer map[string]Ref
+	err := codec.JSON{}.Decode(data, &byPointer)
+	if wrongType, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
+		return wrongType
+	}
+	if invalid, ok := errors.AsType[*Error](err); ok {
+		return withRefPath(invalid, err)
+	}
+	*refs = RefsOf(byPointer)
+	return err
+}
+
+// validate checks the length of the pointers of the command at path.
+func (refs Refs) validate(path string) error {
+	for i := range refs {
+		if len(refs[i].Pointer) > trivialSize {
+			if err := validateAt(pointers{map[string]bool{refs[i].Pointer: true}}, path); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// pointers gives the validator a command's references as they appear in JSON.
+type pointers struct {
+	Refs map[string]bool `json:"refs" validate:"dive,keys,max=4096,endkeys"`
+}
+
+// Ref connects an argument path to all or part of another command's result.
+type Ref struct {
+	Pointer string // the argument path, an RFC 6901 pointer such as "/args/0/a~1b"
+	Command string
+	Path    []string // object keys and decimal array indexes; empty for the whole result
+}
+
+// UnmarshalJSON decodes ["command", key or index, ...]. An index may be a number or a
+// decimal string. Errors are of type *Error.
+func (r *Ref) UnmarshalJSON(data []byte) error {
+	malformed := func(why string) error {
+		return Errorf(InvalidRequest,
+			`invalid reference %s: %s; expected ["command", key or index, ...]`, truncate(string(data)), why)
+	}
+	var steps []any
+	if err := (codec.JSON{}).Decode(data, &steps); err != nil {
+		return malformed("not a list")
+	}
+	if len(steps) == 0 {
+		return malformed("missing command name")
+	}
+	command, ok := steps[0].(string)
+	switch {
+	case !ok || command == "":
+		return malformed("first element must be a command name")
+	case utf8.RuneCountInString(command) > MaxName:
+		return limitError("refs_characters", MaxName, `field "refs" has a command name longer than %d characters`, MaxName)
+	}
+	path := make([]string, len(steps)-1)
+	for i, step := range steps[1:] {
+		switch s := step.(type) {
+		case string:
+			path[i] = s
+		case int64:
+			if s < 0 {
+				return malformed("index must not be negative")
+			}
+			path[i] = strconv.FormatInt(s, 10)
+		default:
+			return malformed("path elements must be strings or integers")
+		}
+	}
+	r.Command, r.Path = command, path
+	return nil
+}
