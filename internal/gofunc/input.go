@@ -110,14 +110,41 @@ func (f *Func) openInput(ctx context.Context, fr *frame, arg codec.Value) (*inpu
 }
 
 // split returns the items of a list. An io.Reader also accepts a single byte string.
-func (p *inputParam) split(arg codec.Value) (items listSource, err error) {
+func (p *inputParam) split(arg codec.Value) (listSource, error) {
 	if arg.IsNull() {
 		return nil, nil
 	}
-	if p.typ == readerType && arg.DecodeArgument(new([]byte)) == nil {
+	if p.typ == readerType && isByteString(arg) {
 		return listSource{arg}, nil
 	}
-	return items, arg.DecodeArgument((*[]codec.Value)(&items))
+	switch arg.Codec().(type) {
+	case codec.JSON, codec.CBOR:
+		var items []codec.Value
+		err := arg.DecodeArgument(&items)
+		return items, err
+	}
+	return p.splitCustom(arg)
+}
+
+// isByteString reports whether v decodes into a []byte. It avoids copying a large one to find out.
+func isByteString(v codec.Value) bool {
+	_, ok := ByteString(v)
+	return ok || v.DecodeArgument(new([]byte)) == nil
+}
+
+// splitCustom is split for an application's codec, which cannot leave the items of a list encoded.
+func (p *inputParam) splitCustom(arg codec.Value) (items listSource, err error) {
+	list := reflect.New(reflect.SliceOf(p.item))
+	if err := arg.DecodeArgument(list.Interface()); err != nil {
+		return nil, err
+	}
+	items = make(listSource, list.Elem().Len())
+	for i := range items {
+		if items[i], err = codec.Encode(arg.Codec(), list.Elem().Index(i).Interface()); err != nil {
+			return nil, err
+		}
+	}
+	return items, nil
 }
 
 // listSource is the [wire.Source] of a list.
