@@ -93,8 +93,31 @@ func FuzzOthers(f *testing.F) {
 		func(f *wire.Frame, _ wire.FrameHeader, urls []string) error { f.Others(urls); return nil })
 }
 
-func FuzzItem(f *testing.F)    { fuzzFrames(f, "frame_item.json", decodeItem, writeItem) }
-func FuzzCredit(f *testing.F)  { fuzzFrames(f, "frame_credit.json", decodeCredit, writeCredit) }
+// FuzzStreamFrames covers the frames of streams in both directions. They are too simple for a target each.
+func FuzzStreamFrames(f *testing.F) {
+	seedFrames(f, "frame_item.json")
+	seedFrames(f, "frame_credit.json")
+	fuzzFrames(f, "frame_input.json",
+		func(h wire.FrameHeader, body []byte) (any, error) {
+			switch h.Kind {
+			case wire.KindItem:
+				return decodeItem(h, body)
+			case wire.KindCredit:
+				return decodeCredit(h, body)
+			}
+			return decodeInputFrame(h, body)
+		},
+		func(f *wire.Frame, h wire.FrameHeader, decoded any) error {
+			switch decoded := decoded.(type) {
+			case sentItem:
+				return writeItem(f, h, decoded)
+			case credit:
+				return writeCredit(f, h, decoded)
+			}
+			return writeInputFrame(f, h, decoded.(inputFrame))
+		})
+}
+
 func FuzzRenew(f *testing.F)   { fuzzFrames(f, "frame_renew.json", decodeRenew, writeRenew) }
 func FuzzRelease(f *testing.F) { fuzzFrames(f, "frame_release.json", decodeRelease, writeRelease) }
 func FuzzEvent(f *testing.F)   { fuzzFrames(f, "frame_event.json", decodeEvent, writeEvent) }

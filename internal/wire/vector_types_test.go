@@ -8,12 +8,15 @@ import (
 )
 
 // vectorValue is a value in a test vector: null, a string of JSON text, an object with a
-// codec name and bytes, or an object with a lease.
+// codec name and bytes, an object with a lease, or {"input":true} for an input stream.
 type vectorValue struct{ codec.Value }
 
 func (v *vectorValue) UnmarshalJSON(data []byte) error {
 	switch {
 	case string(data) == "null":
+		return nil
+	case string(data) == `{"input":true}`:
+		v.Value = new(wire.Input).Value()
 		return nil
 	case data[0] == '"':
 		var s string

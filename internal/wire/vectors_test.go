@@ -73,6 +73,9 @@ var equal = cmp.Options{
 		if l := wire.LeaseOf(v); l != nil {
 			return fmt.Sprintf("lease %+v", *l)
 		}
+		if wire.InputOf(v) != nil {
+			return "an input stream"
+		}
 		return v.Codec().Name() + " " + string(v.Bytes())
 	}),
 }
