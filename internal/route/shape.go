@@ -45,8 +45,10 @@ const (
 	kindBool
 	kindArray
 	kindObject
-	kindAny   // accepts several kinds, but not keyword arguments
-	kindInput // an input stream; as a parameter it also accepts other kinds
+	kindAny    // accepts several kinds, but not keyword arguments
+	kindInput  // an input stream; as a parameter it also accepts other kinds, like those below
+	kindChunks // a parameter of type iter.Seq2[[]byte, error]
+	kindReader // a parameter of type io.Reader
 )
 
 // ShapeOf returns the shape of a [wire.Offer], given its fingerprint and a signature such as
@@ -113,7 +115,9 @@ func kindOf(name string) uint8 {
 	case "any", "[]uint8":
 		return kindAny
 	case "io.Reader":
-		return kindInput
+		return kindReader
+	case "iter.Seq2[[]uint8, error]":
+		return kindChunks
 	case "string":
 		return kindString
 	case "bool":
@@ -135,7 +139,7 @@ func kindOf(name string) uint8 {
 // inputPosition returns the parameter that takes an input stream, or -1 if none is known to.
 func (s Shape) inputPosition() int {
 	for i := range maxKinds {
-		if s.kind(i) == kindInput {
+		if s.kind(i) >= kindInput {
 			return i
 		}
 	}
@@ -165,7 +169,7 @@ func (s Shape) accepts(a *Arguments) bool {
 	}
 	for i := range a.List {
 		want := s.kind(min(i, params-1))
-		if want == kindUnknown || want == kindAny || want == kindInput {
+		if want == kindUnknown || want == kindAny || want >= kindInput {
 			continue
 		}
 		if got := kindOfValue(a.List[i]); got != kindUnknown && got != want {
