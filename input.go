@@ -9,7 +9,6 @@ import (
 
 	"github.com/mpreg/mpreg/codec"
 	"github.com/mpreg/mpreg/internal/gofunc"
-	"github.com/mpreg/mpreg/internal/link"
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
@@ -25,7 +24,7 @@ func Input(r io.Reader) iter.Seq2[[]byte, error] {
 		if r == nil {
 			return
 		}
-		buf := make([]byte, inputChunk)
+		buf := make([]byte, wire.ChunkBytes)
 		for {
 			n, err := r.Read(buf)
 			if n > 0 && !yield(buf[:n:n], nil) || err == io.EOF {
@@ -38,9 +37,6 @@ func Input(r io.Reader) iter.Seq2[[]byte, error] {
 		}
 	}
 }
-
-// inputChunk is the size of the chunks of [Input]. With its headers, a chunk is not a large frame.
-const inputChunk = link.LargeMessage - 64
 
 // callInput is the input stream of a call.
 type callInput struct {

@@ -27,7 +27,8 @@ type Producer struct {
 	seq     any
 	codec   codec.Codec
 	caller  context.Context // as passed to the call
-	items   chan codec.Value
+	items   chan wire.Chunk
+	last    wire.Chunk    // returned by Next
 	stopped chan struct{} // closed by Stop
 	ended   chan struct{} // closed when the iterator has returned
 	start   sync.Once
@@ -41,7 +42,7 @@ type Producer struct {
 func NewProducer(ctx context.Context, seq any, c codec.Codec) *Producer {
 	return &Producer{
 		seq: seq, codec: c, caller: ctx,
-		items: make(chan codec.Value), stopped: make(chan struct{}), ended: make(chan struct{}),
+		items: make(chan wire.Chunk), stopped: make(chan struct{}), ended: make(chan struct{}),
 	}
 }
 
@@ -49,8 +50,8 @@ func NewProducer(ctx context.Context, seq any, c codec.Codec) *Producer {
 func (p *Producer) Next(ctx context.Context) (codec.Value, error) {
 	p.start.Do(func() { go p.run() })
 	select {
-	case item := <-p.items:
-		return item, nil
+	case p.last = <-p.items:
+		return p.last.Value, nil
 	case <-ctx.Done():
 		return codec.Value{}, ctx.Err()
 	case <-p.ended:
@@ -60,6 +61,9 @@ func (p *Producer) Next(ctx context.Context) (codec.Value, error) {
 	}
 	return codec.Value{}, io.EOF
 }
+
+// Recycle implements [wire.Recycler].
+func (p *Producer) Recycle() { p.last.Free() }
 
 // Stop makes the iterator's next yield return false. It does not wait for that.
 func (p *Producer) Stop() { close(p.stopped) }
@@ -141,14 +145,16 @@ func (p *Producer) yield(item any, err error) bool {
 }
 
 // encode encodes an item. Bytes travel in CBOR rather than JSON, where base64 would double their cost.
-func (p *Producer) encode(item any) (v codec.Value, err error) {
+func (p *Producer) encode(item any) (chunk wire.Chunk, err error) {
+	if data, isBytes := item.([]byte); isBytes && data != nil {
+		switch p.codec.(type) {
+		case codec.JSON, codec.CBOR:
+			return wire.NewChunk(data), nil
+		}
+	}
 	returned := false
 	defer recoverPanic(&returned, &err) // the iterator might swallow a marshaler's panic, and so drop the item
-	c := p.codec
-	if _, isBytes := item.([]byte); isBytes && c.Name() == (codec.JSON{}).Name() {
-		c = codec.CBOR{}
-	}
-	_, v, err = AppendArgument(nil, c, item)
+	_, chunk.Value, err = AppendArgument(nil, p.codec, item)
 	returned = true
-	return v, err
+	return chunk, err
 }

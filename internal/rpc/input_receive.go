@@ -1,7 +1,6 @@
 package rpc
 
 import (
-	"bytes"
 	"context"
 	"io"
 	"sync"
@@ -20,6 +19,10 @@ const (
 	inputResizeInterval = time.Second
 )
 
+// inputWaitNotice is how long a function waits for an item before the sender is told so, by a PULL without
+// credit. The next PULL follows as soon as the function has an item. See [WaitObserver].
+const inputWaitNotice = time.Second
+
 // A Budget accounts for the memory of input streams. Its methods must not block.
 type Budget interface {
 	// TryReserve charges bytes if there is memory to spare, and reports whether it did.
@@ -36,8 +39,13 @@ type InputReceiver struct {
 	budget  Budget
 	arrived chan struct{} // signaled on a new item or err
 
+	// Used only by the goroutine that reads the stream.
+	last    wire.Chunk  // returned by Next
+	notice  *time.Timer // of inputWaitNotice
+	noticed bool        // the latest PULL had no credit
+
 	mu        sync.Mutex
-	queue     fifo[codec.Value]
+	queue     fifo[wire.Chunk]
 	err       error // follows the queued items; io.EOF after END
 	count     int64 // items received
 	window    int64 // 0 before the first credit
@@ -56,39 +64,58 @@ func (p *Peer) NewInputReceiver(id uint64, budget Budget) *InputReceiver {
 // Next implements [wire.Source].
 func (r *InputReceiver) Next(ctx context.Context) (codec.Value, error) {
 	for {
-		item, ok, credit, err := r.take()
+		ok, credit, err := r.take()
 		if credit > 0 {
-			f := r.peer.NewFrame()
-			f.Pull(r.id, credit)
-			_ = r.peer.Write(ctx, f, nil) // a lost link cancels ctx
+			r.pull(ctx, credit)
 		}
 		if ok || err != nil {
-			return item, err
+			return r.last.Value, err
+		}
+		if r.notice == nil {
+			r.notice = time.NewTimer(inputWaitNotice)
+		} else if !r.noticed {
+			r.notice.Reset(inputWaitNotice)
 		}
 		select {
 		case <-r.arrived:
+		case <-r.notice.C:
+			r.pull(ctx, 0)
 		case <-ctx.Done():
 			return codec.Value{}, r.peer.contextError(ctx, "yes")
 		}
 	}
 }
 
-// take removes the oldest item, if any, and returns the credit to grant now.
-func (r *InputReceiver) take() (item codec.Value, ok bool, credit int64, err error) {
+// Recycle implements [wire.Recycler].
+func (r *InputReceiver) Recycle() { r.last.Free() }
+
+// pull sends a PULL.
+func (r *InputReceiver) pull(ctx context.Context, credit int64) {
+	r.noticed = credit == 0
+	f := r.peer.NewFrame()
+	f.Pull(r.id, credit)
+	_ = r.peer.Write(ctx, f, nil) // a lost link cancels ctx
+}
+
+// take moves the oldest item, if any, to last, and returns the credit to grant now.
+func (r *InputReceiver) take() (ok bool, credit int64, err error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if item, ok = r.queue.pop(); ok {
-		r.queued -= wire.InputCost(item)
+	if r.last, ok = r.queue.pop(); ok {
+		r.queued -= wire.InputCost(r.last.Value)
 	} else {
 		err = r.err
 	}
 	if r.err == nil && r.credit+r.queued <= r.window/2 {
 		r.resize()
 		credit = r.window - r.credit - r.queued
-		r.credit += credit
 	}
+	if ok && r.noticed && r.err == nil {
+		credit = max(credit, 1)
+	}
+	r.credit += credit
 	r.settle()
-	return item, ok, credit, err
+	return ok, credit, err
 }
 
 // resize adapts the window when half of it has been consumed. mu is held.
@@ -113,10 +140,10 @@ func (r *InputReceiver) settle() {
 }
 
 // add queues an item. Exceeding the window fails the stream; otherwise the peer could use unbounded memory.
-func (r *InputReceiver) add(item codec.Value) {
+func (r *InputReceiver) add(item wire.Chunk) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	switch cost := wire.InputCost(item); {
+	switch cost := wire.InputCost(item.Value); {
 	case r.err != nil:
 	case r.credit <= 0:
 		r.err = wire.Failure(wire.InvalidRequest, "yes", "the caller exceeded the input stream's flow control window")
@@ -160,7 +187,7 @@ func (r *InputReceiver) Close() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.err = wire.Failure(wire.Canceled, "yes", "the call has ended")
-	r.queue, r.window, r.queued = fifo[codec.Value]{}, 0, 0
+	r.queue, r.window, r.queued = fifo[wire.Chunk]{}, 0, 0
 	r.settle()
 	signal(r.arrived)
 }
@@ -179,13 +206,15 @@ func (p *Peer) onInput(head wire.FrameHeader, body []byte, owned bool) {
 		}
 		return
 	}
+	var segment []byte
 	if !owned {
-		body = bytes.Clone(body)
+		segment = wire.ChunkSegment(len(body))
+		body = append(segment, body...)
 	}
 	if item, err := wire.DecodeInputItem(body, p.codecs); err != nil {
 		r.fail(wireError(err))
 	} else {
-		r.add(item)
+		r.add(wire.Chunk{Value: item, Segment: segment})
 	}
 }
 

@@ -8,6 +8,13 @@ import (
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
+// A WaitObserver is a [wire.Source] that needs to know whether the function is waiting for an item. A call
+// of Next does not show that if the function runs on another node, because items are sent ahead.
+type WaitObserver interface {
+	// SetWaiting is first called before Next. It must not block.
+	SetWaiting(waiting bool)
+}
+
 // inputSender sends the input stream of an outgoing call. It claims the stream when the first credit
 // arrives, so a call that is rejected or lost before then can be retried.
 type inputSender struct {
@@ -18,10 +25,11 @@ type inputSender struct {
 	credited chan struct{} // signaled when credit has grown
 	running  sync.WaitGroup
 
-	mu      sync.Mutex
-	credit  int64 // negative after an item that was larger than the remaining credit
-	started bool  // the peer has pulled, so the function runs
-	stopped bool
+	mu       sync.Mutex
+	observer WaitObserver // the claimed source, if it is one
+	credit   int64        // negative after an item that was larger than the remaining credit
+	started  bool         // the peer has pulled, so the function runs
+	stopped  bool
 }
 
 func newInputSender(ctx context.Context, p *Peer, input *wire.Input) *inputSender {
@@ -47,17 +55,28 @@ func (p *Peer) onPull(head wire.FrameHeader, body []byte) {
 // maxCredit keeps the sum of a peer's grants from overflowing.
 const maxCredit = 1 << 60
 
-// grant adds credit for call id, and starts sending on the first call. It does not block.
+// grant adds credit for call id, and starts sending on the first call. A credit of 0 reports that the
+// function is waiting. It does not block.
 func (s *inputSender) grant(id uint64, credit int64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.credit = min(s.credit+credit, maxCredit)
 	signal(s.credited)
-	if s.started || s.stopped {
+	if s.stopped {
 		return
 	}
-	s.started = true
-	source := s.input.Claim()
+	first := !s.started
+	var source wire.Source
+	if first {
+		s.started, source = true, s.input.Claim()
+		s.observer, _ = source.(WaitObserver)
+	}
+	if s.observer != nil {
+		s.observer.SetWaiting(credit == 0)
+	}
+	if !first {
+		return
+	}
 	s.running.Go(func() {
 		if err := s.send(id, source); err != nil && s.ctx.Err() == nil {
 			s.peer.failCall(id, err)
@@ -89,6 +108,7 @@ func (s *inputSender) send(id uint64, source wire.Source) *wire.Error {
 			break
 		}
 		cost = wire.InputCost(item)
+		wire.Recycle(source)
 	}
 	return nil
 }

@@ -1,0 +1,54 @@
+package wire
+
+import (
+	"github.com/mpreg/mpreg/codec"
+	"github.com/mpreg/mpreg/internal/bulk"
+)
+
+// ChunkBytes is the best size for the items of a stream of bytes. With its headers, such an item fits a
+// pooled segment and is not a large frame.
+const ChunkBytes = bulk.SegmentSize - 64
+
+// A Chunk is an item of an input stream that may be in pooled memory. Without pooling, the garbage collector
+// would cost an upload as much as the network does.
+type Chunk struct {
+	Value   codec.Value
+	Segment []byte // holds Value; nil if that is not pooled
+}
+
+// ChunkSegment returns an empty pooled buffer for size bytes, or nil if they would not nearly fill it. Limits
+// count an item's size, so it must not hold much more.
+func ChunkSegment(size int) []byte {
+	if size < bulk.SegmentSize*3/4 || size > bulk.SegmentSize {
+		return nil
+	}
+	return bulk.NewSegment()[:0]
+}
+
+// NewChunk returns a copy of data as a CBOR byte string.
+func NewChunk(data []byte) Chunk {
+	head := ByteStringHead(len(data))
+	segment := ChunkSegment(len(head) + len(data))
+	return Chunk{codec.Raw(codec.CBOR{}, bulk.Append(append(segment, head...), data)), segment}
+}
+
+// Free empties c and recycles its memory. Calling it is optional.
+func (c *Chunk) Free() {
+	if c.Segment != nil {
+		bulk.FreeSegment(c.Segment[:bulk.SegmentSize])
+	}
+	*c = Chunk{}
+}
+
+// A Recycler is a [Source] that can reuse the memory of its items.
+type Recycler interface {
+	// Recycle reports that nothing refers to the item that Next returned last.
+	Recycle()
+}
+
+// Recycle calls [Recycler.Recycle] if source has that method.
+func Recycle(source Source) {
+	if r, ok := source.(Recycler); ok {
+		r.Recycle()
+	}
+}
