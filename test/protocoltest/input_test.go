@@ -6,6 +6,9 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
+
+	"github.com/gorilla/websocket"
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/codec"
@@ -68,13 +71,15 @@ type inputNode struct {
 	read     chan testkit.Outcome[[]string]
 }
 
-func newInputNode(t *testing.T) *inputNode {
-	return newInputNodeWith(t, mpreg.Config{MaxMessageBytes: inputLimit})
+// onInputNode runs test in fake time, so that a stall of the machine causes no PULL.
+func onInputNode(t *testing.T, test func(t *testing.T, n *inputNode)) {
+	synctest.Test(t, func(t *testing.T) { test(t, newInputNode(t, mpreg.Config{MaxMessageBytes: inputLimit})) })
 }
 
-func newInputNodeWith(t *testing.T, cfg mpreg.Config) *inputNode {
+func newInputNode(t *testing.T, cfg mpreg.Config) *inputNode {
 	n := &inputNode{started: make(chan struct{}, 1), resume: make(chan struct{}, 2), read: make(chan testkit.Outcome[[]string], 1)}
-	s := testkit.Serve(t, cfg)
+	network := testkit.NewNetwork("node")
+	s := testkit.Serve(t, cfg, mpreg.WithListener(network["node"]))
 	s.MustRegister("read", func(ctx context.Context, in iter.Seq2[string, error]) int {
 		pause := func() {
 			select {
@@ -96,7 +101,8 @@ func newInputNodeWith(t *testing.T, cfg mpreg.Config) *inputNode {
 		n.read <- read
 		return len(read.Value)
 	})
-	n.rawPeer = clientAt(t, s)
+	n.rawPeer = dialFrames(t, "ws://node", websocket.Dialer{NetDialContext: network.Dial})
+	n.greet(clientHello())
 	return n
 }
 
@@ -151,15 +157,33 @@ func (n *inputNode) wantFailure(id uint64, items int, code mpreg.Code, says stri
 }
 
 func TestInputReceived(t *testing.T) {
-	n := newInputNode(t)
-	large := strings.Repeat("x", 150_000) // above the window, and chunked
-	n.open(1)
-	n.send(inputFrame(t, 1, "a"))
-	n.sendLarge(inputFrame(t, 1, large))
-	n.send(endFrame(1, 2), inputFrame(t, 1, "late"), endFrame(1, 3))
-	if read, r := n.finish(1); r.Error != nil || read.Err != nil || !slices.Equal(read.Value, []string{"a", large}) {
-		t.Errorf("the function read %.20q, %v; the caller got %v", read.Value, read.Err, r.Error)
-	}
+	onInputNode(t, func(t *testing.T, n *inputNode) {
+		large := strings.Repeat("x", 150_000) // above the window, and chunked
+		n.open(1)
+		n.send(inputFrame(t, 1, "a"))
+		n.sendLarge(inputFrame(t, 1, large))
+		n.send(endFrame(1, 2), inputFrame(t, 1, "late"), endFrame(1, 3))
+		if read, r := n.finish(1); r.Error != nil || read.Err != nil || !slices.Equal(read.Value, []string{"a", large}) {
+			t.Errorf("the function read %.20q, %v; the caller got %v", read.Value, read.Err, r.Error)
+		}
+	})
+}
+
+func TestWaitingFunctionIsAnnounced(t *testing.T) {
+	onInputNode(t, func(t *testing.T, n *inputNode) {
+		n.open(1)
+		if credit := n.count(wire.KindPull, 1); credit != 0 {
+			t.Fatalf("got a credit of %d while the function waits", credit)
+		}
+		n.send(inputFrame(t, 1, "a"))
+		if credit := n.count(wire.KindPull, 1); credit == 0 {
+			t.Fatal("got no credit after the function took an item")
+		}
+		n.send(endFrame(1, 1))
+		if read, r := n.finish(1); read.Err != nil || r.Error != nil {
+			t.Errorf("the function got %v and the caller %v", read.Err, r.Error)
+		}
+	})
 }
 
 // TestBadInput sends one good item and then frames that a correct caller never sends.
@@ -187,44 +211,49 @@ func TestBadInput(t *testing.T) {
 		{"END before the last chunk", large[:2], 1, mpreg.InvalidRequest, "reported 2 items, received 1"},
 	} {
 		t.Run(row.name, func(t *testing.T) {
-			n := newInputNode(t)
-			n.open(1)
-			n.send(inputFrame(t, 1, "a"))
-			for _, f := range row.frames {
-				n.send(f)
-			}
-			n.send(endFrame(1, 2))
-			n.wantFailure(1, row.items, row.code, row.says)
+			onInputNode(t, func(t *testing.T, n *inputNode) {
+				n.open(1)
+				n.send(inputFrame(t, 1, "a"))
+				for _, f := range row.frames {
+					n.send(f)
+				}
+				n.send(endFrame(1, 2))
+				n.wantFailure(1, row.items, row.code, row.says)
+			})
 		})
 	}
 }
 
 func TestInputWindowOverrun(t *testing.T) {
 	const fit = firstInputWindow / 1024
-	n := newInputNode(t)
-	n.open(1)
-	item := inputFrame(t, 1, strings.Repeat("x", 1024-64-2)) // costs 1 KiB with its overhead and quotes
-	n.send(append(slices.Repeat([][]byte{item}, fit+1), endFrame(1, fit+1))...)
-	n.alive() // the node has handled all of them, while the function read at most one
-	n.wantFailure(1, fit, mpreg.InvalidRequest, "flow control window")
+	onInputNode(t, func(t *testing.T, n *inputNode) {
+		n.open(1)
+		item := inputFrame(t, 1, strings.Repeat("x", 1024-64-2)) // costs 1 KiB with its overhead and quotes
+		n.send(append(slices.Repeat([][]byte{item}, fit+1), endFrame(1, fit+1))...)
+		n.alive() // the node has handled all of them, while the function read at most one
+		n.wantFailure(1, fit, mpreg.InvalidRequest, "flow control window")
+	})
 }
 
 // TestLargeInputIsMetered checks that a caller cannot get around the memory limit with large items, of
 // which a window admits one at any size.
 func TestLargeInputIsMetered(t *testing.T) {
-	n := newInputNodeWith(t, mpreg.Config{MaxInFlightBytes: 128 << 10})
-	n.open(1)
-	n.sendLarge(inputFrame(t, 1, strings.Repeat("x", 150_000)))
-	n.send(endFrame(1, 1))
-	n.wantFailure(1, 0, mpreg.ResourceExhausted, "retry later")
+	synctest.Test(t, func(t *testing.T) {
+		n := newInputNode(t, mpreg.Config{MaxInFlightBytes: 128 << 10})
+		n.open(1)
+		n.sendLarge(inputFrame(t, 1, strings.Repeat("x", 150_000)))
+		n.send(endFrame(1, 1))
+		n.wantFailure(1, 0, mpreg.ResourceExhausted, "retry later")
+	})
 }
 
 func TestInputBeforePull(t *testing.T) {
-	n := newInputNode(t)
-	n.call(1)
-	n.send(inputFrame(t, 1, "a"), endFrame(1, 1))
-	n.alive() // which also shows that the node sends no PULL until the function reads
-	n.wantFailure(1, 0, mpreg.InvalidRequest, "flow control window")
+	onInputNode(t, func(t *testing.T, n *inputNode) {
+		n.call(1)
+		n.send(inputFrame(t, 1, "a"), endFrame(1, 1))
+		n.alive() // which also shows that the node sends no PULL until the function reads
+		n.wantFailure(1, 0, mpreg.InvalidRequest, "flow control window")
+	})
 }
 
 func TestInputInterrupted(t *testing.T) {
@@ -233,12 +262,13 @@ func TestInputInterrupted(t *testing.T) {
 		"lost connection": func(n *inputNode) { _ = n.ws.Close() },
 	} {
 		t.Run(name, func(t *testing.T) {
-			n := newInputNode(t)
-			n.open(1)
-			interrupt(n)
-			if read := testkit.Within(t, "the function returns", n.read); read.Err == nil {
-				t.Error("the function saw a clean end")
-			}
+			onInputNode(t, func(t *testing.T, n *inputNode) {
+				n.open(1)
+				interrupt(n)
+				if read := testkit.Within(t, "the function returns", n.read); read.Err == nil {
+					t.Error("the function saw a clean end")
+				}
+			})
 		})
 	}
 }
@@ -246,17 +276,18 @@ func TestInputInterrupted(t *testing.T) {
 // TestStrayInputFrames checks that the frames of a finished or unknown call get no response. They cross
 // the response whenever a function returns early.
 func TestStrayInputFrames(t *testing.T) {
-	n := newInputNode(t)
-	n.open(1)
-	n.send(endFrame(1, 0))
-	if read, r := n.finish(1); read.Err != nil || r.Error != nil {
-		t.Fatalf("an empty stream: %v, %v", read.Err, r.Error)
-	}
-	for _, id := range []uint64{1, 2, 0} {
-		n.send(inputFrame(t, id, "a"), endFrame(id, 1), pullFrame(id, 1), frame(wire.KindInput, 0, id), frame(wire.KindPull, 0, id))
-		for _, size := range []int{150_000, inputLimit} {
-			n.sendLarge(inputFrame(t, id, strings.Repeat("x", size)))
+	onInputNode(t, func(t *testing.T, n *inputNode) {
+		n.open(1)
+		n.send(endFrame(1, 0))
+		if read, r := n.finish(1); read.Err != nil || r.Error != nil {
+			t.Fatalf("an empty stream: %v, %v", read.Err, r.Error)
 		}
-		n.alive()
-	}
+		for _, id := range []uint64{1, 2, 0} {
+			n.send(inputFrame(t, id, "a"), endFrame(id, 1), pullFrame(id, 1), frame(wire.KindInput, 0, id), frame(wire.KindPull, 0, id))
+			for _, size := range []int{150_000, inputLimit} {
+				n.sendLarge(inputFrame(t, id, strings.Repeat("x", size)))
+			}
+			n.alive()
+		}
+	})
 }
