@@ -119,6 +119,19 @@ func TestInputFailurePropagates(t *testing.T) {
 	})
 }
 
+var errInputRegistered = errors.New("registered failure of a producer")
+
+func TestInputWrapsRegisteredError(t *testing.T) {
+	mpreg.RegisterError(2731, errInputRegistered)
+	onInputPaths(t, func(t *testing.T, register func(any), c *mpreg.Client) {
+		register(sumInput)
+		_, err := c.Call(t.Context(), "f", func(yield func(int, error) bool) { yield(0, errInputRegistered) })
+		if !errors.Is(err, errInputRegistered) || !errors.Is(err, mpreg.Canceled) {
+			t.Errorf("got %v", err)
+		}
+	})
+}
+
 // TestManyLargeInputs shares each connection between more large items than it can have in transit.
 func TestManyLargeInputs(t *testing.T) {
 	const streams, size = 80, 100 << 10
