@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"unicode/utf8"
 
 	"github.com/alecthomas/kong"
 
@@ -31,6 +32,7 @@ type app struct {
 	Peers      peersCommand      `cmd:"" help:"List the cluster's nodes."`
 	Functions  functionsCommand  `cmd:"" help:"List the cluster's functions."`
 	Describe   describeCommand   `cmd:"" help:"Show a function's signature and providers."`
+	Check      checkCommand      `cmd:"" set:"timeout=5s" help:"Check the cluster's functions for breaking changes."`
 	Status     statusCommand     `cmd:"" help:"Show the status of one node."`
 	Top        topCommand        `cmd:"" set:"timeout=5s" help:"Show live call rates, error rates and latency."`
 	Watch      watchCommand      `cmd:"" set:"timeout=5s" help:"Print changes to nodes and functions as they happen."`
@@ -57,9 +59,11 @@ Exit status:
 
   0    success, including a node that shut down gracefully
   1    the call failed and a function may have run, the node failed,
-       access check denied the call, or a call of bench failed
+       access check denied the call, a call of bench failed,
+       or check found a breaking change
   2    invalid command line, file or configuration
-  3    the call failed and no function ran, or doctor found a problem
+  3    the call failed and no function ran, doctor found a problem,
+       or check could not reach a node
   130  interrupted by SIGINT (SIGTERM: 143, SIGHUP: 129)`
 }
 
@@ -79,6 +83,10 @@ func run(ctx context.Context, args []string, std stdio) int {
 // parse reads a command line. It returns nil if the command line asked for
 // help, which parse has printed then.
 func parse(ctx context.Context, args []string, std stdio) (*kong.Context, error) {
+	// Kong would replace the invalid bytes. The word is not quoted, because it may be a token.
+	if i := slices.IndexFunc(args, func(word string) bool { return !utf8.ValidString(word) }); i >= 0 {
+		return nil, usageError{fmt.Errorf("word %d after mpreg is not valid UTF-8; set the terminal or script to UTF-8", i+1)}
+	}
 	// Kong ends the process after it has printed a help text, and before it has
 	// looked at the rest of the line.
 	helped := false
