@@ -5,6 +5,7 @@ import (
 	"io"
 	"sync"
 
+	"github.com/mpreg/mpreg/internal/link"
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
@@ -90,6 +91,7 @@ func (s *inputSender) send(id uint64, source wire.Source) *wire.Error {
 	if source == nil {
 		return wire.ErrInputClaimed()
 	}
+	var unpaced int64
 	for count, cost := int64(0), int64(0); s.spend(cost); count++ {
 		item, err := source.Next(s.ctx)
 		f := s.peer.NewFrame()
@@ -109,6 +111,10 @@ func (s *inputSender) send(id uint64, source wire.Source) *wire.Error {
 		}
 		cost = wire.InputCost(item)
 		wire.Recycle(source)
+		if unpaced += cost; unpaced >= link.PaceBytes {
+			unpaced = 0
+			s.peer.Link.Pace(s.ctx)
+		}
 	}
 	return nil
 }
