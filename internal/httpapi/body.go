@@ -63,9 +63,12 @@ func (c *httpCall) readRequest() (*wire.Request, *rpcerr.Error) {
 	return request, nil
 }
 
-// readCall decodes the body of POST /call into a request that calls function.
+// readCall returns the request that calls function. It reads the body, unless that is an input stream.
 func (c *httpCall) readCall(function string) (*wire.Request, *rpcerr.Error) {
 	mediaType, _, _ := mime.ParseMediaType(c.r.Header.Get("Content-Type"))
+	if c.bodyIsStream(function, mediaType) {
+		return c.inputCall(function, mediaType)
+	}
 	var prefix func(int) []byte
 	if mediaType == typeBytes {
 		prefix = wire.ByteStringHead // encodes the body without another copy
@@ -85,7 +88,7 @@ func (c *httpCall) readCall(function string) (*wire.Request, *rpcerr.Error) {
 		err = command.SetArguments(codec.Raw(codec.JSON{}, body))
 	}
 	if err != nil {
-		return nil, invalidArguments(err)
+		return nil, withStreamHint(invalidArguments(err), body)
 	}
 	return &wire.Request{Commands: []wire.Command{command}, Stream: c.accept.streams(), Size: len(body)}, nil
 }

@@ -101,18 +101,22 @@ func (c *httpCall) write(mediaType string, parts ...[]byte) {
 
 // send writes part of the response. As on a link, a caller that stops reading times out.
 func (c *httpCall) send(data []byte) error {
-	control := http.NewResponseController(c.w)
 	for chunk := range slices.Chunk(data, writeChunkBytes) {
-		deadline := time.Time{}
-		if d := c.handler.node.Config.WriteTimeout; d > 0 {
-			deadline = time.Now().Add(d)
-		}
-		_ = control.SetWriteDeadline(deadline) // an application's server may not support deadlines
+		c.setWriteTimeout(c.handler.node.Config.WriteTimeout)
 		if _, err := c.w.Write(chunk); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// setWriteTimeout limits the following writes to d from now, or removes the limit if d is not positive.
+func (c *httpCall) setWriteTimeout(d time.Duration) {
+	deadline := time.Time{}
+	if d > 0 {
+		deadline = time.Now().Add(d)
+	}
+	_ = http.NewResponseController(c.w).SetWriteDeadline(deadline) // an application's server may not support deadlines
 }
 
 // Item implements [rpc.Receiver]. It writes and flushes a stream item.
@@ -125,6 +129,7 @@ func (c *httpCall) Item(_ context.Context, v codec.Value) error {
 		return err
 	}
 	if c.items == 0 {
+		c.input.beginDuplex()
 		c.w.Header().Set("Content-Type", string(c.accept))
 		c.w.Header().Set("Cache-Control", "no-store")
 	}
@@ -154,6 +159,7 @@ func (c *httpCall) writeLine(event string, data []byte) error {
 	if err := c.send(line.Bytes()); err != nil {
 		return rpcerr.New(rpcerr.Canceled, rpcerr.ExecutedYes, "caller stopped reading the stream: %w", err)
 	}
+	defer c.setWriteTimeout(0) // HTTP/2 resets a stream at its deadline even if nothing is being written
 	return http.NewResponseController(c.w).Flush()
 }
 
@@ -165,4 +171,5 @@ func (c *httpCall) endStream() {
 	if c.accept == typeEvents {
 		_ = c.writeLine("end", []byte("null")) // fails only if the caller has disconnected
 	}
+	c.setWriteTimeout(c.handler.node.Config.WriteTimeout) // the server still has to write the end of the body
 }

@@ -1,0 +1,139 @@
+package httpapi
+
+import (
+	"bytes"
+	"encoding/json"
+	"net/http"
+	"net/url"
+	"slices"
+
+	"github.com/mpreg/mpreg/codec"
+	"github.com/mpreg/mpreg/internal/gofunc"
+	"github.com/mpreg/mpreg/internal/route"
+	"github.com/mpreg/mpreg/internal/rpcerr"
+	"github.com/mpreg/mpreg/internal/wire"
+)
+
+// queryArgument is the query parameter for the other arguments of a call whose body is an input stream.
+const queryArgument = "arg"
+
+// typeForm is the content type that curl sends by default. It says nothing about the body.
+const typeForm = "application/x-www-form-urlencoded"
+
+// inputOffers summarizes the offers that could serve a call.
+type inputOffers struct {
+	param   route.InputParam // of the first offer that takes an input stream
+	streams bool             // there is such an offer
+	others  bool             // some offer takes no input stream
+}
+
+// findOffers returns the summary for a call of function with the given query.
+func (h *Handler) findOffers(function string, query url.Values) (offers inputOffers) {
+	node := lastValue(query, "node")
+	if node == h.node.Name() {
+		node = h.node.ID
+	} else if node != "" {
+		if m := h.cluster.Find(node); m != nil {
+			node = m.ID
+		}
+	}
+	for shape := range h.cluster.Routes.Shapes(function, query["at"], node) {
+		if param, ok := shape.Input(); !ok {
+			offers.others = true
+		} else if !offers.streams {
+			offers.param, offers.streams = param, true
+		}
+	}
+	return offers
+}
+
+func lastValue(query url.Values, key string) string {
+	if values := query[key]; len(values) > 0 {
+		return values[len(values)-1]
+	}
+	return ""
+}
+
+// bodyIsStream reports whether the body is an input stream rather than the call's arguments. A plain POST
+// could mean either, so the function's signature decides.
+func (c *httpCall) bodyIsStream(function, mediaType string) bool {
+	query := c.r.URL.Query()
+	explicit := c.r.Method == http.MethodPut || query.Has(queryArgument)
+	typed := mediaType == typeBytes || mediaType == typeNDJSON
+	if !explicit && !typed && mediaType != "" && mediaType != typeForm {
+		return false
+	}
+	c.offered = c.handler.findOffers(function, query)
+	switch offers := c.offered; {
+	case explicit:
+		return true
+	case offers.others:
+		return false
+	case offers.streams:
+		return typed || offers.param.Reader && offers.param.Only
+	default:
+		// The call is about to fail, so spare the caller the upload. With an entry authorizer, that would
+		// reveal which functions exist.
+		return typed && !query.Has("wait") && !query.Has("node") && c.handler.node.Options.AuthorizeEntry == nil
+	}
+}
+
+// inputCall returns a request that passes the body to function as an input stream.
+func (c *httpCall) inputCall(function, mediaType string) (*wire.Request, *rpcerr.Error) {
+	param := c.offered.param
+	if !c.offered.streams { // assume a final parameter for bytes
+		param = route.InputParam{Position: wire.MaxEntries, Bytes: true}
+	}
+	lines := !param.Reader && (mediaType == typeNDJSON || mediaType != typeBytes && !param.Bytes)
+	c.input = c.newBodySource(lines)
+	args, e := queryArguments(c.r.URL.RawQuery)
+	if e != nil {
+		return nil, e
+	}
+	args = slices.Insert(args, min(param.Position, len(args)), wire.NewInput(c.input).Value())
+	return &wire.Request{
+		Commands: []wire.Command{{Name: function, Function: function, Args: args}},
+		Stream:   c.accept.streams(), Size: len(c.r.URL.RawQuery),
+	}, nil
+}
+
+// queryArguments returns the arguments in a query. As in the CLI, each is JSON or else a string.
+func queryArguments(rawQuery string) ([]codec.Value, *rpcerr.Error) {
+	query, err := url.ParseQuery(rawQuery) // URL.Query would drop a malformed argument, and shift the others
+	if err != nil {
+		return nil, rpcerr.New(rpcerr.InvalidRequest, rpcerr.ExecutedNo, "malformed query: %w; percent-encode the arguments", err)
+	}
+	args := make([]codec.Value, len(query[queryArgument]))
+	for i, text := range query[queryArgument] {
+		if data := []byte(text); json.Valid(data) {
+			err = codec.JSON{}.Decode(data, &args[i])
+		} else {
+			_, args[i], err = gofunc.AppendArgument(nil, codec.JSON{}, text)
+		}
+		if err != nil {
+			return nil, rpcerr.New(rpcerr.InvalidRequest, rpcerr.ExecutedNo, "invalid query parameter arg number %d: %w", i+1, err)
+		}
+	}
+	return args, nil
+}
+
+// failInputCall is [httpCall.fail] for a call whose body is an input stream.
+func (c *httpCall) failInputCall(e *rpcerr.Error) {
+	switch {
+	case e.Code != rpcerr.InvalidArgument || e.Executed != rpcerr.ExecutedNo:
+		c.fail(e)
+	case c.r.Method == http.MethodPut && c.offered.others && !c.offered.streams:
+		c.w.Header().Set("Allow", "POST, OPTIONS")
+		http.Error(c.w, "method not allowed; use POST: PUT is for functions that take an input stream", http.StatusMethodNotAllowed)
+	default:
+		c.fail(withHint(e, "the body is the input stream, and each query parameter arg is one of the other arguments"))
+	}
+}
+
+// withStreamHint extends the error for a malformed body if that looks like NDJSON.
+func withStreamHint(e *rpcerr.Error, body []byte) *rpcerr.Error {
+	if line, _, more := bytes.Cut(bytes.TrimSpace(body), []byte{'\n'}); e.Code != rpcerr.InvalidRequest || !more || !json.Valid(line) {
+		return e
+	}
+	return withHint(e, "to send the lines as an input stream, use PUT")
+}

@@ -1,0 +1,88 @@
+package httpapi
+
+import (
+	"bufio"
+	"bytes"
+	"io"
+
+	"github.com/mpreg/mpreg/codec"
+	"github.com/mpreg/mpreg/internal/bulk"
+	"github.com/mpreg/mpreg/internal/rpcerr"
+	"github.com/mpreg/mpreg/internal/wire"
+)
+
+// lineBufferBytes is the read buffer for NDJSON. It is small because such streams are often slow and many.
+const lineBufferBytes = 8 << 10
+
+// charge charges size bytes to the node and the caller until release is called.
+func (s *bodySource) charge(size int64) (release func()) {
+	s.admission.AddBytes(s.quota, size)
+	return func() { s.admission.AddBytes(s.quota, -size) }
+}
+
+// readChunks emits the body as byte strings, and returns why it stopped.
+func (s *bodySource) readChunks() error {
+	size := int64(wire.ChunkBytes)
+	if s.r.ContentLength > 0 {
+		size = min(size, s.r.ContentLength)
+	}
+	defer s.charge(2 * size)() // the buffer and the next item
+	buf := make([]byte, size)
+	for {
+		n, err := s.Read(buf)
+		if n > 0 {
+			if err := s.emit(wire.NewChunk(buf[:n])); err != nil {
+				return err
+			}
+		}
+		if err != nil {
+			return err
+		}
+	}
+}
+
+// readLines emits each line of the body that is not blank, and returns why it stopped.
+func (s *bodySource) readLines() error {
+	defer s.charge(2 * lineBufferBytes)() // the buffer and the next item, unless that is larger
+	r := bufio.NewReaderSize(s, lineBufferBytes)
+	for number := 1; ; number++ {
+		if err := s.readLine(r, number); err != nil {
+			return err
+		}
+	}
+}
+
+// readLine emits the next line. It returns io.EOF after the last, which needs no newline.
+func (s *bodySource) readLine(r *bufio.Reader, number int) error {
+	var long []byte // the start of a line that exceeds the buffer
+	defer func() { s.admission.AddBytes(s.quota, -int64(cap(long))) }()
+	line, err := r.ReadSlice('\n')
+	for err == bufio.ErrBufferFull || len(long) > 0 { //nolint:errorlint // ReadSlice returns it unwrapped
+		before := cap(long)
+		long = bulk.Append(long, line)
+		s.admission.AddBytes(s.quota, int64(cap(long)-before))
+		if line = long; err != bufio.ErrBufferFull || int64(len(long)) > s.maxLine+1 { //nolint:errorlint // as above
+			break
+		}
+		if e := s.admission.CheckMemory(s.quota); e != nil {
+			return rpcerr.From(e).WithExecuted(rpcerr.ExecutedYes).ToWire()
+		}
+		line, err = r.ReadSlice('\n')
+	}
+	if int64(len(bytes.TrimSuffix(bytes.TrimSuffix(line, []byte("\n")), []byte("\r")))) > s.maxLine {
+		return rpcerr.LimitError("message_bytes", s.maxLine, rpcerr.ExecutedYes,
+			"line %d of the request body exceeds the limit of %d bytes", number, s.maxLine).ToWire()
+	}
+	// A line that an error cut short may still be valid JSON.
+	if line = bytes.Trim(line, " \t\r\n"); len(line) == 0 || err != nil && err != io.EOF { //nolint:errorlint // a wrapped EOF is a failure
+		return err
+	}
+	var item codec.Value
+	if err := (codec.JSON{}).Decode(line, &item); err != nil {
+		return bodyError(rpcerr.InvalidArgument, "line %d of the request body is not a JSON value: %v", number, err)
+	}
+	if err := s.emit(wire.Chunk{Value: item}); err != nil {
+		return err
+	}
+	return err
+}

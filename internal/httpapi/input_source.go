@@ -1,0 +1,192 @@
+package httpapi
+
+import (
+	"context"
+	"io"
+	"net/http"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/mpreg/mpreg/codec"
+	"github.com/mpreg/mpreg/internal/admission"
+	"github.com/mpreg/mpreg/internal/rpcerr"
+	"github.com/mpreg/mpreg/internal/wire"
+)
+
+// lingerTime is how long an unread body is still accepted after the response. Closing a connection that is
+// receiving data resets it, and the caller may then lose the response.
+const lingerTime = 250 * time.Millisecond
+
+// bodySource is the [wire.Source] of a request body. A goroutine reads the body, one item ahead, because a
+// read cannot be interrupted without breaking the connection. It starts at the first Next, so a rejected
+// call reads nothing and sends no "100 Continue".
+type bodySource struct {
+	w         http.ResponseWriter
+	r         *http.Request
+	lines     bool          // the body is NDJSON rather than bytes
+	maxLine   int64         // bytes
+	timeout   time.Duration // without progress while the function waits
+	admission *admission.Controller
+	quota     *admission.Quota
+
+	start    sync.Once
+	items    chan wire.Chunk
+	progress chan struct{} // signaled to restart the timeout
+	closed   chan struct{} // closed by close
+	ended    chan struct{} // closed once err is set and the body is no longer being read
+	err      error         // why there are no more items; io.EOF at the end
+
+	received atomic.Bool // a read has returned
+	complete atomic.Bool // the whole body has been read
+	busy     atomic.Bool // the function runs on another node, and is not waiting for an item
+
+	// Used only by the goroutine that calls Next.
+	timer *time.Timer
+	last  wire.Chunk
+}
+
+// newBodySource returns the body as an input stream. The caller must close it.
+func (c *httpCall) newBodySource(lines bool) *bodySource {
+	config := &c.handler.node.Config
+	s := &bodySource{
+		w: c.w, r: c.r, lines: lines, maxLine: config.MaxMessageBytes, timeout: config.HandshakeTimeout,
+		admission: c.handler.admission, quota: c.quota,
+		items: make(chan wire.Chunk), progress: make(chan struct{}, 1),
+		closed: make(chan struct{}), ended: make(chan struct{}),
+	}
+	s.complete.Store(c.r.Body == http.NoBody)
+	// An application's server may support neither. Its read timeout then applies to the whole body.
+	control := http.NewResponseController(c.w)
+	_ = control.SetReadDeadline(time.Time{})
+	_ = control.EnableFullDuplex()
+	return s
+}
+
+// Next implements [wire.Source].
+func (s *bodySource) Next(ctx context.Context) (codec.Value, error) {
+	s.start.Do(func() { go s.run() })
+	if s.timer == nil {
+		s.timer = time.NewTimer(s.timeout)
+	}
+	defer s.timer.Stop()
+	for {
+		if s.timeout > 0 && !s.busy.Load() {
+			s.timer.Reset(s.timeout)
+		} else {
+			s.timer.Stop()
+		}
+		select {
+		case s.last = <-s.items:
+			return s.last.Value, nil
+		case <-s.ended:
+			return codec.Value{}, s.err
+		case <-ctx.Done():
+			return codec.Value{}, ctx.Err()
+		case <-s.progress:
+		case <-s.timer.C:
+			return codec.Value{}, bodyError(rpcerr.InvalidRequest, "incomplete request body: no data for %v", s.timeout)
+		}
+	}
+}
+
+// Recycle implements [wire.Recycler].
+func (s *bodySource) Recycle() { s.last.Free() }
+
+// SetWaiting implements [rpc.WaitObserver].
+func (s *bodySource) SetWaiting(waiting bool) {
+	s.busy.Store(!waiting)
+	s.restartTimeout()
+}
+
+func (s *bodySource) restartTimeout() {
+	select {
+	case s.progress <- struct{}{}:
+	default:
+	}
+}
+
+// bodyError returns an error for the function, which has started.
+func bodyError(code rpcerr.Code, format string, args ...any) error {
+	return rpcerr.New(code, rpcerr.ExecutedYes, format, args...).ToWire()
+}
+
+var errResponded = bodyError(rpcerr.Canceled, "the call has ended")
+
+// run reads the body until it ends or the source is closed.
+func (s *bodySource) run() {
+	defer close(s.ended)
+	if s.lines {
+		s.err = s.readLines()
+	} else {
+		s.err = s.readChunks()
+	}
+}
+
+// Read reads from the body and records the progress. Only a complete body ends with io.EOF.
+func (s *bodySource) Read(p []byte) (int, error) {
+	select {
+	case <-s.closed:
+		return 0, errResponded
+	default:
+	}
+	n, err := s.r.Body.Read(p)
+	s.received.Store(true)
+	s.restartTimeout()
+	if err == io.EOF {
+		s.complete.Store(true)
+	} else if err != nil {
+		err = bodyError(rpcerr.InvalidRequest, "incomplete request body: %v", err)
+	}
+	return n, err
+}
+
+// emit waits until Next takes item.
+func (s *bodySource) emit(item wire.Chunk) error {
+	select {
+	case s.items <- item:
+		return nil
+	case <-s.closed:
+		return errResponded
+	}
+}
+
+// beginResponse must be called before the response header is written. s may be nil.
+func (s *bodySource) beginResponse() {
+	// Otherwise the server could take the rest of an abandoned body for the next request.
+	if s != nil && s.r.ProtoMajor == 1 && !s.complete.Load() {
+		s.w.Header().Set("Connection", "close")
+	}
+}
+
+// beginDuplex is beginResponse for a function that is still running, and may not have read yet. s may be nil.
+func (s *bodySource) beginDuplex() {
+	if s != nil && s.r.ProtoAtLeast(1, 1) && s.r.Header.Get("Expect") != "" && !s.received.Load() {
+		s.w.WriteHeader(http.StatusContinue) // after the response header it would be too late
+	}
+	s.beginResponse()
+}
+
+// close ends the reading after the response has been written. s may be nil.
+func (s *bodySource) close() {
+	if s == nil {
+		return
+	}
+	close(s.closed)
+	s.start.Do(func() {
+		s.err = errResponded
+		close(s.ended)
+	})
+	if !s.complete.Load() {
+		control := http.NewResponseController(s.w)
+		deadline := time.Now()
+		if s.r.ProtoMajor == 1 {
+			deadline = deadline.Add(lingerTime)
+			_ = control.Flush() // fails only if the caller has disconnected
+		}
+		if control.SetReadDeadline(deadline) != nil {
+			return // the server ends a pending read once the handler has returned
+		}
+	}
+	<-s.ended
+}

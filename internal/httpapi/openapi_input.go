@@ -1,0 +1,62 @@
+package httpapi
+
+import (
+	"encoding/json"
+	"maps"
+	"slices"
+
+	"github.com/mpreg/mpreg/internal/registry"
+	"github.com/mpreg/mpreg/internal/route"
+)
+
+// pathItem returns the OpenAPI operations of a function: POST with the arguments in the body and, if the
+// function takes an input stream, PUT with the stream in the body.
+func pathItem(name string, offers []registry.Description) object {
+	post := operation(name, offers)
+	put, content := maps.Clone(post), object{}
+	var items, others []any
+	required, needsOthers := true, false
+	for i := range offers {
+		f := &offers[i]
+		param, ok := route.ShapeOf(f.Signature, 0).Input()
+		if !ok || param.Position >= len(f.Params) {
+			continue
+		}
+		if param.Bytes {
+			content[typeBytes] = object{"schema": object{"type": "string", "format": "binary"}}
+		}
+		if !param.Reader {
+			items = append(items, itemSchema(f.Params[param.Position]))
+		}
+		rest := *f
+		rest.Params = slices.Delete(slices.Clone(f.Params), param.Position, param.Position+1)
+		others = append(others, bodySchemas(&rest)[0])
+		required, needsOthers = required && minArguments(&rest) > 0, needsOthers || len(rest.Params) > 0
+	}
+	if len(others) == 0 {
+		return object{"post": post}
+	}
+	if len(items) > 0 {
+		content[typeNDJSON] = object{"schema": anyOf(items)}
+	}
+	put["operationId"] = name + ".upload"
+	put["requestBody"] = object{"description": "The input stream: raw bytes, or one item per line.", "content": content}
+	if list, ok := put["parameters"].([]object); ok && needsOthers {
+		put["parameters"] = append(slices.Clip(list), object{
+			"name": queryArgument, "in": "query", "required": required, "explode": true, "schema": anyOf(others),
+			"description": "The arguments besides the input stream, in order. Each is parsed as JSON, or else taken as a string.",
+		})
+	}
+	return object{"post": post, "put": put}
+}
+
+// itemSchema returns the schema of the items of a list.
+func itemSchema(list json.RawMessage) any {
+	var schema struct {
+		Items json.RawMessage `json:"items"`
+	}
+	if json.Unmarshal(list, &schema) != nil || schema.Items == nil {
+		return object{}
+	}
+	return schema.Items
+}
