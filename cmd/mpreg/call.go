@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"iter"
 	"reflect"
 	"slices"
@@ -19,6 +20,7 @@ import (
 type callCommand struct {
 	callFlags
 	Stream bool `help:"Print stream items one per line as they arrive, instead of as a list at the end."`
+	inputFlags
 	target
 	Fun  string   `arg:"" help:"Function name."`
 	Args []string `arg:"" optional:"" name:"arg" help:"Arguments. Each is parsed as JSON, or else sent as a string."`
@@ -39,7 +41,13 @@ func (*callCommand) Help() string {
   mpreg call add 1 -2
   mpreg call train '[0.5, 1]' --kw lr=0.1 --loc gpu
   mpreg call echo '"12"'    # the string, not the number
-  mpreg call echo -- --help`
+  mpreg call echo -- --help
+
+--input and --items stream a file of any size to a parameter of type io.Reader or iter.Seq2. The stream is the last argument, or takes the place of an argument that is a single hyphen.
+
+  mpreg call upload report.pdf --input report.pdf
+  tar c src | mpreg call store --input -
+  mpreg call tag - urgent --items notes.ndjson --stream`
 }
 
 // Run makes the call.
@@ -49,6 +57,26 @@ func (c *callCommand) Run(ctx context.Context, std stdio) error {
 		return err
 	}
 	defer client.Close()
+	input, err := c.openInput(std)
+	if err != nil {
+		return usageError{err}
+	}
+	if input != nil {
+		defer input.close()
+		if args, err = input.insert(ctx, args, c.Args); err != nil {
+			return usageError{err}
+		}
+		if std.errDisplay != nil && c.Output == "text" && !c.Quiet && !input.typed {
+			progress := showProgress(std.errDisplay, input)
+			defer progress.stop()
+			std.out = progress.above(std.out)
+		}
+	}
+	return c.call(ctx, client, args, std.out)
+}
+
+// call calls the function and prints its result.
+func (c *callCommand) call(ctx context.Context, client *mpreg.Client, args []any, out io.Writer) error {
 	printing := c.printValue
 	results := func(ctx context.Context) iter.Seq2[mpreg.Value, error] {
 		return func(yield func(mpreg.Value, error) bool) { yield(client.Call(ctx, c.Fun, args...)) }
@@ -62,7 +90,7 @@ func (c *callCommand) Run(ctx context.Context, std stdio) error {
 			if err != nil {
 				return c.failed(err, false)
 			}
-			if err := printing(std.out, result); err != nil {
+			if err := printing(out, result); err != nil {
 				return fmt.Errorf("function ran, but its result cannot be printed: %w", err)
 			}
 		}
