@@ -49,7 +49,7 @@ func (c cliCaller) send(ctx context.Context, r request) response {
 	plain = plain && len(graph) <= maxCommandLine
 	args := []string{"run", "-"}
 	if plain {
-		args = callArguments(cmd, r.onItem != nil)
+		args = callArguments(cmd, r)
 	} else if r.mayBePartial() {
 		args = append(args, "--envelope")
 	}
@@ -58,6 +58,11 @@ func (c cliCaller) send(ctx context.Context, r request) response {
 	process.WaitDelay = testkit.Patience
 	var stderr bytes.Buffer
 	process.Dir, process.Env, process.Stdin, process.Stderr = cliDir, c.env, bytes.NewReader(graph), &stderr
+	if r.input != nil {
+		if err := feedProcess(process, r.input); err != nil {
+			return disconnected(ctx, err)
+		}
+	}
 	output, err := runProcess(process, r)
 	switch {
 	case err != nil:
@@ -70,7 +75,7 @@ func (c cliCaller) send(ctx context.Context, r request) response {
 	return parseResults(output)
 }
 
-func callArguments(cmd command, stream bool) []string {
+func callArguments(cmd command, r request) []string {
 	args := []string{"call", cmd.Fun}
 	for _, arg := range cmd.Args {
 		args = append(args, string(arg))
@@ -78,8 +83,11 @@ func callArguments(cmd command, stream bool) []string {
 	for key, arg := range cmd.Kwargs {
 		args = append(args, "--kw="+key+"="+string(arg))
 	}
-	if stream {
+	if r.onItem != nil {
 		args = append(args, "--stream")
+	}
+	if r.input != nil {
+		args = append(args, "--items=-")
 	}
 	return args
 }

@@ -26,6 +26,9 @@ func connectInProcess(_ *testing.T, e endpoint) sendFunc {
 
 func connectGo(t *testing.T, e endpoint, c codec.Codec) sendFunc {
 	opts := []mpreg.ClientOption{mpreg.WithCodec(c), mpreg.WithoutDiscovery()}
+	if e.interceptors != nil {
+		opts = append(opts, mpreg.WithInterceptors(e.interceptors...))
+	}
 	if e.tls != nil {
 		opts = append(opts, mpreg.WithTLS(e.tls), mpreg.WithToken(e.token))
 	}
@@ -43,10 +46,17 @@ func (g goCaller) send(ctx context.Context, r request) response {
 	for key, value := range r.headers {
 		client = client.With(mpreg.Header(key, value))
 	}
+	if r.hedge > 0 {
+		client = client.With(mpreg.Hedge(r.hedge))
+	}
 	cmd, plain := r.plainCall()
+	args := g.arguments(cmd)
+	if r.input != nil {
+		args = append(args, g.input(r.input))
+	}
 	switch {
 	case r.onItem != nil:
-		for item, err := range client.Stream(ctx, cmd.Fun, g.arguments(cmd)...) {
+		for item, err := range client.Stream(ctx, cmd.Fun, args...) {
 			if err != nil {
 				return response{Err: failureOf(err)}
 			}
@@ -54,7 +64,7 @@ func (g goCaller) send(ctx context.Context, r request) response {
 		}
 		return response{}
 	case plain:
-		value, err := client.Call(ctx, cmd.Fun, g.arguments(cmd)...)
+		value, err := client.Call(ctx, cmd.Fun, args...)
 		if err != nil {
 			return response{Err: failureOf(err)}
 		}

@@ -12,6 +12,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/mpreg/mpreg/internal/testkit"
 )
 
 // An httpCaller uses POST /call where that can express the request, and POST /run otherwise.
@@ -22,7 +24,7 @@ type httpCaller struct {
 }
 
 func connectHTTP(t *testing.T, e endpoint) sendFunc {
-	client := &http.Client{Transport: &http.Transport{TLSClientConfig: e.tls}}
+	client := &http.Client{Transport: &http.Transport{TLSClientConfig: e.tls, ExpectContinueTimeout: testkit.Patience}}
 	t.Cleanup(client.CloseIdleConnections)
 	return httpCaller{client, "http" + strings.TrimPrefix(e.urls[0], "ws"), e.token}.send
 }
@@ -83,12 +85,23 @@ func (h httpCaller) post(ctx context.Context, route string, body any, r request)
 	if r.mayBePartial() {
 		query.Set("envelope", "true")
 	}
+	content := io.Reader(bytes.NewReader(encode(body)))
+	if r.input != nil {
+		content = newInputBody(ctx, r.input)
+		for _, arg := range r.commands[0].Args {
+			query.Add("arg", string(arg))
+		}
+	}
 	if len(query) > 0 {
 		route += "?" + query.Encode()
 	}
-	req, err := http.NewRequestWithContext(ctx, http.MethodPost, h.url+route, bytes.NewReader(encode(body)))
+	req, err := http.NewRequestWithContext(ctx, http.MethodPost, h.url+route, content)
 	if err != nil {
 		return nil, err
+	}
+	if r.input != nil {
+		req.Header.Set("Content-Type", "application/x-ndjson")
+		req.Header.Set("Expect", "100-continue")
 	}
 	if h.token != "" {
 		req.Header.Set("Authorization", "Bearer "+h.token)

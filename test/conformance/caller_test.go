@@ -4,7 +4,9 @@ import (
 	"context"
 	"crypto/tls"
 	"encoding/json"
+	"errors"
 	"fmt"
+	"iter"
 	"slices"
 	"testing"
 	"time"
@@ -30,12 +32,18 @@ type endpoint struct {
 	caFile string
 	tls    *tls.Config
 	node   *mpreg.Server // the node at urls[0], for the in-process caller
+
+	interceptors []mpreg.Interceptor // of a Go client
 }
 
 type request struct {
 	commands []command // a command refers only to earlier ones
 	timeout  time.Duration
 	headers  map[string]string
+	hedge    time.Duration
+
+	// input, if set, is streamed as the last argument of a plain call.
+	input iter.Seq2[json.RawMessage, error]
 
 	// onItem, if set, requests a stream. The adapter consumes no more items until it returns.
 	onItem func(json.RawMessage)
@@ -108,7 +116,7 @@ func resultOf(cmd command, value json.RawMessage) response {
 // connection.
 func disconnected(ctx context.Context, err error) response {
 	code := mpreg.Unavailable
-	if ctx.Err() != nil {
+	if ctx.Err() != nil || errors.Is(err, errProducer) {
 		code = mpreg.Canceled
 	}
 	return response{Err: &failure{code, err.Error(), details{"executed": maybe}}}

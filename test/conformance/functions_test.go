@@ -81,6 +81,10 @@ func functions(h host, p *probes) map[string]function {
 		"count":   {fn: s.count},
 		"trickle": {fn: s.trickle, idempotent: true},
 		"flood":   {fn: s.flood},
+
+		"consume":     {fn: s.consume, idempotent: true},
+		"consume-one": {fn: s.consumeOne, idempotent: true},
+		"mirror":      {fn: s.mirror},
 	}
 }
 

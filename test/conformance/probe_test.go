@@ -18,6 +18,9 @@ type probe struct {
 	yielded  atomic.Int64
 	released context.Context
 	release  context.CancelFunc
+
+	consumed   atomic.Int64 // items of input streams
+	inputEnded chan error   // like started; nil is a clean end
 }
 
 // A run is one execution of a function.
@@ -41,6 +44,7 @@ type probes struct {
 // add returns a new probe, which is released when ctx is done at the latest.
 func (ps *probes) add(ctx context.Context) *probe {
 	p := &probe{key: "probe-" + strconv.FormatInt(ps.lastKey.Add(1), 10), started: make(chan run, 64)}
+	p.inputEnded = make(chan error, cap(p.started))
 	p.released, p.release = context.WithCancel(ctx)
 	ps.byKey.Store(p.key, p)
 	return p

@@ -75,6 +75,28 @@ var scenarios = []scenario{
 	{"stream/caller-leaves", streamCallerLeaves, "The function stops when its caller leaves."},
 	{"stream/lost-executor", streamLostExecutor, "A stream that has delivered an item is never retried."},
 
+	{"input/list", inputList, "A list, or the result of a command, fits a parameter for an input stream."},
+	{"input/unsupported", inputUnsupported, "A worker, or a function without such a parameter, rejects a stream unread."},
+	{"input/denied", inputDenied, "Nothing is read for a caller that may not make the call."},
+	{"input-stream/order", inputOrder, "Items reach the function in order, once each, and then a clean end."},
+	{"input-stream/bidirectional", inputBidirectional, "The caller can wait for a reply to each item before it sends the next."},
+	{"input-stream/rejected", inputRejected, "Nothing is read for a call that is not executed."},
+	{"input-stream/bad-item", inputBadItem, "An item that does not fit is `invalid_argument`, executed."},
+	{"input-stream/early-return", inputEarlyReturn, "The producer stops when the function returns."},
+	{"input-stream/producer-fails", inputProducerFails, "A failed producer is an error for the function, never a clean end."},
+	{"input-stream/cancel", inputCanceled, "So is cancellation."},
+	{"input-stream/deadline", inputDeadline, "So is an expired deadline."},
+	{"input-stream/disconnect", inputDisconnect, "So is the loss of the caller's connection."},
+	{"input-stream/lost-coordinator", inputLostCoordinator, "So is the loss of the coordinator."},
+	{"input-stream/failover", inputFailover, "An idempotent call moves to another executor until its function reads."},
+	{"input-stream/lost-executor", inputLostExecutor, "Afterwards it is never retried."},
+	{"input-stream/hedge", inputNotHedged, "It is never hedged."},
+	{"input-stream/client-interceptor", inputClientInterceptor, "A client's interceptor can retry until then, and later gets the same error."},
+	{"input-stream/node-interceptor", inputNodeInterceptor, "So can a node's."},
+	{"input-stream/backpressure", inputBackpressure, "A slow function stalls its producer, and no other call."},
+	{"input-stream/memory", inputMemory, "A stream counts against `MaxInFlightBytes` until it ends."},
+	{"input-stream/drain", inputDrain, "A stream completes while its nodes drain."},
+
 	{"isolation/blocked", blockedFunction, "A fast function that starts to block does not block other calls."},
 	{"isolation/large-result", largeResultOfOthers, "One caller's large result does not throttle another's calls."},
 
@@ -101,11 +123,11 @@ type exclusion struct {
 
 var exclusions = []exclusion{
 	{
-		[]string{"executed/lost-executor", "executed/*-retry", "drain/executor", "stream/lost-executor"},
+		[]string{"executed/lost-executor", "executed/*-retry", "drain/executor", "stream/lost-executor", "input-stream/failover", "input-stream/lost-executor"},
 		[]string{local}, "The executor is the coordinator, which has its own scenario.",
 	},
 	{
-		[]string{"executed/lost-coordinator", "cancel/disconnect", "drain/failover"},
+		[]string{"executed/lost-coordinator", "cancel/disconnect", "drain/failover", "input-stream/disconnect", "input-stream/lost-coordinator"},
 		[]string{"in-process"}, "The caller is part of the coordinator.",
 	},
 	{
@@ -121,7 +143,7 @@ var exclusions = []exclusion{
 		[]string{worker}, "A worker shares no memory with the node.",
 	},
 	{
-		[]string{"limits/in-flight-bytes", "limits/request-size", "limits/result-size", "limits/arguments"},
+		[]string{"limits/in-flight-bytes", "limits/request-size", "limits/result-size", "limits/arguments", "input-stream/memory"},
 		[]string{"in-process"}, "The limit applies to messages, and an in-process call has none.",
 	},
 	{
@@ -129,15 +151,35 @@ var exclusions = []exclusion{
 		[]string{"go-cbor", "cli", remote, worker, secured}, "The request is expensive, so it runs once per decoder: frames, JSON and HTTP.",
 	},
 	{
-		[]string{"access/*", "credentials/*"},
+		[]string{"access/*", "credentials/*", "input/denied"},
 		[]string{"in-process"}, "In-process calls need no credentials.",
 	},
 	{
-		[]string{"access/*", "credentials/*", "observation/calls", "observation/rejections"},
+		[]string{"access/*", "credentials/*", "input/denied", "observation/calls", "observation/rejections"},
 		[]string{bare}, "The profile has no credentials and no metrics.",
 	},
 	{
 		[]string{"context/headers"},
 		[]string{"http", "cli"}, "Gap: the caller cannot send request headers yet.",
+	},
+	{
+		[]string{"input/unsupported", "input/denied", "input-stream/*"},
+		[]string{"websocket"}, "The JSON protocol has no input streams, so the caller passes a list.",
+	},
+	{
+		[]string{"input/unsupported", "input/denied", "input-stream/rejected"},
+		[]string{"cli"}, "A pipe accepts input before the process reads it.",
+	},
+	{
+		[]string{"input-stream/hedge", "input-stream/client-interceptor"},
+		[]string{"http", "cli"}, "Only the Go client has the option.",
+	},
+	{
+		[]string{"input/list", "input-stream/*"},
+		[]string{worker}, "A worker's function has no parameter for an input stream.",
+	},
+	{
+		[]string{"input-stream/client-interceptor"},
+		[]string{"in-process"}, "`Server.Client` takes no interceptors.",
 	},
 }

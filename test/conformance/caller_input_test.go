@@ -1,0 +1,76 @@
+package conformance_test
+
+import (
+	"context"
+	"encoding/json"
+	"io"
+	"iter"
+	"os/exec"
+	"sync"
+
+	"github.com/mpreg/mpreg"
+)
+
+// This file adapts input streams to each caller. Their goroutines end with the producer, at the latest when
+// the scenario has returned.
+
+// input converts the items of a stream to the caller's codec.
+func (g goCaller) input(items iter.Seq2[json.RawMessage, error]) iter.Seq2[mpreg.Value, error] {
+	return func(yield func(mpreg.Value, error) bool) {
+		items(func(item json.RawMessage, err error) bool {
+			if err != nil {
+				return yield(mpreg.Value{}, err)
+			}
+			return yield(g.value(item), nil)
+		})
+	}
+}
+
+// writeLines writes one item per line.
+func writeLines(w io.Writer, items iter.Seq2[json.RawMessage, error]) error {
+	for item, err := range items {
+		if err == nil {
+			_, err = w.Write(append(item, '\n'))
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// An inputBody is an HTTP request body that starts its producer at the first read.
+type inputBody struct {
+	*io.PipeReader
+	start func()
+}
+
+func newInputBody(ctx context.Context, items iter.Seq2[json.RawMessage, error]) inputBody {
+	r, w := io.Pipe()
+	context.AfterFunc(ctx, func() { w.CloseWithError(ctx.Err()) })
+	return inputBody{r, sync.OnceFunc(func() {
+		go func() { w.CloseWithError(writeLines(w, items)) }()
+	})}
+}
+
+func (b inputBody) Read(p []byte) (int, error) {
+	b.start()
+	return b.PipeReader.Read(p)
+}
+
+// feedProcess writes the items to the standard input of a process. A pipe cannot carry an error, so a
+// failure becomes a malformed line.
+func feedProcess(process *exec.Cmd, items iter.Seq2[json.RawMessage, error]) error {
+	process.Stdin = nil
+	stdin, err := process.StdinPipe()
+	if err != nil {
+		return err
+	}
+	go func() {
+		defer stdin.Close()
+		if writeLines(stdin, items) != nil {
+			_, _ = io.WriteString(stdin, "{\n")
+		}
+	}()
+	return nil
+}
