@@ -9,8 +9,6 @@ import (
 
 	"github.com/mpreg/mpreg/codec"
 	"github.com/mpreg/mpreg/internal/gofunc"
-	"github.com/mpreg/mpreg/internal/link"
-	"github.com/mpreg/mpreg/internal/rpcerr"
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
@@ -26,7 +24,7 @@ func Input(r io.Reader) iter.Seq2[[]byte, error] {
 		if r == nil {
 			return
 		}
-		buf := make([]byte, inputChunk)
+		buf := make([]byte, wire.ChunkBytes)
 		for {
 			n, err := r.Read(buf)
 			if n > 0 && !yield(buf[:n:n], nil) || err == io.EOF {
@@ -39,9 +37,6 @@ func Input(r io.Reader) iter.Seq2[[]byte, error] {
 		}
 	}
 }
-
-// inputChunk is the size of the chunks of [Input]. With its headers, a chunk is not a large frame.
-const inputChunk = link.LargeMessage - 64
 
 // callInput is the input stream of a call.
 type callInput struct {
@@ -67,7 +62,7 @@ func (in *callInput) stop() {
 // cause: how the function reacted is only a consequence.
 func (in *callInput) finish(ctx context.Context, err error) error {
 	if failure := in.producer.Err(); failure != nil && err != nil && ctx.Err() == nil {
-		err = exportError(rpcerr.FromWire(failure).Carrying(failure.Cause))
+		err = fromWire(failure)
 	}
 	if err != nil {
 		in.last.Store(&err)
