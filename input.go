@@ -62,7 +62,9 @@ func (in *callInput) stop() {
 // cause: how the function reacted is only a consequence.
 func (in *callInput) finish(ctx context.Context, err error) error {
 	if failure := in.producer.Err(); failure != nil && err != nil && ctx.Err() == nil {
-		err = fromWire(failure)
+		e := fromWire(failure)
+		e.cause = failure.Cause // the caller's own error, which fromWire hides if it is registered
+		err = e
 	}
 	if err != nil {
 		in.last.Store(&err)

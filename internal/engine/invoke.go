@@ -31,14 +31,15 @@ func InvokeFunction(ctx context.Context, inv *hook.Invocation) (codec.Value, err
 	return v, err
 }
 
-// invoke calls the function, unless an earlier invocation has already sent stream items.
+// invoke calls the function, unless an earlier invocation has already sent stream items, or has failed
+// after reading some.
 func (c *callState) invoke(ctx context.Context, inv *hook.Invocation) (codec.Value, error) {
-	if c.emitted.Load() > 0 {
+	if c.emitted.Load() > 0 || c.streamErr != nil {
 		return codec.Value{}, cmp.Or(c.streamErr, rpcerr.ErrStreamRetried) // the caller must not get the items again
 	}
 	v, err := c.callFunction(ctx, inv)
 	c.completed.Store(err == nil)
-	if c.emitted.Load() > 0 {
+	if c.emitted.Load() > 0 || c.input.Claimed() {
 		c.streamErr = err
 	}
 	if err != nil {

@@ -50,7 +50,7 @@ func (s *session) Oversized(h wire.FrameHeader, size int64) {
 			"too many large frames in transit for this node to buffer; retry later").
 			WithDetail(wire.DetailLimit, rpcerr.LimitLargeFrames)
 	}
-	if h.Kind == wire.KindInput {
+	if isInput(h) {
 		s.peer.FailInput(h.ID, e.ToWire())
 		return
 	}

@@ -25,11 +25,8 @@ func (s *session) Input(id uint64) *rpc.InputReceiver {
 	return nil
 }
 
-// isInputItem reports whether the frame that starts with head is an item of an open input stream.
-func (s *session) isInputItem(head []byte) bool {
-	h, _, err := wire.DecodeFrameHeader(head)
-	return s.peer != nil && err == nil && h.Kind == wire.KindInput && s.Input(h.ID) != nil
-}
+// isInput reports whether a frame is part of an input stream, which must fail if the frame is discarded.
+func isInput(h wire.FrameHeader) bool { return h.Kind == wire.KindInput || h.Kind == wire.KindEnd }
 
 // inputBudget charges input streams to the node and to the session's client.
 type inputBudget struct{ *session }

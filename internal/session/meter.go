@@ -7,13 +7,11 @@ import (
 )
 
 // BeginUpload implements [link.Meter]. It exempts what belongs to calls already admitted: responses
-// from nodes, the items of input streams, and the messages of a worker that is running a call.
+// from nodes, and the messages of a worker that is running a call.
 func (s *session) BeginUpload(head []byte) link.Upload {
 	quota := s.quota
 	switch w := s.worker.Load(); {
 	case w != nil && w.Busy():
-		return nil
-	case s.isInputItem(head):
 		return nil
 	case s.peerIsNode():
 		if h, _, err := wire.DecodeFrameHeader(head); err == nil && !isRequest(h) {
@@ -27,14 +25,17 @@ func (s *session) BeginUpload(head []byte) link.Upload {
 }
 
 // Rejected implements [link.Meter].
-func (s *session) Rejected(kind link.Kind, head []byte, err error) {
+func (s *session) Rejected(kind link.Kind, head []byte, cause error) {
 	var key requestKey
 	if s.peer == nil {
 		key.u = wire.Sniff(head).U
 	} else if h, _, err := wire.DecodeFrameHeader(head); err == nil && isRequest(h) {
 		key.id = h.ID
+	} else if err == nil && isInput(h) {
+		s.peer.FailInput(h.ID, rpcerr.From(cause).ToWire())
+		return
 	}
-	s.reject(kind, key, rpcerr.From(err))
+	s.reject(kind, key, rpcerr.From(cause))
 }
 
 // Queued implements [link.Meter]. What is queued for a client also counts as unread.

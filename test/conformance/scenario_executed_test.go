@@ -4,6 +4,7 @@ import (
 	"strings"
 
 	"github.com/mpreg/mpreg"
+	"github.com/mpreg/mpreg/internal/testkit"
 )
 
 func executedOnce(c *cell) {
@@ -45,6 +46,9 @@ func lostExecutor(c *cell) {
 	got := c.await(req)
 	c.wantError(got, mpreg.Unavailable, maybe)
 	c.wantDetails(got, details{"function": "block", "node": c.executingNode().Name()})
+	if crashed, ok := c.host.(*node); ok { // until then, a call may be relayed to it and be lost too
+		testkit.Eventually(c, "the crash is noticed", func() bool { return testkit.StateAt(c.entry.Server, crashed.ID()) != mpreg.MemberAlive })
+	}
 	c.wantUsable()
 	c.wantRuns(p, 1)
 }
