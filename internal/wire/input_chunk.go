@@ -6,8 +6,8 @@ import (
 )
 
 // ChunkBytes is the best size for the items of a stream of bytes. With its headers, such an item fits a
-// pooled segment and is not a large frame.
-const ChunkBytes = bulk.SegmentSize - 64
+// pooled segment and one loopback packet, and is not a large frame.
+const ChunkBytes = bulk.SegmentSize - 128
 
 // A Chunk is an item of an input stream that may be in pooled memory. Without pooling, the garbage collector
 // would cost an upload as much as the network does.

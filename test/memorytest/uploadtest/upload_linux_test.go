@@ -12,11 +12,18 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/mpreg/mpreg/internal/poison"
 	"github.com/mpreg/mpreg/internal/testkit"
 )
 
-// maxResidentMB limits the peak resident memory of each process. The default upload is larger.
-const maxResidentMB = 100
+// maxResidentMB returns the limit on each process's peak resident memory. The default upload is larger than
+// that, except with the race detector, whose shadow memory multiplies a process's size.
+func maxResidentMB() float64 {
+	if poison.Enabled { // as it is with the race detector
+		return 500
+	}
+	return 100
+}
 
 var uploadMiB = flag.Int("upload.mib", 128, "size of the upload in MiB")
 
@@ -90,8 +97,8 @@ func TestUploadThroughDrainingRelay(t *testing.T) {
 				testkit.Must(t, p.Wait())
 				mb := float64(kib) * 1024 / 1e6
 				t.Logf("%s: %.1f MB", p.name, mb)
-				if mb >= maxResidentMB {
-					t.Errorf("the %s's peak resident memory is not under %d MB", p.name, maxResidentMB)
+				if mb >= maxResidentMB() {
+					t.Errorf("the %s's peak resident memory is not under %v MB", p.name, maxResidentMB())
 				}
 			}
 		})
