@@ -8,6 +8,7 @@ import (
 	"github.com/mpreg/mpreg/codec"
 	"github.com/mpreg/mpreg/internal/admission"
 	"github.com/mpreg/mpreg/internal/hook"
+	"github.com/mpreg/mpreg/internal/link"
 	"github.com/mpreg/mpreg/internal/rpc"
 	"github.com/mpreg/mpreg/internal/rpcerr"
 	"github.com/mpreg/mpreg/internal/tracing"
@@ -48,10 +49,25 @@ func (p *InProcess) Codec() codec.Codec {
 	if p.codec != nil {
 		return p.codec
 	}
-	if p.engine.node.Configured() && p.engine.node.Options.Codec != nil {
+	if p.HasCodec() {
 		return p.engine.node.Options.Codec
 	}
 	return codec.JSON{}
+}
+
+// HasCodec reports whether the node is configured with a codec.
+func (p *InProcess) HasCodec() bool {
+	return p.engine.node.Configured() && p.engine.node.Options.Codec != nil
+}
+
+// WithCodec returns a copy of p that receives results in c, or p itself if c is nil.
+func (p *InProcess) WithCodec(c codec.Codec) *InProcess {
+	if c == nil {
+		return p
+	}
+	view := *p
+	view.codec = c
+	return &view
 }
 
 // Ready waits until the node can serve the caller's requests, or ctx is done.
@@ -103,6 +119,7 @@ func (p *InProcess) do(ctx context.Context, r *wire.Request, receiver rpc.Receiv
 		p.engine.node.ReportRejection(ctx, hook.Event{Request: r.U, Peer: origin.Peer}, "", rejection)
 		return nil, rejection.At("", "", p.engine.node.Name())
 	}
+	exec.blocks = exec.blocks || written != nil
 	responses := make(chan localResponse, 1)
 	ctx, cancel := context.WithCancelCause(ctx)
 	var callbacks chan func() error
@@ -110,7 +127,7 @@ func (p *InProcess) do(ctx context.Context, r *wire.Request, receiver rpc.Receiv
 		callbacks = make(chan func() error)
 		defer cancel(nil) // the receiver may panic
 	}
-	p.engine.admission.Go(&localRequest{ctx, cancel, ticket, exec, responses, written, receiver, callbacks})
+	p.engine.admission.Go(&localRequest{ctx, cancel, ticket, exec, responses, written, receiver, callbacks, nil})
 	for waiting := true; waiting; {
 		select {
 		case result := <-responses:
@@ -163,19 +180,25 @@ type localRequest struct {
 
 	receiver  rpc.Receiver        // receives items and events; may be nil
 	callbacks chan<- func() error // calls of the receiver, to be run by Do
+	stop      func() bool
 }
 
-// Work runs the request on a goroutine of the admission controller.
+// Work starts the request on a goroutine of the admission controller.
 func (r *localRequest) Work() {
 	base := r.exec.node.Context()
-	defer r.ticket.Finish()
-	defer r.cancel(nil)
-	defer context.AfterFunc(base, func() { r.cancel(context.Cause(base)) })()
-	r.exec.Run(r.ctx, r)
+	r.stop = context.AfterFunc(base, func() { r.cancel(context.Cause(base)) })
+	r.exec.Start(r.ctx, r, nil)
+}
+
+// Done implements [Responder].
+func (r *localRequest) Done() {
+	r.stop()
+	r.cancel(nil)
+	r.ticket.Finish()
 }
 
 // Respond implements [Responder].
-func (r *localRequest) Respond(response *wire.Response, failure *rpcerr.Error, idle bool) {
+func (r *localRequest) Respond(response *wire.Response, failure *rpcerr.Error, idle bool, _ *link.Link) {
 	if idle {
 		r.ticket.ReleaseSlot()
 	}
