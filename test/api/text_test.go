@@ -4,7 +4,6 @@ import (
 	"context"
 	"net/http"
 	"net/http/httptest"
-	"os"
 	"strings"
 	"testing"
 
@@ -71,14 +70,13 @@ func TestRequestTextMustBeUTF8(t *testing.T) {
 }
 
 func TestDotEnvInLegacyCodePage(t *testing.T) {
-	t.Chdir(t.TempDir())
 	for text, want := range map[string]string{
 		"MPREG_CLUSTER_ID=Z\xfcrich":                              "MPREG_CLUSTER_ID: line 1 of .env is not valid UTF-8",
 		"CITY='Z\xfcrich'\nMPREG_TOKEN_FILE=\"/$CITY\"":           "MPREG_TOKEN_FILE: line 2 of .env is not valid UTF-8",
 		"# Z\xfcrich\nCITY=Z\xfcrich\nMPREG_NAME=a # Z\xfcrich\n": "",
 		"MPREG_NAME=Z\xfcrich\nMPREG_NAME=a":                      "",
 	} {
-		testkit.Must(t, os.WriteFile(".env", []byte(text), 0o600))
+		environment(t, text, nil)
 		if cfg, err := mpreg.ConfigFromEnv(); want != "" {
 			wantErrorText(t, err, want)
 		} else if err != nil || cfg.Name != "a" {
