@@ -24,7 +24,7 @@ func Input(r io.Reader) iter.Seq2[[]byte, error] {
 		if r == nil {
 			return
 		}
-		buf := make([]byte, wire.ChunkBytes)
+		buf := make([]byte, gofunc.ChunkBytes)
 		for {
 			n, err := r.Read(buf)
 			if n > 0 && !yield(buf[:n:n], nil) || err == io.EOF {

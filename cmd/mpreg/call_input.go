@@ -103,7 +103,7 @@ const signalDelay = 50 * time.Millisecond
 func (in *inputFile) readUnlessInterrupted(ctx context.Context, p []byte) (int, error) {
 	n, err := in.r.Read(p)
 	in.read.Add(int64(n))
-	if err == io.EOF && in.size < 0 {
+	if err == io.EOF && in.size < 0 { //nolint:errorlint // a wrapped EOF is a failure
 		select {
 		case <-ctx.Done():
 			err = ctx.Err()

@@ -27,8 +27,8 @@ type Producer struct {
 	seq     any
 	codec   codec.Codec
 	caller  context.Context // as passed to the call
-	items   chan wire.Chunk
-	last    wire.Chunk    // returned by Next
+	items   chan Chunk
+	last    Chunk         // returned by Next
 	stopped chan struct{} // closed by Stop
 	ended   chan struct{} // closed when the iterator has returned
 	start   sync.Once
@@ -42,7 +42,7 @@ type Producer struct {
 func NewProducer(ctx context.Context, seq any, c codec.Codec) *Producer {
 	return &Producer{
 		seq: seq, codec: c, caller: ctx,
-		items: make(chan wire.Chunk), stopped: make(chan struct{}), ended: make(chan struct{}),
+		items: make(chan Chunk), stopped: make(chan struct{}), ended: make(chan struct{}),
 	}
 }
 
@@ -62,7 +62,7 @@ func (p *Producer) Next(ctx context.Context) (codec.Value, error) {
 	return codec.Value{}, io.EOF
 }
 
-// Recycle implements [wire.Recycler].
+// Recycle implements [Recycler].
 func (p *Producer) Recycle() { p.last.Free() }
 
 // Stop makes the iterator's next yield return false. It does not wait for that.
@@ -103,7 +103,7 @@ func (p *Producer) run() {
 	}
 	returned = true
 	// Many iterators stop silently on cancellation. A truncated stream must not look complete.
-	if err := p.caller.Err(); err == context.DeadlineExceeded { //nolint:errorlint // Err returns it unwrapped
+	if err := p.caller.Err(); err == context.DeadlineExceeded {
 		p.fail(wire.DeadlineExceeded, "input stream interrupted: %w", err)
 	} else if err != nil {
 		p.fail(wire.Canceled, "input stream interrupted: %w", err)
@@ -145,11 +145,11 @@ func (p *Producer) yield(item any, err error) bool {
 }
 
 // encode encodes an item. Bytes travel in CBOR rather than JSON, where base64 would double their cost.
-func (p *Producer) encode(item any) (chunk wire.Chunk, err error) {
+func (p *Producer) encode(item any) (chunk Chunk, err error) {
 	if data, isBytes := item.([]byte); isBytes && data != nil {
 		switch p.codec.(type) {
 		case codec.JSON, codec.CBOR:
-			return wire.NewChunk(data), nil
+			return NewChunk(data), nil
 		}
 	}
 	returned := false

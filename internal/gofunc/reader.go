@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"github.com/mpreg/mpreg/codec"
-	"github.com/mpreg/mpreg/internal/wire"
 )
 
 // inputReader is an inputStream of byte strings as an io.Reader.
@@ -44,7 +43,7 @@ func (r *inputReader) WriteTo(w io.Writer) (written int64, err error) {
 // fill waits until there are unread bytes.
 func (r *inputReader) fill() (err error) {
 	for len(r.unread) == 0 && err == nil {
-		wire.Recycle(r.source) // the function has only copies, because an io.Writer must not retain its argument
+		Recycle(r.source) // the function has only copies, because an io.Writer must not retain its argument
 		err = (*inputStream)(r).next(func(v codec.Value) error {
 			var ok bool
 			if r.unread, ok = ByteString(v); ok {

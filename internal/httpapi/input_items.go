@@ -7,8 +7,8 @@ import (
 
 	"github.com/mpreg/mpreg/codec"
 	"github.com/mpreg/mpreg/internal/bulk"
+	"github.com/mpreg/mpreg/internal/gofunc"
 	"github.com/mpreg/mpreg/internal/rpcerr"
-	"github.com/mpreg/mpreg/internal/wire"
 )
 
 // lineBufferBytes is the read buffer for NDJSON. It is small because such streams are often slow and many.
@@ -22,7 +22,7 @@ func (s *bodySource) charge(size int64) (release func()) {
 
 // readChunks emits the body as byte strings, and returns why it stopped.
 func (s *bodySource) readChunks() error {
-	size := int64(wire.ChunkBytes)
+	size := int64(gofunc.ChunkBytes)
 	if s.r.ContentLength > 0 {
 		size = min(size, s.r.ContentLength)
 	}
@@ -31,7 +31,7 @@ func (s *bodySource) readChunks() error {
 	for {
 		n, err := s.Read(buf)
 		if n > 0 {
-			if err := s.emit(wire.NewChunk(buf[:n])); err != nil {
+			if err := s.emit(gofunc.NewChunk(buf[:n])); err != nil {
 				return err
 			}
 		}
@@ -74,14 +74,14 @@ func (s *bodySource) readLine(r *bufio.Reader, number int) error {
 			"line %d of the request body exceeds the limit of %d bytes", number, s.maxLine).ToWire()
 	}
 	// A line that an error cut short may still be valid JSON.
-	if line = bytes.Trim(line, " \t\r\n"); len(line) == 0 || err != nil && err != io.EOF { //nolint:errorlint // a wrapped EOF is a failure
+	if line = bytes.Trim(line, " \t\r\n"); len(line) == 0 || err != nil && err != io.EOF {
 		return err
 	}
 	var item codec.Value
 	if err := (codec.JSON{}).Decode(line, &item); err != nil {
 		return bodyError(rpcerr.InvalidArgument, "line %d of the request body is not a JSON value: %v", number, err)
 	}
-	if err := s.emit(wire.Chunk{Value: item}); err != nil {
+	if err := s.emit(gofunc.Chunk{Value: item}); err != nil {
 		return err
 	}
 	return err

@@ -10,8 +10,8 @@ import (
 
 	"github.com/mpreg/mpreg/codec"
 	"github.com/mpreg/mpreg/internal/admission"
+	"github.com/mpreg/mpreg/internal/gofunc"
 	"github.com/mpreg/mpreg/internal/rpcerr"
-	"github.com/mpreg/mpreg/internal/wire"
 )
 
 // lingerTime is how long an unread body is still accepted after the response. Closing a connection that is
@@ -31,7 +31,7 @@ type bodySource struct {
 	quota     *admission.Quota
 
 	start    sync.Once
-	items    chan wire.Chunk
+	items    chan gofunc.Chunk
 	progress chan struct{} // signaled to restart the timeout
 	closed   chan struct{} // closed by close
 	ended    chan struct{} // closed once err is set and the body is no longer being read
@@ -43,7 +43,7 @@ type bodySource struct {
 
 	// Used only by the goroutine that calls Next.
 	timer *time.Timer
-	last  wire.Chunk
+	last  gofunc.Chunk
 }
 
 // newBodySource returns the body as an input stream. The caller must close it.
@@ -52,7 +52,7 @@ func (c *httpCall) newBodySource(lines bool) *bodySource {
 	s := &bodySource{
 		w: c.w, r: c.r, lines: lines, maxLine: config.MaxMessageBytes, timeout: config.HandshakeTimeout,
 		admission: c.handler.admission, quota: c.quota,
-		items: make(chan wire.Chunk), progress: make(chan struct{}, 1),
+		items: make(chan gofunc.Chunk), progress: make(chan struct{}, 1),
 		closed: make(chan struct{}), ended: make(chan struct{}),
 	}
 	s.complete.Store(c.r.Body == http.NoBody)
@@ -90,7 +90,7 @@ func (s *bodySource) Next(ctx context.Context) (codec.Value, error) {
 	}
 }
 
-// Recycle implements [wire.Recycler].
+// Recycle implements [gofunc.Recycler].
 func (s *bodySource) Recycle() { s.last.Free() }
 
 // SetWaiting implements [rpc.WaitObserver].
@@ -133,7 +133,7 @@ func (s *bodySource) Read(p []byte) (int, error) {
 	n, err := s.r.Body.Read(p)
 	s.received.Store(true)
 	s.restartTimeout()
-	if err == io.EOF {
+	if err == io.EOF { //nolint:errorlint // a wrapped EOF is a failure
 		s.complete.Store(true)
 	} else if err != nil {
 		err = bodyError(rpcerr.InvalidRequest, "incomplete request body: %v", err)
@@ -142,7 +142,7 @@ func (s *bodySource) Read(p []byte) (int, error) {
 }
 
 // emit waits until Next takes item.
-func (s *bodySource) emit(item wire.Chunk) error {
+func (s *bodySource) emit(item gofunc.Chunk) error {
 	select {
 	case s.items <- item:
 		return nil

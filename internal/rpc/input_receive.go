@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/mpreg/mpreg/codec"
+	"github.com/mpreg/mpreg/internal/gofunc"
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
@@ -40,12 +41,12 @@ type InputReceiver struct {
 	arrived chan struct{} // signaled on a new item or err
 
 	// Used only by the goroutine that reads the stream.
-	last    wire.Chunk  // returned by Next
-	notice  *time.Timer // of inputWaitNotice
-	noticed bool        // the latest PULL had no credit
+	last    gofunc.Chunk // returned by Next
+	notice  *time.Timer  // of inputWaitNotice
+	noticed bool         // the latest PULL had no credit
 
 	mu        sync.Mutex
-	queue     fifo[wire.Chunk]
+	queue     fifo[gofunc.Chunk]
 	err       error // follows the queued items; io.EOF after END
 	count     int64 // items received
 	window    int64 // 0 before the first credit
@@ -86,7 +87,7 @@ func (r *InputReceiver) Next(ctx context.Context) (codec.Value, error) {
 	}
 }
 
-// Recycle implements [wire.Recycler].
+// Recycle implements [gofunc.Recycler].
 func (r *InputReceiver) Recycle() { r.last.Free() }
 
 // pull sends a PULL.
@@ -140,7 +141,7 @@ func (r *InputReceiver) settle() {
 }
 
 // add queues an item. Exceeding the window fails the stream; otherwise the peer could use unbounded memory.
-func (r *InputReceiver) add(item wire.Chunk) {
+func (r *InputReceiver) add(item gofunc.Chunk) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	switch cost := wire.InputCost(item.Value); {
@@ -187,7 +188,7 @@ func (r *InputReceiver) Close() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.err = wire.Failure(wire.Canceled, "yes", "the call has ended")
-	r.queue, r.window, r.queued = fifo[wire.Chunk]{}, 0, 0
+	r.queue, r.window, r.queued = fifo[gofunc.Chunk]{}, 0, 0
 	r.settle()
 	signal(r.arrived)
 }
@@ -208,13 +209,13 @@ func (p *Peer) onInput(head wire.FrameHeader, body []byte, owned bool) {
 	}
 	var segment []byte
 	if !owned {
-		segment = wire.ChunkSegment(len(body))
+		segment = gofunc.ChunkSegment(len(body))
 		body = append(segment, body...)
 	}
 	if item, err := wire.DecodeInputItem(body, p.codecs); err != nil {
 		r.fail(wireError(err))
 	} else {
-		r.add(wire.Chunk{Value: item, Segment: segment})
+		r.add(gofunc.Chunk{Value: item, Segment: segment})
 	}
 }
 

@@ -5,6 +5,7 @@ import (
 	"io"
 	"sync"
 
+	"github.com/mpreg/mpreg/internal/gofunc"
 	"github.com/mpreg/mpreg/internal/link"
 	"github.com/mpreg/mpreg/internal/wire"
 )
@@ -95,12 +96,12 @@ func (s *inputSender) send(id uint64, source wire.Source) *wire.Error {
 	for count, cost := int64(0), int64(0); s.spend(cost); count++ {
 		item, err := source.Next(s.ctx)
 		f := s.peer.NewFrame()
-		switch {
-		case err == io.EOF: //nolint:errorlint // a wrapped EOF is a failure
+		switch err { //nolint:errorlint // a wrapped EOF is a failure
+		case io.EOF:
 			f.End(id, count)
 			_ = s.peer.Write(s.ctx, f, nil) // a lost link fails the call
 			return nil
-		case err == nil:
+		case nil:
 			err = f.InputItem(id, item, s.peer.remoteHello.Limits.MessageBytes)
 		}
 		if err != nil {
@@ -110,7 +111,7 @@ func (s *inputSender) send(id uint64, source wire.Source) *wire.Error {
 			break
 		}
 		cost = wire.InputCost(item)
-		wire.Recycle(source)
+		gofunc.Recycle(source)
 		if unpaced += cost; unpaced >= link.PaceBytes {
 			unpaced = 0
 			s.peer.Link.Pace(s.ctx)

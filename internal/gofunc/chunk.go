@@ -1,8 +1,9 @@
-package wire
+package gofunc
 
 import (
 	"github.com/mpreg/mpreg/codec"
 	"github.com/mpreg/mpreg/internal/bulk"
+	"github.com/mpreg/mpreg/internal/wire"
 )
 
 // ChunkBytes is the best size for the items of a stream of bytes. With its headers, such an item fits a
@@ -27,7 +28,7 @@ func ChunkSegment(size int) []byte {
 
 // NewChunk returns a copy of data as a CBOR byte string.
 func NewChunk(data []byte) Chunk {
-	head := ByteStringHead(len(data))
+	head := wire.ByteStringHead(len(data))
 	segment := ChunkSegment(len(head) + len(data))
 	return Chunk{codec.Raw(codec.CBOR{}, bulk.Append(append(segment, head...), data)), segment}
 }
@@ -40,14 +41,14 @@ func (c *Chunk) Free() {
 	*c = Chunk{}
 }
 
-// A Recycler is a [Source] that can reuse the memory of its items.
+// A Recycler is a [wire.Source] that can reuse the memory of its items.
 type Recycler interface {
 	// Recycle reports that nothing refers to the item that Next returned last.
 	Recycle()
 }
 
 // Recycle calls [Recycler.Recycle] if source has that method.
-func Recycle(source Source) {
+func Recycle(source wire.Source) {
 	if r, ok := source.(Recycler); ok {
 		r.Recycle()
 	}
