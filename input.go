@@ -10,6 +10,7 @@ import (
 	"github.com/mpreg/mpreg/codec"
 	"github.com/mpreg/mpreg/internal/gofunc"
 	"github.com/mpreg/mpreg/internal/wire"
+	"github.com/mpreg/mpreg/internal/wire/chunk"
 )
 
 // Input returns the contents of r as an input stream, for a function's parameter of type
@@ -24,7 +25,7 @@ func Input(r io.Reader) iter.Seq2[[]byte, error] {
 		if r == nil {
 			return
 		}
-		buf := make([]byte, gofunc.ChunkBytes)
+		buf := make([]byte, chunk.Size)
 		for {
 			n, err := r.Read(buf)
 			if n > 0 && !yield(buf[:n:n], nil) || err == io.EOF {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/mpreg/mpreg/codec"
 	"github.com/mpreg/mpreg/internal/wire"
+	"github.com/mpreg/mpreg/internal/wire/chunk"
 )
 
 // IsIterator reports whether an argument is an iter.Seq2[T, error] or an iter.Seq[T].
@@ -27,8 +28,8 @@ type Producer struct {
 	seq     any
 	codec   codec.Codec
 	caller  context.Context // as passed to the call
-	items   chan Chunk
-	last    Chunk         // returned by Next
+	items   chan chunk.Item
+	last    chunk.Item    // returned by Next
 	stopped chan struct{} // closed by Stop
 	ended   chan struct{} // closed when the iterator has returned
 	start   sync.Once
@@ -42,7 +43,7 @@ type Producer struct {
 func NewProducer(ctx context.Context, seq any, c codec.Codec) *Producer {
 	return &Producer{
 		seq: seq, codec: c, caller: ctx,
-		items: make(chan Chunk), stopped: make(chan struct{}), ended: make(chan struct{}),
+		items: make(chan chunk.Item), stopped: make(chan struct{}), ended: make(chan struct{}),
 	}
 }
 
@@ -62,7 +63,7 @@ func (p *Producer) Next(ctx context.Context) (codec.Value, error) {
 	return codec.Value{}, io.EOF
 }
 
-// Recycle implements [Recycler].
+// Recycle implements [chunk.Recycler].
 func (p *Producer) Recycle() { p.last.Free() }
 
 // Stop makes the iterator's next yield return false. It does not wait for that.
@@ -97,7 +98,7 @@ func (p *Producer) run() {
 	case v.IsNil():
 	case v.Type() == reflect.TypeFor[iter.Seq2[[]byte, error]]():
 		chunks, _ := seq.(iter.Seq2[[]byte, error])
-		chunks(func(chunk []byte, err error) bool { return p.yield(chunk, err) })
+		chunks(func(data []byte, err error) bool { return p.yield(data, err) })
 	default:
 		v.Call([]reflect.Value{reflect.MakeFunc(v.Type().In(0), p.yieldValues)})
 	}
@@ -145,16 +146,16 @@ func (p *Producer) yield(item any, err error) bool {
 }
 
 // encode encodes an item. Bytes travel in CBOR rather than JSON, where base64 would double their cost.
-func (p *Producer) encode(item any) (chunk Chunk, err error) {
+func (p *Producer) encode(item any) (_ chunk.Item, err error) {
 	if data, isBytes := item.([]byte); isBytes && data != nil {
 		switch p.codec.(type) {
 		case codec.JSON, codec.CBOR:
-			return NewChunk(data), nil
+			return chunk.Copy(data), nil
 		}
 	}
 	returned := false
 	defer recoverPanic(&returned, &err) // the iterator might swallow a marshaler's panic, and so drop the item
-	_, chunk.Value, err = AppendArgument(nil, p.codec, item)
+	_, v, err := AppendArgument(nil, p.codec, item)
 	returned = true
-	return chunk, err
+	return chunk.Item{Value: v}, err
 }

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/mpreg/mpreg/codec"
+	"github.com/mpreg/mpreg/internal/wire/chunk"
 )
 
 // inputReader is an inputStream of byte strings as an io.Reader.
@@ -43,7 +44,7 @@ func (r *inputReader) WriteTo(w io.Writer) (written int64, err error) {
 // fill waits until there are unread bytes.
 func (r *inputReader) fill() (err error) {
 	for len(r.unread) == 0 && err == nil {
-		Recycle(r.source) // the function has only copies, because an io.Writer must not retain its argument
+		chunk.Recycle(r.source) // the function has only copies, because an io.Writer must not retain its argument
 		err = (*inputStream)(r).next(func(v codec.Value) error {
 			var ok bool
 			if r.unread, ok = ByteString(v); ok {

@@ -7,8 +7,8 @@ import (
 
 	"github.com/mpreg/mpreg/codec"
 	"github.com/mpreg/mpreg/internal/bulk"
-	"github.com/mpreg/mpreg/internal/gofunc"
 	"github.com/mpreg/mpreg/internal/rpcerr"
+	"github.com/mpreg/mpreg/internal/wire/chunk"
 )
 
 // lineBufferBytes is the read buffer for NDJSON. It is small because such streams are often slow and many.
@@ -22,7 +22,7 @@ func (s *bodySource) charge(size int64) (release func()) {
 
 // readChunks emits the body as byte strings, and returns why it stopped.
 func (s *bodySource) readChunks() error {
-	size := int64(gofunc.ChunkBytes)
+	size := int64(chunk.Size)
 	if s.r.ContentLength > 0 {
 		size = min(size, s.r.ContentLength)
 	}
@@ -31,7 +31,7 @@ func (s *bodySource) readChunks() error {
 	for {
 		n, err := s.Read(buf)
 		if n > 0 {
-			if err := s.emit(gofunc.NewChunk(buf[:n])); err != nil {
+			if err := s.emit(chunk.Copy(buf[:n])); err != nil {
 				return err
 			}
 		}
@@ -81,7 +81,7 @@ func (s *bodySource) readLine(r *bufio.Reader, number int) error {
 	if err := (codec.JSON{}).Decode(line, &item); err != nil {
 		return bodyError(rpcerr.InvalidArgument, "line %d of the request body is not a JSON value: %v", number, err)
 	}
-	if err := s.emit(gofunc.Chunk{Value: item}); err != nil {
+	if err := s.emit(chunk.Item{Value: item}); err != nil {
 		return err
 	}
 	return err

@@ -10,8 +10,8 @@ import (
 
 	"github.com/mpreg/mpreg/codec"
 	"github.com/mpreg/mpreg/internal/admission"
-	"github.com/mpreg/mpreg/internal/gofunc"
 	"github.com/mpreg/mpreg/internal/rpcerr"
+	"github.com/mpreg/mpreg/internal/wire/chunk"
 )
 
 // lingerTime is how long an unread body is still accepted after the response. Closing a connection that is
@@ -31,7 +31,7 @@ type bodySource struct {
 	quota     *admission.Quota
 
 	start    sync.Once
-	items    chan gofunc.Chunk
+	items    chan chunk.Item
 	progress chan struct{} // signaled to restart the timeout
 	closed   chan struct{} // closed by close
 	ended    chan struct{} // closed once err is set and the body is no longer being read
@@ -43,7 +43,7 @@ type bodySource struct {
 
 	// Used only by the goroutine that calls Next.
 	timer *time.Timer
-	last  gofunc.Chunk
+	last  chunk.Item
 }
 
 // newBodySource returns the body as an input stream. The caller must close it.
@@ -52,7 +52,7 @@ func (c *httpCall) newBodySource(lines bool) *bodySource {
 	s := &bodySource{
 		w: c.w, r: c.r, lines: lines, maxLine: config.MaxMessageBytes, timeout: config.HandshakeTimeout,
 		admission: c.handler.admission, quota: c.quota,
-		items: make(chan gofunc.Chunk), progress: make(chan struct{}, 1),
+		items: make(chan chunk.Item), progress: make(chan struct{}, 1),
 		closed: make(chan struct{}), ended: make(chan struct{}),
 	}
 	s.complete.Store(c.r.Body == http.NoBody)
@@ -90,7 +90,7 @@ func (s *bodySource) Next(ctx context.Context) (codec.Value, error) {
 	}
 }
 
-// Recycle implements [gofunc.Recycler].
+// Recycle implements [chunk.Recycler].
 func (s *bodySource) Recycle() { s.last.Free() }
 
 // SetWaiting implements [rpc.WaitObserver].
@@ -142,7 +142,7 @@ func (s *bodySource) Read(p []byte) (int, error) {
 }
 
 // emit waits until Next takes item.
-func (s *bodySource) emit(item gofunc.Chunk) error {
+func (s *bodySource) emit(item chunk.Item) error {
 	select {
 	case s.items <- item:
 		return nil

@@ -28,8 +28,9 @@ func pathItem(name string, offers []registry.Description) object {
 		if !param.Reader {
 			items = append(items, itemSchema(f.Params[param.Position]))
 		}
-		rest := *f
-		rest.Params = slices.Delete(slices.Clone(f.Params), param.Position, param.Position+1)
+		rest := registry.Description{
+			Params: slices.Concat(f.Params[:param.Position], f.Params[param.Position+1:]), Variadic: f.Variadic,
+		}
 		others = append(others, bodySchemas(&rest)[0])
 		required, needsOthers = required && minArguments(&rest) > 0, needsOthers || len(rest.Params) > 0
 	}

@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/mpreg/mpreg/codec"
-	"github.com/mpreg/mpreg/internal/gofunc"
 	"github.com/mpreg/mpreg/internal/wire"
+	"github.com/mpreg/mpreg/internal/wire/chunk"
 )
 
 // The window of an input stream adapts to its rate, because the receiver reserves memory for all of it:
@@ -41,12 +41,12 @@ type InputReceiver struct {
 	arrived chan struct{} // signaled on a new item or err
 
 	// Used only by the goroutine that reads the stream.
-	last    gofunc.Chunk // returned by Next
-	notice  *time.Timer  // of inputWaitNotice
-	noticed bool         // the latest PULL had no credit
+	last    chunk.Item  // returned by Next
+	notice  *time.Timer // of inputWaitNotice
+	noticed bool        // the latest PULL had no credit
 
 	mu        sync.Mutex
-	queue     fifo[gofunc.Chunk]
+	queue     fifo[chunk.Item]
 	err       error // follows the queued items; io.EOF after END
 	count     int64 // items received
 	window    int64 // 0 before the first credit
@@ -87,7 +87,7 @@ func (r *InputReceiver) Next(ctx context.Context) (codec.Value, error) {
 	}
 }
 
-// Recycle implements [gofunc.Recycler].
+// Recycle implements [chunk.Recycler].
 func (r *InputReceiver) Recycle() { r.last.Free() }
 
 // pull sends a PULL.
@@ -141,7 +141,7 @@ func (r *InputReceiver) settle() {
 }
 
 // add queues an item. Exceeding the window fails the stream; otherwise the peer could use unbounded memory.
-func (r *InputReceiver) add(item gofunc.Chunk) {
+func (r *InputReceiver) add(item chunk.Item) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	switch cost := wire.InputCost(item.Value); {
@@ -188,7 +188,7 @@ func (r *InputReceiver) Close() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.err = wire.Failure(wire.Canceled, "yes", "the call has ended")
-	r.queue, r.window, r.queued = fifo[gofunc.Chunk]{}, 0, 0
+	r.queue, r.window, r.queued = fifo[chunk.Item]{}, 0, 0
 	r.settle()
 	signal(r.arrived)
 }
@@ -209,13 +209,13 @@ func (p *Peer) onInput(head wire.FrameHeader, body []byte, owned bool) {
 	}
 	var segment []byte
 	if !owned {
-		segment = gofunc.ChunkSegment(len(body))
+		segment = chunk.Segment(len(body))
 		body = append(segment, body...)
 	}
 	if item, err := wire.DecodeInputItem(body, p.codecs); err != nil {
 		r.fail(wireError(err))
 	} else {
-		r.add(gofunc.Chunk{Value: item, Segment: segment})
+		r.add(chunk.Item{Value: item, Segment: segment})
 	}
 }
 

@@ -5,9 +5,9 @@ import (
 	"io"
 	"sync"
 
-	"github.com/mpreg/mpreg/internal/gofunc"
 	"github.com/mpreg/mpreg/internal/link"
 	"github.com/mpreg/mpreg/internal/wire"
+	"github.com/mpreg/mpreg/internal/wire/chunk"
 )
 
 // A WaitObserver is a [wire.Source] that needs to know whether the function is waiting for an item. A call
@@ -111,7 +111,7 @@ func (s *inputSender) send(id uint64, source wire.Source) *wire.Error {
 			break
 		}
 		cost = wire.InputCost(item)
-		gofunc.Recycle(source)
+		chunk.Recycle(source)
 		if unpaced += cost; unpaced >= link.PaceBytes {
 			unpaced = 0
 			s.peer.Link.Pace(s.ctx)

@@ -1,4 +1,5 @@
-package gofunc
+// Package chunk keeps the large items of input streams in pooled memory.
+package chunk
 
 import (
 	"github.com/mpreg/mpreg/codec"
@@ -6,39 +7,39 @@ import (
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
-// ChunkBytes is the best size for the items of a stream of bytes. With its headers, such an item fits a
+// Size is the best size for the items of a stream of bytes. With its headers, such an item fits a
 // pooled segment and one loopback packet, and is not a large frame.
-const ChunkBytes = bulk.SegmentSize - 128
+const Size = bulk.SegmentSize - 128
 
-// A Chunk is an item of an input stream that may be in pooled memory. Without pooling, the garbage collector
+// An Item is an item of an input stream that may be in pooled memory. Without pooling, the garbage collector
 // would cost an upload as much as the network does.
-type Chunk struct {
+type Item struct {
 	Value   codec.Value
 	Segment []byte // holds Value; nil if that is not pooled
 }
 
-// ChunkSegment returns an empty pooled buffer for size bytes, or nil if they would not nearly fill it. Limits
+// Segment returns an empty pooled buffer for size bytes, or nil if they would not nearly fill it. Limits
 // count an item's size, so it must not hold much more.
-func ChunkSegment(size int) []byte {
+func Segment(size int) []byte {
 	if size < bulk.SegmentSize*3/4 || size > bulk.SegmentSize {
 		return nil
 	}
 	return bulk.NewSegment()[:0]
 }
 
-// NewChunk returns a copy of data as a CBOR byte string.
-func NewChunk(data []byte) Chunk {
+// Copy returns a copy of data as a CBOR byte string.
+func Copy(data []byte) Item {
 	head := wire.ByteStringHead(len(data))
-	segment := ChunkSegment(len(head) + len(data))
-	return Chunk{codec.Raw(codec.CBOR{}, bulk.Append(append(segment, head...), data)), segment}
+	segment := Segment(len(head) + len(data))
+	return Item{codec.Raw(codec.CBOR{}, bulk.Append(append(segment, head...), data)), segment}
 }
 
 // Free empties c and recycles its memory. Calling it is optional.
-func (c *Chunk) Free() {
+func (c *Item) Free() {
 	if c.Segment != nil {
 		bulk.FreeSegment(c.Segment[:bulk.SegmentSize])
 	}
-	*c = Chunk{}
+	*c = Item{}
 }
 
 // A Recycler is a [wire.Source] that can reuse the memory of its items.
