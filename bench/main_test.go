@@ -21,6 +21,7 @@ func TestMain(m *testing.M) {
 // their speed. TestContenders covers the rows that are omitted here.
 func TestTables(t *testing.T) {
 	chosen, err := choose(`^secured/secured relayed vs net|^graph/chain of 3$|^payload/2 kB struct, CBOR|^transport/in process|` +
+		`^upload/(mpreg|grpc-go, 32 KiB)$|` +
 		`^(echo|time)/(mpreg cbor|net/rpc)$|^large/bare|^options/(no options|metrics)$|^overload/|^slow/`)
 	if err != nil {
 		t.Fatal(err)

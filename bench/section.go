@@ -49,7 +49,7 @@ func (s settings) of(one section) settings {
 
 // sections lists the sections in the order in which they run.
 var sections = []section{
-	securedSection, graphSection, payloadSection, transportSection,
+	securedSection, graphSection, payloadSection, transportSection, uploadSection,
 	echoSection, timeSection, largeSection, optionSection, overloadSection, slowSection,
 }
 

@@ -16,13 +16,19 @@ import (
 // node, it can recompute a result that is lost while the function runs.
 
 // takesAsStream reports whether command index receives the whole result that b refers to in a parameter for
-// an input stream.
+// an input stream, whichever provider runs it.
 func (e *Execution) takesAsStream(index int, b *plan.Binding) bool {
 	if !b.Whole() || b.Element || len(b.Path) > 0 {
 		return false
 	}
-	position, ok := e.engine.cluster.Routes.InputPosition(e.request.Commands[index].Function)
-	return ok && position == b.Arg
+	cmd, found := &e.request.Commands[index], false
+	for shape := range e.engine.cluster.Routes.Shapes(cmd.Function, cmd.Locs, "") {
+		if param, ok := shape.Input(); !ok || param.Position != b.Arg {
+			return false
+		}
+		found = true
+	}
+	return found
 }
 
 // feeds reports whether the result that b refers to is fed to command index.

@@ -261,6 +261,8 @@ func (l *Link) writeMessages(b batch) error {
 		write := l.writeWhole
 		if len(m.data) > LargeMessage {
 			write = l.writeFragments
+		} else if l.masksItself(m) {
+			write = l.writeMasked
 		}
 		if err := write(m); err != nil {
 			return ignoreCloseSent(err)

@@ -167,7 +167,10 @@ func (l *Link) read() error {
 func (l *Link) readFast() (handled, ownsLoop bool) {
 	first, payload, ok := l.conn.next(l.readLimit())
 	if !ok {
-		return false, true
+		if payload, ok = l.readMasked(); !ok {
+			return false, true
+		}
+		first = finBinary
 	}
 	kind := Binary
 	switch first {

@@ -99,19 +99,6 @@ func (t *Table[R]) Closest(function string, locs []string) []string {
 	return slices.Compact(best)
 }
 
-// InputPosition returns the parameter in which all providers of a function take an input stream. It reports
-// false if there is none, or it is not among the first six.
-func (t *Table[R]) InputPosition(function string) (position int, ok bool) {
-	agree := true
-	t.eachGroup(function, func(g *group[R]) {
-		for _, target := range g.targets {
-			p := target.Shape.inputPosition()
-			position, ok, agree = p, true, agree && p >= 0 && (!ok || p == position)
-		}
-	})
-	return position, ok && agree
-}
-
 // eachGroup visits the groups of a function, those with the fewest locs first. visit must
 // not retain a group or call the table.
 func (t *Table[R]) eachGroup(function string, visit func(*group[R])) {

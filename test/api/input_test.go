@@ -127,7 +127,10 @@ func TestInputPingPong(t *testing.T) {
 		next <- 0
 		got := 0
 		for n, err := range mpreg.Stream[int](t.Context(), c, "f", func(yield func(int) bool) {
-			for n := <-next; n < 10 && yield(n); n = <-next {
+			for n := range next {
+				if n == 10 || !yield(n) {
+					return
+				}
 			}
 		}) {
 			testkit.Must(t, err)
@@ -192,7 +195,8 @@ func TestInputFlowControl(t *testing.T) {
 			stopped := make(chan struct{})
 			go func() {
 				_, err := c.Call(t.Context(), "f", func(yield func([]byte) bool) {
-					for produced.Add(1); yield(make([]byte, 50_000)); produced.Add(1) {
+					for more := true; more; more = yield(make([]byte, 50_000)) {
+						produced.Add(1)
 					}
 				}, read)
 				if err != nil {
@@ -245,6 +249,11 @@ func TestInputFailsOverOnlyUntilPulled(t *testing.T) {
 
 // TestFanOutFeedsInput merges results that are ten times the message limit, and loses their node meanwhile.
 func TestFanOutFeedsInput(t *testing.T) {
+	t.Run("on the coordinator", func(t *testing.T) { testFanOutFeedsInput(t, 0) })
+	t.Run("on another node", func(t *testing.T) { testFanOutFeedsInput(t, 3) })
+}
+
+func testFanOutFeedsInput(t *testing.T, merger int) {
 	const limit, size, parts = 1 << 20, 100_000, 100
 	synctest.Test(t, func(t *testing.T) {
 		var cluster *mpregtest.Cluster
@@ -254,7 +263,7 @@ func TestFanOutFeedsInput(t *testing.T) {
 				if i == 1 || i == 2 {
 					return s.Register("part", mpreg.Func(func(n int) string { return strings.Repeat(string(rune('0'+n%10)), size) }, mpreg.Idempotent()))
 				}
-				if i == 0 {
+				if i != merger {
 					return nil
 				}
 				return s.Register("merge", func(in iter.Seq2[string, error]) (order string, err error) {
@@ -270,10 +279,11 @@ func TestFanOutFeedsInput(t *testing.T) {
 				})
 			}))
 		r := mpreg.NewRequest()
-		numbers := r.Add("echo", slices.Collect(func(yield func(int) bool) {
-			for n := 0; n < parts && yield(n); n++ {
-			}
-		}))
+		list := make([]int, parts)
+		for n := range list {
+			list[n] = n
+		}
+		numbers := r.Add("echo", list)
 		merged := r.Add("merge", r.Add("part", numbers.Each()))
 		response, err := cluster.Node(0).Client().Do(t.Context(), r)
 		testkit.Must(t, err)

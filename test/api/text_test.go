@@ -85,5 +85,6 @@ func TestDotEnvInLegacyCodePage(t *testing.T) {
 		if _, _, err := mpreg.LookupEnv("CITY"); (err != nil) != strings.Contains(text, "CITY=") {
 			t.Errorf("%q: LookupEnv: %v", text, err)
 		}
+		warnings(t, mpreg.Config{}) // or the next test's node would log them
 	}
 }

@@ -31,13 +31,14 @@ var mechanisms = map[string][]string{
 	"config/tlsfile":     {"textfile"},
 	"registry/contract":  {"codec"},
 	"wire":               {"codec"},
-	"gofunc":             {"codec", "wire"},
+	"wire/chunk":         {"codec", "wire"},
+	"gofunc":             {"codec", "wire", "wire/chunk"},
 	"gossip":             {"codec", "wire"},
 	"plan":               {"codec", "wire"},
 	"route":              {"codec", "wire"},
 	"tracing":            {"codec", "wire"},
 	"link":               {"codec", "wire"},
-	"rpc":                {"codec", "wire", "link"},
+	"rpc":                {"codec", "wire", "wire/chunk", "link"},
 }
 
 // layers lists the remaining packages, lowest first. Each may use the mechanisms and earlier layers.
