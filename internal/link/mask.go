@@ -27,7 +27,7 @@ func (l *Link) masksItself(m message) bool {
 // writeMasked buffers a client's message as one websocket frame, masking it while it is copied.
 func (l *Link) writeMasked(m message) error {
 	head := [maskedHeader]byte{finBinary, maskedLength16}
-	binary.BigEndian.PutUint16(head[2:], uint16(len(m.data))) //nolint:gosec // masksItself has checked the size
+	binary.BigEndian.PutUint16(head[2:], uint16(len(m.data)))
 	key := head[4:]
 	_, _ = rand.Read(key) // never fails
 

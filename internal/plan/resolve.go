@@ -66,7 +66,7 @@ func (p *Plan) source(from int) string { return p.cmds[from].Name }
 // parts returns the value for each binding of step i, in buf if they fit.
 func (p *Plan) parts(s *splicer, i int, result func(int) codec.Value, buf []Part) ([]Part, error) {
 	bindings := p.Steps[i].Bindings
-	parts := append(buf, make([]Part, len(bindings))...)
+	parts := slices.Grow(buf, len(bindings))[:len(bindings)]
 	var nested []int // bindings with a path
 	for n := range bindings {
 		switch {

@@ -50,7 +50,7 @@ func TestCanceledRequestIsHandledOnce(t *testing.T) {
 		client.peer.Cancel(id, failure, true)
 		server.respond(<-server.requests, result(digits('1', 1)))
 		server.wantEvents(canceled(id))
-		if len(errs) != 1 || errs[0] != error(failure) { //nolint:errorlint // the very error
+		if len(errs) != 1 || errs[0] != error(failure) {
 			t.Errorf("the handler got %v, want only %v", errs, failure)
 		}
 	})

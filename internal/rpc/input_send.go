@@ -96,12 +96,12 @@ func (s *inputSender) send(id uint64, source wire.Source) *wire.Error {
 	for count, cost := int64(0), int64(0); s.spend(cost); count++ {
 		item, err := source.Next(s.ctx)
 		f := s.peer.NewFrame()
-		switch err { //nolint:errorlint // a wrapped EOF is a failure
-		case io.EOF:
+		if err == io.EOF { //nolint:errorlint // a wrapped EOF is a failure
 			f.End(id, count)
 			_ = s.peer.Write(s.ctx, f, nil) // a lost link fails the call
 			return nil
-		case nil:
+		}
+		if err == nil {
 			err = f.InputItem(id, item, s.peer.remoteHello.Limits.MessageBytes)
 		}
 		if err != nil {
