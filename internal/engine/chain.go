@@ -40,7 +40,7 @@ type chainedCommand struct {
 // extendChain adds the followers of the task's command to its request r for peer.
 func (t *task) extendChain(r *wire.Request, peer *rpc.Peer) {
 	e, a := t.exec, &t.attempt
-	if t.chain = nil; e.graph == nil || t.isElement() || e.follower(t.record) == nil || !t.mayLeadChain(peer) {
+	if e.graph == nil || t.isElement() || e.follower(t.record) == nil || !t.mayLeadChain(peer) {
 		return
 	}
 	q := route.Query{MayHaveRun: r.MayHaveRun, Holders: []route.Holder{{Node: a.choice.Target.Node.ID}}, RequireHolder: true, BestRank: true}
@@ -50,13 +50,11 @@ func (t *task) extendChain(r *wire.Request, peer *rpc.Peer) {
 		if size += cmd.Size(); size > maxChainBytes {
 			break
 		}
-		q.Function, q.Locs, q.Arguments = cmd.Function, cmd.Locs, route.Arguments{List: cmd.Args, Keywords: len(cmd.Kwargs) > 0}
-		choice, reason := e.engine.cluster.Routes.Choose(&q, nil)
-		if reason != route.Found {
-			break
+		choice, ok := t.routeFollower(&q, cmd)
+		if ok && !in.mayStayRemote() { // the last follower, whose result comes to this node
+			t.reservation, ok = e.tryReserveResult(cmd.Function)
 		}
-		if target := choice.Target; target.Node != a.choice.Target.Node || choice.Probe || target.Idempotent != a.choice.Target.Idempotent {
-			choice.Release(e.node.Clock())
+		if !ok {
 			break
 		}
 		t.chain = append(t.chain, chainedCommand{record: in, choice: choice})
@@ -68,10 +66,39 @@ func (t *task) extendChain(r *wire.Request, peer *rpc.Peer) {
 	for i := range t.chain {
 		r.Commands = append(r.Commands, e.request.Commands[t.chain[i].record.index])
 	}
-	t.record.followers.Store(int32(len(t.chain)))
+	if n := int32(len(t.chain)); n > t.record.followers.Load() { // an earlier attempt may have had more
+		t.record.followers.Store(n)
+	}
 	r.Chain, r.Refs = true, wire.RefsExplicit
 	if !t.chain[len(t.chain)-1].record.mayStayRemote() {
-		r.LeaseThreshold, r.LeaseTTL = 0, 0
+		r.Return = []string{r.Commands[len(t.chain)].Name}
+	}
+}
+
+// routeFollower returns the target of cmd on the node of the task's attempt, and reports whether cmd may follow
+// the task's command there. If this node provides the function too, the choice is left to ordinary routing.
+func (t *task) routeFollower(q *route.Query, cmd *wire.Command) (cluster.Choice, bool) {
+	eng, first := t.exec.engine, t.attempt.choice.Target
+	if local, _ := eng.offers.Match(cmd.Function, cmd.Locs); local != nil {
+		return cluster.Choice{}, false
+	}
+	q.Function, q.Locs, q.Arguments = cmd.Function, cmd.Locs, route.Arguments{List: cmd.Args, Keywords: len(cmd.Kwargs) > 0}
+	choice, reason := eng.cluster.Routes.Choose(q, nil)
+	if reason != route.Found {
+		return cluster.Choice{}, false
+	}
+	if target := choice.Target; target.Node != first.Node || choice.Probe || target.Idempotent != first.Idempotent {
+		choice.Release(eng.node.Clock())
+		return cluster.Choice{}, false
+	}
+	return choice, true
+}
+
+// cutChain keeps the first n followers, and releases the budget for the result of the last one if that is dropped.
+func (t *task) cutChain(n int) {
+	if n < len(t.chain) {
+		t.reservation.Release()
+		t.chain, t.reservation = t.chain[:n], nil
 	}
 }
 
@@ -102,7 +129,7 @@ func (e *Execution) follower(in *intermediate) *intermediate {
 // It returns the time that they took.
 func (t *task) receiveChain(response *wire.Response) (elapsed time.Duration) {
 	chain, a := t.chain, &t.attempt
-	if t.chain = nil; chain == nil {
+	if len(chain) == 0 {
 		return 0
 	}
 	if a.err == nil && (response.Chain == nil || len(response.Chain.Runs) > 1+len(chain)) {
@@ -114,10 +141,11 @@ func (t *task) receiveChain(response *wire.Response) (elapsed time.Duration) {
 		} else {
 			delete(failure.Details, wire.DetailChainStopped)
 		}
+		t.cutChain(0)
 		return 0
 	}
 	runs := response.Chain.Runs
-	if t.chain = chain[:len(runs)-1]; t.span != nil {
+	if t.cutChain(len(runs) - 1); t.span != nil {
 		t.span.resultBytes = runs[0].ResultBytes
 	}
 	for i := range t.chain {
@@ -126,7 +154,10 @@ func (t *task) receiveChain(response *wire.Response) (elapsed time.Duration) {
 	}
 	if failure := response.Chain.Error; failure != nil && len(t.chain) < len(chain) {
 		next := &chain[len(t.chain)]
-		next.record.firstAttempt = &attempt{choice: next.choice, err: rpcerr.FromWire(failure)}
+		failed := &attempt{choice: next.choice, err: rpcerr.FromWire(failure)}
+		if next.record.firstAttempt = failed; mayHaveRun(failed.err) {
+			next.record.lostAttempt = failed.err // its task may end before it gets to the attempt
+		}
 	}
 	return elapsed
 }
@@ -166,6 +197,9 @@ func (t *task) reportChain() {
 	}
 	e, now := t.exec, t.exec.node.Clock()
 	e.forwarded.Add(int32(len(t.chain)))
+	if last := t.chain[len(t.chain)-1].record; !last.mayStayRemote() {
+		e.recordResult(e.request.Commands[last.index].Function, t.value)
+	}
 	transit := time.Duration(now - t.attempt.start)
 	for i := range t.chain {
 		transit -= t.chain[i].run.Duration
@@ -198,33 +232,4 @@ func (s *scheduler) finishChain(t *task) {
 		s.initOutcome(&o, t.chain[i].record)
 	}
 	s.finishCommand(&o)
-}
-
-// chainResponse returns the response of a node that ran a chain, of whose commands the given number succeeded.
-// failure is the error of the next one, or nil.
-func (e *Execution) chainResponse(succeeded int, failure *rpcerr.Error) *wire.Response {
-	progress := &wire.ChainProgress{Runs: make([]wire.ChainRun, succeeded)}
-	for i := range progress.Runs {
-		s := &e.timeline.commands[i]
-		progress.Runs[i] = wire.ChainRun{Duration: s.end.Sub(s.start), ArgumentBytes: s.argBytes, ResultBytes: s.resultBytes}
-	}
-	if failure != nil {
-		progress.Error = failure.WithHop(int(e.origin.Hops)).ToWire()
-	}
-	e.resultBuf[0] = wire.Result{Value: e.callerResult(succeeded - 1)}
-	e.reply = wire.Response{U: e.request.U, Results: e.resultBuf[:], Chain: progress}
-	return &e.reply
-}
-
-// checkChain rejects a request that is marked as a chain but is none.
-func (e *Execution) checkChain() *rpcerr.Error {
-	r := e.request
-	valid := e.origin.Node != "" && len(r.Commands) > 1 && e.plan.Levels == len(r.Commands) && len(e.plan.Results) == 1 && !r.Stream
-	for i := range r.Commands {
-		valid = valid && e.plan.Steps[i].Level == i && r.Commands[i].Options == nil
-	}
-	if !valid {
-		return rpcerr.New(rpcerr.InvalidRequest, rpcerr.ExecutedNo, "a chain must come from a node, and each of its commands must use the one before")
-	}
-	return nil
 }

@@ -73,13 +73,7 @@ func (e *Execution) commandEnded(ctx context.Context, o *outcome) {
 	} else {
 		event.Bytes = s.resultBytes
 	}
-	if o.node == e.node.ID {
-		e.publish(ctx, &event)
-		return
-	}
-	start := e.node.Clock()
 	e.publish(ctx, &event)
-	e.engine.observerLatency.Add(time.Duration(e.node.Clock() - start))
 }
 
 // wantsEvent reports whether an observer or the caller wants command events of this kind.
@@ -99,13 +93,25 @@ func wantsRequestEvents(s *observe.Subscribers) bool {
 func (e *Execution) publish(ctx context.Context, event *hook.Event) {
 	event.Request, event.Peer, event.PeerID, event.Node = e.request.Key(), e.origin.Peer, e.origin.Node, e.node.Name()
 	event.Err = rpcerr.Export(event.Err) // once, so that all observers get the same error
-	e.timeline.observers.Notify(ctx, event)
+	e.notify(ctx, event)
 	if e.timeline.recorder != nil {
 		e.timeline.recorder.Add(*event)
 	}
 	if e.request.Events && event.Command != "" {
 		e.responder.Event(e.wireEvent(event))
 	}
+}
+
+// notify calls the observers. It times them unless the event is known not to concern a forwarded command; see
+// forwardsInline.
+func (e *Execution) notify(ctx context.Context, event *hook.Event) {
+	if event.NodeID == e.node.ID || event.Kind == hook.RequestEnded && e.forwarded.Load() == 0 {
+		e.timeline.observers.Notify(ctx, event)
+		return
+	}
+	start := e.node.Clock()
+	e.timeline.observers.Notify(ctx, event)
+	e.engine.observerLatency.Add(time.Duration(e.node.Clock() - start))
 }
 
 // wireEvent converts an event for the caller.

@@ -65,7 +65,10 @@ func (t *task) send() (suspended bool) {
 	t.extendChain(r, via.Peer)
 	var err error
 	if f.id, err = f.peer.Start(a.ctx, &f.pending, r, f); err != nil {
-		if t.chain = nil; !errors.Is(err, rpc.ErrLostUnsent) {
+		if len(t.chain) > 0 && !mayHaveRun(t.history.failure) && !mayHaveRun(t.previous) {
+			t.record.followers.Store(0) // none was ever sent
+		}
+		if t.cutChain(0); !errors.Is(err, rpc.ErrLostUnsent) {
 			e.engine.recycleFlight(f)
 			return false
 		}

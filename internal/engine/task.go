@@ -198,5 +198,5 @@ func (t *task) recycle() {
 
 // hasStartHooks reports whether application code may run before a command is sent to another node.
 func (j *job) hasStartHooks() bool {
-	return j.blocks || j.checksEntry() || j.reportsStarts()
+	return j.node.Options.Tracer != nil || j.checksEntry() || j.reportsStarts()
 }

@@ -12,7 +12,8 @@ const FeatureChain = "chain"
 // error leaves open how far the chain got.
 const DetailChainStopped = "chain_stopped"
 
-// ChainProgress reports how far a chain got. The response's only result is that of the last command in Runs.
+// ChainProgress reports how far a chain got. The response's only result is that of the last command in Runs. It
+// may be a lease, unless the request's Return names that command.
 type ChainProgress struct {
 	Runs  []ChainRun // of the commands that succeeded, in order; at least one
 	Error *Error     // of the next command, after which none was started; nil if all succeeded

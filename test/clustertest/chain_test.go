@@ -1,0 +1,676 @@
+package clustertest_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"net/http"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/google/go-cmp/cmp"
+
+	"github.com/mpreg/mpreg"
+	"github.com/mpreg/mpreg/codec"
+	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/mpregtest"
+)
+
+const chainLatency = 5 * time.Millisecond
+
+// A chainRig is a cluster that node 0 coordinates. Node 1 provides the functions a, b and c, and node 2 is a spare.
+type chainRig struct {
+	*mpregtest.Cluster
+	t      *testing.T
+	client *mpreg.Client
+
+	mu       sync.Mutex
+	runs     []string // "function@node", in order
+	requests int      // that node 1 received
+}
+
+// A chainStep is the body of a function. nil appends the function's name to its argument.
+type chainStep func(ctx context.Context, s string) (string, error)
+
+func newChainRig(t *testing.T, opts ...mpregtest.Option) *chainRig {
+	t.Helper()
+	c := &chainRig{t: t, Cluster: mpregtest.NewCluster(t, 3, append(opts, mpregtest.Latency(chainLatency))...)}
+	c.Node(1).Server().Observe(func(context.Context, mpreg.Event) {
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		c.requests++
+	}, mpreg.RequestStarted)
+	c.client = c.Node(0).Server().Client().With(mpreg.Timeout(time.Minute))
+	return c
+}
+
+// provide registers functions with the same body on a node.
+func (c *chainRig) provide(node int, names string, step chainStep, opts ...mpreg.FuncOption) {
+	for name := range strings.FieldsSeq(names) {
+		c.Node(node).Server().MustRegister(name, mpreg.Func(func(ctx context.Context, s string) (string, error) {
+			c.mu.Lock()
+			c.runs = append(c.runs, fmt.Sprint(name, "@", node))
+			c.mu.Unlock()
+			if step == nil {
+				return s + name, nil
+			}
+			return step(ctx, s)
+		}, opts...))
+	}
+	c.WaitConverged()
+}
+
+// disableChains makes the coordinator send each command by itself.
+func (c *chainRig) disableChains() {
+	c.Node(0).Server().Observe(func(context.Context, mpreg.Event) {}, mpreg.CommandStarted)
+}
+
+// abc returns the request c(b(a(""))).
+func abc() (*mpreg.Request, *mpreg.Command) {
+	r := mpreg.NewRequest()
+	return r, r.Add("c", r.Add("b", r.Add("a", "").Named("a")).Named("b")).Named("c")
+}
+
+func (c *chainRig) run(ctx context.Context) (string, error) {
+	r, last := abc()
+	response, err := c.client.Do(ctx, r)
+	if err != nil {
+		return "", err
+	}
+	return mpreg.Get[string](response, last)
+}
+
+// start runs the request in the background, until it blocks.
+func (c *chainRig) start(ctx context.Context) <-chan testkit.Outcome[string] {
+	done := testkit.Later(func() (string, error) { return c.run(ctx) })
+	testkit.Pass(10 * chainLatency)
+	return done
+}
+
+func (c *chainRig) wantResult(want string) {
+	c.t.Helper()
+	if got, err := c.run(c.t.Context()); err != nil || got != want {
+		c.t.Fatalf("got %.20q, %v, want %.20q", got, err, want)
+	}
+}
+
+// wantRuns checks, once the cluster is idle, which functions ran and how many requests node 1 received.
+func (c *chainRig) wantRuns(runs string, requests int) {
+	c.t.Helper()
+	testkit.Pass(time.Second)
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if got := strings.Join(c.runs, " "); got != runs || c.requests != requests {
+		c.t.Errorf("ran %q with %d requests to node 1, want %q with %d", got, c.requests, runs, requests)
+	}
+}
+
+// record returns a function that lists the ends of the commands that a node has observed.
+func (c *chainRig) record(node int) func() []mpreg.Event {
+	var events []mpreg.Event
+	c.Node(node).Server().Observe(func(_ context.Context, e mpreg.Event) {
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		events = append(events, e)
+	}, mpreg.CommandFinished, mpreg.CommandFailed)
+	return func() []mpreg.Event {
+		testkit.Pass(time.Second)
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		return slices.Clone(events)
+	}
+}
+
+// gateStep returns a step that waits for gate, or until its context is done.
+func gateStep(gate <-chan struct{}) chainStep {
+	return func(ctx context.Context, s string) (string, error) {
+		select {
+		case <-gate:
+			return s + "-", nil
+		case <-ctx.Done():
+			return "", ctx.Err()
+		}
+	}
+}
+
+func failingStep(context.Context, string) (string, error) {
+	return "", &mpreg.Error{Code: 2001, Message: "out of paper", Details: map[string]any{"tray": "upper"}}
+}
+
+func largeStep(context.Context, string) (string, error) { return text(lostResultSize)(), nil }
+
+func inBubble(t *testing.T, name string, test func(*testing.T)) {
+	t.Helper()
+	t.Run(name, func(t *testing.T) { synctest.Test(t, test) })
+}
+
+func TestChainTakesOneRoundTrip(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newChainRig(t)
+		c.provide(1, "a b c", nil)
+		roundTrips := func() time.Duration { // in fake time, which is exact
+			start := time.Now()
+			c.wantResult("abc")
+			return time.Since(start) / (2 * chainLatency)
+		}
+		chained := roundTrips()
+		c.disableChains()
+		if separate := roundTrips(); chained != 1 || separate != 3 {
+			t.Errorf("%d round trips with a chain and %d without, want 1 and 3", chained, separate)
+		}
+	})
+}
+
+func TestChainOverHTTP(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newChainRig(t)
+		c.provide(1, "a b c", nil)
+		r, _ := abc()
+		body, err := r.MarshalJSON()
+		testkit.Must(t, err)
+		client := http.Client{Transport: &http.Transport{DialContext: c.Dial, DisableKeepAlives: true}}
+		post, err := http.NewRequestWithContext(t.Context(), http.MethodPost, "http://node-0/run", strings.NewReader(string(body)))
+		testkit.Must(t, err)
+		post.Header.Set("Content-Type", "application/json")
+		response, err := client.Do(post)
+		testkit.Must(t, err)
+		testkit.Must(t, response.Body.Close())
+		c.wantRuns("a@1 b@1 c@1", 1)
+	})
+}
+
+// TestChainEnds checks what keeps a command out of a chain.
+func TestChainEnds(t *testing.T) {
+	for name, test := range map[string]struct {
+		change   func(r *mpreg.Request, a, b, c *mpreg.Command)
+		requests int
+	}{
+		"nothing":        {func(*mpreg.Request, *mpreg.Command, *mpreg.Command, *mpreg.Command) {}, 1},
+		"returned":       {func(r *mpreg.Request, a, _, _ *mpreg.Command) { r.Return(a) }, 2},
+		"two consumers":  {func(r *mpreg.Request, _, b, _ *mpreg.Command) { r.Add("echo", b) }, 2},
+		"key":            {func(_ *mpreg.Request, _, _, c *mpreg.Command) { c.Key("k") }, 2},
+		"optional":       {func(_ *mpreg.Request, _, _, c *mpreg.Command) { c.Optional(0, "") }, 3},
+		"all the levels": {func(r *mpreg.Request, _, _, _ *mpreg.Command) { r.ReturnIntermediate() }, 3},
+	} {
+		inBubble(t, name, func(t *testing.T) {
+			c := newChainRig(t)
+			c.provide(1, "a b c", nil)
+			r := mpreg.NewRequest()
+			a := r.Add("a", "")
+			b := r.Add("b", a)
+			test.change(r, a, b, r.Add("c", b))
+			_, err := c.client.Do(t.Context(), r)
+			testkit.Must(t, err)
+			c.wantRuns("a@1 b@1 c@1", test.requests)
+		})
+	}
+	inBubble(t, "the coordinator is a provider", func(t *testing.T) {
+		c := newChainRig(t)
+		c.provide(1, "a b c", nil)
+		c.provide(0, "b", nil)
+		c.wantResult("abc")
+		c.wantRuns("a@1 b@0 c@1", 2)
+	})
+	inBubble(t, "only some are idempotent", func(t *testing.T) {
+		c := newChainRig(t)
+		c.provide(1, "a b", nil, mpreg.Idempotent())
+		c.provide(1, "c", nil)
+		c.wantResult("abc")
+		c.wantRuns("a@1 b@1 c@1", 2)
+	})
+}
+
+// A chainFault makes a command fail or be rejected on node 1, given its name.
+type chainFault struct {
+	setup func(c *chainRig, name string)
+	runs  bool // the command's function is called
+}
+
+func chainFaults() map[string]chainFault {
+	return map[string]chainFault{
+		"error": {runs: true, setup: func(c *chainRig, name string) { c.provide(1, name, failingStep) }},
+		"panic": {runs: true, setup: func(c *chainRig, name string) {
+			c.provide(1, name, func(context.Context, string) (string, error) { panic("out of order") })
+		}},
+		"denied": {setup: func(c *chainRig, name string) {
+			c.provide(1, name, nil)
+			c.client = c.client.With(mpreg.Header("deny", name))
+		}},
+		"argument mismatch": {setup: func(c *chainRig, name string) {
+			c.Node(1).Server().MustRegister(name, func(s struct{ N int }) int { return s.N })
+			c.WaitConverged()
+		}},
+		"busy": {setup: func(c *chainRig, name string) {
+			s := c.Node(1).Server()
+			s.MustRegister(name, mpreg.Func(func(ctx context.Context, _ string) { <-ctx.Done() }, mpreg.MaxConcurrent(1), mpreg.MaxQueued(1)))
+			for range 2 { // they fill the slot and the queue until the test ends
+				testkit.Later(func() (mpreg.Value, error) { return s.Client().Call(c.t.Context(), name, "") })
+			}
+			c.WaitConverged()
+			testkit.Pass(time.Second)
+			c.mu.Lock()
+			defer c.mu.Unlock()
+			c.requests = 0
+		}},
+	}
+}
+
+func denyByHeader() mpregtest.Option {
+	return mpregtest.ServerOptions(func(int) []mpreg.ServerOption {
+		return []mpreg.ServerOption{mpreg.WithLogger(testkit.Quiet), mpreg.WithAuthorizer(func(_ context.Context, inv *mpreg.Invocation) error {
+			if inv.Headers["deny"] == inv.Function {
+				return errors.New("not today")
+			}
+			return nil
+		})}
+	})
+}
+
+// wantSameError checks that a request fails alike with and without chains, and returns the error.
+func (c *chainRig) wantSameError(r *mpreg.Request, runs string) *mpreg.Error {
+	c.t.Helper()
+	_, err := c.client.Do(c.t.Context(), r)
+	chained := testkit.AsError(c.t, err)
+	c.wantRuns(runs, 1)
+	c.disableChains()
+	_, err = c.client.Do(c.t.Context(), r)
+	describe := func(e *mpreg.Error) []any {
+		return []any{e.Code, e.Message, e.Command, e.Function, e.Node, e.Executed, maps.Clone(e.Details)}
+	}
+	if diff := cmp.Diff(describe(testkit.AsError(c.t, err)), describe(chained)); diff != "" {
+		c.t.Errorf("the error differs (-separate +chained):\n%s", diff)
+	}
+	return chained
+}
+
+// TestChainFails checks that a chain stops at a failed command, with the error that the command has by itself.
+func TestChainFails(t *testing.T) {
+	names := []string{"a", "b", "c"}
+	for kind, fault := range chainFaults() {
+		for i, name := range names {
+			inBubble(t, kind+"/"+name, func(t *testing.T) {
+				c := newChainRig(t, denyByHeader())
+				c.provide(1, strings.Join(slices.Delete(slices.Clone(names), i, i+1), " "), nil)
+				fault.setup(c, name)
+				runs, executed := []string{"a@1", "b@1", "c@1"}[:i], mpreg.ExecutedNo
+				if fault.runs {
+					runs, executed = runs[:i+1], mpreg.ExecutedYes
+				}
+				r, _ := abc()
+				if e := c.wantSameError(r, strings.Join(runs, " ")); e.Command != name || e.Executed != executed {
+					t.Errorf("got %v for command %q, executed %v", e, e.Command, e.Executed)
+				}
+			})
+		}
+	}
+	inBubble(t, "missing field", func(t *testing.T) {
+		c := newChainRig(t)
+		c.provide(1, "a b c", nil)
+		r := mpreg.NewRequest()
+		r.Add("c", r.Add("b", r.Add("a", "").Field("missing")))
+		if e := c.wantSameError(r, "a@1"); e.Function != "b" || e.Executed != mpreg.ExecutedNo {
+			t.Errorf("got %v, executed %v", e, e.Executed)
+		}
+	})
+}
+
+// TestChainContinuesElsewhere checks that a rejected follower is retried by itself, with the result before it.
+func TestChainContinuesElsewhere(t *testing.T) {
+	inBubble(t, "busy", func(t *testing.T) {
+		c := newChainRig(t)
+		c.provide(1, "a c", nil)
+		chainFaults()["busy"].setup(c, "b")
+		c.provide(2, "b", nil)
+		c.wantResult("abc")
+		c.wantRuns("a@1 b@2 c@1", 2)
+	})
+	for name, result := range map[string]string{"unregistered": "", "unregistered after a large result": text(lostResultSize)()} {
+		inBubble(t, name, func(t *testing.T) {
+			c := newChainRig(t)
+			c.provide(1, "a", func(context.Context, string) (string, error) {
+				c.Node(1).Server().Unregister("b")
+				return result, nil
+			})
+			c.provide(1, "b c", nil)
+			c.provide(2, "b", func(context.Context, string) (string, error) { return "b", nil })
+			before := c.Bytes(1, 0)
+			c.wantResult("bc")
+			c.wantRuns("a@1 b@2 c@1", 2)
+			if n := c.Bytes(1, 0) - before; n >= lostResultSize {
+				t.Errorf("%d bytes went to the coordinator", n)
+			}
+			holdsNothing(t, c.Cluster)
+		})
+	}
+}
+
+// TestChainFailureIsNotDenied checks that a follower that ran and failed is not reported as not executed if the
+// request ends before the coordinator has handled that failure.
+func TestChainFailureIsNotDenied(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newChainRig(t)
+		c.provide(1, "a c", nil)
+		c.provide(1, "b", failingStep)
+		ctx, cancel := context.WithCancel(t.Context())
+		c.Node(0).Server().Observe(func(context.Context, mpreg.Event) { cancel() }, mpreg.CommandFinished)
+		events := c.record(0)
+		_, err := c.run(ctx)
+		for _, err := range []error{err, events()[1].Err} {
+			if testkit.AsError(t, err).Executed == mpreg.ExecutedNo {
+				t.Errorf("reported as not executed: %v", err)
+			}
+		}
+	})
+}
+
+func wantChainError(t *testing.T, err error, code mpreg.Code) {
+	t.Helper()
+	e := testkit.AsError(t, err)
+	if e.Code != code || e.Executed != mpreg.ExecutedMaybe || fmt.Sprint(e.Details["chain"]) != "[a b c]" {
+		t.Errorf("got %v, executed %v, details %v; want %v, maybe, and the chain", e, e.Executed, e.Details, code)
+	}
+}
+
+func TestChainLost(t *testing.T) {
+	// lose kills node 1 while it runs b, after the spare has registered the given functions.
+	lose := func(t *testing.T, spare func(*chainRig), opts ...mpreg.FuncOption) (*chainRig, testkit.Outcome[string]) {
+		c := newChainRig(t)
+		c.provide(1, "a c", nil, opts...)
+		c.provide(1, "b", gateStep(nil), opts...)
+		done := c.start(t.Context())
+		spare(c)
+		c.Node(1).Kill()
+		return c, <-done
+	}
+	inBubble(t, "not idempotent", func(t *testing.T) {
+		c, got := lose(t, func(c *chainRig) { c.provide(2, "a b c", nil, mpreg.Idempotent()) })
+		wantChainError(t, got.Err, mpreg.Unavailable)
+		c.wantRuns("a@1 b@1", 1)
+	})
+	inBubble(t, "idempotent", func(t *testing.T) {
+		c, got := lose(t, func(c *chainRig) { c.provide(2, "a b c", nil, mpreg.Idempotent()) }, mpreg.Idempotent())
+		if got.Err != nil || got.Value != "abc" {
+			t.Errorf("got %q, %v", got.Value, got.Err)
+		}
+		c.wantRuns("a@1 b@1 a@2 b@2 c@2", 1)
+	})
+	for name, others := range map[string]string{"the spare's follower is not idempotent": "b c", "the spare lacks the follower": ""} {
+		inBubble(t, name, func(t *testing.T) {
+			c, got := lose(t, func(c *chainRig) {
+				c.provide(2, "a", nil, mpreg.Idempotent())
+				c.provide(2, others, nil)
+			}, mpreg.Idempotent())
+			if e := testkit.AsError(t, got.Err); e.Command != "b" || e.Executed != mpreg.ExecutedMaybe {
+				t.Errorf("got %v for command %q, executed %v", e, e.Command, e.Executed)
+			}
+			c.wantRuns("a@1 b@1 a@2", 1)
+		})
+	}
+}
+
+// TestChainStops checks that the end of a request reaches the running command and starts no later one, even if
+// that command succeeds.
+func TestChainStops(t *testing.T) {
+	setup := func(t *testing.T) *chainRig {
+		c := newChainRig(t)
+		c.provide(1, "a c", nil)
+		c.provide(1, "b", func(ctx context.Context, s string) (string, error) { <-ctx.Done(); return s, nil })
+		return c
+	}
+	wantStopped := func(c *chainRig) {
+		c.t.Helper()
+		c.wantRuns("a@1 b@1", 1)
+		if n := testkit.Status(c.t, c.Node(1).Server()).InFlight; n > 1 { // the status call counts
+			c.t.Errorf("%d requests are in flight", n)
+		}
+	}
+	inBubble(t, "canceled", func(t *testing.T) {
+		c := setup(t)
+		ctx, cancel := context.WithCancel(t.Context())
+		done := c.start(ctx)
+		cancel()
+		wantChainError(t, (<-done).Err, mpreg.Canceled)
+		wantStopped(c)
+	})
+	inBubble(t, "deadline", func(t *testing.T) {
+		c := setup(t)
+		c.client = c.client.With(mpreg.Timeout(time.Second))
+		wantChainError(t, (<-c.start(t.Context())).Err, mpreg.DeadlineExceeded)
+		wantStopped(c)
+	})
+	inBubble(t, "the client leaves", func(t *testing.T) {
+		c := setup(t)
+		c.client = c.Node(0).Client(mpreg.WithoutDiscovery())
+		done := c.start(t.Context())
+		testkit.Must(t, c.client.Close())
+		<-done
+		wantStopped(c)
+	})
+	inBubble(t, "the coordinator dies", func(t *testing.T) {
+		c := setup(t)
+		done := c.start(t.Context())
+		c.Node(0).Kill()
+		<-done
+		wantStopped(c)
+	})
+	inBubble(t, "another command fails", func(t *testing.T) {
+		c := setup(t)
+		c.Node(0).Server().MustRegister("fail", func() error { testkit.Pass(time.Second); return errors.New("boom") })
+		r, _ := abc()
+		r.Add("fail")
+		if _, err := c.client.Do(t.Context(), r); testkit.AsError(t, err).Function != "fail" {
+			t.Errorf("got %v", err)
+		}
+		wantStopped(c)
+	})
+}
+
+// TestChainObserved checks that both nodes see the same commands and sizes as without a chain.
+func TestChainObserved(t *testing.T) {
+	for name, b := range map[string]any{
+		"success":   func(s string) string { return s + "bb" },
+		"no result": func(string) {},
+		"failure":   func(string) error { return errors.New("boom") },
+	} {
+		inBubble(t, name, func(t *testing.T) {
+			c := newChainRig(t)
+			c.Node(1).Server().MustRegister("b", b)
+			c.provide(1, "a c", nil)
+			observe := func(r *mpreg.Request) (list []string) {
+				recorders := []func() []mpreg.Event{c.record(0), c.record(1)}
+				_, _ = c.client.Do(t.Context(), r) // the events tell
+				for _, events := range recorders {
+					for _, e := range events() {
+						list = append(list, fmt.Sprintln(e.Node, e.Kind, e.Command, e.Function, e.NodeID, e.ArgumentBytes, e.Bytes, e.Err))
+					}
+				}
+				return list
+			}
+			middle, _ := abc()
+			first := mpreg.NewRequest()
+			first.Add("c", first.Add("b", ""))
+			chained := append(observe(middle), observe(first)...)
+			c.disableChains()
+			if diff := cmp.Diff(append(observe(middle), observe(first)...), chained); diff != "" || len(chained) < 6 {
+				t.Errorf("%d events (-separate +chained):\n%s", len(chained), diff)
+			}
+		})
+	}
+}
+
+func TestChainEntryAuthorizerSeesArguments(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		seen := make(chan string, 3)
+		c := newChainRig(t, mpregtest.ServerOptions(func(int) []mpreg.ServerOption {
+			return []mpreg.ServerOption{mpreg.WithEntryAuthorizer(func(_ context.Context, inv *mpreg.Invocation) error {
+				seen <- inv.Function + string(inv.Args[0].Bytes())
+				if inv.Function == "c" {
+					return errors.New("not today")
+				}
+				return nil
+			})}
+		}))
+		c.provide(1, "a b c", nil)
+		c.client = c.Node(0).Client(mpreg.WithoutDiscovery())
+		if _, err := c.run(t.Context()); !errors.Is(err, mpreg.PermissionDenied) {
+			t.Errorf("got %v", err)
+		}
+		if got := <-seen + <-seen + <-seen; got != `a""b"a"c"ab"` {
+			t.Errorf("the authorizer saw %s", got)
+		}
+		c.wantRuns("a@1 b@1", 2)
+	})
+}
+
+func TestChainLargeResults(t *testing.T) {
+	inBubble(t, "returned", func(t *testing.T) {
+		c := newChainRig(t)
+		c.provide(1, "a", largeStep)
+		c.provide(1, "b c", nil)
+		c.wantResult(text(lostResultSize)() + "bc")
+		c.wantRuns("a@1 b@1 c@1", 1)
+		holdsNothing(t, c.Cluster)
+	})
+	inBubble(t, "more than a request may hold at once", func(t *testing.T) {
+		c := newChainRig(t, mpregtest.Config(func(_ int, cfg *mpreg.Config) { cfg.MaxMessageBytes = 2 * lostResultSize }))
+		c.provide(1, "a", largeStep)
+		r := mpreg.NewRequest()
+		last := r.Add("a", "")
+		for range 19 {
+			last = r.Add("a", last)
+		}
+		_, err := c.client.Do(t.Context(), r)
+		testkit.Must(t, err)
+		c.wantRuns(strings.TrimSpace(strings.Repeat("a@1 ", 20)), 1)
+	})
+	for name, opts := range map[string][]mpreg.FuncOption{"recomputed": {mpreg.Idempotent()}, "lost": nil} {
+		inBubble(t, name, func(t *testing.T) {
+			c, gate := newChainRig(t), make(chan struct{})
+			c.provide(0, "seed", nil) // not idempotent, so its result must be retained
+			c.provide(1, "a c", nil, opts...)
+			c.provide(1, "b", func(_ context.Context, s string) (string, error) { return s + text(lostResultSize)(), nil }, opts...)
+			c.Node(0).Server().MustRegister("gate", func() { <-gate })
+			c.Node(0).Server().MustRegister("use", func(s string, _ any) int { return len(s) })
+			r := mpreg.NewRequest()
+			use := r.Add("use", r.Add("c", r.Add("b", r.Add("a", r.Add("seed", "")))), r.Add("gate"))
+			done := testkit.Later(func() (*mpreg.Response, error) { return c.client.Do(t.Context(), r) })
+			c.wantRuns("seed@0 a@1 b@1 c@1", 1)
+			c.provide(2, "a b c", nil, opts...)
+			killHolder(t, c.Cluster, 1)
+			close(gate)
+			got := <-done
+			if opts == nil {
+				if e := testkit.AsError(t, got.Err); e.Details["lost_result"] == nil {
+					t.Errorf("got %v", e)
+				}
+				return
+			}
+			testkit.Must(t, got.Err)
+			if n, err := mpreg.Get[int](got.Value, use); err != nil || n != len("seedabc") {
+				t.Errorf("got %d, %v", n, err)
+			}
+			c.mu.Lock()
+			c.requests = 1 // killHolder asked for the status
+			c.mu.Unlock()
+			c.wantRuns("seed@0 a@1 b@1 c@1 a@2 b@2 c@2", 1)
+			holdsNothing(t, c.Cluster)
+		})
+	}
+}
+
+// TestChainRespectsResultBudget checks that a client cannot use chains to have more large results in flight.
+func TestChainRespectsResultBudget(t *testing.T) {
+	const requests = 40
+	started := map[bool]int{}
+	for _, chained := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			c := newChainRig(t, mpregtest.Config(func(_ int, cfg *mpreg.Config) { cfg.MaxInFlightBytes, cfg.MaxMessageBytes = 8<<20, 1<<20 }))
+			if !chained {
+				c.disableChains()
+			}
+			gate := make(chan struct{}, 1)
+			c.provide(1, "a b", nil)
+			c.provide(1, "c", func(ctx context.Context, s string) (string, error) { <-gate; return largeStep(ctx, s) })
+			c.client = c.Node(0).Client(mpreg.WithoutDiscovery())
+			gate <- struct{}{}
+			c.wantResult(text(lostResultSize)()) // now the size is known
+			var wg sync.WaitGroup
+			for range requests {
+				wg.Go(func() {
+					if _, err := c.run(t.Context()); err != nil {
+						t.Error(err)
+					}
+				})
+			}
+			testkit.Pass(20 * chainLatency)
+			c.mu.Lock()
+			started[chained] = strings.Count(strings.Join(c.runs, " "), "c@1") - 1
+			c.mu.Unlock()
+			close(gate)
+			wg.Wait()
+		})
+	}
+	if started[true] != started[false] || started[false] == requests {
+		t.Errorf("of %d calls, %d started with chains and %d without", requests, started[true], started[false])
+	}
+}
+
+// TestChainDrain checks that a chain completes, with each command run once, if its node starts to drain.
+func TestChainDrain(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, gate := newChainRig(t), make(chan struct{})
+		c.provide(1, "a", gateStep(gate))
+		c.provide(1, "b c", nil)
+		done := c.start(t.Context())
+		c.provide(2, "a b c", nil)
+		stopped := testkit.Later(func() (any, error) { return nil, c.Node(1).Stop() })
+		testkit.Pass(3 * time.Second)
+		close(gate)
+		if got := <-done; got.Err != nil || got.Value != "-bc" {
+			t.Errorf("got %q, %v", got.Value, got.Err)
+		}
+		testkit.Must(t, (<-stopped).Err)
+		c.wantRuns("a@1 b@1 c@1", 1)
+	})
+}
+
+func TestChainOnWorkers(t *testing.T) {
+	setup := func(t *testing.T) (c *chainRig, crash func()) {
+		c = newChainRig(t)
+		c.provide(1, "a c", nil)
+		return c, startWorker(t, c.Cluster, "worker-", `{"fun":"b"}`)
+	}
+	inBubble(t, "success", func(t *testing.T) {
+		c, _ := setup(t)
+		c.wantResult("worker-c")
+		c.wantRuns("a@1 c@1", 1)
+	})
+	inBubble(t, "crash", func(t *testing.T) {
+		c, crash := setup(t)
+		done := testkit.Later(func() (string, error) { return c.run(t.Context()) })
+		testkit.Pass(4 * chainLatency) // the worker has the call
+		crash()
+		e := testkit.AsError(t, (<-done).Err)
+		if e.Code != mpreg.Unavailable || e.Command != "b" || e.Executed != mpreg.ExecutedMaybe || e.Details["chain"] != nil {
+			t.Errorf("got %v, executed %v, details %v", e, e.Executed, e.Details)
+		}
+		c.wantRuns("a@1", 1)
+	})
+}
+
+func TestChainCodecs(t *testing.T) {
+	for _, used := range []codec.Codec{codec.CBOR{}, newCounting()} {
+		inBubble(t, used.Name(), func(t *testing.T) {
+			c := newChainRig(t, mpregtest.ServerOptions(func(int) []mpreg.ServerOption { return []mpreg.ServerOption{mpreg.WithCodec(used)} }))
+			c.provide(1, "a b c", nil)
+			c.client = c.Node(0).Client(mpreg.WithCodec(used), mpreg.WithoutDiscovery())
+			c.wantResult("abc")
+			c.wantRuns("a@1 b@1 c@1", 1)
+		})
+	}
+}
