@@ -101,6 +101,7 @@ func TestFrameRequestVectors(t *testing.T) {
 		KeepForUS    int64             `json:"keep_for_us"`
 		Again        bool              `json:"again"`
 		KeyHash      uint64            `json:"key_hash"`
+		Chain        bool              `json:"chain"`
 		Splices      []vectorSplice    `json:"splices"`
 		Fetch        *vectorFetch      `json:"fetch"`
 	}
@@ -114,7 +115,7 @@ func TestFrameRequestVectors(t *testing.T) {
 			Stream: in.Stream, Window: in.Window, WindowBytes: in.WindowBytes, Events: in.Events,
 			WaitForRoute: in.WaitForRoute, Hedge: in.Hedge, HedgeMS: in.HedgeMS,
 			LeaseThreshold: in.Keep, LeaseTTL: time.Duration(in.KeepForUS) * time.Microsecond, MayHaveRun: in.Again,
-			KeyHash: in.KeyHash,
+			KeyHash: in.KeyHash, Chain: in.Chain,
 		}
 		for _, s := range in.Splices {
 			out.Splices = append(out.Splices, s.splice())
@@ -160,10 +161,19 @@ func TestFrameResponseVectors(t *testing.T) {
 
 		LeftOut []wire.LeftOut `json:"left_out"`
 		Shards  []wire.Shards  `json:"shards"`
+
+		Chain      [][3]int    `json:"chain"` // microseconds, argument bytes, result bytes
+		ChainError *wire.Error `json:"chain_error"`
 	}
 	want := func(t *testing.T, data []byte) *wire.Response {
 		in := load[response](t, data)
 		out := &wire.Response{Summary: in.Summary, Error: in.Error, Streamed: in.Streamed, Items: in.Items, LeftOut: in.LeftOut, Shards: in.Shards}
+		if in.Chain != nil {
+			out.Chain = &wire.ChainProgress{Error: in.ChainError}
+		}
+		for _, run := range in.Chain {
+			out.Chain.Runs = append(out.Chain.Runs, wire.ChainRun{Duration: time.Duration(run[0]) * time.Microsecond, ArgumentBytes: run[1], ResultBytes: run[2]})
+		}
 		for _, pair := range in.Results {
 			out.Results = append(out.Results, wire.Result{Name: load[string](t, pair[0]), Value: load[vectorValue](t, pair[1]).Value})
 		}

@@ -142,7 +142,7 @@ func drawExecOptions(t *rapid.T, r *wire.Request) {
 		r.LeaseThreshold = rapid.Int64Min(1).Draw(t, "size")
 		r.LeaseTTL = time.Duration(rapid.Int64Range(0, 1e15).Draw(t, "for")) * time.Microsecond
 	}
-	r.MayHaveRun = rapid.Bool().Draw(t, "again")
+	r.MayHaveRun, r.Chain = rapid.Bool().Draw(t, "again"), rapid.Bool().Draw(t, "chain")
 	if c := &r.Commands[0]; r.IsCall() && len(c.Locs) > 0 {
 		c.Sharded = rapid.Bool().Draw(t, "sharded")
 	}

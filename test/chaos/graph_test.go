@@ -100,6 +100,7 @@ func drawShape(r *rand.Rand) string {
 func newGraph(r *rand.Rand, id, shape string, functions []*function, nodes int) *graph {
 	g := &graph{shape: shape}
 	edges := shapes[shape](r)
+	together := (shape == "chain" || shape == "bulk") && r.IntN(3) > 0 // so that its commands may travel as a chain
 	for i, from := range edges {
 		c := command{work: work{Key: fmt.Sprintf("%s/c%d", id, i), Seed: r.Uint64()}}
 		for _, from := range from {
@@ -118,8 +119,14 @@ func newGraph(r *rand.Rand, id, shape string, functions []*function, nodes int) 
 		case shape == "shared" && i == 0:
 			c.work.Size = 128<<10 + r.IntN(2<<20)
 		}
-		c.assign(r, shape, functions, nodes)
-		c.lead(r, g)
+		if together && i > 0 {
+			c.follow(r, &g.commands[from[0]], functions, nodes)
+		} else {
+			c.assign(r, shape, functions, nodes)
+		}
+		if c.key = -1; !together {
+			c.lead(r, g)
+		}
 		g.commands = append(g.commands, c)
 	}
 	if r.IntN(4) == 0 {
@@ -157,6 +164,17 @@ func (c *command) assign(r *rand.Rand, shape string, functions []*function, node
 		}
 	case inner.plain() && r.IntN(8) == 0:
 		c.work.Via, c.inner = inner.name, inner
+	}
+}
+
+// follow is like assign, but picks the function and locs of an earlier command if it can.
+func (c *command) follow(r *rand.Rand, before *command, functions []*function, nodes int) {
+	if before.function == nil || before.function.streams {
+		c.assign(r, "chain", functions, nodes)
+		return
+	}
+	if c.assign(r, "chain", []*function{before.function}, nodes); c.function != nil {
+		c.locs = before.locs
 	}
 }
 

@@ -19,12 +19,14 @@ import (
 func (s *scenario) run(t *testing.T, sum *tally) {
 	l := newLedger()
 	l.keeper = new(keeper)
+	var chains chainCounter
 	opts := []mpregtest.Option{
 		mpregtest.Latency(s.latency),
 		mpregtest.Config(s.configure),
 		mpregtest.ServerOptions(func(node int) []mpreg.ServerOption { return hooksOf(s.seed, node).options(l.keeper, *logs) }),
 		mpregtest.Setup(func(node int, server *mpreg.Server) error {
 			hooksOf(s.seed, node).attach(l.keeper, server)
+			chains.attach(hooksOf(s.seed, node), server)
 			for _, f := range s.functions {
 				if err := f.register(node, server, l); err != nil {
 					return err
@@ -83,6 +85,7 @@ func (s *scenario) run(t *testing.T, sum *tally) {
 	s.works(t)
 	s.conclude(t, l, inject.failed, sum)
 	addAll(&sum.paths, workers.takeCounts())
+	addAll(&sum.paths, map[string]int{chainPath: chains.count()})
 	sum.verified(t, l.keeper.verify())
 }
 

@@ -41,6 +41,33 @@ func graphFailFast(c *cell) {
 	c.wantRuns(never, 0)
 }
 
+func chainFailure(c *cell) {
+	first, culprit, never := c.newProbe(), c.newProbe(), c.newProbe()
+	got := c.do(graph(
+		step("first", "record", first.key, nil),
+		step("culprit", "fail", culprit.key, ref{"first"}),
+		step("never", "record", never.key, ref{"culprit"}),
+	))
+	c.wantError(got, mpreg.Failed, yes)
+	c.wantDetails(got, details{"command": "culprit", "function": "fail", "node": c.executingNode().Name()})
+	c.awaitIdle()
+	c.wantRuns(first, 1)
+	c.wantRuns(culprit, 1)
+	c.wantRuns(never, 0)
+}
+
+func chainCanceled(c *cell) {
+	first, slow, never := c.newProbe(), c.newProbe(), c.newProbe()
+	wantCancellation(c, graph(
+		step("first", "record", first.key, nil),
+		step("slow", "block-with", slow.key, ref{"first"}),
+		step("never", "record", never.key, ref{"slow"}),
+	), slow)
+	c.awaitIdle()
+	c.wantRuns(first, 1)
+	c.wantRuns(never, 0)
+}
+
 // partialRequest has three optional commands. One succeeds, one fails, and one is late.
 func partialRequest(c *cell) request {
 	p := c.newProbe()

@@ -53,6 +53,8 @@ var scenarios = []scenario{
 	{"graph/references", graphReferences, "Commands use whole results and parts of results."},
 	{"graph/large-result", graphLargeResult, "A result above `KeepBytes` reaches the command that uses it."},
 	{"graph/fail-fast", graphFailFast, "The first failure cancels running commands and starts no others."},
+	{"graph/chain-failure", chainFailure, "A failure within a chain names its command, and repeats or starts no other."},
+	{"graph/chain-cancel", chainCanceled, "Cancellation reaches the running command of a chain, and starts no other."},
 
 	{"fan-out/map", mapOverResult, "A command maps over a result, a field or another map, in order."},
 	{"fan-out/large-results", mapOverLargeResults, "Element results above `KeepBytes` reach the commands that use them."},

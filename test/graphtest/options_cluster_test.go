@@ -134,6 +134,7 @@ type invocation struct {
 	node           int
 	function, args string
 	info           mpreg.Info
+	done           <-chan struct{} // of its context
 }
 
 // A rig is a running cluster whose functions record their calls.
@@ -214,7 +215,7 @@ func (r *rig) serve(ctx context.Context, node int, a, b any, k mpreg.Kwargs) (an
 	args := []any{a, b, kwargs}
 	r.mu.Lock()
 	g := r.graph
-	r.invocations[info.Command] = append(r.invocations[info.Command], invocation{node, info.Function, canonical(args), info})
+	r.invocations[info.Command] = append(r.invocations[info.Command], invocation{node, info.Function, canonical(args), info, ctx.Done()})
 	r.mu.Unlock()
 	name, _, _ := strings.Cut(info.Command, "[")
 	i := slices.IndexFunc(g.Steps, func(s *step) bool { return s.Name == name })
@@ -238,6 +239,23 @@ func (r *rig) serve(ctx context.Context, node int, a, b any, k mpreg.Kwargs) (an
 		return v, mpreg.Errorf(injected, "injected failure")
 	}
 	return v, nil
+}
+
+// followers returns how many calls of the latest request came to another node together with an earlier one. Such
+// calls share a context.
+func (r *rig) followers() (n int) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	seen := map[<-chan struct{}]bool{}
+	for _, calls := range r.invocations {
+		for _, call := range calls {
+			if call.node != r.Entry && seen[call.done] {
+				n++
+			}
+			seen[call.done] = true
+		}
+	}
+	return n
 }
 
 // request builds the request that g describes.

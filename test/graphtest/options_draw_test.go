@@ -88,6 +88,28 @@ func (g *generator) graph(id string) *graph {
 	}
 }
 
+// chain draws a graph in which each command uses only the one before, which graph rarely does.
+func (g *generator) chain(id string) *graph {
+	for {
+		out, function := &graph{ID: id}, pick(g, functions...)
+		g.rough = g.chance(50)
+		for i := range 2 + g.IntN(5) {
+			if g.chance(20) {
+				function = pick(g, functions...)
+			}
+			s := &step{Name: "c" + strconv.Itoa(i), Function: function, Returned: g.chance(10)}
+			s.Args[0], s.Args[1], s.Behavior = g.literal(2), g.literal(2), g.step(s.Name, evaluate(g.layout, out)).Behavior
+			if i > 0 {
+				s.Args[g.IntN(2)] = &ref{From: i - 1}
+			}
+			out.Steps = append(out.Steps, s)
+		}
+		if evaluate(g.layout, out).fits() {
+			return out
+		}
+	}
+}
+
 func (g *generator) step(name string, m *model) *step {
 	s := &step{Name: name, Function: pick(g, functions...), Returned: g.chance(15)}
 	if g.mistake(3) {

@@ -22,7 +22,7 @@ var (
 	firstSeed = flag.Uint64("graph.first", 0, "the first seed of TestOptions")
 )
 
-const graphsPerSeed = 12
+const graphsPerSeed, chainsPerSeed = 12, 4
 
 // TestOptions sends a cluster random graphs that combine all command options. It compares the response, the
 // events and the calls that the functions received with the model, and checks that nothing is left behind.
@@ -31,20 +31,30 @@ const graphsPerSeed = 12
 //	go test ./test/graphtest -run TestOptions -graph.seeds=5000 -timeout=0
 //	go test ./test/graphtest -run TestOptions -graph.first=1234 -graph.seeds=1
 func TestOptions(t *testing.T) {
+	var ran, chained int
 	for seed := *firstSeed; seed < *firstSeed+*seeds; seed++ {
 		t.Run(strconv.FormatUint(seed, 10), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				g := newGenerator(seed)
 				r := newRig(t, g.layout)
-				for n := range graphsPerSeed {
+				for n := range graphsPerSeed + chainsPerSeed {
 					var crashAfter time.Duration
 					if r.Crash && n%2 == 1 {
 						crashAfter = time.Duration(1+g.IntN(30)) * time.Millisecond / 2
 					}
-					r.run(t, g.graph(strconv.Itoa(n)), crashAfter)
+					draw := g.graph
+					if n >= graphsPerSeed {
+						draw = g.chain
+					}
+					r.run(t, draw(strconv.Itoa(n)), crashAfter)
+					chained += r.followers()
 				}
+				ran++
 			})
 		})
+	}
+	if t.Logf("%d commands followed another in a chain", chained); ran >= 21 && chained == 0 {
+		t.Error("no graph was sent as a chain")
 	}
 }
 

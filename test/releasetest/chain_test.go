@@ -1,0 +1,35 @@
+package releasetest_test
+
+import (
+	"testing"
+
+	"github.com/mpreg/mpreg"
+	"github.com/mpreg/mpreg/internal/testkit"
+)
+
+// TestChains checks that commands that today's nodes would send together also work if either the coordinator or
+// the provider is a released node.
+func TestChains(t *testing.T) {
+	eachRelease(t, func(t *testing.T, old, _ *version) {
+		released := serve(t, old, "old-1", settings{})
+		s := testkit.Serve(t, mpreg.Config{Name: "new-1", Peers: []string{released.url}})
+		s.MustRegister("plus", func(a, b int) int { return a + b })
+		for function, coordinator := range map[string]string{"add": s.URL(), "plus": released.url} {
+			client := testkit.Connect(t, coordinator, mpreg.WithoutDiscovery(), mpreg.WaitForRoute(), mpreg.Timeout(patience))
+			r := mpreg.NewRequest()
+			last := r.Add(function, r.Add(function, r.Add(function, 1, 2), 3), 4)
+			response, err := client.Do(t.Context(), r)
+			testkit.Must(t, err)
+			if sum, err := mpreg.Get[int](response, last); err != nil || sum != 10 {
+				t.Errorf("%s: got %d, %v", function, sum, err)
+			}
+			r.Add(function, last, "five").Named("culprit")
+			_, err = client.Do(t.Context(), r)
+			if e := testkit.AsError(t, err); e.Code != mpreg.InvalidArgument || e.Command != "culprit" || e.Executed != mpreg.ExecutedNo {
+				t.Errorf("%s: got %v", function, err)
+			}
+			testkit.Must(t, client.Close())
+		}
+		released.leave()
+	})
+}
