@@ -111,7 +111,7 @@ func (t *task) mayLeadChain(peer *rpc.Peer) bool {
 		!e.engine.offers.IsBuiltin(t.command.Function) && peer.RemoteHello().Supports(wire.FeatureChain)
 }
 
-// follower returns the command that may follow in in a chain, or nil.
+// follower returns the command that may come next in a chain, or nil.
 func (e *Execution) follower(in *intermediate) *intermediate {
 	consumers := e.plan.Steps[in.index].Consumers
 	if len(consumers) != 1 || !in.mayStayRemote() || e.optional != nil && e.optional.commands[in.index] {
