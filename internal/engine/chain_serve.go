@@ -35,3 +35,12 @@ func (e *Execution) checkChain() *rpcerr.Error {
 	}
 	return nil
 }
+
+// Blame attributes an error about the response of a chain to the command whose result it carries.
+func (e *Execution) Blame(err *rpcerr.Error) *rpcerr.Error {
+	if e == nil || e.reply.Chain == nil {
+		return err
+	}
+	cmd := &e.request.Commands[len(e.reply.Chain.Runs)-1]
+	return err.At(cmd.Name, cmd.Function, "")
+}

@@ -18,6 +18,7 @@ type task struct {
 	step    step
 	carrier carrier
 	waits   bool // the task's caller waits for it, so it is never suspended
+	private bool // see [Execution.Private]
 
 	endTrace func(error)        // may be nil
 	cancel   context.CancelFunc // of an optional command's timeout; may be nil

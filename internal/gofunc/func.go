@@ -10,6 +10,7 @@ import (
 	"errors"
 	"fmt"
 	"reflect"
+	"slices"
 	"strings"
 	"sync"
 )
@@ -24,6 +25,7 @@ type Func struct {
 	kwargs       reflect.Type   // the map type that takes all keywords
 	stream       bool           // the result is an iterator
 	takesContext bool
+	private      bool // see Private
 	returnsError bool
 	variadic     bool
 	exposed      []int         // indexes of the parameters whose address application code may see
@@ -77,6 +79,10 @@ func Direct[A, R any](f *Func, fn func(A) R) {
 		return reflect.ValueOf(fn(*a))
 	}
 }
+
+// Private reports whether a call in a built-in codec shows application code neither its context nor the bytes
+// of its arguments.
+func (f *Func) Private() bool { return f.private }
 
 // Streams reports whether the function returns a stream.
 func (f *Func) Streams() bool { return f.stream }
@@ -159,6 +165,7 @@ func (f *Func) compile(fn any) error {
 	if f.result != nil && !f.stream {
 		f.resultSize = newSizer(f.result, maxSizeDepth)
 	}
+	f.private = !f.takesContext && !f.stream && f.input == nil && !slices.ContainsFunc(f.params, mayKeepInput)
 	f.frames.New = func() any { return f.newFrame() }
 	var err error
 	f.checks, err = f.newChecks()

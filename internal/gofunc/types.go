@@ -8,6 +8,7 @@ import (
 	"reflect"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/mpreg/mpreg/codec"
 	"github.com/mpreg/mpreg/internal/hook/protohook"
@@ -177,6 +178,35 @@ func exposesAddress(t reflect.Type) bool {
 		}
 	}
 	return false
+}
+
+// mayKeepInput reports whether decoding into t can show application code the encoded bytes: through a Value,
+// or through a method such as UnmarshalJSON. To be safe, any method counts.
+func mayKeepInput(t reflect.Type) bool {
+	seen := make(map[reflect.Type]bool)
+	var search func(reflect.Type) bool
+	search = func(t reflect.Type) bool {
+		if seen[t] || t == reflect.TypeFor[time.Time]() || t == reflect.TypeFor[time.Duration]() {
+			return false
+		}
+		if seen[t] = true; reflect.PointerTo(t).NumMethod() > 0 {
+			return true
+		}
+		switch t.Kind() {
+		case reflect.Pointer, reflect.Slice, reflect.Array:
+			return search(t.Elem())
+		case reflect.Map:
+			return search(t.Key()) || search(t.Elem())
+		case reflect.Struct:
+			for field := range t.Fields() {
+				if search(field.Type) {
+					return true
+				}
+			}
+		}
+		return false
+	}
+	return search(t)
 }
 
 // typeName formats t for callers, to whom a codec.Value is "any".

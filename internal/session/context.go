@@ -26,6 +26,7 @@ type requestContext struct {
 	err      error         // context.Canceled or context.DeadlineExceeded
 	cause    error         // why mpreg canceled the context; may be nil
 	after    []*afterFunc
+	watched  bool // AfterFunc was called, or the timer has fired
 }
 
 // interrupter responds to a request that is canceled while it runs.
@@ -78,7 +79,7 @@ func (c *requestContext) AfterFunc(f func()) (stop func() bool) {
 	a := &afterFunc{f}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.err != nil {
+	if c.watched = true; c.err != nil {
 		go f()
 		return func() bool { return false }
 	}
@@ -126,8 +127,8 @@ func (c *requestContext) cancel(err, cause error) {
 	if c.done != nil {
 		close(c.done)
 	}
-	if c.timer != nil {
-		c.timer.Stop()
+	if !c.deadline.IsZero() && !c.timer.Stop() {
+		c.watched = true
 	}
 	after := c.after
 	c.after = nil
@@ -142,6 +143,18 @@ func (c *requestContext) cancel(err, cause error) {
 	if i != nil {
 		go c.runInterrupter(i)
 	}
+}
+
+// reset prepares a canceled context for another request, and keeps its timer. It reports false if something may
+// still be waiting on it.
+func (c *requestContext) reset() bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.watched || c.done != nil {
+		return false
+	}
+	c.values, c.trace, c.deadline, c.err, c.cause = nil, nil, time.Time{}, nil, nil
+	return true
 }
 
 // setInterrupter arranges for i to be called once c is done, which may be immediately.

@@ -132,10 +132,11 @@ func (s *session) admit(kind link.Kind, key requestKey, size int, class admissio
 
 // setMessage stores message, copying it unless it is owned. The request's values refer to it.
 func (r *pendingRequest) setMessage(message []byte, owned bool) {
-	if !owned {
-		message = link.Keep(message)
+	if owned || len(message) > link.LargeMessage {
+		r.message = message
+	} else {
+		r.message = append(r.message, message...)
 	}
-	r.message = message
 }
 
 // Work starts an admitted request. On timeout or cancellation the response is sent at once, even if the function

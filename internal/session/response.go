@@ -130,7 +130,7 @@ func (s *session) responseLimit() int64 {
 
 // encodingFailure returns the replacement for a response that cannot be encoded.
 func (s *session) encodingFailure(r *pendingRequest, err error) *wire.Response {
-	e := rpcerr.From(err).WithExecuted(rpcerr.ExecutedYes).At("", "", s.node.Name()).WithHop(r.hops)
+	e := r.exec.Blame(rpcerr.From(err)).WithExecuted(rpcerr.ExecutedYes).At("", "", s.node.Name()).WithHop(r.hops)
 	return &wire.Response{U: r.key.u, Error: e.ToWire()}
 }
 

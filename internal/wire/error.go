@@ -38,6 +38,7 @@ const (
 	DetailExecuted = "executed" // "no", "maybe" or "yes"; absent means "maybe"
 	DetailLimit    = "limit"    // name of the exceeded limit
 	DetailMax      = "max"      // value of the exceeded limit
+	DetailPartial  = "partial"  // true if another command of the request may have run
 	DetailPlace    = "place"    // argument path of a reference
 )
 
