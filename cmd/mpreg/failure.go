@@ -95,7 +95,7 @@ func (f *callFailure) status() int {
 // several commands, others may have run before the one that was refused, unless
 // the request itself is wrong.
 func (f *callFailure) nothingExecuted(e *mpreg.Error) bool {
-	return e.Executed == mpreg.ExecutedNo && (!f.graph || e.Command == "" || isWrongRequest(e))
+	return e.Executed == mpreg.ExecutedNo && e.Details["partial"] != true && (!f.graph || e.Command == "" || isWrongRequest(e))
 }
 
 // isWrongRequest reports whether a request was refused as a whole because of its

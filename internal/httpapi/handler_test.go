@@ -89,6 +89,22 @@ func TestErrorStatus(t *testing.T) {
 	}
 }
 
+func TestNoRetryAfterOnceAFunctionMayHaveRun(t *testing.T) {
+	for code, status := range map[rpcerr.Code]int{rpcerr.Unavailable: 503, rpcerr.ResourceExhausted: 429} {
+		for _, e := range []*rpcerr.Error{
+			rpcerr.New(code, rpcerr.ExecutedYes, "ran"),
+			rpcerr.New(code, rpcerr.ExecutedMaybe, "may have run"),
+			rpcerr.New(code, rpcerr.ExecutedNo, "another command ran").WithDetail("partial", true),
+		} {
+			w := httptest.NewRecorder()
+			(&httpCall{handler: newTestHandler(), w: w}).fail(e)
+			if got := w.Header().Get("Retry-After"); w.Code != status || got != "" {
+				t.Errorf("%v: got status %d, Retry-After %q", e, w.Code, got)
+			}
+		}
+	}
+}
+
 func TestHostQuotas(t *testing.T) {
 	h := newTestHandler()
 	a1, releaseA1 := h.quotas.acquire("a", h.admission)

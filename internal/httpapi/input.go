@@ -6,9 +6,11 @@ import (
 	"net/http"
 	"net/url"
 	"slices"
+	"strings"
 
 	"github.com/mpreg/mpreg/codec"
 	"github.com/mpreg/mpreg/internal/gofunc"
+	"github.com/mpreg/mpreg/internal/hook"
 	"github.com/mpreg/mpreg/internal/route"
 	"github.com/mpreg/mpreg/internal/rpcerr"
 	"github.com/mpreg/mpreg/internal/wire"
@@ -95,6 +97,26 @@ func (c *httpCall) inputCall(function, mediaType string) (*wire.Request, *rpcerr
 		Commands: []wire.Command{{Name: function, Function: function, Args: args}},
 		Stream:   c.accept.streams(), Size: len(c.r.URL.RawQuery),
 	}, nil
+}
+
+// hasContentCoding reports whether a body is compressed or otherwise encoded.
+func hasContentCoding(h http.Header) bool {
+	for coding := range strings.SplitSeq(strings.Join(h.Values("Content-Encoding"), ","), ",") {
+		if coding = strings.TrimSpace(coding); coding != "" && !strings.EqualFold(coding, "identity") {
+			return true
+		}
+	}
+	return false
+}
+
+// rejectContentCoding fails a call without reading its input, which the function would take for plain data.
+func (c *httpCall) rejectContentCoding(function string) {
+	e := rpcerr.New(rpcerr.InvalidRequest, rpcerr.ExecutedNo,
+		"an input stream cannot have a Content-Encoding: decompress the body, or omit the header to pass it on unchanged",
+	).At(function, function, "")
+	c.input.beginResponse()
+	c.handler.node.ReportRejection(c.r.Context(), hook.Event{Peer: c.r.RemoteAddr}, "", e)
+	c.writeError(http.StatusUnsupportedMediaType, e)
 }
 
 // queryArguments returns the arguments in a query. As in the CLI, each is JSON or else a string.

@@ -117,6 +117,20 @@ func readText(body io.Reader) (string, error) {
 	return string(text), err
 }
 
+func TestHTTPInputContentEncoding(t *testing.T) {
+	onHTTPInputPaths(t, func(t *testing.T, h *httpInput) {
+		h.register("text", readText)
+		for _, coding := range []string{"gzip", "identity, br"} {
+			body := strings.NewReader("abc")
+			h.expect(415, `"executed":"no"`, "PUT text", "", body, "Content-Encoding", coding, "Expect", "100-continue")
+			if body.Len() == 0 && !h.http2 {
+				t.Errorf("%s: the body was read", coding)
+			}
+		}
+		h.expect(200, `"abc"`, "PUT text", "", strings.NewReader("abc"), "Content-Encoding", "Identity")
+	})
+}
+
 func TestHTTPInputRequests(t *testing.T) {
 	onHTTPInputPaths(t, func(_ *testing.T, h *httpInput) {
 		h.register("sum", sumInput)
