@@ -8,6 +8,7 @@ import (
 	"net/url"
 	"strings"
 	"time"
+	"unicode/utf8"
 
 	"github.com/gorilla/websocket"
 
@@ -185,11 +186,28 @@ func (m *Manager) callAuthenticator(ctx context.Context, c hook.Credentials) (*p
 	if !identity.Expires.IsZero() && !time.Now().Before(identity.Expires) {
 		return nil, rpcerr.ErrTokenExpired
 	}
+	if err := checkIdentityText(&identity); err != nil {
+		return nil, err
+	}
 	offers := identity.Node || identity.Worker
 	return &principal{
 		identity: identity, caller: wire.NewCaller(identity.Name, identity.Claims),
 		credentials: c, node: identity.Node, mayOffer: offers, mayDelegate: offers,
 	}, nil
+}
+
+// checkIdentityText rejects text that would change on its way to another node, where two callers could
+// then share a name.
+func checkIdentityText(identity *hook.Identity) error {
+	if !utf8.ValidString(identity.Name) {
+		return fmt.Errorf("the identity's name %q is not valid UTF-8", identity.Name)
+	}
+	for key, value := range identity.Claims {
+		if !utf8.ValidString(key) || !utf8.ValidString(value) {
+			return fmt.Errorf("claim %q of identity %q is not valid UTF-8", key, identity.Name)
+		}
+	}
+	return nil
 }
 
 // permissionError returns the error for a forbidden action. setting and field name what would allow
