@@ -66,9 +66,10 @@ func (d Def[F]) Bind(c *Client, opts ...CallOption) F {
 // that it can return. Either side may have additional optional fields. What a node cannot describe
 // passes: a worker's function, and the output of a custom marshaler.
 //
-// The error joins one *[Error] for each problem. A difference has the code [InvalidArgument], the
-// provider in Node, and a path such as "args[1].number" in the detail "field". A provider that
-// cannot be asked has the code of that failure. If there is no provider, the code is [NotFound].
+// The error joins one *[Error] for each problem. A difference has the code [InvalidArgument] and a
+// path such as "args[1].number" in the detail "field". The detail "nodes" is a []string of the
+// providers that have it, and Node is the first. A provider that cannot be asked has the code of
+// that failure. If there is no provider, the code is [NotFound].
 func (d Def[F]) Check(ctx context.Context, c *Client) error {
 	name, t := string(d), reflect.TypeFor[F]()
 	if stubOf(t) == nil {
@@ -90,30 +91,50 @@ func (c *Client) check(ctx context.Context, fn string, want *contract.Contract) 
 	if len(reports) == 0 {
 		return c.noProvider(fn)
 	}
-	var problems []error
+	var found []incompatibility
+	var unchecked []error
+	nodes := make(map[incompatibility][]string)
 	for _, r := range reports {
 		for _, d := range r.Descriptions {
 			for _, diff := range want.Compare(&d) {
-				problems = append(problems, differenceError(&d, diff).at("", fn, r.Name))
+				key := incompatibility{Difference: diff}
+				if len(d.Locs) > 0 {
+					key.locs = fmt.Sprintf(" with locs %q", d.Locs)
+				}
+				if nodes[key] == nil {
+					found = append(found, key)
+				}
+				nodes[key] = append(nodes[key], r.Name)
 			}
 		}
 		if r.Err != nil {
-			problems = append(problems, uncheckedError(r.Err).at("", fn, r.Name))
+			unchecked = append(unchecked, uncheckedError(r.Err).at("", fn, r.Name))
 		}
 	}
-	return errors.Join(problems...)
+	var problems []error
+	for _, key := range found {
+		problems = append(problems, key.asError(fn, slices.Compact(nodes[key])))
+	}
+	return errors.Join(append(problems, unchecked...)...)
 }
 
-func differenceError(d *contract.Description, diff contract.Difference) *Error {
-	at := ""
-	if len(d.Locs) > 0 {
-		at = fmt.Sprintf(" with locs %q", d.Locs)
+// An incompatibility is a difference that replicas may share.
+type incompatibility struct {
+	contract.Difference
+	locs string // as a part of the message
+}
+
+func (p incompatibility) asError(fn string, nodes []string) *Error {
+	where := p.locs
+	if len(nodes) > 1 {
+		where += fmt.Sprintf(" on nodes %q", nodes)
 	}
-	e := newError(InvalidArgument, ExecutedNo, "incompatible provider%s: %s", at, diff)
-	if diff.Field != "" {
-		e.Details = map[string]any{"field": diff.Field}
+	e := newError(InvalidArgument, ExecutedNo, "incompatible provider%s: %s", where, p.Difference)
+	e.Details = map[string]any{"nodes": nodes}
+	if p.Field != "" {
+		e.Details["field"] = p.Field
 	}
-	return e
+	return e.at("", fn, nodes[0])
 }
 
 func uncheckedError(err error) *Error {

@@ -3,13 +3,17 @@ package mpregproto_test
 import (
 	"context"
 	"errors"
+	"strings"
 	"testing"
 
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/descriptorpb"
+	"google.golang.org/protobuf/types/known/durationpb"
 	"google.golang.org/protobuf/types/known/emptypb"
+	"google.golang.org/protobuf/types/known/fieldmaskpb"
 	"google.golang.org/protobuf/types/known/structpb"
 	"google.golang.org/protobuf/types/known/timestamppb"
+	"google.golang.org/protobuf/types/known/wrapperspb"
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/internal/testkit"
@@ -43,4 +47,23 @@ func TestDefinitions(t *testing.T) {
 	if err := wrong.Check(t.Context(), s.Client()); !errors.Is(err, mpreg.InvalidArgument) {
 		t.Errorf("another message type: %v", err)
 	}
+}
+
+func TestCheckTellsScalarTypesApart(t *testing.T) {
+	s := testkit.Serve(t, mpreg.Config{})
+	s.MustRegister("duration", func(*durationpb.Duration) {})
+	s.MustRegister("mask", func(*fieldmaskpb.FieldMask) {})
+	s.MustRegister("float", func(*wrapperspb.FloatValue) {})
+	ctx, c := t.Context(), s.Client()
+	for want, err := range map[string]error{
+		"takes a google.protobuf.Duration":  mpreg.Def[func(context.Context, *timestamppb.Timestamp) error]("duration").Check(ctx, c),
+		"takes a google.protobuf.FieldMask": mpreg.Def[func(context.Context, *durationpb.Duration) error]("mask").Check(ctx, c),
+		"takes a 32-bit float":              mpreg.Def[func(context.Context, *wrapperspb.DoubleValue) error]("float").Check(ctx, c),
+	} {
+		if err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("got %v, want %q", err, want)
+		}
+	}
+	defined(t, s, "same duration", &durationpb.Duration{Seconds: 1})
+	defined(t, s, "same mask", &fieldmaskpb.FieldMask{Paths: []string{"a.b"}})
 }

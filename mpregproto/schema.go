@@ -67,9 +67,15 @@ func wellKnownSchema(name protoreflect.Name) *jsonschema.Schema {
 	case "Timestamp":
 		return &jsonschema.Schema{Type: "string", Format: "date-time"}
 	case "Duration":
-		return &jsonschema.Schema{Type: "string", Description: `a duration in seconds, such as "1.5s"`}
+		return &jsonschema.Schema{
+			Type: "string", Title: "google.protobuf.Duration", Pattern: `^[-+]?[0-9]*\.?[0-9]*s$`,
+			Description: `a duration in seconds, such as "1.5s"`,
+		}
 	case "FieldMask":
-		return &jsonschema.Schema{Types: []string{"string", "object"}, Description: "field paths, separated by commas"}
+		return &jsonschema.Schema{
+			Types: []string{"string", "object"}, Title: fieldMaskName, Pattern: `^[\w.,\s]*$`,
+			Description: "field paths, separated by commas",
+		}
 	case "Any":
 		return &jsonschema.Schema{Type: "object", Description: `a message, with the URL of its type in "@type"`}
 	case "Struct":
@@ -118,7 +124,9 @@ func (b *schemaBuilder) single(f protoreflect.FieldDescriptor) *jsonschema.Schem
 		return &jsonschema.Schema{Type: "string"}
 	case protoreflect.BytesKind:
 		return &jsonschema.Schema{Type: "string", ContentEncoding: "base64"}
-	case protoreflect.FloatKind, protoreflect.DoubleKind:
+	case protoreflect.FloatKind:
+		return &jsonschema.Schema{Type: "number", Format: "float"}
+	case protoreflect.DoubleKind:
 		return &jsonschema.Schema{Type: "number"}
 	case protoreflect.Int32Kind, protoreflect.Sint32Kind, protoreflect.Sfixed32Kind:
 		return &jsonschema.Schema{Type: "integer", Minimum: new(float64(math.MinInt32)), Maximum: new(float64(math.MaxInt32))}

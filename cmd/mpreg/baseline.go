@@ -100,7 +100,7 @@ type provider struct {
 // serves reports whether calls that request locs can reach p.
 func (p *provider) serves(locs []string) bool { return contract.Matches(p.Locs, p.Resources, locs) }
 
-// compare returns the breaking changes in a cluster.
+// compare returns the breaking changes in a cluster, each once with the nodes that have it.
 func (b baseline) compare(reports []contract.Report) []problem {
 	providers := make(map[string][]*provider)
 	for _, r := range reports {
@@ -113,12 +113,17 @@ func (b baseline) compare(reports []contract.Report) []problem {
 		}
 	}
 	var list []problem
-	seen := make(map[string]bool)
+	index := make(map[string]int) // in list, by the text without the nodes
 	for _, name := range slices.Sorted(maps.Keys(b)) {
 		for _, p := range compareFunction(b[name], providers[name]) {
-			if text := p.String(); !seen[text] {
-				list, seen[text] = append(list, p), true
+			nodes := p.Nodes
+			p.Nodes = nil
+			i, seen := index[p.String()]
+			if !seen {
+				i, list = len(list), append(list, p)
+				index[p.String()] = i
 			}
+			list[i].Nodes = slices.Compact(slices.Sorted(slices.Values(append(list[i].Nodes, nodes...))))
 		}
 	}
 	return list
@@ -188,7 +193,7 @@ func (p *provider) compare(entries []*entry) []problem {
 	}
 	var list []problem
 	for _, d := range fewest {
-		list = append(list, problem{p.Registration.Name, p.Locs, p.Member.Name, d.Field, d.Problem})
+		list = append(list, problem{p.Registration.Name, p.Locs, []string{p.Member.Name}, d.Field, d.Problem})
 	}
 	return list
 }

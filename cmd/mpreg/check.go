@@ -34,15 +34,19 @@ The exit status is 1 for a breaking change, 2 for an invalid file, and 3 if a no
 type problem struct {
 	Function string   `json:"function,omitempty"`
 	Locs     []string `json:"locs,omitempty"`
-	Node     string   `json:"node,omitempty"`
+	Nodes    []string `json:"nodes,omitempty"`
 	Field    string   `json:"field,omitempty"`
 	Message  string   `json:"message"`
 }
 
 func (p problem) String() string {
 	subject := offer{Name: p.Function, Locs: p.Locs}.String()
-	if p.Node != "" {
-		subject = strings.TrimPrefix(subject+" on node "+p.Node, " on ")
+	if len(p.Nodes) > 0 {
+		on := " on node "
+		if len(p.Nodes) > 1 {
+			on = " on nodes "
+		}
+		subject = strings.TrimPrefix(subject+on+strings.Join(p.Nodes, ", "), " on ")
 	}
 	return subject + ": " + contract.Difference{Field: p.Field, Problem: p.Message}.String()
 }
@@ -146,13 +150,13 @@ func uncheckedNodes(members []contract.Member, reports []contract.Report) []prob
 	var list []problem
 	for _, r := range reports {
 		if r.Err != nil {
-			list = append(list, problem{Node: r.Name, Message: "cannot be checked: " + withoutPrefix(r.Err.Error())})
+			list = append(list, problem{Nodes: []string{r.Name}, Message: "cannot be checked: " + withoutPrefix(r.Err.Error())})
 		}
 	}
 	for _, m := range members {
 		restarted := func(other contract.Member) bool { return other.Name == m.Name && other.Running() }
 		if m.State == "dead" && !slices.ContainsFunc(members, restarted) {
-			list = append(list, problem{Node: m.Name, Message: "cannot be checked: it is unreachable and has been declared dead"})
+			list = append(list, problem{Nodes: []string{m.Name}, Message: "cannot be checked: it is unreachable and has been declared dead"})
 		}
 	}
 	return list

@@ -3,6 +3,7 @@ package main
 import (
 	"cmp"
 	"context"
+	"io"
 	"iter"
 	"log/slog"
 	"os"
@@ -84,6 +85,8 @@ func TestCheckChanges(t *testing.T) {
 			want: "get[big,eu] on node a: result.Cents: the function may return a float, but callers expect an integer\n"},
 		{name: "arity", before: registrations{"get": get}, after: registrations{"get": func(_, _ int) (o order) { return }},
 			want: "get on node a: callers send 1 argument, but the function takes 2 arguments\n"},
+		{name: "reader to bytes", before: registrations{"get": func(io.Reader) {}}, after: registrations{"get": func([]byte) {}},
+			want: "get on node a: args[0]: callers may send a stream of bytes, but the function takes bytes, not a stream\n"},
 		{name: "stream", before: registrations{"get": get}, after: registrations{"get": func(int) iter.Seq2[order, error] { return nil }},
 			want: "get on node a: result: the function returns a stream, but callers do not expect one\n"},
 	} {
@@ -113,12 +116,13 @@ func TestCheckCluster(t *testing.T) {
 	{
 		type order struct{ Cents string } // with the same signature text
 		checkedNode(t, mpreg.Config{Name: "c", Peers: []string{a}}, registrations{"get": func(order) {}})
+		checkedNode(t, mpreg.Config{Name: "d", Peers: []string{a}}, registrations{"get": func(order) {}})
 	}
 	got := execute(t.Context(), saved, "check", "-", "--url", a, "-o", "json")
-	want := `{"breaking":[{"function":"get","node":"c","field":"args[0].Cents",` +
+	want := `{"breaking":[{"function":"get","nodes":["c","d"],"field":"args[0].Cents",` +
 		`"message":"callers may send an integer, but the function takes a string"}],"ok":false,"unchecked":[]}` + "\n"
 	if got.status != exitFailed || got.out != want {
-		t.Errorf("one node differs: %+v", got)
+		t.Errorf("two nodes differ: %+v", got)
 	}
 	for node, status := range map[string]int{"b": exitOK, "c": exitFailed, "z": exitUsage} {
 		if got := execute(t.Context(), saved, "check", "-", "--url", a, "--node", node); got.status != status {
@@ -200,7 +204,7 @@ func TestCheckDeadNodes(t *testing.T) {
 		name, state, _ := strings.Cut(text, " ")
 		members = append(members, contract.Member{Name: name, State: state})
 	}
-	if got := uncheckedNodes(members, nil); len(got) != 1 || got[0].Node != "b" {
+	if got := uncheckedNodes(members, nil); len(got) != 1 || got[0].Nodes[0] != "b" {
 		t.Errorf("got %v, want only node b", got)
 	}
 }

@@ -130,7 +130,9 @@ func (s *schemaBuilder) of(t reflect.Type) *jsonschema.Schema {
 		return &jsonschema.Schema{Type: "boolean"}
 	case reflect.String:
 		return &jsonschema.Schema{Type: "string"}
-	case reflect.Float32, reflect.Float64:
+	case reflect.Float32:
+		return &jsonschema.Schema{Type: "number", Format: "float"} // as in OpenAPI
+	case reflect.Float64:
 		return &jsonschema.Schema{Type: "number"}
 	case reflect.Slice:
 		if s.isBytes(t) {

@@ -281,3 +281,12 @@ func TestDefCheckCluster(t *testing.T) {
 		testkit.Must(t, get.Check(t.Context(), c))
 	})
 }
+
+func TestCheckReportsReplicasOnce(t *testing.T) {
+	c := mpregtest.NewCluster(t, 3, mpregtest.Setup(func(_ int, s *mpreg.Server) error { return s.Register("f", func(string) {}) }))
+	err := mpreg.Def[func(context.Context, int) error]("f").Check(t.Context(), c.Client())
+	e := testkit.AsError(t, err)
+	if nodes, _ := e.Details["nodes"].([]string); len(nodes) != 3 || e.Node != nodes[0] || err.Error() != e.Error() {
+		t.Errorf("got %v with the details %v", err, e.Details)
+	}
+}

@@ -12,6 +12,7 @@ import (
 type comparison struct {
 	saved    bool // see Contract.saved
 	argument bool // the value is an argument, not a result
+	anyFloat bool // see signature.anyFloat, of the sender
 
 	enclosing   []*schema // the sender's schemas around the current one
 	differences []Difference
@@ -73,7 +74,7 @@ func (c *comparison) recurs(sent, taken *schema) bool {
 		return false
 	}
 	for i, outer := range c.enclosing {
-		trial := comparison{saved: c.saved, argument: c.argument, enclosing: slices.Clone(c.enclosing[:i])}
+		trial := comparison{saved: c.saved, argument: c.argument, anyFloat: c.anyFloat, enclosing: slices.Clone(c.enclosing[:i])}
 		if trial.compare("", outer, taken, true); len(trial.differences) == 0 {
 			return true
 		}
@@ -91,6 +92,8 @@ func (c *comparison) fits(kind string, sent, taken *schema) bool {
 	case "integer":
 		return (taken.Minimum == nil || sent.Minimum != nil && *sent.Minimum >= *taken.Minimum) &&
 			(taken.Maximum == nil || sent.Maximum != nil && *sent.Maximum <= *taken.Maximum)
+	case "number":
+		return c.anyFloat || narrows(sent.Format, taken.Format)
 	case "string": // bytes would arrive in a string as base64, or not at all
 		return sent.Encoding == taken.Encoding && narrows(sent.Format, taken.Format) && narrows(sent.Pattern, taken.Pattern)
 	case "array":

@@ -7,9 +7,11 @@
 package contract
 
 import (
+	"bytes"
 	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 )
 
@@ -23,6 +25,12 @@ type Description struct {
 	Keywords  json.RawMessage   `json:"keywords"`
 	Result    json.RawMessage   `json:"result"`
 	Stream    bool              `json:"stream,omitempty"`
+}
+
+// TakesReader reports whether parameter i is an io.Reader.
+func (d *Description) TakesReader(i int) bool {
+	types := paramTypes(d.Signature)
+	return i < len(types) && types[i] == "io.Reader"
 }
 
 // A Difference is one way in which a provider breaks a contract.
@@ -56,12 +64,14 @@ type signature struct {
 	result   *schema // nil if there is none
 	stream   bool
 	untyped  bool // a worker's function, whose types are unknown
+
+	// anyFloat is set if a plain number may be a float32, because an earlier release wrote the description.
+	anyFloat bool
 }
 
 type param struct {
 	*schema
-	stream bool // known to be an input stream
-	list   bool // known to be a list, which has the same schema as a stream
+	noStream bool // known not to be an input stream
 }
 
 // FromDescription returns the contract of all callers that conform to d.
@@ -73,6 +83,8 @@ func FromDescription(d *Description) (*Contract, error) {
 func parseSignature(d *Description) (signature, error) {
 	s := signature{variadic: d.Variadic, keywords: isSchema(d.Keywords), stream: d.Stream, minArgs: len(d.Params)}
 	s.untyped = s.variadic && s.keywords // no Go function is both
+	hasFormat := func(data json.RawMessage) bool { return bytes.Contains(data, []byte(`"`+formatFloat32+`"`)) }
+	s.anyFloat = strings.Contains(d.Signature, "float32") && !slices.ContainsFunc(d.Params, hasFormat) && !hasFormat(d.Result)
 	goTypes := paramTypes(d.Signature)
 	for i, data := range d.Params {
 		p := param{schema: new(schema)}
@@ -80,8 +92,9 @@ func parseSignature(d *Description) (signature, error) {
 			return s, fmt.Errorf("invalid schema for args[%d]: %w", i, err)
 		}
 		if i < len(goTypes) {
-			p.stream = strings.HasPrefix(goTypes[i], "iter.Seq2[") || goTypes[i] == "io.Reader"
-			p.list = strings.HasPrefix(goTypes[i], "[")
+			p.reader = d.TakesReader(i)
+			p.stream = p.reader || strings.HasPrefix(goTypes[i], "iter.Seq2[")
+			p.noStream = !p.stream
 		}
 		s.params = append(s.params, p)
 	}
@@ -137,10 +150,12 @@ func (c *Contract) Compare(provider *Description) []Difference {
 }
 
 func (c *Contract) compareParams(p *signature) []Difference {
-	if c.minArgs < p.minArgs || !p.variadic && (c.variadic || len(c.params) > len(p.params)) {
+	// If only the last parameter has stopped being optional, its own differences tell why.
+	lastRequired := c.minArgs < p.minArgs && len(c.params) == len(p.params) && !c.variadic
+	if c.minArgs < p.minArgs && !lastRequired || !p.variadic && (c.variadic || len(c.params) > len(p.params)) {
 		return []Difference{{Problem: fmt.Sprintf("callers send %s, but the function takes %s", c.arity(), p.arity())}}
 	}
-	cmp := comparison{saved: c.saved, argument: true}
+	cmp := comparison{saved: c.saved, argument: true, anyFloat: c.anyFloat}
 	if c.keywords && (!p.keywords || len(c.params) != len(p.params)) {
 		cmp.reportf(argPath(len(c.params)-1), "callers may send keyword arguments, but the function does not take them here")
 	}
@@ -151,13 +166,27 @@ func (c *Contract) compareParams(p *signature) []Difference {
 	for i := range n {
 		at := min(i, len(p.params)-1)
 		sent, taken := c.params[min(i, len(c.params)-1)], p.params[at]
-		if sent.stream && taken.list {
-			cmp.reportf(argPath(i), "callers send a stream, but the function takes a list")
-		}
 		// The parameter that receives the keywords also accepts null.
-		cmp.compare(argPath(i), sent.schema, taken.schema, p.keywords && at == len(p.params)-1)
+		cmp.compareParam(argPath(i), sent, taken, p.keywords && at == len(p.params)-1)
+	}
+	last := argPath(n - 1)
+	if lastRequired && !slices.ContainsFunc(cmp.differences, func(d Difference) bool { return strings.HasPrefix(d.Field, last) }) {
+		cmp.reportf(last, "callers may omit this argument, but the function requires it")
 	}
 	return cmp.differences
+}
+
+// compareParam is compare for a whole argument, which may be an input stream.
+func (c *comparison) compareParam(path string, sent, taken param, nullOK bool) {
+	switch {
+	case sent.stream && taken.noStream:
+		c.reportf(path, "callers may send %s, but the function takes %s, not a stream", sent, taken)
+	case taken.reader && sent.isBytes():
+	case sent.reader && c.saved && taken.stream && !taken.reader && taken.Items != nil && taken.Items.isBytes():
+		c.reportf(path, "callers may send bytes as one value, but the function takes only a stream or a list of them")
+	default:
+		c.compare(path, sent.schema, taken.schema, nullOK)
+	}
 }
 
 func argPath(i int) string { return fmt.Sprintf("args[%d]", i) }
@@ -177,7 +206,7 @@ func (s *signature) arity() string {
 
 func (c *Contract) compareResult(p *signature) []Difference {
 	const path = "result"
-	cmp := comparison{saved: c.saved}
+	cmp := comparison{saved: c.saved, anyFloat: p.anyFloat}
 	switch {
 	case c.stream && !p.stream:
 		cmp.reportf(path, "callers expect a stream, but the function does not return one")

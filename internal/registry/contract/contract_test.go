@@ -115,6 +115,8 @@ var changes = []change{
 	result[float64, int]("", ""), result[int, float64]("r", "r"),
 	argument[int16, int32]("", ""), argument[int64, int16]("a", "a"), argument[int, uint]("a", "a"),
 	result[int32, int16]("", ""), result[int16, int64]("r", "r"),
+	argument[float32, float64]("", ""), argument[float64, float32]("a", "a"), argument[int, float32]("", ""),
+	result[float64, float32]("", ""), result[float32, float64]("r", "r"),
 	argument[int, string]("a", "a"), result[bool, string]("r", "r"),
 	argument[string, []byte]("a", "a"), argument[[]byte, string]("a", "a"),
 	argument[time.Time, string]("", ""), argument[string, time.Time]("a", "a"), result[time.Time, string]("r", "r"),
@@ -156,11 +158,12 @@ var changes = []change{
 	function[func(ctx, ...int) error, func(int, ...int)]("f", "f"),
 	function[func(ctx, int, ...int) error, func(...float64)]("", ""),
 	function[func(ctx, ...float64) error, func(...int)]("a", "a"),
+	function[func(ctx, one) error, func(required)]("a.B", "a.B"),
 	function[func(ctx, *one) error, func(one)]("", ""),
 	function[func(ctx, one) error, func(one, two)]("", "f"),
-	function[func(ctx, one) error, func(any)]("", "f"),
+	function[func(ctx, one) error, func(any)]("", "a"),
 	function[func(ctx, mpreg.Kwargs) error, func(one)]("", "a"),
-	function[func(ctx, mpreg.Kwargs) error, func(map[string]any)]("a", "f"),
+	function[func(ctx, mpreg.Kwargs) error, func(map[string]any)]("a", "a"),
 	function[func(ctx) error, func() int]("", ""),
 	function[func(ctx) (int, error), func()]("r", "r"),
 	function[func(ctx) ([]int, error), func() iter.Seq2[int, error]]("r", "r"),
@@ -172,7 +175,9 @@ var changes = []change{
 	argument[iter.Seq2[one, error], iter.Seq2[two, error]]("", ""),
 	argument[iter.Seq2[two, error], iter.Seq2[one, error]]("a[].B", "a[].B"),
 	argument[iter.Seq2[int, error], []int]("a", "a"), argument[[]int, iter.Seq2[int, error]]("", ""),
-	argument[io.Reader, iter.Seq2[[]byte, error]]("", ""),
+	argument[io.Reader, iter.Seq2[[]byte, error]]("", "a"), argument[iter.Seq2[[]byte, error], io.Reader]("", ""),
+	argument[[]byte, io.Reader]("", ""), argument[string, io.Reader]("a", "a"),
+	argument[io.Reader, []byte]("a", "a"), argument[io.Reader, any]("a", "a"),
 	function[func(ctx, struct{ A, B int }, io.Reader) error, func(struct{ A, B int }, [][]byte)]("args[1]", "args[1]"),
 }
 
@@ -198,6 +203,19 @@ func TestCompare(t *testing.T) {
 				t.Errorf("%s is incompatible with %s: %q", c.callers, compatible.Params, got)
 			}
 		}
+	}
+}
+
+// TestFloatsOfEarlierReleases uses a description that has no format for a float32.
+func TestFloatsOfEarlierReleases(t *testing.T) {
+	stub, number := reflect.TypeFor[func(ctx, float32) (float32, error)](), json.RawMessage(`{"type":"number"}`)
+	old := &contract.Description{Signature: "(float32) float32", Params: []json.RawMessage{number}, Result: number}
+	saved, err := contract.FromDescription(old)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got := append(saved.Compare(describe(t, stub)), fromType(t, stub).Compare(old)...); got != nil {
+		t.Errorf("got %q", got)
 	}
 }
 

@@ -36,9 +36,9 @@ func FromType(t, kwargs reflect.Type, encoded func(reflect.Type) (json.RawMessag
 			return nil, fmt.Errorf("%s: %w", argPath(i), err)
 		}
 		if v.stream {
-			s = &schema{Type: typeNames{"array"}, Items: s}
+			s = &schema{Type: typeNames{"array"}, Items: s, stream: true, reader: t.In(i+1) == readerType}
 		}
-		c.params = append(c.params, param{schema: s, stream: v.stream})
+		c.params = append(c.params, param{schema: s})
 	}
 	if c.variadic {
 		c.minArgs--
@@ -68,6 +68,7 @@ type values struct {
 
 var (
 	errorType       = reflect.TypeFor[error]()
+	readerType      = reflect.TypeFor[io.Reader]()
 	jsonMarshaler   = reflect.TypeFor[json.Marshaler]()
 	jsonUnmarshaler = reflect.TypeFor[json.Unmarshaler]()
 	textMarshaler   = reflect.TypeFor[encoding.TextMarshaler]()
@@ -91,7 +92,7 @@ func valuesOf(stub reflect.Type) values {
 
 func valueOf(t reflect.Type) value {
 	switch {
-	case t == reflect.TypeFor[io.Reader]():
+	case t == readerType:
 		return value{reflect.TypeFor[[]byte](), true}
 	case t.Kind() == reflect.Func && t.CanSeq2() && t.In(0).In(1) == errorType:
 		return value{t.In(0).In(0), true}

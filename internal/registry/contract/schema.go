@@ -10,6 +10,7 @@ import (
 // schema is the subset of JSON Schema that nodes use to describe Go types.
 type schema struct {
 	Type          typeNames          `json:"type"`
+	Title         string             `json:"title"`
 	Format        string             `json:"format"`
 	Encoding      string             `json:"contentEncoding"`
 	Pattern       string             `json:"pattern"`
@@ -27,7 +28,12 @@ type schema struct {
 
 	never       bool // the schema false
 	isInterface bool // known to describe a Go interface type
+	stream      bool // known to describe an input stream, which has the schema of a list
+	reader      bool // that stream is an io.Reader, which also accepts a single byte string
 }
+
+// formatFloat32 is the format of a number that is a float32.
+const formatFloat32 = "float"
 
 // UnmarshalJSON also accepts the schemas true and false.
 func (s *schema) UnmarshalJSON(data []byte) error {
@@ -68,6 +74,9 @@ func (t *typeNames) UnmarshalJSON(data []byte) error {
 func (s *schema) opaque() bool { return s == nil || len(s.Type) == 0 }
 
 func (s *schema) is(kind string) bool { return slices.Contains(s.Type, kind) }
+
+// isBytes reports whether s describes only byte strings.
+func (s *schema) isBytes() bool { return s.is("string") && s.Encoding != "" }
 
 // accepts reports whether s allows values of a JSON type.
 func (s *schema) accepts(kind string) bool { return s.is(kind) || kind == "integer" && s.is("number") }
@@ -121,14 +130,22 @@ func (s *schema) describe(kind string) string {
 		return fmt.Sprintf("an integer of at least %.0f", *s.Minimum)
 	case kind == "integer":
 		return "an integer"
+	case kind == "number" && s.Format == formatFloat32:
+		return "a 32-bit float"
 	case kind == "number":
 		return "a float"
 	case kind == "string" && s.Encoding != "":
 		return "bytes"
 	case kind == "string" && s.Format != "":
 		return "a " + s.Format + " string"
+	case kind == "string" && s.Pattern != "" && s.Title != "":
+		return "a " + s.Title + " string"
 	case kind == "string" && s.Pattern != "":
 		return "a string of a fixed format"
+	case kind == "array" && s.reader:
+		return "a stream of bytes"
+	case kind == "array" && s.stream:
+		return "a stream"
 	case kind == "array" && s.MaxItems != nil:
 		return fmt.Sprintf("a list of length %d", *s.MaxItems)
 	case kind == "array":
