@@ -81,8 +81,8 @@ func TestCalls(t *testing.T) {
 		same(t, fullOrder(), must(mpreg.Call[*shoppb.Order](ctx, c, "order", fullOrder())))
 		same(t, &emptypb.Empty{}, must(mpreg.Call[*emptypb.Empty](ctx, c, "empty")))
 		same(t, payment(3), must(mpreg.Call[*shoppb.Payment](ctx, c, "pay", mpreg.Kwargs{"cents": 3})))
-		if got := must(mpreg.Call[*shoppb.Payment](ctx, c, "pay", (*shoppb.Payment)(nil))); got != nil {
-			t.Errorf("a nil message came back as %v", got)
+		if got := must(mpreg.Call[*shoppb.Payment](ctx, c, "pay", (*shoppb.Payment)(nil))); got == nil || proto.Size(got) > 0 {
+			t.Errorf("a nil request came back as %v, want an empty message", got)
 		}
 		var pay func(context.Context, *shoppb.Payment) (*shoppb.Payment, error)
 		testkit.Must(t, mpreg.Bind(c, "pay", &pay))

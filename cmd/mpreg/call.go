@@ -85,7 +85,7 @@ func (c *callCommand) call(ctx context.Context, client *mpreg.Client, args []any
 		printing = c.printItem
 		results = func(ctx context.Context) iter.Seq2[mpreg.Value, error] { return client.Stream(ctx, c.Fun, args...) }
 	}
-	return c.patiently(ctx, client, func(ctx context.Context) error {
+	attempt := func(ctx context.Context) error {
 		for result, err := range results(ctx) {
 			if err != nil {
 				return c.failed(err, false)
@@ -95,7 +95,8 @@ func (c *callCommand) call(ctx context.Context, client *mpreg.Client, args []any
 			}
 		}
 		return nil
-	})
+	}
+	return c.patiently(ctx, client, func(ctx context.Context) error { return c.checkingWords(ctx, args, attempt) })
 }
 
 // prepare returns the client and the arguments for calls of a function. The caller closes the client.

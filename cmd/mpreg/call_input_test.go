@@ -57,6 +57,9 @@ func TestCallInput(t *testing.T) {
 	}{
 		{[]string{"join", "a", "--input", file}, "", exitOK, "a stored []\n"},
 		{[]string{"join", "a", "-", "b", "--input", "-"}, "piped", exitOK, "a piped [b]\n"},
+		{[]string{"join", "a", "data/report1"}, "", exitUsage, "stream a file with --input"},
+		{[]string{"join", "a", "report.pdf"}, "", exitNotExecuted, "as io.Reader: want bytes"},
+		{[]string{"join", "test", `"aGk="`}, "", exitOK, "test hi []\n"},
 		{[]string{"echo", "-"}, "", exitOK, "-\n"},
 		{[]string{"double", "--items=-", "--stream"}, "\ufeff1\r\n\n9007199254740993", exitOK, "2\n18014398509481986\n"},
 		{[]string{"double", "--items", "-", "-o", "json"}, "", exitOK, "[]\n"},

@@ -46,6 +46,9 @@ func (f *Func) decode(fr *frame, args []codec.Value, kwargs map[string]codec.Val
 		} else if err := arg.DecodeArgument(fr.ptrs[i]); err != nil {
 			return argumentError(i, f.params[i], err)
 		}
+		if err := f.replaceNilRequest(fr.params[i]); err != nil {
+			return argumentError(i, f.params[i], err)
+		}
 	}
 	return f.validate(fr, len(args))
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"reflect"
+	"strings"
 	"sync/atomic"
 
 	"github.com/mpreg/mpreg/codec"
@@ -96,7 +97,7 @@ func (f *Func) openInput(ctx context.Context, fr *frame, arg codec.Value) (*inpu
 	case s.input == nil:
 		items, err := f.input.split(arg)
 		if err != nil {
-			return nil, argumentError(f.input.index, f.params[f.input.index], err)
+			return nil, f.input.argumentError(err)
 		}
 		s.source = &items
 	}
@@ -107,6 +108,22 @@ func (f *Func) openInput(ctx context.Context, fr *frame, arg codec.Value) (*inpu
 		param.Set(reflect.MakeFunc(f.input.typ, s.iterate))
 	}
 	return s, nil
+}
+
+// readerHint replaces the decoding error of a value that is not bytes, which would speak of lists and base64.
+const readerHint = "want bytes, not text or another value; stream them with mpreg.Input in Go or --input in mpreg call, " +
+	"or pass a []byte (base64 in JSON)"
+
+// argumentError reports an argument that is neither a stream nor a list.
+func (p *inputParam) argumentError(err error) error {
+	if p.typ == readerType {
+		err = &mismatchError{readerHint, err}
+	} else {
+		err = describeMismatch(err)
+	}
+	e := invalidArgument("cannot decode args[%d] as %s: %w", p.index, p, err)
+	e.Details["argument"] = int64(p.index)
+	return e
 }
 
 // split returns the items of a list. An io.Reader also accepts a single byte string.
@@ -197,8 +214,11 @@ func (s *inputStream) receive() (codec.Value, error) {
 // itemError reports an item that does not fit the parameter.
 func (s *inputStream) itemError(err error) error {
 	p := s.f.input
-	e := wire.Failure(wire.InvalidArgument, "yes", "invalid item %d of args[%d], want %s: %w",
-		s.count, p.index, typeName(p.item), describeMismatch(err))
+	want, err := "want "+typeName(p.item), describeMismatch(err)
+	if p.typ == readerType {
+		want, err = "an io.Reader", &mismatchError{readerHint, err}
+	}
+	e := wire.Failure(wire.InvalidArgument, "yes", "invalid item %d of args[%d], %s: %w", s.count, p.index, want, err)
 	e.Details["argument"], e.Details["item"] = int64(p.index), s.count
 	return e
 }
@@ -220,10 +240,14 @@ func (s *inputStream) fail(err error) error {
 type inputError struct{ cause error }
 
 func (e *inputError) Error() string {
+	message := e.cause.Error()
 	if w, ok := e.cause.(*wire.Error); ok { //nolint:errorlint // only its own message
-		return "input stream: " + w.Message
+		message = w.Message
 	}
-	return "input stream: " + e.cause.Error()
+	if strings.HasPrefix(message, "input stream") { // the producer's own message
+		return message
+	}
+	return "input stream: " + message
 }
 
 // Is reports whether the call was canceled or timed out with target.
@@ -272,6 +296,9 @@ var noError = reflect.Zero(errorType)
 // decodeItem decodes and validates an item of the input stream into the variable that dst points to.
 func (f *Func) decodeItem(v codec.Value, dst reflect.Value) error {
 	if err := v.DecodeArgument(dst.Interface()); err != nil {
+		return err
+	}
+	if err := f.replaceNilRequest(dst.Elem()); err != nil {
 		return err
 	}
 	return f.validateItem(dst)

@@ -45,6 +45,24 @@ func isObjectMessage(t reflect.Type) bool {
 	return s != nil && s.Type == "object"
 }
 
+// replaceNilRequest sets v, an argument or an item of an input stream, to an empty message if it is a nil
+// one and the function has no other parameter. That is the form of a gRPC handler, which never gets nil.
+func (f *Func) replaceNilRequest(v reflect.Value) error {
+	if v.Kind() != reflect.Pointer || !v.IsNil() || len(f.params) != 1 {
+		return nil
+	}
+	t := v.Type().Elem()
+	s := messageSchema(t, toDecode)
+	if s == nil || t.Kind() != reflect.Struct || s.Type == "" && s.Types == nil { // null is one of a Value's values
+		return nil
+	}
+	v.Set(reflect.New(t))
+	if s.Type != "object" {
+		return nil
+	}
+	return codec.Raw(codec.JSON{}, []byte("{}")).DecodeArgument(v.Interface()) // checks required fields
+}
+
 // fillMessage decodes keyword arguments into a message as one object, so that they follow its rules
 // for names and oneofs.
 func fillMessage(message reflect.Value, kwargs map[string]codec.Value) error {

@@ -2,6 +2,7 @@ package gofunc
 
 import (
 	"context"
+	"encoding/json"
 	"io"
 	"iter"
 	"reflect"
@@ -125,7 +126,9 @@ func (p *Producer) yieldValues(args []reflect.Value) []reflect.Value {
 
 // yield encodes an item and waits until it is taken.
 func (p *Producer) yield(item any, err error) bool {
-	if err != nil {
+	if _, passedOn := err.(*inputError); passedOn { //nolint:errorlint // a wrapper has its own message
+		p.fail(wire.Canceled, "%w", err)
+	} else if err != nil {
 		p.fail(wire.Canceled, "input stream failed: %w", err)
 	}
 	if p.Err() != nil {
@@ -146,16 +149,33 @@ func (p *Producer) yield(item any, err error) bool {
 }
 
 // encode encodes an item. Bytes travel in CBOR rather than JSON, where base64 would double their cost.
+// So do strings, so that an io.Reader can tell them from the base64 of a JSON caller.
 func (p *Producer) encode(item any) (_ chunk.Item, err error) {
-	if data, isBytes := item.([]byte); isBytes && data != nil {
-		switch p.codec.(type) {
-		case codec.JSON, codec.CBOR:
+	c := p.codec
+	switch c.(type) {
+	case codec.JSON, codec.CBOR:
+		if data, isBytes := item.([]byte); isBytes && data != nil {
 			return chunk.Copy(data), nil
+		}
+		if isPlainString(item) {
+			c = codec.CBOR{}
 		}
 	}
 	returned := false
 	defer recoverPanic(&returned, &err) // the iterator might swallow a marshaler's panic, and so drop the item
-	_, v, err := AppendArgument(nil, p.codec, item)
+	_, v, err := AppendArgument(nil, c, item)
 	returned = true
 	return chunk.Item{Value: v}, err
+}
+
+// isPlainString reports whether x is a string that both codecs encode as its own text.
+func isPlainString(x any) bool {
+	switch x.(type) {
+	case string:
+		return true
+	case nil, json.Number:
+		return false
+	}
+	t := reflect.TypeOf(x)
+	return t.Kind() == reflect.String && t.NumMethod() == 0
 }

@@ -1,6 +1,7 @@
 package gofunc
 
 import (
+	"errors"
 	"io"
 	"slices"
 
@@ -50,10 +51,23 @@ func (r *inputReader) fill() (err error) {
 			if r.unread, ok = ByteString(v); ok {
 				return nil
 			}
+			if r.input != nil && isCBORText(v) {
+				return errText
+			}
 			return v.DecodeArgument(&r.unread)
 		})
 	}
 	return err
+}
+
+var errText = errors.New("item is text")
+
+// isCBORText reports whether v is a CBOR text string. In an input stream that is a string of a Go caller (see
+// [Producer]), which must not be decoded as base64.
+func isCBORText(v codec.Value) bool {
+	const majorText = 3
+	_, inCBOR := v.Codec().(codec.CBOR)
+	return inCBOR && len(v.Bytes()) > 0 && v.Bytes()[0]>>5 == majorText
 }
 
 // ByteString returns the content of a CBOR byte string of at least 256 bytes without copying it. It reports

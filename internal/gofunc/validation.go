@@ -94,12 +94,19 @@ func structOf(t reflect.Type) (elem reflect.Type, levels int) {
 	return nil, 0
 }
 
-// eachStruct passes the structs in v to validate, each as a value or a pointer as it is declared.
+// eachStruct passes the structs in v to validate, each as a value or a pointer as it is declared. A nil
+// pointer is validated as an empty struct, so that null cannot get past the rules.
 func eachStruct(v reflect.Value, validate func(any) error) error {
 	switch v.Kind() {
 	case reflect.Struct:
 		return validate(v.Interface())
 	case reflect.Pointer:
+		if v.IsNil() {
+			if err := eachStruct(reflect.New(v.Type().Elem()), validate); err != nil {
+				return fmt.Errorf("null is validated as an empty value: %w", err)
+			}
+			return nil
+		}
 		if v.Elem().Kind() == reflect.Struct {
 			return validate(v.Interface())
 		}

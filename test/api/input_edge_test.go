@@ -43,6 +43,34 @@ func TestInputInEveryCodec(t *testing.T) {
 	}
 }
 
+func TestTextIsNotBytes(t *testing.T) {
+	type line string
+	onInputPaths(t, func(t *testing.T, register func(any), c *mpreg.Client) {
+		register(readText)
+		for _, arg := range []any{slices.Values([]string{"abcd"}), slices.Values([]line{"abcd"}), "not base64"} {
+			_, err := c.Call(t.Context(), "f", arg)
+			wantErrorText(t, err, "io.Reader: want bytes, not text")
+		}
+		encoded := codec.Raw(codec.JSON{}, []byte(`"aGk="`))
+		for _, arg := range []any{encoded, slices.Values([]mpreg.Value{encoded})} {
+			if got, err := mpreg.Call[string](t.Context(), c, "f", arg); got != "hi" || err != nil {
+				t.Errorf("base64 in JSON: got %q, %v", got, err)
+			}
+		}
+	})
+}
+
+func TestErrorOfUnsentNestedCall(t *testing.T) {
+	onInputPaths(t, func(t *testing.T, register func(any), c *mpreg.Client) {
+		register(func(ctx context.Context, body io.Reader) error {
+			_, err := mpreg.FromContext(ctx).Call(ctx, "g", body)
+			return err
+		})
+		_, err := c.Call(t.Context(), "f", nil)
+		wantErrorText(t, err, `calling "g": cannot encode args[0]`)
+	})
+}
+
 func TestInputAmongOtherParameters(t *testing.T) {
 	onInputPaths(t, func(t *testing.T, register func(any), c *mpreg.Client) {
 		register(func(in iter.Seq2[int, error], more ...mpreg.Value) (int, error) {
@@ -113,7 +141,7 @@ func TestInputFailurePropagates(t *testing.T) {
 			<-began
 			yield(nil, broken)
 		}, true)
-		if seen := <-ended; !errors.Is(err, broken) || seen == nil {
+		if seen := <-ended; !errors.Is(err, broken) || seen == nil || strings.Count(seen.Error(), "input stream") != 1 {
 			t.Errorf("the caller got %v and the inner function %v", err, seen)
 		}
 	})

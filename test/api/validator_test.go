@@ -42,7 +42,8 @@ func TestValidateOption(t *testing.T) {
 		last   any
 		want   string
 	}{
-		{[]*product{nil, &good}, good, ""},
+		{[]*product{&good}, good, ""},
+		{[]*product{nil, &good}, good, "element [0]: null is validated as an empty value"},
 		{nil, bad, "invalid args[4]: Key: 'product.SKU'"},
 		{nil, mpreg.Kwargs{"sku": "x"}, "invalid keyword arguments: Key: 'product.SKU'"},
 		{[]*product{&good, &bad}, good, "invalid args[3]: element [a]: element [1]: "},
@@ -62,6 +63,26 @@ func TestValidateOption(t *testing.T) {
 		if schema := string(s.Describe(name)[0].Keywords); strings.Contains(schema, "required") != want {
 			t.Errorf("%s has the keywords %s", name, schema)
 		}
+	}
+}
+
+func TestValidatorSeesNull(t *testing.T) {
+	type options struct{ Limit int }
+	s := testkit.Serve(t, mpreg.Config{})
+	isNil, reject := func(o *options) bool { return o == nil }, mpreg.Validate(func(any) error { return errors.New("rejected") })
+	s.MustRegister("lenient", mpreg.Func(isNil, mpreg.Validate(validator.New().Struct)))
+	s.MustRegister("strict", mpreg.Func(isNil, reject))
+	s.MustRegister("items", mpreg.Func(func(in iter.Seq2[*options, error]) {
+		for range in {
+			continue
+		}
+	}, reject))
+	if got, err := mpreg.Call[bool](t.Context(), s.Client(), "lenient", nil); !got || err != nil {
+		t.Errorf("got %v, %v, want a nil argument", got, err)
+	}
+	for fn, arg := range map[string]any{"strict": nil, "items": slices.Values([]*options{nil})} {
+		_, err := s.Client().Call(t.Context(), fn, arg)
+		wantErrorText(t, err, "null is validated as an empty value: rejected")
 	}
 }
 
