@@ -27,10 +27,14 @@ func oncePerKey[V any](load func(key string) (V, error)) func(key string) (V, er
 	var loaded sync.Map
 	return func(key string) (V, error) {
 		get, _ := loaded.LoadOrStore(key, sync.OnceValues(func() (V, error) {
+			ok := false
+			defer func() {
+				if !ok { // after an error or a panic, the next call tries again
+					loaded.Delete(key)
+				}
+			}()
 			v, err := load(key)
-			if err != nil {
-				loaded.Delete(key) // the next call tries again
-			}
+			ok = err == nil
 			return v, err
 		}))
 		return get.(func() (V, error))()

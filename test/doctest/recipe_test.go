@@ -33,6 +33,9 @@ func TestRecipeLoadsOncePerKey(t *testing.T) {
 		registerPredict(s, func(name string) (*linearModel, error) {
 			loads.Add(1)
 			<-loading.Done()
+			if name == "corrupt" {
+				panic("bad header")
+			}
 			if name == "missing" {
 				return nil, errors.New("no such model")
 			}
@@ -61,6 +64,12 @@ func TestRecipeLoadsOncePerKey(t *testing.T) {
 	for want := range int64(2) {
 		if _, err := callPredict(clients[0], "missing", 1); !errors.Is(err, mpreg.Failed) || loads.Load() != want+1 {
 			t.Errorf("got %v after %d loads, want a failure after %d", err, loads.Load(), want+1)
+		}
+	}
+	loads.Store(0)
+	for want := range int64(2) {
+		if _, err := callPredict(clients[0], "corrupt", 1); !errors.Is(err, mpreg.Internal) || loads.Load() != want+1 {
+			t.Errorf("got %v after %d loads, want a panic after %d", err, loads.Load(), want+1)
 		}
 	}
 }
