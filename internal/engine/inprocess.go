@@ -133,7 +133,6 @@ func (p *InProcess) admit(local *localRequest, origin Origin, r *wire.Request) (
 	if local.exec, err = p.engine.Prepare(origin, r, results, &local.memory); err != nil {
 		return rpcerr.From(err)
 	}
-	local.exec.scratch = nil // the caller keeps the result
 	class, quota := admission.External, origin.Quota
 	if p.parent != nil { // a client's quota must not block its running calls
 		class, quota = admission.Nested, nil

@@ -22,6 +22,7 @@ type job struct {
 	codec   codec.Codec // for results
 	scratch []byte      // single-use memory for the result of a single command; may be nil
 
+	alone  bool // see SetAlone
 	blocks bool // the tracer or the responder may block, so a response is never handled on a read goroutine
 
 	timeline *timeline // nil unless an observer or the caller needs it

@@ -9,18 +9,22 @@ import (
 )
 
 // MayStartInline reports whether a request should start on the read goroutine of its link, because a handoff
-// would cost more than the work. alone means that the link has no other request to delay.
-func (eng *Engine) MayStartInline(r *wire.Request, alone bool) bool {
-	if r.Events || r.Fetch != nil {
+// would cost more than the work. Its tasks still move elsewhere before a step that may block.
+func (eng *Engine) MayStartInline(r *wire.Request) bool {
+	switch {
+	case r.Events, r.Fetch != nil:
 		return false
+	case eng.forwardsInline():
+		return true
 	}
-	if cmd := &r.Commands[0]; len(r.Commands) == 1 {
-		if o, _ := eng.offers.Match(cmd.Function, cmd.Locs); o != nil {
-			return o.Fn.Inlinable(alone)
-		}
-	}
-	return eng.forwardsInline()
+	// The hooks may be slow, but the latency of a local function includes that of its authorizers.
+	o, _ := eng.offers.Match(r.Commands[0].Function, r.Commands[0].Locs)
+	return len(r.Commands) == 1 && o != nil && o.Fn.Inlinable(true)
 }
+
+// SetAlone notes that the request's link has no other request that an inline function could delay. Call it
+// before Start.
+func (e *Execution) SetAlone() { e.alone = e.graph == nil }
 
 // forwardsInline reports whether the hooks that see a forwarded command are fast enough for a read goroutine.
 // A tracer may do I/O, and is never assumed to be.

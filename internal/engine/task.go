@@ -147,7 +147,7 @@ func (t *task) mayBlock() bool {
 			return !shared && !e.engine.forwardsInline()
 		}
 		return shared || t.call.splices != nil || t.call.abandonable || t.carrier.reader.Stalled() ||
-			!offer.Fn.Inlinable(e.graph == nil)
+			!offer.Fn.Inlinable(e.alone)
 	case stepReceive:
 		return e.blocks || t.carrier.reader.Stalled() || !e.engine.forwardsInline()
 	case stepEnd:

@@ -141,7 +141,7 @@ func New(cmds []wire.Command, mode Mode, wanted []string) (*Plan, error) {
 	return new(Plan).Init(cmds, mode, wanted)
 }
 
-// Init is like [New] but reuses p, so that planning a single command does not allocate.
+// Init is like [New] but uses p, which must be zero, so that planning a single command does not allocate.
 func (p *Plan) Init(cmds []wire.Command, mode Mode, wanted []string) (*Plan, error) {
 	if len(cmds) == 0 {
 		return nil, wire.Errorf(wire.InvalidRequest, "request has no commands")
@@ -191,7 +191,6 @@ func (p *Plan) initSingle(cmds []wire.Command, mode Mode, wanted []string) bool 
 			return false
 		}
 	}
-	*p = Plan{}
 	p.Steps, p.Levels, p.Results = oneStep[:], 1, oneRoot[:]
 	p.cmds, p.mode, p.roots = cmds, mode, oneRoot[:]
 	return true

@@ -12,14 +12,16 @@ type contexts struct {
 	scope engine.Scope
 }
 
-// maxKeptMessage is the capacity above which a message's memory is not reused.
-const maxKeptMessage = 4 << 10
+const (
+	maxKeptMessage = 4 << 10 // the capacity above which a message's memory is not reused
+	scratchSize    = 512
+)
 
 // newPendingRequest returns an empty request.
 func (m *Manager) newPendingRequest() *pendingRequest {
 	r, ok := m.requestPool.Get().(*pendingRequest)
 	if !ok {
-		r = new(pendingRequest)
+		r = &pendingRequest{scratch: make([]byte, scratchSize)}
 	}
 	if r.contexts == nil {
 		r.contexts = new(contexts)
@@ -32,9 +34,11 @@ func (r *pendingRequest) recycle() {
 	if r.exec != nil && !r.exec.Confined() {
 		return
 	}
-	m, contexts, message := r.session.manager, r.contexts, r.message
+	m, contexts, message, scratch := r.session.manager, r.contexts, r.message, r.scratch
 	private := r.exec != nil && r.exec.Private() && r.undelegate == nil && contexts.reset()
 	*r = pendingRequest{}
+	poison.Bytes(scratch)
+	r.scratch = scratch
 	if private {
 		r.contexts, contexts.scope = contexts, engine.Scope{}
 		if poison.Bytes(message); cap(message) <= maxKeptMessage {

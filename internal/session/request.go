@@ -37,6 +37,7 @@ type pendingRequest struct {
 	undelegate func() bool // ends the watch on the call for which a worker makes the request; may be nil
 
 	decodeBuffer wire.RequestBuffer // backs decoded
+	scratch      []byte             // for a small result; kept in the pool
 	memory       engine.Memory      // backs exec
 }
 
@@ -69,7 +70,7 @@ func (s *session) startSmall(kind link.Kind, key requestKey, message []byte, own
 		return
 	}
 	r.setMessage(message, owned)
-	if r.decodeInline() && !s.link.Stalled() && s.manager.engine.MayStartInline(r.decoded, s.inFlight.Load() == 1) {
+	if r.decodeInline() && !s.link.Stalled() && s.manager.engine.MayStartInline(r.decoded) {
 		r.inline = true
 		s.link.RunInline(r)
 		return
@@ -153,9 +154,12 @@ func (r *pendingRequest) Work() {
 	}
 	var reader *link.Link
 	if r.inline {
-		reader = r.session.link
+		if reader = r.session.link; r.session.inFlight.Load() == 1 {
+			r.exec.SetAlone()
+		}
 	}
 	r.exec.SetScope(&r.scope)
+	r.exec.SetScratch(r.scratch)
 	r.setInterrupter(r)
 	r.exec.Start(&r.requestContext, r, reader)
 }

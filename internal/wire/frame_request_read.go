@@ -15,6 +15,15 @@ type RequestBuffer struct {
 	request  Request
 	commands [1]Command
 	args     [3]codec.Value
+	used     bool
+}
+
+// reset empties buf, unless it is unused.
+func (buf *RequestBuffer) reset() {
+	if buf.used {
+		*buf = RequestBuffer{}
+	}
+	buf.used = true
 }
 
 // DecodeCache holds the strings of the most recently decoded call. Consecutive calls
@@ -71,7 +80,7 @@ func (buf *RequestBuffer) Decode(h FrameHeader, body []byte, codecs CodecLookup,
 
 // call reads a CALL into buf.
 func (d *frameReader) call(buf *RequestBuffer) *Request {
-	*buf = RequestBuffer{}
+	buf.reset()
 	r := &buf.request
 	r.Refs = RefsExplicit
 	r.Commands = buf.commands[:]
@@ -136,7 +145,7 @@ func (d *frameReader) prefix(r *Request) {
 func milliseconds(d time.Duration) float64 { return float64(d/time.Microsecond) / 1000 }
 
 func (d *frameReader) request(buf *RequestBuffer) *Request {
-	*buf = RequestBuffer{}
+	buf.reset()
 	r := &buf.request
 	d.prefix(r)
 	options := d.uvarint("options")

@@ -18,6 +18,7 @@ func DecodeFrameResponse(h FrameHeader, body []byte, codecs CodecLookup) (*Respo
 type ResponseBuffer struct {
 	response Response
 	results  [1]Result
+	used     bool
 }
 
 // Decode is like [DecodeFrameResponse], but the response is valid only until the next Decode.
@@ -44,7 +45,10 @@ func (buf *ResponseBuffer) Reset() { *buf = ResponseBuffer{} }
 
 // result reads a RESULT.
 func (d *frameReader) result(buf *ResponseBuffer) *Response {
-	buf.Reset()
+	if buf.used {
+		buf.Reset()
+	}
+	buf.used = true
 	r := &buf.response
 	if !d.skipZero() {
 		d.resultTLVs(r)

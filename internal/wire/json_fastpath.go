@@ -28,7 +28,7 @@ func (buf *RequestBuffer) TryDecodeJSON(data []byte, u string, cache *DecodeCach
 // readRequestFast decodes a request into buf. If it returns false, the caller must fall
 // back to readRequestSlow. Values in the result alias data.
 func readRequestFast(data []byte, u string, buf *RequestBuffer, cache *DecodeCache) (*Request, bool) {
-	*buf = RequestBuffer{}
+	buf.reset()
 	r := &buf.request
 	r.U, r.Commands = u, buf.commands[:0]
 	d := fastReader{data: data, cache: cache}
