@@ -88,6 +88,7 @@ func (t *task) runAttempt() step {
 	case call.abandonable:
 		*a = eng.runAbandonable(call, call.query, a.choice)
 	default:
+		t.carrier.reader.Watch()
 		eng.try(call, &call.query, a)
 	}
 	return t.attempted()

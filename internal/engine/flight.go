@@ -115,7 +115,9 @@ func (j *job) keepFrame(frame []byte) []byte {
 // receive ends the attempt of a flight.
 func (t *task) receive() step {
 	e, f, a := t.exec, t.flight, &t.attempt
-	t.flight = nil
+	if t.flight = nil; !e.bare {
+		t.carrier.reader.Watch()
+	}
 	e.removeFlight(f)
 	defer e.engine.recycleFlight(f)
 	if f.unsent {

@@ -22,6 +22,7 @@ type job struct {
 	codec   codec.Codec // for results
 	scratch []byte      // single-use memory for the result of a single command; may be nil
 
+	bare   bool // a single call that runs no application code unless its function is local
 	alone  bool // see SetAlone
 	blocks bool // the tracer or the responder may block, so a response is never handled on a read goroutine
 

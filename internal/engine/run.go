@@ -40,6 +40,9 @@ func (eng *Engine) forwardsInline() bool {
 // reader is the link whose read goroutine calls Start, or nil if Start may block. When ctx is done, the
 // caller must call [Execution.Abandon].
 func (e *Execution) Start(ctx context.Context, responder Responder, reader *link.Link) {
+	if !e.bare {
+		reader.Watch()
+	}
 	e.begin(ctx, responder)
 	if e.graph != nil {
 		e.startGraph(reader).Work()

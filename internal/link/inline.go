@@ -18,15 +18,26 @@ const watchdogInterval = time.Millisecond
 var errHandedOff = errors.New("read loop handed off")
 
 // RunInline runs t on the read goroutine after the handler returns, which for a short task
-// is cheaper than a goroutine switch. If t takes more than about a millisecond, another
-// goroutine takes over the read loop and its buffered input. So t may block, even on a
-// response over this link, and may call runtime.Goexit. Later messages wait until the
-// handoff, so tasks should be short.
+// is cheaper than a goroutine switch. Later messages wait meanwhile, so t must call
+// [Link.HandOffRead] before it blocks, or [Link.Watch] before anything that might. It may then
+// wait even for a response over this link, and may call runtime.Goexit.
 //
 // Only Message and Large may call RunInline, at most once per call. The message data stays
 // valid until t returns. t always runs, even if the link has ended. Serve does not wait
 // for t after a handoff; the owner of t must.
 func (l *Link) RunInline(t Task) { l.reader.inline.task = t }
+
+// Watch makes another goroutine take over the read loop and its buffered input if the running [Task] takes more
+// than about a millisecond. The watchdog's timer costs a tenth of a busy relay's throughput, so it does not run
+// unless a task asks for it. l may be nil.
+func (l *Link) Watch() {
+	if l == nil {
+		return
+	}
+	if a := &l.reader.inline; !a.armed.Load() && a.armed.CompareAndSwap(false, true) {
+		a.arm(a.epoch.Load())
+	}
+}
 
 // HandOffRead moves the read loop to another goroutine immediately. A [Task] calls it
 // before blocking. It does nothing if the loop has already been handed off, or if l is nil.
@@ -64,9 +75,6 @@ func (a *inlineRunner) run() (ownsLoop bool) {
 	t := a.task
 	a.task = nil
 	epoch := a.epoch.Add(1)
-	if a.armed.CompareAndSwap(false, true) {
-		a.arm(epoch)
-	}
 	returned := false
 	defer func() {
 		ownsLoop = a.epoch.CompareAndSwap(epoch, epoch+1)

@@ -81,6 +81,7 @@ func testRunInline(t *testing.T, memory, asks bool, frames int, act func(*link.L
 		handled = append(handled, want)
 		tasks.Add(1)
 		server.RunInline(task(func() {
+			server.Watch()
 			defer tasks.Done()
 			if err := server.SendPartsFrom(t.Context(), server, [][]byte{data}, nil); err != nil {
 				t.Error(err)
@@ -157,6 +158,7 @@ func TestRunInlineWithoutFrames(t *testing.T) {
 			want := string(data)
 			tasks.Add(1)
 			server.RunInline(task(func() {
+				server.Watch()
 				defer tasks.Done()
 				if err := server.Send(t.Context(), kind, data, nil); err != nil {
 					t.Error(err)
@@ -213,6 +215,7 @@ func testResponsesTogether(t *testing.T) {
 	server, peer := framedPeer(t, newHost(t, link.Config{Framed: framed}, true))
 	serve(t, server, handler(func(_ link.Kind, data []byte) {
 		server.RunInline(task(func() {
+			server.Watch()
 			if err := server.SendPartsFrom(t.Context(), server, [][]byte{data[:1], data[1:]}, nil); err != nil {
 				t.Error(err)
 			}
@@ -239,6 +242,7 @@ func TestMessagesTogether(t *testing.T) {
 		queued := 0
 		serve(t, server, handler(func(kind link.Kind, data []byte) {
 			server.RunInline(task(func() {
+				server.Watch()
 				if err := server.SendFrom(t.Context(), server, kind, data, func() { queued++ }); err != nil {
 					t.Error(err)
 				}
@@ -284,6 +288,7 @@ func TestNeighboursWaitBriefly(t *testing.T) {
 			serve(t, server, handler(func(_ link.Kind, data []byte) {
 				tasks.Add(1)
 				server.RunInline(task(func() {
+					server.Watch()
 					defer tasks.Done()
 					if data[2] == 1 {
 						<-release

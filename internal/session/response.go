@@ -31,6 +31,9 @@ func (r *pendingRequest) Respond(response *wire.Response, failure *rpcerr.Error,
 
 // reject fails a request that has not started.
 func (r *pendingRequest) reject(e *rpcerr.Error) {
+	if r.inline {
+		r.session.link.Watch() // for the observers
+	}
 	r.session.reportRejection(r.key.String(), e)
 	r.fail(e, r.releaseSlot)
 }
@@ -54,6 +57,7 @@ func (r *pendingRequest) failureResponse(e *rpcerr.Error) *wire.Response {
 func (r *pendingRequest) sendResponse(response *wire.Response, queued func(), reader *link.Link) {
 	s := r.session
 	if !r.claimResponse() {
+		reader.Watch() // Done waits for the response that was claimed first
 		s.manager.engine.ReleaseLeases(response)
 		return
 	}
