@@ -21,6 +21,10 @@ const (
 	// senders' messages to a background goroutine.
 	maxInlineBatches = 4
 
+	// maxDeferredFrames is how many frames wait for the reader of another link. The next node then works on the
+	// first part of a long burst while this one reads the rest.
+	maxDeferredFrames = 32
+
 	// yieldThreshold is the number of pending calls at which a sender yields before writing.
 	yieldThreshold = 3
 
@@ -54,10 +58,8 @@ func (l *Link) scheduleFlush() {
 // FlushFrom flushes the queue without blocking. reader is the link whose read goroutine calls it, or nil. While
 // that is busy, the flush is deferred until its next read, so that messages caused by the same input share a write.
 func (l *Link) FlushFrom(reader *Link) {
-	if reader == nil || !reader.deferFlush(l) {
-		l.mu.Lock()
-		l.flushInline()
-	}
+	l.mu.Lock()
+	l.flushFrom(reader)
 }
 
 // flushFrom is FlushFrom for a caller that holds mu, which it releases.
@@ -67,9 +69,13 @@ func (l *Link) flushFrom(reader *Link) {
 		l.flushInline()
 	case reader == l:
 		l.mu.Unlock()
+	case l.queue.count >= maxDeferredFrames:
+		l.flushFromReader()
 	default:
 		l.mu.Unlock()
-		l.FlushFrom(reader)
+		if !reader.deferFlush(l) {
+			l.FlushFrom(nil)
+		}
 	}
 }
 
