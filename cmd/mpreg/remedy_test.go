@@ -177,7 +177,7 @@ func TestWording(t *testing.T) {
 		{"doctor", "- version unknown: this node does not serve /metrics"},
 		{"ping -c 1", "1 call to node-1, 1 succeeded, 0% lost"},
 		{"bench -c 1", "1 call to echos"},
-		{"help", "access check denied the call, or a call of bench failed"},
+		{"help", "access check denied the call, a call of bench failed,"},
 		{"help call", "within 2s. [default: none]"},
 		{"help call", "system roots. [$MPREG_CA, $MPREG_TLS_CA]"},
 		{"help ping", "within 2s. [default: 5s]"},

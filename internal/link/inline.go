@@ -61,11 +61,11 @@ type inlineRunner struct {
 	// epoch is incremented when a task starts and when reading resumes, so it is odd while
 	// a task occupies the reader. The goroutine that makes it even owns the read loop.
 	epoch     atomic.Uint64
-	detached  atomic.Int32 // running tasks that have lost the read loop
-	armed     atomic.Bool  // timer is running
-	timer     *time.Timer  // calls check
-	idleEpoch uint64       // epoch at the last read; owned by the read loop
-	lastEpoch uint64       // epoch at the last check; guarded by armed
+	detached  atomic.Int32  // running tasks that have lost the read loop
+	armed     atomic.Bool   // timer is running
+	timer     *time.Timer   // calls check
+	idleEpoch uint64        // epoch at the last read; owned by the read loop
+	lastEpoch atomic.Uint64 // epoch at the last check
 }
 
 // runPending runs the pending task, if any. If it returns false, the caller no longer owns
@@ -114,7 +114,7 @@ func (a *inlineRunner) idle() {
 
 // arm schedules the next check. The caller has set armed.
 func (a *inlineRunner) arm(epoch uint64) {
-	a.lastEpoch = epoch
+	a.lastEpoch.Store(epoch)
 	a.timer.Reset(watchdogInterval)
 }
 
@@ -129,7 +129,7 @@ func (a *inlineRunner) check() {
 		if epoch = a.epoch.Load(); epoch%2 == 1 && a.armed.CompareAndSwap(false, true) {
 			a.arm(epoch)
 		}
-	case epoch != a.lastEpoch || !a.epoch.CompareAndSwap(epoch, epoch+1):
+	case epoch != a.lastEpoch.Load() || !a.epoch.CompareAndSwap(epoch, epoch+1):
 		a.arm(epoch)
 	default:
 		a.detached.Add(1)
