@@ -14,6 +14,7 @@ import (
 type attempt struct {
 	choice     cluster.Choice
 	hedgeAfter time.Duration // 0 unless it is hedged
+	queued     bool          // it waits for a goroutine, and counts as in flight on its node
 	value      codec.Value
 	err        error
 

@@ -74,6 +74,9 @@ func (t *task) route() step {
 // runAttempt runs a local or hedged attempt, or begins a remote one.
 func (t *task) runAttempt() step {
 	eng, call, a := t.exec.engine, t.call, &t.attempt
+	if a.queued {
+		a.choice.Target.Node.AddInFlight(-1)
+	}
 	if t.history.last == nil && t.waiter == nil && t.carrier.reader != nil && !t.carrier.shared {
 		call.scope.reader = t.carrier.reader // no application code has seen the scope yet
 	}

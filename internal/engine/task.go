@@ -158,7 +158,11 @@ func (t *task) mayBlock() bool {
 
 // moveToPool continues the task on a pooled goroutine.
 func (t *task) moveToPool() {
-	t.carrier = carrier{}
+	if t.carrier = (carrier{}); t.step == stepAttempt {
+		// Count it at once. Otherwise the rest of a burst would be routed as if its target were idle.
+		t.attempt.queued = true
+		t.attempt.choice.Target.Node.AddInFlight(1)
+	}
 	t.exec.engine.admission.Go(t)
 }
 

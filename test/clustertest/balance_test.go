@@ -3,6 +3,7 @@ package clustertest_test
 import (
 	"context"
 	"errors"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -160,6 +161,35 @@ func TestCallsAreBalanced(t *testing.T) {
 			if n := ran[i].Load(); n < 100 || n > 300 {
 				t.Errorf("node %d ran %d of 600 calls", i, n)
 			}
+		}
+	})
+}
+
+// TestBurstIsBalanced sends calls that arrive together, and are all routed before the first one starts.
+func TestBurstIsBalanced(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var served [2]atomic.Int64
+		c := mpregtest.NewCluster(t, 2, mpregtest.Latency(time.Millisecond), mpregtest.Setup(func(i int, s *mpreg.Server) error {
+			return s.Register("work", func() {
+				testkit.Pass(100 * time.Millisecond)
+				served[i].Add(1)
+			})
+		}))
+		client := c.Node(0).Client()
+		const bursts, size = 20, 16
+		for range bursts {
+			var callers sync.WaitGroup
+			for range size {
+				callers.Go(func() {
+					if _, err := client.Call(t.Context(), "work"); err != nil {
+						t.Error(err)
+					}
+				})
+			}
+			callers.Wait()
+		}
+		if n := served[1].Load(); n < bursts*size/4 {
+			t.Errorf("the other node served %d of %d calls", n, bursts*size)
 		}
 	})
 }
