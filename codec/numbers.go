@@ -59,8 +59,11 @@ func isExact(text []byte, f float64) bool {
 		return true
 	}
 	digits := significant(text)
-	return len(digits) <= maxFloatDigits &&
-		bytes.Equal(digits, significant(strconv.AppendFloat(nil, f, 'e', len(digits)-1, 64)))
+	printsAs := func(precision int) bool {
+		return bytes.Equal(digits, significant(strconv.AppendFloat(nil, f, 'e', precision, 64)))
+	}
+	// The shortest text of a power of two is not always the nearest one of its length.
+	return printsAs(-1) || len(digits) <= maxFloatDigits && printsAs(len(digits)-1)
 }
 
 // significant returns the digits of a number without the zeros around them.

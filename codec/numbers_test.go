@@ -383,6 +383,18 @@ func TestExactNumbers(t *testing.T) {
 	}
 }
 
+// The floats around a power of two are unevenly spaced, which affects its shortest text.
+func TestPowersOfTwoAreExact(t *testing.T) {
+	for exponent := -1074; exponent <= 1023; exponent++ {
+		power := math.Ldexp(1, exponent)
+		for _, want := range []float64{math.Nextafter(power, 0), power, -power, math.Nextafter(power, math.MaxFloat64)} {
+			if got, err := encode(t, codec.CBOR{}, encode(t, codec.JSON{}, want)).Any(); err != nil || got != want {
+				t.Errorf("%v: got %v, %v", want, got, err)
+			}
+		}
+	}
+}
+
 func TestJSONNumber(t *testing.T) {
 	tests := []struct {
 		n    json.Number
