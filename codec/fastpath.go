@@ -97,6 +97,8 @@ func fastTarget(v any) (*fastType, reflect.Value) {
 		return fastFloat, p.Elem()
 	case *string:
 		return fastString, p.Elem()
+	case *[]byte:
+		return fastBytes, p.Elem()
 	case *any, *[]any, *map[string]any:
 		return nil, p // the tree parsers need no reflection
 	}
@@ -110,6 +112,7 @@ var (
 	fastInt    = &fastType{kind: reflect.Int}
 	fastFloat  = &fastType{kind: reflect.Float64}
 	fastString = &fastType{kind: reflect.String}
+	fastBytes  = &fastType{kind: reflect.Slice}
 )
 
 // newFastType is the uncached form of nestedFastType.

@@ -27,7 +27,7 @@ type Engine struct {
 	authorizerLatency, observerLatency registry.Latency
 
 	tasks         sync.Pool // of *task
-	flights       sync.Pool // of *flight
+	buffers       sync.Pool // of *messageBuffers
 	localRequests sync.Pool // of *localRequest
 
 	// unanswered maps a target to the start of its first call since it last finished one. Only calls with

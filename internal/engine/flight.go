@@ -30,9 +30,21 @@ type flight struct {
 	large     *link.Large
 	err       error
 
-	pending  rpc.Pending
-	outgoing outgoing
+	pending rpc.Pending
+}
+
+// messageBuffers hold a request while it is encoded, or a response while it is applied. They are not part of
+// the flight, so that a burst of calls shares one, which stays in the CPU cache.
+type messageBuffers struct {
+	request  outgoing
 	response wire.ResponseBuffer
+}
+
+func (eng *Engine) messageBuffers() *messageBuffers {
+	if b, ok := eng.buffers.Get().(*messageBuffers); ok {
+		return b
+	}
+	return new(messageBuffers)
 }
 
 // sent identifies a request that awaits its response. Unlike a flight, it is never reused.
@@ -56,26 +68,25 @@ func (t *task) send() (suspended bool) {
 	if via == nil || t.waits || t.call.sendItem != nil || t.call.input != nil {
 		return false
 	}
-	f, ok := e.engine.flights.Get().(*flight)
-	if !ok {
-		f = new(flight)
-	}
-	f.task, f.ctx, f.peer = t, a.ctx, via.Peer
-	r := t.call.forwardRequest(&f.outgoing, a)
+	f := &t.flight
+	*f = flight{task: t, sent: sent{ctx: a.ctx, peer: via.Peer}}
+	b := e.engine.messageBuffers()
+	r := t.call.forwardRequest(&b.request, a)
 	t.extendChain(r, via.Peer)
-	var err error
-	if f.id, err = f.peer.Start(a.ctx, &f.pending, r, f); err != nil {
+	id, err := f.peer.Start(a.ctx, &f.pending, r, f)
+	b.request = outgoing{}
+	poison.Put(&e.engine.buffers, b)
+	if f.id = id; err != nil {
 		if len(t.chain) > 0 && !mayHaveRun(t.history.failure) && !mayHaveRun(t.previous) {
 			t.record.followers.Store(0) // none was ever sent
 		}
 		if t.cutChain(0); !errors.Is(err, rpc.ErrLostUnsent) {
-			e.engine.recycleFlight(f)
 			return false
 		}
 		f.unsent = true
 	}
 	via.MarkUsed()
-	t.flight, t.step = f, stepReceive
+	t.step = stepReceive
 	e.addFlight(f) // only now, so that a CANCEL follows its CALL
 	if on.shared {
 		e.graph.scheduler.flushLater(via.Peer.Link)
@@ -114,34 +125,27 @@ func (j *job) keepFrame(frame []byte) []byte {
 
 // receive ends the attempt of a flight.
 func (t *task) receive() step {
-	e, f, a := t.exec, t.flight, &t.attempt
-	if t.flight = nil; !e.bare {
+	e, f, a := t.exec, &t.flight, &t.attempt
+	if !e.bare {
 		t.carrier.reader.Watch()
 	}
-	e.removeFlight(f)
-	defer e.engine.recycleFlight(f)
-	if f.unsent {
+	if e.removeFlight(f); f.unsent {
 		return stepForward
 	}
-	response, err := (*wire.Response)(nil), f.err
 	if f.large != nil {
-		f.frame = f.large.Join()
+		f.frame, f.large = f.large.Join(), nil
 	}
+	b := e.engine.messageBuffers()
+	response, err := (*wire.Response)(nil), f.err
 	if err == nil {
-		response, err = f.peer.DecodeResponse(&f.response, f.frame, &f.outgoing.request)
+		response, err = f.peer.DecodeResponse(&b.response, f.frame)
 	}
 	a.value, a.err = e.engine.remoteResult(t.call, a, response, rpcerr.FromPeer(err))
-	e.engine.endAttempt(t.call, a, t.receiveChain(response))
+	later := t.receiveChain(response)
+	b.response.Reset()
+	poison.Put(&e.engine.buffers, b)
+	e.engine.endAttempt(t.call, a, later)
 	return t.attempted()
-}
-
-func (eng *Engine) recycleFlight(f *flight) {
-	f.pending.Reset()
-	f.response.Reset()
-	f.outgoing, f.sent, f.task = outgoing{}, sent{}, nil
-	f.unsent, f.stopWatch, f.frame, f.large, f.err = false, nil, nil, nil, nil
-	f.finished.Store(0)
-	poison.Put(&eng.flights, f)
 }
 
 // addFlight arranges for a flight to be canceled when its context is done. A watch on each context would

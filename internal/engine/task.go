@@ -33,7 +33,7 @@ type task struct {
 	waiter      *routeWaiter           // nil until the command waits for a route
 	history     history
 	attempt     attempt
-	flight      *flight // while suspended, and until the response is handled
+	flight      flight // while suspended, and until the response is handled
 	chain       []chainedCommand
 
 	firstCall callState // memory for the first dispatch

@@ -54,7 +54,7 @@ func appendValue(
 		v, dst = codec.Raw(c, data[len(dst):len(data):len(data)]), data
 	}
 	switch arg.(type) {
-	case nil, bool, int, int64, float64:
+	case nil, bool, int, int64, float64, []byte:
 		return dst, v, err
 	}
 	if err == nil && lossless(reflect.TypeOf(arg)) {

@@ -16,18 +16,9 @@ type ResponseHandler interface {
 	HandleResponse(frame []byte, large *link.Large, err error)
 }
 
-// Pending holds the buffers of a request that was started. It may be reused once Start has returned and the
+// Pending is the state of a request that was started. It may be reused once Start has returned and the
 // response was handled.
-type Pending struct {
-	reply reply
-	frame wire.Frame
-}
-
-// Reset drops the references to the request and the response.
-func (x *Pending) Reset() {
-	x.reply = reply{}
-	x.frame.Reset()
-}
+type Pending struct{ reply reply }
 
 // ErrLostUnsent means that Start sent nothing, but that its handler is called with the loss of the link.
 var ErrLostUnsent = errors.New("connection lost before the request was sent")
@@ -47,14 +38,16 @@ func (p *Peer) Start(ctx context.Context, x *Pending, r *wire.Request, handler R
 	if err != nil {
 		return 0, err
 	}
-	err = x.frame.Request(id, r)
-	if limit := p.remoteHello.Limits.MessageBytes; limit > 0 && int64(x.frame.Size()) > limit {
+	f := p.NewFrame()
+	err = f.Request(id, r)
+	if limit := p.remoteHello.Limits.MessageBytes; limit > 0 && int64(f.Size()) > limit {
 		err = errTooLarge
 	}
 	if err == nil {
 		var scratch [4][]byte
-		err = p.Link.Queue(x.frame.Parts(scratch[:0]))
+		err = p.Link.Queue(f.Parts(scratch[:0]))
 	}
+	p.Recycle(f)
 	if err != nil {
 		if _, ok := p.take(id); !ok {
 			return id, ErrLostUnsent
@@ -69,9 +62,4 @@ func (p *Peer) Cancel(id uint64, e *wire.Error, notify bool) {
 	if p.endCall(id, e) && notify {
 		p.cancel(id)
 	}
-}
-
-// DecodeResponse decodes the response to r that a ResponseHandler received. It is stored in buf.
-func (p *Peer) DecodeResponse(buf *wire.ResponseBuffer, frame []byte, r *wire.Request) (*wire.Response, error) {
-	return p.decode(buf, frame, r)
 }

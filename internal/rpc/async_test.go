@@ -21,7 +21,7 @@ func TestStartedRequestIsFlushedByAnotherReader(t *testing.T) {
 		front.onRequest = func(clientID uint64) {
 			_, err := back.peer.Start(t.Context(), new(rpc.Pending), request(), handlerFunc(func(frame []byte, err error) {
 				must(t, err)
-				response, err := back.peer.DecodeResponse(new(wire.ResponseBuffer), frame, request())
+				response, err := back.peer.DecodeResponse(new(wire.ResponseBuffer), frame)
 				must(t, err)
 				f := front.peer.NewFrame()
 				must(t, f.Response(clientID, response, 0))

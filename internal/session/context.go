@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/mpreg/mpreg/internal/tracing"
@@ -19,8 +20,10 @@ type requestContext struct {
 	interrupter  interrupter    // called on cancellation; may be nil
 	interrupting sync.WaitGroup // running calls of interrupter
 
+	canceled atomic.Bool // err is set
+
 	mu       sync.Mutex
-	deadline time.Time
+	deadline time.Time     // constant once the request has started
 	timer    *time.Timer   // for the deadline; may be nil
 	done     chan struct{} // created lazily by Done
 	err      error         // context.Canceled or context.DeadlineExceeded
@@ -36,11 +39,7 @@ type interrupter interface{ interrupt() }
 type afterFunc struct{ f func() }
 
 // Deadline implements context.Context.
-func (c *requestContext) Deadline() (time.Time, bool) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return c.deadline, !c.deadline.IsZero()
-}
+func (c *requestContext) Deadline() (time.Time, bool) { return c.deadline, !c.deadline.IsZero() }
 
 // Done implements context.Context.
 func (c *requestContext) Done() <-chan struct{} {
@@ -57,6 +56,9 @@ func (c *requestContext) Done() <-chan struct{} {
 
 // Err implements context.Context.
 func (c *requestContext) Err() error {
+	if !c.canceled.Load() {
+		return nil
+	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.err
@@ -102,7 +104,7 @@ func (c *requestContext) removeAfterFunc(a *afterFunc) bool {
 	return false
 }
 
-// setTimeout sets the deadline to d from now.
+// setTimeout sets the deadline to d from now. It must be called before the context is used.
 func (c *requestContext) setTimeout(d time.Duration) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -124,6 +126,7 @@ func (c *requestContext) cancel(err, cause error) {
 		return
 	}
 	c.err, c.cause = err, cause
+	c.canceled.Store(true)
 	if c.done != nil {
 		close(c.done)
 	}
@@ -154,6 +157,7 @@ func (c *requestContext) reset() bool {
 		return false
 	}
 	c.values, c.trace, c.deadline, c.err, c.cause = nil, nil, time.Time{}, nil, nil
+	c.canceled.Store(false)
 	return true
 }
 

@@ -153,7 +153,6 @@ func (m *Manager) openSession(dialed bool) (*session, *rpcerr.Error) {
 	s := &session{
 		manager: m, node: m.node, ctx: m.node.Context(), dialed: dialed,
 		quota:      m.admission.NewQuota(),
-		pending:    newRequestTable(),
 		done:       make(chan struct{}),
 		largeWrite: make(chan struct{}, 1),
 	}

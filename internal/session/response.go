@@ -87,9 +87,7 @@ func (r *pendingRequest) claimResponse() bool {
 	s := r.session
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.pending.get(r.key) == r { // an auth message is not in pending, but a request with the same u may be
-		s.pending.remove(r.key)
-	}
+	s.pending.remove(r)
 	return true
 }
 
