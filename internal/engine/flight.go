@@ -103,24 +103,23 @@ func (t *task) send() (suspended bool) {
 // HandleResponse implements [rpc.ResponseHandler].
 func (f *flight) HandleResponse(frame []byte, large *link.Large, err error) {
 	t, reader := f.task, f.peer.Link
-	f.frame, f.large, f.err = t.exec.keepFrame(frame), large, err
-	switch {
-	case f.finished.Add(1) < 2:
-	case frame == nil:
-		t.moveToPool()
-	default:
+	f.frame, f.large, f.err = frame, large, err
+	if frame != nil && f.finished.Load() == 1 && t.exec.receivesInline(reader) {
+		if len(frame) > cap(t.exec.scratch) { // otherwise it is copied to the caller's link before the task returns
+			f.frame = bytes.Clone(frame)
+		}
 		t.carrier = carrier{reader: reader}
 		reader.RunInline(t)
+		return
+	}
+	if f.frame = bytes.Clone(frame); f.finished.Add(1) == 2 {
+		t.moveToPool()
 	}
 }
 
-// keepFrame returns a copy of a response, which the result of its command will refer to.
-func (j *job) keepFrame(frame []byte) []byte {
-	if scratch := j.scratch; frame != nil && len(frame) <= cap(scratch) {
-		j.scratch = nil
-		return append(scratch, frame...)
-	}
-	return bytes.Clone(frame)
+// receivesInline reports whether a response may be handled on the read goroutine of its link.
+func (j *job) receivesInline(reader *link.Link) bool {
+	return !j.blocks && !reader.Stalled() && j.engine.forwardsInline()
 }
 
 // receive ends the attempt of a flight.

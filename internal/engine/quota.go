@@ -81,7 +81,15 @@ func (c *callState) acquireSlot(ctx context.Context, sem *admission.Semaphore) e
 }
 
 // replaceReservation sets the reservation of a single command, and releases the previous one.
-func (j *job) replaceReservation(r *admission.Reservation) { j.reservation.Swap(r).Release() }
+func (j *job) replaceReservation(r *admission.Reservation) { j.swapReservation(r).Release() }
+
+// swapReservation saves the atomic write for the many calls that have no reservation.
+func (j *job) swapReservation(r *admission.Reservation) *admission.Reservation {
+	if r == nil && j.reservation.Load() == nil {
+		return nil
+	}
+	return j.reservation.Swap(r)
+}
 
 // chargeResponse accounts for a response until the returned number of bytes is passed to
 // releaseResponse. A large response keeps the request's message alive, so that counts too.
@@ -99,7 +107,7 @@ func (e *Execution) chargeResponse() (unread int64) {
 			controller.AddUnread(e.origin.Quota, unread)
 		}
 	}
-	e.reservation.Swap(nil).Finish(size)
+	e.swapReservation(nil).Finish(size)
 	return unread
 }
 

@@ -17,8 +17,9 @@ type task struct {
 	ctx     context.Context
 	step    step
 	carrier carrier
-	waits   bool // the task's caller waits for it, so it is never suspended
-	private bool // see [Execution.Private]
+	waits   bool   // the task's caller waits for it, so it is never suspended
+	private bool   // see [Execution.Private]
+	flight  flight // while suspended, and until the response is handled
 
 	endTrace func(error)        // may be nil
 	cancel   context.CancelFunc // of an optional command's timeout; may be nil
@@ -33,7 +34,6 @@ type task struct {
 	waiter      *routeWaiter           // nil until the command waits for a route
 	history     history
 	attempt     attempt
-	flight      flight // while suspended, and until the response is handled
 	chain       []chainedCommand
 
 	firstCall callState // memory for the first dispatch
@@ -136,7 +136,7 @@ func (t *task) mayBlock() bool {
 	switch t.step {
 	case stepStart:
 		return shared && e.hasStartHooks()
-	case stepPrepare, stepRoute, stepSend:
+	case stepPrepare, stepRoute, stepSend, stepReceive: // HandleResponse chose the goroutine for stepReceive
 		return false
 	case stepAttempt:
 		offer := t.attempt.choice.Target.Value
@@ -148,8 +148,6 @@ func (t *task) mayBlock() bool {
 		}
 		return shared || t.call.splices != nil || t.call.abandonable || t.carrier.reader.Stalled() ||
 			!offer.Fn.Inlinable(e.alone)
-	case stepReceive:
-		return e.blocks || t.carrier.reader.Stalled() || !e.engine.forwardsInline()
 	case stepEnd:
 		return shared
 	}

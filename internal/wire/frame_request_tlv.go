@@ -46,17 +46,11 @@ const (
 
 // requestTLVs writes the optional fields of a request.
 func (f *Frame) requestTLVs(id uint64, r *Request) error {
-	u := r.U
-	switch {
-	case u != "" && isDecimal(u, id):
-		u = "" // the receiver defaults to the frame ID
-	case u == "" && r.ID != 0 && r.ID != id:
-		var digits [20]byte
-		u = string(strconv.AppendUint(digits[:0], r.ID, 10))
-	}
+	// The receiver defaults U to the frame ID.
+	hasU := r.U != "" && !isDecimal(r.U, id) || r.U == "" && r.ID != 0 && r.ID != id
 	execOptions := r.execOptionCount()
 	count := len(r.Headers) + execOptions + btoi(r.Caller != nil) +
-		btoi(r.Traceparent != "") + btoi(r.Node != "") + btoi(r.ClusterID != "") + btoi(r.Accept != "") + btoi(u != "")
+		btoi(r.Traceparent != "") + btoi(r.Node != "") + btoi(r.ClusterID != "") + btoi(r.Accept != "") + btoi(hasU)
 	f.count(count)
 	if count == 0 {
 		return nil
@@ -80,11 +74,24 @@ func (f *Frame) requestTLVs(id uint64, r *Request) error {
 		f.bytes(data)
 	}
 	f.stringTLV(tagAccept, r.Accept)
-	f.stringTLV(tagU, u)
+	if hasU {
+		f.keyTLV(r)
+	}
 	if execOptions == 0 {
 		return nil
 	}
 	return f.execOptionTLVs(r)
+}
+
+// keyTLV writes [Request.Key] without building the string.
+func (f *Frame) keyTLV(r *Request) {
+	if r.U != "" {
+		f.stringTLV(tagU, r.U)
+		return
+	}
+	start := len(f.buf) + 2
+	f.buf = strconv.AppendUint(append(f.buf, tagU, 0), r.ID, 10)
+	f.buf[start-1] = byte(len(f.buf) - start) // at most 20 digits, so the length takes one byte
 }
 
 // btoi returns 1 if b is true and 0 otherwise.
