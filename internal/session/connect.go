@@ -38,7 +38,9 @@ func (m *Manager) Accept(w http.ResponseWriter, r *http.Request, lookup TokenLoo
 	}
 	p, rejection := s.identify(r)
 	if rejection != nil {
-		http.Error(w, rejection.Message, authStatus(rejection))
+		status := authStatus(rejection)
+		Challenge(w, r, status)
+		http.Error(w, rejection.Message, status)
 		return
 	}
 	s.principal = p
