@@ -3,6 +3,8 @@ package httpapi
 import (
 	"bytes"
 	"cmp"
+	"compress/flate"
+	"compress/gzip"
 	"encoding/json"
 	"errors"
 	"io"
@@ -10,12 +12,13 @@ import (
 	"net/http"
 
 	"github.com/mpreg/mpreg/codec"
+	"github.com/mpreg/mpreg/internal/admission"
 	"github.com/mpreg/mpreg/internal/bulk"
 	"github.com/mpreg/mpreg/internal/rpcerr"
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
-// readBody reads the body as an upload, within the limits of size and memory. If prefix is not nil, its
+// readBody reads and decompresses the body, within the limits of size and memory. If prefix is not nil, its
 // result for the size of the body precedes the body.
 func (c *httpCall) readBody(prefix func(size int) []byte) ([]byte, *rpcerr.Error) {
 	limit := c.handler.node.Config.MaxMessageBytes
@@ -23,15 +26,19 @@ func (c *httpCall) readBody(prefix func(size int) []byte) ([]byte, *rpcerr.Error
 	defer upload.Release()
 	var body bulk.Buffer
 	defer body.Release()
-	reader := http.MaxBytesReader(c.w, c.r.Body, limit)
-	err := body.Fill(reader, upload.Grow)
-	if _, rejected := errors.AsType[*rpcerr.Error](err); rejected {
+	progress := c.newProgressReader()
+	reader := http.MaxBytesReader(c.w, io.NopCloser(progress), limit)
+	err := c.decodeBody(&body, reader, upload)
+	if err != nil {
 		body.Release()
 		upload.Release()
 		// Many clients read no response until they have sent the whole body.
 		if _, readErr := io.Copy(io.Discard, reader); readErr != nil {
 			err = readErr
 		}
+	}
+	if !progress.complete() && c.r.ProtoMajor == 1 {
+		c.w.Header().Set("Connection", "close") // or the server would wait for the rest before it responds
 	}
 	switch e := err.(type) { //nolint:errorlint // Fill does not wrap errors
 	case nil:
@@ -41,12 +48,36 @@ func (c *httpCall) readBody(prefix func(size int) []byte) ([]byte, *rpcerr.Error
 		return nil, rpcerr.LimitError("message_bytes", limit, rpcerr.ExecutedNo,
 			"request body exceeds the limit of %d bytes", limit)
 	default:
-		return nil, rpcerr.New(rpcerr.InvalidRequest, rpcerr.ExecutedNo, "incomplete request body: %w", err)
+		return nil, invalidRequest("%s: %w", describeBodyError(err), err)
 	}
 	if prefix == nil {
 		return body.Join(nil), nil
 	}
 	return body.Join(prefix(body.Len())), nil
+}
+
+// decodeBody fills body with the content of r, which it decompresses if necessary.
+func (c *httpCall) decodeBody(body *bulk.Buffer, r io.Reader, upload *admission.Upload) error {
+	gzipped, e := isGzip(c.r.Header)
+	if e != nil {
+		return e
+	}
+	if gzipped {
+		if err := upload.Grow(gzipReaderBytes); err != nil {
+			return err
+		}
+		r = http.MaxBytesReader(c.w, io.NopCloser(newGzipReader(r)), c.handler.node.Config.MaxMessageBytes)
+	}
+	return body.Fill(r, upload.Grow)
+}
+
+// describeBodyError returns the start of the message for a failed read of the body.
+func describeBodyError(err error) string {
+	_, corrupt := errors.AsType[flate.CorruptInputError](err)
+	if corrupt || errors.Is(err, gzip.ErrHeader) || errors.Is(err, gzip.ErrChecksum) {
+		return "corrupt request body"
+	}
+	return "incomplete request body"
 }
 
 // readRequest decodes the body of POST /run.
@@ -55,7 +86,7 @@ func (c *httpCall) readRequest() (*wire.Request, *rpcerr.Error) {
 	if e != nil {
 		return nil, e
 	}
-	request, err := wire.ParseRequest(body)
+	request, err := wire.ParseRequest(trimBOM(body))
 	if err != nil {
 		return nil, rpcerr.From(err).WithExecuted(rpcerr.ExecutedNo)
 	}
@@ -76,6 +107,9 @@ func (c *httpCall) readCall(function string) (*wire.Request, *rpcerr.Error) {
 	body, e := c.readBody(prefix)
 	if e != nil {
 		return nil, e
+	}
+	if mediaType != typeBytes && mediaType != typeCBOR {
+		body = trimBOM(body)
 	}
 	command := wire.Command{Name: function, Function: function}
 	var err error

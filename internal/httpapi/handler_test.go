@@ -54,7 +54,7 @@ func TestStreamFormats(t *testing.T) {
 		"application/x-ndjson, text/event-stream": "[1,2]\n",
 	} {
 		w := httptest.NewRecorder()
-		c := &httpCall{handler: newTestHandler(), w: w, accept: negotiate([]string{accept})}
+		c := &httpCall{handler: newTestHandler(), w: w, r: new(http.Request), accept: negotiate([]string{accept})}
 		c.handler.node.Config.MaxMessageBytes = 100
 		if err := c.Item(t.Context(), item); err != nil {
 			t.Fatal(err)

@@ -6,11 +6,9 @@ import (
 	"net/http"
 	"net/url"
 	"slices"
-	"strings"
 
 	"github.com/mpreg/mpreg/codec"
 	"github.com/mpreg/mpreg/internal/gofunc"
-	"github.com/mpreg/mpreg/internal/hook"
 	"github.com/mpreg/mpreg/internal/route"
 	"github.com/mpreg/mpreg/internal/rpcerr"
 	"github.com/mpreg/mpreg/internal/wire"
@@ -59,7 +57,7 @@ func lastValue(query url.Values, key string) string {
 // bodyIsStream reports whether the body is an input stream rather than the call's arguments. A plain POST
 // could mean either, so the function's signature decides.
 func (c *httpCall) bodyIsStream(function, mediaType string) bool {
-	query := c.r.URL.Query()
+	query := c.r.URL.Query() // a malformed query is rejected later, in the way that suits the body
 	explicit := c.r.Method == http.MethodPut || query.Has(queryArgument)
 	typed := mediaType == typeBytes || mediaType == typeNDJSON
 	if !explicit && !typed && mediaType != "" && mediaType != typeForm {
@@ -87,8 +85,12 @@ func (c *httpCall) inputCall(function, mediaType string) (*wire.Request, *rpcerr
 		param = route.InputParam{Position: wire.MaxEntries, Bytes: true}
 	}
 	lines := !param.Reader && (mediaType == typeNDJSON || mediaType != typeBytes && !param.Bytes)
-	c.input = c.newBodySource(lines)
-	args, e := queryArguments(c.r.URL.RawQuery)
+	gzipped, e := isGzip(c.r.Header)
+	c.input = c.newBodySource(lines, gzipped) // also after an error, to deal with the unread body
+	if e != nil {
+		return nil, e
+	}
+	args, e := queryArguments(c.r)
 	if e != nil {
 		return nil, e
 	}
@@ -99,41 +101,22 @@ func (c *httpCall) inputCall(function, mediaType string) (*wire.Request, *rpcerr
 	}, nil
 }
 
-// hasContentCoding reports whether a body is compressed or otherwise encoded.
-func hasContentCoding(h http.Header) bool {
-	for coding := range strings.SplitSeq(strings.Join(h.Values("Content-Encoding"), ","), ",") {
-		if coding = strings.TrimSpace(coding); coding != "" && !strings.EqualFold(coding, "identity") {
-			return true
-		}
-	}
-	return false
-}
-
-// rejectContentCoding fails a call without reading its input, which the function would take for plain data.
-func (c *httpCall) rejectContentCoding(function string) {
-	e := rpcerr.New(rpcerr.InvalidRequest, rpcerr.ExecutedNo,
-		"an input stream cannot have a Content-Encoding: decompress the body, or omit the header to pass it on unchanged",
-	).At(function, function, "")
-	c.input.beginResponse()
-	c.handler.node.ReportRejection(c.r.Context(), hook.Event{Peer: c.r.RemoteAddr}, "", e)
-	c.writeError(http.StatusUnsupportedMediaType, e)
-}
-
 // queryArguments returns the arguments in a query. As in the CLI, each is JSON or else a string.
-func queryArguments(rawQuery string) ([]codec.Value, *rpcerr.Error) {
-	query, err := url.ParseQuery(rawQuery) // URL.Query would drop a malformed argument, and shift the others
-	if err != nil {
-		return nil, rpcerr.New(rpcerr.InvalidRequest, rpcerr.ExecutedNo, "malformed query: %w; percent-encode the arguments", err)
+func queryArguments(r *http.Request) ([]codec.Value, *rpcerr.Error) {
+	query, e := parseQuery(r)
+	if e != nil {
+		return nil, e
 	}
 	args := make([]codec.Value, len(query[queryArgument]))
 	for i, text := range query[queryArgument] {
+		var err error
 		if data := []byte(text); json.Valid(data) {
 			err = codec.JSON{}.Decode(data, &args[i])
 		} else {
 			_, args[i], err = gofunc.AppendArgument(nil, codec.JSON{}, text)
 		}
 		if err != nil {
-			return nil, rpcerr.New(rpcerr.InvalidRequest, rpcerr.ExecutedNo, "invalid query parameter arg number %d: %w", i+1, err)
+			return nil, invalidRequest("invalid query parameter arg number %d: %w", i+1, err)
 		}
 	}
 	return args, nil
@@ -144,7 +127,7 @@ func (c *httpCall) failInputCall(e *rpcerr.Error) {
 	switch {
 	case e.Code != rpcerr.InvalidArgument || e.Executed != rpcerr.ExecutedNo:
 		c.fail(e)
-	case c.r.Method == http.MethodPut && c.offered.others && !c.offered.streams:
+	case c.r.Method == http.MethodPut && c.offered.others && !c.offered.streams && !c.streaming:
 		c.w.Header().Set("Allow", "POST, OPTIONS")
 		http.Error(c.w, "method not allowed; use POST: PUT is for functions that take an input stream", http.StatusMethodNotAllowed)
 	default:

@@ -23,7 +23,7 @@ func (s *bodySource) charge(size int64) (release func()) {
 // readChunks emits the body as byte strings, and returns why it stopped.
 func (s *bodySource) readChunks() error {
 	size := int64(chunk.Size)
-	if s.r.ContentLength > 0 {
+	if s.r.ContentLength > 0 && !s.gzipped {
 		size = min(size, s.r.ContentLength)
 	}
 	defer s.charge(2 * size)() // the buffer and the next item
@@ -55,7 +55,10 @@ func (s *bodySource) readLines() error {
 // readLine emits the next line. It returns io.EOF after the last, which needs no newline.
 func (s *bodySource) readLine(r *bufio.Reader, number int) error {
 	var long []byte // the start of a line that exceeds the buffer
-	defer func() { s.admission.AddBytes(s.quota, -int64(cap(long))) }()
+	defer func() {
+		s.admission.AddBytes(s.quota, -int64(cap(long)))
+		s.linePace = nil
+	}()
 	line, err := r.ReadSlice('\n')
 	for err == bufio.ErrBufferFull || len(long) > 0 { //nolint:errorlint // ReadSlice returns it unwrapped
 		before := cap(long)
@@ -67,6 +70,9 @@ func (s *bodySource) readLine(r *bufio.Reader, number int) error {
 		if e := s.admission.CheckMemory(s.quota); e != nil {
 			return rpcerr.From(e).WithExecuted(rpcerr.ExecutedYes).ToWire()
 		}
+		if s.linePace == nil && len(long) > paceBytes {
+			s.linePace = new(startPace(s.timeout))
+		}
 		line, err = r.ReadSlice('\n')
 	}
 	if int64(len(bytes.TrimSuffix(bytes.TrimSuffix(line, []byte("\n")), []byte("\r")))) > s.maxLine {
@@ -74,7 +80,7 @@ func (s *bodySource) readLine(r *bufio.Reader, number int) error {
 			"line %d of the request body exceeds the limit of %d bytes", number, s.maxLine).ToWire()
 	}
 	// A line that an error cut short may still be valid JSON.
-	if line = bytes.Trim(line, " \t\r\n"); len(line) == 0 || err != nil && err != io.EOF {
+	if line = bytes.Trim(trimBOM(line), " \t\r\n"); len(line) == 0 || err != nil && err != io.EOF {
 		return err
 	}
 	var item codec.Value

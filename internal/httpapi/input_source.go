@@ -24,7 +24,8 @@ const lingerTime = 250 * time.Millisecond
 type bodySource struct {
 	w         http.ResponseWriter
 	r         *http.Request
-	lines     bool          // the body is NDJSON rather than bytes
+	lines     bool // the body is NDJSON rather than bytes
+	gzipped   bool
 	maxLine   int64         // bytes
 	timeout   time.Duration // without progress while the function waits
 	admission *admission.Controller
@@ -41,16 +42,21 @@ type bodySource struct {
 	complete atomic.Bool // the whole body has been read
 	busy     atomic.Bool // the function runs on another node, and is not waiting for an item
 
+	// Used only by the goroutine that reads.
+	content  io.Reader // the decompressed body
+	linePace *pace     // not nil while a long line is arriving
+
 	// Used only by the goroutine that calls Next.
 	timer *time.Timer
 	last  chunk.Item
 }
 
 // newBodySource returns the body as an input stream. The caller must close it.
-func (c *httpCall) newBodySource(lines bool) *bodySource {
+func (c *httpCall) newBodySource(lines, gzipped bool) *bodySource {
 	config := &c.handler.node.Config
 	s := &bodySource{
-		w: c.w, r: c.r, lines: lines, maxLine: config.MaxMessageBytes, timeout: config.HandshakeTimeout,
+		w: c.w, r: c.r, lines: lines, gzipped: gzipped,
+		maxLine: config.MaxMessageBytes, timeout: config.HandshakeTimeout,
 		admission: c.handler.admission, quota: c.quota,
 		items: make(chan chunk.Item), progress: make(chan struct{}, 1),
 		closed: make(chan struct{}), ended: make(chan struct{}),
@@ -116,6 +122,11 @@ var errResponded = bodyError(rpcerr.Canceled, "the call has ended")
 // run reads the body until it ends or the source is closed.
 func (s *bodySource) run() {
 	defer close(s.ended)
+	s.content = readerFunc(s.receive)
+	if s.gzipped {
+		defer s.charge(gzipReaderBytes)()
+		s.content = newGzipReader(s.content)
+	}
 	if s.lines {
 		s.err = s.readLines()
 	} else {
@@ -123,23 +134,36 @@ func (s *bodySource) run() {
 	}
 }
 
-// Read reads from the body and records the progress. Only a complete body ends with io.EOF.
+// Read reads the decompressed body. Only a complete body ends with io.EOF.
 func (s *bodySource) Read(p []byte) (int, error) {
 	select {
 	case <-s.closed:
 		return 0, errResponded
 	default:
 	}
+	n, err := s.content.Read(p)
+	if err != nil && err != io.EOF { //nolint:errorlint // a wrapped EOF is a failure
+		err = bodyError(rpcerr.InvalidRequest, "%s: %v", describeBodyError(err), err)
+	}
+	return n, err
+}
+
+// receive reads the body as it was sent, and records the progress.
+func (s *bodySource) receive(p []byte) (int, error) {
 	n, err := s.r.Body.Read(p)
 	s.received.Store(true)
 	s.restartTimeout()
 	if err == io.EOF { //nolint:errorlint // a wrapped EOF is a failure
 		s.complete.Store(true)
-	} else if err != nil {
-		err = bodyError(rpcerr.InvalidRequest, "incomplete request body: %v", err)
+	} else if err == nil && s.linePace != nil {
+		err = s.linePace.add(n)
 	}
 	return n, err
 }
+
+type readerFunc func(p []byte) (int, error)
+
+func (f readerFunc) Read(p []byte) (int, error) { return f(p) }
 
 // emit waits until Next takes item.
 func (s *bodySource) emit(item chunk.Item) error {

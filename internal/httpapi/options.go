@@ -1,14 +1,25 @@
 package httpapi
 
 import (
+	"cmp"
 	"net/http"
 	"net/url"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
 
+	"github.com/mpreg/mpreg/internal/logging"
 	"github.com/mpreg/mpreg/internal/rpcerr"
+	"github.com/mpreg/mpreg/internal/wire"
 )
 
 // headerPrefix marks the HTTP headers that become request headers.
 const headerPrefix = "Mpreg-Header-"
+
+// maxQueryLocs is the most locs that a command can have. Checking it early avoids copying a longer list into
+// every command of a graph.
+const maxQueryLocs = 256
 
 // parseQuery parses the query of r. Unlike URL.Query it does not drop malformed parameters, without which
 // a call could run with other data or other arguments.
@@ -20,6 +31,158 @@ func parseQuery(r *http.Request) (url.Values, *rpcerr.Error) {
 	return query, nil
 }
 
-func invalidRequest(format string, args ...any) *rpcerr.Error {
-	return rpcerr.New(rpcerr.InvalidRequest, rpcerr.ExecutedNo, format, args...)
+// applyOptions applies the query parameters and the request headers to request.
+func (c *httpCall) applyOptions(request *wire.Request) *rpcerr.Error {
+	query, e := parseQuery(c.r)
+	if e != nil {
+		return e
+	}
+	for name, values := range query {
+		if e := c.applyParameter(request, name, values); e != nil {
+			return e
+		}
+	}
+	headers, e := requestHeaders(c.r.Header, query["header"])
+	if e != nil {
+		return e
+	}
+	if headers != nil {
+		for name, value := range request.Headers { // of the body of POST /run
+			if _, overridden := headers[name]; !overridden {
+				headers[name] = value
+			}
+		}
+		request.Headers = headers
+	}
+	if e := request.CheckText(); e != nil { // a URL can hold any bytes
+		return rpcerr.FromWire(e)
+	}
+	return nil
+}
+
+// applyParameter applies all values of one query parameter.
+func (c *httpCall) applyParameter(request *wire.Request, name string, values []string) *rpcerr.Error {
+	switch name {
+	case "at", "prefer":
+		return addLocs(request, name, values)
+	case "key", "envelope":
+		if len(values) > 1 {
+			return invalidRequest("query parameter %s is repeated: it takes one value", name)
+		}
+		return c.setOption(request, name, values[0])
+	case "timeout", "node", "wait": // the last value wins, which released callers may rely on
+		for _, value := range values {
+			if e := c.setOption(request, name, value); e != nil {
+				return e
+			}
+		}
+	case "header": // see requestHeaders
+	case queryArgument:
+		if c.input == nil {
+			return invalidRequest("query parameter arg applies only to /call: a call graph has its arguments in the body")
+		}
+	default:
+		return invalidRequest("unknown query parameter %q: valid parameters are at, prefer, key, header, timeout, node, wait and, "+
+			"for /run, envelope or, for /call, arg", logging.Truncate(name))
+	}
+	return nil
+}
+
+// setOption applies a query parameter that has a single value.
+func (c *httpCall) setOption(request *wire.Request, name, value string) (e *rpcerr.Error) {
+	switch name {
+	case "key":
+		if value == "" {
+			return invalidRequest("empty query parameter key: specify a routing key, such as key=user-7")
+		}
+		for i := range request.Commands {
+			if command := &request.Commands[i]; !command.Refs.Has(wire.KeyPath) {
+				options := optionsOf(command)
+				options.Key = cmp.Or(options.Key, value)
+			}
+		}
+	case "timeout":
+		d, err := time.ParseDuration(value)
+		if err != nil || d <= 0 {
+			return invalidRequest("invalid timeout %q: use a positive duration such as 2s or 1m30s", logging.Truncate(value))
+		}
+		request.SetTimeout(d)
+	case "node":
+		request.Node = value
+	case "wait":
+		request.WaitForRoute, e = parseFlag(name, value)
+	case "envelope":
+		if c.r.URL.Path != pathRun {
+			return invalidRequest("query parameter envelope applies only to POST /run: a single call has no fallbacks or shards")
+		}
+		c.envelope, e = parseFlag(name, value)
+	}
+	return e
+}
+
+// addLocs adds the locs of the query parameter at or prefer to every command.
+func addLocs(request *wire.Request, name string, locs []string) *rpcerr.Error {
+	if slices.Contains(locs, "") {
+		return invalidRequest("empty query parameter %s: specify a loc, such as %[1]s=gpu", name)
+	}
+	if len(locs) > maxQueryLocs {
+		limit := "locs_entries"
+		if name == "prefer" {
+			limit = "prefer_entries"
+		}
+		return rpcerr.LimitError(limit, maxQueryLocs, rpcerr.ExecutedNo, "query parameter %s has more than %d values", name, maxQueryLocs)
+	}
+	for i := range request.Commands {
+		list := &request.Commands[i].Locs
+		if name == "prefer" {
+			list = &optionsOf(&request.Commands[i]).Prefer
+		}
+		*list = slices.Concat(*list, locs)
+	}
+	return nil
+}
+
+// optionsOf returns the options of command, which it adds if there are none.
+func optionsOf(command *wire.Command) *wire.CommandOptions {
+	if command.Options == nil {
+		command.Options = new(wire.CommandOptions)
+	}
+	return command.Options
+}
+
+// parseFlag parses a boolean query parameter. Without a value it is true.
+func parseFlag(name, value string) (bool, *rpcerr.Error) {
+	flag, err := strconv.ParseBool(cmp.Or(value, "true"))
+	if err != nil {
+		return false, invalidRequest("invalid %s value %q: use true or false", name, logging.Truncate(value))
+	}
+	return flag, nil
+}
+
+// requestHeaders returns the headers for the function, or nil. They come from the HTTP headers with
+// headerPrefix, whose names it lowercases because proxies do not preserve their case, and from pairs of the
+// form NAME:VALUE. A repeated name is an error, so that a caller cannot override what a proxy has set.
+func requestHeaders(h http.Header, pairs []string) (headers wire.Headers, rejection *rpcerr.Error) {
+	pairs = slices.Clip(pairs)
+	for key, values := range h {
+		if name, ok := strings.CutPrefix(key, headerPrefix); ok {
+			for _, value := range values {
+				pairs = append(pairs, strings.ToLower(name)+":"+value)
+			}
+		}
+	}
+	for _, pair := range pairs {
+		name, value, ok := strings.Cut(pair, ":")
+		if !ok || name == "" { // not quoted, because it may be a secret
+			return nil, invalidRequest("request header without a name: use header=NAME:VALUE or %sNAME: VALUE", headerPrefix)
+		}
+		if _, repeated := headers[name]; repeated {
+			return nil, invalidRequest("request header %q is repeated: it takes one value", logging.Truncate(name))
+		}
+		if headers == nil {
+			headers = make(wire.Headers)
+		}
+		headers[name] = value
+	}
+	return headers, nil
 }

@@ -1,9 +1,7 @@
 package httpapi
 
 import (
-	"bytes"
-	"context"
-	"encoding/json"
+	"net"
 	"net/http"
 	"slices"
 	"strconv"
@@ -11,8 +9,8 @@ import (
 	"time"
 
 	"github.com/mpreg/mpreg/codec"
+	"github.com/mpreg/mpreg/internal/link"
 	"github.com/mpreg/mpreg/internal/rpcerr"
-	"github.com/mpreg/mpreg/internal/wire"
 )
 
 // Media types of arguments and results.
@@ -90,6 +88,9 @@ func (c *httpCall) write(mediaType string, parts ...[]byte) {
 	for _, part := range parts {
 		size += len(part)
 	}
+	if size > maxUnsentBytes {
+		c.limitUnsent()
+	}
 	c.w.Header().Set("Content-Type", mediaType)
 	c.w.Header().Set("Content-Length", strconv.Itoa(size))
 	for _, part := range parts {
@@ -119,57 +120,13 @@ func (c *httpCall) setWriteTimeout(d time.Duration) {
 	_ = http.NewResponseController(c.w).SetWriteDeadline(deadline) // an application's server may not support deadlines
 }
 
-// Item implements [rpc.Receiver]. It writes and flushes a stream item.
-func (c *httpCall) Item(_ context.Context, v codec.Value) error {
-	v, err := v.In(codec.JSON{})
-	if err != nil {
-		return err
-	}
-	if err := wire.CheckResultSize(c.handler.node.Config.MaxMessageBytes, wire.Result{Value: v}); err != nil {
-		return err
-	}
-	if c.items == 0 {
-		c.input.beginDuplex()
-		c.w.Header().Set("Content-Type", string(c.accept))
-		c.w.Header().Set("Cache-Control", "no-store")
-	}
-	c.items++
-	return c.writeLine("", v.Bytes())
-}
+// maxUnsentBytes limits what a socket holds of a long response. A blocked write resumes only when much of that
+// has been sent, so with the usual megabytes a slow reader would look like one that has stopped.
+const maxUnsentBytes = 2 * writeChunkBytes
 
-// Event implements [rpc.Receiver]. HTTP calls do not request events.
-func (c *httpCall) Event(*wire.Event) {}
-
-// writeLine writes a server-sent event or a line of NDJSON.
-func (c *httpCall) writeLine(event string, data []byte) error {
-	var line bytes.Buffer
-	if c.accept == typeEvents {
-		if event != "" {
-			line.WriteString("event: " + event + "\n")
-		}
-		line.WriteString("data: ")
+// limitUnsent applies maxUnsentBytes. An application's server does not expose its connections.
+func (c *httpCall) limitUnsent() {
+	if conn, ok := c.r.Context().Value(connKey{}).(net.Conn); ok {
+		link.LimitUnsent(conn, maxUnsentBytes)
 	}
-	if err := json.Compact(&line, data); err != nil {
-		return err
-	}
-	line.WriteString("\n")
-	if c.accept == typeEvents {
-		line.WriteString("\n")
-	}
-	if err := c.send(line.Bytes()); err != nil {
-		return rpcerr.New(rpcerr.Canceled, rpcerr.ExecutedYes, "caller stopped reading the stream: %w", err)
-	}
-	defer c.setWriteTimeout(0) // HTTP/2 resets a stream at its deadline even if nothing is being written
-	return http.NewResponseController(c.w).Flush()
-}
-
-// endStream completes a stream. Without an end event, a browser would reconnect.
-func (c *httpCall) endStream() {
-	if c.items == 0 {
-		c.w.Header().Set("Content-Type", string(c.accept))
-	}
-	if c.accept == typeEvents {
-		_ = c.writeLine("end", []byte("null")) // fails only if the caller has disconnected
-	}
-	c.setWriteTimeout(c.handler.node.Config.WriteTimeout) // the server still has to write the end of the body
 }

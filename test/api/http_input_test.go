@@ -84,10 +84,13 @@ func (h *httpInput) register(name string, fn any, locs ...string) {
 	h.cluster.WaitConverged()
 }
 
-// open sends a request such as "PUT f?arg=1". headers are names and values in turn.
+// open sends a request such as "PUT f?arg=1" or "POST /run". headers are names and values in turn.
 func (h *httpInput) open(call, mediaType string, body io.Reader, headers ...string) (*http.Response, error) {
 	method, path, _ := strings.Cut(call, " ")
-	request, err := http.NewRequestWithContext(h.t.Context(), method, h.url+"/call/"+path, body)
+	if !strings.HasPrefix(path, "/") {
+		path = "/call/" + path
+	}
+	request, err := http.NewRequestWithContext(h.t.Context(), method, h.url+path, body)
 	if err != nil {
 		return nil, err
 	}
@@ -120,7 +123,7 @@ func readText(body io.Reader) (string, error) {
 func TestHTTPInputContentEncoding(t *testing.T) {
 	onHTTPInputPaths(t, func(t *testing.T, h *httpInput) {
 		h.register("text", readText)
-		for _, coding := range []string{"gzip", "identity, br"} {
+		for _, coding := range []string{"gzip, gzip", "identity, br"} {
 			body := strings.NewReader("abc")
 			h.expect(415, `"executed":"no"`, "PUT text", "", body, "Content-Encoding", coding, "Expect", "100-continue")
 			if body.Len() == 0 && !h.http2 {

@@ -66,7 +66,7 @@ func TestRunByHTTPReportsPartialAnswers(t *testing.T) {
 		if strings.Join(values, "") != row.header || row.header == "" && values != nil || string(body) != row.body+"\n" {
 			t.Errorf("%s %s:\n got %q %s\nwant %q %s", row.path, row.request, values, body, row.header, row.body)
 		}
-		if exposed := response.Header.Get("Access-Control-Expose-Headers"); exposed != "Retry-After, Mpreg-Left-Out" {
+		if exposed := response.Header.Get("Access-Control-Expose-Headers"); exposed != "Retry-After, Mpreg-Left-Out, WWW-Authenticate, Accept-Encoding" {
 			t.Errorf("exposed headers: %s", exposed)
 		}
 	}

@@ -1,0 +1,48 @@
+package httpapi
+
+import "time"
+
+// A heartbeat calls a function after each interval in which it was not paused. The function never runs
+// during a pause, so it can share a response with the heartbeat's owner. A nil heartbeat does nothing.
+// The methods are not safe for concurrent use.
+type heartbeat struct {
+	interval time.Duration
+	timer    *time.Timer
+	halt     chan struct{} // received by the timer's goroutine between beats
+	paused   bool
+}
+
+// newHeartbeat starts a heartbeat. The caller must pause it in the end.
+func newHeartbeat(interval time.Duration, beat func()) *heartbeat {
+	h := &heartbeat{interval: interval, halt: make(chan struct{})}
+	h.timer = time.AfterFunc(interval, func() {
+		for {
+			beat()
+			select {
+			case <-time.After(interval):
+			case <-h.halt:
+				return
+			}
+		}
+	})
+	return h
+}
+
+// pause stops the heartbeat, and waits for a beat in progress.
+func (h *heartbeat) pause() {
+	if h == nil || h.paused {
+		return
+	}
+	h.paused = true
+	if !h.timer.Stop() {
+		h.halt <- struct{}{}
+	}
+}
+
+// resume starts a new interval after a pause.
+func (h *heartbeat) resume() {
+	if h != nil {
+		h.paused = false
+		h.timer.Reset(h.interval)
+	}
+}
