@@ -85,6 +85,9 @@ func (h httpCaller) post(ctx context.Context, route string, body any, r request)
 	if r.mayBePartial() {
 		query.Set("envelope", "true")
 	}
+	for name, value := range r.headers {
+		query.Add("header", name+":"+value)
+	}
 	content := io.Reader(bytes.NewReader(encode(body)))
 	if r.input != nil {
 		content = newInputBody(ctx, r.input)

@@ -162,7 +162,7 @@ var exclusions = []exclusion{
 	},
 	{
 		[]string{"context/headers"},
-		[]string{"http", "cli"}, "Gap: the caller cannot send request headers yet.",
+		[]string{"cli"}, "Gap: the caller cannot send request headers yet.",
 	},
 	{
 		[]string{"input/unsupported", "input/denied", "input-stream/*"},
