@@ -1,0 +1,42 @@
+package httpapi
+
+import (
+	"net/http"
+
+	"github.com/mpreg/mpreg/internal/nodestate"
+)
+
+// ServeHealth is the liveness probe. It succeeds while the node is serving or draining.
+func (h *Handler) ServeHealth(w http.ResponseWriter, _ *http.Request) {
+	writeProbe(w, h.node.Reached(nodestate.Serving) && !h.node.Reached(nodestate.Stopped), "node is not serving")
+}
+
+// ServeReady is the readiness probe. It fails with the [Handler.NotReadyReason], if there is one.
+func (h *Handler) ServeReady(w http.ResponseWriter, _ *http.Request) {
+	reason := h.NotReadyReason()
+	writeProbe(w, reason == "", reason)
+}
+
+// NotReadyReason returns why the node should not receive calls, or "" if it is ready.
+func (h *Handler) NotReadyReason() string {
+	switch {
+	case !h.node.Reached(nodestate.Serving):
+		return "node is not serving yet"
+	case h.node.Draining():
+		return "node is draining"
+	case !h.cluster.Joined():
+		return "node has not joined its cluster yet"
+	default:
+		return ""
+	}
+}
+
+func writeProbe(w http.ResponseWriter, ok bool, reason string) {
+	w.Header().Set("Cache-Control", "no-store")
+	if !ok {
+		http.Error(w, reason, http.StatusServiceUnavailable)
+		return
+	}
+	w.Header().Set("Content-Type", "text/plain; charset=utf-8")
+	_, _ = w.Write([]byte("ok\n")) // fails only if the client has disconnected
+}
