@@ -26,6 +26,7 @@ type snapshot[T any] struct {
 	value     T
 	checkedAt time.Time
 	files     []os.FileInfo // nil entries are missing files
+	failure   error         // why value is older than files; nil if it is current
 }
 
 // Open returns a Source whose value load builds from the named files. It calls load once
@@ -41,24 +42,35 @@ func Open[T any](load func() (T, error), names ...string) (*Source[T], error) {
 
 // Latest returns the current value, checking the files for changes at most once per
 // second. If a reload fails, for example because only one of two files has been replaced
-// so far, Latest keeps the previous value and logs one warning.
+// so far, Latest keeps the previous value and tries again at every check: the cause may be
+// one that leaves the files unchanged, such as their permissions or another file.
 func (s *Source[T]) Latest(log *slog.Logger) T {
 	v := s.current.Load()
 	if time.Since(v.checkedAt) < checkInterval || !s.checking.CompareAndSwap(false, true) {
 		return v.value
 	}
 	defer s.checking.Store(false)
-	next := &snapshot[T]{value: v.value, checkedAt: time.Now(), files: s.stat()}
-	if !slices.EqualFunc(next.files, v.files, unchanged) {
-		if value, err := s.load(); err != nil {
-			log.Warn("cannot reload changed files; keeping the previous contents", "files", s.names, "err", err)
-		} else {
-			next.value = value
-			log.Info("reloaded changed files", "files", s.names)
-		}
-	}
+	next := s.check(s.current.Load(), log) // another check may have replaced v meanwhile
 	s.current.Store(next)
 	return next.value
+}
+
+// check returns the successor of last. It logs each failure once per version of the files.
+func (s *Source[T]) check(last *snapshot[T], log *slog.Logger) *snapshot[T] {
+	next := &snapshot[T]{value: last.value, checkedAt: time.Now(), files: s.stat()}
+	changed := !slices.EqualFunc(next.files, last.files, unchanged)
+	if !changed && last.failure == nil {
+		return next
+	}
+	value, err := s.load()
+	if err == nil {
+		next.value = value
+		log.Info("reloaded changed files", "files", s.names)
+	} else if changed || err.Error() != last.failure.Error() {
+		log.Warn("cannot reload changed files; keeping the previous contents", "files", s.names, "err", err)
+	}
+	next.failure = err
+	return next
 }
 
 func (s *Source[T]) stat() []os.FileInfo {

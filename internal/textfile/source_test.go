@@ -32,6 +32,7 @@ type fixture struct {
 	source *textfile.Source[string]
 	name   string
 	loads  int
+	err    error         // if non-nil, loads fail with it
 	block  chan struct{} // if non-nil, loads wait until it is closed
 	log    strings.Builder
 }
@@ -53,6 +54,9 @@ func (f *fixture) load() (string, error) {
 	f.loads++
 	if f.block != nil {
 		<-f.block
+	}
+	if f.err != nil {
+		return "", f.err
 	}
 	data, err := textfile.Read(f.name)
 	return string(data), err
@@ -107,14 +111,51 @@ func TestSourceKeepsValueIfReloadFails(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFixture(t)
 		must(t, os.Remove(f.name))
-		for range 3 {
+		for i := range 3 {
 			advance(time.Second)
-			f.check(t, "old", 2)
+			f.check(t, "old", 2+i)
 		}
 		if n := strings.Count(f.log.String(), "level=WARN"); n != 1 {
 			t.Errorf("got %d warnings, want 1:\n%s", n, &f.log)
 		}
 		writeFile(t, f.name, "new", modTime)
+		advance(time.Second)
+		f.check(t, "new", 5)
+	})
+}
+
+func TestSourceRetriesUnchangedFiles(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newFixture(t)
+		writeFile(t, f.name, "longer", modTime)
+		for i, err := range []error{fs.ErrPermission, fs.ErrPermission, fs.ErrInvalid, fs.ErrInvalid} {
+			f.err = err
+			advance(time.Second)
+			f.check(t, "old", 2+i)
+			f.check(t, "old", 2+i) // at most one attempt per second
+		}
+		f.err = nil
+		for range 2 {
+			advance(time.Second)
+			f.check(t, "longer", 6)
+		}
+		if log := f.log.String(); strings.Count(log, "level=WARN") != 2 || strings.Count(log, "level=INFO") != 1 {
+			t.Errorf("want one warning per cause and one success:\n%s", log)
+		}
+	})
+}
+
+// Kubernetes updates a secret by replacing a symbolic link, whose target may appear later.
+func TestSourceFollowsSymlink(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newFixture(t)
+		if err := os.Symlink(f.name+".v2", f.name+".tmp"); err != nil {
+			t.Skip(err)
+		}
+		must(t, os.Rename(f.name+".tmp", f.name))
+		advance(time.Second)
+		f.check(t, "old", 2)
+		writeFile(t, f.name+".v2", "new", modTime)
 		advance(time.Second)
 		f.check(t, "new", 3)
 	})
