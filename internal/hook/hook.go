@@ -81,9 +81,19 @@ type Event struct {
 // Observer mirrors mpreg.Observer.
 type Observer func(context.Context, Event)
 
-// A ListFilter limits what mpreg.functions returns. The options of package access implement it, because an
-// interceptor for that one function would make every call slower.
+// A ListFilter limits which functions a node reveals to a caller. The options of package access implement it,
+// because an interceptor for a few built-in functions would make every call slower.
 type ListFilter interface {
-	// MayList returns the test for the functions that a caller may see, or nil for all.
+	// MayList returns the test for the functions that a caller may see, or nil for all. The entry
+	// authorizer must deny calls of the others.
 	MayList(caller string) func(function string) bool
+}
+
+// An AuditLog is written in the background. The options of package access implement it.
+type AuditLog interface {
+	// Dropped returns the number of records that were not written.
+	Dropped() int64
+
+	// Flush waits briefly for the queued records to be written, and drops those that are not.
+	Flush()
 }
