@@ -46,6 +46,9 @@ func (e *Execution) findShards(ctx context.Context, f *fanOut) *rpcerr.Error {
 	if cancel != nil {
 		defer cancel()
 	}
+	if err := e.authorizeShardLookup(ctx, cmd); err != nil {
+		return err
+	}
 	set, gaveUp := e.awaitShards(ctx, cmd)
 	e.node.Counters.Add(observe.MissingShards, int64(len(set.lost)+len(set.unmatched)))
 	describe := func(err *rpcerr.Error) *rpcerr.Error {
