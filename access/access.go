@@ -22,6 +22,7 @@ import (
 	"log/slog"
 
 	"github.com/mpreg/mpreg"
+	"github.com/mpreg/mpreg/internal/logging"
 	"github.com/mpreg/mpreg/internal/textfile"
 )
 
@@ -41,24 +42,24 @@ func Open(name string) (*File, error) {
 	return &File{source}, nil
 }
 
-// Check reports whether caller may call a function that is registered with locs, and why. It
-// ignores rate limits.
+// Check reports whether caller may call a function that is registered with locs, and why. A node
+// counts its resources among the locs of its functions. Check ignores rate limits.
 func (f *File) Check(caller, function string, locs ...string) (allowed bool, why string) {
-	v := f.source.Latest(slog.Default()).decide(caller, function, locs)
+	v := f.source.Latest(slog.Default()).decide(caller, canonicalName(function), locs)
 	return v.allowed, v.reason()
 }
 
 // Options returns the server options that enforce f: an authenticator, an entry authorizer and a
 // drain authorizer. Denied calls, and allowed calls that match the file's
-// audit patterns, are logged to log. A nil log means [slog.Default].
+// audit patterns, are logged to log, whatever its level. A nil log means [slog.Default].
 func (f *File) Options(log *slog.Logger) []mpreg.ServerOption {
 	if log == nil {
 		log = slog.Default()
 	}
-	g := &guard{file: f, audit: newAudit(log), log: log}
+	g := &guard{file: f, audit: newAudit(log), log: logging.Async(log)}
 	return []mpreg.ServerOption{
 		mpreg.WithAuthenticator(g.authenticate),
-		listFilter{mpreg.WithEntryAuthorizer(g.authorize), g},
+		serverOption{mpreg.WithEntryAuthorizer(g.authorize), g, g.audit.queue},
 		mpreg.WithDrainAuthorizer(g.mayDrain),
 	}
 }

@@ -3,31 +3,95 @@ package access
 import (
 	"context"
 	"log/slog"
-	"sync/atomic"
+	"sync"
+	"time"
 
 	limits "golang.org/x/time/rate"
 
 	"github.com/mpreg/mpreg"
+	"github.com/mpreg/mpreg/internal/logging"
 )
 
-// audit writes the audit log. It is rate-limited so that callers cannot flood the log, and
-// reports how many records it dropped.
+// Refusals are logged up to this rate per caller, because any caller can provoke them at will.
+const (
+	refusalsPerSecond = 100
+	refusalBurst      = 1000
+)
+
+// audit decides which records go into the audit log, and what they say.
 type audit struct {
-	log  *slog.Logger
-	room *limits.Limiter
-	lost atomic.Int64
+	queue    *auditQueue
+	refusals sync.Map // account name → *limits.Limiter
 }
 
-func newAudit(log *slog.Logger) *audit { return &audit{log: log, room: limits.NewLimiter(100, 1000)} }
+func newAudit(log *slog.Logger) *audit { return &audit{queue: newAuditQueue(log.Handler())} }
 
-func (a *audit) write(ctx context.Context, message string, info *mpreg.Info, function, why string) {
-	if !a.room.Allow() {
-		a.lost.Add(1)
+// allowed logs an allowed call.
+func (a *audit) allowed(ctx context.Context, info *mpreg.Info, function, why string) {
+	a.queue.add(ctx, account{caller: info.Identity.Name}, callRecord("audit: call allowed", info, function, why))
+}
+
+// refused logs a refusal, which counts against the limits of the named caller.
+func (a *audit) refused(ctx context.Context, caller string, info *mpreg.Info, function, why string) {
+	stored, ok := a.refusals.Load(caller)
+	if !ok {
+		stored, _ = a.refusals.LoadOrStore(caller, limits.NewLimiter(refusalsPerSecond, refusalBurst))
+	}
+	from := account{caller: caller, refused: true}
+	if limiter, _ := stored.(*limits.Limiter); !limiter.Allow() {
+		a.queue.drop(from)
 		return
 	}
-	args := []any{"caller", info.Identity.Name, "peer", info.Peer, "function", function, "request", info.Request, "why", why}
-	if lost := a.lost.Swap(0); lost > 0 {
-		args = append(args, "left_out", lost)
+	a.queue.add(ctx, from, callRecord("audit: call refused", info, function, why))
+}
+
+func callRecord(message string, info *mpreg.Info, function, why string) slog.Record {
+	r := slog.NewRecord(time.Now(), slog.LevelInfo, message, 0)
+	r.AddAttrs(
+		slog.String("caller", info.Identity.Name),
+		slog.String("peer", info.Peer),
+		slog.String("function", logging.Truncate(function)), // the path of an HTTP endpoint can be long
+		slog.String("request", logging.Truncate(info.Request)),
+		slog.String("why", why),
+	)
+	if subject := info.Identity.Claims["sub"]; subject != "" {
+		r.AddAttrs(slog.String("subject", subject))
 	}
-	a.log.InfoContext(ctx, "audit: "+message, args...)
+	if issuer := info.Identity.Claims["iss"]; issuer != "" {
+		r.AddAttrs(slog.String("issuer", issuer))
+	}
+	return r
+}
+
+// dropRecord says that n records of an account are missing.
+func dropRecord(from account, n int64) slog.Record {
+	outcome := "allowed"
+	if from.refused {
+		outcome = "refused"
+	}
+	r := slog.NewRecord(time.Now(), slog.LevelWarn, "audit: records dropped", 0)
+	r.Add("caller", from.caller, "outcome", outcome, "left_out", n)
+	return r
+}
+
+// writeRecord passes r to h whatever the handler's level, and reports whether h took it.
+func writeRecord(ctx context.Context, h slog.Handler, r slog.Record) (written bool) {
+	defer func() { _ = recover() }() // a handler's panic must not crash the process
+	r.Level = acceptedLevel(ctx, h, r.Level)
+	return h.Handle(ctx, r) == nil
+}
+
+// acceptedLevel returns the level at which h writes a record of the given level. The standard handlers check the
+// level only in Enabled. Others, such as [slog.MultiHandler], check it again in Handle.
+func acceptedLevel(ctx context.Context, h slog.Handler, level slog.Level) slog.Level {
+	switch h.(type) {
+	case *slog.TextHandler, *slog.JSONHandler:
+		return level
+	}
+	for raised := level; raised <= slog.LevelError; raised += slog.LevelWarn - slog.LevelInfo {
+		if h.Enabled(ctx, raised) {
+			return raised
+		}
+	}
+	return level
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"crypto/x509"
+	"fmt"
 	"log/slog"
 	"sync"
 	"time"
@@ -59,20 +60,41 @@ func (g *guard) authorize(ctx context.Context, inv *mpreg.Invocation) error {
 		locs = inv.Locs
 	}
 	v := p.decide(name, inv.Function, locs)
-	if v.allowed && inv.Function == "mpreg.describe" && firstMatch(p.byName[name].Call, inv.Function) == "" {
-		v = p.mayDescribe(name, inv.Args)
-	}
 	if !v.allowed {
-		g.audit.write(ctx, "call refused", &info, inv.Function, v.why)
-		return mpreg.Errorf(mpreg.PermissionDenied, "%s", v.why)
+		return g.refuse(ctx, &info, inv, mpreg.PermissionDenied, v.why)
 	}
-	if !g.withinRate(p.byName[name]) {
-		return mpreg.Errorf(mpreg.ResourceExhausted, "rate limit exceeded for %q (%v calls per second)", name, p.byName[name].Rate)
+	c := p.byName[name]
+	subjects, err := c.restrictedSubjects(inv)
+	if err != nil {
+		return err
 	}
-	if firstMatch(p.audit, inv.Function) != "" {
-		g.audit.write(ctx, "call allowed", &info, inv.Function, v.reason())
+	for _, function := range subjects {
+		if !c.sees(function) {
+			return g.refuse(ctx, &info, inv, mpreg.PermissionDenied, p.decide(name, canonicalName(function), nil).why)
+		}
+	}
+	audited := firstMatch(p.audit, inv.Function) != ""
+	if !g.withinRate(c) {
+		why := fmt.Sprintf("rate limit exceeded for %q (%v calls per second)", name, c.Rate)
+		if audited {
+			return g.refuse(ctx, &info, inv, mpreg.ResourceExhausted, why)
+		}
+		return mpreg.Errorf(mpreg.ResourceExhausted, "%s", why)
+	}
+	if audited {
+		g.audit.allowed(ctx, &info, inv.Function, v.reason())
 	}
 	return nil
+}
+
+// refuse records a refusal in the audit log and returns its error.
+func (g *guard) refuse(ctx context.Context, info *mpreg.Info, inv *mpreg.Invocation, code mpreg.Code, why string) error {
+	account := info.Identity.Name
+	if g.file.source.Latest(g.log).byName[account] == nil {
+		account = "" // other nodes may forward any number of names
+	}
+	g.audit.refused(ctx, account, info, inv.Function, why)
+	return mpreg.Errorf(code, "%s", why)
 }
 
 // mayDrain is the node's drain authorizer. The call may have entered the cluster through a node
@@ -81,8 +103,7 @@ func (g *guard) mayDrain(ctx context.Context, inv *mpreg.Invocation) error {
 	info := mpreg.InfoFromContext(ctx)
 	v := g.file.source.Latest(g.log).decide(info.Identity.Name, inv.Function, inv.OfferLocs)
 	if !v.allowed {
-		g.audit.write(ctx, "call refused", &info, inv.Function, v.why)
-		return mpreg.Errorf(mpreg.PermissionDenied, "%s", v.why)
+		return g.refuse(ctx, &info, inv, mpreg.PermissionDenied, v.why)
 	}
 	return nil
 }
@@ -104,31 +125,10 @@ func (g *guard) withinRate(c *caller) bool {
 	return r.Allow()
 }
 
-// mayDescribe lets a caller describe only the functions that it may call.
-func (p *policy) mayDescribe(name string, args []mpreg.Value) verdict {
-	var function string
-	if len(args) != 1 || args[0].Decode(&function) != nil {
-		return lookup // the function will reject these arguments
-	}
-	if firstMatch(p.byName[name].Call, function) == "" {
-		return verdict{why: p.decide(name, function, nil).why}
-	}
-	return lookup
-}
-
-// listFilter is a server option that also limits mpreg.functions; see [hook.ListFilter].
-type listFilter struct {
+// serverOption is a server option through which a node also finds the guard's [hook.ListFilter] and
+// [hook.AuditLog].
+type serverOption struct {
 	mpreg.ServerOption
-	guard *guard
+	hook.ListFilter
+	hook.AuditLog
 }
-
-// MayList implements [hook.ListFilter]: a caller sees the functions that it may call.
-func (f listFilter) MayList(caller string) func(function string) bool {
-	c := f.guard.file.source.Latest(f.guard.log).byName[caller]
-	if c == nil || firstMatch(c.Call, "mpreg.functions") != "" { // an in-process call, or a caller that may list everything
-		return nil
-	}
-	return func(function string) bool { return firstMatch(c.Call, function) != "" }
-}
-
-var _ hook.ListFilter = listFilter{}

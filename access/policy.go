@@ -71,13 +71,14 @@ func (p *policy) identify(token string, certificate *x509.Certificate) (known, e
 }
 
 // isNamed reports whether pattern matches the certificate's common name, written as CN=billing,
-// or one of its DNS names.
+// or one of its DNS names. An empty name matches nothing, since many certificates have no common name.
 func isNamed(certificate *x509.Certificate, pattern string) bool {
 	if kind, value, ok := strings.Cut(pattern, "="); ok {
-		return strings.EqualFold(strings.TrimSpace(kind), "CN") && matches(strings.TrimSpace(value), certificate.Subject.CommonName)
+		value = strings.TrimSpace(value)
+		return strings.EqualFold(strings.TrimSpace(kind), "CN") && value != "" && matches(value, certificate.Subject.CommonName)
 	}
 	for _, name := range certificate.DNSNames {
-		if matches(strings.ToLower(pattern), strings.ToLower(name)) {
+		if pattern != "" && matches(strings.ToLower(pattern), strings.ToLower(name)) {
 			return true
 		}
 	}
@@ -122,7 +123,11 @@ func (p *policy) decide(name, function string, locs []string) verdict {
 		return verdict{why: fmt.Sprintf("%q may not call %.256q; it may call only %s", name, function, strings.Join(c.Call, ", "))}
 	}
 	for _, loc := range locs {
-		if len(c.At) > 0 && firstMatch(c.At, loc) == "" {
+		switch {
+		case c.At == nil || firstMatch(c.At, loc) != "": // only an omitted list allows every loc
+		case len(c.At) == 0:
+			return verdict{why: fmt.Sprintf("%q may not call at any loc, but the function is at %s: its at list is empty", name, loc)}
+		default:
 			return verdict{why: fmt.Sprintf("%q may call only at %s, but the function is at %s: specify an allowed loc in the call", name, strings.Join(c.At, ", "), loc)}
 		}
 	}
@@ -145,6 +150,17 @@ func (c *caller) grant(function string) string {
 		return function
 	}
 	return ""
+}
+
+// canonicalName resolves an alias as a node does before it calls an authorizer.
+func canonicalName(function string) string {
+	if function == "list_peers" {
+		return "mpreg.peers"
+	}
+	if path, ok := strings.CutPrefix(function, "HEAD /"); ok {
+		return "GET /" + path
+	}
+	return function
 }
 
 // isLookup reports whether function only lists or describes the cluster's functions.

@@ -58,6 +58,8 @@ var readings = []reading{
 		func(s *mpreg.Status) values { return one(s.LeftOut) }},
 	{counter, "mpreg_missing_shards_total", "", "Shards that wildcard fan-outs could not call because their last provider died, and patterns that matched nothing.",
 		func(s *mpreg.Status) values { return one(s.MissingShards) }},
+	{counter, "mpreg_audit_dropped_total", "", "Records that are missing from the audit log.",
+		func(s *mpreg.Status) values { return one(s.AuditDropped) }},
 	{gauge, "mpreg_held_result_bytes", "where", "Size of the intermediate results held for other nodes, in memory and on disk.",
 		func(s *mpreg.Status) values { return pair("memory", s.Leases.MemoryBytes, "disk", s.Leases.DiskBytes) }},
 	{gauge, "mpreg_members", "state", "Cluster members known to this node, including itself, by state.", func(s *mpreg.Status) values {

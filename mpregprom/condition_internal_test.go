@@ -15,7 +15,7 @@ func TestReadings(t *testing.T) {
 		LinkKinds:  mpreg.LinkCounts{Clients: 9, JSONClients: 10, Workers: 11, Nodes: 12, Opening: 13},
 		Reconnects: 14, LinkBytes: mpreg.ByteCounts{In: 15, Out: 16}, GossipBytes: mpreg.ByteCounts{In: 17, Out: 18},
 		Ignoring: map[string]int{"f": 19}, Leases: mpreg.LeaseCounts{Count: 99, MemoryBytes: 20, DiskBytes: 21},
-		Members: mpreg.MemberCounts{Alive: 22, Suspect: 23, Dead: 24, Left: 25}, LeftOut: 27, MissingShards: 28,
+		Members: mpreg.MemberCounts{Alive: 22, Suspect: 23, Dead: 24, Left: 25}, LeftOut: 27, MissingShards: 28, AuditDropped: 29,
 	}
 	got := make(map[string]values)
 	for _, r := range readings {
@@ -31,6 +31,7 @@ func TestReadings(t *testing.T) {
 		"mpreg_remakes_total":        {"": 7},
 		"mpreg_left_out_total":       {"": 27},
 		"mpreg_missing_shards_total": {"": 28},
+		"mpreg_audit_dropped_total":  {"": 29},
 		"mpreg_retry_budget":         {"": 8},
 		"mpreg_links":                {"client": 9, "json_client": 10, "worker": 11, "node": 12, "opening": 13},
 		"mpreg_reconnects_total":     {"": 14},

@@ -14,13 +14,13 @@ type accessCheck struct {
 	File string   `arg:"" help:"Access file."`
 	Fun  string   `arg:"" help:"Function name."`
 	As   string   `required:"" placeholder:"NAME" help:"Caller name, as listed in the access file."`
-	Loc  []string `aliases:"at" sep:"none" placeholder:"L" help:"Loc (label) that the call requires. Repeatable. Alias: --at."`
+	Loc  []string `aliases:"at" sep:"none" placeholder:"L" help:"Loc (label) of the registration or its node. Repeatable. Alias: --at."`
 	format
 }
 
 // Help shows an example.
 func (*accessCheck) Help() string {
-	return `The exit status is 1 if the call is denied.
+	return `The exit status is 1 if the call is denied. A node checks every loc of the registration that would run the call, including the node's resources, so pass them all with --loc.
 
   mpreg access check access.toml --as billing --loc eu invoice.pay`
 }

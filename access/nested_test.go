@@ -1,0 +1,93 @@
+package access_test
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/gorilla/websocket"
+
+	"github.com/mpreg/mpreg"
+	"github.com/mpreg/mpreg/internal/testkit"
+)
+
+// TestNestedCalls checks whose permissions apply to the calls of a Go function and of a worker.
+func TestNestedCalls(t *testing.T) {
+	s := guarded(t, mpreg.Config{}, new(testkit.Journal),
+		entry("worker", "worker", "offer = true\ncall = ['echo']\nat = []"), // neither list limits its registrations
+		entry("outer", "outer", "call = ['go', 'work']"),
+		entry("both", "both", "call = ['work', 'echo']"))
+	testkit.Must(t, s.Register("go", func(ctx context.Context) (int, error) {
+		return mpreg.Call[int](ctx, mpreg.FromContext(ctx), "echo", 1)
+	}))
+	testkit.Run(t, s)
+	outer := testkit.Connect(t, s.URL(), mpreg.WithToken("outer"))
+	if _, err := outer.Call(t.Context(), "go"); err != nil {
+		t.Errorf("nested call of a Go function: %v", err)
+	}
+
+	worker := testkit.Dial(t, s.URL(), websocket.Dialer{})
+	worker.Results(`{"role":"auth","u":"a","token":"worker"}`)
+	worker.Send(`{"role":"server","u":"h","server":{"what":"HELLO","cluster_id":"default-cluster","offers":[{"fun":"work","locs":["us"]}]}}`)
+	if response := worker.Next(); !strings.Contains(response, "ADDED") {
+		t.Fatal(response)
+	}
+	for _, row := range []struct {
+		name    string
+		client  *mpreg.Client
+		allowed bool
+	}{{"outer", outer, false}, {"both", testkit.Connect(t, s.URL(), mpreg.WithToken("both")), true}, {"in process", s.Client(), true}} {
+		result := testkit.Later(func() (mpreg.Value, error) { return row.client.Call(t.Context(), "work") })
+		var call struct{ U string }
+		testkit.Must(t, json.Unmarshal([]byte(worker.Next()), &call))
+		worker.Send(fmt.Sprintf(`{"role":"rpc","u":"n","on_behalf_of":%q,"cmds":[{"name":"a","fun":"echo","args":[1]}]}`, call.U))
+		if a := worker.Receive(); (a.Error == nil) != row.allowed || a.Error != nil && a.Error.Code != int(mpreg.PermissionDenied) {
+			t.Errorf("nested call for %s: %s", row.name, a.Text)
+		}
+		worker.Send(fmt.Sprintf(`{"role":"internal-answer","u":%q,"answer":1}`, call.U))
+		testkit.Must(t, testkit.Within(t, "the worker's response", result).Err)
+	}
+}
+
+// TestAuditOnNode checks that after a shutdown every refusal is in the log or counted in it and in the status.
+func TestAuditOnNode(t *testing.T) {
+	const refusals = 2000
+	log := &testkit.Journal{All: true}
+	s := guarded(t, mpreg.Config{}, log, "audit = ['echo']", entry("none", "none", ""), entry("slow", "slow", "call = ['echo']\nrate = 0.001"))
+	stop := testkit.Run(t, s)
+	none, slow := testkit.Connect(t, s.URL(), mpreg.WithToken("none")), testkit.Connect(t, s.URL(), mpreg.WithToken("slow"))
+	for range refusals {
+		if _, err := none.Call(t.Context(), "echo", 1); !errors.Is(err, mpreg.PermissionDenied) {
+			t.Fatal(err)
+		}
+	}
+	_, err := slow.Call(t.Context(), "echo", 1)
+	testkit.Must(t, err)
+	if _, err := slow.Call(t.Context(), "echo", 1); !errors.Is(err, mpreg.ResourceExhausted) {
+		t.Fatal(err)
+	}
+	testkit.Must(t, stop())
+
+	lines := log.Take()
+	var written, dropped int64
+	for _, line := range lines {
+		var n int64
+		if _, err := fmt.Sscanf(line, "WARN audit: records dropped caller=none outcome=refused left_out=%d", &n); err == nil {
+			dropped += n
+		} else if strings.HasPrefix(line, "INFO audit: call refused caller=none") {
+			written++
+		}
+	}
+	if got := s.Status().AuditDropped; written+dropped != refusals || got != dropped {
+		t.Errorf("%d refusals: %d written, %d reported as dropped, %d in the status", refusals, written, dropped, got)
+	}
+	for _, want := range []string{"call allowed caller=slow", "call refused caller=slow"} {
+		if !slices.ContainsFunc(lines, func(line string) bool { return strings.Contains(line, want) }) {
+			t.Errorf("the log lacks %q", want)
+		}
+	}
+}

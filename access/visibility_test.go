@@ -1,0 +1,181 @@
+package access_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/mpreg/mpreg"
+	"github.com/mpreg/mpreg/access"
+	"github.com/mpreg/mpreg/codec"
+	"github.com/mpreg/mpreg/internal/testkit"
+)
+
+// guarded returns a node with an access file. It is not running yet.
+func guarded(t *testing.T, cfg mpreg.Config, log *testkit.Journal, entries ...string) *mpreg.Server {
+	t.Helper()
+	name := filepath.Join(t.TempDir(), "access.toml")
+	write(t, name, entries...)
+	file, err := access.Open(name)
+	testkit.Must(t, err)
+	return testkit.NewServer(t, cfg, file.Options(log.Logger())...)
+}
+
+// hiding starts a gateway in front of a node without an access file. Nothing that contains "secret" may reach the
+// caller with the token "app". The gateway has the other node hold every intermediate result.
+func hiding(t *testing.T) *mpreg.Server {
+	t.Helper()
+	behind := testkit.NewServer(t, mpreg.Config{Name: "behind", Resources: []string{"us"}})
+	testkit.Must(t, behind.Register("open", func() {}, "eu"))
+	testkit.Must(t, behind.Register("payroll", mpreg.Func(func() {}, mpreg.Doc("secret")), "secret-1"))
+	testkit.Must(t, behind.Register("pad", func(s string) []string { return []string{s, strings.Repeat("x", 1<<10)} }))
+	testkit.Must(t, behind.Register("nested", func(ctx context.Context) ([]mpreg.Member, error) {
+		return mpreg.Call[[]mpreg.Member](ctx, mpreg.FromContext(ctx).With(mpreg.OnNode("gateway")), "mpreg.peers")
+	}))
+	testkit.Run(t, behind)
+	s := guarded(t, mpreg.Config{Name: "gateway", Peers: []string{behind.URL()}, KeepBytes: 1}, new(testkit.Journal),
+		entry("app", "app", `call = ["open", "pad", "nested", "echo", "mpreg.peers", "mpreg.providers", "mpreg.explain", "mpreg.status"]`),
+		entry("eu", "eu", "call = ['*']\nat = ['eu']"),
+		entry("nowhere", "nowhere", "call = ['*']\nat = []"),
+		entry("ops", "ops", `call = ["mpreg.*"]`))
+	testkit.Run(t, s)
+	testkit.Acquainted(t, s, behind)
+	return s
+}
+
+func TestListingsAreFiltered(t *testing.T) {
+	s := hiding(t)
+	ways := map[string]func(c *mpreg.Client, function string) (mpreg.Value, error){
+		"call": func(c *mpreg.Client, function string) (mpreg.Value, error) { return c.Call(t.Context(), function) },
+		"stream": func(c *mpreg.Client, function string) (last mpreg.Value, err error) {
+			for last, err = range c.Stream(t.Context(), function) {
+			}
+			return last, err
+		},
+		"intermediate": func(c *mpreg.Client, function string) (v mpreg.Value, err error) {
+			r := mpreg.NewRequest()
+			echo := r.Add("echo", r.Add(function))
+			response, err := c.Do(t.Context(), r.Return(echo))
+			if err != nil {
+				return v, err
+			}
+			return response.Value(echo)
+		},
+	}
+	routes := map[string]mpreg.CallOption{"local": mpreg.At(), "pinned": mpreg.OnNode("behind"), "by loc": mpreg.At("us")}
+	for _, c := range []codec.Codec{codec.JSON{}, codec.CBOR{}} {
+		for token, seesAll := range map[string]bool{"app": false, "ops": true} {
+			client := testkit.Connect(t, s.URL(), mpreg.WithToken(token), mpreg.WithCodec(c))
+			for _, function := range []string{"mpreg.functions", "mpreg.peers", "list_peers"} {
+				for way, call := range ways {
+					for route, option := range routes {
+						if seesAll && way == "intermediate" {
+							continue // it may not call echo
+						}
+						v, err := call(client.With(option), function)
+						text := string(v.Bytes()) // CBOR has strings verbatim too
+						if err != nil || !strings.Contains(text, "open") ||
+							strings.Contains(text, "secret") != seesAll || strings.Contains(text, "payroll") != seesAll {
+							t.Errorf("%s as %s, %s, %s, %s: %s, %v", function, token, c.Name(), way, route, text, err)
+						}
+					}
+				}
+			}
+			if status, err := mpreg.Call[mpreg.Status](t.Context(), client.With(routes["pinned"]), "mpreg.status"); status.Node != "behind" {
+				t.Errorf("status as %s in %s: %+v, %v", token, c.Name(), status, err)
+			}
+		}
+	}
+	if v, err := testkit.Connect(t, s.URL(), mpreg.WithToken("app")).Call(t.Context(), "nested"); !strings.Contains(string(v.Bytes()), "payroll") {
+		t.Errorf("a Go function's own listing is filtered: %v, %v", v, err)
+	}
+}
+
+func TestHiddenFunctionsOverHTTP(t *testing.T) {
+	s := hiding(t)
+	explain := func(function string) string { return `[{"cmds":[{"name":"a","fun":"` + function + `"}]}]` }
+	fanOut := func(options string) string {
+		return `{"refs":"strict","cmds":[{"name":"a","fun":"payroll",` + options + `}]}`
+	}
+	for _, row := range []struct {
+		route, body string
+		status      int
+		want        string
+	}{
+		{"GET /openapi.json?", "", 200, "/call/open"},
+		{"POST /call/mpreg.functions?", "", 200, "open"},
+		{"POST /call/mpreg.describe?", `["open"]`, 200, "open"},
+		{"POST /call/mpreg.describe?", `["mpreg.functions"]`, 200, "Lists"},
+		{"POST /call/mpreg.describe?", `["payroll"]`, 403, "may not call"},
+		{"POST /call/mpreg.describe?", `[1]`, 400, "function name"},
+		{"POST /call/mpreg.providers?", `["open"]`, 200, "behind"},
+		{"POST /call/mpreg.providers?", `["payroll"]`, 403, "may not call"},
+		{"POST /call/mpreg.explain?", explain("open"), 200, "behind"},
+		{"POST /call/mpreg.explain?", explain("payroll"), 403, "may not call"},
+		{"POST /call/mpreg.explain?", `[{}]`, 400, "invalid_request"},
+		{"POST /call/payroll?at=elsewhere&", "", 403, "may not call"},
+		{"POST /run?", fanOut(`"at_each":["*"]`), 403, "may not call"},
+		{"POST /run?", fanOut(`"at_each":["none*"]`), 403, "may not call"},
+		{"POST /run?envelope=true&", fanOut(`"at_each":["*"],"optional":{}`), 200, "may not call"},
+		{"POST /run?", fanOut(`"at_each":["x"],"require_shards":2,"optional":{}`), 403, "may not call"},
+	} {
+		for _, query := range []string{"", "node=behind"} {
+			method, path, _ := strings.Cut(row.route+query, " ")
+			request, err := http.NewRequestWithContext(t.Context(), method, "http"+strings.TrimPrefix(s.URL(), "ws")+strings.TrimRight(path, "?&"), strings.NewReader(row.body))
+			testkit.Must(t, err)
+			request.Header.Set("Authorization", "Bearer app")
+			response, err := http.DefaultClient.Do(request)
+			testkit.Must(t, err)
+			body, err := io.ReadAll(response.Body)
+			testkit.Must(t, errors.Join(err, response.Body.Close()))
+			if text := fmt.Sprint(response.Header, string(body)); response.StatusCode != row.status || !strings.Contains(text, row.want) || strings.Contains(text, "secret") {
+				t.Errorf("%s %s: %s %s", path, row.body, response.Status, body)
+			}
+		}
+	}
+}
+
+// The gateway sees only the placeholder of an argument that another node holds.
+func TestDescribeWithHeldArgument(t *testing.T) {
+	r, err := mpreg.ParseRequest([]byte(`{"node":"behind","refs":"strict","return":["b"],"cmds":[
+		{"name":"a","fun":"pad","args":["payroll"]},
+		{"name":"b","fun":"mpreg.describe","args":["open"],"refs":{"/args/0":["a","0"]}}]}`))
+	testkit.Must(t, err)
+	response, err := testkit.Connect(t, hiding(t).URL(), mpreg.WithToken("app")).Do(t.Context(), r)
+	if !errors.Is(err, mpreg.PermissionDenied) || !strings.Contains(err.Error(), "large result") {
+		t.Errorf("got %+v, %v", response, err)
+	}
+}
+
+// TestRoutingCannotBypassLocs reaches the loc "us" in every way, with and without naming it.
+func TestRoutingCannotBypassLocs(t *testing.T) {
+	s := hiding(t)
+	for _, token := range []string{"eu", "nowhere"} {
+		client := testkit.Connect(t, s.URL(), mpreg.WithToken(token))
+		for name, option := range map[string]mpreg.CallOption{
+			"no loc": mpreg.At(), "loc": mpreg.At("eu"), "prefer": mpreg.Prefer("eu"), "key": mpreg.Key(1), "node": mpreg.OnNode("behind"),
+		} {
+			if _, err := client.With(option).Call(t.Context(), "open"); !errors.Is(err, mpreg.PermissionDenied) {
+				t.Errorf("%s, %s: %v", token, name, err)
+			}
+		}
+		for _, shard := range []string{"eu", "e*"} {
+			r := mpreg.NewRequest()
+			r.Add("open").AtEach(shard)
+			if _, err := client.Do(t.Context(), r); !errors.Is(err, mpreg.PermissionDenied) {
+				t.Errorf("%s, at each %s: %v", token, shard, err)
+			}
+		}
+		if _, err := client.With(mpreg.OnNode("behind")).Call(t.Context(), "echo", 1); !errors.Is(err, mpreg.PermissionDenied) {
+			t.Errorf("%s, built-in function on a node with resources: %v", token, err)
+		}
+		if _, err := client.Call(t.Context(), "echo", 1); err != nil {
+			t.Errorf("%s, function without locs: %v", token, err)
+		}
+	}
+}
