@@ -52,10 +52,11 @@ func TestListingsAreFiltered(t *testing.T) {
 	s := hiding(t)
 	ways := map[string]func(c *mpreg.Client, function string) (mpreg.Value, error){
 		"call": func(c *mpreg.Client, function string) (mpreg.Value, error) { return c.Call(t.Context(), function) },
-		"stream": func(c *mpreg.Client, function string) (last mpreg.Value, err error) {
-			for last, err = range c.Stream(t.Context(), function) {
+		"stream": func(c *mpreg.Client, function string) (mpreg.Value, error) {
+			for item, err := range c.Stream(t.Context(), function) {
+				return item, err
 			}
-			return last, err
+			return mpreg.Value{}, io.EOF
 		},
 		"intermediate": func(c *mpreg.Client, function string) (v mpreg.Value, err error) {
 			r := mpreg.NewRequest()

@@ -15,7 +15,7 @@ func TestFilteredListing(t *testing.T) {
 		list := func(token string) response {
 			return gateway.do(request{"POST /call/mpreg.functions?node=behind", "", "Authorization: Bearer " + token})
 		}
-		testkit.Eventually(t, "the full listing", func() bool { return strings.Contains(list("node").body, `"name"`) })
+		testkit.Eventually(t, "the full listing", func() bool { return strings.Contains(list("node").body, `"signature"`) })
 		if got := list("billing"); got.status != 200 || strings.TrimSpace(got.body) != "[]" {
 			t.Errorf("got status %d: %s", got.status, got.body)
 		}
