@@ -27,10 +27,10 @@ type document struct {
 
 // caller is one [[caller]] entry: its credentials and permissions.
 type caller struct {
-	Name        string            `toml:"name"`
-	Token       any               `toml:"token"` // one or more
-	Certificate string            `toml:"certificate"`
-	Claims      map[string]string `toml:"claims"`
+	Name        string         `toml:"name"`
+	Token       any            `toml:"token"` // one or more
+	Certificate string         `toml:"certificate"`
+	Claims      map[string]any `toml:"claims"`
 
 	Call  []string `toml:"call"`
 	At    []string `toml:"at"`
@@ -40,10 +40,26 @@ type caller struct {
 	Node  bool     `toml:"node"`
 
 	tokens []hash
+	rules  claimRules
 }
 
 // hash is the SHA-256 of a token. Tokens are long and random, so no salt is needed.
 type hash [sha256.Size]byte
+
+// loader returns a function that loads successive versions of the named file. It is not safe for
+// concurrent use.
+func loader(name string) func() (*policy, error) {
+	var previous *tokenReader
+	return func() (*policy, error) {
+		p, err := read(name)
+		if err != nil {
+			return nil, err
+		}
+		p.jwt.replace(previous)
+		previous = p.jwt
+		return p, nil
+	}
+}
 
 // read loads the policy from the named file.
 func read(name string) (*policy, error) {
@@ -66,7 +82,7 @@ func read(name string) (*policy, error) {
 	if d.JWT == nil {
 		for _, c := range d.Caller {
 			if len(c.Claims) > 0 {
-				return nil, fmt.Errorf("%s: caller %q has claims, which require a [jwt] table with issuer, audience and keys", name, c.Name)
+				return nil, fmt.Errorf("%s: caller %q has claims, which require a [jwt] table with issuer and audience", name, c.Name)
 			}
 		}
 		return p, nil
@@ -108,7 +124,7 @@ var settings = map[string]map[string]string{
 		"name":        "a string",
 		"token":       "a hash or a list of hashes",
 		"certificate": `a string, such as "CN=billing"`,
-		"claims":      `a table of strings, such as { groups = "admins" }`,
+		"claims":      `a table, such as { groups = "admins" }`,
 		"call":        `a list of function names, such as ["invoice.*"]`,
 		"at":          `a list of locs, such as ["eu"]`,
 		"rate":        "a number of calls per second, such as 10",
@@ -116,7 +132,12 @@ var settings = map[string]map[string]string{
 		"offer":       "true or false",
 		"node":        "true or false",
 	},
-	"jwt": {"issuer": "a string", "audience": "a string", "keys": `a file name, such as "keys.json"`},
+	"jwt": {
+		"issuer":   "a string",
+		"audience": "a string",
+		"keys":     `a file name or a URL, such as "keys.json"`,
+		"ca":       `a file name, such as "ca.pem"`,
+	},
 }
 
 // splitKey splits a non-empty key into its table and its last part.
@@ -160,8 +181,12 @@ func (p *policy) add(c *caller) error {
 		}
 		c.tokens = append(c.tokens, h)
 	}
+	var err error
+	if c.rules, err = parseClaimRules(c.Claims); err != nil {
+		return err
+	}
 	switch {
-	case len(c.tokens) == 0 && c.Certificate == "" && len(c.Claims) == 0:
+	case len(c.tokens) == 0 && c.Certificate == "" && len(c.rules) == 0:
 		return errors.New("one of token, certificate or claims is required")
 	case c.Rate < 0 || c.Burst < 0:
 		return errors.New("rate and burst must not be negative")

@@ -1,200 +1,147 @@
 package access
 
 import (
-	"crypto/ecdsa"
-	"crypto/ed25519"
-	"crypto/rsa"
-	"crypto/x509"
-	"encoding/json"
-	"encoding/pem"
+	"context"
 	"errors"
 	"fmt"
 	"log/slog"
 	"path/filepath"
-	"slices"
+	"time"
 
-	"github.com/go-jose/go-jose/v4"
 	"github.com/golang-jwt/jwt/v5"
-
-	"github.com/mpreg/mpreg/internal/textfile"
 )
+
+// clockSkew is how far the issuer's clock may differ from the node's.
+const clockSkew = 30 * time.Second
 
 // issuer is the [jwt] table of an access file, which defines the accepted tokens.
 type issuer struct {
 	Issuer   string `toml:"issuer"`
 	Audience string `toml:"audience"`
 	Keys     string `toml:"keys"`
+	CA       string `toml:"ca"`
 }
 
-// tokenReader verifies JWTs. Issuers rotate their keys, so the key file is reloaded when it
-// changes.
+// tokenReader verifies JWTs.
 type tokenReader struct {
-	parser *jwt.Parser
-	keys   *textfile.Source[[]key]
+	parser    *jwt.Parser
+	validator *jwt.Validator // the parser's checks of the claims
+	keys      keySource
 }
 
-// key is a verification key. Its type determines the algorithm, so a token cannot select a
-// weaker one.
-type key struct {
-	id        string // empty if it has none
-	algorithm string
-	value     any
+// A keySource provides an issuer's keys, which change over time.
+type keySource interface {
+	// use calls verify with the current keys and returns its error. If that is an
+	// [unknownKeyError], use may obtain newer keys and call verify again.
+	use(ctx context.Context, log *slog.Logger, verify func(keySet) error) error
 }
 
-// reader loads the keys. A relative file name is resolved against dir.
+// unknownKeyError rejects a token that a newer key set might verify.
+type unknownKeyError struct{ error }
+
+// reader validates the settings and loads the files that they name, relative to dir. It makes no
+// request.
 func (i *issuer) reader(dir string) (*tokenReader, error) {
-	if i.Issuer == "" || i.Audience == "" || i.Keys == "" {
-		return nil, errors.New("issuer, audience and keys are all required")
+	if i.Issuer == "" || i.Audience == "" || i.Keys == "" && !isURL(i.Issuer) {
+		return nil, errors.New("issuer, audience and keys are all required, except that keys may be omitted if issuer is a URL")
 	}
-	name := i.Keys
-	if !filepath.IsAbs(name) {
-		name = filepath.Join(dir, name)
-	}
-	keys, err := textfile.Open(func() ([]key, error) { return readKeys(name) }, name)
+	keys, methods, err := i.keySource(dir)
 	if err != nil {
 		return nil, err
 	}
-	return &tokenReader{keys: keys, parser: jwt.NewParser(
-		jwt.WithValidMethods([]string{"HS256", "ES256", "EdDSA", "RS256"}),
-		jwt.WithIssuer(i.Issuer), jwt.WithAudience(i.Audience), jwt.WithExpirationRequired(),
-	)}, nil
+	// iat is informational (RFC 7519), so it is not checked and tolerates any skew.
+	options := []jwt.ParserOption{
+		jwt.WithValidMethods(methods), jwt.WithIssuer(i.Issuer), jwt.WithAudience(i.Audience),
+		jwt.WithExpirationRequired(), jwt.WithLeeway(clockSkew),
+	}
+	return &tokenReader{jwt.NewParser(options...), jwt.NewValidator(options...), keys}, nil
 }
 
-func readKeys(name string) ([]key, error) {
-	text, err := textfile.Read(name)
-	if err != nil {
-		return nil, err
-	}
-	keys, err := parseKeys(text)
-	if err != nil {
-		return nil, fmt.Errorf("%s: %w", name, err)
-	}
-	return keys, nil
-}
-
-// parseKeys parses a JWKS or PEM-encoded public keys.
-func parseKeys(text []byte) (keys []key, err error) {
-	var set jose.JSONWebKeySet
-	if json.Unmarshal(text, &set) == nil {
-		if err := textfile.CheckUTF8(text); err != nil { // a key ID would have changed
-			return nil, err
-		}
-		for _, k := range set.Keys {
-			if k.Use == "enc" {
-				continue
-			}
-			value := k.Key
-			if !k.IsPublic() && !isSecret(value) {
-				value = k.Public().Key
-			}
-			if keys, err = appendKey(keys, k.KeyID, value); err != nil {
-				return nil, err
-			}
-		}
-	}
-	for block, rest := pem.Decode(text); block != nil; block, rest = pem.Decode(rest) {
-		value, err := x509.ParsePKIXPublicKey(block.Bytes)
+// keySource returns the source of the keys, and the algorithms that it may have keys for.
+func (i *issuer) keySource(dir string) (keySource, []string, error) {
+	if i.Keys == "" || isURL(i.Keys) {
+		p, err := newProvider(location{issuer: i.Issuer, keys: i.Keys, ca: resolve(dir, i.CA)})
 		if err != nil {
-			return nil, fmt.Errorf("PEM block %s is not a public key: %w", block.Type, err)
+			return nil, nil, err
 		}
-		if keys, err = appendKey(keys, "", value); err != nil {
-			return nil, err
-		}
+		return newRemoteKeys(p), publicKeyAlgorithms, nil
 	}
-	if len(keys) == 0 {
-		return nil, errors.New("no keys found: want a JWKS or PEM-encoded public keys")
+	if i.CA != "" {
+		return nil, nil, errors.New("ca has no effect if keys is a file")
 	}
-	return keys, nil
+	keys, err := openKeyFile(resolve(dir, i.Keys))
+	return keys, append([]string{"HS256"}, publicKeyAlgorithms...), err
 }
 
-func isSecret(value any) bool {
-	_, ok := value.([]byte)
-	return ok
+// resolve returns the path of an optional file whose name is relative to dir.
+func resolve(dir, name string) string {
+	if name == "" || filepath.IsAbs(name) {
+		return name
+	}
+	return filepath.Join(dir, name)
 }
 
-func appendKey(keys []key, id string, value any) ([]key, error) {
-	algorithm := ""
-	switch k := value.(type) {
-	case []byte:
-		algorithm = "HS256"
-		if len(k) < 32 {
-			return nil, errors.New("HS256 key is too short: want at least 32 bytes")
-		}
-	case *rsa.PublicKey:
-		algorithm = "RS256"
-		if k.N.BitLen() < 2048 {
-			return nil, errors.New("RS256 key is too short: want at least 2,048 bits")
-		}
-	case ed25519.PublicKey:
-		algorithm = "EdDSA"
-	case *ecdsa.PublicKey:
-		if k.Curve.Params().BitSize == 256 {
-			algorithm = "ES256"
-		}
+// replace makes r the successor of old, before r is used. Either may be nil. If both use the same
+// provider, r takes over the cached keys, so that a reload is safe while the provider is down.
+func (r *tokenReader) replace(old *tokenReader) {
+	cached := old.remote()
+	if cached == nil {
+		return
 	}
-	if algorithm == "" {
-		return nil, errors.New("unsupported key type: want a key for HS256, ES256, EdDSA or RS256")
+	if own := r.remote(); own != nil && own.provider.location == cached.provider.location {
+		r.keys = cached
+		return
 	}
-	return append(keys, key{id, algorithm, value}), nil
+	cached.retire()
 }
 
-// claims are the claims of a verified JWT.
-type claims jwt.MapClaims
+// remote returns the key cache of r, or nil if it has none.
+func (r *tokenReader) remote() *remoteKeys {
+	if r == nil {
+		return nil
+	}
+	keys, _ := r.keys.(*remoteKeys)
+	return keys
+}
 
-// read verifies token and returns its claims and its expiry in Unix seconds.
-func (r *tokenReader) read(token string) (c claims, until int64, err error) {
-	found := jwt.MapClaims{}
-	if _, err := r.parser.ParseWithClaims(token, found, r.keysFor); err != nil {
-		return nil, 0, fmt.Errorf("token is neither a known token nor a valid JWT: %w", err)
+// read verifies token. It returns its claims and the Unix time from which it is rejected, so that open
+// connections get the same allowance for skew as new ones. It may wait for the provider.
+func (r *tokenReader) read(ctx context.Context, log *slog.Logger, token string) (c claims, until int64, err error) {
+	var found jwt.MapClaims
+	err = r.keys.use(ctx, log, func(keys keySet) (err error) {
+		found, err = r.verify(token, keys)
+		return err
+	})
+	if err != nil {
+		return nil, 0, err
 	}
 	expires, err := found.GetExpirationTime()
 	if err != nil {
 		return nil, 0, err
 	}
-	return claims(found), expires.Unix(), nil
+	return claims(found), expires.Add(clockSkew).Unix(), nil
 }
 
-// keysFor returns the keys that may have signed a token.
-func (r *tokenReader) keysFor(token *jwt.Token) (any, error) {
-	id, _ := token.Header["kid"].(string)
-	var set jwt.VerificationKeySet
-	for _, k := range r.keys.Latest(slog.Default()) {
-		if k.algorithm == token.Method.Alg() && (id == "" || k.id == "" || id == k.id) {
-			set.Keys = append(set.Keys, k.value)
+// verify checks the signature and the claims of token.
+func (r *tokenReader) verify(token string, keys keySet) (jwt.MapClaims, error) {
+	found, unknownKey := jwt.MapClaims{}, false
+	_, err := r.parser.ParseWithClaims(token, found, func(t *jwt.Token) (any, error) {
+		id, _ := t.Header["kid"].(string)
+		if !keys.has(id) {
+			// A token that no key could make valid is not worth a request to the provider.
+			if err := r.validator.Validate(found); err != nil {
+				return nil, err
+			}
+			unknownKey = true
 		}
+		return keys.candidates(t.Method.Alg(), id)
+	})
+	if err == nil {
+		return found, nil
 	}
-	if len(set.Keys) == 0 {
-		return nil, fmt.Errorf("no key for algorithm %s with key ID %q", token.Method.Alg(), id)
+	err = fmt.Errorf("token is neither a known token nor a valid JWT: %w", err)
+	if unknownKey {
+		return nil, unknownKeyError{err}
 	}
-	return set, nil
-}
-
-// have reports whether c matches all the wanted patterns. A list claim matches if any element
-// does.
-func (c claims) have(wanted map[string]string) bool {
-	for name, pattern := range wanted {
-		fits := func(value any) bool {
-			text, ok := value.(string)
-			return ok && matches(pattern, text)
-		}
-		list, ok := c[name].([]any)
-		if !ok {
-			list = []any{c[name]}
-		}
-		if !slices.ContainsFunc(list, fits) {
-			return false
-		}
-	}
-	return true
-}
-
-// texts returns the string-valued claims, for [mpreg.Identity.Claims].
-func (c claims) texts() map[string]string {
-	texts := make(map[string]string)
-	for name, value := range c {
-		if text, ok := value.(string); ok {
-			texts[name] = text
-		}
-	}
-	return texts
+	return nil, err
 }
