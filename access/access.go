@@ -35,7 +35,7 @@ type File struct {
 // Open loads the named access file. If the file is invalid, the error identifies the line or
 // entry.
 func Open(name string) (*File, error) {
-	source, err := textfile.Open(func() (*policy, error) { return read(name) }, name)
+	source, err := textfile.Open(loader(name), name)
 	if err != nil {
 		return nil, fmt.Errorf("access file: %w", err)
 	}

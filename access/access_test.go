@@ -120,7 +120,7 @@ func TestIdentify(t *testing.T) {
 		{"wrong", certificate("ops"), ""},
 		{hashOf("b"), nil, ""},
 	} {
-		found, err := p.identify(row.token, row.certificate)
+		found, err := p.identify(t.Context(), testkit.Quiet, row.token, row.certificate)
 		switch {
 		case err == nil && found.Name != row.want:
 			t.Errorf("%+v: got %q", row, found.Name)
@@ -226,11 +226,11 @@ func TestJWT(t *testing.T) {
 		}
 		text, err := token.SignedString(row.key)
 		testkit.Must(t, err)
-		found, _, err := reader(row.keys).read(text)
+		found, _, err := reader(row.keys).read(t.Context(), testkit.Quiet, text)
 		if (err == nil) != row.ok {
 			t.Errorf("%s: %v", name, err)
 		}
-		if row.ok && (!found.have(map[string]string{"groups": "admin*"}) || found.have(map[string]string{"groups": "guests"}) || found.have(map[string]string{"sub": "*"})) {
+		if row.ok && (!(claimRule{"groups", "admin*"}).match(found) || (claimRule{"groups", "guests"}).match(found) || (claimRule{"sub", "*"}).match(found)) {
 			t.Errorf("%s: claims %v", name, found)
 		}
 	}
@@ -254,7 +254,7 @@ func TestKeysChange(t *testing.T) {
 			token, err := jwt.NewWithClaims(jwt.SigningMethodHS256,
 				jwt.MapClaims{"iss": "i", "aud": "a", "exp": time.Now().Add(time.Hour).Unix()}).SignedString([]byte(secret))
 			testkit.Must(t, err)
-			_, _, err = r.read(token)
+			_, _, err = r.read(t.Context(), testkit.Quiet, token)
 			return err == nil
 		}
 		if !accepts(before) || accepts(after) {

@@ -4,15 +4,21 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"time"
 
 	"github.com/mpreg/mpreg"
 )
 
 // JWT returns an authenticator that accepts JSON Web Tokens with the given issuer and audience.
-// keys names a file that holds a JWKS or PEM-encoded public keys, and is reloaded when it
-// changes. JWT returns an error if issuedBy, audience or keys is empty, or if the file is
-// invalid.
+// keys is one of:
+//
+//   - the name of a file that holds a JWKS or PEM-encoded public keys, which is reloaded when it changes
+//   - the https URL of a JWKS, which is fetched when the first token arrives, cached and refreshed
+//   - empty, to find that URL in the discovery document of issuedBy
+//
+// JWT makes no request. It returns an error if issuedBy or audience is empty, or if the file or URL
+// is invalid. Tokens may be up to 30 seconds early or late. See docs/guides/identity-providers.md.
 //
 // identity maps the claims of a valid token to the caller's identity, or rejects the caller
 // with an error. Unless it sets [mpreg.Identity.Expires], the connection needs a new token when
@@ -22,8 +28,8 @@ func JWT(issuedBy, audience, keys string, identity func(claims map[string]any) (
 	if err != nil {
 		return nil, fmt.Errorf("access: JWT: %w", err)
 	}
-	return func(_ context.Context, c mpreg.Credentials) (mpreg.Identity, error) {
-		found, until, err := reader.read(c.Token)
+	return func(ctx context.Context, c mpreg.Credentials) (mpreg.Identity, error) {
+		found, until, err := reader.read(ctx, slog.Default(), c.Token)
 		if err != nil {
 			return mpreg.Identity{}, err
 		}

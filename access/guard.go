@@ -35,12 +35,12 @@ type rate struct {
 }
 
 // authenticate is the node's [mpreg.Authenticator].
-func (g *guard) authenticate(_ context.Context, c mpreg.Credentials) (mpreg.Identity, error) {
+func (g *guard) authenticate(ctx context.Context, c mpreg.Credentials) (mpreg.Identity, error) {
 	var certificate *x509.Certificate
 	if c.TLS != nil && len(c.TLS.VerifiedChains) > 0 {
 		certificate = c.TLS.PeerCertificates[0]
 	}
-	found, err := g.file.source.Latest(g.log).identify(c.Token, certificate)
+	found, err := g.file.source.Latest(g.log).identify(ctx, g.log, c.Token, certificate)
 	if err != nil {
 		return mpreg.Identity{}, err
 	}

@@ -1,11 +1,13 @@
 package access
 
 import (
+	"context"
 	"crypto/sha256"
 	"crypto/subtle"
 	"crypto/x509"
 	"errors"
 	"fmt"
+	"log/slog"
 	"slices"
 	"strings"
 )
@@ -40,7 +42,7 @@ type known struct {
 
 // identify returns the caller for a token or certificate. Its error is logged but not sent to
 // the peer.
-func (p *policy) identify(token string, certificate *x509.Certificate) (known, error) {
+func (p *policy) identify(ctx context.Context, log *slog.Logger, token string, certificate *x509.Certificate) (known, error) {
 	if token != "" {
 		if c := p.holder(sha256.Sum256([]byte(token))); c != nil {
 			return known{caller: c}, nil
@@ -48,12 +50,12 @@ func (p *policy) identify(token string, certificate *x509.Certificate) (known, e
 		if p.jwt == nil {
 			return known{}, fmt.Errorf("no caller in %s has this token", p.name)
 		}
-		claims, until, err := p.jwt.read(token)
+		claims, until, err := p.jwt.read(ctx, log, token)
 		if err != nil {
 			return known{}, err
 		}
 		for _, c := range p.callers {
-			if len(c.Claims) > 0 && claims.have(c.Claims) {
+			if c.rules.match(claims) {
 				return known{c, claims.texts(), until}, nil
 			}
 		}
