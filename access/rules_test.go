@@ -70,7 +70,7 @@ func TestWhichEntryWins(t *testing.T) {
 	}{
 		{"", host, "first"}, {"t", host, "either"}, {"t", nil, "either"}, {"", ops, "either"}, {"wrong", ops, ""},
 	} {
-		found, err := p.identify(row.token, row.certificate)
+		found, err := p.identify(t.Context(), testkit.Quiet, row.token, row.certificate)
 		if (err != nil) != (row.want == "") || err == nil && found.Name != row.want {
 			t.Errorf("%+v: got %+v, %v", row, found.caller, err)
 		}
