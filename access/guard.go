@@ -60,18 +60,15 @@ func (g *guard) authorize(ctx context.Context, inv *mpreg.Invocation) error {
 		locs = inv.Locs
 	}
 	v := p.decide(name, inv.Function, locs)
+	c := p.byName[name]
+	if v.allowed && inv.Function == "mpreg.describe" {
+		var err error
+		if v, err = p.mayDescribe(c, inv.Args); err != nil {
+			return err
+		}
+	}
 	if !v.allowed {
 		return g.refuse(ctx, &info, inv, mpreg.PermissionDenied, v.why)
-	}
-	c := p.byName[name]
-	subjects, err := c.restrictedSubjects(inv)
-	if err != nil {
-		return err
-	}
-	for _, function := range subjects {
-		if !c.sees(function) {
-			return g.refuse(ctx, &info, inv, mpreg.PermissionDenied, p.decide(name, canonicalName(function), nil).why)
-		}
 	}
 	audited := firstMatch(p.audit, inv.Function) != ""
 	if !g.withinRate(c) {

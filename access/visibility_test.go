@@ -1,7 +1,6 @@
 package access_test
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -34,12 +33,10 @@ func hiding(t *testing.T) *mpreg.Server {
 	testkit.Must(t, behind.Register("open", func() {}, "eu"))
 	testkit.Must(t, behind.Register("payroll", mpreg.Func(func() {}, mpreg.Doc("secret")), "secret-1"))
 	testkit.Must(t, behind.Register("pad", func(s string) []string { return []string{s, strings.Repeat("x", 1<<10)} }))
-	testkit.Must(t, behind.Register("nested", func(ctx context.Context) ([]mpreg.Member, error) {
-		return mpreg.Call[[]mpreg.Member](ctx, mpreg.FromContext(ctx).With(mpreg.OnNode("gateway")), "mpreg.peers")
-	}))
 	testkit.Run(t, behind)
 	s := guarded(t, mpreg.Config{Name: "gateway", Peers: []string{behind.URL()}, KeepBytes: 1}, new(testkit.Journal),
-		entry("app", "app", `call = ["open", "pad", "nested", "echo", "mpreg.peers", "mpreg.providers", "mpreg.explain", "mpreg.status"]`),
+		entry("app", "app", `call = ["open", "pad", "echo"]`),
+		entry("monitor", "monitor", `call = ["mpreg.peers", "mpreg.providers"]`),
 		entry("eu", "eu", "call = ['*']\nat = ['eu']"),
 		entry("nowhere", "nowhere", "call = ['*']\nat = []"),
 		entry("ops", "ops", `call = ["mpreg.*"]`))
@@ -72,34 +69,38 @@ func TestListingsAreFiltered(t *testing.T) {
 	for _, c := range []codec.Codec{codec.JSON{}, codec.CBOR{}} {
 		for token, seesAll := range map[string]bool{"app": false, "ops": true} {
 			client := testkit.Connect(t, s.URL(), mpreg.WithToken(token), mpreg.WithCodec(c))
-			for _, function := range []string{"mpreg.functions", "mpreg.peers", "list_peers"} {
-				for way, call := range ways {
-					for route, option := range routes {
-						if seesAll && way == "intermediate" {
-							continue // it may not call echo
-						}
-						v, err := call(client.With(option), function)
-						text := string(v.Bytes()) // CBOR has strings verbatim too
-						if err != nil || !strings.Contains(text, "open") ||
-							strings.Contains(text, "secret") != seesAll || strings.Contains(text, "payroll") != seesAll {
-							t.Errorf("%s as %s, %s, %s, %s: %s, %v", function, token, c.Name(), way, route, text, err)
-						}
+			for way, call := range ways {
+				for route, option := range routes {
+					if seesAll && way == "intermediate" {
+						continue // it may not call echo
+					}
+					v, err := call(client.With(option), "mpreg.functions")
+					text := string(v.Bytes()) // CBOR has strings verbatim too
+					if err != nil || !strings.Contains(text, "open") ||
+						strings.Contains(text, "secret") != seesAll || strings.Contains(text, "payroll") != seesAll {
+						t.Errorf("as %s, %s, %s, %s: %s, %v", token, c.Name(), way, route, text, err)
 					}
 				}
 			}
-			if status, err := mpreg.Call[mpreg.Status](t.Context(), client.With(routes["pinned"]), "mpreg.status"); status.Node != "behind" {
-				t.Errorf("status as %s in %s: %+v, %v", token, c.Name(), status, err)
-			}
 		}
 	}
-	if v, err := testkit.Connect(t, s.URL(), mpreg.WithToken("app")).Call(t.Context(), "nested"); !strings.Contains(string(v.Bytes()), "payroll") {
-		t.Errorf("a Go function's own listing is filtered: %v, %v", v, err)
+}
+
+// A built-in function that an entry grants returns everything.
+func TestGrantedListingsAreComplete(t *testing.T) {
+	monitor := testkit.Connect(t, hiding(t).URL(), mpreg.WithToken("monitor"))
+	for _, client := range []*mpreg.Client{monitor, monitor.With(mpreg.OnNode("behind"))} {
+		if v, err := client.Call(t.Context(), "mpreg.peers"); !strings.Contains(string(v.Bytes()), "payroll") {
+			t.Errorf("mpreg.peers: %v, %v", v, err)
+		}
+		if list, err := mpreg.Call[[]mpreg.Provider](t.Context(), client, "mpreg.providers", "payroll"); len(list) != 1 {
+			t.Errorf("mpreg.providers: %v, %v", list, err)
+		}
 	}
 }
 
 func TestHiddenFunctionsOverHTTP(t *testing.T) {
 	s := hiding(t)
-	explain := func(function string) string { return `[{"cmds":[{"name":"a","fun":"` + function + `"}]}]` }
 	fanOut := func(options string) string {
 		return `{"refs":"strict","cmds":[{"name":"a","fun":"payroll",` + options + `}]}`
 	}
@@ -114,11 +115,6 @@ func TestHiddenFunctionsOverHTTP(t *testing.T) {
 		{"POST /call/mpreg.describe?", `["mpreg.functions"]`, 200, "Lists"},
 		{"POST /call/mpreg.describe?", `["payroll"]`, 403, "may not call"},
 		{"POST /call/mpreg.describe?", `[1]`, 400, "function name"},
-		{"POST /call/mpreg.providers?", `["open"]`, 200, "behind"},
-		{"POST /call/mpreg.providers?", `["payroll"]`, 403, "may not call"},
-		{"POST /call/mpreg.explain?", explain("open"), 200, "behind"},
-		{"POST /call/mpreg.explain?", explain("payroll"), 403, "may not call"},
-		{"POST /call/mpreg.explain?", `[{}]`, 400, "invalid_request"},
 		{"POST /call/payroll?at=elsewhere&", "", 403, "may not call"},
 		{"POST /run?", fanOut(`"at_each":["*"]`), 403, "may not call"},
 		{"POST /run?", fanOut(`"at_each":["none*"]`), 403, "may not call"},

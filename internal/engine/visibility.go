@@ -14,12 +14,7 @@ import (
 // A [hook.ListFilter] hides functions from a caller. It applies on the node through which a request enters,
 // because other nodes may have different rules, or none.
 
-// Visible returns the test for the functions that the caller of the call in ctx may see, or nil for all.
-func Visible(ctx context.Context) func(function string) bool {
-	s := scopeOf(ctx)
-	return s.engine.visibleTo(&s.origin)
-}
-
+// visibleTo returns the test for the functions that a request's sender may see, or nil for all.
 func (eng *Engine) visibleTo(origin *Origin) func(function string) bool {
 	if filter := eng.node.Options.ListFilter; filter != nil && origin.entry {
 		return filter.MayList(origin.Identity.Name)
