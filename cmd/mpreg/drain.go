@@ -16,7 +16,7 @@ type drainCommand struct {
 
 // Help shows what the flags don't.
 func (*drainCommand) Help() string {
-	return `As on SIGTERM, the node stops accepting requests, finishes those in flight and exits. The command returns as soon as the node stops accepting requests. A supervisor such as systemd or Kubernetes may restart the node.
+	return `As on SIGTERM, the node stops accepting requests, finishes those in flight and exits. The command returns as soon as the node stops accepting requests, which is after its lame-duck period if it has one. A supervisor such as systemd or Kubernetes may restart the node.
 
 The node's own access file must grant you call = ["mpreg.peers", "mpreg.drain"]. The wildcard * does not include mpreg.drain.
 

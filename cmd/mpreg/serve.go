@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"strings"
 	"syscall"
+	"time"
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/access"
@@ -33,6 +34,7 @@ type serveCommand struct {
 	TLSClientCA *string  `placeholder:"FILE" help:"Require clients and nodes to present a certificate issued by these CAs. [$$MPREG_TLS_CLIENT_CA]"`
 	TokenFile   *string  `placeholder:"FILE" help:"File with the cluster token. The node presents it to other nodes and requires it from clients and nodes. [$$MPREG_TOKEN_FILE]"`
 	Access      string   `env:"MPREG_ACCESS" placeholder:"FILE" help:"Access file with per-caller authorization rules. [$$${env}]"`
+	LameDuck    *timeout `placeholder:"TIME" help:"On shutdown, fail /readyz but keep serving for this long, so that load balancers stop sending calls first. [default: 0s; $$MPREG_LAME_DUCK]"`
 	Pprof       bool     `help:"Serve profiles at /debug/pprof/ to callers that are allowed to call functions."`
 	OpenMetrics bool     `help:"Serve /metrics without authentication."`
 	LogFormat   string   `aliases:"log" enum:"text,json" default:"text" placeholder:"FORMAT" help:"Log format: text or json. [default: ${default}]"`
@@ -127,6 +129,7 @@ func (c *serveCommand) config() (mpreg.Config, error) {
 	override(&cfg.TLSCA, c.TLSCA)
 	override(&cfg.TLSClientCA, c.TLSClientCA)
 	override(&cfg.TokenFile, c.TokenFile)
+	override(&cfg.LameDuck, (*time.Duration)(c.LameDuck))
 	return cfg, nil
 }
 

@@ -92,6 +92,8 @@ func describeFieldError(f validator.FieldError) string {
 		return "empty entry: check for an extra comma"
 	case "max", "maxbytes":
 		return describeTooLong(f, text)
+	case "min":
+		return "invalid duration " + text + ": must not be negative; use 0s for none"
 	case "gte", "lte":
 		return "invalid port " + text + ": must be between 0 and 65535"
 	case "lte=0|gte=512":

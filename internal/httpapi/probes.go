@@ -22,7 +22,7 @@ func (h *Handler) NotReadyReason() string {
 	switch {
 	case !h.node.Reached(nodestate.Serving):
 		return "node is not serving yet"
-	case h.node.Draining():
+	case h.node.Reached(nodestate.Stopping):
 		return "node is draining"
 	case !h.cluster.Joined():
 		return "node has not joined its cluster yet"

@@ -18,6 +18,7 @@ const (
 	starting             // Serve was called
 	Serving              // links and requests are accepted
 	Ready                // startup is complete
+	Stopping             // shutdown has begun: the node is not ready, but serves until its lame-duck period ends
 	Draining             // new requests are rejected
 	DrainAnnounced       // peers and clients were sent GOAWAY
 	Stopped
