@@ -319,7 +319,11 @@ func (d *Dialer) attempts(urls []string) func(context.Context, int) (*Link, erro
 			defer cancel()
 			l, err := d.cfg.Dial(ctx, urls[i])
 			if err != nil {
-				close(failed[i])
+				select {
+				case <-failed[i]: // Race has repeated the dial
+				default:
+					close(failed[i])
+				}
 			}
 			return l, err
 		}

@@ -1,6 +1,8 @@
 package link_test
 
 import (
+	"slices"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -93,7 +95,8 @@ func TestDialerTriesTwice(t *testing.T) {
 			t.Error(err)
 		}
 		want := []string{"ws://a at 0s", "ws://b at 250ms", "ws://a at 3.25s"}
-		if diff := cmp.Diff(want, n.dials); diff != "" {
+		redials := slices.DeleteFunc(n.dials[2:], func(dial string) bool { return strings.HasPrefix(dial, "ws://b") })
+		if diff := cmp.Diff(want, slices.Concat(n.dials[:2], redials)); diff != "" {
 			t.Error(diff)
 		}
 		if err := d.Close(); err != nil {

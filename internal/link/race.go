@@ -2,6 +2,7 @@ package link
 
 import (
 	"context"
+	"math/rand/v2"
 	"time"
 )
 
@@ -10,10 +11,22 @@ import (
 // Eyeballs", section 5.
 const Stagger = 250 * time.Millisecond
 
+// retryDelay returns the pause before a failed attempt is repeated in a race that has lasted for
+// elapsed. It is at most graceDelay during [OutageGrace], and then grows in proportion.
+func retryDelay(elapsed time.Duration) time.Duration {
+	limit := max(graceDelay, elapsed/(OutageGrace/graceDelay))
+	return limit - rand.N(limit/2)
+}
+
 // Race runs attempts 0 to n−1 and returns the result and index of the first to succeed. It
 // starts the next attempt after a failure or after Stagger, while earlier ones continue.
 // On return the others are canceled, and drop receives the result of any that still
-// succeeds. If all fail, winner is −1 and errs lists the errors in order of occurrence.
+// succeeds.
+//
+// A failed attempt is repeated while the race lasts, so that an address that recovers does
+// not wait for an unresponsive one to time out. Once each attempt has failed, winner is −1
+// and errs lists the first error of each in order of occurrence.
+//
 // Race waits only for attempts, so try must honor its context. start runs each attempt and
 // owns its goroutine.
 func Race[T any](ctx context.Context, n int, start func(func()), try func(ctx context.Context, i int) (T, error), drop func(T)) (result T, winner int, errs Failures) {
@@ -26,14 +39,28 @@ func Race[T any](ctx context.Context, n int, start func(func()), try func(ctx co
 	}
 	outcomes, done := make(chan outcome), make(chan struct{})
 	defer close(done)
+	report := func(o outcome) {
+		select {
+		case outcomes <- o:
+		case <-done:
+			if o.err == nil {
+				drop(o.result)
+			}
+		}
+	}
+	began := time.Now()
 	begin := func(i int) {
 		start(func() {
 			r, err := try(ctx, i)
-			select {
-			case outcomes <- outcome{i, r, err}:
-			case <-done:
-				if err == nil {
-					drop(r)
+			report(outcome{i, r, err})
+			for err != nil {
+				select {
+				case <-time.After(retryDelay(time.Since(began))):
+				case <-ctx.Done():
+					return
+				}
+				if r, err = try(ctx, i); err == nil {
+					report(outcome{i, r, nil})
 				}
 			}
 		})

@@ -116,3 +116,36 @@ func TestRaceEndsWithItsContext(t *testing.T) {
 		}
 	})
 }
+
+// TestRaceRepeatsFailedAttempts checks that an attempt that hangs does not keep a failed one
+// from being repeated, and that repeating does not prolong the race.
+func TestRaceRepeatsFailedAttempts(t *testing.T) {
+	for name, recovers := range map[string]bool{"recovers": true, "stays down": false} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				var running sync.WaitGroup
+				tries := 0
+				_, winner, errs := link.Race(t.Context(), 2, running.Go, func(ctx context.Context, i int) (int, error) {
+					if i == 1 {
+						select {
+						case <-time.After(10 * time.Second):
+						case <-ctx.Done():
+						}
+						return i, errors.New("timeout")
+					}
+					if tries++; recovers && tries == 4 {
+						return i, nil
+					}
+					return i, fmt.Errorf("failure %d", tries)
+				}, func(int) {})
+				running.Wait()
+				if recovers && winner != 0 {
+					t.Errorf("attempt %d won; errors %v", winner, errs)
+				}
+				if !recovers && (winner != -1 || errs.Error() != "failure 1; timeout" || tries > 30) {
+					t.Errorf("attempt %d won after %d tries; errors %v", winner, tries, errs)
+				}
+			})
+		})
+	}
+}
