@@ -245,7 +245,7 @@ func (x *examination) logIn(ctx context.Context) (found, do string, err error) {
 		return "", do, err
 	}
 	if s.State == "draining" {
-		do = "the node is draining and rejects new calls; use another node"
+		do = "the node is shutting down; use another node"
 	}
 	return fmt.Sprintf("%s of cluster %q is %s; members: %s", s.Node, s.Cluster, s.State, s.members()), do, nil
 }

@@ -16,7 +16,7 @@ func TestFlagsAreReadAsVariables(t *testing.T) {
 	std := stdio{in: new(bytes.Buffer), out: &out, err: &errs}
 	line, err := parse(t.Context(), []string{
 		"serve", "--port", `"07001"`, "--peers", `",ws://a:1,ws://b:1,"`, "--resources=,gpu", "--advertise", `ws://"a",ws://"b"`,
-		"--name", `"a name"`, "--log-level", `'warn'`, `--pprof="true"`,
+		"--name", `"a name"`, "--log-level", `'warn'`, `--pprof="true"`, "--lame-duck", `"1m 30s"`,
 	}, std)
 	if err != nil {
 		t.Fatal(err)
@@ -31,6 +31,9 @@ func TestFlagsAreReadAsVariables(t *testing.T) {
 	}
 	if cfg.Port != 7001 || cfg.Name != `"a name"` || slog.Level(c.LogLevel) != slog.LevelWarn || !c.Pprof {
 		t.Errorf("got the port %d, the name %s, the level %v, pprof %v", cfg.Port, cfg.Name, c.LogLevel, c.Pprof)
+	}
+	if cfg.LameDuck != 90*time.Second {
+		t.Errorf("got the lame-duck period %v", cfg.LameDuck)
 	}
 	for _, list := range [][2][]string{
 		{cfg.Peers, {"ws://a:1", "ws://b:1"}}, {cfg.Resources, {"gpu"}}, {cfg.AdvertisedURLs, {`ws://"a"`, `ws://"b"`}},

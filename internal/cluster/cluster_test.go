@@ -6,6 +6,7 @@ import (
 	"slices"
 	"sync"
 	"testing"
+	"time"
 
 	"go.uber.org/goleak"
 
@@ -112,7 +113,7 @@ func TestSharedAddress(t *testing.T) {
 	}
 	s.recordLookup("wss://a:1", []string{shared}, nil)
 	s.recordLookup("wss://b:1", []string{shared}, nil)
-	s.recordDial(shared, "A", nil)
+	s.recordDial(shared, "A", time.Now(), nil)
 	s.recordLookup("wss://b:1", []string{"wss://10.0.0.2:1"}, nil)
 	if got := s.hosts[shared]; got != "wss://a:1" || s.outcomes[shared].node != "A" {
 		t.Errorf("it is of %q, and led to %q", got, s.outcomes[shared].node)

@@ -202,7 +202,7 @@ func (c *Cluster) runDial(d gossip.Dial) error {
 		err = fmt.Errorf("its URL now belongs to a different node: %s (%s)", l.Peer.RemoteHello().Name, l.Peer.RemoteHello().Node)
 	}
 	c.step(func(m *gossip.Machine, now time.Duration) {
-		c.seeds.recordDial(d.Seed, result.Node, err)
+		c.seeds.recordDial(d.Seed, result.Node, started, err)
 		m.DialDone(now, d, result)
 	})
 	return err

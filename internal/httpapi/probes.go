@@ -8,13 +8,13 @@ import (
 
 // ServeHealth is the liveness probe. It succeeds while the node is serving or draining.
 func (h *Handler) ServeHealth(w http.ResponseWriter, _ *http.Request) {
-	writeProbe(w, h.node.Reached(nodestate.Serving) && !h.node.Reached(nodestate.Stopped), "node is not serving")
+	h.writeProbe(w, h.node.Reached(nodestate.Serving) && !h.node.Reached(nodestate.Stopped), "node is not serving")
 }
 
 // ServeReady is the readiness probe. It fails with the [Handler.NotReadyReason], if there is one.
 func (h *Handler) ServeReady(w http.ResponseWriter, _ *http.Request) {
 	reason := h.NotReadyReason()
-	writeProbe(w, reason == "", reason)
+	h.writeProbe(w, reason == "", reason)
 }
 
 // NotReadyReason returns why the node should not receive calls, or "" if it is ready.
@@ -22,16 +22,20 @@ func (h *Handler) NotReadyReason() string {
 	switch {
 	case !h.node.Reached(nodestate.Serving):
 		return "node is not serving yet"
-	case h.node.Reached(nodestate.Stopping):
+	case h.node.Reached(nodestate.LameDuck):
 		return "node is draining"
-	case !h.cluster.Joined():
-		return "node has not joined its cluster yet"
-	default:
-		return ""
 	}
+	if reason := h.cluster.JoinRejection(); reason != "" {
+		return "node cannot join its cluster: " + reason
+	}
+	if !h.cluster.Joined() {
+		return "node has not joined its cluster yet"
+	}
+	return ""
 }
 
-func writeProbe(w http.ResponseWriter, ok bool, reason string) {
+func (h *Handler) writeProbe(w http.ResponseWriter, ok bool, reason string) {
+	h.closeIfStopping(w) // an application may mount a probe on its own
 	w.Header().Set("Cache-Control", "no-store")
 	if !ok {
 		http.Error(w, reason, http.StatusServiceUnavailable)

@@ -12,13 +12,14 @@ import (
 // Phase is a stage of a node's lifecycle.
 type Phase uint32
 
-// A node enters the phases in this order. One that fails to listen skips to Stopped.
+// A node enters the phases in this order. LameDuck is optional, and a node that fails to listen
+// skips to Stopped.
 const (
 	Configured     Phase = iota + 1
 	starting             // Serve was called
 	Serving              // links and requests are accepted
 	Ready                // startup is complete
-	Stopping             // shutdown has begun: the node is not ready, but serves until its lame-duck period ends
+	LameDuck             // shutdown has begun: the node is not ready, but still serves
 	Draining             // new requests are rejected
 	DrainAnnounced       // peers and clients were sent GOAWAY
 	Stopped

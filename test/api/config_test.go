@@ -58,6 +58,7 @@ func TestConfigFromEnv(t *testing.T) {
 		"MPREG_PING_INTERVAL":          "-1s",
 		"MPREG_PING_TIMEOUT":           "7ms",
 		"MPREG_DRAIN_TIMEOUT":          "8s",
+		"MPREG_LAME_DUCK":              "9s",
 		"MPREG_UNREACHABLE":            "true",
 		"MPREG_MAX_IN_FLIGHT_BYTES":    "6",
 		"MPREG_KEEP_BYTES":             "7",
@@ -87,7 +88,7 @@ func TestConfigFromEnv(t *testing.T) {
 		Compression:    true, MaxMessageBytes: 1e6, MaxQueueBytes: 2e6,
 		MaxLinks: 3, MaxInFlight: 4, MaxInFlightPerLink: 5, MaxParallel: -1,
 		HandshakeTimeout: 90 * time.Second, WriteTimeout: 6 * time.Second, PingInterval: -time.Second,
-		PingTimeout: 7 * time.Millisecond, DrainTimeout: 8 * time.Second,
+		PingTimeout: 7 * time.Millisecond, DrainTimeout: 8 * time.Second, LameDuck: 9 * time.Second,
 		Unreachable: true, MaxInFlightBytes: 6, KeepBytes: 7, LeaseMemoryBytes: 8, MaxLeaseBytes: 9, SendBufferBytes: 10,
 		TLSCert: "cert.pem", TLSKey: "key.pem", TLSCA: "ca.pem", TLSClientCA: "callers.pem", TokenFile: "token",
 	}

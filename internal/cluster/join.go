@@ -1,0 +1,86 @@
+package cluster
+
+import (
+	"crypto/tls"
+	"errors"
+	"io"
+	"net"
+	"net/http"
+	"strings"
+	"time"
+
+	"github.com/mpreg/mpreg/internal/link"
+	"github.com/mpreg/mpreg/internal/rpcerr"
+)
+
+// bootstrapTimeout is how long a node looks for its peers before it assumes that it is the first.
+const bootstrapTimeout = 5 * time.Second
+
+// Joined reports whether the node has ever had a link to another node, or has stopped waiting for
+// one. It never reverts to false: an isolated node can still run its own functions, and a partition
+// must not make the whole cluster unready.
+func (c *Cluster) Joined() bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return len(c.node.Config.Peers) == 0 && c.node.Options.Peers == nil ||
+		c.linkSeq > 0 || time.Since(c.epoch) >= bootstrapTimeout
+}
+
+// JoinRejection returns why a running peer and this node do not accept each other, or "". The text
+// is safe to show to unauthenticated callers.
+//
+// A rejection does not say which side is misconfigured, so the benefit of the doubt goes to a node
+// that has ever had a link, or that completed its bootstrap without a rejection: the peer is then
+// the newcomer.
+func (c *Cluster) JoinRejection() string {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.linkSeq > 0 || !c.seeds.rejectedEarly {
+		return ""
+	}
+	for _, url := range c.seeds.all() {
+		if reason := c.seeds.outcomes[url].rejection; reason != "" {
+			return reason
+		}
+	}
+	return ""
+}
+
+// rejectionOf describes a dial error that is due to credentials, and returns "" for any other. It
+// quotes nothing from err, which may contain addresses, cluster IDs and text from the peer.
+func rejectionOf(err error) string {
+	status := 0
+	if e, ok := errors.AsType[*link.StatusError](err); ok {
+		status = e.Code
+	}
+	_, untrusted := errors.AsType[*tls.CertificateVerificationError](err)
+	switch {
+	case errors.Is(err, rpcerr.WrongCluster):
+		return "a peer has a different cluster ID"
+	case errors.Is(err, rpcerr.PermissionDenied), status == http.StatusForbidden:
+		return "a peer does not allow this node's identity to join as a node"
+	case errors.Is(err, rpcerr.Unauthenticated), status == http.StatusUnauthorized:
+		return "a peer rejects this node's token or client certificate"
+	case isCertificateAlert(err):
+		return "a peer rejects this node's client certificate"
+	case untrusted:
+		return "this node does not trust a peer's certificate"
+	}
+	return ""
+}
+
+// isCertificateAlert reports whether the peer ended the TLS handshake because of this node's
+// certificate. crypto/tls does not export the type of a received alert.
+func isCertificateAlert(err error) bool {
+	op, ok := errors.AsType[*net.OpError](err)
+	return ok && op.Op == "remote error" && strings.Contains(op.Err.Error(), "certificate")
+}
+
+// isInterrupted reports whether a connection broke during the handshake. A peer that rejects a
+// certificate may reset the connection before its alert is read.
+func isInterrupted(err error) bool {
+	if op, ok := errors.AsType[*net.OpError](err); ok && (op.Op == "read" || op.Op == "write") {
+		return !op.Timeout()
+	}
+	return errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF)
+}
