@@ -18,7 +18,10 @@ func flagMappers() []kong.Option {
 		kong.KindMapper(reflect.Slice, plainFlag{standard.ForType(reflect.TypeFor[[]string]())}),
 		kong.KindMapper(reflect.Bool, plainSwitch{plainFlag{standard.ForType(reflect.TypeFor[bool]())}}),
 	}
-	for _, t := range []reflect.Type{reflect.TypeFor[port](), reflect.TypeFor[*port](), reflect.TypeFor[level](), reflect.TypeFor[timeout]()} {
+	for _, t := range []reflect.Type{
+		reflect.TypeFor[port](), reflect.TypeFor[*port](), reflect.TypeFor[level](),
+		reflect.TypeFor[timeout](), reflect.TypeFor[*timeout](),
+	} {
 		options = append(options, kong.TypeMapper(t, plainFlag{standard.ForType(t)}))
 	}
 	return options

@@ -232,7 +232,7 @@ func TestNewServerRefuses(t *testing.T) {
 func TestConfigEndless(t *testing.T) {
 	var cfg mpreg.Config
 	for i, v := range reflect.ValueOf(&cfg).Elem().Fields() {
-		if v.CanInt() && i.Name != "Port" {
+		if v.CanInt() && i.Name != "Port" && i.Name != "LameDuck" { // those are not limits
 			v.SetInt(math.MaxInt64)
 		}
 	}
