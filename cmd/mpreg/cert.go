@@ -25,7 +25,7 @@ import (
 )
 
 type certCommand struct {
-	Names  []string `arg:"" optional:"" help:"Host names and IP addresses of the node. [default: this machine's names and addresses]"`
+	Names  []string `arg:"" optional:"" help:"Host names and IP addresses of the node, without ports, separated by spaces or commas. [default: this machine's names and addresses]"`
 	Client bool     `help:"Create a client certificate, which a node cannot use. The first name identifies the caller."`
 	Dir    string   `default:"." placeholder:"DIR" help:"Directory for the CA and certificate files. [default: current directory]"`
 	format
@@ -51,9 +51,12 @@ const (
 
 // Run makes a certificate.
 func (c *certCommand) Run(std stdio) error {
-	ca, err := c.authority()
-	if err != nil {
-		return usageError{err}
+	if !c.Client {
+		hosts, err := splitHosts(c.Names)
+		if err != nil {
+			return usageError{err}
+		}
+		c.Names = hosts
 	}
 	name, host := "node", "localhost"
 	switch {
@@ -67,6 +70,10 @@ func (c *certCommand) Run(std stdio) error {
 	}
 	if !filepath.IsLocal(name) || strings.ContainsAny(name, `/\`) {
 		return usageError{fmt.Errorf("invalid host or caller name %q", name)}
+	}
+	ca, err := c.authority()
+	if err != nil {
+		return usageError{err}
 	}
 	cert, key := filepath.Join(c.Dir, name+".pem"), filepath.Join(c.Dir, name+"-key.pem")
 	if err := replaceable(cert, ca); err != nil {
@@ -98,7 +105,7 @@ func (c *certCommand) template() *x509.Certificate {
 		if ip := net.ParseIP(strings.Trim(name, "[]")); ip != nil {
 			t.IPAddresses = append(t.IPAddresses, ip)
 		} else {
-			t.DNSNames = append(t.DNSNames, name)
+			t.DNSNames = append(t.DNSNames, strings.TrimSuffix(name, "."))
 		}
 	}
 	return t

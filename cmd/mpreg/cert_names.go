@@ -1,0 +1,52 @@
+package main
+
+import (
+	"fmt"
+	"net"
+	"net/url"
+	"regexp"
+	"strings"
+)
+
+// hostName matches a DNS name or a wildcard for its first label. It allows underscores, which container
+// names have and TLS clients accept.
+var hostName = regexp.MustCompile(`^(\*\.)?([\w-]{1,63}\.)*[\w-]{1,63}\.?$`)
+
+// dottedNumbers matches what is meant as an IPv4 address.
+var dottedNumbers = regexp.MustCompile(`^\d+(\.\d*)+$`)
+
+const maxHostName = 253
+
+// splitHosts splits comma-separated arguments into host names and IP addresses. It rejects anything
+// else, because crypto/x509 would sign it and no client would ever match it.
+func splitHosts(args []string) ([]string, error) {
+	var hosts []string
+	for _, arg := range args {
+		for host := range strings.SplitSeq(strings.TrimSuffix(strings.TrimSpace(arg), ","), ",") {
+			host = strings.TrimSpace(host)
+			if !isHost(host) {
+				return nil, fmt.Errorf("invalid host or caller name %q: %s", host, hostHint(host))
+			}
+			hosts = append(hosts, host)
+		}
+	}
+	return hosts, nil
+}
+
+func isHost(s string) bool {
+	if net.ParseIP(strings.Trim(s, "[]")) != nil {
+		return true
+	}
+	return len(s) <= maxHostName && hostName.MatchString(s) && !dottedNumbers.MatchString(s)
+}
+
+// hostHint says what to write instead of an invalid host.
+func hostHint(s string) string {
+	if u, err := url.Parse(s); err == nil && isHost(u.Hostname()) {
+		return "a certificate names a host, not a URL; use " + u.Hostname()
+	}
+	if host, _, err := net.SplitHostPort(s); err == nil && isHost(host) {
+		return "a certificate is valid for all ports; use " + host
+	}
+	return "expected an IP address or an ASCII host name, such as 10.0.0.5, db1.example.com or *.example.com"
+}
