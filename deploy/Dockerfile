@@ -3,13 +3,23 @@
 #   CGO_ENABLED=0 go build -trimpath -ldflags=-s -o deploy/mpreg ./cmd/mpreg
 #   docker build -t mpreg deploy
 #
-# Large intermediate results spill to /tmp, so run the image with "--tmpfs /tmp" or mount a volume there.
+# "mpreg cert" and "mpreg token" write files that only their owner can read, so give the image's group a copy:
+#
+#   sudo install -d -m 755 /etc/mpreg
+#   sudo install -m 640 -g 65534 ca.pem node.pem node-key.pem cluster.token /etc/mpreg
+#   docker run --stop-timeout 45 --tmpfs /tmp -v /etc/mpreg:/etc/mpreg:ro -w /etc/mpreg --env-file mpreg.env mpreg
+#
+# Mount the directory, not single files, or the node will not see rotated secrets. The stop timeout must exceed
+# MPREG_LAME_DUCK plus MPREG_DRAIN_TIMEOUT (30 s by default). Large intermediate results spill to /tmp; a tmpfs
+# counts as memory, so under a memory limit mount a volume there instead.
+#
 # To package your own program that embeds a node, build it instead of ./cmd/mpreg.
 FROM scratch
 COPY mpreg /mpreg
 USER 65534:65534
 # Listen on all interfaces, because other containers cannot reach 127.0.0.1.
 ENV MPREG_HOST=0.0.0.0 MPREG_PORT=6747
+ENV MPREG_LAME_DUCK=5s
 EXPOSE 6747
 ENTRYPOINT ["/mpreg"]
 CMD ["serve"]

@@ -9,31 +9,36 @@ name: mpreg
 x-node: &node
   image: mpreg
   restart: unless-stopped
-  stop_grace_period: 45s # longer than MPREG_DRAIN_TIMEOUT
+  stop_grace_period: 45s # longer than MPREG_LAME_DUCK plus MPREG_DRAIN_TIMEOUT (30 s)
   tmpfs: /tmp # for large intermediate results
   command: [serve, --open-metrics, --log-format=json]
+
+x-environment: &environment
+  MPREG_PEERS: ws://a:6747,ws://b:6747,ws://c:6747
+  MPREG_LAME_DUCK: 5s
+  MPREG_MAX_LEASE_BYTES: 512MiB # limits /tmp, which is held in memory
 
 services:
   a:
     <<: *node
     environment:
+      <<: *environment
       MPREG_NAME: a
       MPREG_ADVERTISED_URLS: ws://a:6747
-      MPREG_PEERS: &peers ws://a:6747,ws://b:6747,ws://c:6747
     ports: ["127.0.0.1:6747:6747"]
   b:
     <<: *node
     environment:
+      <<: *environment
       MPREG_NAME: b
       MPREG_ADVERTISED_URLS: ws://b:6747
-      MPREG_PEERS: *peers
     ports: ["127.0.0.1:6748:6747"]
   c:
     <<: *node
     environment:
+      <<: *environment
       MPREG_NAME: c
       MPREG_ADVERTISED_URLS: ws://c:6747
-      MPREG_PEERS: *peers
     ports: ["127.0.0.1:6749:6747"]
 
   prometheus:

@@ -6,26 +6,33 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
 	"github.com/compose-spec/compose-go/v2/cli"
+	"github.com/compose-spec/compose-go/v2/types"
 	apps "k8s.io/api/apps/v1"
 	core "k8s.io/api/core/v1"
 	policy "k8s.io/api/policy/v1"
+	"k8s.io/apimachinery/pkg/api/resource"
 	"sigs.k8s.io/yaml"
 )
 
-func TestKubernetes(t *testing.T) {
-	text, err := os.ReadFile("kubernetes.yaml")
+func read(t *testing.T, name string) string {
+	t.Helper()
+	text, err := os.ReadFile(name)
 	if err != nil {
 		t.Fatal(err)
 	}
-	var service core.Service
-	var set apps.StatefulSet
-	var budget policy.PodDisruptionBudget
+	return string(text)
+}
+
+func readKubernetes(t *testing.T) (service core.Service, set apps.StatefulSet, budget policy.PodDisruptionBudget) {
+	t.Helper()
 	objects := []any{&service, &set, &budget}
-	documents := strings.Split(string(text), "\n---\n")
+	documents := strings.Split(read(t, "kubernetes.yaml"), "\n---\n")
 	if len(documents) != len(objects) {
 		t.Fatalf("want %d objects, got %d", len(objects), len(documents))
 	}
@@ -34,6 +41,11 @@ func TestKubernetes(t *testing.T) {
 			t.Fatalf("object %d: %v", i, err)
 		}
 	}
+	return service, set, budget
+}
+
+func TestKubernetes(t *testing.T) {
+	service, set, budget := readKubernetes(t)
 	pod := set.Spec.Template
 	for what, selector := range map[string]map[string]string{
 		"the service": service.Spec.Selector, "the set": set.Spec.Selector.MatchLabels, "the budget": budget.Spec.Selector.MatchLabels,
@@ -63,7 +75,8 @@ func TestKubernetes(t *testing.T) {
 	}
 }
 
-func TestCompose(t *testing.T) {
+func readCompose(t *testing.T) *types.Project {
+	t.Helper()
 	options, err := cli.NewProjectOptions([]string{"compose.yaml"})
 	if err != nil {
 		t.Fatal(err)
@@ -72,6 +85,11 @@ func TestCompose(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	return project
+}
+
+func TestCompose(t *testing.T) {
+	project := readCompose(t)
 	for _, name := range []string{"a", "b", "c"} {
 		peers := project.Services[name].Environment["MPREG_PEERS"]
 		if peers == nil || !strings.Contains(*peers, "ws://"+name+":6747") {
@@ -93,16 +111,74 @@ func TestSystemd(t *testing.T) {
 	if err != nil {
 		t.Skip("systemd-analyze is not there")
 	}
-	unit, err := os.ReadFile("mpreg.service")
-	if err != nil {
-		t.Fatal(err)
-	}
 	file := filepath.Join(t.TempDir(), "mpreg.service")
-	text := strings.Replace(string(unit), "ExecStart=/usr/local/bin/mpreg", "ExecStart=/bin/true", 1)
+	text := strings.Replace(read(t, "mpreg.service"), "ExecStart=/usr/local/bin/mpreg", "ExecStart=/bin/true", 1)
 	if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	if out, err := exec.Command(tool, "verify", file).CombinedOutput(); err != nil || len(out) > 0 {
 		t.Errorf("%v\n%s", err, out)
 	}
+}
+
+// TestSystemdAllowsNetlink: a node that listens on all interfaces asks netlink for the addresses to advertise.
+func TestSystemdAllowsNetlink(t *testing.T) {
+	if families := find(t, "mpreg.service", `^RestrictAddressFamilies=(.*)`); !strings.Contains(families, "AF_NETLINK") {
+		t.Errorf("the unit allows only %s", families)
+	}
+}
+
+// TestKubernetesMemory adds up the budgets of a node as docs/operations/deployment.md does.
+func TestKubernetesMemory(t *testing.T) {
+	const kib, mib = 1 << 10, 1 << 20
+	_, set, _ := readKubernetes(t)
+	pod := set.Spec.Template.Spec
+	node := pod.Containers[0]
+	env := environment(node)
+	setting := func(name string) int64 {
+		t.Helper()
+		quantity, err := resource.ParseQuantity(strings.TrimSuffix(env[name], "B"))
+		if err != nil || quantity.Sign() <= 0 {
+			t.Fatalf("%s=%q is no limit: %v", name, env[name], err)
+		}
+		return quantity.Value()
+	}
+	inFlight, soft, hard := setting("MPREG_MAX_IN_FLIGHT_BYTES"), setting("GOMEMLIMIT"), node.Resources.Limits.Memory().Value()
+	sum := 32*mib + 3*inFlight + 2*setting("MPREG_LEASE_MEMORY_BYTES") +
+		64*kib*setting("MPREG_MAX_LINKS") + 48*kib*setting("MPREG_MAX_IN_FLIGHT")
+	if sum > soft || soft > hard/10*9 {
+		t.Errorf("want the budgets (%d MiB) <= GOMEMLIMIT (%d MiB) <= 90%% of the limit (%d MiB)", sum/mib, soft/mib, hard/mib)
+	}
+	if results := 4 * setting("MPREG_MAX_MESSAGE_BYTES"); results > inFlight {
+		t.Errorf("a request that runs alone may hold %d MiB, more than MPREG_MAX_IN_FLIGHT_BYTES", results/mib)
+	}
+	if setting("MPREG_MAX_IN_FLIGHT_PER_LINK") >= setting("MPREG_MAX_IN_FLIGHT") {
+		t.Error("one connection can take all requests of a node")
+	}
+	if requested := node.Resources.Requests.Memory().Value(); requested < sum {
+		t.Errorf("the pod requests %d MiB and may use %d MiB", requested/mib, sum/mib)
+	}
+	i := slices.IndexFunc(pod.Volumes, func(v core.Volume) bool { return v.Name == "tmp" })
+	tmp, spill := pod.Volumes[i].EmptyDir, setting("MPREG_MAX_LEASE_BYTES")
+	if tmp.Medium != core.StorageMediumDefault || tmp.SizeLimit == nil || tmp.SizeLimit.Value() <= spill {
+		t.Errorf("the volume %v must be on disk and hold more than %d MiB", tmp, spill/mib)
+	}
+}
+
+func environment(c core.Container) map[string]string {
+	env := make(map[string]string)
+	for _, variable := range c.Env {
+		env[variable.Name] = variable.Value
+	}
+	return env
+}
+
+// find returns the first group of a pattern in a file.
+func find(t *testing.T, name, pattern string) string {
+	t.Helper()
+	match := regexp.MustCompile("(?m)" + pattern).FindStringSubmatch(read(t, name))
+	if match == nil {
+		t.Fatalf("nothing in %s matches %s", name, pattern)
+	}
+	return match[1]
 }

@@ -7,7 +7,8 @@
 #   kubectl apply -f kubernetes.yaml
 #
 # A secret managed by cert-manager has the same three keys. Clients in the cluster connect to
-# dns+wss://mpreg.default.svc:6747, with ca.crt and the token.
+# dns+wss://mpreg.default.svc:6747, with ca.crt and the token. An ingress or load balancer needs a second
+# Service, without publishNotReadyAddresses.
 apiVersion: v1
 kind: Service
 metadata:
@@ -36,7 +37,8 @@ spec:
       labels: {app: mpreg}
     spec:
       enableServiceLinks: false # service links would set MPREG_PORT to a URL
-      terminationGracePeriodSeconds: 45 # longer than MPREG_DRAIN_TIMEOUT
+      terminationGracePeriodSeconds: 45 # longer than MPREG_LAME_DUCK plus MPREG_DRAIN_TIMEOUT (30 s)
+      # fsGroup lets the node read the secrets whatever their defaultMode.
       securityContext: {runAsNonRoot: true, runAsUser: 65534, fsGroup: 65534, seccompProfile: {type: RuntimeDefault}}
       containers:
         - name: node
@@ -52,8 +54,16 @@ spec:
             - {name: MPREG_TLS_KEY, value: /etc/mpreg/tls/tls.key}
             - {name: MPREG_TLS_CA, value: /etc/mpreg/tls/ca.crt}
             - {name: MPREG_TOKEN_FILE, value: /etc/mpreg/token/token}
-            - {name: MPREG_MAX_IN_FLIGHT_BYTES, value: 340MiB} # a third of the memory limit
+            - {name: MPREG_LAME_DUCK, value: 10s}
+            # Together these must fit into GOMEMLIMIT; see "Memory" in docs/operations/deployment.md.
+            - {name: MPREG_MAX_IN_FLIGHT_BYTES, value: 128MiB}
+            - {name: MPREG_MAX_MESSAGE_BYTES, value: 32MiB}
+            - {name: MPREG_MAX_IN_FLIGHT, value: "4096"}
+            - {name: MPREG_MAX_IN_FLIGHT_PER_LINK, value: "1024"}
+            - {name: MPREG_MAX_LINKS, value: "2048"}
+            - {name: MPREG_LEASE_MEMORY_BYTES, value: 64MiB}
             - {name: GOMEMLIMIT, value: 900MiB}
+            - {name: MPREG_MAX_LEASE_BYTES, value: 2GiB} # must fit into the volume tmp
           ports:
             - {name: mpreg, containerPort: 6747}
           livenessProbe:
@@ -62,7 +72,7 @@ spec:
             httpGet: {path: /readyz, port: mpreg, scheme: HTTPS}
             periodSeconds: 2
           resources:
-            requests: {cpu: 250m, memory: 256Mi}
+            requests: {cpu: 250m, memory: 1Gi, ephemeral-storage: 3Gi} # a pod above its requests is evicted first
             limits: {memory: 1Gi}
           securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}
           volumeMounts:
@@ -72,7 +82,7 @@ spec:
       volumes:
         - {name: tls, secret: {secretName: mpreg-tls}}
         - {name: token, secret: {secretName: mpreg-token}}
-        - {name: tmp, emptyDir: {}} # for large intermediate results
+        - {name: tmp, emptyDir: {sizeLimit: 3Gi}} # for large intermediate results; on disk, not in memory
 ---
 apiVersion: policy/v1
 kind: PodDisruptionBudget
