@@ -145,7 +145,7 @@ func TestKubernetesMemory(t *testing.T) {
 	}
 	inFlight, soft, hard := setting("MPREG_MAX_IN_FLIGHT_BYTES"), setting("GOMEMLIMIT"), node.Resources.Limits.Memory().Value()
 	sum := 32*mib + 3*inFlight + 2*setting("MPREG_LEASE_MEMORY_BYTES") +
-		64*kib*setting("MPREG_MAX_LINKS") + 48*kib*setting("MPREG_MAX_IN_FLIGHT")
+		64*kib*setting("MPREG_MAX_LINKS") + 96*kib*setting("MPREG_MAX_IN_FLIGHT")
 	if sum > soft || soft > hard/10*9 {
 		t.Errorf("want the budgets (%d MiB) <= GOMEMLIMIT (%d MiB) <= 90%% of the limit (%d MiB)", sum/mib, soft/mib, hard/mib)
 	}

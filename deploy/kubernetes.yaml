@@ -58,8 +58,8 @@ spec:
             # Together these must fit into GOMEMLIMIT; see "Memory" in docs/operations/deployment.md.
             - {name: MPREG_MAX_IN_FLIGHT_BYTES, value: 128MiB}
             - {name: MPREG_MAX_MESSAGE_BYTES, value: 32MiB}
-            - {name: MPREG_MAX_IN_FLIGHT, value: "4096"}
-            - {name: MPREG_MAX_IN_FLIGHT_PER_LINK, value: "1024"}
+            - {name: MPREG_MAX_IN_FLIGHT, value: "2048"}
+            - {name: MPREG_MAX_IN_FLIGHT_PER_LINK, value: "512"}
             - {name: MPREG_MAX_LINKS, value: "2048"}
             - {name: MPREG_LEASE_MEMORY_BYTES, value: 64MiB}
             - {name: GOMEMLIMIT, value: 900MiB}
