@@ -67,10 +67,10 @@ func (r *progressReader) Read(p []byte) (n int, err error) {
 	} else if n, err = r.body.Read(p); errors.Is(err, os.ErrDeadlineExceeded) {
 		err = r.stalled()
 	}
-	switch err { //nolint:errorlint // a wrapped EOF is a failure
+	switch err {
 	case nil:
 		err = r.pace.add(n)
-	case io.EOF:
+	case io.EOF: //nolint:errorlint // a wrapped EOF is a failure
 		_ = r.control.SetReadDeadline(time.Time{}) // the server would take its expiry for a disconnect
 	}
 	r.err = err

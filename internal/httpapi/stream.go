@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"net/http"
+	"time"
 
 	"github.com/mpreg/mpreg/codec"
 	"github.com/mpreg/mpreg/internal/rpcerr"
@@ -73,6 +74,8 @@ func (c *httpCall) endStream() {
 func (c *httpCall) failStream(body []byte) {
 	_ = c.writeLine("error", body) // fails only if the caller has disconnected
 	if canFlush(c.w) {
+		// Middleware may recover the panic. The expired deadline then keeps the server from ending the body.
+		_ = http.NewResponseController(c.w).SetWriteDeadline(time.Unix(1, 0))
 		panic(http.ErrAbortHandler)
 	}
 }

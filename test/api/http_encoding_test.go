@@ -91,7 +91,7 @@ func TestHTTPRejectsOtherEncodings(t *testing.T) {
 				response, err := h.open(call, "", strings.NewReader(echoGraph), "Content-Encoding", coding)
 				testkit.Must(t, err)
 				testkit.Must(t, response.Body.Close())
-				if got := response.Header.Get("Accept-Encoding"); response.StatusCode != 415 || got != "gzip, identity" {
+				if got := response.Header.Get("Accept-Encoding"); response.StatusCode != http.StatusUnsupportedMediaType || got != "gzip, identity" {
 					t.Errorf("%s with %s: status %d, Accept-Encoding %q", call, coding, response.StatusCode, got)
 				}
 			}

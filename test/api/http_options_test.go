@@ -95,14 +95,14 @@ func TestHTTPChallenges(t *testing.T) {
 			testkit.Must(t, err)
 			testkit.Must(t, response.Body.Close())
 			got, exposed := response.Header.Get("WWW-Authenticate"), response.Header.Get("Access-Control-Expose-Headers")
-			if response.StatusCode != 401 || got != want || !strings.Contains(exposed, "WWW-Authenticate") {
+			if response.StatusCode != http.StatusUnauthorized || got != want || !strings.Contains(exposed, "WWW-Authenticate") {
 				t.Errorf("%s with %q: status %d, challenge %q, exposed %q", path, authorization, response.StatusCode, got, exposed)
 			}
 		}
 	}
 	for name, value := range map[string]string{"Authorization": "Bearer wrong", "Sec-WebSocket-Protocol": "mpreg, mpreg.token.wrong"} {
 		response := get(t, s, "/", "Connection", "Upgrade", "Upgrade", "websocket", name, value) //nolint:bodyclose // recorded
-		if got := response.Header.Get("WWW-Authenticate"); response.StatusCode != 401 || got != invalid {
+		if got := response.Header.Get("WWW-Authenticate"); response.StatusCode != http.StatusUnauthorized || got != invalid {
 			t.Errorf("handshake with %s: status %d, challenge %q", name, response.StatusCode, got)
 		}
 	}
@@ -118,7 +118,7 @@ func TestPreflightAllowsRequestHeaders(t *testing.T) {
 	testkit.Must(t, err)
 	defer response.Body.Close()
 	const want = "Authorization, Content-Type, Content-Encoding, Traceparent, Tracestate, mpreg-header-tenant"
-	if got := response.Header.Get("Access-Control-Allow-Headers"); response.StatusCode != 204 || got != want {
+	if got := response.Header.Get("Access-Control-Allow-Headers"); response.StatusCode != http.StatusNoContent || got != want {
 		t.Errorf("status %d, allowed headers %q", response.StatusCode, got)
 	}
 }

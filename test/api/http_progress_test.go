@@ -18,11 +18,18 @@ import (
 
 // hideWriter makes h call through middleware whose ResponseWriter has no optional methods.
 func (h *httpInput) hideWriter() {
+	h.mount(func(next http.Handler, w http.ResponseWriter, r *http.Request) {
+		next.ServeHTTP(struct{ http.ResponseWriter }{w}, r)
+	})
+}
+
+// mount makes h call node 0 through an application's server with the given middleware.
+func (h *httpInput) mount(middleware func(next http.Handler, w http.ResponseWriter, r *http.Request)) {
 	network, next := testkit.NewNetwork("app"), h.cluster.Node(0).Server().HTTP()
 	transport, _ := h.client.Transport.(*http.Transport)
 	transport.DialContext = func(ctx context.Context, _, _ string) (net.Conn, error) { return network.Dial(ctx, "", "app:1") }
 	server := &http.Server{Protocols: transport.Protocols, Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		next.ServeHTTP(struct{ http.ResponseWriter }{w}, r)
+		middleware(next, w, r)
 	})}
 	go func() { _ = server.Serve(network["app"]) }()
 	h.t.Cleanup(func() { _ = server.Close() })
@@ -120,7 +127,7 @@ func TestHTTPIdleConnection(t *testing.T) {
 			testkit.Must(t, response.Body.Close())
 			testkit.Pass(601 * time.Second)
 		}
-		if _, err := responses.ReadByte(); err != io.EOF { //nolint:errorlint // not wrapped
+		if _, err := responses.ReadByte(); err != io.EOF {
 			t.Errorf("the abandoned connection ended with %v", err)
 		}
 	})
@@ -180,6 +187,25 @@ func TestHTTPStreamsWithoutFlush(t *testing.T) {
 			h.expect(200, "0\n"+`{"error":{"code":2001`, "POST pausing", "", strings.NewReader("[0, -1]"), "Accept", typeNDJSON)
 			h.expect(422, "out of numbers", "POST pausing", "", strings.NewReader("[-20]"), "Accept", "text/event-stream")
 			h.expect(200, "1\n2\n2\n3\n", "PUT relay", "", slowBody(t, "1\n", "2\n", 2, "3"), "Accept", typeNDJSON)
+		})
+	}
+}
+
+func TestHTTPStreamAbortsDespiteRecovery(t *testing.T) {
+	for _, http2 := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			h := newHTTPInput(t, 0, http2)
+			h.mount(func(next http.Handler, w http.ResponseWriter, r *http.Request) {
+				defer func() { _ = recover() }()
+				next.ServeHTTP(w, r)
+			})
+			h.register("pausing", pausing)
+			response, err := h.open("POST pausing", "", strings.NewReader("[0, -1]"), "Accept", typeNDJSON)
+			testkit.Must(t, err)
+			defer response.Body.Close()
+			if body, err := io.ReadAll(response.Body); err == nil || !strings.Contains(string(body), "out of numbers") {
+				t.Errorf("HTTP/2 %t: got %q, %v; want the error and an aborted response", http2, body, err)
+			}
 		})
 	}
 }
