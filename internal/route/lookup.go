@@ -15,6 +15,13 @@ func (t *Table[R]) Providers(function string) []string {
 	return ids
 }
 
+// Has reports whether any node provides a function.
+func (t *Table[R]) Has(function string) bool {
+	t.mu.RLock()
+	defer t.mu.RUnlock()
+	return t.functions[function] != nil
+}
+
 // EachLocs calls visit with the locs and resources of each group of a function's targets.
 // A non-empty node restricts it to that node ID. visit must not call the table.
 func (t *Table[R]) EachLocs(function, node string, visit func(locs []string)) {
