@@ -51,11 +51,32 @@ func (h *Handler) route(w http.ResponseWriter, r *http.Request) {
 		h.ServeHTTP(w, r)
 		return
 	}
-	if _, pattern := h.routes.Handler(r); pattern != "" {
-		h.routes.ServeHTTP(w, r)
+	if h.dispatch(w, r) {
 		return
 	}
+	if below := h.belowMount(r); below != nil {
+		if r = below; h.dispatch(w, r) {
+			return
+		}
+	}
+	requireUpgrade(w, r, noEndpoint(r.URL.EscapedPath()))
+}
+
+// dispatch serves r and reports true if it matches a route.
+func (h *Handler) dispatch(w http.ResponseWriter, r *http.Request) bool {
+	atMountPoint := r.URL.Path == ""
+	if !strings.HasPrefix(r.URL.Path, "/") { // the slash was removed with the prefix
+		r = withPath(r, "/"+r.URL.EscapedPath())
+	}
+	handler, pattern := h.routes.Handler(r)
+	_, added := handler.(addedRoute)
 	switch path := r.URL.Path; {
+	case added:
+		if !atMountPoint || !redirectToDirectory(w, r) {
+			h.routes.ServeHTTP(w, r)
+		}
+	case pattern != "":
+		redirectToCanonical(w, r)
 	case path == "/healthz":
 		h.ServeHealth(w, r)
 	case path == "/readyz":
@@ -67,8 +88,9 @@ func (h *Handler) route(w http.ResponseWriter, r *http.Request) {
 	case path == pathOpenAPI:
 		h.serveOpenAPI(w, r)
 	default:
-		requireUpgrade(w, r, noEndpoint(r.URL.EscapedPath()))
+		return false
 	}
+	return true
 }
 
 // noEndpoint returns the response to a request for a path that no route serves.
@@ -104,12 +126,10 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 
 // Handle adds a route that requires authentication and authorization.
 func (h *Handler) Handle(pattern string, next http.Handler) {
-	h.routes.Handle(pattern, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	h.HandlePublic(pattern, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		caller, status, rejection := h.sessions.Authenticate(r)
 		if rejection != nil {
-			if status == http.StatusUnauthorized {
-				w.Header().Set("WWW-Authenticate", "Bearer")
-			}
+			session.Challenge(w, r, status)
 			http.Error(w, withBearerHint(rejection).Message, status)
 			return
 		}
@@ -123,4 +143,9 @@ func (h *Handler) Handle(pattern string, next http.Handler) {
 }
 
 // HandlePublic adds a route without access checks.
-func (h *Handler) HandlePublic(pattern string, next http.Handler) { h.routes.Handle(pattern, next) }
+func (h *Handler) HandlePublic(pattern string, next http.Handler) {
+	h.routes.Handle(pattern, addedRoute{next})
+}
+
+// addedRoute distinguishes the application's handlers from the redirects that [http.ServeMux] makes itself.
+type addedRoute struct{ http.Handler }
