@@ -9,10 +9,9 @@ import (
 	"github.com/mpreg/mpreg/internal/route"
 )
 
-// pathItem returns the OpenAPI operations of a function: POST with the arguments in the body and, if the
-// function takes an input stream, PUT with the stream in the body.
-func pathItem(name string, offers []registry.Description) object {
-	post := operation(name, offers)
+// uploadOperation returns the PUT operation of a function, which is like post but has the input stream in
+// the body. It returns nil if the function takes no input stream.
+func uploadOperation(post object, offers []registry.Description) object {
 	put, content := maps.Clone(post), object{}
 	var items, others []any
 	required, needsOthers := true, false
@@ -35,12 +34,11 @@ func pathItem(name string, offers []registry.Description) object {
 		required, needsOthers = required && minArguments(&rest) > 0, needsOthers || len(rest.Params) > 0
 	}
 	if len(others) == 0 {
-		return object{"post": post}
+		return nil
 	}
 	if len(items) > 0 {
 		content[typeNDJSON] = object{"schema": anyOf(items)}
 	}
-	put["operationId"] = name + ".upload"
 	put["requestBody"] = object{"description": "The input stream: raw bytes, or one item per line.", "content": content}
 	if list, ok := put["parameters"].([]object); ok && needsOthers {
 		put["parameters"] = append(slices.Clip(list), object{
@@ -48,7 +46,7 @@ func pathItem(name string, offers []registry.Description) object {
 			"description": "The arguments besides the input stream, in order. Each is parsed as JSON, or else taken as a string.",
 		})
 	}
-	return object{"post": post, "put": put}
+	return put
 }
 
 // itemSchema returns the schema of the items of a list.
@@ -59,5 +57,5 @@ func itemSchema(list json.RawMessage) any {
 	if json.Unmarshal(list, &schema) != nil || schema.Items == nil {
 		return object{}
 	}
-	return schema.Items
+	return portable(schema.Items)
 }
