@@ -21,14 +21,17 @@ import (
 const (
 	schemaURL = "https://opentelemetry.io/schemas/1.45.0"
 
-	keySystem        = attribute.Key("rpc.system.name")
-	keyMethod        = attribute.Key("rpc.method")
-	keyStatusCode    = attribute.Key("rpc.status_code")
-	keyErrorType     = attribute.Key("error.type")
-	keyServerAddress = attribute.Key("server.address")
-	keyServerPort    = attribute.Key("server.port")
-	keyPeerAddress   = attribute.Key("network.peer.address")
-	keyPeerPort      = attribute.Key("network.peer.port")
+	other = "_OTHER" // replaces a value that is not from a fixed set
+
+	keySystem         = attribute.Key("rpc.system.name")
+	keyMethod         = attribute.Key("rpc.method")
+	keyMethodOriginal = attribute.Key("rpc.method_original")
+	keyStatusCode     = attribute.Key("rpc.status_code")
+	keyErrorType      = attribute.Key("error.type")
+	keyServerAddress  = attribute.Key("server.address")
+	keyServerPort     = attribute.Key("server.port")
+	keyPeerAddress    = attribute.Key("network.peer.address")
+	keyPeerPort       = attribute.Key("network.peer.port")
 )
 
 // Attributes specific to mpreg. Node logs use the same keys without the prefix, so spans and
@@ -75,7 +78,7 @@ func appendAddress(list []attribute.KeyValue, address attribute.Key, host string
 func fail(span trace.Span, kind trace.SpanKind, err error) {
 	e, ok := errors.AsType[*mpreg.Error](err)
 	if !ok {
-		span.SetAttributes(keyErrorType.String("_OTHER"))
+		span.SetAttributes(keyErrorType.String(other))
 		span.SetStatus(codes.Error, "")
 		return
 	}

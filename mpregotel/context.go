@@ -10,6 +10,7 @@ import (
 	"go.opentelemetry.io/otel/trace"
 
 	"github.com/mpreg/mpreg"
+	"github.com/mpreg/mpreg/internal/tracing"
 )
 
 // A context can hold two parents: an OpenTelemetry span and an mpreg trace. The span is the
@@ -57,9 +58,15 @@ const (
 // recorded.
 func parentOf(ctx context.Context, step *mpreg.Step) (kind parentKind, recorded bool) {
 	parent, _ := mpreg.TraceFromContext(ctx)
-	// A request received over a connection inherits the values of the context passed to Serve.
-	// A span in that context is not the request's parent.
-	if step.Kind != mpreg.StepRequest || step.Peer == "" {
+	if step.Kind == mpreg.StepRequest && step.Peer != "" {
+		// A request from outside inherits the values of the context passed to Serve. A span in that
+		// context is not the request's parent, but one that HTTP middleware has started is.
+		if base := tracing.HTTPBase(ctx); base != nil {
+			if span := trace.SpanContextFromContext(ctx); span.IsValid() && !span.Equal(trace.SpanContextFromContext(base)) {
+				return parentInSpan, span.IsSampled()
+			}
+		}
+	} else {
 		outer, _ := ctx.Value(stepContextKey{}).(*stepContext)
 		if outer == nil && parent == "" || outer != nil && outer.traceparent == parent {
 			span := trace.SpanContextFromContext(ctx)

@@ -22,6 +22,7 @@ import (
 	"go.opentelemetry.io/otel/trace"
 
 	"github.com/mpreg/mpreg"
+	"github.com/mpreg/mpreg/internal/tracing"
 )
 
 // Tracer returns a tracer for [mpreg.WithTracer] that creates spans with provider, whose
@@ -61,7 +62,8 @@ func Sampled(provider trace.TracerProvider, share float64) mpreg.Tracer {
 // tracer creates a span for each step.
 type tracer struct {
 	trace.Tracer
-	starts starts
+	starts  starts
+	methods methods
 }
 
 func newTracer(provider trace.TracerProvider) *tracer {
@@ -72,13 +74,15 @@ func newTracer(provider trace.TracerProvider) *tracer {
 // attributes; the rest are added if the span is recorded.
 func (t *tracer) begin(ctx context.Context, step *mpreg.Step) (context.Context, func(error)) {
 	kind := kindOf(step)
-	options := t.starts.of(kind, step)
+	name, method := step.Function, step.Function
+	if step.Function == "" {
+		name = system.Value.AsString()
+	} else if step.Kind != mpreg.StepCall && tracing.IsUnknown(ctx, step.Function) {
+		name, method = system.Value.AsString(), other
+	}
+	options := t.starts.of(startKey{kind, method, step.URL})
 	if len(step.Uses) > 0 {
 		options = append(slices.Clip(options), trace.WithLinks(links(step.Uses)...))
-	}
-	name := step.Function
-	if name == "" {
-		name = system.Value.AsString()
 	}
 	ctx, span := t.Start(ctx, name, options...)
 	id, recorded := span.SpanContext(), span.IsRecording()
@@ -90,7 +94,14 @@ func (t *tracer) begin(ctx context.Context, step *mpreg.Step) (context.Context, 
 		return &inner, nil
 	}
 	span.SetAttributes(details(step)...)
+	function, isCall := step.Function, step.Kind == mpreg.StepCall && step.Function != ""
 	return &inner, func(err error) {
+		switch {
+		case method != function: // the call may have waited for a provider
+			setMethod(span, function, !tracing.IsUnknown(ctx, function))
+		case isCall && !t.methods.confirm(function, err):
+			setMethod(span, function, false)
+		}
 		if err != nil {
 			fail(span, kind, err)
 		}

@@ -8,8 +8,6 @@ import (
 
 	"go.opentelemetry.io/otel/attribute"
 	"go.opentelemetry.io/otel/trace"
-
-	"github.com/mpreg/mpreg"
 )
 
 // starts caches span start options: the kind, and the attributes that samplers see. Every call
@@ -27,17 +25,16 @@ type startKey struct {
 const maxStarts = 500
 
 // of returns the options for a step.
-func (s *starts) of(kind trace.SpanKind, step *mpreg.Step) []trace.SpanStartOption {
-	key := startKey{kind, step.Function, step.URL}
+func (s *starts) of(key startKey) []trace.SpanStartOption {
 	known := s.known.Load()
 	if known != nil {
 		if options, ok := (*known)[key]; ok {
 			return options
 		}
 	}
-	options := []trace.SpanStartOption{trace.WithSpanKind(kind), trace.WithAttributes(callee(key)...)}
+	options := []trace.SpanStartOption{trace.WithSpanKind(key.kind), trace.WithAttributes(callee(key)...)}
 	if known == nil || len(*known) < maxStarts {
-		more := map[startKey][]trace.SpanStartOption{{kind, strings.Clone(key.function), strings.Clone(key.url)}: options}
+		more := map[startKey][]trace.SpanStartOption{{key.kind, strings.Clone(key.function), strings.Clone(key.url)}: options}
 		if known != nil {
 			maps.Copy(more, *known)
 		}

@@ -27,10 +27,11 @@ func TestSemanticConventions(t *testing.T) {
 			mpreg.Step{Kind: mpreg.StepCall, Function: "f", URL: "ws://a:1"},
 			errors.New("failed"),
 			[]attribute.KeyValue{
-				semconv.RPCSystemNameKey.String("mpreg"), semconv.RPCMethod("f"),
+				semconv.RPCSystemNameKey.String("mpreg"), semconv.RPCMethod("_OTHER"), semconv.RPCMethodOriginal("f"),
 				semconv.ServerAddress("a"), semconv.ServerPort(1), semconv.ErrorTypeOther,
 			},
 		},
+		{mpreg.Step{Kind: mpreg.StepCall, Function: "f"}, nil, []attribute.KeyValue{semconv.RPCMethod("f")}},
 		{
 			mpreg.Step{Kind: mpreg.StepRequest, Peer: "127.0.0.1:2"},
 			&mpreg.Error{Code: mpreg.Internal},
