@@ -4,9 +4,13 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"net/http"
 	"net/http/httptest"
 	"os"
 
+	"github.com/gin-gonic/gin"
+	"github.com/go-chi/chi/v5"
+	"github.com/labstack/echo/v4"
 	"go.opentelemetry.io/otel/exporters/otlp/otlptrace/otlptracehttp"
 	sdktrace "go.opentelemetry.io/otel/sdk/trace"
 
@@ -55,6 +59,27 @@ func Example() {
 	// 3 <nil>
 	// shop add client
 	//   shop add server
+}
+
+// TestRouters runs the following functions.
+
+func mountInServeMux(mux *http.ServeMux, server *mpreg.Server) {
+	mux.Handle("/rpc", server.HTTP())
+	mux.Handle("/rpc/", server.HTTP())
+}
+
+func mountInChi(router chi.Router, server *mpreg.Server) {
+	router.Mount("/rpc", server.HTTP())
+}
+
+func mountInGin(router *gin.Engine, server *mpreg.Server) {
+	router.Any("/rpc", gin.WrapH(server.HTTP()))
+	router.Any("/rpc/*path", gin.WrapH(server.HTTP()))
+}
+
+func mountInEcho(router *echo.Echo, server *mpreg.Server) {
+	router.Any("/rpc", echo.WrapHandler(server.HTTP()))
+	router.Any("/rpc/*", echo.WrapHandler(server.HTTP()))
 }
 
 func check(err error) {
