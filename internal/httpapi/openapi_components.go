@@ -140,6 +140,7 @@ var runOperation = object{"post": object{
 				"schema": object{"type": "string"},
 			}},
 			"content": object{typeJSON: object{"schema": object{
+				"type":  "object",
 				"anyOf": []object{anyObjectSchema, {"$ref": "#/components/schemas/Envelope"}},
 			}}},
 		},

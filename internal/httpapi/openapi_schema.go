@@ -20,10 +20,10 @@ func portable(schema json.RawMessage) any {
 func portableTree(tree any) any {
 	s, ok := tree.(map[string]any)
 	if !ok {
-		return object{} // true, which generators do not accept for a schema
+		return tree // true or false
 	}
 	for _, key := range []string{"items", "additionalProperties"} {
-		if child, ok := s[key]; ok && child != false {
+		if child, ok := s[key]; ok {
 			s[key] = portableTree(child)
 		}
 	}

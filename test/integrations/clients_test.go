@@ -54,6 +54,7 @@ func describedAPI(t *testing.T, dir string) string {
 		"join":   func(times int, parts ...string) string { return strings.Repeat(strings.Join(parts, ""), times) },
 		"place":  func(o order) order { return o },
 		"same":   func(v any) any { return v },
+		"ticks":  func() iter.Seq2[any, error] { return func(func(any, error) bool) {} },
 		"ping":   func() {},
 		"fail":   func() error { return mpreg.Errorf(4001, "out of stock") },
 		"tenant": func(ctx context.Context) string { return mpreg.InfoFromContext(ctx).Headers["tenant"] },

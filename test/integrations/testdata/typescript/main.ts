@@ -33,3 +33,6 @@ console.log("run", data && "end" in data ? data.end : undefined);
 
 // @ts-expect-error The arguments are typed.
 export const mistyped: paths["/call/add"]["post"]["requestBody"]["content"]["application/json"] = [1, "two"];
+
+// Results have any name and type.
+export const results: typeof data = { end: 200 };
