@@ -51,6 +51,7 @@ func (h *Handler) route(w http.ResponseWriter, r *http.Request) {
 		h.ServeHTTP(w, r)
 		return
 	}
+	h.closeIfStopping(w)
 	if h.dispatch(w, r) {
 		return
 	}
