@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/mpreg/mpreg/internal/hook"
 	"github.com/mpreg/mpreg/internal/rpcerr"
 )
 
@@ -69,12 +70,21 @@ func WithKill(ctx, alive context.Context) context.Context {
 // Context returns the parent of all request contexts.
 func (s *State) Context() context.Context { return s.base }
 
+// WithBackground returns a context in which [hook.Go] starts goroutines that end when the node stops.
+func (s *State) WithBackground(ctx context.Context) context.Context {
+	if !s.Reached(Serving) { // a mounted node that is never served never stops
+		return ctx
+	}
+	return hook.WithBackground(ctx, &s.background)
+}
+
 // Abort cancels all running requests, whose callers receive cause.
 func (s *State) Abort(cause *rpcerr.Error) { s.abort(cause.AsCause()) }
 
 // Stop enters the phase Stopped. result is what Serve returns.
 func (s *State) Stop(result error) {
 	s.Watchdog.Close()
+	s.background.Stop()
 	s.result = result
 	s.Abort(rpcerr.New(rpcerr.Unavailable, rpcerr.ExecutedMaybe, "node stopped"))
 	s.Enter(Stopped)

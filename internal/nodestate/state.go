@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/mpreg/mpreg/internal/config"
+	"github.com/mpreg/mpreg/internal/hook"
 	"github.com/mpreg/mpreg/internal/logging"
 	"github.com/mpreg/mpreg/internal/observe"
 	"github.com/mpreg/mpreg/internal/route"
@@ -39,6 +40,8 @@ type State struct {
 	base    context.Context
 	abort   context.CancelCauseFunc
 	result  error // of Serve; set before the phase Stopped
+
+	background hook.Background
 }
 
 // New returns the state of an unconfigured node.

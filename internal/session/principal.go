@@ -92,6 +92,9 @@ func authStatus(rejection *rpcerr.Error) int {
 	if errors.Is(rejection, rpcerr.Internal) {
 		return http.StatusInternalServerError
 	}
+	if errors.Is(rejection, rpcerr.Unavailable) {
+		return http.StatusServiceUnavailable
+	}
 	return http.StatusUnauthorized
 }
 
@@ -161,6 +164,9 @@ func (m *Manager) verify(ctx context.Context, c hook.Credentials) (p *principal,
 		log(ctx, "credentials rejected (logged at most once an hour)",
 			"peer", c.RemoteAddr, "err", logging.Truncate(err.Error()))
 		rejection = rpcerr.New(rpcerr.Unauthenticated, rpcerr.ExecutedNo, "invalid credentials")
+		if errors.Is(err, hook.ErrCannotVerify) {
+			rejection = rpcerr.New(rpcerr.Unavailable, rpcerr.ExecutedNo, "cannot verify credentials now; retry later")
+		}
 		m.node.ReportRejection(ctx, hook.Event{Peer: c.RemoteAddr}, "", rejection)
 		return nil, rejection
 	}
@@ -179,7 +185,7 @@ func (m *Manager) tryVerify(ctx context.Context, c hook.Credentials) (p *princip
 }
 
 func (m *Manager) callAuthenticator(ctx context.Context, c hook.Credentials) (*principal, error) {
-	identity, err := m.node.Options.Authenticate(ctx, c)
+	identity, err := m.node.Options.Authenticate(m.node.WithBackground(ctx), c)
 	if err != nil {
 		return nil, err
 	}
