@@ -134,6 +134,9 @@ func WithAuthorizer(a Authorizer) ServerOption {
 // The Authorizer is called for each attempt, which then goes to a registration that has at
 // least the authorized locs. If no node provides the function, it is called with nil OfferLocs
 // before the call waits or fails.
+//
+// An argument that comes from a large result on another node is still a placeholder here. Check
+// such arguments with [WithAuthorizer], on the node that runs the function.
 func WithEntryAuthorizer(a Authorizer) ServerOption {
 	return serverOption(func(o *serverSettings) { o.node.AuthorizeEntry = importAuthorizer(a) })
 }
