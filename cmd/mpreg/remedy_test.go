@@ -62,7 +62,7 @@ func TestTokenHash(t *testing.T) {
 }
 
 func TestRestrictedCaller(t *testing.T) {
-	file, err := access.Open(accessFile(t, map[string]string{"app": `call = ["add"]`, "idle": ""}))
+	file, err := access.Open(accessFile(t, map[string]string{"app": `call = ["add"]`, "ops": `call = ["mpreg.peers"]`, "idle": ""}))
 	must(t, err)
 	t.Setenv("MPREG_URL", startNode(t, func(register func(string, any, ...string)) {
 		register("add", func(a, b int) int { return a + b }, "gpu")
@@ -79,6 +79,7 @@ func TestRestrictedCaller(t *testing.T) {
 	}
 	expect(t, exitOK, "3", "call", "add", "1", "2", "--at", "gpu")
 	expect(t, exitNotExecuted, `"app" may not call "hidden"`, "describe", "hidden")
+	expect(t, exitNotExecuted, `"ops" may not call "hidden"`, "describe", "hidden", "--token", "ops") // mpreg.peers runs
 	expect(t, exitOK, "no function that this caller may call", "functions", "--token", "idle")
 	expect(t, exitOK, "authenticated; this caller may not call mpreg.status", "doctor")
 	expect(t, exitNotExecuted, "FAILED", "doctor", "--token", "wrong")

@@ -158,6 +158,9 @@ func askWithPeers[T any](ctx context.Context, t *target, function string, args .
 		result, err = ask[T](ctx, t, function, args...)
 		return result, nil, err
 	}
+	if e, ok := errors.AsType[*mpreg.Error](err); ok {
+		delete(e.Details, "partial") // the user did not ask for mpreg.peers, and it changes nothing
+	}
 	if err != nil {
 		return result, nil, err
 	}
