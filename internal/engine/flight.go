@@ -105,7 +105,8 @@ func (f *flight) HandleResponse(frame []byte, large *link.Large, err error) {
 	t, reader := f.task, f.peer.Link
 	f.frame, f.large, f.err = frame, large, err
 	if frame != nil && f.finished.Load() == 1 && t.exec.receivesInline(reader) {
-		if len(frame) > cap(t.exec.scratch) { // otherwise it is copied to the caller's link before the task returns
+		// Only a call with scratch memory is known to be done with its result when the task returns; see SetScratch.
+		if len(frame) > cap(t.exec.scratch) {
 			f.frame = bytes.Clone(frame)
 		}
 		t.carrier = carrier{reader: reader}

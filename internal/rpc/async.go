@@ -12,7 +12,8 @@ import (
 // A ResponseHandler receives the response to a request, so that no goroutine has to wait for it.
 type ResponseHandler interface {
 	// HandleResponse receives one of frame, large and err, and must not block. With a frame it runs as the
-	// link's handler, so it may call [link.Link.RunInline]. frame is valid until it returns.
+	// link's handler, so it may call [link.Link.RunInline]. frame is valid until it returns, or until that
+	// task does.
 	HandleResponse(frame []byte, large *link.Large, err error)
 }
 
