@@ -204,6 +204,7 @@ func TestOutage(t *testing.T) {
 				c.expect(c.token("a"), "retry", fetchTimeout)
 				c.override("/keys", nil)
 				c.expect(c.token("a"), "valid", minFetchInterval)
+				synctest.Wait() // a fetch logs after it has released its callers
 				c.log.Take()
 
 				c.override("/keys", fault)
@@ -213,6 +214,7 @@ func TestOutage(t *testing.T) {
 					c.expect(c.token("a"), "valid", 0)
 				}
 				c.expect(c.token("b"), "retry", maxWait)
+				synctest.Wait()
 				if lines := c.log.Take(); len(lines) != 1 || !strings.Contains(lines[0], "cannot fetch") {
 					t.Errorf("log: %q", lines)
 				}
