@@ -189,16 +189,18 @@ func TestAuditCountsFailedWrites(t *testing.T) {
 }
 
 func TestAuditIgnoresLevel(t *testing.T) {
-	s := new(sink)
-	text := slog.NewTextHandler(s, &slog.HandlerOptions{Level: slog.LevelError})
-	info := &mpreg.Info{Peer: "p", Request: "7", Identity: mpreg.Identity{Name: "staff", Claims: map[string]string{"sub": "u-1", "iss": "idp"}}}
-	for level, h := range map[string]slog.Handler{"INFO": text, "ERROR": slog.NewMultiHandler(text)} {
-		a := newAudit(slog.New(h))
-		a.allowed(t.Context(), info, "f", "because")
-		a.queue.Flush()
-		want := "level=" + level + ` msg="audit: call allowed" caller=staff peer=p function=f request=7 why=because subject=u-1 issuer=idp` + "\n"
-		if !strings.HasSuffix(s.String(), want) {
-			t.Errorf("got %swant %s", s, want)
+	synctest.Test(t, func(t *testing.T) {
+		s := new(sink)
+		text := slog.NewTextHandler(s, &slog.HandlerOptions{Level: slog.LevelError})
+		info := &mpreg.Info{Peer: "p", Request: "7", Identity: mpreg.Identity{Name: "staff", Claims: map[string]string{"sub": "u-1", "iss": "idp"}}}
+		for level, h := range map[string]slog.Handler{"INFO": text, "ERROR": slog.NewMultiHandler(text)} {
+			a := newAudit(slog.New(h))
+			a.allowed(t.Context(), info, "f", "because")
+			a.queue.Flush()
+			want := "level=" + level + ` msg="audit: call allowed" caller=staff peer=p function=f request=7 why=because subject=u-1 issuer=idp` + "\n"
+			if !strings.HasSuffix(s.String(), want) {
+				t.Errorf("got %swant %s", s, want)
+			}
 		}
-	}
+	})
 }

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	"github.com/gorilla/websocket"
 
@@ -55,39 +56,44 @@ func TestNestedCalls(t *testing.T) {
 
 // TestAuditOnNode checks that after a shutdown every refusal is in the log or counted in it and in the status.
 func TestAuditOnNode(t *testing.T) {
-	const refusals = 2000
-	log := &testkit.Journal{All: true}
-	s := guarded(t, mpreg.Config{}, log, "audit = ['echo']", entry("none", "none", ""), entry("slow", "slow", "call = ['echo']\nrate = 0.001"))
-	stop := testkit.Run(t, s)
-	none, slow := testkit.Connect(t, s.URL(), mpreg.WithToken("none")), testkit.Connect(t, s.URL(), mpreg.WithToken("slow"))
-	for range refusals {
-		if _, err := none.Call(t.Context(), "echo", 1); !errors.Is(err, mpreg.PermissionDenied) {
+	synctest.Test(t, func(t *testing.T) { // in real time, a stall of the machine would cut the flush short
+		const refusals = 1200 // more than are logged
+		log := &testkit.Journal{All: true}
+		network := testkit.NewNetwork("node")
+		options := guard(t, log, "audit = ['echo']", entry("none", "none", ""), entry("slow", "slow", "call = ['echo']\nrate = 0.001"))
+		s := testkit.NewServer(t, mpreg.Config{}, append(options, mpreg.WithListener(network["node"]))...)
+		stop := testkit.Run(t, s)
+		none := testkit.Connect(t, "ws://node", mpreg.WithDialer(network.Dial), mpreg.WithToken("none"))
+		slow := testkit.Connect(t, "ws://node", mpreg.WithDialer(network.Dial), mpreg.WithToken("slow"))
+		for range refusals {
+			if _, err := none.Call(t.Context(), "echo", 1); !errors.Is(err, mpreg.PermissionDenied) {
+				t.Fatal(err)
+			}
+		}
+		_, err := slow.Call(t.Context(), "echo", 1)
+		testkit.Must(t, err)
+		if _, err := slow.Call(t.Context(), "echo", 1); !errors.Is(err, mpreg.ResourceExhausted) {
 			t.Fatal(err)
 		}
-	}
-	_, err := slow.Call(t.Context(), "echo", 1)
-	testkit.Must(t, err)
-	if _, err := slow.Call(t.Context(), "echo", 1); !errors.Is(err, mpreg.ResourceExhausted) {
-		t.Fatal(err)
-	}
-	testkit.Must(t, stop())
+		testkit.Must(t, stop())
 
-	lines := log.Take()
-	var written, dropped int64
-	for _, line := range lines {
-		var n int64
-		if _, err := fmt.Sscanf(line, "WARN audit: records dropped caller=none outcome=refused left_out=%d", &n); err == nil {
-			dropped += n
-		} else if strings.HasPrefix(line, "INFO audit: call refused caller=none") {
-			written++
+		lines := log.Take()
+		var written, dropped int64
+		for _, line := range lines {
+			var n int64
+			if _, err := fmt.Sscanf(line, "WARN audit: records dropped caller=none outcome=refused left_out=%d", &n); err == nil {
+				dropped += n
+			} else if strings.HasPrefix(line, "INFO audit: call refused caller=none") {
+				written++
+			}
 		}
-	}
-	if got := s.Status().AuditDropped; written+dropped != refusals || got != dropped {
-		t.Errorf("%d refusals: %d written, %d reported as dropped, %d in the status", refusals, written, dropped, got)
-	}
-	for _, want := range []string{"call allowed caller=slow", "call refused caller=slow"} {
-		if !slices.ContainsFunc(lines, func(line string) bool { return strings.Contains(line, want) }) {
-			t.Errorf("the log lacks %q", want)
+		if got := s.Status().AuditDropped; written+dropped != refusals || dropped == 0 || got != dropped {
+			t.Errorf("%d refusals: %d written, %d reported as dropped, %d in the status", refusals, written, dropped, got)
 		}
-	}
+		for _, want := range []string{"call allowed caller=slow", "call refused caller=slow"} {
+			if !slices.ContainsFunc(lines, func(line string) bool { return strings.Contains(line, want) }) {
+				t.Errorf("the log lacks %q", want)
+			}
+		}
+	})
 }

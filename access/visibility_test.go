@@ -18,11 +18,17 @@ import (
 // guarded returns a node with an access file. It is not running yet.
 func guarded(t *testing.T, cfg mpreg.Config, log *testkit.Journal, entries ...string) *mpreg.Server {
 	t.Helper()
+	return testkit.NewServer(t, cfg, guard(t, log, entries...)...)
+}
+
+// guard returns the options that enforce an access file.
+func guard(t *testing.T, log *testkit.Journal, entries ...string) []mpreg.ServerOption {
+	t.Helper()
 	name := filepath.Join(t.TempDir(), "access.toml")
 	write(t, name, entries...)
 	file, err := access.Open(name)
 	testkit.Must(t, err)
-	return testkit.NewServer(t, cfg, file.Options(log.Logger())...)
+	return file.Options(log.Logger())
 }
 
 // hiding starts a gateway in front of a node without an access file. Nothing that contains "secret" may reach the
