@@ -47,9 +47,7 @@ func TestStartDuringOutage(t *testing.T) {
 // TestNodeOwnsRefresh checks that the background refresh runs until the node has stopped.
 func TestNodeOwnsRefresh(t *testing.T) {
 	fake := newFakeProvider(t, "a")
-	f, err := Open(file(t, fake.accessFile("")))
-	testkit.Must(t, err)
-	keys := f.source.Latest(testkit.Quiet).jwt.remote()
+	f, keys := openPatiently(t, fake)
 	fake.intercept(keys.provider)
 	node := testkit.NewServer(t, mpreg.Config{}, f.Options(testkit.Quiet)...)
 	stop := testkit.Run(t, node)

@@ -36,6 +36,7 @@ type provider struct {
 	location
 	start     *url.URL // of the key set or the discovery document
 	transport func() (http.RoundTripper, error)
+	timeout   time.Duration // of a fetch
 
 	jwksURI    string // from the discovery document
 	discovered time.Time
@@ -56,7 +57,7 @@ func newProvider(l location) (*provider, error) {
 	if err != nil || start.Hostname() == "" {
 		return nil, fmt.Errorf("%s is not a valid URL", setting) // err may quote a password
 	}
-	p := &provider{location: l, start: start, transport: l.newTransport}
+	p := &provider{location: l, start: start, transport: l.newTransport, timeout: fetchTimeout}
 	if err := p.checkURL(start); err != nil {
 		return nil, fmt.Errorf("%s: %w", setting, err)
 	}
@@ -101,7 +102,7 @@ func isLoopback(u *url.URL) bool {
 
 // fetch downloads the key set. It fails unless the set has a usable key.
 func (p *provider) fetch(ctx context.Context) (keySet, error) {
-	ctx, cancel := context.WithTimeout(ctx, fetchTimeout)
+	ctx, cancel := context.WithTimeout(ctx, p.timeout)
 	defer cancel()
 	transport, err := p.transport()
 	if err != nil {
@@ -134,7 +135,7 @@ func (p *provider) checkRedirect(r *http.Request, via []*http.Request) error {
 func (p *provider) discover(ctx context.Context, client *http.Client) error {
 	if p.jwksURI != "" { // leave time for the known URL
 		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(ctx, fetchTimeout/2)
+		ctx, cancel = context.WithTimeout(ctx, p.timeout/2)
 		defer cancel()
 	}
 	text, err := p.get(ctx, client, p.start.String())

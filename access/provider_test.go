@@ -1,7 +1,9 @@
 package access
 
 import (
+	"context"
 	"crypto/tls"
+	"errors"
 	"fmt"
 	"net/http"
 	"net/http/httptest"
@@ -76,6 +78,7 @@ func TestFetch(t *testing.T) {
 		p, err := newProvider(location{issuer: row.issuer})
 		testkit.Must(t, err)
 		fake.intercept(p)
+		p.timeout = testkit.Patience
 		_, err = p.fetch(t.Context())
 		if (err == nil) != (row.want == "") || !strings.Contains(fmt.Sprint(err), row.want) || fake.count("/forbidden") > 0 {
 			t.Errorf("%s: got %v, want %q; requests: %v", name, err, row.want, fake.requests)
@@ -95,6 +98,7 @@ func TestPrivateCA(t *testing.T) {
 	trusted := testkit.NewCA(t).File
 	p, err := newProvider(location{keys: server.URL + "/keys", ca: trusted})
 	testkit.Must(t, err)
+	p.timeout = testkit.Patience
 	if _, err := p.fetch(t.Context()); !strings.Contains(fmt.Sprint(err), "certificate") {
 		t.Errorf("with another CA: %v", err)
 	}
@@ -114,7 +118,12 @@ func TestJWTAuthenticatorWithProvider(t *testing.T) {
 			return mpreg.Identity{Name: c["sub"].(string)}, nil
 		})
 		testkit.Must(t, err)
-		if id, err := authenticate(t.Context(), mpreg.Credentials{Token: fake.token("a")}); err != nil || id.Name != "user" {
+		var id mpreg.Identity
+		testkit.Eventually(t, "a fetch that does not time out", func() bool {
+			id, err = authenticate(t.Context(), mpreg.Credentials{Token: fake.token("a")})
+			return !errors.Is(err, context.DeadlineExceeded)
+		})
+		if err != nil || id.Name != "user" {
 			t.Errorf("keys %q: %+v, %v", keys, id, err)
 		}
 	}

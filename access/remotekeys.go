@@ -31,6 +31,7 @@ const (
 // everyone else waits for that, so there is one fetch at a time and no lock.
 type remoteKeys struct {
 	provider *provider // used by the goroutine that claimed the current snapshot
+	maxWait  time.Duration
 	current  atomic.Pointer[snapshot]
 	fetches  atomic.Int64 // how many have begun
 	waiting  atomic.Int64
@@ -50,7 +51,7 @@ type snapshot struct {
 }
 
 func newRemoteKeys(p *provider) *remoteKeys {
-	r := &remoteKeys{provider: p, retired: make(chan struct{})}
+	r := &remoteKeys{provider: p, maxWait: maxWait, retired: make(chan struct{})}
 	r.current.Store(&snapshot{replaced: make(chan struct{})})
 	return r
 }
@@ -75,7 +76,7 @@ func (r *remoteKeys) use(ctx context.Context, log *slog.Logger, verify func(keyS
 	if r.waiting.Add(1) > maxWaiting {
 		return cannotVerify(err, errors.New("too many callers are waiting for the identity provider"))
 	}
-	ctx, cancel := context.WithTimeout(ctx, maxWait)
+	ctx, cancel := context.WithTimeout(ctx, r.maxWait)
 	defer cancel()
 	for {
 		if !r.advance(ctx, log, s) {

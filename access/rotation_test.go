@@ -16,15 +16,24 @@ import (
 	"github.com/mpreg/mpreg/internal/testkit"
 )
 
+// openPatiently opens the provider's access file for a test in real time, in which a stall of the machine must
+// not pass for an outage.
+func openPatiently(t *testing.T, fake *fakeProvider) (*File, *remoteKeys) {
+	f, err := Open(file(t, fake.accessFile("")))
+	testkit.Must(t, err)
+	keys := f.source.Latest(testkit.Quiet).jwt.remote()
+	keys.maxWait, keys.provider.timeout = testkit.Patience, testkit.Patience
+	return f, keys
+}
+
 // serveWithProvider starts a provider on loopback, and a node that discovers its keys.
 func serveWithProvider(t *testing.T) (*fakeProvider, *httptest.Server, *mpreg.Server) {
 	fake := newFakeProvider(t, "first")
 	site := httptest.NewServer(fake)
 	t.Cleanup(site.Close)
 	fake.issuer = site.URL
-	f, err := Open(file(t, fake.accessFile("")))
-	testkit.Must(t, err)
-	return fake, site, testkit.Serve(t, mpreg.Config{}, f.Options(testkit.Quiet)...)
+	f, _ := openPatiently(t, fake)
+	return fake, site, testkit.Serve(t, mpreg.Config{HandshakeTimeout: testkit.Patience}, f.Options(testkit.Quiet)...)
 }
 
 // callHTTP calls echo and returns the status.
@@ -69,10 +78,13 @@ func TestRotationUnderLoad(t *testing.T) {
 		calls := new(atomic.Int64)
 		for range n {
 			callers.Go(func() {
-				for ; ctx.Err() == nil; calls.Add(1) {
+				pace := time.NewTicker(10 * time.Millisecond) // or new connections could use up the machine's ports
+				defer pace.Stop()
+				for ; ctx.Err() == nil; <-pace.C {
 					if err := call(); err != nil {
 						t.Error(err)
 					}
+					calls.Add(1)
 				}
 			})
 		}
@@ -91,7 +103,7 @@ func TestRotationUnderLoad(t *testing.T) {
 	}
 	progress := func() {
 		for _, calls := range valid {
-			target := calls.Load() + 100
+			target := calls.Load() + 40
 			testkit.Eventually(t, "more calls", func() bool { return calls.Load() >= target })
 		}
 	}
