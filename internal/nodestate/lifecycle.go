@@ -67,6 +67,20 @@ func WithKill(ctx, alive context.Context) context.Context {
 	return context.WithValue(ctx, killKey{}, alive)
 }
 
+type lameDuckEndKey struct{}
+
+// WithLameDuckEnd returns a context for Start that ends the lame-duck period as soon as end is closed. Tests
+// with real load balancers cannot use a fake clock.
+func WithLameDuckEnd(ctx context.Context, end <-chan struct{}) context.Context {
+	return context.WithValue(ctx, lameDuckEndKey{}, end)
+}
+
+// LameDuckEnd returns the channel of [WithLameDuckEnd], or nil.
+func (s *State) LameDuckEnd() <-chan struct{} {
+	end, _ := s.base.Value(lameDuckEndKey{}).(<-chan struct{})
+	return end
+}
+
 // Context returns the parent of all request contexts.
 func (s *State) Context() context.Context { return s.base }
 

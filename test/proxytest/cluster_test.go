@@ -16,6 +16,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/mpreg/mpreg"
+	"github.com/mpreg/mpreg/internal/nodestate"
 	"github.com/mpreg/mpreg/internal/testkit"
 )
 
@@ -36,10 +37,19 @@ type node struct {
 	config        mpreg.Config
 
 	// Replaced by each start.
-	server  *mpreg.Server
-	log     *testkit.Journal
-	stop    func() error
-	release chan struct{} // closing it lets the calls of hold return
+	server      *mpreg.Server
+	log         *testkit.Journal
+	shutDown    func()        // begins the lame-duck period
+	endLameDuck func()        // begins the drain
+	wait        func() error  // for Serve
+	release     chan struct{} // closing it lets the calls of hold return
+}
+
+// stop stops the node without a lame-duck period. It may be called again.
+func (n *node) stop() error {
+	n.endLameDuck()
+	n.shutDown()
+	return n.wait()
 }
 
 // ledger counts the executions of each call on all nodes.
@@ -75,6 +85,7 @@ func startCluster(t *testing.T, cfg mpreg.Config) *cluster {
 		n.config.Name = n.name
 		n.config.Port, _ = strconv.Atoi(n.address[len("127.0.0.1:"):])
 		c.start(t, n)
+		t.Cleanup(func() { testkit.Must(t, n.stop()) })
 	}
 	c.awaitMembers(t)
 	return c
@@ -104,7 +115,15 @@ func (c *cluster) start(t *testing.T, n *node) {
 		c.ledger.record(r.PathValue("id"))
 		panic(http.ErrAbortHandler) // like a node that dies before it responds
 	}))
-	n.server, n.stop = s, testkit.Run(t, s)
+	lameDuck, endLameDuck := context.WithCancel(context.Background())
+	serving, shutDown := context.WithCancel(nodestate.WithLameDuckEnd(context.Background(), lameDuck.Done()))
+	served := make(chan error, 1)
+	go func() { served <- s.Serve(serving) }()
+	n.server, n.shutDown, n.endLameDuck = s, shutDown, endLameDuck
+	n.wait = sync.OnceValue(func() error { return <-served })
+	if err := s.Ready(t.Context()); err != nil {
+		t.Fatalf("%s is not ready: %v; Serve: %v", n.name, err, n.stop())
+	}
 }
 
 // register adds the functions. None is idempotent.

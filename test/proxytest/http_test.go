@@ -31,9 +31,11 @@ func TestHTTP(t *testing.T) {
 		testkit.Must(t, n.stop())
 	}
 	for _, p := range proxies {
-		if _, err := p.text(t.Context(), http.MethodPost, "/call/echo", nil); err == nil || !strings.HasPrefix(err.Error(), "status 503") {
-			t.Errorf("%s without nodes: %v, want status 503", p.name, err)
-		}
+		// The first request may find a pooled connection that the proxy has not yet seen closing.
+		testkit.Eventually(t, p.name+" responds with status 503 without nodes", func() bool {
+			_, err := p.text(t.Context(), http.MethodPost, "/call/echo", nil)
+			return strings.HasPrefix(fmt.Sprint(err), "status 503")
+		})
 	}
 }
 

@@ -1,6 +1,7 @@
 package proxytest_test
 
 import (
+	"bufio"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -12,6 +13,7 @@ import (
 	"os/exec"
 	"os/user"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -26,6 +28,7 @@ type proxy struct {
 	address string
 	tls     *tls.Config // for its clients
 	http    *http.Client
+	stats   string // address of HAProxy's statistics socket; empty for nginx
 }
 
 // nginxMain stands in for /etc/nginx/nginx.conf, whose paths only root can write.
@@ -64,15 +67,21 @@ func startProxies(t *testing.T, cfg mpreg.Config) (*cluster, []*proxy) {
 	nginx.run(t, nginxPath, "-e", "stderr", "-p", dir, "-c", write(t, dir, "nginx.conf", nginxMain))
 
 	haproxy := newProxy(t, "haproxy", c.ca)
+	haproxy.stats = "127.0.0.1:" + testkit.FreePort(t)
 	me, err := user.Current()
 	testkit.Must(t, err)
 	haproxy.run(t, haproxyPath, "-db", "-f", write(t, dir, "haproxy.cfg", deployFile(t, "haproxy.cfg", append(local,
 		"bind :443", "bind "+haproxy.address, "/dev/log local0", "stderr local0 notice",
-		"user haproxy", "uid "+me.Uid, "group haproxy", "gid "+me.Gid))))
+		"user haproxy", "uid "+me.Uid, "group haproxy", "gid "+me.Gid,
+		"\nglobal\n", "\nglobal\n    stats socket "+haproxy.stats+"\n",
+		"fall 3", "fall 6", // all nodes share this process, and a pause of it must not remove them
+	))))
 
 	proxies := []*proxy{nginx, haproxy}
 	for _, p := range proxies {
-		p.awaitNode(t, c.nodes[0])
+		for _, n := range c.nodes {
+			p.awaitNode(t, n)
+		}
 	}
 	return c, proxies
 }
@@ -147,6 +156,7 @@ func (p *proxy) run(t *testing.T, program string, args ...string) {
 // awaitNode waits until the proxy sends requests to n.
 func (p *proxy) awaitNode(t *testing.T, n *node) {
 	t.Helper()
+	p.awaitCheck(t, n, "UP") // until its first check has passed, a single slow one removes a node
 	pace := newPace()
 	defer pace.Stop()
 	testkit.Eventually(t, p.name+" routes to "+n.name, func() bool {
@@ -154,6 +164,37 @@ func (p *proxy) awaitNode(t *testing.T, n *node) {
 		id, _ := p.text(t.Context(), http.MethodGet, "/id", nil)
 		return id == n.server.ID()
 	})
+}
+
+// awaitCheck waits until HAProxy has checked n and gives it the status UP or DOWN. nginx checks with each request.
+func (p *proxy) awaitCheck(t *testing.T, n *node, status string) {
+	t.Helper()
+	if p.stats == "" {
+		return
+	}
+	pace := newPace()
+	defer pace.Stop()
+	testkit.Eventually(t, n.name+" is "+status+" in "+p.name, func() bool {
+		<-pace.C
+		fields := p.serverStats(t.Context(), n.name)
+		return slices.Contains(fields, status) && (status == "DOWN" || slices.Contains(fields, "L7OK"))
+	})
+}
+
+// serverStats returns the fields of HAProxy's statistics for a server, or nil if it does not respond yet.
+func (p *proxy) serverStats(ctx context.Context, server string) []string {
+	conn, err := new(net.Dialer).DialContext(ctx, "tcp", p.stats)
+	if err != nil {
+		return nil
+	}
+	defer conn.Close()
+	_, _ = io.WriteString(conn, "show stat\n") // the read fails too
+	for lines := bufio.NewScanner(conn); lines.Scan(); {
+		if fields, ok := strings.CutPrefix(lines.Text(), "nodes,"+server+","); ok {
+			return strings.Split(fields, ",")
+		}
+	}
+	return nil
 }
 
 // send makes an HTTP request. headers are names and values in turn.

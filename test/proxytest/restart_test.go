@@ -16,8 +16,9 @@ import (
 	"github.com/mpreg/mpreg/internal/testkit"
 )
 
-// The default is twice the time that HAProxy's health check needs, and below the period in deploy.
-var lameDuck = flag.Duration("lameduck", 3*time.Second, "lame-duck period of the nodes in TestRollingRestart")
+// The test ends the period itself, because any fixed length is too short on a busy machine. The tests in deploy
+// compare the configured lengths with the health checks.
+var lameDuck = flag.Duration("lameduck", time.Hour, "longest lame-duck period of the nodes in TestRollingRestart")
 
 // TestRollingRestart restarts each node under load. Both proxies serve the same cluster, so that the test
 // waits for each lame-duck period only once.
@@ -31,7 +32,7 @@ func TestRollingRestart(t *testing.T) {
 	}
 	stopLoad := startLoad(t, callers)
 	for _, n := range c.nodes {
-		restart(t, c, n, callers)
+		restart(t, c, n, proxies, callers)
 		for _, p := range proxies {
 			p.awaitNode(t, n)
 		}
@@ -40,21 +41,11 @@ func TestRollingRestart(t *testing.T) {
 	for _, caller := range callers {
 		caller.check(t, &c.ledger)
 	}
-
-	var stopping sync.WaitGroup // one after the other would take three more periods
-	for _, n := range c.nodes {
-		stopping.Go(func() {
-			if err := n.stop(); err != nil {
-				t.Error(err)
-			}
-		})
-	}
-	stopping.Wait()
 }
 
 // restart replaces a node. A running call of each caller keeps the node draining until every caller has made
 // further calls, so a proxy that still used the node would lose some.
-func restart(t *testing.T, c *cluster, n *node, callers []*caller) {
+func restart(t *testing.T, c *cluster, n *node, proxies []*proxy, callers []*caller) {
 	t.Helper()
 	var held sync.WaitGroup
 	for _, caller := range callers {
@@ -62,13 +53,18 @@ func restart(t *testing.T, c *cluster, n *node, callers []*caller) {
 		held.Go(func() { caller.do(t.Context(), "hold", id, n.name) })
 		testkit.Eventually(t, id+" runs", func() bool { return c.ledger.count(id) > 0 })
 	}
-	stop := n.stop
-	stopped := testkit.Later(func() (struct{}, error) { return struct{}{}, stop() })
+	n.shutDown()
+	testkit.Eventually(t, n.name+" is not ready", func() bool { return !n.server.Status().Ready })
+	for _, p := range proxies {
+		p.awaitCheck(t, n, "DOWN")
+	}
+	awaitCalls(t, callers) // some were routed before that
+	n.endLameDuck()
 	n.log.Await(t, "node draining")
 	awaitCalls(t, callers)
 	close(n.release)
 	held.Wait()
-	testkit.Must(t, testkit.Within(t, n.name+" stops", stopped).Err)
+	testkit.Must(t, n.wait())
 	awaitCalls(t, callers) // while its port is closed
 	c.start(t, n)
 	c.awaitMembers(t)
@@ -79,7 +75,8 @@ type caller struct {
 	name string
 	call func(ctx context.Context, function, id, node string) (string, error)
 
-	started, finished atomic.Int64
+	started atomic.Int64
+	rounds  [3]atomic.Int64 // calls that each loop of startLoad has finished
 
 	mu       sync.Mutex
 	failures []error
@@ -111,7 +108,6 @@ func (c *caller) nextID() string { return c.id(c.started.Add(1)) }
 
 // do calls function on the named node, or on any if node is empty.
 func (c *caller) do(ctx context.Context, function, id, node string) {
-	defer c.finished.Add(1)
 	ctx, cancel := context.WithTimeout(ctx, testkit.Patience)
 	defer cancel()
 	if result, err := c.call(ctx, function, id, node); err != nil || result != id {
@@ -149,16 +145,16 @@ func newPace() *time.Ticker { return time.NewTicker(10 * time.Millisecond) }
 // startLoad makes calls until stop is called, which waits for the last ones.
 func startLoad(t *testing.T, callers []*caller) (stop func()) {
 	t.Helper()
-	const concurrency = 3 // per caller
 	running, cancel := context.WithCancel(t.Context())
 	var loops sync.WaitGroup
 	for _, c := range callers {
 		pace := newPace()
 		t.Cleanup(pace.Stop)
-		for range concurrency {
+		for i := range c.rounds {
 			loops.Go(func() {
 				for ; running.Err() == nil; <-pace.C {
 					c.do(t.Context(), "record", c.nextID(), "")
+					c.rounds[i].Add(1)
 				}
 			})
 		}
@@ -170,14 +166,16 @@ func startLoad(t *testing.T, callers []*caller) (stop func()) {
 	}
 }
 
-// awaitCalls waits until each caller has finished enough further calls for a proxy to try every node.
+// awaitCalls waits for the current calls of the load, and for enough further ones for a proxy to try every node.
 func awaitCalls(t *testing.T, callers []*caller) {
 	t.Helper()
-	targets := make([]int64, len(callers))
-	for i, c := range callers {
-		targets[i] = c.finished.Load() + 15
+	targets := make(map[*atomic.Int64]int64)
+	for _, c := range callers {
+		for i := range c.rounds {
+			targets[&c.rounds[i]] = c.rounds[i].Load() + 5
+		}
 	}
-	for i, c := range callers {
-		testkit.Eventually(t, c.name+" makes calls", func() bool { return c.finished.Load() >= targets[i] })
+	for rounds, target := range targets {
+		testkit.Eventually(t, "further calls", func() bool { return rounds.Load() >= target })
 	}
 }
