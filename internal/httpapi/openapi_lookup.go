@@ -115,9 +115,9 @@ func (c *httpCall) describe(ctx context.Context, l *lookup) *rpcerr.Error {
 		switch {
 		case e == nil:
 			l.offers = offers
-		case e.Code == rpcerr.PermissionDenied:
+		case e.Code == rpcerr.PermissionDenied && e.Executed == rpcerr.ExecutedNo: // by this node, not by one of several providers
 			l.listed = nil
-		case e.Code != rpcerr.NotFound:
+		case e.Code != rpcerr.NotFound && e.Code != rpcerr.PermissionDenied:
 			return e
 		}
 	}
@@ -168,7 +168,11 @@ func callBuiltin[T any](ctx context.Context, c *httpCall, node, function string,
 	}
 	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
 	defer cancel()
+	deadline, _ := ctx.Deadline()
 	response, err := c.caller().Do(ctx, &wire.Request{Node: node, Commands: []wire.Command{command}}, nil)
+	if err != nil && !time.Now().Before(deadline) { // an authorizer that runs out of time appears to deny the call
+		return result, rpcerr.New(rpcerr.DeadlineExceeded, rpcerr.ExecutedMaybe, "no response to %s: %w", function, context.DeadlineExceeded)
+	}
 	if err != nil {
 		return result, rpcerr.From(err)
 	}

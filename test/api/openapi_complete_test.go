@@ -106,6 +106,34 @@ func TestOpenAPIWithSilentNode(t *testing.T) {
 	}
 }
 
+// TestOpenAPIWithDenyingAndSilentNode checks that one provider's denial does not hide the silence of another.
+func TestOpenAPIWithDenyingAndSilentNode(t *testing.T) {
+	for _, silent := range []int{1, 2} {
+		synctest.Test(t, func(t *testing.T) {
+			c := mpregtest.NewCluster(t, 3, mpregtest.ServerOptions(func(i int) []mpreg.ServerOption {
+				return []mpreg.ServerOption{mpreg.WithAuthorizer(func(ctx context.Context, _ *mpreg.Invocation) error {
+					switch i {
+					case 0:
+						return nil
+					case silent:
+						<-ctx.Done()
+						return ctx.Err()
+					}
+					return mpreg.Errorf(mpreg.PermissionDenied, "hidden")
+				})}
+			}), mpregtest.Setup(func(i int, s *mpreg.Server) error {
+				if i == 0 {
+					return nil
+				}
+				return s.Register("f", func() {})
+			}))
+			if status, _ := operationIDs(t, c.Node(0).Server()); status != http.StatusGatewayTimeout {
+				t.Errorf("node %d is silent: status %d", silent, status)
+			}
+		})
+	}
+}
+
 func TestOpenAPIOperationIDs(t *testing.T) {
 	s := testkit.Serve(t, mpreg.Config{})
 	for _, name := range []string{"orders.list", "run", "get_user", "getUser", "store.upload", "2nd try"} {
