@@ -5,6 +5,7 @@ import (
 	"crypto/tls"
 	"errors"
 	"io"
+	"net"
 	"net/http"
 	"strings"
 	"sync/atomic"
@@ -78,10 +79,35 @@ func TestRejectedNodeIsNotReady(t *testing.T) {
 	}
 }
 
+// dialBuffered returns a dialer whose connections hold a write in each direction. On a bare pipe, a TLS alert
+// would wait for a peer that is itself writing.
+func dialBuffered(network testkit.Network) func(context.Context, string, string) (net.Conn, error) {
+	return func(ctx context.Context, protocol, addr string) (net.Conn, error) {
+		far, err := network.Dial(ctx, protocol, addr)
+		if err != nil {
+			return nil, err
+		}
+		near, middle := net.Pipe()
+		relay := func(to, from net.Conn) {
+			_, _ = io.Copy(to, from)
+			_ = to.Close()
+			_, _ = io.Copy(io.Discard, from)
+		}
+		go relay(far, middle)
+		go relay(middle, far)
+		return near, nil
+	}
+}
+
 func TestNodeWithRejectedCertificateIsNotReady(t *testing.T) {
-	ca, other := testkit.NewCA(t), testkit.NewCA(t)
+	synctest.Test(t, testRejectedCertificate)
+}
+
+func testRejectedCertificate(t *testing.T) {
+	const host = "127.0.0.1" // the name in the certificates
+	ca, other, network := testkit.NewCA(t), testkit.NewCA(t), testkit.NewNetwork(host)
 	cert, key := ca.Issue("seed")
-	seed := testkit.Serve(t, mpreg.Config{TLSCert: cert, TLSKey: key, TLSClientCA: ca.File})
+	seed := testkit.Serve(t, mpreg.Config{TLSCert: cert, TLSKey: key, TLSClientCA: ca.File}, mpreg.WithListener(network[host]))
 	foreign, err := tls.LoadX509KeyPair(other.Issue("node"))
 	testkit.Must(t, err)
 	for reason, tt := range map[string]struct {
@@ -95,8 +121,10 @@ func TestNodeWithRejectedCertificateIsNotReady(t *testing.T) {
 		config := tt.trusts.Trusted()
 		config.Certificates = []tls.Certificate{foreign}
 		config.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return tt.presents, nil }
-		s := testkit.Serve(t, mpreg.Config{Peers: []string{seed.URL()}}, mpreg.WithTLS(config))
-		testkit.Eventually(t, reason, func() bool { return readiness(t, s) == reason })
+		s := testkit.Serve(t, mpreg.Config{Peers: []string{seed.URL()}}, mpreg.WithTLS(config),
+			mpreg.WithListener(testkit.NewNetwork("node")["node"]), mpreg.WithDialer(dialBuffered(network)))
+		testkit.Pass(10 * time.Second)
+		wantReadiness(t, s, reason)
 	}
 }
 
