@@ -144,7 +144,8 @@ func newLink(ws *websocket.Conn, c *conn, cfg Config) *Link {
 	if l.framed {
 		c.setBuffers(cfg.SendBuffer)
 	} else {
-		c.limitUnsent(4 * cfg.SendBuffer) // less would cost large messages more switches between the two ends
+		// Unsent bytes delay pings and pongs.
+		LimitUnsent(c.raw, 4*cfg.SendBuffer) // less would cost large messages more switches between the two ends
 	}
 	l.callerReads = newCallerReads(c, &l.cfg)
 	l.prepareRead()
