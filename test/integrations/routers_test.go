@@ -2,6 +2,7 @@ package integrations_test
 
 import (
 	"bufio"
+	"bytes"
 	"context"
 	"encoding/json"
 	"io"
@@ -84,7 +85,7 @@ func mount(t *testing.T, router func(*mpreg.Server) http.Handler, stripped strin
 	if stripped != "" {
 		proxy := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: web.Listener.Addr().String()})
 		proxy.ErrorLog = log.New(io.Discard, "", 0)
-		front = httptest.NewServer(http.StripPrefix(stripped, proxy))
+		front = httptest.NewServer(http.StripPrefix(stripped, withBufferedBody(proxy)))
 		t.Cleanup(front.Close)
 	}
 	address := "://" + front.Listener.Addr().String() + stripped + "/rpc"
@@ -115,6 +116,20 @@ func mount(t *testing.T, router func(*mpreg.Server) http.Handler, stripped strin
 	m.client = front.Client()
 	testkit.Run(t, s)
 	return m
+}
+
+// withBufferedBody reads the request body in advance. The server closes the original when a response begins,
+// and a ReverseProxy that has not yet seen its end then breaks the response off.
+func withBufferedBody(next http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		body, err := io.ReadAll(r.Body)
+		if err != nil {
+			http.Error(w, err.Error(), http.StatusBadRequest)
+			return
+		}
+		r.Body = io.NopCloser(bytes.NewReader(body))
+		next.ServeHTTP(w, r)
+	})
 }
 
 func TestRouters(t *testing.T) {
