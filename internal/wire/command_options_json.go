@@ -22,6 +22,15 @@ var commandOptionKeys = [][]byte{
 	[]byte(`"prefer"`), []byte(`"key"`), []byte(`"at_each"`), []byte(`"optional"`), []byte(`"for_each"`), []byte(`"require_shards"`),
 }
 
+// escapedLetters are the prefixes of the escapes for a lowercase letter or an underscore.
+var escapedLetters = [][]byte{[]byte(`\u005`), []byte(`\u006`), []byte(`\u007`)}
+
+// mayHaveKey reports whether data may contain one of the quoted keys, possibly spelled with escapes.
+func mayHaveKey(data []byte, keys [][]byte) bool {
+	occurs := func(text []byte) bool { return bytes.Contains(data, text) }
+	return slices.ContainsFunc(keys, occurs) || slices.ContainsFunc(escapedLetters, occurs)
+}
+
 // knownFields returns the JSON field names of requests and commands.
 var knownFields = sync.OnceValue(func() (known struct{ request, command []string }) {
 	for _, t := range []reflect.Type{reflect.TypeFor[Request](), reflect.TypeFor[Command](), reflect.TypeFor[CommandOptions]()} {
@@ -43,7 +52,7 @@ var knownFields = sync.OnceValue(func() (known struct{ request, command []string
 // readCommandOptions sets the options of r's commands from data, from which r was decoded.
 func (r *Request) readCommandOptions(data []byte) error {
 	strict := r.Refs == refsStrict
-	if !strict && !slices.ContainsFunc(commandOptionKeys, func(name []byte) bool { return bytes.Contains(data, name) }) {
+	if !strict && !mayHaveKey(data, commandOptionKeys) {
 		return nil
 	}
 	var m struct {
@@ -57,10 +66,7 @@ func (r *Request) readCommandOptions(data []byte) error {
 		} `json:"cmds"`
 	}
 	if err := decode(data, &m); err != nil {
-		if strict {
-			return err
-		}
-		return nil // a legacy client may use these fields for something else
+		return err
 	}
 	for i := range m.Commands {
 		in, c := &m.Commands[i], &r.Commands[i]

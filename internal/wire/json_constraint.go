@@ -1,10 +1,5 @@
 package wire
 
-import (
-	"bytes"
-	"slices"
-)
-
 // constraintKeys are the fields with which clients of the original Python mpreg restrict
 // where a command runs.
 var constraintKeys = [][]byte{[]byte(`"target_cluster"`), []byte(`"version_constraint"`), []byte(`"function_id"`)}
@@ -13,7 +8,7 @@ var constraintKeys = [][]byte{[]byte(`"target_cluster"`), []byte(`"version_const
 // target cluster becomes the request's ClusterID, which the node checks. Unsupported
 // constraints are errors, because ignoring them could run the wrong function.
 func (r *Request) applyConstraints(data []byte) error {
-	if !slices.ContainsFunc(constraintKeys, func(name []byte) bool { return bytes.Contains(data, name) }) {
+	if !mayHaveKey(data, constraintKeys) {
 		return nil
 	}
 	var m struct {
