@@ -158,7 +158,7 @@ func (m *Manager) verify(ctx context.Context, c hook.Credentials) (p *principal,
 	p, err := m.callAuthenticator(ctx, c)
 	if err != nil {
 		log := m.node.Log.DebugContext
-		if m.node.LogThrottle.AllowUntrusted("credentials " + logging.HostOf(c.RemoteAddr) + " " + err.Error()) {
+		if m.isNewRejection(c.RemoteAddr, err) {
 			log = m.node.Log.WarnContext
 		}
 		log(ctx, "credentials rejected (logged at most once an hour)",

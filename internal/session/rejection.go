@@ -1,0 +1,37 @@
+package session
+
+import (
+	"errors"
+	"strings"
+
+	"github.com/mpreg/mpreg/internal/logging"
+)
+
+// maxRejectionLogs limits the warnings per host and hour, for authenticators whose root causes vary too.
+const maxRejectionLogs = 16
+
+// isNewRejection reports whether to warn that an authenticator rejected the peer at addr with err.
+func (m *Manager) isNewRejection(addr string, err error) bool {
+	host, throttle := logging.HostOf(addr), &m.node.LogThrottle
+	return throttle.AllowUntrusted("credentials "+host+" "+rootCauses(err)) &&
+		throttle.AllowUntrustedN("credentials of "+host, maxRejectionLogs)
+}
+
+// rootCauses returns the text of the innermost errors of err. It omits the details that their wrappers add, such
+// as a token's age or key ID.
+func rootCauses(err error) string {
+	if inner := errors.Unwrap(err); inner != nil {
+		return rootCauses(inner)
+	}
+	joined, ok := err.(interface{ Unwrap() []error })
+	if !ok {
+		return err.Error()
+	}
+	var causes []string
+	for _, inner := range joined.Unwrap() {
+		if inner != nil {
+			causes = append(causes, rootCauses(inner))
+		}
+	}
+	return strings.Join(causes, "; ")
+}
