@@ -101,6 +101,13 @@ func (q *logQueue) stall(line logLine) {
 
 // write drains the queue.
 func (q *logQueue) write() {
+	var written chan struct{} // of the line that is being written
+	defer func() {
+		if written != nil { // the handler called runtime.Goexit
+			close(written)
+			go q.write()
+		}
+	}()
 	for {
 		q.mu.Lock()
 		if len(q.lines) == 0 {
@@ -111,13 +118,15 @@ func (q *logQueue) write() {
 		line, lost := q.lines[0], q.lost
 		q.lines, q.lost = q.lines[1:], 0
 		q.mu.Unlock()
+		written = line.written
 		line.write()
 		if lost > 0 {
 			line.record = slog.NewRecord(time.Now(), slog.LevelWarn, "log records dropped: log output is blocked", 0)
 			line.record.Add("lines", lost)
 			line.write()
 		}
-		close(line.written)
+		close(written)
+		written = nil
 	}
 }
 

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"runtime"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -89,6 +90,28 @@ func TestLogHandlerPanics(t *testing.T) {
 		log.Info("second")
 		if want := []string{"first", "second"}; !slices.Equal(seen, want) {
 			t.Errorf("handled %q, want %q", seen, want)
+		}
+	})
+}
+
+// exitingWriter ends its goroutine on the first write.
+type exitingWriter struct{ writes int }
+
+func (w *exitingWriter) Write(p []byte) (int, error) {
+	if w.writes++; w.writes == 1 {
+		runtime.Goexit()
+	}
+	return len(p), nil
+}
+
+func TestAsyncSurvivesGoexit(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := new(exitingWriter)
+		log := Async(slog.New(slog.NewTextHandler(w, nil)))
+		log.Info("first")
+		log.Info("second")
+		if w.writes != 2 {
+			t.Errorf("%d writes, want 2", w.writes)
 		}
 	})
 }
