@@ -45,7 +45,10 @@ func Open(name string) (*File, error) {
 // Check reports whether caller may call a function that is registered with locs, and why. A node
 // counts its resources among the locs of its functions. Check ignores rate limits.
 func (f *File) Check(caller, function string, locs ...string) (allowed bool, why string) {
-	v := f.source.Latest(slog.Default()).decide(caller, canonicalName(function), locs)
+	if function = canonicalName(function); function == "GET /openapi.json" {
+		function = "mpreg.functions" // a node authorizes the lookups behind this endpoint instead
+	}
+	v := f.source.Latest(slog.Default()).decide(caller, function, locs)
 	return v.allowed, v.reason()
 }
 
@@ -57,6 +60,9 @@ func (f *File) Options(log *slog.Logger) []mpreg.ServerOption {
 		log = slog.Default()
 	}
 	g := &guard{file: f, audit: newAudit(log), log: logging.Async(log)}
+	if flaw := f.source.Latest(g.log).flaw; flaw != nil {
+		g.log.Warn("some settings of the access file are not in effect", "err", flaw)
+	}
 	return []mpreg.ServerOption{
 		mpreg.WithAuthenticator(g.authenticate),
 		serverOption{mpreg.WithEntryAuthorizer(g.authorize), g, g.audit.queue},

@@ -3,6 +3,7 @@ package access
 import (
 	"context"
 	"log/slog"
+	"slices"
 	"sync"
 	"time"
 
@@ -27,12 +28,12 @@ type audit struct {
 func newAudit(log *slog.Logger) *audit { return &audit{queue: newAuditQueue(log.Handler())} }
 
 // allowed logs an allowed call.
-func (a *audit) allowed(ctx context.Context, info *mpreg.Info, function, why string) {
-	a.queue.add(ctx, account{caller: info.Identity.Name}, callRecord("audit: call allowed", info, function, why))
+func (a *audit) allowed(ctx context.Context, info *mpreg.Info, inv *mpreg.Invocation, why string) {
+	a.queue.add(ctx, account{caller: info.Identity.Name}, callRecord("audit: call allowed", info, inv, why))
 }
 
 // refused logs a refusal, which counts against the limits of the named caller.
-func (a *audit) refused(ctx context.Context, caller string, info *mpreg.Info, function, why string) {
+func (a *audit) refused(ctx context.Context, caller string, info *mpreg.Info, inv *mpreg.Invocation, why string) {
 	stored, ok := a.refusals.Load(caller)
 	if !ok {
 		stored, _ = a.refusals.LoadOrStore(caller, limits.NewLimiter(refusalsPerSecond, refusalBurst))
@@ -42,18 +43,22 @@ func (a *audit) refused(ctx context.Context, caller string, info *mpreg.Info, fu
 		a.queue.drop(from)
 		return
 	}
-	a.queue.add(ctx, from, callRecord("audit: call refused", info, function, why))
+	a.queue.add(ctx, from, callRecord("audit: call refused", info, inv, why))
 }
 
-func callRecord(message string, info *mpreg.Info, function, why string) slog.Record {
+func callRecord(message string, info *mpreg.Info, inv *mpreg.Invocation, why string) slog.Record {
 	r := slog.NewRecord(time.Now(), slog.LevelInfo, message, 0)
 	r.AddAttrs(
 		slog.String("caller", info.Identity.Name),
 		slog.String("peer", info.Peer),
-		slog.String("function", logging.Truncate(function)), // the path of an HTTP endpoint can be long
+		slog.String("function", logging.Truncate(inv.Function)), // the path of an HTTP endpoint can be long
 		slog.String("request", logging.Truncate(info.Request)),
+		slog.String("command", logging.Truncate(inv.Command)),
 		slog.String("why", why),
 	)
+	if len(inv.OfferLocs) > 0 {
+		r.AddAttrs(slog.Any("locs", slices.Clone(inv.OfferLocs)))
+	}
 	if subject := info.Identity.Claims["sub"]; subject != "" {
 		r.AddAttrs(slog.String("subject", subject))
 	}

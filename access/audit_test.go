@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"log/slog"
+	"runtime"
 	"strings"
 	"sync"
 	"testing"
@@ -72,11 +73,12 @@ func (s *sink) check(t *testing.T, from account, want tally) {
 // calls logs n calls of an account.
 func calls(a *audit, from account, n int) {
 	info := &mpreg.Info{Identity: mpreg.Identity{Name: from.caller}}
+	inv := &mpreg.Invocation{Function: "f"}
 	for range n {
 		if from.refused {
-			a.refused(context.Background(), from.caller, info, "f", "")
+			a.refused(context.Background(), from.caller, info, inv, "")
 		} else {
-			a.allowed(context.Background(), info, "f", "")
+			a.allowed(context.Background(), info, inv, "")
 		}
 	}
 }
@@ -145,6 +147,20 @@ func TestAuditStalledWriter(t *testing.T) {
 	})
 }
 
+// A call can find the writer stalled between its last record and its exit.
+func TestAuditStallEndsWithWriter(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := &sink{before: func() error { testkit.Pass(time.Millisecond); return nil }}
+		a := s.audit()
+		a.queue.idle = make(chan struct{})
+		a.queue.await(nil, nil)
+		a.queue.write(nil)
+		calls(a, billing, 1)
+		s.check(t, billing, tally{1, 0}) // the call waited for its record
+		a.queue.Flush()
+	})
+}
+
 func TestAuditQueueIsBounded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		resume := make(chan struct{})
@@ -167,6 +183,7 @@ func TestAuditCountsFailedWrites(t *testing.T) {
 	for name, fail := range map[string]func() error{
 		"error": func() error { return errDiskFull },
 		"panic": func() error { panic(errDiskFull) },
+		"exit":  func() error { runtime.Goexit(); return nil },
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -195,9 +212,9 @@ func TestAuditIgnoresLevel(t *testing.T) {
 		info := &mpreg.Info{Peer: "p", Request: "7", Identity: mpreg.Identity{Name: "staff", Claims: map[string]string{"sub": "u-1", "iss": "idp"}}}
 		for level, h := range map[string]slog.Handler{"INFO": text, "ERROR": slog.NewMultiHandler(text)} {
 			a := newAudit(slog.New(h))
-			a.allowed(t.Context(), info, "f", "because")
+			a.allowed(t.Context(), info, &mpreg.Invocation{Function: "f", Command: "c", OfferLocs: []string{"eu"}}, "because")
 			a.queue.Flush()
-			want := "level=" + level + ` msg="audit: call allowed" caller=staff peer=p function=f request=7 why=because subject=u-1 issuer=idp` + "\n"
+			want := "level=" + level + ` msg="audit: call allowed" caller=staff peer=p function=f request=7 command=c why=because locs=[eu] subject=u-1 issuer=idp` + "\n"
 			if !strings.HasSuffix(s.String(), want) {
 				t.Errorf("got %swant %s", s, want)
 			}

@@ -148,13 +148,26 @@ func (q *auditQueue) startWriter() {
 		return
 	}
 	q.idle = make(chan struct{})
-	go func() {
-		for batch := q.next(); batch != nil; batch = q.next() {
-			for _, e := range batch {
-				q.finish(e, writeRecord(e.ctx, q.handler, e.record))
-			}
+	go q.write(nil)
+}
+
+// write is the writer. It starts with batch, and then drains the queue.
+func (q *auditQueue) write(batch []*auditEntry) {
+	defer func() {
+		if len(batch) > 0 { // the handler called runtime.Goexit
+			q.finish(batch[0], false)
+			go q.write(batch[1:])
 		}
 	}()
+	for ; ; batch = batch[1:] {
+		if len(batch) == 0 {
+			if batch = q.next(); batch == nil {
+				return
+			}
+		}
+		e := batch[0]
+		q.finish(e, writeRecord(e.ctx, q.handler, e.record))
+	}
 }
 
 // next returns the reports that are due and one record. If there are none, the writer must exit.
@@ -177,7 +190,7 @@ func (q *auditQueue) next() (batch []*auditEntry) {
 	}
 	if batch == nil {
 		close(q.idle)
-		q.idle = nil
+		q.idle, q.stalled = nil, false
 	}
 	return batch
 }

@@ -102,20 +102,24 @@ func (r claimRules) match(c claims) bool {
 	return len(r) > 0
 }
 
-// match reports whether the claim, one of its elements or one of its scopes has the wanted value.
+// match reports whether the claim, one of its elements or one of its scopes has the wanted value. Only
+// a pattern with a space is compared with several scopes at once, or a * could join parts of two.
 func (r claimRule) match(c claims) bool {
 	value := c.lookup(r.path)
 	if list, ok := value.([]any); ok {
 		return slices.ContainsFunc(list, r.accepts)
 	}
-	if scopes, ok := value.(string); ok && (r.path == "scope" || r.path == "scp") {
-		for scope := range strings.SplitSeq(scopes, " ") { // RFC 6749 allows no other separator
-			if scope != "" && r.accepts(scope) {
-				return true
-			}
+	scopes, _ := value.(string)
+	pattern, _ := r.want.(string)
+	if r.path != "scope" && r.path != "scp" || scopes == "" || strings.Contains(pattern, " ") {
+		return r.accepts(value)
+	}
+	for scope := range strings.SplitSeq(scopes, " ") { // RFC 6749 allows no other separator
+		if scope != "" && r.accepts(scope) {
+			return true
 		}
 	}
-	return r.accepts(value)
+	return false
 }
 
 // accepts compares without converting between types, or admin = "*" would match a claim that is false.

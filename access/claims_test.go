@@ -49,6 +49,11 @@ func TestClaimRules(t *testing.T) {
 			[]string{`scp = "Jobs.Run"`, `scp = ["Jobs.Run", "Files.*"]`, `roles = "Task.Write"`},
 			[]string{`scp = "Jobs"`, `scp = ""`, `name = "Admin"`, `ver = 2`},
 		},
+		"scopes": {
+			`{"scope": "reports:x:write other:read", "scp": ""}`,
+			[]string{`scope = "reports:*:write"`, `scope = "*other*"`, `scope = "*:read"`, `scope = "*"`, `scope = "* other:*"`, `scp = "*"`},
+			[]string{`scope = "reports:*:read"`, `scope = "*write*other*"`, `scope = true`},
+		},
 		"Okta": {
 			`{"ver": 1, "scp": ["openid", "jobs.run"], "groups": ["Site Admins"]}`,
 			[]string{`scp = "jobs.run", ver = 1`, `groups = "Site Admins"`},

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"math"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -47,21 +48,25 @@ type caller struct {
 type hash [sha256.Size]byte
 
 // loader returns a function that loads successive versions of the named file. It is not safe for
-// concurrent use.
+// concurrent use. An unusable key or CA file fails only the first load: later it must not delay the
+// removal of a caller.
 func loader(name string) func() (*policy, error) {
-	var previous *tokenReader
+	var previous *policy
 	return func() (*policy, error) {
 		p, err := read(name)
-		if err != nil {
+		if p == nil || err != nil && previous == nil {
 			return nil, err
 		}
-		p.jwt.replace(previous)
-		previous = p.jwt
+		p.flaw = errors.Join(p.flaw, err)
+		if previous != nil {
+			p.jwt.replace(previous.jwt)
+		}
+		previous = p
 		return p, nil
 	}
 }
 
-// read loads the policy from the named file.
+// read loads the policy from the named file. With a [keyFileError], it returns the policy too.
 func read(name string) (*policy, error) {
 	text, err := textfile.Read(name)
 	if err != nil {
@@ -88,9 +93,12 @@ func read(name string) (*policy, error) {
 		return p, nil
 	}
 	if p.jwt, err = d.JWT.reader(filepath.Dir(name)); err != nil {
-		return nil, fmt.Errorf("%s: [jwt]: %w", name, err)
+		err = fmt.Errorf("%s: [jwt]: %w", name, err)
 	}
-	return p, nil
+	if p.jwt == nil {
+		return nil, err
+	}
+	return p, err
 }
 
 // explained reduces a TOML error to its position and cause. The library's errors quote the
@@ -194,6 +202,10 @@ func (p *policy) add(c *caller) error {
 		return errors.New("burst requires rate")
 	case c.Certificate != "" && strings.Trim(c.Certificate, "*. ") == "":
 		return errors.New("certificate pattern matches every certificate: use a name such as CN=billing or *.example.com")
+	}
+	if math.IsNaN(c.Rate) { // not an error, because released versions accept it
+		c.Rate = 0
+		p.flaw = errors.Join(p.flaw, fmt.Errorf("%s: caller %q has no rate limit: its rate is nan", p.name, c.Name))
 	}
 	p.byName[c.Name] = c
 	p.callers = append(p.callers, c)

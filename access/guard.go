@@ -79,7 +79,7 @@ func (g *guard) authorize(ctx context.Context, inv *mpreg.Invocation) error {
 		return mpreg.Errorf(mpreg.ResourceExhausted, "%s", why)
 	}
 	if audited {
-		g.audit.allowed(ctx, &info, inv.Function, v.reason())
+		g.audit.allowed(ctx, &info, inv, v.reason())
 	}
 	return nil
 }
@@ -90,7 +90,7 @@ func (g *guard) refuse(ctx context.Context, info *mpreg.Info, inv *mpreg.Invocat
 	if g.file.source.Latest(g.log).byName[account] == nil {
 		account = "" // other nodes may forward any number of names
 	}
-	g.audit.refused(ctx, account, info, inv.Function, why)
+	g.audit.refused(ctx, account, info, inv, why)
 	return mpreg.Errorf(code, "%s", why)
 }
 
@@ -126,6 +126,6 @@ func (g *guard) withinRate(c *caller) bool {
 // [hook.AuditLog].
 type serverOption struct {
 	mpreg.ServerOption
-	hook.ListFilter
+	*guard
 	hook.AuditLog
 }

@@ -24,6 +24,7 @@ type issuer struct {
 
 // tokenReader verifies JWTs.
 type tokenReader struct {
+	settings  issuer
 	parser    *jwt.Parser
 	validator *jwt.Validator // the parser's checks of the claims
 	keys      keySource
@@ -31,22 +32,33 @@ type tokenReader struct {
 
 // A keySource provides an issuer's keys, which change over time.
 type keySource interface {
-	// use calls verify with the current keys and returns its error. If that is an
-	// [unknownKeyError], use may obtain newer keys and call verify again.
+	// use calls verify with the current keys and returns its error. If that is a
+	// [staleKeysError], use may obtain newer keys and call verify again.
 	use(ctx context.Context, log *slog.Logger, verify func(keySet) error) error
 }
 
-// unknownKeyError rejects a token that a newer key set might verify.
-type unknownKeyError struct{ error }
+// staleKeysError rejects a token that a newer key set might verify.
+type staleKeysError struct {
+	error
+	knownID bool // the set has a key with the token's key ID, so the token is probably forged
+}
+
+func (e staleKeysError) Unwrap() error { return e.error }
+
+// keyFileError reports an unusable key or CA file. The result that it accompanies is valid: it verifies no token
+// until the file is repaired.
+type keyFileError struct{ error }
+
+func (e keyFileError) Unwrap() error { return e.error }
 
 // reader validates the settings and loads the files that they name, relative to dir. It makes no
-// request.
+// request. With a [keyFileError], it returns the reader too.
 func (i *issuer) reader(dir string) (*tokenReader, error) {
 	if i.Issuer == "" || i.Audience == "" || i.Keys == "" && !isURL(i.Issuer) {
 		return nil, errors.New("issuer, audience and keys are all required, except that keys may be omitted if issuer is a URL")
 	}
 	keys, methods, err := i.keySource(dir)
-	if err != nil {
+	if keys == nil {
 		return nil, err
 	}
 	// iat is informational (RFC 7519), so it is not checked and tolerates any skew.
@@ -54,17 +66,17 @@ func (i *issuer) reader(dir string) (*tokenReader, error) {
 		jwt.WithValidMethods(methods), jwt.WithIssuer(i.Issuer), jwt.WithAudience(i.Audience),
 		jwt.WithExpirationRequired(), jwt.WithLeeway(clockSkew),
 	}
-	return &tokenReader{jwt.NewParser(options...), jwt.NewValidator(options...), keys}, nil
+	return &tokenReader{*i, jwt.NewParser(options...), jwt.NewValidator(options...), keys}, err
 }
 
 // keySource returns the source of the keys, and the algorithms that it may have keys for.
 func (i *issuer) keySource(dir string) (keySource, []string, error) {
 	if i.Keys == "" || isURL(i.Keys) {
 		p, err := newProvider(location{issuer: i.Issuer, keys: i.Keys, ca: resolve(dir, i.CA)})
-		if err != nil {
+		if p == nil {
 			return nil, nil, err
 		}
-		return newRemoteKeys(p), publicKeyAlgorithms, nil
+		return newRemoteKeys(p), publicKeyAlgorithms, err
 	}
 	if i.CA != "" {
 		return nil, nil, errors.New("ca has no effect if keys is a file")
@@ -82,8 +94,14 @@ func resolve(dir, name string) string {
 }
 
 // replace makes r the successor of old, before r is used. Either may be nil. If both use the same
-// provider, r takes over the cached keys, so that a reload is safe while the provider is down.
+// provider, r takes over the cached keys, so that a reload is safe while the provider is down. If
+// r could not load its key file and has the same settings, it takes over the keys that old loaded.
 func (r *tokenReader) replace(old *tokenReader) {
+	if r != nil && old != nil && r.settings == old.settings {
+		if own, ok := r.keys.(keyFile); ok && own.failed {
+			r.keys = old.keys
+		}
+	}
 	cached := old.remote()
 	if cached == nil {
 		return
@@ -124,24 +142,27 @@ func (r *tokenReader) read(ctx context.Context, log *slog.Logger, token string) 
 
 // verify checks the signature and the claims of token.
 func (r *tokenReader) verify(token string, keys keySet) (jwt.MapClaims, error) {
-	found, unknownKey := jwt.MapClaims{}, false
+	found, wellFormed, knownID := jwt.MapClaims{}, false, false
 	_, err := r.parser.ParseWithClaims(token, found, func(t *jwt.Token) (any, error) {
 		id, _ := t.Header["kid"].(string)
-		if !keys.has(id) {
-			// A token that no key could make valid is not worth a request to the provider.
+		if knownID = keys.has(id); !knownID {
 			if err := r.validator.Validate(found); err != nil {
 				return nil, err
 			}
-			unknownKey = true
 		}
+		wellFormed = true
 		return keys.candidates(t.Method.Alg(), id)
 	})
-	if err == nil {
+	switch {
+	case err == nil:
 		return found, nil
+	case errors.Is(err, jwt.ErrTokenMalformed):
+		err = jwt.ErrTokenMalformed // the details vary with the token, and may quote it
 	}
 	err = fmt.Errorf("token is neither a known token nor a valid JWT: %w", err)
-	if unknownKey {
-		return nil, unknownKeyError{err}
+	// A token that no key could make valid is not worth a request to the provider.
+	if wellFormed && !errors.Is(err, jwt.ErrTokenInvalidClaims) && r.validator.Validate(found) == nil {
+		return nil, staleKeysError{err, knownID}
 	}
 	return nil, err
 }

@@ -12,8 +12,12 @@ import (
 )
 
 // keyFile is a [keySource] that reloads a file when it changes.
-type keyFile struct{ source *textfile.Source[keySet] }
+type keyFile struct {
+	source *textfile.Source[keySet]
+	failed bool // the first load failed
+}
 
+// openKeyFile loads the named file. Its error is a [keyFileError].
 func openKeyFile(name string) (keyFile, error) {
 	source, err := textfile.Open(func() (keySet, error) {
 		text, err := textfile.Read(name)
@@ -26,7 +30,10 @@ func openKeyFile(name string) (keyFile, error) {
 		}
 		return keys, nil
 	}, name)
-	return keyFile{source}, err
+	if err != nil {
+		return keyFile{source, true}, keyFileError{err}
+	}
+	return keyFile{source: source}, nil
 }
 
 func (f keyFile) use(_ context.Context, log *slog.Logger, verify func(keySet) error) error {

@@ -36,20 +36,26 @@ func (s keySet) has(id string) bool {
 	return id != "" && slices.ContainsFunc(s, func(k key) bool { return k.id == id })
 }
 
+var errNoKey = errors.New("no key")
+
 // candidates returns the keys that may have signed a token.
 func (s keySet) candidates(algorithm, id string) (set jwt.VerificationKeySet, err error) {
-	why := ""
+	var skipped error
 	for _, k := range s {
 		if slices.Contains(k.algorithms, algorithm) && (id == "" || k.id == "" || id == k.id) {
 			set.Keys = append(set.Keys, k.value)
 		} else if k.skipped != nil && id == k.id {
-			why = ": the key was skipped: " + k.skipped.Error()
+			skipped = k.skipped
 		}
 	}
-	if len(set.Keys) == 0 {
-		return set, fmt.Errorf("no key for algorithm %s with key ID %.128q%s", algorithm, id, why)
+	if len(set.Keys) > 0 {
+		return set, nil
 	}
-	return set, nil
+	err = fmt.Errorf("%w for algorithm %s with key ID %.128q", errNoKey, algorithm, id)
+	if skipped != nil {
+		err = fmt.Errorf("%w: the key was skipped: %w", err, skipped)
+	}
+	return set, err
 }
 
 // checkUsable returns an error unless s has a key that was not skipped.

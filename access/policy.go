@@ -19,7 +19,13 @@ type policy struct {
 	callers []*caller
 	byName  map[string]*caller
 	jwt     *tokenReader // nil if the file has no [jwt]
+	flaw    error        // why some settings are not in effect
 }
+
+// Flaw has a [textfile.Source] warn about p when it is reloaded.
+func (p *policy) Flaw() error { return p.flaw }
+
+var errNoEntry = errors.New("the token's claims match no caller")
 
 // holder returns the caller that has a token with this hash, or nil.
 func (p *policy) holder(h hash) (found *caller) {
@@ -59,7 +65,7 @@ func (p *policy) identify(ctx context.Context, log *slog.Logger, token string, c
 				return known{c, claims.texts(), until}, nil
 			}
 		}
-		return known{}, fmt.Errorf("no caller in %s matches the claims of this token", p.name)
+		return known{}, fmt.Errorf("subject %.128q: %w in %s", claims.texts()["sub"], errNoEntry, p.name)
 	}
 	if certificate == nil {
 		return known{}, errors.New("no token or client certificate presented")
@@ -130,7 +136,8 @@ func (p *policy) decide(name, function string, locs []string) verdict {
 		case len(c.At) == 0:
 			return verdict{why: fmt.Sprintf("%q may not call at any loc, but the function is at %s: its at list is empty", name, loc)}
 		default:
-			return verdict{why: fmt.Sprintf("%q may call only at %s, but the function is at %s: specify an allowed loc in the call", name, strings.Join(c.At, ", "), loc)}
+			return verdict{why: fmt.Sprintf("%q may call only at %s, but the function is at %s: "+
+				"every loc of the selected registration and every resource of its node must be allowed", name, strings.Join(c.At, ", "), loc)}
 		}
 	}
 	return verdict{allowed: true, caller: name, pattern: pattern}

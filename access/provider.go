@@ -47,7 +47,7 @@ func isURL(text string) bool {
 	return ok && (scheme == "https" || scheme == "http")
 }
 
-// newProvider validates l. It makes no request.
+// newProvider validates l. It makes no request. With a [keyFileError], it returns the provider too.
 func newProvider(l location) (*provider, error) {
 	setting, text := "keys", l.keys
 	if text == "" {
@@ -62,7 +62,7 @@ func newProvider(l location) (*provider, error) {
 		return nil, fmt.Errorf("%s: %w", setting, err)
 	}
 	if _, err := p.transport(); err != nil {
-		return nil, err
+		return p, keyFileError{err}
 	}
 	return p, nil
 }

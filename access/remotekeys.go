@@ -14,7 +14,7 @@ import (
 const (
 	refreshInterval  = 5 * time.Minute  // bounds how long a removed key works
 	retryInterval    = 30 * time.Second // replaces refreshInterval after a failure
-	minFetchInterval = 2 * time.Second  // limits the fetches that unknown key IDs cause
+	minFetchInterval = 2 * time.Second  // limits the fetches that tokens cause
 
 	// maxWait is below the default handshake timeout, so that a caller gets a response.
 	maxWait = minFetchInterval + fetchTimeout + time.Second
@@ -22,10 +22,13 @@ const (
 	// maxWaiting limits the callers that wait for a fetch; others are told to retry. They are
 	// unauthenticated, and each holds a connection.
 	maxWaiting = 2048
+
+	// maxWaitingKnownID is a separate limit for tokens that fail with a cached key; others are rejected.
+	maxWaitingKnownID = 256
 )
 
 // remoteKeys is a [keySource] that caches the keys of a provider. From its first use until the node
-// stops, it refreshes them in the background, so only tokens with an unknown key wait for the provider.
+// stops, it refreshes them in the background, so only tokens that they do not verify wait for the provider.
 //
 // The cache is a chain of snapshots. Whoever claims the current one fetches its successor, and
 // everyone else waits for that, so there is one fetch at a time and no lock.
@@ -34,9 +37,10 @@ type remoteKeys struct {
 	maxWait  time.Duration
 	current  atomic.Pointer[snapshot]
 	fetches  atomic.Int64 // how many have begun
-	waiting  atomic.Int64
 	polling  atomic.Bool
 	retired  chan struct{}
+
+	waiting, waitingKnownID atomic.Int64
 }
 
 // snapshot is the outcome of a fetch. The first one precedes all fetches and has no keys.
@@ -64,7 +68,8 @@ func (r *remoteKeys) use(ctx context.Context, log *slog.Logger, verify func(keyS
 	begun := r.fetches.Load()
 	s := r.current.Load()
 	err := verify(s.keys)
-	if err != nil && !isUnknownKey(err) {
+	stale, ok := errors.AsType[staleKeysError](err)
+	if err != nil && !ok {
 		return err
 	}
 	r.startPolling(ctx, log)
@@ -72,8 +77,12 @@ func (r *remoteKeys) use(ctx context.Context, log *slog.Logger, verify func(keyS
 		return nil
 	}
 
-	defer r.waiting.Add(-1)
-	if r.waiting.Add(1) > maxWaiting {
+	waiting, limit := &r.waiting, int64(maxWaiting)
+	if stale.knownID {
+		waiting, limit = &r.waitingKnownID, maxWaitingKnownID
+	}
+	defer waiting.Add(-1)
+	if waiting.Add(1) > limit {
 		return cannotVerify(err, errors.New("too many callers are waiting for the identity provider"))
 	}
 	ctx, cancel := context.WithTimeout(ctx, r.maxWait)
@@ -84,7 +93,7 @@ func (r *remoteKeys) use(ctx context.Context, log *slog.Logger, verify func(keyS
 		}
 		s = r.current.Load()
 		switch err = verify(s.keys); {
-		case !isUnknownKey(err):
+		case !isStale(err):
 			return err
 		case s.number <= begun: // wait for the next one
 		case s.err != nil:
@@ -95,16 +104,16 @@ func (r *remoteKeys) use(ctx context.Context, log *slog.Logger, verify func(keyS
 	}
 }
 
-func isUnknownKey(err error) bool {
-	_, ok := errors.AsType[unknownKeyError](err)
+func isStale(err error) bool {
+	_, ok := errors.AsType[staleKeysError](err)
 	return ok
 }
 
 // cannotVerify returns the result for a token when newer keys are unavailable. cached is its result
 // with the cached keys, which stay valid however long that lasts.
 func cannotVerify(cached, cause error) error {
-	if cached == nil {
-		return nil
+	if stale, ok := errors.AsType[staleKeysError](cached); !ok || stale.knownID {
+		return cached
 	}
 	return fmt.Errorf("%w: the token's signing key is not cached: %w", hook.ErrCannotVerify, cause)
 }
@@ -184,7 +193,11 @@ func (r *remoteKeys) fetch(ctx context.Context, log *slog.Logger, old *snapshot)
 	switch {
 	case ctx.Err() != nil: // the node is stopping
 	case s.err != nil && old.err == nil:
-		log.Warn("cannot fetch the identity provider's keys; keeping the cached ones", "url", r.provider.start.Redacted(), "err", s.err)
+		effect := "keeping the cached ones"
+		if len(s.keys) == 0 {
+			effect = "accepting no JWT until a fetch succeeds"
+		}
+		log.Warn("cannot fetch the identity provider's keys; "+effect, "url", r.provider.start.Redacted(), "err", s.err)
 	case s.err == nil && (old.err != nil || old.number == 0):
 		log.Info("fetched the identity provider's keys", "url", r.provider.start.Redacted())
 	}

@@ -107,7 +107,7 @@ func TestTokensThatCauseNoRequest(t *testing.T) {
 		}
 		c.expect(c.token("a"), "valid", 0)
 		check()
-		c.expect(signJWT(t, "EdDSA", signingKey("x"), "a", c.issuer, nil), "invalid", 0)
+		c.expect(signJWT(t, "EdDSA", signingKey("x"), "a", c.issuer, map[string]any{"exp": 1}), "invalid", 0)
 		c.expectFetches(1)
 	})
 }
@@ -165,6 +165,39 @@ func TestRotationWithoutKeyIDs(t *testing.T) {
 	})
 }
 
+func TestRotationUnderOneKeyID(t *testing.T) {
+	testCache(t, func(t *testing.T, c *cacheTest) {
+		c.expect(c.token("a"), "valid", 0)
+		c.override("/keys", respond(string(jwksOf(t, jwkOf(t, signingKey("b").Public(), map[string]any{"kid": "a"})))))
+		c.expect(signJWT(t, "EdDSA", signingKey("b"), "a", c.issuer, nil), "valid", minFetchInterval)
+		c.expectFetches(2)
+		for _, fault := range []http.HandlerFunc{unavailable, hang} {
+			c.override("/keys", fault)
+			c.expect(c.token("a"), "invalid", maxWait)
+		}
+	})
+}
+
+func TestBadSignaturesLeaveRoomForNewKeys(t *testing.T) {
+	testCache(t, func(t *testing.T, c *cacheTest) {
+		c.expect(c.token("a"), "valid", 0)
+		token := signJWT(t, "EdDSA", signingKey("x"), "a", c.issuer, nil)
+		var callers sync.WaitGroup
+		for range maxWaitingKnownID {
+			callers.Go(func() { c.expect(token, "invalid", minFetchInterval) })
+		}
+		synctest.Wait()
+		c.expect(token, "invalid", 0)
+		if n := c.policy().jwt.remote().waiting.Load(); n != 0 {
+			t.Errorf("they occupy %d slots of tokens with new key IDs", n)
+		}
+		c.publish("a", "b")
+		c.expect(c.token("b"), "valid", minFetchInterval)
+		callers.Wait()
+		c.expectFetches(2)
+	})
+}
+
 // TestRemovedKey has no traffic between the removal and the token.
 func TestRemovedKey(t *testing.T) {
 	for _, where := range []string{"on a node", "outside a node", "after its first node stopped"} {
@@ -205,7 +238,9 @@ func TestOutage(t *testing.T) {
 				c.override("/keys", nil)
 				c.expect(c.token("a"), "valid", minFetchInterval)
 				synctest.Wait() // a fetch logs after it has released its callers
-				c.log.Take()
+				if lines := c.log.Take(); len(lines) != 1 || !strings.Contains(lines[0], "accepting no JWT") {
+					t.Errorf("log: %q", lines)
+				}
 
 				c.override("/keys", fault)
 				c.override(discoveryPath, fault)
@@ -215,7 +250,7 @@ func TestOutage(t *testing.T) {
 				}
 				c.expect(c.token("b"), "retry", maxWait)
 				synctest.Wait()
-				if lines := c.log.Take(); len(lines) != 1 || !strings.Contains(lines[0], "cannot fetch") {
+				if lines := c.log.Take(); len(lines) != 1 || !strings.Contains(lines[0], "keeping the cached ones") {
 					t.Errorf("log: %q", lines)
 				}
 

@@ -11,6 +11,12 @@ func (g *guard) MayList(caller string) func(function string) bool {
 	return c.sees
 }
 
+// MayDescribeAll reports whether the caller may describe any function, so that a node need not read the argument.
+func (g *guard) MayDescribeAll(caller string) bool {
+	c := g.file.source.Latest(g.log).byName[caller]
+	return c != nil && c.grant("mpreg.describe") != ""
+}
+
 // sees reports whether c may call function at some loc.
 func (c *caller) sees(function string) bool {
 	return isLookup(function) || c.grant(canonicalName(function)) != ""

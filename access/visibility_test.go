@@ -42,6 +42,8 @@ func hiding(t *testing.T) *mpreg.Server {
 	testkit.Run(t, behind)
 	s := guarded(t, mpreg.Config{Name: "gateway", Peers: []string{behind.URL()}, KeepBytes: 1}, new(testkit.Journal),
 		entry("app", "app", `call = ["open", "pad", "echo"]`),
+		entry("lister", "lister", `call = ["open", "pad", "mpreg.functions"]`),
+		entry("describer", "describer", `call = ["pad", "mpreg.describe"]`),
 		entry("monitor", "monitor", `call = ["mpreg.peers", "mpreg.providers"]`),
 		entry("eu", "eu", "call = ['*']\nat = ['eu']"),
 		entry("nowhere", "nowhere", "call = ['*']\nat = []"),
@@ -149,9 +151,15 @@ func TestDescribeWithHeldArgument(t *testing.T) {
 		{"name":"a","fun":"pad","args":["payroll"]},
 		{"name":"b","fun":"mpreg.describe","args":["open"],"refs":{"/args/0":["a","0"]}}]}`))
 	testkit.Must(t, err)
-	response, err := testkit.Connect(t, hiding(t).URL(), mpreg.WithToken("app")).Do(t.Context(), r)
-	if !errors.Is(err, mpreg.PermissionDenied) || !strings.Contains(err.Error(), "large result") {
-		t.Errorf("got %+v, %v", response, err)
+	s := hiding(t)
+	for _, token := range []string{"app", "lister"} {
+		response, err := testkit.Connect(t, s.URL(), mpreg.WithToken(token)).Do(t.Context(), r)
+		if !errors.Is(err, mpreg.PermissionDenied) || !strings.Contains(err.Error(), "large result") {
+			t.Errorf("as %s: got %+v, %v", token, response, err)
+		}
+	}
+	if _, err := testkit.Connect(t, s.URL(), mpreg.WithToken("describer")).Do(t.Context(), r); err != nil {
+		t.Errorf("with a grant of mpreg.describe: %v", err)
 	}
 }
 

@@ -2,6 +2,7 @@ package main
 
 import (
 	"fmt"
+	"strings"
 
 	"github.com/mpreg/mpreg/access"
 )
@@ -30,6 +31,12 @@ func (c *accessCheck) Run(std stdio) error {
 	file, err := access.Open(c.File)
 	if err != nil {
 		return usageError{err}
+	}
+	for _, loc := range c.Loc {
+		if strings.Contains(loc, ",") { // not split, because a loc may contain a comma
+			text := fmt.Sprintf("%q is checked as a single loc; repeat --loc for several", loc)
+			_ = c.print(std.err, map[string]string{"warning": text}, "mpreg: warning: "+text) // there is nowhere to report a failure
+		}
 	}
 	allowed, why := file.Check(c.As, c.Fun, c.Loc...)
 	if allowed || c.Output == "json" {

@@ -20,6 +20,10 @@ func TestAccessCheck(t *testing.T) {
 	}{
 		{[]string{"--as", "billing", "--loc", "eu", file, "invoice.pay"}, outcome{exitOK, "allowed: \"billing\" may call invoice.*\n", ""}},
 		{[]string{"--as", "billing", file, "rows"}, outcome{exitFailed, "", "mpreg: denied: \"billing\" may not call \"rows\"; it may call only invoice.*\n"}},
+		{[]string{"--as", "billing", file, "GET /openapi.json"}, outcome{exitOK, "allowed: every caller may list and describe the functions that it may call\n", ""}},
+		{[]string{"--as", "billing", "--loc", "eu,us", file, "invoice.pay"}, outcome{exitFailed, "", `mpreg: warning: "eu,us" is checked as a single loc; repeat --loc for several
+mpreg: denied: "billing" may call only at eu, but the function is at eu,us: every loc of the selected registration and every resource of its node must be allowed
+`}},
 		{[]string{"--as", "billing", file + "x", "rows"}, outcome{exitUsage, "", "mpreg: access file: open " + file + "x: no such file or directory\n"}},
 	} {
 		if got := execute(t.Context(), "", append([]string{"access", "check"}, row.args...)...); got != row.want {

@@ -22,6 +22,13 @@ func (eng *Engine) visibleTo(origin *Origin) func(function string) bool {
 	return nil
 }
 
+// describesAll reports whether a request's sender may describe every function. Being allowed to list them all
+// is not enough.
+func (eng *Engine) describesAll(origin *Origin) bool {
+	filter, ok := eng.node.Options.ListFilter.(interface{ MayDescribeAll(caller string) bool })
+	return ok && filter.MayDescribeAll(origin.Identity.Name)
+}
+
 // A resultFilter removes hidden functions from the result of a built-in function that ran on another node.
 type resultFilter struct {
 	filter  registry.ResultFilter
@@ -44,7 +51,7 @@ func (eng *Engine) restrictBuiltin(call *callState) *rpcerr.Error {
 		return nil
 	}
 	builtin, _ := eng.offers.Match(call.cmd.Function, nil)
-	if builtin.Fn.Inquiry && len(call.splices) > 0 { // the authorizer would see only placeholders
+	if builtin.Fn.Inquiry && len(call.splices) > 0 && !eng.describesAll(&call.job.origin) { // the authorizer would see only placeholders
 		return rpcerr.New(rpcerr.PermissionDenied, rpcerr.ExecutedNo,
 			"cannot authorize %s with an argument from a large result of another command; pass the argument itself",
 			call.cmd.Function).At("", "", eng.node.Name())

@@ -29,15 +29,17 @@ type snapshot[T any] struct {
 	failure   error         // why value is older than files; nil if it is current
 }
 
+// A flawed value is in effect although part of its files is not. Flaw returns the reason, or nil.
+type flawed interface{ Flaw() error }
+
 // Open returns a Source whose value load builds from the named files. It calls load once
-// and returns its error.
+// and returns its error. After an error, the Source is usable and tries again at every check.
 func Open[T any](load func() (T, error), names ...string) (*Source[T], error) {
 	s := &Source[T]{names: names, load: load}
 	v := &snapshot[T]{checkedAt: time.Now(), files: s.stat()}
-	var err error
-	v.value, err = load()
+	v.value, v.failure = load()
 	s.current.Store(v)
-	return s, err
+	return s, v.failure
 }
 
 // Latest returns the current value, checking the files for changes at most once per
@@ -66,6 +68,9 @@ func (s *Source[T]) check(last *snapshot[T], log *slog.Logger) *snapshot[T] {
 	if err == nil {
 		next.value = value
 		log.Info("reloaded changed files", "files", s.names)
+		if f, ok := any(value).(flawed); ok && f.Flaw() != nil {
+			log.Warn("some reloaded settings are not in effect", "files", s.names, "err", f.Flaw())
+		}
 	} else if changed || err.Error() != last.failure.Error() {
 		log.Warn("cannot reload changed files; keeping the previous contents", "files", s.names, "err", err)
 	}
