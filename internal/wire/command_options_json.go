@@ -3,6 +3,7 @@ package wire
 import (
 	"bytes"
 	"encoding/json"
+	"fmt"
 	"reflect"
 	"slices"
 	"strconv"
@@ -49,6 +50,38 @@ var knownFields = sync.OnceValue(func() (known struct{ request, command []string
 	return known
 })
 
+// jsonOptions are the option fields of a command.
+type jsonOptions struct {
+	Prefer   []string        `json:"prefer"`
+	Key      json.RawMessage `json:"key"`
+	Each     []string        `json:"at_each"`
+	Optional *Optional       `json:"optional"`
+	ForEach  []string        `json:"for_each"`
+	Shards   *int            `json:"require_shards"`
+}
+
+// wellTypedOptions returns the options of each command in data, without the fields that have the wrong type. A
+// client that predates the options may use their names for something else.
+func wellTypedOptions(data []byte) ([]jsonOptions, error) {
+	var m struct {
+		Commands []map[string]json.RawMessage `json:"cmds"`
+	}
+	if err := decode(data, &m); err != nil {
+		return nil, err
+	}
+	list := make([]jsonOptions, len(m.Commands))
+	for i, fields := range m.Commands {
+		for _, key := range commandOptionKeys {
+			if value, ok := fields[string(bytes.Trim(key, `"`))]; ok {
+				if options := list[i]; decode(fmt.Appendf(nil, "{%s:%s}", key, value), &options) == nil {
+					list[i] = options
+				}
+			}
+		}
+	}
+	return list, nil
+}
+
 // readCommandOptions sets the options of r's commands from data, from which r was decoded.
 func (r *Request) readCommandOptions(data []byte) error {
 	strict := r.Refs == refsStrict
@@ -56,16 +89,13 @@ func (r *Request) readCommandOptions(data []byte) error {
 		return nil
 	}
 	var m struct {
-		Commands []struct {
-			Prefer   []string        `json:"prefer"`
-			Key      json.RawMessage `json:"key"`
-			Each     []string        `json:"at_each"`
-			Optional *Optional       `json:"optional"`
-			ForEach  []string        `json:"for_each"`
-			Shards   *int            `json:"require_shards"`
-		} `json:"cmds"`
+		Commands []jsonOptions `json:"cmds"`
 	}
-	if err := decode(data, &m); err != nil {
+	err := decode(data, &m)
+	if err != nil && !strict {
+		m.Commands, err = wellTypedOptions(data)
+	}
+	if err != nil {
 		return err
 	}
 	for i := range m.Commands {

@@ -9,33 +9,37 @@ import (
 )
 
 func TestMistypedCommandOptions(t *testing.T) {
-	forms := []string{
+	const strict = `{"role":"rpc","u":"1","refs":"strict","cmds":[{"name":"a","fun":"f",%s}]}`
+	lenient := []string{
 		`{"role":"rpc","u":"1","cmds":[{"name":"a","fun":"f",%s}]}`,
 		`{"role":"rpc","u":"1","refs":"explicit","cmds":[{"name":"a","fun":"f",%s}]}`,
-		`{"role":"rpc","u":"1","refs":"strict","cmds":[{"name":"a","fun":"f",%s}]}`,
 		`{"role":"rpc","rpc":{"u":"1","cmds":[{"name":"a","fun":"f",%s}]}}`,
 	}
-	for fields, want := range map[string]string{
-		`"at_each":["shard=*"],"require_shards":"2"`: "require_shards",
-		`"at_each":["shard=*"],"optional":true`:      "optional",
-		`"optional":{"after_ms":"1"}`:                "after_ms",
-		`"at_each":"shard=*"`:                        "at_each",
-		`"at\u005feach":"shard=*"`:                   "at_each",
-		`"for_each":[0]`:                             "for_each",
-		`"prefer":"a"`:                               "prefer",
-		`"key":[]`:                                   "key",
+	for _, row := range []struct {
+		fields, mistyped string
+		hasOption        bool // another field is a valid option, which must not be ignored
+	}{
+		{`"at_each":["shard=*"],"require_shards":"2"`, "require_shards", true},
+		{`"at\u005feach":["shard=*"],"optional":true`, "optional", true},
+		{`"key":"k","prefer":"a"`, "prefer", true},
+		{`"optional":{"after_ms":"1"}`, "after_ms", false},
+		{`"optional":true`, "optional", false},
+		{`"at_each":"shard=*"`, "at_each", false},
+		{`"for_each":[0]`, "for_each", false},
 	} {
-		for _, form := range forms {
-			text := fmt.Sprintf(form, fields)
-			for _, decode := range []func([]byte) (*wire.Request, error){wire.DecodeRequest, wire.ParseRequest} {
-				if _, err := decode([]byte(text)); err == nil || !strings.Contains(err.Error(), want) {
-					t.Errorf("%s: got %v, want an error about %s", text, err, want)
+		for _, decode := range []func([]byte) (*wire.Request, error){wire.DecodeRequest, wire.ParseRequest} {
+			if _, err := decode(fmt.Appendf(nil, strict, row.fields)); err == nil || !strings.Contains(err.Error(), row.mistyped) {
+				t.Errorf("strict, %s: got %v, want an error about %s", row.fields, err, row.mistyped)
+			}
+			for _, form := range lenient {
+				text := fmt.Appendf(nil, form, row.fields)
+				switch r, err := decode(text); {
+				case row.hasOption && (err == nil || !strings.Contains(err.Error(), `need "refs":"strict"`)):
+					t.Errorf("%s: got %v, want an error about strict mode", text, err)
+				case !row.hasOption && (err != nil || r.Commands[0].Options != nil):
+					t.Errorf("%s: got %v, want a plain call", text, err)
 				}
 			}
 		}
-	}
-	// In arguments, the same keys are data.
-	if _, err := wire.DecodeRequest(fmt.Appendf(nil, forms[0], `"args":[{"optional":true}],"kwargs":{"prefer":1}`)); err != nil {
-		t.Error(err)
 	}
 }
