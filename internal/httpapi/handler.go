@@ -122,7 +122,7 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		requireUpgrade(w, r, "this is an mpreg node: connect with a WebSocket client")
 		return
 	}
-	h.sessions.Accept(w, r, nil)
+	h.sessions.Accept(w, r, nil, nil)
 }
 
 // Handle adds a route that requires authentication and authorization.

@@ -20,8 +20,8 @@ import (
 )
 
 // Accept upgrades r to a link and serves it until it closes. If lookup is not nil, it replaces the
-// node's authenticator.
-func (m *Manager) Accept(w http.ResponseWriter, r *http.Request, lookup TokenLookup) {
+// node's authenticator. If registered is not nil, it is called whenever the peer has registered functions.
+func (m *Manager) Accept(w http.ResponseWriter, r *http.Request, lookup TokenLookup, registered func()) {
 	unavailable := func(err *rpcerr.Error) {
 		m.node.ReportRejection(r.Context(), hook.Event{Peer: r.RemoteAddr}, "", err)
 		http.Error(w, err.Message, http.StatusServiceUnavailable)
@@ -32,7 +32,7 @@ func (m *Manager) Accept(w http.ResponseWriter, r *http.Request, lookup TokenLoo
 		return
 	}
 	defer m.closeSession(s)
-	s.lookup = lookup
+	s.lookup, s.registered = lookup, registered
 	if m.node.Options.Authenticate != nil {
 		s.credentials = credentialsOf(r)
 	}

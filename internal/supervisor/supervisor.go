@@ -43,7 +43,7 @@ type processSpec struct {
 }
 
 // AcceptFunc serves a worker's websocket, whose token it checks with lookup.
-type AcceptFunc func(w http.ResponseWriter, r *http.Request, lookup session.TokenLookup)
+type AcceptFunc func(w http.ResponseWriter, r *http.Request, lookup session.TokenLookup, registered func())
 
 // New returns a supervisor without processes.
 func New(node *nodestate.State, accept AcceptFunc) *Supervisor {
@@ -121,7 +121,7 @@ func (s *Supervisor) listen() error {
 	}
 	s.url, s.tokens = "ws://"+l.Addr().String(), make(map[string][]string)
 	s.server = &http.Server{
-		Handler:           http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { s.accept(w, r, s.lookup) }),
+		Handler:           http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { s.accept(w, r, s.lookup, nil) }),
 		ReadHeaderTimeout: s.node.Config.HandshakeTimeout,
 		BaseContext:       func(net.Listener) context.Context { return s.node.Context() },
 	}
