@@ -21,6 +21,14 @@ func (s Shape) Input() (p InputParam, ok bool) {
 	return InputParam{Position: i, Only: s.form&formParams == 1, Bytes: kind != kindInput, Reader: kind == kindReader}, true
 }
 
+// WantsString reports whether argument i is known to be for a parameter of type string.
+func (s Shape) WantsString(i int) bool {
+	if s.form&formVariadic != 0 {
+		i = min(i, int(s.form&formParams)-1)
+	}
+	return s.kind(i) == kindString
+}
+
 // Shapes yields the shape of each offer of a function that has all of locs, starting with the local one.
 // A non-empty node restricts it to that node ID. The loop body must not call the table.
 func (t *Table[R]) Shapes(function string, locs []string, node string) iter.Seq[Shape] {
