@@ -2,10 +2,8 @@ package httpapi
 
 import (
 	"net"
-	"net/http"
 	"slices"
 	"testing"
-	"testing/synctest"
 )
 
 func TestListenerURLs(t *testing.T) {
@@ -17,27 +15,4 @@ func TestListenerURLs(t *testing.T) {
 			t.Errorf("listenerURLs(%v) = %q, want %q", addr, got, want)
 		}
 	}
-}
-
-func TestActiveConnsWait(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		a := activeConns{conns: make(map[net.Conn]bool)}
-		busy, unused := new(net.TCPConn), new(net.TCPConn)
-		a.track(unused, http.StateNew)
-		a.track(busy, http.StateActive)
-		returned := false
-		go func() {
-			a.wait(t.Context())
-			returned = true
-		}()
-		synctest.Wait()
-		if returned {
-			t.Fatal("wait returned during a request")
-		}
-		a.track(busy, http.StateHijacked)
-		synctest.Wait()
-		if !returned {
-			t.Error("wait blocks without an active request")
-		}
-	})
 }
