@@ -44,11 +44,9 @@ func (c *httpCall) readBody(prefix func(size int) []byte) ([]byte, *rpcerr.Error
 	case nil:
 	case *rpcerr.Error:
 		return nil, e
-	case *http.MaxBytesError:
-		return nil, rpcerr.LimitError("message_bytes", limit, rpcerr.ExecutedNo,
-			"request body exceeds the limit of %d bytes", limit)
 	default:
-		return nil, invalidRequest("%s: %w", describeBodyError(err), err)
+		gzipped, _ := isGzip(c.r.Header)
+		return nil, readError(err, gzipped, rpcerr.ExecutedNo)
 	}
 	if prefix == nil {
 		return body.Join(nil), nil
@@ -71,13 +69,20 @@ func (c *httpCall) decodeBody(body *bulk.Buffer, r io.Reader, upload *admission.
 	return body.Fill(r, upload.Grow)
 }
 
-// describeBodyError returns the start of the message for a failed read of the body.
-func describeBodyError(err error) string {
-	_, corrupt := errors.AsType[flate.CorruptInputError](err)
-	if corrupt || errors.Is(err, gzip.ErrHeader) || errors.Is(err, gzip.ErrChecksum) {
-		return "corrupt request body"
+// readError returns the error for a failed read of the body.
+func readError(err error, gzipped bool, executed rpcerr.Executed) *rpcerr.Error {
+	if e, ok := errors.AsType[*http.MaxBytesError](err); ok { // the node's limit, or that of a middleware
+		return rpcerr.LimitError("message_bytes", e.Limit, executed, "request body exceeds the limit of %d bytes", e.Limit)
 	}
-	return "incomplete request body"
+	problem, hint := "incomplete", ""
+	_, corrupt := errors.AsType[flate.CorruptInputError](err)
+	switch {
+	case corrupt || errors.Is(err, gzip.ErrHeader) || errors.Is(err, gzip.ErrChecksum):
+		problem = "corrupt"
+	case gzipped && errors.Is(err, io.ErrUnexpectedEOF):
+		hint = "; with Content-Encoding: gzip, the body must be complete gzip data and nothing else"
+	}
+	return rpcerr.New(rpcerr.InvalidRequest, executed, "%s request body: %v%s", problem, err, hint)
 }
 
 // readRequest decodes the body of POST /run.

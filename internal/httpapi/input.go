@@ -25,6 +25,15 @@ type inputOffers struct {
 	param   route.InputParam // of the first offer that takes an input stream
 	streams bool             // there is such an offer
 	others  bool             // some offer takes no input stream
+	shapes  []route.Shape    // of the offers that take one, without duplicates
+}
+
+// wantsString reports whether all offers take a string for the ith argument besides the input stream.
+func (o *inputOffers) wantsString(i int) bool {
+	if i >= o.param.Position {
+		i++
+	}
+	return o.streams && !slices.ContainsFunc(o.shapes, func(s route.Shape) bool { return !s.WantsString(i) })
 }
 
 // findOffers returns the summary for a call of function with the given query.
@@ -38,10 +47,13 @@ func (h *Handler) findOffers(function string, query url.Values) (offers inputOff
 		}
 	}
 	for shape := range h.cluster.Routes.Shapes(function, query["at"], node) {
-		if param, ok := shape.Input(); !ok {
+		switch param, ok := shape.Input(); {
+		case !ok:
 			offers.others = true
-		} else if !offers.streams {
-			offers.param, offers.streams = param, true
+		case !offers.streams:
+			offers.param, offers.streams, offers.shapes = param, true, []route.Shape{shape}
+		case !slices.Contains(offers.shapes, shape):
+			offers.shapes = append(offers.shapes, shape)
 		}
 	}
 	return offers
@@ -90,7 +102,7 @@ func (c *httpCall) inputCall(function, mediaType string) (*wire.Request, *rpcerr
 	if e != nil {
 		return nil, e
 	}
-	args, e := queryArguments(c.r)
+	args, e := c.queryArguments()
 	if e != nil {
 		return nil, e
 	}
@@ -101,16 +113,17 @@ func (c *httpCall) inputCall(function, mediaType string) (*wire.Request, *rpcerr
 	}, nil
 }
 
-// queryArguments returns the arguments in a query. As in the CLI, each is JSON or else a string.
-func queryArguments(r *http.Request) ([]codec.Value, *rpcerr.Error) {
-	query, e := parseQuery(r)
+// queryArguments returns the arguments in the query. Each is JSON or else a string. For a string parameter,
+// no other JSON than a string counts, so that a name such as 2024 needs no quotes.
+func (c *httpCall) queryArguments() ([]codec.Value, *rpcerr.Error) {
+	query, e := parseQuery(c.r)
 	if e != nil {
 		return nil, e
 	}
 	args := make([]codec.Value, len(query[queryArgument]))
 	for i, text := range query[queryArgument] {
 		var err error
-		if data := []byte(text); json.Valid(data) {
+		if data := []byte(text); json.Valid(data) && (data[0] == '"' || !c.offered.wantsString(i)) {
 			err = codec.JSON{}.Decode(data, &args[i])
 		} else {
 			_, args[i], err = gofunc.AppendArgument(nil, codec.JSON{}, text)

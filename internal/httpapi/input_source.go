@@ -143,7 +143,7 @@ func (s *bodySource) Read(p []byte) (int, error) {
 	}
 	n, err := s.content.Read(p)
 	if err != nil && err != io.EOF { //nolint:errorlint // a wrapped EOF is a failure
-		err = bodyError(rpcerr.InvalidRequest, "%s: %v", describeBodyError(err), err)
+		err = readError(err, s.gzipped, rpcerr.ExecutedYes).ToWire()
 	}
 	return n, err
 }

@@ -174,7 +174,7 @@ func requestHeaders(h http.Header, pairs []string) (headers wire.Headers, reject
 	for _, pair := range pairs {
 		name, value, ok := strings.Cut(pair, ":")
 		if !ok || name == "" { // not quoted, because it may be a secret
-			return nil, invalidRequest("request header without a name: use header=NAME:VALUE or %sNAME: VALUE", headerPrefix)
+			return nil, invalidRequest("request header without a name or a colon: use header=NAME:VALUE or %sNAME: VALUE", headerPrefix)
 		}
 		if _, repeated := headers[name]; repeated {
 			return nil, invalidRequest("request header %q is repeated: it takes one value", logging.Truncate(name))

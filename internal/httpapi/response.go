@@ -25,18 +25,41 @@ const (
 // acceptType is the response type that the caller prefers, or empty for any.
 type acceptType string
 
-// negotiate returns the first supported media type in the Accept headers.
-func negotiate(headers []string) acceptType {
+// negotiate returns the supported media type with the highest weight in the Accept headers (RFC 9110,
+// section 12.5.1), and the first among equals. A wildcard stands only for JSON, and loses a tie.
+func negotiate(headers []string) (best acceptType) {
+	var bestWeight, jsonWeight float64
+	jsonRanges := []string{"*/*", "application/*", typeJSON} // the most specific one sets jsonWeight
+	specificity := -1
 	for _, header := range headers {
-		for mediaType := range strings.SplitSeq(header, ",") {
-			mediaType, _, _ = strings.Cut(mediaType, ";")
-			mediaType = strings.ToLower(strings.TrimSpace(mediaType))
-			if slices.Contains([]string{typeJSON, typeCBOR, typeBytes, typeEvents, typeNDJSON}, mediaType) {
-				return acceptType(mediaType)
+		for mediaRange := range strings.SplitSeq(header, ",") {
+			mediaType, parameters, _ := strings.Cut(strings.ToLower(mediaRange), ";")
+			mediaType = strings.TrimSpace(mediaType)
+			weight := weightOf(parameters)
+			if i := slices.Index(jsonRanges, mediaType); i > specificity {
+				specificity, jsonWeight = i, weight
+			}
+			if weight > bestWeight && slices.Contains([]string{typeJSON, typeCBOR, typeBytes, typeEvents, typeNDJSON}, mediaType) {
+				best, bestWeight = acceptType(mediaType), weight
 			}
 		}
 	}
-	return ""
+	if jsonWeight > bestWeight {
+		return ""
+	}
+	return best
+}
+
+// weightOf returns the q value in the parameters of a media range, or 1 if there is no valid one.
+func weightOf(parameters string) float64 {
+	for parameter := range strings.SplitSeq(parameters, ";") {
+		if text, ok := strings.CutPrefix(strings.TrimSpace(parameter), "q="); ok {
+			if q, err := strconv.ParseFloat(text, 64); err == nil && q >= 0 && q <= 1 {
+				return q
+			}
+		}
+	}
+	return 1
 }
 
 func (a acceptType) streams() bool { return a == typeEvents || a == typeNDJSON }
