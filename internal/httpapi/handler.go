@@ -28,18 +28,23 @@ type Handler struct {
 	cluster   *cluster.Cluster
 	engine    *engine.Engine
 	sessions  *session.Manager
+	loading   func() bool
 
 	routes http.ServeMux // added by the application
 	quotas hostQuotas
 	render func(*wire.Response) ([]byte, error)
 }
 
-// NewHandler returns the handler of a node. render encodes the response to POST /run.
+// NewHandler returns the handler of a node. loading reports whether the node is waiting for its supervised
+// workers, and render encodes the response to POST /run.
 func NewHandler(
 	node *nodestate.State, admission *admission.Controller, cluster *cluster.Cluster, engine *engine.Engine,
-	sessions *session.Manager, render func(*wire.Response) ([]byte, error),
+	sessions *session.Manager, loading func() bool, render func(*wire.Response) ([]byte, error),
 ) *Handler {
-	return &Handler{node: node, admission: admission, cluster: cluster, engine: engine, sessions: sessions, render: render}
+	return &Handler{
+		node: node, admission: admission, cluster: cluster, engine: engine, sessions: sessions,
+		loading: loading, render: render,
+	}
 }
 
 // HTTP returns a handler for websockets, the application's routes and the built-in routes, in that

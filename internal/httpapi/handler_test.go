@@ -21,7 +21,7 @@ import (
 func newTestHandler() *Handler {
 	node := nodestate.New("node")
 	node.Log = slog.New(slog.DiscardHandler)
-	return NewHandler(node, admission.New(node), nil, nil, nil, nil)
+	return NewHandler(node, admission.New(node), nil, nil, nil, nil, nil)
 }
 
 func TestRoutesBeforeServing(t *testing.T) {
@@ -40,6 +40,28 @@ func TestRoutesBeforeServing(t *testing.T) {
 		h.HTTP().ServeHTTP(w, httptest.NewRequestWithContext(t.Context(), method, path, nil))
 		if w.Code != want {
 			t.Errorf("%s: status %d, want %d", request, w.Code, want)
+		}
+	}
+}
+
+func TestNegotiate(t *testing.T) {
+	for accept, want := range map[string]acceptType{
+		"":                      "",
+		"*/*":                   "",
+		"text/event-stream;q=0": "",
+		"text/event-stream;q=0, application/json":           typeJSON,
+		"application/json;q=0.1, application/x-ndjson":      typeNDJSON,
+		"application/json;q=0.1\napplication/x-ndjson":      typeNDJSON,
+		"application/cbor;q=0.5, application/json;q=0.5":    typeCBOR,
+		"application/cbor; v=1; Q=0.5, application/json":    typeJSON,
+		"application/cbor;q=NaN, application/json":          typeCBOR,
+		"*/*, text/event-stream":                            typeEvents,
+		"*/*, text/event-stream;q=0.5":                      "",
+		"*/*, application/*;q=0.1, text/event-stream;q=0.5": typeEvents,
+		"application/json;q=0, */*, application/cbor;q=0.1": typeCBOR,
+	} {
+		if got := negotiate(strings.Split(accept, "\n")); got != want {
+			t.Errorf("Accept %q: got %q, want %q", accept, got, want)
 		}
 	}
 }
@@ -130,7 +152,7 @@ func TestOriginBeforeConfiguration(t *testing.T) {
 	r := httptest.NewRequestWithContext(t.Context(), http.MethodPost, "/call/echo", nil)
 	r.Header.Set("Origin", "https://other.example")
 	w := httptest.NewRecorder()
-	NewHandler(node, nil, nil, nil, sessions, nil).HTTP().ServeHTTP(w, r)
+	NewHandler(node, nil, nil, nil, sessions, nil, nil).HTTP().ServeHTTP(w, r)
 	if w.Code != http.StatusServiceUnavailable {
 		t.Errorf("status %d, want 503", w.Code)
 	}

@@ -31,6 +31,9 @@ func (h *Handler) NotReadyReason() string {
 	if !h.cluster.Joined() {
 		return "node has not joined its cluster yet"
 	}
+	if h.loading() {
+		return "supervised workers have not registered their functions yet"
+	}
 	return ""
 }
 

@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"os/exec"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/mpreg/mpreg/internal/config"
@@ -32,17 +33,20 @@ type Supervisor struct {
 	serving sync.WaitGroup
 	url     string
 	stopped bool
-	tokens  map[string][]string // the locs of each running process, by its token
+	tokens  map[string]processSpec // of each running process
+	loading int                    // specs added before the node was serving, of which no process has registered yet
 }
 
 // processSpec describes a set of identical processes.
 type processSpec struct {
-	count   int
-	command func() *exec.Cmd
-	locs    []string
+	count      int
+	command    func() *exec.Cmd
+	locs       []string
+	registered func() // called when a process has registered functions; may be nil
 }
 
-// AcceptFunc serves a worker's websocket, whose token it checks with lookup.
+// AcceptFunc serves a worker's websocket, whose token it checks with lookup. It calls registered when
+// the worker has registered functions.
 type AcceptFunc func(w http.ResponseWriter, r *http.Request, lookup session.TokenLookup, registered func())
 
 // New returns a supervisor without processes.
@@ -51,18 +55,34 @@ func New(node *nodestate.State, accept AcceptFunc) *Supervisor {
 }
 
 // Add runs n processes whose offers get the additional locs. If the node is not serving yet, they
-// wait for Start. It fails once the node is draining.
+// wait for Start, and count for Loading. It fails once the node is draining.
 func (s *Supervisor) Add(n int, command func() *exec.Cmd, locs []string) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.stopped || s.node.Draining() {
 		return errors.New("mpreg: Supervise: node is draining or stopped")
 	}
-	s.pending = append(s.pending, processSpec{n, command, locs})
-	if !s.node.Reached(nodestate.Serving) {
-		return nil
+	spec := processSpec{count: n, command: command, locs: locs}
+	if s.node.Reached(nodestate.Serving) {
+		s.pending = append(s.pending, spec)
+		return s.startLocked()
 	}
-	return s.startLocked()
+	s.loading++
+	spec.registered = sync.OnceFunc(func() {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		s.loading--
+	})
+	s.pending = append(s.pending, spec)
+	return nil
+}
+
+// Loading reports whether, for some call of Add before the node was serving, no process has ever
+// registered its functions.
+func (s *Supervisor) Loading() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.loading > 0
 }
 
 // Start starts the processes that were added before the node was serving.
@@ -119,9 +139,9 @@ func (s *Supervisor) listen() error {
 	if err != nil {
 		return fmt.Errorf("mpreg: node %s cannot listen for supervised workers: %w", s.node.Name(), err)
 	}
-	s.url, s.tokens = "ws://"+l.Addr().String(), make(map[string][]string)
+	s.url, s.tokens = "ws://"+l.Addr().String(), make(map[string]processSpec)
 	s.server = &http.Server{
-		Handler:           http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { s.accept(w, r, s.lookup, nil) }),
+		Handler:           http.HandlerFunc(s.serveWorker),
 		ReadHeaderTimeout: s.node.Config.HandshakeTimeout,
 		BaseContext:       func(net.Listener) context.Context { return s.node.Context() },
 	}
@@ -129,12 +149,28 @@ func (s *Supervisor) listen() error {
 	return nil
 }
 
-// lookup is the [session.TokenLookup] of the loopback server.
-func (s *Supervisor) lookup(token string) (locs []string, ok bool) {
+// serveWorker serves one connection to the loopback server.
+func (s *Supervisor) serveWorker(w http.ResponseWriter, r *http.Request) {
+	var owner atomic.Pointer[processSpec] // of the last valid token, without which a worker cannot register
+	s.accept(w, r, func(token string) ([]string, bool) {
+		spec, ok := s.lookup(token)
+		if ok {
+			owner.Store(&spec)
+		}
+		return spec.locs, ok
+	}, func() {
+		if registered := owner.Load().registered; registered != nil {
+			registered()
+		}
+	})
+}
+
+// lookup returns the spec of the running process that has token.
+func (s *Supervisor) lookup(token string) (spec processSpec, ok bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	locs, ok = s.tokens[token]
-	return locs, ok
+	spec, ok = s.tokens[token]
+	return spec, ok
 }
 
 // prepare returns the command for one run of a process, with a new token. cleanup revokes the
@@ -145,7 +181,7 @@ func (s *Supervisor) prepare(spec processSpec) (cmd *exec.Cmd, cleanup func()) {
 	}
 	token := rand.Text()
 	s.mu.Lock()
-	s.tokens[token] = spec.locs
+	s.tokens[token] = spec
 	s.mu.Unlock()
 	cmd.Env = config.WorkerEnv(cmd.Env, s.url, token, s.node.Config.ClusterID)
 	return cmd, func() {

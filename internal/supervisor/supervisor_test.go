@@ -47,7 +47,7 @@ func TestSupervisorLifecycle(t *testing.T) {
 
 func TestTokenPerProcess(t *testing.T) {
 	s := newTestSupervisor(t)
-	s.tokens = make(map[string][]string)
+	s.tokens = make(map[string]processSpec)
 	spec := processSpec{command: func() *exec.Cmd { return &exec.Cmd{Env: []string{}} }, locs: []string{"gpu"}}
 	prepare := func() (token string, cleanup func()) {
 		cmd, cleanup := s.prepare(spec)
@@ -61,8 +61,8 @@ func TestTokenPerProcess(t *testing.T) {
 	running, _ := prepare()
 	exited, cleanup := prepare()
 	cleanup()
-	if locs, ok := s.lookup(running); !ok || !slices.Equal(locs, spec.locs) {
-		t.Errorf("running process: got %q, %t; want %q", locs, ok, spec.locs)
+	if got, ok := s.lookup(running); !ok || !slices.Equal(got.locs, spec.locs) {
+		t.Errorf("running process: got %q, %t; want %q", got.locs, ok, spec.locs)
 	}
 	if _, ok := s.lookup(exited); ok {
 		t.Error("the token of an exited process is still valid")

@@ -2,6 +2,7 @@ package protocoltest_test
 
 import (
 	"net/http"
+	"net/http/httptest"
 	"os/exec"
 	"strings"
 	"testing"
@@ -132,4 +133,48 @@ func TestSuperviseRejects(t *testing.T) {
 			t.Error("there is no error")
 		}
 	}
+}
+
+// TestReadinessWaitsForSupervised: only the first registration for each call before Serve counts.
+func TestReadinessWaitsForSupervised(t *testing.T) {
+	log := supervisingNode{&testkit.Journal{All: true}, t}
+	s := testkit.NewServer(t, mpreg.Config{}, mpreg.WithLogger(log.Logger()))
+	for range 2 {
+		supervise(t, s, "head -c 1")
+	}
+	testkit.Run(t, s) // waits for Server.Ready
+	var keys [][]string
+	testkit.Eventually(t, "both processes start", func() bool {
+		for _, line := range log.Take() {
+			if text, ok := strings.CutPrefix(line, "INFO key: "); ok {
+				keys = append(keys, strings.Fields(text))
+			}
+		}
+		return len(keys) == 2
+	})
+	expect := func(when string, want bool) {
+		t.Helper()
+		w := httptest.NewRecorder()
+		s.ServeReady(w, httptest.NewRequestWithContext(t.Context(), http.MethodGet, "/readyz", nil))
+		if status := s.Status().Ready; status != want || (w.Code == http.StatusOK) != want {
+			t.Errorf("%s: Status.Ready is %t and /readyz says %q, want %t", when, status, w.Body, want)
+		}
+	}
+	register := func(url, token string) fakeWorker {
+		w := newFakeWorker(t, url, showing(token))
+		w.hello(`{"fun":"f"}`)
+		return w
+	}
+	expect("at the start", false)
+	workers := []fakeWorker{register(s.URL(), ""), register(keys[0][0], keys[0][1]), register(keys[0][0], keys[0][1])}
+	expect("with one process missing", false)
+	workers = append(workers, register(keys[1][0], keys[1][1]))
+	expect("with both", true)
+
+	for _, w := range workers {
+		testkit.Must(t, w.Close())
+	}
+	testkit.Eventually(t, "the workers are gone", func() bool { return s.Status().Links == 0 })
+	supervise(t, s, "head -c 1")
+	expect("after losing the workers and adding another", true)
 }
