@@ -46,14 +46,15 @@ func (c *Cluster) JoinRejection() string {
 	return ""
 }
 
-// rejectionOf describes a dial error that is due to credentials, and returns "" for any other. It
-// quotes nothing from err, which may contain addresses, cluster IDs and text from the peer.
+// rejectionOf describes a dial error that is due to credentials or the URL's scheme, and returns "" for any
+// other. It quotes nothing from err, which may contain addresses, cluster IDs and text from the peer.
 func rejectionOf(err error) string {
-	status := 0
+	status, body := 0, ""
 	if e, ok := errors.AsType[*link.StatusError](err); ok {
-		status = e.Code
+		status, body = e.Code, e.Body
 	}
 	_, untrusted := errors.AsType[*tls.CertificateVerificationError](err)
+	record, _ := errors.AsType[tls.RecordHeaderError](err)
 	switch {
 	case errors.Is(err, rpcerr.WrongCluster):
 		return "a peer has a different cluster ID"
@@ -65,6 +66,10 @@ func rejectionOf(err error) string {
 		return "a peer rejects this node's client certificate"
 	case untrusted:
 		return "this node does not trust a peer's certificate"
+	case status == http.StatusBadRequest && strings.Contains(body, "HTTPS"): // as net/http and nginx respond
+		return "a peer uses TLS, but its URL begins with ws://"
+	case string(record.RecordHeader[:]) == "HTTP/":
+		return "a peer does not use TLS, but its URL begins with wss://"
 	}
 	return ""
 }

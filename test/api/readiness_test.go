@@ -128,6 +128,26 @@ func testRejectedCertificate(t *testing.T) {
 	}
 }
 
+func TestNodeWithWrongSchemeIsNotReady(t *testing.T) {
+	for url, reason := range map[string]string{
+		"ws://127.0.0.1:1":  "a peer uses TLS, but its URL begins with ws://",
+		"wss://127.0.0.1:1": "a peer does not use TLS, but its URL begins with wss://",
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			var cfg mpreg.Config
+			if strings.HasPrefix(url, "ws:") {
+				cfg.TLSCert, cfg.TLSKey = testkit.NewCA(t).Issue("seed")
+			}
+			network := testkit.NewNetwork("127.0.0.1", "node")
+			testkit.Serve(t, cfg, mpreg.WithListener(network["127.0.0.1"]))
+			s := testkit.Serve(t, mpreg.Config{Peers: []string{url}},
+				mpreg.WithListener(network["node"]), mpreg.WithDialer(dialBuffered(network)))
+			testkit.Pass(10 * time.Second)
+			wantReadiness(t, s, cannotJoin+reason)
+		})
+	}
+}
+
 // TestMisconfiguredNewcomer checks the readiness of a first node whose only peer has another token.
 func TestMisconfiguredNewcomer(t *testing.T) {
 	run := func(t *testing.T, headStart time.Duration) (first *mpreg.Server, stopNewcomer func() error) {
