@@ -20,6 +20,7 @@ import (
 	"strconv"
 	"strings"
 	"time"
+	"unicode"
 
 	"github.com/mpreg/mpreg"
 )
@@ -61,29 +62,37 @@ func (c *certCommand) Run(std stdio) error {
 	name, host := "node", "localhost"
 	switch {
 	case len(c.Names) > 0:
-		host = strings.Trim(c.Names[0], "[]")
-		name = strings.NewReplacer("*", "_", ":", "_").Replace(host) // of a file, on all systems
+		host = dialableHost(c.Names)
+		name = strings.NewReplacer("*", "_", ":", "_").Replace(strings.Trim(c.Names[0], "[]")) // of a file, on all systems
 	case c.Client:
 		return usageError{errors.New("--client requires a caller name, as in: mpreg cert --client billing")}
 	default:
 		c.Names = ownNames()
 	}
-	if !filepath.IsLocal(name) || strings.ContainsAny(name, `/\`) {
+	if !filepath.IsLocal(name) || strings.ContainsAny(name, `/\`) || strings.ContainsFunc(name, unicode.IsControl) {
 		return usageError{fmt.Errorf("invalid host or caller name %q", name)}
+	}
+	if name == "ca" || name == "ca-key" {
+		return usageError{fmt.Errorf("the name %q is reserved for the CA's files; choose another first name", name)}
 	}
 	ca, err := c.authority()
 	if err != nil {
 		return usageError{err}
 	}
 	cert, key := filepath.Join(c.Dir, name+".pem"), filepath.Join(c.Dir, name+"-key.pem")
-	if err := replaceable(cert, ca); err != nil {
+	old, err := c.previous(cert, ca)
+	if err != nil {
 		return usageError{err}
 	}
-	if _, err := issue(c.template(), ca, cert, key); err != nil {
+	issued, err := issue(c.template(), ca, cert, key)
+	if err != nil {
 		return err
 	}
+	if dropped := droppedHosts(old, issued.Leaf); len(dropped) > 0 {
+		fmt.Fprintf(std.err, "mpreg: warning: %s is no longer valid for %s; to keep a name, list it again\n", cert, strings.Join(dropped, ", "))
+	}
 	variables := []string{"MPREG_TLS_CERT", cert, "MPREG_TLS_KEY", key, "MPREG_TLS_CA", filepath.Join(c.Dir, "ca.pem")}
-	if !c.Client {
+	if !c.Client && host != "" {
 		variables = append(variables, "MPREG_URL", "wss://"+net.JoinHostPort(host, strconv.Itoa(mpreg.DefaultPort)))
 	}
 	return c.setVariables(std.out, variables...)
@@ -154,19 +163,28 @@ func exists(name string) bool {
 	return !errors.Is(err, fs.ErrNotExist)
 }
 
-// replaceable refuses to write over a certificate that this CA has not signed: it may be from
-// elsewhere, and can't be made again.
-func replaceable(name string, ca *tls.Certificate) error {
+// previous returns the certificate in the file name, or nil if there is no such file. It fails if the
+// certificate must not be replaced: one from another CA cannot be issued again, and a running node or
+// client would reload one of the other kind.
+func (c *certCommand) previous(name string, ca *tls.Certificate) (old *x509.Certificate, err error) {
 	data, err := os.ReadFile(name)
 	if errors.Is(err, fs.ErrNotExist) {
-		return nil
+		return old, nil
 	}
 	if block, _ := pem.Decode(data); block != nil {
-		if old, err := x509.ParseCertificate(block.Bytes); err == nil && old.CheckSignatureFrom(ca.Leaf) == nil && !old.IsCA {
-			return nil
-		}
+		old, err = x509.ParseCertificate(block.Bytes)
 	}
-	return fmt.Errorf("%s already exists and is not a certificate issued by this directory's CA; move it, or choose another directory with --dir", name)
+	if err != nil || old == nil || old.IsCA || old.CheckSignatureFrom(ca.Leaf) != nil {
+		return nil, fmt.Errorf("%s already exists and is not a certificate issued by this directory's CA; move it, or choose another directory with --dir", name)
+	}
+	const remedy = "choose another name, or delete the file if it is no longer used"
+	switch forNode := slices.Contains(old.ExtKeyUsage, x509.ExtKeyUsageServerAuth); {
+	case forNode && c.Client:
+		return nil, fmt.Errorf("%s is a node certificate, which a client certificate cannot replace; %s", name, remedy)
+	case !forNode && !c.Client:
+		return nil, fmt.Errorf("%s is a client certificate; renew it with --client, %s", name, remedy)
+	}
+	return old, nil
 }
 
 // issue writes a certificate and its private key. Without a CA the certificate signs itself.

@@ -1,16 +1,18 @@
 package main
 
 import (
+	"crypto/x509"
 	"fmt"
 	"net"
 	"net/url"
 	"regexp"
+	"slices"
 	"strings"
 )
 
 // hostName matches a DNS name or a wildcard for its first label. It allows underscores, which container
 // names have and TLS clients accept.
-var hostName = regexp.MustCompile(`^(\*\.)?([\w-]{1,63}\.)*[\w-]{1,63}\.?$`)
+var hostName = regexp.MustCompile(`^(\*\.)?(\w[\w-]{0,62}\.)*\w[\w-]{0,62}\.?$`)
 
 // dottedNumbers matches what is meant as an IPv4 address.
 var dottedNumbers = regexp.MustCompile(`^\d+(\.\d*)+$`)
@@ -49,4 +51,26 @@ func hostHint(s string) string {
 		return "a certificate is valid for all ports; use " + host
 	}
 	return "expected an IP address or an ASCII host name, such as 10.0.0.5, db1.example.com or *.example.com"
+}
+
+// dialableHost returns the first of hosts that is not a wildcard, or "".
+func dialableHost(hosts []string) string {
+	for _, host := range hosts {
+		if !strings.HasPrefix(host, "*") {
+			return strings.Trim(host, "[]")
+		}
+	}
+	return ""
+}
+
+// droppedHosts returns the hosts that old names and renewed does not cover. old may be nil.
+func droppedHosts(old, renewed *x509.Certificate) []string {
+	if old == nil {
+		return nil
+	}
+	hosts := slices.Clone(old.DNSNames)
+	for _, ip := range old.IPAddresses {
+		hosts = append(hosts, ip.String())
+	}
+	return slices.DeleteFunc(hosts, func(host string) bool { return renewed.VerifyHostname(host) == nil })
 }

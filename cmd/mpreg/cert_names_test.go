@@ -44,6 +44,7 @@ func TestCertRejectsNames(t *testing.T) {
 		"dns+wss://[::1]:6747":  "not a URL; use ::1\n",
 		"":                      general,
 		"a,,b":                  general,
+		"a.-x":                  general,
 		"a b":                   general,
 		"a..b":                  general,
 		"*":                     general,
@@ -77,5 +78,23 @@ func TestCertKeepsCallerName(t *testing.T) {
 	}
 	if got := cert.Leaf.Subject.CommonName; got != "team:billing, eu" {
 		t.Errorf("the common name is %q", got)
+	}
+}
+
+func TestCertWarnsOfDroppedNames(t *testing.T) {
+	dir := t.TempDir()
+	made(t, "cert", "--dir", dir, "a", "*.kept", "mpreg.internal", "10.0.0.5")
+	got := execute(t.Context(), "", "cert", "--dir", dir, "a", "*.kept")
+	if got.status != exitOK || !strings.Contains(got.err, "no longer valid for mpreg.internal, 10.0.0.5;") {
+		t.Errorf("got %+v", got)
+	}
+}
+
+func TestCertPrintsNoWildcardURL(t *testing.T) {
+	if got := made(t, "cert", "--dir", t.TempDir(), "*.example.com"); strings.Contains(got, "MPREG_URL") {
+		t.Errorf("only a wildcard: %s", got)
+	}
+	if got := made(t, "cert", "--dir", t.TempDir(), "*.example.com", "db1"); !strings.Contains(got, "MPREG_URL=wss://db1:6747") {
+		t.Errorf("a wildcard and a host: %s", got)
 	}
 }

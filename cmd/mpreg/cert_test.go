@@ -79,7 +79,7 @@ func TestCertRenews(t *testing.T) {
 	}
 	made(t, "cert", "--dir", dir, "db1.example.com", "10.0.0.5")
 	ca, cert := read("ca.pem"), read("db1.example.com.pem")
-	made(t, "cert", "--dir", dir, "db1.example.com")
+	made(t, "cert", "--dir", dir, "db1.example.com", "10.0.0.5")
 	if read("ca.pem") != ca || read("db1.example.com.pem") == cert {
 		t.Error("want the same CA, and a new certificate")
 	}
@@ -87,8 +87,17 @@ func TestCertRenews(t *testing.T) {
 	if err != nil || info.Mode().Perm() != 0o600 {
 		t.Errorf("the private key: %v, %v", info.Mode(), err)
 	}
+	made(t, "cert", "--dir", dir, "--client", "billing")
+	made(t, "cert", "--dir", dir, "--client", "billing")
+	must(t, os.WriteFile(filepath.Join(dir, "foreign.pem"), nil, 0o600))
+	keys := read("db1.example.com-key.pem") + read("billing-key.pem")
 	for says, args := range map[string][]string{
-		"is not a certificate issued by": {"ca"}, // would replace ca.pem
+		"is not a certificate issued by": {"foreign"},
+		`"ca" is reserved`:               {"ca"},
+		`"ca-key" is reserved`:           {"--client", "ca-key"},
+		`name "a\nb"`:                    {"--client", "a\nb"},
+		"is a node certificate":          {"--client", "db1.example.com"},
+		"is a client certificate":        {"billing"},
 		"invalid host or caller name":    {"../x"},
 		"requires a caller name":         {"--client"},
 	} {
@@ -96,6 +105,9 @@ func TestCertRenews(t *testing.T) {
 		if got.status != exitUsage || got.out != "" || !strings.Contains(got.err, says) {
 			t.Errorf("%q: %+v, want %q", args, got, says)
 		}
+	}
+	if read("db1.example.com-key.pem")+read("billing-key.pem") != keys {
+		t.Error("a rejected command replaced a key")
 	}
 	if err := os.Remove(filepath.Join(dir, "ca-key.pem")); err != nil {
 		t.Fatal(err)

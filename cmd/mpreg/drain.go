@@ -40,10 +40,18 @@ func (c *drainCommand) Run(ctx context.Context, std stdio) error {
 	request := mpreg.NewRequest()
 	request.Add("mpreg.drain", node.ID)
 	if _, err := c.do(ctx, request, false); err != nil {
-		return err
+		return explainDrainTimeout(err)
 	}
 	return c.print(std.out, map[string]string{"node": node.Name, "node_id": node.ID, "state": "draining"},
 		printable(node.Name)+" is draining: it rejects new requests and will exit when those in flight finish")
+}
+
+// explainDrainTimeout adds to the message of a timeout that it does not stop the shutdown.
+func explainDrainTimeout(err error) error {
+	if e, ok := errors.AsType[*mpreg.Error](err); ok && e.Code == mpreg.DeadlineExceeded && e.Executed != mpreg.ExecutedNo {
+		e.Message += "; if the node received the command, its shutdown continues"
+	}
+	return err
 }
 
 // find returns the one running node that the argument names.

@@ -71,3 +71,13 @@ func TestDrain(t *testing.T) {
 		t.Errorf("the node of the URL: %v, and it is %s", got, entry.Status().State)
 	}
 }
+
+func TestExplainDrainTimeout(t *testing.T) {
+	for executed, want := range map[mpreg.Executed]bool{mpreg.ExecutedMaybe: true, mpreg.ExecutedNo: false} {
+		e := mpreg.Errorf(mpreg.DeadlineExceeded, "timed out")
+		e.Executed = executed
+		if got := explainDrainTimeout(new(target).failed(e, false)); strings.Contains(got.Error(), "shutdown continues") != want {
+			t.Errorf("executed %v: %v", executed, got)
+		}
+	}
+}

@@ -46,7 +46,7 @@ type serveCommand struct {
 func (*serveCommand) Help() string {
 	return `The node provides the built-in functions, such as echo. Workers in other languages can connect to it and register more. To provide Go functions, write a program that imports the library.
 
-Once ready, the node prints its URL as the first line of standard output. Logs go to standard error. SIGTERM or SIGINT starts a graceful shutdown; a second signal stops the node immediately.
+Once ready, the node prints its URL as the first line of standard output. Logs go to standard error. SIGTERM or SIGINT starts a graceful shutdown; another signal, at least 1s later, stops the node immediately.
 
 Flags override environment variables, which are also read from a .env file in the current directory.
 
