@@ -129,6 +129,7 @@ func (c *cluster) start(t *testing.T, n *node) {
 // register adds the functions. None is idempotent.
 func (c *cluster) register(s *mpreg.Server, release <-chan struct{}) {
 	s.MustRegister("record", c.ledger.record)
+	s.MustRegister("header", func(ctx context.Context, name string) string { return mpreg.InfoFromContext(ctx).Headers[name] })
 	s.MustRegister("hold", func(ctx context.Context, id string) (string, error) {
 		c.ledger.record(id)
 		select {

@@ -24,6 +24,7 @@ func TestHTTP(t *testing.T) {
 		t.Run(p.name+"/disconnect", func(t *testing.T) { testDisconnect(t, c, p) })
 		t.Run(p.name+"/upload", func(t *testing.T) { testUpload(t, c, p) })
 		t.Run(p.name+"/gzip", func(t *testing.T) { testGzip(t, p) })
+		t.Run(p.name+"/header", func(t *testing.T) { testHeader(t, p) })
 		t.Run(p.name+"/origin", func(t *testing.T) { testOrigin(t, p) })
 		t.Run(p.name+"/no retries", func(t *testing.T) { testNoRetries(t, c, p) })
 	}
@@ -94,6 +95,14 @@ func testGzip(t *testing.T, p *proxy) {
 	testkit.Must(t, w.Close())
 	if got, err := p.text(t.Context(), http.MethodPost, "/call/echo", &body, "Content-Encoding", "gzip"); got != want {
 		t.Errorf("got %.40s, %v", got, err)
+	}
+}
+
+// testHeader sends a name with an underscore, which nginx drops by default.
+func testHeader(t *testing.T, p *proxy) {
+	got, err := p.text(t.Context(), http.MethodPost, "/call/header", strings.NewReader(`"user_id"`), "Mpreg-Header-user_id", "7")
+	if got != `"7"` {
+		t.Errorf("got %s, %v", got, err)
 	}
 }
 
