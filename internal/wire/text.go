@@ -25,24 +25,36 @@ func (r *Request) CheckText() *Error {
 // textChecker keeps the first error.
 type textChecker struct{ err *Error }
 
-func (c *textChecker) check(what string, texts ...string) {
-	for _, text := range texts {
-		if text != "" && !utf8.ValidString(text) && c.err == nil {
-			c.err = Failure(InvalidRequest, "no", "%s %q is not valid UTF-8", what, truncate(text))
+// check is small enough to be inlined, and most texts are empty or short.
+func (c *textChecker) check(what, text string) {
+	for i := range len(text) {
+		if text[i] >= utf8.RuneSelf {
+			c.checkRunes(what, text)
+			return
 		}
+	}
+}
+
+func (c *textChecker) checkRunes(what, text string) {
+	if !utf8.ValidString(text) && c.err == nil {
+		c.err = Failure(InvalidRequest, "no", "%s %q is not valid UTF-8", what, truncate(text))
+	}
+}
+
+func (c *textChecker) checkAll(what string, texts []string) {
+	for _, text := range texts {
+		c.check(what, text)
 	}
 }
 
 func (c *textChecker) command(cmd *Command) {
 	c.check("function name", cmd.Function)
-	if cmd.Name != cmd.Function {
-		c.check("command name", cmd.Name)
-	}
-	c.check("loc", cmd.Locs...)
+	c.check("command name", cmd.Name)
+	c.checkAll("loc", cmd.Locs)
 	if o := cmd.Options; o != nil {
 		c.check("key", o.Key)
-		c.check("loc", o.Prefer...)
-		c.check("loc", o.FanOut...)
+		c.checkAll("loc", o.Prefer)
+		c.checkAll("loc", o.FanOut)
 	}
 	if cmd.Kwargs == nil && cmd.Refs == nil {
 		return
@@ -52,6 +64,6 @@ func (c *textChecker) command(cmd *Command) {
 	}
 	for _, ref := range cmd.Refs {
 		c.check("argument path", ref.Pointer)
-		c.check("field", ref.Path...)
+		c.checkAll("field", ref.Path)
 	}
 }
