@@ -28,6 +28,9 @@ const (
 	// yieldThreshold is the number of pending calls at which a sender yields before writing.
 	yieldThreshold = 3
 
+	// maxYields limits how often one write is delayed, because a yield is slow if the CPUs are busy.
+	maxYields = 3
+
 	// minCompressSize is the size of the smallest compressed message. Below it, deflate
 	// saves no packet.
 	minCompressSize = 1 << 10
@@ -189,13 +192,20 @@ func (l *Link) writeInline() bool {
 	return ok
 }
 
-// yield lets other senders join the batch if concurrent sends are likely. It costs a
+// yield lets other senders join the batch if concurrent sends are likely, and repeats that while they do. It costs a
 // microsecond, less than the system calls it saves. mu is held, except while yielding.
 func (l *Link) yield() {
-	if l.contended || l.cfg.Pending != nil && l.cfg.Pending() >= yieldThreshold {
+	if !l.contended && (l.cfg.Pending == nil || l.cfg.Pending() < yieldThreshold) {
+		return
+	}
+	for range maxYields {
+		before := l.queue.count
 		l.mu.Unlock()
 		runtime.Gosched()
 		l.mu.Lock()
+		if l.queue.count == before || l.queue.count >= maxDeferredFrames {
+			return
+		}
 	}
 }
 
