@@ -119,7 +119,6 @@ func (l *Link) flushDeferred() {
 
 // beforeRead performs the flushes deferred to the reader, which has cleared processing.
 func (l *Link) beforeRead() {
-	l.reader.inline.idle()
 	l.flushDeferred()
 	l.mu.Lock()
 	if l.queue.empty() {

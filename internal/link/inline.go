@@ -64,7 +64,6 @@ type inlineRunner struct {
 	detached  atomic.Int32  // running tasks that have lost the read loop
 	armed     atomic.Bool   // timer is running
 	timer     *time.Timer   // calls check
-	idleEpoch uint64        // epoch at the last read; owned by the read loop
 	lastEpoch atomic.Uint64 // epoch at the last check
 }
 
@@ -97,19 +96,6 @@ func (a *inlineRunner) handOff() {
 		a.detached.Add(1)
 		go a.resumeRead()
 	}
-}
-
-// minIdleBatch is the number of tasks between two reads from which the watchdog is stopped.
-const minIdleBatch = 8
-
-// idle is called before a read. After a batch of tasks it stops the watchdog, which would otherwise wake a thread
-// for nothing. It leaves it running between single calls, for which restarting it would cost more.
-func (a *inlineRunner) idle() {
-	epoch := a.epoch.Load()
-	if epoch-a.idleEpoch >= 2*minIdleBatch && a.armed.Load() && a.timer.Stop() {
-		a.armed.Store(false)
-	}
-	a.idleEpoch = epoch
 }
 
 // arm schedules the next check. The caller has set armed.
