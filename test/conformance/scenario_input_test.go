@@ -238,7 +238,7 @@ func inputDrain(c *cell) {
 func inputRejected(c *cell) {
 	source := &producer{items: 3}
 	c.wantError(c.do(source.feeding("missing", 1)), mpreg.NotFound, no)
-	c.wantError(c.do(source.feeding("consume", 7, never)), mpreg.InvalidArgument, no)
+	c.wantError(c.do(source.feeding("consume", "key", "not a number")), mpreg.InvalidArgument, no)
 	c.wantUnread(source)
 }
 
