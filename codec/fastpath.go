@@ -123,7 +123,8 @@ func newFastType(t reflect.Type, outer []reflect.Type) *fastType {
 	if cborEncoded.customOf(t) != nil || cborEncoded.isOpaque(t) || cborDecoded.isOpaque(t) || cborEncoded.isFieldlessError(reflect.PointerTo(t)) || slices.Contains(outer, t) {
 		return nil
 	}
-	p, ok := &fastType{kind: t.Kind()}, false
+	p := &fastType{kind: t.Kind()}
+	var ok bool
 	switch outer = append(outer, t); p.kind {
 	case reflect.Bool, reflect.String, reflect.Float32, reflect.Float64:
 		ok = true
