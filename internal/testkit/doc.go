@@ -2,7 +2,8 @@
 //
 // It includes nodes that stop when their test ends ([Serve], [Trio]), an in-memory network for
 // synctest bubbles ([Network]), a raw websocket client that is independent of this library
-// ([Dial]), a log recorder ([Journal]), and waits with a timeout ([Eventually], [Within]).
+// ([Dial]), a log recorder ([Journal]), waits with a timeout ([Eventually], [Within]), and
+// interpreters for the SDKs ([Python], [NodeJS]).
 //
 // The helpers fail the test on error.
 package testkit

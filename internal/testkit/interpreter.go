@@ -1,0 +1,137 @@
+package testkit
+
+import (
+	"context"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"runtime"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+)
+
+// An Interpreter runs scripts that use the Python or JavaScript SDK.
+type Interpreter struct {
+	Name      string   // for the names of subtests
+	Extension string   // of its scripts, with the dot
+	Args      []string // the program and its flags
+	Env       []string // added to the environment; later entries win
+}
+
+// Root returns the absolute path of a file of the repository.
+func Root(elem ...string) string {
+	_, file, _, _ := runtime.Caller(0)
+	return filepath.Join(filepath.Dir(file), "..", "..", filepath.Join(elem...))
+}
+
+// Command returns a command that is killed when ctx is done.
+func (i Interpreter) Command(ctx context.Context, args ...string) *exec.Cmd {
+	cmd := exec.CommandContext(ctx, i.Args[0], slices.Concat(i.Args[1:], args)...) //nolint:gosec // tests choose the program
+	cmd.Env = append(os.Environ(), i.Env...)
+	cmd.WaitDelay = 10 * time.Second
+	return cmd
+}
+
+// Run runs a script to its end and returns its standard output. Standard error goes to the test's log.
+func (i Interpreter) Run(t testing.TB, args ...string) string {
+	t.Helper()
+	ctx, cancel := context.WithTimeout(t.Context(), 2*Patience)
+	defer cancel()
+	cmd := i.Command(ctx, args...)
+	cmd.Stderr = t.Output()
+	out, err := cmd.Output()
+	if err != nil {
+		t.Fatalf("%.300s: %v\n%s", cmd, err, out)
+	}
+	return string(out)
+}
+
+// With returns i with more environment variables.
+func (i Interpreter) With(env ...string) Interpreter {
+	i.Env = slices.Concat(i.Env, env)
+	return i
+}
+
+// Python returns a Python that has websockets and the given modules, and imports mpreg from this
+// repository. It prefers the system's, whose packages are the oldest supported ones. Without any, the
+// test is skipped, or fails if MPREG_TEST_PYTHON=require.
+func Python(t testing.TB, modules ...string) Interpreter {
+	t.Helper()
+	return findPython(t, "python", modules, "/usr/bin/python3", "python3", os.Getenv(currentPython))
+}
+
+// CurrentPython is like [Python], but prefers the one in MPREG_TEST_CURRENT_PYTHON, which .ci/run sets
+// to a Python with current packages, mypy and pip.
+func CurrentPython(t testing.TB, modules ...string) Interpreter {
+	t.Helper()
+	return findPython(t, "current-python", modules, os.Getenv(currentPython), "python3", "/usr/bin/python3")
+}
+
+const currentPython = "MPREG_TEST_CURRENT_PYTHON"
+
+func findPython(t testing.TB, name string, modules []string, programs ...string) Interpreter {
+	t.Helper()
+	modules = append([]string{"websockets"}, modules...)
+	const probe = "import importlib.util, sys; sys.exit(not all(map(importlib.util.find_spec, sys.argv[1:])))"
+	for _, program := range programs {
+		if program != "" && succeeds(slices.Concat([]string{program, "-c", probe}, modules)) {
+			// Bytecode is cached outside the repository, because compiling the SDK slows down every start.
+			cache, _ := os.UserCacheDir()
+			return Interpreter{name, ".py", []string{program}, []string{
+				"PYTHONPATH=" + Root("clients", "python"), "PYTHONPYCACHEPREFIX=" + filepath.Join(cache, "mpreg", "pycache"),
+			}}
+		}
+	}
+	Missing(t, "MPREG_TEST_PYTHON", "a Python with "+strings.Join(modules, ", "))
+	return Interpreter{}
+}
+
+// NodeJS returns a Node.js with a global WebSocket. Without one, the test is skipped, or fails if
+// MPREG_TEST_NODE=require.
+func NodeJS(t testing.TB) Interpreter {
+	t.Helper()
+	for _, args := range [][]string{
+		{"node"},
+		{"node", "--experimental-websocket", "--disable-warning=ExperimentalWarning"},
+		{"node", "--import=" + Root("test", "clienttest", "testdata", "ws.mjs")},
+	} {
+		if succeeds(slices.Concat(args, []string{"--input-type=module", "-e", "WebSocket"})) {
+			return Interpreter{"javascript", ".mjs", args, nil}
+		}
+	}
+	Missing(t, "MPREG_TEST_NODE", "Node.js with a WebSocket")
+	return Interpreter{}
+}
+
+// NodeModules returns the directory that `npm ci` creates in clients/js. Without it, the test is
+// skipped, or fails if MPREG_TEST_NPM=require.
+func NodeModules(t testing.TB) string {
+	t.Helper()
+	dir := Root("clients", "js", "node_modules")
+	if _, err := os.Stat(dir); err != nil {
+		Missing(t, "MPREG_TEST_NPM", "`npm ci` in clients/js")
+	}
+	return dir
+}
+
+// Missing skips a test that lacks a tool, or fails it if the variable is set to "require".
+func Missing(t testing.TB, variable, tool string) {
+	t.Helper()
+	if os.Getenv(variable) == "require" {
+		t.Fatalf("%s=require, but this test lacks %s", variable, tool)
+	}
+	t.Skipf("this test needs %s", tool)
+}
+
+var probes sync.Map // command line -> func() bool
+
+// succeeds runs a command once per process.
+func succeeds(args []string) bool {
+	probe, _ := probes.LoadOrStore(strings.Join(args, "\x00"), sync.OnceValue(func() bool {
+		return Interpreter{Args: args}.Command(context.Background()).Run() == nil
+	}))
+	return probe.(func() bool)() //nolint:forcetypeassert // nothing else is stored
+}
