@@ -1,0 +1,86 @@
+"""Converts between numpy arrays and the typed arrays of RFC 8746."""
+
+from __future__ import annotations
+
+import dataclasses
+import math
+import struct
+from collections.abc import Sequence
+from typing import Any
+
+MULTIDIMENSIONAL = 40
+
+# The element type of each tag, in the notation that struct and numpy share.
+FORMATS = {
+    64: "<B", 65: ">H", 66: ">I", 67: ">Q", 68: "<B", 69: "<H", 70: "<I", 71: "<Q",
+    72: "<b", 73: ">h", 74: ">i", 75: ">q", 77: "<h", 78: "<i", 79: "<q",
+    80: ">e", 81: ">f", 82: ">d", 84: "<e", 85: "<f", 86: "<d",
+}  # fmt: skip
+
+# The tag that is written for each numpy type. Elements are written little-endian.
+_TAGS = {
+    "u1": 64, "u2": 69, "u4": 70, "u8": 71, "i1": 72, "i2": 77, "i4": 78, "i8": 79, "f2": 84, "f4": 85, "f8": 86,
+}  # fmt: skip
+
+
+@dataclasses.dataclass(frozen=True)
+class Array:
+    """A copy of an array of numbers or booleans, in row-major order."""
+
+    shape: tuple[int, ...]
+    tag: int | None  # None for booleans, which have no typed array
+    data: bytes
+
+    def tolist(self) -> Any:
+        import numpy
+
+        dtype = "?" if self.tag is None else FORMATS[self.tag]
+        return numpy.frombuffer(self.data, dtype).reshape(self.shape).tolist()
+
+
+def from_numpy(array: Any) -> Array | None:
+    """Copies an array, or returns None if its elements are neither numbers of up to 64 bits nor booleans."""
+    dtype = array.dtype
+    if dtype.kind == "b":
+        return Array(array.shape, None, array.tobytes())
+    tag = _TAGS.get(f"{dtype.kind}{dtype.itemsize}")
+    if tag is None:
+        return None
+    # astype reorders a strided array much faster than tobytes does.
+    return Array(array.shape, tag, array.astype(FORMATS[tag], order="C", copy=False).tobytes())
+
+
+def load_numpy() -> Any:
+    """Returns the numpy module, or None if it is not installed."""
+    try:
+        import numpy
+    except ImportError:
+        return None
+    return numpy
+
+
+def read_typed(tag: int, data: bytes | memoryview) -> Any:
+    """Returns a typed array as a writable numpy array in native byte order, or as a list without numpy."""
+    form = FORMATS[tag]
+    if numpy := load_numpy():
+        view = numpy.frombuffer(data, form)
+        return view.astype(view.dtype.newbyteorder("="))
+    return list(struct.unpack(f"{form[0]}{len(data) // struct.calcsize(form)}{form[1]}", data))
+
+
+def reshape(shape: Sequence[int], elements: Any) -> Any:
+    """Returns a multidimensional array as a numpy array, or as nested lists without numpy."""
+    if min(shape, default=0) < 0 or math.prod(shape) != len(elements):
+        raise ValueError(f"an array of shape {tuple(shape)} cannot have {len(elements)} elements")
+    if numpy := load_numpy():
+        # Only booleans are written as a plain array, and an empty one does not show its type.
+        empty = not isinstance(elements, numpy.ndarray) and not elements
+        return numpy.asarray(elements, bool if empty else None).reshape(shape)
+    return _nest(shape, list(elements))
+
+
+def _nest(shape: Sequence[int], elements: list[Any]) -> Any:
+    if len(shape) < 2:
+        return elements if shape else elements[0]
+    step = math.prod(shape[1:])
+    return [_nest(shape[1:], elements[i * step : (i + 1) * step]) for i in range(shape[0])]

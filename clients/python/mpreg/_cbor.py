@@ -1,0 +1,122 @@
+"""Writes and reads attachments with cbor2, which is imported on first use.
+
+cbor2 copies a byte string several times, which costs more than sending it. Large ones are therefore replaced by
+placeholders before cbor2 sees them, in both directions.
+"""
+
+from __future__ import annotations
+
+import datetime
+import functools
+import importlib.util
+import os
+from collections.abc import Iterator
+from typing import Any
+
+from . import _arrays
+from ._normalize import Set
+
+_LARGE = 16 << 10  # bytes
+_BYTES, _TEXT, _TAG = 2, 3, 6  # major types
+_SET, _DATE = 258, 1004
+_PLACEHOLDER = 0x6D707267  # a tag that never leaves this module
+
+
+@functools.cache
+def cbor_available() -> bool:
+    """Reports whether cbor2 is installed."""
+    return importlib.util.find_spec("cbor2") is not None
+
+
+def _head(major: int, argument: int) -> bytes:
+    """Returns the head of an item whose argument is at least 256."""
+    info, size = (25, 2) if argument < 1 << 16 else (26, 4) if argument < 1 << 32 else (27, 8)
+    return bytes([major << 5 | info]) + argument.to_bytes(size, "big")
+
+
+def write(value: Any) -> list[bytes]:
+    """Returns the encoding of a normalized value, in pieces."""
+    import cbor2
+
+    marker = os.urandom(16)
+    large: list[bytes] = []
+
+    def prepare(part: Any) -> Any:
+        if isinstance(part, dict):
+            return {key: prepare(member) for key, member in part.items()}
+        if isinstance(part, list):
+            return part if _is_flat(part) else [prepare(member) for member in part]
+        if isinstance(part, bytes) and len(part) >= _LARGE:
+            large.append(part)
+            return marker
+        if isinstance(part, Set):
+            return cbor2.CBORTag(_SET, prepare(part.members))
+        if isinstance(part, _arrays.Array):
+            flat = list(map(bool, part.data)) if part.tag is None else cbor2.CBORTag(part.tag, prepare(part.data))
+            if part.tag is not None and len(part.shape) == 1:
+                return flat
+            return cbor2.CBORTag(_arrays.MULTIDIMENSIONAL, [list(part.shape), flat])
+        return part
+
+    def write_date(encoder: Any, date: datetime.date) -> None:  # cbor2 5.4 does not know dates
+        encoder.encode(cbor2.CBORTag(_DATE, date.isoformat()))
+
+    try:
+        encoded = cbor2.dumps(prepare(value), default=write_date)
+    except cbor2.CBOREncodeError as error:
+        raise ValueError(str(error)) from error
+    first, *rest = encoded.split(cbor2.dumps(marker))
+    pieces = [first]
+    for data, following in zip(large, rest, strict=True):
+        pieces += _head(_BYTES, len(data)), data, following
+    return pieces
+
+
+def _is_flat(values: list[Any]) -> bool:
+    return {list, dict, bytes, Set, _arrays.Array}.isdisjoint(map(type, values))
+
+
+def read(data: memoryview) -> Any:
+    """Returns the value of an attachment."""
+    import cbor2
+
+    large: list[bytes | memoryview] = []
+    pieces: list[bytes | memoryview] = []
+    position = 0
+    for start, body, end, tag in _large_strings(data):
+        pieces += data[position:start], cbor2.dumps(cbor2.CBORTag(_PLACEHOLDER, len(large)))
+        large.append(data[body:end] if tag in _arrays.FORMATS else bytes(data[body:end]))
+        position = end
+
+    def read_tag(*arguments: Any) -> Any:
+        item = next(a for a in arguments if isinstance(a, cbor2.CBORTag))  # its position depends on cbor2's version
+        if item.tag == _PLACEHOLDER:
+            return large[item.value]
+        if item.tag in _arrays.FORMATS:
+            return _arrays.read_typed(item.tag, item.value)
+        if item.tag == _arrays.MULTIDIMENSIONAL:
+            return _arrays.reshape(*item.value)
+        if item.tag == _DATE:
+            return datetime.date.fromisoformat(item.value)
+        raise ValueError(f"CBOR tag {item.tag} is not supported")
+
+    return cbor2.loads(b"".join([*pieces, data[position:]]), tag_hook=read_tag)
+
+
+def _large_strings(data: memoryview) -> Iterator[tuple[int, int, int, int | None]]:
+    """Yields where each large byte string's head starts, where its bytes start and end, and its tag.
+
+    It gives up after a number of items that is proportional to the size, so that a value of many small items is
+    not walked in Python. cbor2 reads whatever follows.
+    """
+    position, tag = 0, None
+    for _ in range(16 * (len(data) // _LARGE)):
+        if position >= len(data) or (info := data[position] & 31) > 27:
+            return
+        start, major = position, data[position] >> 5
+        body = start + 1 + (0 if info < 24 else 1 << (info - 24))
+        argument = info if info < 24 else int.from_bytes(data[start + 1 : body], "big")
+        position = body + argument if major in (_BYTES, _TEXT) else body
+        if major == _BYTES and argument >= _LARGE and position <= len(data) and tag not in (2, 3):  # not a bignum
+            yield start, body, position, tag
+        tag = argument if major == _TAG else None

@@ -1,0 +1,80 @@
+"""Writes values as JSON text."""
+
+from __future__ import annotations
+
+import base64
+import datetime
+import decimal
+import json
+import re
+import uuid
+from typing import Any
+
+from ._arrays import Array
+from ._normalize import Set
+
+# The output is ASCII, so its length is its size, and an unpaired surrogate cannot break the websocket's UTF-8.
+dumps = json.JSONEncoder(allow_nan=False, separators=(",", ":")).encode
+_dumps_sorted = json.JSONEncoder(sort_keys=True).encode
+_NON_STRING_KEY = re.compile(r'"(?:-?\d[\d.e+-]*|true|false|null)":')
+
+
+def plain(value: Any) -> str | None:
+    """Returns the text of a value that consists only of JSON's own types, and otherwise None. It runs in C."""
+    try:
+        text = dumps(value)
+        if _NON_STRING_KEY.search(text):
+            # The encoder writes the keys 1 and "1" alike. Sorting fails for any dict that mixes the two kinds.
+            _dumps_sorted(value)
+    except (TypeError, ValueError, RecursionError):
+        return None
+    return text
+
+
+def has_json_types(value: Any) -> bool:
+    """Reports whether JSON has a type for every part of a normalized value, although its keys may collide."""
+    try:
+        dumps(value)
+    except (TypeError, ValueError):
+        return False
+    return True
+
+
+def write(value: Any) -> str:
+    """Returns the JSON form of a normalized value. It raises ValueError if there is none."""
+    if isinstance(value, Array):
+        value = value.tolist()
+    elif isinstance(value, Set):
+        value = value.members
+    if isinstance(value, list):
+        return plain(value) or "[" + ",".join(map(write, value)) + "]"
+    if isinstance(value, dict):
+        return _object(value)
+    if isinstance(value, decimal.Decimal):
+        return str(value)
+    if isinstance(value, float) and plain(value) is None:
+        raise ValueError(f"JSON cannot represent {value}; it needs the package cbor2 and a node that supports CBOR")
+    return dumps(as_text(value))
+
+
+def as_text(value: Any) -> Any:
+    """Returns the text of a value that is a string in JSON, and any other value unchanged."""
+    if isinstance(value, bytes):
+        return base64.b64encode(value).decode()
+    if isinstance(value, datetime.date):
+        return value.isoformat()
+    if isinstance(value, uuid.UUID):
+        return str(value)
+    return value
+
+
+def _object(mapping: dict[Any, Any]) -> str:
+    members: dict[str, str] = {}
+    for key, value in mapping.items():
+        name = write(key)
+        if not name.startswith('"'):
+            name = f'"{name}"'
+        if name in members:
+            raise ValueError(f"two keys of a dict would both become {name}")
+        members[name] = f"{name}:{write(value)}"
+    return "{" + ",".join(members.values()) + "}"

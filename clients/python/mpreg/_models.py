@@ -1,0 +1,51 @@
+"""Hides the differences between pydantic 1 and 2. It imports pydantic only when it is given a model."""
+
+from __future__ import annotations
+
+import importlib
+from typing import Any
+
+
+def _package(cls: type) -> str | None:
+    """Returns the package of a model's BaseModel: "pydantic", or "pydantic.v1" for the copy in pydantic 2."""
+    for base in cls.__mro__:
+        if base.__name__ == "BaseModel" and base.__module__ in ("pydantic.main", "pydantic.v1.main"):
+            return base.__module__.removesuffix(".main")
+    return None
+
+
+def is_model(cls: type) -> bool:
+    return _package(cls) is not None
+
+
+def dump(model: Any) -> Any:
+    """Returns the fields of a model under the names that validation expects."""
+    if hasattr(model, "model_dump"):
+        return model.model_dump(by_alias=True)
+    fields = model.dict(by_alias=True)
+    return fields["__root__"] if model.__custom_root_type__ else fields
+
+
+def dump_field(model: Any, value: Any) -> Any:
+    """Returns pydantic's JSON form of a value that mpreg has no form for, such as a URL or a timedelta."""
+    if hasattr(value, "get_secret_value"):  # pydantic would replace it with asterisks
+        raise TypeError("a secret")
+    if hasattr(model, "model_dump"):
+        return importlib.import_module("pydantic_core").to_jsonable_python(value)
+    return importlib.import_module(f"{_package(type(model))}.json").pydantic_encoder(value)
+
+
+def validate(cls: Any, value: Any) -> Any:
+    return cls.model_validate(value) if hasattr(cls, "model_validate") else cls.parse_obj(value)
+
+
+def schema(cls: Any) -> dict[str, Any]:
+    """Returns the JSON Schema of a model, which may contain references."""
+    return dict(cls.model_json_schema() if hasattr(cls, "model_json_schema") else cls.schema())
+
+
+def field_types(cls: Any) -> dict[str, Any]:
+    """Returns the annotation of each field, by the name that it has in a message."""
+    if hasattr(cls, "model_fields"):
+        return {field.alias or name: field.annotation for name, field in cls.model_fields.items()}
+    return {field.alias: getattr(field, "annotation", field.outer_type_) for field in cls.__fields__.values()}

@@ -1,0 +1,158 @@
+"""Reduces a Python value to the few types that the JSON and CBOR encoders know.
+
+The result is a copy, so the caller may change the original afterwards. It consists of None, bool, int, float, str,
+bytes, datetime, date, Decimal, UUID, list, dict, Set and Array.
+"""
+
+from __future__ import annotations
+
+import dataclasses
+import datetime
+import decimal
+import enum
+import json
+import pathlib
+import sys
+import uuid
+from collections import deque
+from collections.abc import Collection, Mapping
+from typing import Any
+
+from . import _arrays, _models
+
+_SCALARS = frozenset({type(None), bool, int, float, str})
+_KEYS = (type(None), int, float, str, bytes, datetime.date, decimal.Decimal, uuid.UUID)
+
+
+class Reference:
+    """A placeholder for a value that the node fills in."""
+
+
+@dataclasses.dataclass(frozen=True)
+class Set:
+    """The members of a set, which may no longer be hashable."""
+
+    members: list[Any]
+
+
+class Normalizer:
+    """Normalizes one value. It raises TypeError or ValueError, with the position, for a part that cannot be sent."""
+
+    def __init__(self, pointer: str, refs: dict[str, Reference] | None = None) -> None:
+        self.size = 0  # a lower bound of the encoded size
+        self._pointer, self._refs = pointer, refs
+        self._path: list[Any] = []
+        self._model: Any = None  # the innermost pydantic model around the current part
+
+    def normalize(self, value: Any) -> Any:
+        try:
+            return self._value(value)
+        except RecursionError:
+            raise ValueError(f"cannot send {self._pointer}: it contains itself or is nested too deeply") from None
+
+    def _position(self) -> str:
+        steps = (step if isinstance(step, str) else json.dumps(step, default=str).strip('"') for step in self._path)
+        return self._pointer + "".join("/" + escape(step) for step in steps)
+
+    def _value(self, value: Any) -> Any:
+        self.size += 1
+        if type(value) in _SCALARS:
+            return value
+        if isinstance(value, enum.Enum):
+            return self._value(value.value)
+        if isinstance(value, Mapping):
+            return self._mapping(value)
+        if isinstance(value, list | tuple | range | deque):
+            return self._list(value)
+        if isinstance(value, set | frozenset):
+            return self._set(value)
+        if isinstance(value, bytes | bytearray | memoryview):
+            data = bytes(value)
+            self.size += len(data)
+            return data
+        if isinstance(value, Reference) and self._refs is not None:
+            self._refs[self._position()] = value
+            return None
+        numpy = sys.modules.get("numpy")  # a program that has not imported it has no arrays
+        if numpy and isinstance(value, numpy.ndarray | numpy.generic):
+            return self._numpy(value)
+        return self._object(value)
+
+    def _list(self, values: Collection[Any]) -> list[Any]:
+        if _SCALARS.issuperset(map(type, values)):
+            self.size += len(values)
+            return list(values)
+        return [self._part(i, value) for i, value in enumerate(values)]
+
+    def _part(self, step: Any, value: Any) -> Any:
+        self._path.append(step)
+        value = self._value(value)
+        self._path.pop()
+        return value
+
+    def _mapping(self, mapping: Mapping[Any, Any]) -> dict[Any, Any]:
+        result = {}
+        for original, value in mapping.items():
+            key = original if type(original) is str else self._value(original)
+            if not isinstance(key, _KEYS) or isinstance(original, Reference):
+                raise TypeError(f"cannot send {self._position()}: it has a key of type {type(original).__name__}")
+            if key in result:
+                raise ValueError(f"cannot send {self._position()}: two of its keys would both become {key!r}")
+            result[key] = self._part(key, value)
+        return result
+
+    def _set(self, values: Collection[Any]) -> Set:
+        try:
+            values = sorted(values)  # so that equal sets have equal encodings
+        except TypeError:
+            values = list(values)
+        return Set(self._list(values))
+
+    def _numpy(self, value: Any) -> Any:
+        if hasattr(value, "mask"):
+            raise TypeError(f"cannot send {self._position()}: a masked array would lose its mask; use filled()")
+        if value.ndim and (array := _arrays.from_numpy(value)):
+            self.size += len(array.data)
+            return array
+        kind = value.dtype.kind
+        if kind in "biuUSOT" or (kind == "f" and value.dtype.itemsize <= 8):
+            return self._value(value.tolist())
+        raise TypeError(f"cannot send {self._position()}: the numpy type {value.dtype} is not supported")
+
+    def _object(self, value: Any) -> Any:
+        if isinstance(value, datetime.datetime):
+            return self._datetime(value)
+        if isinstance(value, decimal.Decimal) and not value.is_finite():
+            raise ValueError(f"cannot send {self._position()}: Decimal('{value}') is not a finite number")
+        if isinstance(value, _KEYS):
+            return value
+        if isinstance(value, pathlib.PurePath):
+            return str(value)
+        if dataclasses.is_dataclass(value) and not isinstance(value, type):
+            return {f.name: self._part(f.name, getattr(value, f.name)) for f in dataclasses.fields(value)}
+        if _models.is_model(type(value)):
+            outer, self._model = self._model, value
+            fields = self._value(_models.dump(value))
+            self._model = outer
+            return fields
+        unsupported = TypeError(f"cannot send {self._position()}: the type {type(value).__name__} is not supported")
+        if self._model is None:
+            raise unsupported
+        try:
+            value = _models.dump_field(self._model, value)
+        except (TypeError, ValueError):
+            raise unsupported from None
+        return self._value(value)
+
+    def _datetime(self, value: datetime.datetime) -> datetime.datetime:
+        offset = value.utcoffset()
+        if offset is None:
+            raise ValueError(f"cannot send {self._position()}: the datetime has no time zone; set its tzinfo")
+        if offset % datetime.timedelta(minutes=1):  # RFC 3339 has no seconds in an offset
+            return value.astimezone(datetime.timezone.utc)
+        return value
+
+
+def escape(step: str) -> str:
+    """Escapes one step of a JSON Pointer."""
+    return step.replace("~", "~0").replace("/", "~1")
