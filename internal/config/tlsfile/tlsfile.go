@@ -4,6 +4,7 @@ package tlsfile
 import (
 	"crypto/tls"
 	"crypto/x509"
+	"encoding/pem"
 	"fmt"
 	"log/slog"
 	"slices"
@@ -26,7 +27,10 @@ type Source struct {
 	files   *textfile.Source[configs]
 }
 
-type configs struct{ server, client *tls.Config }
+type configs struct {
+	server, client *tls.Config
+	expiry         Expiry
+}
 
 // Open loads and validates the files.
 func Open(f Files) (*Source, error) {
@@ -52,7 +56,11 @@ func (s *Source) Server(log *slog.Logger) *tls.Config {
 // Client returns the configuration for the next dial.
 func (s *Source) Client(log *slog.Logger) *tls.Config { return s.files.Latest(log).client }
 
+// Expiry returns when the certificates in use expire. The map must not be modified.
+func (s *Source) Expiry(log *slog.Logger) Expiry { return s.files.Latest(log).expiry }
+
 func (f Files) load() (c configs, err error) {
+	c.expiry = make(Expiry)
 	c.server = &tls.Config{MinVersion: tls.VersionTLS12}
 	c.client = &tls.Config{MinVersion: tls.VersionTLS12}
 	if f.Cert != "" || f.Key != "" {
@@ -62,9 +70,10 @@ func (f Files) load() (c configs, err error) {
 		}
 		c.server.Certificates = []tls.Certificate{pair}
 		c.client.Certificates = c.server.Certificates // for mutual TLS
+		c.expiry = OwnExpiry(c.server)
 	}
 	if f.CA != "" {
-		if c.client.RootCAs, err = readCAs(f.CA); err != nil {
+		if c.client.RootCAs, c.expiry["ca"], err = loadCAs(f.CA, c.server); err != nil {
 			return c, err
 		}
 	}
@@ -72,7 +81,7 @@ func (f Files) load() (c configs, err error) {
 		if f.Cert == "" {
 			return c, fmt.Errorf("client CA %s requires a server certificate and key", f.ClientCA)
 		}
-		if c.server.ClientCAs, err = readCAs(f.ClientCA); err != nil {
+		if c.server.ClientCAs, c.expiry["client_ca"], err = loadCAs(f.ClientCA, c.server); err != nil {
 			return c, err
 		}
 		c.server.ClientAuth = tls.VerifyClientCertIfGiven // load balancer probes have no certificate
@@ -105,22 +114,36 @@ func (f Files) loadKeyPair() (pair tls.Certificate, err error) {
 	return pair, nil
 }
 
-// readCAs reads CA certificates in PEM form, or in DER form as exported by Windows.
-func readCAs(name string) (*x509.CertPool, error) {
+// loadCAs returns the CAs of a file and their expiry. own has this end's certificate, if any.
+func loadCAs(name string, own *tls.Config) (*x509.CertPool, time.Time, error) {
 	data, err := textfile.Read(name)
 	if err != nil {
-		return nil, err
+		return nil, time.Time{}, err
+	}
+	cas := parseCertificates(data)
+	if len(cas) == 0 {
+		return nil, time.Time{}, fmt.Errorf("%s contains no PEM certificate", name)
 	}
 	roots := x509.NewCertPool()
-	if roots.AppendCertsFromPEM(data) {
-		return roots, nil
+	for _, ca := range cas {
+		roots.AddCert(ca)
 	}
-	certificates, err := x509.ParseCertificates(data)
-	if err != nil || len(certificates) == 0 {
-		return nil, fmt.Errorf("%s contains no PEM certificate", name)
+	return roots, caExpiry(cas, ownChain(own)), nil
+}
+
+// parseCertificates reads certificates in PEM form, or in DER form as exported by Windows. Like
+// [x509.CertPool.AppendCertsFromPEM], it skips invalid blocks.
+func parseCertificates(data []byte) (list []*x509.Certificate) {
+	for block, rest := pem.Decode(data); block != nil; block, rest = pem.Decode(rest) {
+		if block.Type != "CERTIFICATE" || len(block.Headers) > 0 {
+			continue
+		}
+		if certificate, err := x509.ParseCertificate(block.Bytes); err == nil {
+			list = append(list, certificate)
+		}
 	}
-	for _, certificate := range certificates {
-		roots.AddCert(certificate)
+	if len(list) == 0 {
+		list, _ = x509.ParseCertificates(data) // nil after an error
 	}
-	return roots, nil
+	return list
 }
