@@ -92,15 +92,6 @@ func EnvVar(field string) string {
 	return envPrefix + f.Tag.Get("env")
 }
 
-// WorkerEnv returns the environment of a supervised worker: env plus what it needs to connect. A nil
-// env stands for that of this process, without the node's settings and secrets.
-func WorkerEnv(env []string, url, token, clusterID string) []string {
-	if env == nil {
-		env = slices.DeleteFunc(os.Environ(), func(v string) bool { return strings.HasPrefix(v, envPrefix) })
-	}
-	return append(env, envPrefix+"URL="+url, envPrefix+"TOKEN="+token, envPrefix+"CLUSTER_ID="+clusterID, variableSupervised+"=1")
-}
-
 // envWarnings holds the warnings of the last FromEnv until a node logs them with its own logger.
 // They cannot be a field of Config, where they would look like a setting.
 var envWarnings warningList
