@@ -70,15 +70,15 @@ func isCBORText(v codec.Value) bool {
 	return inCBOR && len(v.Bytes()) > 0 && v.Bytes()[0]>>5 == majorText
 }
 
-// ByteString returns the content of a CBOR byte string of at least 256 bytes without copying it. It reports
+// ByteString returns the content of a CBOR byte string of at least 24 bytes without copying it. It reports
 // false for any other value.
 func ByteString(v codec.Value) (content []byte, ok bool) {
-	const size16, size32 = 0x59, 0x5a // heads of byte strings, by the width of their size
+	const size8, size32 = 0x58, 0x5a // heads of byte strings, by the width of their size
 	data := v.Bytes()
-	if _, inCBOR := v.Codec().(codec.CBOR); !inCBOR || len(data) < 256 || data[0] != size16 && data[0] != size32 {
+	if _, inCBOR := v.Codec().(codec.CBOR); !inCBOR || len(data) < 24 || data[0] < size8 || data[0] > size32 {
 		return nil, false
 	}
-	head, size := 1+2<<(data[0]-size16), uint64(0)
+	head, size := 1+1<<(data[0]-size8), uint64(0)
 	for _, b := range data[1:head] {
 		size = size<<8 | uint64(b)
 	}
