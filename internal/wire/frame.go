@@ -83,7 +83,7 @@ func DecodeFrameHeader(frame []byte) (h FrameHeader, body []byte, err error) {
 	if len(frame) < minSize {
 		return FrameHeader{}, nil, Errorf(InvalidRequest, "malformed frame: %d bytes is shorter than the minimum header of %d", len(frame), minSize)
 	}
-	id, n := binary.Uvarint(frame[2:])
+	id, n := wideUvarint(frame[2:])
 	if n <= 0 {
 		return FrameHeader{}, nil, Errorf(InvalidRequest, "malformed frame: ID is truncated or overflows 64 bits")
 	}
@@ -166,7 +166,9 @@ func (f *Frame) uvarint(n uint64) { f.buf = binary.AppendUvarint(f.buf, n) }
 func (f *Frame) count(n int) { f.uvarint(uint64(n)) }
 
 func (f *Frame) str(s string) {
-	s = toValidUTF8(s)
+	if !isASCII(s) {
+		s = toValidUTF8(s)
+	}
 	f.buf = append(binary.AppendUvarint(f.buf, uint64(len(s))), s...)
 }
 

@@ -25,13 +25,18 @@ func (r *Request) CheckText() *Error {
 // textChecker keeps the first error.
 type textChecker struct{ err *Error }
 
-// check is small enough to be inlined, and most texts are empty or short.
-func (c *textChecker) check(what, text string) {
+// isASCII is faster than [utf8.ValidString] for names, which are short, because it is inlined.
+func isASCII(text string) bool {
+	var all byte
 	for i := range len(text) {
-		if text[i] >= utf8.RuneSelf {
-			c.checkRunes(what, text)
-			return
-		}
+		all |= text[i]
+	}
+	return all < utf8.RuneSelf
+}
+
+func (c *textChecker) check(what, text string) {
+	if !isASCII(text) {
+		c.checkRunes(what, text)
 	}
 }
 
