@@ -1,16 +1,21 @@
-"""Calls functions of an mpreg cluster, and offers functions to it. It needs the package websockets.
+"""Calls the functions of an mpreg cluster, and provides functions to it.
 
-async with mpreg.Cluster("ws://127.0.0.1:6747") as cluster:
-    print(await cluster.call("add", 1, 2))
+From asyncio, from blocking code, and as a worker::
 
-@mpreg.function("gpu", idempotent=True)
-def predict(x): ...
+    async with mpreg.Cluster("ws://127.0.0.1:6747") as cluster:
+        print(await cluster.call("add", 1, 2))
 
-mpreg.serve("ws://127.0.0.1:6747")
+    with mpreg.BlockingCluster("ws://127.0.0.1:6747") as cluster:
+        print(cluster.call("add", 1, 2))
+
+    @mpreg.function("gpu", idempotent=True)
+    def predict(x): ...
+
+    mpreg.serve("ws://127.0.0.1:6747")
 """
 
-from ._cluster import WINDOW, Cluster, Command, Request, Results
-from ._connection import LARGEST
+from ._blocking import BlockingCluster, BlockingRequest
+from ._cluster import Cluster, Request
 from ._errors import (
     CANCELED,
     DEADLINE_EXCEEDED,
@@ -27,15 +32,14 @@ from ._errors import (
     Busy,
     Error,
 )
+from ._exchange import WINDOW
+from ._graph import Command, LeftOut, Results
+from ._settings import LARGEST
 from ._worker import THREADS, Worker, caller, cluster, function, locs, serve, shard
 
 __all__ = [
-    "Busy",
     "CANCELED",
-    "Cluster",
-    "Command",
     "DEADLINE_EXCEEDED",
-    "Error",
     "FAILED",
     "INTERNAL",
     "INVALID_ARGUMENT",
@@ -44,13 +48,20 @@ __all__ = [
     "NOT_FOUND",
     "PERMISSION_DENIED",
     "RESOURCE_EXHAUSTED",
-    "Request",
-    "Results",
     "THREADS",
     "UNAUTHENTICATED",
     "UNAVAILABLE",
     "WINDOW",
     "WRONG_CLUSTER",
+    "BlockingCluster",
+    "BlockingRequest",
+    "Busy",
+    "Cluster",
+    "Command",
+    "Error",
+    "LeftOut",
+    "Request",
+    "Results",
     "Worker",
     "caller",
     "cluster",

@@ -3,136 +3,144 @@
 from __future__ import annotations
 
 import asyncio
-import dataclasses
-import os
-from collections.abc import AsyncIterator
-from typing import Any
+import functools
+import inspect
+from collections.abc import AsyncGenerator, Awaitable
+from typing import TYPE_CHECKING, Any
 
-from ._connection import _Connection
-from ._options import _Options
+from ._blocking import BlockingCluster
+from ._client import PinnedClient, View, outcome
+from ._connection import Connection, Message
+from ._errors import log
+from ._exchange import ACK_BATCH, Exchange
+from ._graph import Graph, Results
+from ._loops import post
+from ._options import EventHandler, Options
 
-WINDOW = 64  # items of a stream that may be under way
+if TYPE_CHECKING:
+    from typing_extensions import Self
 
 
+class Cluster(View):
+    """An asyncio client of a cluster. It connects on first use, and fails over to its other URLs.
 
-class Cluster:
-    """A client of the cluster that the nodes at these URLs belong to. It connects when it is first
-    used, and again when the connection is lost, to the next URL. Without URLs it takes that of the
-    variable MPREG_URL, and the token of MPREG_TOKEN."""
-
-    def __init__(self, *urls: str, token: str | None = None, ssl: Any = None):
-        if not urls and (url := os.environ.get("MPREG_URL")):
-            urls, token = (url,), token or os.environ.get("MPREG_TOKEN")
-        self._connection = _Connection(urls or ("ws://127.0.0.1:6747",), token, ssl)
-        self._options = _Options()
-
-    def options(self, **changes: Any) -> Cluster:
-        """Returns a view on the same connection whose calls have these options: at (a loc or several),
-        timeout (in seconds), node, wait, idempotent, headers, on_event."""
-        if isinstance(at := changes.get("at"), str):
-            changes["at"] = (at,)
-        view = Cluster.__new__(Cluster)
-        view._connection, view._options = self._connection, dataclasses.replace(self._options, **changes)
-        return view
+    Any number of tasks, event loops and threads may share it.
+    """
 
     async def call(self, function: str, /, *args: Any, **kwargs: Any) -> Any:
-        """Calls a function and returns its result."""
-        request = self.request()
-        command = request.add(function, *args, **kwargs)
-        return (await request.run())[command.name]
+        """Calls a function and returns its result, or raises Error. Canceling the task cancels the call."""
+        request = Request(self)
+        request._add((), function, args, kwargs)
+        return (await request._execute())["r"][function]
 
-    async def stream(self, function: str, /, *args: Any, **kwargs: Any) -> AsyncIterator[Any]:
-        """Calls a function that returns a stream, and yields the items as they come."""
-        request = self.request()
-        request.add(function, *args, **kwargs)
-        message = request._message() | {"stream": True, "window": WINDOW}
-        items: asyncio.Queue[Any] = asyncio.Queue()
-        done = object()
-        task = asyncio.create_task(self._connection.run(message, self._options, items))
-        task.add_done_callback(lambda _: items.put_nowait(done))
-        try:
-            while (item := await items.get()) is not done:
-                u, value = item
-                yield value
-                await self._connection.acknowledge(u)
-            await task
-        finally:
-            task.cancel()
+    def stream(self, function: str, /, *args: Any, **kwargs: Any) -> AsyncGenerator[Any, None]:
+        """Calls a function and yields its items as they arrive. Closing the generator cancels the call."""
+        request = Request(self)
+        request._add((), function, args, kwargs)
+        return request.stream()
 
     def request(self) -> Request:
-        """Returns an empty request, for several commands that use each other's results."""
+        """Returns an empty request, for commands that use each other's results."""
         return Request(self)
 
-    async def close(self) -> None:
-        await self._connection.close()
+    def blocking(self) -> BlockingCluster:
+        """Returns a blocking view with the same settings and options. Closing either closes both."""
+        return BlockingCluster._of(self._client, self._options)
 
-    async def __aenter__(self) -> Cluster:
+    async def close(self) -> None:
+        """Closes the client and all its views. Pending calls fail."""
+        if (pool := self._client.close()) is not None:
+            await pool.wait_closed()
+
+    async def __aenter__(self) -> Self:
         return self
 
     async def __aexit__(self, *_: object) -> None:
         await self.close()
 
-
-class Command:
-    """A command of a request. As an argument of another one it stands for its result, and
-    command["key"] or command[0] for a part of it."""
-
-    def __init__(self, name: str, path: tuple[str | int, ...] = ()):
-        self.name, self._path = name, path
-
-    def __getitem__(self, step: str | int) -> Command:
-        return Command(self.name, (*self._path, step))
+    def _pinned(self, connection: Connection, on_behalf_of: str) -> Cluster:
+        """Returns a client for the nested calls of a worker's call."""
+        return Cluster._of(PinnedClient(self._client, connection), Options(on_behalf_of=on_behalf_of))
 
 
-class Request:
-    """Several commands. Each starts as soon as its inputs are there, wherever its data is."""
+class Request(Graph):
+    """A call graph: commands that use each other's results, sent as one request."""
 
-    def __init__(self, cluster: Cluster):
-        self._cluster = cluster
-        self._commands: list[dict[str, Any]] = []
-        self._return: list[str] = []
-
-    def add(self, function: str, /, *args: Any, **kwargs: Any) -> Command:
-        return self.add_at((), function, *args, **kwargs)
-
-    def add_at(self, locs: str | tuple[str, ...], function: str, /, *args: Any, **kwargs: Any) -> Command:
-        """Adds a command that runs against data with these locs."""
-        refs: dict[str, list[str | int]] = {}
-        taken = {command["name"] for command in self._commands}
-        name = function if function not in taken else f"{function} {len(taken)}"
-        locs = (locs,) if isinstance(locs, str) else tuple(locs)
-        self._commands.append({
-            "name": name, "fun": function, "locs": [*self._cluster._options.at, *locs], "refs": refs,
-            "args": _with_references(list(args), "/args", refs), "kwargs": _with_references(kwargs, "/kwargs", refs),
-        })
-        return Command(name)
-
-    def returns(self, *commands: Command) -> None:
-        """Asks for the results of these commands too. Those that no other command uses come always."""
-        self._return += [command.name for command in commands]
+    def __init__(self, cluster: Cluster) -> None:
+        super().__init__(cluster._options)
+        self._client = cluster._client
 
     async def run(self) -> Results:
-        return Results(await self._cluster._connection.run(self._message(), self._cluster._options))
+        """Executes the commands and returns their results, or raises the first Error."""
+        return Results._of(await self._execute())
 
-    def _message(self) -> dict[str, Any]:
-        return {"cmds": self._commands, "refs": "explicit", "return": self._return}
+    async def stream(self) -> AsyncGenerator[Any, None]:
+        """Executes the commands, and yields the items of the one whose result no other command uses."""
+        exchange = Exchange(self._message(), self._options, stream=True)
+        here = asyncio.get_running_loop()
+        loop = self._client.loop_for(here)
+        items: asyncio.Queue[Any] = asyncio.Queue()  # bounded by the stream's window
+        exchange.on_item = items.put_nowait if loop is here else functools.partial(post, here, items.put_nowait)
+        response = self._start(exchange, loop)
+        response.add_done_callback(items.put_nowait)
+        try:
+            consumed = 0
+            while (item := await items.get()) is not response:
+                yield item
+                consumed += 1
+                if consumed % ACK_BATCH == 0:
+                    post(loop, exchange.acknowledge, ACK_BATCH)
+            outcome(response)
+        finally:
+            _abandon(response)
+
+    async def _execute(self) -> Message:
+        exchange = Exchange(self._message(), self._options)
+        here = asyncio.get_running_loop()
+        loop = self._client.loop_for(here)
+        if loop is here and self._options.on_event is None:
+            return await self._client.execute(exchange)
+        response = self._start(exchange, loop)
+        try:
+            await asyncio.wait([response])
+            return outcome(response)
+        finally:
+            _abandon(response)
+
+    def _start(self, exchange: Exchange, loop: asyncio.AbstractEventLoop) -> asyncio.Future[Message]:
+        """Starts a request in loop, and has its events handled in the running one."""
+        here = asyncio.get_running_loop()
+        if (handler := self._options.on_event) is not None:
+            handle = functools.partial(_handle_event, handler)
+            exchange.on_event = handle if loop is here else functools.partial(post, here, handle)
+        if loop is here:
+            return here.create_task(self._client.execute(exchange))
+        return asyncio.wrap_future(self._client.submit(exchange, loop))
 
 
-class Results(dict[str, Any]):
-    """The results of a request, by its commands."""
+def _abandon(response: asyncio.Future[Message]) -> None:
+    """Cancels a request, or marks its error as seen so that asyncio does not log it."""
+    if not response.cancel() and not response.cancelled():
+        response.exception()
 
-    def __getitem__(self, command: Command | str) -> Any:
-        return super().__getitem__(command.name if isinstance(command, Command) else command)
+
+_event_tasks: set[asyncio.Task[None]] = set()  # asyncio keeps only weak references to tasks
 
 
-def _with_references(value: Any, place: str, refs: dict[str, list[str | int]]) -> Any:
-    """Returns value with null in place of each command, and notes the places in refs."""
-    if isinstance(value, Command):
-        refs[place] = [value.name, *value._path]
-        return None
-    if isinstance(value, dict):
-        escaped = {key: str(key).replace("~", "~0").replace("/", "~1") for key in value}
-        return {key: _with_references(part, f"{place}/{escaped[key]}", refs) for key, part in value.items()}
-    if isinstance(value, list | tuple):
-        return [_with_references(part, f"{place}/{i}", refs) for i, part in enumerate(value)]
-    return value
+def _handle_event(handler: EventHandler, event: Message) -> None:
+    try:
+        result = handler(event)
+    except Exception:
+        log.exception("on_event failed")
+        return
+    if inspect.isawaitable(result):
+        task = asyncio.create_task(_await_handler(result))
+        _event_tasks.add(task)
+        task.add_done_callback(_event_tasks.discard)
+
+
+async def _await_handler(result: Awaitable[object]) -> None:
+    try:
+        await result
+    except Exception:
+        log.exception("on_event failed")

@@ -1,189 +1,242 @@
-"""The connection to a node."""
+"""The state machine of one connection to a node, with its pending requests and its keepalive."""
 
 from __future__ import annotations
 
 import asyncio
-import itertools
-import json
-import re
-import ssl
-from collections.abc import Callable
-from typing import Any
+import enum
+import math
+import os
+import time
+from collections.abc import Callable, Coroutine
+from typing import TYPE_CHECKING, Any, Protocol, TypeVar
 
-import websockets
+from ._errors import INTERNAL, UNAVAILABLE
+from ._loops import resolve
+from ._settings import LARGEST as LARGEST
+from ._settings import Settings
+from ._values import DecodeError, decode, encode
+from ._websocket import Outgoing, WebSocket
 
-from ._errors import INVALID_ARGUMENT, UNAVAILABLE, Error
-from ._options import _Options
+if TYPE_CHECKING:
+    from ._token import Login
 
-LARGEST = 64 << 20  # bytes of a message, as nodes have it by default
+T = TypeVar("T")
+Message = dict[str, Any]
+MessageHandler = Callable[["Connection", Message | DecodeError], None]
 
+CBOR_SUBPROTOCOL = "mpreg.cbor"
 
-
-class _Pending:
-    """A request that has no answer yet."""
-
-    def __init__(self, items: asyncio.Queue[Any] | None, options: _Options):
-        self.answer: asyncio.Future[dict[str, Any]] = asyncio.get_running_loop().create_future()
-        self.items, self.options, self.begun = items, options, False
-
-
-def _cannot_connect(url: str, failure: Exception) -> str:
-    """Describes a failed connection attempt, without the credentials that the URL may contain."""
-    reason = str(failure) or type(failure).__name__
-    if isinstance(failure, websockets.InvalidURI):
-        reason = "invalid URL; expected ws://host:port or wss://host:port"
-    elif isinstance(failure, ssl.SSLCertVerificationError) and failure.verify_code in (18, 19, 20, 21):  # unknown issuer
-        reason = f"{failure.verify_message}; to trust a private CA, set SSL_CERT_FILE or pass ssl="
-    elif isinstance(failure, websockets.InvalidMessage) and url.startswith("ws:"):
-        reason += "; if the node uses TLS, use wss://"
-    return f"cannot connect to {re.sub(r'[^/]*@|[?].*', '', url)}: {reason}"
+# While a response is expected, the connection checks at this interval whether anything has arrived, and pings
+# the node if not. It counts checks instead of seconds, because the program may have blocked the event loop.
+PROBE_INTERVAL = 0.75
+MAX_SILENT_PROBES = 3
+# If a check is this many seconds late, the loop was blocked or stopped, and the node may have dropped us.
+STALL = 0.5
 
 
-class _Connection:
-    """A websocket to one of several nodes, kept up."""
+class State(enum.Enum):
+    """A connection only moves down this list."""
 
-    def __init__(self, urls: tuple[str, ...], token: str | None, ssl: Any):
-        self._urls, self._token, self._ssl = itertools.cycle(urls), token and token.rstrip("\r\n"), ssl
-        self._count, self._ids = len(urls), itertools.count(1)
-        self._opening, self._closed = asyncio.Lock(), False
-        self._socket: Any = None
-        self._reader: asyncio.Task[None] | None = None
-        self._pending: dict[str, _Pending] = {}
-        self.on_message: Callable[[dict[str, Any]], None] = lambda _: None
+    OPEN = enum.auto()  # accepts requests
+    DRAINING = enum.auto()  # finishes its requests and then closes; new ones use another connection
+    CLOSING = enum.auto()  # has no requests; writes its queue and waits for the node's close frame
+    CLOSED = enum.auto()
 
-    async def run(self, message: dict[str, Any], options: _Options, items: asyncio.Queue[Any] | None = None) -> dict[str, Any]:
-        """Has a request executed. One that certainly did not start goes to another node."""
-        for name, value in (("node", options.node), ("wait_for_route", options.wait), ("headers", options.headers),
-                            ("on_behalf_of", options.on_behalf_of), ("events", options.on_event is not None)):
-            if value:
-                message[name] = value
-        loop = asyncio.get_running_loop()
-        deadline = None if options.timeout is None else loop.time() + options.timeout
-        attempt = 0
+
+class Listener(Protocol):
+    """Receives the messages that precede a request's response."""
+
+    def item_received(self, item: Any) -> None: ...
+
+    def event_received(self, event: Message) -> None: ...
+
+
+class Pending:
+    """A request that is waiting for its response. A local failure takes the form of a response too."""
+
+    __slots__ = ("listener", "outgoing", "response", "u")
+
+    def __init__(self, u: str, outgoing: Outgoing, listener: Listener | None, response: asyncio.Future[Message]):
+        self.u = u
+        self.outgoing = outgoing
+        self.listener = listener
+        self.response = response
+
+
+class Connection:
+    """One websocket to one node. It never reconnects, and belongs to the event loop that created it.
+
+    A worker passes on_message to receive its calls, and decides itself when to leave the node.
+    """
+
+    def __init__(self, websocket: WebSocket, url: str, settings: Settings, on_message: MessageHandler | None) -> None:
+        self.loop = asyncio.get_running_loop()
+        self.pid = os.getpid()
+        self.url = url
+        self.attach = websocket.subprotocol == CBOR_SUBPROTOCOL
+        self.state = State.OPEN
+        self.opened_at = time.monotonic()
+        self.left_at = math.inf  # when it stopped being OPEN
+        self.closed: asyncio.Future[str] = self.loop.create_future()  # the reason
+        self.login: Login | None = None  # set if the token can be renewed
+
+        self._websocket = websocket
+        self._settings = settings
+        self._on_message = on_message
+        self._pending: dict[str, Pending] = {}
+        self._last_id = 0
+        self._missed = False  # a request was given up since bytes last arrived
+        self._interval = min(PROBE_INTERVAL, settings.ping_interval)
+        self._checked_at = self.opened_at
+        self._tasks: set[asyncio.Task[Any]] = set()
+        websocket.on_message = self._receive
+        websocket.on_end = self._end
+        self.spawn(self._keep_alive()).add_done_callback(self._loop_ending)
+
+    def spawn(self, coroutine: Coroutine[Any, Any, T]) -> asyncio.Task[T]:
+        """Starts a task that is canceled when the connection ends."""
+        task = self.loop.create_task(coroutine)
+        self._tasks.add(task)
+        task.add_done_callback(self._tasks.discard)
+        return task
+
+    def send(self, data: str | bytes) -> None:
+        """Queues a message that has no response, or drops it if the connection is closing."""
+        self._websocket.send(data)
+
+    def next_id(self) -> str:
+        """Returns an unused request ID."""
+        self._last_id += 1
+        return str(self._last_id)
+
+    def request(self, u: str, data: str | bytes, listener: Listener | None = None) -> Pending:
+        """Queues a request. If the caller stops waiting for the response, it must call `fail`."""
+        self._check_for_stall()
+        pending = self._pending[u] = Pending(u, self._websocket.send(data), listener, self.loop.create_future())
+        if self.state is State.CLOSING or self.state is State.CLOSED:
+            self.fail(pending, UNAVAILABLE, f"the connection to {self.url} is closed")
+        return pending
+
+    def fail(self, pending: Pending, code: int, message: str, executed: str = "maybe") -> None:
+        """Ends a request locally, and cancels it at the node. It did not run unless all of it was written."""
+        if pending.u not in self._pending:
+            return
+        if pending.outgoing.written:
+            self._missed = True
+            self.send(encode({"role": "cancel", "u": pending.u}))
+        else:
+            executed = "no"
+        self._finish(pending, {"error": {"code": code, "message": message, "details": {"executed": executed}}})
+
+    def leave(self, *, move_unwritten: bool = True) -> None:
+        """Moves new requests to another connection, and by default also those that are still queued."""
+        if self.state is not State.OPEN or self._on_message is not None:
+            return
+        self._enter(State.DRAINING)
+        if move_unwritten:
+            for pending in [p for p in self._pending.values() if not p.outgoing.written]:
+                self.fail(pending, UNAVAILABLE, f"the node at {self.url} is not accepting requests")
+        if not self._pending:
+            self.close()
+
+    def close(self, timeout: float | None = 1.0) -> None:
+        """Fails the pending requests, writes the other queued messages and starts the close handshake.
+
+        The connection is aborted after timeout seconds, or with None when the keepalive fails.
+        """
+        if self.state is State.OPEN or self.state is State.DRAINING:
+            self._enter(State.CLOSING)
+            self._fail_all("the client is closed", "maybe")
+            self._websocket.close()
+            if timeout is not None:
+                timer = self.loop.call_later(timeout, self.abort, "the close handshake timed out")
+                self.closed.add_done_callback(lambda _: timer.cancel())
+
+    def abort(self, reason: str) -> None:
+        """Ends the connection at once."""
+        self._websocket.abort(reason)
+
+    def _enter(self, state: State) -> None:
+        self.state = state
+        self.left_at = min(self.left_at, time.monotonic())
+
+    def _end(self, reason: str) -> None:
+        self._enter(State.CLOSED)
+        self._fail_all(f"lost the connection to {self.url}: {reason}", "no" if self._websocket.drained else "maybe")
+        for task in self._tasks:
+            task.cancel()
+        resolve(self.closed, reason)
+
+    def _loop_ending(self, _: object) -> None:
+        # asyncio.run cancels all tasks before it closes the loop, which is the last chance to close the socket.
+        self.close(None)
+        self.abort("the event loop is ending")
+
+    def _fail_all(self, message: str, executed: str) -> None:
+        for pending in list(self._pending.values()):
+            self.fail(pending, UNAVAILABLE, message, executed)
+
+    def _finish(self, pending: Pending, response: Message) -> None:
+        del self._pending[pending.u]
+        pending.outgoing.withdraw()
+        resolve(pending.response, response)
+        if self.state is State.DRAINING and not self._pending:
+            self.close()
+
+    def _receive(self, data: str | bytes | bytearray) -> None:
+        try:
+            message = decode(data)
+        except DecodeError as failure:
+            self._undecodable(failure)
+            return
+        role = message.get("role")
+        if role not in ("rpc-response", "rpc-item", "rpc-event"):
+            if self._on_message is not None:
+                self._on_message(self, message)
+        elif (pending := self._pending.get(message.get("u", ""))) is None:
+            pass  # the request has ended locally
+        elif role == "rpc-response":
+            self._finish(pending, message)
+        elif pending.listener is not None and role == "rpc-item":
+            pending.listener.item_received(message.get("item"))
+        elif pending.listener is not None:
+            pending.listener.event_received(message)
+
+    def _undecodable(self, failure: DecodeError) -> None:
+        if not failure.u:  # some request would wait forever
+            self.abort(f"invalid message from the node: {failure}")
+        elif failure.role in ("rpc-response", "rpc-item"):
+            if pending := self._pending.get(failure.u):
+                self.fail(pending, INTERNAL, f"cannot decode the result: {failure}", "yes")
+        elif failure.role != "rpc-event" and self._on_message is not None:
+            self._on_message(self, failure)
+
+    def _check_for_stall(self) -> None:
+        """Holds messages back after a stall. Written to a dead socket, a request could not be safely retried."""
+        now = time.monotonic()
+        if now - self._checked_at > self._interval + STALL:
+            self._checked_at = now
+            self._websocket.hold()
+
+    async def _keep_alive(self) -> None:
+        websocket, settings = self._websocket, self._settings
+        reads = websocket.reads
+        silent = probes = 0  # checks since bytes last arrived, and those of them at which a response was expected
         while True:
-            if deadline is not None:
-                message["timeout_ms"] = max(deadline - loop.time(), 1e-6) * 1e3
-            pending = _Pending(items, options)
-            try:
-                return await self._attempt(message, pending)
-            except Error as error:
-                again = error.code == UNAVAILABLE and (error.executed == "no" or options.idempotent)
-                if not again or pending.begun or attempt >= max(2, self._count) or self._closed:
-                    raise
-                await self._leave()
-            attempt += 1
-
-    async def _attempt(self, message: dict[str, Any], pending: _Pending) -> dict[str, Any]:
-        socket = await self.connected()
-        u = str(next(self._ids))
-        text = json.dumps({"role": "rpc", "u": u, **message}, allow_nan=False)
-        self._pending[u] = pending
-        try:
-            try:
-                await socket.send(text)
-            except websockets.ConnectionClosed as lost:
-                raise Error(UNAVAILABLE, "the connection was lost", {"executed": "no"}) from lost
-            answer = await pending.answer
-        except asyncio.CancelledError:
-            if u in self._pending and socket is self._socket:
-                await self.send({"role": "cancel", "u": u})
-            raise
-        finally:
-            self._pending.pop(u, None)
-        if error := answer.get("error"):
-            raise Error(error["code"], error["message"], error.get("details"))
-        results: dict[str, Any] = answer["r"]
-        return results
-
-    async def connected(self) -> Any:
-        """Returns the socket, and connects to the next URL that answers if there is none."""
-        async with self._opening:
-            if self._closed:
-                raise Error(UNAVAILABLE, "the client is closed", {"executed": "no"})
-            why: Exception | None = None
-            reasons, invalid = [], 0
-            for url in itertools.islice(self._urls, self._count) if self._socket is None else ():
-                options = {"ssl": self._ssl} if self._ssl is not None else {}
-                try:
-                    socket = await websockets.connect(url, max_size=LARGEST, open_timeout=5, **options)
-                    await self._log_in(socket)
-                except (OSError, asyncio.TimeoutError, websockets.WebSocketException) as failure:
-                    why = failure
-                    reasons.append(_cannot_connect(url, failure))
-                    invalid += isinstance(failure, websockets.InvalidURI)
-                    continue
-                if self._closed:  # meanwhile
-                    await socket.close()
-                    break
-                self._socket, self._reader = socket, asyncio.create_task(self._read(socket))
-                break
-            if self._socket is None:
-                code = INVALID_ARGUMENT if invalid == self._count else UNAVAILABLE
-                raise Error(code, "; ".join(reasons) or "the client is closed", {"executed": "no"}) from why
-            return self._socket
-
-    async def _log_in(self, socket: Any) -> None:
-        if self._token is None:
-            return
-        await socket.send(json.dumps({"role": "auth", "u": "0", "token": self._token}))
-        answer = json.loads(await socket.recv())
-        if error := answer["error"]:
-            await socket.close()
-            raise Error(error["code"], error["message"], error.get("details"))
-
-    async def _read(self, socket: Any) -> None:
-        try:
-            async for text in socket:
-                self._receive(json.loads(text))
-        except websockets.ConnectionClosed:
-            pass
-        finally:
-            self._end(socket)
-
-    def _receive(self, message: dict[str, Any]) -> None:
-        pending = self._pending.get(message.get("u", ""))
-        match message["role"]:
-            case "rpc-response" if pending and not pending.answer.done():
-                pending.answer.set_result(message)
-            case "rpc-item" if pending and pending.items:
-                pending.begun = True
-                pending.items.put_nowait((message["u"], message["item"]))
-            case "rpc-event" if pending and pending.options.on_event:
-                pending.options.on_event(message)
-            case _:
-                self.on_message(message)
-
-    def _end(self, socket: Any) -> None:
-        """Fails the requests of a connection that has ended. A drained node has begun none of them."""
-        if socket is not self._socket:
-            return
-        self._socket = None
-        self.on_message({"role": "ended"})
-        drained = socket.close_code == 1001 and socket.close_reason == "drained"
-        error = {"code": UNAVAILABLE, "message": "the connection was lost", "details": {"executed": "no" if drained else "maybe"}}
-        for pending in self._pending.values():
-            if not pending.answer.done():
-                pending.answer.set_result({"error": error})
-
-    async def _leave(self) -> None:
-        """Gives up the connection to a node that takes no requests, if no other request waits for it."""
-        if self._socket is not None and not self._pending:
-            await self._socket.close()
-
-    async def send(self, message: dict[str, Any]) -> None:
-        if self._socket is not None:
-            try:
-                await self._socket.send(json.dumps(message, allow_nan=False))
-            except websockets.ConnectionClosed:
-                pass  # the reader tells all that wait
-
-    async def acknowledge(self, u: str) -> None:
-        if u in self._pending:
-            await self.send({"role": "ack", "u": u, "n": 1})
-
-    async def close(self) -> None:
-        self._closed = True
-        if self._socket is not None:
-            await self._socket.close()
-        if self._reader is not None:
-            await self._reader
+            await asyncio.sleep(self._interval)
+            self._check_for_stall()
+            self._checked_at = time.monotonic()
+            if websocket.reads != reads:
+                reads, silent, probes, self._missed = websocket.reads, 0, 0, False
+                continue
+            silent += 1
+            silence = silent * self._interval
+            if silence > settings.ping_interval + settings.ping_timeout:
+                self.abort(f"no response to pings for {settings.ping_timeout:g} s")
+                return
+            probes += bool(probes or self._pending or self._missed)
+            if probes or silence >= settings.ping_interval:
+                websocket.ping()
+            if probes > MAX_SILENT_PROBES:
+                # The link may just be slow, and then requests that wait for bandwidth gain nothing by moving.
+                self.leave(move_unwritten=websocket.holding)

@@ -1,0 +1,131 @@
+"""The blocking client. Its requests run in an event loop in another thread."""
+
+from __future__ import annotations
+
+import enum
+import inspect
+import os
+import queue
+import sys
+from collections.abc import Generator
+from typing import TYPE_CHECKING, Any
+
+from ._client import View, outcome
+from ._connection import Message
+from ._errors import UNAVAILABLE, Error, log, not_executed
+from ._exchange import ACK_BATCH, Exchange
+from ._graph import Graph, Results
+from ._loops import post, running_loop
+
+if TYPE_CHECKING:
+    from typing_extensions import Self
+
+# Seconds between checks that the loop still exists. It also lets Ctrl-C through on Windows.
+_POLL_INTERVAL = 0.25
+
+
+class _Kind(enum.Enum):
+    ITEM = enum.auto()
+    EVENT = enum.auto()
+    END = enum.auto()
+
+
+class BlockingCluster(View):
+    """A client whose calls block. It has the methods, options and guarantees of Cluster.
+
+    Threads may share it, also those that run an event loop. A forked process opens a connection of its own.
+    """
+
+    def call(self, function: str, /, *args: Any, **kwargs: Any) -> Any:
+        """Calls a function and returns its result, or raises Error. KeyboardInterrupt cancels the call."""
+        request = BlockingRequest(self)
+        request._add((), function, args, kwargs)
+        return request.run()[function]
+
+    def stream(self, function: str, /, *args: Any, **kwargs: Any) -> Generator[Any, None, None]:
+        """Calls a function and yields its items as they arrive. Closing the generator cancels the call."""
+        request = BlockingRequest(self)
+        request._add((), function, args, kwargs)
+        return request.stream()
+
+    def request(self) -> BlockingRequest:
+        """Returns an empty request, for commands that use each other's results."""
+        return BlockingRequest(self)
+
+    def close(self) -> None:
+        """Closes the client and all its views. Pending calls fail."""
+        self._client.close()
+
+    def __enter__(self) -> Self:
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.close()
+
+
+class BlockingRequest(Graph):
+    """A call graph of a BlockingCluster."""
+
+    def __init__(self, cluster: BlockingCluster) -> None:
+        super().__init__(cluster._options)
+        self._client = cluster._client
+
+    def run(self) -> Results:
+        """Executes the commands and returns their results, or raises the first Error."""
+        (response,) = self._execute(stream=False)
+        return Results._of(response)
+
+    def stream(self) -> Generator[Any, None, None]:
+        """Executes the commands, and yields the items of the one whose result no other command uses."""
+        return self._execute(stream=True)
+
+    def _execute(self, stream: bool) -> Generator[Any, None, None]:
+        """Yields the items of a stream, or else the response. Events are handled in the caller's thread."""
+        if sys.is_finalizing():  # daemon threads no longer run
+            raise not_executed(UNAVAILABLE, "the interpreter is shutting down")
+        if inspect.iscoroutinefunction(self._options.on_event):
+            raise TypeError("the on_event of a blocking client must not be async")
+        loop, pid = self._client.loop_for(None), os.getpid()
+        if loop is running_loop():
+            raise RuntimeError("a blocking call would block its own connection; await the async client here")
+        # The stream's window bounds the items, and each command has two events.
+        inbox: queue.SimpleQueue[tuple[_Kind, Any]] = queue.SimpleQueue()
+        exchange = Exchange(self._message(), self._options, stream=stream)
+        exchange.on_event = lambda event: inbox.put((_Kind.EVENT, event))
+        if stream:
+            exchange.on_item = lambda item: inbox.put((_Kind.ITEM, item))
+        future = self._client.submit(exchange, loop)
+        try:
+            future.add_done_callback(lambda _: inbox.put((_Kind.END, None)))
+            consumed = 0
+            while True:
+                if os.getpid() != pid:
+                    raise Error(UNAVAILABLE, "a stream cannot continue in a forked process", {"executed": "maybe"})
+                try:
+                    kind, value = inbox.get(timeout=_POLL_INTERVAL)
+                except queue.Empty:
+                    if loop.is_closed() and inbox.empty():
+                        break
+                    continue
+                if kind is _Kind.END:
+                    break
+                if kind is _Kind.EVENT:
+                    self._handle_event(value)
+                    continue
+                yield value
+                consumed += 1
+                if consumed % ACK_BATCH == 0:
+                    post(loop, exchange.acknowledge, ACK_BATCH)
+            response = outcome(future)
+        finally:
+            if os.getpid() == pid:
+                future.cancel()
+        if not stream:
+            yield response
+
+    def _handle_event(self, event: Message) -> None:
+        if self._options.on_event is not None:
+            try:
+                self._options.on_event(event)
+            except Exception:
+                log.exception("on_event failed")

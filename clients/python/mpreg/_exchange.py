@@ -1,0 +1,229 @@
+"""Executes one request: its attempts, its deadline, and the rules for retrying it."""
+
+from __future__ import annotations
+
+import asyncio
+import enum
+import math
+import random
+import time
+from collections.abc import Callable
+from typing import Any
+
+from ._connection import Connection, Message, Pending, State
+from ._errors import (
+    CANCELED,
+    DEADLINE_EXCEEDED,
+    INTERNAL,
+    RESOURCE_EXHAUSTED,
+    UNAUTHENTICATED,
+    UNAVAILABLE,
+    Error,
+    from_wire,
+    not_executed,
+)
+from ._options import Options
+from ._pool import Pinned, Pool
+from ._values import encode, encode_request
+
+WINDOW = 64  # stream items that may be received but not consumed
+ACK_BATCH = 8  # stream items per acknowledgment
+MIN_ATTEMPTS = 3  # in a rolling restart, the node that gets the retry may stop too
+MIN_CONNECTION_AGE = 1.0  # seconds with an overloaded node; if all are overloaded, reconnecting adds to the load
+# The node enforces the deadline too, and its error says more. This is how many seconds that error has to arrive.
+DEADLINE_GRACE = 0.05
+
+
+class RetryPolicy:
+    """A client's limits on retries. Each request earns a tenth of a retry, so retries cannot multiply a load.
+
+    Threads update it without a lock, because a lost update only shifts the budget slightly.
+    """
+
+    _COST = 10
+    _BUDGET = 100 * _COST
+
+    def __init__(self, nodes: int) -> None:
+        self.nodes = nodes
+        self.max_attempts = max(MIN_ATTEMPTS, nodes + 1)
+        self._spent = 0
+
+    def deposit(self) -> None:
+        """Credits the budget for a first attempt."""
+        if self._spent > 0:
+            self._spent -= 1
+
+    def withdraw(self) -> bool:
+        """Takes one retry from the budget, and reports whether there was one."""
+        if self._spent + self._COST > self._BUDGET:
+            return False
+        self._spent += self._COST
+        return True
+
+
+class _Retry(enum.Enum):
+    NEVER = enum.auto()
+    FREE = enum.auto()  # no node has worked on the request, so any number of them survive a drain
+    BUDGETED = enum.auto()
+
+
+class Exchange:
+    """A request from its first attempt to its outcome. Any thread may create it, and one event loop runs it."""
+
+    def __init__(self, fields: Message, options: Options, stream: bool = False) -> None:
+        self.on_item: Callable[[Any], None] | None = None
+        self.on_event: Callable[[Message], None] | None = None
+        self._fields: Message = fields | {"stream": True, "window": WINDOW} if stream else fields
+        self._options = options
+        self._deadline = math.inf if options.timeout is None else time.monotonic() + options.timeout
+        self._attempt: tuple[Connection, Pending] | None = None
+        self._attempts = 0
+        self._executed = "no"  # of the attempts before the current one
+        self._received = 0  # stream items
+        self._acknowledged = 0
+
+    async def run(self, source: Pool | Pinned, policy: RetryPolicy) -> Message:
+        """Returns the successful response, or raises Error."""
+        policy.deposit()
+        may_renew = True
+        while True:
+            self._attempts += 1
+            try:
+                connection = source.usable() or await source.acquire(self._deadline, self._options.wait)
+            except Error as error:
+                self._annotate(error)
+                raise
+            renewals = connection.login.renewals if connection.login else 0
+            response = await self._send(connection)
+            if not response.get("error"):
+                return response
+            failure = from_wire(response["error"])
+            if may_renew and failure.code == UNAUTHENTICATED and self._rejected(failure):
+                may_renew = False
+                retry = await self._renew_token(connection, renewals)
+            else:
+                retry = self._may_retry(connection, failure, policy)
+            if not retry:
+                self._annotate(failure)
+                raise failure
+            if not self._not_started(failure) and self._executed != "yes":
+                self._executed = "yes" if failure.executed == "yes" else "maybe"
+            if self._attempts > 1:  # the first retry is immediate, because it usually goes to another node
+                backoff = random.uniform(0.5, 1) * min(0.02 * self._attempts**2, 1.0)
+                await asyncio.sleep(min(backoff, self._deadline - time.monotonic()))
+
+    def acknowledge(self, count: int) -> None:
+        """Tells the node that the caller has consumed more stream items."""
+        self._acknowledged += count
+        if self._attempt is not None:
+            connection, pending = self._attempt
+            connection.send(encode({"role": "ack", "u": pending.u, "n": count}))
+
+    def item_received(self, item: Any) -> None:
+        """Passes a stream item on. The window bounds the consumer's queue."""
+        if self.on_item is None or self._attempt is None:
+            return
+        self._received += 1
+        if self._received - self._acknowledged <= WINDOW:
+            self.on_item(item)
+        else:
+            connection, pending = self._attempt
+            connection.fail(pending, INTERNAL, f"the node exceeded the stream's window of {WINDOW} items", "yes")
+
+    def event_received(self, event: Message) -> None:
+        """Passes a progress event on."""
+        if self.on_event is not None:
+            self.on_event(event)
+
+    async def _send(self, connection: Connection) -> Message:
+        """Makes one attempt, and returns its response."""
+        u = connection.next_id()
+        message = {"role": "rpc", "u": u, **self._fields}
+        if self._deadline < math.inf:
+            if (left := self._deadline - time.monotonic()) <= 0:
+                error = not_executed(DEADLINE_EXCEEDED, "timed out before the request was sent")
+                self._annotate(error)
+                raise error
+            message["timeout_ms"] = left * 1e3
+        attach = connection.attach and self._options.codec != "json"
+        if connection.attach and self._options.codec:
+            message["accept"] = self._options.codec
+        pending = connection.request(u, encode_request(message, attach), self)
+        self._attempt = connection, pending
+        timer = None
+        if self._deadline < math.inf:
+            delay = self._deadline + DEADLINE_GRACE - time.monotonic()
+            reason = f"no response from {connection.url} within the timeout of {self._options.timeout:g} s"
+            timer = connection.loop.call_later(delay, connection.fail, pending, DEADLINE_EXCEEDED, reason)
+        try:
+            return await pending.response
+        except asyncio.CancelledError:
+            connection.fail(pending, CANCELED, "the call was canceled")
+            raise
+        finally:
+            self._attempt = None
+            if timer is not None:
+                timer.cancel()
+
+    async def _renew_token(self, connection: Connection, renewals: int) -> bool:
+        """Reports whether the connection has a newer token than the one that the node rejected."""
+        if (login := connection.login) is None:
+            return False
+        if login.renewals == renewals and connection.state is not State.CLOSED:
+            timeout = None if self._deadline == math.inf else self._deadline - time.monotonic()
+            await asyncio.wait([login.renew()], timeout=timeout)
+        return login.renewals != renewals or connection.state is not State.OPEN
+
+    def _may_retry(self, connection: Connection, failure: Error, policy: RetryPolicy) -> bool:
+        retry = self._classify(connection, failure, policy)
+        if retry is _Retry.NEVER or self._received or time.monotonic() >= self._deadline:
+            return False
+        if retry is _Retry.FREE:  # a restart may outlast a few attempts of a request that waits
+            return self._options.wait or self._attempts < policy.max_attempts
+        if self._attempts >= policy.max_attempts:
+            return False
+        if not policy.withdraw():
+            failure.details["retry_budget"] = "exhausted"
+            return False
+        return True
+
+    def _classify(self, connection: Connection, failure: Error, policy: RetryPolicy) -> _Retry:
+        """Decides whether a retry is safe and useful, and leaves the connection if its node is at fault."""
+        if failure.code == RESOURCE_EXHAUSTED and self._rejected(failure) and policy.nodes > 1:
+            node_wide = failure.details.get("limit") in ("in_flight", "in_flight_bytes")
+            if node_wide and time.monotonic() - connection.opened_at >= MIN_CONNECTION_AGE:
+                connection.leave()
+            return _Retry.BUDGETED if node_wide and connection.state is not State.OPEN else _Retry.NEVER
+        if failure.code != UNAVAILABLE:
+            return _Retry.NEVER
+        if "command" not in failure.details and failure.executed != "yes":
+            connection.leave()  # the error is about the node itself
+        healthy = connection.state is State.OPEN
+        if not self._not_started(failure):
+            from_function = healthy and failure.executed == "yes"
+            return _Retry.BUDGETED if self._options.idempotent and not from_function else _Retry.NEVER
+        if not healthy:
+            return _Retry.FREE
+        # The node found no provider. It may have lost its workers because it has begun to drain, which a JSON
+        # client learns only from the rejection of another request.
+        return _Retry.BUDGETED if self._attempts == 1 and "command" in failure.details else _Retry.NEVER
+
+    def _rejected(self, failure: Error) -> bool:
+        """Reports whether the node rejected the request as a whole."""
+        return "command" not in failure.details and self._not_started(failure)
+
+    def _not_started(self, failure: Error) -> bool:
+        """Reports whether no command has started. An error about one of several says nothing about the others."""
+        if failure.executed != "no" or failure.details.get("partial"):
+            return False
+        commands = self._fields["cmds"]
+        return "command" not in failure.details or (len(commands) == 1 and "at_each" not in commands[0])
+
+    def _annotate(self, error: Error) -> None:
+        """Adds what earlier attempts and stream items say about the outcome."""
+        if self._attempts > 1:
+            error.details["attempts"] = self._attempts
+        if self._executed == "yes" or (self._received and error.executed != "yes"):
+            error.details["executed"] = "yes"
+        elif self._executed == "maybe" and error.executed == "no":
+            error.details["executed"] = "maybe"

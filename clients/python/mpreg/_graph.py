@@ -1,0 +1,232 @@
+"""Builds the commands of a request, and gives access to their results."""
+
+from __future__ import annotations
+
+import dataclasses
+import math
+from collections.abc import Iterable, Mapping, Sequence
+from typing import Any, NoReturn, cast
+
+from ._errors import Error, from_wire
+from ._options import Options, to_key, to_locs, to_seconds
+from ._values import Arguments, Reference
+
+_NAME_PREFIX = 200  # characters of a function's name; a command's name may have 256
+# Nodes that predate strict mode reject it, so only requests with one of these fields ask for it.
+_STRICT_FIELDS = frozenset(("prefer", "key", "at_each", "for_each", "optional"))
+
+
+class Command(Reference):
+    """A command of a request.
+
+    As an argument of another command it stands for its result, and command["key"] or command[0] for a part of
+    the result. The methods that set an option return the command, so that they can be chained.
+    """
+
+    def __init__(self, name: str, path: tuple[str | int, ...] = ()) -> None:
+        self.name = name
+        self._path = path
+        self._each = False
+        self._owner: object = None  # identifies the request
+        self._fields: dict[str, Any] | None = None  # of the wire message; None for a part of a result
+
+    def __getitem__(self, step: str | int) -> Command:
+        if self._each:
+            raise TypeError("cannot select a part of each element; pass the whole element to the function")
+        return self._derive((*self._path, step), each=False)
+
+    def __iter__(self) -> NoReturn:
+        # Python would otherwise iterate forever through __getitem__.
+        raise TypeError("a command's result is not known yet; use each() to call a function for each element")
+
+    def __repr__(self) -> str:
+        steps = "".join(f"[{step!r}]" for step in self._path)
+        return f"Command({self.name!r}){steps}{'.each()' if self._each else ''}"
+
+    def each(self) -> Command:
+        """Stands for each element of this list. A command that takes it is called once per element."""
+        if self._each:
+            raise TypeError("a command can map over only one list")
+        return self._derive(self._path, each=True)
+
+    def at(self, *locs: str) -> Command:
+        """Runs the command where its function has these locs too."""
+        self._own_fields()["locs"] += to_locs(locs)
+        return self
+
+    def prefer(self, *locs: str) -> Command:
+        """Runs the command on a node with these locs if one is available."""
+        self._own_fields()["prefer"] = list(to_locs(locs))
+        return self
+
+    def key(self, key: str | int | Command) -> Command:
+        """Runs commands with the same key on the same node. The key can be the result of another command."""
+        fields = self._own_fields()
+        if isinstance(key, Command):
+            _refer(fields, self._owner, "/key", key)
+            fields.pop("key", None)
+        else:
+            fields["key"] = to_key(key)
+            _unrefer(fields, "/key")
+        return self
+
+    def at_each(self, *locs: str, require_shards: int = 0) -> Command:
+        """Calls the function once for each loc, or each match of a pattern such as "shard=*".
+
+        The result is the list of the calls' results. With require_shards, the command fails unless it finds at
+        least that many shards and none is missing.
+        """
+        if not locs:
+            raise ValueError("at_each needs at least one loc or pattern")
+        fields = self._own_fields()
+        fields["at_each"] = list(to_locs(locs))
+        if require_shards:
+            fields["require_shards"] = require_shards
+        return self
+
+    def optional(self, fallback: Any = None, *, timeout: float | None = None) -> Command:
+        """Uses fallback as the result if the command fails, or takes longer than timeout seconds."""
+        optional = {"fallback": fallback}
+        if timeout is not None and (seconds := to_seconds("timeout", timeout)) != math.inf:
+            if seconds <= 0:
+                raise ValueError("timeout must be positive")
+            optional["after_ms"] = seconds * 1e3
+        self._own_fields()["optional"] = optional
+        return self
+
+    def _derive(self, path: tuple[str | int, ...], each: bool) -> Command:
+        derived = Command(self.name, path)
+        derived._owner, derived._each = self._owner, each
+        return derived
+
+    def _own_fields(self) -> dict[str, Any]:
+        if self._fields is None:
+            raise TypeError(f"{self!r} is a reference to a result; set options on the command that add returned")
+        return self._fields
+
+
+def _refer(fields: dict[str, Any], owner: object, pointer: str, source: Command) -> None:
+    """Makes the position that pointer names in a command take the result of source."""
+    _check_owner(source, owner)
+    _unrefer(fields, pointer)
+    fields.setdefault("refs", {})[pointer] = [source.name, *source._path]
+    if source._each:
+        fields.setdefault("for_each", []).append(pointer)
+
+
+def _unrefer(fields: dict[str, Any], pointer: str) -> None:
+    if fields.get("refs", {}).pop(pointer, None) and pointer in fields.get("for_each", ()):
+        fields["for_each"].remove(pointer)
+        if not fields["for_each"]:
+            del fields["for_each"]
+
+
+def _check_owner(command: Command, owner: object) -> None:
+    if command._owner is not None and command._owner is not owner:
+        raise ValueError(f"{command!r} belongs to another request; pass its result instead")
+
+
+class Graph:
+    """The commands of a request. Each starts as soon as its inputs are ready."""
+
+    def __init__(self, options: Options) -> None:
+        self._options = options
+        self._identity = object()  # instead of self, so that a command does not keep all arguments alive
+        self._commands: dict[str, dict[str, Any]] = {}
+        self._returned: dict[str, None] = {}
+
+    def add(self, function: str, /, *args: Any, **kwargs: Any) -> Command:
+        """Adds a call of a function. Commands in the arguments stand for their results."""
+        return self._add((), function, args, kwargs)
+
+    def add_at(self, locs: str | Iterable[str], function: str, /, *args: Any, **kwargs: Any) -> Command:
+        """Like add, but runs the command where its function has these locs."""
+        return self._add(to_locs(locs), function, args, kwargs)
+
+    def returns(self, *commands: Command) -> None:
+        """Asks for the results of these commands too. Results that no command uses are always returned."""
+        for command in commands:
+            _check_owner(command, self._identity)
+            self._returned[command.name] = None
+
+    def _add(self, locs: tuple[str, ...], function: str, args: Sequence[Any], kwargs: Mapping[str, Any]) -> Command:
+        if not isinstance(function, str):
+            raise TypeError(f"the function must be given by its name, not as {type(function).__name__}")
+        name, number = function, len(self._commands)
+        while name in self._commands:
+            name, number = f"{function[:_NAME_PREFIX]} {number}", number + 1
+        options, arguments = self._options, Arguments(args, kwargs)
+        fields = {"name": name, "fun": function, "locs": options.at + locs, "arguments": arguments}
+        if options.prefer:
+            fields["prefer"] = options.prefer
+        if options.key is not None:
+            fields["key"] = options.key
+        for pointer, source in arguments.refs.items():
+            _refer(fields, self._identity, pointer, cast("Command", source))
+        self._commands[name] = fields
+        command = Command(name)
+        command._owner, command._fields = self._identity, fields
+        return command
+
+    def _message(self) -> dict[str, Any]:
+        """Returns the fields of the request."""
+        commands, mode = [], "explicit"
+        for fields in self._commands.values():
+            commands.append(fields.copy())  # a retry must not see later changes
+            if not _STRICT_FIELDS.isdisjoint(fields) or "/key" in fields.get("refs", ()):
+                mode = "strict"
+        message: dict[str, Any] = {"refs": mode, "cmds": commands}
+        if self._returned:
+            message["return"] = list(self._returned)
+        self._options.add_to(message)
+        return message
+
+
+@dataclasses.dataclass(frozen=True)
+class LeftOut:
+    """An optional command or element that failed, or a shard that is missing."""
+
+    name: str  # of the command
+    loc: str  # in a fan-out: the shard, the pattern, or the element's index
+    error: Error
+
+
+class Results(dict[str, Any]):
+    """The results of a request, by command or by command name."""
+
+    left_out: Sequence[LeftOut] = ()
+    """What a partial answer lacks, in order of failure."""
+
+    _shards: Mapping[str, list[str]] | None = None
+
+    @classmethod
+    def _of(cls, response: Mapping[str, Any]) -> Results:
+        results = cls(response.get("r") or {})
+        results._shards = response.get("shards")
+        results.left_out = [
+            LeftOut(entry["name"], entry.get("loc") or "", from_wire(entry["error"]))
+            for entry in response.get("left_out") or ()
+        ]
+        return results
+
+    def __getitem__(self, command: Command | str) -> Any:
+        return super().__getitem__(_name(command))
+
+    def __contains__(self, command: object) -> bool:
+        return super().__contains__(command.name if isinstance(command, Command) else command)
+
+    def get(self, command: Command | str, default: Any = None, /) -> Any:
+        """Returns the result of a command, or default if the response does not include it."""
+        return super().get(_name(command), default)
+
+    def shards(self, command: Command | str) -> list[str]:
+        """Returns the shards of an at_each command, in the order of its results."""
+        return list((self._shards or {}).get(_name(command), ()))
+
+    def missing(self, command: Command | str) -> list[str]:
+        """Returns the shards, patterns or element indexes of a fan-out that have no result of their own."""
+        return [entry.loc for entry in self.left_out if entry.name == _name(command) and entry.loc]
+
+
+def _name(command: Command | str) -> str:
+    return command.name if isinstance(command, Command) else command

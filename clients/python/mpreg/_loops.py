@@ -1,0 +1,79 @@
+"""Helpers for event loops and threads, and the loop that blocking clients share."""
+
+from __future__ import annotations
+
+import asyncio
+import concurrent.futures
+import contextlib
+import contextvars
+import functools
+import os
+import socket
+import threading
+from collections.abc import Callable
+from typing import Any, TypeVar
+
+T = TypeVar("T")
+
+
+def running_loop() -> asyncio.AbstractEventLoop | None:
+    """Returns the event loop of this thread, if one is running."""
+    try:
+        return asyncio.get_running_loop()
+    except RuntimeError:
+        return None
+
+
+def post(loop: asyncio.AbstractEventLoop, callback: Callable[..., object], *args: object) -> None:
+    """Runs a callback in a loop, from any thread. It does nothing if the loop is closed."""
+    with contextlib.suppress(RuntimeError):
+        loop.call_soon_threadsafe(callback, *args)
+
+
+def resolve(future: asyncio.Future[T], result: T) -> None:
+    """Sets the result of a future, unless it has one or was canceled."""
+    if not future.done():
+        future.set_result(result)
+
+
+async def in_daemon_thread(function: Callable[[], T]) -> T:
+    """Like asyncio.to_thread, but never delays the program's exit, and works after the main thread has ended."""
+    future: concurrent.futures.Future[T] = concurrent.futures.Future()
+    context = contextvars.copy_context()
+
+    def run() -> None:
+        if future.set_running_or_notify_cancel():
+            try:
+                future.set_result(context.run(function))
+            except Exception as failure:
+                future.set_exception(failure)
+
+    threading.Thread(target=run, name="mpreg-task", daemon=True).start()
+    return await asyncio.wrap_future(future)
+
+
+class _BackgroundLoop(asyncio.SelectorEventLoop):
+    async def getaddrinfo(self, *args: Any, **kwargs: Any) -> Any:
+        return await in_daemon_thread(functools.partial(socket.getaddrinfo, *args, **kwargs))
+
+
+# By process ID: a forked child inherits the parent's loop but not its thread. The child must keep the loop
+# from being collected, because closing it would change the selector that both processes share.
+_background: dict[int, asyncio.AbstractEventLoop] = {}
+
+
+def background_loop() -> asyncio.AbstractEventLoop:
+    """Returns this process's loop for blocking clients. It runs in a daemon thread from its first use on."""
+    pid = os.getpid()
+    if pid not in _background:
+        # Racing threads may each start a loop. A lock would prevent that, but a fork could copy it while held.
+        loop = _BackgroundLoop()
+        threading.Thread(target=_run, args=(loop,), name="mpreg", daemon=True).start()
+        if _background.setdefault(pid, loop) is not loop:
+            post(loop, loop.stop)
+    return _background[pid]
+
+
+def _run(loop: asyncio.AbstractEventLoop) -> None:
+    loop.run_forever()
+    loop.close()

@@ -1,0 +1,130 @@
+"""Connection settings, from arguments and from the environment."""
+
+from __future__ import annotations
+
+import dataclasses
+import functools
+import os
+from collections.abc import Awaitable, Callable, Iterable
+from pathlib import Path
+from ssl import SSLContext, create_default_context
+
+from . import _dotenv
+from ._errors import INVALID_ARGUMENT, log, not_executed
+
+DEFAULT_URL = "ws://127.0.0.1:6747"
+LARGEST = 64 << 20  # a node's default message size limit, in bytes
+
+Token = str | tuple[str, float]  # optionally with the seconds for which it is valid
+TokenSource = Callable[[], Token | Awaitable[Token]]
+
+
+@dataclasses.dataclass(frozen=True)
+class TLSFiles:
+    """The PEM files that the environment names."""
+
+    ca: Path | None = None
+    cert: Path | None = None
+    key: Path | None = None
+
+    def load(self) -> SSLContext:
+        """Reads the files. Doing so for each connection picks up rotated certificates."""
+        variables = "MPREG_TLS_CA"
+        try:
+            context = create_default_context(cafile=self.ca)
+            variables = "MPREG_TLS_CERT and MPREG_TLS_KEY"
+            if self.cert:
+                context.load_cert_chain(self.cert, self.key, password="")  # never prompt
+            elif self.key:
+                raise FileNotFoundError("the key has no certificate")
+        except OSError as failure:
+            raise not_executed(INVALID_ARGUMENT, f"cannot load {variables}: {failure}") from failure
+        return context
+
+
+@dataclasses.dataclass(frozen=True)
+class Settings:
+    """How to connect to a cluster. Times are in seconds."""
+
+    urls: tuple[str, ...]
+    token: str | TokenSource | None = dataclasses.field(repr=False)
+    ssl: SSLContext | bool | None
+    connect_timeout: float
+    ping_interval: float
+    ping_timeout: float
+    max_message_bytes: int
+    tls_files: TLSFiles = TLSFiles()
+
+    def __post_init__(self) -> None:
+        for name in "connect_timeout", "ping_interval", "ping_timeout", "max_message_bytes":
+            if not getattr(self, name) > 0:
+                raise ValueError(f"{name} must be positive")
+        if not (self.token is None or isinstance(self.token, str) or callable(self.token)):
+            raise TypeError("token must be a string, or a function that returns one")
+
+    def with_environment(self) -> Settings:
+        """Returns the settings of a client that was given no URL.
+
+        Other clients ignore the environment, because its credentials may be meant for another cluster.
+        """
+        get = _Environment().get
+        token = self.token or get("MPREG_TOKEN") or None
+        if token is None and (token_file := _path(get("MPREG_TOKEN_FILE"))):
+            token = functools.partial(_read_token, token_file)
+        files = TLSFiles(
+            ca=_path(get("MPREG_CA") or get("MPREG_TLS_CA")),
+            cert=_path(get("MPREG_TLS_CERT")),
+            key=_path(get("MPREG_TLS_KEY")),
+        )
+        urls = split_urls([get("MPREG_URL") or DEFAULT_URL])
+        return dataclasses.replace(self, urls=urls, token=token, tls_files=files)
+
+
+def split_urls(lists: Iterable[str]) -> tuple[str, ...]:
+    """Returns the URLs in comma-separated lists. An empty list is kept, to be reported as an invalid URL."""
+    urls: list[str] = []
+    for text in lists:
+        if not isinstance(text, str):
+            raise TypeError(f"a URL must be a string, not {type(text).__name__}; pass a list as Cluster(*urls)")
+        for part in [part.strip() for part in text.split(",") if part.strip()] or [text]:
+            if urls and "://" not in part and "?" in urls[-1]:  # the comma belongs to a query
+                urls[-1] += "," + part
+            else:
+                urls.append(part)
+    return tuple(urls)
+
+
+class _Environment:
+    """The process's variables, which override those of .env in the working directory."""
+
+    def __init__(self) -> None:
+        self._file: dict[str, str | None] = {}
+        if os.environ.get("MPREG_SUPERVISED"):  # the node has set everything, and the file is its own
+            return
+        try:
+            if (path := Path(".env")).is_file():
+                self._file = _dotenv.parse(_dotenv.read_text(path))
+        except OSError as failure:
+            log.warning("ignoring .env: %s", failure)
+
+    def get(self, name: str) -> str:
+        value = os.environ.get(name, self._file.get(name, ""))
+        if value is None:
+            raise not_executed(INVALID_ARGUMENT, f"cannot parse the value of {name} in .env")
+        return value.strip()
+
+
+def _path(name: str) -> Path | None:
+    return Path(name).absolute() if name else None  # the program may change its directory later
+
+
+def _read_token(path: Path) -> str:
+    """Returns the first token in a file, skipping blank lines and comments."""
+    try:
+        lines = _dotenv.read_text(path).splitlines()
+    except OSError as failure:
+        raise not_executed(INVALID_ARGUMENT, f"cannot read MPREG_TOKEN_FILE: {failure}") from failure
+    for line in map(str.strip, lines):
+        if line and not line.startswith("#"):
+            return line
+    raise not_executed(INVALID_ARGUMENT, f"MPREG_TOKEN_FILE {path} contains no tokens")

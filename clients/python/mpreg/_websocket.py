@@ -1,0 +1,253 @@
+"""A client websocket that knows which messages it has written.
+
+The websockets package implements the protocol, and this module does the I/O. The package's own asyncio
+client cannot tell whether a failed send has reached the socket, or whether a large message is making progress.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import collections
+import contextlib
+import os
+import weakref
+from collections.abc import Callable, Sequence
+from typing import TYPE_CHECKING, cast
+
+import websockets.client
+from websockets.frames import Frame, Opcode
+from websockets.http11 import Response
+from websockets.typing import Subprotocol
+from websockets.uri import WebSocketURI
+
+from ._errors import describe
+from ._loops import resolve
+
+if TYPE_CHECKING or hasattr(websockets.client, "ClientProtocol"):
+    from websockets.client import ClientProtocol
+else:  # websockets 10
+    from websockets.client import ClientConnection as ClientProtocol
+
+# The size of a read, and of a fragment of an outgoing message. A ping follows each fragment's worth of data,
+# so that on a slow link the pongs show that the node is reading, however much is buffered on the way.
+CHUNK = 256 << 10
+
+
+class Outgoing:
+    """A message in the send queue."""
+
+    __slots__ = ("data", "offset", "text", "written")
+
+    def __init__(self, data: str | bytes) -> None:
+        self.text = isinstance(data, str)
+        self.data: bytes | None = data.encode() if isinstance(data, str) else data  # None once it is not needed
+        self.offset = 0  # bytes written so far
+        self.written = False  # whether the node can receive all of it
+
+    def withdraw(self) -> None:
+        """Drops whatever is not written yet. A truncated message is malformed, so the node rejects it."""
+        self.data = None
+
+
+class WebSocket(asyncio.BufferedProtocol):
+    """One websocket. Its owner sets the callbacks after the handshake."""
+
+    def __init__(self, uri: WebSocketURI, subprotocols: Sequence[str], max_size: int) -> None:
+        offered = [Subprotocol(name) for name in subprotocols]
+        self._protocol = ClientProtocol(uri, subprotocols=offered or None, max_size=max_size)
+        self._transport: asyncio.Transport
+        self._buffer = memoryview(bytearray(CHUNK))
+        self._incoming = bytearray()  # the fragments of a message
+        self._incoming_text = False
+        # The queue holds one message per waiting request or running call, and stream items up to their windows.
+        self._queue: collections.deque[Outgoing] = collections.deque()
+        self._unprobed = 0  # bytes written since the last ping
+        self._paused = False  # the transport's buffer is full
+        self._awaited_pong: bytes | None = None
+        self._closing = False
+        self._ended = False
+
+        self.reads = 0  # increases whenever bytes arrive
+        self.handshake: asyncio.Future[Response | None] = asyncio.get_running_loop().create_future()
+        self.on_message: Callable[[str | bytes | bytearray], None] = lambda _: None
+        self.on_end: Callable[[str], None] = lambda _: None
+
+    @property
+    def is_open(self) -> bool:
+        """Whether the handshake has succeeded and the websocket has not ended."""
+        return not self._ended and self._protocol.state.name == "OPEN"
+
+    @property
+    def subprotocol(self) -> str | None:
+        """The subprotocol that the node selected."""
+        return self._protocol.subprotocol
+
+    @property
+    def drained(self) -> bool:
+        """Whether the node closed the websocket after responding to every request that it had started."""
+        close = self._protocol.close_rcvd
+        return close is not None and (close.code, close.reason) == (1001, "drained")
+
+    @property
+    def holding(self) -> bool:
+        """Whether messages are waiting for the pong that `hold` asked for."""
+        return self._awaited_pong is not None
+
+    def start(self, transport: asyncio.BaseTransport) -> None:
+        """Begins the handshake on a connected transport."""
+        self._transport = cast("asyncio.Transport", transport)
+        _open.add(self)
+        self._protocol.send_request(self._protocol.connect())
+        self._write()
+
+    def send(self, data: str | bytes) -> Outgoing:
+        """Queues a message, and writes as much as the transport accepts."""
+        message = Outgoing(data)
+        if not (self._closing or self._ended):
+            self._queue.append(message)
+            self._flush()
+        return message
+
+    def ping(self, payload: bytes = b"") -> None:
+        """Sends a ping ahead of the queued messages."""
+        if self.is_open:
+            self._unprobed = 0
+            self._protocol.send_ping(payload)
+            self._write()
+
+    def hold(self) -> None:
+        """Writes no more messages until the node has responded to a new ping."""
+        self._awaited_pong = os.urandom(4)
+        self.ping(self._awaited_pong)
+
+    def close(self) -> None:
+        """Starts the close handshake after the queued messages."""
+        self._closing = True
+        self._flush()
+
+    def abort(self, reason: str) -> None:
+        """Ends the websocket at once."""
+        if not self._ended:
+            self._ended = True
+            self._queue.clear()
+            if self in _open:
+                _open.discard(self)
+                self._transport.abort()
+            resolve(self.handshake, None)
+            self.on_end(reason)
+
+    def _flush(self) -> None:
+        while not (self._paused or self._awaited_pong) and self.is_open and not self._transport.is_closing():
+            if self._queue:
+                self._write_fragment(self._queue[0])
+                if self._unprobed >= CHUNK:
+                    self.ping()
+            elif self._closing:
+                self._protocol.send_close(1000)
+                self._write()
+            else:
+                return
+
+    def _write_fragment(self, message: Outgoing) -> None:
+        data, start = message.data, message.offset
+        if data is None:
+            self._queue.popleft()
+            if start:
+                self._protocol.send_continuation(b"", fin=True)
+        else:
+            fragment = data[start : start + CHUNK]
+            message.offset += len(fragment)
+            self._unprobed += len(fragment)
+            if message.offset == len(data):
+                message.written, message.data = True, None
+                self._queue.popleft()
+            if start:
+                self._protocol.send_continuation(fragment, fin=message.written)
+            elif message.text:
+                self._protocol.send_text(fragment, fin=message.written)
+            else:
+                self._protocol.send_binary(fragment, fin=message.written)
+        self._write()
+
+    def _write(self) -> None:
+        for data in self._protocol.data_to_send():
+            if data and not self._transport.is_closing():
+                self._transport.write(data)
+
+    def _receive(self, frame: Frame) -> None:
+        opcode, data = frame.opcode, cast("bytes | bytearray", frame.data)
+        if opcode is Opcode.PONG:
+            if data == self._awaited_pong:
+                self._awaited_pong = None
+                self._flush()
+        elif opcode in (Opcode.TEXT, Opcode.BINARY, Opcode.CONT):
+            if opcode is not Opcode.CONT:
+                self._incoming_text = opcode is Opcode.TEXT
+            if self._incoming or not frame.fin:
+                self._incoming += data
+                if not frame.fin:
+                    return
+                data, self._incoming = self._incoming, bytearray()
+            self.on_message(data.decode() if self._incoming_text else data)
+
+    # The methods of asyncio.BufferedProtocol.
+
+    def get_buffer(self, sizehint: int) -> memoryview:
+        return self._buffer
+
+    def buffer_updated(self, nbytes: int) -> None:
+        if self._ended:
+            return
+        self.reads += 1
+        protocol = self._protocol
+        try:
+            protocol.receive_data(cast("bytes", self._buffer[:nbytes]))  # which copies the data
+            self._write()
+            for event in protocol.events_received():
+                if isinstance(event, Frame):
+                    self._receive(event)
+                elif isinstance(event, Response):
+                    resolve(self.handshake, event)
+        except Exception as failure:
+            self.abort(f"invalid message from the node: {describe(failure)}")
+        if protocol.close_rcvd is not None:
+            self.abort(f"closed by the node: {protocol.close_rcvd}")
+        elif failed := protocol.parser_exc or getattr(protocol, "handshake_exc", None):
+            self.abort(describe(failed))
+
+    def pause_writing(self) -> None:
+        self._paused = True
+
+    def resume_writing(self) -> None:
+        self._paused = False
+        self._flush()
+
+    def eof_received(self) -> None:
+        self.abort("closed without a close frame")
+
+    def connection_lost(self, exc: Exception | None) -> None:
+        self.abort(describe(exc) if exc else "closed without a close frame")
+
+
+_open: weakref.WeakSet[WebSocket] = weakref.WeakSet()
+_inherited: list[WebSocket] = []  # never collected, so that no finalizer touches the parent's event loop
+
+
+def _release_inherited() -> None:
+    """Releases a forked child's copies of the sockets.
+
+    Otherwise the child could read the parent's responses, and a node would not notice the parent's exit. Each
+    descriptor is replaced rather than closed, because its transport would otherwise use a reassigned number.
+    """
+    sockets = list(_open)
+    _open.clear()
+    _inherited.extend(sockets)
+    for websocket in sockets:
+        websocket._ended = True
+        if (sock := websocket._transport.get_extra_info("socket")) is not None:
+            with contextlib.suppress(OSError, ValueError), open(os.devnull, "rb") as null:
+                os.dup2(null.fileno(), sock.fileno(), inheritable=False)
+
+
+if hasattr(os, "register_at_fork"):
+    os.register_at_fork(after_in_child=_release_inherited)
