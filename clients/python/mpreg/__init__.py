@@ -15,6 +15,7 @@ From asyncio, from blocking code, and as a worker::
 """
 
 from ._blocking import BlockingCluster, BlockingRequest
+from ._call import Call, caller, cluster, current_call, locs, shard
 from ._cluster import Cluster, Request
 from ._errors import (
     CANCELED,
@@ -33,9 +34,11 @@ from ._errors import (
     Error,
 )
 from ._exchange import WINDOW
+from ._function import function
 from ._graph import Command, LeftOut, Results
+from ._serve import serve
 from ._settings import LARGEST
-from ._worker import THREADS, Worker, caller, cluster, function, locs, serve, shard
+from ._worker import THREADS, Worker
 
 __all__ = [
     "CANCELED",
@@ -56,6 +59,7 @@ __all__ = [
     "BlockingCluster",
     "BlockingRequest",
     "Busy",
+    "Call",
     "Cluster",
     "Command",
     "Error",
@@ -65,6 +69,7 @@ __all__ = [
     "Worker",
     "caller",
     "cluster",
+    "current_call",
     "function",
     "locs",
     "serve",

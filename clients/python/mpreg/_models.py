@@ -22,8 +22,8 @@ def dump(model: Any) -> Any:
     """Returns the fields of a model under the names that validation expects."""
     if hasattr(model, "model_dump"):
         return model.model_dump(by_alias=True)
-    fields = model.dict(by_alias=True)
-    return fields["__root__"] if model.__custom_root_type__ else fields
+    values = model.dict(by_alias=True)
+    return values["__root__"] if is_root_model(model) else values
 
 
 def dump_field(model: Any, value: Any) -> Any:
@@ -39,13 +39,13 @@ def validate(cls: Any, value: Any) -> Any:
     return cls.model_validate(value) if hasattr(cls, "model_validate") else cls.parse_obj(value)
 
 
-def schema(cls: Any) -> dict[str, Any]:
-    """Returns the JSON Schema of a model, which may contain references."""
-    return dict(cls.model_json_schema() if hasattr(cls, "model_json_schema") else cls.schema())
-
-
-def field_types(cls: Any) -> dict[str, Any]:
-    """Returns the annotation of each field, by the name that it has in a message."""
+def fields(cls: Any) -> dict[str, tuple[Any, bool]]:
+    """Returns the annotation of each field and whether it is required, by the name that it has in a message."""
     if hasattr(cls, "model_fields"):
-        return {field.alias or name: field.annotation for name, field in cls.model_fields.items()}
-    return {field.alias: getattr(field, "annotation", field.outer_type_) for field in cls.__fields__.values()}
+        return {f.alias or name: (f.annotation, f.is_required()) for name, f in cls.model_fields.items()}
+    return {f.alias: (getattr(f, "annotation", f.outer_type_), f.required is True) for f in cls.__fields__.values()}
+
+
+def is_root_model(cls: Any) -> bool:
+    """Reports whether a model travels as the value of its only field."""
+    return bool(getattr(cls, "__pydantic_root_model__", False) or getattr(cls, "__custom_root_type__", False))

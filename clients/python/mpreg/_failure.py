@@ -1,0 +1,57 @@
+"""Turns whatever a call has raised into a response. Nothing here raises."""
+
+from __future__ import annotations
+
+from typing import Any
+
+from ._errors import FAILED, Busy, Error
+from ._values import encode, json_form
+
+_SHORTENED = 1024  # characters that remain of the message of an oversized error
+
+
+class Declined(Error):
+    """The worker rejects a call without having started its function."""
+
+
+def describe(error: BaseException) -> str:
+    try:
+        return str(error) or type(error).__name__
+    except Exception:
+        return type(error).__name__
+
+
+def encode_failure(u: str, error: BaseException, sent_items: bool, limit: int) -> str:
+    """Returns the response for an exception, in at most limit bytes."""
+    code, message, details = _fields(error)
+    head: dict[str, Any] = {"role": "internal-answer", "u": u}
+    if isinstance(error, Busy | Declined) and not sent_items:
+        head["executed"] = "no"
+    text = f'{encode(head)[:-1]},"error":{encode({"code": code, "message": message})[:-1]},"details":{details}}}}}'
+    if len(text) <= limit:
+        return text
+    shortened = f"{message[:_SHORTENED]} (the error was shortened from {len(text)} bytes)"
+    return encode(head | {"error": {"code": code, "message": shortened}})
+
+
+def _fields(error: BaseException) -> tuple[int, str, str]:
+    """Returns the code, the message and the JSON text of the details."""
+    if not isinstance(error, Error):
+        return FAILED, describe(error), "{}"
+    try:
+        code, message = int(error.code), str(error.message)
+        details = {str(key): _detail(value) for key, value in error.details.items()}
+        if "function" in details:  # the error of a nested call
+            details["cause"] = {"code": code, "message": message, "details": dict(details)}
+        return code, message, json_form(details, "/details")
+    except Exception:  # such as a subclass that does not call Error.__init__
+        return FAILED, describe(error), "{}"
+
+
+def _detail(value: Any) -> Any:
+    """Replaces a detail that has no JSON form, so that the caller still gets the code and the other details."""
+    try:
+        json_form(value, "/details")
+    except Exception:
+        return f"<{type(value).__name__} that cannot be sent>"
+    return value

@@ -1,0 +1,108 @@
+"""The decorator that marks functions for a worker, and their registrations."""
+
+from __future__ import annotations
+
+import asyncio
+import dataclasses
+import functools
+import inspect
+from collections.abc import Callable, Iterable
+from typing import Any, TypeVar, overload
+
+from ._signature import Signature, layers
+from ._values import encode
+
+F = TypeVar("F", bound=Callable[..., Any])
+
+# The node's limits for a registration.
+_MAX_DOC = 4096  # characters
+_MAX_SIGNATURE = 1024  # characters
+_MAX_SCHEMA = 64 << 10  # bytes
+
+
+@dataclasses.dataclass(frozen=True)
+class Declaration:
+    """A function and the options of its decorator."""
+
+    run: Callable[..., Any]
+    name: str
+    locs: tuple[str, ...] = ()
+    idempotent: bool = False
+    max_concurrent: int = 0
+    strict: bool = False
+
+
+_declared: list[Declaration] = []
+
+
+@overload
+def function(
+    run: F, /, *, name: str = "", idempotent: bool = False, max_concurrent: int = 0, strict: bool = False
+) -> F: ...
+@overload
+def function(
+    *locs: str, name: str = "", idempotent: bool = False, max_concurrent: int = 0, strict: bool = False
+) -> Callable[[F], F]: ...
+def function(
+    *locs: Any, name: str = "", idempotent: bool = False, max_concurrent: int = 0, strict: bool = False
+) -> Any:
+    """Marks a function for serve to register, under its own name unless name is given.
+
+    locs are labels of the data that it runs against. A function that is not async runs in a thread, and one that
+    yields returns a stream. At most max_concurrent calls run at once (0: no limit). Annotations convert the
+    arguments. An argument that does not fit its annotation is passed unchanged, or rejected if strict is set.
+    """
+    if len(locs) == 1 and callable(locs[0]):  # used without parentheses
+        return function(name=name, idempotent=idempotent, max_concurrent=max_concurrent, strict=strict)(locs[0])
+    if not all(isinstance(loc, str) for loc in locs):
+        raise TypeError(f"locs must be strings, got {locs!r}")
+
+    def declare(run: F) -> F:
+        _declared.append(Declaration(run, name or _name(run), locs, idempotent, max_concurrent, strict))
+        return run
+
+    return declare
+
+
+def _name(run: Any) -> str:
+    if isinstance(run, functools.partial) and not hasattr(run, "__name__"):
+        return _name(run.func)
+    if not hasattr(run, "__name__"):
+        raise TypeError(f"a {type(run).__name__} has no name; use mpreg.function(name=...)")
+    return str(run.__name__)
+
+
+def declarations(functions: Iterable[Callable[..., Any]] | None) -> list[Declaration]:
+    """Returns the declarations of the given functions, which need not be decorated, or of all decorated ones."""
+    if functions is None:
+        return list(_declared)
+    return [d for run in functions for d in [d for d in _declared if d.run == run] or [Declaration(run, _name(run))]]
+
+
+class Registration:
+    """A function that a worker provides. It outlives connections, and so does its concurrency limit."""
+
+    def __init__(self, declaration: Declaration) -> None:
+        self.run, self.name, self.locs = declaration.run, declaration.name, frozenset(declaration.locs)
+        self.signature = Signature(self.run, declaration.strict)
+        self.is_async = _is_async(self.run)
+        # The node applies the limit too, but cannot count the calls of an earlier connection.
+        self.slots = asyncio.Semaphore(declaration.max_concurrent) if declaration.max_concurrent > 0 else None
+        documented = next(f for f in layers(self.run) if not isinstance(f, functools.partial) or "__doc__" in vars(f))
+        self.offer: dict[str, Any] = {
+            "fun": self.name,
+            "locs": declaration.locs,
+            "idempotent": declaration.idempotent,
+            "max_concurrent": declaration.max_concurrent,
+            "doc": (inspect.getdoc(documented) or "")[:_MAX_DOC],
+            "signature": str(self.signature)[:_MAX_SIGNATURE],
+        }
+        if len(encode(schema := self.signature.schema())) <= _MAX_SCHEMA:
+            self.offer["schema"] = schema
+        if self.signature.binary:
+            self.offer["accept"] = "cbor"
+
+
+def _is_async(run: Any) -> bool:
+    """Reports whether calling run only creates a coroutine or async generator, and so cannot block."""
+    return any(inspect.iscoroutinefunction(f) or inspect.isasyncgenfunction(f) for f in (run, type(run).__call__))

@@ -1,0 +1,154 @@
+"""A worker's connection to one node: its registration there, its calls, and how it leaves."""
+
+from __future__ import annotations
+
+import asyncio
+import concurrent.futures
+import itertools
+from collections.abc import Mapping, Sequence
+from typing import Any
+
+from ._call import Call
+from ._cluster import Cluster
+from ._connection import Connection
+from ._errors import INVALID_ARGUMENT, NOT_FOUND, UNAVAILABLE, Error
+from ._execution import Execution
+from ._failure import Declined, encode_failure
+from ._function import Registration
+from ._values import DecodeError, encode
+
+_HELLO_BYTES = 512 << 10  # of the registrations in one HELLO, which the node limits to 1 MiB
+_LINGER = 0.1  # seconds for which an older node may still send calls after it has confirmed a GOODBYE
+
+
+class Session:
+    """All methods run in the worker's event loop."""
+
+    connection: Connection
+
+    def __init__(
+        self,
+        cluster: Cluster,
+        registrations: Mapping[str, Sequence[Registration]],
+        threads: concurrent.futures.Executor,
+    ) -> None:
+        self._cluster, self._registrations, self._threads = cluster, registrations, threads
+        self._loop = asyncio.get_running_loop()
+        self._calls: dict[str, Execution] = {}  # bounded by the node's limits
+        self._calls_changed = asyncio.Event()
+        self._ids = itertools.count(1)
+        self._responses: dict[str, asyncio.Future[dict[str, Any]]] = {}
+        self._max_call_bytes = cluster._client.dialer.settings.max_message_bytes
+        # An older node does not state its limit. It rejects a larger message, and disconnects at four times the size.
+        self._limit = 4 * self._max_call_bytes
+        self._older_node = True
+        self.draining: asyncio.Future[None] = self._loop.create_future()
+
+    @property
+    def finished(self) -> bool:
+        return self.connection.closed.done() and not self._calls
+
+    async def connect(self) -> None:
+        self.connection = await self._cluster._client.dialer.connect(self._receive)
+        self.connection.closed.add_done_callback(lambda _: self._cancel_calls())
+
+    async def register(self, cluster_id: str) -> None:
+        """Registers the functions. If that fails, it raises Error, with code UNAVAILABLE if a retry may help."""
+        hello = {"what": "HELLO", "message_bytes": self._max_call_bytes, "answers_canceled": True, "drain_notice": True}
+        if cluster_id:
+            hello["cluster_id"] = cluster_id
+        for offers in _batches([r.offer for named in self._registrations.values() for r in named]):
+            response = await self._ask(hello | {"offers": offers})
+            if response is None:
+                raise Error(UNAVAILABLE, f"lost the connection to {self.connection.url} while registering functions")
+            if error := response.get("error"):
+                raise Error(error["code"], f"cannot register functions: {error['message']}", error.get("details"))
+
+    async def leave(self) -> None:
+        """Unregisters the functions, finishes the calls, and closes the connection when their responses are written."""
+        if await self._ask({"what": "GOODBYE"}) and self._older_node:
+            await asyncio.wait([self.connection.closed], timeout=_LINGER)
+            await self._ask({"what": "STATUS"})  # whose response follows every call that was sent meanwhile
+        while not all(execution.abandoned for execution in self._calls.values()):
+            self._calls_changed.clear()
+            await self._calls_changed.wait()
+        self.connection.close(timeout=None)
+        await asyncio.shield(self.connection.closed)
+
+    async def _ask(self, notice: dict[str, Any]) -> dict[str, Any] | None:
+        """Sends a server message. It returns the response, or None if the connection ends first."""
+        u = f"s{next(self._ids)}"
+        response = self._responses[u] = self._loop.create_future()
+        self.connection.send(encode({"role": "server", "u": u, "server": notice}))
+        try:
+            await first_of(response, self.connection.closed)
+        finally:
+            del self._responses[u]
+        return response.result() if response.done() else None
+
+    def _receive(self, connection: Connection, message: dict[str, Any] | DecodeError) -> None:
+        if isinstance(message, DecodeError):
+            if message.role == "internal-rpc":
+                self._decline(message.u, INVALID_ARGUMENT, str(message))
+            return
+        u = message.get("u", "")
+        match message["role"]:
+            case "internal-rpc":
+                self._start(u, message)
+            case "cancel" if u in self._calls:
+                self._calls[u].cancel()
+                self._calls_changed.set()
+            case "ack" if u in self._calls:
+                self._calls[u].acknowledge(message["n"])
+            case "server-response" if u in self._responses:
+                if limit := message.get("message_bytes"):  # here, because a call may be the next message
+                    self._limit, self._older_node = limit, False
+                self._responses[u].set_result(message)
+            case "draining" if not self.draining.done():
+                self.draining.set_result(None)
+
+    def _start(self, u: str, message: dict[str, Any]) -> None:
+        named = self._registrations.get(message["command"])
+        if not named:
+            self._decline(u, NOT_FOUND, f"the worker has no function {message['command']!r}")
+            return
+        registration = named[0]
+        if len(named) > 1:
+            wanted = set(message.get("offer_locs") or message["locs"])  # older nodes do not send offer_locs
+            registration = next((r for r in named if wanted <= r.locs), registration)
+        call = Call(message, self._nested)
+        execution = self._calls[u] = Execution(message, call, registration, self.connection, self._threads, self._limit)
+        execution.start(lambda: self._forget(u))
+
+    def _nested(self, u: str) -> Cluster:
+        return self._cluster._pinned(self.connection, on_behalf_of=u)
+
+    def _decline(self, u: str, code: int, message: str) -> None:
+        self.connection.send(encode_failure(u, Declined(code, message), sent_items=False, limit=self._limit))
+
+    def _forget(self, u: str) -> None:
+        del self._calls[u]
+        self._calls_changed.set()
+
+    def _cancel_calls(self) -> None:
+        for execution in self._calls.values():
+            execution.cancel()
+        self._calls_changed.set()
+
+
+async def first_of(*futures: asyncio.Future[Any]) -> None:
+    """Waits until one of the futures is done. Canceling the wait leaves them alone."""
+    await asyncio.wait(futures, return_when=asyncio.FIRST_COMPLETED)
+
+
+def _batches(offers: list[dict[str, Any]]) -> list[list[dict[str, Any]]]:
+    batches: list[list[dict[str, Any]]] = [[]]
+    total = 0
+    for offer in offers:
+        size = len(encode(offer))
+        if total and total + size > _HELLO_BYTES:
+            batches.append([])
+            total = 0
+        batches[-1].append(offer)
+        total += size
+    return batches

@@ -1,0 +1,196 @@
+"""Checks and converts the arguments of a function, and describes its parameters to the node."""
+
+from __future__ import annotations
+
+import functools
+import inspect
+import json
+import sys
+from collections.abc import Callable, Iterator
+from inspect import Parameter
+from typing import Any
+
+from ._annotations import Translator
+from ._types import ANY, NONE, Mismatch, Schema, Type
+from ._values import json_form
+
+_POSITIONAL = (Parameter.POSITIONAL_ONLY, Parameter.POSITIONAL_OR_KEYWORD)
+_NAMED = (Parameter.POSITIONAL_OR_KEYWORD, Parameter.KEYWORD_ONLY)
+_UNKNOWN = inspect.Signature([Parameter("args", Parameter.VAR_POSITIONAL), Parameter("kwargs", Parameter.VAR_KEYWORD)])
+_MAX_DEFAULT = 256  # characters of a default value that is published
+
+
+class ArgumentError(Exception):
+    """Arguments that the function cannot be called with."""
+
+    def __init__(self, message: str, **details: Any) -> None:
+        super().__init__(message)
+        self.details = details
+
+
+def layers(run: Any) -> Iterator[Any]:
+    """Yields a callable and everything that it delegates to, down to the function that has the annotations."""
+    for _ in range(100):  # a mock may have no end
+        yield run
+        if isinstance(run, functools.partial):
+            run = run.func
+        elif hasattr(run, "__wrapped__"):
+            run = run.__wrapped__
+        elif inspect.ismethod(run):
+            run = run.__func__
+        elif not inspect.isclass(run) and inspect.isfunction(type(run).__call__):
+            run = type(run).__call__
+        else:
+            return
+
+
+def _inspect(run: Callable[..., Any], follow_wrapped: bool) -> inspect.Signature:
+    options: dict[str, Any] = {"follow_wrapped": follow_wrapped}
+    if sys.version_info >= (3, 14):  # which would raise NameError for a name that only type checkers import
+        import annotationlib
+
+        options["annotation_format"] = annotationlib.Format.FORWARDREF
+    try:
+        return inspect.signature(run, **options)
+    except (TypeError, ValueError):  # some functions of extension modules have none
+        return _UNKNOWN
+
+
+class Signature:
+    """The parameters and result of a function."""
+
+    def __init__(self, run: Callable[..., Any], strict: bool) -> None:
+        own = _inspect(run, follow_wrapped=False)
+        forwards = any(p.kind is Parameter.VAR_POSITIONAL for p in own.parameters.values())
+        self._declared = _inspect(run, follow_wrapped=True) if forwards else own
+        # A decorator may add or remove arguments, so only its own parameters can rule out a call.
+        self._enforced = self._declared if strict else own
+        self._strict = strict
+
+        chain = list(layers(run))
+        module = getattr(sys.modules.get(getattr(chain[-1], "__module__", "")), "__dict__", {})
+        self._translator = Translator(getattr(chain[-1], "__globals__", module))
+        self._stream = any(inspect.isgeneratorfunction(f) or inspect.isasyncgenfunction(f) for f in chain)
+
+        self._parameters = parameters = list(self._declared.parameters.values())
+        self._types = {p.name: self._type(p) for p in parameters}
+        self._positional = [p for p in parameters if p.kind in _POSITIONAL]
+        self._named = {p.name: p for p in parameters if p.kind in _NAMED}
+        self._more_args = next((p for p in parameters if p.kind is Parameter.VAR_POSITIONAL), None)
+        self._more_kwargs = next((p for p in parameters if p.kind is Parameter.VAR_KEYWORD), None)
+        self._required_keywords = [p.name for p in parameters if p.kind is p.KEYWORD_ONLY and p.default is p.empty]
+        self._counts = range(
+            sum(p.default is p.empty for p in self._positional),
+            sys.maxsize if self._more_args else len(self._positional) + 1,
+        )
+        self._converts = any(kind is not ANY for kind in self._types.values())
+        self.binary = any(kind.binary for kind in self._types.values())
+
+    def _type(self, parameter: Parameter) -> Type:
+        return ANY if parameter.annotation is parameter.empty else self._translator.translate(parameter.annotation)
+
+    def bind(self, args: list[Any], kwargs: dict[str, Any]) -> tuple[list[Any], dict[str, Any]]:
+        """Returns the converted arguments, or raises ArgumentError."""
+        if kwargs or self._required_keywords or len(args) not in self._counts:
+            try:
+                self._declared.bind(*args, **kwargs)
+            except TypeError:
+                self._enforce(args, kwargs)
+                return args, kwargs
+        if not self._converts:
+            return args, kwargs
+        return (
+            [self._convert(self._at(i), value, "argument", i) for i, value in enumerate(args)],
+            {k: self._convert(self._named.get(k, self._more_kwargs), v, "keyword", k) for k, v in kwargs.items()},
+        )
+
+    def _enforce(self, args: list[Any], kwargs: dict[str, Any]) -> None:
+        try:
+            self._enforced.bind(*args, **kwargs)
+        except TypeError as error:
+            unknown = [key for key in kwargs if key not in self._named and not self._more_kwargs]
+            if unknown:
+                raise ArgumentError(f"unknown keyword {unknown[0]!r}; want {self}", keyword=unknown[0]) from None
+            raise ArgumentError(f"{error}; want {self}") from None
+
+    def _at(self, index: int) -> Parameter | None:
+        return self._positional[index] if index < len(self._positional) else self._more_args
+
+    def _convert(self, parameter: Parameter | None, value: Any, detail: str, position: int | str) -> Any:
+        if parameter is None or (value is None and parameter.default is None):
+            return value
+        try:
+            return self._types[parameter.name].apply(value, self._strict)
+        except Mismatch as mismatch:
+            place = f"args[{position}]" if isinstance(position, int) else f"kwargs.{position}"
+            raise ArgumentError(f"{place}{mismatch.path}: {mismatch.reason}", **{detail: position}) from None
+
+    def schema(self) -> dict[str, Any]:
+        """Returns the field "schema" of a registration."""
+        listed = [*self._positional, self._more_args] if self._more_args else self._positional
+        keywords: Schema | None = None
+        if self._named or self._more_kwargs:
+            keywords = {
+                "type": "object",
+                "properties": {name: self._schema(p) for name, p in self._named.items()},
+                "additionalProperties": self._types[self._more_kwargs.name].schema if self._more_kwargs else False,
+            }
+            if self._required_keywords:
+                keywords["required"] = self._required_keywords
+        result = self._result()
+        return {
+            "params": [self._schema(p) | {"title": p.name} for p in listed],
+            "variadic": self._more_args is not None,
+            "keywords": keywords,
+            "result": None if result is NONE and not self._stream else result.schema,
+            "stream": self._stream,
+        }
+
+    def _schema(self, parameter: Parameter) -> Schema:
+        schema = self._types[parameter.name].schema
+        if parameter.default is parameter.empty:
+            return schema
+        return schema | {"default": json.loads(_published(parameter.default) or "null")}
+
+    def _result(self) -> Type:
+        annotation = self._declared.return_annotation
+        if annotation is Parameter.empty:
+            return ANY
+        return self._translator.stream_item(annotation) if self._stream else self._translator.translate(annotation)
+
+    def __str__(self) -> str:
+        parameters = [
+            p.replace(annotation=_annotation_text(p.annotation), default=_default_text(p.default))
+            for p in self._parameters
+        ]
+        result = _annotation_text(self._declared.return_annotation)
+        return str(self._declared.replace(parameters=parameters, return_annotation=result))
+
+
+def _published(default: Any) -> str | None:
+    """Returns the JSON form of a default value, unless it has none or is long."""
+    try:
+        text = json_form(default, "")
+    except (TypeError, ValueError):
+        return None
+    return text if len(text) <= _MAX_DEFAULT else None
+
+
+class _Source(str):
+    """Text that inspect prints without quotes."""
+
+    def __repr__(self) -> str:
+        return str(self)
+
+
+def _annotation_text(annotation: Any) -> Any:
+    if annotation is Parameter.empty:
+        return annotation
+    text = getattr(annotation, "__forward_arg__", annotation)
+    return _Source((text if isinstance(text, str) else inspect.formatannotation(text)).replace("__main__.", ""))
+
+
+def _default_text(default: Any) -> Any:
+    """Hides the repr of an arbitrary object, which may be huge or differ between processes."""
+    simple = type(default) in (type(None), bool, int, float, str) and _published(default)
+    return default if simple or default is Parameter.empty else _Source("...")
