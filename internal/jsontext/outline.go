@@ -5,12 +5,18 @@ const (
 	outlineDepth  = 2
 	outlineString = 1 << 10
 	outlineSize   = 64 << 10
+	outlinePrefix = 5 // bytes
 )
 
 // An Outline is an io.Writer that keeps the outer members of a JSON text too large to store, such as
 // the ID of a message. It empties containers below the second level and strings over 1 KiB, and
 // truncates the result at 64 KiB. It does not validate. The zero value is ready to use.
+//
+// If the first byte is 0, the text follows a binary prefix, as in a message with attachments. The outline
+// omits the prefix and whatever follows the text.
 type Outline struct {
+	seen    int  // bytes written, up to outlinePrefix
+	binary  bool // the first byte was 0
 	text    []byte
 	depth   int
 	quoted  bool
@@ -23,7 +29,10 @@ func (o *Outline) Bytes() []byte { return o.text }
 
 // Write implements io.Writer. It never fails.
 func (o *Outline) Write(p []byte) (int, error) {
-	for i := 0; i < len(p); i++ {
+	for i := o.skipPrefix(p); i < len(p); i++ {
+		if o.binary && o.depth <= 0 && len(o.text) > 0 {
+			break
+		}
 		if o.quoted {
 			if !o.escaped && (o.depth > outlineDepth || o.longString()) {
 				i, _ = skipUnescaped(p, i)
@@ -49,6 +58,18 @@ func (o *Outline) Write(p []byte) (int, error) {
 		}
 	}
 	return len(p), nil
+}
+
+// skipPrefix returns the number of bytes at the start of p that belong to a binary prefix.
+func (o *Outline) skipPrefix(p []byte) int {
+	if o.seen == 0 && len(p) > 0 {
+		o.binary = p[0] == 0
+	}
+	n := min(outlinePrefix-o.seen, len(p))
+	if o.seen += n; !o.binary {
+		return 0
+	}
+	return n
 }
 
 // stringByte handles a byte after the opening quote of a string.

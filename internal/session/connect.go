@@ -48,7 +48,7 @@ func (m *Manager) Accept(w http.ResponseWriter, r *http.Request, lookup TokenLoo
 		http.Error(w, e.Message, http.StatusForbidden)
 		return
 	}
-	r, ok := withoutToken(r)
+	r, ok := withoutToken(preferAttachments(r))
 	if !ok {
 		http.Error(w, "the token subprotocol must be accompanied by another subprotocol, such as mpreg", http.StatusBadRequest)
 		return
@@ -98,6 +98,24 @@ func (m *Manager) Dial(ctx context.Context, url, target string, o link.DialOptio
 	return s.clusterLink, err
 }
 
+// preferAttachments returns r with [wire.AttachmentSubprotocol] first, if it is offered. Clients list it last,
+// because an older node selects the first subprotocol, whatever it is.
+func preferAttachments(r *http.Request) *http.Request {
+	offered := websocket.Subprotocols(r)
+	i := slices.Index(offered, wire.AttachmentSubprotocol)
+	if i <= 0 {
+		return r
+	}
+	offered[0], offered[i] = offered[i], offered[0]
+	return withSubprotocols(r, offered)
+}
+
+func withSubprotocols(r *http.Request, names []string) *http.Request {
+	r = r.Clone(r.Context())
+	r.Header.Set("Sec-Websocket-Protocol", strings.Join(names, ", "))
+	return r
+}
+
 // withoutToken returns r without the subprotocol that carries the token, which the node could
 // otherwise select and so leak in its response and logs. ok is false if no subprotocol remains:
 // browsers close the connection when none is selected.
@@ -109,9 +127,7 @@ func withoutToken(r *http.Request) (rest *http.Request, ok bool) {
 	if len(others) == len(offered) {
 		return r, true
 	}
-	rest = r.Clone(r.Context())
-	rest.Header.Set("Sec-Websocket-Protocol", strings.Join(others, ", "))
-	return rest, len(others) > 0
+	return withSubprotocols(r, others), len(others) > 0
 }
 
 // CheckOrigin prevents foreign web pages from using a visitor's access to the node. Only browsers

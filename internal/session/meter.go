@@ -35,7 +35,7 @@ func (s *session) Rejected(kind link.Kind, head []byte, cause error) {
 		s.peer.FailInput(h.ID, rpcerr.From(cause).ToWire())
 		return
 	}
-	s.reject(kind, key, rpcerr.From(cause))
+	s.reject(s.replyKind(kind), key, rpcerr.From(cause))
 }
 
 // Queued implements [link.Meter]. What is queued for a client also counts as unread.

@@ -34,6 +34,7 @@ type pendingRequest struct {
 	input      *rpc.InputReceiver // nil without an input stream; guarded by session.mu
 	responded  atomic.Bool
 	inline     bool        // starts on the read goroutine
+	attach     bool        // a JSON response may have attachments
 	undelegate func() bool // ends the watch on the call for which a worker makes the request; may be nil
 
 	decodeBuffer wire.RequestBuffer // backs decoded
@@ -173,7 +174,7 @@ func (r *pendingRequest) prepare() bool {
 		return false
 	}
 	origin := s.origin(request, r.principal)
-	r.hops = int(origin.Hops)
+	r.hops, r.attach = int(origin.Hops), request.Attachments
 	r.trace = tracing.FromRequest(request)
 	var rejection *rpcerr.Error
 	if request.OnBehalfOf != "" {
@@ -214,7 +215,11 @@ func (r *pendingRequest) decode(cache *wire.DecodeCache) (*wire.Request, error) 
 	case r.decoded != nil:
 		return r.decoded, nil
 	case p == nil:
-		request, err := wire.DecodeRequest(r.message)
+		decode := wire.DecodeRequest
+		if r.session.attachments {
+			decode = wire.DecodeAttachedRequest
+		}
+		request, err := decode(r.message)
 		if request != nil {
 			request.U = r.key.u
 		}
@@ -237,7 +242,9 @@ func (r *pendingRequest) decode(cache *wire.DecodeCache) (*wire.Request, error) 
 func (r *pendingRequest) decodeInline() bool {
 	cache := &r.session.decodeCache
 	if r.session.peer == nil {
-		r.decoded = r.decodeBuffer.TryDecodeJSON(r.message, r.key.u, cache)
+		if r.decoded = r.decodeBuffer.TryDecodeJSON(r.message, r.key.u, cache); r.decoded != nil {
+			r.decoded.Attachments = r.session.attachments
+		}
 	} else if request, err := r.decode(cache); err == nil {
 		r.decoded = request
 	}
@@ -247,7 +254,11 @@ func (r *pendingRequest) decodeInline() bool {
 // resultCodec returns the requested codec if this node has it, and otherwise JSON, which all peers
 // support.
 func (s *session) resultCodec(r *wire.Request) codec.Codec {
-	if s.peer != nil && r.Accept != "" {
+	switch {
+	case r.Accept == "":
+	case s.peer == nil:
+		return codec.CBOR{} // the only codec that a JSON request can ask for
+	default:
 		if c := s.peer.Codecs()(r.Accept); c != nil {
 			return c
 		}

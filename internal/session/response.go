@@ -114,11 +114,23 @@ func (s *session) respondJSON(r *pendingRequest, response *wire.Response, queued
 	}
 	buf := link.GetBuffer()
 	defer link.PutBuffer(buf)
+	encode := wire.AppendResponse
+	if r.attach {
+		encode = wire.AppendAttachedResponse
+	}
 	var err error
-	if *buf, err = wire.AppendResponse((*buf)[:0], response, s.node.Config.MaxMessageBytes); err != nil {
+	if *buf, err = encode((*buf)[:0], response, s.node.Config.MaxMessageBytes); err != nil {
 		*buf, _ = wire.AppendResponse((*buf)[:0], s.encodingFailure(r, err), 0)
 	}
-	return s.link.SendFrom(context.Background(), reader, r.kind, *buf, queued)
+	return s.link.SendFrom(context.Background(), reader, r.kindOf(*buf), *buf, queued)
+}
+
+// kindOf returns the kind of a JSON message that responds to r.
+func (r *pendingRequest) kindOf(message []byte) link.Kind {
+	if wire.HasAttachments(message) {
+		return link.Binary
+	}
+	return r.kind
 }
 
 // responseLimit returns the largest frame size that both peers accept.

@@ -52,11 +52,15 @@ func (s *session) sendItem(ctx context.Context, r *pendingRequest, command strin
 	if s.peer == nil {
 		buf := link.GetBuffer()
 		defer link.PutBuffer(buf)
+		encode := wire.AppendItem
+		if r.attach {
+			encode = wire.AppendAttachedItem
+		}
 		var err error
-		if *buf, err = wire.AppendItem((*buf)[:0], r.key.u, command, seq, v, s.node.Config.MaxMessageBytes); err != nil {
+		if *buf, err = encode((*buf)[:0], r.key.u, command, seq, v, s.node.Config.MaxMessageBytes); err != nil {
 			return err
 		}
-		return s.link.Send(ctx, r.kind, *buf, nil)
+		return s.link.Send(ctx, r.kindOf(*buf), *buf, nil)
 	}
 	f := s.peer.NewFrame()
 	if err := f.Item(r.key.id, v, s.responseLimit()); err != nil {

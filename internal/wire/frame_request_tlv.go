@@ -32,6 +32,7 @@ const (
 	tagMayHaveRun     = 17
 	tagSharded        = 19
 	tagKeyHash        = 21
+	tagAttachments    = 23
 )
 
 // TLV tags of results.
@@ -106,7 +107,7 @@ func btoi(b bool) int {
 func (r *Request) execOptionCount() int {
 	return len(r.Splices) + btoi(r.Stream) + btoi(r.Events) + btoi(r.WaitForRoute) + btoi(r.Hedge) +
 		btoi(r.LeaseThreshold > 0) + btoi(r.MayHaveRun) + btoi(r.KeyHash != 0) + btoi(r.callOptions() != nil) + btoi(r.sharded()) +
-		btoi(r.Chain)
+		btoi(r.Chain) + btoi(r.Attachments)
 }
 
 // sharded reports whether r is a CALL for one shard of a fan-out.
@@ -161,6 +162,9 @@ func (f *Frame) execOptionTLVs(r *Request) error {
 	if r.KeyHash != 0 {
 		f.numbersTLV(tagKeyHash, r.KeyHash)
 	}
+	if r.Attachments {
+		f.numbersTLV(tagAttachments)
+	}
 	return nil
 }
 
@@ -208,7 +212,7 @@ var tagNames = [...]string{
 	tagCaller: "caller", tagAccept: "accept", tagU: "u", tagStream: "stream", tagEvents: "events",
 	tagWait: "wait_for_route", tagHedge: "hedge", tagSplice: "splices", tagLease: "keep",
 	tagCommandOptions: "manner", tagMayHaveRun: "again", tagSharded: "sharded", tagKeyHash: "key_hash",
-	tagChain: "chain",
+	tagChain: "chain", tagAttachments: "attachments",
 }
 
 // requestTLVs reads the optional fields of a request.
@@ -333,6 +337,8 @@ func (d *frameReader) execOption(r *Request, tag uint64, field string) {
 		r.Commands[0].Sharded = true
 	case tagKeyHash:
 		r.KeyHash = d.uvarint(field)
+	case tagAttachments:
+		r.Attachments = true
 	}
 }
 

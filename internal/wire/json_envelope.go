@@ -31,6 +31,9 @@ func DecodeEnvelope(data []byte) (Envelope, error) {
 // truncated or malformed input it returns what it has found so far, so that the error
 // response can still identify the request.
 func Sniff(data []byte) Envelope {
+	if HasAttachments(data) {
+		data = data[min(attachmentPrefix, len(data)):]
+	}
 	i := jsontext.SkipSpace(data, 0)
 	if i == len(data) || data[i] != '{' {
 		return Envelope{}

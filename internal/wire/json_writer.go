@@ -65,16 +65,6 @@ func appendValue(dst []byte, v codec.Value) ([]byte, error) {
 
 var errInvalidJSON = errors.New("value is labeled as JSON but is not valid JSON")
 
-// appendChecked is like appendValue for unvalidated bytes, which may come from another
-// process or from the application.
-func appendChecked(dst []byte, v codec.Value) ([]byte, error) {
-	v, err := checkedJSON(v)
-	if err != nil {
-		return dst, err
-	}
-	return append(dst, v.Bytes()...), nil
-}
-
 // checkedJSON converts v to JSON, or validates it if it already is JSON. Malformed bytes
 // could inject fields into the enclosing message, and invalid UTF-8 in a text message
 // would close the WebSocket.
@@ -175,12 +165,12 @@ func (b *limitedWriter) encode(v any) {
 	b.buf = out
 }
 
-// member appends the i-th member of an object.
-func (b *limitedWriter) member(i int, name string, v codec.Value) {
+// member appends the i-th member of an object of results. to may attach the value.
+func (b *limitedWriter) member(i int, name string, v codec.Value, to *attacher) {
 	if b.err != nil {
 		return
 	}
-	v, err := checkedJSON(v)
+	v, err := to.place(v, "/r", name, -1)
 	if err != nil {
 		b.err = Errorf(Internal, "cannot encode result as JSON: %v", err).With(DetailCommand, name)
 		return
@@ -213,7 +203,7 @@ func (b *limitedWriter) levels(levels []Level) {
 		b.literal(`,"level_results":{`)
 		from := len(b.buf)
 		for n, name := range sortedKeys(l.Results) {
-			b.member(n, name, DescribeLease(l.Results[name]))
+			b.member(n, name, DescribeLease(l.Results[name]), new(attacher))
 		}
 		if len(accumulated) > 0 && len(b.buf) > from {
 			accumulated = append(accumulated, ',')

@@ -73,6 +73,14 @@ type Request struct {
 	// transport sets it.
 	Size int `json:"-"`
 
+	// Accept names the codec for results. Empty means JSON.
+	Accept string `json:"-"`
+
+	// Attachments marks a request from a link with [AttachmentSubprotocol]. Its CBOR values reach
+	// workers and the caller as they are. Those of other requests are converted to JSON, because programs
+	// that predate attachments expect that.
+	Attachments bool `json:"-"`
+
 	// Only binary frames carry the following fields.
 
 	// ID is the ID of the request's frame. It substitutes for an empty U; see [Request.Key].
@@ -80,9 +88,6 @@ type Request struct {
 
 	// Hops counts the nodes that have relayed the request.
 	Hops uint8 `json:"-"`
-
-	// Accept names the codec for results. Empty means JSON.
-	Accept string `json:"-"`
 
 	// Caller is the originating client's identity as asserted by the relaying node, or nil
 	// if it asserts none.

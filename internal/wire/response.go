@@ -71,6 +71,15 @@ type Summary struct {
 // the message exceeds limit bytes (0 means unlimited), it returns an *Error and a slice
 // that is only good for reuse as a buffer.
 func AppendResponse(dst []byte, r *Response, limit int64) ([]byte, error) {
+	return appendResponse(dst, r, limit, &attacher{})
+}
+
+// AppendAttachedResponse is like [AppendResponse], but attaches the results that are in CBOR.
+func AppendAttachedResponse(dst []byte, r *Response, limit int64) ([]byte, error) {
+	return appendResponse(dst, r, limit, &attacher{enabled: true})
+}
+
+func appendResponse(dst []byte, r *Response, limit int64, attached *attacher) ([]byte, error) {
 	b := limitedWriter{buf: dst, start: len(dst), limit: limit}
 	b.literal(`{"role":"rpc-response","u":`)
 	b.string(r.U)
@@ -82,7 +91,7 @@ func AppendResponse(dst []byte, r *Response, limit int64) ([]byte, error) {
 	}
 	b.literal(`,"r":{`)
 	for i := range r.Results {
-		b.member(i, r.Results[i].Name, r.Results[i].Value)
+		b.member(i, r.Results[i].Name, r.Results[i].Value, attached)
 	}
 	b.literal(`},"error":null`)
 	if r.Streamed {
@@ -102,8 +111,14 @@ func AppendResponse(dst []byte, r *Response, limit int64) ([]byte, error) {
 	if len(r.Shards) > 0 {
 		b.shards(r.Shards)
 	}
-	b.literal("}")
-	return b.buf, b.err
+	if b.literal("}"); b.err != nil {
+		return b.buf, b.err
+	}
+	dst, fits := attached.finish(b.buf, b.start, limit)
+	if !fits {
+		return dst, responseTooLarge(limit)
+	}
+	return dst, nil
 }
 
 // LeftOut describes a part of a request that has no result: a failed optional call, or a missing shard.

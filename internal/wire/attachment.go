@@ -1,0 +1,96 @@
+package wire
+
+import (
+	"encoding/binary"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/mpreg/mpreg/codec"
+	"github.com/mpreg/mpreg/internal/bulk"
+)
+
+// AttachmentSubprotocol is the WebSocket subprotocol under which JSON messages may have attachments:
+// values in CBOR that follow the JSON text. Such a message is binary:
+//
+//	0x00, the length of the text as a big-endian uint32, the text, the attachments
+//
+// The text has null in place of each value, and lists their pointers and lengths in the field "cbor".
+const AttachmentSubprotocol = "mpreg.cbor"
+
+// attachmentPrefix is the number of bytes before the JSON text.
+const attachmentPrefix = 1 + 4
+
+// HasAttachments reports whether a JSON link's message has attachments. JSON text never starts with 0.
+func HasAttachments(message []byte) bool { return len(message) > 0 && message[0] == 0 }
+
+// An attachment is a CBOR value and the JSON Pointer of its position in the message.
+type attachment struct {
+	pointer string
+	data    []byte
+}
+
+var (
+	pointerEscaper   = strings.NewReplacer("~", "~0", "/", "~1")
+	pointerUnescaper = strings.NewReplacer("~0", "~", "~1", "/")
+)
+
+// attacher collects the attachments of a message that is being written.
+type attacher struct {
+	enabled bool // otherwise all values are converted to JSON
+	list    []attachment
+	size    int // of all attachments
+}
+
+// place returns what stands for v in the JSON text: v in JSON, or null if v is attached. The pointer of v
+// is parent, followed by key or, if index is not negative, by index.
+func (a *attacher) place(v codec.Value, parent, key string, index int) (codec.Value, error) {
+	if !a.enabled || v.Codec().Name() != (codec.CBOR{}).Name() {
+		return checkedJSON(v)
+	}
+	if err := checkCBOR(v.Bytes()); err != nil { // values in frames arrive unchecked
+		return codec.Value{}, err
+	}
+	if index >= 0 {
+		key = strconv.Itoa(index)
+	}
+	a.list = append(a.list, attachment{parent + "/" + pointerEscaper.Replace(key), v.Bytes()})
+	a.size += len(v.Bytes())
+	return codec.Value{}, nil
+}
+
+// finish adds the attachments, if any, to the JSON message dst[start:]. It reports false, before it copies
+// them, if the message would exceed limit bytes (0 means unlimited).
+func (a *attacher) finish(dst []byte, start int, limit int64) (_ []byte, fits bool) {
+	if len(a.list) == 0 {
+		return dst, limit <= 0 || int64(len(dst)-start) <= limit
+	}
+	dst = append(dst[:len(dst)-len("}")], `,"cbor":[`...)
+	for i := range a.list {
+		if i > 0 {
+			dst = append(dst, ',')
+		}
+		dst = append(appendString(append(dst, '['), a.list[i].pointer), ',')
+		dst = append(strconv.AppendInt(dst, int64(len(a.list[i].data)), 10), ']')
+	}
+	dst = append(dst, "]}"...)
+	text := len(dst) - start
+	if limit > 0 && int64(attachmentPrefix+text+a.size) > limit {
+		return dst, false
+	}
+	var prefix [attachmentPrefix]byte
+	binary.BigEndian.PutUint32(prefix[1:], uint32(text))
+	dst = slices.Insert(bulk.Grow(dst, attachmentPrefix+a.size), start, prefix[:]...)
+	for i := range a.list {
+		dst = bulk.Append(dst, a.list[i].data)
+	}
+	return dst, true
+}
+
+// checkCBOR returns an error unless data is one well-formed item within the limits of package codec.
+func checkCBOR(data []byte) error {
+	if _, _, ok := (codec.CBOR{}).Find(data); ok {
+		return nil
+	}
+	return codec.CBOR{}.Decode(data, new(codec.Value)) // for the reason; on success it would copy data
+}
