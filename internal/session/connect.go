@@ -17,11 +17,22 @@ import (
 	"github.com/mpreg/mpreg/internal/logging"
 	"github.com/mpreg/mpreg/internal/rpcerr"
 	"github.com/mpreg/mpreg/internal/wire"
+	"github.com/mpreg/mpreg/internal/worker"
 )
 
-// Accept upgrades r to a link and serves it until it closes. If lookup is not nil, it replaces the
-// node's authenticator. If registered is not nil, it is called whenever the peer has registered functions.
+// Accept upgrades r to a link and serves it until it closes.
 func (m *Manager) Accept(w http.ResponseWriter, r *http.Request, lookup TokenLookup, registered func()) {
+	m.AcceptSupervised(w, r, lookup, func(*worker.Worker) {
+		if registered != nil {
+			registered()
+		}
+	})
+}
+
+// AcceptSupervised is like Accept. If lookup is not nil, it replaces the node's authenticator, and the
+// link has no ping or write timeout: the caller must close it if the worker hangs. If registered is not
+// nil, the read loop calls it whenever the peer has registered functions.
+func (m *Manager) AcceptSupervised(w http.ResponseWriter, r *http.Request, lookup TokenLookup, registered func(*worker.Worker)) {
 	unavailable := func(err *rpcerr.Error) {
 		m.node.ReportRejection(r.Context(), hook.Event{Peer: r.RemoteAddr}, "", err)
 		http.Error(w, err.Message, http.StatusServiceUnavailable)

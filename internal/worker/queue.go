@@ -162,6 +162,8 @@ func (req slotRequest) prefers(m, other *member) bool {
 	switch {
 	case other == nil:
 		return true
+	case m.worker.unresponsive.Load() != other.worker.unresponsive.Load():
+		return other.worker.unresponsive.Load()
 	case req.key != 0:
 		return route.KeyWeight(m.worker.number, req.key) > route.KeyWeight(other.worker.number, req.key)
 	default:

@@ -1,0 +1,23 @@
+package worker
+
+import (
+	"maps"
+	"slices"
+	"time"
+)
+
+// LastReceived returns when the worker last sent anything, such as a reply to a ping.
+func (w *Worker) LastReceived() time.Time { return w.link.LastReceived() }
+
+// PendingCalls returns the IDs of the worker's calls whose callers are still waiting.
+func (w *Worker) PendingCalls() []string {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return slices.Collect(maps.Keys(w.calls))
+}
+
+// SetUnresponsive sets whether new calls prefer the node's other workers to this one.
+func (w *Worker) SetUnresponsive(unresponsive bool) { w.unresponsive.Store(unresponsive) }
+
+// Abort closes the worker's link immediately. Its calls fail with cause, and may have run.
+func (w *Worker) Abort(cause error) { w.link.Abort(cause) }
