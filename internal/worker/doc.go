@@ -5,5 +5,5 @@
 // balances, queues and retries calls.
 //
 // Calls run on their callers' goroutines; the package starts none. The lock order is registry,
-// Pool, group.
+// Pool, group, Worker.
 package worker

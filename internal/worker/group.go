@@ -45,9 +45,10 @@ type group struct {
 
 // member is a worker in a group.
 type member struct {
+	group   *group
 	worker  *Worker
 	offer   workerOffer
-	running int // excludes canceled calls, which may still run; guarded by group.mu
+	running int // calls that hold a slot; guarded by group.mu
 }
 
 // add adds a worker to the group or updates its offer.
@@ -61,7 +62,7 @@ func (g *group) add(w *Worker, o workerOffer) {
 			return
 		}
 	}
-	g.members = append(g.members, &member{worker: w, offer: o})
+	g.members = append(g.members, &member{group: g, worker: w, offer: o})
 	g.dispatch(math.MaxInt)
 }
 
@@ -112,15 +113,17 @@ func (g *group) run(ctx context.Context, call *callState, idempotent bool) (code
 			break
 		}
 		if failure != nil && !isMismatch(failure) && !g.departed(tried) && !g.retries.Withdraw() {
-			g.release(s.member)
+			s.discard()
 			failure = rpcerr.NodeBudgetExhausted(failure)
 			break
 		}
 		if failure != nil {
 			g.counters.Add(observe.Retries, 1)
 		}
-		v, err := s.member.worker.call(ctx, s.offer, call)
-		g.release(s.member)
+		v, err := s.member.worker.call(ctx, &s, call)
+		if !s.kept {
+			s.member.release()
+		}
 		if err == nil {
 			return v, nil
 		}

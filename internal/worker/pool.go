@@ -41,10 +41,9 @@ func NewPool(node *nodestate.State, r *registry.Registry, retries *route.RetryBu
 	}
 }
 
-// Register adds all of a worker's offers, or none if it returns an error. maxCallBytes, unless 0, is
-// the size of the largest call that the worker accepts.
-func (p *Pool) Register(w *Worker, offers []wire.WorkerOffer, maxCallBytes int64) *rpcerr.Error {
-	list, err := normalizeOffers(offers, w.locs)
+// Register adds all offers of a worker's HELLO, or none if it returns an error.
+func (p *Pool) Register(w *Worker, hello *wire.WorkerNotice) *rpcerr.Error {
+	list, err := normalizeOffers(hello.Offers, w.locs)
 	if err != nil {
 		return err
 	}
@@ -55,8 +54,11 @@ func (p *Pool) Register(w *Worker, offers []wire.WorkerOffer, maxCallBytes int64
 		if err = p.checkOffers(tx, w, list, capacity); err != nil {
 			return
 		}
-		if maxCallBytes != 0 {
-			w.maxCallBytes.Store(maxCallBytes) // before the first call can arrive
+		if hello.MaxBytes != 0 {
+			w.maxCallBytes.Store(hello.MaxBytes) // before the first call can arrive
+		}
+		if hello.AnswersCanceled {
+			w.answersCanceled.Store(true)
 		}
 		p.assignNumber(w)
 		for _, o := range list {
@@ -114,10 +116,13 @@ func (p *Pool) Disconnect(w *Worker, cause error) int {
 	lost := rpcerr.New(rpcerr.Unavailable, rpcerr.ExecutedMaybe, "worker disconnected during the call: %w", cause)
 	w.mu.Lock()
 	w.disconnected = lost
-	calls := w.calls
-	w.calls = nil
+	calls, canceled := w.calls, w.canceled
+	w.calls, w.canceled = nil, nil
 	w.mu.Unlock()
 	p.Unregister(w, nil) // before the replies, so that no retry picks this worker
+	for _, m := range canceled {
+		m.release()
+	}
 	p.mu.Lock()
 	if p.workers[w.number] == w {
 		delete(p.workers, w.number)

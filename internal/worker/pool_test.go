@@ -131,7 +131,7 @@ func TestRegistryOfWorkers(t *testing.T) {
 				i := rapid.IntRange(0, 2).Draw(t, "worker")
 				offers := rapid.SliceOfN(drawOffer, 0, 4).Draw(t, "offers")
 				step(func() {
-					if err := pool.Register(workers[i], offers, 0); (err == nil) != model.register(i, offers) {
+					if err := pool.Register(workers[i], &wire.WorkerNotice{Offers: offers}); (err == nil) != model.register(i, offers) {
 						t.Fatalf("got %v", err)
 					}
 				})
@@ -191,20 +191,20 @@ func TestPoolOfferLimit(t *testing.T) {
 	}
 	for i := range maxGroups / maxWorkerOffers {
 		w := &Worker{groups: make(map[*group]struct{})}
-		if err := pool.Register(w, offers(i*maxWorkerOffers, maxWorkerOffers), 0); err != nil {
+		if err := pool.Register(w, &wire.WorkerNotice{Offers: offers(i*maxWorkerOffers, maxWorkerOffers)}); err != nil {
 			t.Fatal(err)
 		}
-		if err := pool.Register(w, offers(0, 1), 0); (err == nil) != (i == 0) {
+		if err := pool.Register(w, &wire.WorkerNotice{Offers: offers(0, 1)}); (err == nil) != (i == 0) {
 			t.Fatalf("one more of worker %d: %v", i, err)
 		}
 	}
 	extraLocs := &Worker{groups: make(map[*group]struct{})}
-	err := pool.Register(extraLocs, offers(maxGroups, 1), 0)
+	err := pool.Register(extraLocs, &wire.WorkerNotice{Offers: offers(maxGroups, 1)})
 	if err == nil || err.Code != rpcerr.ResourceExhausted ||
 		err.Details[wire.DetailLimit] != "offers_of_workers" || err.Details[wire.DetailMax] != int64(maxGroups) {
 		t.Errorf("got %v", err)
 	}
-	if err := pool.Register(extraLocs, offers(0, maxWorkerOffers), 0); err != nil {
+	if err := pool.Register(extraLocs, &wire.WorkerNotice{Offers: offers(0, maxWorkerOffers)}); err != nil {
 		t.Errorf("what others offer too: %v", err)
 	}
 	if n := pool.registry.Count(); n != maxGroups {
@@ -237,7 +237,7 @@ func TestPoolByteLimit(t *testing.T) {
 		{a, offer("f", 42), false},                         // 101
 		{a, append(offer("f", 41), offer("h", 0)...), false},
 	} {
-		err := pool.Register(step.worker, step.offers, 0)
+		err := pool.Register(step.worker, &wire.WorkerNotice{Offers: step.offers})
 		if (err == nil) != step.accepted {
 			t.Fatalf("step %d: got %v", i, err)
 		}
@@ -247,7 +247,7 @@ func TestPoolByteLimit(t *testing.T) {
 		}
 	}
 	pool.Unregister(b, nil)
-	if err := pool.Register(a, append(offer("f", 41), offer("h", 41)...), 0); err != nil {
+	if err := pool.Register(a, &wire.WorkerNotice{Offers: append(offer("f", 41), offer("h", 41)...)}); err != nil {
 		t.Errorf("when a worker has gone: %v", err)
 	}
 }

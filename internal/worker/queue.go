@@ -19,7 +19,15 @@ const maxQueuedSlots = 1 << 14
 type slot struct {
 	member *member
 	offer  workerOffer // at the time of the reservation
+	ticket uint64      // from Worker.expectCall
+	kept   bool        // the worker releases it; see Worker.cancel
 	err    *rpcerr.Error
+}
+
+// discard releases a slot whose call is not sent.
+func (s *slot) discard() {
+	s.member.worker.callSent(s.ticket)
+	s.member.release()
 }
 
 // slotRequest restricts the workers that may run a call.
@@ -72,7 +80,7 @@ func (g *group) acquire(ctx context.Context, req slotRequest) slot {
 	select {
 	case found = <-w.granted: // raced with the cancellation: pass the slot on
 		if found.member != nil {
-			g.release(found.member)
+			found.discard()
 		}
 	default:
 	}
@@ -80,7 +88,8 @@ func (g *group) acquire(ctx context.Context, req slotRequest) slot {
 }
 
 // release returns a slot reserved by acquire.
-func (g *group) release(m *member) {
+func (m *member) release() {
+	g := m.group
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	m.running--
@@ -127,7 +136,7 @@ func (g *group) tryAcquire(req slotRequest, waited bool) (found slot, busy int) 
 		}
 		best.running++
 		best.worker.inFlight.Add(1)
-		return slot{member: best, offer: best.offer}, 0
+		return slot{member: best, offer: best.offer, ticket: best.worker.expectCall()}, 0
 	case busy > 0:
 		return slot{}, busy
 	case full != nil:

@@ -64,7 +64,7 @@ func TestWorkerQueueUnderLoad(t *testing.T) {
 						t.Errorf("%d calls run at a worker whose limit is %d", n, limit)
 					}
 					running[w].Add(-1)
-					g.release(s.member)
+					s.discard()
 				}
 				cancel()
 			}
@@ -97,14 +97,14 @@ func TestQueueIsBoundedFIFO(t *testing.T) {
 			go func() {
 				s := g.acquire(t.Context(), slotRequest{})
 				order = append(order, i)
-				g.release(s.member)
+				s.discard()
 			}()
 			synctest.Wait()
 		}
 		if err := g.acquire(t.Context(), slotRequest{}).err; err == nil || err.Details["queued"] != int64(4) {
 			t.Errorf("got %v, want a full queue of 4", err)
 		}
-		g.release(first.member)
+		first.discard()
 		synctest.Wait()
 		if want := []int{0, 1, 2, 3}; !slices.Equal(order, want) {
 			t.Errorf("order = %v, want %v", order, want)

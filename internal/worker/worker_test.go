@@ -53,7 +53,7 @@ func TestDeliverBeyondWindow(t *testing.T) {
 
 func TestDisconnectFailsCalls(t *testing.T) {
 	w, pool := newTestWorker(), newPool(new(registry.Registry), maxOfferBytes)
-	if err := pool.Register(w, []wire.WorkerOffer{{Function: "f"}}, 0); err != nil {
+	if err := pool.Register(w, &wire.WorkerNotice{Offers: []wire.WorkerOffer{{Function: "f"}}}); err != nil {
 		t.Fatal(err)
 	}
 	send := func(size int) <-chan callReply {

@@ -1,0 +1,106 @@
+package worker
+
+import (
+	"slices"
+
+	"github.com/mpreg/mpreg/internal/wire"
+)
+
+// A call holds a slot at a worker from before it is sent until after it has ended. This file handles both
+// margins: a worker that is leaving must wait for calls that are about to be sent, and a canceled call may
+// still be running.
+
+// maxWaiters limits the callbacks of AfterSent. Further ones run at once, because the worker is not reading.
+const maxWaiters = 1 << 10
+
+// A sendWaiter waits for the calls that had a slot when it was created.
+type sendWaiter struct {
+	last   uint64 // the ticket of the newest of them
+	unsent int
+	done   func()
+}
+
+// expectCall records that a call has been given a slot. Its ticket must be passed to callSent.
+func (w *Worker) expectCall() (ticket uint64) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.lastTicket++
+	w.unsent++
+	return w.lastTicket
+}
+
+// callSent records that a call is in the link's queue, or will never be.
+func (w *Worker) callSent(ticket uint64) {
+	var ready []func()
+	w.mu.Lock()
+	w.unsent--
+	w.waiters = slices.DeleteFunc(w.waiters, func(waiter *sendWaiter) bool {
+		if ticket <= waiter.last {
+			if waiter.unsent--; waiter.unsent == 0 {
+				ready = append(ready, waiter.done)
+			}
+		}
+		return waiter.unsent == 0
+	})
+	w.mu.Unlock()
+	for _, done := range ready {
+		done()
+	}
+}
+
+// AfterSent calls done once every call that has a slot now is in the link's queue. After [Pool.Unregister],
+// a message that done sends therefore follows the last call of those functions. done must not block.
+func (w *Worker) AfterSent(done func()) {
+	w.mu.Lock()
+	wait := w.unsent > 0 && len(w.waiters) < maxWaiters
+	if wait {
+		w.waiters = append(w.waiters, &sendWaiter{w.lastTicket, w.unsent, done})
+	}
+	w.mu.Unlock()
+	if !wait {
+		done()
+	}
+}
+
+// cancel unregisters a call and asks the worker to stop it. It reports false if the call is no longer
+// pending. If the worker will say when the function has stopped, cancel takes over the call's slot until
+// then, so that other calls do not wait behind it.
+func (w *Worker) cancel(u string, s *slot, replies <-chan callReply) bool {
+	w.mu.Lock()
+	_, pending := w.calls[u]
+	delete(w.calls, u)
+	keep := pending && s.offer.MaxConcurrent > 0 && w.answersCanceled.Load()
+	if keep {
+		w.canceled[u], s.kept = s.member, true
+	}
+	w.mu.Unlock()
+	if !pending {
+		return false
+	}
+	ended := !w.sendCancel(u) // a stream would wait for credit forever
+	for keep && !ended && len(replies) > 0 {
+		r := <-replies
+		response, err := DecodeResponse(w.link, r.message)
+		ended = err != nil || !response.Item
+	}
+	if ended {
+		w.EndCanceled(u)
+	}
+	return true
+}
+
+// sendCancel reports false if the queue is full. The worker is then not reading, and the call keeps running.
+func (w *Worker) sendCancel(u string) bool {
+	return w.link.TrySend(w.kind, wire.AppendCancel(nil, u)) == nil
+}
+
+// EndCanceled releases the slot of a canceled call, if it still holds one.
+func (w *Worker) EndCanceled(u string) {
+	w.mu.Lock()
+	m := w.canceled[u]
+	delete(w.canceled, u)
+	w.mu.Unlock()
+	if m != nil {
+		m.release()
+	}
+}
