@@ -12,7 +12,6 @@ from typing import TYPE_CHECKING, Any, Protocol, TypeVar
 
 from ._errors import INTERNAL, UNAVAILABLE
 from ._loops import resolve
-from ._settings import LARGEST as LARGEST
 from ._settings import Settings
 from ._values import DecodeError, decode, encode
 from ._websocket import Outgoing, WebSocket

@@ -45,6 +45,8 @@ async def in_daemon_thread(function: Callable[[], T]) -> T:
         if future.set_running_or_notify_cancel():
             try:
                 future.set_result(context.run(function))
+            except StopIteration:  # which an asyncio future cannot hold
+                future.set_exception(RuntimeError("the function raised StopIteration"))
             except Exception as failure:
                 future.set_exception(failure)
 

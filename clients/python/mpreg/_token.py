@@ -111,5 +111,5 @@ class Login:
         else:
             self.renewals += 1
             delay, self._backoff = credential.renew_in(), MIN_RENEW_INTERVAL
-        if self._connection.state is not State.CLOSED:
+        if self._connection.state in (State.OPEN, State.DRAINING):
             self._timer = self._connection.loop.call_later(delay, self.renew)

@@ -1,0 +1,237 @@
+"""What was written may have run; deadlines, cancellation, keepalive and streams are enforced locally."""
+
+import asyncio
+import contextlib
+import time
+from unittest import mock
+
+from fakenode import PATIENCE, PING, TEXT, AsyncCase, draining, echo, freezing, ignore, resetting
+
+import mpreg
+from mpreg import _connection
+
+HUGE = "x" * (24 << 20)  # more than the kernel buffers
+
+
+class LossTest(AsyncCase):
+    async def test_written_request_is_not_resent(self):
+        a, b = self.node(resetting), self.node()
+        await self.fails(self.cluster(a, b).call("f"), mpreg.UNAVAILABLE, "maybe")
+        self.assertEqual(b.received(), [])
+
+    async def test_unwritten_requests_move_to_the_next_node(self):
+        a, b = self.node(), self.node(lambda peer, message: peer.respond(message, {"f": message["cmds"][0]["args"][0]}))
+        cluster = self.cluster(a, b)
+        await cluster.call("f")
+        a.awake.clear()
+        written, partial, queued = (asyncio.create_task(cluster.call("f", *args)) for args in ([1], [2, HUGE], [3]))
+        await asyncio.sleep(0)
+        a.stop()
+        await self.fails(written, mpreg.UNAVAILABLE, "maybe")
+        self.assertEqual([await partial, await queued], [2, 3])
+        self.assertEqual(len(b.received()), 2)
+
+    async def test_close_reasons(self):
+        a, b = self.node(lambda peer, _: peer.close(1001, "drained")), self.node()
+        self.assertEqual(await self.cluster(a, b).call("f", 1), 1)
+        a.handler = lambda peer, _: peer.close(1001, "stopping")
+        await self.fails(self.cluster(a, b).call("f", 2), mpreg.UNAVAILABLE, "maybe")
+        self.assertEqual(len(b.received()), 1)
+
+    async def test_draining_connection_finishes_its_calls(self):
+        a, b = self.node(ignore), self.node()
+        cluster = self.cluster(a, b)
+        slow = asyncio.create_task(cluster.call("f"))
+        peer, request = await a.next()
+        a.handler = draining
+        self.assertEqual([await cluster.call("f", i) for i in range(3)], [0, 1, 2])
+        self.assertEqual(len(a.received()), 2)
+        peer.respond(request, {"f": "finished"})
+        self.assertEqual(await slow, "finished")
+        await self.ended(peer)
+        self.assertEqual(peer.close_code, 1000)
+
+    async def test_connection_dropped_while_the_loop_was_blocked(self):
+        node = self.node()
+        cluster = self.cluster(node, ping_interval=0.05)
+        await cluster.call("f")
+        node.peers[0].reset()
+        node.peers[0].ended.wait(PATIENCE)
+        with mock.patch.object(_connection, "STALL", -1):  # as if the wait had been long
+            call = asyncio.create_task(cluster.call("f", "saved"))
+            await asyncio.sleep(0)
+        self.assertEqual(await call, "saved")
+
+    async def test_close_fails_pending_and_later_calls(self):
+        node = self.node(ignore)
+        cluster = self.cluster(node)
+        call = asyncio.create_task(cluster.options(idempotent=True).call("f"))
+        await node.next()
+        await cluster.close()
+        await self.fails(call, mpreg.UNAVAILABLE, "maybe")
+        await self.fails(cluster.call("f"), mpreg.UNAVAILABLE, "no")
+        self.assertEqual(len(node.peers), 1)
+
+    async def test_undecodable_result_fails_only_its_call(self):
+        node = self.node(lambda peer, m: peer.send_frame(TEXT, b'{"role":"rpc-response","u":"%s",]' % m["u"].encode()))
+        cluster = self.cluster(node)
+        await self.fails(cluster.call("f"), mpreg.INTERNAL, "yes")
+        node.handler = echo
+        await node.next("cancel")
+        self.assertEqual((await cluster.call("f", 1), len(node.peers)), (1, 1))
+
+    async def test_garbage_and_oversized_messages_end_the_connection(self):
+        for data in b"[1]", b"\xff", b"hello", b" " * 2000:
+            node = self.node(lambda peer, _, data=data: peer.send_frame(TEXT, data))
+            await self.fails(self.cluster(node, max_message_bytes=1000).call("f"), mpreg.UNAVAILABLE, "maybe")
+
+    async def test_fragmented_response(self):
+        def respond(peer, message):
+            data = f'{{"role":"rpc-response","u":"{message["u"]}","r":{{"f":"é"}}}}'.encode()
+            peer.send_frame(TEXT, data[:-4], fin=False)  # which splits the character
+            peer.send_frame(PING, b"")
+            peer.send_frame(0, data[-4:])
+
+        self.assertEqual(await self.cluster(self.node(respond)).call("f"), "é")
+
+
+class DeadlineTest(AsyncCase):
+    async def test_while_waiting_for_the_response(self):
+        node = self.node()
+        cluster = self.cluster(node)
+        await cluster.call("f")
+        node.handler = ignore
+        await self.fails(cluster.options(timeout=0.3).call("f"), mpreg.DEADLINE_EXCEEDED, "maybe")
+        _, cancel = await node.next("cancel")
+        self.assertEqual(cancel["u"], node.received()[1]["u"])
+        self.assertTrue(0 < node.received()[1]["timeout_ms"] <= 300)
+
+    async def test_while_connecting(self):
+        node = self.node()
+        node.awake.clear()
+        await self.fails(self.cluster(node).options(timeout=0.05).call("f"), mpreg.DEADLINE_EXCEEDED, "no")
+
+    async def test_expired_request_is_not_sent(self):
+        node = self.node()
+        cluster = self.cluster(node)
+        await cluster.call("f", 1)
+        await self.fails(cluster.options(timeout=0).call("f", 2), mpreg.DEADLINE_EXCEEDED, "no")
+        await cluster.call("f", 3)
+        self.assertEqual([m["cmds"][0]["args"] for m in node.received()], [[1], [3]])
+
+    async def test_blocked_upload_is_truncated(self):
+        node = self.node()
+        cluster = self.cluster(node)
+        await cluster.call("f", 1)
+        node.awake.clear()
+        upload = asyncio.create_task(cluster.call("f", HUGE))
+        await asyncio.sleep(0)
+        await self.fails(cluster.options(timeout=0.05).call("f", 2), mpreg.DEADLINE_EXCEEDED, "no")
+        upload.cancel()
+        await asyncio.wait([upload])
+        node.awake.set()
+        self.assertEqual(await cluster.call("f", 3), 3)
+        self.assertEqual([m["role"] for m in node.log], ["rpc", "malformed", "rpc"])
+
+    async def test_cancellation_reaches_the_node(self):
+        node = self.node(ignore)
+        for cluster in self.cluster(node), self.cluster(node).options(on_event=print):
+            call = asyncio.create_task(cluster.call("f"))
+            _, request = await node.next()
+            call.cancel()
+            self.assertEqual((await node.next("cancel"))[1]["u"], request["u"])
+            self.assertTrue(call.cancelled())
+
+
+class KeepaliveTest(AsyncCase):
+    async def test_frozen_node_is_dropped(self):
+        node = self.node(freezing)
+        call = self.cluster(node, ping_interval=0.05, ping_timeout=0.5).call("f")
+        self.assertIn("no response to pings", (await self.fails(call, mpreg.UNAVAILABLE, "maybe")).message)
+
+    async def test_new_calls_avoid_a_silent_node(self):
+        a, b = self.node(freezing), self.node()
+        cluster = self.cluster(a, b, ping_interval=0.05, ping_timeout=PATIENCE)
+        slow = asyncio.create_task(cluster.call("f"))
+        peer, request = await a.next()
+        while not b.received():
+            with contextlib.suppress(mpreg.Error):
+                await cluster.options(timeout=0.2).call("f")
+        peer.respond(request, {"f": "late"})
+        self.assertEqual(await slow, "late")
+
+    async def test_blocked_loop_is_not_silence(self):
+        node = self.node(ignore)
+        call = asyncio.create_task(self.cluster(node, ping_interval=0.1, ping_timeout=0.5).call("f"))
+        peer, request = await node.next()
+        node.on_frame = lambda *_: peer.respond(request, {"f": "kept"})  # the next frame is a ping
+        time.sleep(0.8)  # noqa: ASYNC251 - longer than the keepalive allows
+        self.assertEqual(await call, "kept")
+
+    async def test_upload_is_interleaved_with_pings(self):
+        """Their pongs keep a connection alive while a slow link carries the upload."""
+        node, opcodes = self.node(), []
+        node.on_frame = lambda _, opcode: opcodes.append(opcode)
+        await self.cluster(node).call("f", 0, "x" * (2 << 20))
+        self.assertEqual(len(data := [i for i, opcode in enumerate(opcodes) if opcode != PING]), 9)
+        self.assertEqual([opcodes[i + 1] for i in data[:-1]], [PING] * 8)
+
+
+class StreamTest(AsyncCase):
+    async def test_window_is_acknowledged_as_items_are_consumed(self):
+        sent = 0
+
+        def produce(peer, message):
+            nonlocal sent
+            for _ in range(min(message.get("window") or message["n"], 200 - sent)):
+                peer.item(message, sent)
+                sent += 1
+            if sent == 200:
+                peer.respond(message, {"f": None})
+
+        items = []
+        async for item in self.cluster(self.node(produce)).stream("f"):
+            self.assertLessEqual(sent, len(items) + mpreg.WINDOW)
+            items.append(item)
+        self.assertEqual(items, list(range(200)))
+
+    async def test_node_that_exceeds_the_window(self):
+        node = self.node(lambda peer, m: m["role"] == "rpc" and [peer.item(m, i) for i in range(500)])
+        stream = self.cluster(node).stream("f")
+        items = [await anext(stream)]
+        await node.next("cancel")
+
+        async def rest():
+            async for item in stream:
+                items.append(item)
+
+        await self.fails(rest(), mpreg.INTERNAL, "yes")
+        self.assertEqual(items, list(range(mpreg.WINDOW)))
+
+    async def test_not_retried_after_an_item(self):
+        a, b = self.node(lambda peer, m: peer.item(m, 1)), self.node()
+        stream = self.cluster(a, b).options(idempotent=True).stream("f")
+        self.assertEqual(await anext(stream), 1)
+        a.peers[0].reset()
+        await self.fails(anext(stream), mpreg.UNAVAILABLE, "yes")
+        self.assertEqual(b.peers, [])
+
+    async def test_leaving_the_loop_cancels(self):
+        node = self.node(lambda peer, m: peer.item(m, 1))
+        async for _ in self.cluster(node).stream("f"):
+            break
+        self.assertEqual((await node.next("cancel"))[1]["u"], node.received()[0]["u"])
+
+    async def test_failing_event_handlers_are_logged(self):
+        def respond(peer, message):
+            peer.send({"role": "rpc-event", "u": message["u"], "what": "started"})
+            echo(peer, message)
+
+        async def later(event):
+            raise KeyError(event["what"])
+
+        cluster = self.cluster(self.node(respond))
+        for handler in lambda event: 1 / 0, later:
+            with self.assertLogs("mpreg") as logs:
+                self.assertEqual(await cluster.options(on_event=handler).call("f", 1), 1)
+            self.assertIn("Traceback", logs.output[0])

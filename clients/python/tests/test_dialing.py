@@ -1,0 +1,228 @@
+"""URLs, proxies, tokens and the environment."""
+
+import asyncio
+import base64
+import contextlib
+import itertools
+import json
+import os
+import pathlib
+import ssl
+import tempfile
+import time
+import unittest
+from unittest import mock
+
+from fakenode import PATIENCE, AsyncCase, echo, ignore
+from websockets.uri import parse_uri
+
+import mpreg
+from mpreg import _dotenv, _token, _transport
+
+
+def accepting(*tokens):
+    """Returns a handler that requires one of these tokens."""
+
+    def handle(peer, message):
+        if message["role"] == "auth" and message["token"] in tokens:
+            peer.token = message["token"]
+        if message.get("token", getattr(peer, "token", None)) in tokens:
+            echo(peer, message)
+        else:
+            peer.fail(message, mpreg.UNAUTHENTICATED, executed="no")
+
+    return handle
+
+
+class DialTest(AsyncCase):
+    async def test_hanging_and_dead_urls_are_skipped(self):
+        hanging, node = self.node(), self.node()
+        hanging.awake.clear()
+        cluster = self.cluster(f"{hanging.url}, {self.dead_url()},", "nonsense", node, connect_timeout=10 * PATIENCE)
+        self.assertEqual(await cluster.options(timeout=PATIENCE).call("f", 1), 1)
+
+    async def test_failed_url_is_redialed_while_another_hangs(self):
+        node, hanging = self.node(), self.node()
+        node.reject = lambda _: "503 Unavailable" if len(node.peers) == 1 else ""
+        hanging.awake.clear()
+        self.assertEqual(await self.cluster(node, hanging, connect_timeout=PATIENCE).call("f", 1), 1)
+
+    async def test_connect_timeout_covers_handshake_and_authentication(self):
+        frozen, silent = self.node(), self.node(ignore)
+        frozen.awake.clear()
+        for node in frozen, silent:
+            error = await self.fails(self.cluster(node, token="t", connect_timeout=0.1).call("f"), 1012, "no")
+            self.assertIn("no response within 0.1 s", error.message)
+        for peer in silent.peers:
+            await self.ended(peer)
+
+    async def test_each_call_dials_again_after_a_failure(self):
+        node = self.node()
+        node.reject = lambda _: "503 Unavailable"
+        cluster = self.cluster(node)
+        self.assertIn("HTTP 503", (await self.fails(cluster.call("f"), mpreg.UNAVAILABLE, "no")).message)
+        node.reject = lambda _: ""
+        self.assertEqual(await cluster.call("f", 1), 1)
+
+    async def test_waiting_call_reports_why_it_could_not_connect(self):
+        url = self.dead_url()
+        cluster = self.cluster(url.replace("//", "//ann:secret@") + "/?key=secret")
+        await self.fails(cluster.call("f"), mpreg.UNAVAILABLE, "no")
+        error = await self.fails(cluster.options(wait=True, timeout=0.2).call("f"), mpreg.DEADLINE_EXCEEDED, "no")
+        self.assertIn(f"cannot connect to {url}/: ", error.message)
+        self.assertNotIn("secret", error.message)
+
+    async def test_close_ends_a_dial(self):
+        node = self.node(ignore)
+        cluster = self.cluster(node, token="t")
+        call = asyncio.create_task(cluster.call("f"))
+        peer, _ = await node.next("auth")
+        await cluster.close()
+        await self.fails(call, mpreg.UNAVAILABLE, "no")
+        await self.ended(peer)
+
+    async def test_invalid_settings(self):
+        for url in "", "127.0.0.1:1", "http://127.0.0.1:1", "ws://127.0.0.1:port":
+            await self.fails(self.cluster(url).options(wait=True).call("f"), mpreg.INVALID_ARGUMENT, "no")
+        node = self.node()
+        await self.fails(self.cluster(node, ssl=ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)).call("f"), 1006, "no")
+        self.assertEqual(node.peers, [])
+        self.assertRaises(TypeError, mpreg.Cluster, [node.url])
+        self.assertRaises(TypeError, mpreg.Cluster, node.url, token=b"t")
+        self.assertRaises(TypeError, mpreg.Cluster, node.url, tokens="t")
+        self.assertRaises(ValueError, mpreg.Cluster, node.url, ping_interval=0)
+
+    async def test_redirect(self):
+        old, new = self.node(), self.node()
+        old.reject = lambda _: f"307 Temporary Redirect\r\nLocation: {new.url}/rpc"
+        self.assertEqual(await self.cluster(old).call("f", 1), 1)
+        self.assertIn("GET /rpc ", new.peers[0].head)
+
+    async def test_proxy_is_used_except_for_loopback(self):
+        proxy, node = self.node(), self.node()
+        with (
+            mock.patch.dict(os.environ, {"http_proxy": f"http://ann:p%40ss@127.0.0.1:{proxy.port}"}, clear=True),
+            mock.patch.object(_transport, "_USE_PROXIES", True),
+        ):
+            await self.cluster(node).call("f")
+            self.assertEqual(proxy.peers, [])
+            with mock.patch.object(_transport, "_is_loopback", return_value=False):
+                await self.cluster(node).call("f")
+            self.assertIn(f"tunnel to 127.0.0.1:{node.port} ", proxy.peers[0].head)
+            self.assertIn("Proxy-Authorization: Basic " + base64.b64encode(b"ann:p@ss").decode(), proxy.peers[0].head)
+            hosts = "localhost", "a.localhost", "127.0.0.2", "[::1]", "node.example"
+            proxied = [host for host in hosts if _transport.proxy_for(parse_uri(f"ws://{host}:1"))]
+            self.assertEqual(proxied, ["node.example"])
+
+
+class TokenTest(AsyncCase):
+    async def test_rejection_keeps_its_code(self):
+        cluster = self.cluster(self.dead_url(), self.node(accepting("right")), token="wrong")
+        await self.fails(cluster.options(wait=True).call("f"), mpreg.UNAUTHENTICATED, "no")
+
+    async def test_renewed_once_after_a_rejection(self):
+        node, tokens = self.node(accepting("0")), map(str, itertools.count())
+
+        async def token():
+            return next(tokens)
+
+        cluster = self.cluster(node, token=token)
+        await cluster.call("f")
+        node.handler = accepting("1")
+        self.assertEqual(await asyncio.gather(*(cluster.call("f", i) for i in range(20))), list(range(20)))
+        self.assertEqual(([m["token"] for m in node.received("auth")], len(node.peers)), (["0", "1"], 1))
+        node.handler = accepting()
+        with self.assertLogs("mpreg"):
+            await self.fails(cluster.call("f"), mpreg.UNAUTHENTICATED, "no")
+
+    async def test_rejection_of_a_nested_call_is_not_retried(self):
+        node = self.node()
+        cluster = self.cluster(node, token=lambda: "t")
+        await cluster.call("f")
+        node.handler = lambda peer, m: peer.fail(m, mpreg.UNAUTHENTICATED, executed="yes", command="f")
+        await self.fails(cluster.call("f"), mpreg.UNAUTHENTICATED, "yes")
+        self.assertEqual([m["role"] for m in node.log], ["auth", "rpc", "rpc"])
+
+    async def test_renewed_before_expiry(self):
+        node, tokens = self.node(), iter([("first", 0.02), "second"])
+        with mock.patch.object(_token, "MIN_RENEW_INTERVAL", 0):
+            await self.cluster(node, token=lambda: next(tokens)).call("f")
+        while len(node.received("auth")) < 2:
+            await node.next("auth")
+        self.assertEqual(([m["token"] for m in node.received("auth")], len(node.peers)), (["first", "second"], 1))
+
+    async def test_expiry_of_a_jwt(self):
+        expiry = int(time.time()) + 1000
+        claims = base64.urlsafe_b64encode(json.dumps({"exp": expiry}).encode()).decode().rstrip("=")
+        self.assertEqual((await _token.fetch(lambda: f"e30.{claims}.sig")).expires_at, expiry)
+        self.assertEqual((await _token.fetch(lambda: "a.b.c")).renew_in(), _token.RENEW_INTERVAL)
+
+    async def test_failing_callbacks(self):
+        node = self.node()
+        error = await self.fails(self.cluster(node, token=lambda: 1 / 0).call("f"), mpreg.UNAVAILABLE, "no")
+        self.assertIsInstance(error.__cause__, ZeroDivisionError)
+        await self.fails(self.cluster(node, token=lambda: None).call("f"), mpreg.INVALID_ARGUMENT, "no")
+
+
+class EnvironmentTest(AsyncCase):
+    def setUp(self):
+        stack = contextlib.ExitStack()
+        self.addCleanup(stack.close)
+        stack.enter_context(mock.patch.dict(os.environ, clear=True))
+        self.directory = pathlib.Path(stack.enter_context(tempfile.TemporaryDirectory()))
+        stack.callback(os.chdir, os.getcwd())
+        os.chdir(self.directory)
+
+    def write(self, name, text, encoding="utf-8"):
+        (self.directory / name).write_text(text, encoding)
+
+    async def test_dotenv_and_rotated_token_file(self):
+        node = self.node(accepting("one"))
+        self.write(".env", f"MPREG_URL={self.dead_url()},{node.url}\nMPREG_TOKEN_FILE=token\n", "utf-16")
+        self.write("token", "# the cluster's\n\n one \ntwo\n")
+        cluster = self.cluster()
+        os.chdir("/")
+        await cluster.call("f")
+        self.write("token", "two\n")
+        node.handler = accepting("two")
+        self.assertEqual(await cluster.call("f", 1), 1)
+
+    async def test_precedence(self):
+        node = self.node()
+        self.write(".env", f"MPREG_URL={self.dead_url()}\nMPREG_TOKEN=file\nMPREG_TOKEN_FILE=absent\n")
+        os.environ["MPREG_URL"] = node.url
+        await self.cluster().call("f")
+        os.environ["MPREG_TOKEN"] = "variable\n"
+        await self.cluster().call("f")
+        await self.cluster(token="argument").call("f")
+        await self.cluster(node).call("f")  # an explicit URL gets no token from the environment
+        self.assertEqual([m["token"] for m in node.received("auth")], ["file", "variable", "argument"])
+
+    async def test_unusable_files(self):
+        url = self.dead_url().replace("ws:", "wss:")
+        for name in "MPREG_TOKEN_FILE", "MPREG_TLS_CA", "MPREG_TLS_CERT", "MPREG_TLS_KEY":
+            self.write(".env", f"MPREG_URL={url}\n{name}=absent\n")
+            self.assertIn(name, (await self.fails(self.cluster().call("f"), mpreg.INVALID_ARGUMENT, "no")).message)
+        self.write(".env", 'MPREG_TOKEN="unterminated\n')
+        self.assertRaisesRegex(mpreg.Error, "MPREG_TOKEN in .env", mpreg.Cluster)
+
+
+class DotenvTest(unittest.TestCase):
+    def test_syntax(self):
+        for text, want in [
+            ("A=b c  # comment", "b c"),
+            ("A=b#c", "b#c"),
+            ("A= # comment", ""),
+            ("# A=1\n[section]\nexport A = 'node $1' # c\n;A=2", "node $1"),
+            ('A="ws://$SEED":6747', "ws://seed:6747"),
+            ('A="a\\n\\"b\\$SEED\\q\nc"', 'a\n"b$SEED\\q\nc'),
+            ("B=1\nA=${B}${UNSET:-2}${B:+3}${UNSET}$word\\$B", "123$word$B"),
+            ("A=${UNSET:?needed}", None),
+            ("A=a,\\\n  b", "a,b"),
+            ("A=C:\\certs\\\nB=1", "C:\\certs\\"),
+            ("B='open\nA=1\nA=2", "2"),
+            ('B="x\nA=inside"\n', "absent"),
+            ('A="1" 2', None),
+        ]:
+            with self.subTest(text), mock.patch.dict(os.environ, {"SEED": "seed"}, clear=True):
+                self.assertEqual(_dotenv.parse(text).get("A", "absent"), want)
