@@ -5,6 +5,7 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
+	"log/slog"
 	"net"
 	"net/http"
 	"os/exec"
@@ -16,6 +17,7 @@ import (
 	"github.com/mpreg/mpreg/internal/nodestate"
 	"github.com/mpreg/mpreg/internal/session"
 	"github.com/mpreg/mpreg/internal/supervisor/process"
+	"github.com/mpreg/mpreg/internal/worker"
 )
 
 // gracePeriod is how long processes may take to exit after Stop.
@@ -33,8 +35,8 @@ type Supervisor struct {
 	serving sync.WaitGroup
 	url     string
 	stopped bool
-	tokens  map[string]processSpec // of each running process
-	loading int                    // specs added before the node was serving, of which no process has registered yet
+	tokens  map[string]*child // of each running process
+	loading int               // specs added before the node was serving, of which no process has registered yet
 }
 
 // processSpec describes a set of identical processes.
@@ -47,7 +49,7 @@ type processSpec struct {
 
 // AcceptFunc serves a worker's websocket, whose token it checks with lookup. It calls registered when
 // the worker has registered functions.
-type AcceptFunc func(w http.ResponseWriter, r *http.Request, lookup session.TokenLookup, registered func())
+type AcceptFunc func(w http.ResponseWriter, r *http.Request, lookup session.TokenLookup, registered func(*worker.Worker))
 
 // New returns a supervisor without processes.
 func New(node *nodestate.State, accept AcceptFunc) *Supervisor {
@@ -126,7 +128,7 @@ func (s *Supervisor) startLocked() error {
 	}
 	for _, spec := range s.pending {
 		for range spec.count {
-			s.pool.Start(func() (*exec.Cmd, func()) { return s.prepare(spec) })
+			s.pool.Start(func() process.Run { return s.prepare(spec) })
 		}
 	}
 	s.pending = nil
@@ -139,54 +141,70 @@ func (s *Supervisor) listen() error {
 	if err != nil {
 		return fmt.Errorf("mpreg: node %s cannot listen for supervised workers: %w", s.node.Name(), err)
 	}
-	s.url, s.tokens = "ws://"+l.Addr().String(), make(map[string]processSpec)
+	s.url, s.tokens = "ws://"+l.Addr().String(), make(map[string]*child)
 	s.server = &http.Server{
 		Handler:           http.HandlerFunc(s.serveWorker),
 		ReadHeaderTimeout: s.node.Config.HandshakeTimeout,
 		BaseContext:       func(net.Listener) context.Context { return s.node.Context() },
+		ConnContext: func(ctx context.Context, socket net.Conn) context.Context {
+			return context.WithValue(ctx, socketKey{}, socket)
+		},
 	}
 	s.serving.Go(func() { _ = s.server.Serve(l) })
 	return nil
 }
 
+// socketKey is the context key of a request's net.Conn.
+type socketKey struct{}
+
 // serveWorker serves one connection to the loopback server.
 func (s *Supervisor) serveWorker(w http.ResponseWriter, r *http.Request) {
-	var owner atomic.Pointer[processSpec] // of the last valid token, without which a worker cannot register
+	conn := &connection{closed: make(chan struct{})}
+	conn.socket, _ = r.Context().Value(socketKey{}).(net.Conn)
+	defer close(conn.closed)
+	var owner atomic.Pointer[child] // of the first valid token, without which a worker cannot register
 	s.accept(w, r, func(token string) ([]string, bool) {
-		spec, ok := s.lookup(token)
-		if ok {
-			owner.Store(&spec)
+		c := s.lookup(token)
+		if c == nil {
+			return nil, false
 		}
-		return spec.locs, ok
-	}, func() {
-		if registered := owner.Load().registered; registered != nil {
-			registered()
-		}
-	})
+		owner.CompareAndSwap(nil, c)
+		return c.spec.locs, owner.Load() == c && c.connect(conn)
+	}, func(w *worker.Worker) { owner.Load().register(conn, w) })
+	if c := owner.Load(); c != nil {
+		c.disconnect(conn)
+	}
 }
 
-// lookup returns the spec of the running process that has token.
-func (s *Supervisor) lookup(token string) (spec processSpec, ok bool) {
+// lookup returns the running process that has token, or nil.
+func (s *Supervisor) lookup(token string) *child {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	spec, ok = s.tokens[token]
-	return spec, ok
+	return s.tokens[token]
 }
 
-// prepare returns the command for one run of a process, with a new token. cleanup revokes the
-// token.
-func (s *Supervisor) prepare(spec processSpec) (cmd *exec.Cmd, cleanup func()) {
-	if cmd = spec.command(); cmd == nil {
-		return nil, func() {}
+// prepare returns one run of a process, with a token that is valid until its cleanup.
+func (s *Supervisor) prepare(spec processSpec) process.Run {
+	run := process.Run{Cmd: spec.command()}
+	if run.Cmd == nil {
+		return run
 	}
-	token := rand.Text()
+	token, c := rand.Text(), newChild(spec)
 	s.mu.Lock()
-	s.tokens[token] = spec
+	s.tokens[token] = c
 	s.mu.Unlock()
-	cmd.Env = config.WorkerEnv(cmd.Env, s.url, token, s.node.Config.ClusterID)
-	return cmd, func() {
-		s.mu.Lock()
-		defer s.mu.Unlock()
-		delete(s.tokens, token)
+	cfg := &s.node.Config
+	run.Cmd.Env = config.WorkerEnv(run.Cmd.Env, s.url, token, cfg.ClusterID)
+	if t := (timing{cfg.PingInterval, cfg.PingTimeout}); t.enabled() {
+		run.Watch = func(ctx context.Context, log *slog.Logger, pid int) error {
+			return c.watch(ctx, log.With("pid", pid), t, func() (time.Duration, bool) { return process.CPUTime(pid) })
+		}
 	}
+	run.Cleanup = func() {
+		s.mu.Lock()
+		delete(s.tokens, token)
+		s.mu.Unlock()
+		c.closeConnections()
+	}
+	return run
 }

@@ -47,24 +47,24 @@ func TestSupervisorLifecycle(t *testing.T) {
 
 func TestTokenPerProcess(t *testing.T) {
 	s := newTestSupervisor(t)
-	s.tokens = make(map[string]processSpec)
+	s.tokens = make(map[string]*child)
 	spec := processSpec{command: func() *exec.Cmd { return &exec.Cmd{Env: []string{}} }, locs: []string{"gpu"}}
 	prepare := func() (token string, cleanup func()) {
-		cmd, cleanup := s.prepare(spec)
-		for _, variable := range cmd.Env {
+		run := s.prepare(spec)
+		for _, variable := range run.Cmd.Env {
 			if value, ok := strings.CutPrefix(variable, "MPREG_TOKEN="); ok {
 				token = value
 			}
 		}
-		return token, cleanup
+		return token, run.Cleanup
 	}
 	running, _ := prepare()
 	exited, cleanup := prepare()
 	cleanup()
-	if got, ok := s.lookup(running); !ok || !slices.Equal(got.locs, spec.locs) {
-		t.Errorf("running process: got %q, %t; want %q", got.locs, ok, spec.locs)
+	if got := s.lookup(running); got == nil || !slices.Equal(got.spec.locs, spec.locs) {
+		t.Errorf("running process: got %+v, want the locs %q", got, spec.locs)
 	}
-	if _, ok := s.lookup(exited); ok {
+	if s.lookup(exited) != nil {
 		t.Error("the token of an exited process is still valid")
 	}
 }

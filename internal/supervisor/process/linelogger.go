@@ -3,43 +3,104 @@ package process
 import (
 	"bytes"
 	"log/slog"
-	"slices"
+	"time"
+	"unicode/utf8"
 )
 
-// maxLineBytes limits the size of a log record. Longer lines are split.
-const maxLineBytes = 16 << 10
+const (
+	// maxLineBytes limits the size of a log record. Longer lines are split.
+	maxLineBytes = 16 << 10
 
-// lineLogger logs a process's output, one record per line. It needs no lock, because os/exec uses a
-// single pipe when Stdout and Stderr are the same writer.
+	// flushDelay is how long an unterminated line waits for its end. It is also the interval at which
+	// the states of a progress bar are logged.
+	flushDelay = time.Second
+)
+
+// lineLogger logs a process's output, one record per line. A write waits for the previous one to be
+// logged. The fields after done belong to the goroutine.
 type lineLogger struct {
-	log     *slog.Logger
-	partial []byte // unterminated line
-	last    string // most recently logged line
+	writes chan []byte
+	done   chan struct{}
+
+	log      *slog.Logger
+	line     []byte    // not logged yet
+	returned bool      // a carriage return followed line, so the next text replaces it
+	loggedAt time.Time // when a line without a newline was last logged
+	last     string    // most recently logged line
+}
+
+// newLineLogger returns a logger that must be closed.
+func newLineLogger(log *slog.Logger) *lineLogger {
+	w := &lineLogger{log: log, writes: make(chan []byte), done: make(chan struct{})}
+	go w.run()
+	return w
 }
 
 // Write implements io.Writer.
 func (w *lineLogger) Write(data []byte) (int, error) {
-	text := slices.Concat(w.partial, data)
+	w.writes <- bytes.Clone(data)
+	return len(data), nil
+}
+
+// close logs the remaining output and returns the last line.
+func (w *lineLogger) close() string {
+	close(w.writes)
+	<-w.done
+	return w.last
+}
+
+func (w *lineLogger) run() {
+	defer close(w.done)
+	var due <-chan time.Time // nil while no text is waiting
 	for {
-		end := bytes.IndexByte(text, '\n')
-		next := end + 1
-		if end > maxLineBytes || end < 0 && len(text) > maxLineBytes {
-			end, next = maxLineBytes, maxLineBytes
+		select {
+		case data, open := <-w.writes:
+			if !open {
+				w.flush()
+				return
+			}
+			if w.add(data) {
+				due = nil
+			}
+			if due == nil && len(w.line) > 0 {
+				due = time.After(flushDelay)
+			}
+		case <-due:
+			w.flush()
+			w.loggedAt, due = time.Now(), nil
 		}
-		if end < 0 {
-			w.partial = append(w.partial[:0], text...)
-			return len(data), nil
-		}
-		w.logLine(text[:end])
-		text = text[next:]
 	}
 }
 
-func (w *lineLogger) flush() { w.logLine(w.partial) }
+// add appends output to the current line, and reports whether it logged anything.
+func (w *lineLogger) add(data []byte) (logged bool) {
+	for _, b := range data {
+		switch {
+		case b == '\r':
+			w.returned = len(w.line) > 0
+			continue
+		case b == '\n':
+			w.flush()
+			logged = true
+			continue
+		case w.returned && time.Since(w.loggedAt) < flushDelay:
+			w.line, w.returned = w.line[:0], false
+		case w.returned:
+			w.flush()
+			w.loggedAt, logged = time.Now(), true
+		case len(w.line) >= maxLineBytes || len(w.line) > maxLineBytes-utf8.UTFMax && utf8.RuneStart(b):
+			w.flush()
+			logged = true
+		}
+		w.line = append(w.line, b)
+	}
+	return logged
+}
 
-func (w *lineLogger) logLine(line []byte) {
-	if line = bytes.TrimRight(line, "\r"); len(line) > 0 {
-		w.last = string(bytes.ToValidUTF8(line, []byte("\uFFFD")))
+func (w *lineLogger) flush() {
+	if len(w.line) > 0 {
+		w.last = string(bytes.ToValidUTF8(w.line, []byte("\uFFFD")))
 		w.log.Info(w.last)
 	}
+	w.line, w.returned = w.line[:0], false
 }

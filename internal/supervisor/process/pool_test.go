@@ -3,9 +3,11 @@ package process_test
 import (
 	"bufio"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"log/slog"
+	"math"
 	"os"
 	"os/exec"
 	"runtime"
@@ -38,11 +40,26 @@ func TestMain(m *testing.M) {
 			fmt.Fprint(os.Stderr, "out of memory")
 			os.Exit(3)
 		},
+		"launcher": func() { // its child ignores its standard input and shares its output
+			child := command("stubborn")
+			child.Stdout = os.Stdout
+			if child.Start() == nil {
+				_, _ = io.Copy(io.Discard, os.Stdin)
+			}
+		},
+		"spinning": func() {
+			for {
+				runtime.Gosched()
+			}
+		},
 		"parent": func() {
-			process.New(testkit.Quiet).Start(func() (*exec.Cmd, func()) {
+			process.New(testkit.Quiet).Start(func() process.Run {
 				cmd := command(os.Getenv("POOL_TEST_CHILD"))
 				cmd.Stdout = os.Stdout
-				return cmd, func() {}
+				return process.Run{Cmd: cmd, Watch: func(context.Context, *slog.Logger, int) error {
+					fmt.Fprintln(os.Stdout, "ready")
+					return nil
+				}}
 			})
 			<-time.After(time.Hour)
 		},
@@ -64,9 +81,9 @@ func command(as string) *exec.Cmd {
 // start adds a process to the pool. The channels receive a value at each start and exit.
 func start(pool *process.Pool, as string) (starts, ends <-chan struct{}) {
 	began, ended := make(chan struct{}, 100), make(chan struct{}, 100)
-	pool.Start(func() (*exec.Cmd, func()) {
+	pool.Start(func() process.Run {
 		began <- struct{}{}
-		return command(as), func() { ended <- struct{}{} }
+		return process.Run{Cmd: command(as), Cleanup: func() { ended <- struct{}{} }}
 	})
 	return began, ended
 }
@@ -154,7 +171,7 @@ func TestNoProcess(t *testing.T) {
 	} {
 		log := new(testkit.Journal)
 		pool := process.New(log.Logger())
-		pool.Start(func() (*exec.Cmd, func()) { return cmd, func() {} })
+		pool.Start(func() process.Run { return process.Run{Cmd: cmd} })
 		logged(t, log, want)
 		pool.Stop(0)
 		pool.Wait(t.Context())
@@ -162,11 +179,11 @@ func TestNoProcess(t *testing.T) {
 }
 
 // TestOrphans checks that no process outlives a killed parent. On Linux that includes processes
-// that ignore their standard input.
+// that ignore their standard input, and their children.
 func TestOrphans(t *testing.T) {
 	children := []string{"cooperative"}
 	if runtime.GOOS == "linux" {
-		children = append(children, "stubborn")
+		children = append(children, "stubborn", "launcher")
 	}
 	for _, child := range children {
 		t.Run(child, func(t *testing.T) {
@@ -176,8 +193,10 @@ func TestOrphans(t *testing.T) {
 			testkit.Must(t, err)
 			testkit.Must(t, parent.Start())
 			out := bufio.NewReader(stdout)
-			if line, err := out.ReadString('\n'); line != "ready\n" {
-				t.Fatalf("got %q, %v", line, err)
+			for range 2 { // from the parent and from its descendant
+				if line, err := out.ReadString('\n'); line != "ready\n" {
+					t.Fatalf("got %q, %v", line, err)
+				}
 			}
 			testkit.Must(t, parent.Process.Kill())
 			ended := testkit.Later(func() ([]byte, error) { return io.ReadAll(out) }) // the child has the pipe as long as it runs
@@ -187,14 +206,89 @@ func TestOrphans(t *testing.T) {
 	}
 }
 
+// TestGroup checks that the children of a process end with it, however it ends.
+func TestGroup(t *testing.T) {
+	if runtime.GOOS == "windows" {
+		t.Skip("there are no process groups")
+	}
+	for name, test := range map[string]struct {
+		end  func(pid int) error
+		want string
+	}{
+		"it crashes": {func(pid int) error {
+			p, err := os.FindProcess(pid)
+			if err == nil {
+				err = p.Kill()
+			}
+			return err
+		}, "err=signal: killed"},
+		"its watch fails": {func(int) error { return errors.New("stuck") }, "err=stuck"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			r, w, err := os.Pipe()
+			testkit.Must(t, err)
+			defer r.Close()
+			out := bufio.NewReader(r)
+			runs := make(chan process.Run, 1)
+			runs <- process.Run{Cmd: command("launcher"), Watch: func(_ context.Context, _ *slog.Logger, pid int) error {
+				_ = w.Close()
+				_, _ = out.ReadString('\n') // the child is running
+				return test.end(pid)
+			}}
+			close(runs)
+			log := new(testkit.Journal)
+			pool := process.New(log.Logger())
+			pool.Start(func() process.Run {
+				run := <-runs
+				if run.Cmd != nil {
+					run.Cmd.Stdout = w
+				}
+				return run
+			})
+			logged(t, log, test.want)
+			ended := testkit.Later(func() ([]byte, error) { return io.ReadAll(out) }) // the child has the pipe as long as it runs
+			testkit.Must(t, testkit.Within(t, "the end of the child", ended).Err)
+			pool.Stop(0)
+			pool.Wait(t.Context())
+		})
+	}
+}
+
+// TestCPUTime checks that the work of a process's child counts.
+func TestCPUTime(t *testing.T) {
+	if runtime.GOOS != "linux" {
+		t.Skip("only Linux is measured")
+	}
+	pids := make(chan int, 1)
+	pool := process.New(testkit.Quiet)
+	pool.Start(func() process.Run {
+		cmd := exec.CommandContext(context.Background(), "/bin/sh", "-c", `"$0" & exec cat`, os.Args[0])
+		cmd.Env = command("spinning").Env
+		return process.Run{Cmd: cmd, Watch: func(_ context.Context, _ *slog.Logger, pid int) error {
+			pids <- pid
+			return nil
+		}}
+	})
+	pid := testkit.Within(t, "the start", pids)
+	testkit.Eventually(t, "the child has used the CPU", func() bool {
+		used, ok := process.CPUTime(pid)
+		return ok && used >= 200*time.Millisecond
+	})
+	pool.Stop(testkit.Patience)
+	pool.Wait(t.Context())
+	if used, ok := process.CPUTime(math.MaxInt32); ok {
+		t.Errorf("a group that does not exist has used %v", used)
+	}
+}
+
 // TestLines checks that each line becomes one record however it is written, and that long lines are
 // split.
 func TestLines(t *testing.T) {
 	log := &testkit.Journal{All: true}
 	pool := process.New(slog.New(log))
-	pool.Start(func() (*exec.Cmd, func()) {
-		return exec.CommandContext(context.Background(), "/bin/sh", "-c",
-			`printf 'a\r\n\nb'; printf 'c\n%20000d' 7; printf '\377'; exec cat`), func() {}
+	pool.Start(func() process.Run {
+		return process.Run{Cmd: exec.CommandContext(context.Background(), "/bin/sh", "-c",
+			`printf 'a\r\n\nb'; printf 'c\n%20000d\377' 7; exec cat`)}
 	})
 	lines := logged(t, log, "bc")
 	pool.Stop(testkit.Patience)

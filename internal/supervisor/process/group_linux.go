@@ -1,0 +1,80 @@
+package process
+
+import (
+	"bytes"
+	"errors"
+	"os"
+	"os/exec"
+	"strconv"
+	"syscall"
+	"time"
+
+	"golang.org/x/sys/unix"
+)
+
+// killWithParent makes the kernel kill the process when this program exits for any reason. It does
+// not extend to the children of the process.
+func killWithParent(a *syscall.SysProcAttr) { a.Pdeathsig = syscall.SIGKILL }
+
+// killGroupWithParent makes the kernel kill a process group when this program exits for any reason,
+// or calls release. It holds a pipe whose I/O signal is SIGKILL and goes to the group: closing either
+// end is an event at the other.
+func killGroupWithParent(group int) (release func(), err error) {
+	var ends [2]int
+	if err := unix.Pipe2(ends[:], unix.O_CLOEXEC); err != nil {
+		return func() {}, err
+	}
+	for _, end := range ends {
+		for _, setting := range [][2]int{{unix.F_SETOWN, -group}, {unix.F_SETSIG, int(unix.SIGKILL)}, {unix.F_SETFL, unix.O_ASYNC}} {
+			if err == nil {
+				_, err = unix.FcntlInt(uintptr(end), setting[0], setting[1])
+			}
+		}
+	}
+	return func() { _, _ = unix.Close(ends[0]), unix.Close(ends[1]) }, err
+}
+
+// wait is like cmd.Wait, but calls exited as soon as the process has exited. At that time its
+// children may still hold its output open, and its ID cannot have been reused.
+func wait(cmd *exec.Cmd, exited func()) error {
+	var err error = unix.EINTR
+	for errors.Is(err, unix.EINTR) {
+		err = unix.Waitid(unix.P_PID, cmd.Process.Pid, new(unix.Siginfo), unix.WEXITED|unix.WNOWAIT, nil)
+	}
+	if err == nil {
+		exited()
+	} else { // some sandboxes lack waitid
+		defer exited()
+	}
+	return cmd.Wait()
+}
+
+// Indexes of the fields of /proc/PID/stat that follow the command name; see proc_pid_stat(5).
+const (
+	statGroup = 2
+	statTimes = 11 // user and system time of the process, then of the children that it waited for
+
+	statTick = 10 * time.Millisecond // the unit of the times
+)
+
+// CPUTime returns the CPU time that the members of a process group have used, and whether it could
+// be measured. It reads the status of every process on the machine.
+func CPUTime(group int) (used time.Duration, ok bool) {
+	entries, _ := os.ReadDir("/proc") // without it, no member is found
+	for _, entry := range entries {
+		if _, err := strconv.Atoi(entry.Name()); err != nil {
+			continue
+		}
+		stat, _ := os.ReadFile("/proc/" + entry.Name() + "/stat") // empty if the process is gone
+		fields := bytes.Fields(stat[bytes.LastIndexByte(stat, ')')+1:])
+		if len(fields) < statTimes+4 || string(fields[statGroup]) != strconv.Itoa(group) {
+			continue
+		}
+		ok = true
+		for _, field := range fields[statTimes : statTimes+4] {
+			ticks, _ := strconv.ParseInt(string(field), 10, 64)
+			used += time.Duration(ticks) * statTick
+		}
+	}
+	return used, ok
+}
