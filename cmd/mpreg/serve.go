@@ -39,6 +39,7 @@ type serveCommand struct {
 	OpenMetrics bool     `help:"Serve /metrics without authentication."`
 	LogFormat   string   `aliases:"log" enum:"text,json" default:"text" placeholder:"FORMAT" help:"Log format: text or json. [default: ${default}]"`
 	LogLevel    level    `default:"info" placeholder:"LEVEL" help:"Minimum log level: debug, info, warn or error. Change it at run time with PUT /log/level. [default: ${default}]"`
+	workerFlags
 	format
 }
 
@@ -46,12 +47,15 @@ type serveCommand struct {
 func (*serveCommand) Help() string {
 	return `The node provides the built-in functions, such as echo. Workers in other languages can connect to it and register more. To provide Go functions, write a program that imports the library.
 
+A command after -- is run as a supervised worker: the node starts it, logs its output and restarts it if it exits or hangs. /readyz fails until it has registered its functions.
+
 Once ready, the node prints its URL as the first line of standard output. Logs go to standard error. SIGTERM or SIGINT starts a graceful shutdown; another signal, at least 1s later, stops the node immediately.
 
 Flags override environment variables, which are also read from a .env file in the current directory.
 
   mpreg serve
-  mpreg serve --port 6748 --name second --peers ws://127.0.0.1:6747`
+  mpreg serve --port 6748 --name second --peers ws://127.0.0.1:6747
+  mpreg serve --workers 4 --worker-locs gpu -- python3 worker.py`
 }
 
 // Run serves until ctx ends and the drain is over.
@@ -77,6 +81,9 @@ func (c *serveCommand) Run(ctx context.Context, std stdio) error {
 	server, err := mpreg.NewServer(cfg, options...)
 	if err != nil {
 		return usageError{errors.New(c.flagNames().Replace(err.Error()))}
+	}
+	if err := c.supervise(ctx, server); err != nil {
+		return usageError{err}
 	}
 	if cfg.TokenFile == "" && c.Access == "" && inEnvironment("MPREG_TOKEN") != "" {
 		log.Warn("MPREG_TOKEN only applies to client commands, so this node requires no token; set --token-file or MPREG_TOKEN_FILE to require one")

@@ -1,0 +1,66 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os/exec"
+
+	"github.com/mpreg/mpreg"
+)
+
+// workerFlags describe the worker processes that mpreg serve supervises.
+type workerFlags struct {
+	Workers    *int     `placeholder:"N" help:"Number of worker processes to run. [default: 1]"`
+	WorkerLocs []string `placeholder:"LOC" help:"Comma-separated locs (labels) to add to the functions of the worker processes."`
+	Command    []string `arg:"" optional:"" passthrough:"partial" help:"After --, a worker program and its arguments."`
+}
+
+// command returns the worker's command line, or nil if there is none. It requires --, so that a
+// stray word, as in "--pprof true", is never run as a program.
+func (f *workerFlags) command() ([]string, error) {
+	const example = "mpreg serve -- python3 worker.py"
+	switch {
+	case len(f.Command) > 0 && f.Command[0] != "--":
+		return nil, fmt.Errorf("unexpected argument %s; to run a worker, put its command after --, as in: %s", f.Command[0], example)
+	case f.Workers != nil && *f.Workers < 1:
+		return nil, fmt.Errorf("invalid --workers %d: expected at least 1", *f.Workers)
+	case len(f.Command) > 1:
+		return f.Command[1:], findProgram(f.Command[1])
+	case f.Workers != nil || f.WorkerLocs != nil:
+		return nil, errors.New("--workers and --worker-locs need a command after --, as in: " + example)
+	}
+	return nil, nil
+}
+
+// findProgram rejects a program that cannot be started, which the node would retry forever.
+func findProgram(name string) error {
+	_, err := exec.LookPath(name)
+	if err == nil {
+		return nil
+	}
+	advice := "give the program and each argument as a separate word, as in: -- python3 worker.py"
+	if errors.Is(err, fs.ErrPermission) {
+		advice = "make it executable, or name its interpreter first"
+	}
+	return fmt.Errorf("cannot run worker program %q: %w; %s", name, errors.Unwrap(err), advice)
+}
+
+// supervise makes server run the worker processes, if there is a command.
+func (f *workerFlags) supervise(ctx context.Context, server *mpreg.Server) error {
+	words, err := f.command()
+	if err != nil || words == nil {
+		return err
+	}
+	count := 1
+	override(&count, f.Workers)
+	var locs []string
+	overrideList(&locs, f.WorkerLocs)
+	ctx = context.WithoutCancel(ctx) // the workers must outlast the signal that starts the drain
+	command := func() *exec.Cmd { return exec.CommandContext(ctx, words[0], words[1:]...) }
+	if err := server.Supervise(count, command, locs...); err != nil {
+		return fmt.Errorf("--worker-locs: %w", errors.Unwrap(err)) // the other arguments are valid
+	}
+	return nil
+}
