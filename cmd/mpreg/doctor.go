@@ -24,7 +24,7 @@ var errUnwell = errors.New("a check failed")
 
 // Help shows what the flags don't.
 func (*doctorCommand) Help() string {
-	return `For each URL, doctor checks DNS resolution, the TCP connection, TLS, authentication, the node's version and clock skew. It stops at the first failed check and prints the cause and a suggested fix. A check marked - could not be made, which is not a failure. --timeout applies to each check. The exit status is 3 if any check fails.
+	return `For each URL, doctor checks DNS resolution, the TCP connection, TLS, authentication, the node's version, clock skew and readiness. It stops at the first failed check and prints the cause and a suggested fix. A check marked - could not be made, for example because the token does not allow it. One marked warn found a node that is not ready or a certificate that expires soon. Neither is a failure. --timeout applies to each check. The exit status is 3 if any check fails.
 
   mpreg doctor
   mpreg doctor --url wss://10.0.0.1:6747,wss://10.0.0.2:6747 --ca ca.pem`
@@ -105,6 +105,8 @@ func (d *diagnosis) text() []byte {
 			mark = "FAILED"
 		case strings.HasPrefix(f.Found, inconclusive):
 			mark = "-"
+		case f.Do != "":
+			mark = "warn"
 		}
 		lines = append(lines, []string{"  " + mark, cmp.Or(f.label, f.Step), printable(f.Found)})
 		if f.Do != "" {
@@ -135,7 +137,7 @@ func (x *examination) run(ctx context.Context) []finding {
 		if u.Scheme == "wss" {
 			steps = append(steps, step{"TLS", x.secure})
 		}
-		steps = append(steps, step{"log in", x.logIn}, step{"version", x.version}, step{"clock", x.clock})
+		steps = append(steps, step{"log in", x.logIn}, step{"version", x.version}, step{"clock", x.clock}, step{"ready", x.ready})
 	}
 	label := ""
 	if x.url == nil {
@@ -190,7 +192,7 @@ func (x *examination) address() string {
 	return net.JoinHostPort(x.url.Hostname(), port)
 }
 
-// soon is how long before its end a certificate is worth a word.
+// soon is how long before its expiry a certificate gets a warning.
 const soon = 14 * 24 * time.Hour
 
 func (x *examination) secure(ctx context.Context) (found, do string, err error) {
@@ -203,12 +205,38 @@ func (x *examination) secure(ctx context.Context) (found, do string, err error) 
 	if !ok || len(secured.ConnectionState().PeerCertificates) == 0 {
 		return "", "", errors.New("node presented no certificate")
 	}
-	end := secured.ConnectionState().PeerCertificates[0].NotAfter
-	if time.Until(end) < soon {
-		do = "the node's certificate expires soon; renew it"
+	state := secured.ConnectionState()
+	var own *x509.Certificate
+	if len(x.tls.Certificates) > 0 {
+		own = x.tls.Certificates[0].Leaf
 	}
-	return "certificate trusted, expires " + end.UTC().Format(time.DateTime) + " UTC", do, nil
+	end := state.PeerCertificates[0].NotAfter
+	return "certificate trusted, expires " + utc(end), expiryAdvice(state.VerifiedChains, own), nil
 }
+
+// expiryAdvice names the certificates that expire soon. chains lead from the node's certificate to a
+// trusted CA, and one of them is enough. own is the client's certificate, or nil.
+func expiryAdvice(chains [][]*x509.Certificate, own *x509.Certificate) string {
+	byExpiry := func(a, b *x509.Certificate) int { return a.NotAfter.Compare(b.NotAfter) }
+	longest := slices.MaxFunc(chains, func(a, b []*x509.Certificate) int {
+		return byExpiry(slices.MinFunc(a, byExpiry), slices.MinFunc(b, byExpiry))
+	})
+	var advice []string
+	if time.Until(longest[0].NotAfter) < soon {
+		advice = append(advice, "the node's certificate expires soon; renew it")
+	}
+	for _, ca := range longest[1:] {
+		if time.Until(ca.NotAfter) < soon {
+			advice = append(advice, fmt.Sprintf("the CA %q expires %s; replace it", ca.Subject.CommonName, utc(ca.NotAfter)))
+		}
+	}
+	if own != nil && time.Until(own.NotAfter) < soon {
+		advice = append(advice, "this client's certificate expires "+utc(own.NotAfter)+"; renew it")
+	}
+	return strings.Join(advice, "; ")
+}
+
+func utc(t time.Time) string { return t.UTC().Format(time.DateTime) + " UTC" }
 
 func (x *examination) tlsAdvice(err error) string {
 	_, otherName := errors.AsType[x509.HostnameError](err)

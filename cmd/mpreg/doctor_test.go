@@ -2,10 +2,17 @@ package main
 
 import (
 	"context"
+	"crypto/sha256"
+	"crypto/x509"
+	"crypto/x509/pkix"
 	"encoding/json"
+	"fmt"
 	"net/http"
 	"net/http/httptest"
 	"net/url"
+	"os"
+	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -13,6 +20,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/mpreg/mpreg"
+	"github.com/mpreg/mpreg/internal/testkit"
 )
 
 // examine returns the findings of mpreg doctor, as "step" or "step: FAILED".
@@ -44,14 +52,14 @@ func TestDoctor(t *testing.T) {
 		steps  string
 		do     string // of the last step
 	}{
-		"all is well":     {exitOK, []string{"--url", plain}, "resolve,reach,log in,version,clock", ""},
-		"a token":         {exitOK, []string{"--url", guarded, "--token", "secret"}, "resolve,reach,log in,version,clock", ""},
-		"TLS":             {exitOK, []string{"--url", secure, "--ca", ca}, "resolve,reach,TLS,log in,version,clock", ""},
+		"all is well":     {exitOK, []string{"--url", plain}, "resolve,reach,log in,version,clock,ready", ""},
+		"a token":         {exitOK, []string{"--url", guarded, "--token", "secret"}, "resolve,reach,log in,version,clock,ready", ""},
+		"TLS":             {exitOK, []string{"--url", secure, "--ca", ca}, "resolve,reach,TLS,log in,version,clock,ready", ""},
 		"no token":        {exitNotExecuted, []string{"--url", guarded}, "resolve,reach,log in: FAILED", "provide a token with --token-file, MPREG_TOKEN_FILE or MPREG_TOKEN"},
 		"no CA":           {exitNotExecuted, []string{"--url", secure}, "resolve,reach,TLS: FAILED", "pass the cluster's CA certificate with --ca or MPREG_CA"},
 		"TLS without it":  {exitNotExecuted, []string{"--url", strings.Replace(plain, "ws", "wss", 1)}, "resolve,reach,TLS: FAILED", "the node does not use TLS; use a ws:// URL"},
 		"no URL":          {exitNotExecuted, []string{"--url", "127.0.0.1:1"}, "log in: FAILED", "check the URL in --url or MPREG_URL"},
-		"one of two runs": {exitNotExecuted, []string{"--url", plain + ", " + closed}, "resolve,reach,log in,version,clock,resolve,reach: FAILED", "check that a node is listening at this address; a node prints its URL at startup"},
+		"one of two runs": {exitNotExecuted, []string{"--url", plain + ", " + closed}, "resolve,reach,log in,version,clock,ready,resolve,reach: FAILED", "check that a node is listening at this address; a node prints its URL at startup"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			steps, all := examine(t, test.status, test.args...)
@@ -70,6 +78,61 @@ func TestDoctorVersion(t *testing.T) {
 	_, all := examine(t, exitOK, "--url", url)
 	if found, want := all[0].Steps[3].Found, version()+"; CLI version: "+version(); found != want {
 		t.Errorf("%q, want %q", found, want)
+	}
+}
+
+// TestDoctorLeastPrivilege: a token that may use none of the node's own functions and pages passes.
+func TestDoctorLeastPrivilege(t *testing.T) {
+	file := filepath.Join(t.TempDir(), "access.toml")
+	rules := map[string]string{"caller": `call = ["search"]`, "worker": "offer = true"}
+	var text strings.Builder
+	for token, rule := range rules {
+		fmt.Fprintf(&text, "[[caller]]\nname = %q\ntoken = \"sha256:%x\"\n%s\n", token, sha256.Sum256([]byte(token)), rule)
+	}
+	testkit.Must(t, os.WriteFile(file, []byte(text.String()), 0o600))
+	url, stop := serve(t, "--port", "0", "--access", file)
+	defer stop()
+	for token := range rules {
+		_, all := examine(t, exitOK, "--url", url, "--token", token)
+		for _, want := range []string{"may not call mpreg.status", "may not read /metrics", "in sync", "ready for calls"} {
+			if got := string(all[0].text()); !strings.Contains(got, want) {
+				t.Errorf("%s: %q is missing in\n%s", token, want, got)
+			}
+		}
+	}
+	if steps, _ := examine(t, exitNotExecuted, "--url", url, "--token", "wrong"); steps[len(steps)-1] != "log in: FAILED" {
+		t.Errorf("an unknown token: %q", steps)
+	}
+}
+
+func TestDoctorNotReady(t *testing.T) {
+	url, stop := serve(t, "--port", "0", "--", "cat")
+	defer stop()
+	got := execute(t.Context(), "", "doctor", "--url", url)
+	if want := regexp.MustCompile(`warn +ready +not ready: supervised workers have not registered`); got.status != exitOK || !want.MatchString(got.out) {
+		t.Errorf("%+v", got)
+	}
+}
+
+func TestExpiryAdvice(t *testing.T) {
+	type chain = []*x509.Certificate
+	old := &x509.Certificate{Subject: pkix.Name{CommonName: "old"}, NotAfter: time.Now().Add(soon - time.Hour)}
+	fresh := &x509.Certificate{NotAfter: time.Now().Add(soon + time.Hour)}
+	date := old.NotAfter.UTC().Format("2006-01-02 15:04:05 UTC")
+	for _, test := range []struct {
+		chains []chain
+		own    *x509.Certificate
+		want   string
+	}{
+		{[]chain{{fresh, fresh}}, fresh, ""},
+		{[]chain{{fresh, old}, {fresh, fresh}}, nil, ""},
+		{[]chain{{old}}, nil, "the node's certificate expires soon; renew it"},
+		{[]chain{{fresh, fresh, old}}, nil, `the CA "old" expires ` + date + "; replace it"},
+		{[]chain{{fresh, fresh}}, old, "this client's certificate expires " + date + "; renew it"},
+	} {
+		if got := expiryAdvice(test.chains, test.own); got != test.want {
+			t.Errorf("got %q, want %q", got, test.want)
+		}
 	}
 }
 

@@ -22,13 +22,15 @@ import (
 const (
 	mostMetrics = 16 << 20         // bytes that are searched for the version
 	mostSkew    = 10 * time.Second // between two clocks; tokens and certificates have dates
+
+	maxReasonBytes = 512 // of the reason why a node is not ready
 )
 
 // built fits the line of the metrics that has the version.
 var built = regexp.MustCompile(`^mpreg_info\{.*\bversion="([^"]*)"`)
 
 func (x *examination) version(ctx context.Context) (found, do string, err error) {
-	response, err := x.metrics(ctx)
+	response, err := x.get(ctx, "/metrics")
 	if err != nil {
 		return "", "", err
 	}
@@ -53,7 +55,7 @@ func (x *examination) version(ctx context.Context) (found, do string, err error)
 // clock compares the node's clock with this machine's.
 func (x *examination) clock(ctx context.Context) (found, do string, err error) {
 	before := time.Now()
-	response, err := x.metrics(ctx)
+	response, err := x.get(ctx, "/metrics")
 	if err != nil {
 		return "", "", err
 	}
@@ -84,10 +86,27 @@ func skewOf(there, before, after time.Time) time.Duration {
 	return min(0, there.Add(time.Second).Sub(before)).Round(time.Second)
 }
 
-// metrics asks the node for its metrics. It follows no redirect, because the
-// token is for this node.
-func (x *examination) metrics(ctx context.Context) (*http.Response, error) {
-	place := url.URL{Scheme: strings.Replace(x.url.Scheme, "ws", "http", 1), Host: x.url.Host, Path: "/metrics"}
+// ready reads the readiness probe, which needs no permission. A node that is not ready still answers
+// calls, so that is a warning.
+func (x *examination) ready(ctx context.Context) (found, do string, err error) {
+	response, err := x.get(ctx, "/readyz")
+	if err != nil {
+		return "", "", err
+	}
+	defer response.Body.Close()
+	switch response.StatusCode {
+	case http.StatusOK:
+		return "ready for calls", "", nil
+	case http.StatusServiceUnavailable:
+		reason, err := io.ReadAll(io.LimitReader(response.Body, maxReasonBytes))
+		return "not ready: " + strings.TrimSpace(string(reason)), "load balancers avoid this node; if it is not starting or stopping, read its log", err
+	}
+	return fmt.Sprintf("%s/readyz returned HTTP %d", inconclusive, response.StatusCode), "", nil
+}
+
+// get requests a path from the node. It follows no redirect, because the token is for this node.
+func (x *examination) get(ctx context.Context, path string) (*http.Response, error) {
+	place := url.URL{Scheme: strings.Replace(x.url.Scheme, "ws", "http", 1), Host: x.url.Host, Path: path}
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, place.String(), http.NoBody)
 	if err != nil {
 		return nil, err
