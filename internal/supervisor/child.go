@@ -80,6 +80,9 @@ func (c *child) workers() (workers map[*connection]*worker.Worker, loaded bool) 
 // watch returns an error if the process hangs before ctx is done. A process that has never registered
 // functions is loading, however long that takes.
 func (c *child) watch(ctx context.Context, log *slog.Logger, t timing, cpu cpuMeter) error {
+	if !t.enabled() {
+		return nil
+	}
 	ticker := time.NewTicker(t.period())
 	defer ticker.Stop()
 	var disconnected silence

@@ -185,26 +185,27 @@ func (s *Supervisor) lookup(token string) *child {
 
 // prepare returns one run of a process, with a token that is valid until its cleanup.
 func (s *Supervisor) prepare(spec processSpec) process.Run {
-	run := process.Run{Cmd: spec.command()}
-	if run.Cmd == nil {
-		return run
+	cmd := spec.command()
+	if cmd == nil {
+		return process.Run{}
 	}
 	token, c := rand.Text(), newChild(spec)
 	s.mu.Lock()
 	s.tokens[token] = c
 	s.mu.Unlock()
 	cfg := &s.node.Config
-	run.Cmd.Env = config.WorkerEnv(run.Cmd.Env, s.url, token, cfg.ClusterID)
-	if t := (timing{cfg.PingInterval, cfg.PingTimeout}); t.enabled() {
-		run.Watch = func(ctx context.Context, log *slog.Logger, pid int) error {
-			return c.watch(ctx, log.With("pid", pid), t, func() (time.Duration, bool) { return process.CPUTime(pid) })
-		}
+	cmd.Env = config.WorkerEnv(cmd.Env, s.url, token, cfg.ClusterID)
+	return process.Run{
+		Cmd: cmd,
+		Watch: func(ctx context.Context, log *slog.Logger, pid int) error {
+			cpu := func() (time.Duration, bool) { return process.CPUTime(pid) }
+			return c.watch(ctx, log.With("pid", pid), timing{cfg.PingInterval, cfg.PingTimeout}, cpu)
+		},
+		Cleanup: func() {
+			s.mu.Lock()
+			delete(s.tokens, token)
+			s.mu.Unlock()
+			c.closeConnections()
+		},
 	}
-	run.Cleanup = func() {
-		s.mu.Lock()
-		delete(s.tokens, token)
-		s.mu.Unlock()
-		c.closeConnections()
-	}
-	return run
 }

@@ -19,8 +19,8 @@ const waitDelay = time.Second
 type Run struct {
 	Cmd *exec.Cmd
 
-	// Watch, if not nil, is called once the process has started, and must return when ctx is done,
-	// which is when the process exits. If it returns an error, the process is killed for that reason.
+	// Watch, if not nil, is called once the process has started, and must return by the time that
+	// ctx is done, which is when the process exits. An error kills the process for that reason.
 	Watch func(ctx context.Context, log *slog.Logger, pid int) error
 
 	// Cleanup, if not nil, is called last, even if the process did not start.
