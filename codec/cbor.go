@@ -45,8 +45,8 @@ func (c CBOR) Append(dst []byte, v any) ([]byte, error) {
 	return out, nil
 }
 
-// Decode decodes data into the variable that v points to. Tags 0 to 3 are times and bignums.
-// Decode drops other tags and decodes their content. An any is replaced even if it holds a
+// Decode decodes data into the variable that v points to. The package documentation lists the tags
+// that it reads; it drops other tags and decodes their content. An any is replaced even if it holds a
 // pointer. Indefinite lengths, duplicate keys, invalid UTF-8, undefined simple values and
 // nesting beyond [MaxDepth] are errors.
 func (c CBOR) Decode(data []byte, v any) error {

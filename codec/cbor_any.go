@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/mpreg/mpreg/internal/bulk"
+	"github.com/mpreg/mpreg/internal/wire/cborext"
 )
 
 // parseCBOR decodes data into the types of the package documentation. The library cannot choose
@@ -33,9 +34,9 @@ func (p *cborParser) parse() (any, error) {
 
 // cborParser decodes any trees from well-formed data.
 type cborParser struct {
-	data        []byte
-	keepFloat32 bool // so that JSON gets 0.1 rather than 0.10000000149011612
-	err         error
+	data    []byte
+	forJSON bool // keeps float32s and decimals, so that JSON gets 0.1 rather than 0.10000000149011612
+	err     error
 }
 
 // fail records err and stops the walk.
@@ -77,7 +78,7 @@ func (p *cborParser) value(i int) (any, int) {
 	case cborTag:
 		return p.tagged(i, n, next)
 	}
-	if p.keepFloat32 && major|low == cborFloat32 {
+	if p.forJSON && major|low == cborFloat32 {
 		return math.Float32frombits(uint32(n)), next
 	}
 	return simple(major|low, n), next
@@ -189,5 +190,19 @@ func (p *cborParser) tagged(i int, tag uint64, next int) (any, int) {
 		}
 		return narrow(abs), end
 	}
-	return p.value(next)
+	if next < len(p.data) && p.data[next]&0xe0 == cborTag { // only the innermost tag can be an extension
+		return p.value(next)
+	}
+	x, err := readExtension(p.data, i)
+	if x.kind == cborext.Other {
+		return p.value(next)
+	}
+	var tree any
+	if err == nil {
+		tree, err = p.extension(&x)
+	}
+	if err != nil {
+		return p.fail(err)
+	}
+	return tree, x.end
 }

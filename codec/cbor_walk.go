@@ -31,12 +31,14 @@ const (
 	cborFloat64   = cborSimple | 27
 )
 
-// Supported tags. Other tags are dropped and their content is decoded.
+// Supported tags, in addition to those of package cborext. Other tags are dropped and their content is decoded.
 const (
 	tagTimeText  = 0
 	tagTimeUnix  = 1
 	tagPosBignum = 2
 	tagNegBignum = 3
+	tagUUID      = 37
+	tagDate      = 1004
 )
 
 func isCBORNull(first byte) bool { return first == cborNull || first == cborUndefined }

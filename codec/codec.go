@@ -83,6 +83,23 @@
 // struct fields by their json tags, but CBOR prefers a cbor tag. CBOR ignores the json option
 // "string" when encoding; both codecs decode such a field with or without quotes.
 //
+// # Values from other languages
+//
+// Clients in other languages write CBOR tags that Go does not. They decode as follows. A [Value] and a
+// type with UnmarshalCBOR receive the tag itself.
+//
+//	tag                  decodes and transcodes as           also decodes into
+//	64 to 86, RFC 8746   a list of numbers
+//	40, with a shape     nested lists
+//	4, decimal fraction  the same number in JSON, exactly    encoding.TextUnmarshaler
+//	37, UUID             its text                            []byte, [16]byte
+//	258, set             a list
+//	1004, date           its text                            time.Time, at midnight UTC
+//
+// Decoding a little-endian typed array into a []float32, []float64 or []byte of its element type costs about
+// one copy. An array may expand to at most four lists per encoded byte, so the shape [1000, 0] is an error.
+// Arrays of 128-bit floats are not supported.
+//
 // # Protobuf messages
 //
 // In a program that imports package mpregproto, both codecs encode messages as that package

@@ -11,6 +11,7 @@ import (
 	"github.com/fxamacker/cbor/v2"
 
 	"github.com/mpreg/mpreg/internal/hook/protohook"
+	"github.com/mpreg/mpreg/internal/wire/cborext"
 )
 
 // customEncoding overrides the encoding of a type that the library would alter or encode as an
@@ -161,12 +162,25 @@ func (d *decoder) custom(t *target, i int, v reflect.Value) (int, error) {
 		v.SetZero()
 		return d.skip(i), nil
 	}
+	if d.inCBOR {
+		if x, err := readExtension(d.data, i); x.kind == cborext.KindArray { // only an array of bytes will do
+			var content []byte
+			if err != nil || !x.array.CopyTo(&content) {
+				return 0, &mismatchError{typ: t.typ, kind: "array", got: "an array of numbers", want: expected(t)}
+			}
+			return x.end, unmarshalBinary(dst, content)
+		}
+	}
 	content, ok := it.content(d.data)
 	if !ok {
 		return 0, d.mismatch(t, &it)
 	}
+	return it.end, unmarshalBinary(dst, content)
+}
+
+func unmarshalBinary(dst any, content []byte) error {
 	if err := dst.(encoding.BinaryUnmarshaler).UnmarshalBinary(content); err != nil { //nolint:forcetypeassert // checked by isBinaryOnly
-		return 0, &mismatchError{err: err}
+		return &mismatchError{err: err}
 	}
-	return it.end, nil
+	return nil
 }

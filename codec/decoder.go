@@ -10,6 +10,7 @@ import (
 
 	"github.com/mpreg/mpreg/internal/bulk"
 	"github.com/mpreg/mpreg/internal/jsontext"
+	"github.com/mpreg/mpreg/internal/wire/cborext"
 )
 
 // decoder decodes one JSON or CBOR value into a Go variable. Sharing the code keeps the
@@ -81,6 +82,13 @@ func (d *decoder) value(t *target, i int, v reflect.Value) (int, error) {
 		return d.custom(t, i, v)
 	}
 	it := d.item(i)
+	if d.inCBOR && it.tag != noTag {
+		if x, err := readExtension(d.data, i); err != nil {
+			return 0, &mismatchError{err: err}
+		} else if x.kind != cborext.Other {
+			return x.end, d.extension(t, &x, &it, v)
+		}
+	}
 	switch {
 	case it.kind == itemNull:
 		if t.form == formSlice || t.form == formMap {

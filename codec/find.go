@@ -1,6 +1,9 @@
 package codec
 
-import "github.com/mpreg/mpreg/internal/jsontext"
+import (
+	"github.com/mpreg/mpreg/internal/jsontext"
+	"github.com/mpreg/mpreg/internal/wire/cborext"
+)
 
 // shortPath is the number of nodes that Find handles without allocating, enough for a path
 // of 7 steps.
@@ -71,7 +74,8 @@ func (t *pathTree) jsonMember(n int, quoted []byte) int {
 }
 
 // Find implements [Walker]. Integer and bool keys match their JSON text. A duplicate key is
-// not found, because such data does not decode.
+// not found, because such data does not decode. Nor is a part of a typed or multi-dimensional array, which
+// has no encoding of its own; use [Value.Get].
 func (CBOR) Find(data []byte, path ...string) (start, end int, ok bool) {
 	var scratch [shortPath]Span
 	t := pathTree{path: path, spans: scratch[:]}
@@ -112,6 +116,9 @@ func (t *pathTree) cborInside(data []byte, i, left, n int) int {
 	case next < 0:
 		return next
 	case major == cborTag:
+		if kind, _ := cborext.KindOf(data[i:]); kind != cborext.Other {
+			return skipCBOR(data, i, left)
+		}
 		return walkTagged(data, count, next, left, func(i, left int) int { return t.cborInside(data, i, left, n) })
 	case major == cborArray:
 		below := t.elements(n)

@@ -64,11 +64,14 @@ func (d *decoder) number(it *item, v reflect.Value) bool {
 	return true
 }
 
-// time sets a time.Time, which is an RFC 3339 string or, in CBOR, a tagged number.
+// time sets a time.Time, which is an RFC 3339 string or, in CBOR, a tagged number or a date.
 func (d *decoder) time(it *item, dst *time.Time) bool {
 	switch {
 	case it.kind == itemText:
 		text := it.text(d.data)
+		if d.inCBOR && it.tag == tagDate && len(text) == len(time.DateOnly) {
+			text += "T00:00:00Z"
+		}
 		if err := dst.UnmarshalText([]byte(text)); err != nil {
 			it.err = &mismatchError{reason: invalidTimeReason(text), err: err}
 		}

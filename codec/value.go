@@ -224,7 +224,7 @@ func (v Value) tree(to Codec) (any, error) {
 		}
 	case CBOR:
 		if _, ok := to.(JSON); ok && checkCBOR(v.Bytes(), MaxDepth) == nil {
-			p := cborParser{data: v.Bytes(), keepFloat32: true}
+			p := cborParser{data: v.Bytes(), forJSON: true}
 			return p.parse()
 		}
 	}
@@ -233,7 +233,7 @@ func (v Value) tree(to Codec) (any, error) {
 
 // Get returns the value at path, which shares the bytes of v; see [Walker.Find] for the
 // path syntax. It returns false if there is no such value or v is malformed. If v's codec
-// is not a [Walker], Get transcodes v and the result is in CBOR.
+// is not a [Walker], Get transcodes v and the result is in CBOR. A part of a typed array is a copy.
 func (v Value) Get(path ...string) (Value, bool) {
 	w, ok := v.Codec().(Walker)
 	if !ok {
@@ -248,10 +248,42 @@ func (v Value) Get(path ...string) (Value, bool) {
 	}
 	data := v.Bytes()
 	start, end, ok := w.Find(data, path...)
-	if !ok {
+	if ok {
+		return Value{v.Codec(), data[start:end:end]}, true
+	}
+	if _, isCBOR := w.(CBOR); !isCBOR || len(path) == 0 {
 		return Value{}, false
 	}
-	return Value{v.Codec(), data[start:end:end]}, true
+	parts, found := v.GetAll([][]string{path}) // the path may lead into a typed array
+	return parts[0], found[0]
+}
+
+// GetAll is like [Value.Get] for each path, but scans a JSON or CBOR value only once.
+func (v Value) GetAll(paths [][]string) (parts []Value, found []bool) {
+	parts, found = make([]Value, len(paths)), make([]bool, len(paths))
+	t, ends := newPathTree(paths)
+	data, isCBOR := v.Bytes(), v.Codec().Name() == CBOR{}.Name()
+	if !isCBOR && v.Codec().Name() != (JSON{}).Name() {
+		for k, path := range paths {
+			parts[k], found[k] = v.Get(path...)
+		}
+		return parts, found
+	}
+	if isCBOR && !t.findCBOR(data) || !isCBOR && !t.findJSON(data) {
+		return parts, found
+	}
+	arrays, first := arrayParts{tree: &t, data: data}, make(map[int]int)
+	for k, n := range ends {
+		if start, end, ok := t.found(n); ok {
+			parts[k], found[k] = Value{v.Codec(), data[start:end:end]}, true
+		} else if same, ok := first[n]; ok { // equal paths share one copy
+			parts[k], found[k] = parts[same], found[same]
+		} else if isCBOR {
+			parts[k], found[k] = arrays.get(n, paths[k])
+			first[n] = k
+		}
+	}
+	return parts, found
 }
 
 // String returns v as JSON for logging, truncated to 256 bytes plus "…". If v is too large to

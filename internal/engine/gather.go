@@ -59,7 +59,7 @@ func (e *Execution) gather(f *fanOut) (codec.Value, *rpcerr.Error) {
 	for i := range values {
 		values[i] = f.elements[i].result
 	}
-	v, err := codec.Encode(e.codec, values)
+	v, err := e.plan.EncodeList(e.codec, values)
 	if err != nil {
 		return codec.Value{}, rpcerr.New(rpcerr.Internal, rpcerr.ExecutedYes, "cannot encode the results as a list: %w", err).
 			At(f.command.Name, f.command.Function, e.node.Name())

@@ -89,7 +89,8 @@ func (in *inputs) splice(call *callState, parts []plan.Part) (err error) {
 	}
 	inv := &call.invocation
 	inv.Args, inv.Kwargs, err = plan.Splice(inv.Command, inv.Args, inv.Kwargs, call.splices, parts,
-		int(min(maxHeldFactor*in.engine.node.Config.MaxMessageBytes, math.MaxInt))) // no message has to carry them
+		int(min(maxHeldFactor*in.engine.node.Config.MaxMessageBytes, math.MaxInt)), // no message has to carry them
+		call.job.request.Attachments)
 	return err
 }
 

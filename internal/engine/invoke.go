@@ -38,7 +38,9 @@ func (c *callState) invoke(ctx context.Context, inv *hook.Invocation) (codec.Val
 		return codec.Value{}, cmp.Or(c.streamErr, rpcerr.ErrStreamRetried) // the caller must not get the items again
 	}
 	v, err := c.callFunction(ctx, inv)
-	c.completed.Store(err == nil)
+	if c.sendItem != nil { // only streams read it
+		c.completed.Store(err == nil)
+	}
 	if c.emitted.Load() > 0 || c.input.Claimed() {
 		c.streamErr = err
 	}
@@ -88,7 +90,7 @@ func (c *callState) callExternal(ctx context.Context, run registry.ExternalFunc,
 	}
 	external := &registry.ExternalCall{
 		Invocation: *inv, Caller: c.job.origin.Identity, Forwarded: c.job.origin.Hops > 0, MayHaveRun: c.mayHaveRun,
-		Shard: shardOf(c.cmd.Locs, c.cmd.Sharded), Key: c.query.Key,
+		Shard: shardOf(c.cmd.Locs, c.cmd.Sharded), Key: c.query.Key, Attachments: c.job.request.Attachments,
 		Start: func() (undo func()) {
 			before := c.invoked.Swap(true)
 			return func() { c.invoked.Store(before) }

@@ -11,6 +11,7 @@ import (
 	"github.com/mpreg/mpreg/codec"
 	"github.com/mpreg/mpreg/internal/link"
 	"github.com/mpreg/mpreg/internal/rpcerr"
+	"github.com/mpreg/mpreg/internal/wire"
 )
 
 // Media types of arguments and results.
@@ -74,9 +75,12 @@ func (a acceptType) codec() codec.Codec {
 
 // writeResult writes v in the accepted type, falling back to JSON.
 func (c *httpCall) writeResult(v codec.Value) {
-	if c.accept == typeCBOR { // a worker's result is in JSON
+	if c.accept == typeCBOR { // a worker's result is in JSON, or may have tags that the caller would drop
 		if converted, err := v.In(codec.CBOR{}); err == nil {
-			v = converted
+			if v, err = wire.PlainValue(converted); err != nil {
+				c.fail(rpcerr.From(err))
+				return
+			}
 		}
 	}
 	data := v.Bytes()

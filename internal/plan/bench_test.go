@@ -177,7 +177,7 @@ func BenchmarkSplice(b *testing.B) {
 			fetched := fetch(splices, []codec.Value{result})
 			b.ReportAllocs()
 			for b.Loop() {
-				if _, _, err := plan.Splice("out", args, kwargs, splices, fetched, 0); err != nil {
+				if _, _, err := plan.Splice("out", args, kwargs, splices, fetched, 0, false); err != nil {
 					b.Fatal(err)
 				}
 			}

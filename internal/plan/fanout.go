@@ -88,7 +88,9 @@ func (s *splicer) applyOverrides(v codec.Value, bindings []Binding, parts []Part
 			continue
 		}
 		if b.Whole() {
-			c = o.Codec
+			if c = o.Codec; s.keepCBOR && isJSON(c) && o.hasCBOR() {
+				c = codec.CBOR{}
+			}
 		}
 		list, leased, spans, err := s.encodeList(&b, c, o.Elements)
 		if err != nil {

@@ -86,6 +86,7 @@ type Plan struct {
 	// isFallback, if set, reports whether the result of command i is a fallback value.
 	// Paths missing from a fallback resolve to null.
 	isFallback func(i int) bool
+	keepCBOR   bool // see KeepCBOR
 
 	cmds  []wire.Command
 	mode  Mode

@@ -49,7 +49,7 @@ func (p *Plan) Resolve(i int, name string, result func(int) codec.Value, overrid
 		return cmd.Args, cmd.Kwargs, nil, nil
 	}
 	s := splicer{
-		command: name, overrides: overrides, sources: p, optional: p.mode == Names,
+		command: name, overrides: overrides, sources: p, optional: p.mode == Names, keepCBOR: p.keepCBOR,
 		max: p.maxValue, remaining: cmp.Or(p.maxValue, math.MaxInt),
 	}
 	var few [4]Part
@@ -141,7 +141,7 @@ func PartAt(v codec.Value, path []string) (p Part) {
 	return p
 }
 
-// Extract returns the parts of v at paths in a single pass. They share memory with v. A
+// Extract returns the parts of v at paths in a single pass. They may share memory with v. A
 // part is not OK if its path does not exist or v cannot be decoded; see [Part.Err].
 func Extract(v codec.Value, paths [][]string) []Part {
 	parts := make([]Part, len(paths))
@@ -152,11 +152,9 @@ func Extract(v codec.Value, paths [][]string) []Part {
 		}
 		v = in
 	}
-	data := v.Bytes()
-	for k, span := range locate(v, paths) {
-		if span != (codec.Span{}) {
-			parts[k] = Part{codec.Raw(v.Codec(), data[span.Start:span.End:span.End]), true}
-		}
+	values, found := v.GetAll(paths)
+	for k := range parts {
+		parts[k] = Part{values[k], found[k]}
 	}
 	return parts
 }

@@ -12,15 +12,15 @@ import (
 
 // Splice applies the substitutions that [Plan.Resolve] deferred to the executing node.
 // fetched[n] is the value for splices[n]: the referenced part of the lease, or the
-// splice's Value if that is not a lease. maxValue acts like [Plan.maxValue]. command is
-// used in errors.
+// splice's Value if that is not a lease. maxValue and keepCBOR act as in a [Plan].
+// command is used in errors.
 //
 // Splice does not modify its inputs. It has the rules and errors of Resolve, and also
 // returns a *[wire.Error] with code 1004 for splices that do not match the arguments, or
 // 1002 for a part that is still a lease.
 func Splice(
 	command string, args []codec.Value, kwargs map[string]codec.Value,
-	splices []wire.Splice, fetched []Part, maxValue int,
+	splices []wire.Splice, fetched []Part, maxValue int, keepCBOR bool,
 ) ([]codec.Value, map[string]codec.Value, error) {
 	if len(splices) == 0 {
 		return args, kwargs, nil
@@ -30,7 +30,7 @@ func Splice(
 		return nil, nil, err
 	}
 	s := splicer{
-		command: command, sources: spliceSources(splices),
+		command: command, sources: spliceSources(splices), keepCBOR: keepCBOR,
 		max: maxValue, remaining: cmp.Or(maxValue, math.MaxInt),
 	}
 	for n := range splices {

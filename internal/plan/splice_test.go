@@ -70,7 +70,7 @@ func TestResolveLeavesLeases(t *testing.T) {
 		t.Errorf("splices (-want +got):\n%s", diff)
 	}
 
-	args, kwargs, err = plan.Splice("out", args, kwargs, splices, fetch(splices, []codec.Value{raw(`{"x":[7]}`)}), 0)
+	args, kwargs, err = plan.Splice("out", args, kwargs, splices, fetch(splices, []codec.Value{raw(`{"x":[7]}`)}), 0, false)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -175,7 +175,7 @@ func TestSpliceErrors(t *testing.T) {
 			if fetched == nil {
 				fetched = slices.Repeat([]plan.Part{one}, len(tt.splices))
 			}
-			a, k, err := plan.Splice("out", args, kwargs, tt.splices, fetched, tt.limit)
+			a, k, err := plan.Splice("out", args, kwargs, tt.splices, fetched, tt.limit, false)
 			checkRejected(t, err, tt.code, tt.details, `"out"`, tt.message)
 			if a != nil || k != nil {
 				t.Errorf("with an error, Splice returned %v, %v", a, k)
@@ -183,7 +183,7 @@ func TestSpliceErrors(t *testing.T) {
 		})
 	}
 	// One more byte is enough for the last splice.
-	a, k, err := plan.Splice("out", args, kwargs, list(splice, at(0, 3, 4), key("k", 1, 5)), []plan.Part{one, one, one}, 17)
+	a, k, err := plan.Splice("out", args, kwargs, list(splice, at(0, 3, 4), key("k", 1, 5)), []plan.Part{one, one, one}, 17, false)
 	if err != nil || a[0].String() != `[1234,1234]` || k["k"].String() != `[1234]` {
 		t.Errorf("17 bytes: %v, %v, %v", a, k, err)
 	}
@@ -247,7 +247,7 @@ func spliceUnchanged(
 ) ([]codec.Value, map[string]codec.Value, error) {
 	given := func() string { return fmt.Sprintf("%#v %#v %#v", args, kwargs, fetched) }
 	before := given()
-	a, k, err := plan.Splice("out", args, kwargs, splices, fetched, 0)
+	a, k, err := plan.Splice("out", args, kwargs, splices, fetched, 0, false)
 	if given() != before {
 		t.Error("Splice changed what it was given")
 	}
@@ -279,7 +279,7 @@ func FuzzSplice(f *testing.F) {
 			}
 		}
 		const limit = 1 << 10
-		a, k, err := plan.Splice("out", args, kwargs, splices, fetched, limit)
+		a, k, err := plan.Splice("out", args, kwargs, splices, fetched, limit, false)
 		var e *wire.Error
 		switch {
 		case err != nil && !errors.As(err, &e):

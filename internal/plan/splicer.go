@@ -16,6 +16,7 @@ type splicer struct {
 	sources   sources
 	optional  bool // skip bindings whose path does not exist
 	leases    bool // some parts may be leases
+	keepCBOR  bool // see [Plan.KeepCBOR]
 	max       int  // 0 means no limit
 	remaining int  // bytes left of max
 
@@ -44,19 +45,11 @@ func (s *splicer) fill(args []codec.Value, kwargs map[string]codec.Value, bindin
 		for n < len(bindings) && bindings[n].sameArgument(b) {
 			n++
 		}
-		v, own, values := b.argument(args, kwargs), bindings[:n], parts[:n]
-		var err error
+		var overrides []*Override
 		if s.overrides != nil {
-			v, own, values, err = s.applyOverrides(v, own, values, s.overrides)
-			s.overrides = s.overrides[n:]
+			overrides, s.overrides = s.overrides[:n], s.overrides[n:]
 		}
-		switch {
-		case len(own) == 0:
-		case s.leases && slices.ContainsFunc(values, Part.leased):
-			splices, err = s.appendSplices(splices, v, own, values)
-		default:
-			v, err = s.substitute(v, own, values)
-		}
+		v, err := s.fillPromoted(&splices, b.argument(args, kwargs), bindings[:n], parts[:n], overrides)
 		if err != nil {
 			return nil, nil, nil, err
 		}
@@ -68,6 +61,37 @@ func (s *splicer) fill(args []codec.Value, kwargs map[string]codec.Value, bindin
 		bindings, parts = bindings[n:], parts[n:]
 	}
 	return args, kwargs, splices, nil
+}
+
+// fillPromoted is like fillArgument, but first tries to promote v to CBOR.
+func (s *splicer) fillPromoted(splices *[]wire.Splice, v codec.Value, bindings []Binding, parts []Part, overrides []*Override) (codec.Value, error) {
+	if promoted, moved, ok := s.promote(v, bindings, parts, overrides); ok {
+		before := *s
+		if filled, err := s.fillArgument(splices, promoted, moved, slices.Clone(parts), overrides); err == nil {
+			return filled, nil
+		}
+		*s = before
+	}
+	return s.fillArgument(splices, v, bindings, parts, overrides)
+}
+
+// fillArgument returns the argument v with parts substituted. If some of them are leases, it adds to
+// splices instead.
+func (s *splicer) fillArgument(splices *[]wire.Splice, v codec.Value, bindings []Binding, parts []Part, overrides []*Override) (_ codec.Value, err error) {
+	if overrides != nil {
+		v, bindings, parts, err = s.applyOverrides(v, bindings, parts, overrides)
+	}
+	switch {
+	case len(bindings) == 0:
+		return v, err
+	case !s.leases || !slices.ContainsFunc(parts, Part.leased):
+		return s.substitute(v, bindings, parts)
+	}
+	more, err := s.appendSplices(*splices, v, bindings, parts)
+	if err == nil {
+		*splices = more
+	}
+	return v, err
 }
 
 // substitute returns v with parts substituted. bindings must be ordered by span.

@@ -40,7 +40,7 @@ func (p *Peer) Start(ctx context.Context, x *Pending, r *wire.Request, handler R
 		return 0, err
 	}
 	f := p.NewFrame()
-	err = f.Request(id, r)
+	err = p.encodeRequest(f, id, r)
 	if limit := p.remoteHello.Limits.MessageBytes; limit > 0 && int64(f.Size()) > limit {
 		err = errTooLarge
 	}

@@ -102,6 +102,9 @@ func (s *inputSender) send(id uint64, source wire.Source) *wire.Error {
 			return nil
 		}
 		if err == nil {
+			item, err = s.peer.Readable(item)
+		}
+		if err == nil {
 			err = f.InputItem(id, item, s.peer.remoteHello.Limits.MessageBytes)
 		}
 		if err != nil {

@@ -69,6 +69,7 @@ type Peer struct {
 
 	remoteHello   *wire.Hello                // set before accepted is closed
 	accepted      chan struct{}              // closed when the handshake completes
+	plain         bool                       // the peer lacks wire.FeatureTags; set with remoteHello
 	helloReceived bool                       // owned by the read goroutine
 	rejection     atomic.Pointer[wire.Error] // why either end rejected the other
 	malformed     atomic.Bool                // a malformed frame was logged
@@ -206,6 +207,7 @@ func NewHello(custom codec.Codec, maxMessage int64) *wire.Hello {
 	}
 	h := &wire.Hello{
 		Versions: []int{protocolVersion},
+		Features: []string{wire.FeatureTags},
 		Codecs:   []string{codec.JSON{}.Name(), codec.CBOR{}.Name()},
 		Limits:   wire.Limits{MessageBytes: max(maxMessage, 0)},
 	}
@@ -240,7 +242,7 @@ func (p *Peer) onHello(body []byte) {
 		p.Reject(wire.Failure(wire.InvalidRequest, "no", "no common protocol version: receiver supports %d, sender supports %v", protocolVersion, h.Versions))
 		return
 	}
-	p.remoteHello = h
+	p.remoteHello, p.plain = h, !h.Supports(wire.FeatureTags)
 	p.Link.SetPeerLimit(h.Limits.MessageBytes)
 	p.owner.Hello(h)
 }

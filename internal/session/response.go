@@ -93,7 +93,7 @@ func (r *pendingRequest) claimResponse() bool {
 
 func (s *session) respondFrame(r *pendingRequest, response *wire.Response, queued func(), reader *link.Link) error {
 	f := s.peer.NewFrame()
-	if err := f.Response(r.key.id, response, s.responseLimit()); err != nil {
+	if err := s.peer.EncodeResponse(f, r.key.id, response, s.responseLimit()); err != nil {
 		f.Reset()
 		if err := f.Response(r.key.id, s.encodingFailure(r, err), 0); err != nil {
 			return err

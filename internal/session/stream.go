@@ -62,6 +62,10 @@ func (s *session) sendItem(ctx context.Context, r *pendingRequest, command strin
 		}
 		return s.link.Send(ctx, r.kindOf(*buf), *buf, nil)
 	}
+	v, err := s.peer.Readable(v)
+	if err != nil {
+		return err
+	}
 	f := s.peer.NewFrame()
 	if err := f.Item(r.key.id, v, s.responseLimit()); err != nil {
 		return err

@@ -5,6 +5,7 @@ import (
 
 	"github.com/mpreg/mpreg/codec"
 	"github.com/mpreg/mpreg/internal/jsontext"
+	"github.com/mpreg/mpreg/internal/wire/cborext"
 )
 
 // CBOR major types.
@@ -16,19 +17,20 @@ const (
 )
 
 // SetArguments sets c's arguments from a JSON or CBOR body, which they may alias. An array holds
-// positional arguments, an object holds keyword arguments, and any other value is the only argument.
+// positional arguments, an object holds keyword arguments, and any other value, even a typed array, is the only argument.
 // The error is the codec's, or an *Error if there are more than MaxEntries.
 func (c *Command) SetArguments(body codec.Value) error {
 	data := body.Bytes()
-	_, isCBOR := body.Codec().(codec.CBOR)
-	if isCBOR && cborLength(data) > MaxEntries || !isCBOR && tooManyCommas(data, 1, MaxEntries-1) {
+	inCBOR := isCBOR(body)
+	if inCBOR && cborLength(data) > MaxEntries || !inCBOR && tooManyCommas(data, 1, MaxEntries-1) {
 		return entriesLimitError()
 	}
-	if !isCBOR && c.setArgumentsFast(data) {
+	if !inCBOR && c.setArgumentsFast(data) {
 		return nil
 	}
 	c.Args, c.Kwargs = nil, nil
-	if !body.IsNull() && (body.Decode(&c.Args) == nil || body.Decode(&c.Kwargs) == nil) {
+	kind, _ := cborext.KindOf(data)
+	if !body.IsNull() && (!inCBOR || kind == cborext.Other) && (body.Decode(&c.Args) == nil || body.Decode(&c.Kwargs) == nil) {
 		return nil
 	}
 	c.Args, c.Kwargs = make([]codec.Value, 1), nil

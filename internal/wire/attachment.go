@@ -45,7 +45,7 @@ type attacher struct {
 // place returns what stands for v in the JSON text: v in JSON, or null if v is attached. The pointer of v
 // is parent, followed by key or, if index is not negative, by index.
 func (a *attacher) place(v codec.Value, parent, key string, index int) (codec.Value, error) {
-	if !a.enabled || v.Codec().Name() != (codec.CBOR{}).Name() {
+	if !a.enabled || !isCBOR(v) {
 		return checkedJSON(v)
 	}
 	if err := checkCBOR(v.Bytes()); err != nil { // values in frames arrive unchecked

@@ -18,8 +18,8 @@ func TestDependencies(t *testing.T) {
 	}
 }
 
-// utilities may be used by any package, and use none but poison.
-var utilities = []string{"bulk", "hook/protohook", "jsontext", "nearest", "poison"}
+// utilities may be used by any package, and use none but bulk and poison.
+var utilities = []string{"bulk", "hook/protohook", "jsontext", "nearest", "poison", "wire/cborext"}
 
 // mechanisms know nothing about a node. Each may use only the packages listed for it.
 var mechanisms = map[string][]string{
@@ -54,7 +54,7 @@ func TestLayers(t *testing.T) {
 		uses, isMechanism := mechanisms[name]
 		switch layer := slices.Index(layers, name); {
 		case slices.Contains(utilities, name):
-			allowed = func(dep string) bool { return dep == "poison" }
+			allowed = func(dep string) bool { return dep == "poison" || dep == "bulk" }
 		case isMechanism:
 			allowed = func(dep string) bool { return slices.Contains(uses, dep) || slices.Contains(utilities, dep) }
 		case layer >= 0:

@@ -1,0 +1,127 @@
+package codec
+
+import (
+	"encoding"
+	"encoding/json"
+	"reflect"
+
+	"github.com/mpreg/mpreg/internal/wire/cborext"
+)
+
+// An extension is an item of package cborext, which is decoded by way of a simpler form.
+type extension struct {
+	kind  cborext.Kind
+	array cborext.Array // of KindArray
+	text  string        // of KindDecimal, as a JSON number, and of KindUUID
+	end   int           // the index after the item
+}
+
+// readExtension reads the item at i. The kind is cborext.Other if it is not an extension.
+func readExtension(data []byte, i int) (x extension, err error) {
+	kind, start := cborext.KindOf(data[i:])
+	size, item := 0, data[i+start:]
+	switch x.kind = kind; kind {
+	case cborext.KindArray:
+		x.array, size, err = cborext.ReadArray(item)
+	case cborext.KindDecimal:
+		x.text, size, err = cborext.ReadDecimal(item)
+	case cborext.KindUUID:
+		x.text, size, err = cborext.ReadUUID(item)
+	}
+	x.end = i + start + size
+	return x, err
+}
+
+// extension decodes x into the types of the package documentation.
+func (p *cborParser) extension(x *extension) (tree any, err error) {
+	switch {
+	case x.kind == cborext.KindUUID:
+		return x.text, nil
+	case x.kind == cborext.KindDecimal && p.forJSON:
+		return json.Number(x.text), nil
+	case x.kind == cborext.KindDecimal:
+		return parseNumber([]byte(x.text))
+	}
+	plain := cborParser{forJSON: p.forJSON}
+	if plain.data, err = x.array.AppendPlain(nil); err != nil {
+		return nil, err
+	}
+	return plain.parse()
+}
+
+// extension decodes x into v, which is not a pointer and has no unmarshal method besides UnmarshalText.
+func (d *decoder) extension(t *target, x *extension, it *item, v reflect.Value) (err error) {
+	simple := decoder{inCBOR: true, mode: d.mode, hops: d.hops}
+	switch {
+	case x.kind == cborext.KindArray:
+		if x.array.CopyTo(v.Addr().Interface()) {
+			return nil
+		}
+		if simple.data, err = x.array.AppendRows(nil); err != nil {
+			return &mismatchError{err: err}
+		}
+	case x.kind == cborext.KindUUID && t.form != formText && (t.bytes || t.raw):
+		simple.data = appendCBORContent(nil, cborBytes, d.data[it.start:it.end])
+	case x.kind == cborext.KindUUID:
+		simple.data = appendCBORContent(nil, cborText, x.text)
+	case t.form == formText: // such as a big.Rat
+		if err := v.Addr().Interface().(encoding.TextUnmarshaler).UnmarshalText([]byte(x.text)); err != nil { //nolint:forcetypeassert // guaranteed by t.form
+			return d.methodError(it, err)
+		}
+		return nil
+	default:
+		simple.data, simple.inCBOR = []byte(x.text), false
+	}
+	_, err = simple.value(t, 0, v)
+	return err
+}
+
+// arrayPart returns the part at path of an array. The part is a copy, and keeps the
+// type of the array unless it is a single element.
+func arrayPart(a cborext.Array, path []string) (Value, bool) {
+	for _, step := range path {
+		var ok bool
+		if a, ok = a.At(arrayIndex(step)); !ok {
+			return Value{}, false
+		}
+	}
+	return Value{CBOR{}, a.Append(nil)}, true
+}
+
+// arrayParts looks up the paths that lead into the arrays of well-formed data, after a walk has found
+// the arrays themselves.
+type arrayParts struct {
+	tree   *pathTree
+	data   []byte
+	arrays map[int]*cborext.Array // by node; nil if the node is not an array
+}
+
+// get returns the value of node n, which path leads to.
+func (p *arrayParts) get(n int, path []string) (Value, bool) {
+	outer := len(path)
+	for steps, at := len(path), n; at != 0; steps-- { // find the outermost node that is missing
+		parent := p.tree.parent(at)
+		if p.tree.spans[at].Start <= p.tree.spans[parent].Start {
+			n, outer = parent, steps-1
+		}
+		at = parent
+	}
+	start := p.tree.spans[n].Start
+	if p.data[start]&0xe0 != cborTag {
+		return Value{}, false
+	}
+	a, known := p.arrays[n]
+	if !known {
+		if x, err := readExtension(p.data, start); err == nil && x.kind == cborext.KindArray {
+			a = &x.array
+		}
+		if p.arrays == nil {
+			p.arrays = make(map[int]*cborext.Array)
+		}
+		p.arrays[n] = a
+	}
+	if a == nil {
+		return Value{}, false
+	}
+	return arrayPart(*a, path[outer:])
+}

@@ -1,0 +1,313 @@
+package cborext
+
+import (
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"math"
+	"math/bits"
+
+	"github.com/mpreg/mpreg/internal/bulk"
+)
+
+const (
+	// maxDimensions is the limit of NumPy.
+	maxDimensions = 64
+
+	// maxLength is the length of the longest list that package codec accepts.
+	maxLength = 1 << 24
+
+	// listsPerByte limits the lists that an array expands to, relative to its encoded size. The shape
+	// [16000000, 0] takes only ten bytes.
+	listsPerByte = 4
+)
+
+// Bits of the tag of a typed array (RFC 8746, section 2.1). The lowest two give the size.
+const (
+	typedLittle = 1 << 2
+	typedSigned = 1 << 3
+	typedFloat  = 1 << 4
+)
+
+// Tags of the typed arrays that Go slices can copy.
+const (
+	tagUint8   = 64
+	tagClamped = 68 // uint8 too
+	tagUnused  = 76
+	tagFloat32 = 85 // little-endian
+	tagFloat64 = 86
+)
+
+// An Array is a typed array or a multi-dimensional one, in row-major order. It aliases the data that it
+// was read from.
+type Array struct {
+	shape   []uint64 // empty for a single element
+	tag     uint64   // of the typed array; 0 if the elements are ordinary items
+	data    []byte   // the elements
+	width   int      // of each element in bytes, unless offsets is set
+	offsets []int    // of each element in data, and of their end; only for items of different sizes
+	size    int      // of the encoded item
+}
+
+// ReadArray reads the array at the start of data, and also returns the size of the item.
+func ReadArray(data []byte) (a Array, size int, err error) {
+	_, tag, i := head(data, 0)
+	if tag != tagShaped {
+		count, end, err := a.readElements(data, 0)
+		a.shape, a.size = []uint64{count}, end
+		return a, end, err
+	}
+	_, parts, i := head(data, i)
+	major, dimensions, i := head(data, i)
+	if i < 0 || parts != 2 || major != majorArray || dimensions > maxDimensions {
+		return a, 0, fmt.Errorf("a multi-dimensional array (tag 40) must be a shape of at most %d lengths and the elements", maxDimensions)
+	}
+	a.shape = make([]uint64, dimensions)
+	for k := range a.shape {
+		if major, a.shape[k], i = head(data, i); i < 0 || major != majorUint {
+			return a, 0, errors.New("the shape of an array (tag 40) must be non-negative integers")
+		}
+	}
+	count, end, err := a.readElements(data, i)
+	if err == nil && count != product(a.shape) {
+		err = fmt.Errorf("an array (tag 40) of shape %v cannot have %d elements", a.shape, count)
+	}
+	a.size = end
+	return a, end, err
+}
+
+// product multiplies lengths. It saturates instead of overflowing.
+func product(shape []uint64) uint64 {
+	n := uint64(1)
+	for _, length := range shape {
+		var overflow uint64
+		if overflow, n = bits.Mul64(n, length); overflow != 0 {
+			n = math.MaxUint64
+		}
+	}
+	return n
+}
+
+// readElements reads the typed array or the list at i.
+func (a *Array) readElements(data []byte, i int) (count uint64, end int, err error) {
+	major, n, start := head(data, i)
+	if major == majorArray {
+		end, err = a.readItems(data, start, n)
+		return n, end, err
+	}
+	if a.data, end = byteString(data, start); end < 0 || major != majorTag || kindOf(n, majorBytes) != KindArray {
+		return 0, 0, errors.New("the elements of an array must be a typed array or a list")
+	}
+	if a.tag, a.width = n, 1<<(n&3); n&typedFloat != 0 {
+		a.width *= 2
+	}
+	switch {
+	case a.width > 8 || n == tagUnused:
+		return 0, 0, fmt.Errorf("typed arrays with tag %d are not supported", n)
+	case len(a.data)%a.width != 0:
+		return 0, 0, fmt.Errorf("a typed array (tag %d) of %d bytes does not hold whole elements of %d", n, len(a.data), a.width)
+	}
+	return uint64(len(a.data) / a.width), end, nil
+}
+
+// readItems reads n ordinary items at start. They must not be containers, so that arrays never nest.
+func (a *Array) readItems(data []byte, start int, n uint64) (end int, err error) {
+	if n > uint64(len(data)-start) {
+		return 0, errMalformed
+	}
+	a.width, end = 1, start
+	for k := range int(n) {
+		next := skipScalar(data, end)
+		if next < 0 {
+			return 0, errors.New("the elements of an array (tag 40) must be numbers, booleans, strings, times or null")
+		}
+		if a.offsets == nil && next != end+1 { // booleans need no offsets
+			a.offsets = make([]int, n+1)
+			for before := range k + 1 {
+				a.offsets[before] = before
+			}
+		}
+		if end = next; a.offsets != nil {
+			a.offsets[k+1] = end - start
+		}
+	}
+	a.data = data[start:end]
+	return end, nil
+}
+
+// skipScalar returns the index after the item at i, or -1 if it is malformed, a container or not plain.
+func skipScalar(data []byte, i int) int {
+	if kind, _ := KindOf(data[i:]); kind != Other {
+		return -1
+	}
+	major, n, i := head(data, i)
+	for major == majorTag {
+		major, n, i = head(data, i)
+	}
+	switch {
+	case i < 0, major == majorArray, major == majorMap:
+		return -1
+	case major != majorBytes && major != majorText:
+		return i
+	case n > uint64(len(data)-i):
+		return -1
+	}
+	return i + int(n)
+}
+
+// At returns the part of a with the given first index: a row, or a single element.
+func (a Array) At(index int) (row Array, ok bool) {
+	if len(a.shape) == 0 || index < 0 || uint64(index) >= a.shape[0] {
+		return Array{}, false
+	}
+	row = a
+	row.shape = a.shape[1:]
+	count := int(product(row.shape)) // at most the number of elements, because the first length is not 0
+	if a.offsets != nil {
+		row.offsets = a.offsets[index*count : (index+1)*count+1]
+	} else {
+		row.data = a.data[index*count*a.width : (index+1)*count*a.width]
+	}
+	return row, true
+}
+
+// elements returns the encoded elements.
+func (a Array) elements() []byte {
+	if a.offsets != nil {
+		return a.data[a.offsets[0]:a.offsets[len(a.offsets)-1]]
+	}
+	return a.data
+}
+
+// Append appends a as an array of the same type, or as a plain item if it is a single element.
+func (a Array) Append(dst []byte) []byte {
+	if len(a.shape) == 0 {
+		return a.appendElements(dst)
+	}
+	if len(a.shape) > 1 || a.tag == 0 {
+		dst = appendHead(append(appendHead(dst, majorTag, tagShaped), majorArray|2), majorArray, uint64(len(a.shape)))
+		for _, length := range a.shape {
+			dst = appendHead(dst, majorUint, length)
+		}
+	}
+	if a.tag == 0 {
+		dst = appendHead(dst, majorArray, product(a.shape))
+	} else {
+		dst = appendHead(appendHead(dst, majorTag, a.tag), majorBytes, uint64(len(a.data)))
+	}
+	return bulk.Append(dst, a.elements())
+}
+
+// AppendRows appends a as a plain list of its rows, each of which is still an array if it has dimensions.
+func (a Array) AppendRows(dst []byte) ([]byte, error) {
+	if len(a.shape) < 2 || product(a.shape) == 0 { // the rows of an empty array would be mostly shape
+		return a.AppendPlain(dst)
+	}
+	if err := a.checkExpansion(); err != nil {
+		return nil, err
+	}
+	dst = appendHead(bulk.Grow(dst, a.size), majorArray, a.shape[0])
+	for k := range int(a.shape[0]) {
+		row, _ := a.At(k)
+		dst = row.Append(dst)
+	}
+	return dst, nil
+}
+
+// AppendPlain appends a as nested plain lists.
+func (a Array) AppendPlain(dst []byte) ([]byte, error) {
+	if err := a.checkExpansion(); err != nil {
+		return nil, err
+	}
+	return a.appendLists(bulk.Grow(dst, a.size+int(product(a.shape)))), nil
+}
+
+// checkExpansion returns an error if the plain form of a would be out of proportion to its size.
+func (a Array) checkExpansion() error {
+	budget := uint64(listsPerByte * a.size)
+	for k, length := range a.shape {
+		lists := product(a.shape[:k])
+		if lists > budget || lists > 0 && length > maxLength {
+			return fmt.Errorf("an array of shape %v is too large to convert to lists", a.shape)
+		}
+		budget -= lists
+	}
+	return nil
+}
+
+func (a Array) appendLists(dst []byte) []byte {
+	if len(a.shape) > 0 {
+		dst = appendHead(dst, majorArray, a.shape[0])
+	}
+	if len(a.shape) < 2 {
+		return a.appendElements(dst)
+	}
+	for k := range int(a.shape[0]) {
+		row, _ := a.At(k)
+		dst = row.appendLists(dst)
+	}
+	return dst
+}
+
+// appendElements appends each element as a plain item. Floats keep their size.
+func (a Array) appendElements(dst []byte) []byte {
+	if a.tag == 0 {
+		return append(dst, a.elements()...)
+	}
+	unused := 64 - 8*a.width // bits
+	for rest := a.data; len(rest) > 0; rest = rest[a.width:] {
+		var n uint64
+		for _, b := range rest[:a.width] {
+			n = n<<8 | uint64(b)
+		}
+		if a.tag&typedLittle != 0 {
+			n = bits.ReverseBytes64(n) >> unused
+		}
+		switch {
+		case a.tag&typedFloat != 0:
+			dst = append(dst, majorSimple|(25+byte(a.tag&3)))
+			for shift := 8 * (a.width - 1); shift >= 0; shift -= 8 {
+				dst = append(dst, byte(n>>shift))
+			}
+		case a.tag&typedSigned != 0:
+			dst = appendInt(dst, int64(n<<unused)>>unused)
+		default:
+			dst = appendHead(dst, majorUint, n)
+		}
+	}
+	return dst
+}
+
+// CopyTo sets the slice that dst points to, and reports true, if a has one dimension and exactly that
+// element type. It supports bytes and floats, which large arrays usually hold.
+func (a Array) CopyTo(dst any) bool {
+	if len(a.shape) != 1 {
+		return false
+	}
+	switch dst := dst.(type) {
+	case *[]byte:
+		if a.tag == tagUint8 || a.tag == tagClamped {
+			*dst = bulk.Clone(a.data)
+			return true
+		}
+	case *[]float32:
+		if a.tag == tagFloat32 {
+			s := make([]float32, a.shape[0])
+			for k := range s {
+				s[k] = math.Float32frombits(binary.LittleEndian.Uint32(a.data[4*k:]))
+			}
+			*dst = s
+			return true
+		}
+	case *[]float64:
+		if a.tag == tagFloat64 {
+			s := make([]float64, a.shape[0])
+			for k := range s {
+				s[k] = math.Float64frombits(binary.LittleEndian.Uint64(a.data[8*k:]))
+			}
+			*dst = s
+			return true
+		}
+	}
+	return false
+}

@@ -1,0 +1,193 @@
+// Package cborext reads the CBOR tags whose content means something else without them: typed and
+// multi-dimensional arrays (RFC 8746), decimal fractions and UUIDs. Clients in other languages write them.
+// Each has a plain form, which any CBOR decoder reads correctly:
+//
+//	tags 64 to 86   a typed array       a list of numbers
+//	tag 40          shape and elements  nested lists
+//	tag 4           a decimal fraction  a number; text if a float64 would round it
+//	tag 37          a UUID              its text
+//
+// Sets and dates need no conversion, because they are a list and a text. A tag whose content has the wrong
+// major type is not one of these. All functions accept malformed data.
+package cborext
+
+import (
+	"encoding/binary"
+	"errors"
+	"math"
+)
+
+// Major types, in the upper three bits of an item's first byte.
+const (
+	majorUint byte = iota << 5
+	majorNegInt
+	majorBytes
+	majorText
+	majorArray
+	majorMap
+	majorTag
+	majorSimple
+)
+
+const (
+	tagPosBignum  = 2
+	tagNegBignum  = 3
+	tagDecimal    = 4
+	tagUUID       = 37
+	tagShaped     = 40
+	tagFirstTyped = 64
+	tagLastTyped  = 87
+)
+
+// A Kind classifies an item.
+type Kind uint8
+
+// Kinds of items.
+const (
+	Other Kind = iota // needs no conversion
+	KindArray
+	KindDecimal
+	KindUUID
+)
+
+// KindOf classifies the item at the start of data. start is the index of the tag that decides, which is
+// the innermost one.
+func KindOf(data []byte) (kind Kind, start int) {
+	tag, next := uint64(0), 0
+	for next < len(data) && data[next]&0xe0 == majorTag {
+		start = next
+		if _, tag, next = head(data, next); next < 0 {
+			return Other, 0
+		}
+	}
+	if next == len(data) {
+		return Other, 0
+	}
+	return kindOf(tag, data[next]&0xe0), start
+}
+
+// kindOf classifies a tag by its number and the major type of its content.
+func kindOf(tag uint64, content byte) Kind {
+	switch {
+	case content == majorBytes && tag >= tagFirstTyped && tag <= tagLastTyped, content == majorArray && tag == tagShaped:
+		return KindArray
+	case content == majorArray && tag == tagDecimal:
+		return KindDecimal
+	case content == majorBytes && tag == tagUUID:
+		return KindUUID
+	}
+	return Other
+}
+
+var errMalformed = errors.New("malformed")
+
+// Plain returns data with each of this package's items in its plain form. It returns data itself, without
+// allocating, if there are none. data is a sequence of heads and contents, which may start or end within
+// an array or map. Plain stops at the first malformed head, and leaves it to the decoder.
+//
+// The result is at most eight times as large as data.
+func Plain(data []byte) ([]byte, error) {
+	var out []byte
+	copied := 0
+	for i := 0; i < len(data); {
+		major, n, next := head(data, i)
+		if next < 0 {
+			break
+		}
+		kind := Other
+		if major == majorTag && next < len(data) {
+			kind = kindOf(n, data[next]&0xe0)
+		}
+		if kind == Other {
+			i = next
+			if major == majorBytes || major == majorText {
+				i += int(min(n, uint64(len(data)-i)))
+			}
+			continue
+		}
+		var size int
+		var err error
+		if out, size, err = appendPlain(append(out, data[copied:i]...), kind, data[i:]); err != nil {
+			return nil, err
+		}
+		i += size
+		copied = i
+	}
+	if copied == 0 {
+		return data, nil
+	}
+	return append(out, data[copied:]...), nil
+}
+
+// appendPlain appends the plain form of the item at the start of data, and returns the item's size.
+func appendPlain(dst []byte, kind Kind, data []byte) (out []byte, size int, err error) {
+	switch kind {
+	case KindArray:
+		a, size, err := ReadArray(data)
+		if err != nil {
+			return nil, 0, err
+		}
+		out, err = a.AppendPlain(dst)
+		return out, size, err
+	case KindDecimal:
+		text, size, err := ReadDecimal(data)
+		return appendDecimal(dst, text), size, err
+	default:
+		text, size, err := ReadUUID(data)
+		return appendText(dst, text), size, err
+	}
+}
+
+// head reads the head of the item at i. next is the index after it, or -1 if i is negative or the head
+// is malformed.
+func head(data []byte, i int) (major byte, n uint64, next int) {
+	if i < 0 || i >= len(data) {
+		return 0, 0, -1
+	}
+	major, low := data[i]&0xe0, data[i]&0x1f
+	if low < 24 {
+		return major, uint64(low), i + 1
+	}
+	if next = i + 1 + 1<<(low-24); low > 27 || next > len(data) {
+		return 0, 0, -1
+	}
+	for _, b := range data[i+1 : next] {
+		n = n<<8 | uint64(b)
+	}
+	return major, n, next
+}
+
+// byteString returns the content of the byte string at i. next is as for head.
+func byteString(data []byte, i int) (content []byte, next int) {
+	major, n, start := head(data, i)
+	if start < 0 || major != majorBytes || n > uint64(len(data)-start) {
+		return nil, -1
+	}
+	next = start + int(n)
+	return data[start:next:next], next
+}
+
+func appendHead(dst []byte, major byte, n uint64) []byte {
+	switch {
+	case n < 24:
+		return append(dst, major|byte(n))
+	case n <= math.MaxUint8:
+		return append(dst, major|24, byte(n))
+	case n <= math.MaxUint16:
+		return binary.BigEndian.AppendUint16(append(dst, major|25), uint16(n))
+	case n <= math.MaxUint32:
+		return binary.BigEndian.AppendUint32(append(dst, major|26), uint32(n))
+	}
+	return binary.BigEndian.AppendUint64(append(dst, major|27), n)
+}
+
+func appendInt(dst []byte, n int64) []byte {
+	if n < 0 {
+		return appendHead(dst, majorNegInt, uint64(^n))
+	}
+	return appendHead(dst, majorUint, uint64(n))
+}
+
+func appendText(dst []byte, text string) []byte {
+	return append(appendHead(dst, majorText, uint64(len(text))), text...)
+}

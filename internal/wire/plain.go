@@ -1,0 +1,122 @@
+package wire
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/mpreg/mpreg/codec"
+	"github.com/mpreg/mpreg/internal/wire/cborext"
+)
+
+// FeatureTags in a HELLO announces that the sender decodes the CBOR tags of package cborext. Other peers
+// drop those tags, and would read an array of floats as bytes, so they are sent plain values.
+const FeatureTags = "tags"
+
+// PlainValue returns v without the tags of package cborext. It copies only a value that has any.
+func PlainValue(v codec.Value) (codec.Value, error) {
+	var p plainer
+	v = p.value(v)
+	return v, p.failure(Internal, "yes")
+}
+
+// Plain returns a copy of r with plain values; see [PlainValue]. Errors are of type *Error.
+func (r *Request) Plain() (*Request, error) {
+	var p plainer
+	out := *r
+	out.Commands, out.Splices = slices.Clone(r.Commands), slices.Clone(r.Splices)
+	for i := range out.Commands {
+		c := &out.Commands[i]
+		c.Args, c.Kwargs = slices.Clone(c.Args), maps.Clone(c.Kwargs)
+		if r.IsCall() { // no other request may have splices
+			p.spliced(c, out.Splices)
+		}
+		for n, arg := range c.Args {
+			c.Args[n] = p.value(arg)
+		}
+		p.values(c.Kwargs)
+		if c.Options != nil && c.Options.Optional != nil {
+			c.Options = new(*c.Options)
+			c.Options.Optional = &Optional{c.Options.Optional.AfterMS, p.value(c.Options.Optional.Fallback)}
+		}
+	}
+	return &out, p.failure(InvalidArgument, "no")
+}
+
+// Plain is like [Request.Plain].
+func (r *Response) Plain() (*Response, error) {
+	var p plainer
+	out := *r
+	out.Results, out.Intermediate = slices.Clone(r.Results), slices.Clone(r.Intermediate)
+	for i := range out.Results {
+		out.Results[i].Value = p.value(out.Results[i].Value)
+	}
+	for i := range out.Intermediate {
+		level := &out.Intermediate[i]
+		level.Results = maps.Clone(level.Results)
+		p.values(level.Results)
+	}
+	return &out, p.failure(Internal, "yes")
+}
+
+// A plainer converts values, and keeps the first error.
+type plainer struct{ err error }
+
+func (p *plainer) failure(code Code, executed string) error {
+	if p.err == nil {
+		return nil
+	}
+	return Failure(code, executed, "cannot convert a value to plain CBOR: %v", p.err)
+}
+
+func (p *plainer) bytes(data []byte) []byte {
+	if p.err == nil {
+		data, p.err = cborext.Plain(data)
+	}
+	return data
+}
+
+func (p *plainer) value(v codec.Value) codec.Value {
+	if !isCBOR(v) {
+		return v
+	}
+	return codec.Raw(v.Codec(), p.bytes(v.Bytes()))
+}
+
+func (p *plainer) values(m map[string]codec.Value) {
+	for key, v := range m {
+		m[key] = p.value(v)
+	}
+}
+
+// spliced converts the values of splices and the arguments of c that they point into. It converts the bytes
+// between their ranges separately, to learn where the ranges move.
+func (p *plainer) spliced(c *Command, splices []Splice) {
+	var data []byte // the start of the converted argument
+	copied := 0     // bytes of the original that data covers
+	for i := range splices {
+		s := &splices[i]
+		s.Value = p.value(s.Value)
+		arg := c.Kwargs[s.Kwarg]
+		if s.Arg >= 0 {
+			arg = c.Args[s.Arg]
+		}
+		if s.whole() || !isCBOR(arg) {
+			continue
+		}
+		data = append(data, p.bytes(arg.Bytes()[copied:s.Start])...)
+		placeholder := p.bytes(arg.Bytes()[s.Start:s.End])
+		copied, s.Start, s.End = s.End, len(data), len(data)+len(placeholder)
+		data = append(data, placeholder...)
+		if i+1 < len(splices) && splices[i+1].Arg == s.Arg && splices[i+1].Kwarg == s.Kwarg {
+			continue
+		}
+		if arg = codec.Raw(arg.Codec(), append(data, arg.Bytes()[copied:]...)); s.Arg >= 0 { // the caller converts the rest
+			c.Args[s.Arg] = arg
+		} else {
+			c.Kwargs[s.Kwarg] = arg
+		}
+		data, copied = nil, 0
+	}
+}
+
+func isCBOR(v codec.Value) bool { return v.Codec().Name() == codec.CBOR{}.Name() }
