@@ -1,21 +1,28 @@
-// Calls functions of an mpreg cluster from a browser or Node, and offers functions to it.
-//
-//   const cluster = new Cluster("ws://127.0.0.1:6747");
-//   console.log(await cluster.call("add", 1, 2));
-//
-// Node before version 22 needs the package ws.
+// The mpreg client for Node.js and browsers. MIT license.
+// Generated from clients/js/src by "npm run build". DO NOT EDIT.
 
-const window_ = 64; // items of a stream that may be under way
-const largest = 64 << 20; // bytes of a message, as nodes have it by default
-const environment = globalThis.process?.env ?? {}; // which browsers have not
+// src/errors.ts
 
-export const codes = Object.freeze({
-  notFound: 1001, internal: 1002, failed: 1003, invalidRequest: 1004, wrongCluster: 1005, invalidArgument: 1006,
-  deadlineExceeded: 1007, canceled: 1008, unauthenticated: 1009, permissionDenied: 1010, resourceExhausted: 1011, unavailable: 1012,
+const codes = Object.freeze({
+  notFound: 1001,
+  internal: 1002,
+  failed: 1003,
+  invalidRequest: 1004,
+  wrongCluster: 1005,
+  invalidArgument: 1006,
+  deadlineExceeded: 1007,
+  canceled: 1008,
+  unauthenticated: 1009,
+  permissionDenied: 1010,
+  resourceExhausted: 1011,
+  unavailable: 1012,
 });
 
-/** The error of a call. If executed is "no", the function certainly did not run, and the call can be repeated. */
-export class MpregError extends Error {
+/** The error of a call. Applications use codes of 2000 and above. */
+class MpregError extends Error {
+  code;
+  details;
+
   constructor(code, message, details = {}) {
     super(message);
     this.name = "MpregError";
@@ -23,452 +30,2882 @@ export class MpregError extends Error {
     this.details = details;
   }
 
-  get executed() { return this.details.executed ?? "maybe"; }
+  /** Whether the function ran. If it is "no" and details.partial is not set, the call is safe to repeat. */
+  get executed() {
+    return this.details.executed ?? "maybe";
+  }
 }
 
-/** A function of a worker throws it before it has done anything, and another worker gets the call. */
-export class Busy extends MpregError {
-  constructor(message = "the worker is busy") { super(codes.resourceExhausted, message, { executed: "no" }); }
+/** Thrown by a worker's function before it has done any work, to pass the call to another worker. */
+class Busy extends MpregError {
+  constructor(message = "the worker is busy") {
+    super(codes.resourceExhausted, message, { executed: "no" });
+  }
 }
 
-const fromWire = (e) => new MpregError(e.code, e.message, e.details ?? {});
-const unavailable = (message, executed) => ({ code: codes.unavailable, message, details: { executed } });
-
-/** Keyword arguments, as the last argument of a call. */
-export class Keywords {
-  constructor(values) { Object.assign(this, values); }
+function fromWire(error) {
+  return new MpregError(error.code, error.message, error.details ?? {});
 }
 
-/** A command of a request. As an argument of another one it stands for its result. */
-export class Command {
-  constructor(name, path = []) { Object.assign(this, { name, path }); }
-
-  /** A part of the result: field("user", "id", 0). */
-  field(...steps) { return new Command(this.name, [...this.path, ...steps]); }
+function notExecuted(code, message) {
+  return new MpregError(code, message, { executed: "no" });
 }
 
-/** Several commands. Each starts as soon as its inputs are there, wherever its data is. */
-export class Request {
-  #cluster; #commands = []; #return = [];
+function clientClosed() {
+  return notExecuted(codes.unavailable, "the client is closed");
+}
 
-  constructor(cluster) { this.#cluster = cluster; }
+/** Returns the message of anything that was thrown. */
+function messageOf(thrown) {
+  try {
+    return String(thrown?.message ?? thrown);
+  }
+  catch {
+    return "an exception without a message"; // such as an object without a prototype
+  }
+}
 
-  add(fun, ...args) { return this.addAt([], fun, ...args); }
+const maxTimerDelay = 2 ** 31 - 1; // setTimeout treats a longer delay as 1 ms
 
-  /** Adds a command that runs against data with these locs. */
-  addAt(locs, fun, ...args) {
-    const refs = {};
-    const kwargs = args.at(-1) instanceof Keywords ? { ...args.pop() } : {};
-    const name = this.#commands.some((c) => c.name === fun) ? `${fun} ${this.#commands.length}` : fun;
-    this.#commands.push({
-      name, fun, refs, locs: [this.#cluster.settings.at ?? [], locs].flat(),
-      args: withReferences(args, "/args", refs), kwargs: withReferences(kwargs, "/kwargs", refs),
-    });
-    return new Command(name);
+/** Like setTimeout, for a delay of any length. */
+function after(delay, callback) {
+  let timer;
+  const wait = (left) => {
+    timer = left > maxTimerDelay ? setTimeout(wait, maxTimerDelay, left - maxTimerDelay) : setTimeout(callback, Math.max(left, 0));
+  };
+  wait(delay);
+  return () => clearTimeout(timer);
+}
+
+/** Returns the delay after a number of consecutive failures: 50 ms, doubling up to 2 s, with jitter. */
+function backoff(failures) {
+  return Math.min(25 * 2 ** failures, 2000) * (0.75 + Math.random() / 4);
+}
+
+/** Waits for a promise, and throws if it has not settled before a timeout or an abort. */
+async function withTimeout(promise, timeout, signal) {
+  const interrupted = new Deferred();
+  const cancelTimer = after(timeout, () => interrupted.reject(new Error(`no response after ${timeout} ms`)));
+  const unsubscribe = onAbort(signal, () => interrupted.reject(signal.reason));
+  if (signal.aborted)
+    interrupted.reject(signal.reason);
+  try {
+    return await Promise.race([promise, interrupted.promise]);
+  }
+  finally {
+    cancelTimer();
+    unsubscribe();
+  }
+}
+
+const abortCallbacks = new WeakMap();
+
+/** Subscribes to a signal. All callbacks share one listener, because Node.js warns about more than ten. */
+function onAbort(signal, callback) {
+  const callbacks = abortCallbacks.get(signal) ?? new Set();
+  if (!abortCallbacks.has(signal))
+    abortCallbacks.set(signal, callbacks);
+  if (callbacks.size === 0)
+    signal.addEventListener("abort", notifyAborted);
+  callbacks.add(callback);
+  return () => {
+    callbacks.delete(callback);
+    if (callbacks.size === 0)
+      signal.removeEventListener("abort", notifyAborted);
+  };
+}
+
+function notifyAborted() {
+  for (const callback of abortCallbacks.get(this) ?? [])
+    callback();
+}
+
+/** A promise that is settled from outside. */
+class Deferred {
+  resolve;
+  reject;
+  promise = new Promise((resolve, reject) => {
+    this.resolve = resolve;
+    this.reject = reject;
+  });
+}
+
+const recheckInterval = 60_000; // for a token whose expiry is unknown
+const renewalRetryInterval = 2000;
+
+/** Keeps one link authenticated. */
+class Credentials {
+  /** The number of tokens that the node has accepted. */
+  generation = 0;
+  #source;
+  #config;
+  #present;
+  #token;
+  #expires = NaN;
+  #renewal;
+  #cancelTimer;
+  #stopped = new AbortController();
+
+  constructor(source, config, present) {
+    this.#source = source;
+    this.#config = config;
+    this.#present = present;
   }
 
-  /** Asks for the results of these commands too. Those that no other command uses come always. */
-  returns(...commands) { this.#return.push(...commands.map((c) => c.name)); }
-
-  /** Runs the request, and returns a function that gives the result of a command. */
-  async run() {
-    const results = await this.#cluster.execute(this.message());
-    return (command) => results[command.name ?? command];
+  /** Gets a token and presents it, unless the node already has it. Throws an MpregError. */
+  async authenticate() {
+    const { token, expires } = await this.#fetch();
+    if (token !== this.#token) {
+      const { error } = await this.#present(token);
+      if (error)
+        throw fromWire(error);
+      this.#token = token;
+      this.generation++;
+    }
+    this.#expires = expires;
+    this.#schedule(recheckInterval);
   }
 
-  message() { return { cmds: this.#commands, refs: "explicit", return: this.#return }; }
+  /** Reports whether the node has a newer token than it had in a generation, after trying to get one if necessary. */
+  async renew(generation = this.generation) {
+    if (generation === this.generation && typeof this.#source === "function") {
+      await (this.#renewal ??= this.#tryRenewal());
+    }
+    return generation !== this.generation;
+  }
+
+  stop() {
+    this.#stopped.abort();
+    this.#cancelTimer?.();
+  }
+
+  async #tryRenewal() {
+    try {
+      await this.authenticate();
+    }
+    catch (error) {
+      if (!this.#stopped.signal.aborted)
+        this.#config.log(`cannot renew the token: ${messageOf(error)}`);
+      this.#schedule(renewalRetryInterval);
+    }
+    finally {
+      this.#renewal = undefined;
+    }
+  }
+
+  async #fetch() {
+    if (typeof this.#source === "string")
+      return { token: this.#source, expires: NaN };
+    try {
+      const result = await withTimeout(Promise.resolve(this.#source()), this.#config.connectTimeout, this.#stopped.signal);
+      const { token, expires } = typeof result === "object" && result !== null ? result : { token: result, expires: undefined };
+      if (typeof token !== "string" || token === "")
+        throw new TypeError("the token function must return a non-empty string");
+      return { token, expires: Number(expires ?? jwtExpiry(token)) };
+    }
+    catch (cause) {
+      throw Object.assign(notExecuted(codes.unauthenticated, `cannot get a token: ${messageOf(cause)}`), { cause });
+    }
+  }
+
+  // Each renewal waits for two thirds of the remaining time, so a source that caches its token is asked again.
+  #schedule(fallback) {
+    this.#cancelTimer?.();
+    if (this.#stopped.signal.aborted || typeof this.#source === "string")
+      return;
+    const left = this.#expires - Date.now();
+    const delay = left > 0 ? Math.max((left * 2) / 3, 100) : left <= 0 ? renewalRetryInterval : fallback;
+    this.#cancelTimer = after(delay, () => void this.renew());
+  }
 }
 
-// withReferences returns value with null in place of each command, and notes the places in refs.
-function withReferences(value, place, refs) {
-  if (value instanceof Command) {
-    refs[place] = [value.name, ...value.path];
-    return null;
+/** Returns the expiry of a JWT in milliseconds, or NaN for any other token. */
+function jwtExpiry(token) {
+  try {
+    const [, payload = ""] = token.split(".");
+    return JSON.parse(atob(payload.replaceAll("-", "+").replaceAll("_", "/"))).exp * 1000;
   }
-  if (Array.isArray(value)) return value.map((part, i) => withReferences(part, `${place}/${i}`, refs));
-  if (value === null || typeof value !== "object" || typeof value.toJSON === "function") return value;
-  const escaped = (key) => key.replaceAll("~", "~0").replaceAll("/", "~1");
-  return Object.fromEntries(Object.entries(value).map(([key, part]) => [key, withReferences(part, `${place}/${escaped(key)}`, refs)]));
+  catch {
+    return NaN;
+  }
+}
+
+const maxTickInterval = 750;
+const ticksBeforeProbe = { expecting: 2, idle: 20 };
+const ticksUntilUnresponsive = 3; // after the probe: about 3 s of silence in all, as in the Go client
+const maxTransferExtensions = 24; // ten minutes with the default timeout
+
+/**
+ * Detects a node that has stopped responding. It counts timer ticks instead of time, because a blocked event loop,
+ * a throttled tab or a suspended machine would otherwise look like a silent node.
+ */
+class Keepalive {
+  #link;
+  #ticksUntilLost;
+  #timer;
+  #received = 0;
+  #silence = Keepalive.#noSilence();
+
+  constructor(link, timeout) {
+    const interval = Math.min(timeout / 32, maxTickInterval);
+    this.#link = link;
+    this.#ticksUntilLost = Math.ceil(timeout / interval);
+    this.#timer = setInterval(() => this.#tick(), interval);
+  }
+
+  stop() {
+    clearInterval(this.#timer);
+  }
+
+  static #noSilence() {
+    return { ticks: 0, expecting: 0, probedAt: 0, extensions: 0 };
+  }
+
+  #tick() {
+    const received = this.#link.received();
+    if (received !== this.#received) {
+      this.#received = received;
+      this.#silence = Keepalive.#noSilence();
+      return;
+    }
+    const silence = this.#silence;
+    silence.ticks++;
+    if (silence.probedAt === 0) {
+      if (this.#link.expectsResponse())
+        silence.expecting++;
+      if (silence.expecting < ticksBeforeProbe.expecting && silence.ticks < ticksBeforeProbe.idle)
+        return;
+      silence.probedAt = silence.ticks;
+      this.#link.probe();
+    }
+    else if (silence.ticks === silence.probedAt + ticksUntilUnresponsive) {
+      this.#link.unresponsive();
+    }
+    else if (silence.ticks === silence.probedAt + this.#ticksUntilLost) {
+      void this.#expire();
+    }
+  }
+
+  async #expire() {
+    const silence = this.#silence;
+    if (silence.extensions++ < maxTransferExtensions && (await this.#link.mayBeTransferring()))
+      silence.probedAt = silence.ticks;
+    else if (this.#link.received() === this.#received)
+      this.#link.lost();
+  }
+}
+
+const maxDepth = 1000; // the node's limit, which also stops at a cycle
+
+/** Returns the name of a built-in type such as "Map". Unlike instanceof, it works across realms. */
+function typeName(value) {
+  return Object.prototype.toString.call(value).slice(8, -1);
+}
+
+/** Sets an own property. An assignment to "__proto__" would change the prototype instead. */
+function setOwn(object, key, value) {
+  if (key === "__proto__")
+    Object.defineProperty(object, key, { value, enumerable: true, writable: true, configurable: true });
+  else
+    object[key] = value;
+}
+
+/** Returns the JSON Pointer for a path. */
+function pointerTo(path) {
+  return path.map((step) => `/${String(step).replaceAll("~", "~0").replaceAll("/", "~1")}`).join("");
+}
+
+/** Reports whether JSON.stringify represents a value exactly. Most messages need nothing else. */
+function isPlain(value, depth = 0) {
+  switch (typeof value) {
+    case "string":
+    case "boolean":
+    case "undefined":
+      return true;
+    case "number":
+      return Math.abs(value) <= Number.MAX_SAFE_INTEGER && !Object.is(value, -0);
+    case "object":
+      break;
+    default:
+      return false;
+  }
+  if (value === null)
+    return true;
+  if (depth > maxDepth)
+    return false;
+  if (Array.isArray(value)) {
+    for (const element of value)
+      if (!isPlain(element, depth + 1))
+        return false;
+    return true;
+  }
+  if (Object.getPrototypeOf(value) !== Object.prototype)
+    return false;
+  for (const key in value)
+    if (!isPlain(value[key], depth + 1))
+      return false;
+  return true;
 }
 
 /**
- * A client of the cluster that the nodes at these URLs belong to. It connects when it is first used, and
- * again when the connection is lost, to the next URL. Without URLs it takes that of the variable MPREG_URL,
- * and the token of MPREG_TOKEN.
+ * Returns a copy of a value that consists only of JSON values, bigints, non-finite numbers, typed arrays, Dates,
+ * Sets, and Maps with a key that is not a string. It throws a TypeError for a value that would lose its contents.
+ * path is the position of the value, and is restored on return.
  */
-export class Cluster {
-  constructor(urls, { token } = {}) {
-    if (urls === undefined && environment.MPREG_URL) token ??= environment.MPREG_TOKEN;
-    this.connection = new Connection([urls ?? environment.MPREG_URL ?? "ws://127.0.0.1:6747"].flat(), token);
-    this.settings = {};
+function normalize(value, path, how = {}) {
+  if (typeof value === "function" || typeof value === "symbol")
+    throw unsendable(`a ${typeof value}`, path);
+  if (typeof value !== "object" || value === null)
+    return value ?? null;
+  if (path.length > maxDepth)
+    throw unsendable(`a value that is circular or over ${maxDepth} levels deep`, path.slice(0, 6));
+  if (how.isReference?.(value, path))
+    return null;
+  if (Array.isArray(value))
+    return normalizeList(value, path, how);
+
+  const type = typeName(value);
+  if (ArrayBuffer.isView(value) || type === "ArrayBuffer" || type === "SharedArrayBuffer") {
+    const array = asTypedArray(value, type);
+    return how.copyBuffers ? array.slice() : array;
+  }
+  if (type === "Date") {
+    const year = value.getUTCFullYear();
+    if (!(year >= 0 && year <= 9999))
+      throw unsendable("a Date that is invalid or outside the years 0 to 9999", path);
+    return new Date(value.getTime());
+  }
+  const { toJSON } = value;
+  const converted = typeof toJSON === "function" ? toJSON.call(value, String(path.at(-1) ?? "")) : value;
+  if (converted !== value)
+    return normalize(converted, path, how);
+  if (type === "Set")
+    return new Set(normalizeList([...value], path, how));
+  if (type === "Map")
+    return normalizeMap(value, path, how);
+  if (type === "Error" || (type !== "Object" && Object.keys(value).length === 0))
+    throw unsendable(`a value of type ${type}`, path);
+  return normalizeObject(value, path, how);
+}
+
+function normalizeAt(step, value, path, how) {
+  path.push(step);
+  const result = normalize(value, path, how);
+  path.pop();
+  return result;
+}
+
+function normalizeList(list, path, how) {
+  const result = [];
+  for (let i = 0; i < list.length; i++)
+    result.push(normalizeAt(i, list[i], path, how));
+  return result;
+}
+
+// As in JSON.stringify, undefined properties and methods are not data.
+function normalizeObject(object, path, how) {
+  const result = {};
+  for (const key of Object.keys(object)) {
+    const value = object[key];
+    if (value !== undefined && typeof value !== "function")
+      setOwn(result, key, normalizeAt(key, value, path, how));
+  }
+  return result;
+}
+
+function normalizeMap(map, path, how) {
+  const result = new Map();
+  for (const [key, value] of map) {
+    const step = typeof key === "string" ? key : result.size;
+    result.set(normalizeAt(step, key, path, {}), normalizeAt(step, value, path, how));
+  }
+  return objectIfPossible(result);
+}
+
+/** Converts a Map to an object if all its keys are strings. */
+function objectIfPossible(map) {
+  for (const key of map.keys())
+    if (typeof key !== "string")
+      return map;
+  return Object.fromEntries(map);
+}
+
+// A Buffer becomes a plain Uint8Array, because its own slice method does not copy.
+function asTypedArray(value, type) {
+  if (!ArrayBuffer.isView(value))
+    return new Uint8Array(value);
+  return type === "Uint8Array" || type === "DataView" ? bytesOf(value) : value;
+}
+
+function bytesOf(view) {
+  return new Uint8Array(view.buffer, view.byteOffset, view.byteLength);
+}
+
+function unsendable(what, path, hint = "") {
+  return new TypeError(`cannot send ${what}${path.length > 0 ? ` at ${pointerTo(path)}` : ""}${hint}`);
+}
+
+// The little-endian tags of RFC 8746, which is the byte order of typed arrays on all common processors.
+const typedArrayTags = [
+  [64, Uint8Array], [68, Uint8ClampedArray], [69, Uint16Array], [70, Uint32Array], [71, BigUint64Array],
+  [72, Int8Array], [77, Int16Array], [78, Int32Array], [79, BigInt64Array], [85, Float32Array], [86, Float64Array],
+];
+const littleEndianBit = 4;
+const float16Tag = 84;
+
+/** Reports whether a normalized value would change its type in JSON. */
+function needsCbor(value) {
+  if (typeof value === "number")
+    return !Number.isFinite(value);
+  if (typeof value !== "object" || value === null)
+    return false;
+  if (Array.isArray(value))
+    return value.some(needsCbor);
+  return typeName(value) !== "Object" || Object.values(value).some(needsCbor);
+}
+
+/** Encodes a normalized value. */
+function encodeCbor(library, root) {
+  const tag = (number, content) => new library.Tagged(number, content);
+  const map = (entries) => new Map(entries.map(([key, value]) => [convert(key), convert(value)]));
+
+  function convert(value) {
+    if (typeof value === "string" && /\p{Surrogate}/u.test(value))
+      throw new TypeError("cannot send a string with an unpaired surrogate in CBOR");
+    if (typeof value === "bigint" && value >= 2n ** 64n)
+      return tag(2, bigintToBytes(value));
+    if (typeof value === "bigint" && value < -(2n ** 64n))
+      return tag(3, bigintToBytes(-1n - value));
+    if (typeof value !== "object" || value === null)
+      return value;
+    const type = typeName(value);
+    switch (type) {
+      case "Array":
+        return value.map(convert);
+      case "Object":
+        return map(Object.entries(value));
+      case "Map":
+        return map([...value]);
+      case "Set":
+        return tag(258, Array.from(value, convert));
+      case "Date":
+        return tag(0, value.toISOString());
+      case "Uint8Array":
+        return value;
+      default: // a typed array; only Float16Array is not in the table
+        return tag(typedArrayTags.find(([, { name }]) => name === type)?.[0] ?? float16Tag, bytesOf(value));
+    }
+  }
+
+  return library.encode(convert(root), { float64: true, mapSorter: undefined });
+}
+
+/** Decodes a value. It throws for an unknown tag. */
+function decodeCbor(library, bytes) {
+  return mapsToObjects(library.decode(bytes, { useMaps: true, coerceUndefinedToNull: true, tags: tagDecoders }));
+}
+
+function mapsToObjects(value) {
+  if (Array.isArray(value))
+    return value.map(mapsToObjects);
+  if (value instanceof Set)
+    return new Set(Array.from(value, mapsToObjects));
+  if (!(value instanceof Map))
+    return value;
+  return objectIfPossible(new Map(Array.from(value, ([key, part]) => [mapsToObjects(key), mapsToObjects(part)])));
+}
+
+const tagDecoders = makeTagDecoders();
+
+function makeTagDecoders() {
+  const decoders = {
+    0: (content) => validDate(new Date(content())),
+    1: (content) => validDate(new Date(Math.round(Number(content()) * 1000))),
+    2: (content) => bytesToBigint(content()),
+    3: (content) => -1n - bytesToBigint(content()),
+    4: (content) => decimalText(content()),
+    37: (content) => hex(content()).replace(/^(.{8})(.{4})(.{4})(.{4})/, "$1-$2-$3-$4-"),
+    40: (content) => nestedRows(content()),
+    258: (content) => new Set(content()),
+    1004: (content) => content(),
+  };
+  const addTypedArray = (tag, Type, convert = (array) => array) => {
+    decoders[tag] = (content) => convert(new Type(ownBuffer(content())));
+    if (Type.BYTES_PER_ELEMENT === 1)
+      return;
+    decoders[tag - littleEndianBit] = (content) => convert(new Type(swapBytes(ownBuffer(content()), Type.BYTES_PER_ELEMENT)));
+  };
+  for (const [tag, Type] of typedArrayTags)
+    addTypedArray(tag, Type);
+  addTypedArray(float16Tag, Uint16Array, (bits) => Float32Array.from(bits, float16));
+  return decoders;
+}
+
+/** Returns a buffer that holds only these bytes, so that a typed array on it is aligned. */
+function ownBuffer(bytes) {
+  if (!(bytes instanceof Uint8Array))
+    throw new TypeError("a typed array must contain bytes");
+  return (bytes.length === bytes.buffer.byteLength ? bytes : bytes.slice()).buffer;
+}
+
+function swapBytes(buffer, size) {
+  const bytes = new Uint8Array(buffer);
+  for (let i = 0; i < bytes.length; i += size)
+    bytes.subarray(i, i + size).reverse();
+  return buffer;
+}
+
+function float16(bits) {
+  const sign = bits & 0x8000 ? -1 : 1;
+  const exponent = (bits >> 10) & 0x1f;
+  const fraction = bits & 0x3ff;
+  if (exponent === 0x1f)
+    return fraction === 0 ? sign * Infinity : NaN;
+  return sign * (exponent === 0 ? fraction * 2 ** -24 : (fraction + 0x400) * 2 ** (exponent - 25));
+}
+
+const maxEmptyRows = 1 << 20; // an array without elements can claim any number of rows in a few bytes
+
+/** Converts a multidimensional array to nested lists. The innermost ones keep the type of the elements. */
+function nestedRows([shape, elements]) {
+  const product = (sizes) => sizes.reduce((a, b) => a * b, 1);
+  if (product(shape) !== elements.length || product(shape.filter((size) => size !== 0)) > Math.max(elements.length, maxEmptyRows)) {
+    throw new RangeError(`an array of shape [${shape.join(", ")}] cannot have ${elements.length} elements`);
+  }
+  let next = 0;
+  const rows = ([length, ...inner]) => {
+    if (length === undefined)
+      return elements[0];
+    return inner.length > 0 ? Array.from({ length }, () => rows(inner)) : elements.slice(next, (next += length));
+  };
+  return rows(shape);
+}
+
+/** Returns the digits of a decimal fraction, which a number would round. */
+function decimalText([exponent, mantissa]) {
+  if (exponent === 0)
+    return String(mantissa);
+  if (exponent > 0 || exponent < -100)
+    return `${mantissa}e${exponent}`;
+  const digits = String(mantissa).replace("-", "").padStart(1 - exponent, "0");
+  return `${mantissa < 0 ? "-" : ""}${digits.slice(0, exponent)}.${digits.slice(exponent)}`;
+}
+
+function validDate(date) {
+  if (Number.isNaN(date.getTime()))
+    throw new RangeError("invalid time");
+  return date;
+}
+
+function hex(bytes) {
+  return Array.from(bytes, (byte) => byte.toString(16).padStart(2, "0")).join("");
+}
+
+function bytesToBigint(bytes) {
+  return BigInt(`0x0${hex(bytes)}`);
+}
+
+function bigintToBytes(value) {
+  const digits = value.toString(16);
+  return Uint8Array.from((digits.length % 2 ? `0${digits}` : digits).match(/../g) ?? [], (pair) => parseInt(pair, 16));
+}
+
+// src/json.ts
+
+const needsAttachments = " in JSON; it needs the cbor option and a node that supports it";
+
+/** Returns the JSON text of a normalized value, or throws a TypeError if JSON cannot represent it. */
+function writeJSON(value, path = []) {
+  if (isPlain(value))
+    return JSON.stringify(value);
+  if (typeof value === "bigint")
+    return String(value);
+  if (typeof value === "number") {
+    if (!Number.isFinite(value))
+      throw unsendable(String(value), path, needsAttachments);
+    return value === 0 ? "-0" : value.toExponential(); // written in digits, it would come back as a bigint
+  }
+  const writeAt = (step, part) => {
+    path.push(step);
+    const text = writeJSON(part, path);
+    path.pop();
+    return text;
+  };
+  switch (typeName(value)) {
+    case "Object":
+      return `{${Object.entries(value).map(([key, part]) => `${JSON.stringify(key)}:${writeAt(key, part)}`).join(",")}}`;
+    case "Uint8Array":
+    case "Uint8ClampedArray":
+      return `"${base64(bytesOf(value))}"`;
+    case "Date":
+      return JSON.stringify(value);
+    case "Map":
+      throw unsendable("a Map with keys that are not strings", path, needsAttachments);
+    default: {
+      const list = Array.from(value);
+      return isPlain(list) ? JSON.stringify(list) : `[${list.map((part, i) => writeAt(i, part)).join(",")}]`;
+    }
+  }
+}
+
+function base64(bytes) {
+  if (globalThis.Buffer)
+    return globalThis.Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString("base64");
+  const chunkSize = 8192; // each byte is an argument
+  let binary = "";
+  for (let i = 0; i < bytes.length; i += chunkSize)
+    binary += String.fromCharCode(...bytes.subarray(i, i + chunkSize));
+  return btoa(binary);
+}
+
+const mayHaveLargeInteger = /[:,[\s-]\d{16}/; // 2^53 has 16 digits
+
+/** Like JSON.parse for the text of an object, but integers that a number cannot hold exactly become bigints. */
+function parseJSON(text) {
+  if (!mayHaveLargeInteger.test(text))
+    return JSON.parse(text);
+
+  // A reviver cannot see a number's text before Node.js 21, so the integers pass through JSON.parse as strings.
+  // Their prefix is random so that no string in the message has it.
+  const prefix = `bigint${Math.random()}:`;
+  const tokens = /"|-?\d[\d.eE+-]*/g;
+  let quoted = "";
+  let copied = 0;
+  for (let match; (match = tokens.exec(text));) {
+    const [token] = match;
+    if (token === '"') {
+      tokens.lastIndex = endOfString(text, tokens.lastIndex);
+    }
+    else if (/^-?\d{16,}$/.test(token) && !Number.isSafeInteger(Number(token))) {
+      quoted += `${text.slice(copied, match.index)}"${prefix}${token}"`;
+      copied = tokens.lastIndex;
+    }
+  }
+  if (copied === 0)
+    return JSON.parse(text);
+  return JSON.parse(quoted + text.slice(copied), (_, value) => typeof value === "string" && value.startsWith(prefix) ? BigInt(value.slice(prefix.length)) : value);
+}
+
+/** Returns the index after the first unescaped quote at or after start. */
+function endOfString(text, start) {
+  for (let quote = text.indexOf('"', start); quote >= 0; quote = text.indexOf('"', quote + 1)) {
+    let backslashes = 0;
+    while (text[quote - 1 - backslashes] === "\\")
+      backslashes++;
+    if (backslashes % 2 === 0)
+      return quote + 1;
+  }
+  return text.length;
+}
+
+const headerBytes = 5;
+
+/** Encodes a message, with attachments if a library is given. It throws for a value that cannot be sent. */
+function encodeMessage(original, library) {
+  if (isPlain(original))
+    return JSON.stringify(original);
+  const message = normalize(original, []);
+  if (!library)
+    return writeJSON(message);
+
+  const pointers = [];
+  const attachments = [];
+  forEachValue(message, (parent, key, path) => {
+    if (!needsCbor(parent[key]))
+      return;
+    const bytes = encodeCbor(library, parent[key]);
+    setOwn(parent, key, null);
+    pointers.push([pointerTo([...path, key]), bytes.length]);
+    attachments.push(bytes);
+  });
+  if (attachments.length === 0)
+    return writeJSON(message);
+  if (message.role === "rpc")
+    message.accept = "cbor";
+
+  const text = new TextEncoder().encode(writeJSON({ ...message, cbor: pointers }));
+  const parts = [text, ...attachments];
+  const encoded = new Uint8Array(parts.reduce((size, part) => size + part.length, headerBytes));
+  new DataView(encoded.buffer).setUint32(1, text.length);
+  let offset = headerBytes;
+  for (const part of parts) {
+    encoded.set(part, offset);
+    offset += part.length;
+  }
+  return encoded;
+}
+
+/** Visits the positions of an outgoing message that can hold an attachment. */
+function forEachValue(message, visit) {
+  visit(message, "answer", []);
+  visit(message, "item", []);
+  for (const [i, command] of (message.cmds ?? []).entries()) {
+    for (const field of ["args", "kwargs"]) {
+      const values = (command[field] ?? {});
+      for (const key of Object.keys(values))
+        visit(values, key, ["cmds", i, field]);
+    }
+    if (command.optional)
+      visit(command.optional, "fallback", ["cmds", i, "optional"]);
+  }
+}
+
+/**
+ * Decodes a message, or throws if it is malformed. A bad attachment only sets the field "undecodable", so that it
+ * fails its own call and not the connection.
+ */
+function decodeMessage(data, library) {
+  if (typeof data === "string")
+    return parseJSON(data);
+  const bytes = new Uint8Array(data);
+  if (bytes[0] !== 0)
+    return parseJSON(new TextDecoder().decode(bytes));
+
+  let offset = headerBytes + new DataView(data).getUint32(1);
+  const message = parseJSON(new TextDecoder().decode(bytes.subarray(headerBytes, offset)));
+  try {
+    if (!library)
+      throw new Error("attachments were not negotiated");
+    for (const [pointer, length] of message.cbor ?? []) {
+      replaceAt(message, pointer, decodeCbor(library, bytes.subarray(offset, (offset += length))));
+    }
+  }
+  catch (error) {
+    message.undecodable = messageOf(error);
+  }
+  delete message.cbor;
+  return message;
+}
+
+function replaceAt(message, pointer, value) {
+  const steps = pointer.split("/").slice(1).map((step) => step.replaceAll("~1", "/").replaceAll("~0", "~"));
+  let parent = message;
+  for (const [i, step] of steps.entries()) {
+    if (!Object.hasOwn(parent, step))
+      throw new Error(`the message has no value at ${pointer}`);
+    if (i === steps.length - 1)
+      setOwn(parent, step, value);
+    else
+      parent = parent[step];
+  }
+}
+
+// src/platform.ts
+
+/** The process, or undefined in a browser, where a bundler may define a process without versions. */
+const nodeProcess = globalThis.process?.versions?.node ? globalThis.process : undefined;
+
+/** Loads a module at run time. Bundlers must not follow this import, because browsers lack these modules. */
+async function load(name) {
+  return (await import(/* webpackIgnore: true */ /* @vite-ignore */ name));
+}
+
+/** Returns an open socket, or throws an MpregError. A code other than unavailable means that a retry is useless. */
+async function openSocket(url, options) {
+  const handshake = {};
+  let ws;
+  try {
+    ws = await createWebSocket(url, options, handshake);
+  }
+  catch (error) {
+    throw notExecuted(codes.invalidRequest, messageOf(error).replaceAll(url, redact(url)));
+  }
+  ws.binaryType = "arraybuffer";
+  const opened = new Deferred();
+  ws.onopen = () => opened.resolve();
+  ws.onclose = ws.onerror = (event) => opened.reject(handshake.error ?? event.error);
+  try {
+    await withTimeout(opened.promise, options.timeout, options.signal);
+    return { ws, tcp: handshake.tcp };
+  }
+  catch (error) {
+    ws.close();
+    throw notExecuted(codes.unavailable, explain(error));
+  }
+}
+
+/** Removes the parts of a URL that may hold secrets. */
+function redact(url) {
+  return url.replace(/\/\/[^/]*@/, "//").replace(/[?#].*/, "");
+}
+
+function explain(error) {
+  const { code = "", message = "", errors = [] } = (error ?? {});
+  if (errors.length > 0)
+    return explain(errors[0]); // one for each address of the host
+  if (/SELF_SIGNED|UNABLE_TO_(VERIFY|GET_ISSUER)/.test(String(code)))
+    return `${message}; to trust a private CA, set MPREG_TLS_CA or the tls option`;
+  return message.trim() || "the WebSocket handshake failed";
+}
+
+async function createWebSocket(url, { protocols, tls }, handshake) {
+  const Global = globalThis.WebSocket;
+  const isWsPackage = Global && "terminate" in Global.prototype;
+  if (Global && !isWsPackage) {
+    const dispatcher = builtInDispatcher(tls);
+    if (dispatcher)
+      return new Global(url, { protocols, dispatcher: observed(dispatcher, handshake) });
+    if (!tls)
+      return new Global(url, protocols);
+  }
+  const Ws = isWsPackage ? Global : await loadWsPackage();
+  const ws = new Ws(url, protocols, { ...tls, maxPayload: 0 }); // the node limits the size
+  ws.once("upgrade", (response) => { handshake.tcp = response.socket; });
+  return ws;
+}
+
+async function loadWsPackage() {
+  try {
+    return (await load("ws")).default;
+  }
+  catch {
+    try {
+      // Unlike import, require also searches NODE_PATH and the directories of a Linux distribution.
+      return (await load("node:module")).createRequire(nodeProcess?.execPath ?? "")("ws");
+    }
+    catch {
+      throw new Error('this runtime needs the ws package: run "npm install ws"');
+    }
+  }
+}
+
+// Node.js does not export undici's Agent class, but its default dispatcher is an instance of it. If the program has
+// installed another kind, such as a proxy, TLS options need the ws package.
+function builtInDispatcher(tls) {
+  const version = parseInt(nodeProcess?.versions.undici ?? "");
+  if (!version || "document" in globalThis || !(WebSocket.prototype instanceof EventTarget))
+    return undefined;
+  const key = Symbol.for(`undici.globalDispatcher.${version < 8 ? 1 : 2}`);
+  const dispatcher = globalThis[key];
+  if (!dispatcher || !tls)
+    return dispatcher;
+  const Agent = dispatcher.constructor;
+  return Agent.name === "Agent" ? new Agent({ connect: tls }) : undefined;
+}
+
+// The names of the handler's methods depend on the version of undici.
+function observed(dispatcher, handshake) {
+  const observe = (handler, names, observer) => {
+    for (const name of names) {
+      const method = handler[name];
+      if (typeof method !== "function")
+        continue;
+      handler[name] = function (...args) {
+        observer(args);
+        return method.apply(this, args);
+      };
+    }
+  };
+  return {
+    dispatch(request, handler) {
+      observe(handler, ["onUpgrade", "onRequestUpgrade"], (args) => { handshake.tcp = args.at(-1); });
+      observe(handler, ["onError", "onResponseError"], (args) => { handshake.error ??= args.at(-1); });
+      observe(handler, ["onHeaders", "onResponseStart"], (args) => {
+        handshake.error ??= new Error(`HTTP status ${args.find((arg) => typeof arg === "number")}`);
+      });
+      return dispatcher.dispatch(request, handler);
+    },
+  };
+}
+
+const socketOpen = 1;
+const closeTimeout = 1000; // for the node's close frame
+const largeUpload = 64 << 10;
+
+/** One WebSocket connection to one node. */
+class Link {
+  state = "connecting";
+  listener;
+  /** Why the link was retired or closed. */
+  reason = "";
+  url;
+  target;
+  openedAt = performance.now();
+  /** The CBOR library, if the node accepts attachments. */
+  cbor;
+  credentials;
+  #config;
+  #socket;
+  #pending = new Map();
+  #closed = new AbortController();
+  #keepalive;
+  #holds = 0;
+  #messagesReceived = 0;
+  #sentSinceReceive = 0;
+  #responseOverdue = false;
+
+  /** Connects and authenticates, or throws an MpregError. */
+  static async open(url, target, config, signal) {
+    const start = performance.now();
+    const protocols = config.cbor ? ["mpreg", "mpreg.cbor"] : ["mpreg"];
+    const link = new Link(url, target, config, await openSocket(url, { protocols, tls: target.tls, timeout: config.connectTimeout, signal }));
+    try {
+      const left = Math.ceil(start + config.connectTimeout - performance.now());
+      if (link.credentials)
+        await withTimeout(link.credentials.authenticate(), left, signal);
+      if (!link.writable)
+        throw new Error("the node closed the connection");
+    }
+    catch (error) {
+      link.close("authentication failed");
+      throw error instanceof MpregError ? error : notExecuted(codes.unavailable, `authentication: ${messageOf(error)}`);
+    }
+    link.state = "active";
+    link.#monitor();
+    return link;
+  }
+
+  constructor(url, target, config, socket) {
+    this.url = url;
+    this.target = target;
+    this.#config = config;
+    this.#socket = socket;
+    if (socket.ws.protocol === "mpreg.cbor")
+      this.cbor = config.cbor;
+    if (target.token)
+      this.credentials = new Credentials(target.token, config, (token) => this.control("auth", { role: "auth", token }));
+    socket.ws.onmessage = (event) => this.#receive(event.data);
+    socket.ws.onclose = ({ code, reason }) => {
+      // A drained node has started none of the requests that it has not responded to.
+      const executed = code === 1001 && reason === "drained" ? "no" : "maybe";
+      this.#end(`the connection to ${redact(url)} was lost${reason ? ` (${reason})` : ""}`, executed);
+    };
+  }
+
+  /** False once the socket is closing, which can be long before it reports that it is closed. */
+  get writable() {
+    return this.state !== "closed" && this.#socket.ws.readyState === socketOpen;
+  }
+
+  /** Writes a message if the link is writable. */
+  send(data) {
+    if (!this.writable)
+      return;
+    this.#sentSinceReceive += data.length;
+    this.#socket.ws.send(data);
+  }
+
+  /** Writes a request to a writable link. From then on, the request may have run. */
+  request(u, data, receiver) {
+    this.#pending.set(u, receiver);
+    this.send(data);
+  }
+
+  /** Sends a message other than a request, and returns its response. Its ID starts with name. */
+  control(name, { role, ...fields }) {
+    let u = name;
+    for (let i = 2; this.#pending.has(u); i++)
+      u = `${name} ${i}`;
+    return new Promise((resolve) => {
+      if (this.writable)
+        this.request(u, encodeMessage({ role, u, ...fields }), resolve);
+      else
+        resolve(lostResponse(u, this.reason || "the connection was lost", "no"));
+    });
+  }
+
+  /** Asks for the node's status. The response proves that the node has read everything that was sent before. */
+  async roundTrip() {
+    const { error } = await this.control("status", { role: "server", server: { what: "STATUS" } });
+    if (error?.code === codes.unauthenticated)
+      await this.credentials?.renew();
+  }
+
+  /** Cancels a pending request. Its receiver gets no more messages. */
+  cancel(u) {
+    if (!this.#pending.delete(u))
+      return;
+    this.#responseOverdue = true; // or calls with short timeouts would never reveal a silent node
+    this.send(JSON.stringify({ role: "cancel", u }));
+    this.#closeIfDone();
+  }
+
+  /** Allows the node to send n more items of a stream, if that is pending on this link. */
+  acknowledge(u, n) {
+    if (this.#pending.has(u))
+      this.send(JSON.stringify({ role: "ack", u, n }));
+  }
+
+  /** Keeps the link open even if it is retired, until release is called. */
+  hold() {
+    this.#holds++;
+  }
+
+  release() {
+    this.#holds--;
+    this.#closeIfDone();
+  }
+
+  retire(reason) {
+    if (this.state !== "active")
+      return;
+    this.state = "retired";
+    this.reason = reason;
+    this.listener?.changed(this);
+    this.#closeIfDone();
+  }
+
+  /** Fails the pending requests at once, and closes the socket. */
+  close(reason) {
+    if (this.state === "closed")
+      return;
+    const { ws, tcp } = this.#socket;
+    // A silent node never completes the close handshake, and its socket would keep Node.js running.
+    ws.onclose = tcp ? after(closeTimeout, () => tcp.destroy()) : null;
+    ws.close(1000);
+    this.#end(reason, "maybe");
+  }
+
+  #closeIfDone() {
+    if (this.state === "retired" && this.#pending.size === 0 && this.#holds === 0)
+      this.close(this.reason);
+  }
+
+  #end(reason, executed) {
+    this.state = "closed";
+    this.reason = reason;
+    this.#closed.abort();
+    this.#keepalive?.stop();
+    this.credentials?.stop();
+    this.listener?.changed(this);
+    const pending = [...this.#pending];
+    this.#pending.clear();
+    for (const [u, receiver] of pending)
+      receiver(lostResponse(u, reason, executed));
+  }
+
+  #receive(data) {
+    if (this.state === "closed")
+      return;
+    this.#messagesReceived++;
+    this.#sentSinceReceive = 0;
+    this.#responseOverdue = false;
+    let message;
+    try {
+      message = decodeMessage(data, this.cbor);
+      if (typeof message.role !== "string")
+        throw new Error("it has no role");
+    }
+    catch (error) {
+      this.close(`${redact(this.url)} sent a malformed message: ${messageOf(error)}`);
+      return;
+    }
+    const isResponse = message.role === "rpc-response" || message.role === "server-response";
+    const receiver = isResponse || message.role === "rpc-item" || message.role === "rpc-event" ? this.#pending.get(message.u) : undefined;
+    if (!receiver) {
+      this.listener?.message(this, message);
+      return;
+    }
+    if (isResponse)
+      this.#pending.delete(message.u);
+    receiver(message);
+    this.#closeIfDone();
+  }
+
+  #monitor() {
+    if (this.#config.keepalive === 0 || this.#config.keepalive === Infinity)
+      return;
+    const silent = `${redact(this.url)} stopped responding`;
+    this.#keepalive = new Keepalive({
+      received: () => this.#messagesReceived + (this.#socket.tcp?.bytesRead ?? 0),
+      expectsResponse: () => this.#pending.size > 0 || this.#responseOverdue,
+      probe: () => void this.roundTrip(),
+      unresponsive: () => this.retire(silent),
+      mayBeTransferring: () => this.#mayBeTransferring(),
+      lost: () => this.close(silent),
+    }, this.#config.keepalive);
+  }
+
+  // The progress of an upload is not visible, nor in a browser that of a download. In those cases the link gets
+  // more time if its node accepts another connection.
+  async #mayBeTransferring() {
+    const { ws, tcp } = this.#socket;
+    if (tcp && ws.bufferedAmount === 0 && this.#sentSinceReceive < largeUpload)
+      return false;
+    try {
+      const other = await Link.open(this.url, { ...this.target, token: undefined }, this.#config, this.#closed.signal);
+      other.close("the node is alive");
+      return true;
+    }
+    catch {
+      return false;
+    }
+  }
+}
+
+function lostResponse(u, message, executed) {
+  return { role: "rpc-response", u, error: { code: codes.unavailable, message, details: { executed } } };
+}
+
+/** How long a link must last before its node counts as stable. */
+const minLinkAge = 1000;
+
+/** Classifies a failure, and retires the link if its node is at fault. */
+function classify(request, link, failure) {
+  const fromNode = failure.details.command === undefined; // and not from a command, which may have run elsewhere
+  if (fromNode && isOverload(failure) && link.target.urls.length > 1) {
+    // If all nodes are overloaded, constant reconnecting would add to their load.
+    if (performance.now() - link.openedAt >= minLinkAge)
+      link.retire(failure.message);
+    return link.state === "active" ? "never" : "budgeted";
+  }
+  if (failure.code !== codes.unavailable)
+    return "never";
+  if (fromNode && failure.executed !== "yes")
+    link.retire(failure.message);
+  if (failure.executed === "yes" && link.state === "active")
+    return "never"; // the function itself returned the error
+  if (!notStarted(request, failure))
+    return "ifIdempotent";
+  return link.state === "active" ? "never" : "free"; // a healthy node has already tried the other providers
+}
+
+function isOverload({ code, executed, details }) {
+  return code === codes.resourceExhausted && executed === "no" && (details.limit === "in_flight" || details.limit === "in_flight_bytes");
+}
+
+/** Reports whether no command has started. An error about one of several commands says nothing about the others. */
+function notStarted(request, { executed, details }) {
+  if (executed !== "no" || details.partial)
+    return false;
+  if (details.command === undefined)
+    return true;
+  return request.cmds?.length === 1 && !request.cmds[0]?.at_each && !request.cmds[0]?.for_each;
+}
+
+/** The failed attempts of one request. */
+class Attempts {
+  count = 0;
+  #executed = "no";
+
+  /** Records that an attempt has failed and will be repeated. */
+  add(request, failure) {
+    this.count++;
+    if (this.#executed !== "yes" && !notStarted(request, failure))
+      this.#executed = failure.executed === "yes" ? "yes" : "maybe";
+  }
+
+  /** Returns the error for the caller, which must not understate what the earlier attempts may have done. */
+  conclude(last) {
+    if (this.count === 0)
+      return last;
+    const executed = this.#executed === "no" || last.executed === "yes" ? last.executed : this.#executed;
+    return new MpregError(last.code, last.message, { ...last.details, executed, attempts: this.count + 1 });
+  }
+}
+
+/** Keeps retries from overwhelming a failing cluster: each call earns a tenth of a retry, up to 100 retries. */
+class RetryBudget {
+  #tenths = 1000;
+
+  deposit() {
+    if (this.#tenths < 1000)
+      this.#tenths++;
+  }
+
+  withdraw() {
+    if (this.#tenths < 10)
+      return false;
+    this.#tenths -= 10;
+    return true;
+  }
+}
+
+// src/exchange.ts
+
+/** The setting that ties a nested call to the link of its parent, because call IDs are valid only there. */
+const parentLink = Symbol("parentLink");
+
+const outageGrace = 3000; // how long calls wait for a node after a link is lost, which covers a restart
+const minAttempts = 3;
+const deadlineGrace = 100; // how long to wait for the node's own timeout error, which says whether the function ran
+
+/** One request, from the call until its result: waiting for a link, retries, the deadline and cancellation. */
+class Exchange {
+  #connection;
+  #request;
+  #settings;
+  #onItem;
+  #attempts = new Attempts();
+  #deadline;
+  #traceparent;
+  #inFlight = false;
+  #deliveredItems = false;
+  #firstFailureAt;
+  #renewedToken = false;
+  #cancelTimer;
+  #aborted;
+  #interrupt;
+
+  constructor(connection, request, settings, onItem) {
+    this.#connection = connection;
+    this.#request = request;
+    this.#settings = settings;
+    this.#onItem = onItem;
+    const timeout = settings.timeout ?? (request.timeout_ms || Infinity);
+    this.#deadline = timeout < Infinity ? performance.now() + timeout : Infinity;
+  }
+
+  /** Returns the successful response, or throws. */
+  async run() {
+    const { signal, traceparent, onLeftOut, onBehalfOf } = this.#settings;
+    const parent = onBehalfOf == null ? undefined : this.#settings[parentLink];
+    signal?.throwIfAborted();
+    this.#traceparent = typeof traceparent === "function" ? traceparent() : traceparent;
+    this.#connection.retryBudget.deposit();
+    const unsubscribe = signal && onAbort(signal, () => this.abort(signal.reason));
+    if (this.#deadline < Infinity)
+      this.#cancelTimer = after(this.#deadline - performance.now(), () => this.#expire());
+    try {
+      for (;;) {
+        const link = parent ?? this.#connection.current() ?? (await this.#waitForLink());
+        const tokenGeneration = link.credentials?.generation;
+        const response = await this.#attempt(link);
+        if (response.error) {
+          await this.#prepareRetry(link, fromWire(response.error), tokenGeneration);
+          continue;
+        }
+        if (response.undecodable)
+          throw undecodableResult(response);
+        if (response.left_out)
+          this.#notify(onLeftOut, response.left_out);
+        return response;
+      }
+    }
+    catch (error) {
+      throw error instanceof MpregError && error !== signal?.reason ? this.#attempts.conclude(error) : error;
+    }
+    finally {
+      unsubscribe?.();
+      this.#cancelTimer?.();
+    }
+  }
+
+  /** Cancels the request, and makes run throw the reason. */
+  abort(reason) {
+    this.#aborted ??= { reason };
+    this.#interrupt?.(reason);
+  }
+
+  /** Waits for an operation, unless the exchange is aborted. start returns the function that cancels the operation. */
+  #waitFor(start) {
+    if (this.#aborted)
+      throw this.#aborted.reason;
+    const { promise, resolve, reject } = new Deferred();
+    const cancel = start(resolve, reject);
+    this.#interrupt = (reason) => {
+      cancel();
+      reject(reason);
+    };
+    return promise;
+  }
+
+  #expire() {
+    if (this.#inFlight)
+      this.#cancelTimer = after(deadlineGrace, () => this.abort(this.#timeoutError()));
+    else
+      this.abort(this.#timeoutError());
+  }
+
+  #timeoutError() {
+    const reason = this.#inFlight ? "the node did not respond" : (this.#connection.dialError?.message ?? "the request was not sent");
+    return new MpregError(codes.deadlineExceeded, `deadline exceeded: ${reason}`, { executed: this.#inFlight ? "maybe" : "no" });
+  }
+
+  #waitForLink() {
+    const connection = this.#connection;
+    if (connection.closed)
+      throw clientClosed();
+    return this.#waitFor((connected, reject) => {
+      const failed = (error) => {
+        const patient = this.#settings.wait || performance.now() < connection.lostAt + outageGrace;
+        if (patient && error.code === codes.unavailable && !connection.closed)
+          return;
+        cancel();
+        reject(error);
+      };
+      const cancel = connection.wait({ connected, failed }, this.#attempts.count === 0);
+      return cancel;
+    });
+  }
+
+  #attempt(link) {
+    return this.#waitFor((resolve) => {
+      const u = this.#connection.nextID();
+      const data = this.#encode(u, link);
+      if (link.writable) {
+        this.#inFlight = true;
+        link.request(u, data, (message) => this.#receive(message, resolve));
+      }
+      else {
+        resolve(lostResponse(u, link.reason || "the connection was lost", "no"));
+      }
+      return () => link.cancel(u);
+    });
+  }
+
+  #encode(u, link) {
+    const { node, wait, headers, hedge, clusterId, codec, onBehalfOf, onEvent } = this.#settings;
+    const message = { role: "rpc", u, ...this.#request };
+    message.role = "rpc";
+    message.u = u;
+    if (this.#deadline < Infinity) {
+      const left = this.#deadline - performance.now();
+      if (left <= 0)
+        throw this.#timeoutError();
+      message.timeout_ms = left;
+    }
+    if (node != null)
+      message.node = node;
+    if (wait)
+      message.wait_for_route = true;
+    if (headers)
+      message.headers = headers;
+    if (hedge || hedge === 0)
+      message.hedge = true;
+    if (typeof hedge === "number")
+      message.hedge_ms = hedge;
+    if (clusterId != null)
+      message.cluster_id = clusterId;
+    if (onBehalfOf != null)
+      message.on_behalf_of = onBehalfOf;
+    if (onEvent)
+      message.events = true;
+    if (this.#traceparent)
+      message.traceparent = this.#traceparent;
+    if (codec && link.cbor)
+      message.accept = codec;
+    try {
+      return encodeMessage(message, codec === "json" ? undefined : link.cbor);
+    }
+    catch (error) {
+      throw notExecuted(codes.invalidArgument, messageOf(error));
+    }
+  }
+
+  #receive(message, resolve) {
+    if (message.role === "rpc-event") {
+      this.#notify(this.#settings.onEvent, message);
+    }
+    else if (message.role === "rpc-item") {
+      this.#deliveredItems = true;
+      try {
+        if (message.undecodable)
+          throw undecodableResult(message);
+        this.#onItem?.(message);
+      }
+      catch (error) {
+        this.abort(error); // the stream would have a gap
+      }
+    }
+    else {
+      this.#inFlight = false;
+      resolve(message);
+    }
+  }
+
+  /** Calls an informational callback, whose failure does not affect the request. */
+  #notify(callback, value) {
+    if (callback)
+      new Promise((resolve) => resolve(callback(value))).catch((error) => this.#connection.config.log("a callback failed:", error));
+  }
+
+  /** Returns when the request may be sent again, or throws the failure. */
+  async #prepareRetry(link, failure, tokenGeneration) {
+    const retry = failure.code === codes.unauthenticated ? await this.#renewToken(link, failure, tokenGeneration) : this.#mayRetry(link, failure);
+    if (!retry)
+      throw failure;
+    this.#attempts.add(this.#request, failure);
+    if (this.#attempts.count === 1)
+      return;
+    await this.#waitFor((resolve) => {
+      const finish = () => {
+        cancelTimer();
+        unsubscribe();
+      };
+      const wake = () => {
+        finish();
+        resolve();
+      };
+      const cancelTimer = after(backoff(this.#attempts.count - 1), wake);
+      const unsubscribe = onAbort(this.#connection.closing, wake);
+      return finish;
+    });
+  }
+
+  async #renewToken({ credentials }, failure, generation) {
+    if (!credentials || this.#renewedToken || failure.details.command !== undefined || !notStarted(this.#request, failure))
+      return false;
+    this.#renewedToken = true;
+    return this.#waitFor((resolve, reject) => {
+      credentials.renew(generation).then(resolve, reject);
+      return () => { }; // other requests may need the renewal
+    });
+  }
+
+  #mayRetry(link, failure) {
+    const { idempotent, wait, onBehalfOf } = this.#settings;
+    // A nested call has no other link to go to, and its failure must not take the worker off this one.
+    if (onBehalfOf != null && (failure.details.command === undefined || link.state !== "active"))
+      return false;
+    const kind = classify(this.#request, link, failure);
+    if (kind === "never" || (kind === "ifIdempotent" && !idempotent) || this.#deliveredItems || this.#connection.closed)
+      return false;
+
+    const now = performance.now();
+    const exhausted = this.#attempts.count + 1 >= Math.max(minAttempts, link.target.urls.length + 1);
+    // A load balancer may send several connections in a row to nodes that are stopping.
+    if (kind === "free")
+      return !exhausted || Boolean(wait) || now < (this.#firstFailureAt ??= now) + outageGrace;
+    if (exhausted || now >= this.#deadline)
+      return false;
+    if (this.#connection.retryBudget.withdraw())
+      return true;
+    failure.details.retry_budget = "exhausted";
+    return false;
+  }
+}
+
+function undecodableResult({ undecodable }) {
+  return new MpregError(codes.internal, `cannot decode the result: ${undecodable}`, { executed: "yes" });
+}
+
+const clusterOptionTypes = {
+  token: "string or function", tokenFile: "string", tls: "object", cbor: "object",
+  connectTimeout: "number", keepalive: "number", log: "function",
+};
+
+const tlsOptionTypes = { ca: "string or object", cert: "string or object", key: "string or object" };
+
+const callOptionTypes = {
+  at: "string or array", prefer: "string or array", key: "string or number or bigint", node: "string",
+  timeout: "number", signal: "object", wait: "boolean", idempotent: "boolean", hedge: "boolean or number",
+  headers: "object", clusterId: "string", traceparent: "string or function", codec: "string",
+  onEvent: "function", onLeftOut: "function", onBehalfOf: "string",
+};
+
+/** Throws a TypeError for an unknown option or a value of the wrong type. Undefined and null mean unset. */
+function checkOptions(what, options, types) {
+  if (options == null)
+    return;
+  if (typeof options !== "object")
+    throw new TypeError(`${what} options must be an object`);
+  for (const [name, value] of Object.entries(options)) {
+    if (value == null)
+      continue;
+    const expected = Object.hasOwn(types, name) ? types[name] : undefined;
+    if (!expected)
+      throw new TypeError(`unknown ${what} option "${name}"; the options are ${Object.keys(types).join(", ")}`);
+    if (value === false && expected === "function")
+      continue; // as in onEvent: verbose && print
+    const type = Array.isArray(value) ? "array" : typeof value;
+    if (!expected.includes(type))
+      throw new TypeError(`${what} option "${name}" must be of type ${expected}, not ${type}`);
+  }
+}
+
+function checkCodec(codec, library) {
+  if (codec === "cbor" && !library)
+    throw new TypeError('codec "cbor" needs the cbor option of the Cluster');
+  if (codec != null && codec !== "cbor" && codec !== "json")
+    throw new TypeError(`codec must be "json" or "cbor", not "${codec}"`);
+}
+
+// src/stream.ts
+
+const streamWindow = 64; // the most items that wait for the consumer
+const itemsPerAck = 16;
+
+/** Runs a streaming request and yields its items. Leaving the loop cancels the request. */
+async function* streamItems(connection, request, settings) {
+  const queue = [];
+  let wake = () => { };
+  let ended = false;
+  const exchange = new Exchange(connection, { ...request, stream: true, window: streamWindow }, settings, (message) => {
+    queue.push(message);
+    wake();
+  });
+  const response = exchange.run().finally(() => {
+    ended = true;
+    wake();
+  });
+  response.catch(() => { }); // it is awaited after the items, or not at all if the consumer leaves
+  try {
+    for (let consumed = 1;; consumed++) {
+      while (queue.length === 0 && !ended)
+        await new Promise((resolve) => { wake = resolve; });
+      const message = queue.shift();
+      if (!message)
+        break;
+      settings.signal?.throwIfAborted();
+      yield message.item;
+      if (consumed % itemsPerAck === 0)
+        connection.acknowledge(message.u, itemsPerAck);
+    }
+    await response;
+  }
+  finally {
+    exchange.abort(new Error("the stream was closed"));
+  }
+}
+
+// src/request.ts
+
+/** Keyword arguments, as the last argument of a call. */
+class Keywords {
+
+  constructor(values = {}) {
+    for (const [name, value] of Object.entries(values))
+      setOwn(this, name, value);
+  }
+}
+
+/** A command of a request. As an argument of another command, it stands for its result. */
+class Command {
+  name;
+  path;
+  #request;
+  #wire;
+  #each = false;
+
+  constructor(name, path = []) {
+    this.name = name;
+    this.path = path;
+  }
+
+  /** @internal */
+  static create(request, wire, args, kwargs) {
+    const command = new Command(wire.name);
+    command.#request = request;
+    command.#wire = wire;
+    wire.args = command.#withReferences(args, "args");
+    wire.kwargs = kwargs ? command.#withReferences(kwargs, "kwargs") : {};
+    return command;
+  }
+
+  /** Refers to a part of the result, as in field("user", "ids", 0). */
+  field(...steps) {
+    if (this.#each)
+      throw new TypeError("field() cannot follow each()");
+    return this.#reference([...this.path, ...steps]);
+  }
+
+  /** Refers to each element of a list. The command that uses it runs once per element, and returns a list. */
+  each() {
+    const reference = this.#reference(this.path);
+    reference.#each = true;
+    return reference;
+  }
+
+  /** Adds locs (labels) that the function must have. */
+  at(...locs) {
+    return this.#addLocs("locs", locs);
+  }
+
+  /** Adds locs that are preferred, but not required. */
+  prefer(...locs) {
+    return this.#addLocs("prefer", locs);
+  }
+
+  /** Calls the function once per loc, or per match of a pattern such as "shard=*". The result is a list. */
+  atEach(...locs) {
+    if (locs.flat().length === 0)
+      throw new TypeError("atEach() needs at least one loc");
+    return this.#addLocs("at_each", locs);
+  }
+
+  /** Makes atEach fail unless there are at least this many shards and none is missing. */
+  requireShards(count) {
+    this.#own().require_shards = count;
+    return this;
+  }
+
+  /** Runs commands with the same key on the same node. The key may be the result of another command. */
+  key(key) {
+    const wire = this.#own();
+    if (key == null)
+      throw new TypeError("key() needs a string, a number or a command");
+    delete wire.refs?.["/key"];
+    wire.for_each = wire.for_each?.filter((pointer) => pointer !== "/key");
+    if (wire.for_each?.length === 0)
+      wire.for_each = undefined;
+    wire.key = this.#withReferences(key, "key") ?? undefined;
+    return this;
+  }
+
+  /** Uses the fallback as the result if the command fails, or takes longer than the timeout in milliseconds. */
+  optional(options = {}) {
+    const { fallback, ...others } = options;
+    checkOptions("optional()", others, { timeout: "number", fallback: "any" });
+    this.#own().optional = { after_ms: options.timeout, fallback: snapshot(fallback, "fallback", () => {
+        throw new TypeError("a fallback cannot refer to a command");
+      }) };
+    return this;
+  }
+
+  #reference(path) {
+    const reference = new Command(this.name, path);
+    reference.#request = this.#request;
+    return reference;
+  }
+
+  #own() {
+    if (!this.#wire)
+      throw new TypeError("options belong on the command that add() returned");
+    return this.#wire;
+  }
+
+  #addLocs(field, locs) {
+    const wire = this.#own();
+    wire[field] = [...(wire[field] ?? []), ...locs.flat()];
+    return this;
+  }
+
+  /** Returns a copy of a value with null in place of each command, and records those positions. */
+  #withReferences(value, field) {
+    const wire = this.#own();
+    return snapshot(value, field, (source, path) => {
+      if (source.#request && source.#request !== this.#request)
+        throw new TypeError(`command "${source.name}" belongs to another request`);
+      const pointer = pointerTo(path);
+      (wire.refs ??= {})[pointer] = [source.name, ...source.path];
+      if (source.#each)
+        (wire.for_each ??= []).push(pointer);
+    });
+  }
+}
+
+/** Copies an argument, so that the program can change it while the request waits for a link or is retried. */
+function snapshot(value, field, onReference) {
+  const isReference = (part, path) => part instanceof Command && (onReference(part, path), true);
+  try {
+    return normalize(value, [field], { copyBuffers: true, isReference });
+  }
+  catch (error) {
+    throw notExecuted(codes.invalidArgument, messageOf(error));
+  }
+}
+
+function resultsOf({ r, left_out, shards }) {
+  const nameOf = (command) => (typeof command === "string" ? command : command.name);
+  const own = (values, command) => values && Object.hasOwn(values, nameOf(command)) ? values[nameOf(command)] : undefined;
+  const leftOut = (left_out ?? []).map((part) => ({ ...part, error: fromWire(part.error) }));
+  return Object.assign((command) => own(r, command), {
+    leftOut,
+    shards: (command) => own(shards, command) ?? [],
+    missing: (command) => leftOut.flatMap(({ name, loc }) => (name === nameOf(command) && loc !== undefined ? [loc] : [])),
+  });
+}
+
+const maxNamePrefix = 240; // leaves room for a number in the 256 characters of a name
+
+/** A call graph. Each command starts as soon as the results that it uses are ready. */
+class Request {
+  #cluster;
+  #commands = [];
+  #names = new Set();
+  #returned = [];
+
+  constructor(cluster) {
+    this.#cluster = cluster;
+  }
+
+  /** Adds a call of a function. Its arguments may contain other commands, at any depth. */
+  add(fun, ...args) {
+    return this.#add([], fun, args);
+  }
+
+  /** Like add, for a function that has these locs. */
+  addAt(locs, fun, ...args) {
+    return this.#add(locs, fun, args);
+  }
+
+  /** Also returns the results of these commands. By default, only those that no other command uses are returned. */
+  returns(...commands) {
+    for (const { name } of commands)
+      this.#returned.push(name);
+  }
+
+  async run() {
+    const { connection, settings } = this.#cluster;
+    return resultsOf(await new Exchange(connection, this.message(), settings).run());
+  }
+
+  /** Runs the request, and yields the items of the one command whose result no other command uses. */
+  stream() {
+    const { connection, settings } = this.#cluster;
+    return streamItems(connection, this.message(), settings);
+  }
+
+  /** Returns the request as the JSON protocol has it. */
+  message() {
+    const cmds = this.#commands.slice();
+    return withRouting({ cmds, refs: cmds.some(needsStrict) ? "strict" : "explicit", return: this.#returned.slice() }, this.#cluster.settings);
+  }
+
+  #add(locs, fun, args) {
+    if (typeof fun !== "string")
+      throw notExecuted(codes.invalidRequest, `the function name must be a string, not ${typeof fun}`);
+    let name = fun;
+    for (let n = this.#commands.length; this.#names.has(name); n++)
+      name = `${[...fun].slice(0, maxNamePrefix).join("")} ${n}`;
+    const wire = { name, fun, refs: {}, locs: [].concat(this.#cluster.settings.at ?? [], locs) };
+    const kwargs = args.at(-1) instanceof Keywords ? args.pop() : undefined;
+    const command = Command.create(this, wire, args, kwargs);
+    this.#names.add(name);
+    this.#commands.push(wire);
+    return command;
+  }
+}
+
+// Older nodes reject strict mode, so only requests that need it use it.
+function needsStrict(command) {
+  const { key, prefer, at_each, require_shards, for_each, optional, refs } = command;
+  return (key ?? prefer ?? at_each ?? require_shards ?? for_each ?? optional ?? refs?.["/key"]) !== undefined;
+}
+
+/** Applies the settings key and prefer to the commands that have none of their own. */
+function withRouting(request, { key, prefer }) {
+  const preferred = prefer == null || prefer.length === 0 ? undefined : [prefer].flat();
+  if (key == null && !preferred)
+    return request;
+  if (!request.refs)
+    throw new TypeError('the options key and prefer need a request with "refs": "explicit"');
+  const cmds = request.cmds.map((command) => ({
+    ...command,
+    key: command.refs?.["/key"] ? undefined : (command.key ?? key),
+    prefer: command.prefer ?? preferred,
+  }));
+  return { ...request, cmds, refs: "strict" };
+}
+
+/** Returns the variables that a file sets. It skips other lines, which may be meant for other programs. */
+function parseDotenv(bytes, environment) {
+  const encoding = bytes[0] === 0xff && bytes[1] === 0xfe ? "utf-16le" : "utf-8"; // as PowerShell writes it
+  const text = new TextDecoder(encoding).decode(bytes).replace(/\r\n?/g, "\n");
+  const values = new Map();
+  const lookup = (name) => values.get(name) ?? environment[name];
+
+  const name = /^[^\S\n]*(?:(?:export|declare -x|typeset -x|set)[ \t]+)?([\w.-]+)[ \t]*[=:]/.source;
+  const quoted = /[ \t]*(?=["'])((?:'[^']*'|"(?:\\[^]|[^"\\])*"|[^\s"'#])+)/.source;
+  const unquoted = /((?:\\\n(?![ \t]*(?:$|#|export\s|\w+[ \t]*=))|.)*)/.source;
+  for (const [, key = "", word, plain = ""] of text.matchAll(new RegExp(`${name}(?:${quoted}|${unquoted})`, "gm"))) {
+    values.set(key, word === undefined ? expand(plain.replace(/\\\n[ \t]*/g, "").replace(/\s#.*/, "").trim(), lookup) : unquote(word, lookup));
+  }
+  return Object.fromEntries(values);
+}
+
+/** Joins the adjacent quoted and unquoted parts of a word, as a shell does. */
+function unquote(word, lookup) {
+  return word.replace(/'([^']*)'|"((?:\\[^]|[^"\\])*)"|[^"']+/g, (plain, single, double) => single ?? (double === undefined ? expand(plain, lookup) : expand(double, lookup, quotedEscapes)));
+}
+
+const quotedEscapes = { n: "\n", r: "\r", t: "\t", '"': '"', "\\": "\\", $: "$", "`": "`", "\n": "" };
+
+/** Replaces escapes, $NAME, ${NAME}, ${NAME:-default} and ${NAME:+other}. */
+function expand(text, lookup, escapes = { $: "$" }) {
+  const reference = /\\([^])|\$([A-Za-z_]\w*)|\$\{(\w+)(?:(:?)([-+?])((?:\$\{[^}]*\}|[^}])*))?\}/g;
+  return text.replace(reference, (whole, ...groups) => {
+    const [escaped, bare, braced, colon, operator, operand = ""] = groups;
+    if (escaped !== undefined)
+      return escapes[escaped] ?? whole;
+    const name = bare ?? braced ?? "";
+    const value = lookup(name);
+    const isSet = colon ? Boolean(value) : value !== undefined;
+    if (operator === "+")
+      return isSet ? expand(operand, lookup, escapes) : "";
+    if (operator === "-" && !isSet)
+      return expand(operand, lookup, escapes);
+    return value ?? (/[a-z]/.test(name) ? whole : ""); // in lowercase, it may be part of a password
+  });
+}
+
+/** A client's options, completed from the environment if it was given no URL. */
+class Config {
+  cbor;
+  connectTimeout;
+  keepalive;
+  log;
+  #urls;
+  #options;
+  #environment = { ...nodeProcess?.env };
+
+  constructor(urls, options) {
+    checkOptions("Cluster", options, clusterOptionTypes);
+    checkOptions("tls", options.tls, tlsOptionTypes);
+    if (!nodeProcess && (options.tls ?? options.tokenFile))
+      throw new TypeError("the options tls and tokenFile need Node.js");
+    if (options.cbor && !options.cbor.Tagged)
+      throw new TypeError('the cbor option must be the cborg module: import * as cbor from "cborg"');
+    this.#urls = urls == null ? undefined : [urls].flat().flatMap(splitURLs);
+    this.#options = { ...options };
+    this.cbor = options.cbor;
+    this.connectTimeout = options.connectTimeout ?? 10_000;
+    this.keepalive = options.keepalive ?? 25_000;
+    if (!(this.connectTimeout > 0 && this.keepalive >= 0))
+      throw new RangeError("connectTimeout must be positive, and keepalive not negative");
+    this.log = (message, error) => {
+      try {
+        (options.log ?? console.error)(`mpreg: ${message}`, ...(error === undefined ? [] : [error]));
+      }
+      catch {
+        // A failing logger must not break the connection, and there is nowhere left to report it.
+      }
+    };
+  }
+
+  /** Reads the current settings. Files are read for each connection, so that rotated certificates take effect. */
+  async target() {
+    const { token, tokenFile, tls } = this.#options;
+    const explicitToken = tokenSource(token, tokenFile);
+    // The environment's credentials belong to the environment's cluster, so an explicit URL gets none of them.
+    if (this.#urls)
+      return { urls: this.#urls, token: explicitToken, tls, clusterId: this.#environment.MPREG_CLUSTER_ID };
+
+    const variables = { ...(await this.#dotenv()), ...this.#environment };
+    const get = (name) => variables[name]?.trim().replace(/^(["'])(.+)\1$/, "$2") || undefined; // Docker keeps quotes
+    const urls = splitURLs(get("MPREG_URL") ?? "ws://127.0.0.1:6747");
+    const files = { ca: get("MPREG_CA") ?? get("MPREG_TLS_CA"), cert: get("MPREG_TLS_CERT"), key: get("MPREG_TLS_KEY") };
+    return {
+      urls,
+      token: explicitToken ?? tokenSource(variables.MPREG_TOKEN?.trim(), get("MPREG_TOKEN_FILE")),
+      tls: tls ?? (urls.some((url) => /^(wss|https):/i.test(url)) ? await readTLSFiles(files) : undefined),
+      clusterId: get("MPREG_CLUSTER_ID"),
+    };
+  }
+
+  // A supervised worker gets all its settings from its node. The .env file has the node's own.
+  async #dotenv() {
+    if (!nodeProcess || this.#environment.MPREG_SUPERVISED)
+      return {};
+    try {
+      return parseDotenv((await load("node:fs")).readFileSync(".env"), this.#environment);
+    }
+    catch (error) {
+      const { code } = error;
+      if (code !== "ENOENT" && code !== "EISDIR")
+        this.log(`ignoring .env: ${messageOf(error)}`);
+      return {};
+    }
+  }
+}
+
+/** Splits a comma-separated list. A comma that is not followed by a URL belongs to a path or a query. */
+function splitURLs(list) {
+  return String(list).split(/,(?=\s*(?:\w+:\/\/|,|$))/).map((url) => url.trim()).filter(Boolean);
+}
+
+function tokenSource(token, file) {
+  if (token)
+    return token;
+  if (!file)
+    return undefined;
+  return async () => {
+    const lines = (await load("node:fs")).readFileSync(file, "utf8").split("\n").map((line) => line.trim());
+    const first = lines.find((line) => line !== "" && !line.startsWith("#"));
+    if (!first)
+      throw new Error(`${file} contains no token`);
+    return first;
+  };
+}
+
+async function readTLSFiles(files) {
+  const named = Object.entries(files).filter((entry) => entry[1] !== undefined);
+  if (named.length === 0)
+    return undefined;
+  const { readFileSync } = await load("node:fs");
+  return Object.fromEntries(named.map(([option, file]) => [option, readFileSync(file)]));
+}
+
+// src/dial.ts
+
+const dialStagger = 250;
+
+/**
+ * Returns the first link that opens, or throws an MpregError when every URL has failed once. It starts with the URL
+ * after the previous one, and dials the next as soon as one fails or has not responded for 250 ms. While it waits
+ * for those that do not respond, it keeps redialing those that failed.
+ */
+async function dial(config, previous, signal) {
+  const target = await readTarget(config);
+  signal.throwIfAborted();
+  const first = target.urls.indexOf(previous ?? "") + 1;
+  const urls = [...new Set([...target.urls.slice(first), ...target.urls.slice(0, first)])];
+  const untried = [...urls];
+  const failures = new Map();
+  const winner = new Deferred();
+  const finished = new AbortController();
+  const cleanups = [onAbort(signal, () => winner.reject(signal.reason))];
+  let cancelStagger;
+
+  function dialNext() {
+    cancelStagger?.();
+    const url = untried.shift();
+    if (url === undefined)
+      return;
+    cancelStagger = after(dialStagger, dialNext);
+    void attempt(url, 1);
+  }
+
+  async function attempt(url, count) {
+    try {
+      const link = await Link.open(url, target, config, finished.signal);
+      if (finished.signal.aborted)
+        link.close("another node responded first");
+      else
+        winner.resolve(link);
+      finished.abort();
+    }
+    catch (error) {
+      if (finished.signal.aborted)
+        return;
+      const failure = error;
+      failures.set(url, failure);
+      if (failures.size === urls.length)
+        return winner.reject(dialError(failures));
+      if (count === 1)
+        dialNext();
+      if (failure.code === codes.unavailable)
+        cleanups.push(after(backoff(count), () => void attempt(url, count + 1)));
+    }
+  }
+
+  dialNext();
+  try {
+    return await winner.promise;
+  }
+  finally {
+    finished.abort();
+    cancelStagger?.();
+    for (const cleanup of cleanups)
+      cleanup();
+  }
+}
+
+async function readTarget(config) {
+  try {
+    const target = await config.target();
+    if (target.urls.length === 0)
+      throw new Error("the list of URLs is empty");
+    return target;
+  }
+  catch (error) {
+    throw notExecuted(codes.invalidRequest, `cannot connect: ${messageOf(error)}`);
+  }
+}
+
+/** Keeps the code of a rejection, so that callers can tell a bad token from an unreachable node. */
+function dialError(failures) {
+  const errors = [...failures.values()];
+  const rejection = errors.find(({ code }) => code !== codes.unavailable && code !== codes.invalidRequest);
+  if (rejection)
+    return rejection;
+  const reasons = Array.from(failures, ([url, { message }]) => `${redact(url)}: ${message}`).join("; ");
+  const transient = errors.some(({ code }) => code === codes.unavailable);
+  return transient ? notExecuted(codes.unavailable, `no node answers: ${reasons}`) : notExecuted(codes.invalidRequest, `cannot connect to ${reasons}`);
+}
+
+/** A client's links to a cluster: at most one that takes new requests, and any that are finishing theirs. */
+class Connection {
+  config;
+  retryBudget = new RetryBudget();
+  /** Set by the workers. */
+  listener;
+  /** When a link last stopped taking requests. */
+  lostAt = -Infinity;
+  /** Why the last dial failed, until one succeeds. */
+  dialError;
+  #state = { name: "idle" };
+  #links = new Set();
+  #waiters = new Set();
+  #closing = new AbortController();
+  #lastURL;
+  #dialedAt = -Infinity;
+  #failures = 0; // consecutive failed dials and short-lived links
+  #lastID = 0;
+
+  constructor(config) {
+    this.config = config;
+  }
+
+  get closed() {
+    return this.#state.name === "closed";
+  }
+
+  /** Aborted by close. */
+  get closing() {
+    return this.#closing.signal;
+  }
+
+  /** Returns a request ID that is unique across all links. */
+  nextID() {
+    return String(++this.#lastID);
+  }
+
+  /** Returns the link for new requests, if there is one. */
+  current() {
+    if (this.#state.name !== "connected")
+      return undefined;
+    const { link } = this.#state;
+    if (link.writable)
+      return link;
+    link.retire("the node is closing the connection");
+    return undefined;
   }
 
   /**
-   * Returns a view on the same connection whose calls have these settings: at (a loc or several), timeout
-   * (in milliseconds), node, wait, idempotent, headers, onEvent, onLeftOut, signal (an AbortSignal).
+   * Notifies a waiter when there is a link. Call it only if there is none, and the connection is not closed.
+   * A new call is urgent: it shortens a long backoff, since the node may be back.
    */
-  with(settings) {
+  wait(waiter, urgent) {
+    this.#waiters.add(waiter);
+    this.#scheduleDial(urgent ? Math.min(this.#failures, 1) : this.#failures);
+    return () => void this.#waiters.delete(waiter);
+  }
+
+  /** Allows the node to send n more items of a stream. */
+  acknowledge(u, n = 1) {
+    for (const link of this.#links)
+      link.acknowledge(u, n);
+  }
+
+  close() {
+    if (this.#state.name === "pausing")
+      this.#state.cancel();
+    this.#state = { name: "closed" };
+    this.#closing.abort(clientClosed());
+    for (const link of this.#links)
+      link.close(clientClosed().message);
+    this.#failWaiters(clientClosed());
+    this.#waiters.clear();
+  }
+
+  #scheduleDial(failures) {
+    const state = this.#state;
+    const until = failures === 0 ? 0 : this.#dialedAt + backoff(failures);
+    if (state.name === "pausing" && until < state.until)
+      state.cancel();
+    else if (state.name !== "idle")
+      return;
+    const delay = until - performance.now();
+    if (delay > 0)
+      this.#state = { name: "pausing", until, cancel: after(delay, () => void this.#dial()) };
+    else
+      void this.#dial();
+  }
+
+  // A dial continues even if its waiters give up. Otherwise calls with short timeouts might never get a link.
+  async #dial() {
+    this.#state = { name: this.#waiters.size > 0 ? "dialing" : "idle" };
+    if (this.#waiters.size === 0)
+      return;
+    let link;
+    try {
+      link = await dial(this.config, this.#lastURL, this.closing);
+    }
+    catch (error) {
+      if (this.closed)
+        return;
+      this.#dialedAt = performance.now();
+      this.#failures++;
+      this.#failWaiters((this.dialError = error));
+      if (this.closed)
+        return;
+      this.#state = { name: "idle" };
+      if (this.#waiters.size > 0)
+        this.#scheduleDial(this.#failures);
+      return;
+    }
+    if (this.closed)
+      link.close(clientClosed().message);
+    else
+      this.#adopt(link);
+  }
+
+  #failWaiters(error) {
+    for (const waiter of [...this.#waiters])
+      waiter.failed(error);
+  }
+
+  #adopt(link) {
+    this.#state = { name: "connected", link };
+    this.#links.add(link);
+    this.#lastURL = link.url;
+    this.#dialedAt = link.openedAt;
+    this.dialError = undefined;
+    link.listener = {
+      changed: () => this.#linkChanged(link),
+      message: (_, message) => this.listener?.message(link, message),
+    };
+    const waiters = [...this.#waiters];
+    this.#waiters.clear();
+    for (const waiter of waiters)
+      waiter.connected(link);
+  }
+
+  #linkChanged(link) {
+    if (link.state === "closed")
+      this.#links.delete(link);
+    if (this.#state.name === "connected" && this.#state.link === link) {
+      this.#state = { name: "idle" };
+      this.lostAt = performance.now();
+      this.#failures = this.lostAt - link.openedAt < minLinkAge ? this.#failures + 1 : 0;
+    }
+    this.listener?.changed(link);
+  }
+}
+
+// src/invocation.ts
+
+const firstApplicationCode = 2000;
+const itemsPerTurn = 4096; // of a generator, before the event loop gets a turn to receive a cancellation
+const maxCollectedItems = 32 << 20; // more do not fit in a message
+
+/**
+ * Enforces maxConcurrent. The node does too, but it does not count the calls of other links, nor, if it is older,
+ * functions that continue after a timeout. The node's own limit bounds the queue.
+ */
+class Slots {
+  #free;
+  #closed = false;
+  #queue = new Set();
+
+  constructor(limit) {
+    this.#free = limit || Infinity;
+  }
+
+  tryAcquire() {
+    if (this.#closed || this.#free <= 0)
+      return false;
+    this.#free--;
+    return true;
+  }
+
+  /** Waits for a slot after tryAcquire has failed. Returns false if the signal or close ends the wait. */
+  wait(signal) {
+    return new Promise((resolve) => {
+      if (this.#closed)
+        return resolve(false);
+      const finish = (acquired) => {
+        this.#queue.delete(finish);
+        unsubscribe();
+        resolve(acquired);
+      };
+      const unsubscribe = onAbort(signal, () => finish(false));
+      this.#queue.add(finish);
+    });
+  }
+
+  release() {
+    const [next] = this.#queue;
+    if (next)
+      next(true);
+    else
+      this.#free++;
+  }
+
+  close() {
+    this.#closed = true;
+    for (const finish of this.#queue)
+      finish(false);
+  }
+}
+
+/** Responds to a call whose function has not started. */
+function decline(link, u, code, message) {
+  link.send(JSON.stringify({ role: "internal-answer", u, executed: "no", error: { code, message } }));
+}
+
+/** One call of a worker's function. It gets exactly one final response, when the function has ended. */
+class Invocation {
+  /** Resolves when the function has ended. */
+  finished;
+  #session;
+  #registration;
+  #call;
+  #canceled = new AbortController();
+  #window;
+  #itemsSent = 0;
+  #wake;
+
+  constructor(session, registration, call) {
+    this.#session = session;
+    this.#registration = registration;
+    this.#call = call;
+    this.#window = call.window || Infinity;
+    session.link.hold();
+    session.calls.set(call.u, this);
+    registration.worker.calls.add(this);
+    // The function starts in a microtask, so that this field is set if it stops its own worker.
+    this.finished = Promise.resolve().then(() => this.#run());
+  }
+
+  /** Resolves when no caller waits for a response any longer. */
+  get settled() {
+    const { signal } = this.#canceled;
+    return signal.aborted ? Promise.resolve() : Promise.race([this.finished, new Promise((resolve) => onAbort(signal, resolve))]);
+  }
+
+  cancel() {
+    this.#canceled.abort();
+    this.#wake?.();
+  }
+
+  acknowledge(n) {
+    this.#window += n;
+    this.#wake?.();
+  }
+
+  async #run() {
+    const { link, calls } = this.#session;
+    const { slots, worker } = this.#registration;
+    const { signal } = this.#canceled;
+    if (!signal.aborted && (slots.tryAcquire() || (await slots.wait(signal)))) {
+      try {
+        link.send(this.#encode(await this.#execute()));
+      }
+      catch (error) {
+        link.send(this.#encodeFailure(error));
+      }
+      slots.release();
+    }
+    else if (signal.aborted) {
+      decline(link, this.#call.u, codes.canceled, "the call was canceled");
+    }
+    else {
+      decline(link, this.#call.u, codes.unavailable, "the worker is stopping");
+    }
+    calls.delete(this.#call.u);
+    worker.calls.delete(this);
+    link.release();
+  }
+
+  /** Runs the function, and returns the fields of its final response. */
+  async #execute() {
+    const { run, worker } = this.#registration;
+    const { u, args, kwargs } = this.#call;
+    const nested = { onBehalfOf: u, [parentLink]: this.#session.link };
+    const context = { ...this.#call, signal: this.#canceled.signal, cluster: worker.cluster.with(nested) };
+    const result = await run.apply(context, Object.keys(kwargs).length > 0 ? [...args, kwargs] : args);
+    if (isIterator(result))
+      return this.#consume(result);
+    context.signal.throwIfAborted(); // nobody needs the result
+    return { answer: result ?? null };
+  }
+
+  /** Sends the items of a generator as a stream or as one list. Leaving the loop also ends the generator. */
+  async #consume(items) {
+    const { signal } = this.#canceled;
+    const collected = [];
+    let count = 0;
+    for await (const item of items) {
+      if (++count % itemsPerTurn === 0)
+        await new Promise((resolve) => after(0, resolve));
+      while (this.#window <= 0 && !signal.aborted) {
+        const woken = new Deferred();
+        this.#wake = woken.resolve;
+        await woken.promise;
+      }
+      signal.throwIfAborted();
+      if (this.#call.stream) {
+        this.#session.link.send(this.#encode({ item: item ?? null }));
+        this.#window--;
+        this.#itemsSent++;
+      }
+      else if (collected.push(item) > maxCollectedItems) {
+        throw new MpregError(codes.resourceExhausted, "the function yields too many items for one result; call it as a stream");
+      }
+    }
+    return this.#call.stream ? { items: count } : { answer: collected };
+  }
+
+  #encode(fields) {
+    const { link, maxMessageBytes: max = Infinity } = this.#session;
+    let data;
+    try {
+      data = encodeMessage({ role: "internal-answer", u: this.#call.u, ...fields }, link.cbor);
+    }
+    catch (error) {
+      throw new MpregError(codes.internal, `cannot encode the result: ${messageOf(error)}`);
+    }
+    // The node would close the connection for a message far above its limit.
+    if (data.length > max)
+      throw new MpregError(codes.resourceExhausted, `the result exceeds the limit of ${max} bytes`, { limit: "message_bytes", max });
+    return data;
+  }
+
+  #encodeFailure(thrown) {
+    const code = thrown instanceof MpregError && Number.isInteger(thrown.code) ? thrown.code : codes.failed;
+    const declined = thrown instanceof Busy && this.#itemsSent === 0;
+    const { signal } = this.#canceled;
+    const causedByCancellation = signal.aborted && (thrown === signal.reason || thrown instanceof MpregError || thrown?.name === "AbortError");
+    if (!declined && !causedByCancellation && code < firstApplicationCode) {
+      this.#registration.worker.cluster.connection.config.log(`function "${this.#call.command}" failed:`, thrown);
+    }
+    const executed = declined ? "no" : undefined;
+    const message = messageOf(thrown);
+    try {
+      const { details } = (thrown ?? {});
+      return this.#encode({ executed, error: { code, message, details: typeof details === "object" && !Array.isArray(details) ? details : undefined } });
+    }
+    catch {
+      return encodeMessage({ role: "internal-answer", u: this.#call.u, executed, error: { code, message: message.slice(0, 4096) } });
+    }
+  }
+}
+
+function isIterator(value) {
+  if (typeof value !== "object" || value === null)
+    return false;
+  return Symbol.asyncIterator in value || (Symbol.iterator in value && typeof value.next === "function");
+}
+
+const watched = new Set();
+
+function watchProcess(workers) {
+  const process = nodeProcess;
+  if (!process)
+    return () => { };
+  const supervised = Boolean(process.env.MPREG_SUPERVISED); // the node closes the standard input when it ends
+  if (watched.size === 0) {
+    process.prependOnceListener("SIGTERM", onTerminate);
+    if (supervised)
+      process.stdin.on("end", onSupervisorGone).resume();
+  }
+  watched.add(workers);
+  return () => {
+    if (!watched.delete(workers) || watched.size > 0)
+      return;
+    process.off("SIGTERM", onTerminate);
+    if (supervised)
+      process.stdin.off("end", onSupervisorGone).pause();
+  };
+}
+
+// This listener runs first and only once, so any that remain are the program's, which then decides how to stop.
+// A second signal ends the process at once.
+function onTerminate() {
+  if (nodeProcess?.listenerCount("SIGTERM") === 0)
+    void stopAll().then(() => nodeProcess?.exit());
+}
+
+function onSupervisorGone() {
+  void stopAll();
+}
+
+// No connection closes before all have finished, because a function may use any of them.
+async function stopAll() {
+  await Promise.all(Array.from(watched, (workers) => workers.leave()));
+  for (const workers of watched)
+    workers.close();
+}
+
+const maxCallBytes = 64 << 20; // the default limit of nodes
+const reregisterInterval = 2000;
+const goodbyeTimeout = 5000;
+
+const registries = new WeakMap();
+
+/** Keeps the workers of one connection registered on its current link, and dispatches their calls. */
+class Registry {
+  #connection;
+  #workers = new Set();
+  #sessions = new Map();
+  #byName = new Map();
+  #cancelWait;
+  #cancelRetry;
+  #unwatchProcess;
+  #lastProblem;
+
+  static of(connection) {
+    const registry = registries.get(connection) ?? new Registry(connection);
+    registries.set(connection, registry);
+    return registry;
+  }
+
+  constructor(connection) {
+    this.#connection = connection;
+    connection.listener = this;
+    onAbort(connection.closing, () => {
+      this.#cancelRetry?.();
+      this.#unwatchProcess?.();
+      for (const worker of this.#workers)
+        worker.fail(clientClosed());
+    });
+  }
+
+  add(worker) {
+    if (this.#connection.closed)
+      return worker.fail(clientClosed());
+    this.#workers.add(worker);
+    this.#index();
+    this.#unwatchProcess ??= watchProcess({
+      leave: () => Promise.all(Array.from(this.#workers, (each) => each.leave())),
+      close: () => this.#connection.close(),
+    });
+    this.#announce();
+  }
+
+  /** Unregisters a stopped worker, and returns when the nodes have received the responses to its calls. */
+  async withdraw(worker) {
+    if (this.#active().length === 0)
+      this.#stopWaiting();
+    const sessions = [...this.#sessions.values()].filter((session) => session.announced.delete(worker));
+    const confirm = (step) => withTimeout(step, goodbyeTimeout, this.#connection.closing).catch(() => { });
+    await Promise.all(sessions.map((session) => confirm(this.#goodbye(session, worker))));
+    await Promise.all(Array.from(worker.calls, (call) => call.settled));
+    // An older node may send a call just after it has confirmed the GOODBYE. That call is declined meanwhile.
+    await Promise.all(sessions.map(({ link }) => confirm(link.roundTrip())));
+    this.#workers.delete(worker);
+    this.#index();
+  }
+
+  changed(link) {
+    const session = this.#sessions.get(link);
+    if (session && link.state === "closed") {
+      this.#sessions.delete(link);
+      for (const call of session.calls.values())
+        call.cancel();
+    }
+    if (!session)
+      return;
+    if (this.#active().length === 0)
+      return void this.#leave(session);
+    if (session.state === "leaving")
+      return;
+    if (!this.#cancelWait && session.announced.size > 0 && !this.#connection.current())
+      this.#report(`${link.reason}; reconnecting`);
+    this.#announce();
+  }
+
+  message(link, message) {
+    const session = this.#sessions.get(link);
+    if (!session)
+      return;
+    switch (message.role) {
+      case "internal-rpc":
+        return this.#dispatch(session, message);
+      case "cancel":
+        return session.calls.get(message.u)?.cancel();
+      case "ack":
+        return session.calls.get(message.u)?.acknowledge(message.n ?? 0);
+      case "draining":
+        if (session.state === "serving")
+          session.state = "draining";
+        return link.retire(`${redact(link.url)} is draining`);
+    }
+  }
+
+  #active() {
+    return [...this.#workers].filter(({ state }) => state !== "stopped");
+  }
+
+  /** Lists the registrations of each name, those of the latest worker first. */
+  #index() {
+    this.#byName = new Map();
+    for (const registration of [...this.#workers].reverse().flatMap((worker) => worker.registrations)) {
+      const list = this.#byName.get(registration.name) ?? [];
+      list.push(registration);
+      this.#byName.set(registration.name, list);
+    }
+  }
+
+  /** Registers the workers that the current link does not know, or waits for a link. */
+  #announce() {
+    const workers = this.#active();
+    if (workers.length === 0)
+      return;
+    const link = this.#connection.current();
+    if (!link) {
+      this.#cancelWait ??= this.#connection.wait({
+        connected: () => {
+          this.#stopWaiting();
+          this.#announce();
+        },
+        failed: (error) => this.#connectFailed(error),
+      }, false);
+      return;
+    }
+    const session = this.#sessions.get(link) ?? { link, announced: new Set(), calls: new Map(), state: "serving" };
+    if (!this.#sessions.has(link))
+      link.hold();
+    this.#sessions.set(link, session);
+    for (const worker of workers)
+      if (!session.announced.has(worker))
+        void this.#hello(session, worker);
+  }
+
+  #stopWaiting() {
+    this.#cancelWait?.();
+    this.#cancelWait = undefined;
+  }
+
+  #connectFailed(error) {
+    if (this.#connection.closed)
+      return;
+    if (error.code !== codes.unavailable)
+      for (const worker of this.#active())
+        this.#giveUpIfStarting(worker, error);
+    if (this.#active().length === 0)
+      this.#stopWaiting();
+    else
+      this.#report(`${error.message}; retrying`);
+  }
+
+  // A rejection at the start is a mistake in the configuration. Later it may be temporary, like an expired token.
+  #giveUpIfStarting(worker, error) {
+    if (worker.state !== "starting")
+      return false;
+    this.#connection.config.log(`cannot register functions: ${error.message}`);
+    worker.fail(error);
+    void worker.leave();
+    return true;
+  }
+
+  /** Logs a problem, unless it is the same as the last. */
+  #report(problem) {
+    if (problem !== this.#lastProblem)
+      this.#connection.config.log(problem);
+    this.#lastProblem = problem;
+  }
+
+  async #hello(session, worker) {
+    const { link } = session;
+    const tokenGeneration = link.credentials?.generation;
+    session.announced.add(worker);
+    const response = await notice(link, "HELLO", {
+      cluster_id: worker.clusterId ?? link.target.clusterId,
+      offers: worker.registrations.map(({ wire }) => wire),
+      message_bytes: maxCallBytes,
+      answers_canceled: true,
+      drain_notice: true,
+    });
+    if (!response.error) {
+      session.maxMessageBytes = response.message_bytes;
+      return this.#registered(session, worker);
+    }
+    session.announced.delete(worker);
+    const error = fromWire(response.error);
+    if (error.code === codes.unavailable)
+      return link.retire(error.message);
+    if (error.code === codes.unauthenticated && (await link.credentials?.renew(tokenGeneration)))
+      return this.#announce();
+    if (worker.state === "stopped" || this.#giveUpIfStarting(worker, error))
+      return;
+    this.#report(`cannot register functions: ${error.message}; retrying`);
+    this.#cancelRetry?.();
+    this.#cancelRetry = after(reregisterInterval, () => this.#announce());
+  }
+
+  #registered(session, worker) {
+    worker.registered();
+    if (this.#lastProblem !== undefined)
+      this.#connection.config.log("connected and registered");
+    this.#lastProblem = undefined;
+    // A draining node may still need the functions for the requests that it has accepted.
+    for (const old of this.#sessions.values()) {
+      if (old !== session && old.link.state === "retired" && old.state === "serving")
+        void this.#leave(old);
+    }
+  }
+
+  /** Unregisters from a retired link, which then closes after its last call. */
+  async #leave(session) {
+    const { link } = session;
+    if (session.state === "leaving")
+      return;
+    session.state = "leaving";
+    session.announced.clear();
+    await notice(link, "GOODBYE", {});
+    await link.roundTrip();
+    link.release();
+  }
+
+  async #goodbye(session, worker) {
+    const others = [...session.announced];
+    // An entry without locs also matches the registrations of other workers, so these are repeated afterwards.
+    const names = new Set(worker.registrations.map(({ name }) => name));
+    const offers = others.length > 0 ? worker.registrations.map(({ name, locs }) => ({ fun: name, locs })) : undefined;
+    const confirmed = notice(session.link, "GOODBYE", { offers });
+    const affected = others.filter((other) => other.registrations.some(({ name }) => names.has(name)));
+    await Promise.all([confirmed, ...affected.map((other) => this.#hello(session, other))]);
+  }
+
+  #dispatch(session, call) {
+    const registration = bestMatch(this.#byName.get(call.command) ?? [], call);
+    if (call.undecodable)
+      decline(session.link, call.u, codes.invalidArgument, `cannot decode the arguments: ${call.undecodable}`);
+    else if (!registration)
+      decline(session.link, call.u, codes.unavailable, `the worker no longer provides "${call.command}"`);
+    else
+      new Invocation(session, registration, call);
+  }
+}
+
+function notice(link, what, fields) {
+  return link.control(what.toLowerCase(), { role: "server", server: { what, ...fields } });
+}
+
+/**
+ * Selects the registration that a call is for. offer_locs may also have locs that the node added for a supervised
+ * worker. Older nodes omit it, and then the most general registration with the requested locs is taken.
+ */
+function bestMatch(candidates, { offer_locs, locs }) {
+  if (candidates.length < 2)
+    return candidates[0];
+  const stopped = ({ worker }) => Number(worker.state === "stopped");
+  const matches = offer_locs
+    ? candidates.filter((each) => each.locs.every((loc) => offer_locs.includes(loc)))
+    : candidates.filter((each) => locs.every((loc) => each.locs.includes(loc)));
+  const order = offer_locs ? -1 : 1;
+  return matches.sort((a, b) => order * (a.locs.length - b.locs.length) || stopped(a) - stopped(b))[0] ?? candidates[0];
+}
+
+// The thread's program is text, so that a bundler cannot rewrite it. It is valid as a script and as a module.
+const threadProgram = `import("node:worker_threads").then(({ parentPort, workerData }) => {
+  parentPort.on("message", async ({ call, args }) => {
+  try {
+    const run = (await import(workerData.module))[workerData.name];
+    if (typeof run !== "function") throw new Error("the module exports no function " + workerData.name);
+    parentPort.postMessage({ answer: await run.apply(call, args) });
+  } catch (e) {
+    const busy = e?.name === "MpregError" && e.constructor.name === "Busy";
+    const failure = { code: e?.code, message: String(e?.message ?? e), stack: e?.stack, busy };
+    try {
+    parentPort.postMessage({ failure: { ...failure, details: e?.details } });
+    } catch {
+    parentPort.postMessage({ failure });
+    }
+  }
+  });
+});`;
+
+function defaultThreads() {
+  return globalThis.navigator?.hardwareConcurrency ?? 4;
+}
+
+/** Runs a function of a module in worker threads, one call per thread at a time. */
+class ThreadPool {
+  run;
+  #workerData;
+  #idle = new Set();
+  #closed = false;
+
+  constructor(module, name) {
+    const call = this.#call.bind(this);
+    this.#workerData = { module, name };
+    this.run = function (...args) {
+      return call(this, args);
+    };
+  }
+
+  /** Ends the idle threads now, and the others after their calls. */
+  close() {
+    this.#closed = true;
+    for (const thread of this.#idle)
+      void thread.terminate();
+    this.#idle.clear();
+  }
+
+  /** A cancellation ends the thread, which is the only way to stop a computation. */
+  async #call({ signal, ...context }, args) {
+    const [idle] = this.#idle;
+    if (idle)
+      this.#idle.delete(idle);
+    const thread = idle ?? (await this.#start());
+    const outcome = new Deferred();
+    const exited = (status) => outcome.reject(new Error(`the thread has ended with status ${status}`));
+    const unsubscribe = onAbort(signal, () => outcome.reject(signal.reason));
+    thread.on("message", outcome.resolve).on("error", outcome.reject).on("exit", exited).ref();
+    let result;
+    try {
+      signal.throwIfAborted();
+      thread.postMessage({ call: { ...context, cluster: undefined }, args });
+      result = await outcome.promise;
+    }
+    catch (error) {
+      outcome.promise.catch(() => { }); // the exit rejects it if the call was never posted
+      await thread.terminate();
+      throw error;
+    }
+    finally {
+      unsubscribe();
+      thread.off("message", outcome.resolve).off("error", outcome.reject).off("exit", exited).unref();
+    }
+    if (this.#closed)
+      void thread.terminate();
+    else
+      this.#idle.add(thread);
+    if (!result.failure)
+      return result.answer;
+    const { code, message, stack, details, busy } = result.failure;
+    const error = busy ? new Busy(message) : new MpregError(Number.isInteger(code) ? Number(code) : codes.failed, message, details);
+    throw Object.assign(error, { stack: stack ?? message });
+  }
+
+  async #start() {
+    const threads = await load("node:worker_threads");
+    const thread = new threads.Worker(threadProgram, { eval: true, workerData: this.#workerData });
+    const discard = () => this.#idle.delete(thread); // an idle thread can still fail, in a timer for example
+    return thread.on("error", discard).on("exit", discard);
+  }
+}
+
+const offerTypes = {
+  run: "function", module: "string or object", locs: "array", idempotent: "boolean", maxConcurrent: "number",
+  doc: "string", schema: "object", signature: "string", codec: "string",
+};
+
+/** The functions of one call of Cluster.offer. */
+class Worker {
+  /** Resolves when the functions are first registered. Rejects if a node refuses them, or the worker stops before. */
+  ready;
+  /** @internal */
+  cluster;
+  /** @internal */
+  clusterId;
+  /** @internal */
+  registrations;
+  /** @internal */
+  calls = new Set();
+  /** @internal */
+  state = "starting";
+  #ready = new Deferred();
+  #registry;
+  #left;
+
+  /** @internal */
+  constructor(cluster, functions, clusterId) {
+    this.cluster = cluster;
+    this.clusterId = clusterId;
+    this.registrations = Object.entries(functions).flatMap(([name, offers]) => [offers].flat().map((offer) => this.#registration(name, typeof offer === "function" ? { run: offer } : offer)));
+    this.ready = this.#ready.promise;
+    this.ready.catch(() => { }); // a program need not await it, because failures are logged
+    this.#registry = Registry.of(cluster.connection);
+    this.#registry.add(this);
+  }
+
+  /** Unregisters the functions and waits for their running calls. Calls that have not started go to other workers. */
+  async stop() {
+    await this.leave();
+    await Promise.all(Array.from(this.calls, (call) => call.finished));
+  }
+
+  /**
+   * Like stop, but does not wait for functions whose calls were canceled.
+   * @internal
+   */
+  leave() {
+    this.fail(new Error("the worker stopped before its functions were registered"));
+    return (this.#left ??= this.#registry.withdraw(this));
+  }
+
+  /** @internal */
+  registered() {
+    if (this.state === "starting")
+      this.state = "serving";
+    this.#ready.resolve();
+  }
+
+  /**
+   * Starts no more calls. ready rejects with the error unless it has resolved.
+   * @internal
+   */
+  fail(error) {
+    this.state = "stopped";
+    this.#ready.reject(error);
+    for (const { slots, threads } of this.registrations) {
+      slots.close();
+      threads?.close();
+    }
+  }
+
+  #registration(name, offer) {
+    checkOptions(`function "${name}"`, offer, offerTypes);
+    const { module, idempotent, doc, schema, signature, codec } = offer;
+    checkCodec(codec, this.cluster.connection.config.cbor);
+    const threads = module && !offer.run ? new ThreadPool(String(module), name) : undefined;
+    const run = offer.run ?? threads?.run;
+    if (!run)
+      throw new TypeError(`function "${name}" needs the option run or module`);
+    const locs = [...new Set(offer.locs)];
+    const limit = offer.maxConcurrent === Infinity ? 0 : (offer.maxConcurrent ?? (threads ? defaultThreads() : 0));
+    const wire = { fun: name, locs, idempotent, max_concurrent: limit, doc, schema, signature, accept: codec === "cbor" ? codec : undefined };
+    encodeMessage(wire); // throws here, and not in a later HELLO, if the schema cannot be sent
+    return { worker: this, name, locs, run, slots: new Slots(limit), threads, wire };
+  }
+}
+
+// src/cluster.ts
+
+/**
+ * A client of a cluster. It connects on first use, and moves to another node when its node is lost or drains.
+ *
+ *     const cluster = new Cluster("ws://127.0.0.1:6747");
+ *     console.log(await cluster.call("add", 1, 2));
+ *     cluster.close();
+ */
+class Cluster {
+  // These fields are not #private, because views inherit them.
+  /** @internal */
+  connection;
+  /** The options of this view's calls. */
+  settings = {};
+
+  /**
+   * Takes the URLs of one or more nodes, as a list or separated by commas. Without URLs, it reads MPREG_URL and the
+   * variables for the token and TLS from the environment or .env.
+   */
+  constructor(urls, options = {}) {
+    this.connection = new Connection(new Config(urls, options));
+  }
+
+  /** Returns a view that shares the connection and applies options to its calls. An unknown option is a TypeError. */
+  with(options) {
+    checkOptions("call", options, callOptionTypes);
+    checkCodec(options?.codec, this.connection.config.cbor);
     const view = Object.create(this);
-    view.settings = { ...this.settings, ...settings };
+    view.settings = { ...this.settings, ...options };
     return view;
   }
 
   /** Calls a function and returns its result. */
   async call(fun, ...args) {
     const request = this.request();
-    const command = request.add(fun, ...args);
-    return (await request.run())(command);
+    const { name } = request.add(fun, ...args);
+    return (await this.execute(request.message()))[name];
   }
 
-  /** Calls a function that returns a stream, and yields the items as they come. */
+  /** Calls a function that returns a stream, and yields its items. Leaving the loop cancels the call. */
   async *stream(fun, ...args) {
     const request = this.request();
     request.add(fun, ...args);
-    const items = [];
-    let wake = () => {}, ended = false, failure;
-    const left = new AbortController();
-    const signal = this.settings.signal ? AbortSignal.any([this.settings.signal, left.signal]) : left.signal;
-    const item = (m) => { items.push(m); wake(); };
-    this.with({ signal }).execute({ ...request.message(), stream: true, window: window_ }, item)
-      .catch((e) => { failure = e; }).finally(() => { ended = true; wake(); });
-    try {
-      for (;;) {
-        while (items.length > 0) {
-          const { u, item } = items.shift();
-          yield item;
-          this.connection.acknowledge(u);
-        }
-        if (ended) break;
-        await new Promise((resolve) => { wake = resolve; });
-      }
-      if (failure) throw failure;
-    } finally {
-      left.abort();
-    }
+    yield* request.stream();
   }
 
-  /** Returns an empty request, for several commands that use each other's results. */
-  request() { return new Request(this); }
-
-  execute(message, onItem) { return this.connection.run(message, this.settings, onItem); }
-
-  /**
-   * Offers functions: {name: function, or {run, locs, idempotent, maxConcurrent, doc}}, until stop is called. A
-   * list of these has the same name at several locs. If a function is a generator, callers can take the items
-   * one by one. In Node, module in place of run names a module that exports the function; it runs in a thread,
-   * beside the event loop. In a process that a node has started with Supervise, the worker ends with that node.
-   */
-  offer(functions, { clusterId } = {}) { return new Worker(this, functions, clusterId); }
-
-  close() { return this.connection.close(); }
-}
-
-async function openSocket(url, protocols) {
-  if (globalThis.WebSocket) return new WebSocket(url, protocols);
-  const { createRequire } = await import("node:module"); // it also finds the packages of a distribution
-  const { WebSocket: Socket } = createRequire(import.meta.url)("ws");
-  return new Socket(url, protocols);
-}
-
-// Connection is a websocket to one of several nodes, kept up.
-class Connection {
-  closed = false;
-  #urls; #token; #next = 0; #socket; #opening; #ids = 0;
-  #pending = new Map(); // by u: {resolve, onItem, onEvent, begun}
-  onMessage = () => {};
-
-  constructor(urls, token) {
-    this.#urls = urls;
-    this.#token = token;
+  /** Returns an empty call graph. */
+  request() {
+    return new Request(this);
   }
 
-  /** Has a request executed. One that certainly did not start goes to another node. */
-  async run(message, { timeout, node, wait, headers, idempotent, onEvent, onLeftOut, signal, onBehalfOf }, onItem) {
-    const more = { node, wait_for_route: wait, headers, on_behalf_of: onBehalfOf, events: onEvent ? true : undefined };
-    const deadline = timeout === undefined ? undefined : performance.now() + timeout;
-    for (let attempt = 0; ; attempt++) {
-      const left = deadline === undefined ? undefined : Math.max(deadline - performance.now(), 1e-3);
-      const pending = { onItem, onEvent, begun: false };
-      const answer = await this.#attempt({ ...message, ...more, timeout_ms: left }, pending, signal);
-      if (answer.left_out) onLeftOut?.(answer.left_out);
-      if (!answer.error) return answer.r;
-      const e = fromWire(answer.error);
-      const again = e.code === codes.unavailable && (e.executed === "no" || idempotent);
-      if (!again || pending.begun || attempt >= Math.max(2, this.#urls.length) || this.closed) throw e;
-      if (this.#pending.size === 0) this.#socket?.close(); // its node takes no requests
-    }
+  /** Runs a request in the form of the JSON protocol, and returns the results by name. onItem gets each rpc-item message. */
+  async execute(message, onItem) {
+    return (await new Exchange(this.connection, withRouting(message, this.settings), this.settings, onItem).run()).r ?? {};
   }
 
-  async #attempt(message, pending, signal) {
-    signal?.throwIfAborted();
-    const socket = await this.connected().catch((e) => e);
-    if (socket instanceof MpregError) return { error: { code: socket.code, message: socket.message, details: socket.details } };
-    const u = String(++this.#ids);
-    const text = JSON.stringify({ role: "rpc", u, ...message });
-    const canceled = () => {
-      this.send({ role: "cancel", u });
-      pending.reject(signal.reason);
-    };
-    try {
-      return await new Promise((resolve, reject) => {
-        Object.assign(pending, { resolve, reject });
-        this.#pending.set(u, pending);
-        signal?.addEventListener("abort", canceled);
-        socket.send(text);
-      });
-    } finally {
-      this.#pending.delete(u);
-      signal?.removeEventListener("abort", canceled);
-    }
+  /** Provides functions to the cluster, until the worker is stopped or the client is closed. */
+  offer(functions, options = {}) {
+    checkOptions("offer()", options, { clusterId: "string" });
+    return new Worker(this, functions, options.clusterId ?? this.settings.clusterId);
   }
 
-  /** Returns the socket, and connects to the next URL that answers if there is none. */
-  async connected() {
-    if (this.closed) throw fromWire(unavailable("the client is closed", "no"));
-    if (this.#socket) return this.#socket;
-    this.#opening ??= this.#open().finally(() => { this.#opening = undefined; });
-    return this.#opening;
-  }
-
-  async #open() {
-    let why = "";
-    for (let i = 0; i < this.#urls.length; i++) {
-      const url = this.#urls[this.#next++ % this.#urls.length];
-      const socket = await openSocket(url, "mpreg");
-      const opened = await new Promise((resolve) => {
-        socket.onopen = () => resolve(true);
-        socket.onerror = (e) => { why = e.message ?? `no websocket at ${url}`; resolve(false); };
-        socket.onclose = () => resolve(false);
-      });
-      if (!opened) continue;
-      socket.onmessage = (e) => this.#receive(JSON.parse(e.data));
-      socket.onclose = (e) => this.#end(socket, e);
-      if (this.#token !== undefined) await this.#logIn(socket);
-      if (this.closed) { // meanwhile
-        socket.close();
-        break;
-      }
-      this.#socket = socket;
-      return socket;
-    }
-    throw fromWire(unavailable(`no node answers: ${why}`, "no"));
-  }
-
-  async #logIn(socket) {
-    const answer = await new Promise((resolve) => {
-      this.#pending.set("0", { resolve });
-      socket.send(JSON.stringify({ role: "auth", u: "0", token: this.#token }));
-    });
-    this.#pending.delete("0");
-    if (!answer.error) return;
-    socket.close();
-    throw fromWire(answer.error);
-  }
-
-  #receive(message) {
-    const pending = this.#pending.get(message.u);
-    if (message.role === "rpc-response" && pending) pending.resolve(message);
-    else if (message.role === "rpc-item" && pending?.onItem) {
-      pending.begun = true;
-      pending.onItem(message);
-    } else if (message.role === "rpc-event" && pending?.onEvent) pending.onEvent(message);
-    else this.onMessage(message);
-  }
-
-  // A drained node has begun none of the requests that it has not answered.
-  #end(socket, { code, reason }) {
-    if (socket === this.#socket) this.#socket = undefined;
-    const executed = code === 1001 && reason === "drained" ? "no" : "maybe";
-    for (const pending of this.#pending.values()) pending.resolve({ error: unavailable("the connection was lost", executed) });
-    this.onMessage({ role: "ended" });
-  }
-
-  send(message) { if (this.#socket?.readyState === 1) this.#socket.send(JSON.stringify(message)); }
-
-  acknowledge(u) { if (this.#pending.has(u)) this.send({ role: "ack", u, n: 1 }); }
-
+  /** Closes the connection of this client and all its views. Pending calls fail, and workers stop at once. */
   close() {
-    this.closed = true;
-    this.#socket?.close();
+    this.connection.close();
   }
 }
 
-// Worker offers functions through one of the nodes, and again when the connection is lost.
-class Worker {
-  #cluster; #connection; #functions; #hello; #running = new Map(); #stopped = false;
+// src/index.ts
 
-  constructor(cluster, functions, clusterId = environment.MPREG_CLUSTER_ID) {
-    const { connection } = cluster;
-    this.#cluster = cluster;
-    this.#connection = connection;
-    this.#functions = Object.entries(functions).flatMap(([name, list]) => [list].flat().map((f) => {
-      const { run, module, locs = [], maxConcurrent = module ? threads : 0, ...rest } = typeof f === "function" ? { run: f } : f;
-      return { name, locs, maxConcurrent, ...rest, run: run ?? inThreads(module, name) };
-    })).sort((a, b) => a.locs.length - b.locs.length);
-    const offers = this.#functions.map(({ name, locs, idempotent = false, maxConcurrent, doc = "" }) =>
-      ({ fun: name, locs, idempotent, max_concurrent: maxConcurrent, doc }));
-    this.#hello = { what: "HELLO", cluster_id: clusterId, offers, message_bytes: largest };
-    connection.onMessage = (m) => this.#receive(m);
-    /** Resolves when the functions are offered for the first time, and rejects if they are refused. */
-    this.ready = new Promise((resolve, reject) => Object.assign(this, { resolve, reject }));
-    this.ready.catch(() => {});
-    this.#offer();
-    if (environment.MPREG_SUPERVISED) {
-      process.stdin.on("end", () => this.stop().then(() => connection.close())).resume(); // it ends when the node does
-    }
-  }
+export { Busy, Cluster, codes, Command, Keywords, MpregError, Request };
 
-  async #offer(pause = 250) {
-    if (this.#stopped || this.#connection.closed) return;
-    try {
-      await this.#connection.connected();
-      this.#connection.send({ role: "server", u: "hello", server: this.#hello });
-    } catch (e) {
-      if (e.code !== codes.unavailable) return this.reject(e);
-      setTimeout(() => this.#offer(Math.min(2 * pause, 10_000)), pause);
-    }
-  }
-
-  /** Withdraws the functions, and waits for the calls that run. Calls that still come go to other workers. */
-  async stop() {
-    this.#stopped = true;
-    this.#connection.send({ role: "server", u: "goodbye", server: { what: "GOODBYE" } });
-    await Promise.all([...this.#running.values()].map((run) => run.ended));
-  }
-
-  #receive(message) {
-    const run = this.#running.get(message.u);
-    switch (message.role) {
-      case "internal-rpc":
-        this.#begin(message);
-        break;
-      case "cancel":
-        run?.canceled.abort();
-        break;
-      case "ack":
-        run?.acknowledge(message.n);
-        break;
-      case "server-response":
-        if (message.error) this.reject(fromWire(message.error));
-        else this.resolve();
-        break;
-      case "ended": // the next connection has calls of its own
-        for (const { canceled } of this.#running.values()) canceled.abort();
-        this.#running.clear();
-        setTimeout(() => this.#offer(), 250);
-    }
-  }
-
-  // Older nodes do not name the locs of the offer.
-  #find({ command, offer_locs: wanted, locs }) {
-    const named = this.#functions.filter((f) => f.name === command);
-    return (named.find((f) => (wanted ?? locs).every((loc) => f.locs.includes(loc))) ?? named[0]).run;
-  }
-
-  #begin(call) {
-    const canceled = new AbortController();
-    const send = (answer) => {
-      if (!canceled.signal.aborted) this.#connection.send({ role: "internal-answer", u: call.u, ...answer });
-    };
-    if (this.#stopped) {
-      send({ executed: "no", error: unavailable("the worker is about to leave", "no") });
-      return;
-    }
-    const run = new Run(call, send, canceled);
-    this.#running.set(call.u, run);
-    run.ended = run.answer(this.#find(call), this.#cluster.with({ onBehalfOf: call.u }))
-      .then(send)
-      .catch((e) => send({
-        executed: e instanceof Busy ? "no" : undefined,
-        error: { code: e instanceof MpregError ? e.code : codes.failed, message: String(e?.message ?? e), details: e?.details },
-      }))
-      .finally(() => { if (this.#running.get(call.u) === run) this.#running.delete(call.u); });
-  }
-}
-
-// Run is a call that a worker runs, and the items that its function yields.
-class Run {
-  #call; #send; #room; #wake = () => {};
-
-  constructor(call, send, canceled) {
-    this.canceled = canceled;
-    this.#call = call;
-    this.#send = send;
-    this.#room = call.window ?? 0;
-    this.canceled.signal.addEventListener("abort", () => this.#wake());
-  }
-
-  acknowledge(n) {
-    this.#room += n;
-    this.#wake();
-  }
-
-  // A function gets the call as this: its caller, headers, locs and shard, a signal that ends with it, and a
-  // cluster whose calls are made on behalf of the caller.
-  async answer(run, cluster) {
-    const { args, kwargs } = this.#call;
-    const { signal } = this.canceled;
-    const result = await run.apply({ ...this.#call, signal, cluster }, Object.keys(kwargs).length > 0 ? [...args, kwargs] : args);
-    if (typeof result?.next !== "function") return { answer: result ?? null };
-    const items = [];
-    let count = 0;
-    for await (const item of result) {
-      while (this.#call.stream && this.#room === 0 && !signal.aborted) await new Promise((resolve) => { this.#wake = resolve; });
-      signal.throwIfAborted(); // which also ends the function
-      if (!this.#call.stream) {
-        items.push(item);
-        continue;
-      }
-      this.#room--;
-      count++;
-      this.#send({ item: item ?? null });
-    }
-    return this.#call.stream ? { items: count } : { answer: items };
-  }
-}
-
-const threads = globalThis.navigator?.hardwareConcurrency ?? 4; // that run calls of a function at a time
-
-const threadCode = `
-  const { parentPort, workerData } = require("node:worker_threads");
-  const loaded = import(workerData);
-  parentPort.on("message", async ({ name, call, args }) => {
-    try {
-      parentPort.postMessage({ answer: await (await loaded)[name].apply(call, args) });
-    } catch (e) {
-      parentPort.postMessage({ failure: { code: e?.code, message: String(e?.message ?? e), details: e?.details } });
-    }
-  });`;
-
-// inThreads returns a function that runs that of a module in a thread. A call that is canceled ends its thread.
-function inThreads(module, name) {
-  const idle = [];
-  return async function run(...args) {
-    const { Worker: Thread } = await import("node:worker_threads");
-    const { once } = await import("node:events");
-    const { signal, cluster, ...call } = this;
-    const thread = idle.pop() ?? new Thread(threadCode, { eval: true, workerData: String(module) });
-    const over = new AbortController();
-    const until = { signal: AbortSignal.any([signal, over.signal]) };
-    const ended = async () => {
-      await once(thread, "exit", until);
-      throw new Error("the thread has ended");
-    };
-    let outcome;
-    thread.ref();
-    thread.postMessage({ name, call, args });
-    try {
-      [outcome] = await Promise.race([once(thread, "message", until), ended()]);
-    } catch (e) {
-      thread.terminate();
-      throw e;
-    } finally {
-      over.abort();
-    }
-    thread.unref();
-    idle.push(thread);
-    const { failure, answer } = outcome;
-    if (failure) throw new MpregError(Number.isInteger(failure.code) ? failure.code : codes.failed, failure.message, failure.details);
-    return answer;
-  };
-}

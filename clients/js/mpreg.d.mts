@@ -1,0 +1,311 @@
+// The mpreg client for Node.js and browsers. MIT license.
+// Generated from clients/js/src by "npm run build". DO NOT EDIT.
+/// <reference lib="es2022" />
+declare const codes: Readonly<{
+  notFound: 1001;
+  internal: 1002;
+  failed: 1003;
+  invalidRequest: 1004;
+  wrongCluster: 1005;
+  invalidArgument: 1006;
+  deadlineExceeded: 1007;
+  canceled: 1008;
+  unauthenticated: 1009;
+  permissionDenied: 1010;
+  resourceExhausted: 1011;
+  unavailable: 1012;
+}>;
+type Executed = "no" | "maybe" | "yes";
+/** The error of a call. Applications use codes of 2000 and above. */
+declare class MpregError extends Error {
+  code: number;
+  details: Record<string, Untyped>;
+  constructor(code: number, message: string, details?: Record<string, Untyped>);
+  /** Whether the function ran. If it is "no" and details.partial is not set, the call is safe to repeat. */
+  get executed(): Executed;
+}
+/** Thrown by a worker's function before it has done any work, to pass the call to another worker. */
+declare class Busy extends MpregError {
+  constructor(message?: string);
+}
+/** A token, optionally with its expiry as a Date or in milliseconds since 1970. The expiry of a JWT is read from it. */
+type Token = string | {
+  token: string;
+  expires?: Date | number;
+};
+/** The parts of the cborg package that the client uses. */
+interface CborLibrary {
+  encode(value: unknown, options: Untyped): Uint8Array;
+  decode(bytes: Uint8Array, options: Untyped): unknown;
+  Tagged: new (tag: number, value: unknown) => unknown;
+}
+type Log = (message: string, error?: unknown) => void;
+/** Certificates and keys in PEM format. */
+interface TLSOptions {
+  /** The CAs to trust instead of the default ones. */
+  ca?: string | Uint8Array;
+  /** The client certificate. */
+  cert?: string | Uint8Array;
+  key?: string | Uint8Array;
+}
+interface ClusterOptions {
+  /** A token, or a function that returns one for each connection, before it expires and after it was rejected. */
+  token?: string | (() => Token | Promise<Token>);
+  /** A file whose first line is the token. It is read again when the token changes. Node.js only. */
+  tokenFile?: string;
+  /** Node.js only. */
+  tls?: TLSOptions;
+  /** The cborg module. With it, bytes, typed arrays, Dates and Sets travel in binary and keep their types. */
+  cbor?: CborLibrary;
+  /** The time in milliseconds to connect to a node and authenticate. The default is 10,000. */
+  connectTimeout?: number;
+  /** The time in milliseconds after which a silent connection counts as lost. The default is 25,000; 0 means never. */
+  keepalive?: number;
+  /** Receives the failures that no caller sees. The default is console.error. */
+  log?: Log;
+}
+/** The start or the end of a command. */
+interface ProgressEvent {
+  name: string;
+  fun: string;
+  /** "started", "finished" or "failed". Later versions may add others. */
+  what: string;
+  node?: string;
+  t_ms: number;
+  duration_ms?: number;
+  bytes?: number;
+  error?: WireError;
+}
+/** An optional command that failed, or a shard that is missing. */
+interface LeftOut<E = MpregError> {
+  name: string;
+  /** In a fan-out: the shard, the pattern or the index of the element. */
+  loc?: string;
+  error: E;
+}
+interface CallOptions {
+  /** Locs (labels) that the function must have. */
+  at?: string | readonly string[];
+  /** Locs that are preferred, but not required. */
+  prefer?: string | readonly string[];
+  /** Calls with the same key run on the same node. */
+  key?: string | number | bigint;
+  /** The ID or name of the node that must run the call. */
+  node?: string;
+  /** The time in milliseconds for the whole call, including connecting and retries. */
+  timeout?: number;
+  /** Cancels the call, which then rejects with the signal's reason. */
+  signal?: AbortSignal;
+  /** Wait for a connection and for a provider of the function, instead of failing. */
+  wait?: boolean;
+  /** Allow a retry of a request that may have run. */
+  idempotent?: boolean;
+  /** Start a second attempt of an idempotent function after this many milliseconds, or with true, when it is unusually slow. */
+  hedge?: boolean | number;
+  headers?: Readonly<Record<string, string>>;
+  /** A node of any other cluster rejects the call. */
+  clusterId?: string;
+  /** The W3C trace context, or a function that returns the current one. */
+  traceparent?: string | (() => string | undefined);
+  /** "cbor" asks for results in CBOR even if no argument needs it. "json" rules CBOR out. */
+  codec?: "json" | "cbor";
+  onEvent?: (event: ProgressEvent) => unknown;
+  onLeftOut?: (parts: LeftOut<WireError>[]) => unknown;
+  /** The ID of the worker's call that this one is nested in. It is already set in this.cluster. */
+  onBehalfOf?: string;
+}
+/** Keyword arguments, as the last argument of a call. */
+declare class Keywords {
+  [name: string]: unknown;
+  constructor(values?: object);
+}
+/** A command of a request. As an argument of another command, it stands for its result. */
+declare class Command {
+  #private;
+  readonly name: string;
+  readonly path: (string | number)[];
+  constructor(name: string, path?: (string | number)[]);
+  /** Refers to a part of the result, as in field("user", "ids", 0). */
+  field(...steps: (string | number)[]): Command;
+  /** Refers to each element of a list. The command that uses it runs once per element, and returns a list. */
+  each(): Command;
+  /** Adds locs (labels) that the function must have. */
+  at(...locs: (string | readonly string[])[]): this;
+  /** Adds locs that are preferred, but not required. */
+  prefer(...locs: (string | readonly string[])[]): this;
+  /** Calls the function once per loc, or per match of a pattern such as "shard=*". The result is a list. */
+  atEach(...locs: (string | readonly string[])[]): this;
+  /** Makes atEach fail unless there are at least this many shards and none is missing. */
+  requireShards(count: number): this;
+  /** Runs commands with the same key on the same node. The key may be the result of another command. */
+  key(key: string | number | bigint | Command): this;
+  /** Uses the fallback as the result if the command fails, or takes longer than the timeout in milliseconds. */
+  optional(options?: {
+    timeout?: number;
+    fallback?: unknown;
+  }): this;
+}
+/** The results of a request. Call it with a command to get that command's result. */
+interface Results {
+  <T = Untyped>(command: Command | string): T;
+  /** The optional commands that failed, and the shards that are missing. */
+  readonly leftOut: LeftOut[];
+  /** Returns the shard of each result of a command with atEach. */
+  shards(command: Command | string): string[];
+  /** Returns the shards or element indexes of a fan-out that failed or are missing. */
+  missing(command: Command | string): string[];
+}
+/** A call graph. Each command starts as soon as the results that it uses are ready. */
+declare class Request {
+  #private;
+  constructor(cluster: Cluster);
+  /** Adds a call of a function. Its arguments may contain other commands, at any depth. */
+  add(fun: string, ...args: unknown[]): Command;
+  /** Like add, for a function that has these locs. */
+  addAt(locs: string | readonly string[], fun: string, ...args: unknown[]): Command;
+  /** Also returns the results of these commands. By default, only those that no other command uses are returned. */
+  returns(...commands: Command[]): void;
+  run(): Promise<Results>;
+  /** Runs the request, and yields the items of the one command whose result no other command uses. */
+  stream<T = Untyped>(): AsyncGenerator<T, void>;
+  /** Returns the request as the JSON protocol has it. */
+  message(): WireRequest;
+}
+type URLs = string | URL | readonly (string | URL)[];
+/** The value of `this` in a worker's function. */
+interface CallContext extends WireCall {
+  /** Aborted when the call is canceled or times out, or its connection is lost. */
+  signal: AbortSignal;
+  /** Makes calls on behalf of the caller, with its identity, headers, trace and deadline. */
+  cluster: Cluster;
+}
+/** Keyword arguments arrive as a last argument. A generator returns a stream. */
+type WorkerFunction = (this: CallContext, ...args: Untyped[]) => unknown;
+interface Offer {
+  run?: WorkerFunction;
+  /** In place of run, the URL of a module that exports the function. It runs in worker threads. Node.js only. */
+  module?: string | URL;
+  /** The labels of the data or device that the function runs against. */
+  locs?: readonly string[];
+  /** Whether a call may safely run twice. */
+  idempotent?: boolean;
+  /** The most calls that run at once, including those that continue after a timeout. 0 means no limit. */
+  maxConcurrent?: number;
+  doc?: string;
+  /** JSON Schemas for mpreg.describe, OpenAPI and the web UI. Arguments are not checked against them. */
+  schema?: {
+    params?: readonly object[];
+    variadic?: boolean;
+    keywords?: object | null;
+    result?: object | null;
+    stream?: boolean;
+  };
+  /** The signature for people to read, such as "(text: string) => number". */
+  signature?: string;
+  /** "cbor" receives bytes and times with their types from every caller that sends CBOR, including Go and HTTP clients. */
+  codec?: "json" | "cbor";
+}
+/** Functions by name. A list registers one name with several sets of locs. */
+type Offers = Readonly<Record<string, WorkerFunction | Offer | readonly (WorkerFunction | Offer)[]>>;
+/** The functions of one call of Cluster.offer. */
+declare class Worker {
+  #private;
+  /** Resolves when the functions are first registered. Rejects if a node refuses them, or the worker stops before. */
+  readonly ready: Promise<void>;
+  /** Unregisters the functions and waits for their running calls. Calls that have not started go to other workers. */
+  stop(): Promise<void>;
+}
+/**
+ * A client of a cluster. It connects on first use, and moves to another node when its node is lost or drains.
+ *
+ *     const cluster = new Cluster("ws://127.0.0.1:6747");
+ *     console.log(await cluster.call("add", 1, 2));
+ *     cluster.close();
+ */
+declare class Cluster {
+  /** The options of this view's calls. */
+  settings: CallOptions;
+  /**
+   * Takes the URLs of one or more nodes, as a list or separated by commas. Without URLs, it reads MPREG_URL and the
+   * variables for the token and TLS from the environment or .env.
+   */
+  constructor(urls?: URLs, options?: ClusterOptions);
+  /** Returns a view that shares the connection and applies options to its calls. An unknown option is a TypeError. */
+  with(options: CallOptions): this;
+  /** Calls a function and returns its result. */
+  call<T = Untyped>(fun: string, ...args: unknown[]): Promise<T>;
+  /** Calls a function that returns a stream, and yields its items. Leaving the loop cancels the call. */
+  stream<T = Untyped>(fun: string, ...args: unknown[]): AsyncGenerator<T, void>;
+  /** Returns an empty call graph. */
+  request(): Request;
+  /** Runs a request in the form of the JSON protocol, and returns the results by name. onItem gets each rpc-item message. */
+  execute(message: WireRequest, onItem?: (message: Untyped) => void): Promise<Record<string, Untyped>>;
+  /** Provides functions to the cluster, until the worker is stopped or the client is closed. */
+  offer(functions: Offers, options?: {
+    clusterId?: string;
+  }): Worker;
+  /** Closes the connection of this client and all its views. Pending calls fail, and workers stop at once. */
+  close(): void;
+}
+export { Busy, Cluster, codes, Command, Keywords, MpregError, Request };
+export type { CallContext, CallOptions, ClusterOptions, LeftOut, Offer, ProgressEvent, Results, Token, Worker };
+/**
+ * A value that was received. Like the result of JSON.parse, it has whatever type the program claims.
+ */
+type Untyped = any;
+type Fields = Record<string, unknown>;
+interface WireError {
+  code: number;
+  message: string;
+  details?: Fields | null;
+}
+interface WireCommand {
+  name: string;
+  fun: string;
+  args?: unknown[];
+  kwargs?: Fields;
+  locs?: string[];
+  refs?: Record<string, (string | number)[]>;
+  prefer?: string[];
+  key?: string | number | bigint | null;
+  at_each?: string[];
+  require_shards?: number;
+  for_each?: string[];
+  optional?: {
+    after_ms?: number;
+    fallback?: unknown;
+  };
+}
+/** A request of the JSON protocol, without role and u. */
+interface WireRequest {
+  cmds: WireCommand[];
+  refs?: string;
+  return?: string[];
+  timeout_ms?: number;
+  [field: string]: unknown;
+}
+/** A call that a worker receives. */
+interface WireCall {
+  u: string;
+  /** The name of the function. */
+  command: string;
+  args: Untyped[];
+  kwargs: Record<string, Untyped>;
+  /** The locs that the caller asked for. */
+  locs: string[];
+  /** The locs of the registration that was called. */
+  offer_locs?: string[];
+  /** In a fan-out over locs, the loc that this call is for. */
+  shard?: string;
+  stream?: boolean;
+  window?: number;
+  /** The time that remained until the deadline when the call was sent. */
+  timeout_ms?: number;
+  traceparent?: string;
+  headers: Record<string, string>;
+  /** Undefined for an anonymous caller. */
+  caller?: {
+    name: string;
+    claims: Record<string, string>;
+  };
+}

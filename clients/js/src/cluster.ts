@@ -1,0 +1,77 @@
+import { Config } from "./config.js";
+import { Connection } from "./connection.js";
+import { Exchange } from "./exchange.js";
+import { callOptionTypes, checkCodec, checkOptions } from "./options.js";
+import { Request, withRouting } from "./request.js";
+import { Worker } from "./worker.js";
+import type { URLs } from "./config.js";
+import type { CallOptions, ClusterOptions } from "./options.js";
+import type { Untyped, WireRequest } from "./protocol.js";
+import type { Offers } from "./worker.js";
+
+/**
+ * A client of a cluster. It connects on first use, and moves to another node when its node is lost or drains.
+ *
+ *     const cluster = new Cluster("ws://127.0.0.1:6747");
+ *     console.log(await cluster.call("add", 1, 2));
+ *     cluster.close();
+ */
+export class Cluster {
+  // These fields are not #private, because views inherit them.
+  /** @internal */
+  readonly connection: Connection;
+  /** The options of this view's calls. */
+  settings: CallOptions = {};
+
+  /**
+   * Takes the URLs of one or more nodes, as a list or separated by commas. Without URLs, it reads MPREG_URL and the
+   * variables for the token and TLS from the environment or .env.
+   */
+  constructor(urls?: URLs, options: ClusterOptions = {}) {
+    this.connection = new Connection(new Config(urls, options));
+  }
+
+  /** Returns a view that shares the connection and applies options to its calls. An unknown option is a TypeError. */
+  with(options: CallOptions): this {
+    checkOptions("call", options, callOptionTypes);
+    checkCodec(options?.codec, this.connection.config.cbor);
+    const view = Object.create(this) as this;
+    view.settings = { ...this.settings, ...options };
+    return view;
+  }
+
+  /** Calls a function and returns its result. */
+  async call<T = Untyped>(fun: string, ...args: unknown[]): Promise<T> {
+    const request = this.request();
+    const { name } = request.add(fun, ...args);
+    return (await this.execute(request.message()))[name] as T;
+  }
+
+  /** Calls a function that returns a stream, and yields its items. Leaving the loop cancels the call. */
+  async *stream<T = Untyped>(fun: string, ...args: unknown[]): AsyncGenerator<T, void> {
+    const request = this.request();
+    request.add(fun, ...args);
+    yield* request.stream<T>();
+  }
+
+  /** Returns an empty call graph. */
+  request(): Request {
+    return new Request(this);
+  }
+
+  /** Runs a request in the form of the JSON protocol, and returns the results by name. onItem gets each rpc-item message. */
+  async execute(message: WireRequest, onItem?: (message: Untyped) => void): Promise<Record<string, Untyped>> {
+    return (await new Exchange(this.connection, withRouting(message, this.settings), this.settings, onItem).run()).r ?? {};
+  }
+
+  /** Provides functions to the cluster, until the worker is stopped or the client is closed. */
+  offer(functions: Offers, options: { clusterId?: string } = {}): Worker {
+    checkOptions("offer()", options, { clusterId: "string" });
+    return new Worker(this, functions, options.clusterId ?? this.settings.clusterId);
+  }
+
+  /** Closes the connection of this client and all its views. Pending calls fail, and workers stop at once. */
+  close(): void {
+    this.connection.close();
+  }
+}

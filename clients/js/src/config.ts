@@ -1,0 +1,103 @@
+import { parseDotenv } from "./dotenv.js";
+import { messageOf } from "./errors.js";
+import { checkOptions, clusterOptionTypes, tlsOptionTypes } from "./options.js";
+import { load, nodeProcess } from "./platform.js";
+import type { CborLibrary } from "./cbor.js";
+import type { TokenSource } from "./credentials.js";
+import type { Variables } from "./dotenv.js";
+import type { ClusterOptions, Log, TLSOptions } from "./options.js";
+
+export type URLs = string | URL | readonly (string | URL)[];
+
+/** Where and how to connect. */
+export interface Target {
+  urls: string[];
+  token?: TokenSource;
+  tls?: TLSOptions;
+  clusterId?: string;
+}
+
+/** A client's options, completed from the environment if it was given no URL. */
+export class Config {
+  readonly cbor?: CborLibrary;
+  readonly connectTimeout: number;
+  readonly keepalive: number;
+  readonly log: Log;
+  readonly #urls?: string[];
+  readonly #options: ClusterOptions;
+  readonly #environment: Variables = { ...nodeProcess?.env };
+
+  constructor(urls: URLs | undefined, options: ClusterOptions) {
+    checkOptions("Cluster", options, clusterOptionTypes);
+    checkOptions("tls", options.tls, tlsOptionTypes);
+    if (!nodeProcess && (options.tls ?? options.tokenFile)) throw new TypeError("the options tls and tokenFile need Node.js");
+    if (options.cbor && !options.cbor.Tagged) throw new TypeError('the cbor option must be the cborg module: import * as cbor from "cborg"');
+    this.#urls = urls == null ? undefined : [urls].flat().flatMap(splitURLs);
+    this.#options = { ...options };
+    this.cbor = options.cbor;
+    this.connectTimeout = options.connectTimeout ?? 10_000;
+    this.keepalive = options.keepalive ?? 25_000;
+    if (!(this.connectTimeout > 0 && this.keepalive >= 0)) throw new RangeError("connectTimeout must be positive, and keepalive not negative");
+    this.log = (message, error) => {
+      try {
+        (options.log ?? console.error)(`mpreg: ${message}`, ...(error === undefined ? [] : [error]));
+      } catch {
+        // A failing logger must not break the connection, and there is nowhere left to report it.
+      }
+    };
+  }
+
+  /** Reads the current settings. Files are read for each connection, so that rotated certificates take effect. */
+  async target(): Promise<Target> {
+    const { token, tokenFile, tls } = this.#options;
+    const explicitToken = tokenSource(token, tokenFile);
+    // The environment's credentials belong to the environment's cluster, so an explicit URL gets none of them.
+    if (this.#urls) return { urls: this.#urls, token: explicitToken, tls, clusterId: this.#environment.MPREG_CLUSTER_ID };
+
+    const variables = { ...(await this.#dotenv()), ...this.#environment };
+    const get = (name: string) => variables[name]?.trim().replace(/^(["'])(.+)\1$/, "$2") || undefined; // Docker keeps quotes
+    const urls = splitURLs(get("MPREG_URL") ?? "ws://127.0.0.1:6747");
+    const files = { ca: get("MPREG_CA") ?? get("MPREG_TLS_CA"), cert: get("MPREG_TLS_CERT"), key: get("MPREG_TLS_KEY") };
+    return {
+      urls,
+      token: explicitToken ?? tokenSource(variables.MPREG_TOKEN?.trim(), get("MPREG_TOKEN_FILE")),
+      tls: tls ?? (urls.some((url) => /^(wss|https):/i.test(url)) ? await readTLSFiles(files) : undefined),
+      clusterId: get("MPREG_CLUSTER_ID"),
+    };
+  }
+
+  // A supervised worker gets all its settings from its node. The .env file has the node's own.
+  async #dotenv(): Promise<Variables> {
+    if (!nodeProcess || this.#environment.MPREG_SUPERVISED) return {};
+    try {
+      return parseDotenv((await load("node:fs")).readFileSync(".env"), this.#environment);
+    } catch (error) {
+      const { code } = error as { code?: string };
+      if (code !== "ENOENT" && code !== "EISDIR") this.log(`ignoring .env: ${messageOf(error)}`);
+      return {};
+    }
+  }
+}
+
+/** Splits a comma-separated list. A comma that is not followed by a URL belongs to a path or a query. */
+function splitURLs(list: string | URL): string[] {
+  return String(list).split(/,(?=\s*(?:\w+:\/\/|,|$))/).map((url) => url.trim()).filter(Boolean);
+}
+
+function tokenSource(token: ClusterOptions["token"], file: string | undefined): TokenSource | undefined {
+  if (token) return token;
+  if (!file) return undefined;
+  return async () => {
+    const lines = (await load("node:fs")).readFileSync(file, "utf8").split("\n").map((line) => line.trim());
+    const first = lines.find((line) => line !== "" && !line.startsWith("#"));
+    if (!first) throw new Error(`${file} contains no token`);
+    return first;
+  };
+}
+
+async function readTLSFiles(files: Variables): Promise<TLSOptions | undefined> {
+  const named = Object.entries(files).filter((entry): entry is [string, string] => entry[1] !== undefined);
+  if (named.length === 0) return undefined;
+  const { readFileSync } = await load("node:fs");
+  return Object.fromEntries(named.map(([option, file]) => [option, readFileSync(file)]));
+}

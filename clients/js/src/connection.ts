@@ -1,0 +1,153 @@
+import { dial } from "./dial.js";
+import { clientClosed } from "./errors.js";
+import { after, backoff } from "./events.js";
+import { minLinkAge, RetryBudget } from "./retry.js";
+import type { Config } from "./config.js";
+import type { MpregError } from "./errors.js";
+import type { Cancel } from "./events.js";
+import type { Link, LinkListener } from "./link.js";
+
+/** Someone who needs a link. */
+export interface Waiter {
+  connected(link: Link): void;
+  /** No node could be reached. Unless the waiter cancels its wait, the connection tries again. */
+  failed(error: MpregError): void;
+}
+
+type ConnectionState =
+  | { name: "idle" } // nobody needs a link
+  | { name: "pausing"; until: number; cancel: Cancel } // before the next dial
+  | { name: "dialing" }
+  | { name: "connected"; link: Link }
+  | { name: "closed" };
+
+/** A client's links to a cluster: at most one that takes new requests, and any that are finishing theirs. */
+export class Connection {
+  readonly config: Config;
+  readonly retryBudget = new RetryBudget();
+  /** Set by the workers. */
+  listener?: LinkListener;
+  /** When a link last stopped taking requests. */
+  lostAt = -Infinity;
+  /** Why the last dial failed, until one succeeds. */
+  dialError?: MpregError;
+  #state: ConnectionState = { name: "idle" };
+  readonly #links = new Set<Link>();
+  readonly #waiters = new Set<Waiter>();
+  readonly #closing = new AbortController();
+  #lastURL?: string;
+  #dialedAt = -Infinity;
+  #failures = 0; // consecutive failed dials and short-lived links
+  #lastID = 0;
+
+  constructor(config: Config) {
+    this.config = config;
+  }
+
+  get closed(): boolean {
+    return this.#state.name === "closed";
+  }
+
+  /** Aborted by close. */
+  get closing(): AbortSignal {
+    return this.#closing.signal;
+  }
+
+  /** Returns a request ID that is unique across all links. */
+  nextID(): string {
+    return String(++this.#lastID);
+  }
+
+  /** Returns the link for new requests, if there is one. */
+  current(): Link | undefined {
+    if (this.#state.name !== "connected") return undefined;
+    const { link } = this.#state;
+    if (link.writable) return link;
+    link.retire("the node is closing the connection");
+    return undefined;
+  }
+
+  /**
+   * Notifies a waiter when there is a link. Call it only if there is none, and the connection is not closed.
+   * A new call is urgent: it shortens a long backoff, since the node may be back.
+   */
+  wait(waiter: Waiter, urgent: boolean): Cancel {
+    this.#waiters.add(waiter);
+    this.#scheduleDial(urgent ? Math.min(this.#failures, 1) : this.#failures);
+    return () => void this.#waiters.delete(waiter);
+  }
+
+  /** Allows the node to send n more items of a stream. */
+  acknowledge(u: string, n = 1): void {
+    for (const link of this.#links) link.acknowledge(u, n);
+  }
+
+  close(): void {
+    if (this.#state.name === "pausing") this.#state.cancel();
+    this.#state = { name: "closed" };
+    this.#closing.abort(clientClosed());
+    for (const link of this.#links) link.close(clientClosed().message);
+    this.#failWaiters(clientClosed());
+    this.#waiters.clear();
+  }
+
+  #scheduleDial(failures: number): void {
+    const state = this.#state;
+    const until = failures === 0 ? 0 : this.#dialedAt + backoff(failures);
+    if (state.name === "pausing" && until < state.until) state.cancel();
+    else if (state.name !== "idle") return;
+    const delay = until - performance.now();
+    if (delay > 0) this.#state = { name: "pausing", until, cancel: after(delay, () => void this.#dial()) };
+    else void this.#dial();
+  }
+
+  // A dial continues even if its waiters give up. Otherwise calls with short timeouts might never get a link.
+  async #dial(): Promise<void> {
+    this.#state = { name: this.#waiters.size > 0 ? "dialing" : "idle" };
+    if (this.#waiters.size === 0) return;
+    let link: Link;
+    try {
+      link = await dial(this.config, this.#lastURL, this.closing);
+    } catch (error) {
+      if (this.closed) return;
+      this.#dialedAt = performance.now();
+      this.#failures++;
+      this.#failWaiters((this.dialError = error as MpregError));
+      if (this.closed) return;
+      this.#state = { name: "idle" };
+      if (this.#waiters.size > 0) this.#scheduleDial(this.#failures);
+      return;
+    }
+    if (this.closed) link.close(clientClosed().message);
+    else this.#adopt(link);
+  }
+
+  #failWaiters(error: MpregError): void {
+    for (const waiter of [...this.#waiters]) waiter.failed(error);
+  }
+
+  #adopt(link: Link): void {
+    this.#state = { name: "connected", link };
+    this.#links.add(link);
+    this.#lastURL = link.url;
+    this.#dialedAt = link.openedAt;
+    this.dialError = undefined;
+    link.listener = {
+      changed: () => this.#linkChanged(link),
+      message: (_, message) => this.listener?.message(link, message),
+    };
+    const waiters = [...this.#waiters];
+    this.#waiters.clear();
+    for (const waiter of waiters) waiter.connected(link);
+  }
+
+  #linkChanged(link: Link): void {
+    if (link.state === "closed") this.#links.delete(link);
+    if (this.#state.name === "connected" && this.#state.link === link) {
+      this.#state = { name: "idle" };
+      this.lostAt = performance.now();
+      this.#failures = this.lostAt - link.openedAt < minLinkAge ? this.#failures + 1 : 0;
+    }
+    this.listener?.changed(link);
+  }
+}

@@ -1,0 +1,80 @@
+import { codes, messageOf, notExecuted } from "./errors.js";
+import { after, backoff, Deferred, onAbort } from "./events.js";
+import { Link } from "./link.js";
+import { redact } from "./socket.js";
+import type { Config, Target } from "./config.js";
+import type { MpregError } from "./errors.js";
+import type { Cancel } from "./events.js";
+
+const dialStagger = 250;
+
+/**
+ * Returns the first link that opens, or throws an MpregError when every URL has failed once. It starts with the URL
+ * after the previous one, and dials the next as soon as one fails or has not responded for 250 ms. While it waits
+ * for those that do not respond, it keeps redialing those that failed.
+ */
+export async function dial(config: Config, previous: string | undefined, signal: AbortSignal): Promise<Link> {
+  const target = await readTarget(config);
+  signal.throwIfAborted();
+  const first = target.urls.indexOf(previous ?? "") + 1;
+  const urls = [...new Set([...target.urls.slice(first), ...target.urls.slice(0, first)])];
+  const untried = [...urls];
+  const failures = new Map<string, MpregError>();
+  const winner = new Deferred<Link>();
+  const finished = new AbortController();
+  const cleanups: Cancel[] = [onAbort(signal, () => winner.reject(signal.reason))];
+  let cancelStagger: Cancel | undefined;
+
+  function dialNext(): void {
+    cancelStagger?.();
+    const url = untried.shift();
+    if (url === undefined) return;
+    cancelStagger = after(dialStagger, dialNext);
+    void attempt(url, 1);
+  }
+
+  async function attempt(url: string, count: number): Promise<void> {
+    try {
+      const link = await Link.open(url, target, config, finished.signal);
+      if (finished.signal.aborted) link.close("another node responded first");
+      else winner.resolve(link);
+      finished.abort();
+    } catch (error) {
+      if (finished.signal.aborted) return;
+      const failure = error as MpregError;
+      failures.set(url, failure);
+      if (failures.size === urls.length) return winner.reject(dialError(failures));
+      if (count === 1) dialNext();
+      if (failure.code === codes.unavailable) cleanups.push(after(backoff(count), () => void attempt(url, count + 1)));
+    }
+  }
+
+  dialNext();
+  try {
+    return await winner.promise;
+  } finally {
+    finished.abort();
+    cancelStagger?.();
+    for (const cleanup of cleanups) cleanup();
+  }
+}
+
+async function readTarget(config: Config): Promise<Target> {
+  try {
+    const target = await config.target();
+    if (target.urls.length === 0) throw new Error("the list of URLs is empty");
+    return target;
+  } catch (error) {
+    throw notExecuted(codes.invalidRequest, `cannot connect: ${messageOf(error)}`);
+  }
+}
+
+/** Keeps the code of a rejection, so that callers can tell a bad token from an unreachable node. */
+function dialError(failures: Map<string, MpregError>): MpregError {
+  const errors = [...failures.values()];
+  const rejection = errors.find(({ code }) => code !== codes.unavailable && code !== codes.invalidRequest);
+  if (rejection) return rejection;
+  const reasons = Array.from(failures, ([url, { message }]) => `${redact(url)}: ${message}`).join("; ");
+  const transient = errors.some(({ code }) => code === codes.unavailable);
+  return transient ? notExecuted(codes.unavailable, `no node answers: ${reasons}`) : notExecuted(codes.invalidRequest, `cannot connect to ${reasons}`);
+}

@@ -1,0 +1,61 @@
+/** Undoes a subscription or a timer. */
+export type Cancel = () => void;
+
+const maxTimerDelay = 2 ** 31 - 1; // setTimeout treats a longer delay as 1 ms
+
+/** Like setTimeout, for a delay of any length. */
+export function after(delay: number, callback: () => void): Cancel {
+  let timer: ReturnType<typeof setTimeout>;
+  const wait = (left: number) => {
+    timer = left > maxTimerDelay ? setTimeout(wait, maxTimerDelay, left - maxTimerDelay) : setTimeout(callback, Math.max(left, 0));
+  };
+  wait(delay);
+  return () => clearTimeout(timer);
+}
+
+/** Returns the delay after a number of consecutive failures: 50 ms, doubling up to 2 s, with jitter. */
+export function backoff(failures: number): number {
+  return Math.min(25 * 2 ** failures, 2000) * (0.75 + Math.random() / 4);
+}
+
+/** Waits for a promise, and throws if it has not settled before a timeout or an abort. */
+export async function withTimeout<T>(promise: Promise<T>, timeout: number, signal: AbortSignal): Promise<T> {
+  const interrupted = new Deferred<never>();
+  const cancelTimer = after(timeout, () => interrupted.reject(new Error(`no response after ${timeout} ms`)));
+  const unsubscribe = onAbort(signal, () => interrupted.reject(signal.reason));
+  if (signal.aborted) interrupted.reject(signal.reason);
+  try {
+    return await Promise.race([promise, interrupted.promise]);
+  } finally {
+    cancelTimer();
+    unsubscribe();
+  }
+}
+
+const abortCallbacks = new WeakMap<AbortSignal, Set<() => void>>();
+
+/** Subscribes to a signal. All callbacks share one listener, because Node.js warns about more than ten. */
+export function onAbort(signal: AbortSignal, callback: () => void): Cancel {
+  const callbacks = abortCallbacks.get(signal) ?? new Set();
+  if (!abortCallbacks.has(signal)) abortCallbacks.set(signal, callbacks);
+  if (callbacks.size === 0) signal.addEventListener("abort", notifyAborted);
+  callbacks.add(callback);
+  return () => {
+    callbacks.delete(callback);
+    if (callbacks.size === 0) signal.removeEventListener("abort", notifyAborted);
+  };
+}
+
+function notifyAborted(this: AbortSignal): void {
+  for (const callback of abortCallbacks.get(this) ?? []) callback();
+}
+
+/** A promise that is settled from outside. */
+export class Deferred<T = void> {
+  resolve!: (value: T) => void;
+  reject!: (reason: unknown) => void;
+  readonly promise = new Promise<T>((resolve, reject) => {
+    this.resolve = resolve;
+    this.reject = reject;
+  });
+}

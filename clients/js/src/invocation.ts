@@ -1,0 +1,198 @@
+import { Busy, codes, messageOf, MpregError } from "./errors.js";
+import { after, Deferred, onAbort } from "./events.js";
+import { parentLink } from "./exchange.js";
+import { encodeMessage } from "./messages.js";
+import type { Settings } from "./exchange.js";
+import type { Link } from "./link.js";
+import type { Encoded } from "./messages.js";
+import type { Fields, WireCall } from "./protocol.js";
+import type { Session } from "./registry.js";
+import type { CallContext, Registration } from "./worker.js";
+
+const firstApplicationCode = 2000;
+const itemsPerTurn = 4096; // of a generator, before the event loop gets a turn to receive a cancellation
+const maxCollectedItems = 32 << 20; // more do not fit in a message
+
+/**
+ * Enforces maxConcurrent. The node does too, but it does not count the calls of other links, nor, if it is older,
+ * functions that continue after a timeout. The node's own limit bounds the queue.
+ */
+export class Slots {
+  #free: number;
+  #closed = false;
+  readonly #queue = new Set<(acquired: boolean) => void>();
+
+  constructor(limit: number) {
+    this.#free = limit || Infinity;
+  }
+
+  tryAcquire(): boolean {
+    if (this.#closed || this.#free <= 0) return false;
+    this.#free--;
+    return true;
+  }
+
+  /** Waits for a slot after tryAcquire has failed. Returns false if the signal or close ends the wait. */
+  wait(signal: AbortSignal): Promise<boolean> {
+    return new Promise((resolve) => {
+      if (this.#closed) return resolve(false);
+      const finish = (acquired: boolean) => {
+        this.#queue.delete(finish);
+        unsubscribe();
+        resolve(acquired);
+      };
+      const unsubscribe = onAbort(signal, () => finish(false));
+      this.#queue.add(finish);
+    });
+  }
+
+  release(): void {
+    const [next] = this.#queue;
+    if (next) next(true);
+    else this.#free++;
+  }
+
+  close(): void {
+    this.#closed = true;
+    for (const finish of this.#queue) finish(false);
+  }
+}
+
+/** Responds to a call whose function has not started. */
+export function decline(link: Link, u: string, code: number, message: string): void {
+  link.send(JSON.stringify({ role: "internal-answer", u, executed: "no", error: { code, message } }));
+}
+
+/** One call of a worker's function. It gets exactly one final response, when the function has ended. */
+export class Invocation {
+  /** Resolves when the function has ended. */
+  readonly finished: Promise<void>;
+  readonly #session: Session;
+  readonly #registration: Registration;
+  readonly #call: WireCall;
+  readonly #canceled = new AbortController();
+  #window: number;
+  #itemsSent = 0;
+  #wake?: () => void;
+
+  constructor(session: Session, registration: Registration, call: WireCall) {
+    this.#session = session;
+    this.#registration = registration;
+    this.#call = call;
+    this.#window = call.window || Infinity;
+    session.link.hold();
+    session.calls.set(call.u, this);
+    registration.worker.calls.add(this);
+    // The function starts in a microtask, so that this field is set if it stops its own worker.
+    this.finished = Promise.resolve().then(() => this.#run());
+  }
+
+  /** Resolves when no caller waits for a response any longer. */
+  get settled(): Promise<void> {
+    const { signal } = this.#canceled;
+    return signal.aborted ? Promise.resolve() : Promise.race([this.finished, new Promise<void>((resolve) => onAbort(signal, resolve))]);
+  }
+
+  cancel(): void {
+    this.#canceled.abort();
+    this.#wake?.();
+  }
+
+  acknowledge(n: number): void {
+    this.#window += n;
+    this.#wake?.();
+  }
+
+  async #run(): Promise<void> {
+    const { link, calls } = this.#session;
+    const { slots, worker } = this.#registration;
+    const { signal } = this.#canceled;
+    if (!signal.aborted && (slots.tryAcquire() || (await slots.wait(signal)))) {
+      try {
+        link.send(this.#encode(await this.#execute()));
+      } catch (error) {
+        link.send(this.#encodeFailure(error));
+      }
+      slots.release();
+    } else if (signal.aborted) {
+      decline(link, this.#call.u, codes.canceled, "the call was canceled");
+    } else {
+      decline(link, this.#call.u, codes.unavailable, "the worker is stopping");
+    }
+    calls.delete(this.#call.u);
+    worker.calls.delete(this);
+    link.release();
+  }
+
+  /** Runs the function, and returns the fields of its final response. */
+  async #execute(): Promise<Fields> {
+    const { run, worker } = this.#registration;
+    const { u, args, kwargs } = this.#call;
+    const nested: Settings = { onBehalfOf: u, [parentLink]: this.#session.link };
+    const context: CallContext = { ...this.#call, signal: this.#canceled.signal, cluster: worker.cluster.with(nested) };
+    const result = await run.apply(context, Object.keys(kwargs).length > 0 ? [...(args as unknown[]), kwargs] : args);
+    if (isIterator(result)) return this.#consume(result);
+    context.signal.throwIfAborted(); // nobody needs the result
+    return { answer: result ?? null };
+  }
+
+  /** Sends the items of a generator as a stream or as one list. Leaving the loop also ends the generator. */
+  async #consume(items: AsyncIterable<unknown>): Promise<Fields> {
+    const { signal } = this.#canceled;
+    const collected = [];
+    let count = 0;
+    for await (const item of items) {
+      if (++count % itemsPerTurn === 0) await new Promise<void>((resolve) => after(0, resolve));
+      while (this.#window <= 0 && !signal.aborted) {
+        const woken = new Deferred();
+        this.#wake = woken.resolve;
+        await woken.promise;
+      }
+      signal.throwIfAborted();
+      if (this.#call.stream) {
+        this.#session.link.send(this.#encode({ item: item ?? null }));
+        this.#window--;
+        this.#itemsSent++;
+      } else if (collected.push(item) > maxCollectedItems) {
+        throw new MpregError(codes.resourceExhausted, "the function yields too many items for one result; call it as a stream");
+      }
+    }
+    return this.#call.stream ? { items: count } : { answer: collected };
+  }
+
+  #encode(fields: Fields): Encoded {
+    const { link, maxMessageBytes: max = Infinity } = this.#session;
+    let data: Encoded;
+    try {
+      data = encodeMessage({ role: "internal-answer", u: this.#call.u, ...fields }, link.cbor);
+    } catch (error) {
+      throw new MpregError(codes.internal, `cannot encode the result: ${messageOf(error)}`);
+    }
+    // The node would close the connection for a message far above its limit.
+    if (data.length > max) throw new MpregError(codes.resourceExhausted, `the result exceeds the limit of ${max} bytes`, { limit: "message_bytes", max });
+    return data;
+  }
+
+  #encodeFailure(thrown: unknown): Encoded {
+    const code = thrown instanceof MpregError && Number.isInteger(thrown.code) ? thrown.code : codes.failed;
+    const declined = thrown instanceof Busy && this.#itemsSent === 0;
+    const { signal } = this.#canceled;
+    const causedByCancellation = signal.aborted && (thrown === signal.reason || thrown instanceof MpregError || (thrown as Error | null)?.name === "AbortError");
+    if (!declined && !causedByCancellation && code < firstApplicationCode) {
+      this.#registration.worker.cluster.connection.config.log(`function "${this.#call.command}" failed:`, thrown);
+    }
+    const executed = declined ? "no" : undefined;
+    const message = messageOf(thrown);
+    try {
+      const { details } = (thrown ?? {}) as { details?: unknown };
+      return this.#encode({ executed, error: { code, message, details: typeof details === "object" && !Array.isArray(details) ? details : undefined } });
+    } catch {
+      return encodeMessage({ role: "internal-answer", u: this.#call.u, executed, error: { code, message: message.slice(0, 4096) } });
+    }
+  }
+}
+
+function isIterator(value: unknown): value is AsyncIterable<unknown> {
+  if (typeof value !== "object" || value === null) return false;
+  return Symbol.asyncIterator in value || (Symbol.iterator in value && typeof (value as Partial<Iterator<unknown>>).next === "function");
+}

@@ -1,0 +1,238 @@
+import { Credentials } from "./credentials.js";
+import { codes, MpregError, messageOf, notExecuted } from "./errors.js";
+import { after, withTimeout } from "./events.js";
+import { Keepalive } from "./keepalive.js";
+import { decodeMessage, encodeMessage } from "./messages.js";
+import { openSocket, redact } from "./socket.js";
+import type { CborLibrary } from "./cbor.js";
+import type { Config, Target } from "./config.js";
+import type { Executed } from "./errors.js";
+import type { Encoded } from "./messages.js";
+import type { Fields, Incoming } from "./protocol.js";
+import type { Socket } from "./socket.js";
+
+/**
+ * The state of a link, which only moves forward:
+ *
+ * - connecting: the socket is open, but the token has not been accepted yet.
+ * - active: it takes new requests.
+ * - retired: its node is draining, overloaded or silent. It finishes its work, and closes when it has none.
+ * - closed: every request that was written to it has got a response or an error.
+ */
+export type LinkState = "connecting" | "active" | "retired" | "closed";
+
+export interface LinkListener {
+  /** The link has become retired or closed. */
+  changed(link: Link): void;
+  /** A message has arrived that does not belong to a pending request. */
+  message(link: Link, message: Incoming): void;
+}
+
+/** Gets the messages of one request. The last is a response, which is made up locally if the link is lost. */
+export type Receiver = (message: Incoming) => void;
+
+const socketOpen = 1;
+const closeTimeout = 1000; // for the node's close frame
+const largeUpload = 64 << 10;
+
+/** One WebSocket connection to one node. */
+export class Link {
+  state: LinkState = "connecting";
+  listener?: LinkListener;
+  /** Why the link was retired or closed. */
+  reason = "";
+  readonly url: string;
+  readonly target: Target;
+  readonly openedAt = performance.now();
+  /** The CBOR library, if the node accepts attachments. */
+  readonly cbor?: CborLibrary;
+  readonly credentials?: Credentials;
+  readonly #config: Config;
+  readonly #socket: Socket;
+  readonly #pending = new Map<string, Receiver>();
+  readonly #closed = new AbortController();
+  #keepalive?: Keepalive;
+  #holds = 0;
+  #messagesReceived = 0;
+  #sentSinceReceive = 0;
+  #responseOverdue = false;
+
+  /** Connects and authenticates, or throws an MpregError. */
+  static async open(url: string, target: Target, config: Config, signal: AbortSignal): Promise<Link> {
+    const start = performance.now();
+    const protocols = config.cbor ? ["mpreg", "mpreg.cbor"] : ["mpreg"];
+    const link = new Link(url, target, config, await openSocket(url, { protocols, tls: target.tls, timeout: config.connectTimeout, signal }));
+    try {
+      const left = Math.ceil(start + config.connectTimeout - performance.now());
+      if (link.credentials) await withTimeout(link.credentials.authenticate(), left, signal);
+      if (!link.writable) throw new Error("the node closed the connection");
+    } catch (error) {
+      link.close("authentication failed");
+      throw error instanceof MpregError ? error : notExecuted(codes.unavailable, `authentication: ${messageOf(error)}`);
+    }
+    link.state = "active";
+    link.#monitor();
+    return link;
+  }
+
+  private constructor(url: string, target: Target, config: Config, socket: Socket) {
+    this.url = url;
+    this.target = target;
+    this.#config = config;
+    this.#socket = socket;
+    if (socket.ws.protocol === "mpreg.cbor") this.cbor = config.cbor;
+    if (target.token) this.credentials = new Credentials(target.token, config, (token) => this.control("auth", { role: "auth", token }));
+    socket.ws.onmessage = (event) => this.#receive(event.data as string | ArrayBuffer);
+    socket.ws.onclose = ({ code, reason }) => {
+      // A drained node has started none of the requests that it has not responded to.
+      const executed = code === 1001 && reason === "drained" ? "no" : "maybe";
+      this.#end(`the connection to ${redact(url)} was lost${reason ? ` (${reason})` : ""}`, executed);
+    };
+  }
+
+  /** False once the socket is closing, which can be long before it reports that it is closed. */
+  get writable(): boolean {
+    return this.state !== "closed" && this.#socket.ws.readyState === socketOpen;
+  }
+
+  /** Writes a message if the link is writable. */
+  send(data: Encoded): void {
+    if (!this.writable) return;
+    this.#sentSinceReceive += data.length;
+    this.#socket.ws.send(data as string | Uint8Array<ArrayBuffer>);
+  }
+
+  /** Writes a request to a writable link. From then on, the request may have run. */
+  request(u: string, data: Encoded, receiver: Receiver): void {
+    this.#pending.set(u, receiver);
+    this.send(data);
+  }
+
+  /** Sends a message other than a request, and returns its response. Its ID starts with name. */
+  control(name: string, { role, ...fields }: Fields): Promise<Incoming> {
+    let u = name;
+    for (let i = 2; this.#pending.has(u); i++) u = `${name} ${i}`;
+    return new Promise((resolve) => {
+      if (this.writable) this.request(u, encodeMessage({ role, u, ...fields }), resolve);
+      else resolve(lostResponse(u, this.reason || "the connection was lost", "no"));
+    });
+  }
+
+  /** Asks for the node's status. The response proves that the node has read everything that was sent before. */
+  async roundTrip(): Promise<void> {
+    const { error } = await this.control("status", { role: "server", server: { what: "STATUS" } });
+    if (error?.code === codes.unauthenticated) await this.credentials?.renew();
+  }
+
+  /** Cancels a pending request. Its receiver gets no more messages. */
+  cancel(u: string): void {
+    if (!this.#pending.delete(u)) return;
+    this.#responseOverdue = true; // or calls with short timeouts would never reveal a silent node
+    this.send(JSON.stringify({ role: "cancel", u }));
+    this.#closeIfDone();
+  }
+
+  /** Allows the node to send n more items of a stream, if that is pending on this link. */
+  acknowledge(u: string, n: number): void {
+    if (this.#pending.has(u)) this.send(JSON.stringify({ role: "ack", u, n }));
+  }
+
+  /** Keeps the link open even if it is retired, until release is called. */
+  hold(): void {
+    this.#holds++;
+  }
+
+  release(): void {
+    this.#holds--;
+    this.#closeIfDone();
+  }
+
+  retire(reason: string): void {
+    if (this.state !== "active") return;
+    this.state = "retired";
+    this.reason = reason;
+    this.listener?.changed(this);
+    this.#closeIfDone();
+  }
+
+  /** Fails the pending requests at once, and closes the socket. */
+  close(reason: string): void {
+    if (this.state === "closed") return;
+    const { ws, tcp } = this.#socket;
+    // A silent node never completes the close handshake, and its socket would keep Node.js running.
+    ws.onclose = tcp ? after(closeTimeout, () => tcp.destroy()) : null;
+    ws.close(1000);
+    this.#end(reason, "maybe");
+  }
+
+  #closeIfDone(): void {
+    if (this.state === "retired" && this.#pending.size === 0 && this.#holds === 0) this.close(this.reason);
+  }
+
+  #end(reason: string, executed: Executed): void {
+    this.state = "closed";
+    this.reason = reason;
+    this.#closed.abort();
+    this.#keepalive?.stop();
+    this.credentials?.stop();
+    this.listener?.changed(this);
+    const pending = [...this.#pending];
+    this.#pending.clear();
+    for (const [u, receiver] of pending) receiver(lostResponse(u, reason, executed));
+  }
+
+  #receive(data: string | ArrayBuffer): void {
+    if (this.state === "closed") return;
+    this.#messagesReceived++;
+    this.#sentSinceReceive = 0;
+    this.#responseOverdue = false;
+    let message: Incoming;
+    try {
+      message = decodeMessage(data, this.cbor);
+      if (typeof message.role !== "string") throw new Error("it has no role");
+    } catch (error) {
+      this.close(`${redact(this.url)} sent a malformed message: ${messageOf(error)}`);
+      return;
+    }
+    const isResponse = message.role === "rpc-response" || message.role === "server-response";
+    const receiver = isResponse || message.role === "rpc-item" || message.role === "rpc-event" ? this.#pending.get(message.u) : undefined;
+    if (!receiver) {
+      this.listener?.message(this, message);
+      return;
+    }
+    if (isResponse) this.#pending.delete(message.u);
+    receiver(message);
+    this.#closeIfDone();
+  }
+
+  #monitor(): void {
+    if (this.#config.keepalive === 0 || this.#config.keepalive === Infinity) return;
+    const silent = `${redact(this.url)} stopped responding`;
+    this.#keepalive = new Keepalive({
+      received: () => this.#messagesReceived + (this.#socket.tcp?.bytesRead ?? 0),
+      expectsResponse: () => this.#pending.size > 0 || this.#responseOverdue,
+      probe: () => void this.roundTrip(),
+      unresponsive: () => this.retire(silent),
+      mayBeTransferring: () => this.#mayBeTransferring(),
+      lost: () => this.close(silent),
+    }, this.#config.keepalive);
+  }
+
+  // The progress of an upload is not visible, nor in a browser that of a download. In those cases the link gets
+  // more time if its node accepts another connection.
+  async #mayBeTransferring(): Promise<boolean> {
+    const { ws, tcp } = this.#socket;
+    if (tcp && ws.bufferedAmount === 0 && this.#sentSinceReceive < largeUpload) return false;
+    try {
+      const other = await Link.open(this.url, { ...this.target, token: undefined }, this.#config, this.#closed.signal);
+      other.close("the node is alive");
+      return true;
+    } catch {
+      return false;
+    }
+  }
+}
+
+export function lostResponse(u: string, message: string, executed: Executed): Incoming {
+  return { role: "rpc-response", u, error: { code: codes.unavailable, message, details: { executed } } };
+}

@@ -1,0 +1,14 @@
+/** The process, or undefined in a browser, where a bundler may define a process without versions. */
+export const nodeProcess = globalThis.process?.versions?.node ? globalThis.process : undefined;
+
+interface NodeModules {
+  "node:fs": typeof import("node:fs");
+  "node:module": typeof import("node:module");
+  "node:worker_threads": typeof import("node:worker_threads");
+  ws: { default: unknown };
+}
+
+/** Loads a module at run time. Bundlers must not follow this import, because browsers lack these modules. */
+export async function load<Name extends keyof NodeModules>(name: Name): Promise<NodeModules[Name]> {
+  return (await import(/* webpackIgnore: true */ /* @vite-ignore */ name)) as NodeModules[Name];
+}

@@ -1,0 +1,78 @@
+// The messages of the JSON protocol, which docs/protocol/json.md and workers.md specify.
+
+/**
+ * A value that was received. Like the result of JSON.parse, it has whatever type the program claims.
+ */
+// eslint-disable-next-line @typescript-eslint/no-explicit-any
+export type Untyped = any;
+
+export type Fields = Record<string, unknown>;
+
+export interface WireError {
+  code: number;
+  message: string;
+  details?: Fields | null;
+}
+
+export interface WireCommand {
+  name: string;
+  fun: string;
+  args?: unknown[];
+  kwargs?: Fields;
+  locs?: string[];
+  refs?: Record<string, (string | number)[]>;
+  prefer?: string[];
+  key?: string | number | bigint | null;
+  at_each?: string[];
+  require_shards?: number;
+  for_each?: string[];
+  optional?: { after_ms?: number; fallback?: unknown };
+}
+
+/** A request of the JSON protocol, without role and u. */
+export interface WireRequest {
+  cmds: WireCommand[];
+  refs?: string;
+  return?: string[];
+  timeout_ms?: number;
+  [field: string]: unknown;
+}
+
+/** Any message from a node. Its role determines which fields it has. */
+export interface Incoming {
+  role: string;
+  u: string;
+  r?: Fields | null;
+  error?: WireError | null;
+  left_out?: { name: string; loc?: string; error: WireError }[];
+  shards?: Record<string, string[]>;
+  item?: unknown;
+  n?: number;
+  message_bytes?: number;
+  cbor?: [pointer: string, length: number][];
+  /** Set locally if an attachment could not be decoded. */
+  undecodable?: string;
+}
+
+/** A call that a worker receives. */
+export interface WireCall {
+  u: string;
+  /** The name of the function. */
+  command: string;
+  args: Untyped[];
+  kwargs: Record<string, Untyped>;
+  /** The locs that the caller asked for. */
+  locs: string[];
+  /** The locs of the registration that was called. */
+  offer_locs?: string[];
+  /** In a fan-out over locs, the loc that this call is for. */
+  shard?: string;
+  stream?: boolean;
+  window?: number;
+  /** The time that remained until the deadline when the call was sent. */
+  timeout_ms?: number;
+  traceparent?: string;
+  headers: Record<string, string>;
+  /** Undefined for an anonymous caller. */
+  caller?: { name: string; claims: Record<string, string> };
+}

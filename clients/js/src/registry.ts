@@ -1,0 +1,253 @@
+import { clientClosed, codes, fromWire } from "./errors.js";
+import { after, onAbort, withTimeout } from "./events.js";
+import { decline, Invocation } from "./invocation.js";
+import { watchProcess } from "./shutdown.js";
+import { redact } from "./socket.js";
+import type { Connection } from "./connection.js";
+import type { MpregError } from "./errors.js";
+import type { Cancel } from "./events.js";
+import type { Link, LinkListener } from "./link.js";
+import type { Fields, Incoming, WireCall } from "./protocol.js";
+import type { Registration, Worker } from "./worker.js";
+
+/** What the workers have on one link. */
+export interface Session {
+  link: Link;
+  /** The workers whose HELLO was sent. */
+  announced: Set<Worker>;
+  calls: Map<string, Invocation>;
+  /** A session holds its link open until it is leaving. A draining node closes the link itself. */
+  state: "serving" | "draining" | "leaving";
+  /** The node's limit, if it has stated one. */
+  maxMessageBytes?: number;
+}
+
+const maxCallBytes = 64 << 20; // the default limit of nodes
+const reregisterInterval = 2000;
+const goodbyeTimeout = 5000;
+
+const registries = new WeakMap<Connection, Registry>();
+
+/** Keeps the workers of one connection registered on its current link, and dispatches their calls. */
+export class Registry implements LinkListener {
+  readonly #connection: Connection;
+  readonly #workers = new Set<Worker>();
+  readonly #sessions = new Map<Link, Session>();
+  #byName = new Map<string, Registration[]>();
+  #cancelWait?: Cancel;
+  #cancelRetry?: Cancel;
+  #unwatchProcess?: Cancel;
+  #lastProblem?: string;
+
+  static of(connection: Connection): Registry {
+    const registry = registries.get(connection) ?? new Registry(connection);
+    registries.set(connection, registry);
+    return registry;
+  }
+
+  private constructor(connection: Connection) {
+    this.#connection = connection;
+    connection.listener = this;
+    onAbort(connection.closing, () => {
+      this.#cancelRetry?.();
+      this.#unwatchProcess?.();
+      for (const worker of this.#workers) worker.fail(clientClosed());
+    });
+  }
+
+  add(worker: Worker): void {
+    if (this.#connection.closed) return worker.fail(clientClosed());
+    this.#workers.add(worker);
+    this.#index();
+    this.#unwatchProcess ??= watchProcess({
+      leave: () => Promise.all(Array.from(this.#workers, (each) => each.leave())),
+      close: () => this.#connection.close(),
+    });
+    this.#announce();
+  }
+
+  /** Unregisters a stopped worker, and returns when the nodes have received the responses to its calls. */
+  async withdraw(worker: Worker): Promise<void> {
+    if (this.#active().length === 0) this.#stopWaiting();
+    const sessions = [...this.#sessions.values()].filter((session) => session.announced.delete(worker));
+    const confirm = (step: Promise<unknown>) => withTimeout(step, goodbyeTimeout, this.#connection.closing).catch(() => {});
+    await Promise.all(sessions.map((session) => confirm(this.#goodbye(session, worker))));
+    await Promise.all(Array.from(worker.calls, (call) => call.settled));
+    // An older node may send a call just after it has confirmed the GOODBYE. That call is declined meanwhile.
+    await Promise.all(sessions.map(({ link }) => confirm(link.roundTrip())));
+    this.#workers.delete(worker);
+    this.#index();
+  }
+
+  changed(link: Link): void {
+    const session = this.#sessions.get(link);
+    if (session && link.state === "closed") {
+      this.#sessions.delete(link);
+      for (const call of session.calls.values()) call.cancel();
+    }
+    if (!session) return;
+    if (this.#active().length === 0) return void this.#leave(session);
+    if (session.state === "leaving") return;
+    if (!this.#cancelWait && session.announced.size > 0 && !this.#connection.current()) this.#report(`${link.reason}; reconnecting`);
+    this.#announce();
+  }
+
+  message(link: Link, message: Incoming): void {
+    const session = this.#sessions.get(link);
+    if (!session) return;
+    switch (message.role) {
+      case "internal-rpc":
+        return this.#dispatch(session, message as Incoming & WireCall);
+      case "cancel":
+        return session.calls.get(message.u)?.cancel();
+      case "ack":
+        return session.calls.get(message.u)?.acknowledge(message.n ?? 0);
+      case "draining":
+        if (session.state === "serving") session.state = "draining";
+        return link.retire(`${redact(link.url)} is draining`);
+    }
+  }
+
+  #active(): Worker[] {
+    return [...this.#workers].filter(({ state }) => state !== "stopped");
+  }
+
+  /** Lists the registrations of each name, those of the latest worker first. */
+  #index(): void {
+    this.#byName = new Map();
+    for (const registration of [...this.#workers].reverse().flatMap((worker) => worker.registrations)) {
+      const list = this.#byName.get(registration.name) ?? [];
+      list.push(registration);
+      this.#byName.set(registration.name, list);
+    }
+  }
+
+  /** Registers the workers that the current link does not know, or waits for a link. */
+  #announce(): void {
+    const workers = this.#active();
+    if (workers.length === 0) return;
+    const link = this.#connection.current();
+    if (!link) {
+      this.#cancelWait ??= this.#connection.wait({
+        connected: () => {
+          this.#stopWaiting();
+          this.#announce();
+        },
+        failed: (error) => this.#connectFailed(error),
+      }, false);
+      return;
+    }
+    const session = this.#sessions.get(link) ?? { link, announced: new Set(), calls: new Map(), state: "serving" };
+    if (!this.#sessions.has(link)) link.hold();
+    this.#sessions.set(link, session);
+    for (const worker of workers) if (!session.announced.has(worker)) void this.#hello(session, worker);
+  }
+
+  #stopWaiting(): void {
+    this.#cancelWait?.();
+    this.#cancelWait = undefined;
+  }
+
+  #connectFailed(error: MpregError): void {
+    if (this.#connection.closed) return;
+    if (error.code !== codes.unavailable) for (const worker of this.#active()) this.#giveUpIfStarting(worker, error);
+    if (this.#active().length === 0) this.#stopWaiting();
+    else this.#report(`${error.message}; retrying`);
+  }
+
+  // A rejection at the start is a mistake in the configuration. Later it may be temporary, like an expired token.
+  #giveUpIfStarting(worker: Worker, error: MpregError): boolean {
+    if (worker.state !== "starting") return false;
+    this.#connection.config.log(`cannot register functions: ${error.message}`);
+    worker.fail(error);
+    void worker.leave();
+    return true;
+  }
+
+  /** Logs a problem, unless it is the same as the last. */
+  #report(problem: string): void {
+    if (problem !== this.#lastProblem) this.#connection.config.log(problem);
+    this.#lastProblem = problem;
+  }
+
+  async #hello(session: Session, worker: Worker): Promise<void> {
+    const { link } = session;
+    const tokenGeneration = link.credentials?.generation;
+    session.announced.add(worker);
+    const response = await notice(link, "HELLO", {
+      cluster_id: worker.clusterId ?? link.target.clusterId,
+      offers: worker.registrations.map(({ wire }) => wire),
+      message_bytes: maxCallBytes,
+      answers_canceled: true,
+      drain_notice: true,
+    });
+    if (!response.error) {
+      session.maxMessageBytes = response.message_bytes;
+      return this.#registered(session, worker);
+    }
+    session.announced.delete(worker);
+    const error = fromWire(response.error);
+    if (error.code === codes.unavailable) return link.retire(error.message);
+    if (error.code === codes.unauthenticated && (await link.credentials?.renew(tokenGeneration))) return this.#announce();
+    if (worker.state === "stopped" || this.#giveUpIfStarting(worker, error)) return;
+    this.#report(`cannot register functions: ${error.message}; retrying`);
+    this.#cancelRetry?.();
+    this.#cancelRetry = after(reregisterInterval, () => this.#announce());
+  }
+
+  #registered(session: Session, worker: Worker): void {
+    worker.registered();
+    if (this.#lastProblem !== undefined) this.#connection.config.log("connected and registered");
+    this.#lastProblem = undefined;
+    // A draining node may still need the functions for the requests that it has accepted.
+    for (const old of this.#sessions.values()) {
+      if (old !== session && old.link.state === "retired" && old.state === "serving") void this.#leave(old);
+    }
+  }
+
+  /** Unregisters from a retired link, which then closes after its last call. */
+  async #leave(session: Session): Promise<void> {
+    const { link } = session;
+    if (session.state === "leaving") return;
+    session.state = "leaving";
+    session.announced.clear();
+    await notice(link, "GOODBYE", {});
+    await link.roundTrip();
+    link.release();
+  }
+
+  async #goodbye(session: Session, worker: Worker): Promise<void> {
+    const others = [...session.announced];
+    // An entry without locs also matches the registrations of other workers, so these are repeated afterwards.
+    const names = new Set(worker.registrations.map(({ name }) => name));
+    const offers = others.length > 0 ? worker.registrations.map(({ name, locs }) => ({ fun: name, locs })) : undefined;
+    const confirmed = notice(session.link, "GOODBYE", { offers });
+    const affected = others.filter((other) => other.registrations.some(({ name }) => names.has(name)));
+    await Promise.all([confirmed, ...affected.map((other) => this.#hello(session, other))]);
+  }
+
+  #dispatch(session: Session, call: Incoming & WireCall): void {
+    const registration = bestMatch(this.#byName.get(call.command) ?? [], call);
+    if (call.undecodable) decline(session.link, call.u, codes.invalidArgument, `cannot decode the arguments: ${call.undecodable}`);
+    else if (!registration) decline(session.link, call.u, codes.unavailable, `the worker no longer provides "${call.command}"`);
+    else new Invocation(session, registration, call);
+  }
+}
+
+function notice(link: Link, what: string, fields: Fields): Promise<Incoming> {
+  return link.control(what.toLowerCase(), { role: "server", server: { what, ...fields } });
+}
+
+/**
+ * Selects the registration that a call is for. offer_locs may also have locs that the node added for a supervised
+ * worker. Older nodes omit it, and then the most general registration with the requested locs is taken.
+ */
+function bestMatch(candidates: Registration[], { offer_locs, locs }: WireCall): Registration | undefined {
+  if (candidates.length < 2) return candidates[0];
+  const stopped = ({ worker }: Registration) => Number(worker.state === "stopped");
+  const matches = offer_locs
+    ? candidates.filter((each) => each.locs.every((loc) => offer_locs.includes(loc)))
+    : candidates.filter((each) => locs.every((loc) => each.locs.includes(loc)));
+  const order = offer_locs ? -1 : 1;
+  return matches.sort((a, b) => order * (a.locs.length - b.locs.length) || stopped(a) - stopped(b))[0] ?? candidates[0];
+}

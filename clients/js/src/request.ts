@@ -1,0 +1,236 @@
+import { codes, fromWire, messageOf, notExecuted } from "./errors.js";
+import { Exchange } from "./exchange.js";
+import { checkOptions } from "./options.js";
+import { streamItems } from "./stream.js";
+import { normalize, pointerTo, setOwn } from "./values.js";
+import type { Cluster } from "./cluster.js";
+import type { CallOptions, LeftOut } from "./options.js";
+import type { Fields, Incoming, Untyped, WireCommand, WireRequest } from "./protocol.js";
+import type { Path } from "./values.js";
+
+/** Keyword arguments, as the last argument of a call. */
+export class Keywords {
+  [name: string]: unknown;
+
+  constructor(values: object = {}) {
+    for (const [name, value] of Object.entries(values)) setOwn(this, name, value);
+  }
+}
+
+/** A command of a request. As an argument of another command, it stands for its result. */
+export class Command {
+  readonly name: string;
+  readonly path: (string | number)[];
+  #request?: Request;
+  #wire?: WireCommand;
+  #each = false;
+
+  constructor(name: string, path: (string | number)[] = []) {
+    this.name = name;
+    this.path = path;
+  }
+
+  /** @internal */
+  static create(request: Request, wire: WireCommand, args: unknown[], kwargs: unknown): Command {
+    const command = new Command(wire.name);
+    command.#request = request;
+    command.#wire = wire;
+    wire.args = command.#withReferences(args, "args") as unknown[];
+    wire.kwargs = kwargs ? (command.#withReferences(kwargs, "kwargs") as Fields) : {};
+    return command;
+  }
+
+  /** Refers to a part of the result, as in field("user", "ids", 0). */
+  field(...steps: (string | number)[]): Command {
+    if (this.#each) throw new TypeError("field() cannot follow each()");
+    return this.#reference([...this.path, ...steps]);
+  }
+
+  /** Refers to each element of a list. The command that uses it runs once per element, and returns a list. */
+  each(): Command {
+    const reference = this.#reference(this.path);
+    reference.#each = true;
+    return reference;
+  }
+
+  /** Adds locs (labels) that the function must have. */
+  at(...locs: (string | readonly string[])[]): this {
+    return this.#addLocs("locs", locs);
+  }
+
+  /** Adds locs that are preferred, but not required. */
+  prefer(...locs: (string | readonly string[])[]): this {
+    return this.#addLocs("prefer", locs);
+  }
+
+  /** Calls the function once per loc, or per match of a pattern such as "shard=*". The result is a list. */
+  atEach(...locs: (string | readonly string[])[]): this {
+    if (locs.flat().length === 0) throw new TypeError("atEach() needs at least one loc");
+    return this.#addLocs("at_each", locs);
+  }
+
+  /** Makes atEach fail unless there are at least this many shards and none is missing. */
+  requireShards(count: number): this {
+    this.#own().require_shards = count;
+    return this;
+  }
+
+  /** Runs commands with the same key on the same node. The key may be the result of another command. */
+  key(key: string | number | bigint | Command): this {
+    const wire = this.#own();
+    if (key == null) throw new TypeError("key() needs a string, a number or a command");
+    delete wire.refs?.["/key"];
+    wire.for_each = wire.for_each?.filter((pointer) => pointer !== "/key");
+    if (wire.for_each?.length === 0) wire.for_each = undefined;
+    wire.key = (this.#withReferences(key, "key") as WireCommand["key"]) ?? undefined;
+    return this;
+  }
+
+  /** Uses the fallback as the result if the command fails, or takes longer than the timeout in milliseconds. */
+  optional(options: { timeout?: number; fallback?: unknown } = {}): this {
+    const { fallback, ...others } = options;
+    checkOptions("optional()", others, { timeout: "number", fallback: "any" });
+    this.#own().optional = { after_ms: options.timeout, fallback: snapshot(fallback, "fallback", () => {
+      throw new TypeError("a fallback cannot refer to a command");
+    }) };
+    return this;
+  }
+
+  #reference(path: Path): Command {
+    const reference = new Command(this.name, path);
+    reference.#request = this.#request;
+    return reference;
+  }
+
+  #own(): WireCommand {
+    if (!this.#wire) throw new TypeError("options belong on the command that add() returned");
+    return this.#wire;
+  }
+
+  #addLocs(field: "locs" | "prefer" | "at_each", locs: (string | readonly string[])[]): this {
+    const wire = this.#own();
+    wire[field] = [...(wire[field] ?? []), ...locs.flat()];
+    return this;
+  }
+
+  /** Returns a copy of a value with null in place of each command, and records those positions. */
+  #withReferences(value: unknown, field: string): unknown {
+    const wire = this.#own();
+    return snapshot(value, field, (source, path) => {
+      if (source.#request && source.#request !== this.#request) throw new TypeError(`command "${source.name}" belongs to another request`);
+      const pointer = pointerTo(path);
+      (wire.refs ??= {})[pointer] = [source.name, ...source.path];
+      if (source.#each) (wire.for_each ??= []).push(pointer);
+    });
+  }
+}
+
+/** Copies an argument, so that the program can change it while the request waits for a link or is retried. */
+function snapshot(value: unknown, field: string, onReference: (source: Command, path: Path) => void): unknown {
+  const isReference = (part: object, path: Path) => part instanceof Command && (onReference(part, path), true);
+  try {
+    return normalize(value, [field], { copyBuffers: true, isReference });
+  } catch (error) {
+    throw notExecuted(codes.invalidArgument, messageOf(error));
+  }
+}
+
+/** The results of a request. Call it with a command to get that command's result. */
+export interface Results {
+  <T = Untyped>(command: Command | string): T;
+  /** The optional commands that failed, and the shards that are missing. */
+  readonly leftOut: LeftOut[];
+  /** Returns the shard of each result of a command with atEach. */
+  shards(command: Command | string): string[];
+  /** Returns the shards or element indexes of a fan-out that failed or are missing. */
+  missing(command: Command | string): string[];
+}
+
+function resultsOf({ r, left_out, shards }: Incoming): Results {
+  const nameOf = (command: Command | string) => (typeof command === "string" ? command : command.name);
+  const own = <T,>(values: Record<string, T> | null | undefined, command: Command | string) =>
+    values && Object.hasOwn(values, nameOf(command)) ? values[nameOf(command)] : undefined;
+  const leftOut = (left_out ?? []).map((part) => ({ ...part, error: fromWire(part.error) }));
+  return Object.assign(<T,>(command: Command | string) => own(r, command) as T, {
+    leftOut,
+    shards: (command: Command | string) => own(shards, command) ?? [],
+    missing: (command: Command | string) => leftOut.flatMap(({ name, loc }) => (name === nameOf(command) && loc !== undefined ? [loc] : [])),
+  });
+}
+
+const maxNamePrefix = 240; // leaves room for a number in the 256 characters of a name
+
+/** A call graph. Each command starts as soon as the results that it uses are ready. */
+export class Request {
+  readonly #cluster: Cluster;
+  readonly #commands: WireCommand[] = [];
+  readonly #names = new Set<string>();
+  readonly #returned: string[] = [];
+
+  constructor(cluster: Cluster) {
+    this.#cluster = cluster;
+  }
+
+  /** Adds a call of a function. Its arguments may contain other commands, at any depth. */
+  add(fun: string, ...args: unknown[]): Command {
+    return this.#add([], fun, args);
+  }
+
+  /** Like add, for a function that has these locs. */
+  addAt(locs: string | readonly string[], fun: string, ...args: unknown[]): Command {
+    return this.#add(locs, fun, args);
+  }
+
+  /** Also returns the results of these commands. By default, only those that no other command uses are returned. */
+  returns(...commands: Command[]): void {
+    for (const { name } of commands) this.#returned.push(name);
+  }
+
+  async run(): Promise<Results> {
+    const { connection, settings } = this.#cluster;
+    return resultsOf(await new Exchange(connection, this.message(), settings).run());
+  }
+
+  /** Runs the request, and yields the items of the one command whose result no other command uses. */
+  stream<T = Untyped>(): AsyncGenerator<T, void> {
+    const { connection, settings } = this.#cluster;
+    return streamItems(connection, this.message(), settings) as AsyncGenerator<T, void>;
+  }
+
+  /** Returns the request as the JSON protocol has it. */
+  message(): WireRequest {
+    const cmds = this.#commands.slice();
+    return withRouting({ cmds, refs: cmds.some(needsStrict) ? "strict" : "explicit", return: this.#returned.slice() }, this.#cluster.settings);
+  }
+
+  #add(locs: string | readonly string[], fun: string, args: unknown[]): Command {
+    if (typeof fun !== "string") throw notExecuted(codes.invalidRequest, `the function name must be a string, not ${typeof fun}`);
+    let name = fun;
+    for (let n = this.#commands.length; this.#names.has(name); n++) name = `${[...fun].slice(0, maxNamePrefix).join("")} ${n}`;
+    const wire = { name, fun, refs: {}, locs: ([] as string[]).concat(this.#cluster.settings.at ?? [], locs) };
+    const kwargs = args.at(-1) instanceof Keywords ? args.pop() : undefined;
+    const command = Command.create(this, wire, args, kwargs);
+    this.#names.add(name);
+    this.#commands.push(wire);
+    return command;
+  }
+}
+
+// Older nodes reject strict mode, so only requests that need it use it.
+function needsStrict(command: WireCommand): boolean {
+  const { key, prefer, at_each, require_shards, for_each, optional, refs } = command;
+  return (key ?? prefer ?? at_each ?? require_shards ?? for_each ?? optional ?? refs?.["/key"]) !== undefined;
+}
+
+/** Applies the settings key and prefer to the commands that have none of their own. */
+export function withRouting(request: WireRequest, { key, prefer }: CallOptions): WireRequest {
+  const preferred = prefer == null || prefer.length === 0 ? undefined : [prefer].flat();
+  if (key == null && !preferred) return request;
+  if (!request.refs) throw new TypeError('the options key and prefer need a request with "refs": "explicit"');
+  const cmds = request.cmds.map((command) => ({
+    ...command,
+    key: command.refs?.["/key"] ? undefined : (command.key ?? key),
+    prefer: command.prefer ?? preferred,
+  }));
+  return { ...request, cmds, refs: "strict" };
+}

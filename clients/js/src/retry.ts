@@ -1,0 +1,77 @@
+// Decides whether a failed request may be sent again. The rules are those of the Go client.
+
+import { codes, MpregError } from "./errors.js";
+import type { Executed } from "./errors.js";
+import type { Link } from "./link.js";
+import type { WireRequest } from "./protocol.js";
+
+/**
+ * - free: no command has started, and another node may accept the request.
+ * - budgeted: no command has started, but the next node may be overloaded too.
+ * - ifIdempotent: a command may have started, so it could run twice.
+ * - never: the request would fail in the same way.
+ */
+export type RetryClass = "free" | "budgeted" | "ifIdempotent" | "never";
+
+/** How long a link must last before its node counts as stable. */
+export const minLinkAge = 1000;
+
+/** Classifies a failure, and retires the link if its node is at fault. */
+export function classify(request: WireRequest, link: Link, failure: MpregError): RetryClass {
+  const fromNode = failure.details.command === undefined; // and not from a command, which may have run elsewhere
+  if (fromNode && isOverload(failure) && link.target.urls.length > 1) {
+    // If all nodes are overloaded, constant reconnecting would add to their load.
+    if (performance.now() - link.openedAt >= minLinkAge) link.retire(failure.message);
+    return link.state === "active" ? "never" : "budgeted";
+  }
+  if (failure.code !== codes.unavailable) return "never";
+  if (fromNode && failure.executed !== "yes") link.retire(failure.message);
+  if (failure.executed === "yes" && link.state === "active") return "never"; // the function itself returned the error
+  if (!notStarted(request, failure)) return "ifIdempotent";
+  return link.state === "active" ? "never" : "free"; // a healthy node has already tried the other providers
+}
+
+function isOverload({ code, executed, details }: MpregError): boolean {
+  return code === codes.resourceExhausted && executed === "no" && (details.limit === "in_flight" || details.limit === "in_flight_bytes");
+}
+
+/** Reports whether no command has started. An error about one of several commands says nothing about the others. */
+export function notStarted(request: WireRequest, { executed, details }: MpregError): boolean {
+  if (executed !== "no" || details.partial) return false;
+  if (details.command === undefined) return true;
+  return request.cmds?.length === 1 && !request.cmds[0]?.at_each && !request.cmds[0]?.for_each;
+}
+
+/** The failed attempts of one request. */
+export class Attempts {
+  count = 0;
+  #executed: Executed = "no";
+
+  /** Records that an attempt has failed and will be repeated. */
+  add(request: WireRequest, failure: MpregError): void {
+    this.count++;
+    if (this.#executed !== "yes" && !notStarted(request, failure)) this.#executed = failure.executed === "yes" ? "yes" : "maybe";
+  }
+
+  /** Returns the error for the caller, which must not understate what the earlier attempts may have done. */
+  conclude(last: MpregError): MpregError {
+    if (this.count === 0) return last;
+    const executed = this.#executed === "no" || last.executed === "yes" ? last.executed : this.#executed;
+    return new MpregError(last.code, last.message, { ...last.details, executed, attempts: this.count + 1 });
+  }
+}
+
+/** Keeps retries from overwhelming a failing cluster: each call earns a tenth of a retry, up to 100 retries. */
+export class RetryBudget {
+  #tenths = 1000;
+
+  deposit(): void {
+    if (this.#tenths < 1000) this.#tenths++;
+  }
+
+  withdraw(): boolean {
+    if (this.#tenths < 10) return false;
+    this.#tenths -= 10;
+    return true;
+  }
+}

@@ -1,0 +1,136 @@
+// Opens a WebSocket with the built-in class or the ws package. In Node.js it also exposes what the standard API
+// hides: why a connection failed, and the TCP socket.
+
+import { codes, messageOf, notExecuted } from "./errors.js";
+import { Deferred, withTimeout } from "./events.js";
+import { load, nodeProcess } from "./platform.js";
+import type { TLSOptions } from "./options.js";
+import type { Fields } from "./protocol.js";
+
+export interface TCPSocket {
+  readonly bytesRead: number;
+  destroy(): void;
+}
+
+export interface Socket {
+  readonly ws: WebSocket;
+  /** Undefined in browsers. */
+  readonly tcp?: TCPSocket;
+}
+
+export interface SocketOptions {
+  protocols: string[];
+  tls?: TLSOptions;
+  timeout: number;
+  signal: AbortSignal;
+}
+
+/** What a WebSocket implementation has revealed about its handshake. */
+interface Handshake {
+  tcp?: TCPSocket;
+  error?: unknown;
+}
+
+type Constructor<T> = new (...args: unknown[]) => T;
+
+/** Returns an open socket, or throws an MpregError. A code other than unavailable means that a retry is useless. */
+export async function openSocket(url: string, options: SocketOptions): Promise<Socket> {
+  const handshake: Handshake = {};
+  let ws: WebSocket;
+  try {
+    ws = await createWebSocket(url, options, handshake);
+  } catch (error) {
+    throw notExecuted(codes.invalidRequest, messageOf(error).replaceAll(url, redact(url)));
+  }
+  ws.binaryType = "arraybuffer";
+  const opened = new Deferred();
+  ws.onopen = () => opened.resolve();
+  ws.onclose = ws.onerror = (event) => opened.reject(handshake.error ?? (event as ErrorEvent).error);
+  try {
+    await withTimeout(opened.promise, options.timeout, options.signal);
+    return { ws, tcp: handshake.tcp };
+  } catch (error) {
+    ws.close();
+    throw notExecuted(codes.unavailable, explain(error));
+  }
+}
+
+/** Removes the parts of a URL that may hold secrets. */
+export function redact(url: string): string {
+  return url.replace(/\/\/[^/]*@/, "//").replace(/[?#].*/, "");
+}
+
+function explain(error: unknown): string {
+  const { code = "", message = "", errors = [] } = (error ?? {}) as { code?: unknown; message?: string; errors?: unknown[] };
+  if (errors.length > 0) return explain(errors[0]); // one for each address of the host
+  if (/SELF_SIGNED|UNABLE_TO_(VERIFY|GET_ISSUER)/.test(String(code))) return `${message}; to trust a private CA, set MPREG_TLS_CA or the tls option`;
+  return message.trim() || "the WebSocket handshake failed";
+}
+
+async function createWebSocket(url: string, { protocols, tls }: SocketOptions, handshake: Handshake): Promise<WebSocket> {
+  const Global = globalThis.WebSocket as Constructor<WebSocket> | undefined;
+  const isWsPackage = Global && "terminate" in Global.prototype;
+  if (Global && !isWsPackage) {
+    const dispatcher = builtInDispatcher(tls);
+    if (dispatcher) return new Global(url, { protocols, dispatcher: observed(dispatcher, handshake) });
+    if (!tls) return new Global(url, protocols);
+  }
+  const Ws = isWsPackage ? Global : await loadWsPackage();
+  const ws = new Ws(url, protocols, { ...tls, maxPayload: 0 }) as WebSocket & NodeJS.EventEmitter; // the node limits the size
+  ws.once("upgrade", (response: { socket: TCPSocket }) => { handshake.tcp = response.socket; });
+  return ws;
+}
+
+async function loadWsPackage(): Promise<Constructor<WebSocket>> {
+  try {
+    return (await load("ws")).default as Constructor<WebSocket>;
+  } catch {
+    try {
+      // Unlike import, require also searches NODE_PATH and the directories of a Linux distribution.
+      return (await load("node:module")).createRequire(nodeProcess?.execPath ?? "")("ws") as Constructor<WebSocket>;
+    } catch {
+      throw new Error('this runtime needs the ws package: run "npm install ws"');
+    }
+  }
+}
+
+/** The HTTP client behind the WebSocket of Node.js, which comes from undici. */
+interface Dispatcher {
+  dispatch(request: unknown, handler: Fields): boolean;
+}
+
+// Node.js does not export undici's Agent class, but its default dispatcher is an instance of it. If the program has
+// installed another kind, such as a proxy, TLS options need the ws package.
+function builtInDispatcher(tls: TLSOptions | undefined): Dispatcher | undefined {
+  const version = parseInt(nodeProcess?.versions.undici ?? "");
+  if (!version || "document" in globalThis || !(WebSocket.prototype instanceof EventTarget)) return undefined;
+  const key = Symbol.for(`undici.globalDispatcher.${version < 8 ? 1 : 2}`);
+  const dispatcher = (globalThis as Record<symbol, Dispatcher | undefined>)[key];
+  if (!dispatcher || !tls) return dispatcher;
+  const Agent = dispatcher.constructor as Constructor<Dispatcher>;
+  return Agent.name === "Agent" ? new Agent({ connect: tls }) : undefined;
+}
+
+// The names of the handler's methods depend on the version of undici.
+function observed(dispatcher: Dispatcher, handshake: Handshake): Dispatcher {
+  const observe = (handler: Fields, names: string[], observer: (args: unknown[]) => void) => {
+    for (const name of names) {
+      const method = handler[name];
+      if (typeof method !== "function") continue;
+      handler[name] = function (this: unknown, ...args: unknown[]): unknown {
+        observer(args);
+        return method.apply(this, args) as unknown;
+      };
+    }
+  };
+  return {
+    dispatch(request, handler) {
+      observe(handler, ["onUpgrade", "onRequestUpgrade"], (args) => { handshake.tcp = args.at(-1) as TCPSocket; });
+      observe(handler, ["onError", "onResponseError"], (args) => { handshake.error ??= args.at(-1); });
+      observe(handler, ["onHeaders", "onResponseStart"], (args) => {
+        handshake.error ??= new Error(`HTTP status ${args.find((arg) => typeof arg === "number")}`);
+      });
+      return dispatcher.dispatch(request, handler);
+    },
+  };
+}

@@ -1,0 +1,140 @@
+// Defines which values can be sent. The JSON and CBOR encoders accept only what normalize returns.
+
+import type { Fields } from "./protocol.js";
+
+export type Path = (string | number)[];
+
+export type TypedArray = ArrayBufferView & ArrayLike<number | bigint> & Iterable<number | bigint> & { slice(): TypedArray };
+
+const maxDepth = 1000; // the node's limit, which also stops at a cycle
+
+/** Returns the name of a built-in type such as "Map". Unlike instanceof, it works across realms. */
+export function typeName(value: unknown): string {
+  return Object.prototype.toString.call(value).slice(8, -1);
+}
+
+/** Sets an own property. An assignment to "__proto__" would change the prototype instead. */
+export function setOwn(object: Fields, key: string, value: unknown): void {
+  if (key === "__proto__") Object.defineProperty(object, key, { value, enumerable: true, writable: true, configurable: true });
+  else object[key] = value;
+}
+
+/** Returns the JSON Pointer for a path. */
+export function pointerTo(path: Path): string {
+  return path.map((step) => `/${String(step).replaceAll("~", "~0").replaceAll("/", "~1")}`).join("");
+}
+
+/** Reports whether JSON.stringify represents a value exactly. Most messages need nothing else. */
+export function isPlain(value: unknown, depth = 0): boolean {
+  switch (typeof value) {
+    case "string":
+    case "boolean":
+    case "undefined":
+      return true;
+    case "number":
+      return Math.abs(value) <= Number.MAX_SAFE_INTEGER && !Object.is(value, -0);
+    case "object":
+      break;
+    default:
+      return false;
+  }
+  if (value === null) return true;
+  if (depth > maxDepth) return false;
+  if (Array.isArray(value)) {
+    for (const element of value) if (!isPlain(element, depth + 1)) return false;
+    return true;
+  }
+  if (Object.getPrototypeOf(value) !== Object.prototype) return false;
+  for (const key in value) if (!isPlain((value as Fields)[key], depth + 1)) return false;
+  return true;
+}
+
+export interface Normalization {
+  /** Copy the contents of byte and typed arrays too. */
+  copyBuffers?: boolean;
+  /** Reports whether an object is a reference to a result, which is replaced by null. */
+  isReference?(value: object, path: Path): boolean;
+}
+
+/**
+ * Returns a copy of a value that consists only of JSON values, bigints, non-finite numbers, typed arrays, Dates,
+ * Sets, and Maps with a key that is not a string. It throws a TypeError for a value that would lose its contents.
+ * path is the position of the value, and is restored on return.
+ */
+export function normalize(value: unknown, path: Path, how: Normalization = {}): unknown {
+  if (typeof value === "function" || typeof value === "symbol") throw unsendable(`a ${typeof value}`, path);
+  if (typeof value !== "object" || value === null) return value ?? null;
+  if (path.length > maxDepth) throw unsendable(`a value that is circular or over ${maxDepth} levels deep`, path.slice(0, 6));
+  if (how.isReference?.(value, path)) return null;
+  if (Array.isArray(value)) return normalizeList(value, path, how);
+
+  const type = typeName(value);
+  if (ArrayBuffer.isView(value) || type === "ArrayBuffer" || type === "SharedArrayBuffer") {
+    const array = asTypedArray(value as ArrayBufferView | ArrayBuffer, type);
+    return how.copyBuffers ? array.slice() : array;
+  }
+  if (type === "Date") {
+    const year = (value as Date).getUTCFullYear();
+    if (!(year >= 0 && year <= 9999)) throw unsendable("a Date that is invalid or outside the years 0 to 9999", path);
+    return new Date((value as Date).getTime());
+  }
+  const { toJSON } = value as { toJSON?: unknown };
+  const converted: unknown = typeof toJSON === "function" ? toJSON.call(value, String(path.at(-1) ?? "")) : value;
+  if (converted !== value) return normalize(converted, path, how);
+  if (type === "Set") return new Set(normalizeList([...(value as Set<unknown>)], path, how));
+  if (type === "Map") return normalizeMap(value as Map<unknown, unknown>, path, how);
+  if (type === "Error" || (type !== "Object" && Object.keys(value).length === 0)) throw unsendable(`a value of type ${type}`, path);
+  return normalizeObject(value as Fields, path, how);
+}
+
+function normalizeAt(step: string | number, value: unknown, path: Path, how: Normalization): unknown {
+  path.push(step);
+  const result = normalize(value, path, how);
+  path.pop();
+  return result;
+}
+
+function normalizeList(list: unknown[], path: Path, how: Normalization): unknown[] {
+  const result = [];
+  for (let i = 0; i < list.length; i++) result.push(normalizeAt(i, list[i], path, how));
+  return result;
+}
+
+// As in JSON.stringify, undefined properties and methods are not data.
+function normalizeObject(object: Fields, path: Path, how: Normalization): Fields {
+  const result = {};
+  for (const key of Object.keys(object)) {
+    const value = object[key];
+    if (value !== undefined && typeof value !== "function") setOwn(result, key, normalizeAt(key, value, path, how));
+  }
+  return result;
+}
+
+function normalizeMap(map: Map<unknown, unknown>, path: Path, how: Normalization): unknown {
+  const result = new Map<unknown, unknown>();
+  for (const [key, value] of map) {
+    const step = typeof key === "string" ? key : result.size;
+    result.set(normalizeAt(step, key, path, {}), normalizeAt(step, value, path, how));
+  }
+  return objectIfPossible(result);
+}
+
+/** Converts a Map to an object if all its keys are strings. */
+export function objectIfPossible(map: Map<unknown, unknown>): unknown {
+  for (const key of map.keys()) if (typeof key !== "string") return map;
+  return Object.fromEntries(map as Map<string, unknown>);
+}
+
+// A Buffer becomes a plain Uint8Array, because its own slice method does not copy.
+function asTypedArray(value: ArrayBufferView | ArrayBuffer, type: string): TypedArray {
+  if (!ArrayBuffer.isView(value)) return new Uint8Array(value);
+  return type === "Uint8Array" || type === "DataView" ? bytesOf(value) : (value as TypedArray);
+}
+
+export function bytesOf(view: ArrayBufferView): Uint8Array {
+  return new Uint8Array(view.buffer, view.byteOffset, view.byteLength);
+}
+
+export function unsendable(what: string, path: Path, hint = ""): TypeError {
+  return new TypeError(`cannot send ${what}${path.length > 0 ? ` at ${pointerTo(path)}` : ""}${hint}`);
+}
