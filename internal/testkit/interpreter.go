@@ -81,7 +81,9 @@ func findPython(t testing.TB, name string, modules []string, programs ...string)
 			// Bytecode is cached outside the repository, because compiling the SDK slows down every start.
 			cache, _ := os.UserCacheDir()
 			return Interpreter{name, ".py", []string{program}, []string{
-				"PYTHONPATH=" + Root("clients", "python"), "PYTHONPYCACHEPREFIX=" + filepath.Join(cache, "mpreg", "pycache"),
+				"PYTHONPATH=" + Root("clients", "python"),
+				"PYTHONPYCACHEPREFIX=" + filepath.Join(cache, "mpreg", "pycache"),
+				"PYTHONDONTWRITEBYTECODE=",
 			}}
 		}
 	}
