@@ -54,7 +54,12 @@ func (c *Cluster) announce(m *gossip.Machine, now time.Duration) {
 	if !change.SetsResources && len(change.Removed)+len(change.Added) == 0 {
 		return
 	}
-	c.retireLocal(previous, change)
+	before := &wire.Catalog{Resources: previous}
+	if change.SetsResources {
+		before.Functions = c.offers.Catalog().Functions
+	}
+	c.former.addChange(before, change, c.node.Name())
+	c.retireChanged(&memberOffers{catalog: before}, change)
 	if c.snapshot != nil {
 		m.SetSnapshot(string(c.snapshot))
 		c.catalogBytes, c.snapshot = len(c.snapshot), nil

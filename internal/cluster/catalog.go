@@ -81,6 +81,7 @@ func (c *Cluster) updateCatalog(m *Member, parts, deltas []string) {
 			if m.routed {
 				c.Routes.Apply(&m.Node, nil, before, d)
 			}
+			c.former.addChange(before, d, m.name)
 			c.retireChanged(&m.offers, d)
 			if m.offers.apply(d); d.SetsResources {
 				c.retireAll(&m.offers)
@@ -94,6 +95,7 @@ func (c *Cluster) updateCatalog(m *Member, parts, deltas []string) {
 	if m.routed {
 		c.Routes.Replace(&m.Node, nil, m.offers.all(), next)
 	}
+	c.former.add(removedOffers(m.offers.all(), next), m.offers.base().Resources, m.name, unregistered)
 	c.retireAll(&m.offers)
 	m.offers = memberOffers{catalog: next}
 	c.retireAll(&m.offers)

@@ -46,6 +46,13 @@ func (c *Cluster) handleEvent(e gossip.Event, fx *effects) {
 		}
 		c.updateCatalog(m, info.Parts, e.Deltas)
 	}
+	if m.routed && !live {
+		reason, catalog := providerLeft, m.offers.all()
+		if info.State == gossip.Dead {
+			reason = providerDied
+		}
+		c.former.add(removedOffers(catalog, emptyCatalog), catalog.Resources, m.name, reason)
+	}
 	c.recordLoss(m)
 	c.syncRoutes(m)
 	if e.Kind == gossip.Died {

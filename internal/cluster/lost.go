@@ -95,18 +95,6 @@ func (c *Cluster) retireChanged(offers *memberOffers, d *wire.Delta) {
 	}
 }
 
-// retireLocal is retireChanged for a change of this node's offers. c.mu must be held.
-func (c *Cluster) retireLocal(resources []string, d *wire.Delta) {
-	if len(c.lost) == 0 {
-		return
-	}
-	before := wire.Catalog{Resources: resources}
-	if d.SetsResources {
-		before.Functions = c.offers.Catalog().Functions
-	}
-	c.retireChanged(&memberOffers{catalog: &before}, d)
-}
-
 // LostLocs returns the locs with which dead members offered a function, and the name of such a member
 // for each. Only offers that had all the required locs count. If node is not empty, only the member with
 // that ID counts. Live members may still provide some of the locs.

@@ -35,6 +35,8 @@ func (eng *Engine) try(call *callState, q *query, a *attempt) {
 	defer eng.endAttempt(call, a, 0)
 	if offer := a.choice.Target.Value; offer != nil {
 		call.mayHaveRun, call.query.Key = q.MayHaveRun, q.Key // a clone has no query
+		call.run.offer, call.run.start = offer, a.start
+		eng.running.add(call)
 		a.value, a.err = eng.runLocal(a.ctx, call, offer)
 	} else {
 		a.value, a.err = eng.runRemote(call, a)
@@ -95,8 +97,9 @@ func (eng *Engine) endAttempt(call *callState, a *attempt, later time.Duration) 
 			eng.latencies.Record(a.query.Function, elapsed)
 		}
 	}
-	if offer := target.Value; offer != nil {
-		offer.RecordCall(elapsed, a.err)
+	if target.Value != nil {
+		eng.running.remove(call)
+		call.recordRun(elapsed, a.err)
 		return
 	}
 	target.Node.AddInFlight(-1)

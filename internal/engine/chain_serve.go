@@ -36,11 +36,16 @@ func (e *Execution) checkChain() *rpcerr.Error {
 	return nil
 }
 
-// Blame attributes an error about the response of a chain to the command whose result it carries.
+// Blame handles an error that replaces the response because that cannot be encoded. It counts the error, or
+// attributes it to the command whose result the response of a chain carries. e may be nil.
 func (e *Execution) Blame(err *rpcerr.Error) *rpcerr.Error {
-	if e == nil || e.reply.Chain == nil {
-		return err
+	switch {
+	case e == nil:
+	case e.reply.Chain != nil:
+		cmd := &e.request.Commands[len(e.reply.Chain.Runs)-1]
+		return err.At(cmd.Name, cmd.Function, "")
+	case !e.explained.Load():
+		e.reportUnexplained(err.WithExecuted(rpcerr.ExecutedYes))
 	}
-	cmd := &e.request.Commands[len(e.reply.Chain.Runs)-1]
-	return err.At(cmd.Name, cmd.Function, "")
+	return err
 }

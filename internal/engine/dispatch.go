@@ -60,6 +60,7 @@ func (t *task) route() step {
 	case h.failure == nil:
 	case eng.spendRetry(h, choice):
 		eng.node.Counters.Add(observe.Retries, 1)
+		t.reportRetried()
 	default:
 		choice.Release(eng.node.Clock())
 		return t.outOfTargets(rpcerr.NodeBudgetExhausted(rpcerr.From(h.failure)))

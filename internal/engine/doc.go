@@ -18,7 +18,8 @@
 //     is lost (intermediate.go, lease.go, recompute.go).
 //
 // Throughout, results count against the client's quota (quota.go), and progress goes
-// to the observers and the tracer (events.go, timeline.go, trace.go).
+// to the observers and the tracer (events.go, timeline.go, trace.go). Errors and running calls are kept for
+// operators (failures.go, running.go, activity.go).
 //
 // # State
 //

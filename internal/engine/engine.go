@@ -26,6 +26,8 @@ type Engine struct {
 	// How long the hooks of forwarded commands take; see forwardsInline.
 	authorizerLatency, observerLatency registry.Latency
 
+	running runningCalls
+
 	tasks         sync.Pool // of *task
 	buffers       sync.Pool // of *messageBuffers
 	localRequests sync.Pool // of *localRequest

@@ -18,6 +18,9 @@ func (e *Execution) requestStarted(ctx context.Context) {
 	e.timeline.start = time.Now()
 	if e.origin.Node == "" { // only the entry node records a request
 		e.timeline.recorder = e.timeline.observers.NewRecorder(e.origin.Identity.Name, e.timeline.start)
+		if e.timeline.recorder != nil {
+			e.timeline.recorder.SetTraceID(traceID(ctx))
+		}
 	}
 	if e.timeline.observers.Wants(hook.RequestStarted) {
 		e.publish(ctx, &hook.Event{Kind: hook.RequestStarted, Time: e.timeline.start})

@@ -116,6 +116,7 @@ func (p *InProcess) do(ctx context.Context, r *wire.Request, receiver rpc.Receiv
 	r.U = string(strconv.AppendUint(append(id[:0], "local-"...), localRequests.Add(1), 36))
 	local := p.engine.newLocalRequest()
 	if rejection := p.admit(local, origin, r); rejection != nil {
+		p.engine.CountRejected(origin, r, rejection)
 		p.engine.node.ReportRejection(ctx, hook.Event{Request: r.U, Peer: origin.Peer}, "", rejection)
 		return nil, rejection.At("", "", p.engine.node.Name())
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/mpreg/mpreg/codec"
 	"github.com/mpreg/mpreg/internal/admission"
 	"github.com/mpreg/mpreg/internal/nodestate"
+	"github.com/mpreg/mpreg/internal/observe"
 	"github.com/mpreg/mpreg/internal/rpcerr"
 	"github.com/mpreg/mpreg/internal/wire"
 )
@@ -36,6 +37,9 @@ type job struct {
 	racing    atomic.Int32                 // attempts of races that are still running
 
 	reservation atomic.Pointer[admission.Reservation] // for the result of a single command
+
+	failed    atomic.Pointer[observe.Recorder] // see failureRecorder
+	explained atomic.Bool                      // the error of a command that fails the request has been counted
 
 	finished  bool // nothing is running any more; guarded by watchMu
 	idle      bool // nothing was running at the time of the response

@@ -88,6 +88,9 @@ func (e *Execution) end(failure *rpcerr.Error, reader *link.Link) {
 	if e.graph != nil {
 		e.releaseAll(reader)
 	}
+	if failure != nil || e.failed.Load() != nil {
+		e.reportRequest(failure)
+	}
 	e.idle = e.racing.Load() == 0
 	unread := e.chargeResponse()
 	e.respond(failure, reader)

@@ -33,6 +33,7 @@ type State struct {
 	Watchdog    *observe.Watchdog
 	Observers   observe.Observers
 	Counters    observe.Counters
+	Failures    observe.Failures
 
 	urls    atomic.Pointer[[]string] // best first; nil until the node listens
 	phase   atomic.Uint32

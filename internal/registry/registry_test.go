@@ -6,7 +6,6 @@ import (
 	"strconv"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/google/go-cmp/cmp"
 
@@ -145,15 +144,4 @@ func TestLocalAddsResourcesAndBuiltins(t *testing.T) {
 func TestNotFoundErrorNamesClosestOffer(t *testing.T) {
 	err := NotFoundError("f", []string{"a", "b"}, [][]string{{"x"}, {"a", "y"}})
 	equal(t, "details", err.Details, map[string]any{"missing_locs": []string{"b"}, "closest_offer": []string{"a", "y"}})
-}
-
-func TestActivityBuckets(t *testing.T) {
-	var r Registry
-	must(t, r.Register("f", noop("")))
-	must(t, r.Register("unused", noop("")))
-	o := r.match("f", nil, nil)
-	o.RecordCall(0, nil)
-	o.RecordCall(4*time.Microsecond, nil)
-	o.RecordCall(7*time.Microsecond, context.Canceled)
-	equal(t, "Activity", r.Activity(), []Activity{{Name: "f", Locs: []string{}, Failed: 1, Took: []int64{1, 0, 0, 2}}})
 }

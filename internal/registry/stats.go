@@ -1,62 +1,29 @@
 package registry
 
 import (
-	"maps"
-	"math/bits"
-	"slices"
-	"sync/atomic"
 	"time"
+
+	"github.com/mpreg/mpreg/internal/observe"
 )
 
-// Activity mirrors mpreg.Activity.
-type Activity struct {
-	Name   string   `json:"name"`
-	Locs   []string `json:"locs"`
-	Failed int64    `json:"failed"`
-	Took   []int64  `json:"took"`
-}
+type histogram = observe.Runs
 
-// Activity returns the statistics of the offers that were called, in the order of
-// [Registry.Functions].
-func (r *Registry) Activity() []Activity {
+// AddRuns adds the finished calls of all offers to a report.
+func (r *Registry) AddRuns(report *observe.Report) {
 	r.mu.RLock()
 	defer r.mu.RUnlock()
-	list := []Activity{}
-	for _, name := range slices.Sorted(maps.Keys(r.offers)) {
-		for _, o := range r.named(name) {
-			var buckets []int64
-			for i := range o.calls.buckets {
-				if n := o.calls.buckets[i].Load(); n > 0 {
-					buckets = append(buckets, make([]int64, i-len(buckets))...)
-					buckets = append(buckets, n)
-				}
-			}
-			if buckets != nil {
-				list = append(list, Activity{
-					Name: name, Locs: append([]string{}, o.Locs...), Failed: o.calls.failed.Load(), Took: buckets,
-				})
-			}
+	for name, offers := range r.offers {
+		for _, o := range offers.all {
+			o.calls.AddTo(report, name, o.Locs)
 		}
 	}
-	return list
 }
 
-// RecordCall adds a finished call to the offer's statistics.
-func (o *Offer) RecordCall(d time.Duration, err error) {
+// RecordCall adds a finished call to the offer's statistics, and returns the histogram that counts it. shard may be
+// empty.
+func (o *Offer) RecordCall(d time.Duration, shard string) *observe.Histogram {
 	o.Fn.latency.Add(d)
-	o.calls.add(d, err)
-}
-
-// histogram counts an offer's calls by duration. Every call updates it, so an update is one atomic
-// addition to memory that no other offer shares.
-type histogram struct {
-	failed  atomic.Int64
-	buckets [34]atomic.Int64 // bucket i counts durations of i significant bits, in microseconds
-}
-
-func (h *histogram) add(d time.Duration, err error) {
-	if err != nil {
-		h.failed.Add(1)
-	}
-	h.buckets[min(bits.Len64(uint64(max(d.Microseconds(), 0))), len(h.buckets)-1)].Add(1)
+	h := o.calls.Of(shard)
+	h.Add(d)
+	return h
 }

@@ -123,3 +123,27 @@ func (t *Table[R]) eachGroup(function string, visit func(*group[R])) {
 		}
 	}
 }
+
+// EachMatch calls visit with the locs of the offers of a function that can serve a call with the given locs, until
+// it returns false. visit must not modify them or call the table.
+func (t *Table[R]) EachMatch(function string, locs []string, visit func(offered []string) bool) {
+	t.mu.RLock()
+	defer t.mu.RUnlock()
+	f := t.functions[function]
+	if f == nil {
+		return
+	}
+	candidates := f.rarest(locs, nil)
+	if candidates == nil { // resources may provide the rest
+		candidates = &f.all
+	}
+	var scratch [8]string
+	for _, sized := range candidates.sizes {
+		for _, s := range sized.sets {
+			need := appendMissing(scratch[:0], s.locs, locs)
+			if slices.ContainsFunc(s.groups, func(g group[R]) bool { return g.resources.has(need) }) && !visit(s.locs) {
+				return
+			}
+		}
+	}
+}

@@ -37,10 +37,9 @@ func TestRequests(t *testing.T) {
 			return list
 		}
 		call := func(ms int) { _, _ = client.Call(t.Context(), "rest", ms) }
-		call(7)
-		if list := requests(0); len(list) > 0 {
-			t.Errorf("before anything was asked: %+v", list)
-		}
+		call(7) // of the requests before the first look, only those that failed are kept
+		call(100)
+		requests(0)
 		requests(1)
 		call(7)
 		call(1) // is neither slow nor has it failed
@@ -69,6 +68,9 @@ func TestRequests(t *testing.T) {
 				c.What, c.EndMS, c.DurationMS, c.ArgumentBytes, c.Bytes, c.Code = mpreg.CommandFailed, 7, 7, 1, 0, 4001
 			})}},
 		}
+		want = append(want, mpreg.RequestRecord{TookMS: 7, Code: 4001, Count: 1, Commands: []mpreg.CommandRecord{
+			{Function: "rest", What: mpreg.CommandFailed, Node: there, EndMS: 7, DurationMS: 7, Code: 4001},
+		}})
 		ignored := cmp.Options{cmpopts.IgnoreFields(mpreg.RequestRecord{}, "Request", "Peer", "Start"), cmpopts.IgnoreFields(mpreg.CommandRecord{}, "Name")}
 		if diff := cmp.Diff(want, requests(0), ignored); diff != "" {
 			t.Errorf("the node that clients have sent the requests to (-want +got):\n%s", diff)
@@ -93,7 +95,7 @@ func TestRequests(t *testing.T) {
 	})
 }
 
-// TestRequestsOfManyCommands: of a long request the first commands are kept, and the one that failed.
+// TestRequestsOfManyCommands: of a long request 50 commands are kept, among them the one that failed.
 func TestRequestsOfManyCommands(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := mpregtest.NewCluster(t, 1)

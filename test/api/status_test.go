@@ -21,10 +21,12 @@ func TestStatus(t *testing.T) {
 	testkit.Must(t, err)
 	got := s.Status()
 	for _, status := range []*mpreg.Status{&got, &asked} {
-		if status.UptimeSeconds <= 0 || status.Goroutines < 1 || time.Since(status.Started) < 0 || status.Started.IsZero() {
+		if status.UptimeSeconds <= 0 || status.Goroutines < 1 || time.Since(status.Started) < 0 || status.Started.IsZero() ||
+			status.CPUSeconds <= 0 || status.CPUs < 1 || status.MemoryBytes < 1<<20 {
 			t.Errorf("got %+v", status)
 		}
 		status.UptimeSeconds, status.Goroutines, status.Started = 0, 0, time.Time{}
+		status.CPUSeconds, status.CPUs, status.MemoryBytes = 0, 0, 0
 	}
 	if got.InFlight != 0 || asked.InFlight != 1 {
 		t.Errorf("in flight: %d, and %d while it is asked for", got.InFlight, asked.InFlight)

@@ -16,6 +16,7 @@ var plainData = []string{
 	"clientconn.Options", "clientconn.RoundTrip", "link.DialOptions",
 	"registry.Options", "registry.ExternalCall", "gofunc.Schemas",
 	"route.Query", "route.Choice", "route.Holder", "route.LocalOffer",
+	"observe.Activity", "observe.Failure", "observe.Target",
 	"gossip.DialResult", "gossip.Event",
 }
 

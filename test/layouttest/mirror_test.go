@@ -25,7 +25,7 @@ func TestMirrors(t *testing.T) {
 		"EventKind":        "hook.EventKind",
 		"Step":             "hook.Step",
 		"StepKind":         "hook.StepKind",
-		"Activity":         "registry.Activity",
+		"Activity":         "observe.Activity",
 		"Description":      "registry.Description",
 		"FunctionInfo":     "registry.FunctionInfo",
 		"Member":           "cluster.MemberInfo",

@@ -1,0 +1,213 @@
+package cluster
+
+import (
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/mpreg/mpreg/internal/observe"
+	"github.com/mpreg/mpreg/internal/wire"
+)
+
+// The node remembers the offers that have gone away, so that it can tell an operator which functions and shards
+// have no provider, and tell their names from misspelled ones. Routing never reads them; compare lost.go.
+
+// Why an offer went away.
+const (
+	providerDied = "died"
+	providerLeft = "left"
+	unregistered = "unregistered"
+)
+
+// maxFormerSize limits the remembered offers plus their locs. Beyond it the oldest are forgotten.
+const maxFormerSize = 1 << 16
+
+// A formerOffer is an offer that a node no longer has. Other nodes may still have it. It is immutable.
+type formerOffer struct {
+	function, key   string
+	locs, resources []string // sorted
+	node, reason    string
+	since           time.Time
+}
+
+func (o *formerOffer) size() int { return 1 + len(o.locs) + len(o.resources) }
+
+func (o *formerOffer) serves(locs []string) bool {
+	return !slices.ContainsFunc(locs, func(loc string) bool {
+		return !slices.Contains(o.locs, loc) && !slices.Contains(o.resources, loc)
+	})
+}
+
+// formerOffers has its own lock, because failing calls read it.
+type formerOffers struct {
+	mu         sync.RWMutex
+	byFunction map[string]map[string]*formerOffer // then by locs and resources
+	size       int
+}
+
+// add remembers that the named node no longer has the given offers.
+func (f *formerOffers) add(offers []wire.OfferKey, resources []string, node, reason string) {
+	if len(offers) == 0 {
+		return
+	}
+	now, suffix := time.Now(), "\x00\x00"+strings.Join(resources, "\x00")
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.byFunction == nil {
+		f.byFunction = make(map[string]map[string]*formerOffer)
+	}
+	for _, offer := range offers {
+		o := &formerOffer{
+			function: offer.Name, key: strings.Join(offer.Locs, "\x00") + suffix, locs: offer.Locs, resources: resources,
+			node: node, reason: reason, since: now,
+		}
+		if f.byFunction[o.function] == nil {
+			f.byFunction[o.function] = make(map[string]*formerOffer)
+		}
+		if f.byFunction[o.function][o.key] == nil {
+			f.size += o.size()
+		}
+		f.byFunction[o.function][o.key] = o
+	}
+	if f.size > maxFormerSize {
+		f.shrink()
+	}
+}
+
+// shrink forgets the oldest offers, and enough of them that sorting is rare. f.mu must be held.
+func (f *formerOffers) shrink() {
+	for _, o := range oldestFirst(f.all()) {
+		if f.size <= maxFormerSize*3/4 {
+			return
+		}
+		f.size -= o.size()
+		if delete(f.byFunction[o.function], o.key); len(f.byFunction[o.function]) == 0 {
+			delete(f.byFunction, o.function)
+		}
+	}
+}
+
+// all returns the offers. f.mu must be held.
+func (f *formerOffers) all() (list []*formerOffer) {
+	for _, offers := range f.byFunction {
+		list = slices.AppendSeq(list, maps.Values(offers))
+	}
+	return list
+}
+
+func oldestFirst(list []*formerOffer) []*formerOffer {
+	slices.SortFunc(list, func(a, b *formerOffer) int { return a.since.Compare(b.since) })
+	return list
+}
+
+// removedOffers returns the offers of a catalog that the next one lacks, or has with other resources.
+func removedOffers(before, next *wire.Catalog) (removed []wire.OfferKey) {
+	key := func(o *wire.Offer) string { return o.Name + "\x00" + strings.Join(o.Locs, "\x00") }
+	kept := make(map[string]bool)
+	if len(before.Functions) > 0 && slices.Equal(before.Resources, next.Resources) {
+		for i := range next.Functions {
+			kept[key(&next.Functions[i])] = true
+		}
+	}
+	for i := range before.Functions {
+		if o := &before.Functions[i]; !kept[key(o)] {
+			removed = append(removed, wire.OfferKey{Name: o.Name, Locs: o.Locs})
+		}
+	}
+	return removed
+}
+
+// addChange remembers the offers that d removes from a catalog. If d sets the resources, the catalog must be
+// complete.
+func (f *formerOffers) addChange(before *wire.Catalog, d *wire.Delta, node string) {
+	f.add(d.Removed, before.Resources, node, unregistered)
+	if d.SetsResources {
+		f.add(removedOffers(before, emptyCatalog), before.Resources, node, unregistered)
+	}
+}
+
+// Identify finds the registration that serves, or once served, the calls of f.Function with the given locs. It
+// sets f's target, and whether that and the function are known. If several registrations of other nodes match, or
+// none does, the target has the locs of the call.
+func (c *Cluster) Identify(f *observe.Failure, locs []string, sharded bool) {
+	var matches [][]string
+	collect := func(registered []string) (more bool) {
+		if len(matches) == 0 || !slices.Equal(matches[0], registered) {
+			matches = append(matches, registered)
+		}
+		return len(matches) < 2
+	}
+	if o, _ := c.offers.Match(f.Function, locs); o != nil {
+		collect(o.Locs)
+	} else if c.Routes.EachMatch(f.Function, locs, collect); len(matches) == 0 {
+		f.Provided = c.former.eachMatch(f.Function, locs, collect)
+	}
+	if f.Registered = len(matches) > 0; len(matches) == 1 {
+		f.Target = observe.NewTarget(f.Function, matches[0], locs, sharded)
+	} else {
+		f.Locs = slices.Compact(slices.Sorted(slices.Values(locs)))
+	}
+	if f.Provided = f.Provided || f.Registered || c.Routes.Has(f.Function); !f.Provided {
+		o, _ := c.offers.Match(f.Function, nil)
+		f.Provided = o != nil
+	}
+}
+
+// eachMatch is like [route.Table.EachMatch], and reports whether the function has any former offer.
+func (f *formerOffers) eachMatch(function string, locs []string, visit func(offered []string) bool) bool {
+	f.mu.RLock()
+	defer f.mu.RUnlock()
+	for _, o := range f.byFunction[function] {
+		if o.serves(locs) && !visit(o.locs) {
+			break
+		}
+	}
+	return f.byFunction[function] != nil
+}
+
+// AddLosses marks the registrations and shards that have lost their last provider, if wanted accepts their
+// function and the time since.
+func (c *Cluster) AddLosses(report *observe.Report, wanted func(function string, age time.Duration) bool) {
+	c.former.mu.RLock()
+	offers := c.former.all()
+	c.former.mu.RUnlock()
+	provided := make(map[string]map[string]bool)
+	for _, o := range oldestFirst(offers) { // so that the last provider is named
+		age := time.Since(o.since)
+		if !wanted(o.function, age) {
+			continue
+		}
+		if provided[o.function] == nil {
+			provided[o.function] = c.providedLocs(o.function)
+		}
+		has := func(loc string) bool { return provided[o.function][loc] }
+		mark := func(shard string) {
+			a := report.Entry(observe.Target{Function: o.function, Locs: o.locs, Shard: shard})
+			a.Lost, a.LostNode, a.LostMS, a.Unknown = o.reason, o.node, observe.Milliseconds(age), false
+		}
+		if !has("") || len(o.locs) > 0 && !slices.ContainsFunc(o.locs, has) {
+			mark("")
+		}
+		for _, loc := range slices.Concat(o.locs, o.resources) {
+			if !has(loc) {
+				mark(observe.ShardOf(o.locs, []string{loc}, true))
+			}
+		}
+	}
+}
+
+// providedLocs returns the locs at which some node provides a function, and "" if any does.
+func (c *Cluster) providedLocs(function string) map[string]bool {
+	set := make(map[string]bool)
+	add := func(locs []string) {
+		set[""] = true
+		for _, loc := range locs {
+			set[loc] = true
+		}
+	}
+	c.offers.EachLocs(function, add)
+	c.Routes.EachLocs(function, "", add)
+	return set
+}

@@ -1,0 +1,72 @@
+package engine
+
+import (
+	"reflect"
+	"sync"
+	"sync/atomic"
+
+	"github.com/mpreg/mpreg/internal/registry"
+)
+
+// A localRun is the part of a call that describes it while it is in [runningCalls].
+type localRun struct {
+	offer *registry.Offer
+	start int64 // by the node's clock
+	index int   // in runningCalls.list; guarded by its mu
+}
+
+// runningCalls is the set of the calls that run on this node. Every local call enters it, so there is a fast path
+// without a lock: a call occupies the slot that its address selects. Calls are pooled per processor, so that slot is
+// usually in the processor's cache.
+type runningCalls struct {
+	slots [1 << slotBits]struct {
+		call atomic.Pointer[callState]
+		_    [56]byte // fills a cache line
+	}
+
+	mu   sync.Mutex
+	list []*callState // those whose slot was taken, or that each has moved here
+}
+
+const slotBits = 7
+
+func (r *runningCalls) slot(c *callState) *atomic.Pointer[callState] {
+	const fibonacci = 0x9e3779b97f4a7c15
+	return &r.slots[uint64(reflect.ValueOf(c).Pointer())*fibonacci>>(64-slotBits)].call
+}
+
+func (r *runningCalls) add(c *callState) {
+	if !r.slot(c).CompareAndSwap(nil, c) {
+		r.mu.Lock()
+		r.push(c)
+		r.mu.Unlock()
+	}
+}
+
+func (r *runningCalls) push(c *callState) { c.run.index, r.list = len(r.list), append(r.list, c) }
+
+func (r *runningCalls) remove(c *callState) {
+	if r.slot(c).CompareAndSwap(c, nil) {
+		return
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	n := len(r.list) - 1
+	last := r.list[n]
+	last.run.index, r.list[c.run.index] = c.run.index, last
+	r.list[n], r.list = nil, r.list[:n]
+}
+
+// each visits the calls. None of them can end meanwhile, so visit must be quick.
+func (r *runningCalls) each(visit func(*callState)) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for i := range r.slots {
+		if c := r.slots[i].call.Swap(nil); c != nil {
+			r.push(c)
+		}
+	}
+	for _, c := range r.list {
+		visit(c)
+	}
+}

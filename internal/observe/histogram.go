@@ -1,0 +1,104 @@
+package observe
+
+import (
+	"maps"
+	"math/bits"
+	"strings"
+	"sync/atomic"
+	"time"
+)
+
+// maxShards limits the shards of one registration that are counted separately.
+const maxShards = 1024
+
+// Runs counts the finished calls of a registration by shard and duration. Every call updates it, so an update is
+// one atomic addition to memory that no other registration shares. The zero value is ready, and safe for
+// concurrent use.
+type Runs struct {
+	rest   Histogram                             // calls without a shard, or beyond maxShards
+	shards atomic.Pointer[map[string]*Histogram] // copied on write
+}
+
+// A Histogram counts calls by duration.
+type Histogram struct {
+	failed   atomic.Int64
+	canceled atomic.Int64 // among the failed calls
+	late     atomic.Int64 // among the others: their caller had stopped waiting
+
+	buckets [34]atomic.Int64 // bucket i counts durations of i significant bits, in microseconds
+}
+
+// Add counts a finished call.
+func (h *Histogram) Add(d time.Duration) {
+	h.buckets[min(bits.Len64(uint64(max(d.Microseconds(), 0))), len(h.buckets)-1)].Add(1)
+}
+
+// MarkFailed notes that a call that was just added has failed.
+func (h *Histogram) MarkFailed(canceled bool) {
+	if h.failed.Add(1); canceled {
+		h.canceled.Add(1)
+	}
+}
+
+// MarkLate notes that a call that was just added has succeeded after its caller had stopped waiting.
+func (h *Histogram) MarkLate() { h.late.Add(1) }
+
+// Of returns the histogram for the calls of a shard, which may be empty.
+func (r *Runs) Of(shard string) *Histogram {
+	if shard == "" {
+		return &r.rest
+	}
+	return r.ofShard(shard)
+}
+
+func (r *Runs) ofShard(shard string) *Histogram {
+	for {
+		current := r.shards.Load()
+		var shards map[string]*Histogram
+		if current != nil {
+			shards = *current
+		}
+		if h := shards[shard]; h != nil {
+			return h
+		}
+		if len(shards) >= maxShards {
+			return &r.rest
+		}
+		next := map[string]*Histogram{strings.Clone(shard): new(Histogram)}
+		maps.Copy(next, shards)
+		r.shards.CompareAndSwap(current, &next)
+	}
+}
+
+// AddTo adds the calls of a registration to a report.
+func (r *Runs) AddTo(report *Report, function string, locs []string) {
+	r.rest.addTo(report, Target{Function: function, Locs: locs})
+	if shards := r.shards.Load(); shards != nil {
+		for shard, h := range *shards {
+			h.addTo(report, Target{Function: function, Locs: locs, Shard: shard})
+		}
+	}
+}
+
+func (h *Histogram) addTo(report *Report, t Target) {
+	// Subsets are counted last and read first, so that none exceeds its whole.
+	late, canceled := h.late.Load(), h.canceled.Load()
+	failed := h.failed.Load()
+	var took [len(h.buckets)]int64
+	used := 0
+	for i := range took {
+		if took[i] = h.buckets[i].Load(); took[i] > 0 {
+			used = i + 1
+		}
+	}
+	if used == 0 {
+		return
+	}
+	report.Add(t, func(a *Activity) {
+		a.Failed, a.Canceled, a.Late = a.Failed+failed, a.Canceled+canceled, a.Late+late
+		a.Took = append(a.Took, make([]int64, max(used-len(a.Took), 0))...)
+		for i, n := range took[:used] {
+			a.Took[i] += n
+		}
+	})
+}
