@@ -127,7 +127,7 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		requireUpgrade(w, r, "this is an mpreg node: connect with a WebSocket client")
 		return
 	}
-	h.sessions.Accept(w, r, nil, nil)
+	h.sessions.Accept(w, r)
 }
 
 // Handle adds a route that requires authentication and authorization.

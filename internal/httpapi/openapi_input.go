@@ -18,7 +18,7 @@ func uploadOperation(post object, offers []registry.Description) object {
 	for i := range offers {
 		f := &offers[i]
 		param, ok := route.ShapeOf(f.Signature, 0).Input()
-		if !ok || param.Position >= len(f.Params) {
+		if !ok || f.Worker || param.Position >= len(f.Params) {
 			continue
 		}
 		if param.Bytes {

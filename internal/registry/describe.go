@@ -23,6 +23,7 @@ type Description struct {
 	Keywords   json.RawMessage   `json:"keywords"`
 	Result     json.RawMessage   `json:"result"`
 	Stream     bool              `json:"stream,omitempty"`
+	Worker     bool              `json:"worker,omitempty"`
 }
 
 // Functions lists all offers, sorted by name and then by number of locs.
@@ -51,12 +52,19 @@ func (r *Registry) Describe(name string) []Description {
 }
 
 func describe(f *Function, info FunctionInfo) Description {
-	s := f.Typed.Schemas()
-	if f.External != nil {
+	s, stream := f.Typed.Schemas(), f.Typed.Streams()
+	if d := f.Declared; d != nil && d.Schemas != nil {
+		s, stream = *d.Schemas, d.Stream
+		s.Params = slices.Clone(s.Params)
+		for i := range s.Params { // the application may modify its description
+			s.Params[i] = slices.Clone(s.Params[i])
+		}
+		s.Keywords, s.Result = slices.Clone(s.Keywords), slices.Clone(s.Result)
+	} else if f.External != nil {
 		s.Keywords = json.RawMessage(`{"type":"object"}`)
 	}
 	return Description{
-		FunctionInfo: info, Idempotent: f.Idempotent, Stream: f.Typed.Streams(),
+		FunctionInfo: info, Idempotent: f.Idempotent, Stream: stream, Worker: f.External != nil,
 		Params: s.Params, Variadic: s.Variadic, Keywords: s.Keywords, Result: s.Result,
 	}
 }

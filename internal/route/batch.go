@@ -25,6 +25,9 @@ func newBatch[R any](n *Node, run R) *batch[R] {
 }
 
 func (b *batch[R]) shapeOf(o *wire.Offer) Shape {
+	if o.Declared {
+		return Shape{}
+	}
 	key := signature{o.Signature, o.Fingerprint}
 	s, ok := b.shapes[key]
 	if !ok {

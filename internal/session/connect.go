@@ -21,13 +21,7 @@ import (
 )
 
 // Accept upgrades r to a link and serves it until it closes.
-func (m *Manager) Accept(w http.ResponseWriter, r *http.Request, lookup TokenLookup, registered func()) {
-	m.AcceptSupervised(w, r, lookup, func(*worker.Worker) {
-		if registered != nil {
-			registered()
-		}
-	})
-}
+func (m *Manager) Accept(w http.ResponseWriter, r *http.Request) { m.AcceptSupervised(w, r, nil, nil) }
 
 // AcceptSupervised is like Accept. If lookup is not nil, it replaces the node's authenticator, and the
 // link has no ping or write timeout: the caller must close it if the worker hangs. If registered is not

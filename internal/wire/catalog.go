@@ -1,6 +1,9 @@
 package wire
 
-import "encoding/binary"
+import (
+	"encoding/binary"
+	"strings"
+)
 
 // Catalog lists what a node offers. Gossip distributes it in [Metadata.Parts], encoded by
 // [AppendCatalog], and a [Delta] updates it. The zero value is an empty catalog.
@@ -16,11 +19,16 @@ type Offer struct {
 	Signature  string // human-readable; also guides routing while nodes disagree on it
 	Doc        string
 	Idempotent bool // whether the function may run twice for one call
+	Declared   bool // Signature is a worker's own text, which must not guide routing
 
 	// Fingerprint is a hash of the structure of the parameters, which tells apart versions of a
 	// function that have the same Signature. It is 0 if the node does not know or send it.
 	Fingerprint uint32
 }
+
+// declaredPrefix marks a declared signature in a catalog. Released nodes would ignore an option bit and route
+// by the text as if it were Go, but they ignore a signature that does not start with "(".
+const declaredPrefix = " "
 
 // Catalog limits, in addition to MaxName. A single oversized offer makes the node's whole
 // catalog unsendable, so registration must enforce them.
@@ -121,7 +129,11 @@ func (t *tableWriter) offers(list []Offer) {
 		o := &list[i]
 		t.str(o.Name)
 		t.set(o.Locs)
-		t.str(o.Signature)
+		if o.Declared {
+			t.str(declaredPrefix + o.Signature)
+		} else {
+			t.str(o.Signature)
+		}
 		t.str(o.Doc)
 		options := uint64(o.Fingerprint) << offerFingerprintShift
 		if o.Idempotent {
@@ -141,6 +153,7 @@ func (d *tableReader) offers(field string) []Offer {
 	for i := range list {
 		o := &list[i]
 		o.Name, o.Locs, o.Signature, o.Doc = d.str(field), d.set(field), d.str(field), d.str(field)
+		o.Signature, o.Declared = strings.CutPrefix(o.Signature, declaredPrefix)
 		options := d.uvarint(field)
 		o.Idempotent, o.Fingerprint = options&offerIdempotent != 0, uint32(options>>offerFingerprintShift)
 		if d.err != nil {

@@ -147,6 +147,7 @@ func drawExecOptions(t *rapid.T, r *wire.Request) {
 		c.Sharded = rapid.Bool().Draw(t, "sharded")
 	}
 	r.KeyHash = rapid.Uint64().Draw(t, "key_hash")
+	r.Attachments = rapid.Bool().Draw(t, "attachments")
 	if r.IsCall() && rapid.Bool().Draw(t, "splices") {
 		r.Splices = splicesOf(t, &r.Commands[0])
 	}

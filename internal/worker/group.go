@@ -19,7 +19,7 @@ const (
 	// maxAttempts limits the number of local workers tried for one call.
 	maxAttempts = 4
 
-	// maxMismatches more workers may reject a call's arguments. Workers declare no parameters, so
+	// maxMismatches more workers may reject a call's arguments. Their declarations are not binding, so
 	// during an upgrade only trying finds one that accepts them.
 	maxMismatches = 12
 )
@@ -74,26 +74,26 @@ func (g *group) remove(w *Worker) {
 	g.dispatch(math.MaxInt)
 }
 
-// describe returns the first doc among the members, whether all are idempotent, and whether there
-// are none.
-func (g *group) describe() (doc string, idempotent, empty bool) {
+// describe returns the first doc and the first declaration among the members, whether all are idempotent,
+// and whether there are none.
+func (g *group) describe() (o registry.Options, empty bool) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	idempotent = true
+	o.Idempotent = true
 	for _, m := range g.members {
-		idempotent = idempotent && m.offer.Idempotent
-		doc = cmp.Or(doc, m.offer.Doc)
+		o.Idempotent = o.Idempotent && m.offer.Idempotent
+		o.Doc, o.Declared = cmp.Or(o.Doc, m.offer.Doc), cmp.Or(o.Declared, m.offer.declaration)
 	}
-	return doc, idempotent, len(g.members) == 0
+	return o, len(g.members) == 0
 }
 
 // function returns the registry function that calls the group.
-func (g *group) function(doc string, idempotent bool) *registry.Function {
+func (g *group) function(o registry.Options) *registry.Function {
 	return registry.NewExternal(func(ctx context.Context, external *registry.ExternalCall) (codec.Value, bool, *rpcerr.Error) {
 		call := &callState{ExternalCall: external}
-		v, err := g.run(ctx, call, idempotent)
+		v, err := g.run(ctx, call, o.Idempotent)
 		return v, call.streamed, err
-	}, registry.Options{Doc: doc, Idempotent: idempotent})
+	}, o)
 }
 
 // run executes a call at the worker of its key, or else at the least loaded one. It retries at another

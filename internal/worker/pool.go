@@ -3,6 +3,7 @@ package worker
 import (
 	"cmp"
 	"errors"
+	"reflect"
 	"slices"
 	"sync"
 
@@ -47,6 +48,7 @@ func (p *Pool) Register(w *Worker, hello *wire.WorkerNotice) *rpcerr.Error {
 	if err != nil {
 		return err
 	}
+	p.declare(w, list)
 	// The node's catalog travels in one message, and peers usually have the same size limit. Half of
 	// it is left for Go functions.
 	capacity := min(maxOfferBytes, p.node.Config.MaxMessageBytes/2)
@@ -68,7 +70,7 @@ func (p *Pool) Register(w *Worker, hello *wire.WorkerNotice) *rpcerr.Error {
 			}
 			g.add(w, o)
 			g.size = max(g.size, offerSize(o))
-			w.groups[g] = struct{}{}
+			w.groups[g] = o.schemaBytes
 			p.publish(tx, g)
 		}
 	})
@@ -206,14 +208,14 @@ func (p *Pool) checkOffers(tx *registry.Tx, w *Worker, offers []workerOffer, cap
 // not modified.
 func (p *Pool) publish(tx *registry.Tx, g *group) {
 	before := tx.Get(g.name, g.locs)
-	doc, idempotent, empty := g.describe()
-	if before != nil && !empty && before.Doc == doc && before.Idempotent == idempotent {
+	o, empty := g.describe()
+	if before != nil && !empty && before.Doc == o.Doc && before.Idempotent == o.Idempotent && reflect.DeepEqual(before.Declared, o.Declared) {
 		return
 	}
 	delete(p.groups, before)
 	var fn *registry.Function
 	if !empty {
-		fn = g.function(doc, idempotent)
+		fn = g.function(o)
 		p.groups[fn] = g
 	}
 	tx.Set(g.name, g.locs, fn)

@@ -105,7 +105,7 @@ func TestRegistryOfWorkers(t *testing.T) {
 		model := &poolModel{local: map[string]bool{}}
 		workers := make([]*Worker, 3)
 		for i := range workers {
-			workers[i] = &Worker{groups: make(map[*group]struct{})}
+			workers[i] = &Worker{groups: make(map[*group]int)}
 		}
 		step := func(change func()) {
 			before, notifiedBefore := describedOffers(r), notified
@@ -190,7 +190,7 @@ func TestPoolOfferLimit(t *testing.T) {
 		return list
 	}
 	for i := range maxGroups / maxWorkerOffers {
-		w := &Worker{groups: make(map[*group]struct{})}
+		w := &Worker{groups: make(map[*group]int)}
 		if err := pool.Register(w, &wire.WorkerNotice{Offers: offers(i*maxWorkerOffers, maxWorkerOffers)}); err != nil {
 			t.Fatal(err)
 		}
@@ -198,7 +198,7 @@ func TestPoolOfferLimit(t *testing.T) {
 			t.Fatalf("one more of worker %d: %v", i, err)
 		}
 	}
-	extraLocs := &Worker{groups: make(map[*group]struct{})}
+	extraLocs := &Worker{groups: make(map[*group]int)}
 	err := pool.Register(extraLocs, &wire.WorkerNotice{Offers: offers(maxGroups, 1)})
 	if err == nil || err.Code != rpcerr.ResourceExhausted ||
 		err.Details[wire.DetailLimit] != "offers_of_workers" || err.Details[wire.DetailMax] != int64(maxGroups) {
@@ -220,8 +220,8 @@ func TestPoolByteLimit(t *testing.T) {
 	}
 	const capacity = 100 // bytes; an offer takes 8 besides its text, a loc 4
 	pool := newPool(new(registry.Registry), capacity)
-	a := &Worker{groups: make(map[*group]struct{})}
-	b := &Worker{groups: make(map[*group]struct{})}
+	a := &Worker{groups: make(map[*group]int)}
+	b := &Worker{groups: make(map[*group]int)}
 	for i, step := range []struct {
 		worker   *Worker
 		offers   []wire.WorkerOffer

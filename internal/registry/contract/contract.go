@@ -25,12 +25,13 @@ type Description struct {
 	Keywords  json.RawMessage   `json:"keywords"`
 	Result    json.RawMessage   `json:"result"`
 	Stream    bool              `json:"stream,omitempty"`
+	Worker    bool              `json:"worker,omitempty"`
 }
 
 // TakesReader reports whether parameter i is an io.Reader.
 func (d *Description) TakesReader(i int) bool {
 	types := paramTypes(d.Signature)
-	return i < len(types) && types[i] == "io.Reader"
+	return !d.Worker && i < len(types) && types[i] == "io.Reader"
 }
 
 // A Difference is one way in which a provider breaks a contract.
@@ -64,6 +65,8 @@ type signature struct {
 	result   *schema // nil if there is none
 	stream   bool
 	untyped  bool // a worker's function, whose types are unknown
+	worker   bool
+	named    *schema // of a worker's function: its keyword arguments, or nil
 
 	// anyFloat is set if a plain number may be a float32, because an earlier release wrote the description.
 	anyFloat bool
@@ -82,7 +85,8 @@ func FromDescription(d *Description) (*Contract, error) {
 
 func parseSignature(d *Description) (signature, error) {
 	s := signature{variadic: d.Variadic, keywords: isSchema(d.Keywords), stream: d.Stream, minArgs: len(d.Params)}
-	s.untyped = s.variadic && s.keywords // no Go function is both
+	s.untyped = s.variadic && s.keywords && (!d.Worker || len(d.Params) == 1) // no Go function is both
+	s.worker = d.Worker
 	hasFormat := func(data json.RawMessage) bool { return bytes.Contains(data, []byte(`"`+formatFloat32+`"`)) }
 	s.anyFloat = strings.Contains(d.Signature, "float32") && !slices.ContainsFunc(d.Params, hasFormat) && !hasFormat(d.Result)
 	goTypes := paramTypes(d.Signature)
@@ -91,7 +95,7 @@ func parseSignature(d *Description) (signature, error) {
 		if err := json.Unmarshal(data, p.schema); err != nil {
 			return s, fmt.Errorf("invalid schema for args[%d]: %w", i, err)
 		}
-		if i < len(goTypes) {
+		if i < len(goTypes) && !d.Worker {
 			p.reader = d.TakesReader(i)
 			p.stream = p.reader || strings.HasPrefix(goTypes[i], "iter.Seq2[")
 			p.noStream = !p.stream
@@ -103,6 +107,11 @@ func parseSignature(d *Description) (signature, error) {
 		return s, errors.New("a variadic function must have a parameter")
 	case n > 0 && (s.variadic || s.params[n-1].Default != nil):
 		s.minArgs--
+	}
+	if d.Worker {
+		if err := s.parseWorker(d); err != nil {
+			return s, err
+		}
 	}
 	if isSchema(d.Result) {
 		if err := json.Unmarshal(d.Result, &s.result); err != nil {
@@ -136,22 +145,22 @@ func paramTypes(signature string) []string {
 	return list
 }
 
-// Compare returns the ways in which provider breaks c. Nothing is known about the types of a
-// worker's function, so it breaks no contract.
+// Compare returns the ways in which provider breaks c. A worker may accept more than it declares,
+// so it can only break a contract that was saved from a worker's declaration.
 func (c *Contract) Compare(provider *Description) []Difference {
 	p, err := parseSignature(provider)
 	switch {
 	case err != nil:
 		return []Difference{{Problem: err.Error()}}
-	case p.untyped || c.untyped:
+	case p.untyped || c.untyped || p.worker && !c.worker:
 		return nil
 	}
-	return append(c.compareParams(&p), c.compareResult(&p)...)
+	return slices.Concat(c.compareParams(&p), c.compareNamed(&p), c.compareResult(&p))
 }
 
 func (c *Contract) compareParams(p *signature) []Difference {
 	// If only the last parameter has stopped being optional, its own differences tell why.
-	lastRequired := c.minArgs < p.minArgs && len(c.params) == len(p.params) && !c.variadic
+	lastRequired := c.minArgs < p.minArgs && len(c.params) == len(p.params) && !c.variadic && p.minArgs == len(p.params) && c.minArgs == p.minArgs-1
 	if c.minArgs < p.minArgs && !lastRequired || !p.variadic && (c.variadic || len(c.params) > len(p.params)) {
 		return []Difference{{Problem: fmt.Sprintf("callers send %s, but the function takes %s", c.arity(), p.arity())}}
 	}
@@ -196,6 +205,8 @@ func (s *signature) arity() string {
 	switch {
 	case s.variadic:
 		return fmt.Sprintf("%d or more arguments", s.minArgs)
+	case s.minArgs < len(s.params)-1:
+		return fmt.Sprintf("%d to %d arguments", s.minArgs, len(s.params))
 	case s.minArgs < len(s.params):
 		return fmt.Sprintf("%d or %d arguments", s.minArgs, len(s.params))
 	case s.minArgs == 1:

@@ -1,0 +1,55 @@
+package contract
+
+import (
+	"encoding/json"
+	"fmt"
+)
+
+// parseWorker adjusts s to the conventions of a worker's function: several parameters may be optional, and
+// keyword arguments are not tied to the last one.
+func (s *signature) parseWorker(d *Description) error {
+	for s.minArgs > 0 && s.params[s.minArgs-1].Default != nil {
+		s.minArgs--
+	}
+	if !s.keywords {
+		return nil
+	}
+	s.keywords = false
+	if err := json.Unmarshal(d.Keywords, &s.named); err != nil {
+		return fmt.Errorf("invalid schema for the keyword arguments: %w", err)
+	}
+	return nil
+}
+
+// compareNamed compares the keyword arguments of two workers' functions.
+func (c *Contract) compareNamed(p *signature) []Difference {
+	if !p.worker {
+		return nil
+	}
+	sent, taken := new(schema), &schema{Additional: &schema{never: true}}
+	if c.named != nil {
+		sent = c.named
+	}
+	if p.named != nil {
+		taken = p.named
+	}
+	positional := make(map[string]bool) // compareParams reports on their types
+	for _, param := range c.params {
+		positional[param.Title] = true
+	}
+	cmp := comparison{saved: true, argument: true}
+	for _, name := range sent.keys() {
+		switch own, ok := taken.Properties[name]; {
+		case !ok && !taken.isMap():
+			cmp.reportf("kwargs."+name, "callers may send this keyword argument, but the function does not have it")
+		case ok && !positional[name]:
+			cmp.compare("kwargs."+name, sent.Properties[name], own, false)
+		}
+	}
+	for _, name := range taken.Required {
+		if !sent.requires(name) {
+			cmp.reportf("kwargs."+name, "the function requires this keyword argument, but callers may omit it")
+		}
+	}
+	return cmp.differences
+}

@@ -1,0 +1,108 @@
+package worker
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"strings"
+	"unicode"
+	"unicode/utf8"
+
+	"github.com/mpreg/mpreg/internal/gofunc"
+	"github.com/mpreg/mpreg/internal/registry"
+)
+
+// Limits on what a worker says about the types of its functions.
+const (
+	maxSignature     = 1 << 10  // characters
+	maxSchemaBytes   = 64 << 10 // per offer
+	maxWorkerSchemas = 8 << 20  // bytes per worker
+)
+
+// declare sets the declarations of a worker's offers. They only document a function, so it is registered
+// without one that is invalid or too large.
+func (p *Pool) declare(w *Worker, offers []workerOffer) {
+	budget := maxWorkerSchemas - p.schemaBytes(w, offers)
+	for i := range offers {
+		o := &offers[i]
+		var d registry.Declaration
+		var signatureErr, schemaErr error
+		d.Signature, signatureErr = parseSignature(o.Signature)
+		if isGiven(o.Schema) {
+			c := schemaCleaner{budget: min(budget, maxSchemaBytes)}
+			before := c.budget
+			d.Schemas, d.Stream, schemaErr = c.parseSchemas(o.Schema)
+			o.schemaBytes = before - c.budget
+			budget -= o.schemaBytes // also after an error, to limit the work for one HELLO
+		}
+		if err := errors.Join(signatureErr, schemaErr); err != nil {
+			w.node.WarnThrottled(w.node.Log, w.link.RemoteAddr(), "ignoring the types of a worker's function", "function", o.Function, "err", err)
+		}
+		if o.Signature, o.Schema = nil, nil; d.Signature != "" || d.Schemas != nil {
+			o.declaration = &d
+		}
+	}
+}
+
+// schemaBytes returns the size of the worker's schemas, without those that offers will replace.
+func (p *Pool) schemaBytes(w *Worker, offers []workerOffer) (size int) {
+	replaced := make(map[string]bool, len(offers))
+	for i := range offers {
+		replaced[offerID(offers[i].Function, offers[i].Locs)] = true
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for g, n := range w.groups {
+		if n > 0 && !replaced[offerID(g.name, g.locs)] {
+			size += n
+		}
+	}
+	return size
+}
+
+func isGiven(field json.RawMessage) bool { return len(field) > 0 && string(field) != "null" }
+
+func parseSignature(field json.RawMessage) (signature string, err error) {
+	if !isGiven(field) {
+		return "", nil
+	}
+	if json.Unmarshal(field, &signature) != nil || utf8.RuneCountInString(signature) > maxSignature ||
+		!strings.HasPrefix(signature, "(") || strings.ContainsFunc(signature, unicode.IsControl) {
+		return "", fmt.Errorf(`"signature" must be one line of at most %d characters that starts with "("`, maxSignature)
+	}
+	return signature, nil
+}
+
+// parseSchemas reads the "schema" of an offer.
+func (c *schemaCleaner) parseSchemas(field json.RawMessage) (_ *gofunc.Schemas, stream bool, err error) {
+	var in struct {
+		Params           []json.RawMessage
+		Keywords, Result json.RawMessage
+		Variadic, Stream bool
+	}
+	switch {
+	case len(field) > maxSchemaBytes:
+		return nil, false, fmt.Errorf(`"schema" exceeds %d bytes`, maxSchemaBytes)
+	case json.Unmarshal(field, &in) != nil || in.Variadic && len(in.Params) == 0:
+		return nil, false, errors.New(`"schema" must be an object with a list "params", which is not empty if "variadic" is true`)
+	}
+	s := &gofunc.Schemas{Params: make([]json.RawMessage, len(in.Params)), Variadic: in.Variadic}
+	s.Keywords, err = c.cleanOptional(in.Keywords)
+	if err == nil {
+		s.Result, err = c.cleanOptional(in.Result)
+	}
+	for i := 0; i < len(in.Params) && err == nil; i++ {
+		s.Params[i], err = c.clean(in.Params[i])
+	}
+	if err != nil {
+		return nil, false, fmt.Errorf(`invalid "schema": %w`, err)
+	}
+	return s, in.Stream, nil
+}
+
+func (c *schemaCleaner) cleanOptional(schema json.RawMessage) (json.RawMessage, error) {
+	if !isGiven(schema) {
+		return json.RawMessage("null"), nil
+	}
+	return c.clean(schema)
+}
