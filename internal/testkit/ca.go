@@ -64,6 +64,9 @@ func (ca *CA) make(name, cert, keyFile string) (*x509.Certificate, *ecdsa.Privat
 		IPAddresses:  []net.IP{net.IPv4(127, 0, 0, 1)},
 		IsCA:         ca.cert == nil, BasicConstraintsValid: true,
 	}
+	if template.IsCA {
+		template.KeyUsage = x509.KeyUsageCertSign // Python 3.13 and later require it
+	}
 	parent, signer := template, key
 	if ca.cert != nil {
 		parent, signer = ca.cert, ca.key
