@@ -51,6 +51,12 @@ func (g goCaller) send(ctx context.Context, r request) response {
 	}
 	cmd, plain := r.plainCall()
 	args := g.arguments(cmd)
+	switch r.binary {
+	case binaryBytes:
+		args[0] = decode[[]byte](cmd.Args[0])
+	case binaryFloats:
+		args[0] = decode[[]float32](cmd.Args[0])
+	}
 	if r.input != nil {
 		args = append(args, g.input(r.input))
 	}
@@ -131,6 +137,13 @@ func (g goCaller) arguments(cmd command) []any {
 func (g goCaller) value(data json.RawMessage) mpreg.Value {
 	v, err := codec.Raw(codec.JSON{}, data).In(g.codec)
 	if err != nil {
+		panic(err)
+	}
+	return v
+}
+
+func decode[T any](data json.RawMessage) (v T) {
+	if err := json.Unmarshal(data, &v); err != nil {
 		panic(err)
 	}
 	return v

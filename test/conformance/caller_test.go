@@ -17,8 +17,10 @@ import (
 // A caller adapts one way of calling mpreg. Requests and responses are plain JSON data, so an
 // adapter can pass them to a program in another language.
 type caller struct {
-	name    string
-	connect func(t *testing.T, e endpoint) sendFunc
+	name     string
+	connect  func(t *testing.T, e endpoint) sendFunc
+	language language // of an SDK
+	workers  []string // the executors that it is tested with, besides local and remote
 }
 
 // A sendFunc sends a request and waits for its response. Canceling ctx must cancel the request in
@@ -34,6 +36,8 @@ type endpoint struct {
 	node   *mpreg.Server // the node at urls[0], for the in-process caller
 
 	interceptors []mpreg.Interceptor // of a Go client
+	callerScript *script             // of an SDK
+	renewToken   func() string       // replaces token, for an SDK
 }
 
 type request struct {
@@ -42,12 +46,21 @@ type request struct {
 	headers  map[string]string
 	hedge    time.Duration
 
+	// binary, if set, is the type that the first argument of a plain call has in the caller's
+	// language: binaryBytes or binaryFloats. Callers that have only JSON ignore it.
+	binary string
+
 	// input, if set, is streamed as the last argument of a plain call.
 	input iter.Seq2[json.RawMessage, error]
 
 	// onItem, if set, requests a stream. The adapter consumes no more items until it returns.
 	onItem func(json.RawMessage)
 }
+
+const (
+	binaryBytes  = "bytes"   // base64 in JSON
+	binaryFloats = "float32" // a list of numbers in JSON
+)
 
 // A command has the form of the JSON protocol.
 type command struct {
@@ -90,6 +103,9 @@ type response struct {
 	LeftOut []leftOut                  `json:"left_out"`
 	Shards  map[string][]string        `json:"shards"`
 	Err     *failure                   `json:"error"`
+
+	// Binary is like request.binary for the result of a plain call. Only SDKs report it.
+	Binary string `json:"binary,omitempty"`
 }
 
 type leftOut struct {

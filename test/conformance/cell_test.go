@@ -208,13 +208,13 @@ func (c *cell) wantJSON(got, want any) {
 	if bytes.Equal(gotText, wantText) {
 		return
 	}
-	decode := func(text []byte) (tree any) {
+	parse := func(text []byte) (tree any) {
 		decoder := json.NewDecoder(bytes.NewReader(text))
 		decoder.UseNumber()
 		testkit.Must(c, decoder.Decode(&tree))
 		return tree
 	}
-	if !reflect.DeepEqual(decode(gotText), decode(wantText)) { // cmp.Diff is exponential in the depth of lists
+	if !reflect.DeepEqual(parse(gotText), parse(wantText)) { // cmp.Diff is exponential in the depth of lists
 		c.Errorf("\n got %.500s\nwant %.500s", gotText, wantText)
 	}
 }

@@ -67,8 +67,11 @@ func startCluster(t *testing.T, p path, s settings) *cluster {
 
 // addHost adds a worker or a node that provides the functions, whichever the executor calls for.
 func (c *cluster) addHost() host {
-	if c.executor == worker {
+	switch {
+	case c.executor == worker:
 		return startWorker(c.owner, c.endpoint(workerToken), &c.probes)
+	case c.workerScript != nil:
+		return startSDKWorker(c.owner, c.workerScript, c.endpoint(workerToken), &c.probes)
 	}
 	return c.addNode(settings{}, true)
 }
@@ -113,18 +116,19 @@ func (c *cluster) executingNode() *node {
 
 // endpoint returns the way to the entry node.
 func (c *cluster) endpoint(token string) endpoint {
-	e := endpoint{urls: []string{c.entry.URL()}, node: c.entry.Server}
+	e := endpoint{urls: []string{c.entry.URL()}, node: c.entry.Server, callerScript: c.callerScript}
 	if c.profile == secured {
 		e.token, e.caFile, e.tls = token, c.ca.File, c.ca.Trusted()
 	}
 	return e
 }
 
-// writeAccessFile allows the caller every function except "forbidden", and one that does not exist.
+// writeAccessFile allows the caller every function except "forbidden", one that does not exist,
+// and mpreg.describe.
 func writeAccessFile(t *testing.T) *access.File {
 	allowed := functions(nil, nil)
 	delete(allowed, "forbidden")
-	allowed["missing"] = function{}
+	allowed["missing"], allowed["mpreg.describe"] = function{}, function{}
 	var text []byte
 	for token, rights := range map[string]string{
 		callerToken: "call = " + string(encode(slices.Collect(maps.Keys(allowed)))),

@@ -24,21 +24,29 @@ func TestMain(m *testing.M) {
 // The dimensions of the matrix. Their names are unique across dimensions.
 var (
 	callers = []caller{
-		{"go-json", connectGoJSON},
-		{"go-cbor", connectGoCBOR},
-		{"in-process", connectInProcess},
-		{"websocket", connectWebsocket},
-		{"http", connectHTTP},
-		{"cli", connectCLI},
+		{"go-json", connectGoJSON, nil, []string{worker, pythonWorker, javascriptWorker}},
+		{"go-cbor", connectGoCBOR, nil, []string{worker, pythonWorker, javascriptWorker}},
+		{"in-process", connectInProcess, nil, []string{worker}},
+		{"websocket", connectWebsocket, nil, []string{worker}},
+		{"http", connectHTTP, nil, []string{worker}},
+		{"cli", connectCLI, nil, []string{worker}},
+		{"python", connectSDK, python, []string{pythonWorker}},
+		{"python-blocking", connectSDK, python, []string{pythonWorker}},
+		{"javascript", connectSDK, javascript, []string{javascriptWorker}},
 	}
-	executors = []string{local, remote, worker}
+	executors = []string{local, remote, worker, pythonWorker, javascriptWorker}
 	profiles  = []string{bare, secured}
+
+	workerLanguages = map[string]language{pythonWorker: python, javascriptWorker: javascript}
 )
 
 const (
 	local  = "local"  // the functions run on the node that the caller contacts
 	remote = "remote" // they run on another node
-	worker = "worker" // they run in a worker of the contacted node
+	worker = "worker" // they run in a worker of the contacted node, which uses no SDK
+
+	pythonWorker     = "python-worker"
+	javascriptWorker = "javascript-worker"
 
 	bare    = "bare"    // no options, so that the node takes its fast paths
 	secured = "secured" // TLS, an access file and Prometheus metrics
@@ -49,14 +57,16 @@ type path struct {
 	caller   caller
 	executor string
 	profile  string
+
+	callerScript, workerScript *script // of SDKs, once the path's test has started
 }
 
 func paths() []path {
 	var all []path
 	for _, c := range callers {
-		for _, e := range executors {
+		for _, e := range append([]string{local, remote}, c.workers...) {
 			for _, p := range profiles {
-				all = append(all, path{c, e, p})
+				all = append(all, path{caller: c, executor: e, profile: p})
 			}
 		}
 	}
@@ -91,6 +101,12 @@ func TestConformance(t *testing.T) {
 
 // testPath runs the scenarios in sequence, on one cluster and one connection.
 func testPath(t *testing.T, p path) {
+	if l := p.caller.language; l != nil {
+		p.callerScript = startScript(t, l(t, p.profile), "caller", p.caller.name)
+	}
+	if l := workerLanguages[p.executor]; l != nil {
+		p.workerScript = startScript(t, l(t, p.profile), "worker")
+	}
 	shared := startCluster(t, p, settings{})
 	send := p.caller.connect(t, shared.endpoint(callerToken))
 	for _, s := range scenarios {

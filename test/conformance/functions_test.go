@@ -16,12 +16,17 @@ import (
 type host interface {
 	// info describes the call that ctx belongs to.
 	info(ctx context.Context) callInfo
-	// call calls fun(key) on behalf of the caller that ctx belongs to.
-	call(ctx context.Context, fun, key string) (any, error)
 	// drain returns once the host accepts no new calls. Running calls continue.
 	drain(t *testing.T)
 	// crash drops all connections without notice.
 	crash()
+}
+
+// A goHost runs the functions of this file. The SDKs' workers have their own, in testdata.
+type goHost interface {
+	host
+	// call calls fun(key) on behalf of the caller that ctx belongs to.
+	call(ctx context.Context, fun, key string) (any, error)
 }
 
 type callInfo struct {
@@ -50,12 +55,13 @@ const (
 )
 
 // functions returns the service that every executor provides.
-func functions(h host, p *probes) map[string]function {
+func functions(h goHost, p *probes) map[string]function {
 	s := service{h, p}
 	return map[string]function{
 		"add":      {fn: s.add},
 		"identity": {fn: s.identity},
 		"reverse":  {fn: s.reverse},
+		"halve":    {fn: s.halve},
 		"repeat":   {fn: s.repeat},
 		"join":     {fn: s.join},
 		"greet":    {fn: s.greet},
@@ -71,12 +77,13 @@ func functions(h host, p *probes) map[string]function {
 		"fail-with":       {fn: s.failWith, locs: shards},
 		"fail-after-item": {fn: s.failAfterItem},
 
-		"block":            {fn: s.block},
-		"block-idempotent": {fn: s.block, idempotent: true},
-		"block-serially":   {fn: s.block, maxConcurrent: 1},
-		"block-stubbornly": {fn: s.blockStubbornly},
-		"block-then-fill":  {fn: s.blockThenFill},
-		"block-with":       {fn: s.blockWith},
+		"block":                     {fn: s.block},
+		"block-idempotent":          {fn: s.block, idempotent: true},
+		"block-serially":            {fn: s.block, maxConcurrent: 1},
+		"block-stubbornly":          {fn: s.blockStubbornly},
+		"block-stubbornly-serially": {fn: s.blockStubbornly, maxConcurrent: 1},
+		"block-then-fill":           {fn: s.blockThenFill},
+		"block-with":                {fn: s.blockWith},
 
 		"count":   {fn: s.count},
 		"trickle": {fn: s.trickle, idempotent: true},
@@ -90,7 +97,7 @@ func functions(h host, p *probes) map[string]function {
 
 // service implements the functions. Those with a key report their runs to the probe of that key.
 type service struct {
-	host   host
+	host   goHost
 	probes *probes
 }
 
@@ -102,6 +109,14 @@ func (service) reverse(_ context.Context, data []byte) ([]byte, error) {
 	data = slices.Clone(data)
 	slices.Reverse(data)
 	return data, nil
+}
+
+func (service) halve(_ context.Context, values []float32) ([]float32, error) {
+	halves := make([]float32, len(values))
+	for i, v := range values {
+		halves[i] = v / 2
+	}
+	return halves, nil
 }
 
 func (service) repeat(_ context.Context, text string, n int) (string, error) {

@@ -91,6 +91,33 @@ func rejectsCalls(invalidate invalidation) func(*cell) {
 	}
 }
 
+func renewedToken(c *cell) {
+	var valid, accepted atomic.Value
+	valid.Store("first")
+	c.ownCluster(mpreg.Config{}, mpreg.WithAuthenticator(func(_ context.Context, cr mpreg.Credentials) (mpreg.Identity, error) {
+		switch cr.Token {
+		case nodeToken, workerToken:
+			return mpreg.Identity{Name: cr.Token, Node: cr.Token == nodeToken, Worker: cr.Token == workerToken}, nil
+		case valid.Load():
+			accepted.Store(cr.Token)
+			return mpreg.Identity{Name: callerToken, Recheck: 10 * time.Millisecond}, nil
+		}
+		return mpreg.Identity{}, errors.New("revoked")
+	}))
+	e := c.endpoint("")
+	e.renewToken = func() string { return valid.Load().(string) }
+	c.connect(e)
+	c.wantUsable()
+
+	valid.Store("second")
+	testkit.Eventually(c, "the client presents the new token", func() bool {
+		p := c.newProbe()
+		c.wantResult(c.do(call("record", p.key, nil)), "done")
+		c.wantRuns(p, 1)
+		return accepted.Load() == "second"
+	})
+}
+
 func endsStream(invalidate invalidation) func(*cell) {
 	return func(c *cell) {
 		var req pending

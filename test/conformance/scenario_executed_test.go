@@ -1,7 +1,7 @@
 package conformance_test
 
 import (
-	"strings"
+	"regexp"
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/internal/testkit"
@@ -22,15 +22,26 @@ func unknownFunction(c *cell) {
 func badArguments(c *cell) {
 	p := c.newProbe()
 	c.wantError(c.do(call("fail", p.key)), mpreg.InvalidArgument, no)
+	c.wantError(c.do(call("fail", p.key, "plain", "extra")), mpreg.InvalidArgument, no)
 	c.wantError(c.do(call("fail", p.key, 7)), mpreg.InvalidArgument, no)
 	c.wantRuns(p, 0)
 }
 
+// panicCode is the code of a function that crashes. In the SDKs, that is an exception like any other.
+func (c *cell) panicCode() mpreg.Code {
+	if c.workerScript != nil {
+		return mpreg.Failed
+	}
+	return mpreg.Internal
+}
+
+var stackTrace = regexp.MustCompile(`_test\.go|goroutine|worker\.(py|mjs)`)
+
 func panics(c *cell) {
 	p := c.newProbe()
 	got := c.do(call("fail", p.key, "panic"))
-	c.wantError(got, mpreg.Internal, yes)
-	if text := string(encode(got)); strings.Contains(text, "_test.go") || strings.Contains(text, "goroutine") {
+	c.wantError(got, c.panicCode(), yes)
+	if text := string(encode(got)); stackTrace.MatchString(text) {
 		c.Errorf("the error reveals the stack: %s", text)
 	}
 	c.wantRuns(p, 1)

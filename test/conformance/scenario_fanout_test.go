@@ -61,7 +61,7 @@ func mapWithFailure() request {
 
 func mapFails(c *cell) {
 	got := c.do(mapWithFailure())
-	c.wantError(got, mpreg.Internal, yes)
+	c.wantError(got, c.panicCode(), yes)
 	c.wantDetails(got, details{"command": "words[1]", "function": "repeat"})
 }
 
@@ -70,7 +70,7 @@ func elementFallback(c *cell) {
 	r.commands[1].Optional = &optional{Fallback: encode("?")}
 	got := c.do(r)
 	c.wantResult(got, []string{"x", "?", "xx"})
-	c.wantLeftOut(got, "words 1 internal")
+	c.wantLeftOut(got, "words 1 "+c.panicCode().String())
 }
 
 func shardList(c *cell) {

@@ -37,6 +37,19 @@ func deadlineExpires(c *cell) {
 	})
 }
 
+func deadlineWithFrozenNode(c *cell) {
+	e := c.endpoint(callerToken)
+	proxy := testkit.NewProxy(c, e.urls[0])
+	defer proxy.Close() // or closing the client would wait for the node
+	e.urls = []string{proxy.URL}
+	c.connect(e)
+	c.wantUsable()
+	proxy.Freeze()
+	r := call("add", 1, 2)
+	r.timeout = 50 * time.Millisecond
+	c.wantError(c.do(r), mpreg.DeadlineExceeded, no, maybe)
+}
+
 func cancelCall(c *cell) {
 	for _, fun := range []string{"block", "block-stubbornly"} {
 		p := c.newProbe()

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/internal/testkit"
@@ -56,7 +57,35 @@ func limitConcurrent(c *cell) {
 	c.wantRuns(p, 1+queued)
 }
 
-const maxMessageBytes = 8 << 10
+func limitConcurrentAfterTimeout(c *cell) {
+	withTimeout := func(p *probe, timeout time.Duration) response {
+		r := call("block-stubbornly-serially", p.key)
+		r.timeout = timeout
+		return c.do(r)
+	}
+	var first *probe
+	c.withTimeLimit(func(limit time.Duration) bool {
+		first = c.newProbe()
+		c.wantError(withTimeout(first, limit), mpreg.DeadlineExceeded, no, maybe)
+		if first.runs.Load() == 0 {
+			first.release()
+			return false
+		}
+		return true
+	})
+	c.awaitDone(<-first.started)
+
+	second := c.newProbe()
+	second.release()
+	if got := withTimeout(second, 50*time.Millisecond); got.Err == nil {
+		c.Errorf("got %v while the first call is still running", got)
+	}
+	c.wantRuns(second, 0)
+	first.release()
+	testkit.Eventually(c, "the slot is free", func() bool { return withTimeout(second, 0).Err == nil })
+}
+
+const maxMessageBytes = 32 << 10 // large enough for a worker's registrations
 
 func limitRequestSize(c *cell) {
 	c.ownCluster(mpreg.Config{MaxMessageBytes: maxMessageBytes})

@@ -1,7 +1,9 @@
 package conformance_test
 
 import (
+	"bytes"
 	"encoding/json"
+	"slices"
 	"strings"
 
 	"github.com/mpreg/mpreg"
@@ -11,7 +13,7 @@ import (
 func roundTrip(c *cell) {
 	for _, value := range []json.RawMessage{
 		[]byte(`null`),
-		[]byte(`[0, -1, 1.0, -0.5, 9007199254740993, 18446744073709551615, -123456789012345678901234567890]`),
+		[]byte(`[0, -1, -0.5, 9007199254740993, 18446744073709551615, -123456789012345678901234567890]`),
 		[]byte(`["", "<&>\"\\", "\u0000\n\u2028", "ü 日本語 🙂", "\ud83d\ude42"]`),
 		[]byte(`{"": [], "a/b": {"ü": [null, true, false, {}]}, "deep": ` + strings.Repeat("[", 100) + strings.Repeat("]", 100) + `}`),
 	} {
@@ -21,6 +23,43 @@ func roundTrip(c *cell) {
 
 func byteValues(c *cell) {
 	c.wantResult(c.do(call("reverse", []byte{0, 'a', 0xfe, 0xff})), []byte{0xff, 0xfe, 'a', 0})
+}
+
+func wholeFloat(c *cell) {
+	c.wantResult(c.do(call("identity", json.RawMessage(`[1.0]`))), json.RawMessage(`[1.0]`))
+}
+
+// binaryCall passes value as the caller's own type for bytes or arrays.
+func binaryCall(fun, kind string, value any) request {
+	r := call(fun, value)
+	r.binary = kind
+	return r
+}
+
+func binaryArguments(c *cell) {
+	data := bytes.Repeat([]byte{0, 'a', 0xfe, 0xff}, 20<<10) // more than one frame
+	want := slices.Clone(data)
+	slices.Reverse(want)
+	c.wantResult(c.do(binaryCall("reverse", binaryBytes, data)), want)
+	c.wantResult(c.do(binaryCall("reverse", binaryBytes, []byte{})), []byte{})
+	c.wantResult(c.do(binaryCall("halve", binaryFloats, []float32{1, -0.5, 1025})), []float32{0.5, -0.25, 512.5})
+}
+
+func binaryResults(c *cell) {
+	for kind, value := range map[string]any{binaryBytes: []byte{0, 0xff}, binaryFloats: []float32{0.5, -1.25}} {
+		got := c.do(binaryCall("identity", kind, value))
+		c.wantResult(got, value)
+		c.wantJSON(got.Binary, kind)
+	}
+}
+
+func signature(c *cell) {
+	var described []struct{ Params []struct{ Type string } }
+	got := c.do(call("mpreg.describe", "repeat"))
+	if json.Unmarshal(got.Results["mpreg.describe"], &described) != nil || len(described) != 1 {
+		c.Fatalf("got %v, want one description", got)
+	}
+	c.wantJSON(described[0].Params, []map[string]string{{"Type": "string"}, {"Type": "integer"}})
 }
 
 func keywords(c *cell) {

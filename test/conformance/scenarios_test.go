@@ -11,7 +11,7 @@ var scenarios = []scenario{
 	{"executed/once", executedOnce, "A successful call runs its function once."},
 	{"executed/unknown-function", unknownFunction, "An unknown function is `not_found`, not executed."},
 	{"executed/bad-arguments", badArguments, "Arguments that do not fit are `invalid_argument`, not executed."},
-	{"executed/panic", panics, "A panic is `internal`, executed, not retried, and reveals no stack."},
+	{"executed/panic", panics, "A panic is `internal` (an exception `failed`), executed, not retried, and reveals no stack."},
 	{"executed/lost-executor", lostExecutor, "A call whose executor crashes may have run, and is not retried."},
 	{"executed/idempotent-retry", idempotentRetry, "An idempotent call moves to another executor after a crash."},
 	{"executed/wide-retry", wideRetry, "So do all calls of a request that is wider than the retry budget."},
@@ -25,6 +25,7 @@ var scenarios = []scenario{
 
 	{"deadline/propagates", deadlinePropagates, "The function and its nested calls get the caller's deadline."},
 	{"deadline/expires", deadlineExpires, "The caller gets `deadline_exceeded`, even if the function keeps running."},
+	{"deadline/frozen-node", deadlineWithFrozenNode, "So it does if the node has stopped responding."},
 
 	{"cancel/call", cancelCall, "Cancellation reaches the function."},
 	{"cancel/nested", cancelNested, "Cancellation reaches the calls that the function makes."},
@@ -38,12 +39,17 @@ var scenarios = []scenario{
 	{"limits/in-flight", limitInFlight, "`MaxInFlight` rejects excess requests, until a slot is free."},
 	{"limits/in-flight-bytes", limitInFlightBytes, "`MaxInFlightBytes` does the same by size."},
 	{"limits/concurrent", limitConcurrent, "`MaxConcurrent` queues four calls per slot and rejects the rest."},
+	{"limits/concurrent-timeout", limitConcurrentAfterTimeout, "A call that has timed out keeps its slot until its function returns."},
 	{"limits/request-size", limitRequestSize, "A request above `MaxMessageBytes` is not executed."},
 	{"limits/result-size", limitResultSize, "A result above `MaxMessageBytes` is an error, executed."},
 	{"limits/arguments", limitArguments, "A request with too many arguments is not executed."},
 
 	{"values/round-trip", roundTrip, "Large integers, Unicode, null and nested values arrive unchanged."},
+	{"values/whole-float", wholeFloat, "`1.0` does not become an integer."},
 	{"values/bytes", byteValues, "Bytes arrive unchanged, as base64 in JSON."},
+	{"values/binary-arguments", binaryArguments, "The caller's own types for bytes and arrays fit the function's."},
+	{"values/binary-results", binaryResults, "Bytes and arrays return with their types."},
+	{"values/signature", signature, "`mpreg.describe` has the types of a function's parameters."},
 	{"values/keywords", keywords, "Keyword arguments arrive, alone or after positional ones."},
 	{"values/stored", storedValue, "A `Value` that a function stores survives later requests."},
 
@@ -108,6 +114,7 @@ var scenarios = []scenario{
 
 	{"credentials/revoked", rejectsCalls(revoke), "A revoked token makes no new calls."},
 	{"credentials/expired", rejectsCalls(expire), "An expired token makes no new calls."},
+	{"credentials/renewed", renewedToken, "A client with a token callback loses no call when its token is replaced."},
 	{"credentials/revoked-stream", endsStream(revoke), "A stream ends after its token is revoked."},
 	{"credentials/expired-stream", endsStream(expire), "A stream ends after its token expires."},
 
@@ -129,20 +136,24 @@ var exclusions = []exclusion{
 		[]string{local}, "The executor is the coordinator, which has its own scenario.",
 	},
 	{
-		[]string{"executed/lost-coordinator", "cancel/disconnect", "drain/failover", "input-stream/disconnect", "input-stream/lost-coordinator"},
+		[]string{"executed/lost-coordinator", "cancel/disconnect", "drain/failover", "deadline/frozen-node", "input-stream/disconnect", "input-stream/lost-coordinator"},
 		[]string{"in-process"}, "The caller is part of the coordinator.",
 	},
 	{
-		[]string{"drain/failover"},
-		[]string{"websocket", "http"}, "Failover is a feature of client libraries.",
+		[]string{"drain/failover", "deadline/frozen-node"},
+		[]string{"websocket", "http"}, "Failover and local timeouts are features of client libraries.",
 	},
 	{
 		[]string{"executed/bad-arguments"},
-		[]string{worker}, "The node does not know the parameters of a worker's function.",
+		[]string{worker, javascriptWorker}, "The worker does not check arguments.",
+	},
+	{
+		[]string{"values/signature"},
+		[]string{worker}, "The worker declares no signatures.",
 	},
 	{
 		[]string{"values/stored", "context/kept"},
-		[]string{worker}, "A worker shares no memory with the node.",
+		[]string{worker, pythonWorker, javascriptWorker}, "A worker shares no memory with the node.",
 	},
 	{
 		[]string{"limits/in-flight-bytes", "limits/request-size", "limits/result-size", "limits/arguments", "input-stream/memory"},
@@ -150,7 +161,8 @@ var exclusions = []exclusion{
 	},
 	{
 		[]string{"limits/arguments"},
-		[]string{"go-cbor", "cli", remote, worker, secured}, "The request is expensive, so it runs once per decoder: frames, JSON and HTTP.",
+		[]string{"go-cbor", "cli", "python", "python-blocking", "javascript", remote, worker, pythonWorker, javascriptWorker, secured},
+		"The request is expensive, so it runs once per decoder: frames, JSON and HTTP.",
 	},
 	{
 		[]string{"access/*", "credentials/*", "input/denied"},
@@ -166,7 +178,7 @@ var exclusions = []exclusion{
 	},
 	{
 		[]string{"input/unsupported", "input/denied", "input-stream/*"},
-		[]string{"websocket"}, "The JSON protocol has no input streams, so the caller passes a list.",
+		[]string{"websocket", "python", "python-blocking", "javascript"}, "The JSON protocol has no input streams, so the caller passes a list.",
 	},
 	{
 		[]string{"input/unsupported", "input/denied", "input-stream/rejected"},
@@ -178,10 +190,30 @@ var exclusions = []exclusion{
 	},
 	{
 		[]string{"input/list", "input-stream/*"},
-		[]string{worker}, "A worker's function has no parameter for an input stream.",
+		[]string{worker, pythonWorker, javascriptWorker}, "A worker's function has no parameter for an input stream.",
 	},
 	{
 		[]string{"input-stream/client-interceptor"},
 		[]string{"in-process"}, "`Server.Client` takes no interceptors.",
+	},
+	{
+		[]string{"cancel/call", "cancel/nested", "graph/chain-cancel"},
+		[]string{"python-blocking"}, "Only a timeout or a signal interrupts a blocking call.",
+	},
+	{
+		[]string{"limits/concurrent-timeout"},
+		[]string{worker}, "The worker does not tell the node when a canceled call has ended.",
+	},
+	{
+		[]string{"values/whole-float"},
+		[]string{"javascript", javascriptWorker}, "JavaScript does not distinguish `1.0` from `1`.",
+	},
+	{
+		[]string{"values/binary-results"},
+		[]string{"go-json", "go-cbor", "in-process", "websocket", "http", "cli"}, "A Go caller chooses the type of a result, and the others read JSON.",
+	},
+	{
+		[]string{"credentials/renewed"},
+		[]string{"go-json", "go-cbor", "websocket", "http", "cli"}, "Only the SDKs have a token callback.",
 	},
 }

@@ -1,0 +1,93 @@
+// Sends the test's requests with the JavaScript client.
+import { codes, Keywords, MpregError } from "../../../clients/js/mpreg.mjs";
+import * as suite from "./suite.mjs";
+
+const canceled = { error: { code: codes.canceled, message: "canceled", details: { executed: "maybe" } } };
+const fromJSON = { bytes: (text) => Buffer.from(text, "base64"), float32: (list) => Float32Array.from(list) };
+const failure = (e) => ({ code: e.code, message: e.message, details: { ...e.details, executed: e.executed } });
+
+function argumentsOf({ args = [], kwargs }, binary) {
+  if (binary) args[0] = fromJSON[binary](args[0]);
+  return kwargs ? [...args, new Keywords(kwargs)] : args;
+}
+
+function plainResponse(name, value) {
+  if (value instanceof Uint8Array) return { r: { [name]: Buffer.from(value).toString("base64") }, binary: "bytes" };
+  if (value instanceof Float32Array) return { r: { [name]: [...value] }, binary: "float32" };
+  return { r: { [name]: value } };
+}
+
+function add(request, command, added) {
+  const args = argumentsOf(command);
+  for (const [pointer, [name, ...path]] of Object.entries(command.refs ?? {})) {
+    const ref = added.get(name).field(...path);
+    args[pointer.replace("/args/", "")] = command.for_each?.includes(pointer) ? ref.each() : ref;
+  }
+  const c = request.add(command.fun, ...args);
+  if (command.at_each) c.atEach(...command.at_each);
+  if (command.require_shards) c.requireShards(command.require_shards);
+  if (command.optional) c.optional({ timeout: command.optional.after_ms || undefined, fallback: command.optional.fallback });
+  return c;
+}
+
+// The SDK chooses the names of commands, so the response is translated back.
+async function runGraph(cluster, commands) {
+  const request = cluster.request();
+  const added = new Map();
+  for (const command of commands) added.set(command.name, add(request, command, added));
+  const names = new Map([...added].map(([name, c]) => [c.name, name]));
+  const results = await request.run().catch((error) => {
+    if (error.details?.command) error.details.command = error.details.command.replace(/^[^[]*/, (name) => names.get(name));
+    throw error;
+  });
+  const response = { r: {} };
+  for (const [name, c] of added) {
+    response.r[name] = results(c);
+    if (results.shards(c).length > 0) (response.shards ??= {})[name] = results.shards(c);
+  }
+  for (const { name, loc, error } of results.leftOut) {
+    (response.left_out ??= []).push({ name: names.get(name), loc, error: failure(error) });
+  }
+  return response;
+}
+
+async function perform(cluster, { id, commands, plain, stream, binary }) {
+  const [command] = commands;
+  if (stream) {
+    for await (const item of cluster.stream(command.fun, ...argumentsOf(command))) {
+      if (!(await suite.ask(id, "item", item))) return canceled;
+    }
+    return {};
+  }
+  if (plain) return plainResponse(command.name, await cluster.call(command.fun, ...argumentsOf(command, binary)));
+  return runGraph(cluster, commands);
+}
+
+const clusters = new Map();
+const running = new Map();
+
+suite.run({
+  connect({ client, renew, ...options }) {
+    if (renew) options.token = () => suite.ask(client, "token", null);
+    clusters.set(client, suite.connect(options));
+  },
+
+  close: ({ client }) => clusters.get(client).close(),
+
+  async send({ client, request }) {
+    const abort = new AbortController();
+    running.set(request.id, abort);
+    const settings = { signal: abort.signal, timeout: request.timeout_ms || undefined, headers: request.headers ?? undefined };
+    try {
+      return await perform(clusters.get(client).with(settings), request);
+    } catch (error) {
+      if (error instanceof MpregError) return { error: failure(error) };
+      if (error === abort.signal.reason) return canceled;
+      throw error;
+    } finally {
+      running.delete(request.id);
+    }
+  },
+
+  cancel: ({ request }) => running.get(request)?.abort(),
+});

@@ -1,0 +1,168 @@
+"""Sends the test's requests with the asyncio client, or with the blocking one."""
+
+import asyncio
+import base64
+import concurrent.futures
+import contextlib
+import sys
+
+import numpy as np
+import suite
+
+import mpreg
+
+CANCELED = {"error": {"code": mpreg.CANCELED, "message": "canceled", "details": {"executed": "maybe"}}}
+FROM_JSON = {"": lambda value: value, "bytes": base64.b64decode, "float32": lambda value: np.array(value, np.float32)}
+
+
+def view(cluster, request):
+    return cluster.options(timeout=request["timeout_ms"] / 1000 or None, headers=request["headers"] or {})
+
+
+def invoke(method, request):
+    """Passes the only command of a request to call or stream."""
+    command = request["commands"][0]
+    args = command.get("args", [])
+    if args:
+        args[0] = FROM_JSON[request["binary"]](args[0])
+    return method(command["fun"], *args, **command.get("kwargs", {}))
+
+
+def plain_response(request, value):
+    binary = ""
+    if isinstance(value, bytes):
+        binary, value = "bytes", base64.b64encode(value).decode()
+    elif isinstance(value, np.ndarray):
+        binary, value = value.dtype.name, value.tolist()
+    return {"r": {request["commands"][0]["name"]: value}, "binary": binary}
+
+
+class Graph:
+    """A request of several commands. The SDK chooses their names, so responses are translated back."""
+
+    def __init__(self, cluster, request):
+        self.request, self.commands = cluster.request(), {}
+        for command in request["commands"]:
+            self.commands[command["name"]] = self.add(command)
+        self.names = {added.name: name for name, added in self.commands.items()}
+
+    def add(self, command):
+        args = command.get("args", [])
+        for pointer, (name, *path) in command.get("refs", {}).items():
+            ref = self.commands[name]
+            for step in path:
+                ref = ref[step]
+            args[int(pointer.removeprefix("/args/"))] = ref.each() if pointer in command.get("for_each", []) else ref
+        added = self.request.add(command["fun"], *args, **command.get("kwargs", {}))
+        if "at_each" in command:
+            added.at_each(*command["at_each"], require_shards=command.get("require_shards", 0))
+        if optional := command.get("optional"):
+            added.optional(optional["fallback"], timeout=optional["after_ms"] / 1000 or None)
+        return added
+
+    def response(self, results):
+        return {
+            "r": {self.names[name]: value for name, value in results.items()},
+            "shards": {name: results.shards(c) for name, c in self.commands.items() if results.shards(c)} or None,
+            "left_out": [
+                {"name": self.names[out.name], "loc": out.loc, "error": failure(out.error)} for out in results.left_out
+            ] or None,
+        }
+
+    @contextlib.contextmanager
+    def translating_errors(self):
+        try:
+            yield
+        except mpreg.Error as error:
+            name, bracket, element = error.details.get("command", "").partition("[")
+            if name in self.names:
+                error.details["command"] = self.names[name] + bracket + element
+            raise
+
+
+def failure(error):
+    return {"code": error.code, "message": error.message, "details": error.details | {"executed": error.executed}}
+
+
+class AsyncCaller:
+    def __init__(self):
+        self.clusters, self.running = {}, {}
+
+    async def connect(self, client, urls, token, ca, renew):
+        options = suite.connection_options(token, ca)
+        if renew:
+            options["token"] = self.token_callback(client)
+        self.clusters[client] = self.cluster_type(*urls, **options)
+
+    cluster_type = mpreg.Cluster
+
+    def token_callback(self, client):
+        async def token():
+            return await suite.ask(client, "token", None)
+
+        return token
+
+    async def close(self, client):
+        await self.clusters.pop(client).close()
+
+    async def send(self, client, request):
+        self.running[request["id"]] = asyncio.current_task()
+        try:
+            return await self.perform(view(self.clusters[client], request), request)
+        except mpreg.Error as error:
+            return {"error": failure(error)}
+        except asyncio.CancelledError:
+            return CANCELED
+        finally:
+            del self.running[request["id"]]
+
+    async def cancel(self, request):
+        if task := self.running.get(request):
+            task.cancel()
+
+    async def perform(self, cluster, request):
+        if request["stream"]:
+            async with contextlib.aclosing(invoke(cluster.stream, request)) as items:
+                async for item in items:
+                    if not await suite.ask(request["id"], "item", item):
+                        return CANCELED
+            return {}
+        if request["plain"]:
+            return plain_response(request, await invoke(cluster.call, request))
+        graph = Graph(cluster, request)
+        with graph.translating_errors():
+            return graph.response(await graph.request.run())
+
+
+class BlockingCaller(AsyncCaller):
+    """Makes each call in a thread, so that several threads share a client."""
+
+    cluster_type = mpreg.BlockingCluster
+    threads = concurrent.futures.ThreadPoolExecutor(32)
+
+    def token_callback(self, client):
+        return lambda: suite.invoke(client, "token", None).result()
+
+    async def close(self, client):
+        await asyncio.wrap_future(self.threads.submit(self.clusters.pop(client).close))
+
+    async def cancel(self, request):
+        """A blocking call cannot be canceled. A stream is left at its next item."""
+
+    async def perform(self, cluster, request):
+        return await asyncio.wrap_future(self.threads.submit(self.block, cluster, request))
+
+    def block(self, cluster, request):
+        if request["stream"]:
+            for item in invoke(cluster.stream, request):
+                if not suite.invoke(request["id"], "item", item).result():
+                    return CANCELED
+            return {}
+        if request["plain"]:
+            return plain_response(request, invoke(cluster.call, request))
+        graph = Graph(cluster, request)
+        with graph.translating_errors():
+            return graph.response(graph.request.run())
+
+
+asyncio.run(suite.run({"python": AsyncCaller, "python-blocking": BlockingCaller}[sys.argv[1]]()))

@@ -1,0 +1,125 @@
+// Provides the functions of functions_test.go.
+import { MpregError } from "../../../clients/js/mpreg.mjs";
+import * as suite from "./suite.mjs";
+
+const outOfPaper = 2001;
+const locs = ["shard=a", "shard=b", "shard=c"];
+
+const pureFunctions = {
+  add: (a, b) => a + b,
+  identity: (value) => value,
+  reverse: (data) => Buffer.from(data, "base64").reverse(), // bytes from a JSON caller are text
+  halve: (values) => Float32Array.from(values, (value) => value / 2),
+  repeat: {
+    run: (text, n) => text.repeat(n),
+    schema: { params: [{ type: "string" }, { type: "integer" }], result: { type: "string" } },
+  },
+  join: (words, { separator }) => words.join(separator),
+  greet: ({ name, age }) => `${name} is ${age}`,
+  shard: { locs, run() { return this.shard ?? ""; } },
+  "last-loc": { locs, run() { return this.locs.at(-1); } },
+  nested(fun, key) { return this.cluster.call(fun, key); },
+  *count(n, fail) {
+    yield* Array(n).keys();
+    if (fail) throw new MpregError(outOfPaper, "out of paper");
+  },
+};
+
+let lastRun = 0;
+
+function probedFunctions(worker) {
+  // Reports one execution of a function to its probe, and returns a function for later reports.
+  async function enter(call, key) {
+    const run = ++lastRun;
+    const report = (op, more) => suite.ask(worker, op, { key, run, ...more });
+    const info = { function: call.command, caller: call.caller?.name, headers: call.headers };
+    await report("enter", { info, timeout_ms: call.timeout_ms });
+    aborted(call.signal).then(() => report("canceled"));
+    return report;
+  }
+
+  async function record(key) {
+    await enter(this, key);
+    return "done";
+  }
+
+  async function block(key) {
+    const report = await enter(this, key);
+    await Promise.race([report("wait"), aborted(this.signal)]);
+    this.signal.throwIfAborted();
+    return "done";
+  }
+
+  async function blockStubbornly(key) {
+    const report = await enter(this, key);
+    await report("wait");
+    return "done";
+  }
+
+  async function failWith(key) {
+    const { code, message, details } = await suite.ask(worker, "failure", { key });
+    throw new MpregError(code, message, details);
+  }
+
+  return {
+    record,
+    forbidden: record,
+    block,
+    "block-with": block,
+    "block-idempotent": { run: block, idempotent: true },
+    "block-serially": { run: block, maxConcurrent: 1 },
+    "block-stubbornly": blockStubbornly,
+    "block-stubbornly-serially": { run: blockStubbornly, maxConcurrent: 1 },
+    async "block-then-fill"(key, size) {
+      await block.call(this, key);
+      return "x".repeat(size);
+    },
+    async fail(key, how) {
+      await enter(this, key);
+      if (how === "code") throw new MpregError(outOfPaper, "out of paper", { tray: 2 });
+      throw how === "panic" ? new TypeError("out of order") : new Error("boom");
+    },
+    "fail-with": { locs, run: failWith },
+    async *"fail-after-item"(name) {
+      yield "first";
+      await failWith(name);
+    },
+    trickle: {
+      idempotent: true,
+      async *run(key) {
+        yield "first";
+        yield await block.call(this, key);
+      },
+    },
+    async *flood(key) {
+      const report = await enter(this, key);
+      try {
+        for (;;) {
+          yield "x".repeat(4096);
+          await report("yielded");
+        }
+      } finally {
+        report("release");
+      }
+    },
+  };
+}
+
+const aborted = (signal) => new Promise((resolve) => (signal.aborted ? resolve() : signal.addEventListener("abort", resolve)));
+
+const workers = new Map();
+
+suite.run({
+  serve({ worker, marker, ...options }) {
+    const cluster = suite.connect(options);
+    workers.set(worker, { cluster, offer: cluster.offer({ ...pureFunctions, ...probedFunctions(worker), [marker]() {} }) });
+  },
+
+  drain({ worker }) { workers.get(worker).offer.stop(); },
+
+  async stop({ worker }) {
+    const { cluster, offer } = workers.get(worker);
+    await offer.stop();
+    await cluster.close();
+  },
+});

@@ -1,0 +1,161 @@
+"""Provides the functions of functions_test.go. Some are async and some run in threads, to cover both."""
+
+import asyncio
+import itertools
+
+import numpy as np
+import numpy.typing as npt
+import suite
+
+import mpreg
+
+OUT_OF_PAPER = 2001
+SHARDS = ("shard=a", "shard=b", "shard=c")
+run_ids = itertools.count(1)
+
+
+class Run:
+    """Reports one execution of a function to its probe."""
+
+    def __init__(self, worker, key):
+        self.report = lambda op, **more: suite.invoke(worker, op, {"key": key, "run": self.id, **more})
+        self.id, self.call = next(run_ids), mpreg.current_call()
+        info = {"function": self.call.function, "caller": mpreg.caller().get("name"), "headers": {**self.call.headers}}
+        self.entered = self.report("enter", info=info, timeout_ms=1000 * (self.call.timeout or 0))
+
+
+def pure_functions():
+    def add(a: int, b: int) -> int:
+        return a + b
+
+    def identity(value):
+        return value
+
+    def reverse(data: bytes) -> bytes:
+        return data[::-1]
+
+    def halve(values: npt.NDArray[np.float32]) -> npt.NDArray[np.float32]:
+        return values / 2
+
+    def repeat(text: str, n: int) -> str:
+        if n < 0:
+            raise ValueError("negative count")
+        return text * n
+
+    def join(words, options=None, **keywords):
+        return (options or keywords)["separator"].join(words)
+
+    def greet(*, name: str, age: int) -> str:
+        return f"{name} is {age}"
+
+    def count(n, fail):
+        yield from range(n)
+        if fail:
+            raise mpreg.Error(OUT_OF_PAPER, "out of paper")
+
+    async def nested(fun, key):
+        return await mpreg.cluster().call(fun, key)
+
+    yield from map(mpreg.function, [add, identity, reverse, halve, repeat, join, greet, count, nested])
+    yield mpreg.function(*SHARDS, name="shard")(lambda: mpreg.shard() or "")
+    yield mpreg.function(*SHARDS, name="last-loc")(lambda: mpreg.shard() or mpreg.locs()[-1])
+
+
+def failing_functions(worker):
+    def fail(key: str, how: str):
+        Run(worker, key).entered.result()
+        if how == "code":
+            raise mpreg.Error(OUT_OF_PAPER, "out of paper", {"tray": 2})
+        raise ZeroDivisionError("out of order") if how == "panic" else RuntimeError("boom")
+
+    async def fail_with(name):
+        raise mpreg.Error(**await suite.ask(worker, "failure", {"key": name}))
+
+    async def fail_after_item(name):
+        yield "first"
+        await fail_with(name)
+
+    yield mpreg.function(strict=True)(fail)
+    yield mpreg.function(*SHARDS, name="fail-with")(fail_with)
+    yield mpreg.function(name="fail-after-item")(fail_after_item)
+
+
+def probed_functions(worker):
+    def record(key, _value):
+        Run(worker, key).entered.result()
+        return "done"
+
+    async def block(key, _value=None):
+        run = Run(worker, key)
+        try:
+            await asyncio.wrap_future(run.entered)
+            await asyncio.wrap_future(run.report("wait"))
+        except asyncio.CancelledError:
+            run.entered.add_done_callback(lambda _: run.report("canceled"))
+            raise
+        return "done"
+
+    def block_stubbornly(key):
+        run = Run(worker, key)
+        run.entered.result()
+        released = run.report("wait")
+        while not released.done():
+            if run.call.wait_canceled(0.005):
+                run.report("canceled")
+                released.result()
+        return "done"
+
+    async def block_then_fill(key, size):
+        await block(key)
+        return "x" * size
+
+    async def trickle(key):
+        yield "first"
+        yield await block(key)
+
+    def flood(key):
+        run = Run(worker, key)
+        run.entered.result()
+        try:
+            while True:
+                yield "x" * 4096
+                run.report("yielded").result()
+        finally:
+            run.report("canceled")
+            run.report("release")
+
+    for name, function, options in [
+        ("record", record, {}),
+        ("forbidden", record, {}),
+        ("block", block, {}),
+        ("block-with", block, {}),
+        ("block-idempotent", block, {"idempotent": True}),
+        ("block-serially", block, {"max_concurrent": 1}),
+        ("block-stubbornly", block_stubbornly, {}),
+        ("block-stubbornly-serially", block_stubbornly, {"max_concurrent": 1}),
+        ("block-then-fill", block_then_fill, {}),
+        ("trickle", trickle, {"idempotent": True}),
+        ("flood", flood, {}),
+    ]:
+        yield mpreg.function(name=name, **options)(function)
+
+
+class Workers:
+    def __init__(self):
+        self.workers, self.tasks = {}, {}
+
+    async def serve(self, worker, marker, urls, token, ca):
+        functions = [*pure_functions(), *failing_functions(worker), *probed_functions(worker)]
+        functions.append(mpreg.function(name=marker)(lambda: None))
+        self.workers[worker] = mpreg.Worker(*urls, functions=functions, **suite.connection_options(token, ca))
+        self.tasks[worker] = [asyncio.create_task(self.workers[worker].serve())]
+
+    async def drain(self, worker):
+        self.tasks[worker].append(asyncio.create_task(self.workers[worker].leave()))
+        await asyncio.sleep(0)  # lets the task start
+
+    async def stop(self, worker):
+        await asyncio.gather(self.workers.pop(worker).leave(), *self.tasks.pop(worker))
+
+
+asyncio.run(suite.run(Workers()))
