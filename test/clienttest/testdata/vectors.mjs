@@ -8,7 +8,7 @@ for (let i = 0; i < Number(count); i++) {
   request.add("f", "text", { "a/b": [request.add("g", 1.5), null] }, new Keywords({ key: request.add("g").field("part", 0) }));
   try {
     const message = await cluster.execute(request.message());
-    console.log(JSON.stringify({ r: message }));
+    console.log(JSON.stringify({ r: message }, (_, v) => (typeof v === "bigint" ? Number(v) : v)));
   } catch ({ code, message, details }) {
     console.log(JSON.stringify({ error: { code, message, details } }));
   }
