@@ -22,55 +22,48 @@ type language struct {
 	interpreter     []string
 }
 
-// eachLanguage runs test for Python and JavaScript, with the first interpreter that
-// supports websockets.
+// eachLanguage runs test for Python and JavaScript.
 func eachLanguage(t *testing.T, test func(t *testing.T, l language)) {
 	t.Helper()
-	polyfill, err := filepath.Abs("../clienttest/testdata/ws.mjs")
-	testkit.Must(t, err)
-	for _, l := range []struct {
-		name, extension, variable string
-		probe                     []string
-		interpreters              [][]string
-	}{
-		{
-			"python", ".py", "MPREG_TEST_PYTHON", []string{"-c", "import websockets"},
-			[][]string{{"/usr/bin/python3", "-B"}, {"python3", "-B"}},
-		},
-		{
-			"javascript", ".mjs", "MPREG_TEST_NODE", []string{"--input-type=module", "-e", "WebSocket"},
-			[][]string{{"node"}, {"node", "--experimental-websocket"}, {"node", "--import=" + polyfill}},
-		},
-	} {
-		t.Run(l.name, func(t *testing.T) {
-			for _, interpreter := range l.interpreters {
-				if exec.Command(interpreter[0], slices.Concat(interpreter[1:], l.probe)...).Run() == nil {
-					test(t, language{l.name, l.extension, interpreter})
-					return
-				}
-			}
-			if os.Getenv(l.variable) == "require" {
-				t.Fatalf("%s=require, but no interpreter supports websockets", l.variable)
-			}
-			t.Skip("no interpreter supports websockets")
+	t.Run("python", func(t *testing.T) {
+		python := testkit.Python(t)
+		test(t, language{python.Name, python.Extension, append(python.Args, "-B")})
+	})
+	t.Run("javascript", func(t *testing.T) {
+		node := testkit.NodeJS(t)
+		test(t, language{node.Name, node.Extension, node.Args})
+	})
+}
+
+// eachLibrary runs test for each language, with the client library of each version.
+func eachLibrary(t *testing.T, old, today *version, test func(t *testing.T, l language, library *version)) {
+	t.Helper()
+	for _, library := range []*version{old, today} {
+		t.Run(library.name+" library", func(t *testing.T) {
+			eachLanguage(t, func(t *testing.T, l language) { test(t, l, library) })
 		})
 	}
 }
 
-// script returns the arguments for env that run one of v's client test scripts with v's
-// client library. JavaScript imports the library by a relative path.
-func (l language) script(t *testing.T, v *version, name string) []string {
+// script returns the arguments for env that run one of v's client test scripts with the client library
+// of a version. JavaScript imports the library by a relative path, so the scripts are copied next to it.
+func (l language) script(t *testing.T, v, library *version, name string) []string {
 	t.Helper()
-	return slices.Concat([]string{"PYTHONPATH=" + v.find(t, "clients/python")}, l.interpreter,
-		[]string{v.find(t, "*/clienttest/testdata/"+name+l.extension)})
+	tree := t.TempDir()
+	scripts := filepath.Join(tree, "test", "clienttest", "testdata")
+	testkit.Must(t, os.CopyFS(scripts, os.DirFS(v.find(t, "*/clienttest/testdata"))))
+	testkit.Must(t, os.Symlink(library.find(t, "clients"), filepath.Join(tree, "clients")))
+	return slices.Concat([]string{"PYTHONPATH=" + library.find(t, "clients/python")}, l.interpreter,
+		[]string{filepath.Join(scripts, name+l.extension)})
 }
 
 // TestClientLibraries runs a release's own client test script, which is both a caller and
-// a worker, against today's nodes. It must print what the release's test expects.
+// a worker, against today's nodes, with the release's library and with today's. It must
+// print what the release's test expects.
 func TestClientLibraries(t *testing.T) {
-	eachLaterRelease(t, func(t *testing.T, old, _ *version) {
+	eachLaterRelease(t, func(t *testing.T, old, today *version) {
 		want := submatches(t, "const outcome = `([^`]*)`", readFile(t, old.find(t, "*/clienttest/cluster_test.go")))[0]
-		eachLanguage(t, func(t *testing.T, l language) {
+		eachLibrary(t, old, today, func(t *testing.T, l language, library *version) {
 			restarting, restart := context.WithCancel(t.Context())
 			defer restart()
 			b := scriptServer(t, mpreg.Config{Name: "b"}, restart)
@@ -81,7 +74,7 @@ func TestClientLibraries(t *testing.T) {
 			stopped := make(chan error, 1)
 			context.AfterFunc(restarting, func() { stopped <- stop() })
 
-			got := run(t, "env", append(l.script(t, old, "cluster"), a.URL(), b.URL())...)
+			got := run(t, "env", append(l.script(t, old, library, "cluster"), a.URL(), b.URL())...)
 			if l.name == "javascript" { // it has a single number type
 				got = strings.Replace(got, "keywords 225\n", "keywords 225.0\n", 1)
 			}
@@ -131,11 +124,11 @@ func scriptServer(t *testing.T, cfg mpreg.Config, restart func()) *mpreg.Server 
 // TestSupervisedWorkers runs a release's workers under today's supervisor and calls them
 // through a released node.
 func TestSupervisedWorkers(t *testing.T) {
-	eachLaterRelease(t, func(t *testing.T, old, _ *version) {
-		eachLanguage(t, func(t *testing.T, l language) {
+	eachLaterRelease(t, func(t *testing.T, old, today *version) {
+		eachLibrary(t, old, today, func(t *testing.T, l language, library *version) {
 			entry := serve(t, old, "entry", settings{})
 			s := testkit.NewServer(t, mpreg.Config{Peers: []string{entry.url}})
-			args := l.script(t, old, "worker")
+			args := l.script(t, old, library, "worker")
 			testkit.Must(t, s.Supervise(1, func() *exec.Cmd {
 				cmd := exec.Command("env", args...)
 				cmd.Env = environ()
