@@ -4,6 +4,8 @@
 // In a "console" block, a line that starts with "$ " is a command, "> " continues it, and the following
 // lines are its output, in which "..." matches any text.
 //
-// Python code is skipped if no Python has the websockets package, and JavaScript code if Node.js has no
-// WebSocket. With MPREG_TEST_PYTHON=require and MPREG_TEST_NODE=require, those tests fail instead.
+// Each Python, JavaScript and TypeScript block of a guide is a complete program. It is type-checked and run
+// against a wheel or an npm package that is installed outside the repository. A comment four spaces after a
+// statement is its output. A worker keeps running for the rest of its page, and the console blocks of its
+// section call it. CONTRIBUTING.md lists the tools that these tests need.
 package doctest

@@ -80,6 +80,19 @@ func (d document) section(t *testing.T, heading string) document {
 	return document{d.name + ", " + heading, rest}
 }
 
+// sections splits the text before each heading.
+func (d document) sections() (list []document) {
+	headings := regexp.MustCompile("(?m)^##* (.*)").FindAllStringSubmatchIndex(outsideBlocks(d.text), -1)
+	for i, at := range headings {
+		end := len(d.text)
+		if i+1 < len(headings) {
+			end = headings[i+1][0]
+		}
+		list = append(list, document{d.name + ", " + d.text[at[2]:at[3]], d.text[at[0]:end]})
+	}
+	return list
+}
+
 var fence = regexp.MustCompile("(?s)(?:^|\n)```([a-z]*)\n(.*?)\n```(?:\n|$)")
 
 // blocks returns the code blocks of a language; "" is for blocks without one.

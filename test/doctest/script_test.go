@@ -3,12 +3,13 @@ package doctest_test
 import (
 	"context"
 	"errors"
+	"fmt"
 	"os"
 	"os/exec"
+	"path"
 	"path/filepath"
 	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -28,61 +29,155 @@ const (
 	patience = 2 * time.Minute
 )
 
-// websockets are commands that succeed if a Python has the package. The
-// system's Python comes first, because it has the packages of the distribution.
-var websockets = [][]string{{"/usr/bin/python3", "-c", "import websockets"}, {"python3", "-c", "import websockets"}}
+var (
+	// result finds the output of a program in the comment after the statement.
+	result = regexp.MustCompile(`(?m)\S    (?:#|//) (.*)$`)
 
-// result finds the output of a program in the comment after the statement.
-var result = regexp.MustCompile(`(?m)    (?:#|//) (.*)$`)
+	startsWorker = regexp.MustCompile(`\bserve\(|\.offer\(`)
+)
 
-// TestPython runs the Python programs of the clients guide.
+// TestPython type-checks the guides' Python programs and runs them, against an installed wheel.
 func TestPython(t *testing.T) {
-	python := pythonWithClient(t)
-	guide := startCurlExample(t, read(t, "docs/guides/clients.md"))
-	for _, heading := range []string{"Python", "Raw websockets"} {
-		wantOutput(t, guide.section(t, heading).block(t, "python"), python)
-	}
+	python, dir := installWheel(t), t.TempDir()
+	guides := writeExamples(t, dir, map[string]string{"python": ".py"})
+	t.Run("mypy", func(t *testing.T) {
+		t.Chdir(dir)
+		python.Run(t, "-m", "mypy", "--strict", "--cache-dir", os.DevNull, ".")
+	})
+	runExamples(t, guides, python)
+	t.Run("supervised", func(t *testing.T) { testSupervisedWorker(t, python) })
 }
 
-// TestJavaScript runs the JavaScript programs of the clients guide, including the browser's, in Node.js.
+// TestJavaScript does the same for JavaScript and TypeScript, with an installed npm package. Programs for
+// browsers run in Node.js too.
 func TestJavaScript(t *testing.T) {
-	nodejs, resolve := nodeWithClient(t)
-	guide := startCurlExample(t, read(t, "docs/guides/clients.md"))
-	for _, heading := range []string{"JavaScript", "Browsers"} {
-		wantOutput(t, resolve(guide.section(t, heading).block(t, "js")), nodejs)
+	project := installTarball(t)
+	guides := writeExamples(t, project, map[string]string{"js": ".mjs", "ts": ".mts"})
+	const config = `{"compilerOptions": {"strict": true, "checkJs": true, "module": "nodenext", "target": "es2023", "types": ["node"], "outDir": "out"}}`
+	testkit.Must(t, os.WriteFile(filepath.Join(project, "tsconfig.json"), []byte(config), 0o600))
+	t.Run("tsc", func(t *testing.T) {
+		run(t, filepath.Join(testkit.NodeModules(t), ".bin", "tsc"), "--project", project)
+	})
+	for _, g := range guides {
+		for i, e := range g.examples {
+			if name, ok := strings.CutSuffix(filepath.Base(e.file), ".mts"); ok {
+				g.examples[i].file = filepath.Join(project, "out", name+".mjs")
+			}
+		}
 	}
+	runExamples(t, guides, testkit.Interpreter{Args: []string{"node"}})
 }
 
-// TestGuideWorkers runs the workers of the workers guide and calls them as it shows.
-func TestGuideWorkers(t *testing.T) {
-	guide := read(t, "docs/guides/workers.md")
+// A guide is a page whose examples run in order, against one node.
+type guide struct {
+	document
+	port     string
+	examples []example
+}
+
+// An example is a code block, saved as a file.
+type example struct {
+	section    document
+	code, file string
+}
+
+// writeExamples saves the guides' code blocks of some languages, which map to file extensions.
+func writeExamples(t *testing.T, dir string, extensions map[string]string) (guides []guide) {
+	t.Helper()
+	for _, d := range documents(t) {
+		if path.Dir(d.name) != "docs/guides" {
+			continue
+		}
+		g := guide{document: d, port: testkit.FreePort(t)}
+		g.text = strings.NewReplacer("6747", g.port, `"./mpreg.mjs"`, `"mpreg"`).Replace(g.text)
+		for _, section := range g.sections() {
+			for _, block := range fence.FindAllStringSubmatch(section.text, -1) {
+				if extension, ok := extensions[block[1]]; ok {
+					name := fmt.Sprint(strings.TrimSuffix(path.Base(d.name), ".md"), "_", len(g.examples)+1, extension)
+					e := example{section, block[2], filepath.Join(dir, strings.ReplaceAll(name, "-", "_"))}
+					testkit.Must(t, os.WriteFile(e.file, []byte(e.code), 0o600))
+					g.examples = append(g.examples, e)
+				}
+			}
+		}
+		if g.examples != nil {
+			guides = append(guides, g)
+		}
+	}
+	if guides == nil {
+		t.Fatalf("no guide has code blocks of %v", extensions)
+	}
+	return guides
+}
+
+// runExamples gives each guide the node of examples/curl if it starts that, and otherwise an empty one.
+func runExamples(t *testing.T, guides []guide, in testkit.Interpreter) {
 	install(t)
-	try := func(t *testing.T, section document, command []string) {
-		server := testkit.Serve(t, mpreg.Config{})
-		t.Setenv("MPREG_URL", server.URL())
-		worker := exec.CommandContext(t.Context(), command[0], command[1:]...)
-		worker.Stderr = t.Output()
-		testkit.Must(t, worker.Start())
-		t.Cleanup(func() { _ = worker.Wait() }) // the test's context kills it
-		testkit.Eventually(t, "the worker's registration", func() bool { return server.Status().Functions > 0 })
-		session(t, section)
+	curl := build(t, "./examples/curl")
+	for _, g := range guides {
+		t.Run(path.Base(g.name), func(t *testing.T) {
+			url := "ws://127.0.0.1:" + g.port
+			t.Setenv("MPREG_PORT", g.port)
+			t.Setenv("MPREG_URL", url)
+			t.Chdir(t.TempDir())
+			if strings.Contains(g.text, "go run ./examples/curl") {
+				terminal(t, curl, os.Interrupt)
+			} else {
+				terminal(t, "mpreg serve", os.Interrupt)
+			}
+			awaitNode(t, url)
+			for _, e := range g.examples {
+				// A program that shows its output calls its own functions, and ends.
+				if startsWorker.MatchString(e.code) && !result.MatchString(e.code) {
+					e.startWorker(t, in, testkit.Connect(t, url))
+				} else {
+					e.wantOutput(t, in)
+				}
+			}
+		})
 	}
-	t.Run("Python", func(t *testing.T) {
-		section := guide.section(t, "Python")
-		try(t, section, append(pythonWithClient(t), section.block(t, "python")))
-	})
-	t.Run("JavaScript", func(t *testing.T) {
-		section := guide.section(t, "JavaScript")
-		nodejs, resolve := nodeWithClient(t)
-		try(t, section, append(nodejs, resolve(section.block(t, "js"))))
-	})
 }
 
-// TestSupervisedWorker has a node supervise the Python worker of the workers guide.
-func TestSupervisedWorker(t *testing.T) {
-	python, err := exec.LookPath(pythonWithClient(t)[0])
+// startWorker runs a worker until the test ends, and calls it as its section shows.
+func (e example) startWorker(t *testing.T, in testkit.Interpreter, client *mpreg.Client) {
+	t.Helper()
+	workers := func() int {
+		status, err := mpreg.Call[mpreg.Status](t.Context(), client, "mpreg.status")
+		testkit.Must(t, err)
+		return status.LinkKinds.Workers
+	}
+	before := workers()
+	worker := in.Command(t.Context(), e.file)
+	worker.Stderr = t.Output()
+	testkit.Must(t, worker.Start())
+	t.Cleanup(func() { _ = worker.Wait() }) // the test's context kills it
+	testkit.Eventually(t, "the worker in "+e.section.name, func() bool { return workers() > before })
+	if e.section.blocks("console") != nil {
+		session(t, e.section)
+	}
+}
+
+// wantOutput runs a program and compares what it prints with its trailing comments.
+func (e example) wantOutput(t *testing.T, in testkit.Interpreter) {
+	t.Helper()
+	var want strings.Builder
+	for _, match := range result.FindAllStringSubmatch(e.code, -1) {
+		want.WriteString(match[1])
+	}
+	if diff := cmp.Diff(spaceless(want.String()), spaceless(in.Run(t, e.file))); diff != "" {
+		t.Errorf("%s: output (-comments +printed):\n%s", e.section.name, diff)
+	}
+}
+
+// testSupervisedWorker has a node supervise the Python worker of the workers guide.
+func testSupervisedWorker(t *testing.T, python testkit.Interpreter) {
+	program, err := exec.LookPath(python.Args[0])
 	testkit.Must(t, err)
-	t.Setenv("PATH", filepath.Dir(python)+string(os.PathListSeparator)+os.Getenv("PATH"))
+	t.Setenv("PATH", filepath.Dir(program)+string(os.PathListSeparator)+os.Getenv("PATH"))
+	for _, variable := range python.Env {
+		name, value, _ := strings.Cut(variable, "=")
+		t.Setenv(name, value)
+	}
 	script := read(t, "docs/guides/workers.md").section(t, "Python").block(t, "python")
 	t.Chdir(t.TempDir())
 	testkit.Must(t, os.WriteFile("worker.py", []byte(script), 0o600))
@@ -91,72 +186,9 @@ func TestSupervisedWorker(t *testing.T) {
 	testkit.Run(t, server)
 
 	client := server.Client().With(mpreg.At("gpu", "zone=a"), mpreg.WaitForRoute(), mpreg.Timeout(patience))
-	got, err := mpreg.Call[[]int](t.Context(), client, "predict", [][]int{{1, 2}})
-	if err != nil || !slices.Equal(got, []int{3}) {
+	got, err := mpreg.Call[[]float64](t.Context(), client, "predict", [][]int{{1, 2}})
+	if err != nil || !slices.Equal(got, []float64{3}) {
 		t.Errorf("predict = %v, %v, want [3]", got, err)
-	}
-}
-
-// pythonWithClient returns a command that runs a Python script, which may import mpreg.
-func pythonWithClient(t *testing.T) []string {
-	t.Helper()
-	clients, err := filepath.Abs(filepath.Join(root, "clients", "python"))
-	testkit.Must(t, err)
-	t.Setenv("PYTHONPATH", clients)
-	t.Setenv("PYTHONDONTWRITEBYTECODE", "1")
-	return interpreter(t, "PYTHON", websockets...)
-}
-
-// nodeWithClient returns a command that runs a JavaScript module, and a function that points the imports of
-// a module at the client in this repository.
-func nodeWithClient(t *testing.T) (command []string, resolve func(script string) string) {
-	t.Helper()
-	client, err := filepath.Abs(filepath.Join(root, "clients", "js", "mpreg.mjs"))
-	testkit.Must(t, err)
-	socket, err := filepath.Abs(filepath.Join(root, "test", "clienttest", "testdata", "ws.mjs"))
-	testkit.Must(t, err)
-	command = interpreter(t, "NODE",
-		[]string{"node", "--experimental-websocket", "--no-warnings", "--input-type=module", "-e", "WebSocket"},
-		[]string{"node", "--input-type=module", "-e", "import " + strconv.Quote(socket)})
-	imports := strings.NewReplacer(`"./mpreg.mjs"`, strconv.Quote(client), `"mpreg"`, strconv.Quote(client))
-	return command, func(script string) string {
-		if len(command) == 3 {
-			script = "import " + strconv.Quote(socket) + "\n" + script
-		}
-		return imports.Replace(script)
-	}
-}
-
-// interpreter returns the first of these commands that succeeds, without its
-// last argument, which is the script. If none succeeds, the test is skipped,
-// unless the language is required.
-func interpreter(t *testing.T, language string, probes ...[]string) []string {
-	t.Helper()
-	for _, probe := range probes {
-		if exec.CommandContext(t.Context(), probe[0], probe[1:]...).Run() == nil {
-			return slices.Clip(probe[:len(probe)-1])
-		}
-	}
-	if os.Getenv("MPREG_TEST_"+language) == "require" {
-		t.Fatalf("MPREG_TEST_%s=require wants one of %q to succeed", language, probes)
-	}
-	t.Skipf("none of %q succeeds", probes)
-	return nil
-}
-
-// wantOutput runs a script and compares what it prints with its trailing comments.
-func wantOutput(t *testing.T, script string, command []string) {
-	t.Helper()
-	var want strings.Builder
-	for _, match := range result.FindAllStringSubmatch(script, -1) {
-		want.WriteString(match[1])
-	}
-	if want.Len() == 0 {
-		t.Fatalf("no comment says what the script prints:\n%s", script)
-	}
-	got := run(t, command[0], append(command[1:], script)...)
-	if diff := cmp.Diff(spaceless(want.String()), spaceless(got)); diff != "" {
-		t.Errorf("output (-comments +printed):\n%s", diff)
 	}
 }
 

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"errors"
-	"os/exec"
 	"strings"
 	"testing"
 
@@ -14,14 +13,14 @@ import (
 
 // startProtocolWorker runs the Python worker in docs/protocol/workers.md against the node at url
 // until the test ends. prelude is Python code that runs first.
-func startProtocolWorker(t *testing.T, python []string, url, prelude string) {
+func startProtocolWorker(t *testing.T, python testkit.Interpreter, url, prelude string) {
 	t.Helper()
 	script := read(t, "docs/protocol/workers.md").section(t, "A worker in Python").block(t, "python")
 	if !strings.Contains(script, readmeURL) {
 		t.Fatalf("the worker does not connect to %s:\n%s", readmeURL, script)
 	}
 	script = prelude + strings.ReplaceAll(script, readmeURL, url)
-	worker := exec.CommandContext(t.Context(), python[0], append(python[1:], script)...)
+	worker := python.Command(t.Context(), "-c", script)
 	var stderr bytes.Buffer
 	worker.Stderr = &stderr
 	testkit.Must(t, worker.Start())
@@ -36,7 +35,7 @@ func startProtocolWorker(t *testing.T, python []string, url, prelude string) {
 
 // TestProtocolWorker checks that the documented Python worker returns results and errors.
 func TestProtocolWorker(t *testing.T) {
-	python := interpreter(t, "PYTHON", websockets...)
+	python := testkit.Python(t)
 	server := testkit.Serve(t, mpreg.Config{})
 	startProtocolWorker(t, python, server.URL(), "")
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
@@ -70,7 +69,7 @@ json.loads = with_texts
 // TestWorkerGoesOn checks that the documented Python worker keeps reading while functions run, and
 // after the node has rejected a result.
 func TestWorkerGoesOn(t *testing.T) {
-	python := interpreter(t, "PYTHON", websockets...)
+	python := testkit.Python(t)
 	s := testkit.Serve(t, mpreg.Config{MaxMessageBytes: 1 << 16})
 	startProtocolWorker(t, python, s.URL(), pairs)
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
