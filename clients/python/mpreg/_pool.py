@@ -45,10 +45,11 @@ class Pool:
     async def acquire(self, deadline: float, patient: bool) -> Connection:
         """Waits for a connection, or raises Error. A patient request waits until its deadline.
 
-        Each request gets at least one fresh dial, which concurrent requests share.
+        Each request gets at least one fresh dial, which concurrent requests share. A new connection is returned
+        even if it has ended already, so that the limits on retries apply to a node that accepts and then drops.
         """
-        seen = self._failure
-        while (connection := self.usable()) is None:
+        seen, lost = self._failure, None if self.usable() else self._current
+        while (connection := self._current) is None or connection is lost:
             if self._closed:
                 raise not_executed(UNAVAILABLE, "the client is closed")
             now, failure = time.monotonic(), self._failure
@@ -92,16 +93,21 @@ class Pool:
         try:
             connection = await self._dialer.connect(failover=self._current is not None)
         except Error as error:
-            now = time.monotonic()
-            self._backoff = min(2 * self._backoff, GRACE_BACKOFF if now < self._grace_end() else MAX_BACKOFF)
-            self._failure, self._redial_at = error, now + random.uniform(self._backoff / 2, self._backoff)
+            self._back_off(error)
         else:
             self._current, self._failure, self._backoff = connection, None, MIN_BACKOFF
             self._connections.add(connection)
             connection.closed.add_done_callback(lambda _: self._connections.discard(connection))
 
-    def _dialed(self, _: object) -> None:
+    def _back_off(self, failure: Error) -> None:
+        now = time.monotonic()
+        self._backoff = min(2 * self._backoff, GRACE_BACKOFF if now < self._grace_end() else MAX_BACKOFF)
+        self._failure, self._redial_at = failure, now + random.uniform(self._backoff / 2, self._backoff)
+
+    def _dialed(self, task: asyncio.Task[None]) -> None:
         self._dialing = None
+        if task.cancelled():
+            self._back_off(not_executed(UNAVAILABLE, "the attempt to connect was canceled"))
         self._notify()
 
     def _notify(self) -> None:

@@ -163,6 +163,11 @@ class TokenTest(AsyncCase):
         self.assertIsInstance(error.__cause__, ZeroDivisionError)
         await self.fails(self.cluster(node, token=lambda: None).call("f"), mpreg.INVALID_ARGUMENT, "no")
 
+        async def canceled():
+            raise asyncio.CancelledError
+
+        await self.fails(self.cluster(node, token=canceled).call("f"), mpreg.UNAVAILABLE, "no")
+
 
 class EnvironmentTest(AsyncCase):
     def setUp(self):
