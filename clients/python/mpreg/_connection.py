@@ -90,6 +90,7 @@ class Connection:
         self._tasks: set[asyncio.Task[Any]] = set()
         websocket.on_message = self._receive
         websocket.on_end = self._end
+        websocket.batch_writes = on_message is None  # a worker's response must not wait for another function
         self.spawn(self._keep_alive()).add_done_callback(self._loop_ending)
 
     def spawn(self, coroutine: Coroutine[Any, Any, T]) -> asyncio.Task[T]:

@@ -10,6 +10,7 @@ import asyncio
 import collections
 import contextlib
 import os
+import time
 import weakref
 from collections.abc import Callable, Sequence
 from typing import TYPE_CHECKING, cast
@@ -31,6 +32,11 @@ else:  # websockets 10
 # The size of a read, and of a fragment of an outgoing message. A ping follows each fragment's worth of data,
 # so that on a slow link the pongs show that the node is reading, however much is buffered on the way.
 CHUNK = 256 << 10
+
+# Responses that arrive together wake their callers together, whose next small requests then share one system call.
+# The time limit, in seconds, keeps callers that compute in between from delaying each other's requests.
+_BATCH_TIME = 0.001
+_BATCH_MESSAGE_BYTES = 4 << 10
 
 
 class Outgoing:
@@ -64,9 +70,11 @@ class WebSocket(asyncio.BufferedProtocol):
         self._unprobed = 0  # bytes written since the last ping
         self._paused = False  # the transport's buffer is full
         self._awaited_pong: bytes | None = None
+        self._batch_until = 0.0
         self._closing = False
         self._ended = False
 
+        self.batch_writes = False
         self.reads = 0  # increases whenever bytes arrive
         self.handshake: asyncio.Future[Response | None] = asyncio.get_running_loop().create_future()
         self.on_message: Callable[[str | bytes | bytearray], None] = lambda _: None
@@ -167,12 +175,17 @@ class WebSocket(asyncio.BufferedProtocol):
                 self._protocol.send_text(fragment, fin=message.written)
             else:
                 self._protocol.send_binary(fragment, fin=message.written)
+            if self._batch_until and len(data) <= _BATCH_MESSAGE_BYTES and time.monotonic() < self._batch_until:
+                return
         self._write()
 
     def _write(self) -> None:
-        for data in self._protocol.data_to_send():
-            if data and not self._transport.is_closing():
-                self._transport.write(data)
+        if (data := b"".join(self._protocol.data_to_send())) and not self._transport.is_closing():
+            self._transport.write(data)
+
+    def _end_batch(self) -> None:
+        self._batch_until = 0.0
+        self._write()
 
     def _receive(self, frame: Frame) -> None:
         opcode, data = frame.opcode, cast("bytes | bytearray", frame.data)
@@ -203,11 +216,15 @@ class WebSocket(asyncio.BufferedProtocol):
         try:
             protocol.receive_data(cast("bytes", self._buffer[:nbytes]))  # which copies the data
             self._write()
-            for event in protocol.events_received():
+            events = protocol.events_received()
+            for event in events:
                 if isinstance(event, Frame):
                     self._receive(event)
                 elif isinstance(event, Response):
                     resolve(self.handshake, event)
+            if len(events) > 1 and self.batch_writes:
+                self._batch_until = time.monotonic() + _BATCH_TIME
+                self.handshake.get_loop().call_soon(self._end_batch)  # after the callers that were just woken
         except Exception as failure:
             self.abort(f"invalid message from the node: {describe(failure)}")
         if protocol.close_rcvd is not None:

@@ -85,6 +85,20 @@ class LossTest(AsyncCase):
             node = self.node(lambda peer, _, data=data: peer.send_frame(TEXT, data))
             await self.fails(self.cluster(node, max_message_bytes=1000).call("f"), mpreg.UNAVAILABLE, "maybe")
 
+    async def test_requests_that_follow_simultaneous_responses(self):
+        node = self.node(ignore)
+        cluster = self.cluster(node)
+
+        async def twice():
+            return await cluster.call("f", await cluster.call("f"))
+
+        calls = asyncio.gather(*(twice() for _ in range(3)))
+        requests = [await node.next() for _ in range(3)]
+        node.handler = echo
+        for i, (peer, request) in enumerate(requests):
+            peer.respond(request, {"f": i})
+        self.assertEqual(await asyncio.wait_for(calls, PATIENCE), [0, 1, 2])
+
     async def test_fragmented_response(self):
         def respond(peer, message):
             data = f'{{"role":"rpc-response","u":"{message["u"]}","r":{{"f":"é"}}}}'.encode()
