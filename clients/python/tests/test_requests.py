@@ -92,7 +92,7 @@ class RequestTest(AsyncCase):
             (ValueError, "another request", lambda: request.returns(foreign)),
             (TypeError, "set options on the command", lambda: command["x"].optional()),
             (TypeError, "whole element", lambda: command.each()["x"]),
-            (TypeError, "each", lambda: [*command]),
+            (TypeError, "each", lambda: sorted(command, key=id)),
             (ValueError, "at least one", command.at_each),
         ]:
             with self.subTest(text):

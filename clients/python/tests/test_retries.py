@@ -38,11 +38,11 @@ class RetryTest(AsyncCase):
         self.assertEqual((error.details["attempts"], len(node.received())), (3, 3))
 
     async def test_waiting_request_outlasts_the_limit(self):
-        node = self.node(lambda peer, m: (draining if len(node.received()) < 4 else echo)(peer, m))
+        node = self.node(lambda peer, m: draining(peer, m) if len(node.received()) < 4 else echo(peer, m))
         self.assertEqual(await self.cluster(node).options(wait=True).call("f", 1), 1)
 
     async def test_restart_of_the_only_node_is_hidden(self):
-        node = self.node(lambda peer, m: (draining if len(node.peers) == 1 else echo)(peer, m))
+        node = self.node(lambda peer, m: draining(peer, m) if len(node.peers) == 1 else echo(peer, m))
         node.reject = lambda _: "503 Unavailable" if len(node.peers) in (2, 3) else ""
         cluster = self.cluster(node)
         with mock.patch.object(_pool, "OUTAGE_GRACE", 60):
