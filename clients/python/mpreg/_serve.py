@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import asyncio
-import concurrent.futures.thread
 import contextlib
 import os
 import signal
@@ -84,8 +83,6 @@ def _after_fork() -> None:
 
 
 def _in_child() -> None:
-    # In older versions of Python, the child of a pool's thread tries to join itself at exit, and gets status 1.
-    getattr(concurrent.futures.thread, "_threads_queues", {}).clear()
     if _replaced:
         signal.set_wakeup_fd(-1)  # or the child's signals would reach the worker's loop
         _restore_handlers()

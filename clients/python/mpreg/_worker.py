@@ -9,6 +9,7 @@ import logging
 import os
 import random
 import threading
+import weakref
 from collections.abc import Callable, Iterable
 from typing import Any
 
@@ -16,6 +17,7 @@ from ._cluster import Cluster
 from ._errors import UNAVAILABLE, Error, log
 from ._function import Registration, declarations
 from ._session import Session, first_of
+from ._threads import ThreadPool
 
 THREADS = 64  # functions that are not async and can run at once
 
@@ -34,7 +36,8 @@ class Worker:
         from . import THREADS  # a program may have assigned mpreg.THREADS
 
         self.cluster = Cluster(*urls, **options)
-        self.threads: concurrent.futures.Executor = concurrent.futures.ThreadPoolExecutor(THREADS, "mpreg")
+        self.threads: concurrent.futures.Executor = ThreadPool(THREADS)
+        weakref.finalize(self, self.threads.shutdown, wait=False).atexit = False
         self._cluster_id = cluster_id or os.environ.get("MPREG_CLUSTER_ID", "")
         self._registrations: dict[str, list[Registration]] = {}
         for declaration in sorted(declarations(functions or None), key=lambda d: len(d.locs)):

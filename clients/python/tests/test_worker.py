@@ -355,6 +355,17 @@ class WorkerTest(unittest.IsolatedAsyncioTestCase):
             names += [offer["fun"] for offer in hello["offers"]]
         self.assertEqual(names, [f"f{n}" for n in range(100)])
 
+    async def test_calls_wait_for_a_thread(self):
+        gate = Gate()
+        with mock.patch.object(mpreg, "THREADS", 1):
+            node = await self.start(gate.wait)
+        node.call("1", "wait", "a")
+        node.call("2", "wait", "b")
+        await gate.entered.wait()
+        gate.opened.set()
+        self.assertEqual([(await node.next())["answer"] for _ in range(2)], ["a", "b"])
+        self.assertEqual(gate.calls, ["a", "a done", "b", "b done"])
+
     def test_decorator_rejects_misuse(self):
         self.assertRaisesRegex(TypeError, "locs must be strings", mpreg.function, ["gpu"])
         self.assertRaisesRegex(TypeError, "has no name", mpreg.function, functools.partial(mock.Mock(spec=[])))
