@@ -95,7 +95,7 @@ class Registration:
             "idempotent": declaration.idempotent,
             "max_concurrent": declaration.max_concurrent,
             "doc": (inspect.getdoc(documented) or "")[:_MAX_DOC],
-            "signature": str(self.signature)[:_MAX_SIGNATURE],
+            "signature": " ".join(str(self.signature).split())[:_MAX_SIGNATURE],
         }
         if len(encode(schema := self.signature.schema())) <= _MAX_SCHEMA:
             self.offer["schema"] = schema
