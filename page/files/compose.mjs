@@ -3,6 +3,7 @@
 import { failure, heading, requestRunner, runConsole } from "./console.mjs";
 import { el } from "./dom.mjs";
 import { argumentForm, labelled } from "./form.mjs";
+import { formatJSON } from "./json.mjs";
 
 /** Returns the form of a request. nodes returns the members of the cluster. */
 export function composeConsole(cluster, nodes) {
@@ -99,5 +100,5 @@ function commandForm(fun, offers, before) {
 // asText returns a request as mpreg run takes it, with a line for each command.
 function asText({ cmds, refs }) {
   const filled = (command) => Object.fromEntries(Object.entries(command).filter(([, value]) => Object.keys(value).length > 0));
-  return `{"refs": "${refs}", "cmds": [\n${cmds.map((c) => `  ${JSON.stringify(filled(c))}`).join(",\n")}\n]}`;
+  return `{"refs": "${refs}", "cmds": [\n${cmds.map((c) => `  ${formatJSON(filled(c))}`).join(",\n")}\n]}`;
 }

@@ -2,6 +2,7 @@
 
 import { bytes, el, time } from "./dom.mjs";
 import { argumentForm, labelled } from "./form.mjs";
+import { formatJSON, parseJSON } from "./json.mjs";
 import { waterfall } from "./waterfall.mjs";
 
 const longest = 100_000; // characters of a result that are shown
@@ -69,7 +70,7 @@ export function runConsole(cluster, nodes, request = example) {
   text.value = request;
   const read = () => {
     try {
-      return JSON.parse(text.value);
+      return parseJSON(text.value);
     } catch (e) {
       text.focus();
       throw new Error(`The request is not valid JSON: ${e.message}`);
@@ -138,7 +139,7 @@ function partial(leftOut) {
 }
 
 function value(result) {
-  const text = JSON.stringify(result, null, 2) ?? "null";
+  const text = formatJSON(result, 2);
   return el("pre", { tabindex: 0 }, text.length > longest ? `${text.slice(0, longest)}\n… ${text.length - longest} more characters` : text);
 }
 

@@ -1,35 +1,38 @@
 // A form for the arguments of a function, made of its JSON Schemas.
 
 import { el } from "./dom.mjs";
+import { formatJSON, parseJSON } from "./json.mjs";
 import { Keywords } from "./mpreg.mjs";
 
-const typeOf = (schema) => [schema?.type ?? []].flat().filter((t) => t !== "null");
+const typeOf = (schema) => [schema?.type ?? schema?.anyOf?.flatMap((s) => s.type ?? "any") ?? []].flat().filter((t) => t !== "null");
+const withDefault = (type, schema) => [type, (schema?.default ?? null) === null ? "" : `default ${formatJSON(schema.default)}`].filter(Boolean).join(", ");
 
 /**
  * Returns {element, read}: read returns the arguments, and throws an Error that says what is wrong. earlier are the
  * commands of a request whose results may be arguments: [{title, result}].
  */
-export function argumentForm({ params, variadic, keywords, signature }, earlier = []) {
+export function argumentForm({ params, variadic, keywords, signature, worker }, earlier = []) {
   const argument = (name, ...rest) => orResult(name, field(name, ...rest), earlier);
   const fields = [];
-  const types = /^\((.*?)\)(?: |$)/.exec(signature)?.[1].split(", ") ?? [];
-  const positional = (keywords ? params.slice(0, variadic ? undefined : -1) : params).slice(0, variadic ? -1 : undefined);
-  const offered = Object.entries(keywords?.properties ?? {});
+  const types = worker ? params.map((schema) => typeOf(schema).join(" or ")) : /^\((.*?)\)(?: |$)/.exec(signature)?.[1].split(", ") ?? [];
+  const positional = (keywords && !worker ? params.slice(0, variadic ? undefined : -1) : params).slice(0, variadic ? -1 : undefined);
+  const offered = Object.entries(keywords?.properties ?? {}).filter(([name]) => !worker || !positional.some((p) => p?.title === name));
   positional.forEach((schema, i) => {
-    fields.push(argument(`args[${i}]`, types.length === params.length ? types[i] : "", schema, schema?.default === undefined));
+    fields.push(argument((worker && schema?.title) || `args[${i}]`, withDefault(types.length === params.length ? types[i] : "", schema), schema, schema?.default === undefined));
   });
   if (variadic) fields.push(jsonField(positional.length > 0 ? "More arguments" : "Arguments", "a JSON array", "[]"));
   const appended = variadic ? earlier.map(appendedResult) : [];
-  const named = offered.map(([name, schema]) => [name, argument(name, typeOf(schema).join(" or "), schema, false)]);
-  const open = keywords && offered.length === 0 ? jsonField("Keyword arguments", "a JSON object", "{}") : undefined;
+  const named = offered.map(([name, schema]) => [name, argument(name, withDefault(typeOf(schema).join(" or "), schema), schema, Boolean(worker && keywords.required?.includes(name)))]);
+  const open = keywords && (worker ? keywords.additionalProperties !== false : offered.length === 0) ? jsonField("Keyword arguments", "a JSON object", "{}") : undefined;
   const read = () => {
     const args = positional.map((_, i) => fields[i].read());
-    while (args.length > 0 && args.at(-1) === undefined) args.pop(); // these may be left out
     if (variadic) {
       const more = fields.at(-1).read() ?? [];
       if (!Array.isArray(more)) throw new Error("The arguments must be an array, such as [1, 2].");
       args.push(...more, ...appended.flatMap((f) => f.read()));
     }
+    while (args.length > 0 && args.at(-1) === undefined) args.pop(); // these may be left out
+    args.forEach((value, i) => { if (value === undefined) args[i] = positional[i].default; });
     const given = Object.fromEntries(named.map(([name, f]) => [name, f.read()]).filter(([, value]) => value !== undefined));
     Object.assign(given, open?.read());
     if (Object.keys(given).length > 0) args.push(new Keywords(given));
@@ -81,8 +84,8 @@ function field(name, type, schema, required) {
 
 function choice(name, type, values, required) {
   const select = el("select", {}, required ? null : el("option", { value: "" }, "not given"),
-    values.map((v) => el("option", { value: JSON.stringify(v) }, String(v))));
-  return { element: labelled(name, type, select), read: () => (select.value === "" ? undefined : JSON.parse(select.value)) };
+    values.map((v) => el("option", { value: formatJSON(v) }, String(v))));
+  return { element: labelled(name, type, select), read: () => (select.value === "" ? undefined : parseJSON(select.value)) };
 }
 
 function jsonField(name, type, text, required = false) {
@@ -99,7 +102,7 @@ function json(name, input, required) {
   const text = input.value.trim();
   if (text === "" && !required) return undefined;
   try {
-    return JSON.parse(text);
+    return parseJSON(text);
   } catch (e) {
     input.focus();
     throw new Error(text === "" ? `${name} is missing.` : `${name} is not valid JSON: ${e.message}`);
@@ -116,6 +119,6 @@ function sample(schema) {
     }
     return { array: [], string: "", integer: 0, number: 0, boolean: false }[kind] ?? null;
   };
-  const text = JSON.stringify(value(schema, 0), null, 2);
+  const text = formatJSON(value(schema, 0), 2);
   return text === "null" ? "" : text;
 }
