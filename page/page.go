@@ -1,5 +1,5 @@
-// Package page serves mpreg's web UI, which shows a cluster's nodes, connections and functions,
-// and has a form for making calls. Call [Add] to enable it on a node. See
+// Package page serves mpreg's web UI, which shows a cluster's problems, functions, nodes and
+// recent errors, and has a form for making calls. Call [Add] to enable it on a node. See
 // docs/operations/web-ui.md.
 package page
 
@@ -20,8 +20,8 @@ import (
 //go:embed files
 var embedded embed.FS
 
-// policy is the Content-Security-Policy, which restricts the UI to its own origin. Node and
-// function names are untrusted: if one were ever rendered as markup, it could not run scripts
+// policy is the Content-Security-Policy, which restricts the UI to its own origin. Names and
+// error messages are untrusted: if one were ever rendered as markup, it could not run scripts
 // or send data.
 const policy = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; " +
 	"base-uri 'none'; form-action 'none'; frame-ancestors 'none'"

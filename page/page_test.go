@@ -5,8 +5,10 @@ import (
 	"context"
 	"flag"
 	"fmt"
+	"log"
 	"net/http"
 	"net/http/httptest"
+	"os"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -20,7 +22,14 @@ import (
 	"github.com/mpreg/mpreg/page"
 )
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+func TestMain(m *testing.M) {
+	spec := os.Getenv(nodeVariable)
+	if spec == "" {
+		goleak.VerifyTestMain(m)
+	} else if err := runNode(spec); err != nil {
+		log.Fatal(err)
+	}
+}
 
 var pictures = flag.String("page.pictures", "", "directory for new pictures of the page; ../docs/images for those of docs/operations/web-ui.md")
 
@@ -121,17 +130,9 @@ func TestCluster(t *testing.T) {
 			_, _ = first.Client().Call(ctx, "prices.quote", "pen", i%20) // one of 20 fails
 		}
 	}()
-	b.sees("#functions td.failure", "")
+	b.sees("#functions td .failure", "")
 	b.sees("#functions", "µs")
-	shoot(b, "page")
-	b.size(1280, 800, "dark")
-	shoot(b, "page-dark")
-	b.size(390, 800, "light")
-	shoot(b, "page-phone")
-	if wide := b.eval("document.documentElement.scrollWidth"); wide != "390" {
-		t.Errorf("on a phone of 390 pixels the page is %s wide", wide)
-	}
-	b.size(1280, 800, "light")
+	b.fitsPhone()
 	stop()
 	<-done
 	testkit.Must(t, stopLast())
@@ -292,7 +293,7 @@ func TestLastRequests(t *testing.T) {
 	r.Add("prices.quote", "pen", r.Add("search.shard", "blue pen").At("shard=2"))
 	_, err = client.Do(t.Context(), r)
 	testkit.Must(t, err)
-	b.sees("#console", "failed, code 4001")
+	b.sees("#console", "code 4001")
 	b.sees("#console", "search.shard, prices.quote")
 	// On a busy machine the page's own calls are slow, and have rows too.
 	const rows = "[...document.querySelectorAll('#console details summary')].filter(row => row.innerText.includes('prices.quote'))"
@@ -311,21 +312,14 @@ func TestLastRequests(t *testing.T) {
 // TestMany checks that, with 300 nodes, the UI lists problems first and arranges the nodes by
 // their connections.
 func TestMany(t *testing.T) {
+	url := serveWithClient(t, "many.mjs")
 	b := openBrowser(t)
-	s := testkit.NewServer(t, mpreg.Config{})
-	page.Add(s)
-	pages := http.NewServeMux()
-	pages.Handle("/", s.HTTP())
-	pages.HandleFunc("GET /page/mpreg.mjs", func(w http.ResponseWriter, r *http.Request) {
-		http.ServeFile(w, r, filepath.Join("testdata", "many.mjs"))
-	})
-	web := httptest.NewServer(pages)
-	defer web.Close()
 	b.size(1280, 800, "light")
-	b.open(web.URL + "/#node/node7")
+	b.open(url + "#node/node7")
 	b.sees("#picture", "1,192 connections between 300 nodes")
 	b.sees("#members tbody tr:first-child", "worker-41")
-	b.sees("#functions", "At worker-7")
+	b.sees("#path", "worker-7")
+	b.expect(functionOrder, "prices.quote")
 }
 
 // TestManyReal checks that the UI discovers every node of a sparsely connected cluster.
@@ -343,8 +337,9 @@ func TestManyReal(t *testing.T) {
 	b.size(1280, 800, "light")
 	b.open(web.URL + "/#node/" + c.Node(7).Server().ID())
 	b.sees("#members tbody tr:first-child", "dead since")
-	b.sees("#functions", "At node-7")
-	b.sees("#members tbody tr:last-child td:last-child", "") // the last node has answered
+	b.sees("#path", "node-7")
+	b.sees("#members tbody tr:last-child td:last-child", "min") // the last node has answered
+	b.eval("document.getElementById('members').scrollIntoView({block: 'end'})")
 	shoot(b, "page-many")
 	b.open("about:blank") // so that its websocket ends
 }

@@ -1,5 +1,7 @@
 // Elements of the page. Text from the cluster becomes text nodes and attributes, never markup.
 
+import { patch } from "./patch.mjs";
+
 const svgNames = new Set(["svg", "svg:a", "path", "circle", "rect", "text", "title"]);
 
 /** Returns an element. Children may be elements, texts, lists of these, or null for nothing. */
@@ -20,24 +22,7 @@ export function el(name, attributes = {}, ...children) {
  */
 export function show(parent, ...children) {
   const wanted = el("div", {}, ...children).childNodes;
-  adjust(parent, [...wanted]);
-}
-
-function adjust(parent, wanted) {
-  const there = [...parent.childNodes];
-  wanted.forEach((next, i) => {
-    const old = there[i];
-    if (!old) parent.append(next);
-    else if (old.nodeName !== next.nodeName) old.replaceWith(next);
-    else if (old.nodeType === Node.TEXT_NODE) {
-      if (old.data !== next.data) old.data = next.data;
-    } else {
-      for (const { name } of [...old.attributes]) if (!next.hasAttribute(name)) old.removeAttribute(name);
-      for (const { name, value } of next.attributes) if (old.getAttribute(name) !== value) old.setAttribute(name, value);
-      adjust(old, [...next.childNodes]);
-    }
-  });
-  there.slice(wanted.length).forEach((old) => old.remove());
+  patch(parent, [...wanted]);
 }
 
 export const count = (n, one, many = `${one}s`) => `${n.toLocaleString("en")} ${n === 1 ? one : many}`;

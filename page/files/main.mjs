@@ -4,13 +4,15 @@ import { Cluster, codes } from "./mpreg.mjs";
 import { composeConsole } from "./compose.mjs";
 import { callConsole, cancel, runConsole } from "./console.mjs";
 import { el, show } from "./dom.mjs";
-import { overview } from "./overview.mjs";
 import { requestList } from "./requests.mjs";
+import { decode, parseFragment } from "./scope.mjs";
+import { View } from "./view.mjs";
 import { Watch } from "./watch.mjs";
 
 const at = (id) => document.getElementById(id);
 const here = new URL(".", location.href.split("#")[0]);
-let watch, cluster, chosen;
+const overview = new View();
+let watch, cluster;
 let behind = ""; // the place in the overview that a form covers
 let opened = ""; // the place of that form
 
@@ -26,7 +28,7 @@ async function connect(token) {
   at("login").hidden = true;
   at("token").value = "";
   cluster = candidate;
-  watch = new Watch(cluster, draw);
+  watch = new Watch(cluster, polled);
   watch.run();
   openConsole();
 }
@@ -40,8 +42,13 @@ function askForToken(refusal) {
 
 const route = () => {
   const [view, ...rest] = location.hash.slice(1).split("/");
-  return { view, name: decodeURIComponent(rest.join("/")) };
+  return { view, name: decode(rest.join("/")) };
 };
+
+function polled() {
+  if (!watch.failure || watch.failure.code === codes.permissionDenied) overview.record(watch);
+  draw();
+}
 
 function draw() {
   const { failure, entry } = watch;
@@ -62,10 +69,8 @@ function draw() {
   if (!entry && !blind) return;
   show(at("cluster"), watch.status(entry?.id)?.cluster_id ?? "");
   at("overview").hidden = false;
-  const before = chosen;
-  chosen = watch.members.find((m) => behind === `#node/${m.id}`)?.id;
-  overview(watch, chosen);
-  if (chosen !== before) document.querySelector("tr.chosen")?.scrollIntoView({ block: "nearest" });
+  at("overview").classList.toggle("stale", failure !== undefined && !blind);
+  overview.draw(watch, parseFragment(behind));
 }
 
 /** Says why the cluster can't be shown. A browser hides why a websocket was refused, so the same is asked by HTTP. */
@@ -92,7 +97,9 @@ function openConsole() {
     requests: () => requestList(cluster, nodes, signal),
   };
   if (!Object.hasOwn(forms, view)) {
+    if (behind !== location.hash && history.state === null) scrollTo(0, 0); // Back and Forward restore the position
     behind = location.hash;
+    history.replaceState("visited", "");
     dialog.close();
     return;
   }
@@ -111,12 +118,14 @@ at("console").addEventListener("close", () => {
   if (at("console").open || location.hash !== opened) return; // the event comes late: another form has opened, or is about to
   cancel();
   at("console").replaceChildren();
-  history.replaceState(null, "", behind || "#");
+  history.replaceState("visited", "", behind || "#");
 });
 // Only a press beside the form closes it. A click on its empty parts, or a selection that ends outside, loses nothing.
 at("console").addEventListener("mousedown", (e) => { if (e.target === at("console") && e.offsetX < 0) at("console").close(); });
-addEventListener("hashchange", () => {
+addEventListener("popstate", () => { // unlike hashchange, it comes before the scroll position is restored
+  const before = behind;
   openConsole();
   if (watch) draw();
+  if (behind !== before) at("overview").focus({ preventScroll: true });
 });
 connect();

@@ -1,6 +1,7 @@
 // The commands of a request on a common time line.
 
 import { bytes, el, time } from "./dom.mjs";
+import { codes } from "./mpreg.mjs";
 
 const mostRows = 200; // a fan-out can have 250,000 elements
 
@@ -24,6 +25,7 @@ export function waterfall(events, members) {
   const rows = notable([...ended, ...still]).sort((a, b) => a.start - b.start);
   const all = ended.length + still.length;
   const failed = ended.filter((e) => e.what === "failed").length;
+  const slowest = ended.reduce((a, e) => (e.what === "finished" && e.duration_ms > (a?.duration_ms ?? 0) ? e : a), undefined);
   const note = `Showing ${rows.length} of ${all} commands and elements; ${failed} failed in total.`;
   return el("table", { class: "waterfall" }, el("thead", {}, el("tr", {},
     el("th", {}, "Command"), el("th", {}, "Node"), el("th", {}, ""),
@@ -33,11 +35,11 @@ export function waterfall(events, members) {
     const length = e.duration_ms ?? end - e.start;
     const width = Math.max(length, end / 100); // what is seen
     const percent = (x) => `${(100 * x) / end}%`;
-    return el("tr", { class: e.what }, el("td", { class: "name" }, e.name || e.fun, e.fun && e.name && e.fun !== e.name ? el("small", {}, e.fun) : null), el("td", {}, names.get(e.node) ?? e.node ?? "none"),
+    return el("tr", { class: e === slowest && all > 1 ? "slowest" : e.code === codes.canceled ? "started" : e.what }, el("td", { class: "name" }, e.name || e.fun, e.fun && e.name && e.fun !== e.name ? el("small", {}, e.fun) : null), el("td", {}, names.get(e.node) ?? e.node ?? "none"),
       el("td", {}, el("svg", { "aria-hidden": "true" }, el("rect", { x: percent(Math.min(e.start, end - width)), width: percent(width), height: 12, rx: 1.5 }))),
       el("td", { class: "number wide" }, time(e.start)),
       el("td", { class: "number" }, e.what === "started" ? "canceled" : time(length)),
-      el("td", { class: "number" }, e.what === "failed" ? el("span", { class: "failure" }, "failed") : e.what === "finished" ? bytes(e.bytes) : ""));
+      el("td", { class: "number" }, e.code === codes.canceled ? "canceled" : e.what === "failed" ? el("span", { class: "failure" }, "failed") : e.what === "finished" ? bytes(e.bytes) : ""));
   })),
   rows.length < all ? el("tfoot", {}, el("tr", {}, el("td", { colspan: 6, class: "hint" }, note))) : null);
 }

@@ -1,0 +1,143 @@
+package page_test
+
+import (
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"path/filepath"
+	"testing"
+
+	"github.com/mpreg/mpreg"
+	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/page"
+)
+
+// serveWithClient serves the UI with a file from testdata in place of the JavaScript client, and returns its URL.
+func serveWithClient(t *testing.T, client string) string {
+	t.Helper()
+	s := testkit.NewServer(t, mpreg.Config{})
+	page.Add(s)
+	pages := http.NewServeMux()
+	pages.Handle("/", s.HTTP())
+	pages.HandleFunc("GET /page/mpreg.mjs", func(w http.ResponseWriter, r *http.Request) {
+		http.ServeFile(w, r, filepath.Join("testdata", client))
+	})
+	web := httptest.NewServer(pages)
+	t.Cleanup(web.Close)
+	return web.URL + "/"
+}
+
+// scenarios runs subtests in one browser, each on a new page whose cluster is testdata/scripted.mjs.
+func scenarios(t *testing.T, tests map[string]func(*browser)) {
+	t.Helper()
+	url := serveWithClient(t, "scripted.mjs")
+	b := openFastBrowser(t)
+	for name, test := range tests {
+		t.Run(name, func(t *testing.T) {
+			b.t = t
+			b.pointAway()
+			b.open("about:blank")
+			b.open(url)
+			b.sees("#members", "alive")
+			test(b)
+		})
+	}
+}
+
+// script runs statements in the page.
+func (b *browser) script(statements string) {
+	b.t.Helper()
+	b.eval("(() => { const {nodes, start, took} = fake; " + statements + " })()")
+}
+
+// poll waits until the page has drawn n more polls.
+func (b *browser) poll(n int) {
+	b.t.Helper()
+	b.await(fmt.Sprintf("fake.polls > %s + %d", b.eval("fake.polls"), n), "true")
+}
+
+// cells is an expression for some cells of the first row of a table that contains a text.
+func cells(table, row string, titles ...string) string {
+	list := ""
+	for _, title := range titles {
+		list += find(table+" tbody tr", row) + "?.cells[" + find(table+" th", title) + "?.cellIndex]?.textContent,"
+	}
+	return "[" + list + `].join(" | ")`
+}
+
+// TestFigures checks how the UI aggregates the nodes' counters. Increments are per poll, which is 2 s.
+func TestFigures(t *testing.T) {
+	scenarios(t, map[string]func(*browser){
+		"what callers see": func(b *browser) {
+			b.script(`start("a", [{name: "f", locs: [], errors: 100, unroutable: 20, rejected: 40, timed_out: 6, partial: 8}]);
+				start("b", [{name: "f", locs: [], took: took(250), failed: 44, canceled: 10, late: 6, running: 3, oldest_ms: 900}]);`)
+			b.await(cells("#functions", "f", "Calls/s", "Errors/s", "Unroutable", "Rejected", "Timed out", "Partial", "Median", "Running", "Oldest"),
+				"150 | 50 | 10 | 20 | 3.0 | 4.0 | 1.5 ms | 3 | 900 ms")
+			b.await(cells("#members", "b", "Calls/s", "Failed/s", "CPU", "Memory"), "125 | 17 | 150% | 48 MiB")
+			for _, problem := range []string{"f fails on b", "f times out", "f is rejected", "f is unroutable"} {
+				b.sees("#problems", problem)
+			}
+		},
+		"shards of one registration": func(b *browser) {
+			b.script(`const shard = (loc, bucket) => ({name: "f", locs: [loc], took: took(20, bucket)});
+				start("a", [{name: "f", locs: ["s=1", "s=2"], took: took(40), shards: [shard("s=1", 11), shard("s=2", 19)]}]);`)
+			b.await(cells("#functions", "2 shards", "Calls/s"), "20")
+			b.await(cells("#functions", "s=2 a", "Calls/s", "Median"), "10 | 393 ms")
+			b.sees("#problems", "f is slow at s=2 on a")
+		},
+		"older nodes": func(b *browser) {
+			b.script(`start("old", [{name: "f", locs: [], took: took(20), failed: 4}], {version: "released"});
+				start("first", [{name: "g", locs: [], took: took(20)}], {version: "first"});`)
+			b.await(cells("#functions", "f old", "Calls/s", "Errors/s"), "10 | 2.0")
+			b.await(cells("#members", "first", "State", "Calls/s", "CPU"), "alive | – | –")
+			b.sees("#members", "older version")
+			b.sees("#errors-note", "Not available from 2 nodes")
+		},
+		"counters that start again": func(b *browser) {
+			b.script(`start("a", [{name: "f", locs: [], took: took(20), failed: 2, errors: 2}]);`)
+			b.poll(8)
+			b.script(`nodes.a.totals = {};`)
+			for range 3 {
+				b.poll(1)
+				b.expect(cells("#functions", "f", "Calls/s", "Errors/s"), "10 | 1.0")
+			}
+		},
+		"a node that stops responding, dies and restarts": func(b *browser) {
+			b.script(`start("b", [{name: "f", locs: [], took: took(20)}]);`)
+			b.await(cells("#members", "b", "Calls/s"), "10")
+			b.script(`nodes.b.silent = true;`)
+			b.await(cells("#members", "b", "State", "Calls/s"), "not responding | –")
+			b.sees("#problems .warning", "warning")
+			b.script(`nodes.b.state = "dead";`)
+			b.sees("#problems li.critical", "Node b is dead")
+			b.script(`nodes.before = nodes.b; start("b", [{name: "f", locs: [], took: took(60)}]);`)
+			b.await(cells("#functions", "f", "Calls/s"), "30")
+			b.sees("#members tbody tr:last-child", "restarted")
+			b.expect(`[...document.querySelectorAll("#problems li")].map((e) => e.className)`, "ended,ended")
+			b.expect(`document.querySelector("#alarm").innerText`, "")
+		},
+		"an error that two nodes list": func(b *browser) {
+			b.script(`const error = (more) => ({code: 1003, error: {function: "f", message: "disk full", node: "b", time: new Date().toISOString(), ...more}});
+				start("a", [], {errors: [error({count: 5})]});
+				start("b", [], {errors: [error({count: 2}), error({count: 6, attempt: true})]});`)
+			b.await(cells("#errors", "disk full", "Node", "Count"), "b | 7")
+			b.expect(`document.querySelectorAll("#errors tbody tr").length`, "1")
+			b.sees("#problems", "f had errors") // although no counter has grown since the page was opened
+		},
+		"calls that hang until they time out": func(b *browser) {
+			b.script(`start("a", [{name: "f", locs: [], took: took(20)}, {name: "g", locs: [], took: took(2, 25), failed: 2, running: 8, oldest_ms: 9000}]);
+				start("b", [{name: "f", locs: [], took: took(20, 20), failed: 20, errors: 20, timed_out: 20}]);
+				start("c", [{name: "batch", locs: [], took: took(2, 25), running: 8, oldest_ms: 9000}]);`)
+			b.await(`[...document.querySelectorAll("#problems li:not(.ended) a")].map((e) => e.textContent).sort().join("; ")`,
+				"f is slow on b; f times out; g fails on a; g may be hung on a")
+		},
+		"a bounded history": func(b *browser) {
+			b.expect(`import("./page/history.mjs").then(({History}) => {
+				const history = new History();
+				const cluster = {scope: {}, total: {calls: 1, errors: 0}, parts: new Map(), nodes: new Map()};
+				for (let second = 2; second <= 3600; second += 2) history.record({measured: true, cluster}, 1000 * second);
+				return history.points({}).length;
+			})`, "151")
+		},
+	})
+}

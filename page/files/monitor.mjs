@@ -1,0 +1,196 @@
+// @ts-check
+// Polls one node, and turns its cumulative counters into rates.
+
+import { codes, Keywords } from "./mpreg.mjs";
+
+/**
+ * The fields of mpreg.status that the UI reads. Older nodes lack the optional ones.
+ * @typedef {object} Status
+ * @property {string} cluster_id
+ * @property {string} state
+ * @property {number} uptime_seconds
+ * @property {number} in_flight
+ * @property {number} links
+ * @property {boolean} [ready]
+ * @property {number} [queued]
+ * @property {number} [cpu_seconds]
+ * @property {number} [cpus]
+ * @property {number} [memory_bytes]
+ */
+
+/** The counters of mpreg.activity, apart from its histogram. */
+export const counters = /** @type {const} */ (["failed", "canceled", "late", "errors", "unroutable", "rejected", "timed_out", "partial"]);
+
+/** @typedef {{[name in typeof counters[number]]?: number} & {took: number[]}} Counts */
+
+/**
+ * An entry of mpreg.activity.
+ * @typedef {Counts & {name: string, locs: string[], running?: number, oldest_ms?: number, unknown?: boolean,
+ *   lost?: string, lost_node?: string, lost_ms?: number, shards?: Activity[]}} Activity
+ */
+
+/**
+ * An entry of the recent errors of mpreg.requests.
+ * @typedef {object} ErrorRecord
+ * @property {number} code
+ * @property {string} [caller]
+ * @property {string} [trace_id]
+ * @property {{function: string, locs?: string[], message: string, node?: string, time: string, count: number, attempt?: boolean}} error
+ */
+
+/** @typedef {{call(fun: string, ...args: unknown[]): Promise<unknown>}} Client */
+/** @typedef {Error & {code?: number}} CallError */
+/** @typedef {{start: number, increases: Map<string, Counts>}} Interval */
+
+const windowMS = 10_000; // that rates cover
+const deniedRetryMS = 60_000; // every denied call is written to the audit log
+
+export class Monitor {
+  /** @type {Status | undefined} */
+  status;
+  /** @type {Activity[]} */
+  activity = [];
+  /** @type {ErrorRecord[]} kept when the node stops responding */
+  errors = [];
+  /** @type {number | undefined} in cores */
+  cpu;
+  /** @type {CallError | undefined} why the last poll failed */
+  failure;
+  /** @type {CallError | undefined} why there is no activity */
+  activityFailure;
+  /** @type {CallError | undefined} why the errors are not current */
+  errorsFailure;
+  /** When the last poll started. */
+  polled = 0;
+  polling = false;
+
+  /** @type {{time: number, entries: Map<string, Counts>} | undefined} */
+  #previous;
+  /** @type {Interval[]} */
+  #intervals = [];
+  #errorsFetched = { total: -1, time: 0 };
+
+  /** Whether the node reports callers' errors, running calls and CPU use. Older nodes do not. */
+  get detailed() { return this.status?.cpus !== undefined; }
+
+  /** Whether there are two samples to compute rates from. */
+  get measured() { return this.#intervals.length > 0; }
+
+  /** Whether the node has responded, and rates need only another poll. */
+  get warmingUp() { return this.#previous !== undefined && !this.measured; }
+
+  /** @param {Client} client calls this node */
+  async poll(client) {
+    this.polled = performance.now();
+    this.polling = true;
+    try {
+      this.#setStatus(/** @type {Status} */ (await client.call("mpreg.status")));
+      await this.#pollActivity(client);
+      if (this.detailed) await this.#pollErrors(client);
+      this.failure = undefined;
+    } catch (e) {
+      this.failure = /** @type {CallError} */ (e);
+      this.status = this.cpu = undefined;
+      this.#forgetActivity();
+    } finally {
+      this.polling = false;
+    }
+  }
+
+  /**
+   * Returns the increases of an entry's counters in the current window, and the window's length.
+   * @param {Activity} entry
+   * @param {Activity} [shard] one of the entry's shards
+   */
+  increases(entry, shard) {
+    const key = keyOf(entry, shard);
+    const seconds = ((this.#previous?.time ?? 0) - (this.#intervals[0]?.start ?? 0)) / 1000;
+    return { seconds, list: this.#intervals.flatMap(({ increases }) => increases.get(key) ?? []) };
+  }
+
+  /** @param {Status} status */
+  #setStatus(status) {
+    const before = this.status;
+    this.status = status;
+    if (!before || !this.detailed || status.uptime_seconds <= before.uptime_seconds) return;
+    this.cpu = Math.max((status.cpu_seconds ?? 0) - (before.cpu_seconds ?? 0), 0) / (status.uptime_seconds - before.uptime_seconds);
+  }
+
+  /** @param {Client} client */
+  async #pollActivity(client) {
+    try {
+      const args = this.detailed ? [new Keywords({ detail: true })] : [];
+      const list = /** @type {Activity[]} */ (await client.call("mpreg.activity", ...args));
+      this.activity = list.filter((entry) => !entry.name.startsWith("mpreg."));
+      this.activityFailure = undefined;
+    } catch (e) {
+      const failure = /** @type {CallError} */ (e);
+      if (failure.code !== codes.notFound && failure.code !== codes.permissionDenied) throw e;
+      this.activityFailure = failure;
+      this.#forgetActivity();
+      return;
+    }
+    this.#addSample(performance.now());
+  }
+
+  /** @param {number} time */
+  #addSample(time) {
+    /** @type {Map<string, Counts>} */
+    const entries = new Map();
+    for (const entry of this.activity) {
+      entries.set(keyOf(entry), entry);
+      for (const shard of entry.shards ?? []) entries.set(keyOf(entry, shard), shard);
+    }
+    const previous = this.#previous;
+    this.#previous = { time, entries };
+    if (!previous) return;
+    const increases = new Map([...entries].map(([key, counts]) => [key, increase(previous.entries.get(key), counts)]));
+    this.#intervals = [...this.#intervals.filter(({ start }) => time - start <= windowMS), { start: previous.time, increases }];
+  }
+
+  #forgetActivity() {
+    this.activity = [];
+    this.#intervals = [];
+    this.#previous = undefined;
+  }
+
+  /**
+   * Fetches the recent errors, unless the counters show that there are no new ones.
+   * @param {Client} client
+   */
+  async #pollErrors(client) {
+    const total = this.activity.reduce((n, { errors = 0, failed = 0 }) => n + errors + failed, 0);
+    const denied = this.errorsFailure?.code === codes.permissionDenied;
+    if (denied && performance.now() - this.#errorsFetched.time < deniedRetryMS) return;
+    if (total === this.#errorsFetched.total && !this.errorsFailure && !this.activityFailure) return;
+    this.#errorsFetched = { total, time: performance.now() };
+    try {
+      this.errors = /** @type {ErrorRecord[]} */ (await client.call("mpreg.requests", new Keywords({ errors: true })));
+      this.errorsFailure = undefined;
+    } catch (e) {
+      this.errorsFailure = /** @type {CallError} */ (e);
+    }
+  }
+}
+
+/**
+ * @param {Activity} entry
+ * @param {Activity} [shard]
+ */
+const keyOf = (entry, shard) => JSON.stringify([entry.name, entry.locs, shard?.locs]);
+
+/**
+ * Returns how much the counters have grown. If any has decreased, they have all started again from 0.
+ * @param {Counts | undefined} before
+ * @param {Counts} now
+ * @returns {Counts}
+ */
+function increase(before, now) {
+  if (!before) return now;
+  const reset = before.took.some((n, i) => n > (now.took[i] ?? 0)) || counters.some((c) => (before[c] ?? 0) > (now[c] ?? 0));
+  if (reset) return now;
+  /** @type {Counts} */
+  const grown = { took: now.took.map((n, i) => n - (before.took[i] ?? 0)) };
+  for (const c of counters) grown[c] = (now[c] ?? 0) - (before[c] ?? 0);
+  return grown;
+}

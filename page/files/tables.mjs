@@ -1,0 +1,268 @@
+// @ts-check
+// The rows and columns of the tables of functions, shards and nodes.
+
+import { sparkline } from "./chart.mjs";
+import { describeLoss } from "./diagnose.mjs";
+import { bytes, count, el, time } from "./dom.mjs";
+import { abbreviate, clock, compareNames, percent, rate, whole } from "./format.mjs";
+import { codes } from "./mpreg.mjs";
+import { concerns } from "./problems.mjs";
+import { callFragment, fragment } from "./scope.mjs";
+import { reachable } from "./watch.mjs";
+
+/** @import { Problem } from "./diagnose.mjs" */
+/** @import { Figures } from "./figures.mjs" */
+/** @import { History } from "./history.mjs" */
+/** @import { Monitor } from "./monitor.mjs" */
+/** @import { Scope } from "./scope.mjs" */
+/** @import { Group, Member, Snapshot } from "./snapshot.mjs" */
+/** @import { Column, Content } from "./table.mjs" */
+
+/**
+ * @typedef {object} Row
+ * @property {string} key
+ * @property {string} name
+ * @property {unknown} heading the content of the first cell
+ * @property {Problem[]} problems
+ * @property {Figures} [figures] absent if they are not known
+ * @property {Scope} [series] whose history to show
+ * @property {Member} [member]
+ * @property {Monitor} [monitor]
+ * @property {string} [kind]
+ * @property {Row[]} [children]
+ */
+
+/**
+ * @typedef {object} Context
+ * @property {Snapshot} snapshot
+ * @property {History} history
+ * @property {Problem[]} problems including those that have ended
+ * @property {Scope} scope
+ * @property {string[]} words the filter, in lower case
+ */
+
+const maxChildren = 4; // shards under a function's row
+
+/**
+ * @param {Context} context
+ * @returns {Content<Row>}
+ */
+export function functionTable(context) {
+  const { snapshot, scope: { node } } = context;
+  /** @param {Group} group */
+  const onNode = (group) => node === undefined || group.nodes.has(node) || [...group.providers].some((m) => m.id === node);
+  const functions = snapshot.cluster.list().filter(onNode);
+  const rows = functions.flatMap((fun) => {
+    const shards = fun.list().filter(onNode);
+    const matching = shards.filter((shard) => matches(context, [fun, shard].map((g) => g.label), shard));
+    if (matching.length === 0 && !matches(context, [fun.label], fun)) return [];
+    const labeled = shards.some((shard) => shard.scope.locs?.length);
+    const problems = context.problems.filter((p) => concerns(p, { ...fun.scope, node }));
+    // Problems that have ended still select a shard, so that its row does not come and go.
+    const troubled = new Set(problems.flatMap((p) => p.shards.map((shard) => shard.key)));
+    const children = matching.length <= maxChildren ? matching : matching.filter(({ key }) => troubled.has(key)).slice(0, maxChildren);
+    const row = groupRow(context, fun, problems, labeled && shards.length > 1 ? `${count(shards.length, "shard")}, ` : "");
+    return [{ ...row, children: labeled ? children.map((shard) => ({ ...shardRow(context, shard), kind: "child" })) : [] }];
+  });
+  const none = ["No functions are registered yet. Every node has built-in functions, such as ", el("a", { href: callFragment("echo") }, el("code", {}, "echo")), "."];
+  const empty = functions.length > 0 ? "No functions match." : node === undefined ? none : "This node provides no functions.";
+  return { columns: [nameColumn("Function"), ...callColumns(context, node === undefined)], rows: problemsFirst(rows), empty };
+}
+
+/**
+ * @param {Context} context
+ * @param {Group} fun
+ * @returns {Content<Row>}
+ */
+export function shardTable(context, fun) {
+  const { node } = context.scope;
+  const rows = fun.list().filter((shard) => node === undefined || [...shard.providers].some((m) => m.id === node))
+    .filter((shard) => matches(context, [shard.label], shard)).map((shard) => shardRow(context, shard));
+  return { columns: [nameColumn("Locs"), ...callColumns(context, node === undefined)], rows: problemsFirst(rows), empty: "No shards match." };
+}
+
+/**
+ * Returns the nodes that provide a function or a shard, with its figures on each.
+ * @param {Context} context
+ * @param {Group} group
+ * @returns {Content<Row>}
+ */
+export function providerTable(context, group) {
+  const members = context.snapshot.live.filter((m) => group.providers.has(m) || group.nodes.has(m.id));
+  const rows = members.map((member) => {
+    const scope = { fun: group.scope.fun, node: member.id };
+    return { ...nodeRow(context, group, member, scope), series: group.scope.locs ? undefined : scope };
+  });
+  return {
+    columns: [nameColumn("Node"), ...callColumns(context, false), ...resourceColumns],
+    rows: problemsFirst(rows.sort((a, b) => compareNames(a.name, b.name))), empty: "No node provides it.",
+  };
+}
+
+/**
+ * @param {Context} context
+ * @returns {Content<Row>}
+ */
+export function memberTable(context) {
+  const { snapshot } = context;
+  const rows = snapshot.members.map((member) => nodeRow(context, snapshot.cluster, member, { node: member.id }));
+  /** @type {(row: Row) => string} */
+  const stateOf = ({ member, monitor }) => (member ? nodeState(snapshot, member, monitor) : "");
+  /** @type {(row: Row) => number} */
+  const rank = ({ member, monitor }) => (!member || snapshot.successor(member) ? 4
+    : { dead: 0, suspect: 1, alive: monitor?.failure ? 2 : 3 }[member.state] ?? 4);
+  /** @type {Column<Row>[]} */
+  const columns = [
+    nameColumn("Node"),
+    { title: "State", kind: "status", value: stateOf, cell: (row) => el("span", { class: `state ${["dead", "suspect", "suspect", "alive", "left"][rank(row)]}` }, stateOf(row)) },
+    ...callColumns(context, false).filter((c) => ["Calls/s", "Failed/s", "Running"].includes(c.title)),
+    number("Queued", (r) => r.monitor?.status?.queued, whole, { kind: "wider", help: "Calls that wait because of MaxConcurrent" }),
+    ...resourceColumns,
+    number("Connections", (r) => r.monitor?.status?.links, whole, { kind: "wider long", help: "To clients, workers and other nodes" }),
+    number("Registrations", ({ member }) => (member && reachable(member) ? member.functions.length : undefined), whole, { kind: "wider long" }),
+    number("Uptime", (r) => r.monitor?.status?.uptime_seconds, (s) => (s < 60 ? "< 1 min" : time(s * 1000)), { kind: "wide" }),
+  ];
+  return { columns, rows: rows.sort((a, b) => rank(a) - rank(b)), empty: "" };
+}
+
+/**
+ * @param {Snapshot} snapshot
+ * @param {Member} member
+ * @param {Monitor} [monitor]
+ */
+export function nodeState(snapshot, member, monitor) {
+  if (snapshot.successor(member)) return `restarted ${clock(member.since)}`;
+  if (!reachable(member)) return `${member.state} since ${clock(member.since)}`;
+  if (member.state !== "alive") return member.state;
+  if (monitor?.failure) return monitor.failure.code === codes.permissionDenied ? "access denied" : "not responding";
+  if (monitor?.status?.state === "draining") return "draining";
+  return monitor?.status?.ready === false ? "not ready" : "alive";
+}
+
+/**
+ * @param {Context} context
+ * @param {string[]} labels
+ * @param {Group} group
+ */
+function matches({ words }, labels, group) {
+  if (words.length === 0) return true;
+  const text = [...labels, ...[...group.providers].map((m) => m.name)].join(" ").toLowerCase();
+  return words.every((word) => text.includes(word));
+}
+
+/** @param {Row[]} rows */
+function problemsFirst(rows) {
+  /** @param {Row} row */
+  const rank = ({ problems }) => (problems.some((p) => p.critical) ? 0 : problems.length > 0 ? 1 : 2);
+  return rows.sort((a, b) => rank(a) - rank(b));
+}
+
+/**
+ * @param {Context} context
+ * @param {Group} shard
+ */
+function shardRow(context, shard) {
+  return groupRow(context, shard, context.problems.filter((p) => p.fun === shard.scope.fun && p.shards.some(({ key }) => key === shard.key)), "");
+}
+
+/**
+ * @param {Context} context
+ * @param {Group} group
+ * @param {Problem[]} recent
+ * @param {string} prefix of the list of providers
+ * @returns {Row}
+ */
+function groupRow({ snapshot, scope: { node } }, group, recent, prefix) {
+  const { providers, lost, label, scope } = group;
+  const problems = recent.filter((p) => p.ended === undefined);
+  const everywhere = providers.size > 1 && providers.size === snapshot.live.length;
+  const where = lost ? describeLoss(lost) : everywhere ? `all ${whole(providers.size)} nodes` : abbreviate([...providers].map((m) => m.name), 2);
+  const href = fragment(scope.locs ? scope : { ...scope, node });
+  const title = scope.fun ? el("a", { href, title: group.registration?.doc }, label) : label;
+  return {
+    key: group.key, name: label, problems, series: node === undefined ? scope : scope.locs ? undefined : { ...scope, node },
+    figures: (node === undefined ? snapshot.measured : snapshot.monitors.get(node)?.measured) ? group.at(node) : undefined,
+    heading: [title, " ", node === undefined && el("span", { class: "quiet" }, prefix, where), badges(problems)],
+  };
+}
+
+/**
+ * @param {Context} context
+ * @param {Group} group
+ * @param {Member} member
+ * @param {Scope} link
+ * @returns {Row}
+ */
+function nodeRow({ snapshot, problems: recent, scope }, group, member, link) {
+  const monitor = reachable(member) ? snapshot.monitors.get(member.id) : undefined;
+  const problems = recent.filter((p) => p.ended === undefined && p.fun !== undefined && concerns(p, { ...group.scope, node: member.id }));
+  const older = monitor?.status && !monitor.detailed;
+  return {
+    key: member.id, name: member.name, member, monitor, problems, kind: member.id === scope.node ? "chosen" : undefined,
+    figures: monitor?.measured ? group.at(member.id) : undefined,
+    heading: [el("a", { href: fragment(link) }, member.name), " ", el("span", { class: "quiet" }, member.resources.join(", ")),
+      older && [" ", el("span", { class: "badge", title: "It reports no running calls, recent errors, CPU or memory" }, "older version")],
+      link.fun !== undefined && badges(problems)],
+  };
+}
+
+/** @param {Problem[]} problems */
+const badges = (problems) => problems.map((p) => [" ", el("span", { class: `badge ${p.critical ? "critical" : "warning"}` }, p.kind)]);
+
+/**
+ * @param {string} title
+ * @returns {Column<Row>}
+ */
+const nameColumn = (title) => ({ title, kind: "name", value: (row) => row.name, cell: (row) => row.heading });
+
+/**
+ * @param {string} title
+ * @param {(row: Row) => number | undefined} value
+ * @param {(value: number) => string} format
+ * @param {{kind?: string, help?: string, bad?: boolean}} [options] bad highlights any value but 0
+ * @returns {Column<Row>}
+ */
+function number(title, value, format, { kind = "", help, bad } = {}) {
+  /** @param {Row} row */
+  const cell = (row) => {
+    const n = value(row);
+    return el("span", { class: !n ? "zero" : bad && "failure" }, n === undefined ? "–" : format(n));
+  };
+  return { title, kind: `number ${kind}`, help, value, cell };
+}
+
+const resourceColumns = [
+  number("CPU", (r) => r.monitor?.cpu, percent, { kind: "wide", help: "Of the node's process, without its workers. 100% is one core" }),
+  number("Memory", (r) => r.monitor?.status?.memory_bytes, bytes, { kind: "wide", help: "Resident memory of the node's process, without its workers" }),
+];
+
+/** @type {{title: string, field: "unroutable" | "rejected" | "timedOut" | "partial", help: string}[]} */
+export const errorKinds = [
+  { title: "Unroutable", field: "unroutable", help: "Errors/s because no node provides the function at the requested locs" },
+  { title: "Rejected", field: "rejected", help: "Errors/s because a limit or an access rule rejected the call" },
+  { title: "Timed out", field: "timedOut", help: "Errors/s because the caller's timeout expired" },
+  { title: "Partial", field: "partial", help: "Errors/s of any kind after which the caller got a partial answer" },
+];
+
+/**
+ * @param {Context} context
+ * @param {boolean} callers whether the figures are what callers see, rather than what ran on a node
+ * @returns {Column<Row>[]}
+ */
+function callColumns({ history }, callers) {
+  /** @param {Row} row */
+  const current = (row) => (row.monitor?.detailed === false ? undefined : row.figures);
+  /** @param {Row} row */
+  const trend = ({ series }) => series && sparkline(history.points(series), [{ value: (p) => p.calls, kind: "calls" }, { value: (p) => p.errors || undefined, kind: "errors" }]);
+  return [
+    { title: "History", kind: "trend wider", help: "Calls and errors per second", cell: trend },
+    number("Calls/s", (r) => r.figures?.calls, rate),
+    number(callers ? "Errors/s" : "Failed/s", (r) => r.figures?.errors, rate,
+      { bad: true, help: callers ? "Errors that callers got, after retries" : "Calls that failed on the node, even if a retry succeeded" }),
+    ...(callers ? errorKinds : []).map(({ title, field, help }) => number(title, (r) => r.figures?.[field], rate, { kind: field === "unroutable" ? "wider long" : "wider", help, bad: true })),
+    number("Median", (r) => r.figures?.median, time, { kind: "wide" }),
+    number("p99", (r) => r.figures?.p99, time, { help: "99% of the calls were faster" }),
+    number("Running", (r) => current(r)?.running, whole, { kind: "wide" }),
+    number("Oldest", (r) => current(r)?.oldestMS || undefined, time, { kind: "wide", help: "The age of the oldest running call" }),
+  ];
+}

@@ -1,0 +1,187 @@
+// @ts-check
+// Lays out the view of a scope: its figures, problems, charts and tables.
+
+import { chart, timeAxis } from "./chart.mjs";
+import { diagnose } from "./diagnose.mjs";
+import { bytes, count, el, show, time } from "./dom.mjs";
+import { errorsDenied, ErrorTable, recentErrors, within } from "./errors.mjs";
+import { percent, rate, whole } from "./format.mjs";
+import { History } from "./history.mjs";
+import { codes } from "./mpreg.mjs";
+import { picture } from "./overview.mjs";
+import { ProblemList } from "./problems.mjs";
+import { callFragment, fragment } from "./scope.mjs";
+import { Snapshot } from "./snapshot.mjs";
+import { Table } from "./table.mjs";
+import { errorKinds, functionTable, memberTable, nodeState, providerTable, shardTable } from "./tables.mjs";
+
+/** @import { RecentError } from "./errors.mjs" */
+/** @import { Scope } from "./scope.mjs" */
+/** @import { Row } from "./tables.mjs" */
+/** @import { Watch } from "./watch.mjs" */
+
+/** @param {string} id */
+function element(id) {
+  const found = document.getElementById(id);
+  if (!found) throw new Error(`index.html has no element ${id}`);
+  return found;
+}
+
+/** @type {(id: string) => Table<Row>} */
+const table = (id) => new Table(element(id));
+
+export class View {
+  #filter = /** @type {HTMLInputElement} */ (element("filter"));
+  #tables = { functions: table("functions"), shards: table("shards"), providers: table("providers"), members: table("members") };
+  #errorTable = new ErrorTable(element("errors"), element("errors-note"));
+  #problems = new ProblemList(element("problems"));
+  #history = new History();
+  #snapshot = new Snapshot([], new Map(), []);
+  /** @type {RecentError[]} */
+  #errors = [];
+  #shown = { view: "", filter: "" };
+
+  /**
+   * Takes in the results of a poll.
+   * @param {Watch} watch
+   */
+  record(watch) {
+    this.#snapshot = new Snapshot(watch.members, watch.monitors, watch.offered);
+    this.#errors = recentErrors(this.#snapshot);
+    this.#history.record(this.#snapshot, Date.now());
+    this.#problems.record(diagnose(this.#snapshot, this.#errors), this.#errors, Date.now());
+  }
+
+  /**
+   * @param {Watch} watch
+   * @param {Scope} scope
+   */
+  draw(watch, scope) {
+    const snapshot = this.#snapshot;
+    const blind = snapshot.members.length === 0; // the caller may list only functions
+    const { fun, locs } = scope;
+    const group = snapshot.group(scope);
+    this.#resetIfChanged(fragment(scope));
+    const words = this.#filter.value.toLowerCase().split(/\s+/).filter(Boolean);
+    const context = { snapshot, history: this.#history, problems: this.#problems.entries, scope, words };
+    const sharded = fun !== undefined && !locs && group.list().some((shard) => shard.scope.locs?.length);
+
+    this.#drawHeading(scope);
+    if (reveal("health", !blind)) this.#drawHealth(scope);
+    reveal("parts", fun === undefined || sharded);
+    show(element("parts-title"), sharded ? "Shards" : "Functions");
+    if (reveal("functions", fun === undefined)) this.#tables.functions.update(functionTable(context));
+    if (reveal("shards", sharded)) this.#tables.shards.update(shardTable(context, group));
+    reveal("node-section", !blind);
+    if (reveal("providers", fun !== undefined)) this.#tables.providers.update(providerTable(context, group));
+    if (reveal("nodes", fun === undefined && !blind)) {
+      picture(watch, scope.node);
+      this.#tables.members.update(memberTable(context));
+    }
+    if (reveal("error-section", !blind)) this.#errorTable.update(snapshot, this.#errors.filter(within(snapshot, scope)));
+  }
+
+  /** @param {string} view */
+  #resetIfChanged(view) {
+    if (view !== this.#shown.view) {
+      this.#filter.value = "";
+      for (const t of [...Object.values(this.#tables), this.#errorTable]) t.reset();
+    } else if (this.#filter.value !== this.#shown.filter) {
+      this.#tables.functions.reset();
+      this.#tables.shards.reset();
+    }
+    this.#shown = { view, filter: this.#filter.value };
+  }
+
+  /** @param {Scope} scope */
+  #drawHeading({ fun, locs, node }) {
+    if (!reveal("scope", fun !== undefined || node !== undefined)) return;
+    const snapshot = this.#snapshot;
+    /** @type {[string, Scope][]} */
+    const path = [["Cluster", {}]];
+    if (fun !== undefined) path.push([fun, { fun }]);
+    if (locs) path.push([snapshot.group({ fun, locs }).label, { fun, locs }]);
+    if (node !== undefined) path.push([snapshot.nodeName(node), { node }]);
+    const { registration } = snapshot.group({ fun });
+    show(element("path"), path.map(([name, target], i) => [i > 0 && el("span", { class: "quiet" }, " / "), el("a", { href: fragment(target) }, name)]));
+    show(element("actions"), registration && el("a", { class: "button", href: callFragment(registration.name) }, "Call"));
+    show(element("about"), fun === undefined ? describeNode(snapshot, node)
+      : registration ? [el("code", {}, fun, registration.signature), " ", registration.doc] : "No node provides this function.");
+  }
+
+  /** @param {Scope} scope */
+  #drawHealth(scope) {
+    const snapshot = this.#snapshot;
+    const problems = this.#problems.current;
+    const critical = problems.some((p) => p.critical);
+    show(element("alarm"), problems.length > 0 && el("a", { href: "#", class: `badge ${critical ? "critical" : "warning"}` }, count(problems.length, "problem")));
+    show(element("summary"), summary(snapshot, scope));
+    const denied = [...snapshot.monitors.values()].some((m) => m.activityFailure?.code === codes.permissionDenied);
+    const unexplained = errorsDenied(snapshot) && problems.some((p) => p.explains);
+    show(element("problems-note"), denied ? "Your token may not call mpreg.activity" : unexplained && "Your token may not read error messages");
+    this.#problems.draw(scope, snapshot.measured ? "No problems found." : "No call statistics yet.");
+
+    const points = this.#history.points(scope);
+    /** @type {(text: string, kind: string) => unknown} */
+    const legend = (text, kind) => el("span", { class: `legend ${kind}` }, text);
+    show(element("charts"),
+      chart("Calls/s", points, [{ value: (p) => p.calls, kind: "calls" }], rate),
+      chart(scope.node === undefined ? "Errors/s" : "Failed/s", points, [{ value: (p) => p.errors, kind: "errors" }], rate),
+      chart(["Latency", legend("median", "calls"), legend("p99", "tail")], points,
+        [{ value: (p) => p.p99, kind: "tail" }, { value: (p) => p.median, kind: "calls" }], time),
+      timeAxis(points));
+  }
+}
+
+/**
+ * Shows or hides an element, and returns whether it is visible.
+ * @param {string} id
+ * @param {boolean} visible
+ */
+function reveal(id, visible) {
+  element(id).hidden = !visible;
+  return visible;
+}
+
+/**
+ * @param {Snapshot} snapshot
+ * @param {string | undefined} id
+ */
+function describeNode(snapshot, id) {
+  const member = snapshot.members.find((m) => m.id === id);
+  if (!member) return "This node is not a member of the cluster. A node gets a new ID when it restarts.";
+  const successor = snapshot.successor(member);
+  return [el("code", {}, member.id), ` ${nodeState(snapshot, member, snapshot.monitors.get(member.id))}`,
+    successor && [": ", el("a", { href: fragment({ node: successor.id }) }, "show the running node")]];
+}
+
+/**
+ * @param {Snapshot} snapshot
+ * @param {Scope} scope
+ */
+function summary(snapshot, scope) {
+  const { fun, node } = scope;
+  const group = snapshot.group(scope);
+  const figures = group.at(node);
+  const monitor = snapshot.live.some((m) => m.id === node) ? snapshot.monitors.get(node ?? "") : undefined;
+  const { cpus, memory_bytes: memory } = monitor?.status ?? {};
+  const measured = node === undefined ? snapshot.measured : monitor?.measured;
+  /** @type {(name: string, value: string, options?: {note?: string | false, bad?: boolean, help?: string}) => unknown} */
+  const figure = (name, value, { note, bad, help } = {}) => el("div", { title: help }, el("dt", {}, name),
+    el("dd", { class: bad && "failure" }, value, note && el("small", {}, ` ${note}`)));
+  /** @type {(name: string, value: number, help?: string) => unknown} */
+  const errors = (name, value, help) => figure(name, measured ? rate(value) : "–", { bad: value > 0, help });
+  const dead = snapshot.members.filter((m) => m.state === "dead" && !snapshot.successor(m)).length;
+  return [
+    node === undefined && (fun === undefined ? figure("Nodes", whole(snapshot.live.length), { note: dead > 0 && `alive, ${dead} dead` })
+      : figure("Nodes", whole(group.providers.size), { bad: group.providers.size === 0 })),
+    figure("Calls/s", measured ? rate(figures.calls) : "–"),
+    errors(node === undefined ? "Errors/s" : "Failed/s", figures.errors),
+    node === undefined && errorKinds.map(({ title, field, help }) => errors(`${title}/s`, figures[field], help)),
+    figure("Running", whole(figures.running), { note: figures.running > 0 && `oldest ${time(figures.oldestMS)}` }),
+    node !== undefined && [
+      figure("CPU", monitor?.cpu === undefined ? "–" : percent(monitor.cpu), { note: cpus !== undefined && `of ${whole(100 * cpus)}%` }),
+      figure("Memory", memory === undefined ? "–" : bytes(memory)),
+    ],
+  ];
+}

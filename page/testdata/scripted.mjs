@@ -1,0 +1,75 @@
+// Replaces the client with a cluster that a test controls through globalThis.fake. The page's clock advances only
+// with polls, by 2 s each, and counters grow by fixed amounts per poll. So the page's figures are exact.
+
+export const codes = { notFound: 1001, deadlineExceeded: 1007, canceled: 1008, unauthenticated: 1009, permissionDenied: 1010, resourceExhausted: 1011, unavailable: 1012 };
+
+export class Keywords {
+  /** @param {object} values */
+  constructor(values) { Object.assign(this, values); }
+}
+
+const fake = {
+  polls: 0,
+  /** By name. version is "current", "released" (no keywords) or "first" (no mpreg.activity). */
+  nodes: {},
+  /** Adds or restarts a node. Each entry of growth is an entry of mpreg.activity, whose counters are increments. */
+  start(name, growth, more) {
+    fake.nodes[name] = { id: `${name}-${fake.polls}`, name, state: "alive", version: "current", growth, totals: {}, errors: [], requests: [], ...more };
+  },
+  /** A histogram of n calls of 1 to 2 ms, or of a later bucket. */
+  took: (n, bucket = 11) => [...Array(bucket).fill(0), n],
+};
+globalThis.fake = fake;
+fake.start("a", []);
+
+const epoch = Date.now();
+performance.now = () => fake.polls * 2000;
+Date.now = () => epoch + performance.now();
+
+function grow(before, step) {
+  const total = { ...step, took: [...before?.took ?? []], shards: step.shards?.map((shard, i) => grow(before?.shards?.[i], shard)) };
+  step.took?.forEach((n, i) => { total.took[i] = (total.took[i] ?? 0) + n; });
+  for (const name of ["failed", "canceled", "late", "errors", "unroutable", "rejected", "timed_out", "partial"]) {
+    total[name] = (before?.[name] ?? 0) + (step[name] ?? 0);
+  }
+  return total;
+}
+
+const fail = (code, message) => { throw Object.assign(new Error(message), { code }); };
+
+const functions = {
+  "mpreg.functions": () => [],
+  "mpreg.peers": () => {
+    fake.polls++;
+    return Object.values(fake.nodes).map((node) => {
+      for (const step of node.growth) node.totals[[step.name, step.locs]] = grow(node.totals[[step.name, step.locs]], step);
+      const registrations = node.growth.filter((e) => e.took && node.state === "alive").map(({ name, locs }) => ({ name, locs }));
+      return { id: node.id, name: node.name, state: node.state, since: new Date(epoch).toISOString(), resources: [], functions: registrations };
+    });
+  },
+  "mpreg.status": ({ version }) => ({
+    cluster_id: "fake", state: "running", uptime_seconds: 2 * fake.polls, in_flight: 1, links: 1,
+    ...(version === "current" && { cpus: 4, cpu_seconds: 3 * fake.polls, memory_bytes: 48 << 20 }),
+  }),
+  "mpreg.activity": (node) => (node.version === "first" ? fail(codes.notFound, "no such function") : Object.values(node.totals)),
+  "mpreg.requests": (node, keywords) => (keywords?.errors ? node.errors : node.requests),
+};
+
+export class Cluster {
+  #node;
+
+  with({ node }) {
+    const view = new Cluster();
+    view.#node = node;
+    return view;
+  }
+
+  async call(name, keywords) {
+    const node = Object.values(fake.nodes).find(({ id }) => id === this.#node) ?? fake.nodes.a;
+    if (node.silent) fail(codes.deadlineExceeded, "the call timed out");
+    if (keywords && node.version !== "current") fail(1006, "unexpected keyword argument");
+    return structuredClone(functions[name](node, keywords));
+  }
+
+  close() {}
+}
