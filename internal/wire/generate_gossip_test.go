@@ -2,6 +2,7 @@ package wire_test
 
 import (
 	"fmt"
+	"strings"
 
 	"pgregory.net/rapid"
 
@@ -99,7 +100,7 @@ var fewOffers = rapid.Custom(func(t *rapid.T) []wire.Offer {
 	seen := map[string]bool{}
 	for range rapid.IntRange(0, 12).Draw(t, "functions") {
 		o := wire.Offer{
-			Name: word.Draw(t, "name"), Locs: several(t, "locs", word), Signature: rapid.OneOf(rapid.Just(""), word).Draw(t, "signature"),
+			Name: word.Draw(t, "name"), Locs: several(t, "locs", word), Signature: signatures(rapid.OneOf(rapid.Just(""), word)).Draw(t, "signature"),
 			Doc: rapid.OneOf(rapid.Just(""), word).Draw(t, "doc"), Idempotent: rapid.Bool().Draw(t, "idempotent"),
 		}
 		if key := fmt.Sprintf("%q %q", o.Name, o.Locs); !seen[key] {
@@ -112,8 +113,9 @@ var fewOffers = rapid.Custom(func(t *rapid.T) []wire.Offer {
 
 var offers = rapid.Custom(func(t *rapid.T) wire.Offer {
 	return wire.Offer{
-		Name: names.Draw(t, "name"), Locs: stringLists.Draw(t, "locs"), Signature: rapid.String().Draw(t, "signature"),
-		Doc: rapid.String().Draw(t, "doc"), Idempotent: rapid.Bool().Draw(t, "idempotent"),
+		Name: names.Draw(t, "name"), Locs: stringLists.Draw(t, "locs"), Signature: signatures(rapid.String()).Draw(t, "signature"),
+		Declared: rapid.Bool().Draw(t, "declared"),
+		Doc:      rapid.String().Draw(t, "doc"), Idempotent: rapid.Bool().Draw(t, "idempotent"),
 		Fingerprint: rapid.Uint32().Draw(t, "fingerprint"),
 	}
 })
@@ -136,3 +138,8 @@ var deltas = rapid.Custom(func(t *rapid.T) *wire.Delta {
 	}
 	return d
 })
+
+// signatures omits the leading spaces of texts, which no signature has: one marks a declared signature.
+func signatures(texts *rapid.Generator[string]) *rapid.Generator[string] {
+	return rapid.Map(texts, func(s string) string { return strings.TrimLeft(s, " ") })
+}

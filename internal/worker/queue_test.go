@@ -24,7 +24,9 @@ func TestWorkerQueueUnderLoad(t *testing.T) {
 	node := &nodestate.State{Config: config.Config{MaxInFlightPerLink: 8}}
 	workers := make([]*Worker, 4)
 	running := make(map[*Worker]*atomic.Int64)
-	offer := func(n int) workerOffer { return workerOffer{WorkerOffer: wire.WorkerOffer{Function: "f", MaxConcurrent: n}} }
+	offer := func(n int) workerOffer {
+		return workerOffer{WorkerOffer: wire.WorkerOffer{Function: "f", MaxConcurrent: n}}
+	}
 	for i := range workers {
 		workers[i] = &Worker{node: node}
 		running[workers[i]] = new(atomic.Int64)

@@ -278,8 +278,8 @@ func (a Array) appendElements(dst []byte) []byte {
 	return dst
 }
 
-// CopyTo sets the slice that dst points to, and reports true, if a has one dimension and exactly that
-// element type. It supports bytes and floats, which large arrays usually hold.
+// CopyTo sets the slice that dst points to, and reports true, if a has one dimension and elements that
+// need no check. It supports bytes and little-endian floats, which large arrays usually hold.
 func (a Array) CopyTo(dst any) bool {
 	if len(a.shape) != 1 {
 		return false
@@ -292,22 +292,34 @@ func (a Array) CopyTo(dst any) bool {
 		}
 	case *[]float32:
 		if a.tag == tagFloat32 {
-			s := make([]float32, a.shape[0])
-			for k := range s {
-				s[k] = math.Float32frombits(binary.LittleEndian.Uint32(a.data[4*k:]))
-			}
-			*dst = s
+			*dst = readFloat32s[float32](a.data)
 			return true
 		}
 	case *[]float64:
-		if a.tag == tagFloat64 {
-			s := make([]float64, a.shape[0])
-			for k := range s {
-				s[k] = math.Float64frombits(binary.LittleEndian.Uint64(a.data[8*k:]))
-			}
-			*dst = s
+		switch a.tag {
+		case tagFloat32:
+			*dst = readFloat32s[float64](a.data)
+			return true
+		case tagFloat64:
+			*dst = readFloat64s(a.data)
 			return true
 		}
 	}
 	return false
+}
+
+func readFloat32s[T float32 | float64](data []byte) []T {
+	s := make([]T, len(data)/4)
+	for k := range s {
+		s[k] = T(math.Float32frombits(binary.LittleEndian.Uint32(data[4*k : 4*k+4])))
+	}
+	return s
+}
+
+func readFloat64s(data []byte) []float64 {
+	s := make([]float64, len(data)/8)
+	for k := range s {
+		s[k] = math.Float64frombits(binary.LittleEndian.Uint64(data[8*k : 8*k+8]))
+	}
+	return s
 }
