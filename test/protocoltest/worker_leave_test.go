@@ -1,0 +1,119 @@
+package protocoltest_test
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/gorilla/websocket"
+
+	"github.com/mpreg/mpreg"
+	"github.com/mpreg/mpreg/internal/testkit"
+)
+
+// TestCanceledCallKeepsSlot: a worker that answers canceled calls gets no other call until it has.
+func TestCanceledCallKeepsSlot(t *testing.T) {
+	for name, final := range map[string]string{"call": `"answer":1`, "stream": `"items":1`, "malformed": `"error":1`} {
+		t.Run(name, func(t *testing.T) {
+			s := testkit.Serve(t, mpreg.Config{})
+			w := newFakeWorker(t, s.URL(), websocket.Dialer{})
+			w.exchange(`{"what":"HELLO","answers_canceled":true,"offers":[{"fun":"f","max_concurrent":1}]}`,
+				`{"role":"server-response","u":"h","r":"ADDED","error":null}`)
+			caller := testkit.Dial(t, s.URL(), websocket.Dialer{})
+			caller.Send(fmt.Sprintf(`{"role":"rpc","u":"1","stream":%t,"cmds":[{"name":"a","fun":"f"}]}`, name == "stream"))
+			first := w.job()
+			caller.Send(`{"role":"cancel","u":"1"}`)
+			if got := caller.Receive(); got.Error == nil || got.Error.Code != int(mpreg.Canceled) || !strings.Contains(w.Next(), `"cancel"`) {
+				t.Fatalf("got %s", got.Text)
+			}
+			queue := callQueue{t, s}
+			second := queue.call(t.Context(), "f")
+			w.Send(`{"role":"internal-answer","u":"` + first.U + `","item":1}`)
+			w.exchange(`{"what":"STATUS"}`, `{"role":"server-response","u":"h","r":"STATUS","error":null}`)
+			if queue.queued() != 1 {
+				t.Fatal("an item released the slot")
+			}
+			w.Send(`{"role":"internal-answer","u":"` + first.U + `",` + final + `}`)
+			var next job
+			for next.Role != "internal-rpc" { // a malformed answer is also rejected
+				testkit.Must(t, json.Unmarshal([]byte(w.Next()), &next))
+			}
+			w.respond(next, `"second"`)
+			if got := testkit.Within(t, "the second call", second); got.Value != "second" {
+				t.Errorf("got %v", got)
+			}
+		})
+	}
+}
+
+// TestGoodbyeLosesNoCall replaces workers under load. Each leaves as soon as it has read GONE.
+func TestGoodbyeLosesNoCall(t *testing.T) {
+	s := testkit.Serve(t, mpreg.Config{})
+	w := registerWorker(t, s, `{"fun":"f"}`)
+	ctx, stop := context.WithCancel(t.Context())
+	defer stop()
+	argument := strings.Repeat("x", 32<<10) // takes a while to encode
+	var callers []<-chan testkit.Outcome[bool]
+	for range 8 {
+		callers = append(callers, testkit.Later(func() (bool, error) {
+			for {
+				if _, err := s.Client().Call(ctx, "f", argument); err != nil {
+					return ctx.Err() != nil, err
+				}
+			}
+		}))
+	}
+	for range 30 {
+		w.respond(w.job(), "1")
+		next := newFakeWorker(t, s.URL(), websocket.Dialer{})
+		next.notice(`{"what":"HELLO","offers":[{"fun":"f"}]}`)
+		first := next.Next() // ADDED or a call; either way it is registered
+		w.notice(`{"what":"GOODBYE"}`)
+		serve := func(w fakeWorker, text string) {
+			var j job
+			if testkit.Must(t, json.Unmarshal([]byte(text), &j)); j.Role == "internal-rpc" {
+				w.respond(j, "1")
+			}
+		}
+		for text := w.Next(); !strings.Contains(text, `"GONE"`); text = w.Next() {
+			serve(w, text)
+		}
+		w.exchange(`{"what":"STATUS"}`, `{"role":"server-response","u":"h","r":"STATUS","error":null}`) // no call in between
+		testkit.Must(t, w.Close())
+		for w = next; !strings.Contains(first, `"ADDED"`); first = w.Next() {
+			serve(w, first)
+		}
+	}
+	stop()
+	for _, caller := range callers {
+		if got := testkit.Within(t, "a caller", caller); !got.Value {
+			t.Errorf("a call failed: %v", got.Err)
+		}
+	}
+}
+
+func TestDrainNotice(t *testing.T) {
+	s := testkit.NewServer(t, mpreg.Config{MaxMessageBytes: 1 << 20})
+	stop := testkit.Run(t, s)
+	w, other := newFakeWorker(t, s.URL(), websocket.Dialer{}), registerWorker(t, s, `{"fun":"g"}`)
+	w.exchange(`{"what":"HELLO","drain_notice":true,"offers":[{"fun":"f"}]}`,
+		`{"role":"server-response","u":"h","r":"ADDED","error":null,"message_bytes":1048576}`)
+	result := testkit.Later(func() (string, error) { return mpreg.Call[string](t.Context(), s.Client(), "f") })
+	running := w.job()
+	stopped := testkit.Later(func() (bool, error) { return true, stop() })
+	if got := w.Next(); got != `{"role":"draining"}` {
+		t.Fatalf("got %s", got)
+	}
+	w.respond(running, `"done"`)
+	if got := testkit.Within(t, "the call", result); got.Value != "done" {
+		t.Errorf("got %v", got)
+	}
+	for _, worker := range []fakeWorker{w, other} {
+		if _, message, err := worker.ReadMessage(); err == nil {
+			t.Errorf("got %s, want the connection to close", message)
+		}
+	}
+	testkit.Must(t, testkit.Within(t, "the drain", stopped).Err)
+}

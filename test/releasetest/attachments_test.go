@@ -1,0 +1,67 @@
+package releasetest_test
+
+import (
+	"encoding/binary"
+	"encoding/hex"
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/gorilla/websocket"
+
+	"github.com/mpreg/mpreg"
+	"github.com/mpreg/mpreg/codec"
+	"github.com/mpreg/mpreg/internal/testkit"
+)
+
+// TestAttachments checks that released nodes and Go clients, which drop unknown CBOR tags, never take a typed
+// array for bytes, or a decimal for a list.
+func TestAttachments(t *testing.T) {
+	// A float32 array, the decimal 19.90 and a UUID.
+	tagged, _ := hex.DecodeString("83" + "d855480000c03f00002040" + "c482211907c6" + "d82550000102030405060708090a0b0c0d0e0f")
+	const id = "00010203-0405-0607-0809-0a0b0c0d0e0f"
+	const kind = "[]interface {} [[1.5 2.5] 19.9 " + id + "]"
+	eachRelease(t, func(t *testing.T, old, _ *version) {
+		released := serve(t, old, "old-1", settings{})
+		s := testkit.Serve(t, mpreg.Config{Name: "new-1", Peers: []string{released.url}, KeepBytes: 1})
+		dialer := websocket.Dialer{Subprotocols: []string{"mpreg", "mpreg.cbor"}}
+		if got := testkit.Dial(t, released.url, dialer).Subprotocol(); got != "mpreg" {
+			t.Errorf("the released node selected %q", got)
+		}
+		worker, caller := talk{testkit.Dial(t, s.URL(), dialer)}, talk{testkit.Dial(t, s.URL(), dialer)}
+		worker.say(`{"role":"server","u":"h","server":{"what":"HELLO","offers":[{"fun":"make","signature":"(n: int = 0) -> list"}]}}`)
+		worker.hear(`{"r":"ADDED"}`)
+		attach := func(c talk, text, pointer string) {
+			text = fmt.Sprintf(`{%s,"cbor":[[%q,%d]]}`, text, pointer, len(tagged))
+			message := append(binary.BigEndian.AppendUint32([]byte{0}, uint32(len(text))), text...)
+			testkit.Must(t, c.WriteMessage(websocket.BinaryMessage, append(message, tagged...)))
+		}
+		answer := func() {
+			attach(worker, `"role":"internal-answer","answer":null,"u":"`+worker.called(`{"command":"make"}`)+`"`, "/answer")
+		}
+
+		attach(caller, `"role":"rpc","u":"1","wait_for_route":true,"cmds":[{"name":"a","fun":"kind","args":[null]}]`, "/cmds/0/args/0")
+		caller.hear(`{"r":{"a":"` + kind + `"}}`)
+
+		// The released node fetches the result, as the coordinator or for a command that the new node sends.
+		for _, c := range []talk{dial(t, released), caller} {
+			c.say(`{"role":"rpc","u":"2","wait_for_route":true,"cmds":[{"name":"a","fun":"make"},{"name":"b","fun":"kind","args":["a"]},` +
+				`{"name":"c","fun":"kind","args":["a.0.1"]}]}`)
+			answer()
+			c.hear(`{"r":{"b":"` + kind + `","c":"float64 2.5"}}`)
+		}
+
+		client := testkit.Connect(t, released.url, mpreg.WithoutDiscovery(), mpreg.Timeout(patience))
+		if got, err := mpreg.Call[string](t.Context(), client, "kind", codec.Raw(codec.CBOR{}, tagged)); err != nil || got != kind {
+			t.Errorf("from today's Go client: got %q, %v", got, err)
+		}
+		testkit.Must(t, client.Close())
+
+		command := start(t, "", "env", "MPREG_URL="+s.URL(), old.command, "call", "-o", "json", "make")
+		answer()
+		if got := strings.Join(strings.Fields(command.rest()), ""); got != `[[1.5,2.5],19.9,"`+id+`"]` {
+			t.Errorf("the released Go client got %s", got)
+		}
+		released.leave()
+	})
+}
