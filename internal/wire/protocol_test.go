@@ -64,7 +64,8 @@ func TestProtocolExamples(t *testing.T) {
 }
 
 // TestProtocolFrames does the same for the binary protocol. A "hex" block is one frame,
-// "hexmessage" a batch of frames, "hexcatalog" a catalog and "hexchange" a delta.
+// "hexmessage" a batch of frames, "hexcatalog" a catalog, "hexchange" a delta, and "hexattached" a message
+// with attachments.
 func TestProtocolFrames(t *testing.T) {
 	known := map[string]string{}
 	for _, file := range []string{
@@ -78,7 +79,7 @@ func TestProtocolFrames(t *testing.T) {
 		}
 	}
 	texts := map[string]bool{}
-	for info, file := range map[string]string{"catalog": "catalog.json", "change": "delta.json"} {
+	for info, file := range map[string]string{"catalog": "catalog.json", "change": "delta.json", "attached": "attachment.json"} {
 		for _, v := range vectors[textVector](t, file) {
 			texts[info+string(v.Text)] = v.Error == nil
 		}
@@ -90,7 +91,7 @@ func TestProtocolFrames(t *testing.T) {
 		switch info = strings.TrimSpace(info); info {
 		case "message":
 			frames = packed(t, frames[0])
-		case "catalog", "change":
+		case "catalog", "change", "attached":
 			examples++
 			if !texts[info+string(frames[0])] {
 				t.Errorf("block %d: no vector has the %s % x", i, info, frames[0])

@@ -131,7 +131,9 @@ func eachPlacement(t *testing.T, f func(t *testing.T, entry *mpreg.Server, calle
 			})
 			worker := dialCBOR(t, home)
 			worker.hello(`{"fun":"f"},{"fun":"g"},{"fun":"binary","accept":"cbor"}`)
-			testkit.Acquainted(t, entry, home)
+			if home != entry {
+				testkit.Acquainted(t, entry, home)
+			}
 			f(t, entry, dialCBOR(t, entry), worker)
 		})
 	}

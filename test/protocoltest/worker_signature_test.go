@@ -1,6 +1,7 @@
 package protocoltest_test
 
 import (
+	"context"
 	"encoding/json"
 	"io"
 	"net/http"
@@ -39,7 +40,7 @@ func TestWorkerSignature(t *testing.T) {
 				t.Errorf("OpenAPI lacks %s:\n%s", want, document)
 			}
 		}
-		testkit.Must(t, mpreg.Def[func(string) string]("f").Check(t.Context(), s.Client()))
+		testkit.Must(t, mpreg.Def[func(context.Context, string) (string, error)]("f").Check(t.Context(), s.Client()))
 		for body, want := range map[string]string{`[1,2,3,"four"]`: `"args":[1,2,3,"four"]`, `{"other":1}`: `"kwargs":{"other":1}`, ``: `"args":[]`} {
 			result := testkit.Later(func() (string, error) { return httpBody(t, s, http.MethodPost, "/call/f", body), nil })
 			call := w.job()
