@@ -19,7 +19,7 @@ func TestPrivateCA(t *testing.T) {
 	cert, key := ca.Issue("node")
 	s := testkit.Serve(t, mpreg.Config{TLSCert: cert, TLSKey: key}, mpreg.WithAuthenticator(mpreg.TokenHolder(mpreg.Identity{}, "secret")))
 	plain := strings.Replace(s.URL(), "wss", "ws", 1)
-	for _, l := range languages(t) {
+	eachLanguage(t, func(t *testing.T, l language) {
 		for _, row := range []struct {
 			language string
 			env      []string
@@ -41,17 +41,13 @@ func TestPrivateCA(t *testing.T) {
 				t.Errorf("%s with %q: got %q, %v, want %q", l.name, row.env, out, err, row.want)
 			}
 		}
-	}
+	})
 }
 
 // pythonWorker starts connect.py as a worker. next returns the next line of its standard error, or "" at its end.
 func pythonWorker(t *testing.T, env ...string) (next func() string) {
 	t.Helper()
-	l := languages(t)[0]
-	if l.name != "Python" {
-		t.Skip("there is no Python with websockets")
-	}
-	script := l.script("connect")
+	script := inPython(t).script("connect")
 	cmd := exec.CommandContext(t.Context(), script.Path, append(script.Args[1:], "worker")...)
 	cmd.Env = append(script.Environ(), env...)
 	stderr, err := cmd.StderrPipe()

@@ -2,13 +2,14 @@ package clienttest_test
 
 import (
 	"context"
-	"os"
 	"os/exec"
 	"path/filepath"
 	"testing"
 	"time"
 
 	"go.uber.org/goleak"
+
+	"github.com/mpreg/mpreg/internal/testkit"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -16,63 +17,30 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 // patience bounds how long a script may run, so that a script that hangs ends.
 const patience = 2 * time.Minute
 
-// language runs scripts that use a client.
+// language runs the scripts in testdata that use one SDK.
 type language struct {
-	name, extension string
-	command         []string // without the script
-	env             string
+	name string
+	testkit.Interpreter
 }
 
-// languages returns the languages that can run here. One that is required and can't fails the test.
-func languages(t *testing.T) (list []language) {
+func inPython(t *testing.T) language { return language{"Python", testkit.Python(t)} }
+
+func inJavaScript(t *testing.T) language { return language{"JavaScript", testkit.NodeJS(t)} }
+
+// eachLanguage runs a subtest for each SDK.
+func eachLanguage(t *testing.T, test func(*testing.T, language)) {
 	t.Helper()
-	python, err := filepath.Abs(filepath.Join("..", "..", "clients", "python"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	type candidate struct {
-		language
-		required string
-		probe    []string
-	}
-	const socket = `if (typeof WebSocket !== "function") await import("ws")`
-	for _, options := range [][]candidate{{
-		{language{"Python", ".py", []string{"/usr/bin/python3", "-B"}, "PYTHONPATH=" + python}, "MPREG_TEST_PYTHON", []string{"-c", "import websockets"}},
-		{language{"Python", ".py", []string{"python3", "-B"}, "PYTHONPATH=" + python}, "MPREG_TEST_PYTHON", []string{"-c", "import websockets"}},
-	}, {
-		{language{"JavaScript", ".mjs", []string{"node"}, ""}, "MPREG_TEST_NODE", []string{"--input-type=module", "-e", socket}},
-		{language{"JavaScript", ".mjs", []string{"node", "--experimental-websocket"}, ""}, "MPREG_TEST_NODE", []string{"--input-type=module", "-e", socket}},
-		{language{"JavaScript", ".mjs", []string{"node", "--import=./testdata/ws.mjs"}, ""}, "MPREG_TEST_NODE", []string{"--input-type=module", "-e", socket}},
-	}} {
-		found := false
-		for _, c := range options {
-			if !found && exec.CommandContext(t.Context(), c.command[0], append(c.command[1:], c.probe...)...).Run() == nil {
-				list, found = append(list, c.language), true
-			}
-		}
-		if !found && os.Getenv(options[0].required) == "require" {
-			t.Errorf("%s=require, and no %s here has a websocket", options[0].required, options[0].name)
-		}
-	}
-	if len(list) == 0 {
-		t.Skip("there is neither Python nor Node with a websocket")
-	}
-	return list
+	t.Run("Python", func(t *testing.T) { test(t, inPython(t)) })
+	t.Run("JavaScript", func(t *testing.T) { test(t, inJavaScript(t)) })
 }
 
-// run runs a script of testdata, and returns what it prints.
+// script returns the command of a script.
+func (l language) script(name string) *exec.Cmd {
+	return l.Command(context.Background(), filepath.Join("testdata", name+l.Extension))
+}
+
+// run runs a script and returns what it prints.
 func (l language) run(t *testing.T, script string, args ...string) string {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
-	defer cancel()
-	args = append(append(l.command[1:], filepath.Join("testdata", script+l.extension)), args...)
-	cmd := exec.CommandContext(ctx, l.command[0], args...)
-	cmd.Env = append(os.Environ(), l.env)
-	cmd.Stderr = os.Stderr
-	cmd.WaitDelay = 10 * time.Second
-	out, err := cmd.Output()
-	if err != nil {
-		t.Fatalf("%s: %v\n%s", script, err, out)
-	}
-	return string(out)
+	return l.Run(t, append([]string{filepath.Join("testdata", script+l.Extension)}, args...)...)
 }

@@ -13,32 +13,30 @@ import (
 // TestShard checks that every kind of function that has several shards learns which one a
 // call is for, and has no shard outside a fan-out.
 func TestShard(t *testing.T) {
-	for _, l := range languages(t) {
-		t.Run(l.name, func(t *testing.T) {
-			s := testkit.NewServer(t, mpreg.Config{})
-			testkit.Must(t, s.Supervise(1, func() *exec.Cmd { return l.script("shard") }))
-			testkit.Run(t, s)
-			client := s.Client().With(mpreg.WaitForRoute(), mpreg.Timeout(testkit.Patience))
-			functions, none := []string{"plain", "coroutine", "generator", "async_generator"}, any("")
-			if l.name == "JavaScript" {
-				functions, none = append(functions, "threaded"), nil
+	eachLanguage(t, func(t *testing.T, l language) {
+		s := testkit.NewServer(t, mpreg.Config{})
+		testkit.Must(t, s.Supervise(1, func() *exec.Cmd { return l.script("shard") }))
+		testkit.Run(t, s)
+		client := s.Client().With(mpreg.WaitForRoute(), mpreg.Timeout(testkit.Patience))
+		functions, none := []string{"plain", "coroutine", "generator", "async_generator"}, any("")
+		if l.name == "JavaScript" {
+			functions, none = append(functions, "threaded"), nil
+		}
+		for _, function := range functions {
+			r := mpreg.NewRequest()
+			each, single := r.Add(function).AtEach("shard=*"), r.Add(function).At("shard=1")
+			resp, err := client.Do(t.Context(), r)
+			testkit.Must(t, err)
+			shards, err := mpreg.Get[[][]string](resp, each)
+			testkit.Must(t, err)
+			if diff := cmp.Diff([][]string{{"shard=0"}, {"shard=1"}, {"shard=2"}}, shards); diff != "" {
+				t.Errorf("%s in a fan-out (-want +got):\n%s", function, diff)
 			}
-			for _, function := range functions {
-				r := mpreg.NewRequest()
-				each, single := r.Add(function).AtEach("shard=*"), r.Add(function).At("shard=1")
-				resp, err := client.Do(t.Context(), r)
-				testkit.Must(t, err)
-				shards, err := mpreg.Get[[][]string](resp, each)
-				testkit.Must(t, err)
-				if diff := cmp.Diff([][]string{{"shard=0"}, {"shard=1"}, {"shard=2"}}, shards); diff != "" {
-					t.Errorf("%s in a fan-out (-want +got):\n%s", function, diff)
-				}
-				got, err := mpreg.Get[[]any](resp, single)
-				testkit.Must(t, err)
-				if diff := cmp.Diff([]any{none}, got); diff != "" {
-					t.Errorf("%s in a single call (-want +got):\n%s", function, diff)
-				}
+			got, err := mpreg.Get[[]any](resp, single)
+			testkit.Must(t, err)
+			if diff := cmp.Diff([]any{none}, got); diff != "" {
+				t.Errorf("%s in a single call (-want +got):\n%s", function, diff)
 			}
-		})
-	}
+		}
+	})
 }

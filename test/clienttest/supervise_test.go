@@ -4,7 +4,6 @@ import (
 	"context"
 	"os"
 	"os/exec"
-	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
@@ -18,14 +17,6 @@ import (
 
 // worker returns the command of the script worker.
 func (l language) worker() *exec.Cmd { return l.script("worker") }
-
-// script returns the command of a script in testdata.
-func (l language) script(name string) *exec.Cmd {
-	args := append(slices.Clone(l.command[1:]), filepath.Join("testdata", name+l.extension))
-	cmd := exec.CommandContext(context.Background(), l.command[0], args...)
-	cmd.Env = append(os.Environ(), l.env)
-	return cmd
-}
 
 // workerPool is a node with supervised workers in one language.
 type workerPool struct {
@@ -64,129 +55,119 @@ func (c workerPool) logs(want string) {
 
 // TestSupervised: a node runs workers in each language, and they can do all that a worker can.
 func TestSupervised(t *testing.T) {
-	for _, l := range languages(t) {
-		t.Run(l.name, func(t *testing.T) {
-			c := supervised(t, 1, mpreg.Config{}, l)
-			if got := call[[]string](c, "letters", "abc"); !slices.Equal(got, []string{"a", "b", "c"}) {
-				t.Errorf("a list: %q", got)
+	eachLanguage(t, func(t *testing.T, l language) {
+		c := supervised(t, 1, mpreg.Config{}, l)
+		if got := call[[]string](c, "letters", "abc"); !slices.Equal(got, []string{"a", "b", "c"}) {
+			t.Errorf("a list: %q", got)
+		}
+		next := 0
+		for n, err := range mpreg.Stream[int](t.Context(), c.client, c.prefix+"count") {
+			testkit.Must(t, err)
+			if n != next {
+				t.Fatalf("got %d, want %d", n, next)
 			}
-			next := 0
-			for n, err := range mpreg.Stream[int](t.Context(), c.client, c.prefix+"count") {
+			if next++; next == 100 {
+				break
+			}
+		}
+		c.logs("INFO closed")
+		if l.name == "Python" {
+			for _, err := range mpreg.Stream[string](t.Context(), c.client, "python_letters", strings.Repeat("x", 1000)) {
 				testkit.Must(t, err)
-				if n != next {
-					t.Fatalf("got %d, want %d", n, next)
-				}
-				if next++; next == 100 {
-					break
-				}
+				break
 			}
-			c.logs("INFO closed")
-			if l.name == "Python" {
-				for _, err := range mpreg.Stream[string](t.Context(), c.client, "python_letters", strings.Repeat("x", 1000)) {
-					testkit.Must(t, err)
-					break
-				}
-				c.logs("INFO no more letters")
+			c.logs("INFO no more letters")
+		}
+		if got := call[[]int](c, "count", 3); !slices.Equal(got, []int{0, 1, 2}) {
+			t.Errorf("a stream as a list: %v", got)
+		}
+		_, err := c.s.Client().Call(t.Context(), c.prefix+"busy")
+		if e := testkit.AsError(t, err); e.Code != mpreg.ResourceExhausted || e.Executed != mpreg.ExecutedNo || e.Message != "the GPU is taken" {
+			t.Errorf("got %v", e)
+		}
+		for _, size := range []string{"small", "large"} {
+			got, err := mpreg.Call[string](t.Context(), c.client.With(mpreg.At(size, "crew")), c.prefix+"size")
+			if got != size || err != nil {
+				t.Errorf("at %s: %q, %v", size, got, err)
 			}
-			if got := call[[]int](c, "count", 3); !slices.Equal(got, []int{0, 1, 2}) {
-				t.Errorf("a stream as a list: %v", got)
+		}
+		var started atomic.Bool
+		c.s.Observe(func(context.Context, mpreg.Event) { started.Store(true) }, mpreg.CommandStarted)
+		last := testkit.Later(func() (float64, error) { return mpreg.Call[float64](t.Context(), c.client, c.prefix+"sleep", 0.5) })
+		testkit.Eventually(t, "the call runs", started.Load)
+		testkit.Must(t, c.stop())
+		if got := testkit.Within(t, "the last answer", last); got.Value != 0.5 || got.Err != nil {
+			t.Errorf("a call when the node drains: %v", got)
+		}
+		for _, line := range c.log.Final(t) {
+			if strings.HasPrefix(line, "WARN") {
+				t.Errorf("the workers did not end in peace: %s", line)
 			}
-			_, err := c.s.Client().Call(t.Context(), c.prefix+"busy")
-			if e := testkit.AsError(t, err); e.Code != mpreg.ResourceExhausted || e.Executed != mpreg.ExecutedNo || e.Message != "the GPU is taken" {
-				t.Errorf("got %v", e)
-			}
-			for _, size := range []string{"small", "large"} {
-				got, err := mpreg.Call[string](t.Context(), c.client.With(mpreg.At(size, "crew")), c.prefix+"size")
-				if got != size || err != nil {
-					t.Errorf("at %s: %q, %v", size, got, err)
-				}
-			}
-			var started atomic.Bool
-			c.s.Observe(func(context.Context, mpreg.Event) { started.Store(true) }, mpreg.CommandStarted)
-			last := testkit.Later(func() (float64, error) { return mpreg.Call[float64](t.Context(), c.client, c.prefix+"sleep", 0.5) })
-			testkit.Eventually(t, "the call runs", started.Load)
-			testkit.Must(t, c.stop())
-			if got := testkit.Within(t, "the last answer", last); got.Value != 0.5 || got.Err != nil {
-				t.Errorf("a call when the node drains: %v", got)
-			}
-			for _, line := range c.log.Final(t) {
-				if strings.HasPrefix(line, "WARN") {
-					t.Errorf("the workers did not end in peace: %s", line)
-				}
-			}
-		})
-	}
+		}
+	})
 }
 
 // TestLargeAndLong: neither a large call nor one that is longer than a node waits for a sign of life ends a
 // worker.
 func TestLargeAndLong(t *testing.T) {
-	for _, l := range languages(t) {
-		t.Run(l.name, func(t *testing.T) {
-			// Workers are real processes, so the timeout must allow for a busy machine.
-			c := supervised(t, 1, mpreg.Config{PingInterval: 500 * time.Millisecond, PingTimeout: 4 * time.Second}, l)
-			before := call[int](c, "pid")
-			const size = 3 << 20
-			if got := call[int](c, "length", strings.Repeat("x", size)); got != size {
-				t.Errorf("%d characters came", got)
-			}
-			if got := call[float64](c, "sleep", 6); got != 6 {
-				t.Errorf("got %v", got)
-			}
-			if after := call[int](c, "pid"); after != before {
-				t.Errorf("the worker is another: %d, and was %d", after, before)
-			}
-		})
-	}
+	eachLanguage(t, func(t *testing.T, l language) {
+		// Workers are real processes, so the timeout must allow for a busy machine.
+		c := supervised(t, 1, mpreg.Config{PingInterval: 500 * time.Millisecond, PingTimeout: 4 * time.Second}, l)
+		before := call[int](c, "pid")
+		const size = 3 << 20
+		if got := call[int](c, "length", strings.Repeat("x", size)); got != size {
+			t.Errorf("%d characters came", got)
+		}
+		if got := call[float64](c, "sleep", 6); got != 6 {
+			t.Errorf("got %v", got)
+		}
+		if after := call[int](c, "pid"); after != before {
+			t.Errorf("the worker is another: %d, and was %d", after, before)
+		}
+	})
 }
 
 // TestWorkersKilled: when one of two workers is killed under load, every idempotent call has its result.
 func TestWorkersKilled(t *testing.T) {
 	const kills, callers = 3, 8
-	for _, l := range languages(t) {
-		t.Run(l.name, func(t *testing.T) {
-			c := supervised(t, 2, mpreg.Config{}, l)
-			over := make(chan struct{})
-			var running sync.WaitGroup
-			var total atomic.Int64
-			for caller := range callers {
-				running.Go(func() {
-					for n := 0; ; n++ {
-						select {
-						case <-over:
-							return
-						default:
-						}
-						if got, err := mpreg.Call[int](t.Context(), c.client, c.prefix+"sum", []int{caller, n}); got != caller+n || err != nil {
-							t.Errorf("call %d of %d: %d, %v", n, caller, got, err)
-							return
-						}
-						total.Add(1)
+	eachLanguage(t, func(t *testing.T, l language) {
+		c := supervised(t, 2, mpreg.Config{}, l)
+		over := make(chan struct{})
+		var running sync.WaitGroup
+		var total atomic.Int64
+		for caller := range callers {
+			running.Go(func() {
+				for n := 0; ; n++ {
+					select {
+					case <-over:
+						return
+					default:
 					}
-				})
-			}
-			for range kills {
-				testkit.Eventually(t, "both work", func() bool { return testkit.Status(t, c.s).LinkKinds.Workers == 2 })
-				p, err := os.FindProcess(call[int](c, "pid"))
-				testkit.Must(t, err)
-				testkit.Must(t, p.Kill())
-				testkit.Eventually(t, "one is gone", func() bool { return testkit.Status(t, c.s).LinkKinds.Workers == 1 })
-			}
-			close(over)
-			running.Wait()
-			t.Logf("%d calls, of which %d were tried again", total.Load(), testkit.Status(t, c.s).Retries)
-		})
-	}
+					if got, err := mpreg.Call[int](t.Context(), c.client, c.prefix+"sum", []int{caller, n}); got != caller+n || err != nil {
+						t.Errorf("call %d of %d: %d, %v", n, caller, got, err)
+						return
+					}
+					total.Add(1)
+				}
+			})
+		}
+		for range kills {
+			testkit.Eventually(t, "both work", func() bool { return testkit.Status(t, c.s).LinkKinds.Workers == 2 })
+			p, err := os.FindProcess(call[int](c, "pid"))
+			testkit.Must(t, err)
+			testkit.Must(t, p.Kill())
+			testkit.Eventually(t, "one is gone", func() bool { return testkit.Status(t, c.s).LinkKinds.Workers == 1 })
+		}
+		close(over)
+		running.Wait()
+		t.Logf("%d calls, of which %d were tried again", total.Load(), testkit.Status(t, c.s).Retries)
+	})
 }
 
 // TestLanguages: one request has functions in Go and in each other language, and no command says where it
 // runs.
 func TestLanguages(t *testing.T) {
-	all := languages(t)
-	if len(all) < 2 {
-		t.Skip("it needs Python and Node")
-	}
-	c := supervised(t, 1, mpreg.Config{}, all...)
+	c := supervised(t, 1, mpreg.Config{}, inPython(t), inJavaScript(t))
 	testkit.Must(t, c.s.Register("halves", func(text string) []string { return []string{text[:len(text)/2], text[len(text)/2:]} }))
 	r := mpreg.NewRequest()
 	halves := r.Add("halves", "mississippi")
@@ -201,12 +182,7 @@ func TestLanguages(t *testing.T) {
 
 // TestThreads: functions of JavaScript that compute for long run beside the event loop.
 func TestThreads(t *testing.T) {
-	all := languages(t)
-	i := slices.IndexFunc(all, func(l language) bool { return l.name == "JavaScript" })
-	if i < 0 {
-		t.Skip("it needs Node")
-	}
-	c := supervised(t, 1, mpreg.Config{}, all[i])
+	c := supervised(t, 1, mpreg.Config{}, inJavaScript(t))
 	ctx, cancel := context.WithCancel(t.Context())
 	endless := testkit.Later(func() (mpreg.Value, error) { return c.client.Call(ctx, "javascript_forever") })
 	for n, want := range map[int]bool{7919: true, 7917: false} {
