@@ -824,6 +824,12 @@ async function openSocket(url, options) {
   }
 }
 
+/** Loads the WebSocket implementation, which Node.js does on first use. openSocket reports any failure. */
+async function preloadWebSocket() {
+  if (!globalThis.WebSocket)
+    await loadWsPackage().catch(() => { });
+}
+
 /** Removes the parts of a URL that may hold secrets. */
 function redact(url) {
   return url.replace(/\/\/[^/]*@/, "//").replace(/[?#].*/, "");
@@ -977,6 +983,11 @@ class Link {
     return this.state !== "closed" && this.#socket.ws.readyState === socketOpen;
   }
 
+  /** Whether the node may still be receiving a large message, which delays its response to later ones. */
+  get uploading() {
+    return this.#socket.ws.bufferedAmount > 0 || this.#sentSinceReceive >= largeUpload;
+  }
+
   /** Writes a message if the link is writable. */
   send(data) {
     if (!this.writable)
@@ -1119,8 +1130,7 @@ class Link {
   // The progress of an upload is not visible, nor in a browser that of a download. In those cases the link gets
   // more time if its node accepts another connection.
   async #mayBeTransferring() {
-    const { ws, tcp } = this.#socket;
-    if (tcp && ws.bufferedAmount === 0 && this.#sentSinceReceive < largeUpload)
+    if (this.#socket.tcp && !this.uploading)
       return false;
     try {
       const other = await Link.open(this.url, { ...this.target, token: undefined }, this.#config, this.#closed.signal);
@@ -1928,6 +1938,7 @@ const dialStagger = 250;
  */
 async function dial(config, previous, signal) {
   const target = await readTarget(config);
+  await preloadWebSocket(); // or the time that this takes would count against the first URL
   signal.throwIfAborted();
   const first = target.urls.indexOf(previous ?? "") + 1;
   const urls = [...new Set([...target.urls.slice(first), ...target.urls.slice(0, first)])];
@@ -2402,7 +2413,7 @@ async function stopAll() {
 
 const maxCallBytes = 64 << 20; // the default limit of nodes
 const reregisterInterval = 2000;
-const goodbyeTimeout = 5000;
+const confirmationTimeout = 5000;
 
 const registries = new WeakMap();
 
@@ -2451,11 +2462,10 @@ class Registry {
     if (this.#active().length === 0)
       this.#stopWaiting();
     const sessions = [...this.#sessions.values()].filter((session) => session.announced.delete(worker));
-    const confirm = (step) => withTimeout(step, goodbyeTimeout, this.#connection.closing).catch(() => { });
-    await Promise.all(sessions.map((session) => confirm(this.#goodbye(session, worker))));
+    await Promise.all(sessions.map((session) => confirmation(session.link, this.#goodbye(session, worker))));
     await Promise.all(Array.from(worker.calls, (call) => call.settled));
     // An older node may send a call just after it has confirmed the GOODBYE. That call is declined meanwhile.
-    await Promise.all(sessions.map(({ link }) => confirm(link.roundTrip())));
+    await Promise.all(sessions.map(({ link }) => confirmation(link, link.roundTrip())));
     this.#workers.delete(worker);
     this.#index();
   }
@@ -2644,6 +2654,21 @@ class Registry {
 
 function notice(link, what, fields) {
   return link.control(what.toLowerCase(), { role: "server", server: { what, ...fields } });
+}
+
+/** Waits for a node's response, but not for long unless an upload explains the delay. */
+function confirmation(link, response) {
+  return new Promise((resolve) => {
+    const timer = setInterval(() => {
+      if (!link.uploading)
+        finish();
+    }, confirmationTimeout);
+    const finish = () => {
+      clearInterval(timer);
+      resolve();
+    };
+    response.then(finish, finish);
+  });
 }
 
 /**

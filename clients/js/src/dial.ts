@@ -1,7 +1,7 @@
 import { codes, messageOf, notExecuted } from "./errors.js";
 import { after, backoff, Deferred, onAbort } from "./events.js";
 import { Link } from "./link.js";
-import { redact } from "./socket.js";
+import { preloadWebSocket, redact } from "./socket.js";
 import type { Config, Target } from "./config.js";
 import type { MpregError } from "./errors.js";
 import type { Cancel } from "./events.js";
@@ -15,6 +15,7 @@ const dialStagger = 250;
  */
 export async function dial(config: Config, previous: string | undefined, signal: AbortSignal): Promise<Link> {
   const target = await readTarget(config);
+  await preloadWebSocket(); // or the time that this takes would count against the first URL
   signal.throwIfAborted();
   const first = target.urls.indexOf(previous ?? "") + 1;
   const urls = [...new Set([...target.urls.slice(first), ...target.urls.slice(0, first)])];

@@ -95,6 +95,11 @@ export class Link {
     return this.state !== "closed" && this.#socket.ws.readyState === socketOpen;
   }
 
+  /** Whether the node may still be receiving a large message, which delays its response to later ones. */
+  get uploading(): boolean {
+    return this.#socket.ws.bufferedAmount > 0 || this.#sentSinceReceive >= largeUpload;
+  }
+
   /** Writes a message if the link is writable. */
   send(data: Encoded): void {
     if (!this.writable) return;
@@ -221,8 +226,7 @@ export class Link {
   // The progress of an upload is not visible, nor in a browser that of a download. In those cases the link gets
   // more time if its node accepts another connection.
   async #mayBeTransferring(): Promise<boolean> {
-    const { ws, tcp } = this.#socket;
-    if (tcp && ws.bufferedAmount === 0 && this.#sentSinceReceive < largeUpload) return false;
+    if (this.#socket.tcp && !this.uploading) return false;
     try {
       const other = await Link.open(this.url, { ...this.target, token: undefined }, this.#config, this.#closed.signal);
       other.close("the node is alive");

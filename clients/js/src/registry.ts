@@ -1,5 +1,5 @@
 import { clientClosed, codes, fromWire } from "./errors.js";
-import { after, onAbort, withTimeout } from "./events.js";
+import { after, onAbort } from "./events.js";
 import { decline, Invocation } from "./invocation.js";
 import { watchProcess } from "./shutdown.js";
 import { redact } from "./socket.js";
@@ -24,7 +24,7 @@ export interface Session {
 
 const maxCallBytes = 64 << 20; // the default limit of nodes
 const reregisterInterval = 2000;
-const goodbyeTimeout = 5000;
+const confirmationTimeout = 5000;
 
 const registries = new WeakMap<Connection, Registry>();
 
@@ -70,11 +70,10 @@ export class Registry implements LinkListener {
   async withdraw(worker: Worker): Promise<void> {
     if (this.#active().length === 0) this.#stopWaiting();
     const sessions = [...this.#sessions.values()].filter((session) => session.announced.delete(worker));
-    const confirm = (step: Promise<unknown>) => withTimeout(step, goodbyeTimeout, this.#connection.closing).catch(() => {});
-    await Promise.all(sessions.map((session) => confirm(this.#goodbye(session, worker))));
+    await Promise.all(sessions.map((session) => confirmation(session.link, this.#goodbye(session, worker))));
     await Promise.all(Array.from(worker.calls, (call) => call.settled));
     // An older node may send a call just after it has confirmed the GOODBYE. That call is declined meanwhile.
-    await Promise.all(sessions.map(({ link }) => confirm(link.roundTrip())));
+    await Promise.all(sessions.map(({ link }) => confirmation(link, link.roundTrip())));
     this.#workers.delete(worker);
     this.#index();
   }
@@ -236,6 +235,20 @@ export class Registry implements LinkListener {
 
 function notice(link: Link, what: string, fields: Fields): Promise<Incoming> {
   return link.control(what.toLowerCase(), { role: "server", server: { what, ...fields } });
+}
+
+/** Waits for a node's response, but not for long unless an upload explains the delay. */
+function confirmation(link: Link, response: Promise<unknown>): Promise<void> {
+  return new Promise((resolve) => {
+    const timer = setInterval(() => {
+      if (!link.uploading) finish();
+    }, confirmationTimeout);
+    const finish = () => {
+      clearInterval(timer);
+      resolve();
+    };
+    response.then(finish, finish);
+  });
 }
 
 /**

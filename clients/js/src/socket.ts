@@ -55,6 +55,11 @@ export async function openSocket(url: string, options: SocketOptions): Promise<S
   }
 }
 
+/** Loads the WebSocket implementation, which Node.js does on first use. openSocket reports any failure. */
+export async function preloadWebSocket(): Promise<void> {
+  if (!globalThis.WebSocket) await loadWsPackage().catch(() => {});
+}
+
 /** Removes the parts of a URL that may hold secrets. */
 export function redact(url: string): string {
   return url.replace(/\/\/[^/]*@/, "//").replace(/[?#].*/, "");

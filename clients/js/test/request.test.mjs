@@ -1,0 +1,72 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { Cluster, Keywords } from "../mpreg.mjs";
+import { connected, fakeNode } from "./support.mjs";
+
+const offline = new Cluster([]);
+const wire = (request) => JSON.parse(JSON.stringify(request.message()));
+
+test("an unknown option or a wrong type throws, and an unset one does not", () => {
+  assert.throws(() => offline.with({ timeoutMs: 1 }), /unknown call option "timeoutMs"/);
+  assert.throws(() => offline.with({ constructor: 1 }), /unknown call option/);
+  assert.throws(() => offline.with({ timeout: "5s" }), /must be of type number, not string/);
+  assert.throws(() => offline.with({ codec: "cbor" }), /needs the cbor option/);
+  assert.throws(() => new Cluster([], { ssl: {} }), /unknown Cluster option "ssl"/);
+  assert.throws(() => new Cluster([], { tls: { caFile: "" } }), /unknown tls option/);
+  assert.throws(() => offline.offer({ f: { run() {}, max_concurrent: 1 } }), /unknown function "f" option "max_concurrent"/);
+  assert.throws(() => offline.offer({ f: {} }), /needs the option run or module/);
+  assert.throws(() => offline.request().add("f").optional({ after: 1 }), /unknown optional\(\) option "after"/);
+  const view = offline.with({ node: "a" }).with({ node: undefined, other: undefined, signal: null, onEvent: false });
+  assert.equal(view.settings.node, undefined);
+});
+
+test("references are found at any depth, in explicit mode", () => {
+  const request = offline.with({ at: "gpu" }).request();
+  const a = request.add("f");
+  request.addAt("x", "g", [{ "~/": a.field("k", 0) }], new Map([["m", a]]), new Keywords(JSON.parse('{"__proto__":1}')));
+  request.returns(a);
+  assert.deepEqual(wire(request), {
+    refs: "explicit",
+    return: ["f"],
+    cmds: [
+      { name: "f", fun: "f", locs: ["gpu"], args: [], kwargs: {}, refs: {} },
+      {
+        name: "g", fun: "g", locs: ["gpu", "x"], args: [[{ "~/": null }], { m: null }], kwargs: { ["__proto__"]: 1 },
+        refs: { "/args/0/0/~0~1": ["f", "k", 0], "/args/1/m": ["f"] },
+      },
+    ],
+  });
+  assert.throws(() => offline.request().add("g", a), /belongs to another request/);
+});
+
+test("command options use strict mode, and override those of the view", () => {
+  const request = offline.with({ key: 7, prefer: "zone=a" }).request();
+  const list = request.add("list").atEach("a", ["b"]).requireShards(2).optional({ timeout: 50, fallback: [] });
+  request.add("count", list.field("ids").each()).key(list.field("ids").each()).prefer("zone=b");
+  const { refs, cmds: [first, second] } = wire(request);
+  assert.equal(refs, "strict");
+  assert.deepEqual([first.key, first.prefer, first.at_each, first.require_shards, first.optional], [7, ["zone=a"], ["a", "b"], 2, { after_ms: 50, fallback: [] }]);
+  assert.deepEqual([second.key, second.prefer, second.for_each, second.refs["/key"]], [undefined, ["zone=b"], ["/args/0", "/key"], ["list", "ids"]]);
+});
+
+test("names never collide, and fit the limit", () => {
+  const request = offline.request();
+  const long = "é".repeat(256);
+  const names = ["f", "f 2", "f", "f 3", long, long, ...Array(10_000).fill("f")].map((fun) => request.add(fun).name);
+  assert.equal(new Set(names).size, names.length);
+  assert.ok(names.every((name) => name.length <= 256));
+});
+
+test("options reach the wire, and execute keeps the fields that no option sets", async (t) => {
+  const { cluster, peer } = await connected(t, [await fakeNode(t)]);
+  const view = cluster.with({ hedge: 20, wait: true, clusterId: "c", traceparent: () => "00-trace", headers: { a: "b" } });
+  const cmds = [{ name: "x", fun: "f" }];
+  const results = view.execute({ cmds, node: "n", u: "mine" });
+  const { u, ...message } = await peer.answer(1);
+  assert.notEqual(u, "mine");
+  assert.deepEqual(message, {
+    role: "rpc", cmds, node: "n", hedge: true, hedge_ms: 20, wait_for_route: true, cluster_id: "c", traceparent: "00-trace", headers: { a: "b" },
+  });
+  assert.deepEqual(await results, { x: 1 });
+  await assert.rejects(cluster.with({ key: "k" }).execute({ cmds }), /need a request with "refs"/);
+});
