@@ -65,6 +65,8 @@ func cells(table, row string, titles ...string) string {
 	return "[" + list + `].join(" | ")`
 }
 
+const currentProblems = `[...document.querySelectorAll("#problems li:not(.ended) a")].map((e) => e.textContent).sort().join("; ")`
+
 // TestFigures checks how the UI aggregates the nodes' counters. Increments are per poll, which is 2 s.
 func TestFigures(t *testing.T) {
 	scenarios(t, map[string]func(*browser){
@@ -74,7 +76,7 @@ func TestFigures(t *testing.T) {
 			b.await(cells("#functions", "f", "Calls/s", "Errors/s", "Unroutable", "Rejected", "Timed out", "Partial", "Median", "Running", "Oldest"),
 				"150 | 50 | 10 | 20 | 3.0 | 4.0 | 1.5 ms | 3 | 900 ms")
 			b.await(cells("#members", "b", "Calls/s", "Failed/s", "CPU", "Memory"), "125 | 17 | 150% | 48 MiB")
-			for _, problem := range []string{"f fails on b", "f times out", "f is rejected", "f is unroutable"} {
+			for _, problem := range []string{"f fails on b", "f times out", "f rejects calls", "f is unroutable"} {
 				b.sees("#problems", problem)
 			}
 		},
@@ -117,7 +119,7 @@ func TestFigures(t *testing.T) {
 			b.expect(`document.querySelector("#alarm").innerText`, "")
 		},
 		"an error that two nodes list": func(b *browser) {
-			b.script(`const error = (more) => ({code: 1003, error: {function: "f", message: "disk full", node: "b", time: new Date().toISOString(), ...more}});
+			b.script(`const error = (more) => ({code: 1003, error: {function: "f", message: "disk full", node: "b", time: new Date(Date.now()).toISOString(), ...more}});
 				start("a", [], {errors: [error({count: 5})]});
 				start("b", [], {errors: [error({count: 2}), error({count: 6, attempt: true})]});`)
 			b.await(cells("#errors", "disk full", "Node", "Count"), "b | 7")
@@ -128,8 +130,14 @@ func TestFigures(t *testing.T) {
 			b.script(`start("a", [{name: "f", locs: [], took: took(20)}, {name: "g", locs: [], took: took(2, 25), failed: 2, running: 8, oldest_ms: 9000}]);
 				start("b", [{name: "f", locs: [], took: took(20, 20), failed: 20, errors: 20, timed_out: 20}]);
 				start("c", [{name: "batch", locs: [], took: took(2, 25), running: 8, oldest_ms: 9000}]);`)
-			b.await(`[...document.querySelectorAll("#problems li:not(.ended) a")].map((e) => e.textContent).sort().join("; ")`,
-				"f is slow on b; f times out; g fails on a; g may be hung on a")
+			b.await(currentProblems, "f is slow on b; f times out; g fails on a; g may be hung on a")
+		},
+		"invalid arguments": func(b *browser) {
+			b.script(`start("a", [{name: "f", locs: [], took: took(20), failed: 20, errors: 20, rejected: 20}], {
+				errors: [{code: 1006, error: {function: "f", message: "too many arguments", node: "a", time: new Date(Date.now()).toISOString(), count: 1}}]});`)
+			b.await(currentProblems, "f rejects calls")
+			b.sees("#problems code", "too many arguments")
+			b.expect(`document.querySelectorAll("#problems li").length`, "1")
 		},
 		"a bounded history": func(b *browser) {
 			b.expect(`import("./page/history.mjs").then(({History}) => {

@@ -30,6 +30,9 @@ const criticalErrorShare = 0.25;
 const slowFactor = 4; // two buckets of the latency histogram
 const hungFactor = 10;
 const minHungMS = 5000;
+/** @type {Set<number>} */
+const rejections = new Set([codes.resourceExhausted, codes.permissionDenied, codes.invalidArgument, codes.invalidRequest]);
+const rounding = 1e-6; // the error of a difference of rates
 
 /**
  * Returns the problems, critical ones first.
@@ -42,7 +45,7 @@ export function diagnose(snapshot, errors) {
   const functions = snapshot.cluster.list();
   const problems = checks.flatMap((check) => functions.flatMap((fun) => check(fun, snapshot) ?? []));
   const explained = new Set(problems.filter((p) => p.explains || p.kind === "no provider").map((p) => p.fun));
-  const earlier = earlierFailures(snapshot, errors.filter(({ fun }) => !explained.has(fun)));
+  const earlier = snapshot.measured ? earlierFailures(snapshot, errors.filter(({ fun }) => !explained.has(fun))) : [];
   return [...problems, ...nodeProblems(snapshot), ...earlier].sort((a, b) => Number(b.critical) - Number(a.critical));
 }
 
@@ -102,8 +105,8 @@ const partialAnswers = (partial) => (partial > 0 ? ` ${rate(partial)} calls/s ar
  * @param {NonNullable<Group["lost"]>} lost
  */
 export function describeLoss({ cause, node, ms }) {
-  const what = cause === "unregistered" ? "unregistered it or lost its worker" : cause;
-  return `${node || "its node"} ${what} ${time(Math.max(ms, 1000))} ago`;
+  const name = node || "its node";
+  return `${cause === "unregistered" ? `unregistered on ${name}` : `${name} ${cause}`} ${time(Math.max(ms, 1000))} ago`;
 }
 
 /** @type {Check} */
@@ -113,10 +116,11 @@ function noProvider(fun, snapshot) {
   if (!latest) return undefined;
   const errors = shards.reduce((n, { total }) => n + total.errors, 0);
   const partial = shards.reduce((n, { total }) => n + total.partial, 0);
+  const hint = latest.cause === "unregistered" ? ", or its worker disconnected" : "";
   return locate(fun, snapshot, {
     kind: "no provider", title: "has no provider", shards,
     critical: errors > 0 || shards.some((shard) => shard.lost?.cause === "died"), // the other causes may be deliberate
-    detail: `Last provider: ${describeLoss(latest)}.${errors > 0 ? ` ${rate(errors)} calls/s fail.` : ""}${partialAnswers(partial)}`,
+    detail: `Last provider: ${describeLoss(latest)}${hint}.${errors > 0 ? ` ${rate(errors)} calls/s fail.` : ""}${partialAnswers(partial)}`,
   });
 }
 
@@ -137,21 +141,21 @@ function unroutable(fun, snapshot) {
 function failing(fun, snapshot) {
   const { calls, errors, failures, unroutable, rejected, timedOut, partial } = fun.total;
   const own = errors - unroutable - rejected - timedOut;
-  // Calls that time out can also count as failures where they ran.
-  if (own < 1e-6 && failures <= 2 * timedOut) return undefined;
+  // Calls that time out or have invalid arguments also count as failures where they ran.
+  if (own < rounding && failures <= 2 * (timedOut + rejected)) return undefined;
   /** @param {Figures} figures */
   const share = ({ failures, runs }) => (runs > 0 ? Math.min(failures / runs, 1) : 0);
-  const parts = [...fun.nodes.values(), ...fun.list().map((shard) => shard.total)];
-  const worst = parts.reduce((max, figures) => Math.max(max, share(figures)), 0);
+  /** @param {Figures[]} list */
+  const highest = (list) => list.reduce((max, figures) => Math.max(max, share(figures)), 0);
+  const [worstNode, worstShard] = [highest([...fun.nodes.values()]), highest(fun.list().map((shard) => shard.total))];
+  const worst = Math.max(worstNode, worstShard);
   const overall = calls > 0 ? Math.max(own, 0) / calls : 0;
   if (Math.max(worst, overall) < minErrorShare) return undefined;
-  /** @type {(list: Figures[]) => number} */
-  const threshold = (list) => list.reduce((max, figures) => Math.max(max, share(figures) / 4), Number.MIN_VALUE);
-  const [perNode, perShard] = [threshold([...fun.nodes.values()]), threshold(fun.list().map((shard) => shard.total))];
-  const { nodes } = affected(fun, (figures) => share(figures) >= perNode);
-  const { shards } = affected(fun, (figures) => share(figures) >= perShard);
+  // Background errors elsewhere must not dilute the location.
+  const { nodes } = affected(fun, (figures) => share(figures) > worstNode / 4);
+  const { shards } = affected(fun, (figures) => share(figures) > worstShard / 4);
   const there = worst > 0 ? `${nodes.length > 1 || shards.length > 1 ? "Up to " : ""}${percent(worst)} of the calls there fail. ` : "";
-  const seen = own < 1e-6 ? "Callers do not see these errors." : `Callers see ${rate(own)} errors/s, ${percent(overall)} of all its calls.`;
+  const seen = own < rounding ? "Callers do not see these errors." : `Callers see ${rate(own)} errors/s, ${percent(overall)} of all its calls.`;
   const names = nodes.map((id) => snapshot.nodeName(id));
   return locate(fun, snapshot, {
     kind: "failing", title: "fails", shards, nodes, critical: Math.max(worst, overall) >= criticalErrorShare,
@@ -185,8 +189,7 @@ function callerErrors(field, kind, title, hasCode) {
 }
 
 const timedOut = callerErrors("timedOut", "timed out", "times out", (code) => code === codes.deadlineExceeded);
-const rejected = callerErrors("rejected", "rejected", "is rejected",
-  (code) => code === codes.resourceExhausted || code === codes.permissionDenied || code === codes.unauthenticated);
+const rejected = callerErrors("rejected", "rejected", "rejects calls", (code) => rejections.has(code));
 
 /** @type {Check} */
 function hung(fun, snapshot) {

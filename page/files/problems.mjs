@@ -39,7 +39,8 @@ export class ProblemList {
     const known = this.entries.map((old) => {
       const entry = found.get(old.key);
       found.delete(old.key);
-      return entry ?? { ...old, ended: old.ended ?? now };
+      // An earlier error that is no longer listed has become part of a current problem.
+      return entry ?? { ...old, ended: old.kind === "recent" ? 0 : old.ended ?? now };
     });
     this.entries = [...known, ...found.values()];
     if (!isBeingRead(this.#container) || this.entries.length > 2 * maxEntries) {

@@ -31,7 +31,7 @@ export function requestList(cluster, nodes, signal) {
       : `Requests that had several commands, failed, or took at least 100 ms, on ${count(answered.length, "node")}.`;
     const scrolled = rows.closest("dialog")?.scrollTop > 0 && !rows.querySelector("[open]");
     const reading = known.size > 0 && (scrolled || isBeingRead(rows));
-    paused.textContent = reading ? "Paused while you read" : "Updated every 2 s";
+    paused.textContent = reading ? "Paused while you read." : "Updated every 2 s.";
     if (reading) return;
     const list = answered.flatMap((a) => a.value).sort((a, b) => Date.parse(b.start) - Date.parse(a.start)).slice(0, most);
     keepOpenInPlace(rows, () => draw(list));

@@ -116,10 +116,10 @@ export function memberTable(context) {
     nameColumn("Node"),
     { title: "State", kind: "status", value: stateOf, cell: (row) => el("span", { class: `state ${["dead", "suspect", "suspect", "alive", "left"][rank(row)]}` }, stateOf(row)) },
     ...callColumns(context, false).filter((c) => ["Calls/s", "Failed/s", "Running"].includes(c.title)),
-    number("Queued", (r) => r.monitor?.status?.queued, whole, { kind: "wider", help: "Calls that wait because of MaxConcurrent" }),
+    number("Queued", (r) => r.monitor?.status?.queued, whole, { kind: "widest", help: "Calls that wait because of MaxConcurrent" }),
     ...resourceColumns,
     number("Connections", (r) => r.monitor?.status?.links, whole, { kind: "wider long", help: "To clients, workers and other nodes" }),
-    number("Registrations", ({ member }) => (member && reachable(member) ? member.functions.length : undefined), whole, { kind: "wider long" }),
+    number("Registrations", ({ member }) => (member && reachable(member) ? member.functions.length : undefined), whole, { kind: "widest long" }),
     number("Uptime", (r) => r.monitor?.status?.uptime_seconds, (s) => (s < 60 ? "< 1 min" : time(s * 1000)), { kind: "wide" }),
   ];
   return { columns, rows: rows.sort((a, b) => rank(a) - rank(b)), empty: "" };
@@ -239,7 +239,7 @@ const resourceColumns = [
 /** @type {{title: string, field: "unroutable" | "rejected" | "timedOut" | "partial", help: string}[]} */
 export const errorKinds = [
   { title: "Unroutable", field: "unroutable", help: "Errors/s because no node provides the function at the requested locs" },
-  { title: "Rejected", field: "rejected", help: "Errors/s because a limit or an access rule rejected the call" },
+  { title: "Rejected", field: "rejected", help: "Errors/s because of a limit, an access rule or invalid arguments" },
   { title: "Timed out", field: "timedOut", help: "Errors/s because the caller's timeout expired" },
   { title: "Partial", field: "partial", help: "Errors/s of any kind after which the caller got a partial answer" },
 ];

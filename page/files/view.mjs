@@ -163,8 +163,9 @@ function summary(snapshot, scope) {
   const { fun, node } = scope;
   const group = snapshot.group(scope);
   const figures = group.at(node);
-  const monitor = snapshot.live.some((m) => m.id === node) ? snapshot.monitors.get(node ?? "") : undefined;
-  const { cpus, memory_bytes: memory } = monitor?.status ?? {};
+  const member = snapshot.live.find((m) => m.id === node);
+  const monitor = member && snapshot.monitors.get(member.id);
+  const { cpus, queued, links, memory_bytes: memory } = monitor?.status ?? {};
   const measured = node === undefined ? snapshot.measured : monitor?.measured;
   /** @type {(name: string, value: string, options?: {note?: string | false, bad?: boolean, help?: string}) => unknown} */
   const figure = (name, value, { note, bad, help } = {}) => el("div", { title: help }, el("dt", {}, name),
@@ -182,6 +183,11 @@ function summary(snapshot, scope) {
     node !== undefined && [
       figure("CPU", monitor?.cpu === undefined ? "–" : percent(monitor.cpu), { note: cpus !== undefined && `of ${whole(100 * cpus)}%` }),
       figure("Memory", memory === undefined ? "–" : bytes(memory)),
+      fun === undefined && [
+        figure("Queued", queued === undefined ? "–" : whole(queued)),
+        figure("Connections", links === undefined ? "–" : whole(links)),
+        figure("Registrations", member ? whole(member.functions.length) : "–"),
+      ],
     ],
   ];
 }

@@ -1,7 +1,10 @@
 // Replaces the client with a cluster that a test controls through globalThis.fake. The page's clock advances only
 // with polls, by 2 s each, and counters grow by fixed amounts per poll. So the page's figures are exact.
 
-export const codes = { notFound: 1001, deadlineExceeded: 1007, canceled: 1008, unauthenticated: 1009, permissionDenied: 1010, resourceExhausted: 1011, unavailable: 1012 };
+export const codes = {
+  notFound: 1001, invalidRequest: 1004, invalidArgument: 1006, deadlineExceeded: 1007, canceled: 1008,
+  unauthenticated: 1009, permissionDenied: 1010, resourceExhausted: 1011, unavailable: 1012,
+};
 
 export class Keywords {
   /** @param {object} values */
@@ -67,7 +70,7 @@ export class Cluster {
   async call(name, keywords) {
     const node = Object.values(fake.nodes).find(({ id }) => id === this.#node) ?? fake.nodes.a;
     if (node.silent) fail(codes.deadlineExceeded, "the call timed out");
-    if (keywords && node.version !== "current") fail(1006, "unexpected keyword argument");
+    if (keywords && node.version !== "current") fail(codes.invalidArgument, "unexpected keyword argument");
     return structuredClone(functions[name](node, keywords));
   }
 
