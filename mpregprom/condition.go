@@ -3,6 +3,7 @@ package mpregprom
 import (
 	"maps"
 	"runtime/debug"
+	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 
@@ -66,6 +67,8 @@ var readings = []reading{
 		m := s.Members
 		return each(map[string]int{"alive": m.Alive, "suspect": m.Suspect, "dead": m.Dead, "left": m.Left})
 	}},
+	{gauge, "mpreg_certificate_expiry_timestamp_seconds", "certificate", "Unix time at which the node's certificate or a CA expires.",
+		func(s *mpreg.Status) values { return timestamps(s.Certificates) }},
 	{gauge, "mpreg_links", "kind", "Open websocket connections, by kind of peer.", func(s *mpreg.Status) values {
 		l := s.LinkKinds
 		return each(map[string]int{"client": l.Clients, "json_client": l.JSONClients, "worker": l.Workers, "node": l.Nodes, "opening": l.Opening})
@@ -88,6 +91,14 @@ func each[N int | int64](counts map[string]N) values {
 	v := make(values, len(counts))
 	for label, n := range counts {
 		v[label] = float64(n)
+	}
+	return v
+}
+
+func timestamps(times map[string]time.Time) values {
+	v := make(values, len(times))
+	for label, t := range times {
+		v[label] = float64(t.Unix())
 	}
 	return v
 }
@@ -118,6 +129,7 @@ func (c *condition) describe(to chan<- *prometheus.Desc) {
 		to <- desc
 	}
 	to <- c.info
+	to <- restartedDesc
 }
 
 func (c *condition) collect(to chan<- prometheus.Metric) {
@@ -126,6 +138,11 @@ func (c *condition) collect(to chan<- prometheus.Metric) {
 		return // the default server has no status until it starts serving
 	}
 	to <- prometheus.MustNewConstMetric(c.info, gauge, 1, s.Node, s.NodeID, s.Cluster, c.version)
+	var members []mpreg.Member
+	if s.Members.Suspect+s.Members.Dead > 0 { // the list is large: it has every node's functions
+		members = c.server.Members()
+	}
+	to <- prometheus.MustNewConstMetric(restartedDesc, gauge, float64(restarted(members)))
 	for i := range readings {
 		r, v := &readings[i], readings[i].read(&s)
 		if r.label == "function" {

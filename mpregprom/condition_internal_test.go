@@ -2,6 +2,7 @@ package mpregprom
 
 import (
 	"testing"
+	"time"
 
 	"github.com/google/go-cmp/cmp"
 
@@ -16,6 +17,7 @@ func TestReadings(t *testing.T) {
 		Reconnects: 14, LinkBytes: mpreg.ByteCounts{In: 15, Out: 16}, GossipBytes: mpreg.ByteCounts{In: 17, Out: 18},
 		Ignoring: map[string]int{"f": 19}, Leases: mpreg.LeaseCounts{Count: 99, MemoryBytes: 20, DiskBytes: 21},
 		Members: mpreg.MemberCounts{Alive: 22, Suspect: 23, Dead: 24, Left: 25}, LeftOut: 27, MissingShards: 28, AuditDropped: 29,
+		Certificates: map[string]time.Time{"node": time.Unix(30, 0), "ca": time.Unix(31, 0)},
 	}
 	got := make(map[string]values)
 	for _, r := range readings {
@@ -40,8 +42,41 @@ func TestReadings(t *testing.T) {
 		"mpreg_ignoring_calls":       {"f": 19},
 		"mpreg_held_result_bytes":    {"memory": 20, "disk": 21},
 		"mpreg_members":              {"alive": 22, "suspect": 23, "dead": 24, "left": 25},
+
+		"mpreg_certificate_expiry_timestamp_seconds": {"node": 30, "ca": 31},
 	}
 	if diff := cmp.Diff(want, got); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)
+	}
+}
+
+func TestRestarted(t *testing.T) {
+	member := func(state mpreg.MemberState, started int64, urls ...string) mpreg.Member {
+		return mpreg.Member{Name: "web", State: state, Incarnation: started, URLs: urls}
+	}
+	const alive, suspect, dead, left = mpreg.MemberAlive, mpreg.MemberSuspect, mpreg.MemberDead, mpreg.MemberLeft
+	for name, test := range map[string]struct {
+		members []mpreg.Member
+		want    int
+	}{
+		"back":                   {[]mpreg.Member{member(alive, 2, "a", "b"), member(suspect, 1, "b", "a")}, 1},
+		"back and then drained":  {[]mpreg.Member{member(dead, 1, "a"), member(left, 2, "a")}, 1},
+		"back and crashed again": {[]mpreg.Member{member(dead, 1, "a"), member(dead, 2, "a")}, 1},
+		"drained and then dead":  {[]mpreg.Member{member(left, 1, "a"), member(dead, 2, "a")}, 0},
+		"another node":           {[]mpreg.Member{member(dead, 1, "a"), member(alive, 2, "b")}, 0},
+		"no URLs":                {[]mpreg.Member{member(dead, 1), member(alive, 2)}, 0},
+	} {
+		if got := restarted(test.members); got != test.want {
+			t.Errorf("%s: got %d, want %d", name, got, test.want)
+		}
+	}
+}
+
+// TestAddIncrease: a total keeps growing when the node forgets an unknown function and sees it again.
+func TestAddIncrease(t *testing.T) {
+	total := errorCounts{10, 10, 10}
+	total.addIncrease(errorCounts{4, 4, 4}, errorCounts{7, 4, 1, 2})
+	if want := (errorCounts{13, 10, 11, 2}); total != want {
+		t.Errorf("got %v, want %v", total, want)
 	}
 }

@@ -44,13 +44,14 @@ func TestCondition(t *testing.T) {
 		testkit.Pass(2 * time.Second)
 		var got []string
 		for _, line := range read(t, metrics[0], "") {
-			if !strings.Contains(line, "_bytes") && !strings.HasPrefix(line, "call") && !strings.HasPrefix(line, "info") {
+			if !strings.Contains(line, "_bytes") && !strings.Contains(line, "_seconds") && !strings.HasPrefix(line, "call") && !strings.HasPrefix(line, "info") {
 				got = append(got, line)
 			}
 		}
 		want := []string{
-			"ignoring_calls{a} 1", "ignoring_calls{other} 2", "links{client} 1", "links{node} 1", "members{alive} 2", "members{dead} 1",
-			"ready 1", "requests_in_flight 3", "retry_budget 100",
+			"ignoring_calls{a} 1", "ignoring_calls{other} 2", "links{client} 1", "links{node} 1",
+			"lost_providers{a died} 1", "lost_providers{other died} 2", "members{alive} 2", "members{dead} 1",
+			"ready 1", "requests_in_flight 3", "retry_budget 100", "running_calls{a} 1", "running_calls{other} 2",
 		}
 		if diff := cmp.Diff(want, got); diff != "" {
 			t.Errorf("(-want +got):\n%s", diff)

@@ -41,7 +41,7 @@ func Register(r prometheus.Registerer, s *mpreg.Server, opts ...Option) error {
 		option(&o)
 	}
 	calls := newCalls(s.ID(), o.functions)
-	err := r.Register(&collector{calls, newCondition(s, calls)})
+	err := r.Register(&collector{calls, newCondition(s, calls), &activity{server: s, calls: calls}})
 	if _, twice := errors.AsType[prometheus.AlreadyRegisteredError](err); twice {
 		return fmt.Errorf("mpregprom: another node's metrics are already registered: label each node's metrics with prometheus.WrapRegistererWith: %w", err)
 	}
@@ -56,16 +56,19 @@ func Register(r prometheus.Registerer, s *mpreg.Server, opts ...Option) error {
 type collector struct {
 	calls     *calls
 	condition *condition
+	activity  *activity
 }
 
 // Describe implements [prometheus.Collector].
 func (c *collector) Describe(to chan<- *prometheus.Desc) {
 	c.calls.describe(to)
 	c.condition.describe(to)
+	c.activity.describe(to)
 }
 
 // Collect implements [prometheus.Collector].
 func (c *collector) Collect(to chan<- prometheus.Metric) {
 	c.calls.collect(to)
 	c.condition.collect(to)
+	c.activity.collect(to)
 }
