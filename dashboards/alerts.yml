@@ -3,24 +3,50 @@
 groups:
   - name: mpreg
     rules:
+      # Targets may have vanished from service discovery, so this looks for jobs that had nodes during
+      # the last day. The second half covers nodes that were never scraped, if the job's name has "mpreg".
+      - alert: MpregClusterDown
+        expr: |
+          (group by (job) (last_over_time(mpreg_ready[1d])) unless on (job) mpreg_ready)
+            or (group by (job) (last_over_time(up{job=~".*mpreg.*"}[1d])) unless on (job) up == 1)
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: No node of {{ $labels.job }} is up
+          description: All nodes have stopped, or Prometheus cannot find or scrape them. Run "mpreg doctor" against one.
+
       - alert: MpregNodeNotReady
         expr: mpreg_ready == 0
         for: 2m
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} is not ready"
-          description: The node has not joined its cluster, or is taking long to drain. /readyz reports which.
+          description: The node has not joined its cluster, waits for its workers, or is taking long to drain. /readyz reports which.
 
+      # A restarted node has a new ID, and its old one stays listed as dead for 10 minutes. It is back if
+      # a newer node has its URLs, or if all targets are up and the cluster has its earlier size. The
+      # quantile ignores the moment in which both IDs are alive.
       - alert: MpregMemberLost
-        expr: max by (job) (mpreg_members{state=~"suspect|dead"}) > 0
+        expr: |
+          max by (job) (
+            sum by (job, instance) (mpreg_members{state=~"suspect|dead"} or -mpreg_members_restarted) > 0
+              unless on (job, instance) (
+                mpreg_members{state="alive"} >= on (job) group_left
+                  max by (job) (floor(quantile_over_time(0.9, mpreg_members{state="alive"}[15m])))
+                unless on (job) up{job=~".*mpreg.*"} == 0
+              )
+          )
         for: 1m
         labels: {severity: warning}
         annotations:
           summary: "{{ $value }} node(s) of {{ $labels.job }} stopped responding"
           description: A node has crashed, hangs or is partitioned. "mpreg peers" lists the nodes and their states.
 
+      # Nodes are scraped at different times, so their counts also differ while members come and go.
       - alert: MpregClusterDivided
-        expr: max by (job) (mpreg_members{state="alive"}) != min by (job) (mpreg_members{state="alive"})
+        expr: |
+          max by (job) (min_over_time(mpreg_members{state="alive"}[1m]) and mpreg_members)
+            > min by (job) (max_over_time(mpreg_members{state="alive"}[1m]) and mpreg_members)
         for: 2m
         labels: {severity: critical}
         annotations:
@@ -36,6 +62,66 @@ groups:
         annotations:
           summary: "{{ $value | humanizePercentage }} of the calls to {{ $labels.function }} fail"
           description: The dashboard's row "Which function, which node" shows where.
+
+      - record: mpreg:calls:rate5m
+        expr: sum by (job, function, instance, role, outcome) (rate(mpreg_calls_total{function!="unknown", outcome!="canceled"}[5m]))
+
+      # Unlike MpregCallsFail, this counts every error, including those that the function returns.
+      - alert: MpregFunctionFails
+        expr: |
+          sum by (job, function) (mpreg:calls:rate5m{role=~"local|forwarded", outcome!="ok"})
+            / sum by (job, function) (mpreg:calls:rate5m{role=~"local|forwarded"}) > 0.5
+            and sum by (job, function) (mpreg:calls:rate5m{role=~"local|forwarded"}) * 300 >= 10
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $value | humanizePercentage }} of the calls to {{ $labels.function }} end with an error"
+          description: '"mpreg top" and the web UI show the recent errors.'
+
+      # The load balancer may send such a node few calls, so its failures vanish in the cluster's total.
+      - alert: MpregFunctionFailsOnOneNode
+        expr: |
+          sum by (job, function, instance) (mpreg:calls:rate5m{role=~"local|remote", outcome!~"ok|not_found"})
+            / sum by (job, function, instance) (mpreg:calls:rate5m{role=~"local|remote"}) > 0.5
+            and sum by (job, function, instance) (mpreg:calls:rate5m{role=~"local|remote"}) * 300 >= 10
+            and on (job, function)
+              sum by (job, function, instance) (mpreg:calls:rate5m{role=~"local|remote", outcome="ok"})
+                / sum by (job, function, instance) (mpreg:calls:rate5m{role=~"local|remote"}) > 0.75
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.function }} fails on {{ $labels.instance }} but works on another node"
+          description: "{{ $value | humanizePercentage }} of its calls there end with an error."
+
+      # A provider that was drained or unregistered may have been retired, so it needs failing calls too.
+      - alert: MpregNoProvider
+        expr: |
+          sum by (job, function) (rate(mpreg_call_errors_total{kind="unroutable"}[5m])) > 0
+            and on (job, function) mpreg_lost_providers > 0
+        for: 3m
+        labels: {severity: critical}
+        annotations:
+          summary: Calls to {{ $labels.function }} find no provider
+          description: The last provider of the function, or of one of its shards, is gone. "mpreg top" shows which.
+
+      - alert: MpregProviderDied
+        expr: max by (job, function) (mpreg_lost_providers{reason="died"}) > 0
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value }} shard(s) or registration(s) of {{ $labels.function }} lost their last provider"
+          description: Restart the dead node, or register them on another. "mpreg top" lists them.
+
+      # Nodes that started after a provider went away cannot tell its function from a misspelled one.
+      - alert: MpregUnknownFunction
+        expr: |
+          sum by (job) (rate(mpreg_call_errors_total{function="unknown", kind="unroutable"}[2m])) > 0
+            or sum by (job) (rate(mpreg_calls_total{function="unknown", outcome="not_found"}[2m])) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: Callers of {{ $labels.job }} keep asking for a function or loc that no node provides
+          description: A provider has not started, or a caller has the wrong name. "mpreg top" shows the names.
 
       - record: mpreg:call_duration_seconds:median5m
         expr: |
@@ -88,3 +174,11 @@ groups:
         annotations:
           summary: "{{ $labels.function }} keeps running on {{ $labels.instance }} after cancellation"
           description: The function ignores its context. Such calls hold concurrency slots and memory, and delay a drain.
+
+      - alert: MpregCertificateExpires
+        expr: mpreg_certificate_expiry_timestamp_seconds - time() < 14 * 86400
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: The {{ $labels.certificate }} certificate of {{ $labels.instance }} expires in less than 14 days
+          description: Replace its file. The node reloads it without a restart.

@@ -15,7 +15,7 @@ tests:
           - exp_labels: {severity: warning, job: mpreg, instance: b}
             exp_annotations:
               summary: b is not ready
-              description: The node has not joined its cluster, or is taking long to drain. /readyz reports which.
+              description: The node has not joined its cluster, waits for its workers, or is taking long to drain. /readyz reports which.
 
   - name: a member that crashed, and nodes that disagree about it
     interval: 30s
@@ -34,7 +34,7 @@ tests:
             exp_annotations:
               summary: 1 node(s) of mpreg stopped responding
               description: A node has crashed, hangs or is partitioned. "mpreg peers" lists the nodes and their states.
-      - eval_time: 8m
+      - eval_time: 9m
         alertname: MpregClusterDivided
         exp_alerts:
           - exp_labels: {severity: critical, job: mpreg}
@@ -148,3 +148,174 @@ tests:
             exp_annotations:
               summary: f keeps running on a after cancellation
               description: The function ignores its context. Such calls hold concurrency slots and memory, and delay a drain.
+
+  - name: all nodes down, gone from service discovery, or never seen
+    interval: 30s
+    input_series:
+      - {series: 'mpreg_ready{job="pods", instance="a"}', values: 1x9 stale}
+      - {series: 'up{job="pods", instance="a"}', values: 1x9 0x50}
+      - {series: 'up{job="pods", instance="another-program"}', values: 1x60}
+      - {series: 'mpreg_ready{job="discovered", instance="a"}', values: 1x9 stale}
+      - {series: 'up{job="discovered", instance="a"}', values: 1x9 stale}
+      - {series: 'up{job="mpreg", instance="a"}', values: 0x60}
+      - {series: 'mpreg_ready{job="mpreg-b", instance="a"}', values: 1x60}
+      - {series: 'up{job="mpreg-b", instance="a"}', values: 1x60}
+      - {series: 'up{job="mpreg-b", instance="b"}', values: 0x60}
+      - {series: 'up{job="database", instance="a"}', values: 0x60}
+    alert_rule_test:
+      - eval_time: 4m
+        alertname: MpregClusterDown
+        exp_alerts:
+          - exp_labels: {severity: critical, job: mpreg}
+            exp_annotations:
+              summary: No node of mpreg is up
+              description: All nodes have stopped, or Prometheus cannot find or scrape them. Run "mpreg doctor" against one.
+      - eval_time: 30m
+        alertname: MpregClusterDown
+        exp_alerts:
+          - exp_labels: {severity: critical, job: discovered}
+            exp_annotations:
+              summary: No node of discovered is up
+              description: All nodes have stopped, or Prometheus cannot find or scrape them. Run "mpreg doctor" against one.
+          - exp_labels: {severity: critical, job: mpreg}
+            exp_annotations:
+              summary: No node of mpreg is up
+              description: All nodes have stopped, or Prometheus cannot find or scrape them. Run "mpreg doctor" against one.
+          - exp_labels: {severity: critical, job: pods}
+            exp_annotations:
+              summary: No node of pods is up
+              description: All nodes have stopped, or Prometheus cannot find or scrape them. Run "mpreg doctor" against one.
+
+  - name: a member that crashed and is back, with both IDs alive for a moment
+    interval: 30s
+    input_series:
+      - {series: 'mpreg_members{job="mpreg", instance="a", state="alive"}', values: 3x9 4 3x50}
+      - {series: 'mpreg_members{job="mpreg", instance="a", state="dead"}', values: 0x10 1x19 0x30}
+    alert_rule_test:
+      - {eval_time: 7m, alertname: MpregMemberLost}
+      - {eval_time: 14m, alertname: MpregMemberLost}
+
+  - name: a member that crashed is back at its URL while another drains, and one died before the first scrape
+    interval: 30s
+    input_series:
+      - {series: 'mpreg_members{job="other", instance="a", state="alive"}', values: 3x9 2 3x3 2x40}
+      - {series: 'mpreg_members{job="other", instance="a", state="dead"}', values: 0x9 1x19 0x30}
+      - {series: 'mpreg_members_restarted{job="other", instance="a"}', values: 0x10 1x18 0x30}
+      - {series: 'mpreg_members{job="mpreg", instance="a", state="alive"}', values: 2x60}
+      - {series: 'mpreg_members{job="mpreg", instance="a", state="dead"}', values: 1x60}
+      - {series: 'mpreg_members_restarted{job="mpreg", instance="a"}', values: 0x60}
+      - {series: 'up{job="mpreg", instance="c"}', values: 0x60}
+    alert_rule_test:
+      - eval_time: 10m
+        alertname: MpregMemberLost
+        exp_alerts:
+          - exp_labels: {severity: warning, job: mpreg}
+            exp_annotations:
+              summary: 1 node(s) of mpreg stopped responding
+              description: A node has crashed, hangs or is partitioned. "mpreg peers" lists the nodes and their states.
+
+  - name: two members that crashed, of which one is back after three minutes and the other after eight
+    interval: 30s
+    input_series:
+      - {series: 'mpreg_members{job="mpreg", instance="a", state="alive"}', values: 3x29 1x5 2x9 3x20}
+      - {series: 'mpreg_members{job="mpreg", instance="a", state="dead"}', values: 0x29 2x19 0x20}
+    alert_rule_test:
+      - eval_time: 22m
+        alertname: MpregMemberLost
+        exp_alerts:
+          - exp_labels: {severity: warning, job: mpreg}
+            exp_annotations:
+              summary: 2 node(s) of mpreg stopped responding
+              description: A node has crashed, hangs or is partitioned. "mpreg peers" lists the nodes and their states.
+      - {eval_time: 23m, alertname: MpregMemberLost}
+
+  - name: a function that returns errors, one whose calls are canceled, and one that is rarely called
+    interval: 30s
+    input_series:
+      - {series: 'mpreg_calls_total{job="mpreg", instance="a", function="f", role="forwarded", outcome="ok"}', values: 0+10x60}
+      - {series: 'mpreg_calls_total{job="mpreg", instance="a", function="f", role="forwarded", outcome="failed"}', values: 0+90x60}
+      - {series: 'mpreg_calls_total{job="mpreg", instance="b", function="f", role="remote", outcome="ok"}', values: 0+10x60}
+      - {series: 'mpreg_calls_total{job="mpreg", instance="b", function="f", role="remote", outcome="failed"}', values: 0+90x60}
+      - {series: 'mpreg_calls_total{job="mpreg", instance="a", function="hedged", role="local", outcome="ok"}', values: 0+10x60}
+      - {series: 'mpreg_calls_total{job="mpreg", instance="a", function="hedged", role="local", outcome="canceled"}', values: 0+90x60}
+      - {series: 'mpreg_calls_total{job="mpreg", instance="a", function="rare", role="local", outcome="failed"}', values: 0+0.5x60}
+    alert_rule_test:
+      - eval_time: 15m
+        alertname: MpregFunctionFails
+        exp_alerts:
+          - exp_labels: {severity: critical, job: mpreg, function: f}
+            exp_annotations:
+              summary: 90% of the calls to f end with an error
+              description: '"mpreg top" and the web UI show the recent errors.'
+      - {eval_time: 15m, alertname: MpregFunctionFailsOnOneNode}
+
+  - name: a function that fails on one node
+    interval: 30s
+    input_series:
+      - {series: 'mpreg_calls_total{job="mpreg", instance="a", function="f", role="local", outcome="ok"}', values: 0+500x60}
+      - {series: 'mpreg_calls_total{job="mpreg", instance="a", function="f", role="forwarded", outcome="failed"}', values: 0+5x60}
+      - {series: 'mpreg_calls_total{job="mpreg", instance="b", function="f", role="remote", outcome="failed"}', values: 0+5x60}
+      - {series: 'mpreg_calls_total{job="mpreg", instance="c", function="f", role="local", outcome="not_found"}', values: 0+5x60}
+    alert_rule_test:
+      - eval_time: 15m
+        alertname: MpregFunctionFailsOnOneNode
+        exp_alerts:
+          - exp_labels: {severity: warning, job: mpreg, instance: b, function: f}
+            exp_annotations:
+              summary: f fails on b but works on another node
+              description: 100% of its calls there end with an error.
+      - {eval_time: 15m, alertname: MpregFunctionFails}
+
+  - name: a drained shard that is still called until it is back, a retired function, and dead shards without calls
+    interval: 30s
+    input_series:
+      - {series: 'mpreg_lost_providers{job="mpreg", instance="a", function="search", reason="left"}', values: _x10 1x19 stale}
+      - {series: 'mpreg_call_errors_total{job="mpreg", instance="a", function="search", kind="unroutable"}', values: _x10 1+1x19 20x30}
+      - {series: 'mpreg_lost_providers{job="mpreg", instance="a", function="retired", reason="unregistered"}', values: 1x60}
+      - {series: 'mpreg_lost_providers{job="mpreg", instance="a", function="idle", reason="died"}', values: _x10 2x50}
+    alert_rule_test:
+      - eval_time: 10m
+        alertname: MpregNoProvider
+        exp_alerts:
+          - exp_labels: {severity: critical, job: mpreg, function: search}
+            exp_annotations:
+              summary: Calls to search find no provider
+              description: The last provider of the function, or of one of its shards, is gone. "mpreg top" shows which.
+      - {eval_time: 15m, alertname: MpregNoProvider}
+      - {eval_time: 6m, alertname: MpregProviderDied}
+      - eval_time: 8m
+        alertname: MpregProviderDied
+        exp_alerts:
+          - exp_labels: {severity: warning, job: mpreg, function: idle}
+            exp_annotations:
+              summary: 2 shard(s) or registration(s) of idle lost their last provider
+              description: Restart the dead node, or register them on another. "mpreg top" lists them.
+
+  - name: one misspelled call, and then a function that nobody has registered
+    interval: 30s
+    input_series:
+      - {series: 'mpreg_call_errors_total{job="mpreg", instance="a", function="unknown", kind="unroutable"}', values: 0 1x18 1+5x40}
+    alert_rule_test:
+      - {eval_time: 6m, alertname: MpregUnknownFunction}
+      - eval_time: 16m
+        alertname: MpregUnknownFunction
+        exp_alerts:
+          - exp_labels: {severity: warning, job: mpreg}
+            exp_annotations:
+              summary: Callers of mpreg keep asking for a function or loc that no node provides
+              description: A provider has not started, or a caller has the wrong name. "mpreg top" shows the names.
+
+  - name: a CA that expires in 10 days until it is replaced, and a certificate that expires in 15
+    interval: 30s
+    input_series:
+      - {series: 'mpreg_certificate_expiry_timestamp_seconds{job="mpreg", instance="a", certificate="ca"}', values: 864000x19 31536000x40}
+      - {series: 'mpreg_certificate_expiry_timestamp_seconds{job="mpreg", instance="a", certificate="node"}', values: 1296000x60}
+    alert_rule_test:
+      - eval_time: 9m
+        alertname: MpregCertificateExpires
+        exp_alerts:
+          - exp_labels: {severity: warning, job: mpreg, instance: a, certificate: ca}
+            exp_annotations:
+              summary: The ca certificate of a expires in less than 14 days
+              description: Replace its file. The node reloads it without a restart.
+      - {eval_time: 10m, alertname: MpregCertificateExpires}

@@ -61,6 +61,7 @@ func (c *cluster) register(t *testing.T, i int, s *mpreg.Server) {
 	}
 	if i == 0 {
 		add("stubborn", func() { testkit.Pass(2 * time.Second) })
+		add("retired", func() {})
 	}
 }
 
@@ -83,6 +84,7 @@ func (c *cluster) load(t *testing.T) {
 			}
 		})
 	}
+	c.nodes[0].Unregister("retired")
 	client := testkit.Connect(t, c.nodes[0].URL())
 	call := func(pause time.Duration, name string, args []any, opts ...mpreg.CallOption) {
 		every(pause, func() { _, _ = client.With(opts...).Call(ctx, name, args...) })

@@ -109,16 +109,9 @@ func TestDashboard(t *testing.T) {
 // their tests and the metrics.
 func TestPromtool(t *testing.T) {
 	path := tool(t, "promtool")
-	for _, args := range [][]string{{"check", "config", "prometheus.yml"}, {"check", "rules", "--lint-fatal", "alerts.yml"}, {"test", "rules", "alerts_test.yml"}} {
+	for _, args := range [][]string{{"check", "config", "prometheus.yml"}, {"check", "rules", "--lint-fatal", "alerts.yml"}, {"test", "rules", "alerts_test.yml", "restart_test.yml"}} {
 		if out, err := exec.CommandContext(t.Context(), path, args...).CombinedOutput(); err != nil {
 			t.Errorf("promtool %v: %v\n%s", args, err, out)
-		}
-	}
-	tests, err := os.ReadFile("alerts_test.yml")
-	testkit.Must(t, err)
-	for _, name := range regexp.MustCompile(`- alert: (\w+)`).FindAllStringSubmatch(readRules(t), -1) {
-		if !regexp.MustCompile(`alertname: ` + name[1] + `\n\s+exp_alerts:`).Match(tests) {
-			t.Errorf("no test has %s fire", name[1])
 		}
 	}
 	c := newCluster(t)
@@ -132,5 +125,29 @@ func TestPromtool(t *testing.T) {
 	cmd.Stdin = strings.NewReader(metrics)
 	if out, err := cmd.CombinedOutput(); err != nil {
 		t.Errorf("promtool check metrics: %v\n%s", err, out)
+	}
+}
+
+// TestAlertsAreTested: each alert fires in a test and is documented. The test of a rolling restart
+// covers all alerts at once, but proves nothing about one whose metrics it lacks.
+func TestAlertsAreTested(t *testing.T) {
+	read := func(name string) string {
+		text, err := os.ReadFile(name)
+		testkit.Must(t, err)
+		return string(text)
+	}
+	rules, faults, restart, docs := read("alerts.yml"), read("alerts_test.yml"), read("restart_test.yml"), read("../docs/operations/monitoring.md")
+	for _, name := range regexp.MustCompile(`- alert: (\w+)`).FindAllStringSubmatch(rules, -1) {
+		if !regexp.MustCompile(`alertname: ` + name[1] + `\n\s+exp_alerts:\n\s+- `).MatchString(faults) {
+			t.Errorf("no test has %s fire", name[1])
+		}
+		if !strings.Contains(docs, "| `"+name[1]+"` |") {
+			t.Errorf("%s is not documented", name[1])
+		}
+	}
+	for _, metric := range regexp.MustCompile(`\b(mpreg_\w+|up\b)`).FindAllString(rules, -1) {
+		if !strings.Contains(restart, "series: '"+metric+"{") {
+			t.Errorf("the rolling restart has no series of %s", metric)
+		}
 	}
 }
