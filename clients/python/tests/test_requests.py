@@ -90,9 +90,9 @@ class RequestTest(AsyncCase):
             (TypeError, "by its name", lambda: request.add(print)),
             (ValueError, "another request", lambda: request.add("g", [foreign["x"]])),
             (ValueError, "another request", lambda: request.returns(foreign)),
-            (TypeError, "set options on the command", lambda: command["x"].optional()),
+            (TypeError, "set options on the command", command["x"].optional),
             (TypeError, "whole element", lambda: command.each()["x"]),
-            (TypeError, "each", lambda: sorted(command, key=id)),
+            (TypeError, "each", lambda: list(command)),
             (ValueError, "at least one", command.at_each),
         ]:
             with self.subTest(text):
