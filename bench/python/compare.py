@@ -42,7 +42,9 @@ class Contender:
             port = probe.getsockname()[1]
         library, address = ("mpreg", f"ws://127.0.0.1:{port}") if node else ("grpc", f"127.0.0.1:{port}")
         if node:
-            self._start([node, "serve"], {"MPREG_PORT": str(port)}, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
+            self._start(
+                [node, "serve"], {"MPREG_PORT": str(port)}, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL
+            )
         script = [python, "-B", str(ROOT / "bench/python/contenders.py"), library]
         env = {"PYTHONPATH": path, "OPENBLAS_NUM_THREADS": "1"}
         self._start([*script, "server", address], env)

@@ -12,7 +12,7 @@ import typing
 from collections import abc, deque
 from typing import Any
 
-from . import _models, _types
+from . import _arrays, _models, _types
 from ._types import ANY, Type
 
 # The class that a parameter gets for each container.
@@ -112,7 +112,7 @@ class Translator:
             return _types.choice(cls.__name__, [(_as_received(member.value), member) for member in cls])
         if issubclass(cls, pathlib.PurePath):
             return _types.from_text(cls, cls)
-        if (numpy := sys.modules.get("numpy")) and cls is numpy.ndarray:
+        if (numpy := _arrays.imported_numpy()) and cls is numpy.ndarray:
             return _types.ndarray(numpy, _element_type(numpy, second))
         return self._guarded(cls, lambda inner: inner._structure(cls))
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 import dataclasses
 import math
 import struct
+import sys
 from collections.abc import Sequence
 from typing import Any
 
@@ -29,25 +30,28 @@ class Array:
 
     shape: tuple[int, ...]
     tag: int | None  # None for booleans, which have no typed array
-    data: bytes
+    data: memoryview
 
     def tolist(self) -> Any:
         import numpy
 
-        dtype = "?" if self.tag is None else FORMATS[self.tag]
-        return numpy.frombuffer(self.data, dtype).reshape(self.shape).tolist()
+        return numpy.frombuffer(self.data, _format(self.tag)).reshape(self.shape).tolist()
 
 
 def from_numpy(array: Any) -> Array | None:
     """Copies an array, or returns None if its elements are neither numbers of up to 64 bits nor booleans."""
-    dtype = array.dtype
-    if dtype.kind == "b":
-        return Array(array.shape, None, array.tobytes())
-    tag = _TAGS.get(f"{dtype.kind}{dtype.itemsize}")
-    if tag is None:
+    import numpy
+
+    tag = _TAGS.get(f"{array.dtype.kind}{array.dtype.itemsize}")
+    if tag is None and array.dtype.kind != "b":
         return None
-    # astype reorders a strided array much faster than tobytes does.
-    return Array(array.shape, tag, array.astype(FORMATS[tag], order="C", copy=False).tobytes())
+    # Unlike tobytes, numpy's allocator asks for huge pages, which makes a large copy several times faster.
+    copy = numpy.array(array, _format(tag), order="C")
+    return Array(array.shape, tag, copy.reshape(-1).view("u1").data)
+
+
+def _format(tag: int | None) -> str:
+    return "?" if tag is None else FORMATS[tag]
 
 
 def load_numpy() -> Any:
@@ -57,6 +61,11 @@ def load_numpy() -> Any:
     except ImportError:
         return None
     return numpy
+
+
+def imported_numpy() -> Any:
+    """Returns the numpy module if the program has imported it. If another thread is importing it, this waits."""
+    return load_numpy() if "numpy" in sys.modules else None
 
 
 def read_typed(tag: int, data: bytes | memoryview) -> Any:

@@ -34,19 +34,21 @@ def _head(major: int, argument: int) -> bytes:
     return bytes([major << 5 | info]) + argument.to_bytes(size, "big")
 
 
-def write(value: Any) -> list[bytes]:
+def write(value: Any) -> list[bytes | memoryview]:
     """Returns the encoding of a normalized value, in pieces."""
     import cbor2
 
     marker = os.urandom(16)
-    large: list[bytes] = []
+    large: list[bytes | memoryview] = []
 
     def prepare(part: Any) -> Any:
         if isinstance(part, dict):
             return {key: prepare(member) for key, member in part.items()}
         if isinstance(part, list):
             return part if _is_flat(part) else [prepare(member) for member in part]
-        if isinstance(part, bytes) and len(part) >= _LARGE:
+        if isinstance(part, bytes | memoryview):
+            if len(part) < _LARGE:
+                return bytes(part)
             large.append(part)
             return marker
         if isinstance(part, Set):
@@ -66,7 +68,7 @@ def write(value: Any) -> list[bytes]:
     except cbor2.CBOREncodeError as error:
         raise ValueError(str(error)) from error
     first, *rest = encoded.split(cbor2.dumps(marker))
-    pieces = [first]
+    pieces: list[bytes | memoryview] = [first]
     for data, following in zip(large, rest, strict=True):
         pieces += _head(_BYTES, len(data)), data, following
     return pieces

@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, Any, Protocol, TypeVar
 from ._errors import INTERNAL, UNAVAILABLE
 from ._loops import resolve
 from ._settings import Settings
-from ._values import DecodeError, decode, encode
+from ._values import DecodeError, Encoded, decode, encode
 from ._websocket import Outgoing, WebSocket
 
 if TYPE_CHECKING:
@@ -100,7 +100,7 @@ class Connection:
         task.add_done_callback(self._tasks.discard)
         return task
 
-    def send(self, data: str | bytes) -> None:
+    def send(self, data: Encoded) -> None:
         """Queues a message that has no response, or drops it if the connection is closing."""
         self._websocket.send(data)
 
@@ -109,7 +109,7 @@ class Connection:
         self._last_id += 1
         return str(self._last_id)
 
-    def request(self, u: str, data: str | bytes, listener: Listener | None = None) -> Pending:
+    def request(self, u: str, data: Encoded, listener: Listener | None = None) -> Pending:
         """Queues a request. If the caller stops waiting for the response, it must call `fail`."""
         self._check_for_stall()
         pending = self._pending[u] = Pending(u, self._websocket.send(data), listener, self.loop.create_future())
@@ -183,7 +183,7 @@ class Connection:
         if self.state is State.DRAINING and not self._pending:
             self.close()
 
-    def _receive(self, data: str | bytes | bytearray) -> None:
+    def _receive(self, data: str | memoryview) -> None:
         try:
             message = decode(data)
         except DecodeError as failure:
@@ -229,6 +229,7 @@ class Connection:
             if websocket.reads != reads:
                 reads, silent, probes, self._missed = websocket.reads, 0, 0, False
                 continue
+            websocket.release_buffer()
             silent += 1
             silence = silent * self._interval
             if silence > settings.ping_interval + settings.ping_timeout:

@@ -17,7 +17,7 @@ from ._errors import CANCELED, FAILED, INVALID_ARGUMENT, RESOURCE_EXHAUSTED, Err
 from ._failure import Declined, describe, encode_failure
 from ._function import Registration
 from ._signature import ArgumentError
-from ._values import Snapshot, encode_answer, snapshot, snapshot_list
+from ._values import Encoded, Snapshot, encode_answer, snapshot, snapshot_list
 
 T = TypeVar("T")
 
@@ -115,7 +115,7 @@ class Execution:
         if self._call.canceled:
             raise Error(CANCELED, "the call was canceled")
 
-    async def _run(self) -> str | bytes:
+    async def _run(self) -> Encoded:
         if self._registration.is_async:
             result = self._invoke()
         else:
@@ -144,7 +144,7 @@ class Execution:
             raise Declined(INVALID_ARGUMENT, str(error), error.details) from None
         return self._registration.run(*args, **kwargs)
 
-    def _run_in_thread(self) -> tuple[str | bytes | None, Any]:
+    def _run_in_thread(self) -> tuple[Encoded | None, Any]:
         """Returns the response, or else a result that needs the event loop, as from a decorated async function."""
         result = self._invoke()
         if inspect.isgenerator(result):  # all of it in one thread, as some libraries demand
@@ -181,7 +181,7 @@ class Execution:
         with contextlib.suppress(RuntimeError):  # an abandoned function may outlive the loop
             self._loop.call_soon_threadsafe(callback, *args)
 
-    def _drain(self, items: Generator[Any, Any, Any]) -> str | bytes:
+    def _drain(self, items: Generator[Any, Any, Any]) -> Encoded:
         with contextlib.closing(items):
             for item in items:
                 if self._window:
@@ -190,7 +190,7 @@ class Execution:
                     self._post(self._connection.send, data)
         return self._end_of_stream()
 
-    async def _drain_async(self, items: AsyncGenerator[Any, Any]) -> str | bytes:
+    async def _drain_async(self, items: AsyncGenerator[Any, Any]) -> Encoded:
         async with contextlib.aclosing(items):
             async for item in items:
                 if self._window:
@@ -199,7 +199,7 @@ class Execution:
                     self._connection.send(data)
         return self._end_of_stream()
 
-    def _take(self, item: Any) -> str | bytes | None:
+    def _take(self, item: Any) -> Encoded | None:
         """Returns the message for an item, or adds the item to the list that the caller wants instead."""
         self._check_canceled()
         copy = self._snapshot(item, "item")
@@ -212,7 +212,7 @@ class Execution:
         self._check_size("list of items", self._items_size)
         return None
 
-    def _end_of_stream(self) -> str | bytes:
+    def _end_of_stream(self) -> Encoded:
         if self._window:
             return encode_answer(self._message["u"], "items", str(self._sent_items), attach=False)
         return self._encode("answer", snapshot_list(self._items))
@@ -223,7 +223,7 @@ class Execution:
         except (TypeError, ValueError) as error:
             raise self._unsendable(Error(FAILED, describe(error))) from None
 
-    def _encode(self, field: str, value: Snapshot) -> str | bytes:
+    def _encode(self, field: str, value: Snapshot) -> Encoded:
         try:
             data = encode_answer(self._message["u"], field, value, self._connection.attach)
         except ValueError as error:

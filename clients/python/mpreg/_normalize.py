@@ -12,7 +12,6 @@ import decimal
 import enum
 import json
 import pathlib
-import sys
 import uuid
 from collections import deque
 from collections.abc import Collection, Mapping
@@ -73,7 +72,7 @@ class Normalizer:
         if isinstance(value, Reference) and self._refs is not None:
             self._refs[self._position()] = value
             return None
-        numpy = sys.modules.get("numpy")  # a program that has not imported it has no arrays
+        numpy = _arrays.imported_numpy()  # a program that has not imported it has no arrays
         if numpy and isinstance(value, numpy.ndarray | numpy.generic):
             return self._numpy(value)
         return self._object(value)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import dataclasses
+import itertools
 import json
 import re
 from collections.abc import Mapping, Sequence
@@ -13,11 +14,25 @@ from ._cbor import cbor_available
 from ._normalize import Normalizer, Reference, escape
 
 __all__ = [
-    "Arguments", "DecodeError", "Reference", "Snapshot", "cbor_available", "decode", "encode", "encode_answer",
-    "encode_request", "json_form", "snapshot", "snapshot_list",
+    "Arguments", "DecodeError", "Encoded", "Pieces", "Reference", "Snapshot", "cbor_available", "decode",
+    "encode", "encode_answer", "encode_request", "json_form", "snapshot", "snapshot_list",
 ]  # fmt: skip
 
 _HEAD = re.compile(r'\{"role":"([\w-]+)","u":"([^"\\]*)"')
+_LARGE_PIECE = 256 << 10  # bytes that cost more to copy than to send in frames of their own
+
+
+@dataclasses.dataclass(frozen=True)
+class Pieces:
+    """A binary message whose large parts have not been copied into one buffer."""
+
+    pieces: Sequence[bytes | memoryview]
+
+    def __len__(self) -> int:
+        return sum(map(len, self.pieces))
+
+
+Encoded = str | Pieces
 
 
 @dataclasses.dataclass(frozen=True)
@@ -66,7 +81,7 @@ class _Writer:
 
     def __init__(self, attach: bool) -> None:
         self._attach = attach
-        self._pieces: list[bytes] = []
+        self._pieces: list[bytes | memoryview] = []
         self.index: list[tuple[str, int]] = []
 
     def value(self, value: Snapshot, pointer: str) -> str:
@@ -83,12 +98,17 @@ class _Writer:
         self.index.append((pointer, sum(map(len, pieces))))
         return "null"
 
-    def finish(self, text: str) -> str | bytes:
+    def finish(self, text: str) -> Encoded:
         """Completes a message whose text lacks the closing brace."""
         if not self.index:
             return text + "}"
         head = f'{text},"cbor":{_json.dumps(self.index)}}}'.encode()
-        return b"".join([b"\0", len(head).to_bytes(4, "big"), head, *self._pieces])
+        pieces: list[bytes | memoryview] = []
+        everything = b"\0", len(head).to_bytes(4, "big"), head, *self._pieces
+        for large, run in itertools.groupby(everything, lambda piece: len(piece) >= _LARGE_PIECE):
+            parts = list(run)
+            pieces += parts if large else [b"".join(parts)]
+        return Pieces(pieces)
 
 
 class Arguments:
@@ -118,7 +138,7 @@ def encode(message: Mapping[str, Any]) -> str:
     return _json.dumps(message)
 
 
-def encode_request(message: Mapping[str, Any], attach: bool) -> str | bytes:
+def encode_request(message: Mapping[str, Any], attach: bool) -> Encoded:
     """Encodes an rpc message whose commands have "arguments" in place of args and kwargs."""
     writer, fields = _Writer(attach), dict(message)
     commands = [_command(writer, f"/cmds/{i}", dict(command)) for i, command in enumerate(fields.pop("cmds"))]
@@ -137,7 +157,7 @@ def _command(writer: _Writer, pointer: str, fields: dict[str, Any]) -> str:
     return f"{_json.dumps(fields)[:-1]},{members}}}"
 
 
-def encode_answer(u: str, field: str, value: Snapshot, attach: bool) -> str | bytes:
+def encode_answer(u: str, field: str, value: Snapshot, attach: bool) -> Encoded:
     """Encodes a worker's message with a value in the given field."""
     writer = _Writer(attach)
     text = writer.value(value, f"/{field}")
@@ -152,15 +172,16 @@ class DecodeError(ValueError):
         self.role, self.u = role, u
 
 
-def decode(data: str | bytes | bytearray) -> dict[str, Any]:
-    """Decodes a message, and puts its attachments in place."""
+def decode(data: str | bytes | memoryview) -> dict[str, Any]:
+    """Decodes a message, and puts its attachments in place. The result does not refer to data."""
     message: dict[str, Any] = {}
-    text = data
+    text: str | bytes = ""
     try:
-        if isinstance(data, str) or not data.startswith(b"\0"):
-            return cast("dict[str, Any]", json.loads(data))
+        if isinstance(data, str) or data[0]:
+            text = data if isinstance(data, str) else bytes(data)
+            return cast("dict[str, Any]", json.loads(text))
         position = 5 + int.from_bytes(data[1:5], "big")
-        text = data[5:position]
+        text = bytes(data[5:position])
         message = json.loads(text)
         for pointer, length in message.pop("cbor"):
             _replace(message, pointer, _cbor.read(memoryview(data)[position : position + length]))

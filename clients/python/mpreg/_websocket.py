@@ -1,6 +1,6 @@
 """A client websocket that knows which messages it has written.
 
-The websockets package implements the protocol, and this module does the I/O. The package's own asyncio
+The websockets package implements the handshakes and pings, and this module does the I/O. The package's own asyncio
 client cannot tell whether a failed send has reached the socket, or whether a large message is making progress.
 """
 
@@ -22,7 +22,9 @@ from websockets.typing import Subprotocol
 from websockets.uri import WebSocketURI
 
 from ._errors import describe
+from ._frames import ControlFrame, Reader, data_frame
 from ._loops import resolve
+from ._values import Encoded
 
 if TYPE_CHECKING or hasattr(websockets.client, "ClientProtocol"):
     from websockets.client import ClientProtocol
@@ -42,17 +44,22 @@ _BATCH_MESSAGE_BYTES = 4 << 10
 class Outgoing:
     """A message in the send queue."""
 
-    __slots__ = ("data", "offset", "text", "written")
+    __slots__ = ("fragments", "opcode", "written")
 
-    def __init__(self, data: str | bytes) -> None:
-        self.text = isinstance(data, str)
-        self.data: bytes | None = data.encode() if isinstance(data, str) else data  # None once it is not needed
-        self.offset = 0  # bytes written so far
+    def __init__(self, data: Encoded) -> None:
+        self.fragments: list[bytes | memoryview]  # those that are not written yet, in reverse order
+        if isinstance(data, str) and len(data) <= _BATCH_MESSAGE_BYTES:
+            self.fragments = [data.encode()]
+        else:
+            views = [memoryview(piece) for piece in ([data.encode()] if isinstance(data, str) else data.pieces)]
+            self.fragments = [view[i : i + CHUNK] for view in views for i in range(0, len(view), CHUNK)]
+            self.fragments.reverse()
+        self.opcode = Opcode.TEXT if isinstance(data, str) else Opcode.BINARY  # of the next frame
         self.written = False  # whether the node can receive all of it
 
     def withdraw(self) -> None:
         """Drops whatever is not written yet. A truncated message is malformed, so the node rejects it."""
-        self.data = None
+        self.fragments.clear()
 
 
 class WebSocket(asyncio.BufferedProtocol):
@@ -60,11 +67,11 @@ class WebSocket(asyncio.BufferedProtocol):
 
     def __init__(self, uri: WebSocketURI, subprotocols: Sequence[str], max_size: int) -> None:
         offered = [Subprotocol(name) for name in subprotocols]
-        self._protocol = ClientProtocol(uri, subprotocols=offered or None, max_size=max_size)
+        self._protocol = ClientProtocol(uri, subprotocols=offered or None)
         self._transport: asyncio.Transport
         self._buffer = memoryview(bytearray(CHUNK))
-        self._incoming = bytearray()  # the fragments of a message
-        self._incoming_text = False
+        self._reader = Reader(max_size)
+        self._frames: list[bytes | memoryview] = []  # data frames for the next write
         # The queue holds one message per waiting request or running call, and stream items up to their windows.
         self._queue: collections.deque[Outgoing] = collections.deque()
         self._unprobed = 0  # bytes written since the last ping
@@ -77,7 +84,7 @@ class WebSocket(asyncio.BufferedProtocol):
         self.batch_writes = False
         self.reads = 0  # increases whenever bytes arrive
         self.handshake: asyncio.Future[Response | None] = asyncio.get_running_loop().create_future()
-        self.on_message: Callable[[str | bytes | bytearray], None] = lambda _: None
+        self.on_message: Callable[[str | memoryview], None] = lambda _: None  # must not keep a memoryview
         self.on_end: Callable[[str], None] = lambda _: None
 
     @property
@@ -108,7 +115,7 @@ class WebSocket(asyncio.BufferedProtocol):
         self._protocol.send_request(self._protocol.connect())
         self._write()
 
-    def send(self, data: str | bytes) -> Outgoing:
+    def send(self, data: Encoded) -> Outgoing:
         """Queues a message, and writes as much as the transport accepts."""
         message = Outgoing(data)
         if not (self._closing or self._ended):
@@ -128,6 +135,10 @@ class WebSocket(asyncio.BufferedProtocol):
         self._awaited_pong = os.urandom(4)
         self.ping(self._awaited_pong)
 
+    def release_buffer(self) -> None:
+        """Frees the memory that large messages needed."""
+        self._reader.release_buffer()
+
     def close(self) -> None:
         """Starts the close handshake after the queued messages."""
         self._closing = True
@@ -138,6 +149,7 @@ class WebSocket(asyncio.BufferedProtocol):
         if not self._ended:
             self._ended = True
             self._queue.clear()
+            self._reader = Reader(0)  # frees an incomplete message
             if self in _open:
                 _open.discard(self)
                 self._transport.abort()
@@ -157,51 +169,64 @@ class WebSocket(asyncio.BufferedProtocol):
                 return
 
     def _write_fragment(self, message: Outgoing) -> None:
-        data, start = message.data, message.offset
-        if data is None:
+        if not message.fragments:  # it was withdrawn
             self._queue.popleft()
-            if start:
-                self._protocol.send_continuation(b"", fin=True)
+            if message.opcode is Opcode.CONT:
+                self._frames.append(data_frame(Opcode.CONT, b"", fin=True))
         else:
-            fragment = data[start : start + CHUNK]
-            message.offset += len(fragment)
+            fragment = message.fragments.pop()
             self._unprobed += len(fragment)
-            if message.offset == len(data):
-                message.written, message.data = True, None
+            if not message.fragments:
+                message.written = True
                 self._queue.popleft()
-            if start:
-                self._protocol.send_continuation(fragment, fin=message.written)
-            elif message.text:
-                self._protocol.send_text(fragment, fin=message.written)
-            else:
-                self._protocol.send_binary(fragment, fin=message.written)
-            if self._batch_until and len(data) <= _BATCH_MESSAGE_BYTES and time.monotonic() < self._batch_until:
+            self._frames.append(data_frame(message.opcode, fragment, fin=message.written))
+            message.opcode = Opcode.CONT
+            if self._batch_until and len(fragment) <= _BATCH_MESSAGE_BYTES and time.monotonic() < self._batch_until:
                 return
         self._write()
 
     def _write(self) -> None:
-        if (data := b"".join(self._protocol.data_to_send())) and not self._transport.is_closing():
+        frames, self._frames = [*self._frames, *self._protocol.data_to_send()], []
+        if (data := frames[0] if len(frames) == 1 else b"".join(frames)) and not self._transport.is_closing():
             self._transport.write(data)
 
     def _end_batch(self) -> None:
         self._batch_until = 0.0
         self._write()
 
-    def _receive(self, frame: Frame) -> None:
-        opcode, data = frame.opcode, cast("bytes | bytearray", frame.data)
-        if opcode is Opcode.PONG:
-            if data == self._awaited_pong:
+    def _receive(self, data: memoryview) -> None:
+        while data and not self._ended and self._protocol.state.name == "CONNECTING":
+            # Line by line, because frames may follow the handshake's response.
+            line, newline, _ = bytes(data[:1024]).partition(b"\n")
+            self._receive_control(line + newline)
+            data = data[len(line + newline) :]
+        messages = 0
+        for message in self._reader.feed(data):
+            if self._ended:
+                return
+            if isinstance(message, ControlFrame):
+                self._receive_control(message)
+            else:
+                messages += 1
+                self.on_message(message)
+        if messages > 1 and self.batch_writes:
+            self._batch_until = time.monotonic() + _BATCH_TIME
+            self.handshake.get_loop().call_soon(self._end_batch)  # after the callers that were just woken
+
+    def _receive_control(self, data: bytes) -> None:
+        protocol = self._protocol
+        protocol.receive_data(data)
+        self._write()
+        for event in protocol.events_received():
+            if isinstance(event, Response):
+                resolve(self.handshake, event)
+            elif isinstance(event, Frame) and event.opcode is Opcode.PONG and event.data == self._awaited_pong:
                 self._awaited_pong = None
                 self._flush()
-        elif opcode in (Opcode.TEXT, Opcode.BINARY, Opcode.CONT):
-            if opcode is not Opcode.CONT:
-                self._incoming_text = opcode is Opcode.TEXT
-            if self._incoming or not frame.fin:
-                self._incoming += data
-                if not frame.fin:
-                    return
-                data, self._incoming = self._incoming, bytearray()
-            self.on_message(data.decode() if self._incoming_text else data)
+        if protocol.close_rcvd is not None:
+            self.abort(f"closed by the node: {protocol.close_rcvd}")
+        elif failed := protocol.parser_exc or getattr(protocol, "handshake_exc", None):
+            self.abort(describe(failed))
 
     # The methods of asyncio.BufferedProtocol.
 
@@ -212,25 +237,10 @@ class WebSocket(asyncio.BufferedProtocol):
         if self._ended:
             return
         self.reads += 1
-        protocol = self._protocol
         try:
-            protocol.receive_data(cast("bytes", self._buffer[:nbytes]))  # which copies the data
-            self._write()
-            events = protocol.events_received()
-            for event in events:
-                if isinstance(event, Frame):
-                    self._receive(event)
-                elif isinstance(event, Response):
-                    resolve(self.handshake, event)
-            if len(events) > 1 and self.batch_writes:
-                self._batch_until = time.monotonic() + _BATCH_TIME
-                self.handshake.get_loop().call_soon(self._end_batch)  # after the callers that were just woken
+            self._receive(self._buffer[:nbytes])
         except Exception as failure:
             self.abort(f"invalid message from the node: {describe(failure)}")
-        if protocol.close_rcvd is not None:
-            self.abort(f"closed by the node: {protocol.close_rcvd}")
-        elif failed := protocol.parser_exc or getattr(protocol, "handshake_exc", None):
-            self.abort(describe(failed))
 
     def pause_writing(self) -> None:
         self._paused = True

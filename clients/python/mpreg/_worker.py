@@ -37,7 +37,7 @@ class Worker:
 
         self.cluster = Cluster(*urls, **options)
         self.threads: concurrent.futures.Executor = ThreadPool(THREADS)
-        weakref.finalize(self, self.threads.shutdown, wait=False).atexit = False
+        weakref.finalize(self, self.threads.shutdown, wait=False)
         self._cluster_id = cluster_id or os.environ.get("MPREG_CLUSTER_ID", "")
         self._registrations: dict[str, list[Registration]] = {}
         for declaration in sorted(declarations(functions or None), key=lambda d: len(d.locs)):

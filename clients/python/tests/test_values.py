@@ -39,8 +39,12 @@ class Point:
     tag: object = None
 
 
+def joined(message):
+    return message if isinstance(message, str) else b"".join(message.pieces)
+
+
 def answer(value, attach):
-    return _values.encode_answer("1", "answer", _values.snapshot(value, "/answer"), attach)
+    return joined(_values.encode_answer("1", "answer", _values.snapshot(value, "/answer"), attach))
 
 
 def round_trip(value):
@@ -55,7 +59,7 @@ def attachment(value):
 def received(cbor):
     data = bytes.fromhex(cbor)
     head = json.dumps({"role": "rpc-item", "u": "7", "item": None, "cbor": [["/item", len(data)]]}).encode()
-    return _values.decode(bytearray(b"\0" + len(head).to_bytes(4, "big") + head + data))["item"]
+    return _values.decode(memoryview(b"\0" + len(head).to_bytes(4, "big") + head + data))["item"]
 
 
 class JSONTest(unittest.TestCase):
@@ -118,7 +122,7 @@ class JSONTest(unittest.TestCase):
 class RequestTest(unittest.TestCase):
     def request(self, arguments, attach, **fields):
         message = {"role": "rpc", "u": "1", "cmds": [{"name": "f", "arguments": arguments, **fields}]}
-        return _values.decode(_values.encode_request(message, attach))
+        return _values.decode(joined(_values.encode_request(message, attach)))
 
     def test_references(self):
         first, second = _values.Reference(), _values.Reference()
@@ -149,7 +153,7 @@ class CBORTest(unittest.TestCase):
         for value in [
             b"", TIME, TIME.date(), ID, Decimal("-1.234567890123456789012345678901234567890"), {1, 2}, {(1, 2)},
             {1: b"a", b"k": None, TIME.date(): 1}, [math.inf, -(2**80)], large, {"a": [large, "x", large[1:]]},
-            [*range(1000), large], [2 ** (8 << 15), b""],
+            [*range(1000), large], [large * 4, large * 4], [2 ** (8 << 15), b""],
         ]:  # fmt: skip
             with self.subTest(type=type(value)):
                 got = round_trip(value)
@@ -167,6 +171,13 @@ class CBORTest(unittest.TestCase):
     def test_surrogate_is_rejected(self):
         with self.assertRaisesRegex(ValueError, "cannot send /answer"):
             answer([b"", "\ud800"], True)
+
+    def test_values_do_not_refer_to_the_message(self):
+        large = b"\1" * 70_000
+        message = bytearray(answer([large, numpy.frombuffer(large, "u1")] if numpy else [large], True))
+        values = _values.decode(memoryview(message))["answer"]
+        message[:] = bytes(len(message))
+        self.assertTrue(all(bytes(value) == large for value in values))
 
     def test_malformed(self):
         for cbor in "d9ffff00", "d85543000000", "d828828103d84042" + "0102", "5a00011170" + "00" * 20000:
