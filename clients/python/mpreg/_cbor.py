@@ -41,30 +41,11 @@ def write(value: Any) -> list[bytes | memoryview]:
     marker = os.urandom(16)
     large: list[bytes | memoryview] = []
 
-    def prepare(part: Any) -> Any:
-        if isinstance(part, dict):
-            return {key: prepare(member) for key, member in part.items()}
-        if isinstance(part, list):
-            return part if _is_flat(part) else [prepare(member) for member in part]
-        if isinstance(part, bytes | memoryview):
-            if len(part) < _LARGE:
-                return bytes(part)
-            large.append(part)
-            return marker
-        if isinstance(part, Set):
-            return cbor2.CBORTag(_SET, prepare(part.members))
-        if isinstance(part, _arrays.Array):
-            flat = list(map(bool, part.data)) if part.tag is None else cbor2.CBORTag(part.tag, prepare(part.data))
-            if part.tag is not None and len(part.shape) == 1:
-                return flat
-            return cbor2.CBORTag(_arrays.MULTIDIMENSIONAL, [list(part.shape), flat])
-        return part
-
     def write_date(encoder: Any, date: datetime.date) -> None:  # cbor2 5.4 does not know dates
         encoder.encode(cbor2.CBORTag(_DATE, date.isoformat()))
 
     try:
-        encoded = cbor2.dumps(prepare(value), default=write_date)
+        encoded = cbor2.dumps(_prepare(value, cbor2.CBORTag, marker, large), default=write_date)
     except cbor2.CBOREncodeError as error:
         raise ValueError(str(error)) from error
     first, *rest = encoded.split(cbor2.dumps(marker))
@@ -72,6 +53,30 @@ def write(value: Any) -> list[bytes | memoryview]:
     for data, following in zip(large, rest, strict=True):
         pieces += _head(_BYTES, len(data)), data, following
     return pieces
+
+
+def _prepare(value: Any, tagged: Any, marker: bytes, large: list[bytes | memoryview]) -> Any:
+    """Adds tags, and moves each large byte string to large, leaving marker in its place.
+
+    As a recursive closure it would be a reference cycle, which keeps those strings until the next full collection.
+    """
+    if isinstance(value, dict):
+        return {key: _prepare(member, tagged, marker, large) for key, member in value.items()}
+    if isinstance(value, list):
+        return value if _is_flat(value) else [_prepare(member, tagged, marker, large) for member in value]
+    if isinstance(value, bytes | memoryview):
+        if len(value) < _LARGE:
+            return bytes(value)
+        large.append(value)
+        return marker
+    if isinstance(value, Set):
+        return tagged(_SET, _prepare(value.members, tagged, marker, large))
+    if not isinstance(value, _arrays.Array):
+        return value
+    if value.tag is None:
+        return tagged(_arrays.MULTIDIMENSIONAL, [list(value.shape), list(map(bool, value.data))])
+    flat = tagged(value.tag, _prepare(value.data, tagged, marker, large))
+    return flat if len(value.shape) == 1 else tagged(_arrays.MULTIDIMENSIONAL, [list(value.shape), flat])
 
 
 def _is_flat(values: list[Any]) -> bool:

@@ -4,12 +4,14 @@ import collections
 import dataclasses
 import datetime
 import enum
+import gc
 import json
 import math
 import subprocess
 import sys
 import unittest
 import uuid
+import weakref
 from decimal import Decimal
 from unittest import mock
 
@@ -209,6 +211,15 @@ class ArrayTest(unittest.TestCase):
         self.assertEqual(attachment(numpy.array([1, 2], ">u2")), "d8454401000200")
         self.assertEqual(attachment(numpy.array([[1], [2]], "i1")), "d82882820201d848420102")
         self.assertEqual(attachment(numpy.array([True])), "d82882810181f5")
+
+    def test_copy_is_freed_without_the_garbage_collector(self):
+        gc.disable()
+        self.addCleanup(gc.enable)
+        copy = _values.snapshot(numpy.ones(70_000), "/answer")
+        data = weakref.ref(copy.value.data)
+        _values.encode_answer("1", "answer", copy, attach=True)
+        del copy
+        self.assertIsNone(data())
 
     def test_scalars_and_other_arrays_are_json(self):
         value = [numpy.int64(3), numpy.float32(0.5), numpy.bool_(True), numpy.array(7), numpy.array(["a"])]
