@@ -1329,10 +1329,15 @@ class Exchange {
     return this.#waitFor((connected, reject) => {
       const failed = (error) => {
         const patient = this.#settings.wait || performance.now() < connection.lostAt + outageGrace;
-        if (patient && error.code === codes.unavailable && !connection.closed)
+        // A draining node still accepts a busy worker's requests, because its calls may depend on them.
+        const fallback = connection.workers?.busyDrainingLink();
+        if (!fallback && patient && error.code === codes.unavailable && !connection.closed)
           return;
         cancel();
-        reject(error);
+        if (fallback)
+          connected(fallback);
+        else
+          reject(error);
       };
       const cancel = connection.wait({ connected, failed }, this.#attempts.count === 0);
       return cancel;
@@ -2020,8 +2025,7 @@ function dialError(failures) {
 class Connection {
   config;
   retryBudget = new RetryBudget();
-  /** Set by the workers. */
-  listener;
+  workers;
   /** When a link last stopped taking requests. */
   lostAt = -Infinity;
   /** Why the last dial failed, until one succeeds. */
@@ -2146,7 +2150,7 @@ class Connection {
     this.dialError = undefined;
     link.listener = {
       changed: () => this.#linkChanged(link),
-      message: (_, message) => this.listener?.message(link, message),
+      message: (_, message) => this.workers?.message(link, message),
     };
     const waiters = [...this.#waiters];
     this.#waiters.clear();
@@ -2162,7 +2166,7 @@ class Connection {
       this.lostAt = performance.now();
       this.#failures = this.lostAt - link.openedAt < minLinkAge ? this.#failures + 1 : 0;
     }
-    this.listener?.changed(link);
+    this.workers?.changed(link);
   }
 }
 
@@ -2436,7 +2440,7 @@ class Registry {
 
   constructor(connection) {
     this.#connection = connection;
-    connection.listener = this;
+    connection.workers = this;
     onAbort(connection.closing, () => {
       this.#cancelRetry?.();
       this.#unwatchProcess?.();
@@ -2504,6 +2508,10 @@ class Registry {
           session.state = "draining";
         return link.retire(`${redact(link.url)} is draining`);
     }
+  }
+
+  busyDrainingLink() {
+    return [...this.#sessions.values()].find(({ state, link, calls }) => state === "draining" && link.writable && calls.size > 0)?.link;
   }
 
   #active() {

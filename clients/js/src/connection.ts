@@ -14,6 +14,12 @@ export interface Waiter {
   failed(error: MpregError): void;
 }
 
+/** The workers of a connection. */
+export interface WorkerListener extends LinkListener {
+  /** Returns a link to a draining node on which a worker is still running a call. */
+  busyDrainingLink(): Link | undefined;
+}
+
 type ConnectionState =
   | { name: "idle" } // nobody needs a link
   | { name: "pausing"; until: number; cancel: Cancel } // before the next dial
@@ -25,8 +31,7 @@ type ConnectionState =
 export class Connection {
   readonly config: Config;
   readonly retryBudget = new RetryBudget();
-  /** Set by the workers. */
-  listener?: LinkListener;
+  workers?: WorkerListener;
   /** When a link last stopped taking requests. */
   lostAt = -Infinity;
   /** Why the last dial failed, until one succeeds. */
@@ -134,7 +139,7 @@ export class Connection {
     this.dialError = undefined;
     link.listener = {
       changed: () => this.#linkChanged(link),
-      message: (_, message) => this.listener?.message(link, message),
+      message: (_, message) => this.workers?.message(link, message),
     };
     const waiters = [...this.#waiters];
     this.#waiters.clear();
@@ -148,6 +153,6 @@ export class Connection {
       this.lostAt = performance.now();
       this.#failures = this.lostAt - link.openedAt < minLinkAge ? this.#failures + 1 : 0;
     }
-    this.listener?.changed(link);
+    this.workers?.changed(link);
   }
 }

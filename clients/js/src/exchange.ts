@@ -109,9 +109,12 @@ export class Exchange {
     return this.#waitFor((connected, reject) => {
       const failed = (error: MpregError) => {
         const patient = this.#settings.wait || performance.now() < connection.lostAt + outageGrace;
-        if (patient && error.code === codes.unavailable && !connection.closed) return;
+        // A draining node still accepts a busy worker's requests, because its calls may depend on them.
+        const fallback = connection.workers?.busyDrainingLink();
+        if (!fallback && patient && error.code === codes.unavailable && !connection.closed) return;
         cancel();
-        reject(error);
+        if (fallback) connected(fallback);
+        else reject(error);
       };
       const cancel = connection.wait({ connected, failed }, this.#attempts.count === 0);
       return cancel;

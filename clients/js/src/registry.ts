@@ -3,10 +3,10 @@ import { after, onAbort } from "./events.js";
 import { decline, Invocation } from "./invocation.js";
 import { watchProcess } from "./shutdown.js";
 import { redact } from "./socket.js";
-import type { Connection } from "./connection.js";
+import type { Connection, WorkerListener } from "./connection.js";
 import type { MpregError } from "./errors.js";
 import type { Cancel } from "./events.js";
-import type { Link, LinkListener } from "./link.js";
+import type { Link } from "./link.js";
 import type { Fields, Incoming, WireCall } from "./protocol.js";
 import type { Registration, Worker } from "./worker.js";
 
@@ -29,7 +29,7 @@ const confirmationTimeout = 5000;
 const registries = new WeakMap<Connection, Registry>();
 
 /** Keeps the workers of one connection registered on its current link, and dispatches their calls. */
-export class Registry implements LinkListener {
+export class Registry implements WorkerListener {
   readonly #connection: Connection;
   readonly #workers = new Set<Worker>();
   readonly #sessions = new Map<Link, Session>();
@@ -47,7 +47,7 @@ export class Registry implements LinkListener {
 
   private constructor(connection: Connection) {
     this.#connection = connection;
-    connection.listener = this;
+    connection.workers = this;
     onAbort(connection.closing, () => {
       this.#cancelRetry?.();
       this.#unwatchProcess?.();
@@ -105,6 +105,10 @@ export class Registry implements LinkListener {
         if (session.state === "serving") session.state = "draining";
         return link.retire(`${redact(link.url)} is draining`);
     }
+  }
+
+  busyDrainingLink(): Link | undefined {
+    return [...this.#sessions.values()].find(({ state, link, calls }) => state === "draining" && link.writable && calls.size > 0)?.link;
   }
 
   #active(): Worker[] {

@@ -120,6 +120,18 @@ test("a worker moves on from a draining node, where its calls and their nested c
   assert.deepEqual(summary(await old.next()), ["w2", "quick"]);
 });
 
+test("a running function can use its worker's own client while the only node drains", async (t) => {
+  const [node] = await twoNodes(t); // it accepts no second connection
+  const { open, opened } = gate();
+  const { cluster, peer } = await registered(t, { f: () => opened.then(() => cluster.call("own")) }, [node]);
+  peer.call("w1", "f");
+  peer.send({ role: "draining" });
+  await peer.sync();
+  open();
+  assert.equal((await peer.answer("accepted")).on_behalf_of, undefined);
+  assert.deepEqual(summary(await peer.next()), ["w1", "accepted"]);
+});
+
 test("a worker unregisters from a link that it has left for another reason", async (t) => {
   const nodes = await twoNodes(t);
   const { cluster, peer: old } = await registered(t, { f() {} }, nodes);
