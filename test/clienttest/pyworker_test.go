@@ -5,6 +5,7 @@ package clienttest_test
 import (
 	"context"
 	"encoding/json"
+	"fmt"
 	"os/exec"
 	"strings"
 	"sync"
@@ -105,6 +106,26 @@ func TestPyworkerValuesArriveIntact(t *testing.T) {
 			t.Error(got)
 		}
 	})
+}
+
+// TestPyworkerRegistersWithoutSignatures uses a limit that the HELLO exceeds only because of its schemas.
+func TestPyworkerRegistersWithoutSignatures(t *testing.T) {
+	const script = `import mpreg
+for n in range(25): mpreg.function(name=f"f{n}")(lambda %s: 1)
+mpreg.serve()`
+	// The node rejects the first HELLO, and for the second it also closes the connection.
+	for _, count := range []int{5, 26} {
+		var parameters []string
+		for i := range count {
+			parameters = append(parameters, fmt.Sprintf("parameter%d=0", i))
+		}
+		s := testkit.Serve(t, mpreg.Config{MaxMessageBytes: 8 << 10})
+		cmd := testkit.Python(t).With("MPREG_URL="+s.URL()).Command(t.Context(), "-c", fmt.Sprintf(script, strings.Join(parameters, ",")))
+		cmd.Stderr = t.Output()
+		testkit.Must(t, cmd.Start())
+		t.Cleanup(func() { _ = cmd.Wait() })
+		wantPyworkerResult(t, s.Client(), "1", "f24")
+	}
 }
 
 // TestPyworkerMultiprocessing uses a supervised worker, because that also has a thread that reads its input.

@@ -4,14 +4,13 @@ from __future__ import annotations
 
 import asyncio
 import concurrent.futures
-import itertools
 from collections.abc import Mapping, Sequence
 from typing import Any
 
 from ._call import Call
 from ._cluster import Cluster
-from ._connection import Connection
-from ._errors import INVALID_ARGUMENT, NOT_FOUND, UNAVAILABLE, Error
+from ._connection import Connection, Pending
+from ._errors import INVALID_ARGUMENT, NOT_FOUND, RESOURCE_EXHAUSTED, Error, log
 from ._execution import Execution
 from ._failure import Declined, encode_failure
 from ._function import Registration
@@ -36,8 +35,7 @@ class Session:
         self._loop = asyncio.get_running_loop()
         self._calls: dict[str, Execution] = {}  # bounded by the node's limits
         self._calls_changed = asyncio.Event()
-        self._ids = itertools.count(1)
-        self._responses: dict[str, asyncio.Future[dict[str, Any]]] = {}
+        self._notices: dict[str, Pending] = {}
         self._max_call_bytes = cluster._client.dialer.settings.max_message_bytes
         # An older node does not state its limit. It rejects a larger message, and disconnects at four times the size.
         self._limit = 4 * self._max_call_bytes
@@ -58,15 +56,19 @@ class Session:
         if cluster_id:
             hello["cluster_id"] = cluster_id
         for offers in _batches([r.offer for named in self._registrations.values() for r in named]):
-            response = await self._ask(hello | {"offers": offers})
-            if response is None:
-                raise Error(UNAVAILABLE, f"lost the connection to {self.connection.url} while registering functions")
-            if error := response.get("error"):
+            error = await self._ask(hello | {"offers": offers})
+            if error and error["code"] == RESOURCE_EXHAUSTED:
+                log.warning("mpreg: cannot register functions: %s; retrying without their signatures", error["message"])
+                for offer in offers:  # for later connections too, because the node may be closing this one
+                    offer.pop("schema", None)
+                    offer.pop("signature", None)
+                error = await self._ask(hello | {"offers": offers})
+            if error:
                 raise Error(error["code"], f"cannot register functions: {error['message']}", error.get("details"))
 
     async def leave(self) -> None:
         """Unregisters the functions, finishes the calls, and closes the connection when their responses are written."""
-        if await self._ask({"what": "GOODBYE"}) and self._older_node:
+        if not await self._ask({"what": "GOODBYE"}) and self._older_node:
             await asyncio.wait([self.connection.closed], timeout=_LINGER)
             await self._ask({"what": "STATUS"})  # whose response follows every call that was sent meanwhile
         while not all(execution.abandoned for execution in self._calls.values()):
@@ -76,15 +78,12 @@ class Session:
         await asyncio.shield(self.connection.closed)
 
     async def _ask(self, notice: dict[str, Any]) -> dict[str, Any] | None:
-        """Sends a server message. It returns the response, or None if the connection ends first."""
-        u = f"s{next(self._ids)}"
-        response = self._responses[u] = self._loop.create_future()
-        self.connection.send(encode({"role": "server", "u": u, "server": notice}))
-        try:
-            await first_of(response, self.connection.closed)
-        finally:
-            del self._responses[u]
-        return response.result() if response.done() else None
+        """Sends a server message and returns its error, if any, which includes the loss of the connection."""
+        u = self.connection.next_id()
+        # It is sent as a request, because the node rejects an oversized message of any role like a request.
+        pending = self._notices[u] = self.connection.request(u, encode({"role": "server", "u": u, "server": notice}))
+        pending.response.add_done_callback(lambda _: self._notices.pop(u))
+        return (await asyncio.shield(pending.response)).get("error")
 
     def _receive(self, connection: Connection, message: dict[str, Any] | DecodeError) -> None:
         if isinstance(message, DecodeError):
@@ -100,10 +99,10 @@ class Session:
                 self._calls_changed.set()
             case "ack" if u in self._calls:
                 self._calls[u].acknowledge(message["n"])
-            case "server-response" if u in self._responses:
+            case "server-response" if u in self._notices and not self._notices[u].response.done():
                 if limit := message.get("message_bytes"):  # here, because a call may be the next message
                     self._limit, self._older_node = limit, False
-                self._responses[u].set_result(message)
+                connection._finish(self._notices[u], message)
             case "draining" if not self.draining.done():
                 self.draining.set_result(None)
 
@@ -134,11 +133,6 @@ class Session:
         for execution in self._calls.values():
             execution.cancel()
         self._calls_changed.set()
-
-
-async def first_of(*futures: asyncio.Future[Any]) -> None:
-    """Waits until one of the futures is done. Canceling the wait leaves them alone."""
-    await asyncio.wait(futures, return_when=asyncio.FIRST_COMPLETED)
 
 
 def _batches(offers: list[dict[str, Any]]) -> list[list[dict[str, Any]]]:

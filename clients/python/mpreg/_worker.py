@@ -16,7 +16,7 @@ from typing import Any
 from ._cluster import Cluster
 from ._errors import UNAVAILABLE, Error, log
 from ._function import Registration, declarations
-from ._session import Session, first_of
+from ._session import Session
 from ._threads import ThreadPool
 
 THREADS = 64  # functions that are not async and can run at once
@@ -60,9 +60,9 @@ class Worker:
         registering = asyncio.create_task(self._stay_registered())
         leaving = asyncio.create_task(self._leaving.wait())
         try:
-            await first_of(registering, leaving)
+            await _first_of(registering, leaving)
             registering.cancel()
-            await first_of(registering)
+            await _first_of(registering)
             await asyncio.gather(*(session.leave() for session in self._sessions))
             await self.cluster.close()
             if not registering.cancelled():
@@ -95,7 +95,7 @@ class Worker:
                 # Whoever saw the failure should also see its end.
                 log.log(logging.WARNING if reported else logging.INFO, "mpreg: connected and registered")
                 backoff, reported, connection = _MIN_BACKOFF, set(), session.connection
-                await first_of(connection.closed, session.draining)
+                await _first_of(connection.closed, session.draining)
                 if session.draining.done():  # the node may need the functions until it closes the connection
                     log.info("mpreg: the node at %s is draining; registering with another", connection.url)
                     continue
@@ -122,3 +122,8 @@ class Worker:
                 pass
         with contextlib.suppress(RuntimeError):  # the loop has already ended
             loop.call_soon_threadsafe(self._leaving.set)
+
+
+async def _first_of(*futures: asyncio.Future[Any]) -> None:
+    """Waits until one of the futures is done. Canceling the wait leaves them alone."""
+    await asyncio.wait(futures, return_when=asyncio.FIRST_COMPLETED)

@@ -25,6 +25,20 @@ class Node:
     def __init__(self, on_message):
         self.on_message, self.messages = on_message, asyncio.Queue()
         self.closed = asyncio.get_running_loop().create_future()
+        self.pending = []
+
+    def next_id(self):
+        return str(len(self.pending))
+
+    def request(self, u, data):
+        self.pending.append(pending := mock.Mock(response=asyncio.get_running_loop().create_future()))
+        self.send(data)
+        if self.closed.done():
+            self.abort("closed")
+        return pending
+
+    def _finish(self, pending, message):
+        pending.response.set_result(message)
 
     def send(self, data):
         if not self.closed.done():
@@ -33,6 +47,9 @@ class Node:
     def abort(self, reason):
         if not self.closed.done():
             self.closed.set_result(reason)
+        for pending in self.pending:
+            if not pending.response.done():
+                self._finish(pending, {"error": {"code": 1012, "message": reason}})
 
     def close(self, timeout):
         self.abort("closed")
