@@ -233,7 +233,7 @@ func (j *job) failureRecorder(ctx context.Context) *observe.Recorder {
 // CountRejected records that a request was rejected before it started, as an error of its first command. r is nil
 // if the request could not be decoded. A node that is not serving counts nothing, because clients then fail over.
 func (eng *Engine) CountRejected(origin Origin, r *wire.Request, rejection *rpcerr.Error) {
-	if rejection.Code == rpcerr.Unavailable {
+	if rejection.Code == rpcerr.Unavailable || rejection.Code == rpcerr.Canceled {
 		return
 	}
 	r = cmp.Or(r, new(wire.Request))

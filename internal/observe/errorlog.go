@@ -36,28 +36,35 @@ type RecentError struct {
 // An errorLog holds the latest errors of a function, oldest first.
 type errorLog []*RecentError
 
-// add records a failure. seq is used if it does not repeat an earlier one.
+// add records a failure. seq is used if it does not repeat an earlier one. A repetition allocates little, because
+// rejections must stay cheap.
 func (l *errorLog) add(f *Failure, seq uint64) {
 	locs := f.Locs[:min(len(f.Locs), maxRecentLocs)]
 	if f.Shard != "" {
 		locs = []string{f.Shard}
 	}
-	e := &RecentError{
-		Function: retain(f.Function, maxNameBytes), Locs: make([]string, len(locs)), Node: retain(f.Node, maxNameBytes),
-		Code: f.Code, Attempt: f.Attempt, Message: retain(f.Message, maxMessageBytes), Seq: seq, Count: 1,
-		Request: retain(f.Request, maxNameBytes), Caller: retain(f.Caller, maxNameBytes), Peer: f.Peer,
-		TraceID: strings.Clone(f.TraceID), Time: f.Time, Duration: f.Duration,
+	var buffer [maxRecentLocs]string
+	cause := RecentError{
+		Function: shorten(f.Function, maxNameBytes), Locs: buffer[:len(locs)], Node: shorten(f.Node, maxNameBytes),
+		Code: f.Code, Attempt: f.Attempt, Message: shorten(f.Message, maxMessageBytes),
 	}
 	for i, loc := range locs {
-		e.Locs[i] = retain(loc, maxNameBytes)
+		cause.Locs[i] = shorten(loc, maxNameBytes)
 	}
-	i := slices.IndexFunc(*l, func(other *RecentError) bool { return other.Message == e.Message && other.sameSource(e) })
-	if i >= 0 {
-		e.Seq, e.Count = (*l)[i].Seq, (*l)[i].Count+1
+	var e *RecentError
+	if i := slices.IndexFunc(*l, func(e *RecentError) bool { return e.Message == cause.Message && e.sameSource(&cause) }); i >= 0 {
+		e = (*l)[i]
 		*l = slices.Delete(*l, i, i+1)
+	} else { // clone, because a string may be part of a large message
+		e = &RecentError{
+			Function: strings.Clone(cause.Function), Locs: cloneStrings(cause.Locs), Node: strings.Clone(cause.Node),
+			Code: f.Code, Attempt: f.Attempt, Message: strings.Clone(cause.Message), Seq: seq,
+		}
 	}
+	e.Count, e.Time, e.Duration, e.Peer = e.Count+1, f.Time, f.Duration, f.Peer
+	e.Request, e.Caller, e.TraceID = strings.Clone(shorten(f.Request, maxNameBytes)), shorten(f.Caller, maxNameBytes), strings.Clone(f.TraceID)
 	if *l = append(*l, e); len(*l) > maxRecentErrors {
-		i = l.mostRedundant()
+		i := l.mostRedundant()
 		*l = slices.Delete(*l, i, i+1)
 	}
 }
@@ -84,13 +91,12 @@ func (l *errorLog) mostRedundant() int {
 	return 0
 }
 
-// retain returns at most limit bytes of text, as valid UTF-8 that shares no memory with it: text may be part of a
-// large message.
-func retain(text string, limit int) string {
+// shorten returns at most limit bytes of text, as valid UTF-8.
+func shorten(text string, limit int) string {
 	const ellipsis = "…"
 	if len(text) <= limit {
 		if text = strings.ToValidUTF8(text, "\uFFFD"); len(text) <= limit {
-			return strings.Clone(text)
+			return text
 		}
 	}
 	return strings.ToValidUTF8(text[:limit-len(ellipsis)], "") + ellipsis

@@ -100,9 +100,9 @@ func TestNoisySourceDoesNotDisplaceOtherErrors(t *testing.T) {
 	}
 }
 
-func TestRetainedTextIsShortAndValid(t *testing.T) {
+func TestShortenedTextIsValid(t *testing.T) {
 	for _, text := range []string{strings.Repeat("é", 1<<20), strings.Repeat("a\xff", maxMessageBytes/2), "\xff"} {
-		if got := retain(text, maxMessageBytes); got == "" || len(got) > maxMessageBytes || !utf8.ValidString(got) {
+		if got := shorten(text, maxMessageBytes); got == "" || len(got) > maxMessageBytes || !utf8.ValidString(got) {
 			t.Errorf("%.8q became %d bytes: %q", text, len(got), got)
 		}
 	}

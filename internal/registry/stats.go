@@ -6,8 +6,6 @@ import (
 	"github.com/mpreg/mpreg/internal/observe"
 )
 
-type histogram = observe.Runs
-
 // AddRuns adds the finished calls of all offers to a report.
 func (r *Registry) AddRuns(report *observe.Report) {
 	r.mu.RLock()

@@ -54,7 +54,7 @@ func (s *session) Oversized(h wire.FrameHeader, size int64) {
 		s.peer.FailInput(h.ID, e.ToWire())
 		return
 	}
-	s.reject(link.Binary, requestKey{id: h.ID}, e)
+	s.rejectRequest(link.Binary, requestKey{id: h.ID}, nil, e)
 }
 
 // Cancel implements [rpc.Owner].

@@ -47,7 +47,7 @@ type pendingRequest struct {
 func (s *session) start(kind link.Kind, key requestKey, message []byte, owned bool, class admission.RequestKind) {
 	r, err := s.admit(kind, key, len(message), class)
 	if err != nil {
-		s.reject(kind, key, err)
+		s.rejectRequest(kind, key, message, err)
 		return
 	}
 	r.setMessage(message, owned)
@@ -67,7 +67,7 @@ func (s *session) startSmall(kind link.Kind, key requestKey, message []byte, own
 	}
 	r, err := s.admit(kind, key, len(message), class)
 	if err != nil {
-		s.reject(kind, key, err)
+		s.rejectRequest(kind, key, message, err)
 		return
 	}
 	r.setMessage(message, owned)
@@ -83,7 +83,7 @@ func (s *session) startSmall(kind link.Kind, key requestKey, message []byte, own
 func (s *session) startLarge(key requestKey, f *link.Large) {
 	r, err := s.admit(link.Binary, key, f.Len(), admission.External)
 	if err != nil {
-		s.reject(link.Binary, key, err)
+		s.rejectRequest(link.Binary, key, nil, err)
 		return
 	}
 	r.large = f
@@ -170,6 +170,7 @@ func (r *pendingRequest) prepare() bool {
 	s := r.session
 	request, err := r.decode(nil)
 	if err != nil {
+		s.countRejected(nil, rpcerr.From(err))
 		r.reject(rpcerr.From(err).WithExecuted(rpcerr.ExecutedNo))
 		return false
 	}
@@ -184,6 +185,7 @@ func (r *pendingRequest) prepare() bool {
 			"a supervised worker may only make calls on behalf of its callers; for other calls, connect to a node's regular port")
 	}
 	if rejection != nil {
+		s.countRejected(request, rejection)
 		r.reject(rejection)
 		return false
 	}
@@ -196,6 +198,7 @@ func (r *pendingRequest) prepare() bool {
 	}
 	request.Size = len(r.message)
 	if r.exec, err = s.manager.engine.Prepare(origin, request, s.resultCodec(request), &r.memory); err != nil {
+		s.countRejected(request, rpcerr.From(err))
 		r.reject(rpcerr.From(err))
 		return false
 	}
