@@ -2,6 +2,7 @@ package main
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -31,6 +32,7 @@ type description struct {
 	Keywords   json.RawMessage   `json:"keywords"`
 	Result     json.RawMessage   `json:"result"`
 	Stream     bool              `json:"stream"` // the function returns a stream of results
+	Worker     bool              `json:"worker"` // its parameters have names, and Keywords repeats them
 }
 
 // Help shows an example.
@@ -124,23 +126,37 @@ func (d *description) write(w *bytes.Buffer, nodes string) {
 // values describes the arguments and the result.
 func (d *description) values() []field {
 	var list []field
-	add := func(name, of string, data json.RawMessage, note string) {
-		s := parseSchema(data)
+	add := func(name, of string, s *schema, note string) {
+		if d.Worker && s.Default != nil {
+			note += ", default " + string(s.Default)
+		}
 		list = append(list, field{0, name, of + s.String() + note, s.Description})
 		list = append(list, s.fields(1)...)
+	}
+	keywords := new(schema)
+	if d.Worker && given(d.Keywords) {
+		keywords = parseSchema(d.Keywords)
 	}
 	for i, p := range d.Params {
 		last, note := i == len(d.Params)-1, ""
 		switch {
 		case last && d.Variadic:
 			note = ", variadic"
-		case last && given(d.Keywords):
+		case last && given(d.Keywords) && !d.Worker:
 			p, note = d.Keywords, ", or keyword arguments" // no keyword argument is required
 		}
-		add("args["+strconv.Itoa(i)+"]", "", p, note)
+		s, name := parseSchema(p), "args["+strconv.Itoa(i)+"]"
+		if d.Worker && s.Title != "" {
+			name = s.Title
+			delete(keywords.Properties, name)
+		}
+		add(name, "", s, note)
+	}
+	for _, name := range slices.Sorted(maps.Keys(keywords.Properties)) {
+		add(name, "", cmp.Or(keywords.Properties[name], new(schema)), ", by keyword only")
 	}
 	if given(d.Result) {
-		add("result", map[bool]string{true: "stream of "}[d.Stream], d.Result, "")
+		add("result", map[bool]string{true: "stream of "}[d.Stream], parseSchema(d.Result), "")
 	}
 	return list
 }
@@ -148,13 +164,17 @@ func (d *description) values() []field {
 // given reports whether there is a schema: null says that there is no value.
 func given(data json.RawMessage) bool { return len(data) > 0 && string(data) != "null" }
 
-// schema has those parts of a JSON Schema that mpreg.describe uses for Go's
-// types.
+// schema has those parts of a JSON Schema that mpreg.describe uses for the
+// types of Go functions and workers.
 type schema struct {
 	Type        types              `json:"type"`
 	Format      string             `json:"format"`
 	Encoding    string             `json:"contentEncoding"`
 	Description string             `json:"description"`
+	Title       string             `json:"title"`
+	Default     json.RawMessage    `json:"default"`
+	Enum        []json.RawMessage  `json:"enum"`
+	AnyOf       []*schema          `json:"anyOf"`
 	Items       *schema            `json:"items"`
 	Properties  map[string]*schema `json:"properties"`
 	Additional  *schema            `json:"additionalProperties"`
@@ -184,6 +204,19 @@ func (t *types) UnmarshalJSON(data []byte) error {
 
 // String names the type in a few words.
 func (s *schema) String() string {
+	var alternatives []string
+	for _, value := range s.Enum {
+		alternatives = append(alternatives, string(value))
+	}
+	for _, other := range s.AnyOf {
+		alternatives = append(alternatives, cmp.Or(other, new(schema)).String())
+	}
+	switch {
+	case len(alternatives) > 0 && (s.Type == nil || s.AnyOf == nil):
+		return strings.Join(alternatives, " or ")
+	case slices.Equal(s.Type, types{"null"}):
+		return "null"
+	}
 	names := slices.DeleteFunc(slices.Clone(s.Type), func(name string) bool { return name == "null" })
 	text := strings.Join(names, " or ")
 	switch {
@@ -220,7 +253,7 @@ func (s *schema) fields(depth int) []field {
 		list = append(list, field{depth, name, p.String(), p.Description})
 		list = append(list, p.fields(depth+1)...)
 	}
-	for _, element := range []*schema{s.Items, s.Additional} {
+	for _, element := range append([]*schema{s.Items, s.Additional}, s.AnyOf...) {
 		if element != nil {
 			list = append(list, element.fields(depth)...)
 		}

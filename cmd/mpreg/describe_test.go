@@ -193,3 +193,22 @@ func FuzzSchema(f *testing.F) {
 		s.fields(1)
 	})
 }
+
+func TestDescribeWorker(t *testing.T) {
+	var d description
+	must(t, json.Unmarshal([]byte(`{"name": "classify", "signature": "(image: bytes, k: int = 5, *, mode)", "worker": true,
+		"params": [{"title": "image", "type": "string", "contentEncoding": "base64"},
+			{"title": "k", "anyOf": [{"type": "integer"}, {"type": "null"}], "default": 5}],
+		"keywords": {"type": "object", "properties": {"image": {}, "k": {}, "mode": {"type": "string", "enum": ["fast", "exact"]}}}}`), &d))
+	var got bytes.Buffer
+	d.write(&got, "")
+	want := `classify(image: bytes, k: int = 5, *, mode)
+  idempotent  no
+  image       string (base64)
+  k           integer or null, default 5
+  mode        "fast" or "exact", by keyword only
+`
+	if diff := cmp.Diff(want, got.String()); diff != "" {
+		t.Errorf("(-want +got):\n%s", diff)
+	}
+}
