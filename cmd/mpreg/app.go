@@ -147,7 +147,7 @@ func report(w io.Writer, err error) {
 	if unparsed && strings.HasPrefix(text, `expected "<fun>`) {
 		text = "missing function name"
 	}
-	fmt.Fprintf(w, "mpreg: %s\n", text)
+	fmt.Fprintf(terminal{w}, "mpreg: %s\n", text)
 	if unparsed {
 		fmt.Fprintln(w, `run "mpreg --help" or "mpreg <command> --help" for usage`)
 	}

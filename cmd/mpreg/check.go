@@ -165,7 +165,7 @@ func uncheckedNodes(members []contract.Member, reports []contract.Report) []prob
 // write prints the problems, or summary if there are none.
 func (c *checkCommand) write(w io.Writer, breaking, unchecked []problem, summary string) error {
 	if c.Output == "json" {
-		return encoder(w).Encode(map[string]any{
+		return encoder(terminal{w}).Encode(map[string]any{
 			"ok":        len(breaking)+len(unchecked) == 0,
 			"breaking":  append([]problem{}, breaking...),
 			"unchecked": append([]problem{}, unchecked...),

@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
+	"slices"
 	"strings"
 
 	"github.com/mpreg/mpreg"
@@ -16,7 +18,7 @@ type drainCommand struct {
 
 // Help shows what the flags don't.
 func (*drainCommand) Help() string {
-	return `As on SIGTERM, the node stops accepting requests, finishes those in flight and exits. The command returns as soon as the node stops accepting requests, which is after its lame-duck period if it has one. A supervisor such as systemd or Kubernetes may restart the node.
+	return `As on SIGTERM, the node stops accepting requests, finishes those in flight and exits. The command returns as soon as the node stops accepting requests, which is after its lame-duck period if it has one. A supervisor such as systemd or Kubernetes may restart the node. If the node is the last provider of a function or loc, a warning on stderr says so.
 
 The node's own access file must grant you call = ["mpreg.peers", "mpreg.drain"]. The wildcard * does not include mpreg.drain.
 
@@ -39,11 +41,53 @@ func (c *drainCommand) Run(ctx context.Context, std stdio) error {
 	c.Node = node.ID
 	request := mpreg.NewRequest()
 	request.Add("mpreg.drain", node.ID)
-	if _, err := c.do(ctx, request, false); err != nil {
+	_, err = c.do(ctx, request, false)
+	if e, ok := errors.AsType[*mpreg.Error](err); err == nil || ok && e.Executed == mpreg.ExecutedMaybe {
+		for _, warning := range lastProviderWarnings(&node, members) {
+			c.warn(std.err, warning)
+		}
+	}
+	if err != nil {
 		return explainDrainTimeout(err)
 	}
 	return c.print(std.out, map[string]string{"node": node.Name, "node_id": node.ID, "state": "draining"},
 		printable(node.Name)+" is draining: it rejects new requests and will exit when those in flight finish")
+}
+
+// lastProviderWarnings names the functions of a node, and their locs, that no other live member provides.
+func lastProviderWarnings(node *member, members []member) (warnings []string) {
+	const maxWarnings = 10
+	own, elsewhere := make(locsByFunction), make(locsByFunction)
+	own.add(node)
+	for i := range members {
+		if m := &members[i]; m.ID != node.ID && m.State == "alive" {
+			elsewhere.add(m)
+		}
+	}
+	for _, function := range slices.Sorted(maps.Keys(own)) {
+		only := slices.DeleteFunc(slices.Sorted(maps.Keys(own[function])), func(loc string) bool { return elsewhere[function][loc] })
+		if elsewhere[function] == nil || len(only) > 0 {
+			warnings = append(warnings, fmt.Sprintf("warning: %s was the last provider of %s%s", node.Name, function, where(" at", only)))
+		}
+	}
+	if n := len(warnings) - maxWarnings; n > 1 {
+		warnings = append(warnings[:maxWarnings], fmt.Sprintf("warning: %s was the last provider of %d more functions", node.Name, n))
+	}
+	return warnings
+}
+
+// locsByFunction holds the set of locs at which some members provide each function.
+type locsByFunction map[string]map[string]bool
+
+func (l locsByFunction) add(m *member) {
+	for _, f := range m.Functions {
+		if l[f.Name] == nil {
+			l[f.Name] = make(map[string]bool)
+		}
+		for _, loc := range slices.Concat(f.Locs, m.Resources) {
+			l[f.Name][loc] = true
+		}
+	}
 }
 
 // explainDrainTimeout adds to the message of a timeout that it does not stop the shutdown.

@@ -50,7 +50,19 @@ func TestDrain(t *testing.T) {
 		return s
 	}
 	entry, strict, twin, other := start("entry", granted), start("strict", `call = ["mpreg.*"]`), start("twin", granted), start("twin", granted)
-	eventually(t, "four nodes", func() bool { return entry.Status().Members.Alive == 4 })
+	twin.MustRegister("only", func() {})
+	twin.MustRegister("search", func() {}, "shard=0", "shard=1")
+	for _, s := range []*mpreg.Server{twin, other} {
+		s.MustRegister("search", func() {}, "shard=0")
+		s.MustRegister("shared", func() {})
+	}
+	eventually(t, "four nodes and their functions", func() bool {
+		n := 0
+		for _, m := range entry.Members() {
+			n += len(m.Functions)
+		}
+		return entry.Status().Members.Alive == 4 && n == 6
+	})
 	t.Setenv("MPREG_URL", entry.URL())
 	t.Setenv("MPREG_TOKEN", "ops")
 	expect(t, exitNotExecuted, `the call list of "admin" must name it explicitly`, "drain", "entry", "--token", "admin")
@@ -59,7 +71,10 @@ func TestDrain(t *testing.T) {
 	expect(t, exitUsage, twin.ID(), "drain", "twin")
 	expect(t, exitUsage, "different nodes", "drain", "entry", "--node", "strict")
 	expect(t, exitOK, "mpreg.drain", "functions", "--all") // the caller may not see all that every node has
-	expect(t, exitOK, "twin is draining", "drain", twin.ID())
+	const warnings = "mpreg: warning: twin was the last provider of only\nmpreg: warning: twin was the last provider of search at shard=1\n"
+	if got := execute(t.Context(), "", "drain", twin.ID()); got.status != exitOK || !strings.HasPrefix(got.out, "twin is draining") || got.err != warnings {
+		t.Errorf("got %+v", got)
+	}
 	for s, want := range map[*mpreg.Server]string{entry: "running", strict: "running", twin: "draining", other: "running"} {
 		if got := s.Status().State; got != want {
 			t.Errorf("%s is %s, want %s", s.Name(), got, want)

@@ -232,7 +232,7 @@ func newJSONError(e *mpreg.Error) jsonError {
 func (f *callFailure) writeJSON(w io.Writer, e *mpreg.Error) {
 	failure := newJSONError(e)
 	failure.Hint = f.hint(e)
-	if err := encoder(w).Encode(map[string]jsonError{"error": failure}); err != nil {
+	if err := encoder(terminal{w}).Encode(map[string]jsonError{"error": failure}); err != nil {
 		fmt.Fprintf(w, "mpreg: printing the error %q: %v\n", e.Message, err)
 	}
 }
@@ -247,8 +247,8 @@ func encoder(w io.Writer) *json.Encoder {
 func (t *target) warn(w io.Writer, text string) {
 	text = withoutPrefix(text)
 	if t.Output == "json" {
-		_ = encoder(w).Encode(map[string]string{"warning": text}) // there is nowhere to report a failure
+		_ = encoder(terminal{w}).Encode(map[string]string{"warning": text}) // there is nowhere to report a failure
 		return
 	}
-	fmt.Fprintf(w, "mpreg: %s\n", text)
+	fmt.Fprintf(w, "mpreg: %s\n", printable(text))
 }

@@ -24,7 +24,7 @@ type format struct {
 // print prints a line for people, or the value as a line of JSON.
 func (f format) print(w io.Writer, value any, text string) error {
 	if f.Output == "json" {
-		return encoder(w).Encode(value)
+		return encoder(terminal{w}).Encode(value) // a pipe often leads to a terminal
 	}
 	_, err := fmt.Fprintln(w, text)
 	return err

@@ -24,6 +24,9 @@ type status struct {
 	InFlight   int            `json:"in_flight"`
 	Functions  int            `json:"functions"`
 	Goroutines int            `json:"goroutines"`
+	CPUSeconds float64        `json:"cpu_seconds"`
+	CPUs       int            `json:"cpus"`
+	Memory     int64          `json:"memory_bytes"`
 	Ignoring   map[string]int `json:"ignoring"` // calls by function
 	Missing    int64          `json:"missing_shards"`
 	Leases     leases         `json:"leases"`
@@ -89,6 +92,10 @@ func (s *status) text() []byte {
 	line("in flight", strconv.Itoa(s.InFlight))
 	line("functions", strconv.Itoa(s.Functions))
 	line("goroutines", strconv.Itoa(s.Goroutines))
+	if s.CPUs > 0 {
+		line("cpu", fmt.Sprintf("%s so far, on %d cores", seconds(s.CPUSeconds).Round(time.Millisecond), s.CPUs))
+		line("memory", byteSize(s.Memory))
+	}
 	line("leases", s.Leases.String())
 	for _, function := range slices.Sorted(maps.Keys(s.Ignoring)) {
 		line("ignoring", fmt.Sprintf("%s: %d still running after timeout or cancellation", function, s.Ignoring[function]))

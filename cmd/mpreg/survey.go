@@ -1,12 +1,9 @@
 package main
 
 import (
-	"cmp"
 	"context"
 	"errors"
-	"maps"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
@@ -15,10 +12,14 @@ import (
 
 // survey asks all nodes what they have counted, again and again. Rates are the differences between two looks.
 type survey struct {
-	client *mpreg.Client
-	limit  time.Duration // for the answers of a node
-	only   string        // name or id of the one node to ask; empty for all
-	last   map[string]reading
+	client   *mpreg.Client
+	limit    time.Duration // for the answers of a node
+	only     string        // name or id of the one node to ask; empty for all
+	function string        // the one function to show; empty for all
+	last     map[string]reading
+
+	mu     sync.Mutex
+	denied map[string]error // by the name of the node that keeps its error messages from the caller
 }
 
 // reading is what a node has answered.
@@ -27,62 +28,14 @@ type reading struct {
 	status   status
 	activity []mpreg.Activity
 	err      error
+
+	recent    []mpreg.RequestRecord // errors
+	recentErr error
 }
 
-// overview is the cluster, and what it did since the look before.
-type overview struct {
-	Time      time.Time      `json:"time"`
-	Cluster   string         `json:"cluster_id"`
-	Nodes     []nodeLoad     `json:"nodes"`
-	Functions []functionLoad `json:"functions"`
-	traffic
-}
-
-type nodeLoad struct {
-	ID       string `json:"id"`
-	Name     string `json:"name"`
-	State    string `json:"state"`
-	InFlight int    `json:"in_flight"`
-	Links    int    `json:"links"`
-	Error    string `json:"error,omitempty"` // why figures are missing
-	traffic
-}
-
-type functionLoad struct {
-	Name  string   `json:"name"`
-	Locs  []string `json:"locs"`
-	Nodes int      `json:"nodes"` // that offer it
-	traffic
-}
-
-// traffic sums up calls. A call counts at the node where it ran.
-type traffic struct {
-	Calls  float64 `json:"calls_per_second"`
-	Failed float64 `json:"failed_per_second"`
-	P50    float64 `json:"p50_ms"`
-	P99    float64 `json:"p99_ms"`
-	took   histogram
-}
-
-// add adds the calls between two counts of an offer.
-func (t *traffic) add(before, now mpreg.Activity, span time.Duration) {
-	for i, n := range before.Took {
-		if i >= len(now.Took) || now.Took[i] < n || now.Failed < before.Failed { // it was offered anew, and counts from 0
-			before = mpreg.Activity{}
-			break
-		}
-	}
-	t.took.steps = 1
-	for i, n := range now.Took {
-		t.took.add(i, n)
-	}
-	for i, n := range before.Took {
-		t.took.add(i, -n)
-	}
-	t.Calls += float64(sum(now.Took)-sum(before.Took)) / span.Seconds()
-	t.Failed += float64(now.Failed-before.Failed) / span.Seconds()
-	t.P50, t.P99 = t.took.quantile(0.5).Seconds()*1e3, t.took.quantile(0.99).Seconds()*1e3
-}
+// detailed reports whether the node has the keyword arguments of mpreg.activity and mpreg.requests. They are as old
+// as the field cpus.
+func (r *reading) detailed() bool { return r.status.CPUs > 0 }
 
 // askedAtOnce bounds the nodes that are asked at a time.
 const askedAtOnce = 16
@@ -92,6 +45,10 @@ func (s *survey) look(ctx context.Context) (*overview, error) {
 	members, err := mpreg.Call[[]member](ctx, s.client.With(mpreg.Timeout(s.limit)), "mpreg.peers")
 	if err != nil {
 		return nil, err
+	}
+	entry := ""
+	if len(members) > 0 {
+		entry = members[0].Name
 	}
 	members = slices.DeleteFunc(members, func(m member) bool { return s.only != "" && m.ID != s.only && m.Name != s.only })
 	readings := make([]reading, len(members))
@@ -103,7 +60,7 @@ func (s *survey) look(ctx context.Context) (*overview, error) {
 		}
 		places <- struct{}{}
 		asking.Go(func() {
-			readings[i] = s.read(ctx, m.ID)
+			readings[i] = s.read(ctx, &m, entry)
 			<-places
 		})
 		if i == 0 {
@@ -114,61 +71,54 @@ func (s *survey) look(ctx context.Context) (*overview, error) {
 	return s.compare(members, readings), ctx.Err()
 }
 
-func (s *survey) read(ctx context.Context, id string) (r reading) {
-	node := s.client.With(mpreg.OnNode(id), mpreg.Timeout(s.limit))
+// read asks one node, through the node named entry.
+func (s *survey) read(ctx context.Context, m *member, entry string) (r reading) {
+	node := s.client.With(mpreg.OnNode(m.ID), mpreg.Timeout(s.limit))
 	if r.status, r.err = mpreg.Call[status](ctx, node, "mpreg.status"); r.err != nil {
 		return r
 	}
-	if r.activity, r.err = mpreg.Call[[]mpreg.Activity](ctx, node, "mpreg.activity"); r.err == nil {
-		r.at = time.Now()
+	var options []any
+	if r.detailed() {
+		options = append(options, mpreg.Kwargs{"detail": true})
+	}
+	if r.activity, r.err = mpreg.Call[[]mpreg.Activity](ctx, node, "mpreg.activity", options...); r.err != nil {
+		return r
+	}
+	r.at = time.Now()
+	r.activity = slices.DeleteFunc(r.activity, func(a mpreg.Activity) bool { return !s.shows(a.Name) })
+	hasErrors := s.function != "" || slices.ContainsFunc(r.activity, func(a mpreg.Activity) bool { return a.Errors+a.Failed > 0 })
+	if !r.detailed() || !hasErrors {
+		return r
+	}
+	if r.recentErr = s.denial(entry, m.Name); r.recentErr == nil {
+		r.recent, r.recentErr = mpreg.Call[[]mpreg.RequestRecord](ctx, node, "mpreg.requests", mpreg.Kwargs{"errors": true, "function": s.function})
+		s.noteDenial(r.recentErr)
 	}
 	return r
 }
 
-// compare returns what has happened since the last readings, and keeps these for the next time.
-func (s *survey) compare(members []member, readings []reading) *overview {
-	o := &overview{Time: time.Now(), Nodes: []nodeLoad{}, Functions: []functionLoad{}}
-	key := func(name string, locs []string) string { return name + "\x00" + strings.Join(locs, "\x00") }
-	functions := make(map[string]*functionLoad)
-	function := func(name string, locs []string) *functionLoad {
-		k := key(name, locs)
-		if functions[k] == nil {
-			functions[k] = &functionLoad{Name: name, Locs: append([]string{}, locs...)}
+func (s *survey) shows(function string) bool { return s.function == "" || function == s.function }
+
+// denial returns the error with which one of the nodes has denied mpreg.requests, if any. It is not asked again,
+// because each denial goes to its audit log.
+func (s *survey) denial(nodes ...string) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, node := range nodes {
+		if err := s.denied[node]; err != nil {
+			return err
 		}
-		return functions[k]
 	}
-	next := make(map[string]reading, len(members))
-	for i, m := range members {
-		before, now := s.last[m.ID], readings[i]
-		next[m.ID], o.Cluster = now, cmp.Or(o.Cluster, now.status.Cluster)
-		if now.at.IsZero() {
-			next[m.ID] = before // so that the next answer has rates
+	return nil
+}
+
+func (s *survey) noteDenial(err error) {
+	if e, ok := errors.AsType[*mpreg.Error](err); ok && denied(err, "mpreg.requests") {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		if s.denied == nil {
+			s.denied = make(map[string]error)
 		}
-		node := nodeLoad{ID: m.ID, Name: m.Name, State: m.State, Links: now.status.Links, InFlight: max(now.status.InFlight-1, 0)} // less the question
-		if e, ok := errors.AsType[*mpreg.Error](now.err); ok {
-			node.Error = e.Message
-		}
-		if m.offers() {
-			for _, f := range m.Functions {
-				function(f.Name, f.Locs).Nodes++
-			}
-		}
-		if !before.at.IsZero() && now.at.After(before.at) {
-			earlier := make(map[string]mpreg.Activity, len(before.activity))
-			for _, a := range before.activity {
-				earlier[key(a.Name, a.Locs)] = a
-			}
-			for _, a := range now.activity {
-				for _, t := range []*traffic{&o.traffic, &node.traffic, &function(a.Name, a.Locs).traffic} {
-					t.add(earlier[key(a.Name, a.Locs)], a, now.at.Sub(before.at))
-				}
-			}
-		}
-		o.Nodes = append(o.Nodes, node)
+		s.denied[e.Node] = err
 	}
-	s.last = next
-	for _, k := range slices.Sorted(maps.Keys(functions)) {
-		o.Functions = append(o.Functions, *functions[k])
-	}
-	return o
 }

@@ -3,19 +3,18 @@ package main
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"io"
 	"os"
-	"slices"
-	"strconv"
-	"strings"
 	"sync"
 	"time"
 
 	"golang.org/x/term"
+
+	"github.com/mpreg/mpreg"
 )
 
 type topCommand struct {
+	Fun      string  `arg:"" optional:"" help:"Show only this function, with its recent errors, nodes and shards."`
 	Interval timeout `short:"i" default:"2s" placeholder:"TIME" help:"Refresh interval. [default: ${default}]"`
 	Count    uint    `short:"c" placeholder:"N" help:"Print this many samples and exit."`
 	Sort     string  `enum:"calls,errors,time,name" default:"calls" placeholder:"BY" help:"Sort by calls, errors, time or name. [default: ${default}]"`
@@ -24,12 +23,15 @@ type topCommand struct {
 
 // Help shows what the flags don't.
 func (*topCommand) Help() string {
-	return `Figures cover the time since the previous sample. Calls are counted on the node that ran them; calls to built-in functions such as echo are not counted. Latencies are accurate to within a factor of two. Unhealthy nodes are listed first. Use --node to show a single node.
+	return `Problems come first: functions and shards without a provider, errors with their latest message, calls that may be hung, and slow shards or nodes. With a function's name, top shows that function's recent errors, nodes and shards. Use --node to show a single node.
+
+Figures cover the time since the previous sample. A function's errors are those that callers got, after retries; a node's are those of the calls that it ran. Calls to built-in functions such as echo are not counted. Latencies are accurate to within a factor of two. Error messages need permission to call mpreg.requests.
 
 On a terminal, press c, e, t or n to sort and q to quit. When output is redirected, each sample is printed as a table, or as one line with -o json.
 
   mpreg top
-  mpreg top --count 1 -o json | jq '.functions[0]'`
+  mpreg top search
+  mpreg top --count 1 -o json | jq '.problems'`
 }
 
 // Run shows the cluster until the context ends.
@@ -39,7 +41,7 @@ func (c *topCommand) Run(ctx context.Context, std stdio) error {
 		return err
 	}
 	defer client.Close()
-	s := &survey{client: client, limit: c.limit(), only: c.Node}
+	s := &survey{client: client, limit: c.limit(), only: c.Node, function: c.Fun}
 	var first *overview
 	err = c.patiently(ctx, client, func(context.Context) (err error) {
 		first, err = s.look(ctx) // --timeout is for each node: one that hangs must not end the command
@@ -47,6 +49,11 @@ func (c *topCommand) Run(ctx context.Context, std stdio) error {
 	})
 	if err != nil {
 		return c.failed(err, false)
+	}
+	if c.Fun != "" && len(first.Functions)+len(first.Recent)+len(first.Problems) == 0 {
+		e := mpreg.Errorf(mpreg.NotFound, "no node provides function %q or has counted a call of it", c.Fun)
+		e.Function, e.Executed = c.Fun, mpreg.ExecutedNo
+		return c.failed(e, false)
 	}
 	if std.outDisplay != nil && c.Output == "text" && c.Count == 0 {
 		c.live(ctx, std, s, first)
@@ -60,7 +67,7 @@ func (c *topCommand) Run(ctx context.Context, std stdio) error {
 		case err != nil && c.Count > 0:
 			return c.failed(err, false)
 		case err != nil:
-			c.warn(std.err, "no response, retrying: "+printable(err.Error()))
+			c.warn(std.err, "no response, retrying: "+err.Error())
 		default:
 			o.sort(c.Sort)
 			if err := c.print(std.out, o, plainPicture(o.picture(unbounded, unbounded))+"\n"); err != nil {
@@ -149,80 +156,4 @@ func readKeys(ctx context.Context, in io.Reader) (pressed <-chan byte, restore f
 		}
 	}()
 	return keys, restore
-}
-
-// sort sorts nodes and functions as --sort says. Nodes that need a look stay first.
-func (o *overview) sort(by string) {
-	figure := func(t *traffic) float64 {
-		switch by {
-		case "calls":
-			return t.Calls
-		case "errors":
-			return t.Failed
-		case "time":
-			return t.P99
-		}
-		return 0
-	}
-	slices.SortFunc(o.Nodes, func(a, b nodeLoad) int {
-		return cmp.Or(b.urgency()-a.urgency(), cmp.Compare(figure(&b.traffic), figure(&a.traffic)), strings.Compare(a.Name, b.Name), strings.Compare(a.ID, b.ID))
-	})
-	slices.SortFunc(o.Functions, func(a, b functionLoad) int {
-		return cmp.Or(cmp.Compare(figure(&b.traffic), figure(&a.traffic)), strings.Compare(a.Name, b.Name), slices.Compare(a.Locs, b.Locs))
-	})
-}
-
-func (n *nodeLoad) urgency() int {
-	if n.Error != "" {
-		return slices.Index(byUrgency, "suspect")
-	}
-	return slices.Index(byUrgency, n.State)
-}
-
-var (
-	byUrgency   = []string{"left", "alive", "suspect", "dead"}
-	stateStyles = map[string]style{"left": faint, "alive": green, "suspect": yellow, "dead": red}
-)
-
-// picture returns a summary, the nodes and the functions. If both tables are long, each gets half of the rows.
-func (o *overview) picture(columns, rows int) []row {
-	states := make(map[string]int)
-	nodes := []row{titles("NODE", "STATE", "REQUESTS", "CONNS", "CALLS/S", "ERRORS/S", "P50", "P99", "")}
-	for _, n := range o.Nodes {
-		states[n.State]++
-		figures := append(row{plain.of(strconv.Itoa(n.InFlight)), plain.of(strconv.Itoa(n.Links))}, n.figures()...)
-		if n.State != "alive" || n.Error != "" {
-			figures = slices.Repeat(row{faint.of("-")}, len(figures))
-		}
-		nodes = append(nodes, slices.Concat(row{bold.of(n.Name), stateStyles[n.State].of(n.State)}, figures, row{red.of(n.Error)}))
-	}
-	functions := []row{titles("FUNCTION", "LOCS", "NODES", "CALLS/S", "ERRORS/S", "P50", "P99")}
-	for _, f := range o.Functions {
-		functions = append(functions, append(row{bold.of(f.Name), plain.of(cell(f.Locs).text(unbounded)), plain.of(strconv.Itoa(f.Nodes))}, f.figures()...))
-	}
-	head := row{bold.of(cmp.Or(o.Cluster, "mpreg")), plain.of(fmt.Sprintf(" · %s · %s calls/s, %s errors/s · %s",
-		(&status{Members: states}).members(), amount(o.Calls), amount(o.Failed), o.Time.Format(time.TimeOnly)))}
-	rows -= 3
-	nodes = shortened(grid("llrrrrrrl", nodes, columns), max(rows/2, rows-len(functions)))
-	return slices.Concat([]row{head, nil}, nodes, []row{nil}, shortened(grid("llrrrrr", functions, columns), rows-len(nodes)))
-}
-
-// figures returns calls, errors and two times.
-func (t *traffic) figures() row {
-	if t.Calls == 0 {
-		return titles("0", "0", "-", "-")
-	}
-	failed := faint.of("0")
-	if t.Failed > 0 {
-		failed = red.of(amount(t.Failed))
-	}
-	return row{plain.of(amount(t.Calls)), failed, plain.of(briefMS(t.P50)), plain.of(briefMS(t.P99))}
-}
-
-// shortened returns at most n rows of a table. The last one then says how many are missing.
-func shortened(rows []row, n int) []row {
-	if n = max(n, 2); len(rows) <= n {
-		return rows
-	}
-	return append(rows[:n-1], row{faint.of(fmt.Sprintf("and %d more", len(rows)-n+1))})
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/mpreg/mpreg"
 )
 
+// TestOverview has released nodes, which report only the calls that they ran.
 func TestOverview(t *testing.T) {
 	gpu := []string{"gpu"}
 	offers := []offer{{Name: "train", Locs: gpu}, {Name: "idle\x1b"}}
@@ -38,23 +39,27 @@ func TestOverview(t *testing.T) {
 	o.sort("calls")
 	want := `shop · 3 alive, 1 dead · 70 calls/s, 1.5 errors/s · 03:00:00
 
-NODE   STATE  REQUESTS  CONNS  CALLS/S  ERRORS/S    P50    P99
-carla  dead          -      -        -         -      -      -
-dora   alive         -      -        -         -      -      -  no link
-bert   alive         2      5       50         0  768µs  1.0ms
-anna   alive         2      5       20       1.5  768µs  1.0ms
+train at gpu on anna: 1.5 errors/s
+node carla: dead
+node dora: no link
 
-FUNCTION  LOCS  NODES  CALLS/S  ERRORS/S    P50    P99
-train     gpu       2       70       1.5  768µs  1.0ms
-idle\x1b  -         1        0         0      -      -`
+NODE   STATE  REQUESTS  CONNS  CALLS/S  ERRORS/S    P50    P99  CPU  MEMORY
+carla  dead          -      -        -         -      -      -    -       -
+dora   alive         -      -        -         -      -      -    -       -
+bert   alive         2      5       50         0  768µs  1.0ms    -       -
+anna   alive         2      5       20       1.5  768µs  1.0ms    -       -
+
+FUNCTION  LOCS  NODES  CALLS/S  ERRORS/S    P50    P99  RUNNING  OLDEST
+train     gpu       2       70       1.5  768µs  1.0ms        0       -
+idle\x1b  -         1        0         0      -      -        0       -`
 	if diff := cmp.Diff(want, plainPicture(o.picture(80, 24))); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)
 	}
 	if o.sort("errors"); o.Nodes[2].Name != "anna" {
 		t.Errorf("by errors: %+v", o.Nodes)
 	}
-	if low := o.picture(1, 9); len(low) != 9 || !strings.Contains(plainPicture(low), "and 3 more") {
-		t.Errorf("in 9 rows:\n%s", plainPicture(low))
+	if low := o.picture(1, 12); len(low) != 12 || !strings.Contains(plainPicture(low), "and 3 more") {
+		t.Errorf("in 12 rows:\n%s", plainPicture(low))
 	}
 }
 
@@ -77,6 +82,8 @@ func TestTop(t *testing.T) {
 		t.Errorf("in JSON: %+v", o)
 	}
 	expect(t, exitNotExecuted, "node-2", "top", "--url", url, "--node", "node-2")
+	expect(t, exitOK, "gpu   node-1", "top", "work", "--url", url, "-c", "1", "-i", "1ms")
+	expect(t, exitNotExecuted, `no node provides function "rest"`, "top", "rest", "--url", url)
 
 	var drawn strings.Builder
 	status := run(t.Context(), []string{"top", "--url", url}, stdio{in: strings.NewReader("xeq"), err: io.Discard, outDisplay: displayIn(&drawn)})

@@ -1,0 +1,170 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"regexp"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/mpreg/mpreg"
+	"github.com/mpreg/mpreg/access"
+	"github.com/mpreg/mpreg/mpregtest"
+)
+
+// hostileMessage has markup, terminal escapes, a line break and a bidi override.
+const hostileMessage = "disk <b>full</b>\x1b[2J\u009b1m\n\u202egnp"
+
+var onCallRights = map[string]string{
+	"nodes":   "node = true",
+	"app":     `call = ["search"]`,
+	"ops":     `call = ["mpreg.peers", "mpreg.status", "mpreg.activity", "mpreg.requests"]`,
+	"monitor": `call = ["mpreg.*"]`,
+}
+
+// An incident is a secured cluster with a gateway, four nodes of 16 shards each, and steady traffic.
+type incident struct {
+	*mpregtest.Cluster
+	t *testing.T
+}
+
+// runIncident calls test once fault has affected the calls of search for some seconds.
+func runIncident(t *testing.T, fault func(ctx context.Context, node int, shard string) error, test func(incident)) {
+	t.Helper()
+	file, err := access.Open(accessFile(t, onCallRights))
+	must(t, err)
+	synctest.Test(t, func(t *testing.T) {
+		log := slog.New(slog.DiscardHandler)
+		c := mpregtest.NewCluster(t, 5, mpregtest.ServerOptions(func(int) []mpreg.ServerOption {
+			return append(file.Options(log), mpreg.WithLogger(log), mpreg.WithToken("nodes"))
+		}), mpregtest.Setup(func(node int, s *mpreg.Server) error {
+			search := func(ctx context.Context) error {
+				<-time.After(3 * time.Millisecond)
+				return fault(ctx, node, mpreg.InfoFromContext(ctx).Shard)
+			}
+			var shards []string
+			for i := 16 * (node - 1); node > 0 && i < 16*node; i++ {
+				shards = append(shards, fmt.Sprint("shard=", i))
+			}
+			if node%2 == 1 { // one registration for all its shards
+				return s.Register("search", search, shards...)
+			}
+			for _, shard := range shards {
+				s.MustRegister("search", search, shard)
+			}
+			return nil
+		}))
+		ctx, cancel := context.WithCancel(t.Context())
+		var calls sync.WaitGroup
+		defer calls.Wait()
+		defer cancel()
+		app := c.Node(0).Client(mpreg.WithToken("app"))
+		calls.Go(func() {
+			for ticks := time.Tick(time.Second); tick(ctx, ticks); {
+				r := mpreg.NewRequest()
+				r.Add("search").AtEach("shard=*").Optional(0, nil)
+				calls.Go(func() { _, _ = app.Do(ctx, r) })
+			}
+		})
+		<-time.After(8500 * time.Millisecond)
+		test(incident{c, t})
+	})
+}
+
+// top returns one sample of mpreg top for a caller.
+func (in incident) top(token, function string) *overview {
+	in.t.Helper()
+	s := survey{client: in.Node(0).Client(mpreg.WithToken(token)), function: function, limit: time.Second}
+	_, err := s.look(in.t.Context())
+	must(in.t, err)
+	<-time.After(2 * time.Second)
+	o, err := s.look(in.t.Context())
+	must(in.t, err)
+	o.sort("calls")
+	return o
+}
+
+// wantScreen checks that a terminal of 80 by 24 shows text that matches each pattern.
+func (in incident) wantScreen(o *overview, patterns ...string) {
+	in.t.Helper()
+	picture := o.picture(80, 21)
+	var screen strings.Builder
+	for _, r := range picture {
+		screen.WriteString(r.text(80, false) + "\n")
+	}
+	in.t.Log("\n" + screen.String())
+	for _, pattern := range patterns {
+		if len(picture) > 21 || !regexp.MustCompile(`(?m)`+pattern).MatchString(screen.String()) {
+			in.t.Errorf("%d rows, or no match for %s", len(picture), pattern)
+		}
+	}
+}
+
+func TestTopShowsDeadShards(t *testing.T) {
+	runIncident(t, func(context.Context, int, string) error { return nil }, func(in incident) {
+		in.wantScreen(in.top("ops", ""), `5 alive · 64 calls/s, 0 errors/s .*\n\nNODE `)
+		in.Node(1).Kill()
+		<-time.After(20 * time.Second)
+		const cause = `^search at shard=0, shard=1, shard=10 and 13 more:\n  no provider for \S+: node node-1 died; 16 errors/s \(16 unroutable`
+		in.wantScreen(in.top("ops", ""), `64 calls/s, 16 errors/s`, cause, `^node node-1: dead`)
+		in.wantScreen(in.top("monitor", "search"), cause, `^shard=0 +no provider +1.0 +1.0 `)
+	})
+}
+
+func TestTopShowsSlowShard(t *testing.T) {
+	for node, slow := range map[string]string{"node-3": "shard=41", "node-2": "shard=17"} {
+		runIncident(t, func(_ context.Context, _ int, shard string) error {
+			if shard == slow {
+				<-time.After(200 * time.Millisecond)
+			}
+			return nil
+		}, func(in incident) {
+			cause := `^search at ` + slow + ` on ` + node + `: slow: p50 is 197ms, elsewhere 3.1ms$`
+			in.wantScreen(in.top("monitor", ""), cause)
+			in.wantScreen(in.top("monitor", "search"), cause, `OLDEST\n`+slow+` +`+node+` +1.0 +0 +197ms `)
+		})
+	}
+}
+
+func TestTopShowsFunctionThatFailsOnOneNode(t *testing.T) {
+	runIncident(t, func(_ context.Context, node int, _ string) error {
+		if node == 2 {
+			return errors.New(hostileMessage)
+		}
+		return nil
+	}, func(in incident) {
+		const cause = `^search at shard=16, shard=17, shard=18 and 13 more on node-2:\n  16 errors/s \(16 in partial answers\)\n`
+		message := regexp.QuoteMeta(`  disk <b>full</b>\x1b[2J\u009b1m\n\u202egnp`)
+		in.wantScreen(in.top("ops", ""), `64 calls/s, 16 errors/s`, cause+message)
+		o := in.top("ops", "search")
+		in.wantScreen(o, `failed at shard=\d+ on node-2.*\n`+message, `MEMORY\nnode-2 +alive +0 +- +16 +16 `)
+		var out strings.Builder
+		must(in.t, format{"json"}.print(&out, o, "")) //nolint:forbidigo // a method, which writes to out
+		if text := out.String(); !strings.Contains(text, `"message":"disk <b>full</b>\u001b[2J\u009b1m\n\u202egnp"`) || strings.ContainsAny(text, "\x1b\u009b\u202e") {
+			in.t.Errorf("in JSON: %q", text)
+		}
+
+		o = in.top("monitor", "")
+		in.wantScreen(o, cause+`error messages are missing: they need permission to call mpreg.requests`)
+		if denials := in.Node(0).Server().Status().Refused["authorizer"]; len(o.Recent) > 0 || denials != 1 {
+			in.t.Errorf("without the right, top got %d messages in %d attempts", len(o.Recent), denials)
+		}
+	})
+}
+
+func TestTopShowsHungFunction(t *testing.T) {
+	runIncident(t, func(ctx context.Context, _ int, shard string) error {
+		if shard == "shard=5" {
+			<-ctx.Done()
+		}
+		return nil
+	}, func(in incident) {
+		in.wantScreen(in.top("monitor", ""), `^search at shard=5 on node-1: 10 calls running, the oldest for 9.5s$`)
+		in.wantScreen(in.top("monitor", "search"), `OLDEST\nshard=5 +node-1 +0 +0 +- +- +12 +1\ds$`)
+	})
+}
