@@ -209,13 +209,14 @@ func (s *schema) String() string {
 		alternatives = append(alternatives, string(value))
 	}
 	for _, other := range s.AnyOf {
-		alternatives = append(alternatives, cmp.Or(other, new(schema)).String())
+		if other = cmp.Or(other, new(schema)); slices.Equal(other.Type, types{"null"}) {
+			alternatives = append(alternatives, "null")
+		} else {
+			alternatives = append(alternatives, other.String())
+		}
 	}
-	switch {
-	case len(alternatives) > 0 && (s.Type == nil || s.AnyOf == nil):
+	if len(alternatives) > 0 && (s.Type == nil || s.AnyOf == nil) {
 		return strings.Join(alternatives, " or ")
-	case slices.Equal(s.Type, types{"null"}):
-		return "null"
 	}
 	names := slices.DeleteFunc(slices.Clone(s.Type), func(name string) bool { return name == "null" })
 	text := strings.Join(names, " or ")

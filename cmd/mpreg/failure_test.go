@@ -84,7 +84,7 @@ func TestFailure(t *testing.T) {
 			"text that would look like ours, and control the terminal",
 			&mpreg.Error{Code: mpreg.Failed, Message: "\x1b[2Jbad\r\n  executed  no\n\nend\n", Function: "f\ng", Details: map[string]any{"k\x1b": "v\u202e"}},
 			"error: \\x1b[2Jbad\n         executed  no\n\n       end\n  code      failed (1003)\n  function  f\n            g\n  executed  maybe\n  k\\x1b     v\\u202e\n",
-			`{"error":{"code":1003,"name":"failed","message":"\u001b[2Jbad\r\n  executed  no\n\nend\n","details":{"executed":"maybe","function":"f\ng","k\u001b":"v` + "\u202e" + `"}}}` + "\n",
+			`{"error":{"code":1003,"name":"failed","message":"\u001b[2Jbad\r\n  executed  no\n\nend\n","details":{"executed":"maybe","function":"f\ng","k\u001b":"v\u202e"}}}` + "\n",
 		},
 		{
 			"no coded error",
