@@ -28,6 +28,7 @@ for (const target of ["browser", "node"]) {
 
   const stats = await promisify(webpack)({
     mode: "production", entry: "./app.js", target: target === "node" ? "node" : "web",
+    optimization: { minimize: target === "browser" }, // which takes most of the time
     output: { path: resolve("dist"), filename: `webpack-${target}.${extension}` },
   });
   for (const { message } of [...stats.compilation.errors, ...stats.compilation.warnings]) console.log(message);
