@@ -109,7 +109,11 @@ func (g *group) run(ctx context.Context, call *callState, idempotent bool) (code
 		mayHaveRun := call.MayHaveRun || failure != nil && failure.Executed == rpcerr.ExecutedMaybe
 		s := g.acquire(ctx, slotRequest{tried: tried, mayHaveRun: mayHaveRun, key: call.Key})
 		if s.err != nil {
-			failure = cmp.Or(failure, s.err)
+			// A call that the last worker declined as it left fails like one that came a moment later, so
+			// that moving it to another node costs no retry budget.
+			if failure == nil || call.declined && failure.Code == rpcerr.Unavailable && s.err.Code == rpcerr.NotFound && g.departed(tried) {
+				failure = s.err
+			}
 			break
 		}
 		if failure != nil && !isMismatch(failure) && !g.departed(tried) && !g.retries.Withdraw() {

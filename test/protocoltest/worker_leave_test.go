@@ -117,3 +117,29 @@ func TestDrainNotice(t *testing.T) {
 	}
 	testkit.Must(t, testkit.Within(t, "the drain", stopped).Err)
 }
+
+// TestDeclinedCallsMove: when a node's last worker leaves and declines its calls, all of them move to another
+// node, however many they are.
+func TestDeclinedCallsMove(t *testing.T) {
+	const calls = 300
+	s := testkit.Serve(t, mpreg.Config{})
+	w := registerWorker(t, s, `{"fun":"f"}`)
+	var results []<-chan testkit.Outcome[string]
+	var jobs []job
+	for range calls {
+		results = append(results, testkit.Later(func() (string, error) { return mpreg.Call[string](t.Context(), s.Client(), "f") }))
+		jobs = append(jobs, w.job())
+	}
+	other := testkit.Serve(t, mpreg.Config{Peers: []string{s.URL()}})
+	other.MustRegister("f", func() string { return "moved" })
+	testkit.Acquainted(t, s, other)
+	w.exchange(`{"what":"GOODBYE"}`, `{"role":"server-response","u":"h","r":"GONE","error":null}`)
+	for _, j := range jobs {
+		w.Send(`{"role":"internal-answer","u":"` + j.U + `","executed":"no","error":{"code":1012,"message":"stopping"}}`)
+	}
+	for _, result := range results {
+		if got := testkit.Within(t, "a call", result); got.Value != "moved" {
+			t.Fatalf("got %v", got)
+		}
+	}
+}
