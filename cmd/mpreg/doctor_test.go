@@ -20,7 +20,6 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/mpreg/mpreg"
-	"github.com/mpreg/mpreg/internal/testkit"
 )
 
 // examine returns the findings of mpreg doctor, as "step" or "step: FAILED".
@@ -89,7 +88,9 @@ func TestDoctorLeastPrivilege(t *testing.T) {
 	for token, rule := range rules {
 		fmt.Fprintf(&text, "[[caller]]\nname = %q\ntoken = \"sha256:%x\"\n%s\n", token, sha256.Sum256([]byte(token)), rule)
 	}
-	testkit.Must(t, os.WriteFile(file, []byte(text.String()), 0o600))
+	if err := os.WriteFile(file, []byte(text.String()), 0o600); err != nil {
+		t.Fatal(err)
+	}
 	url, stop := serve(t, "--port", "0", "--access", file)
 	defer stop()
 	for token := range rules {

@@ -58,7 +58,9 @@ func (f *workerFlags) supervise(ctx context.Context, server *mpreg.Server) error
 	var locs []string
 	overrideList(&locs, f.WorkerLocs)
 	ctx = context.WithoutCancel(ctx) // the workers must outlast the signal that starts the drain
-	command := func() *exec.Cmd { return exec.CommandContext(ctx, words[0], words[1:]...) }
+	command := func() *exec.Cmd {
+		return exec.CommandContext(ctx, words[0], words[1:]...) //nolint:gosec // the operator's own command line
+	}
 	if err := server.Supervise(count, command, locs...); err != nil {
 		return fmt.Errorf("--worker-locs: %w", errors.Unwrap(err)) // the other arguments are valid
 	}

@@ -2,14 +2,13 @@ package main
 
 import (
 	"encoding/json"
+	"net/http"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
 
 	"github.com/gorilla/websocket"
-
-	"github.com/mpreg/mpreg/internal/testkit"
 )
 
 // TestServeWorkers: the processes get their arguments unchanged and their functions get the locs. Each
@@ -24,27 +23,47 @@ func TestServeWorkers(t *testing.T) {
 		keys, _ = filepath.Glob(filepath.Join(dir, "key*"))
 		return len(keys) == 2
 	})
-	key, err := os.ReadFile(keys[0])
-	testkit.Must(t, err)
-	workerURL, token, _ := strings.Cut(strings.TrimSpace(string(key)), " ")
-	worker := testkit.Dial(t, workerURL, websocket.Dialer{Subprotocols: []string{"mpreg", "mpreg.token." + token}})
-	worker.Send(`{"role":"server","u":"h","server":{"what":"HELLO","offers":[{"fun":"f"}]}}`)
-	worker.Next()
+	worker := registerWith(t, keys[0])
 	var functions []struct{ Locs []string }
 	got := execute(t.Context(), "", "functions", "--url", nodeURL, "-o", "json")
 	if json.Unmarshal([]byte(got.out), &functions) != nil || len(functions) != 1 || strings.Join(functions[0].Locs, " ") != "gpu zone=a" {
 		t.Errorf("%+v, want one function with both locs", got)
 	}
-	testkit.Must(t, worker.Close())
+	_ = worker.Close()
 	status, log := stop("node stopped")
 	if status != exitOK || strings.Count(log, "msg=<--help><-1><a,b><><--><'c'> ") != 2 || strings.Count(log, "msg=leaving ") != 2 {
 		t.Errorf("status %d, log:\n%s", status, log)
 	}
 }
 
+// registerWith registers a function with the URL and token in a file.
+func registerWith(t *testing.T, file string) *websocket.Conn {
+	t.Helper()
+	key, err := os.ReadFile(file)
+	if err != nil {
+		t.Fatal(err)
+	}
+	url, token, _ := strings.Cut(strings.TrimSpace(string(key)), " ")
+	worker, response, err := new(websocket.Dialer).DialContext(t.Context(), url, http.Header{"Authorization": {"Bearer " + token}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer response.Body.Close()
+	err = worker.WriteMessage(websocket.TextMessage, []byte(`{"role":"server","u":"h","server":{"what":"HELLO","offers":[{"fun":"f"}]}}`))
+	if err == nil {
+		_, _, err = worker.ReadMessage()
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	return worker
+}
+
 func TestServeRejectsWorkers(t *testing.T) {
 	script := filepath.Join(t.TempDir(), "worker.py")
-	testkit.Must(t, os.WriteFile(script, nil, 0o600))
+	if err := os.WriteFile(script, nil, 0o600); err != nil {
+		t.Fatal(err)
+	}
 	for line, want := range map[string]string{
 		"-- no-such-program":              `cannot run worker program "no-such-program": executable file not found in`,
 		"-- " + script:                    "make it executable, or name its interpreter first",

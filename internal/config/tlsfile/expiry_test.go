@@ -59,7 +59,7 @@ func TestExpiry(t *testing.T) {
 		}
 		expect := func(when string, node, ca, clientCA int) {
 			t.Helper()
-			time.Sleep(time.Second)
+			<-time.After(time.Second)
 			want := tlsfile.Expiry{"node": endOf(node), "ca": endOf(ca), "client_ca": endOf(clientCA)}
 			if diff := cmp.Diff(want, source.Expiry(slog.New(slog.DiscardHandler))); diff != "" {
 				t.Errorf("%s (-want +got):\n%s", when, diff)

@@ -54,7 +54,7 @@ func TestLineLogger(t *testing.T) {
 				w := newLineLogger(slog.New(log))
 				for _, text := range test.writes {
 					_, _ = w.Write([]byte(text))
-					time.Sleep(step)
+					<-time.After(step)
 				}
 				w.close()
 				if diff := cmp.Diff(test.want, log.lines); diff != "" {
