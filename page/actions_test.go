@@ -2,6 +2,7 @@ package page_test
 
 import (
 	"encoding/json"
+	"fmt"
 	"testing"
 
 	"github.com/mpreg/mpreg/internal/testkit"
@@ -12,14 +13,18 @@ func find(selector, text string) string {
 	return "[...document.querySelectorAll(" + quoted(selector) + ")].find((e) => e.textContent.includes(" + quoted(text) + "))"
 }
 
-// point moves the mouse to an element.
+// point moves the mouse to an element, once there is one.
 func (b *browser) point(selector, text string) (x, y float64) {
 	b.t.Helper()
-	var box struct{ X, Y, Width, Height float64 }
-	position := b.eval(`((e) => (e.scrollIntoView({block: "nearest"}), JSON.stringify(e.getClientRects()[0])))(` + find(selector, text) + ")")
-	testkit.Must(b.t, json.Unmarshal([]byte(position), &box))
-	x, y = box.X+box.Width/2, box.Y+box.Height/2
-	b.do("Input.dispatchMouseEvent", map[string]any{"type": "mouseMoved", "x": x, "y": y}, nil)
+	element := find(selector, text)
+	testkit.Eventually(b.t, "the mouse is on "+selector+" "+text, func() bool {
+		var box struct{ X, Y, Width, Height float64 }
+		position := b.eval(`((e) => (e?.scrollIntoView({block: "nearest"}), JSON.stringify(e?.getClientRects()[0] ?? {})))(` + element + ")")
+		testkit.Must(b.t, json.Unmarshal([]byte(position), &box))
+		x, y = box.X+box.Width/2, box.Y+box.Height/2
+		b.do("Input.dispatchMouseEvent", map[string]any{"type": "mouseMoved", "x": x, "y": y}, nil)
+		return b.eval(element+`?.matches(":hover")`) == "true" // a refresh may have moved it
+	})
 	return x, y
 }
 
@@ -68,11 +73,17 @@ func (b *browser) await(expression, want string) {
 	})
 }
 
-// fitsPhone checks that the current view does not scroll sideways in a narrow window.
-func (b *browser) fitsPhone() {
+// fitsWindows checks that the current view does not scroll sideways and has room for names, on a phone and at the
+// narrowest width of each other layout.
+func (b *browser) fitsWindows() {
 	b.t.Helper()
-	b.size(390, 800, "light")
-	b.expect(`[document.documentElement, ...document.querySelectorAll(".rows")].filter((e) => e.scrollWidth > Math.min(e.clientWidth, 390)).map((e) => e.id || e.tagName)`, "")
+	for _, width := range []int{390, 601, 761, 901, 1121, 1241, 1401} {
+		b.size(width, 800, "light")
+		b.expect(fmt.Sprintf(`[document.documentElement, ...document.querySelectorAll(".rows")]
+			.filter((e) => e.scrollWidth > Math.min(e.clientWidth, %d)).map((e) => e.id || e.tagName)`, width), "")
+		b.expect(`[...document.querySelectorAll(".rows th.name")].filter((e) => e.checkVisibility() && e.offsetWidth < 100)
+			.map((e) => e.textContent + " at " + innerWidth)`, "")
+	}
 	b.size(1280, 800, "light")
 }
 

@@ -107,7 +107,7 @@ func TestIncidents(t *testing.T) {
 	b.sees("#problems", "No other node provides search at shard=17.")
 	b.sees("#functions", "shard=17 node-d died")
 	b.sees("#functions", "shard=41 node-c slow")
-	b.expect(`document.querySelector("#functions").innerText.includes("cart.get all 3 nodes\t")`, "true")
+	b.sees("#functions", "cart.get all 3 nodes\t") // without a problem
 	overviewPictures(b)
 	for _, incident := range incidents {
 		b.click("#problems a", incident.title)
@@ -128,7 +128,7 @@ func TestIncidents(t *testing.T) {
 	shoot(b, "page-function")
 	b.click("#shards th button", "Median")
 	b.sees("#shards tbody tr:first-child", "shard=41")
-	b.fitsPhone()
+	b.fitsWindows()
 
 	b.click("header a", "Recent requests")
 	b.sees("#console", "Slowest: search[shard=41] on node-c")

@@ -33,7 +33,7 @@ func TestMain(m *testing.M) {
 
 var pictures = flag.String("page.pictures", "", "directory for new pictures of the page; ../docs/images for those of docs/operations/web-ui.md")
 
-var many = flag.Int("page.nodes", 20, "how many nodes TestManyReal runs; the picture of docs/operations/web-ui.md has 300")
+var many = flag.Int("page.nodes", 20, "how many nodes TestManyReal runs")
 
 // searched are the keyword arguments of search.query.
 type searched struct {
@@ -132,7 +132,7 @@ func TestCluster(t *testing.T) {
 	}()
 	b.sees("#functions td .failure", "")
 	b.sees("#functions", "µs")
-	b.fitsPhone()
+	b.fitsWindows()
 	stop()
 	<-done
 	testkit.Must(t, stopLast())
@@ -320,6 +320,12 @@ func TestMany(t *testing.T) {
 	b.sees("#members tbody tr:first-child", "worker-41")
 	b.sees("#path", "worker-7")
 	b.expect(functionOrder, "prices.quote")
+	if *pictures != "" {
+		b.await(cells("#members", "worker-299", "Calls/s")+` !== "–"`, "true")
+		b.size(1280, 500, "light")
+		b.eval("document.getElementById('node-section').scrollIntoView()")
+		shoot(b, "page-many")
+	}
 }
 
 // TestManyReal checks that the UI discovers every node of a sparsely connected cluster.
@@ -339,7 +345,5 @@ func TestManyReal(t *testing.T) {
 	b.sees("#members tbody tr:first-child", "dead since")
 	b.sees("#path", "node-7")
 	b.sees("#members tbody tr:last-child td:last-child", "min") // the last node has answered
-	b.eval("document.getElementById('members').scrollIntoView({block: 'end'})")
-	shoot(b, "page-many")
 	b.open("about:blank") // so that its websocket ends
 }

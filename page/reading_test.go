@@ -118,7 +118,7 @@ func TestMarkup(t *testing.T) {
 	b.sees("#problems a", "f"+markup+" fails at loc"+markup+" on node"+markup)
 	b.sees("#errors", "message"+markup)
 	b.expect(injected, "0")
-	b.fitsPhone()
+	b.fitsWindows()
 	b.click("#problems a", "fails")
 	b.sees("#path", "loc"+markup)
 	b.sees("#about", "doc"+markup)

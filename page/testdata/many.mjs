@@ -17,9 +17,11 @@ const steps = [1, 7, 43, 131]; // to the neighbours on four rings
 let asked = 0;
 const answers = {
   "mpreg.functions": () => [],
+  "mpreg.requests": () => [],
   "mpreg.peers": () => structuredClone(members),
   "mpreg.status": (i) => ({
-    cluster_id: "shop", ready: true, in_flight: 1 + (i % 7), queued: 0, uptime_seconds: 86_400 + i, link_kinds: { nodes: 8 },
+    cluster_id: "shop", ready: true, in_flight: 1 + (i % 7), queued: 0, uptime_seconds: 86_400 + i + performance.now() / 1000, links: 8,
+    cpus: 4, cpu_seconds: (performance.now() / 10_000) * (1 + (i % 7)), memory_bytes: (40 + (i % 11)) << 20,
     linked: steps.flatMap((s) => [id((i + s) % n), id((i + n - s) % n)]),
   }),
   "mpreg.activity": (i) => members[i].functions.map(({ name, locs }) => ({ name, locs, failed: 0, took: [0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 40 * ++asked, asked] })),
