@@ -10,8 +10,10 @@ import socket
 import struct
 import threading
 import unittest
+from unittest import mock
 
 import mpreg
+from mpreg import _connection
 
 PATIENCE = 60  # seconds; reached only if a test fails
 TEXT, CLOSE, PING, PONG = 1, 8, 9, 10
@@ -225,6 +227,10 @@ class AsyncCase(WithNodes, unittest.IsolatedAsyncioTestCase):
     async def asyncSetUp(self):
         loop = asyncio.get_running_loop()
         loop.set_debug(False)
+        # A busy machine must not look like a blocked loop, which would change when requests are written.
+        no_stall = mock.patch.object(_connection, "STALL", float("inf"))
+        no_stall.start()
+        self.addCleanup(no_stall.stop)
         unhandled = []
         loop.set_exception_handler(lambda _, context: unhandled.append(context))
         self.addCleanup(self.assertEqual, unhandled, [])

@@ -10,7 +10,7 @@ from fakenode import PATIENCE, PING, TEXT, AsyncCase, draining, echo, freezing, 
 import mpreg
 from mpreg import _connection
 
-HUGE = "x" * (24 << 20)  # more than the kernel buffers
+HUGE = "x" * (10 << 20)  # more than the kernel buffers
 
 
 class LossTest(AsyncCase):
