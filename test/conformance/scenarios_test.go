@@ -121,6 +121,10 @@ var scenarios = []scenario{
 	{"observation/calls", metricsCountCalls, "Metrics count each call once, with its outcome."},
 	{"observation/rejections", metricsCountRejections, "Metrics count each rejection once, with its limit."},
 	{"observation/kept-context", keptObserverContext, "A context that an observer keeps still describes its own request."},
+
+	{"oncall/errors", errorsAreCounted, "The cluster counts each error once, by kind, and keeps its message."},
+	{"oncall/hung-calls", hungCallsAreCounted, "Running calls are listed, and a timeout counts while the function still runs."},
+	{"oncall/rejections", rejectionsAreCounted, "A rejected request counts as an error of its function."},
 }
 
 // An exclusion says why scenarios do not apply to some callers, executors or profiles.
