@@ -70,10 +70,12 @@ func declared(declaration ast.Decl, names map[string]string) {
 	}
 }
 
-// TestNames: each mpreg.X and mpregtest.X in the documents exists.
+// TestNames: each mpreg.X and mpregtest.X in the documents exists. A page with Python code may also
+// name what the Python package exports.
 func TestNames(t *testing.T) {
 	name := regexp.MustCompile(`\b(mpreg|mpregtest)\.([A-Z]\w*)`)
 	packages := map[string]map[string]string{"mpreg": exported(t, "."), "mpregtest": exported(t, "mpregtest")}
+	_, pythonNames, _ := strings.Cut(read(t, "clients/python/mpreg/__init__.py").text, "__all__")
 	found := 0
 	for _, d := range documents(t) {
 		text := d.text
@@ -82,7 +84,8 @@ func TestNames(t *testing.T) {
 		}
 		for _, match := range name.FindAllStringSubmatch(text, -1) {
 			found++
-			if _, ok := packages[match[1]][match[2]]; !ok {
+			inPython := match[1] == "mpreg" && d.blocks("python") != nil && strings.Contains(pythonNames, `"`+match[2]+`"`)
+			if _, ok := packages[match[1]][match[2]]; !ok && !inPython {
 				t.Errorf("%s names %s, which is not there", d.name, match[0])
 			}
 		}
