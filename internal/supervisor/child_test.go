@@ -111,7 +111,7 @@ func TestHungWorkerIsReplaced(t *testing.T) {
 func TestBusyWorkerKeepsItsCall(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t, shortPings, "while :; do :; done & exec cat")
-	long := f.call(strings.Repeat("x", 12<<20))
+	long := f.call(strings.Repeat("x", 6<<20))
 	f.log.Await(t, "worker process is not responding")
 	other := register(t, f.server.URL(), "mpreg")
 	for key := range 8 { // otherwise some keys would belong to the busy worker
