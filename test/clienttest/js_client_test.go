@@ -42,6 +42,7 @@ func runIn(t *testing.T, dir string, program testkit.Interpreter, args ...string
 
 // TestJavaScriptUnits runs the client's own tests, which use scripted nodes.
 func TestJavaScriptUnits(t *testing.T) {
+	t.Parallel()
 	files, err := filepath.Glob(testkit.Root("clients", "js", "test", "*.test.mjs"))
 	if err != nil || len(files) == 0 {
 		t.Fatalf("found no tests: %v", err)
@@ -56,6 +57,7 @@ func TestJavaScriptUnits(t *testing.T) {
 // TestJavaScriptLive runs the client's tests that need a real node. The node requires a token and a
 // client certificate, which the client finds through .env.
 func TestJavaScriptLive(t *testing.T) {
+	t.Parallel()
 	eachWebSocket(t, func(t *testing.T, node testkit.Interpreter) {
 		dir, ca := t.TempDir(), testkit.NewCA(t)
 		token := filepath.Join(dir, "cluster.token")
