@@ -19,6 +19,7 @@ import (
 
 // TestRollingRestart replaces every node and every worker while calls run. No call may fail.
 func TestRollingRestart(t *testing.T) {
+	t.Parallel()
 	eachLoad(t, func(t *testing.T, l *load) {
 		var ports, urls []string
 		for range 3 {
@@ -62,6 +63,7 @@ func TestRollingRestart(t *testing.T) {
 
 // TestConnectionResets resets the connections of a caller and a worker while calls run.
 func TestConnectionResets(t *testing.T) {
+	t.Parallel()
 	const resets = 20
 	eachLoad(t, func(t *testing.T, l *load) {
 		a, _ := l.startNode(mpreg.Config{})
