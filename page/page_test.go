@@ -345,5 +345,5 @@ func TestManyReal(t *testing.T) {
 	b.sees("#members tbody tr:first-child", "dead since")
 	b.sees("#path", "node-7")
 	b.sees("#members tbody tr:last-child td:last-child", "min") // the last node has answered
-	b.open("about:blank") // so that its websocket ends
+	b.open("about:blank")                                       // so that its websocket ends
 }
