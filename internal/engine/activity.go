@@ -56,6 +56,11 @@ func (eng *Engine) inspectRunning() (list []runningCall) {
 			overdue = append(overdue, f)
 		}
 	})
+	for key := range eng.running.lingering.Range {
+		if r, ok := key.(*runningCall); ok {
+			list = append(list, *r)
+		}
+	}
 	for _, f := range overdue {
 		eng.node.Failures.Add(f)
 	}

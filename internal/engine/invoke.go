@@ -95,6 +95,7 @@ func (c *callState) callExternal(ctx context.Context, run registry.ExternalFunc,
 			before := c.invoked.Swap(true)
 			return func() { c.invoked.Store(before) }
 		},
+		Linger: func() (end func()) { return c.job.engine.running.linger(c) },
 	}
 	if c.sendItem != nil {
 		queued := &queuedItems{controller: c.job.engine.admission, quota: c.job.origin.Quota}

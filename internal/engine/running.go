@@ -26,6 +26,8 @@ type runningCalls struct {
 
 	mu   sync.Mutex
 	list []*callState // those whose slot was taken, or that each has moved here
+
+	lingering sync.Map // set of *runningCall: canceled calls that a worker is still running
 }
 
 const slotBits = 7
@@ -55,6 +57,13 @@ func (r *runningCalls) remove(c *callState) {
 	last := r.list[n]
 	last.run.index, r.list[c.run.index] = c.run.index, last
 	r.list[n], r.list = nil, r.list[:n]
+}
+
+// linger keeps a record of c, which is about to end, until end is called.
+func (r *runningCalls) linger(c *callState) (end func()) {
+	record := &runningCall{c.localTarget(c.run.offer), c.run.start}
+	r.lingering.Store(record, nil)
+	return func() { r.lingering.Delete(record) }
 }
 
 // each visits the calls. None of them can end meanwhile, so visit must be quick.

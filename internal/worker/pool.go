@@ -122,8 +122,8 @@ func (p *Pool) Disconnect(w *Worker, cause error) int {
 	w.calls, w.canceled = nil, nil
 	w.mu.Unlock()
 	p.Unregister(w, nil) // before the replies, so that no retry picks this worker
-	for _, m := range canceled {
-		m.release()
+	for _, c := range canceled {
+		c.end()
 	}
 	p.mu.Lock()
 	if p.workers[w.number] == w {

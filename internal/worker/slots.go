@@ -62,16 +62,34 @@ func (w *Worker) AfterSent(done func()) {
 	}
 }
 
+// A canceledCall may still be running at its worker.
+type canceledCall struct {
+	member *member // whose slot it holds, or nil
+	ended  func()  // see [registry.ExternalCall.Linger]
+}
+
+func (c canceledCall) end() {
+	c.ended()
+	if c.member != nil {
+		c.member.release()
+	}
+}
+
 // cancel unregisters a call and asks the worker to stop it. It reports false if the call is no longer
-// pending. If the worker will say when the function has stopped, cancel takes over the call's slot until
-// then, so that other calls do not wait behind it.
-func (w *Worker) cancel(u string, s *slot, replies <-chan callReply) bool {
+// pending. If the worker will say when the function has stopped, the call counts as running until then. With a
+// concurrency limit, cancel also takes over its slot, so that other calls do not wait behind it.
+func (w *Worker) cancel(u string, s *slot, call *callState, replies <-chan callReply) bool {
 	w.mu.Lock()
 	_, pending := w.calls[u]
 	delete(w.calls, u)
-	keep := pending && s.offer.MaxConcurrent > 0 && w.answersCanceled.Load()
+	limited := s.offer.MaxConcurrent > 0
+	keep := pending && w.answersCanceled.Load() && (limited || len(w.canceled) < w.node.Config.MaxInFlightPerLink)
 	if keep {
-		w.canceled[u], s.kept = s.member, true
+		c := canceledCall{ended: call.Linger()}
+		if limited {
+			c.member, s.kept = s.member, true
+		}
+		w.canceled[u] = c
 	}
 	w.mu.Unlock()
 	if !pending {
@@ -94,13 +112,13 @@ func (w *Worker) sendCancel(u string) bool {
 	return w.link.TrySend(w.kind, wire.AppendCancel(nil, u)) == nil
 }
 
-// EndCanceled releases the slot of a canceled call, if it still holds one.
+// EndCanceled records that a canceled call has stopped.
 func (w *Worker) EndCanceled(u string) {
 	w.mu.Lock()
-	m := w.canceled[u]
+	c, ok := w.canceled[u]
 	delete(w.canceled, u)
 	w.mu.Unlock()
-	if m != nil {
-		m.release()
+	if ok {
+		c.end()
 	}
 }

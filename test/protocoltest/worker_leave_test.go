@@ -48,6 +48,38 @@ func TestCanceledCallKeepsSlot(t *testing.T) {
 	}
 }
 
+// TestCanceledCallCountsAsRunning: a hung function stays visible after its caller has given up.
+func TestCanceledCallCountsAsRunning(t *testing.T) {
+	for _, end := range []string{"answer", "disconnect"} {
+		t.Run(end, func(t *testing.T) {
+			s := testkit.Serve(t, mpreg.Config{})
+			running := func() (n int) {
+				for _, a := range s.Activity() {
+					n += int(a.Running)
+				}
+				return n
+			}
+			w := newFakeWorker(t, s.URL(), websocket.Dialer{})
+			w.exchange(`{"what":"HELLO","answers_canceled":true,"offers":[{"fun":"f"}]}`,
+				`{"role":"server-response","u":"h","r":"ADDED","error":null}`)
+			caller := testkit.Dial(t, s.URL(), websocket.Dialer{})
+			caller.Send(`{"role":"rpc","u":"1","cmds":[{"name":"a","fun":"f"}]}`)
+			call := w.job()
+			caller.Send(`{"role":"cancel","u":"1"}`)
+			if got := w.Next(); !strings.Contains(got, `"cancel"`) {
+				t.Fatalf("got %s", got)
+			}
+			testkit.Eventually(t, "the request to end", func() bool { return s.Status().InFlight == 0 && running() == 1 })
+			if end == "answer" {
+				w.respond(call, "1")
+			} else {
+				w.Close()
+			}
+			testkit.Eventually(t, "the call to end", func() bool { return running() == 0 })
+		})
+	}
+}
+
 // TestGoodbyeLosesNoCall replaces workers under load. Each leaves as soon as it has read GONE.
 func TestGoodbyeLosesNoCall(t *testing.T) {
 	s := testkit.Serve(t, mpreg.Config{})
