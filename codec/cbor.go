@@ -14,6 +14,7 @@ import (
 
 	"github.com/mpreg/mpreg/internal/bulk"
 	"github.com/mpreg/mpreg/internal/poison"
+	"github.com/mpreg/mpreg/internal/wire/cborext"
 )
 
 // CBOR is the codec named "cbor". It implements RFC 8949 compatibly with fxamacker/cbor, and
@@ -58,6 +59,18 @@ func (c CBOR) Decode(data []byte, v any) error {
 
 // decode implements Decode for the given mode.
 func (CBOR) decode(data []byte, v any, mode decodeMode) error {
+	err := decodeCBOROnce(data, v, mode)
+	if _, mismatch := err.(*mismatchError); !mismatch { //nolint:errorlint // never wrapped within this package
+		return err
+	}
+	// Unmarked tags are dropped as long as their content fits v, because Go types may rely on that.
+	if marked := cborext.Mark(data); len(marked) > len(data) && decodeCBOROnce(marked, v, mode) == nil {
+		return nil
+	}
+	return err
+}
+
+func decodeCBOROnce(data []byte, v any, mode decodeMode) error {
 	done, err := decodeCBORFast(data, v)
 	if done || err != nil {
 		return err

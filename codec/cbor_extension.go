@@ -76,6 +76,15 @@ func (d *decoder) extension(t *target, x *extension, it *item, v reflect.Value) 
 	return err
 }
 
+// isUUID reports whether the item at i is a valid UUID.
+func (d *decoder) isUUID(i int) bool {
+	if !d.inCBOR {
+		return false
+	}
+	x, err := readExtension(d.data, i)
+	return err == nil && x.kind == cborext.KindUUID
+}
+
 // arrayPart returns the part at path of an array. The part is a copy, and keeps the
 // type of the array unless it is a single element.
 func arrayPart(a cborext.Array, path []string) (Value, bool) {

@@ -23,7 +23,7 @@ func fromHex(text string) codec.Value {
 	if err != nil {
 		panic(err)
 	}
-	return codec.Raw(codec.CBOR{}, data)
+	return codec.Raw(codec.CBOR{}, cborext.Mark(data)) // as if it were an attachment
 }
 
 const (
@@ -140,7 +140,7 @@ func TestExtensionsAsGoTypes(t *testing.T) {
 		{hexPrice, 19.9},
 		{hexPrice, json.Number("19.90")},
 		{hexPrice, big.NewRat(199, 10)},
-		{hexPrice, rawCBOR{"c482211907c6"}},
+		{hexPrice, rawCBOR{"d9000482211907c6"}},
 		{"c4 82 21 1907d0", 20},
 		{hexLong, 1.0},
 		{hexLong, json.Number("1.00000000000000000001")},
@@ -173,6 +173,30 @@ func TestExtensionsAsGoTypes(t *testing.T) {
 	} {
 		if err := fromHex(tt.hex).Decode(tt.dst); err == nil || !strings.Contains(err.Error(), tt.says) {
 			t.Errorf("%s into %T: got %v, want %q", tt.hex, tt.dst, err, tt.says)
+		}
+	}
+}
+
+// TestUnmarkedTags: what Go types write for themselves decodes as if the tags were unknown, where that fits.
+func TestUnmarkedTags(t *testing.T) {
+	for _, tt := range []struct {
+		hex  string
+		want any
+	}{
+		{hexPrice, [2]int{-2, 1990}},
+		{"82 d840 41 07" + hexPrice, []any{[]byte{7}, []any{int64(-2), int64(1990)}}},
+		{"d84d 42 0100", []byte{1, 0}},
+		{hexPrice, 19.9},
+		{hexFloats, []float32{1.5, 0.1}},
+		{hexMatrix, [][]int{{1, 2, 3}, {4, 5, 6}}},
+	} {
+		marked := fromHex(tt.hex).Bytes()
+		data, got := cborext.AppendUnmarked(nil, marked), reflect.New(reflect.TypeOf(tt.want))
+		if err := (codec.CBOR{}).Decode(data, got.Interface()); err != nil || !reflect.DeepEqual(got.Elem().Interface(), tt.want) {
+			t.Errorf("%s into %T: got %v, %v, want %v", tt.hex, tt.want, got.Elem(), err, tt.want)
+		}
+		if plain, _ := cborext.Plain(data); hex.EncodeToString(plain) != strings.ReplaceAll(tt.hex, " ", "") || len(data) != cborext.UnmarkedSize(marked) {
+			t.Errorf("%s became %x", tt.hex, plain)
 		}
 	}
 }
@@ -213,7 +237,7 @@ func TestInvalidExtensions(t *testing.T) {
 func TestGetInArrays(t *testing.T) {
 	v := fromHex("a3 616d" + hexMatrix + "6170" + hexPrice + "6173 d828 82 820202 84 01 6161 1903e8 f6")
 	for path, want := range map[string]string{
-		"m/1": "d84d46040005000600", "m/1/2": "06", "s/1": "d828828102821903e8f6", "s/0/1": "6161",
+		"m/1": "d9004d46040005000600", "m/1/2": "06", "s/1": "d90028828102821903e8f6", "s/0/1": "6161",
 		"m/2": "", "m/0/3": "", "m/0/0/0": "", "m/01": "", "m/x": "", "p/0": "", "x/0": "",
 	} {
 		steps := strings.Split(path, "/")
@@ -234,9 +258,14 @@ func TestGetInArrays(t *testing.T) {
 // FuzzExtensions checks that a value, its plain form and its parts agree.
 func FuzzExtensions(f *testing.F) {
 	for _, tt := range append(invalidExtensions, extensionCases...) {
-		f.Add(fromHex(tt[0]).Bytes())
+		f.Add(cborext.AppendUnmarked(nil, fromHex(tt[0]).Bytes()))
 	}
+	f.Add([]byte("\xd8\x28\xd8\x41\x40"))
 	f.Fuzz(func(t *testing.T, data []byte) {
+		if bytes.Contains(data, []byte{0xd9, 0}) {
+			return // a forged mark
+		}
+		data = cborext.Mark(data)
 		v := codec.Raw(codec.CBOR{}, data)
 		plain, plainErr := cborext.Plain(data)
 		first, found := v.Get("0")
@@ -253,7 +282,7 @@ func FuzzExtensions(f *testing.F) {
 				t.Fatalf("element 0 of %x is %v, %v, want %v", data, got, err, list[0])
 			}
 		}
-		if got, err := codec.Raw(codec.CBOR{}, plain).Any(); !bytes.Contains(data, []byte{0x04, 0x82}) && bytes.IndexByte(data, 0xc4) < 0 && (err != nil || !sameTree(got, tree)) {
+		if got, err := codec.Raw(codec.CBOR{}, plain).Any(); !bytes.Contains(data, []byte{0x04, 0x82}) && (err != nil || !sameTree(got, tree)) {
 			t.Fatalf("%x is %v, but its plain form is %v, %v", data, tree, got, err) // only decimals may differ
 		}
 	})
@@ -261,7 +290,7 @@ func FuzzExtensions(f *testing.F) {
 
 func BenchmarkTypedArray(b *testing.B) {
 	const size = 10 << 20
-	data := binary.BigEndian.AppendUint32([]byte{0xd8, 0x55, 0x5a}, size)
+	data := binary.BigEndian.AppendUint32([]byte{0xd9, 0, 0x55, 0x5a}, size)
 	for i := range size / 4 {
 		data = binary.LittleEndian.AppendUint32(data, math.Float32bits(float32(i)))
 	}

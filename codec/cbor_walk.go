@@ -37,7 +37,6 @@ const (
 	tagTimeUnix  = 1
 	tagPosBignum = 2
 	tagNegBignum = 3
-	tagUUID      = 37
 	tagDate      = 1004
 )
 

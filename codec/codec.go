@@ -85,8 +85,8 @@
 //
 // # Values from other languages
 //
-// Clients in other languages write CBOR tags that Go does not. They decode as follows. A [Value] and a
-// type with UnmarshalCBOR receive the tag itself.
+// The Python and JavaScript clients write the following CBOR tags. A [Value] and a type with UnmarshalCBOR
+// receive the tag itself.
 //
 //	tag                  decodes and transcodes as           also decodes into
 //	64 to 86, RFC 8746   a list of numbers
@@ -95,6 +95,10 @@
 //	37, UUID             its text                            []byte, [16]byte
 //	258, set             a list
 //	1004, date           its text                            time.Time, at midnight UTC
+//
+// A node marks tags 4, 37, 40 and 64 to 86 from these clients by giving them a head of three bytes. Without
+// the mark, as from a MarshalCBOR method, they are dropped like other tags, unless decoding would then fail
+// with a type mismatch.
 //
 // Decoding a little-endian typed array into a []float32, []float64 or []byte of its element type costs about
 // one copy. An array may expand to at most four lists per encoded byte, so the shape [1000, 0] is an error.

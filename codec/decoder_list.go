@@ -164,7 +164,7 @@ func (d *decoder) key(t *target, i int, v reflect.Value) (int, error) {
 	switch t.form {
 	case formString:
 		var text []byte
-		if text, end = d.keyBytes(i); it.kind != itemText && it.kind != itemInt && it.kind != itemBool && it.tag != tagUUID {
+		if text, end = d.keyBytes(i); it.kind != itemText && it.kind != itemInt && it.kind != itemBool && !d.isUUID(i) {
 			err = errMapKey
 		}
 		v.SetString(string(text))

@@ -5,7 +5,6 @@ import (
 
 	"github.com/mpreg/mpreg/codec"
 	"github.com/mpreg/mpreg/internal/jsontext"
-	"github.com/mpreg/mpreg/internal/wire/cborext"
 )
 
 // CBOR major types.
@@ -22,15 +21,15 @@ const (
 func (c *Command) SetArguments(body codec.Value) error {
 	data := body.Bytes()
 	inCBOR := isCBOR(body)
-	if inCBOR && cborLength(data) > MaxEntries || !inCBOR && tooManyCommas(data, 1, MaxEntries-1) {
+	length, container := cborLength(data)
+	if inCBOR && length > MaxEntries || !inCBOR && tooManyCommas(data, 1, MaxEntries-1) {
 		return entriesLimitError()
 	}
 	if !inCBOR && c.setArgumentsFast(data) {
 		return nil
 	}
 	c.Args, c.Kwargs = nil, nil
-	kind, _ := cborext.KindOf(data)
-	if !body.IsNull() && (!inCBOR || kind == cborext.Other) && (body.Decode(&c.Args) == nil || body.Decode(&c.Kwargs) == nil) {
+	if !body.IsNull() && (!inCBOR || container) && (body.Decode(&c.Args) == nil || body.Decode(&c.Kwargs) == nil) {
 		return nil
 	}
 	c.Args, c.Kwargs = make([]codec.Value, 1), nil
@@ -59,8 +58,8 @@ func (c *Command) setArgumentsFast(data []byte) bool {
 	return end >= 0 && jsontext.SkipSpace(data, end) == len(data) && utf8.Valid(data)
 }
 
-// cborLength returns the number of entries that an array or map announces, or 0 for any other value.
-func cborLength(data []byte) uint64 {
+// cborLength returns the number of entries that an array or map announces, and false for any other value.
+func cborLength(data []byte) (uint64, bool) {
 	for len(data) > 0 {
 		major, n, size := data[0]>>5, uint64(data[0]&31), 0
 		if n >= 24 {
@@ -73,14 +72,14 @@ func cborLength(data []byte) uint64 {
 			n = n<<8 | uint64(b)
 		}
 		if major == majorArray || major == majorMap {
-			return n
+			return n, true
 		}
 		if major != majorTag {
 			break
 		}
 		data = data[1+size:]
 	}
-	return 0
+	return 0, false
 }
 
 // ByteStringHead returns the head of a CBOR byte string of the given size, in the shortest form.

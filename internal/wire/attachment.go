@@ -8,6 +8,7 @@ import (
 
 	"github.com/mpreg/mpreg/codec"
 	"github.com/mpreg/mpreg/internal/bulk"
+	"github.com/mpreg/mpreg/internal/wire/cborext"
 )
 
 // AttachmentSubprotocol is the WebSocket subprotocol under which JSON messages may have attachments:
@@ -28,6 +29,7 @@ func HasAttachments(message []byte) bool { return len(message) > 0 && message[0]
 type attachment struct {
 	pointer string
 	data    []byte
+	size    int // of data without its marks
 }
 
 var (
@@ -54,8 +56,9 @@ func (a *attacher) place(v codec.Value, parent, key string, index int) (codec.Va
 	if index >= 0 {
 		key = strconv.Itoa(index)
 	}
-	a.list = append(a.list, attachment{parent + "/" + pointerEscaper.Replace(key), v.Bytes()})
-	a.size += len(v.Bytes())
+	size := cborext.UnmarkedSize(v.Bytes())
+	a.list = append(a.list, attachment{parent + "/" + pointerEscaper.Replace(key), v.Bytes(), size})
+	a.size += size
 	return codec.Value{}, nil
 }
 
@@ -71,7 +74,7 @@ func (a *attacher) finish(dst []byte, start int, limit int64) (_ []byte, fits bo
 			dst = append(dst, ',')
 		}
 		dst = append(appendString(append(dst, '['), a.list[i].pointer), ',')
-		dst = append(strconv.AppendInt(dst, int64(len(a.list[i].data)), 10), ']')
+		dst = append(strconv.AppendInt(dst, int64(a.list[i].size), 10), ']')
 	}
 	dst = append(dst, "]}"...)
 	text := len(dst) - start
@@ -82,7 +85,7 @@ func (a *attacher) finish(dst []byte, start int, limit int64) (_ []byte, fits bo
 	binary.BigEndian.PutUint32(prefix[1:], uint32(text))
 	dst = slices.Insert(bulk.Grow(dst, attachmentPrefix+a.size), start, prefix[:]...)
 	for i := range a.list {
-		dst = bulk.Append(dst, a.list[i].data)
+		dst = cborext.AppendUnmarked(dst, a.list[i].data)
 	}
 	return dst, true
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/mpreg/mpreg/codec"
 	"github.com/mpreg/mpreg/internal/jsontext"
+	"github.com/mpreg/mpreg/internal/wire/cborext"
 )
 
 // The fields "cbor" and "accept" exist only under [AttachmentSubprotocol]. They are removed from a message
@@ -189,7 +190,7 @@ func (m *attachedMessage) attach(put func(pointer string, v codec.Value) bool) (
 			return end
 		case size > len(rest):
 			err = attachmentError("%q has %d bytes, but only %d are left in the message", truncate(pointer), size, len(rest))
-		case !put(pointer, codec.Raw(codec.CBOR{}, rest[:size:size])):
+		case !put(pointer, codec.Raw(codec.CBOR{}, cborext.Mark(rest[:size:size]))):
 			err = attachmentError("%q does not point to the null of an argument, fallback, answer or item, or is listed twice", truncate(pointer))
 		default:
 			err, rest = checkAttachment(pointer, rest[:size]), rest[size:]

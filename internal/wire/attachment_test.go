@@ -13,6 +13,7 @@ import (
 	"github.com/mpreg/mpreg/codec"
 	"github.com/mpreg/mpreg/internal/jsontext"
 	"github.com/mpreg/mpreg/internal/wire"
+	"github.com/mpreg/mpreg/internal/wire/cborext"
 )
 
 // attached is the decoded form of a vector in attachment.json.
@@ -25,7 +26,7 @@ func decodeAttached(message []byte) (attached, error) {
 	got := attached{Values: map[string]string{}}
 	note := func(v codec.Value, format string, args ...any) {
 		if v.Codec().Name() == "cbor" {
-			got.Values[fmt.Sprintf(format, args...)] = hex.EncodeToString(v.Bytes())
+			got.Values[fmt.Sprintf(format, args...)] = hex.EncodeToString(cborext.AppendUnmarked(nil, v.Bytes()))
 		}
 	}
 	if wire.Sniff(message).Role == wire.RoleInternalAnswer {
@@ -167,7 +168,7 @@ func TestOutlineOfAttachments(t *testing.T) {
 
 // TestPlainRequest: the ranges of splices follow their placeholders when the values around them grow.
 func TestPlainRequest(t *testing.T) {
-	const array, list = "d84d4401000200", "820102" // int16 [1, 2]
+	const array, list = "d9004d4401000200", "820102" // int16 [1, 2]
 	request := func(v string) *wire.Request {
 		n := len(v) / 2
 		arg := cborValue("85" + v + "f6" + v + "f6" + v)
@@ -192,7 +193,7 @@ func TestPlainRequest(t *testing.T) {
 	if diff := cmp.Diff(request(list), got, equal) + cmp.Diff(request(array), original, equal); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)
 	}
-	if _, err := request("d84d4101").Plain(); wireError(t, err).Code != wire.InvalidArgument {
+	if _, err := request("d9004d4101").Plain(); wireError(t, err).Code != wire.InvalidArgument {
 		t.Errorf("half an element: %v", err)
 	}
 }

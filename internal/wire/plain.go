@@ -8,11 +8,11 @@ import (
 	"github.com/mpreg/mpreg/internal/wire/cborext"
 )
 
-// FeatureTags in a HELLO announces that the sender decodes the CBOR tags of package cborext. Other peers
+// FeatureTags in a HELLO announces that the sender decodes the marked CBOR tags of package cborext. Other peers
 // drop those tags, and would read an array of floats as bytes, so they are sent plain values.
 const FeatureTags = "tags"
 
-// PlainValue returns v without the tags of package cborext. It copies only a value that has any.
+// PlainValue returns v without the marked tags of package cborext. It copies only a value that has any.
 func PlainValue(v codec.Value) (codec.Value, error) {
 	var p plainer
 	v = p.value(v)

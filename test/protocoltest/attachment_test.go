@@ -248,7 +248,7 @@ func TestAttachmentsAndOtherCallers(t *testing.T) {
 			defer response.Body.Close()
 			return io.ReadAll(response.Body)
 		})
-		worker.answer(worker.expect(`"args":[[1.0,2.0]]`), cborRow1)
+		worker.answer(worker.expect(`"args":["AACAPwAAAEA="]`), cborRow1) // the tags of HTTP callers are not converted
 		if got := testkit.Within(t, "the HTTP response", body); hex.EncodeToString(got.Value) != "82fa40400000fa40800000" {
 			t.Errorf("over HTTP: got %x, %v", got.Value, got.Err)
 		}

@@ -51,11 +51,25 @@ func TestAttachments(t *testing.T) {
 			c.hear(`{"r":{"b":"` + kind + `","c":"float64 2.5"}}`)
 		}
 
-		client := testkit.Connect(t, released.url, mpreg.WithoutDiscovery(), mpreg.Timeout(patience))
-		if got, err := mpreg.Call[string](t.Context(), client, "kind", codec.Raw(codec.CBOR{}, tagged)); err != nil || got != kind {
-			t.Errorf("from today's Go client: got %q, %v", got, err)
+		// A Go type may write the same tags. Its bytes reach a released node and come back unchanged, and today's
+		// node decodes them as a released one does.
+		s.MustRegister("keep", func(v mpreg.Value) mpreg.Value { return v })
+		s.MustRegister("show", func(x any) string { return fmt.Sprintf("%T %v", x, x) })
+		for _, url := range []string{released.url, s.URL()} {
+			client := testkit.Connect(t, url, mpreg.WithoutDiscovery(), mpreg.WithCodec(codec.CBOR{}), mpreg.WaitForRoute(), mpreg.Timeout(patience))
+			own := codec.Raw(codec.CBOR{}, tagged)
+			for _, function := range []string{"same", "keep"} {
+				if got, err := client.Call(t.Context(), function, own); err != nil || string(got.Bytes()) != string(tagged) {
+					t.Errorf("%s through %s: got %x, %v", function, url, got.Bytes(), err)
+				}
+			}
+			want, err := mpreg.Call[string](t.Context(), client, "kind", own)
+			testkit.Must(t, err)
+			if got, err := mpreg.Call[string](t.Context(), client, "show", own); err != nil || got != want {
+				t.Errorf("through %s: got %q, %v, want %q", url, got, err, want)
+			}
+			testkit.Must(t, client.Close())
 		}
-		testkit.Must(t, client.Close())
 
 		command := start(t, "", "env", "MPREG_URL="+s.URL(), old.command, "call", "-o", "json", "make")
 		answer()

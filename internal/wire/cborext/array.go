@@ -185,7 +185,7 @@ func (a Array) Append(dst []byte) []byte {
 		return a.appendElements(dst)
 	}
 	if len(a.shape) > 1 || a.tag == 0 {
-		dst = appendHead(append(appendHead(dst, majorTag, tagShaped), majorArray|2), majorArray, uint64(len(a.shape)))
+		dst = appendHead(append(appendMarked(dst, tagShaped), majorArray|2), majorArray, uint64(len(a.shape)))
 		for _, length := range a.shape {
 			dst = appendHead(dst, majorUint, length)
 		}
@@ -193,7 +193,7 @@ func (a Array) Append(dst []byte) []byte {
 	if a.tag == 0 {
 		dst = appendHead(dst, majorArray, product(a.shape))
 	} else {
-		dst = appendHead(appendHead(dst, majorTag, a.tag), majorBytes, uint64(len(a.data)))
+		dst = appendHead(appendMarked(dst, a.tag), majorBytes, uint64(len(a.data)))
 	}
 	return bulk.Append(dst, a.elements())
 }

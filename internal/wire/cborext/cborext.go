@@ -8,7 +8,8 @@
 //	tag 37          a UUID              its text
 //
 // Sets and dates need no conversion, because they are a list and a text. A tag whose content has the wrong
-// major type is not one of these. All functions accept malformed data.
+// major type is not one of these. Only tags that [Mark] has marked are converted. All functions
+// accept malformed data.
 package cborext
 
 import (
@@ -51,19 +52,19 @@ const (
 )
 
 // KindOf classifies the item at the start of data. start is the index of the tag that decides, which is
-// the innermost one.
+// the innermost one. An item whose tag is not marked is Other.
 func KindOf(data []byte) (kind Kind, start int) {
-	tag, next := uint64(0), 0
-	for next < len(data) && data[next]&0xe0 == majorTag {
-		start = next
-		if _, tag, next = head(data, next); next < 0 {
-			return Other, 0
+	for i := 0; i < len(data) && data[i]&0xe0 == majorTag; {
+		_, tag, next := head(data, i)
+		if next < 0 {
+			break
 		}
+		if kind, marked := kindAt(data, i, tag, next); marked && kind != Other {
+			return kind, i
+		}
+		i = next
 	}
-	if next == len(data) {
-		return Other, 0
-	}
-	return kindOf(tag, data[next]&0xe0), start
+	return Other, 0
 }
 
 // kindOf classifies a tag by its number and the major type of its content.
@@ -81,7 +82,7 @@ func kindOf(tag uint64, content byte) Kind {
 
 var errMalformed = errors.New("malformed")
 
-// Plain returns data with each of this package's items in its plain form. It returns data itself, without
+// Plain returns data with each marked item in its plain form. It returns data itself, without
 // allocating, if there are none. data is a sequence of heads and contents, which may start or end within
 // an array or map. Plain stops at the first malformed head, and leaves it to the decoder.
 //
@@ -89,29 +90,18 @@ var errMalformed = errors.New("malformed")
 func Plain(data []byte) ([]byte, error) {
 	var out []byte
 	copied := 0
-	for i := 0; i < len(data); {
-		major, n, next := head(data, i)
-		if next < 0 {
-			break
-		}
-		kind := Other
-		if major == majorTag && next < len(data) {
-			kind = kindOf(n, data[next]&0xe0)
-		}
-		if kind == Other {
-			i = next
-			if major == majorBytes || major == majorText {
-				i += int(min(n, uint64(len(data)-i)))
-			}
+	for start, tag, next := nextTag(data, 0); start >= 0; start, tag, next = nextTag(data, next) {
+		kind, marked := kindAt(data, start, tag, next)
+		if !marked {
 			continue
 		}
 		var size int
 		var err error
-		if out, size, err = appendPlain(append(out, data[copied:i]...), kind, data[i:]); err != nil {
+		if out, size, err = appendPlain(append(out, data[copied:start]...), kind, data[start:]); err != nil {
 			return nil, err
 		}
-		i += size
-		copied = i
+		next = start + size
+		copied = next
 	}
 	if copied == 0 {
 		return data, nil

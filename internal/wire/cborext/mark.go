@@ -1,0 +1,71 @@
+package cborext
+
+import "github.com/mpreg/mpreg/internal/bulk"
+
+// A Go type may write the same tags for its own UnmarshalCBOR, and such values must travel and decode as they
+// always have. So the tags of attachments are marked when they arrive, and only marked tags are converted.
+// The mark is a head of three bytes for a number that needs at most two. That is valid CBOR which encoders do
+// not write, and it stays with an item wherever its bytes are copied.
+const (
+	markedHead = majorTag | 25
+	markedSize = 3
+)
+
+// kindAt classifies the item whose head is data[i:next] and has the argument n.
+func kindAt(data []byte, i int, n uint64, next int) (kind Kind, marked bool) {
+	if data[i]&0xe0 != majorTag || next >= len(data) {
+		return Other, false
+	}
+	return kindOf(n, data[next]&0xe0), data[i] == markedHead
+}
+
+func appendMarked(dst []byte, tag uint64) []byte { return append(dst, markedHead, 0, byte(tag)) }
+
+// nextTag returns the first of this package's tags from i on: its index, its number and the index after its
+// head. start is -1 if there is none before the end of data or the first malformed head.
+func nextTag(data []byte, i int) (start int, tag uint64, next int) {
+	for i < len(data) {
+		major, n, next := head(data, i)
+		if next < 0 {
+			break
+		}
+		if kind, _ := kindAt(data, i, n, next); kind != Other {
+			return i, n, next
+		}
+		if i = next; major == majorBytes || major == majorText {
+			i += int(min(n, uint64(len(data)-i)))
+		}
+	}
+	return -1, 0, 0
+}
+
+// Mark returns a copy of data with each of this package's tags marked, or data itself if it has none.
+func Mark(data []byte) []byte {
+	if start, _, _ := nextTag(data, 0); start < 0 {
+		return data
+	}
+	return rewriteTags(bulk.Grow(nil, len(data)+2*markedSize), data, appendMarked)
+}
+
+// AppendUnmarked appends data with the shortest heads for this package's tags.
+func AppendUnmarked(dst, data []byte) []byte { return rewriteTags(dst, data, appendShortest) }
+
+// UnmarkedSize returns the number of bytes that AppendUnmarked appends.
+func UnmarkedSize(data []byte) int {
+	var scratch [markedSize]byte
+	size := len(data)
+	for start, tag, next := nextTag(data, 0); start >= 0; start, tag, next = nextTag(data, next) {
+		size -= next - start - len(appendShortest(scratch[:0], tag))
+	}
+	return size
+}
+
+func appendShortest(dst []byte, tag uint64) []byte { return appendHead(dst, majorTag, tag) }
+
+func rewriteTags(dst, data []byte, appendTag func([]byte, uint64) []byte) []byte {
+	copied := 0
+	for start, tag, next := nextTag(data, 0); start >= 0; start, tag, next = nextTag(data, next) {
+		dst, copied = appendTag(bulk.Append(dst, data[copied:start]), tag), next
+	}
+	return bulk.Append(dst, data[copied:])
+}
