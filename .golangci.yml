@@ -95,6 +95,7 @@ linters:
             - github.com/mpreg/mpreg/internal/jsontext
             - github.com/mpreg/mpreg/internal/nearest
             - github.com/mpreg/mpreg/internal/poison
+            - github.com/mpreg/mpreg/internal/wire/cborext
           deny:
             - pkg: github.com/mpreg/mpreg
               desc: "codec is the lowest layer"
@@ -103,6 +104,7 @@ linters:
           files: ["${config-path}/internal/wire/*.go"]
           allow:
             - github.com/mpreg/mpreg/codec
+            - github.com/mpreg/mpreg/internal/bulk
             - github.com/mpreg/mpreg/internal/jsontext
             - github.com/mpreg/mpreg/internal/poison
             - github.com/mpreg/mpreg/internal/wire

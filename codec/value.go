@@ -273,13 +273,14 @@ func (v Value) GetAll(paths [][]string) (parts []Value, found []bool) {
 		return parts, found
 	}
 	arrays, first := arrayParts{tree: &t, data: data}, make(map[int]int)
-	for k, n := range ends {
+	for k, path := range paths {
+		n := ends[k]
 		if start, end, ok := t.found(n); ok {
 			parts[k], found[k] = Value{v.Codec(), data[start:end:end]}, true
 		} else if same, ok := first[n]; ok { // equal paths share one copy
 			parts[k], found[k] = parts[same], found[same]
 		} else if isCBOR {
-			parts[k], found[k] = arrays.get(n, paths[k])
+			parts[k], found[k] = arrays.get(n, path)
 			first[n] = k
 		}
 	}

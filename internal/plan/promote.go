@@ -1,11 +1,10 @@
 package plan
 
 import (
-	"encoding/binary"
 	"slices"
 
 	"github.com/mpreg/mpreg/codec"
-	"github.com/mpreg/mpreg/internal/jsontext"
+	"github.com/mpreg/mpreg/internal/wire"
 )
 
 // A result takes the codec of the argument or list that it is placed in, and JSON would turn its bytes into
@@ -41,69 +40,13 @@ func (s *splicer) promote(v codec.Value, bindings []Binding, parts []Part, overr
 		!slices.ContainsFunc(parts, func(p Part) bool { return isCBOR(p.Value) }) && !slices.ContainsFunc(overrides, (*Override).hasCBOR) {
 		return v, nil, false
 	}
-	p := promoter{data: v.Bytes(), bindings: slices.Clone(bindings)}
-	if p.value(jsontext.SkipSpace(p.data, 0), codec.MaxDepth) < 0 || p.moved < len(bindings) {
-		return v, nil, false
+	spans, moved := make([]codec.Span, len(bindings)), slices.Clone(bindings)
+	for n := range bindings {
+		spans[n] = bindings[n].Span
 	}
-	return codec.Raw(codec.CBOR{}, p.out), p.bindings, true
-}
-
-// A promoter converts JSON to CBOR, and moves the spans of bindings along. Unlike [codec.Value.In] it keeps
-// the order of keys, and so of the bindings.
-type promoter struct {
-	data, out []byte
-	bindings  []Binding
-	moved     int // number of bindings whose spans are in out
-}
-
-// First bytes of a CBOR array and a map whose length follows in 32 bits.
-const (
-	cborArray32 = 0x9a
-	cborMap32   = 0xba
-)
-
-// value converts the value at i, and returns the index after it or -1.
-func (p *promoter) value(i, left int) int {
-	if i >= len(p.data) {
-		return -1
+	promoted, ok := wire.Promote(v, spans)
+	for n := range moved {
+		moved[n].Span = spans[n]
 	}
-	start, count := len(p.out), uint32(0)
-	bound := p.moved < len(p.bindings) && p.bindings[p.moved].Span.Start == i
-	var end int
-	switch {
-	case bound || p.data[i] != '[' && p.data[i] != '{':
-		if end = jsontext.SkipValue(p.data, i, left); end < 0 || !p.append(p.data[i:end]) {
-			return -1
-		}
-		if bound {
-			p.bindings[p.moved].Span = codec.Span{Start: start, End: len(p.out)}
-			p.moved++
-		}
-		return end
-	case p.data[i] == '[':
-		p.out = append(p.out, cborArray32, 0, 0, 0, 0)
-		end = jsontext.WalkArray(p.data, i, left, func(_, i int) int {
-			count++
-			return p.value(i, left-1)
-		})
-	default:
-		p.out = append(p.out, cborMap32, 0, 0, 0, 0)
-		seen := make(map[string]bool) // CBOR allows no duplicate
-		end = jsontext.WalkObject(p.data, i, left, func(key []byte, i int) int {
-			seen[jsontext.Unquote(key)] = true
-			if count++; len(seen) < int(count) || !p.append(key) {
-				return -1
-			}
-			return p.value(i, left-1)
-		})
-	}
-	binary.BigEndian.PutUint32(p.out[start+1:], count)
-	return end
-}
-
-// append converts a whole JSON value, and reports whether it could.
-func (p *promoter) append(text []byte) bool {
-	v, err := codec.Raw(codec.JSON{}, text).In(codec.CBOR{})
-	p.out = append(p.out, v.Bytes()...)
-	return err == nil
+	return promoted, moved, ok
 }

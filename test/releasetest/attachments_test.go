@@ -1,6 +1,7 @@
 package releasetest_test
 
 import (
+	"bytes"
 	"encoding/binary"
 	"encoding/hex"
 	"fmt"
@@ -59,7 +60,7 @@ func TestAttachments(t *testing.T) {
 			client := testkit.Connect(t, url, mpreg.WithoutDiscovery(), mpreg.WithCodec(codec.CBOR{}), mpreg.WaitForRoute(), mpreg.Timeout(patience))
 			own := codec.Raw(codec.CBOR{}, tagged)
 			for _, function := range []string{"same", "keep"} {
-				if got, err := client.Call(t.Context(), function, own); err != nil || string(got.Bytes()) != string(tagged) {
+				if got, err := client.Call(t.Context(), function, own); err != nil || !bytes.Equal(got.Bytes(), tagged) {
 					t.Errorf("%s through %s: got %x, %v", function, url, got.Bytes(), err)
 				}
 			}
