@@ -30,7 +30,7 @@ func (o *Outline) Bytes() []byte { return o.text }
 // Write implements io.Writer. It never fails.
 func (o *Outline) Write(p []byte) (int, error) {
 	for i := o.skipPrefix(p); i < len(p); i++ {
-		if o.binary && o.depth <= 0 && len(o.text) > 0 {
+		if o.binary && o.depth == 0 && len(o.text) > 0 && o.text[0] == '{' { // attachments follow
 			break
 		}
 		if o.quoted {
