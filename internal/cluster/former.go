@@ -53,6 +53,7 @@ func (f *formerOffers) add(offers []wire.OfferKey, resources []string, node, rea
 		return
 	}
 	now, suffix := time.Now(), "\x00\x00"+strings.Join(resources, "\x00")
+	resources = cloneStrings(resources)
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.byFunction == nil {
@@ -60,8 +61,8 @@ func (f *formerOffers) add(offers []wire.OfferKey, resources []string, node, rea
 	}
 	for _, offer := range offers {
 		o := &formerOffer{
-			function: offer.Name, key: strings.Join(offer.Locs, "\x00") + suffix, locs: offer.Locs, resources: resources,
-			node: node, reason: reason, since: now,
+			function: strings.Clone(offer.Name), key: strings.Join(offer.Locs, "\x00") + suffix, locs: cloneStrings(offer.Locs),
+			resources: resources, node: node, reason: reason, since: now,
 		}
 		if f.byFunction[o.function] == nil {
 			f.byFunction[o.function] = make(map[string]*formerOffer)
@@ -74,6 +75,15 @@ func (f *formerOffers) add(offers []wire.OfferKey, resources []string, node, rea
 	if f.size > maxFormerSize {
 		f.shrink()
 	}
+}
+
+// cloneStrings copies decoded strings, each of which would keep its whole catalog in memory.
+func cloneStrings(list []string) []string {
+	clone := slices.Clone(list)
+	for i, s := range clone {
+		clone[i] = strings.Clone(s)
+	}
+	return clone
 }
 
 // shrink forgets the oldest offers, and enough of them that sorting is rare. f.mu must be held.
