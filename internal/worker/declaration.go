@@ -1,9 +1,11 @@
 package worker
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"unicode"
 	"unicode/utf8"
@@ -58,6 +60,30 @@ func (p *Pool) schemaBytes(w *Worker, offers []workerOffer) (size int) {
 		}
 	}
 	return size
+}
+
+// fitSignatures hides the longest signatures until the others fit into the capacity that the offers leave, so that
+// no signature prevents a registration. It returns the names of their functions. The caller holds p.mu.
+func (p *Pool) fitSignatures(tx *registry.Tx) (hidden []string) {
+	var signed []*registry.Function
+	size := func(fn *registry.Function) int64 { return int64(len(fn.Declared.Signature)) }
+	spare := p.capacity()
+	for fn, g := range p.groups {
+		if spare -= g.size; fn.Declared != nil && size(fn) > 0 {
+			signed, spare = append(signed, fn), spare-size(fn)
+		}
+	}
+	if spare >= 0 {
+		return nil
+	}
+	slices.SortFunc(signed, func(a, b *registry.Function) int { return cmp.Compare(size(b), size(a)) })
+	for i := 0; i < len(signed) && spare < 0; i++ {
+		g := p.groups[signed[i]]
+		g.hidesSignature = true
+		p.publish(tx, g)
+		hidden, spare = append(hidden, g.name), spare+size(signed[i])
+	}
+	return hidden
 }
 
 func isGiven(field json.RawMessage) bool { return len(field) > 0 && string(field) != "null" }

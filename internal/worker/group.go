@@ -37,6 +37,8 @@ type group struct {
 	// repeat the offer. Guarded by Pool.mu.
 	size int64
 
+	hidesSignature bool // see Pool.fitSignatures; guarded by Pool.mu
+
 	mu      sync.Mutex
 	members []*member
 	waiting list.List // of *waitingCall, oldest first

@@ -49,11 +49,8 @@ func (p *Pool) Register(w *Worker, hello *wire.WorkerNotice) *rpcerr.Error {
 		return err
 	}
 	p.declare(w, list)
-	// The node's catalog travels in one message, and peers usually have the same size limit. Half of
-	// it is left for Go functions.
-	capacity := min(maxOfferBytes, p.node.Config.MaxMessageBytes/2)
 	p.update(func(tx *registry.Tx) {
-		if err = p.checkOffers(tx, w, list, capacity); err != nil {
+		if err = p.checkOffers(tx, w, list); err != nil {
 			return
 		}
 		if hello.MaxBytes != 0 {
@@ -161,15 +158,24 @@ func (p *Pool) Count() int {
 
 // update runs f with the registry and the pool locked.
 func (p *Pool) update(f func(*registry.Tx)) {
+	var hidden []string
 	p.registry.Update(func(tx *registry.Tx) {
 		p.mu.Lock()
 		defer p.mu.Unlock()
 		f(tx)
+		hidden = p.fitSignatures(tx)
 	})
+	if len(hidden) > 0 {
+		p.node.Log.Warn("omitting signatures of workers' functions to stay within the offer_bytes limit", "functions", hidden[:min(len(hidden), 10)])
+	}
 }
 
+// capacity returns the bytes that workers' offers may take. The node's catalog travels in one message, and peers
+// usually have the same size limit. Half of it is left for Go functions.
+func (p *Pool) capacity() int64 { return min(maxOfferBytes, p.node.Config.MaxMessageBytes/2) }
+
 // checkOffers checks offers for conflicts and against the limits. The caller holds p.mu.
-func (p *Pool) checkOffers(tx *registry.Tx, w *Worker, offers []workerOffer, capacity int64) *rpcerr.Error {
+func (p *Pool) checkOffers(tx *registry.Tx, w *Worker, offers []workerOffer) *rpcerr.Error {
 	perWorker, newOffers, newLocs, size := len(w.groups), 0, 0, int64(0)
 	for _, g := range p.groups {
 		size += g.size
@@ -200,7 +206,7 @@ func (p *Pool) checkOffers(tx *registry.Tx, w *Worker, offers []workerOffer, cap
 	return cmp.Or(
 		checkLimit("offers_per_link", "functions from this worker", int64(perWorker), maxWorkerOffers),
 		checkLimit("offers_of_workers", "functions from all workers", int64(len(p.groups)+newOffers), maxGroups),
-		checkLimit("offer_bytes", "bytes of worker function names, locs and docs", size, capacity),
+		checkLimit("offer_bytes", "bytes of worker function names, locs and docs", size, p.capacity()),
 	)
 }
 
@@ -209,6 +215,9 @@ func (p *Pool) checkOffers(tx *registry.Tx, w *Worker, offers []workerOffer, cap
 func (p *Pool) publish(tx *registry.Tx, g *group) {
 	before := tx.Get(g.name, g.locs)
 	o, empty := g.describe()
+	if d := o.Declared; d != nil && g.hidesSignature {
+		o.Declared = &registry.Declaration{Schemas: d.Schemas, Stream: d.Stream}
+	}
 	if before != nil && !empty && before.Doc == o.Doc && before.Idempotent == o.Idempotent && reflect.DeepEqual(before.Declared, o.Declared) {
 		return
 	}
