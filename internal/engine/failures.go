@@ -71,16 +71,27 @@ func (j *job) canceled(ctx context.Context) bool { return ctx.Err() != nil && !j
 // call must not be able to end meanwhile.
 func (c *callState) overdue() *observe.Failure {
 	j := c.job
-	if c.outcome == nil || c.outcome.counted || !j.timedOut(c.scope) || j.engine.offers.IsBuiltin(c.cmd.Function) {
+	if !j.timedOut(c.scope) || j.engine.offers.IsBuiltin(c.cmd.Function) || !c.claimTimeout() {
 		return nil
 	}
-	c.outcome.counted = true
 	j.explained.Store(true)
 	f := j.newFailure(c.scope, c.cmd, rpcerr.ContextError(context.DeadlineExceeded, rpcerr.ExecutedMaybe))
 	f.Target, f.Provided, f.Registered = c.localTarget(c.run.offer), true, true
 	f.Time, _ = c.scope.Deadline()
 	f.Duration = max(time.Duration(j.node.ClockAt(f.Time)-c.run.start), 0)
 	return f
+}
+
+// claimTimeout reports whether it falls to a local call to count its timeout, which is true at most once. The loser
+// of a race has no caller, and the task of an abandonable call ends in time to count it.
+func (c *callState) claimTimeout() (first bool) {
+	switch r := c.race; {
+	case c.outcome != nil:
+		first, c.outcome.counted = !c.outcome.counted, true
+	case r != nil && !r.won.Load():
+		first, r.counted = !r.counted, true
+	}
+	return first
 }
 
 // reportFailure records the error with which the task's command has ended.

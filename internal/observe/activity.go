@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"slices"
 	"strings"
+	"unicode"
+	"unicode/utf8"
 )
 
 // Activity mirrors mpreg.Activity.
@@ -63,7 +65,18 @@ func ShardOf(registered, locs []string, sharded bool) string {
 }
 
 // key identifies the target's registration. Valid names and locs contain no NUL.
-func (t *Target) key() string { return t.Function + "\x00" + strings.Join(t.Locs, "\x00") }
+func (t *Target) key() string {
+	if len(t.Locs) == 0 { // unlike a call with an empty loc
+		return t.Function
+	}
+	return t.Function + "\x00" + strings.Join(t.Locs, "\x00")
+}
+
+// valid reports whether the target has a name, and can be encoded and told apart by its key.
+func (t *Target) valid() bool {
+	invalid := func(name string) bool { return !utf8.ValidString(name) || strings.ContainsFunc(name, unicode.IsControl) }
+	return t.Function != "" && !invalid(t.Function) && !slices.ContainsFunc(t.Locs, invalid)
+}
 
 // A Report merges figures from several sources into one list of activity. The zero value is empty.
 type Report struct {

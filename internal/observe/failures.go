@@ -113,19 +113,17 @@ func (fs *Failures) countsOf(f *Failure, name string) *errorCounts {
 	key := f.key()
 	t := cmp.Or(fs.known[key], fs.unknown[key])
 	switch {
+	case !f.Registered && !f.valid():
+		return fs.countsOfRest(name)
 	case f.Registered && name != "" && fs.known[key] == nil && (fs.size < maxTargets || t != nil):
 		delete(fs.unknown, key) // it has been registered since
 		t = fs.addKnown(key, cmp.Or(t, newFailingTarget(f.Target)))
 	case t != nil:
-	case !f.Registered && f.Function != "" && len(key) <= maxUnknownBytes && fs.admitsUnknown(f.Time):
+	case !f.Registered && len(key) <= maxUnknownBytes && fs.admitsUnknown(f.Time):
 		t = newFailingTarget(f.Target)
 		fs.unknown[key] = t
 	default:
-		rest := Target{Function: name}
-		if t = fs.known[rest.key()]; t == nil {
-			t = fs.addKnown(rest.key(), newFailingTarget(rest))
-		}
-		return t.counts[""]
+		return fs.countsOfRest(name)
 	}
 	t.last = f.Time
 	if t.counts[f.Shard] == nil && fs.size < maxTargets {
@@ -133,6 +131,16 @@ func (fs *Failures) countsOf(f *Failure, name string) *errorCounts {
 		t.counts[strings.Clone(f.Shard)] = new(errorCounts)
 	}
 	return cmp.Or(t.counts[f.Shard], t.counts[""])
+}
+
+// countsOfRest returns the counters of a function without locs.
+func (fs *Failures) countsOfRest(name string) *errorCounts {
+	rest := Target{Function: name}
+	t := fs.known[rest.key()]
+	if t == nil {
+		t = fs.addKnown(rest.key(), newFailingTarget(rest))
+	}
+	return t.counts[""]
 }
 
 func (fs *Failures) addKnown(key string, t *failingTarget) *failingTarget {
