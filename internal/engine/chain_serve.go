@@ -45,7 +45,7 @@ func (e *Execution) Blame(err *rpcerr.Error) *rpcerr.Error {
 		cmd := &e.request.Commands[len(e.reply.Chain.Runs)-1]
 		return err.At(cmd.Name, cmd.Function, "")
 	case !e.explained.Load():
-		e.reportUnexplained(err.WithExecuted(rpcerr.ExecutedYes))
+		e.reportUnexplained(e.ctx, err.WithExecuted(rpcerr.ExecutedYes))
 	}
 	return err
 }

@@ -186,7 +186,7 @@ func (s *scheduler) reportExpansion(o *outcome) {
 // reportRequest handles the end of a request that failed, or in which a command did. failure may be nil.
 func (e *Execution) reportRequest(failure *rpcerr.Error) {
 	if failure != nil && !e.explained.Load() && !e.canceled(e.ctx) {
-		e.reportUnexplained(failure)
+		e.reportUnexplained(e.ctx, failure)
 	}
 	recorder := e.failureRecorder(e.ctx)
 	if recorder == nil {
@@ -210,13 +210,19 @@ func (e *Execution) reportRequest(failure *rpcerr.Error) {
 
 // reportUnexplained records the failure of a request that none of its calls caused, such as a result that is too
 // large. It counts for the command that the error names, or else for the last.
-func (e *Execution) reportUnexplained(failure *rpcerr.Error) {
-	commands := e.request.Commands
+func (j *job) reportUnexplained(ctx context.Context, failure *rpcerr.Error) {
+	commands := j.request.Commands
 	cmd := &commands[len(commands)-1]
 	if i := slices.IndexFunc(commands, func(c wire.Command) bool { return c.Function == failure.Function }); i >= 0 {
 		cmd = &commands[i]
 	}
-	e.report(e.newFailure(e.ctx, cmd, failure), cmd.Locs, false)
+	j.report(j.newFailure(ctx, cmd, failure), cmd.Locs, false)
+}
+
+// CountUndelivered records that a request succeeded, but its transport could not encode the response.
+func (eng *Engine) CountUndelivered(origin Origin, r *wire.Request, failure *rpcerr.Error) {
+	j := job{engine: eng, node: eng.node, origin: origin, request: r}
+	j.reportUnexplained(tracing.ContextWithRequest(context.Background(), r), failure.WithExecuted(rpcerr.ExecutedYes))
 }
 
 // recordFailed adds a failed command to the record of a request that is not otherwise recorded.

@@ -143,7 +143,7 @@ func (c *httpCall) writeResponse(r *wire.Response) {
 		body, err = envelope(body, r, c.handler.node.Config.MaxMessageBytes)
 	}
 	if err != nil {
-		c.fail(rpcerr.From(err).WithExecuted(rpcerr.ExecutedYes))
+		c.fail(c.undelivered(rpcerr.From(err).WithExecuted(rpcerr.ExecutedYes)))
 		return
 	}
 	if len(r.LeftOut) > 0 {

@@ -78,7 +78,7 @@ func (c *httpCall) writeResult(v codec.Value) {
 	if c.accept == typeCBOR { // a worker's result is in JSON, or may have tags that the caller would drop
 		if converted, err := v.In(codec.CBOR{}); err == nil {
 			if v, err = wire.PlainValue(converted); err != nil {
-				c.fail(rpcerr.From(err))
+				c.fail(c.undelivered(rpcerr.From(err)))
 				return
 			}
 		}
@@ -97,7 +97,7 @@ func (c *httpCall) writeResult(v codec.Value) {
 	}
 	v, err := v.In(codec.JSON{})
 	if err != nil {
-		c.fail(rpcerr.New(rpcerr.Internal, rpcerr.ExecutedYes, "cannot encode result as JSON: %w", err))
+		c.fail(c.undelivered(rpcerr.New(rpcerr.Internal, rpcerr.ExecutedYes, "cannot encode result as JSON: %w", err)))
 		return
 	}
 	c.writeJSON(v.Bytes())

@@ -4,6 +4,7 @@ import (
 	"context"
 	"net/http"
 	"net/http/httptest"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -55,4 +56,20 @@ func TestHedgedCallPastItsDeadline(t *testing.T) {
 			check(0)
 		})
 	}
+}
+
+func TestOversizedHTTPResultIsAnError(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const limit = 4096
+		s := mpregtest.NewCluster(t, 1, mpregtest.Config(func(_ int, c *mpreg.Config) { c.MaxMessageBytes = limit })).Node(0).Server()
+		s.MustRegister("f", func() string { return strings.Repeat("x", 2*limit) })
+		for path, body := range map[string]string{"/call/f": "[]", "/run": `{"cmds":[{"name":"a","fun":"f"}]}`} {
+			request, response := httptest.NewRequestWithContext(t.Context(), http.MethodPost, "http://localhost"+path, strings.NewReader(body)), httptest.NewRecorder()
+			request.Header.Set("Content-Type", "application/json")
+			if s.HTTP().ServeHTTP(response, request); response.Code != http.StatusRequestEntityTooLarge {
+				t.Errorf("%s: got status %d: %.200s", path, response.Code, response.Body)
+			}
+		}
+		checkActivity(t, s, "f[] ran=2 errors=2")
+	})
 }
