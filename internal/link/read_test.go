@@ -117,13 +117,13 @@ func TestFrames(t *testing.T) {
 		},
 		"compressed above the limit": {
 			compression: true,
-			frames:      [][]byte{frame(fin|rsv1|opText, deflate(t, zeros(2*limit))), frame(fin|opText, []byte("b"))},
-			want:        []received{{Kind: link.Text, Data: strings.Repeat("\x00", link.LargeMessage), Oversized: true, Size: 2 * limit}, text("b")},
+			frames:      [][]byte{frame(fin|rsv1|opText, deflate(t, strings.NewReader(a(2*limit)))), frame(fin|opText, []byte("b"))},
+			want:        []received{{Kind: link.Text, Data: a(link.LargeMessage), Oversized: true, Size: 2 * limit}, text("b")},
 		},
 		"compression bomb": {
 			compression: true,
-			frames:      [][]byte{frame(fin|rsv1|opText, deflate(t, zeros(40*limit))), frame(fin|opText, []byte("never"))},
-			want:        []received{{Kind: link.Text, Data: strings.Repeat("\x00", link.LargeMessage), Oversized: true, Size: 4*limit + 1}},
+			frames:      [][]byte{frame(fin|rsv1|opText, deflate(t, strings.NewReader(a(40*limit)))), frame(fin|opText, []byte("never"))},
+			want:        []received{{Kind: link.Text, Data: a(link.LargeMessage), Oversized: true, Size: 4*limit + 1}},
 			code:        link.StatusTooBig,
 		},
 		"announced beyond the outer bound": {
