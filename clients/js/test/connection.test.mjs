@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { getEventListeners } from "node:events";
 import { test } from "node:test";
-import { client, connected, failure, fakeNode, frozenURL, outcome, rejectingURL, script, twoNodes } from "./support.mjs";
+import { client, connected, failure, fakeNode, frozenURL, outcome, rejectingURL, script, stopClock, twoNodes } from "./support.mjs";
 
 const draining = { executed: "no" };
 
@@ -65,6 +65,7 @@ test("a call survives a load balancer that picks several stopping nodes", async 
 });
 
 test("a call waits for its only node to restart", async (t) => {
+  stopClock(t);
   let refusals = 0;
   const node = await fakeNode(t, { verifyClient: (_, done) => done(refusals-- <= 0, 503) });
   const { cluster, peer } = await connected(t, [node]);
@@ -120,10 +121,11 @@ test("retries of idempotent calls are limited per call and by the budget", async
 });
 
 test("a timeout is enforced locally, and says whether the request was written", async (t) => {
+  stopClock(t);
   const { cluster, peer } = await connected(t, [await fakeNode(t)]);
   assert.deepEqual(await outcome(cluster.with({ timeout: 300 }).call("f")), [1007, "maybe"]);
   const request = await peer.next();
-  assert.ok(request.timeout_ms > 0 && request.timeout_ms <= 300);
+  assert.equal(request.timeout_ms, 300);
   assert.deepEqual(await peer.next(), { role: "cancel", u: request.u });
   assert.deepEqual(await outcome(cluster.with({ timeout: 0 }).call("f")), [1007, "no"]);
   assert.deepEqual(await outcome(client(t, await frozenURL(t)).with({ timeout: 20 }).call("f")), [1007, "no"]);
@@ -203,6 +205,8 @@ test("keepalive tolerates a slow call, a blocked event loop and a slow download"
 test("a long upload gets more time while its node accepts connections", async (t) => {
   const node = await fakeNode(t);
   const { cluster, peer } = await connected(t, [node], { keepalive: 160 });
+  await peer.sync(); // receives any probe
+  await peer.sync(); // delivers its response, which would otherwise look like the end of the upload
   peer.ws.pause();
   const call = cluster.call("f", "x".repeat(1 << 20));
   await node.next();

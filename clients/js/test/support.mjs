@@ -90,6 +90,9 @@ export async function twoNodes(t) {
   const first = await fakeNode(t, { verifyClient: (_, done) => done(!firstInUse, 503) });
   const second = await fakeNode(t, { verifyClient: (_, done) => done(firstInUse, 503) });
   first.server.on("connection", (ws) => ws.once("message", () => { firstInUse = true; }));
+  // A dial that the client has abandoned can still arrive, but it sends no message.
+  const push = second.push.bind(second);
+  second.push = (peer) => peer.ws.once("message", () => push(peer));
   return [first, second];
 }
 
@@ -133,6 +136,12 @@ export function failure(promise) {
 export async function outcome(promise) {
   const { code, executed } = await failure(promise);
   return [code, executed];
+}
+
+/** Stops the clock that deadlines are computed from, so that a stall cannot expire one. Timers still run. */
+export function stopClock(t) {
+  const now = Math.ceil(performance.now());
+  t.mock.method(performance, "now", () => now);
 }
 
 export function gate() {

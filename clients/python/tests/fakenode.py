@@ -13,7 +13,7 @@ import unittest
 from unittest import mock
 
 import mpreg
-from mpreg import _connection
+from mpreg import _connection, _dialer
 
 PATIENCE = 60  # seconds; reached only if a test fails
 TEXT, CLOSE, PING, PONG = 1, 8, 9, 10
@@ -210,6 +210,12 @@ class Node:
 
 
 class WithNodes(unittest.TestCase):
+    def setUp(self):
+        # Tests rely on the order of URLs, so a node that is merely slow must not be skipped.
+        in_order = mock.patch.object(_dialer, "STAGGER", PATIENCE)
+        in_order.start()
+        self.addCleanup(in_order.stop)
+
     def node(self, handler=echo):
         node = Node(handler)
         self.addCleanup(node.stop)

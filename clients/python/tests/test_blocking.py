@@ -180,14 +180,16 @@ class ProcessTest(WithNodes):
             signal.signal(signal.SIGINT, signal.default_int_handler)
             cluster = mpreg.BlockingCluster(url)
             try:
-                cluster.call("f")
+                cluster.options(on_event=lambda _: print("waiting", flush=True)).call("f")
             except KeyboardInterrupt:
                 print(cluster.call("f", "next"))
         """
         node = self.node(ignore)
         process = self.start(node, source)
-        node.wait_for()
+        peer, request = node.wait_for()
         node.handler = echo
+        peer.send({"role": "rpc-event", "u": request["u"], "what": "started"})
+        self.assertEqual(process.stdout.readline(), "waiting\n")  # the request may be sent before its thread waits
         process.send_signal(signal.SIGINT)
         self.assertEqual(self.output(process), "next\n")
         self.assertEqual([m["role"] for m in node.log], ["rpc", "cancel", "rpc"])

@@ -8,7 +8,7 @@ from unittest import mock
 from fakenode import PATIENCE, PING, TEXT, AsyncCase, draining, echo, freezing, ignore, resetting
 
 import mpreg
-from mpreg import _connection
+from mpreg import _connection, _exchange
 
 HUGE = "x" * (10 << 20)  # more than the kernel buffers
 
@@ -115,10 +115,12 @@ class DeadlineTest(AsyncCase):
         cluster = self.cluster(node)
         await cluster.call("f")
         node.handler = ignore
-        await self.fails(cluster.options(timeout=0.3).call("f"), mpreg.DEADLINE_EXCEEDED, "maybe")
+        # Only the timer runs, so that the request is written in time even on a busy machine.
+        with mock.patch.object(_exchange, "time", mock.Mock(monotonic=lambda: 0)):
+            await self.fails(cluster.options(timeout=0.25).call("f"), mpreg.DEADLINE_EXCEEDED, "maybe")
         _, cancel = await node.next("cancel")
         self.assertEqual(cancel["u"], node.received()[1]["u"])
-        self.assertTrue(0 < node.received()[1]["timeout_ms"] <= 300)
+        self.assertEqual(node.received()[1]["timeout_ms"], 250)
 
     async def test_while_connecting(self):
         node = self.node()
@@ -176,10 +178,10 @@ class KeepaliveTest(AsyncCase):
 
     async def test_blocked_loop_is_not_silence(self):
         node = self.node(ignore)
-        call = asyncio.create_task(self.cluster(node, ping_interval=0.1, ping_timeout=0.5).call("f"))
+        call = asyncio.create_task(self.cluster(node, ping_interval=0.1, ping_timeout=1.5).call("f"))
         peer, request = await node.next()
         node.on_frame = lambda *_: peer.respond(request, {"f": "kept"})  # the next frame is a ping
-        time.sleep(0.8)  # noqa: ASYNC251 - longer than the keepalive allows
+        time.sleep(1.8)  # noqa: ASYNC251 - longer than the keepalive allows
         self.assertEqual(await call, "kept")
 
     async def test_upload_is_interleaved_with_pings(self):

@@ -17,7 +17,7 @@ from fakenode import PATIENCE, AsyncCase, echo, ignore
 from websockets.uri import parse_uri
 
 import mpreg
-from mpreg import _dotenv, _token, _transport
+from mpreg import _dialer, _dotenv, _token, _transport
 
 
 def accepting(*tokens):
@@ -39,7 +39,8 @@ class DialTest(AsyncCase):
         hanging, node = self.node(), self.node()
         hanging.awake.clear()
         cluster = self.cluster(f"{hanging.url}, {self.dead_url()},", "nonsense", node, connect_timeout=10 * PATIENCE)
-        self.assertEqual(await cluster.options(timeout=PATIENCE).call("f", 1), 1)
+        with mock.patch.object(_dialer, "STAGGER", _transport.STAGGER):
+            self.assertEqual(await cluster.options(timeout=PATIENCE).call("f", 1), 1)
 
     async def test_failed_url_is_redialed_while_another_hangs(self):
         node, hanging = self.node(), self.node()
@@ -171,6 +172,7 @@ class TokenTest(AsyncCase):
 
 class EnvironmentTest(AsyncCase):
     def setUp(self):
+        super().setUp()
         stack = contextlib.ExitStack()
         self.addCleanup(stack.close)
         stack.enter_context(mock.patch.dict(os.environ, clear=True))
