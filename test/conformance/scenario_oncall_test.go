@@ -84,13 +84,19 @@ func hungCallsAreCounted(c *cell) {
 		r := call(function, p.key)
 		r.timeout = limit
 		c.wantError(c.do(r), mpreg.DeadlineExceeded, no, maybe)
-		if p.runs.Load() == 0 {
-			c.awaitIdle()
+		counted := func() bool { return c.errorCounts(function).All > before.All }
+		started := p.runs.Load() > 0
+		if started {
+			// A request that reaches the node late is canceled by its client long before the node's deadline.
+			testkit.Eventually(c, "the timeout is counted, or the request has ended", func() bool { return counted() || c.entry.Status().InFlight == 0 })
+		}
+		countedWhileRunning := started && counted()
+		p.release()
+		c.wantUsable() // the node has now read the request
+		c.awaitIdle()
+		if !countedWhileRunning {
 			return false
 		}
-		testkit.Eventually(c, "the timeout is counted while the function runs", func() bool { return c.errorCounts(function).All > before.All })
-		p.release()
-		c.awaitIdle()
 		now := c.errorCounts(function)
 		c.wantJSON([]int64{now.All - before.All, now.TimedOut - before.TimedOut}, []int{1, 1})
 		return true

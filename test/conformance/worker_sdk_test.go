@@ -18,6 +18,7 @@ import (
 type sdkWorker struct {
 	script *script
 	id     int64
+	node   *mpreg.Server
 	probes *probes
 	proxy  *testkit.Proxy // lets one worker of the process crash
 	runs   sync.Map       // run ID -> *sdkContext
@@ -35,16 +36,20 @@ type sdkContext struct {
 func (c *sdkContext) Deadline() (time.Time, bool) { return c.deadline, !c.deadline.IsZero() }
 
 func startSDKWorker(t *testing.T, s *script, e endpoint, probes *probes) *sdkWorker {
-	w := &sdkWorker{script: s, probes: probes, proxy: testkit.NewProxy(t, e.urls[0])}
+	w := &sdkWorker{script: s, node: e.node, probes: probes, proxy: testkit.NewProxy(t, e.urls[0])}
 	w.id = s.add(w.handle)
 	e.urls = []string{w.proxy.URL}
-	marker := fmt.Sprint("worker-", w.id) // a function that only this worker has
-	s.do(t, "serve", e.connection(map[string]any{"worker": w.id, "marker": marker}))
+	s.do(t, "serve", e.connection(map[string]any{"worker": w.id, "marker": w.marker()}))
 	t.Cleanup(func() { s.do(t, "stop", map[string]any{"worker": w.id}) })
-	testkit.Eventually(t, "the worker has registered", func() bool {
-		return slices.ContainsFunc(e.node.Functions(), func(f mpreg.FunctionInfo) bool { return f.Name == marker })
-	})
+	testkit.Eventually(t, "the worker has registered", w.registered)
 	return w
+}
+
+// marker is the name of a function that only this worker has.
+func (w *sdkWorker) marker() string { return fmt.Sprint("worker-", w.id) }
+
+func (w *sdkWorker) registered() bool {
+	return slices.ContainsFunc(w.node.Functions(), func(f mpreg.FunctionInfo) bool { return f.Name == w.marker() })
 }
 
 func (w *sdkWorker) handle(op string, value json.RawMessage) any {
@@ -86,6 +91,9 @@ func (w *sdkWorker) handle(op string, value json.RawMessage) any {
 
 func (*sdkWorker) info(ctx context.Context) callInfo { return ctx.(*sdkContext).info }
 
-func (w *sdkWorker) drain(t *testing.T) { w.script.do(t, "drain", map[string]any{"worker": w.id}) }
+func (w *sdkWorker) drain(t *testing.T) {
+	w.script.do(t, "drain", map[string]any{"worker": w.id})
+	testkit.Eventually(t, "the worker has unregistered", func() bool { return !w.registered() })
+}
 
 func (w *sdkWorker) crash() { w.proxy.Close() }
