@@ -79,6 +79,7 @@ func (b *browser) fitsWindows() {
 	b.t.Helper()
 	for _, width := range []int{390, 601, 761, 901, 1121, 1241, 1401} {
 		b.size(width, 800, "light")
+		b.await("document.documentElement.clientWidth", fmt.Sprint(width))
 		b.expect(fmt.Sprintf(`[document.documentElement, ...document.querySelectorAll(".rows")]
 			.filter((e) => e.scrollWidth > Math.min(e.clientWidth, %d)).map((e) => e.id || e.tagName)`, width), "")
 		b.expect(`[...document.querySelectorAll(".rows th.name")].filter((e) => e.checkVisibility() && e.offsetWidth < 100)

@@ -25,7 +25,7 @@ const rankHello = `{"role": "server", "u": "1", "server": {"what": "HELLO", "off
 // and keeps large integers exact in both directions.
 func TestWorkerForm(t *testing.T) {
 	b := openBrowser(t)
-	s := testkit.NewServer(t, mpreg.Config{})
+	s := testkit.NewServer(t, mpreg.Config{PingInterval: -1}) // the worker does not read while the page loads
 	page.Add(s)
 	testkit.Run(t, s)
 	worker := testkit.Dial(t, s.URL(), websocket.Dialer{})

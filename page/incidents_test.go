@@ -18,7 +18,7 @@ const traceID = "4bf92f3577b34da6a3ce929d0e0e4736"
 // startIncidents kills node-d and calls the cluster's functions until the test ends.
 func startIncidents(t *testing.T, c *securedCluster) {
 	t.Helper()
-	client := testkit.Connect(t, c.url, mpreg.WithTLS(c.ca.Trusted()), mpreg.WithToken(token("storefront")))
+	client := testkit.Connect(t, c.url, mpreg.WithTLS(c.ca.Trusted()), mpreg.WithToken(token("storefront")), mpreg.WithoutDiscovery())
 	ctx := mpreg.ContextWithTrace(t.Context(), "00-"+traceID+"-00f067aa0ba902b7-01")
 	var callers sync.WaitGroup
 	t.Cleanup(callers.Wait)
@@ -30,13 +30,6 @@ func startIncidents(t *testing.T, c *securedCluster) {
 	testkit.Eventually(t, "node-a knows all functions", func() bool {
 		return members(func(m mpreg.Member) bool { return len(m.Functions) > 0 }) == len(c.nodes)
 	})
-	for range 8 {
-		callers.Go(func() { _, _ = client.Call(ctx, "reports.export") })
-	}
-	testkit.Must(t, c.nodes["node-d"].Kill())
-	testkit.Eventually(t, "node-d is dead", func() bool {
-		return members(func(m mpreg.Member) bool { return m.State == mpreg.MemberDead }) == 1
-	})
 	repeat := func(pause time.Duration, call func(context.Context)) {
 		callers.Go(func() {
 			for ctx.Err() == nil {
@@ -45,6 +38,13 @@ func startIncidents(t *testing.T, c *securedCluster) {
 			}
 		})
 	}
+	for range 8 { // each call hangs, unless a stall of the machine breaks its connection
+		repeat(100*time.Millisecond, func(ctx context.Context) { _, _ = client.Call(ctx, "reports.export") })
+	}
+	testkit.Must(t, c.nodes["node-d"].Kill())
+	testkit.Eventually(t, "node-d is dead", func() bool {
+		return members(func(m mpreg.Member) bool { return m.State == mpreg.MemberDead }) == 1
+	})
 	for range 2 {
 		repeat(100*time.Millisecond, func(ctx context.Context) {
 			r := mpreg.NewRequest()

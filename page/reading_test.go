@@ -2,7 +2,9 @@ package page_test
 
 import (
 	"errors"
+	"sync"
 	"testing"
+	"time"
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/internal/testkit"
@@ -110,11 +112,16 @@ func TestMarkup(t *testing.T) {
 	testkit.Run(t, s)
 	client := testkit.Connect(t, s.URL())
 	const injected = `document.querySelectorAll("img, #injected").length`
-	b.open(home(s))
-	testkit.Eventually(t, "the problem is shown", func() bool {
-		_, _ = client.Call(t.Context(), "f"+markup)
-		return b.eval(`document.querySelector("#problems code")?.textContent`) == "message"+markup
+	var caller sync.WaitGroup
+	t.Cleanup(caller.Wait)
+	caller.Go(func() { // or the problem would end before the test does
+		for t.Context().Err() == nil {
+			_, _ = client.Call(t.Context(), "f"+markup)
+			testkit.Pass(50 * time.Millisecond)
+		}
 	})
+	b.open(home(s))
+	b.await(`document.querySelector("#problems code")?.textContent`, "message"+markup)
 	b.sees("#problems a", "f"+markup+" fails at loc"+markup+" on node"+markup)
 	b.sees("#errors", "message"+markup)
 	b.expect(injected, "0")
