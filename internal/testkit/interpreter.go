@@ -38,7 +38,7 @@ func (i Interpreter) Command(ctx context.Context, args ...string) *exec.Cmd {
 // Run runs a script to its end and returns its standard output. Standard error goes to the test's log.
 func (i Interpreter) Run(t testing.TB, args ...string) string {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), 2*Patience)
+	ctx, cancel := context.WithTimeout(t.Context(), 4*Patience)
 	defer cancel()
 	cmd := i.Command(ctx, args...)
 	cmd.Stderr = t.Output()

@@ -33,7 +33,8 @@ after [0,2,4]
 // TestCluster: each client can do all that it says, with two nodes of which one restarts.
 func TestCluster(t *testing.T) {
 	eachLanguage(t, func(t *testing.T, l language) {
-		canceled, restart := make(chan bool, 1), make(chan bool, 1)
+		// The script may cancel "forever" before it starts, so "canceled" waits only while it runs.
+		running, restart := make(chan bool, 1), make(chan bool, 1)
 		known := mpreg.WithAuthenticator(func(_ context.Context, c mpreg.Credentials) (mpreg.Identity, error) {
 			return mpreg.Identity{Name: c.Token, Node: c.Token == "node", Worker: c.Token == "worker"}, nil
 		})
@@ -56,8 +57,8 @@ func TestCluster(t *testing.T) {
 						}
 					}
 				},
-				"forever":  func(ctx context.Context) { <-ctx.Done(); canceled <- true },
-				"canceled": func() bool { return <-canceled },
+				"forever":  func(ctx context.Context) { running <- true; <-ctx.Done(); <-running },
+				"canceled": func() bool { running <- true; return <-running },
 				"restart":  func() bool { restart <- true; return true },
 			} {
 				testkit.Must(t, s.Register(fun, fn))

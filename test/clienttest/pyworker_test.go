@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"os/exec"
+	"strconv"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -178,10 +179,13 @@ func TestPyworkerSIGTERMLosesNoCall(t *testing.T) {
 }
 
 func TestPyworkerMovesDuringDrain(t *testing.T) {
-	first, second := testkit.NewServer(t, mpreg.Config{}), testkit.Serve(t, mpreg.Config{})
+	first, port := testkit.NewServer(t, mpreg.Config{}), testkit.FreePort(t)
 	stop := testkit.Run(t, first)
-	startPyworker(t, testkit.Python(t, "numpy", "cbor2"), "main", first.URL(), second.URL())
+	startPyworker(t, testkit.Python(t, "numpy", "cbor2"), "main", first.URL(), "ws://127.0.0.1:"+port)
 	held := holdPyworker(t, first)
+	// It starts only now, or the worker could choose it when the first node is slow to respond.
+	number, _ := strconv.Atoi(port)
+	second := testkit.Serve(t, mpreg.Config{Port: number})
 	stopped := testkit.Later(func() (any, error) { return nil, stop() })
 
 	wantPyworkerResult(t, second.Client(), "null", "release")

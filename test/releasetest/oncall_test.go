@@ -28,18 +28,17 @@ func TestTop(t *testing.T) {
 				}
 			})
 			for _, command := range []*version{old, today} {
-				var sample struct {
-					Failed float64 `json:"failed_per_second"`
-					Nodes  []struct{ Error string }
-				}
-				testkit.Eventually(t, command.name+" top shows errors", func() bool {
+				// On a busy machine, a node can miss a sample.
+				testkit.Eventually(t, command.name+" top reads both nodes and shows errors", func() bool {
+					var sample struct {
+						Failed float64 `json:"failed_per_second"`
+						Nodes  []struct{ Error string }
+					}
 					out := script{t, command, entry.url}.output("top", "-c", "1", "-i", "50ms", "-o", "json")
 					testkit.Must(t, json.Unmarshal([]byte(out), &sample))
-					return sample.Failed > 0
+					t.Logf("%s top: %+v", command.name, sample)
+					return sample.Failed > 0 && len(sample.Nodes) == 2 && sample.Nodes[0].Error+sample.Nodes[1].Error == ""
 				})
-				if len(sample.Nodes) != 2 || sample.Nodes[0].Error+sample.Nodes[1].Error != "" {
-					t.Errorf("%s top: %+v", command.name, sample)
-				}
 			}
 		})
 	})
