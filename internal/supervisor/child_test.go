@@ -2,7 +2,7 @@ package supervisor_test
 
 import (
 	"context"
-	"encoding/json"
+	"io"
 	"os"
 	"os/exec"
 	"runtime"
@@ -37,14 +37,21 @@ func newFixture(t *testing.T, cfg mpreg.Config, script string) *fixture {
 	}
 	f := &fixture{t: t, log: &testkit.Journal{All: true}}
 	f.server = testkit.Serve(t, cfg, mpreg.WithLogger(f.log.Logger()))
-	testkit.Must(t, f.server.Supervise(1, func() *exec.Cmd {
-		return exec.CommandContext(context.Background(), "/bin/sh", "-c", `echo "key: $$ $MPREG_URL $MPREG_TOKEN"; `+script)
-	}))
-	f.connect()
+	f.supervise(script)
 	return f
 }
 
-// connect waits for the next process and registers a function in its name.
+// supervise adds a process and connects in its name.
+func (f *fixture) supervise(script string) {
+	f.t.Helper()
+	testkit.Must(f.t, f.server.Supervise(1, func() *exec.Cmd {
+		return exec.CommandContext(context.Background(), "/bin/sh", "-c", `echo "key: $$ $MPREG_URL $MPREG_TOKEN"; `+script)
+	}))
+	f.connect()
+}
+
+// connect waits for the next process and registers f in its name. It replies to pings only while the
+// test reads from the socket.
 func (f *fixture) connect() {
 	f.t.Helper()
 	var key []string
@@ -57,18 +64,11 @@ func (f *fixture) connect() {
 		return key != nil
 	})
 	f.pid, _ = strconv.Atoi(key[0])
-	f.socket = register(f.t, key[1], "mpreg", "mpreg.token."+key[2])
-}
-
-// register returns a worker that provides f, and replies to pings only while it reads.
-func register(t *testing.T, url string, protocols ...string) *testkit.Socket {
-	t.Helper()
-	socket := testkit.Dial(t, url, websocket.Dialer{Subprotocols: protocols})
-	socket.Send(`{"role":"server","u":"h","server":{"what":"HELLO","offers":[{"fun":"f"}]}}`)
-	if response := socket.Next(); !strings.Contains(response, "ADDED") {
-		t.Fatal(response)
+	f.socket = testkit.Dial(f.t, key[1], websocket.Dialer{Subprotocols: []string{"mpreg", "mpreg.token." + key[2]}})
+	f.socket.Send(`{"role":"server","u":"h","server":{"what":"HELLO","offers":[{"fun":"f"}]}}`)
+	if response := f.socket.Next(); !strings.Contains(response, "ADDED") {
+		f.t.Fatal(response)
 	}
-	return socket
 }
 
 func (f *fixture) call(argument string, opts ...mpreg.CallOption) <-chan testkit.Outcome[string] {
@@ -80,9 +80,17 @@ func (f *fixture) call(argument string, opts ...mpreg.CallOption) <-chan testkit
 // answer responds to the next call on socket and checks that its caller gets the result.
 func (f *fixture) answer(socket *testkit.Socket, result <-chan testkit.Outcome[string]) {
 	f.t.Helper()
-	var call struct{ U string }
-	testkit.Must(f.t, json.Unmarshal([]byte(socket.Next()), &call))
-	socket.Send(`{"role":"internal-answer","u":"` + call.U + `","answer":"done"}`)
+	f.answerCall(socket, strings.NewReader(socket.Next()), result)
+}
+
+// answerCall is like answer for a call that has begun to arrive.
+func (f *fixture) answerCall(socket *testkit.Socket, message io.Reader, result <-chan testkit.Outcome[string]) {
+	f.t.Helper()
+	text, err := io.ReadAll(message)
+	testkit.Must(f.t, err)
+	_, id, _ := strings.Cut(string(text), `"u":"`) // decoding megabytes of JSON takes seconds with the race detector
+	id, _, _ = strings.Cut(id, `"`)
+	socket.Send(`{"role":"internal-answer","u":"` + id + `","answer":"done"}`)
 	if got := testkit.Within(f.t, "the result", result); got.Value != "done" || got.Err != nil {
 		f.t.Fatalf("got %+v", got)
 	}
@@ -103,7 +111,9 @@ func (f *fixture) expectLost(result <-chan testkit.Outcome[string], cause string
 func TestHungWorkerIsReplaced(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t, shortPings, "exec cat")
-	f.expectLost(f.call(""), "worker process is hung")
+	result := f.call("")
+	f.socket.Next()
+	f.expectLost(result, "worker process is hung")
 }
 
 // TestBusyWorkerKeepsItsCall: the worker neither replies to pings nor reads the call, which exceeds the
@@ -111,15 +121,18 @@ func TestHungWorkerIsReplaced(t *testing.T) {
 func TestBusyWorkerKeepsItsCall(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t, shortPings, "while :; do :; done & exec cat")
-	long := f.call(strings.Repeat("x", 6<<20))
+	busy, long := f.socket, f.call(strings.Repeat("x", 6<<20))
+	_, message, err := busy.NextReader() // the silence must not begin before the call, which is slow to encode
+	testkit.Must(t, err)
 	f.log.Await(t, "worker process is not responding")
-	other := register(t, f.server.URL(), "mpreg")
+	// The other worker is supervised too, or a stall of the machine would disconnect it.
+	f.supervise("exec cat")
 	for key := range 8 { // otherwise some keys would belong to the busy worker
-		f.answer(other, f.call("", mpreg.Key(strconv.Itoa(key))))
+		f.answer(f.socket, f.call("", mpreg.Key(strconv.Itoa(key))))
 	}
-	testkit.Must(t, other.Close())
-	f.answer(f.socket, long)
 	testkit.Must(t, f.socket.Close())
+	f.answerCall(busy, message, long)
+	testkit.Must(t, busy.Close())
 }
 
 // TestExitClosesConnection: the test holds the socket open, like a descendant in another process group.

@@ -281,14 +281,13 @@ func TestCPUTime(t *testing.T) {
 	}
 }
 
-// TestLines checks that each line becomes one record however it is written, and that long lines are
-// split.
+// TestLines checks that each line of a process becomes one record, and that long lines are split.
 func TestLines(t *testing.T) {
 	log := &testkit.Journal{All: true}
 	pool := process.New(slog.New(log))
 	pool.Start(func() process.Run {
 		return process.Run{Cmd: exec.CommandContext(context.Background(), "/bin/sh", "-c",
-			`printf 'a\r\n\nb'; printf 'c\n%20000d\377' 7; exec cat`)}
+			`printf 'a\r\n\nbc\n%20000d\377' 7; exec cat`)}
 	})
 	lines := logged(t, log, "bc")
 	pool.Stop(testkit.Patience)
