@@ -2,6 +2,7 @@
 // Finds the current problems in a snapshot, and says where each one is.
 
 import { count, time } from "./dom.mjs";
+import { rejections } from "./errors.mjs";
 import { abbreviate, clock, percent, rate, whole } from "./format.mjs";
 import { codes } from "./mpreg.mjs";
 
@@ -30,9 +31,6 @@ const criticalErrorShare = 0.25;
 const slowFactor = 4; // two buckets of the latency histogram
 const hungFactor = 10;
 const minHungMS = 5000;
-/** @type {Set<number>} */
-const rejections = new Set([codes.resourceExhausted, codes.permissionDenied, codes.invalidArgument, codes.invalidRequest]);
-const rounding = 1e-6; // the error of a difference of rates
 
 /**
  * Returns the problems, critical ones first.
@@ -42,11 +40,37 @@ const rounding = 1e-6; // the error of a difference of rates
  */
 export function diagnose(snapshot, errors) {
   const checks = [noProvider, unroutable, failing, timedOut, rejected, hung, slow];
-  const functions = snapshot.cluster.list();
+  const functions = snapshot.cluster.list().filter(({ scope }) => !snapshot.isUnknown(scope.fun));
   const problems = checks.flatMap((check) => functions.flatMap((fun) => check(fun, snapshot) ?? []));
   const explained = new Set(problems.filter((p) => p.explains || p.kind === "no provider").map((p) => p.fun));
-  const earlier = snapshot.measured ? earlierFailures(snapshot, errors.filter(({ fun }) => !explained.has(fun))) : [];
-  return [...problems, ...nodeProblems(snapshot), ...earlier].sort((a, b) => Number(b.critical) - Number(a.critical));
+  const earlier = snapshot.measured ? earlierFailures(snapshot, errors.filter(({ fun, unknown }) => !unknown && !explained.has(fun))) : [];
+  return [...problems, ...nodeProblems(snapshot), ...unknownFunctions(snapshot, errors), ...earlier]
+    .sort((a, b) => Number(b.critical) - Number(a.critical));
+}
+
+/**
+ * Returns one problem for all calls to unknown functions, so that they cannot crowd out other problems.
+ * @param {Snapshot} snapshot
+ * @param {RecentError[]} errors newest first
+ * @returns {Problem[]}
+ */
+function unknownFunctions(snapshot, errors) {
+  const called = snapshot.cluster.list().filter(({ scope, total }) => total.errors > 0 && snapshot.isUnknown(scope.fun));
+  const latest = errors.find(({ unknown }) => unknown);
+  /** @type {Omit<Problem, "kind" | "title" | "detail">} */
+  const problem = { key: "unknown", critical: false, shards: [], nodes: [], scope: {}, explains: ({ unknown }) => unknown };
+  if (called.length === 0) {
+    if (!latest || !snapshot.measured) return [];
+    return [{ ...problem, kind: "recent", ended: latest.time, title: "Calls to unknown functions", detail: `The latest was at ${clock(latest.time)}.` }];
+  }
+  const names = called.flatMap(({ scope }) => (scope.fun ? [scope.fun] : []));
+  const fun = called.length === 1 ? names[0] : undefined;
+  return [{
+    ...problem, kind: "unknown", fun, scope: { fun },
+    title: fun === undefined ? "Calls to unknown functions" : `${fun} is unknown`,
+    detail: `${rate(called.reduce((n, { total }) => n + total.errors, 0))} calls/s fail. `
+      + `No node has registered ${fun === undefined ? abbreviate(names) || "their names" : "this name"}.`,
+  }];
 }
 
 /**
@@ -79,7 +103,7 @@ function locate(fun, snapshot, { shards = [], nodes = [], ...problem }) {
   const at = named.length > 0 ? ` at ${abbreviate(named.map((shard) => shard.label))}` : "";
   const on = nodes.length > 0 ? ` on ${abbreviate(nodes.map((id) => snapshot.nodeName(id)))}` : "";
   const scope = named.length === 1 && named[0] ? named[0].scope : { ...fun.scope, node: nodes.length === 1 ? nodes[0] : undefined };
-  return { ...problem, key: `${problem.kind} ${fun.key}`, title: `${fun.label} ${problem.title}${at}${on}`, fun: fun.scope.fun, shards, nodes, scope };
+  return { ...problem, key: `${problem.key ?? problem.kind} ${fun.key}`, title: `${fun.label} ${problem.title}${at}${on}`, fun: fun.scope.fun, shards, nodes, scope };
 }
 
 /**
@@ -98,7 +122,7 @@ function affected(fun, test) {
 /** @param {number} partial */
 const partialAnswers = (partial) => (partial > 0 ? ` ${rate(partial)} calls/s are missing from partial answers.` : "");
 
-/** @typedef {(fun: Group, snapshot: Snapshot) => Problem | undefined} Check */
+/** @typedef {(fun: Group, snapshot: Snapshot) => Problem | Problem[] | undefined} Check */
 
 /**
  * Says how a shard lost its last provider.
@@ -111,16 +135,20 @@ export function describeLoss({ cause, node, ms }) {
 
 /** @type {Check} */
 function noProvider(fun, snapshot) {
-  const shards = fun.list().filter((shard) => shard.lost);
-  const [latest] = shards.flatMap((shard) => shard.lost ?? []).sort((a, b) => a.ms - b.ms);
-  if (!latest) return undefined;
-  const errors = shards.reduce((n, { total }) => n + total.errors, 0);
-  const partial = shards.reduce((n, { total }) => n + total.partial, 0);
-  const hint = latest.cause === "unregistered" ? ", or its worker disconnected" : "";
-  return locate(fun, snapshot, {
-    kind: "no provider", title: "has no provider", shards,
-    critical: errors > 0 || shards.some((shard) => shard.lost?.cause === "died"), // the other causes may be deliberate
-    detail: `Last provider: ${describeLoss(latest)}${hint}.${errors > 0 ? ` ${rate(errors)} calls/s fail.` : ""}${partialAnswers(partial)}`,
+  const all = fun.list();
+  return [...new Set(all.flatMap(({ lost }) => lost?.cause ?? []))].map((cause) => {
+    const shards = all.filter(({ lost }) => lost?.cause === cause);
+    const oldestFirst = shards.flatMap(({ lost }) => lost ?? []).sort((a, b) => b.ms - a.ms);
+    const losses = [...new Map(oldestFirst.map((lost) => [lost.node, describeLoss(lost)])).values()];
+    const errors = shards.reduce((n, { total }) => n + total.errors, 0);
+    const partial = shards.reduce((n, { total }) => n + total.partial, 0);
+    const hint = cause === "unregistered" ? ", or its worker disconnected" : "";
+    const effect = errors > 0 ? ` ${rate(errors)} calls/s fail.${partialAnswers(partial)}` : "";
+    return locate(fun, snapshot, {
+      key: `no provider ${cause}`, kind: "no provider", title: "has no provider", shards,
+      critical: errors > 0 || cause === "died", // the other causes may be deliberate
+      detail: `Last provider${losses.length > 1 ? "s" : ""}: ${abbreviate(losses)}${hint}.${effect}`,
+    });
   });
 }
 
@@ -132,35 +160,35 @@ function unroutable(fun, snapshot) {
   return locate(fun, snapshot, {
     kind: "unroutable", title: "is unroutable", shards,
     critical: fun.providers.size > 0 && errors >= criticalErrorShare * fun.total.calls,
-    detail: `${rate(errors)} calls/s find no provider.${fun.providers.size === 0 ? " No node has registered this name." : ""}`,
+    detail: `${rate(errors)} calls/s find no provider.`,
     explains: ({ code }) => code === codes.notFound || code === codes.unavailable,
   });
 }
 
 /** @type {Check} */
 function failing(fun, snapshot) {
-  const { calls, errors, failures, unroutable, rejected, timedOut, partial } = fun.total;
-  const own = errors - unroutable - rejected - timedOut;
+  const { calls, ownErrors: own, failures, unroutable, rejected, timedOut, partial } = fun.total;
   // Calls that time out or have invalid arguments also count as failures where they ran.
-  if (own < rounding && failures <= 2 * (timedOut + rejected)) return undefined;
+  if (own === 0 && failures <= 2 * (timedOut + rejected)) return undefined;
   /** @param {Figures} figures */
   const share = ({ failures, runs }) => (runs > 0 ? Math.min(failures / runs, 1) : 0);
   /** @param {Figures[]} list */
   const highest = (list) => list.reduce((max, figures) => Math.max(max, share(figures)), 0);
   const [worstNode, worstShard] = [highest([...fun.nodes.values()]), highest(fun.list().map((shard) => shard.total))];
   const worst = Math.max(worstNode, worstShard);
-  const overall = calls > 0 ? Math.max(own, 0) / calls : 0;
+  const overall = calls > 0 ? own / calls : 0;
   if (Math.max(worst, overall) < minErrorShare) return undefined;
   // Background errors elsewhere must not dilute the location.
   const { nodes } = affected(fun, (figures) => share(figures) > worstNode / 4);
   const { shards } = affected(fun, (figures) => share(figures) > worstShard / 4);
   const there = worst > 0 ? `${nodes.length > 1 || shards.length > 1 ? "Up to " : ""}${percent(worst)} of the calls there fail. ` : "";
-  const seen = own < rounding ? "Callers do not see these errors." : `Callers see ${rate(own)} errors/s, ${percent(overall)} of all its calls.`;
+  const seen = own === 0 ? "Callers do not see these errors." : `Callers see ${rate(own)} errors/s, ${percent(overall)} of all its calls.`;
   const names = nodes.map((id) => snapshot.nodeName(id));
   return locate(fun, snapshot, {
     kind: "failing", title: "fails", shards, nodes, critical: Math.max(worst, overall) >= criticalErrorShare,
     detail: `${there}${seen}${unroutable + timedOut + rejected === 0 ? partialAnswers(partial) : ""}`,
-    explains: ({ node, code }) => code !== codes.deadlineExceeded && code !== codes.notFound && (names.length === 0 || names.includes(node)),
+    explains: ({ node, code }) => code !== codes.deadlineExceeded && code !== codes.notFound && !(rejected > 0 && rejections.has(code))
+      && (names.length === 0 || names.includes(node)),
   });
 }
 
@@ -254,7 +282,7 @@ function nodeProblems(snapshot) {
   const { members, monitors } = snapshot;
   const dead = members.filter((m) => m.state === "dead" && !snapshot.successor(m)).sort((a, b) => Date.parse(a.since) - Date.parse(b.since));
   const orphans = snapshot.cluster.list().flatMap((fun) => fun.list()
-    .filter(({ lost }) => dead.some((m) => m.name === lost?.node))
+    .filter(({ lost }) => lost?.cause === "died" && dead.some((m) => m.name === lost.node))
     .map((shard) => (shard.scope.locs?.length ? `${fun.label} at ${shard.label}` : fun.label)));
   const silent = members.filter((m) => {
     const failure = monitors.get(m.id)?.failure;

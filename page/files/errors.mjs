@@ -23,6 +23,7 @@ import { Table } from "./table.mjs";
  * @property {string} message
  * @property {number} time
  * @property {number} count
+ * @property {boolean} unknown whether no node is known to have provided the function
  * @property {string} [trace]
  * @property {string} [caller]
  */
@@ -30,18 +31,22 @@ import { Table } from "./table.mjs";
 const maxRows = 100;
 const ongoingMS = 30_000;
 
+/** @type {Set<number>} the codes with which calls are rejected */
+export const rejections = new Set([codes.resourceExhausted, codes.permissionDenied, codes.invalidArgument, codes.invalidRequest]);
+
 /**
- * Returns the recent errors of all nodes, newest first.
+ * Returns the recent errors of all nodes, newest first, except that those of unknown functions come last.
  * @param {Snapshot} snapshot
  */
-export function recentErrors({ monitors }) {
+export function recentErrors(snapshot) {
   /** @type {Map<string, {latest: RecentError, returned: number, attempts: number}>} */
   const merged = new Map();
-  for (const { code, caller, trace_id: trace, error } of [...monitors.values()].flatMap((m) => m.errors)) {
+  for (const { code, caller, trace_id: trace, error } of [...snapshot.monitors.values()].flatMap((m) => m.errors)) {
     const { function: fun, message, node = "" } = error;
     const locs = error.locs ?? [];
     const key = JSON.stringify([fun, locs, node, code, message]);
-    const latest = { key, fun, locs, node, code, message, trace, caller, time: Date.parse(error.time), count: 0 };
+    const unknown = (code === codes.notFound || rejections.has(code)) && snapshot.isUnknown(fun);
+    const latest = { key, fun, locs, node, code, message, trace, caller, time: Date.parse(error.time), count: 0, unknown };
     const entry = merged.get(key) ?? { latest, returned: 0, attempts: 0 };
     if (latest.time > entry.latest.time) entry.latest = latest;
     entry[error.attempt ? "attempts" : "returned"] += error.count;
@@ -49,7 +54,7 @@ export function recentErrors({ monitors }) {
   }
   // The node that ran a call and the node that the caller contacted can both list it.
   return [...merged.values()].map(({ latest, returned, attempts }) => ({ ...latest, count: Math.max(returned, attempts) }))
-    .sort((a, b) => b.time - a.time);
+    .sort((a, b) => Number(a.unknown) - Number(b.unknown) || b.time - a.time);
 }
 
 /**
@@ -121,7 +126,7 @@ export class ErrorTable {
     const silent = snapshot.live.map(({ id }) => snapshot.monitors.get(id)).filter((m) => !m?.detailed || m.errorsFailure).length;
     const denied = errorsDenied(snapshot);
     show(this.#note, [
-      errors.length > maxRows && `The newest ${maxRows} of ${whole(errors.length)}. `,
+      errors.length > maxRows && `Showing ${maxRows} of ${whole(errors.length)}. `,
       silent > 0 && (!denied || errors.length > 0) && `Not available from ${count(silent, "node")}.`,
     ]);
     this.#empty = errors.length === 0;
@@ -130,12 +135,14 @@ export class ErrorTable {
 }
 
 /**
- * Orders the errors that keep occurring by name, because their times would swap them at every poll.
- * @param {RecentError[]} errors newest first
+ * Puts the errors that keep occurring first and orders them by name, because their times would swap them at every poll.
+ * @param {RecentError[]} errors
  */
 function steady(errors) {
-  const limit = (errors[0]?.time ?? 0) - ongoingMS;
-  return errors.toSorted((a, b) => Math.min(b.time, limit) - Math.min(a.time, limit) || compareNames(a.key, b.key));
+  const limit = Math.max(...errors.map(({ time }) => time)) - ongoingMS;
+  /** @param {RecentError} error */
+  const recency = ({ count, time }) => (count > 1 && time > limit ? Number.MAX_SAFE_INTEGER : time);
+  return errors.toSorted((a, b) => Number(a.unknown) - Number(b.unknown) || recency(b) - recency(a) || compareNames(a.key, b.key));
 }
 
 function denial() {

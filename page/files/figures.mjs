@@ -8,6 +8,7 @@ import { quantile } from "./watch.mjs";
 const additive = /** @type {const} */ ([
   "succeeded", "runs", "failures", "errors", "unroutable", "rejected", "timedOut", "partial", "running", "unsuccessfulEver",
 ]);
+const rounding = 1e-6; // the error of a difference of rates
 
 /** Rates are per second. */
 export class Figures {
@@ -32,6 +33,12 @@ export class Figures {
   partial = 0;
 
   get calls() { return this.succeeded + this.errors; }
+  /** The errors that the function itself returned to callers. */
+  get ownErrors() {
+    const rest = this.errors - this.unroutable - this.rejected - this.timedOut;
+    return rest < rounding ? 0 : rest;
+  }
+
   /** The number of calls that the latencies are based on. */
   get samples() { return sum(this.took); }
   /** @returns {number | undefined} in ms */

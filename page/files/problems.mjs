@@ -45,7 +45,7 @@ export class ProblemList {
     this.entries = [...known, ...found.values()];
     if (!isBeingRead(this.#container) || this.entries.length > 2 * maxEntries) {
       /** @param {Entry} entry */
-      const rank = ({ ended, critical }) => (ended !== undefined ? 2 : critical ? 0 : 1);
+      const rank = ({ ended, critical, kind }) => (ended !== undefined ? 3 : critical ? 0 : kind === "unknown" ? 2 : 1);
       this.entries = this.entries.filter(fresh).sort((a, b) => rank(a) - rank(b)).slice(0, maxEntries);
     }
   }
@@ -79,7 +79,7 @@ function latestError({ fun, shards, explains }, errors) {
   if (!explains) return undefined;
   /** @param {RecentError} error */
   const atShard = (error) => shards.length === 0 || shards.some(({ scope }) => scope.locs?.every((loc) => error.locs.includes(loc)));
-  return errors.find((error) => error.fun === fun && explains(error) && atShard(error));
+  return errors.find((error) => (fun === undefined || error.fun === fun) && explains(error) && atShard(error));
 }
 
 /** @param {Entry} entry */

@@ -10,7 +10,7 @@ import { reachable } from "./watch.mjs";
 /** @import { Scope } from "./scope.mjs" */
 
 /** @typedef {{name: string, locs: string[], signature?: string, doc?: string}} Registration */
-/** @typedef {{id: string, name: string, state: string, since: string, resources: string[], functions: Registration[]}} Member */
+/** @typedef {{id: string, name: string, incarnation: number, state: string, since: string, resources: string[], functions: Registration[]}} Member */
 
 /** The cluster, a function, or a shard: a function at one set of locs. */
 export class Group {
@@ -112,10 +112,25 @@ export class Snapshot {
   nodeName(id) { return this.members.find((m) => m.id === id)?.name ?? id; }
 
   /**
-   * Returns the live node that has taken over the name of one that is gone. A node gets a new ID when it restarts.
+   * Returns the node that has taken over the name of one that is gone, even if it has stopped too. A node gets a new
+   * ID when it restarts.
    * @param {Member} member
    */
-  successor(member) { return reachable(member) ? undefined : this.live.find((m) => m.name === member.name); }
+  successor(member) {
+    if (reachable(member)) return undefined;
+    const namesakes = this.members.filter((m) => m.name === member.name);
+    return namesakes.find(reachable) ?? namesakes.sort((a, b) => b.incarnation - a.incarnation).find((m) => m.incarnation > member.incarnation);
+  }
+
+  /**
+   * Reports whether no node is known to provide a function, or to have provided it. Callers can make up any number
+   * of such names.
+   * @param {string | undefined} fun
+   */
+  isUnknown(fun) {
+    const { providers, nodes, parts, total } = this.group({ fun });
+    return providers.size === 0 && nodes.size === 0 && total.ownErrors + total.timedOut === 0 && ![...parts.values()].some((shard) => shard.lost);
+  }
 
   /**
    * @param {string} node

@@ -207,7 +207,10 @@ function nodeRow({ snapshot, problems: recent, scope }, group, member, link) {
 }
 
 /** @param {Problem[]} problems */
-const badges = (problems) => problems.map((p) => [" ", el("span", { class: `badge ${p.critical ? "critical" : "warning"}` }, p.kind)]);
+function badges(problems) {
+  return [...new Set(problems.map((p) => p.kind))].map((kind) =>
+    [" ", el("span", { class: `badge ${problems.some((p) => p.kind === kind && p.critical) ? "critical" : "warning"}` }, kind)]);
+}
 
 /**
  * @param {string} title

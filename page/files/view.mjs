@@ -14,6 +14,7 @@ import { callFragment, fragment } from "./scope.mjs";
 import { Snapshot } from "./snapshot.mjs";
 import { Table } from "./table.mjs";
 import { errorKinds, functionTable, memberTable, nodeState, providerTable, shardTable } from "./tables.mjs";
+import { reachable } from "./watch.mjs";
 
 /** @import { RecentError } from "./errors.mjs" */
 /** @import { Scope } from "./scope.mjs" */
@@ -152,7 +153,7 @@ function describeNode(snapshot, id) {
   if (!member) return "This node is not a member of the cluster. A node gets a new ID when it restarts.";
   const successor = snapshot.successor(member);
   return [el("code", {}, member.id), ` ${nodeState(snapshot, member, snapshot.monitors.get(member.id))}`,
-    successor && [": ", el("a", { href: fragment({ node: successor.id }) }, "show the running node")]];
+    successor && [": ", el("a", { href: fragment({ node: successor.id }) }, reachable(successor) ? "show the running node" : "show its successor")]];
 }
 
 /**

@@ -17,7 +17,7 @@ const fake = {
   nodes: {},
   /** Adds or restarts a node. Each entry of growth is an entry of mpreg.activity, whose counters are increments. */
   start(name, growth, more) {
-    fake.nodes[name] = { id: `${name}-${fake.polls}`, name, state: "alive", version: "current", growth, totals: {}, errors: [], requests: [], ...more };
+    fake.nodes[name] = { id: `${name}-${fake.polls}`, name, incarnation: fake.polls, state: "alive", version: "current", growth, totals: {}, errors: [], requests: [], ...more };
   },
   /** A histogram of n calls of 1 to 2 ms, or of a later bucket. */
   took: (n, bucket = 11) => [...Array(bucket).fill(0), n],
@@ -47,7 +47,7 @@ const functions = {
     return Object.values(fake.nodes).map((node) => {
       for (const step of node.growth) node.totals[[step.name, step.locs]] = grow(node.totals[[step.name, step.locs]], step);
       const registrations = node.growth.filter((e) => e.took && node.state === "alive").map(({ name, locs }) => ({ name, locs }));
-      return { id: node.id, name: node.name, state: node.state, since: new Date(epoch).toISOString(), resources: [], functions: registrations };
+      return { id: node.id, name: node.name, incarnation: node.incarnation, state: node.state, since: new Date(epoch).toISOString(), resources: [], functions: registrations };
     });
   },
   "mpreg.status": ({ version }) => ({

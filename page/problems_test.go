@@ -1,0 +1,58 @@
+package page_test
+
+import "testing"
+
+const (
+	// defineError defines error(function, code, message, node, secondsAgo, count) in a script.
+	defineError = `const error = (name, code, message, node, age = 0, count = 1) =>
+		({code, error: {function: name, message, node, count, time: new Date(Date.now() - 1000 * age).toISOString()}});`
+	errorMessages = `[...document.querySelectorAll("#errors .message code")].map((e) => e.textContent).join("; ")`
+)
+
+// problem is an expression for one part of the current problem that contains a text.
+func problem(text, part string) string {
+	return find("#problems li:not(.ended)", text) + "?.querySelector(" + quoted(part) + ")?.textContent"
+}
+
+// TestProblems checks that simultaneous faults are told apart, and that their problems end with them.
+func TestProblems(t *testing.T) {
+	scenarios(t, map[string]func(*browser){
+		"unknown names": func(b *browser) {
+			b.script(defineError + `const junk = ["j1", "j2", "j3", "j4", "j5"];
+				start("a", [{name: "pay", locs: [], took: took(20), failed: 1, errors: 1},
+					...["", ...junk].map((name) => ({name, locs: [], errors: 2, unroutable: 2}))], {
+					errors: [...junk.map((name, i) => error(name, 1001, name, "a", 5 - i)),
+						error("pay", 1003, "first", "a", 9), error("pay", 1003, "second", "a", 8), error("pay", 1003, "repeated", "a", 10, 7)]});`)
+			b.await(`[...document.querySelectorAll("#problems a")].map((e) => e.textContent).join("; ")`, "pay fails on a; Calls to unknown functions")
+			b.await(problem("unknown", "p"), "6.0 calls/s fail. No node has registered j1, j2, j3 and 2 more.")
+			b.expect(problem("unknown", "code"), "j5")
+			b.expect(errorMessages, "repeated; second; first; j5; j4; j3; j2; j1")
+			b.script(`nodes.a.growth = [{name: "j1", locs: [], errors: 2, unroutable: 2}];`)
+			b.await(currentProblems, "j1 is unknown")
+			b.script(`nodes.a.growth = [];`)
+			b.await(currentProblems, "")
+			b.expect(`document.querySelectorAll("#problems li").length`, "2")
+		},
+		"a node that died, restarted and left": func(b *browser) {
+			b.script(`start("c", [], {state: "dead"});`)
+			b.await(currentProblems, "Node c is dead")
+			b.script(`nodes.first = nodes.c; start("c", [], {state: "left"});
+				nodes.a.growth = [{name: "f", locs: [], lost: "left", lost_node: "c", lost_ms: 5000}];`)
+			b.await(currentProblems, "f has no provider")
+			b.expect(`document.querySelector("#summary").innerText.includes("dead")`, "false")
+			b.script(`nodes.second = nodes.c; start("c", [], {state: "dead"});`)
+			b.await(currentProblems, "Node c is dead; f has no provider")
+		},
+		"shards that were lost for different reasons": func(b *browser) {
+			b.script(`const shard = (loc, lost, lost_node, lost_ms) => ({name: "f", locs: [loc], lost, lost_node, lost_ms});
+				start("a", [shard("s=3", "left", "b", 50000), shard("s=4", "left", "c", 40000), shard("s=5", "left", "c", 40000),
+					shard("s=6", "unregistered", "a", 15000)]);`)
+			b.await(currentProblems, "f has no provider at s=3, s=4, s=5; f has no provider at s=6")
+			b.expect(problem("s=4", "p"), "Last providers: b left 50 s ago, c left 40 s ago.")
+			b.expect(problem("s=6", "p"), "Last provider: unregistered on a 15 s ago, or its worker disconnected.")
+			b.expect(find("#functions tbody tr", "4 shards")+`.querySelectorAll(".badge").length`, "1")
+			b.script(`nodes.a.growth = nodes.a.growth.map(({name, locs}) => ({name, locs, took: took(2)}));`)
+			b.await(currentProblems, "")
+		},
+	})
+}
