@@ -27,21 +27,24 @@ func (p *Pool) declare(w *Worker, offers []workerOffer) {
 	budget := maxWorkerSchemas - p.schemaBytes(w, offers)
 	for i := range offers {
 		o := &offers[i]
-		var d registry.Declaration
-		var signatureErr, schemaErr error
-		d.Signature, signatureErr = parseSignature(o.Signature)
+		var (
+			schemas   *gofunc.Schemas
+			stream    bool
+			schemaErr error
+		)
+		signature, signatureErr := parseSignature(o.Signature)
 		if isGiven(o.Schema) {
 			c := schemaCleaner{budget: min(budget, maxSchemaBytes)}
 			before := c.budget
-			d.Schemas, d.Stream, schemaErr = c.parseSchemas(o.Schema)
+			schemas, stream, schemaErr = c.parseSchemas(o.Schema)
 			o.schemaBytes = before - c.budget
 			budget -= o.schemaBytes // also after an error, to limit the work for one HELLO
 		}
 		if err := errors.Join(signatureErr, schemaErr); err != nil {
 			w.node.WarnThrottled(w.node.Log, w.link.RemoteAddr(), "ignoring the types of a worker's function", "function", o.Function, "err", err)
 		}
-		if o.Signature, o.Schema = nil, nil; d.Signature != "" || d.Schemas != nil {
-			o.declaration = &d
+		if o.Signature, o.Schema = nil, nil; signature != "" || schemas != nil {
+			o.declaration = &registry.Declaration{Signature: signature, Schemas: schemas, Stream: stream}
 		}
 	}
 }
