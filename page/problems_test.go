@@ -17,6 +17,25 @@ func problem(text, part string) string {
 // TestProblems checks that simultaneous faults are told apart, and that their problems end with them.
 func TestProblems(t *testing.T) {
 	scenarios(t, map[string]func(*browser){
+		"failures on one node and rejected calls on all": func(b *browser) {
+			b.script(defineError + `const rejected = (node) => error("pay", 1006, "want 1 argument", node);
+				start("a", [{name: "pay", locs: [], errors: 30, rejected: 20}], {errors: [rejected("b"), rejected("c"), error("pay", 1003, "card refused", "b", 1)]});
+				start("b", [{name: "pay", locs: [], took: took(10, 20), failed: 10}]);
+				start("c", [{name: "pay", locs: [], took: took(10, 20)}]);`)
+			b.await(currentProblems, "pay fails on b; pay rejects calls")
+			b.expect(problem("fails on", "code"), "card refused")
+			b.expect(problem("rejects", "code"), "want 1 argument")
+			b.script(`nodes.a.growth = []; nodes.b.growth[0].failed = 0;`)
+			b.await(currentProblems, "")
+		},
+		"a worker that crashed": func(b *browser) {
+			b.script(`const report = (lost, lost_ms) => [{name: "f", locs: ["s=6"], lost, lost_node: "g", lost_ms}];
+				start("a", report("unregistered", 14990)); start("g", report("disconnected", 15000)); start("z", report("unregistered", 14980));`)
+			b.sees("#problems li.critical", "Last provider: a worker on g disconnected 15 s ago.")
+			b.await(currentProblems, "f has no provider at s=6")
+			b.script(`for (const node of Object.values(nodes)) node.growth = [{name: "f", locs: ["s=6"], took: took(2)}];`)
+			b.await(currentProblems, "")
+		},
 		"unknown names": func(b *browser) {
 			b.script(defineError + `const junk = ["j1", "j2", "j3", "j4", "j5"];
 				start("a", [{name: "pay", locs: [], took: took(20), failed: 1, errors: 1},
@@ -49,7 +68,7 @@ func TestProblems(t *testing.T) {
 					shard("s=6", "unregistered", "a", 15000)]);`)
 			b.await(currentProblems, "f has no provider at s=3, s=4, s=5; f has no provider at s=6")
 			b.expect(problem("s=4", "p"), "Last providers: b left 50 s ago, c left 40 s ago.")
-			b.expect(problem("s=6", "p"), "Last provider: unregistered on a 15 s ago, or its worker disconnected.")
+			b.expect(problem("s=6", "p"), "Last provider: unregistered on a 15 s ago, or its worker stopped.")
 			b.expect(find("#functions tbody tr", "4 shards")+`.querySelectorAll(".badge").length`, "1")
 			b.script(`nodes.a.growth = nodes.a.growth.map(({name, locs}) => ({name, locs, took: took(2)}));`)
 			b.await(currentProblems, "")

@@ -9,7 +9,7 @@ import { codes } from "./mpreg.mjs";
 /** @import { RecentError } from "./errors.mjs" */
 /** @import { Figures } from "./figures.mjs" */
 /** @import { Scope } from "./scope.mjs" */
-/** @import { Group, Member, Snapshot } from "./snapshot.mjs" */
+/** @import { Group, Loss, Member, Snapshot } from "./snapshot.mjs" */
 
 /**
  * @typedef {object} Problem
@@ -126,11 +126,12 @@ const partialAnswers = (partial) => (partial > 0 ? ` ${rate(partial)} calls/s ar
 
 /**
  * Says how a shard lost its last provider.
- * @param {NonNullable<Group["lost"]>} lost
+ * @param {Loss} lost
  */
 export function describeLoss({ cause, node, ms }) {
   const name = node || "its node";
-  return `${cause === "unregistered" ? `unregistered on ${name}` : `${name} ${cause}`} ${time(Math.max(ms, 1000))} ago`;
+  const event = { unregistered: `unregistered on ${name}`, disconnected: `a worker on ${name} disconnected` }[cause] ?? `${name} ${cause}`;
+  return `${event} ${time(Math.max(ms, 1000))} ago`;
 }
 
 /** @type {Check} */
@@ -142,11 +143,11 @@ function noProvider(fun, snapshot) {
     const losses = [...new Map(oldestFirst.map((lost) => [lost.node, describeLoss(lost)])).values()];
     const errors = shards.reduce((n, { total }) => n + total.errors, 0);
     const partial = shards.reduce((n, { total }) => n + total.partial, 0);
-    const hint = cause === "unregistered" ? ", or its worker disconnected" : "";
+    const hint = cause === "unregistered" ? ", or its worker stopped" : "";
     const effect = errors > 0 ? ` ${rate(errors)} calls/s fail.${partialAnswers(partial)}` : "";
     return locate(fun, snapshot, {
       key: `no provider ${cause}`, kind: "no provider", title: "has no provider", shards,
-      critical: errors > 0 || cause === "died", // the other causes may be deliberate
+      critical: errors > 0 || cause === "died" || cause === "disconnected", // the other causes may be deliberate
       detail: `Last provider${losses.length > 1 ? "s" : ""}: ${abbreviate(losses)}${hint}.${effect}`,
     });
   });

@@ -11,6 +11,7 @@ import { reachable } from "./watch.mjs";
 
 /** @typedef {{name: string, locs: string[], signature?: string, doc?: string}} Registration */
 /** @typedef {{id: string, name: string, incarnation: number, state: string, since: string, resources: string[], functions: Registration[]}} Member */
+/** @typedef {{cause: string, node?: string, ms: number}} Loss */
 
 /** The cluster, a function, or a shard: a function at one set of locs. */
 export class Group {
@@ -22,7 +23,7 @@ export class Group {
   providers = new Set();
   /** @type {Map<string, Group>} the cluster's functions or a function's shards, by key */
   parts = new Map();
-  /** @type {{cause: string, node?: string, ms: number} | undefined} how and when a shard lost its last provider */
+  /** @type {Loss | undefined} how and when a shard lost its last provider */
   lost;
   /** @type {Registration | undefined} one registration of a function */
   registration;
@@ -70,6 +71,18 @@ export class Group {
    * @param {string} [node]
    */
   at(node) { return node === undefined ? this.total : this.nodes.get(node) ?? new Figures(); }
+}
+
+/**
+ * Returns the more recent of two reports of a loss. Only a worker's own node knows that it disconnected; the others
+ * see its functions unregistered.
+ * @param {Loss | undefined} a
+ * @param {Loss} b
+ */
+function mergeLosses(a, b) {
+  if (!a) return b;
+  const [newer, older] = a.ms <= b.ms ? [a, b] : [b, a];
+  return newer.node === older.node && newer.cause === "unregistered" && older.cause === "disconnected" ? older : newer;
 }
 
 export class Snapshot {
@@ -155,7 +168,7 @@ export class Snapshot {
     for (const [{ locs, lost, lost_node: lastNode, lost_ms: ms = 0 }, counted] of shards ?? [/** @type {const} */ ([entry, figures])]) {
       const shard = whole.part({ fun, locs });
       shard.count(node, counted);
-      if (lost && !(shard.lost && shard.lost.ms <= ms)) shard.lost = { cause: lost, node: lastNode, ms };
+      if (lost) shard.lost = mergeLosses(shard.lost, { cause: lost, node: lastNode, ms });
     }
   }
 
