@@ -51,11 +51,19 @@ function format(text) {
     .replace(/\n{3,}/g, "\n\n");
 }
 
+/** Returns the code of values.ts as a template literal, for the program of worker threads. */
+function valuesLiteral() {
+  const compilerOptions = { target: ts.ScriptTarget.ESNext, removeComments: true, newLine: ts.NewLineKind.LineFeed };
+  const { outputText } = ts.transpileModule(inline("values", new Set()), { compilerOptions });
+  const code = outputText.replace('"use strict";\n', "");
+  return `\`\n${code.replace(/[\\`]|\$(?=\{)/g, "\\$&")}\``;
+}
+
 const seen = new Set();
 const source = inline("index", seen) + inline("protocol", seen); // which is imported only for its types
 const output = compile(source.replace(/^$/gm, blankLine));
 const files = {
-  "mpreg.mjs": banner + format(output["mpreg.mjs"]),
+  "mpreg.mjs": banner + format(output["mpreg.mjs"].replace('"<values.ts>"', valuesLiteral)),
   "mpreg.d.mts": `${banner}/// <reference lib="es2022" />\n${format(output["mpreg.d.mts"])}`,
 };
 for (const [name, text] of Object.entries(files)) {

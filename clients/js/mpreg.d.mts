@@ -38,6 +38,10 @@ interface CborLibrary {
   encode(value: unknown, options: Untyped): Uint8Array;
   decode(bytes: Uint8Array, options: Untyped): unknown;
   Tagged: new (tag: number, value: unknown) => unknown;
+  Token: new (type: Untyped, value: unknown) => unknown;
+  Type: {
+    float: unknown;
+  };
 }
 type Log = (message: string, error?: unknown) => void;
 /** Certificates and keys in PEM format. */
@@ -210,7 +214,10 @@ type Offers = Readonly<Record<string, WorkerFunction | Offer | readonly (WorkerF
 /** The functions of one call of Cluster.offer. */
 declare class Worker {
   #private;
-  /** Resolves when the functions are first registered. Rejects if a node refuses them, or the worker stops before. */
+  /**
+   * Resolves when the functions are first registered. Rejects if a node refuses them, a module cannot be
+   * loaded, or the client is closed. After stop, it may never settle.
+   */
   readonly ready: Promise<void>;
   /** Unregisters the functions and waits for their running calls. Calls that have not started go to other workers. */
   stop(): Promise<void>;

@@ -55,6 +55,10 @@ function clientClosed() {
   return notExecuted(codes.unavailable, "the client is closed");
 }
 
+function unencodableResult(cause) {
+  return new MpregError(codes.internal, `cannot encode the result: ${messageOf(cause)}`);
+}
+
 /** Returns the message of anything that was thrown. */
 function messageOf(thrown) {
   try {
@@ -233,6 +237,7 @@ function jwtExpiry(token) {
 const maxTickInterval = 750;
 const ticksBeforeProbe = { expecting: 2, idle: 20 };
 const ticksUntilUnresponsive = 3; // after the probe: about 3 s of silence in all, as in the Go client
+const stallThreshold = maxTickInterval + 500; // between two ticks
 const maxTransferExtensions = 24; // ten minutes with the default timeout
 
 /**
@@ -243,12 +248,17 @@ class Keepalive {
   #link;
   #ticksUntilLost;
   #timer;
+  #enabled;
   #received = 0;
+  #checkedAt = Date.now(); // unlike performance.now, it advances while the machine is suspended
+  #stalled = false;
   #silence = Keepalive.#noSilence();
 
+  /** With a timeout of Infinity, it only detects stalls. */
   constructor(link, timeout) {
     const interval = Math.min(timeout / 32, maxTickInterval);
     this.#link = link;
+    this.#enabled = timeout < Infinity;
     this.#ticksUntilLost = Math.ceil(timeout / interval);
     this.#timer = setInterval(() => this.#tick(), interval);
   }
@@ -257,11 +267,29 @@ class Keepalive {
     clearInterval(this.#timer);
   }
 
+  /** Reports whether the program has stalled since the last call, in which case it may have missed the node's pings. */
+  takeStall() {
+    this.#checkForStall();
+    const stalled = this.#stalled;
+    this.#stalled = false;
+    return stalled;
+  }
+
+  #checkForStall() {
+    const now = Date.now();
+    if (now - this.#checkedAt > stallThreshold)
+      this.#stalled = true;
+    this.#checkedAt = now;
+  }
+
   static #noSilence() {
     return { ticks: 0, expecting: 0, probedAt: 0, extensions: 0 };
   }
 
   #tick() {
+    this.#checkForStall();
+    if (!this.#enabled)
+      return;
     const received = this.#link.received();
     if (received !== this.#received) {
       this.#received = received;
@@ -352,7 +380,8 @@ function isPlain(value, depth = 0) {
  * Sets, and Maps with a key that is not a string. It throws a TypeError for a value that would lose its contents.
  * path is the position of the value, and is restored on return.
  */
-function normalize(value, path, how = {}) {
+function normalize(original, path, how = {}) {
+  const value = applyToJSON(original, path);
   if (typeof value === "function" || typeof value === "symbol")
     throw unsendable(`a ${typeof value}`, path);
   if (typeof value !== "object" || value === null)
@@ -375,17 +404,48 @@ function normalize(value, path, how = {}) {
       throw unsendable("a Date that is invalid or outside the years 0 to 9999", path);
     return new Date(value.getTime());
   }
-  const { toJSON } = value;
-  const converted = typeof toJSON === "function" ? toJSON.call(value, String(path.at(-1) ?? "")) : value;
-  if (converted !== value)
-    return normalize(converted, path, how);
+  if (type === "String" || type === "Number" || type === "Boolean")
+    return value.valueOf();
   if (type === "Set")
     return new Set(normalizeList([...value], path, how));
   if (type === "Map")
     return normalizeMap(value, path, how);
   if (type === "Error" || (type !== "Object" && Object.keys(value).length === 0))
     throw unsendable(`a value of type ${type}`, path);
+  if (isRawJSON(value))
+    return /^-?\d{16,}$/.test(value.rawJSON) ? BigInt(value.rawJSON) : JSON.parse(value.rawJSON);
   return normalizeObject(value, path, how);
+}
+
+/** Calls toJSON once, as JSON.stringify does. The built-in ones of Date and Buffer would only lose the type. */
+function applyToJSON(value, path) {
+  if (typeof value !== "object" && typeof value !== "bigint")
+    return value;
+  const toJSON = value?.toJSON;
+  if (typeof toJSON !== "function" || (ArrayBuffer.isView(value) && "readUInt8" in value))
+    return value;
+  const converted = toJSON.call(value, String(path.at(-1) ?? ""));
+  if (typeName(value) !== "Date")
+    return converted;
+  const standard = Number.isNaN(Number(value)) ? null : Date.prototype.toISOString.call(value);
+  return converted === standard ? value : converted;
+}
+
+function isRawJSON(value) {
+  return JSON.isRawJSON?.(value) ?? false;
+}
+
+/**
+ * Reports whether a function's result is a stream. An object that has data of its own is a value even if it is
+ * iterable, like a page of search results.
+ */
+function isStream(value) {
+  if (typeof value !== "object" || value === null)
+    return false;
+  const { next, pipe, toJSON } = value;
+  if (typeof next === "function")
+    return Symbol.asyncIterator in value || Symbol.iterator in value;
+  return Symbol.asyncIterator in value && (typeof pipe === "function" || (!toJSON && Object.keys(value).length === 0));
 }
 
 function normalizeAt(step, value, path, how) {
@@ -497,7 +557,8 @@ function encodeCbor(library, root) {
     }
   }
 
-  return library.encode(convert(root), { float64: true, mapSorter: undefined });
+  const number = (value) => (Object.is(value, -0) ? new library.Token(library.Type.float, value) : null); // not the integer 0
+  return library.encode(convert(root), { float64: true, mapSorter: undefined, typeEncoders: { number } });
 }
 
 /** Decodes a value. It throws for an unknown tag. */
@@ -635,7 +696,6 @@ function writeJSON(value, path = []) {
     case "Object":
       return `{${Object.entries(value).map(([key, part]) => `${JSON.stringify(key)}:${writeAt(key, part)}`).join(",")}}`;
     case "Uint8Array":
-    case "Uint8ClampedArray":
       return `"${base64(bytesOf(value))}"`;
     case "Date":
       return JSON.stringify(value);
@@ -841,6 +901,8 @@ function explain(error) {
     return explain(errors[0]); // one for each address of the host
   if (/SELF_SIGNED|UNABLE_TO_(VERIFY|GET_ISSUER)/.test(String(code)))
     return `${message}; to trust a private CA, set MPREG_TLS_CA or the tls option`;
+  if (/(response:|status) 401$/.test(message))
+    return `${message}; if the node requires a client certificate, set MPREG_TLS_CERT and MPREG_TLS_KEY or the tls option`;
   return message.trim() || "the WebSocket handshake failed";
 }
 
@@ -935,6 +997,7 @@ class Link {
   #pending = new Map();
   #closed = new AbortController();
   #keepalive;
+  #verification;
   #holds = 0;
   #messagesReceived = 0;
   #sentSinceReceive = 0;
@@ -1022,6 +1085,27 @@ class Link {
       await this.credentials?.renew();
   }
 
+  /**
+   * After a blocked event loop, the node may have dropped a link that still looks open. In that case this returns a
+   * promise for new requests to wait for. It resolves when the node has responded, or the link is retired or closed.
+   */
+  verify() {
+    if (this.#keepalive?.takeStall()) {
+      const verification = (this.#verification ??= new Deferred());
+      const finish = () => {
+        if (this.#verification === verification)
+          this.#endVerification();
+      };
+      this.roundTrip().then(finish, finish);
+    }
+    return this.#verification?.promise;
+  }
+
+  #endVerification() {
+    this.#verification?.resolve();
+    this.#verification = undefined;
+  }
+
   /** Cancels a pending request. Its receiver gets no more messages. */
   cancel(u) {
     if (!this.#pending.delete(u))
@@ -1051,6 +1135,7 @@ class Link {
     if (this.state !== "active")
       return;
     this.state = "retired";
+    this.#endVerification();
     this.reason = reason;
     this.listener?.changed(this);
     this.#closeIfDone();
@@ -1114,8 +1199,6 @@ class Link {
   }
 
   #monitor() {
-    if (this.#config.keepalive === 0 || this.#config.keepalive === Infinity)
-      return;
     const silent = `${redact(this.url)} stopped responding`;
     this.#keepalive = new Keepalive({
       received: () => this.#messagesReceived + (this.#socket.tcp?.bytesRead ?? 0),
@@ -1124,7 +1207,7 @@ class Link {
       unresponsive: () => this.retire(silent),
       mayBeTransferring: () => this.#mayBeTransferring(),
       lost: () => this.close(silent),
-    }, this.#config.keepalive);
+    }, this.#config.keepalive || Infinity);
   }
 
   // The progress of an upload is not visible, nor in a browser that of a download. In those cases the link gets
@@ -1269,6 +1352,15 @@ class Exchange {
     try {
       for (;;) {
         const link = parent ?? this.#connection.current() ?? (await this.#waitForLink());
+        const verification = parent ? undefined : link.verify(); // a nested call has no other link to go to
+        if (verification) {
+          await this.#waitFor((resolve) => {
+            void verification.then(resolve);
+            return () => { }; // other requests wait for it too
+          });
+          if (link.state !== "active")
+            continue;
+        }
         const tokenGeneration = link.credentials?.generation;
         const response = await this.#attempt(link);
         if (response.error) {
@@ -1850,6 +1942,10 @@ class Config {
     checkOptions("tls", options.tls, tlsOptionTypes);
     if (!nodeProcess && (options.tls ?? options.tokenFile))
       throw new TypeError("the options tls and tokenFile need Node.js");
+    for (const [name, value] of Object.entries(options.tls ?? {})) {
+      if (typeof value === "string" && value !== "" && !value.includes("-----BEGIN"))
+        throw new TypeError(`tls option "${name}" must be PEM text, not a file name`);
+    }
     if (options.cbor && !options.cbor.Tagged)
       throw new TypeError('the cbor option must be the cborg module: import * as cbor from "cborg"');
     this.#urls = urls == null ? undefined : [urls].flat().flatMap(splitURLs);
@@ -2240,7 +2336,7 @@ class Invocation {
   #call;
   #canceled = new AbortController();
   #window;
-  #itemsSent = 0;
+  #yielded = 0;
   #wake;
 
   constructor(session, registration, call) {
@@ -2302,7 +2398,7 @@ class Invocation {
     const nested = { onBehalfOf: u, [parentLink]: this.#session.link };
     const context = { ...this.#call, signal: this.#canceled.signal, cluster: worker.cluster.with(nested) };
     const result = await run.apply(context, Object.keys(kwargs).length > 0 ? [...args, kwargs] : args);
-    if (isIterator(result))
+    if (isStream(result))
       return this.#consume(result);
     context.signal.throwIfAborted(); // nobody needs the result
     return { answer: result ?? null };
@@ -2312,9 +2408,8 @@ class Invocation {
   async #consume(items) {
     const { signal } = this.#canceled;
     const collected = [];
-    let count = 0;
     for await (const item of items) {
-      if (++count % itemsPerTurn === 0)
+      if (++this.#yielded % itemsPerTurn === 0)
         await new Promise((resolve) => after(0, resolve));
       while (this.#window <= 0 && !signal.aborted) {
         const woken = new Deferred();
@@ -2325,13 +2420,12 @@ class Invocation {
       if (this.#call.stream) {
         this.#session.link.send(this.#encode({ item: item ?? null }));
         this.#window--;
-        this.#itemsSent++;
       }
-      else if (collected.push(item) > maxCollectedItems) {
+      else if (collected.push(copyItem(item)) > maxCollectedItems) {
         throw new MpregError(codes.resourceExhausted, "the function yields too many items for one result; call it as a stream");
       }
     }
-    return this.#call.stream ? { items: count } : { answer: collected };
+    return this.#call.stream ? { items: this.#yielded } : { answer: collected };
   }
 
   #encode(fields) {
@@ -2341,7 +2435,7 @@ class Invocation {
       data = encodeMessage({ role: "internal-answer", u: this.#call.u, ...fields }, link.cbor);
     }
     catch (error) {
-      throw new MpregError(codes.internal, `cannot encode the result: ${messageOf(error)}`);
+      throw unencodableResult(error);
     }
     // The node would close the connection for a message far above its limit.
     if (data.length > max)
@@ -2351,7 +2445,7 @@ class Invocation {
 
   #encodeFailure(thrown) {
     const code = thrown instanceof MpregError && Number.isInteger(thrown.code) ? thrown.code : codes.failed;
-    const declined = thrown instanceof Busy && this.#itemsSent === 0;
+    const declined = thrown instanceof Busy && this.#yielded === 0;
     const { signal } = this.#canceled;
     const causedByCancellation = signal.aborted && (thrown === signal.reason || thrown instanceof MpregError || thrown?.name === "AbortError");
     if (!declined && !causedByCancellation && code < firstApplicationCode) {
@@ -2361,7 +2455,7 @@ class Invocation {
     const message = messageOf(thrown);
     try {
       const { details } = (thrown ?? {});
-      return this.#encode({ executed, error: { code, message, details: typeof details === "object" && !Array.isArray(details) ? details : undefined } });
+      return this.#encode({ executed, error: { code, message, details: sendableDetails(details) } });
     }
     catch {
       return encodeMessage({ role: "internal-answer", u: this.#call.u, executed, error: { code, message: message.slice(0, 4096) } });
@@ -2369,18 +2463,51 @@ class Invocation {
   }
 }
 
-function isIterator(value) {
-  if (typeof value !== "object" || value === null)
+/** Copies an item, which its generator may change before the list is sent. */
+function copyItem(item) {
+  try {
+    return normalize(item, [], { copyBuffers: true });
+  }
+  catch (error) {
+    throw unencodableResult(error);
+  }
+}
+
+/** Keeps one detail that cannot be sent from costing the others. It gets the form of JSON.stringify, or is left out. */
+function sendableDetails(details) {
+  if (typeof details !== "object" || details === null || Array.isArray(details))
+    return undefined;
+  if (succeeds(() => encodeMessage({ details })))
+    return details;
+  return Object.fromEntries(Object.entries(details).flatMap(([key, value]) => {
+    if (succeeds(() => encodeMessage({ value })))
+      return [[key, value]];
+    return succeeds(() => { value = JSON.parse(JSON.stringify(value)); }) ? [[key, value]] : [];
+  }));
+}
+
+function succeeds(action) {
+  try {
+    action();
+    return true;
+  }
+  catch {
     return false;
-  return Symbol.asyncIterator in value || (Symbol.iterator in value && typeof value.next === "function");
+  }
 }
 
 const watched = new Set();
+const exitGrace = 1000; // for the program to end by itself after its supervisor
+
+// All copies of this module in a process use the first one's function, or each would exit when its own calls are done.
+const sharedWatch = Symbol.for("mpreg.watchProcess");
 
 function watchProcess(workers) {
   const process = nodeProcess;
-  if (!process)
-    return () => { };
+  return process ? (process[sharedWatch] ??= watch)(process, workers) : () => { };
+}
+
+function watch(process, workers) {
   const supervised = Boolean(process.env.MPREG_SUPERVISED); // the node closes the standard input when it ends
   if (watched.size === 0) {
     process.prependOnceListener("SIGTERM", onTerminate);
@@ -2404,8 +2531,12 @@ function onTerminate() {
     void stopAll().then(() => nodeProcess?.exit());
 }
 
+// A timer or a connection pool would keep the process running until it is killed.
 function onSupervisorGone() {
-  void stopAll();
+  void stopAll().then(() => {
+    if (nodeProcess?.listenerCount("SIGTERM") === 0)
+      setTimeout(() => nodeProcess?.exit(), exitGrace).unref();
+  });
 }
 
 // No connection closes before all have finished, because a function may use any of them.
@@ -2449,6 +2580,7 @@ class Registry {
     });
   }
 
+  /** Adds a worker. One that is loading is added again when it has finished. */
   add(worker) {
     if (this.#connection.closed)
       return worker.fail(clientClosed());
@@ -2515,13 +2647,14 @@ class Registry {
   }
 
   #active() {
-    return [...this.#workers].filter(({ state }) => state !== "stopped");
+    return [...this.#workers].filter(({ state }) => state === "starting" || state === "serving");
   }
 
   /** Lists the registrations of each name, those of the latest worker first. */
   #index() {
     this.#byName = new Map();
-    for (const registration of [...this.#workers].reverse().flatMap((worker) => worker.registrations)) {
+    const loaded = [...this.#workers].filter(({ state }) => state !== "loading");
+    for (const registration of loaded.reverse().flatMap((worker) => worker.registrations)) {
       const list = this.#byName.get(registration.name) ?? [];
       list.push(registration);
       this.#byName.set(registration.name, list);
@@ -2641,10 +2774,13 @@ class Registry {
 
   async #goodbye(session, worker) {
     const others = [...session.announced];
+    // What another worker provides too stays registered, or the node would fail the calls that it has queued.
+    const kept = new Set(others.flatMap(({ registrations }) => registrations.map(identity)));
+    const gone = worker.registrations.filter((registration) => !kept.has(identity(registration)));
     // An entry without locs also matches the registrations of other workers, so these are repeated afterwards.
     const names = new Set(worker.registrations.map(({ name }) => name));
-    const offers = others.length > 0 ? worker.registrations.map(({ name, locs }) => ({ fun: name, locs })) : undefined;
-    const confirmed = notice(session.link, "GOODBYE", { offers });
+    const offers = others.length > 0 ? gone.map(({ name, locs }) => ({ fun: name, locs })) : undefined;
+    const confirmed = offers?.length === 0 ? undefined : notice(session.link, "GOODBYE", { offers });
     const affected = others.filter((other) => other.registrations.some(({ name }) => names.has(name)));
     await Promise.all([confirmed, ...affected.map((other) => this.#hello(session, other))]);
   }
@@ -2658,6 +2794,10 @@ class Registry {
     else
       new Invocation(session, registration, call);
   }
+}
+
+function identity({ name, locs }) {
+  return JSON.stringify([name, ...[...locs].sort()]);
 }
 
 function notice(link, what, fields) {
@@ -2694,18 +2834,191 @@ function bestMatch(candidates, { offer_locs, locs }) {
   return matches.sort((a, b) => order * (a.locs.length - b.locs.length) || stopped(a) - stopped(b))[0] ?? candidates[0];
 }
 
+// The build puts the code of that file here. Without it, postMessage would ignore toJSON and reject methods.
+const valuesProgram = `
+const maxDepth = 1000;
+function typeName(value) {
+  return Object.prototype.toString.call(value).slice(8, -1);
+}
+function setOwn(object, key, value) {
+  if (key === "__proto__")
+    Object.defineProperty(object, key, { value, enumerable: true, writable: true, configurable: true });
+  else
+    object[key] = value;
+}
+function pointerTo(path) {
+  return path.map((step) => \`/\${String(step).replaceAll("~", "~0").replaceAll("/", "~1")}\`).join("");
+}
+function isPlain(value, depth = 0) {
+  switch (typeof value) {
+    case "string":
+    case "boolean":
+    case "undefined":
+      return true;
+    case "number":
+      return Math.abs(value) <= Number.MAX_SAFE_INTEGER && !Object.is(value, -0);
+    case "object":
+      break;
+    default:
+      return false;
+  }
+  if (value === null)
+    return true;
+  if (depth > maxDepth)
+    return false;
+  if (Array.isArray(value)) {
+    for (const element of value)
+      if (!isPlain(element, depth + 1))
+        return false;
+    return true;
+  }
+  if (Object.getPrototypeOf(value) !== Object.prototype)
+    return false;
+  for (const key in value)
+    if (!isPlain(value[key], depth + 1))
+      return false;
+  return true;
+}
+function normalize(original, path, how = {}) {
+  const value = applyToJSON(original, path);
+  if (typeof value === "function" || typeof value === "symbol")
+    throw unsendable(\`a \${typeof value}\`, path);
+  if (typeof value !== "object" || value === null)
+    return value ?? null;
+  if (path.length > maxDepth)
+    throw unsendable(\`a value that is circular or over \${maxDepth} levels deep\`, path.slice(0, 6));
+  if (how.isReference?.(value, path))
+    return null;
+  if (Array.isArray(value))
+    return normalizeList(value, path, how);
+  const type = typeName(value);
+  if (ArrayBuffer.isView(value) || type === "ArrayBuffer" || type === "SharedArrayBuffer") {
+    const array = asTypedArray(value, type);
+    return how.copyBuffers ? array.slice() : array;
+  }
+  if (type === "Date") {
+    const year = value.getUTCFullYear();
+    if (!(year >= 0 && year <= 9999))
+      throw unsendable("a Date that is invalid or outside the years 0 to 9999", path);
+    return new Date(value.getTime());
+  }
+  if (type === "String" || type === "Number" || type === "Boolean")
+    return value.valueOf();
+  if (type === "Set")
+    return new Set(normalizeList([...value], path, how));
+  if (type === "Map")
+    return normalizeMap(value, path, how);
+  if (type === "Error" || (type !== "Object" && Object.keys(value).length === 0))
+    throw unsendable(\`a value of type \${type}\`, path);
+  if (isRawJSON(value))
+    return /^-?\\d{16,}$/.test(value.rawJSON) ? BigInt(value.rawJSON) : JSON.parse(value.rawJSON);
+  return normalizeObject(value, path, how);
+}
+function applyToJSON(value, path) {
+  if (typeof value !== "object" && typeof value !== "bigint")
+    return value;
+  const toJSON = value?.toJSON;
+  if (typeof toJSON !== "function" || (ArrayBuffer.isView(value) && "readUInt8" in value))
+    return value;
+  const converted = toJSON.call(value, String(path.at(-1) ?? ""));
+  if (typeName(value) !== "Date")
+    return converted;
+  const standard = Number.isNaN(Number(value)) ? null : Date.prototype.toISOString.call(value);
+  return converted === standard ? value : converted;
+}
+function isRawJSON(value) {
+  return JSON.isRawJSON?.(value) ?? false;
+}
+function isStream(value) {
+  if (typeof value !== "object" || value === null)
+    return false;
+  const { next, pipe, toJSON } = value;
+  if (typeof next === "function")
+    return Symbol.asyncIterator in value || Symbol.iterator in value;
+  return Symbol.asyncIterator in value && (typeof pipe === "function" || (!toJSON && Object.keys(value).length === 0));
+}
+function normalizeAt(step, value, path, how) {
+  path.push(step);
+  const result = normalize(value, path, how);
+  path.pop();
+  return result;
+}
+function normalizeList(list, path, how) {
+  const result = [];
+  for (let i = 0; i < list.length; i++)
+    result.push(normalizeAt(i, list[i], path, how));
+  return result;
+}
+function normalizeObject(object, path, how) {
+  const result = {};
+  for (const key of Object.keys(object)) {
+    const value = object[key];
+    if (value !== undefined && typeof value !== "function")
+      setOwn(result, key, normalizeAt(key, value, path, how));
+  }
+  return result;
+}
+function normalizeMap(map, path, how) {
+  const result = new Map();
+  for (const [key, value] of map) {
+    const step = typeof key === "string" ? key : result.size;
+    result.set(normalizeAt(step, key, path, {}), normalizeAt(step, value, path, how));
+  }
+  return objectIfPossible(result);
+}
+function objectIfPossible(map) {
+  for (const key of map.keys())
+    if (typeof key !== "string")
+      return map;
+  return Object.fromEntries(map);
+}
+function asTypedArray(value, type) {
+  if (!ArrayBuffer.isView(value))
+    return new Uint8Array(value);
+  return type === "Uint8Array" || type === "DataView" ? bytesOf(value) : value;
+}
+function bytesOf(view) {
+  return new Uint8Array(view.buffer, view.byteOffset, view.byteLength);
+}
+function unsendable(what, path, hint = "") {
+  return new TypeError(\`cannot send \${what}\${path.length > 0 ? \` at \${pointerTo(path)}\` : ""}\${hint}\`);
+}
+`;
+
 // The thread's program is text, so that a bundler cannot rewrite it. It is valid as a script and as a module.
+// It replies once to each message: {} loads the module, {call, args} calls the function, and {next} gets an item.
 const threadProgram = `import("node:worker_threads").then(({ parentPort, workerData }) => {
-  parentPort.on("message", async ({ call, args }) => {
+  ${valuesProgram}
+  globalThis[Symbol.for("mpreg.thread")] = true;
+  let items;
+  function encode(field, value) {
   try {
-    const run = (await import(workerData.module))[workerData.name];
-    if (typeof run !== "function") throw new Error("the module exports no function " + workerData.name);
-    parentPort.postMessage({ answer: await run.apply(call, args) });
+    return { [field]: normalize(value, []) };
+  } catch (e) {
+    return { unencodable: String(e?.message ?? e) };
+  }
+  }
+  async function handle({ call, args, next }) {
+  if (next) {
+    const { done, value } = await items.next();
+    return done ? {} : encode("item", value);
+  }
+  const run = (await import(workerData.module))[workerData.name];
+  if (typeof run !== "function") throw new Error("the module exports no function " + workerData.name);
+  if (!call) return {};
+  const result = await run.apply({ ...call, signal: new AbortController().signal }, args);
+  if (!isStream(result)) return encode("answer", result);
+  items = (async function* () { yield* result; })();
+  return { stream: true };
+  }
+  parentPort.on("message", async (message) => {
+  try {
+    parentPort.postMessage(await handle(message));
   } catch (e) {
     const busy = e?.name === "MpregError" && e.constructor.name === "Busy";
     const failure = { code: e?.code, message: String(e?.message ?? e), stack: e?.stack, busy };
     try {
-    parentPort.postMessage({ failure: { ...failure, details: e?.details } });
+    parentPort.postMessage({ failure: { ...failure, details: encode("details", e?.details).details ?? e?.details } });
     } catch {
     parentPort.postMessage({ failure });
     }
@@ -2722,7 +3035,8 @@ class ThreadPool {
   run;
   #workerData;
   #idle = new Set();
-  #closed = false;
+  #ended = new WeakSet();
+  #closed = new AbortController();
 
   constructor(module, name) {
     const call = this.#call.bind(this);
@@ -2732,32 +3046,66 @@ class ThreadPool {
     };
   }
 
+  /** Starts the first thread, and throws if it cannot import the function. */
+  async load() {
+    if (Symbol.for("mpreg.thread") in globalThis)
+      return; // a module that offers itself would start threads without end
+    const thread = await this.#acquire();
+    await this.#ask(thread, {}, this.#closed.signal);
+    this.#release(thread);
+  }
+
   /** Ends the idle threads now, and the others after their calls. */
   close() {
-    this.#closed = true;
+    this.#closed.abort();
     for (const thread of this.#idle)
       void thread.terminate();
     this.#idle.clear();
   }
 
-  /** A cancellation ends the thread, which is the only way to stop a computation. */
   async #call({ signal, ...context }, args) {
-    const [idle] = this.#idle;
-    if (idle)
-      this.#idle.delete(idle);
-    const thread = idle ?? (await this.#start());
+    const thread = await this.#acquire();
+    const { stream, answer } = await this.#ask(thread, { call: { ...context, cluster: undefined }, args }, signal);
+    if (stream)
+      return this.#items(thread, signal);
+    this.#release(thread);
+    return answer;
+  }
+
+  async *#items(thread, signal) {
+    for (let reply; "item" in (reply = await this.#ask(thread, { next: true }, signal));) {
+      let abandoned = true;
+      try {
+        yield reply.item;
+        abandoned = false;
+      }
+      finally {
+        if (abandoned)
+          await thread.terminate();
+      }
+    }
+    this.#release(thread);
+  }
+
+  /**
+   * Returns a thread's reply to a message. If it throws, it has released or ended the thread. A cancellation ends
+   * the thread, which is the only way to stop a computation.
+   */
+  async #ask(thread, message, signal) {
     const outcome = new Deferred();
     const exited = (status) => outcome.reject(new Error(`the thread has ended with status ${status}`));
     const unsubscribe = onAbort(signal, () => outcome.reject(signal.reason));
     thread.on("message", outcome.resolve).on("error", outcome.reject).on("exit", exited).ref();
-    let result;
+    let reply;
     try {
       signal.throwIfAborted();
-      thread.postMessage({ call: { ...context, cluster: undefined }, args });
-      result = await outcome.promise;
+      if (this.#ended.has(thread))
+        throw new Error("the thread has ended");
+      thread.postMessage(message);
+      reply = await outcome.promise;
     }
     catch (error) {
-      outcome.promise.catch(() => { }); // the exit rejects it if the call was never posted
+      outcome.promise.catch(() => { }); // the exit rejects it if the message was never posted
       await thread.terminate();
       throw error;
     }
@@ -2765,22 +3113,35 @@ class ThreadPool {
       unsubscribe();
       thread.off("message", outcome.resolve).off("error", outcome.reject).off("exit", exited).unref();
     }
-    if (this.#closed)
-      void thread.terminate();
-    else
-      this.#idle.add(thread);
-    if (!result.failure)
-      return result.answer;
-    const { code, message, stack, details, busy } = result.failure;
-    const error = busy ? new Busy(message) : new MpregError(Number.isInteger(code) ? Number(code) : codes.failed, message, details);
-    throw Object.assign(error, { stack: stack ?? message });
+    if (reply.unencodable === undefined && !reply.failure)
+      return reply;
+    this.#release(thread);
+    if (!reply.failure)
+      throw unencodableResult(reply.unencodable);
+    const { code, message: text, stack, details, busy } = reply.failure;
+    const error = busy ? new Busy(text) : new MpregError(Number.isInteger(code) ? Number(code) : codes.failed, text, details);
+    throw Object.assign(error, { stack: stack ?? text });
   }
 
-  async #start() {
+  async #acquire() {
+    const [idle] = this.#idle;
+    if (idle && this.#idle.delete(idle))
+      return idle;
     const threads = await load("node:worker_threads");
     const thread = new threads.Worker(threadProgram, { eval: true, workerData: this.#workerData });
-    const discard = () => this.#idle.delete(thread); // an idle thread can still fail, in a timer for example
+    // A thread can also fail between messages, in a timer for example.
+    const discard = () => {
+      this.#ended.add(thread);
+      this.#idle.delete(thread);
+    };
     return thread.on("error", discard).on("exit", discard);
+  }
+
+  #release(thread) {
+    if (this.#closed.signal.aborted)
+      void thread.terminate();
+    else if (!this.#ended.has(thread))
+      this.#idle.add(thread);
   }
 }
 
@@ -2791,7 +3152,10 @@ const offerTypes = {
 
 /** The functions of one call of Cluster.offer. */
 class Worker {
-  /** Resolves when the functions are first registered. Rejects if a node refuses them, or the worker stops before. */
+  /**
+   * Resolves when the functions are first registered. Rejects if a node refuses them, a module cannot be
+   * loaded, or the client is closed. After stop, it may never settle.
+   */
   ready;
   /** @internal */
   cluster;
@@ -2815,7 +3179,12 @@ class Worker {
     this.ready = this.#ready.promise;
     this.ready.catch(() => { }); // a program need not await it, because failures are logged
     this.#registry = Registry.of(cluster.connection);
+    const pools = this.registrations.flatMap(({ threads }) => threads ?? []);
+    if (pools.length > 0)
+      this.state = "loading";
     this.#registry.add(this);
+    if (this.state === "loading")
+      void this.#load(pools);
   }
 
   /** Unregisters the functions and waits for their running calls. Calls that have not started go to other workers. */
@@ -2829,7 +3198,7 @@ class Worker {
    * @internal
    */
   leave() {
-    this.fail(new Error("the worker stopped before its functions were registered"));
+    this.#halt(); // ready does not reject, or a program that awaits it would crash in the middle of its shutdown
     return (this.#left ??= this.#registry.withdraw(this));
   }
 
@@ -2845,8 +3214,31 @@ class Worker {
    * @internal
    */
   fail(error) {
+    if (this.state !== "stopped")
+      this.#ready.reject(error);
+    this.#halt();
+  }
+
+  /** Registers the functions when their modules have loaded, so that a broken worker never counts as ready. */
+  async #load(pools) {
+    try {
+      await Promise.all(pools.map((pool) => pool.load()));
+      if (this.state !== "loading")
+        return;
+      this.state = "starting";
+      this.#registry.add(this);
+    }
+    catch (error) {
+      if (this.state !== "loading")
+        return;
+      this.cluster.connection.config.log(`cannot register functions: ${messageOf(error)}`, error);
+      this.fail(error);
+      await this.leave();
+    }
+  }
+
+  #halt() {
     this.state = "stopped";
-    this.#ready.reject(error);
     for (const { slots, threads } of this.registrations) {
       slots.close();
       threads?.close();
@@ -2858,6 +3250,8 @@ class Worker {
     const { module, idempotent, doc, schema, signature, codec } = offer;
     checkCodec(codec, this.cluster.connection.config.cbor);
     const threads = module && !offer.run ? new ThreadPool(String(module), name) : undefined;
+    if (threads && !nodeProcess)
+      throw new TypeError(`the option module of function "${name}" needs Node.js`);
     const run = offer.run ?? threads?.run;
     if (!run)
       throw new TypeError(`function "${name}" needs the option run or module`);

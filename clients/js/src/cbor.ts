@@ -9,6 +9,8 @@ export interface CborLibrary {
   encode(value: unknown, options: Untyped): Uint8Array;
   decode(bytes: Uint8Array, options: Untyped): unknown;
   Tagged: new (tag: number, value: unknown) => unknown;
+  Token: new (type: Untyped, value: unknown) => unknown;
+  Type: { float: unknown };
 }
 
 type TypedArrayType = { new (buffer: ArrayBuffer): TypedArray; name: string; BYTES_PER_ELEMENT: number };
@@ -58,7 +60,8 @@ export function encodeCbor(library: CborLibrary, root: unknown): Uint8Array {
     }
   }
 
-  return library.encode(convert(root), { float64: true, mapSorter: undefined });
+  const number = (value: number) => (Object.is(value, -0) ? new library.Token(library.Type.float, value) : null); // not the integer 0
+  return library.encode(convert(root), { float64: true, mapSorter: undefined, typeEncoders: { number } });
 }
 
 /** Decodes a value. It throws for an unknown tag. */

@@ -31,6 +31,9 @@ export class Config {
     checkOptions("Cluster", options, clusterOptionTypes);
     checkOptions("tls", options.tls, tlsOptionTypes);
     if (!nodeProcess && (options.tls ?? options.tokenFile)) throw new TypeError("the options tls and tokenFile need Node.js");
+    for (const [name, value] of Object.entries(options.tls ?? {})) {
+      if (typeof value === "string" && value !== "" && !value.includes("-----BEGIN")) throw new TypeError(`tls option "${name}" must be PEM text, not a file name`);
+    }
     if (options.cbor && !options.cbor.Tagged) throw new TypeError('the cbor option must be the cborg module: import * as cbor from "cborg"');
     this.#urls = urls == null ? undefined : [urls].flat().flatMap(splitURLs);
     this.#options = { ...options };

@@ -54,6 +54,10 @@ export function clientClosed(): MpregError {
   return notExecuted(codes.unavailable, "the client is closed");
 }
 
+export function unencodableResult(cause: unknown): MpregError {
+  return new MpregError(codes.internal, `cannot encode the result: ${messageOf(cause)}`);
+}
+
 /** Returns the message of anything that was thrown. */
 export function messageOf(thrown: unknown): string {
   try {

@@ -57,6 +57,14 @@ export class Exchange {
     try {
       for (;;) {
         const link = parent ?? this.#connection.current() ?? (await this.#waitForLink());
+        const verification = parent ? undefined : link.verify(); // a nested call has no other link to go to
+        if (verification) {
+          await this.#waitFor<void>((resolve) => {
+            void verification.then(resolve);
+            return () => {}; // other requests wait for it too
+          });
+          if (link.state !== "active") continue;
+        }
         const tokenGeneration = link.credentials?.generation;
         const response = await this.#attempt(link);
         if (response.error) {

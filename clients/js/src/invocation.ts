@@ -1,7 +1,8 @@
-import { Busy, codes, messageOf, MpregError } from "./errors.js";
+import { Busy, codes, messageOf, MpregError, unencodableResult } from "./errors.js";
 import { after, Deferred, onAbort } from "./events.js";
 import { parentLink } from "./exchange.js";
 import { encodeMessage } from "./messages.js";
+import { isStream, normalize } from "./values.js";
 import type { Settings } from "./exchange.js";
 import type { Link } from "./link.js";
 import type { Encoded } from "./messages.js";
@@ -72,7 +73,7 @@ export class Invocation {
   readonly #call: WireCall;
   readonly #canceled = new AbortController();
   #window: number;
-  #itemsSent = 0;
+  #yielded = 0;
   #wake?: () => void;
 
   constructor(session: Session, registration: Registration, call: WireCall) {
@@ -131,7 +132,7 @@ export class Invocation {
     const nested: Settings = { onBehalfOf: u, [parentLink]: this.#session.link };
     const context: CallContext = { ...this.#call, signal: this.#canceled.signal, cluster: worker.cluster.with(nested) };
     const result = await run.apply(context, Object.keys(kwargs).length > 0 ? [...(args as unknown[]), kwargs] : args);
-    if (isIterator(result)) return this.#consume(result);
+    if (isStream(result)) return this.#consume(result);
     context.signal.throwIfAborted(); // nobody needs the result
     return { answer: result ?? null };
   }
@@ -140,9 +141,8 @@ export class Invocation {
   async #consume(items: AsyncIterable<unknown>): Promise<Fields> {
     const { signal } = this.#canceled;
     const collected = [];
-    let count = 0;
     for await (const item of items) {
-      if (++count % itemsPerTurn === 0) await new Promise<void>((resolve) => after(0, resolve));
+      if (++this.#yielded % itemsPerTurn === 0) await new Promise<void>((resolve) => after(0, resolve));
       while (this.#window <= 0 && !signal.aborted) {
         const woken = new Deferred();
         this.#wake = woken.resolve;
@@ -152,12 +152,11 @@ export class Invocation {
       if (this.#call.stream) {
         this.#session.link.send(this.#encode({ item: item ?? null }));
         this.#window--;
-        this.#itemsSent++;
-      } else if (collected.push(item) > maxCollectedItems) {
+      } else if (collected.push(copyItem(item)) > maxCollectedItems) {
         throw new MpregError(codes.resourceExhausted, "the function yields too many items for one result; call it as a stream");
       }
     }
-    return this.#call.stream ? { items: count } : { answer: collected };
+    return this.#call.stream ? { items: this.#yielded } : { answer: collected };
   }
 
   #encode(fields: Fields): Encoded {
@@ -166,7 +165,7 @@ export class Invocation {
     try {
       data = encodeMessage({ role: "internal-answer", u: this.#call.u, ...fields }, link.cbor);
     } catch (error) {
-      throw new MpregError(codes.internal, `cannot encode the result: ${messageOf(error)}`);
+      throw unencodableResult(error);
     }
     // The node would close the connection for a message far above its limit.
     if (data.length > max) throw new MpregError(codes.resourceExhausted, `the result exceeds the limit of ${max} bytes`, { limit: "message_bytes", max });
@@ -175,7 +174,7 @@ export class Invocation {
 
   #encodeFailure(thrown: unknown): Encoded {
     const code = thrown instanceof MpregError && Number.isInteger(thrown.code) ? thrown.code : codes.failed;
-    const declined = thrown instanceof Busy && this.#itemsSent === 0;
+    const declined = thrown instanceof Busy && this.#yielded === 0;
     const { signal } = this.#canceled;
     const causedByCancellation = signal.aborted && (thrown === signal.reason || thrown instanceof MpregError || (thrown as Error | null)?.name === "AbortError");
     if (!declined && !causedByCancellation && code < firstApplicationCode) {
@@ -185,14 +184,37 @@ export class Invocation {
     const message = messageOf(thrown);
     try {
       const { details } = (thrown ?? {}) as { details?: unknown };
-      return this.#encode({ executed, error: { code, message, details: typeof details === "object" && !Array.isArray(details) ? details : undefined } });
+      return this.#encode({ executed, error: { code, message, details: sendableDetails(details) } });
     } catch {
       return encodeMessage({ role: "internal-answer", u: this.#call.u, executed, error: { code, message: message.slice(0, 4096) } });
     }
   }
 }
 
-function isIterator(value: unknown): value is AsyncIterable<unknown> {
-  if (typeof value !== "object" || value === null) return false;
-  return Symbol.asyncIterator in value || (Symbol.iterator in value && typeof (value as Partial<Iterator<unknown>>).next === "function");
+/** Copies an item, which its generator may change before the list is sent. */
+function copyItem(item: unknown): unknown {
+  try {
+    return normalize(item, [], { copyBuffers: true });
+  } catch (error) {
+    throw unencodableResult(error);
+  }
+}
+
+/** Keeps one detail that cannot be sent from costing the others. It gets the form of JSON.stringify, or is left out. */
+function sendableDetails(details: unknown): object | undefined {
+  if (typeof details !== "object" || details === null || Array.isArray(details)) return undefined;
+  if (succeeds(() => encodeMessage({ details }))) return details;
+  return Object.fromEntries(Object.entries(details).flatMap(([key, value]: [string, unknown]) => {
+    if (succeeds(() => encodeMessage({ value }))) return [[key, value]];
+    return succeeds(() => { value = JSON.parse(JSON.stringify(value)); }) ? [[key, value]] : [];
+  }));
+}
+
+function succeeds(action: () => unknown): boolean {
+  try {
+    action();
+    return true;
+  } catch {
+    return false;
+  }
 }

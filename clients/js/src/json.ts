@@ -21,7 +21,6 @@ export function writeJSON(value: unknown, path: Path = []): string {
     case "Object":
       return `{${Object.entries(value as object).map(([key, part]) => `${JSON.stringify(key)}:${writeAt(key, part)}`).join(",")}}`;
     case "Uint8Array":
-    case "Uint8ClampedArray":
       return `"${base64(bytesOf(value as TypedArray))}"`;
     case "Date":
       return JSON.stringify(value);

@@ -16,6 +16,7 @@ export interface Monitored {
 const maxTickInterval = 750;
 const ticksBeforeProbe = { expecting: 2, idle: 20 };
 const ticksUntilUnresponsive = 3; // after the probe: about 3 s of silence in all, as in the Go client
+const stallThreshold = maxTickInterval + 500; // between two ticks
 const maxTransferExtensions = 24; // ten minutes with the default timeout
 
 /**
@@ -26,12 +27,17 @@ export class Keepalive {
   readonly #link: Monitored;
   readonly #ticksUntilLost: number;
   readonly #timer: ReturnType<typeof setInterval>;
+  readonly #enabled: boolean;
   #received = 0;
+  #checkedAt = Date.now(); // unlike performance.now, it advances while the machine is suspended
+  #stalled = false;
   #silence = Keepalive.#noSilence();
 
+  /** With a timeout of Infinity, it only detects stalls. */
   constructor(link: Monitored, timeout: number) {
     const interval = Math.min(timeout / 32, maxTickInterval);
     this.#link = link;
+    this.#enabled = timeout < Infinity;
     this.#ticksUntilLost = Math.ceil(timeout / interval);
     this.#timer = setInterval(() => this.#tick(), interval);
   }
@@ -40,11 +46,27 @@ export class Keepalive {
     clearInterval(this.#timer);
   }
 
+  /** Reports whether the program has stalled since the last call, in which case it may have missed the node's pings. */
+  takeStall(): boolean {
+    this.#checkForStall();
+    const stalled = this.#stalled;
+    this.#stalled = false;
+    return stalled;
+  }
+
+  #checkForStall(): void {
+    const now = Date.now();
+    if (now - this.#checkedAt > stallThreshold) this.#stalled = true;
+    this.#checkedAt = now;
+  }
+
   static #noSilence() {
     return { ticks: 0, expecting: 0, probedAt: 0, extensions: 0 };
   }
 
   #tick(): void {
+    this.#checkForStall();
+    if (!this.#enabled) return;
     const received = this.#link.received();
     if (received !== this.#received) {
       this.#received = received;

@@ -1,6 +1,6 @@
 import { Credentials } from "./credentials.js";
 import { codes, MpregError, messageOf, notExecuted } from "./errors.js";
-import { after, withTimeout } from "./events.js";
+import { after, Deferred, withTimeout } from "./events.js";
 import { Keepalive } from "./keepalive.js";
 import { decodeMessage, encodeMessage } from "./messages.js";
 import { openSocket, redact } from "./socket.js";
@@ -52,6 +52,7 @@ export class Link {
   readonly #pending = new Map<string, Receiver>();
   readonly #closed = new AbortController();
   #keepalive?: Keepalive;
+  #verification?: Deferred<void>;
   #holds = 0;
   #messagesReceived = 0;
   #sentSinceReceive = 0;
@@ -129,6 +130,26 @@ export class Link {
     if (error?.code === codes.unauthenticated) await this.credentials?.renew();
   }
 
+  /**
+   * After a blocked event loop, the node may have dropped a link that still looks open. In that case this returns a
+   * promise for new requests to wait for. It resolves when the node has responded, or the link is retired or closed.
+   */
+  verify(): Promise<void> | undefined {
+    if (this.#keepalive?.takeStall()) {
+      const verification = (this.#verification ??= new Deferred());
+      const finish = () => {
+        if (this.#verification === verification) this.#endVerification();
+      };
+      this.roundTrip().then(finish, finish);
+    }
+    return this.#verification?.promise;
+  }
+
+  #endVerification(): void {
+    this.#verification?.resolve();
+    this.#verification = undefined;
+  }
+
   /** Cancels a pending request. Its receiver gets no more messages. */
   cancel(u: string): void {
     if (!this.#pending.delete(u)) return;
@@ -155,6 +176,7 @@ export class Link {
   retire(reason: string): void {
     if (this.state !== "active") return;
     this.state = "retired";
+    this.#endVerification();
     this.reason = reason;
     this.listener?.changed(this);
     this.#closeIfDone();
@@ -211,7 +233,6 @@ export class Link {
   }
 
   #monitor(): void {
-    if (this.#config.keepalive === 0 || this.#config.keepalive === Infinity) return;
     const silent = `${redact(this.url)} stopped responding`;
     this.#keepalive = new Keepalive({
       received: () => this.#messagesReceived + (this.#socket.tcp?.bytesRead ?? 0),
@@ -220,7 +241,7 @@ export class Link {
       unresponsive: () => this.retire(silent),
       mayBeTransferring: () => this.#mayBeTransferring(),
       lost: () => this.close(silent),
-    }, this.#config.keepalive);
+    }, this.#config.keepalive || Infinity);
   }
 
   // The progress of an upload is not visible, nor in a browser that of a download. In those cases the link gets

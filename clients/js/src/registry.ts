@@ -55,6 +55,7 @@ export class Registry implements WorkerListener {
     });
   }
 
+  /** Adds a worker. One that is loading is added again when it has finished. */
   add(worker: Worker): void {
     if (this.#connection.closed) return worker.fail(clientClosed());
     this.#workers.add(worker);
@@ -112,13 +113,14 @@ export class Registry implements WorkerListener {
   }
 
   #active(): Worker[] {
-    return [...this.#workers].filter(({ state }) => state !== "stopped");
+    return [...this.#workers].filter(({ state }) => state === "starting" || state === "serving");
   }
 
   /** Lists the registrations of each name, those of the latest worker first. */
   #index(): void {
     this.#byName = new Map();
-    for (const registration of [...this.#workers].reverse().flatMap((worker) => worker.registrations)) {
+    const loaded = [...this.#workers].filter(({ state }) => state !== "loading");
+    for (const registration of loaded.reverse().flatMap((worker) => worker.registrations)) {
       const list = this.#byName.get(registration.name) ?? [];
       list.push(registration);
       this.#byName.set(registration.name, list);
@@ -221,10 +223,13 @@ export class Registry implements WorkerListener {
 
   async #goodbye(session: Session, worker: Worker): Promise<void> {
     const others = [...session.announced];
+    // What another worker provides too stays registered, or the node would fail the calls that it has queued.
+    const kept = new Set(others.flatMap(({ registrations }) => registrations.map(identity)));
+    const gone = worker.registrations.filter((registration) => !kept.has(identity(registration)));
     // An entry without locs also matches the registrations of other workers, so these are repeated afterwards.
     const names = new Set(worker.registrations.map(({ name }) => name));
-    const offers = others.length > 0 ? worker.registrations.map(({ name, locs }) => ({ fun: name, locs })) : undefined;
-    const confirmed = notice(session.link, "GOODBYE", { offers });
+    const offers = others.length > 0 ? gone.map(({ name, locs }) => ({ fun: name, locs })) : undefined;
+    const confirmed = offers?.length === 0 ? undefined : notice(session.link, "GOODBYE", { offers });
     const affected = others.filter((other) => other.registrations.some(({ name }) => names.has(name)));
     await Promise.all([confirmed, ...affected.map((other) => this.#hello(session, other))]);
   }
@@ -235,6 +240,10 @@ export class Registry implements WorkerListener {
     else if (!registration) decline(session.link, call.u, codes.unavailable, `the worker no longer provides "${call.command}"`);
     else new Invocation(session, registration, call);
   }
+}
+
+function identity({ name, locs }: Registration): string {
+  return JSON.stringify([name, ...[...locs].sort()]);
 }
 
 function notice(link: Link, what: string, fields: Fields): Promise<Incoming> {

@@ -11,10 +11,17 @@ export interface Stoppable {
 }
 
 const watched = new Set<Stoppable>();
+const exitGrace = 1000; // for the program to end by itself after its supervisor
+
+// All copies of this module in a process use the first one's function, or each would exit when its own calls are done.
+const sharedWatch = Symbol.for("mpreg.watchProcess");
 
 export function watchProcess(workers: Stoppable): Cancel {
-  const process = nodeProcess;
-  if (!process) return () => {};
+  const process: (NodeJS.Process & { [sharedWatch]?: typeof watch }) | undefined = nodeProcess;
+  return process ? (process[sharedWatch] ??= watch)(process, workers) : () => {};
+}
+
+function watch(process: NodeJS.Process, workers: Stoppable): Cancel {
   const supervised = Boolean(process.env.MPREG_SUPERVISED); // the node closes the standard input when it ends
   if (watched.size === 0) {
     process.prependOnceListener("SIGTERM", onTerminate);
@@ -34,8 +41,11 @@ function onTerminate(): void {
   if (nodeProcess?.listenerCount("SIGTERM") === 0) void stopAll().then(() => nodeProcess?.exit());
 }
 
+// A timer or a connection pool would keep the process running until it is killed.
 function onSupervisorGone(): void {
-  void stopAll();
+  void stopAll().then(() => {
+    if (nodeProcess?.listenerCount("SIGTERM") === 0) setTimeout(() => nodeProcess?.exit(), exitGrace).unref();
+  });
 }
 
 // No connection closes before all have finished, because a function may use any of them.

@@ -1,4 +1,4 @@
-import { Busy, codes, MpregError } from "./errors.js";
+import { Busy, codes, MpregError, unencodableResult } from "./errors.js";
 import { Deferred, onAbort } from "./events.js";
 import { load } from "./platform.js";
 import type { Fields } from "./protocol.js";
@@ -6,23 +6,52 @@ import type { CallContext, WorkerFunction } from "./worker.js";
 
 type Thread = import("node:worker_threads").Worker;
 
-interface ThreadOutcome {
+/** A thread's reply. It has one of these fields, or none at the end of a stream. */
+interface Reply {
   answer?: unknown;
+  stream?: true;
+  item?: unknown;
+  unencodable?: string;
   failure?: { code?: number; message: string; stack?: string; details?: Fields; busy: boolean };
 }
 
+// The build puts the code of that file here. Without it, postMessage would ignore toJSON and reject methods.
+const valuesProgram = "<values.ts>";
+
 // The thread's program is text, so that a bundler cannot rewrite it. It is valid as a script and as a module.
+// It replies once to each message: {} loads the module, {call, args} calls the function, and {next} gets an item.
 const threadProgram = `import("node:worker_threads").then(({ parentPort, workerData }) => {
-  parentPort.on("message", async ({ call, args }) => {
+  ${valuesProgram}
+  globalThis[Symbol.for("mpreg.thread")] = true;
+  let items;
+  function encode(field, value) {
     try {
-      const run = (await import(workerData.module))[workerData.name];
-      if (typeof run !== "function") throw new Error("the module exports no function " + workerData.name);
-      parentPort.postMessage({ answer: await run.apply(call, args) });
+      return { [field]: normalize(value, []) };
+    } catch (e) {
+      return { unencodable: String(e?.message ?? e) };
+    }
+  }
+  async function handle({ call, args, next }) {
+    if (next) {
+      const { done, value } = await items.next();
+      return done ? {} : encode("item", value);
+    }
+    const run = (await import(workerData.module))[workerData.name];
+    if (typeof run !== "function") throw new Error("the module exports no function " + workerData.name);
+    if (!call) return {};
+    const result = await run.apply({ ...call, signal: new AbortController().signal }, args);
+    if (!isStream(result)) return encode("answer", result);
+    items = (async function* () { yield* result; })();
+    return { stream: true };
+  }
+  parentPort.on("message", async (message) => {
+    try {
+      parentPort.postMessage(await handle(message));
     } catch (e) {
       const busy = e?.name === "MpregError" && e.constructor.name === "Busy";
       const failure = { code: e?.code, message: String(e?.message ?? e), stack: e?.stack, busy };
       try {
-        parentPort.postMessage({ failure: { ...failure, details: e?.details } });
+        parentPort.postMessage({ failure: { ...failure, details: encode("details", e?.details).details ?? e?.details } });
       } catch {
         parentPort.postMessage({ failure });
       }
@@ -39,7 +68,8 @@ export class ThreadPool {
   readonly run: WorkerFunction;
   readonly #workerData: { module: string; name: string };
   readonly #idle = new Set<Thread>();
-  #closed = false;
+  readonly #ended = new WeakSet<Thread>();
+  readonly #closed = new AbortController();
 
   constructor(module: string, name: string) {
     const call = this.#call.bind(this);
@@ -49,47 +79,88 @@ export class ThreadPool {
     };
   }
 
+  /** Starts the first thread, and throws if it cannot import the function. */
+  async load(): Promise<void> {
+    if (Symbol.for("mpreg.thread") in globalThis) return; // a module that offers itself would start threads without end
+    const thread = await this.#acquire();
+    await this.#ask(thread, {}, this.#closed.signal);
+    this.#release(thread);
+  }
+
   /** Ends the idle threads now, and the others after their calls. */
   close(): void {
-    this.#closed = true;
+    this.#closed.abort();
     for (const thread of this.#idle) void thread.terminate();
     this.#idle.clear();
   }
 
-  /** A cancellation ends the thread, which is the only way to stop a computation. */
   async #call({ signal, ...context }: CallContext, args: unknown[]): Promise<unknown> {
-    const [idle] = this.#idle;
-    if (idle) this.#idle.delete(idle);
-    const thread = idle ?? (await this.#start());
-    const outcome = new Deferred<ThreadOutcome>();
+    const thread = await this.#acquire();
+    const { stream, answer } = await this.#ask(thread, { call: { ...context, cluster: undefined }, args }, signal);
+    if (stream) return this.#items(thread, signal);
+    this.#release(thread);
+    return answer;
+  }
+
+  async *#items(thread: Thread, signal: AbortSignal): AsyncGenerator<unknown, void> {
+    for (let reply; "item" in (reply = await this.#ask(thread, { next: true }, signal)); ) {
+      let abandoned = true;
+      try {
+        yield reply.item;
+        abandoned = false;
+      } finally {
+        if (abandoned) await thread.terminate();
+      }
+    }
+    this.#release(thread);
+  }
+
+  /**
+   * Returns a thread's reply to a message. If it throws, it has released or ended the thread. A cancellation ends
+   * the thread, which is the only way to stop a computation.
+   */
+  async #ask(thread: Thread, message: Fields, signal: AbortSignal): Promise<Reply> {
+    const outcome = new Deferred<Reply>();
     const exited = (status: number) => outcome.reject(new Error(`the thread has ended with status ${status}`));
     const unsubscribe = onAbort(signal, () => outcome.reject(signal.reason));
     thread.on("message", outcome.resolve).on("error", outcome.reject).on("exit", exited).ref();
-    let result: ThreadOutcome;
+    let reply: Reply;
     try {
       signal.throwIfAborted();
-      thread.postMessage({ call: { ...context, cluster: undefined }, args });
-      result = await outcome.promise;
+      if (this.#ended.has(thread)) throw new Error("the thread has ended");
+      thread.postMessage(message);
+      reply = await outcome.promise;
     } catch (error) {
-      outcome.promise.catch(() => {}); // the exit rejects it if the call was never posted
+      outcome.promise.catch(() => {}); // the exit rejects it if the message was never posted
       await thread.terminate();
       throw error;
     } finally {
       unsubscribe();
       thread.off("message", outcome.resolve).off("error", outcome.reject).off("exit", exited).unref();
     }
-    if (this.#closed) void thread.terminate();
-    else this.#idle.add(thread);
-    if (!result.failure) return result.answer;
-    const { code, message, stack, details, busy } = result.failure;
-    const error = busy ? new Busy(message) : new MpregError(Number.isInteger(code) ? Number(code) : codes.failed, message, details);
-    throw Object.assign(error, { stack: stack ?? message });
+    if (reply.unencodable === undefined && !reply.failure) return reply;
+    this.#release(thread);
+    if (!reply.failure) throw unencodableResult(reply.unencodable);
+    const { code, message: text, stack, details, busy } = reply.failure;
+    const error = busy ? new Busy(text) : new MpregError(Number.isInteger(code) ? Number(code) : codes.failed, text, details);
+    throw Object.assign(error, { stack: stack ?? text });
   }
 
-  async #start(): Promise<Thread> {
+  async #acquire(): Promise<Thread> {
+    const [idle] = this.#idle;
+    if (idle && this.#idle.delete(idle)) return idle;
     const threads = await load("node:worker_threads");
     const thread = new threads.Worker(threadProgram, { eval: true, workerData: this.#workerData });
-    const discard = () => this.#idle.delete(thread); // an idle thread can still fail, in a timer for example
+    // A thread can also fail between messages, in a timer for example.
+    const discard = () => {
+      this.#ended.add(thread);
+      this.#idle.delete(thread);
+    };
     return thread.on("error", discard).on("exit", discard);
+  }
+
+  #release(thread: Thread): void {
+    if (this.#closed.signal.aborted) void thread.terminate();
+    else if (!this.#ended.has(thread)) this.#idle.add(thread);
   }
 }

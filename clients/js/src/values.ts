@@ -1,4 +1,5 @@
 // Defines which values can be sent. The JSON and CBOR encoders accept only what normalize returns.
+// Worker threads run a copy of this file, so it imports only types.
 
 import type { Fields } from "./protocol.js";
 
@@ -61,7 +62,8 @@ export interface Normalization {
  * Sets, and Maps with a key that is not a string. It throws a TypeError for a value that would lose its contents.
  * path is the position of the value, and is restored on return.
  */
-export function normalize(value: unknown, path: Path, how: Normalization = {}): unknown {
+export function normalize(original: unknown, path: Path, how: Normalization = {}): unknown {
+  const value = applyToJSON(original, path);
   if (typeof value === "function" || typeof value === "symbol") throw unsendable(`a ${typeof value}`, path);
   if (typeof value !== "object" || value === null) return value ?? null;
   if (path.length > maxDepth) throw unsendable(`a value that is circular or over ${maxDepth} levels deep`, path.slice(0, 6));
@@ -78,13 +80,38 @@ export function normalize(value: unknown, path: Path, how: Normalization = {}): 
     if (!(year >= 0 && year <= 9999)) throw unsendable("a Date that is invalid or outside the years 0 to 9999", path);
     return new Date((value as Date).getTime());
   }
-  const { toJSON } = value as { toJSON?: unknown };
-  const converted: unknown = typeof toJSON === "function" ? toJSON.call(value, String(path.at(-1) ?? "")) : value;
-  if (converted !== value) return normalize(converted, path, how);
+  if (type === "String" || type === "Number" || type === "Boolean") return value.valueOf();
   if (type === "Set") return new Set(normalizeList([...(value as Set<unknown>)], path, how));
   if (type === "Map") return normalizeMap(value as Map<unknown, unknown>, path, how);
   if (type === "Error" || (type !== "Object" && Object.keys(value).length === 0)) throw unsendable(`a value of type ${type}`, path);
+  if (isRawJSON(value)) return /^-?\d{16,}$/.test(value.rawJSON) ? BigInt(value.rawJSON) : JSON.parse(value.rawJSON);
   return normalizeObject(value as Fields, path, how);
+}
+
+/** Calls toJSON once, as JSON.stringify does. The built-in ones of Date and Buffer would only lose the type. */
+function applyToJSON(value: unknown, path: Path): unknown {
+  if (typeof value !== "object" && typeof value !== "bigint") return value;
+  const toJSON = (value as { toJSON?: unknown } | null)?.toJSON;
+  if (typeof toJSON !== "function" || (ArrayBuffer.isView(value) && "readUInt8" in value)) return value;
+  const converted: unknown = toJSON.call(value, String(path.at(-1) ?? ""));
+  if (typeName(value) !== "Date") return converted;
+  const standard = Number.isNaN(Number(value)) ? null : Date.prototype.toISOString.call(value);
+  return converted === standard ? value : converted;
+}
+
+function isRawJSON(value: object): value is { rawJSON: string } {
+  return (JSON as { isRawJSON?(value: object): boolean }).isRawJSON?.(value) ?? false;
+}
+
+/**
+ * Reports whether a function's result is a stream. An object that has data of its own is a value even if it is
+ * iterable, like a page of search results.
+ */
+export function isStream(value: unknown): value is AsyncIterable<unknown> {
+  if (typeof value !== "object" || value === null) return false;
+  const { next, pipe, toJSON } = value as Fields;
+  if (typeof next === "function") return Symbol.asyncIterator in value || Symbol.iterator in value;
+  return Symbol.asyncIterator in value && (typeof pipe === "function" || (!toJSON && Object.keys(value).length === 0));
 }
 
 function normalizeAt(step: string | number, value: unknown, path: Path, how: Normalization): unknown {

@@ -1,7 +1,9 @@
+import { messageOf } from "./errors.js";
 import { Deferred } from "./events.js";
 import { Slots } from "./invocation.js";
 import { encodeMessage } from "./messages.js";
 import { checkCodec, checkOptions } from "./options.js";
+import { nodeProcess } from "./platform.js";
 import { Registry } from "./registry.js";
 import { defaultThreads, ThreadPool } from "./threads.js";
 import type { Cluster } from "./cluster.js";
@@ -61,7 +63,10 @@ export interface Registration {
 
 /** The functions of one call of Cluster.offer. */
 export class Worker {
-  /** Resolves when the functions are first registered. Rejects if a node refuses them, or the worker stops before. */
+  /**
+   * Resolves when the functions are first registered. Rejects if a node refuses them, a module cannot be
+   * loaded, or the client is closed. After stop, it may never settle.
+   */
   readonly ready: Promise<void>;
   /** @internal */
   readonly cluster: Cluster;
@@ -72,7 +77,7 @@ export class Worker {
   /** @internal */
   readonly calls = new Set<Invocation>();
   /** @internal */
-  state: "starting" | "serving" | "stopped" = "starting";
+  state: "loading" | "starting" | "serving" | "stopped" = "starting";
   readonly #ready = new Deferred();
   readonly #registry: Registry;
   #left?: Promise<void>;
@@ -86,7 +91,10 @@ export class Worker {
     this.ready = this.#ready.promise;
     this.ready.catch(() => {}); // a program need not await it, because failures are logged
     this.#registry = Registry.of(cluster.connection);
+    const pools = this.registrations.flatMap(({ threads }) => threads ?? []);
+    if (pools.length > 0) this.state = "loading";
     this.#registry.add(this);
+    if (this.state === "loading") void this.#load(pools);
   }
 
   /** Unregisters the functions and waits for their running calls. Calls that have not started go to other workers. */
@@ -100,7 +108,7 @@ export class Worker {
    * @internal
    */
   leave(): Promise<void> {
-    this.fail(new Error("the worker stopped before its functions were registered"));
+    this.#halt(); // ready does not reject, or a program that awaits it would crash in the middle of its shutdown
     return (this.#left ??= this.#registry.withdraw(this));
   }
 
@@ -115,8 +123,27 @@ export class Worker {
    * @internal
    */
   fail(error: Error): void {
+    if (this.state !== "stopped") this.#ready.reject(error);
+    this.#halt();
+  }
+
+  /** Registers the functions when their modules have loaded, so that a broken worker never counts as ready. */
+  async #load(pools: ThreadPool[]): Promise<void> {
+    try {
+      await Promise.all(pools.map((pool) => pool.load()));
+      if (this.state !== "loading") return;
+      this.state = "starting";
+      this.#registry.add(this);
+    } catch (error) {
+      if (this.state !== "loading") return;
+      this.cluster.connection.config.log(`cannot register functions: ${messageOf(error)}`, error);
+      this.fail(error as Error);
+      await this.leave();
+    }
+  }
+
+  #halt(): void {
     this.state = "stopped";
-    this.#ready.reject(error);
     for (const { slots, threads } of this.registrations) {
       slots.close();
       threads?.close();
@@ -128,6 +155,7 @@ export class Worker {
     const { module, idempotent, doc, schema, signature, codec } = offer;
     checkCodec(codec, this.cluster.connection.config.cbor);
     const threads = module && !offer.run ? new ThreadPool(String(module), name) : undefined;
+    if (threads && !nodeProcess) throw new TypeError(`the option module of function "${name}" needs Node.js`);
     const run = offer.run ?? threads?.run;
     if (!run) throw new TypeError(`function "${name}" needs the option run or module`);
     const locs = [...new Set(offer.locs)];

@@ -1,0 +1,65 @@
+import assert from "node:assert/strict";
+import { Readable } from "node:stream";
+import { test } from "node:test";
+import * as cbor from "cborg";
+import { Busy, MpregError } from "../mpreg.mjs";
+import { connected, fakeNode } from "./support.mjs";
+import { serving } from "./workers.mjs";
+
+test("toJSON and boxed values work as in JSON.stringify, in arguments and results", async (t) => {
+  BigInt.prototype.toJSON = function () { return JSON.rawJSON && this > 9n ? JSON.rawJSON(String(this)) : String(this); };
+  t.after(() => delete BigInt.prototype.toJSON);
+  const custom = (Base) => class extends Base { toJSON() { return Base.name; } };
+  const values = [
+    5n, 2n ** 64n, new (custom(Date))(0), new (custom(Array))(), new (custom(Uint8Array))(1), Object("a"), Object(3), Object(false),
+    { a: 1, secret: 2, toJSON() { return { ...this, secret: undefined }; } },
+  ];
+  const { cluster, peer, call } = await serving(t, { f: () => values });
+  assert.ok((await call("f")).text.includes(`"answer":${JSON.stringify(values)}`));
+  const sent = cluster.call("g", ...values);
+  assert.ok((await peer.answer()).text.includes(`"args":${JSON.stringify(values)}`));
+  await sent;
+});
+
+test("negative zero and clamped arrays are the same in JSON and CBOR", async (t) => {
+  const { cluster, peer } = await connected(t, [await fakeNode(t, { handleProtocols: () => "mpreg.cbor" })], { cbor });
+  const text = cluster.with({ codec: "json" }).call("f", new Uint8ClampedArray([1, 2]));
+  assert.deepEqual((await peer.answer()).cmds[0].args, [[1, 2]]);
+  await text;
+  cluster.call("f", [-0, 0, new Uint8Array(1)]).catch(() => {});
+  const { binary } = await peer.next();
+  assert.deepEqual(cbor.decode(binary.subarray(5 + binary.readUInt32BE(1))).slice(0, 2), [-0, 0]);
+});
+
+test("an iterable result with data of its own is a value, and others are streams", async (t) => {
+  const iterable = { async *[Symbol.asyncIterator]() { yield 1; } };
+  const { call } = await serving(t, { page: () => ({ ...iterable, cursor: "c" }), bare: () => iterable, readable: () => Readable.from([1]) });
+  assert.deepEqual((await call("page")).answer, { cursor: "c" });
+  assert.deepEqual((await call("bare")).answer, [1]);
+  assert.deepEqual((await call("readable")).answer, [1]);
+});
+
+test("a list has each item as it was yielded", async (t) => {
+  const { call } = await serving(t, {
+    *reuse() {
+      const item = { bytes: new Int8Array(1) };
+      for (item.i = 0; item.i < 2; item.bytes[0] = ++item.i) yield item;
+    },
+    *unsendable() { yield Symbol(); },
+  });
+  assert.deepEqual((await call("reuse")).answer, [{ bytes: [0], i: 0 }, { bytes: [1], i: 1 }]);
+  assert.equal((await call("unsendable")).error.code, 1002);
+});
+
+test("Busy after an item does not decline the call", async (t) => {
+  const { call } = await serving(t, { *f(n) { if (n) yield 1; throw new Busy(); } });
+  assert.equal((await call("f", { args: [0] })).executed, "no");
+  assert.equal((await call("f", { args: [1] })).executed, undefined);
+});
+
+test("a detail that cannot be sent does not cost the others", async (t) => {
+  const details = { a: 1, n: NaN, deep: { b: 2, cause: new Error() } };
+  details.cycle = details;
+  const { call } = await serving(t, { f() { throw new MpregError(2001, "m", details); } });
+  assert.deepEqual((await call("f")).error.details, { a: 1, n: null, deep: { b: 2, cause: {} } });
+});

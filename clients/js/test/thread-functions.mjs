@@ -1,0 +1,25 @@
+// Functions that threads.test.mjs runs in threads.
+import { Cluster, MpregError } from "../mpreg.mjs";
+
+class Account {
+  #id = 1;
+
+  toJSON() { return { id: this.#id }; }
+}
+
+export function value(what) {
+  this.signal.throwIfAborted();
+  if (what === "details") throw new MpregError(2001, "no", { account: new Account() });
+  if (what === "unsendable") return new URLSearchParams("a=1");
+  return { url: new URL("http://a/b"), account: new Account(), method() {}, bytes: Buffer.from("hi"), big: 2n ** 60n };
+}
+
+export function* count(n) {
+  for (let i = 0; i < n; i++) yield i;
+  if (n === 1) throw new MpregError(2002, "late");
+}
+
+/** Offers a module from a thread, and reports whether that went ahead without loading it. */
+export function nested(url) {
+  return new Cluster(url, { log() {} }).offer({ missing: { module: import.meta.url } }).ready.then(() => true);
+}
