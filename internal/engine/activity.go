@@ -71,9 +71,16 @@ func (eng *Engine) inspectRunning() (list []runningCall) {
 // would notice the cost.
 const lateAfter = 100 * time.Microsecond
 
-// recordRun counts a local attempt that has ended.
+// recordRun counts a local attempt that has ended. A rejected one did not run: it would make an overloaded function
+// look fast, and blame the node for a caller's arguments.
 func (c *callState) recordRun(elapsed time.Duration, err error) {
 	offer := c.run.offer
+	if err != nil {
+		if e := rpcerr.From(err); observe.IsRejection(e.Code, e.Executed) {
+			offer.RecordRejection(elapsed)
+			return
+		}
+	}
 	h := offer.RecordCall(elapsed, observe.ShardOf(offer.Locs, c.cmd.Locs, c.cmd.Sharded))
 	switch {
 	case err != nil:

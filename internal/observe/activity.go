@@ -74,7 +74,9 @@ func (t *Target) key() string {
 
 // valid reports whether the target has a name, and can be encoded and told apart by its key.
 func (t *Target) valid() bool {
-	invalid := func(name string) bool { return !utf8.ValidString(name) || strings.ContainsFunc(name, unicode.IsControl) }
+	invalid := func(name string) bool {
+		return !utf8.ValidString(name) || strings.ContainsFunc(name, unicode.IsControl)
+	}
 	return t.Function != "" && !invalid(t.Function) && !slices.ContainsFunc(t.Locs, invalid)
 }
 

@@ -40,6 +40,15 @@ type Failure struct {
 	Duration                       time.Duration
 }
 
+// IsRejection reports whether an error means that a limit, a rule or its arguments kept a call from starting.
+func IsRejection(code rpcerr.Code, executed rpcerr.Executed) bool {
+	switch code {
+	case rpcerr.DeadlineExceeded, rpcerr.Canceled, rpcerr.NotFound, rpcerr.Unavailable:
+		return false
+	}
+	return executed == rpcerr.ExecutedNo
+}
+
 // Failures counts the errors that a node's callers get, and keeps the latest of each function. Its memory is
 // bounded. The zero value is ready, and safe for concurrent use.
 type Failures struct {

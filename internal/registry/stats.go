@@ -17,6 +17,9 @@ func (r *Registry) AddRuns(report *observe.Report) {
 	}
 }
 
+// RecordRejection notes the time that it took to reject a call, which is not counted as one that ran.
+func (o *Offer) RecordRejection(d time.Duration) { o.Fn.latency.Add(d) }
+
 // RecordCall adds a finished call to the offer's statistics, and returns the histogram that counts it. shard may be
 // empty.
 func (o *Offer) RecordCall(d time.Duration, shard string) *observe.Histogram {
