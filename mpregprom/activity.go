@@ -88,6 +88,12 @@ func (c *activity) read() (known []*mpreg.Activity, unknownErrors errorCounts) {
 	c.unknown = make(map[string]errorCounts)
 	for i := range list {
 		a := &list[i]
+		if a.Name == "" && a.Unroutable > 0 { // unknown names beyond the node's limit
+			rest := *a
+			rest.Errors, rest.Unroutable = a.Errors-a.Unroutable, 0
+			known = append(known, &rest)
+			*a = mpreg.Activity{Unknown: true, Errors: a.Unroutable, Unroutable: a.Unroutable}
+		}
 		if !a.Unknown {
 			known = append(known, a)
 			continue

@@ -156,13 +156,15 @@ func (c *calls) role(e *mpreg.Event) role {
 }
 
 // function returns the metrics for the function of an event. A function gets its own label once
-// one of its calls has run or was routed to this node.
+// one of its calls has run, was routed to this node, or was rejected by its provider.
 func (c *calls) function(e *mpreg.Event) *function {
 	if f, found := c.functions.known()[e.Function]; found {
 		return f
 	}
 	if failure, ok := errors.AsType[*mpreg.Error](e.Err); ok && failure.Executed == mpreg.ExecutedNo && e.NodeID != c.node {
-		return c.unknown
+		if e.NodeID == "" || failure.Code != mpreg.ResourceExhausted && failure.Code != mpreg.InvalidArgument {
+			return c.unknown
+		}
 	}
 	return c.named(e.Function)
 }
