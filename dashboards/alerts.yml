@@ -105,12 +105,12 @@ groups:
           description: The last provider of the function, or of one of its shards, is gone. "mpreg top" shows which.
 
       - alert: MpregProviderDied
-        expr: max by (job, function) (mpreg_lost_providers{reason="died"}) > 0
+        expr: max by (job, function) (mpreg_lost_providers{reason=~"died|disconnected"}) > 0
         for: 2m
         labels: {severity: warning}
         annotations:
           summary: "{{ $value }} shard(s) or registration(s) of {{ $labels.function }} lost their last provider"
-          description: Restart the dead node, or register them on another. "mpreg top" lists them.
+          description: Restart the dead node or worker, or register them on another. "mpreg top" lists them.
 
       # Nodes that started after a provider went away cannot tell its function from a misspelled one.
       - alert: MpregUnknownFunction

@@ -289,7 +289,21 @@ tests:
           - exp_labels: {severity: warning, job: mpreg, function: idle}
             exp_annotations:
               summary: 2 shard(s) or registration(s) of idle lost their last provider
-              description: Restart the dead node, or register them on another. "mpreg top" lists them.
+              description: Restart the dead node or worker, or register them on another. "mpreg top" lists them.
+
+  - name: a crashed worker whose shard only fan-outs call
+    interval: 30s
+    input_series:
+      - {series: 'mpreg_lost_providers{job="mpreg", instance="a", function="search", reason="disconnected"}', values: 1x20}
+      - {series: 'mpreg_lost_providers{job="mpreg", instance="b", function="search", reason="unregistered"}', values: 1x20}
+    alert_rule_test:
+      - eval_time: 3m
+        alertname: MpregProviderDied
+        exp_alerts:
+          - exp_labels: {severity: warning, job: mpreg, function: search}
+            exp_annotations:
+              summary: 1 shard(s) or registration(s) of search lost their last provider
+              description: Restart the dead node or worker, or register them on another. "mpreg top" lists them.
 
   - name: one misspelled call, and then a function that nobody has registered
     interval: 30s

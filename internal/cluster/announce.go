@@ -59,6 +59,7 @@ func (c *Cluster) announce(m *gossip.Machine, now time.Duration) {
 		before.Functions = c.offers.Catalog().Functions
 	}
 	c.former.addChange(before, change, c.node.Name())
+	c.former.restore(change.Added, c.resources)
 	c.retireChanged(&memberOffers{catalog: before}, change)
 	if c.snapshot != nil {
 		m.SetSnapshot(string(c.snapshot))

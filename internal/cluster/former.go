@@ -19,6 +19,7 @@ const (
 	providerDied = "died"
 	providerLeft = "left"
 	unregistered = "unregistered"
+	disconnected = "disconnected" // a worker's connection broke; to other nodes, its offers are unregistered
 )
 
 // maxFormerSize limits the remembered offers plus their locs. Beyond it the oldest are forgotten.
@@ -52,7 +53,7 @@ func (f *formerOffers) add(offers []wire.OfferKey, resources []string, node, rea
 	if len(offers) == 0 {
 		return
 	}
-	now, suffix := time.Now(), "\x00\x00"+strings.Join(resources, "\x00")
+	now, suffix := time.Now(), keySuffix(resources)
 	resources = cloneStrings(resources)
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -67,13 +68,42 @@ func (f *formerOffers) add(offers []wire.OfferKey, resources []string, node, rea
 		if f.byFunction[o.function] == nil {
 			f.byFunction[o.function] = make(map[string]*formerOffer)
 		}
-		if f.byFunction[o.function][o.key] == nil {
+		if old := f.byFunction[o.function][o.key]; old == nil {
 			f.size += o.size()
+		} else if old.reason == disconnected && reason == unregistered && old.node == node {
+			continue // this is the announcement of that loss
 		}
 		f.byFunction[o.function][o.key] = o
 	}
 	if f.size > maxFormerSize {
 		f.shrink()
+	}
+}
+
+func keySuffix(resources []string) string { return "\x00\x00" + strings.Join(resources, "\x00") }
+
+// RecordWorkerLoss remembers that this node has withdrawn offers because their last worker's connection broke.
+func (c *Cluster) RecordWorkerLoss(offers []wire.OfferKey) {
+	c.former.add(offers, c.offers.Resources(), c.node.Name(), disconnected)
+}
+
+// restore forgets the loss of offers that this node has again.
+func (f *formerOffers) restore(offers []wire.Offer, resources []string) {
+	suffix := keySuffix(resources)
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	for i := range offers {
+		if o := f.byFunction[offers[i].Name][strings.Join(offers[i].Locs, "\x00")+suffix]; o != nil {
+			f.remove(o)
+		}
+	}
+}
+
+// remove forgets an offer. f.mu must be held.
+func (f *formerOffers) remove(o *formerOffer) {
+	f.size -= o.size()
+	if delete(f.byFunction[o.function], o.key); len(f.byFunction[o.function]) == 0 {
+		delete(f.byFunction, o.function)
 	}
 }
 
@@ -92,10 +122,7 @@ func (f *formerOffers) shrink() {
 		if f.size <= maxFormerSize*3/4 {
 			return
 		}
-		f.size -= o.size()
-		if delete(f.byFunction[o.function], o.key); len(f.byFunction[o.function]) == 0 {
-			delete(f.byFunction, o.function)
-		}
+		f.remove(o)
 	}
 }
 

@@ -85,8 +85,8 @@ func (p *Pool) assignNumber(w *Worker) {
 }
 
 // Unregister withdraws offers of w. An offer without locs matches all offers of that name; a nil
-// slice matches all offers.
-func (p *Pool) Unregister(w *Worker, offers []wire.WorkerOffer) {
+// slice matches all offers. It returns the offers that no other worker has.
+func (p *Pool) Unregister(w *Worker, offers []wire.WorkerOffer) (gone []wire.OfferKey) {
 	sets := make(map[string][][]string) // by name
 	for _, o := range offers {
 		if len(o.Locs) > 0 {
@@ -105,9 +105,12 @@ func (p *Pool) Unregister(w *Worker, offers []wire.WorkerOffer) {
 			}
 			delete(w.groups, g)
 			g.remove(w)
-			p.publish(tx, g)
+			if p.publish(tx, g); tx.Get(g.name, g.locs) == nil {
+				gone = append(gone, wire.OfferKey{Name: g.name, Locs: g.locs})
+			}
 		}
 	})
+	return gone
 }
 
 // Disconnect withdraws the functions of w, fails its calls, and returns how many there were.
