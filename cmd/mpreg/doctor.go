@@ -146,9 +146,14 @@ func (x *examination) run(ctx context.Context) []finding {
 	for _, s := range steps {
 		limited, cancel := context.WithTimeout(ctx, x.limit())
 		found, do, err := s.take(limited)
+		deadline, _ := limited.Deadline()
 		cancel()
 		if err != nil {
 			found = strings.TrimPrefix(err.Error(), "mpreg: ")
+			if x.url != nil && (s.name == "TLS" || s.name == "log in") && !time.Now().Before(deadline) {
+				found = fmt.Sprintf("the port accepts connections, but nothing responded within %v", x.limit())
+				do = "check whether the node's process is stopped or overloaded, and any proxy in front of it; or raise --timeout"
+			}
 		}
 		x.steps = append(x.steps, finding{Step: s.name, OK: err == nil, Found: found, Do: do, label: label})
 		if err != nil {

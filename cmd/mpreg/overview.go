@@ -52,13 +52,19 @@ type functionLoad struct {
 	Shards   []*functionLoad `json:"shards,omitempty"`
 
 	providers []string // names
+	unknown   bool     // some node knows of no provider, past or present
 	byShard   map[string]*functionLoad
 }
 
 // add adds one node's figures; see [traffic.add].
 func (f *functionLoad) add(before, now *mpreg.Activity, span time.Duration) {
 	f.traffic.add(*before, *now, span)
-	if now.Lost != "" && (f.Lost == "" || now.LostMS < f.LostMS) {
+	f.unknown = f.unknown || now.Unknown
+	replace := f.Lost == "" || now.LostMS < f.LostMS
+	if now.LostNode == f.LostNode && (now.Lost == "disconnected") != (f.Lost == "disconnected") {
+		replace = now.Lost == "disconnected" // only the worker's node knows
+	}
+	if now.Lost != "" && replace {
 		f.Lost, f.LostNode, f.LostMS = now.Lost, now.LostNode, now.LostMS
 	}
 	earlier := byRegistration(before.Shards)

@@ -51,6 +51,7 @@ func (s *survey) look(ctx context.Context) (*overview, error) {
 		entry = members[0].Name
 	}
 	members = slices.DeleteFunc(members, func(m member) bool { return s.only != "" && m.ID != s.only && m.Name != s.only })
+	members = withoutRestarted(members)
 	readings := make([]reading, len(members))
 	var asking sync.WaitGroup
 	places := make(chan struct{}, askedAtOnce)
@@ -69,6 +70,16 @@ func (s *survey) look(ctx context.Context) (*overview, error) {
 	}
 	asking.Wait()
 	return s.compare(members, readings), ctx.Err()
+}
+
+// withoutRestarted drops the suspect and dead members whose URLs a newer node has taken over. Names are no evidence,
+// because they need not be unique.
+func withoutRestarted(members []member) []member {
+	return slices.DeleteFunc(slices.Clone(members), func(m member) bool {
+		return (m.State == "suspect" || m.State == "dead") && len(m.URLs) > 0 && slices.ContainsFunc(members, func(other member) bool {
+			return slices.Equal(other.URLs, m.URLs) && (other.State == "alive" || other.Since.After(m.Since))
+		})
+	})
 }
 
 // read asks one node, through the node named entry.

@@ -30,6 +30,7 @@ const (
 	rankHung
 	rankSlow
 	rankWithdrawn // may be deliberate
+	rankUnknown   // callers can make up any number of names
 )
 
 const (
@@ -76,13 +77,19 @@ func findProblems(o *overview, onNode map[string]map[string]*traffic) []symptom 
 			functions[e.Function].recent = append(functions[e.Function].recent, *e)
 		}
 	}
+	var unknown []*functionState
 	for _, name := range slices.Sorted(maps.Keys(functions)) {
 		s := functions[name]
+		if s.isUnknown() {
+			unknown = append(unknown, s)
+			continue
+		}
 		for _, f := range slices.Concat(s.losses(), s.failures(o.Time), s.hung(), s.slow()) {
 			f.Function = functionName(name)
 			list = append(list, f)
 		}
 	}
+	list = append(list, unknownNames(unknown, o.Time)...)
 	slices.SortStableFunc(list, func(a, b symptom) int { return a.rank - b.rank })
 	return list
 }
@@ -123,6 +130,8 @@ func (s *functionState) losses() (list []symptom) {
 		switch latest.Lost {
 		case "died":
 			f.rank = rankDied
+		case "disconnected":
+			f.Text, f.rank = fmt.Sprintf("no provider for %s: its worker on node %s disconnected", briefMS(latest.LostMS), node), rankDied
 		case "unregistered":
 			f.Text += " it, or its worker exited"
 		}
@@ -132,51 +141,6 @@ func (s *functionState) losses() (list []symptom) {
 		list = append(list, f)
 	}
 	return list
-}
-
-// failures returns a symptom if the function has errors that no lost provider explains.
-func (s *functionState) failures(now time.Time) []symptom {
-	lost := slices.DeleteFunc(slices.Clone(s.parts), func(p *functionLoad) bool { return p.Lost == "" })
-	all, explained := sumOf(s.all), sumOf(lost)
-	const epsilon = 1e-6 // rates are added up in different orders
-	all.Failed, all.Unroutable, all.Partial = all.Failed-explained.Failed, all.Unroutable-explained.Unroutable, all.Partial-explained.Partial
-	recent := slices.DeleteFunc(slices.Clone(s.recent), func(e recentError) bool {
-		return slices.ContainsFunc(lost, func(p *functionLoad) bool { return slices.Equal(p.Locs, e.Locs) })
-	})
-	f := symptom{
-		Kind: "errors", rank: rankFailing,
-		Locs:  s.locsWhere(func(p *functionLoad) bool { return p.Lost == "" && p.Failed+p.failedRuns > 0 }),
-		Nodes: s.nodesWhere(func(t *traffic) bool { return t.failedRuns > 0 }),
-	}
-	switch {
-	case all.Failed > epsilon:
-		f.Text = all.describeErrors()
-	case len(f.Nodes) > 0:
-		f.Text = "attempts fail, but callers get no errors"
-	case len(recent) > 0:
-		f.Locs, f.Nodes, f.rank = recent[0].Locs, []string{recent[0].Node}, rankSlow
-		f.Text = "failed " + brief(max(now.Sub(recent[0].Time), 0)) + " ago"
-	default:
-		return nil
-	}
-	if len(recent) > 0 {
-		f.Message = recent[0].Message
-	}
-	return []symptom{f}
-}
-
-// describeErrors returns the rate of errors, and their kinds.
-func (t *traffic) describeErrors() string {
-	var kinds []string
-	for i, rate := range []float64{t.Unroutable, t.Rejected, t.TimedOut, t.Partial} {
-		if rate >= 0.05 {
-			kinds = append(kinds, amount(rate)+" "+[]string{"unroutable", "rejected", "timed out", "in partial answers"}[i])
-		}
-	}
-	if len(kinds) == 0 {
-		return amount(t.Failed) + " errors/s"
-	}
-	return fmt.Sprintf("%s errors/s (%s)", amount(t.Failed), strings.Join(kinds, ", "))
 }
 
 // hung returns a symptom if some call has run for much longer than is usual.
@@ -193,9 +157,9 @@ func (s *functionState) hung() []symptom {
 	}}
 }
 
-// slow returns a symptom if some shards, or else some nodes, are much slower than the rest. If no call has finished
-// since the last sample, it judges by all earlier calls.
-func (s *functionState) slow() []symptom {
+// slow returns symptoms if some shards, or else some nodes, are much slower than the rest. If no call has finished
+// since the last sample, it judges by all earlier calls. Their order is unknown, so one fast call counts as a recovery.
+func (s *functionState) slow() (list []symptom) {
 	idle := sumOf(s.all).ran == 0
 	median := func(t *traffic) time.Duration {
 		if idle {
@@ -203,41 +167,49 @@ func (s *functionState) slow() []symptom {
 		}
 		return t.took.quantile(0.5)
 	}
-	var ofShards, ofNodes []time.Duration
+	var shards []*traffic
 	for _, part := range s.parts {
-		ofShards = append(ofShards, median(&part.traffic))
+		shards = append(shards, &part.traffic)
 	}
-	for _, t := range s.onNode {
-		ofNodes = append(ofNodes, median(t))
+	typical, slow := outliers(shards, median, idle)
+	if len(slow) == 0 {
+		typical, slow = outliers(slices.Collect(maps.Values(s.onNode)), median, idle)
 	}
-	f := symptom{Kind: "slow", rank: rankSlow}
-	typical, limit, slowest := outliers(ofShards)
-	if slowest >= limit {
-		f.Locs = s.locsWhere(func(p *functionLoad) bool { return median(&p.traffic) >= limit })
+	for len(slow) > 0 { // a symptom for each group whose medians the histogram cannot tell apart
+		slowest, group := median(slow[0]), make(map[*traffic]bool)
+		for ; len(slow) > 0 && 2*median(slow[0]) >= slowest; slow = slow[1:] {
+			group[slow[0]] = true
+		}
+		f := symptom{
+			Kind: "slow", rank: rankSlow, Text: fmt.Sprintf("slow: p50 is %s, elsewhere %s", brief(slowest), brief(typical)),
+			Locs:  s.locsWhere(func(p *functionLoad) bool { return group[&p.traffic] }),
+			Nodes: s.nodesWhere(func(t *traffic) bool { return group[t] }),
+		}
 		for _, part := range s.parts {
-			if median(&part.traffic) >= limit {
+			if group[&part.traffic] {
 				f.Nodes = append(f.Nodes, part.providers...)
 			}
 		}
-		f.Nodes = slices.Compact(slices.Sorted(slices.Values(f.Nodes)))
-	} else if typical, limit, slowest = outliers(ofNodes); slowest >= limit {
-		f.Nodes = s.nodesWhere(func(t *traffic) bool { return median(t) >= limit })
-	} else {
-		return nil
+		if f.Nodes = slices.Compact(slices.Sorted(slices.Values(f.Nodes))); idle {
+			f.Text += " (in earlier calls)"
+		}
+		list = append(list, f)
 	}
-	if f.Text = fmt.Sprintf("slow: p50 is %s, elsewhere %s", brief(slowest), brief(typical)); idle {
-		f.Text += " (in earlier calls)"
-	}
-	return []symptom{f}
+	return list
 }
 
-// outliers returns the lower median of some latencies, from which one is slow, and the highest. It ignores zeros.
-func outliers(latencies []time.Duration) (typical, limit, highest time.Duration) {
-	latencies = slices.DeleteFunc(latencies, func(d time.Duration) bool { return d == 0 })
-	if len(latencies) == 0 {
-		return 0, slowMargin, 0
+// outliers returns the lower median of the medians of some shards or nodes, and those that are slow, slowest first.
+// It ignores those without calls and, if always is set, counts none as slow that has ever been fast.
+func outliers(all []*traffic, median func(*traffic) time.Duration, always bool) (typical time.Duration, slow []*traffic) {
+	all = slices.DeleteFunc(all, func(t *traffic) bool { return median(t) == 0 })
+	if len(all) == 0 {
+		return 0, nil
 	}
-	slices.Sort(latencies)
-	typical = latencies[(len(latencies)-1)/2]
-	return typical, max(slowFactor*typical, typical+slowMargin), latencies[len(latencies)-1]
+	slices.SortFunc(all, func(a, b *traffic) int { return cmp.Compare(median(b), median(a)) })
+	typical = median(all[len(all)/2])
+	limit := max(slowFactor*typical, typical+slowMargin)
+	return typical, slices.DeleteFunc(all, func(t *traffic) bool {
+		fastest := slices.IndexFunc(t.tookEver.counts, func(n int64) bool { return n > 0 })
+		return median(t) < limit || always && t.tookEver.bound(fastest) < limit
+	})
 }

@@ -1,0 +1,20 @@
+package main
+
+import (
+	"net"
+	"strings"
+	"testing"
+)
+
+// TestDoctorFrozenNode: the kernel accepts connections for a process that does not run.
+func TestDoctorFrozenNode(t *testing.T) {
+	listener, err := new(net.ListenConfig).Listen(t.Context(), "tcp", "127.0.0.1:0")
+	must(t, err)
+	defer listener.Close()
+	for _, scheme := range []string{"ws://", "wss://"} {
+		_, all := examine(t, exitNotExecuted, "--url", scheme+listener.Addr().String(), "--timeout", "1s")
+		if last := all[0].Steps[len(all[0].Steps)-1]; !strings.Contains(last.Found, "nothing responded") || !strings.Contains(last.Do, "stopped or overloaded") {
+			t.Errorf("%s: %+v", scheme, last)
+		}
+	}
+}
