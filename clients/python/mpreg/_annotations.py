@@ -119,7 +119,11 @@ class Translator:
     def _guarded(self, definition: Any, translate: abc.Callable[[Translator], Type]) -> Type:
         """Translates a class or alias that may refer to itself. The schema of such a reference is empty."""
         if (finished := self._enclosing.get(definition)) is not None:
-            return Type(definition.__name__, {}, lambda value, strict: finished[0].convert(value, strict))  # noqa: PLW0108
+
+            def convert(value: Any, strict: bool) -> Any:
+                return finished[0].convert(value, strict)
+
+            return Type(definition.__name__, {}, convert, aliased=True)  # its fields are not known yet
         self._enclosing[definition] = cell = []
         cell.append(translate(self._within(definition)))
         del self._enclosing[definition]
@@ -185,15 +189,26 @@ class Translator:
             def convert(value: Any, strict: bool) -> Any:
                 return _models.validate(cls, root.convert(value, strict))
 
-            return Type(cls.__name__, root.schema, convert, binary=root.binary)
+            return Type(cls.__name__, root.schema, convert).holding([root], root.gaps)
         required = [name for name, (_, is_required) in declared.items() if is_required]
-        return _types.record(cls.__name__, fields, required, lambda values, _: _models.validate(cls, values))
+        aliases = _models.aliases(cls)
+        unlisted = dict.fromkeys(_models.computed_fields(cls), ANY)
+        unlisted |= {alias: fields[sent] for sent, names in aliases.items() for alias in names}
+
+        def build(values: dict[str, Any], _: bool) -> Any:
+            for sent, names in aliases.items():
+                if sent in values and values.keys().isdisjoint(names):
+                    values[names[0]] = values.pop(sent)
+            return _models.validate(cls, values)
+
+        result = _types.record(cls.__name__, fields, required, build, unlisted)
+        return dataclasses.replace(result, aliased=True) if aliases else result
 
 
 def _for_pydantic(field: Type) -> Type:
-    """Leaves a field to pydantic, except for bytes and arrays, whose JSON forms pydantic does not read."""
-    convert = (lambda value, _: field.apply(value, strict=False)) if field.binary else ANY.convert
-    return Type(field.name, field.schema, convert, binary=field.binary)
+    """Leaves a field to pydantic, unless it has bytes, arrays or aliases, which pydantic does not read as sent."""
+    convert = (lambda value, _: field.apply(value, strict=False)) if field.binary or field.aliased else ANY.convert
+    return dataclasses.replace(field, convert=convert)
 
 
 def _as_received(value: Any) -> Any:

@@ -50,6 +50,32 @@ def from_numpy(array: Any) -> Array | None:
     return Array(array.shape, tag, copy.reshape(-1).view("u1").data)
 
 
+def cast(value: Any, dtype: Any) -> Any:
+    """Returns a list or array as an array, of dtype unless that is None. Only a float dtype may round elements."""
+    import numpy
+
+    array = numpy.asarray(value)
+    kind, rounds = array.dtype.kind, dtype is not None and dtype.kind == "f"
+    if kind == "O":
+        raise ValueError("its elements are not all numbers, or its rows differ in length")
+    if dtype is not None and kind not in "biuf":
+        raise ValueError("its elements are not numbers")
+    # To find a common type for a list, numpy turns numbers into text and large integers into floats.
+    if array is not value and not rounds and (kind in "US" or (kind == "f" and (abs(array) >= 2.0**53).any())):
+        exact = numpy.array(value, object)
+        if dtype is not None:
+            array = exact
+        elif not ((exact == array) | (array != array)).all() or all(type(part) is int for part in exact.flat):
+            raise ValueError("no element type holds all of its elements")
+    if dtype is None or array.dtype == dtype:
+        return array
+    with numpy.errstate(over="raise", invalid="raise"):
+        result = array.astype(dtype)
+    if not rounds and not (result == array).all():
+        raise ValueError(f"its elements do not fit in {dtype}")
+    return result
+
+
 def _format(tag: int | None) -> str:
     return "?" if tag is None else FORMATS[tag]
 

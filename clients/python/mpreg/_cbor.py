@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import datetime
 import functools
-import importlib.util
+import importlib
 import os
 from collections.abc import Iterator
 from typing import Any
@@ -24,8 +24,12 @@ _PLACEHOLDER = 0x6D707267  # a tag that never leaves this module
 
 @functools.cache
 def cbor_available() -> bool:
-    """Reports whether cbor2 is installed."""
-    return importlib.util.find_spec("cbor2") is not None
+    """Reports whether cbor2 can be imported."""
+    try:
+        importlib.import_module("cbor2")
+    except ImportError:
+        return False
+    return True
 
 
 def _head(major: int, argument: int) -> bytes:

@@ -4,8 +4,9 @@ from __future__ import annotations
 
 import dataclasses
 import math
+import operator
 from collections.abc import Iterable, Mapping, Sequence
-from typing import Any, NoReturn, cast
+from typing import Any, NoReturn, SupportsIndex, cast
 
 from ._errors import Error, from_wire
 from ._options import Options, to_key, to_locs, to_seconds
@@ -30,10 +31,12 @@ class Command(Reference):
         self._owner: object = None  # identifies the request
         self._fields: dict[str, Any] | None = None  # of the wire message; None for a part of a result
 
-    def __getitem__(self, step: str | int) -> Command:
+    def __getitem__(self, step: str | SupportsIndex) -> Command:
         if self._each:
             raise TypeError("cannot select a part of each element; pass the whole element to the function")
-        return self._derive((*self._path, step), each=False)
+        if not isinstance(step, str | SupportsIndex):
+            raise TypeError(f"a part of a result is selected by a string or an integer, not by {type(step).__name__}")
+        return self._derive((*self._path, step if isinstance(step, str) else operator.index(step)), each=False)
 
     def __iter__(self) -> NoReturn:
         # Python would otherwise iterate forever through __getitem__.
@@ -192,7 +195,7 @@ class LeftOut:
 
 
 class Results(dict[str, Any]):
-    """The results of a request, by command or by command name."""
+    """The results of a request, by command or by command name. command["key"] selects a part of a result."""
 
     left_out: Sequence[LeftOut] = ()
     """What a partial answer lacks, in order of failure."""
@@ -210,14 +213,25 @@ class Results(dict[str, Any]):
         return results
 
     def __getitem__(self, command: Command | str) -> Any:
-        return super().__getitem__(_name(command))
+        value = super().__getitem__(_name(command))
+        for step in command._path if isinstance(command, Command) else ():
+            if isinstance(value, str | bytes):  # which Python could index
+                raise KeyError(command)
+            try:
+                value = value[str(step) if isinstance(value, dict) and step not in value else step]
+            except (LookupError, TypeError):
+                raise KeyError(command) from None
+        return value
 
     def __contains__(self, command: object) -> bool:
-        return super().__contains__(command.name if isinstance(command, Command) else command)
+        return self.get(command, self) is not self if isinstance(command, Command) else super().__contains__(command)
 
     def get(self, command: Command | str, default: Any = None, /) -> Any:
         """Returns the result of a command, or default if the response does not include it."""
-        return super().get(_name(command), default)
+        try:
+            return self[command]
+        except KeyError:
+            return default
 
     def shards(self, command: Command | str) -> list[str]:
         """Returns the shards of an at_each command, in the order of its results."""

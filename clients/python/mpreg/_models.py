@@ -19,7 +19,7 @@ def is_model(cls: type) -> bool:
 
 
 def dump(model: Any) -> Any:
-    """Returns the fields of a model under the names that validation expects."""
+    """Returns the fields of a model under their serialization aliases."""
     if hasattr(model, "model_dump"):
         return model.model_dump(by_alias=True)
     values = model.dict(by_alias=True)
@@ -42,8 +42,26 @@ def validate(cls: Any, value: Any) -> Any:
 def fields(cls: Any) -> dict[str, tuple[Any, bool]]:
     """Returns the annotation of each field and whether it is required, by the name that it has in a message."""
     if hasattr(cls, "model_fields"):
-        return {f.alias or name: (f.annotation, f.is_required()) for name, f in cls.model_fields.items()}
+        return {_sent_as(name, f): (f.annotation, f.is_required()) for name, f in cls.model_fields.items()}
     return {f.alias: (getattr(f, "annotation", f.outer_type_), f.required is True) for f in cls.__fields__.values()}
+
+
+def _sent_as(name: str, field: Any) -> str:
+    return field.serialization_alias or name
+
+
+def aliases(cls: Any) -> dict[str, list[str]]:
+    """Returns the names that validation reads, for each field that is sent under a name that it does not read."""
+    by_alias = getattr(cls, "model_config", {}).get("validate_by_alias", True)
+    read = {}
+    for name, field in getattr(cls, "model_fields", {}).items():
+        alias = (by_alias and field.validation_alias) or name
+        read[_sent_as(name, field)] = [c for c in getattr(alias, "choices", [alias]) if isinstance(c, str)]
+    return {sent: names for sent, names in read.items() if names and not any(sent in other for other in read.values())}
+
+
+def computed_fields(cls: Any) -> list[str]:
+    return [field.alias or name for name, field in getattr(cls, "model_computed_fields", {}).items()]
 
 
 def is_root_model(cls: Any) -> bool:

@@ -150,7 +150,10 @@ class Signature:
         schema = self._types[parameter.name].schema
         if parameter.default is parameter.empty:
             return schema
-        return schema | {"default": json.loads(_published(parameter.default) or "null")}
+        text = _published(parameter.default)
+        if text is None and schema and parameter.kind is parameter.KEYWORD_ONLY:
+            return schema  # null would contradict its type, and only a positional one needs a default to be optional
+        return schema | {"default": json.loads(text or "null")}
 
     def _result(self) -> Type:
         annotation = self._declared.return_annotation

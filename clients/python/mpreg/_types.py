@@ -9,12 +9,16 @@ import decimal
 import json
 import re
 import uuid
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from typing import Any
 
-from . import _json
+from . import _arrays, _json
 
 Schema = dict[str, Any]
+# How many fields of a value its classes do not know, and how many of theirs it lacks. None if no class applies.
+Gaps = tuple[int, int] | None
+
+_FLOAT_DIGITS = 15  # decimal digits that survive the conversion to a float
 
 
 class Mismatch(Exception):
@@ -35,6 +39,15 @@ class Type:
     native: tuple[type, ...] = ()  # the classes of values that are already of this type
     plain: bool = False  # JSON needs no conversion, so only strict validation has to visit the elements of a list
     binary: bool = False  # it contains bytes or an array
+    aliased: bool = False  # it may contain a model that is sent under other names than it reads
+    gaps: Callable[[Any], Gaps] | None = None  # set if it contains a record
+
+    def holding(self, parts: Iterable[Type], gaps: Callable[[Any], Gaps] | None) -> Type:
+        """Returns this type with the properties that it gets from the types of its parts."""
+        parts = list(parts)
+        binary, aliased = any(part.binary for part in parts), any(part.aliased for part in parts)
+        gaps = self.gaps or (gaps if any(part.gaps for part in parts) else None)
+        return dataclasses.replace(self, binary=binary, aliased=aliased, gaps=gaps)
 
     def apply(self, value: Any, strict: bool, step: str | int = "") -> Any:
         """Converts a value. If it does not fit, it raises Mismatch if strict, and otherwise returns the value."""
@@ -84,11 +97,18 @@ def _datetime(value: Any, strict: bool) -> datetime.datetime:
     return time
 
 
-def _decimal(value: Any, _: bool) -> decimal.Decimal:
+def _date(value: Any, _: bool) -> datetime.date:
+    return value if type(value) is datetime.date else datetime.date.fromisoformat(_expect(value, str))
+
+
+def _decimal(value: Any, strict: bool) -> decimal.Decimal:
     try:
-        return decimal.Decimal(str(_expect(value, decimal.Decimal, int, float, str)))
+        number = decimal.Decimal(str(_expect(value, decimal.Decimal, int, float, str)))
     except decimal.InvalidOperation:
         raise ValueError("not a number") from None
+    if strict and isinstance(value, float) and float(f"{value:.{_FLOAT_DIGITS}g}") != value:
+        raise ValueError(f"a number with more than {_FLOAT_DIGITS} digits may have been rounded; send it as text")
+    return number
 
 
 def from_text(cls: type, parse: Callable[[str], Any], **schema: str) -> Type:
@@ -117,7 +137,7 @@ SCALARS: dict[Any, Type] = {
     bytearray: _binary(bytearray, bytearray),
     memoryview: _binary(memoryview, memoryview),
     datetime.datetime: Type("datetime", {"type": "string", "format": "date-time"}, _datetime, (datetime.datetime,)),
-    datetime.date: from_text(datetime.date, datetime.date.fromisoformat, format="date"),
+    datetime.date: Type("date", {"type": "string", "format": "date"}, _date, (datetime.date,)),
     uuid.UUID: from_text(uuid.UUID, uuid.UUID, format="uuid"),
     decimal.Decimal: Type("Decimal", {"type": "number"}, _decimal, (decimal.Decimal,)),
 }
@@ -139,16 +159,31 @@ def choice(name: str, options: Sequence[tuple[Any, Any]]) -> Type:
     return Type(name, schema, convert)
 
 
+def _sum_gaps(parts: Iterable[tuple[Type, Any]], own: Gaps = None) -> Gaps:
+    found = [gaps for gaps in (own, *(kind.gaps(part) for kind, part in parts if kind.gaps)) if gaps]
+    return (sum(unknown for unknown, _ in found), sum(lacking for _, lacking in found)) if found else None
+
+
+def _closest(members: Sequence[Type], value: Any) -> list[Type]:
+    """Orders members by their gaps, and omits those that would drop more of the value's fields than another."""
+    measured = [(member.gaps(value) if member.gaps else None, member) for member in members]
+    least = min((gaps[0] for gaps, _ in measured if gaps), default=0)
+    measured.sort(key=lambda pair: pair[0] or (0, 0))
+    return [member for gaps, member in measured if not gaps or gaps[0] == least]
+
+
 def union(members: Sequence[Type]) -> Type:
     others = [member for member in members if member is not NONE]
+    records = [member.gaps for member in members if member.gaps]
 
     def convert(value: Any, strict: bool) -> Any:
         if value is None and len(others) < len(members):
             return None
         if len(others) == 1:
             return others[0].convert(value, strict)
+        candidates = _closest(others, value) if len(records) > 1 else others
         # A member that needs no conversion wins, so that text for str | bytes stays text.
-        for member in sorted(others, key=lambda member: not isinstance(value, member.native)):
+        for member in sorted(candidates, key=lambda member: not isinstance(value, member.native)):
             try:
                 return member.apply(value, strict=True)
             except Mismatch:
@@ -161,7 +196,8 @@ def union(members: Sequence[Type]) -> Type:
     if len(others) == 1 and isinstance(others[0].schema.get("type"), str) and "enum" not in others[0].schema:
         schema = others[0].schema | {"type": [others[0].schema["type"], "null"]}  # as nodes describe a Go pointer
     name = " or ".join(member.name for member in members)
-    return Type(name, schema, convert, plain=all(m.plain for m in members), binary=any(m.binary for m in members))
+    result = Type(name, schema, convert, plain=all(member.plain for member in members))
+    return result.holding(members, lambda value: min(filter(None, (gaps(value) for gaps in records)), default=None))
 
 
 def _elements(value: Any) -> Any:
@@ -178,8 +214,11 @@ def collection(cls: Any, element: Type) -> Type:
             elements = [element.apply(part, strict, i) for i, part in enumerate(elements)]
         return elements if type(elements) is cls else cls(elements)
 
+    def gaps(value: Any) -> Gaps:
+        return _sum_gaps((element, part) for part in value) if isinstance(value, list) else None
+
     schema = {"type": "array", "items": element.schema}
-    return Type(cls.__name__, schema, convert, (cls,), element.plain and cls is list, element.binary)
+    return Type(cls.__name__, schema, convert, (cls,), element.plain and cls is list).holding([element], gaps)
 
 
 def fixed_tuple(name: str, build: Callable[[list[Any]], Any], elements: Sequence[Type]) -> Type:
@@ -189,10 +228,13 @@ def fixed_tuple(name: str, build: Callable[[list[Any]], Any], elements: Sequence
             raise ValueError(f"it has {len(parts)} elements instead of {len(elements)}")
         return build([elements[i].apply(part, strict, i) for i, part in enumerate(parts)])
 
+    def gaps(value: Any) -> Gaps:
+        return _sum_gaps(zip(elements, value, strict=False)) if isinstance(value, list) else None
+
     schema: Schema = {"type": "array", "minItems": len(elements), "maxItems": len(elements)}
     if elements:
         schema["prefixItems"] = [element.schema for element in elements]
-    return Type(name, schema, convert, binary=any(element.binary for element in elements))
+    return Type(name, schema, convert).holding(elements, gaps)
 
 
 def mapping(keys: Type, values: Type) -> Type:
@@ -216,40 +258,57 @@ def mapping(keys: Type, values: Type) -> Type:
             raise ValueError("two of its keys are equal")
         return result
 
+    def gaps(value: Any) -> Gaps:
+        return _sum_gaps((values, part) for part in value.values()) if isinstance(value, dict) else None
+
     schema = {"type": "object", "additionalProperties": values.schema}
-    return Type("dict", schema, convert, (dict,), text_keys and values.plain, values.binary)
+    return Type("dict", schema, convert, (dict,), text_keys and values.plain).holding([values], gaps)
 
 
 def record(
-    name: str, fields: Mapping[str, Type], required: Sequence[str], build: Callable[[dict[str, Any], bool], Any]
+    name: str,
+    fields: Mapping[str, Type],
+    required: Sequence[str],
+    build: Callable[[dict[str, Any], bool], Any],
+    unlisted: Mapping[str, Type] | None = None,
 ) -> Type:
-    """Returns a type that is an object with known fields in JSON. build gets the converted object."""
+    """Returns a type that is an object with known fields in JSON. build gets the converted object.
+
+    unlisted has the other names that the class knows, such as aliases, which its schema omits.
+    """
+    known = {**(unlisted or {}), **fields}
+    tags = {key: field.schema["enum"] for key, field in fields.items() if len(field.schema.get("enum", ())) == 1}
 
     def convert(value: Any, strict: bool) -> Any:
         _expect(value, dict)
-        return build({key: fields.get(key, ANY).apply(part, strict, f".{key}") for key, part in value.items()}, strict)
+        return build({key: known.get(key, ANY).apply(part, strict, f".{key}") for key, part in value.items()}, strict)
+
+    def gaps(value: Any) -> Gaps:
+        if not isinstance(value, dict):
+            return None
+        if any(isinstance(value.get(key), str | int) and value[key] not in tag for key, tag in tags.items()):
+            return None  # it names another class
+        own = len(value.keys() - known.keys()), len(fields.keys() - value.keys())
+        return _sum_gaps(((known.get(key, ANY), part) for key, part in value.items()), own)
 
     schema: Schema = {"type": "object", "properties": {key: field.schema for key, field in fields.items()}}
     if required:
         schema["required"] = list(required)
-    return Type(name, schema, convert, binary=any(field.binary for field in fields.values()))
+    return Type(name, schema, convert, gaps=gaps).holding(fields.values(), gaps)
 
 
 def ndarray(numpy: Any, dtype: Any) -> Type:
     """Returns a numpy array with the given element type, or any if it is None."""
 
+    def byte_rows(value: Any) -> Any:
+        """Go and JavaScript send the rows of a uint8 array as bytes."""
+        if isinstance(value, list) and value and isinstance(value[0], list | bytes | str):
+            return [byte_rows(row) for row in value]
+        return numpy.frombuffer(_bytes(value), "u1").copy() if isinstance(value, bytes | str) else value
+
     def convert(value: Any, _: bool) -> Any:
-        array = numpy.asarray(_expect(list(value) if isinstance(value, set) else value, list, numpy.ndarray))
-        if array.dtype.kind == "O":
-            raise ValueError("its elements are not all numbers, or its rows differ in length")
-        if dtype is None or array.dtype == dtype:
-            return array
-        if array.dtype.kind not in "biuf":
-            raise ValueError("its elements are not numbers")
-        with numpy.errstate(over="raise", invalid="raise"):
-            cast = array.astype(dtype)
-        if dtype.kind != "f" and not (cast == array).all():
-            raise ValueError(f"its elements do not fit in {dtype}")
-        return cast
+        if isinstance(value, bytes) if dtype is None else dtype == "u1":
+            value = byte_rows(value)
+        return _arrays.cast(_expect(list(value) if isinstance(value, set) else value, list, numpy.ndarray), dtype)
 
     return Type("ndarray", {"type": "array"}, convert, (numpy.ndarray,), binary=True)
