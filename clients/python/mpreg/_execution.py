@@ -7,6 +7,7 @@ import concurrent.futures
 import contextlib
 import contextvars
 import inspect
+import os
 import threading
 from collections.abc import AsyncGenerator, Callable, Generator
 from typing import Any, TypeVar
@@ -14,6 +15,7 @@ from typing import Any, TypeVar
 from ._call import Call, current
 from ._connection import Connection
 from ._errors import CANCELED, FAILED, INVALID_ARGUMENT, RESOURCE_EXHAUSTED, Error, log
+from ._exits import end_forked_child
 from ._failure import Declined, describe, encode_failure
 from ._function import Registration
 from ._signature import ArgumentError
@@ -67,7 +69,8 @@ class Execution:
         self._sent_items = 0
         self._items: list[Snapshot] = []  # for a caller that wants a stream as one list; bounded by limit
         self._items_size = 0
-        self._started = self._in_thread = False
+        self._started = self._in_thread = self._yielded = False
+        self._pid = os.getpid()
         self._task: asyncio.Task[None]
 
     def start(self, on_done: Callable[[], None]) -> None:
@@ -101,7 +104,9 @@ class Execution:
                 async with self._registration.slots:
                     response = await self._run()
         except BaseException as error:  # including SystemExit: a library's sys.exit() fails only its own call
+            end_forked_child(self._pid, error)
             response = self._fail(error.error if isinstance(error, _Thrown) else error)
+        end_forked_child(self._pid)
         self._connection.send(response)
         on_done()
 
@@ -109,7 +114,7 @@ class Execution:
         interrupted = self._call.canceled and isinstance(error, asyncio.CancelledError)
         if not interrupted and not isinstance(error, Error):
             log.error("mpreg: function %r failed", self._registration.name, exc_info=error)
-        return encode_failure(self._message["u"], error, self._sent_items > 0, self._limit)
+        return encode_failure(self._message["u"], error, self._yielded, self._limit)
 
     def _check_canceled(self) -> None:
         if self._call.canceled:
@@ -163,8 +168,11 @@ class Execution:
 
         def run() -> None:
             try:
-                self._post(settle, outcome.set_result, work())
+                result = work()
+                end_forked_child(self._pid)
+                self._post(settle, outcome.set_result, result)
             except BaseException as error:
+                end_forked_child(self._pid, error)
                 self._post(settle, outcome.set_exception, _Thrown(error))
 
         self._threads.submit(contextvars.copy_context().run, run)
@@ -201,6 +209,7 @@ class Execution:
 
     def _take(self, item: Any) -> Encoded | None:
         """Returns the message for an item, or adds the item to the list that the caller wants instead."""
+        self._yielded = True
         self._check_canceled()
         copy = self._snapshot(item, "item")
         if self._window:

@@ -21,11 +21,11 @@ def describe(error: BaseException) -> str:
         return type(error).__name__
 
 
-def encode_failure(u: str, error: BaseException, sent_items: bool, limit: int) -> str:
+def encode_failure(u: str, error: BaseException, yielded: bool, limit: int) -> str:
     """Returns the response for an exception, in at most limit bytes."""
     code, message, details = _fields(error)
     head: dict[str, Any] = {"role": "internal-answer", "u": u}
-    if isinstance(error, Busy | Declined) and not sent_items:
+    if isinstance(error, Busy | Declined) and not yielded:
         head["executed"] = "no"
     text = f'{encode(head)[:-1]},"error":{encode({"code": code, "message": message})[:-1]},"details":{details}}}}}'
     if len(text) <= limit:

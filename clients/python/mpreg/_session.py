@@ -29,7 +29,7 @@ class Session:
         self,
         cluster: Cluster,
         registrations: Mapping[str, Sequence[Registration]],
-        threads: concurrent.futures.Executor,
+        threads: Mapping[str, concurrent.futures.Executor],
     ) -> None:
         self._cluster, self._registrations, self._threads = cluster, registrations, threads
         self._loop = asyncio.get_running_loop()
@@ -115,15 +115,15 @@ class Session:
         if len(named) > 1:
             wanted = set(message.get("offer_locs") or message["locs"])  # older nodes do not send offer_locs
             registration = next((r for r in named if wanted <= r.locs), registration)
-        call = Call(message, self._nested)
-        execution = self._calls[u] = Execution(message, call, registration, self.connection, self._threads, self._limit)
+        call, threads = Call(message, self._nested), self._threads[registration.name]
+        execution = self._calls[u] = Execution(message, call, registration, self.connection, threads, self._limit)
         execution.start(lambda: self._forget(u))
 
     def _nested(self, u: str) -> Cluster:
         return self._cluster._pinned(self.connection, on_behalf_of=u)
 
     def _decline(self, u: str, code: int, message: str) -> None:
-        self.connection.send(encode_failure(u, Declined(code, message), sent_items=False, limit=self._limit))
+        self.connection.send(encode_failure(u, Declined(code, message), yielded=False, limit=self._limit))
 
     def _forget(self, u: str) -> None:
         del self._calls[u]

@@ -8,14 +8,19 @@ import functools
 import os
 import queue
 import threading
+import time
 import weakref
 from collections.abc import Callable
 from typing import Any, ParamSpec, TypeVar
+
+from ._errors import log
 
 P = ParamSpec("P")
 T = TypeVar("T")
 
 _Job = tuple[concurrent.futures.Future[Any], Callable[[], Any]]
+
+_WARNING_INTERVAL = 60  # seconds
 
 
 class ThreadPool(concurrent.futures.Executor):
@@ -25,8 +30,9 @@ class ThreadPool(concurrent.futures.Executor):
     in another. In older versions of Python, a process forked from one of its threads also fails when it exits.
     """
 
-    def __init__(self, size: int) -> None:
-        self._size = size
+    def __init__(self, size: int, owner: str = "the worker") -> None:
+        self._size, self._owner = size, owner
+        self._next_warning = 0.0
         self._jobs: queue.SimpleQueue[_Job | None] = queue.SimpleQueue()  # at most one for each call
         self._lock = threading.RLock()  # a finalizer may call shutdown in any thread
         self._threads: list[threading.Thread] = []
@@ -45,6 +51,10 @@ class ThreadPool(concurrent.futures.Executor):
                 _pools.add(self)
             self._unfinished += 1
             self._jobs.put((future, functools.partial(fn, *args, **kwargs)))
+            waits = self._unfinished > self._size
+        if waits and time.monotonic() >= self._next_warning:
+            self._next_warning = time.monotonic() + _WARNING_INTERVAL
+            log.warning("mpreg: calls are waiting because %s uses all of its %d threads", self._owner, self._size)
         return future
 
     def shutdown(self, wait: bool = True, *, cancel_futures: bool = False) -> None:

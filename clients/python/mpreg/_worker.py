@@ -5,9 +5,11 @@ from __future__ import annotations
 import asyncio
 import concurrent.futures
 import contextlib
+import functools
 import logging
 import os
 import random
+import stat
 import threading
 import weakref
 from collections.abc import Callable, Iterable
@@ -15,11 +17,12 @@ from typing import Any
 
 from ._cluster import Cluster
 from ._errors import UNAVAILABLE, Error, log
+from ._exits import guard_tasks
 from ._function import Registration, declarations
 from ._session import Session
 from ._threads import ThreadPool
 
-THREADS = 64  # functions that are not async and can run at once
+THREADS = 64  # calls of a function that is not async that can run at once
 
 _MIN_BACKOFF, _MAX_BACKOFF = 0.25, 10.0  # seconds
 
@@ -33,15 +36,20 @@ class Worker:
     def __init__(
         self, *urls: str, functions: Iterable[Callable[..., Any]] | None = None, cluster_id: str = "", **options: Any
     ) -> None:
-        from . import THREADS  # a program may have assigned mpreg.THREADS
+        from . import THREADS as size  # noqa: N811 - a program may have assigned mpreg.THREADS
 
         self.cluster = Cluster(*urls, **options)
-        self.threads: concurrent.futures.Executor = ThreadPool(THREADS)
-        weakref.finalize(self, self.threads.shutdown, wait=False)
+        self._shared_pool = ThreadPool(size)
+        self.threads: concurrent.futures.Executor = self._shared_pool
         self._cluster_id = cluster_id or os.environ.get("MPREG_CLUSTER_ID", "")
         self._registrations: dict[str, list[Registration]] = {}
         for declaration in sorted(declarations(functions or None), key=lambda d: len(d.locs)):
             self._registrations.setdefault(declaration.name, []).append(Registration(declaration))
+        # Each function has its own threads, so that it cannot stall the others. A program that has lowered THREADS
+        # or replaced self.threads may depend on one limit for all functions.
+        self._pools = {name: ThreadPool(size, f"function {name!r}") for name in self._registrations if size >= THREADS}
+        for pool in self._shared_pool, *self._pools.values():
+            weakref.finalize(self, pool.shutdown, wait=False)
         self._sessions: list[Session] = []  # the last is the current one; the others are finishing their calls
         self._leaving, self._stopped = asyncio.Event(), asyncio.Event()
         self._stopped.set()
@@ -54,9 +62,10 @@ class Worker:
         if not self._stopped.is_set():
             raise RuntimeError("the worker is already serving")
         self._stopped.clear()
-        if os.environ.get("MPREG_SUPERVISED"):
-            loop = asyncio.get_running_loop()
-            threading.Thread(target=self._watch_stdin, args=(loop,), name="mpreg stdin", daemon=True).start()
+        loop = asyncio.get_running_loop()
+        guard_tasks(loop)
+        if os.environ.get("MPREG_SUPERVISED") and (pipe := _take_stdin()) is not None:
+            threading.Thread(target=self._watch_stdin, args=(loop, pipe), name="mpreg stdin", daemon=True).start()
         registering = asyncio.create_task(self._stay_registered())
         leaving = asyncio.create_task(self._leaving.wait())
         try:
@@ -105,7 +114,9 @@ class Worker:
             backoff = min(2 * backoff, _MAX_BACKOFF)
 
     async def _open_session(self) -> Session:
-        session = Session(self.cluster, self._registrations, self.threads)
+        pools = self._pools if self.threads is self._shared_pool else {}
+        threads = {name: pools.get(name, self.threads) for name in self._registrations}
+        session = Session(self.cluster, self._registrations, threads)
         await session.connect()
         self._sessions = [*(other for other in self._sessions if not other.finished), session]
         try:
@@ -115,13 +126,24 @@ class Worker:
             raise
         return session
 
-    def _watch_stdin(self, loop: asyncio.AbstractEventLoop) -> None:
+    def _watch_stdin(self, loop: asyncio.AbstractEventLoop, pipe: int) -> None:
         """Leaves when the supervising node closes standard input."""
         with contextlib.suppress(OSError):
-            while os.read(0, 4096):  # not sys.stdin, whose lock a forked child would inherit in the locked state
+            while os.read(pipe, 4096):
                 pass
         with contextlib.suppress(RuntimeError):  # the loop has already ended
             loop.call_soon_threadsafe(self._leaving.set)
+
+
+@functools.cache
+def _take_stdin() -> int | None:
+    """Returns the supervising node's pipe, and replaces it with an empty input, on which no subprocess can block."""
+    if stat.S_ISCHR(os.fstat(0).st_mode):  # a worker has started this process, and has kept the pipe
+        return None
+    pipe = os.dup(0)
+    with open(os.devnull, "rb") as empty:
+        os.dup2(empty.fileno(), 0)
+    return pipe
 
 
 async def _first_of(*futures: asyncio.Future[Any]) -> None:
