@@ -31,7 +31,7 @@ func newCluster(t *testing.T, opts ...mpreg.ServerOption) *cluster {
 	c.nodes = testkit.Trio(t, func(i int, s *mpreg.Server) {
 		metrics := prometheus.NewRegistry()
 		testkit.Must(t, mpregprom.Register(metrics, s))
-		s.Handle("GET /metrics", promhttp.HandlerFor(metrics, promhttp.HandlerOpts{}))
+		s.Handle("GET /metrics", promhttp.HandlerFor(metrics, promhttp.HandlerOpts{DisableCompression: true})) // slow with the race detector
 		c.register(t, i, s)
 	}, opts...)
 	return c
@@ -90,15 +90,17 @@ func (c *cluster) load(t *testing.T) {
 		every(pause, func() { _, _ = client.With(opts...).Call(ctx, name, args...) })
 	}
 	for _, node := range c.nodes { // if the cluster could choose, it would avoid a slow node
-		call(5*time.Millisecond, "work", []any{1}, mpreg.At(node.Name()))
+		for range 4 { // the alert needs enough calls even when they are slow
+			call(100*time.Millisecond, "work", []any{1}, mpreg.At(node.Name()))
+		}
 	}
 	for range 5 { // two run and two wait
 		call(60*time.Millisecond, "print", nil)
 	}
-	call(10*time.Millisecond, "read", nil, mpreg.Hedge(10*time.Millisecond))
+	call(25*time.Millisecond, "read", nil, mpreg.Hedge(10*time.Millisecond))
 	call(50*time.Millisecond, "fail", nil)
 	call(time.Second, "stubborn", nil, mpreg.Timeout(100*time.Millisecond))
-	every(200*time.Millisecond, func() {
+	every(time.Second, func() {
 		r := mpreg.NewRequest()
 		image := r.Add("image").At(c.nodes[1].Name())
 		r.Add("size", image).At(c.nodes[2].Name())

@@ -40,8 +40,8 @@ func tool(t *testing.T, name string) string {
 type scraper struct{ url string }
 
 // readConfig returns the example of a configuration, for these nodes instead of those in the
-// example. The server calls them by their names. It scrapes and judges twice a second, so that
-// a test takes seconds where an operator waits for minutes.
+// example. The server calls them by their names. It scrapes and judges every second, so that
+// a test takes seconds where an operator waits for minutes. That is also the timeout of a scrape.
 func readConfig(t *testing.T, nodes []*mpreg.Server) string {
 	t.Helper()
 	text, err := os.ReadFile("prometheus.yml")
@@ -51,7 +51,7 @@ func readConfig(t *testing.T, nodes []*mpreg.Server) string {
 		fmt.Fprintf(&targets, "\n      - {targets: [%s], labels: {instance: %s}}", address(t, s), s.Name())
 	}
 	config := regexp.MustCompile(`\n +- targets: .*`).ReplaceAllString(string(text), targets.String())
-	return strings.ReplaceAll(config, "interval: 10s", "interval: 500ms")
+	return strings.ReplaceAll(config, "interval: 10s", "interval: 1s")
 }
 
 // runPrometheus starts a server with rules. It scrapes nodes.
