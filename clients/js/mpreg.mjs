@@ -399,9 +399,8 @@ function normalize(original, path, how = {}) {
     return how.copyBuffers ? array.slice() : array;
   }
   if (type === "Date") {
-    const year = value.getUTCFullYear();
-    if (!(year >= 0 && year <= 9999))
-      throw unsendable("a Date that is invalid or outside the years 0 to 9999", path);
+    if (Number.isNaN(value.getTime()))
+      throw unsendable("an invalid Date", path);
     return new Date(value.getTime());
   }
   if (type === "String" || type === "Number" || type === "Boolean")
@@ -549,6 +548,8 @@ function encodeCbor(library, root) {
       case "Set":
         return tag(258, Array.from(value, convert));
       case "Date":
+        if (/^[+-]/.test(value.toISOString()))
+          throw new TypeError("cannot send a Date outside the years 0 to 9999 in CBOR");
         return tag(0, value.toISOString());
       case "Uint8Array":
         return value;
@@ -1586,7 +1587,7 @@ const tlsOptionTypes = { ca: "string or object", cert: "string or object", key: 
 
 const callOptionTypes = {
   at: "string or array", prefer: "string or array", key: "string or number or bigint", node: "string",
-  timeout: "number", signal: "object", wait: "boolean", idempotent: "boolean", hedge: "boolean or number",
+  timeout: "number", signal: "object", wait: "boolean", idempotent: "boolean or number", hedge: "boolean or number",
   headers: "object", clusterId: "string", traceparent: "string or function", codec: "string",
   onEvent: "function", onLeftOut: "function", onBehalfOf: "string",
 };
@@ -2897,9 +2898,8 @@ function normalize(original, path, how = {}) {
     return how.copyBuffers ? array.slice() : array;
   }
   if (type === "Date") {
-    const year = value.getUTCFullYear();
-    if (!(year >= 0 && year <= 9999))
-      throw unsendable("a Date that is invalid or outside the years 0 to 9999", path);
+    if (Number.isNaN(value.getTime()))
+      throw unsendable("an invalid Date", path);
     return new Date(value.getTime());
   }
   if (type === "String" || type === "Number" || type === "Boolean")

@@ -52,6 +52,7 @@ export function encodeCbor(library: CborLibrary, root: unknown): Uint8Array {
       case "Set":
         return tag(258, Array.from(value as Set<unknown>, convert));
       case "Date":
+        if (/^[+-]/.test((value as Date).toISOString())) throw new TypeError("cannot send a Date outside the years 0 to 9999 in CBOR");
         return tag(0, (value as Date).toISOString());
       case "Uint8Array":
         return value;

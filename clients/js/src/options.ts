@@ -96,7 +96,7 @@ export const tlsOptionTypes: OptionTypes<TLSOptions> = { ca: "string or object",
 
 export const callOptionTypes: OptionTypes<CallOptions> = {
   at: "string or array", prefer: "string or array", key: "string or number or bigint", node: "string",
-  timeout: "number", signal: "object", wait: "boolean", idempotent: "boolean", hedge: "boolean or number",
+  timeout: "number", signal: "object", wait: "boolean", idempotent: "boolean or number", hedge: "boolean or number",
   headers: "object", clusterId: "string", traceparent: "string or function", codec: "string",
   onEvent: "function", onLeftOut: "function", onBehalfOf: "string",
 };

@@ -76,8 +76,7 @@ export function normalize(original: unknown, path: Path, how: Normalization = {}
     return how.copyBuffers ? array.slice() : array;
   }
   if (type === "Date") {
-    const year = (value as Date).getUTCFullYear();
-    if (!(year >= 0 && year <= 9999)) throw unsendable("a Date that is invalid or outside the years 0 to 9999", path);
+    if (Number.isNaN((value as Date).getTime())) throw unsendable("an invalid Date", path);
     return new Date((value as Date).getTime());
   }
   if (type === "String" || type === "Number" || type === "Boolean") return value.valueOf();

@@ -39,6 +39,16 @@ test("after a stall, calls wait for a probe, and can be canceled meanwhile", asy
   assert.equal(await call, 1);
 });
 
+test("the option idempotent may be a number", async (t) => {
+  const node = await fakeNode(t);
+  const { cluster, peer } = await connected(t, [node]);
+  const call = cluster.with({ idempotent: 1 }).call("f");
+  await peer.next();
+  peer.ws.terminate();
+  await (await node.next()).answer("again");
+  assert.equal(await call, "again");
+});
+
 test("stop does not unregister a function that another offer has replaced", async (t) => {
   const { cluster, worker, peer, call } = await serving(t, { f: { locs: ["a", "b"], run: () => "old" } });
   const replacement = cluster.offer({ f: { locs: ["b", "a"], run: () => "new" } });

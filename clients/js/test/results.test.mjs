@@ -3,7 +3,7 @@ import { Readable } from "node:stream";
 import { test } from "node:test";
 import * as cbor from "cborg";
 import { Busy, MpregError } from "../mpreg.mjs";
-import { connected, fakeNode } from "./support.mjs";
+import { connected, fakeNode, outcome } from "./support.mjs";
 import { serving } from "./workers.mjs";
 
 test("toJSON and boxed values work as in JSON.stringify, in arguments and results", async (t) => {
@@ -29,6 +29,15 @@ test("negative zero and clamped arrays are the same in JSON and CBOR", async (t)
   cluster.call("f", [-0, 0, new Uint8Array(1)]).catch(() => {});
   const { binary } = await peer.next();
   assert.deepEqual(cbor.decode(binary.subarray(5 + binary.readUInt32BE(1))).slice(0, 2), [-0, 0]);
+});
+
+test("a Date beyond the year 9999 has a JSON form only", async (t) => {
+  const { cluster, peer } = await connected(t, [await fakeNode(t, { handleProtocols: () => "mpreg.cbor" })], { cbor });
+  const latest = new Date(8.64e15);
+  assert.deepEqual(await outcome(cluster.call("f", latest)), [1006, "no"]);
+  const call = cluster.with({ codec: "json" }).call("f", latest);
+  assert.deepEqual((await peer.answer()).cmds[0].args, [latest.toJSON()]);
+  await call;
 });
 
 test("an iterable result with data of its own is a value, and others are streams", async (t) => {
