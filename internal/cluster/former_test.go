@@ -1,26 +1,26 @@
 package cluster
 
 import (
-	"runtime"
+	"reflect"
+	"slices"
 	"strings"
 	"testing"
-	"unsafe"
-	"weak"
 
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
 func TestFormerOffersReleaseTheirCatalog(t *testing.T) {
 	var former formerOffers
-	catalog := "fab" + strings.Repeat(" ", 1<<20)
-	memory := weak.Make(unsafe.StringData(catalog))
-	former.add([]wire.OfferKey{{Name: catalog[:1], Locs: []string{catalog[1:2]}}}, []string{catalog[2:3]}, "node", providerLeft)
-	if runtime.GC(); memory.Value() != nil {
-		t.Error("the catalog is still in memory")
+	catalog := strings.Repeat("f", 1024)
+	former.add([]wire.OfferKey{{Name: catalog[:2], Locs: []string{catalog[:3]}}}, []string{catalog[:4]}, "node", providerLeft)
+	o := former.all()[0]
+	kept := slices.Concat([]string{o.function}, o.locs, o.resources)
+	if !slices.Equal(kept, []string{"ff", "fff", "ffff"}) {
+		t.Errorf("got %q", kept)
 	}
-	matched := false
-	former.eachMatch("f", []string{"a", "b"}, func([]string) bool { matched = true; return true })
-	if !matched {
-		t.Error("the offer was forgotten")
+	for _, s := range kept {
+		if reflect.ValueOf(s).Pointer() == reflect.ValueOf(catalog).Pointer() {
+			t.Errorf("%q keeps the catalog in memory", s)
+		}
 	}
 }
