@@ -1,6 +1,12 @@
 package page_test
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/mpreg/mpreg"
+	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/page"
+)
 
 const (
 	// defineError defines error(function, code, message, node, secondsAgo, count) in a script.
@@ -74,4 +80,24 @@ func TestProblems(t *testing.T) {
 			b.await(currentProblems, "")
 		},
 	})
+}
+
+// TestRejectedCallsHaveNoLatency checks that rejections make a function look neither fast nor broken on its node.
+func TestRejectedCallsHaveNoLatency(t *testing.T) {
+	b := openFastBrowser(t)
+	s := testkit.NewServer(t, mpreg.Config{Name: "solo"})
+	testkit.Must(t, s.Register("pay", mpreg.Func(func(string) error { return nil })))
+	page.Add(s)
+	testkit.Run(t, s)
+	client := testkit.Connect(t, s.URL())
+	b.open(home(s))
+	median := ""
+	testkit.Eventually(t, "the rejections are shown", func() bool {
+		_, _ = client.Call(t.Context(), "pay", "card", "surplus")
+		median = b.eval(currentProblems + ` === "pay rejects calls" && ` + cells("#functions", "pay", "Median"))
+		return median != "false"
+	})
+	if median != "–" {
+		t.Errorf("the median is %s, although no call has run", median)
+	}
 }
