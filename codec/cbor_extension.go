@@ -103,7 +103,15 @@ type arrayParts struct {
 	tree   *pathTree
 	data   []byte
 	arrays map[int]*cborext.Array // by node; nil if the node is not an array
+	copied int                    // bytes of the parts so far, without their heads
 }
+
+// Parts of arrays are copies. Those at one depth do not overlap, but paths at all depths of an array with a shape
+// like [1, 1, …, n] would each copy all of it. So lookups fail once they have copied a multiple of the data.
+const (
+	maxArrayCopies = 4
+	maxArrayHead   = 1 << 10 // bytes of a part's tags and shape
+)
 
 // get returns the value of node n, which path leads to.
 func (p *arrayParts) get(n int, path []string) (Value, bool) {
@@ -129,8 +137,10 @@ func (p *arrayParts) get(n int, path []string) (Value, bool) {
 		}
 		p.arrays[n] = a
 	}
-	if a == nil {
+	if a == nil || p.copied/maxArrayCopies > len(p.data) {
 		return Value{}, false
 	}
-	return arrayPart(*a, path[outer:])
+	part, ok := arrayPart(*a, path[outer:])
+	p.copied += max(len(part.data)-maxArrayHead, 0)
+	return part, ok
 }

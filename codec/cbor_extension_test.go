@@ -255,6 +255,23 @@ func TestGetInArrays(t *testing.T) {
 	}
 }
 
+func TestGetAllLimitsCopies(t *testing.T) {
+	// Bytes with the shape [1, 1, …, 65535], and a path to each depth.
+	v := fromHex("d828 82 94" + strings.Repeat("01", 19) + "19ffff d840 59ffff" + strings.Repeat("07", 0xffff))
+	var paths [][]string
+	for depth := range 19 {
+		paths = append(paths, strings.Split(strings.Repeat("0", depth+1), ""))
+	}
+	parts, found := v.GetAll(paths)
+	copied := 0
+	for _, part := range parts {
+		copied += len(part.Bytes())
+	}
+	if !found[3] || found[18] || copied > 6*len(v.Bytes()) {
+		t.Errorf("found %v, with %d bytes", found, copied)
+	}
+}
+
 // FuzzExtensions checks that a value, its plain form and its parts agree.
 func FuzzExtensions(f *testing.F) {
 	for _, tt := range append(invalidExtensions, extensionCases...) {
