@@ -103,6 +103,8 @@ func (d *decoder) value(t *target, i int, v reflect.Value) (int, error) {
 		return d.mapping(t, it, v)
 	case t.form == formSlice && it.kind == itemList:
 		return d.slice(t, it, v)
+	case t.form == formSlice && it.kind == itemMap && it.json && v.Type().Elem().Kind() == reflect.Uint8:
+		return d.nodeBuffer(t, it, v)
 	case t.form == formArray && it.kind == itemList:
 		return d.array(t, it, v)
 	}

@@ -211,3 +211,16 @@ func (d *decoder) keyBytes(i int) (text []byte, end int) {
 	}
 	return slices.Clip(d.data[i:end]), end // matches no field name
 }
+
+// nodeBuffer decodes {"type":"Buffer","data":[…]}, the JSON form of bytes in Node.js, into a byte slice.
+func (d *decoder) nodeBuffer(t *target, it item, v reflect.Value) (int, error) {
+	end := d.skip(it.from)
+	object := Value{JSON{}, d.data[it.from:end]}
+	kind, _ := object.Get("type")
+	start, _, ok := JSON{}.Find(object.data, "data")
+	if !ok || string(kind.data) != `"Buffer"` || object.data[start] != '[' {
+		return 0, d.mismatch(t, &it)
+	}
+	_, err := d.slice(t, d.item(it.from+start), v)
+	return end, err
+}

@@ -395,6 +395,8 @@ function normalize(original, path, how = {}) {
 
   const type = typeName(value);
   if (ArrayBuffer.isView(value) || type === "ArrayBuffer" || type === "SharedArrayBuffer") {
+    if (isBuffer(value))
+      return how.copyBuffers ? globalThis.Buffer.from(value) : value; // its slice does not copy
     const array = asTypedArray(value, type);
     return how.copyBuffers ? array.slice() : array;
   }
@@ -421,7 +423,7 @@ function applyToJSON(value, path) {
   if (typeof value !== "object" && typeof value !== "bigint")
     return value;
   const toJSON = value?.toJSON;
-  if (typeof toJSON !== "function" || (ArrayBuffer.isView(value) && "readUInt8" in value))
+  if (typeof toJSON !== "function" || isBuffer(value))
     return value;
   const converted = toJSON.call(value, String(path.at(-1) ?? ""));
   if (typeName(value) !== "Date")
@@ -489,7 +491,11 @@ function objectIfPossible(map) {
   return Object.fromEntries(map);
 }
 
-// A Buffer becomes a plain Uint8Array, because its own slice method does not copy.
+/** Reports whether a value is a Buffer of Node.js. */
+function isBuffer(value) {
+  return ArrayBuffer.isView(value) && "readUInt8" in value;
+}
+
 function asTypedArray(value, type) {
   if (!ArrayBuffer.isView(value))
     return new Uint8Array(value);
@@ -696,8 +702,8 @@ function writeJSON(value, path = []) {
   switch (typeName(value)) {
     case "Object":
       return `{${Object.entries(value).map(([key, part]) => `${JSON.stringify(key)}:${writeAt(key, part)}`).join(",")}}`;
-    case "Uint8Array":
-      return `"${base64(bytesOf(value))}"`;
+    case "Uint8Array": // a Buffer keeps its own JSON form, which receivers pass to Buffer.from
+      return isBuffer(value) ? JSON.stringify(value) : `"${base64(bytesOf(value))}"`;
     case "Date":
       return JSON.stringify(value);
     case "Map":
@@ -2894,6 +2900,8 @@ function normalize(original, path, how = {}) {
     return normalizeList(value, path, how);
   const type = typeName(value);
   if (ArrayBuffer.isView(value) || type === "ArrayBuffer" || type === "SharedArrayBuffer") {
+    if (isBuffer(value))
+      return how.copyBuffers ? globalThis.Buffer.from(value) : value;
     const array = asTypedArray(value, type);
     return how.copyBuffers ? array.slice() : array;
   }
@@ -2918,7 +2926,7 @@ function applyToJSON(value, path) {
   if (typeof value !== "object" && typeof value !== "bigint")
     return value;
   const toJSON = value?.toJSON;
-  if (typeof toJSON !== "function" || (ArrayBuffer.isView(value) && "readUInt8" in value))
+  if (typeof toJSON !== "function" || isBuffer(value))
     return value;
   const converted = toJSON.call(value, String(path.at(-1) ?? ""));
   if (typeName(value) !== "Date")
@@ -2971,6 +2979,9 @@ function objectIfPossible(map) {
     if (typeof key !== "string")
       return map;
   return Object.fromEntries(map);
+}
+function isBuffer(value) {
+  return ArrayBuffer.isView(value) && "readUInt8" in value;
 }
 function asTypedArray(value, type) {
   if (!ArrayBuffer.isView(value))

@@ -1,4 +1,4 @@
-import { bytesOf, isPlain, typeName, unsendable } from "./values.js";
+import { bytesOf, isBuffer, isPlain, typeName, unsendable } from "./values.js";
 import type { Path, TypedArray } from "./values.js";
 
 const needsAttachments = " in JSON; it needs the cbor option and a node that supports it";
@@ -20,8 +20,8 @@ export function writeJSON(value: unknown, path: Path = []): string {
   switch (typeName(value)) {
     case "Object":
       return `{${Object.entries(value as object).map(([key, part]) => `${JSON.stringify(key)}:${writeAt(key, part)}`).join(",")}}`;
-    case "Uint8Array":
-      return `"${base64(bytesOf(value as TypedArray))}"`;
+    case "Uint8Array": // a Buffer keeps its own JSON form, which receivers pass to Buffer.from
+      return isBuffer(value) ? JSON.stringify(value) : `"${base64(bytesOf(value as TypedArray))}"`;
     case "Date":
       return JSON.stringify(value);
     case "Map":

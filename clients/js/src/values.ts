@@ -72,6 +72,7 @@ export function normalize(original: unknown, path: Path, how: Normalization = {}
 
   const type = typeName(value);
   if (ArrayBuffer.isView(value) || type === "ArrayBuffer" || type === "SharedArrayBuffer") {
+    if (isBuffer(value)) return how.copyBuffers ? globalThis.Buffer.from(value) : value; // its slice does not copy
     const array = asTypedArray(value as ArrayBufferView | ArrayBuffer, type);
     return how.copyBuffers ? array.slice() : array;
   }
@@ -91,7 +92,7 @@ export function normalize(original: unknown, path: Path, how: Normalization = {}
 function applyToJSON(value: unknown, path: Path): unknown {
   if (typeof value !== "object" && typeof value !== "bigint") return value;
   const toJSON = (value as { toJSON?: unknown } | null)?.toJSON;
-  if (typeof toJSON !== "function" || (ArrayBuffer.isView(value) && "readUInt8" in value)) return value;
+  if (typeof toJSON !== "function" || isBuffer(value)) return value;
   const converted: unknown = toJSON.call(value, String(path.at(-1) ?? ""));
   if (typeName(value) !== "Date") return converted;
   const standard = Number.isNaN(Number(value)) ? null : Date.prototype.toISOString.call(value);
@@ -151,7 +152,11 @@ export function objectIfPossible(map: Map<unknown, unknown>): unknown {
   return Object.fromEntries(map as Map<string, unknown>);
 }
 
-// A Buffer becomes a plain Uint8Array, because its own slice method does not copy.
+/** Reports whether a value is a Buffer of Node.js. */
+export function isBuffer(value: unknown): value is Uint8Array {
+  return ArrayBuffer.isView(value) && "readUInt8" in value;
+}
+
 function asTypedArray(value: ArrayBufferView | ArrayBuffer, type: string): TypedArray {
   if (!ArrayBuffer.isView(value)) return new Uint8Array(value);
   return type === "Uint8Array" || type === "DataView" ? bytesOf(value) : (value as TypedArray);

@@ -83,6 +83,8 @@ def _float(value: Any, _: bool) -> Any:
 
 
 def _bytes(value: Any) -> bytes:
+    if isinstance(value, dict) and value.get("type") == "Buffer":  # from Node.js
+        return bytes(_expect(value.get("data"), list))
     return value if isinstance(value, bytes) else base64.b64decode(_expect(value, str), validate=True)
 
 

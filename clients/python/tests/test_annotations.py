@@ -74,6 +74,7 @@ class ConversionTest(unittest.TestCase):
     def test_converts(self):
         for annotation, value, want in [
             (bytes, "aGk=", b"hi"),
+            (bytes, {"type": "Buffer", "data": [104, 105]}, b"hi"),
             (bytearray, b"hi", bytearray(b"hi")),
             (datetime.datetime, "2026-03-01T08:00:00.123456789Z", datetime.datetime(2026, 3, 1, 8, 0, 0, 123456, UTC)),
             (Decimal, 0.1, Decimal("0.1")),
