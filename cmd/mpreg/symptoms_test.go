@@ -1,7 +1,7 @@
 package main
 
 import (
-	"strings"
+	"regexp"
 	"testing"
 	"time"
 
@@ -91,9 +91,7 @@ func TestProblems(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			got := plainPicture(problemsOf(test.samples...).problemRows(unbounded))
-			if head, rest, found := strings.Cut(got, "failed "); found {
-				got = head + "failed AGE" + rest[strings.Index(rest, " ago"):]
-			}
+			got = regexp.MustCompile(`failed \S+ ago`).ReplaceAllString(got, "failed AGE ago")
 			if diff := cmp.Diff(test.want, got); diff != "" {
 				t.Errorf("(-want +got):\n%s", diff)
 			}
