@@ -1804,11 +1804,19 @@ function resultsOf({ r, left_out, shards }) {
   const nameOf = (command) => (typeof command === "string" ? command : command.name);
   const own = (values, command) => values && Object.hasOwn(values, nameOf(command)) ? values[nameOf(command)] : undefined;
   const leftOut = (left_out ?? []).map((part) => ({ ...part, error: fromWire(part.error) }));
-  return Object.assign((command) => own(r, command), {
+  const result = (command) => (typeof command === "string" ? [] : (command.path ?? [])).reduce(partOf, own(r, command));
+  return Object.assign((command) => result(command), {
     leftOut,
     shards: (command) => own(shards, command) ?? [],
     missing: (command) => leftOut.flatMap(({ name, loc }) => (name === nameOf(command) && loc !== undefined ? [loc] : [])),
   });
+}
+
+/** Returns a field or element of a result, or undefined. */
+function partOf(value, step) {
+  if (value instanceof Map)
+    return value.get(step);
+  return typeof value === "object" && value !== null && Object.hasOwn(value, step) ? value[step] : undefined;
 }
 
 const maxNamePrefix = 240; // leaves room for a number in the 256 characters of a name

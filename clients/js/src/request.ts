@@ -151,11 +151,18 @@ function resultsOf({ r, left_out, shards }: Incoming): Results {
   const own = <T,>(values: Record<string, T> | null | undefined, command: Command | string) =>
     values && Object.hasOwn(values, nameOf(command)) ? values[nameOf(command)] : undefined;
   const leftOut = (left_out ?? []).map((part) => ({ ...part, error: fromWire(part.error) }));
-  return Object.assign(<T,>(command: Command | string) => own(r, command) as T, {
+  const result = (command: Command | string) => (typeof command === "string" ? [] : (command.path ?? [])).reduce(partOf, own(r, command));
+  return Object.assign(<T,>(command: Command | string) => result(command) as T, {
     leftOut,
     shards: (command: Command | string) => own(shards, command) ?? [],
     missing: (command: Command | string) => leftOut.flatMap(({ name, loc }) => (name === nameOf(command) && loc !== undefined ? [loc] : [])),
   });
+}
+
+/** Returns a field or element of a result, or undefined. */
+function partOf(value: unknown, step: string | number): unknown {
+  if (value instanceof Map) return value.get(step);
+  return typeof value === "object" && value !== null && Object.hasOwn(value, step) ? (value as Fields)[step] : undefined;
 }
 
 const maxNamePrefix = 240; // leaves room for a number in the 256 characters of a name

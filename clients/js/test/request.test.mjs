@@ -70,3 +70,13 @@ test("options reach the wire, and execute keeps the fields that no option sets",
   assert.deepEqual(await results, { x: 1 });
   await assert.rejects(cluster.with({ key: "k" }).execute({ cmds }), /need a request with "refs"/);
 });
+
+test("a reference to a field selects that part of the result", async (t) => {
+  const { cluster, peer } = await connected(t, [await fakeNode(t)]);
+  const request = cluster.request();
+  const user = request.add("user");
+  const running = request.run();
+  await peer.answer({ ids: [7, 8] });
+  const results = await running;
+  assert.deepEqual([user.field("ids", 1), user.field("name", 0), user].map((part) => results(part)), [8, undefined, { ids: [7, 8] }]);
+});
