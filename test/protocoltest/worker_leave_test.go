@@ -55,7 +55,7 @@ func TestCanceledCallCountsAsRunning(t *testing.T) {
 			s := testkit.Serve(t, mpreg.Config{})
 			running := func() (n int) {
 				for _, a := range s.Activity() {
-					n += int(a.Running)
+					n += a.Running
 				}
 				return n
 			}
