@@ -177,6 +177,7 @@ test("a node that does not respond to the token is given up", async (t) => {
 });
 
 test("a silent node loses new calls first, and then its pending ones", async (t) => {
+  stopClock(t);
   const [a, b] = await twoNodes(t);
   const { cluster, peer } = await connected(t, [a, b], { keepalive: 600 });
   peer.silent = true;
@@ -203,6 +204,7 @@ test("keepalive tolerates a slow call, a blocked event loop and a slow download"
 });
 
 test("a long upload gets more time while its node accepts connections", async (t) => {
+  stopClock(t);
   const node = await fakeNode(t);
   const { cluster, peer } = await connected(t, [node], { keepalive: 160 });
   await peer.sync(); // receives any probe

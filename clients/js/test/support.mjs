@@ -138,10 +138,12 @@ export async function outcome(promise) {
   return [code, executed];
 }
 
-/** Stops the clock that deadlines are computed from, so that a stall cannot expire one. Timers still run. */
+/** Stops the clocks, so that a stall neither expires a deadline nor looks like a suspension. Timers still run. */
 export function stopClock(t) {
   const now = Math.ceil(performance.now());
   t.mock.method(performance, "now", () => now);
+  const date = Date.now();
+  t.mock.method(Date, "now", () => date);
 }
 
 export function gate() {
