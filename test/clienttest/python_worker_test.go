@@ -22,7 +22,7 @@ import (
 	"github.com/mpreg/mpreg/internal/testkit"
 )
 
-const pyworkerScript = "testdata/pyworker_functions.py"
+const pythonWorkerScript = "testdata/python_worker_functions.py"
 
 // forEachWorkerPython runs a test with the oldest and the current Python packages.
 func forEachWorkerPython(t *testing.T, test func(t *testing.T, python testkit.Interpreter)) {
@@ -31,18 +31,18 @@ func forEachWorkerPython(t *testing.T, test func(t *testing.T, python testkit.In
 	t.Run("current", func(t *testing.T) { test(t, testkit.CurrentPython(t, "numpy", "cbor2")) })
 }
 
-// startPyworker starts the worker script, which is killed when the test ends.
-func startPyworker(t *testing.T, python testkit.Interpreter, thread string, urls ...string) *exec.Cmd {
+// startPythonWorker starts the worker script, which is killed when the test ends.
+func startPythonWorker(t *testing.T, python testkit.Interpreter, thread string, urls ...string) *exec.Cmd {
 	t.Helper()
-	cmd := python.With("MPREG_URL="+strings.Join(urls, ",")).Command(t.Context(), pyworkerScript, thread)
+	cmd := python.With("MPREG_URL="+strings.Join(urls, ",")).Command(t.Context(), pythonWorkerScript, thread)
 	cmd.Stderr = t.Output()
 	testkit.Must(t, cmd.Start())
 	t.Cleanup(func() { _ = cmd.Wait() })
 	return cmd
 }
 
-// wantPyworkerResult calls a function when it has a provider, and compares the JSON form of its result.
-func wantPyworkerResult(t *testing.T, c *mpreg.Client, want, function string, args ...any) {
+// wantPythonWorkerResult calls a function when it has a provider, and compares the JSON form of its result.
+func wantPythonWorkerResult(t *testing.T, c *mpreg.Client, want, function string, args ...any) {
 	t.Helper()
 	result, err := mpreg.Call[any](t.Context(), c.With(mpreg.WaitForRoute(), mpreg.Timeout(testkit.Patience)), function, args...)
 	testkit.Must(t, err)
@@ -53,8 +53,8 @@ func wantPyworkerResult(t *testing.T, c *mpreg.Client, want, function string, ar
 	}
 }
 
-// holdPyworker starts a call that runs until the function release is called.
-func holdPyworker(t *testing.T, s *mpreg.Server) <-chan testkit.Outcome[any] {
+// holdPythonWorker starts a call that runs until the function release is called.
+func holdPythonWorker(t *testing.T, s *mpreg.Server) <-chan testkit.Outcome[any] {
 	t.Helper()
 	started := make(chan struct{}, 1)
 	s.MustRegister("started", func() { started <- struct{}{} })
@@ -65,15 +65,15 @@ func holdPyworker(t *testing.T, s *mpreg.Server) <-chan testkit.Outcome[any] {
 	return held
 }
 
-func TestPyworkerValuesAndErrors(t *testing.T) {
+func TestPythonWorkerValuesAndErrors(t *testing.T) {
 	forEachWorkerPython(t, func(t *testing.T, python testkit.Interpreter) {
 		const limit = 1 << 20
 		s := testkit.Serve(t, mpreg.Config{MaxMessageBytes: limit})
-		startPyworker(t, python, "thread", s.URL())
+		startPythonWorker(t, python, "thread", s.URL())
 		upload := map[string]any{"data": []byte("hi"), "taken": time.Unix(7, 0)}
 		for _, c := range []*mpreg.Client{s.Client(), testkit.Connect(t, s.URL(), mpreg.WithCodec(codec.CBOR{}))} {
-			wantPyworkerResult(t, c, `"b'hi' 7.0 float32 [[1.0, 4.0]]"`, "inspect", upload, [][]float64{{0.5, 2}})
-			wantPyworkerResult(t, c, `{"data":"AP8=","matrix":[[1,0],[0,1]]}`, "produce")
+			wantPythonWorkerResult(t, c, `"b'hi' 7.0 float32 [[1.0, 4.0]]"`, "inspect", upload, [][]float64{{0.5, 2}})
+			wantPythonWorkerResult(t, c, `{"data":"AP8=","matrix":[[1,0],[0,1]]}`, "produce")
 		}
 		for _, c := range []struct {
 			function string
@@ -91,7 +91,7 @@ func TestPyworkerValuesAndErrors(t *testing.T) {
 				t.Errorf("%s%v: got %v, want code %d and executed %v", c.function, c.args, e, c.code, c.executed)
 			}
 		}
-		wantPyworkerResult(t, s.Client(), `[1001,4,9]`, "nested")
+		wantPythonWorkerResult(t, s.Client(), `[1001,4,9]`, "nested")
 
 		described, err := mpreg.Call[[]mpreg.Description](t.Context(), s.Client(), "mpreg.describe", "square")
 		testkit.Must(t, err)
@@ -101,16 +101,16 @@ func TestPyworkerValuesAndErrors(t *testing.T) {
 	})
 }
 
-func TestPyworkerValuesArriveIntact(t *testing.T) {
+func TestPythonWorkerValuesArriveIntact(t *testing.T) {
 	forEachWorkerPython(t, func(t *testing.T, python testkit.Interpreter) {
-		if got := python.Run(t, "testdata/pyworker_values.py", testkit.Serve(t, mpreg.Config{}).URL()); got != "15 values\n" {
+		if got := python.Run(t, "testdata/python_worker_values.py", testkit.Serve(t, mpreg.Config{}).URL()); got != "15 values\n" {
 			t.Error(got)
 		}
 	})
 }
 
-// TestPyworkerRegistersWithoutSignatures uses a limit that the HELLO exceeds only because of its schemas.
-func TestPyworkerRegistersWithoutSignatures(t *testing.T) {
+// TestPythonWorkerRegistersWithoutSignatures uses a limit that the HELLO exceeds only because of its schemas.
+func TestPythonWorkerRegistersWithoutSignatures(t *testing.T) {
 	const script = `import mpreg
 for n in range(25): mpreg.function(name=f"f{n}")(lambda %s: 1)
 mpreg.serve()`
@@ -125,21 +125,21 @@ mpreg.serve()`
 		cmd.Stderr = t.Output()
 		testkit.Must(t, cmd.Start())
 		t.Cleanup(func() { _ = cmd.Wait() })
-		wantPyworkerResult(t, s.Client(), "1", "f24")
+		wantPythonWorkerResult(t, s.Client(), "1", "f24")
 	}
 }
 
-// TestPyworkerMultiprocessing uses a supervised worker, because that also has a thread that reads its input.
-func TestPyworkerMultiprocessing(t *testing.T) {
+// TestPythonWorkerMultiprocessing uses a supervised worker, because that also has a thread that reads its input.
+func TestPythonWorkerMultiprocessing(t *testing.T) {
 	forEachWorkerPython(t, func(t *testing.T, python testkit.Interpreter) {
 		s := testkit.NewServer(t, mpreg.Config{})
-		command := func() *exec.Cmd { return python.Command(context.Background(), pyworkerScript) }
+		command := func() *exec.Cmd { return python.Command(context.Background(), pythonWorkerScript) }
 		testkit.Must(t, s.Supervise(1, command))
 		testkit.Run(t, s)
 		pid, err := mpreg.Call[int](t.Context(), s.Client().With(mpreg.WaitForRoute(), mpreg.Timeout(testkit.Patience)), "pid")
 		testkit.Must(t, err)
 		for _, method := range []string{"fork", "spawn", "forkserver"} {
-			wantPyworkerResult(t, s.Client(), `[0,true]`, "children", method)
+			wantPythonWorkerResult(t, s.Client(), `[0,true]`, "children", method)
 		}
 		if after, err := mpreg.Call[int](t.Context(), s.Client(), "pid"); after != pid {
 			t.Errorf("got process %v (%v), want still %v", after, err, pid)
@@ -147,11 +147,11 @@ func TestPyworkerMultiprocessing(t *testing.T) {
 	})
 }
 
-func TestPyworkerSIGTERMLosesNoCall(t *testing.T) {
+func TestPythonWorkerSIGTERMLosesNoCall(t *testing.T) {
 	python := testkit.Python(t, "numpy", "cbor2")
 	s := testkit.Serve(t, mpreg.Config{})
-	leaving := startPyworker(t, python, "main", s.URL())
-	staying := startPyworker(t, python, "main", s.URL())
+	leaving := startPythonWorker(t, python, "main", s.URL())
+	staying := startPythonWorker(t, python, "main", s.URL())
 	client := s.Client().With(mpreg.WaitForRoute(), mpreg.Timeout(testkit.Patience))
 
 	var seen sync.Map
@@ -178,17 +178,17 @@ func TestPyworkerSIGTERMLosesNoCall(t *testing.T) {
 	testkit.Must(t, leaving.Wait())
 }
 
-func TestPyworkerMovesDuringDrain(t *testing.T) {
+func TestPythonWorkerMovesDuringDrain(t *testing.T) {
 	first, port := testkit.NewServer(t, mpreg.Config{}), testkit.FreePort(t)
 	stop := testkit.Run(t, first)
-	startPyworker(t, testkit.Python(t, "numpy", "cbor2"), "main", first.URL(), "ws://127.0.0.1:"+port)
-	held := holdPyworker(t, first)
+	startPythonWorker(t, testkit.Python(t, "numpy", "cbor2"), "main", first.URL(), "ws://127.0.0.1:"+port)
+	held := holdPythonWorker(t, first)
 	// It starts only now, or the worker could choose it when the first node is slow to respond.
 	number, _ := strconv.Atoi(port)
 	second := testkit.Serve(t, mpreg.Config{Port: number})
 	stopped := testkit.Later(func() (any, error) { return nil, stop() })
 
-	wantPyworkerResult(t, second.Client(), "null", "release")
+	wantPythonWorkerResult(t, second.Client(), "null", "release")
 	if outcome := testkit.Within(t, "the held call", held); outcome.Value != true {
 		t.Errorf("got %v, want the call on the draining node to finish", outcome)
 	}
