@@ -75,3 +75,8 @@ __all__ = [
     "serve",
     "shard",
 ]
+
+# Tracebacks and help name the package, because the private modules may change.
+for _public in map(globals().get, __all__):
+    if callable(_public):
+        _public.__module__ = __name__

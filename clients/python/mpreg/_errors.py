@@ -25,8 +25,6 @@ log = logging.getLogger("mpreg")
 class Error(Exception):
     """The error of a call. A worker's function can raise it with a code of 2000 or above."""
 
-    __module__ = "mpreg"  # for tracebacks
-
     def __init__(self, code: int, message: str, details: dict[str, Any] | None = None) -> None:
         super().__init__(message)
         self.code = code
@@ -49,8 +47,6 @@ class Error(Exception):
 
 class Busy(Error):
     """Raised by a function before it has done any work, so that another worker gets the call."""
-
-    __module__ = "mpreg"
 
     def __init__(self, message: str = "the worker is busy") -> None:
         super().__init__(RESOURCE_EXHAUSTED, message, {"executed": "no"})
