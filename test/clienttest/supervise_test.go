@@ -33,7 +33,7 @@ func supervised(t *testing.T, n int, cfg mpreg.Config, all ...language) workerPo
 	c := workerPool{t: t, log: &testkit.Journal{All: true}, prefix: strings.ToLower(all[0].name) + "_"}
 	c.s = testkit.NewServer(t, cfg, mpreg.WithLogger(c.log.Logger()))
 	for _, l := range all {
-		testkit.Must(t, c.s.Supervise(n, l.worker, "crew"))
+		testkit.Must(t, c.s.Supervise(n, l.worker, "supervised"))
 	}
 	c.stop = testkit.Run(t, c.s)
 	c.client = c.s.Client().With(mpreg.WaitForRoute(), mpreg.Timeout(testkit.Patience))
@@ -86,7 +86,7 @@ func TestSupervised(t *testing.T) {
 			t.Errorf("got %v", e)
 		}
 		for _, size := range []string{"small", "large"} {
-			got, err := mpreg.Call[string](t.Context(), c.client.With(mpreg.At(size, "crew")), c.prefix+"size")
+			got, err := mpreg.Call[string](t.Context(), c.client.With(mpreg.At(size, "supervised")), c.prefix+"size")
 			if got != size || err != nil {
 				t.Errorf("at %s: %q, %v", size, got, err)
 			}
@@ -160,7 +160,7 @@ func TestWorkersKilled(t *testing.T) {
 		}
 		close(over)
 		running.Wait()
-		t.Logf("%d calls, of which %d were tried again", total.Load(), testkit.Status(t, c.s).Retries)
+		t.Logf("%d calls, of which %d were retried", total.Load(), testkit.Status(t, c.s).Retries)
 	})
 }
 
