@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/mpreg/mpreg/internal/apperr"
 	"github.com/mpreg/mpreg/internal/cluster"
 	"github.com/mpreg/mpreg/internal/registry"
 	"github.com/mpreg/mpreg/internal/route"
@@ -286,7 +287,7 @@ func TestClassifyBlamesTheTarget(t *testing.T) {
 		want route.Outcome
 	}{
 		"its own panic":     {panicked, route.TargetFault},
-		"another's panic":   {rpcerr.Propagate(panicked, panicked), route.CallError},
+		"another's panic":   {apperr.Propagate(panicked, panicked), route.CallError},
 		"withdrawn":         {rpcerr.New(rpcerr.NotFound, rpcerr.ExecutedNo, "withdrawn"), route.Inconclusive},
 		"it found nothing":  {rpcerr.New(rpcerr.NotFound, rpcerr.ExecutedYes, "no such row"), route.CallError},
 		"a result was lost": {lostResult(), route.Inconclusive},

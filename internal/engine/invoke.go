@@ -5,6 +5,7 @@ import (
 	"context"
 
 	"github.com/mpreg/mpreg/codec"
+	"github.com/mpreg/mpreg/internal/apperr"
 	"github.com/mpreg/mpreg/internal/gofunc"
 	"github.com/mpreg/mpreg/internal/hook"
 	"github.com/mpreg/mpreg/internal/registry"
@@ -158,9 +159,9 @@ func (c *typedCall) ListOf() (codec.Codec, int64) {
 func typedError(ctx context.Context, err error) error {
 	switch e := err.(type) { //nolint:errorlint // a wrapped error is the function's
 	case *gofunc.Failure:
-		return rpcerr.FromFunction(ctx, e.Err)
+		return apperr.FromFunction(ctx, e.Err)
 	case *wire.Error:
-		return rpcerr.FromWire(e).Carrying(e.Cause) // such as the error of a Validate method
+		return apperr.Carrying(rpcerr.FromWire(e), e.Cause) // such as the error of a Validate method
 	}
 	if ctx.Err() != nil && err == ctx.Err() { //nolint:errorlint // only the context's own error
 		return rpcerr.FromContext(ctx, rpcerr.ExecutedYes)
