@@ -99,6 +99,13 @@ linters:
           deny:
             - pkg: github.com/mpreg/mpreg
               desc: "codec is the lowest layer"
+        rpcerr:
+          list-mode: lax
+          files: ["${config-path}/internal/rpcerr/*.go"]
+          allow: [github.com/mpreg/mpreg/internal/rpcerr]
+          deny:
+            - pkg: github.com/mpreg/mpreg
+              desc: "any package may use the error type, so rpcerr imports none"
         wire:
           list-mode: lax
           files: ["${config-path}/internal/wire/*.go"]
@@ -107,10 +114,11 @@ linters:
             - github.com/mpreg/mpreg/internal/bulk
             - github.com/mpreg/mpreg/internal/jsontext
             - github.com/mpreg/mpreg/internal/poison
+            - github.com/mpreg/mpreg/internal/rpcerr
             - github.com/mpreg/mpreg/internal/wire
           deny:
             - pkg: github.com/mpreg/mpreg
-              desc: "wire may import codec and utilities only"
+              desc: "wire may import rpcerr, codec and utilities only"
         link:
           list-mode: lax
           files: ["${config-path}/internal/link/*.go"]
@@ -119,11 +127,12 @@ linters:
             - github.com/mpreg/mpreg/internal/bulk
             - github.com/mpreg/mpreg/internal/jsontext
             - github.com/mpreg/mpreg/internal/poison
+            - github.com/mpreg/mpreg/internal/rpcerr
             - github.com/mpreg/mpreg/internal/wire
             - github.com/mpreg/mpreg/internal/link
           deny:
             - pkg: github.com/mpreg/mpreg
-              desc: "link may import wire, codec and utilities only"
+              desc: "link may import wire, rpcerr, codec and utilities only"
         dotenv:
           list-mode: lax
           files: ["${config-path}/internal/config/dotenv/*.go"]
@@ -142,13 +151,14 @@ linters:
             - "!$test"
           allow:
             - github.com/mpreg/mpreg/codec
+            - github.com/mpreg/mpreg/internal/rpcerr
             - github.com/mpreg/mpreg/internal/wire
             - github.com/mpreg/mpreg/internal/plan
             - github.com/mpreg/mpreg/internal/gossip
             - github.com/mpreg/mpreg/internal/route
           deny:
             - pkg: github.com/mpreg/mpreg
-              desc: "plan, gossip and route may import wire and codec only"
+              desc: "plan, gossip and route may import wire, rpcerr and codec only"
             - pkg: net$
               desc: "plan, gossip and route do no I/O"
             - pkg: net/http

@@ -8,7 +8,6 @@ import (
 
 	"github.com/mpreg/mpreg/internal/observe"
 	"github.com/mpreg/mpreg/internal/rpcerr"
-	"github.com/mpreg/mpreg/internal/wire"
 )
 
 // QueueFactor is the default number of queued calls per slot. Most calls then start within four
@@ -98,6 +97,6 @@ func (s *Semaphore) queueFullError() error {
 	e := rpcerr.New(rpcerr.ResourceExhausted, rpcerr.ExecutedNo,
 		"concurrency limit reached (%d running, %d queued); retry later",
 		s.limit, s.maxQueued)
-	e.Details = map[string]any{wire.DetailLimit: "max_concurrent", wire.DetailMax: int64(s.limit), "queued": int64(s.maxQueued)}
+	e.Details = map[string]any{rpcerr.DetailLimit: "max_concurrent", rpcerr.DetailMax: int64(s.limit), "queued": int64(s.maxQueued)}
 	return e
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/mpreg/mpreg/internal/link"
 	"github.com/mpreg/mpreg/internal/rpc"
+	"github.com/mpreg/mpreg/internal/rpcerr"
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
@@ -57,7 +58,7 @@ func (cl *clientLink) Idle() {
 
 // Request rejects the request, because clients offer no functions.
 func (cl *clientLink) Request(h wire.FrameHeader, _ []byte, _ bool) {
-	cl.SendError(h.ID, wire.Errorf(wire.NotFound, "clients do not provide functions"))
+	cl.SendError(h.ID, rpcerr.New(rpcerr.NotFound, rpcerr.ExecutedNo, "clients do not provide functions"))
 }
 
 // RequestLarge rejects the request, like Request.
@@ -65,7 +66,7 @@ func (cl *clientLink) RequestLarge(h wire.FrameHeader, _ *link.Large) { cl.Reque
 
 // Oversized rejects a frame that exceeds the message size limit.
 func (cl *clientLink) Oversized(h wire.FrameHeader, size int64) {
-	cl.SendError(h.ID, wire.Errorf(wire.ResourceExhausted, "frame of %d bytes exceeds the client's message size limit", size))
+	cl.SendError(h.ID, rpcerr.New(rpcerr.ResourceExhausted, rpcerr.ExecutedNo, "frame of %d bytes exceeds the client's message size limit", size))
 }
 
 // Cancel does nothing: clients run no requests.

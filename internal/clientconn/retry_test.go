@@ -14,7 +14,7 @@ func unavailable(executed rpcerr.Executed, command string) *rpcerr.Error {
 }
 
 func overloaded(limit string) *rpcerr.Error {
-	return rpcerr.New(rpcerr.ResourceExhausted, rpcerr.ExecutedNo, "overloaded").WithDetail(wire.DetailLimit, limit)
+	return rpcerr.New(rpcerr.ResourceExhausted, rpcerr.ExecutedNo, "overloaded").WithDetail(rpcerr.DetailLimit, limit)
 }
 
 func TestClassify(t *testing.T) {

@@ -136,10 +136,10 @@ func (t *task) receiveChain(response *wire.Response) (elapsed time.Duration) {
 		a.value, a.err = codec.Value{}, rpcerr.New(rpcerr.Internal, rpcerr.ExecutedMaybe, "node did not report the progress of a chain")
 	}
 	if a.err != nil {
-		if failure := rpcerr.From(a.err); response == nil || failure.Details[wire.DetailChainStopped] == nil {
+		if failure := rpcerr.From(a.err); response == nil || failure.Details[rpcerr.DetailChainStopped] == nil {
 			a.err = t.chainLost(chain, failure)
 		} else {
-			delete(failure.Details, wire.DetailChainStopped)
+			delete(failure.Details, rpcerr.DetailChainStopped)
 		}
 		t.cutChain(0)
 		return 0

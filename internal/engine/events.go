@@ -142,7 +142,7 @@ func (c *callState) reportRejection(ctx context.Context, reason string, e *rpcer
 // reportLimit reports a rejection if err is a limit that kept the function from starting.
 func (c *callState) reportLimit(ctx context.Context, err error) {
 	e, ok := err.(*rpcerr.Error) //nolint:errorlint // a wrapped error belongs to another call
-	if ok && e.Code == rpcerr.ResourceExhausted && e.Details[wire.DetailLimit] != nil && !c.invoked.Load() {
+	if ok && e.Code == rpcerr.ResourceExhausted && e.Details[rpcerr.DetailLimit] != nil && !c.invoked.Load() {
 		c.reportRejection(ctx, "", e)
 	}
 }

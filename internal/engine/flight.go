@@ -57,7 +57,7 @@ type sent struct {
 // cancel fails the request with the error of ctx, which is done, unless its response has arrived.
 func (s sent) cancel(ctx context.Context) {
 	notify := !errors.Is(ctx.Err(), context.DeadlineExceeded) // the other node knows the deadline
-	s.peer.Cancel(s.id, rpcerr.ContextWireError(ctx, "maybe"), notify)
+	s.peer.Cancel(s.id, rpcerr.ContextWireError(ctx, rpcerr.ExecutedMaybe), notify)
 }
 
 // send queues the attempt's request and suspends the task. It reports false, with nothing sent, if sending

@@ -160,8 +160,8 @@ func typedError(ctx context.Context, err error) error {
 	switch e := err.(type) { //nolint:errorlint // a wrapped error is the function's
 	case *gofunc.Failure:
 		return apperr.FromFunction(ctx, e.Err)
-	case *wire.Error:
-		return apperr.Carrying(rpcerr.FromWire(e), e.Cause) // such as the error of a Validate method
+	case *gofunc.ValueError:
+		return apperr.Carrying(e.Err.Normalized(), e.Err.Cause) // such as the error of a Validate method
 	}
 	if ctx.Err() != nil && err == ctx.Err() { //nolint:errorlint // only the context's own error
 		return rpcerr.FromContext(ctx, rpcerr.ExecutedYes)

@@ -117,7 +117,7 @@ func (e *Execution) respond(failure *rpcerr.Error, reader *link.Link) {
 	case !e.request.Chain:
 		e.responder.Respond(nil, failure, e.idle, reader)
 	case e.graph.succeeded == 0:
-		e.responder.Respond(nil, failure.WithDetail(wire.DetailChainStopped, true), e.idle, reader)
+		e.responder.Respond(nil, failure.WithDetail(rpcerr.DetailChainStopped, true), e.idle, reader)
 	default:
 		e.responder.Respond(e.chainResponse(e.graph.succeeded, failure), nil, e.idle, reader)
 	}

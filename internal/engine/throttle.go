@@ -6,7 +6,6 @@ import (
 	"sync"
 
 	"github.com/mpreg/mpreg/internal/rpcerr"
-	"github.com/mpreg/mpreg/internal/wire"
 )
 
 // A throttle parks graph commands that hit a load limit, which other commands of the same request may
@@ -69,7 +68,7 @@ func (e *Execution) waitForCapacity(ctx context.Context, err error) bool {
 		return false
 	}
 	failure := rpcerr.From(err)
-	limit, _ := failure.Details[wire.DetailLimit].(string)
+	limit, _ := failure.Details[rpcerr.DetailLimit].(string)
 	return failure.Code == rpcerr.ResourceExhausted && failure.Executed != rpcerr.ExecutedYes &&
 		rpcerr.IsLoadLimit(limit) && e.graph.throttle.wait(ctx)
 }

@@ -8,7 +8,6 @@ import (
 	"github.com/mpreg/mpreg/internal/nodestate"
 	"github.com/mpreg/mpreg/internal/route"
 	"github.com/mpreg/mpreg/internal/rpcerr"
-	"github.com/mpreg/mpreg/internal/wire"
 )
 
 // A call that waits for a route also retries without a change of offers, because a node may have become
@@ -74,7 +73,7 @@ func (w *routeWaiter) wait(call *callState, err error) error {
 	// Poll only if a node is unreachable or itself reported the function missing: it may register it
 	// again before others see a change. In all other cases, change fires.
 	var retry <-chan time.Time
-	if missing.Code == rpcerr.Unavailable || missing.Details[wire.DetailHop] != nil {
+	if missing.Code == rpcerr.Unavailable || missing.Details[rpcerr.DetailHop] != nil {
 		timer := time.NewTimer(w.backoff/2 + rand.N(w.backoff))
 		defer timer.Stop()
 		retry = timer.C

@@ -7,13 +7,13 @@ import (
 	"strings"
 
 	"github.com/mpreg/mpreg/codec"
-	"github.com/mpreg/mpreg/internal/wire"
+	"github.com/mpreg/mpreg/internal/rpcerr"
 )
 
 // invalidArgument reports that the function was not called because of its arguments.
-func invalidArgument(format string, args ...any) *wire.Error {
-	e := wire.Errorf(wire.InvalidArgument, format, args...)
-	e.Details = map[string]any{wire.DetailExecuted: "no"}
+func invalidArgument(format string, args ...any) *rpcerr.Error {
+	e := newError(rpcerr.InvalidArgument, rpcerr.ExecutedNo, format, args...)
+	e.Details = map[string]any{} // for the caller to fill
 	return e
 }
 

@@ -11,7 +11,6 @@ import (
 
 	"github.com/mpreg/mpreg/codec"
 	"github.com/mpreg/mpreg/internal/gofunc"
-	"github.com/mpreg/mpreg/internal/wire"
 )
 
 type kwargs map[string]any
@@ -78,8 +77,8 @@ func TestFuncCall(t *testing.T) {
 			got := string(v.Bytes())
 			if f, ok := errors.AsType[*gofunc.Failure](err); ok {
 				got = "failure: " + f.Error()
-			} else if w, ok := errors.AsType[*wire.Error](err); ok {
-				got = w.Message
+			} else if e, ok := errors.AsType[*gofunc.ValueError](err); ok {
+				got = e.Err.Message
 			}
 			if got != tt.want || c.started != tt.started {
 				t.Errorf("got %q, started %t (%v); want %q, %t", got, c.started, err, tt.want, tt.started)

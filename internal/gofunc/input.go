@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 
 	"github.com/mpreg/mpreg/codec"
+	"github.com/mpreg/mpreg/internal/rpcerr"
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
@@ -218,8 +219,8 @@ func (s *inputStream) itemError(err error) error {
 	if p.typ == readerType {
 		want, err = "an io.Reader", &mismatchError{readerHint, err}
 	}
-	e := wire.Failure(wire.InvalidArgument, "yes", "invalid item %d of args[%d], %s: %w", s.count, p.index, want, err)
-	e.Details["argument"], e.Details["item"] = int64(p.index), s.count
+	e := newError(rpcerr.InvalidArgument, rpcerr.ExecutedYes, "invalid item %d of args[%d], %s: %w", s.count, p.index, want, err)
+	e.Details = map[string]any{"argument": int64(p.index), "item": s.count}
 	return e
 }
 
@@ -241,8 +242,8 @@ type inputError struct{ cause error }
 
 func (e *inputError) Error() string {
 	message := e.cause.Error()
-	if w, ok := e.cause.(*wire.Error); ok { //nolint:errorlint // only its own message
-		message = w.Message
+	if coded, ok := e.cause.(*rpcerr.Error); ok { //nolint:errorlint // a source wraps the application's errors, so this is its own
+		message = coded.Message
 	}
 	if strings.HasPrefix(message, "input stream") { // the producer's own message
 		return message
@@ -266,7 +267,7 @@ func (s *inputStream) close() {
 func (s *inputStream) outcome(err error) error {
 	failure := s.failure.Load()
 	if _, passedOn := errors.AsType[*inputError](err); failure != nil && (err == nil || passedOn) {
-		return *failure
+		return valueError(*failure)
 	}
 	return err
 }
@@ -276,7 +277,7 @@ func (s *inputStream) iterate(args []reflect.Value) []reflect.Value {
 	yield, itemType := args[0], s.f.input.item
 	var err error
 	if s.ranged.Swap(true) {
-		err = s.fail(wire.Failure(wire.Internal, "yes", "the function ranged over its input stream twice"))
+		err = s.fail(rpcerr.New(rpcerr.Internal, rpcerr.ExecutedYes, "the function ranged over its input stream twice"))
 	}
 	for err == nil {
 		item := reflect.New(itemType)

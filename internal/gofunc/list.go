@@ -2,6 +2,7 @@ package gofunc
 
 import (
 	"github.com/mpreg/mpreg/codec"
+	"github.com/mpreg/mpreg/internal/rpcerr"
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
@@ -51,10 +52,9 @@ func (l *itemList) add(v codec.Value) error {
 	if l.size <= l.limit {
 		return nil
 	}
-	e := wire.Errorf(wire.ResourceExhausted,
+	e := rpcerr.LimitError("result_bytes", l.limit, rpcerr.ExecutedYes,
 		"collected stream items exceed the message size limit of %d bytes; call the function as a stream", l.limit)
-	e.Details = map[string]any{wire.DetailExecuted: "yes", wire.DetailLimit: "result_bytes", wire.DetailMax: l.limit}
-	return e
+	return &ValueError{e}
 }
 
 // value returns the list. Nothing may be added afterwards.

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/mpreg/mpreg/codec"
+	"github.com/mpreg/mpreg/internal/rpcerr"
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
@@ -42,8 +43,8 @@ func TestItemListMemory(t *testing.T) {
 		for err == nil {
 			err = l.add(one)
 		}
-		e, ok := errors.AsType[*wire.Error](err)
-		if !ok || l.count != test.count || e.Code != wire.ResourceExhausted || e.Details["executed"] != "yes" || e.Details["max"] != int64(limit) {
+		e, ok := errors.AsType[*rpcerr.Error](err)
+		if !ok || l.count != test.count || e.Code != rpcerr.ResourceExhausted || e.Executed != rpcerr.ExecutedYes || e.Details["max"] != int64(limit) {
 			t.Errorf("%s: %d items, %v", name, l.count, err)
 		}
 		const slot = 40 // of a Value

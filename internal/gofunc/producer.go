@@ -9,7 +9,7 @@ import (
 	"sync"
 
 	"github.com/mpreg/mpreg/codec"
-	"github.com/mpreg/mpreg/internal/wire"
+	"github.com/mpreg/mpreg/internal/rpcerr"
 	"github.com/mpreg/mpreg/internal/wire/chunk"
 )
 
@@ -36,7 +36,7 @@ type Producer struct {
 	start   sync.Once
 
 	mu  sync.Mutex
-	err *wire.Error // why the iterator failed
+	err *rpcerr.Error // why the iterator failed
 }
 
 // NewProducer returns the producer for the iterator seq of a call with the context ctx. The caller must
@@ -71,14 +71,14 @@ func (p *Producer) Recycle() { p.last.Free() }
 func (p *Producer) Stop() { close(p.stopped) }
 
 // Err returns why the iterator failed, or nil.
-func (p *Producer) Err() *wire.Error {
+func (p *Producer) Err() *rpcerr.Error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.err
 }
 
-func (p *Producer) fail(code wire.Code, format string, args ...any) {
-	e := wire.Failure(code, "yes", format, args...)
+func (p *Producer) fail(code rpcerr.Code, format string, args ...any) {
+	e := newError(code, rpcerr.ExecutedYes, format, args...)
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.err == nil {
@@ -91,7 +91,7 @@ func (p *Producer) run() {
 	returned := false
 	defer func() {
 		if !returned {
-			p.fail(wire.Internal, "input stream failed: %w", NewPanic(recover()))
+			p.fail(rpcerr.Internal, "input stream failed: %w", NewPanic(recover()))
 		}
 		close(p.ended)
 	}()
@@ -106,9 +106,9 @@ func (p *Producer) run() {
 	returned = true
 	// Many iterators stop silently on cancellation. A truncated stream must not look complete.
 	if err := p.caller.Err(); err == context.DeadlineExceeded {
-		p.fail(wire.DeadlineExceeded, "input stream interrupted: %w", err)
+		p.fail(rpcerr.DeadlineExceeded, "input stream interrupted: %w", err)
 	} else if err != nil {
-		p.fail(wire.Canceled, "input stream interrupted: %w", err)
+		p.fail(rpcerr.Canceled, "input stream interrupted: %w", err)
 	}
 }
 
@@ -127,23 +127,23 @@ func (p *Producer) yieldValues(args []reflect.Value) []reflect.Value {
 // yield encodes an item and waits until it is taken.
 func (p *Producer) yield(item any, err error) bool {
 	if _, passedOn := err.(*inputError); passedOn { //nolint:errorlint // a wrapper has its own message
-		p.fail(wire.Canceled, "%w", err)
+		p.fail(rpcerr.Canceled, "%w", err)
 	} else if err != nil {
-		p.fail(wire.Canceled, "input stream failed: %w", err)
+		p.fail(rpcerr.Canceled, "input stream failed: %w", err)
 	}
 	if p.Err() != nil {
 		return false
 	}
 	v, err := p.encode(item)
 	if err != nil {
-		p.fail(wire.InvalidArgument, "cannot encode an item of the input stream: %w", err)
+		p.fail(rpcerr.InvalidArgument, "cannot encode an item of the input stream: %w", err)
 		return false
 	}
 	select {
 	case p.items <- v:
 		return true
 	case <-p.stopped:
-		p.fail(wire.Canceled, "the call has ended")
+		p.fail(rpcerr.Canceled, "the call has ended")
 		return false
 	}
 }

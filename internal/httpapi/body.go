@@ -134,8 +134,8 @@ func (c *httpCall) readCall(function string) (*wire.Request, *rpcerr.Error) {
 
 // invalidArguments converts an error of SetArguments into a rejection.
 func invalidArguments(err error) *rpcerr.Error {
-	if limit, ok := errors.AsType[*wire.Error](err); ok {
-		return rpcerr.FromWire(limit).WithExecuted(rpcerr.ExecutedNo)
+	if errors.Is(err, rpcerr.ResourceExhausted) {
+		return rpcerr.From(err).WithExecuted(rpcerr.ExecutedNo)
 	}
 	if errors.Is(err, codec.ErrDepth) {
 		return rpcerr.LimitError("depth", codec.MaxDepth, rpcerr.ExecutedNo,

@@ -15,7 +15,6 @@ import (
 	"github.com/mpreg/mpreg/internal/registry"
 	"github.com/mpreg/mpreg/internal/rpcerr"
 	"github.com/mpreg/mpreg/internal/session"
-	"github.com/mpreg/mpreg/internal/wire"
 )
 
 func newTestHandler() *Handler {
@@ -104,7 +103,7 @@ func TestErrorStatus(t *testing.T) {
 	} {
 		w := httptest.NewRecorder()
 		c := &httpCall{handler: newTestHandler(), w: w}
-		c.fail(rpcerr.New(tt.code, rpcerr.ExecutedNo, "failed").WithDetail(wire.DetailLimit, tt.limit))
+		c.fail(rpcerr.New(tt.code, rpcerr.ExecutedNo, "failed").WithDetail(rpcerr.DetailLimit, tt.limit))
 		if got := w.Header().Get("Retry-After"); w.Code != tt.status || got != tt.retryAfter {
 			t.Errorf("%+v: got status %d, Retry-After %q", tt, w.Code, got)
 		}

@@ -16,7 +16,7 @@ import (
 // the observers. event identifies what was rejected. An empty reason defaults to the limit named in
 // e, or else is derived from its code.
 func (s *State) ReportRejection(ctx context.Context, event hook.Event, reason string, e *rpcerr.Error) {
-	limit, _ := e.Details[wire.DetailLimit].(string)
+	limit, _ := e.Details[rpcerr.DetailLimit].(string)
 	if reason = cmp.Or(reason, limit); reason == "" {
 		reason = s.rejectionReason(e)
 	}

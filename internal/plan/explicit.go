@@ -59,7 +59,7 @@ func (c *collector) collectExplicit(i int) error {
 			// neighbors detects any overlap.
 			if a, b := &refs[n-1], &refs[n]; hasPrefix(b.inner, a.inner) {
 				return invalidRequest(cmd.Name, "command %q: references at %s and %s overlap; remove one of them",
-					cmd.Name, a.Pointer, b.Pointer).With(detailPlace, b.Pointer)
+					cmd.Name, a.Pointer, b.Pointer).WithDetail(detailPlace, b.Pointer)
 			}
 			n++
 		}
@@ -80,7 +80,7 @@ func (c *collector) parseRef(i int, ref *wire.Ref) (parsedRef, error) {
 	cmd, pointer := &c.cmds[i], ref.Pointer
 	bad := func(format string, args ...any) (parsedRef, error) {
 		return parsedRef{}, invalidRequest(cmd.Name, "command %q, reference at %q: %s", cmd.Name, pointer, fmt.Sprintf(format, args...)).
-			With(detailPlace, pointer)
+			WithDetail(detailPlace, pointer)
 	}
 	from, ok := c.names.find(ref.Command)
 	size := len(ref.Path)
@@ -90,7 +90,7 @@ func (c *collector) parseRef(i int, ref *wire.Ref) (parsedRef, error) {
 	switch {
 	case !ok:
 		return parsedRef{}, invalidRequest(cmd.Name, "command %q, reference at %q: the request has no command %q",
-			cmd.Name, pointer, ref.Command).With(detailPlace, pointer).With(detailReference, ref.Command)
+			cmd.Name, pointer, ref.Command).WithDetail(detailPlace, pointer).WithDetail(detailReference, ref.Command)
 	case from == i:
 		return bad("a command cannot refer to its own result")
 	case size > maxPathBytes || len(ref.Path) > codec.MaxDepth:
@@ -160,7 +160,7 @@ func (c *collector) bind(i int, refs []parsedRef) error {
 		b := refs[n].Binding
 		if span == (codec.Span{}) {
 			return invalidRequest(c.cmds[i].Name, "command %q, reference at %q: path does not exist in the argument; add a null placeholder there",
-				c.cmds[i].Name, b.Pointer).With(detailPlace, b.Pointer)
+				c.cmds[i].Name, b.Pointer).WithDetail(detailPlace, b.Pointer)
 		}
 		b.Span = span
 		c.bindings = append(c.bindings, b)
@@ -180,7 +180,7 @@ func (c *collector) spliceable(i int, t *parsedRef) (codec.Value, error) {
 	converted, err := v.In(codec.CBOR{})
 	if err != nil {
 		return codec.Value{}, invalidRequest(c.cmds[i].Name, "command %q, reference at %q: cannot decode the argument: %v",
-			c.cmds[i].Name, t.Pointer, err).With(detailPlace, t.Pointer)
+			c.cmds[i].Name, t.Pointer, err).WithDetail(detailPlace, t.Pointer)
 	}
 	if !c.cloned {
 		c.cmds, c.cloned = slices.Clone(c.cmds), true

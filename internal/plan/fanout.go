@@ -33,11 +33,11 @@ func (c *collector) collectFanOut(i int, mode Mode) error {
 		b := bindings[pointer]
 		if b == nil {
 			return invalidRequest(cmd.Name, `command %q: "for_each" lists %q, which is not a key of its "refs"`, cmd.Name, pointer).
-				With(detailPlace, pointer)
+				WithDetail(detailPlace, pointer)
 		}
 		if step.List != nil && (step.List.From != b.From || !slices.Equal(step.List.Path, b.Path)) {
 			return invalidRequest(cmd.Name, "command %q maps over different lists at %q and %q; a command can map over only one",
-				cmd.Name, step.List.Pointer, pointer).With(detailPlace, pointer)
+				cmd.Name, step.List.Pointer, pointer).WithDetail(detailPlace, pointer)
 		}
 		b.Element, step.List = true, b
 	}

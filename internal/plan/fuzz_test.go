@@ -8,6 +8,7 @@ import (
 
 	"github.com/mpreg/mpreg/codec"
 	"github.com/mpreg/mpreg/internal/plan"
+	"github.com/mpreg/mpreg/internal/rpcerr"
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
@@ -52,9 +53,9 @@ func FuzzPlan(f *testing.F) {
 			if err == nil {
 				err = execute(t, p, cmds)
 			}
-			var e *wire.Error
+			var e *rpcerr.Error
 			if err != nil && !errors.As(err, &e) {
-				t.Errorf("error is %v, not a *wire.Error", err)
+				t.Errorf("error is %v, not a *rpcerr.Error", err)
 			}
 		}
 	})

@@ -10,6 +10,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/mpreg/mpreg/internal/plan"
+	"github.com/mpreg/mpreg/internal/rpcerr"
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
@@ -194,13 +195,13 @@ func TestCycle(t *testing.T) {
 		slices.Sort(g.uses[at])
 		g.build(t)
 		_, err := plan.New(g.cmds, g.mode, nil)
-		var e *wire.Error
-		if !errors.As(err, &e) || e.Code != wire.InvalidRequest {
+		var e *rpcerr.Error
+		if !errors.As(err, &e) || e.Code != rpcerr.InvalidRequest {
 			t.Fatalf("error is %v", err)
 		}
 		cycle := e.Details["cycle"].([]string)
-		if e.Details["command"] != cycle[0] {
-			t.Errorf("command is %v, the cycle %v", e.Details["command"], cycle)
+		if e.Command != cycle[0] {
+			t.Errorf("command is %v, the cycle %v", e.Command, cycle)
 		}
 		index := func(name string) int {
 			return slices.IndexFunc(g.cmds, func(c wire.Command) bool { return c.Name == name })

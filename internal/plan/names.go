@@ -3,6 +3,7 @@ package plan
 import (
 	"strings"
 
+	"github.com/mpreg/mpreg/internal/rpcerr"
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
@@ -29,7 +30,7 @@ func (n *nameIndex) init(cmds []wire.Command, mode Mode) error {
 	for i := range cmds {
 		name := cmds[i].Name
 		if name == "" {
-			return wire.Errorf(wire.InvalidRequest, "command %d has no name", i)
+			return rpcerr.New(rpcerr.InvalidRequest, rpcerr.ExecutedMaybe, "command %d has no name", i)
 		}
 		longest = max(longest, len(name))
 		switch first, ok := n.find(name); {
@@ -41,9 +42,9 @@ func (n *nameIndex) init(cmds []wire.Command, mode Mode) error {
 		}
 	}
 	if duplicates != nil {
-		return wire.Errorf(wire.InvalidRequest,
+		return rpcerr.New(rpcerr.InvalidRequest, rpcerr.ExecutedMaybe,
 			"duplicate command names: %s; names must be unique within a request", formatNames(duplicates, ", ")).
-			With(wire.DetailCommand, duplicates[0]).With(detailDuplicates, duplicates)
+			WithCommand(duplicates[0]).WithDetail(detailDuplicates, duplicates)
 	}
 	if mode == Names {
 		n.lengths = make([]bool, longest+1)

@@ -41,6 +41,7 @@ import (
 	"strings"
 
 	"github.com/mpreg/mpreg/codec"
+	"github.com/mpreg/mpreg/internal/rpcerr"
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
@@ -49,13 +50,13 @@ import (
 // message could expand to gigabytes.
 const maxReferences = 1 << 18
 
-// Error detail keys, in addition to those of package wire.
+// Error detail keys, in addition to those of package rpcerr.
 const (
-	detailCycle      = "cycle"          // []string: each command uses the next, the last uses the first
-	detailDuplicates = "duplicates"     // []string: the names given more than once
-	detailPlace      = wire.DetailPlace // the argument path, as a JSON pointer
-	detailReference  = "reference"      // the referenced command
-	detailPath       = "path"           // []string: the path within its result
+	detailCycle      = "cycle"            // []string: each command uses the next, the last uses the first
+	detailDuplicates = "duplicates"       // []string: the names given more than once
+	detailPlace      = rpcerr.DetailPlace // the argument path, as a JSON pointer
+	detailReference  = "reference"        // the referenced command
+	detailPath       = "path"             // []string: the path within its result
 )
 
 // Mode selects how commands refer to results. The zero value is Names.
@@ -133,7 +134,7 @@ func (b *Binding) Whole() bool { return b.Span == codec.Span{} }
 // New validates a request and orders its commands. wanted names commands whose results
 // are returned in addition to those with no consumers.
 //
-// For an invalid request New returns a *[wire.Error] that names the offending commands,
+// For an invalid request New returns a *[rpcerr.Error] that names the offending commands,
 // with code 1004, or 1011 if there are too many references. No command of such a request
 // may run. New does not check that arguments are well-formed.
 //
@@ -145,7 +146,7 @@ func New(cmds []wire.Command, mode Mode, wanted []string) (*Plan, error) {
 // Init is like [New] but uses p, which must be zero, so that planning a single command does not allocate.
 func (p *Plan) Init(cmds []wire.Command, mode Mode, wanted []string) (*Plan, error) {
 	if len(cmds) == 0 {
-		return nil, wire.Errorf(wire.InvalidRequest, "request has no commands")
+		return nil, rpcerr.New(rpcerr.InvalidRequest, rpcerr.ExecutedMaybe, "request has no commands")
 	}
 	if p.initSingle(cmds, mode, wanted) {
 		return p, nil
@@ -204,8 +205,8 @@ var (
 )
 
 // invalidRequest returns an InvalidRequest error attributed to command.
-func invalidRequest(command, format string, args ...any) *wire.Error {
-	return wire.Errorf(wire.InvalidRequest, format, args...).With(wire.DetailCommand, command)
+func invalidRequest(command, format string, args ...any) *rpcerr.Error {
+	return rpcerr.New(rpcerr.InvalidRequest, rpcerr.ExecutedMaybe, format, args...).WithCommand(command)
 }
 
 // formatNames formats names for an error message. It truncates long lists, which the

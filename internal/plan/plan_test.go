@@ -9,6 +9,7 @@ import (
 
 	"github.com/mpreg/mpreg/codec"
 	"github.com/mpreg/mpreg/internal/plan"
+	"github.com/mpreg/mpreg/internal/rpcerr"
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
@@ -110,9 +111,9 @@ func TestRejected(t *testing.T) {
 			if p != nil {
 				t.Error("there is a plan as well as an error")
 			}
-			code := wire.InvalidRequest
+			code := rpcerr.InvalidRequest
 			if tt.details["limit"] != nil {
-				code = wire.ResourceExhausted
+				code = rpcerr.ResourceExhausted
 			}
 			checkRejected(t, err, code, tt.details, tt.message)
 		})
@@ -156,11 +157,11 @@ func TestRejectedPointers(t *testing.T) {
 		t.Run(pointer, func(t *testing.T) {
 			b := with(command("b", "echo", `[null,{"x":null,"y/~":[null]}]`), "k", `null`)
 			_, err := plan.New([]wire.Command{command("a", "echo", `1`), refer(b, pointer, "a")}, plan.Explicit, nil)
-			checkRejected(t, err, wire.InvalidRequest, details{"command": "b", "place": pointer}, fmt.Sprintf("%q", pointer), message)
+			checkRejected(t, err, rpcerr.InvalidRequest, details{"command": "b", "place": pointer}, fmt.Sprintf("%q", pointer), message)
 			// With a second reference, all argument paths of the argument are looked up
 			// in one pass.
 			_, err = plan.New([]wire.Command{command("a", "echo", `1`), refer(refer(b, pointer, "a"), "/args/0/1/x", "a")}, plan.Explicit, nil)
-			checkRejected(t, err, wire.InvalidRequest, details{"command": "b", "place": pointer}, message)
+			checkRejected(t, err, rpcerr.InvalidRequest, details{"command": "b", "place": pointer}, message)
 		})
 	}
 }
@@ -173,7 +174,7 @@ func TestCycleOfMany(t *testing.T) {
 	for i := 9999; i > 0; i-- {
 		names = append(names, fmt.Sprintf("c%d", i))
 	}
-	checkRejected(t, err, wire.InvalidRequest, details{"command": "c0", "cycle": names}, `"c0" uses "c9999"`, `(9992 more)`)
+	checkRejected(t, err, rpcerr.InvalidRequest, details{"command": "c0", "cycle": names}, `"c0" uses "c9999"`, `(9992 more)`)
 	if n := len(err.Error()); n > 300 {
 		t.Errorf("the message has %d bytes", n)
 	}

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/mpreg/mpreg/codec"
+	"github.com/mpreg/mpreg/internal/rpcerr"
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
@@ -110,11 +111,11 @@ func (c *collector) scan(i int, at Binding, v codec.Value) error {
 // maxReferences.
 func (c *collector) addInput(i, from, weight int) error {
 	if c.count += weight; c.count > maxReferences {
-		return wire.Errorf(wire.ResourceExhausted,
+		return rpcerr.New(rpcerr.ResourceExhausted, rpcerr.ExecutedMaybe,
 			"command %q: request exceeds the limit of %d references and path segments; split the request",
 			c.cmds[i].Name, maxReferences).
-			With(wire.DetailCommand, c.cmds[i].Name).
-			With(wire.DetailLimit, "references").With(wire.DetailMax, int64(maxReferences))
+			WithCommand(c.cmds[i].Name).
+			WithDetail(rpcerr.DetailLimit, "references").WithDetail(rpcerr.DetailMax, int64(maxReferences))
 	}
 	if c.usedBy[from] != i+1 {
 		c.usedBy[from] = i + 1

@@ -35,7 +35,7 @@ func (p Part) leased() bool { return p.OK && wire.LeaseOf(p.Value) != nil }
 // become splices for [Splice] to apply on the executing node.
 //
 // If a referenced path does not exist, names mode keeps the string as a literal and
-// explicit mode returns a *[wire.Error] with code 1006. A failed conversion has that code
+// explicit mode returns a *[rpcerr.Error] with code 1006. A failed conversion has that code
 // in both modes. Arguments that would exceed MaxValue fail with code 1011 before they are
 // allocated.
 //

@@ -13,6 +13,7 @@ import (
 
 	"github.com/mpreg/mpreg/codec"
 	"github.com/mpreg/mpreg/internal/plan"
+	"github.com/mpreg/mpreg/internal/rpcerr"
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
@@ -128,7 +129,7 @@ func TestResolveNothingThere(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			p := newPlan(t, plan.Explicit, tt.cmd, in)
 			_, _, _, err := p.ResolveCommand(0, resultsOf(codec.Value{}, raw(tt.result)))
-			checkRejected(t, err, wire.InvalidArgument,
+			checkRejected(t, err, rpcerr.InvalidArgument,
 				details{"command": "out", "place": tt.place, "reference": "in", "path": tt.path},
 				`"out"`, tt.place, `"in"`)
 		})
@@ -140,22 +141,22 @@ func TestResolveCannotConvert(t *testing.T) {
 	nan := encode(t, codec.CBOR{}, math.NaN())
 	p := newPlan(t, plan.Names, in, command("out", "echo", `["in"]`))
 	_, _, _, err := p.ResolveCommand(1, resultsOf(nan))
-	checkRejected(t, err, wire.InvalidArgument,
+	checkRejected(t, err, rpcerr.InvalidArgument,
 		details{"command": "out", "place": "/args/0", "reference": "in", "path": []string(nil)}, `"out"`, `"in"`, "json")
 	p = newPlan(t, plan.Names, in, with(command("out", "kw"), "a/b", `{"x":"in"}`))
 	_, _, _, err = p.ResolveCommand(1, resultsOf(nan))
-	checkRejected(t, err, wire.InvalidArgument,
+	checkRejected(t, err, rpcerr.InvalidArgument,
 		details{"command": "out", "place": "/kwargs/a~1b", "reference": "in", "path": []string(nil)}, `"out"`, `"in"`, "json")
 	p = newPlan(t, plan.Explicit, in, refer(with(command("out", "echo"), "k", `[null]`), "/kwargs/k/0", "in"))
 	_, _, _, err = p.ResolveCommand(1, resultsOf(nan))
-	checkRejected(t, err, wire.InvalidArgument,
+	checkRejected(t, err, rpcerr.InvalidArgument,
 		details{"command": "out", "place": "/kwargs/k/0", "reference": "in", "path": []string(nil)}, `"out"`, `"in"`, "json")
 }
 
 func TestNewCannotLookInside(t *testing.T) {
 	bad := wire.Command{Name: "b", Args: []codec.Value{codec.Raw(opaque{}, []byte("not opaque"))}}
 	_, err := plan.New([]wire.Command{{Name: "a"}, refer(bad, "/args/0/x", "a")}, plan.Explicit, nil)
-	checkRejected(t, err, wire.InvalidRequest, details{"command": "b", "place": "/args/0/x"}, "cannot decode the argument")
+	checkRejected(t, err, rpcerr.InvalidRequest, details{"command": "b", "place": "/args/0/x"}, "cannot decode the argument")
 	p := newPlan(t, plan.Explicit, wire.Command{Name: "a"}, refer(bad, "/args/0", "a"))
 	if args, _, _, err := p.ResolveCommand(1, resultsOf(raw(`1`))); err != nil || args[0].String() != "1" {
 		t.Errorf("Resolve returned %v, %v; want 1", args, err)
@@ -180,7 +181,7 @@ func TestMaxValue(t *testing.T) {
 	}
 	for _, limit := range []int{1, 3, 8, 9, 15} {
 		_, err := fill(limit, 1, `12345`)
-		checkRejected(t, err, wire.ResourceExhausted,
+		checkRejected(t, err, rpcerr.ResourceExhausted,
 			details{"command": "b", "limit": "value_bytes", "max": int64(limit)}, `"b"`, strconv.Itoa(limit))
 	}
 	// An argument that stays as it came is not built either.
@@ -199,7 +200,7 @@ func TestDoubling(t *testing.T) {
 	p := newPlan(t, plan.Names, cmds...)
 	p.SetMaxValue(1 << 20)
 	_, err := run(p, cmds)
-	checkRejected(t, err, wire.ResourceExhausted, details{"command": "c16", "limit": "value_bytes", "max": int64(1 << 20)}, `"c16"`)
+	checkRejected(t, err, rpcerr.ResourceExhausted, details{"command": "c16", "limit": "value_bytes", "max": int64(1 << 20)}, `"c16"`)
 }
 
 func TestResolveKeepsBytes(t *testing.T) {

@@ -9,9 +9,11 @@ import (
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
+	"github.com/google/go-cmp/cmp/cmpopts"
 
 	"github.com/mpreg/mpreg/codec"
 	"github.com/mpreg/mpreg/internal/plan"
+	"github.com/mpreg/mpreg/internal/rpcerr"
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
@@ -115,16 +117,18 @@ func checkResults(t *testing.T, cmds []wire.Command, mode plan.Mode, wanted []st
 }
 
 // checkRejected checks err's code and details, and that its message has each part.
-func checkRejected(t *testing.T, err error, code wire.Code, details map[string]any, parts ...string) {
+func checkRejected(t *testing.T, err error, code rpcerr.Code, details map[string]any, parts ...string) {
 	t.Helper()
-	var e *wire.Error
+	var e *rpcerr.Error
 	if !errors.As(err, &e) {
-		t.Fatalf("error is %v, not a *wire.Error", err)
+		t.Fatalf("error is %v, not a *rpcerr.Error", err)
 	}
 	if e.Code != code {
 		t.Errorf("code is %d, want %d: %s", e.Code, code, e.Message)
 	}
-	if diff := cmp.Diff(details, e.Details); diff != "" {
+	rejection := *e
+	rejection.ExecutedOmitted = true // the engine decides it
+	if diff := cmp.Diff(details, rejection.WireDetails(), cmpopts.EquateEmpty()); diff != "" {
 		t.Errorf("details (-want +got):\n%s", diff)
 	}
 	for _, part := range parts {

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/mpreg/mpreg/codec"
+	"github.com/mpreg/mpreg/internal/rpcerr"
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
@@ -16,7 +17,7 @@ import (
 // command is used in errors.
 //
 // Splice does not modify its inputs. It has the rules and errors of Resolve, and also
-// returns a *[wire.Error] with code 1004 for splices that do not match the arguments, or
+// returns a *[rpcerr.Error] with code 1004 for splices that do not match the arguments, or
 // 1002 for a part that is still a lease.
 func Splice(
 	command string, args []codec.Value, kwargs map[string]codec.Value,
@@ -36,8 +37,8 @@ func Splice(
 	for n := range splices {
 		switch {
 		case n >= len(fetched) || fetched[n].leased():
-			return nil, nil, wire.Errorf(wire.Internal, "command %q: result of %q was not fetched for the reference at %q",
-				command, splices[n].Command, bindings[n].argumentPath()).With(wire.DetailCommand, command)
+			return nil, nil, rpcerr.New(rpcerr.Internal, rpcerr.ExecutedMaybe, "command %q: result of %q was not fetched for the reference at %q",
+				command, splices[n].Command, bindings[n].argumentPath()).WithCommand(command)
 		case !fetched[n].OK && fetched[n].Err() != nil:
 			return nil, nil, s.checkReadable(&bindings[n], fetched[n])
 		case !fetched[n].OK && !splices[n].Optional:

@@ -12,6 +12,7 @@ import (
 
 	"github.com/mpreg/mpreg/codec"
 	"github.com/mpreg/mpreg/internal/plan"
+	"github.com/mpreg/mpreg/internal/rpcerr"
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
@@ -111,17 +112,17 @@ func TestResolveChecksWhatGoesAlong(t *testing.T) {
 		t.Errorf("the lease's place is %+v", s)
 	}
 	_, _, _, err = p.ResolveCommand(2, resultsOf(lease(0), encode(t, codec.CBOR{}, map[string]any{"y": math.NaN()})))
-	checkRejected(t, err, wire.InvalidArgument,
+	checkRejected(t, err, rpcerr.InvalidArgument,
 		details{"command": "out", "place": "/args/0/1", "reference": "here", "path": []string{"y"}}, "json")
 	_, _, _, err = p.ResolveCommand(2, resultsOf(lease(0), raw(`{"z":1}`)))
-	checkRejected(t, err, wire.InvalidArgument,
+	checkRejected(t, err, rpcerr.InvalidArgument,
 		details{"command": "out", "place": "/args/0/1", "reference": "here", "path": []string{"y"}}, "has no value")
 	p.SetMaxValue(7) // [,] and four bytes
 	if _, _, _, err = p.ResolveCommand(2, resultsOf(lease(0), raw(`{"y":1234}`))); err != nil {
 		t.Error(err)
 	}
 	_, _, _, err = p.ResolveCommand(2, resultsOf(lease(0), raw(`{"y":12345}`)))
-	checkRejected(t, err, wire.ResourceExhausted,
+	checkRejected(t, err, rpcerr.ResourceExhausted,
 		details{"command": "out", "limit": "value_bytes", "max": int64(7)}, `"out"`, "7")
 }
 
@@ -141,33 +142,33 @@ func TestSpliceErrors(t *testing.T) {
 		splices []wire.Splice
 		fetched []plan.Part // nil: one for each
 		limit   int
-		code    wire.Code
+		code    rpcerr.Code
 		details details
 		message string
 	}{
-		"argument":              {splices: list(at(3, 0, 0)), code: wire.InvalidRequest, details: bad, message: "no args[3]"},
-		"negative argument":     {splices: list(at(-2, 0, 0)), code: wire.InvalidRequest, details: bad, message: "no args[-2]"},
-		"keyword":               {splices: list(key("x", 0, 0)), code: wire.InvalidRequest, details: bad, message: `"x"`},
-		"argument and keyword":  {splices: list(wire.Splice{Kwarg: "k"}), code: wire.InvalidRequest, details: bad, message: "both a positional and a keyword argument"},
-		"negative start":        {splices: list(at(0, -1, 2)), code: wire.InvalidRequest, details: bad, message: "-1 to 2"},
-		"negative end":          {splices: list(at(0, 0, -1)), code: wire.InvalidRequest, details: bad, message: "0 to -1"},
-		"behind the end":        {splices: list(at(0, 1, 6)), code: wire.InvalidRequest, details: bad, message: "of 5 bytes"},
-		"backwards":             {splices: list(at(0, 3, 2)), code: wire.InvalidRequest, details: bad, message: "3 to 2"},
-		"nothing":               {splices: list(at(0, 2, 2)), code: wire.InvalidRequest, details: bad, message: "2 to 2"},
-		"overlap":               {splices: list(at(0, 1, 3), at(0, 2, 4)), code: wire.InvalidRequest, details: bad, message: "splice 1"},
-		"order of places":       {splices: list(at(0, 3, 4), at(0, 1, 2)), code: wire.InvalidRequest, details: bad, message: "splice 1"},
-		"order of arguments":    {splices: list(at(1, 0, 0), at(0, 0, 0)), code: wire.InvalidRequest, details: bad, message: "splice 1"},
-		"keyword first":         {splices: list(key("k", 0, 0), at(0, 0, 0)), code: wire.InvalidRequest, details: bad, message: "splice 1"},
-		"whole twice":           {splices: list(at(0, 0, 0), at(0, 0, 0)), code: wire.InvalidRequest, details: bad, message: "splice 1"},
-		"whole and inside":      {splices: list(at(0, 0, 0), at(0, 1, 2)), code: wire.InvalidRequest, details: bad, message: "splice 1"},
-		"inside and whole":      {splices: list(key("k", 1, 5), key("k", 0, 0)), code: wire.InvalidRequest, details: bad, message: "splice 1"},
-		"a codec of one's own":  {splices: list(at(2, 1, 2)), code: wire.InvalidRequest, details: bad, message: "opaque"},
-		"one part short":        {splices: list(at(0, 1, 2), splice), fetched: []plan.Part{one}, code: wire.InvalidRequest, details: bad, message: "splice 1"},
-		"not fetched":           {splices: list(splice), fetched: []plan.Part{}, code: wire.Internal, details: bad, message: `"in"`},
-		"still a lease":         {splices: list(splice), fetched: []plan.Part{{Value: lease(0), OK: true}}, code: wire.Internal, details: bad, message: "fetched"},
-		"no such part":          {splices: list(splice), fetched: []plan.Part{{}}, code: wire.InvalidArgument, details: where, message: `the result of "in" has no value at "/x/0"`},
-		"can't be put there":    {splices: list(splice), fetched: []plan.Part{{Value: encode(t, codec.CBOR{}, math.Inf(1)), OK: true}}, code: wire.InvalidArgument, details: where, message: "as json"},
-		"more than may be made": {splices: list(splice, at(0, 3, 4), key("k", 1, 5)), limit: 16, code: wire.ResourceExhausted, details: details{"command": "out", "limit": "value_bytes", "max": int64(16)}, message: "16 bytes"},
+		"argument":              {splices: list(at(3, 0, 0)), code: rpcerr.InvalidRequest, details: bad, message: "no args[3]"},
+		"negative argument":     {splices: list(at(-2, 0, 0)), code: rpcerr.InvalidRequest, details: bad, message: "no args[-2]"},
+		"keyword":               {splices: list(key("x", 0, 0)), code: rpcerr.InvalidRequest, details: bad, message: `"x"`},
+		"argument and keyword":  {splices: list(wire.Splice{Kwarg: "k"}), code: rpcerr.InvalidRequest, details: bad, message: "both a positional and a keyword argument"},
+		"negative start":        {splices: list(at(0, -1, 2)), code: rpcerr.InvalidRequest, details: bad, message: "-1 to 2"},
+		"negative end":          {splices: list(at(0, 0, -1)), code: rpcerr.InvalidRequest, details: bad, message: "0 to -1"},
+		"behind the end":        {splices: list(at(0, 1, 6)), code: rpcerr.InvalidRequest, details: bad, message: "of 5 bytes"},
+		"backwards":             {splices: list(at(0, 3, 2)), code: rpcerr.InvalidRequest, details: bad, message: "3 to 2"},
+		"nothing":               {splices: list(at(0, 2, 2)), code: rpcerr.InvalidRequest, details: bad, message: "2 to 2"},
+		"overlap":               {splices: list(at(0, 1, 3), at(0, 2, 4)), code: rpcerr.InvalidRequest, details: bad, message: "splice 1"},
+		"order of places":       {splices: list(at(0, 3, 4), at(0, 1, 2)), code: rpcerr.InvalidRequest, details: bad, message: "splice 1"},
+		"order of arguments":    {splices: list(at(1, 0, 0), at(0, 0, 0)), code: rpcerr.InvalidRequest, details: bad, message: "splice 1"},
+		"keyword first":         {splices: list(key("k", 0, 0), at(0, 0, 0)), code: rpcerr.InvalidRequest, details: bad, message: "splice 1"},
+		"whole twice":           {splices: list(at(0, 0, 0), at(0, 0, 0)), code: rpcerr.InvalidRequest, details: bad, message: "splice 1"},
+		"whole and inside":      {splices: list(at(0, 0, 0), at(0, 1, 2)), code: rpcerr.InvalidRequest, details: bad, message: "splice 1"},
+		"inside and whole":      {splices: list(key("k", 1, 5), key("k", 0, 0)), code: rpcerr.InvalidRequest, details: bad, message: "splice 1"},
+		"a codec of one's own":  {splices: list(at(2, 1, 2)), code: rpcerr.InvalidRequest, details: bad, message: "opaque"},
+		"one part short":        {splices: list(at(0, 1, 2), splice), fetched: []plan.Part{one}, code: rpcerr.InvalidRequest, details: bad, message: "splice 1"},
+		"not fetched":           {splices: list(splice), fetched: []plan.Part{}, code: rpcerr.Internal, details: bad, message: `"in"`},
+		"still a lease":         {splices: list(splice), fetched: []plan.Part{{Value: lease(0), OK: true}}, code: rpcerr.Internal, details: bad, message: "fetched"},
+		"no such part":          {splices: list(splice), fetched: []plan.Part{{}}, code: rpcerr.InvalidArgument, details: where, message: `the result of "in" has no value at "/x/0"`},
+		"can't be put there":    {splices: list(splice), fetched: []plan.Part{{Value: encode(t, codec.CBOR{}, math.Inf(1)), OK: true}}, code: rpcerr.InvalidArgument, details: where, message: "as json"},
+		"more than may be made": {splices: list(splice, at(0, 3, 4), key("k", 1, 5)), limit: 16, code: rpcerr.ResourceExhausted, details: details{"command": "out", "limit": "value_bytes", "max": int64(16)}, message: "16 bytes"},
 	}
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
@@ -222,8 +223,8 @@ func TestSpliceModel(t *testing.T) {
 			a, k, err = spliceUnchanged(t, a, k, splices, fetch(splices, results))
 		}
 		if m.missing > 1 && want != nil { // the errors may name different references
-			var e *wire.Error
-			if !errors.As(err, &e) || e.Code != wire.InvalidArgument {
+			var e *rpcerr.Error
+			if !errors.As(err, &e) || e.Code != rpcerr.InvalidArgument {
 				t.Errorf("error is %v, want one like %v", err, want)
 			}
 			return
@@ -280,10 +281,10 @@ func FuzzSplice(f *testing.F) {
 		}
 		const limit = 1 << 10
 		a, k, err := plan.Splice("out", args, kwargs, splices, fetched, limit, false)
-		var e *wire.Error
+		var e *rpcerr.Error
 		switch {
 		case err != nil && !errors.As(err, &e):
-			t.Errorf("error is %v, not a *wire.Error", err)
+			t.Errorf("error is %v, not a *rpcerr.Error", err)
 		case err == nil && (len(a) != len(args) || len(k) != len(kwargs)):
 			t.Errorf("%d arguments and %d keywords", len(a), len(k))
 		}

@@ -7,6 +7,7 @@ import (
 	"strconv"
 
 	"github.com/mpreg/mpreg/codec"
+	"github.com/mpreg/mpreg/internal/rpcerr"
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
@@ -176,11 +177,11 @@ func (s *splicer) convert(v codec.Value, bindings []Binding, parts []Part) (int,
 }
 
 func (s *splicer) tooLargeError() error {
-	return wire.Errorf(wire.ResourceExhausted,
+	return rpcerr.New(rpcerr.ResourceExhausted, rpcerr.ExecutedMaybe,
 		"command %q: arguments exceed %d bytes after resolving references; use fewer references or select smaller fields",
 		s.command, s.max).
-		With(wire.DetailCommand, s.command).
-		With(wire.DetailLimit, "value_bytes").With(wire.DetailMax, int64(s.max))
+		WithCommand(s.command).
+		WithDetail(rpcerr.DetailLimit, "value_bytes").WithDetail(rpcerr.DetailMax, int64(s.max))
 }
 
 // missingPathError reports a path that does not exist in a result.
@@ -208,11 +209,11 @@ func (s *splicer) conversionError(b *Binding, c codec.Codec, err error) error {
 }
 
 func (s *splicer) invalidArgument(b *Binding, format string, args ...any) error {
-	return wire.Errorf(wire.InvalidArgument, format, args...).
-		With(wire.DetailCommand, s.command).
-		With(detailPlace, b.argumentPath()).
-		With(detailReference, s.sources.source(b.From)).
-		With(detailPath, b.Path)
+	return rpcerr.New(rpcerr.InvalidArgument, rpcerr.ExecutedMaybe, format, args...).
+		WithCommand(s.command).
+		WithDetail(detailPlace, b.argumentPath()).
+		WithDetail(detailReference, s.sources.source(b.From)).
+		WithDetail(detailPath, b.Path)
 }
 
 func (b *Binding) sameArgument(other *Binding) bool {

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/mpreg/mpreg/internal/link"
+	"github.com/mpreg/mpreg/internal/rpcerr"
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
@@ -59,7 +60,7 @@ func (p *Peer) Start(ctx context.Context, x *Pending, r *wire.Request, handler R
 
 // Cancel fails a started request with e and, if notify is set, sends a CANCEL. It does nothing if the response
 // has arrived.
-func (p *Peer) Cancel(id uint64, e *wire.Error, notify bool) {
+func (p *Peer) Cancel(id uint64, e *rpcerr.Error, notify bool) {
 	if p.endCall(id, e) && notify {
 		p.cancel(id)
 	}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/mpreg/mpreg/internal/link"
 	"github.com/mpreg/mpreg/internal/rpc"
+	"github.com/mpreg/mpreg/internal/rpcerr"
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
@@ -45,7 +46,7 @@ func TestCanceledRequestIsHandledOnce(t *testing.T) {
 		var errs []error
 		id, err := client.peer.Start(t.Context(), new(rpc.Pending), request(), handlerFunc(func(_ []byte, err error) { errs = append(errs, err) }))
 		must(t, err)
-		failure := wire.Errorf(wire.Canceled, "canceled")
+		failure := rpcerr.New(rpcerr.Canceled, rpcerr.ExecutedMaybe, "canceled")
 		client.peer.Cancel(id, failure, true)
 		client.peer.Cancel(id, failure, true)
 		server.respond(<-server.requests, result(digits('1', 1)))

@@ -2,6 +2,7 @@ package rpc_test
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"testing"
 	"testing/synctest"
@@ -10,6 +11,7 @@ import (
 	"github.com/mpreg/mpreg/codec"
 	"github.com/mpreg/mpreg/internal/link"
 	"github.com/mpreg/mpreg/internal/rpc"
+	"github.com/mpreg/mpreg/internal/rpcerr"
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
@@ -41,7 +43,7 @@ func TestCanceledCall(t *testing.T) {
 		call := client.start(ctx, request(), nil)
 		id := <-server.requests
 		cancel()
-		wantError(t, (<-call).err, wire.Unavailable, "maybe")
+		wantError(t, (<-call).err, rpcerr.Unavailable, "maybe")
 		server.wantEvents(canceled(id))
 
 		next := client.start(t.Context(), request(), nil)
@@ -60,7 +62,7 @@ func TestExpiredCallSendsNoCancel(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
 		_, err := client.peer.Do(ctx, request(), nil)
-		wantError(t, err, wire.Unavailable, "maybe")
+		wantError(t, err, rpcerr.Unavailable, "maybe")
 		server.wantEvents()
 		if n := client.peer.Pending(); n != 0 {
 			t.Errorf("%d calls are pending", n)
@@ -73,10 +75,10 @@ func TestMessageLimitFailsOnlyTheCall(t *testing.T) {
 		client, server := connect(t)
 		oversized := digits('1', maxMessage+1)
 		_, err := client.peer.Do(t.Context(), request(oversized), nil)
-		wantError(t, err, wire.ResourceExhausted, "no")
+		wantError(t, err, rpcerr.ResourceExhausted, "no")
 		call := client.start(t.Context(), request(), nil)
 		server.respond(<-server.requests, result(oversized))
-		wantError(t, (<-call).err, wire.ResourceExhausted, "yes")
+		wantError(t, (<-call).err, rpcerr.ResourceExhausted, "yes")
 		synctest.Wait()
 		must(t, client.peer.Link.Err())
 	})
@@ -87,10 +89,39 @@ func TestFailEndsPendingAndLaterCalls(t *testing.T) {
 		client, server := connect(t)
 		call := client.start(t.Context(), request(), nil)
 		<-server.requests
-		client.peer.Fail(wire.Failure(wire.Internal, "maybe", "link lost"))
-		wantError(t, (<-call).err, wire.Internal, "maybe")
+		client.peer.Fail(rpcerr.New(rpcerr.Internal, rpcerr.ExecutedMaybe, "link lost"))
+		wantError(t, (<-call).err, rpcerr.Internal, "maybe")
 		_, err := client.peer.Do(t.Context(), request(), nil)
-		wantError(t, err, wire.Unavailable, "no")
+		wantError(t, err, rpcerr.Unavailable, "no")
+	})
+}
+
+func TestFailGivesEachCallItsOwnError(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		client, server := connect(t)
+		first := client.start(t.Context(), request(), nil)
+		second := client.start(t.Context(), request(), nil)
+		<-server.requests
+		<-server.requests
+		client.peer.Fail(rpcerr.New(rpcerr.Internal, rpcerr.ExecutedMaybe, "link lost").WithDetail("k", "v"))
+		changed := rpcerr.From((<-first).err)
+		changed.Message = "changed"
+		clear(changed.Details)
+		if e := rpcerr.From((<-second).err); e.Message != "link lost" || e.Details["k"] != "v" {
+			t.Errorf("got %v with %v", e, e.Details)
+		}
+	})
+}
+
+func TestMalformedResponseIsNotAnInvalidRequest(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		client, _ := connect(t)
+		truncated := wire.AppendFrameHeader(nil, wire.FrameHeader{Kind: wire.KindResult, ID: 1})
+		_, err := client.peer.DecodeResponse(new(wire.ResponseBuffer), truncated)
+		wantError(t, err, rpcerr.Internal, "maybe")
+		if errors.Is(err, rpcerr.InvalidRequest) {
+			t.Errorf("%v matches the decoder's code", err)
+		}
 	})
 }
 

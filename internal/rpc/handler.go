@@ -4,6 +4,7 @@ import (
 	"errors"
 
 	"github.com/mpreg/mpreg/internal/link"
+	"github.com/mpreg/mpreg/internal/rpcerr"
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
@@ -66,7 +67,7 @@ func (p *Peer) beforeHello(head wire.FrameHeader) {
 		// These frames refer to calls, and there are none yet. Ignore them: two ends that
 		// respond to responses would loop forever.
 	default:
-		p.SendError(head.ID, wire.Failure(wire.InvalidRequest, "no", "first frame on a connection must be HELLO, not %v", head.Kind))
+		p.SendError(head.ID, rpcerr.New(rpcerr.InvalidRequest, rpcerr.ExecutedNo, "first frame on a connection must be HELLO, not %v", head.Kind))
 	}
 }
 
@@ -109,7 +110,7 @@ func (p *Peer) dispatch(head wire.FrameHeader, body, frame []byte, owned bool) {
 		}
 	default:
 		if head.Flags&wire.FlagIgnorable == 0 {
-			p.SendError(head.ID, wire.Failure(wire.InvalidRequest, "no", "unknown frame kind: %v", head.Kind))
+			p.SendError(head.ID, rpcerr.New(rpcerr.InvalidRequest, rpcerr.ExecutedNo, "unknown frame kind: %v", head.Kind))
 		}
 	}
 }
@@ -147,15 +148,13 @@ func (p *Peer) Oversized(_ link.Kind, frame []byte, size int64) {
 	}
 	switch head.Kind {
 	case wire.KindResult, wire.KindError:
-		e := wire.Failure(wire.ResourceExhausted, "yes", "response of %d bytes exceeds the receiver's limit; raise WithMaxMessageBytes or Config.MaxMessageBytes", size)
-		e.Details[wire.DetailLimit] = "message_bytes"
-		p.endCall(head.ID, e)
+		e := rpcerr.New(rpcerr.ResourceExhausted, rpcerr.ExecutedYes, "response of %d bytes exceeds the receiver's limit; raise WithMaxMessageBytes or Config.MaxMessageBytes", size)
+		p.endCall(head.ID, e.WithDetail(rpcerr.DetailLimit, "message_bytes"))
 	case wire.KindHello:
-		p.Reject(wire.Failure(wire.ResourceExhausted, "no", "HELLO of %d bytes exceeds the receiver's limit; raise Config.MaxMessageBytes", size))
+		p.Reject(rpcerr.New(rpcerr.ResourceExhausted, rpcerr.ExecutedNo, "HELLO of %d bytes exceeds the receiver's limit; raise Config.MaxMessageBytes", size))
 	case wire.KindItem:
-		e := wire.Failure(wire.ResourceExhausted, "yes", "stream item of %d bytes exceeds the receiver's limit; raise WithMaxMessageBytes or Config.MaxMessageBytes", size)
-		e.Details[wire.DetailLimit] = "message_bytes"
-		p.failCall(head.ID, e)
+		e := rpcerr.New(rpcerr.ResourceExhausted, rpcerr.ExecutedYes, "stream item of %d bytes exceeds the receiver's limit; raise WithMaxMessageBytes or Config.MaxMessageBytes", size)
+		p.failCall(head.ID, e.WithDetail(rpcerr.DetailLimit, "message_bytes"))
 	default:
 		if p.oversized.CompareAndSwap(false, true) {
 			p.warn("oversized frame discarded (logged once per connection)", "kind", head.Kind.String(), "bytes", size)
@@ -175,18 +174,18 @@ func (p *Peer) Malformed(frame []byte, err error) {
 	switch head.Kind {
 	case wire.KindCall, wire.KindRequest, wire.KindFetch:
 		p.warnOnce(err)
-		p.SendError(head.ID, wireError(err))
+		p.SendError(head.ID, frameError(err))
 	case wire.KindResult, wire.KindError:
 		p.warnOnce(err)
-		p.endCall(head.ID, wire.Failure(wire.Internal, "maybe", "cannot read response from %s: %w", p.Link.RemoteAddr(), err))
+		p.endCall(head.ID, rpcerr.New(rpcerr.Internal, rpcerr.ExecutedMaybe, "cannot read response from %s: %w", p.Link.RemoteAddr(), err))
 	case wire.KindInput, wire.KindEnd:
 		p.warnOnce(err)
-		p.FailInput(head.ID, wireError(err))
+		p.FailInput(head.ID, frameError(err))
 	case wire.KindItem, wire.KindEvent, wire.KindPull:
 		p.warnOnce(err)
-		p.failCall(head.ID, wire.Failure(wire.Internal, "maybe", "cannot read stream from %s: %w", p.Link.RemoteAddr(), err))
+		p.failCall(head.ID, rpcerr.New(rpcerr.Internal, rpcerr.ExecutedMaybe, "cannot read stream from %s: %w", p.Link.RemoteAddr(), err))
 	case wire.KindHello:
-		p.Reject(wireError(err))
+		p.Reject(frameError(err))
 	default:
 		p.rejectMalformed(err)
 	}
@@ -195,7 +194,7 @@ func (p *Peer) Malformed(frame []byte, err error) {
 // rejectMalformed rejects an undecodable frame that belongs to no call. The link stays open.
 func (p *Peer) rejectMalformed(err error) {
 	p.warnOnce(err)
-	p.SendError(0, wireError(err))
+	p.SendError(0, frameError(err))
 }
 
 // warnOnce logs the first malformed frame of a link.
@@ -207,12 +206,10 @@ func (p *Peer) warnOnce(err error) {
 
 // SendError responds to request id with an error, or reports a link-level error if id is
 // 0. It does not block, so the read loop may call it.
-func (p *Peer) SendError(id uint64, e *wire.Error) {
-	if p.node != "" && e.Details[wire.DetailNode] == nil {
-		e = e.With(wire.DetailNode, p.node)
-	}
-	if e.Details[wire.DetailExecuted] != "yes" {
-		e = e.With(wire.DetailExecuted, "no")
+func (p *Peer) SendError(id uint64, e *rpcerr.Error) {
+	e = e.At("", "", p.node)
+	if e.Executed != rpcerr.ExecutedYes {
+		e.Executed = rpcerr.ExecutedNo
 	}
 	p.TrySend(func(f *wire.Frame) {
 		_ = f.Response(id, &wire.Response{Error: e}, 0) // only values can fail to encode
@@ -228,14 +225,14 @@ func (p *Peer) onLinkError(head wire.FrameHeader, body []byte) {
 	}
 	e := response.Error
 	if p.rejection.CompareAndSwap(nil, e) && p.Accepted() { // during the handshake, AwaitHandshake returns it
-		p.warn("peer reported an error", "code", int(e.Code), "err", e.Message)
+		p.warn("peer reported an error", "code", int64(e.Code), "err", e.Message)
 	}
 }
 
-// wireError converts a frame's encoding or decoding error to its wire form.
-func wireError(err error) *wire.Error {
-	if e, ok := errors.AsType[*wire.Error](err); ok {
+// frameError returns a frame's encoding or decoding error with a code.
+func frameError(err error) *rpcerr.Error {
+	if e, ok := errors.AsType[*rpcerr.Error](err); ok {
 		return e
 	}
-	return wire.Errorf(wire.InvalidRequest, "%v", err)
+	return rpcerr.New(rpcerr.InvalidRequest, rpcerr.ExecutedMaybe, "%v", err)
 }

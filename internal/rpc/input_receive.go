@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/mpreg/mpreg/codec"
+	"github.com/mpreg/mpreg/internal/rpcerr"
 	"github.com/mpreg/mpreg/internal/wire"
 	"github.com/mpreg/mpreg/internal/wire/chunk"
 )
@@ -82,7 +83,7 @@ func (r *InputReceiver) Next(ctx context.Context) (codec.Value, error) {
 		case <-r.notice.C:
 			r.pull(ctx, 0)
 		case <-ctx.Done():
-			return codec.Value{}, r.peer.contextError(ctx, "yes")
+			return codec.Value{}, r.peer.contextError(ctx, rpcerr.ExecutedYes)
 		}
 	}
 }
@@ -147,7 +148,7 @@ func (r *InputReceiver) add(item chunk.Item) {
 	switch cost := wire.InputCost(item.Value); {
 	case r.err != nil:
 	case r.credit <= 0:
-		r.err = wire.Failure(wire.InvalidRequest, "yes", "the caller exceeded the input stream's flow control window")
+		r.err = rpcerr.New(rpcerr.InvalidRequest, rpcerr.ExecutedYes, "the caller exceeded the input stream's flow control window")
 	default:
 		r.queue.push(item)
 		r.count, r.credit, r.queued = r.count+1, r.credit-cost, r.queued+cost
@@ -165,17 +166,17 @@ func (r *InputReceiver) end(items int64) {
 	case items == r.count:
 		r.err = io.EOF
 	default:
-		r.err = wire.Failure(wire.InvalidRequest, "yes", "incomplete input stream: the caller reported %d items, received %d", items, r.count)
+		r.err = rpcerr.New(rpcerr.InvalidRequest, rpcerr.ExecutedYes, "incomplete input stream: the caller reported %d items, received %d", items, r.count)
 	}
 	signal(r.arrived)
 }
 
 // fail ends the stream with e after the queued items, unless it has already ended.
-func (r *InputReceiver) fail(e *wire.Error) {
+func (r *InputReceiver) fail(e *rpcerr.Error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.err == nil {
-		r.err = e.With(wire.DetailExecuted, "yes")
+		r.err = e.WithExecuted(rpcerr.ExecutedYes)
 	}
 	signal(r.arrived)
 }
@@ -187,7 +188,7 @@ func (r *InputReceiver) Close() {
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.err = wire.Failure(wire.Canceled, "yes", "the call has ended")
+	r.err = rpcerr.New(rpcerr.Canceled, rpcerr.ExecutedYes, "the call has ended")
 	r.queue, r.window, r.queued = fifo[chunk.Item]{}, 0, 0
 	r.settle()
 	signal(r.arrived)
@@ -201,7 +202,7 @@ func (p *Peer) onInput(head wire.FrameHeader, body []byte, owned bool) {
 	}
 	if head.Kind == wire.KindEnd {
 		if items, err := wire.DecodeEnd(body); err != nil {
-			r.fail(wireError(err))
+			r.fail(frameError(err))
 		} else {
 			r.end(items)
 		}
@@ -213,7 +214,7 @@ func (p *Peer) onInput(head wire.FrameHeader, body []byte, owned bool) {
 		body = append(segment, body...)
 	}
 	if item, err := wire.DecodeInputItem(body, p.codecs); err != nil {
-		r.fail(wireError(err))
+		r.fail(frameError(err))
 	} else {
 		r.add(chunk.Item{Value: item, Segment: segment})
 	}
@@ -221,7 +222,7 @@ func (p *Peer) onInput(head wire.FrameHeader, body []byte, owned bool) {
 
 // FailInput fails the input stream of the peer's request id, one of whose frames was discarded. Otherwise
 // the function would miss an item without noticing.
-func (p *Peer) FailInput(id uint64, e *wire.Error) {
+func (p *Peer) FailInput(id uint64, e *rpcerr.Error) {
 	if r := p.owner.Input(id); r != nil {
 		r.fail(e)
 	}

@@ -6,6 +6,7 @@ import (
 	"sync"
 
 	"github.com/mpreg/mpreg/internal/link"
+	"github.com/mpreg/mpreg/internal/rpcerr"
 	"github.com/mpreg/mpreg/internal/wire"
 	"github.com/mpreg/mpreg/internal/wire/chunk"
 )
@@ -48,7 +49,7 @@ func (p *Peer) onPull(head wire.FrameHeader, body []byte) {
 	}
 	credit, err := wire.DecodePull(body)
 	if err != nil {
-		p.failCall(head.ID, wire.Failure(wire.Internal, "maybe", "cannot decode credit from %s: %w", p.Link.RemoteAddr(), err))
+		p.failCall(head.ID, p.decodeError("credit", rpcerr.ExecutedMaybe, err))
 		return
 	}
 	r.input.grant(head.ID, credit)
@@ -88,7 +89,7 @@ func (s *inputSender) grant(id uint64, credit int64) {
 
 // send sends the items of source, which may be nil, and then END. After an error the call must be
 // canceled, which the function cannot mistake for the end of its input.
-func (s *inputSender) send(id uint64, source wire.Source) *wire.Error {
+func (s *inputSender) send(id uint64, source wire.Source) *rpcerr.Error {
 	if source == nil {
 		return wire.ErrInputClaimed()
 	}
@@ -108,7 +109,7 @@ func (s *inputSender) send(id uint64, source wire.Source) *wire.Error {
 			err = f.InputItem(id, item, s.peer.remoteHello.Limits.MessageBytes)
 		}
 		if err != nil {
-			return wireError(err).With(wire.DetailExecuted, "yes")
+			return frameError(err).WithExecuted(rpcerr.ExecutedYes)
 		}
 		if s.peer.Write(s.ctx, f, nil) != nil {
 			break

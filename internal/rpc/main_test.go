@@ -19,6 +19,7 @@ import (
 	"github.com/mpreg/mpreg/codec"
 	"github.com/mpreg/mpreg/internal/link"
 	"github.com/mpreg/mpreg/internal/rpc"
+	"github.com/mpreg/mpreg/internal/rpcerr"
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
@@ -59,8 +60,8 @@ func canceled(id uint64) string { return fmt.Sprint("cancel ", id) }
 
 func newEndpoint(t *testing.T, l *link.Link) *endpoint {
 	e := &endpoint{t: t, requests: make(chan uint64, 16), events: make(chan string, 16)}
-	e.peer = rpc.New(e, "", rpc.KnownCodecs(nil), func(ctx context.Context, executed string) *wire.Error {
-		return wire.Failure(wire.Unavailable, executed, "%w", ctx.Err())
+	e.peer = rpc.New(e, "", rpc.KnownCodecs(nil), func(ctx context.Context, executed rpcerr.Executed) *rpcerr.Error {
+		return rpcerr.New(rpcerr.Unavailable, executed, "%w", ctx.Err())
 	})
 	e.peer.Attach(l, func(string, ...any) { e.events <- "warning" })
 	var reader sync.WaitGroup
@@ -176,13 +177,13 @@ func wantResult(t *testing.T, got outcome, want codec.Value) {
 	}
 }
 
-func wantError(t *testing.T, err error, code wire.Code, executed string) {
+func wantError(t *testing.T, err error, code rpcerr.Code, executed string) {
 	t.Helper()
-	e, ok := errors.AsType[*wire.Error](err)
+	e, ok := errors.AsType[*rpcerr.Error](err)
 	if !ok {
-		t.Fatalf("error = %v, want a *wire.Error", err)
+		t.Fatalf("error = %v, want a *rpcerr.Error", err)
 	}
-	if e.Code != code || e.Details[wire.DetailExecuted] != executed {
+	if e.Code != code || e.Executed.String() != executed {
 		t.Errorf("error = %v with %v, want code %v and executed %q", e, e.Details, code, executed)
 	}
 }

@@ -16,6 +16,7 @@ import (
 
 	"github.com/mpreg/mpreg/codec"
 	"github.com/mpreg/mpreg/internal/link"
+	"github.com/mpreg/mpreg/internal/rpcerr"
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
@@ -62,20 +63,20 @@ type Peer struct {
 
 	owner        Owner
 	codecs       wire.CodecLookup
-	node         string                                                 // local node name; empty for a client
-	contextError func(ctx context.Context, executed string) *wire.Error // see New
-	warn         func(msg string, args ...any)                          // logs the peer's protocol errors
-	slots        *slotTable[*reply]                                     // pending calls
+	node         string                                                            // local node name; empty for a client
+	contextError func(ctx context.Context, executed rpcerr.Executed) *rpcerr.Error // see New
+	warn         func(msg string, args ...any)                                     // logs the peer's protocol errors
+	slots        *slotTable[*reply]                                                // pending calls
 
-	remoteHello   *wire.Hello                // set before accepted is closed
-	accepted      chan struct{}              // closed when the handshake completes
-	plain         bool                       // the peer lacks wire.FeatureTags; set with remoteHello
-	helloReceived bool                       // owned by the read goroutine
-	rejection     atomic.Pointer[wire.Error] // why either end rejected the other
-	malformed     atomic.Bool                // a malformed frame was logged
-	oversized     atomic.Bool                // a frame over the limit was logged
-	retired       atomic.Bool                // Retire was called
-	silent        atomic.Bool                // notify the owner of the next frame
+	remoteHello   *wire.Hello                  // set before accepted is closed
+	accepted      chan struct{}                // closed when the handshake completes
+	plain         bool                         // the peer lacks wire.FeatureTags; set with remoteHello
+	helloReceived bool                         // owned by the read goroutine
+	rejection     atomic.Pointer[rpcerr.Error] // why either end rejected the other
+	malformed     atomic.Bool                  // a malformed frame was logged
+	oversized     atomic.Bool                  // a frame over the limit was logged
+	retired       atomic.Bool                  // Retire was called
+	silent        atomic.Bool                  // notify the owner of the next frame
 
 	exchanges sync.Pool // of *Exchange
 	frames    sync.Pool // of *wire.Frame
@@ -84,7 +85,7 @@ type Peer struct {
 // New returns a Peer without a link. node is the local node's name, or empty for a client.
 // contextError builds the error of a call whose context is done; executed is "no" if the
 // call was not sent, and "maybe" otherwise.
-func New(o Owner, node string, codecs wire.CodecLookup, contextError func(ctx context.Context, executed string) *wire.Error) *Peer {
+func New(o Owner, node string, codecs wire.CodecLookup, contextError func(ctx context.Context, executed rpcerr.Executed) *rpcerr.Error) *Peer {
 	return &Peer{
 		owner: o, node: node, codecs: codecs, contextError: contextError,
 		slots: newSlotTable[*reply](maxCallsPerLink), accepted: make(chan struct{}),
@@ -221,7 +222,7 @@ func NewHello(custom codec.Codec, maxMessage int64) *wire.Hello {
 func (p *Peer) SendHello(ctx context.Context, h *wire.Hello) error {
 	f := p.NewFrame()
 	if err := f.Hello(h); err != nil {
-		return err
+		return errors.New(frameError(err).Message) // without the code, which would pass for the peer's rejection
 	}
 	return p.Write(ctx, f, nil)
 }
@@ -229,17 +230,17 @@ func (p *Peer) SendHello(ctx context.Context, h *wire.Hello) error {
 // onHello handles the peer's HELLO.
 func (p *Peer) onHello(body []byte) {
 	if p.helloReceived {
-		p.rejectMalformed(wire.Failure(wire.InvalidRequest, "no", "duplicate HELLO: send only one per connection"))
+		p.rejectMalformed(rpcerr.New(rpcerr.InvalidRequest, rpcerr.ExecutedNo, "duplicate HELLO: send only one per connection"))
 		return
 	}
 	p.helloReceived = true
 	h, err := wire.DecodeHello(body)
 	if err != nil {
-		p.Reject(wireError(err))
+		p.Reject(frameError(err))
 		return
 	}
 	if !slices.Contains(h.Versions, protocolVersion) {
-		p.Reject(wire.Failure(wire.InvalidRequest, "no", "no common protocol version: receiver supports %d, sender supports %v", protocolVersion, h.Versions))
+		p.Reject(rpcerr.New(rpcerr.InvalidRequest, rpcerr.ExecutedNo, "no common protocol version: receiver supports %d, sender supports %v", protocolVersion, h.Versions))
 		return
 	}
 	p.remoteHello, p.plain = h, !h.Supports(wire.FeatureTags)
@@ -251,7 +252,7 @@ func (p *Peer) onHello(body []byte) {
 func (p *Peer) Accept() { close(p.accepted) }
 
 // Reject fails the handshake: it sends e to the peer and closes the link.
-func (p *Peer) Reject(e *wire.Error) {
+func (p *Peer) Reject(e *rpcerr.Error) {
 	p.rejection.CompareAndSwap(nil, e)
 	p.SendError(0, e)
 	p.Link.BeginClose(link.StatusPolicy, e.Message)
@@ -284,7 +285,7 @@ func (p *Peer) AwaitHandshake(ctx context.Context) error {
 	if p.Accepted() { // raced with ctx: calls may already use the link
 		return nil
 	}
-	return wire.Failure(wire.Unavailable, "no", "no HELLO received from %s: %w", p.Link.RemoteAddr(), context.Cause(ctx))
+	return rpcerr.New(rpcerr.Unavailable, rpcerr.ExecutedNo, "no HELLO received from %s: %w", p.Link.RemoteAddr(), context.Cause(ctx))
 }
 
 // ExpectHello closes the link unless the handshake completes in time. The caller must stop

@@ -8,6 +8,7 @@ import (
 
 	"github.com/mpreg/mpreg/internal/link"
 	"github.com/mpreg/mpreg/internal/rpc"
+	"github.com/mpreg/mpreg/internal/rpcerr"
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
@@ -17,8 +18,8 @@ func TestHandshakeRejectsUnknownVersion(t *testing.T) {
 		hello := rpc.NewHello(nil, 0)
 		hello.Versions = []int{99}
 		must(t, client.peer.SendHello(t.Context(), hello))
-		wantError(t, client.peer.AwaitHandshake(t.Context()), wire.InvalidRequest, "no")
-		wantError(t, server.peer.AwaitHandshake(t.Context()), wire.InvalidRequest, "no")
+		wantError(t, client.peer.AwaitHandshake(t.Context()), rpcerr.InvalidRequest, "no")
+		wantError(t, server.peer.AwaitHandshake(t.Context()), rpcerr.InvalidRequest, "no")
 	})
 }
 
@@ -40,7 +41,7 @@ func TestRequestBeforeHelloIsRejected(t *testing.T) {
 		must(t, client.peer.AwaitHandshake(t.Context()))
 		response, err := client.peer.Do(t.Context(), request(), nil)
 		must(t, err)
-		wantError(t, response.Error, wire.InvalidRequest, "no")
+		wantError(t, response.Error, rpcerr.InvalidRequest, "no")
 		if len(server.requests) != 0 {
 			t.Error("the request reached the owner")
 		}
@@ -73,7 +74,7 @@ func TestRetiredPeerFinishesPendingCalls(t *testing.T) {
 		}
 		client.peer.Seal()
 		_, err := client.peer.Do(t.Context(), request(), nil)
-		wantError(t, err, wire.Unavailable, "no")
+		wantError(t, err, rpcerr.Unavailable, "no")
 		client.wantEvents()
 		server.respond(id, result(digits('1', 1)))
 		wantResult(t, <-call, digits('1', 1))

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/mpreg/mpreg/codec"
+	"github.com/mpreg/mpreg/internal/rpcerr"
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
@@ -68,7 +69,7 @@ func TestStreamOverrunFailsTheCall(t *testing.T) {
 		server.sendItems(id, "1")
 		server.wantEvents(canceled(id))
 		close(release)
-		wantError(t, (<-call).err, wire.Internal, "yes")
+		wantError(t, (<-call).err, rpcerr.Internal, "yes")
 	})
 }
 
@@ -91,7 +92,7 @@ func TestBrokenStreamCountsAsExecuted(t *testing.T) {
 	for name, response := range map[string]*wire.Response{
 		"missing item": {Streamed: true, Items: 2},
 		"not a stream": result(digits('1', 1)),
-		"error":        {Error: wire.Failure(wire.Internal, "no", "failed")},
+		"error":        {Error: rpcerr.New(rpcerr.Internal, rpcerr.ExecutedNo, "failed")},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -100,7 +101,7 @@ func TestBrokenStreamCountsAsExecuted(t *testing.T) {
 				id := <-server.requests
 				server.sendItems(id, "1")
 				server.respond(id, response)
-				wantError(t, (<-call).err, wire.Internal, "yes")
+				wantError(t, (<-call).err, rpcerr.Internal, "yes")
 			})
 		})
 	}

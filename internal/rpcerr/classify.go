@@ -1,10 +1,6 @@
 package rpcerr
 
-import (
-	"slices"
-
-	"github.com/mpreg/mpreg/internal/wire"
-)
+import "slices"
 
 // LimitLargeFrames names the limit on large messages that a link receives concurrently.
 const LimitLargeFrames = "large_frames"
@@ -19,7 +15,7 @@ func Retryable(err error) bool {
 	case Unavailable, NotFound:
 		return true
 	case ResourceExhausted:
-		limit, _ := e.Details[wire.DetailLimit].(string)
+		limit, _ := e.Details[DetailLimit].(string)
 		return IsLoadLimit(limit)
 	default:
 		return false

@@ -3,6 +3,7 @@ package rpcerr
 import (
 	"context"
 	"errors"
+	"maps"
 )
 
 // ContextError converts the result of a context's Err method.
@@ -40,6 +41,7 @@ func FromContext(ctx context.Context, executed Executed) *Error {
 	if reason, ok := errors.AsType[*cancelCause](context.Cause(ctx)); ok {
 		c := *reason.err
 		c.Executed = executed
+		c.Details = maps.Clone(c.Details) // every call under ctx gets one, which the application may modify
 		return &c
 	}
 	return ContextError(ctx.Err(), executed)

@@ -48,7 +48,7 @@ func (s *session) Oversized(h wire.FrameHeader, size int64) {
 	if s.currentPrincipal() != nil && size <= s.node.Config.MaxMessageBytes {
 		e = rpcerr.New(rpcerr.ResourceExhausted, rpcerr.ExecutedNo,
 			"too many large frames in transit for this node to buffer; retry later").
-			WithDetail(wire.DetailLimit, rpcerr.LimitLargeFrames)
+			WithDetail(rpcerr.DetailLimit, rpcerr.LimitLargeFrames)
 	}
 	if isInput(h) {
 		s.peer.FailInput(h.ID, e.ToWire())

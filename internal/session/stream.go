@@ -2,7 +2,6 @@ package session
 
 import (
 	"context"
-	"errors"
 
 	"github.com/mpreg/mpreg/codec"
 	"github.com/mpreg/mpreg/internal/link"
@@ -38,10 +37,7 @@ func (r *pendingRequest) Item(ctx context.Context, command string, seq int64, v 
 		return err
 	}
 	err := r.window.send(ctx, func() error { return r.session.sendItem(ctx, r, command, seq, v) })
-	if _, isRPC := rpcerr.Find(err); err == nil || isRPC {
-		return err
-	}
-	if _, isWire := errors.AsType[*wire.Error](err); isWire {
+	if _, hasCode := rpcerr.Find(err); err == nil || hasCode {
 		return err
 	}
 	// The link is lost, which the session will soon notice. The function is not at fault.

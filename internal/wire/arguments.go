@@ -17,7 +17,7 @@ const (
 
 // SetArguments sets c's arguments from a JSON or CBOR body, which they may alias. An array holds
 // positional arguments, an object holds keyword arguments, and any other value, even a typed array, is the only argument.
-// The error is the codec's, or an *Error if there are more than MaxEntries.
+// The error is the codec's, or matches [rpcerr.ResourceExhausted] if there are more than MaxEntries.
 func (c *Command) SetArguments(body codec.Value) error {
 	data := body.Bytes()
 	inCBOR := isCBOR(body)

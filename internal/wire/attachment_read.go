@@ -11,6 +11,7 @@ import (
 
 	"github.com/mpreg/mpreg/codec"
 	"github.com/mpreg/mpreg/internal/jsontext"
+	"github.com/mpreg/mpreg/internal/rpcerr"
 	"github.com/mpreg/mpreg/internal/wire/cborext"
 )
 
@@ -34,7 +35,7 @@ func DecodeAttachedRequest(data []byte) (*Request, error) {
 		r.Attachments, r.Accept = true, m.accept
 	case codec.JSON{}.Name():
 	default:
-		return nil, Errorf(InvalidRequest, `field "accept" must be "json" or "cbor", not %q`, truncate(m.accept))
+		return nil, errorf(rpcerr.InvalidRequest, `field "accept" must be "json" or "cbor", not %q`, truncate(m.accept))
 	}
 	if err := m.attach(r.attach); err != nil {
 		return nil, err
@@ -153,7 +154,7 @@ func (m *attachedMessage) extractFields() error {
 			}
 		case "accept":
 			if d.null(i) < 0 && d.str(i, &m.accept) < 0 || seen.once(1, end) < 0 {
-				err = Errorf(InvalidRequest, `field "accept" must be one string`)
+				err = errorf(rpcerr.InvalidRequest, `field "accept" must be one string`)
 			}
 		default:
 			kept = true
@@ -237,6 +238,6 @@ func checkAttachment(pointer string, data []byte) error {
 	}
 }
 
-func attachmentError(format string, args ...any) *Error {
-	return Errorf(InvalidRequest, "malformed attachments: "+format, args...)
+func attachmentError(format string, args ...any) *rpcerr.Error {
+	return errorf(rpcerr.InvalidRequest, "malformed attachments: "+format, args...)
 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/mpreg/mpreg/codec"
 	"github.com/mpreg/mpreg/internal/jsontext"
+	"github.com/mpreg/mpreg/internal/rpcerr"
 	"github.com/mpreg/mpreg/internal/wire"
 	"github.com/mpreg/mpreg/internal/wire/cborext"
 )
@@ -139,7 +140,7 @@ func TestAppendAttached(t *testing.T) {
 		if got, err := tt.encode(blob, size); err != nil || string(got) != "x"+tt.want {
 			t.Errorf("got %q, %v\nwant %q", got, err, tt.want)
 		}
-		if _, err := tt.encode(blob, size-1); wireError(t, err).Code != wire.ResourceExhausted {
+		if _, err := tt.encode(blob, size-1); wireError(t, err).Code != rpcerr.ResourceExhausted {
 			t.Errorf("over the limit: %v", err)
 		}
 		if _, err := tt.encode(broken, 0); err == nil {
@@ -193,7 +194,7 @@ func TestPlainRequest(t *testing.T) {
 	if diff := cmp.Diff(request(list), got, equal) + cmp.Diff(request(array), original, equal); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)
 	}
-	if _, err := request("d9004d4101").Plain(); wireError(t, err).Code != wire.InvalidArgument {
+	if _, err := request("d9004d4101").Plain(); wireError(t, err).Code != rpcerr.InvalidArgument {
 		t.Errorf("half an element: %v", err)
 	}
 }

@@ -3,6 +3,8 @@ package wire
 import (
 	"encoding/binary"
 	"strings"
+
+	"github.com/mpreg/mpreg/internal/rpcerr"
 )
 
 // Catalog lists what a node offers. Gossip distributes it in [Metadata.Parts], encoded by
@@ -41,7 +43,7 @@ const (
 
 // validate enforces the catalog limits. It runs before encoding and after decoding, so
 // both peers reject the same catalogs.
-func (c *Catalog) validate() *Error {
+func (c *Catalog) validate() *rpcerr.Error {
 	var b fieldChecker
 	b.names("resources", c.Resources, MaxLocs)
 	b.offers("functions", c.Functions)
@@ -49,7 +51,7 @@ func (c *Catalog) validate() *Error {
 }
 
 // validate applies the catalog limits to a delta.
-func (d *Delta) validate() *Error {
+func (d *Delta) validate() *rpcerr.Error {
 	var b fieldChecker
 	b.names("resources", d.Resources, MaxLocs)
 	b.atMost("removed", len(d.Removed), MaxOffers, "entries")
@@ -94,7 +96,7 @@ func (b *fieldChecker) key(name string, locs []string) {
 
 // AppendCatalog appends the gossip encoding of c. Repeated names, locs and signatures take
 // one or two bytes, and invalid UTF-8 is replaced. If c exceeds a limit, AppendCatalog
-// returns dst unchanged and an *Error. It is safe for concurrent use while c is not
+// returns dst unchanged and an *rpcerr.Error. It is safe for concurrent use while c is not
 // modified.
 func AppendCatalog(dst []byte, c *Catalog) ([]byte, error) {
 	if err := c.validate(); err != nil {
@@ -108,7 +110,7 @@ func AppendCatalog(dst []byte, c *Catalog) ([]byte, error) {
 
 // DecodeCatalog decodes and validates the output of [AppendCatalog]. Strings in the result
 // alias text. Offers with equal locs share one slice, which must not be modified. Errors
-// are of type *Error.
+// are of type *rpcerr.Error.
 func DecodeCatalog(text string) (*Catalog, error) {
 	d := tableReader{stringReader: stringReader{label: catalogLabel, rest: text}}
 	d.tables()

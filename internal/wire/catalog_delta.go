@@ -109,7 +109,7 @@ func appendKey(dst []byte, name string, locs []string) []byte {
 }
 
 // AppendDelta appends d in the catalog encoding. If d exceeds a catalog limit, it returns
-// dst unchanged and an *Error. A gossiped delta must also fit in maxDelta bytes.
+// dst unchanged and an *rpcerr.Error. A gossiped delta must also fit in maxDelta bytes.
 // AppendDelta is safe for concurrent use while d is not modified.
 func AppendDelta(dst []byte, d *Delta) ([]byte, error) {
 	if err := d.validate(); err != nil {
@@ -134,7 +134,7 @@ func AppendDelta(dst []byte, d *Delta) ([]byte, error) {
 
 // DecodeDelta decodes and validates the output of [AppendDelta]. Strings in the result
 // alias text. Offers with equal locs share one slice, which must not be modified. Errors
-// are of type *Error.
+// are of type *rpcerr.Error.
 func DecodeDelta(text string) (*Delta, error) {
 	in := tableReader{stringReader: stringReader{label: deltaLabel, rest: text}}
 	in.tables()

@@ -4,6 +4,8 @@ import (
 	"encoding/binary"
 	"fmt"
 	"unicode/utf8"
+
+	"github.com/mpreg/mpreg/internal/rpcerr"
 )
 
 // The names of catalogs and deltas in error messages, and the version of their encoding.
@@ -27,7 +29,7 @@ const (
 type stringReader struct {
 	label string // catalogLabel or deltaLabel, for errors
 	rest  string
-	err   *Error
+	err   *rpcerr.Error
 }
 
 func (d *stringReader) fail(field, format string, args ...any) {
@@ -36,13 +38,13 @@ func (d *stringReader) fail(field, format string, args ...any) {
 
 func (d *stringReader) reject(format string, args ...any) {
 	if d.err == nil {
-		d.err = catalogError(d.label, Errorf(InvalidRequest, format, args...))
+		d.err = catalogError(d.label, errorf(rpcerr.InvalidRequest, format, args...))
 	}
 	d.rest = ""
 }
 
 // catalogError prefixes err with the label of the malformed catalog or delta.
-func catalogError(label string, err *Error) *Error {
+func catalogError(label string, err *rpcerr.Error) *rpcerr.Error {
 	wrapped := *err
 	wrapped.Message = fmt.Sprintf("malformed %s: %s", label, err.Message)
 	return &wrapped

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/mpreg/mpreg/internal/rpcerr"
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
@@ -86,7 +87,7 @@ func TestCatalogTextBounds(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			text, err := wire.AppendCatalog([]byte("in front"), row.catalog)
 			if row.limit != "" {
-				if e := wireError(t, err); e.Code != wire.ResourceExhausted || e.Details[wire.DetailLimit] != row.limit || string(text) != "in front" {
+				if e := wireError(t, err); e.Code != rpcerr.ResourceExhausted || e.Details[rpcerr.DetailLimit] != row.limit || string(text) != "in front" {
 					t.Errorf("got %v, %v, want limit %s", err, e.Details, row.limit)
 				}
 				return
@@ -125,7 +126,7 @@ func TestDeltaBounds(t *testing.T) {
 		"1,049,600 locs, on two ways": {wire.Delta{Removed: slices.Repeat([]wire.OfferKey{many}, 512), Added: offersSharingLocs(513, many.Locs)}, "locs_entries"},
 	} {
 		text, err := wire.AppendDelta([]byte("in front"), &row.delta)
-		if e := wireError(t, err); e.Code != wire.ResourceExhausted || e.Details[wire.DetailLimit] != row.limit || string(text) != "in front" {
+		if e := wireError(t, err); e.Code != rpcerr.ResourceExhausted || e.Details[rpcerr.DetailLimit] != row.limit || string(text) != "in front" {
 			t.Errorf("%s: got %v, %v, want limit %s", name, err, e.Details, row.limit)
 		}
 	}
@@ -144,7 +145,7 @@ func TestCatalogTextSharedLocs(t *testing.T) {
 	text = append(text, slices.Repeat([]byte{1, 1, 0, 0, 0}, 1025)...)
 	text = append(text, 0)
 	_, err := wire.DecodeCatalog(string(text))
-	if e := wireError(t, err); e.Code != wire.ResourceExhausted || e.Details[wire.DetailLimit] != "locs_entries" {
+	if e := wireError(t, err); e.Code != rpcerr.ResourceExhausted || e.Details[rpcerr.DetailLimit] != "locs_entries" {
 		t.Errorf("got %v", err)
 	}
 }

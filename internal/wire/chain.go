@@ -3,20 +3,18 @@ package wire
 import (
 	"math"
 	"time"
+
+	"github.com/mpreg/mpreg/internal/rpcerr"
 )
 
 // FeatureChain in a HELLO announces that the sender runs chains; see [Request.Chain].
 const FeatureChain = "chain"
 
-// DetailChainStopped marks the error of a chain's first command if no other command was started. Any other
-// error leaves open how far the chain got.
-const DetailChainStopped = "chain_stopped"
-
 // ChainProgress reports how far a chain got. The response's only result is that of the last command in Runs. It
 // may be a lease, unless the request's Return names that command.
 type ChainProgress struct {
-	Runs  []ChainRun // of the commands that succeeded, in order; at least one
-	Error *Error     // of the next command, after which none was started; nil if all succeeded
+	Runs  []ChainRun    // of the commands that succeeded, in order; at least one
+	Error *rpcerr.Error // of the next command, after which none was started; nil if all succeeded
 }
 
 // ChainRun describes a command of a chain that succeeded.

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/mpreg/mpreg/codec"
+	"github.com/mpreg/mpreg/internal/rpcerr"
 )
 
 // CommandOptions control how a command is routed and executed. Few commands have any.
@@ -115,7 +116,7 @@ func (f *Frame) commandOptions(c *Command) error {
 		var content Frame
 		content.uvarint(microseconds(opts.Optional.After()))
 		if err := content.value(opts.Optional.Fallback); err != nil {
-			return c.notExecuted(Errorf(InvalidArgument, "cannot encode fallback: %v", err))
+			return c.notExecuted(errorf(rpcerr.InvalidArgument, "cannot encode fallback: %v", err))
 		}
 		f.uvarint(tagOptional)
 		f.nested(&content)

@@ -11,6 +11,7 @@ import (
 	"sync"
 
 	"github.com/mpreg/mpreg/codec"
+	"github.com/mpreg/mpreg/internal/rpcerr"
 )
 
 // refsStrict is the JSON "refs" value that enables [CommandOptions]. It is like
@@ -103,26 +104,26 @@ func (r *Request) readCommandOptions(data []byte) error {
 		opts := CommandOptions{Prefer: in.Prefer, FanOut: in.Each, Optional: in.Optional, ForEach: in.ForEach}
 		if in.Shards != nil {
 			if opts.RequireShards = *in.Shards; *in.Shards < 1 {
-				return c.notExecuted(Errorf(InvalidRequest, `field "cmds[%d].require_shards" is %d; it must be at least 1`, i, *in.Shards))
+				return c.notExecuted(errorf(rpcerr.InvalidRequest, `field "cmds[%d].require_shards" is %d; it must be at least 1`, i, *in.Shards))
 			}
 		}
 		if in.ForEach != nil && len(in.ForEach) == 0 {
-			return c.notExecuted(Errorf(InvalidRequest, `field "cmds[%d].for_each" is empty; list a key of the command's "refs"`, i))
+			return c.notExecuted(errorf(rpcerr.InvalidRequest, `field "cmds[%d].for_each" is empty; list a key of the command's "refs"`, i))
 		}
 		if len(in.Key) > 0 && string(in.Key) != "null" {
 			var ok bool
 			if opts.Key, ok = KeyOf(codec.Raw(codec.JSON{}, in.Key)); !ok {
-				return c.notExecuted(Errorf(InvalidRequest, `field "cmds[%d].key" must be a non-empty string or a number`, i))
+				return c.notExecuted(errorf(rpcerr.InvalidRequest, `field "cmds[%d].key" must be a non-empty string or a number`, i))
 			}
 		}
 		if in.Each != nil && len(in.Each) == 0 {
-			return c.notExecuted(Errorf(InvalidRequest, `field "cmds[%d].at_each" is empty: list at least one loc or omit the command`, i))
+			return c.notExecuted(errorf(rpcerr.InvalidRequest, `field "cmds[%d].at_each" is empty: list at least one loc or omit the command`, i))
 		}
 		if opts.Prefer == nil && opts.Key == "" && !opts.HasFanOutOptions() && opts.Optional == nil {
 			continue
 		}
 		if !strict {
-			return c.notExecuted(Errorf(InvalidRequest,
+			return c.notExecuted(errorf(rpcerr.InvalidRequest,
 				`"prefer", "key", "at_each", "for_each", "require_shards" and "optional" need "refs":"strict" in the request; `+
 					`strict mode passes command names as literal strings, so also replace each reference by name `+
 					`with null and list it in its command, as in "args":[null],"refs":{"/args/0":["NAME"]}`))
@@ -153,13 +154,13 @@ func (r *Request) rejectUnknownFields(data []byte) error {
 	}
 	for _, name := range sortedKeys(topLevel) {
 		if !slices.Contains(known.request, name) {
-			return Errorf(InvalidRequest, `unknown request field %q: "refs":"strict" rejects unknown fields`, truncate(name))
+			return errorf(rpcerr.InvalidRequest, `unknown request field %q: "refs":"strict" rejects unknown fields`, truncate(name))
 		}
 	}
 	for i := range m.Commands {
 		for _, name := range sortedKeys(m.Commands[i]) {
 			if !slices.Contains(known.command, name) {
-				return r.Commands[i].notExecuted(Errorf(InvalidRequest,
+				return r.Commands[i].notExecuted(errorf(rpcerr.InvalidRequest,
 					`unknown command field %q: "refs":"strict" rejects unknown fields`, truncate(name)))
 			}
 		}
@@ -209,7 +210,7 @@ func appendCommandOptions(dst []byte, c *Command) ([]byte, error) {
 		dst = appendFloat(append(dst, `,"optional":{"after_ms":`...), opts.Optional.AfterMS)
 		var err error
 		if dst, err = appendValue(append(dst, `,"fallback":`...), opts.Optional.Fallback); err != nil {
-			return nil, c.notExecuted(Errorf(InvalidArgument, "cannot encode fallback as JSON: %v", err))
+			return nil, c.notExecuted(errorf(rpcerr.InvalidArgument, "cannot encode fallback as JSON: %v", err))
 		}
 		dst = append(dst, '}')
 	}

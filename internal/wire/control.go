@@ -7,7 +7,7 @@ type Cancel struct {
 	U string `json:"u" validate:"required,maxbytes=128"`
 }
 
-// DecodeCancel decodes and validates a "cancel" message. Errors are of type *Error.
+// DecodeCancel decodes and validates a "cancel" message. Errors are of type *rpcerr.Error.
 func DecodeCancel(data []byte) (*Cancel, error) { return decodeAndValidate[Cancel](data) }
 
 // AppendCancel appends a "cancel" message.
@@ -21,7 +21,7 @@ type Auth struct {
 	Token string `json:"token" validate:"required,max=65536"`
 }
 
-// DecodeAuth decodes and validates an "auth" message. Errors are of type *Error.
+// DecodeAuth decodes and validates an "auth" message. Errors are of type *rpcerr.Error.
 func DecodeAuth(data []byte) (*Auth, error) { return decodeAndValidate[Auth](data) }
 
 // GoawayReason is the reason why a peer stops accepting requests on a link.
@@ -49,7 +49,7 @@ func (f *Frame) Goaway(g *Goaway) {
 	f.str(g.Message)
 }
 
-// DecodeGoaway decodes the body of a GOAWAY frame. Errors are of type *Error.
+// DecodeGoaway decodes the body of a GOAWAY frame. Errors are of type *rpcerr.Error.
 func DecodeGoaway(body []byte) (*Goaway, error) {
 	d := frameReader{kind: KindGoaway, rest: body}
 	g := &Goaway{Reason: GoawayOther}
@@ -75,7 +75,7 @@ func (f *Frame) Others(urls []string) {
 	f.strs(urls)
 }
 
-// DecodeOthers decodes the body of an OTHERS frame. Errors are of type *Error.
+// DecodeOthers decodes the body of an OTHERS frame. Errors are of type *rpcerr.Error.
 func DecodeOthers(body []byte) ([]string, error) {
 	d := frameReader{kind: KindOthers, rest: body}
 	urls := d.names("urls")

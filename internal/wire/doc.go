@@ -16,7 +16,7 @@
 // The Append functions encode JSON messages, and the methods of [Frame] encode frames.
 //
 // The Decode functions validate syntax, limits and required fields. Package plan validates
-// references between commands. Every error is an *[Error] that is safe to send to the
+// references between commands. Every error is an *[rpcerr.Error] that is safe to send to the
 // peer.
 //
 // # Values

@@ -3,6 +3,8 @@ package wire
 import (
 	"math"
 	"strconv"
+
+	"github.com/mpreg/mpreg/internal/rpcerr"
 )
 
 // Values of [Event.What].
@@ -22,16 +24,16 @@ type Event struct {
 
 	// DurationMS is set for finished and failed commands. Bytes is the size of a finished
 	// command's encoded result.
-	DurationMS float64 `json:"duration_ms,omitempty"`
-	Bytes      int64   `json:"bytes,omitempty"`
-	Error      *Error  `json:"error,omitempty"` // why the command failed
+	DurationMS float64       `json:"duration_ms,omitempty"`
+	Bytes      int64         `json:"bytes,omitempty"`
+	Error      *rpcerr.Error `json:"-"` // why the command failed
 }
 
 // AppendEvent appends an "rpc-event" message for request u. If a time is NaN or infinite,
-// it returns an *Error and a slice that is only good for reuse as a buffer.
+// it returns an *rpcerr.Error and a slice that is only good for reuse as a buffer.
 func AppendEvent(dst []byte, u string, e *Event) ([]byte, error) {
 	if sum := e.AtMS + e.DurationMS; math.IsNaN(sum) || math.IsInf(sum, 0) {
-		return dst, Errorf(Internal, "cannot encode event as JSON: a time is not a finite number").With(DetailCommand, e.Name)
+		return dst, errorf(rpcerr.Internal, "cannot encode event as JSON: a time is not a finite number").WithCommand(e.Name)
 	}
 	dst = appendString(append(dst, `{"role":"rpc-event","u":`...), u)
 	dst = appendString(append(dst, `,"name":`...), e.Name)
@@ -56,7 +58,7 @@ func AppendEvent(dst []byte, u string, e *Event) ([]byte, error) {
 // tagError identifies an event's only TLV, the error of a failed command.
 const tagError = 1
 
-// Event writes an EVENT frame for request id. It returns an *Error if the details of
+// Event writes an EVENT frame for request id. It returns an *rpcerr.Error if the details of
 // e.Error cannot be encoded.
 func (f *Frame) Event(id uint64, e *Event) error {
 	f.begin(KindEvent, id)
@@ -82,7 +84,7 @@ func (f *Frame) Event(id uint64, e *Event) error {
 }
 
 // DecodeEvent decodes the body of an EVENT frame. Times have microsecond precision, and
-// unknown values of What are preserved. Errors are of type *Error.
+// unknown values of What are preserved. Errors are of type *rpcerr.Error.
 func DecodeEvent(body []byte) (*Event, error) {
 	d := frameReader{kind: KindEvent, rest: body}
 	e := &Event{Name: d.name("name"), Function: d.name("fun"), What: d.name("what"), Node: d.str("node")}

@@ -3,6 +3,9 @@ package wire
 import (
 	"maps"
 	"slices"
+
+	"github.com/mpreg/mpreg/codec"
+	"github.com/mpreg/mpreg/internal/rpcerr"
 )
 
 // Limits exported for tests.
@@ -31,16 +34,64 @@ func DecodeFrameRequest(h FrameHeader, body []byte, codecs CodecLookup) (*Reques
 	return r, nil
 }
 
+// JSONError decodes the "error" object of a JSON message.
+type JSONError struct{ decoded rpcerr.Error }
+
+// UnmarshalJSON is the inverse of appendError. Numbers in the details get the Go types that package codec uses.
+func (e *JSONError) UnmarshalJSON(data []byte) error {
+	var in struct {
+		Code    rpcerr.Code `json:"code"`
+		Message string      `json:"message"`
+		Details codec.Value `json:"details"`
+	}
+	if err := (codec.JSON{}).Decode(data, &in); err != nil {
+		return malformed(err, "error")
+	}
+	if in.Code == 0 {
+		return errorf(rpcerr.InvalidRequest, "field %q is missing", "error.code")
+	}
+	var details map[string]any
+	if err := in.Details.Decode(&details); err != nil {
+		return malformed(err, "error.details")
+	}
+	e.decoded = rpcerr.Error{Code: in.Code, Message: in.Message}
+	e.decoded.SetWireDetails(details)
+	return nil
+}
+
+// Decoded returns the error, or nil if e is nil.
+func (e *JSONError) Decoded() *rpcerr.Error {
+	if e == nil {
+		return nil
+	}
+	return &e.decoded
+}
+
+// JSONLeftOut decodes an entry of "left_out".
+type JSONLeftOut struct {
+	Name  string     `json:"name"`
+	Loc   string     `json:"loc"`
+	Error *JSONError `json:"error"`
+}
+
+// DecodedLeftOut converts the entries of "left_out".
+func DecodedLeftOut(in []JSONLeftOut) (list []LeftOut) {
+	for _, entry := range in {
+		list = append(list, LeftOut{entry.Name, entry.Loc, entry.Error.Decoded()})
+	}
+	return list
+}
+
 // jsonResponse is the JSON representation of a Response.
 type jsonResponse struct {
-	U            string   `json:"u"`
-	R            Results  `json:"r"`
-	Error        *Error   `json:"error"`
-	Items        *int64   `json:"items"`
-	Intermediate []Level  `json:"intermediate_results"`
-	Summary      *Summary `json:"execution_summary"`
+	U            string     `json:"u"`
+	R            Results    `json:"r"`
+	Error        *JSONError `json:"error"`
+	Items        *int64     `json:"items"`
+	Intermediate []Level    `json:"intermediate_results"`
+	Summary      *Summary   `json:"execution_summary"`
 
-	LeftOut []LeftOut           `json:"left_out"`
+	LeftOut []JSONLeftOut       `json:"left_out"`
 	Shards  map[string][]string `json:"shards"`
 }
 
@@ -53,18 +104,18 @@ func DecodeResponse(data []byte) (*Response, error) {
 	}
 	switch {
 	case in.U == "":
-		return nil, Errorf(InvalidRequest, "field %q is missing or empty", "u")
+		return nil, errorf(rpcerr.InvalidRequest, "field %q is missing or empty", "u")
 	case in.Error != nil:
-		return &Response{U: in.U, Error: in.Error}, nil
+		return &Response{U: in.U, Error: in.Error.Decoded()}, nil
 	case in.R == nil:
-		return nil, Errorf(InvalidRequest, "the response has neither %q nor %q", "r", "error")
+		return nil, errorf(rpcerr.InvalidRequest, "the response has neither %q nor %q", "r", "error")
 	}
 	for i := range in.LeftOut {
 		if in.LeftOut[i].Error == nil {
-			return nil, Errorf(InvalidRequest, "entry %d of %q has no %q", i, "left_out", "error")
+			return nil, errorf(rpcerr.InvalidRequest, "entry %d of %q has no %q", i, "left_out", "error")
 		}
 	}
-	r := &Response{U: in.U, Intermediate: in.Intermediate, Summary: in.Summary, LeftOut: in.LeftOut, Results: make([]Result, 0, len(in.R))}
+	r := &Response{U: in.U, Intermediate: in.Intermediate, Summary: in.Summary, LeftOut: DecodedLeftOut(in.LeftOut), Results: make([]Result, 0, len(in.R))}
 	if in.Items != nil {
 		r.Streamed, r.Items = true, *in.Items
 	}

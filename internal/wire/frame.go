@@ -6,6 +6,7 @@ import (
 	"math/bits"
 
 	"github.com/mpreg/mpreg/internal/poison"
+	"github.com/mpreg/mpreg/internal/rpcerr"
 )
 
 // Subprotocol is the WebSocket subprotocol that selects the binary encoding.
@@ -77,15 +78,15 @@ type FrameHeader struct {
 }
 
 // DecodeFrameHeader splits a frame, given without its length prefix, into header and body.
-// The body aliases frame. Unknown kinds are accepted. Errors are of type *Error.
+// The body aliases frame. Unknown kinds are accepted. Errors are of type *rpcerr.Error.
 func DecodeFrameHeader(frame []byte) (h FrameHeader, body []byte, err error) {
 	const minSize = 3
 	if len(frame) < minSize {
-		return FrameHeader{}, nil, Errorf(InvalidRequest, "malformed frame: %d bytes is shorter than the minimum header of %d", len(frame), minSize)
+		return FrameHeader{}, nil, errorf(rpcerr.InvalidRequest, "malformed frame: %d bytes is shorter than the minimum header of %d", len(frame), minSize)
 	}
 	id, n := wideUvarint(frame[2:])
 	if n <= 0 {
-		return FrameHeader{}, nil, Errorf(InvalidRequest, "malformed frame: ID is truncated or overflows 64 bits")
+		return FrameHeader{}, nil, errorf(rpcerr.InvalidRequest, "malformed frame: ID is truncated or overflows 64 bits")
 	}
 	return FrameHeader{FrameKind(frame[0]), frame[1], id}, frame[2+n:], nil
 }

@@ -6,6 +6,8 @@ import (
 	"strings"
 
 	"github.com/fxamacker/cbor/v2"
+
+	"github.com/mpreg/mpreg/internal/rpcerr"
 )
 
 // Limits on the protocol's own CBOR maps, such as HELLO. Package codec limits user values.
@@ -72,10 +74,10 @@ func mapError(err error) error {
 }
 
 // frameError prefixes err with the kind of the malformed frame.
-func frameError(kind FrameKind, err error) *Error {
-	e, ok := errors.AsType[*Error](err)
+func frameError(kind FrameKind, err error) *rpcerr.Error {
+	e, ok := errors.AsType[*rpcerr.Error](err)
 	if !ok {
-		return Errorf(InvalidRequest, "malformed %v frame: %v", kind, err)
+		return errorf(rpcerr.InvalidRequest, "malformed %v frame: %v", kind, err)
 	}
 	wrapped := *e
 	wrapped.Message = fmt.Sprintf("malformed %v frame: %s", kind, e.Message)

@@ -7,13 +7,34 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"pgregory.net/rapid"
 
+	"github.com/mpreg/mpreg/internal/rpcerr"
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
 // eventFrame is a decoded EVENT frame.
 type eventFrame struct {
-	ID    uint64      `json:"id"`
-	Event *wire.Event `json:"event"`
+	ID    uint64
+	Event *wire.Event
+}
+
+// jsonEvent is an event in a vector.
+type jsonEvent struct {
+	wire.Event
+	Error *wire.JSONError `json:"error"`
+}
+
+func (e jsonEvent) decoded() *wire.Event {
+	e.Event.Error = e.Error.Decoded()
+	return &e.Event
+}
+
+func loadEvent(t *testing.T, data []byte) eventFrame {
+	t.Helper()
+	in := load[struct {
+		ID    uint64    `json:"id"`
+		Event jsonEvent `json:"event"`
+	}](t, data)
+	return eventFrame{in.ID, in.Event.decoded()}
 }
 
 func decodeEvent(h wire.FrameHeader, body []byte) (eventFrame, error) {
@@ -24,7 +45,7 @@ func decodeEvent(h wire.FrameHeader, body []byte) (eventFrame, error) {
 func writeEvent(f *wire.Frame, _ wire.FrameHeader, e eventFrame) error { return f.Event(e.ID, e.Event) }
 
 func TestEventVectors(t *testing.T) {
-	runFrames(t, "frame_event.json", decodeEvent, load[eventFrame], writeEvent)
+	runFrames(t, "frame_event.json", decodeEvent, loadEvent, writeEvent)
 }
 
 // Values that a frame cannot represent are clamped.
@@ -51,7 +72,7 @@ func TestEventBounds(t *testing.T) {
 // An invalid code or unencodable detail loses neither the event nor its error.
 func TestEventErrorDetails(t *testing.T) {
 	var f wire.Frame
-	if err := f.Event(1, &wire.Event{Name: "a", Function: "f", What: "failed", Error: &wire.Error{
+	if err := f.Event(1, &wire.Event{Name: "a", Function: "f", What: "failed", Error: &rpcerr.Error{
 		Code: -1, Message: "m\xff", Details: map[string]any{"n": 1, "channel": make(chan int), "panic": panicking{}},
 	}}); err != nil {
 		t.Fatal(err)
@@ -61,7 +82,7 @@ func TestEventErrorDetails(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	want := &wire.Error{Code: wire.Failed, Message: "m\uFFFD", Details: map[string]any{"n": int64(1)}}
+	want := &rpcerr.Error{Code: rpcerr.Failed, Message: "m\uFFFD", Details: map[string]any{"n": int64(1)}}
 	if diff := cmp.Diff(want, got.Error); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)
 	}
@@ -79,9 +100,9 @@ var frameEvents = rapid.Custom(func(t *rapid.T) eventFrame {
 		Bytes:      rapid.Int64Min(0).Draw(t, "bytes"),
 	}
 	if rapid.Bool().Draw(t, "failed") {
-		e.Error = wire.Errorf(wire.Code(rapid.IntRange(1, 1<<30).Draw(t, "code")), "%s", rapid.String().Draw(t, "message"))
+		e.Error = rpcerr.New(rpcerr.Code(rapid.IntRange(1, 1<<30).Draw(t, "code")), rpcerr.ExecutedMaybe, "%s", rapid.String().Draw(t, "message"))
 		if text := rapid.String().Draw(t, "detail"); text != "" {
-			e.Error = e.Error.With(text, text)
+			e.Error = e.Error.WithDetail(text, text)
 		}
 	}
 	return eventFrame{rapid.Uint64Min(1).Draw(t, "id"), e}

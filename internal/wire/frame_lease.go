@@ -85,7 +85,7 @@ func (f *Frame) Renew(t Token, d time.Duration) {
 	f.uvarint(max(microseconds(d), 1))
 }
 
-// DecodeRenew decodes the body of a RENEW frame. Errors are of type *Error.
+// DecodeRenew decodes the body of a RENEW frame. Errors are of type *rpcerr.Error.
 func DecodeRenew(body []byte) (Token, time.Duration, error) {
 	d := frameReader{kind: KindRenew, rest: body}
 	t, ttl := d.token("token"), d.micros("for_us")
@@ -105,7 +105,7 @@ func (f *Frame) Release(t Token) {
 	f.buf = append(f.buf, t[:]...)
 }
 
-// DecodeRelease decodes the body of a RELEASE frame. Errors are of type *Error.
+// DecodeRelease decodes the body of a RELEASE frame. Errors are of type *rpcerr.Error.
 func DecodeRelease(body []byte) (Token, error) {
 	d := frameReader{kind: KindRelease, rest: body}
 	t := d.token("token")

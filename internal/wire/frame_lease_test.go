@@ -9,6 +9,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/mpreg/mpreg/codec"
+	"github.com/mpreg/mpreg/internal/rpcerr"
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
@@ -88,7 +89,7 @@ func TestLeaseStaysWhereItMay(t *testing.T) {
 		}
 	}
 	_, err := wire.AppendResponse(nil, &wire.Response{U: "1", Results: []wire.Result{{Name: "a", Value: someLease.Value()}}}, 0)
-	if e := wireError(t, err); e.Code != wire.Internal || e.Details["command"] != "a" {
+	if e := wireError(t, err); e.Code != rpcerr.Internal || e.Command != "a" {
 		t.Errorf("a result in JSON: got %v", e)
 	}
 }
@@ -155,7 +156,7 @@ func TestFrameFetchLimits(t *testing.T) {
 		"entries":                {Fetch: &wire.Fetch{Path: make([]string, wire.MaxEntries+1)}},
 	} {
 		_, _, err := throughFrame(t, 1, r)
-		if e := wireError(t, err); e.Code != wire.ResourceExhausted || e.Details["limit"] != limit {
+		if e := wireError(t, err); e.Code != rpcerr.ResourceExhausted || e.Details["limit"] != limit {
 			t.Errorf("%s: got %v, %v", limit, e, e.Details)
 		}
 	}
@@ -173,7 +174,7 @@ func TestFetchIsARequest(t *testing.T) {
 		t.Errorf("sent as %v (-want +got):\n%s", h.Kind, diff)
 	}
 	_, err = wire.DecodeFrameRequest(wire.FrameHeader{Kind: wire.KindItem, ID: 1}, nil, nil)
-	if e, ok := errors.AsType[*wire.Error](err); !ok || e.Message != "expected a request frame, got ITEM" {
+	if e, ok := errors.AsType[*rpcerr.Error](err); !ok || e.Message != "expected a request frame, got ITEM" {
 		t.Errorf("got %v", err)
 	}
 }

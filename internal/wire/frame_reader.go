@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"time"
 	"unicode/utf8"
+
+	"github.com/mpreg/mpreg/internal/rpcerr"
 )
 
 // frameReader decodes a frame body. Errors are sticky: after the first one, all methods
@@ -15,7 +17,7 @@ type frameReader struct {
 	codecs CodecLookup
 	cache  *DecodeCache // set when decoding a request
 	arena  *arena       // set when decoding a REQUEST
-	err    *Error
+	err    *rpcerr.Error
 
 	allowLeases bool   // whether a lease may replace a value
 	entries     uint64 // total list entries so far
@@ -25,13 +27,13 @@ type frameReader struct {
 // fail records an error in the given field.
 func (d *frameReader) fail(field, format string, args ...any) {
 	if d.err == nil {
-		d.err = Errorf(InvalidRequest, "malformed %v frame: field %q %s", d.kind, d.path(field), fmt.Sprintf(format, args...))
+		d.err = errorf(rpcerr.InvalidRequest, "malformed %v frame: field %q %s", d.kind, d.path(field), fmt.Sprintf(format, args...))
 	}
 	d.rest = nil
 }
 
 // reject records err unchanged and stops decoding.
-func (d *frameReader) reject(err *Error) {
+func (d *frameReader) reject(err *rpcerr.Error) {
 	if d.err == nil {
 		d.err = err
 	}
@@ -49,7 +51,7 @@ func (d *frameReader) path(field string) string {
 // end rejects trailing bytes. Later protocol versions may add TLVs but not fields.
 func (d *frameReader) end() {
 	if d.err == nil && len(d.rest) > 0 {
-		d.reject(Errorf(InvalidRequest, "malformed %v frame: %d trailing bytes", d.kind, len(d.rest)))
+		d.reject(errorf(rpcerr.InvalidRequest, "malformed %v frame: %d trailing bytes", d.kind, len(d.rest)))
 	}
 }
 

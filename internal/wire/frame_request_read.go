@@ -7,6 +7,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/mpreg/mpreg/codec"
+	"github.com/mpreg/mpreg/internal/rpcerr"
 )
 
 // RequestBuffer holds a decoded request with one command and a few arguments, to avoid
@@ -48,10 +49,10 @@ func (d *frameReader) cachedString(cached *string, field string, data []byte) st
 // Decode decodes and validates the body of a CALL, REQUEST or FETCH frame into
 // buf. Values alias body, which must not be modified afterwards. U is optional; see
 // [Request.Key]. A CALL is in explicit mode, so its strings are not searched for command
-// names. Errors are of type *Error.
+// names. Errors are of type *rpcerr.Error.
 func (buf *RequestBuffer) Decode(h FrameHeader, body []byte, codecs CodecLookup, cache *DecodeCache) (*Request, error) {
 	if h.ID == 0 {
-		return nil, Errorf(InvalidRequest, "malformed %v frame: ID must not be 0", h.Kind)
+		return nil, errorf(rpcerr.InvalidRequest, "malformed %v frame: ID must not be 0", h.Kind)
 	}
 	d := frameReader{kind: h.Kind, rest: body, codecs: codecs, cache: cache}
 	var r *Request
@@ -64,12 +65,12 @@ func (buf *RequestBuffer) Decode(h FrameHeader, body []byte, codecs CodecLookup,
 	case KindFetch:
 		r = d.fetch()
 	default:
-		return nil, Errorf(InvalidRequest, "expected a request frame, got %v", h.Kind)
+		return nil, errorf(rpcerr.InvalidRequest, "expected a request frame, got %v", h.Kind)
 	}
 	d.end()
 	if d.err == nil {
 		r.ID = h.ID
-		d.err, _ = r.Validate().(*Error) //nolint:errorlint // Validate returns only *Error
+		d.err, _ = r.Validate().(*rpcerr.Error) //nolint:errorlint // Validate returns only *rpcerr.Error
 	}
 	if d.err != nil {
 		*cache = DecodeCache{} // do not retain oversized strings

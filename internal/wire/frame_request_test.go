@@ -9,6 +9,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/mpreg/mpreg/codec"
+	"github.com/mpreg/mpreg/internal/rpcerr"
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
@@ -135,7 +136,7 @@ func TestFrameRequestLimits(t *testing.T) {
 	} {
 		_, _, err := throughFrame(t, 1, &row.request)
 		e := wireError(t, err)
-		if e.Code != wire.ResourceExhausted || e.Details["limit"] != row.limit || e.Details["max"] != int64(row.max) {
+		if e.Code != rpcerr.ResourceExhausted || e.Details["limit"] != row.limit || e.Details["max"] != int64(row.max) {
 			t.Errorf("%s: got %v, %v", name, e, e.Details)
 		}
 	}
@@ -166,10 +167,10 @@ func TestFrameRequestUnsendable(t *testing.T) {
 	} {
 		for _, commands := range [][]wire.Command{{command}, {{Name: "b", Function: "f"}, command}} {
 			e := wireError(t, f.Request(1, &wire.Request{Commands: commands}))
-			if e.Code != wire.InvalidArgument || !strings.Contains(e.Message, says) {
+			if e.Code != rpcerr.InvalidArgument || !strings.Contains(e.Message, says) {
 				t.Errorf("got %v, want %q", e, says)
 			}
-			if diff := cmp.Diff(map[string]any{"command": "a", "function": "f", "executed": "no"}, e.Details); diff != "" {
+			if diff := cmp.Diff(map[string]any{"command": "a", "function": "f", "executed": "no"}, e.WireDetails()); diff != "" {
 				t.Errorf("details (-want +got):\n%s", diff)
 			}
 			if f.Size() != 0 {

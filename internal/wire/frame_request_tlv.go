@@ -7,6 +7,7 @@ import (
 	"strconv"
 
 	"github.com/mpreg/mpreg/codec"
+	"github.com/mpreg/mpreg/internal/rpcerr"
 )
 
 // Optional frame fields are encoded as TLVs (tag, length, value). A receiver skips unknown
@@ -68,7 +69,7 @@ func (f *Frame) requestTLVs(id uint64, r *Request) error {
 		if data == nil {
 			var err error
 			if data, err = (codec.CBOR{}).Append(nil, r.Caller); err != nil {
-				return Errorf(Internal, "cannot encode caller identity: %v", err)
+				return errorf(rpcerr.Internal, "cannot encode caller identity: %v", err)
 			}
 		}
 		f.uvarint(tagCaller)

@@ -23,7 +23,7 @@ func (r *Request) IsCall() bool {
 }
 
 // Request writes r with the given nonzero id, as a CALL or FETCH if possible and as a
-// REQUEST otherwise. It returns an *Error if a value cannot be encoded.
+// REQUEST otherwise. It returns an *rpcerr.Error if a value cannot be encoded.
 func (f *Frame) Request(id uint64, r *Request) error {
 	var err error
 	switch {

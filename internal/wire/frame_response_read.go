@@ -4,11 +4,12 @@ import (
 	"math"
 
 	"github.com/mpreg/mpreg/codec"
+	"github.com/mpreg/mpreg/internal/rpcerr"
 )
 
 // DecodeFrameResponse decodes the body of a RESULT or ERROR frame. Values alias body,
 // which must not be modified afterwards. U is empty, because the header identifies the
-// request. The single result of a CALL is unnamed. Errors are of type *Error.
+// request. The single result of a CALL is unnamed. Errors are of type *rpcerr.Error.
 func DecodeFrameResponse(h FrameHeader, body []byte, codecs CodecLookup) (*Response, error) {
 	return new(ResponseBuffer).Decode(h, body, codecs)
 }
@@ -31,7 +32,7 @@ func (buf *ResponseBuffer) Decode(h FrameHeader, body []byte, codecs CodecLookup
 	case KindError:
 		r = d.errorResponse()
 	default:
-		return nil, Errorf(InvalidRequest, "expected a response frame, got %v", h.Kind)
+		return nil, errorf(rpcerr.InvalidRequest, "expected a response frame, got %v", h.Kind)
 	}
 	d.end()
 	if d.err != nil {
@@ -89,21 +90,23 @@ func (d *frameReader) result(buf *ResponseBuffer) *Response {
 func (d *frameReader) errorResponse() *Response { return &Response{Error: d.error()} }
 
 // error is the inverse of Frame.error.
-func (d *frameReader) error() *Error {
-	e := new(Error)
+func (d *frameReader) error() *rpcerr.Error {
+	e := new(rpcerr.Error)
 	code := d.uvarint("code")
 	if d.err == nil && (code == 0 || code > math.MaxInt64) {
 		d.fail("code", "must be at least 1 and less than 2^63")
 	}
-	e.Code = Code(code)
+	e.Code = rpcerr.Code(code)
 	e.Message = d.str("message")
+	var details map[string]any
 	switch number := d.u8("details"); number {
 	case valueNull:
 	case valueCBOR:
-		e.Details = d.details(d.bytes("details"))
+		details = d.details(d.bytes("details"))
 	default:
 		d.fail("details", "must be null or a CBOR map")
 	}
+	e.SetWireDetails(details)
 	return e
 }
 

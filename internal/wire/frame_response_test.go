@@ -14,6 +14,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/mpreg/mpreg/codec"
+	"github.com/mpreg/mpreg/internal/rpcerr"
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
@@ -62,10 +63,10 @@ func TestFrameErrorDetails(t *testing.T) {
 		"float": 1.0, "float32": float32(0.5), "bool": true, "null": nil, "texts": []string{"a"}, "bytes": []byte{1, 2},
 		"list": []any{1, "x", 2.5}, "map": map[string]any{"k": []int{1}}, "time": time.Unix(1, 0).UTC(),
 		"struct": struct{ A int }{1}, "stringer": errors.New("x"), "number keys": map[int]string{1: "a"},
-		"cause": wire.Errorf(wire.Failed, "boom").With("n", 1), "value": raw(`{"a":1.0}`),
+		"cause": map[string]any{"code": rpcerr.Failed, "message": "boom", "details": map[string]any{"n": 1}}, "value": raw(`{"a":1.0}`),
 		"NaN": math.NaN(), "channel": make(chan int), "panic": panicking{}, "bad key \xff": 1,
 	}
-	e := &wire.Error{Code: wire.Failed, Message: "m\xff", Details: details}
+	e := &rpcerr.Error{Code: rpcerr.Failed, Message: "m\xff", Details: details}
 	message, err := wire.AppendResponse(nil, &wire.Response{U: "1", Error: e}, 0)
 	if err != nil {
 		t.Fatal(err)
@@ -86,7 +87,7 @@ func TestFrameErrorDetails(t *testing.T) {
 		if err := raw(jsonText(t, 3)).Decode(&tree); err != nil {
 			t.Skip(err) // 1E+400
 		}
-		e := wire.Errorf(wire.Failed, "m").With("x", tree)
+		e := rpcerr.New(rpcerr.Failed, rpcerr.ExecutedMaybe, "m").WithDetail("x", tree)
 		got := responseThroughFrame(t, &wire.Response{Error: e})
 		if diff := cmp.Diff(map[string]any{"x": tree}, got.Error.Details); diff != "" {
 			t.Fatalf("(-want +got):\n%s", diff)
@@ -96,11 +97,11 @@ func TestFrameErrorDetails(t *testing.T) {
 
 // Application codes are preserved, and invalid codes become Failed.
 func TestFrameErrorCode(t *testing.T) {
-	for code, want := range map[wire.Code]wire.Code{
-		wire.NotFound: wire.NotFound, 2000: 2000, 1: 1, math.MaxInt: math.MaxInt,
-		0: wire.Failed, -7: wire.Failed, math.MinInt: wire.Failed,
+	for code, want := range map[rpcerr.Code]rpcerr.Code{
+		rpcerr.NotFound: rpcerr.NotFound, 2000: 2000, 1: 1, math.MaxInt64: math.MaxInt64,
+		0: rpcerr.Failed, -7: rpcerr.Failed, math.MinInt64: rpcerr.Failed,
 	} {
-		if got := responseThroughFrame(t, &wire.Response{Error: &wire.Error{Code: code, Message: "m"}}); got.Error.Code != want {
+		if got := responseThroughFrame(t, &wire.Response{Error: &rpcerr.Error{Code: code, Message: "m"}}); got.Error.Code != want {
 			t.Errorf("%d: got %d, want %d", code, got.Error.Code, want)
 		}
 	}
@@ -123,8 +124,8 @@ func TestFrameResponseLimit(t *testing.T) {
 		"a result": {Results: []wire.Result{{Name: "a", Value: large}}},
 		"results":  {Results: []wire.Result{{Name: "a", Value: raw("1")}, {Name: "b", Value: large}}},
 		"levels":   {Intermediate: levels(3, large)},
-		"an error": {Error: wire.Errorf(wire.Failed, "%s", large.Bytes())},
-		"details":  {Error: wire.Errorf(wire.Failed, "m").With("x", string(large.Bytes()))},
+		"an error": {Error: rpcerr.New(rpcerr.Failed, rpcerr.ExecutedMaybe, "%s", large.Bytes())},
+		"details":  {Error: rpcerr.New(rpcerr.Failed, rpcerr.ExecutedMaybe, "m").WithDetail("x", string(large.Bytes()))},
 	} {
 		if err := f.Response(1, r, 0); err != nil {
 			t.Fatalf("%s: %v", name, err)
@@ -134,7 +135,7 @@ func TestFrameResponseLimit(t *testing.T) {
 			t.Errorf("%s: rejected at exactly its size: %v", name, err)
 		}
 		e := wireError(t, f.Response(1, r, size-1))
-		if e.Code != wire.ResourceExhausted || e.Details["limit"] != "message_bytes" || e.Details["max"] != size-1 || f.Size() != 0 {
+		if e.Code != rpcerr.ResourceExhausted || e.Details["limit"] != "message_bytes" || e.Details["max"] != size-1 || f.Size() != 0 {
 			t.Errorf("%s: got %v, %v; %d bytes are left", name, e, e.Details, f.Size())
 		}
 	}
@@ -145,12 +146,12 @@ func TestFrameResponseUnsendable(t *testing.T) {
 	bad := codec.Raw(missingCodec("Not A Name"), []byte{1})
 	for name, row := range map[string]struct {
 		response wire.Response
-		code     wire.Code
+		code     rpcerr.Code
 		says     string
 	}{
-		"a codec without a name": {wire.Response{Results: []wire.Result{{Name: "a", Value: bad}}}, wire.Internal, "cannot encode result: invalid codec"},
+		"a codec without a name": {wire.Response{Results: []wire.Result{{Name: "a", Value: bad}}}, rpcerr.Internal, "cannot encode result: invalid codec"},
 		"a level with such a codec": {
-			wire.Response{Intermediate: levels(1, bad)}, wire.Internal, "invalid codec name",
+			wire.Response{Intermediate: levels(1, bad)}, rpcerr.Internal, "invalid codec name",
 		},
 	} {
 		e := wireError(t, f.Response(1, &row.response, 0))

@@ -6,6 +6,7 @@ import (
 	"strconv"
 
 	"github.com/mpreg/mpreg/codec"
+	"github.com/mpreg/mpreg/internal/rpcerr"
 )
 
 // resultTLVs writes the optional parts of a RESULT: execution reports, a stream's item
@@ -58,8 +59,8 @@ func (f *Frame) resultTLVs(r *Response, limit int64) error {
 	return nil
 }
 
-func reportError(err error) *Error {
-	return Errorf(Internal, "cannot encode execution report as CBOR: %v", err)
+func reportError(err error) *rpcerr.Error {
+	return errorf(rpcerr.Internal, "cannot encode execution report as CBOR: %v", err)
 }
 
 // encodeLevels encodes levels and fails if they exceed limit. It omits accumulated

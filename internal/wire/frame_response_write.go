@@ -4,11 +4,12 @@ import (
 	"strings"
 
 	"github.com/mpreg/mpreg/codec"
+	"github.com/mpreg/mpreg/internal/rpcerr"
 )
 
 // Response writes the response to request id: an ERROR frame if r.Error is set, and a
 // RESULT frame otherwise. The single result of a CALL or FETCH is unnamed, and any result
-// may be a lease. Response returns an *Error if a value or level cannot be encoded or the
+// may be a lease. Response returns an *rpcerr.Error if a value or level cannot be encoded or the
 // frame exceeds limit bytes (0 means unlimited).
 func (f *Frame) Response(id uint64, r *Response, limit int64) error {
 	var err error
@@ -36,28 +37,28 @@ func (f *Frame) result(r *Response, limit int64) error {
 	for i := range r.Results {
 		f.str(r.Results[i].Name)
 		if err := f.value(r.Results[i].Value); err != nil && !f.lease(r.Results[i].Value) {
-			return Errorf(Internal, "cannot encode result: %v", err).With(DetailCommand, r.Results[i].Name)
+			return errorf(rpcerr.Internal, "cannot encode result: %v", err).WithCommand(r.Results[i].Name)
 		}
 	}
 	return nil
 }
 
 // error writes the code, message and details of e.
-func (f *Frame) error(e *Error) error {
+func (f *Frame) error(e *rpcerr.Error) error {
 	code := e.Code
 	if code <= 0 {
-		code = Failed // an application's code; frames carry only positive ones
+		code = rpcerr.Failed // an application's code; frames carry only positive ones
 	}
 	f.uvarint(uint64(code))
 	f.str(e.Message)
-	details := binaryDetails(e.Details)
+	details := binaryDetails(e.WireDetails())
 	if len(details) == 0 {
 		f.buf = append(f.buf, valueNull)
 		return nil
 	}
 	data, err := codec.CBOR{}.Append(nil, details)
 	if err != nil {
-		return Errorf(Internal, "cannot encode error details: %v", err)
+		return errorf(rpcerr.Internal, "cannot encode error details: %v", err)
 	}
 	f.buf = append(f.buf, valueCBOR)
 	f.bytes(data)

@@ -9,6 +9,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"pgregory.net/rapid"
 
+	"github.com/mpreg/mpreg/internal/rpcerr"
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
@@ -47,7 +48,7 @@ func roundTrip[T any](t *testing.T, draw *rapid.Generator[T], write func(*wire.F
 		cut := rapid.IntRange(0, len(body)-1).Draw(t, "cut")
 		if got, err := read(h, body[:cut:cut]); err == nil {
 			t.Fatalf("%d of %d bytes were read as %+v", cut, len(body), got)
-		} else if e, ok := err.(*wire.Error); !ok || e.Code != wire.InvalidRequest {
+		} else if e, ok := err.(*rpcerr.Error); !ok || e.Code != rpcerr.InvalidRequest {
 			t.Fatalf("got %v", err)
 		}
 		if _, err := read(h, append(slices.Clip(body), 0)); err == nil {
@@ -56,7 +57,7 @@ func roundTrip[T any](t *testing.T, draw *rapid.Generator[T], write func(*wire.F
 		bad := bytes.Clone(body)
 		bad[rapid.IntRange(0, len(bad)-1).Draw(t, "damaged")] = rapid.Byte().Draw(t, "byte")
 		if _, err := read(h, bad); err != nil {
-			if _, ok := err.(*wire.Error); !ok {
+			if _, ok := err.(*rpcerr.Error); !ok {
 				t.Fatalf("got %v", err)
 			}
 		}

@@ -3,6 +3,8 @@ package wire
 import (
 	"math"
 	"unicode/utf8"
+
+	"github.com/mpreg/mpreg/internal/rpcerr"
 )
 
 // optionOptional is the option bit for [Splice.Optional].
@@ -18,13 +20,13 @@ func (f *Frame) spliceTLVs(r *Request) error {
 		return nil
 	}
 	if !r.IsCall() {
-		return Errorf(Internal, "splices are only allowed in single calls")
+		return errorf(rpcerr.Internal, "splices are only allowed in single calls")
 	}
 	var content Frame
 	for i := range r.Splices {
 		content.Reset()
 		if err := content.splice(&r.Splices[i]); err != nil {
-			return r.Commands[0].notExecuted(Errorf(Internal, "cannot encode splice %d: %v", i, err))
+			return r.Commands[0].notExecuted(errorf(rpcerr.Internal, "cannot encode splice %d: %v", i, err))
 		}
 		f.uvarint(tagSplice)
 		f.nested(&content)

@@ -10,6 +10,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/mpreg/mpreg/codec"
+	"github.com/mpreg/mpreg/internal/rpcerr"
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
@@ -28,7 +29,7 @@ func TestSplicesUnsendable(t *testing.T) {
 	} {
 		row.request.Splices = []wire.Splice{{}, {Value: bad}}
 		e := wireError(t, f.Request(1, &row.request))
-		if e.Code != wire.Internal || !strings.Contains(e.Message, row.says) || f.Size() != 0 {
+		if e.Code != rpcerr.Internal || !strings.Contains(e.Message, row.says) || f.Size() != 0 {
 			t.Errorf("%s: got %v; %d bytes are left", name, e, f.Size())
 		}
 	}
@@ -58,7 +59,7 @@ func TestSpliceLimits(t *testing.T) {
 		r := &wire.Request{Commands: []wire.Command{command}, Splices: row.splices}
 		_, _, err := throughFrame(t, 1, r)
 		e := wireError(t, err)
-		if e.Code != wire.ResourceExhausted || e.Details["limit"] != row.limit || e.Details["max"] != int64(row.max) {
+		if e.Code != rpcerr.ResourceExhausted || e.Details["limit"] != row.limit || e.Details["max"] != int64(row.max) {
 			t.Errorf("%s: got %v, %v", name, e, e.Details)
 		}
 		r.Splices = r.Splices[:len(r.Splices)-1]

@@ -8,6 +8,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/mpreg/mpreg/codec"
+	"github.com/mpreg/mpreg/internal/rpcerr"
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
@@ -91,8 +92,8 @@ func TestItemLimit(t *testing.T) {
 			t.Fatalf("rejected at exactly its size: %v", err)
 		}
 		err := f.Item(7, item, size-1)
-		e, ok := err.(*wire.Error)
-		if !ok || e.Code != wire.ResourceExhausted || e.Details["limit"] != "message_bytes" || e.Details["max"] != size-1 || f.Size() != 0 {
+		e, ok := err.(*rpcerr.Error)
+		if !ok || e.Code != rpcerr.ResourceExhausted || e.Details["limit"] != "message_bytes" || e.Details["max"] != size-1 || f.Size() != 0 {
 			t.Fatalf("got %v; %d bytes are left", err, f.Size())
 		}
 	})
@@ -101,7 +102,7 @@ func TestItemLimit(t *testing.T) {
 func TestItemUnsendable(t *testing.T) {
 	var f wire.Frame
 	e := wireError(t, f.Item(1, codec.Raw(missingCodec("Not A Name"), nil), 0))
-	if e.Code != wire.Internal || !strings.Contains(e.Message, "cannot encode stream item: invalid codec") || f.Size() != 0 {
+	if e.Code != rpcerr.Internal || !strings.Contains(e.Message, "cannot encode stream item: invalid codec") || f.Size() != 0 {
 		t.Errorf("got %v; %d bytes are left", e, f.Size())
 	}
 }

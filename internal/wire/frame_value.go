@@ -6,6 +6,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/mpreg/mpreg/codec"
+	"github.com/mpreg/mpreg/internal/rpcerr"
 )
 
 // The first byte of an encoded value identifies its codec.
@@ -78,7 +79,7 @@ func (f *Frame) args(c *Command) error {
 		if InputOf(arg) != nil {
 			f.buf = append(f.buf, valueInput)
 		} else if err := f.value(arg); err != nil {
-			return c.notExecuted(Errorf(InvalidArgument, "cannot encode args[%d]: %v", i, err))
+			return c.notExecuted(errorf(rpcerr.InvalidArgument, "cannot encode args[%d]: %v", i, err))
 		}
 	}
 	return nil
@@ -94,7 +95,7 @@ func (f *Frame) kwargs(c *Command) error {
 	for _, key := range appendSortedKeys(scratch[:0], c.Kwargs) {
 		f.str(key)
 		if err := f.value(c.Kwargs[key]); err != nil {
-			return c.notExecuted(Errorf(InvalidArgument, "cannot encode keyword %q: %v", key, err))
+			return c.notExecuted(errorf(rpcerr.InvalidArgument, "cannot encode keyword %q: %v", key, err))
 		}
 	}
 	return nil

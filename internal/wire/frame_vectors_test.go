@@ -154,22 +154,23 @@ func TestFrameResponseVectors(t *testing.T) {
 		Results [][2]json.RawMessage `json:"results"`
 		Levels  []level              `json:"levels"`
 		Summary *wire.Summary        `json:"summary"`
-		Error   *wire.Error          `json:"error"`
+		Error   *wire.JSONError      `json:"error"`
 
 		Streamed bool  `json:"streamed"`
 		Items    int64 `json:"items"`
 
-		LeftOut []wire.LeftOut `json:"left_out"`
-		Shards  []wire.Shards  `json:"shards"`
+		LeftOut []wire.JSONLeftOut `json:"left_out"`
+		Shards  []wire.Shards      `json:"shards"`
 
-		Chain      [][3]int    `json:"chain"` // microseconds, argument bytes, result bytes
-		ChainError *wire.Error `json:"chain_error"`
+		Chain      [][3]int        `json:"chain"` // microseconds, argument bytes, result bytes
+		ChainError *wire.JSONError `json:"chain_error"`
 	}
 	want := func(t *testing.T, data []byte) *wire.Response {
 		in := load[response](t, data)
-		out := &wire.Response{Summary: in.Summary, Error: in.Error, Streamed: in.Streamed, Items: in.Items, LeftOut: in.LeftOut, Shards: in.Shards}
+		out := &wire.Response{Summary: in.Summary, Error: in.Error.Decoded(), Streamed: in.Streamed, Items: in.Items, Shards: in.Shards}
+		out.LeftOut = wire.DecodedLeftOut(in.LeftOut)
 		if in.Chain != nil {
-			out.Chain = &wire.ChainProgress{Error: in.ChainError}
+			out.Chain = &wire.ChainProgress{Error: in.ChainError.Decoded()}
 		}
 		for _, run := range in.Chain {
 			out.Chain.Runs = append(out.Chain.Runs, wire.ChainRun{Duration: time.Duration(run[0]) * time.Microsecond, ArgumentBytes: run[1], ResultBytes: run[2]})

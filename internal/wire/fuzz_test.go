@@ -7,6 +7,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/mpreg/mpreg/internal/rpcerr"
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
@@ -23,7 +24,7 @@ func seed(f *testing.F, file string) {
 func checkRejection(t *testing.T, err error) {
 	t.Helper()
 	e := wireError(t, err)
-	if e.Code != wire.InvalidRequest && e.Code != wire.ResourceExhausted {
+	if e.Code != rpcerr.InvalidRequest && e.Code != rpcerr.ResourceExhausted {
 		t.Fatalf("got %v", e)
 	}
 	if response, err := wire.AppendResponse(nil, &wire.Response{U: "1", Error: e}, 4000); err != nil || !validText(response) {

@@ -10,6 +10,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/mpreg/mpreg/codec"
+	"github.com/mpreg/mpreg/internal/rpcerr"
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
@@ -133,9 +134,9 @@ var requests = rapid.Custom(func(t *rapid.T) *wire.Request {
 var responses = rapid.Custom(func(t *rapid.T) *wire.Response {
 	r := &wire.Response{U: names.Draw(t, "u")}
 	if rapid.Bool().Draw(t, "failed") {
-		r.Error = &wire.Error{Code: wire.Code(rapid.IntRange(1, 1<<30).Draw(t, "code")), Message: rapid.String().Draw(t, "message")}
+		r.Error = &rpcerr.Error{Code: rpcerr.Code(rapid.IntRange(1, 1<<30).Draw(t, "code")), Message: rapid.String().Draw(t, "message")}
 		if text := rapid.String().Draw(t, "detail"); text != "" {
-			r.Error = r.Error.With(text, text).With("n", int64(len(text)))
+			r.Error = r.Error.WithDetail(text, text).WithDetail("n", int64(len(text)))
 		}
 		return r
 	}
@@ -166,7 +167,7 @@ var responses = rapid.Custom(func(t *rapid.T) *wire.Response {
 	}
 	for range rapid.IntRange(0, 2).Draw(t, "left out") {
 		r.LeftOut = append(r.LeftOut, wire.LeftOut{
-			Name: names.Draw(t, "name"), Loc: rapid.StringN(0, 5, -1).Draw(t, "loc"), Error: wire.Errorf(wire.NotFound, "%s", rapid.String().Draw(t, "why")),
+			Name: names.Draw(t, "name"), Loc: rapid.StringN(0, 5, -1).Draw(t, "loc"), Error: rpcerr.New(rpcerr.NotFound, rpcerr.ExecutedMaybe, "%s", rapid.String().Draw(t, "why")),
 		})
 	}
 	for i := range rapid.IntRange(0, 3).Draw(t, "fan-outs") { // sorted, as DecodeResponse returns them
@@ -186,12 +187,12 @@ var responses = rapid.Custom(func(t *rapid.T) *wire.Response {
 // repeat returns n copies of s with commas between them.
 func repeat(s string, n int) string { return strings.TrimSuffix(strings.Repeat(s+",", n), ",") }
 
-// wireError asserts that err is a *wire.Error and returns it.
-func wireError(tb testing.TB, err error) *wire.Error {
+// wireError asserts that err is a *rpcerr.Error and returns it.
+func wireError(tb testing.TB, err error) *rpcerr.Error {
 	tb.Helper()
-	e, ok := err.(*wire.Error)
+	e, ok := err.(*rpcerr.Error)
 	if !ok {
-		tb.Fatalf("want a *wire.Error, got %v", err)
+		tb.Fatalf("want a *rpcerr.Error, got %v", err)
 	}
 	return e
 }

@@ -4,7 +4,7 @@ import "encoding/binary"
 
 // DecodeGossip decodes and validates the body of a GOSSIP frame. Entries alias neither
 // body nor each other, because records are long-lived and must not pin the frame. Errors
-// are of type *Error.
+// are of type *rpcerr.Error.
 func DecodeGossip(body []byte) (*Gossip, error) {
 	d := frameReader{kind: KindGossip, rest: body}
 	g := new(Gossip)

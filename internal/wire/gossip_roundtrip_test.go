@@ -8,6 +8,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"pgregory.net/rapid"
 
+	"github.com/mpreg/mpreg/internal/rpcerr"
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
@@ -40,7 +41,7 @@ func TestGossipRoundTrip(t *testing.T) {
 			if err := f.Gossip(got); err != nil || !bytes.Equal(frameBytes(&f), frame[:len(frame)-len(body)+cut]) {
 				t.Fatalf("%d of %d bytes were read as %+v, %v", cut, len(body), got, err)
 			}
-		} else if e, ok := err.(*wire.Error); !ok || e.Code != wire.InvalidRequest {
+		} else if e, ok := err.(*rpcerr.Error); !ok || e.Code != rpcerr.InvalidRequest {
 			t.Fatalf("got %v", err)
 		}
 		if _, err := wire.DecodeGossip(append(slices.Clip(body), 0)); err == nil {
@@ -49,7 +50,7 @@ func TestGossipRoundTrip(t *testing.T) {
 		bad := append(bytes.Clone(body), 0)
 		bad[rapid.IntRange(0, len(bad)-1).Draw(t, "damaged")] = rapid.Byte().Draw(t, "byte")
 		if _, err := wire.DecodeGossip(bad); err != nil {
-			if _, ok := err.(*wire.Error); !ok {
+			if _, ok := err.(*rpcerr.Error); !ok {
 				t.Fatalf("got %v", err)
 			}
 		}
@@ -77,7 +78,7 @@ func textRoundTrip[T any](t *testing.T, draw *rapid.Generator[*T], write func([]
 		cut := rapid.IntRange(0, len(text)-1).Draw(t, "cut")
 		if got, err := read(string(text[:cut])); err == nil {
 			t.Fatalf("%d of %d bytes were read as %+v", cut, len(text), got)
-		} else if e, ok := err.(*wire.Error); !ok || e.Code != wire.InvalidRequest {
+		} else if e, ok := err.(*rpcerr.Error); !ok || e.Code != rpcerr.InvalidRequest {
 			t.Fatalf("got %v", err)
 		}
 		if _, err := read(string(text) + "\x00"); err == nil {
@@ -85,7 +86,7 @@ func textRoundTrip[T any](t *testing.T, draw *rapid.Generator[*T], write func([]
 		}
 		text[rapid.IntRange(0, len(text)-1).Draw(t, "damaged")] = rapid.Byte().Draw(t, "byte")
 		if _, err := read(string(text)); err != nil {
-			if _, ok := err.(*wire.Error); !ok {
+			if _, ok := err.(*rpcerr.Error); !ok {
 				t.Fatalf("got %v", err)
 			}
 		}

@@ -1,10 +1,14 @@
 package wire
 
-import "fmt"
+import (
+	"fmt"
+
+	"github.com/mpreg/mpreg/internal/rpcerr"
+)
 
 // validate enforces the gossip limits. It runs before encoding and after decoding, so both
 // peers reject the same frames.
-func (g *Gossip) validate() *Error {
+func (g *Gossip) validate() *rpcerr.Error {
 	if n := g.entries(); n > MaxEntries {
 		return limitError("entries", MaxEntries, "lists have %d entries in total (limit %d)", n, MaxEntries)
 	}

@@ -24,7 +24,7 @@ const (
 	pullWait   = 1
 )
 
-// Gossip writes a GOSSIP frame. It returns an *Error if the peer would reject g.
+// Gossip writes a GOSSIP frame. It returns an *rpcerr.Error if the peer would reject g.
 func (f *Frame) Gossip(g *Gossip) error {
 	if err := g.validate(); err != nil {
 		return f.abort(frameError(KindGossip, err))

@@ -10,7 +10,7 @@ import (
 type Headers map[string]string
 
 // UnmarshalJSON decodes an object of strings. null decodes as "", because some clients
-// send it for missing values. Errors are of type *Error.
+// send it for missing values. Errors are of type *rpcerr.Error.
 func (h *Headers) UnmarshalJSON(data []byte) error {
 	var in map[string]*string
 	if err := (codec.JSON{}).Decode(data, &in); err != nil {

@@ -4,6 +4,7 @@ import (
 	"errors"
 
 	"github.com/mpreg/mpreg/codec"
+	"github.com/mpreg/mpreg/internal/rpcerr"
 )
 
 // Hello is the first frame that each peer sends on a link. It carries the sender's
@@ -34,7 +35,7 @@ type Limits struct {
 	MessageBytes int64 `json:"message_bytes" validate:"gte=0"` // maximum frame size; 0 if unspecified
 }
 
-// Hello writes a HELLO frame. It returns an *Error if the peer would reject h.
+// Hello writes a HELLO frame. It returns an *rpcerr.Error if the peer would reject h.
 func (f *Frame) Hello(h *Hello) error {
 	f.begin(KindHello, 0)
 	if err := validate(h); err != nil {
@@ -42,13 +43,13 @@ func (f *Frame) Hello(h *Hello) error {
 	}
 	data, err := codec.CBOR{}.Append(f.buf, h)
 	if err != nil {
-		return f.abort(Errorf(Internal, "cannot encode HELLO frame: %v", errors.Unwrap(err))) // strip the Go type name
+		return f.abort(errorf(rpcerr.Internal, "cannot encode HELLO frame: %v", errors.Unwrap(err))) // strip the Go type name
 	}
 	f.buf = data
 	return nil
 }
 
-// DecodeHello decodes and validates the body of a HELLO frame. Errors are of type *Error.
+// DecodeHello decodes and validates the body of a HELLO frame. Errors are of type *rpcerr.Error.
 func DecodeHello(body []byte) (*Hello, error) {
 	h := new(Hello)
 	err := decodeMap(body, h)

@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 
 	"github.com/mpreg/mpreg/codec"
+	"github.com/mpreg/mpreg/internal/rpcerr"
 )
 
 // FeatureInput in a HELLO announces that the sender accepts input streams.
@@ -46,8 +47,8 @@ func (in *Input) Claim() Source {
 func (in *Input) Claimed() bool { return in != nil && in.claimed.Load() }
 
 // ErrInputClaimed returns the error of an attempt whose input stream was claimed by another.
-func ErrInputClaimed() *Error {
-	return Failure(InvalidRequest, "yes", "cannot retry: an earlier attempt has already read from the input stream")
+func ErrInputClaimed() *rpcerr.Error {
+	return rpcerr.New(rpcerr.InvalidRequest, rpcerr.ExecutedYes, "cannot retry: an earlier attempt has already read from the input stream")
 }
 
 var errInput = errors.New("value is an input stream, which only a parameter of type iter.Seq2[T, error] or io.Reader accepts")
@@ -98,7 +99,7 @@ func (f *Frame) Pull(id uint64, credit int64) {
 	f.uvarint(clamp(credit, maxWindowBytes))
 }
 
-// DecodePull decodes the body of a PULL frame. Errors are of type *Error.
+// DecodePull decodes the body of a PULL frame. Errors are of type *rpcerr.Error.
 func DecodePull(body []byte) (credit int64, err error) {
 	return decodeCount(KindPull, "credit", body)
 }
@@ -119,7 +120,7 @@ func (f *Frame) End(id uint64, items int64) {
 	f.uvarint(clamp(items, maxWindowBytes))
 }
 
-// DecodeEnd decodes the body of an END frame. Errors are of type *Error.
+// DecodeEnd decodes the body of an END frame. Errors are of type *rpcerr.Error.
 func DecodeEnd(body []byte) (items int64, err error) { return decodeCount(KindEnd, "items", body) }
 
 func decodeCount(kind FrameKind, field string, body []byte) (int64, error) {

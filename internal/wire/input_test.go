@@ -11,6 +11,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/mpreg/mpreg/codec"
+	"github.com/mpreg/mpreg/internal/rpcerr"
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
@@ -91,7 +92,7 @@ func TestInputItemLimit(t *testing.T) {
 	if err := f.InputItem(7, raw("1"), size); err != nil {
 		t.Fatal(err)
 	}
-	if e := wireError(t, f.InputItem(7, raw("1"), size-1)); e.Code != wire.ResourceExhausted || e.Details["limit"] != "message_bytes" || f.Size() != 0 {
+	if e := wireError(t, f.InputItem(7, raw("1"), size-1)); e.Code != rpcerr.ResourceExhausted || e.Details["limit"] != "message_bytes" || f.Size() != 0 {
 		t.Errorf("got %v; %d bytes are left", e, f.Size())
 	}
 }

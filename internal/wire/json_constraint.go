@@ -1,5 +1,7 @@
 package wire
 
+import "github.com/mpreg/mpreg/internal/rpcerr"
+
 // constraintKeys are the fields with which clients of the original Python mpreg restrict
 // where a command runs.
 var constraintKeys = [][]byte{[]byte(`"target_cluster"`), []byte(`"version_constraint"`), []byte(`"function_id"`)}
@@ -22,19 +24,19 @@ func (r *Request) applyConstraints(data []byte) error {
 		return err
 	}
 	for i, c := range m.Commands {
-		reject := func(code Code, format string, args ...any) error {
-			return r.Commands[i].notExecuted(Errorf(code, format, args...))
+		reject := func(code rpcerr.Code, format string, args ...any) error {
+			return r.Commands[i].notExecuted(errorf(code, format, args...))
 		}
 		switch {
 		case c.Version != "":
-			return reject(InvalidRequest, `"version_constraint" is not supported: remove it and select a version with "locs"`)
+			return reject(rpcerr.InvalidRequest, `"version_constraint" is not supported: remove it and select a version with "locs"`)
 		case c.Function != "":
-			return reject(InvalidRequest, `"function_id" is not supported: remove it and name the function in "fun"`)
+			return reject(rpcerr.InvalidRequest, `"function_id" is not supported: remove it and name the function in "fun"`)
 		case c.Cluster == "" || c.Cluster == r.ClusterID:
 		case r.ClusterID == "":
 			r.ClusterID = c.Cluster
 		default:
-			return reject(WrongCluster, "command targets cluster %q, but the request targets %q: a request cannot span clusters", truncate(c.Cluster), truncate(r.ClusterID))
+			return reject(rpcerr.WrongCluster, "command targets cluster %q, but the request targets %q: a request cannot span clusters", truncate(c.Cluster), truncate(r.ClusterID))
 		}
 	}
 	return nil

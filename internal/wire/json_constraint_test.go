@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/mpreg/mpreg/internal/rpcerr"
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
@@ -13,7 +14,7 @@ func TestRequestConstraints(t *testing.T) {
 	for _, test := range []struct {
 		first, second string
 		cluster       string // of the request, if it is accepted
-		code          wire.Code
+		code          rpcerr.Code
 		says          string
 	}{
 		{first: `"function_id":null,"version_constraint":null,"target_cluster":null,"routing_topic":null`},
@@ -21,9 +22,9 @@ func TestRequestConstraints(t *testing.T) {
 		{first: `"args":["version_constraint"],"routing_topic":"a.b"`},
 		{first: `"target_cluster":"blue"`, cluster: "blue"},
 		{first: `"args":[]`, second: `"target_cluster":"blue"`, cluster: "blue"},
-		{first: `"target_cluster":"blue"`, second: `"target_cluster":"red"`, code: wire.WrongCluster, says: `"red"`},
-		{first: `"version_constraint":">=9.0.0"`, code: wire.InvalidRequest, says: `"version_constraint" is not supported`},
-		{first: `"function_id":"f-1"`, code: wire.InvalidRequest, says: `"function_id" is not supported`},
+		{first: `"target_cluster":"blue"`, second: `"target_cluster":"red"`, code: rpcerr.WrongCluster, says: `"red"`},
+		{first: `"version_constraint":">=9.0.0"`, code: rpcerr.InvalidRequest, says: `"version_constraint" is not supported`},
+		{first: `"function_id":"f-1"`, code: rpcerr.InvalidRequest, says: `"function_id" is not supported`},
 	} {
 		second := ""
 		if test.second != "" {
@@ -38,7 +39,7 @@ func TestRequestConstraints(t *testing.T) {
 				}
 				continue
 			}
-			if e := wireError(t, err); e.Code != test.code || !strings.Contains(e.Message, test.says) || e.Details[wire.DetailExecuted] != "no" {
+			if e := wireError(t, err); e.Code != test.code || !strings.Contains(e.Message, test.says) || e.Executed != rpcerr.ExecutedNo {
 				t.Errorf("%s: %v %v", message, e, e.Details)
 			}
 		}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/mpreg/mpreg/codec"
 	"github.com/mpreg/mpreg/internal/jsontext"
+	"github.com/mpreg/mpreg/internal/rpcerr"
 )
 
 // decode decodes a JSON object into one of this package's structs. Unlike encoding/json it
@@ -21,10 +22,10 @@ func decode(data []byte, dst any) error {
 	}
 	if data[jsontext.SkipSpace(data, 0)] != '{' {
 		// null is the only non-object that encoding/json accepts for a struct.
-		return Errorf(InvalidRequest, "malformed message: the message must be an object, not null")
+		return errorf(rpcerr.InvalidRequest, "malformed message: the message must be an object, not null")
 	}
 	if !utf8.Valid(data) {
-		return Errorf(InvalidRequest, "malformed JSON at byte %d: invalid UTF-8", validPrefix(data)+1)
+		return errorf(rpcerr.InvalidRequest, "malformed JSON at byte %d: invalid UTF-8", validPrefix(data)+1)
 	}
 	return nil
 }
@@ -60,8 +61,8 @@ func decodeAndValidate[T any](data []byte) (*T, error) {
 // malformed translates a decoding error into JSON and protocol terms, because Go type
 // names mean nothing to callers in other languages. path is the field that was being
 // decoded, or "" for the whole message.
-func malformed(err error, path string) *Error {
-	var wireErr *Error
+func malformed(err error, path string) *rpcerr.Error {
+	var wireErr *rpcerr.Error
 	var wrongType *json.UnmarshalTypeError
 	var syntax *json.SyntaxError
 	switch {
@@ -70,34 +71,34 @@ func malformed(err error, path string) *Error {
 	case errors.Is(err, codec.ErrDepth):
 		return limitError("depth", codec.MaxDepth, "malformed message: nested deeper than %d levels", codec.MaxDepth)
 	case errors.As(err, &syntax):
-		return Errorf(InvalidRequest, "malformed JSON at byte %d: %v", syntax.Offset, syntax)
+		return errorf(rpcerr.InvalidRequest, "malformed JSON at byte %d: %v", syntax.Offset, syntax)
 	case errors.As(err, &wrongType):
 		if path != "" && wrongType.Field != "" {
 			path += "."
 		}
 		return wrongTypeError(path+wrongType.Field, wrongType)
 	default:
-		return Errorf(InvalidRequest, "malformed message")
+		return errorf(rpcerr.InvalidRequest, "malformed message")
 	}
 }
 
 // withRefPath adds the argument path to wireErr, which occurred in a command's references.
 // err is wireErr as wrapped by package codec.
-func withRefPath(wireErr *Error, err error) *Error {
+func withRefPath(wireErr *rpcerr.Error, err error) *rpcerr.Error {
 	part, ok := errors.AsType[interface {
 		error
 		Place() string
 	}](err)
-	if !ok || wireErr.Code != InvalidRequest {
+	if !ok || wireErr.Code != rpcerr.InvalidRequest {
 		return wireErr
 	}
 	argPath := part.Place()
-	wireErr = wireErr.With(DetailPlace, truncate(argPath))
+	wireErr = wireErr.WithDetail(rpcerr.DetailPlace, truncate(argPath))
 	wireErr.Message = fmt.Sprintf("malformed message: reference at %q: %s", truncate(argPath), wireErr.Message)
 	return wireErr
 }
 
-func wrongTypeError(path string, err *json.UnmarshalTypeError) *Error {
+func wrongTypeError(path string, err *json.UnmarshalTypeError) *rpcerr.Error {
 	where := "the message"
 	if path != "" {
 		where = `field "` + path + `"`
@@ -118,13 +119,13 @@ func wrongTypeError(path string, err *json.UnmarshalTypeError) *Error {
 	want := jsonType(err.Type)
 	switch {
 	case want == "":
-		return Errorf(InvalidRequest, "malformed message: %s cannot be %s", where, got)
+		return errorf(rpcerr.InvalidRequest, "malformed message: %s cannot be %s", where, got)
 	case number == "":
-		return Errorf(InvalidRequest, "malformed message: %s must be %s, not %s", where, want, got)
+		return errorf(rpcerr.InvalidRequest, "malformed message: %s must be %s, not %s", where, want, got)
 	case want == got:
-		return Errorf(InvalidRequest, "malformed message: %s is out of range: %s", where, number)
+		return errorf(rpcerr.InvalidRequest, "malformed message: %s is out of range: %s", where, number)
 	default:
-		return Errorf(InvalidRequest, "malformed message: %s must be %s, not %s", where, want, number)
+		return errorf(rpcerr.InvalidRequest, "malformed message: %s must be %s, not %s", where, want, number)
 	}
 }
 

@@ -14,7 +14,7 @@ type Envelope struct {
 }
 
 // DecodeEnvelope decodes a message's envelope. Unlike Sniff, it verifies that the whole
-// message is a JSON object. Both fields are optional. Errors are of type *Error.
+// message is a JSON object. Both fields are optional. Errors are of type *rpcerr.Error.
 func DecodeEnvelope(data []byte) (Envelope, error) {
 	h, err := decodeAndValidate[Envelope](data)
 	if err != nil {

@@ -8,6 +8,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/mpreg/mpreg/internal/rpcerr"
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
@@ -125,7 +126,7 @@ func TestDecodeEnvelope(t *testing.T) {
 	} {
 		_, err := wire.DecodeEnvelope([]byte(message))
 		e := wireError(t, err)
-		if e.Code != wire.InvalidRequest || !strings.Contains(e.Message, says) {
+		if e.Code != rpcerr.InvalidRequest || !strings.Contains(e.Message, says) {
 			t.Errorf("%s: got %v, want %q", message, e, says)
 		}
 		checkNoGoTerms(t, e)

@@ -1,9 +1,13 @@
 package wire
 
-import "strconv"
+import (
+	"strconv"
+
+	"github.com/mpreg/mpreg/internal/rpcerr"
+)
 
 // AppendRequest appends r as a JSON message. If a value cannot be converted to JSON, it
-// returns nil and an *Error.
+// returns nil and an *rpcerr.Error.
 func AppendRequest(dst []byte, r *Request) ([]byte, error) {
 	dst = append(dst, `{"role":"rpc",`...)
 	if r.U != "" { // requests stored in files have no ID
@@ -22,7 +26,7 @@ func AppendRequest(dst []byte, r *Request) ([]byte, error) {
 	dst = append(dst, ']')
 	if r.hasCommandOptions() {
 		if r.Refs != RefsExplicit {
-			return nil, Errorf(InvalidRequest, "command options require explicit references in JSON")
+			return nil, errorf(rpcerr.InvalidRequest, "command options require explicit references in JSON")
 		}
 		dst = appendString(append(dst, `,"refs":`...), refsStrict)
 	} else if r.Refs != "" {
@@ -91,7 +95,7 @@ func appendCommand(dst []byte, c *Command) ([]byte, error) {
 		}
 		var err error
 		if dst, err = appendValue(dst, arg); err != nil {
-			return nil, c.notExecuted(Errorf(InvalidArgument, "cannot encode args[%d] as JSON: %v", i, err))
+			return nil, c.notExecuted(errorf(rpcerr.InvalidArgument, "cannot encode args[%d] as JSON: %v", i, err))
 		}
 	}
 	dst = append(dst, ']')
@@ -104,7 +108,7 @@ func appendCommand(dst []byte, c *Command) ([]byte, error) {
 			dst = append(appendString(dst, key), ':')
 			var err error
 			if dst, err = appendValue(dst, c.Kwargs[key]); err != nil {
-				return nil, c.notExecuted(Errorf(InvalidArgument, "cannot encode keyword %q as JSON: %v", key, err))
+				return nil, c.notExecuted(errorf(rpcerr.InvalidArgument, "cannot encode keyword %q as JSON: %v", key, err))
 			}
 		}
 		dst = append(dst, '}')

@@ -7,6 +7,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/mpreg/mpreg/codec"
+	"github.com/mpreg/mpreg/internal/rpcerr"
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
@@ -37,7 +38,7 @@ func TestMessagesAreUTF8(t *testing.T) {
 				t.Fatal("what is no UTF-8 is accepted")
 			}
 			e := wireError(t, err)
-			if e.Code != wire.InvalidRequest || !strings.Contains(e.Message, "invalid UTF-8") {
+			if e.Code != rpcerr.InvalidRequest || !strings.Contains(e.Message, "invalid UTF-8") {
 				t.Errorf("got %v", e)
 			}
 		})
@@ -73,17 +74,17 @@ func TestValuesPoseAsNothing(t *testing.T) {
 				t.Errorf("%s as %s: %s", name, place, message)
 				continue
 			}
-			if e := wireError(t, err); e.Code != wire.Internal || e.Details["command"] != "c" || !strings.Contains(e.Message, "labeled as JSON") {
+			if e := wireError(t, err); e.Code != rpcerr.Internal || e.Command != "c" || !strings.Contains(e.Message, "labeled as JSON") {
 				t.Errorf("%s as %s: got %v, %v", name, place, e, e.Details)
 			}
 		}
 		_, err := wire.AppendWorkerCall(nil, &wire.WorkerCall{U: "w1", Function: "f", Args: []codec.Value{bad}})
-		if e := wireError(t, err); e.Code != wire.InvalidArgument {
+		if e := wireError(t, err); e.Code != rpcerr.InvalidArgument {
 			t.Errorf("%s as an argument: got %v", name, e)
 		}
-		e := wire.Errorf(wire.Failed, "m").With("bad", bad).With("good", raw("1.0"))
+		e := rpcerr.New(rpcerr.Failed, rpcerr.ExecutedMaybe, "m").WithDetail("bad", bad).WithDetail("good", raw("1.0"))
 		response, err := wire.AppendResponse(nil, &wire.Response{U: "1", Error: e}, 0)
-		const want = `{"role":"rpc-response","u":"1","r":null,"error":{"code":1003,"message":"m","details":{"good":1.0}}}`
+		const want = `{"role":"rpc-response","u":"1","r":null,"error":{"code":1003,"message":"m","details":{"executed":"maybe","good":1.0}}}`
 		if err != nil || string(response) != want {
 			t.Errorf("%s as a detail: %v\n got %s\nwant %s", name, err, response, want)
 		}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/mpreg/mpreg/codec"
 	"github.com/mpreg/mpreg/internal/jsontext"
+	"github.com/mpreg/mpreg/internal/rpcerr"
 )
 
 // The append functions build JSON messages and copy encoded values verbatim. encoding/json
@@ -118,7 +119,7 @@ type limitedWriter struct {
 	buf   []byte
 	start int   // offset of the message in buf
 	limit int64 // 0 means unlimited
-	err   error // the first error; always an *Error
+	err   error // the first error; always an *rpcerr.Error
 }
 
 // reserve reports whether n more bytes fit, and records an error if they do not.
@@ -129,7 +130,7 @@ func (b *limitedWriter) reserve(n int) bool {
 	return b.err == nil
 }
 
-func responseTooLarge(limit int64) *Error {
+func responseTooLarge(limit int64) *rpcerr.Error {
 	return limitError("message_bytes", limit,
 		"response exceeds the message size limit of %d bytes; request fewer or smaller results", limit)
 }
@@ -159,7 +160,7 @@ func (b *limitedWriter) encode(v any) {
 	}
 	out, err := codec.JSON{}.Append(b.buf, v)
 	if err != nil {
-		b.err = Errorf(Internal, "cannot encode execution report as JSON: %v", err)
+		b.err = errorf(rpcerr.Internal, "cannot encode execution report as JSON: %v", err)
 		return
 	}
 	b.buf = out
@@ -172,7 +173,7 @@ func (b *limitedWriter) member(i int, name string, v codec.Value, to *attacher) 
 	}
 	v, err := to.place(v, "/r", name, -1)
 	if err != nil {
-		b.err = Errorf(Internal, "cannot encode result as JSON: %v", err).With(DetailCommand, name)
+		b.err = errorf(rpcerr.Internal, "cannot encode result as JSON: %v", err).WithCommand(name)
 		return
 	}
 	if i > 0 {

@@ -1,6 +1,10 @@
 package wire
 
-import "bytes"
+import (
+	"bytes"
+
+	"github.com/mpreg/mpreg/internal/rpcerr"
+)
 
 // Message limits cap the memory and CPU time that one message can cost a node. They are
 // far above realistic sizes. Per-field limits are in the validate struct tags.
@@ -77,14 +81,14 @@ func tooManyCommas(data []byte, maxDepth, limit int) bool {
 }
 
 // CheckResultSize applies the message limit to results that are sent without a message around them.
-// Errors are of type *Error.
+// Errors are of type *rpcerr.Error.
 func CheckResultSize(limit int64, results ...Result) error {
 	size := int64(0)
 	for i := range results {
 		size += int64(len(results[i].Value.Bytes()))
 	}
 	if size > limit {
-		return responseTooLarge(limit).With(DetailExecuted, "yes")
+		return responseTooLarge(limit).WithExecuted(rpcerr.ExecutedYes)
 	}
 	return nil
 }

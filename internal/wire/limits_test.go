@@ -8,6 +8,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/mpreg/mpreg/codec"
+	"github.com/mpreg/mpreg/internal/rpcerr"
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
@@ -77,7 +78,7 @@ func TestLimits(t *testing.T) {
 				t.Fatal("above the limit: accepted")
 			}
 			e := wireError(t, err)
-			want := map[string]any{"limit": row.limit, "max": int64(row.max)}
+			want := map[string]any{"limit": row.limit, "max": int64(row.max), "executed": "maybe"}
 			switch row.command {
 			case "":
 			case "clipped":
@@ -85,7 +86,7 @@ func TestLimits(t *testing.T) {
 			default:
 				want["command"] = row.command
 			}
-			if diff := cmp.Diff(want, e.Details); e.Code != wire.ResourceExhausted || diff != "" {
+			if diff := cmp.Diff(want, e.WireDetails()); e.Code != rpcerr.ResourceExhausted || diff != "" {
 				t.Errorf("got %v, details (-want +got):\n%s", e, diff)
 			}
 			if !strings.Contains(e.Message, fmt.Sprint(row.max)) || len(e.Message) > 1000 {
@@ -105,7 +106,7 @@ func nested(around int) func(int) string {
 func TestDeepNesting(t *testing.T) {
 	for _, open := range []string{"[", `{"a":`, `[{"a":`} {
 		_, err := wire.DecodeRequest([]byte(`{"role":"rpc","u":"1","cmds":` + strings.Repeat(open, 100_000)))
-		if e := wireError(t, err); e.Code != wire.ResourceExhausted || e.Details["limit"] != "depth" {
+		if e := wireError(t, err); e.Code != rpcerr.ResourceExhausted || e.Details["limit"] != "depth" {
 			t.Errorf("%s: got %v", open, e)
 		}
 	}
@@ -141,7 +142,7 @@ func TestEntries(t *testing.T) {
 			}
 			continue
 		}
-		if e := wireError(t, err); e.Code != wire.ResourceExhausted || e.Details["limit"] != "entries" || e.Details["max"] != int64(wire.MaxEntries) {
+		if e := wireError(t, err); e.Code != rpcerr.ResourceExhausted || e.Details["limit"] != "entries" || e.Details["max"] != int64(wire.MaxEntries) {
 			t.Errorf("%s: got %v, %v", name, e, e.Details)
 		}
 	}

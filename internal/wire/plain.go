@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/mpreg/mpreg/codec"
+	"github.com/mpreg/mpreg/internal/rpcerr"
 	"github.com/mpreg/mpreg/internal/wire/cborext"
 )
 
@@ -16,10 +17,10 @@ const FeatureTags = "tags"
 func PlainValue(v codec.Value) (codec.Value, error) {
 	var p plainer
 	v = p.value(v)
-	return v, p.failure(Internal, "yes")
+	return v, p.failure(rpcerr.Internal, rpcerr.ExecutedYes)
 }
 
-// Plain returns a copy of r with plain values; see [PlainValue]. Errors are of type *Error.
+// Plain returns a copy of r with plain values; see [PlainValue]. Errors are of type *rpcerr.Error.
 func (r *Request) Plain() (*Request, error) {
 	var p plainer
 	out := *r
@@ -39,7 +40,7 @@ func (r *Request) Plain() (*Request, error) {
 			c.Options.Optional = &Optional{c.Options.Optional.AfterMS, p.value(c.Options.Optional.Fallback)}
 		}
 	}
-	return &out, p.failure(InvalidArgument, "no")
+	return &out, p.failure(rpcerr.InvalidArgument, rpcerr.ExecutedNo)
 }
 
 // Plain is like [Request.Plain].
@@ -55,17 +56,17 @@ func (r *Response) Plain() (*Response, error) {
 		level.Results = maps.Clone(level.Results)
 		p.values(level.Results)
 	}
-	return &out, p.failure(Internal, "yes")
+	return &out, p.failure(rpcerr.Internal, rpcerr.ExecutedYes)
 }
 
 // A plainer converts values, and keeps the first error.
 type plainer struct{ err error }
 
-func (p *plainer) failure(code Code, executed string) error {
+func (p *plainer) failure(code rpcerr.Code, executed rpcerr.Executed) error {
 	if p.err == nil {
 		return nil
 	}
-	return Failure(code, executed, "cannot convert a value to plain CBOR: %v", p.err)
+	return rpcerr.New(code, executed, "cannot convert a value to plain CBOR: %v", p.err)
 }
 
 func (p *plainer) bytes(data []byte) []byte {

@@ -9,6 +9,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/mpreg/mpreg/codec"
+	"github.com/mpreg/mpreg/internal/rpcerr"
 )
 
 // Refs are the references of a command, sorted by their distinct pointers. In JSON they are an object with
@@ -51,7 +52,7 @@ func (refs *Refs) UnmarshalJSON(data []byte) error {
 	if wrongType, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
 		return wrongType
 	}
-	if invalid, ok := errors.AsType[*Error](err); ok {
+	if invalid, ok := errors.AsType[*rpcerr.Error](err); ok {
 		return withRefPath(invalid, err)
 	}
 	*refs = RefsOf(byPointer)
@@ -83,10 +84,10 @@ type Ref struct {
 }
 
 // UnmarshalJSON decodes ["command", key or index, ...]. An index may be a number or a
-// decimal string. Errors are of type *Error.
+// decimal string. Errors are of type *rpcerr.Error.
 func (r *Ref) UnmarshalJSON(data []byte) error {
 	malformed := func(why string) error {
-		return Errorf(InvalidRequest,
+		return errorf(rpcerr.InvalidRequest,
 			`invalid reference %s: %s; expected ["command", key or index, ...]`, truncate(string(data)), why)
 	}
 	var steps []any

@@ -12,7 +12,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/mpreg/mpreg/internal/wire"
+	"github.com/mpreg/mpreg/internal/rpcerr"
 )
 
 // testdata/released has the vectors as they were released. Nodes, clients and workers
@@ -71,7 +71,7 @@ func eachVector[V interface{ name() string }](t *testing.T, file string, test fu
 // checkReleasedError compares with the error that a released version had.
 func checkReleasedError(t *testing.T, want *expectedError, err error) {
 	t.Helper()
-	if e, ok := errors.AsType[*wire.Error](err); err != nil && (!ok || e.Code != want.Code) {
+	if e, ok := errors.AsType[*rpcerr.Error](err); err != nil && (!ok || e.Code != want.Code) {
 		t.Errorf("want code %d or a meaning, got %v", want.Code, err)
 	}
 }

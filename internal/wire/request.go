@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/mpreg/mpreg/codec"
+	"github.com/mpreg/mpreg/internal/rpcerr"
 )
 
 // Roles of JSON messages.
@@ -179,7 +180,7 @@ func (r *Request) SetTimeout(d time.Duration) {
 
 // DecodeRequest decodes and validates an "rpc" message without checking its role. The
 // request may alias data, which must not be modified afterwards. Errors are of type
-// *Error.
+// *rpcerr.Error.
 func DecodeRequest(data []byte) (*Request, error) {
 	r, err := readRequest(data)
 	if err != nil {
@@ -192,7 +193,7 @@ func DecodeRequest(data []byte) (*Request, error) {
 }
 
 // Validate checks r against the protocol limits. The Decode functions call it, so callers
-// need it only for in-process requests that are never encoded. Errors are of type *Error.
+// need it only for in-process requests that are never encoded. Errors are of type *rpcerr.Error.
 func (r *Request) Validate() error {
 	if r.triviallyValid() {
 		return nil
@@ -208,7 +209,7 @@ func (r *Request) Validate() error {
 }
 
 // ParseRequest is like DecodeRequest for a request that has not been sent yet, such as one
-// in a file. It discards "u". The request may alias data. Errors are of type *Error.
+// in a file. It discards "u". The request may alias data. Errors are of type *rpcerr.Error.
 func ParseRequest(data []byte) (*Request, error) {
 	r, err := readRequest(data)
 	if err != nil {
@@ -271,7 +272,7 @@ func readRequestSlow(data []byte) (*Request, error) {
 	return legacy, nil
 }
 
-func entriesLimitError() *Error {
+func entriesLimitError() *rpcerr.Error {
 	return limitError("entries", MaxEntries,
 		"request has more than %d commands, arguments, keywords, locs and references in total; split it or pass lists as single arguments", MaxEntries)
 }

@@ -11,6 +11,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/mpreg/mpreg/codec"
+	"github.com/mpreg/mpreg/internal/rpcerr"
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
@@ -143,10 +144,10 @@ func TestAppendRequestTranscodes(t *testing.T) {
 		cmd.Name, cmd.Function = "a", "f"
 		out, err := wire.AppendRequest([]byte("x"), &wire.Request{U: "1", Commands: []wire.Command{cmd}})
 		e := wireError(t, err)
-		if out != nil || e.Code != wire.InvalidArgument || !strings.HasPrefix(e.Message, "cannot encode "+where+" as JSON") {
+		if out != nil || e.Code != rpcerr.InvalidArgument || !strings.HasPrefix(e.Message, "cannot encode "+where+" as JSON") {
 			t.Errorf("%s: got %q, %v", where, out, e)
 		}
-		if diff := cmp.Diff(map[string]any{"command": "a", "function": "f", "executed": "no"}, e.Details); diff != "" {
+		if diff := cmp.Diff(map[string]any{"command": "a", "function": "f", "executed": "no"}, e.WireDetails()); diff != "" {
 			t.Errorf("%s: details (-want +got):\n%s", where, diff)
 		}
 	}
@@ -175,7 +176,7 @@ func TestParseRequest(t *testing.T) {
 		`{"cmds":[{"name":"a","fun"`: "malformed JSON",
 	} {
 		_, err := wire.ParseRequest([]byte(message))
-		if e := wireError(t, err); e.Code != wire.InvalidRequest || !strings.Contains(e.Message, says) {
+		if e := wireError(t, err); e.Code != rpcerr.InvalidRequest || !strings.Contains(e.Message, says) {
 			t.Errorf("%s: got %v, want %q", message, e, says)
 		}
 	}

@@ -1,12 +1,15 @@
 package wire
 
-import "github.com/mpreg/mpreg/codec"
+import (
+	"github.com/mpreg/mpreg/codec"
+	"github.com/mpreg/mpreg/internal/rpcerr"
+)
 
 // Response is the outcome of a request: either Results or Error.
 type Response struct {
 	U       string
 	Results []Result
-	Error   *Error
+	Error   *rpcerr.Error
 
 	// Streamed is set if the result was a stream. The items preceded the response, Items
 	// counts them, and the only result is null.
@@ -68,7 +71,7 @@ type Summary struct {
 }
 
 // AppendResponse appends r as a JSON message. If a result cannot be converted to JSON or
-// the message exceeds limit bytes (0 means unlimited), it returns an *Error and a slice
+// the message exceeds limit bytes (0 means unlimited), it returns an *rpcerr.Error and a slice
 // that is only good for reuse as a buffer.
 func AppendResponse(dst []byte, r *Response, limit int64) ([]byte, error) {
 	return appendResponse(dst, r, limit, &attacher{})
@@ -123,9 +126,9 @@ func appendResponse(dst []byte, r *Response, limit int64, attached *attacher) ([
 
 // LeftOut describes a part of a request that has no result: a failed optional call, or a missing shard.
 type LeftOut struct {
-	Name  string `json:"name"`          // command name
-	Loc   string `json:"loc,omitempty"` // in a fan-out: the shard, or the element's index in decimal
-	Error *Error `json:"error"`
+	Name  string // command name
+	Loc   string // in a fan-out: the shard, or the element's index in decimal
+	Error *rpcerr.Error
 }
 
 // leftOut appends the "left_out" field of a response.

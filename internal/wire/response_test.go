@@ -12,6 +12,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/mpreg/mpreg/codec"
+	"github.com/mpreg/mpreg/internal/rpcerr"
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
@@ -30,7 +31,7 @@ func TestResponseVectors(t *testing.T) {
 		U       string            `json:"u"`
 		Results map[string]string `json:"results"`
 		Error   *struct {
-			Code    wire.Code      `json:"code"`
+			Code    rpcerr.Code    `json:"code"`
 			Message string         `json:"message"`
 			Details map[string]any `json:"details"`
 		} `json:"error"`
@@ -39,23 +40,24 @@ func TestResponseVectors(t *testing.T) {
 		Streamed bool          `json:"streamed"`
 		Items    int64         `json:"items"`
 
-		LeftOut []wire.LeftOut `json:"left_out"`
-		Shards  []wire.Shards  `json:"shards"`
+		LeftOut []wire.JSONLeftOut `json:"left_out"`
+		Shards  []wire.Shards      `json:"shards"`
 	}
 	want := func(t *testing.T, data []byte) *wire.Response {
 		in := load[response](t, data)
-		out := &wire.Response{U: in.U, Summary: in.Summary, Streamed: in.Streamed, Items: in.Items, LeftOut: in.LeftOut, Shards: in.Shards}
+		out := &wire.Response{U: in.U, Summary: in.Summary, Streamed: in.Streamed, Items: in.Items, LeftOut: wire.DecodedLeftOut(in.LeftOut), Shards: in.Shards}
 		for name, value := range in.Results {
 			out.Results = append(out.Results, wire.Result{Name: name, Value: raw(value)})
 		}
 		sortResults(out)
 		if e := in.Error; e != nil {
-			out.Error = &wire.Error{Code: e.Code, Message: e.Message, Details: e.Details}
+			out.Error = &rpcerr.Error{Code: e.Code, Message: e.Message}
 			for key, detail := range e.Details {
 				if f, ok := detail.(float64); ok {
 					e.Details[key] = int64(f) // the kind of codec.JSON
 				}
 			}
+			out.Error.SetWireDetails(e.Details)
 		}
 		for _, l := range in.Levels {
 			out.Intermediate = append(out.Intermediate, wire.Level{
@@ -119,8 +121,8 @@ func TestResponseLimit(t *testing.T) {
 			}
 			return
 		}
-		e, ok := err.(*wire.Error)
-		if !ok || e.Code != wire.ResourceExhausted {
+		e, ok := err.(*rpcerr.Error)
+		if !ok || e.Code != rpcerr.ResourceExhausted {
 			t.Fatalf("limit %d of %d: got %v", limit, len(whole), err)
 		}
 		if diff := cmp.Diff(map[string]any{"limit": "message_bytes", "max": limit}, e.Details); diff != "" {
@@ -139,7 +141,7 @@ func TestAccumulatedBounded(t *testing.T) {
 		})
 	}
 	out, err := wire.AppendResponse(nil, r, limit)
-	if e := wireError(t, err); e.Code != wire.ResourceExhausted {
+	if e := wireError(t, err); e.Code != rpcerr.ResourceExhausted {
 		t.Errorf("got %v", e)
 	}
 	if cap(out) > 2*limit {
@@ -176,12 +178,12 @@ func TestUnencodableResult(t *testing.T) {
 	} {
 		_, err := wire.AppendResponse(nil, r, 0)
 		e := wireError(t, err)
-		if e.Code != wire.Internal || e.Details["command"] != "bad" || !strings.Contains(e.Message, "cannot encode result as JSON") {
+		if e.Code != rpcerr.Internal || e.Command != "bad" || !strings.Contains(e.Message, "cannot encode result as JSON") {
 			t.Errorf("%s: got %v, %v", name, e, e.Details)
 		}
 	}
 	_, err = wire.AppendResponse(nil, &wire.Response{U: "1", Summary: &wire.Summary{AverageLevelTimeMS: math.NaN()}}, 0)
-	if e := wireError(t, err); e.Code != wire.Internal {
+	if e := wireError(t, err); e.Code != rpcerr.Internal {
 		t.Errorf("summary: got %v", e)
 	}
 }
@@ -190,8 +192,9 @@ func TestUnencodableResult(t *testing.T) {
 // other details.
 func TestErrorDetails(t *testing.T) {
 	huge, _ := new(big.Int).SetString("123456789012345678901234567890", 10)
-	sent := &wire.Error{Code: 2001, Message: "line\n\"quoted\" \xff", Details: map[string]any{
-		"a channel": make(chan int), "cause": wire.Errorf(1003, "<no paper>").With("n", 1.0), "command": "c", "executed": "yes", "float": 1.0, "huge": huge,
+	cause := raw(`{"code":1003,"message":"<no paper>","details":{"n":1.0}}`)
+	sent := &rpcerr.Error{Code: 2001, Message: "line\n\"quoted\" \xff", Command: "c", Executed: rpcerr.ExecutedYes, Details: map[string]any{
+		"a channel": make(chan int), "cause": cause, "float": 1.0, "huge": huge,
 		"int": 7, "nan": math.NaN(), "nested": map[string]any{"list": []any{uint64(math.MaxUint64), nil}}, "z func": func() {},
 	}}
 	got, err := wire.AppendResponse(nil, &wire.Response{U: "1", Error: sent}, 0)
@@ -205,23 +208,12 @@ func TestErrorDetails(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	back := &wire.Error{Code: 2001, Message: "line\n\"quoted\" \ufffd", Details: map[string]any{
-		"cause":   map[string]any{"code": int64(1003), "message": "<no paper>", "details": map[string]any{"n": 1.0}},
-		"command": "c", "executed": "yes", "float": 1.0, "huge": huge,
+	back := &rpcerr.Error{Code: 2001, Message: "line\n\"quoted\" \ufffd", Command: "c", Executed: rpcerr.ExecutedYes, Details: map[string]any{
+		"cause": map[string]any{"code": int64(1003), "message": "<no paper>", "details": map[string]any{"n": 1.0}},
+		"float": 1.0, "huge": huge,
 		"int": int64(7), "nested": map[string]any{"list": []any{uint64(math.MaxUint64), nil}},
 	}}
 	if diff := cmp.Diff(back, r.Error, cmp.Comparer(func(a, b *big.Int) bool { return a.Cmp(b) == 0 })); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)
-	}
-}
-
-func TestErrorWith(t *testing.T) {
-	first := wire.Errorf(wire.NotFound, "no %s", "luck").With("a", 1)
-	second := first.With("a", 2).With("b", 3)
-	if diff := cmp.Diff(map[string]any{"a": 1}, first.Details); diff != "" {
-		t.Errorf("the original has changed (-want +got):\n%s", diff)
-	}
-	if diff := cmp.Diff(map[string]any{"a": 2, "b": 3}, second.Details); diff != "" || second.Error() != "1001: no luck" {
-		t.Errorf("%v (-want +got):\n%s", second, diff)
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/mpreg/mpreg/codec"
+	"github.com/mpreg/mpreg/internal/rpcerr"
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
@@ -42,11 +43,11 @@ func TestAppendItemVectors(t *testing.T) {
 
 func TestAppendEventVectors(t *testing.T) {
 	type event struct {
-		U     string      `json:"u"`
-		Event *wire.Event `json:"event"`
+		U     string    `json:"u"`
+		Event jsonEvent `json:"event"`
 	}
 	checkEncoding(t, "event.json", "rpc-event", func(dst []byte, in event) ([]byte, string, error) {
-		out, err := wire.AppendEvent(dst, in.U, in.Event)
+		out, err := wire.AppendEvent(dst, in.U, in.Event.decoded())
 		return out, in.U, err
 	})
 }
@@ -64,8 +65,8 @@ func TestAppendItemLimit(t *testing.T) {
 			t.Fatalf("%v\n got %s\nwant %s", err, got, whole)
 		}
 		_, err = wire.AppendItem([]byte("kept"), u, name, 7, item, size-1)
-		e, ok := err.(*wire.Error)
-		if !ok || e.Code != wire.ResourceExhausted {
+		e, ok := err.(*rpcerr.Error)
+		if !ok || e.Code != rpcerr.ResourceExhausted {
 			t.Fatalf("got %v", err)
 		}
 		if diff := cmp.Diff(map[string]any{"limit": "message_bytes", "max": size - 1}, e.Details); diff != "" {
@@ -86,7 +87,7 @@ func TestAppendItemCodecs(t *testing.T) {
 	}
 	for says, v := range map[string]codec.Value{"cannot encode stream item as JSON": nan, "held by another node": someLease.Value()} {
 		_, err := wire.AppendItem(nil, "1", "c", 0, v, 0)
-		if e := wireError(t, err); e.Code != wire.Internal || !strings.Contains(e.Message, says) || e.Details["command"] != "c" {
+		if e := wireError(t, err); e.Code != rpcerr.Internal || !strings.Contains(e.Message, says) || e.Command != "c" {
 			t.Errorf("got %v, %v", e, e.Details)
 		}
 	}
@@ -97,7 +98,7 @@ func TestAppendEventNumbers(t *testing.T) {
 	for _, n := range []float64{math.NaN(), math.Inf(1), math.Inf(-1)} {
 		for _, event := range []*wire.Event{{Name: "c", AtMS: n}, {Name: "c", What: wire.EventFailed, DurationMS: n}} {
 			_, err := wire.AppendEvent(nil, "1", event)
-			if e := wireError(t, err); e.Code != wire.Internal || e.Details["command"] != "c" {
+			if e := wireError(t, err); e.Code != rpcerr.Internal || e.Command != "c" {
 				t.Errorf("%v: got %v, %v", n, e, e.Details)
 			}
 		}

@@ -1,10 +1,14 @@
 package wire
 
-import "unicode/utf8"
+import (
+	"unicode/utf8"
+
+	"github.com/mpreg/mpreg/internal/rpcerr"
+)
 
 // CheckText returns an error if a name, loc, key or header of r is not valid UTF-8. Both protocols would
 // replace the invalid bytes, so the request would mean something else on another node.
-func (r *Request) CheckText() *Error {
+func (r *Request) CheckText() *rpcerr.Error {
 	var c textChecker
 	c.check("node", r.Node)
 	c.check("cluster ID", r.ClusterID)
@@ -12,7 +16,7 @@ func (r *Request) CheckText() *Error {
 		for key, value := range r.Headers {
 			c.check("header", key)
 			if !utf8.ValidString(value) { // not quoted, because it may be a secret
-				return Failure(InvalidRequest, "no", "the value of header %q is not valid UTF-8; encode binary data as base64", truncate(key))
+				return rpcerr.New(rpcerr.InvalidRequest, rpcerr.ExecutedNo, "the value of header %q is not valid UTF-8; encode binary data as base64", truncate(key))
 			}
 		}
 	}
@@ -23,7 +27,7 @@ func (r *Request) CheckText() *Error {
 }
 
 // textChecker keeps the first error.
-type textChecker struct{ err *Error }
+type textChecker struct{ err *rpcerr.Error }
 
 // isASCII is faster than [utf8.ValidString] for names, which are short, because it is inlined.
 func isASCII(text string) bool {
@@ -42,7 +46,7 @@ func (c *textChecker) check(what, text string) {
 
 func (c *textChecker) checkRunes(what, text string) {
 	if !utf8.ValidString(text) && c.err == nil {
-		c.err = Failure(InvalidRequest, "no", "%s %q is not valid UTF-8", what, truncate(text))
+		c.err = rpcerr.New(rpcerr.InvalidRequest, rpcerr.ExecutedNo, "%s %q is not valid UTF-8", what, truncate(text))
 	}
 }
 

@@ -10,6 +10,8 @@ import (
 	"unicode/utf8"
 
 	"github.com/go-playground/validator/v10"
+
+	"github.com/mpreg/mpreg/internal/rpcerr"
 )
 
 // tagValidator returns the shared validator, which caches type information. It is built
@@ -45,7 +47,7 @@ func validateAt(m any, path string) error {
 	}
 	var fields validator.ValidationErrors
 	if !errors.As(err, &fields) || len(fields) == 0 {
-		return Errorf(InvalidRequest, "malformed message")
+		return errorf(rpcerr.InvalidRequest, "malformed message")
 	}
 	_, field, _ := strings.Cut(fields[0].Namespace(), ".") // strip the Go type name
 	return fieldError(path+field, fields[0])
@@ -69,8 +71,8 @@ func (r *Request) validateSlow() error {
 		if err == nil && c.Options != nil {
 			err = validateAt(c.Options, path)
 		}
-		if e, ok := errors.AsType[*Error](err); ok && c.Name != "" {
-			return e.With(DetailCommand, truncate(c.Name))
+		if e, ok := errors.AsType[*rpcerr.Error](err); ok && c.Name != "" {
+			return e.WithCommand(truncate(c.Name))
 		} else if err != nil {
 			return err
 		}
@@ -137,18 +139,18 @@ func areTrivialNames(list []string) bool {
 	return true
 }
 
-func fieldError(path string, f validator.FieldError) *Error {
+func fieldError(path string, f validator.FieldError) *rpcerr.Error {
 	name := fieldName(path)
 	path = truncate(path)
 	switch f.Tag() {
 	case "required", "min":
-		return Errorf(InvalidRequest, "field %q is missing or empty", path)
+		return errorf(rpcerr.InvalidRequest, "field %q is missing or empty", path)
 	case "gte":
-		return Errorf(InvalidRequest, "field %q must be at least %s", path, f.Param())
+		return errorf(rpcerr.InvalidRequest, "field %q must be at least %s", path, f.Param())
 	case "lte":
-		return Errorf(InvalidRequest, "field %q must be at most %s", path, f.Param())
+		return errorf(rpcerr.InvalidRequest, "field %q must be at most %s", path, f.Param())
 	case "oneof":
-		return Errorf(InvalidRequest, `field %q must be "%s"`, path, strings.ReplaceAll(f.Param(), " ", `" or "`))
+		return errorf(rpcerr.InvalidRequest, `field %q must be "%s"`, path, strings.ReplaceAll(f.Param(), " ", `" or "`))
 	case "max", "maxbytes":
 		unit := "entries"
 		if f.Tag() == "maxbytes" {
@@ -159,7 +161,7 @@ func fieldError(path string, f validator.FieldError) *Error {
 		limit, _ := strconv.ParseInt(f.Param(), 10, 64)
 		return limitError(name+"_"+unit, limit, "field %q has more than %d %s", path, limit, unit)
 	default:
-		return Errorf(InvalidRequest, "field %q is invalid", path)
+		return errorf(rpcerr.InvalidRequest, "field %q is invalid", path)
 	}
 }
 
@@ -179,7 +181,7 @@ type fieldChecker struct {
 	list  string // the list being checked, or "" for top-level fields
 	index int
 	locs  int // total locs of all offers so far
-	err   *Error
+	err   *rpcerr.Error
 }
 
 // at selects the list entry that subsequent checks refer to.
@@ -194,7 +196,7 @@ func (b *fieldChecker) path(field string) string {
 
 func (b *fieldChecker) fail(field, format string, args ...any) {
 	if b.err == nil {
-		b.err = Errorf(InvalidRequest, "field %q %s", b.path(field), fmt.Sprintf(format, args...))
+		b.err = errorf(rpcerr.InvalidRequest, "field %q %s", b.path(field), fmt.Sprintf(format, args...))
 	}
 }
 

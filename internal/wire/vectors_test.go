@@ -14,6 +14,7 @@ import (
 	"github.com/google/go-cmp/cmp/cmpopts"
 
 	"github.com/mpreg/mpreg/codec"
+	"github.com/mpreg/mpreg/internal/rpcerr"
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
@@ -31,7 +32,7 @@ type vector struct {
 }
 
 type expectedError struct {
-	Code    wire.Code      `json:"code"`
+	Code    rpcerr.Code    `json:"code"`
 	Says    []string       `json:"says"`    // parts of the message
 	Details map[string]any `json:"details"` // all of them, if there are any
 }
@@ -127,9 +128,9 @@ func checkError(t *testing.T, want *expectedError, err error, released bool) {
 		checkReleasedError(t, want, err)
 		return
 	}
-	e, ok := errors.AsType[*wire.Error](err)
+	e, ok := errors.AsType[*rpcerr.Error](err)
 	if !ok {
-		t.Fatalf("want a *wire.Error with code %d, got %v", want.Code, err)
+		t.Fatalf("want a *rpcerr.Error with code %d, got %v", want.Code, err)
 	}
 	if e.Code != want.Code {
 		t.Errorf("code %d, want %d: %s", e.Code, want.Code, e.Message)
@@ -140,10 +141,12 @@ func checkError(t *testing.T, want *expectedError, err error, released bool) {
 		}
 	}
 	checkNoGoTerms(t, e)
-	if want.Details == nil && e.Code != wire.ResourceExhausted {
+	if want.Details == nil && e.Code != rpcerr.ResourceExhausted {
 		return
 	}
-	got, err := json.Marshal(e.Details)
+	rejection := *e
+	rejection.ExecutedOmitted = true // the vectors list it only if the decoder knows it
+	got, err := json.Marshal(rejection.WireDetails())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -157,7 +160,7 @@ func checkError(t *testing.T, want *expectedError, err error, released bool) {
 }
 
 // checkNoGoTerms fails if an error message leaks Go terminology.
-func checkNoGoTerms(tb testing.TB, e *wire.Error) {
+func checkNoGoTerms(tb testing.TB, e *rpcerr.Error) {
 	tb.Helper()
 	for _, word := range []string{"wire.", "codec.", "json:", "Go ", "struct", "map[", "[]string", ".go", "Unmarshal", "goroutine"} {
 		if strings.Contains(e.Message, word) {

@@ -12,6 +12,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/mpreg/mpreg/codec"
+	"github.com/mpreg/mpreg/internal/rpcerr"
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
@@ -77,7 +78,7 @@ func TestWorkerNoticeBounds(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			_, err := wire.DecodeWorkerNotice(test.message)
 			e := wireError(t, err)
-			if e.Code != wire.ResourceExhausted || e.Details[wire.DetailLimit] != test.limit || e.Details[wire.DetailMax] != test.most {
+			if e.Code != rpcerr.ResourceExhausted || e.Details[rpcerr.DetailLimit] != test.limit || e.Details[rpcerr.DetailMax] != test.most {
 				t.Errorf("got %v %v, want the limit %s of %d", e, e.Details, test.limit, test.most)
 			}
 			checkRejection(t, err)
@@ -95,7 +96,7 @@ func TestWorkerResponseVectors(t *testing.T) {
 			U      string `json:"u"`
 			Answer string `json:"answer"`
 			Error  *struct {
-				Code    wire.Code        `json:"code"`
+				Code    rpcerr.Code      `json:"code"`
 				Message string           `json:"message"`
 				Details map[string]int64 `json:"details"`
 			} `json:"error"`
@@ -112,9 +113,9 @@ func TestWorkerResponseVectors(t *testing.T) {
 			a.Value = raw(in.Answer)
 			return a
 		}
-		a.Error = &wire.Error{Code: in.Error.Code, Message: in.Error.Message}
+		a.Error = &rpcerr.Error{Code: in.Error.Code, Message: in.Error.Message, ExecutedOmitted: true}
 		for key, n := range in.Error.Details {
-			a.Error = a.Error.With(key, n)
+			a.Error = a.Error.WithDetail(key, n)
 		}
 		return a
 	}
@@ -174,7 +175,7 @@ func TestWorkerCallTransmutes(t *testing.T) {
 			`keyword "k"`: {U: "w1", Function: "f", Kwargs: map[string]codec.Value{"k": bad}},
 		} {
 			out, err := wire.AppendWorkerCall(nil, c)
-			if e := wireError(t, err); out != nil || e.Code != wire.InvalidArgument || !strings.HasPrefix(e.Message, "cannot encode "+place+" as JSON for a worker") {
+			if e := wireError(t, err); out != nil || e.Code != rpcerr.InvalidArgument || !strings.HasPrefix(e.Message, "cannot encode "+place+" as JSON for a worker") {
 				t.Errorf("%s as %s: %q, %v", name, place, out, e)
 			}
 		}
@@ -204,7 +205,7 @@ func TestWorkerCallBound(t *testing.T) {
 				}
 				continue
 			}
-			if e := wireError(t, err); out != nil || e.Code != wire.ResourceExhausted || e.Details[wire.DetailLimit] != "message_bytes" || e.Details[wire.DetailMax] != limit {
+			if e := wireError(t, err); out != nil || e.Code != rpcerr.ResourceExhausted || e.Details[rpcerr.DetailLimit] != "message_bytes" || e.Details[rpcerr.DetailMax] != limit {
 				t.Errorf("%s, %d bytes: %s, %v %v", name, limit, out, e, e.Details)
 			}
 		}
@@ -248,11 +249,11 @@ func TestWorkerCallReadsBack(t *testing.T) {
 func TestNoticeResponseVectors(t *testing.T) {
 	eachVector(t, "worker_response.json", func(t *testing.T, v vector, released bool) {
 		in := load[struct {
-			U     string      `json:"u"`
-			R     string      `json:"r"`
-			Error *wire.Error `json:"error"`
+			U     string          `json:"u"`
+			R     string          `json:"r"`
+			Error *wire.JSONError `json:"error"`
 		}](t, v.Decoded)
-		checkMessage(t, string(v.Message), string(wire.AppendNoticeResponse(nil, in.U, in.R, in.Error)), released)
+		checkMessage(t, string(v.Message), string(wire.AppendNoticeResponse(nil, in.U, in.R, in.Error.Decoded())), released)
 	})
 }
 

@@ -204,7 +204,7 @@ func (p *Pool) checkOffers(tx *registry.Tx, w *Worker, offers []workerOffer) *rp
 	}
 	if err := tx.CheckCapacity(newOffers, newLocs); err != nil {
 		return rpcerr.New(rpcerr.ResourceExhausted, rpcerr.ExecutedNo,
-			"%w", err).WithDetail(wire.DetailLimit, "offers_of_node")
+			"%w", err).WithDetail(rpcerr.DetailLimit, "offers_of_node")
 	}
 	return cmp.Or(
 		checkLimit("offers_per_link", "functions from this worker", int64(perWorker), maxWorkerOffers),

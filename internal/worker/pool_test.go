@@ -201,7 +201,7 @@ func TestPoolOfferLimit(t *testing.T) {
 	extraLocs := &Worker{groups: make(map[*group]int)}
 	err := pool.Register(extraLocs, &wire.WorkerNotice{Offers: offers(maxGroups, 1)})
 	if err == nil || err.Code != rpcerr.ResourceExhausted ||
-		err.Details[wire.DetailLimit] != "offers_of_workers" || err.Details[wire.DetailMax] != int64(maxGroups) {
+		err.Details[rpcerr.DetailLimit] != "offers_of_workers" || err.Details[rpcerr.DetailMax] != int64(maxGroups) {
 		t.Errorf("got %v", err)
 	}
 	if err := pool.Register(extraLocs, &wire.WorkerNotice{Offers: offers(0, maxWorkerOffers)}); err != nil {
@@ -242,7 +242,7 @@ func TestPoolByteLimit(t *testing.T) {
 			t.Fatalf("step %d: got %v", i, err)
 		}
 		if err != nil && (err.Code != rpcerr.ResourceExhausted ||
-			err.Details[wire.DetailLimit] != "offer_bytes" || err.Details[wire.DetailMax] != int64(capacity)) {
+			err.Details[rpcerr.DetailLimit] != "offer_bytes" || err.Details[rpcerr.DetailMax] != int64(capacity)) {
 			t.Errorf("step %d: got %v %v", i, err, err.Details)
 		}
 	}

@@ -2,6 +2,7 @@ package layouttest_test
 
 import (
 	"go/types"
+	"slices"
 	"strings"
 	"testing"
 
@@ -39,7 +40,12 @@ func TestMirrors(t *testing.T) {
 		"LinkCounts":       "session.LinkCounts",
 	} {
 		in, name, _ := strings.Cut(mirror, ".")
-		if diff := cmp.Diff(outline(t, packages["mpreg"], public), outline(t, packages[in], name)); diff != "" {
+		internal := outline(t, packages[in], name)
+		if public == "Error" {
+			// Only the encoders read this field.
+			internal = slices.DeleteFunc(internal, func(line string) bool { return line == "executedomitted " })
+		}
+		if diff := cmp.Diff(outline(t, packages["mpreg"], public), internal); diff != "" {
 			t.Errorf("(-mpreg.%s +%s):\n%s", public, mirror, diff)
 		}
 	}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/codec"
+	"github.com/mpreg/mpreg/internal/rpcerr"
 	"github.com/mpreg/mpreg/internal/testkit"
 	"github.com/mpreg/mpreg/internal/wire"
 )
@@ -57,7 +58,7 @@ func resultFrame(t testing.TB, id uint64, result any) []byte {
 func errorFrame(t testing.TB, id uint64, code mpreg.Code, message string) []byte {
 	t.Helper()
 	return written(t, func(f *wire.Frame) error {
-		return f.Response(id, &wire.Response{Error: &wire.Error{Code: wire.Code(code), Message: message}}, 0)
+		return f.Response(id, &wire.Response{Error: &rpcerr.Error{Code: rpcerr.Code(code), Message: message, ExecutedOmitted: true}}, 0)
 	})
 }
 
@@ -155,12 +156,9 @@ func streamedFrame(t testing.TB, id uint64, items int64) []byte {
 // rejectionFrame returns the response of a draining node.
 func rejectionFrame(t *testing.T, id uint64, command string, executed mpreg.Executed) []byte {
 	t.Helper()
-	details := map[string]any{"executed": executed.String()}
-	if command != "" {
-		details["command"] = command
-	}
+	e := &rpcerr.Error{Code: rpcerr.Unavailable, Message: "not here", Command: command, Executed: rpcerr.Executed(executed)}
 	return written(t, func(f *wire.Frame) error {
-		return f.Response(id, &wire.Response{Error: &wire.Error{Code: wire.Code(mpreg.Unavailable), Message: "not here", Details: details}}, 0)
+		return f.Response(id, &wire.Response{Error: e}, 0)
 	})
 }
 

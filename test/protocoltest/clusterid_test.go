@@ -87,7 +87,7 @@ func TestForeignNode(t *testing.T) {
 		p := dialFrames(t, s.URL(), websocket.Dialer{})
 		p.send(helloFrame(t, theirs))
 		e := p.rejected(0, mpreg.WrongCluster, `"theirs"`, mpreg.DefaultClusterID)
-		if e.Details["node"] != s.Name() {
+		if e.Node != s.Name() {
 			t.Errorf("details: %v", e.Details)
 		}
 		p.closed(websocket.ClosePolicyViolation)

@@ -13,6 +13,7 @@ import (
 	"github.com/gorilla/websocket"
 
 	"github.com/mpreg/mpreg"
+	"github.com/mpreg/mpreg/internal/rpcerr"
 	"github.com/mpreg/mpreg/internal/testkit"
 	"github.com/mpreg/mpreg/internal/wire"
 )
@@ -35,7 +36,7 @@ func TestEventFrames(t *testing.T) {
 	}
 	p.send(
 		event(id, &wire.Event{Name: "f", Function: "f", What: wire.EventStarted, Node: "B", AtMS: 1}),
-		event(id, &wire.Event{Name: "f", Function: "f", What: wire.EventFailed, Node: "B", AtMS: 3, DurationMS: 2, Error: &wire.Error{Code: wire.Code(mpreg.Failed), Message: "boom"}}),
+		event(id, &wire.Event{Name: "f", Function: "f", What: wire.EventFailed, Node: "B", AtMS: 3, DurationMS: 2, Error: &rpcerr.Error{Code: rpcerr.Code(mpreg.Failed), Message: "boom"}}),
 		errorFrame(t, id, mpreg.Failed, "boom"),
 	)
 	if got := testkit.Within(t, "the call", call); !errors.Is(got.Err, mpreg.Failed) {

@@ -106,7 +106,7 @@ func TestBadFrames(t *testing.T) {
 				switch {
 				case row.code != 0:
 					e := p.rejected(row.id, row.code, row.says...)
-					if e.Details["executed"] != "no" {
+					if e.WireDetails()["executed"] != "no" {
 						t.Errorf("details: %v", e.Details)
 					}
 				case row.result:
@@ -217,7 +217,7 @@ func TestRejectionsSayWhere(t *testing.T) {
 		t.Run(row.name, func(t *testing.T) {
 			p.send(row.frame)
 			e := p.rejected(row.id, row.code)
-			if e.Details["executed"] != "no" || e.Details["node"] != s.Name() {
+			if e.WireDetails()["executed"] != "no" || e.Node != s.Name() {
 				t.Errorf("details: %v", e.Details)
 			}
 			if row.code == mpreg.ResourceExhausted && (e.Details["max"] != int64(most) || !strings.Contains(e.Message, "1000 bytes")) {

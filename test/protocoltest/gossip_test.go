@@ -110,7 +110,7 @@ func TestTooLongDigest(t *testing.T) {
 	body := []byte{7} // some tag, with a length and a count beyond all bounds
 	for range 3 {
 		p.send(frame(wire.KindGossip, 0, 0, append(body, 0xa0, 0x8d, 0x06)...))
-		if e := p.rejected(0, mpreg.InvalidRequest, "GOSSIP"); e.Details["executed"] == "yes" {
+		if e := p.rejected(0, mpreg.InvalidRequest, "GOSSIP"); e.WireDetails()["executed"] == "yes" {
 			t.Errorf("%+v", e)
 		}
 	}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/codec"
+	"github.com/mpreg/mpreg/internal/rpcerr"
 	"github.com/mpreg/mpreg/internal/testkit"
 	"github.com/mpreg/mpreg/internal/wire"
 )
@@ -150,7 +151,7 @@ func (n *inputNode) wantFailure(id uint64, items int, code mpreg.Code, says stri
 	if read.Err == nil || len(read.Value) != items {
 		n.t.Errorf("the function read %d items and then %v, want an error after %d", len(read.Value), read.Err, items)
 	}
-	if e := r.Error; e == nil || e.Code != wire.Code(code) || e.Details["executed"] != "yes" || !strings.Contains(e.Message, says) {
+	if e := r.Error; e == nil || e.Code != rpcerr.Code(code) || e.WireDetails()["executed"] != "yes" || !strings.Contains(e.Message, says) {
 		n.t.Errorf("got %v, want %v, executed, with %q", e, code, says)
 	}
 	n.alive()

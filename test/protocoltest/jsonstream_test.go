@@ -202,5 +202,5 @@ func TestItemOverLimit(t *testing.T) {
 	p.send(frame(wire.KindCall, 0, 7, []byte("\x00\x00\x04grow\x00\x00\x01\x08\x02\x00\x00\x00\x00")...))
 	p.receive(wire.KindItem)
 	e := p.rejected(7, mpreg.ResourceExhausted)
-	check(int(e.Code), e.Details)
+	check(int(e.Code), e.WireDetails())
 }

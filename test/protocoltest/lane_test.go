@@ -112,7 +112,7 @@ func TestPiecesOfCalls(t *testing.T) {
 			for _, f := range row.frames {
 				p.send(f)
 			}
-			if e := p.rejected(11, mpreg.InvalidRequest, row.says...); e.Details["executed"] != "no" {
+			if e := p.rejected(11, mpreg.InvalidRequest, row.says...); e.WireDetails()["executed"] != "no" {
 				t.Errorf("details: %v", e.Details)
 			}
 			p.alive()
@@ -146,7 +146,7 @@ func TestLaneOverLimit(t *testing.T) {
 				p.send(f)
 			}
 			e := p.rejected(77, mpreg.ResourceExhausted)
-			if e.Details["limit"] != "message_bytes" || e.Details["executed"] != "no" {
+			if e.Details["limit"] != "message_bytes" || e.WireDetails()["executed"] != "no" {
 				t.Errorf("details: %v", e.Details)
 			}
 			p.alive()
@@ -221,7 +221,7 @@ func TestResponseOverLimit(t *testing.T) {
 		p.greet(h)
 		p.send(callFrame(t, 7, "echo", strings.Repeat("x", 2000)))
 		e := p.rejected(7, mpreg.ResourceExhausted)
-		if e.Details["executed"] != "yes" {
+		if e.WireDetails()["executed"] != "yes" {
 			t.Errorf("details: %v", e.Details)
 		}
 		p.alive()

@@ -10,6 +10,7 @@ import (
 	"github.com/gorilla/websocket"
 
 	"github.com/mpreg/mpreg"
+	"github.com/mpreg/mpreg/internal/rpcerr"
 	"github.com/mpreg/mpreg/internal/testkit"
 	"github.com/mpreg/mpreg/internal/wire"
 )
@@ -137,13 +138,13 @@ func (p *rawPeer) result(id uint64) *wire.Response {
 }
 
 // rejected reads the ERROR for id and checks its code and message.
-func (p *rawPeer) rejected(id uint64, code mpreg.Code, says ...string) *wire.Error {
+func (p *rawPeer) rejected(id uint64, code mpreg.Code, says ...string) *rpcerr.Error {
 	p.t.Helper()
 	got, body := p.receive(wire.KindError)
 	r, err := wire.DecodeFrameResponse(wire.FrameHeader{Kind: wire.KindError, ID: got}, body, nil)
 	testkit.Must(p.t, err)
 	e := r.Error
-	if got != id || e.Code != wire.Code(code) {
+	if got != id || e.Code != rpcerr.Code(code) {
 		p.t.Fatalf("want an error %d of %d, got one of %d: %v", code, id, got, e)
 	}
 	for _, words := range says {

@@ -1,0 +1,74 @@
+package rpcerr
+
+import "maps"
+
+// Keys of Error.Details. docs/reference/errors.md specifies them.
+const (
+	DetailHop         = "hop"          // number of nodes that relayed the command
+	DetailLimit       = "limit"        // name of the exceeded limit
+	DetailMax         = "max"          // value of the exceeded limit
+	DetailPartial     = "partial"      // true if another command of the request may have run
+	DetailPlace       = "place"        // argument path of a reference
+	DetailIdempotent  = "idempotent"   // false if this worker, unlike others, did not declare the function idempotent
+	DetailCluster     = "cluster"      // cluster ID of the node that rejects a link
+	DetailReason      = "reason"       // why a link or request was rejected
+	detailRetryBudget = "retry_budget" // "exhausted" if the budget prevented a retry
+)
+
+// DetailChainStopped marks the error of a chain's first command if no other command was started. Any other
+// error leaves open how far the chain got.
+const DetailChainStopped = "chain_stopped"
+
+// Keys that are details in a message, but fields of an Error.
+const (
+	detailCommand  = "command"
+	detailFunction = "function"
+	detailNode     = "node"
+	detailExecuted = "executed" // "no", "maybe" or "yes"; absent means "maybe"
+)
+
+// WireDetails returns the details of e in a message, as a new map: e.Details, overridden by the command,
+// function, node and execution status.
+func (e *Error) WireDetails() map[string]any {
+	details := make(map[string]any, len(e.Details)+4)
+	maps.Copy(details, e.Details)
+	if e.Command != "" {
+		details[detailCommand] = e.Command
+	}
+	if e.Function != "" {
+		details[detailFunction] = e.Function
+	}
+	if e.Node != "" {
+		details[detailNode] = e.Node
+	}
+	if e.Executed != ExecutedMaybe || !e.ExecutedOmitted {
+		details[detailExecuted] = e.Executed.String()
+	}
+	return details
+}
+
+// SetWireDetails is the inverse of [Error.WireDetails]. It takes ownership of details, which may be nil.
+// They may come from any program, so a field whose detail has another type gets its zero value.
+func (e *Error) SetWireDetails(details map[string]any) {
+	e.Command, _ = details[detailCommand].(string)
+	e.Function, _ = details[detailFunction].(string)
+	e.Node, _ = details[detailNode].(string)
+	executed, stated := details[detailExecuted]
+	e.Executed = parseExecuted(executed)
+	e.ExecutedOmitted = !stated
+	for _, key := range [...]string{detailCommand, detailFunction, detailNode, detailExecuted} {
+		delete(details, key)
+	}
+	e.Details = nil
+	if len(details) > 0 {
+		e.Details = details
+	}
+}
+
+// Normalized returns e as a peer would decode it, but with its cause: a copy with a Details map of its
+// own, in which no key that the application chose contradicts a field.
+func (e *Error) Normalized() *Error {
+	c := *e
+	c.SetWireDetails(e.WireDetails())
+	return &c
+}

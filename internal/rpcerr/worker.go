@@ -1,0 +1,18 @@
+package rpcerr
+
+// FromWorker converts the error that a worker reported for the caller, and takes ownership of its details.
+// The function ran, so the worker's claims about location and execution status are dropped.
+func FromWorker(reported *Error) *Error {
+	e := &Error{Code: reported.Code, Message: reported.Message, Executed: ExecutedYes, Details: reported.Details}
+	if _, known := codeNames[e.Code]; !known && e.Code < FirstApplicationCode {
+		e.Code = Failed
+	}
+	if e.Message == "" {
+		e.Message = "worker reported a failure without a message"
+	}
+	delete(e.Details, DetailHop)
+	if len(e.Details) == 0 {
+		e.Details = nil
+	}
+	return e
+}
