@@ -63,8 +63,8 @@ func (in *callInput) stop() {
 // cause: how the function reacted is only a consequence.
 func (in *callInput) finish(ctx context.Context, err error) error {
 	if failure := in.producer.Err(); failure != nil && err != nil && ctx.Err() == nil {
-		e := fromWire(failure)
-		e.cause = failure.Cause // the caller's own error, which fromWire hides if it is registered
+		e := exportCopy(failure)
+		e.cause = failure.Cause // the caller's own error, which exporting hides if it is registered
 		err = e
 	}
 	if err != nil {
@@ -78,7 +78,7 @@ func (in *callInput) retryError() error {
 	if last := in.last.Load(); last != nil {
 		return *last
 	}
-	return fromWire(wire.ErrInputClaimed())
+	return exportError(wire.ErrInputClaimed())
 }
 
 var (

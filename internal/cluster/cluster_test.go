@@ -133,7 +133,7 @@ func TestUnusedOfTwoLinks(t *testing.T) {
 	first := &fakeSession{Link: Link{cluster: c, member: m, gossiped: true, seq: 1}}
 	second := &fakeSession{Link: Link{cluster: c, member: m, gossiped: true, seq: 2}}
 	for _, s := range []*fakeSession{first, second} {
-		s.Peer = rpc.New(nil, "", nil, rpcerr.ContextWireError)
+		s.Peer = rpc.New(nil, "", nil)
 	}
 	first.session, second.session = first, second
 	m.links = []*Link{&first.Link, &second.Link}
@@ -157,7 +157,7 @@ func TestJoinedIsAccepted(t *testing.T) {
 	m.links = []*Link{&old.Link}
 	s := &fakeSession{Link: Link{cluster: c, dialed: true}}
 	s.session = s
-	s.Peer = rpc.New(nil, "", nil, rpcerr.ContextWireError)
+	s.Peer = rpc.New(nil, "", nil)
 	old.mu.Lock() // blocks AddLink when it aborts old
 	joined := make(chan *rpcerr.Error)
 	go func() { joined <- c.AddLink(&s.Link, &wire.Hello{Node: "A", Incarnation: 2}) }()

@@ -78,7 +78,6 @@ func (m *Member) Do(ctx context.Context, r *wire.Request, receiver rpc.Receiver)
 		}
 		l.uses.Add(1)
 		response, err := l.Peer.Do(ctx, r, receiver)
-		err = rpcerr.FromPeer(err)
 		if err == nil || !errors.Is(err, link.ErrClosed) ||
 			rpcerr.From(err).Executed != rpcerr.ExecutedNo || ctx.Err() != nil {
 			return response, err
@@ -138,5 +137,5 @@ func retryable(r *wire.Response, err error) bool {
 	if err != nil {
 		return rpcerr.Retryable(err)
 	}
-	return r.Error != nil && rpcerr.Retryable(rpcerr.FromWire(r.Error))
+	return r.Error != nil && rpcerr.Retryable(r.Error)
 }

@@ -154,7 +154,7 @@ func (t *task) receiveChain(response *wire.Response) (elapsed time.Duration) {
 	}
 	if failure := response.Chain.Error; failure != nil && len(t.chain) < len(chain) {
 		next := &chain[len(t.chain)]
-		failed := &attempt{choice: next.choice, err: rpcerr.FromWire(failure)}
+		failed := &attempt{choice: next.choice, err: failure}
 		if next.record.firstAttempt = failed; mayHaveRun(failed.err) {
 			next.record.lostAttempt = failed.err // its task may end before it gets to the attempt
 		}

@@ -16,7 +16,7 @@ func (e *Execution) chainResponse(succeeded int, failure *rpcerr.Error) *wire.Re
 		progress.Runs[i] = wire.ChainRun{Duration: s.end.Sub(s.start), ArgumentBytes: s.argBytes, ResultBytes: s.resultBytes}
 	}
 	if failure != nil {
-		progress.Error = failure.WithHop(int(e.origin.Hops)).ToWire()
+		progress.Error = failure.WithHop(int(e.origin.Hops))
 	}
 	e.resultBuf[0] = wire.Result{Value: e.callerResult(succeeded - 1)}
 	e.reply = wire.Response{U: e.request.U, Results: e.resultBuf[:], Chain: progress}

@@ -125,7 +125,7 @@ func (e *Execution) wireEvent(event *hook.Event) *wire.Event {
 		DurationMS: observe.Milliseconds(event.Duration), Bytes: int64(event.Bytes),
 	}
 	if event.Err != nil {
-		w.Error = rpcerr.From(event.Err).ToWire()
+		w.Error = rpcerr.From(event.Err)
 	}
 	return w
 }

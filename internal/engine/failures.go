@@ -168,7 +168,7 @@ func (s *scheduler) reportExpansion(o *outcome) {
 	}
 	if o.err == nil {
 		for _, missing := range o.record.fanOut.missing {
-			report(rpcerr.FromWire(missing.Error), missing.Loc, true)
+			report(missing.Error, missing.Loc, true)
 		}
 		return
 	}

@@ -241,7 +241,7 @@ func (s *scheduler) finishFanOut(f *fanOut) {
 		o.value, o.err = s.gather(f)
 	}
 	if f.count == 0 && len(f.missing) > 0 && fallbackOf(f.command) != nil {
-		s.optional.failed[o.index] = rpcerr.FromWire(f.missing[0].Error) // the empty list is a fallback
+		s.optional.failed[o.index] = f.missing[0].Error // the empty list is a fallback
 	}
 	if o.span != nil {
 		o.span.finish()

@@ -69,7 +69,7 @@ func (s *resultSource) Next(ctx context.Context) (codec.Value, error) {
 	}
 	v, err := s.execution.load(ctx, &s.elements[0])
 	if err != nil {
-		return codec.Value{}, rpcerr.From(err).ToWire()
+		return codec.Value{}, rpcerr.From(err)
 	}
 	s.elements = s.elements[1:]
 	return v, nil

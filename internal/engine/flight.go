@@ -57,7 +57,7 @@ type sent struct {
 // cancel fails the request with the error of ctx, which is done, unless its response has arrived.
 func (s sent) cancel(ctx context.Context) {
 	notify := !errors.Is(ctx.Err(), context.DeadlineExceeded) // the other node knows the deadline
-	s.peer.Cancel(s.id, rpcerr.ContextWireError(ctx, rpcerr.ExecutedMaybe), notify)
+	s.peer.Cancel(s.id, rpcerr.FromContext(ctx, rpcerr.ExecutedMaybe), notify)
 }
 
 // send queues the attempt's request and suspends the task. It reports false, with nothing sent, if sending
@@ -140,7 +140,7 @@ func (t *task) receive() step {
 	if err == nil {
 		response, err = f.peer.DecodeResponse(&b.response, f.frame)
 	}
-	a.value, a.err = e.engine.remoteResult(t.call, a, response, rpcerr.FromPeer(err))
+	a.value, a.err = e.engine.remoteResult(t.call, a, response, err)
 	later := t.receiveChain(response)
 	b.response.Reset()
 	poison.Put(&e.engine.buffers, b)

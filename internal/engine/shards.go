@@ -61,7 +61,7 @@ func (e *Execution) findShards(ctx context.Context, f *fanOut) *rpcerr.Error {
 		return describe(err)
 	}
 	missing := func(loc string, err *rpcerr.Error) {
-		f.missing = append(f.missing, wire.LeftOut{Name: cmd.Name, Loc: loc, Error: err.At(cmd.Name, cmd.Function, e.node.Name()).ToWire()})
+		f.missing = append(f.missing, wire.LeftOut{Name: cmd.Name, Loc: loc, Error: err.At(cmd.Name, cmd.Function, e.node.Name())})
 	}
 	incomplete := set.unmatched
 	if set.unsynced {

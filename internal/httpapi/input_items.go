@@ -68,7 +68,7 @@ func (s *bodySource) readLine(r *bufio.Reader, number int) error {
 			break
 		}
 		if e := s.admission.CheckMemory(s.quota); e != nil {
-			return rpcerr.From(e).WithExecuted(rpcerr.ExecutedYes).ToWire()
+			return rpcerr.From(e).WithExecuted(rpcerr.ExecutedYes)
 		}
 		if s.linePace == nil && len(long) > paceBytes {
 			s.linePace = new(startPace(s.timeout))
@@ -77,7 +77,7 @@ func (s *bodySource) readLine(r *bufio.Reader, number int) error {
 	}
 	if int64(len(bytes.TrimSuffix(bytes.TrimSuffix(line, []byte("\n")), []byte("\r")))) > s.maxLine {
 		return rpcerr.LimitError("message_bytes", s.maxLine, rpcerr.ExecutedYes,
-			"line %d of the request body exceeds the limit of %d bytes", number, s.maxLine).ToWire()
+			"line %d of the request body exceeds the limit of %d bytes", number, s.maxLine)
 	}
 	// A line that an error cut short may still be valid JSON.
 	if line = bytes.Trim(trimBOM(line), " \t\r\n"); len(line) == 0 || err != nil && err != io.EOF {

@@ -114,7 +114,7 @@ func (s *bodySource) restartTimeout() {
 
 // bodyError returns an error for the function, which has started.
 func bodyError(code rpcerr.Code, format string, args ...any) error {
-	return rpcerr.New(code, rpcerr.ExecutedYes, format, args...).ToWire()
+	return rpcerr.New(code, rpcerr.ExecutedYes, format, args...)
 }
 
 var errResponded = bodyError(rpcerr.Canceled, "the call has ended")
@@ -143,7 +143,7 @@ func (s *bodySource) Read(p []byte) (int, error) {
 	}
 	n, err := s.content.Read(p)
 	if err != nil && err != io.EOF { //nolint:errorlint // a wrapped EOF is a failure
-		err = readError(err, s.gzipped, rpcerr.ExecutedYes).ToWire()
+		err = readError(err, s.gzipped, rpcerr.ExecutedYes)
 	}
 	return n, err
 }

@@ -54,10 +54,7 @@ func (c *httpCall) applyOptions(request *wire.Request) *rpcerr.Error {
 		}
 		request.Headers = headers
 	}
-	if e := request.CheckText(); e != nil { // a URL can hold any bytes
-		return rpcerr.FromWire(e)
-	}
-	return nil
+	return request.CheckText() // a URL can hold any bytes
 }
 
 // applyParameter applies all values of one query parameter.

@@ -121,7 +121,7 @@ func envelope(body []byte, r *wire.Response, limit int64) ([]byte, error) {
 	body = append(body, `,"left_out":[`...)
 	separator := ""
 	for _, out := range r.LeftOut {
-		if err := add(separator, jsonLeftOut{out.Name, out.Loc, newJSONError(rpcerr.FromWire(out.Error))}); err != nil {
+		if err := add(separator, jsonLeftOut{out.Name, out.Loc, newJSONError(out.Error.Normalized())}); err != nil {
 			return nil, err
 		}
 		separator = ","

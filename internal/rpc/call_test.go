@@ -43,7 +43,7 @@ func TestCanceledCall(t *testing.T) {
 		call := client.start(ctx, request(), nil)
 		id := <-server.requests
 		cancel()
-		wantError(t, (<-call).err, rpcerr.Unavailable, "maybe")
+		wantError(t, (<-call).err, rpcerr.Canceled, "maybe")
 		server.wantEvents(canceled(id))
 
 		next := client.start(t.Context(), request(), nil)
@@ -62,7 +62,7 @@ func TestExpiredCallSendsNoCancel(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
 		_, err := client.peer.Do(ctx, request(), nil)
-		wantError(t, err, rpcerr.Unavailable, "maybe")
+		wantError(t, err, rpcerr.DeadlineExceeded, "maybe")
 		server.wantEvents()
 		if n := client.peer.Pending(); n != 0 {
 			t.Errorf("%d calls are pending", n)

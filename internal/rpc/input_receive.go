@@ -83,7 +83,7 @@ func (r *InputReceiver) Next(ctx context.Context) (codec.Value, error) {
 		case <-r.notice.C:
 			r.pull(ctx, 0)
 		case <-ctx.Done():
-			return codec.Value{}, r.peer.contextError(ctx, rpcerr.ExecutedYes)
+			return codec.Value{}, rpcerr.FromContext(ctx, rpcerr.ExecutedYes)
 		}
 	}
 }

@@ -60,9 +60,7 @@ func canceled(id uint64) string { return fmt.Sprint("cancel ", id) }
 
 func newEndpoint(t *testing.T, l *link.Link) *endpoint {
 	e := &endpoint{t: t, requests: make(chan uint64, 16), events: make(chan string, 16)}
-	e.peer = rpc.New(e, "", rpc.KnownCodecs(nil), func(ctx context.Context, executed rpcerr.Executed) *rpcerr.Error {
-		return rpcerr.New(rpcerr.Unavailable, executed, "%w", ctx.Err())
-	})
+	e.peer = rpc.New(e, "", rpc.KnownCodecs(nil))
 	e.peer.Attach(l, func(string, ...any) { e.events <- "warning" })
 	var reader sync.WaitGroup
 	reader.Go(func() { _ = l.Serve(e.peer) })

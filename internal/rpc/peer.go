@@ -61,12 +61,11 @@ type Owner interface {
 type Peer struct {
 	Link *link.Link // set by Attach
 
-	owner        Owner
-	codecs       wire.CodecLookup
-	node         string                                                            // local node name; empty for a client
-	contextError func(ctx context.Context, executed rpcerr.Executed) *rpcerr.Error // see New
-	warn         func(msg string, args ...any)                                     // logs the peer's protocol errors
-	slots        *slotTable[*reply]                                                // pending calls
+	owner  Owner
+	codecs wire.CodecLookup
+	node   string                        // local node name; empty for a client
+	warn   func(msg string, args ...any) // logs the peer's protocol errors
+	slots  *slotTable[*reply]            // pending calls
 
 	remoteHello   *wire.Hello                  // set before accepted is closed
 	accepted      chan struct{}                // closed when the handshake completes
@@ -83,11 +82,9 @@ type Peer struct {
 }
 
 // New returns a Peer without a link. node is the local node's name, or empty for a client.
-// contextError builds the error of a call whose context is done; executed is "no" if the
-// call was not sent, and "maybe" otherwise.
-func New(o Owner, node string, codecs wire.CodecLookup, contextError func(ctx context.Context, executed rpcerr.Executed) *rpcerr.Error) *Peer {
+func New(o Owner, node string, codecs wire.CodecLookup) *Peer {
 	return &Peer{
-		owner: o, node: node, codecs: codecs, contextError: contextError,
+		owner: o, node: node, codecs: codecs,
 		slots: newSlotTable[*reply](maxCallsPerLink), accepted: make(chan struct{}),
 	}
 }
@@ -277,7 +274,7 @@ func (p *Peer) AwaitHandshake(ctx context.Context) error {
 	case <-ctx.Done():
 	}
 	if e := p.rejection.Load(); e != nil {
-		return e
+		return e.Normalized() // a copy: the owner may reject many links with one error
 	}
 	if err := p.Link.Err(); err != nil {
 		return err

@@ -94,7 +94,7 @@ func (m *Manager) Dial(ctx context.Context, url, target string, o link.DialOptio
 	if s.peer == nil {
 		err = fmt.Errorf("%s is not an mpreg node: subprotocol %s not supported", url, wire.Subprotocol)
 	} else {
-		err = rpcerr.FromPeer(s.peer.AwaitHandshake(ctx))
+		err = s.peer.AwaitHandshake(ctx)
 	}
 	if err != nil {
 		l.Abort(err)

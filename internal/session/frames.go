@@ -51,7 +51,7 @@ func (s *session) Oversized(h wire.FrameHeader, size int64) {
 			WithDetail(rpcerr.DetailLimit, rpcerr.LimitLargeFrames)
 	}
 	if isInput(h) {
-		s.peer.FailInput(h.ID, e.ToWire())
+		s.peer.FailInput(h.ID, e)
 		return
 	}
 	s.rejectRequest(link.Binary, requestKey{id: h.ID}, nil, e)

@@ -156,7 +156,7 @@ func (m *Manager) openSession(dialed bool) (*session, *rpcerr.Error) {
 		done:       make(chan struct{}),
 		largeWrite: make(chan struct{}, 1),
 	}
-	s.peer = rpc.New(s, m.node.Name(), rpc.KnownCodecs(m.node.Options.Codec), rpcerr.ContextWireError)
+	s.peer = rpc.New(s, m.node.Name(), rpc.KnownCodecs(m.node.Options.Codec))
 	s.clusterLink = m.cluster.NewLink(s, s.peer, dialed)
 	m.sessions[s] = struct{}{}
 	return s, nil

@@ -32,7 +32,7 @@ func (s *session) Rejected(kind link.Kind, head []byte, cause error) {
 	} else if h, _, err := wire.DecodeFrameHeader(head); err == nil && isRequest(h) {
 		key.id = h.ID
 	} else if err == nil && isInput(h) {
-		s.peer.FailInput(h.ID, rpcerr.From(cause).ToWire())
+		s.peer.FailInput(h.ID, rpcerr.From(cause))
 		return
 	}
 	s.reject(s.replyKind(kind), key, rpcerr.From(cause))
