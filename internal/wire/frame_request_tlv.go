@@ -207,12 +207,13 @@ func (f *Frame) headerTLVs(headers map[string]string) {
 	}
 }
 
-// tagNames maps request tags to the field names used in JSON and in errors.
+// tagNames maps request tags to their names in errors: the JSON field if there is one, and otherwise the
+// name in docs/protocol/binary.md.
 var tagNames = [...]string{
 	tagTraceparent: "traceparent", tagNode: "node", tagHeader: "headers", tagCluster: "cluster_id",
 	tagCaller: "caller", tagAccept: "accept", tagU: "u", tagStream: "stream", tagEvents: "events",
-	tagWait: "wait_for_route", tagHedge: "hedge", tagSplice: "splices", tagLease: "keep",
-	tagCommandOptions: "manner", tagMayHaveRun: "again", tagSharded: "sharded", tagKeyHash: "key_hash",
+	tagWait: "wait_for_route", tagHedge: "hedge", tagSplice: "splices", tagLease: "lease",
+	tagCommandOptions: "command_options", tagMayHaveRun: "may_have_run", tagSharded: "sharded", tagKeyHash: "key_hash",
 	tagChain: "chain", tagAttachments: "attachments",
 }
 
