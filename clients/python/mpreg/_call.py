@@ -9,6 +9,7 @@ from collections.abc import Callable
 from typing import Any
 
 from ._cluster import Cluster
+from ._redact import Identity
 
 
 class Call:
@@ -72,7 +73,12 @@ def current_call() -> Call:
 
 def caller() -> dict[str, Any]:
     """Returns the name and claims of the function's caller, or an empty dict if it is anonymous."""
-    return current_call()._message.get("caller") or {}
+    message = current_call()._message
+    identity = message.get("caller") or {}
+    if identity and not isinstance(identity, Identity):
+        identity = Identity(identity)
+        message["caller"] = identity
+    return identity
 
 
 def locs() -> tuple[str, ...]:

@@ -42,7 +42,7 @@ class Options:
     wait: bool = False
     idempotent: bool = False
     hedge: bool | float = False
-    headers: Mapping[str, str] | None = None
+    headers: Mapping[str, str] | None = dataclasses.field(default=None, repr=False)
     traceparent: str | Callable[[], str | None] | None = None
     cluster_id: str = ""
     codec: str | None = None

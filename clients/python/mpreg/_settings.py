@@ -46,7 +46,7 @@ class TLSFiles:
 class Settings:
     """How to connect to a cluster. Times are in seconds."""
 
-    urls: tuple[str, ...]
+    urls: tuple[str, ...] = dataclasses.field(repr=False)  # may hold a password or a key
     token: str | TokenSource | None = dataclasses.field(repr=False)
     ssl: SSLContext | bool | None
     connect_timeout: float
