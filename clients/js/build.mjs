@@ -51,10 +51,10 @@ function format(text) {
     .replace(/\n{3,}/g, "\n\n");
 }
 
-/** Returns the code of values.ts as a template literal, for the program of worker threads. */
+/** Returns the code of values.ts and printing.ts as a template literal, for the program of worker threads. */
 function valuesLiteral() {
   const compilerOptions = { target: ts.ScriptTarget.ESNext, removeComments: true, newLine: ts.NewLineKind.LineFeed };
-  const { outputText } = ts.transpileModule(inline("values", new Set()), { compilerOptions });
+  const { outputText } = ts.transpileModule(inline("values", new Set()) + inline("printing", new Set()), { compilerOptions });
   const code = outputText.replace('"use strict";\n', "");
   return `\`\n${code.replace(/[\\`]|\$(?=\{)/g, "\\$&")}\``;
 }

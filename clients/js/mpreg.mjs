@@ -2281,6 +2281,35 @@ class Connection {
   }
 }
 
+// src/printing.ts
+
+// Keeps header values and claims out of console.log and JSON.stringify.
+// Worker threads run a copy of this file, so it imports only types.
+
+/** The method that Node.js calls to print an object. */
+const customInspect = Symbol.for("nodejs.util.inspect.custom");
+
+/** Returns the names of headers or claims, with their values masked. */
+function maskValues(values) {
+  return Object.fromEntries(Object.keys(values).map((name) => [name, "…"]));
+}
+
+/** The prototype of a call context. The fields stay ordinary properties, which functions copy and destructure. */
+class PrintableCall {
+  toJSON() {
+    const shown = { ...this };
+    if (shown.headers)
+      shown.headers = maskValues(shown.headers);
+    if (shown.caller?.claims)
+      shown.caller = { ...shown.caller, claims: maskValues(shown.caller.claims) };
+    return shown;
+  }
+
+  [customInspect]() {
+    return this.toJSON();
+  }
+}
+
 // src/invocation.ts
 
 const firstApplicationCode = 2000;
@@ -2411,7 +2440,7 @@ class Invocation {
     const { run, worker } = this.#registration;
     const { u, args, kwargs } = this.#call;
     const nested = { onBehalfOf: u, [parentLink]: this.#session.link };
-    const context = { ...this.#call, signal: this.#canceled.signal, cluster: worker.cluster.with(nested) };
+    const context = Object.assign(new PrintableCall(), this.#call, { signal: this.#canceled.signal, cluster: worker.cluster.with(nested) });
     const result = await run.apply(context, Object.keys(kwargs).length > 0 ? [...args, kwargs] : args);
     if (isStream(result))
       return this.#consume(result);
@@ -2849,7 +2878,7 @@ function bestMatch(candidates, { offer_locs, locs }) {
   return matches.sort((a, b) => order * (a.locs.length - b.locs.length) || stopped(a) - stopped(b))[0] ?? candidates[0];
 }
 
-// The build puts the code of that file here. Without it, postMessage would ignore toJSON and reject methods.
+// The build puts the code of that file and of printing.ts here. Without it, postMessage would ignore toJSON and reject methods.
 const valuesProgram = `
 const maxDepth = 1000;
 function typeName(value) {
@@ -3002,6 +3031,23 @@ function bytesOf(view) {
 function unsendable(what, path, hint = "") {
   return new TypeError(\`cannot send \${what}\${path.length > 0 ? \` at \${pointerTo(path)}\` : ""}\${hint}\`);
 }
+const customInspect = Symbol.for("nodejs.util.inspect.custom");
+function maskValues(values) {
+  return Object.fromEntries(Object.keys(values).map((name) => [name, "…"]));
+}
+class PrintableCall {
+  toJSON() {
+    const shown = { ...this };
+    if (shown.headers)
+      shown.headers = maskValues(shown.headers);
+    if (shown.caller?.claims)
+      shown.caller = { ...shown.caller, claims: maskValues(shown.caller.claims) };
+    return shown;
+  }
+  [customInspect]() {
+    return this.toJSON();
+  }
+}
 `;
 
 // The thread's program is text, so that a bundler cannot rewrite it. It is valid as a script and as a module.
@@ -3025,7 +3071,7 @@ const threadProgram = `import("node:worker_threads").then(({ parentPort, workerD
   const run = (await import(workerData.module))[workerData.name];
   if (typeof run !== "function") throw new Error("the module exports no function " + workerData.name);
   if (!call) return {};
-  const result = await run.apply({ ...call, signal: new AbortController().signal }, args);
+  const result = await run.apply(Object.assign(new PrintableCall(), call, { signal: new AbortController().signal }), args);
   if (!isStream(result)) return encode("answer", result);
   items = (async function* () { yield* result; })();
   return { stream: true };
@@ -3221,6 +3267,14 @@ class Worker {
     return (this.#left ??= this.#registry.withdraw(this));
   }
 
+  /**
+   * Omits the registrations, which refer back to the worker.
+   * @internal
+   */
+  toJSON() {
+    return { state: this.state, functions: this.registrations.map(({ name }) => name) };
+  }
+
   /** @internal */
   registered() {
     if (this.state === "starting")
@@ -3348,6 +3402,22 @@ class Cluster {
   /** Closes the connection of this client and all its views. Pending calls fail, and workers stop at once. */
   close() {
     this.connection.close();
+  }
+
+  /**
+   * Omits the connection, and masks the values of the headers.
+   * @internal
+   */
+  toJSON() {
+    const settings = { ...this.settings };
+    if (settings.headers)
+      settings.headers = maskValues(settings.headers);
+    return { settings };
+  }
+
+  /** @internal */
+  [customInspect](_depth, options, inspect) {
+    return `Cluster ${inspect(this.toJSON(), options)}`;
   }
 }
 

@@ -2,6 +2,7 @@ import { Config } from "./config.js";
 import { Connection } from "./connection.js";
 import { Exchange } from "./exchange.js";
 import { callOptionTypes, checkCodec, checkOptions } from "./options.js";
+import { customInspect, maskValues } from "./printing.js";
 import { Request, withRouting } from "./request.js";
 import { Worker } from "./worker.js";
 import type { URLs } from "./config.js";
@@ -73,5 +74,20 @@ export class Cluster {
   /** Closes the connection of this client and all its views. Pending calls fail, and workers stop at once. */
   close(): void {
     this.connection.close();
+  }
+
+  /**
+   * Omits the connection, and masks the values of the headers.
+   * @internal
+   */
+  toJSON(): object {
+    const settings = { ...this.settings };
+    if (settings.headers) settings.headers = maskValues(settings.headers);
+    return { settings };
+  }
+
+  /** @internal */
+  [customInspect](_depth: number, options: object, inspect: (value: object, options: object) => string): string {
+    return `Cluster ${inspect(this.toJSON(), options)}`;
   }
 }

@@ -2,6 +2,7 @@ import { Busy, codes, messageOf, MpregError, unencodableResult } from "./errors.
 import { after, Deferred, onAbort } from "./events.js";
 import { parentLink } from "./exchange.js";
 import { encodeMessage } from "./messages.js";
+import { PrintableCall } from "./printing.js";
 import { isStream, normalize } from "./values.js";
 import type { Settings } from "./exchange.js";
 import type { Link } from "./link.js";
@@ -130,7 +131,7 @@ export class Invocation {
     const { run, worker } = this.#registration;
     const { u, args, kwargs } = this.#call;
     const nested: Settings = { onBehalfOf: u, [parentLink]: this.#session.link };
-    const context: CallContext = { ...this.#call, signal: this.#canceled.signal, cluster: worker.cluster.with(nested) };
+    const context: CallContext = Object.assign(new PrintableCall(), this.#call, { signal: this.#canceled.signal, cluster: worker.cluster.with(nested) });
     const result = await run.apply(context, Object.keys(kwargs).length > 0 ? [...(args as unknown[]), kwargs] : args);
     if (isStream(result)) return this.#consume(result);
     context.signal.throwIfAborted(); // nobody needs the result

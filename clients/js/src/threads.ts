@@ -15,7 +15,7 @@ interface Reply {
   failure?: { code?: number; message: string; stack?: string; details?: Fields; busy: boolean };
 }
 
-// The build puts the code of that file here. Without it, postMessage would ignore toJSON and reject methods.
+// The build puts the code of that file and of printing.ts here. Without it, postMessage would ignore toJSON and reject methods.
 const valuesProgram = "<values.ts>";
 
 // The thread's program is text, so that a bundler cannot rewrite it. It is valid as a script and as a module.
@@ -39,7 +39,7 @@ const threadProgram = `import("node:worker_threads").then(({ parentPort, workerD
     const run = (await import(workerData.module))[workerData.name];
     if (typeof run !== "function") throw new Error("the module exports no function " + workerData.name);
     if (!call) return {};
-    const result = await run.apply({ ...call, signal: new AbortController().signal }, args);
+    const result = await run.apply(Object.assign(new PrintableCall(), call, { signal: new AbortController().signal }), args);
     if (!isStream(result)) return encode("answer", result);
     items = (async function* () { yield* result; })();
     return { stream: true };

@@ -112,6 +112,14 @@ export class Worker {
     return (this.#left ??= this.#registry.withdraw(this));
   }
 
+  /**
+   * Omits the registrations, which refer back to the worker.
+   * @internal
+   */
+  toJSON(): object {
+    return { state: this.state, functions: this.registrations.map(({ name }) => name) };
+  }
+
   /** @internal */
   registered(): void {
     if (this.state === "starting") this.state = "serving";

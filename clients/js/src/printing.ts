@@ -1,0 +1,26 @@
+// Keeps header values and claims out of console.log and JSON.stringify.
+// Worker threads run a copy of this file, so it imports only types.
+
+import type { WireCall } from "./protocol.js";
+
+/** The method that Node.js calls to print an object. */
+export const customInspect: unique symbol = Symbol.for("nodejs.util.inspect.custom");
+
+/** Returns the names of headers or claims, with their values masked. */
+export function maskValues(values: object): Record<string, string> {
+  return Object.fromEntries(Object.keys(values).map((name) => [name, "…"]));
+}
+
+/** The prototype of a call context. The fields stay ordinary properties, which functions copy and destructure. */
+export class PrintableCall {
+  toJSON(this: WireCall): object {
+    const shown = { ...this };
+    if (shown.headers) shown.headers = maskValues(shown.headers);
+    if (shown.caller?.claims) shown.caller = { ...shown.caller, claims: maskValues(shown.caller.claims) };
+    return shown;
+  }
+
+  [customInspect](this: WireCall & PrintableCall): object {
+    return this.toJSON();
+  }
+}
