@@ -97,7 +97,7 @@ func (c *doctorCommand) show(std stdio, all []diagnosis) error {
 }
 
 func (d *diagnosis) text() []byte {
-	lines := [][]string{{printable(d.URL)}}
+	lines := [][]string{{printable(maskURLs(d.URL))}}
 	for _, f := range d.Steps {
 		mark := "ok"
 		switch {

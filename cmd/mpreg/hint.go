@@ -160,7 +160,7 @@ func (f *callFailure) unavailableHint(e *mpreg.Error) string {
 	said := f.err.Error()
 	switch {
 	case unreachable(f.err):
-		return "check that a node is listening at " + f.target.URL + ", or set --url or MPREG_URL"
+		return "check that a node is listening at " + maskURLs(f.target.URL) + ", or set --url or MPREG_URL"
 	case untrusted:
 		return "pass the cluster's CA certificate with --ca or MPREG_CA"
 	case f.target.TLSCert != "" && strings.Contains(said, "remote error: tls: unknown certificate authority"):
