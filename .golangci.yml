@@ -128,6 +128,7 @@ linters:
             - github.com/mpreg/mpreg/internal/jsontext
             - github.com/mpreg/mpreg/internal/poison
             - github.com/mpreg/mpreg/internal/rpcerr
+            - github.com/mpreg/mpreg/internal/redact
             - github.com/mpreg/mpreg/internal/wire
             - github.com/mpreg/mpreg/internal/link
           deny:

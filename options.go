@@ -16,6 +16,7 @@ import (
 	"github.com/mpreg/mpreg/internal/clientconn"
 	"github.com/mpreg/mpreg/internal/config"
 	"github.com/mpreg/mpreg/internal/hook"
+	"github.com/mpreg/mpreg/internal/redact"
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
@@ -238,11 +239,12 @@ func Timeout(d time.Duration) CallOption {
 // have the effect of [ContextWithTrace].
 func Header(key, value string) CallOption {
 	return callOption(func(o *callOptions) {
-		o.headers = maps.Clone(o.headers)
-		if o.headers == nil {
-			o.headers = make(map[string]string, 1)
+		headers := maps.Clone(o.headers.Map())
+		if headers == nil {
+			headers = make(map[string]string, 1)
 		}
-		o.headers[key] = value
+		headers[key] = value
+		o.headers = redact.Hide(headers)
 	})
 }
 
@@ -277,7 +279,7 @@ func OnEvent(f func(Event)) CallOption {
 // WithClusterID makes calls fail with [WrongCluster] if the client is connected to a node of
 // another cluster. By default, the cluster ID is not checked.
 func WithClusterID(id string) CallOption {
-	return callOption(func(o *callOptions) { o.clusterID = id })
+	return callOption(func(o *callOptions) { o.clusterID = &id })
 }
 
 type serverSettings struct {
@@ -329,14 +331,14 @@ type callOptions struct {
 	locs      []string
 	timeout   time.Duration
 	node      string
-	headers   map[string]string
-	clusterID string
-	allLocs   bool // CallAll calls every registration
-	anyNode   bool // set for the node lookup of CallAll
+	headers   redact.Hidden
+	clusterID *string // may be nil; a string would move every view into a larger size class
 
 	codec codec.Codec // overrides the transport's codec in single calls; may be nil
 
 	command    *wire.CommandOptions // of each command; nil if there is none
+	allLocs    bool                 // CallAll calls every registration
+	anyNode    bool                 // set for the node lookup of CallAll
 	idempotent bool                 // calls are safe to retry
 	wait       bool                 // wait for a connection and for a node that can run the call
 	hedge      bool                 // make a second attempt if the first takes long
@@ -346,9 +348,17 @@ type callOptions struct {
 	stream *streamState // takes the items of this one call; nil if the caller wants the whole result
 }
 
+// cluster returns the ID given to [WithClusterID], or "".
+func (o *callOptions) cluster() string {
+	if o.clusterID == nil {
+		return ""
+	}
+	return *o.clusterID
+}
+
 // apply copies the execution options to r.
 func (o *callOptions) apply(r *wire.Request) {
-	r.ClusterID = cmp.Or(o.clusterID, r.ClusterID)
+	r.ClusterID = cmp.Or(o.cluster(), r.ClusterID)
 	r.Stream, r.Events = o.stream != nil, r.Events || o.onEvent != nil
 	r.WaitForRoute = r.WaitForRoute || o.wait
 	if o.hedge {

@@ -10,6 +10,7 @@ import (
 	"go.opentelemetry.io/otel/trace"
 
 	"github.com/mpreg/mpreg"
+	"github.com/mpreg/mpreg/internal/redact"
 	"github.com/mpreg/mpreg/internal/tracing"
 )
 
@@ -20,6 +21,7 @@ import (
 
 // stepContext is the context of a step, with the traceparent of the step's span.
 type stepContext struct {
+	redact.Opaque
 	context.Context
 	traceparent string
 }
@@ -39,10 +41,10 @@ func withSpan(ctx context.Context, span trace.SpanContext, recorded bool) stepCo
 	parent := appendTraceparent(buffer[:0], span)
 	outer, _ := mpreg.TraceFromContext(ctx)
 	if !recorded && len(outer) == len(parent) && outer[:35] == string(parent[:35]) && outer[52:] == string(parent[52:]) {
-		return stepContext{ctx, outer} // the outer span will do, and most calls are not recorded
+		return stepContext{Context: ctx, traceparent: outer} // the outer span will do, and most calls are not recorded
 	}
 	text := string(parent)
-	return stepContext{mpreg.ContextWithTrace(ctx, text, span.TraceState().String()), text}
+	return stepContext{Context: mpreg.ContextWithTrace(ctx, text, span.TraceState().String()), traceparent: text}
 }
 
 // parentKind identifies where a context holds the parent of a step's span.

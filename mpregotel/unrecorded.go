@@ -7,6 +7,7 @@ import (
 	"go.opentelemetry.io/otel/trace"
 
 	"github.com/mpreg/mpreg"
+	"github.com/mpreg/mpreg/internal/redact"
 )
 
 // Most calls are not recorded, run on the node that received them, and never look at their
@@ -15,6 +16,7 @@ import (
 
 // unrecorded is the context of a step that is not recorded.
 type unrecorded struct {
+	redact.Opaque
 	context.Context
 	parent parentKind
 	once   sync.Once
@@ -42,7 +44,7 @@ func (c *unrecorded) name() {
 		c.step = withSpan(c.Context, trace.SpanContextFromContext(c.Context), false)
 	case parentInTrace:
 		parent, _ := mpreg.TraceFromContext(c.Context)
-		c.step = stepContext{c.Context, parent}
+		c.step = stepContext{Context: c.Context, traceparent: parent}
 	}
 }
 

@@ -24,8 +24,8 @@ type CommonOptions struct {
 
 	RequireClientCert bool // reject callers without a certificate
 
-	tls    tlsSource // nil if there is none
-	token  string
+	tls    tlsSource                  // nil if there is none
+	token  *string                    // nil if there is none; fmt does not follow the pointer
 	tokens *textfile.Source[[]string] // overrides token if non-nil
 }
 

@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"sync"
+
+	"github.com/mpreg/mpreg/internal/redact"
 )
 
 // ErrCannotVerify marks an error of an [Authenticator] that could not decide whether credentials are
@@ -26,7 +28,7 @@ type backgroundKey struct{}
 
 // WithBackground returns a context in which [Go] uses b.
 func WithBackground(ctx context.Context, b *Background) context.Context {
-	return context.WithValue(ctx, backgroundKey{}, b)
+	return redact.WithValue(ctx, backgroundKey{}, b)
 }
 
 // Go runs f in a goroutine that belongs to the [Background] of ctx. f must return when its own context

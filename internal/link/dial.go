@@ -15,6 +15,8 @@ import (
 	"time"
 
 	"github.com/gorilla/websocket"
+
+	"github.com/mpreg/mpreg/internal/redact"
 )
 
 // DialOptions configures how Dial connects. The zero value is ready to use.
@@ -125,6 +127,7 @@ func dialError(ctx context.Context, resp *http.Response, err error) error {
 
 // connectError describes a failed dial of url. It names the address only if the URL does not.
 func connectError(url, address string, err error) error {
+	url = redact.Query(url)
 	if !strings.Contains(url, address) {
 		url += " at " + address
 	}

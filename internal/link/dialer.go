@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"github.com/jpillora/backoff"
+
+	"github.com/mpreg/mpreg/internal/redact"
 )
 
 // dialTimeout limits the dial of one URL. It leaves time for a resolver to fall back to its
@@ -145,7 +147,7 @@ func (d *Dialer) await(ctx context.Context, last *Link, waitNext bool) (*Link, e
 		select {
 		case <-changed:
 		case <-ctx.Done():
-			return nil, fmt.Errorf("cannot connect to %s: %w", strings.Join(d.cfg.URLs, ", "), context.Cause(ctx))
+			return nil, fmt.Errorf("cannot connect to %s: %w", d.printableURLs(), context.Cause(ctx))
 		}
 		d.mu.Lock()
 	}
@@ -172,7 +174,7 @@ func (d *Dialer) Ready(ctx context.Context) error {
 		case <-changed:
 		case <-ctx.Done():
 			if last == nil {
-				return fmt.Errorf("cannot connect to %s: %w", strings.Join(d.cfg.URLs, ", "), context.Cause(ctx))
+				return fmt.Errorf("cannot connect to %s: %w", d.printableURLs(), context.Cause(ctx))
 			}
 			return fmt.Errorf("%w: %w", context.Cause(ctx), last)
 		}
@@ -294,7 +296,7 @@ func (d *Dialer) dial() (*Link, error) {
 		if winner < len(d.urls) {
 			d.rotate(winner)
 		}
-		d.cfg.Logger.Debug("connection established", slog.String("url", urls[winner]))
+		d.cfg.Logger.Debug("connection established", slog.String("url", redact.Query(urls[winner])))
 		return l, nil
 	}
 	return nil, slices.DeleteFunc(errs, func(err error) bool { return errors.Is(err, errHedgeSkipped) })
@@ -393,4 +395,13 @@ func (d *Dialer) pause(err error, lost bool) {
 	case <-d.wakeup:
 	case <-d.ctx.Done():
 	}
+}
+
+// printableURLs lists the URLs for an error message.
+func (d *Dialer) printableURLs() string {
+	urls := make([]string, len(d.cfg.URLs))
+	for i, url := range d.cfg.URLs {
+		urls[i] = redact.Query(url)
+	}
+	return strings.Join(urls, ", ")
 }

@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/mpreg/mpreg/internal/redact"
 	"github.com/mpreg/mpreg/internal/tracing"
 )
 
@@ -14,6 +15,8 @@ import (
 // whereas standard contexts would take nine. It is not a child of the link's context:
 // the session cancels each request itself.
 type requestContext struct {
+	redact.Opaque
+
 	values context.Context // provides the values of the context passed to Server.Serve
 	trace  *tracing.Trace  // may be nil
 

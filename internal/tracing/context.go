@@ -5,6 +5,7 @@ import (
 	"maps"
 	"strings"
 
+	"github.com/mpreg/mpreg/internal/redact"
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
@@ -13,6 +14,7 @@ type TraceKey struct{}
 
 // traceContext stores a Trace inline, which saves an allocation over context.WithValue.
 type traceContext struct {
+	redact.Opaque
 	context.Context
 	trace Trace
 }
@@ -25,7 +27,9 @@ func (c *traceContext) Value(key any) any {
 }
 
 // NewContext returns a context that carries t.
-func NewContext(ctx context.Context, t *Trace) context.Context { return &traceContext{ctx, *t} }
+func NewContext(ctx context.Context, t *Trace) context.Context {
+	return &traceContext{Context: ctx, trace: *t}
+}
 
 // FromContext returns the trace of ctx, or nil.
 func FromContext(ctx context.Context) *Trace {
@@ -41,7 +45,7 @@ func ContextWithTrace(ctx context.Context, traceparent string, tracestate ...str
 			t.state = before.state
 		}
 	}
-	return &traceContext{ctx, t}
+	return &traceContext{Context: ctx, trace: t}
 }
 
 // ContextWithRequest calls ContextWithTrace with the trace of r.

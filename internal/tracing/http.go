@@ -1,6 +1,10 @@
 package tracing
 
-import "context"
+import (
+	"context"
+
+	"github.com/mpreg/mpreg/internal/redact"
+)
 
 type baseKey struct{}
 
@@ -11,7 +15,7 @@ func ContextWithHTTP(ctx, base context.Context, traceparent string, tracestate .
 	if t := FromContext(ctx); t == nil || t == FromContext(base) {
 		ctx = ContextWithTrace(ctx, traceparent, tracestate...)
 	}
-	return context.WithValue(ctx, baseKey{}, base)
+	return redact.WithValue(ctx, baseKey{}, base)
 }
 
 // HTTPBase returns the base that was passed to [ContextWithHTTP], or nil outside an HTTP request.

@@ -54,6 +54,7 @@ var scenarios = []scenario{
 	{"values/stored", storedValue, "A `Value` that a function stores survives later requests."},
 
 	{"context/headers", headers, "Headers reach the function and its nested calls."},
+	{"context/printed", printedContext, "A printed or logged context shows no header value."},
 	{"context/kept", keptContext, "A context that a function keeps still describes its own call."},
 
 	{"graph/references", graphReferences, "Commands use whole results and parts of results."},
@@ -177,7 +178,7 @@ var exclusions = []exclusion{
 		[]string{bare}, "The profile has no credentials and no metrics.",
 	},
 	{
-		[]string{"context/headers"},
+		[]string{"context/headers", "context/printed"},
 		[]string{"cli"}, "Gap: the caller cannot send request headers yet.",
 	},
 	{
@@ -219,5 +220,9 @@ var exclusions = []exclusion{
 	{
 		[]string{"credentials/renewed"},
 		[]string{"go-json", "go-cbor", "websocket", "http", "cli"}, "Only the SDKs have a token callback.",
+	},
+	{
+		[]string{"context/printed"},
+		[]string{worker}, "The context of this worker is made by the suite.",
 	},
 }

@@ -31,6 +31,7 @@ type sdkContext struct {
 	cancel   context.CancelFunc
 	deadline time.Time
 	info     callInfo
+	printed  string // the SDK's context, as its language prints it
 }
 
 func (c *sdkContext) Deadline() (time.Time, bool) { return c.deadline, !c.deadline.IsZero() }
@@ -57,6 +58,7 @@ func (w *sdkWorker) handle(op string, value json.RawMessage) any {
 		Key       string
 		Run       int64
 		Info      callInfo
+		Printed   string
 		TimeoutMS float64 `json:"timeout_ms"`
 	}
 	if err := json.Unmarshal(value, &args); err != nil {
@@ -64,7 +66,7 @@ func (w *sdkWorker) handle(op string, value json.RawMessage) any {
 	}
 	switch op {
 	case "enter":
-		ctx := &sdkContext{info: args.Info}
+		ctx := &sdkContext{info: args.Info, printed: args.Printed}
 		ctx.Context, ctx.cancel = context.WithCancel(context.Background())
 		if args.TimeoutMS > 0 {
 			ctx.deadline = time.Now().Add(time.Duration(args.TimeoutMS * float64(time.Millisecond)))

@@ -1,4 +1,5 @@
 // Provides the functions of functions_test.go.
+import { inspect } from "node:util";
 import { MpregError } from "../../../clients/js/mpreg.mjs";
 import * as suite from "./suite.mjs";
 
@@ -33,7 +34,8 @@ function probedFunctions(worker) {
     const run = ++lastRun;
     const report = (op, more) => suite.ask(worker, op, { key, run, ...more });
     const info = { function: call.command, caller: call.caller?.name, headers: call.headers };
-    await report("enter", { info, timeout_ms: call.timeout_ms });
+    const printed = inspect(call, { maxStringLength: 100 });
+    await report("enter", { info, printed, timeout_ms: call.timeout_ms });
     aborted(call.signal).then(() => report("canceled"));
     return report;
   }

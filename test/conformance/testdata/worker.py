@@ -21,7 +21,8 @@ class Run:
         self.report = lambda op, **more: suite.invoke(worker, op, {"key": key, "run": self.id, **more})
         self.id, self.call = next(run_ids), mpreg.current_call()
         info = {"function": self.call.function, "caller": mpreg.caller().get("name"), "headers": {**self.call.headers}}
-        self.entered = self.report("enter", info=info, timeout_ms=1000 * (self.call.timeout or 0))
+        printed = repr([self.call, mpreg.caller(), mpreg.cluster()])
+        self.entered = self.report("enter", info=info, printed=printed, timeout_ms=1000 * (self.call.timeout or 0))
 
 
 def pure_functions():
