@@ -34,6 +34,7 @@ const (
 	tagSharded        = 19
 	tagKeyHash        = 21
 	tagAttachments    = 23
+	tagAuthorizedLocs = 25
 )
 
 // TLV tags of results.
@@ -108,7 +109,7 @@ func btoi(b bool) int {
 func (r *Request) execOptionCount() int {
 	return len(r.Splices) + btoi(r.Stream) + btoi(r.Events) + btoi(r.WaitForRoute) + btoi(r.Hedge) +
 		btoi(r.LeaseThreshold > 0) + btoi(r.MayHaveRun) + btoi(r.KeyHash != 0) + btoi(r.callOptions() != nil) + btoi(r.sharded()) +
-		btoi(r.Chain) + btoi(r.Attachments)
+		btoi(r.Chain) + btoi(r.Attachments) + btoi(r.AuthorizedLocs != nil)
 }
 
 // sharded reports whether r is a CALL for one shard of a fan-out.
@@ -166,6 +167,9 @@ func (f *Frame) execOptionTLVs(r *Request) error {
 	if r.Attachments {
 		f.numbersTLV(tagAttachments)
 	}
+	if r.AuthorizedLocs != nil {
+		f.stringsTLV(tagAuthorizedLocs, r.AuthorizedLocs)
+	}
 	return nil
 }
 
@@ -192,6 +196,17 @@ func (f *Frame) stringTLV(tag byte, s string) {
 	}
 }
 
+// stringsTLV writes a list of strings as a TLV.
+func (f *Frame) stringsTLV(tag uint64, list []string) {
+	size := uvarintSize(len(list))
+	for _, s := range list {
+		size += uvarintSize(len(s)) + len(s)
+	}
+	f.uvarint(tag)
+	f.count(size)
+	f.strs(list)
+}
+
 func (f *Frame) headerTLVs(headers map[string]string) {
 	if len(headers) == 0 {
 		return // even sorting zero keys has a cost
@@ -214,7 +229,7 @@ var tagNames = [...]string{
 	tagCaller: "caller", tagAccept: "accept", tagU: "u", tagStream: "stream", tagEvents: "events",
 	tagWait: "wait_for_route", tagHedge: "hedge", tagSplice: "splices", tagLease: "lease",
 	tagCommandOptions: "command_options", tagMayHaveRun: "may_have_run", tagSharded: "sharded", tagKeyHash: "key_hash",
-	tagChain: "chain", tagAttachments: "attachments",
+	tagChain: "chain", tagAttachments: "attachments", tagAuthorizedLocs: "authorized_locs",
 }
 
 // requestTLVs reads the optional fields of a request.
@@ -341,6 +356,11 @@ func (d *frameReader) execOption(r *Request, tag uint64, field string) {
 		r.KeyHash = d.uvarint(field)
 	case tagAttachments:
 		r.Attachments = true
+	case tagAuthorizedLocs:
+		r.AuthorizedLocs = d.names(field)
+		if r.AuthorizedLocs == nil {
+			r.AuthorizedLocs = []string{} // a registration without locs
+		}
 	}
 }
 

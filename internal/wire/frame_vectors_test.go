@@ -101,6 +101,7 @@ func TestFrameRequestVectors(t *testing.T) {
 		KeepForUS    int64             `json:"keep_for_us"`
 		Again        bool              `json:"again"`
 		KeyHash      uint64            `json:"key_hash"`
+		Authorized   []string          `json:"authorized_locs"`
 		Chain        bool              `json:"chain"`
 		Splices      []vectorSplice    `json:"splices"`
 		Fetch        *vectorFetch      `json:"fetch"`
@@ -115,7 +116,7 @@ func TestFrameRequestVectors(t *testing.T) {
 			Stream: in.Stream, Window: in.Window, WindowBytes: in.WindowBytes, Events: in.Events,
 			WaitForRoute: in.WaitForRoute, Hedge: in.Hedge, HedgeMS: in.HedgeMS,
 			LeaseThreshold: in.Keep, LeaseTTL: time.Duration(in.KeepForUS) * time.Microsecond, MayHaveRun: in.Again,
-			KeyHash: in.KeyHash, Chain: in.Chain,
+			KeyHash: in.KeyHash, Chain: in.Chain, AuthorizedLocs: in.Authorized,
 		}
 		for _, s := range in.Splices {
 			out.Splices = append(out.Splices, s.splice())

@@ -148,6 +148,9 @@ func drawExecOptions(t *rapid.T, r *wire.Request) {
 	}
 	r.KeyHash = rapid.Uint64().Draw(t, "key_hash")
 	r.Attachments = rapid.Bool().Draw(t, "attachments")
+	if rapid.Bool().Draw(t, "authorized") {
+		r.AuthorizedLocs = append([]string{}, rapid.SliceOf(rapid.StringN(1, 200, -1)).Draw(t, "authorized_locs")...)
+	}
 	if r.IsCall() && rapid.Bool().Draw(t, "splices") {
 		r.Splices = splicesOf(t, &r.Commands[0])
 	}

@@ -112,6 +112,10 @@ type Request struct {
 	// to choose among its workers.
 	KeyHash uint64 `json:"-"`
 
+	// AuthorizedLocs, if not nil, are the sorted locs of the registration that an entry authorizer has allowed, with
+	// the resources of its node. No registration with other locs may run the command.
+	AuthorizedLocs []string `json:"-"`
+
 	// Chain marks commands that the receiver runs itself, in order, each using the result of the one before.
 	// The response reports how far it got; see [ChainProgress].
 	Chain bool `json:"-"`

@@ -122,9 +122,6 @@ func run[T any](t *testing.T, file string, decode func([]byte) (T, error),
 	})
 }
 
-// renamedTags translates the names by which the vectors know two request tags.
-var renamedTags = strings.NewReplacer(`"keep"`, `"lease"`, `"manner"`, `"command_options"`)
-
 func checkError(t *testing.T, want *expectedError, err error, released bool) {
 	t.Helper()
 	if released {
@@ -139,7 +136,6 @@ func checkError(t *testing.T, want *expectedError, err error, released bool) {
 		t.Errorf("code %d, want %d: %s", e.Code, want.Code, e.Message)
 	}
 	for _, part := range want.Says {
-		part = renamedTags.Replace(part)
 		if !strings.Contains(e.Message, part) {
 			t.Errorf("want %q in %q", part, e.Message)
 		}
