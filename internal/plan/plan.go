@@ -68,6 +68,14 @@ const (
 	Explicit             // only by wire.Command.Refs
 )
 
+// ModeOf returns how the commands of r refer to each other's results.
+func ModeOf(r *wire.Request) Mode {
+	if r.Refs == wire.RefsExplicit {
+		return Explicit
+	}
+	return Names
+}
+
 // Plan is a validated request: names are unique, references resolve and there are no
 // cycles. Its fields are read-only, except that MaxValue and IsFallback may be set before
 // the first Resolve. After that it is safe for concurrent use.

@@ -35,6 +35,18 @@ func IsLost(err error) bool {
 	return e.Code == Unavailable && e.Executed == ExecutedMaybe
 }
 
+// MayHaveRun reports whether a function may have run in an attempt that ended with err, which is nil if there was none.
+func MayHaveRun(err error) bool { return err != nil && From(err).Executed != ExecutedNo }
+
+// AfterAttempt returns the failure of a retry. If the function may have run in the previous attempt,
+// the returned error does not claim that it never ran.
+func AfterAttempt(previous, failure error) error {
+	if !MayHaveRun(previous) || MayHaveRun(failure) {
+		return failure
+	}
+	return From(failure).WithExecuted(ExecutedMaybe)
+}
+
 // RejectionLogKey returns the log throttle key for a link rejected by either end.
 func RejectionLogKey(e *Error, cluster string) string {
 	if e.Code == WrongCluster {

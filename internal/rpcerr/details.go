@@ -4,15 +4,19 @@ import "maps"
 
 // Keys of Error.Details. docs/reference/errors.md specifies them.
 const (
-	DetailHop         = "hop"          // number of nodes that relayed the command
-	DetailLimit       = "limit"        // name of the exceeded limit
-	DetailMax         = "max"          // value of the exceeded limit
-	DetailPartial     = "partial"      // true if another command of the request may have run
-	DetailPlace       = "place"        // argument path of a reference
-	DetailIdempotent  = "idempotent"   // false if this worker, unlike others, did not declare the function idempotent
-	DetailCluster     = "cluster"      // cluster ID of the node that rejects a link
-	DetailReason      = "reason"       // why a link or request was rejected
-	detailRetryBudget = "retry_budget" // "exhausted" if the budget prevented a retry
+	DetailHop            = "hop"             // number of nodes that relayed the command
+	DetailLimit          = "limit"           // name of the exceeded limit
+	DetailMax            = "max"             // value of the exceeded limit
+	DetailPartial        = "partial"         // true if another command of the request may have run
+	DetailPlace          = "place"           // argument path of a reference
+	DetailIdempotent     = "idempotent"      // false if this worker, unlike others, did not declare the function idempotent
+	DetailCluster        = "cluster"         // cluster ID of the node that rejects a link
+	DetailReason         = "reason"          // why a link or request was rejected
+	DetailLostResult     = "lost_result"     // name of a command whose result no node holds any more
+	DetailRequiredShards = "required_shards" // how many shards the caller of a fan-out required
+	DetailMissingShards  = "missing_shards"  // the shards whose last provider has died
+	DetailOfferLocs      = "offer_locs"      // locs and resources of the registration that has replaced the authorized one
+	detailRetryBudget    = "retry_budget"    // "exhausted" if the budget prevented a retry
 )
 
 // DetailChainStopped marks the error of a chain's first command if no other command was started. Any other

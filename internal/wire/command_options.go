@@ -40,6 +40,14 @@ type Optional struct {
 	Fallback codec.Value `json:"fallback"`
 }
 
+// Optional returns the command's fallback and timeout, or nil if it is not declared optional.
+func (c *Command) Optional() *Optional {
+	if c.Options == nil {
+		return nil
+	}
+	return c.Options.Optional
+}
+
 // After returns AfterMS as a duration, or 0 if only the request's deadline applies.
 func (o *Optional) After() time.Duration { return duration(o.AfterMS) }
 

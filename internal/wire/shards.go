@@ -1,5 +1,31 @@
 package wire
 
+import (
+	"slices"
+	"strings"
+)
+
+// IsPattern reports whether a loc of a fan-out ends in a wildcard.
+func IsPattern(loc string) bool { return strings.HasSuffix(loc, "*") }
+
+// Shard returns the shard of one call of a fan-out over locs, and "" for any other command.
+func (c *Command) Shard() string {
+	if !c.Sharded {
+		return ""
+	}
+	return c.Locs[len(c.Locs)-1]
+}
+
+// ShardLast returns locs with shard at the end, which is where a function looks for it. If shard is empty, it
+// returns locs.
+func ShardLast(locs []string, shard string) []string {
+	if shard == "" || len(locs) > 0 && locs[len(locs)-1] == shard {
+		return locs
+	}
+	others := slices.DeleteFunc(slices.Clone(locs), func(loc string) bool { return loc == shard })
+	return append(others, shard)
+}
+
 // Shards says which shard each result of a fan-out over locs came from.
 type Shards struct {
 	Name string   // command name
