@@ -2,11 +2,8 @@ package admission
 
 import (
 	"container/list"
-	"context"
 	"sync"
 	"time"
-
-	"github.com/mpreg/mpreg/internal/rpcerr"
 )
 
 // A result cannot be rejected: its function has run. So clients that read slowly are throttled before
@@ -54,7 +51,8 @@ type Reservation struct {
 	size       int64         // expected while the call waits, reserved afterwards
 	first      bool          // the function has had no result yet
 	granted    chan struct{} // closed when the call may start
-	expiry     *time.Timer   // nil until then
+	queued     *list.Element // in resultBudget.waiting; nil unless the call waits
+	timer      *time.Timer   // ends the wait for a first result, and then the reservation; may be nil
 }
 
 // LargeResult returns the size from which a result counts against the memory limit. Smaller results
@@ -84,7 +82,7 @@ func (c *Controller) RecordResult(function string, size int64) {
 	c.results.sizes.set(function, size)
 }
 
-// TryReserveResult is like ReserveResult, but reports false instead of waiting.
+// TryReserveResult is like ReserveResult, but reports false instead of queueing the call.
 func (c *Controller) TryReserveResult(quota *Quota, function string) (*Reservation, bool) {
 	r := c.newReservation(quota, function)
 	if r == nil {
@@ -98,39 +96,27 @@ func (c *Controller) TryReserveResult(quota *Quota, function string) (*Reservati
 	return r, true
 }
 
-// ReserveResult waits until a client's call of function may start. It fails only if ctx is done. On
-// success the caller must call [Reservation.Finish].
-func (c *Controller) ReserveResult(ctx context.Context, quota *Quota, function string) (*Reservation, error) {
+// ReserveResult asks for the budget of a client's call of function, which may start when [Reservation.Granted] is
+// closed. It returns nil if the call needs none. The caller must end the reservation with Finish or Release.
+func (c *Controller) ReserveResult(quota *Quota, function string) *Reservation {
 	r := c.newReservation(quota, function)
 	if r == nil {
-		return nil, nil
+		return nil
 	}
-	b := &c.results
-	b.mu.Lock()
+	c.results.mu.Lock()
+	defer c.results.mu.Unlock()
 	if r.tryGrant() {
-		b.mu.Unlock()
-		return r, nil
+		return r
 	}
-	element := b.waiting.PushBack(r)
+	r.queued = c.results.waiting.PushBack(r)
 	if r.first {
-		defer time.AfterFunc(firstResultWait, func() { r.endFirstWait(element) }).Stop()
+		r.timer = time.AfterFunc(firstResultWait, r.endFirstWait)
 	}
-	b.mu.Unlock()
-	select {
-	case <-r.granted:
-		return r, nil
-	case <-ctx.Done():
-	}
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	b.waiting.Remove(element)
-	r.first = false
-	if r.expiry != nil { // granted concurrently
-		r.release()
-		c.grantWaiting()
-	}
-	return nil, rpcerr.FromContext(ctx, rpcerr.ExecutedNo)
+	return r
 }
+
+// Granted returns a channel that is closed when the call may start.
+func (r *Reservation) Granted() <-chan struct{} { return r.granted }
 
 // AddUnread adjusts the bytes of results that wait for a client to read them.
 func (c *Controller) AddUnread(quota *Quota, size int64) {
@@ -178,7 +164,7 @@ func (r *Reservation) Finish(size int64) {
 	r.controller.grantWaiting()
 }
 
-// Release is like Finish for a call that has no result yet.
+// Release is like Finish for a call that has no result yet, or that gives up waiting.
 func (r *Reservation) Release() {
 	if r == nil {
 		return
@@ -203,16 +189,16 @@ func (c *Controller) newReservation(quota *Quota, function string) *Reservation 
 
 // endFirstWait starts a call that is still waiting for its function's first result, unless that is
 // being encoded and known to be large.
-func (r *Reservation) endFirstWait(element *list.Element) {
+func (r *Reservation) endFirstWait() {
 	b := &r.controller.results
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if !r.first || r.expiry != nil {
+	if !r.first || r.queued == nil {
 		return
 	}
 	r.first = false
-	if r.size, _ = b.sizes.get(r.function); r.size == 0 {
-		b.waiting.Remove(element)
+	r.size, _ = b.sizes.get(r.function)
+	if r.size == 0 {
 		r.grant()
 	}
 }
@@ -233,16 +219,30 @@ func (r *Reservation) tryGrant() bool {
 
 // grant lets the call start. The caller holds the lock.
 func (r *Reservation) grant() {
+	r.dequeue()
 	r.controller.addResults(r.quota, r.size)
-	r.expiry = time.AfterFunc(reservationTTL, func() { r.Finish(0) })
+	r.timer = time.AfterFunc(reservationTTL, func() { r.Finish(0) })
 	close(r.granted)
 }
 
-// release undoes tryGrant. It is idempotent. The caller holds the lock.
+// release ends the call's wait, or undoes grant. It is idempotent. The caller holds the lock.
 func (r *Reservation) release() {
-	r.expiry.Stop()
-	r.controller.addResults(r.quota, -r.size)
+	if r.queued == nil {
+		r.controller.addResults(r.quota, -r.size)
+	}
+	r.dequeue()
 	r.size = 0
+}
+
+// dequeue removes the call from the queue, if it waits, and stops its timer. The caller holds the lock.
+func (r *Reservation) dequeue() {
+	if r.timer != nil {
+		r.timer.Stop()
+	}
+	if r.queued != nil {
+		r.controller.results.waiting.Remove(r.queued)
+		r.queued = nil
+	}
 }
 
 // hasResultBudget reports whether the node has budget left. The caller holds the lock.
@@ -257,12 +257,9 @@ func (c *Controller) resultLimit(divisor int64) int64 {
 
 // grantWaiting starts the waiting calls that have budget. The caller holds the lock.
 func (c *Controller) grantWaiting() {
-	waiting := &c.results.waiting
-	for e := waiting.Front(); e != nil && c.hasResultBudget(); {
-		next := e.Next()
-		if r, _ := e.Value.(*Reservation); r.tryGrant() {
-			waiting.Remove(e)
-		}
-		e = next
+	for e := c.results.waiting.Front(); e != nil && c.hasResultBudget(); {
+		r, _ := e.Value.(*Reservation)
+		e = e.Next()
+		r.tryGrant()
 	}
 }

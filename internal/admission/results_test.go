@@ -1,14 +1,11 @@
 package admission_test
 
 import (
-	"context"
-	"errors"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/mpreg/mpreg/internal/admission"
-	"github.com/mpreg/mpreg/internal/rpcerr"
 )
 
 // budget is a client's budget for results under a limit of 8 * budget. The node's is 4 * budget.
@@ -19,9 +16,17 @@ func reserve(t *testing.T, c *admission.Controller, q *admission.Quota, n int) <
 	t.Helper()
 	granted := make(chan *admission.Reservation, n)
 	for range n {
+		r := c.ReserveResult(q, "f")
+		if r == nil {
+			granted <- nil
+			continue
+		}
 		go func() {
-			if r, err := c.ReserveResult(t.Context(), q, "f"); err == nil {
+			select {
+			case <-r.Granted():
 				granted <- r
+			case <-t.Context().Done():
+				r.Release()
 			}
 		}()
 	}
@@ -61,11 +66,9 @@ func TestUnreadReservations(t *testing.T) {
 		<-time.After(time.Hour)
 		wantStarted(t, granted, 0) // unread results never expire
 
-		ctx, cancel := context.WithCancel(t.Context())
-		cancel()
-		if _, err := c.ReserveResult(ctx, q, "f"); !errors.Is(err, rpcerr.Canceled) {
-			t.Errorf("got %v, want canceled", err)
-		}
+		abandoned := c.ReserveResult(q, "f")
+		abandoned.Release() // frees nothing, because it had nothing
+		wantStarted(t, granted, 0)
 		c.RecordResult("small", 1)
 		if _, ok := c.TryReserveResult(q, "small"); !ok {
 			t.Error("a call with a small result has to wait")
@@ -73,6 +76,11 @@ func TestUnreadReservations(t *testing.T) {
 		(<-reserve(t, c, c.NewQuota(), 1)).Finish(0) // says nothing about the results of q
 		c.AddUnread(q, -budget)
 		wantStarted(t, granted, 2)
+		select {
+		case <-abandoned.Granted():
+			t.Error("a call that gave up waiting was started")
+		default:
+		}
 	})
 }
 

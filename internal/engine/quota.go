@@ -6,6 +6,7 @@ import (
 
 	"github.com/mpreg/mpreg/codec"
 	"github.com/mpreg/mpreg/internal/admission"
+	"github.com/mpreg/mpreg/internal/rpcerr"
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
@@ -29,7 +30,22 @@ func (c *callState) reserveResult(ctx context.Context) (*admission.Reservation, 
 		return r, nil
 	}
 	c.scope.handOffRead()
-	return j.engine.admission.ReserveResult(ctx, j.origin.Quota, function)
+	return j.awaitReservation(ctx, function)
+}
+
+// awaitReservation waits until the client has budget for a result of function.
+func (j *job) awaitReservation(ctx context.Context, function string) (*admission.Reservation, error) {
+	r := j.engine.admission.ReserveResult(j.origin.Quota, function)
+	if r == nil {
+		return nil, nil
+	}
+	select {
+	case <-r.Granted():
+		return r, nil
+	case <-ctx.Done():
+		r.Release()
+		return nil, rpcerr.FromContext(ctx, rpcerr.ExecutedNo)
+	}
 }
 
 // withReservation runs a command of a graph within the client's budget for results. Afterwards the
