@@ -1,0 +1,26 @@
+package job
+
+import (
+	"context"
+	"time"
+
+	"github.com/mpreg/mpreg/internal/rpcerr"
+	"github.com/mpreg/mpreg/internal/wire"
+)
+
+// WithOptionalTimeout applies an optional command's timeout, if any, to ctx. The function is nil if there is none.
+func WithOptionalTimeout(ctx context.Context, cmd *wire.Command) (context.Context, context.CancelFunc) {
+	optional := cmd.Optional()
+	if optional == nil || optional.After() == 0 {
+		return ctx, nil
+	}
+	timeout := optional.After()
+	cause := rpcerr.New(rpcerr.DeadlineExceeded, rpcerr.ExecutedMaybe, "optional command timed out after %v", timeout.Round(time.Microsecond))
+	return context.WithTimeoutCause(ctx, timeout, cause.AsCause())
+}
+
+// MayFallBack reports whether a request with the context ctx can continue after an optional command has failed.
+func MayFallBack(ctx context.Context) bool {
+	deadline, ok := ctx.Deadline()
+	return ctx.Err() == nil && (!ok || time.Now().Before(deadline)) // another node may report the timeout before the timer here has fired
+}

@@ -1,0 +1,81 @@
+package job
+
+import (
+	"cmp"
+	"context"
+	"sync/atomic"
+
+	"github.com/mpreg/mpreg/codec"
+	"github.com/mpreg/mpreg/internal/wire"
+)
+
+// A Receiver takes what a request sends before its response. Its methods may be called concurrently.
+type Receiver interface {
+	// Item delivers a stream item and may block. An error means that the caller accepts no more items.
+	Item(ctx context.Context, command string, seq int64, v codec.Value) error
+	// Event delivers a progress event, if the request asked for events.
+	Event(e *wire.Event)
+}
+
+// Output encodes a request's results, and sends its stream items and events to the caller.
+type Output struct {
+	job      *Job
+	receiver Receiver
+	scratch  []byte       // single-use memory for the result of a single command; may be nil
+	items    atomic.Int64 // sent so far
+}
+
+// Open says where items and events go. Call it before any command starts.
+//
+// scratch is memory for Encode to use once, and may be nil. Only a single command may have it, whose result nothing
+// but the transport sees.
+func (o *Output) Open(receiver Receiver, scratch []byte) {
+	o.receiver = receiver
+	o.scratch = scratch
+}
+
+// SendEvent delivers a progress event.
+func (o *Output) SendEvent(e *wire.Event) { o.receiver.Event(e) }
+
+// SendItem delivers a stream item, which counts against the client's quota while it waits. For a
+// forwarded call only the client's node counts it: here it would block that node's other clients.
+func (o *Output) SendItem(ctx context.Context, command string, v codec.Value) error {
+	j := o.job
+	if size := int64(len(v.Bytes())); j.Origin.Quota != nil && j.Admission.IsLargeResult(size) {
+		j.Admission.AddBytes(j.Origin.Quota, size)
+		defer j.Admission.AddBytes(j.Origin.Quota, -size)
+	}
+	return o.receiver.Item(ctx, command, o.items.Add(1)-1, v)
+}
+
+// Items returns the number of stream items sent.
+func (o *Output) Items() int64 { return o.items.Load() }
+
+// ScratchSize returns the capacity of the unused scratch memory.
+func (o *Output) ScratchSize() int { return cap(o.scratch) }
+
+// Expect announces a result that will take about size bytes. For a large one, the codec's own buffer saves growing
+// the scratch memory.
+func (o *Output) Expect(size int64) {
+	if o.scratch != nil && size > int64(cap(o.scratch)/2) {
+		o.scratch = nil
+	}
+}
+
+// Encode encodes a function's result in the caller's codec. A Value in a codec unknown to this node is
+// returned unchanged.
+func (o *Output) Encode(x any) (codec.Value, error) {
+	c := o.job.Codec
+	if v, ok := x.(codec.Value); ok {
+		if _, opaque := v.Codec().(wire.UnknownCodec); opaque || v.Codec().Name() == cmp.Or(o.job.Request.Accept, c.Name()) {
+			return v, nil
+		}
+		return codec.Encode(c, x)
+	}
+	if o.scratch == nil {
+		return codec.Encode(c, x)
+	}
+	data, err := c.Append(o.scratch, x)
+	o.scratch = nil
+	return codec.Raw(c, data), err
+}
