@@ -1,0 +1,132 @@
+// Package balancer decides where commands run, and learns from how they end. It is the only part of the engine that
+// chooses from the routing table, counts calls in flight or writes a target's health.
+package balancer
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/mpreg/mpreg/internal/cluster"
+	"github.com/mpreg/mpreg/internal/engine/job"
+	"github.com/mpreg/mpreg/internal/registry"
+	"github.com/mpreg/mpreg/internal/route"
+	"github.com/mpreg/mpreg/internal/rpcerr"
+)
+
+// A Picker chooses the targets of one node's commands. It is safe for concurrent use.
+type Picker struct {
+	env *job.Env
+
+	// unanswered maps a target to the start of its first call since it last finished one. Only unary calls with
+	// preferred locs count, and an entry lasts no longer than its call.
+	unanswered sync.Map
+}
+
+// NewPicker returns the picker of a node.
+func NewPicker(env *job.Env) *Picker { return &Picker{env: env} }
+
+// Pick chooses a target for q on a node that is not in tried. The caller must end the pick with [Pick.Done], whether
+// or not it makes the call. The error says what is missing.
+func (p *Picker) Pick(q *Query, tried []*route.Node) (Pick, error) {
+	choice, err := p.choose(q, tried)
+	if err != nil && len(q.Rejected) > 0 {
+		// Every signature has rejected the arguments, but some nodes' parameter types may differ nonetheless.
+		relaxed := *q
+		relaxed.Rejected = slices.DeleteFunc(slices.Clone(q.Rejected), func(s route.Shape) bool { return !s.Exact() })
+		choice, err = p.choose(&relaxed, tried)
+	}
+	if err != nil {
+		return Pick{}, err
+	}
+	return p.newPick(q, choice), nil
+}
+
+// PickUnlisted is like Pick for a registration that a node has reported, and that the routing table may not list yet.
+// locs include the node's resources, and are not nil.
+func (p *Picker) PickUnlisted(q *Query, m *cluster.Member, locs []string) Pick {
+	pick := p.newPick(q, m.Choice(p.env.Offers.IsBuiltin(q.Function))) // no other is known to be idempotent
+	pick.unlisted = locs
+	return pick
+}
+
+// newPick counts the call as in flight at once. Otherwise the rest of a burst would be routed as if its target were idle.
+func (p *Picker) newPick(q *Query, choice cluster.Choice) Pick {
+	choice.Target.Node.AddInFlight(1)
+	pick := Pick{Target: choice.Target, Locs: q.Locs, picker: p, probe: choice.Probe, prefers: len(q.prefer) > 0}
+	if choice.Preferred {
+		pick.Locs = q.preferredLocs()
+	}
+	return pick
+}
+
+// choose returns a target on the node that the request names, or else one from the routing table.
+func (p *Picker) choose(q *Query, tried []*route.Node) (cluster.Choice, error) {
+	if s := p.env.Node; q.node != "" && q.node != s.ID && q.node != s.Name() {
+		return p.chooseNode(q, tried)
+	}
+	if len(q.prefer) > 0 {
+		if choice, ok := p.choosePreferred(q, tried); ok {
+			return choice, nil
+		}
+	}
+	choice, miss := p.env.Cluster.Routes.Choose(&q.Query, tried)
+	switch miss {
+	case route.Found:
+		return choice, nil
+	case route.BuiltinUnavailable:
+		return p.env.Cluster.ChooseBuiltin(&q.Query, tried)
+	case route.Exhausted:
+		return cluster.Choice{}, rpcerr.New(rpcerr.NotFound, rpcerr.ExecutedNo,
+			"function %q %s was just unregistered by its only provider; retry the call",
+			q.Function, registry.DescribeLocs(q.Locs))
+	case route.NotIdempotent:
+		return cluster.Choice{}, rpcerr.New(rpcerr.NotFound, rpcerr.ExecutedNo,
+			"cannot retry: the call may already have run, and no remaining node provides function %q %s as idempotent",
+			q.Function, registry.DescribeLocs(q.Locs))
+	case route.TooManyHops:
+		return cluster.Choice{}, rpcerr.New(rpcerr.NotFound, rpcerr.ExecutedNo,
+			"call was forwarded %d times without reaching a node that still provides the function; retry the call", q.Hops)
+	default:
+		return cluster.Choice{}, p.notFound(q)
+	}
+}
+
+// chooseNode is choose for a request that names another node.
+func (p *Picker) chooseNode(q *Query, tried []*route.Node) (cluster.Choice, error) {
+	m := p.env.Cluster.Find(q.node)
+	if m == nil {
+		return cluster.Choice{}, rpcerr.New(rpcerr.NotFound, rpcerr.ExecutedNo,
+			"unknown node %q: no cluster member has that ID or name", q.node)
+	}
+	if slices.Contains(tried, &m.Node) || q.Hops >= route.MaxHops {
+		return cluster.Choice{}, rpcerr.New(rpcerr.Unavailable, rpcerr.ExecutedNo, "node %q is unreachable", q.node)
+	}
+	return m.Choice(p.env.Offers.IsBuiltin(q.Function) || p.env.Cluster.Routes.Idempotent(&m.Node, q.Function, q.Locs)), nil
+}
+
+// notFound returns an error that names what is missing: the function, or the locs that the closest
+// offer lacks.
+func (p *Picker) notFound(q *Query) *rpcerr.Error {
+	offers := p.env.Offers.LocSets(q.Function)
+	if q.node != "" {
+		return p.notFoundHere(q, offers)
+	}
+	if closest := p.env.Cluster.Routes.Closest(q.Function, q.Locs); closest != nil {
+		offers = append(offers, closest)
+	}
+	return registry.NotFoundError(q.Function, q.Locs, offers)
+}
+
+// notFoundHere is notFound for a request that names this node. It does not name the other providers,
+// because the caller may not be allowed to list the cluster's members.
+func (p *Picker) notFoundHere(q *Query, offers [][]string) *rpcerr.Error {
+	e := registry.NotFoundError(q.Function, q.Locs, offers)
+	e.Message = strings.Replace(e.Message, "no node provides", fmt.Sprintf("node %q does not provide", p.env.Node.Name()), 1)
+	providers, _ := p.env.Cluster.Providers(q.Function, q.Locs...) // fails only for too many locs, which nothing matches
+	if slices.ContainsFunc(providers, func(other cluster.Provider) bool { return other.ID != p.env.Node.ID }) {
+		e.Message += "; another node has a matching registration"
+	}
+	return e
+}

@@ -1,0 +1,233 @@
+package balancer
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/mpreg/mpreg/internal/engine/job"
+	"github.com/mpreg/mpreg/internal/observe"
+	"github.com/mpreg/mpreg/internal/registry"
+	"github.com/mpreg/mpreg/internal/rpcerr"
+	"github.com/mpreg/mpreg/internal/wire"
+)
+
+const (
+	// catalogTimeout limits how long a wildcard waits for the catalogs of known members. It exceeds the time
+	// in which a node gives up on its seeds, or declares a silent member dead.
+	catalogTimeout = 10 * time.Second
+
+	// A wildcard polls for catalogs, at an interval that doubles from minCatalogPoll to maxCatalogPoll.
+	minCatalogPoll = time.Millisecond
+	maxCatalogPoll = 100 * time.Millisecond
+)
+
+// A shardSet is what the locs and patterns of a fan-out match at one moment.
+type shardSet struct {
+	locs      []string          // distinct, in the order of the results
+	patterns  []string          // distinct
+	unmatched []string          // patterns that match no provided loc, and required names that nobody provides
+	lost      map[string]string // matching locs whose last provider has died, with that provider's name
+	unsynced  bool              // the routing table may lack offers of live members
+}
+
+// FindShards returns the shards of a fan-out over locs, and those shards and patterns that have no provider.
+func FindShards(ctx context.Context, j *job.Job, cmd *wire.Command) (shards []string, leftOut []wire.LeftOut, _ *rpcerr.Error) {
+	set, gaveUp := awaitShards(ctx, j, cmd)
+	j.Node.Counters.Add(observe.MissingShards, int64(len(set.lost)+len(set.unmatched)))
+	describe := func(err *rpcerr.Error) *rpcerr.Error {
+		if gaveUp != nil {
+			return job.WaitError(gaveUp, err)
+		}
+		return err
+	}
+	if err := set.checkRequired(cmd); err != nil {
+		return nil, nil, describe(err)
+	}
+	missing := func(loc string, err *rpcerr.Error) {
+		leftOut = append(leftOut, wire.LeftOut{Name: cmd.Name, Loc: loc, Error: err.At(cmd.Name, cmd.Function, j.Node.Name())})
+	}
+	incomplete := set.unmatched
+	if set.unsynced {
+		incomplete = set.patterns
+	}
+	for _, pattern := range incomplete {
+		err := describe(set.checkPattern(cmd, pattern))
+		if cmd.Optional() == nil {
+			return nil, nil, err
+		}
+		missing(pattern, err)
+	}
+	for _, loc := range set.lostLocs() {
+		missing(loc, rpcerr.New(rpcerr.Unavailable, rpcerr.ExecutedNo,
+			"shard %q is missing: its last provider, node %q, has died", loc, set.lost[loc]))
+	}
+	return set.locs, leftOut, nil
+}
+
+// awaitShards matches the shards of a fan-out. It waits for missing catalogs and, if the request waits for
+// routes, for missing shards. If a deadline or cancellation ended the wait, gaveUp is the done context.
+func awaitShards(ctx context.Context, j *job.Job, cmd *wire.Command) (set shardSet, gaveUp context.Context) {
+	watch := newWatch(ctx, j, cmd.Function, false)
+	defer watch.close()
+	start := time.Now()
+	for poll := minCatalogPoll; ; poll = min(2*poll, maxCatalogPoll) {
+		set = matchShards(j, cmd)
+		incomplete := set.unsynced || len(set.unmatched) > 0 || set.checkRequired(cmd) != nil
+		awaitsRoute := j.Request.WaitForRoute && incomplete
+		awaitsCatalog := set.unsynced && time.Since(start) < catalogTimeout
+		if !awaitsRoute && !awaitsCatalog {
+			return set, nil
+		}
+		watch.wait(poll, nil)
+		if watch.ctx.Err() != nil {
+			return set, watch.ctx
+		}
+	}
+}
+
+// matchShards returns the shards of a fan-out. A loc that ends in "*" matches all provided locs with that
+// prefix, sorted. If the request names a node, only that node counts.
+func matchShards(j *job.Job, cmd *wire.Command) (set shardSet) {
+	hasPattern := slices.ContainsFunc(cmd.Options.FanOut, wire.IsPattern)
+	checkNames := cmd.Options.RequireShards > 0 && !j.Offers.IsBuiltin(cmd.Function) // tables do not list builtins
+	var known shardView
+	if hasPattern || checkNames {
+		known = viewShards(j, cmd)
+	}
+	set.lost = make(map[string]string)
+	lost := slices.Sorted(maps.Keys(known.lost))
+	seen := make(map[string]bool)
+	expanded := make(map[string]bool)
+	for _, loc := range cmd.Options.FanOut {
+		matches := []string{loc}
+		prefix, isPattern := strings.CutSuffix(loc, "*")
+		_, provided := slices.BinarySearch(known.provided, loc)
+		switch {
+		case expanded[loc]:
+			continue
+		case isPattern:
+			expanded[loc] = true
+			set.patterns = append(set.patterns, loc)
+			matches = withPrefix(known.provided, prefix)
+			for _, loc := range withPrefix(lost, prefix) {
+				set.lost[loc] = known.lost[loc]
+			}
+		case checkNames && !provided:
+			matches = nil
+			if node, died := known.lost[loc]; died {
+				set.lost[loc] = node
+			}
+		}
+		if len(matches) == 0 {
+			set.unmatched = append(set.unmatched, loc)
+		}
+		for _, loc := range matches {
+			if !seen[loc] {
+				seen[loc] = true
+				set.locs = append(set.locs, loc)
+			}
+		}
+	}
+	maps.DeleteFunc(set.lost, func(loc, _ string) bool { return seen[loc] })
+	set.unsynced = known.unsynced && (hasPattern || len(set.unmatched) > 0)
+	return set
+}
+
+// withPrefix returns the part of a sorted list that has a prefix.
+func withPrefix(sorted []string, prefix string) []string {
+	start, _ := slices.BinarySearch(sorted, prefix)
+	end := start
+	for end < len(sorted) && strings.HasPrefix(sorted[end], prefix) {
+		end++
+	}
+	return sorted[start:end]
+}
+
+// A shardView is what this node knows about the locs at which a command can run.
+type shardView struct {
+	provided []string          // sorted
+	lost     map[string]string // locs whose last provider has died, with that provider's name
+	unsynced bool              // the routing table may lack offers of live members
+}
+
+func viewShards(j *job.Job, cmd *wire.Command) (view shardView) {
+	node := j.Request.Node
+	if m := j.Cluster.Find(node); node != "" && m != nil {
+		node = m.ID
+	}
+	local := node == j.Node.ID || node == j.Node.Name()
+	view.unsynced = !local && !j.Cluster.HasAllCatalogs() // first, so that no catalog arrives unnoticed
+	add := func(all []string) {
+		if !slices.ContainsFunc(cmd.Locs, func(loc string) bool { return !slices.Contains(all, loc) }) {
+			view.provided = append(view.provided, all...)
+		}
+	}
+	if node == "" || local {
+		j.Offers.EachLocs(cmd.Function, add)
+	}
+	j.Cluster.Routes.EachLocs(cmd.Function, node, add)
+	view.provided = registry.SortedSet(view.provided)
+	view.lost = j.Cluster.LostLocs(cmd.Function, node, cmd.Locs) // last, so that no death goes unnoticed
+	return view
+}
+
+func (s *shardSet) lostLocs() []string { return slices.Sorted(maps.Keys(s.lost)) }
+
+// checkPattern returns the error for a pattern that matches nothing, or may match more than this node knows.
+func (s *shardSet) checkPattern(cmd *wire.Command, pattern string) *rpcerr.Error {
+	if s.unsynced {
+		return rpcerr.New(rpcerr.Unavailable, rpcerr.ExecutedNo,
+			"cannot expand %q: this node has not yet received the function lists of all members; retry later", pattern)
+	}
+	also := ""
+	if len(cmd.Locs) > 0 {
+		also = " " + registry.DescribeLocs(cmd.Locs) + " and"
+	}
+	return rpcerr.New(rpcerr.NotFound, rpcerr.ExecutedNo, "no node provides function %q%s with a loc matching %q%s",
+		cmd.Function, also, pattern, s.describeLost())
+}
+
+// checkRequired returns an error if the caller requires a complete set of shards and this one is not.
+func (s *shardSet) checkRequired(cmd *wire.Command) *rpcerr.Error {
+	required := cmd.Options.RequireShards
+	if required == 0 || len(s.locs) >= required && len(s.lost)+len(s.unmatched) == 0 && !s.unsynced {
+		return nil
+	}
+	reason := s.describeLost()
+	if s.unsynced {
+		reason += "; this node has not yet received the function lists of all members"
+	} else if len(s.unmatched) > 0 {
+		reason += fmt.Sprintf("; no node provides %q", s.unmatched[0])
+	}
+	err := rpcerr.New(rpcerr.Unavailable, rpcerr.ExecutedNo, "incomplete fan-out: found %d shards, and at least %d are required%s",
+		len(s.locs), required, reason).WithDetail(rpcerr.DetailRequiredShards, int64(required))
+	if len(s.lost) > 0 {
+		err = err.WithDetail(rpcerr.DetailMissingShards, s.lostLocs())
+	}
+	return err
+}
+
+// describeLost returns a clause that names the first few lost shards, or "".
+func (s *shardSet) describeLost() string {
+	const maxNames = 8
+	lost := s.lostLocs()
+	switch {
+	case len(lost) == 0:
+		return ""
+	case len(lost) > maxNames:
+		return fmt.Sprintf("; the last providers of %q and %d more have died", lost[:maxNames], len(lost)-maxNames)
+	}
+	return fmt.Sprintf("; the last providers of %q have died", lost)
+}
+
+// checkPatterns returns an error if a pattern of a required command matches nothing.
+func (s *shardSet) checkPatterns(cmd *wire.Command) *rpcerr.Error {
+	if len(s.unmatched) == 0 || cmd.Optional() != nil {
+		return nil
+	}
+	return s.checkPattern(cmd, s.unmatched[0])
+}
