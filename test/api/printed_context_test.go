@@ -79,6 +79,8 @@ func TestPrintedContextsHideSecrets(t *testing.T) {
 			s.Handle("GET /route", http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) { p.see("a route", r.Context()) }))
 			testkit.Must(t, s.Register(fmt.Sprint("f", min(i, 1)), mpreg.Func(func(ctx context.Context) {
 				p.check(ctx, "a function")
+				checkOpaque(t, ctx)
+				checkOpaque(t, context.WithoutCancel(ctx))
 				p.check(mpreg.ContextWithTrace(ctx, traceparent, "a="+testkit.Secret), "a trace")
 				checkPrinted(t, mpreg.InfoFromContext(ctx))
 				checkOpaque(t, mpreg.FromContext(ctx))
@@ -126,11 +128,7 @@ func TestPrintedContextsHideSecrets(t *testing.T) {
 func TestPrintedInterceptorContextHidesSecrets(t *testing.T) {
 	s := testkit.Serve(t, mpreg.Config{}, mpreg.WithInterceptors(func(next mpreg.Invoker) mpreg.Invoker {
 		return func(ctx context.Context, inv *mpreg.Invocation) (mpreg.Value, error) {
-			forms := testkit.Marshaled(ctx)
-			for _, verb := range []string{"%t", "%f", "%c"} {
-				delete(forms, verb) // a standard context prints the fields of its value
-			}
-			testkit.NoSecret(t, "the context", forms)
+			checkOpaque(t, ctx)
 			return next(ctx, inv)
 		}
 	}))

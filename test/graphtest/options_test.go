@@ -338,7 +338,7 @@ func (c *trial) checkLeftovers() {
 	}
 	stacks := make([]byte, 1<<19)
 	for stack := range strings.SplitSeq(string(stacks[:runtime.Stack(stacks, true)]), "\n\n") {
-		if strings.Contains(stack, "synctest bubble") && strings.Contains(stack, "/internal/engine.") {
+		if strings.Contains(stack, "synctest bubble") && strings.Contains(stack, "/internal/engine") {
 			c.Errorf("a goroutine is left:\n%s", stack)
 		}
 	}

@@ -36,7 +36,7 @@ func TestMirrors(t *testing.T) {
 		"MemberState":      "cluster.MemberState",
 		"Provider":         "cluster.Provider",
 		"Seed":             "cluster.Seed",
-		"Placement":        "engine.Placement",
+		"Placement":        "engine/balancer.Placement",
 		"LinkCounts":       "session.LinkCounts",
 	} {
 		in, name, _ := strings.Cut(mirror, ".")
