@@ -84,7 +84,7 @@ test("a generator respects the window, and a cancellation ends even one that nev
 
 test("a call finds its registration even if the node has added locs", async (t) => {
   const { peer } = await registered(t, { f: [{ run: () => "any" }, { locs: ["a"], run: () => "a" }, { locs: ["a", "b"], run: () => "ab" }] });
-  for (const [fields, want] of [[{ offer_locs: ["a", "zone"] }, "a"], [{ offer_locs: ["zone"] }, "any"], [{ locs: ["b"] }, "ab"], [{}, "any"]]) {
+  for (const [fields, want] of [[{ offer_locs: ["a", "zone"] }, "a"], [{ offer_locs: ["zone"] }, "any"], [{ locs: ["b"] }, "ab"], [{ locs: ["b"], offer_locs: [] }, "any"], [{}, "any"]]) {
     peer.call("w", "f", fields);
     assert.equal((await peer.next()).answer, want);
   }

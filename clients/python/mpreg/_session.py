@@ -113,7 +113,7 @@ class Session:
             return
         registration = named[0]
         if len(named) > 1:
-            wanted = set(message.get("offer_locs") or message["locs"])  # older nodes do not send offer_locs
+            wanted = set(message.get("offer_locs", message["locs"]))  # older nodes do not send offer_locs
             registration = next((r for r in named if wanted <= r.locs), registration)
         call, threads = Call(message, self._nested), self._threads[registration.name]
         execution = self._calls[u] = Execution(message, call, registration, self.connection, threads, self._limit)

@@ -139,6 +139,14 @@ class WorkerTest(unittest.IsolatedAsyncioTestCase):
         node.call("last", "ping")
         self.assertEqual(await node.next(), {"role": "internal-answer", "u": "last", "answer": "pong"})
 
+    async def test_a_call_runs_the_registration_that_the_node_selected(self):
+        public = mpreg.function(name="report")(lambda: "public")
+        salaries = mpreg.function("eu", "salaries", name="report")(lambda: "salaries")
+        node = await self.start(salaries, public)
+        for offer_locs, want in ([], "public"), (["eu", "salaries"], "salaries"):
+            node.call("w1", "report", locs=["eu"], offer_locs=offer_locs)  # "eu" is a resource of the node
+            self.assertEqual((await node.next())["answer"], want)
+
     async def test_every_exception_gets_one_response_and_a_traceback(self):
         errors = [SystemExit(3), KeyboardInterrupt(), asyncio.CancelledError(), GeneratorExit(), StopIteration()]
         errors += [StopAsyncIteration(), Unprintable(), ValueError("\ud800"), ValueError("x" * LIMIT)]
