@@ -132,8 +132,8 @@ func WithAuthorizer(a Authorizer) ServerOption {
 // worker sends to this node, wherever it runs, so that a gateway can protect the nodes
 // behind it. In-process calls and calls forwarded by other nodes are exempt.
 //
-// The Authorizer is called for each attempt, which then goes to a registration that has at
-// least the authorized locs. If no node provides the function, it is called with nil OfferLocs
+// The Authorizer is called for each attempt, which only a registration with exactly the authorized
+// locs may run. If another has replaced that one, the Authorizer is asked again. If no node provides the function, it is called with nil OfferLocs
 // before the call waits or fails.
 //
 // An argument that comes from a large result on another node is still a placeholder here. Check

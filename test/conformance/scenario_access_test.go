@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -24,6 +25,37 @@ func accessDenied(c *cell) {
 	c.wantError(c.do(call("forbidden", p.key, nil)), mpreg.PermissionDenied, no)
 	c.wantError(c.do(graph(step("sum", "add", 1, 2), step("hidden", "forbidden", p.key, ref{"sum"}))), mpreg.PermissionDenied, no)
 	c.wantRuns(p, 0)
+}
+
+// replacedRegistration replaces a registration while a call of it is being authorized.
+func replacedRegistration(c *cell) {
+	var replace atomic.Pointer[func()]
+	c.ownCluster(mpreg.Config{}, mpreg.WithEntryAuthorizer(func(_ context.Context, inv *mpreg.Invocation) error {
+		if slices.Contains(inv.OfferLocs, "salaries") {
+			return errors.New("denied")
+		}
+		if f := replace.Swap(nil); f != nil {
+			(*f)()
+		}
+		return nil
+	}))
+	provider := c.executingNode()
+	callReplaced := func(function, loc string) response {
+		testkit.Must(c, provider.Register(function, func() string { return "eu" }, "eu"))
+		testkit.Eventually(c, "the entry node knows the function", func() bool {
+			providers, err := mpreg.Call[[]mpreg.Provider](c.ctx, c.entry.Client(), "mpreg.providers", function)
+			return err == nil && len(providers) == 1
+		})
+		replace.Store(new(func() {
+			provider.Unregister(function)
+			if err := provider.Register(function, func() string { return loc }, "eu", loc); err != nil {
+				c.Error(err)
+			}
+		}))
+		return c.do(call(function))
+	}
+	c.wantError(callReplaced("payroll", "salaries"), mpreg.PermissionDenied, no)
+	c.wantResult(callReplaced("report", "v2"), "v2")
 }
 
 func unknownToken(c *cell) {

@@ -111,6 +111,7 @@ var scenarios = []scenario{
 
 	{"access/identity", callerIdentity, "The function and its nested calls see the caller's identity."},
 	{"access/denied", accessDenied, "A function outside the access file is not executed."},
+	{"access/replaced", replacedRegistration, "A registration that replaces the authorized one is authorized again."},
 	{"access/unknown-token", unknownToken, "A caller with an unknown token executes nothing."},
 
 	{"credentials/revoked", rejectsCalls(revoke), "A revoked token makes no new calls."},
@@ -224,5 +225,9 @@ var exclusions = []exclusion{
 	{
 		[]string{"context/printed"},
 		[]string{worker}, "The context of this worker is made by the suite.",
+	},
+	{
+		[]string{"access/replaced"},
+		[]string{local, worker, pythonWorker, javascriptWorker}, "The entry node authorizes its own registrations as it calls them.",
 	},
 }
