@@ -52,6 +52,7 @@ var released = []struct {
 	{"MPREG_TLS_CA", "TLSCA", "", "ca.pem", "ca.pem"},
 	{"MPREG_TLS_CLIENT_CA", "TLSClientCA", "", "clients.pem", "clients.pem"},
 	{"MPREG_TOKEN_FILE", "TokenFile", "", "cluster.token", "cluster.token"},
+	{"MPREG_LAME_DUCK", "LameDuck", time.Duration(0), "5s", 5 * time.Second},
 }
 
 // TestReleasedEnvironment: a node that is configured for a released version starts

@@ -59,24 +59,22 @@ func decodeAttached(message []byte) (attached, error) {
 }
 
 func TestAttachmentVectors(t *testing.T) {
-	for _, v := range vectors[textVector](t, "attachment.json") {
-		t.Run(v.Name, func(t *testing.T) {
-			message := bytes.Clone(v.Text)
-			got, err := decodeAttached(message)
-			switch {
-			case !bytes.Equal(message, v.Text):
-				t.Fatal("decoding changed the message")
-			case v.Error != nil:
-				checkError(t, v.Error, err, false)
-			case err != nil:
-				t.Fatal(err)
-			default:
-				if diff := cmp.Diff(load[attached](t, v.Decoded), got); diff != "" {
-					t.Errorf("(-want +got):\n%s", diff)
-				}
+	eachVector(t, "attachment.json", func(t *testing.T, v textVector, released bool) {
+		message := bytes.Clone(v.Text)
+		got, err := decodeAttached(message)
+		switch {
+		case !bytes.Equal(message, v.Text):
+			t.Fatal("decoding changed the message")
+		case v.Error != nil:
+			checkError(t, v.Error, err, released)
+		case err != nil:
+			t.Fatal(err)
+		default:
+			if diff := cmp.Diff(load[attached](t, v.Decoded), got); diff != "" {
+				t.Errorf("(-want +got):\n%s", diff)
 			}
-		})
-	}
+		}
+	})
 }
 
 func FuzzAttachments(f *testing.F) {

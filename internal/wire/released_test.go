@@ -28,7 +28,7 @@ import (
 
 // releasedHash is the hash of the files in testdata/released. It changes only when a
 // release adds its vectors; test/releasetest checks that none is missing.
-const releasedHash = "746a23f515f4499096cab7b1fd6d5a7a7c913431bd6f03ddb921e728ef0b977f"
+const releasedHash = "ec1dd9618dc6048e694acba6b0570cf529c8a05bd9b6a88a0c45662ff559168a"
 
 func TestReleasedVectorsAreFrozen(t *testing.T) {
 	hash := sha256.New()

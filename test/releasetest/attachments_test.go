@@ -15,14 +15,14 @@ import (
 	"github.com/mpreg/mpreg/internal/testkit"
 )
 
-// TestAttachments checks that released nodes and Go clients, which drop unknown CBOR tags, never take a typed
-// array for bytes, or a decimal for a list.
+// TestAttachments checks that the nodes and Go clients of early releases, which drop unknown CBOR tags, never
+// take a typed array for bytes, or a decimal for a list. TestSDKsWithReleasedNodes covers later releases.
 func TestAttachments(t *testing.T) {
 	// A float32 array, the decimal 19.90 and a UUID.
 	tagged, _ := hex.DecodeString("83" + "d855480000c03f00002040" + "c482211907c6" + "d82550000102030405060708090a0b0c0d0e0f")
 	const id = "00010203-0405-0607-0809-0a0b0c0d0e0f"
 	const kind = "[]interface {} [[1.5 2.5] 19.9 " + id + "]"
-	eachRelease(t, func(t *testing.T, old, _ *version) {
+	eachEarlyRelease(t, func(t *testing.T, old, _ *version) {
 		released := serve(t, old, "old-1", settings{})
 		s := testkit.Serve(t, mpreg.Config{Name: "new-1", Peers: []string{released.url}, KeepBytes: 1})
 		dialer := websocket.Dialer{Subprotocols: []string{"mpreg", "mpreg.cbor"}}

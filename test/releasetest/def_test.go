@@ -63,3 +63,26 @@ func TestDefinitions(t *testing.T) {
 		a.leave()
 	})
 }
+
+// TestSavedFunctions checks that today's "mpreg check" reads the files that a released one saved: it accepts
+// today's node, and still detects a breaking change.
+func TestSavedFunctions(t *testing.T) {
+	eachRecentRelease(t, func(t *testing.T, old, today *version) {
+		file := filepath.Join(t.TempDir(), "functions.json")
+		script{t, old, serve(t, old, "node", settings{}).url}.output("check", "--save", file)
+		current := serve(t, today, "node", settings{})
+		for _, cli := range []*version{old, today} {
+			out := script{t, cli, current.url}.output("check", file)
+			if !strings.HasPrefix(out, "no breaking changes") {
+				t.Errorf("%s mpreg check printed %q", cli.name, out)
+			}
+		}
+
+		changed := testkit.Serve(t, mpreg.Config{Name: "node", Resources: []string{"node"}})
+		changed.MustRegister("add", func(string, int) int { return 0 })
+		out, _, status := script{t, today, changed.URL()}.command("", "check", file)
+		if status != 1 || !strings.Contains(out, "args[0]: callers may send an integer, but the function takes a string") {
+			t.Errorf("a changed parameter: status %d, printed %q", status, out)
+		}
+	})
+}

@@ -18,10 +18,10 @@ import (
 	"github.com/mpreg/mpreg/internal/testkit"
 )
 
-// TestFanOutRejected checks that a released node rejects for_each and require_shards, in both
+// TestFanOutRejected checks that a node of an early release rejects for_each and require_shards, in both
 // protocols, before it runs any command of the request.
 func TestFanOutRejected(t *testing.T) {
-	eachRelease(t, func(t *testing.T, old, _ *version) {
+	eachEarlyRelease(t, func(t *testing.T, old, _ *version) {
 		n := serve(t, old, "old-1", settings{})
 		client := testkit.Connect(t, n.url, mpreg.WithLogger(slog.New(slog.DiscardHandler)), mpreg.Timeout(patience))
 		for name, build := range map[string]func(r *mpreg.Request){
@@ -49,7 +49,7 @@ func TestFanOutRejected(t *testing.T) {
 	})
 }
 
-// shardedCluster starts the released nodes old-0, old-1 and old-2, which have one shard each, and
+// shardedCluster starts the nodes old-0, old-1 and old-2 of a version, which have one shard each, and
 // a coordinator of today's version that provides no functions.
 func shardedCluster(t *testing.T, old *version) (coordinator *mpreg.Server, nodes []*node) {
 	t.Helper()
@@ -78,6 +78,21 @@ func TestFanOutOnReleasedNodes(t *testing.T) {
 				client := testkit.Connect(t, coordinator.URL(), mpreg.WithCodec(c), mpreg.Timeout(patience))
 				checkSmallElements(t, client)
 				checkLargeElements(t, coordinator, client)
+			})
+		}
+	})
+}
+
+// TestFanOutByReleasedCoordinator checks that a released coordinator can run the elements of its fan-outs on
+// today's nodes.
+func TestFanOutByReleasedCoordinator(t *testing.T) {
+	eachRecentRelease(t, func(t *testing.T, old, today *version) {
+		_, nodes := shardedCluster(t, today)
+		coordinator := serveCommand(t, old, "released", "--peers", urls(nodes...))
+		coordinator.awaitRoutes(nodes...)
+		for _, c := range []codec.Codec{codec.JSON{}, codec.CBOR{}} {
+			t.Run(c.Name(), func(t *testing.T) {
+				checkSmallElements(t, testkit.Connect(t, coordinator.url, mpreg.WithCodec(c), mpreg.WithoutDiscovery(), mpreg.Timeout(patience)))
 			})
 		}
 	})

@@ -45,7 +45,13 @@ func TestRequestFiles(t *testing.T) {
 			// "prefer" is a hint that depends on load, so its placement is not checked.
 			results["strict.json"] = `{"nodes":["old-2","new-2"],"preferred":5,"rekeyed":7,"optional":"none"}`
 		}
+		if !old.early {
+			results["fanout.json"] = `{"sums":[11,12],"required":[3,3]}`
+		}
 		for _, entry := range []*node{nodes["old-1"], nodes["new-1"]} {
+			if !old.early { // require_shards does not wait for a route
+				entry.awaitRoutes(nodes["old-2"], nodes["new-2"])
+			}
 			for _, cli := range []*version{old, today} {
 				for file, want := range results {
 					got := script{t, cli, entry.url}.output("run", "-o", "json", filepath.Join("testdata", "requests", file))

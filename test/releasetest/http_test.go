@@ -1,9 +1,11 @@
 package releasetest_test
 
 import (
+	"compress/gzip"
 	"fmt"
 	"io"
 	"net/http"
+	"slices"
 	"strings"
 	"testing"
 
@@ -107,12 +109,42 @@ var exactRequests = []request{
 	{"POST /call/count", "3", "Accept: text/event-stream"},
 }
 
-// shapeRequests have response bodies that vary or may grow. The status guards against a
+// recentExactRequests are the exactRequests that secondRelease does not support.
+var recentExactRequests = []request{
+	{"PUT /call/size", "bytes", ""},
+	{"PUT /call/total?arg=2", "1\n2\n", "Content-Type: application/x-ndjson"},
+	{"POST /call/total?arg=2", "1\n2\n", "Content-Type: application/x-ndjson"},
+	{"POST /call/add", gzipped("[1,2]"), "Content-Encoding: gzip"},
+	{"POST /call/add?prefer=backend&key=k&header=tenant:blue", "[1,2]", "Mpreg-Header-Zone: a"},
+	{"POST /run", partialGraph, ""},
+}
+
+const partialGraph = `{"refs":"strict","cmds":[{"name":"a","fun":"add","args":[1,2],"at_each":["backend","nowhere"],"optional":{"fallback":0}}]}`
+
+func gzipped(text string) string {
+	var out strings.Builder
+	w := gzip.NewWriter(&out)
+	_, _ = io.WriteString(w, text) // a Builder cannot fail
+	_ = w.Close()
+	return out.String()
+}
+
+// A shapeRequest has a response body that varies or may grow. The status guards against a
 // row that fails in the same unintended way in both versions.
-var shapeRequests = []struct {
+type shapeRequest struct {
 	status int
 	request
-}{
+}
+
+// recentShapeRequests are the shapeRequests that secondRelease does not support.
+var recentShapeRequests = []shapeRequest{
+	{200, request{"POST /run?envelope=true", partialGraph, ""}},
+	{400, request{"POST /call/add?unknown=1", "[1,2]", ""}},
+	{405, request{"PUT /call/add", "[1,2]", ""}},
+	{415, request{"POST /call/add", "[1,2]", "Content-Encoding: br"}},
+}
+
+var shapeRequests = []shapeRequest{
 	{200, request{"GET /", "", ""}},
 	{200, request{"GET /page/mpreg.mjs", "", ""}},
 	{200, request{"GET /openapi.json", "", ""}},
@@ -165,12 +197,18 @@ func TestHTTP(t *testing.T) {
 			}
 			return got, want
 		}
-		for _, r := range exactRequests {
+		exact := exactRequests
+		shaped := shapeRequests
+		if !old.early {
+			exact = slices.Concat(exact, recentExactRequests)
+			shaped = slices.Concat(shaped, recentShapeRequests)
+		}
+		for _, r := range exact {
 			if got, want := compare(r, http.StatusOK); got.body != want.body {
 				t.Errorf("%q: got %q, want %q", r, got.body, want.body)
 			}
 		}
-		for _, r := range shapeRequests {
+		for _, r := range shaped {
 			compare(r.request, r.status)
 		}
 		// The details of a timeout depend on how far the call got, so only its status is compared.

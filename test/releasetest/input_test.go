@@ -1,6 +1,7 @@
 package releasetest_test
 
 import (
+	"fmt"
 	"iter"
 	"log/slog"
 	"strings"
@@ -11,10 +12,10 @@ import (
 	"github.com/mpreg/mpreg/internal/testkit"
 )
 
-// TestInputStreams checks that a call with an input stream is not executed if a released node is on its
-// path, and that a list works instead.
+// TestInputStreams checks that a call with an input stream is not executed if a node of an early release is
+// on its path, and that a list works instead.
 func TestInputStreams(t *testing.T) {
-	eachRelease(t, func(t *testing.T, old, _ *version) {
+	eachEarlyRelease(t, func(t *testing.T, old, _ *version) {
 		released := serve(t, old, "old-1", settings{})
 		today := testkit.Serve(t, mpreg.Config{Name: "new-1", Peers: []string{released.url}})
 		var sums atomic.Int32
@@ -57,5 +58,27 @@ func TestInputStreams(t *testing.T) {
 			}
 		}
 		released.leave()
+	})
+}
+
+// TestInputStreamsAcrossVersions sends input streams from each version's CLI, through a node of either version, to a
+// function of the other.
+func TestInputStreamsAcrossVersions(t *testing.T) {
+	const items = 5000 // more than the flow control window
+	lines := strings.Repeat("1\n", items)
+	eachRecentRelease(t, func(t *testing.T, old, today *version) {
+		bothWays(t, old, today, func(t *testing.T, v, other *version) {
+			provider := serve(t, other, "provider", settings{})
+			entry := serveCommand(t, v, "entry", "--peers", provider.url)
+			entry.awaitRoutes(provider)
+			for _, cli := range []*version{old, today} {
+				for _, args := range []string{"call total 2 --items=-", "call size --input=-"} {
+					out, stderr, _ := script{t, cli, entry.url}.command(lines, strings.Fields(args)...)
+					if want := fmt.Sprintln(2 * items); out != want {
+						t.Errorf("%s mpreg %s: got %s%s, want %s", cli.name, args, out, stderr, want)
+					}
+				}
+			}
+		})
 	})
 }

@@ -1,6 +1,7 @@
 package releasetest_test
 
 import (
+	"bytes"
 	"encoding/json"
 	"reflect"
 	"strings"
@@ -70,6 +71,13 @@ func parse(t testing.TB, text string) (v any) {
 	dec.UseNumber() // 1.0 is not 1
 	testkit.Must(t, dec.Decode(&v))
 	return v
+}
+
+func compact(t *testing.T, text string) string {
+	t.Helper()
+	var out bytes.Buffer
+	testkit.Must(t, json.Compact(&out, []byte(text)))
+	return out.String()
 }
 
 func has(got, want any) bool {

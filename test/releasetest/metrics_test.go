@@ -19,16 +19,22 @@ func TestMetrics(t *testing.T) {
 	})
 }
 
-// metricsWorkload returns a node that has handled local, forwarded, remote, failed and
-// canceled calls.
+// metricsWorkload returns a node that has a CA, has handled local, forwarded, remote, failed and
+// canceled calls, and has lost a provider.
 func metricsWorkload(t *testing.T, v *version) *node {
 	t.Helper()
-	n := serve(t, v, "measured", settings{})
+	n := serve(t, v, "measured", settings{ca: testkit.NewCA(t).File})
 	peer := serve(t, v, "peer", settings{peers: []*node{n}})
 	n.awaitRoutes(n, peer)
 	peer.awaitRoutes(n)
 	for _, function := range []string{"fail", "coded", "add", "nothing"} {
 		n.do(request{route: "POST /call/" + function + "?at=measured"})
+	}
+	if !v.early {
+		worker := dial(t, n)
+		worker.say(`{"role":"server","u":"1","server":{"what":"HELLO","offers":[{"fun":"lost"}]}}`)
+		worker.hear(`{"r":"ADDED"}`)
+		worker.Close()
 	}
 	ws := dial(t, n)
 	ws.say(`{"role":"rpc","u":"1","cmds":[{"name":"a","fun":"stuck","locs":["measured"]}]}`)

@@ -18,7 +18,8 @@ type settings struct {
 	locs    string // besides its name, with a comma in front
 	cluster string
 	token   string
-	open    bool // it has the token, and no authenticator
+	ca      string // a file of CAs to trust
+	open    bool   // it has the token, and no authenticator
 }
 
 // serve starts a node of a version. Its name is also a loc of all its functions, so
@@ -31,6 +32,9 @@ func serve(t *testing.T, v *version, name string, s settings) *node {
 	}
 	if s.cluster != "" {
 		env += "MPREG_CLUSTER_ID=" + s.cluster + " # not the default\n"
+	}
+	if s.ca != "" {
+		env += "MPREG_TLS_CA='" + s.ca + "'\n"
 	}
 	args := []string{"node"}
 	if s.token != "" {

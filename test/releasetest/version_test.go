@@ -14,14 +14,24 @@ import (
 // root is the top of this repository.
 const root = "../.."
 
-// firstRelease has no HTTP API, metrics, access file, contexts, command options or
-// client libraries.
-const firstRelease = "0ba33ea6eec6fe7295688ca20b417d76a00a0bfa"
+const (
+	// firstRelease has no HTTP API, metrics, access file, contexts, command options or
+	// client libraries.
+	firstRelease = "0ba33ea6eec6fe7295688ca20b417d76a00a0bfa"
+
+	// secondRelease has no input streams, attachments, for_each, require_shards, mpregproto,
+	// identity providers or "mpreg check".
+	secondRelease = "fee978a4ff8487cbbe3568ad6377ef5811780948"
+)
+
+// buildTags remove from testdata/program what a release cannot compile.
+var buildTags = map[string]string{firstRelease: "firstrelease,early", secondRelease: "early"}
 
 // version is a build of a release or of the working tree.
 type version struct {
 	name    string // "old" for a release, "new" for the working tree
 	first   bool   // it is firstRelease
+	early   bool   // it is firstRelease or secondRelease
 	tree    string // source directory
 	program string // testdata/program, compiled against it
 	command string // its mpreg binary
@@ -35,7 +45,7 @@ func releases(t *testing.T) (commits []string) {
 			commits = append(commits, commit)
 		}
 	}
-	if len(commits) < 2 || commits[0] != firstRelease {
+	if len(commits) < 3 || commits[0] != firstRelease || commits[1] != secondRelease {
 		t.Fatalf(".ci/released is missing releases: it lists %q", commits)
 	}
 	return commits
@@ -51,6 +61,18 @@ func eachRelease(t *testing.T, test func(t *testing.T, old, today *version)) {
 func eachLaterRelease(t *testing.T, test func(t *testing.T, old, today *version)) {
 	t.Helper()
 	eachCommit(t, releases(t)[1:], test)
+}
+
+// eachEarlyRelease runs test with firstRelease and secondRelease.
+func eachEarlyRelease(t *testing.T, test func(t *testing.T, old, today *version)) {
+	t.Helper()
+	eachCommit(t, releases(t)[:2], test)
+}
+
+// eachRecentRelease is eachRelease for features that secondRelease lacks.
+func eachRecentRelease(t *testing.T, test func(t *testing.T, old, today *version)) {
+	t.Helper()
+	eachCommit(t, releases(t)[2:], test)
 }
 
 // bothWays runs test with the two versions in either order.
@@ -84,8 +106,12 @@ func eachCommit(t *testing.T, commits []string, test func(t *testing.T, old, tod
 	}
 }
 
-// unpacked returns the source of a commit.
+// unpacked returns the source of a commit. Go's build cache is keyed by directory, so .ci/run passes
+// the one in which it has already compiled the releases.
 func unpacked(commit string) (string, error) {
+	if dir := os.Getenv("MPREG_TEST_RELEASED_DIR"); dir != "" {
+		return filepath.Join(dir, commit), nil
+	}
 	return once("source of "+commit, func() (string, error) {
 		dir := filepath.Join(scratch, commit)
 		if err := os.Mkdir(dir, 0o700); err != nil {
@@ -111,12 +137,16 @@ func built(name, tree string) (*version, error) {
 		if err := writeModule(module, tree); err != nil {
 			return nil, err
 		}
-		v := &version{name, filepath.Base(tree) == firstRelease, tree, filepath.Join(dir, "program"), filepath.Join(dir, "mpreg")}
-		tags := "-tags="
-		if v.first {
-			tags += "firstrelease"
+		commit := filepath.Base(tree)
+		v := &version{
+			name:    name,
+			first:   commit == firstRelease,
+			early:   commit == firstRelease || commit == secondRelease,
+			tree:    tree,
+			program: filepath.Join(dir, "program"),
+			command: filepath.Join(dir, "mpreg"),
 		}
-		if err := compile(module, v.program, tags, "."); err != nil {
+		if err := compile(module, v.program, "-tags="+buildTags[commit], "."); err != nil {
 			return nil, fmt.Errorf("the program does not compile with the %s version: %w", name, err)
 		}
 		return v, compile(tree, v.command, "./cmd/mpreg")
@@ -149,7 +179,7 @@ func writeModule(dir, tree string) error {
 // compile builds with the flags of the other tests, so that Go's cache has the standard
 // library and all modules already.
 func compile(dir, binary string, args ...string) error {
-	cmd := exec.Command("go", append([]string{"build", "-buildvcs=false", "-mod=mod", "-o", binary}, args...)...)
+	cmd := exec.Command("go", append([]string{"build", "-buildvcs=false", "-mod=mod", "-ldflags=-s", "-o", binary}, args...)...)
 	cmd.Dir = dir
 	cmd.Env = append(os.Environ(), "GOWORK=off")
 	_, err := output(cmd)

@@ -63,7 +63,7 @@ func TestWorkerPrograms(t *testing.T) {
 			}
 			for _, entry := range []*node{b, a} {
 				out := script{t, old, entry.url}.output("call", "-o", "json", call.function, `["to","be"]`, "--loc", call.loc)
-				if out != call.want+"\n" {
+				if compact(t, out) != compact(t, call.want) { // the CLIs of releases differ in spacing
 					t.Errorf("through %s: got %s, want %s", entry.name, out, call.want)
 				}
 			}

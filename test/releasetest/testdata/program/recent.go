@@ -1,0 +1,49 @@
+//go:build !early
+
+package main
+
+import (
+	"errors"
+	"io"
+	"iter"
+
+	"google.golang.org/protobuf/types/descriptorpb"
+	"google.golang.org/protobuf/types/known/durationpb"
+	"google.golang.org/protobuf/types/known/structpb"
+	"google.golang.org/protobuf/types/known/timestamppb"
+	"google.golang.org/protobuf/types/known/typepb"
+
+	"github.com/mpreg/mpreg"
+	_ "github.com/mpreg/mpreg/mpregproto"
+)
+
+// messages covers the kinds of fields that mpregproto encodes in its own way.
+type messages struct {
+	Scalars  *descriptorpb.UninterpretedOption
+	Field    *typepb.Field
+	Time     *timestamppb.Timestamp
+	Duration *durationpb.Duration
+	Value    *structpb.Value
+	Nil      *typepb.Option
+}
+
+// registerRecent registers the functions that need the third release.
+func registerRecent(r *mpreg.Registry) error {
+	return errors.Join(
+		r.Register("total", total),
+		r.Register("size", func(body io.Reader) (int64, error) { return io.Copy(io.Discard, body) }),
+		r.Register("messages", func(m messages) messages { return m }),
+		r.Register("field_name", (*typepb.Field).GetJsonName),
+	)
+}
+
+func total(factor int, numbers iter.Seq2[int, error]) (int, error) {
+	sum := 0
+	for n, err := range numbers {
+		if err != nil {
+			return 0, err
+		}
+		sum += factor * n
+	}
+	return sum, nil
+}
