@@ -22,16 +22,22 @@ import (
 	"github.com/mpreg/mpreg"
 )
 
-// build compiles this command and returns the binary's path.
+// binaryDir holds the binary that build compiles. TestMain creates it.
+var binaryDir string
+
+var compile = sync.OnceValues(func() ([]byte, error) {
+	// No version control stamp: git may refuse to read this clone.
+	return exec.Command("go", "build", "-buildvcs=false", "-ldflags=-s", "-o", binaryDir, ".").CombinedOutput()
+})
+
+// build compiles this command, once for all tests, and returns the binary's path.
 func build(t *testing.T) string {
 	t.Helper()
-	binary := filepath.Join(t.TempDir(), "mpreg")
-	// No version control stamp: git may refuse to read this clone.
-	compile := exec.CommandContext(t.Context(), "go", "build", "-buildvcs=false", "-o", binary, ".")
-	if out, err := compile.CombinedOutput(); err != nil {
+	out, err := compile()
+	if err != nil {
 		t.Fatalf("go build: %v\n%s", err, out)
 	}
-	return binary
+	return filepath.Join(binaryDir, "mpreg")
 }
 
 // caller calls echo until a call is refused, and checks every answer.

@@ -1,9 +1,23 @@
 package doctest_test
 
 import (
+	"os"
 	"testing"
 
 	"go.uber.org/goleak"
 )
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+// binaryDir holds the programs that build compiles.
+var binaryDir string
+
+func TestMain(m *testing.M) {
+	var err error
+	binaryDir, err = os.MkdirTemp("", "doctest-")
+	if err != nil {
+		panic(err)
+	}
+	goleak.VerifyTestMain(m, goleak.Cleanup(func(status int) {
+		_ = os.RemoveAll(binaryDir)
+		os.Exit(status)
+	}))
+}

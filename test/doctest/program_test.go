@@ -2,6 +2,7 @@ package doctest_test
 
 import (
 	"os"
+	"os/exec"
 	"path/filepath"
 	"regexp"
 	"strings"
@@ -40,13 +41,14 @@ func TestQuickStart(t *testing.T) {
 	// go mod tidy would download the test dependencies of imported packages. This works offline.
 	testkit.Must(t, os.WriteFile("go.sum", []byte(sums), 0o600))
 	t.Setenv("GOFLAGS", os.Getenv("GOFLAGS")+" -mod=mod")
+	bypassSymlink(t)
 	for _, block := range both.blocks("go") {
 		if match := programHeader.FindStringSubmatch(block); match != nil {
 			testkit.Must(t, os.MkdirAll(filepath.Dir(match[1]), 0o700))
 			testkit.Must(t, os.WriteFile(match[1], []byte(block), 0o600))
 		}
 	}
-	run(t, "go", "build", "-o", "bin/", "./...")
+	run(t, "go", "build", "-ldflags=-s", "-o", "bin/", "./...")
 	start := func(line string) (stop func()) { // go run does not forward signals
 		return terminal(t, strings.Replace(line, "go run ./", "bin/", 1), os.Interrupt)
 	}
@@ -63,4 +65,16 @@ func TestQuickStart(t *testing.T) {
 	awaitNode(t, regexp.MustCompile(`ws://\S+`).FindString(configured.block(t, "console")))
 	session(t, configured)
 	session(t, both.section(t, "Run a node inside your program"))
+}
+
+// bypassSymlink checks that the current module points to the clone, and then points it there by the clone's
+// own path. Go's build cache is keyed by path, so it would compile the library again through the link.
+func bypassSymlink(t *testing.T) {
+	t.Helper()
+	const module = "github.com/mpreg/mpreg"
+	dir, err := exec.CommandContext(t.Context(), "go", "list", "-m", "-f", "{{.Dir}}", module).Output()
+	testkit.Must(t, err)
+	got, err := os.Readlink(strings.TrimSpace(string(dir)))
+	testkit.Must(t, err)
+	run(t, "go", "mod", "edit", "-replace="+module+"="+got)
 }

@@ -1,15 +1,20 @@
 package doctest_test
 
 import (
+	"os"
 	"syscall"
 	"testing"
+
+	"github.com/mpreg/mpreg/internal/testkit"
 )
 
 // TestService follows the README of examples/service.
 func TestService(t *testing.T) {
 	d := onFreePorts(t, read(t, "examples/service/README.md"), "wss")
 	shop := besideClone(t) + "/shop/"
-	run(t, "go", "build", "-C", root, "-buildvcs=false", "-o", shop, "./cmd/mpreg", "./examples/service")
+	testkit.Must(t, os.Mkdir(shop, 0o700))
+	testkit.Must(t, os.Symlink(build(t, "./cmd/mpreg"), shop+"mpreg"))
+	testkit.Must(t, os.Symlink(build(t, "./examples/service"), shop+"service"))
 	t.Chdir(shop)
 	steps := d.section(t, "Run").blocks("sh")
 	if len(steps) != 2 {

@@ -24,11 +24,13 @@ func onFreePorts(t *testing.T, d document, scheme string) document {
 	return d
 }
 
-// build compiles a program of the repository and returns its path.
+// build compiles a program of the repository and returns its path. The go command links it only once,
+// because it finds the file up to date afterwards.
 func build(t *testing.T, pkg string) string {
 	t.Helper()
-	program := filepath.Join(t.TempDir(), filepath.Base(pkg))
-	run(t, "go", "build", "-C", root, "-race=false", "-buildvcs=false", "-o", program, pkg)
+	name := filepath.Base(pkg)
+	program := filepath.Join(binaryDir, name, name) // alone in its directory, which install adds to PATH
+	run(t, "go", "build", "-C", testkit.Root(), "-race=false", "-buildvcs=false", "-ldflags=-s", "-o", program, pkg)
 	return program
 }
 

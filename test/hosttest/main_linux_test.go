@@ -39,7 +39,7 @@ var mpregBinary = sync.OnceValues(func() (string, error) {
 	}
 	binary := filepath.Join(directory, "mpreg")
 	// No version control stamp: git may refuse to read this clone.
-	build := exec.Command("go", "build", "-race=false", "-buildvcs=false", "-o", binary, "github.com/mpreg/mpreg/cmd/mpreg")
+	build := exec.Command("go", "build", "-race=false", "-buildvcs=false", "-ldflags=-s", "-o", binary, "github.com/mpreg/mpreg/cmd/mpreg")
 	if out, err := build.CombinedOutput(); err != nil {
 		return "", fmt.Errorf("go build: %w\n%s", err, out)
 	}
