@@ -26,14 +26,7 @@ import (
 // MPREG_TEST_PROMETHEUS=require says that it is there.
 func tool(t *testing.T, name string) string {
 	t.Helper()
-	path, err := exec.LookPath(name)
-	if err != nil {
-		if os.Getenv("MPREG_TEST_PROMETHEUS") == "require" {
-			t.Fatal(err)
-		}
-		t.Skipf("SKIPPED, the dashboard is not held against Prometheus: %v", err)
-	}
-	return path
+	return testkit.Program(t, "MPREG_TEST_PROMETHEUS", name)
 }
 
 // scraper is a Prometheus server that scrapes nodes until the test ends.

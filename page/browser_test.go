@@ -28,18 +28,7 @@ type browser struct {
 // openBrowser starts a browser that runs until the test ends. It finds no host but this one.
 func openBrowser(t *testing.T) *browser {
 	t.Helper()
-	program := ""
-	for _, name := range []string{"chromium", "chromium-browser", "google-chrome"} {
-		if path, err := exec.LookPath(name); err == nil && program == "" {
-			program = path
-		}
-	}
-	if program == "" {
-		if os.Getenv("MPREG_TEST_BROWSER") == "require" {
-			t.Fatal("MPREG_TEST_BROWSER=require, and there is no Chromium on the PATH")
-		}
-		t.Skip("there is no Chromium")
-	}
+	program := testkit.Browser(t)
 	dir := t.TempDir()
 	ctx, leave := context.WithCancel(context.Background())
 	cmd := exec.CommandContext(ctx, program, "--headless", "--no-sandbox", "--disable-gpu", "--disable-dev-shm-usage",

@@ -60,6 +60,9 @@ func TestComplete(t *testing.T) {
 // TestCompletionScripts has each shell read its script and complete a line. The
 // functions of zsh's line editor work only in a terminal, so the test has its own.
 func TestCompletionScripts(t *testing.T) {
+	if testing.Short() {
+		t.Skip("-short leaves out tests that need bash, zsh and fish")
+	}
 	binary := build(t)
 	t.Setenv("PATH", filepath.Dir(binary)+string(os.PathListSeparator)+os.Getenv("PATH"))
 	for shell, test := range map[string]struct{ line, want string }{

@@ -15,6 +15,9 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 // Each loc has its own model, which classifies nearly all held-out rows
 // correctly.
 func TestRun(t *testing.T) {
+	if testing.Short() {
+		t.Skip("-short leaves out tests that need Python")
+	}
 	if exec.CommandContext(t.Context(), "/usr/bin/python3", "-c", "import sklearn, websockets").Run() != nil {
 		if os.Getenv("MPREG_TEST_MODELS") == "require" {
 			t.Fatal("MPREG_TEST_MODELS=require, but /usr/bin/python3 has no scikit-learn")

@@ -56,6 +56,9 @@ func absent(t *testing.T) map[string]error {
 }
 
 func TestRun(t *testing.T) {
+	if testing.Short() {
+		t.Skip("-short leaves out tests that need Python and Node.js")
+	}
 	missing := absent(t)
 	for l, why := range missing {
 		t.Logf("%s is not tested: %v", l, why)

@@ -23,8 +23,11 @@ func TestSimChaos(t *testing.T) {
 		return
 	}
 	runs := 20
-	if *longFlag {
+	switch {
+	case *longFlag:
 		runs = 400
+	case testing.Short():
+		runs = 4
 	}
 	results := make([]result, runs)
 	t.Run("runs", func(t *testing.T) {

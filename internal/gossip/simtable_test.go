@@ -20,6 +20,8 @@ func TestSimScenarios(t *testing.T) {
 		sizes = []size{{*nodesFlag, *mixedFlag}}
 	case *longFlag:
 		sizes = []size{{10, false}, {30, false}, {100, false}, {100, true}, {300, false}, {1000, false}}
+	case testing.Short():
+		sizes = []size{{10, false}, {30, true}}
 	}
 	seed := max(*seedFlag, 1)
 	table := make([]metrics, len(sizes))

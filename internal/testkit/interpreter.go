@@ -74,6 +74,7 @@ const currentPython = "MPREG_TEST_CURRENT_PYTHON"
 
 func findPython(t testing.TB, name string, modules []string, programs ...string) Interpreter {
 	t.Helper()
+	SkipIfShort(t, "Python")
 	modules = append([]string{"websockets"}, modules...)
 	const probe = "import importlib.util, sys; sys.exit(not all(map(importlib.util.find_spec, sys.argv[1:])))"
 	for _, program := range programs {
@@ -95,6 +96,7 @@ func findPython(t testing.TB, name string, modules []string, programs ...string)
 // MPREG_TEST_NODE=require.
 func NodeJS(t testing.TB) Interpreter {
 	t.Helper()
+	SkipIfShort(t, "Node.js")
 	for _, args := range [][]string{
 		{"node"},
 		{"node", "--experimental-websocket", "--disable-warning=ExperimentalWarning"},
@@ -112,20 +114,12 @@ func NodeJS(t testing.TB) Interpreter {
 // skipped, or fails if MPREG_TEST_NPM=require.
 func NodeModules(t testing.TB) string {
 	t.Helper()
+	SkipIfShort(t, "Node.js")
 	dir := Root("clients", "js", "node_modules")
 	if _, err := os.Stat(dir); err != nil {
 		Missing(t, "MPREG_TEST_NPM", "`npm ci` in clients/js")
 	}
 	return dir
-}
-
-// Missing skips a test that lacks a tool, or fails it if the variable is set to "require".
-func Missing(t testing.TB, variable, tool string) {
-	t.Helper()
-	if os.Getenv(variable) == "require" {
-		t.Fatalf("%s=require, but this test lacks %s", variable, tool)
-	}
-	t.Skipf("this test needs %s", tool)
 }
 
 var probes sync.Map // command line -> func() bool

@@ -27,6 +27,7 @@ const (
 // drained and frozen, workers are killed, and functions are replaced. It goes on in rounds. After each
 // all must be at rest, and its calls are compared with what the nodes and workers have recorded.
 func TestSoak(t *testing.T) {
+	testkit.SkipIfShort(t, "a cluster of processes under load")
 	lasts := soakRound
 	if *soak == 0 {
 		lasts = time.Second

@@ -6,7 +6,6 @@ import (
 	"io"
 	"net/http"
 	"net/http/httptest"
-	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
@@ -24,25 +23,10 @@ const outcome = await cluster.call("add", 1, 2).catch((e) => e.message);
 await fetch("/outcome", { method: "POST", body: String(outcome) });
 </script>`
 
-// browser returns the command of a browser.
-func browser(t *testing.T) string {
-	t.Helper()
-	for _, name := range []string{"chromium", "chromium-browser", "google-chrome"} {
-		if path, err := exec.LookPath(name); err == nil {
-			return path
-		}
-	}
-	if os.Getenv("MPREG_TEST_BROWSER") == "require" {
-		t.Fatal("MPREG_TEST_BROWSER=require, and there is no Chromium on the PATH")
-	}
-	t.Skip("there is no Chromium")
-	return ""
-}
-
 // TestPage: a page from another port calls a function if the node has the setting for that, and otherwise
 // not.
 func TestPage(t *testing.T) {
-	program := browser(t)
+	program := testkit.Browser(t)
 	for name, test := range map[string]struct {
 		listed bool
 		want   string

@@ -58,7 +58,7 @@ cluster.offer({ first: (array) => array[0] }).ready.then(async () => {
 // runBundlesInBrowser loads all browser bundles in one page, whose policy forbids eval.
 func runBundlesInBrowser(t *testing.T, dir, modules string) {
 	t.Helper()
-	program := browser(t)
+	program := testkit.Browser(t)
 	outcomes := make(chan string, 1+2*len(bundlers))
 	pages := http.NewServeMux()
 	server := httptest.NewServer(pages)

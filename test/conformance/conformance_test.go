@@ -86,6 +86,16 @@ func (p path) runs(s scenario) bool {
 // spend much of their time waiting for timers.
 const concurrentPaths = 8
 
+// shortPaths are the paths that run with -short. They have every caller and executor that needs only Go.
+var shortPaths = []string{
+	"go-json,remote,bare",
+	"go-cbor,worker,secured",
+	"in-process,local,bare",
+	"websocket,local,secured",
+	"http,remote,secured",
+	"cli,local,bare",
+}
+
 func TestConformance(t *testing.T) {
 	var running sync.WaitGroup
 	slots := make(chan struct{}, concurrentPaths)
@@ -101,6 +111,9 @@ func TestConformance(t *testing.T) {
 
 // testPath runs the scenarios in sequence, on one cluster and one connection.
 func testPath(t *testing.T, p path) {
+	if testing.Short() && !slices.Contains(shortPaths, p.String()) {
+		t.Skip("-short runs only shortPaths")
+	}
 	if l := p.caller.language; l != nil {
 		p.callerScript = startScript(t, l(t, p.profile), "caller", p.caller.name)
 	}

@@ -46,6 +46,14 @@ func TestExclusions(t *testing.T) {
 	}
 }
 
+func TestShortPathsExist(t *testing.T) {
+	for _, name := range shortPaths {
+		if !slices.ContainsFunc(paths(), func(p path) bool { return p.String() == name }) {
+			t.Errorf("no path is named %q", name)
+		}
+	}
+}
+
 func (s scenario) matches(pattern string) bool {
 	ok, _ := filepath.Match(pattern, s.name)
 	return ok

@@ -126,12 +126,7 @@ func TestGoClient(t *testing.T) {
 // TestTypeScriptClient runs testdata/typescript with the types that openapi-typescript generates.
 func TestTypeScriptClient(t *testing.T) {
 	t.Parallel()
-	if _, err := exec.LookPath("npm"); err != nil {
-		if os.Getenv("MPREG_TEST_NPM") == "require" {
-			t.Fatal("MPREG_TEST_NPM=require, and npm is not on the PATH")
-		}
-		t.Skip("npm is not on the PATH")
-	}
+	testkit.Program(t, "MPREG_TEST_NPM", "npm")
 	dir := t.TempDir()
 	testkit.Must(t, os.CopyFS(dir, os.DirFS("testdata/typescript")))
 	base := describedAPI(t, dir)

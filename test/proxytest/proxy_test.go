@@ -88,16 +88,7 @@ func startProxies(t *testing.T, cfg mpreg.Config) (*cluster, []*proxy) {
 
 func findProgram(t *testing.T, name string) string {
 	t.Helper()
-	for _, candidate := range []string{name, "/usr/sbin/" + name} { // which is only on root's PATH
-		if path, err := exec.LookPath(candidate); err == nil {
-			return path
-		}
-	}
-	if os.Getenv("MPREG_TEST_PROXIES") == "require" {
-		t.Fatalf("%s is not installed", name)
-	}
-	t.Skipf("%s is not installed", name)
-	return ""
+	return testkit.Program(t, "MPREG_TEST_PROXIES", name, "/usr/sbin/"+name) // which is only on root's PATH
 }
 
 // deployFile returns a file of deploy with the given replacements. Each must apply, so that a proxy

@@ -9,6 +9,8 @@ import (
 	"strings"
 	"sync"
 	"testing"
+
+	"github.com/mpreg/mpreg/internal/testkit"
 )
 
 // root is the top of this repository.
@@ -84,6 +86,7 @@ func bothWays(t *testing.T, old, today *version, test func(t *testing.T, v, othe
 
 func eachCommit(t *testing.T, commits []string, test func(t *testing.T, old, today *version)) {
 	t.Helper()
+	testkit.SkipIfShort(t, "builds of the releases")
 	for _, commit := range commits {
 		t.Run(commit[:7], func(t *testing.T) {
 			released, err := unpacked(commit)
