@@ -60,14 +60,36 @@ func (i Interpreter) With(env ...string) Interpreter {
 // test is skipped, or fails if MPREG_TEST_PYTHON=require.
 func Python(t testing.TB, modules ...string) Interpreter {
 	t.Helper()
-	return findPython(t, "python", modules, "/usr/bin/python3", "python3", os.Getenv(currentPython))
+	return findPython(t, "python", withWebsockets(modules), "/usr/bin/python3", "python3", os.Getenv(currentPython))
 }
 
 // CurrentPython is like [Python], but prefers the one in MPREG_TEST_CURRENT_PYTHON, which .ci/run sets
 // to a Python with current packages, mypy and pip.
 func CurrentPython(t testing.TB, modules ...string) Interpreter {
 	t.Helper()
-	return findPython(t, "current-python", modules, os.Getenv(currentPython), "python3", "/usr/bin/python3")
+	return findPython(t, "current-python", withWebsockets(modules), os.Getenv(currentPython), "python3", "/usr/bin/python3")
+}
+
+// BarePython is like [Python] for scripts that need only the standard library.
+func BarePython(t testing.TB) Interpreter {
+	t.Helper()
+	return findPython(t, "bare-python", nil, "/usr/bin/python3", "python3", os.Getenv(currentPython))
+}
+
+// RequireModules skips the test if the Python i lacks one of the modules, or fails it if
+// MPREG_TEST_PYTHON=require. It lets the tests that do not need them run with the same interpreter.
+func (i Interpreter) RequireModules(t testing.TB, modules ...string) {
+	t.Helper()
+	if !hasModules(i.Args[0], modules) {
+		Missing(t, "MPREG_TEST_PYTHON", strings.Join(modules, " and ")+" in "+i.Args[0])
+	}
+}
+
+func withWebsockets(modules []string) []string { return append([]string{"websockets"}, modules...) }
+
+func hasModules(python string, modules []string) bool {
+	const probe = "import importlib.util, sys; sys.exit(not all(map(importlib.util.find_spec, sys.argv[1:])))"
+	return succeeds(slices.Concat([]string{python, "-c", probe}, modules))
 }
 
 const currentPython = "MPREG_TEST_CURRENT_PYTHON"
@@ -75,10 +97,8 @@ const currentPython = "MPREG_TEST_CURRENT_PYTHON"
 func findPython(t testing.TB, name string, modules []string, programs ...string) Interpreter {
 	t.Helper()
 	SkipIfShort(t, "Python")
-	modules = append([]string{"websockets"}, modules...)
-	const probe = "import importlib.util, sys; sys.exit(not all(map(importlib.util.find_spec, sys.argv[1:])))"
 	for _, program := range programs {
-		if program != "" && succeeds(slices.Concat([]string{program, "-c", probe}, modules)) {
+		if program != "" && hasModules(program, modules) {
 			// Bytecode is cached outside the repository, because compiling the SDK slows down every start.
 			cache, _ := os.UserCacheDir()
 			return Interpreter{name, ".py", []string{program}, []string{
@@ -88,7 +108,7 @@ func findPython(t testing.TB, name string, modules []string, programs ...string)
 			}}
 		}
 	}
-	Missing(t, "MPREG_TEST_PYTHON", "a Python with "+strings.Join(modules, ", "))
+	Missing(t, "MPREG_TEST_PYTHON", strings.Join(append([]string{"Python"}, modules...), ", "))
 	return Interpreter{}
 }
 

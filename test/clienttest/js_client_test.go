@@ -14,13 +14,16 @@ import (
 )
 
 // eachWebSocket runs test in parallel with the built-in WebSocket of Node.js and with the ws package.
+// Without `npm ci`, the former skips only the JavaScript tests that need a package.
 func eachWebSocket(t *testing.T, test func(t *testing.T, node testkit.Interpreter)) {
 	t.Helper()
 	node := testkit.NodeJS(t)
-	testkit.NodeModules(t)
 	for _, socket := range []string{"built-in", "ws"} {
 		t.Run(socket, func(t *testing.T) {
 			t.Parallel()
+			if socket == "ws" {
+				testkit.NodeModules(t)
+			}
 			test(t, node.With("MPREG_TEST_SOCKET="+socket))
 		})
 	}

@@ -27,8 +27,8 @@ const pythonWorkerScript = "testdata/python_worker_functions.py"
 // forEachWorkerPython runs a test with the oldest and the current Python packages.
 func forEachWorkerPython(t *testing.T, test func(t *testing.T, python testkit.Interpreter)) {
 	t.Helper()
-	t.Run("oldest", func(t *testing.T) { test(t, testkit.Python(t, "numpy", "cbor2")) })
-	t.Run("current", func(t *testing.T) { test(t, testkit.CurrentPython(t, "numpy", "cbor2")) })
+	t.Run("oldest", func(t *testing.T) { test(t, testkit.Python(t)) })
+	t.Run("current", func(t *testing.T) { test(t, testkit.CurrentPython(t)) })
 }
 
 // startPythonWorker starts the worker script, which is killed when the test ends.
@@ -67,6 +67,7 @@ func holdPythonWorker(t *testing.T, s *mpreg.Server) <-chan testkit.Outcome[any]
 
 func TestPythonWorkerValuesAndErrors(t *testing.T) {
 	forEachWorkerPython(t, func(t *testing.T, python testkit.Interpreter) {
+		python.RequireModules(t, "numpy", "cbor2")
 		const limit = 1 << 20
 		s := testkit.Serve(t, mpreg.Config{MaxMessageBytes: limit})
 		startPythonWorker(t, python, "thread", s.URL())
@@ -103,6 +104,7 @@ func TestPythonWorkerValuesAndErrors(t *testing.T) {
 
 func TestPythonWorkerValuesArriveIntact(t *testing.T) {
 	forEachWorkerPython(t, func(t *testing.T, python testkit.Interpreter) {
+		python.RequireModules(t, "numpy", "cbor2")
 		if got := python.Run(t, "testdata/python_worker_values.py", testkit.Serve(t, mpreg.Config{}).URL()); got != "15 values\n" {
 			t.Error(got)
 		}
@@ -148,7 +150,7 @@ func TestPythonWorkerMultiprocessing(t *testing.T) {
 }
 
 func TestPythonWorkerSIGTERMLosesNoCall(t *testing.T) {
-	python := testkit.Python(t, "numpy", "cbor2")
+	python := testkit.Python(t)
 	s := testkit.Serve(t, mpreg.Config{})
 	leaving := startPythonWorker(t, python, "main", s.URL())
 	staying := startPythonWorker(t, python, "main", s.URL())
@@ -181,7 +183,7 @@ func TestPythonWorkerSIGTERMLosesNoCall(t *testing.T) {
 func TestPythonWorkerMovesDuringDrain(t *testing.T) {
 	first, port := testkit.NewServer(t, mpreg.Config{}), testkit.FreePort(t)
 	stop := testkit.Run(t, first)
-	startPythonWorker(t, testkit.Python(t, "numpy", "cbor2"), "main", first.URL(), "ws://127.0.0.1:"+port)
+	startPythonWorker(t, testkit.Python(t), "main", first.URL(), "ws://127.0.0.1:"+port)
 	held := holdPythonWorker(t, first)
 	// It starts only now, or the worker could choose it when the first node is slow to respond.
 	number, _ := strconv.Atoi(port)

@@ -9,11 +9,14 @@ import (
 // TestPythonUnits runs the Python SDK's unit tests with the oldest supported packages and with current ones.
 func TestPythonUnits(t *testing.T) {
 	t.Parallel()
-	modules := []string{"cbor2", "numpy", "pydantic"}
-	for _, python := range []testkit.Interpreter{testkit.Python(t, modules...), testkit.CurrentPython(t, modules...)} {
+	for _, python := range []testkit.Interpreter{testkit.Python(t), testkit.CurrentPython(t)} {
 		t.Run(python.Name, func(t *testing.T) {
 			t.Parallel()
-			python.Run(t, "-m", "unittest", "discover", "-s", testkit.Root("clients", "python", "tests"))
+			runIn(t, testkit.Root("clients", "python"), python, "-m", "unittest")
+			// unittest skips the tests that need a missing package. These subtests report that.
+			for _, module := range []string{"cbor2", "numpy", "pydantic"} {
+				t.Run("with "+module, func(t *testing.T) { python.RequireModules(t, module) })
+			}
 		})
 	}
 }

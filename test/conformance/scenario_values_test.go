@@ -22,6 +22,9 @@ func roundTrip(c *cell) {
 }
 
 func byteValues(c *cell) {
+	if c.executor == javascriptWorker { // it returns a Buffer, whose JSON form is not base64
+		c.requireBinaryValues()
+	}
 	c.wantResult(c.do(call("reverse", []byte{0, 'a', 0xfe, 0xff})), []byte{0xff, 0xfe, 'a', 0})
 }
 
@@ -36,7 +39,17 @@ func binaryCall(fun, kind string, value any) request {
 	return r
 }
 
+// requireBinaryValues skips the cell if an SDK on its path lacks the packages for binary values.
+func (c *cell) requireBinaryValues() {
+	for _, s := range []*script{c.callerScript, c.workerScript} {
+		if s != nil {
+			s.requireBinaryValues(c.T)
+		}
+	}
+}
+
 func binaryArguments(c *cell) {
+	c.requireBinaryValues()
 	data := bytes.Repeat([]byte{0, 'a', 0xfe, 0xff}, 20<<10) // more than one frame
 	want := slices.Clone(data)
 	slices.Reverse(want)
@@ -46,6 +59,7 @@ func binaryArguments(c *cell) {
 }
 
 func binaryResults(c *cell) {
+	c.requireBinaryValues()
 	for kind, value := range map[string]any{binaryBytes: []byte{0, 0xff}, binaryFloats: []float32{0.5, -1.25}} {
 		got := c.do(binaryCall("identity", kind, value))
 		c.wantResult(got, value)

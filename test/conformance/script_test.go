@@ -17,11 +17,12 @@ import (
 // A script is a long-lived process that uses an SDK for all callers or workers of one path. Either
 // side invokes operations of the other, with one JSON object per line of standard input and output.
 type script struct {
-	t       *testing.T
-	lastID  atomic.Int64
-	replies sync.Map // operation ID -> chan json.RawMessage
-	objects sync.Map // object ID -> object
-	exited  chan struct{}
+	t           *testing.T
+	interpreter testkit.Interpreter
+	lastID      atomic.Int64
+	replies     sync.Map // operation ID -> chan json.RawMessage
+	objects     sync.Map // object ID -> object
+	exited      chan struct{}
 
 	writing sync.Mutex
 	stdin   io.WriteCloser
@@ -44,14 +45,23 @@ type language func(t *testing.T, profile string) testkit.Interpreter
 // python tests the oldest supported packages in one profile, and current ones in the other.
 func python(t *testing.T, profile string) testkit.Interpreter {
 	if profile == bare {
-		return testkit.Python(t, "cbor2", "numpy")
+		return testkit.Python(t)
 	}
-	return testkit.CurrentPython(t, "cbor2", "numpy")
+	return testkit.CurrentPython(t)
 }
 
 func javascript(t *testing.T, _ string) testkit.Interpreter {
-	testkit.NodeModules(t)
 	return testkit.NodeJS(t)
+}
+
+// requireBinaryValues skips the test if the script's SDK lacks the optional packages for CBOR and arrays.
+func (s *script) requireBinaryValues(t *testing.T) {
+	t.Helper()
+	if s.interpreter.Extension == ".py" {
+		s.interpreter.RequireModules(t, "cbor2", "numpy")
+	} else {
+		testkit.NodeModules(t)
+	}
 }
 
 // startScript runs a file of testdata until the test ends. The script exits when its input does.
@@ -65,7 +75,7 @@ func startScript(t *testing.T, in testkit.Interpreter, name string, args ...stri
 	testkit.Must(t, err)
 	testkit.Must(t, cmd.Start())
 
-	s := &script{t: t, stdin: stdin, exited: make(chan struct{})}
+	s := &script{t: t, interpreter: in, stdin: stdin, exited: make(chan struct{})}
 	var running sync.WaitGroup
 	running.Go(func() { s.read(stdout, &running) })
 	t.Cleanup(func() {

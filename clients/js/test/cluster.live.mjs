@@ -2,10 +2,8 @@
 // describes in the .env file of the working directory.
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
-import { test } from "node:test";
-import * as cbor from "cborg";
 import { Keywords } from "../mpreg.mjs";
-import { client, failure, outcome } from "./support.mjs";
+import { client, failure, load, outcome, test } from "./support.mjs";
 
 test("the TLS options work with an explicit URL, and a missing CA is explained", async (t) => {
   const env = Object.fromEntries(readFileSync(".env", "utf8").trim().split("\n").map((line) => line.split("=")));
@@ -14,9 +12,9 @@ test("the TLS options work with an explicit URL, and a missing CA is explained",
   assert.match((await failure(client(t, env.MPREG_URL).call("echo", 1))).message, /certificate.*set MPREG_TLS_CA/);
 });
 
-for (const [name, options] of Object.entries({ JSON: {}, CBOR: { cbor } })) {
+for (const name of ["JSON", "CBOR"]) {
   test(`Go functions receive values in ${name}`, async (t) => {
-    const cluster = client(t, undefined, options);
+    const cluster = client(t, undefined, name === "CBOR" ? { cbor: await load("cborg") } : {});
     const args = [Buffer.from([1, 2]), new Date(86_400_000), new Float32Array([1.5, 2]), new Map([["a", 1]]), new Set(["x"]), 2n ** 63n - 1n, -0, 2 ** 53];
     assert.equal(await cluster.call("show", ...args), "0102 86400 [1.5 2] map[a:1] [x] 9223372036854775807 0 9007199254740992");
     assert.deepEqual(await cluster.call("echos", 2n ** 70n, 1e21, 2 ** 60), [2n ** 70n, 1e21, 2 ** 60]);
@@ -24,6 +22,7 @@ for (const [name, options] of Object.entries({ JSON: {}, CBOR: { cbor } })) {
 }
 
 test("values keep their types between a caller and a worker, with CBOR", async (t) => {
+  const cbor = await load("cborg");
   const cluster = client(t, undefined, { cbor });
   await client(t, undefined, { cbor }).offer({ same: (...args) => args, *items(value) { yield value; } }).ready;
   const values = [

@@ -22,7 +22,7 @@ test("executed does not decrease when a retry is rejected", async (t) => {
   const { cluster, peer } = await connected(t, [a, b]);
   const call = failure(cluster.with({ idempotent: true }).call("f"));
   await peer.next();
-  peer.ws.terminate();
+  peer.tcp.destroy();
   const second = await b.next();
   second.fail(await second.next(), 1001, { executed: "no", command: "f" });
   const { code, executed, details } = await call;
@@ -67,7 +67,7 @@ test("a call survives a load balancer that picks several stopping nodes", async 
 test("a call waits for its only node to restart", async (t) => {
   stopClock(t);
   let refusals = 0;
-  const node = await fakeNode(t, { verifyClient: (_, done) => done(refusals-- <= 0, 503) });
+  const node = await fakeNode(t, { accept: () => refusals-- <= 0 });
   const { cluster, peer } = await connected(t, [node]);
   refusals = 2;
   peer.ws.close(1001, "drained");
@@ -209,11 +209,11 @@ test("a long upload gets more time while its node accepts connections", async (t
   const { cluster, peer } = await connected(t, [node], { keepalive: 160 });
   await peer.sync(); // receives any probe
   await peer.sync(); // delivers its response, which would otherwise look like the end of the upload
-  peer.ws.pause();
+  peer.tcp.pause();
   const call = cluster.call("f", "x".repeat(1 << 20));
   await node.next();
   await node.next();
-  peer.ws.resume();
+  peer.tcp.resume();
   await peer.answer("received");
   assert.equal(await call, "received");
 });
@@ -250,7 +250,7 @@ test("a stream is acknowledged, canceled when left, and not retried after an ite
   const item = broken.next();
   peer.send({ role: "rpc-item", u: (await peer.next()).u, n: 0, item: "once" });
   assert.equal((await item).value, "once");
-  peer.ws.terminate();
+  peer.tcp.destroy();
   assert.deepEqual(await outcome(broken.next()), [1012, "maybe"]);
 });
 
@@ -279,7 +279,7 @@ test("nothing keeps the process running after close", async (t) => {
   await peer.answer();
   await peer.next();
   const freeze = await peer.next();
-  peer.ws.pause();
+  peer.tcp.pause();
   peer.succeed(freeze);
   assert.deepEqual(await ended, { status: 0, output: "1012 1012 1012\n" });
 });

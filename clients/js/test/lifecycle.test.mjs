@@ -14,7 +14,7 @@ for (const keepalive of [undefined, 0]) {
   test(`after a stall, a call avoids a dropped connection (keepalive: ${keepalive})`, async (t) => {
     const node = await fakeNode(t);
     const { cluster, peer } = await connected(t, [node], { keepalive });
-    peer.ws.terminate();
+    peer.tcp.destroy();
     stall(t);
     const [result] = await Promise.all([cluster.call("f"), node.next().then((next) => next.answer("again"))]);
     assert.equal(result, "again");
@@ -44,7 +44,7 @@ test("the option idempotent may be a number", async (t) => {
   const { cluster, peer } = await connected(t, [node]);
   const call = cluster.with({ idempotent: 1 }).call("f");
   await peer.next();
-  peer.ws.terminate();
+  peer.tcp.destroy();
   await (await node.next()).answer("again");
   assert.equal(await call, "again");
 });
@@ -107,6 +107,6 @@ test("a supervised worker exits when its input closes, despite a timer", async (
 
 test("TLS mistakes are explained", async (t) => {
   assert.throws(() => new Cluster([], { tls: { ca: "ca.pem" } }), /"ca" must be PEM text, not a file name/);
-  const node = await fakeNode(t, { verifyClient: (_, done) => done(false, 401) });
+  const node = await fakeNode(t, { accept: () => false, status: 401 });
   assert.match((await failure(client(t, node.url).call("f"))).message, /401; if the node requires a client certificate/);
 });

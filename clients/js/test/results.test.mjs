@@ -1,9 +1,7 @@
 import assert from "node:assert/strict";
 import { Readable } from "node:stream";
-import { test } from "node:test";
-import * as cbor from "cborg";
 import { Busy, MpregError } from "../mpreg.mjs";
-import { connected, fakeNode, outcome } from "./support.mjs";
+import { connected, fakeNode, load, outcome, test } from "./support.mjs";
 import { serving } from "./workers.mjs";
 
 test("toJSON and boxed values work as in JSON.stringify, in arguments and results", async (t) => {
@@ -22,7 +20,8 @@ test("toJSON and boxed values work as in JSON.stringify, in arguments and result
 });
 
 test("negative zero and clamped arrays are the same in JSON and CBOR", async (t) => {
-  const { cluster, peer } = await connected(t, [await fakeNode(t, { handleProtocols: () => "mpreg.cbor" })], { cbor });
+  const cbor = await load("cborg");
+  const { cluster, peer } = await connected(t, [await fakeNode(t, { protocol: "mpreg.cbor" })], { cbor });
   const text = cluster.with({ codec: "json" }).call("f", new Uint8ClampedArray([1, 2]));
   assert.deepEqual((await peer.answer()).cmds[0].args, [[1, 2]]);
   await text;
@@ -32,7 +31,8 @@ test("negative zero and clamped arrays are the same in JSON and CBOR", async (t)
 });
 
 test("a Date beyond the year 9999 has a JSON form only", async (t) => {
-  const { cluster, peer } = await connected(t, [await fakeNode(t, { handleProtocols: () => "mpreg.cbor" })], { cbor });
+  const cbor = await load("cborg");
+  const { cluster, peer } = await connected(t, [await fakeNode(t, { protocol: "mpreg.cbor" })], { cbor });
   const latest = new Date(8.64e15);
   assert.deepEqual(await outcome(cluster.call("f", latest)), [1006, "no"]);
   const call = cluster.with({ codec: "json" }).call("f", latest);

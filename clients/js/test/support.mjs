@@ -3,10 +3,36 @@ import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { createServer } from "node:net";
-import { WebSocketServer } from "ws";
+import { test as nodeTest } from "node:test";
 import { Cluster } from "../mpreg.mjs";
+import { listen } from "./server.mjs";
 
 if (process.env.MPREG_TEST_SOCKET === "ws") delete globalThis.WebSocket;
+
+class MissingPackage extends Error {}
+
+/** Imports a package that `npm ci` installs. Without it, the test is skipped, or fails if MPREG_TEST_NPM=require. */
+export async function load(name) {
+  try {
+    return await import(name);
+  } catch (error) {
+    if (error.code !== "ERR_MODULE_NOT_FOUND" || process.env.MPREG_TEST_NPM === "require") throw error;
+    throw new MissingPackage(`needs ${name}`);
+  }
+}
+
+/** Like the function of node:test, for a body that may call load. */
+export function test(name, ...rest) {
+  const body = rest.pop();
+  nodeTest(name, ...rest, async (t) => {
+    try {
+      await body(t);
+    } catch (error) {
+      if (!(error instanceof MissingPackage)) throw error;
+      t.skip(error.message);
+    }
+  });
+}
 
 /** A queue whose next value can be awaited. */
 export class Queue {
@@ -28,10 +54,10 @@ class Peer extends Queue {
   /** While set, the peer does not respond to probes. */
   silent = false;
 
-  constructor(ws, request) {
+  constructor(ws) {
     super();
     this.ws = ws;
-    this.tcp = request.socket;
+    this.tcp = ws.tcp;
     this.closed = once(ws, "close");
     ws.on("message", (data, binary) => {
       const message = binary ? { binary: data } : JSON.parse(data);
@@ -68,16 +94,12 @@ class Peer extends Queue {
 
 /** Starts a node whose connections come from next(). */
 export async function fakeNode(t, options = {}) {
-  const server = new WebSocketServer({ host: "127.0.0.1", port: 0, ...options });
+  const server = listen(t, options);
   await once(server, "listening");
   const node = new Queue();
   node.url = `ws://127.0.0.1:${server.address().port}`;
   node.server = server;
-  server.on("connection", (ws, request) => node.push(new Peer(ws, request)));
-  t.after(() => {
-    for (const ws of server.clients) ws.terminate();
-    server.close();
-  });
+  server.on("websocket", (ws) => node.push(new Peer(ws)));
   return node;
 }
 
@@ -87,9 +109,9 @@ export async function fakeNode(t, options = {}) {
  */
 export async function twoNodes(t) {
   let firstInUse = false;
-  const first = await fakeNode(t, { verifyClient: (_, done) => done(!firstInUse, 503) });
-  const second = await fakeNode(t, { verifyClient: (_, done) => done(firstInUse, 503) });
-  first.server.on("connection", (ws) => ws.once("message", () => { firstInUse = true; }));
+  const first = await fakeNode(t, { accept: () => !firstInUse });
+  const second = await fakeNode(t, { accept: () => firstInUse });
+  first.server.on("websocket", (ws) => ws.once("message", () => { firstInUse = true; }));
   // A dial that the client has abandoned can still arrive, but it sends no message.
   const push = second.push.bind(second);
   second.push = (peer) => peer.ws.once("message", () => push(peer));
@@ -106,7 +128,7 @@ export async function frozenURL(t) {
 
 /** Returns a URL that rejects handshakes with status 503, like a node that has stopped serving. */
 export async function rejectingURL(t) {
-  return (await fakeNode(t, { verifyClient: (_, done) => done(false, 503) })).url;
+  return (await fakeNode(t, { accept: () => false })).url;
 }
 
 /** Returns a client whose log goes to the queue client.logged. */

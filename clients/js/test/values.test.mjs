@@ -1,10 +1,8 @@
 import assert from "node:assert/strict";
-import { test } from "node:test";
 import { runInNewContext } from "node:vm";
-import * as cbor from "cborg";
-import { client, connected, failure, fakeNode, outcome } from "./support.mjs";
+import { client, connected, failure, fakeNode, load, outcome, test } from "./support.mjs";
 
-const cborNode = (t) => fakeNode(t, { handleProtocols: () => "mpreg.cbor" });
+const cborNode = (t) => fakeNode(t, { protocol: "mpreg.cbor" });
 
 /** Returns a binary message whose only attachment is at a pointer. */
 function withAttachment(message, pointer, hex) {
@@ -15,6 +13,7 @@ function withAttachment(message, pointer, hex) {
 }
 
 test("values have exact JSON forms, also on a node without attachments", async (t) => {
+  const cbor = await load("cborg");
   const { cluster, peer } = await connected(t, [await fakeNode(t)], { cbor });
   for (const [value, want] of [
     [[2n ** 64n + 1n, -5n, 2 ** 60, -0], "[18446744073709551617,-5,1.152921504606847e+18,-0]"],
@@ -66,6 +65,7 @@ test("only integers beyond 2^53 arrive as bigints", async (t) => {
 });
 
 test("only values that need CBOR are attached", async (t) => {
+  const cbor = await load("cborg");
   const { cluster, peer } = await connected(t, [await cborNode(t)], { cbor });
   const call = cluster.call("f", 1n, new Float32Array([1]), { b: new Uint8Array([7]), a: 2n ** 64n });
   const { binary } = await peer.next();
@@ -84,6 +84,7 @@ test("only values that need CBOR are attached", async (t) => {
 });
 
 test("attachments from other languages are decoded, and a bad one fails only its call", async (t) => {
+  const cbor = await load("cborg");
   const { cluster, peer } = await connected(t, [await cborNode(t)], { cbor });
   const receive = async (hex) => {
     const call = cluster.call("f");

@@ -147,13 +147,13 @@ test("a worker unregisters from a link that it has left for another reason", asy
 
 test("a lost connection cancels calls, is logged, and is replaced", async (t) => {
   let up = true;
-  const node = await fakeNode(t, { verifyClient: (_, done) => done(up, 503) });
+  const node = await fakeNode(t, { accept: () => up });
   const signals = new Queue();
   const { cluster, peer } = await registered(t, { f() { signals.push(this.signal); return once(this.signal, "abort"); } }, [node]);
   peer.call("w1", "f");
   const signal = await signals.next();
   up = false;
-  peer.ws.terminate();
+  peer.tcp.destroy();
   assert.match((await cluster.logged.next()).message, /was lost; reconnecting/);
   assert.match((await cluster.logged.next()).message, /503; retrying/);
   assert.ok(signal.aborted);

@@ -13,9 +13,8 @@ import textwrap
 import threading
 import unittest
 
-from fakenode import PATIENCE, WithNodes, draining, echo, failing, ignore
-
 import mpreg
+from tests.fakenode import PATIENCE, WithNodes, draining, echo, failing, ignore
 
 
 class BlockingTest(WithNodes):

@@ -5,10 +5,9 @@ import contextlib
 import time
 from unittest import mock
 
-from fakenode import PATIENCE, PING, TEXT, AsyncCase, draining, echo, freezing, ignore, resetting
-
 import mpreg
 from mpreg import _connection, _exchange
+from tests.fakenode import PATIENCE, PING, TEXT, AsyncCase, draining, echo, freezing, ignore, resetting
 
 HUGE = "x" * (10 << 20)  # more than the kernel buffers
 

@@ -13,11 +13,11 @@ import time
 import unittest
 from unittest import mock
 
-from fakenode import PATIENCE, AsyncCase, echo, ignore
 from websockets.uri import parse_uri
 
 import mpreg
 from mpreg import _dialer, _dotenv, _token, _transport
+from tests.fakenode import PATIENCE, AsyncCase, echo, ignore
 
 
 def accepting(*tokens):

@@ -6,9 +6,8 @@ import subprocess
 import sys
 import unittest
 
-from fakenode import PATIENCE, WithNodes
-
 import mpreg
+from tests.fakenode import PATIENCE, WithNodes
 
 WORKER = """
 import asyncio, concurrent.futures, os, subprocess, sys, threading

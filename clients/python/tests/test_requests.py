@@ -2,9 +2,8 @@
 
 import contextvars
 
-from fakenode import AsyncCase
-
 import mpreg
+from tests.fakenode import AsyncCase
 
 
 class RequestTest(AsyncCase):

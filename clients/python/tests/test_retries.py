@@ -3,10 +3,9 @@
 import asyncio
 from unittest import mock
 
-from fakenode import AsyncCase, draining, echo, failing, resetting
-
 import mpreg
 from mpreg import _exchange, _pool
+from tests.fakenode import AsyncCase, draining, echo, failing, resetting
 
 
 class RetryTest(AsyncCase):

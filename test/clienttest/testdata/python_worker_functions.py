@@ -1,6 +1,7 @@
 """A worker with the habits of machine-learning code. Its argument says where it serves: "main" or "thread"."""
 
 import asyncio
+import contextlib
 import dataclasses
 import datetime
 import multiprocessing
@@ -9,9 +10,6 @@ import signal
 import sys
 import threading
 import time
-
-import numpy
-from numpy.typing import NDArray
 
 import mpreg
 
@@ -29,15 +27,18 @@ def pid():
     return os.getpid()
 
 
-@mpreg.function
-def inspect(upload: Upload, weights: NDArray[numpy.float32], scale: int = 2) -> str:
-    weights *= scale
-    return f"{upload.data!r} {upload.taken.timestamp()} {weights.dtype} {weights.tolist()}"
+with contextlib.suppress(ModuleNotFoundError):  # the other functions are tested without numpy too
+    import numpy
+    from numpy.typing import NDArray
 
+    @mpreg.function
+    def inspect(upload: Upload, weights: NDArray[numpy.float32], scale: int = 2) -> str:
+        weights *= scale
+        return f"{upload.data!r} {upload.taken.timestamp()} {weights.dtype} {weights.tolist()}"
 
-@mpreg.function
-def produce():
-    return {"data": b"\x00\xff", "matrix": numpy.eye(2, dtype=">f4").T}
+    @mpreg.function
+    def produce():
+        return {"data": b"\x00\xff", "matrix": numpy.eye(2, dtype=">f4").T}
 
 
 @mpreg.function(strict=True)

@@ -6,10 +6,12 @@ import concurrent.futures
 import contextlib
 import sys
 
-import numpy as np
 import suite
 
 import mpreg
+
+with contextlib.suppress(ModuleNotFoundError):  # only the scenarios with arrays need it
+    import numpy as np
 
 CANCELED = {"error": {"code": mpreg.CANCELED, "message": "canceled", "details": {"executed": "maybe"}}}
 FROM_JSON = {"": lambda value: value, "bytes": base64.b64decode, "float32": lambda value: np.array(value, np.float32)}
@@ -32,7 +34,7 @@ def plain_response(request, value):
     binary = ""
     if isinstance(value, bytes):
         binary, value = "bytes", base64.b64encode(value).decode()
-    elif isinstance(value, np.ndarray):
+    elif hasattr(value, "dtype"):
         binary, value = value.dtype.name, value.tolist()
     return {"r": {request["commands"][0]["name"]: value}, "binary": binary}
 

@@ -1,9 +1,12 @@
 // The connection to the Go test. script_test.go describes the protocol.
-import { readFileSync } from "node:fs";
+import { existsSync, readFileSync } from "node:fs";
 import { createInterface } from "node:readline";
 
 import { Cluster } from "../../../clients/js/mpreg.mjs";
-import * as cbor from "../../../clients/js/node_modules/cborg/cborg.js";
+
+// Without the package, the client uses JSON and the scenarios with binary values are skipped.
+const cborg = new URL("../../../clients/js/node_modules/cborg/cborg.js", import.meta.url);
+const cbor = existsSync(cborg) ? await import(cborg) : undefined;
 
 // JSON.parse rounds large integers and JSON.stringify rejects BigInt, so both see them as marked strings.
 const parse = (text) => JSON.parse(

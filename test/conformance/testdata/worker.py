@@ -3,11 +3,17 @@
 import asyncio
 import itertools
 
-import numpy as np
-import numpy.typing as npt
 import suite
 
 import mpreg
+
+try:
+    import numpy as np
+    import numpy.typing as npt
+
+    Floats = npt.NDArray[np.float32]
+except ModuleNotFoundError:  # the scenarios that call halve are skipped
+    Floats = list
 
 OUT_OF_PAPER = 2001
 SHARDS = ("shard=a", "shard=b", "shard=c")
@@ -35,7 +41,7 @@ def pure_functions():
     def reverse(data: bytes) -> bytes:
         return data[::-1]
 
-    def halve(values: npt.NDArray[np.float32]) -> npt.NDArray[np.float32]:
+    def halve(values: Floats) -> Floats:
         return values / 2
 
     def repeat(text: str, n: int) -> str:
