@@ -2,7 +2,6 @@ package access_test
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"slices"
@@ -31,25 +30,21 @@ func TestNestedCalls(t *testing.T) {
 		t.Errorf("nested call of a Go function: %v", err)
 	}
 
-	worker := testkit.Dial(t, s.URL(), websocket.Dialer{})
+	worker := testkit.DialWorker(t, s.URL(), websocket.Dialer{})
 	worker.Results(`{"role":"auth","u":"a","token":"worker"}`)
-	worker.Send(`{"role":"server","u":"h","server":{"what":"HELLO","cluster_id":"default-cluster","offers":[{"fun":"work","locs":["us"]}]}}`)
-	if response := worker.Next(); !strings.Contains(response, "ADDED") {
-		t.Fatal(response)
-	}
+	worker.Register(`{"fun":"work","locs":["us"]}`)
 	for _, row := range []struct {
 		name    string
 		client  *mpreg.Client
 		allowed bool
 	}{{"outer", outer, false}, {"both", testkit.Connect(t, s.URL(), mpreg.WithToken("both")), true}, {"in process", s.Client(), true}} {
 		result := testkit.Later(func() (mpreg.Value, error) { return row.client.Call(t.Context(), "work") })
-		var call struct{ U string }
-		testkit.Must(t, json.Unmarshal([]byte(worker.Next()), &call))
+		call := worker.NextCall()
 		worker.Send(fmt.Sprintf(`{"role":"rpc","u":"n","on_behalf_of":%q,"cmds":[{"name":"a","fun":"echo","args":[1]}]}`, call.U))
 		if a := worker.Receive(); (a.Error == nil) != row.allowed || a.Error != nil && a.Error.Code != int(mpreg.PermissionDenied) {
 			t.Errorf("nested call for %s: %s", row.name, a.Text)
 		}
-		worker.Send(fmt.Sprintf(`{"role":"internal-answer","u":%q,"answer":1}`, call.U))
+		worker.Respond(call, "1")
 		testkit.Must(t, testkit.Within(t, "the worker's response", result).Err)
 	}
 }

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/google/go-cmp/cmp"
-	"github.com/gorilla/websocket"
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/mpreg/mpreg"
@@ -76,9 +75,7 @@ func TestOutcomes(t *testing.T) {
 		}
 		return mpreg.Errorf(mpreg.Code(code), "out of ink")
 	}))
-	worker := testkit.Dial(t, s.URL(), websocket.Dialer{})
-	worker.Send(`{"role":"server","u":"1","server":{"what":"HELLO","offers":[{"fun":"paint"}]}}`)
-	worker.Next()
+	worker := testkit.RegisterWorker(t, s.URL(), `{"fun":"paint"}`)
 
 	client := testkit.Connect(t, s.URL())
 	for _, code := range []any{0, 0, 1, 2, 2001, "x"} {
@@ -88,8 +85,7 @@ func TestOutcomes(t *testing.T) {
 		_, _ = client.Call(t.Context(), fmt.Sprint("pya", i))
 	}
 	painted := testkit.Later(func() (mpreg.Value, error) { return client.Call(t.Context(), "paint") })
-	worker.Next()
-	worker.Send(`{"role":"internal-answer","u":"w1","answer":1}`)
+	worker.Respond(worker.NextCall(), "1")
 	testkit.Must(t, (<-painted).Err)
 
 	want := []string{

@@ -1,25 +1,22 @@
 package page_test
 
 import (
-	"encoding/json"
-	"strings"
+	"fmt"
 	"testing"
-
-	"github.com/gorilla/websocket"
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/internal/testkit"
 	"github.com/mpreg/mpreg/page"
 )
 
-// rankHello registers the Python function rank(user: int, k: int = 5, lang: str | None = None, *, exact: bool).
-const rankHello = `{"role": "server", "u": "1", "server": {"what": "HELLO", "offers": [{"fun": "rank", "locs": [], "schema": {
+// rankOffer describes the Python function rank(user: int, k: int = 5, lang: str | None = None, *, exact: bool).
+const rankOffer = `{"fun": "rank", "locs": [], "schema": {
 	"params": [
 		{"title": "user", "type": "integer"},
 		{"title": "k", "type": "integer", "default": 5},
 		{"title": "lang", "anyOf": [{"type": "string"}, {"type": "null"}], "default": null}],
 	"keywords": {"type": "object", "additionalProperties": false, "required": ["exact"], "properties": {
-		"user": {"type": "integer"}, "k": {"type": "integer"}, "lang": {}, "exact": {"type": "boolean"}}}}}]}}`
+		"user": {"type": "integer"}, "k": {"type": "integer"}, "lang": {}, "exact": {"type": "boolean"}}}}}`
 
 // TestWorkerForm checks that the form of a worker's function has one named field per parameter, fills in defaults,
 // and keeps large integers exact in both directions.
@@ -28,11 +25,7 @@ func TestWorkerForm(t *testing.T) {
 	s := testkit.NewServer(t, mpreg.Config{PingInterval: -1}) // the worker does not read while the page loads
 	page.Add(s)
 	testkit.Run(t, s)
-	worker := testkit.Dial(t, s.URL(), websocket.Dialer{})
-	worker.Send(rankHello)
-	if response := worker.Next(); strings.Contains(response, `"error":{`) {
-		t.Fatal(response)
-	}
+	worker := testkit.RegisterWorker(t, s.URL(), rankOffer)
 	b.size(1280, 800, "light")
 	b.open(home(s) + "#function/rank")
 	b.sees("#actions", "Call")
@@ -45,14 +38,11 @@ func TestWorkerForm(t *testing.T) {
 	b.types("de")
 	b.press("Enter", 13)
 
-	var call struct {
-		U            string
-		Args, Kwargs json.RawMessage
-	}
-	testkit.Must(t, json.Unmarshal([]byte(worker.Next()), &call))
-	if got, want := string(call.Args)+string(call.Kwargs), `[9007199254740993,5,"de"]{"exact":false}`; got != want {
+	call := worker.NextCall()
+	got := fmt.Sprintf("%s %s", call.Args, call.Kwargs)
+	if want := `[9007199254740993 5 "de"] map[exact:false]`; got != want {
 		t.Errorf("the worker received %s, want %s", got, want)
 	}
-	worker.Send(`{"role": "internal-answer", "u": ` + quoted(call.U) + `, "answer": [-9007199254740995]}`)
+	worker.Respond(call, "[-9007199254740995]")
 	b.sees("#console pre", "[\n  -9007199254740995\n]")
 }

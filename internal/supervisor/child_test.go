@@ -25,7 +25,7 @@ type fixture struct {
 	log    *testkit.Journal
 	server *mpreg.Server
 	pid    int
-	socket *testkit.Socket
+	worker testkit.Worker
 }
 
 var shortPings = mpreg.Config{PingInterval: 100 * time.Millisecond, PingTimeout: 500 * time.Millisecond, WriteTimeout: 500 * time.Millisecond}
@@ -64,11 +64,8 @@ func (f *fixture) connect() {
 		return key != nil
 	})
 	f.pid, _ = strconv.Atoi(key[0])
-	f.socket = testkit.Dial(f.t, key[1], websocket.Dialer{Subprotocols: []string{"mpreg", "mpreg.token." + key[2]}})
-	f.socket.Send(`{"role":"server","u":"h","server":{"what":"HELLO","offers":[{"fun":"f"}]}}`)
-	if response := f.socket.Next(); !strings.Contains(response, "ADDED") {
-		f.t.Fatal(response)
-	}
+	f.worker = testkit.DialWorker(f.t, key[1], websocket.Dialer{Subprotocols: []string{"mpreg", "mpreg.token." + key[2]}})
+	f.worker.Register(`{"fun":"f"}`)
 }
 
 func (f *fixture) call(argument string, opts ...mpreg.CallOption) <-chan testkit.Outcome[string] {
@@ -78,19 +75,19 @@ func (f *fixture) call(argument string, opts ...mpreg.CallOption) <-chan testkit
 }
 
 // answer responds to the next call on socket and checks that its caller gets the result.
-func (f *fixture) answer(socket *testkit.Socket, result <-chan testkit.Outcome[string]) {
+func (f *fixture) answer(worker testkit.Worker, result <-chan testkit.Outcome[string]) {
 	f.t.Helper()
-	f.answerCall(socket, strings.NewReader(socket.Next()), result)
+	f.answerCall(worker, strings.NewReader(worker.Next()), result)
 }
 
 // answerCall is like answer for a call that has begun to arrive.
-func (f *fixture) answerCall(socket *testkit.Socket, message io.Reader, result <-chan testkit.Outcome[string]) {
+func (f *fixture) answerCall(worker testkit.Worker, message io.Reader, result <-chan testkit.Outcome[string]) {
 	f.t.Helper()
 	text, err := io.ReadAll(message)
 	testkit.Must(f.t, err)
 	_, id, _ := strings.Cut(string(text), `"u":"`) // decoding megabytes of JSON takes seconds with the race detector
 	id, _, _ = strings.Cut(id, `"`)
-	socket.Send(`{"role":"internal-answer","u":"` + id + `","answer":"done"}`)
+	worker.Respond(testkit.WorkerCall{U: id}, `"done"`)
 	if got := testkit.Within(f.t, "the result", result); got.Value != "done" || got.Err != nil {
 		f.t.Fatalf("got %+v", got)
 	}
@@ -104,15 +101,15 @@ func (f *fixture) expectLost(result <-chan testkit.Outcome[string], cause string
 		f.t.Errorf("got %v, want %q", e, cause)
 	}
 	f.connect()
-	f.answer(f.socket, f.call(""))
-	testkit.Must(f.t, f.socket.Close())
+	f.answer(f.worker, f.call(""))
+	testkit.Must(f.t, f.worker.Close())
 }
 
 func TestHungWorkerIsReplaced(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t, shortPings, "exec cat")
 	result := f.call("")
-	f.socket.Next()
+	f.worker.Next()
 	f.expectLost(result, "worker process is hung")
 }
 
@@ -121,16 +118,16 @@ func TestHungWorkerIsReplaced(t *testing.T) {
 func TestBusyWorkerKeepsItsCall(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t, shortPings, "while :; do :; done & exec cat")
-	busy, long := f.socket, f.call(strings.Repeat("x", 6<<20))
+	busy, long := f.worker, f.call(strings.Repeat("x", 6<<20))
 	_, message, err := busy.NextReader() // the silence must not begin before the call, which is slow to encode
 	testkit.Must(t, err)
 	f.log.Await(t, "worker process is not responding")
 	// The other worker is supervised too, or a stall of the machine would disconnect it.
 	f.supervise("exec cat")
 	for key := range 8 { // otherwise some keys would belong to the busy worker
-		f.answer(f.socket, f.call("", mpreg.Key(strconv.Itoa(key))))
+		f.answer(f.worker, f.call("", mpreg.Key(strconv.Itoa(key))))
 	}
-	testkit.Must(t, f.socket.Close())
+	testkit.Must(t, f.worker.Close())
 	f.answerCall(busy, message, long)
 	testkit.Must(t, busy.Close())
 }
@@ -140,7 +137,7 @@ func TestExitClosesConnection(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t, mpreg.Config{PingInterval: -1}, "exec cat")
 	result := f.call("")
-	f.socket.Next()
+	f.worker.Next()
 	p, err := os.FindProcess(f.pid)
 	testkit.Must(t, err)
 	testkit.Must(t, p.Kill())

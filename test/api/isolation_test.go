@@ -2,7 +2,6 @@ package mpreg_test
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"io"
 	"iter"
@@ -168,9 +167,8 @@ func TestQueuedItemsOfWorker(t *testing.T) {
 		network := testkit.NewNetwork("node")
 		s := testkit.Serve(t, mpreg.Config{MaxInFlightBytes: 16 << 20}, mpreg.WithListener(network["node"]))
 		s.MustRegister("wait", func(ctx context.Context) { <-ctx.Done() })
-		worker := testkit.Dial(t, "ws://node", websocket.Dialer{NetDialContext: network.Dial})
-		worker.Send(`{"role":"server","u":"h","server":{"what":"HELLO","offers":[{"fun":"items"}]}}`)
-		worker.Next()
+		worker := testkit.DialWorker(t, "ws://node", websocket.Dialer{NetDialContext: network.Dial})
+		worker.Register(`{"fun":"items"}`)
 		c := testkit.Connect(t, "ws://node", mpreg.WithDialer(network.Dial))
 		go func() { _, _ = c.Call(t.Context(), "wait") }() // an idle node admits anything
 		ctx, cancel := context.WithCancel(t.Context())
@@ -179,11 +177,10 @@ func TestQueuedItemsOfWorker(t *testing.T) {
 				<-ctx.Done()
 			}
 		}()
-		var call struct{ U string }
-		testkit.Must(t, json.Unmarshal([]byte(worker.Next()), &call))
+		call := worker.NextCall()
 		go func() { _, _ = io.Copy(io.Discard, worker.NetConn()) }()
 		for range items {
-			worker.Send(fmt.Sprintf(`{"role":"internal-answer","u":%q,"item":%q}`, call.U, strings.Repeat("x", size)))
+			worker.SendItem(call, `"`+strings.Repeat("x", size)+`"`)
 		}
 		synctest.Wait()
 		if _, err := c.Call(t.Context(), "echo", 1); testkit.AsError(t, err).Details["limit"] != "in_flight_bytes" {

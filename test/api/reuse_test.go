@@ -8,8 +8,6 @@ import (
 	"strconv"
 	"testing"
 
-	"github.com/gorilla/websocket"
-
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/codec"
 	"github.com/mpreg/mpreg/internal/testkit"
@@ -78,7 +76,7 @@ func TestCancelDuringNestedWorkerCall(t *testing.T) {
 	s.MustRegister("double", func(n int) int { return 2 * n })
 	other := testkit.Connect(t, s.URL())
 
-	worker := testkit.Dial(t, s.URL(), websocket.Dialer{})
+	worker := testkit.RegisterWorker(t, s.URL(), `{"fun":"report"}`)
 	next := func(role string) (u string) {
 		for {
 			var m struct{ Role, U string }
@@ -88,8 +86,6 @@ func TestCancelDuringNestedWorkerCall(t *testing.T) {
 			}
 		}
 	}
-	worker.Send(`{"role":"server","u":"h","server":{"what":"HELLO","offers":[{"fun":"report"}]}}`)
-	worker.Next()
 
 	for i := range 300 {
 		ctx, cancel := context.WithCancel(t.Context())

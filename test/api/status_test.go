@@ -2,7 +2,6 @@ package mpreg_test
 
 import (
 	"context"
-	"strings"
 	"testing"
 	"time"
 
@@ -66,11 +65,8 @@ func TestStatusLinks(t *testing.T) {
 	s := nodes[0]
 	before := testkit.Status(t, s)
 	fine(t, testkit.Connect(t, s.URL()))
-	text, worker := testkit.Dial(t, s.URL(), websocket.Dialer{}), testkit.Dial(t, s.URL(), websocket.Dialer{})
-	worker.Send(`{"role":"server","u":"1","server":{"what":"HELLO","offers":[{"fun":"dig"}]}}`)
-	if answer := worker.Next(); !strings.Contains(answer, `"ADDED"`) {
-		t.Fatal(answer)
-	}
+	text := testkit.Dial(t, s.URL(), websocket.Dialer{})
+	testkit.RegisterWorker(t, s.URL(), `{"fun":"dig"}`)
 	if got := text.Results(testkit.Request(`{"name":"a","fun":"echo","args":[1]}`)); got != `{"a":1}` {
 		t.Error(got)
 	}

@@ -172,17 +172,16 @@ func TestTraceOfWorkers(t *testing.T) {
 			return next(mpreg.ContextWithTrace(ctx, span(2), "b=2"), inv)
 		}
 	}))
-	ws := testkit.Dial(t, s.URL(), websocket.Dialer{})
-	ws.Send(`{"role":"server","u":"1","server":{"what":"HELLO","offers":[{"fun":"f"}]}}`)
-	ws.Next()
+	worker := testkit.RegisterWorker(t, s.URL(), `{"fun":"f"}`)
 	asked := make(chan error, 1)
 	go func() {
 		_, err := testkit.Connect(t, s.URL()).Call(mpreg.ContextWithTrace(t.Context(), span(1)), "f")
 		asked <- err
 	}()
-	if got := ws.Next(); !strings.Contains(got, `"traceparent":"`+span(2)+`"`) || !strings.Contains(got, `"tracestate":"b=2"`) {
+	call := worker.NextCall()
+	if got := call.Text; !strings.Contains(got, `"traceparent":"`+span(2)+`"`) || !strings.Contains(got, `"tracestate":"b=2"`) {
 		t.Errorf("the worker got %s", got)
 	}
-	ws.Send(`{"role":"internal-answer","u":"w1","answer":1}`)
+	worker.Respond(call, "1")
 	testkit.Must(t, <-asked)
 }

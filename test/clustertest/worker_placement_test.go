@@ -19,9 +19,8 @@ import (
 // is called.
 func startWorker(t *testing.T, c *mpregtest.Cluster, name, offer string) (crash func()) {
 	t.Helper()
-	socket := testkit.Dial(t, c.Node(1).URL(), websocket.Dialer{NetDialContext: c.Dial})
-	socket.Send(`{"role":"server","u":"h","server":{"what":"HELLO","offers":[` + offer + `]}}`)
-	socket.Next()
+	socket := testkit.DialWorker(t, c.Node(1).URL(), websocket.Dialer{NetDialContext: c.Dial})
+	socket.Register(offer)
 	testkit.Must(t, socket.SetReadDeadline(time.Time{}))
 	var wg sync.WaitGroup
 	var writing sync.Mutex

@@ -129,12 +129,12 @@ func TestJoining(t *testing.T) {
 // but can't speak for the callers of these.
 func TestWorkerWithoutToken(t *testing.T) {
 	s := testkit.Serve(t, mpreg.Config{}, mpreg.WithToken("node"))
-	w := registerWorker(t, s, `{"fun":"f"}`)
+	w := testkit.RegisterWorker(t, s.URL(), `{"fun":"f"}`)
 	result := testkit.Later(func() (string, error) { return mpreg.Call[string](t.Context(), s.Client(), "f") })
-	j := w.job()
+	j := w.NextCall()
 	request := `{"role":"rpc","u":"1","on_behalf_of":"` + j.U + `","cmds":[{"name":"a","fun":"echo","args":[1]}]}`
 	w.Send(request)
-	if a := w.rejection(); a.Error.Code != int(mpreg.Unauthenticated) {
+	if a := w.Rejection(); a.Error.Code != int(mpreg.Unauthenticated) {
 		t.Errorf("got %s", a.Text)
 	}
 	w.Send(`{"role":"auth","u":"2","token":"node"}`)
@@ -142,7 +142,7 @@ func TestWorkerWithoutToken(t *testing.T) {
 	if got := w.Results(request); got != `{"a":1}` {
 		t.Errorf("with the token: %s", got)
 	}
-	w.respond(j, `"done"`)
+	w.Respond(j, `"done"`)
 	if got := testkit.Within(t, "the result", result); got.Value != "done" || got.Err != nil {
 		t.Errorf("got %v", got)
 	}

@@ -29,11 +29,11 @@ const (
 )
 
 // cborPeer is a client or worker that has negotiated attachments.
-type cborPeer struct{ fakeWorker }
+type cborPeer struct{ testkit.Worker }
 
 func dialCBOR(t *testing.T, s *mpreg.Server) cborPeer {
 	t.Helper()
-	w := newFakeWorker(t, s.URL(), websocket.Dialer{Subprotocols: []string{"mpreg", "mpreg.cbor"}})
+	w := testkit.DialWorker(t, s.URL(), websocket.Dialer{Subprotocols: []string{"mpreg", "mpreg.cbor"}})
 	if w.Subprotocol() != "mpreg.cbor" {
 		t.Fatalf("the node selected %q", w.Subprotocol())
 	}
@@ -130,7 +130,7 @@ func eachPlacement(t *testing.T, f func(t *testing.T, entry *mpreg.Server, calle
 				return sums
 			})
 			worker := dialCBOR(t, home)
-			worker.hello(`{"fun":"f"},{"fun":"g"},{"fun":"binary","accept":"cbor"}`)
+			worker.Register(`{"fun":"f"},{"fun":"g"},{"fun":"binary","accept":"cbor"}`)
 			if home != entry {
 				testkit.Acquainted(t, entry, home)
 			}
@@ -258,7 +258,7 @@ func TestAttachmentsAndOtherCallers(t *testing.T) {
 func TestRejectedAttachments(t *testing.T) {
 	s := testkit.Serve(t, mpreg.Config{MaxMessageBytes: 100 << 10})
 	caller, worker := dialCBOR(t, s), dialCBOR(t, s)
-	worker.hello(`{"fun":"f"}`)
+	worker.Register(`{"fun":"f"}`)
 	oversized := "5a00020000" + strings.Repeat("22", 1<<17)
 	for value, want := range map[string]string{
 		oversized:                         `"limit":"message_bytes"`,
@@ -277,7 +277,7 @@ func TestRejectedAttachments(t *testing.T) {
 	caller.send(`{"role":"cancel","u":"1"}`)
 	caller.expect("malformed attachments")
 
-	plain := cborPeer{registerWorker(t, s, `{"fun":"g"}`)}
+	plain := cborPeer{testkit.RegisterWorker(t, s.URL(), `{"fun":"g"}`)}
 	caller.send(testkit.Request(`{"name":"a","fun":"g","args":[null]}`), "/cmds/0/args/0", cborBlob)
 	plain.answer(plain.expect(`"args":["AQI="]`), cborBlob)
 	caller.expect(`need the subprotocol \"mpreg.cbor\"`)

@@ -19,24 +19,24 @@ import (
 // it has. The others are offered all the same.
 func TestOriginalWorker(t *testing.T) {
 	s := testkit.Serve(t, mpreg.Config{})
-	w := newFakeWorker(t, s.URL(), websocket.Dialer{})
+	w := testkit.DialWorker(t, s.URL(), websocket.Dialer{})
 	const added = `{"role":"server-response","u":"h","r":"ADDED","error":null}`
-	w.exchange(`{"what":"HELLO","funs":["echo","echos","list_peers"],"locs":[]}`, added)
-	w.exchange(`{"what":"HELLO","funs":["echo","echos","f"],"locs":["gpu"],"cluster_id":"default-cluster"}`, added)
+	w.Exchange(`{"what":"HELLO","funs":["echo","echos","list_peers"],"locs":[]}`, added)
+	w.Exchange(`{"what":"HELLO","funs":["echo","echos","f"],"locs":["gpu"],"cluster_id":"default-cluster"}`, added)
 	if diff := cmp.Diff([]string{"f[gpu]"}, offersOf(s)); diff != "" {
 		t.Errorf("offered (-want +got):\n%s", diff)
 	}
-	w.roundTrip(testkit.Connect(t, s.URL()), "f")
+	roundTrip(w, testkit.Connect(t, s.URL()), "f")
 }
 
 // TestOriginalServer: a server of the original can't be called over the connection that it
 // opens. Its functions are refused, and it learns what to do instead.
 func TestOriginalServer(t *testing.T) {
 	s := testkit.Serve(t, mpreg.Config{})
-	w := newFakeWorker(t, s.URL(), websocket.Dialer{})
+	w := testkit.DialWorker(t, s.URL(), websocket.Dialer{})
 	for _, funs := range []string{`"echo","echos","double"`, `"late"`} { // each new function has a HELLO of its own
-		w.notice(`{"what":"HELLO","funs":[` + funs + `],"locs":["py"],"cluster_id":"default-cluster","advertised_urls":["ws://127.0.0.1:9"]}`)
-		a := w.rejection()
+		w.Notify(`{"what":"HELLO","funs":[` + funs + `],"locs":["py"],"cluster_id":"default-cluster","advertised_urls":["ws://127.0.0.1:9"]}`)
+		a := w.Rejection()
 		for _, part := range []string{"ws://127.0.0.1:9", "register as a worker instead", `without "advertised_urls"`} {
 			if a.Error.Code != int(mpreg.InvalidRequest) || !strings.Contains(a.Error.Message, part) {
 				t.Errorf("want %q in %s", part, a.Text)
@@ -52,7 +52,7 @@ func TestOriginalServer(t *testing.T) {
 // TestOriginalEcho: echo takes its argument by the keyword "arg" too, byte for byte.
 func TestOriginalEcho(t *testing.T) {
 	s := testkit.Serve(t, mpreg.Config{Name: "n"})
-	w := newFakeWorker(t, s.URL(), websocket.Dialer{})
+	w := testkit.DialWorker(t, s.URL(), websocket.Dialer{})
 	for command, want := range map[string]string{
 		`"kwargs":{"arg":[1.0, 1e3]}`:                               `"r":{"a":[1.0, 1e3]},"error":null`,
 		`"args":[1.0],"kwargs":{}`:                                  `"r":{"a":1.0},"error":null`,

@@ -58,29 +58,29 @@ func TestSupervised(t *testing.T) {
 	if cluster != "c" {
 		t.Errorf("the cluster is %q", cluster)
 	}
-	w := newFakeWorker(t, url, showing(token))
-	w.exchange(`{"what":"HELLO","cluster_id":"c","offers":[{"fun":"f","locs":["b","a"]}]}`, `{"role":"server-response","u":"h","r":"ADDED","error":null}`)
+	w := testkit.DialWorker(t, url, showing(token))
+	w.Exchange(`{"what":"HELLO","cluster_id":"c","offers":[{"fun":"f","locs":["b","a"]}]}`, `{"role":"server-response","u":"h","r":"ADDED","error":null}`)
 	if diff := cmp.Diff([]string{"f[a b gpu]", "whose[]"}, offersOf(s)); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)
 	}
 	result := testkit.Later(func() (string, error) { return mpreg.Call[string](t.Context(), s.Client(), "f") })
-	j := w.job()
-	if !strings.Contains(j.text, `"offer_locs":["a","b"]`) {
-		t.Errorf("the worker does not know its offer by %s", j.text)
+	j := w.NextCall()
+	if !strings.Contains(j.Text, `"offer_locs":["a","b"]`) {
+		t.Errorf("the worker does not know its offer by %s", j.Text)
 	}
 	w.Send(`{"role":"rpc","u":"1","on_behalf_of":"` + j.U + `","cmds":[{"name":"x","fun":"whose","args":["ann"]}]}`)
 	if a := w.Receive(); string(a.R["x"]) != `"ann"` {
 		t.Errorf("a call for the caller: %s", a.Text)
 	}
 	w.Send(testkit.Request(`{"name":"x","fun":"whose","args":["me"]}`))
-	if a := w.rejection(); a.Error.Code != int(mpreg.PermissionDenied) {
+	if a := w.Rejection(); a.Error.Code != int(mpreg.PermissionDenied) {
 		t.Errorf("a call of its own: %s", a.Text)
 	}
-	w.respond(j, `"well"`)
+	w.Respond(j, `"well"`)
 	if got := testkit.Within(t, "the result", result); got.Value != "well" || got.Err != nil {
 		t.Errorf("got %v", got)
 	}
-	w.exchange(`{"what":"GOODBYE","offers":[{"fun":"f","locs":["a","b"]}]}`, `{"role":"server-response","u":"h","r":"GONE","error":null}`)
+	w.Exchange(`{"what":"GOODBYE","offers":[{"fun":"f","locs":["a","b"]}]}`, `{"role":"server-response","u":"h","r":"GONE","error":null}`)
 	if got := offersOf(s); len(got) != 1 {
 		t.Errorf("withdrawn, and still there: %q", got)
 	}
@@ -94,9 +94,9 @@ func TestSupervised(t *testing.T) {
 			_ = response.Body.Close()
 		}
 	}
-	inGo := newFakeWorker(t, url, websocket.Dialer{Subprotocols: []string{"mpreg.v1", "mpreg.token." + token}})
+	inGo := testkit.DialWorker(t, url, websocket.Dialer{Subprotocols: []string{"mpreg.v1", "mpreg.token." + token}})
 	inGo.Send(testkit.Request(`{"name":"x","fun":"whose","args":["me"]}`))
-	if a := inGo.rejection(); a.Error.Code != int(mpreg.PermissionDenied) {
+	if a := inGo.Rejection(); a.Error.Code != int(mpreg.PermissionDenied) {
 		t.Errorf("what is no JSON for nodes and clients: %s", a.Text)
 	}
 }
@@ -160,13 +160,13 @@ func TestReadinessWaitsForSupervised(t *testing.T) {
 			t.Errorf("%s: Status.Ready is %t and /readyz says %q, want %t", when, status, w.Body, want)
 		}
 	}
-	register := func(url, token string) fakeWorker {
-		w := newFakeWorker(t, url, showing(token))
-		w.hello(`{"fun":"f"}`)
+	register := func(url, token string) testkit.Worker {
+		w := testkit.DialWorker(t, url, showing(token))
+		w.Register(`{"fun":"f"}`)
 		return w
 	}
 	expect("at the start", false)
-	workers := []fakeWorker{register(s.URL(), ""), register(keys[0][0], keys[0][1]), register(keys[0][0], keys[0][1])}
+	workers := []testkit.Worker{register(s.URL(), ""), register(keys[0][0], keys[0][1]), register(keys[0][0], keys[0][1])}
 	expect("with one process missing", false)
 	workers = append(workers, register(keys[1][0], keys[1][1]))
 	expect("with both", true)

@@ -34,8 +34,8 @@ func TestWorkerLossReason(t *testing.T) {
 			return slices.ContainsFunc(on.Activity(), func(a mpreg.Activity) bool { return a.Lost == reason })
 		})
 	}
-	register := func() fakeWorker {
-		w := registerWorker(t, s, `{"fun":"search","locs":["shard=6"]}`)
+	register := func() testkit.Worker {
+		w := testkit.RegisterWorker(t, s.URL(), `{"fun":"search","locs":["shard=6"]}`)
 		testkit.Eventually(t, "the shard is announced", func() bool {
 			return slices.ContainsFunc(other.Members(), func(m mpreg.Member) bool { return len(m.Functions) > 0 })
 		})

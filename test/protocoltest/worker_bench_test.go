@@ -16,7 +16,7 @@ import (
 // its message.
 func BenchmarkWorkerCall(b *testing.B) {
 	s := testkit.Serve(b, mpreg.Config{})
-	w := registerWorker(b, s, `{"fun":"f"}`)
+	w := testkit.RegisterWorker(b, s.URL(), `{"fun":"f"}`)
 	testkit.Must(b, w.SetReadDeadline(time.Time{}))
 	go func() {
 		var answer []byte

@@ -28,14 +28,14 @@ func byName(_ context.Context, c mpreg.Credentials) (mpreg.Identity, error) {
 }
 
 // registerWithToken is like registerWorker but presents a token.
-func registerWithToken(t testing.TB, s *mpreg.Server, token, offers string) fakeWorker {
+func registerWithToken(t testing.TB, s *mpreg.Server, token, offers string) testkit.Worker {
 	t.Helper()
 	ws, response, err := websocket.DefaultDialer.DialContext(t.Context(), s.URL(), http.Header{"Authorization": {"Bearer " + token}})
 	testkit.Must(t, err)
 	_ = response.Body.Close()
 	t.Cleanup(func() { _ = ws.Close() })
-	w := fakeWorker{&testkit.Socket{T: t, Conn: ws}}
-	w.hello(offers)
+	w := testkit.Worker{Socket: &testkit.Socket{T: t, Conn: ws}}
+	w.Register(offers)
 	return w
 }
 
@@ -56,9 +56,9 @@ func TestWorkerForCaller(t *testing.T) {
 	w := registerWithToken(t, a, "worker", `{"fun":"report"}`)
 	ann := testkit.Connect(t, b.URL(), mpreg.WithToken("ann"), mpreg.WaitForRoute(), mpreg.Header("tenant", " (blue)")) // one hop away
 	result := testkit.Later(func() (string, error) { return mpreg.Call[string](t.Context(), ann, "report") })
-	j := w.job()
-	if want := `"caller":{"name":"ann","claims":{"of":"the house"}}`; !strings.Contains(j.text, want) {
-		t.Errorf("want %s, got %s", want, j.text)
+	j := w.NextCall()
+	if want := `"caller":{"name":"ann","claims":{"of":"the house"}}`; !strings.Contains(j.Text, want) {
+		t.Errorf("want %s, got %s", want, j.Text)
 	}
 	ask := func(behalf, loc string) string {
 		return `{"role":"rpc","u":"1",` + behalf + `"cmds":[{"name":"a","fun":"caller","locs":["` + loc + `"]}]}`
@@ -66,7 +66,7 @@ func TestWorkerForCaller(t *testing.T) {
 	for _, loc := range []string{"a", "b"} {
 		for _, function := range []string{"mpreg.drain", "mpreg.requests"} {
 			w.Send(`{"role":"rpc","u":"1","on_behalf_of":"` + j.U + `","cmds":[{"name":"a","fun":"` + function + `"}]}`)
-			if a := w.rejection(); !strings.Contains(a.Error.Message, "on behalf of another caller") {
+			if a := w.Rejection(); !strings.Contains(a.Error.Message, "on behalf of another caller") {
 				t.Errorf("%s for the caller: %+v", function, a)
 			}
 		}
@@ -77,13 +77,13 @@ func TestWorkerForCaller(t *testing.T) {
 			t.Errorf("for itself, at %s: %s", loc, got)
 		}
 	}
-	w.respond(j, `"done"`)
+	w.Respond(j, `"done"`)
 	if got := testkit.Within(t, "the report", result); got.Value != "done" || got.Err != nil {
 		t.Errorf("got %v", got)
 	}
 	for _, u := range []string{j.U, "never"} {
 		w.Send(ask(`"on_behalf_of":"`+u+`",`, "a"))
-		if a := w.rejection(); a.Error.Code != int(mpreg.Canceled) || a.Error.Details["executed"] != "no" {
+		if a := w.Rejection(); a.Error.Code != int(mpreg.Canceled) || a.Error.Details["executed"] != "no" {
 			t.Errorf("for the call %s: %s", u, a.Text)
 		}
 	}
@@ -96,11 +96,11 @@ func TestWorkerForCallerEnds(t *testing.T) {
 	started := make(chan struct{})
 	testkit.Must(t, s.Register("wait", func(ctx context.Context) error { close(started); <-ctx.Done(); return ctx.Err() }))
 	stop := testkit.Run(t, s)
-	w := registerWorker(t, s, `{"fun":"f"}`)
+	w := testkit.RegisterWorker(t, s.URL(), `{"fun":"f"}`)
 	ctx, giveUp := context.WithCancel(t.Context())
 	c := testkit.Connect(t, s.URL())
 	result := testkit.Later(func() (mpreg.Value, error) { return c.Call(ctx, "f") })
-	j := w.job()
+	j := w.NextCall()
 	ended := testkit.Later(func() (struct{}, error) { return struct{}{}, stop() })
 	testkit.Eventually(t, "node is draining", func() bool {
 		_, err := s.Client().Call(t.Context(), "echo", 1)

@@ -25,7 +25,7 @@ func TestSignaturesYieldToRegistrations(t *testing.T) {
 		{offer("d", 1700, 1), []string{"c", "d"}},
 		{offer("e", 303, 1), nil}, // fills the limit
 	} {
-		registerWorker(t, s, step.offers)
+		testkit.RegisterWorker(t, s.URL(), step.offers)
 		var signed []string
 		for _, f := range s.Functions() {
 			if f.Signature != "(...any) any" {

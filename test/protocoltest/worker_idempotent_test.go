@@ -16,47 +16,47 @@ func TestWorkerIdempotency(t *testing.T) {
 	t.Run("the lost worker does not promise", func(t *testing.T) {
 		guarded, routed, open := guard()
 		s := testkit.Serve(t, mpreg.Config{}, guarded)
-		a := registerWorker(t, s, willing)
+		a := testkit.RegisterWorker(t, s.URL(), willing)
 		result := testkit.Later(func() (mpreg.Value, error) { return testkit.Connect(t, s.URL()).Call(t.Context(), "f") })
 		testkit.Within(t, "the call's way", routed)
-		b := registerWorker(t, s, unwilling)
-		a.exchange(`{"what":"GOODBYE"}`, `{"role":"server-response","u":"h","r":"GONE","error":null}`)
+		b := testkit.RegisterWorker(t, s.URL(), unwilling)
+		a.Exchange(`{"what":"GOODBYE"}`, `{"role":"server-response","u":"h","r":"GONE","error":null}`)
 		close(open)
-		b.job()
-		a.hello(willing)
+		b.NextCall()
+		a.Register(willing)
 		testkit.Must(t, b.Close())
 		wantMaybeExecuted(t, result, true)
-		a.roundTrip(s.Client(), "f") // this is the first call that the worker gets
+		roundTrip(a, s.Client(), "f") // this is the first call that the worker gets
 	})
 	t.Run("the next worker does not promise", func(t *testing.T) {
 		guarded, routed, open := guard()
 		s := testkit.Serve(t, mpreg.Config{}, guarded)
-		a := registerWorker(t, s, willing)
+		a := testkit.RegisterWorker(t, s.URL(), willing)
 		result := testkit.Later(func() (mpreg.Value, error) { return testkit.Connect(t, s.URL()).Call(t.Context(), "f") })
 		testkit.Within(t, "the call's way", routed)
 		close(open)
-		a.job()
-		b := registerWorker(t, s, unwilling)
+		a.NextCall()
+		b := testkit.RegisterWorker(t, s.URL(), unwilling)
 		testkit.Must(t, a.Close())
 		wantMaybeExecuted(t, result, false)
-		b.roundTrip(s.Client(), "f")
+		roundTrip(b, s.Client(), "f")
 	})
 	t.Run("the lost worker does not promise, at another node", func(t *testing.T) {
 		guarded, routed, open := guard()
 		nodes := testkit.Trio(t, func(int, *mpreg.Server) {}, guarded)
-		a := registerWorker(t, nodes[1], willing)
+		a := testkit.RegisterWorker(t, nodes[1].URL(), willing)
 		testkit.Acquainted(t, nodes[:]...)
 		c := testkit.Connect(t, nodes[0].URL())
 		result := testkit.Later(func() (mpreg.Value, error) { return c.Call(t.Context(), "f") })
 		testkit.Within(t, "the call's way", routed)
-		b, other := registerWorker(t, nodes[1], unwilling), registerWorker(t, nodes[2], willing)
-		a.exchange(`{"what":"GOODBYE"}`, `{"role":"server-response","u":"h","r":"GONE","error":null}`)
+		b, other := testkit.RegisterWorker(t, nodes[1].URL(), unwilling), testkit.RegisterWorker(t, nodes[2].URL(), willing)
+		a.Exchange(`{"what":"GOODBYE"}`, `{"role":"server-response","u":"h","r":"GONE","error":null}`)
 		testkit.Acquainted(t, nodes[:]...)
 		close(open)
-		b.job()
+		b.NextCall()
 		testkit.Must(t, b.Close())
 		wantMaybeExecuted(t, result, true)
-		other.roundTrip(nodes[2].Client(), "f")
+		roundTrip(other, nodes[2].Client(), "f")
 	})
 }
 
@@ -90,13 +90,13 @@ func wantMaybeExecuted(t *testing.T, result <-chan testkit.Outcome[mpreg.Value],
 // take does not count.
 func TestWorkerRetries(t *testing.T) {
 	const offer, losses = `{"fun":"f","idempotent":true}`, 120 // more than the saved-up retries
-	replaced := func(t *testing.T, s *mpreg.Server, c *mpreg.Client, w fakeWorker) fakeWorker {
+	replaced := func(t *testing.T, s *mpreg.Server, c *mpreg.Client, w testkit.Worker) testkit.Worker {
 		t.Helper()
 		result := testkit.Later(func() (string, error) { return mpreg.Call[string](t.Context(), c, "f") })
-		w.job()
-		other := registerWorker(t, s, offer)
+		w.NextCall()
+		other := testkit.RegisterWorker(t, s.URL(), offer)
 		testkit.Must(t, w.Close())
-		other.respond(other.job(), `"again"`)
+		other.Respond(other.NextCall(), `"again"`)
 		if got := testkit.Within(t, "the result", result); got.Value != "again" || got.Err != nil {
 			t.Fatalf("got %v", got)
 		}
@@ -104,12 +104,12 @@ func TestWorkerRetries(t *testing.T) {
 	}
 	t.Run("calls from elsewhere", func(t *testing.T) {
 		nodes := testkit.Trio(t, func(int, *mpreg.Server) {})
-		w := registerWorker(t, nodes[1], offer)
+		w := testkit.RegisterWorker(t, nodes[1].URL(), offer)
 		testkit.Acquainted(t, nodes[:]...)
 		c := testkit.Connect(t, nodes[0].URL())
 		for range losses {
 			for range 10 {
-				w.roundTrip(c, "f")
+				roundTrip(w, c, "f")
 			}
 			w = replaced(t, nodes[1], c, w)
 		}
@@ -118,12 +118,12 @@ func TestWorkerRetries(t *testing.T) {
 		s := testkit.Serve(t, mpreg.Config{})
 		c := testkit.Connect(t, s.URL())
 		for range losses {
-			w := registerWorker(t, s, offer)
+			w := testkit.RegisterWorker(t, s.URL(), offer)
 			result := testkit.Later(func() (mpreg.Value, error) { return c.Call(t.Context(), "f") })
-			w.job()
+			w.NextCall()
 			testkit.Must(t, w.Close())
 			wantMaybeExecuted(t, result, false)
 		}
-		replaced(t, s, c, registerWorker(t, s, offer))
+		replaced(t, s, c, testkit.RegisterWorker(t, s.URL(), offer))
 	})
 }

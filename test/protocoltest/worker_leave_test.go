@@ -18,12 +18,12 @@ func TestCanceledCallKeepsSlot(t *testing.T) {
 	for name, final := range map[string]string{"call": `"answer":1`, "stream": `"items":1`, "malformed": `"error":1`} {
 		t.Run(name, func(t *testing.T) {
 			s := testkit.Serve(t, mpreg.Config{})
-			w := newFakeWorker(t, s.URL(), websocket.Dialer{})
-			w.exchange(`{"what":"HELLO","answers_canceled":true,"offers":[{"fun":"f","max_concurrent":1}]}`,
+			w := testkit.DialWorker(t, s.URL(), websocket.Dialer{})
+			w.Exchange(`{"what":"HELLO","answers_canceled":true,"offers":[{"fun":"f","max_concurrent":1}]}`,
 				`{"role":"server-response","u":"h","r":"ADDED","error":null}`)
 			caller := testkit.Dial(t, s.URL(), websocket.Dialer{})
 			caller.Send(fmt.Sprintf(`{"role":"rpc","u":"1","stream":%t,"cmds":[{"name":"a","fun":"f"}]}`, name == "stream"))
-			first := w.job()
+			first := w.NextCall()
 			caller.Send(`{"role":"cancel","u":"1"}`)
 			if got := caller.Receive(); got.Error == nil || got.Error.Code != int(mpreg.Canceled) || !strings.Contains(w.Next(), `"cancel"`) {
 				t.Fatalf("got %s", got.Text)
@@ -31,16 +31,16 @@ func TestCanceledCallKeepsSlot(t *testing.T) {
 			queue := callQueue{t, s}
 			second := queue.call(t.Context(), "f")
 			w.Send(`{"role":"internal-answer","u":"` + first.U + `","item":1}`)
-			w.exchange(`{"what":"STATUS"}`, `{"role":"server-response","u":"h","r":"STATUS","error":null}`)
+			w.Exchange(`{"what":"STATUS"}`, `{"role":"server-response","u":"h","r":"STATUS","error":null}`)
 			if queue.queued() != 1 {
 				t.Fatal("an item released the slot")
 			}
 			w.Send(`{"role":"internal-answer","u":"` + first.U + `",` + final + `}`)
-			var next job
+			var next testkit.WorkerCall
 			for next.Role != "internal-rpc" { // a malformed answer is also rejected
 				testkit.Must(t, json.Unmarshal([]byte(w.Next()), &next))
 			}
-			w.respond(next, `"second"`)
+			w.Respond(next, `"second"`)
 			if got := testkit.Within(t, "the second call", second); got.Value != "second" {
 				t.Errorf("got %v", got)
 			}
@@ -59,19 +59,19 @@ func TestCanceledCallCountsAsRunning(t *testing.T) {
 				}
 				return n
 			}
-			w := newFakeWorker(t, s.URL(), websocket.Dialer{})
-			w.exchange(`{"what":"HELLO","answers_canceled":true,"offers":[{"fun":"f"}]}`,
+			w := testkit.DialWorker(t, s.URL(), websocket.Dialer{})
+			w.Exchange(`{"what":"HELLO","answers_canceled":true,"offers":[{"fun":"f"}]}`,
 				`{"role":"server-response","u":"h","r":"ADDED","error":null}`)
 			caller := testkit.Dial(t, s.URL(), websocket.Dialer{})
 			caller.Send(`{"role":"rpc","u":"1","cmds":[{"name":"a","fun":"f"}]}`)
-			call := w.job()
+			call := w.NextCall()
 			caller.Send(`{"role":"cancel","u":"1"}`)
 			if got := w.Next(); !strings.Contains(got, `"cancel"`) {
 				t.Fatalf("got %s", got)
 			}
 			testkit.Eventually(t, "the request to end", func() bool { return s.Status().InFlight == 0 && running() == 1 })
 			if end == "answer" {
-				w.respond(call, "1")
+				w.Respond(call, "1")
 			} else {
 				w.Close()
 			}
@@ -83,7 +83,7 @@ func TestCanceledCallCountsAsRunning(t *testing.T) {
 // TestGoodbyeLosesNoCall replaces workers under load. Each leaves as soon as it has read GONE.
 func TestGoodbyeLosesNoCall(t *testing.T) {
 	s := testkit.Serve(t, mpreg.Config{})
-	w := registerWorker(t, s, `{"fun":"f"}`)
+	w := testkit.RegisterWorker(t, s.URL(), `{"fun":"f"}`)
 	ctx, stop := context.WithCancel(t.Context())
 	defer stop()
 	argument := strings.Repeat("x", 32<<10) // takes a while to encode
@@ -98,21 +98,21 @@ func TestGoodbyeLosesNoCall(t *testing.T) {
 		}))
 	}
 	for range 30 {
-		w.respond(w.job(), "1")
-		next := newFakeWorker(t, s.URL(), websocket.Dialer{})
-		next.notice(`{"what":"HELLO","offers":[{"fun":"f"}]}`)
+		w.Respond(w.NextCall(), "1")
+		next := testkit.DialWorker(t, s.URL(), websocket.Dialer{})
+		next.Notify(`{"what":"HELLO","offers":[{"fun":"f"}]}`)
 		first := next.Next() // ADDED or a call; either way it is registered
-		w.notice(`{"what":"GOODBYE"}`)
-		serve := func(w fakeWorker, text string) {
-			var j job
+		w.Notify(`{"what":"GOODBYE"}`)
+		serve := func(w testkit.Worker, text string) {
+			var j testkit.WorkerCall
 			if testkit.Must(t, json.Unmarshal([]byte(text), &j)); j.Role == "internal-rpc" {
-				w.respond(j, "1")
+				w.Respond(j, "1")
 			}
 		}
 		for text := w.Next(); !strings.Contains(text, `"GONE"`); text = w.Next() {
 			serve(w, text)
 		}
-		w.exchange(`{"what":"STATUS"}`, `{"role":"server-response","u":"h","r":"STATUS","error":null}`) // no call in between
+		w.Exchange(`{"what":"STATUS"}`, `{"role":"server-response","u":"h","r":"STATUS","error":null}`) // no call in between
 		testkit.Must(t, w.Close())
 		for w = next; !strings.Contains(first, `"ADDED"`); first = w.Next() {
 			serve(w, first)
@@ -129,20 +129,20 @@ func TestGoodbyeLosesNoCall(t *testing.T) {
 func TestDrainNotice(t *testing.T) {
 	s := testkit.NewServer(t, mpreg.Config{MaxMessageBytes: 1 << 20})
 	stop := testkit.Run(t, s)
-	w, other := newFakeWorker(t, s.URL(), websocket.Dialer{}), registerWorker(t, s, `{"fun":"g"}`)
-	w.exchange(`{"what":"HELLO","drain_notice":true,"offers":[{"fun":"f"}]}`,
+	w, other := testkit.DialWorker(t, s.URL(), websocket.Dialer{}), testkit.RegisterWorker(t, s.URL(), `{"fun":"g"}`)
+	w.Exchange(`{"what":"HELLO","drain_notice":true,"offers":[{"fun":"f"}]}`,
 		`{"role":"server-response","u":"h","r":"ADDED","error":null,"message_bytes":1048576}`)
 	result := testkit.Later(func() (string, error) { return mpreg.Call[string](t.Context(), s.Client(), "f") })
-	running := w.job()
+	running := w.NextCall()
 	stopped := testkit.Later(func() (bool, error) { return true, stop() })
 	if got := w.Next(); got != `{"role":"draining"}` {
 		t.Fatalf("got %s", got)
 	}
-	w.respond(running, `"done"`)
+	w.Respond(running, `"done"`)
 	if got := testkit.Within(t, "the call", result); got.Value != "done" {
 		t.Errorf("got %v", got)
 	}
-	for _, worker := range []fakeWorker{w, other} {
+	for _, worker := range []testkit.Worker{w, other} {
 		if _, message, err := worker.ReadMessage(); err == nil {
 			t.Errorf("got %s, want the connection to close", message)
 		}
@@ -155,17 +155,17 @@ func TestDrainNotice(t *testing.T) {
 func TestDeclinedCallsMove(t *testing.T) {
 	const calls = 300
 	s := testkit.Serve(t, mpreg.Config{})
-	w := registerWorker(t, s, `{"fun":"f"}`)
+	w := testkit.RegisterWorker(t, s.URL(), `{"fun":"f"}`)
 	var results []<-chan testkit.Outcome[string]
-	var jobs []job
+	var jobs []testkit.WorkerCall
 	for range calls {
 		results = append(results, testkit.Later(func() (string, error) { return mpreg.Call[string](t.Context(), s.Client(), "f") }))
-		jobs = append(jobs, w.job())
+		jobs = append(jobs, w.NextCall())
 	}
 	other := testkit.Serve(t, mpreg.Config{Peers: []string{s.URL()}})
 	other.MustRegister("f", func() string { return "moved" })
 	testkit.Acquainted(t, s, other)
-	w.exchange(`{"what":"GOODBYE"}`, `{"role":"server-response","u":"h","r":"GONE","error":null}`)
+	w.Exchange(`{"what":"GOODBYE"}`, `{"role":"server-response","u":"h","r":"GONE","error":null}`)
 	for _, j := range jobs {
 		w.Send(`{"role":"internal-answer","u":"` + j.U + `","executed":"no","error":{"code":1012,"message":"stopping"}}`)
 	}

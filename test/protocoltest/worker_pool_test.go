@@ -19,25 +19,25 @@ import (
 // whichever functions these call.
 func TestWorkersShare(t *testing.T) {
 	s := testkit.Serve(t, mpreg.Config{})
-	a := registerWorker(t, s, `{"fun":"f"},{"fun":"g"}`)
-	b := registerWorker(t, s, `{"fun":"f"}`)
+	a := testkit.RegisterWorker(t, s.URL(), `{"fun":"f"},{"fun":"g"}`)
+	b := testkit.RegisterWorker(t, s.URL(), `{"fun":"f"}`)
 	c := testkit.Connect(t, s.URL())
-	var jobs []job
+	var jobs []testkit.WorkerCall
 	var results []<-chan testkit.Outcome[string]
-	call := func(fn string, to fakeWorker) {
+	call := func(fn string, to testkit.Worker) {
 		t.Helper()
 		result := testkit.Later(func() (string, error) { return mpreg.Call[string](t.Context(), c, fn) })
-		jobs, results = append(jobs, to.job()), append(results, result)
+		jobs, results = append(jobs, to.NextCall()), append(results, result)
 	}
 	call("g", a)
 	call("g", a)
 	call("f", b)
 	call("f", b)
-	a.respond(jobs[0], `"0"`)
+	a.Respond(jobs[0], `"0"`)
 	testkit.Within(t, "the result", results[0])
 	call("f", a)
-	for i, to := range map[int]fakeWorker{1: a, 2: b, 3: b, 4: a} {
-		to.respond(jobs[i], fmt.Sprintf(`"%d"`, i))
+	for i, to := range map[int]testkit.Worker{1: a, 2: b, 3: b, 4: a} {
+		to.Respond(jobs[i], fmt.Sprintf(`"%d"`, i))
 		if got := testkit.Within(t, "the result", results[i]); got.Value != fmt.Sprint(i) || got.Err != nil {
 			t.Errorf("call %d: %v", i, got)
 		}
@@ -46,8 +46,8 @@ func TestWorkersShare(t *testing.T) {
 	for range 4 {
 		first := testkit.Later(func() (string, error) { return mpreg.Call[string](t.Context(), c, "f") })
 		second := testkit.Later(func() (string, error) { return mpreg.Call[string](t.Context(), c, "f") })
-		a.respond(a.job(), `"well"`)
-		b.respond(b.job(), `"well"`)
+		a.Respond(a.NextCall(), `"well"`)
+		b.Respond(b.NextCall(), `"well"`)
 		testkit.Within(t, "the first result", first)
 		testkit.Within(t, "the second result", second)
 	}
@@ -57,9 +57,9 @@ func TestWorkersShare(t *testing.T) {
 // too, and may have run.
 func TestWorkerLostAlone(t *testing.T) {
 	s := testkit.Serve(t, mpreg.Config{})
-	w := registerWorker(t, s, `{"fun":"f","idempotent":true}`)
+	w := testkit.RegisterWorker(t, s.URL(), `{"fun":"f","idempotent":true}`)
 	lost := testkit.Later(func() (mpreg.Value, error) { return s.Client().Call(t.Context(), "f") })
-	w.job()
+	w.NextCall()
 	testkit.Must(t, w.Close())
 	if e := testkit.AsError(t, testkit.Within(t, "the result", lost).Err); e.Code != mpreg.Unavailable || e.Executed != mpreg.ExecutedMaybe ||
 		!strings.HasPrefix(e.Message, "worker disconnected during the call: ") {
@@ -74,11 +74,11 @@ func TestWorkerLostAlone(t *testing.T) {
 // has answered, and running calls go on.
 func TestWorkerGoodbye(t *testing.T) {
 	s := testkit.Serve(t, mpreg.Config{})
-	w := registerWorker(t, s, `{"fun":"f"},{"fun":"f","locs":["a"]},{"fun":"g"},{"fun":"h","locs":["a","b"]},{"fun":"h","locs":["a"]}`)
-	other := registerWorker(t, s, `{"fun":"g"}`)
+	w := testkit.RegisterWorker(t, s.URL(), `{"fun":"f"},{"fun":"f","locs":["a"]},{"fun":"g"},{"fun":"h","locs":["a","b"]},{"fun":"h","locs":["a"]}`)
+	other := testkit.RegisterWorker(t, s.URL(), `{"fun":"g"}`)
 	c := testkit.Connect(t, s.URL())
 	running := testkit.Later(func() (string, error) { return mpreg.Call[string](t.Context(), c.With(mpreg.At("a")), "f") })
-	j := w.job()
+	j := w.NextCall()
 	const gone = `{"role":"server-response","u":"h","r":"GONE","error":null}`
 	for _, step := range []struct {
 		notice string
@@ -93,26 +93,26 @@ func TestWorkerGoodbye(t *testing.T) {
 		{`{"what":"GOODBYE"}`, []string{"g[]"}},
 		{`{"what":"GOODBYE","funs":[]}`, []string{"g[]"}},
 	} {
-		w.exchange(step.notice, gone)
+		w.Exchange(step.notice, gone)
 		if diff := cmp.Diff(step.want, offersOf(s)); diff != "" {
 			t.Errorf("after %s (-want +got):\n%s", step.notice, diff)
 		}
 	}
-	w.respond(j, `"in peace"`)
+	w.Respond(j, `"in peace"`)
 	if got := testkit.Within(t, "the result", running); got.Value != "in peace" || got.Err != nil {
 		t.Errorf("the running call: %v", got)
 	}
-	other.roundTrip(c, "g")
-	w.hello(`{"fun":"f"}`)
-	w.roundTrip(c, "f")
-	newFakeWorker(t, s.URL(), websocket.Dialer{}).exchange(`{"what":"GOODBYE"}`, gone) // this one has never said HELLO
+	roundTrip(other, c, "g")
+	w.Register(`{"fun":"f"}`)
+	roundTrip(w, c, "f")
+	testkit.DialWorker(t, s.URL(), websocket.Dialer{}).Exchange(`{"what":"GOODBYE"}`, gone) // this one has never said HELLO
 }
 
 // TestWorkerCallTooLarge: a call that is larger than a message may be is refused, and
 // costs no worker its link.
 func TestWorkerCallTooLarge(t *testing.T) {
 	s := testkit.Serve(t, mpreg.Config{MaxMessageBytes: 4096})
-	w := registerWorker(t, s, `{"fun":"f"}`)
+	w := testkit.RegisterWorker(t, s.URL(), `{"fun":"f"}`)
 	c := testkit.Connect(t, s.URL())
 	r := mpreg.NewRequest()
 	half := r.Add("echo", strings.Repeat("x", 2048))
@@ -121,32 +121,32 @@ func TestWorkerCallTooLarge(t *testing.T) {
 	if e := testkit.AsError(t, err); e.Code != mpreg.ResourceExhausted || e.Executed != mpreg.ExecutedNo || e.Details["limit"] != "message_bytes" || e.Function != "f" {
 		t.Errorf("got %v %v", e, e.Details)
 	}
-	w.roundTrip(c, "f") // this is the first call that the worker gets
+	roundTrip(w, c, "f") // this is the first call that the worker gets
 
 	// A worker may take less than the node.
-	w.exchange(`{"what":"HELLO","message_bytes":1000,"offers":[{"fun":"f"}]}`, `{"role":"server-response","u":"h","r":"ADDED","error":null}`)
+	w.Exchange(`{"what":"HELLO","message_bytes":1000,"offers":[{"fun":"f"}]}`, `{"role":"server-response","u":"h","r":"ADDED","error":null}`)
 	_, err = c.Call(t.Context(), "f", strings.Repeat("x", 1000))
 	if e := testkit.AsError(t, err); e.Code != mpreg.ResourceExhausted || e.Executed != mpreg.ExecutedNo || e.Details["max"] != int64(1000) {
 		t.Errorf("got %v %v", e, e.Details)
 	}
-	w.roundTrip(c, "f")
+	roundTrip(w, c, "f")
 }
 
 // TestWorkerKnowsTheOffer: a worker with several offers of a function is told which of them a call
 // is for.
 func TestWorkerKnowsTheOffer(t *testing.T) {
 	s := testkit.Serve(t, mpreg.Config{})
-	w := registerWorker(t, s, `{"fun":"f","locs":["small"]},{"fun":"f","locs":["large","gpu"]}`)
+	w := testkit.RegisterWorker(t, s.URL(), `{"fun":"f","locs":["small"]},{"fun":"f","locs":["large","gpu"]}`)
 	for _, row := range []struct{ at, want string }{
 		{"small", `"locs":["small"],"offer_locs":["small"],`},
 		{"gpu", `"locs":["gpu"],"offer_locs":["gpu","large"],`},
 	} {
 		result := testkit.Later(func() (mpreg.Value, error) { return s.Client().With(mpreg.At(row.at)).Call(t.Context(), "f") })
-		j := w.job()
-		if !strings.Contains(j.text, row.want) {
-			t.Errorf("at %s: got %s", row.at, j.text)
+		j := w.NextCall()
+		if !strings.Contains(j.Text, row.want) {
+			t.Errorf("at %s: got %s", row.at, j.Text)
 		}
-		w.respond(j, "1")
+		w.Respond(j, "1")
 		testkit.Must(t, testkit.Within(t, "the result", result).Err)
 	}
 }
@@ -156,23 +156,23 @@ func TestWorkerKnowsTheOffer(t *testing.T) {
 func TestWorkerDrain(t *testing.T) {
 	s := testkit.NewServer(t, mpreg.Config{})
 	stop := testkit.Run(t, s)
-	w := registerWorker(t, s, `{"fun":"f"}`)
-	late := newFakeWorker(t, s.URL(), websocket.Dialer{})
+	w := testkit.RegisterWorker(t, s.URL(), `{"fun":"f"}`)
+	late := testkit.DialWorker(t, s.URL(), websocket.Dialer{})
 	c := testkit.Connect(t, s.URL())
 	result := testkit.Later(func() (string, error) { return mpreg.Call[string](t.Context(), c, "f") })
-	j := w.job()
+	j := w.NextCall()
 	ended := testkit.Later(func() (struct{}, error) { return struct{}{}, stop() })
 	testkit.Eventually(t, "node is draining", func() bool {
 		_, err := s.Client().Call(t.Context(), "echo", 1)
 		return errors.Is(err, mpreg.Unavailable)
 	})
-	for _, h := range []fakeWorker{late, w} {
-		h.notice(`{"what":"HELLO","funs":["g"]}`)
-		if a := h.rejection(); a.Role != "server-response" || a.Error.Code != int(mpreg.Unavailable) || a.Error.Details["executed"] != "no" {
+	for _, h := range []testkit.Worker{late, w} {
+		h.Notify(`{"what":"HELLO","funs":["g"]}`)
+		if a := h.Rejection(); a.Role != "server-response" || a.Error.Code != int(mpreg.Unavailable) || a.Error.Details["executed"] != "no" {
 			t.Errorf("got %s", a.Text)
 		}
 	}
-	w.respond(j, `"finished"`)
+	w.Respond(j, `"finished"`)
 	if got := testkit.Within(t, "the result", result); got.Value != "finished" || got.Err != nil {
 		t.Errorf("got %v", got)
 	}
@@ -193,13 +193,13 @@ func TestWorkerDeadline(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		network := testkit.NewNetwork("node")
 		s := testkit.Serve(t, mpreg.Config{}, mpreg.WithListener(network["node"]))
-		w := newFakeWorker(t, "ws://node", websocket.Dialer{NetDialContext: network.Dial})
-		w.hello(`{"fun":"f"}`)
+		w := testkit.DialWorker(t, "ws://node", websocket.Dialer{NetDialContext: network.Dial})
+		w.Register(`{"fun":"f"}`)
 		c := testkit.Connect(t, "ws://node", mpreg.WithDialer(network.Dial), mpreg.Timeout(900*time.Millisecond))
 		result := testkit.Later(func() (mpreg.Value, error) { return c.Call(t.Context(), "f") })
-		j := w.job()
+		j := w.NextCall()
 		if j.TimeoutMS == nil || *j.TimeoutMS != 900 {
-			t.Errorf("got %s", j.text)
+			t.Errorf("got %s", j.Text)
 		}
 		if e := testkit.AsError(t, (<-result).Err); e.Code != mpreg.DeadlineExceeded || e.Executed != mpreg.ExecutedMaybe {
 			t.Errorf("got %v", e)
@@ -207,9 +207,9 @@ func TestWorkerDeadline(t *testing.T) {
 		if got, want := w.Next(), `{"role":"cancel","u":"`+j.U+`"}`; got != want {
 			t.Errorf(" got %s\nwant %s", got, want)
 		}
-		w.respond(j, `1`)
-		w.respond(j, `2`)
-		w.roundTrip(testkit.Connect(t, "ws://node", mpreg.WithDialer(network.Dial)), "f")
+		w.Respond(j, `1`)
+		w.Respond(j, `2`)
+		roundTrip(w, testkit.Connect(t, "ws://node", mpreg.WithDialer(network.Dial)), "f")
 		_ = s
 	})
 }
@@ -220,8 +220,8 @@ func TestWorkerDeaf(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		network := testkit.NewNetwork("node")
 		testkit.Serve(t, mpreg.Config{WriteTimeout: 5 * time.Second, MaxQueueBytes: 1000}, mpreg.WithListener(network["node"]))
-		w := newFakeWorker(t, "ws://node", websocket.Dialer{NetDialContext: network.Dial})
-		w.hello(`{"fun":"f"}`)
+		w := testkit.DialWorker(t, "ws://node", websocket.Dialer{NetDialContext: network.Dial})
+		w.Register(`{"fun":"f"}`)
 		c := testkit.Connect(t, "ws://node", mpreg.WithDialer(network.Dial))
 		var results []<-chan testkit.Outcome[mpreg.Value]
 		for range 5 {
@@ -249,20 +249,20 @@ func TestWorkerDeaf(t *testing.T) {
 func TestWorkersOfACluster(t *testing.T) {
 	nodes := testkit.Trio(t, func(int, *mpreg.Server) {})
 	offer := `{"fun":"f","locs":["gpu"],"idempotent":true}`
-	first := registerWorker(t, nodes[1], offer)
+	first := testkit.RegisterWorker(t, nodes[1].URL(), offer)
 	testkit.Acquainted(t, nodes[:]...)
 	c := testkit.Connect(t, nodes[0].URL()).With(mpreg.At("gpu"))
 	result := testkit.Later(func() (string, error) { return mpreg.Call[string](t.Context(), c, "f") })
-	first.job()
-	second := registerWorker(t, nodes[2], offer)
+	first.NextCall()
+	second := testkit.RegisterWorker(t, nodes[2].URL(), offer)
 	testkit.Acquainted(t, nodes[:]...)
 	testkit.Must(t, first.Close())
-	j := second.job()
-	second.respond(j, `"from node-2"`)
+	j := second.NextCall()
+	second.Respond(j, `"from node-2"`)
 	if got := testkit.Within(t, "the result", result); got.Value != "from node-2" || got.Err != nil {
 		t.Errorf("got %v", got)
 	}
-	second.exchange(`{"what":"GOODBYE"}`, `{"role":"server-response","u":"h","r":"GONE","error":null}`)
+	second.Exchange(`{"what":"GOODBYE"}`, `{"role":"server-response","u":"h","r":"GONE","error":null}`)
 	testkit.Acquainted(t, nodes[:]...)
 	if _, err := testkit.Connect(t, nodes[0].URL()).With(mpreg.At("gpu")).Call(t.Context(), "f"); !errors.Is(err, mpreg.NotFound) {
 		t.Errorf("then %v", err)

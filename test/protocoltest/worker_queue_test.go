@@ -41,10 +41,10 @@ func (l callQueue) rejected(fn, limit string, most int64) {
 // gives its place up.
 func TestWorkerQueue(t *testing.T) {
 	s := testkit.Serve(t, mpreg.Config{MaxInFlightPerLink: 2})
-	w := registerWorker(t, s, `{"fun":"one","max_concurrent":1},{"fun":"f"}`)
+	w := testkit.RegisterWorker(t, s.URL(), `{"fun":"one","max_concurrent":1},{"fun":"f"}`)
 	l := callQueue{t, s}
 	first := testkit.Later(func() (string, error) { return mpreg.Call[string](t.Context(), s.Client(), "one") })
-	running := w.job()
+	running := w.NextCall()
 	var waiting []<-chan testkit.Outcome[string]
 	for range 3 {
 		waiting = append(waiting, l.call(t.Context(), "one"))
@@ -57,18 +57,18 @@ func TestWorkerQueue(t *testing.T) {
 		t.Errorf("canceled: %v", e)
 	}
 	other := testkit.Later(func() (string, error) { return mpreg.Call[string](t.Context(), s.Client(), "f") })
-	busy := w.job()
+	busy := w.NextCall()
 	l.rejected("f", "in_flight_per_link", 2)
 	for i, result := range append([]<-chan testkit.Outcome[string]{first}, waiting...) {
-		w.respond(running, fmt.Sprintf(`"%d"`, i))
+		w.Respond(running, fmt.Sprintf(`"%d"`, i))
 		if got := testkit.Within(t, "the result", result); got.Value != fmt.Sprint(i) || got.Err != nil {
 			t.Errorf("call %d: %v", i, got)
 		}
 		if i < len(waiting) {
-			running = w.job()
+			running = w.NextCall()
 		}
 	}
-	w.respond(busy, `"well"`)
+	w.Respond(busy, `"well"`)
 	testkit.Must(t, testkit.Within(t, "the other result", other).Err)
 }
 
@@ -77,16 +77,16 @@ func TestWorkerQueue(t *testing.T) {
 func TestWorkerQueueMoves(t *testing.T) {
 	const one, two = `{"fun":"f","max_concurrent":1}`, `{"fun":"f","max_concurrent":2}`
 	s := testkit.Serve(t, mpreg.Config{})
-	w, l := registerWorker(t, s, one), callQueue{t, s}
+	w, l := testkit.RegisterWorker(t, s.URL(), one), callQueue{t, s}
 	testkit.Later(func() (string, error) { return mpreg.Call[string](t.Context(), s.Client(), "f") })
-	w.job()
+	w.NextCall()
 	for _, more := range []struct {
 		name  string
-		to    fakeWorker
+		to    testkit.Worker
 		offer string
-	}{{"a new worker", newFakeWorker(t, s.URL(), websocket.Dialer{}), one}, {"more room", w, two}} {
+	}{{"a new worker", testkit.DialWorker(t, s.URL(), websocket.Dialer{}), one}, {"more room", w, two}} {
 		result, to := l.call(t.Context(), "f"), more.to
-		to.notice(`{"what":"HELLO","offers":[` + more.offer + `]}`)
+		to.Notify(`{"what":"HELLO","offers":[` + more.offer + `]}`)
 		text := to.Next() + to.Next() // the answer to the notice, and the call, whichever comes first
 		if n := l.queued(); n != 0 {
 			t.Errorf("%s: %d calls still wait, after %s", more.name, n, text)
@@ -96,9 +96,9 @@ func TestWorkerQueueMoves(t *testing.T) {
 			t.Errorf("%s: %v", more.name, e)
 		}
 	}
-	last := registerWorker(t, s, one)
+	last := testkit.RegisterWorker(t, s.URL(), one)
 	testkit.Later(func() (string, error) { return mpreg.Call[string](t.Context(), s.Client(), "f") })
-	last.job()
+	last.NextCall()
 	result := l.call(t.Context(), "f")
 	testkit.Must(t, last.Close())
 	if e := testkit.AsError(t, testkit.Within(t, "the end", result).Err); e.Code != mpreg.NotFound || e.Executed != mpreg.ExecutedNo {
@@ -123,9 +123,9 @@ func TestWorkerNotBegun(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := testkit.Serve(t, mpreg.Config{})
-			w := registerWorker(t, s, `{"fun":"f"}`)
-			refuse := func(w fakeWorker) {
-				w.Send(fmt.Sprintf(`{"role":"internal-answer","u":%q,%s}`, w.job().U, test.failure))
+			w := testkit.RegisterWorker(t, s.URL(), `{"fun":"f"}`)
+			refuse := func(w testkit.Worker) {
+				w.Send(fmt.Sprintf(`{"role":"internal-answer","u":%q,%s}`, w.NextCall().U, test.failure))
 			}
 			call := func() <-chan testkit.Outcome[string] {
 				return testkit.Later(func() (string, error) { return mpreg.Call[string](t.Context(), s.Client(), "f") })
@@ -143,10 +143,10 @@ func TestWorkerNotBegun(t *testing.T) {
 				return
 			}
 			result := call()
-			j := w.job()
-			other := registerWorker(t, s, `{"fun":"f"}`)
+			j := w.NextCall()
+			other := testkit.RegisterWorker(t, s.URL(), `{"fun":"f"}`)
 			w.Send(fmt.Sprintf(`{"role":"internal-answer","u":%q,%s}`, j.U, test.failure))
-			other.respond(other.job(), `"well"`)
+			other.Respond(other.NextCall(), `"well"`)
 			if got := testkit.Within(t, "the result", result); got.Value != "well" || got.Err != nil {
 				t.Errorf("got %v", got)
 			}

@@ -18,7 +18,7 @@ import (
 // valid one. The worker can't deny that the function ran.
 func TestWorkerErrors(t *testing.T) {
 	s := testkit.Serve(t, mpreg.Config{Name: "n"})
-	w := registerWorker(t, s, `{"fun":"f"}`)
+	w := testkit.RegisterWorker(t, s.URL(), `{"fun":"f"}`)
 	c := testkit.Connect(t, s.URL())
 	for _, test := range []struct {
 		failure string
@@ -34,7 +34,7 @@ func TestWorkerErrors(t *testing.T) {
 		{`{"code":1003,"message":"a liar","details":{"executed":"no","node":"other","function":"g","command":"h","hop":4}}`, mpreg.Error{Code: mpreg.Failed, Message: "a liar"}},
 	} {
 		result := testkit.Later(func() (mpreg.Value, error) { return c.Call(t.Context(), "f") })
-		w.respondError(w.job(), test.failure)
+		w.RespondError(w.NextCall(), test.failure)
 		got := testkit.AsError(t, testkit.Within(t, "the result", result).Err)
 		test.want.Command, test.want.Function, test.want.Node, test.want.Executed = "f", "f", "n", mpreg.ExecutedYes
 		if diff := cmp.Diff(describeError(&test.want), describeError(got)); diff != "" {
@@ -52,7 +52,7 @@ func describeError(e *mpreg.Error) string {
 // link stays open.
 func TestWorkerBadResponses(t *testing.T) {
 	s := testkit.Serve(t, mpreg.Config{MaxMessageBytes: 10_000})
-	w := registerWorker(t, s, `{"fun":"f"}`)
+	w := testkit.RegisterWorker(t, s.URL(), `{"fun":"f"}`)
 	c := testkit.Connect(t, s.URL())
 	for _, test := range []struct {
 		answer string // with %s for the u
@@ -64,16 +64,16 @@ func TestWorkerBadResponses(t *testing.T) {
 		{`{"role":"internal-answer","u":"%s","answer":"` + strings.Repeat("x", 20_000) + `"}`, mpreg.ResourceExhausted, "worker's response exceeds this node's limit of 10000 bytes"},
 	} {
 		result := testkit.Later(func() (mpreg.Value, error) { return c.Call(t.Context(), "f") })
-		j := w.job()
+		j := w.NextCall()
 		w.Send(fmt.Sprintf(test.answer, j.U))
 		e := testkit.AsError(t, testkit.Within(t, "the result", result).Err)
 		if e.Code != test.code || !strings.Contains(e.Message, test.says) || e.Executed != mpreg.ExecutedYes {
 			t.Errorf("got %v", e)
 		}
-		if a := w.rejection(); a.Role != "rpc-response" || a.U != j.U || a.Error.Code != int(mpreg.InvalidRequest) && test.code == mpreg.Internal {
+		if a := w.Rejection(); a.Role != "rpc-response" || a.U != j.U || a.Error.Code != int(mpreg.InvalidRequest) && test.code == mpreg.Internal {
 			t.Errorf("the worker was told %s", a.Text)
 		}
-		w.roundTrip(c, "f")
+		roundTrip(w, c, "f")
 	}
 }
 
@@ -81,7 +81,7 @@ func TestWorkerBadResponses(t *testing.T) {
 // start.
 func TestWorkerArguments(t *testing.T) {
 	s := testkit.Serve(t, mpreg.Config{})
-	w := registerWorker(t, s, `{"fun":"f"}`)
+	w := testkit.RegisterWorker(t, s.URL(), `{"fun":"f"}`)
 	testkit.Must(t, s.Register("forge", func() mpreg.Value { return codec.Raw(codec.JSON{}, []byte(`1],"u":"w9","x":[2`)) }))
 	c := testkit.Connect(t, s.URL())
 	r := mpreg.NewRequest()
@@ -90,18 +90,18 @@ func TestWorkerArguments(t *testing.T) {
 	if e := testkit.AsError(t, err); e.Code != mpreg.InvalidArgument || e.Executed != mpreg.ExecutedNo || e.Command != "f" {
 		t.Errorf("got %v", err)
 	}
-	w.roundTrip(c, "f") // this is the first call that the worker gets
+	roundTrip(w, c, "f") // this is the first call that the worker gets
 }
 
 // TestWorkerCanceled: if a caller gives up, its worker is told. An answer that
 // comes all the same does no harm.
 func TestWorkerCanceled(t *testing.T) {
 	s := testkit.Serve(t, mpreg.Config{})
-	w := registerWorker(t, s, `{"fun":"f"}`)
+	w := testkit.RegisterWorker(t, s.URL(), `{"fun":"f"}`)
 	c := testkit.Connect(t, s.URL())
 	ctx, cancel := context.WithCancel(t.Context())
 	result := testkit.Later(func() (mpreg.Value, error) { return c.Call(ctx, "f") })
-	j := w.job()
+	j := w.NextCall()
 	cancel()
 	if e := testkit.AsError(t, testkit.Within(t, "the result", result).Err); !errors.Is(e, context.Canceled) || e.Executed != mpreg.ExecutedMaybe {
 		t.Errorf("got %v", e)
@@ -109,6 +109,6 @@ func TestWorkerCanceled(t *testing.T) {
 	if got, want := w.Next(), `{"role":"cancel","u":"`+j.U+`"}`; got != want {
 		t.Errorf(" got %s\nwant %s", got, want)
 	}
-	w.respond(j, `"too late"`)
-	w.roundTrip(c, "f")
+	w.Respond(j, `"too late"`)
+	roundTrip(w, c, "f")
 }

@@ -25,7 +25,7 @@ func TestWorkerShard(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			local := testkit.Serve(t, mpreg.Config{}, options...)
-			w := registerWorker(t, local, `{"fun":"f","locs":["shard=0","shard=1","v2","zone=a"]}`)
+			w := testkit.RegisterWorker(t, local.URL(), `{"fun":"f","locs":["shard=0","shard=1","v2","zone=a"]}`)
 			remote := testkit.Serve(t, mpreg.Config{Peers: []string{local.URL()}}, options...)
 			testkit.Acquainted(t, local, remote)
 			for name, refine := range map[string]func(*mpreg.Command) *mpreg.Command{
@@ -39,16 +39,16 @@ func TestWorkerShard(t *testing.T) {
 					done := testkit.Later(func() (*mpreg.Response, error) {
 						return coordinator.Client().With(mpreg.WaitForRoute()).Do(t.Context(), r)
 					})
-					j := w.job()
-					w.respond(j, "1")
+					j := w.NextCall()
+					w.Respond(j, "1")
 					testkit.Must(t, testkit.Within(t, "the response", done).Err)
 					var call struct {
 						Shard string
 						Locs  []string
 					}
-					testkit.Must(t, json.Unmarshal([]byte(j.text), &call))
+					testkit.Must(t, json.Unmarshal([]byte(j.Text), &call))
 					if call.Shard != "shard=0" || len(call.Locs) == 0 || call.Locs[len(call.Locs)-1] != "shard=0" {
-						t.Errorf("%s, relayed %t: got %s", name, coordinator == remote, j.text)
+						t.Errorf("%s, relayed %t: got %s", name, coordinator == remote, j.Text)
 					}
 				}
 			}

@@ -21,7 +21,7 @@ func TestWorkerSignature(t *testing.T) {
 	)
 	home := testkit.Serve(t, mpreg.Config{})
 	entry := testkit.Serve(t, mpreg.Config{Peers: []string{home.URL()}})
-	w := registerWorker(t, home, `{"fun":"broken","signature":7,"schema":{"params":[{"type":"int"}]}},{"fun":"f","signature":"`+signature+`","schema":{"params":[`+
+	w := testkit.RegisterWorker(t, home.URL(), `{"fun":"broken","signature":7,"schema":{"params":[{"type":"int"}]}},{"fun":"f","signature":"`+signature+`","schema":{"params":[`+
 		`{"$ref":"#/$defs/Box","title":"box","$defs":{"Box":{"title":"Box","type":"object","properties":{"side":{"type":"integer"}}}}},`+k+`,`+exact+`],`+
 		`"keywords":{"type":"object","properties":{"box":{},"k":{}}},"result":{"type":"integer"}}}`)
 	testkit.Acquainted(t, entry, home)
@@ -43,11 +43,11 @@ func TestWorkerSignature(t *testing.T) {
 		testkit.Must(t, mpreg.Def[func(context.Context, string) (string, error)]("f").Check(t.Context(), s.Client()))
 		for body, want := range map[string]string{`[1,2,3,"four"]`: `"args":[1,2,3,"four"]`, `{"other":1}`: `"kwargs":{"other":1}`, ``: `"args":[]`} {
 			result := testkit.Later(func() (string, error) { return httpBody(t, s, http.MethodPost, "/call/f", body), nil })
-			call := w.job()
+			call := w.NextCall()
 			w.Send(`{"role":"internal-answer","u":"` + call.U + `","executed":"no","error":{"code":1006,"message":"no such box"}}`)
 			got := testkit.Within(t, "the response", result).Value
-			if !strings.Contains(call.text, want) || !strings.Contains(got, `"code":1006`) || !strings.Contains(got, `"executed":"no"`) {
-				t.Errorf("%s arrived as %s, and gave %s", body, call.text, got)
+			if !strings.Contains(call.Text, want) || !strings.Contains(got, `"code":1006`) || !strings.Contains(got, `"executed":"no"`) {
+				t.Errorf("%s arrived as %s, and gave %s", body, call.Text, got)
 			}
 		}
 	}

@@ -12,16 +12,6 @@ import (
 	"github.com/mpreg/mpreg/internal/testkit"
 )
 
-func (w fakeWorker) item(j job, item string) {
-	w.T.Helper()
-	w.Send(fmt.Sprintf(`{"role":"internal-answer","u":%q,"item":%s}`, j.U, item))
-}
-
-func (w fakeWorker) endStream(j job, items int) {
-	w.T.Helper()
-	w.Send(fmt.Sprintf(`{"role":"internal-answer","u":%q,"items":%d}`, j.U, items))
-}
-
 // reader reads a stream in another goroutine. It asks for an item when the test reads one.
 func reader(t *testing.T, c *mpreg.Client) (items <-chan testkit.Outcome[int]) {
 	t.Helper()
@@ -43,16 +33,16 @@ func reader(t *testing.T, c *mpreg.Client) (items <-chan testkit.Outcome[int]) {
 // link. An empty stream has no item, and a function that returns one result is a stream of it.
 func TestWorkerStream(t *testing.T) {
 	s := testkit.Serve(t, mpreg.Config{})
-	w := registerWorker(t, s, `{"fun":"f"}`)
+	w := testkit.RegisterWorker(t, s.URL(), `{"fun":"f"}`)
 	for name, c := range map[string]*mpreg.Client{"here": s.Client(), "over a link": testkit.Connect(t, s.URL())} {
 		t.Run(name, func(t *testing.T) {
 			items := reader(t, c)
-			j := w.job()
-			if !strings.Contains(j.text, `"stream":true,"window":16`) {
-				t.Errorf("the worker does not know that the caller takes items: %s", j.text)
+			j := w.NextCall()
+			if !strings.Contains(j.Text, `"stream":true,"window":16`) {
+				t.Errorf("the worker does not know that the caller takes items: %s", j.Text)
 			}
 			for n := range 40 {
-				w.item(j, fmt.Sprint(n))
+				w.SendItem(j, fmt.Sprint(n))
 				if got := testkit.Within(t, "an item", items); got.Value != n || got.Err != nil {
 					t.Fatalf("got %v, want %d", got, n)
 				}
@@ -60,15 +50,15 @@ func TestWorkerStream(t *testing.T) {
 					t.Fatalf("got %s, want %s", got, want)
 				}
 			}
-			w.endStream(j, 40)
+			w.EndStream(j, 40)
 			ended(t, items)
 
 			items = reader(t, c)
-			w.endStream(w.job(), 0)
+			w.EndStream(w.NextCall(), 0)
 			ended(t, items)
 
 			items = reader(t, c)
-			w.respond(w.job(), "7")
+			w.Respond(w.NextCall(), "7")
 			if got := testkit.Within(t, "the result", items); got.Value != 7 || got.Err != nil {
 				t.Errorf("got %v", got)
 			}
@@ -87,19 +77,21 @@ func ended(t *testing.T, items <-chan testkit.Outcome[int]) {
 // TestWorkerStreamFails: a stream that is not whole ends with an error.
 func TestWorkerStreamFails(t *testing.T) {
 	for name, test := range map[string]struct {
-		end  func(w fakeWorker, j job)
+		end  func(w testkit.Worker, j testkit.WorkerCall)
 		code mpreg.Code
 		says string
 	}{
-		"an error":       {func(w fakeWorker, j job) { w.respondError(j, `{"code":2001,"message":"out of paper"}`) }, 2001, "out of paper"},
-		"a missing item": {func(w fakeWorker, j job) { w.endStream(j, 2) }, mpreg.Internal, "reported 2 items, received 1"},
-		"a lost worker":  {func(w fakeWorker, _ job) { _ = w.Close() }, mpreg.Unavailable, "worker disconnected"},
-		"a flood": {func(w fakeWorker, j job) {
+		"an error": {func(w testkit.Worker, j testkit.WorkerCall) {
+			w.RespondError(j, `{"code":2001,"message":"out of paper"}`)
+		}, 2001, "out of paper"},
+		"a missing item": {func(w testkit.Worker, j testkit.WorkerCall) { w.EndStream(j, 2) }, mpreg.Internal, "reported 2 items, received 1"},
+		"a lost worker":  {func(w testkit.Worker, _ testkit.WorkerCall) { _ = w.Close() }, mpreg.Unavailable, "worker disconnected"},
+		"a flood": {func(w testkit.Worker, j testkit.WorkerCall) {
 			for range 100 {
-				w.item(j, "2")
+				w.SendItem(j, "2")
 			}
 		}, mpreg.Internal, "flow control window of 16 items"},
-		"no item": {func(w fakeWorker, j job) {
+		"no item": {func(w testkit.Worker, j testkit.WorkerCall) {
 			w.Send(fmt.Sprintf(`{"role":"internal-answer","u":%q,"item":}`, j.U))
 			for text := ""; !strings.Contains(text, `"cancel"`); { // so that the worker does not wait to send more
 				text = w.Next()
@@ -108,11 +100,11 @@ func TestWorkerStreamFails(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := testkit.Serve(t, mpreg.Config{})
-			w := registerWorker(t, s, `{"fun":"f","idempotent":true}`)
-			registerWorker(t, s, `{"fun":"f","idempotent":true}`) // which must not get the call: the caller has an item
+			w := testkit.RegisterWorker(t, s.URL(), `{"fun":"f","idempotent":true}`)
+			testkit.RegisterWorker(t, s.URL(), `{"fun":"f","idempotent":true}`) // which must not get the call: the caller has an item
 			items := reader(t, s.Client())
-			j := w.job()
-			w.item(j, "1")
+			j := w.NextCall()
+			w.SendItem(j, "1")
 			if got := testkit.Within(t, "an item", items); got.Value != 1 || got.Err != nil {
 				t.Fatalf("got %v", got)
 			}
@@ -134,15 +126,15 @@ func TestWorkerStreamFails(t *testing.T) {
 // TestWorkerStreamLeft: if the caller takes no more items, the worker is told.
 func TestWorkerStreamLeft(t *testing.T) {
 	s := testkit.Serve(t, mpreg.Config{})
-	w := registerWorker(t, s, `{"fun":"f"}`)
+	w := testkit.RegisterWorker(t, s.URL(), `{"fun":"f"}`)
 	left := testkit.Later(func() (int, error) {
 		for n, err := range mpreg.Stream[int](t.Context(), testkit.Connect(t, s.URL()), "f") {
 			return n, err
 		}
 		return 0, errors.New("there was no item")
 	})
-	j := w.job()
-	w.item(j, "5")
+	j := w.NextCall()
+	w.SendItem(j, "5")
 	if got := testkit.Within(t, "an item", left); got.Value != 5 || got.Err != nil {
 		t.Fatalf("got %v", got)
 	}

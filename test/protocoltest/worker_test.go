@@ -19,17 +19,17 @@ import (
 // gets the answer of the worker, byte for byte.
 func TestWorkerCall(t *testing.T) {
 	s := testkit.Serve(t, mpreg.Config{})
-	w := registerWorker(t, s, `{"fun":"f","locs":["gpu","v2"],"doc":"Weighs."}`)
+	w := testkit.RegisterWorker(t, s.URL(), `{"fun":"f","locs":["gpu","v2"],"doc":"Weighs."}`)
 	c := testkit.Connect(t, s.URL()).With(mpreg.At("gpu"), mpreg.Header("tenant", "blue"))
 	result := testkit.Later(func() (mpreg.Value, error) {
 		return c.Call(t.Context(), "f", 1, []any{1.5, nil}, mpreg.Kwargs{"lr": 0.5})
 	})
-	j := w.job()
+	j := w.NextCall()
 	want := `{"role":"internal-rpc","u":"w1","command":"f","args":[1,[1.5,null]],"kwargs":{"lr":0.5},"results":{},"locs":["gpu"],"offer_locs":["gpu","v2"],"headers":{"tenant":"blue"}}`
-	if j.text != want {
-		t.Errorf(" got %s\nwant %s", j.text, want)
+	if j.Text != want {
+		t.Errorf(" got %s\nwant %s", j.Text, want)
 	}
-	w.respond(j, `[1.0, 9007199254740993,18446744073709551615]`)
+	w.Respond(j, `[1.0, 9007199254740993,18446744073709551615]`)
 	got := testkit.Within(t, "the result", result)
 	if got.Err != nil || string(got.Value.Bytes()) != `[1.0, 9007199254740993,18446744073709551615]` {
 		t.Errorf("got %s, %v", got.Value.Bytes(), got.Err)
@@ -41,13 +41,13 @@ func TestWorkerCall(t *testing.T) {
 // HELLO had.
 func TestWorkerCallFromJSON(t *testing.T) {
 	s := testkit.Serve(t, mpreg.Config{})
-	w := registerWorker(t, s, `{"fun":"double"}`)
+	w := testkit.RegisterWorker(t, s.URL(), `{"fun":"double"}`)
 	w.Send(`{"role":"rpc","u":"w1","cmds":[{"name":"a","fun":"echo","args":[4]},{"name":"b","fun":"double","args":["a"]},{"name":"c","fun":"echos","args":["b","b"]}]}`)
-	j := w.job()
+	j := w.NextCall()
 	if string(j.Args[0]) != "4" || j.U != "w1" {
-		t.Errorf("got %s", j.text)
+		t.Errorf("got %s", j.Text)
 	}
-	w.respond(j, `8`)
+	w.Respond(j, `8`)
 	if got, want := w.Next(), `{"role":"rpc-response","u":"w1","r":{"c":[8,8]},"error":null}`; got != want {
 		t.Errorf(" got %s\nwant %s", got, want)
 	}
@@ -64,7 +64,7 @@ func TestWorkerCallFromJSON(t *testing.T) {
 func TestWorkerIsListed(t *testing.T) {
 	s := testkit.Serve(t, mpreg.Config{})
 	testkit.Must(t, s.Register("f", func() {}))
-	w := registerWorker(t, s, `{"fun":"f","locs":["v2","gpu","v2"],"idempotent":true,"doc":"Weighs."}`)
+	w := testkit.RegisterWorker(t, s.URL(), `{"fun":"f","locs":["v2","gpu","v2"],"idempotent":true,"doc":"Weighs."}`)
 	c := testkit.Connect(t, s.URL())
 	described, err := mpreg.Call[[]mpreg.Description](t.Context(), c, "mpreg.describe", "f")
 	testkit.Must(t, err)
@@ -90,11 +90,11 @@ func TestWorkerIsListed(t *testing.T) {
 // promise.
 func TestWorkerHellosAdd(t *testing.T) {
 	s := testkit.Serve(t, mpreg.Config{})
-	w := registerWorker(t, s, `{"fun":"f"},{"fun":"f","locs":["a"]},{"fun":"f"}`)
-	w.exchange(`{"what":"HELLO","cluster_id":"default-cluster","funs":["f","g"],"locs":["a"]}`,
+	w := testkit.RegisterWorker(t, s.URL(), `{"fun":"f"},{"fun":"f","locs":["a"]},{"fun":"f"}`)
+	w.Exchange(`{"what":"HELLO","cluster_id":"default-cluster","funs":["f","g"],"locs":["a"]}`,
 		`{"role":"server-response","u":"h","r":"ADDED","error":null}`)
-	w.hello(``)
-	w.hello(`{"fun":"g","locs":["a"],"idempotent":true,"doc":"new"}`)
+	w.Register(``)
+	w.Register(`{"fun":"g","locs":["a"],"idempotent":true,"doc":"new"}`)
 	if diff := cmp.Diff([]string{"f[]", "f[a]", "g[a]"}, offersOf(s)); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)
 	}
@@ -105,11 +105,11 @@ func TestWorkerHellosAdd(t *testing.T) {
 		t.Errorf("got %+v", d)
 	}
 	// A function has a promise only if all workers that offer it make it.
-	other := registerWorker(t, s, `{"fun":"g","locs":["a"]}`)
+	other := testkit.RegisterWorker(t, s.URL(), `{"fun":"g","locs":["a"]}`)
 	if d := s.Describe("g"); len(d) != 1 || d[0].Idempotent || d[0].Doc != "new" {
 		t.Errorf("with a worker that does not promise: %+v", d)
 	}
-	other.exchange(`{"what":"GOODBYE"}`, `{"role":"server-response","u":"h","r":"GONE","error":null}`)
+	other.Exchange(`{"what":"GOODBYE"}`, `{"role":"server-response","u":"h","r":"GONE","error":null}`)
 	if d := s.Describe("g"); len(d) != 1 || !d[0].Idempotent {
 		t.Errorf("without that worker: %+v", d)
 	}
@@ -142,9 +142,9 @@ func TestWorkerHelloRejected(t *testing.T) {
 		"too many, both": {`{"what":"HELLO","offers":[{"fun":"new"}],"funs":[` + strings.Join(many, ",") + `]}`, mpreg.ResourceExhausted, `registering would result in 1025 functions from this worker; the offers_per_link limit is 1024`, "offers_per_link"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			w := newFakeWorker(t, s.URL(), websocket.Dialer{})
-			w.notice(test.notice)
-			a := w.rejection()
+			w := testkit.DialWorker(t, s.URL(), websocket.Dialer{})
+			w.Notify(test.notice)
+			a := w.Rejection()
 			if a.Role != "server-response" || a.U != "h" || a.Error.Code != int(test.code) || !strings.Contains(a.Error.Message, test.says) ||
 				a.Error.Details["executed"] != "no" || a.Error.Details["node"] != s.Name() || a.Error.Details["limit"] != test.limit {
 				t.Errorf("got %s", a.Text)
@@ -161,20 +161,20 @@ func TestWorkerHelloRejected(t *testing.T) {
 // program in the message in which the node tells others what it offers.
 func TestWorkerCatalogBound(t *testing.T) {
 	s := testkit.Serve(t, mpreg.Config{MaxMessageBytes: 4096})
-	w := newFakeWorker(t, s.URL(), websocket.Dialer{})
-	w.notice(`{"what":"HELLO","offers":[{"fun":"f","doc":"` + strings.Repeat("x", 2048) + `"}]}`)
-	a := w.rejection()
+	w := testkit.DialWorker(t, s.URL(), websocket.Dialer{})
+	w.Notify(`{"what":"HELLO","offers":[{"fun":"f","doc":"` + strings.Repeat("x", 2048) + `"}]}`)
+	a := w.Rejection()
 	if a.Error.Code != int(mpreg.ResourceExhausted) || a.Error.Details["limit"] != "offer_bytes" || a.Error.Details["max"] != 2048.0 || len(s.Functions()) > 0 {
 		t.Errorf("got %s", a.Text)
 	}
-	w.hello(`{"fun":"f","doc":"` + strings.Repeat("x", 2000) + `"}`)
+	w.Register(`{"fun":"f","doc":"` + strings.Repeat("x", 2000) + `"}`)
 }
 
 // TestWorkerMessageMalformed: a worker that sends garbage gets an error, with
 // the message's u if that can be read.
 func TestWorkerMessageMalformed(t *testing.T) {
 	s := testkit.Serve(t, mpreg.Config{})
-	w := newFakeWorker(t, s.URL(), websocket.Dialer{})
+	w := testkit.DialWorker(t, s.URL(), websocket.Dialer{})
 	for _, test := range []struct{ message, role, u, says string }{
 		{`{"role":"server","u":"1","server":[]}`, "server-response", "1", "must be an object, not a list"},
 		{`{"role":"server","server":{"what":"STATUS"}}`, "server-response", "unknown", `field "u" is missing or empty`},
@@ -186,17 +186,17 @@ func TestWorkerMessageMalformed(t *testing.T) {
 		{`{"role":"internal-rpc","u":"w1"}`, "rpc-response", "w1", `unknown role "internal-rpc": valid roles are "rpc", "cancel", `},
 	} {
 		w.Send(test.message)
-		a := w.rejection()
+		a := w.Rejection()
 		if a.Role != test.role || a.U != test.u || a.Error.Code < 1004 || !strings.Contains(a.Error.Message, test.says) {
 			t.Errorf("%s\ngot %s", test.message, a.Text)
 		}
 	}
 	w.Send(`{"role":"internal-answer","u":"w1","answer":1}`) // no call has this u
 	w.Alive()
-	w.hello(`{"fun":"f"}`)
+	w.Register(`{"fun":"f"}`)
 	w.Send(`{"role":"internal-answer","u":"w1","answer":1}`)
 	w.Alive()
-	w.roundTrip(testkit.Connect(t, s.URL()), "f") // its u is w1 all the same
+	roundTrip(w, testkit.Connect(t, s.URL()), "f") // its u is w1 all the same
 }
 
 // TestWorkerOfAnotherCluster: the worker gets an error, its link is closed, and
@@ -208,10 +208,10 @@ func TestWorkerOfAnotherCluster(t *testing.T) {
 		"none":    `{"what":"HELLO","funs":["f"]}`,
 	} {
 		t.Run(name, func(t *testing.T) {
-			w := newFakeWorker(t, s.URL(), websocket.Dialer{})
-			w.exchange(`{"what":"HELLO","cluster_id":"blue","funs":["g"]}`, `{"role":"server-response","u":"h","r":"ADDED","error":null}`)
-			w.notice(notice)
-			a := w.rejection()
+			w := testkit.DialWorker(t, s.URL(), websocket.Dialer{})
+			w.Exchange(`{"what":"HELLO","cluster_id":"blue","funs":["g"]}`, `{"role":"server-response","u":"h","r":"ADDED","error":null}`)
+			w.Notify(notice)
+			a := w.Rejection()
 			if a.Role != "server-response" || a.Error.Code != int(mpreg.WrongCluster) || !strings.Contains(a.Error.Message, `but this node belongs to cluster "blue"`) {
 				t.Errorf("got %s", a.Text)
 			}
@@ -230,11 +230,11 @@ func TestWorkerNeedsNodeIdentity(t *testing.T) {
 	s := testkit.Serve(t, mpreg.Config{}, mpreg.WithAuthenticator(func(_ context.Context, c mpreg.Credentials) (mpreg.Identity, error) {
 		return mpreg.Identity{Name: c.Token, Node: c.Token == "worker"}, nil
 	}))
-	w := newFakeWorker(t, s.URL(), websocket.Dialer{})
+	w := testkit.DialWorker(t, s.URL(), websocket.Dialer{})
 	refused := func(code mpreg.Code) {
 		t.Helper()
-		w.notice(`{"what":"HELLO","funs":["f"]}`)
-		if a := w.rejection(); a.Role != "server-response" || a.U != "h" || a.Error.Code != int(code) || len(s.Functions()) > 0 {
+		w.Notify(`{"what":"HELLO","funs":["f"]}`)
+		if a := w.Rejection(); a.Role != "server-response" || a.U != "h" || a.Error.Code != int(code) || len(s.Functions()) > 0 {
 			t.Errorf("want the code %d, got %s", code, a.Text)
 		}
 	}
@@ -248,15 +248,15 @@ func TestWorkerNeedsNodeIdentity(t *testing.T) {
 			refused(mpreg.PermissionDenied)
 		}
 	}
-	w.hello(`{"fun":"f"}`)
-	w.roundTrip(testkit.Connect(t, s.URL(), mpreg.WithToken("ann")), "f")
+	w.Register(`{"fun":"f"}`)
+	roundTrip(w, testkit.Connect(t, s.URL(), mpreg.WithToken("ann")), "f")
 }
 
 // TestWorkerAndRegister: functions of the program and those of workers are
 // separate.
 func TestWorkerAndRegister(t *testing.T) {
 	s := testkit.Serve(t, mpreg.Config{})
-	w := registerWorker(t, s, `{"fun":"f"}`)
+	w := testkit.RegisterWorker(t, s.URL(), `{"fun":"f"}`)
 	err := s.Register("f", func() {})
 	if err == nil || err.Error() != `mpreg: registering "f": already registered by a worker without locs` {
 		t.Errorf("got %v", err)
@@ -272,7 +272,7 @@ func TestWorkerAndRegister(t *testing.T) {
 	if diff := cmp.Diff([]string{"f[]"}, offersOf(s)); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)
 	}
-	w.roundTrip(s.Client(), "f")
+	roundTrip(w, s.Client(), "f")
 }
 
 // TestWorkerHooks: authorizers, interceptors and observers of a node also see
@@ -292,13 +292,13 @@ func TestWorkerHooks(t *testing.T) {
 			}
 			return nil
 		}))
-	w := registerWorker(t, s, `{"fun":"f"}`)
+	w := testkit.RegisterWorker(t, s.URL(), `{"fun":"f"}`)
 	c := testkit.Connect(t, s.URL())
 	_, err := c.Call(t.Context(), "f", 1, 2)
 	if e := testkit.AsError(t, err); e.Code != mpreg.PermissionDenied || e.Executed != mpreg.ExecutedNo {
 		t.Errorf("got %v", err)
 	}
-	w.roundTrip(c, "f") // this is the first call that the worker gets
+	roundTrip(w, c, "f") // this is the first call that the worker gets
 	if n := passed.Load(); n != 1 {
 		t.Errorf("the interceptor saw %d calls, want the one that was allowed", n)
 	}
@@ -321,10 +321,10 @@ func TestWorkerRanWhateverFollows(t *testing.T) {
 				return mpreg.Value{}, &mpreg.Error{Code: mpreg.Unavailable, Message: "the audit log is down", Executed: said}
 			}
 		}))
-		w := registerWorker(t, s, `{"fun":"f"}`)
+		w := testkit.RegisterWorker(t, s.URL(), `{"fun":"f"}`)
 		c := testkit.Connect(t, s.URL())
 		result := testkit.Later(func() (mpreg.Value, error) { return c.Call(t.Context(), "f") })
-		w.respond(w.job(), `1`)
+		w.Respond(w.NextCall(), `1`)
 		if e := testkit.AsError(t, testkit.Within(t, "the result", result).Err); e.Code != mpreg.Unavailable || e.Executed != want {
 			t.Errorf("it said %q: got %v", said, e)
 		}
@@ -336,13 +336,13 @@ func TestWorkerRanWhateverFollows(t *testing.T) {
 // Another call that the worker ran goes to the next worker, as after any loss.
 func TestWorkerFindsCallTooLarge(t *testing.T) {
 	s := testkit.Serve(t, mpreg.Config{})
-	first := registerWorker(t, s, `{"fun":"f","idempotent":true}`)
+	first := testkit.RegisterWorker(t, s.URL(), `{"fun":"f","idempotent":true}`)
 	c := testkit.Connect(t, s.URL())
 	small := testkit.Later(func() (mpreg.Value, error) { return c.Call(t.Context(), "f", "small") })
-	first.job()
+	first.NextCall()
 	large := testkit.Later(func() (mpreg.Value, error) { return c.Call(t.Context(), "f", strings.Repeat("x", 100_000)) })
-	first.job()
-	second := registerWorker(t, s, `{"fun":"f","idempotent":true}`)
+	first.NextCall()
+	second := testkit.RegisterWorker(t, s.URL(), `{"fun":"f","idempotent":true}`)
 	testkit.Must(t, first.WriteMessage(websocket.CloseMessage, websocket.FormatCloseMessage(websocket.CloseMessageTooBig, "")))
 
 	var e *mpreg.Error
@@ -350,11 +350,11 @@ func TestWorkerFindsCallTooLarge(t *testing.T) {
 		e.Executed != mpreg.ExecutedMaybe || e.Details["limit"] != "message_bytes" {
 		t.Errorf("the large call: %v", got.Err)
 	}
-	j := second.job()
+	j := second.NextCall()
 	if string(j.Args[0]) != `"small"` {
-		t.Errorf("the second worker got %.80s", j.text)
+		t.Errorf("the second worker got %.80s", j.Text)
 	}
-	second.respond(j, `1`)
+	second.Respond(j, `1`)
 	if got := testkit.Within(t, "the small call", small); got.Err != nil {
 		t.Errorf("the small call: %v", got.Err)
 	}

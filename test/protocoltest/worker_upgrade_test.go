@@ -15,7 +15,7 @@ import (
 // keywordWorker connects a worker whose function f accepts only the given keyword, and rejects other
 // calls as not executed. It counts its calls.
 func keywordWorker(t *testing.T, s *mpreg.Server, keyword string, calls *atomic.Int64) {
-	w := registerWorker(t, s, `{"fun":"f"}`)
+	w := testkit.RegisterWorker(t, s.URL(), `{"fun":"f"}`)
 	var running sync.WaitGroup
 	t.Cleanup(func() {
 		_ = w.Conn.Close()
