@@ -1,97 +1,89 @@
-package pythontest_test
+package clienttest_test
 
 import (
 	"bufio"
 	"context"
 	"errors"
-	"io"
 	"slices"
+	"strings"
+	"sync"
 	"testing"
 	"time"
 
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/mpreg/mpreg"
+	"github.com/mpreg/mpreg/internal/testkit"
 )
 
-// employee is a running worker.py.
-type employee struct {
-	t     *testing.T
-	out   *bufio.Reader
-	dies  func() string // ends the worker, and returns its standard error
-	stdin io.Closer
+// protocolWorker is a running protocol/worker.py.
+type protocolWorker struct {
+	t    *testing.T
+	out  *bufio.Reader
+	stop func() string // ends the worker, and returns its standard error
 }
 
-func employ(t *testing.T, p python, url string) *employee {
+func startProtocolWorker(t *testing.T, python testkit.Interpreter, url string) *protocolWorker {
 	t.Helper()
-	cmd, stderr := p.script(t, "worker.py", url)
+	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	t.Cleanup(cancel)
+	cmd := python.Command(ctx, "testdata/protocol/worker.py", url)
+	var stderr strings.Builder
+	cmd.Stderr = &stderr
 	stdin, err := cmd.StdinPipe()
-	if err != nil {
-		t.Fatal(err)
-	}
+	testkit.Must(t, err)
 	stdout, err := cmd.StdoutPipe()
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := cmd.Start(); err != nil {
-		t.Fatal(err)
-	}
-	w := &employee{t: t, out: bufio.NewReader(stdout), stdin: stdin}
-	var ended bool
-	w.dies = func() string {
-		if ended {
-			return ""
-		}
-		ended = true
+	testkit.Must(t, err)
+	testkit.Must(t, cmd.Start())
+	w := &protocolWorker{t: t, out: bufio.NewReader(stdout)}
+	w.stop = sync.OnceValue(func() string {
 		_ = stdin.Close()
-		if err := cmd.Wait(); err != nil {
-			t.Errorf("worker.py: %v\n%s", err, stderr)
+		err := cmd.Wait()
+		if err != nil {
+			t.Errorf("worker.py: %v\n%s", err, &stderr)
 		}
 		return stderr.String()
-	}
-	t.Cleanup(func() { w.dies() })
-	w.says("offered")
+	})
+	t.Cleanup(func() { w.stop() })
+	w.awaitLine("offered")
 	return w
 }
 
-// says waits until the worker prints a line.
-func (w *employee) says(want string) {
+func (w *protocolWorker) awaitLine(want string) {
 	w.t.Helper()
 	line, err := w.out.ReadString('\n')
 	if err != nil || line != want+"\n" {
-		w.t.Fatalf("want the line %q, got %q, %v\n%s", want, line, err, w.dies())
+		w.t.Fatalf("want the line %q, got %q, %v\n%s", want, line, err, w.stop())
 	}
 }
 
-// TestWorker: a Go program calls the functions of a Python program like any
-// others.
-func TestWorker(t *testing.T) {
-	for _, p := range pythons(t) {
-		t.Run(p.name, func(t *testing.T) {
-			s := node(t, func(*mpreg.Server) error { return nil })
-			w := employ(t, p, s.URL())
-			c := mpreg.NewClient(s.URL())
-			defer c.Close()
-			py := c.With(mpreg.At("py"), mpreg.Timeout(time.Minute))
-			calls(t, c, py)
-			failures(t, py)
-			canceled(t, py, w)
-			withdrawn(t, py)
+// TestProtocolWorker checks that a Go program calls the functions of a Python program like any others.
+func TestProtocolWorker(t *testing.T) {
+	eachPythonSocket(t, func(t *testing.T, python testkit.Interpreter) {
+		s := testkit.Serve(t, mpreg.Config{Name: "python-test"})
+		w := startProtocolWorker(t, python, s.URL())
+		c := testkit.Connect(t, s.URL())
+		py := c.With(mpreg.At("py"), mpreg.Timeout(time.Minute))
+		checkWorkerCalls(t, c, py)
+		checkWorkerErrors(t, py)
+		checkWorkerCancellation(t, py, w)
+		checkWorkerUnregisters(t, py)
 
-			// A worker that has ended offers nothing.
-			if errs := w.dies(); errs != "" {
-				t.Errorf("worker.py wrote %s", errs)
+		// A worker that has ended offers nothing.
+		stderr := w.stop()
+		if stderr != "" {
+			t.Errorf("worker.py wrote %s", stderr)
+		}
+		for len(s.Functions()) > 0 {
+			_, err := py.Call(t.Context(), "told")
+			if err == nil {
+				t.Fatal("a call of a worker that has ended")
 			}
-			for ctx := t.Context(); len(s.Functions()) > 0; {
-				if _, err := py.Call(ctx, "told"); err == nil {
-					t.Fatal("a call of a worker that has ended")
-				}
-			}
-		})
-	}
+		}
+	})
 }
 
-func calls(t *testing.T, c, py *mpreg.Client) {
+func checkWorkerCalls(t *testing.T, c, py *mpreg.Client) {
 	t.Helper()
 	ctx := t.Context()
 	got, err := mpreg.Call[[]int](ctx, py, "scale", []int{1, 2})
@@ -120,7 +112,7 @@ func calls(t *testing.T, c, py *mpreg.Client) {
 	}
 }
 
-func failures(t *testing.T, c *mpreg.Client) {
+func checkWorkerErrors(t *testing.T, c *mpreg.Client) {
 	t.Helper()
 	for _, test := range []struct {
 		fn      string
@@ -140,7 +132,7 @@ func failures(t *testing.T, c *mpreg.Client) {
 	}
 }
 
-func canceled(t *testing.T, c *mpreg.Client, w *employee) {
+func checkWorkerCancellation(t *testing.T, c *mpreg.Client, w *protocolWorker) {
 	t.Helper()
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
@@ -149,15 +141,15 @@ func canceled(t *testing.T, c *mpreg.Client, w *employee) {
 		_, err := c.Call(ctx, "wait")
 		ended <- err
 	}()
-	w.says("waiting")
+	w.awaitLine("waiting")
 	cancel()
 	if err := <-ended; !errors.Is(err, context.Canceled) {
 		t.Errorf("a canceled call: %v", err)
 	}
-	w.says("canceled")
+	w.awaitLine("canceled")
 }
 
-func withdrawn(t *testing.T, c *mpreg.Client) {
+func checkWorkerUnregisters(t *testing.T, c *mpreg.Client) {
 	t.Helper()
 	gone, err := mpreg.Call[[]any](t.Context(), c, "withdraw", "scale")
 	if diff := cmp.Diff([]any{"server-response", "GONE", nil}, gone); diff != "" || err != nil {
