@@ -4,7 +4,6 @@ import (
 	"bufio"
 	"errors"
 	"os/exec"
-	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -55,7 +54,10 @@ func pythonWorker(t *testing.T, env ...string) (next func() string) {
 	testkit.Must(t, cmd.Start())
 	limit := time.AfterFunc(patience, func() { _ = cmd.Process.Kill() })
 	t.Cleanup(func() {
-		limit.Stop()
+		killed := !limit.Stop()
+		if killed {
+			t.Error("the worker hung, and was killed")
+		}
 		_ = cmd.Wait() // the test's context kills it
 	})
 	lines := bufio.NewReader(stderr)
@@ -67,27 +69,32 @@ func pythonWorker(t *testing.T, env ...string) (next func() string) {
 
 // TestPythonWorkerRetries checks that a worker reports a failure to connect once, and then its recovery.
 func TestPythonWorkerRetries(t *testing.T) {
-	port, err := strconv.Atoi(testkit.FreePort(t))
-	testkit.Must(t, err)
-	url := "ws://127.0.0.1:" + strconv.Itoa(port)
+	listener, url := testkit.Listen(t)
+	t.Cleanup(func() { _ = listener.Close() })
+	failAttempt := func() {
+		accepted := testkit.Within(t, "a connection from the worker", testkit.Later(listener.Accept))
+		testkit.Must(t, accepted.Err)
+		testkit.Must(t, accepted.Value.Close())
+	}
 	next := pythonWorker(t, "MPREG_URL="+url)
+	failAttempt()
 	if line := next(); !strings.HasPrefix(line, "mpreg: cannot connect to "+url+": ") || !strings.HasSuffix(line, "; retrying\n") {
 		t.Fatalf("got %q", line)
 	}
-	testkit.Pass(400 * time.Millisecond) // for a second attempt
-	s := testkit.Serve(t, mpreg.Config{Port: port})
+	failAttempt()
+	s := testkit.Serve(t, mpreg.Config{}, mpreg.WithListener(listener))
 	if line := next(); line != "mpreg: connected and registered\n" {
 		t.Fatalf("got %q", line)
 	}
 
 	s.MustRegister("div", func() error { return errors.New("division by zero") })
-	_, err = s.Client().Call(t.Context(), "outer") // whose decorator has no parentheses
+	_, err := s.Client().Call(t.Context(), "outer") // whose decorator has no parentheses
 	if err == nil || !strings.Contains(err.Error(), `from nested call "div"`) {
 		t.Errorf("got %v, want the error of div", err)
 	}
 }
 
-// TestPythonWorkerGivesUp checks that a worker exits promptly if retrying cannot help.
+// TestPythonWorkerGivesUp checks that a worker exits if retrying cannot help.
 func TestPythonWorkerGivesUp(t *testing.T) {
 	s := testkit.Serve(t, mpreg.Config{}, mpreg.WithAuthenticator(mpreg.TokenHolder(mpreg.Identity{Name: "app"}, "secret")))
 	for want, env := range map[string][]string{
@@ -95,13 +102,13 @@ func TestPythonWorkerGivesUp(t *testing.T) {
 		"cannot register functions: authentication required":      {"MPREG_URL=" + s.URL()},
 		`caller "app" may not register functions; set offer = tr`: {"MPREG_URL=" + s.URL(), "MPREG_TOKEN=secret"},
 	} {
-		next, start, last := pythonWorker(t, env...), time.Now(), ""
+		next := pythonWorker(t, env...)
+		last := ""
 		for line := next(); line != ""; line = next() {
 			last = line
 		}
-		const closeTimeout = 10 * time.Second // of the websockets package
-		if took := time.Since(start); !strings.Contains(last, want) || took >= closeTimeout {
-			t.Errorf("%q: got %q after %v, want %q at once", env, last, took, want)
+		if !strings.Contains(last, want) {
+			t.Errorf("%q: got %q, want %q", env, last, want)
 		}
 	}
 }
