@@ -128,6 +128,7 @@ func (e *end) hold(p packet) {
 			}
 		})
 	}
+	e.conn.n.w.checkQueue("packets behind a cut", len(to.held))
 	to.held = append(to.held, p)
 }
 

@@ -69,6 +69,7 @@ func (p *process) enqueue(fn func()) {
 	switch {
 	case !p.alive:
 	case p.frozen:
+		p.w.checkQueue("events of a frozen process", len(p.inbox))
 		p.inbox = append(p.inbox, fn)
 	default:
 		fn()

@@ -4,6 +4,7 @@ import (
 	"flag"
 	"fmt"
 	"math/rand/v2"
+	"testing"
 	"time"
 )
 
@@ -69,7 +70,39 @@ func newWorld(seed uint64) *world {
 func (w *world) after(d time.Duration, fn func()) { w.at(w.now+d, fn) }
 
 // at runs fn at a time. Functions with the same time run in the order of the calls.
-func (w *world) at(t time.Duration, fn func()) { w.queue.push(max(t, w.now), fn) }
+func (w *world) at(t time.Duration, fn func()) {
+	w.checkQueue("events", len(w.queue.heap))
+	w.queue.push(max(t, w.now), fn)
+}
+
+// checkQueue panics if a queue is far longer than a correct protocol needs, which is about ten entries for each
+// pair of nodes at 40 nodes and two at 150. A bug that multiplies messages would otherwise use up the machine's
+// memory before any invariant is checked.
+func (w *world) checkQueue(entries string, length int) {
+	nodes := len(w.hosts)
+	if length >= 200_000+10*nodes*nodes {
+		panic(fmt.Sprintf("seed %d, %d nodes: %d %s are queued at %v; messages or timers are multiplying",
+			w.net.seed, nodes, length, entries, w.now))
+	}
+}
+
+func TestSimQueueIsBounded(t *testing.T) {
+	defer func() {
+		const want = "seed 7, 0 nodes: 200000 events are queued at 18ms; messages or timers are multiplying"
+		got := recover()
+		if got != want {
+			t.Errorf("got the panic %v, want %q", got, want)
+		}
+	}()
+	w := newWorld(7)
+	var double func()
+	double = func() {
+		w.after(time.Millisecond, double)
+		w.after(time.Millisecond, double)
+	}
+	w.after(time.Millisecond, double)
+	w.run(20 * time.Millisecond)
+}
 
 // run lets d pass.
 func (w *world) run(d time.Duration) {
