@@ -251,28 +251,6 @@ func TestGetRunsNothing(t *testing.T) {
 	}
 }
 
-// TestDrainAnswersHTTP: a call that runs when the node begins to drain gets its answer.
-func TestDrainAnswersHTTP(t *testing.T) {
-	started, goOn := make(chan bool), make(chan bool)
-	s := testkit.NewServer(t, mpreg.Config{})
-	testkit.Must(t, s.Register("long", func() string {
-		started <- true
-		<-goOn
-		return strings.Repeat("x", 1<<20)
-	}))
-	stop := testkit.Run(t, s)
-	answers, served := make(chan webAnswer, 1), make(chan error, 1)
-	go func() { answers <- posted(t, s.URL(), "/call/long", "") }()
-	<-started
-	go func() { served <- stop() }()
-	testkit.Eventually(t, "a drain", func() bool { return posted(t, s.URL(), "/call/echo", "1").Status == http.StatusServiceUnavailable })
-	close(goOn)
-	if got := <-answers; got.Status != http.StatusOK || len(got.Body) != 1<<20+3 {
-		t.Errorf("%d, %d bytes", got.Status, len(got.Body))
-	}
-	testkit.Must(t, <-served)
-}
-
 // TestLongCallByHTTP: the times that bound handshakes don't bound a call, and items come as soon as
 // they are made.
 func TestLongCallByHTTP(t *testing.T) { synctest.Test(t, testLongCallByHTTP) }

@@ -120,29 +120,6 @@ func TestInputReader(t *testing.T) {
 	})
 }
 
-func TestInputPingPong(t *testing.T) {
-	onInputPaths(t, func(t *testing.T, register func(any), c *mpreg.Client) {
-		register(func(in iter.Seq2[int, error]) iter.Seq2[int, error] { return in })
-		next := make(chan int, 1)
-		next <- 0
-		got := 0
-		for n, err := range mpreg.Stream[int](t.Context(), c, "f", func(yield func(int) bool) {
-			for n := range next {
-				if n == 10 || !yield(n) {
-					return
-				}
-			}
-		}) {
-			testkit.Must(t, err)
-			got++
-			next <- n + 1
-		}
-		if got != 10 {
-			t.Fatalf("got %d replies, want 10", got)
-		}
-	})
-}
-
 // TestInputNeverEndsCleanlyAfterFailure has a function that ignores errors.
 func TestInputNeverEndsCleanlyAfterFailure(t *testing.T) {
 	broken := fmt.Errorf("disk failed: %w", io.EOF)

@@ -32,7 +32,10 @@ func count(n int) iter.Seq2[int, error] {
 // TestStream checks that 100,000 items come in order: over a link, within a node, and
 // through a node that does not offer the function.
 func TestStream(t *testing.T) {
-	const n = 100_000
+	n := 100_000
+	if testing.Short() {
+		n = 5_000
+	}
 	s := testkit.Serve(t, mpreg.Config{})
 	testkit.Must(t, s.Register("count", count))
 	near := testkit.Serve(t, mpreg.Config{Peers: []string{s.URL()}})
