@@ -17,6 +17,10 @@ concurrency:
 
 jobs:
   ci:
+    strategy:
+      fail-fast: false
+      matrix:
+        stage: [static, short, 32bit, race, modules, fuzz]
     runs-on: ubuntu-24.04
     timeout-minutes: 30
     steps:
@@ -28,7 +32,11 @@ jobs:
         with:
           go-version-file: go.mod
       # As root, who may install what is missing, and build networks of hosts.
-      - run: sudo env "PATH=$PATH" "HOME=$HOME" .ci/run
+      # The fuzz job has time to spare while the others run.
+      - run: sudo env "PATH=$PATH" "HOME=$HOME" "FUZZ_BASE=$FUZZ_BASE" FUZZ_BUDGET=300 .ci/run "$STAGE"
+        env:
+          STAGE: ${{ matrix.stage }}
+          FUZZ_BASE: ${{ github.event.pull_request.base.sha || github.event.before }}
 
   dist:
     needs: ci
