@@ -13,7 +13,7 @@ var echoCallers = []int{1, 8, manyCallers, 512}
 // echoMany is the index of manyCallers in echoCallers.
 const echoMany = 2
 
-var echoSection = race("echo", contenders, echoTasks(echoCallers...), echoTables)
+var echoSection = contenderSection("echo", contenders, echoTasks(echoCallers...), echoTables)
 
 // echoTasks returns the tasks of sections whose clients echo messages.
 func echoTasks(callers ...int) func(settings) []task {

@@ -143,7 +143,7 @@ type sample struct {
 	Client   usage         // of the process that made the calls
 	Server   usage         // of the processes that served them, together
 
-	ClientSpent, ServerSpent spending // nil if no profiles were made
+	ClientSpent, ServerSpent cpuBreakdown // nil if no profiles were made
 
 	Heap  uint64  // the largest heap of the node's process, in bytes
 	Share float64 // the share of the calls, 0 to 1, that went to one node

@@ -6,7 +6,7 @@ import "fmt"
 const plain = "no options"
 
 // optionSection measures the cost of observers, metrics and tracing.
-var optionSection = race("options", append([]contender{mpregEcho(plain, echoMessage, cbor)}, watchings...),
+var optionSection = contenderSection("options", append([]contender{mpregEcho(plain, echoMessage, cbor)}, watchings...),
 	echoTasks(1, manyCallers), optionTables)
 
 func optionTables(_ settings, results []*result) []table {

@@ -55,7 +55,7 @@ type order struct {
 type report struct {
 	Address string
 	Usage   usage
-	Spent   spending // CPU time since the profile was started
+	Spent   cpuBreakdown // CPU time since the profile was started
 	Sample  sample
 	Failure string
 }

@@ -20,7 +20,7 @@ const uploadOperation = "upload"
 
 // uploadSection compares input streams with gRPC's client streaming. A gRPC program has to choose its
 // message size, so several compete. Each is just below a power of two, to suit grpc-go's buffer pools.
-var uploadSection = race("upload", []contender{
+var uploadSection = contenderSection("upload", []contender{
 	{name: "mpreg", servers: []server{uploadNode}, connect: connectUploader},
 	{name: "mpreg, relayed", servers: []server{uploadNode, mpregNode(mpreg.Config{}, nil)}, connect: connectUploader},
 	grpcUpload("16 KiB", 16<<10), grpcUpload("32 KiB", 32<<10), grpcUpload("64 KiB", 64<<10),

@@ -89,7 +89,7 @@ func (w *worker) execute(ctx context.Context, o order) (r report, err error) {
 	if o.StopProfile {
 		pprof.StopCPUProfile()
 		if err == nil {
-			r.Spent, err = spent(w.profile.Bytes())
+			r.Spent, err = parseCPUProfile(w.profile.Bytes())
 		}
 	}
 	return r, err

@@ -16,11 +16,11 @@ type contender struct {
 	helpers int
 
 	// open returns a cluster in which no node runs yet.
-	open func(*network, *board) cluster
+	open func(*network, *viewTable) cluster
 }
 
 // cluster is the nodes of a contender, one on each host of its network. They
-// record on the board what they learn of each other.
+// record on the view table what they learn of each other.
 type cluster interface {
 	// start runs a node with its catalog. It returns when the node is reachable
 	// and has been told of the first seeds nodes, which run already. It returns

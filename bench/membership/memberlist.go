@@ -18,7 +18,7 @@ var memberlistContender = contender{name: "memberlist", helpers: transportHelper
 // a LAN.
 type memberlistCluster struct {
 	network *network
-	board   *board
+	views   *viewTable
 	nodes   []memberlistNode
 	ending  sync.WaitGroup // for nodes that were killed
 }
@@ -29,8 +29,8 @@ type memberlistNode struct {
 	address  string
 }
 
-func openMemberlist(n *network, b *board) cluster {
-	return &memberlistCluster{network: n, board: b, nodes: make([]memberlistNode, b.size)}
+func openMemberlist(n *network, b *viewTable) cluster {
+	return &memberlistCluster{network: n, views: b, nodes: make([]memberlistNode, b.size)}
 }
 
 // start implements cluster.
@@ -47,7 +47,7 @@ func (c *memberlistCluster) start(_ context.Context, node int) (uint64, error) {
 		return 1
 	}
 	cfg := memberlist.DefaultLANConfig()
-	d := newDelegate(node, c.board, cfg.RetransmitMult, members)
+	d := newDelegate(node, c.views, cfg.RetransmitMult, members)
 	cfg.Name, cfg.Transport, cfg.LogOutput = nodeName(node), t, io.Discard
 	cfg.Delegate, cfg.Events = d, d
 	l, err := memberlist.Create(cfg)

@@ -17,7 +17,7 @@ import (
 // bytes.
 type delegate struct {
 	node    int
-	board   *board
+	views   *viewTable
 	changes memberlist.TransmitLimitedQueue
 
 	mu       sync.Mutex
@@ -37,8 +37,8 @@ var (
 
 // newDelegate returns the delegate of a node with its catalog. members returns
 // the number of members, on which it depends how often a change is sent.
-func newDelegate(node int, b *board, multiplier int, members func() int) *delegate {
-	d := &delegate{node: node, board: b, catalogs: make([]catalog, b.size)}
+func newDelegate(node int, b *viewTable, multiplier int, members func() int) *delegate {
+	d := &delegate{node: node, views: b, catalogs: make([]catalog, b.size)}
 	d.catalogs[node] = catalog{1, text(catalogOf(node))}
 	d.changes.NumNodes, d.changes.RetransmitMult = members, multiplier
 	return d
@@ -65,7 +65,7 @@ func (d *delegate) NodeMeta(int) []byte { return nil }
 // it: without this, memberlist's queue would send only what the owner of a
 // catalog says.
 func (d *delegate) NotifyMsg(message []byte) {
-	added, _, err := cutCatalog(message, d.board.size)
+	added, _, err := cutCatalog(message, d.views.size)
 	if err != nil {
 		return
 	}
@@ -77,7 +77,7 @@ func (d *delegate) NotifyMsg(message []byte) {
 	}
 	d.mu.Unlock()
 	if isNext {
-		d.board.knows(d.node, added.node, added.version)
+		d.views.knows(d.node, added.node, added.version)
 		d.changes.QueueBroadcast(change(bytes.Clone(message)))
 	}
 }
@@ -105,7 +105,7 @@ func (d *delegate) LocalState(bool) []byte {
 // MergeRemoteState implements memberlist.Delegate.
 func (d *delegate) MergeRemoteState(state []byte, _ bool) {
 	for len(state) > 0 {
-		told, rest, err := cutCatalog(state, d.board.size)
+		told, rest, err := cutCatalog(state, d.views.size)
 		if err != nil {
 			return
 		}
@@ -117,18 +117,18 @@ func (d *delegate) MergeRemoteState(state []byte, _ bool) {
 		}
 		d.mu.Unlock()
 		if isNewer {
-			d.board.knows(d.node, told.node, told.version)
+			d.views.knows(d.node, told.node, told.version)
 		}
 		state = rest
 	}
 }
 
 // NotifyJoin implements memberlist.EventDelegate.
-func (d *delegate) NotifyJoin(n *memberlist.Node) { d.note(n, d.board.alive) }
+func (d *delegate) NotifyJoin(n *memberlist.Node) { d.note(n, d.views.alive) }
 
 // NotifyLeave implements memberlist.EventDelegate. It is called for dead nodes
 // too.
-func (d *delegate) NotifyLeave(n *memberlist.Node) { d.note(n, d.board.gone) }
+func (d *delegate) NotifyLeave(n *memberlist.Node) { d.note(n, d.views.gone) }
 
 // NotifyUpdate implements memberlist.EventDelegate.
 func (d *delegate) NotifyUpdate(*memberlist.Node) {}

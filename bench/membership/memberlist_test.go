@@ -9,8 +9,8 @@ import (
 	"github.com/hashicorp/memberlist"
 )
 
-func newTestDelegates(n int) (*board, []*delegate) {
-	b := newBoard(n)
+func newTestDelegates(n int) (*viewTable, []*delegate) {
+	b := newViewTable(n)
 	delegates := make([]*delegate, n)
 	for i := range delegates {
 		delegates[i] = newDelegate(i, b, 4, func() int { return n })
@@ -19,7 +19,7 @@ func newTestDelegates(n int) (*board, []*delegate) {
 }
 
 // all reports whether the viewers have a version of a node's catalog.
-func (b *board) all(version uint64, member int, viewers ...int) bool {
+func (b *viewTable) all(version uint64, member int, viewers ...int) bool {
 	return b.expect(viewers, []int{member}, func(_ int, c cell) bool { return c.version == version }).isMet()
 }
 
@@ -30,7 +30,7 @@ func TestDelegatePushPull(t *testing.T) {
 	d[1].MergeRemoteState(d[0].LocalState(true), true)
 	d[2].MergeRemoteState(d[1].LocalState(false), false)
 	if !b.all(1, 0, 1, 2) || !b.all(1, 1, 2) || b.all(1, 2, 0) {
-		t.Errorf("the board has %+v", b.cells)
+		t.Errorf("the view table has %+v", b.cells)
 	}
 	if got, want := d[2].catalogs[0].text, text(catalogOf(0)); got != want {
 		t.Errorf("the catalog became\n%s", got)
@@ -62,7 +62,7 @@ func TestDelegateChange(t *testing.T) {
 	clear(messages[0]) // memberlist reuses its buffers
 	d[2].NotifyMsg(message)
 	if !b.all(2, 0, 1) || !b.all(0, 0, 2) {
-		t.Errorf("the board has %+v", b.cells)
+		t.Errorf("the view table has %+v", b.cells)
 	}
 	if d[1].catalogs[0] != d[0].catalogs[0] {
 		t.Error("the catalogs differ")

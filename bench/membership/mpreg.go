@@ -16,7 +16,7 @@ var mpregContender = contender{name: "mpreg", helpers: watchHelpers, open: openM
 // mpregCluster is mpreg with its default configuration.
 type mpregCluster struct {
 	network *network
-	board   *board
+	views   *viewTable
 	nodes   []mpregNode
 	ending  sync.WaitGroup
 }
@@ -28,8 +28,8 @@ type mpregNode struct {
 	err    error              // what Serve returned; read after ended is closed
 }
 
-func openMpreg(n *network, b *board) cluster {
-	return &mpregCluster{network: n, board: b, nodes: make([]mpregNode, b.size)}
+func openMpreg(n *network, b *viewTable) cluster {
+	return &mpregCluster{network: n, views: b, nodes: make([]mpregNode, b.size)}
 }
 
 // start implements cluster.
@@ -59,7 +59,7 @@ func (c *mpregCluster) start(ctx context.Context, node int) (uint64, error) {
 		defer close(n.ended)
 		n.err = s.Serve(serving)
 	})
-	c.ending.Go(func() { watch(serving, s, node, c.board) })
+	c.ending.Go(func() { watch(serving, s, node, c.views) })
 	if err := s.Ready(ctx); err != nil {
 		return 0, err
 	}
@@ -109,9 +109,9 @@ func (c *mpregCluster) close() error {
 // watchHelpers is how many goroutines watch needs for each node.
 const watchHelpers = 1
 
-// watch records on the board what a node learns of the others, until ctx ends.
+// watch records on the view table what a node learns of the others, until ctx ends.
 // A suspected node is still a member, as it is with memberlist.
-func watch(ctx context.Context, s *mpreg.Server, viewer int, b *board) {
+func watch(ctx context.Context, s *mpreg.Server, viewer int, b *viewTable) {
 	for e := range s.Watch(ctx) {
 		node, err := nodeNumber(e.Member.Name)
 		if err != nil {

@@ -69,7 +69,7 @@ type trial struct {
 	size     int
 	helpers  int // how many goroutines of the contender's nodes belong to the benchmark
 	network  *network
-	board    *board
+	views    *viewTable
 	cluster  cluster
 	empty    usage    // the usage before the first node
 	versions []uint64 // the versions of the nodes' catalogs
@@ -79,9 +79,9 @@ type trial struct {
 
 // newTrial prepares a cluster without nodes.
 func newTrial(s settings, c contender, size int, record func(*row, figure)) *trial {
-	n, b := newNetwork(size), newBoard(size)
+	n, b := newNetwork(size), newViewTable(size)
 	t := &trial{
-		settings: s, size: size, helpers: c.helpers, network: n, board: b, cluster: c.open(n, b),
+		settings: s, size: size, helpers: c.helpers, network: n, views: b, cluster: c.open(n, b),
 		versions: make([]uint64, size), record: record,
 	}
 	t.empty = used(n)
@@ -125,14 +125,14 @@ func (t *trial) form(ctx context.Context) error {
 
 // expectMembers expects that all running nodes know each other.
 func (t *trial) expectMembers() *expectation {
-	return t.board.expect(t.running, t.running, func(_ int, c cell) bool { return c.alive })
+	return t.views.expect(t.running, t.running, func(_ int, c cell) bool { return c.alive })
 }
 
 // expectCatalogs expects that all running nodes know the given nodes with their
 // current catalogs.
 func (t *trial) expectCatalogs(of ...int) *expectation {
 	versions := slices.Clone(t.versions)
-	return t.board.expect(t.running, of, func(member int, c cell) bool {
+	return t.views.expect(t.running, of, func(member int, c cell) bool {
 		return c.alive && c.version >= versions[member]
 	})
 }
@@ -141,7 +141,7 @@ func (t *trial) expectCatalogs(of ...int) *expectation {
 // that it is gone.
 func (t *trial) expectGone(node int) *expectation {
 	t.running = slices.DeleteFunc(t.running, func(i int) bool { return i == node })
-	return t.board.expect(t.running, []int{node}, func(_ int, c cell) bool { return !c.alive })
+	return t.views.expect(t.running, []int{node}, func(_ int, c cell) bool { return !c.alive })
 }
 
 // await records how long it took from begin until e was met. If that takes

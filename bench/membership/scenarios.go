@@ -181,14 +181,14 @@ var loadScenario = scenario{"load", []*row{loadRow}, func(ctx context.Context, t
 	if err := pause(ctx, t.calm); err != nil {
 		return err
 	}
-	before := t.board.died()
+	before := t.views.died()
 	var stop atomic.Bool
 	var busy sync.WaitGroup
 	for range runtime.GOMAXPROCS(0) {
 		busy.Go(func() { spin(&stop) })
 	}
 	err := pause(ctx, t.load)
-	deaths := t.board.died() - before
+	deaths := t.views.died() - before
 	stop.Store(true)
 	busy.Wait()
 	if err == nil {

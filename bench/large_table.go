@@ -12,7 +12,7 @@ const (
 )
 
 // largeSection measures transfers of large values, and small calls meanwhile.
-var largeSection = race("large", transfers, func(s settings) []task {
+var largeSection = contenderSection("large", transfers, func(s settings) []task {
 	small := task{Operation: smallOperation, Callers: 1, Span: s.span}
 	return []task{
 		largeSent:          {Operation: sendOperation, Size: s.large, Callers: 1, Span: s.span},

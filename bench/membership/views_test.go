@@ -14,7 +14,7 @@ import (
 func TestBoard(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		const size = 4
-		b := newBoard(size)
+		b := newViewTable(size)
 		node := rapid.IntRange(0, size-1)
 		nodes := rapid.SliceOfDistinct(node, rapid.ID[int])
 		var model [size][size]cell
@@ -67,7 +67,7 @@ func TestBoard(t *testing.T) {
 }
 
 func TestExpectationFails(t *testing.T) {
-	b := newBoard(3)
+	b := newViewTable(3)
 	b.alive(0, 1)
 	e := b.expect([]int{0, 1}, []int{0, 1, 2}, func(_ int, c cell) bool { return c.alive })
 	ctx, cancel := context.WithCancel(t.Context())
@@ -77,6 +77,6 @@ func TestExpectationFails(t *testing.T) {
 		t.Errorf("got %v", err)
 	}
 	if len(b.waiting) != 0 {
-		t.Error("the board still has the expectation")
+		t.Error("the view table still has the expectation")
 	}
 }

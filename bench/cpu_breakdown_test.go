@@ -37,7 +37,7 @@ func TestSpent(t *testing.T) {
 			spin(1 << 20)
 		}
 		pprof.StopCPUProfile()
-		s, err := spent(data.Bytes())
+		s, err := parseCPUProfile(data.Bytes())
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -51,11 +51,11 @@ func TestSpent(t *testing.T) {
 }
 
 func TestSpending(t *testing.T) {
-	s := spending{"a": 1, "b": 2}.plus(nil).plus(spending{"b": 5})
+	s := cpuBreakdown{"a": 1, "b": 2}.plus(nil).plus(cpuBreakdown{"b": 5})
 	if a, b, c := s.share("a"), s.share("b"), s.share("c"); a != 0.125 || b != 0.875 || c != 0 {
 		t.Errorf("shares %v, %v, %v, want 0.125, 0.875, 0", a, b, c)
 	}
-	if got := (spending)(nil).share("a"); got != 0 {
+	if got := (cpuBreakdown)(nil).share("a"); got != 0 {
 		t.Errorf("a share of nothing is %v", got)
 	}
 }

@@ -7,8 +7,8 @@ import (
 	"github.com/google/pprof/profile"
 )
 
-// spending is CPU time in nanoseconds, by the name of a purpose.
-type spending map[string]int64
+// cpuBreakdown is CPU time in nanoseconds, by the name of a purpose.
+type cpuBreakdown map[string]int64
 
 // purpose is what a process does with its time. A sample of a profile belongs to
 // the first purpose that has one of its functions.
@@ -45,13 +45,13 @@ var purposes = []purpose{
 // otherPurpose is that of all other samples.
 const otherPurpose = "other"
 
-// spent sums up a CPU profile.
-func spent(data []byte) (spending, error) {
+// parseCPUProfile sums up a CPU profile.
+func parseCPUProfile(data []byte) (cpuBreakdown, error) {
 	p, err := profile.ParseData(data)
 	if err != nil {
 		return nil, err
 	}
-	all := make(spending)
+	all := make(cpuBreakdown)
 	for _, s := range p.Sample {
 		var stack []string // from the innermost function to the outermost
 		for _, location := range s.Location {
@@ -83,9 +83,9 @@ func (p purpose) has(function string) bool {
 }
 
 // plus returns the sum of two spendings.
-func (s spending) plus(other spending) spending {
-	sum := make(spending)
-	for _, one := range []spending{s, other} {
+func (s cpuBreakdown) plus(other cpuBreakdown) cpuBreakdown {
+	sum := make(cpuBreakdown)
+	for _, one := range []cpuBreakdown{s, other} {
 		for name, time := range one {
 			sum[name] += time
 		}
@@ -94,7 +94,7 @@ func (s spending) plus(other spending) spending {
 }
 
 // share returns the part of the time that was spent for a purpose, 0 to 1.
-func (s spending) share(purpose string) float64 {
+func (s cpuBreakdown) share(purpose string) float64 {
 	all := int64(0)
 	for _, time := range s {
 		all += time

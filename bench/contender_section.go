@@ -11,8 +11,8 @@ type result struct {
 	series []series // one for each task
 }
 
-// race returns a section in which all contenders run the same tasks.
-func race(name string, list []contender, tasks func(settings) []task, tables func(settings, []*result) []table) section {
+// contenderSection returns a section in which all contenders run the same tasks.
+func contenderSection(name string, list []contender, tasks func(settings) []task, tables func(settings, []*result) []table) section {
 	s := section{name: name, contenders: list}
 	for _, c := range list {
 		s.rows = append(s.rows, c.name)
@@ -37,18 +37,18 @@ func runContenders(ctx context.Context, set settings, section string, list []con
 	if tasks[0].Profile {
 		profiles = "" // a process can record only one profile at a time
 	}
-	var matches []*match
+	var runs []*contenderRun
 	for _, c := range list {
 		m, err := c.open(ctx, section, profiles)
 		if err != nil {
 			return nil, err
 		}
-		open, matches = append(open, m), append(matches, m)
+		open, runs = append(open, m), append(runs, m)
 		results = append(results, &result{contender: c, series: make([]series, len(tasks))})
 	}
 	var probes []probe
 	for i, t := range tasks { // measurements that are compared run close together
-		for j, m := range matches {
+		for j, m := range runs {
 			probes = append(probes, m.probe(&results[j].series[i], t))
 		}
 	}

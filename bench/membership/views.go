@@ -8,10 +8,10 @@ import (
 	"time"
 )
 
-// board is what each node knows of each other node. The contenders update it as
+// viewTable is what each node knows of each other node. The contenders update it as
 // they learn, and the scenarios wait until it has what they expect. It is safe
 // for concurrent use.
-type board struct {
+type viewTable struct {
 	size int
 
 	mu      sync.Mutex
@@ -26,26 +26,26 @@ type cell struct {
 	version uint64 // of the catalog; 0 if none is known
 }
 
-func newBoard(size int) *board {
-	return &board{size: size, cells: make([]cell, size*size)}
+func newViewTable(size int) *viewTable {
+	return &viewTable{size: size, cells: make([]cell, size*size)}
 }
 
 // alive records that a node takes another one for a member.
-func (b *board) alive(viewer, member int) {
+func (b *viewTable) alive(viewer, member int) {
 	b.set(viewer, member, func(c *cell) { c.alive = true })
 }
 
 // gone records that a node takes another one for dead, or knows that it left.
-func (b *board) gone(viewer, member int) {
+func (b *viewTable) gone(viewer, member int) {
 	b.set(viewer, member, func(c *cell) { c.alive = false })
 }
 
 // knows records that a node has a version of another node's catalog.
-func (b *board) knows(viewer, member int, version uint64) {
+func (b *viewTable) knows(viewer, member int, version uint64) {
 	b.set(viewer, member, func(c *cell) { c.version = max(c.version, version) })
 }
 
-func (b *board) set(viewer, member int, change func(*cell)) {
+func (b *viewTable) set(viewer, member int, change func(*cell)) {
 	if viewer == member {
 		return
 	}
@@ -66,7 +66,7 @@ func (b *board) set(viewer, member int, change func(*cell)) {
 }
 
 // died returns how often nodes have taken another one for gone so far.
-func (b *board) died() int {
+func (b *viewTable) died() int {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return b.deaths
@@ -74,10 +74,10 @@ func (b *board) died() int {
 
 // expectation is something that several nodes should know of several members.
 type expectation struct {
-	board            *board
+	views            *viewTable
 	viewers, members []bool
 	met              func(member int, c cell) bool
-	missing          int // pairs that don't meet it yet; guarded by the board's mu
+	missing          int // pairs that don't meet it yet; guarded by the view table's mu
 	at               time.Time
 	done             chan struct{}
 }
@@ -85,9 +85,9 @@ type expectation struct {
 // expect returns the expectation that all viewers know of all members except
 // themselves what met asks for. It is settled when that holds for all pairs at
 // once.
-func (b *board) expect(viewers, members []int, met func(member int, c cell) bool) *expectation {
+func (b *viewTable) expect(viewers, members []int, met func(member int, c cell) bool) *expectation {
 	e := &expectation{
-		board: b, viewers: make([]bool, b.size), members: make([]bool, b.size),
+		views: b, viewers: make([]bool, b.size), members: make([]bool, b.size),
 		met: met, done: make(chan struct{}),
 	}
 	for _, i := range viewers {
@@ -106,7 +106,7 @@ func (b *board) expect(viewers, members []int, met func(member int, c cell) bool
 }
 
 // pairs calls each for the pairs that don't meet e. mu is held.
-func (b *board) pairs(e *expectation, each func(viewer, member int)) {
+func (b *viewTable) pairs(e *expectation, each func(viewer, member int)) {
 	for i, c := range b.cells {
 		viewer, member := i/b.size, i%b.size
 		if viewer != member && e.viewers[viewer] && e.members[member] && !e.met(member, c) {
@@ -115,7 +115,7 @@ func (b *board) pairs(e *expectation, each func(viewer, member int)) {
 	}
 }
 
-// settle reports whether all pairs meet the expectation. The board's mu is
+// settle reports whether all pairs meet the expectation. The view table's mu is
 // held.
 func (e *expectation) settle() bool {
 	if e.missing > 0 {
@@ -144,7 +144,7 @@ func (e *expectation) wait(ctx context.Context) (time.Time, error) {
 		return e.at, nil
 	case <-ctx.Done():
 	}
-	b := e.board
+	b := e.views
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.waiting = slices.DeleteFunc(b.waiting, func(o *expectation) bool { return o == e })

@@ -7,8 +7,8 @@ import (
 	"time"
 )
 
-// match is a contender whose processes run.
-type match struct {
+// contenderRun is a contender whose processes run.
+type contenderRun struct {
 	closers
 	name    string // "section/contender"
 	servers []*process
@@ -21,8 +21,8 @@ type match struct {
 
 // open starts the processes of a contender, and connects the client. profiles is
 // the directory for their profiles, or empty.
-func (c contender) open(ctx context.Context, section, profiles string) (*match, error) {
-	m := &match{name: section + "/" + c.name}
+func (c contender) open(ctx context.Context, section, profiles string) (*contenderRun, error) {
+	m := &contenderRun{name: section + "/" + c.name}
 	var addresses []string
 	for i := range len(c.servers) + 1 {
 		p := part{Section: section, Contender: c.name, Server: i, Addresses: addresses}
@@ -121,13 +121,13 @@ func during(ctx context.Context, callers int, small, large operation) (sample, e
 }
 
 // probe returns a probe that has the client carry out a task.
-func (m *match) probe(samples *series, t task) probe {
+func (m *contenderRun) probe(samples *series, t task) probe {
 	return probe{m.name + ", " + t.String(), samples, func(context.Context) (sample, error) { return m.measure(t) }}
 }
 
 // measure has the client carry out a task, and adds what the servers used
 // meanwhile.
-func (m *match) measure(t task) (sample, error) {
+func (m *contenderRun) measure(t task) (sample, error) {
 	settle := collected
 	if t.Memory {
 		settle = emptied
@@ -168,7 +168,7 @@ func (t task) warmUp() *task {
 
 // askServers has all servers carry out an order. It returns what they used
 // together.
-func (m *match) askServers(o order) (sum report, err error) {
+func (m *contenderRun) askServers(o order) (sum report, err error) {
 	for _, p := range m.servers {
 		r, err := p.ask(o)
 		if err != nil {
