@@ -11,7 +11,7 @@ func TestTriviallyValid(t *testing.T) {
 	name := rapid.OneOf(rapid.StringN(1, 5, -1), rapid.StringN(0, 300, -1))
 	list := rapid.OneOf(rapid.SliceOfN(name, 0, 2), rapid.SliceOfN(rapid.Just("x"), 0, 300))
 	trivial := 0
-	rapid.Check(t, func(t *rapid.T) {
+	property := func(t *rapid.T) {
 		size := rapid.SampledFrom([]int{1, 1, 1, 2, 0, MaxCommands, MaxCommands + 1}).Draw(t, "commands")
 		r := &Request{
 			U: name.Draw(t, "u"), Commands: make([]Command, size),
@@ -41,7 +41,11 @@ func TestTriviallyValid(t *testing.T) {
 				t.Fatalf("trivially valid, but %v", err)
 			}
 		}
-	})
+	}
+	// Few random requests are trivially valid, so one round may have none, above all with -short.
+	for round := 0; trivial == 0 && round < 100; round++ {
+		rapid.Check(t, property)
+	}
 	if trivial == 0 {
 		t.Error("no request was trivially valid: nothing was tested")
 	}
