@@ -130,8 +130,8 @@ func TestIdentify(t *testing.T) {
 	}
 }
 
-// TestFilesThatCantWork checks that errors locate the problem and never quote a secret.
-func TestFilesThatCantWork(t *testing.T) {
+// TestInvalidFiles checks that errors locate the problem and never quote a secret.
+func TestInvalidFiles(t *testing.T) {
 	entry := "[[caller]]\nname = \"a\"\n"
 	for text, want := range map[string]string{
 		"[[caller]]\ntoken = \"x\"":                                     "name is required",

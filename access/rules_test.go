@@ -54,8 +54,8 @@ func TestEmptyCredentialsMatchNobody(t *testing.T) {
 	}
 }
 
-// TestWhichEntryWins checks the order that the authorization guide documents.
-func TestWhichEntryWins(t *testing.T) {
+// TestEntryPrecedence checks the order that the authorization guide documents.
+func TestEntryPrecedence(t *testing.T) {
 	p, err := read(file(t, fmt.Sprintf(`caller = [
 		{ name = "first", certificate = "*.test" },
 		{ name = "exact", certificate = "a.test" },

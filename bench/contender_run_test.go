@@ -8,9 +8,9 @@ import (
 	"time"
 )
 
-// TestDuring: the large operation ends only after small ones were made, and its
+// TestSmallCallsDuringLargeCall: the large operation ends only after small ones were made, and its
 // end stops the small ones.
-func TestDuring(t *testing.T) {
+func TestSmallCallsDuringLargeCall(t *testing.T) {
 	boom := errors.New("boom")
 	for _, failure := range []error{nil, boom} {
 		enough := make(chan struct{})
@@ -62,7 +62,7 @@ func TestProcessFails(t *testing.T) {
 	}
 }
 
-func TestSeriesTo(t *testing.T) {
+func TestSeriesRatio(t *testing.T) {
 	of := func(list ...time.Duration) (s series) {
 		for _, p50 := range list {
 			s = append(s, sample{P50: p50})

@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-func TestPurposeOf(t *testing.T) {
+func TestCPUCategory(t *testing.T) {
 	for _, row := range []struct {
 		want  string
 		stack []string // from the innermost function
@@ -26,8 +26,8 @@ func TestPurposeOf(t *testing.T) {
 	}
 }
 
-// TestSpent profiles a loop of the benchmark until a sample was taken.
-func TestSpent(t *testing.T) {
+// TestParseCPUProfile profiles a loop of the benchmark until a sample was taken.
+func TestParseCPUProfile(t *testing.T) {
 	for begun := time.Now(); ; {
 		var data bytes.Buffer
 		if err := pprof.StartCPUProfile(&data); err != nil {
@@ -50,7 +50,7 @@ func TestSpent(t *testing.T) {
 	}
 }
 
-func TestSpending(t *testing.T) {
+func TestCPUBreakdown(t *testing.T) {
 	s := cpuBreakdown{"a": 1, "b": 2}.plus(nil).plus(cpuBreakdown{"b": 5})
 	if a, b, c := s.share("a"), s.share("b"), s.share("c"); a != 0.125 || b != 0.875 || c != 0 {
 		t.Errorf("shares %v, %v, %v, want 0.125, 0.875, 0", a, b, c)

@@ -43,7 +43,7 @@ func TestExchangeLost(t *testing.T) {
 	}
 }
 
-func TestPlain(t *testing.T) {
+func TestPlainMessageRoundTrip(t *testing.T) {
 	message := appendPlain(nil, 7, newMessage(100))
 	if number, m, err := readPlain(message); number != 7 || !m.equal(newMessage(100)) || err != nil {
 		t.Errorf("got %d, %v, %v", number, m, err)

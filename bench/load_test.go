@@ -10,7 +10,7 @@ import (
 	"github.com/mpreg/mpreg"
 )
 
-func TestJournal(t *testing.T) {
+func TestOutcomeRecording(t *testing.T) {
 	boom := errors.New("boom")
 	refusal := &mpreg.Error{Code: mpreg.ResourceExhausted, Executed: mpreg.ExecutedNo}
 	j := &journal{}
@@ -36,8 +36,8 @@ func TestJournal(t *testing.T) {
 	}
 }
 
-// TestOffer: calls start at the given rate, even if no call has ended yet.
-func TestOffer(t *testing.T) {
+// TestOpenLoopLoad: calls start at the given rate, even if no call has ended yet.
+func TestOpenLoopLoad(t *testing.T) {
 	const calls = 50
 	var begun [2]atomic.Int64
 	var total atomic.Int64
@@ -67,7 +67,7 @@ func TestOffer(t *testing.T) {
 	}
 }
 
-func TestCrowd(t *testing.T) {
+func TestClosedLoopLoad(t *testing.T) {
 	end := make(chan struct{})
 	var a, b atomic.Int64
 	j, elapsed := crowd(t.Context(), []operation{
@@ -101,7 +101,7 @@ func TestHeapWatch(t *testing.T) {
 	data[1] = 1
 }
 
-func TestShareOf(t *testing.T) {
+func TestShareOfCalls(t *testing.T) {
 	for _, row := range []struct {
 		before, after []int64
 		want          float64

@@ -20,7 +20,7 @@ func TestParseMachine(t *testing.T) {
 	}
 }
 
-func TestOthers(t *testing.T) {
+func TestCPUOfOtherProcesses(t *testing.T) {
 	before := machine{busy: 100, idle: 100}
 	for _, row := range []struct {
 		now  machine

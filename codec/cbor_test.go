@@ -78,8 +78,8 @@ func TestCBORBytes(t *testing.T) {
 	}
 }
 
-// TestCBORAppendIsTheLibrarys: trees are written to the same bytes as by the library.
-func TestCBORAppendIsTheLibrarys(t *testing.T) {
+// TestCBORAppendMatchesLibrary: trees are written to the same bytes as by the library.
+func TestCBORAppendMatchesLibrary(t *testing.T) {
 	type wrapped struct{ X any } // the library writes a value in such a struct
 	rapid.Check(t, func(t *rapid.T) {
 		tree := trees(3, scalars()).Draw(t, "tree")

@@ -149,7 +149,7 @@ func TestHiddenCycle(t *testing.T) {
 	}
 }
 
-func TestErrorsSayWhere(t *testing.T) {
+func TestErrorPaths(t *testing.T) {
 	tests := []struct {
 		v    any
 		json string

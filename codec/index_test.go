@@ -92,7 +92,7 @@ func TestIndexAgreesWithGet(t *testing.T) {
 	})
 }
 
-func TestIndexTogether(t *testing.T) {
+func TestIndexConcurrent(t *testing.T) {
 	v, err := codec.Encode(codec.JSON{}, make([]int, 50_000))
 	if err != nil {
 		t.Fatal(err)

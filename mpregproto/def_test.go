@@ -49,7 +49,7 @@ func TestDefinitions(t *testing.T) {
 	}
 }
 
-func TestCheckTellsScalarTypesApart(t *testing.T) {
+func TestCheckDistinguishesScalarTypes(t *testing.T) {
 	s := testkit.Serve(t, mpreg.Config{})
 	s.MustRegister("duration", func(*durationpb.Duration) {})
 	s.MustRegister("mask", func(*fieldmaskpb.FieldMask) {})

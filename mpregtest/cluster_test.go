@@ -120,9 +120,9 @@ func TestBadOptions(t *testing.T) {
 	})
 }
 
-// TestWaitTellsWho checks that a convergence failure names the nodes that have not discovered
+// TestWaitNamesUnconvergedNodes checks that a convergence failure names the nodes that have not discovered
 // each other.
-func TestWaitTellsWho(t *testing.T) {
+func TestWaitNamesUnconvergedNodes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		start := time.Now()
 		recorded(t, func(tb testing.TB) {
@@ -139,8 +139,8 @@ func TestWaitTellsWho(t *testing.T) {
 	})
 }
 
-// TestWaitForNobody checks that a cluster with one or no running nodes converges.
-func TestWaitForNobody(t *testing.T) {
+// TestWaitWithoutPeers checks that a cluster with one or no running nodes converges.
+func TestWaitWithoutPeers(t *testing.T) {
 	c := mpregtest.NewCluster(t, 2, alone()...)
 	c.Node(0).Kill()
 	c.WaitConverged()
@@ -148,8 +148,8 @@ func TestWaitForNobody(t *testing.T) {
 	c.WaitConverged()
 }
 
-// TestRestless checks that a node that cannot shut down fails the test.
-func TestRestless(t *testing.T) {
+// TestStuckShutdownFailsTest checks that a node that cannot shut down fails the test.
+func TestStuckShutdownFailsTest(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		release := make(chan struct{})
 		recorded(t, func(tb testing.TB) {

@@ -105,9 +105,9 @@ func isTimeout(err error) bool {
 	return ok && timeout.Timeout()
 }
 
-// TestHeldEnds: an end learns that the other was closed only after the silence,
+// TestHeldClose: an end learns that the other was closed only after the silence,
 // and after it has read the bytes that were written before.
-func TestHeldEnds(t *testing.T) {
+func TestHeldClose(t *testing.T) {
 	silent(t, func(t *testing.T, near, far *conn, silence, resume func()) {
 		buf, got := make([]byte, 10), make([]byte, 10)
 		near.Write(buf[:5])
@@ -200,9 +200,9 @@ func TestHeldDials(t *testing.T) {
 	})
 }
 
-// TestFrozenAsksNobody: a frozen host gets no answer, not even about a name
+// TestFrozenHostCannotDial: a frozen host gets no answer, not even about a name
 // that does not exist.
-func TestFrozenAsksNobody(t *testing.T) {
+func TestFrozenHostCannotDial(t *testing.T) {
 	n := newNetwork(0)
 	h := n.join("frozen")
 	h.freeze(true)
@@ -234,9 +234,9 @@ func TestCutOneWay(t *testing.T) {
 	})
 }
 
-// TestBytesArriveAfterSilences: however often a connection falls silent, no
+// TestBytesArriveAfterHolds: however often a connection falls silent, no
 // byte is lost, doubled or out of order.
-func TestBytesArriveAfterSilences(t *testing.T) {
+func TestBytesArriveAfterHolds(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
 		near, far := slowPair(time.Duration(rapid.IntRange(0, 1).Draw(rt, "latency")) * time.Microsecond)
 		sizes := rapid.SliceOfN(rapid.IntRange(0, 2*streamBytes), 1, 4).Draw(rt, "sizes")

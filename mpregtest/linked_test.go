@@ -56,9 +56,9 @@ func TestClusterIsReady(t *testing.T) {
 	})
 }
 
-// TestMembersComeAndGo: when WaitConverged returns, no node knows a node that
+// TestConvergenceAfterMembershipChanges: when WaitConverged returns, no node knows a node that
 // was killed or stopped, and all know a node that was restarted.
-func TestMembersComeAndGo(t *testing.T) {
+func TestConvergenceAfterMembershipChanges(t *testing.T) {
 	everywhere(t, func(t *testing.T) {
 		c := mpregtest.NewCluster(t, 3, mpregtest.Setup(functions))
 		for name, end := range map[string]func(*mpregtest.Node){
@@ -135,9 +135,9 @@ func TestWaitForOffers(t *testing.T) {
 	})
 }
 
-// TestClientFindsAnother: a client of the cluster finds another node when its
+// TestClientFailsOver: a client of the cluster finds another node when its
 // own is gone.
-func TestClientFindsAnother(t *testing.T) {
+func TestClientFailsOver(t *testing.T) {
 	everywhere(t, func(t *testing.T) {
 		c := mpregtest.NewCluster(t, 3, mpregtest.Setup(functions))
 		client := c.Client()

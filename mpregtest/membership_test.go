@@ -143,9 +143,9 @@ func TestShortPartition(t *testing.T) {
 	})
 }
 
-// TestPartOfARestart: a restarted node is on the same side of a partition as
+// TestRestartKeepsPartition: a restarted node is on the same side of a partition as
 // before.
-func TestPartOfARestart(t *testing.T) {
+func TestRestartKeepsPartition(t *testing.T) {
 	for name, end := range map[string]func(*mpregtest.Node) error{
 		"Kill": func(n *mpregtest.Node) error { n.Kill(); return nil },
 		"Stop": (*mpregtest.Node).Stop,
@@ -238,8 +238,8 @@ func TestFreezeAll(t *testing.T) {
 	})
 }
 
-// TestEndInSilence checks that cleanup does not wait for responses that cannot arrive.
-func TestEndInSilence(t *testing.T) {
+// TestCleanupDuringPartition checks that cleanup does not wait for responses that cannot arrive.
+func TestCleanupDuringPartition(t *testing.T) {
 	for name, silence := range map[string]func(*mpregtest.Cluster){
 		"freeze":    func(c *mpregtest.Cluster) { c.Node(0).Freeze(); c.Node(1).Freeze() },
 		"partition": func(c *mpregtest.Cluster) { c.Partition([]int{0}) },

@@ -175,9 +175,9 @@ func TestCutHost(t *testing.T) {
 	open(a, "b") // the later life of the host is not cut
 }
 
-// TestForgets: neither the hosts nor the network keep a connection that both
+// TestClosedConnectionsAreReleased: neither the hosts nor the network keep a connection that both
 // ends closed.
-func TestForgets(t *testing.T) {
+func TestClosedConnectionsAreReleased(t *testing.T) {
 	n := newNetwork(0)
 	a, b := n.join("a"), n.join("b")
 	l := b.listen()
@@ -263,11 +263,11 @@ func TestLatencyOfDials(t *testing.T) {
 	})
 }
 
-// TestDyingHostTakesNothing: a host that is being cut refuses connections from
+// TestCutHostRefusesConnections: a host that is being cut refuses connections from
 // the first moment, though its listener is closed last. Otherwise the cut would
 // miss a connection that came in between, and a killed node would use it to say
 // that it leaves.
-func TestDyingHostTakesNothing(t *testing.T) {
+func TestCutHostRefusesConnections(t *testing.T) {
 	n := newNetwork(0)
 	from, to := n.join("from"), n.join("to")
 	l := to.listen()

@@ -53,9 +53,9 @@ func TestViews(t *testing.T) {
 	}
 }
 
-// TestDoubts: what WaitConverged waits for besides the nodes' views of each
+// TestConvergenceConditions: what WaitConverged waits for besides the nodes' views of each
 // other.
-func TestDoubts(t *testing.T) {
+func TestConvergenceConditions(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := NewCluster(t, 1)
 		p := c.nodes[0].process

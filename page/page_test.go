@@ -195,8 +195,8 @@ const failing = `{"cmds": [
   {"name": "price", "fun": "prices.quote", "args": ["pen", "stock"]}
 ]}`
 
-// TestRefused checks that the UI explains rejected connections and denied calls.
-func TestRefused(t *testing.T) {
+// TestRejected checks that the UI explains rejected connections and denied calls.
+func TestRejected(t *testing.T) {
 	b := openBrowser(t)
 	b.size(1280, 800, "light")
 	open := testkit.NewServer(t, mpreg.Config{})

@@ -61,7 +61,7 @@ func TestReportEnds(t *testing.T) {
 	}
 }
 
-func TestRunRefuses(t *testing.T) {
+func TestRunRejects(t *testing.T) {
 	for _, row := range []struct{ arg, want string }{
 		{"-only=(", "missing closing"},
 		{"-only=unknown", "freeze/memberlist"}, // says what there is

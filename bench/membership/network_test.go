@@ -299,9 +299,9 @@ func TestDialOverCutCable(t *testing.T) {
 	}
 }
 
-// TestStranger: a listener closes a connection that does not come from a host,
+// TestUnknownHostIsRejected: a listener closes a connection that does not come from a host,
 // and accepts the next one.
-func TestStranger(t *testing.T) {
+func TestUnknownHostIsRejected(t *testing.T) {
 	n := newNetwork(2)
 	t.Cleanup(n.close)
 	l, err := n.hosts[0].listen(t.Context())

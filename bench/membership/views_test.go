@@ -9,9 +9,9 @@ import (
 	"pgregory.net/rapid"
 )
 
-// TestBoard compares the count that each change updates with a count of all
+// TestViewTable compares the count that each change updates with a count of all
 // pairs.
-func TestBoard(t *testing.T) {
+func TestViewTable(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		const size = 4
 		b := newViewTable(size)

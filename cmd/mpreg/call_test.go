@@ -142,7 +142,7 @@ func parseFailure(t *testing.T, status int, got outcome) (f failure) {
 	return f
 }
 
-func TestCallRefused(t *testing.T) {
+func TestCallRejected(t *testing.T) {
 	url := startNode(t, functions)
 	lists := "mpreg functions --url " + url + " lists the available functions and their locs"
 	describes := "mpreg describe --url " + url + " scale shows its signature"
@@ -301,7 +301,7 @@ func TestCallStream(t *testing.T) {
 
 // Items are printed as they come: the function makes its second item only after
 // the first was read.
-func TestCallStreamAsItComes(t *testing.T) {
+func TestCallStreamIsUnbuffered(t *testing.T) {
 	read := make(chan struct{})
 	url := startNode(t, func(register func(string, any, ...string)) {
 		register("two", func() iter.Seq2[int, error] {

@@ -30,9 +30,9 @@ func inFile(t *testing.T, lines string) {
 	}
 }
 
-// TestTwoSettings: with the output of two commands in .env, nodes and callers of a directory
+// TestCertAndTokenSecureCluster: with the output of two commands in .env, nodes and callers of a directory
 // trust each other, and others stay out.
-func TestTwoSettings(t *testing.T) {
+func TestCertAndTokenSecureCluster(t *testing.T) {
 	inDirectory(t, "")
 	inFile(t, made(t, "cert"))
 	inFile(t, made(t, "token", "cluster token"))

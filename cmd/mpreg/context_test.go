@@ -11,8 +11,8 @@ import (
 	"github.com/mpreg/mpreg"
 )
 
-// TestWhichContext: which URL and credentials count. The command lines are only parsed.
-func TestWhichContext(t *testing.T) {
+// TestContextPrecedence: which URL and credentials count. The command lines are only parsed.
+func TestContextPrecedence(t *testing.T) {
 	const (
 		prod    = "wss://db1.example.com:6747,wss://db2.example.com:6747"
 		staging = "dns+wss://staging.example.com:6747 { testdata/staging.token  testdata/me.pem testdata/me-key.pem}"

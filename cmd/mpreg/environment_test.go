@@ -24,9 +24,9 @@ func inDirectory(t *testing.T, file string) {
 	}
 }
 
-// TestFileOfVariables: all commands read .env, as serve does. A variable that is set
+// TestEnvFilePrecedence: all commands read .env, as serve does. A variable that is set
 // wins over it, and a flag over both.
-func TestFileOfVariables(t *testing.T) {
+func TestEnvFilePrecedence(t *testing.T) {
 	node := func(name string) string {
 		return startNode(t, func(register func(string, any, ...string)) { register("where", func() string { return name }) })
 	}
@@ -46,9 +46,9 @@ func TestFileOfVariables(t *testing.T) {
 
 }
 
-// TestFileWithFaults: a call never goes to another node than the one of the file without
+// TestInvalidEnvFile: a call never goes to another node than the one of the file without
 // a word.
-func TestFileWithFaults(t *testing.T) {
+func TestInvalidEnvFile(t *testing.T) {
 	url := startNode(t, nil)
 	const misspelt = "unknown environment variable MPREG_TOKNE; did you mean MPREG_TOKEN?"
 	for file, want := range map[string]outcome{

@@ -81,8 +81,8 @@ func TestRunTimeline(t *testing.T) {
 	}
 }
 
-// TestCallLed: a call may have a key and a preferred loc.
-func TestCallLed(t *testing.T) {
+// TestCallWithKeyAndPrefer: a call may have a key and a preferred loc.
+func TestCallWithKeyAndPrefer(t *testing.T) {
 	url := startNode(t, functions)
 	got := execute(t.Context(), "", "call", "where", "--url", url, "--prefer", "gpu", "--key", "k")
 	if got.status != exitOK || got.err != "" {

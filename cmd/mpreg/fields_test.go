@@ -33,7 +33,7 @@ func TestUnknownFields(t *testing.T) {
 	}
 }
 
-func TestMeantField(t *testing.T) {
+func TestFieldSuggestion(t *testing.T) {
 	for name, want := range map[string]string{
 		"function": "fun", "func": "fun", "Function": "fun", "arguments": "args", "arg": "args", "keyword_args": "kwargs",
 		"loc": "locs", "locations": "locs", "references": "refs", "stream": "", "": "", "x": "",

@@ -136,7 +136,7 @@ func TestTerminalFails(t *testing.T) {
 }
 
 // Only terminals get escapes: a file gets what a function returned.
-func TestShown(t *testing.T) {
+func TestEscapesOnlyOnTerminal(t *testing.T) {
 	file, err := os.Create(filepath.Join(t.TempDir(), "file"))
 	if err != nil {
 		t.Fatal(err)

@@ -49,7 +49,7 @@ func TestPing(t *testing.T) {
 	}
 }
 
-func TestPingRefused(t *testing.T) {
+func TestPingRejected(t *testing.T) {
 	url := startNode(t, nil)
 	missing := parseFailure(t, exitNotExecuted, execute(t.Context(), "", "ping", "--url", url, "-o", "json", "node-2"))
 	if missing.Error.Code != int(mpreg.NotFound) {

@@ -154,7 +154,7 @@ func TestRunInterruptedWhileReading(t *testing.T) {
 	}
 }
 
-func TestRunReadsWhatEditorsWrite(t *testing.T) {
+func TestRunAcceptsBOMAndCRLF(t *testing.T) {
 	url := startNode(t, nil)
 	got := execute(t.Context(), "\ufeff{\"cmds\":[{\"name\":\"a\",\"fun\":\"echo\",\"args\":[1]}]}\r\n", "run", "-", "--url", url, "-o", "json")
 	if want := (outcome{exitOK, `{"a":1}` + "\n", ""}); got != want {
@@ -183,10 +183,10 @@ mpreg: standard input: ignoring unknown field "cmds[0].loc": did you mean "locs"
 	}
 }
 
-// TestRunRefused: the exit status and the hint say that nothing was executed
+// TestRunRejected: the exit status and the hint say that nothing was executed
 // only if no command was. An authorizer may refuse a command with the code of a
 // wrong request.
-func TestRunRefused(t *testing.T) {
+func TestRunRejected(t *testing.T) {
 	var ran atomic.Int32
 	url := startNode(t, func(register func(string, any, ...string)) {
 		register("first", func() int32 { return ran.Add(1) })
@@ -212,7 +212,7 @@ func TestRunRefused(t *testing.T) {
 	}
 }
 
-func TestParseRequestSaysWhere(t *testing.T) {
+func TestParseRequestErrorPosition(t *testing.T) {
 	const command = `{"name":"a","fun":"echo","args":[1]}`
 	for _, test := range []struct{ name, request, want string }{
 		{"empty", " \n\t", "f.json: empty input; "},

@@ -11,9 +11,9 @@ import (
 	"testing"
 )
 
-// TestSecretsStaySecret plants secrets in all places where a node takes them, and looks for them in all
+// TestSecretsAreRedacted plants secrets in all places where a node takes them, and looks for them in all
 // that it shows.
-func TestSecretsStaySecret(t *testing.T) {
+func TestSecretsAreRedacted(t *testing.T) {
 	inDirectory(t, "")
 	made(t, "cert")
 	key, err := os.ReadFile("node-key.pem")

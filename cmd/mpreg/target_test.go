@@ -156,9 +156,9 @@ func TestCallWithoutNode(t *testing.T) {
 	}
 }
 
-// TestPatienceTakesNoForAnAnswer: after any answer a call is not repeated,
+// TestNoRetryAfterResponse: after any answer a call is not repeated,
 // because a node is there and waiting would not help.
-func TestPatienceTakesNoForAnAnswer(t *testing.T) {
+func TestNoRetryAfterResponse(t *testing.T) {
 	for status, code := range map[int]mpreg.Code{
 		http.StatusUnauthorized: mpreg.Unauthenticated,
 		http.StatusForbidden:    mpreg.PermissionDenied,
@@ -184,9 +184,9 @@ func TestPatienceTakesNoForAnAnswer(t *testing.T) {
 	}
 }
 
-// TestPatienceWithUnknownHost: an unknown host name and an address that is none are mistakes, and
+// TestNoRetryForInvalidHost: an unknown host name and an address that is none are mistakes, and
 // not a node that is about to start.
-func TestPatienceWithUnknownHost(t *testing.T) {
+func TestNoRetryForInvalidHost(t *testing.T) {
 	dns := &net.DNSError{Err: "no such host", Name: "h", IsNotFound: true}
 	for cause, want := range map[error]bool{
 		&net.OpError{Op: "dial", Err: syscall.ECONNREFUSED}:                                             true,

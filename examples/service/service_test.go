@@ -60,7 +60,7 @@ func TestRegions(t *testing.T) {
 }
 
 // The report's coordinator receives the two imports but neither export.
-func TestExportsGoStraight(t *testing.T) {
+func TestExportsBypassCoordinator(t *testing.T) {
 	c := shop(t)
 	if err := tour(t.Context(), c.ClientOf([]int{1}), io.Discard); err != nil {
 		t.Fatal(err)

@@ -36,8 +36,8 @@ func TestCopies(t *testing.T) {
 	}
 }
 
-// TestOthersRun: on a single core, another goroutine runs many times during one copy.
-func TestOthersRun(t *testing.T) {
+// TestCopyIsPreemptible: on a single core, another goroutine runs many times during one copy.
+func TestCopyIsPreemptible(t *testing.T) {
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
 	const pieces = 100
 	src, copied := make([]byte, pieces*chunkSize), make(chan []byte, 1)

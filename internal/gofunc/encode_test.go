@@ -13,7 +13,7 @@ type sealed struct{ name string }
 func (s sealed) MarshalCBOR() ([]byte, error) { return codec.CBOR{}.Append(nil, s.name) }
 
 // A value that only CBOR can encode is rejected in JSON, where it would arrive empty.
-func TestEncodeArgumentThatWritesItself(t *testing.T) {
+func TestEncodeArgumentWithCustomMarshaler(t *testing.T) {
 	for _, arg := range []any{sealed{"x"}, &sealed{"x"}, []sealed{{"x"}}} {
 		if _, v, err := gofunc.AppendArgument(nil, codec.CBOR{}, arg); err != nil {
 			t.Errorf("%T in CBOR: %v, %v", arg, v, err)

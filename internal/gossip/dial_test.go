@@ -77,9 +77,9 @@ func TestSeeds(t *testing.T) {
 	}
 }
 
-// TestOwnURLIsNoSeed: a node need not dial its own address when that is among its
+// TestOwnURLIsNotDialed: a node need not dial its own address when that is among its
 // seeds.
-func TestOwnURLIsNoSeed(t *testing.T) {
+func TestOwnURLIsNotDialed(t *testing.T) {
 	l := newFixture("self")
 	l.m.SetSeeds(l.now, []string{urlOf("self")})
 	l.advance(60 * second)

@@ -74,8 +74,8 @@ func TestLargeDigest(t *testing.T) {
 	}
 }
 
-// TestDigestsWithoutEnd checks the rate limit: a burst of 4, then 5 per second.
-func TestDigestsWithoutEnd(t *testing.T) {
+// TestDigestRateLimit checks the rate limit: a burst of 4, then 5 per second.
+func TestDigestRateLimit(t *testing.T) {
 	l := newFixture("self")
 	l.addPeers("peer")
 	l.sentTo("peer")

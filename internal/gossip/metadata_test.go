@@ -125,8 +125,8 @@ func TestPull(t *testing.T) {
 	}
 }
 
-// TestPullAgain checks that a failed pull is retried with another peer.
-func TestPullAgain(t *testing.T) {
+// TestPullRetry checks that a failed pull is retried with another peer.
+func TestPullRetry(t *testing.T) {
 	for name, fail := range map[string]func(l *fixture){
 		"no response": func(l *fixture) { l.advance(2 * second) },
 		"lacking":     func(l *fixture) { l.deliver("x", &wire.Gossip{Missing: []string{"far"}}) },

@@ -112,9 +112,9 @@ func TestSimForgetsTheDead(t *testing.T) {
 	converge(t, w)
 }
 
-// TestSimOneThatStoodStillForLong stalls a process for longer than the tombstone TTL.
+// TestSimLongStall stalls a process for longer than the tombstone TTL.
 // Nodes that died meanwhile are resurrected only briefly.
-func TestSimOneThatStoodStillForLong(t *testing.T) {
+func TestSimLongStall(t *testing.T) {
 	t.Parallel()
 	w := newWorld(8)
 	w.tombstoneTTL = 60 * sec

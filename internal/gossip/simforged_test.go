@@ -38,9 +38,9 @@ func TestSimForgedRecords(t *testing.T) {
 	}
 }
 
-// TestSimReportsWithoutReason: one node reports all others as gone, again and again.
+// TestSimFalseReports: one node reports all others as gone, again and again.
 // They refute, and the traffic is bounded.
-func TestSimReportsWithoutReason(t *testing.T) {
+func TestSimFalseReports(t *testing.T) {
 	t.Parallel()
 	w := stableCluster(t, 20)
 	liar, _ := w.neighbors()
@@ -64,9 +64,9 @@ func TestSimReportsWithoutReason(t *testing.T) {
 	converge(t, w)
 }
 
-// TestSimDigestsWithoutEnd: a peer that asks for comparisons all the time gets a few
+// TestSimDigestFlood: a peer that asks for comparisons all the time gets a few
 // responses, and these are not larger than what it sent.
-func TestSimDigestsWithoutEnd(t *testing.T) {
+func TestSimDigestFlood(t *testing.T) {
 	t.Parallel()
 	w := stableCluster(t, 20)
 	pest, victim := w.neighbors()
@@ -140,9 +140,9 @@ func TestSimManyUnknown(t *testing.T) {
 	}
 }
 
-// TestSimStrangeMessages: random messages from a neighbor change nothing for good,
+// TestSimRandomMessages: random messages from a neighbor change nothing for good,
 // whatever they contain.
-func TestSimStrangeMessages(t *testing.T) {
+func TestSimRandomMessages(t *testing.T) {
 	t.Parallel()
 	w := stableCluster(t, 10)
 	w.oracle.lax = true

@@ -231,9 +231,9 @@ func TestUndialable(t *testing.T) {
 	}
 }
 
-// TestAlone: the first link after a time without any link voids the suspicions of that
+// TestIsolationVoidsSuspicions: the first link after a time without any link voids the suspicions of that
 // time.
-func TestAlone(t *testing.T) {
+func TestIsolationVoidsSuspicions(t *testing.T) {
 	l := newFixture("self")
 	l.addPeers("x", "y", "z")
 	l.advance(second)

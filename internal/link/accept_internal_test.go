@@ -5,8 +5,8 @@ import (
 	"testing"
 )
 
-// TestOffersOfCompression: an offer is accepted only if all its parameters are supported.
-func TestOffersOfCompression(t *testing.T) {
+// TestCompressionParameters: an offer is accepted only if all its parameters are supported.
+func TestCompressionParameters(t *testing.T) {
 	for offer, want := range map[string]bool{
 		"":                   false,
 		"permessage-deflate": true,

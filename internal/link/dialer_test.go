@@ -377,7 +377,7 @@ func TestDialerReadyOutlastsFailures(t *testing.T) {
 	})
 }
 
-func TestDialerLinkHeedsContext(t *testing.T) {
+func TestDialerLinkRespectsContext(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := newNetwork(t, "ws://a")
 		n.set(n.hang, "ws://a", true)
@@ -491,9 +491,9 @@ func TestDialerCloseBeatsDial(t *testing.T) {
 	})
 }
 
-// TestDialerCloseTellsThePeer checks that the peer learns that the link was closed on
+// TestDialerCloseNotifiesPeer checks that the peer learns that the link was closed on
 // purpose.
-func TestDialerCloseTellsThePeer(t *testing.T) {
+func TestDialerCloseNotifiesPeer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		h := newHost(t, link.Config{}, true)
 		d := link.NewDialer(link.DialerConfig{

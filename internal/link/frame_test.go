@@ -94,7 +94,7 @@ func more(n int) string {
 	return ""
 }
 
-func TestFramedIsAgreedOn(t *testing.T) {
+func TestFramingIsNegotiated(t *testing.T) {
 	tests := map[string]struct {
 		server, client             string // Config.Framed
 		serverFramed, clientFramed bool

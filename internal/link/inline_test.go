@@ -205,9 +205,9 @@ func TestRunInlineAfterTheEnd(t *testing.T) {
 	})
 }
 
-// TestResponsesTogether checks that requests packed in one message get their responses in
+// TestResponsesAreBatched checks that requests packed in one message get their responses in
 // one message.
-func TestResponsesTogether(t *testing.T) {
+func TestResponsesAreBatched(t *testing.T) {
 	synctest.Test(t, testResponsesTogether) // in real time a slow task could trigger a handoff
 }
 
@@ -233,10 +233,10 @@ func testResponsesTogether(t *testing.T) {
 	}
 }
 
-// TestMessagesTogether checks that inline tasks respond to every message, and that small
+// TestInlineResponsesKeepOrder checks that inline tasks respond to every message, and that small
 // responses keep their order. A large one hands off the read loop, so later ones may
 // overtake it.
-func TestMessagesTogether(t *testing.T) {
+func TestInlineResponsesKeepOrder(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		server, client := newHost(t, link.Config{}, true).link(t, link.Config{})
 		queued := 0
@@ -277,9 +277,9 @@ func TestMessagesTogether(t *testing.T) {
 	})
 }
 
-// TestNeighboursWaitBriefly checks that a blocked task delays the next one by at most two
+// TestBlockedTaskDelayIsBounded checks that a blocked task delays the next one by at most two
 // watchdog intervals, whatever the watchdog's phase.
-func TestNeighboursWaitBriefly(t *testing.T) {
+func TestBlockedTaskDelayIsBounded(t *testing.T) {
 	for since := time.Duration(0); since < 3*time.Millisecond; since += 100 * time.Microsecond {
 		synctest.Test(t, func(t *testing.T) {
 			server, peer := framedPeer(t, newHost(t, link.Config{Framed: framed}, true))

@@ -9,9 +9,9 @@ import (
 	"github.com/mpreg/mpreg/internal/link"
 )
 
-// TestPieces splits a sequence of websocket frames at arbitrary points. The fast path and
+// TestSplitReads splits a sequence of websocket frames at arbitrary points. The fast path and
 // the websocket library must both stop at frame boundaries.
-func TestPieces(t *testing.T) {
+func TestSplitReads(t *testing.T) {
 	h := newHost(t, link.Config{Compression: true}, true)
 	rapid.Check(t, func(rt *rapid.T) {
 		server, peer := h.peer(t, true)

@@ -11,7 +11,7 @@ import (
 	"github.com/mpreg/mpreg/internal/link"
 )
 
-func TestSilentPeerIsGivenUp(t *testing.T) {
+func TestSilentPeerTimesOut(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		server, peer := newHost(t, link.Config{}, true).peer(t, false)
 		discard(t, peer) // reads pings without responding
@@ -26,7 +26,7 @@ func TestSilentPeerIsGivenUp(t *testing.T) {
 	})
 }
 
-func TestIdleLinkLives(t *testing.T) {
+func TestIdleLinkStaysOpen(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		server, client := newHost(t, link.Config{PingInterval: time.Second, PingTimeout: 1}, true).link(t, link.Config{PingInterval: -1})
 		serverEnded, clientEnded := serve(t, server, newInbox()), serve(t, client, newInbox())
@@ -52,8 +52,8 @@ func TestNoKeepalive(t *testing.T) {
 	})
 }
 
-// TestSlowMessageIsLife sends one message so slowly that it takes many ping intervals.
-func TestSlowMessageIsLife(t *testing.T) {
+// TestSlowMessageCountsAsActivity sends one message so slowly that it takes many ping intervals.
+func TestSlowMessageCountsAsActivity(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		server, peer := newHost(t, link.Config{}, true).peer(t, false)
 		box := newInbox()

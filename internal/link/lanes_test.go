@@ -46,8 +46,8 @@ func TestSmallOvertakesLarge(t *testing.T) {
 	})
 }
 
-// TestLanesTakeTurns: eight large frames share the link, the others wait in order.
-func TestLanesTakeTurns(t *testing.T) {
+// TestLanesInterleave: eight large frames share the link, the others wait in order.
+func TestLanesInterleave(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		server, peer := framedPeer(t, newHost(t, link.Config{Framed: framed}, true))
 		serve(t, server, newInbox())

@@ -64,8 +64,8 @@ func TestLargeHandler(t *testing.T) {
 	}
 }
 
-// TestLargeFramesTakeTurns: interleaved frames share no segment.
-func TestLargeFramesTakeTurns(t *testing.T) {
+// TestLargeFramesInterleave: interleaved frames share no segment.
+func TestLargeFramesInterleave(t *testing.T) {
 	const frames = 8
 	cfg := link.Config{Framed: framed}
 	server, client := newHost(t, cfg, false).link(t, cfg)

@@ -140,9 +140,9 @@ func TestPeerThatNeverReads(t *testing.T) {
 	})
 }
 
-// TestSendHeedsContext checks that a sender never blocks in a socket write, which here would
+// TestSendRespectsContext checks that a sender never blocks in a socket write, which here would
 // take hours. Send consults its context only when it has to wait, so the loop fills the socket.
-func TestSendHeedsContext(t *testing.T) {
+func TestSendRespectsContext(t *testing.T) {
 	cfg := link.Config{QueueBytes: 1 << 10, WriteTimeout: 2 * time.Hour}
 	server, _ := newHost(t, cfg, false).peer(t, false)
 	enough := errors.New("enough")
@@ -192,9 +192,9 @@ func TestQueueBounds(t *testing.T) {
 	})
 }
 
-// TestLargeMessageKeepsItsPlace checks that a large message whose sender gave up still
+// TestLargeMessageKeepsOrder checks that a large message whose sender gave up still
 // goes out, in front of the message that cancels it.
-func TestLargeMessageKeepsItsPlace(t *testing.T) {
+func TestLargeMessageKeepsOrder(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		server, peer := newHost(t, link.Config{}, true).peer(t, false)
 		serve(t, server, newInbox())
@@ -279,8 +279,8 @@ func TestSendersAreFreed(t *testing.T) {
 	}
 }
 
-// TestLargeMessageIsFree checks that a large message may be changed when Send returns.
-func TestLargeMessageIsFree(t *testing.T) {
+// TestLargeMessageIsReusableAfterSend checks that a large message may be changed when Send returns.
+func TestLargeMessageIsReusableAfterSend(t *testing.T) {
 	server, client := newHost(t, link.Config{}, false).link(t, link.Config{})
 	box := newInbox()
 	serve(t, server, box)

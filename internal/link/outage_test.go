@@ -49,9 +49,9 @@ func TestDialerComesBackToAHealthyServer(t *testing.T) {
 	}
 }
 
-// TestDialerRidesOutAShortOutage: a server that returns within OutageGrace is found within
+// TestDialerSurvivesShortOutage: a server that returns within OutageGrace is found within
 // graceDelay.
-func TestDialerRidesOutAShortOutage(t *testing.T) {
+func TestDialerSurvivesShortOutage(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := newNetwork(t, "ws://a")
 		d := n.dialer("ws://a")

@@ -29,7 +29,7 @@ func errorsByName(fs *Failures) (byName map[string]int64, entries int) {
 	return byName, entries
 }
 
-func TestMadeUpNamesDoNotDisplaceFunctions(t *testing.T) {
+func TestUnknownNamesDoNotDisplaceFunctions(t *testing.T) {
 	var fs Failures
 	unknown := func(function, loc string, provided bool, at time.Duration) {
 		f := failure(function, "", "not found")

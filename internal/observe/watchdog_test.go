@@ -112,7 +112,7 @@ func TestWatchdog(t *testing.T) {
 }
 
 // Calls that return within the grace period are never logged.
-func TestWatchdogInTime(t *testing.T) {
+func TestWatchdogGracePeriod(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w, log := newTestWatchdog()
 		for range 100 {
@@ -126,7 +126,7 @@ func TestWatchdogInTime(t *testing.T) {
 }
 
 // A function that is repeatedly late is logged once a minute.
-func TestWatchdogOften(t *testing.T) {
+func TestWatchdogLogRate(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w, log := newTestWatchdog()
 		for range 100 { // 200 s
@@ -164,7 +164,7 @@ func TestWatchdogClosed(t *testing.T) {
 }
 
 // Concurrent calls of one function share a log line.
-func TestWatchdogAtOnce(t *testing.T) {
+func TestWatchdogConcurrentCalls(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w, log := newTestWatchdog()
 		var calls sync.WaitGroup

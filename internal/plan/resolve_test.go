@@ -110,7 +110,7 @@ func equal(t *testing.T, v codec.Value, want any) {
 	}
 }
 
-func TestResolveNothingThere(t *testing.T) {
+func TestResolveMissingPath(t *testing.T) {
 	in, out := command("in", "echo"), with(command("out", "echo", `null`, `[null,null]`), "k", `null`)
 	tests := map[string]struct {
 		cmd    wire.Command

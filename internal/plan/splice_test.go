@@ -95,9 +95,9 @@ func sameOrLease(a, b codec.Value) bool {
 	return same(a, b)
 }
 
-// TestResolveChecksWhatGoesAlong: a result that is here is converted, and bounded,
+// TestResolveValidatesForwardedResults: a result that is here is converted, and bounded,
 // before it goes to another node.
-func TestResolveChecksWhatGoesAlong(t *testing.T) {
+func TestResolveValidatesForwardedResults(t *testing.T) {
 	big, here := command("big", "echo"), command("here", "echo")
 	p := newPlan(t, plan.Explicit, big, here,
 		refer(refer(command("out", "echo", `[null,null]`), "/args/0/0", "big", "x"), "/args/0/1", "here", "y"))

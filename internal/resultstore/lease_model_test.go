@@ -233,8 +233,8 @@ func read(t *testing.T, s *leaseTable, k *modelLease, path []string) {
 	}
 }
 
-// TestCloseMeanwhile checks that close ends every lease despite concurrent calls.
-func TestCloseMeanwhile(t *testing.T) {
+// TestConcurrentClose checks that close ends every lease despite concurrent calls.
+func TestConcurrentClose(t *testing.T) {
 	dir := t.TempDir()
 	for range 50 {
 		s := newLeaseTable(leaseConfig{maxMemory: 8, maxTotal: 1 << 20, dir: dir})

@@ -26,7 +26,7 @@ func TestThisNodeWinsTies(t *testing.T) {
 	}
 }
 
-func TestWhoIsLeftOut(t *testing.T) {
+func TestExcludedNodes(t *testing.T) {
 	h, nodes := newFixture(t, 3)
 	seen := make(map[*Node]bool)
 	for range 200 {

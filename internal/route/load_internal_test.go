@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-func TestTheLesserLoadIsChosen(t *testing.T) {
+func TestLowerLoadWins(t *testing.T) {
 	h, nodes := newSeededFixture(t, 2)
 	for i, n := range nodes {
 		h.target(t, n).Health.recordLatency(1, time.Duration(i+1)*time.Millisecond)
@@ -38,7 +38,7 @@ func TestTheLesserLoadIsChosen(t *testing.T) {
 	}
 }
 
-func TestTwoAreDifferentAndFair(t *testing.T) {
+func TestTwoChoicesAreDistinctAndUniform(t *testing.T) {
 	const n, draws = 5, 100_000
 	var count [n]int
 	rng := rand.NewPCG(1, 2)
@@ -77,9 +77,9 @@ func TestTheFirstBurstIsSpread(t *testing.T) {
 	}
 }
 
-// TestTheFirstCallIsNotAnothers checks that a long call to another function does not keep
+// TestFirstCallIsPerFunction checks that a long call to another function does not keep
 // a target from its first call, and that a slow first call keeps further calls away.
-func TestTheFirstCallIsNotAnothers(t *testing.T) {
+func TestFirstCallIsPerFunction(t *testing.T) {
 	h, nodes := newFixture(t, 1)
 	h.random = func() uint64 { return 1 } // never explore, which would keep the first call local
 	h.find("f", nil).Target.Health.recordLatency(1, ms)

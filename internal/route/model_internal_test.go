@@ -64,10 +64,10 @@ func (d generator) delta(c *wire.Catalog) *wire.Delta {
 
 func sameOffer(a, b wire.Offer) bool { return a.Name == b.Name && slices.Equal(a.Locs, b.Locs) }
 
-// TestTableIsTheCatalogs: after any series of changes the table equals one that is made
+// TestTableMatchesCatalogs: after any series of changes the table equals one that is made
 // from the present catalogs at once. A call may go to exactly the nodes that an
 // exhaustive look at these catalogs finds.
-func TestTableIsTheCatalogs(t *testing.T) {
+func TestTableMatchesCatalogs(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		d := generator{t}
 		r := newTable()
@@ -286,9 +286,9 @@ func checkClosest(d generator, r *table, now []*wire.Catalog, locs []string) {
 	}
 }
 
-// TestStrangeCatalogs: a catalog that none of our nodes would send does no harm, and is
+// TestMalformedCatalogs: a catalog that none of our nodes would send does no harm, and is
 // gone with its node.
-func TestStrangeCatalogs(t *testing.T) {
+func TestMalformedCatalogs(t *testing.T) {
 	r := newTable()
 	m, other := &Node{ID: "a"}, &Node{ID: "b"}
 	twice := catalogOf([]string{"y", "x", "y"}, wire.Offer{Name: "f", Locs: []string{"q", "p", "q"}}, wire.Offer{Name: "f", Locs: []string{"p", "q"}})

@@ -120,9 +120,9 @@ func TestRecoveryOfHolder(t *testing.T) {
 	}
 }
 
-// TestRareCallsAvoidTrouble: when calls are so rare that every estimate is old, a failing
+// TestRareCallsAvoidFailingTarget: when calls are so rare that every estimate is old, a failing
 // target does not get every other one.
-func TestRareCallsAvoidTrouble(t *testing.T) {
+func TestRareCallsAvoidFailingTarget(t *testing.T) {
 	s := newSimulation(t, 2, false, time.Minute)
 	if got := s.run(1000*time.Minute, troubles["errors"]); got > 0.06 {
 		t.Errorf("share %.3f", got)

@@ -132,7 +132,7 @@ func TestOnlyTheResourcesDiffer(t *testing.T) {
 	}
 }
 
-func TestWalkComesToAll(t *testing.T) {
+func TestWalkVisitsAll(t *testing.T) {
 	for _, n := range []int{1, 2, 3, 8, 9, 100, 1000, 16_000, 65_536} {
 		for _, limit := range []int{1, 8, n} {
 			seen := make([]bool, n)

@@ -95,9 +95,9 @@ func TestShapesRejectOnlyMismatches(t *testing.T) {
 	}
 }
 
-// TestCallsGoWhereTheyFit: while nodes have a function with different signatures, each call goes to
+// TestCallsAreRoutedBySignature: while nodes have a function with different signatures, each call goes to
 // one that takes its arguments, and after a rejection to one with another signature.
-func TestCallsGoWhereTheyFit(t *testing.T) {
+func TestCallsAreRoutedBySignature(t *testing.T) {
 	h, _ := newSeededFixture(t, 0)
 	h.unregister("f")
 	before := h.join("before", catalogOf(nil, wire.Offer{Name: "f", Signature: "(string)"}))

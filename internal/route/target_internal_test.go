@@ -145,9 +145,9 @@ func TestEjectedReturns(t *testing.T) {
 	}
 }
 
-// TestEjectedWhileForgiven checks that a target is restored if its ejection raced with
+// TestEjectionRacesWithBackoffReset checks that a target is restored if its ejection raced with
 // the backoff reset.
-func TestEjectedWhileForgiven(t *testing.T) {
+func TestEjectionRacesWithBackoffReset(t *testing.T) {
 	var h Health
 	h.ejectedUntil.Store(int64(minEjection))
 	h.successes.Store(resetAfter)

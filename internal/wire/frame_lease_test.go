@@ -75,7 +75,7 @@ func TestRenewRounds(t *testing.T) {
 var someLease = &wire.Lease{Node: "01JD3", Token: wire.Token{1, 2, 3}, Size: 1 << 26}
 
 // A lease is rejected wherever the receiver could not fetch it.
-func TestLeaseStaysWhereItMay(t *testing.T) {
+func TestMisplacedLeaseIsRejected(t *testing.T) {
 	var f wire.Frame
 	for name, err := range map[string]error{
 		"an argument": f.Request(1, &wire.Request{Commands: []wire.Command{{Name: "f", Function: "f", Args: []codec.Value{someLease.Value()}}}}),
@@ -95,7 +95,7 @@ func TestLeaseStaysWhereItMay(t *testing.T) {
 }
 
 // Every way of decoding a lease returns an explanatory error.
-func TestLeaseIsNoValue(t *testing.T) {
+func TestLeaseCannotBeDecoded(t *testing.T) {
 	v := someLease.Value()
 	if got := wire.LeaseOf(v); got != someLease {
 		t.Errorf("got %+v", got)

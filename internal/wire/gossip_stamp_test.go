@@ -32,7 +32,7 @@ func TestStampOrder(t *testing.T) {
 	}
 }
 
-func TestStampSays(t *testing.T) {
+func TestStampPredicatesAndText(t *testing.T) {
 	for _, row := range []struct {
 		stamp      wire.Stamp
 		zero, live bool

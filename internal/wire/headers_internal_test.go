@@ -11,7 +11,7 @@ import (
 
 // Consecutive requests share a buffer and cache, as on a node. Each must get its own
 // headers, and earlier headers must not change.
-func TestHeadersAgain(t *testing.T) {
+func TestHeadersOfConsecutiveRequests(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		var before DecodeCache
 		type pair struct{ got, want Headers }
@@ -63,7 +63,7 @@ func readCall(t *rapid.T, request *Request, before *DecodeCache) *Request {
 }
 
 // Other implementations may interleave headers with other TLVs or use a two-byte tag.
-func TestHeadersInPieces(t *testing.T) {
+func TestInterleavedHeaders(t *testing.T) {
 	a, b := []byte("\x03\x04\x01a\x011"), []byte("\x03\x04\x01b\x012")
 	longB := []byte("\x83\x00\x04\x01b\x012")
 	node := []byte("\x02\x01n")

@@ -52,7 +52,7 @@ func TestMessagesAreUTF8(t *testing.T) {
 func decodeRequest(data []byte) error { _, err := wire.DecodeRequest(data); return err }
 
 // A malformed JSON value is never embedded in a message, where it could inject fields.
-func TestValuesPoseAsNothing(t *testing.T) {
+func TestValuesCannotInjectFields(t *testing.T) {
 	for name, text := range map[string]string{
 		"what closes the object": `1},"error":{"code":1,"message":"m"`,
 		"what is cut off":        `{"a":`,

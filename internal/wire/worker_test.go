@@ -153,7 +153,7 @@ func TestWorkerCallVectors(t *testing.T) {
 	})
 }
 
-func TestWorkerCallTransmutes(t *testing.T) {
+func TestWorkerCallTranscodes(t *testing.T) {
 	in, err := codec.Encode(codec.CBOR{}, []any{int64(1), "x"})
 	if err != nil {
 		t.Fatal(err)

@@ -252,9 +252,9 @@ func TestAuthenticatorPanics(t *testing.T) {
 	}
 }
 
-// TestAuthLeavesRequestsAlone checks that an auth message may have the same u as a
+// TestAuthMayReuseRequestID checks that an auth message may have the same u as a
 // running request.
-func TestAuthLeavesRequestsAlone(t *testing.T) {
+func TestAuthMayReuseRequestID(t *testing.T) {
 	s := testkit.Serve(t, mpreg.Config{})
 	started, ended := make(chan struct{}), make(chan error, 1)
 	testkit.Must(t, s.Register("wait", func(ctx context.Context) { close(started); <-ctx.Done(); ended <- ctx.Err() }))
@@ -271,9 +271,9 @@ func TestAuthLeavesRequestsAlone(t *testing.T) {
 	}
 }
 
-// TestNoTokenInTime checks that a link is closed if it sends no valid token in time, and
+// TestAuthTimeout checks that a link is closed if it sends no valid token in time, and
 // that a link with a token stays open.
-func TestNoTokenInTime(t *testing.T) {
+func TestAuthTimeout(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		network := testkit.NewNetwork("node")
 		s := testkit.Serve(t, mpreg.Config{HandshakeTimeout: time.Minute}, mpreg.WithListener(network["node"]),

@@ -38,9 +38,9 @@ func (a *asked) take() []string {
 	return calls
 }
 
-// TestAuthorizerIsToldTheOffer: an authorizer sees where the call runs, also if the caller names no
+// TestAuthorizerSeesRegistration: an authorizer sees where the call runs, also if the caller names no
 // loc, and a function has one name.
-func TestAuthorizerIsToldTheOffer(t *testing.T) {
+func TestAuthorizerSeesRegistration(t *testing.T) {
 	var a asked
 	s := testkit.Serve(t, mpreg.Config{Resources: []string{"eu"}}, mpreg.WithAuthorizer(a.authorize))
 	testkit.Must(t, errors.Join(s.Register("rows", func() string { return "salaries" }, "payroll"), s.Register("f", func() {}, "gpu")))

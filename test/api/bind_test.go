@@ -85,9 +85,9 @@ func TestBindErrors(t *testing.T) {
 	}
 }
 
-// TestBindRefuses checks that Bind refuses functions of other shapes, with an error that
+// TestBindRejects checks that Bind refuses functions of other shapes, with an error that
 // names the right ones.
-func TestBindRefuses(t *testing.T) {
+func TestBindRejects(t *testing.T) {
 	c := mpreg.NewClient("ws://127.0.0.1:1")
 	defer func() { _ = c.Close() }()
 	for name, err := range map[string]error{

@@ -223,9 +223,9 @@ func TestValuesAreKept(t *testing.T) {
 	}
 }
 
-// TestLargeResultsStay: a client may share the memory of a large result with the answer that brought it, but
+// TestLargeResultsAreStable: a client may share the memory of a large result with the answer that brought it, but
 // with nothing else.
-func TestLargeResultsStay(t *testing.T) {
+func TestLargeResultsAreStable(t *testing.T) {
 	s := testkit.Serve(t, mpreg.Config{})
 	testkit.Must(t, s.Register("fill", func(c byte, n int) []byte { return bytes.Repeat([]byte{c}, n) }))
 	for name, c := range map[string]*mpreg.Client{

@@ -124,9 +124,9 @@ func TestConfigSources(t *testing.T) {
 	}
 }
 
-// TestConfigFromEnvRefuses: the error names the variable, as an operator knows
+// TestConfigFromEnvRejects: the error names the variable, as an operator knows
 // it, and what is wrong with it.
-func TestConfigFromEnvRefuses(t *testing.T) {
+func TestConfigFromEnvRejects(t *testing.T) {
 	for _, row := range []struct{ variable, value, says string }{
 		{"MPREG_PORT", "abc", `"abc"`},
 		{"MPREG_PORT", "-1", "-1"},
@@ -163,10 +163,10 @@ func TestConfigFromEnvRefuses(t *testing.T) {
 	}
 }
 
-// TestDotEnvFaults: a line that can't be read keeps a node from starting only if it is
+// TestDotEnvSyntaxErrors: a line that can't be read keeps a node from starting only if it is
 // for the node. The message says where to look. It does not quote the file, because
 // passwords in the file must not get into a log.
-func TestDotEnvFaults(t *testing.T) {
+func TestDotEnvSyntaxErrors(t *testing.T) {
 	const none = " of .env is not a NAME=value assignment"
 	for file, want := range map[string]struct{ failed, warned string }{
 		"{} hunter2\nMPREG_PORT=1\n":               {"", "line 1" + none + "; ignoring it"},
@@ -195,8 +195,8 @@ func TestDotEnvFaults(t *testing.T) {
 	}
 }
 
-// TestNewServerRefuses: every field that is wrong is named, all at once.
-func TestNewServerRefuses(t *testing.T) {
+// TestNewServerRejects: every field that is wrong is named, all at once.
+func TestNewServerRejects(t *testing.T) {
 	_, err := mpreg.NewServer(mpreg.Config{
 		Host: "a b", Port: 70_000, Name: strings.Repeat("n", 257), Peers: []string{"ws://fine", "http://x"},
 		AdvertisedURLs: []string{"x"}, AllowedOrigins: []string{"x"}, Resources: []string{""},
@@ -227,9 +227,9 @@ func TestNewServerRefuses(t *testing.T) {
 	}
 }
 
-// TestConfigEndless: a node and its client work even with limits and times that are so
+// TestConfigHugeLimits: a node and its client work even with limits and times that are so
 // large that their sums and multiples overflow.
-func TestConfigEndless(t *testing.T) {
+func TestConfigHugeLimits(t *testing.T) {
 	var cfg mpreg.Config
 	for i, v := range reflect.ValueOf(&cfg).Elem().Fields() {
 		if v.CanInt() && i.Name != "Port" && i.Name != "LameDuck" { // those are not limits
@@ -248,9 +248,9 @@ func TestConfigEndless(t *testing.T) {
 	testkit.Dial(t, s.URL(), websocket.Dialer{}).Alive()
 }
 
-// TestConfigNone: a negative limit or time means no limit. A node without any limits
+// TestConfigWithoutLimits: a negative limit or time means no limit. A node without any limits
 // works and drains.
-func TestConfigNone(t *testing.T) {
+func TestConfigWithoutLimits(t *testing.T) {
 	s := testkit.Serve(t, mpreg.Config{
 		MaxMessageBytes: -1, MaxQueueBytes: -1, MaxLinks: -1, MaxInFlight: -1, MaxInFlightPerLink: -1, MaxParallel: -1,
 		HandshakeTimeout: -1, WriteTimeout: -1, PingInterval: -1, PingTimeout: -1, DrainTimeout: -1,

@@ -130,8 +130,8 @@ func TestTokenFile(t *testing.T) {
 	testkit.Must(t, call(shown))
 }
 
-// TestCredentialFilesThatCantWork: the error names the file or the setting.
-func TestCredentialFilesThatCantWork(t *testing.T) {
+// TestInvalidCredentialFiles: the error names the file or the setting.
+func TestInvalidCredentialFiles(t *testing.T) {
 	ca := testkit.NewCA(t)
 	cert, key := ca.Issue("one")
 	_, otherKey := ca.Issue("other")

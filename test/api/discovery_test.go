@@ -88,8 +88,8 @@ func TestClientLearnsLater(t *testing.T) {
 	})
 }
 
-// TestAuthorizedNodesAreNotTold: a client may not be allowed to know the nodes of a cluster.
-func TestAuthorizedNodesAreNotTold(t *testing.T) {
+// TestDiscoveryNeedsAuthorization: a client may not be allowed to know the nodes of a cluster.
+func TestDiscoveryNeedsAuthorization(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := mpregtest.NewCluster(t, 2, mpregtest.ServerOptions(func(int) []mpreg.ServerOption {
 			return []mpreg.ServerOption{mpreg.WithEntryAuthorizer(func(context.Context, *mpreg.Invocation) error { return nil })}
@@ -105,8 +105,8 @@ func TestAuthorizedNodesAreNotTold(t *testing.T) {
 	})
 }
 
-// TestClientOfAFunction: a client finds its nodes by a function, and asks again when its node is gone.
-func TestClientOfAFunction(t *testing.T) {
+// TestClientWithPeersFunction: a client finds its nodes by a function, and asks again when its node is gone.
+func TestClientWithPeersFunction(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := mpregtest.NewCluster(t, 2)
 		var answer atomic.Pointer[[]string]

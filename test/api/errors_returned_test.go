@@ -107,8 +107,8 @@ type explosive struct{}
 
 func (explosive) MarshalJSON() ([]byte, error) { panic("boom") }
 
-// TestExplosiveValues checks that a node survives values whose marshaling methods panic.
-func TestExplosiveValues(t *testing.T) {
+// TestMarshalersThatPanic checks that a node survives values whose marshaling methods panic.
+func TestMarshalersThatPanic(t *testing.T) {
 	s := testkit.Serve(t, mpreg.Config{})
 	testkit.Must(t, s.Register("detail", func() error {
 		e := mpreg.Errorf(2002, "odd")

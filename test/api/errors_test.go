@@ -73,10 +73,10 @@ func TestErrorIs(t *testing.T) {
 	}
 }
 
-// TestPassedOn checks the error of a function that returns the error of a call that it
+// TestNestedErrorIsPropagated checks the error of a function that returns the error of a call that it
 // made. The code stays, but the error is about the function itself, which ran. The
 // details have the original error.
-func TestPassedOn(t *testing.T) {
+func TestNestedErrorIsPropagated(t *testing.T) {
 	s := testkit.Serve(t, mpreg.Config{Name: "n1"}, mpreg.WithCodec(codec.CBOR{}))
 	testkit.RegisterFunctions(t, &s.Registry)
 	pass := func(wrap string) func(context.Context, string) error {
@@ -126,9 +126,9 @@ func TestPassedOn(t *testing.T) {
 	}
 }
 
-// TestFunctionGivesUp checks that a function that returns the error of its context fails
+// TestFunctionReturnsContextError checks that a function that returns the error of its context fails
 // with DeadlineExceeded, as executed.
-func TestFunctionGivesUp(t *testing.T) {
+func TestFunctionReturnsContextError(t *testing.T) {
 	s := testkit.Serve(t, mpreg.Config{})
 	testkit.Must(t, s.Register("own", func() error { return context.DeadlineExceeded }))
 	_, err := testkit.Connect(t, s.URL()).Call(t.Context(), "own")
@@ -172,8 +172,8 @@ func TestForeignCause(t *testing.T) {
 	}
 }
 
-// TestErrorfOfSeveral checks that errors.Is finds the operands of all %w verbs.
-func TestErrorfOfSeveral(t *testing.T) {
+// TestErrorfWrapsSeveral checks that errors.Is finds the operands of all %w verbs.
+func TestErrorfWrapsSeveral(t *testing.T) {
 	err := mpreg.Errorf(2001, "%w, and then %w", io.EOF, io.ErrClosedPipe)
 	if !errors.Is(err, io.EOF) || !errors.Is(err, io.ErrClosedPipe) || err.Message != "EOF, and then io: read/write on closed pipe" {
 		t.Errorf("got %v", err)

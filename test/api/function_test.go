@@ -253,9 +253,9 @@ func TestRetainedArguments(t *testing.T) {
 	}
 }
 
-// TestWritesBeforeAnswer: a caller in the same process may read what a function wrote, once it
+// TestWritesBeforeResponse: a caller in the same process may read what a function wrote, once it
 // has the answer. The race detector has to see that order, for answers of each size.
-func TestWritesBeforeAnswer(t *testing.T) {
+func TestWritesBeforeResponse(t *testing.T) {
 	s := testkit.Serve(t, mpreg.Config{})
 	var last string
 	testkit.Must(t, s.Register("keep", func(x string) string { last = x; return x }))

@@ -52,9 +52,9 @@ func TestGoexitEvents(t *testing.T) {
 	}
 }
 
-// TestGoexitIsPlaced checks that the error names the command that ended its goroutine,
+// TestGoexitNamesCommand checks that the error names the command that ended its goroutine,
 // even if that was the goroutine of the request.
-func TestGoexitIsPlaced(t *testing.T) {
+func TestGoexitNamesCommand(t *testing.T) {
 	s := testkit.Serve(t, mpreg.Config{})
 	testkit.Must(t, s.Register("exit", func(...mpreg.Value) { runtime.Goexit() }))
 	for name, cmds := range map[string]string{

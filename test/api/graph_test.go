@@ -147,9 +147,9 @@ func decoded(t *testing.T, text string) (v any) {
 	return v
 }
 
-// TestOlderForm checks that a node accepts the form of older clients, which wrap the
+// TestLegacyRequestForm checks that a node accepts the form of older clients, which wrap the
 // request.
-func TestOlderForm(t *testing.T) {
+func TestLegacyRequestForm(t *testing.T) {
 	s := testkit.Serve(t, mpreg.Config{})
 	ws := testkit.Dial(t, s.URL(), websocket.Dialer{})
 	ws.Send(`{"role":"rpc","rpc":{"cmds":[{"name":"a","fun":"echo","args":["x"]}],"u":"abc"}}`)

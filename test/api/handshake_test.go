@@ -140,9 +140,9 @@ func openPage(t *testing.T, url, origin, host string) (status int, body string) 
 	return response.StatusCode, strings.TrimSpace(string(text))
 }
 
-// TestOriginRefused: the page and, once for each origin, the log are told which setting
+// TestOriginRejected: the page and, once for each origin, the log are told which setting
 // lets it in.
-func TestOriginRefused(t *testing.T) {
+func TestOriginRejected(t *testing.T) {
 	var log testkit.Journal
 	s := testkit.NewServer(t, mpreg.Config{}, mpreg.WithLogger(log.Logger()))
 	stop := testkit.Run(t, s)

@@ -192,9 +192,9 @@ func TestErrorByHTTP(t *testing.T) {
 	}
 }
 
-// TestRefusedByHTTP: a caller that may call nothing gets an error in the same form as others, and so
+// TestRejectedByHTTP: a caller that may call nothing gets an error in the same form as others, and so
 // does one whose arguments are nested too deep.
-func TestRefusedByHTTP(t *testing.T) {
+func TestRejectedByHTTP(t *testing.T) {
 	open := testkit.Serve(t, mpreg.Config{Name: "n"})
 	guarded := testkit.Serve(t, mpreg.Config{Name: "n"}, mpreg.WithAuthenticator(func(_ context.Context, c mpreg.Credentials) (mpreg.Identity, error) {
 		if c.Token != "good" {

@@ -72,9 +72,9 @@ func TestHealthWhileDraining(t *testing.T) {
 	wantStatus(t, http.StatusServiceUnavailable, get(t, s.HTTP(), "/healthz"))
 }
 
-// TestReadyOnceMet: a node is ready when it has a link to another node, or when it has waited
+// TestReadyAfterJoin: a node is ready when it has a link to another node, or when it has waited
 // for its peers in vain.
-func TestReadyOnceMet(t *testing.T) {
+func TestReadyAfterJoin(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		network := testkit.NewNetwork("a", "b")
 		node := func(name string, peers ...string) *mpreg.Server {

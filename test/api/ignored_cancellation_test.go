@@ -59,10 +59,10 @@ func TestFunctionIgnoresContext(t *testing.T) {
 	}
 }
 
-// TestIgnoringTheEndOfACommand checks that a function that ignores the end of its context
+// TestFunctionIgnoresCommandCancellation checks that a function that ignores the end of its context
 // is also reported if only its own command has ended and not the request: because another
 // command failed, or because another attempt was faster.
-func TestIgnoringTheEndOfACommand(t *testing.T) {
+func TestFunctionIgnoresCommandCancellation(t *testing.T) {
 	for _, row := range []struct {
 		name  string
 		nodes int

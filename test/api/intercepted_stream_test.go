@@ -93,9 +93,9 @@ func TestInterceptorsOfStreams(t *testing.T) {
 	}
 }
 
-// TestInvocationTellsCallsApart: an interceptor of a client sees whether a call is a stream, and which
+// TestInvocationDescribesCall: an interceptor of a client sees whether a call is a stream, and which
 // node has to run it, and can send it to another node.
-func TestInvocationTellsCallsApart(t *testing.T) {
+func TestInvocationDescribesCall(t *testing.T) {
 	s := testkit.Serve(t, mpreg.Config{Name: "here"})
 	var seen []string
 	c := testkit.Connect(t, s.URL(), mpreg.WithInterceptors(func(next mpreg.Invoker) mpreg.Invoker {

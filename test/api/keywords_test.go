@@ -109,9 +109,9 @@ func TestKwargsParameter(t *testing.T) {
 	}
 }
 
-// TestKeywordsRefused: a name that is no keyword of the function is an error that lists
+// TestKeywordsRejected: a name that is no keyword of the function is an error that lists
 // the keywords, and nothing runs.
-func TestKeywordsRefused(t *testing.T) {
+func TestKeywordsRejected(t *testing.T) {
 	s := testkit.Serve(t, mpreg.Config{}, mpreg.WithCodec(codec.CBOR{}))
 	ran := func(o searchOptions) { t.Errorf("ran with %+v", o) }
 	type named struct {

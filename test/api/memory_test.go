@@ -11,8 +11,8 @@ import (
 	"github.com/mpreg/mpreg/internal/testkit"
 )
 
-// TestLargeResultsAreLetGo: a node keeps the memory of a call for the next one, but not a large result with it.
-func TestLargeResultsAreLetGo(t *testing.T) {
+// TestLargeResultsAreReleased: a node keeps the memory of a call for the next one, but not a large result with it.
+func TestLargeResultsAreReleased(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const size = 1 << 20
 		network := testkit.NewNetwork("node")

@@ -53,8 +53,8 @@ func TestPut(t *testing.T) {
 	}
 }
 
-// TestPutWrong: a place that can't be there is refused before anything is sent.
-func TestPutWrong(t *testing.T) {
+// TestPutInvalidPath: a place that can't be there is refused before anything is sent.
+func TestPutInvalidPath(t *testing.T) {
 	c := testkit.Serve(t, mpreg.Config{}).Client()
 	for place, want := range map[string]string{
 		"imgae":           `has no field with the JSON name "imgae"`,

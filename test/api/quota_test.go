@@ -49,9 +49,9 @@ func TestBytesOfOneClient(t *testing.T) {
 	}
 }
 
-// TestStrangers checks that programs without a token take only a part of the links, and that a
+// TestUnauthenticatedConnectionLimit checks that programs without a token take only a part of the links, and that a
 // program that logs in gives its place to another one.
-func TestStrangers(t *testing.T) {
+func TestUnauthenticatedConnectionLimit(t *testing.T) {
 	s := testkit.Serve(t, mpreg.Config{MaxLinks: 8}, mpreg.WithAuthenticator(tokens))
 	first := testkit.Dial(t, s.URL(), websocket.Dialer{})
 	testkit.Dial(t, s.URL(), websocket.Dialer{})

@@ -58,9 +58,9 @@ func TestNames(t *testing.T) {
 	}
 }
 
-// TestOfferThatCannotBeTold checks that Register refuses a function whose description
+// TestRegisterRejectsInvalidDescription checks that Register refuses a function whose description
 // other nodes would refuse. They would then refuse all functions of the node.
-func TestOfferThatCannotBeTold(t *testing.T) {
+func TestRegisterRejectsInvalidDescription(t *testing.T) {
 	locs := make([]string, 1025)
 	for i := range locs {
 		locs[i] = fmt.Sprintf("loc-%d", i)
@@ -96,9 +96,9 @@ func TestOfferThatCannotBeTold(t *testing.T) {
 	}
 }
 
-// TestCatalogThatCannotBeTold checks that a node registers no more functions and locs
+// TestRegisterRespectsCatalogLimits checks that a node registers no more functions and locs
 // than other nodes accept, and that Unregister makes room.
-func TestCatalogThatCannotBeTold(t *testing.T) {
+func TestRegisterRespectsCatalogLimits(t *testing.T) {
 	locs := make([]string, 1024)
 	for i := range locs {
 		locs[i] = fmt.Sprintf("loc-%d", i)

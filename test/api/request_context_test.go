@@ -67,8 +67,8 @@ func TestCausesOfContexts(t *testing.T) {
 	}
 }
 
-// TestCauseStays: the cause of a context that has ended does not change when its link ends later.
-func TestCauseStays(t *testing.T) {
+// TestCauseIsStable: the cause of a context that has ended does not change when its link ends later.
+func TestCauseIsStable(t *testing.T) {
 	s := testkit.NewServer(t, mpreg.Config{})
 	kept := make(chan context.Context, 1)
 	testkit.Must(t, s.Register("keep", func(ctx context.Context) { kept <- ctx }))

@@ -16,8 +16,8 @@ import (
 	"github.com/mpreg/mpreg/internal/testkit"
 )
 
-// TestCommandsOutOfPlace: a command means its result within its request only.
-func TestCommandsOutOfPlace(t *testing.T) {
+// TestMisplacedCommands: a command means its result within its request only.
+func TestMisplacedCommands(t *testing.T) {
 	s := testkit.Serve(t, mpreg.Config{})
 	c := s.Client()
 	r := mpreg.NewRequest()
@@ -194,9 +194,9 @@ func TestArgumentsThatWouldArriveEmpty(t *testing.T) {
 	}
 }
 
-// TestValuePassedOn: a Value that a function passes on arrives as the bytes that it is, whatever the
+// TestForwardedValueKeepsBytes: a Value that a function passes on arrives as the bytes that it is, whatever the
 // codec of the node's own client: in a call, and beside a command.
-func TestValuePassedOn(t *testing.T) {
+func TestForwardedValueKeepsBytes(t *testing.T) {
 	s := testkit.Serve(t, mpreg.Config{})
 	show := func(v any, _ ...int) string { return fmt.Sprintf("%#v", v) }
 	testkit.Must(t, s.Register("show", show))

@@ -15,7 +15,7 @@ import (
 	"github.com/mpreg/mpreg/internal/testkit"
 )
 
-// Types of TestSchemasAreTrue.
+// Types of TestSchemasMatchBehavior.
 type (
 	Shape struct {
 		Sides int    `json:"sides"`
@@ -66,9 +66,9 @@ func (r *onlyText) UnmarshalText([]byte) error      { return nil }
 
 func same[T any](x T) T { return x }
 
-// TestSchemasAreTrue: a function takes the arguments that the schema of its parameter
+// TestSchemasMatchBehavior: a function takes the arguments that the schema of its parameter
 // allows, and refuses the others. Its result is as the schema of the result says.
-func TestSchemasAreTrue(t *testing.T) {
+func TestSchemasMatchBehavior(t *testing.T) {
 	s := testkit.Serve(t, mpreg.Config{})
 	for name, row := range map[string]struct {
 		fn        any

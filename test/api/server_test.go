@@ -14,8 +14,8 @@ import (
 	"github.com/mpreg/mpreg/internal/testkit"
 )
 
-// TestReadyTellsWhy: Ready says why the node will not serve.
-func TestReadyTellsWhy(t *testing.T) {
+// TestReadyReportsCause: Ready says why the node will not serve.
+func TestReadyReportsCause(t *testing.T) {
 	taken, err := net.Listen("tcp", "127.0.0.1:0")
 	testkit.Must(t, err)
 	defer func() { _ = taken.Close() }()
@@ -30,8 +30,8 @@ func TestReadyTellsWhy(t *testing.T) {
 	}
 }
 
-// TestServerOptionsRefused: options that could never work are refused at once.
-func TestServerOptionsRefused(t *testing.T) {
+// TestServerOptionsRejected: options that could never work are refused at once.
+func TestServerOptionsRejected(t *testing.T) {
 	for says, opts := range map[string][]mpreg.ServerOption{
 		"certificate": {mpreg.WithTLS(&tls.Config{MinVersion: tls.VersionTLS13})},
 		`invalid node URL "/mpreg": expected ws://host:port`: {mpreg.WithMount("/mpreg")},
@@ -49,8 +49,8 @@ func TestServerOptionsRefused(t *testing.T) {
 	}
 }
 
-// TestReadyAfterTheEnd: a node that has stopped is not ready.
-func TestReadyAfterTheEnd(t *testing.T) {
+// TestReadyAfterStop: a node that has stopped is not ready.
+func TestReadyAfterStop(t *testing.T) {
 	s := testkit.NewServer(t, mpreg.Config{})
 	testkit.Must(t, testkit.Run(t, s)())
 	for range 50 {

@@ -18,9 +18,9 @@ import (
 	"github.com/mpreg/mpreg/internal/testkit"
 )
 
-// TestSignaturesRefused: Register says which part of a signature can't be
+// TestSignaturesRejected: Register says which part of a signature can't be
 // called from elsewhere, and why.
-func TestSignaturesRefused(t *testing.T) {
+func TestSignaturesRejected(t *testing.T) {
 	type holds struct {
 		Fine int
 		Deep []map[string]struct{ C chan int }

@@ -93,9 +93,9 @@ func TestStreamErrors(t *testing.T) {
 	}
 }
 
-// TestLeftStreamStopsItsFunction checks that yield returns false when the loop is left,
+// TestAbandonedStreamStopsItsFunction checks that yield returns false when the loop is left,
 // and that the function is never further ahead of the loop than the window allows.
-func TestLeftStreamStopsItsFunction(t *testing.T) {
+func TestAbandonedStreamStopsItsFunction(t *testing.T) {
 	for _, through := range []string{"link", "node", "relay"} {
 		t.Run(through, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -184,8 +184,8 @@ func TestStreamTimeout(t *testing.T) {
 	})
 }
 
-// TestStreamsAreMadeAnew checks that each range over a stream makes a new call.
-func TestStreamsAreMadeAnew(t *testing.T) {
+// TestEachRangeMakesNewCall checks that each range over a stream makes a new call.
+func TestEachRangeMakesNewCall(t *testing.T) {
 	s := testkit.Serve(t, mpreg.Config{})
 	var calls atomic.Int64
 	testkit.Must(t, s.Register("number", func() iter.Seq2[int64, error] {

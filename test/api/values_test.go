@@ -190,9 +190,9 @@ func listed(t *testing.T, list string) []mpreg.Value {
 	return values
 }
 
-// TestOwnWays: values that write and read themselves arrive as they were, wherever they
+// TestCustomMarshalers: values that write and read themselves arrive as they were, wherever they
 // stand, and an error within a result arrives as its text.
-func TestOwnWays(t *testing.T) {
+func TestCustomMarshalers(t *testing.T) {
 	s := testkit.Serve(t, mpreg.Config{}, mpreg.WithCodec(codec.CBOR{}))
 	a := members{[]string{"a"}}
 	checks := map[string]func(*testing.T, *mpreg.Client){
@@ -291,8 +291,8 @@ func TestLostArguments(t *testing.T) {
 	}
 }
 
-// TestToolsInArguments: a lock or a logger in a field is no part of what is sent.
-func TestToolsInArguments(t *testing.T) {
+// TestLocksAndLoggersAreNotSent: a lock or a logger in a field is no part of what is sent.
+func TestLocksAndLoggersAreNotSent(t *testing.T) {
 	type job struct {
 		N     int
 		Lock  sync.Mutex
@@ -383,8 +383,8 @@ func TestResultsFit(t *testing.T) {
 	}
 }
 
-// TestSpentTimeout: a negative Timeout has passed before the call, and 0 is none.
-func TestSpentTimeout(t *testing.T) {
+// TestNegativeTimeout: a negative Timeout has passed before the call, and 0 is none.
+func TestNegativeTimeout(t *testing.T) {
 	s := testkit.Serve(t, mpreg.Config{})
 	for way, c := range bothWays(t, s) {
 		_, err := c.With(mpreg.Timeout(-time.Second)).Call(t.Context(), "echo", 1)

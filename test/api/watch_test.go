@@ -93,8 +93,8 @@ func TestWatchOfNodeThatCannotListen(t *testing.T) {
 	testkit.Within(t, "the watch ends", ended)
 }
 
-// TestWatchHeedsContext checks that watching ends with its context even if events wait.
-func TestWatchHeedsContext(t *testing.T) {
+// TestWatchRespectsContext checks that watching ends with its context even if events wait.
+func TestWatchRespectsContext(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := mpregtest.NewCluster(t, 4)
 		ctx, cancel := context.WithCancel(t.Context())

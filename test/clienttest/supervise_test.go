@@ -107,9 +107,9 @@ func TestSupervised(t *testing.T) {
 	})
 }
 
-// TestLargeAndLong: neither a large call nor one that is longer than a node waits for a sign of life ends a
+// TestLargeAndLongCalls: neither a large call nor one that is longer than a node waits for a sign of life ends a
 // worker.
-func TestLargeAndLong(t *testing.T) {
+func TestLargeAndLongCalls(t *testing.T) {
 	eachLanguage(t, func(t *testing.T, l language) {
 		// Workers are real processes, so the timeout must allow for a busy machine.
 		c := supervised(t, 1, mpreg.Config{PingInterval: 500 * time.Millisecond, PingTimeout: 4 * time.Second}, l)

@@ -87,10 +87,10 @@ func TestHedgedLosersHoldTheirSlots(t *testing.T) {
 	})
 }
 
-// TestHedgedResultsStay: if a client hedges by default, a large result still
+// TestHedgedResultsBypassCoordinator: if a client hedges by default, a large result still
 // goes directly to the node that uses it, not through the coordinator. No node
 // keeps the result of the slower attempt.
-func TestHedgedResultsStay(t *testing.T) {
+func TestHedgedResultsBypassCoordinator(t *testing.T) {
 	for name, after := range map[string]time.Duration{"one attempt": time.Hour, "two": 10 * time.Millisecond} {
 		synctest.Test(t, func(t *testing.T) {
 			const size = 1 << 20

@@ -14,9 +14,9 @@ import (
 	"github.com/mpreg/mpreg/mpregtest"
 )
 
-// TestFailingNodeDoesNotAttract: a node that fails at once does not count as
+// TestFailingNodeIsNotFastest: a node that fails at once does not count as
 // the fastest.
-func TestFailingNodeDoesNotAttract(t *testing.T) {
+func TestFailingNodeIsNotFastest(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := mpregtest.NewCluster(t, 3, mpregtest.Setup(func(i int, s *mpreg.Server) error {
 			switch i {
@@ -39,9 +39,9 @@ func TestFailingNodeDoesNotAttract(t *testing.T) {
 	})
 }
 
-// TestSlowOnceComesBack: a node that was slow gets a call now and then, because
+// TestSlowNodeIsProbed: a node that was slow gets a call now and then, because
 // otherwise it would never be seen to have recovered.
-func TestSlowOnceComesBack(t *testing.T) {
+func TestSlowNodeIsProbed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var ran [3]atomic.Int64
 		c := mpregtest.NewCluster(t, 3, mpregtest.Setup(func(i int, s *mpreg.Server) error {

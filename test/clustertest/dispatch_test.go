@@ -68,10 +68,10 @@ func TestRetriesAreBounded(t *testing.T) {
 	})
 }
 
-// TestNotMineAnyMoreIsFree: a node that has withdrawn a function sends the call
+// TestUnregisteredFunctionCostsNoRetryBudget: a node that has withdrawn a function sends the call
 // back, and the call runs on another node. These calls do not count for the
 // retry budget.
-func TestNotMineAnyMoreIsFree(t *testing.T) {
+func TestUnregisteredFunctionCostsNoRetryBudget(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var sentBack atomic.Int64
 		c := mpregtest.NewCluster(t, 2, mpregtest.Latency(5*time.Millisecond), mpregtest.Setup(func(i int, s *mpreg.Server) error {

@@ -130,9 +130,9 @@ func TestSharedResult(t *testing.T) {
 	}
 }
 
-// TestCrowdedByItself: a request with more calls of a function than the function's node takes at a
+// TestWideRequestThrottlesItself: a request with more calls of a function than the function's node takes at a
 // time slows down. It fails only if other requests leave it no room at all.
-func TestCrowdedByItself(t *testing.T) {
+func TestWideRequestThrottlesItself(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const calls = 100
 		var running atomic.Int64

@@ -171,9 +171,9 @@ func TestHedgeOfFailures(t *testing.T) {
 	}
 }
 
-// TestStubbornLoser: if a losing attempt does not heed its context, its caller
+// TestHedgeLoserIgnoresCancellation: if a losing attempt does not heed its context, its caller
 // does not wait for it. But the node does not stop before it has ended.
-func TestStubbornLoser(t *testing.T) {
+func TestHedgeLoserIgnoresCancellation(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		open := make(chan struct{})
 		c := mpregtest.NewCluster(t, 2, mpregtest.Setup(func(i int, s *mpreg.Server) error {

@@ -210,9 +210,9 @@ func (c *largeCluster) holds(t *testing.T, i int) bool {
 	return testkit.Status(t, c.Node(i).Server()).Leases.Count > 0
 }
 
-// TestLeasesOutlast: a request without a deadline keeps the results that it
+// TestLeasesAreRenewed: a request without a deadline keeps the results that it
 // needs for as long as it runs. If its coordinator dies, the leases end too.
-func TestLeasesOutlast(t *testing.T) {
+func TestLeasesAreRenewed(t *testing.T) {
 	for _, end := range []string{"in order", "coordinator killed", "holder drains"} {
 		t.Run(end, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) { testLeasesOutlast(t, end) })
@@ -264,11 +264,11 @@ func testLeasesOutlast(t *testing.T, end string) {
 	holdsNothing(t, c.Cluster)
 }
 
-// TestLeasedForATime: a node holds a result for a request for 30 seconds at a
+// TestLeasesExpire: a node holds a result for a request for 30 seconds at a
 // time, even if the deadline is later. If the request is canceled while the
 // answer is on its way, no node knows of the lease, and it ends after this
 // time.
-func TestLeasedForATime(t *testing.T) {
+func TestLeasesExpire(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		made := make(chan struct{}, 1)
 		c := mpregtest.NewCluster(t, 3, mpregtest.Setup(func(i int, s *mpreg.Server) error {

@@ -112,8 +112,8 @@ func TestRelayedCallsOfSlowReader(t *testing.T) {
 	}
 }
 
-// TestRelayedCallsInDisorder mixes calls that succeed, fail, end early and lose their node.
-func TestRelayedCallsInDisorder(t *testing.T) {
+// TestRelayedCallsWithMixedOutcomes mixes calls that succeed, fail, end early and lose their node.
+func TestRelayedCallsWithMixedOutcomes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := mpregtest.NewCluster(t, 3, onRemoteNodes("half", func(n int) (int, error) {
 			switch {

@@ -37,10 +37,10 @@ func TestUnreachableNodes(t *testing.T) {
 	}
 }
 
-// TestOneObserverReachesIt: a node that can't be dialed, and has a link to only
+// TestRelayThroughOnlyNeighbor: a node that can't be dialed, and has a link to only
 // one other node, is called through that one, whichever node gets the call
 // first.
-func TestOneObserverReachesIt(t *testing.T) {
+func TestRelayThroughOnlyNeighbor(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const n, hidden, way = 9, 0, 1
 		c := mpregtest.NewCluster(t, n, mpregtest.Setup(whereabout), mpregtest.Config(func(i int, cfg *mpreg.Config) {
@@ -74,9 +74,9 @@ func TestOneObserverReachesIt(t *testing.T) {
 	})
 }
 
-// TestTwoThatCannotReachEachOther: all others reach both, and pass calls on between them. No call
+// TestRelayAroundBrokenLink: all others reach both, and pass calls on between them. No call
 // waits until a dial has timed out, not even the first.
-func TestTwoThatCannotReachEachOther(t *testing.T) {
+func TestRelayAroundBrokenLink(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const n = 20
 		c := mpregtest.NewCluster(t, n, mpregtest.Setup(whereabout))

@@ -66,9 +66,9 @@ def with_texts(text):
 json.loads = with_texts
 `
 
-// TestWorkerGoesOn checks that the documented Python worker keeps reading while functions run, and
+// TestWorkerKeepsReading checks that the documented Python worker keeps reading while functions run, and
 // after the node has rejected a result.
-func TestWorkerGoesOn(t *testing.T) {
+func TestWorkerKeepsReading(t *testing.T) {
 	python := testkit.Python(t)
 	s := testkit.Serve(t, mpreg.Config{MaxMessageBytes: 1 << 16})
 	startProtocolWorker(t, python, s.URL(), pairs)

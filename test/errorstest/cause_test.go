@@ -112,9 +112,9 @@ func TestFailuresOfMpregNeverMatch(t *testing.T) {
 	})
 }
 
-// TestUnknownErrorIsPassedOn checks that a function can add an error to that of a nested call
+// TestUnknownErrorIsPropagated checks that a function can add an error to that of a nested call
 // without losing the data of codes that its process has not registered.
-func TestUnknownErrorIsPassedOn(t *testing.T) {
+func TestUnknownErrorIsPropagated(t *testing.T) {
 	s := testkit.Serve(t, mpreg.Config{})
 	s.MustRegister("inner", func() error { return withData(3003, "abc") })
 	s.MustRegister("outer", func(ctx context.Context) error {

@@ -204,7 +204,7 @@ func wantFailure(t *testing.T, where, name string, err error) {
 	}
 }
 
-func TestSameAnswerOnEveryPath(t *testing.T) {
+func TestSameErrorOnEveryPath(t *testing.T) {
 	wrap := mpreg.WithInterceptors(func(next mpreg.Invoker) mpreg.Invoker {
 		return func(ctx context.Context, inv *mpreg.Invocation) (mpreg.Value, error) {
 			v, err := next(ctx, inv)

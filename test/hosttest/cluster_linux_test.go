@@ -142,9 +142,9 @@ func TestBehindNAT(t *testing.T) {
 	await(all, a, b, c, x, y)
 }
 
-// TestUselessURL: the first URL that a node advertises leads nowhere, or to a
+// TestUnreachableFirstURL: the first URL that a node advertises leads nowhere, or to a
 // refusal. Other nodes find it by the second one.
-func TestUselessURL(t *testing.T) {
+func TestUnreachableFirstURL(t *testing.T) {
 	n := newCluster(t)
 	first := n.host("a", west)
 	serve := func(h *host, useless string) *node {
@@ -165,9 +165,9 @@ func TestUselessURL(t *testing.T) {
 	reach(b, c, d)
 }
 
-// TestFarApart: each node is reached through a relay with a delay. The cluster
+// TestHighLatency: each node is reached through a relay with a delay. The cluster
 // forms, and no node is taken for dead.
-func TestFarApart(t *testing.T) {
+func TestHighLatency(t *testing.T) {
 	n := newCluster(t)
 	nodes := make([]*node, 5)
 	peer := ""

@@ -138,8 +138,8 @@ func TestFailedRelay(t *testing.T) {
 	}
 }
 
-// TestLongWay: a relay with a delay loses nothing and keeps the order.
-func TestLongWay(t *testing.T) {
+// TestDelayedRelay: a relay with a delay loses nothing and keeps the order.
+func TestDelayedRelay(t *testing.T) {
 	t.Parallel()
 	n := newNetwork(t)
 	a, b := n.host("a", west), n.host("b", east)

@@ -94,9 +94,9 @@ func TestFragmented(t *testing.T) {
 	}
 }
 
-// TestRespondsInKind: a request in a text message is answered in a text message,
+// TestResponseMatchesMessageType: a request in a text message is answered in a text message,
 // one in a binary message in a binary one.
-func TestRespondsInKind(t *testing.T) {
+func TestResponseMatchesMessageType(t *testing.T) {
 	s := testkit.Serve(t, mpreg.Config{})
 	ws := testkit.Dial(t, s.URL(), websocket.Dialer{Subprotocols: []string{"something.else", "another"}})
 	if ws.Subprotocol() != "something.else" {

@@ -196,9 +196,9 @@ func TestCancelFrame(t *testing.T) {
 	}
 }
 
-// TestRejectionsSayWhere: a frame that is refused before it is decoded also gets
+// TestRejectionsNameNodeAndLimit: a frame that is refused before it is decoded also gets
 // an error with the name of the node, and the limit if it was over one.
-func TestRejectionsSayWhere(t *testing.T) {
+func TestRejectionsNameNodeAndLimit(t *testing.T) {
 	const most = 1000
 	s, _ := lengthNode(t, mpreg.Config{MaxMessageBytes: most})
 	p := clientAt(t, s)

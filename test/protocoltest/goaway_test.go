@@ -32,9 +32,9 @@ func TestDrainWhileDialing(t *testing.T) {
 	})
 }
 
-// TestGreetedWhileDraining: a client that says HELLO during a drain gets a
+// TestHelloWhileDraining: a client that says HELLO during a drain gets a
 // GOAWAY.
-func TestGreetedWhileDraining(t *testing.T) {
+func TestHelloWhileDraining(t *testing.T) {
 	s := testkit.NewServer(t, mpreg.Config{})
 	started, release := make(chan bool, 1), make(chan struct{})
 	testkit.Must(t, s.Register("wait", func() { started <- true; <-release }))
@@ -59,9 +59,9 @@ func TestGreetedWhileDraining(t *testing.T) {
 	testkit.Must(t, testkit.Within(t, "the end of Serve", stopped).Err)
 }
 
-// TestLinkThatIsGivenUpIsNone: a link after a GOAWAY stays open while a call
+// TestNoNewCallsAfterGoaway: a link after a GOAWAY stays open while a call
 // runs on it. If a node has no other link, it gets no new calls.
-func TestLinkThatIsGivenUpIsNone(t *testing.T) {
+func TestNoNewCallsAfterGoaway(t *testing.T) {
 	s := testkit.Serve(t, mpreg.Config{})
 	l1 := memberOf(t, s, nodeHello("A", 1000), "far")
 	ctx, cancel := context.WithCancel(t.Context())

@@ -50,8 +50,8 @@ func TestBadHello(t *testing.T) {
 	}
 }
 
-// TestHelloOfTomorrow: the HELLO of a later version may have further fields.
-func TestHelloOfTomorrow(t *testing.T) {
+// TestHelloWithUnknownFields: the HELLO of a later version may have further fields.
+func TestHelloWithUnknownFields(t *testing.T) {
 	s := testkit.Serve(t, mpreg.Config{})
 	p := dialFrames(t, s.URL(), websocket.Dialer{})
 	p.send(frame(wire.KindHello, 0, 0, []byte("\xa3\x68versions\x83\x09\x02\x01\x65mood!\x61x\x68features\x81\x65later")...))

@@ -90,9 +90,9 @@ func TestBadLanes(t *testing.T) {
 	}
 }
 
-// TestPiecesOfCalls: if a call or its answer was sent in the wrong pieces, that call ends. Its
+// TestBadChunksFailTheirCall: if a call or its answer was sent in the wrong pieces, that call ends. Its
 // caller would wait for ever if the error named no call.
-func TestPiecesOfCalls(t *testing.T) {
+func TestBadChunksFailTheirCall(t *testing.T) {
 	const most = 200_000
 	s, _ := lengthNode(t, mpreg.Config{MaxMessageBytes: most})
 	p := clientAt(t, s)

@@ -139,9 +139,9 @@ func TestRetryWaitsForTheNode(t *testing.T) {
 	})
 }
 
-// TestRetryIsLeft: the end of its context, and Close, end a call between
+// TestRetryIsCanceled: the end of its context, and Close, end a call between
 // attempts.
-func TestRetryIsLeft(t *testing.T) {
+func TestRetryIsCanceled(t *testing.T) {
 	for _, row := range []struct {
 		name string
 		end  func(c *mpreg.Client, cancel func())

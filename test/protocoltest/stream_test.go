@@ -208,8 +208,8 @@ func TestStreamEnds(t *testing.T) {
 	}
 }
 
-// TestLeftStreams: leaving the loop in any way cancels the call.
-func TestLeftStreams(t *testing.T) {
+// TestAbandonedStreams: leaving the loop in any way cancels the call.
+func TestAbandonedStreams(t *testing.T) {
 	c, p := clientOf(t, nodeHello("A", 1))
 	for name, leave := range map[string]func(){
 		"panic": func() { panic("in the loop") },

@@ -15,9 +15,9 @@ import (
 	"github.com/mpreg/mpreg/internal/testkit"
 )
 
-// TestWorkersShare: a call goes to the worker that has the fewest calls,
+// TestWorkersAreBalanced: a call goes to the worker that has the fewest calls,
 // whichever functions these call.
-func TestWorkersShare(t *testing.T) {
+func TestWorkersAreBalanced(t *testing.T) {
 	s := testkit.Serve(t, mpreg.Config{})
 	a := testkit.RegisterWorker(t, s.URL(), `{"fun":"f"},{"fun":"g"}`)
 	b := testkit.RegisterWorker(t, s.URL(), `{"fun":"f"}`)
@@ -53,9 +53,9 @@ func TestWorkersShare(t *testing.T) {
 	}
 }
 
-// TestWorkerLostAlone: if no other worker is left, an idempotent call fails
+// TestLastWorkerLost: if no other worker is left, an idempotent call fails
 // too, and may have run.
-func TestWorkerLostAlone(t *testing.T) {
+func TestLastWorkerLost(t *testing.T) {
 	s := testkit.Serve(t, mpreg.Config{})
 	w := testkit.RegisterWorker(t, s.URL(), `{"fun":"f","idempotent":true}`)
 	lost := testkit.Later(func() (mpreg.Value, error) { return s.Client().Call(t.Context(), "f") })
@@ -132,9 +132,9 @@ func TestWorkerCallTooLarge(t *testing.T) {
 	roundTrip(w, c, "f")
 }
 
-// TestWorkerKnowsTheOffer: a worker with several offers of a function is told which of them a call
+// TestWorkerReceivesRegistrationLocs: a worker with several offers of a function is told which of them a call
 // is for.
-func TestWorkerKnowsTheOffer(t *testing.T) {
+func TestWorkerReceivesRegistrationLocs(t *testing.T) {
 	s := testkit.Serve(t, mpreg.Config{})
 	w := testkit.RegisterWorker(t, s.URL(), `{"fun":"f","locs":["small"]},{"fun":"f","locs":["large","gpu"]}`)
 	for _, row := range []struct{ at, want string }{
@@ -214,9 +214,9 @@ func TestWorkerDeadline(t *testing.T) {
 	})
 }
 
-// TestWorkerDeaf: a worker that does not read loses its link, and its callers
+// TestWorkerStopsReading: a worker that does not read loses its link, and its callers
 // get an error in time.
-func TestWorkerDeaf(t *testing.T) {
+func TestWorkerStopsReading(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		network := testkit.NewNetwork("node")
 		testkit.Serve(t, mpreg.Config{WriteTimeout: 5 * time.Second, MaxQueueBytes: 1000}, mpreg.WithListener(network["node"]))

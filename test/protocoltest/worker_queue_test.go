@@ -106,10 +106,10 @@ func TestWorkerQueueMoves(t *testing.T) {
 	}
 }
 
-// TestWorkerNotBegun: a worker that is busy or about to leave says so, and another one gets the call. If
+// TestWorkerDeclinesCall: a worker that is busy or about to leave says so, and another one gets the call. If
 // there is none, the caller learns that the call did not run. An error that the function passes on does not
 // say that, whatever its details are.
-func TestWorkerNotBegun(t *testing.T) {
+func TestWorkerDeclinesCall(t *testing.T) {
 	for name, test := range map[string]struct {
 		failure string
 		code    mpreg.Code

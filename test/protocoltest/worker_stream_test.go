@@ -123,8 +123,8 @@ func TestWorkerStreamFails(t *testing.T) {
 	}
 }
 
-// TestWorkerStreamLeft: if the caller takes no more items, the worker is told.
-func TestWorkerStreamLeft(t *testing.T) {
+// TestWorkerStreamAbandoned: if the caller takes no more items, the worker is told.
+func TestWorkerStreamAbandoned(t *testing.T) {
 	s := testkit.Serve(t, mpreg.Config{})
 	w := testkit.RegisterWorker(t, s.URL(), `{"fun":"f"}`)
 	left := testkit.Later(func() (int, error) {

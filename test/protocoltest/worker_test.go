@@ -304,10 +304,10 @@ func TestWorkerHooks(t *testing.T) {
 	}
 }
 
-// TestWorkerRanWhateverFollows: if an interceptor fails after a function has
+// TestWorkerExecutionSurvivesInterceptorError: if an interceptor fails after a function has
 // run at its worker, the error says that the function may have run, even if the
 // interceptor denies it.
-func TestWorkerRanWhateverFollows(t *testing.T) {
+func TestWorkerExecutionSurvivesInterceptorError(t *testing.T) {
 	for said, want := range map[mpreg.Executed]mpreg.Executed{
 		mpreg.ExecutedNo:    mpreg.ExecutedYes,
 		mpreg.ExecutedMaybe: mpreg.ExecutedMaybe,

@@ -118,8 +118,8 @@ func TestStop(t *testing.T) {
 	}
 }
 
-// TestStubborn checks that a process that ignores Stop is killed.
-func TestStubborn(t *testing.T) {
+// TestKillAfterIgnoredStop checks that a process that ignores Stop is killed.
+func TestKillAfterIgnoredStop(t *testing.T) {
 	for name, test := range map[string]struct {
 		grace, timeout time.Duration
 	}{
@@ -142,9 +142,9 @@ func TestStubborn(t *testing.T) {
 	}
 }
 
-// TestAgain checks that a failing process is restarted with backoff, and that its last line is
+// TestRestartWithBackoff checks that a failing process is restarted with backoff, and that its last line is
 // logged.
-func TestAgain(t *testing.T) {
+func TestRestartWithBackoff(t *testing.T) {
 	log := &testkit.Journal{All: true}
 	pool := process.New(log.Logger())
 	starts, ends := start(pool, "broken")
