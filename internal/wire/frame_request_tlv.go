@@ -168,7 +168,7 @@ func (f *Frame) execOptionTLVs(r *Request) error {
 		f.numbersTLV(tagAttachments)
 	}
 	if r.AuthorizedLocs != nil {
-		f.stringsTLV(tagAuthorizedLocs, r.AuthorizedLocs)
+		f.listsTLV(tagAuthorizedLocs, r.AuthorizedLocs, r.RequestedLocs)
 	}
 	return nil
 }
@@ -196,15 +196,20 @@ func (f *Frame) stringTLV(tag byte, s string) {
 	}
 }
 
-// stringsTLV writes a list of strings as a TLV.
-func (f *Frame) stringsTLV(tag uint64, list []string) {
-	size := uvarintSize(len(list))
-	for _, s := range list {
-		size += uvarintSize(len(s)) + len(s)
+// listsTLV writes lists of strings as one TLV.
+func (f *Frame) listsTLV(tag uint64, lists ...[]string) {
+	size := 0
+	for _, list := range lists {
+		size += uvarintSize(len(list))
+		for _, s := range list {
+			size += uvarintSize(len(s)) + len(s)
+		}
 	}
 	f.uvarint(tag)
 	f.count(size)
-	f.strs(list)
+	for _, list := range lists {
+		f.strs(list)
+	}
 }
 
 func (f *Frame) headerTLVs(headers map[string]string) {
@@ -358,6 +363,7 @@ func (d *frameReader) execOption(r *Request, tag uint64, field string) {
 		r.Attachments = true
 	case tagAuthorizedLocs:
 		r.AuthorizedLocs = d.names(field)
+		r.RequestedLocs = d.names(field)
 		if r.AuthorizedLocs == nil {
 			r.AuthorizedLocs = []string{} // a registration without locs
 		}

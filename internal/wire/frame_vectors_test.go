@@ -102,6 +102,7 @@ func TestFrameRequestVectors(t *testing.T) {
 		Again        bool              `json:"again"`
 		KeyHash      uint64            `json:"key_hash"`
 		Authorized   []string          `json:"authorized_locs"`
+		Requested    []string          `json:"requested_locs"`
 		Chain        bool              `json:"chain"`
 		Splices      []vectorSplice    `json:"splices"`
 		Fetch        *vectorFetch      `json:"fetch"`
@@ -116,7 +117,7 @@ func TestFrameRequestVectors(t *testing.T) {
 			Stream: in.Stream, Window: in.Window, WindowBytes: in.WindowBytes, Events: in.Events,
 			WaitForRoute: in.WaitForRoute, Hedge: in.Hedge, HedgeMS: in.HedgeMS,
 			LeaseThreshold: in.Keep, LeaseTTL: time.Duration(in.KeepForUS) * time.Microsecond, MayHaveRun: in.Again,
-			KeyHash: in.KeyHash, Chain: in.Chain, AuthorizedLocs: in.Authorized,
+			KeyHash: in.KeyHash, Chain: in.Chain, AuthorizedLocs: in.Authorized, RequestedLocs: in.Requested,
 		}
 		for _, s := range in.Splices {
 			out.Splices = append(out.Splices, s.splice())

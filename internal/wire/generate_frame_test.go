@@ -150,6 +150,7 @@ func drawExecOptions(t *rapid.T, r *wire.Request) {
 	r.Attachments = rapid.Bool().Draw(t, "attachments")
 	if rapid.Bool().Draw(t, "authorized") {
 		r.AuthorizedLocs = append([]string{}, rapid.SliceOf(rapid.StringN(1, 200, -1)).Draw(t, "authorized_locs")...)
+		r.RequestedLocs = r.Commands[0].Locs
 	}
 	if r.IsCall() && rapid.Bool().Draw(t, "splices") {
 		r.Splices = splicesOf(t, &r.Commands[0])

@@ -116,6 +116,10 @@ type Request struct {
 	// the resources of its node. No registration with other locs may run the command.
 	AuthorizedLocs []string `json:"-"`
 
+	// RequestedLocs accompany AuthorizedLocs. They are the locs that the caller named, to which the command's own add
+	// those of the registration.
+	RequestedLocs []string `json:"-"`
+
 	// Chain marks commands that the receiver runs itself, in order, each using the result of the one before.
 	// The response reports how far it got; see [ChainProgress].
 	Chain bool `json:"-"`

@@ -47,6 +47,10 @@ func TestStaleViewIsAuthorizedAgain(t *testing.T) {
 			c.Node(1).Server().Unregister("f")
 			return c.Node(1).Server().Register("f", returns(loc), "eu", loc)
 		},
+		"replaced without the old loc": func(c *mpregtest.Cluster, loc string) error {
+			defer c.Node(1).Server().Unregister("f", "eu")
+			return c.Node(1).Server().Register("f", returns(loc), loc)
+		},
 		"new resource": func(c *mpregtest.Cluster, loc string) error {
 			return errors.Join(c.Node(1).Server().SetResources(loc), c.Node(1).Server().Replace("f", returns(loc), "eu"))
 		},
@@ -83,6 +87,9 @@ func TestStaleViewIsAuthorizedAgain(t *testing.T) {
 	}
 	for change, apply := range changes {
 		for kind, call := range calls {
+			if change == "replaced without the old loc" && kind == "no room for more locs" {
+				continue // the caller names the old loc
+			}
 			for _, loc := range []string{"salaries", "v2"} {
 				t.Run(fmt.Sprint(change, "/", kind, "/", loc), func(t *testing.T) {
 					synctest.Test(t, func(t *testing.T) {
@@ -117,10 +124,12 @@ func TestBuiltinOnNodeWithNewResource(t *testing.T) {
 
 // TestCallsOfExitedWorkerAreAuthorizedAgain has one call running and two queued when their worker exits.
 func TestCallsOfExitedWorkerAreAuthorizedAgain(t *testing.T) {
-	for _, loc := range []string{"salaries", "v2"} {
+	for locs, loc := range map[string]string{
+		`["eu","salaries"]`: "salaries", `["us","salaries"]`: "salaries", `["eu","v2"]`: "v2", `["us","v2"]`: "v2",
+	} {
 		synctest.Test(t, func(t *testing.T) {
 			c := gatewayCluster(t)
-			startWorker(t, c, loc, `{"fun":"f","locs":["eu","`+loc+`"],"idempotent":true}`)
+			startWorker(t, c, loc, `{"fun":"f","locs":`+locs+`,"idempotent":true}`)
 			crash := startWorker(t, c, "eu", `{"fun":"f","locs":["eu"],"idempotent":true,"max_concurrent":1}`)
 			client := c.Node(0).Client()
 			testkit.Must(t, client.Ready(t.Context()))
