@@ -3410,6 +3410,7 @@ class Cluster {
    */
   toJSON() {
     const settings = { ...this.settings };
+    delete settings[parentLink]; // it holds the token
     if (settings.headers)
       settings.headers = maskValues(settings.headers);
     return { settings };

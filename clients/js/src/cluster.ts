@@ -1,11 +1,12 @@
 import { Config } from "./config.js";
 import { Connection } from "./connection.js";
-import { Exchange } from "./exchange.js";
+import { Exchange, parentLink } from "./exchange.js";
 import { callOptionTypes, checkCodec, checkOptions } from "./options.js";
 import { customInspect, maskValues } from "./printing.js";
 import { Request, withRouting } from "./request.js";
 import { Worker } from "./worker.js";
 import type { URLs } from "./config.js";
+import type { Settings } from "./exchange.js";
 import type { CallOptions, ClusterOptions } from "./options.js";
 import type { Untyped, WireRequest } from "./protocol.js";
 import type { Offers } from "./worker.js";
@@ -81,7 +82,8 @@ export class Cluster {
    * @internal
    */
   toJSON(): object {
-    const settings = { ...this.settings };
+    const settings: Settings = { ...this.settings };
+    delete settings[parentLink]; // it holds the token
     if (settings.headers) settings.headers = maskValues(settings.headers);
     return { settings };
   }

@@ -12,6 +12,7 @@ for (const [name, offer] of Object.entries({ inline: print, thread: { module: ne
     const { call } = await serving(t, { print: offer });
     const { text, ...data } = (await call("print", { headers, caller })).answer;
     assert.doesNotMatch(text, /private/);
+    assert.doesNotMatch(text, /parentLink/); // the link holds the token
     assert.match(text, /api-key/);
     assert.deepEqual(data, { headers, caller });
   });
