@@ -11,7 +11,6 @@ import (
 
 	"github.com/mpreg/mpreg/codec"
 	"github.com/mpreg/mpreg/internal/engine/enginetest"
-	"github.com/mpreg/mpreg/internal/engine/job"
 	"github.com/mpreg/mpreg/internal/engine/report"
 	"github.com/mpreg/mpreg/internal/hook"
 	"github.com/mpreg/mpreg/internal/rpcerr"
@@ -21,7 +20,7 @@ import (
 // run calls the function of cmd on a goroutine of its own, with more locs if there are any.
 func run(t *testing.T, r *Runner, cmd wire.Command, locs ...string) (v codec.Value, err error) {
 	j := enginetest.NewJob(t, r.env, enginetest.Request(cmd))
-	spec := &Spec{Job: j, Request: new(report.Request), Report: new(report.Command), Command: &cmd, Inputs: new(job.Inputs)}
+	spec := &Spec{Job: j, Request: new(report.Request), Report: new(report.Command), Command: &cmd}
 	spec.Request.Init(j)
 	spec.Report.Init(spec.Request, 0, &cmd, false)
 	var c Call

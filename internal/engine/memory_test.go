@@ -1,0 +1,48 @@
+package engine
+
+import (
+	"testing"
+
+	"github.com/mpreg/mpreg/codec"
+	"github.com/mpreg/mpreg/internal/engine/enginetest"
+	"github.com/mpreg/mpreg/internal/engine/invoke"
+	"github.com/mpreg/mpreg/internal/engine/job"
+	"github.com/mpreg/mpreg/internal/rpcerr"
+	"github.com/mpreg/mpreg/internal/wire"
+)
+
+// counter is a Responder that counts successes.
+type counter struct {
+	job.Receiver
+	succeeded int
+}
+
+func (c *counter) Done() {}
+
+func (c *counter) Respond(_ *wire.Response, failure *rpcerr.Error, _ bool, _ job.Carrier) {
+	if failure == nil {
+		c.succeeded++
+	}
+}
+
+// TestPlainCallAllocatesNothing guards the boundaries between the parts, where a value escapes easily.
+func TestPlainCallAllocatesNothing(t *testing.T) {
+	eng := newEngine(t)
+	enginetest.Register(t, eng.env, "f", func() {})
+	r := enginetest.Request(enginetest.Command("a", "f"))
+	mem := new(Memory)
+	options := StartOptions{Scope: new(invoke.Scope), Scratch: make([]byte, 64)}
+	responder := new(counter)
+	const runs = 100
+	allocations := testing.AllocsPerRun(runs, func() {
+		*mem = Memory{}
+		e, err := eng.Prepare(job.OwnOrigin(), r, codec.JSON{}, mem)
+		if err != nil {
+			t.Fatal(err)
+		}
+		e.Start(t.Context(), responder, options)
+	})
+	if allocations != 0 || responder.succeeded != 1+runs {
+		t.Errorf("%v allocations per call, and %d successes", allocations, responder.succeeded)
+	}
+}
