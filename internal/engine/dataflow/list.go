@@ -52,7 +52,7 @@ func (l *List) Store(o *Outcome) *rpcerr.Error {
 	}
 	t.retention.noteCopies(o)
 	size := int64(len(o.Value.Bytes()))
-	if lease := t.get(o.Record).lease(); lease != nil {
+	if lease := wire.LeaseOf(t.get(o.Record).result); lease != nil {
 		size = lease.Size
 		l.leased = true
 		l.recomputable = l.recomputable || lease.Node != t.job.Node.ID && o.Idempotent

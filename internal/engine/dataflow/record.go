@@ -49,7 +49,7 @@ type stored struct {
 }
 
 // lease returns the result's lease, or nil.
-func (s stored) lease() *wire.Lease { return wire.LeaseOf(s.result) }
+func (s *stored) lease() *wire.Lease { return wire.LeaseOf(s.result) }
 
 // Label returns the shard or index of an element, and "" for a command.
 func (r *Record) Label() string {

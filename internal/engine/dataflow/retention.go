@@ -1,6 +1,10 @@
 package dataflow
 
-import "slices"
+import (
+	"slices"
+
+	"github.com/mpreg/mpreg/internal/wire"
+)
 
 const (
 	// maxRechecks limits how many retained results are rechecked per finished command. There may be thousands.
@@ -22,7 +26,7 @@ func (r *retention) noteCopies(o *Outcome) {
 	t := r.table
 	for _, index := range t.job.Plan.Steps[o.Record.Index].Inputs {
 		input := &t.records[index]
-		lease := t.get(input).lease()
+		lease := wire.LeaseOf(t.Result(index))
 		fetched := lease != nil && o.Node != lease.Node || input.list != nil && input.list.leased
 		if fetched && o.Node != "" && !slices.Contains(input.cachedAt, o.Node) {
 			input.cachedAt = append(input.cachedAt, o.Node)

@@ -91,7 +91,11 @@ func (t *Table) Elide(o *Outcome) {
 }
 
 // Result returns the result of a finished command, which may be a lease.
-func (t *Table) Result(index int) codec.Value { return t.get(&t.records[index]).result }
+func (t *Table) Result(index int) codec.Value {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.records[index].result
+}
 
 // Value is like Result, but returns the value itself instead of a local lease if this node needs it.
 func (t *Table) Value(index int) codec.Value {
@@ -204,14 +208,18 @@ func (t *Table) put(o *Outcome, hold bool) *rpcerr.Error {
 	return nil
 }
 
-// release drops a result on all nodes, but keeps what the response needs.
+// release drops a result on all nodes, once, but keeps what the response needs.
 func (t *Table) release(r *Record) {
 	t.mu.Lock()
-	before := r.stored
+	if r.released {
+		t.mu.Unlock()
+		return
+	}
+	lease := r.lease()
 	r.released = true
 	var freed int64
 	if !t.inResponse(r) {
-		if before.lease() == nil {
+		if lease == nil {
 			r.result = codec.Value{}
 		}
 		freed = r.heldBytes
@@ -221,7 +229,7 @@ func (t *Table) release(r *Record) {
 	}
 	t.mu.Unlock()
 	t.job.Admission.AddBytes(t.job.Origin.Quota, -freed)
-	if lease := before.lease(); lease != nil && !before.released {
+	if lease != nil {
 		transfer.Release(t.job.Env, lease, t.records[r.Index].cachedAt...)
 	}
 	if r.list != nil {
