@@ -2,7 +2,6 @@ package cluster
 
 import (
 	"slices"
-	"time"
 
 	"github.com/mpreg/mpreg/internal/gossip"
 	"github.com/mpreg/mpreg/internal/wire"
@@ -122,27 +121,4 @@ func (c *Cluster) LostLocs(function, node string, required []string) map[string]
 		}
 	}
 	return found
-}
-
-// HasAllCatalogs reports whether the node has joined its cluster and has the catalog of every live member
-// that it knows of. Until then the routing table may lack offers.
-func (c *Cluster) HasAllCatalogs() bool {
-	if !c.Joined() {
-		return false
-	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.machine == nil || c.machine.AwaitsMembers(time.Since(c.epoch)) {
-		return c.machine == nil
-	}
-	for _, m := range c.members {
-		if m.known {
-			continue
-		}
-		info, inView := c.machine.Member(m.ID)
-		if inView && (info.State == gossip.Alive || info.State == gossip.Suspect) || !inView && len(m.links) > 0 {
-			return false
-		}
-	}
-	return true
 }

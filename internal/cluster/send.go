@@ -86,15 +86,6 @@ func (m *Member) Do(ctx context.Context, r *wire.Request, receiver rpc.Receiver)
 	}
 }
 
-// Notify sends a one-way frame to the node with the given ID, if there is a link to it.
-func (c *Cluster) Notify(id string, fill func(*wire.Frame)) {
-	if m := c.ByID(id); m != nil {
-		if l := m.best.Load(); l != nil {
-			l.Peer.TrySend(fill)
-		}
-	}
-}
-
 // relays returns m's observers, which should have a link to it. Those linked to this node come
 // first; otherwise the order is random. If none is linked, another linked node comes first, so that
 // a call need not wait for a dial to time out.
