@@ -1,6 +1,7 @@
 package nodestate
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -111,7 +112,16 @@ func (s *State) WaitAccepting(ctx context.Context) error {
 		return err
 	}
 	if s.Draining() {
-		return errors.New("mpreg: node is draining")
+		return cmp.Or(waitError(ctx), errors.New("mpreg: node is draining"))
+	}
+	return nil
+}
+
+// waitError returns the error of a wait whose context is done, or nil. It takes priority over the node's
+// phase, because the same context may have stopped the node.
+func waitError(ctx context.Context) error {
+	if err := ctx.Err(); err != nil {
+		return fmt.Errorf("mpreg: waiting for node to be ready: %w", err)
 	}
 	return nil
 }
@@ -128,8 +138,8 @@ func (s *State) WaitReady(ctx context.Context) error {
 		case <-ctx.Done():
 		}
 	}
-	if err := ctx.Err(); err != nil { // even if the node stopped at the same time
-		return fmt.Errorf("mpreg: waiting for node to be ready: %w", err)
+	if err := waitError(ctx); err != nil {
+		return err
 	}
 	if s.result != nil {
 		return stoppedError{s.result}

@@ -44,6 +44,11 @@ func TestPhases(t *testing.T) {
 	if node.WaitReady(t.Context()) != nil || node.WaitAccepting(t.Context()) == nil {
 		t.Error("a draining node must be ready but not accepting")
 	}
+	for range 100 { // a select chooses at random
+		if err := node.WaitAccepting(canceled); !errors.Is(err, context.Canceled) {
+			t.Fatalf("WaitAccepting with the context that started the drain: %v", err)
+		}
+	}
 	result := errors.New("listener failed")
 	node.Stop(result)
 	if err := node.WaitReady(t.Context()); !errors.Is(err, result) {
