@@ -31,7 +31,7 @@ func (c *Cluster) Send(
 			return response, err
 		}
 	}
-	relays := c.relays(m, q)
+	relays := c.relays(m, q, r.Fetch != nil)
 	err := c.connect(ctx, m, len(relays) > 0 && relays[0].best.Load() != nil)
 	if err == nil {
 		return m.Do(ctx, r, receiver)
@@ -88,14 +88,14 @@ func (m *Member) Do(ctx context.Context, r *wire.Request, receiver rpc.Receiver)
 
 // relays returns m's observers, which should have a link to it. Those linked to this node come
 // first; otherwise the order is random. If none is linked, another linked node comes first, so that
-// a call need not wait for a dial to time out.
-func (c *Cluster) relays(m *Member, q *route.Query) []*Member {
+// a call need not wait for a dial to time out. A draining node takes no calls, but still serves a fetch.
+func (c *Cluster) relays(m *Member, q *route.Query, fetch bool) []*Member {
 	if q.Hops >= MaxRelays {
 		return nil
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.machine == nil || m.state != gossip.Alive { // a suspect's observers have reported it unreachable
+	if c.machine == nil || m.state == gossip.Dead || m.state == gossip.Left && !fetch {
 		return nil
 	}
 	var linked, others []*Member
