@@ -8,6 +8,7 @@ const (
 	DetailLimit          = "limit"           // name of the exceeded limit
 	DetailMax            = "max"             // value of the exceeded limit
 	DetailPartial        = "partial"         // true if another command of the request may have run
+	DetailDraining       = "draining"        // true if the coordinator drains, so that another may be able to run the command
 	DetailPlace          = "place"           // argument path of a reference
 	DetailIdempotent     = "idempotent"      // false if this worker, unlike others, did not declare the function idempotent
 	DetailCluster        = "cluster"         // cluster ID of the node that rejects a link
