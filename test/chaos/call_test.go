@@ -46,6 +46,7 @@ type options struct {
 	idempotent bool          // the client may repeat the whole call
 	traced     bool          // the call's trace names it
 	header     bool          // callHeader names it
+	node       string        // the node that it is pinned to; empty if none
 }
 
 func (c *call) list() []mpreg.CallOption {
@@ -56,6 +57,9 @@ func (c *call) list() []mpreg.CallOption {
 	}
 	if o.hedge > 0 {
 		list = append(list, mpreg.Hedge(o.hedge))
+	}
+	if o.node != "" {
+		list = append(list, mpreg.OnNode(o.node))
 	}
 	if o.events {
 		list = append(list, mpreg.OnEvent(c.event))
@@ -150,6 +154,11 @@ func (c *call) run(ctx context.Context, client *mpreg.Client) error {
 	}
 	if c.options.levels {
 		c.checkLevels(response)
+	}
+	for _, left := range response.LeftOut {
+		if !c.graph.timesOut(left.Command) {
+			c.wrong(wrongResult, "%s[%s] was left out: %v %v", left.Command, left.Loc, left.Err, left.Err.Details)
+		}
 	}
 	c.checkResults(response.Results)
 	return nil

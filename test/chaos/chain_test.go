@@ -16,11 +16,8 @@ type chainCounter struct {
 	commands map[<-chan struct{}]int // by the Done channel of their request
 }
 
-// attach observes a node, unless that is meant to run without hooks.
-func (c *chainCounter) attach(h hooks, s *mpreg.Server) {
-	if len(h) == 0 {
-		return
-	}
+// attach observes a node.
+func (c *chainCounter) attach(s *mpreg.Server) {
 	s.Observe(func(ctx context.Context, e mpreg.Event) {
 		if e.PeerID == "" {
 			return

@@ -19,6 +19,7 @@ type function struct {
 	offers     map[int][]string // locs, by the indices of the nodes
 	workers    map[int]bool     // the nodes where workers offer it instead of Go code
 	params     params
+	hang       *hang // nil if it works on every node
 }
 
 // newFunctions spreads functions over the nodes. There is at least one of each
@@ -101,27 +102,27 @@ func (f *function) tooOften(starts []string, calls int) bool {
 // register registers the function on the node with this index, if that should
 // offer it.
 func (f *function) register(node int, s *mpreg.Server, l *ledger) error {
-	return f.offer(node, s.Name(), l, s.Register)
+	return f.offer(node, s, l, s.Register)
 }
 
 // replace puts the function in the place of the one that the node has.
 func (f *function) replace(node int, s *mpreg.Server, l *ledger) error {
-	return f.offer(node, s.Name(), l, s.Replace)
+	return f.offer(node, s, l, s.Replace)
 }
 
-func (f *function) offer(node int, name string, l *ledger, register func(name string, fn any, locs ...string) error) error {
+func (f *function) offer(node int, s *mpreg.Server, l *ledger, register func(name string, fn any, locs ...string) error) error {
 	locs, ok := f.offers[node]
 	if !ok || f.workers[node] {
 		return nil
 	}
 	var opts []mpreg.FuncOption
-	if f.idempotentAt(name) {
+	if f.idempotentAt(s.Name()) {
 		opts = append(opts, mpreg.Idempotent())
 	}
 	if f.limited {
 		opts = append(opts, mpreg.MaxConcurrent(2), mpreg.MaxQueued(2))
 	}
-	return register(f.name, mpreg.Func(f.code(name, l), opts...), locs...)
+	return register(f.name, mpreg.Func(f.code(s, l), opts...), locs...)
 }
 
 // execute is the body of a function that returns one result, in Go or in a worker. nested calls

@@ -18,13 +18,36 @@ type command struct {
 	inner    *function // the function that this one calls; nil if none
 	prefer   string    // a loc at which the command runs if possible; empty if none
 	key      int       // commands with the same one run at the same node; 0: the sum of the first input, -1: none
+
+	shards   []string      // if not nil, the command calls each of these, which are all that shardPattern matches
+	named    bool          // the request names the shards instead of the pattern
+	required bool          // the request requires their number
+	optional bool          // the command has a fallback
+	timeout  time.Duration // of an optional command; 0 is none
 }
+
+// shardPattern matches all shards.
+const shardPattern = "shard=*"
+
+// fallback is the fallback of optional commands. No function returns either of its fields.
+var fallback = result{Data: "fallback"}
+
+// timesOut reports whether the command is meant to be replaced by its fallback.
+func (c *command) timesOut() bool { return c.timeout > 0 && c.timeout < c.work.Takes }
+
+// maps reports whether the command is called for each element of its first input.
+func (c *command) maps() bool { return len(c.inputs) > 0 && c.inputs[0].each }
+
+// fansOut reports whether the command makes several calls.
+func (c *command) fansOut() bool { return c.shards != nil || c.maps() }
 
 // input is a place where a command uses the result of another one.
 type input struct {
 	from  int
 	field string // empty for the whole result
 	deep  bool   // the result is in an object in a list
+	twice bool   // the argument is a list that has the result twice
+	each  bool   // the result is a list, and the command maps over it; only for the first input
 }
 
 // graph is what a request does.
@@ -237,6 +260,16 @@ func (g *graph) panics() bool {
 	return slices.ContainsFunc(g.commands, func(c command) bool { return c.work.Fails && c.work.Panics })
 }
 
+// timesOut reports whether the command with this name is meant to be replaced by its fallback.
+func (g *graph) timesOut(name string) bool {
+	for i := range g.commands {
+		if commandName(i) == name {
+			return g.commands[i].timesOut()
+		}
+	}
+	return false
+}
+
 // request returns the graph as it is sent.
 func (g *graph) request() *mpreg.Request {
 	r := mpreg.NewRequest()
@@ -248,6 +281,9 @@ func (g *graph) request() *mpreg.Request {
 			if in.field != "" {
 				inputs[k] = sent[in.from].Field(in.field)
 			}
+			if in.each {
+				inputs[k] = sent[in.from].Each()
+			}
 			inputs[k] = in.place(inputs[k])
 		}
 		name := "echo"
@@ -258,6 +294,7 @@ func (g *graph) request() *mpreg.Request {
 		if c.prefer != "" {
 			sent[i].Prefer(c.prefer)
 		}
+		c.applyOptions(sent[i])
 		switch {
 		case c.key > 0:
 			sent[i].Key(c.key)
@@ -269,6 +306,22 @@ func (g *graph) request() *mpreg.Request {
 		r.Return(sent[i])
 	}
 	return r
+}
+
+// applyOptions gives the sent command its shards and its fallback.
+func (c *command) applyOptions(sent *mpreg.Command) {
+	switch {
+	case c.named:
+		sent.AtEach(c.shards...)
+	case c.shards != nil:
+		sent.AtEach(shardPattern)
+	}
+	if c.required {
+		sent.RequireShards(len(c.shards))
+	}
+	if c.optional {
+		sent.Optional(c.timeout, fallback)
+	}
 }
 
 func commandName(i int) string { return fmt.Sprintf("c%d", i) }
@@ -286,6 +339,9 @@ func (f *function) arguments(w work, inputs []any) []any {
 
 // place puts an input where it belongs in an argument.
 func (in input) place(x any) any {
+	if in.twice {
+		return []any{x, x}
+	}
 	if in.deep {
 		return []any{map[string]any{"x": x}}
 	}
@@ -310,6 +366,10 @@ func (g *graph) expected() map[int]any {
 			trees[i] = inputs[0]
 		case c.function.streams:
 			trees[i] = c.work.items(c.function.name)
+		case c.timesOut():
+			trees[i] = fallback.tree()
+		case c.fansOut():
+			trees[i] = c.expectedList(trees, inputs)
 		default:
 			trees[i] = c.work.compute(c.function.name, inputs).tree()
 		}
@@ -319,4 +379,20 @@ func (g *graph) expected() map[int]any {
 		out[i] = trees[i]
 	}
 	return out
+}
+
+// expectedList returns the correct result of a fan-out. trees are the results of the earlier commands.
+func (c *command) expectedList(trees, inputs []any) []any {
+	list := []any{}
+	for _, shard := range c.shards {
+		list = append(list, c.work.onShard(shard).compute(c.function.name, inputs).tree())
+	}
+	if !c.maps() {
+		return list
+	}
+	for _, element := range trees[c.inputs[0].from].([]any) {
+		inputs[0] = c.inputs[0].place(element)
+		list = append(list, c.work.compute(c.function.name, inputs).tree())
+	}
+	return list
 }

@@ -17,6 +17,23 @@ var (
 	logs    = flag.Bool("chaos.logs", false, "have what nodes and clients log in the test's output")
 )
 
+// selectSeeds returns the seeds that the flags select. Without flags there are n, or short with -short.
+func selectSeeds(n, short int) []uint64 {
+	switch {
+	case *oneSeed >= 0:
+		return []uint64{uint64(*oneSeed)}
+	case *seeds > 0:
+		n = *seeds
+	case testing.Short():
+		n = short
+	}
+	all := make([]uint64, n)
+	for i := range all {
+		all[i] = uint64(i)
+	}
+	return all
+}
+
 // TestMain is also the main function of the nodes of a soak.
 func TestMain(m *testing.M) {
 	registerErrors()

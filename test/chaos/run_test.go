@@ -26,7 +26,9 @@ func (s *scenario) run(t *testing.T, sum *tally) {
 		mpregtest.ServerOptions(func(node int) []mpreg.ServerOption { return hooksOf(s.seed, node).options(l.keeper, *logs) }),
 		mpregtest.Setup(func(node int, server *mpreg.Server) error {
 			hooksOf(s.seed, node).attach(l.keeper, server)
-			chains.attach(hooksOf(s.seed, node), server)
+			if len(hooksOf(s.seed, node)) > 0 { // the other nodes are meant to run without hooks
+				chains.attach(server)
+			}
 			for _, f := range s.functions {
 				if err := f.register(node, server, l); err != nil {
 					return err

@@ -32,12 +32,13 @@ type keywords[In, Key any] struct {
 type goFunction struct {
 	*function
 	node   string
+	client *mpreg.Client // of its server
 	ledger *ledger
 }
 
-// code returns the Go function, for a node with this name.
-func (f *function) code(node string, l *ledger) any {
-	g := goFunction{f, node, l}
+// code returns the Go function, for this server.
+func (f *function) code(s *mpreg.Server, l *ledger) any {
+	g := goFunction{f, s.Name(), s.Client(), l}
 	switch {
 	case f.streams:
 		return g.items
@@ -77,7 +78,7 @@ func (f *function) code(node string, l *ledger) any {
 		}
 	case f.params == noContext:
 		return func(w work, inputs ...any) (result, error) {
-			defer l.begin(w.Key, node)()
+			defer l.begin(w.Key, g.node)()
 			return g.finish(context.Background(), w, inputs)
 		}
 	}
@@ -110,11 +111,17 @@ func (g goFunction) run(ctx context.Context, w work, inputs []any) (result, erro
 	if err := g.checkContext(ctx, w); err != nil {
 		return result{}, err
 	}
-	return g.finish(ctx, w, inputs)
+	if err := g.hang.wait(ctx, g.node, w); err != nil {
+		return result{}, err
+	}
+	return g.finish(ctx, w.onShard(mpreg.InfoFromContext(ctx).Shard), inputs)
 }
 
 func (g goFunction) finish(ctx context.Context, w work, inputs []any) (result, error) {
 	r, err := g.execute(ctx, w, inputs, func(name string, inner work) (result, error) {
+		if w.Direct {
+			return mpreg.Call[result](ctx, g.client, name, inner)
+		}
 		return mpreg.Call[result](ctx, mpreg.FromContext(ctx), name, inner)
 	})
 	if _, own := errors.AsType[*ownError](err); own && w.Panics {

@@ -6,6 +6,7 @@ import (
 	"encoding/binary"
 	"fmt"
 	"hash"
+	"hash/crc32"
 	"maps"
 	"slices"
 	"strings"
@@ -34,6 +35,8 @@ type work struct {
 	Fails    bool          `json:"fails"`    // the function returns an error with ownCode
 	Panics   bool          `json:"panics"`   // a Go function that fails panics instead
 	Inner    time.Duration `json:"inner"`    // how long the function Via takes
+	Deeper   string        `json:"deeper"`   // the function that Via calls in turn, if any
+	Direct   bool          `json:"direct"`   // Go functions call through Server.Client instead of FromContext
 	Traced   bool          `json:"traced"`   // the call has the trace that traceOf returns
 	Header   bool          `json:"header"`   // the call has its id in callHeader
 }
@@ -88,7 +91,16 @@ func (w work) compute(function string, inputs any) result {
 
 // inner returns the work for the function that this one calls.
 func (w work) inner() work {
-	return work{Key: w.Key + "/inner", Seed: w.Seed + 1, Takes: w.Inner, Traced: w.Traced, Header: w.Header}
+	return work{
+		Key: w.Key + "/inner", Seed: w.Seed + 1, Takes: w.Inner, Via: w.Deeper,
+		Direct: w.Direct, Traced: w.Traced, Header: w.Header,
+	}
+}
+
+// onShard returns the work with a result that depends on the shard, unless that is empty.
+func (w work) onShard(shard string) work {
+	w.Seed += uint64(crc32.ChecksumIEEE([]byte(shard)))
+	return w
 }
 
 // item returns item n of the stream that a function with this name returns.

@@ -16,6 +16,7 @@ type object = map[string]any
 // nodeMessage has the fields of all JSON messages from a node to a worker.
 type nodeMessage struct {
 	Role, U, Command, Traceparent string
+	Shard                         string
 	Args                          []mpreg.Value
 	Kwargs                        keywords[[]mpreg.Value, string]
 	Headers                       map[string]string
@@ -150,8 +151,11 @@ func (c *workerConn) run(ctx context.Context, call *workerCall, m nodeMessage) (
 	if err := w.checkCaller(m.Headers, m.Traceparent); err != nil {
 		return "", nil, err
 	}
+	if err := f.hang.wait(ctx, nodeName(c.node), w); err != nil {
+		return "", nil, err
+	}
 	if !f.streams {
-		value, err = f.execute(ctx, w, inputs, func(name string, inner work) (result, error) { return c.nested(ctx, call, m.U, name, inner) })
+		value, err = f.execute(ctx, w.onShard(m.Shard), inputs, func(name string, inner work) (result, error) { return c.nested(ctx, call, m.U, name, inner) })
 		return "answer", value, err
 	}
 	if !m.Stream {

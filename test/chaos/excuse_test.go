@@ -1,0 +1,81 @@
+package chaos_test
+
+import (
+	"slices"
+
+	"github.com/mpreg/mpreg"
+)
+
+// A failure is one way in which a probe fell short.
+type failure struct {
+	*probe
+	cause *mpreg.Error // nil if the probe was late or its result wrong
+	node  int          // the node of a CallAll whose reply failed or is missing; otherwise anyNode
+	text  string
+}
+
+// An excuse is a failure that the cluster cannot avoid.
+type excuse struct {
+	name    string
+	reason  string
+	applies func(*oracle, failure) bool
+}
+
+// excuses are all the failures that TestAvailability accepts. The package comment lists them too.
+var excuses = []excuse{
+	{
+		name:   "provider out of service",
+		reason: "CallAll needs a reply from one particular node, which was stopping, starting or down, or had withdrawn the function",
+		applies: func(o *oracle, f failure) bool {
+			return f.node != anyNode && o.timeline.unreliable(f.node, f.graph.commands[0].function, f.at, f.end())
+		},
+	},
+	{
+		name:   "interrupted stream",
+		reason: "a stream lost its provider or its path after the caller had received items, which a retry would repeat",
+		applies: func(o *oracle, f failure) bool {
+			interrupted := f.cause != nil && f.cause.Code == mpreg.Unavailable && f.items > 0
+			return interrupted && o.class.abrupt() && o.timeline.eventful(f.at, f.end())
+		},
+	},
+	{
+		name:   "HTTP request to a stopping node",
+		reason: "without LameDuck, a request that is in transit when its node stops is not executed; it must succeed on another node",
+		applies: func(o *oracle, f failure) bool {
+			rejected := f.transport == byHTTP && f.cause != nil && f.cause.Executed == mpreg.ExecutedNo
+			return rejected && o.timeline.stopped(f.nodes[0], f.at, f.at+o.trips(connectTrips))
+		},
+	},
+	{
+		name:   "overload",
+		reason: "other requests filled the slots and the queue of a function with a concurrency limit",
+		applies: func(o *oracle, f failure) bool {
+			if f.cause == nil || f.cause.Details["limit"] != "max_concurrent" {
+				return false
+			}
+			calls := 0
+			for _, other := range o.competitors(f.probe) {
+				calls += o.limitedCalls(other.graph)
+			}
+			return calls >= limitedCapacity
+		},
+	},
+	{
+		name:   "hung provider",
+		reason: "only timeouts show that a function hangs on a node, and only further calls show whether it has recovered",
+		applies: func(o *oracle, f failure) bool {
+			if o.hanging == nil || f.cause == nil || f.cause.Code != mpreg.DeadlineExceeded {
+				return false
+			}
+			hung := slices.DeleteFunc(slices.Clone(o.probes), func(p *probe) bool { return p.err == nil || !o.hanging.hang.blocked(p.id) })
+			return slices.Contains(hung[:min(len(hung), maxHung)], f.probe)
+		},
+	},
+}
+
+// limitedCapacity is how many calls of a limited function a node runs and queues.
+const limitedCapacity = 4
+
+// maxHung is how many of the hangProbes may time out: 11 until a provider counts as failing, and then the
+// samples that look for its recovery. Routing that ignored the hang would lose a third or more.
+const maxHung = 22
