@@ -97,7 +97,7 @@ func (d *deployment) drawNetwork(r *rand.Rand) {
 	default:
 		d.nodes = 3 + r.IntN(4)
 	}
-	d.latency = oneOf[time.Duration](r, 1, 1, 3, 10, 20, 40, 100) * time.Millisecond
+	d.latency = time.Duration(oneOf(r, 1, 1, 3, 10, 20, 40, 100)) * time.Millisecond
 	if r.IntN(3) == 0 {
 		d.hidden = 1 + r.IntN(min(d.nodes-2, 6)) // two nodes can be dialed, so that one may fail
 	}
