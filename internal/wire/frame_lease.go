@@ -63,7 +63,7 @@ func (f *Frame) fetch(id uint64, r *Request) error {
 
 // fetch reads a FETCH.
 func (d *frameReader) fetch() *Request {
-	r := new(Request)
+	r := &Request{Fetch: new(Fetch)}
 	d.prefix(r)
 	d.requestTLVs(r)
 	switch {
@@ -72,9 +72,57 @@ func (d *frameReader) fetch() *Request {
 	case len(r.Splices) > 0:
 		d.fail("splices", "is only allowed in CALL frames")
 	}
-	r.Fetch = &Fetch{Node: r.Node, Token: d.token("token"), Path: d.strs("path")}
+	r.Fetch.Node = r.Node
+	r.Fetch.Token = d.token("token")
+	r.Fetch.Path = d.strs("path")
 	r.Node = ""
 	return r
+}
+
+// leaseUpdate returns the update that r carries, or nil.
+func (r *Request) leaseUpdate() *LeaseUpdate {
+	if r.Fetch == nil {
+		return nil
+	}
+	return r.Fetch.Update
+}
+
+func (f *Frame) leaseUpdateTLV(u *LeaseUpdate) {
+	var content Frame
+	content.uvarint(max(microseconds(u.TTL), 1))
+	content.tokens(u.Renew)
+	content.tokens(u.Release)
+	f.uvarint(tagLeaseUpdate)
+	f.nested(&content)
+}
+
+func (f *Frame) tokens(list []Token) {
+	f.count(len(list))
+	for i := range list {
+		f.buf = append(f.buf, list[i][:]...)
+	}
+}
+
+// leaseUpdate reads the content of the TLV into r.
+func (d *frameReader) leaseUpdate(r *Request, field string) {
+	if d.kind != KindFetch {
+		d.fail(field, "is only allowed in FETCH frames")
+		return
+	}
+	u := &LeaseUpdate{TTL: d.micros(field)}
+	if u.TTL == 0 {
+		d.fail(field, "must have a duration of at least 1")
+	}
+	u.Renew = d.tokens(field)
+	u.Release = d.tokens(field)
+	r.Fetch.Update = u
+}
+
+func (d *frameReader) tokens(field string) (list []Token) {
+	for range d.count(field, len(Token{})) {
+		list = append(list, d.token(field))
+	}
+	return list
 }
 
 // Renew writes a RENEW frame, which extends lease t until d after the frame arrives. d is

@@ -35,6 +35,7 @@ const (
 	tagKeyHash        = 21
 	tagAttachments    = 23
 	tagAuthorizedLocs = 25
+	tagLeaseUpdate    = 27
 )
 
 // TLV tags of results.
@@ -109,7 +110,7 @@ func btoi(b bool) int {
 func (r *Request) execOptionCount() int {
 	return len(r.Splices) + btoi(r.Stream) + btoi(r.Events) + btoi(r.WaitForRoute) + btoi(r.Hedge) +
 		btoi(r.LeaseThreshold > 0) + btoi(r.MayHaveRun) + btoi(r.KeyHash != 0) + btoi(r.callOptions() != nil) + btoi(r.sharded()) +
-		btoi(r.Chain) + btoi(r.Attachments) + btoi(r.AuthorizedLocs != nil)
+		btoi(r.Chain) + btoi(r.Attachments) + btoi(r.AuthorizedLocs != nil) + btoi(r.leaseUpdate() != nil)
 }
 
 // sharded reports whether r is a CALL for one shard of a fan-out.
@@ -169,6 +170,9 @@ func (f *Frame) execOptionTLVs(r *Request) error {
 	}
 	if r.AuthorizedLocs != nil {
 		f.listsTLV(tagAuthorizedLocs, r.AuthorizedLocs, r.RequestedLocs)
+	}
+	if u := r.leaseUpdate(); u != nil {
+		f.leaseUpdateTLV(u)
 	}
 	return nil
 }
@@ -234,7 +238,7 @@ var tagNames = [...]string{
 	tagCaller: "caller", tagAccept: "accept", tagU: "u", tagStream: "stream", tagEvents: "events",
 	tagWait: "wait_for_route", tagHedge: "hedge", tagSplice: "splices", tagLease: "lease",
 	tagCommandOptions: "command_options", tagMayHaveRun: "may_have_run", tagSharded: "sharded", tagKeyHash: "key_hash",
-	tagChain: "chain", tagAttachments: "attachments", tagAuthorizedLocs: "authorized_locs",
+	tagChain: "chain", tagAttachments: "attachments", tagAuthorizedLocs: "authorized_locs", tagLeaseUpdate: "lease_update",
 }
 
 // requestTLVs reads the optional fields of a request.
@@ -361,6 +365,8 @@ func (d *frameReader) execOption(r *Request, tag uint64, field string) {
 		r.KeyHash = d.uvarint(field)
 	case tagAttachments:
 		r.Attachments = true
+	case tagLeaseUpdate:
+		d.leaseUpdate(r, field)
 	case tagAuthorizedLocs:
 		r.AuthorizedLocs = d.names(field)
 		r.RequestedLocs = d.names(field)

@@ -123,7 +123,7 @@ func TestFrameRequestVectors(t *testing.T) {
 			out.Splices = append(out.Splices, s.splice())
 		}
 		if in.Fetch != nil {
-			out.Fetch = &wire.Fetch{Node: in.Fetch.Node, Token: wire.Token(in.Fetch.Token), Path: in.Fetch.Path}
+			out.Fetch = in.Fetch.fetch()
 		}
 		for _, c := range in.Cmds {
 			cmd := wire.Command{Name: c.Name, Function: c.Fun, Kwargs: unwrapValues(c.Kwargs), Locs: c.Locs, Options: c.Options.options()}

@@ -167,7 +167,19 @@ var frameFetches = rapid.Custom(func(t *rapid.T) *wire.Request {
 			Node:  rapid.StringN(0, 20, -1).Draw(t, "node"),
 			Token: l.Token,
 			Path:  rapid.SliceOfN(rapid.String(), 0, 3).Draw(t, "path"),
+
+			Update: rapid.Ptr(leaseUpdates, true).Draw(t, "update"),
 		},
+	}
+})
+
+// leaseUpdates draws renewals and releases.
+var leaseUpdates = rapid.Custom(func(t *rapid.T) wire.LeaseUpdate {
+	tokens := rapid.SliceOfN(rapid.Map(leases, func(v codec.Value) wire.Token { return wire.LeaseOf(v).Token }), 0, 3)
+	return wire.LeaseUpdate{
+		TTL:     time.Duration(rapid.Int64Range(1, 1<<40).Draw(t, "for_us")) * time.Microsecond,
+		Renew:   tokens.Draw(t, "renew"),
+		Release: tokens.Draw(t, "release"),
 	}
 })
 

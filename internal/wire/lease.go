@@ -3,6 +3,7 @@ package wire
 import (
 	"errors"
 	"strconv"
+	"time"
 
 	"github.com/mpreg/mpreg/codec"
 )
@@ -78,4 +79,15 @@ type Fetch struct {
 	Node  string
 	Token Token
 	Path  []string // object keys and array indexes; empty for the whole value
+
+	// Update, if not nil, is applied instead, and the response has no result. Token is then zero, so that a node
+	// that predates updates responds as for an expired lease, and the sender tries another relay.
+	Update *LeaseUpdate
+}
+
+// A LeaseUpdate renews and releases leases on one node. Unlike RENEW and RELEASE frames, it can be relayed.
+type LeaseUpdate struct {
+	TTL     time.Duration // of the renewed leases
+	Renew   []Token
+	Release []Token
 }

@@ -2,6 +2,7 @@ package wire_test
 
 import (
 	"encoding/json"
+	"time"
 
 	"github.com/mpreg/mpreg/codec"
 	"github.com/mpreg/mpreg/internal/wire"
@@ -90,6 +91,26 @@ type vectorFetch struct {
 	Node  string   `json:"node"`
 	Token hexBytes `json:"token"`
 	Path  []string `json:"path"`
+
+	Update *struct {
+		ForUS   int64      `json:"for_us"`
+		Renew   []hexBytes `json:"renew"`
+		Release []hexBytes `json:"release"`
+	} `json:"update"`
+}
+
+func (v *vectorFetch) fetch() *wire.Fetch {
+	tokens := func(forms []hexBytes) (list []wire.Token) {
+		for _, form := range forms {
+			list = append(list, wire.Token(form))
+		}
+		return list
+	}
+	f := &wire.Fetch{Node: v.Node, Token: wire.Token(v.Token), Path: v.Path}
+	if u := v.Update; u != nil {
+		f.Update = &wire.LeaseUpdate{TTL: time.Duration(u.ForUS) * time.Microsecond, Renew: tokens(u.Renew), Release: tokens(u.Release)}
+	}
+	return f
 }
 
 // vectorOptions holds the command options in a test vector.
