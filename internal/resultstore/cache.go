@@ -43,7 +43,7 @@ type cacheEntry struct {
 	found    bool         // false if the result has no such part
 	size     int64
 	err      error
-	canceled bool // the fetch failed with its caller's context done
+	canceled bool // the fetch failed because its caller was canceled or timed out
 
 	// Guarded by cache.mu.
 	refs     int
@@ -159,7 +159,8 @@ func (c *cache) fill(ctx context.Context, e *cacheEntry, fetch FetchFunc) {
 	e.value, e.found, e.size, e.err = fetch()
 	e.index = codec.NewIndex(e.value)
 	if e.err != nil {
-		e.canceled = ctx.Err() != nil
+		// A relay may report the caller's timeout before the timer here has fired.
+		e.canceled = ctx.Err() != nil || rpcerr.From(e.err).Code == rpcerr.DeadlineExceeded
 		c.mu.Lock()
 		defer c.mu.Unlock()
 		c.remove(e)

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/mpreg/mpreg/codec"
+	"github.com/mpreg/mpreg/internal/rpcerr"
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
@@ -82,6 +83,25 @@ func TestWaitersRetryCanceledFetchOnce(t *testing.T) {
 		wg.Wait()
 		if after := fetches.Load(); before != 0 || after != 1 {
 			t.Errorf("%d fetches before the cancellation and %d after, want 0 and 1", before, after)
+		}
+	})
+}
+
+// Another node may report the timeout of a fetch before the context of its caller is done.
+func TestWaiterDoesNotInheritTimeout(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := openStore(t, 20)
+		var wg sync.WaitGroup
+		defer wg.Wait()
+		wg.Go(func() {
+			_, _, _, _ = s.ReadRemote(t.Context(), wire.Token{'a'}, nil, func() (codec.Value, bool, int64, error) {
+				<-time.After(time.Second)
+				return codec.Value{}, false, 0, rpcerr.New(rpcerr.DeadlineExceeded, rpcerr.ExecutedNo, "too late")
+			})
+		})
+		synctest.Wait()
+		if !readRemote(t, s, 'a') {
+			t.Error("the second reader did not fetch the result itself")
 		}
 	})
 }
