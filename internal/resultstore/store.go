@@ -155,6 +155,22 @@ func (s *Store) Release(t wire.Token) {
 	s.leases.release(t)
 }
 
+// Apply renews and releases the leases of an update.
+func (s *Store) Apply(u *wire.LeaseUpdate) {
+	for _, t := range u.Renew {
+		s.Renew(t, u.TTL)
+	}
+	for _, t := range u.Release {
+		s.Release(t)
+	}
+}
+
+// Fits reports whether there is room to hold a result of size bytes.
+func (s *Store) Fits(size int64) bool {
+	stats := s.leases.stats()
+	return size <= s.node.Config.MaxLeaseBytes-stats.memory-stats.disk
+}
+
 // Stats returns the number of held results and their bytes in memory and on disk.
 func (s *Store) Stats() (count int, memory, disk int64) {
 	stats := s.leases.stats()

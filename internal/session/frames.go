@@ -78,10 +78,16 @@ func (s *session) Credit(id uint64, items, bytes uint64) {
 }
 
 // Renew implements [rpc.Owner].
-func (s *session) Renew(t wire.Token, d time.Duration) { s.manager.results.Renew(t, d) }
+func (s *session) Renew(t wire.Token, d time.Duration) {
+	s.clusterLink.MarkUsed() // either node may be the one that closes an idle link
+	s.manager.results.Renew(t, d)
+}
 
 // Release implements [rpc.Owner].
 func (s *session) Release(t wire.Token) { s.manager.results.Release(t) }
+
+// Discard implements [rpc.Discarder].
+func (s *session) Discard(l *wire.Lease) { s.manager.cluster.ReleaseLease(l.Node, l.Token) }
 
 // Idle implements [rpc.Owner].
 func (s *session) Idle() { s.CloseIfIdle() }

@@ -12,10 +12,11 @@
 //     recompute another; see retention.
 //   - The holder drops a result that is released, is not renewed in time, or whose coordinator is dead.
 //   - The consuming node fetches each part once and fills the holes before it calls the function.
-//     Without a link to the holder it dials one, uses a relay, or finally asks the coordinator.
+//     Without a link to the holder it dials one, uses a relay, or finally asks the node that sent the command.
+//   - The results of a draining node move to the coordinator; see handover.
 //
-// If the holder is gone, retrying the consumer elsewhere cannot help, so the coordinator recomputes the
-// result, after any of its inputs that were already released. Consumers of the same result share one
-// recomputation. The request fails if the function is not idempotent or the input is lost more than
-// maxRecomputations times.
+// If a consumer cannot fetch a result, the coordinator first asks the holder itself; see confirmLoss. If the result
+// is gone, retrying the consumer elsewhere cannot help, so the coordinator recomputes it, after any of its inputs that
+// were already released. Consumers of the same result share one recomputation. The request fails if the function is
+// not idempotent or the input is lost more than maxRecomputations times.
 package dataflow

@@ -86,7 +86,7 @@ func (s *resultSource) load(ctx context.Context, r *Record) (codec.Value, error)
 			return v, nil
 		}
 		v, _, err := transfer.Fetch(ctx, t.job.Env, &wire.Fetch{Node: lease.Node, Token: lease.Token}, 0, "")
-		if err == nil || ctx.Err() != nil || !transfer.IsLost(err) || losses == maxRecomputations {
+		if err == nil || ctx.Err() != nil || !transfer.IsUnavailable(err) || losses == maxRecomputations {
 			return v, err
 		}
 		if err := t.recomputer.recompute(ctx, r, lease); err != nil {

@@ -6,7 +6,6 @@ import (
 	"sync"
 
 	"github.com/mpreg/mpreg/internal/engine/job"
-	"github.com/mpreg/mpreg/internal/engine/transfer"
 	"github.com/mpreg/mpreg/internal/observe"
 	"github.com/mpreg/mpreg/internal/rpcerr"
 	"github.com/mpreg/mpreg/internal/wire"
@@ -118,7 +117,7 @@ func (c *recomputer) lead(ctx context.Context, r *Record, lost *wire.Lease, pend
 		c.mu.Unlock()
 		close(pending.done)
 	}()
-	pending.err = c.rerun(ctx, r, lost)
+	pending.err = c.restore(ctx, r, lost)
 	if pending.err != nil {
 		_, limited := ctx.Deadline() // another node may report the timeout before the timer here has fired
 		pending.abandoned = ctx.Err() != nil || limited && rpcerr.From(pending.err).Code == rpcerr.DeadlineExceeded
@@ -126,14 +125,27 @@ func (c *recomputer) lead(ctx context.Context, r *Record, lost *wire.Lease, pend
 	return pending.err
 }
 
-// rerun runs a command again, after recomputing those of its inputs that were released.
-func (c *recomputer) rerun(ctx context.Context, r *Record, lost *wire.Lease) error {
+// restore makes a result available again: from its holder if that still has it, and otherwise by a rerun.
+func (c *recomputer) restore(ctx context.Context, r *Record, lost *wire.Lease) error {
+	t := c.table
+	if t.get(r).released {
+		return c.rerun(ctx, r, nil)
+	}
+	confirmed := t.confirmLoss(ctx, r, lost)
+	switch {
+	case confirmed == nil:
+		return nil
+	case ctx.Err() != nil:
+		return rpcerr.FromContext(ctx, rpcerr.ExecutedNo)
+	}
+	return c.rerun(ctx, r, confirmed)
+}
+
+// rerun runs a command again, after recomputing those of its inputs that were released. gone is nil if its own result
+// was released too.
+func (c *recomputer) rerun(ctx context.Context, r *Record, gone *loss) error {
 	t := c.table
 	cmd := t.command(r)
-	gone := "was already released"
-	if lost != nil {
-		gone = fmt.Sprintf("was lost with node %q", t.job.Cluster.NodeName(lost.Node))
-	}
 	if !t.get(r).idempotent {
 		return rpcerr.New(rpcerr.Unavailable, rpcerr.ExecutedNo,
 			"result of %q %s and cannot be recomputed: function %q is not idempotent", cmd.Name, gone, cmd.Function).
@@ -156,9 +168,6 @@ func (c *recomputer) rerun(ctx context.Context, r *Record, lost *wire.Lease) err
 			failure.Message = fmt.Sprintf("result %s and cannot be recomputed: %s", gone, o.Err.Message)
 		}
 		return failure
-	}
-	if lost != nil {
-		transfer.Release(t.job.Env, lost) // its holder may only have been unreachable
 	}
 	if err := t.put(&o, t.shouldHold(&o)); err != nil {
 		return err

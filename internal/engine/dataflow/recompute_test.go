@@ -15,8 +15,14 @@ import (
 // twoConsumers is a graph in which b and c use a.
 var twoConsumers = []wire.Command{command("a", "f"), command("b", "f", "a"), command("c", "f", "a")}
 
-// miss has a consumer find that its input is lost.
+// miss has a consumer find that its input has expired.
 func (f *fixture) miss(ctx context.Context, c *Consumer, input string) <-chan error {
+	f.fetchError.Store(errExpired)
+	return f.failFetch(ctx, c, input)
+}
+
+// failFetch has a consumer report that it could not fetch its input.
+func (f *fixture) failFetch(ctx context.Context, c *Consumer, input string) <-chan error {
 	splices := f.resolve(c.Record).Splices
 	lost := rpcerr.New(rpcerr.Unavailable, rpcerr.ExecutedNo, "gone").WithDetail(rpcerr.DetailLostResult, input)
 	recovered := make(chan error, 1)

@@ -1,13 +1,11 @@
 package dataflow
 
 import (
-	"context"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/mpreg/mpreg/internal/engine/job"
-	"github.com/mpreg/mpreg/internal/engine/transfer"
 	"github.com/mpreg/mpreg/internal/gossip"
 	"github.com/mpreg/mpreg/internal/resultstore"
 	"github.com/mpreg/mpreg/internal/wire"
@@ -38,24 +36,20 @@ func (r *renewer) stop(on job.Carrier) {
 	}
 }
 
-// A renewal keeps a request's remote leases alive while it runs, and takes over the results of a node
-// that drains.
+// A renewal keeps a request's remote leases alive while it runs, and starts the handover if one of their nodes drains.
 type renewal struct {
 	table       *Table
-	ctx         context.Context // of the takeovers
-	cancel      context.CancelFunc
 	unsubscribe func()
-	running     sync.WaitGroup // the pending timer and the takeovers
+	running     sync.WaitGroup // the pending timer
 
 	mu       sync.Mutex
 	timer    *time.Timer
 	stopped  bool
-	tookOver bool // a takeover has started, which may take long to end
+	handover *handover // nil until a node drains
 }
 
 func newRenewal(t *Table) *renewal {
 	r := &renewal{table: t}
-	r.ctx, r.cancel = context.WithCancel(context.Background())
 	r.running.Add(1)
 	r.mu.Lock()
 	r.timer = time.AfterFunc(renewEvery, r.renew)
@@ -74,8 +68,12 @@ func (r *renewal) renew() {
 	}
 	r.mu.Unlock()
 	env := r.table.job.Env
+	byNode := make(map[string][]wire.Token)
 	for _, lease := range r.table.leases(func(node string) bool { return node != env.Node.ID }) {
-		transfer.Renew(env, lease, resultstore.LeaseTTL)
+		byNode[lease.Node] = append(byNode[lease.Node], lease.Token)
+	}
+	for node, tokens := range byNode {
+		env.Cluster.RenewLeases(node, tokens)
 	}
 }
 
@@ -83,65 +81,29 @@ func (r *renewal) renew() {
 func (r *renewal) nodeLeft(node string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if !r.stopped {
-		r.tookOver = true
-		r.running.Go(func() { r.takeOver(node) })
-	}
-}
-
-// takeOver moves results from a draining node to this one. Those that do not fit stay, and the draining
-// node waits as long as it can.
-func (r *renewal) takeOver(node string) {
-	var fetches sync.WaitGroup
-	defer fetches.Wait()
-	slots := make(chan struct{}, transfer.MaxFetches)
-	for record, lease := range r.table.leases(func(at string) bool { return at == node }) {
-		slots <- struct{}{}
-		fetches.Go(func() {
-			defer func() { <-slots }()
-			r.takeResult(record, lease)
-		})
-	}
-}
-
-// takeResult is takeOver for one result. A command that still uses the old lease finds it lost and is
-// retried with the new one.
-func (r *renewal) takeResult(record *Record, old *wire.Lease) {
-	env := r.table.job.Env
-	if err := env.Admission.ReserveBytes(old.Size); err != nil {
+	if r.stopped {
 		return
 	}
-	defer env.Admission.AddBytes(nil, -old.Size)
-	v, found, err := transfer.Fetch(r.ctx, env, &wire.Fetch{Node: old.Node, Token: old.Token}, 0, "")
-	if err != nil || !found {
-		return
+	if r.handover == nil {
+		r.handover = startHandover(r.table)
 	}
-	v = env.Store.Hold(v, resultstore.UntilReleased, env.Node.ID)
-	if wire.LeaseOf(v) == nil {
-		return
-	}
-	replaced := r.table.replaceLease(record, old, v)
-	if replaced {
-		transfer.Release(env, old)
-	} else {
-		transfer.Discard(env, v)
-	}
+	r.handover.add(node)
 }
 
-// stop ends the renewal and its takeovers, and waits for them.
+// stop ends the renewal and its handover, and waits for them.
 func (r *renewal) stop(on job.Carrier) {
 	r.mu.Lock()
 	r.stopped = true
 	pending := r.timer.Stop()
-	tookOver := r.tookOver
+	handover := r.handover
 	r.mu.Unlock()
 	if pending {
 		r.running.Done()
 	}
 	r.unsubscribe()
-	r.cancel()
-	if tookOver {
+	if handover != nil {
 		on.HandOff()
+		handover.stop()
 	}
 	r.running.Wait()
 }

@@ -190,6 +190,7 @@ func (t *Table) put(o *Outcome, hold bool) *rpcerr.Error {
 	}
 	t.mu.Lock()
 	added := size - r.heldBytes
+	previous := r.stored
 	r.stored = stored{result: result, idempotent: o.Idempotent}
 	r.value = value
 	r.heldBytes = size
@@ -197,6 +198,9 @@ func (t *Table) put(o *Outcome, hold bool) *rpcerr.Error {
 	total := t.heldBytes
 	t.mu.Unlock()
 	j.Admission.AddBytes(j.Origin.Quota, added)
+	if !previous.released { // it was recomputed, but its holder may only have been unreachable
+		transfer.Discard(j.Env, previous.result)
+	}
 	if lease != nil && lease.Node != j.Node.ID {
 		t.renewer.start(lease.Node)
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -29,6 +30,8 @@ type fixture struct {
 	t      *testing.T
 	holder *enginetest.Remote
 	rerun  func(ctx context.Context, r *Record) Outcome
+
+	fetchError atomic.Pointer[rpcerr.Error] // the holder's response to a fetch, unless it is nil
 }
 
 func withTable(t *testing.T, commands []wire.Command, test func(t *testing.T, f *fixture)) {
@@ -36,7 +39,8 @@ func withTable(t *testing.T, commands []wire.Command, test func(t *testing.T, f 
 	synctest.Test(t, func(t *testing.T) {
 		env := enginetest.NewEnv(t)
 		enginetest.OpenStore(t, env)
-		f := &fixture{t: t, holder: enginetest.Connect(t, env, "holder", enginetest.Returns(large.String()))}
+		f := &fixture{t: t}
+		f.holder = enginetest.Connect(t, env, "holder", f.serveFetch)
 		j := enginetest.NewJob(t, env, enginetest.Request(commands...))
 		fallbacks := new(Fallbacks)
 		fallbacks.Init(j)
@@ -47,6 +51,13 @@ func withTable(t *testing.T, commands []wire.Command, test func(t *testing.T, f 
 			t.Errorf("%d leases are left", leases)
 		}
 	})
+}
+
+func (f *fixture) serveFetch(*wire.Request) *wire.Response {
+	if err := f.fetchError.Load(); err != nil {
+		return &wire.Response{Error: err}
+	}
+	return enginetest.Result(large)
 }
 
 func (f *fixture) Rerun(ctx context.Context, r *Record) Outcome { return f.rerun(ctx, r) }
@@ -112,17 +123,6 @@ func TestLeaseIsRenewedUntilLastConsumer(t *testing.T) {
 		f.wantNotices("renew", "renew", "renew", "release")
 		if f.Confined() {
 			t.Error("a table with a timer is confined")
-		}
-	})
-}
-
-func TestResultOfDrainingNodeIsTakenOver(t *testing.T) {
-	withTable(t, []wire.Command{command("a", "f"), command("b", "f", "a")}, func(t *testing.T, f *fixture) {
-		f.finish(0, f.holder.Lease(1), false)
-		f.job.Store.NodeLeft("holder")
-		f.wantNotices("release")
-		if lease := wire.LeaseOf(f.Result(0)); lease.Node != "self" || lease.Size != 100 {
-			t.Errorf("the result is %+v, want a local lease", lease)
 		}
 	})
 }

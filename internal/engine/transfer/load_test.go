@@ -93,7 +93,7 @@ func TestReleaseReachesCopies(t *testing.T) {
 		holder := enginetest.Connect(t, env, "holder", nil)
 		cache := enginetest.Connect(t, env, "cache", nil)
 		lease := wire.LeaseOf(holder.Lease(1))
-		Renew(env, lease, resultstore.LeaseTTL)
+		env.Cluster.RenewLeases(lease.Node, []wire.Token{lease.Token})
 		Release(env, lease, "cache", "unknown")
 		synctest.Wait()
 		if !slices.Equal(holder.Notices(), []string{"renew", "release"}) || !slices.Equal(cache.Notices(), []string{"release"}) {
