@@ -138,12 +138,15 @@ func (c *Cluster) stepLocked(event func(m *gossip.Machine, now time.Duration)) (
 		return fx
 	}
 	now := time.Since(c.epoch)
+	c.settled.Store(false)
 	event(c.machine, now)
+	c.advanceExchange(now)
 	out := c.machine.TakeOutput()
 	for _, e := range out.Events {
 		c.handleEvent(e, &fx)
 	}
 	if len(out.Events) > 0 {
+		c.catalogVersion.Add(1)
 		c.updateReferrals()
 	}
 	for _, w := range out.Warnings {

@@ -39,6 +39,9 @@ func (m *Machine) Receive(now time.Duration, from string, g *wire.Gossip) {
 	for _, id := range g.Missing {
 		m.handleLacking(id, l)
 	}
+	for i := range g.Confirmations {
+		m.handleConfirmation(&g.Confirmations[i], l)
+	}
 	if g.Buckets != nil {
 		m.handleBuckets(g.Buckets, l)
 	}

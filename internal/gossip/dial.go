@@ -101,6 +101,8 @@ type seed struct {
 	url     string
 	node    string // the node that last responded
 	self    bool   // the last dial reached the local node
+	tried   bool   // a dial has ended
+	added   time.Duration
 	dialing dialState
 }
 
@@ -118,7 +120,7 @@ func (m *Machine) SetSeeds(now time.Duration, urls []string) {
 		if i := slices.IndexFunc(before, same); i >= 0 {
 			m.seeds = append(m.seeds, before[i])
 		} else {
-			m.seeds = append(m.seeds, &seed{url: u})
+			m.seeds = append(m.seeds, &seed{url: u, added: m.now})
 		}
 	}
 }
@@ -130,6 +132,7 @@ func (m *Machine) seedDialDone(url string, res DialResult) {
 	}
 	s := m.seeds[i]
 	s.dialing.inFlight = false
+	s.tried = true
 	if res.Outcome == Linked || res.Outcome == WrongNode {
 		s.node = res.Node
 	}

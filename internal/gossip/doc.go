@@ -77,6 +77,12 @@
 // are not hashed, because they expire at different times on different nodes. Repair sends
 // a tombstone only to a peer that considers the node alive.
 //
+// # Confirmation
+//
+// A new node is ready once the others have its metadata. It floods a request for
+// confirmation, and each node responds to the neighbor that asked first once it has that
+// metadata and the responses of its other neighbors, or after 3 s.
+//
 // # Suspicion
 //
 // An observer that cannot reach a node has evidence of its failure. Evidence is soft if

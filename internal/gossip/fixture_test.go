@@ -153,6 +153,7 @@ func (l *fixture) sentTo(to string) *wire.Gossip {
 		all.Metadata = append(all.Metadata, g.Metadata...)
 		all.Missing = append(all.Missing, g.Missing...)
 		all.Wanted = append(all.Wanted, g.Wanted...)
+		all.Confirmations = append(all.Confirmations, g.Confirmations...)
 		if g.Digest != nil {
 			all.Digest = g.Digest
 		}

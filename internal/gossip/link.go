@@ -77,6 +77,7 @@ func (m *Machine) LinkUp(now time.Duration, id string) {
 		m.clearAllSuspicions()
 	}
 	m.sendInitialState(l, r)
+	m.resendConfirmations(l)
 	m.scheduleReconcile()
 }
 
@@ -118,6 +119,7 @@ func (m *Machine) LinkDown(now time.Duration, id string, reason DownReason) {
 	if l != nil {
 		wanted = l.wantedLocally
 		m.dropLink(l, r)
+		m.checkConfirmations()
 	}
 	m.scheduleReconcile()
 	if r == nil || !r.live() || l == nil && reason == Closed || reason == Closed && !wanted {

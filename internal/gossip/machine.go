@@ -27,10 +27,11 @@ type Machine struct {
 	lost  lostNodes
 	load  uint64
 
-	earlyReports map[string]*suspicion // reports about unknown nodes, by subject
-	timers       timerHeap
-	scratch      []*record // reused for observer lists
-	pullsQueued  bool      // some record may be in state pullQueued
+	earlyReports  map[string]*suspicion    // reports about unknown nodes, by subject
+	confirmations map[string]*confirmation // pending, by the metadata's owner
+	timers        timerHeap
+	scratch       []*record // reused for observer lists
+	pullsQueued   bool      // some record may be in state pullQueued
 
 	tickAt, flushAt, reconcileAt, seedDialAt time.Duration
 	flushedAt                                time.Duration // when updates were last sent
@@ -66,8 +67,8 @@ func New(now time.Duration, cfg Config) *Machine {
 	m := &Machine{
 		rand: cfg.Rand, maxMembers: maxMembers, tombstoneTTL: tombstoneTTL,
 		now: now, view: newView(), links: links{byID: make(map[string]*link)},
-		earlyReports: make(map[string]*suspicion),
-		flushAt:      never, flushedAt: now - flushInterval, reconcileAt: never, seedDialAt: now,
+		earlyReports: make(map[string]*suspicion), confirmations: make(map[string]*confirmation),
+		flushAt: never, flushedAt: now - flushInterval, reconcileAt: never, seedDialAt: now,
 	}
 	incarnation := min(max(cfg.Incarnation, 1), wire.MaxIncarnation)
 	m.self = newRecord(cfg.ID)

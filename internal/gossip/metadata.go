@@ -92,6 +92,7 @@ func totalLen(texts []string) int {
 // pull tracks a request for missing metadata.
 type pull struct {
 	state    pullState
+	since    time.Duration // when the state was last pullNone
 	from     string        // the peer that was asked
 	deadline time.Duration // when to retry with another peer
 	waiters  []string      // peers waiting for this node to get the metadata
@@ -129,6 +130,7 @@ func (m *Machine) syncMetadata(r *record, h *wire.Record, from *link) {
 
 // queuePull schedules a request for the metadata of r.
 func (m *Machine) queuePull(r *record) {
+	r.pull.begin(m.now)
 	r.pull.state, r.pull.from = pullQueued, ""
 	m.timers.update(r)
 	m.pullsQueued = true
@@ -139,6 +141,7 @@ func (m *Machine) queuePull(r *record) {
 // until it has the metadata: it announced the version, so the chain of waiters ends at
 // the owner.
 func (m *Machine) sendPull(r *record, l *link, wait bool) {
+	r.pull.begin(m.now)
 	r.pull.state, r.pull.from, r.pull.deadline = pullAsked, l.id, m.now+pullTimeout
 	m.timers.update(r)
 	l.pulls = append(l.pulls, wire.Pull{ID: r.id, Wait: wait})
@@ -212,6 +215,13 @@ func (m *Machine) handlePull(p *wire.Pull, from *link) {
 	m.markDue(from)
 }
 
+// begin records the start of a pull, unless this is a retry.
+func (p *pull) begin(now time.Duration) {
+	if p.state == pullNone {
+		p.since = now
+	}
+}
+
 // addWaiter registers a peer for a deferred response.
 func (p *pull) addWaiter(id string) {
 	if slices.Contains(p.waiters, id) {
@@ -247,6 +257,7 @@ func (m *Machine) finishPull(r *record) {
 	waiters := r.pull.waiters
 	r.pull = pull{}
 	m.timers.update(r)
+	m.checkConfirmation(r.id)
 	if r.meta.version == 0 {
 		return
 	}

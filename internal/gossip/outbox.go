@@ -21,6 +21,8 @@ type outbox struct {
 	digestMask  uint64   // buckets to include in a digest
 	wanted      []uint64 // keys of the records to request
 	sendTick    bool
+
+	confirmations []wire.Confirmation
 }
 
 // addRecord queues a record for a peer that has metadata version base. If it is already
@@ -51,7 +53,7 @@ func (m *Machine) scheduleFlush() { m.flushAt = min(m.flushAt, max(m.now, m.flus
 func (m *Machine) flush() {
 	m.flushAt, m.flushedAt = never, m.now
 	for _, l := range m.links.sorted {
-		if len(l.updates)+len(l.reports)+len(l.pulls) > 0 {
+		if len(l.updates)+len(l.reports)+len(l.pulls)+len(l.confirmations) > 0 {
 			m.markDue(l)
 		}
 	}
@@ -117,6 +119,10 @@ func (m *Machine) packControl(p *packer, l *link) {
 	for _, key := range l.wanted {
 		g := p.reserve(8)
 		g.Wanted = append(g.Wanted, key)
+	}
+	for _, c := range l.confirmations {
+		g := p.reserve(10 + len(c.ID))
+		g.Confirmations = append(g.Confirmations, c)
 	}
 	if l.digestMask != 0 {
 		m.packDigest(p, l.digestMask)

@@ -11,6 +11,7 @@ func (m *Machine) tick() {
 	// A jitter of ±10% desynchronizes nodes that started together.
 	m.tickAt = m.now + tickInterval*9/10 + time.Duration(m.rand.Int64N(int64(tickInterval/5+1)))
 	m.dropSilentLinks()
+	m.checkConfirmations()
 	m.flush()
 	for _, l := range m.links.sorted {
 		l.sendTick = true

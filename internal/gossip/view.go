@@ -107,6 +107,8 @@ type record struct {
 	pull      pull
 	dialing   dialState
 
+	confirming uint64 // latest metadata version whose confirmation was requested
+
 	unreachable    bool          // there is local evidence of failure, and no link since
 	missingSince   time.Duration // when a wanted link went missing, or never
 	reconnectBy    time.Duration // deadline for an undialable node to reconnect, or never

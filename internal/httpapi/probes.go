@@ -34,6 +34,9 @@ func (h *Handler) NotReadyReason() string {
 	if h.loading() {
 		return "supervised workers have not registered their functions yet"
 	}
+	if !h.cluster.Exchanged() {
+		return "node is exchanging function lists with its peers"
+	}
 	return ""
 }
 

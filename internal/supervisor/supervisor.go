@@ -28,15 +28,16 @@ type Supervisor struct {
 	node   *nodestate.State
 	accept AcceptFunc
 
-	mu      sync.Mutex
-	pending []processSpec // started once the node is serving
-	pool    *process.Pool // nil until the first process starts
-	server  *http.Server
-	serving sync.WaitGroup
-	url     string
-	stopped bool
-	tokens  map[string]*child // of each running process
-	loading int               // specs added before the node was serving, of which no process has registered yet
+	mu       sync.Mutex
+	pending  []processSpec // started once the node is serving
+	pool     *process.Pool // nil until the first process starts
+	server   *http.Server
+	serving  sync.WaitGroup
+	url      string
+	stopped  bool
+	tokens   map[string]*child // of each running process
+	loading  int               // specs added before the node was serving, of which no process has registered yet
+	onLoaded func()            // may be nil
 }
 
 // processSpec describes a set of identical processes.
@@ -70,13 +71,30 @@ func (s *Supervisor) Add(n int, command func() *exec.Cmd, locs []string) error {
 		return s.startLocked()
 	}
 	s.loading++
-	spec.registered = sync.OnceFunc(func() {
-		s.mu.Lock()
-		defer s.mu.Unlock()
-		s.loading--
-	})
+	spec.registered = sync.OnceFunc(s.specLoaded)
 	s.pending = append(s.pending, spec)
 	return nil
+}
+
+func (s *Supervisor) specLoaded() {
+	s.mu.Lock()
+	s.loading--
+	done, notify := s.loading == 0, s.onLoaded
+	s.mu.Unlock()
+	if done && notify != nil {
+		notify()
+	}
+}
+
+// OnLoaded calls notify once Loading reports false, which may be at once. The node must be serving.
+func (s *Supervisor) OnLoaded(notify func()) {
+	s.mu.Lock()
+	s.onLoaded = notify
+	done := s.loading == 0
+	s.mu.Unlock()
+	if done {
+		notify()
+	}
 }
 
 // Loading reports whether, for some call of Add before the node was serving, no process has ever

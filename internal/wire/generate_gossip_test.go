@@ -69,6 +69,10 @@ var pulls = rapid.Custom(func(t *rapid.T) wire.Pull {
 	return wire.Pull{ID: nodeIDs.Draw(t, "id"), Wait: rapid.Bool().Draw(t, "wait")}
 })
 
+var confirmations = rapid.Custom(func(t *rapid.T) wire.Confirmation {
+	return wire.Confirmation{ID: nodeIDs.Draw(t, "id"), Version: metadataVersions.Draw(t, "version"), Response: rapid.Bool().Draw(t, "response")}
+})
+
 // gossips generates gossip, usually with several sections, that round-trips through a frame.
 var gossips = rapid.Custom(func(t *rapid.T) *wire.Gossip {
 	g := &wire.Gossip{
@@ -78,6 +82,8 @@ var gossips = rapid.Custom(func(t *rapid.T) *wire.Gossip {
 		Metadata: several(t, "bodies", nodeMetadata),
 		Missing:  several(t, "lacking", nodeIDs),
 		Wanted:   several(t, "wanted", hashes),
+
+		Confirmations: several(t, "confirmations", confirmations),
 	}
 	if rapid.Bool().Draw(t, "ticks") {
 		g.Tick = &wire.Tick{

@@ -44,6 +44,15 @@ type Gossip struct {
 	Buckets []uint64
 	Digest  *Digest
 	Wanted  []uint64
+
+	Confirmations []Confirmation
+}
+
+// Confirmation asks whether the receiver and the nodes behind it have a version of a node's metadata, or responds that they do.
+type Confirmation struct {
+	ID       string
+	Version  uint64 // in [1, MaxMetadataVersion]
+	Response bool
 }
 
 // Tick is a heartbeat that summarizes the sender's state.

@@ -22,14 +22,14 @@ func DecodeGossip(body []byte) (*Gossip, error) {
 var sectionNames = [...]string{
 	sectionTick: "tick", sectionRecords: "records", sectionReports: "reports", sectionPulls: "pulls",
 	sectionMetadata: "bodies", sectionMissing: "lacking", sectionBuckets: "buckets", sectionDigest: "digest",
-	sectionWanted: "wanted",
+	sectionWanted: "wanted", sectionConfirm: "confirmations",
 }
 
 func (d *frameReader) sections(g *Gossip) {
 	var seen uint64 // bitmask of sections
 	for len(d.rest) > 0 {
 		tag, content := d.uvarint("sections"), d.bytes("sections")
-		if tag == 0 || tag >= uint64(len(sectionNames)) {
+		if tag >= uint64(len(sectionNames)) || sectionNames[tag] == "" {
 			continue
 		}
 		if seen&(1<<tag) != 0 {
@@ -70,6 +70,8 @@ func (d *frameReader) section(g *Gossip, tag uint64) {
 		g.Digest.Entries = readSection(d, field, 11, (*frameReader).digestEntry)
 	case sectionWanted:
 		g.Wanted = readSection(d, field, 8, (*frameReader).wanted)
+	case sectionConfirm:
+		g.Confirmations = readSection(d, field, 4, (*frameReader).confirmation)
 	}
 }
 
@@ -109,6 +111,12 @@ func (d *frameReader) report(field string, r *Report) {
 func (d *frameReader) pull(field string, p *Pull) {
 	p.ID = d.rawString(field)
 	p.Wait = d.u8(field)&pullWait != 0
+}
+
+func (d *frameReader) confirmation(field string, c *Confirmation) {
+	c.ID = d.rawString(field)
+	c.Version = d.uvarint(field)
+	c.Response = d.u8(field)&confirmResponse != 0
 }
 
 func (d *frameReader) metadata(field string, m *Metadata) {

@@ -19,6 +19,7 @@ func (g *Gossip) validate() *rpcerr.Error {
 	checkAll(&b, "pulls", g.Pulls, (*fieldChecker).pull)
 	checkAll(&b, "bodies", g.Metadata, (*fieldChecker).metadata)
 	checkAll(&b, "lacking", g.Missing, (*fieldChecker).missingID)
+	checkAll(&b, "confirmations", g.Confirmations, (*fieldChecker).confirmation)
 	if g.Digest != nil {
 		checkAll(&b, "digest", g.Digest.Entries, (*fieldChecker).digestEntry)
 	}
@@ -38,7 +39,7 @@ func checkAll[T any](b *fieldChecker, field string, list []T, check func(*fieldC
 
 // entries returns the total number of list entries in g, as frameReader counts them.
 func (g *Gossip) entries() int {
-	n := len(g.Records) + len(g.Reports) + len(g.Pulls) + len(g.Metadata) + len(g.Missing) + len(g.Wanted)
+	n := len(g.Records) + len(g.Reports) + len(g.Pulls) + len(g.Metadata) + len(g.Missing) + len(g.Wanted) + len(g.Confirmations)
 	for i := range g.Records {
 		n += len(g.Records[i].URLs) + len(g.Records[i].Deltas)
 	}
@@ -59,6 +60,7 @@ func (b *fieldChecker) lists(g *Gossip) {
 	b.atMost("bodies", len(g.Metadata), maxGossipList, "entries")
 	b.atMost("lacking", len(g.Missing), maxGossipList, "entries")
 	b.atMost("wanted", len(g.Wanted), maxGossipList, "entries")
+	b.atMost("confirmations", len(g.Confirmations), maxGossipList, "entries")
 	if g.Digest != nil {
 		b.atMost("digest", len(g.Digest.Entries), maxGossipList, "entries")
 	}
@@ -92,6 +94,11 @@ func (b *fieldChecker) report(r *Report) {
 }
 
 func (b *fieldChecker) pull(p *Pull) { b.id("id", p.ID) }
+
+func (b *fieldChecker) confirmation(c *Confirmation) {
+	b.id("id", c.ID)
+	b.number("version", c.Version, MaxMetadataVersion)
+}
 
 func (b *fieldChecker) missingID(id *string) { b.id("id", *id) }
 

@@ -16,12 +16,14 @@ const (
 	sectionBuckets  = 7
 	sectionDigest   = 8
 	sectionWanted   = 9
+	sectionConfirm  = 11
 )
 
-// Option bits of reports and pulls.
+// Option bits of reports, pulls and confirmations.
 const (
-	reportHard = 1
-	pullWait   = 1
+	reportHard      = 1
+	pullWait        = 1
+	confirmResponse = 1
 )
 
 // Gossip writes a GOSSIP frame. It returns an *rpcerr.Error if the peer would reject g.
@@ -39,6 +41,7 @@ func (f *Frame) Gossip(g *Gossip) error {
 	f.buckets(g.Buckets)
 	f.digest(g.Digest)
 	writeSection(f, sectionWanted, g.Wanted, (*Frame).wanted)
+	writeSection(f, sectionConfirm, g.Confirmations, (*Frame).confirmation)
 	return nil
 }
 
@@ -106,6 +109,12 @@ func (f *Frame) report(r *Report) {
 func (f *Frame) pull(p *Pull) {
 	f.str(p.ID)
 	f.option(p.Wait, pullWait)
+}
+
+func (f *Frame) confirmation(c *Confirmation) {
+	f.str(c.ID)
+	f.uvarint(c.Version)
+	f.option(c.Response, confirmResponse)
 }
 
 func (f *Frame) metadata(m *Metadata) {

@@ -72,7 +72,7 @@ func TestHealthWhileDraining(t *testing.T) {
 	wantStatus(t, http.StatusServiceUnavailable, get(t, s.HTTP(), "/healthz"))
 }
 
-// TestReadyAfterJoin: a node is ready when it has a link to another node, or when it has waited
+// TestReadyAfterJoin: a node is ready when it has exchanged functions with its peers, or when it has waited
 // for its peers in vain.
 func TestReadyAfterJoin(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
@@ -90,6 +90,7 @@ func TestReadyAfterJoin(t *testing.T) {
 		second := node("b", "ws://a:1")
 		stopSecond := testkit.Run(t, second)
 		testkit.Acquainted(t, first, second)
+		testkit.Pass(100 * time.Millisecond) // for the confirmation
 		wantStatus(t, http.StatusOK, get(t, second.HTTP(), "/readyz"))
 		testkit.Must(t, errors.Join(stopSecond(), stopFirst()))
 	})

@@ -5,6 +5,7 @@ import (
 	"math/rand/v2"
 	"time"
 
+	"github.com/mpreg/mpreg/internal/cluster"
 	"github.com/mpreg/mpreg/internal/engine/job"
 	"github.com/mpreg/mpreg/internal/nodestate"
 	"github.com/mpreg/mpreg/internal/rpcerr"
@@ -19,17 +20,18 @@ const (
 
 // A Waiter is the state of a command that waits for a node that can run it.
 type Waiter struct {
-	watch    watch
-	element  bool
-	draining <-chan struct{} // nil if the call cannot wait on another node
-	backoff  time.Duration
+	watch      watch
+	started    time.Time
+	mayHaveRun bool
+	draining   <-chan struct{} // nil if the call cannot wait on another node
+	backoff    time.Duration
 }
 
-// NewWaiter subscribes to the providers for q. element says that the command is one call of a fan-out. The caller must
-// try Pick again before its first Wait, and must call Close.
-func NewWaiter(ctx context.Context, j *job.Job, q *Query, element bool) *Waiter {
+// NewWaiter subscribes to the providers for q. mayHaveRun says that the command was dispatched before, or that it is
+// one call of a fan-out. The caller must try Pick again before its first Wait, and must call Close.
+func NewWaiter(ctx context.Context, j *job.Job, q *Query, mayHaveRun bool) *Waiter {
 	anyNode := q.node != "" || j.Offers.IsBuiltin(q.Function)
-	w := &Waiter{watch: newWatch(ctx, j, q.Function, anyNode), element: element, backoff: minBackoff}
+	w := &Waiter{watch: newWatch(ctx, j, q.Function, anyNode), started: time.Now(), mayHaveRun: mayHaveRun, backoff: minBackoff}
 	if j.IsSingle() && !j.Origin.Nested() { // its caller could wait on another node instead
 		w.draining = j.Node.Entered(nodestate.DrainAnnounced)
 	}
@@ -38,31 +40,55 @@ func NewWaiter(ctx context.Context, j *job.Job, q *Query, element bool) *Waiter 
 
 // Wait blocks until the routes change or a retry is due. missing says why there was no route. An error ends the call.
 func (w *Waiter) Wait(missing *rpcerr.Error) error {
-	ctx, j := w.watch.ctx, w.watch.job
-	// Other elements of a fan-out may have run, so the gate must not report its command as not executed.
-	if !w.element && !j.Gate.BeginWait(missing) {
-		return job.WaitError(ctx, missing)
-	}
 	// Poll only if a node is unreachable or itself reported the function missing: it may register it
 	// again before others see a change. In all other cases, the watch sees one.
 	var poll time.Duration
 	if missing.Code == rpcerr.Unavailable || missing.Details[rpcerr.DetailHop] != nil {
 		poll = w.backoff/2 + rand.N(w.backoff)
 	}
-	polled := w.watch.wait(poll, w.draining)
+	polled, err := w.wait(missing, poll, w.draining)
+	if err != nil {
+		return err
+	}
 	if polled {
 		w.backoff = min(2*w.backoff, maxBackoff)
 	}
-	// The order matters. On timeout EndWait is skipped, so the gate keeps missing for a concurrent
-	// Close. Otherwise EndWait stops the call if the caller was already told that it did not start.
-	if ctx.Err() != nil || !j.Gate.EndWait(missing) {
-		return job.WaitError(ctx, missing)
-	}
-	if w.draining != nil && j.Node.Reached(nodestate.DrainAnnounced) {
+	if w.draining != nil && w.watch.job.Node.Reached(nodestate.DrainAnnounced) {
 		return rpcerr.New(rpcerr.Unavailable, rpcerr.ExecutedNo,
 			"node started draining while the call was waiting for a provider; retry on another node")
 	}
 	return nil
+}
+
+// MayAwaitCatalogs reports whether the command has time left to wait for catalogs. w may be nil.
+func (w *Waiter) MayAwaitCatalogs() bool { return w == nil || w.catalogPoll() > 0 }
+
+// WaitForCatalogs is like Wait, but returns when it is time to check again whether a catalog is expected.
+func (w *Waiter) WaitForCatalogs(missing *rpcerr.Error) error {
+	poll := w.catalogPoll()
+	if poll == 0 {
+		return nil
+	}
+	_, err := w.wait(missing, poll, nil)
+	return err
+}
+
+func (w *Waiter) catalogPoll() time.Duration { return cluster.CatalogPoll(time.Since(w.started)) }
+
+// wait adds the request's gate to watch.wait. A caller that gives up meanwhile is told that the command was not executed,
+// unless that may be wrong.
+func (w *Waiter) wait(missing *rpcerr.Error, poll time.Duration, stop <-chan struct{}) (polled bool, _ error) {
+	ctx, gate := w.watch.ctx, &w.watch.job.Gate
+	if !w.mayHaveRun && missing.Executed == rpcerr.ExecutedNo && !gate.BeginWait(missing) {
+		return false, job.WaitError(ctx, missing)
+	}
+	polled = w.watch.wait(poll, stop)
+	// The order matters. On timeout EndWait is skipped, so the gate keeps missing for a concurrent
+	// Close. Otherwise EndWait stops the call if the caller was already told that it did not start.
+	if ctx.Err() != nil || !gate.EndWait(missing) {
+		return false, job.WaitError(ctx, missing)
+	}
+	return polled, nil
 }
 
 // Close ends the subscription. w may be nil.

@@ -1,0 +1,42 @@
+package gossip
+
+import (
+	"slices"
+	"time"
+)
+
+const (
+	// firstContactTimeout is how long a seed's first dial, a first link or a new neighbor's record counts as imminent.
+	firstContactTimeout = silenceTimeout
+
+	// metadataTimeout is the same for metadata. It allows for several pulls, and for declaring a silent owner dead.
+	metadataTimeout = 10 * time.Second
+)
+
+// ExpectsMetadata reports whether the view is known to lack metadata that should arrive soon. A seed that could not be
+// reached promises none.
+func (m *Machine) ExpectsMetadata(now time.Duration) bool {
+	untried := func(s *seed) bool { return !s.tried && now-s.added < firstContactTimeout && m.unexplored(s) }
+	unknown := func(l *link) bool { return m.view.byID[l.id] == nil && now-l.upSince < firstContactTimeout }
+	stale := func(r *record) bool {
+		overdue := r.pull.state != pullNone && now-r.pull.since >= metadataTimeout
+		return r.live() && r.meta.version < r.announced && !overdue
+	}
+	return m.eager() && slices.ContainsFunc(m.seeds, untried) ||
+		slices.ContainsFunc(m.links.sorted, unknown) ||
+		m.AwaitsMembers(now) ||
+		slices.ContainsFunc(m.view.sorted, stale)
+}
+
+// ExpectsLinks reports whether the local node cannot be dialed and is still connecting to its observers, which are to
+// relay its calls.
+func (m *Machine) ExpectsLinks(now time.Duration) bool {
+	if m.self.dialable() {
+		return false
+	}
+	m.scratch = m.view.observers(m.scratch[:0], m.self)
+	return slices.ContainsFunc(m.scratch, func(r *record) bool {
+		overdue := r.missingSince != never && now-r.missingSince >= firstContactTimeout
+		return r.dialable() && m.links.get(r.id) == nil && r.dialing.failures == 0 && !overdue
+	})
+}
