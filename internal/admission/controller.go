@@ -43,6 +43,10 @@ const (
 	// in progress, so it is admitted during a drain and may use extra slots; see nestedFactor.
 	Nested
 
+	// Dependent is a request that a running function makes through the application's client. It is Nested during a
+	// drain, which must let that function finish, and External otherwise.
+	Dependent
+
 	// Fetch is a request for a result held on this node. Admitted calls wait for that result, so
 	// sharing their limit could deadlock. Fetches may use another MaxInFlight slots.
 	Fetch
@@ -58,6 +62,9 @@ func (c *Controller) Admit(kind RequestKind, quota *Quota, size int) (Ticket, *r
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	running, config := c.running.Load(), &c.node.Config
+	if kind == Dependent && c.node.Draining() {
+		kind = Nested
+	}
 	switch {
 	case !c.node.Reached(nodestate.Serving):
 		return Ticket{}, rpcerr.ErrNotServing
