@@ -1251,24 +1251,32 @@ function classify(request, link, failure) {
   }
   if (failure.code !== codes.unavailable)
     return "never";
-  if (fromNode && failure.executed !== "yes")
+  if ((fromNode || failure.details.draining) && failure.executed !== "yes")
     link.retire(failure.message);
   if (failure.executed === "yes" && link.state === "active")
     return "never"; // the function itself returned the error
-  if (!notStarted(request, failure))
-    return "ifIdempotent";
-  return link.state === "active" ? "never" : "free"; // a healthy node has already tried the other providers
+  if (foundNoTarget(failure) && link.state === "active")
+    return "never"; // a healthy node has already tried the other providers
+  return notStarted(request, failure) ? "free" : "ifIdempotent";
+}
+
+/** A lost input differs from a missing provider, because repeating the request produces it again. */
+function foundNoTarget({ executed, details }) {
+  return executed === "no" && details.lost_result === undefined;
 }
 
 function isOverload({ code, executed, details }) {
   return code === codes.resourceExhausted && executed === "no" && (details.limit === "in_flight" || details.limit === "in_flight_bytes");
 }
 
-/** Reports whether no command has started. An error about one of several commands says nothing about the others. */
+/**
+ * Reports whether no command has started. Older nodes do not mark an error as partial, so one about a command of a
+ * graph proves nothing unless it has a detail that they never set.
+ */
 function notStarted(request, { executed, details }) {
   if (executed !== "no" || details.partial)
     return false;
-  if (details.command === undefined)
+  if (details.command === undefined || details.draining)
     return true;
   return request.cmds?.length === 1 && !request.cmds[0]?.at_each && !request.cmds[0]?.for_each;
 }
@@ -1276,21 +1284,31 @@ function notStarted(request, { executed, details }) {
 /** The failed attempts of one request. */
 class Attempts {
   count = 0;
-  #executed = "no";
+  /** The failures of the attempts that may have started a command. The attempt limit bounds their number. */
+  #started = [];
 
   /** Records that an attempt has failed and will be repeated. */
   add(request, failure) {
     this.count++;
-    if (this.#executed !== "yes" && !notStarted(request, failure))
-      this.#executed = failure.executed === "yes" ? "yes" : "maybe";
+    if (!notStarted(request, failure))
+      this.#started.push(failure);
   }
 
   /** Returns the error for the caller, which must not understate what the earlier attempts may have done. */
   conclude(last) {
     if (this.count === 0)
       return last;
-    const executed = this.#executed === "no" || last.executed === "yes" ? last.executed : this.#executed;
-    return new MpregError(last.code, last.message, { ...last.details, executed, attempts: this.count + 1 });
+    const executed = this.#executed(last);
+    const partial = executed === "no" && this.#started.length > 0 ? { partial: true } : {};
+    return new MpregError(last.code, last.message, { ...last.details, ...partial, executed, attempts: this.count + 1 });
+  }
+
+  /** Returns whether any attempt ran the command that the last error is about. */
+  #executed(last) {
+    const failures = [...this.#started, last];
+    if (failures.some(({ executed }) => executed === "yes"))
+      return "yes";
+    return failures.every(({ executed, details }) => executed === "no" && details.command === last.details.command) ? "no" : "maybe";
   }
 }
 

@@ -13,6 +13,15 @@ func unavailable(executed rpcerr.Executed, command string) *rpcerr.Error {
 	return &rpcerr.Error{Code: rpcerr.Unavailable, Executed: executed, Command: command}
 }
 
+// unstarted returns the error of a command that was not executed, with the given details set to true.
+func unstarted(command string, details ...string) *rpcerr.Error {
+	e := unavailable(rpcerr.ExecutedNo, command)
+	for _, key := range details {
+		e = e.WithDetail(key, true)
+	}
+	return e
+}
+
 func overloaded(limit string) *rpcerr.Error {
 	return rpcerr.New(rpcerr.ResourceExhausted, rpcerr.ExecutedNo, "overloaded").WithDetail(rpcerr.DetailLimit, limit)
 }
@@ -31,6 +40,11 @@ func TestClassify(t *testing.T) {
 			{"link lost", unavailable(rpcerr.ExecutedMaybe, ""), 1, false, retryIfIdempotent},
 			{"function error", unavailable(rpcerr.ExecutedYes, "f"), 1, false, retryNever},
 			{"no target", unavailable(rpcerr.ExecutedNo, "f"), 1, false, retryNever},
+			{"no target, graph", unavailable(rpcerr.ExecutedNo, "f"), 2, false, retryNever},
+			{"no target, others ran", unstarted("f", rpcerr.DetailPartial), 2, false, retryNever},
+			{"lost input", unstarted("f", rpcerr.DetailPartial, rpcerr.DetailLostResult), 2, false, retryIfIdempotent},
+			{"drain notice, graph", unstarted("f", rpcerr.DetailDraining), 2, false, retryFree},
+			{"drain notice, others ran", unstarted("f", rpcerr.DetailDraining, rpcerr.DetailPartial), 2, false, retryIfIdempotent},
 			{"drain, one command", unavailable(rpcerr.ExecutedNo, "f"), 1, true, retryFree},
 			{"drain, graph", unavailable(rpcerr.ExecutedNo, "f"), 2, true, retryIfIdempotent},
 			{"overloaded, new link", overloaded("in_flight"), 1, false, retryNever},
@@ -58,6 +72,31 @@ func TestAttemptsRememberPossibleExecution(t *testing.T) {
 		}
 		if got := history.error(last); got.Executed != first || got.Details["attempts"] != int64(3) {
 			t.Errorf("executed = %v with details %v, want %v after 3 attempts", got.Executed, got.Details, first)
+		}
+	}
+}
+
+func TestAttemptsOfGraph(t *testing.T) {
+	for _, tt := range []struct {
+		name        string
+		first, last *rpcerr.Error
+		executed    rpcerr.Executed
+		partial     bool
+	}{
+		{"nothing ran", unstarted("f", rpcerr.DetailDraining), unstarted("g"), rpcerr.ExecutedNo, false},
+		{"only others ran", unstarted("f", rpcerr.DetailPartial), unstarted("f"), rpcerr.ExecutedNo, true},
+		{"older node", unstarted("f"), unstarted("f"), rpcerr.ExecutedNo, true},
+		{"another command", unstarted("f", rpcerr.DetailPartial), unstarted("g"), rpcerr.ExecutedMaybe, false},
+		{"rejected afterwards", unstarted("f", rpcerr.DetailPartial), unstarted(""), rpcerr.ExecutedMaybe, false},
+		{"lost before", unavailable(rpcerr.ExecutedMaybe, "f"), unstarted("f"), rpcerr.ExecutedMaybe, false},
+	} {
+		r := &wire.Request{Commands: make([]wire.Command, 2)}
+		var history attempts
+		history.add(r, nil, tt.first)
+		history.add(r, nil, tt.last)
+		got := history.error(tt.last)
+		if got.Executed != tt.executed || (got.Details[rpcerr.DetailPartial] == true) != tt.partial {
+			t.Errorf("%s: executed = %v with details %v, want %v and partial = %v", tt.name, got.Executed, got.Details, tt.executed, tt.partial)
 		}
 	}
 }

@@ -46,6 +46,9 @@ func (g goCaller) send(ctx context.Context, r request) response {
 	for key, value := range r.headers {
 		client = client.With(mpreg.Header(key, value))
 	}
+	if r.idempotent {
+		client = client.With(mpreg.Idempotent())
+	}
 	if r.hedge > 0 {
 		client = client.With(mpreg.Hedge(r.hedge))
 	}

@@ -22,7 +22,7 @@ func connectSDK(t *testing.T, e endpoint) sendFunc {
 		_, plain := r.plainCall()
 		wait := s.start("send", map[string]any{"client": client, "request": map[string]any{
 			"id": id, "commands": r.commands, "plain": plain, "stream": r.onItem != nil,
-			"timeout_ms": r.timeout.Milliseconds(), "headers": r.headers, "binary": r.binary,
+			"timeout_ms": r.timeout.Milliseconds(), "headers": r.headers, "binary": r.binary, "idempotent": r.idempotent,
 		}})
 		defer context.AfterFunc(ctx, func() { s.start("cancel", map[string]any{"request": id}) })()
 		var resp response

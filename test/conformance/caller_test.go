@@ -46,6 +46,8 @@ type request struct {
 	headers  map[string]string
 	hedge    time.Duration
 
+	idempotent bool // the client may resend the request; callers without retries ignore it
+
 	// binary, if set, is the type that the first argument of a plain call has in the caller's
 	// language: binaryBytes or binaryFloats. Callers that have only JSON ignore it.
 	binary string

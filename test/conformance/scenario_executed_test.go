@@ -87,6 +87,29 @@ func lostRetry(c *cell) {
 	c.wantRuns(p, 1)
 }
 
+func idempotentNotExecuted(c *cell) {
+	p := c.newProbe()
+	incomplete := atEach("last-loc", "shard=*")
+	incomplete.RequireShards = len(shards) + 1
+	dependent := step("each", "fail-with", ref{"first"})
+	dependent.AtEach = incomplete.AtEach
+	dependent.RequireShards = incomplete.RequireShards
+	for _, tt := range []struct {
+		request request
+		partial any
+	}{
+		{graph(incomplete), nil},
+		{graph(incomplete, step("after", "record", p.key, ref{"each"})), nil},
+		{graph(step("first", "record", p.key, nil), dependent), true},
+	} {
+		tt.request.idempotent = true
+		got := c.do(tt.request)
+		c.wantError(got, mpreg.Unavailable, no)
+		c.wantDetails(got, details{"partial": tt.partial, "attempts": nil})
+	}
+	c.wantRuns(p, 1)
+}
+
 func lostCoordinator(c *cell) {
 	c.ownCluster(mpreg.Config{})
 	p := c.newProbe()

@@ -99,6 +99,22 @@ func drainCoordinator(c *cell) {
 	c.wantRuns(late, 0)
 }
 
+func drainServerClient(c *cell) {
+	c.ownCluster(mpreg.Config{})
+	p, nested := c.newProbe(), c.newProbe()
+	req, running := c.startRunning(call("block", p.key), p)
+	c.addNode(settings{}, true)
+	host := c.executingNode()
+	host.drain(c.T)
+	_, err := host.Client().Call(running.ctx, "record", nested.key, nil)
+	testkit.Must(c, err)
+	if r := <-nested.started; r.host.info(r.ctx).Caller == callerToken {
+		c.Error("the call has the identity of the function's caller")
+	}
+	p.release()
+	c.wantResult(c.await(req), "done")
+}
+
 func drainExecutor(c *cell) {
 	c.ownCluster(mpreg.Config{})
 	p := c.newProbe()

@@ -16,6 +16,7 @@ var scenarios = []scenario{
 	{"executed/idempotent-retry", idempotentRetry, "An idempotent call moves to another executor after a crash."},
 	{"executed/wide-retry", wideRetry, "So do all calls of a request that is wider than the retry budget."},
 	{"executed/lost-retry", lostRetry, "A retry that finds no executor does not deny the first run."},
+	{"executed/idempotent-client", idempotentNotExecuted, "A command without a provider stays not executed for an idempotent client, which repeats nothing."},
 	{"executed/lost-coordinator", lostCoordinator, "A call whose coordinator crashes may have run, and is canceled."},
 
 	{"errors/plain", plainError, "A function's error is `failed`, with its message."},
@@ -32,6 +33,7 @@ var scenarios = []scenario{
 	{"cancel/disconnect", cancelByDisconnect, "Losing the caller's connection cancels its calls."},
 
 	{"drain/coordinator", drainCoordinator, "A draining node finishes its calls and rejects new ones."},
+	{"drain/server-client", drainServerClient, "A running function can call through `Server.Client` while its node drains."},
 	{"drain/executor", drainExecutor, "A draining executor finishes its calls while new ones run elsewhere."},
 	{"drain/failover", drainFailover, "A client moves to its next URL and keeps its running calls."},
 	{"drain/timeout", drainTimeout, "After `DrainTimeout`, running calls are canceled and fail."},
@@ -158,7 +160,7 @@ var exclusions = []exclusion{
 		[]string{worker}, "The worker declares no signatures.",
 	},
 	{
-		[]string{"values/stored", "context/kept"},
+		[]string{"values/stored", "context/kept", "drain/server-client"},
 		[]string{worker, pythonWorker, javascriptWorker}, "A worker shares no memory with the node.",
 	},
 	{

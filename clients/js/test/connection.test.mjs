@@ -105,6 +105,35 @@ test("a partly executed graph is not repeated even if its node is draining", asy
   await other;
 });
 
+test("an idempotent graph is repeated for a lost input, but not for a missing provider", async (t) => {
+  const { cluster, peer } = await connected(t, [await fakeNode(t)]);
+  for (const [more, attempts] of [[{}, {}], [{ partial: true }, {}], [{ partial: true, lost_result: "f" }, { attempts: 3 }]]) {
+    const details = { executed: "no", command: "g", ...more };
+    peer.push = (request) => peer.fail(request, 1012, details);
+    const request = cluster.with({ idempotent: true }).request();
+    request.add("g", request.add("f"));
+    assert.deepEqual((await failure(request.run())).details, { ...details, ...attempts });
+  }
+});
+
+test("a graph leaves a draining node, and its error covers both attempts", async (t) => {
+  for (const [idempotent, first, command, want] of [
+    [false, {}, "f", { executed: "no" }],
+    [true, { partial: true }, "g", { executed: "no", partial: true }],
+    [true, { partial: true }, "f", { executed: "maybe" }],
+  ]) {
+    const [a, b] = await twoNodes(t);
+    const { cluster, peer } = await connected(t, [a, b]);
+    const request = cluster.with({ idempotent }).request();
+    request.add("g", request.add("f"));
+    const run = failure(request.run());
+    peer.fail(await peer.next(), 1012, { executed: "no", command: "g", draining: true, ...first });
+    const second = await b.next();
+    second.fail(await second.next(), 1012, { executed: "no", command });
+    assert.deepEqual((await run).details, { command, attempts: 2, ...want });
+  }
+});
+
 test("retries of idempotent calls are limited per call and by the budget", async (t) => {
   const { cluster, peer } = await connected(t, [await fakeNode(t)]);
   let received = 0;

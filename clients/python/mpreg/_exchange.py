@@ -78,7 +78,7 @@ class Exchange:
         self._deadline = math.inf if options.timeout is None else time.monotonic() + options.timeout
         self._attempt: tuple[Connection, Pending] | None = None
         self._attempts = 0
-        self._executed = "no"  # of the attempts before the current one
+        self._started: list[Error] = []  # failures of earlier attempts that may have started a command
         self._received = 0  # stream items
         self._acknowledged = 0
 
@@ -106,8 +106,8 @@ class Exchange:
             if not retry:
                 self._annotate(failure)
                 raise failure
-            if not self._not_started(failure) and self._executed != "yes":
-                self._executed = "yes" if failure.executed == "yes" else "maybe"
+            if not self._not_started(failure):
+                self._started.append(failure)
             if self._attempts > 1:  # the first retry is immediate, because it usually goes to another node
                 backoff = random.uniform(0.5, 1) * min(0.02 * self._attempts**2, 1.0)
                 await asyncio.sleep(min(backoff, self._deadline - time.monotonic()))
@@ -196,34 +196,45 @@ class Exchange:
             return _Retry.BUDGETED if node_wide and connection.state is not State.OPEN else _Retry.NEVER
         if failure.code != UNAVAILABLE:
             return _Retry.NEVER
-        if "command" not in failure.details and failure.executed != "yes":
+        if ("command" not in failure.details or failure.details.get("draining")) and failure.executed != "yes":
             connection.leave()  # the error is about the node itself
         healthy = connection.state is State.OPEN
         if not self._not_started(failure):
-            from_function = healthy and failure.executed == "yes"
-            return _Retry.BUDGETED if self._options.idempotent and not from_function else _Retry.NEVER
+            # A lost input differs from a missing provider, because repeating the request produces it again.
+            no_provider = failure.executed == "no" and "lost_result" not in failure.details
+            would_recur = healthy and (no_provider or failure.executed == "yes")
+            return _Retry.BUDGETED if self._options.idempotent and not would_recur else _Retry.NEVER
         if not healthy:
             return _Retry.FREE
-        # The node found no provider. It may have lost its workers because it has begun to drain, which a JSON
-        # client learns only from the rejection of another request.
-        return _Retry.BUDGETED if self._attempts == 1 and "command" in failure.details else _Retry.NEVER
+        # The node found no provider. It may have lost its workers because it has begun to drain, which an older
+        # node reveals only by rejecting another request.
+        return _Retry.FREE if self._attempts == 1 and "command" in failure.details else _Retry.NEVER
 
     def _rejected(self, failure: Error) -> bool:
         """Reports whether the node rejected the request as a whole."""
         return "command" not in failure.details and self._not_started(failure)
 
     def _not_started(self, failure: Error) -> bool:
-        """Reports whether no command has started. An error about one of several says nothing about the others."""
+        """Reports whether no command has started.
+
+        Older nodes do not mark an error as partial, so one about a command of a graph proves nothing unless it has a
+        detail that they never set.
+        """
         if failure.executed != "no" or failure.details.get("partial"):
             return False
         commands = self._fields["cmds"]
-        return "command" not in failure.details or (len(commands) == 1 and "at_each" not in commands[0])
+        single = len(commands) == 1 and "at_each" not in commands[0]
+        return single or "command" not in failure.details or bool(failure.details.get("draining"))
 
     def _annotate(self, error: Error) -> None:
         """Adds what earlier attempts and stream items say about the outcome."""
         if self._attempts > 1:
             error.details["attempts"] = self._attempts
-        if self._executed == "yes" or (self._received and error.executed != "yes"):
+        command = error.details.get("command")
+        if self._received or any(failure.executed == "yes" for failure in self._started):
             error.details["executed"] = "yes"
-        elif self._executed == "maybe" and error.executed == "no":
-            error.details["executed"] = "maybe"
+        elif self._started and error.executed == "no":
+            if all(failure.executed == "no" and failure.details.get("command") == command for failure in self._started):
+                error.details["partial"] = True  # only other commands may have run
+            else:
+                error.details["executed"] = "maybe"

@@ -62,6 +62,10 @@ class RetryTest(AsyncCase):
             (graph, False, {"executed": "no", "partial": True}, 1),
             (graph, False, {"executed": "no"}, 1),  # an older node does not say partial
             (fan_out, False, {"executed": "no"}, 1),
+            (graph, True, {"executed": "no"}, 1),
+            (graph, True, {"executed": "no", "partial": True}, 1),
+            (graph, True, {"executed": "no", "partial": True, "lost_result": "g"}, 3),
+            (fan_out, True, {"executed": "no"}, 1),
             (single, False, {"executed": "no"}, 2),
             (single, False, {"executed": "maybe"}, 1),
             (single, True, {"executed": "maybe"}, 3),
@@ -76,6 +80,25 @@ class RetryTest(AsyncCase):
                 a.handler = echo
                 await cluster.call("f")
                 self.assertEqual((len(a.peers), len(b.peers)), (1, 0))
+
+    async def test_graph_leaves_a_draining_node(self):
+        for idempotent, first, command, executed, partial in [
+            (False, {}, "g", "no", None),
+            (True, {"partial": True}, "f", "no", True),
+            (True, {"partial": True}, "g", "maybe", None),
+        ]:
+            with self.subTest(first=first, command=command):
+                a = self.node(failing(mpreg.UNAVAILABLE, command="f", executed="no", draining=True, **first))
+                b = self.node(failing(mpreg.UNAVAILABLE, command=command, executed="no"))
+                request = self.cluster(a, b).options(idempotent=idempotent).request()
+                request.add("f", request.add("g"))
+                error = await self.fails(request.run(), mpreg.UNAVAILABLE, executed)
+                self.assertEqual((error.details.get("partial"), len(a.received()), len(b.received())), (partial, 1, 1))
+
+    async def test_missing_provider_costs_no_retry_budget(self):
+        cluster = self.cluster(self.node(failing(mpreg.UNAVAILABLE, command="f", executed="no")))
+        errors = await asyncio.gather(*(cluster.call("f") for _ in range(300)), return_exceptions=True)
+        self.assertEqual([error for error in errors if "retry_budget" in error.details], [])
 
     async def test_retry_budget(self):
         node = self.node(failing(mpreg.UNAVAILABLE, command="f", executed="maybe"))

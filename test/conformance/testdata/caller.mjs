@@ -77,7 +77,8 @@ suite.run({
   async send({ client, request }) {
     const abort = new AbortController();
     running.set(request.id, abort);
-    const settings = { signal: abort.signal, timeout: request.timeout_ms || undefined, headers: request.headers ?? undefined };
+    const { timeout_ms, headers, idempotent } = request;
+    const settings = { signal: abort.signal, timeout: timeout_ms || undefined, headers: headers ?? undefined, idempotent };
     try {
       return await perform(clusters.get(client).with(settings), request);
     } catch (error) {

@@ -18,7 +18,8 @@ FROM_JSON = {"": lambda value: value, "bytes": base64.b64decode, "float32": lamb
 
 
 def view(cluster, request):
-    return cluster.options(timeout=request["timeout_ms"] / 1000 or None, headers=request["headers"] or {})
+    timeout = request["timeout_ms"] / 1000 or None
+    return cluster.options(timeout=timeout, headers=request["headers"] or {}, idempotent=request["idempotent"])
 
 
 def invoke(method, request):
