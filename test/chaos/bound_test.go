@@ -40,11 +40,16 @@ func (d *deployment) callTime(g *graph, i int) time.Duration {
 	if d.hidden > 0 || d.class == oneCut {
 		hop += dialStagger
 	}
-	bytes := c.work.Size * g.width(i)
+	bytes := c.work.Size * (g.width(i) + c.work.Items)
 	for _, in := range c.inputs {
 		bytes += g.commands[in.from].work.Size * g.width(in.from)
 	}
-	return c.work.Takes + c.work.Inner + time.Duration(hops)*hop + d.transfer(bytes)
+	work := c.work.Takes + c.work.Inner
+	if c.function.merges { // its items take as long again, and each may have to be fetched
+		work += c.work.Takes
+		hops += g.width(max(i-1, 0))
+	}
+	return work + time.Duration(hops)*hop + d.transfer(bytes)
 }
 
 // healthyTime returns the limit for a request in a healthy cluster: its longest path, or the sum of its
@@ -116,4 +121,18 @@ func (d *deployment) deadline(c *call) time.Duration {
 		return healthy
 	}
 	return healthy + d.faultTime(healthy) + 2*time.Minute
+}
+
+// width returns how many calls a command makes.
+func (g *graph) width(i int) int {
+	switch c := &g.commands[i]; {
+	case c.shards != nil:
+		return len(c.shards)
+	case !c.maps():
+		return 1
+	case g.commands[c.inputs[0].from].function.streams:
+		return g.commands[c.inputs[0].from].work.Items
+	default:
+		return g.width(c.inputs[0].from)
+	}
 }

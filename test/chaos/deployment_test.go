@@ -59,6 +59,7 @@ type deployment struct {
 
 	plain   []*function            // they return one result, and have no limit
 	stream  *function              // its result is a list unless it is streamed
+	merge   *function              // it takes an input stream
 	limited *function              // it has a concurrency limit
 	sharded *function              // it has the shards
 	hanging *function              // nil unless the class is oneHang
@@ -117,8 +118,8 @@ func (d *deployment) drawLimits(r *rand.Rand) {
 	case 1:
 		d.keep = -1
 	}
-	if d.chainHeavy && d.keep > 0 && r.IntN(3) == 0 {
-		d.messageBytes = 128 << 10
+	if d.keep > 0 && r.IntN(4) == 0 {
+		d.messageBytes = 64 << 10
 	}
 	d.parallel = oneOf(r, 0, 0, 0, 0, 1, 2)
 	d.drain = 30 * time.Second
@@ -165,6 +166,9 @@ func (d *deployment) drawFunctions(r *rand.Rand) {
 	d.stream = d.addFunction(r, "stream")
 	d.stream.streams = true
 	d.place(r, d.stream, nil, r.IntN(3) == 0)
+	d.merge = d.addFunction(r, "merge")
+	d.merge.merges = true
+	d.place(r, d.merge, nil, false)
 	d.limited = d.addFunction(r, "limited")
 	d.limited.limited = true
 	d.place(r, d.limited, nil, r.IntN(3) == 0)

@@ -32,9 +32,11 @@ var excuses = []excuse{
 	},
 	{
 		name:   "interrupted stream",
-		reason: "a stream lost its provider or its path after the caller had received items, which a retry would repeat",
+		reason: "a stream lost its provider or its path after its reader had begun, so a retry would repeat or lack items",
 		applies: func(o *oracle, f failure) bool {
-			interrupted := f.cause != nil && f.cause.Code == mpreg.Unavailable && f.items > 0
+			last := f.graph.commands[len(f.graph.commands)-1]
+			begun := f.items > 0 || f.graph.streamsInput() && len(o.ledger.starts(last.work.Key)) > 0
+			interrupted := begun && f.cause != nil && f.cause.Code == mpreg.Unavailable
 			return interrupted && o.class.abrupt() && o.timeline.eventful(f.at, f.end())
 		},
 	},
@@ -72,6 +74,10 @@ var excuses = []excuse{
 		},
 	},
 }
+
+// streamsInput reports whether the last command of a request reads its input as a stream, rather than
+// from a list that a retry can send again.
+func (g *graph) streamsInput() bool { return g.shape == uploadShape || g.shape == longMergeShape }
 
 // limitedCapacity is how many calls of a limited function a node runs and queues.
 const limitedCapacity = 4

@@ -15,6 +15,7 @@ type function struct {
 	odd        string           // the node that registers it the other way: idempotent if the others do not; empty if none does
 	keywords   bool             // it takes its inputs as a keyword argument
 	streams    bool             // it takes no inputs, and returns a stream
+	merges     bool             // it takes one input, a list of results, as a stream
 	limited    bool             // only few calls run at a time, and few wait
 	offers     map[int][]string // locs, by the indices of the nodes
 	workers    map[int]bool     // the nodes where workers offer it instead of Go code

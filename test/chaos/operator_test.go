@@ -218,38 +218,47 @@ func (o *operator) hang() {
 // strike causes one abrupt fault, which may end while probes are still being sent.
 func (o *operator) strike() {
 	const period = 35 * time.Second // longer than any timeout of a connection
-	victim := o.victims[0]
 	near := anyNode
 	if o.class == oneCut {
 		near = oneOf(o.r, o.victims...)
 	}
-	o.surround(50, time.Second+o.lead(), near)
+	lead := time.Second + o.lead()
+	for range 16 { // their results are used together, shortly after the fault
+		delay := upTo(o.r, time.Second)
+		o.traffic.send(o.workload.nextExposed(lead+time.Second-delay), delay, near)
+	}
+	o.surround(40, lead, near)
 	o.burst(15, detection, near)
 	o.burst(15, period, near)
-	o.burst(15, period, anyNode)
-	lasts := oneOf(o.r, upTo(o.r, detection), upTo(o.r, period), forever)
-	undo := func() {}
+	o.burst(10, period, anyNode)
+	undo := o.fail()
+	if undo == nil || o.r.IntN(3) == 0 {
+		return
+	}
+	o.pause(upTo(o.r, oneOf(o.r, detection, period)))
+	o.timeline.logf("the %s ends", o.class)
+	undo()
+	o.burst(10, o.lead(), near)
+}
+
+// fail causes the abrupt fault. It returns what ends the fault, or nil.
+func (o *operator) fail() (undo func()) {
+	victim := o.victims[0]
+	o.timeline.logf("%s %v", o.class, o.victims)
 	switch o.class {
 	case oneKill:
 		o.timeline.beginOutage(victim, nil)
 		o.cluster.Node(victim).Kill()
+		return o.cluster.Node(victim).Restart
 	case oneFreeze:
 		o.timeline.beginOutage(victim, nil)
 		o.cluster.Node(victim).Freeze()
-		undo = o.cluster.Node(victim).Thaw
+		return o.cluster.Node(victim).Thaw
 	case oneCut:
 		o.cluster.Cut(victim, o.victims[1])
 		o.cluster.Cut(o.victims[1], victim)
-		undo = o.cluster.Heal
-	case workerKill:
-		o.workers.kill(victim, 0)
+		return o.cluster.Heal
 	}
-	o.timeline.logf("%s %v", o.class, o.victims)
-	if lasts == forever || o.class == oneKill || o.class == workerKill {
-		return
-	}
-	o.pause(lasts)
-	undo()
-	o.timeline.logf("the %s ends", o.class)
-	o.burst(10, o.lead(), near)
+	o.workers.kill(victim, 0)
+	return nil
 }

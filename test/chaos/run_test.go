@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"github.com/mpreg/mpreg"
-	"github.com/mpreg/mpreg/internal/testkit"
 	"github.com/mpreg/mpreg/mpregtest"
 )
 
@@ -37,13 +36,9 @@ func (s *scenario) run(t *testing.T, sum *tally) {
 			return nil
 		}),
 	}
-	var common []mpreg.ClientOption
-	if !*logs {
-		common = append(common, mpreg.WithLogger(testkit.Quiet))
-	}
 	c := mpregtest.NewCluster(t, s.nodes, opts...)
 	for _, from := range s.clients {
-		from.connect(c, common)
+		from.connect(c, clientOptions())
 		if from.http != nil {
 			defer from.http.transport.CloseIdleConnections()
 		}

@@ -42,6 +42,8 @@ func (f *function) code(s *mpreg.Server, l *ledger) any {
 	switch {
 	case f.streams:
 		return g.items
+	case f.merges:
+		return g.merge
 	case f.keywords && f.params == rawValues:
 		return func(ctx context.Context, w work, k keywords[mpreg.Value, mpreg.Value]) (result, error) {
 			l.keeper.values("function", k.In, k.Key)
@@ -141,6 +143,19 @@ func (g goFunction) items(ctx context.Context, w work) iter.Seq2[result, error] 
 			yield(result{}, err)
 		}
 	}
+}
+
+// merge returns what a function that takes the whole list would.
+func (g goFunction) merge(ctx context.Context, w work, items iter.Seq2[result, error]) (result, error) {
+	defer g.ledger.begin(w.Key, g.node)()
+	list := []any{}
+	for item, err := range items {
+		if err != nil {
+			return result{}, err
+		}
+		list = append(list, item.tree())
+	}
+	return g.finish(ctx, w, []any{list})
 }
 
 // checkContext retains ctx, and checks that it belongs to the call of w.

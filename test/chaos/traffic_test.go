@@ -2,7 +2,6 @@ package chaos_test
 
 import (
 	"context"
-	"fmt"
 	"math/rand/v2"
 	"slices"
 	"sync"
@@ -13,27 +12,6 @@ import (
 	"github.com/mpreg/mpreg/internal/testkit"
 	"github.com/mpreg/mpreg/mpregtest"
 )
-
-// A transport is how a probe reaches its coordinator.
-type transport string
-
-const (
-	byClient  transport = "a Go client"
-	inProcess transport = "Server.Client"
-	byHTTP    transport = "HTTP"
-)
-
-// A probe is a call of TestAvailability. Its at is when it began.
-type probe struct {
-	*call
-	transport transport
-	nodes     []int            // the coordinator, or all configured nodes of a Go client
-	replies   map[string]error // of a CallAll, by node name
-	rejected  *probe           // an earlier attempt over HTTP, which a stopping node did not execute
-}
-
-// end returns when the probe ended.
-func (p *probe) end() time.Duration { return p.at + p.took }
 
 // anyNode lets traffic choose a probe's coordinator.
 const anyNode = -1
@@ -54,10 +32,7 @@ type traffic struct {
 func newTraffic(ctx context.Context, d *deployment, cluster *mpregtest.Cluster, tl *timeline) *traffic {
 	tr := &traffic{deployment: d, ctx: ctx, r: rand.New(rand.NewPCG(d.seed, 11)), cluster: cluster, timeline: tl}
 	for i := range 4 {
-		var opts []mpreg.ClientOption
-		if !*logs {
-			opts = append(opts, mpreg.WithLogger(testkit.Quiet))
-		}
+		opts := clientOptions()
 		if i%2 == 0 {
 			opts = append(opts, mpreg.WithCodec(codec.CBOR{}))
 		}
@@ -70,6 +45,9 @@ func newTraffic(ctx context.Context, d *deployment, cluster *mpregtest.Cluster, 
 		}
 		tr.clients = append(tr.clients, &caller{nodes: nodes, client: cluster.ClientOf(nodes, opts...)})
 	}
+	if d.class == restarts || d.class == scaling || d.class == oneKill {
+		tr.addDiscoveringClient()
+	}
 	for node := range d.reachable() {
 		h := &httpCaller{urls: []string{"http://" + nodeName(node)}, gentle: true}
 		h.transport.DialContext = cluster.Dial
@@ -78,11 +56,30 @@ func newTraffic(ctx context.Context, d *deployment, cluster *mpregtest.Cluster, 
 	return tr
 }
 
+// addDiscoveringClient adds a client that has only the URL of a victim, and learns of other nodes from it.
+func (tr *traffic) addDiscoveringClient() {
+	if tr.victims[0] >= tr.reachable() {
+		return
+	}
+	nodes := tr.victims[:1]
+	client := tr.cluster.ClientOf(nodes, clientOptions()...)
+	tr.running.Go(func() { _ = client.Ready(tr.ctx) }) // its probes report a failure
+	tr.clients = append(tr.clients, &caller{nodes: nodes, client: client})
+}
+
+// clientOptions returns the options of every Go client.
+func clientOptions() []mpreg.ClientOption {
+	if *logs {
+		return nil
+	}
+	return []mpreg.ClientOption{mpreg.WithLogger(testkit.Quiet)}
+}
+
 // send makes a call after a delay. Unless node is anyNode, that node makes it in process, if it is still
 // running then.
 func (tr *traffic) send(c *call, delay time.Duration, node int) {
 	p := &probe{call: c, transport: oneOf(tr.r, byClient, byClient, inProcess, inProcess, byHTTP)}
-	goOnly := c.graph.shape == callAllShape || c.options.node != ""
+	goOnly := c.graph.shape == callAllShape || c.graph.shape == uploadShape || c.options.node != ""
 	if node != anyNode || goOnly && p.transport == byHTTP {
 		p.transport = inProcess
 	}
@@ -135,52 +132,10 @@ func (tr *traffic) post(p *probe, order []int) {
 	tr.http[p.nodes[0]].do(tr.ctx, p.call)
 }
 
-// do makes the probe's call with a Go client.
-func (p *probe) do(ctx context.Context, client *mpreg.Client) {
-	if p.graph.shape != callAllShape {
-		p.call.do(ctx, client)
-		return
-	}
-	cmd := &p.graph.commands[0]
-	want := cmd.work.compute(cmd.function.name, []any{})
-	p.replies = make(map[string]error)
-	p.perform(ctx, 0, func(ctx context.Context) error {
-		args := cmd.function.arguments(cmd.work, []any{})
-		for reply, err := range mpreg.CallAll[result](ctx, client.With(p.list()...), cmd.function.name, args...) {
-			if reply.Node == "" {
-				return err
-			}
-			if err == nil && reply.Value != want {
-				p.wrong(wrongResult, "%s replied %v, want %v", reply.Node, reply.Value, want)
-			}
-			if p.replies[reply.Node] == nil { // a restarted node may be listed twice
-				p.replies[reply.Node] = err
-			}
-		}
-		return nil
-	})
-}
-
 // wait waits for all probes. Their deadlines limit how long that takes.
 func (tr *traffic) wait() {
 	tr.running.Wait()
 	for _, h := range tr.http {
 		h.transport.CloseIdleConnections()
 	}
-}
-
-// describe returns the probe's request and outcome, and where its commands ran.
-func (p *probe) describe(l *ledger) string {
-	text := fmt.Sprintf("%s, a %s through %s%s at node %v from %v to %v", p.id, p.graph.shape, p.transport, p.route, p.nodes, p.at, p.end())
-	if p.options != (options{}) {
-		text += fmt.Sprintf(", %+v", p.options)
-	}
-	for i := range p.graph.commands {
-		c := &p.graph.commands[i]
-		text += fmt.Sprintf("\n    %s = %s; ran on %v", commandName(i), c.describe(), l.starts(c.work.Key))
-		if c.work.Via != "" {
-			text += fmt.Sprintf(", nested on %v %v", l.starts(c.work.inner().Key), l.starts(c.work.inner().inner().Key))
-		}
-	}
-	return text
 }

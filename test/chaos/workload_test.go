@@ -17,8 +17,10 @@ type workload struct {
 
 // Shapes with a meaning of their own; see also shapes.
 const (
-	callAllShape = "CallAll"
-	streamShape  = "stream"
+	callAllShape   = "CallAll"
+	streamShape    = "stream"
+	uploadShape    = "upload"
+	longMergeShape = "long merge"
 )
 
 // next returns a request without slow commands.
@@ -26,7 +28,7 @@ func (w *workload) next() *call {
 	if w.chainHeavy && w.r.IntN(4) > 0 {
 		return w.newCall("chain", w.chain)
 	}
-	switch w.r.IntN(12) {
+	switch w.r.IntN(13) {
 	case 0:
 		return w.newCall("single", w.single)
 	case 1:
@@ -36,6 +38,9 @@ func (w *workload) next() *call {
 	case 3:
 		return w.newCall("chain", w.chain)
 	case 4, 5:
+		if w.messageBytes > 0 && w.r.IntN(10) == 0 {
+			return w.newCall(longMergeShape, w.longMerge)
+		}
 		return w.newCall("scatter", w.scatter)
 	case 6:
 		return w.newCall("limited", w.overLimit)
@@ -43,6 +48,8 @@ func (w *workload) next() *call {
 		return w.newCall("held", func(g *graph) { w.held(g, upTo(w.r, 3*time.Second)) })
 	case 8:
 		return w.newCall("nested", func(g *graph) { w.nest(w.add(g, oneOf(w.r, w.plain...))) })
+	case 9:
+		return w.newCall(uploadShape, w.upload)
 	}
 	shape := oneOf(w.r, "diamond", "fan-out", "web", "shared")
 	return w.newCall(shape, func(g *graph) { w.mixed(g, shapes[shape](w.r)) })
@@ -58,6 +65,14 @@ func (w *workload) nextSlow() *call {
 		})
 	}
 	return w.newCall("slow held", func(g *graph) { w.held(g, w.slow) })
+}
+
+// nextExposed returns a request whose large result waits for this long, so that a fault can take it away.
+func (w *workload) nextExposed(wait time.Duration) *call {
+	if w.r.IntN(2) == 0 {
+		return w.newCall("held", func(g *graph) { w.held(g, wait) })
+	}
+	return w.newCall("contended", func(g *graph) { w.contended(g, wait) })
 }
 
 // nextHanging returns a request that calls the hanging function once. It has no key, because a key
@@ -91,7 +106,7 @@ func (w *workload) newCall(shape string, build func(*graph)) *call {
 		c.graph.commands[i].work.Key = c.id + "/" + commandName(i)
 	}
 	c.options.idempotent = w.class.abrupt()
-	if shape != callAllShape && !strings.HasSuffix(shape, "chain") {
+	if shape != callAllShape && shape != uploadShape && !strings.HasSuffix(shape, "chain") {
 		w.drawOptions(c)
 	}
 	return c
@@ -180,6 +195,12 @@ func (w *workload) callAll(g *graph) {
 	c.work.Size = 0
 }
 
+// upload adds a command whose caller streams its work's items to it.
+func (w *workload) upload(g *graph) {
+	c := w.add(g, w.merge)
+	c.work.Items = w.r.IntN(6)
+}
+
 // mixed adds commands with these inputs and any options.
 func (w *workload) mixed(g *graph, edges [][]int) {
 	for _, from := range edges {
@@ -229,9 +250,23 @@ func (w *workload) scatter(g *graph) {
 		c.inputs[0].each = true
 		w.steer(g, c)
 	}
-	if w.r.IntN(4) > 0 {
-		w.add(g, oneOf(w.r, w.plain...), len(g.commands)-1)
+	last := len(g.commands) - 1
+	switch w.r.IntN(4) {
+	case 0:
+	case 1:
+		w.add(g, w.merge, last).inputs[0].deep = false
+	default:
+		w.add(g, oneOf(w.r, w.plain...), last)
 	}
+}
+
+// longMerge adds a map whose results fit no argument, and a command that reads them as a stream.
+func (w *workload) longMerge(g *graph) {
+	w.add(g, w.stream).work.Items = 7
+	c := w.add(g, w.plain[0], 0)
+	c.inputs[0].each = true
+	c.work.Size = int(w.messageBytes) * 6 / 10
+	w.add(g, w.merge, 1).inputs[0].deep = false
 }
 
 // overLimit adds more calls of the limited function than a node admits, and two users of their results.
@@ -245,6 +280,18 @@ func (w *workload) overLimit(g *graph) {
 	w.add(g, oneOf(w.r, w.plain...), 1, 2)
 }
 
+// contended adds a large result of the limited function, and two users that wait this long. If several
+// requests lose theirs together, the recomputations exceed the limit.
+func (w *workload) contended(g *graph, wait time.Duration) {
+	load := w.add(g, w.limited)
+	load.work.Size = w.large
+	load.work.Takes = 300 * time.Millisecond
+	w.add(g, oneOf(w.r, w.plain...)).work.Takes = wait
+	for range 2 {
+		w.add(g, oneOf(w.r, w.plain...), 0, 1).inputs[0].field = ""
+	}
+}
+
 // held adds a large result that waits on its node while another command runs for this long. One of its
 // users may time out, which must not affect the other.
 func (w *workload) held(g *graph, wait time.Duration) {
@@ -252,7 +299,7 @@ func (w *workload) held(g *graph, wait time.Duration) {
 	load.work.Size = w.large
 	load.work.Takes = upTo(w.r, time.Second)
 	w.add(g, oneOf(w.r, w.plain...)).work.Takes = wait
-	w.add(g, oneOf(w.r, w.plain...), 1)
+	w.add(g, oneOf(w.r, w.plain...), 1).work.Takes = upTo(w.r, 100*time.Millisecond)
 	w.add(g, oneOf(w.r, w.plain...), 0, 2).inputs[0].field = ""
 	if w.r.IntN(2) == 0 {
 		return
@@ -262,46 +309,4 @@ func (w *workload) held(g *graph, wait time.Duration) {
 	impatient.optional = true
 	impatient.timeout = time.Millisecond + upTo(w.r, 700*time.Millisecond)
 	impatient.work.Takes = time.Second
-}
-
-// width returns how many calls a command makes.
-func (g *graph) width(i int) int {
-	switch c := &g.commands[i]; {
-	case c.shards != nil:
-		return len(c.shards)
-	case !c.maps():
-		return 1
-	case g.commands[c.inputs[0].from].function.streams:
-		return g.commands[c.inputs[0].from].work.Items
-	default:
-		return g.width(c.inputs[0].from)
-	}
-}
-
-// describe returns a command in one line.
-func (c *command) describe() string {
-	var inputs []string
-	for _, in := range c.inputs {
-		inputs = append(inputs, strings.TrimSuffix(commandName(in.from)+"."+in.field, "."))
-	}
-	parts := []string{fmt.Sprintf("%s(%s) takes %v for %d B", c.function.name, strings.Join(inputs, ", "), c.work.Takes, c.work.Size)}
-	note := func(applies bool, format string, args ...any) {
-		if applies {
-			parts = append(parts, fmt.Sprintf(format, args...))
-		}
-	}
-	note(c.function.streams, "%d items", c.work.Items)
-	note(c.locs != nil, "At%v", c.locs)
-	note(c.key > 0, "Key(%d)", c.key)
-	note(c.key == 0, "Key(input)")
-	note(c.prefer != "", "Prefer(%s)", c.prefer)
-	note(c.maps(), "Each")
-	note(c.named, "AtEach%v", c.shards)
-	note(c.shards != nil && !c.named, "AtEach(%s)", shardPattern)
-	note(c.required, "RequireShards")
-	note(c.optional, "Optional(%v)", c.timeout)
-	note(c.work.Via != "", "calls %s", c.work.Via)
-	note(c.work.Deeper != "", "which calls %s", c.work.Deeper)
-	note(c.work.Direct, "through Server.Client")
-	return strings.Join(parts, ", ")
 }
