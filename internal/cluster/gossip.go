@@ -110,6 +110,9 @@ func (c *Cluster) onTimer() {
 		}
 		m.Advance(now)
 	})
+	if tickDue {
+		c.abandonCutLinks()
+	}
 }
 
 // yield lets runnable goroutines go first, above all the links' read loops.

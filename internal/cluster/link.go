@@ -28,11 +28,12 @@ type Link struct {
 	gossiped     bool // the peer has gossiped on this link
 	retired      bool // this node sends no new requests on it
 	retireReason wire.GoawayReason
-	orphan       bool // retired, and the member has no usable link
-	silent       bool // nothing was received for too long
-	gotGoaway    bool // the peer accepts no new requests on it
-	peerDraining bool // the GOAWAY was for a drain
-	removed      bool // the connection has ended
+	orphan       bool      // retired, and the member has no usable link
+	silent       bool      // nothing was received for too long
+	silentSince  time.Time // when silent was last set
+	gotGoaway    bool      // the peer accepts no new requests on it
+	peerDraining bool      // the GOAWAY was for a drain
+	removed      bool      // the connection has ended
 
 	lastUses  uint64    // uses at the last idle check
 	idleSince time.Time // when an idle check last saw activity
@@ -248,7 +249,8 @@ func (c *Cluster) RetireLink(l *Link) {
 }
 
 // markSilent makes calls avoid a member's links. The links stay open and are used again if they
-// receive data. Pending calls keep waiting until the member is declared dead. c.mu must be held.
+// receive data. Pending calls keep waiting until the member is declared dead; see also abandonCutLinks.
+// c.mu must be held.
 func (c *Cluster) markSilent(id string, fx *effects) {
 	m := c.members[id]
 	if m == nil {
@@ -256,12 +258,38 @@ func (c *Cluster) markSilent(id string, fx *effects) {
 	}
 	m.gossipLink = nil
 	for _, l := range m.links {
+		if !l.silent {
+			l.silentSince = time.Now()
+		}
 		l.silent = true
 		l.Peer.MarkSilent()
 	}
 	fx.retired = append(fx.retired, m.chooseBest(c.node.ID)...)
 	if m.state == gossip.Dead {
 		fx.aborted = append(fx.aborted, m.links...)
+	}
+}
+
+// cutTimeout is how long a link stays silent before it counts as cut. A frozen node is declared dead after the same time.
+const cutTimeout = 4 * time.Second
+
+var errCut = rpcerr.New(rpcerr.Unavailable, rpcerr.ExecutedMaybe, "connection stopped responding before the response arrived")
+
+// abandonCutLinks fails the repeatable calls on silent links to members that can be reached in another way. Such a member
+// is never declared dead, so the calls would wait for the keepalive timeout. c.mu must not be held.
+func (c *Cluster) abandonCutLinks() {
+	var cut []*Link
+	c.mu.Lock()
+	for _, m := range c.members {
+		for _, l := range m.links {
+			if l.silent && time.Since(l.silentSince) >= cutTimeout && c.hasRoute(m) {
+				cut = append(cut, l)
+			}
+		}
+	}
+	c.mu.Unlock()
+	for _, l := range cut {
+		l.Peer.AbandonRepeatable(errCut)
 	}
 }
 

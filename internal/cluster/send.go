@@ -25,6 +25,7 @@ var ErrNoLink = rpcerr.New(rpcerr.Unavailable, rpcerr.ExecutedNo, "connection to
 func (c *Cluster) Send(
 	ctx context.Context, m *Member, r *wire.Request, q *route.Query, receiver rpc.Receiver,
 ) (*wire.Response, error) {
+	r.Repeatable = r.Repeatable || r.Fetch != nil
 	if m.best.Load() != nil {
 		response, err := m.Do(ctx, r, receiver)
 		if !errors.Is(err, ErrNoLink) {
@@ -42,6 +43,9 @@ func (c *Cluster) Send(
 	for _, relay := range relays {
 		if ctx.Err() != nil {
 			return nil, err
+		}
+		if c.StateOf(m.ID) == gossip.Dead && !errors.Is(err, errSlowDial) { // it died while earlier relays tried
+			break
 		}
 		if c.connect(ctx, relay, false) != nil {
 			continue
@@ -86,23 +90,34 @@ func (m *Member) Do(ctx context.Context, r *wire.Request, receiver rpc.Receiver)
 	}
 }
 
-// relays returns m's observers, which should have a link to it. Those linked to this node come
-// first; otherwise the order is random. If none is linked, another linked node comes first, so that
-// a call need not wait for a dial to time out. A draining node takes no calls, but still serves a fetch.
+// relays returns the nodes that may relay a request to m, in the order in which to try them. A draining node takes no
+// calls, but still serves a fetch.
 func (c *Cluster) relays(m *Member, q *route.Query, fetch bool) []*Member {
-	if q.Hops >= MaxRelays {
-		return nil
-	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.machine == nil || m.state == gossip.Dead || m.state == gossip.Left && !fetch {
+	if q.Hops >= MaxRelays || m.state == gossip.Left && !fetch {
 		return nil
+	}
+	return c.observersOf(m, q)
+}
+
+// observersOf returns m's observers, except those that have reported it unreachable. Those linked to this node come
+// first; otherwise the order is random. If none is linked, another linked node comes first, so that
+// a call need not wait for a dial to time out. c.mu must be held.
+func (c *Cluster) observersOf(m *Member, q *route.Query) []*Member {
+	if c.machine == nil || m.state == gossip.Dead {
+		return nil
+	}
+	usable := func(relay *Member) bool {
+		// One cut link makes both of its ends suspect, so a suspect counts as long as this node has a link to it.
+		reachable := relay.state == gossip.Alive || relay.state == gossip.Suspect && relay.best.Load() != nil
+		return reachable && relay != m && relay.ID != q.From && !c.machine.Reported(m.ID, relay.ID)
 	}
 	var linked, others []*Member
 	for _, id := range c.machine.Observers(m.ID) {
 		relay := c.members[id]
 		switch {
-		case relay == nil, id == q.From, relay.state != gossip.Alive:
+		case relay == nil, !usable(relay):
 		case relay.best.Load() != nil:
 			linked = append(linked, relay)
 		default:
@@ -111,7 +126,7 @@ func (c *Cluster) relays(m *Member, q *route.Query, fetch bool) []*Member {
 	}
 	if len(linked) == 0 && len(others) > 0 && q.Hops+1 < MaxRelays {
 		for _, relay := range c.members {
-			if relay != m && relay.ID != q.From && relay.state == gossip.Alive && relay.best.Load() != nil {
+			if relay.best.Load() != nil && usable(relay) {
 				linked = append(linked, relay)
 				break
 			}
@@ -121,6 +136,15 @@ func (c *Cluster) relays(m *Member, q *route.Query, fetch bool) []*Member {
 		rand.Shuffle(len(list), func(i, j int) { list[i], list[j] = list[j], list[i] })
 	}
 	return append(linked, others...)
+}
+
+// hasRoute reports whether there is a usable link to m or to a relay for it. c.mu must be held.
+func (c *Cluster) hasRoute(m *Member) bool {
+	if m.best.Load() != nil {
+		return true
+	}
+	relays := c.observersOf(m, new(route.Query))
+	return len(relays) > 0 && relays[0].best.Load() != nil
 }
 
 // retryable applies [rpcerr.Retryable] to err or, if that is nil, to the error in r.

@@ -35,7 +35,7 @@ func (p *Peer) Start(ctx context.Context, x *Pending, r *wire.Request, handler R
 	if deadline, ok := ctx.Deadline(); ok {
 		r.SetTimeout(time.Until(deadline))
 	}
-	x.reply = reply{handler: handler}
+	x.reply = reply{handler: handler, repeatable: r.Repeatable}
 	id, err := p.slots.put(&x.reply)
 	if err != nil {
 		return 0, err

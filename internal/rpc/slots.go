@@ -105,6 +105,18 @@ func (s *slotTable[T]) find(id uint64) *slot[T] {
 	return nil
 }
 
+// ids returns the IDs of the values that match.
+func (s *slotTable[T]) ids(match func(T) bool) (ids []uint64) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for i := range s.slots {
+		if e := &s.slots[i]; e.taken && match(e.value) {
+			ids = append(ids, uint64(e.generation)<<32|uint64(i))
+		}
+	}
+	return ids
+}
+
 // len returns the number of stored values.
 func (s *slotTable[T]) len() int {
 	s.mu.Lock()

@@ -74,6 +74,9 @@ type Request struct {
 	// transport sets it.
 	Size int `json:"-"`
 
+	// Repeatable says that the sending node can send the request again if no response comes. It is not encoded.
+	Repeatable bool `json:"-"`
+
 	// Accept names the codec for results. Empty means JSON.
 	Accept string `json:"-"`
 
