@@ -42,6 +42,7 @@ const MaxHops = 5
 type Choice[R any] struct {
 	Target    *Target[R]
 	Preferred bool // chosen for the call's preferred locs; set by the caller of Choose
+	Sole      bool // the only remote candidate of its rank; not set for a call with a key
 	Probe     bool // the call probes an ejected target; follow up with Health.Record or Release
 }
 
@@ -169,11 +170,13 @@ func (t *Table[R]) chooseAmong(c *candidates[R], lc *localCandidate[R], q *Query
 	case q.Hops >= MaxHops && local == nil:
 		return Choice[R]{}, TooManyHops
 	}
+	sole := n == 1 && local == nil
 	if q.Key != 0 {
 		return t.chooseByKey(local, c, q), Found
 	}
 	if len(q.Holders) > 0 {
 		if choice := t.bestHolder(local, c, q); choice.Target != nil {
+			choice.Sole = sole
 			return choice, Found
 		}
 		if q.RequireHolder {
@@ -182,9 +185,11 @@ func (t *Table[R]) chooseAmong(c *candidates[R], lc *localCandidate[R], q *Query
 	}
 	target, l := t.pick(local, c, n)
 	if l.unmeasured() {
-		return t.chooseUnmeasured(target, local, c, q), Found
+		choice := t.chooseUnmeasured(target, local, c, q)
+		choice.Sole = sole
+		return choice, Found
 	}
-	return Choice[R]{Target: target}, Found
+	return Choice[R]{Target: target, Sole: sole}, Found
 }
 
 // chooseUnmeasured completes a choice that picked an unhealthy or unmeasured target.

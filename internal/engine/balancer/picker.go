@@ -54,7 +54,7 @@ func (p *Picker) PickUnlisted(q *Query, m *cluster.Member, locs []string) Pick {
 // newPick counts the call as in flight at once. Otherwise the rest of a burst would be routed as if its target were idle.
 func (p *Picker) newPick(q *Query, choice cluster.Choice) Pick {
 	choice.Target.Node.AddInFlight(1)
-	pick := Pick{Target: choice.Target, Locs: q.Locs, picker: p, probe: choice.Probe, prefers: len(q.prefer) > 0}
+	pick := Pick{Target: choice.Target, Locs: q.Locs, picker: p, probe: choice.Probe, sole: choice.Sole, prefers: len(q.prefer) > 0}
 	if choice.Preferred {
 		pick.Locs = q.preferredLocs()
 	}
@@ -91,6 +91,14 @@ func (p *Picker) choose(q *Query, tried []*route.Node) (cluster.Choice, error) {
 	default:
 		return cluster.Choice{}, p.notFound(q)
 	}
+}
+
+// HasRemote reports whether a healthy target on another node offers a function with the given locs.
+func (p *Picker) HasRemote(function string, locs []string) bool {
+	q := route.Query{Function: function, Locs: locs, DryRun: true}
+	choice, miss := p.env.Cluster.Routes.Choose(&q, []*route.Node{&p.env.Node.Local})
+	choice.Release(p.env.Node.Clock())
+	return miss == route.Found && (choice.Probe || choice.Target.Healthy())
 }
 
 // chooseNode is choose for a request that names another node.
