@@ -10,6 +10,7 @@ func (p *Peer) AbandonRepeatable(e *rpcerr.Error) {
 	}
 }
 
+// mayRepeat reports whether the call is repeatable, and no stream item has passed in either direction.
 func (r *reply) mayRepeat() bool {
-	return r.repeatable && (r.window == nil || !r.window.started.Load())
+	return r.repeatable && (r.window == nil || !r.window.started.Load()) && (r.input == nil || !r.input.pulled.Load())
 }

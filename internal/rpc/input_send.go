@@ -4,6 +4,7 @@ import (
 	"context"
 	"io"
 	"sync"
+	"sync/atomic"
 
 	"github.com/mpreg/mpreg/internal/link"
 	"github.com/mpreg/mpreg/internal/rpcerr"
@@ -27,11 +28,11 @@ type inputSender struct {
 	cancel   context.CancelFunc
 	credited chan struct{} // signaled when credit has grown
 	running  sync.WaitGroup
+	pulled   atomic.Bool // the peer has pulled, so the function runs; set under mu
 
 	mu       sync.Mutex
 	observer WaitObserver // the claimed source, if it is one
 	credit   int64        // negative after an item that was larger than the remaining credit
-	started  bool         // the peer has pulled, so the function runs
 	stopped  bool
 }
 
@@ -68,10 +69,10 @@ func (s *inputSender) grant(id uint64, credit int64) {
 	if s.stopped {
 		return
 	}
-	first := !s.started
+	first := !s.pulled.Swap(true)
 	var source wire.Source
 	if first {
-		s.started, source = true, s.input.Claim()
+		source = s.input.Claim()
 		s.observer, _ = source.(WaitObserver)
 	}
 	if s.observer != nil {
@@ -149,7 +150,7 @@ func (s *inputSender) stop() (started bool) {
 		return false
 	}
 	s.mu.Lock()
-	s.stopped, started = true, s.started
+	s.stopped, started = true, s.pulled.Load()
 	s.mu.Unlock()
 	s.cancel()
 	s.running.Wait()

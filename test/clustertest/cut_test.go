@@ -3,7 +3,9 @@ package clustertest_test
 import (
 	"context"
 	"fmt"
+	"io"
 	"iter"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -38,6 +40,10 @@ func TestCutConnectionMovesIdempotentCalls(t *testing.T) {
 		"call":   {one, nil, call},
 		"pinned": {one, []mpreg.CallOption{mpreg.OnNode("node-1")}, call},
 		"hedged": {one, []mpreg.CallOption{mpreg.Hedge(time.Minute)}, call},
+		"upload": {func(io.Reader) {}, nil, func(ctx context.Context, c *mpreg.Client) error {
+			_, err := c.Call(ctx, "f", strings.NewReader("data"))
+			return err
+		}},
 		"stream": {stream, nil, func(ctx context.Context, c *mpreg.Client) error {
 			for _, err := range c.Stream(ctx, "f") {
 				if err != nil {
