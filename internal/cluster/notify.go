@@ -2,6 +2,8 @@ package cluster
 
 import (
 	"context"
+	"slices"
+	"sync"
 	"time"
 
 	"github.com/mpreg/mpreg/internal/gossip"
@@ -51,6 +53,11 @@ func (c *Cluster) notify(id string, u *wire.LeaseUpdate) {
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	c.enqueue(m, u)
+}
+
+// enqueue adds u to m's outbox. c.mu must be held.
+func (c *Cluster) enqueue(m *Member, u *wire.LeaseUpdate) {
 	if c.closed || m.state == gossip.Dead {
 		return
 	}
@@ -72,6 +79,7 @@ func (m *Member) sendLeaseFrames(u *wire.LeaseUpdate) bool {
 		return false
 	}
 	l.MarkUsed()
+	m.released.add(u.Release)
 	for _, t := range u.Renew {
 		l.Peer.TrySend(func(f *wire.Frame) { f.Renew(t, u.TTL) })
 	}
@@ -147,6 +155,59 @@ func (c *Cluster) SendLeaseUpdate(ctx context.Context, id string, u *wire.LeaseU
 		return nil
 	}
 	return err
+}
+
+// repeatReleases sends the latest releases again, because m's link has broken or gone silent and may have lost them.
+// Renewals are repeated anyway. c.mu must be held.
+func (c *Cluster) repeatReleases(m *Member) {
+	if tokens := m.released.take(); len(tokens) > 0 {
+		c.enqueue(m, &wire.LeaseUpdate{Release: tokens})
+	}
+}
+
+// releaseMemory exceeds the time in which a link that is cut in either direction goes silent.
+const releaseMemory = 8 * time.Second
+
+// recentReleases remembers the releases that were sent to a member as frames, for at least releaseMemory. Beyond
+// maxBatchTokens in that time, a lost release is left to expiry. The zero value is ready to use.
+type recentReleases struct {
+	mu           sync.Mutex // acquired after Cluster.mu
+	older, newer []wire.Token
+	since        time.Time // when newer was begun
+}
+
+func (r *recentReleases) add(tokens []wire.Token) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.forgetOld()
+	if len(r.newer) < maxBatchTokens {
+		r.newer = append(r.newer, tokens...)
+	}
+}
+
+// take removes and returns all tokens.
+func (r *recentReleases) take() []wire.Token {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.forgetOld()
+	tokens := slices.Concat(r.older, r.newer)
+	r.older = nil
+	r.newer = nil
+	return tokens
+}
+
+// forgetOld begins a new list if the current one is old enough. r.mu must be held.
+func (r *recentReleases) forgetOld() {
+	age := time.Since(r.since)
+	if age < releaseMemory {
+		return
+	}
+	r.older = r.newer
+	if age >= 2*releaseMemory {
+		r.older = nil
+	}
+	r.newer = nil
+	r.since = time.Now()
 }
 
 // FlushLeaseUpdates waits until the queued renewals and releases are sent or given up, or ctx is done.
