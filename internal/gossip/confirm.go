@@ -65,7 +65,7 @@ func (m *Machine) checkConfirmation(id string) {
 		return
 	}
 	r := m.view.byID[id]
-	lacking := r != nil && r.live() && r.meta.version < c.version && !m.leaving()
+	lacking := r != nil && r.live() && r.meta.version < c.version
 	if (lacking || len(c.children) > 0) && m.now-c.started < confirmTimeout {
 		return
 	}

@@ -29,7 +29,7 @@ func (m *Machine) backOff(d *dialState) {
 // is set, a failure counts against r.
 func (m *Machine) dial(r *record, failureIsEvidence bool) {
 	d := &r.dialing
-	if d.inFlight || m.now < d.notBefore || !r.dialable() || r == m.self || m.leaving() || m.links.get(r.id) != nil {
+	if d.inFlight || m.now < d.notBefore || !r.dialable() || r == m.self || m.links.get(r.id) != nil {
 		return
 	}
 	d.inFlight, d.failureIsEvidence, d.incarnation = true, failureIsEvidence, r.stamp.Incarnation

@@ -6,12 +6,10 @@ import "time"
 func (m *Machine) scheduleReconcile() { m.reconcileAt = min(m.reconcileAt, m.now+reconcileDelay) }
 
 // reconcile aligns the links with the view: it dials missing links, reports unused ones
-// and then sends the queued pulls.
+// and then sends the queued pulls. A leaving node does so too, because the requests that it
+// still runs may need nodes that join later.
 func (m *Machine) reconcile() {
 	m.reconcileAt = never
-	if m.leaving() {
-		return
-	}
 	wanted := m.wantedPeers()
 	for _, l := range m.links.sorted {
 		r := m.view.byID[l.id]
@@ -77,7 +75,7 @@ func (m *Machine) handleMissingLink(r *record) {
 	if missing > missingLinkTimeout && !r.dialing.inFlight {
 		m.reportUnreachable(r, false)
 	}
-	if m.self.id < r.id || !m.self.dialable() || missing >= dialGracePeriod {
+	if m.self.id < r.id || !m.self.onRings() || missing >= dialGracePeriod {
 		m.dial(r, true)
 	}
 }

@@ -1,6 +1,7 @@
 package gossip_test
 
 import (
+	"slices"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
@@ -98,8 +99,8 @@ func TestRefutationsAreBounded(t *testing.T) {
 	}
 }
 
-// TestLeave: a node that leaves says so at once, is not revived, and asks for nothing
-// more.
+// TestLeave: a node that leaves says so at once, is not revived and reports no other node. It restores
+// its links, which its running requests need, but looks for no new ones.
 func TestLeave(t *testing.T) {
 	l := newFixture("self")
 	l.m.SetSeeds(l.now, []string{"ws://seed"})
@@ -125,8 +126,15 @@ func TestLeave(t *testing.T) {
 	if s := l.state("self"); s != gossip.Left {
 		t.Errorf("%v", s)
 	}
-	if len(l.out.Dials) > 0 {
-		t.Errorf("it dials %v", l.out.Dials)
+	var dialed []string
+	for _, d := range l.out.Dials {
+		dialed = append(dialed, d.Node+d.Seed)
+		if s := l.state(d.Node); s != gossip.Alive {
+			t.Errorf("%s is %v", d.Node, s)
+		}
+	}
+	if !slices.Equal(dialed, ids(5)) {
+		t.Errorf("it dials %v", dialed)
 	}
 }
 

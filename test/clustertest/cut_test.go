@@ -41,7 +41,7 @@ func TestCutConnectionMovesIdempotentCalls(t *testing.T) {
 		"pinned": {one, []mpreg.CallOption{mpreg.OnNode("node-1")}, call},
 		"hedged": {one, []mpreg.CallOption{mpreg.Hedge(time.Minute)}, call},
 		"upload": {func(io.Reader) {}, nil, func(ctx context.Context, c *mpreg.Client) error {
-			_, err := c.Call(ctx, "f", strings.NewReader("data"))
+			_, err := c.Call(ctx, "f", mpreg.Input(strings.NewReader("data")))
 			return err
 		}},
 		"stream": {stream, nil, func(ctx context.Context, c *mpreg.Client) error {
