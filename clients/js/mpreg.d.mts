@@ -219,8 +219,13 @@ declare class Worker {
    * loaded, or the client is closed. After stop, it may never settle.
    */
   readonly ready: Promise<void>;
-  /** Unregisters the functions and waits for their running calls. Calls that have not started go to other workers. */
-  stop(): Promise<void>;
+  /**
+   * Unregisters the functions and waits for their running calls. Calls that have not started go to other workers.
+   * Fan-outs report a shard that no other worker provides as missing, unless retire is set.
+   */
+  stop(options?: {
+    retire?: boolean;
+  }): Promise<void>;
 }
 /**
  * A client of a cluster. It connects on first use, and moves to another node when its node is lost or drains.

@@ -2656,11 +2656,11 @@ class Registry {
   }
 
   /** Unregisters a stopped worker, and returns when the nodes have received the responses to its calls. */
-  async withdraw(worker) {
+  async withdraw(worker, retire) {
     if (this.#active().length === 0)
       this.#stopWaiting();
     const sessions = [...this.#sessions.values()].filter((session) => session.announced.delete(worker));
-    await Promise.all(sessions.map((session) => confirmation(session.link, this.#goodbye(session, worker))));
+    await Promise.all(sessions.map((session) => confirmation(session.link, this.#goodbye(session, worker, retire))));
     await Promise.all(Array.from(worker.calls, (call) => call.settled));
     // An older node may send a call just after it has confirmed the GOODBYE. That call is declined meanwhile.
     await Promise.all(sessions.map(({ link }) => confirmation(link, link.roundTrip())));
@@ -2834,15 +2834,17 @@ class Registry {
     link.release();
   }
 
-  async #goodbye(session, worker) {
+  async #goodbye(session, worker, retire) {
     const others = [...session.announced];
     // What another worker provides too stays registered, or the node would fail the calls that it has queued.
     const kept = new Set(others.flatMap(({ registrations }) => registrations.map(identity)));
     const gone = worker.registrations.filter((registration) => !kept.has(identity(registration)));
     // An entry without locs also matches the registrations of other workers, so these are repeated afterwards.
     const names = new Set(worker.registrations.map(({ name }) => name));
-    const offers = others.length > 0 ? gone.map(({ name, locs }) => ({ fun: name, locs })) : undefined;
-    const confirmed = offers?.length === 0 ? undefined : notice(session.link, "GOODBYE", { offers });
+    // A GOODBYE that names functions retires their shards, unless it says that they are exiting.
+    const offers = others.length > 0 || retire ? gone.map(({ name, locs }) => ({ fun: name, locs })) : undefined;
+    const exiting = offers && !retire ? true : undefined;
+    const confirmed = offers?.length === 0 ? undefined : notice(session.link, "GOODBYE", { offers, exiting });
     const affected = others.filter((other) => other.registrations.some(({ name }) => names.has(name)));
     await Promise.all([confirmed, ...affected.map((other) => this.#hello(session, other))]);
   }
@@ -3270,9 +3272,12 @@ class Worker {
       void this.#load(pools);
   }
 
-  /** Unregisters the functions and waits for their running calls. Calls that have not started go to other workers. */
-  async stop() {
-    await this.leave();
+  /**
+   * Unregisters the functions and waits for their running calls. Calls that have not started go to other workers.
+   * Fan-outs report a shard that no other worker provides as missing, unless retire is set.
+   */
+  async stop(options) {
+    await this.leave(Boolean(options?.retire));
     await Promise.all(Array.from(this.calls, (call) => call.finished));
   }
 
@@ -3280,9 +3285,9 @@ class Worker {
    * Like stop, but does not wait for functions whose calls were canceled.
    * @internal
    */
-  leave() {
+  leave(retire = false) {
     this.#halt(); // ready does not reject, or a program that awaits it would crash in the middle of its shutdown
-    return (this.#left ??= this.#registry.withdraw(this));
+    return (this.#left ??= this.#registry.withdraw(this, retire));
   }
 
   /**

@@ -82,10 +82,12 @@ func (c *Cluster) updateCatalog(m *Member, parts, deltas []string) {
 				c.Routes.Apply(&m.Node, nil, before, d)
 			}
 			c.former.addChange(before, d, m.name)
-			c.retireChanged(&m.offers, d)
-			if m.offers.apply(d); d.SetsResources {
-				c.retireAll(&m.offers)
+			c.lost.retireChanged(before, d, exitedAt(m.ID, d.Absences))
+			m.offers.apply(d)
+			if d.SetsResources {
+				c.lost.retireAll(m.offers.all(), nil)
 			}
+			c.learnAbsences(m, d.Absences)
 		}
 		return
 	}
@@ -96,9 +98,10 @@ func (c *Cluster) updateCatalog(m *Member, parts, deltas []string) {
 		c.Routes.Replace(&m.Node, nil, m.offers.all(), next)
 	}
 	c.former.add(removedOffers(m.offers.all(), next), m.offers.base().Resources, m.name, unregistered)
-	c.retireAll(&m.offers)
+	c.lost.retireAll(m.offers.all(), exitedAt(m.ID, next.Absences))
 	m.offers = memberOffers{catalog: next}
-	c.retireAll(&m.offers)
+	c.lost.retireAll(next, nil)
+	c.learnAbsences(m, next.Absences)
 }
 
 // logInvalidCatalog logs an undecodable catalog, which no node of this version sends. m keeps its

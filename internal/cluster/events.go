@@ -16,7 +16,7 @@ func (c *Cluster) handleEvent(e gossip.Event, fx *effects) {
 	m := c.ensureMember(e.ID)
 	if e.Kind == gossip.Forgotten {
 		c.removeRoutes(m)
-		delete(c.lost, m)
+		c.lost.demote(m.ID)
 		c.unpublish(m)
 		m.known = false
 		c.dropDirectory()

@@ -12,14 +12,21 @@ type touchedOffer struct {
 	name      string
 	locs      []string
 	announced bool // it existed at the last TakeDelta
+	vacated   bool // its last worker has exited
 }
 
 // TakeDelta returns the changes since its last call. The first call starts tracking and returns an
 // empty delta, so the caller must then read the full catalog.
 func (r *Registry) TakeDelta() *wire.Delta {
+	d, _ := r.TakeChanges()
+	return d
+}
+
+// TakeChanges is TakeDelta, and also returns the offers that are gone because their last worker exited.
+func (r *Registry) TakeChanges() (d *wire.Delta, vacated []wire.OfferKey) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	d := new(wire.Delta)
+	d = new(wire.Delta)
 	for _, key := range slices.Sorted(maps.Keys(r.touched)) {
 		t := r.touched[key]
 		switch o := r.exact(t.name, t.locs); {
@@ -28,9 +35,24 @@ func (r *Registry) TakeDelta() *wire.Delta {
 		case t.announced:
 			d.Removed = append(d.Removed, wire.OfferKey{Name: t.name, Locs: t.locs})
 		}
+		if t.vacated {
+			vacated = append(vacated, wire.OfferKey{Name: t.name, Locs: t.locs})
+		}
 	}
 	r.touched = make(map[string]touchedOffer)
-	return d
+	return d, vacated
+}
+
+// Vacated returns the vacated offers that the next TakeChanges will return.
+func (r *Registry) Vacated() (vacated []wire.OfferKey) {
+	r.mu.RLock()
+	defer r.mu.RUnlock()
+	for _, t := range r.touched {
+		if t.vacated {
+			vacated = append(vacated, wire.OfferKey{Name: t.name, Locs: t.locs})
+		}
+	}
+	return vacated
 }
 
 // touch records that o was added or, if announced is set, removed. r.mu must be held.
@@ -38,11 +60,14 @@ func (r *Registry) touch(o *Offer, announced bool) {
 	if r.touched == nil {
 		return
 	}
-	key := o.name + "\x00" + locsKey(o.Locs)
-	if _, ok := r.touched[key]; !ok {
-		r.touched[key] = touchedOffer{o.name, o.Locs, announced}
+	key := touchKey(o.name, o.Locs)
+	if earlier, ok := r.touched[key]; ok {
+		announced = earlier.announced
 	}
+	r.touched[key] = touchedOffer{name: o.name, locs: o.Locs, announced: announced}
 }
+
+func touchKey(name string, locs []string) string { return name + "\x00" + locsKey(locs) }
 
 // Catalog returns all offers in wire form, unsorted.
 func (r *Registry) Catalog() *wire.Catalog {

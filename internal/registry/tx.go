@@ -1,5 +1,7 @@
 package registry
 
+import "github.com/mpreg/mpreg/internal/wire"
+
 // Tx gives exclusive access to a registry during [Registry.Update]. All locs must come from
 // [LocSet].
 type Tx struct {
@@ -36,6 +38,17 @@ func (tx *Tx) Set(name string, locs []string, f *Function) {
 		r.add(r.newOffer(name, locs, f))
 	}
 	tx.changed = true
+}
+
+// MarkVacated records that offers were removed because their last worker exited, and not to retire them.
+func (tx *Tx) MarkVacated(offers []wire.OfferKey) {
+	for _, o := range offers {
+		key := touchKey(o.Name, o.Locs)
+		if t, ok := tx.registry.touched[key]; ok {
+			t.vacated = true
+			tx.registry.touched[key] = t
+		}
+	}
 }
 
 // CheckCapacity returns an error if this many additional offers and locs would overflow the

@@ -1,6 +1,7 @@
 package wire
 
 import (
+	"cmp"
 	"encoding/binary"
 	"strings"
 
@@ -12,6 +13,7 @@ import (
 type Catalog struct {
 	Resources []string // locs (labels) shared by all of the node's functions
 	Functions []Offer
+	Absences  []Absence
 }
 
 // Offer is a function registered under one set of locs. A function has one offer per set.
@@ -47,23 +49,25 @@ func (c *Catalog) validate() *rpcerr.Error {
 	var b fieldChecker
 	b.names("resources", c.Resources, MaxLocs)
 	b.offers("functions", c.Functions)
-	return b.err
+	return cmp.Or(b.err, validateAbsences(c.Absences))
 }
 
 // validate applies the catalog limits to a delta.
 func (d *Delta) validate() *rpcerr.Error {
 	var b fieldChecker
 	b.names("resources", d.Resources, MaxLocs)
-	b.atMost("removed", len(d.Removed), MaxOffers, "entries")
-	for i := range d.Removed {
-		b.at("removed", i)
-		if b.key(d.Removed[i].Name, d.Removed[i].Locs); b.err != nil {
-			return b.err
-		}
+	b.keys("removed", d.Removed)
+	b.offers("added", d.Added)
+	return cmp.Or(b.err, validateAbsences(d.Absences))
+}
+
+func (b *fieldChecker) keys(field string, list []OfferKey) {
+	b.atMost(field, len(list), MaxOffers, "entries")
+	for i := 0; i < len(list) && b.err == nil; i++ {
+		b.at(field, i)
+		b.key(list[i].Name, list[i].Locs)
 	}
 	b.at("", 0)
-	b.offers("added", d.Added)
-	return b.err
 }
 
 func (b *fieldChecker) offers(field string, list []Offer) {
@@ -105,6 +109,9 @@ func AppendCatalog(dst []byte, c *Catalog) ([]byte, error) {
 	var t tableWriter
 	t.set(c.Resources)
 	t.offers(c.Functions)
+	if len(c.Absences) > 0 {
+		t.absences(c.Absences)
+	}
 	return t.appendTo(dst), nil
 }
 
@@ -115,6 +122,7 @@ func DecodeCatalog(text string) (*Catalog, error) {
 	d := tableReader{stringReader: stringReader{label: catalogLabel, rest: text}}
 	d.tables()
 	c := &Catalog{Resources: d.set("resources"), Functions: d.offers("functions")}
+	c.Absences, _ = d.tags()
 	if err := d.end(); err != nil {
 		return nil, err
 	}

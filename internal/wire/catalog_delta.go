@@ -10,7 +10,9 @@ type Delta struct {
 	Resources     []string // replaces Catalog.Resources if SetsResources is true
 	SetsResources bool
 	Removed       []OfferKey
-	Added         []Offer // each replaces any existing offer with the same key
+	Added         []Offer   // each replaces any existing offer with the same key
+	Absences      []Absence // replaces Catalog.Absences if SetsAbsences is true
+	SetsAbsences  bool
 }
 
 // OfferKey uniquely identifies an offer within a catalog. The order of Locs is
@@ -39,6 +41,10 @@ func (c *Catalog) Apply(d *Delta) *Catalog {
 		changes[string(scratch)] = i
 	}
 	next := &Catalog{Resources: c.Resources, Functions: make([]Offer, 0, len(c.Functions)+len(d.Added))}
+	next.Absences = c.Absences
+	if d.SetsAbsences {
+		next.Absences = d.Absences
+	}
 	if d.SetsResources {
 		next.Resources = d.Resources
 	}
@@ -74,6 +80,10 @@ func MergeDeltas(deltas []*Delta) *Delta {
 	for _, c := range deltas {
 		if c.SetsResources {
 			d.Resources, d.SetsResources = c.Resources, true
+		}
+		if c.SetsAbsences {
+			d.Absences = c.Absences
+			d.SetsAbsences = true
 		}
 		for _, key := range c.Removed {
 			scratch = appendKey(scratch[:0], key.Name, key.Locs)
@@ -123,12 +133,11 @@ func AppendDelta(dst []byte, d *Delta) ([]byte, error) {
 		t.uvarint(0)
 		t.set(nil)
 	}
-	t.uvarint(len(d.Removed))
-	for i := range d.Removed {
-		t.str(d.Removed[i].Name)
-		t.set(d.Removed[i].Locs)
-	}
+	t.keys(d.Removed)
 	t.offers(d.Added)
+	if d.SetsAbsences {
+		t.absences(d.Absences)
+	}
 	return t.appendTo(dst), nil
 }
 
@@ -149,6 +158,7 @@ func DecodeDelta(text string) (*Delta, error) {
 	}
 	d.Removed = in.keys("removed")
 	d.Added = in.offers("added")
+	d.Absences, d.SetsAbsences = in.tags()
 	if err := in.end(); err != nil {
 		return nil, err
 	}
@@ -156,6 +166,14 @@ func DecodeDelta(text string) (*Delta, error) {
 		return nil, catalogError(deltaLabel, err)
 	}
 	return d, nil
+}
+
+func (t *tableWriter) keys(list []OfferKey) {
+	t.uvarint(len(list))
+	for i := range list {
+		t.str(list[i].Name)
+		t.set(list[i].Locs)
+	}
 }
 
 func (d *tableReader) keys(field string) []OfferKey {

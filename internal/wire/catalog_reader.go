@@ -181,12 +181,16 @@ func (d *tableReader) set(field string) []string {
 	return nil
 }
 
-// end reads the final TLVs, of which none are defined yet, and rejects trailing bytes.
-func (d *tableReader) end() error {
+// tags reads the final TLVs, and reports whether they include a list of absences.
+func (d *tableReader) tags() (absences []Absence, found bool) {
 	const minSize = 2
 	for range d.count("tlvs", minSize) {
 		tag := d.uvarint("tlvs")
-		d.bytes("tlvs")
+		value := d.bytes("tlvs")
+		if tag == tagAbsences && d.err == nil {
+			absences = d.absences(value)
+			found = true
+		}
 		if tag%2 == 0 && d.err == nil {
 			d.fail("tlvs", "has unknown required tag %d", tag)
 		}
@@ -194,6 +198,11 @@ func (d *tableReader) end() error {
 			break
 		}
 	}
+	return absences, found
+}
+
+// end rejects trailing bytes, and returns the first error.
+func (d *tableReader) end() error {
 	if len(d.rest) > 0 {
 		d.reject("%d trailing bytes", len(d.rest))
 	}

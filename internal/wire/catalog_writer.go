@@ -13,6 +13,8 @@ type tableWriter struct {
 	sets    map[string]int // one-based indexes, keyed by encoded set
 
 	stringTable, setTable, body []byte
+
+	tlv []byte // the only TLV, or nil
 }
 
 // str interns s and writes its index.
@@ -62,13 +64,16 @@ func (t *tableWriter) intern(s string) int {
 	return len(t.strings)
 }
 
-// appendTo appends the version, the tables, the body and an empty TLV list.
+// appendTo appends the version, the tables, the body and the TLV list.
 func (t *tableWriter) appendTo(dst []byte) []byte {
-	dst = slices.Grow(dst, 16+len(t.stringTable)+len(t.setTable)+len(t.body))
+	dst = slices.Grow(dst, 16+len(t.stringTable)+len(t.setTable)+len(t.body)+len(t.tlv))
 	dst = binary.AppendUvarint(append(dst, catalogVersion), uint64(len(t.strings)))
 	dst = append(dst, t.stringTable...)
 	dst = binary.AppendUvarint(dst, uint64(len(t.sets)))
 	dst = append(dst, t.setTable...)
 	dst = append(dst, t.body...)
-	return append(dst, 0)
+	if t.tlv == nil {
+		return append(dst, 0)
+	}
+	return append(append(dst, 1), t.tlv...)
 }

@@ -84,9 +84,20 @@ func (p *Pool) assignNumber(w *Worker) {
 	}
 }
 
+// Goodbye removes the offers that a worker's GOODBYE names.
+func (p *Pool) Goodbye(w *Worker, goodbye *wire.WorkerNotice) {
+	p.remove(w, goodbye.Offers, goodbye.Exiting)
+}
+
 // Unregister withdraws offers of w. An offer without locs matches all offers of that name; a nil
 // slice matches all offers. It returns the offers that no other worker has.
 func (p *Pool) Unregister(w *Worker, offers []wire.WorkerOffer) (gone []wire.OfferKey) {
+	return p.remove(w, offers, false)
+}
+
+// remove implements Unregister. Only a worker that names its offers and is not exiting retires their shards:
+// every worker that shuts down cleanly removes all of them at once.
+func (p *Pool) remove(w *Worker, offers []wire.WorkerOffer, exiting bool) (gone []wire.OfferKey) {
 	sets := make(map[string][][]string) // by name
 	for _, o := range offers {
 		if len(o.Locs) > 0 {
@@ -105,9 +116,13 @@ func (p *Pool) Unregister(w *Worker, offers []wire.WorkerOffer) (gone []wire.Off
 			}
 			delete(w.groups, g)
 			g.remove(w)
-			if p.publish(tx, g); tx.Get(g.name, g.locs) == nil {
+			p.publish(tx, g)
+			if tx.Get(g.name, g.locs) == nil {
 				gone = append(gone, wire.OfferKey{Name: g.name, Locs: g.locs})
 			}
+		}
+		if exiting || offers == nil {
+			tx.MarkVacated(gone)
 		}
 	})
 	return gone

@@ -77,7 +77,7 @@ func TestMissingShards(t *testing.T) {
 			c.Node(2).Restart()
 			c.WaitConverged()
 			testkit.Must(t, c.Node(2).Stop())
-		}, []string{"s=0", "s=1"}, nil},
+		}, []string{"s=0", "s=1"}, []string{"s=2"}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

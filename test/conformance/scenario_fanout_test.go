@@ -1,6 +1,7 @@
 package conformance_test
 
 import (
+	"errors"
 	"slices"
 	"strings"
 
@@ -123,4 +124,31 @@ func missingShard(c *cell) {
 	got = c.do(graph(cmd))
 	c.wantError(got, mpreg.Unavailable, no)
 	c.wantDetails(got, details{"missing_shards": []string{"shard=lost"}})
+}
+
+func stoppedShard(c *cell) {
+	c.ownCluster(mpreg.Config{})
+	// The caller contacts a node that knows of the provider only from gossip.
+	coordinator := c.addNode(settings{}, false)
+	testkit.Must(c, coordinator.Register("last-loc", func() string { return "kept" }, "shard=kept"))
+	c.awaitCatalogs()
+	e := c.endpoint(callerToken)
+	e.urls = []string{coordinator.URL()}
+	e.node = coordinator.Server
+	c.connect(e)
+	c.host.drain(c.T)
+	testkit.Eventually(c, "the shards have no provider", func() bool {
+		_, err := coordinator.Client().With(mpreg.At("shard=a")).Call(c.ctx, "last-loc")
+		e, ok := errors.AsType[*mpreg.Error](err)
+		return ok && e.Code == mpreg.NotFound && e.Node == coordinator.Name() && e.Details["hop"] == nil
+	})
+
+	cmd := atEach("last-loc", "shard=*")
+	for _, cmd.RequireShards = range []int{0, 1} {
+		got := c.do(graph(cmd))
+		c.wantResult(got, []string{"kept"})
+		c.wantLeftOut(got, "each shard=a unavailable", "each shard=b unavailable", "each shard=c unavailable")
+	}
+	cmd.RequireShards = 2
+	c.wantError(c.do(graph(cmd)), mpreg.Unavailable, no)
 }

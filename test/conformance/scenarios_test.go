@@ -77,6 +77,7 @@ var scenarios = []scenario{
 	{"partial/element", elementFallback, "A fallback replaces one element of a map, and the response names it."},
 	{"partial/shard", shardFallback, "The response names each shard with a fallback, and each pattern without a match."},
 	{"partial/missing-shard", missingShard, "A shard whose last provider has died is reported, or is an error if required."},
+	{"partial/stopped-shard", stoppedShard, "One whose last node or worker has stopped is reported too, and is an error only if too few remain."},
 	{"partial/deadline", fallbackAfterDeadline, "No fallback is used once the request's own deadline has passed."},
 
 	{"stream/order", streamOrder, "Items arrive in order, once each."},

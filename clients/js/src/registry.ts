@@ -68,10 +68,10 @@ export class Registry implements WorkerListener {
   }
 
   /** Unregisters a stopped worker, and returns when the nodes have received the responses to its calls. */
-  async withdraw(worker: Worker): Promise<void> {
+  async withdraw(worker: Worker, retire: boolean): Promise<void> {
     if (this.#active().length === 0) this.#stopWaiting();
     const sessions = [...this.#sessions.values()].filter((session) => session.announced.delete(worker));
-    await Promise.all(sessions.map((session) => confirmation(session.link, this.#goodbye(session, worker))));
+    await Promise.all(sessions.map((session) => confirmation(session.link, this.#goodbye(session, worker, retire))));
     await Promise.all(Array.from(worker.calls, (call) => call.settled));
     // An older node may send a call just after it has confirmed the GOODBYE. That call is declined meanwhile.
     await Promise.all(sessions.map(({ link }) => confirmation(link, link.roundTrip())));
@@ -221,15 +221,17 @@ export class Registry implements WorkerListener {
     link.release();
   }
 
-  async #goodbye(session: Session, worker: Worker): Promise<void> {
+  async #goodbye(session: Session, worker: Worker, retire: boolean): Promise<void> {
     const others = [...session.announced];
     // What another worker provides too stays registered, or the node would fail the calls that it has queued.
     const kept = new Set(others.flatMap(({ registrations }) => registrations.map(identity)));
     const gone = worker.registrations.filter((registration) => !kept.has(identity(registration)));
     // An entry without locs also matches the registrations of other workers, so these are repeated afterwards.
     const names = new Set(worker.registrations.map(({ name }) => name));
-    const offers = others.length > 0 ? gone.map(({ name, locs }) => ({ fun: name, locs })) : undefined;
-    const confirmed = offers?.length === 0 ? undefined : notice(session.link, "GOODBYE", { offers });
+    // A GOODBYE that names functions retires their shards, unless it says that they are exiting.
+    const offers = others.length > 0 || retire ? gone.map(({ name, locs }) => ({ fun: name, locs })) : undefined;
+    const exiting = offers && !retire ? true : undefined;
+    const confirmed = offers?.length === 0 ? undefined : notice(session.link, "GOODBYE", { offers, exiting });
     const affected = others.filter((other) => other.registrations.some(({ name }) => names.has(name)));
     await Promise.all([confirmed, ...affected.map((other) => this.#hello(session, other))]);
   }

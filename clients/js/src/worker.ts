@@ -97,9 +97,12 @@ export class Worker {
     if (this.state === "loading") void this.#load(pools);
   }
 
-  /** Unregisters the functions and waits for their running calls. Calls that have not started go to other workers. */
-  async stop(): Promise<void> {
-    await this.leave();
+  /**
+   * Unregisters the functions and waits for their running calls. Calls that have not started go to other workers.
+   * Fan-outs report a shard that no other worker provides as missing, unless retire is set.
+   */
+  async stop(options?: { retire?: boolean }): Promise<void> {
+    await this.leave(Boolean(options?.retire));
     await Promise.all(Array.from(this.calls, (call) => call.finished));
   }
 
@@ -107,9 +110,9 @@ export class Worker {
    * Like stop, but does not wait for functions whose calls were canceled.
    * @internal
    */
-  leave(): Promise<void> {
+  leave(retire = false): Promise<void> {
     this.#halt(); // ready does not reject, or a program that awaits it would crash in the middle of its shutdown
-    return (this.#left ??= this.#registry.withdraw(this));
+    return (this.#left ??= this.#registry.withdraw(this, retire));
   }
 
   /**

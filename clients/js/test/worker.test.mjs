@@ -182,7 +182,8 @@ test("stop waits for running calls, declines new ones, and leaves another offer 
   await peer.sync();
   let stopped = false;
   const stop = worker.stop().then(() => { stopped = true; });
-  assert.deepEqual((await peer.answer()).server, { what: "GOODBYE", offers: [{ fun: "slow", locs: [] }, { fun: "shared", locs: [] }] });
+  const offers = [{ fun: "slow", locs: [] }, { fun: "shared", locs: [] }];
+  assert.deepEqual((await peer.answer()).server, { what: "GOODBYE", offers, exiting: true });
   assert.deepEqual((await peer.answer()).server.offers, [{ fun: "shared", locs: ["x"], max_concurrent: 0 }]);
   peer.call("w2", "shared");
   assert.deepEqual(summary(await peer.next()), ["w2", 1012, "no"]);
@@ -227,6 +228,15 @@ test("SIGTERM finishes the running calls and exits, despite a hung canceled call
   peer.succeed(nested, "finished");
   assert.deepEqual(summary(await peer.next()), ["w2", "finished"]);
   assert.equal((await child.ended).status, 0);
+});
+
+test("a worker names its functions to retire their shards", async (t) => {
+  for (const [options, fields] of [[undefined, {}], [{ retire: true }, { offers: [{ fun: "f", locs: ["shard=0"] }] }]]) {
+    const { worker, peer } = await registered(t, { f: { locs: ["shard=0"], run() {} } });
+    const stop = worker.stop(options);
+    assert.deepEqual((await peer.answer()).server, { what: "GOODBYE", ...fields });
+    await stop;
+  }
 });
 
 test("SIGTERM is left to a program that has its own handler", async (t) => {

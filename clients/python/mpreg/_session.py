@@ -66,9 +66,12 @@ class Session:
             if error:
                 raise Error(error["code"], f"cannot register functions: {error['message']}", error.get("details"))
 
-    async def leave(self) -> None:
+    async def leave(self, *, retire: bool = False) -> None:
         """Unregisters the functions, finishes the calls, and closes the connection when their responses are written."""
-        if not await self._ask({"what": "GOODBYE"}) and self._older_node:
+        goodbye: dict[str, Any] = {"what": "GOODBYE"}
+        if retire:  # only a GOODBYE that names the functions retires their shards
+            goodbye["offers"] = [{"fun": name} for name in self._registrations]
+        if not await self._ask(goodbye) and self._older_node:
             await asyncio.wait([self.connection.closed], timeout=_LINGER)
             await self._ask({"what": "STATUS"})  # whose response follows every call that was sent meanwhile
         while not all(execution.abandoned for execution in self._calls.values()):

@@ -53,6 +53,7 @@ class Worker:
         self._sessions: list[Session] = []  # the last is the current one; the others are finishing their calls
         self._leaving, self._stopped = asyncio.Event(), asyncio.Event()
         self._stopped.set()
+        self._retire = False
 
     async def serve(self) -> None:
         """Serves until leave is called, and reconnects whenever necessary. It raises Error if retrying cannot help.
@@ -72,7 +73,7 @@ class Worker:
             await _first_of(registering, leaving)
             registering.cancel()
             await _first_of(registering)
-            await asyncio.gather(*(session.leave() for session in self._sessions))
+            await asyncio.gather(*(session.leave(retire=self._retire) for session in self._sessions))
             await self.cluster.close()
             if not registering.cancelled():
                 registering.result()
@@ -83,8 +84,12 @@ class Worker:
                 session.connection.abort("the worker has stopped")
             self._stopped.set()
 
-    async def leave(self) -> None:
-        """Unregisters the functions, waits for the running calls, and ends serve."""
+    async def leave(self, *, retire: bool = False) -> None:
+        """Unregisters the functions, waits for the running calls, and ends serve.
+
+        Fan-outs report a shard that no other worker provides as missing, unless retire is set.
+        """
+        self._retire = self._retire or retire
         self._leaving.set()
         await self._stopped.wait()
 

@@ -318,6 +318,11 @@ class WorkerTest(unittest.IsolatedAsyncioTestCase):
         self.assertEqual(gate.calls, ["a", "a done", "b", "b done"])
         self.assertIn("lost the connection to ws://node: reset", self.records[0].getMessage())
 
+    async def test_retiring_worker_names_its_functions(self):
+        node = await self.start(ping)
+        _, goodbye = await asyncio.gather(self.worker.leave(retire=True), node.confirm("GOODBYE"))
+        self.assertEqual(goodbye, {"what": "GOODBYE", "offers": [{"fun": "ping"}]})
+
     async def test_leave_finishes_calls(self):
         gate = Gate()
         node = await self.start(ping, gate.wait)

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/mpreg/mpreg/internal/cluster"
 	"github.com/mpreg/mpreg/internal/engine/job"
 	"github.com/mpreg/mpreg/internal/observe"
 	"github.com/mpreg/mpreg/internal/registry"
@@ -27,11 +28,11 @@ const (
 
 // A shardSet is what the locs and patterns of a fan-out match at one moment.
 type shardSet struct {
-	locs      []string          // distinct, in the order of the results
-	patterns  []string          // distinct
-	unmatched []string          // patterns that match no provided loc, and required names that nobody provides
-	lost      map[string]string // matching locs whose last provider has died, with that provider's name
-	unsynced  bool              // the routing table may lack offers of live members
+	locs      []string                // distinct, in the order of the results
+	patterns  []string                // distinct
+	unmatched []string                // patterns that match no provided loc, and required names that nobody provides
+	lost      map[string]cluster.Loss // matching locs whose last provider has gone
+	unsynced  bool                    // the routing table may lack offers of live members
 }
 
 // FindShards returns the shards of a fan-out over locs, and those shards and patterns that have no provider.
@@ -62,8 +63,7 @@ func FindShards(ctx context.Context, j *job.Job, cmd *wire.Command) (shards []st
 		missing(pattern, err)
 	}
 	for _, loc := range set.lostLocs() {
-		missing(loc, rpcerr.New(rpcerr.Unavailable, rpcerr.ExecutedNo,
-			"shard %q is missing: its last provider, node %q, has died", loc, set.lost[loc]))
+		missing(loc, rpcerr.New(rpcerr.Unavailable, rpcerr.ExecutedNo, "shard %q is missing: %s", loc, set.lost[loc]))
 	}
 	return set.locs, leftOut, nil
 }
@@ -98,7 +98,7 @@ func matchShards(j *job.Job, cmd *wire.Command) (set shardSet) {
 	if hasPattern || checkNames {
 		known = viewShards(j, cmd)
 	}
-	set.lost = make(map[string]string)
+	set.lost = make(map[string]cluster.Loss)
 	lost := slices.Sorted(maps.Keys(known.lost))
 	seen := make(map[string]bool)
 	expanded := make(map[string]bool)
@@ -118,8 +118,8 @@ func matchShards(j *job.Job, cmd *wire.Command) (set shardSet) {
 			}
 		case checkNames && !provided:
 			matches = nil
-			if node, died := known.lost[loc]; died {
-				set.lost[loc] = node
+			if loss, ok := known.lost[loc]; ok {
+				set.lost[loc] = loss
 			}
 		}
 		if len(matches) == 0 {
@@ -132,7 +132,7 @@ func matchShards(j *job.Job, cmd *wire.Command) (set shardSet) {
 			}
 		}
 	}
-	maps.DeleteFunc(set.lost, func(loc, _ string) bool { return seen[loc] })
+	maps.DeleteFunc(set.lost, func(loc string, _ cluster.Loss) bool { return seen[loc] })
 	set.unsynced = known.unsynced && (hasPattern || len(set.unmatched) > 0)
 	return set
 }
@@ -149,9 +149,9 @@ func withPrefix(sorted []string, prefix string) []string {
 
 // A shardView is what this node knows about the locs at which a command can run.
 type shardView struct {
-	provided []string          // sorted
-	lost     map[string]string // locs whose last provider has died, with that provider's name
-	unsynced bool              // the routing table may lack offers of live members
+	provided []string                // sorted
+	lost     map[string]cluster.Loss // locs that a provider has taken with it
+	unsynced bool                    // the routing table may lack offers of live members
 }
 
 func viewShards(j *job.Job, cmd *wire.Command) (view shardView) {
@@ -160,6 +160,9 @@ func viewShards(j *job.Job, cmd *wire.Command) (view shardView) {
 		node = m.ID
 	}
 	local := node == j.Node.ID || node == j.Node.Name()
+	if local {
+		node = j.Node.ID
+	}
 	view.unsynced = !local && !j.Cluster.HasAllCatalogs() // first, so that no catalog arrives unnoticed
 	add := func(all []string) {
 		if !slices.ContainsFunc(cmd.Locs, func(loc string) bool { return !slices.Contains(all, loc) }) {
@@ -171,11 +174,17 @@ func viewShards(j *job.Job, cmd *wire.Command) (view shardView) {
 	}
 	j.Cluster.Routes.EachLocs(cmd.Function, node, add)
 	view.provided = registry.SortedSet(view.provided)
-	view.lost = j.Cluster.LostLocs(cmd.Function, node, cmd.Locs) // last, so that no death goes unnoticed
+	view.lost = j.Cluster.LostLocs(cmd.Function, node, cmd.Locs) // last, so that no loss goes unnoticed
 	return view
 }
 
 func (s *shardSet) lostLocs() []string { return slices.Sorted(maps.Keys(s.lost)) }
+
+// crashedLocs returns the lost shards whose provider this node saw die. The others may have been retired by stopping
+// their provider, so only their number decides whether a set is complete.
+func (s *shardSet) crashedLocs() []string {
+	return slices.DeleteFunc(s.lostLocs(), func(loc string) bool { return !s.lost[loc].Crashed })
+}
 
 // checkPattern returns the error for a pattern that matches nothing, or may match more than this node knows.
 func (s *shardSet) checkPattern(cmd *wire.Command, pattern string) *rpcerr.Error {
@@ -194,7 +203,11 @@ func (s *shardSet) checkPattern(cmd *wire.Command, pattern string) *rpcerr.Error
 // checkRequired returns an error if the caller requires a complete set of shards and this one is not.
 func (s *shardSet) checkRequired(cmd *wire.Command) *rpcerr.Error {
 	required := cmd.Options.RequireShards
-	if required == 0 || len(s.locs) >= required && len(s.lost)+len(s.unmatched) == 0 && !s.unsynced {
+	if required == 0 {
+		return nil
+	}
+	crashed := s.crashedLocs()
+	if len(s.locs) >= required && len(crashed)+len(s.unmatched) == 0 && !s.unsynced {
 		return nil
 	}
 	reason := s.describeLost()
@@ -205,8 +218,8 @@ func (s *shardSet) checkRequired(cmd *wire.Command) *rpcerr.Error {
 	}
 	err := rpcerr.New(rpcerr.Unavailable, rpcerr.ExecutedNo, "incomplete fan-out: found %d shards, and at least %d are required%s",
 		len(s.locs), required, reason).WithDetail(rpcerr.DetailRequiredShards, int64(required))
-	if len(s.lost) > 0 {
-		err = err.WithDetail(rpcerr.DetailMissingShards, s.lostLocs())
+	if len(crashed) > 0 {
+		err = err.WithDetail(rpcerr.DetailMissingShards, crashed)
 	}
 	return err
 }
@@ -215,13 +228,17 @@ func (s *shardSet) checkRequired(cmd *wire.Command) *rpcerr.Error {
 func (s *shardSet) describeLost() string {
 	const maxNames = 8
 	lost := s.lostLocs()
+	fate := "died"
+	if len(s.crashedLocs()) < len(lost) {
+		fate = "gone"
+	}
 	switch {
 	case len(lost) == 0:
 		return ""
 	case len(lost) > maxNames:
-		return fmt.Sprintf("; the last providers of %q and %d more have died", lost[:maxNames], len(lost)-maxNames)
+		return fmt.Sprintf("; the last providers of %q and %d more have %s", lost[:maxNames], len(lost)-maxNames, fate)
 	}
-	return fmt.Sprintf("; the last providers of %q have died", lost)
+	return fmt.Sprintf("; the last providers of %q have %s", lost, fate)
 }
 
 // checkPatterns returns an error if a pattern of a required command matches nothing.
