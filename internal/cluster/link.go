@@ -191,6 +191,9 @@ func (c *Cluster) RemoveLink(l *Link, cause error) {
 		reason = gossip.Closed
 	}
 	m.lost = len(m.links) == 0 && reason == gossip.Lost
+	if reason == gossip.Lost {
+		c.repeatReleases(m)
+	}
 	var fx effects
 	var orphans []*Link
 	if m.best.Load() == nil {
@@ -265,6 +268,7 @@ func (c *Cluster) markSilent(id string, fx *effects) {
 		l.Peer.MarkSilent()
 	}
 	fx.retired = append(fx.retired, m.chooseBest(c.node.ID)...)
+	c.repeatReleases(m)
 	if m.state == gossip.Dead {
 		fx.aborted = append(fx.aborted, m.links...)
 	}
