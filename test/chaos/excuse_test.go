@@ -2,6 +2,7 @@ package chaos_test
 
 import (
 	"slices"
+	"time"
 
 	"github.com/mpreg/mpreg"
 )
@@ -66,11 +67,8 @@ var excuses = []excuse{
 		name:   "hung provider",
 		reason: "only timeouts show that a function hangs on a node, and only further calls show whether it has recovered",
 		applies: func(o *oracle, f failure) bool {
-			if o.hanging == nil || f.cause == nil || f.cause.Code != mpreg.DeadlineExceeded {
-				return false
-			}
-			hung := slices.DeleteFunc(slices.Clone(o.probes), func(p *probe) bool { return p.err == nil || !o.hanging.hang.blocked(p.id) })
-			return slices.Contains(hung[:min(len(hung), maxHung)], f.probe)
+			timedOut := f.cause != nil && f.cause.Code == mpreg.DeadlineExceeded
+			return timedOut && o.class == oneHang && o.mayHaveHung(f.probe)
 		},
 	},
 }
@@ -82,6 +80,21 @@ func (g *graph) streamsInput() bool { return g.shape == uploadShape || g.shape =
 // limitedCapacity is how many calls of a limited function a node runs and queues.
 const limitedCapacity = 4
 
-// maxHung is how many of the hangProbes may time out: 11 until a provider counts as failing, and then the
-// samples that look for its recovery. Routing that ignored the hang would lose a third or more.
-const maxHung = 22
+// What routing needs to detect a hang and its end, according to the manual.
+const (
+	failuresToAvoid = 11               // consecutive timeouts until a provider counts as failing
+	sampleEvery     = 32               // an avoided provider still receives one call in this many
+	sampleInterval  = 15 * time.Second // and one when its latest result is this old
+)
+
+// mayHaveHung reports whether p is among the few probes that the hanging function may cost. Routing that
+// ignored the hang would lose a third of them or more.
+func (o *oracle) mayHaveHung(p *probe) bool {
+	allowed := failuresToAvoid + hangOverlap + hangProbes/sampleEvery + int(p.at/sampleInterval)
+	for _, earlier := range o.probes[:slices.Index(o.probes, p)] {
+		if earlier.err != nil && o.hanging.hang.blocked(earlier.id) {
+			allowed--
+		}
+	}
+	return allowed > 0 && o.hanging.hang.blocked(p.id)
+}

@@ -191,8 +191,10 @@ func (o *operator) move() {
 	delete(f.offers, from)
 }
 
-// hangProbes is how many probes call the hanging function.
-const hangProbes = 100
+const (
+	hangProbes  = 100 // how many probes call the hanging function
+	hangOverlap = 4   // how many of them begin before the first can time out
+)
 
 // hang makes the function hang, and calls it through one coordinator, because each learns by itself.
 func (o *operator) hang() {
@@ -201,7 +203,7 @@ func (o *operator) hang() {
 		shape = oneOf(o.r, "chain", "chain", "bulk")
 	}
 	coordinator := o.r.IntN(o.nodes)
-	interval := o.deadline(o.workload.nextHanging(shape)) / 4
+	interval := o.deadline(o.workload.nextHanging(shape)) / hangOverlap
 	for range oneOf(o.r, 0, 20) { // the coordinator may have seen it work
 		o.traffic.send(o.workload.nextHanging(shape), 0, coordinator)
 		o.pause(o.trips(1))
