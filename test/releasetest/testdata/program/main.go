@@ -37,6 +37,10 @@ func main() {
 		err = whoami(ctx, args[0], args[1], args[2])
 	case "search": // URL
 		err = search(ctx, args[0])
+	case "service": // NUMBER
+		err = serveService(ctx, args[0])
+	case "traffic": // URLS-OF-EACH-SERVICE...
+		err = traffic(ctx, args)
 	case "config":
 		err = printConfig()
 	default:
