@@ -109,4 +109,8 @@ func TestExpectsMetadata(t *testing.T) {
 	want("while metadata is pulled", true)
 	l.advance(6 * time.Second)
 	want("when it is overdue", false)
+	l.deliver("a", &wire.Gossip{Records: []wire.Record{recordOf("c", 1)}})
+	want("with another new node", true)
+	l.drop("a", gossip.Lost)
+	want("without a link", false)
 }

@@ -13,8 +13,8 @@ const (
 	metadataTimeout = 10 * time.Second
 )
 
-// ExpectsMetadata reports whether the view is known to lack metadata that should arrive soon. A seed that could not be
-// reached promises none.
+// ExpectsMetadata reports whether the view is known to lack metadata that should arrive soon. An isolated node
+// expects none, except from seeds that it has yet to try.
 func (m *Machine) ExpectsMetadata(now time.Duration) bool {
 	untried := func(s *seed) bool { return !s.tried && now-s.added < firstContactTimeout && m.unexplored(s) }
 	unknown := func(l *link) bool { return m.view.byID[l.id] == nil && now-l.upSince < firstContactTimeout }
@@ -22,10 +22,13 @@ func (m *Machine) ExpectsMetadata(now time.Duration) bool {
 		overdue := r.pull.state != pullNone && now-r.pull.since >= metadataTimeout
 		return r.live() && r.meta.version < r.announced && !overdue
 	}
-	return m.eager() && slices.ContainsFunc(m.seeds, untried) ||
-		slices.ContainsFunc(m.links.sorted, unknown) ||
-		m.AwaitsMembers(now) ||
-		slices.ContainsFunc(m.view.sorted, stale)
+	switch {
+	case m.eager() && slices.ContainsFunc(m.seeds, untried):
+		return true
+	case len(m.links.sorted) == 0:
+		return false
+	}
+	return slices.ContainsFunc(m.links.sorted, unknown) || m.AwaitsMembers(now) || slices.ContainsFunc(m.view.sorted, stale)
 }
 
 // ExpectsLinks reports whether the local node cannot be dialed and is still connecting to its observers, which are to
