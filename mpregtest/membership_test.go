@@ -309,3 +309,13 @@ func TestSlowCluster(t *testing.T) {
 		agree(t, c, c.Nodes()...)
 	})
 }
+
+func TestConvergedNodesAreReady(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		for _, node := range mpregtest.NewCluster(t, 5, mpregtest.Latency(100*time.Millisecond)).Nodes() {
+			if !node.Server().Status().Ready {
+				t.Errorf("%s is not ready", node.Name())
+			}
+		}
+	})
+}

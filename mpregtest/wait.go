@@ -1,13 +1,17 @@
 package mpregtest
 
 import (
+	"context"
 	"fmt"
 	"maps"
+	"net/http"
+	"net/http/httptest"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/mpreg/mpreg"
+	"github.com/mpreg/mpreg/internal/httpapi"
 )
 
 const (
@@ -29,7 +33,7 @@ const (
 // as alive a node that is stopped, killed, frozen or in another partition. Nor may it still
 // list one as suspect, unless it is isolated and so cannot confirm the failure. The views of
 // frozen nodes are ignored. WaitConverged also waits until nodes and clients have noticed their
-// lost connections.
+// lost connections, and until nodes that are joining pass their readiness probe.
 //
 // Call it after Kill, Restart, Partition, Register or SetResources before relying on the change
 // across the cluster. A client may still need to reconnect afterwards; see
@@ -134,11 +138,15 @@ type view struct {
 	id      string
 	part    int               // its connected component, or noPart
 	members map[string]string // the registrations of alive members, by ID
+	joining bool              // it has met its peers, but is not ready yet
 	suspect []string          // the names of suspect members
 }
 
 func newView(name string, s *mpreg.Server) view {
 	v := view{name: name, id: s.ID(), members: make(map[string]string)}
+	probe := httptest.NewRecorder()
+	s.ServeReady(probe, httptest.NewRequestWithContext(context.Background(), http.MethodGet, "/readyz", nil))
+	v.joining = strings.HasPrefix(probe.Body.String(), httpapi.Exchanging)
 	for _, m := range s.Members() {
 		switch m.State {
 		case mpreg.MemberAlive:
@@ -152,6 +160,9 @@ func newView(name string, s *mpreg.Server) view {
 
 // doubts lists the errors in v. gone maps the IDs of stopped or killed servers to node names.
 func (v view) doubts(others []view, gone map[string]string) (doubts []string) {
+	if v.joining {
+		doubts = append(doubts, v.name+" is not ready yet")
+	}
 	alone := true
 	for _, other := range others {
 		if doubt := v.doubt(other); doubt != "" {

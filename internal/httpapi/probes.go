@@ -17,6 +17,9 @@ func (h *Handler) ServeReady(w http.ResponseWriter, _ *http.Request) {
 	h.writeProbe(w, reason == "", reason)
 }
 
+// Exchanging is the [Handler.NotReadyReason] of a node that has met its peers, and will soon be ready.
+const Exchanging = "node is exchanging function lists with its peers"
+
 // NotReadyReason returns why the node should not receive calls, or "" if it is ready.
 func (h *Handler) NotReadyReason() string {
 	switch {
@@ -35,7 +38,7 @@ func (h *Handler) NotReadyReason() string {
 		return "supervised workers have not registered their functions yet"
 	}
 	if !h.cluster.Exchanged() {
-		return "node is exchanging function lists with its peers"
+		return Exchanging
 	}
 	return ""
 }
