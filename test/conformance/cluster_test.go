@@ -77,6 +77,13 @@ func (c *cluster) addHost() host {
 }
 
 func (c *cluster) addNode(s settings, withFunctions bool) *node {
+	n := c.startNode(s, withFunctions)
+	c.awaitCatalogs()
+	return n
+}
+
+// startNode is like addNode, but does not wait for the node to join.
+func (c *cluster) startNode(s settings, withFunctions bool) *node {
 	cfg, opts := s.config, []mpreg.ServerOption(nil)
 	cfg.Name = fmt.Sprint("node-", len(c.nodes))
 	cfg.HandshakeTimeout, cfg.WriteTimeout = testkit.Patience, testkit.Patience // outlast stalls of the machine
@@ -93,7 +100,6 @@ func (c *cluster) addNode(s settings, withFunctions bool) *node {
 	}
 	n.serve(c.owner)
 	c.nodes = append(c.nodes, n)
-	c.awaitCatalogs()
 	return n
 }
 

@@ -35,6 +35,11 @@ var scenarios = []scenario{
 	{"drain/coordinator", drainCoordinator, "A draining node finishes its calls and rejects new ones."},
 	{"drain/server-client", drainServerClient, "A running function can call through `Server.Client` while its node drains."},
 	{"drain/executor", drainExecutor, "A draining executor finishes its calls while new ones run elsewhere."},
+	{"availability/joining", joiningCoordinator, "A node that has just started waits for the functions of the others."},
+	{"availability/ready", readyReplacement, "Once a new provider is ready, the old one can stop."},
+	{"availability/connection", brokenConnection, "An idempotent call survives a broken connection to its only provider."},
+	{"availability/chain", chainInDrain, "A draining node leaves the rest of a chain to another provider."},
+	{"availability/handover", resultOutlivesHolder, "A large result outlives the drain of the node that holds it."},
 	{"drain/failover", drainFailover, "A client moves to its next URL and keeps its running calls."},
 	{"drain/timeout", drainTimeout, "After `DrainTimeout`, running calls are canceled and fail."},
 
@@ -172,6 +177,10 @@ var exclusions = []exclusion{
 		[]string{"limits/arguments"},
 		[]string{"go-cbor", "cli", "python", "python-blocking", "javascript", remote, worker, pythonWorker, javascriptWorker, secured},
 		"The request is expensive, so it runs once per decoder: frames, JSON and HTTP.",
+	},
+	{
+		[]string{"availability/*"},
+		[]string{local, worker, pythonWorker, javascriptWorker}, "The scenario is about calls between nodes.",
 	},
 	{
 		[]string{"access/*", "credentials/*", "input/denied"},
