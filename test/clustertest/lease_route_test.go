@@ -20,7 +20,8 @@ import (
 const (
 	storedSize   = 20_000
 	routeLatency = 20 * time.Millisecond
-	promptStop   = 3 * time.Second // of fake time; a drain that waits for a lease to expire takes at least 20 s
+	promptStop   = 3 * time.Second  // of fake time; a drain that waits for a lease to expire takes at least 20 s
+	cutNoticed   = 10 * time.Second // by then, what a cut connection has lost was sent again
 )
 
 // A routeCluster runs graphs whose stored results wait for a slow command. Every node provides every function under
@@ -102,7 +103,7 @@ func (c *routeCluster) start(graphs ...slowGraph) (finish func()) {
 	return func() {
 		c.t.Helper()
 		running.Wait()
-		testkit.Pass(promptStop)
+		testkit.Pass(cutNoticed)
 		holdsNothing(c.t, c.Cluster)
 	}
 }
@@ -177,11 +178,13 @@ func TestStoredResultSurvivesCut(t *testing.T) {
 		at       time.Duration
 		drain    time.Duration // after the cut; 0 for none
 	}{
-		"renewals":          {from: coordinator, to: holder, at: time.Second},
-		"renewals, one way": {from: coordinator, to: holder, at: 9 * time.Second, oneWay: true},
-		"fetch":             {from: consumer, to: holder, at: time.Second},
-		"fetch in flight":   {from: consumer, to: holder, at: wait},
-		"handover":          {from: coordinator, to: holder, at: time.Second, drain: 20 * time.Second},
+		"renewals":           {from: coordinator, to: holder, at: time.Second},
+		"renewals, one way":  {from: coordinator, to: holder, at: 9 * time.Second, oneWay: true},
+		"fetch":              {from: consumer, to: holder, at: time.Second},
+		"fetch in flight":    {from: consumer, to: holder, at: wait},
+		"handover":           {from: coordinator, to: holder, at: time.Second, drain: 20 * time.Second},
+		"handover in flight": {from: coordinator, to: holder, at: time.Second, drain: time.Millisecond},
+		"release in flight":  {from: coordinator, to: holder, at: wait},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -196,7 +199,7 @@ func TestStoredResultSurvivesCut(t *testing.T) {
 					testkit.Pass(row.drain)
 					stopped := testkit.Later(func() (any, error) { return nil, c.Node(holder).Stop() })
 					defer func() { testkit.Must(t, (<-stopped).Err) }()
-					testkit.Pass(2 * promptStop)
+					testkit.Pass(cutNoticed)
 					if n := c.Node(holder).Server().Status().Leases.Count; n != 0 {
 						t.Errorf("the draining node still holds %d results", n)
 					}
