@@ -33,6 +33,22 @@ func takesAsStream(j *job.Job, index int, b *plan.Binding) bool {
 	return found
 }
 
+// AwaitConsumers waits for the catalogs that are on their way, if a required consumer of a fan-out's list has no provider
+// yet. Only a provider's signature tells whether the list can be fed to it, and thereby how large it may grow.
+func (t *Table) AwaitConsumers(ctx context.Context, r *Record) {
+	j := t.job
+	unknown := func(consumer int) bool {
+		cmd := &j.Request.Commands[consumer]
+		for range j.Cluster.Routes.Shapes(cmd.Function, cmd.Locs, "") {
+			return false
+		}
+		return !t.fallbacks.Optional(consumer)
+	}
+	if j.Cluster.ExpectsCatalogs() && slices.ContainsFunc(j.Plan.Steps[r.Index].Consumers, unknown) {
+		_ = j.Cluster.AwaitCatalogs(ctx) // the elements report a context that is done
+	}
+}
+
 // feeds reports whether the list is fed to the command with the given index, in which b refers to it.
 func (l *List) feeds(index int, b *plan.Binding) bool {
 	j := l.table.job
