@@ -76,8 +76,12 @@ func (c *Cluster) AwaitWithdrawals() {
 	alone := !c.hasLinks()
 	c.mu.Unlock()
 	c.apply(fx)
-	if wait > 0 && !alone {
-		time.Sleep(wait)
+	if wait <= 0 || alone {
+		return
+	}
+	select {
+	case <-time.After(wait):
+	case <-c.node.Context().Done():
 	}
 }
 
