@@ -193,3 +193,28 @@ func TestFanOutForReleasedClients(t *testing.T) {
 		check("[{old-0} {old-2}] [shard=1] true\n", `{"n":[3,3]}`)
 	})
 }
+
+// TestMissingShardsAmongReleasedNodes checks that today's coordinator reports the shards of a released node that has
+// stopped and of an exited worker, and that released nodes still read the catalog that lists them.
+func TestMissingShardsAmongReleasedNodes(t *testing.T) {
+	eachRelease(t, func(t *testing.T, old, _ *version) {
+		coordinator, nodes := shardedCluster(t, old)
+		worker := testkit.RegisterWorker(t, coordinator.URL(), `{"fun":"seen","locs":["shard=w"]}`)
+		worker.Exchange(`{"what":"GOODBYE"}`, `{"role":"server-response","u":"h","r":"GONE","error":null}`)
+		testkit.Must(t, worker.Close())
+		nodes[1].leave()
+		testkit.Eventually(t, "both shards are reported", func() bool {
+			r := mpreg.NewRequest()
+			each := r.Add("seen").AtEach("shard=*")
+			resp, err := coordinator.Client().Do(t.Context(), r)
+			return err == nil && slices.Equal(resp.Missing(each), []string{"shard=1", "shard=w"})
+		})
+
+		coordinator.MustRegister("later", func() {})
+		newcomer := serve(t, old, "old-3", settings{peers: nodes[:1]})
+		for _, n := range []*node{nodes[0], newcomer} { // one applies the changes, and the other pulls the catalog
+			_, err := testkit.Connect(t, n.url, mpreg.WaitForRoute(), mpreg.Timeout(patience)).Call(t.Context(), "later")
+			testkit.Must(t, err)
+		}
+	})
+}
