@@ -73,7 +73,8 @@
 // explains that, it sends the hashes of its 64 record buckets (512 B). The peer responds
 // with a digest: the stamps in the differing buckets, about 20 B each. The receiver then
 // sends the records the peer lacks and requests those it lacks itself. A node starts one
-// comparison at a time, and serves 5 per second per link with a burst of 4. Tombstones
+// comparison at a time, except on a new link while it knows at most 16 nodes, and serves 5
+// per second per link with a burst of 4. Tombstones
 // are not hashed, because they expire at different times on different nodes. Repair sends
 // a tombstone only to a peer that considers the node alive.
 //

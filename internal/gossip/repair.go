@@ -28,7 +28,10 @@ func (m *Machine) maybeRepair(root uint64, l *link) {
 	if l.comparedAt >= 0 && m.now-l.comparedAt < maxRepairDelay && m.now-m.changedAt < settleTime {
 		return
 	}
-	if m.repairLink != nil && m.now-m.repairStart < repairTimeout && m.links.get(m.repairLink.id) == m.repairLink {
+	// A node with a small view may be joining, and the peer in the running comparison may know no more than it does.
+	urgent := l.comparedAt < 0 && m.view.live <= maxMeshSize
+	running := m.repairLink != nil && m.now-m.repairStart < repairTimeout && m.links.get(m.repairLink.id) == m.repairLink
+	if running && !urgent {
 		return
 	}
 	l.comparedAt = m.now

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync"
 	"testing"
 	"time"
 
@@ -140,6 +141,29 @@ func TestFrozenPeerDelaysReadinessBriefly(t *testing.T) {
 			if took := untilReady(t, c.Node(2).Server()); took > 5*time.Second {
 				t.Errorf("ready after %v of simulated time", took)
 			}
+		})
+	}
+}
+
+// TestNodesJoinTogether restarts two nodes at once, which are also each other's seeds.
+func TestNodesJoinTogether(t *testing.T) {
+	const nodes = 8
+	for trial := range 10 { // the order of their connections varies
+		inBubble(t, fmt.Sprint(trial), func(t *testing.T) {
+			c := mpregtest.NewCluster(t, nodes, mpregtest.Seeds(3), mpregtest.Latency(10*time.Millisecond))
+			c.Node(nodes-1).Server().MustRegister("f", func() {})
+			testkit.Must(t, errors.Join(c.Node(0).Stop(), c.Node(1).Stop()))
+			c.Node(0).Restart()
+			c.Node(1).Restart()
+			var calls sync.WaitGroup
+			for _, node := range c.Nodes()[:2] {
+				calls.Go(func() {
+					if _, err := node.Server().Client().Call(t.Context(), "f"); err != nil {
+						t.Error(err)
+					}
+				})
+			}
+			calls.Wait()
 		})
 	}
 }
