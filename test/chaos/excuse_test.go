@@ -12,6 +12,7 @@ type failure struct {
 	*probe
 	cause *mpreg.Error // nil if the probe was late or its result wrong
 	node  int          // the node of a CallAll whose reply failed or is missing; otherwise anyNode
+	late  bool         // it succeeded after its bound
 	text  string
 }
 
@@ -39,6 +40,20 @@ var excuses = []excuse{
 			begun := f.items > 0 || f.graph.streamsInput() && len(o.ledger.starts(last.work.Key)) > 0
 			interrupted := begun && f.cause != nil && f.cause.Code == mpreg.Unavailable
 			return interrupted && o.class.abrupt() && o.timeline.eventful(f.at, f.end())
+		},
+	},
+	{
+		name:   "stalled stream",
+		reason: "a stream that had begun cannot move, so it waits for a freeze or cut that ends before the keepalive timeout",
+		applies: func(o *oracle, f failure) bool {
+			streams := f.graph.shape == streamShape || f.graph.streamsInput()
+			last := f.graph.commands[len(f.graph.commands)-1]
+			if !f.late || !streams || len(o.ledger.starts(last.work.Key)) != 1 {
+				return false
+			}
+			healthy := o.healthyTime(f.graph)
+			stalled := o.timeline.eventful(f.at, f.at+healthy) && o.timeline.eventful(f.end()-healthy, f.end())
+			return stalled && (o.class == oneFreeze || o.class == oneCut)
 		},
 	},
 	{
@@ -83,14 +98,13 @@ const limitedCapacity = 4
 // What routing needs to detect a hang and its end, according to the manual.
 const (
 	failuresToAvoid = 11               // consecutive timeouts until a provider counts as failing
-	sampleEvery     = 32               // an avoided provider still receives one call in this many
+	randomSamples   = 12               // an avoided provider still receives one call in 32, at random; more are very unlikely
 	sampleInterval  = 15 * time.Second // and one when its latest result is this old
 )
 
-// mayHaveHung reports whether p is among the few probes that the hanging function may cost. Routing that
-// ignored the hang would lose a third of them or more.
+// mayHaveHung reports whether p is among the few probes that the hanging function may cost.
 func (o *oracle) mayHaveHung(p *probe) bool {
-	allowed := failuresToAvoid + hangOverlap + hangProbes/sampleEvery + int(p.at/sampleInterval)
+	allowed := failuresToAvoid + hangOverlap + randomSamples + int(p.at/sampleInterval)
 	for _, earlier := range o.probes[:slices.Index(o.probes, p)] {
 		if earlier.err != nil && o.hanging.hang.blocked(earlier.id) {
 			allowed--

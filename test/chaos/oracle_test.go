@@ -55,13 +55,14 @@ func (o *oracle) failures(p *probe) (all []failure) {
 		all = o.failures(p.rejected)
 	}
 	if p.err != nil {
-		return append(all, failure{p, p.err, anyNode, fmt.Sprintf("failed: %v %v", p.err, p.err.Details)})
+		return append(all, failure{probe: p, cause: p.err, node: anyNode, text: fmt.Sprintf("failed: %v %v", p.err, p.err.Details)})
 	}
 	for _, bad := range p.bad {
-		all = append(all, failure{p, nil, anyNode, "wrong: " + bad.text})
+		all = append(all, failure{probe: p, node: anyNode, text: "wrong: " + bad.text})
 	}
 	if bound := o.bound(p, o.timeline, o.competitors(p)); p.took > bound {
-		all = append(all, failure{p, nil, anyNode, fmt.Sprintf("late: took %v, want at most %v", p.took, bound)})
+		text := fmt.Sprintf("late: took %v, want at most %v", p.took, bound)
+		all = append(all, failure{probe: p, node: anyNode, late: true, text: text})
 	}
 	if p.graph.shape == callAllShape {
 		all = append(all, o.missingReplies(p)...)
@@ -76,9 +77,9 @@ func (o *oracle) missingReplies(p *probe) (all []failure) {
 		cause, _ := errors.AsType[*mpreg.Error](err)
 		switch {
 		case err != nil:
-			all = append(all, failure{p, cause, node, fmt.Sprintf("CallAll failed on %s: %v", nodeName(node), err)})
+			all = append(all, failure{probe: p, cause: cause, node: node, text: fmt.Sprintf("CallAll failed on %s: %v", nodeName(node), err)})
 		case !replied && p.graph.commands[0].function.providedBy(node):
-			all = append(all, failure{p, nil, node, fmt.Sprintf("CallAll has no reply from %s", nodeName(node))})
+			all = append(all, failure{probe: p, node: node, text: fmt.Sprintf("CallAll has no reply from %s", nodeName(node))})
 		}
 	}
 	return all
