@@ -42,7 +42,7 @@ const MaxHops = 5
 type Choice[R any] struct {
 	Target    *Target[R]
 	Preferred bool // chosen for the call's preferred locs; set by the caller of Choose
-	Sole      bool // the only remote candidate of its rank; not set for a call with a key
+	Sole      bool // the only remote candidate of its rank
 	Probe     bool // the call probes an ejected target; follow up with Health.Record or Release
 }
 
@@ -170,26 +170,30 @@ func (t *Table[R]) chooseAmong(c *candidates[R], lc *localCandidate[R], q *Query
 	case q.Hops >= MaxHops && local == nil:
 		return Choice[R]{}, TooManyHops
 	}
-	sole := n == 1 && local == nil
+	choice := t.chooseEligible(local, c, n, q)
+	if choice.Target == nil {
+		return choice, NotOffered
+	}
+	choice.Sole = n == 1 && local == nil
+	return choice, Found
+}
+
+// chooseEligible chooses among n remote candidates and local, which may be nil. The choice has no target if q requires a
+// holder and none qualifies.
+func (t *Table[R]) chooseEligible(local *Target[R], c *candidates[R], n int, q *Query) Choice[R] {
 	if q.Key != 0 {
-		return t.chooseByKey(local, c, q), Found
+		return t.chooseByKey(local, c, q)
 	}
 	if len(q.Holders) > 0 {
-		if choice := t.bestHolder(local, c, q); choice.Target != nil {
-			choice.Sole = sole
-			return choice, Found
-		}
-		if q.RequireHolder {
-			return Choice[R]{}, NotOffered
+		if choice := t.bestHolder(local, c, q); choice.Target != nil || q.RequireHolder {
+			return choice
 		}
 	}
 	target, l := t.pick(local, c, n)
 	if l.unmeasured() {
-		choice := t.chooseUnmeasured(target, local, c, q)
-		choice.Sole = sole
-		return choice, Found
+		return t.chooseUnmeasured(target, local, c, q)
 	}
-	return Choice[R]{Target: target, Sole: sole}, Found
+	return Choice[R]{Target: target}
 }
 
 // chooseUnmeasured completes a choice that picked an unhealthy or unmeasured target.
