@@ -57,7 +57,7 @@ func TestChainAvoidsBadFollower(t *testing.T) {
 				var running sync.WaitGroup
 				for range requests {
 					running.Go(func() { _, _ = c.run(t.Context()) })
-					if time.Sleep(test.interval); test.interval == 0 {
+					if testkit.Pass(test.interval); test.interval == 0 {
 						running.Wait()
 					}
 				}

@@ -88,7 +88,7 @@ func TestCutConnectionKeepsOtherCalls(t *testing.T) {
 	} {
 		inBubble(t, name, func(t *testing.T) {
 			c := mpregtest.NewCluster(t, test.nodes, mpregtest.Latency(time.Millisecond))
-			c.Node(1).Server().MustRegister("f", mpreg.Func(func() { time.Sleep(time.Second) }, test.options...))
+			c.Node(1).Server().MustRegister("f", mpreg.Func(func() { <-time.After(time.Second) }, test.options...))
 			c.WaitConverged()
 			done := testkit.Later(func() (mpreg.Value, error) { return c.Node(0).Server().Client().Call(t.Context(), "f") })
 			testkit.Pass(100 * time.Millisecond)
@@ -115,7 +115,7 @@ func TestRelayDuringSuspicion(t *testing.T) {
 					t.Error(err)
 				}
 			})
-			time.Sleep(100 * time.Millisecond)
+			testkit.Pass(100 * time.Millisecond)
 		}
 		calls.Wait()
 	})
@@ -131,7 +131,7 @@ func TestRetryOnNodeThatWasBusy(t *testing.T) {
 			}
 			return s.Register("f", mpreg.Func(func(seconds int) {
 				started <- i
-				time.Sleep(time.Duration(seconds) * time.Second)
+				<-time.After(time.Duration(seconds) * time.Second)
 			}, mpreg.Idempotent(), mpreg.MaxConcurrent(1), mpreg.MaxQueued(-1)))
 		}))
 		call := func(via, seconds int) <-chan testkit.Outcome[mpreg.Value] {

@@ -29,7 +29,7 @@ func untilReady(t *testing.T, s *mpreg.Server) time.Duration {
 		if time.Since(start) > time.Minute {
 			t.Fatalf("%s did not become ready", s.Name())
 		}
-		time.Sleep(5 * time.Millisecond)
+		testkit.Pass(5 * time.Millisecond)
 	}
 	return time.Since(start)
 }
