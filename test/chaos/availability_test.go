@@ -13,6 +13,9 @@ import (
 	"github.com/mpreg/mpreg/mpregtest"
 )
 
+// shortAvailabilitySeeds is the number of seeds with -short.
+const shortAvailabilitySeeds = 8
+
 // availability counts the outcomes of TestAvailability.
 type availability struct {
 	runs, calls int
@@ -34,8 +37,7 @@ func (a *availability) String() string {
 // without chains.
 func TestAvailability(t *testing.T) {
 	var sum availability
-	selected := selectSeeds(len(faultClasses), 8)
-	for _, seed := range selected {
+	for _, seed := range selectSeeds(ciSeeds, shortAvailabilitySeeds) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) { newDeployment(seed).run(t, true, &sum) })
 		})
@@ -47,7 +49,7 @@ func TestAvailability(t *testing.T) {
 		})
 	}
 	t.Log(&sum)
-	if sum.runs >= len(faultClasses) && sum.chains == 0 {
+	if sum.runs >= ciSeeds && sum.chains == 0 {
 		t.Error("no commands were sent as a chain")
 	}
 }
