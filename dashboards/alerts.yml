@@ -165,7 +165,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: Fan-outs in {{ $labels.job }} are missing shards
-          description: A shard's last provider has died, or a pattern matches no shard. "mpreg peers" lists the dead nodes.
+          description: A shard's last provider has died, stopped or exited, or a pattern matches no shard. "mpreg peers" lists the nodes that have gone.
 
       - alert: MpregContextIgnored
         expr: sum by (job, instance, function) (mpreg_ignoring_calls) > 0

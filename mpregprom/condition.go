@@ -57,7 +57,7 @@ var readings = []reading{
 		func(s *mpreg.Status) values { return one(s.Remakes) }},
 	{counter, "mpreg_left_out_total", "", "Optional commands that failed and were replaced by their fallback.",
 		func(s *mpreg.Status) values { return one(s.LeftOut) }},
-	{counter, "mpreg_missing_shards_total", "", "Shards that wildcard fan-outs could not call because their last provider died, and patterns that matched nothing.",
+	{counter, "mpreg_missing_shards_total", "", "Shards that wildcard fan-outs could not call because their last provider has gone, and patterns that matched nothing.",
 		func(s *mpreg.Status) values { return one(s.MissingShards) }},
 	{counter, "mpreg_audit_dropped_total", "", "Records that are missing from the audit log.",
 		func(s *mpreg.Status) values { return one(s.AuditDropped) }},

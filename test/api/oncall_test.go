@@ -86,7 +86,7 @@ func TestLostProviders(t *testing.T) {
 		testkit.Must(t, searchAll(t, client, func(*mpreg.Command) {}))
 		checkActivity(t, entry,
 			"search[shard=0] ran=1",
-			"search[shard=2] node-2:left",
+			"search[shard=2] errors=1 unroutable=1 partial=1 node-2:left",
 			"search[shard=3] node-3:unregistered",
 			"search[shard=9] errors=1 unroutable=1 unknown",
 			"search[shard=0 shard=1] errors=2 unroutable=2 partial=1",

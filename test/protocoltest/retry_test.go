@@ -38,7 +38,7 @@ func TestRetries(t *testing.T) {
 		{"refused as a whole", refuse("", mpreg.ExecutedNo), false, next, next},
 		{"a graph refused as a whole", refuse("", mpreg.ExecutedNo), true, next, next},
 		{"nowhere to run", refuse("f", mpreg.ExecutedNo), false, no, no},
-		{"a graph with one command that had nowhere to run", refuse("f", mpreg.ExecutedNo), true, no, there},
+		{"a graph with one command that had nowhere to run", refuse("f", mpreg.ExecutedNo), true, no, no},
 		{"its node was lost", refuse("f", mpreg.ExecutedMaybe), false, no, there},
 		{"the function says so", refuse("f", mpreg.ExecutedYes), false, no, no},
 		{"its node stops", stopping, false, no, next},
