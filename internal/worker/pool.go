@@ -29,6 +29,10 @@ type Pool struct {
 	registry *registry.Registry
 	retries  *route.RetryBudget
 
+	// removing is held from when calls can notice that a worker leaves until routing knows it. It is acquired before
+	// the registry's lock.
+	removing sync.RWMutex
+
 	mu      sync.Mutex                    // acquired after the registry's lock
 	groups  map[*registry.Function]*group // by the function that represents the group in the registry
 	workers map[int]*Worker               // by number
@@ -63,7 +67,7 @@ func (p *Pool) Register(w *Worker, hello *wire.WorkerNotice) *rpcerr.Error {
 		for _, o := range list {
 			g := p.groups[tx.Get(o.Function, o.Locs)]
 			if g == nil {
-				g = &group{name: o.Function, locs: o.Locs, retries: p.retries, counters: &p.node.Counters}
+				g = &group{name: o.Function, locs: o.Locs, removing: &p.removing, retries: p.retries, counters: &p.node.Counters}
 			}
 			g.add(w, o)
 			g.size = max(g.size, offerSize(o))
@@ -86,17 +90,21 @@ func (p *Pool) assignNumber(w *Worker) {
 
 // Goodbye removes the offers that a worker's GOODBYE names.
 func (p *Pool) Goodbye(w *Worker, goodbye *wire.WorkerNotice) {
+	p.removing.Lock()
+	defer p.removing.Unlock()
 	p.remove(w, goodbye.Offers, goodbye.Exiting)
 }
 
 // Unregister withdraws offers of w. An offer without locs matches all offers of that name; a nil
 // slice matches all offers. It returns the offers that no other worker has.
 func (p *Pool) Unregister(w *Worker, offers []wire.WorkerOffer) (gone []wire.OfferKey) {
+	p.removing.Lock()
+	defer p.removing.Unlock()
 	return p.remove(w, offers, false)
 }
 
 // remove implements Unregister. Only a worker that names its offers and is not exiting retires their shards:
-// every worker that shuts down cleanly removes all of them at once.
+// every worker that shuts down cleanly removes all of them at once. The caller holds p.removing.
 func (p *Pool) remove(w *Worker, offers []wire.WorkerOffer, exiting bool) (gone []wire.OfferKey) {
 	sets := make(map[string][][]string) // by name
 	for _, o := range offers {
@@ -131,12 +139,14 @@ func (p *Pool) remove(w *Worker, offers []wire.WorkerOffer, exiting bool) (gone 
 // Disconnect withdraws the functions of w, fails its calls, and returns how many there were.
 func (p *Pool) Disconnect(w *Worker, cause error) int {
 	lost := rpcerr.New(rpcerr.Unavailable, rpcerr.ExecutedMaybe, "worker disconnected during the call: %w", cause)
+	p.removing.Lock()
 	w.mu.Lock()
 	w.disconnected = lost
 	calls, canceled := w.calls, w.canceled
 	w.calls, w.canceled = nil, nil
 	w.mu.Unlock()
-	p.Unregister(w, nil) // before the replies, so that no retry picks this worker
+	p.remove(w, nil, false) // before the replies, so that no retry picks this worker
+	p.removing.Unlock()
 	for _, c := range canceled {
 		c.end()
 	}
