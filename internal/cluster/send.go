@@ -44,7 +44,7 @@ func (c *Cluster) Send(
 		if ctx.Err() != nil {
 			return nil, err
 		}
-		if c.StateOf(m.ID) == gossip.Dead && !errors.Is(err, errSlowDial) { // it died while earlier relays tried
+		if !serves(c.StateOf(m.ID), r.Fetch != nil) { // it went away while earlier relays tried
 			break
 		}
 		if c.connect(ctx, relay, false) != nil {
@@ -57,7 +57,7 @@ func (c *Cluster) Send(
 		response, err = relayed, relayErr
 		// Another observer may have a link to m. Only the originating node tries several relays; a
 		// node that received a forwarded request tries one.
-		if q.Hops > 0 || ctx.Err() != nil || !retryable(response, err) {
+		if q.Hops > 0 || ctx.Err() != nil || !c.relayFailed(m, response, err) {
 			break
 		}
 	}
@@ -90,15 +90,19 @@ func (m *Member) Do(ctx context.Context, r *wire.Request, receiver rpc.Receiver)
 	}
 }
 
-// relays returns the nodes that may relay a request to m, in the order in which to try them. A draining node takes no
-// calls, but still serves a fetch.
+// relays returns the nodes that may relay a request to m, in the order in which to try them.
 func (c *Cluster) relays(m *Member, q *route.Query, fetch bool) []*Member {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if q.Hops >= MaxRelays || m.state == gossip.Left && !fetch {
+	if q.Hops >= MaxRelays || !serves(m.state, fetch) {
 		return nil
 	}
 	return c.observersOf(m, q)
+}
+
+// serves reports whether a node in the given state takes a call or a fetch. A draining node takes only the latter.
+func serves(state gossip.State, fetch bool) bool {
+	return state != gossip.Dead && (state != gossip.Left || fetch)
 }
 
 // observersOf returns m's observers, except those that have reported it unreachable. Those linked to this node come
@@ -147,10 +151,16 @@ func (c *Cluster) hasRoute(m *Member) bool {
 	return len(relays) > 0 && relays[0].best.Load() != nil
 }
 
-// retryable applies [rpcerr.Retryable] to err or, if that is nil, to the error in r.
-func retryable(r *wire.Response, err error) bool {
-	if err != nil {
-		return rpcerr.Retryable(err)
+// relayFailed reports whether a relayed request failed before it reached m, so that another relay may do better. m's own
+// rejection would be the same on every route.
+func (c *Cluster) relayFailed(m *Member, r *wire.Response, err error) bool {
+	if err == nil && r.Error == nil {
+		return false
 	}
-	return r.Error != nil && rpcerr.Retryable(r.Error)
+	if err == nil {
+		err = r.Error
+	}
+	e := rpcerr.From(err)
+	fromTarget := e.Code != rpcerr.Unavailable && e.Node == c.NameOf(m) || e.Details[rpcerr.DetailLostResult] != nil
+	return rpcerr.Retryable(e) && !fromTarget
 }
