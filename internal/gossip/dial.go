@@ -217,6 +217,7 @@ func (m *Machine) discover() {
 	}
 	m.dialSeeds() // a smaller cluster or a lost link may have made this node eager
 	m.redialKnownSeed()
+	m.dialSuccessor()
 	m.dialLostNode()
 	var dead []*record
 	for _, r := range m.view.sorted {

@@ -153,7 +153,8 @@
 //     as soon as backoff allows. About every 15 s one node redials a seed that led to a
 //     known node, because a load balancer may lead to another partition next time.
 //   - Addresses of departed and forgotten nodes are retained, and the cluster dials one
-//     about every 15 s. This heals partitions of any duration.
+//     about every 15 s. This heals partitions of any duration. For two minutes after a
+//     departure, the address is dialed as often as a dead node's, to find its successor.
 //   - A view holds at most 16,384 records, each with at most 64 reports and 32 deltas of
 //     4 KiB. Reports about up to 256 unknown IDs are kept for 30 s.
 //

@@ -1,9 +1,18 @@
 package gossip
 
-import "slices"
+import (
+	"slices"
+	"time"
+
+	"github.com/mpreg/mpreg/internal/wire"
+)
 
 // maxLostNodes limits the retained addresses. One working address heals a partition.
 const maxLostNodes = 128
+
+// restartPeriod is how long after a departure a successor at the same address is likely. One whose seeds are down
+// cannot find the cluster by itself.
+const restartPeriod = 2 * time.Minute
 
 // lostNodes holds the addresses of departed and forgotten nodes. After a partition longer
 // than tombstoneTTL the sides have forgotten each other, and if the seeds are gone too,
@@ -25,6 +34,22 @@ func (m *Machine) addLostNode(r *record) {
 		return
 	}
 	m.lost.urls[m.rand.IntN(maxLostNodes)] = r.urls
+}
+
+// dialSuccessor dials the address of a node that has just left, as often as that of a dead node.
+func (m *Machine) dialSuccessor() {
+	var recent []*record
+	for _, r := range m.view.sorted {
+		stopped := r.stamp.State == wire.Left && m.links.get(r.id) == nil
+		if stopped && m.now-r.since < restartPeriod && r.dialable() && !m.view.replaced(r) {
+			recent = append(recent, r)
+		}
+	}
+	if len(recent) == 0 || m.lost.dialing != nil || m.rand.Float64() >= dialProbability(len(recent), m.view.live) {
+		return
+	}
+	m.lost.dialing = recent[m.rand.IntN(len(recent))].urls
+	m.out.Dials = append(m.out.Dials, Dial{URLs: slices.Clone(m.lost.dialing)})
 }
 
 // dialLostNode occasionally dials a retained address: about once every 15 s across the

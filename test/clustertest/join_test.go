@@ -167,3 +167,21 @@ func TestNodesJoinTogether(t *testing.T) {
 		})
 	}
 }
+
+// TestRestartWhileSeedIsDown leaves it to the other nodes to find the restarted one.
+func TestRestartWhileSeedIsDown(t *testing.T) {
+	inBubble(t, "eight nodes", func(t *testing.T) {
+		c := mpregtest.NewCluster(t, 8, mpregtest.Seeds(1), mpregtest.Latency(time.Millisecond))
+		c.Node(0).Kill()
+		var total time.Duration
+		for _, node := range c.Nodes()[1:] {
+			start := time.Now()
+			restart(t, node)
+			c.WaitConverged()
+			total += time.Since(start)
+		}
+		if total > 35*time.Second { // about one dial per second in the whole cluster
+			t.Errorf("seven restarts took %v of simulated time", total)
+		}
+	})
+}
