@@ -123,8 +123,9 @@ func (c *Cluster) LinkedNodes() (list []string) {
 	return list
 }
 
-// Providers returns the callable nodes that offer a function with all of locs, sorted by name.
-func (c *Cluster) Providers(function string, locs ...string) ([]Provider, error) {
+// Providers returns the callable nodes that offer a function with all of locs, sorted by name. nested
+// says that a function on this node asks, which may call it even while it drains.
+func (c *Cluster) Providers(nested bool, function string, locs ...string) ([]Provider, error) {
 	if len(locs) > registry.MaxCallLocs {
 		return nil, rpcerr.New(rpcerr.InvalidArgument, rpcerr.ExecutedNo,
 			"too many locs: %d (limit %d per call)", len(locs), registry.MaxCallLocs)
@@ -132,7 +133,7 @@ func (c *Cluster) Providers(function string, locs ...string) ([]Provider, error)
 	node := c.node
 	list := []Provider{}
 	o, builtin := c.offers.Match(function, locs)
-	if o != nil && !node.Draining() {
+	if o != nil && (nested || !node.Draining()) {
 		list = append(list, Provider{ID: node.ID, Name: node.Name()})
 	}
 	type other struct {

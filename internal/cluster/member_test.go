@@ -42,7 +42,7 @@ func TestOnlyCallableMembersProvide(t *testing.T) {
 	if got, want := c.Count(), (MemberCounts{Alive: 3, Suspect: 1, Dead: 1}); got != want {
 		t.Errorf("Count = %+v, want %+v", got, want)
 	}
-	got, err := c.Providers("f", "data", "gpu")
+	got, err := c.Providers(false, "f", "data", "gpu")
 	if want := []Provider{{"a", "a"}, {"b", "b"}}; err != nil || !slices.Equal(got, want) {
 		t.Errorf("Providers = %v, %v; want %v", got, err, want)
 	}

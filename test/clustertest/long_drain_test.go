@@ -1,6 +1,7 @@
 package clustertest_test
 
 import (
+	"context"
 	"fmt"
 	"testing"
 	"time"
@@ -34,6 +35,33 @@ func TestDrainOutlastsAllPeers(t *testing.T) {
 			close(gate)
 			testkit.Must(t, (<-done).Err)
 			testkit.Must(t, (<-stopped).Err)
+		})
+	}
+}
+
+func TestCallAllOfDrainingFunctionIncludesItsNode(t *testing.T) {
+	for name, options := range map[string][]mpreg.CallOption{"nodes": nil, "registrations": {mpreg.AllLocs()}} {
+		inBubble(t, name, func(t *testing.T) {
+			c := mpregtest.NewCluster(t, 3, mpregtest.Setup(func(_ int, s *mpreg.Server) error { return s.Register("part", func() {}) }))
+			s := c.Node(0).Server()
+			s.MustRegister("count", func(ctx context.Context) (n int, _ error) {
+				<-time.After(2 * time.Second)
+				for _, client := range []*mpreg.Client{mpreg.FromContext(ctx), s.Client()} {
+					for _, err := range client.With(options...).CallAll(ctx, "part") {
+						if err != nil {
+							return n, err
+						}
+						n++
+					}
+				}
+				return n, nil
+			})
+			done := testkit.Later(func() (int, error) { return mpreg.Call[int](t.Context(), s.Client(), "count") })
+			testkit.Pass(time.Second)
+			testkit.Must(t, c.Node(0).Stop())
+			if got := <-done; got.Value != 2*3 || got.Err != nil {
+				t.Errorf("got %d replies, %v", got.Value, got.Err)
+			}
 		})
 	}
 }

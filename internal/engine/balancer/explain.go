@@ -95,7 +95,7 @@ func (x explainer) shards(list []Placement, at Placement, index int) ([]Placemen
 // command fills in where a command would run.
 func (x explainer) command(to *Placement, index int, cmd *wire.Command) error {
 	step := &x.Plan.Steps[index]
-	offered, err := x.Cluster.Providers(cmd.Function, cmd.Locs...)
+	offered, err := x.Cluster.Providers(false, cmd.Function, cmd.Locs...)
 	if err != nil {
 		return err
 	}

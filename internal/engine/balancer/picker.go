@@ -132,7 +132,7 @@ func (p *Picker) notFound(q *Query) *rpcerr.Error {
 func (p *Picker) notFoundHere(q *Query, offers [][]string) *rpcerr.Error {
 	e := registry.NotFoundError(q.Function, q.Locs, offers)
 	e.Message = strings.Replace(e.Message, "no node provides", fmt.Sprintf("node %q does not provide", p.env.Node.Name()), 1)
-	providers, _ := p.env.Cluster.Providers(q.Function, q.Locs...) // fails only for too many locs, which nothing matches
+	providers, _ := p.env.Cluster.Providers(false, q.Function, q.Locs...) // fails only for too many locs, which nothing matches
 	if slices.ContainsFunc(providers, func(other cluster.Provider) bool { return other.ID != p.env.Node.ID }) {
 		e.Message += "; another node has a matching registration"
 	}
