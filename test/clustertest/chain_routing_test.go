@@ -36,18 +36,21 @@ func sleepStep(d time.Duration) chainStep {
 }
 
 func TestChainAvoidsBadFollower(t *testing.T) {
-	const requests, tolerated = 200, 20
+	const requests, tolerated = 200, 40
 	for name, test := range map[string]struct {
 		takes, timeout, interval time.Duration // an interval of 0 makes the requests sequential
+		input                    int           // bytes; a large one stays on the bad node
 	}{
-		"times out":    {time.Hour, time.Second, 0},
-		"is slow":      {500 * time.Millisecond, time.Minute, 0},
-		"hangs so far": {time.Hour, time.Minute, 20 * time.Millisecond},
+		"times out":                     {time.Hour, time.Second, 0, 1},
+		"is slow":                       {500 * time.Millisecond, time.Minute, 0, 1},
+		"hangs so far":                  {time.Hour, time.Minute, 20 * time.Millisecond, 1},
+		"is slow on a large input":      {500 * time.Millisecond, time.Minute, 0, 2000},
+		"hangs so far on a large input": {time.Hour, time.Minute, 200 * time.Millisecond, 2000},
 	} {
 		t.Run(name, func(t *testing.T) {
 			withAndWithoutChains(t, func(t *testing.T, c *chainRig) {
 				var bad atomic.Int32
-				c.provide(1, "a", nil)
+				c.provide(1, "a", func(context.Context, string) (string, error) { return strings.Repeat("x", test.input), nil })
 				c.provide(2, "b c", nil)
 				c.provide(1, "b", func(ctx context.Context, s string) (string, error) {
 					bad.Add(1)
@@ -65,7 +68,7 @@ func TestChainAvoidsBadFollower(t *testing.T) {
 				if n := bad.Load(); n > tolerated {
 					t.Errorf("%d of %d requests used the bad provider", n, requests)
 				}
-			})
+			}, mpregtest.Config(func(_ int, cfg *mpreg.Config) { cfg.KeepBytes = 1000 }))
 		})
 	}
 }

@@ -20,7 +20,7 @@ type Picker struct {
 	env *job.Env
 
 	// unanswered maps a target to the start of its first call since it last finished one. Only unary calls with
-	// preferred locs count, and an entry lasts no longer than its call.
+	// preferred locs or large inputs count, and an entry lasts no longer than its call.
 	unanswered sync.Map
 }
 
@@ -54,7 +54,7 @@ func (p *Picker) PickUnlisted(q *Query, m *cluster.Member, locs []string) Pick {
 // newPick counts the call as in flight at once. Otherwise the rest of a burst would be routed as if its target were idle.
 func (p *Picker) newPick(q *Query, choice cluster.Choice) Pick {
 	choice.Target.Node.AddInFlight(1)
-	pick := Pick{Target: choice.Target, Locs: q.Locs, picker: p, probe: choice.Probe, sole: choice.Sole, prefers: len(q.prefer) > 0}
+	pick := Pick{Target: choice.Target, Locs: q.Locs, picker: p, probe: choice.Probe, sole: choice.Sole, prefers: len(q.prefer)+len(q.Holders) > 0}
 	if choice.Preferred {
 		pick.Locs = q.preferredLocs()
 	}
@@ -74,7 +74,7 @@ func (p *Picker) choose(q *Query, tried []*route.Node) (cluster.Choice, error) {
 	choice, miss := p.env.Cluster.Routes.Choose(&q.Query, tried)
 	switch miss {
 	case route.Found:
-		return choice, nil
+		return p.leaveBadHolder(choice, q, tried), nil
 	case route.BuiltinUnavailable:
 		return p.env.Cluster.ChooseBuiltin(&q.Query, tried)
 	case route.Exhausted:

@@ -34,7 +34,7 @@ func (p *Picker) choosePreferred(q *Query, tried []*route.Node) (cluster.Choice,
 		held := q.Query
 		held.RequireHolder = true
 		if choice, miss := p.env.Cluster.Routes.Choose(&held, tried); miss == route.Found {
-			return choice, true
+			return p.leaveBadHolder(choice, q, tried), true
 		}
 	}
 	preferred := q.Query
@@ -52,30 +52,55 @@ func (p *Picker) choosePreferred(q *Query, tried []*route.Node) (cluster.Choice,
 	}
 	tried = append(slices.Clip(tried), target.Node)
 	preferred.BestRank = !broken // an offer with other locs may be faster because it does other work
-	if other, ok := p.chooseInstead(choice, preferred, tried); ok {
+	if other, ok := p.chooseInstead(choice, preferred, tried, 0); ok {
 		other.Preferred = true
 		return other, true
 	}
 	elsewhere := q.Query
 	elsewhere.BestRank = !broken
 	elsewhere.Avoid = preferred.Locs // a zone fails as a whole, so its other targets make a poor comparison
-	if other, ok := p.chooseInstead(choice, elsewhere, tried); ok {
+	if other, ok := p.chooseInstead(choice, elsewhere, tried, 0); ok {
 		return other, true
 	}
 	return choice, true
 }
 
-// chooseInstead picks a target for q, and reports whether it does clearly better than the preferred one.
-func (p *Picker) chooseInstead(preferred cluster.Choice, q route.Query, tried []*route.Node) (cluster.Choice, bool) {
+// transferPerByte is the assumed cost of moving an input to another node: 50 MB/s.
+const transferPerByte = 20 * time.Nanosecond
+
+// leaveBadHolder returns choice, or another target if choice holds the command's inputs but is overloaded or stalled by
+// much more than it costs to move them.
+func (p *Picker) leaveBadHolder(choice cluster.Choice, q *Query, tried []*route.Node) cluster.Choice {
+	if len(q.Holders) == 0 || q.Key != 0 || q.Hops > 0 || choice.Probe {
+		return choice
+	}
+	target := choice.Target
+	i := slices.IndexFunc(q.Holders, func(h route.Holder) bool { return h.Node == target.Node.ID })
+	if i < 0 || !p.stalled(choice) && target.Health.Latency() <= overloadLatency {
+		return choice
+	}
+	elsewhere := q.Query
+	elsewhere.Holders = nil
+	elsewhere.BestRank = true
+	transfer := time.Duration(q.Holders[i].Bytes) * transferPerByte
+	if other, ok := p.chooseInstead(choice, elsewhere, append(slices.Clip(tried), target.Node), transfer); ok {
+		return other
+	}
+	return choice
+}
+
+// chooseInstead picks a target for q, and reports whether it does clearly better than the preferred one, although its
+// call takes an extra delay.
+func (p *Picker) chooseInstead(preferred cluster.Choice, q route.Query, tried []*route.Node, delay time.Duration) (cluster.Choice, bool) {
 	q.DryRun = true // most of these choices are dropped
 	choice, miss := p.env.Cluster.Routes.Choose(&q, tried)
 	if miss != route.Found {
 		return cluster.Choice{}, false
 	}
 	target, other := preferred.Target, choice.Target
-	stalled := p.stalled(preferred) && other.Node.InFlight() < target.Node.InFlight()
+	stalled := p.stalled(preferred) && p.unansweredFor(preferred) > overloadFactor*delay && other.Node.InFlight() < target.Node.InFlight()
 	latency := cmp.Or(other.Health.Latency(), p.unansweredFor(choice)) // the latter is a lower bound
-	overloaded := target.Health.Latency() > max(overloadLatency, overloadFactor*latency)
+	overloaded := target.Health.Latency() > max(overloadLatency, overloadFactor*(latency+delay))
 	better := target.IsOutlier(other) || (stalled || overloaded) && !other.IsOutlier(target)
 	if better && (choice.Probe || other.Healthy()) && !p.stalled(choice) && !p.env.Cluster.Routes.Expired(target, other) {
 		return choice, true
@@ -89,7 +114,7 @@ func (p *Picker) stalled(choice cluster.Choice) bool {
 	return p.unansweredFor(choice) > max(minStall, overloadFactor*choice.Target.Health.Latency())
 }
 
-// unansweredFor returns how long the chosen target has had calls with preferred locs without finishing any.
+// unansweredFor returns how long the chosen target has had calls with preferred locs or large inputs without finishing any.
 func (p *Picker) unansweredFor(choice cluster.Choice) time.Duration {
 	v, _ := p.unanswered.Load(choice.Target)
 	if since, ok := v.(int64); ok {
