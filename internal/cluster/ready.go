@@ -18,13 +18,10 @@ const (
 	maxCatalogPoll = 100 * time.Millisecond
 )
 
-// CatalogPoll returns how long a wait for catalogs that has already lasted for waited should sleep next. It is 0 once the
-// wait has timed out.
-func CatalogPoll(waited time.Duration) time.Duration {
-	if waited >= catalogTimeout {
-		return 0
-	}
-	return min(max(waited, minCatalogPoll), maxCatalogPoll)
+// CatalogPoll returns how long a wait for catalogs that has already lasted for waited should sleep next, and whether
+// it has timed out.
+func CatalogPoll(waited time.Duration) (poll time.Duration, timedOut bool) {
+	return min(max(waited, minCatalogPoll), maxCatalogPoll), waited >= catalogTimeout
 }
 
 // CatalogVersion returns a number that changes after each membership event. Read it before a lookup in the routing
@@ -52,8 +49,8 @@ func (c *Cluster) expectsCatalogs(now time.Duration) bool {
 // AwaitCatalogs waits until no catalog is expected, or for long enough. It fails only if ctx is done.
 func (c *Cluster) AwaitCatalogs(ctx context.Context) error {
 	for start := time.Now(); c.ExpectsCatalogs(); {
-		poll := CatalogPoll(time.Since(start))
-		if poll == 0 {
+		poll, timedOut := CatalogPoll(time.Since(start))
+		if timedOut {
 			break
 		}
 		select {

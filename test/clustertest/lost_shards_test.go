@@ -1,6 +1,8 @@
 package clustertest_test
 
 import (
+	"context"
+	"errors"
 	"fmt"
 	"strings"
 	"testing"
@@ -225,5 +227,73 @@ func TestHealedPartitionLeavesNoReport(t *testing.T) {
 		c.Heal()
 		c.WaitConverged()
 		wantMissing(t, c.Nodes(), "", "")
+	})
+}
+
+// TestShardVanishesAfterMatch removes the middle shard while its call is on its way. The list closes the gap for every
+// kind of consumer, whether its results are inline or stay on their nodes.
+func TestShardVanishesAfterMatch(t *testing.T) {
+	const latency = 50 * time.Millisecond
+	faults := map[string]func(*mpregtest.Node){
+		"stop":   func(n *mpregtest.Node) { _ = n.Stop() },
+		"retire": func(n *mpregtest.Node) { n.Server().Unregister("shard") },
+	}
+	for name, fault := range faults {
+		for _, size := range []int{1, 100_000} {
+			inBubble(t, fmt.Sprint(name, " ", size), func(t *testing.T) {
+				label := func(s string) string { return s[:3] }
+				c := mpregtest.NewCluster(t, 4, mpregtest.Latency(latency), mpregtest.Setup(func(i int, s *mpreg.Server) error {
+					if i == 0 {
+						s.MustRegister("label", label)
+						return s.Register("count", func(list []string) int { return len(list) })
+					}
+					return s.Register("shard", func(ctx context.Context) string { return strings.Repeat(ownShard(ctx), size) }, fmt.Sprint("s=", i))
+				}))
+				r := mpreg.NewRequest()
+				all := r.Add("shard").AtEach("s=*")
+				r.Add("label", all.Each()).Named("labels")
+				r.Add("label", all.Field(1)).Named("second")
+				r.Add("count", all).Named("count")
+				done := testkit.Later(func() (*mpreg.Response, error) { return c.Node(0).Server().Client().Do(t.Context(), r) })
+				testkit.Pass(latency / 2)
+				fault(c.Node(2))
+				got := <-done
+				testkit.Must(t, got.Err)
+				resp := got.Value
+				summary := fmt.Sprint(resp.Results["labels"], resp.Results["second"], resp.Results["count"], resp.Missing(all), resp.ShardsOf(all))
+				if want := `["s=1","s=3"] "s=3" 2 [s=2] [s=1 s=3]`; summary != want {
+					t.Errorf("got %s, want %s", summary, want)
+				}
+			})
+		}
+	}
+}
+
+// TestVanishedShardThatWasNeeded checks that a named, required or only shard still fails its request.
+func TestVanishedShardThatWasNeeded(t *testing.T) {
+	for name, fanOut := range map[string]func(*mpreg.Command){
+		"named":    func(c *mpreg.Command) { c.AtEach("s=*", "s=1") },
+		"required": func(c *mpreg.Command) { c.AtEach("s=*").RequireShards(1) },
+		"only":     func(c *mpreg.Command) { c.AtEach("s=1*") },
+	} {
+		inBubble(t, name, func(t *testing.T) {
+			c := shardedBy(t, []string{"s=0"}, []string{"s=1"})
+			r := mpreg.NewRequest()
+			fanOut(r.Add("shard"))
+			c.Node(1).Server().Unregister("shard") // announced only after a millisecond
+			if _, err := c.Node(0).Server().Client().Do(t.Context(), r); !errors.Is(err, mpreg.NotFound) {
+				t.Errorf("got %v", err)
+			}
+		})
+	}
+}
+
+// TestLoneSurvivorReportsShard freezes one of two nodes, which the other never declares dead.
+func TestLoneSurvivorReportsShard(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := shardedBy(t, []string{"s=0"}, []string{"s=1"})
+		c.Node(1).Freeze()
+		testkit.Pass(15 * time.Second)
+		wantMissing(t, c.Nodes()[:1], "s=1", "unreachable")
 	})
 }

@@ -10,20 +10,12 @@ import (
 
 	"github.com/mpreg/mpreg/internal/cluster"
 	"github.com/mpreg/mpreg/internal/engine/job"
+	"github.com/mpreg/mpreg/internal/gossip"
 	"github.com/mpreg/mpreg/internal/observe"
 	"github.com/mpreg/mpreg/internal/registry"
+	"github.com/mpreg/mpreg/internal/route"
 	"github.com/mpreg/mpreg/internal/rpcerr"
 	"github.com/mpreg/mpreg/internal/wire"
-)
-
-const (
-	// catalogTimeout limits how long a wildcard waits for the catalogs of known members. It exceeds the time
-	// in which a node gives up on its seeds, or declares a silent member dead.
-	catalogTimeout = 10 * time.Second
-
-	// A wildcard polls for catalogs, at an interval that doubles from minCatalogPoll to maxCatalogPoll.
-	minCatalogPoll = time.Millisecond
-	maxCatalogPoll = 100 * time.Millisecond
 )
 
 // A shardSet is what the locs and patterns of a fan-out match at one moment.
@@ -68,17 +60,40 @@ func FindShards(ctx context.Context, j *job.Job, cmd *wire.Command) (shards []st
 	return set.locs, leftOut, nil
 }
 
+// VanishedShard reports whether err, the failure of one call of a fan-out, means that a shard which only a pattern matched
+// has lost its last provider. A command with a fallback or with required shards handles that like any failure.
+func VanishedShard(j *job.Job, cmd *wire.Command, shard string, err *rpcerr.Error) (wire.LeftOut, bool) {
+	matched := cmd.HasShards() && !slices.Contains(cmd.Options.FanOut, shard)
+	if !matched || cmd.Optional() != nil || cmd.Options.RequireShards > 0 || err.Executed != rpcerr.ExecutedNo {
+		return wire.LeftOut{}, false
+	}
+	unavailable := err.Code == rpcerr.Unavailable && err.Details[rpcerr.DetailLostResult] == nil
+	withdrawn := err.Code == rpcerr.NotFound // the routing table may not show that yet
+	if !withdrawn && (!unavailable || isReachable(j, cmd.Function, append(slices.Clip(cmd.Locs), shard))) {
+		return wire.LeftOut{}, false
+	}
+	cause := rpcerr.New(rpcerr.Unavailable, rpcerr.ExecutedNo, "shard %q is missing: %s", shard, err.Message)
+	return wire.LeftOut{Name: cmd.Name, Loc: shard, Error: cause.At(cmd.Name, cmd.Function, j.Node.Name())}, true
+}
+
+// isReachable reports whether some node that is not suspect offers a function with the given locs.
+func isReachable(j *job.Job, function string, locs []string) bool {
+	choice, miss := j.Cluster.Routes.Choose(&route.Query{Function: function, Locs: locs, DryRun: true}, nil)
+	choice.Release(j.Node.Clock())
+	return miss == route.Found && j.Cluster.StateOf(choice.Target.Node.ID) == gossip.Alive
+}
+
 // awaitShards matches the shards of a fan-out. It waits for missing catalogs and, if the request waits for
 // routes, for missing shards. If a deadline or cancellation ended the wait, gaveUp is the done context.
 func awaitShards(ctx context.Context, j *job.Job, cmd *wire.Command) (set shardSet, gaveUp context.Context) {
 	watch := newWatch(ctx, j, cmd.Function, false)
 	defer watch.close()
-	start := time.Now()
-	for poll := minCatalogPoll; ; poll = min(2*poll, maxCatalogPoll) {
+	for start := time.Now(); ; {
 		set = matchShards(j, cmd)
 		incomplete := set.unsynced || len(set.unmatched) > 0 || set.checkRequired(cmd) != nil
 		awaitsRoute := j.Request.WaitForRoute && incomplete
-		awaitsCatalog := set.unsynced && time.Since(start) < catalogTimeout
+		poll, timedOut := cluster.CatalogPoll(time.Since(start))
+		awaitsCatalog := set.unsynced && !timedOut
 		if !awaitsRoute && !awaitsCatalog {
 			return set, nil
 		}

@@ -61,19 +61,20 @@ func (w *Waiter) Wait(missing *rpcerr.Error) error {
 }
 
 // MayAwaitCatalogs reports whether the command has time left to wait for catalogs. w may be nil.
-func (w *Waiter) MayAwaitCatalogs() bool { return w == nil || w.catalogPoll() > 0 }
+func (w *Waiter) MayAwaitCatalogs() bool {
+	if w == nil {
+		return true
+	}
+	_, timedOut := cluster.CatalogPoll(time.Since(w.started))
+	return !timedOut
+}
 
 // WaitForCatalogs is like Wait, but returns when it is time to check again whether a catalog is expected.
 func (w *Waiter) WaitForCatalogs(missing *rpcerr.Error) error {
-	poll := w.catalogPoll()
-	if poll == 0 {
-		return nil
-	}
+	poll, _ := cluster.CatalogPoll(time.Since(w.started))
 	_, err := w.wait(missing, poll, nil)
 	return err
 }
-
-func (w *Waiter) catalogPoll() time.Duration { return cluster.CatalogPoll(time.Since(w.started)) }
 
 // wait adds the request's gate to watch.wait. A caller that gives up meanwhile is told that the command was not executed,
 // unless that may be wrong.

@@ -173,8 +173,8 @@ func (c *Consumer) inputs() (inputs []*Record) {
 		}
 		if !one {
 			input.eachResult(func(r *Record) { inputs = append(inputs, r) })
-		} else if position < len(l.elements) {
-			inputs = append(inputs, &l.elements[position])
+		} else if position < l.count && l.elements != nil {
+			inputs = append(inputs, l.at(position))
 		}
 	}
 	return inputs

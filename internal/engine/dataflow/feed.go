@@ -70,7 +70,7 @@ func (l *List) feed() *plan.Override {
 	l.table.mu.Lock()
 	defer l.table.mu.Unlock()
 	input := wire.NewInput(&resultSource{l.table, l.elements})
-	return &plan.Override{Part: plan.Part{Value: input.Value(), OK: len(l.elements) == l.count}} // unless they were released
+	return &plan.Override{Part: plan.Part{Value: input.Value(), OK: l.elements != nil}} // unless they were released
 }
 
 // resultSource is the [wire.Source] of a fan-out's results.
@@ -81,6 +81,9 @@ type resultSource struct {
 
 // Next implements [wire.Source].
 func (s *resultSource) Next(ctx context.Context) (codec.Value, error) {
+	for len(s.elements) > 0 && s.elements[0].omitted {
+		s.elements = s.elements[1:]
+	}
 	if len(s.elements) == 0 {
 		return codec.Value{}, io.EOF
 	}

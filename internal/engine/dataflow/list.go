@@ -18,8 +18,7 @@ type List struct {
 	// Immutable.
 	table  *Table
 	names  plan.Elements
-	record *Record // of the command
-	count  int
+	record *Record          // of the command
 	shared []*plan.Override // by binding: parts of inputs that all elements use, or nil
 	key    plan.Part        // the routing key, if all elements take the same one from a result
 
@@ -28,6 +27,9 @@ type List struct {
 	items    []codec.Value // the list to map over; nil if it is the leased result of another fan-out
 
 	// Written only by the scheduler, until the fan-out has ended.
+	count         int   // of the elements; after End, of those that were not omitted
+	kept          []int // after End, the positions of those; nil if none was omitted
+	omitted       int
 	stored        int          // elements that have a result
 	bytes, inline int64        // size of all results, and of those that are not leased
 	leased        bool         // some result is a lease, so the list exists only in parts
@@ -67,6 +69,46 @@ func (l *List) Store(o *Outcome) *rpcerr.Error {
 	return nil
 }
 
+// Omit leaves an element out of the list, unless no other would remain. It reports whether it did.
+func (l *List) Omit(element *Record) bool {
+	if l.omitted+1 == l.count {
+		return false
+	}
+	element.omitted = true
+	l.omitted++
+	return true
+}
+
+// at returns the element whose result is at an index of the finished list.
+func (l *List) at(index int) *Record {
+	if l.kept != nil {
+		index = l.kept[index]
+	}
+	return &l.elements[index]
+}
+
+// closeGaps renumbers the results without the omitted elements.
+func (l *List) closeGaps() {
+	for position := range l.elements {
+		if !l.elements[position].omitted {
+			l.kept = append(l.kept, position)
+		}
+	}
+	l.count = len(l.kept)
+}
+
+// shards returns the shard of each result.
+func (l *List) shards() []string {
+	if l.kept == nil {
+		return l.names.Shards
+	}
+	shards := make([]string, len(l.kept))
+	for i, position := range l.kept {
+		shards[i] = l.names.Shards[position]
+	}
+	return shards
+}
+
 // checkSize fails a fan-out as soon as its list is too large for the response or for a consumer,
 // rather than after all elements have run.
 func (l *List) checkSize() *rpcerr.Error {
@@ -96,6 +138,9 @@ func (l *List) commandError(err *rpcerr.Error) *rpcerr.Error {
 // End completes the outcome of the fan-out, whose elements have all ended. Unless o has an error, its value becomes the
 // list of their results, or null if that exists only in parts. In all other cases the elements are released.
 func (l *List) End(o *Outcome) {
+	if l.omitted > 0 {
+		l.closeGaps()
+	}
 	if o.Err == nil && l.leased {
 		return
 	}
@@ -106,7 +151,7 @@ func (l *List) End(o *Outcome) {
 	}
 	values := make([]codec.Value, l.count)
 	for i := range values {
-		values[i] = l.elements[i].result
+		values[i] = l.at(i).result
 	}
 	j := l.table.job
 	v, err := j.Plan.EncodeList(j.Codec, values)
@@ -180,9 +225,11 @@ func (l *List) input(path []string) *plan.Override {
 func (l *List) elementInput(position int, path []string) *plan.Override {
 	var v codec.Value
 	l.table.mu.Lock()
-	ok := position < len(l.elements)
+	ok := position < l.count && l.elements != nil
 	if ok {
-		v = l.elements[position].result
+		element := l.at(position)
+		v = element.result
+		position = element.position
 	}
 	l.table.mu.Unlock()
 	switch {

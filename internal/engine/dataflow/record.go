@@ -29,6 +29,8 @@ type Record struct {
 	inspected bool // this node reads it, for a routing key or a list to map over
 	gathered  bool // if it is a fan-out's, this node needs it as one value
 
+	omitted bool // see List.Omit; written by the scheduler before the fan-out ends
+
 	// Used only by the retention, and only for a command.
 	consumers int      // unfinished commands that use the result
 	cachedAt  []string // other nodes that fetched the result and may cache it

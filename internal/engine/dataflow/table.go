@@ -112,7 +112,7 @@ func (t *Table) Value(index int) codec.Value {
 func (t *Table) Shards() (all []wire.Shards) {
 	for i := range t.records {
 		if l := t.records[i].list; l != nil && l.names.Command.HasShards() && t.fallbacks.inputError(i) == nil {
-			all = append(all, wire.Shards{Name: l.names.Command.Name, Locs: l.names.Shards})
+			all = append(all, wire.Shards{Name: l.names.Command.Name, Locs: l.shards()})
 		}
 	}
 	return all
