@@ -65,6 +65,14 @@ var excuses = []excuse{
 		},
 	},
 	{
+		name:   "CallAll on a stopping node",
+		reason: "each call of a CallAll is a request of its own, which Server.Client cannot make once its node drains",
+		applies: func(o *oracle, f failure) bool {
+			rejected := f.transport == inProcess && f.cause != nil && f.cause.Executed == mpreg.ExecutedNo
+			return rejected && f.node != anyNode && o.timeline.stopped(f.nodes[0], f.at, f.end())
+		},
+	},
+	{
 		name:   "overload",
 		reason: "other requests filled the slots and the queue of a function with a concurrency limit",
 		applies: func(o *oracle, f failure) bool {
