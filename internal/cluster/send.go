@@ -1,9 +1,11 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"math/rand/v2"
+	"slices"
 
 	"github.com/mpreg/mpreg/internal/gossip"
 	"github.com/mpreg/mpreg/internal/link"
@@ -47,7 +49,8 @@ func (c *Cluster) Send(
 		if !serves(c.StateOf(m.ID), r.Fetch != nil) { // it went away while earlier relays tried
 			break
 		}
-		if c.connect(ctx, relay, false) != nil {
+		stopped := response != nil && c.StateOf(m.ID) == gossip.Left // probably, so a dial is not worth its timeout
+		if c.connect(ctx, relay, stopped) != nil {
 			continue
 		}
 		relayed, relayErr := relay.Do(ctx, r, receiver)
@@ -106,8 +109,8 @@ func serves(state gossip.State, fetch bool) bool {
 }
 
 // observersOf returns m's observers, except those that have reported it unreachable. Those linked to this node come
-// first; otherwise the order is random. If none is linked, another linked node comes first, so that
-// a call need not wait for a dial to time out. c.mu must be held.
+// first, by their pending calls, so that a hedge avoids the relay of the first attempt. Otherwise the order is random. If none is
+// linked, another linked node comes first, so that a call need not wait for a dial to time out. c.mu must be held.
 func (c *Cluster) observersOf(m *Member, q *route.Query) []*Member {
 	if c.machine == nil || m.state == gossip.Dead {
 		return nil
@@ -139,6 +142,11 @@ func (c *Cluster) observersOf(m *Member, q *route.Query) []*Member {
 	for _, list := range [][]*Member{linked, others} {
 		rand.Shuffle(len(list), func(i, j int) { list[i], list[j] = list[j], list[i] })
 	}
+	pending := make(map[*Member]int, len(linked))
+	for _, relay := range linked {
+		pending[relay] = relay.best.Load().Peer.Pending()
+	}
+	slices.SortStableFunc(linked, func(a, b *Member) int { return cmp.Compare(pending[a], pending[b]) })
 	return append(linked, others...)
 }
 

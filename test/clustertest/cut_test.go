@@ -147,3 +147,21 @@ func TestRetryOnNodeThatWasBusy(t *testing.T) {
 		testkit.Must(t, (<-second).Err)
 	})
 }
+
+// TestHedgeAvoidsFrozenRelay has two providers that the coordinator reaches only through two relays.
+func TestHedgeAvoidsFrozenRelay(t *testing.T) {
+	for trial := range 8 { // the first attempt picks a relay at random
+		inBubble(t, fmt.Sprint(trial), func(t *testing.T) {
+			c := mpregtest.NewCluster(t, 5, mpregtest.Seeds(2), mpregtest.Latency(time.Millisecond),
+				mpregtest.Config(func(i int, cfg *mpreg.Config) { cfg.Unreachable = i >= 2 }))
+			for _, node := range c.Nodes()[3:] {
+				node.Server().MustRegister("f", mpreg.Func(func() {}, mpreg.Idempotent()))
+			}
+			c.WaitConverged()
+			c.Node(0).Freeze()
+			client := c.Node(2).Server().Client().With(mpreg.Hedge(50*time.Millisecond), mpreg.Timeout(time.Second))
+			_, err := client.Call(t.Context(), "f")
+			testkit.Must(t, err)
+		})
+	}
+}
