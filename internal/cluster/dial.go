@@ -99,11 +99,7 @@ func (c *Cluster) connect(ctx context.Context, m *Member, canRelay bool) error {
 // pendingLink returns a channel that is closed when m has a usable link, and how long to wait for
 // it. The channel is nil unless an incoming link is awaiting confirmation. Cluster.mu must be held.
 func (m *Member) pendingLink() (up <-chan struct{}, timeout time.Duration) {
-	for _, l := range m.links {
-		if !l.confirmed() && !l.silent && !l.retired && !l.gotGoaway {
-			timeout = max(timeout, dialTimeout-time.Since(l.addedAt))
-		}
-	}
+	timeout = m.pendingLinkTimeout()
 	if timeout <= 0 {
 		return nil, 0
 	}
@@ -111,6 +107,16 @@ func (m *Member) pendingLink() (up <-chan struct{}, timeout time.Duration) {
 		m.linkUp = make(chan struct{})
 	}
 	return m.linkUp, timeout
+}
+
+// pendingLinkTimeout returns how much longer an incoming link from m may await confirmation, or 0. Cluster.mu must be held.
+func (m *Member) pendingLinkTimeout() (timeout time.Duration) {
+	for _, l := range m.links {
+		if !l.confirmed() && !l.silent && !l.retired && !l.gotGoaway {
+			timeout = max(timeout, dialTimeout-time.Since(l.addedAt))
+		}
+	}
+	return timeout
 }
 
 // dialBlocked returns why a call may neither dial m nor wait for a dial in progress, or "" if it

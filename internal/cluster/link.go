@@ -142,6 +142,7 @@ func (c *Cluster) AddLink(l *Link, h *wire.Hello) *rpcerr.Error {
 		c.node.Counters.Add(observe.Reconnects, 1)
 	}
 	l.addedAt = time.Now()
+	c.settled.Store(false)
 	var stale []*Link
 	if h.Incarnation != m.incarnation {
 		stale = m.links // links to the previous incarnation

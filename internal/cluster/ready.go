@@ -43,7 +43,18 @@ func (c *Cluster) ExpectsCatalogs() bool {
 
 // expectsCatalogs implements ExpectsCatalogs. c.mu must be held.
 func (c *Cluster) expectsCatalogs(now time.Duration) bool {
-	return now < bootstrapTimeout && c.hasPeers() && c.seeds.resolving() || c.machine.ExpectsMetadata(now)
+	return now < bootstrapTimeout && c.hasPeers() && c.seeds.resolving() || c.machine.ExpectsMetadata(now) || c.meetsNewMember()
+}
+
+// meetsNewMember reports whether an unknown node has just connected. The gossip machine does not see that link yet, and
+// may have lost its own to that node as a duplicate. c.mu must be held.
+func (c *Cluster) meetsNewMember() bool {
+	for _, m := range c.members {
+		if !m.known && m.pendingLinkTimeout() > 0 {
+			return true
+		}
+	}
+	return false
 }
 
 // AwaitCatalogs waits until no catalog is expected, or for long enough. It fails only if ctx is done.

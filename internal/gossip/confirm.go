@@ -75,10 +75,15 @@ func (m *Machine) checkConfirmation(id string) {
 	}
 }
 
-// checkConfirmations checks all pending requests, and stops waiting for neighbors that have lost their link.
+// checkConfirmations checks all pending requests, and stops waiting for neighbors that have gone. A live one without a
+// link is usually about to have another.
 func (m *Machine) checkConfirmations() {
+	gone := func(child string, _ bool) bool {
+		r := m.view.byID[child]
+		return m.links.get(child) == nil && (r == nil || !r.live())
+	}
 	for _, id := range slices.Sorted(maps.Keys(m.confirmations)) {
-		maps.DeleteFunc(m.confirmations[id].children, func(child string, _ bool) bool { return m.links.get(child) == nil })
+		maps.DeleteFunc(m.confirmations[id].children, gone)
 		m.checkConfirmation(id)
 	}
 }

@@ -29,16 +29,21 @@ func (l *fixture) deliverMetadata(from string, owners ...string) {
 }
 
 func TestConfirmationNeedsMetadataAndChildren(t *testing.T) {
-	for _, last := range []string{"metadata", "response", "lost link"} {
+	for _, last := range []string{"metadata", "response", "departure"} {
 		t.Run(last, func(t *testing.T) {
 			l := newFixture("self")
 			l.addPeers("parent", "child")
 			l.deliver("parent", &wire.Gossip{Records: []wire.Record{recordOf("new", 1)}, Confirmations: confirmations("new", false)})
 			l.wantConfirmations(t, "child", confirmations("new", false))
 			steps := map[string]func(){
-				"metadata":  func() { l.deliverMetadata("parent", "new") },
-				"response":  func() { l.deliver("child", &wire.Gossip{Confirmations: confirmations("new", true)}) },
-				"lost link": func() { l.drop("child", gossip.Closed) },
+				"metadata": func() { l.deliverMetadata("parent", "new") },
+				"response": func() { l.deliver("child", &wire.Gossip{Confirmations: confirmations("new", true)}) },
+				"departure": func() {
+					left := recordOf("child", 2)
+					left.Stamp.State = wire.Left
+					l.deliver("child", &wire.Gossip{Records: []wire.Record{left}})
+					l.drop("child", gossip.Closed)
+				},
 			}
 			first := "metadata"
 			if last == first {
@@ -83,6 +88,7 @@ func TestConfirmationSurvivesReplacedLink(t *testing.T) {
 	l.addPeers("a")
 	l.m.RequestConfirmation(l.now)
 	l.wantConfirmations(t, "a", confirmations("self", false))
+	l.drop("a", gossip.Closed)
 	l.link("a")
 	l.wantConfirmations(t, "a", confirmations("self", false))
 }

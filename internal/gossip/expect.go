@@ -14,10 +14,13 @@ const (
 )
 
 // ExpectsMetadata reports whether the view is known to lack metadata that should arrive soon. An isolated node
-// expects none, except from seeds that it has yet to try.
+// expects none, except from nodes that it has yet to try.
 func (m *Machine) ExpectsMetadata(now time.Duration) bool {
 	untried := func(s *seed) bool { return !s.tried && now-s.added < firstContactTimeout && m.unexplored(s) }
-	unknown := func(l *link) bool { return m.view.byID[l.id] == nil && now-l.upSince < firstContactTimeout }
+	unknown := func(l *link) bool {
+		// No node waits for a leaving one to learn of it, so that one may have missed joins before this link.
+		return now-l.upSince < firstContactTimeout && (m.view.byID[l.id] == nil || m.leaving() && !l.compared)
+	}
 	stale := func(r *record) bool {
 		overdue := r.pull.state != pullNone && now-r.pull.since >= metadataTimeout
 		return r.live() && r.meta.version < r.announced && !overdue
@@ -26,15 +29,15 @@ func (m *Machine) ExpectsMetadata(now time.Duration) bool {
 	case m.eager() && slices.ContainsFunc(m.seeds, untried):
 		return true
 	case len(m.links.sorted) == 0:
-		return false
+		return m.leaving() && m.ExpectsLinks(now)
 	}
 	return slices.ContainsFunc(m.links.sorted, unknown) || m.AwaitsMembers(now) || slices.ContainsFunc(m.view.sorted, stale)
 }
 
-// ExpectsLinks reports whether the local node cannot be dialed and is still connecting to its observers, which are to
+// ExpectsLinks reports whether the local node accepts no connections and is still connecting to its observers, which are to
 // relay its calls.
 func (m *Machine) ExpectsLinks(now time.Duration) bool {
-	if m.self.dialable() {
+	if m.self.onRings() {
 		return false
 	}
 	m.scratch = m.view.observers(m.scratch[:0], m.self)

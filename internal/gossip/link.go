@@ -18,6 +18,7 @@ type link struct {
 	wantedByPeer  bool          // the peer wants it, according to its last tick
 	idleSince     time.Duration // when both sides stopped wanting it, or never
 	comparedAt    time.Duration // last view comparison on this link, or -1
+	compared      bool          // a tick or a digest has shown what the peer knows
 
 	bucketsLimiter, digestLimiter, wantedLimiter limiter // for the peer's repair requests
 

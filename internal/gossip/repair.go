@@ -23,6 +23,7 @@ const (
 // most differences, so it waits for the view to settle, except on a new link.
 func (m *Machine) maybeRepair(root uint64, l *link) {
 	if root == m.view.root {
+		l.compared = true
 		return
 	}
 	if l.comparedAt >= 0 && m.now-l.comparedAt < maxRepairDelay && m.now-m.changedAt < settleTime {
@@ -98,6 +99,7 @@ func (m *Machine) handleDigest(d *wire.Digest, l *link) {
 		m.counters.limited++
 		return
 	}
+	l.compared = true
 	listed := make(map[uint64]bool, len(d.Entries))
 	capacity := m.maxMembers - len(m.view.sorted)
 	for _, e := range d.Entries {

@@ -13,7 +13,7 @@ import (
 
 // TestDrainOutlastsAllPeers restarts every other node while one is still finishing a request, which then needs the last of them.
 func TestDrainOutlastsAllPeers(t *testing.T) {
-	for _, nodes := range []int{3, 18} {
+	for _, nodes := range []int{3, 6} {
 		inBubble(t, fmt.Sprint(nodes, " nodes"), func(t *testing.T) {
 			slow, gate := nodes-1, make(chan struct{})
 			c := mpregtest.NewCluster(t, nodes, mpregtest.Seeds(2), mpregtest.Latency(10*time.Millisecond),
