@@ -132,7 +132,7 @@ tests:
           - exp_labels: {severity: warning, job: mpreg}
             exp_annotations:
               summary: Fan-outs in mpreg are missing shards
-              description: A shard's last provider has died, or a pattern matches no shard. "mpreg peers" lists the dead nodes.
+              description: A shard's last provider has died, stopped or exited, or a pattern matches no shard. "mpreg peers" lists the nodes that have gone.
       - {eval_time: 16m, alertname: MpregShardsMissing}
 
   - name: a function that does not watch its context
