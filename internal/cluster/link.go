@@ -19,6 +19,7 @@ type Link struct {
 	session Session
 	dialed  bool // this node opened the link
 	Peer    *rpc.Peer
+	ended   chan struct{} // closed when removed is set
 
 	// Guarded by Cluster.mu.
 	member       *Member
@@ -67,7 +68,7 @@ var (
 
 // NewLink returns the Link for a new connection. It carries no calls before [Cluster.AddLink].
 func (c *Cluster) NewLink(session Session, peer *rpc.Peer, dialed bool) *Link {
-	return &Link{cluster: c, session: session, Peer: peer, dialed: dialed}
+	return &Link{cluster: c, session: session, Peer: peer, dialed: dialed, ended: make(chan struct{})}
 }
 
 // MarkUsed counts a request in either direction, which keeps the link from being closed as idle.
@@ -179,7 +180,10 @@ func (c *Cluster) AddLink(l *Link, h *wire.Hello) *rpcerr.Error {
 // decides that it is gone.
 func (c *Cluster) RemoveLink(l *Link, cause error) {
 	c.mu.Lock()
-	l.removed = true
+	if !l.removed {
+		l.removed = true
+		close(l.ended)
+	}
 	m := l.member
 	if m == nil || !slices.Contains(m.links, l) {
 		c.mu.Unlock()

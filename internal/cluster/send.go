@@ -6,6 +6,7 @@ import (
 	"errors"
 	"math/rand/v2"
 	"slices"
+	"time"
 
 	"github.com/mpreg/mpreg/internal/gossip"
 	"github.com/mpreg/mpreg/internal/link"
@@ -33,6 +34,7 @@ func (c *Cluster) Send(
 		if !errors.Is(err, ErrNoLink) {
 			return response, err
 		}
+		m.awaitRemoval(ctx)
 	}
 	relays := c.relays(m, q, r.Fetch != nil)
 	err := c.connect(ctx, m, len(relays) > 0 && relays[0].best.Load() != nil)
@@ -72,6 +74,20 @@ func (c *Cluster) Send(
 	}
 	r.Node = originalNode
 	return m.Do(ctx, r, receiver)
+}
+
+// awaitRemoval waits briefly until m's best link, which has just refused a request, is removed. It would otherwise keep
+// the caller from dialing.
+func (m *Member) awaitRemoval(ctx context.Context) {
+	l := m.best.Load()
+	if l == nil {
+		return
+	}
+	select {
+	case <-l.ended:
+	case <-ctx.Done():
+	case <-time.After(relayAfter):
+	}
 }
 
 // Do sends a request over m's best link. If that link closes before the request is sent, Do retries
