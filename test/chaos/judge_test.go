@@ -44,7 +44,7 @@ const answerTime = 20 * time.Millisecond
 // judge checks an error. end is when the caller gave up.
 func (c *call) judge(end time.Duration) {
 	early := c.took < end-overdue
-	if c.options.wait {
+	if c.options.wait || strings.Contains(c.err.Message, "has not yet received the function lists") { // both waits end in time to respond
 		early = c.took < end-answerTime-overdue
 	}
 	if c.items > 0 && c.err.Executed != mpreg.ExecutedYes {
