@@ -130,8 +130,8 @@ func TestUnusedOfTwoLinks(t *testing.T) {
 	c := newTestCluster(t)
 	c.machine = gossip.New(0, gossip.Config{ID: c.node.ID, Rand: rand.New(rand.NewPCG(1, 1))})
 	m := c.ensureMember("zz")
-	first := &fakeSession{Link: Link{cluster: c, member: m, gossiped: true, seq: 1}}
-	second := &fakeSession{Link: Link{cluster: c, member: m, gossiped: true, seq: 2}}
+	first := &fakeSession{Link: Link{cluster: c, member: m, gossiped: true, seq: 1, ended: make(chan struct{})}}
+	second := &fakeSession{Link: Link{cluster: c, member: m, gossiped: true, seq: 2, ended: make(chan struct{})}}
 	for _, s := range []*fakeSession{first, second} {
 		s.Peer = rpc.New(nil, "", nil)
 	}
@@ -152,10 +152,10 @@ func TestJoinedIsAccepted(t *testing.T) {
 	c := newTestCluster(t)
 	m := c.ensureMember("A")
 	m.incarnation = 1
-	old := &fakeSession{Link: Link{cluster: c, member: m}}
+	old := &fakeSession{Link: Link{cluster: c, member: m, ended: make(chan struct{})}}
 	old.session = old
 	m.links = []*Link{&old.Link}
-	s := &fakeSession{Link: Link{cluster: c, dialed: true}}
+	s := &fakeSession{Link: Link{cluster: c, dialed: true, ended: make(chan struct{})}}
 	s.session = s
 	s.Peer = rpc.New(nil, "", nil)
 	old.mu.Lock() // blocks AddLink when it aborts old

@@ -13,7 +13,7 @@ import (
 
 func addLink(t *testing.T, c *Cluster, id string, incarnation int64, dialed bool) *fakeSession {
 	t.Helper()
-	s := &fakeSession{Link: Link{cluster: c, dialed: dialed, Peer: rpc.New(nil, "", nil)}}
+	s := &fakeSession{Link: Link{cluster: c, dialed: dialed, Peer: rpc.New(nil, "", nil), ended: make(chan struct{})}}
 	s.session = s
 	if err := c.AddLink(&s.Link, &wire.Hello{Node: id, Incarnation: incarnation}); err != nil {
 		t.Fatal(err)
