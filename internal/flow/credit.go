@@ -1,0 +1,77 @@
+package flow
+
+import (
+	"context"
+	"sync"
+)
+
+// maxCredit keeps the sum of a peer's grants from overflowing.
+const maxCredit = 1 << 60
+
+// Credit is what a sender may still send. One goroutine at a time spends it, and any may add to it.
+type Credit struct {
+	limits Amount        // a part that is 0 is unlimited
+	fixed  bool          // see NewFixedCredit
+	added  chan struct{} // signaled when left has grown
+
+	mu   sync.Mutex
+	left Amount // Bytes is negative after an item that cost more than was left
+}
+
+// NewCredit returns the credit of a stream that starts with the given window. A part of it that is 0 is unlimited.
+func NewCredit(window Amount) *Credit {
+	return &Credit{limits: window, left: window, added: make(chan struct{}, 1)}
+}
+
+// NewFixedCredit is like NewCredit for a receiver whose byte limit never changes. That receiver accepts an item
+// above the remaining credit only if no other is in flight.
+func NewFixedCredit(window Amount) *Credit {
+	c := NewCredit(window)
+	c.fixed = true
+	return c
+}
+
+// Add adds a grant, whose parts must be between 0 and 2⁶⁰.
+func (c *Credit) Add(grant Amount) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	maxBytes := int64(maxCredit)
+	if c.fixed {
+		maxBytes = c.limits.Bytes
+	}
+	c.left.Items = min(c.left.Items+grant.Items, maxCredit)
+	c.left.Bytes = min(c.left.Bytes+grant.Bytes, maxBytes)
+	signal(c.added)
+}
+
+// Spend waits for the credit to send an item of size bytes, and deducts it. It reports false if ctx is done first.
+func (c *Credit) Spend(ctx context.Context, size int64) bool {
+	return c.await(ctx, Amount{Items: 1, Bytes: size})
+}
+
+// Wait waits until some credit is left. It reports false if ctx is done first.
+func (c *Credit) Wait(ctx context.Context) bool { return c.await(ctx, Amount{}) }
+
+func (c *Credit) await(ctx context.Context, cost Amount) bool {
+	for !c.trySpend(cost) {
+		select {
+		case <-c.added:
+		case <-ctx.Done():
+			return false
+		}
+	}
+	return true
+}
+
+func (c *Credit) trySpend(cost Amount) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.fixed && c.limits.Bytes > 0 && c.left.Bytes < min(cost.Bytes, c.limits.Bytes) {
+		return false
+	}
+	if !c.left.allows(c.limits) {
+		return false
+	}
+	c.left = c.left.minus(cost)
+	return true
+}

@@ -1,0 +1,59 @@
+package flow
+
+import (
+	"slices"
+	"sync"
+	"time"
+)
+
+// Without a history, a series of short streams would spend most of its time growing windows.
+const (
+	historyTTL = time.Second // about as long as TCP keeps the congestion window of an idle connection
+	maxHistory = 32
+)
+
+// An Estimate is what a stream has learned about its path and its reader. The zero value is nothing.
+type Estimate struct {
+	size      Amount
+	roundTrip time.Duration
+}
+
+// History passes the window of a stream that has completed to the next stream of the same function on the same
+// connection. The zero value is empty. It is safe for concurrent use.
+type History struct {
+	mu      sync.Mutex
+	records []record // oldest first
+}
+
+type record struct {
+	function string
+	estimate Estimate
+	at       time.Time
+}
+
+// Put records the estimate of a stream that was read to its end.
+func (h *History) Put(function string, e Estimate) {
+	if e == (Estimate{}) {
+		return
+	}
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if len(h.records) == maxHistory {
+		h.records = slices.Delete(h.records, 0, 1)
+	}
+	h.records = append(h.records, record{function, e, time.Now()})
+}
+
+// Take removes and returns a recent estimate for the function. Each goes to one stream only, so that a single fast
+// reader does not give large windows to many slow ones.
+func (h *History) Take(function string) Estimate {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	for i, r := range slices.Backward(h.records) {
+		if r.function == function && time.Since(r.at) < historyTTL {
+			h.records = slices.Delete(h.records, i, i+1)
+			return r.estimate
+		}
+	}
+	return Estimate{}
+}

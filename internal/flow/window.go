@@ -1,0 +1,144 @@
+package flow
+
+import "time"
+
+// A window is refilled whenever a quarter of it has been consumed. The time that this took, from the first of
+// those items, shows how long the whole window lasts. If that is less than two round trips, the reader would
+// wait for its own credit, so the window grows to last four. If it is more than sixteen, the window halves.
+// A slow reader, a slow producer and a saturated network all take long, so none of them makes it grow.
+const (
+	refillsPerWindow = 4
+	maxGrowth        = 8 // per refill
+
+	// minRoundTrip also stands for the scheduling delays of a busy machine, which exceed a local round trip.
+	minRoundTrip = 2 * time.Millisecond
+	maxRoundTrip = time.Second
+)
+
+// window is the receiver's account of a stream's credit.
+type window struct {
+	initial Amount // a part that is 0 is unlimited
+	limit   Amount // the largest size
+	size    Amount
+
+	credit     Amount // granted, and not used by the items that have arrived
+	unconsumed Amount // arrived, and not consumed
+	consumed   Amount // since the last refill
+
+	began     time.Time // when the first item after the last refill was handed to the reader; zero before
+	roundTrip roundTrip
+}
+
+// arrive counts an item. It reports false if the sender had no credit for it.
+func (w *window) arrive(item Amount) bool {
+	if !w.credit.allows(w.initial) {
+		return false
+	}
+	w.roundTrip.arrive(item, w.initial)
+	w.credit = w.credit.minus(item)
+	w.unconsumed = w.unconsumed.plus(item)
+	return true
+}
+
+// handOver notes that the reader has got an item.
+func (w *window) handOver() {
+	if w.began.IsZero() {
+		w.began = time.Now()
+	}
+}
+
+// consume counts an item that the reader is done with, and reports whether a refill is due.
+func (w *window) consume(item Amount) bool {
+	w.unconsumed = w.unconsumed.minus(item)
+	w.consumed = w.consumed.plus(item)
+	return due(w.consumed.Items, w.size.Items) || due(w.consumed.Bytes, w.size.Bytes)
+}
+
+func due(consumed, size int64) bool { return size > 0 && consumed*refillsPerWindow >= size }
+
+// wanted returns the size that suits the rate of consumption since the last refill.
+func (w *window) wanted() Amount {
+	roundTrips := float64(time.Since(w.began)) / float64(w.roundTrip.estimate())
+	return Amount{
+		Items: resize(w.size.Items, w.consumed.Items, roundTrips, w.initial.Items, w.limit.Items),
+		Bytes: resize(w.size.Bytes, w.consumed.Bytes, roundTrips, w.initial.Bytes, w.limit.Bytes),
+	}
+}
+
+// resize returns the new size of one part of a window, of which consumed was used in the given number of round trips.
+func resize(size, consumed int64, roundTrips float64, least, most int64) int64 {
+	lasts := roundTrips * float64(size) / float64(max(consumed, 1))
+	switch {
+	case lasts < 2 && due(consumed, size):
+		return min(int64(float64(size)*min(4/lasts, maxGrowth)), most)
+	case lasts > 16:
+		return max(size/2, least)
+	}
+	return size
+}
+
+// setSize changes the size, which takes effect with the next refill.
+func (w *window) setSize(size Amount) {
+	if size.Items < w.size.Items || size.Bytes < w.size.Bytes {
+		w.roundTrip.doubt()
+	}
+	w.size = size
+}
+
+// refill returns the credit that fills the window. After the window has shrunk, there may be none.
+func (w *window) refill() Amount {
+	grant := w.size.minus(w.outstanding()).positive()
+	if w.initial.Items == 0 {
+		grant.Items = 0
+	}
+	if w.initial.Bytes == 0 {
+		grant.Bytes = 0
+	}
+	if grant != (Amount{}) {
+		w.roundTrip.begin(w.credit)
+	}
+	w.credit = w.credit.plus(grant)
+	w.consumed = Amount{}
+	w.began = time.Time{}
+	return grant
+}
+
+// outstanding returns what the receiver must be able to hold.
+func (w *window) outstanding() Amount { return w.credit.plus(w.unconsumed) }
+
+// roundTrip measures the time from a grant to the first item that depends on it. That is a round trip if the
+// sender was waiting for the grant, and longer otherwise, so the shortest measurement counts.
+type roundTrip struct {
+	shortest, latest time.Duration // 0 before the first measurement
+
+	grantedAt time.Time // zero unless a measurement is running
+	earlier   Amount    // credit of earlier grants that is still unused
+}
+
+// begin starts a measurement unless one is running. earlier is the credit before the grant.
+func (r *roundTrip) begin(earlier Amount) {
+	if r.grantedAt.IsZero() {
+		r.grantedAt = time.Now()
+		r.earlier = earlier
+	}
+}
+
+func (r *roundTrip) arrive(item, limits Amount) {
+	switch {
+	case r.grantedAt.IsZero():
+	case r.earlier.allows(limits):
+		r.earlier = r.earlier.minus(item)
+	default:
+		r.latest = min(max(time.Since(r.grantedAt), minRoundTrip), maxRoundTrip)
+		r.grantedAt = time.Time{}
+		if r.shortest == 0 || r.latest < r.shortest {
+			r.shortest = r.latest
+		}
+	}
+}
+
+// doubt moves the estimate towards the latest measurement. Otherwise a path whose delay has risen would look like
+// a slow producer, and its window would keep shrinking.
+func (r *roundTrip) doubt() { r.shortest = min(2*r.shortest, r.latest) }
+
+func (r *roundTrip) estimate() time.Duration { return max(r.shortest, minRoundTrip) }
