@@ -6,9 +6,10 @@ import (
 	"io"
 	"iter"
 	"reflect"
-	"sync"
+	"sync/atomic"
 
 	"github.com/mpreg/mpreg/codec"
+	"github.com/mpreg/mpreg/internal/poison"
 	"github.com/mpreg/mpreg/internal/rpcerr"
 	"github.com/mpreg/mpreg/internal/wire/chunk"
 )
@@ -24,19 +25,28 @@ func IsIterator(arg any) bool {
 }
 
 // A Producer is the [wire.Source] of a caller's iterator. The iterator is application code that may block,
-// so it runs on a goroutine of its own, from the first Next until it returns.
+// so it runs on a goroutine of its own, from Push or the first Next until it returns.
 type Producer struct {
-	seq     any
-	codec   codec.Codec
-	caller  context.Context // as passed to the call
+	seq    any
+	codec  codec.Codec
+	caller context.Context // as passed to the call
+
+	// send takes the items. It is set before the iterator starts, and sending is held while it runs.
+	send    func(chunk.Item) error
+	reuse   bool // send does not keep items, so they can share buf
+	sending semaphore
+	closed  atomic.Bool   // send is not called again
+	ended   chan struct{} // closed when the iterator has returned
+
+	// Used only with Next.
 	items   chan chunk.Item
 	last    chunk.Item    // returned by Next
 	stopped chan struct{} // closed by Stop
-	ended   chan struct{} // closed when the iterator has returned
-	start   sync.Once
 
-	mu  sync.Mutex
-	err *rpcerr.Error // why the iterator failed
+	yielding semaphore // serializes yield, which an iterator may call from several goroutines
+	buf      []byte    // guarded by yielding
+
+	err atomic.Pointer[rpcerr.Error] // why the iterator failed
 }
 
 // NewProducer returns the producer for the iterator seq of a call with the context ctx. The caller must
@@ -44,13 +54,56 @@ type Producer struct {
 func NewProducer(ctx context.Context, seq any, c codec.Codec) *Producer {
 	return &Producer{
 		seq: seq, codec: c, caller: ctx,
-		items: make(chan chunk.Item), stopped: make(chan struct{}), ended: make(chan struct{}),
+		sending: newSemaphore(), yielding: newSemaphore(),
+		stopped: make(chan struct{}), ended: make(chan struct{}),
 	}
+}
+
+// Push implements [wire.Pusher].
+func (p *Producer) Push(ctx context.Context, send func(codec.Value) error) error {
+	refused := make(chan error, 1)
+	p.reuse = true
+	p.send = func(item chunk.Item) error {
+		err := send(item.Value)
+		if err != nil {
+			refused <- err
+		}
+		return err
+	}
+	go p.run()
+	select {
+	case err := <-refused:
+		p.close()
+		return err
+	case <-ctx.Done():
+		p.close()
+		return ctx.Err()
+	case <-p.ended:
+		p.close()
+	}
+	if len(refused) > 0 {
+		return <-refused
+	}
+	if err := p.Err(); err != nil {
+		return err
+	}
+	return nil
+}
+
+// close rejects further items, and waits for a call of send to return.
+func (p *Producer) close() {
+	p.closed.Store(true)
+	p.sending.acquire()
+	p.sending.release()
 }
 
 // Next implements [wire.Source].
 func (p *Producer) Next(ctx context.Context) (codec.Value, error) {
-	p.start.Do(func() { go p.run() })
+	if p.items == nil {
+		p.items = make(chan chunk.Item)
+		p.send = p.handOver
+		go p.run()
+	}
 	select {
 	case p.last = <-p.items:
 		return p.last.Value, nil
@@ -64,6 +117,17 @@ func (p *Producer) Next(ctx context.Context) (codec.Value, error) {
 	return codec.Value{}, io.EOF
 }
 
+// handOver waits until Next takes an item.
+func (p *Producer) handOver(item chunk.Item) error {
+	select {
+	case p.items <- item:
+		return nil
+	case <-p.stopped:
+		p.fail(rpcerr.Canceled, "the call has ended")
+		return errCallEnded
+	}
+}
+
 // Recycle implements [chunk.Recycler].
 func (p *Producer) Recycle() { p.last.Free() }
 
@@ -71,18 +135,12 @@ func (p *Producer) Recycle() { p.last.Free() }
 func (p *Producer) Stop() { close(p.stopped) }
 
 // Err returns why the iterator failed, or nil.
-func (p *Producer) Err() *rpcerr.Error {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return p.err
-}
+func (p *Producer) Err() *rpcerr.Error { return p.err.Load() }
 
+// fail records the iterator's first failure. One that follows the rejection of an item is only a consequence.
 func (p *Producer) fail(code rpcerr.Code, format string, args ...any) {
-	e := newError(code, rpcerr.ExecutedYes, format, args...)
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if p.err == nil {
-		p.err = e
+	if !p.closed.Load() {
+		p.err.CompareAndSwap(nil, newError(code, rpcerr.ExecutedYes, format, args...))
 	}
 }
 
@@ -124,28 +182,31 @@ func (p *Producer) yieldValues(args []reflect.Value) []reflect.Value {
 	return wantNoMore
 }
 
-// yield encodes an item and waits until it is taken.
+// yield encodes an item and sends it.
 func (p *Producer) yield(item any, err error) bool {
 	if _, passedOn := err.(*inputError); passedOn { //nolint:errorlint // a wrapper has its own message
 		p.fail(rpcerr.Canceled, "%w", err)
 	} else if err != nil {
 		p.fail(rpcerr.Canceled, "input stream failed: %w", err)
 	}
-	if p.Err() != nil {
+	p.yielding.acquire()
+	defer p.yielding.release()
+	if p.Err() != nil || p.closed.Load() {
 		return false
 	}
-	v, err := p.encode(item)
+	encoded, err := p.encode(item)
 	if err != nil {
 		p.fail(rpcerr.InvalidArgument, "cannot encode an item of the input stream: %w", err)
 		return false
 	}
-	select {
-	case p.items <- v:
-		return true
-	case <-p.stopped:
-		p.fail(rpcerr.Canceled, "the call has ended")
+	p.sending.acquire()
+	defer p.sending.release()
+	if p.closed.Load() || p.send(encoded) != nil {
+		p.closed.Store(true)
 		return false
 	}
+	poison.Bytes(p.buf)
+	return true
 }
 
 // encode encodes an item. Bytes travel in CBOR rather than JSON, where base64 would double their cost.
@@ -155,7 +216,7 @@ func (p *Producer) encode(item any) (_ chunk.Item, err error) {
 	switch c.(type) {
 	case codec.JSON, codec.CBOR:
 		if data, isBytes := item.([]byte); isBytes && data != nil {
-			return chunk.Copy(data), nil
+			return p.encodeBytes(data), nil
 		}
 		if isPlainString(item) {
 			c = codec.CBOR{}
@@ -163,9 +224,30 @@ func (p *Producer) encode(item any) (_ chunk.Item, err error) {
 	}
 	returned := false
 	defer recoverPanic(&returned, &err) // the iterator might swallow a marshaler's panic, and so drop the item
-	_, v, err := AppendArgument(nil, c, item)
+	buf, v, err := AppendArgument(p.buf[:0], c, item)
 	returned = true
+	p.keep(buf)
 	return chunk.Item{Value: v}, err
+}
+
+// encodeBytes encodes data as a CBOR byte string.
+func (p *Producer) encodeBytes(data []byte) chunk.Item {
+	if !p.reuse {
+		return chunk.Copy(data)
+	}
+	buf, _ := codec.CBOR{}.Append(p.buf[:0], data) // cannot fail
+	p.keep(buf)
+	return chunk.Item{Value: codec.Raw(codec.CBOR{}, buf)}
+}
+
+// maxKeptBuffer limits the memory that a stream keeps between items.
+const maxKeptBuffer = 2 * chunk.Size
+
+// keep saves the buffer of an item for the next one, if that is allowed.
+func (p *Producer) keep(buf []byte) {
+	if p.reuse && cap(buf) <= maxKeptBuffer {
+		p.buf = buf
+	}
 }
 
 // isPlainString reports whether x is a string that both codecs encode as its own text.

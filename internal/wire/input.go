@@ -20,6 +20,17 @@ type Source interface {
 	Next(ctx context.Context) (codec.Value, error)
 }
 
+// A Pusher is a [Source] that can also deliver its items on the goroutine that produces them, which saves
+// two goroutine switches per item. A reader calls either Next, or Push once.
+type Pusher interface {
+	// Push passes each item to send, one at a time. An item is valid only until send returns. send may block,
+	// but not once ctx is done.
+	//
+	// Push returns nil only if the stream is complete. Otherwise it returns the error of send, of the source or
+	// of ctx, without waiting for a producer that is blocked. After that, send is neither running nor called again.
+	Push(ctx context.Context, send func(codec.Value) error) error
+}
+
 // Input is a placeholder for an argument whose items are sent while the call runs. Like [Lease], it
 // implements [codec.Codec] so that it can be passed wherever a value can.
 //

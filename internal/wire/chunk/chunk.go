@@ -2,6 +2,9 @@
 package chunk
 
 import (
+	"context"
+	"io"
+
 	"github.com/mpreg/mpreg/codec"
 	"github.com/mpreg/mpreg/internal/bulk"
 	"github.com/mpreg/mpreg/internal/wire"
@@ -53,4 +56,25 @@ func Recycle(source wire.Source) {
 	if r, ok := source.(Recycler); ok {
 		r.Recycle()
 	}
+}
+
+// Push passes the items of any source to send, by the rules of [wire.Pusher].
+func Push(ctx context.Context, source wire.Source, send func(codec.Value) error) error {
+	if p, ok := source.(wire.Pusher); ok {
+		return p.Push(ctx, send)
+	}
+	for ctx.Err() == nil {
+		item, err := source.Next(ctx)
+		if err == io.EOF { //nolint:errorlint // a wrapped EOF is a failure
+			return nil
+		}
+		if err != nil {
+			return err
+		}
+		if err := send(item); err != nil {
+			return err
+		}
+		Recycle(source)
+	}
+	return ctx.Err()
 }
