@@ -124,7 +124,10 @@ func FuzzDecodeAck(f *testing.F) {
 		a, err := wire.DecodeAck(data)
 		if err != nil {
 			checkRejection(t, err)
-		} else if a.U == "" || a.N < 1 || a.N > wire.MaxWindow {
+			return
+		}
+		inRange := a.N >= 0 && a.N <= wire.MaxWindow && a.Bytes >= 0 && a.Bytes <= wire.MaxWindowBytes
+		if a.U == "" || !inRange || a.N == 0 && a.Bytes == 0 {
 			t.Fatalf("accepted %s", data)
 		}
 	})

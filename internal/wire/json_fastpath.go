@@ -64,9 +64,12 @@ func readRequestFast(data []byte, u string, buf *RequestBuffer, cache *DecodeCac
 			return seen.once(12, d.decode(i, &r.Window))
 		case `"events"`:
 			return seen.once(13, d.decode(i, &r.Events))
+		case `"window_bytes"`:
+			return seen.once(14, d.decode(i, &r.WindowBytes))
 		}
 		return -1
 	})
+	r.dropUnusedWindowBytes()
 	return r, ok && len(r.Commands) > 0 && r.Refs != refsStrict && utf8.Valid(data)
 }
 

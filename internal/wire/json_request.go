@@ -70,6 +70,7 @@ func appendExecOptions(dst []byte, r *Request) []byte {
 	if r.Window > 0 {
 		dst = strconv.AppendInt(append(dst, `,"window":`...), int64(r.Window), 10)
 	}
+	dst = appendWindowBytes(dst, r.WindowBytes)
 	if r.Events {
 		dst = append(dst, `,"events":true`...)
 	}

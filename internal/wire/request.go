@@ -50,10 +50,11 @@ type Request struct {
 	IncludeSummary     bool `json:"include_execution_summary"`
 
 	// Stream delivers the result item by item before the response. The request must have
-	// exactly one result. Window limits the number of unacknowledged items; 0 leaves flow
-	// control to the link.
-	Stream bool `json:"stream"`
-	Window int  `json:"window" validate:"gte=0,lte=1073741824"`
+	// exactly one result. Window and WindowBytes are the initial credit in items and in
+	// bytes; 0 is unlimited.
+	Stream      bool  `json:"stream"`
+	Window      int   `json:"window" validate:"gte=0,lte=1073741824"`
+	WindowBytes int64 `json:"window_bytes" validate:"gte=0,lte=1125899906842624"`
 
 	// Events requests an [Event] for each step.
 	Events bool `json:"events"`
@@ -96,10 +97,6 @@ type Request struct {
 	// Caller is the originating client's identity as asserted by the relaying node, or nil
 	// if it asserts none.
 	Caller *Caller `json:"-" validate:"-"`
-
-	// WindowBytes is like Window but limits the encoded size of unacknowledged items. One
-	// item is always allowed.
-	WindowBytes int64 `json:"-"`
 
 	// LeaseThreshold is the size in bytes above which the result may stay on the executing
 	// node. The response then carries a [Lease] that is valid for LeaseTTL. 0 disables
@@ -261,6 +258,7 @@ func readRequestSlow(data []byte) (*Request, error) {
 		return nil, err
 	}
 	if m.Commands != nil || m.Legacy == nil || string(m.Legacy) == "null" {
+		m.dropUnusedWindowBytes()
 		if err := m.readCommandOptions(data); err != nil {
 			return nil, err
 		}
@@ -280,7 +278,15 @@ func readRequestSlow(data []byte) (*Request, error) {
 		return nil, err
 	}
 	legacy.U = cmp.Or(m.U, legacy.U)
+	legacy.dropUnusedWindowBytes()
 	return legacy, nil
+}
+
+// dropUnusedWindowBytes ignores "window_bytes" in a request without a stream, as released nodes do.
+func (r *Request) dropUnusedWindowBytes() {
+	if !r.Stream {
+		r.WindowBytes = 0
+	}
 }
 
 func entriesLimitError() *rpcerr.Error {

@@ -39,6 +39,7 @@ func TestRequestVectors(t *testing.T) {
 		Summary      bool              `json:"include_execution_summary"`
 		Stream       bool              `json:"stream"`
 		Window       int               `json:"window"`
+		WindowBytes  int64             `json:"window_bytes"`
 		Events       bool              `json:"events"`
 		WaitForRoute bool              `json:"wait_for_route"`
 		Hedge        bool              `json:"hedge"`
@@ -51,7 +52,7 @@ func TestRequestVectors(t *testing.T) {
 			U: in.U, Refs: in.Refs, Return: in.Return, TimeoutMS: in.TimeoutMS, Traceparent: in.Traceparent,
 			Headers: in.Headers, ClusterID: in.ClusterID, Node: in.Node,
 			ReturnIntermediate: in.Intermediate, IncludeSummary: in.Summary,
-			Stream: in.Stream, Window: in.Window, Events: in.Events,
+			Stream: in.Stream, Window: in.Window, WindowBytes: in.WindowBytes, Events: in.Events,
 			WaitForRoute: in.WaitForRoute, Hedge: in.Hedge, HedgeMS: in.HedgeMS, OnBehalfOf: in.OnBehalfOf,
 		}
 		for _, c := range in.Cmds {

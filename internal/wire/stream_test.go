@@ -30,13 +30,15 @@ func checkEncoding[T any](t *testing.T, file, role string, write func([]byte, T)
 
 func TestAppendItemVectors(t *testing.T) {
 	type item struct {
-		U    string      `json:"u"`
-		Name string      `json:"name"`
-		N    int64       `json:"n"`
-		Item vectorValue `json:"item"`
+		U           string      `json:"u"`
+		Name        string      `json:"name"`
+		N           int64       `json:"n"`
+		Item        vectorValue `json:"item"`
+		WindowBytes int64       `json:"window_bytes"`
 	}
 	checkEncoding(t, "item.json", "rpc-item", func(dst []byte, in item) ([]byte, string, error) {
-		out, err := wire.AppendItem(dst, in.U, in.Name, in.N, in.Item.Value, 0)
+		s := wire.ItemStream{U: in.U, Command: in.Name, WindowBytes: in.WindowBytes}
+		out, err := s.Append(dst, in.N, in.Item.Value)
 		return out, in.U, err
 	})
 }
@@ -107,9 +109,11 @@ func TestAppendEventNumbers(t *testing.T) {
 
 func TestAckVectors(t *testing.T) {
 	type ack struct {
-		U string `json:"u"`
-		N int    `json:"n"`
+		U     string `json:"u"`
+		N     int    `json:"n"`
+		Bytes int64  `json:"bytes"`
 	}
 	run(t, "ack.json", wire.DecodeAck,
-		func(t *testing.T, data []byte) *wire.Ack { return (*wire.Ack)(new(load[ack](t, data))) }, nil)
+		func(t *testing.T, data []byte) *wire.Ack { return (*wire.Ack)(new(load[ack](t, data))) },
+		func(a *wire.Ack) ([]byte, error) { return wire.AppendAck(nil, *a), nil })
 }

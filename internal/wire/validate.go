@@ -86,7 +86,8 @@ func (r *Request) validateSlow() error {
 func (r *Request) triviallyValid() bool {
 	if r.U == "" && r.ID == 0 || len(r.U) > trivialSize || len(r.Commands) == 0 || len(r.Commands) > MaxCommands ||
 		r.Refs != "" && r.Refs != RefsExplicit || r.TimeoutMS < 0 || !areTrivialNames(r.Return) ||
-		r.Window < 0 || r.Window > maxWindow || r.HedgeMS < 0 || max(len(r.Traceparent), len(r.ClusterID), len(r.Node), len(r.OnBehalfOf)) > trivialSize || len(r.Headers) > MaxHeaders {
+		r.Window < 0 || r.Window > maxWindow || !isWindowBytes(r.WindowBytes) || r.HedgeMS < 0 ||
+		max(len(r.Traceparent), len(r.ClusterID), len(r.Node), len(r.OnBehalfOf)) > trivialSize || len(r.Headers) > MaxHeaders {
 		return false
 	}
 	for key, value := range r.Headers {
@@ -122,7 +123,6 @@ func (c *Command) triviallyValid() bool {
 	return true
 }
 
-// trivialSize is within the limit of every string (in bytes) and list in a request.
 const trivialSize = 128
 
 func isTrivialName(s string) bool { return s != "" && len(s) <= trivialSize }

@@ -24,8 +24,9 @@ func TestWorkerNoticeVectors(t *testing.T) {
 			ClusterID string             `json:"cluster_id"`
 			Offers    []wire.WorkerOffer `json:"offers"`
 			MaxBytes  int64              `json:"message_bytes"`
+			Adaptive  bool               `json:"adaptive_window"`
 		}](t, data)
-		return &wire.WorkerNotice{U: in.U, What: in.What, ClusterID: in.ClusterID, Offers: in.Offers, MaxBytes: in.MaxBytes}
+		return &wire.WorkerNotice{U: in.U, What: in.What, ClusterID: in.ClusterID, Offers: in.Offers, MaxBytes: in.MaxBytes, AdaptiveWindow: in.Adaptive}
 	}
 	run(t, "worker_server.json", func(data []byte) (*wire.WorkerNotice, error) {
 		n, err := wire.DecodeWorkerNotice(data)
@@ -137,10 +138,12 @@ func TestWorkerCallVectors(t *testing.T) {
 			Headers     map[string]string `json:"headers"`
 			Caller      *wire.Caller      `json:"caller"`
 			Window      int               `json:"window"`
+			WindowBytes int64             `json:"window_bytes"`
 		}](t, v.Decoded)
 		c := &wire.WorkerCall{
 			U: in.U, Function: in.Command, Kwargs: raws(in.Kwargs), Locs: in.Locs, OfferLocs: in.OfferLocs, Shard: in.Shard,
-			Timeout: time.Duration(in.TimeoutUS) * time.Microsecond, Traceparent: in.Traceparent, Headers: in.Headers, Caller: in.Caller, Window: in.Window,
+			Timeout: time.Duration(in.TimeoutUS) * time.Microsecond, Traceparent: in.Traceparent, Headers: in.Headers, Caller: in.Caller,
+			Window: in.Window, WindowBytes: in.WindowBytes,
 		}
 		for _, arg := range in.Args {
 			c.Args = append(c.Args, raw(arg))
