@@ -42,7 +42,7 @@ var released = []struct {
 	{"MPREG_MAX_LEASE_BYTES", "MaxLeaseBytes", int64(4 << 30), "1", int64(1)},
 	{"MPREG_MAX_PARALLEL", "MaxParallel", 256, "1", 1},
 	{"MPREG_HANDSHAKE_TIMEOUT", "HandshakeTimeout", 10 * time.Second, "1m30s", 90 * time.Second},
-	{"MPREG_SEND_BUFFER_BYTES", "SendBufferBytes", 0, "-1", -1}, // 0: internal/link has 128 KiB
+	{"MPREG_SEND_BUFFER_BYTES", "SendBufferBytes", 0, "-1", -1}, // 0: internal/link chooses
 	{"MPREG_WRITE_TIMEOUT", "WriteTimeout", 10 * time.Second, "1.5s", 1500 * time.Millisecond},
 	{"MPREG_PING_INTERVAL", "PingInterval", 15 * time.Second, "-1s", -time.Second},
 	{"MPREG_PING_TIMEOUT", "PingTimeout", 10 * time.Second, "250ms", 250 * time.Millisecond},

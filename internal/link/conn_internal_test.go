@@ -255,30 +255,6 @@ func TestReadFailure(t *testing.T) {
 	}
 }
 
-// socket is a network connection that notes the sizes of its buffers.
-type socket struct {
-	net.Conn
-	send, receive int
-}
-
-func (s *socket) SetWriteBuffer(bytes int) error { s.send = bytes; return nil }
-func (s *socket) SetReadBuffer(bytes int) error  { s.receive = bytes; return nil }
-
-func TestSocketBuffers(t *testing.T) {
-	for _, row := range []struct{ configured, send, receive int }{
-		{0, 128 << 10, 256 << 10},
-		{1 << 20, 1 << 20, 2 << 20},
-		{-1, 0, 0}, // the system chooses
-	} {
-		under := &socket{}
-		newConn(under, 0).setBuffers(Config{SendBuffer: row.configured}.withDefaults().SendBuffer)
-		if under.send != row.send || under.receive != row.receive {
-			t.Errorf("SendBuffer %d: send buffer %d bytes, receive buffer %d; want %d, %d", row.configured, under.send, under.receive, row.send, row.receive)
-		}
-	}
-	newConn(&recorder{}, 0).setBuffers(1 << 20) // a connection without such buffers
-}
-
 // TestInterruptedHandshake checks that an interrupt fails reads: the websocket library
 // reads a response body until it gets an error.
 func TestInterruptedHandshake(t *testing.T) {

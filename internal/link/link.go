@@ -141,12 +141,7 @@ func newLink(ws *websocket.Conn, c *conn, cfg Config) *Link {
 		c.tls.attach(c.idle, l.Abort)
 	}
 	c.processing.Store(false) // the reader starts with Serve
-	if l.framed {
-		c.setBuffers(cfg.SendBuffer)
-	} else {
-		// Unsent bytes delay pings and pongs.
-		LimitUnsent(c.raw, 4*cfg.SendBuffer) // less would cost large messages more switches between the two ends
-	}
+	configureSocket(c.raw, cfg.SendBuffer, l.framed)
 	l.callerReads = newCallerReads(c, &l.cfg)
 	l.prepareRead()
 	return l

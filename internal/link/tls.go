@@ -70,6 +70,9 @@ func (s *tlsSocket) attach(beforeRead func(), abort func(error)) {
 	s.beforeRead, s.abort = beforeRead, abort
 }
 
+// NetConn returns the socket.
+func (s *tlsSocket) NetConn() net.Conn { return s.Conn }
+
 // Read is called when TLS has no complete record left. Only then has the link run out of
 // input: tls.Conn.Read returns one record at a time.
 func (s *tlsSocket) Read(p []byte) (int, error) {
