@@ -63,6 +63,9 @@ func (p *Pool) Register(w *Worker, hello *wire.WorkerNotice) *rpcerr.Error {
 		if hello.AnswersCanceled {
 			w.answersCanceled.Store(true)
 		}
+		if hello.AdaptiveWindow {
+			w.adaptiveWindow.Store(true)
+		}
 		p.assignNumber(w)
 		for _, o := range list {
 			g := p.groups[tx.Get(o.Function, o.Locs)]
@@ -161,10 +164,10 @@ func (p *Pool) Disconnect(w *Worker, cause error) int {
 	}
 	for u, c := range calls {
 		if u == tooLarge {
-			c.reply <- callReply{err: callTooLarge(c.size)}
+			c.finish(callReply{err: callTooLarge(c.size)})
 			continue
 		}
-		c.reply <- callReply{err: lost}
+		c.finish(callReply{err: lost})
 	}
 	return len(calls)
 }

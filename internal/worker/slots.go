@@ -78,7 +78,7 @@ func (c canceledCall) end() {
 // cancel unregisters a call and asks the worker to stop it. It reports false if the call is no longer
 // pending. If the worker will say when the function has stopped, the call counts as running until then. With a
 // concurrency limit, cancel also takes over its slot, so that other calls do not wait behind it.
-func (w *Worker) cancel(u string, s *slot, call *callState, replies <-chan callReply) bool {
+func (w *Worker) cancel(u string, s *slot, call *callState) bool {
 	w.mu.Lock()
 	_, pending := w.calls[u]
 	delete(w.calls, u)
@@ -95,13 +95,7 @@ func (w *Worker) cancel(u string, s *slot, call *callState, replies <-chan callR
 	if !pending {
 		return false
 	}
-	ended := !w.sendCancel(u) // a stream would wait for credit forever
-	for keep && !ended && len(replies) > 0 {
-		r := <-replies
-		response, err := DecodeResponse(w.link, r.message)
-		ended = err != nil || !response.Item
-	}
-	if ended {
+	if !w.sendCancel(u) {
 		w.EndCanceled(u)
 	}
 	return true

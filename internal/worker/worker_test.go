@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/mpreg/mpreg/internal/config"
+	"github.com/mpreg/mpreg/internal/flow"
 	"github.com/mpreg/mpreg/internal/link"
 	"github.com/mpreg/mpreg/internal/nodestate"
 	"github.com/mpreg/mpreg/internal/registry"
@@ -18,7 +19,8 @@ func newTestWorker() *Worker {
 
 func TestDeliverOnce(t *testing.T) {
 	w := newTestWorker()
-	u, replies, _ := w.addCall(t.Context(), 0, nil)
+	replies := make(chan callReply, 1)
+	u, _ := w.addCall(pendingCall{reply: replies, ctx: t.Context()})
 	if w.CallContext(u) != t.Context() {
 		t.Error("CallContext did not return the context of the pending call")
 	}
@@ -37,17 +39,23 @@ func TestDeliverOnce(t *testing.T) {
 
 func TestDeliverBeyondWindow(t *testing.T) {
 	w := newTestWorker()
-	u, replies, _ := w.addCall(t.Context(), 2, nil)
+	replies := flow.NewQueue[callReply](flow.Config{Initial: flow.Amount{Items: 2}, Fixed: true})
+	replies.Open(flow.Estimate{})
+	u, _ := w.addCall(pendingCall{stream: replies})
 	for range 10 {
 		w.Deliver(u, link.Binary, []byte("item")) // must not block
 	}
-	var failed []bool
-	for len(replies) > 0 {
-		failed = append(failed, (<-replies).err != nil)
+	var last []bool
+	for {
+		reply, ok, _ := replies.Next()
+		if !ok {
+			break
+		}
+		last = append(last, reply.last)
 	}
 	// Two items and a final response fit.
-	if want := []bool{false, false, false, true}; !slices.Equal(failed, want) {
-		t.Errorf("failed replies: %v, want %v", failed, want)
+	if want := []bool{false, false, true}; !slices.Equal(last, want) {
+		t.Errorf("last replies: %v, want %v", last, want)
 	}
 }
 
@@ -57,7 +65,8 @@ func TestDisconnectFailsCalls(t *testing.T) {
 		t.Fatal(err)
 	}
 	send := func(size int) <-chan callReply {
-		u, replies, _ := w.addCall(t.Context(), 0, nil)
+		replies := make(chan callReply, 1)
+		u, _ := w.addCall(pendingCall{reply: replies})
 		w.setCallSize(u, size)
 		return replies
 	}
@@ -65,7 +74,7 @@ func TestDisconnectFailsCalls(t *testing.T) {
 	if n := pool.Disconnect(w, &link.CloseError{Code: link.StatusTooBig, Remote: true}); n != 2 || pool.Count() != 0 {
 		t.Fatalf("%d failed calls and %d workers, want 2 and 0", n, pool.Count())
 	}
-	_, _, late := w.addCall(t.Context(), 0, nil)
+	_, late := w.addCall(pendingCall{})
 	for name, tt := range map[string]struct {
 		err      *rpcerr.Error
 		code     rpcerr.Code

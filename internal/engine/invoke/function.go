@@ -100,9 +100,7 @@ func (c *Call) callExternal(ctx context.Context, run registry.ExternalFunc, inv 
 		Linger: func() (end func()) { return c.runner.running.linger(c) },
 	}
 	if c.sendItem != nil {
-		queued := &queuedItems{controller: c.job.Admission, quota: c.job.Origin.Quota}
-		defer queued.release()
-		external.Queued = queued.add
+		external.Budget = c.job.Admission.WindowBudget(c.job.Origin.Quota)
 		external.Emit = func(ctx context.Context, item codec.Value) *rpcerr.Error {
 			if err := (*typedCall)(c).Emit(ctx, item); err != nil {
 				return rpcerr.From(typedError(ctx, err)).WithExecuted(rpcerr.ExecutedYes)

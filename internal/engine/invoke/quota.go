@@ -2,7 +2,6 @@ package invoke
 
 import (
 	"context"
-	"sync"
 
 	"github.com/mpreg/mpreg/codec"
 	"github.com/mpreg/mpreg/internal/admission"
@@ -45,31 +44,4 @@ func (c *Call) acquireSlot(ctx context.Context, sem *admission.Semaphore) error 
 			return err
 		}
 	}
-}
-
-// queuedItems charges a client for the items that a worker has sent ahead.
-type queuedItems struct {
-	controller *admission.Controller
-
-	mu    sync.Mutex
-	quota *admission.Quota // nil if there is none, and after release
-	bytes int64
-}
-
-func (q *queuedItems) add(size int64) {
-	q.mu.Lock()
-	defer q.mu.Unlock()
-	if q.quota != nil {
-		q.bytes += size
-		q.controller.AddBytes(q.quota, size)
-	}
-}
-
-// release frees the items that were never consumed, and ignores those that still arrive.
-func (q *queuedItems) release() {
-	q.mu.Lock()
-	defer q.mu.Unlock()
-	q.controller.AddBytes(q.quota, -q.bytes)
-	q.quota = nil
-	q.bytes = 0
 }
