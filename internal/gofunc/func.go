@@ -150,7 +150,7 @@ func (f *Func) compile(fn any) error {
 		if err := f.checkType(in, toDecode, optional); err != nil {
 			return fmt.Errorf("args[%d] of %s: %w", position, t, err)
 		}
-		if exposesAddress(in) && !f.takesInputAt(len(f.params)) {
+		if ExposesAddress(in) && !f.takesInputAt(len(f.params)) {
 			f.exposed = append(f.exposed, len(f.params))
 		}
 		f.params = append(f.params, in)

@@ -25,6 +25,8 @@ type inputParam struct {
 	index int          // in Func.params
 	typ   reflect.Type // io.Reader, or the shape of an iter.Seq2[item, error]
 	item  reflect.Type
+
+	exposed bool // application code may see the address of a decoded item
 }
 
 // inputItem returns the item type if a parameter of type t takes an input stream.
@@ -40,7 +42,7 @@ func (f *Func) addInput(t, item reflect.Type) error {
 	if f.input != nil {
 		return errors.New("a function can take only one input stream")
 	}
-	f.input = &inputParam{index: len(f.params), typ: t, item: item}
+	f.input = &inputParam{index: len(f.params), typ: t, item: item, exposed: ExposesAddress(item)}
 	return nil
 }
 
@@ -75,8 +77,8 @@ type inputStream struct {
 	f       *Func
 	ctx     context.Context
 	cancel  context.CancelCauseFunc
-	input   *wire.Input   // nil if the argument is a list
-	busy    chan struct{} // full while the source is in use
+	input   *wire.Input // nil if the argument is a list
+	busy    semaphore   // held while the source is in use
 	ranged  atomic.Bool
 	failure atomic.Pointer[error] // the error that the function was given, if any
 
@@ -91,7 +93,7 @@ var errCallEnded = errors.New("input stream used after its call ended")
 
 // openInput sets the function's input parameter from arg, which is an input stream or a list.
 func (f *Func) openInput(ctx context.Context, fr *frame, arg codec.Value) (*inputStream, error) {
-	s := &inputStream{f: f, input: wire.InputOf(arg), busy: make(chan struct{}, 1)}
+	s := &inputStream{f: f, input: wire.InputOf(arg), busy: newSemaphore()}
 	switch {
 	case s.input.Claimed():
 		return nil, wire.ErrInputClaimed()
@@ -106,7 +108,7 @@ func (f *Func) openInput(ctx context.Context, fr *frame, arg codec.Value) (*inpu
 	if param := fr.params[f.input.index]; f.input.typ == readerType {
 		param.Set(reflect.ValueOf((*inputReader)(s)))
 	} else {
-		param.Set(reflect.MakeFunc(f.input.typ, s.iterate))
+		param.Set(newIterator(f.input.typ, s.iterate))
 	}
 	return s, nil
 }
@@ -199,8 +201,8 @@ func (s *inputStream) next(decode func(codec.Value) error) error {
 
 // receive waits for the next encoded item. The first call claims the stream.
 func (s *inputStream) receive() (codec.Value, error) {
-	s.busy <- struct{}{}
-	defer func() { <-s.busy }()
+	s.busy.acquire()
+	defer s.busy.release()
 	if s.ctx.Err() != nil {
 		return codec.Value{}, s.ctx.Err()
 	}
@@ -258,8 +260,8 @@ func (e *inputError) Is(target error) bool { return target == e.cause }
 // belongs to the call.
 func (s *inputStream) close() {
 	s.cancel(errCallEnded)
-	s.busy <- struct{}{}
-	<-s.busy
+	s.busy.acquire()
+	s.busy.release()
 }
 
 // outcome returns the error of the stream's call, given that of the function. A call whose input failed
@@ -272,27 +274,29 @@ func (s *inputStream) outcome(err error) error {
 	return err
 }
 
-// iterate implements an iter.Seq2[T, error].
-func (s *inputStream) iterate(args []reflect.Value) []reflect.Value {
-	yield, itemType := args[0], s.f.input.item
+// iterate yields the decoded items. Each is valid until yield returns.
+func (s *inputStream) iterate(yield func(reflect.Value, error) bool) {
+	param := s.f.input
 	var err error
 	if s.ranged.Swap(true) {
 		err = s.fail(rpcerr.New(rpcerr.Internal, rpcerr.ExecutedYes, "the function ranged over its input stream twice"))
 	}
+	item := reflect.New(param.item)
 	for err == nil {
-		item := reflect.New(itemType)
 		err = s.next(func(v codec.Value) error { return s.f.decodeItem(v, item) })
-		if err == nil && !yield.Call([]reflect.Value{item.Elem(), noError})[0].Bool() {
-			return nil
+		if err == nil && !yield(item.Elem(), nil) {
+			return
+		}
+		if param.exposed {
+			item = reflect.New(param.item)
+		} else {
+			item.Elem().SetZero() // so that decoding shares no memory with the previous item
 		}
 	}
 	if err != io.EOF { //nolint:errorlint // next returns it unwrapped
-		yield.Call([]reflect.Value{reflect.Zero(itemType), reflect.ValueOf(err)})
+		yield(reflect.Zero(param.item), err)
 	}
-	return nil
 }
-
-var noError = reflect.Zero(errorType)
 
 // decodeItem decodes and validates an item of the input stream into the variable that dst points to.
 func (f *Func) decodeItem(v codec.Value, dst reflect.Value) error {

@@ -4,7 +4,6 @@ import (
 	"context"
 	"encoding/json"
 	"io"
-	"iter"
 	"reflect"
 	"sync/atomic"
 
@@ -153,14 +152,7 @@ func (p *Producer) run() {
 		}
 		close(p.ended)
 	}()
-	switch seq, v := p.seq, reflect.ValueOf(p.seq); {
-	case v.IsNil():
-	case v.Type() == reflect.TypeFor[iter.Seq2[[]byte, error]]():
-		chunks, _ := seq.(iter.Seq2[[]byte, error])
-		chunks(func(data []byte, err error) bool { return p.yield(data, err) })
-	default:
-		v.Call([]reflect.Value{reflect.MakeFunc(v.Type().In(0), p.yieldValues)})
-	}
+	rangeOver(reflect.ValueOf(p.seq), p.yield)
 	returned = true
 	// Many iterators stop silently on cancellation. A truncated stream must not look complete.
 	if err := p.caller.Err(); err == context.DeadlineExceeded {
@@ -168,18 +160,6 @@ func (p *Producer) run() {
 	} else if err != nil {
 		p.fail(rpcerr.Canceled, "input stream interrupted: %w", err)
 	}
-}
-
-// yieldValues is yield for an iterator of any type.
-func (p *Producer) yieldValues(args []reflect.Value) []reflect.Value {
-	var err error
-	if len(args) == 2 {
-		err, _ = reflect.TypeAssert[error](args[1])
-	}
-	if p.yield(args[0].Interface(), err) {
-		return wantMore
-	}
-	return wantNoMore
 }
 
 // yield encodes an item and sends it.

@@ -160,19 +160,19 @@ var (
 	valueType   = reflect.TypeFor[codec.Value]()
 )
 
-// exposesAddress reports whether decoding into a variable of type t can give application code a
+// ExposesAddress reports whether decoding into a variable of type t can give application code a
 // pointer into that variable, as the receiver of a method such as UnmarshalJSON.
-func exposesAddress(t reflect.Type) bool {
+func ExposesAddress(t reflect.Type) bool {
 	switch {
 	case t == valueType:
 		return false
 	case reflect.PointerTo(t).NumMethod() > t.NumMethod():
 		return true
 	case t.Kind() == reflect.Array:
-		return exposesAddress(t.Elem())
+		return ExposesAddress(t.Elem())
 	case t.Kind() == reflect.Struct:
 		for field := range t.Fields() {
-			if exposesAddress(field.Type) {
+			if ExposesAddress(field.Type) {
 				return true
 			}
 		}
