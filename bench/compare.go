@@ -21,7 +21,7 @@ const scenarioOperation = "scenario"
 // scenarioClient returns the client of one side of a scenario. Its calls cannot be canceled,
 // like those of net/rpc, the most common reference.
 func scenarioClient(connection io.Closer, of sized) client {
-	return client{connection, map[string]sized{scenarioOperation: func(size int) operation {
+	return client{Closer: connection, operations: map[string]sized{scenarioOperation: func(size int) operation {
 		op := of(size)
 		return func(context.Context) error { return op(context.Background()) }
 	}}}

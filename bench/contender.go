@@ -10,7 +10,7 @@ import (
 	"github.com/mpreg/mpreg"
 )
 
-// contender is a way to make calls over one connection on loopback. To add one
+// contender is a way to make calls over one connection. To add one
 // to the echo, write its file and add it to contenders.
 type contender struct {
 	name string
@@ -21,6 +21,9 @@ type contender struct {
 
 	// connect connects a client, which is in a process of its own too.
 	connect func(ctx context.Context, address string) (client, error)
+
+	// link lies between the first server and all other processes.
+	link link
 }
 
 // server starts a server. It gets the addresses of the servers that started
@@ -30,7 +33,10 @@ type server func(ctx context.Context, before []string) (address string, running 
 // client is a connection. Closing ends it.
 type client struct {
 	io.Closer
-	operations map[string]sized // what is measured, by name
+
+	// What can be measured, by name.
+	operations  map[string]sized
+	experiments map[string]experiment
 }
 
 // sized returns an operation with a value of some bytes. Operations whose value
@@ -85,7 +91,7 @@ const echoOperation = "echo"
 
 // echoing returns a client that sends messages with echo.
 func echoing(connection io.Closer, echo func(context.Context, Message) (Message, error)) client {
-	return client{connection, map[string]sized{echoOperation: func(size int) operation { return echoed(size, echo) }}}
+	return client{Closer: connection, operations: map[string]sized{echoOperation: func(size int) operation { return echoed(size, echo) }}}
 }
 
 // echoed returns an operation that sends a message and checks the echo. Each

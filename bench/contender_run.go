@@ -22,7 +22,11 @@ type contenderRun struct {
 // open starts the processes of a contender, and connects the client. profiles is
 // the directory for their profiles, or empty.
 func (c contender) open(ctx context.Context, section, profiles string) (*contenderRun, error) {
-	m := &contenderRun{name: section + "/" + c.name}
+	network, err := c.link.open()
+	if err != nil {
+		return nil, err
+	}
+	m := &contenderRun{closers: closers{network}, name: section + "/" + c.name}
 	var addresses []string
 	for i := range len(c.servers) + 1 {
 		p := part{Section: section, Contender: c.name, Server: i, Addresses: addresses}
@@ -32,7 +36,11 @@ func (c contender) open(ctx context.Context, section, profiles string) (*contend
 		if profiles != "" {
 			p.Profile = profileName(profiles, p)
 		}
-		started, err := startProcess(ctx, p)
+		where := network.near
+		if i == 0 {
+			where = network.far
+		}
+		started, err := startProcess(ctx, where, p)
 		if err != nil {
 			return nil, closedBecause(err, m)
 		}
@@ -59,16 +67,27 @@ func (c contender) open(ctx context.Context, section, profiles string) (*contend
 type task struct {
 	Operation string
 	Size      int // bytes of a value, for operations that have one
+	Items     int // in each stream; 0 for one stream that lasts for the span
 	Callers   int
 	Span      time.Duration // the operation is repeated for so long, and done once at least
 	Memory    bool          // the peak of memory is measured; this makes the task slower
 	Profile   bool          // it is measured where the CPU time goes
+	WarmUp    warmUp
 
 	// Beside is an operation with a value of BesideSize bytes that is done once
 	// meanwhile. Its end is the end of the task, in place of the span.
 	Beside     string
 	BesideSize int
 }
+
+// warmUp is how a connection is prepared for a task.
+type warmUp int
+
+const (
+	everyRound warmUp = iota // the task runs briefly before each sample
+	firstRound               // an extra round is discarded; for distant links, where nothing is brief
+	builtIn                  // the experiment has its own
+)
 
 // beside returns the task with a large operation meanwhile.
 func (t task) beside(operation string, size int) task {
@@ -85,6 +104,14 @@ func (t task) String() string {
 		s += fmt.Sprintf(", beside %s of %s", t.Beside, mebibytes(t.BesideSize))
 	}
 	return s
+}
+
+// run carries out a task, which names an experiment or an operation.
+func (c client) run(ctx context.Context, t task) (sample, error) {
+	if e, ok := c.experiments[t.Operation]; ok {
+		return e.run(ctx, t)
+	}
+	return t.run(ctx, c.operations)
 }
 
 func (t task) run(ctx context.Context, operations map[string]sized) (sample, error) {
@@ -155,10 +182,10 @@ func (m *contenderRun) measure(t task) (sample, error) {
 }
 
 // warmUp returns what a client does before the task, because the first calls pay
-// for what later ones find ready. It is nil if memory is measured: that is part
-// of it.
+// for what later ones find ready. It is nil if the task warms up otherwise, or if
+// memory is measured: that is part of it.
 func (t task) warmUp() *task {
-	if t.Memory {
+	if t.Memory || t.WarmUp != everyRound {
 		return nil
 	}
 	t.Span /= 10

@@ -43,11 +43,11 @@ func TestTaskUnknownOperation(t *testing.T) {
 // TestProcessFails: an error in a process is that of the caller, and names the
 // process.
 func TestProcessFails(t *testing.T) {
-	if _, err := startProcess(t.Context(), part{Section: "echo", Contender: "nothing"}); err == nil ||
+	if _, err := startProcess(t.Context(), localhost, part{Section: "echo", Contender: "nothing"}); err == nil ||
 		err.Error() != "echo/nothing, server 1: unknown contender" {
 		t.Errorf("got %v", err)
 	}
-	p, err := startProcess(t.Context(), part{Section: "echo", Contender: netRPC.name})
+	p, err := startProcess(t.Context(), localhost, part{Section: "echo", Contender: netRPC.name})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -100,7 +100,7 @@ func TestLongRounds(t *testing.T) {
 	if got := s.of(section{}); got != s {
 		t.Errorf("got %+v, want %+v", got, s)
 	}
-	if got := s.of(section{long: true}); got.rounds != 2 || got.span != 3*time.Second {
+	if got := s.of(section{}.inLongRounds()); got.rounds != 2 || got.span != 3*time.Second {
 		t.Errorf("got %d rounds of %v, want 2 of 3s", got.rounds, got.span)
 	}
 }

@@ -56,7 +56,12 @@ func runContenders(ctx context.Context, set settings, section string, list []con
 }
 
 func (s section) inLongRounds() section {
-	s.long = true
+	s.stretch = longRounds
+	return s
+}
+
+func (s section) inLinkRounds() section {
+	s.stretch = linkRounds
 	return s
 }
 

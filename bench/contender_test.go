@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"errors"
+	"io"
 	"slices"
 	"strings"
 	"sync"
@@ -22,21 +23,36 @@ func TestContenders(t *testing.T) {
 	}
 }
 
-func testContender(t *testing.T, c contender) {
-	var open closers
+// startContender starts a contender's servers and client in this process, until the test ends.
+func startContender(t *testing.T, c contender) client {
+	ctx := context.WithoutCancel(t.Context()) // the servers must outlive the client
 	var addresses []string
 	for _, start := range c.servers {
-		address, running, err := start(t.Context(), addresses)
+		address, running, err := start(ctx, addresses)
 		if err != nil {
 			t.Fatal(err)
 		}
-		open, addresses = append(open, running), append(addresses, address)
+		closeAfter(t, "a server", running)
+		addresses = append(addresses, address)
 	}
-	cl, err := c.connect(t.Context(), entryAddress(addresses))
+	cl, err := c.connect(ctx, entryAddress(addresses))
 	if err != nil {
 		t.Fatal(err)
 	}
-	for name, of := range cl.operations {
+	closeAfter(t, "the client", cl)
+	return cl
+}
+
+func closeAfter(t *testing.T, name string, c io.Closer) {
+	t.Cleanup(func() {
+		if err := c.Close(); err != nil {
+			t.Errorf("closing %s: %v", name, err)
+		}
+	})
+}
+
+func testContender(t *testing.T, c contender) {
+	for name, of := range startContender(t, c).operations {
 		size, calls := 1000, 20
 		if name == scenarioOperation { // size may count the commands of a graph
 			size, calls = 4, 2
@@ -54,12 +70,6 @@ func testContender(t *testing.T, c contender) {
 			})
 		}
 		running.Wait()
-	}
-	if err := cl.Close(); err != nil {
-		t.Error("closing the client:", err)
-	}
-	if err := open.Close(); err != nil {
-		t.Error("closing the servers:", err)
 	}
 }
 

@@ -53,7 +53,7 @@ func transferClient(ctx context.Context, address string) (client, error) {
 	if err != nil {
 		return client{}, err
 	}
-	return client{c, map[string]sized{
+	return client{Closer: c, operations: map[string]sized{
 		sendOperation: func(size int) operation {
 			data := largeValue(size)
 			return func(ctx context.Context) error {
@@ -123,7 +123,7 @@ func connectBare(ctx context.Context, address string) (client, error) {
 			return errors.Join(arrived(int(binary.LittleEndian.Uint64(answer[8:])), up, nil), arrived(len(answer), down, nil))
 		}
 	}
-	return client{e, map[string]sized{
+	return client{Closer: e, operations: map[string]sized{
 		sendOperation:  func(size int) operation { return transfer(max(size, bareHeader), bareHeader) },
 		fetchOperation: func(size int) operation { return transfer(bareHeader, max(size, bareHeader)) },
 		smallOperation: func(int) operation { return transfer(bareHeader, bareHeader) },

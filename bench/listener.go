@@ -9,9 +9,9 @@ import (
 	"sync"
 )
 
-// listen listens on a free port of the loopback interface.
+// listen listens on a free port of this process's host.
 func listen(ctx context.Context) (net.Listener, error) {
-	return new(net.ListenConfig).Listen(ctx, "tcp", "127.0.0.1:0")
+	return new(net.ListenConfig).Listen(ctx, "tcp", net.JoinHostPort(hostIP(), "0"))
 }
 
 // background is a server that runs in a goroutine.

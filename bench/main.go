@@ -37,7 +37,7 @@ func start(ctx context.Context) error {
 }
 
 func run(ctx context.Context, args []string, out, usage io.Writer) error {
-	s := settings{bulk: 100 << 20, large: 16 << 20}
+	s := settings{bulk: 100 << 20, large: 16 << 20, connections: 10_000}
 	flags := flag.NewFlagSet("bench", flag.ContinueOnError)
 	flags.SetOutput(usage)
 	flags.StringVar(&s.pattern, "run", "", "run only the rows whose \"section/row\" name matches `REGEXP`, such as ^echo/mpreg")
@@ -71,6 +71,12 @@ func tables(ctx context.Context, s settings, chosen []section, out io.Writer) er
 		}
 	}
 	for _, section := range chosen {
+		if reason := section.unavailable(); reason != nil {
+			if _, err := fmt.Fprintf(out, "Skipped %s: %v\n\n", section.name, reason); err != nil {
+				return err
+			}
+			continue
+		}
 		otherLoad := watchMachine()
 		tables, err := section.run(ctx, s.of(section), section.rows)
 		if err != nil {

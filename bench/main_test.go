@@ -1,7 +1,9 @@
 package main
 
 import (
+	"errors"
 	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -18,16 +20,17 @@ func TestMain(m *testing.M) {
 }
 
 // TestTables runs every section briefly, with little data. It checks that they work, not
-// their speed. TestContenders covers the rows that are omitted here.
+// their speed. TestContenders and TestExperiments cover the rows that are omitted here.
 func TestTables(t *testing.T) {
 	chosen, err := choose(`^secured/secured relayed vs net|^graph/chain of 3$|^payload/2 kB struct, CBOR|^transport/in process|` +
 		`^upload/(mpreg|grpc-go, 32 KiB)$|` +
+		`^streams/down, CBOR|^lan/up|^wan/16 MiB between nodes, 30 ms|^congestion/burst|^idle/|` +
 		`^(echo|time)/(mpreg cbor|net/rpc)$|^large/bare|^options/(no options|metrics)$|^overload/|^slow/`)
 	if err != nil {
 		t.Fatal(err)
 	}
 	var out strings.Builder
-	small := settings{rounds: 1, span: time.Millisecond, echo: echoBytes, bulk: 1 << 18, large: 1 << 18}
+	small := settings{rounds: 1, span: time.Millisecond, echo: echoBytes, bulk: 1 << 18, large: 1 << 18, connections: 2}
 	if err := tables(t.Context(), small, chosen, &out); err != nil {
 		t.Fatal(err)
 	}
@@ -35,6 +38,10 @@ func TestTables(t *testing.T) {
 		t.Errorf("%d sections of %d", len(chosen), len(sections))
 	}
 	for _, s := range chosen {
+		if err := s.unavailable(); err != nil && os.Getenv("MPREG_TEST_HOSTS") != "require" {
+			t.Logf("skipped %s: %v", s.name, err)
+			continue
+		}
 		for _, row := range s.rows {
 			if !strings.Contains(out.String(), "\n| "+row+" ") {
 				t.Errorf("%s has no row %q", s.name, row)
@@ -43,6 +50,26 @@ func TestTables(t *testing.T) {
 	}
 	if t.Failed() {
 		t.Log(out.String())
+	}
+}
+
+func TestUnavailableSectionKeepsItsTables(t *testing.T) {
+	name := filepath.Join(t.TempDir(), "PAGE.md")
+	begin, end := marks("far")
+	text := begin + "old tables\n" + end
+	if err := os.WriteFile(name, []byte(text), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	far := section{name: "far", requires: func() error { return errors.New("needs root") }}
+	var out strings.Builder
+	if err := tables(t.Context(), settings{page: page(name)}, []section{far}, &out); err != nil {
+		t.Fatal(err)
+	}
+	if got, want := out.String(), "Skipped far: needs root\n\n"; got != want {
+		t.Errorf("printed %q, want %q", got, want)
+	}
+	if got, err := os.ReadFile(name); err != nil || string(got) != text {
+		t.Errorf("the page is %q, %v, want %q", got, err, text)
 	}
 }
 

@@ -133,9 +133,10 @@ func interleave(ctx context.Context, rounds int, probes []probe) error {
 
 // sample is the result of one measurement. Its fields are exported for JSON.
 type sample struct {
-	Calls    int // calls that were served
-	Refused  int // calls that a limit refused
-	Failed   int // calls that failed for another reason
+	Calls    int   // calls that were served
+	Refused  int   // calls that a limit refused
+	Failed   int   // calls that failed for another reason
+	Payload  int64 // bytes of data that were transferred; only experiments count them
 	Elapsed  time.Duration
 	P50, P99 time.Duration // of one call
 	Worst    time.Duration

@@ -59,6 +59,7 @@ func echoNode(function any) server {
 // mpregNode returns a server that is a node, and the peer of those before it.
 func mpregNode(cfg mpreg.Config, opts []mpreg.ServerOption, setup ...func(*mpreg.Server) error) server {
 	return func(ctx context.Context, before []string) (string, io.Closer, error) {
+		cfg.Host = hostIP()
 		cfg.Peers = before
 		n, err := startNode(ctx, cfg, opts, setup...)
 		if err != nil {

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"bytes"
 	"context"
 	"fmt"
 	"log/slog"
@@ -12,7 +13,17 @@ import (
 
 // logger logs only events that spoil a measurement, such as lost links and
 // refused peers.
-var logger = slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: slog.LevelWarn}))
+var logger = slog.New(slog.NewTextHandler(logOutput{}, &slog.HandlerOptions{Level: slog.LevelWarn}))
+
+// logOutput writes records to standard error, except for a warning that does not apply to an emulated link.
+type logOutput struct{}
+
+func (logOutput) Write(record []byte) (int, error) {
+	if bytes.Contains(record, []byte("node is exposed to the network")) {
+		return len(record), nil
+	}
+	return os.Stderr.Write(record)
+}
 
 // node is an mpreg node that serves on a free port.
 type node struct {

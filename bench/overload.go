@@ -18,7 +18,7 @@ const (
 )
 
 var overloadSection = section{
-	name: "overload", rows: []string{overloadFull, overloadOnce, overloadTen}, contenders: []contender{overloadNode}, run: runOverload, long: true,
+	name: "overload", rows: []string{overloadFull, overloadOnce, overloadTen}, contenders: []contender{overloadNode}, run: runOverload, stretch: longRounds,
 }
 
 // overloadNode is the node that is overloaded. Its callers are in the process
@@ -102,7 +102,7 @@ type overloadResult struct {
 func runOverload(ctx context.Context, s settings, rows []string) (tables []table, err error) {
 	var open closers
 	defer open.closeInto(&err)
-	node, err := startProcess(ctx, part{Section: "overload", Contender: overloadNode.name})
+	node, err := startProcess(ctx, localhost, part{Section: "overload", Contender: overloadNode.name})
 	if err != nil {
 		return nil, err
 	}

@@ -62,13 +62,13 @@ type report struct {
 
 // startProcess starts this program again, and returns when it has begun its
 // part.
-func startProcess(ctx context.Context, p part) (*process, error) {
+func startProcess(ctx context.Context, where host, p part) (*process, error) {
 	program, err := os.Executable()
 	if err != nil {
 		return nil, err
 	}
 	cmd := exec.CommandContext(ctx, program) //nolint:gosec // it is this program
-	cmd.Env = append(os.Environ(), processVariable+"=1")
+	cmd.Env = append(os.Environ(), processVariable+"=1", hostVariable+"="+where.ip)
 	cmd.Stderr = os.Stderr
 	in, err := cmd.StdinPipe()
 	if err != nil {
@@ -78,7 +78,7 @@ func startProcess(ctx context.Context, p part) (*process, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := cmd.Start(); err != nil {
+	if err := where.start(cmd); err != nil {
 		return nil, err
 	}
 	started := &process{p.String(), "", cmd, in, json.NewEncoder(in), json.NewDecoder(out)}

@@ -14,7 +14,10 @@ type section struct {
 	rows       []string
 	contenders []contender // each runs in its own processes
 	partly     bool        // only some rows were selected
-	long       bool        // needs fewer and longer rounds
+	stretch    int         // if positive, one of its rounds replaces this many normal ones
+
+	// requires returns why the section cannot run on this machine. It may be nil.
+	requires func() error
 
 	// run measures the given rows of the section.
 	run func(ctx context.Context, s settings, rows []string) ([]table, error)
@@ -31,18 +34,24 @@ type settings struct {
 	bulk   int           // bytes of the transfer during which small calls are made
 	large  int           // bytes of a transfer that is measured on its own
 
+	connections int // that a server holds while its idle memory is measured
+
 	pattern  string // selects the rows to measure
 	page     page   // also receives the tables
 	profiles string // directory for profiles; empty for none
 }
 
-// longRounds is the number of normal rounds that one long round replaces.
-const longRounds = 3
+// The numbers of normal rounds that one longer round replaces.
+const (
+	longRounds = 3
+	linkRounds = 5 // on a slow or distant link
+)
 
 // of returns the settings for a section.
 func (s settings) of(one section) settings {
-	if one.long {
-		s.rounds, s.span = (s.rounds+longRounds-1)/longRounds, longRounds*s.span
+	if one.stretch > 0 {
+		s.rounds = (s.rounds + one.stretch - 1) / one.stretch
+		s.span *= time.Duration(one.stretch)
 	}
 	return s
 }
@@ -50,7 +59,16 @@ func (s settings) of(one section) settings {
 // sections lists the sections in the order in which they run.
 var sections = []section{
 	securedSection, graphSection, payloadSection, transportSection, uploadSection,
+	streamsSection, lanSection, wanSection, congestionSection, idleSection,
 	echoSection, timeSection, largeSection, optionSection, overloadSection, slowSection,
+}
+
+// unavailable returns why the section cannot run on this machine, or nil.
+func (s section) unavailable() error {
+	if s.requires == nil {
+		return nil
+	}
+	return s.requires()
 }
 
 // find returns a contender of a section.

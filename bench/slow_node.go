@@ -17,7 +17,7 @@ const (
 	slowOne  = "one 10 × slower"
 )
 
-var slowSection = section{name: "slow", rows: []string{slowNone, slowOne}, run: runSlow, long: true}
+var slowSection = section{name: "slow", rows: []string{slowNone, slowOne}, run: runSlow, stretch: longRounds}
 
 const (
 	slowCallers = 16

@@ -51,7 +51,7 @@ func uploadTables(s settings, results []*result) []table {
 
 // uploading returns a client whose upload function returns the number of bytes that arrived.
 func uploading(connection io.Closer, upload func(ctx context.Context, data []byte) (int, error)) client {
-	return client{connection, map[string]sized{uploadOperation: func(size int) operation {
+	return client{Closer: connection, operations: map[string]sized{uploadOperation: func(size int) operation {
 		data := largeValue(size)
 		return func(ctx context.Context) error {
 			n, err := upload(ctx, data)

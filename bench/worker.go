@@ -12,10 +12,9 @@ import (
 
 // worker is the state of a child process: a server, or a client with operations.
 type worker struct {
-	io.Closer
-	address    string
-	operations map[string]sized
-	profile    bytes.Buffer // the CPU profile in progress
+	client  // a server has only the Closer
+	address string
+	profile bytes.Buffer // the CPU profile in progress
 }
 
 // runWorker is the main function of a child process. It executes orders until its input ends.
@@ -52,10 +51,10 @@ func (p part) begin(ctx context.Context) (*worker, error) {
 	}
 	if p.Server != clientPart {
 		address, running, err := c.servers[p.Server](ctx, p.Addresses)
-		return &worker{Closer: running, address: address}, err
+		return &worker{client: client{Closer: running}, address: address}, err
 	}
 	cl, err := c.connect(ctx, entryAddress(p.Addresses))
-	return &worker{Closer: cl.Closer, operations: cl.operations}, err
+	return &worker{client: cl}, err
 }
 
 // entryAddress returns the address to which a client connects, or "" if there are no servers.
@@ -83,7 +82,7 @@ func (w *worker) execute(ctx context.Context, o order) (r report, err error) {
 		}
 	}
 	if o.Task != nil {
-		r.Sample, err = o.Task.run(ctx, w.operations)
+		r.Sample, err = w.run(ctx, *o.Task)
 	}
 	r.Usage = used()
 	if o.StopProfile {

@@ -1,0 +1,7 @@
+//go:build !linux
+
+package main
+
+import "errors"
+
+func emulate(link) (network, error) { return network{}, errors.ErrUnsupported }
