@@ -1,6 +1,7 @@
 package httpapi
 
 import (
+	"errors"
 	"log/slog"
 	"net/http"
 	"net/http/httptest"
@@ -77,7 +78,8 @@ func TestStreamFormats(t *testing.T) {
 		w := httptest.NewRecorder()
 		c := &httpCall{handler: newTestHandler(), w: w, r: new(http.Request), accept: negotiate([]string{accept})}
 		c.handler.node.Config.MaxMessageBytes = 100
-		if err := c.Item(t.Context(), item); err != nil {
+		c.items = newStreamBuffer(c.handler.admission, nil)
+		if err := errors.Join(c.Add(t.Context(), item), c.Flush()); err != nil {
 			t.Fatal(err)
 		}
 		c.endStream()

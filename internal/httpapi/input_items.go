@@ -3,6 +3,7 @@ package httpapi
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"io"
 
 	"github.com/mpreg/mpreg/codec"
@@ -13,6 +14,10 @@ import (
 
 // lineBufferBytes is the read buffer for NDJSON. It is small because such streams are often slow and many.
 const lineBufferBytes = 8 << 10
+
+// maxBatchLines limits the lines that are passed to the function together, because short ones take more memory as
+// items than as text.
+const maxBatchLines = 64
 
 // charge charges size bytes to the node and the caller until release is called.
 func (s *bodySource) charge(size int64) (release func()) {
@@ -31,7 +36,8 @@ func (s *bodySource) readChunks() error {
 	for {
 		n, err := s.Read(buf)
 		if n > 0 {
-			if err := s.emit(chunk.Copy(buf[:n])); err != nil {
+			s.batch = append(s.batch, chunk.Copy(buf[:n]))
+			if err := s.emit(); err != nil {
 				return err
 			}
 		}
@@ -43,16 +49,26 @@ func (s *bodySource) readChunks() error {
 
 // readLines emits each line of the body that is not blank, and returns why it stopped.
 func (s *bodySource) readLines() error {
-	defer s.charge(2 * lineBufferBytes)() // the buffer and the next item, unless that is larger
+	defer s.charge(4 * lineBufferBytes)() // the buffer and two batches, unless a line is longer
 	r := bufio.NewReaderSize(s, lineBufferBytes)
 	for number := 1; ; number++ {
-		if err := s.readLine(r, number); err != nil {
+		err := s.readLine(r, number)
+		if err == nil && len(s.batch) < maxBatchLines && hasLine(r) {
+			continue
+		}
+		if err := cmp.Or(s.emit(), err); err != nil {
 			return err
 		}
 	}
 }
 
-// readLine emits the next line. It returns io.EOF after the last, which needs no newline.
+// hasLine reports whether r can return a line without reading.
+func hasLine(r *bufio.Reader) bool {
+	buffered, _ := r.Peek(r.Buffered()) // cannot fail
+	return bytes.IndexByte(buffered, '\n') >= 0
+}
+
+// readLine adds the next line to the batch. It returns io.EOF after the last, which needs no newline.
 func (s *bodySource) readLine(r *bufio.Reader, number int) error {
 	var long []byte // the start of a line that exceeds the buffer
 	defer func() {
@@ -87,8 +103,9 @@ func (s *bodySource) readLine(r *bufio.Reader, number int) error {
 	if err := (codec.JSON{}).Decode(line, &item); err != nil {
 		return bodyError(rpcerr.InvalidArgument, "line %d of the request body is not a JSON value: %v", number, err)
 	}
-	if err := s.emit(chunk.Item{Value: item}); err != nil {
-		return err
+	s.batch = append(s.batch, chunk.Item{Value: item})
+	if len(long) > 0 { // emit it while it is charged
+		return cmp.Or(s.emit(), err)
 	}
 	return err
 }

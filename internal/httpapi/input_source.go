@@ -18,7 +18,7 @@ import (
 // receiving data resets it, and the caller may then lose the response.
 const lingerTime = 250 * time.Millisecond
 
-// bodySource is the [wire.Source] of a request body. A goroutine reads the body, one item ahead, because a
+// bodySource is the [wire.Source] of a request body. A goroutine reads the body, one batch ahead, because a
 // read cannot be interrupted without breaking the connection. It starts at the first Next, so a rejected
 // call reads nothing and sends no "100 Continue".
 type bodySource struct {
@@ -32,23 +32,25 @@ type bodySource struct {
 	quota     *admission.Quota
 
 	start    sync.Once
-	items    chan chunk.Item
-	progress chan struct{} // signaled to restart the timeout
-	closed   chan struct{} // closed by close
-	ended    chan struct{} // closed once err is set and the body is no longer being read
-	err      error         // why there are no more items; io.EOF at the end
+	batches  chan []chunk.Item // items that arrived together
+	progress chan struct{}     // signaled to restart the timeout
+	closed   chan struct{}     // closed by close
+	ended    chan struct{}     // closed once err is set and the body is no longer being read
+	err      error             // why there are no more items; io.EOF at the end
 
 	received atomic.Bool // a read has returned
 	complete atomic.Bool // the whole body has been read
 	busy     atomic.Bool // the function runs on another node, and is not waiting for an item
 
 	// Used only by the goroutine that reads.
-	content  io.Reader // the decompressed body
-	linePace *pace     // not nil while a long line is arriving
+	content  io.Reader    // the decompressed body
+	linePace *pace        // not nil while a long line is arriving
+	batch    []chunk.Item // not yet emitted
 
 	// Used only by the goroutine that calls Next.
-	timer *time.Timer
-	last  chunk.Item
+	timer  *time.Timer
+	unread []chunk.Item // the rest of the latest batch
+	last   chunk.Item
 }
 
 // newBodySource returns the body as an input stream. The caller must close it.
@@ -58,7 +60,7 @@ func (c *httpCall) newBodySource(lines, gzipped bool) *bodySource {
 		w: c.w, r: c.r, lines: lines, gzipped: gzipped,
 		maxLine: config.MaxMessageBytes, timeout: config.HandshakeTimeout,
 		admission: c.handler.admission, quota: c.quota,
-		items: make(chan chunk.Item), progress: make(chan struct{}, 1),
+		batches: make(chan []chunk.Item), progress: make(chan struct{}, 1),
 		closed: make(chan struct{}), ended: make(chan struct{}),
 	}
 	s.complete.Store(c.r.Body == http.NoBody)
@@ -71,6 +73,19 @@ func (c *httpCall) newBodySource(lines, gzipped bool) *bodySource {
 
 // Next implements [wire.Source].
 func (s *bodySource) Next(ctx context.Context) (codec.Value, error) {
+	if len(s.unread) == 0 {
+		if err := s.awaitBatch(ctx); err != nil {
+			return codec.Value{}, err
+		}
+	}
+	s.last = s.unread[0]
+	s.unread[0] = chunk.Item{}
+	s.unread = s.unread[1:]
+	return s.last.Value, nil
+}
+
+// awaitBatch waits for more items.
+func (s *bodySource) awaitBatch(ctx context.Context) error {
 	s.start.Do(func() { go s.run() })
 	if s.timer == nil {
 		s.timer = time.NewTimer(s.timeout)
@@ -83,15 +98,15 @@ func (s *bodySource) Next(ctx context.Context) (codec.Value, error) {
 			s.timer.Stop()
 		}
 		select {
-		case s.last = <-s.items:
-			return s.last.Value, nil
+		case s.unread = <-s.batches:
+			return nil
 		case <-s.ended:
-			return codec.Value{}, s.err
+			return s.err
 		case <-ctx.Done():
-			return codec.Value{}, ctx.Err()
+			return ctx.Err()
 		case <-s.progress:
 		case <-s.timer.C:
-			return codec.Value{}, bodyError(rpcerr.InvalidRequest, "incomplete request body: no data for %v", s.timeout)
+			return bodyError(rpcerr.InvalidRequest, "incomplete request body: no data for %v", s.timeout)
 		}
 	}
 }
@@ -105,12 +120,7 @@ func (s *bodySource) SetWaiting(waiting bool) {
 	s.restartTimeout()
 }
 
-func (s *bodySource) restartTimeout() {
-	select {
-	case s.progress <- struct{}{}:
-	default:
-	}
-}
+func (s *bodySource) restartTimeout() { signal(s.progress) }
 
 // bodyError returns an error for the function, which has started.
 func bodyError(code rpcerr.Code, format string, args ...any) error {
@@ -165,10 +175,14 @@ type readerFunc func(p []byte) (int, error)
 
 func (f readerFunc) Read(p []byte) (int, error) { return f(p) }
 
-// emit waits until Next takes item.
-func (s *bodySource) emit(item chunk.Item) error {
+// emit waits until Next takes the batch, unless that is empty.
+func (s *bodySource) emit() error {
+	if len(s.batch) == 0 {
+		return nil
+	}
 	select {
-	case s.items <- item:
+	case s.batches <- s.batch:
+		s.batch = nil
 		return nil
 	case <-s.closed:
 		return errResponded

@@ -5,30 +5,82 @@ import (
 	"context"
 	"encoding/json"
 	"net/http"
+	"slices"
 	"time"
 
 	"github.com/mpreg/mpreg/codec"
+	"github.com/mpreg/mpreg/internal/jsontext"
 	"github.com/mpreg/mpreg/internal/rpcerr"
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
-// Item implements [rpc.Receiver]. It writes and flushes a stream item.
-func (c *httpCall) Item(_ context.Context, v codec.Value) error {
+// Add implements [engine.Outbox].
+func (c *httpCall) Add(ctx context.Context, v codec.Value) error {
 	v, err := v.In(codec.JSON{})
 	if err != nil {
-		return err
+		return itemError(err)
 	}
 	if err := wire.CheckResultSize(c.handler.node.Config.MaxMessageBytes, wire.Result{Value: v}); err != nil {
 		return err
 	}
-	c.heartbeat.pause()
-	defer c.heartbeat.resume()
-	c.beginStream()
-	return c.writeLine("", v.Bytes())
+	line, err := compact(v.Bytes())
+	if err != nil {
+		return itemError(err)
+	}
+	prefix, suffix := c.accept.framing("")
+	return c.items.add(ctx, prefix, line, suffix)
 }
 
-// Event implements [rpc.Receiver]. HTTP calls do not request events.
-func (c *httpCall) Event(*wire.Event) {}
+func itemError(err error) error {
+	return rpcerr.New(rpcerr.Internal, rpcerr.ExecutedYes, "cannot encode stream item as JSON: %w", err)
+}
+
+// Filled implements [engine.Outbox].
+func (c *httpCall) Filled() <-chan struct{} { return c.items.filled }
+
+// Flush implements [engine.Outbox].
+func (c *httpCall) Flush() error {
+	c.heartbeat.pause()
+	defer c.heartbeat.resume()
+	return c.items.flush(c.writeLines)
+}
+
+// framing returns what surrounds the data of a server-sent event or a line of NDJSON. An item has no event name.
+func (a acceptType) framing(event string) (prefix, suffix string) {
+	switch {
+	case a != typeEvents:
+		return "", "\n"
+	case event == "":
+		return "data: ", "\n\n"
+	default:
+		return "event: " + event + "\ndata: ", "\n\n"
+	}
+}
+
+// compact is like [json.Compact], but returns data itself if that is compact, as nearly all items are.
+func compact(data []byte) ([]byte, error) {
+	if jsontext.SkipValue(data, 0, codec.MaxDepth) == len(data) && !hasSpace(data) {
+		return data, nil
+	}
+	var text bytes.Buffer
+	err := json.Compact(&text, data)
+	return text.Bytes(), err
+}
+
+// hasSpace reports whether valid JSON has white space outside its strings.
+func hasSpace(data []byte) bool {
+	for i := 0; i < len(data); {
+		switch c := data[i]; {
+		case c <= ' ':
+			return true
+		case c == '"':
+			i = jsontext.SkipString(data, i)
+		default:
+			i++
+		}
+	}
+	return false
+}
 
 // startHeartbeat keeps proxies from closing an idle event stream. The first heartbeat sends the status, so
 // a call that fails sooner still gets its own. NDJSON has no heartbeat, because it has no syntax that every
@@ -64,7 +116,7 @@ func (c *httpCall) beginStream() {
 func (c *httpCall) endStream() {
 	c.beginStream()
 	if c.accept == typeEvents {
-		_ = c.writeLine("end", []byte("null")) // fails only if the caller has disconnected
+		_ = c.writeEvent("end", []byte("null")) // fails only if the caller has disconnected
 	}
 	c.setWriteTimeout(c.handler.node.Config.WriteTimeout) // the server still has to write the end of the body
 }
@@ -72,7 +124,7 @@ func (c *httpCall) endStream() {
 // failStream writes an error as the last event or line, and aborts the connection to mark the response as
 // incomplete. If the response cannot be flushed it ends normally, since aborting would discard the error.
 func (c *httpCall) failStream(body []byte) {
-	_ = c.writeLine("error", body) // fails only if the caller has disconnected
+	_ = c.writeEvent("error", body) // fails only if the caller has disconnected
 	if canFlush(c.w) {
 		// Middleware may recover the panic. The expired deadline then keeps the server from ending the body.
 		_ = http.NewResponseController(c.w).SetWriteDeadline(time.Unix(1, 0))
@@ -80,23 +132,16 @@ func (c *httpCall) failStream(body []byte) {
 	}
 }
 
-// writeLine writes a server-sent event or a line of NDJSON.
-func (c *httpCall) writeLine(event string, data []byte) error {
-	var line bytes.Buffer
-	if c.accept == typeEvents {
-		if event != "" {
-			line.WriteString("event: " + event + "\n")
-		}
-		line.WriteString("data: ")
-	}
-	if err := json.Compact(&line, data); err != nil {
-		return err
-	}
-	line.WriteString("\n")
-	if c.accept == typeEvents {
-		line.WriteString("\n")
-	}
-	if err := c.sendNow(line.Bytes()); err != nil {
+// writeEvent writes compact JSON as a named server-sent event or a line of NDJSON.
+func (c *httpCall) writeEvent(event string, data []byte) error {
+	prefix, suffix := c.accept.framing(event)
+	return c.writeLines(slices.Concat([]byte(prefix), data, []byte(suffix)))
+}
+
+// writeLines writes and flushes a part of a stream.
+func (c *httpCall) writeLines(lines []byte) error {
+	c.beginStream()
+	if err := c.sendNow(lines); err != nil {
 		return rpcerr.New(rpcerr.Canceled, rpcerr.ExecutedYes, "caller stopped reading the stream: %w", err)
 	}
 	return nil
