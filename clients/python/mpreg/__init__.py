@@ -33,11 +33,11 @@ from ._errors import (
     Busy,
     Error,
 )
-from ._exchange import WINDOW
 from ._function import function
 from ._graph import Command, LeftOut, Results
 from ._serve import serve
 from ._settings import LARGEST
+from ._window import WINDOW
 from ._worker import THREADS, Worker
 
 __all__ = [

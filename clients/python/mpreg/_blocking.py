@@ -13,9 +13,10 @@ from typing import TYPE_CHECKING, Any
 from ._client import View, outcome
 from ._connection import Message
 from ._errors import UNAVAILABLE, Error, log, not_executed
-from ._exchange import ACK_BATCH, Exchange
+from ._exchange import Exchange
 from ._graph import Graph, Results
 from ._loops import post, running_loop
+from ._window import Window
 
 if TYPE_CHECKING:
     from typing_extensions import Self
@@ -90,14 +91,14 @@ class BlockingRequest(Graph):
             raise RuntimeError("a blocking call would block its own connection; await the async client here")
         # The stream's window bounds the items, and each command has two events.
         inbox: queue.SimpleQueue[tuple[_Kind, Any]] = queue.SimpleQueue()
-        exchange = Exchange(self._message(), self._options, stream=stream)
+        window = Window() if stream else None
+        exchange = Exchange(self._message(), self._options, window)
         exchange.on_event = lambda event: inbox.put((_Kind.EVENT, event))
         if stream:
             exchange.on_item = lambda item: inbox.put((_Kind.ITEM, item))
         future = self._client.submit(exchange, loop)
         try:
             future.add_done_callback(lambda _: inbox.put((_Kind.END, None)))
-            consumed = 0
             while True:
                 if os.getpid() != pid:
                     raise Error(UNAVAILABLE, "a stream cannot continue in a forked process", {"executed": "maybe"})
@@ -111,11 +112,12 @@ class BlockingRequest(Graph):
                     break
                 if kind is _Kind.EVENT:
                     self._handle_event(value)
-                    continue
-                yield value
-                consumed += 1
-                if consumed % ACK_BATCH == 0:
-                    post(loop, exchange.acknowledge, ACK_BATCH)
+                elif window:
+                    item, size = value
+                    window.hand_over()
+                    yield item
+                    if grant := window.consume(size):
+                        post(loop, exchange.acknowledge, grant)
             response = outcome(future)
         finally:
             if os.getpid() == pid:

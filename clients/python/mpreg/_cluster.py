@@ -12,10 +12,11 @@ from ._blocking import BlockingCluster
 from ._client import PinnedClient, View, outcome
 from ._connection import Connection, Message
 from ._errors import log
-from ._exchange import ACK_BATCH, Exchange
+from ._exchange import Exchange
 from ._graph import Graph, Results
-from ._loops import post
+from ._loops import TimeSlice, post
 from ._options import EventHandler, Options
+from ._window import Window
 
 if TYPE_CHECKING:
     from typing_extensions import Self
@@ -76,20 +77,25 @@ class Request(Graph):
 
     async def stream(self) -> AsyncGenerator[Any, None]:
         """Executes the commands, and yields the items of the one whose result no other command uses."""
-        exchange = Exchange(self._message(), self._options, stream=True)
+        window = Window()
+        exchange = Exchange(self._message(), self._options, window)
         here = asyncio.get_running_loop()
         loop = self._client.loop_for(here)
         items: asyncio.Queue[Any] = asyncio.Queue()  # bounded by the stream's window
         exchange.on_item = items.put_nowait if loop is here else functools.partial(post, here, items.put_nowait)
+        acknowledge = exchange.acknowledge if loop is here else functools.partial(post, loop, exchange.acknowledge)
         response = self._start(exchange, loop)
         response.add_done_callback(items.put_nowait)
         try:
-            consumed = 0
-            while (item := await items.get()) is not response:
+            time_slice = TimeSlice()
+            while (entry := await items.get()) is not response:
+                item, size = entry
+                window.hand_over()
                 yield item
-                consumed += 1
-                if consumed % ACK_BATCH == 0:
-                    post(loop, exchange.acknowledge, ACK_BATCH)
+                if grant := window.consume(size):
+                    acknowledge(grant)
+                if not items.empty() and time_slice.used_up():
+                    await asyncio.sleep(0)
             outcome(response)
         finally:
             _abandon(response)

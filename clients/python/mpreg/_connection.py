@@ -14,7 +14,7 @@ from ._errors import INTERNAL, UNAVAILABLE
 from ._loops import resolve
 from ._settings import Settings
 from ._values import DecodeError, Encoded, decode, encode
-from ._websocket import Outgoing, WebSocket
+from ._websocket import Outgoing, Turn, WebSocket
 
 if TYPE_CHECKING:
     from ._token import Login
@@ -45,7 +45,7 @@ class State(enum.Enum):
 class Listener(Protocol):
     """Receives the messages that precede a request's response."""
 
-    def item_received(self, item: Any) -> None: ...
+    def item_received(self, message: Message, size: int) -> None: ...
 
     def event_received(self, event: Message) -> None: ...
 
@@ -100,9 +100,13 @@ class Connection:
         task.add_done_callback(self._tasks.discard)
         return task
 
-    def send(self, data: Encoded) -> None:
-        """Queues a message that has no response, or drops it if the connection is closing."""
-        self._websocket.send(data)
+    def send(self, *messages: Encoded) -> None:
+        """Queues messages that have no response, or drops them if the connection is closing."""
+        self._websocket.send(map(Outgoing, messages))
+
+    def send_in_turn(self, turn: Turn) -> None:
+        """Sends the messages that turn returns, once those of the earlier turns are written."""
+        self._websocket.send_in_turn(turn)
 
     def next_id(self) -> str:
         """Returns an unused request ID."""
@@ -112,7 +116,9 @@ class Connection:
     def request(self, u: str, data: Encoded, listener: Listener | None = None) -> Pending:
         """Queues a request. If the caller stops waiting for the response, it must call `fail`."""
         self._check_for_stall()
-        pending = self._pending[u] = Pending(u, self._websocket.send(data), listener, self.loop.create_future())
+        outgoing = Outgoing(data)
+        self._websocket.send([outgoing])
+        pending = self._pending[u] = Pending(u, outgoing, listener, self.loop.create_future())
         if self.state is State.CLOSING or self.state is State.CLOSED:
             self.fail(pending, UNAVAILABLE, f"the connection to {self.url} is closed")
         return pending
@@ -198,7 +204,7 @@ class Connection:
         elif role == "rpc-response":
             self._finish(pending, message)
         elif pending.listener is not None and role == "rpc-item":
-            pending.listener.item_received(message.get("item"))
+            pending.listener.item_received(message, _size(data))
         elif pending.listener is not None:
             pending.listener.event_received(message)
 
@@ -241,3 +247,8 @@ class Connection:
             if probes > MAX_SILENT_PROBES:
                 # The link may just be slow, and then requests that wait for bandwidth gain nothing by moving.
                 self.leave(move_unwritten=websocket.holding)
+
+
+def _size(data: str | memoryview) -> int:
+    """Returns the bytes of a message's payload."""
+    return len(data.encode() if isinstance(data, str) and not data.isascii() else data)

@@ -25,13 +25,16 @@ from ._errors import (
 from ._options import Options
 from ._pool import Pinned, Pool
 from ._values import encode, encode_request
+from ._window import WINDOW, WINDOW_BYTES, Grant, Window
 
-WINDOW = 64  # stream items that may be received but not consumed
-ACK_BATCH = 8  # stream items per acknowledgment
 MIN_ATTEMPTS = 3  # in a rolling restart, the node that gets the retry may stop too
 MIN_CONNECTION_AGE = 1.0  # seconds with an overloaded node; if all are overloaded, reconnecting adds to the load
 # The node enforces the deadline too, and its error says more. This is how many seconds that error has to arrive.
 DEADLINE_GRACE = 0.05
+
+_STREAM_FIELDS: Message = {"stream": True, "window": WINDOW, "window_bytes": WINDOW_BYTES}
+
+Item = tuple[Any, int]  # a stream item and the size of its message
 
 
 class RetryPolicy:
@@ -70,17 +73,17 @@ class _Retry(enum.Enum):
 class Exchange:
     """A request from its first attempt to its outcome. Any thread may create it, and one event loop runs it."""
 
-    def __init__(self, fields: Message, options: Options, stream: bool = False) -> None:
-        self.on_item: Callable[[Any], None] | None = None
+    def __init__(self, fields: Message, options: Options, window: Window | None = None) -> None:
+        self.on_item: Callable[[Item], None] | None = None
         self.on_event: Callable[[Message], None] | None = None
-        self._fields: Message = fields | {"stream": True, "window": WINDOW} if stream else fields
+        self._fields = fields | _STREAM_FIELDS if window else fields
+        self._window = window  # of a stream
         self._options = options
         self._deadline = math.inf if options.timeout is None else time.monotonic() + options.timeout
         self._attempt: tuple[Connection, Pending] | None = None
         self._attempts = 0
         self._started: list[Error] = []  # failures of earlier attempts that may have started a command
         self._received = 0  # stream items
-        self._acknowledged = 0
 
     async def run(self, source: Pool | Pinned, policy: RetryPolicy) -> Message:
         """Returns the successful response, or raises Error."""
@@ -112,23 +115,25 @@ class Exchange:
                 backoff = random.uniform(0.5, 1) * min(0.02 * self._attempts**2, 1.0)
                 await asyncio.sleep(min(backoff, self._deadline - time.monotonic()))
 
-    def acknowledge(self, count: int) -> None:
-        """Tells the node that the caller has consumed more stream items."""
-        self._acknowledged += count
+    def acknowledge(self, grant: Grant) -> None:
+        """Allows the node to send more stream items."""
         if self._attempt is not None:
             connection, pending = self._attempt
-            connection.send(encode({"role": "ack", "u": pending.u, "n": count}))
+            ack = {"role": "ack", "u": pending.u, "n": grant.items}
+            connection.send(encode(ack | {"bytes": grant.bytes} if grant.bytes else ack))
 
-    def item_received(self, item: Any) -> None:
+    def item_received(self, message: Message, size: int) -> None:
         """Passes a stream item on. The window bounds the consumer's queue."""
-        if self.on_item is None or self._attempt is None:
+        if self.on_item is None or self._window is None or self._attempt is None:
             return
+        if not self._received:
+            self._window.adaptive = "window_bytes" in message
         self._received += 1
-        if self._received - self._acknowledged <= WINDOW:
-            self.on_item(item)
+        if self._window.arrive(size):
+            self.on_item((message.get("item"), size))
         else:
             connection, pending = self._attempt
-            connection.fail(pending, INTERNAL, f"the node exceeded the stream's window of {WINDOW} items", "yes")
+            connection.fail(pending, INTERNAL, "the node exceeded the stream's window", "yes")
 
     def event_received(self, event: Message) -> None:
         """Passes a progress event on."""

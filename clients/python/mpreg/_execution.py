@@ -8,7 +8,6 @@ import contextlib
 import contextvars
 import inspect
 import os
-import threading
 from collections.abc import AsyncGenerator, Callable, Generator
 from typing import Any, TypeVar
 
@@ -18,6 +17,7 @@ from ._errors import CANCELED, FAILED, INVALID_ARGUMENT, RESOURCE_EXHAUSTED, Err
 from ._exits import end_forked_child
 from ._failure import Declined, describe, encode_failure
 from ._function import Registration
+from ._outbox import Outbox
 from ._signature import ArgumentError
 from ._values import Encoded, Snapshot, encode_answer, snapshot, snapshot_list
 
@@ -29,25 +29,6 @@ class _Thrown(Exception):
 
     def __init__(self, error: BaseException) -> None:
         self.error = error
-
-
-class _Window:
-    """Counts the items that a stream may still send. A thread or a task waits for it, and the loop adds to it."""
-
-    def __init__(self, size: int) -> None:
-        self._credit, self._added = threading.Semaphore(size), asyncio.Event()
-
-    def add(self, count: int) -> None:
-        self._credit.release(count)
-        self._added.set()
-
-    def take(self) -> None:
-        self._credit.acquire()
-
-    async def take_async(self) -> None:
-        while not self._credit.acquire(blocking=False):
-            self._added.clear()
-            await self._added.wait()
 
 
 class Execution:
@@ -65,7 +46,9 @@ class Execution:
         self._message, self._call, self._registration = message, call, registration
         self._connection, self._threads, self._limit = connection, threads, limit
         self._loop = asyncio.get_running_loop()
-        self._window = _Window(message["window"]) if message.get("stream") else None
+        self._outbox: Outbox | None = None
+        if message.get("stream"):
+            self._outbox = Outbox(connection, message["window"], message.get("window_bytes"))
         self._sent_items = 0
         self._items: list[Snapshot] = []  # for a caller that wants a stream as one list; bounded by limit
         self._items_size = 0
@@ -81,15 +64,16 @@ class Execution:
         """Whether the call is canceled but cannot be interrupted."""
         return self._in_thread and self._call.canceled
 
-    def acknowledge(self, count: int) -> None:
-        if self._window:
-            self._window.add(count)
+    def acknowledge(self, items: int, size: int) -> None:
+        if self._outbox:
+            self._outbox.grant(items, size)
 
     def cancel(self) -> None:
         """Interrupts an async function. One in a thread has to notice by itself, and keeps its slot until then."""
         if not self._call.canceled:
             self._call._cancel()
-            self.acknowledge(1)  # wakes a generator that waits to yield
+            if self._outbox:
+                self._outbox.close()
             if self._started and not self._in_thread:
                 self._task.cancel()
 
@@ -107,7 +91,8 @@ class Execution:
             end_forked_child(self._pid, error)
             response = self._fail(error.error if isinstance(error, _Thrown) else error)
         end_forked_child(self._pid)
-        self._connection.send(response)
+        last_items = self._outbox.take() if self._outbox else ()
+        self._connection.send(*last_items, response)
         on_done()
 
     def _fail(self, error: BaseException) -> str:
@@ -192,37 +177,42 @@ class Execution:
     def _drain(self, items: Generator[Any, Any, Any]) -> Encoded:
         with contextlib.closing(items):
             for item in items:
-                if self._window:
-                    self._window.take()
-                if (data := self._take(item)) is not None:
-                    self._post(self._connection.send, data)
+                if self._outbox:
+                    self._outbox.wait()
+                    self._outbox.put(self._encode_item(item))
+                else:
+                    self._collect(item)
         return self._end_of_stream()
 
     async def _drain_async(self, items: AsyncGenerator[Any, Any]) -> Encoded:
         async with contextlib.aclosing(items):
             async for item in items:
-                if self._window:
-                    await self._window.take_async()
-                if (data := self._take(item)) is not None:
-                    self._connection.send(data)
+                if self._outbox:
+                    await self._outbox.wait_async()
+                    self._outbox.put_async(self._encode_item(item))
+                else:
+                    self._collect(item)
         return self._end_of_stream()
 
-    def _take(self, item: Any) -> Encoded | None:
-        """Returns the message for an item, or adds the item to the list that the caller wants instead."""
+    def _take(self, item: Any) -> Snapshot:
         self._yielded = True
         self._check_canceled()
-        copy = self._snapshot(item, "item")
-        if self._window:
-            data = self._encode("item", copy)
-            self._sent_items += 1
-            return data
+        return self._snapshot(item, "item")
+
+    def _encode_item(self, item: Any) -> Encoded:
+        data = self._encode("item", self._take(item))
+        self._sent_items += 1
+        return data
+
+    def _collect(self, item: Any) -> None:
+        """Adds an item to the list that the caller wants instead of a stream."""
+        copy = self._take(item)
         self._items.append(copy)
         self._items_size += len(copy)
         self._check_size("list of items", self._items_size)
-        return None
 
     def _end_of_stream(self) -> Encoded:
-        if self._window:
+        if self._outbox:
             return encode_answer(self._message["u"], "items", str(self._sent_items), attach=False)
         return self._encode("answer", snapshot_list(self._items))
 

@@ -10,6 +10,7 @@ import functools
 import os
 import socket
 import threading
+import time
 from collections.abc import Callable
 from typing import Any, TypeVar
 
@@ -34,6 +35,24 @@ def resolve(future: asyncio.Future[T], result: T) -> None:
     """Sets the result of a future, unless it has one or was canceled."""
     if not future.done():
         future.set_result(result)
+
+
+class TimeSlice:
+    """Tells a task that may never have to wait when to let the event loop run, for pings and for other calls."""
+
+    _SECONDS = 0.002
+
+    def __init__(self) -> None:
+        self._end: float | None = None
+
+    def used_up(self) -> bool:
+        """Reports whether the task should yield now. The next slice begins with the next call."""
+        now = time.monotonic()
+        if self._end is None:
+            self._end = now + self._SECONDS
+        elif now >= self._end:
+            self._end = None
+        return self._end is None
 
 
 async def in_daemon_thread(function: Callable[[], T]) -> T:

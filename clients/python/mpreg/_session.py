@@ -52,7 +52,8 @@ class Session:
 
     async def register(self, cluster_id: str) -> None:
         """Registers the functions. If that fails, it raises Error, with code UNAVAILABLE if a retry may help."""
-        hello = {"what": "HELLO", "message_bytes": self._max_call_bytes, "answers_canceled": True, "drain_notice": True}
+        features = {"answers_canceled": True, "drain_notice": True, "adaptive_window": True}
+        hello = {"what": "HELLO", "message_bytes": self._max_call_bytes, **features}
         if cluster_id:
             hello["cluster_id"] = cluster_id
         for offers in _batches([r.offer for named in self._registrations.values() for r in named]):
@@ -101,7 +102,7 @@ class Session:
                 self._calls[u].cancel()
                 self._calls_changed.set()
             case "ack" if u in self._calls:
-                self._calls[u].acknowledge(message["n"])
+                self._calls[u].acknowledge(message.get("n", 0), message.get("bytes", 0))
             case "server-response" if u in self._notices and not self._notices[u].response.done():
                 if limit := message.get("message_bytes"):  # here, because a call may be the next message
                     self._limit, self._older_node = limit, False

@@ -10,9 +10,10 @@ import asyncio
 import collections
 import contextlib
 import os
+import socket
 import time
 import weakref
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from typing import TYPE_CHECKING, cast
 
 import websockets.client
@@ -39,6 +40,11 @@ CHUNK = 256 << 10
 # The time limit, in seconds, keeps callers that compute in between from delaying each other's requests.
 _BATCH_TIME = 0.001
 _BATCH_MESSAGE_BYTES = 4 << 10
+
+# The kernel would accept megabytes that it cannot send yet, and those can be neither overtaken nor withdrawn.
+_MAX_UNSENT_BYTES = 128 << 10
+
+Turn = Callable[[], Sequence[Encoded]]  # returns the messages that a stream has ready
 
 
 class Outgoing:
@@ -72,8 +78,10 @@ class WebSocket(asyncio.BufferedProtocol):
         self._buffer = memoryview(bytearray(CHUNK))
         self._reader = Reader(max_size)
         self._frames: list[bytes | memoryview] = []  # data frames for the next write
-        # The queue holds one message per waiting request or running call, and stream items up to their windows.
+        # The queue holds one message per waiting request or running call, and the stream items of one turn.
         self._queue: collections.deque[Outgoing] = collections.deque()
+        self._turns: collections.deque[Turn] = collections.deque()  # one for each stream that has items ready
+        self._end_of_turn: Outgoing | None = None  # the last message of the latest turn
         self._unprobed = 0  # bytes written since the last ping
         self._paused = False  # the transport's buffer is full
         self._awaited_pong: bytes | None = None
@@ -112,16 +120,21 @@ class WebSocket(asyncio.BufferedProtocol):
         """Begins the handshake on a connected transport."""
         self._transport = cast("asyncio.Transport", transport)
         _open.add(self)
+        _limit_unsent(transport)
         self._protocol.send_request(self._protocol.connect())
         self._write()
 
-    def send(self, data: Encoded) -> Outgoing:
-        """Queues a message, and writes as much as the transport accepts."""
-        message = Outgoing(data)
+    def send(self, messages: Iterable[Outgoing]) -> None:
+        """Queues messages, and writes as much as the transport accepts."""
         if not (self._closing or self._ended):
-            self._queue.append(message)
+            self._queue.extend(messages)
             self._flush()
-        return message
+
+    def send_in_turn(self, turn: Turn) -> None:
+        """Queues the messages that turn returns, once those of the earlier turns are written."""
+        if not (self._closing or self._ended):
+            self._turns.append(turn)
+            self._flush()
 
     def ping(self, payload: bytes = b"") -> None:
         """Sends a ping ahead of the queued messages."""
@@ -149,6 +162,7 @@ class WebSocket(asyncio.BufferedProtocol):
         if not self._ended:
             self._ended = True
             self._queue.clear()
+            self._turns.clear()
             self._reader = Reader(0)  # frees an incomplete message
             if self in _open:
                 _open.discard(self)
@@ -158,7 +172,9 @@ class WebSocket(asyncio.BufferedProtocol):
 
     def _flush(self) -> None:
         while not (self._paused or self._awaited_pong) and self.is_open and not self._transport.is_closing():
-            if self._queue:
+            if self._turns and (self._end_of_turn is None or self._end_of_turn.written):
+                self._begin_turn()
+            elif self._queue:
                 self._write_fragment(self._queue[0])
                 if self._unprobed >= CHUNK:
                     self.ping()
@@ -167,6 +183,12 @@ class WebSocket(asyncio.BufferedProtocol):
                 self._write()
             else:
                 return
+
+    def _begin_turn(self) -> None:
+        turn = self._turns.popleft()
+        if messages := turn():
+            self._queue.extend(map(Outgoing, messages))
+            self._end_of_turn = self._queue[-1]
 
     def _write_fragment(self, message: Outgoing) -> None:
         if not message.fragments:  # it was withdrawn
@@ -181,9 +203,13 @@ class WebSocket(asyncio.BufferedProtocol):
                 self._queue.popleft()
             self._frames.append(data_frame(message.opcode, fragment, fin=message.written))
             message.opcode = Opcode.CONT
-            if self._batch_until and len(fragment) <= _BATCH_MESSAGE_BYTES and time.monotonic() < self._batch_until:
+            if len(fragment) <= _BATCH_MESSAGE_BYTES and self._more_follows():
                 return
         self._write()
+
+    def _more_follows(self) -> bool:
+        """Reports whether a later write can take a small frame along. The next ping limits how many wait."""
+        return bool(self._queue or (self._batch_until and time.monotonic() < self._batch_until))
 
     def _write(self) -> None:
         frames, self._frames = [*self._frames, *self._protocol.data_to_send()], []
@@ -254,6 +280,14 @@ class WebSocket(asyncio.BufferedProtocol):
 
     def connection_lost(self, exc: Exception | None) -> None:
         self.abort(describe(exc) if exc else "closed without a close frame")
+
+
+def _limit_unsent(transport: asyncio.BaseTransport) -> None:
+    option = getattr(socket, "TCP_NOTSENT_LOWAT", None)
+    sock = transport.get_extra_info("socket")
+    if option is not None and sock is not None:
+        with contextlib.suppress(OSError):  # the kernel may lack it
+            sock.setsockopt(socket.IPPROTO_TCP, option, _MAX_UNSENT_BYTES)
 
 
 _open: weakref.WeakSet[WebSocket] = weakref.WeakSet()

@@ -40,9 +40,13 @@ class Node:
     def _finish(self, pending, message):
         pending.response.set_result(message)
 
-    def send(self, data):
+    def send(self, *messages):
         if not self.closed.done():
-            self.messages.put_nowait(json.loads(data))
+            for data in messages:
+                self.messages.put_nowait(json.loads(data))
+
+    def send_in_turn(self, turn):
+        self.send(*turn())
 
     def abort(self, reason):
         if not self.closed.done():
