@@ -81,6 +81,34 @@ function after(delay, callback) {
   return () => clearTimeout(timer);
 }
 
+/** Resolves after the event loop has had a turn. It avoids timers, which are slow, above all in a background tab. */
+function nextTurn() {
+  return new Promise((resolve) => {
+    if (globalThis.setImmediate)
+      return void setImmediate(resolve);
+    const { port1, port2 } = new MessageChannel();
+    port1.onmessage = () => resolve(port1.close());
+    port2.postMessage(null);
+  });
+}
+
+const sliceLength = 5; // ms
+
+/** Tells a loop that may never have to wait when to give the event loop a turn, for pings and for other calls. */
+class TimeSlice {
+  #end;
+
+  /** Reports whether the loop should await nextTurn now. The next slice begins with the next call. */
+  usedUp() {
+    const now = performance.now();
+    this.#end ??= now + sliceLength;
+    if (now < this.#end)
+      return false;
+    this.#end = undefined;
+    return true;
+  }
+}
+
 /** Returns the delay after a number of consecutive failures: 50 ms, doubling up to 2 s, with jitter. */
 function backoff(failures) {
   return Math.min(25 * 2 ** failures, 2000) * (0.75 + Math.random() / 4);
@@ -766,6 +794,7 @@ function endOfString(text, start) {
 }
 
 const headerBytes = 5;
+const nonASCII = /[\u0080-\uffff]/;
 
 /** Encodes a message, with attachments if a library is given. It throws for a value that cannot be sent. */
 function encodeMessage(original, library) {
@@ -800,6 +829,13 @@ function encodeMessage(original, library) {
     offset += part.length;
   }
   return encoded;
+}
+
+/** Returns the size of a message's payload in bytes, which is what flow control counts. */
+function payloadSize(data) {
+  if (typeof data !== "string")
+    return data.byteLength;
+  return globalThis.Buffer?.byteLength(data) ?? (nonASCII.test(data) ? new TextEncoder().encode(data).length : data.length);
 }
 
 /** Visits the positions of an outgoing message that can hold an attachment. */
@@ -983,6 +1019,102 @@ function observed(dispatcher, handshake) {
   };
 }
 
+// src/writer.ts
+
+const maxBuffered = 64 << 10;
+
+// Browsers do not report when their buffer drains, so it is polled, and must last until the next poll.
+const maxBufferedWhenPolled = 512 << 10;
+const pollInterval = 4; // ms
+
+/**
+ * Writes the messages of a link. What a WebSocket has buffered can be neither overtaken nor withdrawn, so requests
+ * and stream items wait here while its buffer is full, and take turns.
+ */
+class Writer {
+  #socket;
+  #waiting = new Set(); // at most one for each request or stream
+  #corked = false;
+  #closed = false;
+  #cancelPoll;
+
+  constructor(socket) {
+    this.#socket = socket;
+    socket.tcp?.on("drain", () => this.#giveTurns());
+  }
+
+  get congested() {
+    return this.#waiting.size > 0 || this.#full;
+  }
+
+  /** With more, the message shares a system call with those that follow before the running code yields. */
+  write(data, more) {
+    if (more)
+      this.#cork();
+    this.#socket.ws.send(data);
+    if (!more)
+      this.#uncork();
+  }
+
+  /** Calls write when the buffer has room, which may be at once, or when the writer is closed. */
+  inTurn(write) {
+    if (this.congested) {
+      this.#waiting.add(write);
+      this.#poll();
+    }
+    else {
+      write();
+    }
+    return () => void this.#waiting.delete(write);
+  }
+
+  close() {
+    this.#closed = true;
+    this.#cancelPoll?.();
+    this.#giveTurns();
+  }
+
+  get #full() {
+    if (this.#closed)
+      return false;
+    const { ws, tcp } = this.#socket;
+    return tcp ? tcp.writableNeedDrain && tcp.writableLength >= maxBuffered : ws.bufferedAmount >= maxBufferedWhenPolled;
+  }
+
+  #giveTurns() {
+    for (const write of this.#waiting) {
+      if (this.#full)
+        return this.#poll();
+      this.#waiting.delete(write);
+      write();
+    }
+  }
+
+  #poll() {
+    if (this.#socket.tcp)
+      return;
+    this.#cancelPoll ??= after(pollInterval, () => {
+      this.#cancelPoll = undefined;
+      this.#giveTurns();
+    });
+  }
+
+  #cork() {
+    if (this.#corked || !this.#socket.tcp)
+      return;
+    this.#corked = true;
+    this.#socket.tcp.cork();
+    nodeProcess?.nextTick(() => this.#uncork());
+  }
+
+  #uncork() {
+    if (!this.#corked)
+      return;
+    this.#corked = false;
+    this.#socket.tcp?.uncork();
+  }
+}
+
 const socketOpen = 1;
 const closeTimeout = 1000; // for the node's close frame
 const largeUpload = 64 << 10;
@@ -1001,6 +1133,7 @@ class Link {
   credentials;
   #config;
   #socket;
+  #writer;
   #pending = new Map();
   #closed = new AbortController();
   #keepalive;
@@ -1036,6 +1169,7 @@ class Link {
     this.target = target;
     this.#config = config;
     this.#socket = socket;
+    this.#writer = new Writer(socket);
     if (socket.ws.protocol === "mpreg.cbor")
       this.cbor = config.cbor;
     if (target.token)
@@ -1058,12 +1192,22 @@ class Link {
     return this.#socket.ws.bufferedAmount > 0 || this.#sentSinceReceive >= largeUpload;
   }
 
-  /** Writes a message if the link is writable. */
-  send(data) {
+  /** Writes a message if the link is writable. With more, it may wait for others until the running code yields. */
+  send(data, more = false) {
     if (!this.writable)
       return;
     this.#sentSinceReceive += data.length;
-    this.#socket.ws.send(data);
+    this.#writer.write(data, more);
+  }
+
+  /** Whether a request or a stream item must wait for its turn. */
+  get congested() {
+    return this.#writer.congested;
+  }
+
+  /** Calls write when the link can take another message, which may be at once, or when it has closed. */
+  inTurn(write) {
+    return this.#writer.inTurn(write);
   }
 
   /** Writes a request to a writable link. From then on, the request may have run. */
@@ -1122,10 +1266,10 @@ class Link {
     this.#closeIfDone();
   }
 
-  /** Allows the node to send n more items of a stream, if that is pending on this link. */
-  acknowledge(u, n) {
+  /** Allows the node to send n more items and so many more bytes of a stream, if that is pending on this link. */
+  acknowledge(u, n, bytes) {
     if (this.#pending.has(u))
-      this.send(JSON.stringify({ role: "ack", u, n }));
+      this.send(JSON.stringify({ role: "ack", u, n, bytes: bytes || undefined }));
   }
 
   /** Keeps the link open even if it is retired, until release is called. */
@@ -1174,7 +1318,8 @@ class Link {
     const pending = [...this.#pending];
     this.#pending.clear();
     for (const [u, receiver] of pending)
-      receiver(lostResponse(u, reason, executed));
+      receiver(lostResponse(u, reason, executed), 0);
+    this.#writer.close();
   }
 
   #receive(data) {
@@ -1201,7 +1346,7 @@ class Link {
     }
     if (isResponse)
       this.#pending.delete(message.u);
-    receiver(message);
+    receiver(message, message.role === "rpc-item" ? payloadSize(data) : 0);
     this.#closeIfDone();
   }
 
@@ -1209,7 +1354,7 @@ class Link {
     const silent = `${redact(this.url)} stopped responding`;
     this.#keepalive = new Keepalive({
       received: () => this.#messagesReceived + (this.#socket.tcp?.bytesRead ?? 0),
-      expectsResponse: () => this.#pending.size > 0 || this.#responseOverdue,
+      expectsResponse: () => this.#pending.size > 0 || this.#responseOverdue || this.congested,
       probe: () => void this.roundTrip(),
       unresponsive: () => this.retire(silent),
       mayBeTransferring: () => this.#mayBeTransferring(),
@@ -1461,19 +1606,34 @@ class Exchange {
     });
   }
 
+  /** A request is encoded when its turn comes, so its timeout is current, and it can be withdrawn until then. */
   #attempt(link) {
-    return this.#waitFor((resolve) => {
+    return this.#waitFor((resolve, reject) => {
       const u = this.#connection.nextID();
-      const data = this.#encode(u, link);
-      if (link.writable) {
-        this.#inFlight = true;
-        link.request(u, data, (message) => this.#receive(message, resolve));
-      }
-      else {
-        resolve(lostResponse(u, link.reason || "the connection was lost", "no"));
-      }
-      return () => link.cancel(u);
+      const withdraw = link.inTurn(() => {
+        try {
+          this.#write(u, link, resolve);
+        }
+        catch (error) {
+          reject(error);
+        }
+      });
+      return () => {
+        withdraw();
+        link.cancel(u);
+      };
     });
+  }
+
+  #write(u, link, resolve) {
+    const data = this.#encode(u, link);
+    if (link.writable) {
+      this.#inFlight = true;
+      link.request(u, data, (message, size) => this.#receive(message, size, resolve));
+    }
+    else {
+      resolve(lostResponse(u, link.reason || "the connection was lost", "no"));
+    }
   }
 
   #encode(u, link) {
@@ -1515,7 +1675,7 @@ class Exchange {
     }
   }
 
-  #receive(message, resolve) {
+  #receive(message, size, resolve) {
     if (message.role === "rpc-event") {
       this.#notify(this.#settings.onEvent, message);
     }
@@ -1524,7 +1684,7 @@ class Exchange {
       try {
         if (message.undecodable)
           throw undecodableResult(message);
-        this.#onItem?.(message);
+        this.#onItem?.(message, size);
       }
       catch (error) {
         this.abort(error); // the stream would have a gap
@@ -1643,18 +1803,191 @@ function checkCodec(codec, library) {
     throw new TypeError(`codec must be "json" or "cbor", not "${codec}"`);
 }
 
+const initialWindow = { items: 64, bytes: 1 << 20 };
+const maxWindow = { items: 128 << 10, bytes: 16 << 20 };
+
+const refillsPerWindow = 4;
+const maxGrowth = 8; // per refill
+const minRoundTrip = 2; // ms; it also stands for the scheduling delays of a busy machine
+const maxRoundTrip = 1000;
+
+/** One part of a window: its items or its bytes. The totals count from the start of the stream. */
+class Account {
+  granted;
+  arrived = 0;
+  consumed = 0;
+  #initial;
+  #limit;
+  #size;
+  #refilled = 0; // consumed, at the last refill
+
+  constructor(part) {
+    this.#initial = initialWindow[part];
+    this.#limit = maxWindow[part];
+    this.#size = this.#initial;
+    this.granted = this.#initial;
+  }
+
+  get due() {
+    return (this.consumed - this.#refilled) * refillsPerWindow >= this.#size;
+  }
+
+  /** Adapts to the round trips that consumption has taken since the last refill. Reports whether it shrank. */
+  resize(roundTrips) {
+    const size = this.#size;
+    const lasts = (roundTrips * size) / Math.max(this.consumed - this.#refilled, 1);
+    if (lasts < 2 && this.due)
+      this.#size = Math.min(Math.floor(size * Math.min(4 / lasts, maxGrowth)), this.#limit);
+    else if (lasts > 16)
+      this.#size = Math.max(Math.floor(size / 2), this.#initial);
+    return this.#size < size;
+  }
+
+  /** Returns the credit that fills the window. After the window has shrunk, there may be none. */
+  refill() {
+    const grant = Math.max(this.consumed + this.#size - this.granted, 0);
+    this.granted += grant;
+    this.#refilled = this.consumed;
+    return grant;
+  }
+}
+
+/**
+ * Measures the time from a grant to the first item that depends on it. That is a round trip if the sender was
+ * waiting for the grant, and longer otherwise, so the shortest measurement counts.
+ */
+class RoundTrip {
+  #openedAt = performance.now();
+  #firstItem; // the time until it arrived
+  #shortest = 0;
+  #latest = 0;
+  #running;
+
+  get estimate() {
+    return Math.max(this.#shortest, minRoundTrip);
+  }
+
+  /** Starts a measurement unless one is running. earlier is all credit before the grant. */
+  begin(earlier) {
+    this.#running ??= { grantedAt: performance.now(), earlier };
+  }
+
+  /** Notes an item that follows so many items and bytes. */
+  arrive(items, bytes) {
+    this.#firstItem ??= performance.now() - this.#openedAt;
+    if (!this.#running)
+      return;
+    const { grantedAt, earlier } = this.#running;
+    if (items < earlier.items && bytes < earlier.bytes)
+      return;
+    this.#latest = Math.min(Math.max(performance.now() - grantedAt, minRoundTrip), maxRoundTrip);
+    // A reader that blocks the event loop delays every measurement, but not the first item.
+    this.#shortest = Math.min(this.#shortest || Math.max(this.#firstItem, minRoundTrip), this.#latest);
+    this.#running = undefined;
+  }
+
+  /** Moves towards the latest measurement, or a path whose delay has risen would look like a slow producer. */
+  doubt() {
+    this.#shortest = Math.min(2 * this.#shortest, this.#latest);
+  }
+}
+
+/**
+ * Sizes a stream's credit to the bandwidth-delay product.
+ *
+ * It is refilled whenever a quarter has been consumed, and the time that this took shows how long all of it lasts.
+ * If that is less than two round trips, the reader would wait for its own credit, so the window grows to last four.
+ * If it is more than sixteen, the window halves. A slow reader, producer or network never makes it grow.
+ */
+class StreamWindow {
+  /** Set before the first item. An older node gets a fixed window, and counts no bytes. */
+  adaptive = false;
+  #items = new Account("items");
+  #bytes = new Account("bytes");
+  #roundTrip = new RoundTrip();
+  #began; // when the reader got the first item after the last refill
+
+  /** Counts an item of size bytes, and reports whether the sender had credit for it. */
+  arrive(size) {
+    if (this.#items.arrived >= this.#items.granted || this.#bytes.arrived >= this.#bytes.granted)
+      return false;
+    this.#roundTrip.arrive(this.#items.arrived, this.#bytes.arrived);
+    this.#items.arrived++;
+    if (this.adaptive)
+      this.#bytes.arrived += size;
+    return true;
+  }
+
+  /** Notes that the reader gets an item. */
+  handOver() {
+    this.#began ??= performance.now();
+  }
+
+  /** Counts an item that the reader is done with, and returns any credit that must be sent. */
+  consume(size) {
+    this.#items.consumed++;
+    if (this.adaptive)
+      this.#bytes.consumed += size;
+    if (!this.#items.due && !this.#bytes.due)
+      return undefined;
+    if (this.adaptive && this.#began !== undefined)
+      this.#resize(performance.now() - this.#began);
+    this.#began = undefined;
+    const earlier = { items: this.#items.granted, bytes: this.#bytes.granted };
+    const grant = { items: this.#items.refill(), bytes: this.#bytes.refill() };
+    if (grant.items === 0 && grant.bytes === 0)
+      return undefined;
+    this.#roundTrip.begin(earlier);
+    return grant;
+  }
+
+  #resize(elapsed) {
+    const roundTrips = elapsed / this.#roundTrip.estimate;
+    const fewerItems = this.#items.resize(roundTrips);
+    const fewerBytes = this.#bytes.resize(roundTrips);
+    if (fewerItems || fewerBytes)
+      this.#roundTrip.doubt();
+  }
+}
+
 // src/stream.ts
 
-const streamWindow = 64; // the most items that wait for the consumer
-const itemsPerAck = 16;
+/** A queue with constant time per value, which the shift of a long array does not have. */
+class Fifo {
+  #front = []; // in reverse order
+  #back = [];
+
+  get empty() {
+    return this.#front.length === 0 && this.#back.length === 0;
+  }
+
+  push(value) {
+    this.#back.push(value);
+  }
+
+  shift() {
+    if (this.#front.length === 0) {
+      this.#front = this.#back.reverse();
+      this.#back = [];
+    }
+    return this.#front.pop();
+  }
+}
 
 /** Runs a streaming request and yields its items. Leaving the loop cancels the request. */
 async function* streamItems(connection, request, settings) {
-  const queue = [];
+  const window = new StreamWindow();
+  const queue = new Fifo(); // bounded by the window
+  const slice = new TimeSlice();
   let wake = () => { };
   let ended = false;
-  const exchange = new Exchange(connection, { ...request, stream: true, window: streamWindow }, settings, (message) => {
-    queue.push(message);
+  const streaming = { ...request, stream: true, window: initialWindow.items, window_bytes: initialWindow.bytes };
+  const exchange = new Exchange(connection, streaming, settings, (message, size) => {
+    if (message.window_bytes)
+      window.adaptive = true;
+    if (!window.arrive(size))
+      throw new MpregError(codes.internal, "the node exceeded the stream's window", { executed: "yes" });
+    queue.push({ message, size });
     wake();
   });
   const response = exchange.run().finally(() => {
@@ -1663,16 +1996,21 @@ async function* streamItems(connection, request, settings) {
   });
   response.catch(() => { }); // it is awaited after the items, or not at all if the consumer leaves
   try {
-    for (let consumed = 1;; consumed++) {
-      while (queue.length === 0 && !ended)
+    for (;;) {
+      while (queue.empty && !ended)
         await new Promise((resolve) => { wake = resolve; });
-      const message = queue.shift();
-      if (!message)
+      const entry = queue.shift();
+      if (!entry)
         break;
+      const { message, size } = entry;
       settings.signal?.throwIfAborted();
+      window.handOver();
       yield message.item;
-      if (consumed % itemsPerAck === 0)
-        connection.acknowledge(message.u, itemsPerAck);
+      const grant = window.consume(size);
+      if (grant)
+        connection.acknowledge(message.u, grant.items, grant.bytes);
+      if (!queue.empty && slice.usedUp())
+        await nextTurn();
     }
     await response;
   }
@@ -2207,10 +2545,10 @@ class Connection {
     return () => void this.#waiters.delete(waiter);
   }
 
-  /** Allows the node to send n more items of a stream. */
-  acknowledge(u, n = 1) {
+  /** Allows the node to send n more items of a stream, and so many more bytes. */
+  acknowledge(u, n = 1, bytes = 0) {
     for (const link of this.#links)
-      link.acknowledge(u, n);
+      link.acknowledge(u, n, bytes);
   }
 
   close() {
@@ -2328,6 +2666,85 @@ class PrintableCall {
   }
 }
 
+// src/sender.ts
+
+// A generator may block the event loop after any item, which would hold back a deferred write. So its items share
+// writes only after this many have followed each other within the gap, in milliseconds.
+const burstItems = 8;
+const burstGap = 1;
+
+/** The sender's side of a stream's flow control. It holds at most the one item that is being sent. */
+class ItemSender {
+  #link;
+  #canceled;
+  #credit; // bytes is negative after an item that cost more than was left
+  #slice = new TimeSlice();
+  #burst = 0;
+  #lastWrite = -Infinity;
+  #wake;
+
+  constructor(link, call, canceled) {
+    this.#link = link;
+    this.#canceled = canceled;
+    this.#credit = { items: call.window || Infinity, bytes: call.window_bytes || Infinity };
+    onAbort(canceled, () => this.#wake?.());
+  }
+
+  grant({ items, bytes }) {
+    this.#credit.items += items;
+    this.#credit.bytes += bytes;
+    if (this.#hasCredit)
+      this.#wake?.();
+  }
+
+  /** Writes an item when there is credit and its turn has come. It throws if the call is canceled first. */
+  async send(data) {
+    if (!this.#hasCredit)
+      await this.#waitForCredit();
+    this.#canceled.throwIfAborted();
+    if (this.#link.congested)
+      await this.#writeInTurn(data);
+    else
+      this.#write(data);
+    if (this.#slice.usedUp())
+      await nextTurn();
+    this.#canceled.throwIfAborted();
+  }
+
+  get #hasCredit() {
+    return this.#credit.items > 0 && this.#credit.bytes > 0;
+  }
+
+  #waitForCredit() {
+    const woken = new Deferred();
+    this.#wake = woken.resolve;
+    return woken.promise;
+  }
+
+  async #writeInTurn(data) {
+    const done = new Deferred();
+    const withdraw = this.#link.inTurn(() => {
+      this.#write(data);
+      done.resolve();
+    });
+    const unsubscribe = onAbort(this.#canceled, () => {
+      withdraw();
+      done.resolve();
+    });
+    await done.promise;
+    unsubscribe();
+  }
+
+  #write(data) {
+    const now = performance.now();
+    this.#burst = now - this.#lastWrite < burstGap ? this.#burst + 1 : 0;
+    this.#lastWrite = now;
+    this.#credit.items--;
+    this.#credit.bytes -= payloadSize(data);
+    this.#link.send(data, this.#burst >= burstItems);
+  }
+}
+
 // src/invocation.ts
 
 const firstApplicationCode = 2000;
@@ -2397,15 +2814,15 @@ class Invocation {
   #registration;
   #call;
   #canceled = new AbortController();
-  #window;
+  #sender; // if the caller wants a stream
   #yielded = 0;
-  #wake;
 
   constructor(session, registration, call) {
     this.#session = session;
     this.#registration = registration;
     this.#call = call;
-    this.#window = call.window || Infinity;
+    if (call.stream)
+      this.#sender = new ItemSender(session.link, call, this.#canceled.signal);
     session.link.hold();
     session.calls.set(call.u, this);
     registration.worker.calls.add(this);
@@ -2421,12 +2838,10 @@ class Invocation {
 
   cancel() {
     this.#canceled.abort();
-    this.#wake?.();
   }
 
-  acknowledge(n) {
-    this.#window += n;
-    this.#wake?.();
+  acknowledge(grant) {
+    this.#sender?.grant(grant);
   }
 
   async #run() {
@@ -2472,16 +2887,10 @@ class Invocation {
     const collected = [];
     for await (const item of items) {
       if (++this.#yielded % itemsPerTurn === 0)
-        await new Promise((resolve) => after(0, resolve));
-      while (this.#window <= 0 && !signal.aborted) {
-        const woken = new Deferred();
-        this.#wake = woken.resolve;
-        await woken.promise;
-      }
+        await nextTurn();
       signal.throwIfAborted();
-      if (this.#call.stream) {
-        this.#session.link.send(this.#encode({ item: item ?? null }));
-        this.#window--;
+      if (this.#sender) {
+        await this.#sender.send(this.#encode({ item: item ?? null }));
       }
       else if (collected.push(copyItem(item)) > maxCollectedItems) {
         throw new MpregError(codes.resourceExhausted, "the function yields too many items for one result; call it as a stream");
@@ -2696,7 +3105,7 @@ class Registry {
       case "cancel":
         return session.calls.get(message.u)?.cancel();
       case "ack":
-        return session.calls.get(message.u)?.acknowledge(message.n ?? 0);
+        return session.calls.get(message.u)?.acknowledge({ items: message.n ?? 0, bytes: message.bytes ?? 0 });
       case "draining":
         if (session.state === "serving")
           session.state = "draining";
@@ -2792,6 +3201,7 @@ class Registry {
       message_bytes: maxCallBytes,
       answers_canceled: true,
       drain_notice: true,
+      adaptive_window: true,
     });
     if (!response.error) {
       session.maxMessageBytes = response.message_bytes;
@@ -3413,7 +3823,8 @@ class Cluster {
 
   /** Runs a request in the form of the JSON protocol, and returns the results by name. onItem gets each rpc-item message. */
   async execute(message, onItem) {
-    return (await new Exchange(this.connection, withRouting(message, this.settings), this.settings, onItem).run()).r ?? {};
+    const exchange = new Exchange(this.connection, withRouting(message, this.settings), this.settings, (item) => onItem?.(item));
+    return (await exchange.run()).r ?? {};
   }
 
   /** Provides functions to the cluster, until the worker is stopped or the client is closed. */

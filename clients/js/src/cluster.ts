@@ -63,7 +63,8 @@ export class Cluster {
 
   /** Runs a request in the form of the JSON protocol, and returns the results by name. onItem gets each rpc-item message. */
   async execute(message: WireRequest, onItem?: (message: Untyped) => void): Promise<Record<string, Untyped>> {
-    return (await new Exchange(this.connection, withRouting(message, this.settings), this.settings, onItem).run()).r ?? {};
+    const exchange = new Exchange(this.connection, withRouting(message, this.settings), this.settings, (item) => onItem?.(item));
+    return (await exchange.run()).r ?? {};
   }
 
   /** Provides functions to the cluster, until the worker is stopped or the client is closed. */

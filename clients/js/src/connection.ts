@@ -82,9 +82,9 @@ export class Connection {
     return () => void this.#waiters.delete(waiter);
   }
 
-  /** Allows the node to send n more items of a stream. */
-  acknowledge(u: string, n = 1): void {
-    for (const link of this.#links) link.acknowledge(u, n);
+  /** Allows the node to send n more items of a stream, and so many more bytes. */
+  acknowledge(u: string, n = 1, bytes = 0): void {
+    for (const link of this.#links) link.acknowledge(u, n, bytes);
   }
 
   close(): void {

@@ -13,6 +13,32 @@ export function after(delay: number, callback: () => void): Cancel {
   return () => clearTimeout(timer);
 }
 
+/** Resolves after the event loop has had a turn. It avoids timers, which are slow, above all in a background tab. */
+export function nextTurn(): Promise<void> {
+  return new Promise((resolve) => {
+    if (globalThis.setImmediate as unknown) return void setImmediate(resolve);
+    const { port1, port2 } = new MessageChannel();
+    port1.onmessage = () => resolve(port1.close());
+    port2.postMessage(null);
+  });
+}
+
+const sliceLength = 5; // ms
+
+/** Tells a loop that may never have to wait when to give the event loop a turn, for pings and for other calls. */
+export class TimeSlice {
+  #end?: number;
+
+  /** Reports whether the loop should await nextTurn now. The next slice begins with the next call. */
+  usedUp(): boolean {
+    const now = performance.now();
+    this.#end ??= now + sliceLength;
+    if (now < this.#end) return false;
+    this.#end = undefined;
+    return true;
+  }
+}
+
 /** Returns the delay after a number of consecutive failures: 50 ms, doubling up to 2 s, with jitter. */
 export function backoff(failures: number): number {
   return Math.min(25 * 2 ** failures, 2000) * (0.75 + Math.random() / 4);

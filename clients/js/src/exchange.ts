@@ -5,7 +5,7 @@ import { encodeMessage } from "./messages.js";
 import { Attempts, classify, notStarted } from "./retry.js";
 import type { Connection } from "./connection.js";
 import type { Cancel } from "./events.js";
-import type { Link } from "./link.js";
+import type { Link, Receiver } from "./link.js";
 import type { Encoded } from "./messages.js";
 import type { CallOptions, ProgressEvent } from "./options.js";
 import type { Fields, Incoming, WireRequest } from "./protocol.js";
@@ -24,7 +24,7 @@ export class Exchange {
   readonly #connection: Connection;
   readonly #request: WireRequest;
   readonly #settings: Settings;
-  readonly #onItem?: (message: Incoming) => void;
+  readonly #onItem?: Receiver;
   readonly #attempts = new Attempts();
   readonly #deadline: number;
   #traceparent?: string;
@@ -36,7 +36,7 @@ export class Exchange {
   #aborted?: { reason: unknown };
   #interrupt?: (reason: unknown) => void;
 
-  constructor(connection: Connection, request: WireRequest, settings: Settings, onItem?: (message: Incoming) => void) {
+  constructor(connection: Connection, request: WireRequest, settings: Settings, onItem?: Receiver) {
     this.#connection = connection;
     this.#request = request;
     this.#settings = settings;
@@ -129,18 +129,32 @@ export class Exchange {
     });
   }
 
+  /** A request is encoded when its turn comes, so its timeout is current, and it can be withdrawn until then. */
   #attempt(link: Link): Promise<Incoming> {
-    return this.#waitFor((resolve) => {
+    return this.#waitFor((resolve, reject) => {
       const u = this.#connection.nextID();
-      const data = this.#encode(u, link);
-      if (link.writable) {
-        this.#inFlight = true;
-        link.request(u, data, (message) => this.#receive(message, resolve));
-      } else {
-        resolve(lostResponse(u, link.reason || "the connection was lost", "no"));
-      }
-      return () => link.cancel(u);
+      const withdraw = link.inTurn(() => {
+        try {
+          this.#write(u, link, resolve);
+        } catch (error) {
+          reject(error);
+        }
+      });
+      return () => {
+        withdraw();
+        link.cancel(u);
+      };
     });
+  }
+
+  #write(u: string, link: Link, resolve: (response: Incoming) => void): void {
+    const data = this.#encode(u, link);
+    if (link.writable) {
+      this.#inFlight = true;
+      link.request(u, data, (message, size) => this.#receive(message, size, resolve));
+    } else {
+      resolve(lostResponse(u, link.reason || "the connection was lost", "no"));
+    }
   }
 
   #encode(u: string, link: Link): Encoded {
@@ -170,14 +184,14 @@ export class Exchange {
     }
   }
 
-  #receive(message: Incoming, resolve: (response: Incoming) => void): void {
+  #receive(message: Incoming, size: number, resolve: (response: Incoming) => void): void {
     if (message.role === "rpc-event") {
       this.#notify(this.#settings.onEvent, message as Incoming & ProgressEvent);
     } else if (message.role === "rpc-item") {
       this.#deliveredItems = true;
       try {
         if (message.undecodable) throw undecodableResult(message);
-        this.#onItem?.(message);
+        this.#onItem?.(message, size);
       } catch (error) {
         this.abort(error); // the stream would have a gap
       }

@@ -1,14 +1,16 @@
 import { Busy, codes, messageOf, MpregError, unencodableResult } from "./errors.js";
-import { after, Deferred, onAbort } from "./events.js";
+import { nextTurn, onAbort } from "./events.js";
 import { parentLink } from "./exchange.js";
 import { encodeMessage } from "./messages.js";
 import { PrintableCall } from "./printing.js";
+import { ItemSender } from "./sender.js";
 import { isStream, normalize } from "./values.js";
 import type { Settings } from "./exchange.js";
 import type { Link } from "./link.js";
 import type { Encoded } from "./messages.js";
 import type { Fields, WireCall } from "./protocol.js";
 import type { Session } from "./registry.js";
+import type { Amount } from "./window.js";
 import type { CallContext, Registration } from "./worker.js";
 
 const firstApplicationCode = 2000;
@@ -73,15 +75,14 @@ export class Invocation {
   readonly #registration: Registration;
   readonly #call: WireCall;
   readonly #canceled = new AbortController();
-  #window: number;
+  readonly #sender?: ItemSender; // if the caller wants a stream
   #yielded = 0;
-  #wake?: () => void;
 
   constructor(session: Session, registration: Registration, call: WireCall) {
     this.#session = session;
     this.#registration = registration;
     this.#call = call;
-    this.#window = call.window || Infinity;
+    if (call.stream) this.#sender = new ItemSender(session.link, call, this.#canceled.signal);
     session.link.hold();
     session.calls.set(call.u, this);
     registration.worker.calls.add(this);
@@ -97,12 +98,10 @@ export class Invocation {
 
   cancel(): void {
     this.#canceled.abort();
-    this.#wake?.();
   }
 
-  acknowledge(n: number): void {
-    this.#window += n;
-    this.#wake?.();
+  acknowledge(grant: Amount): void {
+    this.#sender?.grant(grant);
   }
 
   async #run(): Promise<void> {
@@ -143,16 +142,10 @@ export class Invocation {
     const { signal } = this.#canceled;
     const collected = [];
     for await (const item of items) {
-      if (++this.#yielded % itemsPerTurn === 0) await new Promise<void>((resolve) => after(0, resolve));
-      while (this.#window <= 0 && !signal.aborted) {
-        const woken = new Deferred();
-        this.#wake = woken.resolve;
-        await woken.promise;
-      }
+      if (++this.#yielded % itemsPerTurn === 0) await nextTurn();
       signal.throwIfAborted();
-      if (this.#call.stream) {
-        this.#session.link.send(this.#encode({ item: item ?? null }));
-        this.#window--;
+      if (this.#sender) {
+        await this.#sender.send(this.#encode({ item: item ?? null }));
       } else if (collected.push(copyItem(item)) > maxCollectedItems) {
         throw new MpregError(codes.resourceExhausted, "the function yields too many items for one result; call it as a stream");
       }

@@ -2,11 +2,13 @@ import { Credentials } from "./credentials.js";
 import { codes, MpregError, messageOf, notExecuted } from "./errors.js";
 import { after, Deferred, withTimeout } from "./events.js";
 import { Keepalive } from "./keepalive.js";
-import { decodeMessage, encodeMessage } from "./messages.js";
+import { decodeMessage, encodeMessage, payloadSize } from "./messages.js";
 import { openSocket, redact } from "./socket.js";
+import { Writer } from "./writer.js";
 import type { CborLibrary } from "./cbor.js";
 import type { Config, Target } from "./config.js";
 import type { Executed } from "./errors.js";
+import type { Cancel } from "./events.js";
 import type { Encoded } from "./messages.js";
 import type { Fields, Incoming } from "./protocol.js";
 import type { Socket } from "./socket.js";
@@ -28,8 +30,11 @@ export interface LinkListener {
   message(link: Link, message: Incoming): void;
 }
 
-/** Gets the messages of one request. The last is a response, which is made up locally if the link is lost. */
-export type Receiver = (message: Incoming) => void;
+/**
+ * Gets the messages of one request, and the sizes of those that are stream items. The last is a response, which is
+ * made up locally if the link is lost.
+ */
+export type Receiver = (message: Incoming, size: number) => void;
 
 const socketOpen = 1;
 const closeTimeout = 1000; // for the node's close frame
@@ -49,6 +54,7 @@ export class Link {
   readonly credentials?: Credentials;
   readonly #config: Config;
   readonly #socket: Socket;
+  readonly #writer: Writer;
   readonly #pending = new Map<string, Receiver>();
   readonly #closed = new AbortController();
   #keepalive?: Keepalive;
@@ -81,6 +87,7 @@ export class Link {
     this.target = target;
     this.#config = config;
     this.#socket = socket;
+    this.#writer = new Writer(socket);
     if (socket.ws.protocol === "mpreg.cbor") this.cbor = config.cbor;
     if (target.token) this.credentials = new Credentials(target.token, config, (token) => this.control("auth", { role: "auth", token }));
     socket.ws.onmessage = (event) => this.#receive(event.data as string | ArrayBuffer);
@@ -101,11 +108,21 @@ export class Link {
     return this.#socket.ws.bufferedAmount > 0 || this.#sentSinceReceive >= largeUpload;
   }
 
-  /** Writes a message if the link is writable. */
-  send(data: Encoded): void {
+  /** Writes a message if the link is writable. With more, it may wait for others until the running code yields. */
+  send(data: Encoded, more = false): void {
     if (!this.writable) return;
     this.#sentSinceReceive += data.length;
-    this.#socket.ws.send(data as string | Uint8Array<ArrayBuffer>);
+    this.#writer.write(data, more);
+  }
+
+  /** Whether a request or a stream item must wait for its turn. */
+  get congested(): boolean {
+    return this.#writer.congested;
+  }
+
+  /** Calls write when the link can take another message, which may be at once, or when it has closed. */
+  inTurn(write: () => void): Cancel {
+    return this.#writer.inTurn(write);
   }
 
   /** Writes a request to a writable link. From then on, the request may have run. */
@@ -158,9 +175,9 @@ export class Link {
     this.#closeIfDone();
   }
 
-  /** Allows the node to send n more items of a stream, if that is pending on this link. */
-  acknowledge(u: string, n: number): void {
-    if (this.#pending.has(u)) this.send(JSON.stringify({ role: "ack", u, n }));
+  /** Allows the node to send n more items and so many more bytes of a stream, if that is pending on this link. */
+  acknowledge(u: string, n: number, bytes: number): void {
+    if (this.#pending.has(u)) this.send(JSON.stringify({ role: "ack", u, n, bytes: bytes || undefined }));
   }
 
   /** Keeps the link open even if it is retired, until release is called. */
@@ -205,7 +222,8 @@ export class Link {
     this.listener?.changed(this);
     const pending = [...this.#pending];
     this.#pending.clear();
-    for (const [u, receiver] of pending) receiver(lostResponse(u, reason, executed));
+    for (const [u, receiver] of pending) receiver(lostResponse(u, reason, executed), 0);
+    this.#writer.close();
   }
 
   #receive(data: string | ArrayBuffer): void {
@@ -228,7 +246,7 @@ export class Link {
       return;
     }
     if (isResponse) this.#pending.delete(message.u);
-    receiver(message);
+    receiver(message, message.role === "rpc-item" ? payloadSize(data) : 0);
     this.#closeIfDone();
   }
 
@@ -236,7 +254,7 @@ export class Link {
     const silent = `${redact(this.url)} stopped responding`;
     this.#keepalive = new Keepalive({
       received: () => this.#messagesReceived + (this.#socket.tcp?.bytesRead ?? 0),
-      expectsResponse: () => this.#pending.size > 0 || this.#responseOverdue,
+      expectsResponse: () => this.#pending.size > 0 || this.#responseOverdue || this.congested,
       probe: () => void this.roundTrip(),
       unresponsive: () => this.retire(silent),
       mayBeTransferring: () => this.#mayBeTransferring(),

@@ -12,6 +12,7 @@ import type { Path } from "./values.js";
 export type Encoded = string | Uint8Array;
 
 const headerBytes = 5;
+const nonASCII = /[\u0080-\uffff]/;
 
 /** Encodes a message, with attachments if a library is given. It throws for a value that cannot be sent. */
 export function encodeMessage(original: Fields, library?: CborLibrary): Encoded {
@@ -41,6 +42,12 @@ export function encodeMessage(original: Fields, library?: CborLibrary): Encoded 
     offset += part.length;
   }
   return encoded;
+}
+
+/** Returns the size of a message's payload in bytes, which is what flow control counts. */
+export function payloadSize(data: Encoded | ArrayBuffer): number {
+  if (typeof data !== "string") return data.byteLength;
+  return globalThis.Buffer?.byteLength(data) ?? (nonASCII.test(data) ? new TextEncoder().encode(data).length : data.length);
 }
 
 /** Visits the positions of an outgoing message that can hold an attachment. */

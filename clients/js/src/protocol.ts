@@ -48,6 +48,8 @@ export interface Incoming {
   shards?: Record<string, string[]>;
   item?: unknown;
   n?: number;
+  bytes?: number;
+  window_bytes?: number;
   message_bytes?: number;
   cbor?: [pointer: string, length: number][];
   /** Set locally if an attachment could not be decoded. */
@@ -69,6 +71,8 @@ export interface WireCall {
   shard?: string;
   stream?: boolean;
   window?: number;
+  /** @internal */
+  window_bytes?: number;
   /** The time that remained until the deadline when the call was sent. */
   timeout_ms?: number;
   traceparent?: string;

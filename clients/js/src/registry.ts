@@ -101,7 +101,7 @@ export class Registry implements WorkerListener {
       case "cancel":
         return session.calls.get(message.u)?.cancel();
       case "ack":
-        return session.calls.get(message.u)?.acknowledge(message.n ?? 0);
+        return session.calls.get(message.u)?.acknowledge({ items: message.n ?? 0, bytes: message.bytes ?? 0 });
       case "draining":
         if (session.state === "serving") session.state = "draining";
         return link.retire(`${redact(link.url)} is draining`);
@@ -185,6 +185,7 @@ export class Registry implements WorkerListener {
       message_bytes: maxCallBytes,
       answers_canceled: true,
       drain_notice: true,
+      adaptive_window: true,
     });
     if (!response.error) {
       session.maxMessageBytes = response.message_bytes;

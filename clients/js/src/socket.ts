@@ -9,6 +9,11 @@ import type { Fields } from "./protocol.js";
 
 export interface TCPSocket {
   readonly bytesRead: number;
+  readonly writableLength: number;
+  readonly writableNeedDrain: boolean;
+  cork(): void;
+  uncork(): void;
+  on(event: "drain", listener: () => void): void;
   destroy(): void;
 }
 
