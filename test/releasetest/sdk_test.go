@@ -11,13 +11,15 @@ import (
 )
 
 // TestSDKsWithReleasedNodes runs today's SDKs, with their CBOR libraries, as callers and workers in a
-// cluster that has a released node. Bytes and arrays must arrive on every route.
+// cluster that has a released node. Bytes, arrays and streams of several windows must arrive on every route.
 func TestSDKsWithReleasedNodes(t *testing.T) {
 	want := fmt.Sprintf(`digest %x
 array on a node 0.5 -1.25
 bytes on a worker fffe6100
 array on a worker 0.25 -0.625
 nested 3
+stream from a node 500
+stream from a worker 500
 error 2001 yes
 `, sha256.Sum256([]byte{0, 'a', 0xfe, 0xff}))
 

@@ -28,6 +28,11 @@ async def increment(n: int) -> int:
     return await mpreg.cluster().call("add", n, 1)
 
 
+@mpreg.function(worker_loc)
+def numbers(n: int):
+    yield from range(n)
+
+
 async def main():
     worker = mpreg.Worker(executor_url)
     serving = asyncio.create_task(worker.serve())
@@ -39,6 +44,9 @@ async def main():
         print("bytes on a worker", (base64.b64decode(data) if isinstance(data, str) else data).hex())
         print("array on a worker", *await on_worker.call("halve", VALUES))
         print("nested", await on_worker.call("increment", 2))
+        print("stream from a node", len([item async for item in on_node.stream("count", 500)]))
+        items = [item async for item in on_worker.stream("numbers", 500)]
+        print("stream from a worker", np.size(items))  # the first release asks a worker for one list
         try:
             await on_node.call("coded")
         except mpreg.Error as error:
