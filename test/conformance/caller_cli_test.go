@@ -5,6 +5,7 @@ import (
 	"bytes"
 	"context"
 	"fmt"
+	"math"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -104,7 +105,9 @@ func runProcess(process *exec.Cmd, r request) ([]byte, error) {
 	if err := process.Start(); err != nil {
 		return nil, err
 	}
-	for lines := bufio.NewScanner(stdout); lines.Scan(); {
+	lines := bufio.NewScanner(stdout)
+	lines.Buffer(nil, math.MaxInt)
+	for lines.Scan() {
 		r.onItem(bytes.Clone(lines.Bytes()))
 	}
 	return nil, process.Wait()

@@ -26,6 +26,8 @@ type socket struct {
 	lastID  atomic.Int64
 	pending sync.Map // request ID -> chan message
 	writing sync.Mutex
+
+	countsBytes bool // its streams have credit in bytes as well as in items
 }
 
 // A message has the fields of all messages of the protocol. Role and U come first, because the node
@@ -38,13 +40,14 @@ type message struct {
 	Server any    `json:"server,omitempty"`
 
 	// Requests, and calls to a worker.
-	Refs       string            `json:"refs,omitempty"`
-	Cmds       []command         `json:"cmds,omitempty"`
-	OnBehalfOf string            `json:"on_behalf_of,omitempty"`
-	TimeoutMS  float64           `json:"timeout_ms,omitempty"`
-	Headers    map[string]string `json:"headers,omitempty"`
-	Stream     bool              `json:"stream,omitempty"`
-	Window     int               `json:"window,omitempty"`
+	Refs        string            `json:"refs,omitempty"`
+	Cmds        []command         `json:"cmds,omitempty"`
+	OnBehalfOf  string            `json:"on_behalf_of,omitempty"`
+	TimeoutMS   float64           `json:"timeout_ms,omitempty"`
+	Headers     map[string]string `json:"headers,omitempty"`
+	Stream      bool              `json:"stream,omitempty"`
+	Window      int               `json:"window,omitempty"`
+	WindowBytes int               `json:"window_bytes,omitempty"`
 
 	// Calls to a worker.
 	Command string                     `json:"command,omitempty"`
@@ -63,10 +66,16 @@ type message struct {
 	Item    json.RawMessage     `json:"item,omitempty"`
 	Items   *int                `json:"items,omitempty"`
 	N       int                 `json:"n,omitempty"`
+	Bytes   int                 `json:"bytes,omitempty"`
+
+	size int // of a received message
 }
 
-// window is the number of unacknowledged items that a socket accepts.
-const window = 16
+// The unacknowledged items and bytes that a socket accepts.
+const (
+	window      = 16
+	windowBytes = 8 * itemBytes
+)
 
 // dialSocket connects and authenticates. Messages that belong to no request go to handle, which
 // must not block.
@@ -74,7 +83,8 @@ func dialSocket(t *testing.T, e endpoint, handle func(message)) *socket {
 	dialer := websocket.Dialer{TLSClientConfig: e.tls}
 	conn, _, err := dialer.DialContext(t.Context(), e.urls[0], nil)
 	testkit.Must(t, err)
-	s := &socket{conn: conn, closed: make(chan struct{})}
+	// The bare profile keeps the original flow control, which released clients and workers use.
+	s := &socket{conn: conn, closed: make(chan struct{}), countsBytes: e.tls != nil}
 	go s.read(handle)
 	t.Cleanup(s.close)
 	if e.token != "" { // if the node rejects it, requests fail
@@ -92,8 +102,9 @@ func (s *socket) close() {
 func (s *socket) read(handle func(message)) {
 	defer close(s.closed)
 	for {
-		var m message
-		if s.conn.ReadJSON(&m) != nil {
+		_, data, err := s.conn.ReadMessage()
+		m := message{size: len(data)}
+		if err != nil || json.Unmarshal(data, &m) != nil {
 			return
 		}
 		if inbox, ok := s.pending.Load(m.U); ok {
@@ -104,11 +115,13 @@ func (s *socket) read(handle func(message)) {
 	}
 }
 
-// write ignores errors, because the read loop notices a broken connection too.
-func (s *socket) write(m message) {
+// write returns the size of the message. It ignores errors, because the read loop notices a broken connection too.
+func (s *socket) write(m message) (size int) {
+	data := encode(m)
 	s.writing.Lock()
 	defer s.writing.Unlock()
-	_ = s.conn.WriteJSON(m)
+	_ = s.conn.WriteMessage(websocket.TextMessage, data)
+	return len(data)
 }
 
 // send sends r, on behalf of a worker's call if onBehalfOf is not empty.
@@ -119,6 +132,9 @@ func (s *socket) send(ctx context.Context, r request, onBehalfOf string) respons
 	}
 	if r.onItem != nil {
 		m.Stream, m.Window = true, window
+		if s.countsBytes {
+			m.WindowBytes = windowBytes
+		}
 	}
 	m, err := s.roundTrip(ctx, m, r.onItem)
 	switch {
@@ -154,6 +170,10 @@ func (s *socket) roundTrip(ctx context.Context, m message, onItem func(json.RawM
 			return m, nil
 		}
 		onItem(m.Item)
-		s.write(message{Role: "ack", U: id, N: 1})
+		ack := message{Role: "ack", U: id, N: 1}
+		if s.countsBytes {
+			ack.Bytes = m.size
+		}
+		s.write(ack)
 	}
 }

@@ -2,6 +2,7 @@ package conformance_test
 
 import (
 	"encoding/json"
+	"strings"
 	"sync"
 
 	"github.com/mpreg/mpreg"
@@ -33,13 +34,30 @@ func (c *cell) startStream(r request) (pending, <-chan bool) {
 	return c.start(r), began
 }
 
-func streamOrder(c *cell) {
-	want := make([]int, 150) // more than the windows of two hops
-	for i := range want {
-		want[i] = i
+// numbers returns the items of count(n).
+func numbers(n int) []int {
+	list := make([]int, n)
+	for i := range list {
+		list[i] = i
 	}
-	c.wantItems(call("count", len(want), false), want)
+	return list
+}
+
+func streamOrder(c *cell) {
+	c.wantItems(call("count", 150, false), numbers(150)) // more than the windows of two hops
 	c.wantItems(call("count", 0, false), []int{})
+}
+
+func streamLong(c *cell) {
+	const count = 600 // more than the first window and the one that follows it
+	c.wantItems(call("count", count, false), numbers(count))
+}
+
+func streamLargeItem(c *cell) {
+	const size = 1<<20 + 1 // above the first window
+	items, end := c.collect(call("repeat", "x", size))
+	c.wantJSON(end.Err, nil)
+	c.wantJSON(items, []string{strings.Repeat("x", size)})
 }
 
 func streamConversions(c *cell) {

@@ -86,6 +86,8 @@ var scenarios = []scenario{
 	{"partial/deadline", fallbackAfterDeadline, "No fallback is used once the request's own deadline has passed."},
 
 	{"stream/order", streamOrder, "Items arrive in order, once each."},
+	{"stream/long", streamLong, "So they do in a fast stream that is far longer than its first window."},
+	{"stream/large-item", streamLargeItem, "An item may be larger than the window."},
 	{"stream/conversions", streamConversions, "A stream can be read as a list, and a result as a stream."},
 	{"stream/error", streamError, "An error follows the items that preceded it."},
 	{"stream/backpressure", streamBackpressure, "A slow caller stalls its function, and no other call."},

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"reflect"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -24,8 +25,31 @@ type jsonWorker struct {
 // A workerCall is a call in progress. The function's context carries it.
 type workerCall struct {
 	message
-	cancel  context.CancelFunc
-	unacked chan struct{} // one entry per unacknowledged item
+	cancel context.CancelFunc
+	acked  chan struct{} // signaled when the credit has grown
+
+	itemCredit, byteCredit atomic.Int64
+}
+
+func (c *workerCall) addCredit(items, bytes int) {
+	c.itemCredit.Add(int64(items))
+	c.byteCredit.Add(int64(bytes))
+	select {
+	case c.acked <- struct{}{}:
+	default:
+	}
+}
+
+// awaitCredit waits until an item may be sent.
+func (c *workerCall) awaitCredit(ctx context.Context) error {
+	for c.itemCredit.Load() <= 0 || c.WindowBytes > 0 && c.byteCredit.Load() <= 0 {
+		select {
+		case <-c.acked:
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+	return ctx.Err()
 }
 
 type workerCallKey struct{}
@@ -52,7 +76,7 @@ func startWorker(t *testing.T, e endpoint, probes *probes) *jsonWorker {
 		}
 		offers = append(offers, offer)
 	}
-	w.announce(t, map[string]any{"what": "HELLO", "offers": offers})
+	w.announce(t, map[string]any{"what": "HELLO", "offers": offers, "adaptive_window": w.socket.countsBytes})
 	return w
 }
 
@@ -75,14 +99,13 @@ func (w *jsonWorker) handle(m message) {
 	case ok && m.Role == "cancel":
 		call.(*workerCall).cancel()
 	case ok && m.Role == "ack":
-		for range m.N {
-			<-call.(*workerCall).unacked
-		}
+		call.(*workerCall).addCredit(m.N, m.Bytes)
 	}
 }
 
 func (w *jsonWorker) start(m message) {
-	call := &workerCall{message: m, unacked: make(chan struct{}, m.Window)}
+	call := &workerCall{message: m, acked: make(chan struct{}, 1)}
+	call.addCredit(m.Window, m.WindowBytes)
 	ctx := context.WithValue(context.Background(), workerCallKey{}, call)
 	if m.TimeoutMS > 0 {
 		ctx, call.cancel = context.WithTimeout(ctx, time.Duration(m.TimeoutMS*float64(time.Millisecond)))
@@ -125,12 +148,12 @@ func (w *jsonWorker) run(ctx context.Context, call *workerCall) (answer message)
 			list = append(list, item)
 			continue
 		}
-		select {
-		case call.unacked <- struct{}{}:
-		case <-ctx.Done():
-			return errorAnswer(ctx.Err())
+		if err := call.awaitCredit(ctx); err != nil {
+			return errorAnswer(err)
 		}
-		w.socket.write(message{Role: "internal-answer", U: call.U, Item: encode(item)})
+		size := w.socket.write(message{Role: "internal-answer", U: call.U, Item: encode(item)})
+		call.itemCredit.Add(-1)
+		call.byteCredit.Add(-int64(size))
 		sent++
 	}
 	if call.Stream {
