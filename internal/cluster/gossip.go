@@ -78,7 +78,7 @@ func (l *Link) sendGossip(g *wire.Gossip) {
 	c.node.Counters.Add(observe.GossipBytesOut, int64(size))
 	c.goroutines.Go(func() {
 		defer l.largeGossip.Add(-1)
-		_ = l.Peer.Write(context.Background(), f, nil) // the read loop detects a broken link
+		_ = l.Peer.Write(context.Background(), f) // the read loop detects a broken link
 	})
 }
 

@@ -31,6 +31,13 @@ func NewFixedCredit(window Amount) *Credit {
 	return c
 }
 
+// NewByteCredit returns a credit that counts only bytes, and starts with none.
+func NewByteCredit() *Credit {
+	c := NewCredit(Amount{Bytes: maxCredit})
+	c.left = Amount{}
+	return c
+}
+
 // Add adds a grant, whose parts must be between 0 and 2⁶⁰.
 func (c *Credit) Add(grant Amount) {
 	c.mu.Lock()

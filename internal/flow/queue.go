@@ -61,7 +61,7 @@ func (q *Queue[T]) Open(from Estimate) Amount {
 	q.settle(q.cfg.Initial)
 	if from != (Estimate{}) && !q.cfg.Fixed {
 		q.resize(from.size)
-		q.window.roundTrip.shortest = from.roundTrip
+		q.window.roundTrip.known = from.roundTrip
 	}
 	q.window.credit = q.window.size
 	return q.window.size
@@ -145,7 +145,7 @@ func (q *Queue[T]) resize(size Amount) {
 		}
 		q.charged += more
 	}
-	q.window.setSize(size)
+	q.window.size = size
 }
 
 // memory returns the memory of so many items. Without a limit on their number, their sizes include the overhead.
@@ -198,5 +198,5 @@ func (q *Queue[T]) Close() Estimate {
 	if q.window.size == q.cfg.Initial {
 		return Estimate{}
 	}
-	return Estimate{size: q.window.size, roundTrip: q.window.roundTrip.shortest}
+	return Estimate{size: q.window.size, roundTrip: q.window.roundTrip.known}
 }

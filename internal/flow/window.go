@@ -9,10 +9,6 @@ import "time"
 const (
 	refillsPerWindow = 4
 	maxGrowth        = 8 // per refill
-
-	// minRoundTrip also stands for the scheduling delays of a busy machine, which exceed a local round trip.
-	minRoundTrip = 2 * time.Millisecond
-	maxRoundTrip = time.Second
 )
 
 // window is the receiver's account of a stream's credit.
@@ -77,14 +73,6 @@ func resize(size, consumed int64, roundTrips float64, least, most int64) int64 {
 	return size
 }
 
-// setSize changes the size, which takes effect with the next refill.
-func (w *window) setSize(size Amount) {
-	if size.Items < w.size.Items || size.Bytes < w.size.Bytes {
-		w.roundTrip.doubt()
-	}
-	w.size = size
-}
-
 // refill returns the credit that fills the window. After the window has shrunk, there may be none.
 func (w *window) refill() Amount {
 	grant := w.size.minus(w.outstanding()).positive()
@@ -94,7 +82,7 @@ func (w *window) refill() Amount {
 	if w.initial.Bytes == 0 {
 		grant.Bytes = 0
 	}
-	if grant != (Amount{}) {
+	if grant.allows(w.initial) && w.credit.plus(grant).allows(w.initial) { // otherwise the sender may need a later one
 		w.roundTrip.begin(w.credit)
 	}
 	w.credit = w.credit.plus(grant)
@@ -105,40 +93,3 @@ func (w *window) refill() Amount {
 
 // outstanding returns what the receiver must be able to hold.
 func (w *window) outstanding() Amount { return w.credit.plus(w.unconsumed) }
-
-// roundTrip measures the time from a grant to the first item that depends on it. That is a round trip if the
-// sender was waiting for the grant, and longer otherwise, so the shortest measurement counts.
-type roundTrip struct {
-	shortest, latest time.Duration // 0 before the first measurement
-
-	grantedAt time.Time // zero unless a measurement is running
-	earlier   Amount    // credit of earlier grants that is still unused
-}
-
-// begin starts a measurement unless one is running. earlier is the credit before the grant.
-func (r *roundTrip) begin(earlier Amount) {
-	if r.grantedAt.IsZero() {
-		r.grantedAt = time.Now()
-		r.earlier = earlier
-	}
-}
-
-func (r *roundTrip) arrive(item, limits Amount) {
-	switch {
-	case r.grantedAt.IsZero():
-	case r.earlier.allows(limits):
-		r.earlier = r.earlier.minus(item)
-	default:
-		r.latest = min(max(time.Since(r.grantedAt), minRoundTrip), maxRoundTrip)
-		r.grantedAt = time.Time{}
-		if r.shortest == 0 || r.latest < r.shortest {
-			r.shortest = r.latest
-		}
-	}
-}
-
-// doubt moves the estimate towards the latest measurement. Otherwise a path whose delay has risen would look like
-// a slow producer, and its window would keep shrinking.
-func (r *roundTrip) doubt() { r.shortest = min(2*r.shortest, r.latest) }
-
-func (r *roundTrip) estimate() time.Duration { return max(r.shortest, minRoundTrip) }

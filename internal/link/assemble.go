@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"time"
 
 	"github.com/mpreg/mpreg/internal/wire"
 )
@@ -139,7 +140,7 @@ func (a *assembler) openLane(c chunkFrame) {
 	}
 	in := &inboundLane{total: c.total}
 	if c.total <= uint64(min(a.limit, math.MaxInt)) {
-		in.frame, in.upload = &Large{total: int(c.total)}, beginUpload(a.meter, c.body)
+		in.frame, in.upload = &Large{total: int(c.total), began: time.Now()}, beginUpload(a.meter, c.body)
 	}
 	a.open[c.lane] = in
 }

@@ -68,7 +68,7 @@ func (c *echoClient) call(ctx context.Context, data string) (string, error) {
 	call := &pendingCall{done: make(chan struct{}, 1)}
 	id := c.put(call)
 	frame := binary.BigEndian.AppendUint64([]byte{smallFrame, 0}, id)
-	if err := c.link.SendParts(ctx, [][]byte{frame, []byte(data)}, nil); err != nil {
+	if err := c.link.SendParts(ctx, [][]byte{frame, []byte(data)}, link.SendOptions{}, nil); err != nil {
 		return "", err
 	}
 	c.link.ReadUntil(ctx, call.done)

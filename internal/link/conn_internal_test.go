@@ -171,61 +171,6 @@ func TestTryFlush(t *testing.T) {
 	}
 }
 
-func TestQueueParts(t *testing.T) {
-	tests := map[string]struct{ sizes, want []int }{
-		"nothing":     {},
-		"one":         {[]int{10}, []int{1}},
-		"several":     {[]int{10, 20, 30}, []int{3}},
-		"cut":         {[]int{500, 500, 500}, []int{2, 1}},
-		"exactly":     {[]int{500 - overhead, 500 - overhead, 1}, []int{2, 1}},
-		"large alone": {[]int{5000, 5000}, []int{1, 1}},
-		"after a few": {[]int{1, 1, 5000, 1}, []int{3, 1}},
-		"empty cost":  {slices.Repeat([]int{0}, 20), []int{16, 4}},
-	}
-	for name, test := range tests {
-		t.Run(name, func(t *testing.T) {
-			var q queue
-			for _, n := range test.sizes {
-				q.addCopy(Text, make([]byte, n))
-			}
-			var got []int
-			sum := 0
-			for part := range q.parts(1000) {
-				got = append(got, len(part.msgs))
-				sum += part.cost
-			}
-			if diff := cmp.Diff(test.want, got); diff != "" {
-				t.Errorf("want -, got +:\n%s", diff)
-			}
-			if sum != int(q.total) {
-				t.Errorf("parts cost %d, the queue %d", sum, q.total)
-			}
-		})
-	}
-}
-
-func TestQueueReusesMemory(t *testing.T) {
-	var q queue
-	data := make([]byte, 128)
-	n := testing.AllocsPerRun(100, func() {
-		for range 64 {
-			q.addCopy(Binary, data)
-		}
-		b := q.take()
-		q.total -= queueCost(b.cost)
-		q.recycle(b)
-	})
-	if n != 0 {
-		t.Errorf("%v allocations a batch", n)
-	}
-	q.addRef(Binary, make([]byte, 10*maxRetainedArena), nil)
-	b := q.take()
-	q.recycle(b)
-	if q.spare.msgs[:1][0].data != nil {
-		t.Error("a large message is kept")
-	}
-}
-
 func TestReadFailure(t *testing.T) {
 	tests := map[string]struct {
 		err       error

@@ -5,16 +5,14 @@ import (
 	"fmt"
 	"net"
 	"runtime"
-	"slices"
-	"sync"
 	"time"
 
 	"github.com/gorilla/websocket"
 )
 
 const (
-	// flushBytes is how many bytes are buffered before a socket write, even if more is
-	// queued: enough to amortize the system call, and few enough to stay in the CPU cache.
+	// flushBytes is how many bytes are collected before a socket write, even if more may
+	// follow: enough to amortize the system call, and few enough to stay in the CPU cache.
 	flushBytes = 64 << 10
 
 	// maxInlineBatches is how many batches a sender writes itself before it leaves other
@@ -30,10 +28,6 @@ const (
 
 	// maxYields limits how often one write is delayed, because a yield is slow if the CPUs are busy.
 	maxYields = 3
-
-	// minCompressSize is the size of the smallest compressed message. Below it, deflate
-	// saves no packet.
-	minCompressSize = 1 << 10
 )
 
 // A link has one flusher at a time: the goroutine that set flushing. Only the flusher
@@ -68,11 +62,11 @@ func (l *Link) FlushFrom(reader *Link) {
 // flushFrom is FlushFrom for a caller that holds mu, which it releases.
 func (l *Link) flushFrom(reader *Link) {
 	switch {
-	case reader == nil || l.queue.cost >= flushBytes || !reader.conn.processing.Load():
+	case reader == nil || l.queue.out.len() >= flushBytes || l.queue.backlogged() || !reader.conn.processing.Load():
 		l.flushInline()
 	case reader == l:
 		l.mu.Unlock()
-	case l.queue.count >= maxDeferredFrames:
+	case l.queue.out.count >= maxDeferredFrames:
 		l.flushFromReader()
 	default:
 		l.mu.Unlock()
@@ -80,52 +74,6 @@ func (l *Link) flushFrom(reader *Link) {
 			l.FlushFrom(nil)
 		}
 	}
-}
-
-// deferredFlushes are the other links that a reader flushes before its next read. It needs a lock because a task
-// does not know when it loses the read loop.
-type deferredFlushes struct {
-	mu    sync.Mutex
-	links []*Link
-}
-
-// deferFlush has l's reader flush other, and reports false if that reader is not busy.
-func (l *Link) deferFlush(other *Link) bool {
-	d := &l.reader.deferred
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	if !l.conn.processing.Load() {
-		return false
-	}
-	if !slices.Contains(d.links, other) {
-		d.links = append(d.links, other)
-	}
-	return true
-}
-
-// flushDeferred performs the flushes of other links. The reader has cleared processing.
-func (l *Link) flushDeferred() {
-	d := &l.reader.deferred
-	d.mu.Lock()
-	links := d.links
-	d.links = links[:0] // nothing is added until this reader is busy again
-	d.mu.Unlock()
-	for i, other := range links {
-		links[i] = nil
-		other.mu.Lock()
-		other.flushFromReader()
-	}
-}
-
-// beforeRead performs the flushes deferred to the reader, which has cleared processing.
-func (l *Link) beforeRead() {
-	l.flushDeferred()
-	l.mu.Lock()
-	if l.queue.empty() {
-		l.mu.Unlock()
-		return
-	}
-	l.flushFromReader()
 }
 
 func (l *Link) startFlusher() bool {
@@ -165,7 +113,7 @@ func (l *Link) runInlineFlusher() {
 			l.stopFlusher()
 			return
 		}
-		if l.conn.nonblocking == nil || !l.queue.inlinable() || !l.writeInline() {
+		if !l.inlinable() || !l.startWrite() {
 			break
 		}
 	}
@@ -173,22 +121,57 @@ func (l *Link) runInlineFlusher() {
 	go l.flushFunc()
 }
 
-// writeInline writes a batch that fits in conn's buffer, and reports whether the socket
-// accepted all of it. mu is held, except during the write.
-func (l *Link) writeInline() bool {
-	b := l.queue.take()
-	l.contended = b.count > 1
+// inlinable reports whether a sender can begin the next write without blocking, and without doing the work of others.
+// mu is held.
+func (l *Link) inlinable() bool {
+	if l.cfg.Compression && l.queue.out.len() > frameBuffer/2 { // the websocket library would write part of it itself
+		return false
+	}
+	return l.conn.nonblocking != nil && !l.queue.backlogged() && !l.queue.hasControl()
+}
+
+// startWrite takes the next output, and reports whether the socket accepted all of it at once. If not, the flusher must
+// call finishWrite. mu is held, except during the write.
+func (l *Link) startWrite() bool {
+	l.writing = l.queue.take()
+	l.contended = l.writing.count > 1
 	l.mu.Unlock()
-	err := l.writeMessages(b)
-	ok := err == nil && l.conn.tryFlush()
+	done, err := l.tryWrite(l.writing.bytes())
 	if err != nil {
 		l.end(l.writeFailure(err))
 	}
 	l.mu.Lock()
-	l.queue.total -= queueCost(b.cost)
+	if done {
+		l.endWrite()
+	} else {
+		l.queue.blocked = true
+	}
+	return done
+}
+
+func (l *Link) tryWrite(data []byte) (done bool, err error) {
+	if !l.cfg.Compression {
+		return l.conn.tryWrite(data), nil
+	}
+	if err := l.compressor.write(data); err != nil {
+		return false, err
+	}
+	return l.conn.tryFlush(), nil
+}
+
+// finishWrite waits until the socket has accepted the rest of a write. mu is held, except while waiting.
+func (l *Link) finishWrite() error {
+	l.mu.Unlock()
+	err := l.conn.flush()
+	l.mu.Lock()
+	l.queue.blocked = false
+	l.endWrite()
+	return err
+}
+
+func (l *Link) endWrite() {
+	l.queue.release(&l.writing)
 	l.wakeWaiters()
-	l.queue.recycle(b)
-	return ok
 }
 
 // yield lets other senders join the batch if concurrent sends are likely, and repeats that while they do. It costs a
@@ -198,11 +181,11 @@ func (l *Link) yield() {
 		return
 	}
 	for range maxYields {
-		before := l.queue.count
+		before := l.queue.out.count
 		l.mu.Unlock()
 		runtime.Gosched()
 		l.mu.Lock()
-		if l.queue.count == before || l.queue.count >= maxDeferredFrames {
+		if l.queue.out.count == before || l.queue.out.count >= maxDeferredFrames {
 			return
 		}
 	}
@@ -216,21 +199,14 @@ func (l *Link) stopFlusher() {
 
 // flush is the background flusher. It writes until the queue is empty.
 func (l *Link) flush() {
-	err := l.conn.flush() // the bytes that a sender could not write without blocking
+	var err error
 	l.mu.Lock()
+	if l.queue.blocked { // by the write of a sender
+		err = l.finishWrite()
+	}
 	l.yield()
 	for err == nil && l.err == nil && !l.queue.empty() {
-		b, closeFrame := l.queue.take(), l.queue.takeClose()
-		l.contended = b.count > 1
-		l.mu.Unlock()
-		if err = l.writeBatch(b); err == nil {
-			err = l.writeChunk()
-		}
-		if err == nil && closeFrame != nil {
-			err = l.writeClose(closeFrame)
-		}
-		l.mu.Lock()
-		l.queue.recycle(b)
+		err = l.writeNext()
 	}
 	if err != nil {
 		cause := l.writeFailure(err)
@@ -245,100 +221,26 @@ func (l *Link) flush() {
 	l.stopFlusher()
 }
 
-// writeBatch writes a batch in parts, with control frames in between, so that queued
-// messages do not delay a pong.
-func (l *Link) writeBatch(b batch) error {
-	if err := l.writeControl(); err != nil {
-		return err
-	}
-	for part := range b.parts(flushBytes) {
-		err := l.writeMessages(part)
-		if err == nil {
-			err = l.conn.flush()
-		}
-		if err != nil {
-			return err
-		}
-		l.mu.Lock()
-		l.queue.total -= queueCost(part.cost)
-		l.wakeWaiters()
+// writeNext makes the next write. A ping or pong goes first, so that queued messages do not delay it. mu is held, except
+// while writing.
+func (l *Link) writeNext() error {
+	if l.queue.ping || l.queue.wantPong {
 		l.mu.Unlock()
-		if err := l.writeControl(); err != nil {
+		err := l.writeControl()
+		l.mu.Lock()
+		if err != nil || l.err != nil {
 			return err
 		}
 	}
-	return nil
-}
-
-// writeMessages writes the messages of b to the websocket.
-func (l *Link) writeMessages(b batch) error {
-	for _, m := range b.msgs {
-		l.ws.EnableWriteCompression(l.cfg.Compression && len(m.data) >= minCompressSize)
-		write := l.writeWhole
-		if len(m.data) > LargeMessage {
-			write = l.writeFragments
-		} else if l.masksItself(m) {
-			write = l.writeMasked
-		}
-		if err := write(m); err != nil {
-			return ignoreCloseSent(err)
-		}
-		if m.written != nil {
-			close(m.written)
-		}
+	if closeFrame := l.queue.takeClose(); closeFrame != nil {
+		l.mu.Unlock()
+		defer l.mu.Lock()
+		return l.writeClose(closeFrame)
 	}
-	return nil
-}
-
-func (l *Link) writeWhole(m message) error { return l.ws.WriteMessage(int(m.kind), m.data) }
-
-// writeFragments writes a large message in fragments, with control frames in between.
-// Otherwise the peer's ping could time out while it reads the message.
-func (l *Link) writeFragments(m message) error {
-	w, err := l.ws.NextWriter(int(m.kind))
-	if err != nil {
-		return err
-	}
-	for rest := m.data; len(rest) > 0; {
-		n := min(len(rest), LargeMessage)
-		if _, err := w.Write(rest[:n]); err != nil {
-			return err
-		}
-		if err := l.writeControl(); err != nil {
-			return err
-		}
-		rest = rest[n:]
-	}
-	return w.Close()
-}
-
-// writeChunk writes a single chunk of the next lane, so that small frames queued in the
-// meantime go next.
-func (l *Link) writeChunk() error {
-	c := &l.chunk
-	l.mu.Lock()
-	ok := l.queue.bulk.next(c)
-	l.mu.Unlock()
-	if !ok {
+	if l.queue.scheduler.empty() || l.startWrite() {
 		return nil
 	}
-	l.ws.EnableWriteCompression(l.cfg.Compression)
-	err := ignoreCloseSent(c.writeTo(l.ws))
-	if err == nil && c.last {
-		// Any other chunk is followed by a chunk or an abort, which flushes the bytes left
-		// in conn.
-		err = l.conn.flush()
-	}
-	if err != nil {
-		*c = chunk{} // do not retain the sender's memory
-		return err
-	}
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if l.queue.bulk.wrote(c) {
-		l.wakeWaiters()
-	}
-	return nil
+	return l.finishWrite()
 }
 
 // writeControl writes any pending pong and ping. It may be called between the fragments of
@@ -375,7 +277,7 @@ func (l *Link) writeControl() error {
 
 // writeClose writes our close frame.
 func (l *Link) writeClose(frame []byte) error {
-	if err := ignoreCloseSent(l.ws.WriteMessage(websocket.CloseMessage, frame)); err != nil {
+	if err := ignoreCloseSent(l.ws.WriteControl(websocket.CloseMessage, frame, time.Time{})); err != nil {
 		return err
 	}
 	if err := l.conn.flush(); err != nil {

@@ -135,9 +135,6 @@ func checkFramed(t *testing.T, l *link.Link, want bool, protocol string) {
 	if l.Framed() != want || l.Subprotocol() != protocol {
 		t.Errorf("Framed() = %t under %q, want %t under %q", l.Framed(), l.Subprotocol(), want, protocol)
 	}
-	if err := l.SendParts(t.Context(), [][]byte{[]byte("abc")}, nil); (err == nil) != want {
-		t.Errorf("SendParts on a link with Framed() = %t: %v", want, err)
-	}
 }
 
 // TestFramesArrive sends any sequence of frames in any way, small and large frames at the
@@ -233,7 +230,7 @@ func (f outgoing) send(t *testing.T, l *link.Link) {
 			parts = append(parts, left[:cut])
 			left = left[cut:]
 		}
-		err = l.SendParts(t.Context(), append(parts, left), count)
+		err = l.SendParts(t.Context(), append(parts, left), link.SendOptions{}, count)
 	case "TrySend":
 		err, queued = l.TrySend(link.Frame, data), 1
 	}

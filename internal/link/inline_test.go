@@ -46,7 +46,7 @@ func TestRunInline(t *testing.T) {
 			runtime.Goexit()
 		},
 		asking: func(l *link.Link, _ <-chan struct{}, reply <-chan string) {
-			if err := l.SendParts(context.Background(), [][]byte{[]byte("\x00\x00ask")}, nil); err != nil {
+			if err := l.SendParts(context.Background(), [][]byte{[]byte("\x00\x00ask")}, link.SendOptions{}, nil); err != nil {
 				t.Error(err)
 			}
 			if got := <-reply; got != "\x00\x00reply" {
@@ -83,7 +83,7 @@ func testRunInline(t *testing.T, memory, asks bool, frames int, act func(*link.L
 		server.RunInline(task(func() {
 			server.Watch()
 			defer tasks.Done()
-			if err := server.SendPartsFrom(t.Context(), server, [][]byte{data}, nil); err != nil {
+			if err := server.SendParts(t.Context(), [][]byte{data}, link.SendOptions{Reader: server}, nil); err != nil {
 				t.Error(err)
 			}
 			if data[2]%3 == 1 { // the number of the frame
@@ -216,7 +216,7 @@ func testResponsesTogether(t *testing.T) {
 	serve(t, server, handler(func(_ link.Kind, data []byte) {
 		server.RunInline(task(func() {
 			server.Watch()
-			if err := server.SendPartsFrom(t.Context(), server, [][]byte{data[:1], data[1:]}, nil); err != nil {
+			if err := server.SendParts(t.Context(), [][]byte{data[:1], data[1:]}, link.SendOptions{Reader: server}, nil); err != nil {
 				t.Error(err)
 			}
 		}))
@@ -243,7 +243,7 @@ func TestInlineResponsesKeepOrder(t *testing.T) {
 		serve(t, server, handler(func(kind link.Kind, data []byte) {
 			server.RunInline(task(func() {
 				server.Watch()
-				if err := server.SendFrom(t.Context(), server, kind, data, func() { queued++ }); err != nil {
+				if err := server.SendParts(t.Context(), [][]byte{data}, link.SendOptions{Kind: kind, Reader: server}, func() { queued++ }); err != nil {
 					t.Error(err)
 				}
 			}))

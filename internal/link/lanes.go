@@ -2,163 +2,114 @@ package link
 
 import (
 	"encoding/binary"
-	"slices"
-
-	"github.com/gorilla/websocket"
 
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
-// maxActiveLanes is how many large frames are interleaved. Others wait: more lanes would
-// delay every frame and cost the peer more memory.
-const maxActiveLanes = 8
+const (
+	// chunkBytes limits a piece of a large message. Larger pieces delay small messages; smaller ones cost throughput.
+	chunkBytes = 64<<10 - 64
 
-// lanes is the queue of large frames. The first maxActiveLanes are written round-robin,
-// one chunk at a time.
-type lanes struct {
-	waiting   []*lane
-	total     queueCost // cost of the frames whose last chunk is not written
-	lastID    uint64
-	peerLimit int // limit on the total size of active frames; 0 if unknown
+	// maxActiveLanes is how many large frames are interleaved. Others wait: more lanes would delay every frame and cost
+	// the peer more memory.
+	maxActiveLanes = 8
+)
+
+// A largeSend is a large message that is being written in pieces, from its sender's memory. On a framed link they are chunks, and other frames
+// may come between them. Otherwise they are websocket fragments, which only control frames may separate.
+type largeSend struct {
+	kind Kind
+	size int
+	rest [][]byte // bytes that have not had their turn
+	left int      // their number
+	lane uint64   // 0 until the frame has a lane
 }
 
-// active returns the number of lanes in the rotation. Their frames must fit within the
-// peer's memory limit together, or it discards them.
-func (q *lanes) active() int {
-	n, sum := 0, 0
-	for n < min(len(q.waiting), maxActiveLanes) {
-		if sum += q.waiting[n].size; n > 0 && q.peerLimit > 0 && sum > q.peerLimit {
-			break
+func (m *largeSend) started() bool { return m.left < m.size }
+
+// cut removes the bytes of the next piece, appends them to dst and returns their number.
+func (m *largeSend) cut(dst [][]byte) (parts [][]byte, size int) {
+	size = min(m.left, chunkBytes)
+	m.left -= size
+	for n := size; n > 0; {
+		p := m.rest[0]
+		if len(p) > n {
+			m.rest[0], p = p[n:], p[:n]
+		} else {
+			m.rest = m.rest[1:]
 		}
-		n++
+		dst = append(dst, p)
+		n -= len(p)
 	}
-	return n
+	return dst, size
 }
 
-// lane is an outbound large frame.
-type lane struct {
-	id      uint64
-	size    int
-	rest    [][]byte        // bytes that were not handed to the flusher yet
-	left    int             // bytes in rest
-	started bool            // a chunk was handed to the flusher
-	written chan<- struct{} // closed when the last chunk is written; may be nil
-}
-
-// chunk is a part of a large frame, which the flusher writes at once.
-type chunk struct {
-	lane  *lane
-	head  []byte
-	parts [][]byte
-	last  bool
-}
-
-func (q *lanes) add(parts [][]byte, size int, written chan<- struct{}) *lane {
-	q.lastID++
-	ln := &lane{id: q.lastID, size: size, rest: parts, left: size, written: written}
-	q.waiting = append(q.waiting, ln)
-	q.total += queueCost(size + overhead)
-	return ln
-}
-
-// next fills c with the next chunk in the rotation, reusing c's buffers. It returns false
-// if there is no lane.
-func (q *lanes) next(c *chunk) bool {
-	if len(q.waiting) == 0 {
-		return false
+// writeFragment writes the next piece as a websocket fragment.
+func (m *largeSend) writeFragment(out *output) {
+	var first byte
+	if !m.started() {
+		first = byte(m.kind)
 	}
-	ln := q.waiting[0]
-	size := min(ln.left, chunkBytes)
-	c.lane, c.last = ln, size == ln.left
-	c.encode(size)
-	if c.last {
-		q.waiting = slices.Delete(q.waiting, 0, 1)
-	} else {
-		active := q.waiting[:q.active()]
-		copy(active, active[1:])
-		active[len(active)-1] = ln
+	var scratch [4][]byte
+	parts, size := m.cut(scratch[:0])
+	if m.left == 0 {
+		first |= finBit
 	}
-	return true
+	out.frame(first, size, nil, parts)
 }
 
-// encode moves size bytes of the lane into the chunk, and builds the length prefix and
-// header of its CHUNK frame.
-func (c *chunk) encode(size int) {
-	ln := c.lane
-	h := wire.FrameHeader{Kind: wire.KindChunk, ID: ln.id}
-	if c.last {
-		h.Flags |= wire.FlagLast
-	}
-	if !ln.started {
+// writeChunk writes the next piece as a CHUNK frame. That gets a websocket message of its own, so that the peer can read
+// it directly into its lane.
+func (m *largeSend) writeChunk(out *output) {
+	h := wire.FrameHeader{Kind: wire.KindChunk, ID: m.lane}
+	if !m.started() {
 		h.Flags |= wire.FlagFirst
 	}
-	var buf [maxChunkHeader]byte
-	head := wire.AppendFrameHeader(buf[:0], h)
-	if !ln.started {
-		head = binary.AppendUvarint(head, uint64(ln.size))
+	var scratch [4][]byte
+	parts, size := m.cut(scratch[:0])
+	if m.left == 0 {
+		h.Flags |= wire.FlagLast
 	}
-	c.head = binary.AppendUvarint(c.head[:0], uint64(len(head)+size))
-	c.head = append(c.head, head...)
-	c.parts = c.parts[:0]
-	for ln.started, ln.left = true, ln.left-size; size > 0; {
-		p := ln.rest[0]
-		if len(p) > size {
-			ln.rest[0], p = p[size:], p[:size]
-		} else {
-			ln.rest = ln.rest[1:]
-		}
-		c.parts = append(c.parts, p)
-		size -= len(p)
+	var headBuf, prefixBuf [maxChunkHeader]byte
+	head := wire.AppendFrameHeader(headBuf[:0], h)
+	if h.Flags&wire.FlagFirst != 0 {
+		head = binary.AppendUvarint(head, uint64(m.size))
 	}
+	head = append(binary.AppendUvarint(prefixBuf[:0], uint64(len(head)+size)), head...)
+	out.frame(finBinary, len(head)+size, head, parts)
 }
 
-// writeTo writes the chunk as a websocket message. A server's bytes are not copied; a
-// client's are, because they need a mask.
-func (c *chunk) writeTo(ws *websocket.Conn) error {
-	w, err := ws.NextWriter(websocket.BinaryMessage)
-	if err != nil {
-		return err
-	}
-	if _, err := w.Write(c.head); err != nil {
-		return err
-	}
-	for _, p := range c.parts {
-		if _, err := w.Write(p); err != nil {
-			return err
-		}
-	}
-	return w.Close()
+// writeAbort tells the peer to discard the chunks of the frame.
+func (m *largeSend) writeAbort(out *output) {
+	abort := wire.AppendFrameHeader(nil, wire.FrameHeader{Kind: wire.KindChunk, Flags: wire.FlagAbort, ID: m.lane})
+	out.pack(len(abort), [][]byte{abort})
 }
 
-// wrote records that a chunk from next was written, and reports whether that freed queue capacity.
-func (q *lanes) wrote(c *chunk) bool {
-	clear(c.parts) // do not retain the sender's memory
-	ln, last := c.lane, c.last
-	c.lane = nil
-	if !last {
+// lanes limits the large frames that are in transit together. They must fit within the peer's memory limit, or it
+// discards them.
+type lanes struct {
+	peerLimit int // on the total size of the frames; 0 if unknown
+	active    int
+	bytes     int
+	lastID    uint64
+}
+
+// open gives m a lane if one is free.
+func (l *lanes) open(m *largeSend) bool {
+	if l.active == maxActiveLanes || l.active > 0 && l.peerLimit > 0 && m.size > l.peerLimit-l.bytes {
 		return false
 	}
-	q.total -= queueCost(ln.size + overhead)
-	if ln.written != nil {
-		close(ln.written)
-	}
+	l.active++
+	l.bytes += m.size
+	l.lastID++
+	m.lane = l.lastID
 	return true
 }
 
-// remove drops a lane that has chunks left. It returns false if the lane has none.
-func (q *lanes) remove(ln *lane) bool {
-	i := slices.Index(q.waiting, ln)
-	if i < 0 {
-		return false
+// close frees the lane of m, if it has one.
+func (l *lanes) close(m *largeSend) {
+	if m.lane != 0 {
+		l.active--
+		l.bytes -= m.size
 	}
-	q.waiting = slices.Delete(q.waiting, i, i+1)
-	q.total -= queueCost(ln.size + overhead)
-	return true
-}
-
-func (q *lanes) drop() {
-	for _, ln := range q.waiting {
-		q.total -= queueCost(ln.size + overhead)
-	}
-	q.waiting = nil
 }

@@ -94,7 +94,7 @@ func TestSendAbortsLane(t *testing.T) {
 		sent := make(chan error, 2)
 		for n := range 2 {
 			parts := [][]byte{[]byte(frameOf(n, 200_000)), make([]byte, 100_000)}
-			go func() { sent <- server.SendParts(ctx, parts, nil) }()
+			go func() { sent <- server.SendParts(ctx, parts, link.SendOptions{}, nil) }()
 			synctest.Wait() // the first chunk of the first frame is stuck, the second frame waits
 		}
 		cancel(enough)

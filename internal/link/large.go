@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"io"
 	"runtime"
+	"time"
 
 	"github.com/mpreg/mpreg/internal/bulk"
 )
@@ -36,7 +37,11 @@ type Large struct {
 	segments   [][]byte      // segmentBytes each, except the last; at most total bytes in all
 	contiguous []byte        // buffer for the whole frame, whose start is in segments; may be nil
 	allocating <-chan []byte // not nil while contiguous is being allocated
+	began      time.Time     // when the first chunk arrived
 }
+
+// Began returns when the frame began to arrive.
+func (f *Large) Began() time.Time { return f.began }
 
 // Len returns the frame size in bytes.
 func (f *Large) Len() int { return f.total }

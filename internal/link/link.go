@@ -1,6 +1,6 @@
-// Package link is the websocket transport. A [Link] is a bidirectional, ordered message
-// stream with bounded queues, write batching, keepalive pings, and a graceful close that
-// drains the queue.
+// Package link is the websocket transport. A [Link] carries messages in both
+// directions, with bounded queues, write batching, keepalive pings, and a graceful close
+// that drains the queue.
 //
 // A server creates a Link with [Accept], and a client with [Dial]. A [Dialer] maintains a
 // link and reconnects when it is lost.
@@ -9,7 +9,7 @@
 //
 // A link carries websocket messages or, if it negotiated the subprotocol Config.Framed,
 // the frames of package wire. Small frames are packed into websocket messages. Large
-// frames are chunked so that they do not block small ones. See [Link.Framed].
+// frames are chunked so that they do not block small ones.
 //
 // # Reading
 //
@@ -27,6 +27,9 @@
 // socket accepts without blocking, and start a goroutine that drains the rest. A peer that
 // stops reading can therefore block a sender only until the sender's context is done.
 //
+// While the socket does not keep up, the messages of calls and of each [Stream] take turns,
+// small ones go first, and [Link.Withdraw] takes back those whose call has ended.
+//
 // TLS takes the same path, because the link encrypts into memory and writes the records
 // itself. A server needs [ListenerForTLS] for that.
 package link
@@ -35,6 +38,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"math"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -104,7 +108,10 @@ type Link struct {
 	discarding atomic.Bool  // closing is set: incoming messages are dropped
 	healthy    atomic.Bool  // MarkHealthy was called
 	flushFunc  func()       // flush, bound once so that starting it allocates nothing
-	chunk      chunk        // owned by the flusher
+
+	// Owned by the flusher.
+	writing    output
+	compressor compressor
 
 	mu            sync.Mutex
 	queue         queue
@@ -134,6 +141,9 @@ func newLink(ws *websocket.Conn, c *conn, cfg Config) *Link {
 		l.limit.Store(min(cfg.MaxUntrustedMessage, cfg.MaxMessage))
 	}
 	l.flushFunc = l.flush
+	l.compressor.ws = ws
+	l.queue.framed = l.framed
+	l.queue.out = output{masked: !c.in.masked, records: cfg.Compression}
 	l.queue.backlog.meter = cfg.Meter
 	l.keepalive = keepalive{interval: cfg.PingInterval, timeout: cfg.PingTimeout}
 	c.beforeRead = l.beforeRead
@@ -169,6 +179,16 @@ func (l *Link) Err() error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.err
+}
+
+// Framed reports whether the link negotiated Config.Framed and so carries frames.
+func (l *Link) Framed() bool { return l.framed }
+
+// SetPeerLimit records the size of the largest frame that the peer accepts.
+func (l *Link) SetPeerLimit(bytes int64) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.queue.lanes.peerLimit = int(min(bytes, math.MaxInt))
 }
 
 // Subprotocol returns the negotiated subprotocol, or "" if there is none.

@@ -192,32 +192,36 @@ func TestQueueBounds(t *testing.T) {
 	})
 }
 
-// TestLargeMessageKeepsOrder checks that a large message whose sender gave up still
-// goes out, in front of the message that cancels it.
-func TestLargeMessageKeepsOrder(t *testing.T) {
+// TestLargeMessageIsWithdrawnUntilItBegins checks that a large message whose sender gave up still goes out if its first
+// fragment has, in front of the message that cancels it, and otherwise not at all.
+func TestLargeMessageIsWithdrawnUntilItBegins(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		server, peer := newHost(t, link.Config{}, true).peer(t, false)
 		serve(t, server, newInbox())
 		enough := errors.New("enough")
 		ctx, cancel := context.WithCancelCause(t.Context())
-		sent := make(chan error, 2)
-		for range 2 {
+		begun, waiting := make(chan error, 1), make(chan error, 1)
+		for _, sent := range []chan error{begun, waiting} {
 			go func() { sent <- server.Send(ctx, link.Text, make([]byte, 100<<10), nil) }()
 			synctest.Wait() // the first message is stuck, the second waits behind it
 		}
 		cancel(enough)
-		for range 2 {
-			if err := <-sent; !errors.Is(err, enough) {
-				t.Errorf("Send: %v, want the context's cause", err)
-			}
+		if err := <-begun; err != nil {
+			t.Errorf("Send of the message that had begun: %v", err)
+		}
+		if err := <-waiting; !errors.Is(err, enough) {
+			t.Errorf("Send of the waiting message: %v, want the context's cause", err)
 		}
 		if err := server.TrySend(link.Text, []byte("cancel")); err != nil {
 			t.Fatal(err)
 		}
-		for _, want := range []int{100 << 10, 100 << 10, len("cancel")} {
+		for _, want := range []int{100 << 10, len("cancel")} {
 			if _, got, err := peer.ReadMessage(); err != nil || len(got) != want {
 				t.Fatalf("peer got %d bytes, %v, want %d", len(got), err, want)
 			}
+		}
+		if synctest.Wait(); server.Queued() != 0 {
+			t.Errorf("%d bytes are queued", server.Queued())
 		}
 	})
 }

@@ -7,7 +7,7 @@ import (
 	"github.com/mpreg/mpreg/internal/link"
 )
 
-// maskedSizes are frame sizes around the limits within which a link masks messages itself.
+// maskedSizes are frame sizes around the limits within which a link unmasks messages itself.
 var maskedSizes = []int{32<<10 - 4, 32<<10 - 3, 40_001, 40_002, 64<<10 - 4, 64<<10 - 3, 5}
 
 func TestMaskedWrite(t *testing.T) {

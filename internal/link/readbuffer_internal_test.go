@@ -91,23 +91,29 @@ func TestRejectedMessageKeepsItsID(t *testing.T) {
 
 func TestBacklog(t *testing.T) {
 	meter := new(limitedMeter)
-	q := queue{backlog: backlog{meter: meter}}
+	q := scheduler{backlog: backlog{meter: meter}}
 	want := func(steps int64) {
 		t.Helper()
 		if meter.held != steps*LargeMessage {
 			t.Errorf("%d bytes reported, want %d", meter.held, steps*LargeMessage)
 		}
 	}
-	data := make([]byte, 40<<10)
-	q.addCopy(Text, data)
+	const size = 40 << 10
+	data := [][]byte{make([]byte, size)}
+	q.addDirect(Text, size, data)
 	want(0)
-	q.pack([][]byte{data}, len(data))
+	q.add(new(transfer), Text, size, data, false)
 	want(1)
 	writing := q.take()
-	q.addCopy(Text, data)
-	q.addCopy(Text, data)
+	withdrawn := new(transfer)
+	q.add(withdrawn, Text, size, data, false)
+	q.add(new(transfer), Text, size, data, false)
 	want(2)
-	q.recycle(writing)
+	q.release(&writing)
+	want(1)
+	q.withdraw(withdrawn)
+	want(0)
+	q.addDirect(Text, size, data)
 	want(1)
 	q.backlog.close()
 	q.drop()

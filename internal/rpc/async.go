@@ -3,10 +3,8 @@ package rpc
 import (
 	"context"
 	"errors"
-	"time"
 
 	"github.com/mpreg/mpreg/internal/link"
-	"github.com/mpreg/mpreg/internal/rpcerr"
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
@@ -32,14 +30,12 @@ var errTooLarge = errors.New("request is too large to send without blocking")
 // the link; see [link.Link.FlushFrom]. handler is called once, possibly before Start returns. On error nothing
 // was sent, and unless the error is ErrLostUnsent, handler is not called.
 func (p *Peer) Start(ctx context.Context, x *Pending, r *wire.Request, handler ResponseHandler) (uint64, error) {
-	if deadline, ok := ctx.Deadline(); ok {
-		r.SetTimeout(time.Until(deadline))
-	}
 	x.reply = reply{handler: handler, repeatable: r.Repeatable}
 	id, err := p.slots.put(&x.reply)
 	if err != nil {
 		return 0, err
 	}
+	options := applyDeadline(ctx, id, r)
 	f := p.NewFrame()
 	err = p.encodeRequest(f, id, r)
 	if limit := p.remoteHello.Limits.MessageBytes; limit > 0 && int64(f.Size()) > limit {
@@ -47,7 +43,7 @@ func (p *Peer) Start(ctx context.Context, x *Pending, r *wire.Request, handler R
 	}
 	if err == nil {
 		var scratch [4][]byte
-		err = p.Link.Queue(f.Parts(scratch[:0]))
+		err = p.Link.Queue(f.Parts(scratch[:0]), options)
 	}
 	p.Recycle(f)
 	if err != nil {
@@ -56,12 +52,4 @@ func (p *Peer) Start(ctx context.Context, x *Pending, r *wire.Request, handler R
 		}
 	}
 	return id, err
-}
-
-// Cancel fails a started request with e and, if notify is set, sends a CANCEL. It does nothing if the response
-// has arrived.
-func (p *Peer) Cancel(id uint64, e *rpcerr.Error, notify bool) {
-	if p.endCall(id, e) && notify {
-		p.cancel(id)
-	}
 }

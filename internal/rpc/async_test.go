@@ -26,7 +26,7 @@ func TestStartedRequestIsFlushedByAnotherReader(t *testing.T) {
 				must(t, err)
 				f := front.peer.NewFrame()
 				must(t, f.Response(clientID, response, 0))
-				must(t, front.peer.WriteFrom(t.Context(), back.peer.Link, f, nil))
+				must(t, front.peer.WriteWith(t.Context(), f, link.SendOptions{Reader: back.peer.Link}, nil))
 			}))
 			must(t, err)
 			back.peer.Link.FlushFrom(front.peer.Link)
@@ -43,6 +43,7 @@ func TestStartedRequestIsFlushedByAnotherReader(t *testing.T) {
 func TestCanceledRequestIsHandledOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		client, server := connect(t)
+		synctest.Wait() // for the write of HELLO, behind which the request could be withdrawn
 		var errs []error
 		id, err := client.peer.Start(t.Context(), new(rpc.Pending), request(), handlerFunc(func(_ []byte, err error) { errs = append(errs, err) }))
 		must(t, err)

@@ -2,10 +2,12 @@ package rpc
 
 import (
 	"context"
-	"io"
+	"errors"
 	"sync"
 	"sync/atomic"
 
+	"github.com/mpreg/mpreg/codec"
+	"github.com/mpreg/mpreg/internal/flow"
 	"github.com/mpreg/mpreg/internal/link"
 	"github.com/mpreg/mpreg/internal/rpcerr"
 	"github.com/mpreg/mpreg/internal/wire"
@@ -22,22 +24,22 @@ type WaitObserver interface {
 // inputSender sends the input stream of an outgoing call. It claims the stream when the first credit
 // arrives, so a call that is rejected or lost before then can be retried.
 type inputSender struct {
-	peer     *Peer
-	input    *wire.Input
-	ctx      context.Context // canceled by stop
-	cancel   context.CancelFunc
-	credited chan struct{} // signaled when credit has grown
-	running  sync.WaitGroup
-	pulled   atomic.Bool // the peer has pulled, so the function runs; set under mu
+	peer    *Peer
+	input   *wire.Input
+	ctx     context.Context // canceled by stop
+	cancel  context.CancelFunc
+	credit  *flow.Credit
+	stream  link.Stream
+	running sync.WaitGroup
+	pulled  atomic.Bool // the peer has pulled, so the function runs; set under mu
 
 	mu       sync.Mutex
 	observer WaitObserver // the claimed source, if it is one
-	credit   int64        // negative after an item that was larger than the remaining credit
 	stopped  bool
 }
 
 func newInputSender(ctx context.Context, p *Peer, input *wire.Input) *inputSender {
-	s := &inputSender{peer: p, input: input, credited: make(chan struct{}, 1)}
+	s := &inputSender{peer: p, input: input, credit: flow.NewByteCredit()}
 	s.ctx, s.cancel = context.WithCancel(ctx)
 	return s
 }
@@ -56,16 +58,12 @@ func (p *Peer) onPull(head wire.FrameHeader, body []byte) {
 	r.input.grant(head.ID, credit)
 }
 
-// maxCredit keeps the sum of a peer's grants from overflowing.
-const maxCredit = 1 << 60
-
 // grant adds credit for call id, and starts sending on the first call. A credit of 0 reports that the
 // function is waiting. It does not block.
 func (s *inputSender) grant(id uint64, credit int64) {
+	s.credit.Add(flow.Amount{Bytes: credit})
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.credit = min(s.credit+credit, maxCredit)
-	signal(s.credited)
 	if s.stopped {
 		return
 	}
@@ -94,57 +92,49 @@ func (s *inputSender) send(id uint64, source wire.Source) *rpcerr.Error {
 	if source == nil {
 		return wire.ErrInputClaimed()
 	}
-	var unpaced int64
-	for count, cost := int64(0), int64(0); s.spend(cost); count++ {
-		item, err := source.Next(s.ctx)
+	var count int64
+	err := chunk.Push(s.ctx, source, func(item codec.Value) error {
+		count++
+		return s.sendItem(id, item)
+	})
+	switch {
+	case errors.Is(err, errNotSent):
+	case err != nil:
+		return frameError(err).WithExecuted(rpcerr.ExecutedYes)
+	default:
 		f := s.peer.NewFrame()
-		if err == io.EOF { //nolint:errorlint // a wrapped EOF is a failure
-			f.End(id, count)
-			_ = s.peer.Write(s.ctx, f, nil) // a lost link fails the call
-			return nil
-		}
-		if err == nil {
-			item, err = s.peer.Readable(item)
-		}
-		if err == nil {
-			err = f.InputItem(id, item, s.peer.remoteHello.Limits.MessageBytes)
-		}
-		if err != nil {
-			return frameError(err).WithExecuted(rpcerr.ExecutedYes)
-		}
-		if s.peer.Write(s.ctx, f, nil) != nil {
-			break
-		}
-		cost = wire.InputCost(item)
-		chunk.Recycle(source)
-		if unpaced += cost; unpaced >= link.PaceBytes {
-			unpaced = 0
-			s.peer.Link.Pace(s.ctx)
-		}
+		f.End(id, count)
+		_ = s.write(f)
 	}
 	return nil
 }
 
-// spend deducts the cost of a sent item and waits until some credit is left. It reports false if the call
-// has ended.
-func (s *inputSender) spend(cost int64) bool {
-	for ; s.ctx.Err() == nil; cost = 0 {
-		s.mu.Lock()
-		s.credit -= cost
-		open := s.credit > 0
-		s.mu.Unlock()
-		if open {
-			return true
-		}
-		select {
-		case <-s.credited:
-		case <-s.ctx.Done():
-		}
+// errNotSent means that the call has ended, or that it will because the link is lost.
+var errNotSent = errors.New("the call has ended")
+
+func (s *inputSender) sendItem(id uint64, item codec.Value) error {
+	item, err := s.peer.Readable(item)
+	if err != nil {
+		return err
 	}
-	return false
+	f := s.peer.NewFrame()
+	if err := f.InputItem(id, item, s.peer.remoteHello.Limits.MessageBytes); err != nil {
+		return err
+	}
+	if !s.credit.Spend(s.ctx, wire.InputCost(item)) {
+		return errNotSent
+	}
+	return s.write(f)
 }
 
-// stop ends the sending, and reports whether the peer had pulled. s may be nil.
+func (s *inputSender) write(f *wire.Frame) error {
+	if s.peer.WriteWith(s.ctx, f, link.SendOptions{Stream: &s.stream}, nil) != nil {
+		return errNotSent
+	}
+	return nil
+}
+
+// stop ends the sending and drops the queued items. It reports whether the peer had pulled. s may be nil.
 func (s *inputSender) stop() (started bool) {
 	if s == nil {
 		return false
@@ -154,13 +144,6 @@ func (s *inputSender) stop() (started bool) {
 	s.mu.Unlock()
 	s.cancel()
 	s.running.Wait()
+	s.peer.Link.Discard(&s.stream)
 	return started
-}
-
-// signal sends on a channel of capacity 1, unless it is full.
-func signal(c chan<- struct{}) {
-	select {
-	case c <- struct{}{}:
-	default:
-	}
 }

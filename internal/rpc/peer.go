@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/mpreg/mpreg/codec"
+	"github.com/mpreg/mpreg/internal/flow"
 	"github.com/mpreg/mpreg/internal/link"
 	"github.com/mpreg/mpreg/internal/rpcerr"
 	"github.com/mpreg/mpreg/internal/wire"
@@ -77,6 +78,9 @@ type Peer struct {
 	retired       atomic.Bool                  // Retire was called
 	silent        atomic.Bool                  // notify the owner of the next frame
 
+	resultWindows flow.History // of this end's calls
+	inputWindows  flow.History // of the peer's
+
 	exchanges sync.Pool // of *Exchange
 	frames    sync.Pool // of *wire.Frame
 }
@@ -95,6 +99,9 @@ func (p *Peer) Attach(l *link.Link, warn func(msg string, args ...any)) { p.Link
 
 // RemoteHello returns the peer's HELLO. It is valid once [Owner].Hello is called.
 func (p *Peer) RemoteHello() *wire.Hello { return p.remoteHello }
+
+// AdaptsWindows reports whether the windows of result streams may change; see [wire.FeatureWindow].
+func (p *Peer) AdaptsWindows() bool { return p.remoteHello.Supports(wire.FeatureWindow) }
 
 // Codecs returns the locally supported codecs.
 func (p *Peer) Codecs() wire.CodecLookup { return p.codecs }
@@ -127,38 +134,21 @@ func (p *Peer) Recycle(f *wire.Frame) {
 	p.frames.Put(f)
 }
 
-// Write sends and recycles a frame. It blocks while the link's queue is full; see
-// [link.Link.SendParts].
-func (p *Peer) Write(ctx context.Context, f *wire.Frame, queued func()) error {
-	err := p.write(ctx, f, queued)
-	if err == nil { // after an error, parts of the frame may still be in use
-		p.Recycle(f)
-	}
+// Write sends and recycles a frame that belongs to no call. It blocks while the link's queue is full.
+func (p *Peer) Write(ctx context.Context, f *wire.Frame) error {
+	return p.WriteWith(ctx, f, link.SendOptions{}, nil)
+}
+
+// WriteWith is like Write for any frame; see [link.Link.SendParts].
+func (p *Peer) WriteWith(ctx context.Context, f *wire.Frame, o link.SendOptions, queued func()) error {
+	err := p.write(ctx, f, o, queued)
+	p.Recycle(f)
 	return err
 }
 
-// WriteFrom is like Write for the read goroutine of reader; see [link.Link.SendPartsFrom].
-func (p *Peer) WriteFrom(ctx context.Context, reader *link.Link, f *wire.Frame, queued func()) error {
+func (p *Peer) write(ctx context.Context, f *wire.Frame, o link.SendOptions, queued func()) error {
 	var scratch [4][]byte
-	err := p.Link.SendPartsFrom(ctx, reader, f.Parts(scratch[:0]), queued)
-	if err == nil {
-		p.Recycle(f)
-	}
-	return err
-}
-
-func (p *Peer) write(ctx context.Context, f *wire.Frame, queued func()) error {
-	var scratch [4][]byte
-	return p.Link.SendParts(ctx, f.Parts(scratch[:0]), queued)
-}
-
-// cancel notifies the peer that the response to call id is no longer needed.
-func (p *Peer) cancel(id uint64) {
-	f := p.NewFrame()
-	defer p.Recycle(f)
-	f.Cancel(id)
-	var scratch [1][]byte
-	_ = p.Link.TrySend(link.Binary, f.Parts(scratch[:0])[0])
+	return p.Link.SendParts(ctx, f.Parts(scratch[:0]), o, queued)
 }
 
 // TrySend sends the frame that fill builds, without blocking. It aborts the link if the
@@ -205,7 +195,7 @@ func NewHello(custom codec.Codec, maxMessage int64) *wire.Hello {
 	}
 	h := &wire.Hello{
 		Versions: []int{protocolVersion},
-		Features: []string{wire.FeatureTags},
+		Features: []string{wire.FeatureTags, wire.FeatureWindow},
 		Codecs:   []string{codec.JSON{}.Name(), codec.CBOR{}.Name()},
 		Limits:   wire.Limits{MessageBytes: max(maxMessage, 0)},
 	}
@@ -221,7 +211,7 @@ func (p *Peer) SendHello(ctx context.Context, h *wire.Hello) error {
 	if err := f.Hello(h); err != nil {
 		return errors.New(frameError(err).Message) // without the code, which would pass for the peer's rejection
 	}
-	return p.Write(ctx, f, nil)
+	return p.Write(ctx, f)
 }
 
 // onHello handles the peer's HELLO.

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/mpreg/mpreg/internal/admission"
+	"github.com/mpreg/mpreg/internal/flow"
 	"github.com/mpreg/mpreg/internal/link"
 	"github.com/mpreg/mpreg/internal/rpcerr"
 	"github.com/mpreg/mpreg/internal/wire"
@@ -58,7 +59,7 @@ func (s *session) Oversized(h wire.FrameHeader, size int64) {
 }
 
 // Cancel implements [rpc.Owner].
-func (s *session) Cancel(id uint64) { s.cancelRequest(requestKey{id: id}) }
+func (s *session) Cancel(id uint64) { s.cancelRequest(link.Binary, requestKey{id: id}) }
 
 // Others implements [rpc.Owner]. Nodes ignore referrals and rely on gossip.
 func (s *session) Others([]string) {}
@@ -74,7 +75,7 @@ func (s *session) ActivityResumed() { s.clusterLink.ActivityResumed() }
 
 // Credit implements [rpc.Owner].
 func (s *session) Credit(id uint64, items, bytes uint64) {
-	s.addCredit(requestKey{id: id}, items, bytes)
+	s.addCredit(requestKey{id: id}, flow.Amount{Items: int64(items), Bytes: int64(bytes)})
 }
 
 // Renew implements [rpc.Owner].

@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/mpreg/mpreg/codec"
+	"github.com/mpreg/mpreg/internal/flow"
 	"github.com/mpreg/mpreg/internal/link"
 	"github.com/mpreg/mpreg/internal/rpcerr"
 	"github.com/mpreg/mpreg/internal/wire"
@@ -11,14 +12,20 @@ import (
 
 // openWindow sets up flow control for a request that asks for items or events.
 func (r *pendingRequest) openWindow(request *wire.Request) {
-	window := newSendWindow(request)
-	r.session.mu.Lock()
+	s := r.session
+	newCredit := flow.NewCredit
+	if s.peer != nil && !s.peer.AdaptsWindows() {
+		newCredit = flow.NewFixedCredit
+	}
+	window := newSendWindow(newCredit(flow.Amount{Items: int64(request.Window), Bytes: request.WindowBytes}))
+	window.initialBytes = request.WindowBytes
+	s.mu.Lock()
+	defer s.mu.Unlock()
 	r.window = window
-	r.session.mu.Unlock()
 }
 
 // addCredit extends a request's window. The request may already have finished.
-func (s *session) addCredit(key requestKey, items, bytes uint64) {
+func (s *session) addCredit(key requestKey, credit flow.Amount) {
 	s.mu.Lock()
 	r := s.pending.get(key)
 	var window *sendWindow
@@ -27,66 +34,100 @@ func (s *session) addCredit(key requestKey, items, bytes uint64) {
 	}
 	s.mu.Unlock()
 	if window != nil {
-		window.credit(items, bytes)
+		window.credit.Add(credit)
 	}
 }
 
 // Item implements [engine.Responder].
 func (r *pendingRequest) Item(ctx context.Context, command string, seq int64, v codec.Value) error {
-	if err := r.window.acquire(ctx, int64(len(v.Bytes()))); err != nil {
-		return err
+	var err error
+	if r.session.peer != nil {
+		err = r.sendItemFrame(ctx, v)
+	} else {
+		err = r.sendItemJSON(ctx, command, seq, v)
 	}
-	err := r.window.send(ctx, func() error { return r.session.sendItem(ctx, r, command, seq, v) })
-	if _, hasCode := rpcerr.Find(err); err == nil || hasCode {
+	if err == nil {
+		return nil
+	}
+	if _, hasCode := rpcerr.Find(err); hasCode {
 		return err
 	}
 	// The link is lost, which the session will soon notice. The function is not at fault.
 	return rpcerr.New(rpcerr.Canceled, rpcerr.ExecutedYes, "caller stopped reading the stream: %w", err)
 }
 
-func (s *session) sendItem(ctx context.Context, r *pendingRequest, command string, seq int64, v codec.Value) error {
-	if s.peer == nil {
-		buf := link.GetBuffer()
-		defer link.PutBuffer(buf)
-		encode := wire.AppendItem
-		if r.attach {
-			encode = wire.AppendAttachedItem
-		}
-		var err error
-		if *buf, err = encode((*buf)[:0], r.key.u, command, seq, v, s.node.Config.MaxMessageBytes); err != nil {
-			return err
-		}
-		return s.link.Send(ctx, r.kindOf(*buf), *buf, nil)
-	}
-	v, err := s.peer.Readable(v)
+func (r *pendingRequest) sendItemFrame(ctx context.Context, v codec.Value) error {
+	peer := r.session.peer
+	v, err := peer.Readable(v)
 	if err != nil {
 		return err
 	}
-	f := s.peer.NewFrame()
-	if err := f.Item(r.key.id, v, s.responseLimit()); err != nil {
+	if !r.window.credit.Spend(ctx, int64(len(v.Bytes()))) {
+		return rpcerr.FromContext(ctx, rpcerr.ExecutedYes)
+	}
+	f := peer.NewFrame()
+	if err := f.Item(r.key.id, v, r.session.responseLimit()); err != nil {
 		return err
 	}
-	return s.peer.Write(ctx, f, nil)
+	return r.streamFrame(ctx, f)
+}
+
+// sendItemJSON sends an item, whose size in this protocol is that of its message.
+func (r *pendingRequest) sendItemJSON(ctx context.Context, command string, seq int64, v codec.Value) error {
+	if !r.window.credit.Wait(ctx) { // before the copy, which a paused stream should not hold
+		return rpcerr.FromContext(ctx, rpcerr.ExecutedYes)
+	}
+	items := wire.ItemStream{
+		U: r.key.u, Command: command, WindowBytes: r.window.initialBytes,
+		MaxBytes: r.session.node.Config.MaxMessageBytes, Attach: r.attach,
+	}
+	buf := link.GetBuffer()
+	defer link.PutBuffer(buf)
+	var err error
+	if *buf, err = items.Append((*buf)[:0], seq, v); err != nil {
+		return err
+	}
+	r.window.credit.Spend(ctx, int64(len(*buf))) // does not wait
+	return r.streamJSON(ctx, *buf)
 }
 
 // Event implements [engine.Responder].
 func (r *pendingRequest) Event(e *wire.Event) {
-	s := r.session
-	err := r.window.send(&r.requestContext, func() error {
-		if s.peer == nil {
-			message, err := wire.AppendEvent(nil, r.key.u, e)
-			if err != nil {
-				return err
-			}
-			return s.link.Send(&r.requestContext, r.kind, message, nil)
-		}
-		f := s.peer.NewFrame()
-		if err := f.Event(r.key.id, e); err != nil {
+	if err := r.sendEvent(e); err != nil {
+		r.session.log.Debug("event not sent", "request", r.key.String(), "command", e.Name, "err", err)
+	}
+}
+
+func (r *pendingRequest) sendEvent(e *wire.Event) error {
+	if r.session.peer == nil {
+		message, err := wire.AppendEvent(nil, r.key.u, e)
+		if err != nil {
 			return err
 		}
-		return s.peer.Write(&r.requestContext, f, nil)
-	})
-	if err != nil {
-		s.log.Debug("event not sent", "request", r.key.String(), "command", e.Name, "err", err)
+		return r.streamJSON(&r.requestContext, message)
 	}
+	f := r.session.peer.NewFrame()
+	if err := f.Event(r.key.id, e); err != nil {
+		return err
+	}
+	return r.streamFrame(&r.requestContext, f)
+}
+
+// streamFrame sends a frame that precedes the response.
+func (r *pendingRequest) streamFrame(ctx context.Context, f *wire.Frame) error {
+	if err := r.window.lock(ctx); err != nil {
+		return err
+	}
+	defer r.window.unlock()
+	return r.session.peer.WriteWith(ctx, f, link.SendOptions{Stream: &r.window.stream}, nil)
+}
+
+// streamJSON sends a message that precedes the response.
+func (r *pendingRequest) streamJSON(ctx context.Context, message []byte) error {
+	if err := r.window.lock(ctx); err != nil {
+		return err
+	}
+	defer r.window.unlock()
+	o := link.SendOptions{Kind: r.kindOf(message), Stream: &r.window.stream}
+	return r.session.link.SendParts(ctx, [][]byte{message}, o, nil)
 }

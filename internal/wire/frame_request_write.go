@@ -48,6 +48,23 @@ func (f *Frame) beginRequest(kind FrameKind, id uint64, r *Request) {
 	f.buf = binary.AppendUvarint(append(f.buf, r.Hops), microseconds(r.Timeout()))
 }
 
+// SetFrameTimeout shortens the timeout in the encoding of a request that has one. The number keeps its length, so that
+// the frame does too.
+func SetFrameTimeout(frame []byte, left time.Duration) {
+	_, body, err := DecodeFrameHeader(frame)
+	if err != nil {
+		return
+	}
+	field := body[1:] // after the hops
+	before, size := binary.Uvarint(field)
+	timeout := min(max(microseconds(left), 1), before)
+	for i := range size - 1 {
+		field[i] = byte(timeout) | 0x80
+		timeout >>= 7
+	}
+	field[size-1] = byte(timeout)
+}
+
 // microseconds rounds d to microseconds. A positive d never becomes 0, which would mean no
 // timeout.
 func microseconds(d time.Duration) uint64 {

@@ -186,6 +186,6 @@ func (e *endpoint) Request(h wire.FrameHeader, frame []byte, _ bool) {
 			e.t.Error(err)
 			return
 		}
-		_ = e.peer.Write(context.Background(), f, nil) // the test may have ended
+		_ = e.peer.Write(context.Background(), f) // the test may have ended
 	})
 }

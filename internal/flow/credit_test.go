@@ -1,0 +1,48 @@
+package flow
+
+import (
+	"testing"
+	"testing/synctest"
+)
+
+func TestCredit(t *testing.T) {
+	for name, tt := range map[string]struct {
+		newCredit     func(Amount) *Credit
+		window        Amount
+		size          int64
+		grant         Amount
+		before, after int // items sent, of 10
+	}{
+		"unlimited":             {NewCredit, Amount{}, 100, Amount{}, 10, 10},
+		"items":                 {NewCredit, Amount{Items: 2}, 100, Amount{Items: 1}, 2, 3},
+		"bytes":                 {NewCredit, Amount{Bytes: 100}, 30, Amount{Bytes: 50}, 4, 5},
+		"both":                  {NewCredit, Amount{Items: 2, Bytes: 100}, 30, Amount{Items: 9}, 2, 4},
+		"oversized item":        {NewCredit, Amount{Bytes: 100}, 500, Amount{Bytes: 400}, 1, 1},
+		"growth":                {NewCredit, Amount{Bytes: 100}, 50, Amount{Bytes: 300}, 2, 8},
+		"overflow":              {NewCredit, Amount{Items: maxCredit, Bytes: 100}, 50, Amount{maxCredit, maxCredit}, 2, 10},
+		"only bytes":            {func(Amount) *Credit { return NewByteCredit() }, Amount{}, 30, Amount{Bytes: 50}, 0, 2},
+		"fixed, unlimited":      {NewFixedCredit, Amount{}, 100, Amount{}, 10, 10},
+		"fixed, items":          {NewFixedCredit, Amount{Items: 2}, 100, Amount{Items: 1}, 2, 3},
+		"fixed, bytes":          {NewFixedCredit, Amount{Bytes: 100}, 30, Amount{Bytes: 50}, 3, 5},
+		"fixed, oversized item": {NewFixedCredit, Amount{Bytes: 100}, 500, Amount{Bytes: 500}, 1, 2},
+		"fixed, overflow":       {NewFixedCredit, Amount{Bytes: 100}, 50, Amount{maxCredit, maxCredit}, 2, 4},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				c, sent := tt.newCredit(tt.window), 0
+				go func() {
+					for sent < 10 && c.Spend(t.Context(), tt.size) {
+						sent++
+					}
+				}()
+				synctest.Wait()
+				before := sent
+				c.Add(tt.grant)
+				synctest.Wait()
+				if before != tt.before || sent != tt.after {
+					t.Errorf("sent %d, then %d; want %d, then %d", before, sent, tt.before, tt.after)
+				}
+			})
+		})
+	}
+}

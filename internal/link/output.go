@@ -1,0 +1,188 @@
+package link
+
+import (
+	"crypto/rand"
+	"encoding/binary"
+	"math"
+	"slices"
+	"sync"
+
+	"github.com/mpreg/mpreg/internal/poison"
+)
+
+// Parts of the header of a websocket frame. See RFC 6455, section 5.2.
+const (
+	finBit    = 0x80 // in the first byte, beside the opcode, which is a Kind or 0 for a continuation
+	maskBit   = 0x80 // in the second byte, beside the length
+	maxLength = 125  // larger lengths follow in 16 or 64 bits
+	length16  = 126
+	length64  = 127
+	maskBytes = 4
+)
+
+// maxPooledOutput is the size of the largest output buffer kept for reuse.
+const maxPooledOutput = 4 * flushBytes
+
+var outputBuffers = sync.Pool{New: func() any { return new([]byte) }}
+
+// output is the data of one socket write, as websocket frames. The link encodes them itself, because the websocket
+// library would copy each message twice more and keep a buffer for every connection.
+type output struct {
+	masked  bool // this end is the client
+	records bool // the frames are records, which the flusher will compress
+
+	buf     *[]byte // nil if there is no data
+	packing bool    // the last websocket frame can take more frames of package wire
+	packAt  int     // offset of that frame
+
+	count  int // messages or, on a framed link, frames
+	cost   int // against the queue's limit
+	copied int // bytes reported to the meter
+}
+
+func (o *output) len() int {
+	if o.buf == nil {
+		return 0
+	}
+	return len(*o.buf)
+}
+
+func (o *output) bytes() []byte {
+	if o.buf == nil {
+		o.buf, _ = outputBuffers.Get().(*[]byte)
+	}
+	return *o.buf
+}
+
+// frame appends a websocket frame with the given first byte. Its payload is head and then parts, size bytes in all.
+func (o *output) frame(first byte, size int, head []byte, parts [][]byte) {
+	o.endPack()
+	buf := o.bytes()
+	if o.records {
+		buf = appendRecordHeader(buf, first, size)
+	} else {
+		buf = o.appendHeader(buf, first, size)
+	}
+	buf = appendParts(append(slices.Grow(buf, size), head...), parts)
+	o.applyMask(buf, size)
+	*o.buf = buf
+}
+
+// pack appends a frame of package wire. Consecutive ones share a websocket message, up to a size that the peer reads
+// without allocating.
+func (o *output) pack(size int, parts [][]byte) {
+	var scratch [binary.MaxVarintLen32]byte
+	prefix := binary.AppendUvarint(scratch[:0], uint64(size))
+	size += len(prefix)
+	if size > math.MaxUint16 {
+		o.frame(finBinary, size, prefix, parts)
+		return
+	}
+	if o.packing && o.packed()+size > math.MaxUint16 {
+		o.endPack()
+	}
+	buf := o.bytes()
+	if !o.packing {
+		o.packing = true
+		o.packAt = len(buf)
+		buf = append(buf, make([]byte, o.packHeader())...)
+	}
+	*o.buf = appendParts(append(buf, prefix...), parts)
+}
+
+// packHeader returns the space left for the header of a packed message, whose length is not known yet.
+func (o *output) packHeader() int {
+	if o.masked {
+		return 4 + maskBytes
+	}
+	return 4
+}
+
+// packed returns the size of the packed message so far.
+func (o *output) packed() int { return len(*o.buf) - o.packAt - o.packHeader() }
+
+// endPack completes the packed message, if there is one.
+func (o *output) endPack() {
+	if !o.packing {
+		return
+	}
+	o.packing = false
+	size := o.packed()
+	payload := (*o.buf)[len(*o.buf)-size:]
+	buf := o.appendHeader((*o.buf)[:o.packAt], finBinary, size)
+	if size <= maxLength {
+		buf = append(buf, payload...) // the header is shorter than its space
+	} else {
+		buf = *o.buf
+	}
+	o.applyMask(buf, size)
+	*o.buf = buf
+}
+
+// appendHeader appends the header of a websocket frame.
+func (o *output) appendHeader(dst []byte, first byte, size int) []byte {
+	second := byte(0)
+	if o.masked {
+		second = maskBit
+	}
+	switch {
+	case size <= maxLength:
+		dst = append(dst, first, second|byte(size))
+	case size <= math.MaxUint16:
+		dst = binary.BigEndian.AppendUint16(append(dst, first, second|length16), uint16(size))
+	default:
+		dst = binary.BigEndian.AppendUint64(append(dst, first, second|length64), uint64(size))
+	}
+	if o.masked {
+		dst = append(dst, 0, 0, 0, 0)
+		_, _ = rand.Read(dst[len(dst)-maskBytes:]) // never fails
+	}
+	return dst
+}
+
+// applyMask masks the payload of size bytes at the end of buf, if this end must.
+func (o *output) applyMask(buf []byte, size int) {
+	if o.masked && !o.records {
+		at := len(buf) - size
+		mask(buf[at:], buf[at-maskBytes:at])
+	}
+}
+
+// take moves the data to the result, and leaves o empty.
+func (o *output) take() output {
+	o.endPack()
+	taken := *o
+	*o = output{masked: o.masked, records: o.records}
+	return taken
+}
+
+// release recycles the memory of an output that was taken.
+func (o *output) release() {
+	if o.buf != nil && cap(*o.buf) <= maxPooledOutput {
+		poison.Bytes(*o.buf)
+		*o.buf = (*o.buf)[:0]
+		outputBuffers.Put(o.buf)
+	}
+	*o = output{}
+}
+
+func appendParts(dst []byte, parts [][]byte) []byte {
+	for _, p := range parts {
+		dst = append(dst, p...)
+	}
+	return dst
+}
+
+// A record is a websocket frame in a form that is cheap to take apart again: its first byte, the length of its payload
+// as a varint, and the payload.
+
+func appendRecordHeader(dst []byte, first byte, size int) []byte {
+	return binary.AppendUvarint(append(dst, first), uint64(size))
+}
+
+// cutRecord splits off the first of some records.
+func cutRecord(records []byte) (first byte, payload, rest []byte) {
+	size, n := binary.Uvarint(records[1:])
+	rest = records[1+n:]
+	return records[0], rest[:size], rest[size:]
+}

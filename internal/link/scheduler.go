@@ -1,0 +1,255 @@
+package link
+
+// promptBytes is the size of the largest message that goes ahead of bulk transfers, and how much a stream that was idle
+// may send ahead of them.
+const promptBytes = 4 << 10
+
+// scheduler decides the order in which the messages of a link are written.
+//
+// While the socket keeps up, there is nothing to decide, and a message goes directly to the output. Otherwise it waits in
+// a transfer, where it can still be withdrawn. Every write has the prompt transfers, which are small and new, and then
+// at least one turn of the bulk transfers, in rotation. So a small message waits for the writes that are under way,
+// however many transfers there are, and no transfer starves. This is how fq_codel treats sparse flows (RFC 8290).
+type scheduler struct {
+	framed  bool
+	out     output // the next write
+	blocked bool   // the flusher is waiting for the socket
+
+	prompt, bulk transferList
+	needLane     transferList // their large frames wait for a lane
+	lanes        lanes
+	fragmenting  *transfer // has begun a large message, which nothing may interrupt on an unframed link
+
+	calls map[Call]*transfer // those that can be withdrawn
+
+	copies  queueCost // of the small messages, until they are written
+	large   queueCost // of the large messages
+	backlog backlog   // bytes of the small messages
+}
+
+// backlogged reports whether any transfer waits for its turn.
+func (s *scheduler) backlogged() bool {
+	return s.prompt.first != nil || s.bulk.first != nil || s.fragmenting != nil
+}
+
+func (s *scheduler) empty() bool { return s.out.buf == nil && !s.backlogged() }
+
+// keepsUp reports whether a message of size bytes may go directly to the output.
+func (s *scheduler) keepsUp(size int) bool {
+	return size <= LargeMessage && !s.blocked && !s.backlogged() && s.out.len()+size <= 2*flushBytes
+}
+
+// addDirect adds a message to the output.
+func (s *scheduler) addDirect(kind Kind, size int, parts [][]byte) {
+	s.charge(size)
+	s.write(kind, size, parts)
+}
+
+// add adds a message to a transfer. A large one is not copied, and must be the last until it has left. If ordered is set,
+// the message keeps its place among the prompt ones, unless it is sent in chunks.
+func (s *scheduler) add(t *transfer, kind Kind, size int, parts [][]byte, ordered bool) {
+	if size > LargeMessage {
+		s.large += queueCost(size + overhead)
+		t.large = &largeSend{kind: kind, size: size, left: size, rest: append([][]byte(nil), parts...)}
+	} else {
+		s.charge(size)
+		t.addCopy(kind, size, parts)
+	}
+	switch {
+	case t.list != nil:
+	case size <= promptBytes, ordered && (size <= LargeMessage || !s.framed):
+		s.prompt.push(t)
+	default:
+		s.requeue(t)
+	}
+}
+
+// charge accounts for a small message.
+func (s *scheduler) charge(size int) {
+	s.copies += queueCost(size + overhead)
+	s.backlog.add(size)
+}
+
+// write encodes a small message.
+func (s *scheduler) write(kind Kind, size int, parts [][]byte) {
+	if s.framed {
+		s.out.pack(size, parts)
+	} else {
+		s.out.frame(finBit|byte(kind), size, nil, parts)
+	}
+	s.out.count++
+	s.out.cost += size + overhead
+	s.out.copied += size
+}
+
+// take returns the data of the next write, which must be passed to release afterwards.
+func (s *scheduler) take() output {
+	if s.fragmenting != nil {
+		s.writeFragment()
+		return s.out.take()
+	}
+	for s.prompt.first != nil && s.fragmenting == nil && s.out.len() < chunkBytes-promptBytes {
+		s.turn(s.prompt.first, promptBytes)
+	}
+	for s.bulk.first != nil && s.fragmenting == nil {
+		s.turn(s.bulk.first, chunkBytes)
+		if s.out.len() >= chunkBytes {
+			break
+		}
+	}
+	return s.out.take()
+}
+
+// release accounts for an output that was written or dropped.
+func (s *scheduler) release(out *output) {
+	s.copies -= queueCost(out.cost)
+	s.backlog.add(-out.copied)
+	out.release()
+	if len(s.calls) == 0 {
+		s.calls = nil
+	}
+}
+
+// turn moves about limit bytes of a transfer to the output, or one message or piece if that is more.
+func (s *scheduler) turn(t *transfer, limit int) {
+	t.unlist()
+	switch {
+	case t.copies != nil:
+		s.writeCopies(t, limit)
+	case s.framed:
+		s.beginLarge(t)
+		t.large.writeChunk(&s.out)
+		if t.large.left == 0 {
+			s.endLarge(t)
+		}
+	default:
+		s.beginLarge(t)
+		s.fragmenting = &transfer{large: t.large, changed: t.changed} // the rest can no longer be withdrawn
+		t.large = nil
+		s.writeFragment()
+	}
+	s.requeue(t)
+}
+
+func (s *scheduler) writeCopies(t *transfer, limit int) {
+	for written := 0; len(t.records()) > 0; {
+		if _, next, _ := cutRecord(t.records()); written > 0 && written+len(next) > limit {
+			break
+		}
+		kind, data := t.cutCopy()
+		t.updateTimeout(data)
+		s.write(kind, len(data), [][]byte{data})
+		written += len(data) + 1
+	}
+	t.trim()
+	t.wakeSender()
+}
+
+func (s *scheduler) beginLarge(t *transfer) {
+	if !t.large.started() {
+		t.updateTimeout(t.large.rest[0])
+	}
+}
+
+func (s *scheduler) writeFragment() {
+	t := s.fragmenting
+	t.large.writeFragment(&s.out)
+	if t.large.left == 0 {
+		s.fragmenting = nil
+		s.endLarge(t)
+	}
+}
+
+// endLarge removes the large message of t, and passes its lane on.
+func (s *scheduler) endLarge(t *transfer) {
+	s.large -= queueCost(t.large.size + overhead)
+	s.lanes.close(t.large)
+	t.large = nil
+	t.wakeSender()
+	for next := s.needLane.first; next != nil && s.lanes.open(next.large); next = s.needLane.first {
+		next.unlist()
+		s.bulk.push(next)
+	}
+}
+
+// requeue puts a transfer that is in no list at the end of the rotation, unless it is complete.
+func (s *scheduler) requeue(t *transfer) {
+	switch {
+	case t.empty():
+		s.forget(t)
+	case t.copies != nil, !s.framed, t.large.lane != 0:
+		s.bulk.push(t)
+	case s.needLane.first == nil && s.lanes.open(t.large):
+		s.bulk.push(t)
+	default:
+		s.needLane.push(t)
+	}
+}
+
+// track makes a transfer available under its call.
+func (s *scheduler) track(t *transfer, call Call) {
+	if s.calls == nil {
+		s.calls = make(map[Call]*transfer)
+	}
+	t.call = call
+	s.calls[call] = t
+}
+
+// forget undoes track.
+func (s *scheduler) forget(t *transfer) {
+	if t.call == (Call{}) {
+		return
+	}
+	if s.calls[t.call] == t { // a peer may reuse an ID too early
+		delete(s.calls, t.call)
+	}
+	if t.expiry != nil {
+		t.expiry.Stop()
+	}
+	t.call = Call{}
+}
+
+// withdraw drops the messages of a transfer.
+func (s *scheduler) withdraw(t *transfer) {
+	t.unlist()
+	for len(t.records()) > 0 {
+		_, data := t.cutCopy()
+		s.copies -= queueCost(len(data) + overhead)
+		s.backlog.add(-len(data))
+	}
+	t.trim()
+	s.withdrawLarge(t)
+	s.forget(t)
+	t.withdrawn = true
+	t.wakeSender()
+}
+
+// withdrawLarge drops the large message of a transfer, if it has one.
+func (s *scheduler) withdrawLarge(t *transfer) {
+	if t.large == nil {
+		return
+	}
+	if t.large.started() && s.framed {
+		t.large.writeAbort(&s.out)
+	}
+	if t.copies == nil {
+		t.unlist()
+		s.forget(t)
+	}
+	s.endLarge(t)
+}
+
+// drop drops all messages that the flusher has not taken.
+func (s *scheduler) drop() {
+	for _, list := range []*transferList{&s.needLane, &s.prompt, &s.bulk} {
+		for list.first != nil {
+			s.withdraw(list.first)
+		}
+	}
+	if t := s.fragmenting; t != nil {
+		s.fragmenting = nil
+		s.endLarge(t)
+	}
+	out := s.out.take()
+	s.release(&out)
+}

@@ -1,0 +1,51 @@
+package link
+
+import "time"
+
+const (
+	// streamBytes is how much of a stream may wait for its turn before its sender blocks. More would only delay the
+	// sender's own messages, and could not be taken back as easily.
+	streamBytes = 32 << 10
+
+	// burstGap is the time between the messages of a stream below which they are worth collecting: about what a write costs.
+	burstGap = 8 * time.Microsecond
+)
+
+// A Stream is a sequence of messages that are written in order. Those that are ready together share a write, and a lone
+// one leaves at once. One goroutine at a time may send on a Stream, and always on the same link. The zero value is ready
+// to use.
+type Stream struct {
+	transfer transfer
+
+	sent  int           // messages since the time in since
+	since time.Duration // age of the link when the sender last started a flush
+}
+
+// flushStream flushes after a message of s. It releases mu, which must be held.
+//
+// A sender that wrote every message itself would spend its time in system calls. So during a burst it leaves the writing
+// to a background flusher, which takes all that has been queued by the time it runs.
+func (l *Link) flushStream(s *Stream) {
+	s.sent++
+	if l.flushing {
+		l.mu.Unlock()
+		return
+	}
+	now := l.conn.age()
+	if s.since > 0 && now-s.since < time.Duration(s.sent)*burstGap {
+		l.flushAsync()
+		l.mu.Unlock()
+	} else {
+		l.flushInline()
+		now = l.conn.age()
+	}
+	s.sent, s.since = 0, max(now, 1)
+}
+
+// Discard drops the messages of s that are still waiting for their turn. No send on s may be in progress.
+func (l *Link) Discard(s *Stream) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.withdraw(&s.transfer)
+	s.transfer.withdrawn = false // its last message may still follow
+}

@@ -1,0 +1,115 @@
+package link
+
+import "time"
+
+// A transfer is what one call has waiting for the socket: a message, or the next messages of a stream. Its messages
+// are written in order. It is guarded by the link's mutex.
+type transfer struct {
+	list       *transferList // in which it waits for its turn, or nil
+	prev, next *transfer
+
+	copies *[]byte    // small messages, as records; nil if there are none
+	from   int        // offset of the first record that has not had its turn
+	large  *largeSend // follows the copies; may be nil
+
+	call       Call // under which it can be withdrawn; may be zero
+	deadline   time.Time
+	setTimeout func(message []byte, left time.Duration)
+	expiry     *time.Timer // withdraws it; may be nil
+
+	withdrawn bool
+	changed   chan struct{} // signaled when messages have left; nil until the sender waits
+}
+
+// records returns the copies that have not had their turn.
+func (t *transfer) records() []byte {
+	if t.copies == nil {
+		return nil
+	}
+	return (*t.copies)[t.from:]
+}
+
+func (t *transfer) empty() bool { return t.copies == nil && t.large == nil }
+
+// addCopy appends a copy of a small message.
+func (t *transfer) addCopy(kind Kind, size int, parts [][]byte) {
+	if t.copies == nil {
+		t.copies = GetBuffer()
+		*t.copies = (*t.copies)[:0]
+	}
+	kept := (*t.copies)[:len(t.records())]
+	if t.from > 0 {
+		copy(kept, t.records())
+		t.from = 0
+	}
+	*t.copies = appendParts(appendRecordHeader(kept, byte(kind), size), parts)
+}
+
+// cutCopy removes the oldest copy. Its data is valid until trim or addCopy.
+func (t *transfer) cutCopy() (Kind, []byte) {
+	kind, data, rest := cutRecord(t.records())
+	t.from = len(*t.copies) - len(rest)
+	return Kind(kind), data
+}
+
+// trim recycles the memory for copies if none is left.
+func (t *transfer) trim() {
+	if t.copies != nil && len(t.records()) == 0 {
+		PutBuffer(t.copies)
+		t.copies, t.from = nil, 0
+	}
+}
+
+// updateTimeout stores the remaining time in a request that is about to be written.
+func (t *transfer) updateTimeout(message []byte) {
+	if t.setTimeout != nil && !t.deadline.IsZero() {
+		t.setTimeout(message, time.Until(t.deadline))
+	}
+}
+
+// changes returns the channel on which the sender waits.
+func (t *transfer) changes() <-chan struct{} {
+	if t.changed == nil {
+		t.changed = make(chan struct{}, 1)
+	}
+	return t.changed
+}
+
+// wakeSender wakes the sender, if it waits.
+func (t *transfer) wakeSender() {
+	select {
+	case t.changed <- struct{}{}:
+	default:
+	}
+}
+
+// transferList is a queue of transfers, from which any can be removed. The zero value is empty.
+type transferList struct{ first, last *transfer }
+
+func (l *transferList) push(t *transfer) {
+	t.list, t.prev = l, l.last
+	if l.last == nil {
+		l.first = t
+	} else {
+		l.last.next = t
+	}
+	l.last = t
+}
+
+// unlist removes t from its list, if it is in one.
+func (t *transfer) unlist() {
+	if t.list == nil {
+		return
+	}
+	if t.prev == nil {
+		t.list.first = t.next
+	} else {
+		t.prev.next = t.next
+	}
+	if t.next == nil {
+		t.list.last = t.prev
+	} else {
+		t.next.prev = t.prev
+	}
+	t.list, t.prev, t.next = nil, nil, nil
+}
