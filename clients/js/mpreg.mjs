@@ -84,8 +84,8 @@ function after(delay, callback) {
 /** Resolves after the event loop has had a turn. It avoids timers, which are slow, above all in a background tab. */
 function nextTurn() {
   return new Promise((resolve) => {
-    if (globalThis.setImmediate)
-      return void setImmediate(resolve);
+    if (typeof globalThis.setImmediate === "function")
+      return void globalThis.setImmediate(resolve);
     const { port1, port2 } = new MessageChannel();
     port1.onmessage = () => resolve(port1.close());
     port2.postMessage(null);

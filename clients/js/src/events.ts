@@ -16,7 +16,7 @@ export function after(delay: number, callback: () => void): Cancel {
 /** Resolves after the event loop has had a turn. It avoids timers, which are slow, above all in a background tab. */
 export function nextTurn(): Promise<void> {
   return new Promise((resolve) => {
-    if (globalThis.setImmediate as unknown) return void setImmediate(resolve);
+    if (typeof globalThis.setImmediate === "function") return void globalThis.setImmediate(resolve);
     const { port1, port2 } = new MessageChannel();
     port1.onmessage = () => resolve(port1.close());
     port2.postMessage(null);
