@@ -150,6 +150,9 @@ func replacedInvalidUTF8(v codec.Value, x any) bool {
 		return false // CBOR rejects invalid UTF-8
 	}
 	data := v.Bytes()
+	if bytes.IndexByte(data, '\\') < 0 { // several times as fast as Index for a short value
+		return false
+	}
 	escape := []byte(`\ufffd`)
 	for i := 0; ; {
 		next := bytes.Index(data[i:], escape)
