@@ -2,7 +2,6 @@ package link
 
 import (
 	"context"
-	"net"
 	"sync/atomic"
 	"time"
 )
@@ -48,12 +47,7 @@ type callerReads struct {
 // deadline must be able to interrupt a read without losing data. TLS allows that, since it
 // keeps a partial record, except during a renegotiation; see tlsClient.
 func newCallerReads(c *conn, cfg *Config) *callerReads {
-	switch c.raw.(type) {
-	case *net.TCPConn, *net.UnixConn:
-	default:
-		return nil
-	}
-	if !cfg.CallerReads || cfg.Pending == nil {
+	if !cfg.CallerReads || cfg.Pending == nil || bareSocket(c.raw) == nil {
 		return nil
 	}
 	cr := &callerReads{pending: cfg.Pending, unpark: make(chan struct{}, 1), interrupted: make(chan struct{}, 1)}

@@ -6,33 +6,25 @@ import (
 	"errors"
 	"math"
 	"os"
-	"slices"
 )
 
-const (
-	// The input buffer starts at minInputBuffer bytes and grows to maxInputBuffer on a
-	// busy link. Larger messages bypass it.
-	maxInputBuffer = 16 << 10
-	minInputBuffer = 4 << 10
-
-	// libraryReadBuffer is the size of the websocket library's own buffer, which has to hold a
-	// control frame.
-	libraryReadBuffer = 256
-)
+// libraryReadBuffer is the size of the websocket library's own buffer, which has to hold a
+// control frame.
+const libraryReadBuffer = 256
 
 // input buffers unhandled bytes from the network. The link parses simple frames itself, on
 // a fast path. The websocket library reads the rest through [conn.Read], which stops at
 // frame boundaries, so the library never buffers the start of the next frame.
 type input struct {
-	buf      []byte
-	from, to int   // buf[from:to] is unread
-	frame    int64 // bytes of the current frame that the library has not read yet
-	masked   bool  // the peer is a client, and masks its frames
-	err      error // sticky network error
+	inputBuffer
+	socket *socketReader // nil unless the link reads directly from a socket
+	frame  int64         // bytes of the current frame that the library has not read yet
+	masked bool          // the peer is a client, and masks its frames
+	err    error         // sticky network error
 }
 
 // drained reports whether the reader is between messages with nothing buffered.
-func (in *input) drained() bool { return in.from == in.to && in.frame == 0 && in.err == nil }
+func (in *input) drained() bool { return in.empty() && in.frame == 0 && in.err == nil }
 
 // fill reads until n bytes are buffered. It fails on a network error or an expired
 // deadline, and may be retried only after the latter.
@@ -42,8 +34,7 @@ func (c *conn) fill(n int) error {
 		if in.err != nil {
 			return in.err
 		}
-		in.reserve(n)
-		got, err := c.receive(in.buf[in.to:])
+		got, err := c.receiveMore(n)
 		in.to += got
 		if errors.Is(err, os.ErrDeadlineExceeded) { // an interrupted caller; another goroutine will continue
 			return err
@@ -53,29 +44,18 @@ func (c *conn) fill(n int) error {
 	return nil
 }
 
-// reserve grows or compacts the buffer so that n bytes fit after from.
-func (in *input) reserve(n int) {
-	size := max(len(in.buf), minInputBuffer)
-	if in.to == len(in.buf) && in.from == in.to && in.to > 0 {
-		size = maxInputBuffer // the last read has filled the buffer
+// receiveMore reads into the free space of the input buffer, after making room for n unread bytes. Between frames
+// the wait may be long, so it avoids holding pooled memory.
+func (c *conn) receiveMore(n int) (int, error) {
+	in := &c.in
+	switch {
+	case !in.empty(), in.frame > 0:
+		return c.receive(in.reserve(n))
+	case in.socket == nil:
+		return c.receive(in.reserveForWait())
 	}
-	if size = max(size, n); size > len(in.buf) {
-		in.move(make([]byte, size))
-	} else if in.from == in.to || in.from+n > len(in.buf) {
-		in.move(in.buf)
-	}
-}
-
-// move moves the unread bytes to the start of buf.
-func (in *input) move(buf []byte) {
-	in.to = copy(buf, in.buf[in.from:in.to])
-	in.buf, in.from = buf, 0
-}
-
-// detach switches to a new buffer, because a task may still use the current one.
-func (in *input) detach() {
-	in.buf = slices.Clone(in.buf[in.from:in.to])
-	in.from, in.to = 0, len(in.buf)
+	c.idle()
+	return c.received(in.socket.read())
 }
 
 // First header bytes of the fast path's websocket frames: unfragmented and uncompressed.
@@ -166,7 +146,7 @@ func (c *conn) Read(p []byte) (int, error) {
 		c.beginFrame()
 	}
 	p = p[:min(int64(len(p)), in.frame)]
-	if in.from == in.to && len(p) >= len(in.buf) && in.err == nil { // bypass the buffer
+	if in.empty() && len(p) >= maxInputBuffer && in.err == nil { // bypass the buffer
 		n, err := c.receive(p)
 		in.frame -= int64(n)
 		in.err = err

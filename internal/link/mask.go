@@ -29,11 +29,9 @@ func (l *Link) readMasked() (payload []byte, ok bool) {
 	if size < frameBuffer || wire.FrameKind(head[maskedHeader+kindAt]^key[kindAt]) == wire.KindChunk {
 		return nil, false
 	}
-	buf := &l.reader.buf
-	if cap(buf.data) < LargeMessage {
-		buf.data = make([]byte, 0, LargeMessage)
-	}
-	payload, in.from, in.frame = buf.data[:size:size], in.from+maskedHeader, int64(size)
+	payload = l.reader.buf.start(size)
+	in.from += maskedHeader
+	in.frame = int64(size)
 	if _, err := io.ReadFull(c, payload); err != nil {
 		in.err = err // for the library to report
 		return nil, false

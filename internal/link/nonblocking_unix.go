@@ -18,17 +18,8 @@ type nonblocking struct {
 
 // newNonblocking returns nil unless c is a bare socket.
 func newNonblocking(c net.Conn) *nonblocking {
-	var raw syscall.RawConn
-	var err error
-	switch c := c.(type) {
-	case *net.TCPConn:
-		raw, err = c.SyscallConn()
-	case *net.UnixConn:
-		raw, err = c.SyscallConn()
-	default:
-		return nil
-	}
-	if err != nil {
+	raw := bareSocket(c)
+	if raw == nil {
 		return nil
 	}
 	w := &nonblocking{raw: raw}

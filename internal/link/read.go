@@ -165,6 +165,7 @@ func (l *Link) read() error {
 // readFast reads and delivers one message on the fast path, which bypasses the websocket
 // library and a copy. If handled is false, the library must read the next frame.
 func (l *Link) readFast() (handled, ownsLoop bool) {
+	l.reader.buf.release()
 	first, payload, ok := l.conn.next(l.readLimit())
 	if !ok {
 		if payload, ok = l.readMasked(); !ok {

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"io"
+	"sync"
 
 	"github.com/mpreg/mpreg/internal/bulk"
 	"github.com/mpreg/mpreg/internal/jsontext"
@@ -18,34 +19,40 @@ func Keep(data []byte) []byte {
 	return bytes.Clone(data)
 }
 
-// readBuffer holds a message of up to LargeMessage bytes, or the head of a larger one, until the next
-// is read. The zero value is ready to use.
-type readBuffer struct{ data []byte }
+var readBuffers = sync.Pool{New: func() any { return new([LargeMessage]byte) }}
+
+// readBuffer holds a message of up to LargeMessage bytes, or the head of a larger one, in pooled memory. The zero
+// value is ready to use.
+type readBuffer struct{ data *[LargeMessage]byte }
 
 // start returns n bytes of memory for the beginning of a message.
 func (b *readBuffer) start(n int) []byte {
-	if cap(b.data) < n {
-		b.data = make([]byte, 0, 4<<10)
+	if b.data == nil {
+		b.data, _ = readBuffers.Get().(*[LargeMessage]byte)
 	}
-	return b.data[:n]
+	return b.data[:n:n]
 }
 
 // fill reads until r ends, returning io.EOF, or until the message has LargeMessage bytes. The first
 // prefixLen bytes are already in the buffer returned by start.
 func (b *readBuffer) fill(r io.Reader, prefixLen int) ([]byte, error) {
-	data := b.data[:prefixLen]
-	for len(data) < LargeMessage {
-		if len(data) == cap(data) {
-			data = append(make([]byte, 0, max(4<<10, 2*cap(data))), data...)
-			b.data = data
-		}
-		n, err := r.Read(data[len(data):cap(data)])
-		data = data[:len(data)+n]
+	data := b.start(LargeMessage)
+	for size := prefixLen; size < LargeMessage; {
+		n, err := r.Read(data[size:])
+		size += n
 		if err != nil {
-			return data, err
+			return data[:size:size], err
 		}
 	}
 	return data, nil
+}
+
+// release returns the memory to the pool, once the message has been handled.
+func (b *readBuffer) release() {
+	if b.data != nil {
+		readBuffers.Put(b.data)
+		b.data = nil
+	}
 }
 
 // A largeMessage is the outcome of reading a message that does not fit the readBuffer.

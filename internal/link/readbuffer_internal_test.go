@@ -37,9 +37,7 @@ func TestReadBuffer(t *testing.T) {
 			if !bytes.Equal(m.data, message) || m.size != int64(n) || !errors.Is(err, io.EOF) {
 				t.Fatalf("message %d of %d bytes: kept %d of %d bytes, %v", i, n, len(m.data), m.size, err)
 			}
-			if cap(b.data) > LargeMessage {
-				t.Fatalf("keeps %d bytes", cap(b.data))
-			}
+			b.release()
 		}
 	})
 }

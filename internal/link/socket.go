@@ -68,3 +68,15 @@ func innermost(c net.Conn) net.Conn {
 		c = wrapper.NetConn()
 	}
 }
+
+// bareSocket returns the descriptor of c, or nil if c is not a plain socket: I/O must not bypass a wrapper.
+func bareSocket(c net.Conn) syscall.RawConn {
+	var raw syscall.RawConn // stays nil after an error
+	switch c := c.(type) {
+	case *net.TCPConn:
+		raw, _ = c.SyscallConn()
+	case *net.UnixConn:
+		raw, _ = c.SyscallConn()
+	}
+	return raw
+}

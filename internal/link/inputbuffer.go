@@ -1,0 +1,90 @@
+package link
+
+import (
+	"sync"
+
+	"github.com/mpreg/mpreg/internal/poison"
+)
+
+const (
+	// maxInputBuffer is the size of a pooled input buffer. Larger messages bypass it.
+	maxInputBuffer = 16 << 10
+
+	// waitBuffer is the size of the buffer in which a link waits for input if it has no [socketReader].
+	waitBuffer = 512
+
+	// busyBursts is how many bursts of input in a row must exceed waitBuffer before such a link waits in a pooled
+	// buffer, which saves a read per burst. The next small burst, at the latest a keepalive, ends that.
+	busyBursts = 8
+)
+
+var inputBuffers = sync.Pool{New: func() any { return new([maxInputBuffer]byte) }}
+
+// inputBuffer holds bytes that were received but not handled yet. It borrows its memory from a pool only while
+// there are any. The zero value is empty.
+type inputBuffer struct {
+	buf      []byte // pooled, small or nil
+	from, to int    // buf[from:to] is unread
+
+	pooled *[maxInputBuffer]byte // nil unless borrowed
+	small  []byte                // of waitBuffer bytes; allocated on first use
+	bursts int                   // consecutive bursts that exceeded waitBuffer, up to busyBursts
+}
+
+func (b *inputBuffer) empty() bool { return b.from == b.to }
+
+// reserve makes room for n unread bytes in pooled memory, and returns the free space.
+func (b *inputBuffer) reserve(n int) []byte {
+	switch {
+	case b.pooled == nil:
+		b.pooled, _ = inputBuffers.Get().(*[maxInputBuffer]byte)
+		b.move(b.pooled[:])
+	case b.empty(), b.from+n > len(b.buf):
+		b.move(b.buf)
+	}
+	return b.buf[b.to:]
+}
+
+// move moves the unread bytes to the start of buf.
+func (b *inputBuffer) move(buf []byte) {
+	b.to = copy(buf, b.buf[b.from:b.to])
+	b.buf, b.from = buf, 0
+}
+
+// reserveForWait returns the space of an empty buffer for a read that may block for a long time.
+func (b *inputBuffer) reserveForWait() []byte {
+	if b.to > waitBuffer {
+		b.bursts = min(b.bursts+1, busyBursts)
+	} else {
+		b.bursts = 0
+	}
+	if b.bursts == busyBursts {
+		return b.reserve(1)
+	}
+	b.release()
+	if b.small == nil {
+		b.small = make([]byte, waitBuffer)
+	}
+	b.buf = b.small
+	return b.buf
+}
+
+// release returns the memory of an empty buffer to the pool.
+func (b *inputBuffer) release() {
+	if b.pooled != nil {
+		poison.Bytes(b.buf[:b.to])
+		inputBuffers.Put(b.pooled)
+	}
+	b.pooled, b.buf = nil, nil
+	b.from, b.to = 0, 0
+}
+
+// detach abandons the current memory, because a task may still use it.
+func (b *inputBuffer) detach() {
+	b.pooled, b.small = nil, nil
+	if b.empty() {
+		b.release()
+	} else {
+		b.reserve(1)
+	}
+}

@@ -1,0 +1,15 @@
+//go:build !unix
+
+package link
+
+import (
+	"errors"
+	"net"
+)
+
+// socketReader is not available on this system: a link waits for input in a small buffer.
+type socketReader struct{}
+
+func newSocketReader(net.Conn, *inputBuffer) *socketReader { return nil }
+
+func (*socketReader) read() (int, error) { return 0, errors.ErrUnsupported }

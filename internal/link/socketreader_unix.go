@@ -1,0 +1,68 @@
+//go:build unix
+
+package link
+
+import (
+	"errors"
+	"io"
+	"net"
+	"os"
+	"syscall"
+)
+
+// socketReader waits for input without holding a buffer. It makes the same system calls as net.Conn.Read, but
+// releases the buffer whenever the socket turns out to be empty.
+type socketReader struct {
+	conn    net.Conn
+	raw     syscall.RawConn
+	into    *inputBuffer
+	attempt func(fd uintptr) bool // tryRead, bound once so that a read allocates nothing
+
+	n   int // the result of the last attempt
+	err error
+}
+
+// newSocketReader returns nil unless c is a bare socket.
+func newSocketReader(c net.Conn, into *inputBuffer) *socketReader {
+	raw := bareSocket(c)
+	if raw == nil {
+		return nil
+	}
+	r := &socketReader{conn: c, raw: raw, into: into}
+	r.attempt = r.tryRead
+	return r
+}
+
+// read is like net.Conn.Read into the free space of the buffer, which must be empty.
+func (r *socketReader) read() (int, error) {
+	err := r.raw.Read(r.attempt)
+	switch {
+	case err != nil:
+		return 0, r.readError(errors.Unwrap(err)) // in place of a "raw-read" error
+	case r.err != nil:
+		return 0, r.readError(os.NewSyscallError("read", r.err))
+	case r.n == 0:
+		return 0, io.EOF
+	}
+	return r.n, nil
+}
+
+// tryRead reports false if there is nothing to read yet.
+func (r *socketReader) tryRead(fd uintptr) bool {
+	for {
+		r.n, r.err = syscall.Read(int(fd), r.into.reserve(1))
+		switch r.err { //nolint:errorlint // a system call returns a bare Errno
+		case syscall.EINTR:
+		case syscall.EAGAIN:
+			r.into.release()
+			return false
+		default:
+			return true
+		}
+	}
+}
+
+func (r *socketReader) readError(err error) error {
+	local := r.conn.LocalAddr()
+	return &net.OpError{Op: "read", Net: local.Network(), Source: local, Addr: r.conn.RemoteAddr(), Err: err}
+}
