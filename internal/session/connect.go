@@ -23,20 +23,41 @@ import (
 // Accept upgrades r to a link and serves it until it closes.
 func (m *Manager) Accept(w http.ResponseWriter, r *http.Request) { m.AcceptSupervised(w, r, nil, nil) }
 
+// AcceptInBackground is like Accept, but returns after the upgrade. That frees the HTTP server's buffers, the
+// request and a deep stack, which together are more than an idle link needs.
+func (m *Manager) AcceptInBackground(w http.ResponseWriter, r *http.Request) {
+	if s := m.upgrade(w, r, nil, nil); s != nil {
+		go m.run(s)
+	}
+}
+
 // AcceptSupervised is like Accept. If lookup is not nil, it replaces the node's authenticator, and the
 // link has no ping or write timeout: the caller must close it if the worker hangs. If registered is not
 // nil, the read loop calls it whenever the peer has registered functions.
 func (m *Manager) AcceptSupervised(w http.ResponseWriter, r *http.Request, lookup TokenLookup, registered func(*worker.Worker)) {
-	unavailable := func(err *rpcerr.Error) {
-		m.node.ReportRejection(r.Context(), hook.Event{Peer: r.RemoteAddr}, "", err)
-		http.Error(w, err.Message, http.StatusServiceUnavailable)
+	if s := m.upgrade(w, r, lookup, registered); s != nil {
+		m.run(s)
 	}
+}
+
+// run serves a session until its link closes. [Manager.Close] waits for that.
+func (m *Manager) run(s *session) {
+	defer m.closeSession(s)
+	_ = s.serve()
+}
+
+// upgrade returns the session of a new link, which the caller must run, or responds with an error and returns nil.
+func (m *Manager) upgrade(w http.ResponseWriter, r *http.Request, lookup TokenLookup, registered func(*worker.Worker)) *session {
 	s, err := m.openSession(false)
 	if err != nil {
-		unavailable(err)
-		return
+		m.rejectUnavailable(w, r, err)
+		return nil
 	}
-	defer m.closeSession(s)
+	defer func() { // even if the application's code panics
+		if s.link == nil {
+			m.closeSession(s)
+		}
+	}()
 	s.lookup, s.registered = lookup, registered
 	if m.node.Options.Authenticate != nil {
 		s.credentials = credentialsOf(r)
@@ -46,31 +67,36 @@ func (m *Manager) AcceptSupervised(w http.ResponseWriter, r *http.Request, looku
 		status := authStatus(rejection)
 		Challenge(w, r, status)
 		http.Error(w, rejection.Message, status)
-		return
+		return nil
 	}
 	s.principal = p
 	if e := m.CheckOrigin(r); e != nil {
 		http.Error(w, e.Message, http.StatusForbidden)
-		return
+		return nil
 	}
 	r, ok := withoutToken(preferAttachments(r))
 	if !ok {
 		http.Error(w, "the token subprotocol must be accompanied by another subprotocol, such as mpreg", http.StatusBadRequest)
-		return
+		return nil
 	}
 	if s.principal == nil {
 		if err := m.admitUnauthenticated(s); err != nil {
-			unavailable(err)
-			return
+			m.rejectUnavailable(w, r, err)
+			return nil
 		}
 	}
 	l, acceptErr := link.Accept(w, r, s.linkConfig(), func(*http.Request) bool { return true })
 	if acceptErr != nil {
 		m.node.Log.Debug("handshake failed", "peer", r.RemoteAddr, "err", acceptErr)
-		return
+		return nil
 	}
 	s.attach(l)
-	_ = s.serve()
+	return s
+}
+
+func (m *Manager) rejectUnavailable(w http.ResponseWriter, r *http.Request, err *rpcerr.Error) {
+	m.node.ReportRejection(r.Context(), hook.Event{Peer: r.RemoteAddr}, "", err)
+	http.Error(w, err.Message, http.StatusServiceUnavailable)
 }
 
 // Dial implements [cluster.Network].
@@ -87,10 +113,7 @@ func (m *Manager) Dial(ctx context.Context, url, target string, o link.DialOptio
 		return nil, err
 	}
 	s.attach(l)
-	go func() { // a drain waits for it
-		defer m.closeSession(s)
-		_ = s.serve()
-	}()
+	go m.run(s)
 	if s.peer == nil {
 		err = fmt.Errorf("%s is not an mpreg node: subprotocol %s not supported", url, wire.Subprotocol)
 	} else {
