@@ -19,6 +19,7 @@ type clientLink struct {
 	dialedAt  time.Time
 	leaving   chan struct{} // closed by leave
 	leaveOnce sync.Once
+	activity  activity
 	missed    atomic.Bool   // a call was canceled or timed out since data last arrived
 	ended     chan struct{} // closed when the read loop has returned
 	err       error         // why the link ended; set before ended is closed
