@@ -60,3 +60,6 @@ func (l *Link) ReadWithin(d time.Duration) bool {
 	_, _, ok := l.conn.next(l.readLimit())
 	return ok
 }
+
+// SkipHeartbeat makes the link act as if it had just written.
+func (l *Link) SkipHeartbeat() { l.conn.heartbeat.sent.Store(true) }

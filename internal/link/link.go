@@ -146,9 +146,9 @@ func newLink(ws *websocket.Conn, c *conn, cfg Config) *Link {
 	l.queue.out = output{masked: !c.in.masked, records: cfg.Compression}
 	l.queue.backlog.meter = cfg.Meter
 	l.keepalive = keepalive{interval: cfg.PingInterval, timeout: cfg.PingTimeout}
-	c.beforeRead = l.beforeRead
+	c.beforeRead = l.inputDrained
 	if c.tls != nil {
-		c.tls.attach(c.idle, l.Abort)
+		c.tls.attach(c.idle, c.markReceived, l.Abort)
 	}
 	c.processing.Store(false) // the reader starts with Serve
 	configureSocket(c.raw, cfg.SendBuffer, l.framed)

@@ -126,6 +126,10 @@ func (l *Link) prepareRead() {
 func (l *Link) queuePong(payload []byte) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	l.queuePongLocked(payload)
+}
+
+func (l *Link) queuePongLocked(payload []byte) {
 	l.queue.pong = append(l.queue.pong[:0], payload...)
 	l.queue.wantPong = true
 	l.scheduleFlush()

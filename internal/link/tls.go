@@ -33,6 +33,7 @@ type tlsSocket struct {
 
 	// Set by attach. Until then, reads and writes pass through.
 	beforeRead func()
+	received   func() // on a slow network, a whole record can take seconds
 	abort      func(error)
 
 	mu      sync.Mutex    // held for a copy, never for I/O
@@ -66,8 +67,10 @@ func tlsClient(c net.Conn, cfg *tls.Config) *tls.Conn {
 }
 
 // attach starts collecting records. It is called before the connection is shared.
-func (s *tlsSocket) attach(beforeRead func(), abort func(error)) {
-	s.beforeRead, s.abort = beforeRead, abort
+func (s *tlsSocket) attach(beforeRead, received func(), abort func(error)) {
+	s.beforeRead = beforeRead
+	s.received = received
+	s.abort = abort
 }
 
 // NetConn returns the socket.
@@ -76,10 +79,15 @@ func (s *tlsSocket) NetConn() net.Conn { return s.Conn }
 // Read is called when TLS has no complete record left. Only then has the link run out of
 // input: tls.Conn.Read returns one record at a time.
 func (s *tlsSocket) Read(p []byte) (int, error) {
-	if s.beforeRead != nil {
-		s.beforeRead()
+	if s.beforeRead == nil {
+		return s.Conn.Read(p)
 	}
-	return s.Conn.Read(p)
+	s.beforeRead()
+	n, err := s.Conn.Read(p)
+	if n > 0 {
+		s.received()
+	}
+	return n, err
 }
 
 // Write collects a record. After attach it neither blocks nor fails.

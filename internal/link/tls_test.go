@@ -129,7 +129,7 @@ func TestTLSKeyUpdateAfterIdle(t *testing.T) {
 
 func TestTLSKeyUpdatesAreBounded(t *testing.T) {
 	server, peer := newTLSPeer(t, newTLSHost(t, patient, false))
-	ended := serve(t, server, handler(func(link.Kind, []byte) {}))
+	ended := serve(t, server, handler(func(link.Kind, []byte) { server.SkipHeartbeat() })) // it would flush the updates
 	for range 3000 {
 		if peer.send(peer.keyUpdate(), peer.message("")) != nil {
 			break

@@ -1,0 +1,57 @@
+package link
+
+import (
+	"sync/atomic"
+	"time"
+)
+
+const (
+	// heartbeatInterval is how long a link receives without sending before it sends a heartbeat. Clients and
+	// nodes take a peer for silent after about 3 s.
+	heartbeatInterval = 500 * time.Millisecond
+
+	// transferGap is the pause in the input after which a new transfer begins. A lone message needs no heartbeat.
+	transferGap = 2 * time.Second
+)
+
+// heartbeat decides when a link that only receives shows that it is alive, with an unsolicited pong (RFC 6455,
+// section 5.5.3).
+//
+// On a slow network, the sender's ping waits behind its own bytes, in its kernel or in a proxy, possibly for
+// minutes. Nor do its completed writes prove anything, since the kernel of a frozen process accepts them too.
+// Only the receiver can tell that the transfer is making progress.
+type heartbeat struct {
+	sent atomic.Bool // the link has written since the last input
+
+	// Owned by the read goroutine. Times are durations since the link was created.
+	lastInput time.Duration
+	since     time.Duration // arrival of the first input after the last write or pause
+}
+
+// due reports whether to send a heartbeat, given when input last arrived.
+func (h *heartbeat) due(input time.Duration) bool {
+	if input == h.lastInput {
+		return false
+	}
+	if h.sent.Swap(false) || h.lastInput == 0 || input-h.lastInput >= transferGap {
+		h.since = input
+	}
+	h.lastInput = input
+	return input-h.since >= heartbeatInterval
+}
+
+// inputDrained is called when the reader has handled all buffered input.
+func (l *Link) inputDrained() {
+	if l.conn.heartbeat.due(l.conn.lastReceived()) {
+		l.queueHeartbeat()
+	}
+	l.beforeRead()
+}
+
+func (l *Link) queueHeartbeat() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.closing == nil && !l.queue.wantPong { // the response to a ping must keep its payload
+		l.queuePongLocked(nil)
+	}
+}
