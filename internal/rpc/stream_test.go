@@ -6,7 +6,6 @@ import (
 	"strings"
 	"testing"
 	"testing/synctest"
-	"time"
 
 	"github.com/mpreg/mpreg/codec"
 	"github.com/mpreg/mpreg/internal/rpcerr"
@@ -35,27 +34,41 @@ func (e *endpoint) sendItems(id uint64, items string) {
 	}
 }
 
-// TestStreamGrantsCredit checks that half a window is credited at once, and the rest when idle.
+// TestStreamGrantsCredit checks the credit for a reader that keeps up. The window grows after a quarter of it, unless the
+// peer needs a fixed one: that is credited exactly, and also when the reader is idle.
 func TestStreamGrantsCredit(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		client, server := connect(t)
-		var got []byte
-		call := client.startStream(func(v codec.Value) error {
-			got = append(got, v.Bytes()...)
-			return nil
+	for name, tt := range map[string]struct {
+		features []string
+		want     []string
+	}{
+		"adaptive": {[]string{wire.FeatureWindow}, []string{"credit 464 16"}},
+		"fixed":    {nil, []string{"credit 16 16", "credit 16 16", "credit 3 3"}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				client, server := connect(t)
+				client.peer.RemoteHello().Features = tt.features
+				var got []byte
+				arrived := make(chan struct{})
+				call := client.startStream(func(v codec.Value) error {
+					<-arrived
+					got = append(got, v.Bytes()...)
+					return nil
+				})
+				id := <-server.requests
+				want := strings.Repeat("12345", 7)
+				server.sendItems(id, want)
+				server.wantEvents()
+				close(arrived)
+				server.wantEvents(tt.want...)
+				server.respond(id, &wire.Response{Streamed: true, Items: int64(len(want))})
+				must(t, (<-call).err)
+				if string(got) != want {
+					t.Errorf("items = %s, want %s", got, want)
+				}
+			})
 		})
-		id := <-server.requests
-		want := strings.Repeat("12345", 7)
-		server.sendItems(id, want)
-		server.wantEvents("credit 32 32")
-		<-time.After(time.Second)
-		server.wantEvents("credit 3 3")
-		server.respond(id, &wire.Response{Streamed: true, Items: int64(len(want))})
-		must(t, (<-call).err)
-		if string(got) != want {
-			t.Errorf("items = %s, want %s", got, want)
-		}
-	})
+	}
 }
 
 func TestStreamOverrunFailsTheCall(t *testing.T) {
