@@ -189,7 +189,7 @@ class Connection:
         if self.state is State.DRAINING and not self._pending:
             self.close()
 
-    def _receive(self, data: str | memoryview) -> None:
+    def _receive(self, data: str | memoryview, size: int) -> None:
         try:
             message = decode(data)
         except DecodeError as failure:
@@ -204,7 +204,7 @@ class Connection:
         elif role == "rpc-response":
             self._finish(pending, message)
         elif pending.listener is not None and role == "rpc-item":
-            pending.listener.item_received(message, _size(data))
+            pending.listener.item_received(message, size)
         elif pending.listener is not None:
             pending.listener.event_received(message)
 
@@ -247,8 +247,3 @@ class Connection:
             if probes > MAX_SILENT_PROBES:
                 # The link may just be slow, and then requests that wait for bandwidth gain nothing by moving.
                 self.leave(move_unwritten=websocket.holding)
-
-
-def _size(data: str | memoryview) -> int:
-    """Returns the bytes of a message's payload."""
-    return len(data.encode() if isinstance(data, str) and not data.isascii() else data)

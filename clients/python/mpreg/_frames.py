@@ -52,6 +52,7 @@ class Reader:
         self._size = 0
         self._missing = 0  # bytes of the current frame's payload
         self._fin = False
+        self.message_size = 0  # in bytes, of the message that was yielded last
 
     def feed(self, data: memoryview) -> Iterator[str | memoryview | ControlFrame]:
         """Yields what data completes. A binary message is valid only until the next one is requested."""
@@ -104,6 +105,7 @@ class Reader:
         if self._size:
             self._append(payload)
             payload = self._buffer[: self._size]
+        self.message_size = len(payload)
         opcode, self._opcode, self._size = self._opcode, _CONTINUATION, 0
         return str(payload, "utf-8") if opcode == _TEXT else payload
 

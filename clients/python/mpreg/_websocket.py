@@ -92,7 +92,8 @@ class WebSocket(asyncio.BufferedProtocol):
         self.batch_writes = False
         self.reads = 0  # increases whenever bytes arrive
         self.handshake: asyncio.Future[Response | None] = asyncio.get_running_loop().create_future()
-        self.on_message: Callable[[str | memoryview], None] = lambda _: None  # must not keep a memoryview
+        # It gets a message and its size in bytes, and must not keep a memoryview.
+        self.on_message: Callable[[str | memoryview, int], None] = lambda *_: None
         self.on_end: Callable[[str], None] = lambda _: None
 
     @property
@@ -234,7 +235,7 @@ class WebSocket(asyncio.BufferedProtocol):
                 self._receive_control(message)
             else:
                 messages += 1
-                self.on_message(message)
+                self.on_message(message, self._reader.message_size)
         if messages > 1 and self.batch_writes:
             self._batch_until = time.monotonic() + _BATCH_TIME
             self.handshake.get_loop().call_soon(self._end_batch)  # after the callers that were just woken
