@@ -21,6 +21,10 @@ type Config struct {
 	// FreeInitial leaves the initial window uncharged, but not the items in it. It is for a window that is
 	// too large to reserve for every stream.
 	FreeInitial bool
+
+	// Downstream is the number of windows that the items pass after this one. Until those are full, the reader of
+	// this queue keeps up even if the final reader has paused, so the window does not grow.
+	Downstream int
 }
 
 // Queue holds the items of a stream that have arrived and wait for their reader. The window bounds it. One
@@ -46,7 +50,7 @@ type entry[T any] struct {
 // NewQueue returns an empty queue, whose sender has no credit until [Queue.Open].
 func NewQueue[T any](cfg Config) *Queue[T] {
 	q := &Queue[T]{cfg: cfg, arrived: make(chan struct{}, 1)}
-	q.window = window{initial: cfg.Initial, size: cfg.Initial, limit: Amount{MaxItems, MaxBytes}}
+	q.window = window{initial: cfg.Initial, size: cfg.Initial, downstream: cfg.Downstream}
 	return q
 }
 
@@ -116,13 +120,14 @@ func (q *Queue[T]) Next() (x T, ok bool, grant Amount) {
 // consumeHeld consumes the reader's item, and returns the credit that is due. mu is held.
 func (q *Queue[T]) consumeHeld(idle bool) (grant Amount) {
 	w := &q.window
+	proven := w.downstream == 0
 	due := q.held.Items > 0 && w.consume(q.held)
 	q.held = Amount{}
 	if !due && (!q.cfg.Fixed || !idle || w.consumed.Items == 0) {
 		q.charge()
 		return Amount{}
 	}
-	if !q.cfg.Fixed {
+	if proven && !q.cfg.Fixed {
 		q.resize(w.wanted())
 	}
 	grant = w.refill()

@@ -273,6 +273,30 @@ func TestWindowLimits(t *testing.T) {
 	}
 }
 
+// TestRelayWaitsForItsReader checks that the items that fill later windows do not make a window grow, but those after them do.
+func TestRelayWaitsForItsReader(t *testing.T) {
+	for size, perWindow := range map[int64]int{10: 64, 1_000_000: 2, 5 << 20: 1} {
+		synctest.Test(t, func(t *testing.T) {
+			q := NewQueue[int](Config{Initial: Results, Downstream: 3})
+			q.Open(Estimate{})
+			relay := func(items int) Amount {
+				for range items {
+					q.Push(0, size)
+					q.Next()
+					q.Next() // consumes it
+				}
+				return q.window.size
+			}
+			if w := relay(3 * perWindow); w != Results {
+				t.Errorf("items of %d bytes, paused reader: window %v", size, w)
+			}
+			if w := relay(perWindow); w == Results {
+				t.Errorf("items of %d bytes: the window did not grow for a fast reader", size)
+			}
+		})
+	}
+}
+
 // TestQueueReusesMemory has a reader that is always a little behind, and so never empties the queue.
 func TestQueueReusesMemory(t *testing.T) {
 	q := NewQueue[int](Config{Initial: Results, Fixed: true})

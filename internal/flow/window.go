@@ -14,12 +14,14 @@ const (
 // window is the receiver's account of a stream's credit.
 type window struct {
 	initial Amount // a part that is 0 is unlimited
-	limit   Amount // the largest size
 	size    Amount
 
 	credit     Amount // granted, and not used by the items that have arrived
 	unconsumed Amount // arrived, and not consumed
 	consumed   Amount // since the last refill
+
+	downstream int    // windows after this one that the consumed items have not filled yet
+	filled     Amount // of the next of them
 
 	began     time.Time // when the first item after the last refill was handed to the reader; zero before
 	roundTrip roundTrip
@@ -47,7 +49,18 @@ func (w *window) handOver() {
 func (w *window) consume(item Amount) bool {
 	w.unconsumed = w.unconsumed.minus(item)
 	w.consumed = w.consumed.plus(item)
+	if w.downstream > 0 {
+		w.fillDownstream(item)
+	}
 	return due(w.consumed.Items, w.size.Items) || due(w.consumed.Bytes, w.size.Bytes)
+}
+
+func (w *window) fillDownstream(item Amount) {
+	w.filled = w.filled.plus(item)
+	if !w.initial.minus(w.filled).allows(w.initial) {
+		w.downstream--
+		w.filled = Amount{}
+	}
 }
 
 func due(consumed, size int64) bool { return size > 0 && consumed*refillsPerWindow >= size }
@@ -56,8 +69,8 @@ func due(consumed, size int64) bool { return size > 0 && consumed*refillsPerWind
 func (w *window) wanted() Amount {
 	roundTrips := float64(time.Since(w.began)) / float64(w.roundTrip.estimate())
 	return Amount{
-		Items: resize(w.size.Items, w.consumed.Items, roundTrips, w.initial.Items, w.limit.Items),
-		Bytes: resize(w.size.Bytes, w.consumed.Bytes, roundTrips, w.initial.Bytes, w.limit.Bytes),
+		Items: resize(w.size.Items, w.consumed.Items, roundTrips, w.initial.Items, MaxItems),
+		Bytes: resize(w.size.Bytes, w.consumed.Bytes, roundTrips, w.initial.Bytes, MaxBytes),
 	}
 }
 

@@ -33,8 +33,8 @@ type entry struct {
 // openInbox returns the inbox for r, and stores its window in r. The caller must close its queue.
 func (p *Peer) openInbox(r *wire.Request, receiver Receiver) *inbox {
 	cfg := flow.Config{Initial: flow.Results, Fixed: !p.AdaptsWindows(), FreeInitial: true}
-	if budgeted, ok := receiver.(BudgetedReceiver); ok {
-		cfg.Budget = budgeted.Budget()
+	if relay, ok := receiver.(Relay); ok {
+		cfg.Budget, cfg.Downstream = relay.Window()
 	}
 	in := &inbox{queue: flow.NewQueue[entry](cfg)}
 	if r.Stream {
