@@ -64,7 +64,7 @@ func (q *Queue[T]) Open(from Estimate) Amount {
 	}
 	q.settle(q.cfg.Initial)
 	if from != (Estimate{}) && !q.cfg.Fixed {
-		q.resize(from.size)
+		q.grow(from.size)
 		q.window.roundTrip.known = from.roundTrip
 	}
 	q.window.credit = q.window.size
@@ -117,18 +117,24 @@ func (q *Queue[T]) Next() (x T, ok bool, grant Amount) {
 	return e.value, ok, grant
 }
 
-// consumeHeld consumes the reader's item, and returns the credit that is due. mu is held.
+// consumeHeld consumes the reader's item, and returns the credit that is due. idle means that the reader has to wait for
+// the next one. mu is held.
 func (q *Queue[T]) consumeHeld(idle bool) (grant Amount) {
 	w := &q.window
-	proven := w.downstream == 0
+	adapts := w.downstream == 0 && !q.cfg.Fixed
 	due := q.held.Items > 0 && w.consume(q.held)
 	q.held = Amount{}
-	if !due && (!q.cfg.Fixed || !idle || w.consumed.Items == 0) {
+	if due && adapts {
+		w.assess()
+	}
+	switch {
+	case idle && w.wanted != (Amount{}):
+		q.grow(w.wanted)
+		w.wanted = Amount{}
+	case due, idle && q.cfg.Fixed && w.consumed.Items > 0:
+	default:
 		q.charge()
 		return Amount{}
-	}
-	if proven && !q.cfg.Fixed {
-		q.resize(w.wanted())
 	}
 	grant = w.refill()
 	q.settle(w.outstanding())
@@ -142,8 +148,8 @@ func (q *Queue[T]) Extend(grant Amount) {
 	q.window.credit = q.window.credit.plus(grant)
 }
 
-// resize changes the size of the window, unless the budget cannot spare the memory. mu is held.
-func (q *Queue[T]) resize(size Amount) {
+// grow enlarges the window, unless the budget cannot spare the memory. mu is held.
+func (q *Queue[T]) grow(size Amount) {
 	if more := q.reservation(size) - q.charged; more > 0 && q.cfg.Budget != nil {
 		if !q.cfg.Budget.TryReserve(more) {
 			return

@@ -3,18 +3,22 @@ package flow
 import "time"
 
 // A window is refilled whenever a quarter of it has been consumed. The time that this took, from the first of
-// those items, shows how long the whole window lasts. If that is less than two round trips, the reader would
-// wait for its own credit, so the window grows to last four. If it is more than sixteen, the window halves.
+// those items, shows how long the whole window lasts. If that is less than two round trips, the window
+// grows to last four, as soon as the reader runs out of items. If it is more than sixteen, the window halves.
 // A slow reader, a slow producer and a saturated network all take long, so none of them makes it grow.
 const (
 	refillsPerWindow = 4
 	maxGrowth        = 8 // per refill
 )
 
+// maxLocal limits a window until its round trip is known to exceed minRoundTrip. More would only outgrow the CPU's cache.
+var maxLocal = Amount{Items: 8 << 10, Bytes: 2 << 20}
+
 // window is the receiver's account of a stream's credit.
 type window struct {
 	initial Amount // a part that is 0 is unlimited
 	size    Amount
+	wanted  Amount // the size to grow to; zero if there is none
 
 	credit     Amount // granted, and not used by the items that have arrived
 	unconsumed Amount // arrived, and not consumed
@@ -65,12 +69,20 @@ func (w *window) fillDownstream(item Amount) {
 
 func due(consumed, size int64) bool { return size > 0 && consumed*refillsPerWindow >= size }
 
-// wanted returns the size that suits the rate of consumption since the last refill.
-func (w *window) wanted() Amount {
+// assess compares the size with the rate of consumption since the last refill. It shrinks the window, or sets wanted.
+func (w *window) assess() {
 	roundTrips := float64(time.Since(w.began)) / float64(w.roundTrip.estimate())
-	return Amount{
-		Items: resize(w.size.Items, w.consumed.Items, roundTrips, w.initial.Items, MaxItems),
-		Bytes: resize(w.size.Bytes, w.consumed.Bytes, roundTrips, w.initial.Bytes, MaxBytes),
+	limit := Amount{MaxItems, MaxBytes}
+	if w.roundTrip.estimate() == minRoundTrip {
+		limit = maxLocal
+	}
+	w.wanted = Amount{
+		Items: resize(w.size.Items, w.consumed.Items, roundTrips, w.initial.Items, limit.Items),
+		Bytes: resize(w.size.Bytes, w.consumed.Bytes, roundTrips, w.initial.Bytes, limit.Bytes),
+	}
+	w.size = Amount{min(w.size.Items, w.wanted.Items), min(w.size.Bytes, w.wanted.Bytes)}
+	if w.wanted == w.size {
+		w.wanted = Amount{}
 	}
 }
 
@@ -78,7 +90,7 @@ func (w *window) wanted() Amount {
 func resize(size, consumed int64, roundTrips float64, least, most int64) int64 {
 	lasts := roundTrips * float64(size) / float64(max(consumed, 1))
 	switch {
-	case lasts < 2 && due(consumed, size):
+	case lasts < 2 && due(consumed, size) && size < most:
 		return min(int64(float64(size)*min(4/lasts, maxGrowth)), most)
 	case lasts > 16:
 		return max(size/2, least)

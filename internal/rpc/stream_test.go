@@ -34,14 +34,14 @@ func (e *endpoint) sendItems(id uint64, items string) {
 	}
 }
 
-// TestStreamGrantsCredit checks the credit for a reader that keeps up. The window grows after a quarter of it, unless the
-// peer needs a fixed one: that is credited exactly, and also when the reader is idle.
+// TestStreamGrantsCredit checks the credit for a reader that keeps up. Each quarter of the window is refilled.
+// When the reader runs out of items, the window grows, unless the peer needs a fixed one.
 func TestStreamGrantsCredit(t *testing.T) {
 	for name, tt := range map[string]struct {
 		features []string
 		want     []string
 	}{
-		"adaptive": {[]string{wire.FeatureWindow}, []string{"credit 464 16"}},
+		"adaptive": {[]string{wire.FeatureWindow}, []string{"credit 16 16", "credit 16 16", "credit 451 3"}},
 		"fixed":    {nil, []string{"credit 16 16", "credit 16 16", "credit 3 3"}},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -31,7 +31,7 @@ type stream struct {
 // callStream is [Worker.call] for a caller that takes items.
 func (w *Worker) callStream(ctx context.Context, slot *slot, call *callState) (codec.Value, *rpcerr.Error) {
 	s := &stream{worker: w, call: call, slot: slot, adaptive: w.adaptiveWindow.Load()}
-	cfg := flow.Config{Initial: fixedWindow, Fixed: !s.adaptive, Budget: call.Budget, FreeInitial: true}
+	cfg := flow.Config{Initial: fixedWindow, Fixed: !s.adaptive, Budget: call.Budget, FreeInitial: true, Downstream: call.Downstream}
 	if s.adaptive {
 		cfg.Initial = flow.Results
 	}

@@ -100,7 +100,7 @@ func (c *Call) callExternal(ctx context.Context, run registry.ExternalFunc, inv 
 		Linger: func() (end func()) { return c.runner.running.linger(c) },
 	}
 	if c.sendItem != nil {
-		external.Budget = c.job.Admission.WindowBudget(c.job.Origin.Quota)
+		external.Budget, external.Downstream = c.job.RelayWindow()
 		external.Emit = func(ctx context.Context, item codec.Value) *rpcerr.Error {
 			if err := (*typedCall)(c).Emit(ctx, item); err != nil {
 				return rpcerr.From(typedError(ctx, err)).WithExecuted(rpcerr.ExecutedYes)

@@ -1,0 +1,284 @@
+package mpreg_test
+
+import (
+	"context"
+	"errors"
+	"iter"
+	"net"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/mpreg/mpreg"
+	"github.com/mpreg/mpreg/codec"
+	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/mpregtest"
+)
+
+// slowRate is the bandwidth of a slow connection in each direction, in bytes per second of fake time.
+const slowRate = 1_000_000
+
+// slowConn is a connection without buffers whose reads and writes take time.
+type slowConn struct{ net.Conn }
+
+func (c slowConn) Read(p []byte) (int, error) {
+	n, err := c.Conn.Read(p[:min(len(p), 8<<10)])
+	testkit.Pass(time.Duration(n) * time.Second / slowRate)
+	return n, err
+}
+
+func (c slowConn) Write(p []byte) (int, error) {
+	testkit.Pass(time.Duration(len(p)) * time.Second / slowRate)
+	return c.Conn.Write(p)
+}
+
+// congestion has the functions of the tests of slow connections.
+type congestion struct{ puts, late atomic.Int64 }
+
+func (f *congestion) register(s *mpreg.Server) {
+	s.MustRegister("get", func(n int) []byte { return make([]byte, n) })
+	s.MustRegister("put", func(ctx context.Context, _ []byte, deadline time.Time) {
+		f.puts.Add(1)
+		if own, _ := ctx.Deadline(); own.Sub(deadline) > 200*time.Millisecond {
+			f.late.Add(1)
+		}
+	})
+	s.MustRegister("feed", endlessBytes)
+	s.MustRegister("sink", func(in iter.Seq2[[]byte, error]) {
+		for range in { //nolint:revive // it only drains the stream
+		}
+	})
+}
+
+func endlessBytes(size int) iter.Seq2[[]byte, error] {
+	return func(yield func([]byte, error) bool) {
+		for item := make([]byte, size); yield(item, nil); {
+		}
+	}
+}
+
+// onSlowPaths runs a test whose client reaches the functions over a slow connection: its own, or one between nodes.
+func onSlowPaths(t *testing.T, test func(t *testing.T, f *congestion, c *mpreg.Client)) {
+	for _, path := range []string{"direct", "relayed"} {
+		t.Run(path, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				t.Cleanup(func() { testkit.Pass(time.Minute) }) // for reads and writes that are under way
+				network := testkit.NewNetwork("far", "near")
+				slowly := mpreg.WithDialer(func(ctx context.Context, _, addr string) (net.Conn, error) {
+					conn, err := network.Dial(ctx, "", addr)
+					return slowConn{conn}, err
+				})
+				f := new(congestion)
+				far := testkit.Serve(t, mpreg.Config{Name: "far"}, mpreg.WithListener(network["far"]), slowly)
+				f.register(far)
+				url, dialer := "ws://far", slowly
+				if path == "relayed" {
+					near := testkit.Serve(t, mpreg.Config{Name: "near", Peers: []string{url}}, mpreg.WithListener(network["near"]), slowly)
+					testkit.Acquainted(t, near, far)
+					url, dialer = "ws://near", mpreg.WithDialer(network.Dial)
+				}
+				test(t, f, testkit.Connect(t, url, dialer, mpreg.WithCodec(codec.CBOR{})))
+			})
+		})
+	}
+}
+
+// TestSmallCallOvertakesTransfers has many transfers of each kind in both directions.
+func TestSmallCallOvertakesTransfers(t *testing.T) {
+	onSlowPaths(t, func(t *testing.T, _ *congestion, c *mpreg.Client) {
+		ctx, stop := context.WithCancel(t.Context())
+		var transfers sync.WaitGroup
+		var idle atomic.Int64
+		for i := range 12 {
+			size := []int{1000, 30_000, 200_000}[i%3]
+			idle.Add(1)
+			transfers.Go(func() {
+				first := sync.OnceFunc(func() { idle.Add(-1) })
+				for _, err := range c.Stream(ctx, "feed", size) {
+					if err == nil {
+						first()
+					}
+				}
+			})
+			transfers.Go(func() { _, _ = c.Call(ctx, "sink", endlessBytes(size)) })
+			transfers.Go(func() {
+				for ctx.Err() == nil {
+					_, _ = c.Call(ctx, "get", size)
+				}
+			})
+		}
+		testkit.Pass(10 * time.Second)
+		for range 5 {
+			if _, err := c.With(mpreg.Timeout(500*time.Millisecond)).Call(ctx, "get", 1); err != nil {
+				t.Error(err)
+			}
+		}
+		if n := idle.Load(); n > 0 {
+			t.Errorf("%d streams have had no turn", n)
+		}
+		stop()
+		transfers.Wait()
+	})
+}
+
+// offerLoad makes calls at a fixed rate, and returns their errors.
+func offerLoad(perSecond, seconds int, call func() error) (failures []error) {
+	var mu sync.Mutex
+	var calls sync.WaitGroup
+	for range perSecond * seconds {
+		calls.Go(func() {
+			if err := call(); err != nil {
+				mu.Lock()
+				defer mu.Unlock()
+				failures = append(failures, err)
+			}
+		})
+		testkit.Pass(time.Second / time.Duration(perSecond))
+	}
+	calls.Wait()
+	return failures
+}
+
+// TestExpiredResultsAreNotSent checks that a connection is free as soon as the calls of a burst have ended.
+func TestExpiredResultsAreNotSent(t *testing.T) {
+	onSlowPaths(t, func(t *testing.T, _ *congestion, c *mpreg.Client) {
+		for _, size := range []int{50_000, 250_000} {
+			for _, canceled := range []bool{false, true} {
+				get := func() error {
+					ctx, cancel := context.WithCancel(t.Context())
+					defer cancel()
+					caller := c.With(mpreg.Timeout(2 * time.Second))
+					if canceled {
+						caller = c
+						defer time.AfterFunc(2*time.Second, cancel).Stop()
+					}
+					_, err := caller.Call(ctx, "get", size)
+					return err
+				}
+				if len(offerLoad(3*slowRate/size, 4, get)) == 0 {
+					t.Fatal("the burst did not congest the connection")
+				}
+				if failures := offerLoad(slowRate/size/2, 3, get); len(failures) > 0 {
+					t.Errorf("%d bytes, canceled %t: after the burst, %d calls failed: %v", size, canceled, len(failures), failures[0])
+				}
+			}
+		}
+	})
+}
+
+// TestExpiredRequestsAreNotSent checks that a request that has waited either runs with its caller's deadline, or not at all
+// and is reported so.
+func TestExpiredRequestsAreNotSent(t *testing.T) {
+	onSlowPaths(t, func(t *testing.T, f *congestion, c *mpreg.Client) {
+		for _, size := range []int{3000, 50_000, 250_000} {
+			f.puts.Store(0)
+			calls := 3 * slowRate / size
+			failures := offerLoad(calls, 2, func() error {
+				ctx, cancel := context.WithTimeout(t.Context(), 2*time.Second)
+				defer cancel()
+				deadline, _ := ctx.Deadline()
+				_, err := c.Call(ctx, "put", make([]byte, size), deadline)
+				return err
+			})
+			mayHaveRun := 2 * calls
+			for _, err := range failures {
+				if !errors.Is(err, context.DeadlineExceeded) {
+					t.Fatal(err)
+				}
+				if testkit.AsError(t, err).Executed == mpreg.ExecutedNo {
+					mayHaveRun--
+				}
+			}
+			testkit.Pass(time.Minute)
+			if puts := int(f.puts.Load()); puts > mayHaveRun || puts > 2*calls*3/4 || f.late.Load() > 0 {
+				t.Errorf("%d bytes: of %d calls, %d ran, %d may have run, and %d had a later deadline than their caller",
+					size, 2*calls, puts, mayHaveRun, f.late.Load())
+			}
+		}
+	})
+}
+
+func TestWithdrawnRequestIsNotExecuted(t *testing.T) {
+	onSlowPaths(t, func(t *testing.T, f *congestion, c *mpreg.Client) {
+		ctx, cancel := context.WithCancel(t.Context())
+		upload := testkit.Later(func() (mpreg.Value, error) { return c.Call(ctx, "sink", endlessBytes(60_000)) })
+		testkit.Pass(time.Second + time.Millisecond)
+		// A relay withdraws the request at the same time, and its client cannot know that.
+		_, err := c.With(mpreg.Timeout(time.Millisecond)).Call(ctx, "put", []byte{}, time.Now())
+		if e := testkit.AsError(t, err); e.Code != mpreg.DeadlineExceeded || e.Executed != mpreg.ExecutedNo && t.Name() == "TestWithdrawnRequestIsNotExecuted/direct" {
+			t.Errorf("got %v, executed: %v", err, e.Executed)
+		}
+		cancel()
+		<-upload
+		if testkit.Pass(time.Minute); f.puts.Load() > 0 {
+			t.Error("the function ran")
+		}
+	})
+}
+
+func integers(n int) iter.Seq2[int, error] {
+	return func(yield func(int, error) bool) {
+		for i := 0; i < n && yield(i, nil); i++ {
+		}
+	}
+}
+
+// TestStreamsFillDistantConnections sends in 40 round trips what the first windows would allow in 150 or more. The stream
+// passes a relay, in both directions.
+func TestStreamsFillDistantConnections(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const roundTrip, items = 100 * time.Millisecond, 40_000
+		cluster := mpregtest.NewCluster(t, 2, mpregtest.Latency(roundTrip/2), mpregtest.Setup(func(i int, s *mpreg.Server) error {
+			if i == 0 {
+				return nil
+			}
+			return s.Register("repeat", func(in iter.Seq2[int, error]) iter.Seq2[int, error] { return in })
+		}))
+		n := 0
+		for i, err := range mpreg.Stream[int](t.Context(), cluster.Node(0).Client(mpreg.Timeout(40*roundTrip)), "repeat", integers(items)) {
+			if err != nil || i != n {
+				t.Fatalf("item %d: got %d, %v", n, i, err)
+			}
+			n++
+		}
+		if n != items {
+			t.Errorf("got %d items", n)
+		}
+	})
+}
+
+// TestRelayWindowCountsTowardMemory pauses a fast reader, whose own window is 16 MiB. The relay has 1 MiB, and as much more
+// as a quarter of its limit allows.
+func TestRelayWindowCountsTowardMemory(t *testing.T) {
+	const item = 50_000
+	for limit, relayWindow := range map[int64]int64{4 << 20: 1 << 20, 1 << 30: 16 << 20} {
+		synctest.Test(t, func(t *testing.T) {
+			var produced atomic.Int64
+			cluster := mpregtest.NewCluster(t, 2, mpregtest.Latency(50*time.Millisecond),
+				mpregtest.Config(func(_ int, cfg *mpreg.Config) { cfg.MaxInFlightBytes = limit }))
+			cluster.Node(1).Server().MustRegister("feed", func() iter.Seq2[[]byte, error] {
+				return func(yield func([]byte, error) bool) {
+					for data := make([]byte, item); yield(data, nil); {
+						produced.Add(item)
+					}
+				}
+			})
+			cluster.WaitConverged()
+			var read int64
+			for _, err := range cluster.Node(0).Client(mpreg.WithCodec(codec.CBOR{})).Stream(t.Context(), "feed") {
+				testkit.Must(t, err)
+				if read += item; read < 60<<20 {
+					continue
+				}
+				testkit.Pass(10 * time.Second)
+				if ahead := produced.Load() - read; ahead > 17<<20+relayWindow || ahead < relayWindow*3/4 {
+					t.Errorf("with a limit of %d bytes, the producer is %d bytes ahead", limit, ahead)
+				}
+				t.Log(produced.Load() - read)
+				break
+			}
+		})
+	}
+}
