@@ -45,7 +45,7 @@ func (l *itemList) add(v codec.Value) error {
 		l.data = append(l.data, data...)
 		l.size = int64(len(l.data) - maxCBORHead)
 	default:
-		l.values = append(l.values, v)
+		l.values = append(l.values, Retain(v))
 		l.size += int64(len(data)) + valueSize
 	}
 	l.count++

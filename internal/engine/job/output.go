@@ -12,6 +12,7 @@ import (
 // A Receiver takes what a request sends before its response. Its methods may be called concurrently.
 type Receiver interface {
 	// Item delivers a stream item and may block. An error means that the caller accepts no more items.
+	// v is valid only until Item returns; see [gofunc.Retain].
 	Item(ctx context.Context, command string, seq int64, v codec.Value) error
 	// Event delivers a progress event, if the request asked for events.
 	Event(e *wire.Event)
