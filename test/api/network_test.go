@@ -249,36 +249,33 @@ func TestStreamsFillDistantConnections(t *testing.T) {
 	})
 }
 
-// TestRelayWindowCountsTowardMemory pauses a fast reader, whose own window is 16 MiB. The relay has 1 MiB, and as much more
-// as a quarter of its limit allows.
-func TestRelayWindowCountsTowardMemory(t *testing.T) {
-	const item = 50_000
-	for limit, relayWindow := range map[int64]int64{4 << 20: 1 << 20, 1 << 30: 16 << 20} {
-		synctest.Test(t, func(t *testing.T) {
-			var produced atomic.Int64
-			cluster := mpregtest.NewCluster(t, 2, mpregtest.Latency(50*time.Millisecond),
-				mpregtest.Config(func(_ int, cfg *mpreg.Config) { cfg.MaxInFlightBytes = limit }))
-			cluster.Node(1).Server().MustRegister("feed", func() iter.Seq2[[]byte, error] {
-				return func(yield func([]byte, error) bool) {
-					for data := make([]byte, item); yield(data, nil); {
-						produced.Add(item)
-					}
+// TestRelayedItemsCountTowardMemory pauses streams whose items wait at a relay, which then has no memory for another request.
+func TestRelayedItemsCountTowardMemory(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		cluster := mpregtest.NewCluster(t, 2, mpregtest.Config(func(_ int, cfg *mpreg.Config) { cfg.MaxInFlightBytes = 8 << 20 }))
+		new(congestion).register(cluster.Node(1).Server())
+		cluster.WaitConverged()
+		c := cluster.Node(0).Client(mpreg.WithCodec(codec.CBOR{}))
+		ctx, cancel := context.WithCancel(t.Context())
+		var streams sync.WaitGroup
+		for range 4 {
+			streams.Go(func() {
+				for range c.Stream(ctx, "feed", 20_000) {
+					<-ctx.Done()
 				}
 			})
-			cluster.WaitConverged()
-			var read int64
-			for _, err := range cluster.Node(0).Client(mpreg.WithCodec(codec.CBOR{})).Stream(t.Context(), "feed") {
-				testkit.Must(t, err)
-				if read += item; read < 60<<20 {
-					continue
-				}
-				testkit.Pass(10 * time.Second)
-				if ahead := produced.Load() - read; ahead > 17<<20+relayWindow || ahead < relayWindow*3/4 {
-					t.Errorf("with a limit of %d bytes, the producer is %d bytes ahead", limit, ahead)
-				}
-				t.Log(produced.Load() - read)
-				break
-			}
-		})
-	}
+			testkit.Pass(time.Second)
+		}
+		put := func() error {
+			_, err := c.Call(t.Context(), "put", make([]byte, 1<<20), time.Now())
+			return err
+		}
+		if e := testkit.AsError(t, put()); e.Code != mpreg.ResourceExhausted || e.Node != "node-0" {
+			t.Errorf("beside the paused streams: %v", e)
+		}
+		cancel()
+		streams.Wait()
+		testkit.Pass(time.Second)
+		testkit.Must(t, put())
+	})
 }
