@@ -16,6 +16,10 @@ func TestMain(m *testing.M) {
 		main() // a test has started this process
 		return
 	}
+	// With the race detector, each child process would otherwise wait a second before it exits.
+	if err := os.Setenv("GORACE", os.Getenv("GORACE")+" atexit_sleep_ms=0"); err != nil {
+		panic(err)
+	}
 	goleak.VerifyTestMain(m)
 }
 
