@@ -22,7 +22,7 @@ const linkQueue = 100 * time.Millisecond
 
 func (l link) String() string { return fmt.Sprintf("%d ms", l.roundTrip.Milliseconds()) }
 
-func (l link) bytesPerSecond() int { return l.megabits * 1e6 / 8 }
+func (l link) bytesPerSecond() int { return l.megabits * (1e6 / 8) }
 
 // mtu returns the size of a full packet. Fast links have jumbo frames, because the emulator takes its
 // CPU time from the contenders.
