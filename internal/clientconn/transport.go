@@ -28,5 +28,4 @@ type RoundTrip struct {
 	Receiver   rpc.Receiver // receives stream items and events; may be nil
 	Idempotent bool         // the request may safely run twice
 	AnyNode    bool         // any node can respond for the whole cluster
-	Pinned     bool         // set on failure: the link may still read the request's arguments
 }
