@@ -22,7 +22,8 @@ func Accept(w http.ResponseWriter, r *http.Request, cfg Config, checkOrigin func
 	upgrader := websocket.Upgrader{
 		HandshakeTimeout:  max(cfg.WriteTimeout, 0),
 		ReadBufferSize:    libraryReadBuffer,
-		WriteBufferSize:   cfg.acceptBuffer(protocol),
+		WriteBufferSize:   frameBuffer,
+		WriteBufferPool:   &frameBuffers,
 		EnableCompression: cfg.Compression,
 		CheckOrigin:       checkOrigin,
 		Error:             rejectUpgrade,

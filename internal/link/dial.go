@@ -81,11 +81,6 @@ func (o *DialOptions) addresses(ctx context.Context, rawURL string) ([]string, e
 	return addresses, err
 }
 
-// dialBuffers pools the write buffers of links dialed by nodes, most of which are idle. A
-// client keeps the buffer of its single link, because pooling costs an allocation per
-// write.
-var dialBuffers sync.Pool
-
 // dialAt is Dial for one address of the host.
 func dialAt(ctx context.Context, url, address string, opts DialOptions, cfg Config) (*Link, error) {
 	cfg = cfg.withDefaults()
@@ -95,12 +90,10 @@ func dialAt(ctx context.Context, url, address string, opts DialOptions, cfg Conf
 		NetDialContext:    d.open,
 		NetDialTLSContext: d.openTLS,
 		ReadBufferSize:    libraryReadBuffer,
-		WriteBufferSize:   cfg.dialBuffer(),
+		WriteBufferSize:   frameBuffer,
+		WriteBufferPool:   &frameBuffers,
 		Subprotocols:      cfg.protocols(),
 		EnableCompression: cfg.Compression,
-	}
-	if cfg.Framed != "" && !cfg.CallerReads {
-		dialer.WriteBufferPool = &dialBuffers
 	}
 	ws, resp, err := dialer.DialContext(ctx, url, opts.Header)
 	if d.unwatch != nil && !d.unwatch() && err == nil {

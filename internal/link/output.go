@@ -25,6 +25,20 @@ const maxPooledOutput = 4 * flushBytes
 
 var outputBuffers = sync.Pool{New: func() any { return new([]byte) }}
 
+func getOutputBuffer() *[]byte {
+	buf, _ := outputBuffers.Get().(*[]byte)
+	return buf
+}
+
+// putOutputBuffer recycles buf, which may be nil.
+func putOutputBuffer(buf *[]byte) {
+	if buf != nil && cap(*buf) <= maxPooledOutput {
+		poison.Bytes(*buf)
+		*buf = (*buf)[:0]
+		outputBuffers.Put(buf)
+	}
+}
+
 // output is the data of one socket write, as websocket frames. The link encodes them itself, because the websocket
 // library would copy each message twice more and keep a buffer for every connection.
 type output struct {
@@ -49,7 +63,7 @@ func (o *output) len() int {
 
 func (o *output) bytes() []byte {
 	if o.buf == nil {
-		o.buf, _ = outputBuffers.Get().(*[]byte)
+		o.buf = getOutputBuffer()
 	}
 	return *o.buf
 }
@@ -158,11 +172,7 @@ func (o *output) take() output {
 
 // release recycles the memory of an output that was taken.
 func (o *output) release() {
-	if o.buf != nil && cap(*o.buf) <= maxPooledOutput {
-		poison.Bytes(*o.buf)
-		*o.buf = (*o.buf)[:0]
-		outputBuffers.Put(o.buf)
-	}
+	putOutputBuffer(o.buf)
 	*o = output{}
 }
 
