@@ -267,7 +267,7 @@ func TestRelayedItemsCountTowardMemory(t *testing.T) {
 			testkit.Pass(time.Second)
 		}
 		put := func() error {
-			_, err := c.Call(t.Context(), "put", make([]byte, 1<<20), time.Now())
+			_, err := c.Call(t.Context(), "put", make([]byte, 4<<20), time.Now())
 			return err
 		}
 		if e := testkit.AsError(t, put()); e.Code != mpreg.ResourceExhausted || e.Node != "node-0" {
