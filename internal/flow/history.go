@@ -1,6 +1,7 @@
 package flow
 
 import (
+	"cmp"
 	"slices"
 	"sync"
 	"time"
@@ -19,10 +20,11 @@ type Estimate struct {
 }
 
 // History passes the window of a stream that has completed to the next stream of the same function on the same
-// connection. The zero value is empty. It is safe for concurrent use.
+// connection, and the round trip to all later ones. The zero value is empty. It is safe for concurrent use.
 type History struct {
-	mu      sync.Mutex
-	records []record // oldest first
+	mu        sync.Mutex
+	records   []record      // oldest first
+	roundTrip time.Duration // the shortest that a stream has measured; 0 if none has
 }
 
 type record struct {
@@ -38,13 +40,16 @@ func (h *History) Put(function string, e Estimate) {
 	}
 	h.mu.Lock()
 	defer h.mu.Unlock()
+	if e.roundTrip > 0 {
+		h.roundTrip = min(e.roundTrip, cmp.Or(h.roundTrip, maxRoundTrip))
+	}
 	if len(h.records) == maxHistory {
 		h.records = slices.Delete(h.records, 0, 1)
 	}
 	h.records = append(h.records, record{function, e, time.Now()})
 }
 
-// Take removes and returns a recent estimate for the function. Each goes to one stream only, so that a single fast
+// Take removes and returns a recent estimate for the function. Its window goes to one stream only, so that a single fast
 // reader does not give large windows to many slow ones.
 func (h *History) Take(function string) Estimate {
 	h.mu.Lock()
@@ -55,5 +60,5 @@ func (h *History) Take(function string) Estimate {
 			return r.estimate
 		}
 	}
-	return Estimate{}
+	return Estimate{roundTrip: h.roundTrip}
 }

@@ -63,9 +63,9 @@ func (q *Queue[T]) Open(from Estimate) Amount {
 		return Amount{}
 	}
 	q.settle(q.cfg.Initial)
-	if from != (Estimate{}) && !q.cfg.Fixed {
+	q.window.roundTrip.known = from.roundTrip
+	if from.size != (Amount{}) && !q.cfg.Fixed {
 		q.grow(from.size)
-		q.window.roundTrip.known = from.roundTrip
 	}
 	q.window.credit = q.window.size
 	return q.window.size
@@ -129,7 +129,7 @@ func (q *Queue[T]) consumeHeld(idle bool) (grant Amount) {
 	}
 	switch {
 	case idle && w.wanted != (Amount{}):
-		q.grow(w.wanted)
+		q.grow(w.nextSize())
 		w.wanted = Amount{}
 	case due, idle && q.cfg.Fixed && w.consumed.Items > 0:
 	default:

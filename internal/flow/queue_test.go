@@ -338,6 +338,9 @@ func TestHistory(t *testing.T) {
 		h.Put("rows", learned)
 		pass(t.Context(), historyTTL)
 		check("later", open("rows", Config{}), Results)
+		if got := h.Take("tokens").roundTrip; got != learned.roundTrip {
+			t.Errorf("round trip %v, want %v", got, learned.roundTrip)
+		}
 		for range 2 * maxHistory {
 			h.Put("rows", learned)
 		}

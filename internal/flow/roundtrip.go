@@ -45,6 +45,11 @@ func (r *roundTrip) arrive(item, limits Amount) {
 	}
 }
 
+// senderStalled reports whether the sender has used all its credit, and no item shows that it has received more.
+func (r *roundTrip) senderStalled(limits Amount) bool {
+	return !r.grantedAt.IsZero() && !r.earlier.allows(limits)
+}
+
 func (r *roundTrip) end() {
 	now := time.Now()
 	usualGap := r.exhaustedAt.Sub(r.grantedAt) / time.Duration(max(r.items, 1))

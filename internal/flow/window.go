@@ -8,7 +8,10 @@ import "time"
 // A slow reader, a slow producer and a saturated network all take long, so none of them makes it grow.
 const (
 	refillsPerWindow = 4
-	maxGrowth        = 8 // per refill
+
+	// A short burst overstates the rate, so a window grows in steps. They are larger if the sender has run out of credit.
+	maxGrowth        = 4
+	maxStalledGrowth = 64
 )
 
 // maxLocal limits a window until its round trip is known to exceed minRoundTrip. More would only outgrow the CPU's cache.
@@ -86,12 +89,20 @@ func (w *window) assess() {
 	}
 }
 
+// nextSize returns the size to grow to, now that the reader has run out of items.
+func (w *window) nextSize() Amount {
+	if w.roundTrip.senderStalled(w.initial) {
+		return w.wanted
+	}
+	return Amount{min(w.wanted.Items, maxGrowth*w.size.Items), min(w.wanted.Bytes, maxGrowth*w.size.Bytes)}
+}
+
 // resize returns the new size of one part of a window, of which consumed was used in the given number of round trips.
 func resize(size, consumed int64, roundTrips float64, least, most int64) int64 {
 	lasts := roundTrips * float64(size) / float64(max(consumed, 1))
 	switch {
 	case lasts < 2 && due(consumed, size) && size < most:
-		return min(int64(float64(size)*min(4/lasts, maxGrowth)), most)
+		return min(int64(float64(size)*min(4/lasts, maxStalledGrowth)), most)
 	case lasts > 16:
 		return max(size/2, least)
 	}

@@ -41,7 +41,7 @@ func TestStreamGrantsCredit(t *testing.T) {
 		features []string
 		want     []string
 	}{
-		"adaptive": {[]string{wire.FeatureWindow}, []string{"credit 16 16", "credit 16 16", "credit 451 3"}},
+		"adaptive": {[]string{wire.FeatureWindow}, []string{"credit 16 16", "credit 16 16", "credit 195 3"}},
 		"fixed":    {nil, []string{"credit 16 16", "credit 16 16", "credit 3 3"}},
 	} {
 		t.Run(name, func(t *testing.T) {
