@@ -120,7 +120,8 @@ func TestAppendAttached(t *testing.T) {
 		},
 		{
 			func(v codec.Value, limit int64) ([]byte, error) {
-				return wire.AppendAttachedItem([]byte("x"), "1", "a", 0, v, limit)
+				s := wire.ItemStream{U: "1", Command: "a", MaxBytes: limit, Attach: true}
+				return s.Append([]byte("x"), 0, v)
 			},
 			withAttachments(`{"role":"rpc-item","u":"1","name":"a","n":0,"item":null,"cbor":[["/item",3]]}`, "\x42\x01\x02"),
 		},

@@ -67,7 +67,7 @@ func TestValuesCannotInjectFields(t *testing.T) {
 			"a level": func() ([]byte, error) {
 				return wire.AppendResponse(nil, &wire.Response{U: "1", Intermediate: []wire.Level{{Results: wire.Results{"c": bad}}}}, 0)
 			},
-			"an item": func() ([]byte, error) { return wire.AppendItem(nil, "1", "c", 0, bad, 0) },
+			"an item": func() ([]byte, error) { return (&wire.ItemStream{U: "1", Command: "c"}).Append(nil, 0, bad) },
 		} {
 			message, err := appendTo()
 			if err == nil {

@@ -58,15 +58,19 @@ func TestAppendEventVectors(t *testing.T) {
 func TestAppendItemLimit(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		u, name, item := names.Draw(t, "u"), names.Draw(t, "name"), values.Draw(t, "item")
-		whole, err := wire.AppendItem(nil, u, name, 7, item, 0)
+		s := wire.ItemStream{U: u, Command: name, WindowBytes: 1 << 20}
+		n := rapid.Int64Range(0, 1).Draw(t, "n")
+		whole, err := s.Append(nil, n, item)
 		if err != nil {
 			t.Fatal(err)
 		}
 		size := int64(len(whole))
-		if got, err := wire.AppendItem([]byte("kept"), u, name, 7, item, size); err != nil || string(got) != "kept"+string(whole) {
+		s.MaxBytes = size
+		if got, err := s.Append([]byte("kept"), n, item); err != nil || string(got) != "kept"+string(whole) {
 			t.Fatalf("%v\n got %s\nwant %s", err, got, whole)
 		}
-		_, err = wire.AppendItem([]byte("kept"), u, name, 7, item, size-1)
+		s.MaxBytes = size - 1
+		_, err = s.Append([]byte("kept"), n, item)
 		e, ok := err.(*rpcerr.Error)
 		if !ok || e.Code != rpcerr.ResourceExhausted {
 			t.Fatalf("got %v", err)
@@ -79,7 +83,8 @@ func TestAppendItemLimit(t *testing.T) {
 
 // An item in another codec is converted to JSON. If that fails, the error names the command.
 func TestAppendItemCodecs(t *testing.T) {
-	got, err := wire.AppendItem(nil, "1", "c", 0, codec.Raw(codec.CBOR{}, []byte{0x82, 0x01, 0xf9, 0x3c, 0x00}), 0)
+	s := wire.ItemStream{U: "1", Command: "c"}
+	got, err := s.Append(nil, 0, codec.Raw(codec.CBOR{}, []byte{0x82, 0x01, 0xf9, 0x3c, 0x00}))
 	if want := `{"role":"rpc-item","u":"1","name":"c","n":0,"item":[1,1.0]}`; err != nil || string(got) != want {
 		t.Errorf("%v\n got %s\nwant %s", err, got, want)
 	}
@@ -88,7 +93,7 @@ func TestAppendItemCodecs(t *testing.T) {
 		t.Fatal(err)
 	}
 	for says, v := range map[string]codec.Value{"cannot encode stream item as JSON": nan, "held by another node": someLease.Value()} {
-		_, err := wire.AppendItem(nil, "1", "c", 0, v, 0)
+		_, err := s.Append(nil, 0, v)
 		if e := wireError(t, err); e.Code != rpcerr.Internal || !strings.Contains(e.Message, says) || e.Command != "c" {
 			t.Errorf("got %v, %v", e, e.Details)
 		}

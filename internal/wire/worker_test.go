@@ -156,6 +156,42 @@ func TestWorkerCallVectors(t *testing.T) {
 	})
 }
 
+// Only the timeout changes, even if arguments, attachments, headers and claims have its key.
+func TestSetWorkerCallTimeout(t *testing.T) {
+	const key = `,"timeout_ms":`
+	attached, err := codec.Encode(codec.CBOR{}, key+"7,")
+	if err != nil {
+		t.Fatal(err)
+	}
+	decoys := map[string]string{"a": key + "7,", "timeout_ms": "7"}
+	for _, test := range []struct {
+		before, left time.Duration
+		old, want    string
+	}{
+		{1234500 * time.Microsecond, 20 * time.Millisecond, "1234.5", "20    "},
+		{1234500 * time.Microsecond, 987654321, "1234.5", "987.65"},
+		{1234500 * time.Microsecond, -time.Second, "1234.5", "0.001 "},
+		{time.Second, 999900 * time.Microsecond, "1000", "999 "},
+		{100 * time.Millisecond, 0, "100", "0.1"},
+		{10 * time.Millisecond, 0, "10", "1 "},
+	} {
+		for _, attach := range []bool{false, true} {
+			message, err := wire.AppendWorkerCall(nil, &wire.WorkerCall{
+				U: "w1", Function: "f", Args: []codec.Value{raw(`{"a":1` + key + `7,"b":1}`), attached}, Attach: attach,
+				Timeout: test.before, Headers: decoys, Caller: &wire.Caller{Claims: decoys},
+			})
+			if err != nil {
+				t.Fatal(err)
+			}
+			want := strings.Replace(string(message), key+test.old+",", key+test.want+",", 1)
+			wire.SetWorkerCallTimeout(message, test.left)
+			if string(message) != want {
+				t.Errorf("%v of %v:\n got %q\nwant %q", test.left, test.before, message, want)
+			}
+		}
+	}
+}
+
 func TestWorkerCallTranscodes(t *testing.T) {
 	in, err := codec.Encode(codec.CBOR{}, []any{int64(1), "x"})
 	if err != nil {

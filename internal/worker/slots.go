@@ -29,7 +29,7 @@ func (w *Worker) expectCall() (ticket uint64) {
 	return w.lastTicket
 }
 
-// callSent records that a call is in the link's queue, or will never be.
+// callSent records that a call has been sent, so that no message can overtake it, or never will be.
 func (w *Worker) callSent(ticket uint64) {
 	var ready []func()
 	w.mu.Lock()
@@ -48,7 +48,7 @@ func (w *Worker) callSent(ticket uint64) {
 	}
 }
 
-// AfterSent calls done once every call that has a slot now is in the link's queue. After [Pool.Unregister],
+// AfterSent calls done once every call that has a slot now has been sent. After [Pool.Unregister],
 // a message that done sends therefore follows the last call of those functions. done must not block.
 func (w *Worker) AfterSent(done func()) {
 	w.mu.Lock()
