@@ -102,7 +102,7 @@ func (c *conn) next(limit int64) (first byte, payload []byte, ok bool) {
 	in.from = from + size
 	payload = in.buf[from:in.from:in.from]
 	if in.masked {
-		unmask(payload, in.buf[from-4:from])
+		mask(payload, in.buf[from-4:from])
 	}
 	return first, payload, true
 }

@@ -21,6 +21,8 @@
 // an inline task is slow, and a lone caller can read its own response with
 // [Link.ReadUntil].
 //
+// A link borrows its read buffers from pools, and holds none while it waits for input.
+//
 // # Writing
 //
 // There is no permanent write goroutine. [Link.Send] and [Link.SendParts] write what the

@@ -26,7 +26,7 @@ func (l *Link) readMasked() (payload []byte, ok bool) {
 		return nil, false
 	}
 	size, key := int(binary.BigEndian.Uint16(head[2:])), [4]byte(head[4:])
-	if size < frameBuffer || wire.FrameKind(head[maskedHeader+kindAt]^key[kindAt]) == wire.KindChunk {
+	if maskedHeader+size <= maxInputBuffer || wire.FrameKind(head[maskedHeader+kindAt]^key[kindAt]) == wire.KindChunk {
 		return nil, false
 	}
 	payload = l.reader.buf.start(size)

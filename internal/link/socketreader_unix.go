@@ -51,12 +51,11 @@ func (r *socketReader) read() (int, error) {
 func (r *socketReader) tryRead(fd uintptr) bool {
 	for {
 		r.n, r.err = syscall.Read(int(fd), r.into.reserve(1))
-		switch r.err { //nolint:errorlint // a system call returns a bare Errno
-		case syscall.EINTR:
-		case syscall.EAGAIN:
+		if errors.Is(r.err, syscall.EAGAIN) {
 			r.into.release()
 			return false
-		default:
+		}
+		if !errors.Is(r.err, syscall.EINTR) {
 			return true
 		}
 	}
