@@ -1805,11 +1805,13 @@ function checkCodec(codec, library) {
 
 const initialWindow = { items: 64, bytes: 1 << 20 };
 const maxWindow = { items: 128 << 10, bytes: 16 << 20 };
+const maxLocalWindow = { items: 8 << 10, bytes: 2 << 20 }; // until the round trip is known to exceed the minimum
 
 const refillsPerWindow = 4;
 const maxGrowth = 8; // per refill
 const minRoundTrip = 2; // ms; it also stands for the scheduling delays of a busy machine
 const maxRoundTrip = 1000;
+const pauseFactor = 4; // times the usual time between items is a pause
 
 /** One part of a window: its items or its bytes. The totals count from the start of the stream. */
 class Account {
@@ -1817,30 +1819,37 @@ class Account {
   arrived = 0;
   consumed = 0;
   #initial;
-  #limit;
   #size;
+  #wanted; // the size to grow to
   #refilled = 0; // consumed, at the last refill
 
-  constructor(part) {
-    this.#initial = initialWindow[part];
-    this.#limit = maxWindow[part];
-    this.#size = this.#initial;
-    this.granted = this.#initial;
+  constructor(initial) {
+    this.granted = initial;
+    this.#initial = initial;
+    this.#size = initial;
+    this.#wanted = initial;
   }
 
   get due() {
     return (this.consumed - this.#refilled) * refillsPerWindow >= this.#size;
   }
 
-  /** Adapts to the round trips that consumption has taken since the last refill. Reports whether it shrank. */
-  resize(roundTrips) {
-    const size = this.#size;
-    const lasts = (roundTrips * size) / Math.max(this.consumed - this.#refilled, 1);
-    if (lasts < 2 && this.due)
-      this.#size = Math.min(Math.floor(size * Math.min(4 / lasts, maxGrowth)), this.#limit);
-    else if (lasts > 16)
-      this.#size = Math.max(Math.floor(size / 2), this.#initial);
-    return this.#size < size;
+  get wantsMore() {
+    return this.#wanted > this.#size;
+  }
+
+  /** Shrinks or sets the wanted size, given the round trips that consumption has taken since the last refill. */
+  assess(roundTrips, limit) {
+    const lasts = (roundTrips * this.#size) / Math.max(this.consumed - this.#refilled, 1);
+    if (lasts > 16)
+      this.#size = Math.max(Math.floor(this.#size / 2), this.#initial);
+    this.#wanted = this.#size;
+    if (lasts < 2 && this.due && this.#size < limit)
+      this.#wanted = Math.min(Math.floor(this.#size * Math.min(4 / lasts, maxGrowth)), limit);
+  }
+
+  grow() {
+    this.#size = this.#wanted;
   }
 
   /** Returns the credit that fills the window. After the window has shrunk, there may be none. */
@@ -1853,42 +1862,44 @@ class Account {
 }
 
 /**
- * Measures the time from a grant to the first item that depends on it. That is a round trip if the sender was
- * waiting for the grant, and longer otherwise, so the shortest measurement counts.
+ * Measures the time from a grant to the first item that depends on it. If the items paused just before that one, the
+ * sender was waiting for the grant, and the time is a round trip. Otherwise it is only an upper bound.
  */
 class RoundTrip {
-  #openedAt = performance.now();
-  #firstItem; // the time until it arrived
-  #shortest = 0;
-  #latest = 0;
+  #known = 0;
   #running;
 
   get estimate() {
-    return Math.max(this.#shortest, minRoundTrip);
+    return Math.max(this.#known, minRoundTrip);
   }
 
-  /** Starts a measurement unless one is running. earlier is all credit before the grant. */
+  /** Starts a measurement unless one is running. */
   begin(earlier) {
-    this.#running ??= { grantedAt: performance.now(), earlier };
+    const now = performance.now();
+    this.#running ??= { earlier, grantedAt: now, exhaustedAt: now, items: 0 };
   }
 
-  /** Notes an item that follows so many items and bytes. */
-  arrive(items, bytes) {
-    this.#firstItem ??= performance.now() - this.#openedAt;
-    if (!this.#running)
+  arrive(itemsBefore, bytesBefore, size) {
+    const running = this.#running;
+    if (!running)
       return;
-    const { grantedAt, earlier } = this.#running;
-    if (items < earlier.items && bytes < earlier.bytes)
-      return;
-    this.#latest = Math.min(Math.max(performance.now() - grantedAt, minRoundTrip), maxRoundTrip);
-    // A reader that blocks the event loop delays every measurement, but not the first item.
-    this.#shortest = Math.min(this.#shortest || Math.max(this.#firstItem, minRoundTrip), this.#latest);
+    const itemsLeft = running.earlier.items - itemsBefore;
+    const bytesLeft = running.earlier.bytes - bytesBefore;
+    if (itemsLeft <= 0 || bytesLeft <= 0)
+      return this.#end(running);
+    running.items++;
+    if (itemsLeft === 1 || bytesLeft <= size)
+      running.exhaustedAt = performance.now();
+  }
+
+  #end({ grantedAt, exhaustedAt, items }) {
+    const now = performance.now();
+    const usualGap = (exhaustedAt - grantedAt) / Math.max(items, 1);
+    const paused = now - exhaustedAt > pauseFactor * usualGap;
+    const took = Math.min(now - grantedAt, maxRoundTrip);
+    if (paused || this.#known === 0 || took < this.#known)
+      this.#known = Math.max(took, minRoundTrip);
     this.#running = undefined;
-  }
-
-  /** Moves towards the latest measurement, or a path whose delay has risen would look like a slow producer. */
-  doubt() {
-    this.#shortest = Math.min(2 * this.#shortest, this.#latest);
   }
 }
 
@@ -1896,22 +1907,22 @@ class RoundTrip {
  * Sizes a stream's credit to the bandwidth-delay product.
  *
  * It is refilled whenever a quarter has been consumed, and the time that this took shows how long all of it lasts.
- * If that is less than two round trips, the reader would wait for its own credit, so the window grows to last four.
+ * If that is less than two round trips, the window grows to last four, as soon as the reader runs out of items.
  * If it is more than sixteen, the window halves. A slow reader, producer or network never makes it grow.
  */
 class StreamWindow {
   /** Set before the first item. An older node gets a fixed window, and counts no bytes. */
   adaptive = false;
-  #items = new Account("items");
-  #bytes = new Account("bytes");
+  #items = new Account(initialWindow.items);
+  #bytes = new Account(initialWindow.bytes);
   #roundTrip = new RoundTrip();
   #began; // when the reader got the first item after the last refill
 
   /** Counts an item of size bytes, and reports whether the sender had credit for it. */
   arrive(size) {
-    if (this.#items.arrived >= this.#items.granted || this.#bytes.arrived >= this.#bytes.granted)
+    if (!this.#hasCredit)
       return false;
-    this.#roundTrip.arrive(this.#items.arrived, this.#bytes.arrived);
+    this.#roundTrip.arrive(this.#items.arrived, this.#bytes.arrived, size);
     this.#items.arrived++;
     if (this.adaptive)
       this.#bytes.arrived += size;
@@ -1928,25 +1939,36 @@ class StreamWindow {
     this.#items.consumed++;
     if (this.adaptive)
       this.#bytes.consumed += size;
-    if (!this.#items.due && !this.#bytes.due)
-      return undefined;
-    if (this.adaptive && this.#began !== undefined)
-      this.#resize(performance.now() - this.#began);
+    const due = this.#items.due || this.#bytes.due;
+    if (due && this.adaptive && this.#began !== undefined)
+      this.#assess(performance.now() - this.#began);
+    const idle = this.#items.consumed === this.#items.arrived;
+    const grows = idle && (this.#items.wantsMore || this.#bytes.wantsMore);
+    if (grows) {
+      this.#items.grow();
+      this.#bytes.grow();
+    }
+    return due || grows ? this.#refill() : undefined;
+  }
+
+  get #hasCredit() {
+    return this.#items.arrived < this.#items.granted && this.#bytes.arrived < this.#bytes.granted;
+  }
+
+  #assess(elapsed) {
+    const roundTrip = this.#roundTrip.estimate;
+    const limit = roundTrip > minRoundTrip ? maxWindow : maxLocalWindow;
+    this.#items.assess(elapsed / roundTrip, limit.items);
+    this.#bytes.assess(elapsed / roundTrip, limit.bytes);
+  }
+
+  #refill() {
     this.#began = undefined;
     const earlier = { items: this.#items.granted, bytes: this.#bytes.granted };
     const grant = { items: this.#items.refill(), bytes: this.#bytes.refill() };
-    if (grant.items === 0 && grant.bytes === 0)
-      return undefined;
-    this.#roundTrip.begin(earlier);
-    return grant;
-  }
-
-  #resize(elapsed) {
-    const roundTrips = elapsed / this.#roundTrip.estimate;
-    const fewerItems = this.#items.resize(roundTrips);
-    const fewerBytes = this.#bytes.resize(roundTrips);
-    if (fewerItems || fewerBytes)
-      this.#roundTrip.doubt();
+    if (grant.items > 0 && grant.bytes > 0 && this.#hasCredit)
+      this.#roundTrip.begin(earlier); // otherwise the sender may need a later grant
+    return grant.items > 0 || grant.bytes > 0 ? grant : undefined;
   }
 }
 

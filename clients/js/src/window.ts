@@ -8,11 +8,13 @@ export interface Amount {
 
 export const initialWindow: Amount = { items: 64, bytes: 1 << 20 };
 const maxWindow: Amount = { items: 128 << 10, bytes: 16 << 20 };
+const maxLocalWindow: Amount = { items: 8 << 10, bytes: 2 << 20 }; // until the round trip is known to exceed the minimum
 
 const refillsPerWindow = 4;
 const maxGrowth = 8; // per refill
 const minRoundTrip = 2; // ms; it also stands for the scheduling delays of a busy machine
 const maxRoundTrip = 1000;
+const pauseFactor = 4; // times the usual time between items is a pause
 
 /** One part of a window: its items or its bytes. The totals count from the start of the stream. */
 class Account {
@@ -20,28 +22,35 @@ class Account {
   arrived = 0;
   consumed = 0;
   readonly #initial: number;
-  readonly #limit: number;
   #size: number;
+  #wanted: number; // the size to grow to
   #refilled = 0; // consumed, at the last refill
 
-  constructor(part: keyof Amount) {
-    this.#initial = initialWindow[part];
-    this.#limit = maxWindow[part];
-    this.#size = this.#initial;
-    this.granted = this.#initial;
+  constructor(initial: number) {
+    this.granted = initial;
+    this.#initial = initial;
+    this.#size = initial;
+    this.#wanted = initial;
   }
 
   get due(): boolean {
     return (this.consumed - this.#refilled) * refillsPerWindow >= this.#size;
   }
 
-  /** Adapts to the round trips that consumption has taken since the last refill. Reports whether it shrank. */
-  resize(roundTrips: number): boolean {
-    const size = this.#size;
-    const lasts = (roundTrips * size) / Math.max(this.consumed - this.#refilled, 1);
-    if (lasts < 2 && this.due) this.#size = Math.min(Math.floor(size * Math.min(4 / lasts, maxGrowth)), this.#limit);
-    else if (lasts > 16) this.#size = Math.max(Math.floor(size / 2), this.#initial);
-    return this.#size < size;
+  get wantsMore(): boolean {
+    return this.#wanted > this.#size;
+  }
+
+  /** Shrinks or sets the wanted size, given the round trips that consumption has taken since the last refill. */
+  assess(roundTrips: number, limit: number): void {
+    const lasts = (roundTrips * this.#size) / Math.max(this.consumed - this.#refilled, 1);
+    if (lasts > 16) this.#size = Math.max(Math.floor(this.#size / 2), this.#initial);
+    this.#wanted = this.#size;
+    if (lasts < 2 && this.due && this.#size < limit) this.#wanted = Math.min(Math.floor(this.#size * Math.min(4 / lasts, maxGrowth)), limit);
+  }
+
+  grow(): void {
+    this.#size = this.#wanted;
   }
 
   /** Returns the credit that fills the window. After the window has shrunk, there may be none. */
@@ -53,41 +62,48 @@ class Account {
   }
 }
 
+interface Measurement {
+  earlier: Amount; // all credit before the grant
+  grantedAt: number;
+  exhaustedAt: number; // when the last item arrived that the earlier credit allowed
+  items: number; // such items since the grant
+}
+
 /**
- * Measures the time from a grant to the first item that depends on it. That is a round trip if the sender was
- * waiting for the grant, and longer otherwise, so the shortest measurement counts.
+ * Measures the time from a grant to the first item that depends on it. If the items paused just before that one, the
+ * sender was waiting for the grant, and the time is a round trip. Otherwise it is only an upper bound.
  */
 class RoundTrip {
-  readonly #openedAt = performance.now();
-  #firstItem?: number; // the time until it arrived
-  #shortest = 0;
-  #latest = 0;
-  #running?: { grantedAt: number; earlier: Amount };
+  #known = 0;
+  #running?: Measurement;
 
   get estimate(): number {
-    return Math.max(this.#shortest, minRoundTrip);
+    return Math.max(this.#known, minRoundTrip);
   }
 
-  /** Starts a measurement unless one is running. earlier is all credit before the grant. */
+  /** Starts a measurement unless one is running. */
   begin(earlier: Amount): void {
-    this.#running ??= { grantedAt: performance.now(), earlier };
+    const now = performance.now();
+    this.#running ??= { earlier, grantedAt: now, exhaustedAt: now, items: 0 };
   }
 
-  /** Notes an item that follows so many items and bytes. */
-  arrive(items: number, bytes: number): void {
-    this.#firstItem ??= performance.now() - this.#openedAt;
-    if (!this.#running) return;
-    const { grantedAt, earlier } = this.#running;
-    if (items < earlier.items && bytes < earlier.bytes) return;
-    this.#latest = Math.min(Math.max(performance.now() - grantedAt, minRoundTrip), maxRoundTrip);
-    // A reader that blocks the event loop delays every measurement, but not the first item.
-    this.#shortest = Math.min(this.#shortest || Math.max(this.#firstItem, minRoundTrip), this.#latest);
+  arrive(itemsBefore: number, bytesBefore: number, size: number): void {
+    const running = this.#running;
+    if (!running) return;
+    const itemsLeft = running.earlier.items - itemsBefore;
+    const bytesLeft = running.earlier.bytes - bytesBefore;
+    if (itemsLeft <= 0 || bytesLeft <= 0) return this.#end(running);
+    running.items++;
+    if (itemsLeft === 1 || bytesLeft <= size) running.exhaustedAt = performance.now();
+  }
+
+  #end({ grantedAt, exhaustedAt, items }: Measurement): void {
+    const now = performance.now();
+    const usualGap = (exhaustedAt - grantedAt) / Math.max(items, 1);
+    const paused = now - exhaustedAt > pauseFactor * usualGap;
+    const took = Math.min(now - grantedAt, maxRoundTrip);
+    if (paused || this.#known === 0 || took < this.#known) this.#known = Math.max(took, minRoundTrip);
     this.#running = undefined;
-  }
-
-  /** Moves towards the latest measurement, or a path whose delay has risen would look like a slow producer. */
-  doubt(): void {
-    this.#shortest = Math.min(2 * this.#shortest, this.#latest);
   }
 }
 
@@ -95,21 +111,21 @@ class RoundTrip {
  * Sizes a stream's credit to the bandwidth-delay product.
  *
  * It is refilled whenever a quarter has been consumed, and the time that this took shows how long all of it lasts.
- * If that is less than two round trips, the reader would wait for its own credit, so the window grows to last four.
+ * If that is less than two round trips, the window grows to last four, as soon as the reader runs out of items.
  * If it is more than sixteen, the window halves. A slow reader, producer or network never makes it grow.
  */
 export class StreamWindow {
   /** Set before the first item. An older node gets a fixed window, and counts no bytes. */
   adaptive = false;
-  readonly #items = new Account("items");
-  readonly #bytes = new Account("bytes");
+  readonly #items = new Account(initialWindow.items);
+  readonly #bytes = new Account(initialWindow.bytes);
   readonly #roundTrip = new RoundTrip();
   #began?: number; // when the reader got the first item after the last refill
 
   /** Counts an item of size bytes, and reports whether the sender had credit for it. */
   arrive(size: number): boolean {
-    if (this.#items.arrived >= this.#items.granted || this.#bytes.arrived >= this.#bytes.granted) return false;
-    this.#roundTrip.arrive(this.#items.arrived, this.#bytes.arrived);
+    if (!this.#hasCredit) return false;
+    this.#roundTrip.arrive(this.#items.arrived, this.#bytes.arrived, size);
     this.#items.arrived++;
     if (this.adaptive) this.#bytes.arrived += size;
     return true;
@@ -124,20 +140,33 @@ export class StreamWindow {
   consume(size: number): Amount | undefined {
     this.#items.consumed++;
     if (this.adaptive) this.#bytes.consumed += size;
-    if (!this.#items.due && !this.#bytes.due) return undefined;
-    if (this.adaptive && this.#began !== undefined) this.#resize(performance.now() - this.#began);
+    const due = this.#items.due || this.#bytes.due;
+    if (due && this.adaptive && this.#began !== undefined) this.#assess(performance.now() - this.#began);
+    const idle = this.#items.consumed === this.#items.arrived;
+    const grows = idle && (this.#items.wantsMore || this.#bytes.wantsMore);
+    if (grows) {
+      this.#items.grow();
+      this.#bytes.grow();
+    }
+    return due || grows ? this.#refill() : undefined;
+  }
+
+  get #hasCredit(): boolean {
+    return this.#items.arrived < this.#items.granted && this.#bytes.arrived < this.#bytes.granted;
+  }
+
+  #assess(elapsed: number): void {
+    const roundTrip = this.#roundTrip.estimate;
+    const limit = roundTrip > minRoundTrip ? maxWindow : maxLocalWindow;
+    this.#items.assess(elapsed / roundTrip, limit.items);
+    this.#bytes.assess(elapsed / roundTrip, limit.bytes);
+  }
+
+  #refill(): Amount | undefined {
     this.#began = undefined;
     const earlier = { items: this.#items.granted, bytes: this.#bytes.granted };
     const grant = { items: this.#items.refill(), bytes: this.#bytes.refill() };
-    if (grant.items === 0 && grant.bytes === 0) return undefined;
-    this.#roundTrip.begin(earlier);
-    return grant;
-  }
-
-  #resize(elapsed: number): void {
-    const roundTrips = elapsed / this.#roundTrip.estimate;
-    const fewerItems = this.#items.resize(roundTrips);
-    const fewerBytes = this.#bytes.resize(roundTrips);
-    if (fewerItems || fewerBytes) this.#roundTrip.doubt();
+    if (grant.items > 0 && grant.bytes > 0 && this.#hasCredit) this.#roundTrip.begin(earlier); // otherwise the sender may need a later grant
+    return grant.items > 0 || grant.bytes > 0 ? grant : undefined;
   }
 }

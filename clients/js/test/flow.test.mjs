@@ -10,6 +10,8 @@ class Path {
   now = 0;
   acks = [];
   #sent = 0;
+  #waiting = 0;
+  #grants = [{ at: 0, n: 0 }]; // on their way, with the time of their effect
 
   static async open(t, { roundTrip, item = 0, adaptive = true }) {
     const path = Object.assign(new Path(), { roundTrip, item, adaptive });
@@ -24,58 +26,76 @@ class Path {
     return path;
   }
 
-  /** Sends a window of items and consumes them, each in the given time. Returns how many they were. */
-  async round(perItem = 0) {
-    const { credit, peer, request } = this;
-    this.now += this.roundTrip;
-    let count = 0;
-    for (; credit.items > 0 && credit.bytes > 0; count++) {
-      const n = this.#sent++;
-      const text = JSON.stringify({ role: "rpc-item", u: request.u, n, item: this.item, window_bytes: n === 0 && this.adaptive ? MiB : undefined });
-      credit.items--;
-      credit.bytes -= Buffer.byteLength(text);
-      peer.send(text);
-    }
-    await peer.sync();
+  /** Consumes items, each in the given time, and returns the most that were waiting. */
+  async read(count, perItem = 0) {
+    let most = 0;
     for (let i = 0; i < count; i++) {
+      while (this.#waiting === 0 || this.#grants[0]?.at <= this.now) await this.#deliver(this.#grants.shift());
+      most = Math.max(most, this.#waiting--);
       assert.equal((await this.next).value, this.item);
       this.now += perItem;
       this.next = this.stream.next();
+      this.next.catch(() => {}); // the client is closed at the end of the test
+      if (perItem > 0 || this.#waiting === 0) await this.#collectAcks();
     }
-    this.next.catch(() => {}); // the client is closed at the end of the test
+    return most;
+  }
+
+  async #deliver({ at, n, bytes = 0 }) {
+    const { credit, peer, request } = this;
+    const resume = Math.max(this.now, at);
+    this.now = at;
+    credit.items += n;
+    credit.bytes += bytes;
+    while (credit.items > 0 && credit.bytes > 0) {
+      const first = this.#sent === 0 && this.adaptive;
+      const text = JSON.stringify({ role: "rpc-item", u: request.u, n: this.#sent++, item: this.item, window_bytes: first ? MiB : undefined });
+      credit.items--;
+      credit.bytes -= Buffer.byteLength(text);
+      this.#waiting++;
+      peer.send(text);
+    }
     await peer.sync();
-    for (const ack of peer.values.splice(0)) {
+    this.now = resume;
+  }
+
+  async #collectAcks() {
+    await this.peer.sync();
+    for (const ack of this.peer.values.splice(0)) {
       this.acks.push(ack);
-      credit.items += ack.n;
-      credit.bytes += ack.bytes ?? 0;
+      this.#grants.push({ ...ack, at: this.now + this.roundTrip });
     }
-    return count;
   }
 }
 
 test("the window grows while the reader keeps up, and shrinks when it does not", async (t) => {
   const path = await Path.open(t, { roundTrip: 10 });
-  assert.deepEqual([await path.round(), await path.round(), await path.round(1000)], [64, 464, 3840]);
-  for (let i = 0; i < 12; i++) await path.round(1000);
-  assert.ok(path.credit.items <= 64);
+  assert.equal(await path.read(64), 64);
+  assert.equal(await path.read(100, 1000), 512);
+  await path.read(700, 1000);
+  assert.ok((await path.read(64, 1000)) <= 64);
 });
 
-test("a slow reader keeps the first window, even if it blocks the event loop", async (t) => {
-  const path = await Path.open(t, { roundTrip: 2 });
-  for (let i = 0; i < 5; i++) assert.equal(await path.round(1), 64);
+test("a slow reader keeps the first window", async (t) => {
+  const path = await Path.open(t, { roundTrip: 100 });
+  assert.equal(await path.read(256, 10), 64);
 });
 
-test("byte credit counts whole messages in UTF-8, and has a maximum", async (t) => {
+test("byte credit counts whole messages in UTF-8", async (t) => {
   const path = await Path.open(t, { roundTrip: 100, item: "é😀".repeat(50_000) });
-  assert.equal(await path.round(1000), 4);
-  assert.equal(path.credit.bytes, MiB);
-  for (let i = 0; i < 3; i++) await path.round();
-  assert.ok(path.credit.bytes > 12 * MiB && path.credit.bytes <= 16 * MiB, String(path.credit.bytes));
+  assert.equal(await path.read(4, 1000), 4);
+  const size = Buffer.byteLength(JSON.stringify({ role: "rpc-item", u: path.request.u, n: 1, item: path.item }));
+  assert.deepEqual(path.acks[1], { role: "ack", u: path.request.u, n: 1, bytes: size });
+});
+
+test("the window has a maximum", async (t) => {
+  const path = await Path.open(t, { roundTrip: 100, item: "x".repeat(MiB) });
+  assert.equal(await path.read(30), 16);
 });
 
 test("an older node gets a fixed window of items", async (t) => {
   const path = await Path.open(t, { roundTrip: 100, item: "x".repeat(20_000), adaptive: false });
-  assert.deepEqual([await path.round(), await path.round()], [64, 64]);
+  assert.equal(await path.read(128), 64);
   assert.deepEqual(path.acks, Array(8).fill({ role: "ack", u: path.request.u, n: 16 }));
 });
 

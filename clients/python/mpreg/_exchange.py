@@ -25,7 +25,7 @@ from ._errors import (
 from ._options import Options
 from ._pool import Pinned, Pool
 from ._values import encode, encode_request
-from ._window import WINDOW, WINDOW_BYTES, Grant, Window
+from ._window import WINDOW, WINDOW_BYTES, Amount, Window
 
 MIN_ATTEMPTS = 3  # in a rolling restart, the node that gets the retry may stop too
 MIN_CONNECTION_AGE = 1.0  # seconds with an overloaded node; if all are overloaded, reconnecting adds to the load
@@ -115,7 +115,7 @@ class Exchange:
                 backoff = random.uniform(0.5, 1) * min(0.02 * self._attempts**2, 1.0)
                 await asyncio.sleep(min(backoff, self._deadline - time.monotonic()))
 
-    def acknowledge(self, grant: Grant) -> None:
+    def acknowledge(self, grant: Amount) -> None:
         """Allows the node to send more stream items."""
         if self._attempt is not None:
             connection, pending = self._attempt

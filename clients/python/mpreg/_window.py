@@ -2,35 +2,37 @@
 
 from __future__ import annotations
 
-import math
+import dataclasses
 import time
 from typing import NamedTuple
 
-WINDOW = 64  # stream items that may be received but not consumed, until the reader has shown that it keeps up
-WINDOW_BYTES = 1 << 20
-MAX_ITEMS = 128 << 10
-MAX_BYTES = 16 << 20
 
-_REFILLS_PER_WINDOW = 4
-_MAX_GROWTH = 8  # per refill
-_MIN_ROUND_TRIP = 0.002  # seconds; it also stands for the scheduling delays of a busy machine
-_MAX_ROUND_TRIP = 1.0
-
-
-class Grant(NamedTuple):
-    """Credit for the sender, which may send an item while it has any of both kinds left."""
+class Amount(NamedTuple):
+    """A number of items and their total size. A sender may send an item while it has credit of both kinds left."""
 
     items: int
     bytes: int
 
 
+WINDOW = 64  # stream items that may be received but not consumed, until the reader has shown that it keeps up
+WINDOW_BYTES = 1 << 20
+_MAX = Amount(128 << 10, 16 << 20)
+_MAX_LOCAL = Amount(8 << 10, 2 << 20)  # until the round trip is known to exceed the minimum
+
+_REFILLS_PER_WINDOW = 4
+_MAX_GROWTH = 8  # per refill
+_MIN_ROUND_TRIP = 0.002  # seconds; it also stands for the scheduling delays of a busy machine
+_MAX_ROUND_TRIP = 1.0
+_PAUSE_FACTOR = 4  # times the usual time between items is a pause
+
+
 class _Account:
     """One part of a window: its items or its bytes. The totals count from the start of the stream."""
 
-    def __init__(self, initial: int, limit: int) -> None:
+    def __init__(self, initial: int) -> None:
         self._initial = initial
-        self._limit = limit
         self.size = initial
+        self.wanted = initial  # the size to grow to
         self.granted = initial
         self.arrived = 0
         self.consumed = 0
@@ -39,15 +41,14 @@ class _Account:
     def due(self) -> bool:
         return (self.consumed - self._refilled) * _REFILLS_PER_WINDOW >= self.size
 
-    def resize(self, round_trips: float) -> bool:
-        """Adapts to the round trips that consumption has taken since the last refill. Reports whether it shrank."""
-        size = self.size
-        lasts = round_trips * size / max(self.consumed - self._refilled, 1)
-        if lasts < 2 and self.due():
-            self.size = min(int(size * 4 / max(lasts, 4 / _MAX_GROWTH)), self._limit)
-        elif lasts > 16:
-            self.size = max(size // 2, self._initial)
-        return self.size < size
+    def assess(self, round_trips: float, limit: int) -> None:
+        """Shrinks or sets wanted, given the round trips that consumption has taken since the last refill."""
+        lasts = round_trips * self.size / max(self.consumed - self._refilled, 1)
+        if lasts > 16:
+            self.size = max(self.size // 2, self._initial)
+        self.wanted = self.size
+        if lasts < 2 and self.due() and self.size < limit:
+            self.wanted = min(int(self.size * 4 / max(lasts, 4 / _MAX_GROWTH)), limit)
 
     def refill(self) -> int:
         """Returns the credit that fills the window. After the window has shrunk, there may be none."""
@@ -57,68 +58,79 @@ class _Account:
         return grant
 
 
+@dataclasses.dataclass
+class _Measurement:
+    earlier: Amount  # all credit before the grant
+    granted_at: float
+    exhausted_at: float  # when the last item arrived that the earlier credit allowed
+    items: int = 0  # such items since the grant
+
+
 class _RoundTrip:
     """Measures the time from a grant to the first item that depends on it.
 
-    That is a round trip if the sender was waiting for the grant, and longer otherwise, so the shortest counts.
+    If the items paused just before that one, the sender was waiting for the grant, and the time is a round trip.
+    Otherwise it is only an upper bound.
     """
 
     def __init__(self) -> None:
-        self._opened_at = time.monotonic()
-        self._first_item = math.inf  # seconds until it arrived
-        self._shortest = 0.0
-        self._latest = 0.0
-        self._running: tuple[float, Grant] | None = None  # when it began, and all credit before the grant
+        self._known = 0.0
+        self._running: _Measurement | None = None
 
-    def begin(self, earlier: Grant) -> None:
+    def begin(self, earlier: Amount) -> None:
         if self._running is None:
-            self._running = time.monotonic(), earlier
+            now = time.monotonic()
+            self._running = _Measurement(earlier, granted_at=now, exhausted_at=now)
 
-    def arrive(self, items: int, size: int) -> None:
-        """Notes an item that follows so many items and bytes."""
-        if not items:
-            self._first_item = time.monotonic() - self._opened_at
-        if self._running is None:
+    def arrive(self, items_before: int, bytes_before: int, size: int) -> None:
+        running = self._running
+        if running is None:
             return
-        granted_at, earlier = self._running
-        if items < earlier.items and size < earlier.bytes:
+        items_left = running.earlier.items - items_before
+        bytes_left = running.earlier.bytes - bytes_before
+        if items_left <= 0 or bytes_left <= 0:
+            self._end(running)
             return
-        self._latest = min(max(time.monotonic() - granted_at, _MIN_ROUND_TRIP), _MAX_ROUND_TRIP)
-        # A reader that blocks the event loop delays every measurement, but not the first item.
-        self._shortest = min(self._shortest or max(self._first_item, _MIN_ROUND_TRIP), self._latest)
+        running.items += 1
+        if items_left == 1 or bytes_left <= size:
+            running.exhausted_at = time.monotonic()
+
+    def _end(self, running: _Measurement) -> None:
+        now = time.monotonic()
+        usual_gap = (running.exhausted_at - running.granted_at) / max(running.items, 1)
+        paused = now - running.exhausted_at > _PAUSE_FACTOR * usual_gap
+        took = min(now - running.granted_at, _MAX_ROUND_TRIP)
+        if paused or not self._known or took < self._known:
+            self._known = max(took, _MIN_ROUND_TRIP)
         self._running = None
 
-    def doubt(self) -> None:
-        """Moves towards the latest measurement, or a path whose delay has risen would look like a slow producer."""
-        self._shortest = min(2 * self._shortest, self._latest)
-
     def estimate(self) -> float:
-        return max(self._shortest, _MIN_ROUND_TRIP)
+        return max(self._known, _MIN_ROUND_TRIP)
 
 
 class Window:
     """Sizes a stream's credit to the bandwidth-delay product.
 
     It is refilled whenever a quarter has been consumed, and the time that this took shows how long all of it lasts.
-    If that is less than two round trips, the reader would wait for its own credit, so the window grows to last four.
+    If that is less than two round trips, the window grows to last four, as soon as the reader runs out of items.
     If it is more than sixteen, the window halves. A slow reader, producer or network never makes it grow.
 
     The connection's thread calls `arrive`, and the reader's thread the rest. They need no lock, because each total
-    has one writer, and a lost update of the round trip only delays an adjustment.
+    has one writer, and only the reader begins a measurement that only the connection ends.
     """
 
     def __init__(self) -> None:
         self.adaptive = False  # set before the first item; an older node gets a fixed window and counts no bytes
-        self._items = _Account(WINDOW, MAX_ITEMS)
-        self._bytes = _Account(WINDOW_BYTES, MAX_BYTES)
+        self._items = _Account(WINDOW)
+        self._bytes = _Account(WINDOW_BYTES)
         self._round_trip = _RoundTrip()
         self._began: float | None = None  # when the reader got the first item after the last refill
 
     def arrive(self, size: int) -> bool:
         """Counts an item of size bytes, and reports whether the sender had credit for it."""
-        if self._items.arrived >= self._items.granted or self._bytes.arrived >= self._bytes.granted:
+        if not self._has_credit():
             return False
-        self._round_trip.arrive(self._items.arrived, self._bytes.arrived)
+        self._round_trip.arrive(self._items.arrived, self._bytes.arrived, size)
         self._items.arrived += 1
         if self.adaptive:
             self._bytes.arrived += size
@@ -129,26 +141,38 @@ class Window:
         if self._began is None:
             self._began = time.monotonic()
 
-    def consume(self, size: int) -> Grant | None:
+    def consume(self, size: int) -> Amount | None:
         """Counts an item that the reader is done with, and returns any credit that must be sent."""
         self._items.consumed += 1
         if self.adaptive:
             self._bytes.consumed += size
-        if not (self._items.due() or self._bytes.due()):
-            return None
-        if self.adaptive and self._began is not None:
-            self._resize(time.monotonic() - self._began)
-        self._began = None
-        earlier = Grant(self._items.granted, self._bytes.granted)
-        grant = Grant(self._items.refill(), self._bytes.refill())
-        if not any(grant):
-            return None
-        self._round_trip.begin(earlier)
-        return grant
+        due = self._items.due() or self._bytes.due()
+        if due and self.adaptive and self._began is not None:
+            self._assess(time.monotonic() - self._began)
+        idle = self._items.consumed == self._items.arrived
+        grown = idle and self._grow()
+        return self._refill() if due or grown else None
 
-    def _resize(self, elapsed: float) -> None:
-        round_trips = elapsed / self._round_trip.estimate()
-        fewer_items = self._items.resize(round_trips)
-        fewer_bytes = self._bytes.resize(round_trips)
-        if fewer_items or fewer_bytes:
-            self._round_trip.doubt()
+    def _has_credit(self) -> bool:
+        return self._items.arrived < self._items.granted and self._bytes.arrived < self._bytes.granted
+
+    def _assess(self, elapsed: float) -> None:
+        round_trip = self._round_trip.estimate()
+        limit = _MAX if round_trip > _MIN_ROUND_TRIP else _MAX_LOCAL
+        self._items.assess(elapsed / round_trip, limit.items)
+        self._bytes.assess(elapsed / round_trip, limit.bytes)
+
+    def _grow(self) -> bool:
+        """Takes on the wanted size, and reports whether that is larger."""
+        larger = self._items.wanted > self._items.size or self._bytes.wanted > self._bytes.size
+        self._items.size = self._items.wanted
+        self._bytes.size = self._bytes.wanted
+        return larger
+
+    def _refill(self) -> Amount | None:
+        self._began = None
+        earlier = Amount(self._items.granted, self._bytes.granted)
+        grant = Amount(self._items.refill(), self._bytes.refill())
+        if all(grant) and self._has_credit():  # otherwise the sender may need a later grant
+            self._round_trip.begin(earlier)
+        return grant if any(grant) else None

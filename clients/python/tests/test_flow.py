@@ -66,6 +66,14 @@ class WindowTest(unittest.TestCase):
     def test_slow_reader_keeps_the_first_window(self):
         self.assertEqual(Path(self, 0.1).read(1000, 0.01), mpreg.WINDOW)
 
+    def test_reader_that_pauses_after_a_fast_start_keeps_the_first_window(self):
+        path = Path(self, 0.1)
+        path.read(mpreg.WINDOW - 1)
+        self.assertEqual([grant.items for _, grant in path.grants], [16] * 3)
+
+    def test_local_window_stays_small(self):
+        self.assertIn(Path(self, 0.001).read(50_000), range(2 << 10, (8 << 10) + 1))
+
     def test_window_shrinks_again(self):
         path = Path(self, 0.1)
         self.assertGreater(path.read(5000, 1e-4), 1000)
@@ -102,7 +110,7 @@ class ClientTest(AsyncCase):
         for reader in read, read_blocking:
             for first, count in ({"window_bytes": MIB}, 1), ({}, 16):
                 node = self.node(ignore)
-                with mock.patch.object(_window.Window, "_resize"):  # which depends on the clock
+                with mock.patch.object(_window.Window, "_assess"):  # which depends on the clock
                     reading = asyncio.create_task(reader(self.cluster(node)))
                     peer, request = await node.next()
                     self.assertEqual((request["window"], request["window_bytes"]), (64, MIB))
