@@ -301,17 +301,19 @@ func TestRelayWaitsForItsReader(t *testing.T) {
 func TestQueueReusesMemory(t *testing.T) {
 	q := NewQueue[int](Config{Initial: Results, Fixed: true})
 	grant := q.Open(Estimate{})
-	for range 100 * Results.Items {
-		for range grant.Items {
-			q.Push(0, 1)
+	allocs := testing.AllocsPerRun(3, func() {
+		for range 100 * Results.Items {
+			for range grant.Items {
+				q.Push(0, 1)
+			}
+			var ok bool
+			if _, ok, grant = q.Next(); !ok {
+				t.Fatal("the queue is empty: this reader is not slow")
+			}
 		}
-		var ok bool
-		if _, ok, grant = q.Next(); !ok {
-			t.Fatal("the queue is empty: this reader is not slow")
-		}
-	}
-	if n := int64(cap(q.entries.items)); n > 2*Results.Items {
-		t.Errorf("the queue of at most %d items has capacity %d", Results.Items, n)
+	})
+	if allocs > 0 {
+		t.Errorf("%v allocations in a steady state", allocs)
 	}
 }
 

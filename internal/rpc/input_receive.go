@@ -76,7 +76,7 @@ func (r *InputReceiver) Next(ctx context.Context) (codec.Value, error) {
 func (r *InputReceiver) take(ctx context.Context) (inputEntry, bool) {
 	e, ok, credit := r.queue.Next()
 	if ok && r.noticed && credit.Bytes == 0 {
-		credit.Bytes = 1
+		credit = flow.Amount{Bytes: 1}
 		r.queue.Extend(credit)
 	}
 	if credit.Bytes > 0 && !r.ended.Load() {

@@ -124,7 +124,10 @@ func (s *inputSender) sendItem(id uint64, item codec.Value) error {
 	if !s.credit.Spend(s.ctx, wire.InputCost(item)) {
 		return errNotSent
 	}
-	return s.write(f)
+	if err := s.write(f); err != nil || !s.credit.Wait(s.ctx) { // the source should not run ahead without credit
+		return errNotSent
+	}
+	return nil
 }
 
 func (s *inputSender) write(f *wire.Frame) error {
