@@ -32,7 +32,7 @@ func (q *fifo[T]) addBlock() {
 		return
 	}
 	b := q.spare
-	if b == nil {
+	if b == nil || cap(b.items) < cap(q.last.items) {
 		b = &block[T]{items: make([]T, 0, min(4*cap(q.last.items), maxBlock))}
 	}
 	q.last.next = b

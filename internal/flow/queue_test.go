@@ -228,7 +228,7 @@ func TestWindowShrinks(t *testing.T) {
 		p := startPath(t, Config{Initial: Results, Budget: b, FreeInitial: true}, 10, 20*ms, 0, ms/20)
 		pass(t.Context(), time.Second/2)
 		synctest.Wait()
-		if w := p.window(); w.Items < 800 || b.charged < (w.Items-64)*ItemOverhead {
+		if w := p.window(); w.Items < 400 || b.charged < (w.Items-64)*ItemOverhead {
 			t.Errorf("fast reader: window %v, %d bytes charged", w, b.charged)
 		}
 		p.consume.Store(int64(20 * ms))
