@@ -44,7 +44,9 @@ func TestIdleLinksHoldNoBuffers(t *testing.T) {
 				}
 				for _, size := range []int{100_000, 40_000, 20_000, 5000} {
 					for _, l := range []*link.Link{server, client} {
-						check(t, l.Send(t.Context(), link.Binary, bytes.Repeat([]byte{1}, size), nil))
+						if err := l.Send(t.Context(), link.Binary, bytes.Repeat([]byte{1}, size), nil); err != nil {
+							t.Fatal(err)
+						}
 						<-arrived
 					}
 				}
