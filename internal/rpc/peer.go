@@ -82,8 +82,10 @@ type Peer struct {
 	inputWindows  flow.History // of the peer's
 
 	exchanges sync.Pool // of *Exchange
-	frames    sync.Pool // of *wire.Frame
 }
+
+// framePool holds *wire.Frame values for all links, so that an idle one keeps none.
+var framePool sync.Pool
 
 // New returns a Peer without a link. node is the local node's name, or empty for a client.
 func New(o Owner, node string, codecs wire.CodecLookup) *Peer {
@@ -121,7 +123,7 @@ func (p *Peer) MarkSilent() { p.silent.Store(true) }
 
 // NewFrame returns an empty frame from the pool. Pass it to Write or Recycle.
 func (p *Peer) NewFrame() *wire.Frame {
-	f, ok := p.frames.Get().(*wire.Frame)
+	f, ok := framePool.Get().(*wire.Frame)
 	if !ok {
 		return new(wire.Frame)
 	}
@@ -131,7 +133,7 @@ func (p *Peer) NewFrame() *wire.Frame {
 // Recycle returns a frame to the pool.
 func (p *Peer) Recycle(f *wire.Frame) {
 	f.Reset() // do not retain large values in the pool
-	p.frames.Put(f)
+	framePool.Put(f)
 }
 
 // Write sends and recycles a frame that belongs to no call. It blocks while the link's queue is full.
