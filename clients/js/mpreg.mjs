@@ -1808,7 +1808,9 @@ const maxWindow = { items: 128 << 10, bytes: 16 << 20 };
 const maxLocalWindow = { items: 8 << 10, bytes: 2 << 20 }; // until the round trip is known to exceed the minimum
 
 const refillsPerWindow = 4;
-const maxGrowth = 8; // per refill
+// A short burst overstates the rate, so a window grows in steps. They are larger if the sender has run out of credit.
+const maxGrowth = 4;
+const maxStalledGrowth = 64;
 const minRoundTrip = 2; // ms; it also stands for the scheduling delays of a busy machine
 const maxRoundTrip = 1000;
 const pauseFactor = 4; // times the usual time between items is a pause
@@ -1845,11 +1847,12 @@ class Account {
       this.#size = Math.max(Math.floor(this.#size / 2), this.#initial);
     this.#wanted = this.#size;
     if (lasts < 2 && this.due && this.#size < limit)
-      this.#wanted = Math.min(Math.floor(this.#size * Math.min(4 / lasts, maxGrowth)), limit);
+      this.#wanted = Math.min(Math.floor(this.#size * Math.min(4 / lasts, maxStalledGrowth)), limit);
   }
 
-  grow() {
-    this.#size = this.#wanted;
+  grow(maxFactor) {
+    this.#size = Math.min(this.#wanted, maxFactor * this.#size);
+    this.#wanted = this.#size;
   }
 
   /** Returns the credit that fills the window. After the window has shrunk, there may be none. */
@@ -1890,6 +1893,12 @@ class RoundTrip {
     running.items++;
     if (itemsLeft === 1 || bytesLeft <= size)
       running.exhaustedAt = performance.now();
+  }
+
+  /** Reports whether the sender has used all its credit, and no item shows that it has received more. */
+  senderStalled(arrived) {
+    const earlier = this.#running?.earlier;
+    return earlier !== undefined && (arrived.items >= earlier.items || arrived.bytes >= earlier.bytes);
   }
 
   #end({ grantedAt, exhaustedAt, items }) {
@@ -1944,10 +1953,8 @@ class StreamWindow {
       this.#assess(performance.now() - this.#began);
     const idle = this.#items.consumed === this.#items.arrived;
     const grows = idle && (this.#items.wantsMore || this.#bytes.wantsMore);
-    if (grows) {
-      this.#items.grow();
-      this.#bytes.grow();
-    }
+    if (grows)
+      this.#grow();
     return due || grows ? this.#refill() : undefined;
   }
 
@@ -1960,6 +1967,13 @@ class StreamWindow {
     const limit = roundTrip > minRoundTrip ? maxWindow : maxLocalWindow;
     this.#items.assess(elapsed / roundTrip, limit.items);
     this.#bytes.assess(elapsed / roundTrip, limit.bytes);
+  }
+
+  #grow() {
+    const stalled = this.#roundTrip.senderStalled({ items: this.#items.arrived, bytes: this.#bytes.arrived });
+    const maxFactor = stalled ? maxStalledGrowth : maxGrowth;
+    this.#items.grow(maxFactor);
+    this.#bytes.grow(maxFactor);
   }
 
   #refill() {

@@ -11,7 +11,9 @@ const maxWindow: Amount = { items: 128 << 10, bytes: 16 << 20 };
 const maxLocalWindow: Amount = { items: 8 << 10, bytes: 2 << 20 }; // until the round trip is known to exceed the minimum
 
 const refillsPerWindow = 4;
-const maxGrowth = 8; // per refill
+// A short burst overstates the rate, so a window grows in steps. They are larger if the sender has run out of credit.
+const maxGrowth = 4;
+const maxStalledGrowth = 64;
 const minRoundTrip = 2; // ms; it also stands for the scheduling delays of a busy machine
 const maxRoundTrip = 1000;
 const pauseFactor = 4; // times the usual time between items is a pause
@@ -46,11 +48,12 @@ class Account {
     const lasts = (roundTrips * this.#size) / Math.max(this.consumed - this.#refilled, 1);
     if (lasts > 16) this.#size = Math.max(Math.floor(this.#size / 2), this.#initial);
     this.#wanted = this.#size;
-    if (lasts < 2 && this.due && this.#size < limit) this.#wanted = Math.min(Math.floor(this.#size * Math.min(4 / lasts, maxGrowth)), limit);
+    if (lasts < 2 && this.due && this.#size < limit) this.#wanted = Math.min(Math.floor(this.#size * Math.min(4 / lasts, maxStalledGrowth)), limit);
   }
 
-  grow(): void {
-    this.#size = this.#wanted;
+  grow(maxFactor: number): void {
+    this.#size = Math.min(this.#wanted, maxFactor * this.#size);
+    this.#wanted = this.#size;
   }
 
   /** Returns the credit that fills the window. After the window has shrunk, there may be none. */
@@ -95,6 +98,12 @@ class RoundTrip {
     if (itemsLeft <= 0 || bytesLeft <= 0) return this.#end(running);
     running.items++;
     if (itemsLeft === 1 || bytesLeft <= size) running.exhaustedAt = performance.now();
+  }
+
+  /** Reports whether the sender has used all its credit, and no item shows that it has received more. */
+  senderStalled(arrived: Amount): boolean {
+    const earlier = this.#running?.earlier;
+    return earlier !== undefined && (arrived.items >= earlier.items || arrived.bytes >= earlier.bytes);
   }
 
   #end({ grantedAt, exhaustedAt, items }: Measurement): void {
@@ -144,10 +153,7 @@ export class StreamWindow {
     if (due && this.adaptive && this.#began !== undefined) this.#assess(performance.now() - this.#began);
     const idle = this.#items.consumed === this.#items.arrived;
     const grows = idle && (this.#items.wantsMore || this.#bytes.wantsMore);
-    if (grows) {
-      this.#items.grow();
-      this.#bytes.grow();
-    }
+    if (grows) this.#grow();
     return due || grows ? this.#refill() : undefined;
   }
 
@@ -160,6 +166,13 @@ export class StreamWindow {
     const limit = roundTrip > minRoundTrip ? maxWindow : maxLocalWindow;
     this.#items.assess(elapsed / roundTrip, limit.items);
     this.#bytes.assess(elapsed / roundTrip, limit.bytes);
+  }
+
+  #grow(): void {
+    const stalled = this.#roundTrip.senderStalled({ items: this.#items.arrived, bytes: this.#bytes.arrived });
+    const maxFactor = stalled ? maxStalledGrowth : maxGrowth;
+    this.#items.grow(maxFactor);
+    this.#bytes.grow(maxFactor);
   }
 
   #refill(): Amount | undefined {

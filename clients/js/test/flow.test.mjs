@@ -70,8 +70,8 @@ class Path {
 
 test("the window grows while the reader keeps up, and shrinks when it does not", async (t) => {
   const path = await Path.open(t, { roundTrip: 10 });
-  assert.equal(await path.read(64), 64);
-  assert.equal(await path.read(100, 1000), 512);
+  assert.equal(await path.read(64, 1 / 64), 64);
+  assert.equal(await path.read(100, 1000), 8 * 64 - 1); // one item is read before the largest grant takes effect
   await path.read(700, 1000);
   assert.ok((await path.read(64, 1000)) <= 64);
 });

@@ -20,7 +20,9 @@ _MAX = Amount(128 << 10, 16 << 20)
 _MAX_LOCAL = Amount(8 << 10, 2 << 20)  # until the round trip is known to exceed the minimum
 
 _REFILLS_PER_WINDOW = 4
-_MAX_GROWTH = 8  # per refill
+# A short burst overstates the rate, so a window grows in steps. They are larger if the sender has run out of credit.
+_MAX_GROWTH = 4
+_MAX_STALLED_GROWTH = 64
 _MIN_ROUND_TRIP = 0.002  # seconds; it also stands for the scheduling delays of a busy machine
 _MAX_ROUND_TRIP = 1.0
 _PAUSE_FACTOR = 4  # times the usual time between items is a pause
@@ -48,7 +50,11 @@ class _Account:
             self.size = max(self.size // 2, self._initial)
         self.wanted = self.size
         if lasts < 2 and self.due() and self.size < limit:
-            self.wanted = min(int(self.size * 4 / max(lasts, 4 / _MAX_GROWTH)), limit)
+            self.wanted = min(int(self.size * 4 / max(lasts, 4 / _MAX_STALLED_GROWTH)), limit)
+
+    def grow(self, max_factor: int) -> None:
+        self.size = min(self.wanted, max_factor * self.size)
+        self.wanted = self.size
 
     def refill(self) -> int:
         """Returns the credit that fills the window. After the window has shrunk, there may be none."""
@@ -94,6 +100,13 @@ class _RoundTrip:
         running.items += 1
         if items_left == 1 or bytes_left <= size:
             running.exhausted_at = time.monotonic()
+
+    def sender_stalled(self, arrived: Amount) -> bool:
+        """Reports whether the sender has used all its credit, and no item shows that it has received more."""
+        running = self._running
+        if running is None:
+            return False
+        return arrived.items >= running.earlier.items or arrived.bytes >= running.earlier.bytes
 
     def _end(self, running: _Measurement) -> None:
         now = time.monotonic()
@@ -150,8 +163,10 @@ class Window:
         if due and self.adaptive and self._began is not None:
             self._assess(time.monotonic() - self._began)
         idle = self._items.consumed == self._items.arrived
-        grown = idle and self._grow()
-        return self._refill() if due or grown else None
+        grows = idle and (self._items.wanted > self._items.size or self._bytes.wanted > self._bytes.size)
+        if grows:
+            self._grow()
+        return self._refill() if due or grows else None
 
     def _has_credit(self) -> bool:
         return self._items.arrived < self._items.granted and self._bytes.arrived < self._bytes.granted
@@ -162,12 +177,11 @@ class Window:
         self._items.assess(elapsed / round_trip, limit.items)
         self._bytes.assess(elapsed / round_trip, limit.bytes)
 
-    def _grow(self) -> bool:
-        """Takes on the wanted size, and reports whether that is larger."""
-        larger = self._items.wanted > self._items.size or self._bytes.wanted > self._bytes.size
-        self._items.size = self._items.wanted
-        self._bytes.size = self._bytes.wanted
-        return larger
+    def _grow(self) -> None:
+        stalled = self._round_trip.sender_stalled(Amount(self._items.arrived, self._bytes.arrived))
+        max_factor = _MAX_STALLED_GROWTH if stalled else _MAX_GROWTH
+        self._items.grow(max_factor)
+        self._bytes.grow(max_factor)
 
     def _refill(self) -> Amount | None:
         self._began = None
