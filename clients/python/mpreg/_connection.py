@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import enum
+import functools
 import math
 import os
 import time
@@ -62,6 +63,16 @@ class Pending:
         self.response = response
 
 
+def _encode_for(response: asyncio.Future[Message], encode_request: Callable[[], Encoded]) -> Encoded | None:
+    if response.done():  # the caller was canceled
+        return None
+    try:
+        return encode_request()
+    except Exception as failure:
+        response.set_exception(failure)
+        return None
+
+
 class Connection:
     """One websocket to one node. It never reconnects, and belongs to the event loop that created it.
 
@@ -113,12 +124,16 @@ class Connection:
         self._last_id += 1
         return str(self._last_id)
 
-    def request(self, u: str, data: Encoded, listener: Listener | None = None) -> Pending:
-        """Queues a request. If the caller stops waiting for the response, it must call `fail`."""
+    def request(self, u: str, data: Encoded | Callable[[], Encoded], listener: Listener | None = None) -> Pending:
+        """Queues a request. Unless the caller gets a response, it must call `fail`.
+
+        A function is called when the request is about to be written, and its exception takes the response's place.
+        """
         self._check_for_stall()
-        outgoing = Outgoing(data)
+        response: asyncio.Future[Message] = self.loop.create_future()
+        outgoing = Outgoing(functools.partial(_encode_for, response, data) if callable(data) else data)
         self._websocket.send([outgoing])
-        pending = self._pending[u] = Pending(u, outgoing, listener, self.loop.create_future())
+        pending = self._pending[u] = Pending(u, outgoing, listener, response)
         if self.state is State.CLOSING or self.state is State.CLOSED:
             self.fail(pending, UNAVAILABLE, f"the connection to {self.url} is closed")
         return pending

@@ -24,7 +24,7 @@ from ._errors import (
 )
 from ._options import Options
 from ._pool import Pinned, Pool
-from ._values import encode, encode_request
+from ._values import Encoded, encode, encode_request
 from ._window import WINDOW, WINDOW_BYTES, Amount, Window
 
 MIN_ATTEMPTS = 3  # in a rolling restart, the node that gets the retry may stop too
@@ -143,6 +143,25 @@ class Exchange:
     async def _send(self, connection: Connection) -> Message:
         """Makes one attempt, and returns its response."""
         u = connection.next_id()
+        pending = connection.request(u, lambda: self._encode(u, connection), self)
+        self._attempt = connection, pending
+        timer = None
+        if self._deadline < math.inf:
+            delay = self._deadline + DEADLINE_GRACE - time.monotonic()
+            reason = f"no response from {connection.url} within the timeout of {self._options.timeout:g} s"
+            timer = connection.loop.call_later(delay, connection.fail, pending, DEADLINE_EXCEEDED, reason)
+        try:
+            return await pending.response
+        except BaseException:  # a cancellation, or a failure of _encode
+            connection.fail(pending, CANCELED, "the call was canceled")
+            raise
+        finally:
+            self._attempt = None
+            if timer is not None:
+                timer.cancel()
+
+    def _encode(self, u: str, connection: Connection) -> Encoded:
+        """Runs when the request leaves the send queue, so that its timeout excludes the wait there."""
         message = {"role": "rpc", "u": u, **self._fields}
         if self._deadline < math.inf:
             if (left := self._deadline - time.monotonic()) <= 0:
@@ -153,22 +172,7 @@ class Exchange:
         attach = connection.attach and self._options.codec != "json"
         if connection.attach and self._options.codec:
             message["accept"] = self._options.codec
-        pending = connection.request(u, encode_request(message, attach), self)
-        self._attempt = connection, pending
-        timer = None
-        if self._deadline < math.inf:
-            delay = self._deadline + DEADLINE_GRACE - time.monotonic()
-            reason = f"no response from {connection.url} within the timeout of {self._options.timeout:g} s"
-            timer = connection.loop.call_later(delay, connection.fail, pending, DEADLINE_EXCEEDED, reason)
-        try:
-            return await pending.response
-        except asyncio.CancelledError:
-            connection.fail(pending, CANCELED, "the call was canceled")
-            raise
-        finally:
-            self._attempt = None
-            if timer is not None:
-                timer.cancel()
+        return encode_request(message, attach)
 
     async def _renew_token(self, connection: Connection, renewals: int) -> bool:
         """Reports whether the connection has a newer token than the one that the node rejected."""

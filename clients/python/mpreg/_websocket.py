@@ -45,26 +45,37 @@ _BATCH_MESSAGE_BYTES = 4 << 10
 _MAX_UNSENT_BYTES = 128 << 10
 
 Turn = Callable[[], Sequence[Encoded]]  # returns the messages that a stream has ready
+Encoder = Callable[[], Encoded | None]  # returns a message at the moment of writing, or None to withdraw it
 
 
 class Outgoing:
     """A message in the send queue."""
 
-    __slots__ = ("fragments", "opcode", "written")
+    __slots__ = ("_source", "fragments", "opcode", "written")
 
-    def __init__(self, data: Encoded) -> None:
-        self.fragments: list[bytes | memoryview]  # those that are not written yet, in reverse order
+    def __init__(self, source: Encoded | Encoder) -> None:
+        self._source: Encoded | Encoder | None = source  # until writing begins
+        self.fragments: list[bytes | memoryview] = []  # those that are not written yet, in reverse order
+        self.opcode = Opcode.TEXT  # of the next frame
+        self.written = False  # whether the node can receive all of it
+
+    def prepare(self) -> None:
+        """Divides the message into fragments, unless that is done."""
+        data = self._source() if callable(self._source) else self._source
+        self._source = None
+        if data is None:
+            return
         if isinstance(data, str) and len(data) <= _BATCH_MESSAGE_BYTES:
             self.fragments = [data.encode()]
         else:
             views = [memoryview(piece) for piece in ([data.encode()] if isinstance(data, str) else data.pieces)]
             self.fragments = [view[i : i + CHUNK] for view in views for i in range(0, len(view), CHUNK)]
             self.fragments.reverse()
-        self.opcode = Opcode.TEXT if isinstance(data, str) else Opcode.BINARY  # of the next frame
-        self.written = False  # whether the node can receive all of it
+        self.opcode = Opcode.TEXT if isinstance(data, str) else Opcode.BINARY
 
     def withdraw(self) -> None:
         """Drops whatever is not written yet. A truncated message is malformed, so the node rejects it."""
+        self._source = None
         self.fragments.clear()
 
 
@@ -192,6 +203,7 @@ class WebSocket(asyncio.BufferedProtocol):
             self._end_of_turn = self._queue[-1]
 
     def _write_fragment(self, message: Outgoing) -> None:
+        message.prepare()
         if not message.fragments:  # it was withdrawn
             self._queue.popleft()
             if message.opcode is Opcode.CONT:

@@ -148,6 +148,26 @@ class DeadlineTest(AsyncCase):
         self.assertEqual(await cluster.call("f", 3), 3)
         self.assertEqual([m["role"] for m in node.log], ["rpc", "malformed", "rpc"])
 
+    async def test_time_runs_in_the_send_queue(self):
+        node = self.node()
+        cluster = self.cluster(node)
+        await cluster.call("f", 1)
+        node.awake.clear()
+        clock = mock.Mock(monotonic=lambda: 0)
+        with mock.patch.object(_exchange, "time", clock):
+            upload = asyncio.create_task(cluster.call("f", 2, HUGE))
+            expired = asyncio.create_task(cluster.options(timeout=100).call("f", 3))
+            unencodable = asyncio.create_task(cluster.call("f", float("nan")))
+            patient = asyncio.create_task(cluster.options(timeout=600).call("f", 4))
+            await asyncio.sleep(0)
+            clock.monotonic = lambda: 200
+            node.awake.set()
+            await self.fails(expired, mpreg.DEADLINE_EXCEEDED, "no")
+            with self.assertRaisesRegex(ValueError, "cannot send"):
+                await unencodable
+            self.assertEqual([await upload, await patient], [2, 4])
+        self.assertEqual([m.get("timeout_ms") for m in node.log], [None, None, 400_000])
+
     async def test_cancellation_reaches_the_node(self):
         node = self.node(ignore)
         for cluster in self.cluster(node), self.cluster(node).options(on_event=print):
