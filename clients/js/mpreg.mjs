@@ -265,18 +265,24 @@ function jwtExpiry(token) {
 const maxTickInterval = 750;
 const ticksBeforeProbe = { expecting: 2, idle: 20 };
 const ticksUntilUnresponsive = 3; // after the probe: about 3 s of silence in all, as in the Go client
-const stallThreshold = maxTickInterval + 500; // between two ticks
+const idleTicks = 7; // at a time; about 5 s, which still reveals any stall that outlasts a node's default ping timeout
+const maxLateness = 500; // of the timer
+const stallThreshold = maxTickInterval + maxLateness;
 const maxTransferExtensions = 24; // ten minutes with the default timeout
 
 /**
  * Detects a node that has stopped responding. It counts timer ticks instead of time, because a blocked event loop,
- * a throttled tab or a suspended machine would otherwise look like a silent node.
+ * a throttled tab or a suspended machine would otherwise look like a silent node. While no response is due, its
+ * timer fires only once for several ticks.
  */
 class Keepalive {
   #link;
   #ticksUntilLost;
-  #timer;
+  #interval;
   #enabled;
+  #cancelTimer; // undefined once stopped
+  #ticks = 1; // that the running timer stands for
+  #busyBeforeIdle = 0;
   #received = 0;
   #checkedAt = Date.now(); // unlike performance.now, it advances while the machine is suspended
   #stalled = false;
@@ -284,40 +290,71 @@ class Keepalive {
 
   /** With a timeout of Infinity, it only detects stalls. */
   constructor(link, timeout) {
-    const interval = Math.min(timeout / 32, maxTickInterval);
     this.#link = link;
+    this.#interval = Math.min(timeout / 32, maxTickInterval);
     this.#enabled = timeout < Infinity;
-    this.#ticksUntilLost = Math.ceil(timeout / interval);
-    this.#timer = setInterval(() => this.#tick(), interval);
+    this.#ticksUntilLost = Math.ceil(timeout / this.#interval);
+    this.#schedule(1);
   }
 
   stop() {
-    clearInterval(this.#timer);
+    this.#cancelTimer?.();
+    this.#cancelTimer = undefined;
+  }
+
+  /** Resumes single ticks, because a response has become due. */
+  wake() {
+    if (this.#ticks === 1 || !this.#cancelTimer)
+      return;
+    if (this.#mayHaveBlockedWhileIdle())
+      this.#stalled = true;
+    this.#checkForStall();
+    this.#schedule(1);
   }
 
   /** Reports whether the program has stalled since the last call, in which case it may have missed the node's pings. */
   takeStall() {
+    this.wake();
     this.#checkForStall();
     const stalled = this.#stalled;
     this.#stalled = false;
     return stalled;
   }
 
+  /** A short stall does not make the idle timer late. */
+  #mayHaveBlockedWhileIdle() {
+    return Date.now() - this.#checkedAt > stallThreshold && busyTime() - this.#busyBeforeIdle > stallThreshold;
+  }
+
   #checkForStall() {
     const now = Date.now();
-    if (now - this.#checkedAt > stallThreshold)
+    if (now - this.#checkedAt > Math.max(this.#ticks * this.#interval + maxLateness, stallThreshold))
       this.#stalled = true;
     this.#checkedAt = now;
+  }
+
+  #schedule(ticks) {
+    this.#cancelTimer?.();
+    this.#ticks = ticks;
+    if (ticks > 1)
+      this.#busyBeforeIdle = busyTime();
+    this.#cancelTimer = after(ticks * this.#interval, () => this.#fire());
+  }
+
+  #fire() {
+    this.#checkForStall();
+    if (this.#enabled)
+      this.#checkForSilence();
+    const idle = this.#silence.probedAt === 0 && !this.#link.expectsResponse();
+    if (this.#cancelTimer)
+      this.#schedule(idle ? idleTicks : 1);
   }
 
   static #noSilence() {
     return { ticks: 0, expecting: 0, probedAt: 0, extensions: 0 };
   }
 
-  #tick() {
-    this.#checkForStall();
-    if (!this.#enabled)
-      return;
+  #checkForSilence() {
     const received = this.#link.received();
     if (received !== this.#received) {
       this.#received = received;
@@ -325,7 +362,7 @@ class Keepalive {
       return;
     }
     const silence = this.#silence;
-    silence.ticks++;
+    silence.ticks += this.#ticks;
     if (silence.probedAt === 0) {
       if (this.#link.expectsResponse())
         silence.expecting++;
@@ -349,6 +386,11 @@ class Keepalive {
     else if (this.#link.received() === this.#received)
       this.#link.lost();
   }
+}
+
+/** Returns the milliseconds that the event loop has spent other than waiting for events, or 0 in a browser. */
+function busyTime() {
+  return performance.eventLoopUtilization?.().active ?? 0;
 }
 
 const maxDepth = 1000; // the node's limit, which also stops at a cycle
@@ -1207,12 +1249,14 @@ class Link {
 
   /** Calls write when the link can take another message, which may be at once, or when it has closed. */
   inTurn(write) {
+    this.#keepalive?.wake();
     return this.#writer.inTurn(write);
   }
 
   /** Writes a request to a writable link. From then on, the request may have run. */
   request(u, data, receiver) {
     this.#pending.set(u, receiver);
+    this.#keepalive?.wake();
     this.send(data);
   }
 

@@ -122,12 +122,14 @@ export class Link {
 
   /** Calls write when the link can take another message, which may be at once, or when it has closed. */
   inTurn(write: () => void): Cancel {
+    this.#keepalive?.wake();
     return this.#writer.inTurn(write);
   }
 
   /** Writes a request to a writable link. From then on, the request may have run. */
   request(u: string, data: Encoded, receiver: Receiver): void {
     this.#pending.set(u, receiver);
+    this.#keepalive?.wake();
     this.send(data);
   }
 

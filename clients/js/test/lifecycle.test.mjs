@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Cluster } from "../mpreg.mjs";
-import { client, connected, failure, fakeNode, Queue, script } from "./support.mjs";
+import { client, connected, failure, fakeNode, Queue, script, stopClock } from "./support.mjs";
 import { serving } from "./workers.mjs";
 
 /** Makes the clock jump, as it does while the event loop is blocked. */
@@ -38,6 +38,58 @@ test("after a stall, calls wait for a probe, and can be canceled meanwhile", asy
   await peer.answer(1);
   assert.equal(await call, 1);
 });
+
+/** Returns a client whose keepalive has become idle, and its timer, which fires only when the test calls it. */
+async function idle(t) {
+  stopClock(t);
+  const timer = {};
+  const { setTimeout } = globalThis;
+  t.mock.method(globalThis, "setTimeout", (fire, delay, ...rest) => {
+    if (delay !== 750 && delay !== 5250) return setTimeout(fire, delay, ...rest);
+    Object.assign(timer, { fire, delay });
+    return undefined;
+  });
+  const { cluster, peer } = await connected(t, [await fakeNode(t)]);
+  const roles = new Queue();
+  peer.ws.on("message", (data) => roles.push(JSON.parse(data).role));
+  timer.fire();
+  assert.equal(timer.delay, 5250);
+  return { cluster, peer, roles, timer };
+}
+
+test("the keepalive ticks fast only while a response is due", async (t) => {
+  const { cluster, peer, timer } = await idle(t);
+  const call = cluster.call("f");
+  assert.equal(timer.delay, 750);
+  timer.fire();
+  assert.equal(timer.delay, 750);
+  await peer.answer();
+  await call;
+  timer.fire();
+  assert.equal(timer.delay, 5250);
+});
+
+test("an idle link probes a silent node, and then drops it", async (t) => {
+  const { peer, roles, timer } = await idle(t);
+  peer.silent = true;
+  for (let i = 0; i < 3; i++) timer.fire();
+  assert.deepEqual([await roles.next(), timer.delay], ["server", 750]);
+  for (let i = 0; i < 34; i++) timer.fire();
+  await peer.closed;
+});
+
+for (const [name, elapsed, busy, first] of [["a pause", 5000, 0, "rpc"], ["a short stall", 2000, 2000, "server"], ["a suspension", 6000, 0, "server"]]) {
+  test(`after ${name}, the first message on an idle link has the role ${first}`, async (t) => {
+    let active = 0;
+    t.mock.method(performance, "eventLoopUtilization", () => ({ active }));
+    const { cluster, peer, roles } = await idle(t);
+    const later = Date.now() + elapsed;
+    Date.now.mock.mockImplementation(() => later);
+    active += busy;
+    await Promise.all([cluster.call("f"), peer.answer()]);
+    assert.equal(await roles.next(), first);
+  });
+}
 
 test("the option idempotent may be a number", async (t) => {
   const node = await fakeNode(t);

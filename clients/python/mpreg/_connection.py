@@ -30,6 +30,8 @@ CBOR_SUBPROTOCOL = "mpreg.cbor"
 # the node if not. It counts checks instead of seconds, because the program may have blocked the event loop.
 PROBE_INTERVAL = 0.75
 MAX_SILENT_PROBES = 3
+# Otherwise it checks at this interval, which still reveals any stall that outlasts a node's default ping timeout.
+IDLE_INTERVAL = 5.0
 # If a check is this many seconds late, the loop was blocked or stopped, and the node may have dropped us.
 STALL = 0.5
 
@@ -97,7 +99,9 @@ class Connection:
         self._last_id = 0
         self._missed = False  # a request was given up since bytes last arrived
         self._interval = min(PROBE_INTERVAL, settings.ping_interval)
+        self._idle_interval = min(IDLE_INTERVAL, settings.ping_interval)
         self._checked_at = self.opened_at
+        self._idle: asyncio.Future[None] | None = None  # set during an idle interval; a request resolves it
         self._tasks: set[asyncio.Task[Any]] = set()
         websocket.on_message = self._receive
         websocket.on_end = self._end
@@ -130,6 +134,7 @@ class Connection:
         A function is called when the request is about to be written, and its exception takes the response's place.
         """
         self._check_for_stall()
+        self._end_idle()
         response: asyncio.Future[Message] = self.loop.create_future()
         outgoing = Outgoing(functools.partial(_encode_for, response, data) if callable(data) else data)
         self._websocket.send([outgoing])
@@ -235,24 +240,51 @@ class Connection:
     def _check_for_stall(self) -> None:
         """Holds messages back after a stall. Written to a dead socket, a request could not be safely retried."""
         now = time.monotonic()
-        if now - self._checked_at > self._interval + STALL:
+        if self._stalled(now - self._checked_at):
             self._checked_at = now
             self._websocket.hold()
+
+    def _stalled(self, since_check: float) -> bool:
+        if since_check <= self._interval + STALL:
+            return False
+        if self._idle is None or since_check > self._idle_interval + STALL:
+            return True
+        # A short stall fits between two idle checks, but if the node has left meanwhile, the socket shows it.
+        return self._websocket.has_unread_input()
+
+    def _end_idle(self) -> None:
+        if self._idle is not None:
+            resolve(self._idle, None)
+            self._idle = None
+            self._checked_at = time.monotonic()
+
+    async def _wait_for_check(self, *, idle: bool) -> float:
+        """Returns the interval that it has waited for. A request replaces the idle interval with the short one."""
+        if idle:
+            self._idle = self.loop.create_future()
+            await asyncio.wait([self._idle], timeout=self._idle_interval)
+        if self._idle is None:
+            await asyncio.sleep(self._interval)
+        interval = self._interval if self._idle is None else self._idle_interval
+        self._check_for_stall()
+        self._idle = None
+        self._checked_at = time.monotonic()
+        return interval
 
     async def _keep_alive(self) -> None:
         websocket, settings = self._websocket, self._settings
         reads = websocket.reads
-        silent = probes = 0  # checks since bytes last arrived, and those of them at which a response was expected
+        silence = 0.0  # the sum of the intervals since bytes last arrived
+        probes = 0  # checks in that time at which a response was expected
         while True:
-            await asyncio.sleep(self._interval)
-            self._check_for_stall()
-            self._checked_at = time.monotonic()
+            expecting = self._pending or self._missed or websocket.holding
+            interval = await self._wait_for_check(idle=not expecting and 0 < silence < settings.ping_interval)
             if websocket.reads != reads:
-                reads, silent, probes, self._missed = websocket.reads, 0, 0, False
+                reads, silence, probes, self._missed = websocket.reads, 0.0, 0, False
                 continue
             websocket.release_buffer()
-            silent += 1
-            silence = silent * self._interval
+            # An idle interval must not use up the time that the node has to respond to the first ping.
+            silence = max(silence + self._interval, min(silence + interval, settings.ping_interval))
             if silence > settings.ping_interval + settings.ping_timeout:
                 self.abort(f"no response to pings for {settings.ping_timeout:g} s")
                 return

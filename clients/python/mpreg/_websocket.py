@@ -10,6 +10,7 @@ import asyncio
 import collections
 import contextlib
 import os
+import selectors
 import socket
 import time
 import weakref
@@ -127,6 +128,15 @@ class WebSocket(asyncio.BufferedProtocol):
     def holding(self) -> bool:
         """Whether messages are waiting for the pong that `hold` asked for."""
         return self._awaited_pong is not None
+
+    def has_unread_input(self) -> bool:
+        """Reports whether the socket may hold something that the event loop has not seen, such as its end."""
+        try:
+            with selectors.DefaultSelector() as selector:
+                selector.register(self._transport.get_extra_info("socket"), selectors.EVENT_READ)
+                return bool(selector.select(0))
+        except (OSError, ValueError):
+            return True
 
     def start(self, transport: asyncio.BaseTransport) -> None:
         """Begins the handshake on a connected transport."""

@@ -2,6 +2,7 @@
 
 import asyncio
 import contextlib
+import select
 import time
 from unittest import mock
 
@@ -210,6 +211,57 @@ class KeepaliveTest(AsyncCase):
         await self.cluster(node).call("f", 0, "x" * (2 << 20))
         self.assertEqual(len(data := [i for i, opcode in enumerate(opcodes) if opcode != PING]), 9)
         self.assertEqual([opcodes[i + 1] for i in data[:-1]], [PING] * 8)
+
+
+class IdleTest(AsyncCase):
+    async def idle(self, *nodes):
+        """Returns a client and its connection, whose next check is an hour away."""
+        cluster = self.cluster(*nodes, ping_interval=7200)
+        connection_type = _connection.Connection
+        request = mock.patch.object(connection_type, "request", autospec=True, side_effect=connection_type.request)
+        with request as spy, mock.patch.multiple(_connection, PROBE_INTERVAL=0.01, IDLE_INTERVAL=3600):
+            await cluster.call("f")
+        connection = spy.call_args.args[0]
+        while connection._idle is None:  # noqa: ASYNC110 - nothing signals it
+            await asyncio.sleep(0.001)
+        connection._websocket.hold()  # its pong follows those of any earlier probes
+        while connection._websocket.holding:  # noqa: ASYNC110
+            await asyncio.sleep(0.001)
+        return cluster, connection
+
+    async def test_request_resumes_the_probes(self):
+        node = self.node()
+        cluster, _ = await self.idle(node)
+        node.handler = ignore
+        node.on_frame = lambda peer, opcode: opcode == PING and peer.respond(node.log[-1], {"f": "probed"})
+        self.assertEqual(await asyncio.wait_for(cluster.call("f"), PATIENCE), "probed")
+
+    async def test_only_a_late_check_delays_a_request(self):
+        for since_check, first_frame in (1800, TEXT), (7200, PING):
+            node, opcodes = self.node(), []
+            cluster, connection = await self.idle(node)
+            node.on_frame = lambda _, opcode, opcodes=opcodes: opcodes.append(opcode)
+            connection._checked_at -= since_check
+            with mock.patch.object(_connection, "STALL", PATIENCE):
+                await cluster.call("f")
+            self.assertEqual(opcodes[0], first_frame)
+
+    async def test_connection_dropped_in_a_stall_between_two_checks(self):
+        node = self.node()
+        cluster, connection = await self.idle(node)
+        node.peers[0].reset()
+        select.select([connection._websocket._transport.get_extra_info("socket")], [], [], PATIENCE)
+        connection._checked_at -= 1800
+        with mock.patch.object(_connection, "STALL", PATIENCE):
+            self.assertEqual(await cluster.call("f", "saved"), "saved")
+
+    async def test_frozen_node_is_dropped(self):
+        node = self.node()
+        with mock.patch.multiple(_connection, PROBE_INTERVAL=0.01, IDLE_INTERVAL=0.05):
+            cluster = self.cluster(node, ping_interval=0.1, ping_timeout=0.5)
+            await cluster.call("f")
+        node.on_frame = lambda peer, _: setattr(peer, "send_frame", lambda *_: None)  # it sends no more pongs
+        await self.ended(node.peers[0])
 
 
 class StreamTest(AsyncCase):
