@@ -136,7 +136,7 @@ func (l *Link) startWrite() bool {
 	l.writing = l.queue.take()
 	l.contended = l.writing.count > 1
 	l.mu.Unlock()
-	done, err := l.tryWrite(l.writing.bytes())
+	done, err := l.tryWrite(l.writing.buf)
 	if err != nil {
 		l.end(l.writeFailure(err))
 	}

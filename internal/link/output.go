@@ -1,9 +1,9 @@
 package link
 
 import (
-	"crypto/rand"
 	"encoding/binary"
 	"math"
+	"math/rand/v2"
 	"slices"
 	"sync"
 
@@ -45,7 +45,8 @@ type output struct {
 	masked  bool // this end is the client
 	records bool // the frames are records, which the flusher will compress
 
-	buf     *[]byte // nil if there is no data
+	buf     []byte
+	pooled  *[]byte // returns buf to the pool; nil until there is data
 	packing bool    // the last websocket frame can take more frames of package wire
 	packAt  int     // offset of that frame
 
@@ -54,24 +55,21 @@ type output struct {
 	copied int // bytes reported to the meter
 }
 
-func (o *output) len() int {
-	if o.buf == nil {
-		return 0
-	}
-	return len(*o.buf)
-}
+func (o *output) len() int { return len(o.buf) }
 
-func (o *output) bytes() []byte {
-	if o.buf == nil {
-		o.buf = getOutputBuffer()
+// borrow returns the buffer to append to.
+func (o *output) borrow() []byte {
+	if o.pooled == nil {
+		o.pooled = getOutputBuffer()
+		o.buf = *o.pooled
 	}
-	return *o.buf
+	return o.buf
 }
 
 // frame appends a websocket frame with the given first byte. Its payload is head and then parts, size bytes in all.
 func (o *output) frame(first byte, size int, head []byte, parts [][]byte) {
 	o.endPack()
-	buf := o.bytes()
+	buf := o.borrow()
 	if o.records {
 		buf = appendRecordHeader(buf, first, size)
 	} else {
@@ -79,7 +77,7 @@ func (o *output) frame(first byte, size int, head []byte, parts [][]byte) {
 	}
 	buf = appendParts(append(slices.Grow(buf, size), head...), parts)
 	o.applyMask(buf, size)
-	*o.buf = buf
+	o.buf = buf
 }
 
 // pack appends a frame of package wire. Consecutive ones share a websocket message, up to a size that the peer reads
@@ -95,13 +93,13 @@ func (o *output) pack(size int, parts [][]byte) {
 	if o.packing && o.packed()+size > math.MaxUint16 {
 		o.endPack()
 	}
-	buf := o.bytes()
+	buf := o.borrow()
 	if !o.packing {
 		o.packing = true
 		o.packAt = len(buf)
 		buf = append(buf, make([]byte, o.packHeader())...)
 	}
-	*o.buf = appendParts(append(buf, prefix...), parts)
+	o.buf = appendParts(append(buf, prefix...), parts)
 }
 
 // packHeader returns the space left for the header of a packed message, whose length is not known yet.
@@ -113,7 +111,7 @@ func (o *output) packHeader() int {
 }
 
 // packed returns the size of the packed message so far.
-func (o *output) packed() int { return len(*o.buf) - o.packAt - o.packHeader() }
+func (o *output) packed() int { return len(o.buf) - o.packAt - o.packHeader() }
 
 // endPack completes the packed message, if there is one.
 func (o *output) endPack() {
@@ -122,15 +120,15 @@ func (o *output) endPack() {
 	}
 	o.packing = false
 	size := o.packed()
-	payload := (*o.buf)[len(*o.buf)-size:]
-	buf := o.appendHeader((*o.buf)[:o.packAt], finBinary, size)
+	payload := o.buf[len(o.buf)-size:]
+	buf := o.appendHeader(o.buf[:o.packAt], finBinary, size)
 	if size <= maxLength {
 		buf = append(buf, payload...) // the header is shorter than its space
 	} else {
-		buf = *o.buf
+		buf = o.buf
 	}
 	o.applyMask(buf, size)
-	*o.buf = buf
+	o.buf = buf
 }
 
 // appendHeader appends the header of a websocket frame.
@@ -148,8 +146,7 @@ func (o *output) appendHeader(dst []byte, first byte, size int) []byte {
 		dst = binary.BigEndian.AppendUint64(append(dst, first, second|length64), uint64(size))
 	}
 	if o.masked {
-		dst = append(dst, 0, 0, 0, 0)
-		_, _ = rand.Read(dst[len(dst)-maskBytes:]) // never fails
+		dst = binary.LittleEndian.AppendUint32(dst, rand.Uint32()) // unpredictable: the runtime seeds ChaCha8 from the system
 	}
 	return dst
 }
@@ -172,7 +169,10 @@ func (o *output) take() output {
 
 // release recycles the memory of an output that was taken.
 func (o *output) release() {
-	putOutputBuffer(o.buf)
+	if o.pooled != nil {
+		*o.pooled = o.buf
+		putOutputBuffer(o.pooled)
+	}
 	*o = output{}
 }
 

@@ -32,7 +32,7 @@ func (s *scheduler) backlogged() bool {
 	return s.prompt.first != nil || s.bulk.first != nil || s.fragmenting != nil
 }
 
-func (s *scheduler) empty() bool { return s.out.buf == nil && !s.backlogged() }
+func (s *scheduler) empty() bool { return s.out.len() == 0 && !s.backlogged() }
 
 // keepsUp reports whether a message of size bytes may go directly to the output.
 func (s *scheduler) keepsUp(size int) bool {

@@ -27,7 +27,7 @@ func newWireReader(t rapid.TB, s *scheduler) *wireReader {
 // readWrite reads the next write of s.
 func (r *wireReader) readWrite(s *scheduler) {
 	out := s.take()
-	for data := out.bytes(); len(data) > 0; {
+	for data := out.buf; len(data) > 0; {
 		first, masked, size := data[0], data[1]&0x80 != 0, int(data[1]&0x7f)
 		data = data[2:]
 		least := 0
