@@ -12,6 +12,7 @@ import (
 	"github.com/gorilla/websocket"
 
 	"github.com/mpreg/mpreg"
+	"github.com/mpreg/mpreg/internal/rpcerr"
 	"github.com/mpreg/mpreg/internal/testkit"
 	"github.com/mpreg/mpreg/internal/wire"
 )
@@ -228,7 +229,8 @@ func TestWaitingResponsesAreCounted(t *testing.T) {
 }
 
 // TestRelayedCallsThatWaitForTheirReader: calls have run at another node, and their deadline passes while
-// their large results wait for a client that does not read. No answer may say that a call has not run.
+// their large results wait for a client that does not read. Errors replace the results, and none may say that
+// its call has not run.
 func TestRelayedCallsThatWaitForTheirReader(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const calls, size = 3, 200 << 10
@@ -253,14 +255,18 @@ func TestRelayedCallsThatWaitForTheirReader(t *testing.T) {
 		for answered := 0; answered < calls; {
 			h, body, err := p.next()
 			testkit.Must(t, err)
-			if h.Kind != wire.KindChunk {
-				response, err := wire.DecodeFrameResponse(h, body, nil)
-				testkit.Must(t, err)
-				t.Fatalf("call %d has its result in time, and is answered with %+v", h.ID, *response.Error)
+			if h.Kind == wire.KindChunk {
+				if h.Flags&wire.FlagLast != 0 {
+					t.Fatal("an expired result was sent")
+				}
+				continue
 			}
-			if h.Flags&wire.FlagLast != 0 {
-				answered++
+			response, err := wire.DecodeFrameResponse(h, body, nil)
+			testkit.Must(t, err)
+			if e := response.Error; e == nil || e.Code != rpcerr.DeadlineExceeded || e.Executed != rpcerr.ExecutedYes {
+				t.Fatalf("call %d has run, and is answered with %+v", h.ID, e)
 			}
+			answered++
 		}
 	})
 }

@@ -57,9 +57,9 @@ func TestStreamFrames(t *testing.T) {
 	}
 }
 
-// TestCreditBeforeHalfTheWindow: a client gives credit even before half of the
-// window is used, because the sender's next item may not fit into the rest.
-func TestCreditBeforeHalfTheWindow(t *testing.T) {
+// TestCreditForFixedWindow: a client gives a node without the feature "window" credit for exactly what it has read, as
+// soon as it runs out of items, because that node's next item may not fit into the rest.
+func TestCreditForFixedWindow(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c, dialed := clientOfFakeNodes(t, "node")
 		call := testkit.Later(func() ([]string, error) { return collect(context.Background(), c, "f") })
@@ -70,13 +70,17 @@ func TestCreditBeforeHalfTheWindow(t *testing.T) {
 		if items, size := p.credits(id); items != 1 || size != 3 {
 			t.Errorf("credit for %d items and %d bytes", items, size)
 		}
-		if took := time.Since(start); took != time.Millisecond {
-			t.Errorf("after %v of fake time", took)
-		}
 		large := itemFrame(t, id, strings.Repeat("x", 60_000))
 		p.send(slices.Repeat([][]byte{large}, 9)...)
-		if items, size := p.credits(id); items != 9 || size != 9*60_002 || time.Since(start) != time.Millisecond {
-			t.Errorf("credit for %d items and %d bytes, after %v of fake time", items, size, time.Since(start))
+		for credited := uint64(0); credited != 9; {
+			items, size := p.credits(id)
+			credited += items
+			if credited > 9 || size != items*60_002 {
+				t.Fatalf("credit for %d items and %d bytes, and for %d items in all", items, size, credited)
+			}
+		}
+		if took := time.Since(start); took != 0 {
+			t.Errorf("after %v of fake time", took)
 		}
 		p.send(streamedFrame(t, id, 10))
 		if got := <-call; got.Err != nil || len(got.Value) != 10 {

@@ -49,3 +49,21 @@ func BenchmarkWorkerCall(b *testing.B) {
 		})
 	}
 }
+
+// BenchmarkWorkerStream measures a small item from a worker through a node to a Go client.
+func BenchmarkWorkerStream(b *testing.B) {
+	for name, adaptive := range map[string]bool{"fixed": false, "adaptive": true} {
+		b.Run(name, func(b *testing.B) {
+			s := testkit.Serve(b, mpreg.Config{})
+			w := testkit.DialWorker(b, s.URL(), websocket.Dialer{})
+			offerStream(w, adaptive)
+			var p producer
+			p.serve(b, w)
+			b.ReportAllocs()
+			for _, err := range testkit.Connect(b, s.URL()).Stream(b.Context(), "f", b.N, 1) {
+				testkit.Must(b, err)
+			}
+			b.ReportMetric(float64(p.acks.Load())/float64(b.N), "acks/op")
+		})
+	}
+}
