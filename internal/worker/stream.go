@@ -18,10 +18,11 @@ var fixedWindow = flow.Amount{Items: 16}
 //
 // The read loop does not decode, so it cannot tell an item from the final response, which needs no credit. It
 // therefore accepts one message beyond the credit, as the last.
+//
+// The slot and the callState are arguments, because as fields they would move to the heap for unary calls too.
 type stream struct {
 	worker   *Worker
-	call     *callState
-	slot     *slot
+	function string
 	u        string
 	adaptive bool
 	replies  *flow.Queue[callReply]
@@ -30,7 +31,7 @@ type stream struct {
 
 // callStream is [Worker.call] for a caller that takes items.
 func (w *Worker) callStream(ctx context.Context, slot *slot, call *callState) (codec.Value, *rpcerr.Error) {
-	s := &stream{worker: w, call: call, slot: slot, adaptive: w.adaptiveWindow.Load()}
+	s := &stream{worker: w, function: slot.offer.Function, adaptive: w.adaptiveWindow.Load()}
 	cfg := flow.Config{Initial: fixedWindow, Fixed: !s.adaptive, Budget: call.Budget, FreeInitial: true, Downstream: call.Downstream}
 	if s.adaptive {
 		cfg.Initial = flow.Results
@@ -38,7 +39,7 @@ func (w *Worker) callStream(ctx context.Context, slot *slot, call *callState) (c
 	s.replies = flow.NewQueue[callReply](cfg)
 	defer s.replies.Close()
 
-	window := s.replies.Open(w.windows.Take(slot.offer.Function))
+	window := s.replies.Open(w.windows.Take(s.function))
 	u, err := w.start(ctx, slot, call, pendingCall{stream: s.replies}, window)
 	if err != nil {
 		return codec.Value{}, err
@@ -46,20 +47,20 @@ func (w *Worker) callStream(ctx context.Context, slot *slot, call *callState) (c
 	s.u = u
 	defer w.removeCall(u)
 
-	final, err := s.relay(ctx)
+	final, err := s.relay(ctx, slot, call)
 	if err != nil {
 		return codec.Value{}, err
 	}
-	return s.result(final)
+	return s.result(final, call)
 }
 
 // relay passes items to the caller, and returns the worker's final response. On an error, it asks the worker to stop,
 // which would otherwise wait for credit forever.
-func (s *stream) relay(ctx context.Context) (*wire.WorkerResponse, *rpcerr.Error) {
+func (s *stream) relay(ctx context.Context, slot *slot, call *callState) (*wire.WorkerResponse, *rpcerr.Error) {
 	for {
 		reply, ok := s.next(ctx)
 		if !ok {
-			s.cancel()
+			s.cancel(slot, call)
 			return nil, rpcerr.FromContext(ctx, rpcerr.ExecutedMaybe)
 		}
 		response, err := s.decode(reply)
@@ -70,9 +71,9 @@ func (s *stream) relay(ctx context.Context) (*wire.WorkerResponse, *rpcerr.Error
 		if !response.Item {
 			return response, nil
 		}
-		s.call.emitted = true
-		if err := s.call.Emit(ctx, response.Value); err != nil {
-			s.cancel()
+		call.emitted = true
+		if err := call.Emit(ctx, response.Value); err != nil {
+			s.cancel(slot, call)
 			return nil, err
 		}
 		s.items++
@@ -119,24 +120,24 @@ func (s *stream) decode(reply callReply) (*wire.WorkerResponse, *rpcerr.Error) {
 }
 
 // result returns the outcome of the call, given the worker's final response.
-func (s *stream) result(final *wire.WorkerResponse) (codec.Value, *rpcerr.Error) {
+func (s *stream) result(final *wire.WorkerResponse, call *callState) (codec.Value, *rpcerr.Error) {
 	if !final.Streamed {
-		return s.call.result(final)
+		return call.result(final)
 	}
 	if final.Items != s.items {
 		return codec.Value{}, rpcerr.New(rpcerr.Internal, rpcerr.ExecutedYes,
 			"incomplete stream: worker reported %d items, received %d", final.Items, s.items)
 	}
-	s.call.streamed = true
-	s.worker.windows.Put(s.slot.offer.Function, s.replies.Close())
+	call.streamed = true
+	s.worker.windows.Put(s.function, s.replies.Close())
 	return codec.Value{}, nil
 }
 
 // cancel is [Worker.cancel] for a stream, whose final response may be queued behind items.
-func (s *stream) cancel() {
+func (s *stream) cancel(slot *slot, call *callState) {
 	w := s.worker
 	switch {
-	case !w.cancel(s.u, s.slot, s.call):
+	case !w.cancel(s.u, slot, call):
 		w.sendCancel(s.u) // the last reply may have been an item
 	case w.answersCanceled.Load() && s.discardReplies():
 		w.EndCanceled(s.u)
