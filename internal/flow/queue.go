@@ -129,7 +129,7 @@ func (q *Queue[T]) consumeHeld(idle bool) (grant Amount) {
 	}
 	switch {
 	case idle && w.wanted != (Amount{}):
-		q.grow(w.nextSize())
+		q.grow(w.nextSize(q.cfg.Downstream > 0))
 		w.wanted = Amount{}
 	case due, idle && q.cfg.Fixed && w.consumed.Items > 0:
 	default:

@@ -89,9 +89,10 @@ func (w *window) assess() {
 	}
 }
 
-// nextSize returns the size to grow to, now that the reader has run out of items.
-func (w *window) nextSize() Amount {
-	if w.roundTrip.senderStalled(w.initial) {
+// nextSize returns the size to grow to, now that the reader has run out of items. A relay reads in bursts,
+// whenever it gets credit itself, so its rate never justifies a large step.
+func (w *window) nextSize(relay bool) Amount {
+	if !relay && w.roundTrip.senderStalled(w.initial) {
 		return w.wanted
 	}
 	return Amount{min(w.wanted.Items, maxGrowth*w.size.Items), min(w.wanted.Bytes, maxGrowth*w.size.Bytes)}

@@ -230,6 +230,29 @@ func onStreamPaths(t *testing.T, test func(t *testing.T, path streamPath)) {
 	}
 }
 
+// TestWindowFollowsReader: a window grows while its reader keeps up, and shrinks when the reader slows down.
+func TestWindowFollowsReader(t *testing.T) {
+	onStreamPaths(t, func(t *testing.T, path streamPath) {
+		const fast = 1200 // items, at 200 per round trip
+		var p producer
+		c := consume(t, path.connect(t, &p), endless, 1)
+		c.read(1, 0)
+		start := time.Now()
+		c.read(fast, farAway/200)
+		if roundTrips := time.Since(start) / farAway; roundTrips > 12 {
+			t.Errorf("%d items took %d round trips; a fixed window needs %d", fast, roundTrips, fast/firstWindow)
+		}
+		wide := c.pause(&p)
+		if wide < 2*path.windows*firstWindow {
+			t.Errorf("the producer is only %d items ahead of a fast reader", wide)
+		}
+		c.read(2*int(wide), farAway/2)
+		if narrow := c.pause(&p); narrow > path.windows*(firstWindow+1) {
+			t.Errorf("the producer is %d items ahead of a slow reader, and was %d ahead of a fast one", narrow, wide)
+		}
+	})
+}
+
 // TestSlowReaderKeepsFirstWindow: a reader that pauses or is slow from the start stops its producer within 64 items
 // or 1 MiB per window. Each window's reader holds one more item.
 func TestSlowReaderKeepsFirstWindow(t *testing.T) {
