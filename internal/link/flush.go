@@ -206,7 +206,9 @@ func (l *Link) flush() {
 	}
 	l.yield()
 	for err == nil && l.err == nil && !l.queue.empty() {
-		err = l.writeNext()
+		if err = l.writeNext(); err == nil {
+			l.collectBurst()
+		}
 	}
 	if err != nil {
 		cause := l.writeFailure(err)

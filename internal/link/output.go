@@ -50,9 +50,10 @@ type output struct {
 	packing bool    // the last websocket frame can take more frames of package wire
 	packAt  int     // offset of that frame
 
-	count  int // messages or, on a framed link, frames
-	cost   int // against the queue's limit
-	copied int // bytes reported to the meter
+	count    int // messages or, on a framed link, frames
+	streamed int // of them, those that streams added during the previous write
+	cost     int // against the queue's limit
+	copied   int // bytes reported to the meter
 }
 
 func (o *output) len() int { return len(o.buf) }

@@ -9,6 +9,10 @@ const (
 
 	// burstGap is the time between the messages of a stream below which they are worth collecting: about what a write costs.
 	burstGap = 8 * time.Microsecond
+
+	// A burst that has less than burstBytes ready is given burstPause to add more.
+	burstBytes = 8 << 10
+	burstPause = 50 * time.Microsecond
 )
 
 // A Stream is a sequence of messages that are written in order. Those that are ready together share a write, and a lone
@@ -28,6 +32,7 @@ type Stream struct {
 func (l *Link) flushStream(s *Stream) {
 	s.sent++
 	if l.flushing {
+		l.queue.out.streamed++
 		l.mu.Unlock()
 		return
 	}
@@ -40,6 +45,18 @@ func (l *Link) flushStream(s *Stream) {
 		now = l.conn.age()
 	}
 	s.sent, s.since = 0, max(now, 1)
+}
+
+// collectBurst pauses the flusher after a write if only a few messages of streams have arrived meanwhile. Otherwise it would
+// chase their senders with a system call for every other message, and occupy a processor. mu is held, except during the pause.
+func (l *Link) collectBurst() {
+	out := &l.queue.out
+	if out.count == 0 || out.streamed < out.count || out.len() >= burstBytes || !l.inlinable() {
+		return
+	}
+	l.mu.Unlock()
+	defer l.mu.Lock()
+	pause(burstPause)
 }
 
 // Discard drops the messages of s that are still waiting for their turn. No send on s may be in progress.
