@@ -8,7 +8,8 @@ import (
 
 // A lone caller waits for two wakeups, the read goroutine's and its own, and on an idle
 // machine they dominate the latency of a call. So while calls are sequential, the read
-// loop parks and each caller reads its own response.
+// loop parks and each caller reads its own response. A function that responds to each item
+// of its input stream does the same.
 const (
 	// parkAfter is the number of consecutive messages without another pending call after
 	// which the read loop parks.
@@ -29,7 +30,7 @@ const (
 
 // callerReads transfers a link's read side between the read loop and callers.
 type callerReads struct {
-	pending func() int
+	mayPark func() bool
 	owner   atomic.Int32
 	unpark  chan struct{} // wakes the parked read loop; capacity 1
 	streak  int           // consecutive messages that left no call pending; owned by the read loop
@@ -47,10 +48,10 @@ type callerReads struct {
 // deadline must be able to interrupt a read without losing data. TLS allows that, since it
 // keeps a partial record, except during a renegotiation; see tlsClient.
 func newCallerReads(c *conn, cfg *Config) *callerReads {
-	if !cfg.CallerReads || cfg.Pending == nil || bareSocket(c.raw) == nil {
+	if cfg.MayPark == nil || bareSocket(c.raw) == nil {
 		return nil
 	}
-	cr := &callerReads{pending: cfg.Pending, unpark: make(chan struct{}, 1), interrupted: make(chan struct{}, 1)}
+	cr := &callerReads{mayPark: cfg.MayPark, unpark: make(chan struct{}, 1), interrupted: make(chan struct{}, 1)}
 	cr.interrupt = func() {
 		_ = c.Conn.SetReadDeadline(time.Unix(1, 0)) // fails if the connection is closed, which ends the read too
 		cr.interrupted <- struct{}{}
@@ -64,10 +65,10 @@ func newCallerReads(c *conn, cfg *Config) *callerReads {
 // the read side again. Like a consumer, it returns false if the loop must be handed off.
 func (l *Link) maybePark() (ownsLoop bool) {
 	cr := l.callerReads
-	if cr == nil || !l.conn.in.drained() || !l.reader.inline.pinned {
+	if cr == nil || !l.conn.in.drained() {
 		return true
 	}
-	if cr.pending() > 0 {
+	if !cr.mayPark() {
 		cr.streak = 0
 		return true
 	}
@@ -85,7 +86,7 @@ func (l *Link) maybePark() (ownsLoop bool) {
 // already have failed to acquire it, so the read loop resumes instead.
 func (cr *callerReads) release() {
 	cr.owner.Store(ownerNone)
-	if cr.pending() > 0 {
+	if !cr.mayPark() {
 		cr.reclaim()
 		return
 	}
@@ -123,6 +124,7 @@ func (l *Link) ReadUntil(ctx context.Context, done <-chan struct{}) {
 		return
 	}
 	cr.uses.Add(1)
+	l.reader.inline.borrowed = true
 	defer l.endCallerRead(done) // even if the application's logger panics
 	if ctx.Done() != nil {
 		stop := context.AfterFunc(ctx, cr.interrupt)
@@ -145,6 +147,7 @@ func (l *Link) ReadUntil(ctx context.Context, done <-chan struct{}) {
 // call is pending or there is work that only the loop can do.
 func (l *Link) endCallerRead(done <-chan struct{}) {
 	cr := l.callerReads
+	l.reader.inline.borrowed = false
 	l.conn.idle()
 	if len(done) > 0 && l.conn.in.drained() && l.reader.inline.task == nil {
 		cr.release()

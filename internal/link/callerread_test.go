@@ -104,7 +104,7 @@ func newEchoClient(t *testing.T, secure bool, through func(network string) strin
 		var d net.Dialer
 		return d.DialContext(ctx, network, through(u.Host))
 	}}
-	client, err := link.Dial(t.Context(), h.url, opts, link.Config{Framed: framed, PingInterval: -1, Pending: c.pending, CallerReads: true})
+	client, err := link.Dial(t.Context(), h.url, opts, link.Config{Framed: framed, PingInterval: -1, Pending: c.pending, MayPark: func() bool { return c.pending() == 0 }})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -56,6 +56,7 @@ func (l *Link) Stalled() bool { return l.reader.inline.detached.Load() > 0 }
 type inlineRunner struct {
 	task       Task   // pending task, or nil
 	pinned     bool   // the loop is on Serve's goroutine, which must not run tasks: they may call Goexit
+	borrowed   bool   // a caller of ReadUntil is reading, which must not run tasks either
 	resumeRead func() // continues the read loop on the calling goroutine
 
 	// epoch is incremented when a task starts and when reading resumes, so it is odd while
@@ -69,7 +70,7 @@ type inlineRunner struct {
 
 // runPending runs the pending task, if any. If it returns false, the caller no longer owns
 // the read loop and must not touch its state.
-func (a *inlineRunner) runPending() bool { return a.task == nil || !a.pinned && a.run() }
+func (a *inlineRunner) runPending() bool { return a.task == nil || !a.pinned && !a.borrowed && a.run() }
 
 func (a *inlineRunner) run() (ownsLoop bool) {
 	t := a.task

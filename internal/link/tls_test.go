@@ -33,7 +33,7 @@ func TestTLSFastPaths(t *testing.T) {
 			var sent, received link.Traffic
 			h := newTLSHost(t, link.Config{Traffic: &received}, test.mounted)
 			test.configure(h.tls)
-			server, client := h.link(t, link.Config{Traffic: &sent, CallerReads: true, Pending: func() int { return 0 }})
+			server, client := h.link(t, link.Config{Traffic: &sent, MayPark: func() bool { return true }})
 			if inline, _ := server.FastPaths(); inline != test.server {
 				t.Errorf("server: inline writes %t, want %t", inline, test.server)
 			}

@@ -29,10 +29,12 @@ type InputReceiver struct {
 	queue    *flow.Queue[inputEntry]
 	ended    atomic.Bool // the last entry is queued
 	closed   atomic.Bool
+	lockstep atomic.Bool
 	count    int64 // items received; owned by the read loop
 
 	// Used only by the goroutine that reads the stream.
 	opened  bool        // the first credit was granted
+	taken   int         // items since the last wait
 	last    chunk.Item  // returned by Next
 	notice  *time.Timer // of inputWaitNotice
 	noticed bool        // the latest PULL had no credit
@@ -64,6 +66,7 @@ func (r *InputReceiver) Next(ctx context.Context) (codec.Value, error) {
 			r.peer.inputWindows.Put(r.function, r.queue.Close())
 		}
 		if ok {
+			r.taken++
 			return e.item.Value, e.err
 		}
 		if err := r.wait(ctx); err != nil {
@@ -89,6 +92,9 @@ func (r *InputReceiver) take(ctx context.Context) (inputEntry, bool) {
 func (r *InputReceiver) wait(ctx context.Context) error {
 	if r.closed.Load() {
 		return rpcerr.New(rpcerr.Canceled, rpcerr.ExecutedYes, "the call has ended")
+	}
+	if r.readInLockstep(ctx) {
+		return nil
 	}
 	if r.notice == nil {
 		r.notice = time.NewTimer(inputWaitNotice)
@@ -118,6 +124,7 @@ func (r *InputReceiver) pull(ctx context.Context, credit int64) {
 
 // add queues an item. Exceeding the window fails the stream; otherwise the peer could use unbounded memory.
 func (r *InputReceiver) add(item chunk.Item) {
+	r.noteItem()
 	switch {
 	case r.ended.Load():
 	case r.queue.Push(inputEntry{item: item}, wire.InputCost(item.Value)):
@@ -154,6 +161,7 @@ func (r *InputReceiver) Close() {
 	r.ended.Store(true)
 	r.closed.Store(true)
 	r.queue.Close()
+	r.leaveLockstep()
 }
 
 // onInput handles an INPUT or END. body may be retained only if owned.

@@ -78,6 +78,8 @@ type Peer struct {
 	retired       atomic.Bool                  // Retire was called
 	silent        atomic.Bool                  // notify the owner of the next frame
 
+	readsNext atomic.Pointer[InputReceiver] // see InLockstep
+
 	resultWindows flow.History // of this end's calls
 	inputWindows  flow.History // of the peer's
 
