@@ -7,10 +7,12 @@ import (
 	"time"
 )
 
-// Without a history, a series of short streams would spend most of its time growing windows.
+// Without a history, a series of short streams would spend most of its time growing windows. That takes a few round trips, so
+// a window is kept until they would be a small part of the time since.
 const (
-	historyTTL = time.Second // about as long as TCP keeps the congestion window of an idle connection
-	maxHistory = 32
+	minHistoryTTL     = time.Second
+	historyRoundTrips = 50
+	maxHistory        = 32
 )
 
 // An Estimate is what a stream has learned about its path and its reader. The zero value is nothing.
@@ -30,7 +32,7 @@ type History struct {
 type record struct {
 	function string
 	estimate Estimate
-	at       time.Time
+	expires  time.Time
 }
 
 // Put records the estimate of a stream that was read to its end.
@@ -46,7 +48,8 @@ func (h *History) Put(function string, e Estimate) {
 	if len(h.records) == maxHistory {
 		h.records = slices.Delete(h.records, 0, 1)
 	}
-	h.records = append(h.records, record{function, e, time.Now()})
+	ttl := max(minHistoryTTL, historyRoundTrips*h.roundTrip)
+	h.records = append(h.records, record{function, e, time.Now().Add(ttl)})
 }
 
 // Take removes and returns a recent estimate for the function. Its window goes to one stream only, so that a single fast
@@ -55,7 +58,7 @@ func (h *History) Take(function string) Estimate {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	for i, r := range slices.Backward(h.records) {
-		if r.function == function && time.Since(r.at) < historyTTL {
+		if r.function == function && time.Now().Before(r.expires) {
 			h.records = slices.Delete(h.records, i, i+1)
 			return r.estimate
 		}

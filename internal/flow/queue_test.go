@@ -338,7 +338,7 @@ func TestHistory(t *testing.T) {
 		h.Put("rows", learned)
 		check("no spare memory", open("rows", Config{Budget: new(budget)}), Results)
 		h.Put("rows", learned)
-		pass(t.Context(), historyTTL)
+		pass(t.Context(), minHistoryTTL)
 		check("later", open("rows", Config{}), Results)
 		if got := h.Take("tokens").roundTrip; got != learned.roundTrip {
 			t.Errorf("round trip %v, want %v", got, learned.roundTrip)
