@@ -27,7 +27,7 @@ func (s *bodySource) charge(size int64) (release func()) {
 
 // readChunks emits the body as byte strings, and returns why it stopped.
 func (s *bodySource) readChunks() error {
-	size := int64(chunk.Size)
+	size := chunk.SizeWithin(s.maxItem)
 	if s.r.ContentLength > 0 && !s.gzipped {
 		size = min(size, s.r.ContentLength)
 	}
@@ -80,7 +80,7 @@ func (s *bodySource) readLine(r *bufio.Reader, number int) error {
 		before := cap(long)
 		long = bulk.Append(long, line)
 		s.admission.AddBytes(s.quota, int64(cap(long)-before))
-		if line = long; err != bufio.ErrBufferFull || int64(len(long)) > s.maxLine+1 { //nolint:errorlint // as above
+		if line = long; err != bufio.ErrBufferFull || int64(len(long)) > s.maxItem+1 { //nolint:errorlint // as above
 			break
 		}
 		if e := s.admission.CheckMemory(s.quota); e != nil {
@@ -91,9 +91,9 @@ func (s *bodySource) readLine(r *bufio.Reader, number int) error {
 		}
 		line, err = r.ReadSlice('\n')
 	}
-	if int64(len(bytes.TrimSuffix(bytes.TrimSuffix(line, []byte("\n")), []byte("\r")))) > s.maxLine {
-		return rpcerr.LimitError("message_bytes", s.maxLine, rpcerr.ExecutedYes,
-			"line %d of the request body exceeds the limit of %d bytes", number, s.maxLine)
+	if int64(len(bytes.TrimSuffix(bytes.TrimSuffix(line, []byte("\n")), []byte("\r")))) > s.maxItem {
+		return rpcerr.LimitError("message_bytes", s.maxItem, rpcerr.ExecutedYes,
+			"line %d of the request body exceeds the limit of %d bytes", number, s.maxItem)
 	}
 	// A line that an error cut short may still be valid JSON.
 	if line = bytes.Trim(trimBOM(line), " \t\r\n"); len(line) == 0 || err != nil && err != io.EOF {

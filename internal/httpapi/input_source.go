@@ -26,7 +26,7 @@ type bodySource struct {
 	r         *http.Request
 	lines     bool // the body is NDJSON rather than bytes
 	gzipped   bool
-	maxLine   int64         // bytes
+	maxItem   int64         // bytes
 	timeout   time.Duration // without progress while the function waits
 	admission *admission.Controller
 	quota     *admission.Quota
@@ -58,7 +58,7 @@ func (c *httpCall) newBodySource(lines, gzipped bool) *bodySource {
 	config := &c.handler.node.Config
 	s := &bodySource{
 		w: c.w, r: c.r, lines: lines, gzipped: gzipped,
-		maxLine: config.MaxMessageBytes, timeout: config.HandshakeTimeout,
+		maxItem: config.MaxMessageBytes, timeout: config.HandshakeTimeout,
 		admission: c.handler.admission, quota: c.quota,
 		batches: make(chan []chunk.Item), progress: make(chan struct{}, 1),
 		closed: make(chan struct{}), ended: make(chan struct{}),

@@ -210,6 +210,18 @@ func TestHTTPInputExceedsMessageLimit(t *testing.T) {
 	})
 }
 
+// TestHTTPInputFitsSmallMessages checks that a node cuts a body into items that it can relay.
+func TestHTTPInputFitsSmallMessages(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		cluster := mpregtest.NewCluster(t, 2, mpregtest.Config(func(_ int, cfg *mpreg.Config) { cfg.MaxMessageBytes = 16 << 10 }))
+		transport := &http.Transport{DialContext: cluster.Dial}
+		defer transport.CloseIdleConnections()
+		h := &httpInput{t: t, cluster: cluster, client: &http.Client{Transport: transport}, url: "http://node-1"}
+		h.register("size", func(body io.Reader) (int64, error) { return io.Copy(io.Discard, body) })
+		h.expect(200, "500000", "PUT size", "", bytes.NewReader(make([]byte, 500_000)))
+	})
+}
+
 // countedBody is an endless body that counts the bytes read from it.
 type countedBody struct{ atomic.Int64 }
 

@@ -12,7 +12,18 @@ import (
 
 // Size is the best size for the items of a stream of bytes. With its headers, such an item fits a
 // pooled segment and one loopback packet, and is not a large frame.
-const Size = bulk.SegmentSize - 128
+const Size = bulk.SegmentSize - headers
+
+// headers exceeds the bytes that a frame adds to its item.
+const headers = 128
+
+// SizeWithin is like Size for frames of at most limit bytes. A limit that is not positive is none.
+func SizeWithin(limit int64) int64 {
+	if limit <= 0 {
+		return Size
+	}
+	return min(Size, max(limit-headers, 1))
+}
 
 // An Item is an item of an input stream that may be in pooled memory. Without pooling, the garbage collector
 // would cost an upload as much as the network does.
