@@ -22,6 +22,7 @@ type Controller struct {
 	running  atomic.Int64   // requests that hold a slot
 	bytes    atomic.Int64   // of their messages, inputs and results, and of buffered
 	buffered atomic.Int64   // bytes of uploads and write queues
+	streams  Quota          // shared by the streams that have no client; see WindowBudget
 
 	mu   sync.Mutex
 	held int // results held for other nodes

@@ -279,3 +279,42 @@ func TestRelayedItemsCountTowardMemory(t *testing.T) {
 		testkit.Must(t, put())
 	})
 }
+
+// TestRelayedStreamsDoNotLockOutCalls stalls more uploads than their provider has memory for. It cannot tell whose they are.
+func TestRelayedStreamsDoNotLockOutCalls(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		cluster := mpregtest.NewCluster(t, 2, mpregtest.Config(func(i int, cfg *mpreg.Config) {
+			if i == 1 {
+				cfg.MaxInFlightBytes = 2 << 20
+			}
+		}))
+		provider, start := cluster.Node(1), make(chan struct{})
+		new(congestion).register(provider.Server())
+		provider.Server().MustRegister("stall", func(ctx context.Context, in iter.Seq2[[]byte, error]) {
+			<-start
+			for range in {
+				<-ctx.Done()
+			}
+		})
+		cluster.WaitConverged()
+		ctx, cancel := context.WithCancel(t.Context())
+		c := cluster.Node(0).Client()
+		var uploads sync.WaitGroup
+		for range 200 {
+			uploads.Go(func() { _, _ = c.Call(ctx, "stall", endlessBytes(10_000)) })
+		}
+		testkit.Pass(time.Second)
+		close(start)
+		testkit.Pass(time.Second)
+		for _, other := range []*mpreg.Client{cluster.Node(0).Client(), provider.Client()} {
+			_, err := other.Call(ctx, "get", 1)
+			testkit.Must(t, err)
+		}
+		_, err := c.Call(ctx, "stall", endlessBytes(10_000))
+		if e := testkit.AsError(t, err); e.Code != mpreg.ResourceExhausted || e.Executed != mpreg.ExecutedNo {
+			t.Errorf("one more upload: %v", e)
+		}
+		cancel()
+		uploads.Wait()
+	})
+}
