@@ -230,7 +230,7 @@ func (f outgoing) send(t *testing.T, l *link.Link) {
 			parts = append(parts, left[:cut])
 			left = left[cut:]
 		}
-		err = l.SendParts(t.Context(), append(parts, left), link.SendOptions{}, count)
+		err = l.SendParts(t.Context(), append(parts, left), link.SendOptions{Control: true}, count)
 	case "TrySend":
 		err, queued = l.TrySend(link.Frame, data), 1
 	}

@@ -13,16 +13,20 @@ const (
 	// maxActiveLanes is how many large frames are interleaved. Others wait: more lanes would delay every frame and cost
 	// the peer more memory.
 	maxActiveLanes = 8
+
+	// maxShortLanes replaces it for a frame that is much smaller than the others.
+	maxShortLanes = maxLanes / 2
 )
 
 // A largeSend is a large message that is being written in pieces, from its sender's memory. On a framed link they are chunks, and other frames
 // may come between them. Otherwise they are websocket fragments, which only control frames may separate.
 type largeSend struct {
-	kind Kind
-	size int
-	rest [][]byte // bytes that have not had their turn
-	left int      // their number
-	lane uint64   // 0 until the frame has a lane
+	kind  Kind
+	size  int
+	rest  [][]byte // bytes that have not had their turn
+	left  int      // their number
+	lane  uint64   // 0 until the frame has a lane
+	short bool     // see [scheduler.isShort]
 }
 
 func (m *largeSend) started() bool { return m.left < m.size }
@@ -96,7 +100,11 @@ type lanes struct {
 
 // open gives m a lane if one is free.
 func (l *lanes) open(m *largeSend) bool {
-	if l.active == maxActiveLanes || l.active > 0 && l.peerLimit > 0 && m.size > l.peerLimit-l.bytes {
+	most, free := maxActiveLanes, l.peerLimit-l.bytes
+	if m.short {
+		most, free = maxShortLanes, free+l.peerLimit/shortRatio // the peer has memory for twice its limit
+	}
+	if l.active >= most || l.active > 0 && l.peerLimit > 0 && m.size > free {
 		return false
 	}
 	l.active++

@@ -190,7 +190,7 @@ func (l *Link) Framed() bool { return l.framed }
 func (l *Link) SetPeerLimit(bytes int64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.queue.lanes.peerLimit = int(min(bytes, math.MaxInt))
+	l.queue.lanes.peerLimit = int(min(bytes, math.MaxInt/2))
 }
 
 // Subprotocol returns the negotiated subprotocol, or "" if there is none.

@@ -1,35 +1,51 @@
 package link
 
-// promptBytes is the size of the largest message that goes ahead of bulk transfers, and how much a stream that was idle
-// may send ahead of them.
-const promptBytes = 4 << 10
+import "slices"
+
+const (
+	// promptBytes is the size of the largest message that goes ahead of bulk transfers, and how much a stream that was idle
+	// may send ahead of them.
+	promptBytes = 4 << 10
+
+	// promptBacklog is how much may be waiting ahead of such a message. More of them are bulk, or they would block smaller
+	// ones. For those it is larger in proportion.
+	promptBacklog = 64 << 10
+
+	// shortRatio is how many times smaller than the average a large message must be to start without waiting for others to
+	// end. One of a similar size would gain little from that.
+	shortRatio = 4
+)
 
 // scheduler decides the order in which the messages of a link are written.
 //
 // While the socket keeps up, there is nothing to decide, and a message goes directly to the output. Otherwise it waits in
-// a transfer, where it can still be withdrawn. Every write has the prompt transfers, which are small and new, and then
-// at least one turn of the bulk transfers, in rotation. So a small message waits for the writes that are under way,
-// however many transfers there are, and no transfer starves. This is how fq_codel treats sparse flows (RFC 8290).
+// a transfer, where it can still be withdrawn. Every write has control messages, then the prompt transfers, which are
+// small and new, and then the bulk transfers, in rotation, with at least one turn for each of the three. So a small message
+// waits for the writes that are under way, however many transfers there are, and no transfer starves. This is how fq_codel
+// treats sparse flows (RFC 8290).
 type scheduler struct {
 	framed  bool
 	out     output // the next write
 	blocked bool   // the flusher is waiting for the socket
 
-	prompt, bulk transferList
-	needLane     transferList // their large frames wait for a lane
-	lanes        lanes
-	fragmenting  *transfer // has begun a large message, which nothing may interrupt on an unframed link
+	control     transferList
+	prompt      transferList
+	bulk        transferList
+	needLane    transferList // their large frames wait for a lane
+	lanes       lanes
+	fragmenting *transfer // has begun a large message, which nothing may interrupt on an unframed link
 
 	calls map[Call]*transfer // those that can be withdrawn
 
-	copies  queueCost // of the small messages, until they are written
-	large   queueCost // of the large messages
-	backlog backlog   // bytes of the small messages
+	copies     queueCost // of the small messages, until they are written
+	large      queueCost // of the large messages
+	largeCount int
+	backlog    backlog // bytes of the small messages
 }
 
 // backlogged reports whether any transfer waits for its turn.
 func (s *scheduler) backlogged() bool {
-	return s.prompt.first != nil || s.bulk.first != nil || s.fragmenting != nil
+	return s.control.first != nil || s.prompt.first != nil || s.bulk.first != nil || s.fragmenting != nil
 }
 
 func (s *scheduler) empty() bool { return s.out.len() == 0 && !s.backlogged() }
@@ -45,23 +61,31 @@ func (s *scheduler) addDirect(kind Kind, size int, parts [][]byte) {
 	s.write(kind, size, parts)
 }
 
-// add adds a message to a transfer. A large one is not copied, and must be the last until it has left. If ordered is set,
-// the message keeps its place among the prompt ones, unless it is sent in chunks.
-func (s *scheduler) add(t *transfer, kind Kind, size int, parts [][]byte, ordered bool) {
+// add adds a message to a transfer. A large one is not copied, and must be the last until it has left. control is as in
+// [SendOptions].
+func (s *scheduler) add(t *transfer, kind Kind, size int, parts [][]byte, control bool) {
 	if size > LargeMessage {
+		t.large = &largeSend{kind: kind, size: size, left: size, rest: slices.Clone(parts), short: s.isShort(size)}
 		s.large += queueCost(size + overhead)
-		t.large = &largeSend{kind: kind, size: size, left: size, rest: append([][]byte(nil), parts...)}
+		s.largeCount++
 	} else {
 		s.charge(size)
 		t.addCopy(kind, size, parts)
 	}
 	switch {
 	case t.list != nil:
-	case size <= promptBytes, ordered && (size <= LargeMessage || !s.framed):
+	case control && (size <= LargeMessage || !s.framed):
+		s.control.push(t)
+	case size <= promptBytes && s.prompt.bytes <= promptBacklog*promptBytes/max(size, 1):
 		s.prompt.push(t)
 	default:
 		s.requeue(t)
 	}
+}
+
+// isShort reports whether a large message of size bytes is much smaller than those in the queue.
+func (s *scheduler) isShort(size int) bool {
+	return s.largeCount > 0 && size <= int(s.large)/s.largeCount/shortRatio
 }
 
 // charge accounts for a small message.
@@ -88,16 +112,20 @@ func (s *scheduler) take() output {
 		s.writeFragment()
 		return s.out.take()
 	}
-	for s.prompt.first != nil && s.fragmenting == nil && s.out.len() < chunkBytes-promptBytes {
-		s.turn(s.prompt.first, promptBytes)
-	}
-	for s.bulk.first != nil && s.fragmenting == nil {
-		s.turn(s.bulk.first, chunkBytes)
-		if s.out.len() >= chunkBytes {
-			break
+	s.serve(&s.control, promptBytes, chunkBytes-promptBytes)
+	s.serve(&s.prompt, promptBytes, chunkBytes-promptBytes)
+	s.serve(&s.bulk, chunkBytes, chunkBytes)
+	return s.out.take()
+}
+
+// serve gives a list turns of about the given size: one, and more until the output has enough.
+func (s *scheduler) serve(list *transferList, turn, enough int) {
+	for list.first != nil && s.fragmenting == nil {
+		s.turn(list.first, turn)
+		if s.out.len() >= enough {
+			return
 		}
 	}
-	return s.out.take()
 }
 
 // release accounts for an output that was written or dropped.
@@ -163,6 +191,7 @@ func (s *scheduler) writeFragment() {
 // endLarge removes the large message of t, and passes its lane on.
 func (s *scheduler) endLarge(t *transfer) {
 	s.large -= queueCost(t.large.size + overhead)
+	s.largeCount--
 	s.lanes.close(t.large)
 	t.large = nil
 	t.wakeSender()
@@ -179,7 +208,7 @@ func (s *scheduler) requeue(t *transfer) {
 		s.forget(t)
 	case t.copies != nil, !s.framed, t.large.lane != 0:
 		s.bulk.push(t)
-	case s.needLane.first == nil && s.lanes.open(t.large):
+	case (s.needLane.first == nil || t.large.short) && s.lanes.open(t.large):
 		s.bulk.push(t)
 	default:
 		s.needLane.push(t)
@@ -241,7 +270,7 @@ func (s *scheduler) withdrawLarge(t *transfer) {
 
 // drop drops all messages that the flusher has not taken.
 func (s *scheduler) drop() {
-	for _, list := range []*transferList{&s.needLane, &s.prompt, &s.bulk} {
+	for _, list := range []*transferList{&s.needLane, &s.control, &s.prompt, &s.bulk} {
 		for list.first != nil {
 			s.withdraw(list.first)
 		}

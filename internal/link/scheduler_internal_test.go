@@ -78,7 +78,7 @@ func (r *wireReader) websocketFrame(first byte, payload []byte) {
 
 func (r *wireReader) piece(lane uint64, data []byte, last bool) {
 	r.partial[lane] = append(r.partial[lane], data...)
-	if len(r.partial) > maxActiveLanes {
+	if len(r.partial) > maxShortLanes {
 		r.t.Fatalf("%d lanes are open", len(r.partial))
 	}
 	if last {
@@ -145,7 +145,7 @@ func TestSchedulerDelivers(t *testing.T) {
 				t.Fatalf("transfer %d: %d messages arrived, which differ from the %d sent", i, len(got[i]), len(want[i]))
 			}
 		}
-		if s.copies != 0 || s.large != 0 || s.backlog.bytes != 0 || s.lanes.active != 0 || s.lanes.bytes != 0 || len(r.partial) != 0 {
+		if s.copies != 0 || s.large != 0 || s.largeCount != 0 || s.prompt.bytes != 0 || s.backlog.bytes != 0 || s.lanes.active != 0 || s.lanes.bytes != 0 || len(r.partial) != 0 {
 			t.Fatalf("in the end: %+v, with %d partial messages", s, len(r.partial))
 		}
 	})
@@ -182,6 +182,36 @@ func TestSmallMessageWaitsForNoTransfer(t *testing.T) {
 	}
 	if least := slices.Min(received[:]); least < 2 {
 		t.Errorf("when one stream had sent 3 messages, another had sent %d", least)
+	}
+}
+
+// TestBacklogDoesNotBlockSmallerMessages puts a message behind many that are larger, but of the same class.
+func TestBacklogDoesNotBlockSmallerMessages(t *testing.T) {
+	for name, tt := range map[string]struct {
+		backlog, backlogSize, size int
+		control                    bool
+		writes                     int
+	}{
+		"control": {20_000, 20, 20, true, 1},
+		"prompt":  {2000, 3800, 100, false, 2},
+		"large":   {30, 1 << 20, 70_000, false, 2 * (maxActiveLanes + 1)},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := &scheduler{framed: true, blocked: true}
+			backlog := [][]byte{numbered(0, 0, tt.backlogSize)}
+			for range tt.backlog {
+				s.add(new(transfer), Binary, tt.backlogSize, backlog, false)
+			}
+			late := new(transfer)
+			s.add(late, Binary, tt.size, [][]byte{numbered(1, 0, tt.size)}, tt.control)
+			r := newWireReader(t, s)
+			for range tt.writes {
+				r.readWrite(s)
+			}
+			if !late.empty() {
+				t.Errorf("it still waits after %d writes", tt.writes)
+			}
+		})
 	}
 }
 

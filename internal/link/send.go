@@ -30,6 +30,10 @@ type SendOptions struct {
 	// the sender blocks, and the flush is like that of [Link.FlushFrom].
 	Reader *Link
 
+	// Control marks a message that manages calls or the connection, such as credit or gossip. Those go ahead of all others,
+	// and keep their order except for large frames.
+	Control bool
+
 	// Stream, if not nil, puts the message behind the earlier ones of that stream.
 	Stream *Stream
 
@@ -48,12 +52,9 @@ type SendOptions struct {
 	Expirer    Expirer
 }
 
-// ordered reports whether the message belongs to no call. Such messages are written in order, except for large frames.
-func (o *SendOptions) ordered() bool { return o.Stream == nil && o.Call == (Call{}) && !o.Wait }
-
-// Send is [Link.SendParts] for a message in one part that belongs to no call.
+// Send is [Link.SendParts] for a control message in one part.
 func (l *Link) Send(ctx context.Context, kind Kind, data []byte, queued func()) error {
-	return l.SendParts(ctx, [][]byte{data}, SendOptions{Kind: kind}, queued)
+	return l.SendParts(ctx, [][]byte{data}, SendOptions{Kind: kind, Control: true}, queued)
 }
 
 // SendParts queues a message or, on a framed link, a frame. Calls and streams take turns, so it may overtake the messages
@@ -86,7 +87,7 @@ func (l *Link) SendParts(ctx context.Context, parts [][]byte, o SendOptions, que
 		l.mu.Unlock()
 		return err
 	}
-	l.queue.add(t, o.Kind, size, parts, o.ordered())
+	l.queue.add(t, o.Kind, size, parts, o.Control)
 	notify(queued)
 	if size <= LargeMessage && !o.Wait {
 		l.flushFor(&o)
@@ -139,12 +140,18 @@ func (l *Link) transferFor(o *SendOptions) *transfer {
 	return t
 }
 
-// hasSpace reports whether a sender may queue a message; mu is held. The prompt ones have a reserve, or bulk transfers
-// would keep them out.
+// hasSpace reports whether a sender may queue a message; mu is held. Urgent and short ones have a reserve, or bulk
+// transfers would keep them out.
 func (l *Link) hasSpace(size int, o *SendOptions) bool {
 	limit := l.cfg.QueueBytes
-	if size <= promptBytes && (o.Stream == nil || o.Stream.transfer.empty()) {
-		limit += limit / 16
+	switch {
+	case size > LargeMessage:
+		return l.queue.admits(size, limit) || l.queue.isShort(size)
+	case o.Control:
+	case size <= promptBytes && (o.Stream == nil || o.Stream.transfer.empty()):
+		limit -= limit / 16
+	default:
+		limit -= limit / 8
 	}
 	return l.queue.admits(size, limit)
 }
@@ -229,7 +236,7 @@ func (l *Link) Queue(parts [][]byte, o SendOptions) error {
 	return nil
 }
 
-// TrySend queues a copy of a message that belongs to no call, without blocking. It is meant for read loops: messages
+// TrySend queues a copy of a control message, without blocking. It is meant for read loops: messages
 // queued by a Handler are written together once Serve has drained its input.
 //
 // TrySend may use twice Config.QueueBytes, so that a read loop can still send a rejection when senders have filled the
@@ -246,7 +253,7 @@ func (l *Link) TrySend(kind Kind, data []byte) error {
 	if !l.queue.admits(len(data), 2*l.cfg.QueueBytes) {
 		return l.queueFull(len(data))
 	}
-	l.add([][]byte{data}, len(data), &SendOptions{Kind: kind})
+	l.add([][]byte{data}, len(data), &SendOptions{Kind: kind, Control: true})
 	l.scheduleFlush()
 	return nil
 }
@@ -256,7 +263,7 @@ func (l *Link) add(parts [][]byte, size int, o *SendOptions) {
 	if l.queue.keepsUp(size) {
 		l.queue.addDirect(o.Kind, size, parts)
 	} else {
-		l.queue.add(l.transferFor(o), o.Kind, size, parts, o.ordered())
+		l.queue.add(l.transferFor(o), o.Kind, size, parts, o.Control)
 	}
 }
 

@@ -7,6 +7,7 @@ import "time"
 type transfer struct {
 	list       *transferList // in which it waits for its turn, or nil
 	prev, next *transfer
+	listed     int // bytes of its copies when it joined the list
 
 	copies *[]byte    // small messages, as records; nil if there are none
 	from   int        // offset of the first record that has not had its turn
@@ -84,10 +85,15 @@ func (t *transfer) wakeSender() {
 }
 
 // transferList is a queue of transfers, from which any can be removed. The zero value is empty.
-type transferList struct{ first, last *transfer }
+type transferList struct {
+	first, last *transfer
+	bytes       int // sum of their listed
+}
 
 func (l *transferList) push(t *transfer) {
 	t.list, t.prev = l, l.last
+	t.listed = len(t.records())
+	l.bytes += t.listed
 	if l.last == nil {
 		l.first = t
 	} else {
@@ -111,5 +117,6 @@ func (t *transfer) unlist() {
 	} else {
 		t.next.prev = t.prev
 	}
+	t.list.bytes -= t.listed
 	t.list, t.prev, t.next = nil, nil, nil
 }

@@ -137,7 +137,7 @@ func TestStreamQueuesLittle(t *testing.T) {
 // TestSmallMessageFitsAFullQueue checks that bulk transfers cannot keep small messages out of the queue.
 func TestSmallMessageFitsAFullQueue(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l, rest := congested(t, link.Config{QueueBytes: 64 + 2*10_064})
+		l, rest := congested(t, link.Config{QueueBytes: (64 + 2*10_064) * 8 / 7})
 		for id := range uint64(2) {
 			sendText(t.Context(), l, "transfer", 10_000-8, link.SendOptions{Call: link.Call{ID: id + 1}})
 		}
@@ -147,5 +147,19 @@ func TestSmallMessageFitsAFullQueue(t *testing.T) {
 		if got := rest(); !slices.Equal(got, []string{"small", "transfer", "transfer"}) {
 			t.Errorf("the peer got %q", got)
 		}
+	})
+}
+
+// TestShortMessageFitsBesideAHugeOne has a message that exceeds the queue's limit by itself.
+func TestShortMessageFitsBesideAHugeOne(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l, rest := congested(t, link.Config{QueueBytes: 100_000})
+		for _, size := range []int{1 << 20, 70_000, 1 << 20} {
+			sendText(t.Context(), l, "transfer", size-8, link.SendOptions{})
+		}
+		if got, want := l.Queued(), 1<<20+70_000+3*64; got != want {
+			t.Errorf("%d bytes are queued, want %d", got, want)
+		}
+		rest()
 	})
 }

@@ -138,9 +138,9 @@ func (p *Peer) Recycle(f *wire.Frame) {
 	framePool.Put(f)
 }
 
-// Write sends and recycles a frame that belongs to no call. It blocks while the link's queue is full.
+// Write sends and recycles a control frame. It blocks while the link's queue is full.
 func (p *Peer) Write(ctx context.Context, f *wire.Frame) error {
-	return p.WriteWith(ctx, f, link.SendOptions{}, nil)
+	return p.WriteWith(ctx, f, link.SendOptions{Control: true}, nil)
 }
 
 // WriteWith is like Write for any frame; see [link.Link.SendParts].

@@ -47,14 +47,18 @@ func (f *congestion) register(s *mpreg.Server) {
 	})
 	s.MustRegister("feed", endlessBytes)
 	s.MustRegister("sink", func(in iter.Seq2[[]byte, error]) {
-		for range in { //nolint:revive // it only drains the stream
+		for _, err := range in {
+			if err != nil {
+				return
+			}
 		}
 	})
 }
 
 func endlessBytes(size int) iter.Seq2[[]byte, error] {
 	return func(yield func([]byte, error) bool) {
-		for item := make([]byte, size); yield(item, nil); {
+		for item, more := make([]byte, size), true; more; {
+			more = yield(item, nil)
 		}
 	}
 }
@@ -220,7 +224,10 @@ func TestWithdrawnRequestIsNotExecuted(t *testing.T) {
 
 func integers(n int) iter.Seq2[int, error] {
 	return func(yield func(int, error) bool) {
-		for i := 0; i < n && yield(i, nil); i++ {
+		for i := range n {
+			if !yield(i, nil) {
+				return
+			}
 		}
 	}
 }

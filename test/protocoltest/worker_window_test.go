@@ -93,12 +93,13 @@ func TestWorkerItemsAreCharged(t *testing.T) {
 			c.read(1, 0)
 			c.pause(&p)
 			other := cluster.Client()
-			_, err := other.Call(t.Context(), "echo", 1)
+			large := strings.Repeat("x", 4*size)
+			_, err := other.Call(t.Context(), "echo", large)
 			if e := testkit.AsError(t, err); e.Code != mpreg.ResourceExhausted {
 				t.Errorf("beside a paused stream: got %v", e)
 			}
 			c.readToEnd(count - 1)
-			_, err = other.Call(t.Context(), "echo", strings.Repeat("x", 4*size))
+			_, err = other.Call(t.Context(), "echo", large)
 			testkit.Must(t, err)
 		})
 	}
