@@ -70,6 +70,7 @@ type Peer struct {
 
 	remoteHello   *wire.Hello                  // set before accepted is closed
 	accepted      chan struct{}                // closed when the handshake completes
+	helloTimer    *time.Timer                  // of ExpectHello; may be nil
 	plain         bool                         // the peer lacks wire.FeatureTags; set with remoteHello
 	helloReceived bool                         // owned by the read goroutine
 	rejection     atomic.Pointer[rpcerr.Error] // why either end rejected the other
@@ -240,7 +241,12 @@ func (p *Peer) onHello(body []byte) {
 }
 
 // Accept completes the handshake. It must be called at most once.
-func (p *Peer) Accept() { close(p.accepted) }
+func (p *Peer) Accept() {
+	close(p.accepted)
+	if p.helloTimer != nil {
+		p.helloTimer.Stop()
+	}
+}
 
 // Reject fails the handshake: it sends e to the peer and closes the link.
 func (p *Peer) Reject(e *rpcerr.Error) {
@@ -279,12 +285,13 @@ func (p *Peer) AwaitHandshake(ctx context.Context) error {
 	return rpcerr.New(rpcerr.Unavailable, rpcerr.ExecutedNo, "no HELLO received from %s: %w", p.Link.RemoteAddr(), context.Cause(ctx))
 }
 
-// ExpectHello closes the link unless the handshake completes in time. The caller must stop
-// the returned timer.
+// ExpectHello closes the link unless the handshake completes in time. It must be called before
+// the link is served, and the caller must stop the returned timer.
 func (p *Peer) ExpectHello(within time.Duration) *time.Timer {
-	return time.AfterFunc(within, func() {
+	p.helloTimer = time.AfterFunc(within, func() {
 		if !p.Accepted() {
 			p.Link.BeginClose(link.StatusPolicy, "timed out waiting for HELLO")
 		}
 	})
+	return p.helloTimer
 }
