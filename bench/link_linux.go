@@ -36,7 +36,7 @@ func emulate(l link) (network, error) {
 	return network{stop, host{nearIP, near.start}, host{farIP, far.start}}, nil
 }
 
-// maxPackets bounds the packets under way in one direction. More are dropped.
+// maxPackets bounds the packets in flight in one direction. More are dropped.
 const maxPackets = 20_000
 
 type packet struct {

@@ -186,6 +186,12 @@ func (p *path) window() Amount {
 	return p.queue.window.size
 }
 
+func (p *path) charged() int64 {
+	p.queue.mu.Lock()
+	defer p.queue.mu.Unlock()
+	return p.queue.charged
+}
+
 const ms = time.Millisecond
 
 // TestWindowFollowsThePath checks that a stream runs at the rate of its slower end, with a window of no more than a few
@@ -224,18 +230,17 @@ func TestWindowFollowsThePath(t *testing.T) {
 
 func TestWindowShrinks(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b := &budget{spare: 1 << 30}
-		p := startPath(t, Config{Initial: Results, Budget: b, FreeInitial: true}, 10, 20*ms, 0, ms/20)
+		p := startPath(t, Config{Initial: Results, Budget: &budget{spare: 1 << 30}, FreeInitial: true}, 10, 20*ms, 0, ms/20)
 		pass(t.Context(), time.Second/2)
 		synctest.Wait()
-		if w := p.window(); w.Items < 400 || b.charged < (w.Items-64)*ItemOverhead {
-			t.Errorf("fast reader: window %v, %d bytes charged", w, b.charged)
+		if w := p.window(); w.Items < 400 || p.charged() < (w.Items-64)*ItemOverhead {
+			t.Errorf("fast reader: window %v, %d bytes charged", w, p.charged())
 		}
 		p.consume.Store(int64(20 * ms))
 		pass(t.Context(), 3*time.Minute)
 		synctest.Wait()
-		if w, ahead := p.window(), p.produced.Load()-p.consumed.Load(); w != Results || ahead > 64 || b.charged > chargeStep {
-			t.Errorf("slow reader: window %v, producer %d items ahead, %d bytes charged", w, ahead, b.charged)
+		if w, ahead := p.window(), p.produced.Load()-p.consumed.Load(); w != Results || ahead > 64 || p.charged() > chargeStep {
+			t.Errorf("slow reader: window %v, producer %d items ahead, %d bytes charged", w, ahead, p.charged())
 		}
 	})
 }

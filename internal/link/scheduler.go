@@ -21,7 +21,7 @@ const (
 // While the socket keeps up, there is nothing to decide, and a message goes directly to the output. Otherwise it waits in
 // a transfer, where it can still be withdrawn. Every write has control messages, then the prompt transfers, which are
 // small and new, and then the bulk transfers, in rotation, with at least one turn for each of the three. So a small message
-// waits for the writes that are under way, however many transfers there are, and no transfer starves. This is how fq_codel
+// waits for the writes that are in progress, however many transfers there are, and no transfer starves. This is how fq_codel
 // treats sparse flows (RFC 8290).
 type scheduler struct {
 	framed  bool

@@ -68,7 +68,7 @@ func onSlowPaths(t *testing.T, test func(t *testing.T, f *congestion, c *mpreg.C
 	for _, path := range []string{"direct", "relayed"} {
 		t.Run(path, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				t.Cleanup(func() { testkit.Pass(time.Minute) }) // for reads and writes that are under way
+				t.Cleanup(func() { testkit.Pass(time.Minute) }) // for reads and writes that are in progress
 				network := testkit.NewNetwork("far", "near")
 				slowly := mpreg.WithDialer(func(ctx context.Context, _, addr string) (net.Conn, error) {
 					conn, err := network.Dial(ctx, "", addr)
