@@ -1,9 +1,15 @@
 package rpcerr
 
-import "slices"
+import (
+	"slices"
+	"strings"
+)
 
 // LimitLargeFrames names the limit on large messages that a link receives concurrently.
 const LimitLargeFrames = "large_frames"
+
+// LimitCallDepth names the limit on the depth of nested calls.
+const LimitCallDepth = "call_depth"
 
 // Retryable reports whether a failed call did not start and may succeed on another node.
 func Retryable(err error) bool {
@@ -27,6 +33,18 @@ func IsLoadLimit(limit string) bool {
 	return slices.Contains([]string{
 		"in_flight", "in_flight_per_link", "in_flight_bytes", "max_concurrent", "calls_per_link", LimitLargeFrames,
 	}, limit)
+}
+
+// ExceedsFixedLimit reports whether e is about a limit on the size of a request or of its outcome, which every
+// retry would exceed too. That is unknown for an error that names no limit, or one of the application's own.
+func (e *Error) ExceedsFixedLimit() bool {
+	limit := e.Limit()
+	if IsLoadLimit(limit) {
+		return false
+	}
+	unit := limit[strings.LastIndex(limit, "_")+1:] // the name of a field may have underscores too
+	return slices.Contains([]string{"bytes", "characters", "entries"}, unit) ||
+		slices.Contains([]string{"depth", "elements", "references", LimitCallDepth}, limit)
 }
 
 // IsLost reports whether a call may have run on a node that is no longer reachable.

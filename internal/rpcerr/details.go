@@ -4,6 +4,8 @@ import "maps"
 
 // Keys of Error.Details. docs/reference/errors.md specifies them.
 const (
+	DetailCause          = "cause"           // the error object of a nested call, which the function passed on
+	detailCausesOmitted  = "causes_omitted"  // in a cause: the number of calls that are missing between it and its own cause
 	DetailHop            = "hop"             // number of nodes that relayed the command
 	DetailLimit          = "limit"           // name of the exceeded limit
 	DetailMax            = "max"             // value of the exceeded limit

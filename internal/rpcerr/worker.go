@@ -11,6 +11,7 @@ func FromWorker(reported *Error) *Error {
 		e.Message = "worker reported a failure without a message"
 	}
 	delete(e.Details, DetailHop)
+	trimCauses(e.Details)
 	if len(e.Details) == 0 {
 		e.Details = nil
 	}

@@ -1,0 +1,88 @@
+package apperr
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/mpreg/mpreg/internal/rpcerr"
+)
+
+// An error may pass through thousands of nested calls. Each must do a bounded amount of work, so neither the message
+// nor the part of the error tree that mpreg inspects may grow with the depth. Package rpcerr bounds the details.
+const (
+	// maxNamedCalls is how many of the innermost calls a message names.
+	maxNamedCalls = 4
+
+	// maxNestedMessage is the size in bytes beyond which the wrappers of a deep error no longer add to its message.
+	maxNestedMessage = 4 << 10
+)
+
+// Propagate returns the error of a function that returned err, which is or wraps e. It keeps the
+// code but marks the call as executed. If e came from a nested call, the detail "cause" describes
+// it.
+func Propagate(e *rpcerr.Error, err error) *rpcerr.Error {
+	out := &rpcerr.Error{Code: e.Code, Message: e.Message, Executed: rpcerr.ExecutedYes, Details: e.Details, Cause: err}
+	if out.Code <= 0 {
+		out.Code = rpcerr.Failed // invalid on the wire
+	}
+	if err != error(e) && !rpcerr.IsPublic(err) { //nolint:errorlint // a wrapper has its own message
+		out.Message = rpcerr.TrimNestedPrefixes(err.Error(), out.Code)
+	}
+	if out.Message == "" {
+		out.Message = noMessage
+	}
+	if e.Function != "" {
+		if out.Message == e.Message && needsCallName(e) {
+			out.Message = withCallName(e)
+		}
+		out.Details = e.CauseDetails()
+	}
+	if call := deepCall(err); call != nil {
+		out.Cause = &maskedError{err: err, deep: true} // Carrying describes what it hides
+		if len(out.Message) > maxNestedMessage && strings.Contains(out.Message, call.Message) {
+			out.Message = call.Message
+		}
+	}
+	return Carrying(out, err)
+}
+
+// needsCallName reports whether the message of e, the error of a nested call, could pass for one about the outer call.
+func needsCallName(e *rpcerr.Error) bool {
+	if e.Code >= rpcerr.FirstApplicationCode || e.Code == rpcerr.Failed {
+		return false
+	}
+	return e.Limit() != rpcerr.LimitCallDepth && e.CauseCount() < maxNamedCalls
+}
+
+// withCallName returns the message of e, preceded by the call that it is about.
+func withCallName(e *rpcerr.Error) string {
+	if e.Node == "" { // the call was never sent
+		return fmt.Sprintf("calling %q: %s", e.Function, e.Message)
+	}
+	return fmt.Sprintf("calling %q on node %q: %s", e.Function, e.Node, e.Message)
+}
+
+// deepCall returns the first error of a call in err's tree, if that tree has passed through at least
+// [rpcerr.MaxCauses] calls. Otherwise it returns nil.
+func deepCall(err error) *rpcerr.Error {
+	var first *rpcerr.Error
+	depth := 0
+	walk(err, func(err error) {
+		if masked, ok := err.(*maskedError); ok && masked.deep { //nolint:errorlint // only this node of the tree
+			depth = rpcerr.MaxCauses
+		}
+		if !rpcerr.IsPublic(err) {
+			return
+		}
+		if e, ok := rpcerr.Find(err); ok && e.Function != "" {
+			depth++
+			if first == nil {
+				first = e
+			}
+		}
+	})
+	if first == nil || max(depth, first.CauseCount()) < rpcerr.MaxCauses {
+		return nil
+	}
+	return first
+}
