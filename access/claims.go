@@ -40,6 +40,16 @@ func (c claims) texts() map[string]string {
 	return texts
 }
 
+// clampTimes limits exp and nbf to what a [time.Time] can hold. Otherwise a time in the far future would
+// overflow into the past.
+func (c claims) clampTimes() {
+	for _, name := range [...]string{"exp", "nbf"} {
+		if seconds, ok := c[name].(float64); ok {
+			c[name] = max(-maxExactInteger, min(seconds, maxExactInteger))
+		}
+	}
+}
+
 // A claimRule requires one value of a claim.
 type claimRule struct {
 	path string

@@ -144,6 +144,7 @@ func (r *tokenReader) read(ctx context.Context, log *slog.Logger, token string) 
 func (r *tokenReader) verify(token string, keys keySet) (jwt.MapClaims, error) {
 	found, wellFormed, knownID := jwt.MapClaims{}, false, false
 	_, err := r.parser.ParseWithClaims(token, found, func(t *jwt.Token) (any, error) {
+		claims(found).clampTimes()
 		id, _ := t.Header["kid"].(string)
 		if knownID = keys.has(id); !knownID {
 			if err := r.validator.Validate(found); err != nil {

@@ -154,8 +154,20 @@ func (p *provider) discover(ctx context.Context, client *http.Client) error {
 	case document.JWKSURI == "":
 		return errors.New("the document has no jwks_uri")
 	}
+	if err := p.checkKeysURL(document.JWKSURI); err != nil {
+		return fmt.Errorf("jwks_uri: %w", err)
+	}
 	p.jwksURI, p.discovered = document.JWKSURI, time.Now()
 	return nil
+}
+
+// checkKeysURL rejects a URL that no fetch could use, before it replaces one that works.
+func (p *provider) checkKeysURL(text string) error {
+	u, err := url.Parse(text)
+	if err != nil || u.Scheme == "https" && u.Hostname() == "" {
+		return errors.New("not a valid URL") // err may quote a password
+	}
+	return p.checkURL(u)
 }
 
 func (p *provider) getKeys(ctx context.Context, client *http.Client) (keySet, error) {
