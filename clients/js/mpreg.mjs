@@ -638,9 +638,12 @@ function encodeCbor(library, root) {
   return library.encode(convert(root), { float64: true, mapSorter: undefined, typeEncoders: { number } });
 }
 
-/** Decodes a value. It throws for an unknown tag. */
-function decodeCbor(library, bytes) {
-  return mapsToObjects(library.decode(bytes, { useMaps: true, coerceUndefinedToNull: true, tags: tagDecoders }));
+/** Returns a function that decodes the attachments of one message. It throws for an unknown tag. */
+function cborDecoder(library) {
+  const budget = { emptyRows: maxEmptyRows };
+  const tags = Object.create(tagDecoders);
+  tags[40] = (content) => nestedRows(content(), budget);
+  return (bytes) => mapsToObjects(library.decode(bytes, { useMaps: true, coerceUndefinedToNull: true, tags }));
 }
 
 function mapsToObjects(value) {
@@ -663,7 +666,6 @@ function makeTagDecoders() {
     3: (content) => -1n - bytesToBigint(content()),
     4: (content) => decimalText(content()),
     37: (content) => hex(content()).replace(/^(.{8})(.{4})(.{4})(.{4})/, "$1-$2-$3-$4-"),
-    40: (content) => nestedRows(content()),
     258: (content) => new Set(content()),
     1004: (content) => content(),
   };
@@ -702,14 +704,24 @@ function float16(bits) {
   return sign * (exponent === 0 ? fraction * 2 ** -24 : (fraction + 0x400) * 2 ** (exponent - 25));
 }
 
-const maxEmptyRows = 1 << 20; // an array without elements can claim any number of rows in a few bytes
+const maxDimensions = 64; // the node's limit
+const maxEmptyRows = 1 << 20; // per message; an array without elements can claim any number of rows in a few bytes
 
 /** Converts a multidimensional array to nested lists. The innermost ones keep the type of the elements. */
-function nestedRows([shape, elements]) {
-  const product = (sizes) => sizes.reduce((a, b) => a * b, 1);
-  if (product(shape) !== elements.length || product(shape.filter((size) => size !== 0)) > Math.max(elements.length, maxEmptyRows)) {
-    throw new RangeError(`an array of shape [${shape.join(", ")}] cannot have ${elements.length} elements`);
+function nestedRows([shape, elements], budget) {
+  if (shape.length > maxDimensions || !shape.every((length) => Number.isInteger(length) && length >= 0)) {
+    throw new RangeError(`the shape of an array must be at most ${maxDimensions} lengths`);
   }
+  let size = 1;
+  for (const length of shape) {
+    size *= length;
+    if (elements.length === 0)
+      budget.emptyRows -= size;
+  }
+  if (size !== elements.length)
+    throw new RangeError(`an array of shape [${shape.join(", ")}] cannot have ${elements.length} elements`);
+  if (budget.emptyRows < 0)
+    throw new RangeError(`the arrays of a message may have at most ${maxEmptyRows} empty rows`);
   let next = 0;
   const rows = ([length, ...inner]) => {
     if (length === undefined)
@@ -813,14 +825,18 @@ function parseJSON(text) {
     if (token === '"') {
       tokens.lastIndex = endOfString(text, tokens.lastIndex);
     }
-    else if (/^-?\d{16,}$/.test(token) && !Number.isSafeInteger(Number(token))) {
+    else if (/^-?[1-9]\d{15,}$/.test(token) && !Number.isSafeInteger(Number(token))) {
       quoted += `${text.slice(copied, match.index)}"${prefix}${token}"`;
       copied = tokens.lastIndex;
     }
   }
   if (copied === 0)
     return JSON.parse(text);
-  return JSON.parse(quoted + text.slice(copied), (_, value) => typeof value === "string" && value.startsWith(prefix) ? BigInt(value.slice(prefix.length)) : value);
+  return JSON.parse(quoted + text.slice(copied), (key, value) => {
+    if (key.startsWith(prefix))
+      throw new SyntaxError("a key in JSON must be a string");
+    return typeof value === "string" && value.startsWith(prefix) ? BigInt(value.slice(prefix.length)) : value;
+  });
 }
 
 /** Returns the index after the first unescaped quote at or after start. */
@@ -911,8 +927,9 @@ function decodeMessage(data, library) {
   try {
     if (!library)
       throw new Error("attachments were not negotiated");
+    const decodeCbor = cborDecoder(library);
     for (const [pointer, length] of message.cbor ?? []) {
-      replaceAt(message, pointer, decodeCbor(library, bytes.subarray(offset, (offset += length))));
+      replaceAt(message, pointer, decodeCbor(bytes.subarray(offset, (offset += length))));
     }
   }
   catch (error) {

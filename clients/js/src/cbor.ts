@@ -65,9 +65,12 @@ export function encodeCbor(library: CborLibrary, root: unknown): Uint8Array {
   return library.encode(convert(root), { float64: true, mapSorter: undefined, typeEncoders: { number } });
 }
 
-/** Decodes a value. It throws for an unknown tag. */
-export function decodeCbor(library: CborLibrary, bytes: Uint8Array): unknown {
-  return mapsToObjects(library.decode(bytes, { useMaps: true, coerceUndefinedToNull: true, tags: tagDecoders }));
+/** Returns a function that decodes the attachments of one message. It throws for an unknown tag. */
+export function cborDecoder(library: CborLibrary): (bytes: Uint8Array) => unknown {
+  const budget = { emptyRows: maxEmptyRows };
+  const tags = Object.create(tagDecoders) as typeof tagDecoders;
+  tags[40] = (content) => nestedRows(content(), budget);
+  return (bytes) => mapsToObjects(library.decode(bytes, { useMaps: true, coerceUndefinedToNull: true, tags }));
 }
 
 function mapsToObjects(value: unknown): unknown {
@@ -87,7 +90,6 @@ function makeTagDecoders(): Record<number, (content: () => never) => unknown> {
     3: (content) => -1n - bytesToBigint(content()),
     4: (content) => decimalText(content()),
     37: (content) => hex(content()).replace(/^(.{8})(.{4})(.{4})(.{4})/, "$1-$2-$3-$4-"),
-    40: (content) => nestedRows(content()),
     258: (content) => new Set(content()),
     1004: (content) => content(),
   };
@@ -121,14 +123,21 @@ function float16(bits: number): number {
   return sign * (exponent === 0 ? fraction * 2 ** -24 : (fraction + 0x400) * 2 ** (exponent - 25));
 }
 
-const maxEmptyRows = 1 << 20; // an array without elements can claim any number of rows in a few bytes
+const maxDimensions = 64; // the node's limit
+const maxEmptyRows = 1 << 20; // per message; an array without elements can claim any number of rows in a few bytes
 
 /** Converts a multidimensional array to nested lists. The innermost ones keep the type of the elements. */
-function nestedRows([shape, elements]: [number[], TypedArray | unknown[]]): unknown {
-  const product = (sizes: number[]) => sizes.reduce((a, b) => a * b, 1);
-  if (product(shape) !== elements.length || product(shape.filter((size) => size !== 0)) > Math.max(elements.length, maxEmptyRows)) {
-    throw new RangeError(`an array of shape [${shape.join(", ")}] cannot have ${elements.length} elements`);
+function nestedRows([shape, elements]: [number[], TypedArray | unknown[]], budget: { emptyRows: number }): unknown {
+  if (shape.length > maxDimensions || !shape.every((length) => Number.isInteger(length) && length >= 0)) {
+    throw new RangeError(`the shape of an array must be at most ${maxDimensions} lengths`);
   }
+  let size = 1;
+  for (const length of shape) {
+    size *= length;
+    if (elements.length === 0) budget.emptyRows -= size;
+  }
+  if (size !== elements.length) throw new RangeError(`an array of shape [${shape.join(", ")}] cannot have ${elements.length} elements`);
+  if (budget.emptyRows < 0) throw new RangeError(`the arrays of a message may have at most ${maxEmptyRows} empty rows`);
   let next = 0;
   const rows = ([length, ...inner]: number[]): unknown => {
     if (length === undefined) return elements[0];

@@ -57,14 +57,16 @@ export function parseJSON(text: string): unknown {
     const [token] = match;
     if (token === '"') {
       tokens.lastIndex = endOfString(text, tokens.lastIndex);
-    } else if (/^-?\d{16,}$/.test(token) && !Number.isSafeInteger(Number(token))) {
+    } else if (/^-?[1-9]\d{15,}$/.test(token) && !Number.isSafeInteger(Number(token))) {
       quoted += `${text.slice(copied, match.index)}"${prefix}${token}"`;
       copied = tokens.lastIndex;
     }
   }
   if (copied === 0) return JSON.parse(text);
-  return JSON.parse(quoted + text.slice(copied), (_, value: unknown) =>
-    typeof value === "string" && value.startsWith(prefix) ? BigInt(value.slice(prefix.length)) : value);
+  return JSON.parse(quoted + text.slice(copied), (key, value: unknown) => {
+    if (key.startsWith(prefix)) throw new SyntaxError("a key in JSON must be a string");
+    return typeof value === "string" && value.startsWith(prefix) ? BigInt(value.slice(prefix.length)) : value;
+  });
 }
 
 /** Returns the index after the first unescaped quote at or after start. */

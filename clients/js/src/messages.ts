@@ -1,7 +1,7 @@
 // Encodes and decodes whole messages. One with CBOR attachments is binary: a zero byte, the length of the JSON
 // text as a 32-bit integer, that text, and the attachments that its field "cbor" lists.
 
-import { decodeCbor, encodeCbor, needsCbor } from "./cbor.js";
+import { cborDecoder, encodeCbor, needsCbor } from "./cbor.js";
 import { messageOf } from "./errors.js";
 import { parseJSON, writeJSON } from "./json.js";
 import { isPlain, normalize, pointerTo, setOwn } from "./values.js";
@@ -76,8 +76,9 @@ export function decodeMessage(data: string | ArrayBuffer, library?: CborLibrary)
   const message = parseJSON(new TextDecoder().decode(bytes.subarray(headerBytes, offset))) as Incoming;
   try {
     if (!library) throw new Error("attachments were not negotiated");
+    const decodeCbor = cborDecoder(library);
     for (const [pointer, length] of message.cbor ?? []) {
-      replaceAt(message, pointer, decodeCbor(library, bytes.subarray(offset, (offset += length))));
+      replaceAt(message, pointer, decodeCbor(bytes.subarray(offset, (offset += length))));
     }
   } catch (error) {
     message.undecodable = messageOf(error);

@@ -3,13 +3,17 @@
 from __future__ import annotations
 
 import dataclasses
+import itertools
 import math
+import operator
 import struct
 import sys
 from collections.abc import Sequence
 from typing import Any
 
 MULTIDIMENSIONAL = 40
+_MAX_DIMENSIONS = 64  # the node's limit
+_MAX_EMPTY_ROWS = 1 << 20
 
 # The element type of each tag, in the notation that struct and numpy share.
 FORMATS = {
@@ -103,14 +107,30 @@ def read_typed(tag: int, data: bytes | memoryview) -> Any:
     return list(struct.unpack(f"{form[0]}{len(data) // struct.calcsize(form)}{form[1]}", data))
 
 
-def reshape(shape: Sequence[int], elements: Any) -> Any:
+class RowBudget:
+    """Limits the lists that the empty arrays of one message become. A few bytes can claim any number of rows."""
+
+    def __init__(self) -> None:
+        self._left = _MAX_EMPTY_ROWS
+
+    def spend(self, shape: Sequence[int]) -> None:
+        self._left -= sum(itertools.accumulate(shape, operator.mul))
+        if self._left < 0:
+            raise ValueError(f"without numpy, the arrays of a message may have at most {_MAX_EMPTY_ROWS} empty rows")
+
+
+def reshape(shape: Sequence[int], elements: Any, budget: RowBudget) -> Any:
     """Returns a multidimensional array as a numpy array, or as nested lists without numpy."""
+    if len(shape) > _MAX_DIMENSIONS or not all(isinstance(length, int) for length in shape):
+        raise ValueError(f"the shape of an array must be at most {_MAX_DIMENSIONS} lengths")
     if min(shape, default=0) < 0 or math.prod(shape) != len(elements):
         raise ValueError(f"an array of shape {tuple(shape)} cannot have {len(elements)} elements")
     if numpy := load_numpy():
         # Only booleans are written as a plain array, and an empty one does not show its type.
         empty = not isinstance(elements, numpy.ndarray) and not elements
         return numpy.asarray(elements, bool if empty else None).reshape(shape)
+    if not elements:
+        budget.spend(shape)
     return _nest(shape, list(elements))
 
 

@@ -87,7 +87,7 @@ def _is_flat(values: list[Any]) -> bool:
     return {list, dict, bytes, Set, _arrays.Array}.isdisjoint(map(type, values))
 
 
-def read(data: memoryview) -> Any:
+def read(data: memoryview, budget: _arrays.RowBudget) -> Any:
     """Returns the value of an attachment."""
     import cbor2
 
@@ -106,7 +106,8 @@ def read(data: memoryview) -> Any:
         if item.tag in _arrays.FORMATS:
             return _arrays.read_typed(item.tag, item.value)
         if item.tag == _arrays.MULTIDIMENSIONAL:
-            return _arrays.reshape(*item.value)
+            shape, elements = item.value
+            return _arrays.reshape(shape, elements, budget)
         if item.tag == _DATE:
             return datetime.date.fromisoformat(item.value)
         raise ValueError(f"CBOR tag {item.tag} is not supported")

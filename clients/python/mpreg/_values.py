@@ -7,9 +7,10 @@ import itertools
 import json
 import re
 from collections.abc import Mapping, Sequence
-from typing import Any, cast
+from typing import Any
 
 from . import _cbor, _json
+from ._arrays import RowBudget
 from ._cbor import cbor_available
 from ._normalize import Normalizer, Reference, escape
 
@@ -179,17 +180,25 @@ def decode(data: str | bytes | memoryview) -> dict[str, Any]:
     try:
         if isinstance(data, str) or data[0]:
             text = data if isinstance(data, str) else bytes(data)
-            return cast("dict[str, Any]", json.loads(text))
+            return _load_object(text)
         position = 5 + int.from_bytes(data[1:5], "big")
         text = bytes(data[5:position])
-        message = json.loads(text)
+        message = _load_object(text)
+        budget = RowBudget()
         for pointer, length in message.pop("cbor"):
-            _replace(message, pointer, _cbor.read(memoryview(data)[position : position + length]))
+            _replace(message, pointer, _cbor.read(memoryview(data)[position : position + length], budget))
             position += length
     except Exception as error:  # the exceptions of json, cbor2 and numpy have no other common base
         head = _HEAD.match(text if isinstance(text, str) else text[:512].decode(errors="replace"))
         role, u = head.groups() if head else (message.get("role", ""), message.get("u", ""))
         raise DecodeError(f"cannot decode a value: {error.__cause__ or error}", role, u) from error
+    return message
+
+
+def _load_object(text: str | bytes) -> dict[str, Any]:
+    message = json.loads(text)
+    if not isinstance(message, dict):
+        raise ValueError("the message is not a JSON object")
     return message
 
 
