@@ -124,10 +124,10 @@ func TestUploads(t *testing.T) {
 	grow(first, 10)
 	grow(second, 45)
 	grow(second, 45) // as much as Admit allows at once
-	wantLimit(t, rpcerr.From(second.Grow(1)), "in_flight_bytes")
 	wantLimit(t, rpcerr.From(first.Grow(41)), "in_flight_bytes")
-	second.Release()
-	grow(first, 41)
+	grow(first, 10)
+	wantLimit(t, rpcerr.From(second.Grow(1)), "in_flight_bytes")
+	grow(first, 41) // a rejected upload makes room before it is released
 }
 
 type task func()
