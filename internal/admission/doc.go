@@ -2,11 +2,12 @@
 //
 // A [Controller] admits or rejects each request by count and memory, runs it on a pooled goroutine,
 // and tracks the work that a drain waits for. A [Quota] keeps one client from starving the others.
-// A [Semaphore] limits the concurrent calls of one function.
+// A [Semaphore] limits the concurrent calls of one function. Calls wait for it, or for a worker, in a [Queue].
 //
 // On every transport, a request's memory is charged to an [Upload] while it arrives, to a [Ticket]
 // while it runs, and as unread until its response is written. A [Reservation] delays a call whose
 // expected result would exceed the memory limit.
 //
-// All types are safe for concurrent use, except that an Upload and a Ticket belong to one goroutine.
+// All types are safe for concurrent use, except that an Upload and a Ticket belong to one goroutine, and a Queue
+// is guarded by its owner.
 package admission

@@ -2,6 +2,7 @@ package admission
 
 import (
 	"context"
+	"math/rand/v2"
 	"sync/atomic"
 
 	"github.com/mpreg/mpreg/internal/route"
@@ -11,6 +12,7 @@ import (
 // in-process callers have none.
 type Quota struct {
 	Hedges route.RetryBudget // limits the client's hedged attempts
+	Key    CallerKey         // random, so that it is also distinct on other nodes
 
 	bytes      atomic.Int64 // of its requests' messages and results
 	results    int64        // reserved or unread; guarded by resultBudget.mu
@@ -20,7 +22,11 @@ type Quota struct {
 
 // NewQuota returns the quota of a new client.
 func (c *Controller) NewQuota() *Quota {
-	return &Quota{maxResults: c.resultLimit(clientResultDivisor), listing: NewSemaphore(1, c.node.Config.MaxInFlightPerLink)}
+	return &Quota{
+		Key:        CallerKey(rand.Uint32()),
+		maxResults: c.resultLimit(clientResultDivisor),
+		listing:    NewSemaphore(1, c.node.Config.MaxInFlightPerLink),
+	}
 }
 
 // NewSharedQuota is like NewQuota for what may be many clients, such as the callers behind a proxy.
@@ -40,7 +46,7 @@ const maxListings = 1 << 16
 func (c *Controller) BeginListing(ctx context.Context, q *Quota) (done func(), err error) {
 	done = c.listings.Release
 	if q != nil {
-		if err := q.listing.Acquire(ctx, &c.node.Counters); err != nil {
+		if err := q.listing.Acquire(ctx, q.Key, &c.node.Counters); err != nil {
 			return nil, err
 		}
 		done = func() {
@@ -50,7 +56,7 @@ func (c *Controller) BeginListing(ctx context.Context, q *Quota) (done func(), e
 	}
 	err = c.CheckMemory(q) // lists that the client has not read yet count
 	if err == nil {
-		err = c.listings.Acquire(ctx, &c.node.Counters)
+		err = c.listings.Acquire(ctx, 0, &c.node.Counters)
 	}
 	if err != nil && q != nil {
 		q.listing.Release()

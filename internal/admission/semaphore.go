@@ -1,27 +1,23 @@
 package admission
 
 import (
-	"container/list"
 	"context"
 	"math"
 	"sync"
+	"time"
 
 	"github.com/mpreg/mpreg/internal/observe"
 	"github.com/mpreg/mpreg/internal/rpcerr"
 )
 
-// QueueFactor is the default number of queued calls per slot. Most calls then start within four
-// call durations.
-const QueueFactor = 4
-
-// Semaphore limits concurrent calls and has a bounded FIFO queue.
+// Semaphore limits concurrent calls. Further ones wait in a bounded [Queue].
 type Semaphore struct {
 	limit     int
 	maxQueued int
 
 	mu       sync.Mutex
 	acquired int
-	waiting  list.List // of chan struct{}, closed to grant a slot; empty while a slot is free
+	waiting  Queue
 }
 
 // NewSemaphore returns a semaphore with concurrent slots, or nil if concurrent is not positive.
@@ -36,67 +32,50 @@ func NewSemaphore(concurrent, queued int) *Semaphore {
 	return &Semaphore{limit: concurrent, maxQueued: max(queued, 0)}
 }
 
-// Acquire waits for a slot, and counts as [observe.Queued] meanwhile. It fails if the queue is full
-// or ctx is done while it waits; the error marks the call as not executed.
-func (s *Semaphore) Acquire(ctx context.Context, counters *observe.Counters) error {
+// Acquire waits for a slot; see [Queue.Wait]. The error marks the call as not executed.
+func (s *Semaphore) Acquire(ctx context.Context, caller CallerKey, counters *observe.Counters) error {
 	s.mu.Lock()
-	if s.acquired < s.limit {
-		s.acquired++
+	if s.claim() {
 		s.mu.Unlock()
 		return nil
 	}
-	if s.waiting.Len() >= s.maxQueued {
-		s.mu.Unlock()
-		return s.queueFullError()
+	call := QueuedCall{Caller: caller, Slots: s.limit, Capacity: s.maxQueued, Counters: counters, Claim: s.claim}
+	if err := s.waiting.Wait(ctx, &s.mu, call); err != nil {
+		return err
 	}
-	ready := make(chan struct{})
-	elem := s.waiting.PushBack(ready)
-	s.mu.Unlock()
-	counters.Add(observe.Queued, 1)
-	defer counters.Add(observe.Queued, -1)
-	select {
-	case <-ready:
-	case <-ctx.Done():
+	if ctx.Err() != nil { // the slot was granted concurrently
+		s.Release()
+		return rpcerr.FromContext(ctx, rpcerr.ExecutedNo)
 	}
-	if ctx.Err() == nil {
-		return nil
-	}
-	if !s.dequeue(elem, ready) {
-		s.Release() // the slot was granted concurrently
-	}
-	return rpcerr.FromContext(ctx, rpcerr.ExecutedNo)
+	return nil
 }
 
-// Release frees a slot, or hands it to the oldest waiter.
+// claim takes a slot if one is free. The caller holds mu.
+func (s *Semaphore) claim() bool {
+	free := s.acquired < s.limit
+	if free {
+		s.acquired++
+	}
+	return free
+}
+
+// Release frees a slot for the next waiting call.
 func (s *Semaphore) Release() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	first := s.waiting.Front()
-	if first == nil {
-		s.acquired--
-		return
-	}
-	ready, _ := s.waiting.Remove(first).(chan struct{})
-	close(ready)
+	s.release()
 }
 
-// dequeue removes a waiter. It reports false if the waiter was already granted a slot.
-func (s *Semaphore) dequeue(elem *list.Element, ready chan struct{}) bool {
+// Finish is like Release, and tells the queue how long calls take. The one with context ctx has run since start.
+func (s *Semaphore) Finish(ctx context.Context, start time.Time) {
+	d := time.Since(start)
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	select {
-	case <-ready:
-		return false
-	default:
-		s.waiting.Remove(elem)
-		return true
-	}
+	s.waiting.Record(ctx, d)
+	s.release()
 }
 
-func (s *Semaphore) queueFullError() error {
-	e := rpcerr.New(rpcerr.ResourceExhausted, rpcerr.ExecutedNo,
-		"concurrency limit reached (%d running, %d queued); retry later",
-		s.limit, s.maxQueued)
-	e.Details = map[string]any{rpcerr.DetailLimit: "max_concurrent", rpcerr.DetailMax: int64(s.limit), "queued": int64(s.maxQueued)}
-	return e
+func (s *Semaphore) release() {
+	s.acquired--
+	s.waiting.Dispatch(1)
 }

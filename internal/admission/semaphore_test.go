@@ -35,8 +35,8 @@ func TestNewSemaphore(t *testing.T) {
 	}
 }
 
-// waiter is a call that acquires the semaphore.
-type waiter struct {
+// modelCall is a call that acquires the semaphore.
+type modelCall struct {
 	id     int
 	cancel context.CancelFunc
 }
@@ -49,19 +49,19 @@ type model struct {
 	mu      sync.Mutex
 	began   []int         // IDs in order of acquisition
 	ended   map[int]error // errors by ID
-	running []waiter
-	waiting []waiter
+	running []modelCall
+	waiting []modelCall
 	next    int
 }
 
 // start starts a call.
 func (m *model) start() {
-	w := waiter{id: m.next}
+	w := modelCall{id: m.next}
 	m.next++
 	var ctx context.Context
 	ctx, w.cancel = context.WithCancel(context.Background())
 	go func() {
-		err := m.sem.Acquire(ctx, &m.queued)
+		err := m.sem.Acquire(ctx, 0, &m.queued)
 		m.mu.Lock()
 		defer m.mu.Unlock()
 		if err != nil {
@@ -108,7 +108,7 @@ func (m *model) cancel(i int, racing bool) {
 	m.wantFailed(w, rpcerr.Canceled)
 }
 
-func (m *model) wantStarted(w waiter) {
+func (m *model) wantStarted(w modelCall) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if len(m.began) == 0 || m.began[len(m.began)-1] != w.id {
@@ -116,7 +116,7 @@ func (m *model) wantStarted(w waiter) {
 	}
 }
 
-func (m *model) wantFailed(w waiter, code rpcerr.Code) {
+func (m *model) wantFailed(w modelCall, code rpcerr.Code) {
 	w.cancel()
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -159,14 +159,14 @@ func TestSemaphoreModel(t *testing.T) {
 func TestSemaphoreReleaseAtDeadline(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		sem := NewSemaphore(1, 5)
-		if err := sem.Acquire(t.Context(), new(observe.Counters)); err != nil {
+		if err := sem.Acquire(t.Context(), 0, new(observe.Counters)); err != nil {
 			t.Fatal(err)
 		}
 		for range 200 {
 			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 			var both sync.WaitGroup
 			both.Go(func() {
-				if err := sem.Acquire(ctx, new(observe.Counters)); err == nil {
+				if err := sem.Acquire(ctx, 0, new(observe.Counters)); err == nil {
 					sem.Release()
 				} else if !errors.Is(err, rpcerr.DeadlineExceeded) {
 					t.Errorf("the call that timed out: %v", err)
@@ -174,7 +174,7 @@ func TestSemaphoreReleaseAtDeadline(t *testing.T) {
 			})
 			synctest.Wait()
 			both.Go(func() {
-				if err := sem.Acquire(t.Context(), new(observe.Counters)); err != nil {
+				if err := sem.Acquire(t.Context(), 0, new(observe.Counters)); err != nil {
 					t.Errorf("the next call: %v", err)
 				}
 			})

@@ -5,8 +5,11 @@ import (
 	"strings"
 )
 
-// LimitLargeFrames names the limit on large messages that a link receives concurrently.
-const LimitLargeFrames = "large_frames"
+// Names of limits.
+const (
+	LimitLargeFrames   = "large_frames"   // on large messages that a link receives concurrently
+	LimitMaxConcurrent = "max_concurrent" // on the concurrent calls of a function
+)
 
 // LimitCallDepth names the limit on the depth of nested calls.
 const LimitCallDepth = "call_depth"
@@ -31,7 +34,7 @@ func Retryable(err error) bool {
 // IsLoadLimit reports whether the named limit depends on a node's current load.
 func IsLoadLimit(limit string) bool {
 	return slices.Contains([]string{
-		"in_flight", "in_flight_per_link", "in_flight_bytes", "max_concurrent", "calls_per_link", LimitLargeFrames,
+		"in_flight", "in_flight_per_link", "in_flight_bytes", LimitMaxConcurrent, "calls_per_link", LimitLargeFrames,
 	}, limit)
 }
 

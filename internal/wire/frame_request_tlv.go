@@ -36,6 +36,7 @@ const (
 	tagAttachments    = 23
 	tagAuthorizedLocs = 25
 	tagLeaseUpdate    = 27
+	tagCallerKey      = 29
 )
 
 // TLV tags of results.
@@ -110,7 +111,7 @@ func btoi(b bool) int {
 func (r *Request) execOptionCount() int {
 	return len(r.Splices) + btoi(r.Stream) + btoi(r.Events) + btoi(r.WaitForRoute) + btoi(r.Hedge) +
 		btoi(r.LeaseThreshold > 0) + btoi(r.MayHaveRun) + btoi(r.KeyHash != 0) + btoi(r.callOptions() != nil) + btoi(r.sharded()) +
-		btoi(r.Chain) + btoi(r.Attachments) + btoi(r.AuthorizedLocs != nil) + btoi(r.leaseUpdate() != nil)
+		btoi(r.Chain) + btoi(r.Attachments) + btoi(r.AuthorizedLocs != nil) + btoi(r.leaseUpdate() != nil) + btoi(r.CallerKey != 0)
 }
 
 // sharded reports whether r is a CALL for one shard of a fan-out.
@@ -173,6 +174,9 @@ func (f *Frame) execOptionTLVs(r *Request) error {
 	}
 	if u := r.leaseUpdate(); u != nil {
 		f.leaseUpdateTLV(u)
+	}
+	if r.CallerKey != 0 {
+		f.numbersTLV(tagCallerKey, uint64(r.CallerKey))
 	}
 	return nil
 }
@@ -239,6 +243,7 @@ var tagNames = [...]string{
 	tagWait: "wait_for_route", tagHedge: "hedge", tagSplice: "splices", tagLease: "lease",
 	tagCommandOptions: "command_options", tagMayHaveRun: "may_have_run", tagSharded: "sharded", tagKeyHash: "key_hash",
 	tagChain: "chain", tagAttachments: "attachments", tagAuthorizedLocs: "authorized_locs", tagLeaseUpdate: "lease_update",
+	tagCallerKey: "caller_key",
 }
 
 // requestTLVs reads the optional fields of a request.
@@ -363,6 +368,8 @@ func (d *frameReader) execOption(r *Request, tag uint64, field string) {
 		r.Commands[0].Sharded = true
 	case tagKeyHash:
 		r.KeyHash = d.uvarint(field)
+	case tagCallerKey:
+		r.CallerKey = uint32(d.uvarintMax(field, math.MaxUint32))
 	case tagAttachments:
 		r.Attachments = true
 	case tagLeaseUpdate:

@@ -108,6 +108,9 @@ type Request struct {
 	// idempotent function may run it.
 	MayHaveRun bool `json:"-"`
 
+	// CallerKey tells the senders of forwarded requests apart, so that the receiver can be fair to them. It may be 0.
+	CallerKey uint32 `json:"-"`
+
 	// KeyHash is the hash of a forwarded command's routing key, or 0. The receiver uses it
 	// to choose among its workers.
 	KeyHash uint64 `json:"-"`

@@ -3,9 +3,9 @@ package worker
 import (
 	"context"
 	"slices"
+	"time"
 
 	"github.com/mpreg/mpreg/internal/admission"
-	"github.com/mpreg/mpreg/internal/observe"
 	"github.com/mpreg/mpreg/internal/registry"
 	"github.com/mpreg/mpreg/internal/route"
 	"github.com/mpreg/mpreg/internal/rpcerr"
@@ -32,16 +32,11 @@ func (s *slot) discard() {
 
 // slotRequest restricts the workers that may run a call.
 type slotRequest struct {
+	caller     admission.CallerKey
 	tried      []*Worker // excluded
 	mayHaveRun bool      // requires an idempotent offer
 	key        uint64    // affinity key; 0 if none
 	overflow   bool      // the queue is full, so a call with a key may pass over busy workers
-}
-
-// waitingCall is a call queued for a slot.
-type waitingCall struct {
-	slotRequest
-	granted chan slot // buffered for one slot
 }
 
 // acquire reserves a slot at the worker of the call's key, or else at the least loaded one. If the
@@ -54,37 +49,40 @@ func (g *group) acquire(ctx context.Context, req slotRequest) slot {
 		req.overflow = true
 		found, busy = g.tryAcquire(req, false)
 	}
-	if found.member != nil || busy == 0 {
-		g.mu.Unlock()
-		return found
+	if busy > 0 {
+		return g.await(ctx, req, busy)
 	}
-	if capacity := admission.QueueFactor * busy; g.waiting.Len() >= capacity {
-		g.mu.Unlock()
-		e := rpcerr.LimitError("max_concurrent", int64(busy), rpcerr.ExecutedNo,
-			"worker concurrency limit reached (%d running, %d queued); retry later", busy, capacity)
-		return slot{err: e.WithDetail("queued", int64(capacity))}
-	}
-	w := &waitingCall{req, make(chan slot, 1)}
-	e := g.waiting.PushBack(w)
 	g.mu.Unlock()
-	g.counters.Add(observe.Queued, 1)
-	defer g.counters.Add(observe.Queued, -1)
-	select {
-	case found = <-w.granted:
-		return found
-	case <-ctx.Done():
+	return found
+}
+
+// await queues a call for one of the given number of slots. It releases g.mu, which must be held.
+func (g *group) await(ctx context.Context, req slotRequest, slots int) slot {
+	var found slot
+	err := g.waiting.Wait(ctx, &g.mu, admission.QueuedCall{
+		Caller: req.caller, Slots: slots, Capacity: admission.QueueFactor * slots, Counters: g.counters,
+		Claim: func() bool {
+			var busy int
+			found, busy = g.tryAcquire(req, true)
+			return busy == 0 // also if no eligible worker is left
+		},
+	})
+	if err != nil {
+		return slot{err: err}
 	}
+	if found.member != nil && ctx.Err() != nil { // the slot was granted concurrently
+		found.discard()
+		return slot{err: rpcerr.FromContext(ctx, rpcerr.ExecutedNo)}
+	}
+	return found
+}
+
+// recordDuration tells the queue that the call with context ctx has run since start.
+func (g *group) recordDuration(ctx context.Context, start time.Time) {
+	d := time.Since(start)
 	g.mu.Lock()
-	g.waiting.Remove(e) // no-op if dispatch removed it
-	g.mu.Unlock()
-	select {
-	case found = <-w.granted: // raced with the cancellation: pass the slot on
-		if found.member != nil {
-			found.discard()
-		}
-	default:
-	}
-	return slot{err: rpcerr.FromContext(ctx, rpcerr.ExecutedNo)}
+	defer g.mu.Unlock()
+	g.waiting.Record(ctx, d)
 }
 
 // release returns a slot reserved by acquire.
@@ -94,7 +92,7 @@ func (m *member) release() {
 	defer g.mu.Unlock()
 	m.running--
 	m.worker.inFlight.Add(-1)
-	g.dispatch(1)
+	g.waiting.Dispatch(1)
 }
 
 // tryAcquire reserves a slot without waiting. If the call has to wait for a concurrency limit, it
@@ -144,24 +142,6 @@ func (g *group) tryAcquire(req slotRequest, waited bool) (found slot, busy int) 
 	default:
 		return slot{err: rpcerr.New(rpcerr.NotFound, rpcerr.ExecutedNo,
 			"function %q %s was just unregistered by its last worker; retry the call", g.name, registry.DescribeLocs(g.locs))}, 0
-	}
-}
-
-// dispatch grants slots to up to limit queued calls, oldest first, and rejects those with no
-// eligible worker left. So no call waits while a slot that it could use is free. The caller holds
-// g.mu.
-func (g *group) dispatch(limit int) {
-	for e := g.waiting.Front(); e != nil && limit > 0; {
-		next := e.Next()
-		w, _ := e.Value.(*waitingCall)
-		if found, busy := g.tryAcquire(w.slotRequest, true); busy == 0 {
-			g.waiting.Remove(e)
-			w.granted <- found
-			if found.member != nil {
-				limit--
-			}
-		}
-		e = next
 	}
 }
 

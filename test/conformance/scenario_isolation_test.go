@@ -1,6 +1,9 @@
 package conformance_test
 
-import "github.com/mpreg/mpreg"
+import (
+	"github.com/mpreg/mpreg"
+	"github.com/mpreg/mpreg/internal/testkit"
+)
 
 func blockedFunction(c *cell) {
 	// A node may run a function on its read loop once enough calls have been fast.
@@ -15,6 +18,27 @@ func blockedFunction(c *cell) {
 	c.wantUsable()
 	p.release()
 	c.wantResult(c.await(req), "done")
+}
+
+func queueFilledByOthers(c *cell) {
+	const admitted = 5
+	heavy, theirs := connectGoJSON(c.T, c.endpoint(callerToken)), c.newProbe()
+	responses := make(chan response, admitted+1)
+	for range admitted + 1 {
+		c.requests.Go(func() { responses <- heavy(c.ctx, call("block-serially", theirs.key)) })
+	}
+	c.wantLimit(testkit.Within(c, "the rejection", responses), "max_concurrent", no)
+
+	ours := c.newProbe()
+	ours.release()
+	req := c.start(call("block-serially", ours.key))
+	c.wantLimit(testkit.Within(c, "the call that makes room", responses), "max_concurrent", no)
+	theirs.release()
+	c.wantResult(c.await(req), "done")
+	for range admitted - 1 {
+		c.wantResult(testkit.Within(c, "a queued call", responses), "done")
+	}
+	c.wantRuns(theirs, admitted-1)
 }
 
 func largeResultOfOthers(c *cell) {

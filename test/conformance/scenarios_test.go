@@ -117,6 +117,7 @@ var scenarios = []scenario{
 	{"input-stream/drain", inputDrain, "A stream completes while its nodes drain."},
 
 	{"isolation/blocked", blockedFunction, "A fast function that starts to block does not block other calls."},
+	{"isolation/queue", queueFilledByOthers, "A caller that fills a function's queue does not keep another caller out."},
 	{"isolation/large-result", largeResultOfOthers, "One caller's large result does not throttle another's calls."},
 
 	{"access/identity", callerIdentity, "The function and its nested calls see the caller's identity."},

@@ -3,6 +3,7 @@ package invoke
 import (
 	"cmp"
 	"context"
+	"time"
 
 	"github.com/mpreg/mpreg/codec"
 	"github.com/mpreg/mpreg/internal/apperr"
@@ -62,7 +63,7 @@ func (c *Call) callFunction(ctx context.Context, inv *hook.Invocation) (codec.Va
 		if err := c.acquireSlot(ctx, f.Semaphore); err != nil {
 			return codec.Value{}, err
 		}
-		defer f.Semaphore.Release()
+		defer f.Semaphore.Finish(ctx, time.Now())
 	}
 	if f.Lists {
 		done, err := c.job.Admission.BeginListing(ctx, c.job.Origin.Quota)
@@ -92,7 +93,7 @@ func (c *Call) callExternal(ctx context.Context, run registry.ExternalFunc, inv 
 	}
 	external := &registry.ExternalCall{
 		Invocation: *inv, Caller: c.job.Origin.Identity, Forwarded: c.job.Origin.Hops > 0, MayHaveRun: c.run.MayHaveRun,
-		Shard: c.cmd.Shard(), Key: c.run.Key, Attachments: c.job.Request.Attachments,
+		Shard: c.cmd.Shard(), Key: c.run.Key, CallerKey: c.job.CallerKey(), Attachments: c.job.Request.Attachments,
 		Start: func() (undo func()) {
 			before := c.invoked.Swap(true)
 			return func() { c.invoked.Store(before) }

@@ -32,7 +32,7 @@ func (c *Call) runIntermediate(ctx context.Context) (v codec.Value, err error) {
 // slot is released meanwhile, so that other clients do not wait for this one.
 func (c *Call) acquireSlot(ctx context.Context, sem *admission.Semaphore) error {
 	for {
-		if err := sem.Acquire(ctx, &c.job.Node.Counters); err != nil {
+		if err := sem.Acquire(ctx, c.job.CallerKey(), &c.job.Node.Counters); err != nil {
 			return err
 		}
 		if c.job.Budget.TryHold() {

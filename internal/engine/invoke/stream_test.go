@@ -21,6 +21,7 @@ import (
 	"github.com/mpreg/mpreg/internal/nodestate"
 	"github.com/mpreg/mpreg/internal/registry"
 	"github.com/mpreg/mpreg/internal/rpcerr"
+	"github.com/mpreg/mpreg/internal/wire"
 )
 
 // streamCall is a call of a stream, with the items that its caller got.
@@ -32,7 +33,8 @@ type streamCall struct {
 // newStreamCall returns a call that fails with rejection after limit items; -1 means no limit.
 func newStreamCall(ctx context.Context, limit int, rejection error) *streamCall {
 	node := &nodestate.State{Config: config.Config{MaxMessageBytes: 1000}}
-	s := &streamCall{Call: newCall(ctx, &job.Job{Codec: codec.JSON{}, Env: &job.Env{Node: node}})}
+	j := &job.Job{Codec: codec.JSON{}, Env: &job.Env{Node: node}, Origin: job.OwnOrigin(), Request: new(wire.Request)}
+	s := &streamCall{Call: newCall(ctx, j)}
 	s.sendItem = func(_ context.Context, v codec.Value) error {
 		if len(s.got) == limit {
 			return rejection

@@ -1,0 +1,246 @@
+package admission
+
+import (
+	"context"
+	"errors"
+	"math/rand/v2"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/mpreg/mpreg/internal/observe"
+	"github.com/mpreg/mpreg/internal/rpcerr"
+)
+
+// service is the mean duration of a call.
+const service = time.Second
+
+// A function runs calls behind a semaphore, in fake time.
+type function struct {
+	*Semaphore
+	roundTrip time.Duration // that the caller's timeout includes, unknown to the queue
+	counters  observe.Counters
+	calls     sync.WaitGroup
+}
+
+// call makes a call that takes d. A timeout of 0 is none.
+func (f *function) call(caller CallerKey, d, timeout time.Duration) error {
+	ctx := context.Background()
+	arrived := time.Now()
+	if timeout > 0 {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, timeout)
+		defer cancel()
+	}
+	if err := f.Acquire(ctx, caller, &f.counters); err != nil {
+		return err
+	}
+	defer f.Finish(ctx, time.Now())
+	select {
+	case <-time.After(d):
+	case <-ctx.Done():
+	}
+	if timeout > 0 && time.Since(arrived)+f.roundTrip >= timeout {
+		return context.DeadlineExceeded
+	}
+	return nil
+}
+
+// start makes a call in the background, and returns once it runs or waits.
+func (f *function) start(caller CallerKey, d, timeout time.Duration) <-chan error {
+	done := make(chan error, 1)
+	f.calls.Go(func() { done <- f.call(caller, d, timeout) })
+	synctest.Wait()
+	return done
+}
+
+// A load is calls that arrive at random, whatever became of the earlier ones.
+type load struct {
+	factor  float64   // times the function's capacity
+	first   CallerKey // of its callers
+	callers int       // 0 means 1
+	timeout time.Duration
+	spread  float64 // the durations are uniform within this fraction of service
+
+	made, succeeded atomic.Int64
+}
+
+// offer applies loads for the given time, and waits for their calls.
+func (f *function) offer(d time.Duration, loads ...*load) {
+	end := time.Now().Add(d)
+	for i, l := range loads {
+		random := rand.New(rand.NewPCG(1, uint64(i)))
+		f.calls.Go(func() {
+			for time.Now().Before(end) {
+				<-time.After(time.Duration(random.ExpFloat64() * float64(service) / l.factor / float64(f.limit)))
+				caller := l.first + CallerKey(random.IntN(max(l.callers, 1)))
+				takes := time.Duration((1 + l.spread*(2*random.Float64()-1)) * float64(service))
+				l.made.Add(1)
+				f.calls.Go(func() {
+					if f.call(caller, takes, l.timeout) == nil {
+						l.succeeded.Add(1)
+					}
+				})
+			}
+		})
+	}
+	f.calls.Wait()
+}
+
+func TestGoodputUnderOverload(t *testing.T) {
+	const usual = 5 * service / 2
+	for name, row := range map[string]struct {
+		slots, queued int
+		roundTrip     time.Duration
+		load          *load
+	}{
+		"twice the capacity":   {4, 0, 0, &load{factor: 2, timeout: usual}},
+		"ten times":            {4, 0, 0, &load{factor: 10, timeout: usual}},
+		"one slot":             {1, 0, 0, &load{factor: 2, timeout: usual}},
+		"long queue":           {4, 1000, 0, &load{factor: 10, timeout: usual}},
+		"short timeout":        {4, 0, 0, &load{factor: 3, timeout: 13 * service / 10}},
+		"durations vary":       {4, 0, 0, &load{factor: 2, timeout: usual, spread: 0.9}},
+		"distant caller":       {4, 0, service / 3, &load{factor: 10, timeout: usual}},
+		"distant, long queue":  {2, 1000, 3 * service, &load{factor: 3, timeout: 20 * service}},
+		"each caller once":     {4, 0, service / 3, &load{factor: 10, timeout: usual, callers: 1 << 20, spread: 0.3}},
+		"a few callers, often": {4, 0, service / 3, &load{factor: 10, timeout: usual, callers: 5, spread: 0.3}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				f := &function{Semaphore: NewSemaphore(row.slots, row.queued), roundTrip: row.roundTrip}
+				const capacity = 400
+				l := row.load
+				f.offer(capacity*service/time.Duration(row.slots), l)
+				t.Log(l.succeeded.Load())
+				if got := l.succeeded.Load(); got < capacity*85/100 {
+					t.Errorf("%d calls succeeded, of a possible %d", got, capacity)
+				}
+				if n := len(f.waiting.callers.byKey); n > capacity/2 {
+					t.Errorf("%d callers are remembered", n)
+				}
+			})
+		})
+	}
+}
+
+func TestLightCallerBesideHeavyOnes(t *testing.T) {
+	const usual = 5 * service / 2
+	for name, row := range map[string]struct {
+		slots, queued int
+		heavy         *load
+	}{
+		"one":              {4, 0, &load{factor: 10, timeout: usual}},
+		"one slot":         {1, 0, &load{factor: 10, timeout: usual}},
+		"more than places": {2, 4, &load{factor: 5, timeout: usual, callers: 6}},
+		"no timeout":       {4, 0, &load{factor: 2}},
+		"queue never full": {4, 10000, &load{factor: 1.5}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				f := &function{Semaphore: NewSemaphore(row.slots, row.queued)}
+				light := &load{factor: 0.05, first: 100, timeout: usual}
+				f.offer(1000*service/time.Duration(row.slots), light, row.heavy)
+				if got, want := light.succeeded.Load(), light.made.Load(); got != want {
+					t.Errorf("%d of %d calls succeeded", got, want)
+				}
+			})
+		})
+	}
+}
+
+func TestHeavyCallersGetEqualShares(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := &function{Semaphore: NewSemaphore(4, 0)}
+		a, b := &load{factor: 1}, &load{factor: 8, first: 1}
+		f.offer(100*service, a, b)
+		if a, b := a.succeeded.Load(), b.succeeded.Load(); min(a, b) < 180 {
+			t.Errorf("the callers got %d and %d of 400 slots", a, b)
+		}
+	})
+}
+
+func TestBurstStartsInArrivalOrder(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const calls = 30
+		f := &function{Semaphore: NewSemaphore(1, calls)}
+		var ended, want []int
+		var mu sync.Mutex
+		for i := range calls {
+			want = append(want, i)
+			f.calls.Go(func() {
+				if err := f.call(CallerKey(i/10), service, 2*calls*service); err != nil {
+					t.Error(err)
+				}
+				mu.Lock()
+				defer mu.Unlock()
+				ended = append(ended, i)
+			})
+			synctest.Wait()
+		}
+		f.calls.Wait()
+		if !slices.Equal(ended, want) {
+			t.Errorf("order: %v", ended)
+		}
+	})
+}
+
+func TestStandingQueueDoesNotDelayOtherCallers(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := &function{Semaphore: NewSemaphore(1, 100)}
+		for range 50 {
+			f.calls.Go(func() {
+				for range 4 {
+					_ = f.call(1, service, 0)
+				}
+			})
+		}
+		<-time.After(60*service + service/2)
+		start := time.Now()
+		if err := f.call(2, service, 0); err != nil || time.Since(start) > 2*service {
+			t.Errorf("after %v: %v", time.Since(start), err)
+		}
+		f.calls.Wait()
+	})
+}
+
+// Only overload is a reason to trust the estimate: this call may be a fast one.
+func TestHopelessCall(t *testing.T) {
+	for _, overloaded := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			f := &function{Semaphore: NewSemaphore(1, 1)}
+			f.start(1, service, 0)
+			hopeless := f.start(1, service/10, service+service/2)
+			if overloaded {
+				f.start(1, service, 0)
+			}
+			err := <-hopeless
+			e, _ := errors.AsType[*rpcerr.Error](err)
+			if rejected := e != nil && rpcerr.Retryable(e); rejected != overloaded || !overloaded && err != nil {
+				t.Errorf("overloaded %v: %v", overloaded, err)
+			}
+			f.calls.Wait()
+		})
+	}
+}
+
+func TestFullQueueMakesRoomForAnotherCaller(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := &function{Semaphore: NewSemaphore(1, 4)}
+		var results []<-chan error
+		for _, caller := range []CallerKey{1, 1, 1, 1, 1, 2, 2, 2} {
+			results = append(results, f.start(caller, service, 0))
+		}
+		var rejected []int
+		for i, result := range results {
+			if <-result != nil {
+				rejected = append(rejected, i)
+			}
+		}
+		if want := []int{3, 4, 7}; !slices.Equal(rejected, want) {
+			t.Errorf("calls %v were rejected, want %v", rejected, want)
+		}
+	})
+}

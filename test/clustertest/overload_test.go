@@ -1,0 +1,164 @@
+package clustertest_test
+
+import (
+	"context"
+	"fmt"
+	"math/rand/v2"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/gorilla/websocket"
+
+	"github.com/mpreg/mpreg"
+	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/mpregtest"
+)
+
+// The function "infer" runs on node 1, and completes 20 calls per second.
+const (
+	inferSlots   = 2
+	inferTime    = 100 * time.Millisecond
+	inferRate    = 20
+	inferTimeout = 5 * inferTime / 2
+)
+
+// eachInferCluster runs test for a Go function and for a worker, with callers on its node and on another.
+func eachInferCluster(t *testing.T, test func(t *testing.T, entry *mpregtest.Node)) {
+	t.Helper()
+	for name, provide := range map[string]func(*testing.T, *mpregtest.Cluster){"go": provideInfer, "worker": provideInferByWorker} {
+		for entry, path := range []string{"relayed", "direct"} {
+			t.Run(name+"/"+path, func(t *testing.T) {
+				synctest.Test(t, func(t *testing.T) {
+					c := mpregtest.NewCluster(t, 2, mpregtest.Latency(3*time.Millisecond))
+					provide(t, c)
+					c.WaitConverged()
+					test(t, c.Node(entry))
+				})
+			})
+		}
+	}
+}
+
+func provideInfer(t *testing.T, c *mpregtest.Cluster) {
+	t.Helper()
+	infer := func(ctx context.Context, _ int) {
+		select {
+		case <-time.After(inferTime):
+		case <-ctx.Done():
+		}
+	}
+	testkit.Must(t, c.Node(1).Server().Register("infer", mpreg.Func(infer, mpreg.MaxConcurrent(inferSlots))))
+}
+
+func provideInferByWorker(t *testing.T, c *mpregtest.Cluster) {
+	t.Helper()
+	w := testkit.DialWorker(t, c.Node(1).URL(), websocket.Dialer{NetDialContext: c.Dial})
+	w.Register(fmt.Sprintf(`{"fun":"infer","max_concurrent":%d}`, inferSlots))
+	testkit.Must(t, w.SetReadDeadline(time.Time{}))
+	writing := make(chan struct{}, 1) // fake time cannot pass while a goroutine waits for a mutex
+	var running sync.WaitGroup
+	running.Go(func() {
+		for {
+			var call testkit.WorkerCall
+			if w.ReadJSON(&call) != nil {
+				return
+			}
+			if call.Role != "internal-rpc" {
+				continue
+			}
+			running.Go(func() {
+				testkit.Pass(inferTime - 6*time.Millisecond) // the rest is latency
+				writing <- struct{}{}
+				_ = w.WriteJSON(map[string]any{"role": "internal-answer", "u": call.U, "answer": nil})
+				<-writing
+			})
+		}
+	})
+	t.Cleanup(func() {
+		_ = w.Close()
+		running.Wait()
+	})
+}
+
+// atRandom returns the intervals of calls that arrive independently, at the given rate per second.
+func atRandom(rate float64) func() time.Duration {
+	random := rand.New(rand.NewPCG(1, 1))
+	return func() time.Duration { return time.Duration(random.ExpFloat64() / rate * float64(time.Second)) }
+}
+
+func occasionally() time.Duration { return 437 * time.Millisecond }
+
+// callInfer makes n calls, and returns how many succeeded.
+func callInfer(t *testing.T, c *mpreg.Client, n int, interval func() time.Duration) int {
+	t.Helper()
+	var calls sync.WaitGroup
+	var succeeded atomic.Int64
+	for range n {
+		testkit.Pass(interval())
+		calls.Go(func() {
+			if _, err := c.With(mpreg.Timeout(inferTimeout)).Call(t.Context(), "infer", 0); err == nil {
+				succeeded.Add(1)
+			}
+		})
+	}
+	calls.Wait()
+	return int(succeeded.Load())
+}
+
+func TestOverloadedFunction(t *testing.T) {
+	eachInferCluster(t, func(t *testing.T, entry *mpregtest.Node) {
+		const seconds = 5
+		heavy, light := entry.Client(), entry.Client()
+		bulk := testkit.Later(func() (int, error) { return callInfer(t, heavy, 4*inferRate*seconds, atRandom(4*inferRate)), nil })
+		served := callInfer(t, light, 2*seconds, occasionally)
+		if served != 2*seconds {
+			t.Errorf("%d of the light caller's %d calls succeeded", served, 2*seconds)
+		}
+		if served += (<-bulk).Value; served < inferRate*seconds*85/100 {
+			t.Errorf("%d calls succeeded, of a possible %d", served, inferRate*seconds)
+		}
+	})
+}
+
+func mapInfer(t *testing.T, c *mpreg.Client, n int) error {
+	t.Helper()
+	r := mpreg.NewRequest()
+	r.Add("infer", r.Add("echo", make([]int, n)).Each())
+	_, err := c.Do(t.Context(), r)
+	return err
+}
+
+func TestFanOutLeavesRoomForCallsOfItsClient(t *testing.T) {
+	eachInferCluster(t, func(t *testing.T, entry *mpregtest.Node) {
+		c := entry.Client()
+		fanOut := testkit.Later(func() (any, error) { return nil, mapInfer(t, c, 4*inferRate) })
+		if served := callInfer(t, c, 8, occasionally); served != 8 {
+			t.Errorf("%d of 8 calls succeeded", served)
+		}
+		testkit.Must(t, (<-fanOut).Err)
+	})
+}
+
+// There are more fan-outs than the function has slots and places in its queue.
+func TestConcurrentFanOutsAllSucceed(t *testing.T) {
+	eachInferCluster(t, func(t *testing.T, entry *mpregtest.Node) {
+		const fanOuts, calls = 15, 4
+		clients := []*mpreg.Client{entry.Client(), entry.Client()}
+		start := time.Now()
+		var all sync.WaitGroup
+		for i := range fanOuts {
+			all.Go(func() {
+				if err := mapInfer(t, clients[i%len(clients)], calls); err != nil {
+					t.Error(err)
+				}
+			})
+		}
+		all.Wait()
+		if took, work := time.Since(start), fanOuts*calls*time.Second/inferRate; took > 3*work/2 {
+			t.Errorf("%v of work took %v", work, took)
+		}
+	})
+}
