@@ -77,6 +77,7 @@ type Task struct {
 	// A command is dispatched again after throttling, or after a lost input was recomputed.
 	previous  error    // the failure of earlier dispatches
 	inherited *attempt // the failed attempt that was part of another command's chain, or nil
+	backoffs  int      // how often it has waited for other requests to free capacity
 
 	// The current dispatch.
 	call        *call
