@@ -1,13 +1,14 @@
 package cluster
 
 import (
-	"maps"
 	"slices"
 	"strings"
 	"sync"
 	"time"
 
 	"github.com/mpreg/mpreg/internal/observe"
+	"github.com/mpreg/mpreg/internal/registry"
+	"github.com/mpreg/mpreg/internal/route"
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
@@ -31,20 +32,26 @@ type formerOffer struct {
 	locs, resources []string // sorted
 	node, reason    string
 	since           time.Time
+	slot            route.Slot // in formerFunction.index
 }
 
 func (o *formerOffer) size() int { return 1 + len(o.locs) + len(o.resources) }
 
-func (o *formerOffer) serves(locs []string) bool {
-	return !slices.ContainsFunc(locs, func(loc string) bool {
-		return !slices.Contains(o.locs, loc) && !slices.Contains(o.resources, loc)
-	})
+// served returns the locs that a call of the offer could name.
+func (o *formerOffer) served() []string {
+	return registry.SortedSet(slices.Concat(o.locs, o.resources))
+}
+
+// formerFunction holds the former offers of one function.
+type formerFunction struct {
+	byKey map[string]*formerOffer // by locs and resources
+	index route.Index[*formerOffer]
 }
 
 // formerOffers has its own lock, because failing calls read it.
 type formerOffers struct {
 	mu         sync.RWMutex
-	byFunction map[string]map[string]*formerOffer // then by locs and resources
+	byFunction map[string]*formerFunction
 	size       int
 }
 
@@ -58,22 +65,20 @@ func (f *formerOffers) add(offers []wire.OfferKey, resources []string, node, rea
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.byFunction == nil {
-		f.byFunction = make(map[string]map[string]*formerOffer)
+		f.byFunction = make(map[string]*formerFunction)
 	}
 	for _, offer := range offers {
 		o := &formerOffer{
 			function: strings.Clone(offer.Name), key: strings.Join(offer.Locs, "\x00") + suffix, locs: cloneStrings(offer.Locs),
 			resources: resources, node: node, reason: reason, since: now,
 		}
-		if f.byFunction[o.function] == nil {
-			f.byFunction[o.function] = make(map[string]*formerOffer)
+		if old := f.find(o.function, o.key); old != nil {
+			if old.reason == disconnected && reason == unregistered && old.node == node {
+				continue // this is the announcement of that loss
+			}
+			f.remove(old)
 		}
-		if old := f.byFunction[o.function][o.key]; old == nil {
-			f.size += o.size()
-		} else if old.reason == disconnected && reason == unregistered && old.node == node {
-			continue // this is the announcement of that loss
-		}
-		f.byFunction[o.function][o.key] = o
+		f.insert(o)
 	}
 	if f.size > maxFormerSize {
 		f.shrink()
@@ -93,16 +98,39 @@ func (f *formerOffers) restore(offers []wire.Offer, resources []string) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	for i := range offers {
-		if o := f.byFunction[offers[i].Name][strings.Join(offers[i].Locs, "\x00")+suffix]; o != nil {
+		if o := f.find(offers[i].Name, strings.Join(offers[i].Locs, "\x00")+suffix); o != nil {
 			f.remove(o)
 		}
 	}
 }
 
+// find returns an offer, or nil. f.mu must be held.
+func (f *formerOffers) find(function, key string) *formerOffer {
+	if offers := f.byFunction[function]; offers != nil {
+		return offers.byKey[key]
+	}
+	return nil
+}
+
+// insert adds an offer with a new key. f.mu must be held.
+func (f *formerOffers) insert(o *formerOffer) {
+	offers := f.byFunction[o.function]
+	if offers == nil {
+		offers = &formerFunction{byKey: make(map[string]*formerOffer)}
+		f.byFunction[o.function] = offers
+	}
+	offers.byKey[o.key] = o
+	o.slot = offers.index.Add(o.served(), o)
+	f.size += o.size()
+}
+
 // remove forgets an offer. f.mu must be held.
 func (f *formerOffers) remove(o *formerOffer) {
+	offers := f.byFunction[o.function]
+	delete(offers.byKey, o.key)
+	offers.index.Remove(o.served(), o.slot)
 	f.size -= o.size()
-	if delete(f.byFunction[o.function], o.key); len(f.byFunction[o.function]) == 0 {
+	if len(offers.byKey) == 0 {
 		delete(f.byFunction, o.function)
 	}
 }
@@ -129,7 +157,7 @@ func (f *formerOffers) shrink() {
 // all returns the offers. f.mu must be held.
 func (f *formerOffers) all() (list []*formerOffer) {
 	for _, offers := range f.byFunction {
-		list = slices.AppendSeq(list, maps.Values(offers))
+		list = slices.AppendSeq(list, offers.index.All())
 	}
 	return list
 }
@@ -170,15 +198,15 @@ func (f *formerOffers) addChange(before *wire.Catalog, d *wire.Delta, node strin
 // none does, the target has the locs of the call.
 func (c *Cluster) Identify(f *observe.Failure, locs []string, sharded bool) {
 	var matches [][]string
-	collect := func(registered []string) (more bool) {
+	collect := func(registered, _ []string) (more bool) {
 		if len(matches) == 0 || !slices.Equal(matches[0], registered) {
 			matches = append(matches, registered)
 		}
 		return len(matches) < 2
 	}
 	if o, _ := c.offers.Match(f.Function, locs); o != nil {
-		collect(o.Locs)
-	} else if c.Routes.EachMatch(f.Function, locs, collect); len(matches) == 0 {
+		collect(o.Locs, nil)
+	} else if c.Routes.EachMatch(f.Function, locs, "", collect); len(matches) == 0 {
 		f.Provided = c.former.eachMatch(f.Function, locs, collect)
 	}
 	if f.Registered = len(matches) > 0; len(matches) == 1 {
@@ -193,15 +221,19 @@ func (c *Cluster) Identify(f *observe.Failure, locs []string, sharded bool) {
 }
 
 // eachMatch is like [route.Table.EachMatch], and reports whether the function has any former offer.
-func (f *formerOffers) eachMatch(function string, locs []string, visit func(offered []string) bool) bool {
+func (f *formerOffers) eachMatch(function string, locs []string, visit func(offered, resources []string) bool) bool {
 	f.mu.RLock()
 	defer f.mu.RUnlock()
-	for _, o := range f.byFunction[function] {
-		if o.serves(locs) && !visit(o.locs) {
+	offers := f.byFunction[function]
+	if offers == nil {
+		return false
+	}
+	for o := range offers.index.Matches(locs, nil) {
+		if !visit(o.locs, o.resources) {
 			break
 		}
 	}
-	return f.byFunction[function] != nil
+	return true
 }
 
 // AddLosses marks the registrations and shards that have lost their last provider, if wanted accepts their
@@ -238,13 +270,14 @@ func (c *Cluster) AddLosses(report *observe.Report, wanted func(function string,
 // providedLocs returns the locs at which some node provides a function, and "" if any does.
 func (c *Cluster) providedLocs(function string) map[string]bool {
 	set := make(map[string]bool)
-	add := func(locs []string) {
+	add := func(offered, resources []string) bool {
 		set[""] = true
-		for _, loc := range locs {
+		for _, loc := range slices.Concat(offered, resources) {
 			set[loc] = true
 		}
+		return true
 	}
-	c.offers.EachLocs(function, add)
-	c.Routes.EachLocs(function, "", add)
+	c.offers.EachMatch(function, nil, add)
+	c.Routes.EachMatch(function, nil, "", add)
 	return set
 }

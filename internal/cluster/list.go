@@ -136,23 +136,15 @@ func (c *Cluster) Providers(nested bool, function string, locs ...string) ([]Pro
 	if o != nil && (nested || !node.Draining()) {
 		list = append(list, Provider{ID: node.ID, Name: node.Name()})
 	}
-	type other struct {
-		Provider
-		catalog *wire.Catalog
-	}
-	var others []other
+	offering := c.Routes.Nodes(function, locs)
 	c.mu.Lock()
 	for _, m := range c.members {
-		if m.callable() {
-			others = append(others, other{Provider{ID: m.ID, Name: m.name}, m.offers.all()})
+		// Built-in functions are on every node and in no catalog.
+		if m.callable() && (offering[&m.Node] || builtin && containsAll(m.offers.base().Resources, locs)) {
+			list = append(list, Provider{ID: m.ID, Name: m.name})
 		}
 	}
 	c.mu.Unlock()
-	for _, o := range others {
-		if provides(o.catalog, function, locs, builtin) {
-			list = append(list, o.Provider)
-		}
-	}
 	slices.SortFunc(list, func(a, b Provider) int {
 		return cmp.Or(strings.Compare(a.Name, b.Name), strings.Compare(a.ID, b.ID))
 	})
@@ -231,17 +223,4 @@ func functionInfos(c *wire.Catalog) []registry.FunctionInfo {
 		list[i] = registry.FunctionInfo{Name: o.Name, Locs: slices.Clip(locs[from:]), Signature: o.Signature, Doc: o.Doc}
 	}
 	return list
-}
-
-// provides reports whether a node with catalog c offers a function with all of locs. Built-in
-// functions are on every node and in no catalog.
-func provides(c *wire.Catalog, function string, locs []string, builtin bool) bool {
-	has := func(own []string) bool {
-		return !slices.ContainsFunc(locs, func(loc string) bool {
-			return !slices.Contains(own, loc) && !slices.Contains(c.Resources, loc)
-		})
-	}
-	return builtin && has(nil) || slices.ContainsFunc(c.Functions, func(o wire.Offer) bool {
-		return o.Name == function && has(o.Locs)
-	})
 }

@@ -69,7 +69,7 @@ func (c *Cluster) recordDeparture(m *Member, key lossKey) {
 func (c *Cluster) isProvided(function string, locs []string) bool {
 	local, _ := c.offers.Match(function, locs)
 	provided := local != nil
-	c.Routes.EachMatch(function, locs, func([]string) bool {
+	c.Routes.EachMatch(function, locs, "", func(_, _ []string) bool {
 		provided = true
 		return false
 	})

@@ -32,7 +32,7 @@ func (c *Cluster) ChooseBuiltin(q *route.Query, tried []*route.Node) (Choice, er
 		if !m.callable() || m.ID == q.From || slices.Contains(tried, &m.Node) || q.Hops >= route.MaxHops {
 			continue
 		}
-		if !slices.ContainsFunc(q.Locs, func(loc string) bool { return !slices.Contains(m.offers.base().Resources, loc) }) {
+		if containsAll(m.offers.base().Resources, q.Locs) {
 			if m.state == gossip.Alive {
 				return m.Choice(true), nil
 			}

@@ -75,7 +75,7 @@ func (r *Registry) Catalog() *wire.Catalog {
 	defer r.mu.RUnlock()
 	catalog := new(wire.Catalog)
 	for _, offers := range r.offers {
-		for _, o := range offers.all {
+		for o := range offers.All() {
 			catalog.Functions = append(catalog.Functions, o.toWire())
 		}
 	}

@@ -42,7 +42,7 @@ func (r *Registry) Functions() []FunctionInfo {
 // Describe returns each offer of a function with its JSON schemas.
 func (r *Registry) Describe(name string) []Description {
 	r.mu.RLock()
-	offers := slices.Clone(r.named(name))
+	offers := r.named(name)
 	r.mu.RUnlock()
 	list := make([]Description, len(offers))
 	for i, o := range offers {

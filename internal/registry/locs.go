@@ -43,11 +43,20 @@ func DescribeLocs(locs []string) string {
 	if len(locs) == 0 {
 		return "without locs"
 	}
-	return fmt.Sprintf("with locs %q", locs)
+	return "with locs " + quoteLocs(locs)
 }
 
-// NotFoundError returns the error for a call that matches no offer. offers lists the locs of each
-// offer of the function; the error names the locs that the closest one lacks.
+// quoteLocs formats the first few locs. A request may get one message per command or pattern.
+func quoteLocs(locs []string) string {
+	const maxQuoted = 8
+	if len(locs) > maxQuoted {
+		return fmt.Sprintf("%q and %d more", locs[:maxQuoted], len(locs)-maxQuoted)
+	}
+	return fmt.Sprintf("%q", locs)
+}
+
+// NotFoundError returns the error for a call that matches no offer. offers lists the locs of the
+// function's closest offers; the error names the locs that the closest of them lacks.
 func NotFoundError(name string, locs []string, offers [][]string) *rpcerr.Error {
 	if len(offers) == 0 {
 		return rpcerr.New(rpcerr.NotFound, rpcerr.ExecutedNo, "no node provides function %q", name)
@@ -57,8 +66,8 @@ func NotFoundError(name string, locs []string, offers [][]string) *rpcerr.Error 
 	})
 	missing := missingLocs(locs, closest)
 	e := rpcerr.New(rpcerr.NotFound, rpcerr.ExecutedNo,
-		"no node provides function %q %s; the closest match, registered %s, lacks %q",
-		name, DescribeLocs(locs), DescribeLocs(closest), missing)
+		"no node provides function %q %s; the closest match, registered %s, lacks %s",
+		name, DescribeLocs(locs), DescribeLocs(closest), quoteLocs(missing))
 	e.Details = map[string]any{"missing_locs": missing, "closest_offer": closest}
 	return e
 }

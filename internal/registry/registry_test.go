@@ -31,7 +31,7 @@ func equal[T any](t *testing.T, what string, got, want T) {
 }
 
 func TestLookupPrefersFewestExtraLocs(t *testing.T) {
-	for _, padding := range []int{0, maxUnindexed} { // without and with the index maps
+	for _, padding := range []int{0, 100} { // without and with bitmaps
 		var r Registry
 		must(t, r.Register("f", noop("wide"), "c", "b", "a"))
 		must(t, r.Register("f", noop("narrow"), "a"))

@@ -11,7 +11,7 @@ func (r *Registry) AddRuns(report *observe.Report) {
 	r.mu.RLock()
 	defer r.mu.RUnlock()
 	for name, offers := range r.offers {
-		for _, o := range offers.all {
+		for o := range offers.All() {
 			o.calls.AddTo(report, name, o.Locs)
 		}
 	}

@@ -9,9 +9,9 @@ type batch[R any] struct {
 	node    *Node
 	run     R
 	shapes  map[signature]Shape
-	sets    map[string]*locSet[R] // the first new set per key; later ones share its locs
-	targets []Target[R]           // preallocated and unused
-	needed  int                   // lower bound on the targets still needed
+	sets    map[string]*locSet // by key
+	targets []Target[R]        // preallocated and unused
+	needed  int                // lower bound on the targets still needed
 }
 
 // signature is what determines an offer's shape.
@@ -21,7 +21,7 @@ type signature struct {
 }
 
 func newBatch[R any](n *Node, run R) *batch[R] {
-	return &batch[R]{node: n, run: run, shapes: make(map[signature]Shape), sets: make(map[string]*locSet[R])}
+	return &batch[R]{node: n, run: run, shapes: make(map[signature]Shape), sets: make(map[string]*locSet)}
 }
 
 func (b *batch[R]) shapeOf(o *wire.Offer) Shape {
@@ -37,13 +37,13 @@ func (b *batch[R]) shapeOf(o *wire.Offer) Shape {
 	return s
 }
 
-// newSet returns an empty set. It retains neither key nor offered.
-func (b *batch[R]) newSet(f *functionIndex[R], key []byte, offered []string) *locSet[R] {
-	if like := b.sets[string(key)]; like != nil {
-		return &locSet[R]{function: f, key: like.key, locs: like.locs}
+// set returns a set that retains neither key nor offered.
+func (b *batch[R]) set(key []byte, offered []string) *locSet {
+	s := b.sets[string(key)]
+	if s == nil {
+		s = &locSet{key: string(key), locs: cloneLocs(offered)}
+		b.sets[s.key] = s
 	}
-	s := &locSet[R]{function: f, key: string(key), locs: cloneLocs(offered)}
-	b.sets[s.key] = s
 	return s
 }
 

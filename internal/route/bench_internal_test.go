@@ -54,7 +54,7 @@ func BenchmarkMatch(b *testing.B) {
 					}
 					c.Functions = append(c.Functions, o)
 				}
-				r.Replace(&Node{}, nil, nil, c)
+				r.Replace(&Node{ID: fmt.Sprint(i)}, nil, nil, c)
 			}
 			b.ReportAllocs()
 			for b.Loop() {

@@ -164,7 +164,7 @@ const (
 	maxCachedFunctions = 1024    // if more are in use, the cache is reset periodically
 	maxCachedRoutes    = 16      // loc lists per function
 	maxCachedLocs      = 4       // locs per list
-	maxCachedGroups    = 4096    // functions with more groups or sets are not cached
+	maxCachedGroups    = 4096    // routes with more groups are not cached
 	maxCopiedTargets   = 1 << 20 // 8 MiB of pointers
 )
 
@@ -272,14 +272,9 @@ func (t *Table[R]) fillCache(q *Query) *cachedRoute[R] {
 	offer := t.local.Offer(q.Function, q.Locs)
 	t.mu.RLock() // held until the route is cached, so that no invalidation is missed
 	defer t.mu.RUnlock()
-	var groups []group[R]
-	if e := t.functions[q.Function]; e != nil {
-		if e.all.count > maxCachedGroups {
-			return nil
-		}
-		if groups = t.search(nil, e, q.Locs, maxCachedGroups+1); len(groups) > maxCachedGroups {
-			return nil
-		}
+	groups := t.matchLocked(nil, q.Function, q.Locs, maxCachedGroups+1)
+	if len(groups) > maxCachedGroups {
+		return nil
 	}
 	route := &cachedRoute[R]{candidates: candidatesOf(groups)}
 	if route.candidates.n == 0 && offer.Target == nil {

@@ -9,8 +9,8 @@
 // the function uses). A node may also have resources: locs that apply to all its
 // functions. A [Target] is one function with particular locs on one node, and its
 // [Health] summarizes recent calls. A [Table] holds the targets from the catalogs of all
-// remote nodes, indexed by function, then by loc set, then grouped by resources. It does
-// not store the functions of the [Local] node, but looks them up on demand.
+// remote nodes, in groups with the same function, locs and resources. It does not store
+// the functions of the [Local] node, but looks them up on demand.
 //
 // A [Query] names a function and the locs that a call requires. A target matches if its
 // own locs and its node's resources cover them. The candidates are the matching targets
@@ -27,6 +27,12 @@
 // If every candidate was tried, is ejected or is suspect, the matching targets with the
 // next fewest extra locs become the candidates.
 //
+// # Lookup
+//
+// An [Index] implements matching, for the table, for a node's own offers and for those
+// that have gone away. All of the table's queries share one lookup on top of it, which
+// considers only the best offer of each node if there are many.
+//
 // # Invariants
 //
 //   - A table reflects the current catalogs, regardless of the order of updates. A target
@@ -41,6 +47,8 @@
 //
 // With a thousand nodes, a cached choice takes about 50 ns, mostly CPU cache misses and
 // one random number. The route cache holds 16 lists of up to four locs per function.
-// Other queries search the table in about 300 ns. Neither path allocates. The cost of a
-// delta depends only on its size. A target takes about 100 bytes.
+// Other queries search the table in under a microsecond, however many offers there are.
+// The exception is a combination of locs that are each common but rarely occur together,
+// which takes one step per 64 offers. Neither path allocates. The cost of a delta depends
+// only on its size. A target takes about 100 bytes, or 400 if its locs are unique.
 package route

@@ -2,208 +2,201 @@ package route
 
 import (
 	"cmp"
+	"iter"
+	"math"
+	"math/bits"
 	"slices"
 )
 
-// functionIndex indexes the targets of one function. Table.mu guards it.
-type functionIndex[R any] struct {
-	name  string
-	sets  map[string]*locSet[R]  // by the key of their locs
-	all   setList[R]             // all sets
-	byLoc map[string]*setList[R] // by loc: the sets that have it
-}
+// maxUnindexed is the number of entries up to which a scan looks at each. Most functions have one offer, and bitmaps
+// would take more memory than the offer.
+const maxUnindexed = 8
 
-// insert adds a new set.
-func (f *functionIndex[R]) insert(s *locSet[R]) {
-	f.sets[s.key] = s
-	s.indexes = make([]int, 1+len(s.locs))
-	s.indexes[0] = f.all.add(s)
-	for i, loc := range s.locs {
-		l := f.byLoc[loc]
-		if l == nil {
-			if f.byLoc == nil {
-				f.byLoc = make(map[string]*setList[R])
-			}
-			l = new(setList[R])
-			f.byLoc[loc] = l
-		}
-		s.indexes[i+1] = l.add(s)
-	}
-}
-
-// remove removes an empty set.
-func (f *functionIndex[R]) remove(s *locSet[R]) {
-	delete(f.sets, s.key)
-	if moved := f.all.remove(s, s.indexes[0]); moved != nil {
-		moved.indexes[0] = s.indexes[0]
-	}
-	for i, loc := range s.locs {
-		l := f.byLoc[loc]
-		if moved := l.remove(s, s.indexes[i+1]); moved != nil {
-			j, _ := slices.BinarySearch(moved.locs, loc)
-			moved.indexes[j+1] = s.indexes[i+1]
-		}
-		if l.count == 0 {
-			delete(f.byLoc, loc)
-		}
-	}
-}
-
-// rarest returns the sets that have the most selective loc in want, ignoring locs in
-// common. It returns nil if some required loc is in no set.
-func (f *functionIndex[R]) rarest(want, common []string) *setList[R] {
-	least := &f.all
-	for _, loc := range want {
-		if slices.Contains(common, loc) {
-			continue // node resources may provide it
-		}
-		l := f.byLoc[loc]
-		if l == nil {
-			return nil
-		}
-		if l.count < least.count {
-			least = l
-		}
-	}
-	return least
-}
-
-// locSet holds the targets of a function that were registered with the same locs.
-// Table.mu guards it; function, key and locs are immutable.
-type locSet[R any] struct {
-	function *functionIndex[R]
-	key      string
-	locs     []string   // sorted and unique
-	groups   []group[R] // by resources, in any order; none is empty
-	indexes  []int      // index in function.all, then in function.byLoc for each of locs
-}
-
-// group holds the targets of a set whose nodes have the same resources.
+// An Index finds the offers of one function by their locs. It keeps a bitmap of entries per loc, so a query skips to the
+// entries that have its rarest loc, and rules out 64 at a time if all its locs are common.
 //
-// A copy of a group stays valid after Table.mu is released, because targets is
-// append-only and is copied on removal.
-type group[R any] struct {
-	set       *locSet[R]
-	resources *resourceSet
-	targets   []*Target[R]
-	mixed     bool // the targets' shapes differ
+// The zero value is empty. Any number of readers may use it while nothing modifies it.
+type Index[V any] struct {
+	sizes []sizeClass[V]     // ascending by size; none is empty
+	byLoc map[string]*bitmap // nil until there are more than maxUnindexed entries
+	count int
+	next  Slot
 }
 
-// has reports whether the set itself has a loc.
-func (s *locSet[R]) has(loc string) bool {
-	_, ok := slices.BinarySearch(s.locs, loc)
-	return ok
+// A sizeClass holds the entries with the same number of locs.
+type sizeClass[V any] struct {
+	size    int
+	slots   bitmap
+	entries [][]entry[V] // for each word of slots, in the order of its bits
 }
 
-// group returns the group with the given resources, or nil.
-func (s *locSet[R]) group(resources *resourceSet) *group[R] {
-	for i := range s.groups {
-		if s.groups[i].resources == resources {
-			return &s.groups[i]
+type entry[V any] struct {
+	locs  []string
+	value V
+}
+
+// position returns the index of a slot among the entries of its word, given the slot's bit.
+func (w word) position(bit uint64) int { return bits.OnesCount64(w.bits & (bit - 1)) }
+
+// Len returns the number of entries.
+func (ix *Index[V]) Len() int { return ix.count }
+
+// Add adds an entry. It retains locs, which must be sorted and unique.
+func (ix *Index[V]) Add(locs []string, value V) Slot {
+	if ix.byLoc == nil && ix.count == maxUnindexed {
+		ix.byLoc = make(map[string]*bitmap)
+		for slot, e := range ix.entries() {
+			ix.post(e.locs, slot)
 		}
 	}
-	return nil
-}
-
-// target returns the target of n, or nil.
-func (s *locSet[R]) target(resources *resourceSet, n *Node) *Target[R] {
-	g := s.group(resources)
-	if g == nil {
-		return nil
+	slot := ix.next
+	ix.next++
+	ix.count++
+	i, ok := ix.findSize(len(locs))
+	if !ok {
+		ix.sizes = slices.Insert(ix.sizes, i, sizeClass[V]{size: len(locs)})
 	}
-	if i := g.index(n); i >= 0 {
-		return g.targets[i]
+	class := &ix.sizes[i]
+	class.slots.add(slot)
+	last := len(class.slots.words) - 1
+	if last == len(class.entries) {
+		class.entries = append(class.entries, nil)
 	}
-	return nil
-}
-
-func (g *group[R]) index(n *Node) int {
-	return slices.IndexFunc(g.targets, func(target *Target[R]) bool { return target.Node == n })
-}
-
-// endsWith reports whether the last target of a group belongs to n.
-func (s *locSet[R]) endsWith(resources *resourceSet, n *Node) bool {
-	g := s.group(resources)
-	return g != nil && g.targets[len(g.targets)-1].Node == n
-}
-
-func (s *locSet[R]) add(resources *resourceSet, target *Target[R]) {
-	g := s.group(resources)
-	if g == nil {
-		resources.groups++
-		s.groups = append(s.groups, group[R]{set: s, resources: resources})
-		g = &s.groups[len(s.groups)-1]
+	class.entries[last] = append(class.entries[last], entry[V]{locs, value})
+	if ix.byLoc != nil {
+		ix.post(locs, slot)
 	}
-	g.targets = append(g.targets, target)
-	g.mixed = g.mixed || target.Shape != g.targets[0].Shape
+	return slot
 }
 
-// remove removes the target of n, or the older one if there are two.
-func (s *locSet[R]) remove(resources *resourceSet, n *Node) {
-	g := s.group(resources)
-	if g == nil {
+func (ix *Index[V]) post(locs []string, slot Slot) {
+	for _, loc := range locs {
+		b := ix.byLoc[loc]
+		if b == nil {
+			b = new(bitmap)
+			ix.byLoc[loc] = b
+		}
+		b.add(slot)
+	}
+}
+
+// Remove removes the entry that was added with locs and got slot.
+func (ix *Index[V]) Remove(locs []string, slot Slot) {
+	ix.count--
+	i, _ := ix.findSize(len(locs))
+	class := &ix.sizes[i]
+	w := searchWords(class.slots.words, slot.page())
+	at := class.slots.words[w].position(slot.bit())
+	class.slots.remove(slot)
+	class.entries[w] = slices.Delete(class.entries[w], at, at+1)
+	if len(class.entries[w]) == 0 {
+		class.entries = slices.Delete(class.entries, w, w+1)
+	}
+	if class.slots.count == 0 {
+		ix.sizes = slices.Delete(ix.sizes, i, i+1)
+	}
+	if ix.byLoc == nil {
 		return
 	}
-	i := g.index(n)
-	switch {
-	case i < 0:
-	case len(g.targets) > 1:
-		remaining := make([]*Target[R], 0, min(cap(g.targets), 2*len(g.targets))) // leave capacity for returning nodes
-		g.targets = append(append(remaining, g.targets[:i]...), g.targets[i+1:]...)
-		first := g.targets[0].Shape
-		g.mixed = g.mixed && slices.ContainsFunc(g.targets, func(target *Target[R]) bool { return target.Shape != first })
-	default:
-		last := &s.groups[len(s.groups)-1]
-		*g, *last = *last, group[R]{}
-		s.groups = s.groups[:len(s.groups)-1]
-		resources.groups--
+	for _, loc := range locs {
+		b := ix.byLoc[loc]
+		b.remove(slot)
+		if b.count == 0 {
+			delete(ix.byLoc, loc)
+		}
 	}
 }
 
-// setList holds sets ordered by their number of locs. The cost of adding or removing one
-// does not depend on how many there are.
-type setList[R any] struct {
-	count int
-	sizes []sizedSets[R] // ascending by size; none is empty
+func (ix *Index[V]) findSize(size int) (int, bool) {
+	return slices.BinarySearchFunc(ix.sizes, size, func(c sizeClass[V], size int) int { return cmp.Compare(c.size, size) })
 }
 
-// sizedSets are sets with the same number of locs.
-type sizedSets[R any] struct {
-	size int
-	sets []*locSet[R]
-}
-
-// add adds a set, and returns its index among the sets of its size.
-func (l *setList[R]) add(s *locSet[R]) int {
-	i, ok := l.size(len(s.locs))
-	if !ok {
-		l.sizes = slices.Insert(l.sizes, i, sizedSets[R]{size: len(s.locs)})
+// Clone returns a copy that later changes to ix do not affect.
+func (ix *Index[V]) Clone() *Index[V] {
+	clone := &Index[V]{count: ix.count, next: ix.next}
+	for _, class := range ix.sizes {
+		entries := make([][]entry[V], len(class.entries))
+		for i := range entries {
+			entries[i] = slices.Clone(class.entries[i])
+		}
+		clone.sizes = append(clone.sizes, sizeClass[V]{class.size, class.slots.clone(), entries})
 	}
-	sized := &l.sizes[i]
-	sized.sets = append(sized.sets, s)
-	l.count++
-	return len(sized.sets) - 1
+	if ix.byLoc != nil {
+		clone.byLoc = make(map[string]*bitmap, len(ix.byLoc))
+		for loc, b := range ix.byLoc {
+			clone.byLoc[loc] = new(b.clone())
+		}
+	}
+	return clone
 }
 
-// remove removes the set at index at among the sets of its size. It returns the set that
-// was moved to that index, or nil.
-func (l *setList[R]) remove(s *locSet[R], at int) *locSet[R] {
-	i, _ := l.size(len(s.locs))
-	sized := &l.sizes[i]
-	last := len(sized.sets) - 1
-	moved := sized.sets[last]
-	sized.sets[at], sized.sets[last] = moved, nil
-	sized.sets = sized.sets[:last]
-	l.count--
-	if last == 0 {
-		l.sizes = slices.Delete(l.sizes, i, i+1)
+func (ix *Index[V]) entries() iter.Seq2[Slot, *entry[V]] {
+	return func(yield func(Slot, *entry[V]) bool) {
+		for _, class := range ix.sizes {
+			for i, w := range class.slots.words {
+				for j := range class.entries[i] {
+					if !yield(Slot(w.page*64)+Slot(bits.TrailingZeros64(w.bits)), &class.entries[i][j]) {
+						return
+					}
+					w.bits &= w.bits - 1
+				}
+			}
+		}
 	}
-	if moved == s {
-		return nil
-	}
-	return moved
 }
 
-func (l *setList[R]) size(n int) (int, bool) {
-	return slices.BinarySearchFunc(l.sizes, n, func(s sizedSets[R], n int) int { return cmp.Compare(s.size, n) })
+// All yields the entries in index order: those with the fewest locs first, and among them the oldest.
+func (ix *Index[V]) All() iter.Seq[V] {
+	return func(yield func(V) bool) {
+		for _, e := range ix.entries() {
+			if !yield(e.value) {
+				return
+			}
+		}
+	}
+}
+
+// Matches yields the entries that have all of locs, in index order. Every entry implicitly has the resources, which must
+// be sorted.
+func (ix *Index[V]) Matches(locs, resources []string) iter.Seq[V] {
+	return func(yield func(V) bool) {
+		ix.scan(&filter{locs: locs, resources: resources}, anyRank, func(value V, _ int) int { return continueIf(yield(value)) })
+	}
+}
+
+// Best returns the first of the matches with the fewest extra locs, or the zero value.
+func (ix *Index[V]) Best(locs, resources []string) V {
+	best, _ := ix.best(&filter{locs: locs, resources: resources}, anyRank)
+	return best
+}
+
+// Closest is like Best, but returns the first entry that lacks the fewest of locs.
+func (ix *Index[V]) Closest(locs, resources []string) V {
+	closest, _ := ix.best(&filter{locs: without(locs, resources), partial: true}, anyRank)
+	return closest
+}
+
+// best returns the first entry of the lowest rank up to maxRank. The rank is noRank if there is none.
+func (ix *Index[V]) best(f *filter, maxRank int) (best V, lowest int) {
+	lowest = noRank
+	ix.scan(f, maxRank, func(value V, rank int) int {
+		best = value
+		lowest = rank
+		return rank - 1
+	})
+	return best, lowest
+}
+
+// Bounds on ranks.
+const (
+	anyRank = math.MaxInt
+	noRank  = -1
+)
+
+// continueIf returns the bound of a visitor that ignores ranks.
+func continueIf(more bool) int {
+	if more {
+		return anyRank
+	}
+	return noRank
 }

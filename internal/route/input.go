@@ -1,6 +1,9 @@
 package route
 
-import "iter"
+import (
+	"iter"
+	"slices"
+)
 
 // InputParam describes a function's parameter for an input stream.
 type InputParam struct {
@@ -29,8 +32,8 @@ func (s Shape) WantsString(i int) bool {
 	return s.kind(i) == kindString
 }
 
-// Shapes yields the shape of each offer of a function that has all of locs, starting with the local one.
-// A non-empty node restricts it to that node ID. The loop body must not call the table.
+// Shapes yields the shapes of the offers of a function that have all of locs, starting with the local one, and may
+// repeat them. A non-empty node restricts it to that node ID. The loop body must not call the table.
 func (t *Table[R]) Shapes(function string, locs []string, node string) iter.Seq[Shape] {
 	return func(yield func(Shape) bool) {
 		local := t.local.Offer(function, locs)
@@ -41,16 +44,15 @@ func (t *Table[R]) Shapes(function string, locs []string, node string) iter.Seq[
 		if local.Target != nil && (node == "" || node == t.local.Node.ID) && !yield(local.Target.Shape) {
 			return
 		}
-		want, more := distinct(nil, locs), true
-		t.eachGroup(function, func(g *group[R]) {
-			if !more || !g.resources.has(appendMissing(nil, g.set.locs, want)) {
-				return
+		t.lookUp(function, lookup{locs: locs, node: node}, func(g *group[R], _ int) int {
+			if node != "" {
+				return continueIf(yield(g.on(node).Shape))
 			}
-			for _, target := range g.targets {
-				if more = node != "" && target.Node.ID != node || yield(target.Shape); !more {
-					return
-				}
+			targets := g.targets
+			if !g.mixed {
+				targets = targets[:1]
 			}
+			return continueIf(!slices.ContainsFunc(targets, func(target *Target[R]) bool { return !yield(target.Shape) }))
 		})
 	}
 }

@@ -34,14 +34,30 @@ func distinct(dst, locs []string) []string {
 	return locs
 }
 
-// appendMissing appends the locs that are not in offered. Both lists must be sorted.
-func appendMissing(dst, offered, locs []string) []string {
+func contains(sorted []string, loc string) bool {
+	if len(sorted) <= 8 { // equality is cheaper than order
+		return slices.Contains(sorted, loc)
+	}
+	_, ok := slices.BinarySearch(sorted, loc)
+	return ok
+}
+
+// countMissing counts the locs that are in neither offered nor resources, which must be sorted.
+func countMissing(locs, offered, resources []string) int {
+	n := 0
 	for _, loc := range locs {
-		if _, ok := slices.BinarySearch(offered, loc); !ok {
-			dst = append(dst, loc)
+		if !contains(offered, loc) && !contains(resources, loc) {
+			n++
 		}
 	}
-	return dst
+	return n
+}
+
+// without returns the locs that are not in the sorted resources, as a new sorted set.
+func without(locs, resources []string) []string {
+	rest := slices.DeleteFunc(slices.Clone(locs), func(loc string) bool { return contains(resources, loc) })
+	slices.Sort(rest)
+	return slices.Compact(rest)
 }
 
 // appendKey appends a unique encoding of a sorted list of locs, which may contain any
@@ -68,19 +84,9 @@ func cloneLocs(locs []string) []string {
 
 // resourceSet holds a node's resources. Nodes with equal resources share one.
 type resourceSet struct {
-	key    string
-	locs   []string // sorted and unique
-	groups int      // number of groups that refer to it
-}
-
-// has reports whether the resources include all of locs.
-func (resources *resourceSet) has(locs []string) bool {
-	for _, loc := range locs {
-		if _, ok := slices.BinarySearch(resources.locs, loc); !ok {
-			return false
-		}
-	}
-	return true
+	key   string
+	locs  []string       // sorted and unique
+	nodes map[string]int // number of targets by node ID
 }
 
 // resourcesOf returns the interned resources of c. The caller holds mu and must release
@@ -100,7 +106,7 @@ func (t *Table[R]) resourcesOf(c *wire.Catalog) *resourceSet {
 	if t.resources == nil {
 		t.resources, t.resourcesByLoc = make(map[string]*resourceSet), make(map[string][]*resourceSet)
 	}
-	resources = &resourceSet{key: string(key), locs: cloneLocs(locs)}
+	resources = &resourceSet{key: string(key), locs: cloneLocs(locs), nodes: make(map[string]int)}
 	t.resources[resources.key] = resources
 	for _, loc := range resources.locs {
 		t.resourcesByLoc[loc] = append(t.resourcesByLoc[loc], resources)
@@ -108,9 +114,9 @@ func (t *Table[R]) resourcesOf(c *wire.Catalog) *resourceSet {
 	return resources
 }
 
-// release deletes resources if no group refers to them. The caller holds mu.
+// release deletes resources if no target has them. The caller holds mu.
 func (t *Table[R]) release(resources *resourceSet) {
-	if resources.groups > 0 || t.resources[resources.key] != resources {
+	if len(resources.nodes) > 0 || t.resources[resources.key] != resources {
 		return
 	}
 	delete(t.resources, resources.key)
@@ -122,27 +128,4 @@ func (t *Table[R]) release(resources *resourceSet) {
 		}
 		t.resourcesByLoc[loc] = remaining
 	}
-}
-
-// resourcesWith appends the resource sets that have all of locs, up to the capacity of
-// dst. The caller holds mu for reading.
-func (t *Table[R]) resourcesWith(dst []*resourceSet, locs []string) []*resourceSet {
-	if len(locs) == 0 {
-		return dst
-	}
-	least := t.resourcesByLoc[locs[0]]
-	for _, loc := range locs[1:] {
-		if list := t.resourcesByLoc[loc]; len(list) < len(least) {
-			least = list
-		}
-	}
-	for _, resources := range least {
-		if len(dst) == cap(dst) {
-			break
-		}
-		if resources.has(locs) {
-			dst = append(dst, resources)
-		}
-	}
-	return dst
 }

@@ -1,149 +1,159 @@
 package route
 
-import "slices"
+import (
+	"cmp"
+	"math"
+	"slices"
+)
 
-// Providers returns the IDs of nodes that offer a function, one per group of targets.
-func (t *Table[R]) Providers(function string) []string {
-	var ids []string
-	seen := make(map[string]bool)
-	t.eachGroup(function, func(g *group[R]) {
-		if id := g.targets[0].Node.ID; !seen[id] {
-			seen[id] = true
-			ids = append(ids, id)
-		}
-	})
-	return ids
+// A lookup asks for the groups of a function that have all of locs.
+//
+// If only a few groups may match, it scans them. Otherwise it asks the index for the best match of each [class], so that
+// the cost depends on the number of nodes, and not on the number of their offers.
+type lookup struct {
+	locs   []string
+	node   string // if not empty, only groups with a target on the node with this ID match
+	every  bool   // visit every match, not only the best of each class
+	enough int    // if not 0, a random sample of this many groups of the lowest rank will do
 }
 
-// Has reports whether any node provides a function.
-func (t *Table[R]) Has(function string) bool {
+// maxScanned is the number of possible matches up to which a scan is always the cheaper way.
+const maxScanned = 32
+
+// classCost is the cost of a search in one class, relative to that of scanning one group.
+const classCost = 4
+
+// lookUp visits matching groups once each, in no particular order. visit returns the highest rank that it still wants,
+// and must not call the table.
+func (t *Table[R]) lookUp(function string, l lookup, visit func(g *group[R], rank int) int) {
 	t.mu.RLock()
 	defer t.mu.RUnlock()
-	return t.functions[function] != nil
-}
-
-// EachLocs calls visit with the locs and resources of each group of a function's targets.
-// A non-empty node restricts it to that node ID. visit must not call the table.
-func (t *Table[R]) EachLocs(function, node string, visit func(locs []string)) {
-	t.eachGroup(function, func(g *group[R]) {
-		if node == "" || slices.ContainsFunc(g.targets, func(target *Target[R]) bool { return target.Node.ID == node }) {
-			visit(slices.Concat(g.set.locs, g.resources.locs))
-		}
-	})
-}
-
-// OfferOf returns the locs of the offer that n would use for a call, which is its match
-// with the fewest extra locs, and the resources of n. It returns nil if there is no
-// match. It scans all offers of the function that could be the best match.
-func (t *Table[R]) OfferOf(n *Node, function string, locs []string) (offered, resources []string) {
-	t.mu.RLock()
-	defer t.mu.RUnlock()
-	g := t.offerOf(n, function, locs)
-	if g == nil {
-		return nil, nil
+	if f := t.functions[function]; f != nil {
+		t.lookUpLocked(f, l, visit)
 	}
-	return append([]string{}, g.set.locs...), g.resources.locs
 }
 
-// Idempotent reports whether the offer that n would use for a call is idempotent.
-func (t *Table[R]) Idempotent(n *Node, function string, locs []string) bool {
-	t.mu.RLock()
-	defer t.mu.RUnlock()
-	g := t.offerOf(n, function, locs)
-	return g != nil && g.targets[g.index(n)].Idempotent
-}
-
-// offerOf returns the group for [Table.OfferOf], or nil. The caller holds mu.
-func (t *Table[R]) offerOf(n *Node, function string, locs []string) (best *group[R]) {
-	f := t.functions[function]
-	if f == nil {
-		return nil
-	}
-	var buf, scratch [8]string
-	want := distinct(buf[:0], locs)
-	least := -1
-	for _, sized := range f.all.sizes {
-		if least >= 0 && sized.size-len(want) >= least {
-			break
-		}
-		for _, s := range sized.sets {
-			need := appendMissing(scratch[:0], s.locs, want)
-			extra := sized.size - (len(want) - len(need))
-			if least >= 0 && extra >= least {
-				continue
+// lookUpLocked implements lookUp. The caller holds mu for reading.
+func (t *Table[R]) lookUpLocked(f *functionIndex[R], l lookup, visit func(g *group[R], rank int) int) {
+	var buf [8]string
+	loose := filter{locs: l.locs, resources: t.appendResources(buf[:0], l.locs)} // as if every node had all resources
+	if !f.prefersClasses(&l, f.index.estimate(&loose)) {
+		maxRank := anyRank
+		f.index.scan(&loose, maxRank, func(g *group[R], rank int) int {
+			if (len(loose.resources) == 0 || g.missing(loose.resources) == 0) && (l.node == "" || g.on(l.node) != nil) {
+				maxRank = visit(g, rank)
 			}
-			for i := range s.groups {
-				if g := &s.groups[i]; g.resources.has(need) && g.index(n) >= 0 {
-					least, best = extra, g
+			return maxRank
+		})
+		return
+	}
+	if _, floor := f.index.best(&loose, anyRank); floor != noRank {
+		t.searchClasses(f, &l, floor, visit)
+	}
+}
+
+// searchClasses is the second way of a lookup. No match has a rank below floor.
+func (t *Table[R]) searchClasses(f *functionIndex[R], l *lookup, floor int, visit func(g *group[R], rank int) int) {
+	maxRank, atFloor := anyRank, 0
+	seen := make(map[*group[R]]bool)
+	visitOnce := func(g *group[R], rank int) int {
+		if seen[g] {
+			return maxRank
+		}
+		if len(g.targets) > 1 { // it is in the classes of other nodes too
+			seen[g] = true
+		}
+		if rank == floor {
+			atFloor++
+		}
+		maxRank = visit(g, rank)
+		return maxRank
+	}
+	t.eachClass(f, l, func(c *class) bool {
+		within := filter{locs: l.locs, resources: c.resources.locs, within: &c.groups}
+		if l.every {
+			f.index.scan(&within, maxRank, visitOnce)
+		} else if g, rank := f.index.best(&within, maxRank); g != nil {
+			visitOnce(g, rank)
+		}
+		return maxRank >= floor && (l.enough == 0 || atFloor < l.enough)
+	})
+}
+
+// prefersClasses reports whether searching classes is cheaper than scanning the given number of groups.
+func (f *functionIndex[R]) prefersClasses(l *lookup, groups int) bool {
+	if groups <= maxScanned {
+		return false
+	}
+	if l.node != "" {
+		return true
+	}
+	searches := float64(len(f.byNode))
+	if l.enough > 0 {
+		searches *= min(float64(l.enough)/float64(groups), 1)
+	}
+	return classCost*searches < float64(groups)
+}
+
+// appendResources appends those of locs that are resources of some node, sorted. The caller holds mu for reading.
+func (t *Table[R]) appendResources(dst, locs []string) []string {
+	for _, loc := range locs {
+		if len(t.resourcesByLoc[loc]) > 0 {
+			dst = append(dst, loc)
+		}
+	}
+	slices.Sort(dst)
+	return dst
+}
+
+// eachClass visits the classes that may match l until visit returns false. If there are more nodes than l needs, they
+// come in the random order of a map. The caller holds mu for reading.
+func (t *Table[R]) eachClass(f *functionIndex[R], l *lookup, visit func(*class) bool) {
+	visitAll := func(classes []class) bool {
+		for i := range classes {
+			if !visit(&classes[i]) {
+				return false
+			}
+		}
+		return true
+	}
+	if l.node != "" {
+		visitAll(f.byNode[l.node])
+		return
+	}
+	if sets := t.rareResources(f, l); sets != nil {
+		for _, resources := range sets {
+			for id := range resources.nodes {
+				if !visitAll(f.byNode[id]) {
+					return
 				}
 			}
 		}
-	}
-	return best
-}
-
-// Closest returns the locs of the offer of a function that lacks the fewest of locs,
-// together with the resources of its node. It returns nil if there is no offer.
-func (t *Table[R]) Closest(function string, locs []string) []string {
-	var buf [8]string
-	want := distinct(buf[:0], locs)
-	var best []string
-	least := len(want) + 1
-	t.eachGroup(function, func(g *group[R]) {
-		missing := 0
-		for _, loc := range want {
-			_, offered := slices.BinarySearch(g.set.locs, loc)
-			if !offered && !g.resources.has([]string{loc}) {
-				missing++
-			}
-		}
-		if missing < least {
-			least = missing
-			best = append(append([]string{}, g.set.locs...), g.resources.locs...)
-		}
-	})
-	slices.Sort(best)
-	return slices.Compact(best)
-}
-
-// eachGroup visits the groups of a function, those with the fewest locs first. visit must
-// not retain a group or call the table.
-func (t *Table[R]) eachGroup(function string, visit func(*group[R])) {
-	t.mu.RLock()
-	defer t.mu.RUnlock()
-	f := t.functions[function]
-	if f == nil {
 		return
 	}
-	for _, sized := range f.all.sizes {
-		for _, s := range sized.sets {
-			for i := range s.groups {
-				visit(&s.groups[i])
-			}
+	for _, classes := range f.byNode {
+		if !visitAll(classes) {
+			return
 		}
 	}
 }
 
-// EachMatch calls visit with the locs of the offers of a function that can serve a call with the given locs, until
-// it returns false. visit must not modify them or call the table.
-func (t *Table[R]) EachMatch(function string, locs []string, visit func(offered []string) bool) {
-	t.mu.RLock()
-	defer t.mu.RUnlock()
-	f := t.functions[function]
-	if f == nil {
-		return
-	}
-	candidates := f.rarest(locs, nil)
-	if candidates == nil { // resources may provide the rest
-		candidates = &f.all
-	}
-	var scratch [8]string
-	for _, sized := range candidates.sizes {
-		for _, s := range sized.sets {
-			need := appendMissing(scratch[:0], s.locs, locs)
-			if slices.ContainsFunc(s.groups, func(g group[R]) bool { return g.resources.has(need) }) && !visit(s.locs) {
-				return
-			}
+// rareResources returns the resource sets that have a wanted loc, if no offer has that loc and only a few nodes do.
+// The caller holds mu for reading.
+func (t *Table[R]) rareResources(f *functionIndex[R], l *lookup) []*resourceSet {
+	limit := min(cmp.Or(l.enough, math.MaxInt), len(f.byNode))
+	for _, loc := range l.locs {
+		sets := t.resourcesByLoc[loc]
+		if len(sets) > limit || f.index.mayHave(loc) {
+			continue
+		}
+		nodes := 0
+		for _, resources := range sets {
+			nodes += len(resources.nodes)
+		}
+		if nodes <= limit {
+			return sets
 		}
 	}
+	return nil
 }

@@ -2,6 +2,7 @@ package route
 
 import (
 	"fmt"
+	"maps"
 	"math"
 	"slices"
 	"strings"
@@ -132,12 +133,12 @@ func targetKey(function string, locs []string) string {
 
 func targetsOf(r *table, m *Node) map[string]*Target[string] {
 	targets := make(map[string]*Target[string])
-	for name := range r.functions {
-		r.eachGroup(name, func(g *group[string]) {
-			if i := g.index(m); i >= 0 {
-				targets[targetKey(name, g.set.locs)] = g.targets[i]
+	for name, f := range r.functions {
+		for _, g := range f.groups {
+			if target := g.target(m); target != nil {
+				targets[targetKey(name, g.set.locs)] = target
 			}
-		})
+		}
 	}
 	return targets
 }
@@ -146,18 +147,15 @@ func targetsOf(r *table, m *Node) map[string]*Target[string] {
 func dump(r *table) []string {
 	var list []string
 	for name, f := range r.functions {
-		r.eachGroup(name, func(g *group[string]) {
+		for g := range f.index.All() {
 			for _, target := range g.targets {
 				list = append(list, fmt.Sprint(name, g.set.locs, g.resources.locs, target.Node.ID, target.Idempotent))
 			}
-		})
-		list = append(list, fmt.Sprint(name, " has ", len(f.sets), f.all.count))
-		for loc, l := range f.byLoc {
-			list = append(list, fmt.Sprint(name, " has ", l.count, " with ", loc))
 		}
+		list = append(list, fmt.Sprint(name, " has ", len(f.groups), f.index.Len()))
 	}
 	for _, resources := range r.resources {
-		list = append(list, fmt.Sprint(resources.locs, resources.groups))
+		list = append(list, fmt.Sprint(resources.locs, resources.nodes))
 	}
 	for loc, sets := range r.resourcesByLoc {
 		list = append(list, fmt.Sprint(len(sets), " resources with ", loc))
@@ -177,14 +175,11 @@ func checkTable(t *rapid.T, r *table, nodes []*Node, now []*wire.Catalog) {
 		}
 	}
 	targets := 0
-	for name, f := range r.functions {
-		r.eachGroup(name, func(g *group[string]) { targets += len(g.targets) })
-		for _, s := range f.sets {
-			checkIndex(t, &f.all, s, s.indexes[0])
-			for i, loc := range s.locs {
-				checkIndex(t, f.byLoc[loc], s, s.indexes[i+1])
-			}
+	for _, f := range r.functions {
+		for _, g := range f.groups {
+			targets += len(g.targets)
 		}
+		checkBitmaps(t, f)
 	}
 	if diff := cmp.Diff(dump(rebuilt), dump(r)); diff != "" {
 		t.Fatal(diff)
@@ -194,13 +189,56 @@ func checkTable(t *rapid.T, r *table, nodes []*Node, now []*wire.Catalog) {
 	}
 }
 
-func checkIndex(t *rapid.T, l *setList[string], s *locSet[string], at int) {
-	if i, ok := l.size(len(s.locs)); !ok || l.sizes[i].sets[at] != s {
-		t.Fatalf("%q is not where it says", s.locs)
+// checkBitmaps: the bitmaps of a function hold exactly the slots of its groups.
+func checkBitmaps(t *rapid.T, f *functionIndex[string]) {
+	got, want := make(map[any][]Slot), make(map[any][]Slot)
+	for slot, e := range f.index.entries() {
+		g := e.value
+		if slot != g.slot {
+			t.Fatalf("%q is not where it says", g.set.locs)
+		}
+		if f.byNode == nil {
+			continue
+		}
+		for _, loc := range g.set.locs {
+			want[loc] = append(want[loc], slot)
+		}
+		for _, target := range g.targets {
+			key := classKey{target.Node, g.resources, target.Shape, target.Idempotent}
+			want[key] = append(want[key], slot)
+		}
+	}
+	for loc, b := range f.index.byLoc {
+		got[loc] = slotsOf(b)
+	}
+	for _, classes := range f.byNode {
+		for _, c := range classes {
+			got[c.classKey] = slotsOf(&c.groups)
+		}
+	}
+	for _, slots := range want {
+		slices.Sort(slots)
+	}
+	if !maps.EqualFunc(got, want, slices.Equal) {
+		t.Fatalf("got bitmaps %v, want %v", got, want)
 	}
 }
 
+func slotsOf(b *bitmap) (slots []Slot) {
+	for _, w := range b.words {
+		for s := Slot(w.page * 64); s.page() == w.page; s++ {
+			if w.bits&s.bit() != 0 {
+				slots = append(slots, s)
+			}
+		}
+	}
+	return slots
+}
+
 func checkMatching(d generator, r *table, nodes []*Node, now []*wire.Catalog) {
+	if f := r.functions["f"]; f != nil && f.index.Len() > maxScanned {
+		return // a node's equally good offers count once; see TestLookupsAgreeWithOracle
+	}
 	locs := d.words("wanted")
 	if len(locs) > 0 && rapid.Bool().Draw(d.T, "twice") {
 		locs = append(locs, locs[0])

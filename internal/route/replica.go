@@ -70,47 +70,14 @@ func (t *Table[R]) replicas(q *Query) []replica[R] {
 	})
 }
 
-// appendRemoteReplicas appends every remote target that matches q.
+// appendRemoteReplicas appends remote targets that match q, including the best of each node.
 func (t *Table[R]) appendRemoteReplicas(dst []replica[R], q *Query) []replica[R] {
-	t.mu.RLock()
-	defer t.mu.RUnlock()
-	f := t.functions[q.Function]
-	if f == nil {
-		return dst
-	}
-	var common []string // wanted locs that are resources of some nodes
-	for _, loc := range q.Locs {
-		if len(t.resourcesByLoc[loc]) > 0 {
-			common = append(common, loc)
+	t.lookUp(q.Function, lookup{locs: q.Locs}, func(g *group[R], rank int) int {
+		avoided := len(q.Avoid) > 0 && g.missing(q.Avoid) == 0
+		for _, target := range g.targets {
+			dst = append(dst, replica[R]{target, rank, avoided})
 		}
-	}
-	list := f.rarest(q.Locs, common)
-	if list == nil {
-		return dst
-	}
-	for _, sized := range list.sizes {
-		for _, s := range sized.sets {
-			for i := range s.groups {
-				g := &s.groups[i]
-				if !g.has(q.Locs) {
-					continue
-				}
-				rank, avoided := ExtraLocs(s.locs, q.Locs), len(q.Avoid) > 0 && g.has(q.Avoid)
-				for _, target := range g.targets {
-					dst = append(dst, replica[R]{target, rank, avoided})
-				}
-			}
-		}
-	}
+		return anyRank
+	})
 	return dst
-}
-
-// has reports whether the group's own locs and resources cover locs.
-func (g *group[R]) has(locs []string) bool {
-	for i, loc := range locs {
-		if !g.set.has(loc) && !g.resources.has(locs[i:i+1]) {
-			return false
-		}
-	}
-	return true
 }

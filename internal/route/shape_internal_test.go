@@ -40,7 +40,7 @@ func (caller) Encode(any) (v codec.Value, err error) { return v, nil }
 
 type options struct{ N int }
 
-type word string
+type label string
 
 // TestShapesRejectOnlyMismatches checks that a shape rejects only calls that the function
 // rejects too, and that it detects a wrong number or kind of arguments.
@@ -58,7 +58,7 @@ func TestShapesRejectOnlyMismatches(t *testing.T) {
 	for _, fn := range []any{
 		func() {}, func(string) {}, func(string, int) {}, func(context.Context, float64, bool) {}, func(...int) {}, func(string, ...any) {},
 		func([]int, map[string]int) {}, func(options) {}, func(string, *options) {}, func(string, keywords) {}, func(any, any) {},
-		func([]byte, time.Time) {}, func(word, *int) {}, func([]string) {}, func(json.Number, time.Duration) {}, func([2]int, []word) {}, func(codec.Value, uint8) {},
+		func([]byte, time.Time) {}, func(label, *int) {}, func([]string) {}, func(json.Number, time.Duration) {}, func([2]int, []label) {}, func(codec.Value, uint8) {},
 	} {
 		f, err := gofunc.New(fn, reflect.TypeFor[keywords]())
 		if err != nil {

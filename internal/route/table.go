@@ -29,7 +29,7 @@ type LocalOffer[R any] struct {
 }
 
 // Table holds the offers of remote nodes and chooses targets for calls. Offers are
-// indexed by locs, so a choice examines loc sets rather than nodes, and an update costs
+// indexed by locs, so the cost of a lookup does not depend on their number, and an update costs
 // time proportional to its size. R is the caller's opaque handle for invoking a target.
 // Create a Table with [New]. It is safe for concurrent use.
 type Table[R any] struct {
@@ -84,16 +84,16 @@ func (t *Table[R]) Apply(n *Node, run R, before *wire.Catalog, d *wire.Delta) {
 	}
 	resources := t.resourcesOf(before)
 	for i := range d.Removed {
-		if s := t.find(d.Removed[i].Name, d.Removed[i].Locs); s != nil {
-			t.remove(s, resources, n)
+		if g := t.find(d.Removed[i].Name, d.Removed[i].Locs, resources); g != nil {
+			t.remove(g, n)
 		}
 	}
 	b := newBatch(n, run)
 	for i := range d.Added {
 		o := &d.Added[i]
-		s := t.findOrCreate(b, o.Name, o.Locs)
-		target := s.target(resources, n)
-		t.put(s, target, b.targetFor(o, target), resources, resources)
+		g := t.findOrCreate(b, o, resources)
+		target := g.target(n)
+		t.put(g, g, target, b.targetFor(o, target))
 		t.Waiters.wake(o.Name)
 	}
 	t.release(resources)
@@ -102,102 +102,108 @@ func (t *Table[R]) Apply(n *Node, run R, before *wire.Catalog, d *wire.Delta) {
 // replaceLocked implements Replace. The caller holds mu.
 func (t *Table[R]) replaceLocked(n *Node, run R, before, after *wire.Catalog) {
 	from, to := t.resourcesOf(before), t.resourcesOf(after)
-	var previous map[*locSet[R]]*Target[R] // a nil value marks a target that is also in after
-	if before != nil && len(before.Functions) > 0 {
-		previous = make(map[*locSet[R]]*Target[R], len(before.Functions))
-		for i := range before.Functions {
-			s := t.find(before.Functions[i].Name, before.Functions[i].Locs)
-			if s == nil {
-				continue
-			}
-			if target := s.target(from, n); target != nil {
-				previous[s] = target
-			}
-		}
-	}
+	previous := t.targetsOf(n, before, from) // a nil value marks a target that is also in after
 	if after != nil {
 		b := newBatch(n, run)
 		b.needed = len(after.Functions) - len(previous)
 		for i := range after.Functions {
 			o := &after.Functions[i]
-			s := t.findOrCreate(b, o.Name, o.Locs)
-			target, ok := previous[s]
-			if ok && target == nil || s.endsWith(to, n) && !ok {
+			g := t.findOrCreate(b, o, to)
+			old := g
+			if from != to && len(previous) > 0 {
+				old = t.find(o.Name, o.Locs, from)
+			}
+			target, ok := previous[old]
+			if ok && target == nil || !ok && g.endsWith(n) {
 				continue // duplicate offer
 			}
-			t.put(s, target, b.targetFor(o, target), from, to)
+			t.put(old, g, target, b.targetFor(o, target))
 			if ok {
-				previous[s] = nil
+				previous[old] = nil
 			}
 		}
 	}
-	for s, target := range previous {
+	for g, target := range previous {
 		if target != nil {
-			t.remove(s, from, n)
+			t.remove(g, n)
 		}
 	}
 	t.release(from)
 	t.release(to)
 }
 
-// put replaces a node's target in s if its offer or resources changed. before is nil for
-// a new target. The caller holds mu.
-func (t *Table[R]) put(s *locSet[R], before, after *Target[R], from, to *resourceSet) {
+// targetsOf returns the targets of n for the offers in c, which may be nil. The caller holds mu.
+func (t *Table[R]) targetsOf(n *Node, c *wire.Catalog, resources *resourceSet) map[*group[R]]*Target[R] {
+	if c == nil {
+		return nil
+	}
+	targets := make(map[*group[R]]*Target[R], len(c.Functions))
+	for i := range c.Functions {
+		g := t.find(c.Functions[i].Name, c.Functions[i].Locs, resources)
+		if g == nil {
+			continue
+		}
+		if target := g.target(n); target != nil {
+			targets[g] = target
+		}
+	}
+	return targets
+}
+
+// put replaces a node's target if its offer or group changed. before is nil for a new
+// target. The caller holds mu.
+func (t *Table[R]) put(from, to *group[R], before, after *Target[R]) {
 	if before == after && from == to {
 		return
 	}
-	t.cache.invalidate(s.function.name)
-	s.add(to, after) // add first, because an empty set is deleted
+	t.cache.invalidate(to.function.name)
+	to.function.add(to, after) // add first, because an empty group is deleted
 	if before != nil {
-		t.remove(s, from, before.Node)
+		t.remove(from, before.Node)
 	}
 }
 
-// remove removes a node's target from s and deletes any index entries left empty. The
+// remove removes a node's target from g and deletes any index entries left empty. The
 // caller holds mu.
-func (t *Table[R]) remove(s *locSet[R], resources *resourceSet, n *Node) {
-	t.cache.invalidate(s.function.name)
-	s.remove(resources, n)
-	if len(s.groups) > 0 {
-		return
-	}
-	s.function.remove(s)
-	if len(s.function.sets) == 0 {
-		delete(t.functions, s.function.name)
+func (t *Table[R]) remove(g *group[R], n *Node) {
+	f := g.function
+	t.cache.invalidate(f.name)
+	f.remove(g, n)
+	if len(f.groups) == 0 {
+		delete(t.functions, f.name)
 	}
 }
 
-// find returns the set of a function with these locs, or nil. The caller holds mu.
-func (t *Table[R]) find(function string, locs []string) *locSet[R] {
+// find returns the group of a function with these locs and resources, or nil. The caller
+// holds mu.
+func (t *Table[R]) find(function string, locs []string, resources *resourceSet) *group[R] {
 	f := t.functions[function]
 	if f == nil {
 		return nil
 	}
 	var buf [8]string
 	var keyBuf [128]byte
-	return f.sets[string(appendKey(keyBuf[:0], distinct(buf[:0], locs)))]
+	return f.groups[groupKey{string(appendKey(keyBuf[:0], distinct(buf[:0], locs))), resources}]
 }
 
-// findOrCreate is like find, but creates an empty set if there is none. It clones the
+// findOrCreate is like find, but creates an empty group if there is none. It clones the
 // strings, which would otherwise pin a whole catalog for as long as any node offers the
 // function. The caller holds mu.
-func (t *Table[R]) findOrCreate(b *batch[R], function string, locs []string) *locSet[R] {
-	f := t.functions[function]
+func (t *Table[R]) findOrCreate(b *batch[R], o *wire.Offer, resources *resourceSet) *group[R] {
+	f := t.functions[o.Name]
 	if f == nil {
 		if t.functions == nil {
 			t.functions = make(map[string]*functionIndex[R])
 		}
-		f = &functionIndex[R]{name: strings.Clone(function), sets: make(map[string]*locSet[R])}
+		f = &functionIndex[R]{name: strings.Clone(o.Name), groups: make(map[groupKey]*group[R])}
 		t.functions[f.name] = f
 	}
 	var buf [8]string
 	var keyBuf [128]byte
-	offered := distinct(buf[:0], locs)
+	offered := distinct(buf[:0], o.Locs)
 	key := appendKey(keyBuf[:0], offered)
-	s := f.sets[string(key)]
-	if s == nil {
-		s = b.newSet(f, key, offered)
-		f.insert(s)
+	if g := f.groups[groupKey{string(key), resources}]; g != nil {
+		return g
 	}
-	return s
+	return f.newGroup(b.set(key, offered), resources)
 }

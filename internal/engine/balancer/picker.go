@@ -117,7 +117,10 @@ func (p *Picker) chooseNode(q *Query, tried []*route.Node) (cluster.Choice, erro
 // notFound returns an error that names what is missing: the function, or the locs that the closest
 // offer lacks.
 func (p *Picker) notFound(q *Query) *rpcerr.Error {
-	offers := p.env.Offers.LocSets(q.Function)
+	var offers [][]string
+	if closest := p.env.Offers.Closest(q.Function, q.Locs); closest != nil {
+		offers = append(offers, closest)
+	}
 	if q.node != "" {
 		return p.notFoundHere(q, offers)
 	}

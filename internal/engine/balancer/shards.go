@@ -179,15 +179,14 @@ func viewShards(j *job.Job, cmd *wire.Command) (view shardView) {
 		node = j.Node.ID
 	}
 	view.unsynced = !local && !j.Cluster.HasAllCatalogs() // first, so that no catalog arrives unnoticed
-	add := func(all []string) {
-		if !slices.ContainsFunc(cmd.Locs, func(loc string) bool { return !slices.Contains(all, loc) }) {
-			view.provided = append(view.provided, all...)
-		}
+	add := func(offered, resources []string) bool {
+		view.provided = append(append(view.provided, offered...), resources...)
+		return true
 	}
 	if node == "" || local {
-		j.Offers.EachLocs(cmd.Function, add)
+		j.Offers.EachMatch(cmd.Function, cmd.Locs, add)
 	}
-	j.Cluster.Routes.EachLocs(cmd.Function, node, add)
+	j.Cluster.Routes.EachMatch(cmd.Function, cmd.Locs, node, add)
 	view.provided = registry.SortedSet(view.provided)
 	view.lost = j.Cluster.LostLocs(cmd.Function, node, cmd.Locs) // last, so that no loss goes unnoticed
 	return view

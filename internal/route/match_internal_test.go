@@ -132,22 +132,6 @@ func TestOnlyTheResourcesDiffer(t *testing.T) {
 	}
 }
 
-func TestWalkVisitsAll(t *testing.T) {
-	for _, n := range []int{1, 2, 3, 8, 9, 100, 1000, 16_000, 65_536} {
-		for _, limit := range []int{1, 8, n} {
-			seen := make([]bool, n)
-			w := newWalk(n, limit)
-			for range n {
-				at := w.next()
-				if seen[at] {
-					t.Fatalf("of %d, limited to %d: %d twice", n, limit, at)
-				}
-				seen[at] = true
-			}
-		}
-	}
-}
-
 // TestMatchingWhileTheTableChanges: each match shows a state that the table had, and
 // the race detector finds nothing.
 func TestMatchingWhileTheTableChanges(t *testing.T) {

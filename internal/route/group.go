@@ -1,0 +1,169 @@
+package route
+
+import (
+	"cmp"
+	"slices"
+)
+
+// functionIndex indexes the targets of one function. Table.mu guards it.
+type functionIndex[R any] struct {
+	name   string
+	groups map[groupKey]*group[R]
+	index  Index[*group[R]]
+	byNode map[string][]class // by node ID; nil until there are more than maxUnindexed groups
+}
+
+type groupKey struct {
+	locs      string
+	resources *resourceSet
+}
+
+// A locSet is the locs of an offer. It is immutable.
+type locSet struct {
+	key  string
+	locs []string // sorted and unique
+}
+
+// A group holds the targets of a function that have the same locs and resources.
+//
+// A copy of a group stays valid after Table.mu is released, because targets is
+// append-only and is copied on removal.
+type group[R any] struct {
+	function  *functionIndex[R]
+	set       *locSet
+	resources *resourceSet
+	targets   []*Target[R] // empty only during an update
+	slot      Slot
+	mixed     bool // the targets' shapes differ
+}
+
+// A class is the targets of one node that differ only in their locs. A call that matches
+// thousands of them need consider only the best, because the node chooses among them.
+type class struct {
+	classKey
+	groups bitmap
+}
+
+type classKey struct {
+	node       *Node
+	resources  *resourceSet
+	shape      Shape
+	idempotent bool
+}
+
+// newGroup adds an empty group.
+func (f *functionIndex[R]) newGroup(set *locSet, resources *resourceSet) *group[R] {
+	g := &group[R]{function: f, set: set, resources: resources}
+	g.slot = f.index.Add(set.locs, g)
+	f.groups[groupKey{set.key, resources}] = g
+	if f.byNode == nil && f.index.Len() > maxUnindexed {
+		f.byNode = make(map[string][]class)
+		for g := range f.index.All() {
+			for _, target := range g.targets {
+				f.classify(g, target)
+			}
+		}
+	}
+	return g
+}
+
+// add adds a target to g.
+func (f *functionIndex[R]) add(g *group[R], target *Target[R]) {
+	g.targets = append(g.targets, target)
+	g.mixed = g.mixed || target.Shape != g.targets[0].Shape
+	g.resources.nodes[target.Node.ID]++
+	if f.byNode != nil {
+		f.classify(g, target)
+	}
+}
+
+// remove removes the target of n from g, or the older one if there are two. It deletes a
+// group that is left empty.
+func (f *functionIndex[R]) remove(g *group[R], n *Node) {
+	i := g.index(n)
+	if i < 0 {
+		return
+	}
+	if f.byNode != nil {
+		f.declassify(g, g.targets[i])
+	}
+	g.resources.nodes[n.ID]--
+	if g.resources.nodes[n.ID] == 0 {
+		delete(g.resources.nodes, n.ID)
+	}
+	if len(g.targets) == 1 {
+		f.index.Remove(g.set.locs, g.slot)
+		delete(f.groups, groupKey{g.set.key, g.resources})
+		return
+	}
+	remaining := make([]*Target[R], 0, min(cap(g.targets), 2*len(g.targets))) // leave capacity for returning nodes
+	g.targets = append(append(remaining, g.targets[:i]...), g.targets[i+1:]...)
+	first := g.targets[0].Shape
+	g.mixed = g.mixed && slices.ContainsFunc(g.targets, func(target *Target[R]) bool { return target.Shape != first })
+}
+
+// classOf returns the class of a target in g, which it creates if necessary.
+func (f *functionIndex[R]) classOf(g *group[R], target *Target[R]) *class {
+	key := classKey{target.Node, g.resources, target.Shape, target.Idempotent}
+	classes := f.byNode[target.Node.ID]
+	if i := slices.IndexFunc(classes, func(c class) bool { return c.classKey == key }); i >= 0 {
+		return &classes[i]
+	}
+	classes = append(classes, class{classKey: key})
+	f.byNode[target.Node.ID] = classes
+	return &classes[len(classes)-1]
+}
+
+func (f *functionIndex[R]) classify(g *group[R], target *Target[R]) {
+	f.classOf(g, target).groups.add(g.slot)
+}
+
+func (f *functionIndex[R]) declassify(g *group[R], target *Target[R]) {
+	c := f.classOf(g, target)
+	c.groups.remove(g.slot)
+	if c.groups.count > 0 {
+		return
+	}
+	id := target.Node.ID
+	f.byNode[id] = slices.DeleteFunc(f.byNode[id], func(c class) bool { return c.groups.count == 0 })
+	if len(f.byNode[id]) == 0 {
+		delete(f.byNode, id)
+	}
+}
+
+// missing counts the locs that are neither the group's own nor its resources.
+func (g *group[R]) missing(locs []string) int {
+	return countMissing(locs, g.set.locs, g.resources.locs)
+}
+
+// precedes reports whether g comes before other in index order.
+func (g *group[R]) precedes(other *group[R]) bool {
+	return cmp.Or(cmp.Compare(len(g.set.locs), len(other.set.locs)), cmp.Compare(g.slot, other.slot)) < 0
+}
+
+func (g *group[R]) index(n *Node) int {
+	return slices.IndexFunc(g.targets, func(target *Target[R]) bool { return target.Node == n })
+}
+
+// target returns the target of n, or nil.
+func (g *group[R]) target(n *Node) *Target[R] {
+	if i := g.index(n); i >= 0 {
+		return g.targets[i]
+	}
+	return nil
+}
+
+// on returns the target on the node with the given ID, or nil.
+func (g *group[R]) on(node string) *Target[R] {
+	for _, target := range g.targets {
+		if target.Node.ID == node {
+			return target
+		}
+	}
+	return nil
+}
+
+// endsWith reports whether the last target belongs to n.
+func (g *group[R]) endsWith(n *Node) bool {
+	return len(g.targets) > 0 && g.targets[len(g.targets)-1].Node == n
+}

@@ -1,0 +1,129 @@
+package route
+
+import "slices"
+
+// Has reports whether any node provides a function.
+func (t *Table[R]) Has(function string) bool {
+	t.mu.RLock()
+	defer t.mu.RUnlock()
+	return t.functions[function] != nil
+}
+
+// Providers returns the IDs of nodes that offer a function, one per group of targets.
+func (t *Table[R]) Providers(function string) []string {
+	var ids []string
+	seen := make(map[string]bool)
+	t.lookUp(function, lookup{every: true}, func(g *group[R], _ int) int {
+		if id := g.targets[0].Node.ID; !seen[id] {
+			seen[id] = true
+			ids = append(ids, id)
+		}
+		return anyRank
+	})
+	return ids
+}
+
+// Nodes returns the nodes that offer a function with all of locs.
+func (t *Table[R]) Nodes(function string, locs []string) map[*Node]bool {
+	nodes := make(map[*Node]bool)
+	t.lookUp(function, lookup{locs: locs}, func(g *group[R], _ int) int {
+		for _, target := range g.targets {
+			nodes[target.Node] = true
+		}
+		return anyRank
+	})
+	return nodes
+}
+
+// EachMatch calls visit with the locs and resources of the offers of a function that have all of locs, until it returns
+// false. A non-empty node restricts it to that node ID. visit must not modify its arguments or call the table.
+func (t *Table[R]) EachMatch(function string, locs []string, node string, visit func(offered, resources []string) bool) {
+	t.lookUp(function, lookup{locs: locs, node: node, every: true}, func(g *group[R], _ int) int {
+		return continueIf(visit(g.set.locs, g.resources.locs))
+	})
+}
+
+// OfferOf returns the locs of the offer that n would use for a call, which is its match
+// with the fewest extra locs, and the resources of n. It returns nil if there is no
+// match.
+func (t *Table[R]) OfferOf(n *Node, function string, locs []string) (offered, resources []string) {
+	g := t.offerOf(n, function, locs)
+	if g.set == nil {
+		return nil, nil
+	}
+	return append([]string{}, g.set.locs...), g.resources.locs
+}
+
+// Idempotent reports whether the offer that n would use for a call is idempotent.
+func (t *Table[R]) Idempotent(n *Node, function string, locs []string) bool {
+	g := t.offerOf(n, function, locs)
+	target := g.target(n)
+	return target != nil && target.Idempotent
+}
+
+// offerOf returns a copy of the group for [Table.OfferOf], or the zero value. Of equally good groups it returns the
+// first in index order.
+func (t *Table[R]) offerOf(n *Node, function string, locs []string) (best group[R]) {
+	lowest := anyRank
+	t.lookUp(function, lookup{locs: locs, node: n.ID}, func(g *group[R], rank int) int {
+		if rank < lowest || g.precedes(&best) {
+			best = *g
+			lowest = rank
+		}
+		return rank
+	})
+	return best
+}
+
+// Closest returns the locs of the offer of a function that lacks the fewest of locs,
+// together with the resources of its node. It returns nil if there is no offer.
+func (t *Table[R]) Closest(function string, locs []string) []string {
+	t.mu.RLock()
+	defer t.mu.RUnlock()
+	f := t.functions[function]
+	if f == nil {
+		return nil
+	}
+	known := slices.DeleteFunc(without(locs, nil), func(loc string) bool {
+		return !f.index.mayHave(loc) && len(t.resourcesByLoc[loc]) == 0
+	})
+	var g *group[R]
+	t.lookUpLocked(f, lookup{locs: known}, func(match *group[R], _ int) int {
+		g = match
+		return noRank
+	})
+	if g == nil {
+		g = t.closest(f, known)
+	}
+	all := append(append([]string{}, g.set.locs...), g.resources.locs...)
+	slices.Sort(all)
+	return slices.Compact(all)
+}
+
+// closest returns the first group in index order that lacks the fewest of locs, which are unique. The caller holds mu
+// for reading.
+func (t *Table[R]) closest(f *functionIndex[R], locs []string) *group[R] {
+	if len(t.appendResources(nil, locs)) == 0 {
+		return f.index.Closest(locs, nil)
+	}
+	var best *group[R]
+	fewest := anyRank
+	consider := func(g *group[R]) {
+		if missing := g.missing(locs); missing < fewest || missing == fewest && g.precedes(best) {
+			best = g
+			fewest = missing
+		}
+	}
+	if f.byNode == nil {
+		for g := range f.index.All() {
+			consider(g)
+		}
+	}
+	t.eachClass(f, &lookup{}, func(c *class) bool {
+		if g, _ := f.index.best(&filter{locs: without(locs, c.resources.locs), within: &c.groups, partial: true}, fewest); g != nil {
+			consider(g)
+		}
+		return true
+	})
+	return best
+}
