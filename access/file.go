@@ -41,6 +41,8 @@ type caller struct {
 	Node  bool     `toml:"node"`
 
 	tokens []hash
+	calls  patterns // of Call
+	locs   patterns // of At
 	rules  claimRules
 }
 
@@ -77,7 +79,7 @@ func read(name string) (*policy, error) {
 	if err := decoder.Decode(&d); err != nil {
 		return nil, fmt.Errorf("%s: %w", name, cmp.Or(textfile.CheckUTF8(text), explained(err)))
 	}
-	p := &policy{name: name, audit: d.Audit, byName: make(map[string]*caller)}
+	p := &policy{name: name, audit: newPatterns(d.Audit), byName: make(map[string]*caller), byToken: make(map[hash]*caller)}
 	for i := range d.Caller {
 		c := &d.Caller[i]
 		if err := p.add(c); err != nil {
@@ -184,7 +186,7 @@ func (p *policy) add(c *caller) error {
 		if err != nil {
 			return err
 		}
-		if other := p.holder(h); other != nil {
+		if other := p.byToken[h]; other != nil {
 			return fmt.Errorf("token is already used by caller %q", other.Name)
 		}
 		c.tokens = append(c.tokens, h)
@@ -206,6 +208,11 @@ func (p *policy) add(c *caller) error {
 	if math.IsNaN(c.Rate) { // not an error, because released versions accept it
 		c.Rate = 0
 		p.flaw = errors.Join(p.flaw, fmt.Errorf("%s: caller %q has no rate limit: its rate is nan", p.name, c.Name))
+	}
+	c.calls = newPatterns(c.Call)
+	c.locs = newPatterns(c.At)
+	for _, h := range c.tokens {
+		p.byToken[h] = c
 	}
 	p.byName[c.Name] = c
 	p.callers = append(p.callers, c)

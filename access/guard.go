@@ -70,7 +70,7 @@ func (g *guard) authorize(ctx context.Context, inv *mpreg.Invocation) error {
 	if !v.allowed {
 		return g.refuse(ctx, &info, inv, mpreg.PermissionDenied, v.why)
 	}
-	audited := firstMatch(p.audit, inv.Function) != ""
+	audited := p.audit.first(inv.Function) != ""
 	if !g.withinRate(c) {
 		why := fmt.Sprintf("rate limit exceeded for %q (%v calls per second)", name, c.Rate)
 		if audited {

@@ -3,41 +3,28 @@ package access
 import (
 	"context"
 	"crypto/sha256"
-	"crypto/subtle"
 	"crypto/x509"
 	"errors"
 	"fmt"
 	"log/slog"
-	"slices"
 	"strings"
 )
 
 // policy is a parsed access file. It is immutable.
 type policy struct {
 	name    string // of the file
-	audit   []string
+	audit   patterns
 	callers []*caller
 	byName  map[string]*caller
-	jwt     *tokenReader // nil if the file has no [jwt]
-	flaw    error        // why some settings are not in effect
+	byToken map[hash]*caller // the time of a lookup can reveal only something about a hash, not about a token
+	jwt     *tokenReader     // nil if the file has no [jwt]
+	flaw    error            // why some settings are not in effect
 }
 
 // Flaw has a [textfile.Source] warn about p when it is reloaded.
 func (p *policy) Flaw() error { return p.flaw }
 
 var errNoEntry = errors.New("the token's claims match no caller")
-
-// holder returns the caller that has a token with this hash, or nil.
-func (p *policy) holder(h hash) (found *caller) {
-	for _, c := range p.callers {
-		for _, known := range c.tokens {
-			if subtle.ConstantTimeCompare(known[:], h[:]) == 1 {
-				found = c
-			}
-		}
-	}
-	return found
-}
 
 // known is an authenticated caller.
 type known struct {
@@ -50,7 +37,7 @@ type known struct {
 // the peer.
 func (p *policy) identify(ctx context.Context, log *slog.Logger, token string, certificate *x509.Certificate) (known, error) {
 	if token != "" {
-		if c := p.holder(sha256.Sum256([]byte(token))); c != nil {
+		if c := p.byToken[sha256.Sum256([]byte(token))]; c != nil {
 			return known{caller: c}, nil
 		}
 		if p.jwt == nil {
@@ -128,16 +115,16 @@ func (p *policy) decide(name, function string, locs []string) verdict {
 	case pattern == "" && byNameOnly[function] != "":
 		return verdict{why: fmt.Sprintf("%s %s, so the call list of %q must name it explicitly", function, byNameOnly[function], name)}
 	case pattern == "":
-		return verdict{why: fmt.Sprintf("%q may not call %.256q; it may call only %s", name, function, strings.Join(c.Call, ", "))}
+		return verdict{why: fmt.Sprintf("%q may not call %.256q; it may call only %s", name, function, &c.calls)}
 	}
 	for _, loc := range locs {
 		switch {
-		case c.At == nil || firstMatch(c.At, loc) != "": // only an omitted list allows every loc
+		case c.At == nil || c.locs.first(loc) != "": // only an omitted list allows every loc
 		case len(c.At) == 0:
 			return verdict{why: fmt.Sprintf("%q may not call at any loc, but the function is at %s: its at list is empty", name, loc)}
 		default:
 			return verdict{why: fmt.Sprintf("%q may call only at %s, but the function is at %s: "+
-				"every loc of the selected registration and every resource of its node must be allowed", name, strings.Join(c.At, ", "), loc)}
+				"every loc of the selected registration and every resource of its node must be allowed", name, &c.locs, loc)}
 		}
 	}
 	return verdict{allowed: true, caller: name, pattern: pattern}
@@ -153,9 +140,9 @@ var byNameOnly = map[string]string{
 // grant returns the pattern that allows c to call function, or "".
 func (c *caller) grant(function string) string {
 	if byNameOnly[function] == "" {
-		return firstMatch(c.Call, function)
+		return c.calls.first(function)
 	}
-	if slices.Contains(c.Call, function) {
+	if c.calls.names(function) {
 		return function
 	}
 	return ""
@@ -175,30 +162,4 @@ func canonicalName(function string) string {
 // isLookup reports whether function only lists or describes the cluster's functions.
 func isLookup(function string) bool {
 	return function == "mpreg.functions" || function == "mpreg.describe"
-}
-
-// firstMatch returns the first pattern that matches text, or "".
-func firstMatch(patterns []string, text string) string {
-	for _, pattern := range patterns {
-		if matches(pattern, text) {
-			return pattern
-		}
-	}
-	return ""
-}
-
-// matches reports whether pattern matches all of text. A * matches any substring.
-func matches(pattern, text string) bool {
-	parts := strings.Split(pattern, "*")
-	rest, ok := strings.CutPrefix(text, parts[0])
-	if !ok || len(parts) == 1 {
-		return ok && rest == ""
-	}
-	last := len(parts) - 1
-	for _, part := range parts[1:last] {
-		if _, rest, ok = strings.Cut(rest, part); !ok {
-			return false
-		}
-	}
-	return strings.HasSuffix(rest, parts[last])
 }
