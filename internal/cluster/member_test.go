@@ -39,6 +39,9 @@ func TestOnlyCallableMembersProvide(t *testing.T) {
 	alive, suspect := addMember(c, "a", gossip.Alive, "gpu"), addMember(c, "b", gossip.Suspect, "gpu")
 	addMember(c, "c", gossip.Dead, "gpu")
 	addMember(c, "d", gossip.Alive)
+	for _, m := range c.members {
+		c.syncRoutes(m)
+	}
 	if got, want := c.Count(), (MemberCounts{Alive: 3, Suspect: 1, Dead: 1}); got != want {
 		t.Errorf("Count = %+v, want %+v", got, want)
 	}

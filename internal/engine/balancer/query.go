@@ -31,7 +31,7 @@ func (q *Query) Init(j *job.Job, index int, cmd *wire.Command, in *job.Inputs) {
 	if options := cmd.Options; options != nil {
 		q.prefer = options.Prefer
 		if options.Key != "" {
-			q.Key = route.HashKey(options.Key)
+			q.Key = j.HashKey(options.Key)
 		}
 	}
 	if j.Plan.Steps[index].Key != nil { // also without options

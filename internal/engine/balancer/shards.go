@@ -27,6 +27,9 @@ type shardSet struct {
 	unsynced  bool                    // the routing table may lack offers of live members
 }
 
+// maxDescribedPatterns is how many unmatched patterns of a command get a message of their own. The rest share one error.
+const maxDescribedPatterns = 16
+
 // FindShards returns the shards of a fan-out over locs, and those shards and patterns that have no provider.
 func FindShards(ctx context.Context, j *job.Job, cmd *wire.Command) (shards []string, leftOut []wire.LeftOut, _ *rpcerr.Error) {
 	set, gaveUp := awaitShards(ctx, j, cmd)
@@ -40,22 +43,25 @@ func FindShards(ctx context.Context, j *job.Job, cmd *wire.Command) (shards []st
 	if err := set.checkRequired(cmd); err != nil {
 		return nil, nil, describe(err)
 	}
-	missing := func(loc string, err *rpcerr.Error) {
-		leftOut = append(leftOut, wire.LeftOut{Name: cmd.Name, Loc: loc, Error: err.At(cmd.Name, cmd.Function, j.Node.Name())})
-	}
 	incomplete := set.unmatched
 	if set.unsynced {
 		incomplete = set.patterns
 	}
-	for _, pattern := range incomplete {
-		err := describe(set.checkPattern(cmd, pattern))
-		if cmd.Optional() == nil {
-			return nil, nil, err
+	var failure *rpcerr.Error
+	for i, pattern := range incomplete {
+		switch {
+		case cmd.Optional() == nil:
+			return nil, nil, describe(set.checkPattern(cmd, pattern))
+		case i < maxDescribedPatterns:
+			failure = describe(set.checkPattern(cmd, pattern)).At(cmd.Name, cmd.Function, j.Node.Name())
+		case i == maxDescribedPatterns:
+			failure = failure.Omitted()
 		}
-		missing(pattern, err)
+		leftOut = append(leftOut, wire.LeftOut{Name: cmd.Name, Loc: pattern, Error: failure})
 	}
 	for _, loc := range set.lostLocs() {
-		missing(loc, rpcerr.New(rpcerr.Unavailable, rpcerr.ExecutedNo, "shard %q is missing: %s", loc, set.lost[loc]))
+		err := rpcerr.New(rpcerr.Unavailable, rpcerr.ExecutedNo, "shard %q is missing: %s", loc, set.lost[loc])
+		leftOut = append(leftOut, wire.LeftOut{Name: cmd.Name, Loc: loc, Error: err.At(cmd.Name, cmd.Function, j.Node.Name())})
 	}
 	return set.locs, leftOut, nil
 }
@@ -111,7 +117,7 @@ func matchShards(j *job.Job, cmd *wire.Command) (set shardSet) {
 	checkNames := cmd.Options.RequireShards > 0 && !j.Offers.IsBuiltin(cmd.Function) // tables do not list builtins
 	var known shardView
 	if hasPattern || checkNames {
-		known = viewShards(j, cmd)
+		known = viewShards(j, cmd, hasPattern)
 	}
 	set.lost = make(map[string]cluster.Loss)
 	lost := slices.Sorted(maps.Keys(known.lost))
@@ -160,36 +166,6 @@ func withPrefix(sorted []string, prefix string) []string {
 		end++
 	}
 	return sorted[start:end]
-}
-
-// A shardView is what this node knows about the locs at which a command can run.
-type shardView struct {
-	provided []string                // sorted
-	lost     map[string]cluster.Loss // locs that a provider has taken with it
-	unsynced bool                    // the routing table may lack offers of live members
-}
-
-func viewShards(j *job.Job, cmd *wire.Command) (view shardView) {
-	node := j.Request.Node
-	if m := j.Cluster.Find(node); node != "" && m != nil {
-		node = m.ID
-	}
-	local := node == j.Node.ID || node == j.Node.Name()
-	if local {
-		node = j.Node.ID
-	}
-	view.unsynced = !local && !j.Cluster.HasAllCatalogs() // first, so that no catalog arrives unnoticed
-	add := func(offered, resources []string) bool {
-		view.provided = append(append(view.provided, offered...), resources...)
-		return true
-	}
-	if node == "" || local {
-		j.Offers.EachMatch(cmd.Function, cmd.Locs, add)
-	}
-	j.Cluster.Routes.EachMatch(cmd.Function, cmd.Locs, node, add)
-	view.provided = registry.SortedSet(view.provided)
-	view.lost = j.Cluster.LostLocs(cmd.Function, node, cmd.Locs) // last, so that no loss goes unnoticed
-	return view
 }
 
 func (s *shardSet) lostLocs() []string { return slices.Sorted(maps.Keys(s.lost)) }

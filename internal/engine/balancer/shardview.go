@@ -1,0 +1,100 @@
+package balancer
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/mpreg/mpreg/internal/cluster"
+	"github.com/mpreg/mpreg/internal/engine/job"
+	"github.com/mpreg/mpreg/internal/registry"
+	"github.com/mpreg/mpreg/internal/wire"
+)
+
+// A shardView is what this node knows about the shards that a fan-out may name. It may leave out other locs.
+type shardView struct {
+	provided []string                // sorted
+	lost     map[string]cluster.Loss // locs that a provider has taken with it
+	unsynced bool                    // the routing table may lack offers of live members
+}
+
+func viewShards(j *job.Job, cmd *wire.Command, hasPattern bool) (view shardView) {
+	scope := newShardScope(j, cmd)
+	view.unsynced = scope.node != j.Node.ID && !j.Cluster.HasAllCatalogs() // first, so that no catalog arrives unnoticed
+	if hasPattern {
+		view.provided = scope.withPrefix(commonPrefix(cmd.Options.FanOut))
+	} else {
+		view.provided = slices.DeleteFunc(slices.Clone(cmd.Options.FanOut), scope.lacks)
+	}
+	if hasPattern || len(view.provided) < len(cmd.Options.FanOut) {
+		view.lost = j.Cluster.LostLocs(cmd.Function, scope.node, cmd.Locs) // last, so that no loss goes unnoticed
+	}
+	view.provided = registry.SortedSet(view.provided)
+	return view
+}
+
+// commonPrefix returns a prefix of every loc that the names and patterns match.
+func commonPrefix(shards []string) string {
+	prefix := shards[0]
+	for _, shard := range shards {
+		shard = strings.TrimSuffix(shard, "*")
+		n := 0
+		for n < min(len(prefix), len(shard)) && prefix[n] == shard[n] {
+			n++
+		}
+		prefix = prefix[:n]
+	}
+	return prefix
+}
+
+// A shardScope is the offers that can run the calls of a fan-out.
+type shardScope struct {
+	job     *job.Job
+	command *wire.Command
+	node    string // ID of the only node that counts, if the request names one
+}
+
+func newShardScope(j *job.Job, cmd *wire.Command) shardScope {
+	node := j.Request.Node
+	if m := j.Cluster.Find(node); node != "" && m != nil {
+		node = m.ID
+	}
+	if node == j.Node.Name() {
+		node = j.Node.ID
+	}
+	return shardScope{j, cmd, node}
+}
+
+// eachMatch visits the offers that have all of locs. If visit returns false, it skips the other local or remote ones.
+func (s shardScope) eachMatch(locs []string, visit func(offered, resources []string) bool) {
+	if s.node == "" || s.node == s.job.Node.ID {
+		s.job.Offers.EachMatch(s.command.Function, locs, visit)
+	}
+	s.job.Cluster.Routes.EachMatch(s.command.Function, locs, s.node, visit)
+}
+
+// lacks reports whether no offer has a shard.
+func (s shardScope) lacks(shard string) bool {
+	found := false
+	s.eachMatch(append(slices.Clip(s.command.Locs), shard), func(_, _ []string) bool {
+		found = true
+		return false
+	})
+	return !found
+}
+
+// withPrefix returns the provided locs that have a prefix, possibly more than once.
+func (s shardScope) withPrefix(prefix string) (found []string) {
+	add := func(locs []string) {
+		for _, loc := range locs {
+			if strings.HasPrefix(loc, prefix) {
+				found = append(found, loc)
+			}
+		}
+	}
+	s.eachMatch(s.command.Locs, func(offered, resources []string) bool {
+		add(offered)
+		add(resources)
+		return true
+	})
+	return found
+}
