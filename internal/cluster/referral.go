@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"math/rand/v2"
 	"slices"
 	"time"
 
@@ -8,17 +9,20 @@ import (
 )
 
 const (
-	maxReferrals  = 8           // nodes advertised to a client
-	referralDelay = time.Second // batches changes
+	maxReferrals     = 8           // nodes advertised to a client
+	referralPoolSize = 64          // nodes advertised to all clients together; a change of any notifies every client
+	referralDelay    = time.Second // batches changes
 )
 
 // Referrals returns the URLs of some other nodes, so that a client configured with only this node's
-// URL can fail over.
+// URL can fail over. Each call returns a new sample in random order, so that the clients spread out
+// even if they try the URLs in order.
 func (c *Cluster) Referrals() (urls []string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	for _, m := range c.referrals {
-		urls = append(urls, m.urls[0])
+	order := rand.Perm(len(c.referrals))
+	for _, i := range order[:min(len(order), maxReferrals)] {
+		urls = append(urls, c.referrals[i].urls[0])
 	}
 	return urls
 }
@@ -37,7 +41,7 @@ func (c *Cluster) updateReferrals() {
 	}
 	kept := slices.DeleteFunc(slices.Clone(c.referrals), func(m *Member) bool { return !eligible(m) })
 	for _, m := range c.members { // map order is random, so nodes advertise different members
-		if len(kept) == maxReferrals {
+		if len(kept) == referralPoolSize {
 			break
 		}
 		if eligible(m) && !slices.Contains(kept, m) {

@@ -1,0 +1,41 @@
+package cluster
+
+import (
+	"slices"
+	"strconv"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/mpreg/mpreg/internal/gossip"
+)
+
+// Released clients move to the first referral that responds.
+func TestEachClientGetsItsOwnReferrals(t *testing.T) {
+	for _, members := range []int{3, 5 * maxReferrals, 2 * referralPoolSize} {
+		synctest.Test(t, func(t *testing.T) {
+			c := newTestCluster(t)
+			c.network = new(fakeNetwork)
+			c.mu.Lock()
+			for i := range members {
+				addMember(c, strconv.Itoa(i), gossip.Alive)
+			}
+			c.updateReferrals()
+			c.mu.Unlock()
+			<-time.After(2 * referralDelay)
+
+			first := make(map[string]bool)
+			for range 2000 {
+				urls := c.Referrals()
+				first[urls[0]] = true
+				slices.Sort(urls)
+				if got, want := len(slices.Compact(urls)), min(members, maxReferrals); got != want {
+					t.Fatalf("%d members: a client got %d distinct referrals, want %d", members, got, want)
+				}
+			}
+			if got, want := len(first), min(members, referralPoolSize); got != want {
+				t.Errorf("%d members: %d were some client's first referral, want %d", members, got, want)
+			}
+		})
+	}
+}
