@@ -87,8 +87,8 @@ func WithTracer(t Tracer) Option {
 // in addition to those of [Config.Peers] or [NewClient]. A client then needs no other URLs.
 //
 // A node calls f at startup, every 30 s, and every 2 s while it is not connected to another
-// node. If f fails, the previous URLs stay in use. A client calls f while connecting, if its
-// other URLs have not responded within 250 ms each.
+// node. If f fails, the previous URLs stay in use. A client treats f like the last URL of its
+// list: it calls f when it would dial that URL, and tries the results in random order.
 func WithPeers(f func(context.Context) (urls []string, err error)) Option {
 	return commonOption(func(o *config.CommonOptions) { o.Peers = f })
 }

@@ -157,8 +157,8 @@ func (c *Cluster) Client(opts ...mpreg.ClientOption) *mpreg.Client {
 }
 
 // ClientOf returns a new client with the URLs of only the given nodes, in that order. It
-// connects to the first that responds, and fails over if that node goes away. It is closed when
-// the test ends. ClientOf panics if an index is out of range.
+// connects to the first that responds, and fails over to any of the others if that node goes away.
+// It is closed when the test ends. ClientOf panics if an index is out of range.
 //
 //	client := c.ClientOf([]int{2, 0}) // connects to node 2, fails over to node 0
 func (c *Cluster) ClientOf(nodes []int, opts ...mpreg.ClientOption) *mpreg.Client {

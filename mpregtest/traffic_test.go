@@ -48,17 +48,23 @@ func TestBytes(t *testing.T) {
 	})
 }
 
-// TestClientOf: a client connects to the nodes that it was given, in their
-// order.
+// TestClientOf: a client connects to the first of the nodes that it was given, and
+// fails over among them.
 func TestClientOf(t *testing.T) {
 	everywhere(t, func(t *testing.T) {
 		c := mpregtest.NewCluster(t, 4, mpregtest.Setup(functions))
 		client := c.ClientOf([]int{2, 3, 0})
-		for _, i := range []int{2, 3, 0} {
-			must(t, client.Ready(t.Context()))
-			where(t, client, c.Node(i).Name())
-			c.Node(i).Kill()
-			c.WaitConverged()
-		}
+		where(t, client, "node-2")
+		c.Node(3).Kill()
+		c.Node(2).Kill()
+		c.WaitConverged()
+		must(t, client.Ready(t.Context()))
+		where(t, client, "node-0")
+
+		c.Node(3).Restart()
+		c.Node(0).Kill()
+		c.WaitConverged()
+		must(t, client.Ready(t.Context()))
+		where(t, client, "node-3")
 	})
 }

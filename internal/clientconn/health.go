@@ -25,6 +25,7 @@ var errLeaving = errors.New("node is not accepting new requests")
 // serve monitors l until it cannot take new calls, and returns the reason. If the node drains or
 // goes silent, the link stays open for pending responses.
 func (c *Conn) serve(l *link.Link) error {
+	c.hasConnected.Store(true)
 	c.mu.Lock()
 	cl := c.links[l]
 	c.mu.Unlock()

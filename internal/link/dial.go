@@ -39,6 +39,10 @@ type DialOptions struct {
 	// Resolver resolves host names, unless NetDial is set, which receives the name itself.
 	// If it is nil, net.Dialer resolves them, and allows each address less time.
 	Resolver *Resolver
+
+	// ShuffleAddresses tries the addresses from Resolver in random order, so that the clients of
+	// a lost server do not all move to the same other one.
+	ShuffleAddresses bool
 }
 
 // Dial opens a link to a ws or wss URL. ctx limits the dial, not the link's lifetime. If
@@ -77,6 +81,9 @@ func (o *DialOptions) addresses(ctx context.Context, rawURL string) ([]string, e
 	addresses, err := o.Resolver.resolve(ctx, u.Hostname())
 	if err == nil && len(addresses) == 0 {
 		err = fmt.Errorf("no addresses for host %q", u.Hostname())
+	}
+	if o.ShuffleAddresses {
+		addresses = shuffleAddresses(addresses)
 	}
 	return addresses, err
 }

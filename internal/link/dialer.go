@@ -43,11 +43,12 @@ const (
 
 // DialerConfig configures a [Dialer]. URLs, Dial and Serve are required.
 type DialerConfig struct {
-	// URLs are tried in order on each attempt, as [Race] does, and the first to connect
-	// wins. A URL that failed, was slower or lost its link moves to the back.
+	// URLs are tried on each attempt, as [Race] does, and the first to connect wins. They are
+	// tried in order until there has been a link, and then in random order, except that a URL
+	// that failed, was slower or lost its link moves to the back.
 	URLs []string
 
-	// ExtraURLs, if not nil, returns more URLs to try after URLs on each attempt.
+	// ExtraURLs, if not nil, returns more URLs to try after URLs on each attempt, in random order.
 	ExtraURLs func() []string
 
 	// Dial opens a link and prepares it for use.
@@ -74,8 +75,7 @@ type Dialer struct {
 	cancel  context.CancelFunc
 	running sync.WaitGroup
 	wakeup  chan struct{} // cuts the backoff delay short; capacity 1
-	urls    []string      // in the order of the next attempt; owned by run
-	current string        // URL of the last link; owned by run
+	order   urlOrder      // owned by run
 	tried   int           // number of URLs in the last attempt; owned by run
 
 	mu      sync.Mutex
@@ -100,7 +100,7 @@ func NewDialer(cfg DialerConfig) *Dialer {
 		cfg:     cfg,
 		backoff: backoff.Backoff{Min: minBackoff, Max: maxBackoff, Factor: 2},
 		wakeup:  make(chan struct{}, 1),
-		urls:    slices.Clone(cfg.URLs),
+		order:   urlOrder{urls: slices.Clone(cfg.URLs)},
 		changed: make(chan struct{}),
 	}
 	d.ctx, d.cancel = context.WithCancel(context.Background())
@@ -253,9 +253,6 @@ func (d *Dialer) run() {
 		lost := err == nil
 		if lost {
 			err = d.serve(l)
-			if d.urls[0] == d.current { // otherwise it came from cfg.ExtraURLs
-				d.rotate(1)
-			}
 		}
 		d.pause(err, lost)
 	}
@@ -272,17 +269,17 @@ func (d *Dialer) begin() {
 	}
 }
 
-// rotate moves the first n URLs to the back.
-func (d *Dialer) rotate(n int) { d.urls = append(d.urls[n:], d.urls[:n]...) }
-
-// dial races the URLs and rotates the winner to the front of d.urls.
+// dial races the URLs.
 func (d *Dialer) dial() (*Link, error) {
-	if len(d.urls) == 0 {
+	urls := d.order.next()
+	configured := len(urls)
+	if configured == 0 {
 		return nil, errors.New("no URL to dial")
 	}
-	urls := slices.Clone(d.urls) // attempts may outlive Race, and rotate modifies d.urls
 	if d.cfg.ExtraURLs != nil {
-		for _, u := range d.cfg.ExtraURLs() {
+		extra := slices.Clone(d.cfg.ExtraURLs())
+		shuffle(extra)
+		for _, u := range extra {
 			if !slices.Contains(urls, u) {
 				urls = append(urls, u)
 			}
@@ -292,10 +289,7 @@ func (d *Dialer) dial() (*Link, error) {
 	l, winner, errs := Race(d.ctx, 2*len(urls), d.running.Go, d.attempts(urls), func(l *Link) { l.Abort(errLostRace) })
 	if winner >= 0 {
 		winner %= len(urls)
-		d.current = urls[winner]
-		if winner < len(d.urls) {
-			d.rotate(winner)
-		}
+		d.order.connected(urls[:min(winner+1, configured)])
 		d.cfg.Logger.Debug("connection established", slog.String("url", redact.Query(urls[winner])))
 		return l, nil
 	}
@@ -365,6 +359,7 @@ func (d *Dialer) serve(l *Link) error {
 	}
 	if time.Since(up) >= stableAfter || l.healthy.Load() {
 		d.backoff.Reset()
+		d.order.markStable()
 		d.mu.Lock()
 		d.lostAt = time.Now()
 		d.mu.Unlock()

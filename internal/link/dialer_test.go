@@ -167,18 +167,20 @@ func TestDialerTakesTheFirstThatWorks(t *testing.T) {
 func TestDialerMovesOn(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := newNetwork(t, "ws://a", "ws://b", "ws://c")
-		n.set(n.down, "ws://b", true)
+		n.set(n.down, "ws://a", true)
 		d := n.dialer("ws://a", "ws://b", "ws://c")
-		for range 3 { // each link lasts
+		for _, aIsDown := range []bool{true, false} { // each link lasts
 			l, err := d.Link(t.Context())
 			if err != nil {
 				t.Fatal(err)
 			}
 			<-time.After(time.Minute)
+			n.set(n.down, "ws://a", aIsDown)
+			n.set(n.down, "ws://c", true)
 			l.Abort(nil)
 			synctest.Wait()
 		}
-		want := []string{"ws://a at 0s", "ws://b at 1m0s", "ws://c at 1m0s", "ws://a at 2m0s", "ws://b at 3m0s", "ws://c at 3m0s"}
+		want := []string{"ws://a at 0s", "ws://b at 0s", "ws://c at 1m0s", "ws://a at 1m0s", "ws://b at 1m0s", "ws://c at 2m0s", "ws://a at 2m0s"}
 		if diff := cmp.Diff(want, n.dials); diff != "" {
 			t.Errorf("want -, dialed +:\n%s", diff)
 		}
