@@ -1008,18 +1008,18 @@ function explain(error) {
   return message.trim() || "the WebSocket handshake failed";
 }
 
-async function createWebSocket(url, { protocols, tls }, handshake) {
+async function createWebSocket(url, { protocols, tls, lookup }, handshake) {
   const Global = globalThis.WebSocket;
   const isWsPackage = Global && "terminate" in Global.prototype;
   if (Global && !isWsPackage) {
-    const dispatcher = builtInDispatcher(tls);
+    const dispatcher = builtInDispatcher(tls, lookup);
     if (dispatcher)
       return new Global(url, { protocols, dispatcher: observed(dispatcher, handshake) });
     if (!tls)
       return new Global(url, protocols);
   }
   const Ws = isWsPackage ? Global : await loadWsPackage();
-  const ws = new Ws(url, protocols, { ...tls, maxPayload: 0 }); // the node limits the size
+  const ws = new Ws(url, protocols, { lookup, ...tls, maxPayload: 0 }); // the node limits the size
   ws.once("upgrade", (response) => { handshake.tcp = response.socket; });
   return ws;
 }
@@ -1041,16 +1041,27 @@ async function loadWsPackage() {
 
 // Node.js does not export undici's Agent class, but its default dispatcher is an instance of it. If the program has
 // installed another kind, such as a proxy, TLS options need the ws package.
-function builtInDispatcher(tls) {
+function builtInDispatcher(tls, lookup) {
   const version = parseInt(nodeProcess?.versions.undici ?? "");
   if (!version || "document" in globalThis || !(WebSocket.prototype instanceof EventTarget))
     return undefined;
   const key = Symbol.for(`undici.globalDispatcher.${version < 8 ? 1 : 2}`);
   const dispatcher = globalThis[key];
-  if (!dispatcher || !tls)
-    return dispatcher;
+  if (!dispatcher)
+    return undefined;
   const Agent = dispatcher.constructor;
-  return Agent.name === "Agent" ? new Agent({ connect: tls }) : undefined;
+  if (tls)
+    return Agent.name === "Agent" ? new Agent({ connect: { lookup, ...tls } }) : undefined;
+  return lookup && isDefaultAgent(dispatcher) ? new Agent({ connect: { lookup } }) : dispatcher;
+}
+
+/** Reports whether a new Agent would connect like this dispatcher. One that the program has installed may have a CA. */
+function isDefaultAgent(dispatcher) {
+  const key = Object.getOwnPropertySymbols(dispatcher).find(({ description }) => description === "options");
+  if (dispatcher.constructor.name !== "Agent" || !key)
+    return false;
+  const options = Reflect.get(dispatcher, key);
+  return !options.connect && !options.localAddress && !options.socketPath;
 }
 
 // The names of the handler's methods depend on the version of undici.
@@ -1203,10 +1214,10 @@ class Link {
   #responseOverdue = false;
 
   /** Connects and authenticates, or throws an MpregError. */
-  static async open(url, target, config, signal) {
+  static async open(url, target, config, signal, lookup) {
     const start = performance.now();
     const protocols = config.cbor ? ["mpreg", "mpreg.cbor"] : ["mpreg"];
-    const link = new Link(url, target, config, await openSocket(url, { protocols, tls: target.tls, timeout: config.connectTimeout, signal }));
+    const link = new Link(url, target, config, await openSocket(url, { protocols, tls: target.tls, lookup, timeout: config.connectTimeout, signal }));
     try {
       const left = Math.ceil(start + config.connectTimeout - performance.now());
       if (link.credentials)
@@ -2496,21 +2507,77 @@ async function readTLSFiles(files) {
   return Object.fromEntries(named.map(([option, file]) => [option, readFileSync(file)]));
 }
 
+/**
+ * Puts the URLs that were tried last. So one that hangs does not delay the next failover, and a series of short-lived
+ * links visits every URL before it repeats one.
+ */
+class URLOrder {
+  #last = []; // tried by the last successful dial, ending with the one that connected
+  #tried = []; // tried since the dial that opened the last stable link, oldest first
+
+  get hasConnected() {
+    return this.#last.length > 0;
+  }
+
+  /** Returns the order for a dial. The configured URLs may change from one dial to the next. */
+  next(configured) {
+    const untried = [...new Set(configured)].filter((url) => !this.#tried.includes(url));
+    if (!this.hasConnected)
+      return untried;
+    return [...shuffled(untried), ...this.#tried.filter((url) => configured.includes(url))];
+  }
+
+  /** Records the URLs that a successful dial has tried. */
+  connected(tried) {
+    this.#last = tried;
+    this.#tried = [...this.#tried.filter((url) => !tried.includes(url)), ...tried];
+  }
+
+  /** Forgets all but the last dial. The nodes that were lost before it may be back. */
+  markStable() {
+    this.#tried = this.#last;
+  }
+}
+
+/** Returns a replacement for dns.lookup that shuffles a host's addresses, or undefined in a browser. */
+async function shufflingLookup() {
+  if (!nodeProcess)
+    return undefined;
+  const dns = (await load("node:dns")).default;
+  return (host, options, callback) => {
+    // A socket that asks for one address cannot fall back to another, so it gets the resolver's choice.
+    if (!options.all)
+      return dns.lookup(host, options, callback);
+    dns.lookup(host, { ...options, all: true }, (error, addresses) => callback(error, error ? [] : shuffledAddresses(addresses)));
+  };
+}
+
+/** Keeps the preferred family first, because the other may be unreachable. The socket alternates between them. */
+function shuffledAddresses(addresses) {
+  const isPreferred = ({ family }) => family === addresses[0]?.family;
+  return [...shuffled(addresses.filter(isPreferred)), ...shuffled(addresses.filter((address) => !isPreferred(address)))];
+}
+
+function shuffled(values) {
+  const keyed = values.map((value) => ({ value, key: Math.random() }));
+  return keyed.sort((a, b) => a.key - b.key).map(({ value }) => value);
+}
+
 // src/dial.ts
 
 const dialStagger = 250;
 
 /**
- * Returns the first link that opens, or throws an MpregError when every URL has failed once. It starts with the URL
- * after the previous one, and dials the next as soon as one fails or has not responded for 250 ms. While it waits
- * for those that do not respond, it keeps redialing those that failed.
+ * Returns the first link that opens, or throws an MpregError when every URL has failed once. It dials the next URL
+ * as soon as one fails or has not responded for 250 ms. While it waits for those that do not respond, it keeps
+ * redialing those that failed.
  */
-async function dial(config, previous, signal) {
+async function dial(config, order, signal) {
   const target = await readTarget(config);
   await preloadWebSocket(); // or the time that this takes would count against the first URL
+  const lookup = order.hasConnected ? await shufflingLookup() : undefined;
   signal.throwIfAborted();
-  const first = target.urls.indexOf(previous ?? "") + 1;
-  const urls = [...new Set([...target.urls.slice(first), ...target.urls.slice(0, first)])];
+  const urls = order.next(target.urls);
   const untried = [...urls];
   const failures = new Map();
   const winner = new Deferred();
@@ -2529,7 +2596,7 @@ async function dial(config, previous, signal) {
 
   async function attempt(url, count) {
     try {
-      const link = await Link.open(url, target, config, finished.signal);
+      const link = await Link.open(url, target, config, finished.signal, lookup);
       if (finished.signal.aborted)
         link.close("another node responded first");
       else
@@ -2552,7 +2619,9 @@ async function dial(config, previous, signal) {
 
   dialNext();
   try {
-    return await winner.promise;
+    const link = await winner.promise;
+    order.connected(urls.slice(0, urls.indexOf(link.url) + 1));
+    return link;
   }
   finally {
     finished.abort();
@@ -2598,7 +2667,7 @@ class Connection {
   #links = new Set();
   #waiters = new Set();
   #closing = new AbortController();
-  #lastURL;
+  #order = new URLOrder();
   #dialedAt = -Infinity;
   #failures = 0; // consecutive failed dials and short-lived links
   #lastID = 0;
@@ -2680,7 +2749,7 @@ class Connection {
       return;
     let link;
     try {
-      link = await dial(this.config, this.#lastURL, this.closing);
+      link = await dial(this.config, this.#order, this.closing);
     }
     catch (error) {
       if (this.closed)
@@ -2709,7 +2778,6 @@ class Connection {
   #adopt(link) {
     this.#state = { name: "connected", link };
     this.#links.add(link);
-    this.#lastURL = link.url;
     this.#dialedAt = link.openedAt;
     this.dialError = undefined;
     link.listener = {
@@ -2729,6 +2797,8 @@ class Connection {
       this.#state = { name: "idle" };
       this.lostAt = performance.now();
       this.#failures = this.lostAt - link.openedAt < minLinkAge ? this.#failures + 1 : 0;
+      if (this.#failures === 0)
+        this.#order.markStable();
     }
     this.workers?.changed(link);
   }

@@ -1,6 +1,7 @@
 import { dial } from "./dial.js";
 import { clientClosed } from "./errors.js";
 import { after, backoff } from "./events.js";
+import { URLOrder } from "./order.js";
 import { minLinkAge, RetryBudget } from "./retry.js";
 import type { Config } from "./config.js";
 import type { MpregError } from "./errors.js";
@@ -40,7 +41,7 @@ export class Connection {
   readonly #links = new Set<Link>();
   readonly #waiters = new Set<Waiter>();
   readonly #closing = new AbortController();
-  #lastURL?: string;
+  readonly #order = new URLOrder();
   #dialedAt = -Infinity;
   #failures = 0; // consecutive failed dials and short-lived links
   #lastID = 0;
@@ -112,7 +113,7 @@ export class Connection {
     if (this.#waiters.size === 0) return;
     let link: Link;
     try {
-      link = await dial(this.config, this.#lastURL, this.closing);
+      link = await dial(this.config, this.#order, this.closing);
     } catch (error) {
       if (this.closed) return;
       this.#dialedAt = performance.now();
@@ -134,7 +135,6 @@ export class Connection {
   #adopt(link: Link): void {
     this.#state = { name: "connected", link };
     this.#links.add(link);
-    this.#lastURL = link.url;
     this.#dialedAt = link.openedAt;
     this.dialError = undefined;
     link.listener = {
@@ -152,6 +152,7 @@ export class Connection {
       this.#state = { name: "idle" };
       this.lostAt = performance.now();
       this.#failures = this.lostAt - link.openedAt < minLinkAge ? this.#failures + 1 : 0;
+      if (this.#failures === 0) this.#order.markStable();
     }
     this.workers?.changed(link);
   }

@@ -1,24 +1,26 @@
 import { codes, messageOf, notExecuted } from "./errors.js";
 import { after, backoff, Deferred, onAbort } from "./events.js";
 import { Link } from "./link.js";
+import { shufflingLookup } from "./order.js";
 import { preloadWebSocket, redact } from "./socket.js";
 import type { Config, Target } from "./config.js";
 import type { MpregError } from "./errors.js";
 import type { Cancel } from "./events.js";
+import type { URLOrder } from "./order.js";
 
 const dialStagger = 250;
 
 /**
- * Returns the first link that opens, or throws an MpregError when every URL has failed once. It starts with the URL
- * after the previous one, and dials the next as soon as one fails or has not responded for 250 ms. While it waits
- * for those that do not respond, it keeps redialing those that failed.
+ * Returns the first link that opens, or throws an MpregError when every URL has failed once. It dials the next URL
+ * as soon as one fails or has not responded for 250 ms. While it waits for those that do not respond, it keeps
+ * redialing those that failed.
  */
-export async function dial(config: Config, previous: string | undefined, signal: AbortSignal): Promise<Link> {
+export async function dial(config: Config, order: URLOrder, signal: AbortSignal): Promise<Link> {
   const target = await readTarget(config);
   await preloadWebSocket(); // or the time that this takes would count against the first URL
+  const lookup = order.hasConnected ? await shufflingLookup() : undefined;
   signal.throwIfAborted();
-  const first = target.urls.indexOf(previous ?? "") + 1;
-  const urls = [...new Set([...target.urls.slice(first), ...target.urls.slice(0, first)])];
+  const urls = order.next(target.urls);
   const untried = [...urls];
   const failures = new Map<string, MpregError>();
   const winner = new Deferred<Link>();
@@ -36,7 +38,7 @@ export async function dial(config: Config, previous: string | undefined, signal:
 
   async function attempt(url: string, count: number): Promise<void> {
     try {
-      const link = await Link.open(url, target, config, finished.signal);
+      const link = await Link.open(url, target, config, finished.signal, lookup);
       if (finished.signal.aborted) link.close("another node responded first");
       else winner.resolve(link);
       finished.abort();
@@ -52,7 +54,9 @@ export async function dial(config: Config, previous: string | undefined, signal:
 
   dialNext();
   try {
-    return await winner.promise;
+    const link = await winner.promise;
+    order.connected(urls.slice(0, urls.indexOf(link.url) + 1));
+    return link;
   } finally {
     finished.abort();
     cancelStagger?.();

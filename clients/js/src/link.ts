@@ -10,6 +10,7 @@ import type { Config, Target } from "./config.js";
 import type { Executed } from "./errors.js";
 import type { Cancel } from "./events.js";
 import type { Encoded } from "./messages.js";
+import type { AddressLookup } from "./order.js";
 import type { Fields, Incoming } from "./protocol.js";
 import type { Socket } from "./socket.js";
 
@@ -65,10 +66,10 @@ export class Link {
   #responseOverdue = false;
 
   /** Connects and authenticates, or throws an MpregError. */
-  static async open(url: string, target: Target, config: Config, signal: AbortSignal): Promise<Link> {
+  static async open(url: string, target: Target, config: Config, signal: AbortSignal, lookup?: AddressLookup): Promise<Link> {
     const start = performance.now();
     const protocols = config.cbor ? ["mpreg", "mpreg.cbor"] : ["mpreg"];
-    const link = new Link(url, target, config, await openSocket(url, { protocols, tls: target.tls, timeout: config.connectTimeout, signal }));
+    const link = new Link(url, target, config, await openSocket(url, { protocols, tls: target.tls, lookup, timeout: config.connectTimeout, signal }));
     try {
       const left = Math.ceil(start + config.connectTimeout - performance.now());
       if (link.credentials) await withTimeout(link.credentials.authenticate(), left, signal);

@@ -2,6 +2,7 @@
 export const nodeProcess = globalThis.process?.versions?.node ? globalThis.process : undefined;
 
 interface NodeModules {
+  "node:dns": { default: typeof import("node:dns") };
   "node:fs": typeof import("node:fs");
   "node:module": typeof import("node:module");
   "node:worker_threads": typeof import("node:worker_threads");

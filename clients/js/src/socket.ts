@@ -5,6 +5,7 @@ import { codes, messageOf, notExecuted } from "./errors.js";
 import { Deferred, withTimeout } from "./events.js";
 import { load, nodeProcess } from "./platform.js";
 import type { TLSOptions } from "./options.js";
+import type { AddressLookup } from "./order.js";
 import type { Fields } from "./protocol.js";
 
 export interface TCPSocket {
@@ -26,6 +27,8 @@ export interface Socket {
 export interface SocketOptions {
   protocols: string[];
   tls?: TLSOptions;
+  /** Replaces dns.lookup, unless the program has configured how to connect. */
+  lookup?: AddressLookup;
   timeout: number;
   signal: AbortSignal;
 }
@@ -78,16 +81,16 @@ function explain(error: unknown): string {
   return message.trim() || "the WebSocket handshake failed";
 }
 
-async function createWebSocket(url: string, { protocols, tls }: SocketOptions, handshake: Handshake): Promise<WebSocket> {
+async function createWebSocket(url: string, { protocols, tls, lookup }: SocketOptions, handshake: Handshake): Promise<WebSocket> {
   const Global = globalThis.WebSocket as Constructor<WebSocket> | undefined;
   const isWsPackage = Global && "terminate" in Global.prototype;
   if (Global && !isWsPackage) {
-    const dispatcher = builtInDispatcher(tls);
+    const dispatcher = builtInDispatcher(tls, lookup);
     if (dispatcher) return new Global(url, { protocols, dispatcher: observed(dispatcher, handshake) });
     if (!tls) return new Global(url, protocols);
   }
   const Ws = isWsPackage ? Global : await loadWsPackage();
-  const ws = new Ws(url, protocols, { ...tls, maxPayload: 0 }) as WebSocket & NodeJS.EventEmitter; // the node limits the size
+  const ws = new Ws(url, protocols, { lookup, ...tls, maxPayload: 0 }) as WebSocket & NodeJS.EventEmitter; // the node limits the size
   ws.once("upgrade", (response: { socket: TCPSocket }) => { handshake.tcp = response.socket; });
   return ws;
 }
@@ -112,14 +115,23 @@ interface Dispatcher {
 
 // Node.js does not export undici's Agent class, but its default dispatcher is an instance of it. If the program has
 // installed another kind, such as a proxy, TLS options need the ws package.
-function builtInDispatcher(tls: TLSOptions | undefined): Dispatcher | undefined {
+function builtInDispatcher(tls: TLSOptions | undefined, lookup: AddressLookup | undefined): Dispatcher | undefined {
   const version = parseInt(nodeProcess?.versions.undici ?? "");
   if (!version || "document" in globalThis || !(WebSocket.prototype instanceof EventTarget)) return undefined;
   const key = Symbol.for(`undici.globalDispatcher.${version < 8 ? 1 : 2}`);
   const dispatcher = (globalThis as Record<symbol, Dispatcher | undefined>)[key];
-  if (!dispatcher || !tls) return dispatcher;
+  if (!dispatcher) return undefined;
   const Agent = dispatcher.constructor as Constructor<Dispatcher>;
-  return Agent.name === "Agent" ? new Agent({ connect: tls }) : undefined;
+  if (tls) return Agent.name === "Agent" ? new Agent({ connect: { lookup, ...tls } }) : undefined;
+  return lookup && isDefaultAgent(dispatcher) ? new Agent({ connect: { lookup } }) : dispatcher;
+}
+
+/** Reports whether a new Agent would connect like this dispatcher. One that the program has installed may have a CA. */
+function isDefaultAgent(dispatcher: Dispatcher): boolean {
+  const key = Object.getOwnPropertySymbols(dispatcher).find(({ description }) => description === "options");
+  if (dispatcher.constructor.name !== "Agent" || !key) return false;
+  const options = Reflect.get(dispatcher, key) as Fields;
+  return !options.connect && !options.localAddress && !options.socketPath;
 }
 
 // The names of the handler's methods depend on the version of undici.

@@ -10,10 +10,12 @@ from websockets.exceptions import InvalidURI
 from websockets.uri import parse_uri
 
 from . import _token
+from ._addresses import STAGGER
 from ._connection import CBOR_SUBPROTOCOL, Connection, MessageHandler, State
 from ._errors import INVALID_ARGUMENT, UNAVAILABLE, Error, describe, not_executed
+from ._order import URLOrder
 from ._settings import Settings, TLSFiles
-from ._transport import STAGGER, open_websocket
+from ._transport import open_websocket
 from ._values import cbor_available
 
 REDIAL_DELAY = 0.5  # seconds until a URL that failed is dialed again, while another one has not responded
@@ -25,7 +27,7 @@ class Dialer:
 
     def __init__(self, settings: Settings) -> None:
         self.settings = settings
-        self._last: int | None = None  # the index of the URL that connected last
+        self._order = URLOrder(len(settings.urls))
         self._system_tls: ssl.SSLContext | None = None
 
     async def connect(self, on_message: MessageHandler | None = None, *, failover: bool = True) -> Connection:
@@ -33,11 +35,11 @@ class Dialer:
 
         With failover, the URL that connected last is tried last instead of first.
         """
-        count, token = len(self.settings.urls), self.settings.token
-        first = 0 if self._last is None else self._last + failover
-        order = [(first + i) % count for i in range(count)]
+        token = self.settings.token
+        order = self._order.next(failover=failover)
         credential = None if token is None else await _token.fetch(token)
-        self._last, connection = await _Round(self, credential, on_message).run(order)
+        winner, connection = await _Round(self, credential, on_message).run(order)
+        self._order.connected(order[: order.index(winner) + 1])
         if credential is not None and callable(token):
             connection.login = _token.Login(connection, token, credential)
         return connection
@@ -52,7 +54,8 @@ class Dialer:
         if settings.ssl and not secure:
             raise not_executed(INVALID_ARGUMENT, "ssl= requires a wss:// URL")
         subprotocols = ["mpreg", CBOR_SUBPROTOCOL] if cbor_available() else []
-        websocket = await open_websocket(url, self._tls, subprotocols, settings.max_message_bytes)
+        shuffle = self._order.has_connected
+        websocket = await open_websocket(url, self._tls, subprotocols, settings.max_message_bytes, shuffle=shuffle)
         connection = Connection(websocket, redact(url), settings, handler)
         if credential is not None:
             try:

@@ -16,9 +16,9 @@ from typing import Any
 import websockets.version
 from websockets.uri import WebSocketURI, parse_uri
 
+from ._addresses import open_socket
 from ._websocket import WebSocket
 
-STAGGER = 0.25  # seconds until the next address or URL is dialed as well
 MAX_REDIRECTS = 10
 _MAX_PROXY_RESPONSE = 16 << 10
 
@@ -27,14 +27,17 @@ _USE_PROXIES = int(websockets.version.version.partition(".")[0]) >= 15
 
 
 async def open_websocket(
-    url: str, tls: Callable[[], ssl.SSLContext], subprotocols: Sequence[str], max_size: int
+    url: str, tls: Callable[[], ssl.SSLContext], subprotocols: Sequence[str], max_size: int, *, shuffle: bool
 ) -> WebSocket:
-    """Returns an open websocket, or raises OSError or one of the websockets package's exceptions."""
+    """Returns an open websocket, or raises OSError or one of the websockets package's exceptions.
+
+    With shuffle, the host's addresses are tried in random order.
+    """
     uri = parse_uri(url)
     for _ in range(MAX_REDIRECTS):
         websocket = WebSocket(uri, subprotocols, max_size)
         try:
-            websocket.start(await _connect(websocket, uri, tls() if uri.secure else None))
+            websocket.start(await _connect(websocket, uri, tls() if uri.secure else None, shuffle))
             response = await websocket.handshake
         except BaseException:
             websocket.abort("canceled")
@@ -54,14 +57,14 @@ async def open_websocket(
     raise ConnectionError(f"more than {MAX_REDIRECTS} redirects")
 
 
-async def _connect(websocket: WebSocket, uri: WebSocketURI, tls: ssl.SSLContext | None) -> asyncio.BaseTransport:
+async def _connect(
+    websocket: WebSocket, uri: WebSocketURI, tls: ssl.SSLContext | None, shuffle: bool
+) -> asyncio.BaseTransport:
     loop = asyncio.get_running_loop()
     proxy = proxy_for(uri) if _USE_PROXIES else None
     options: dict[str, Any] = {"ssl": tls, "server_hostname": uri.host} if tls else {}
     if proxy is None:
-        options |= {"host": uri.host, "port": uri.port}
-        if isinstance(loop, asyncio.BaseEventLoop):  # uvloop lacks this option
-            options["happy_eyeballs_delay"] = STAGGER
+        options["sock"] = await open_socket(uri.host, uri.port, shuffle=shuffle)
     elif proxy.scheme.startswith("socks"):
         options["sock"] = await _socks_tunnel(proxy, uri)
     else:

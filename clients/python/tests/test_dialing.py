@@ -16,7 +16,7 @@ from unittest import mock
 from websockets.uri import parse_uri
 
 import mpreg
-from mpreg import _dialer, _dotenv, _token, _transport
+from mpreg import _addresses, _dialer, _dotenv, _token, _transport
 from tests.fakenode import PATIENCE, AsyncCase, echo, ignore
 
 
@@ -39,7 +39,7 @@ class DialTest(AsyncCase):
         hanging, node = self.node(), self.node()
         hanging.awake.clear()
         cluster = self.cluster(f"{hanging.url}, {self.dead_url()},", "nonsense", node, connect_timeout=10 * PATIENCE)
-        with mock.patch.object(_dialer, "STAGGER", _transport.STAGGER):
+        with mock.patch.object(_dialer, "STAGGER", _addresses.STAGGER):
             self.assertEqual(await cluster.options(timeout=PATIENCE).call("f", 1), 1)
 
     async def test_failed_url_is_redialed_while_another_hangs(self):
