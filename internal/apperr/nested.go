@@ -1,6 +1,7 @@
 package apperr
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 
@@ -67,20 +68,21 @@ func withCallName(e *rpcerr.Error) string {
 func deepCall(err error) *rpcerr.Error {
 	var first *rpcerr.Error
 	depth := 0
-	walk(err, func(err error) {
-		if masked, ok := err.(*maskedError); ok && masked.deep { //nolint:errorlint // only this node of the tree
+	var visit func(error)
+	visit = func(err error) {
+		switch masked, ok := err.(*maskedError); { //nolint:errorlint // only this node of the tree
+		case ok && masked.deep:
 			depth = rpcerr.MaxCauses
-		}
-		if !rpcerr.IsPublic(err) {
-			return
-		}
-		if e, ok := rpcerr.Find(err); ok && e.Function != "" {
-			depth++
-			if first == nil {
-				first = e
+		case ok:
+			walk(masked.err, visit)
+		case rpcerr.IsPublic(err):
+			if e, ok := rpcerr.Find(err); ok && e.Function != "" {
+				first = cmp.Or(first, e)
+				depth++
 			}
 		}
-	})
+	}
+	walk(err, visit)
 	if first == nil || max(depth, first.CauseCount()) < rpcerr.MaxCauses {
 		return nil
 	}
