@@ -179,6 +179,10 @@ func causeText(value any) string {
 		delete(rest, "cause")
 		inner = "\n" + inner
 	}
+	if omitted, ok := rest["causes_omitted"]; ok {
+		delete(rest, "causes_omitted")
+		inner = fmt.Sprintf("\n(%v more calls)%s", omitted, inner)
+	}
 	if len(rest) > 0 {
 		text += " " + detail("", rest)
 	}

@@ -37,6 +37,7 @@ const (
 	tagAuthorizedLocs = 25
 	tagLeaseUpdate    = 27
 	tagCallerKey      = 29
+	tagNesting        = 31
 )
 
 // TLV tags of results.
@@ -111,7 +112,8 @@ func btoi(b bool) int {
 func (r *Request) execOptionCount() int {
 	return len(r.Splices) + btoi(r.Stream) + btoi(r.Events) + btoi(r.WaitForRoute) + btoi(r.Hedge) +
 		btoi(r.LeaseThreshold > 0) + btoi(r.MayHaveRun) + btoi(r.KeyHash != 0) + btoi(r.callOptions() != nil) + btoi(r.sharded()) +
-		btoi(r.Chain) + btoi(r.Attachments) + btoi(r.AuthorizedLocs != nil) + btoi(r.leaseUpdate() != nil) + btoi(r.CallerKey != 0)
+		btoi(r.Chain) + btoi(r.Attachments) + btoi(r.AuthorizedLocs != nil) + btoi(r.leaseUpdate() != nil) + btoi(r.CallerKey != 0) +
+		btoi(r.Nesting != nil)
 }
 
 // sharded reports whether r is a CALL for one shard of a fan-out.
@@ -171,6 +173,9 @@ func (f *Frame) execOptionTLVs(r *Request) error {
 	}
 	if r.AuthorizedLocs != nil {
 		f.listsTLV(tagAuthorizedLocs, r.AuthorizedLocs, r.RequestedLocs)
+	}
+	if r.Nesting != nil {
+		f.nestingTLV(r.Nesting)
 	}
 	if u := r.leaseUpdate(); u != nil {
 		f.leaseUpdateTLV(u)
@@ -244,6 +249,7 @@ var tagNames = [...]string{
 	tagCommandOptions: "command_options", tagMayHaveRun: "may_have_run", tagSharded: "sharded", tagKeyHash: "key_hash",
 	tagChain: "chain", tagAttachments: "attachments", tagAuthorizedLocs: "authorized_locs", tagLeaseUpdate: "lease_update",
 	tagCallerKey: "caller_key",
+	tagNesting:   "nesting",
 }
 
 // requestTLVs reads the optional fields of a request.
@@ -372,6 +378,8 @@ func (d *frameReader) execOption(r *Request, tag uint64, field string) {
 		r.CallerKey = uint32(d.uvarintMax(field, math.MaxUint32))
 	case tagAttachments:
 		r.Attachments = true
+	case tagNesting:
+		r.Nesting = d.nesting(field)
 	case tagLeaseUpdate:
 		d.leaseUpdate(r, field)
 	case tagAuthorizedLocs:

@@ -147,6 +147,9 @@ func drawExecOptions(t *rapid.T, r *wire.Request) {
 		c.Sharded = rapid.Bool().Draw(t, "sharded")
 	}
 	r.KeyHash = rapid.Uint64().Draw(t, "key_hash")
+	for range rapid.SampledFrom([]int{0, 0, 0, 1, 200, wire.MaxCallDepth + 1}).Draw(t, "depth") {
+		r.Nesting = r.Nesting.Enter("f")
+	}
 	r.Attachments = rapid.Bool().Draw(t, "attachments")
 	if rapid.Bool().Draw(t, "authorized") {
 		r.AuthorizedLocs = append([]string{}, rapid.SliceOf(rapid.StringN(1, 200, -1)).Draw(t, "authorized_locs")...)

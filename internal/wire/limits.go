@@ -2,6 +2,7 @@ package wire
 
 import (
 	"bytes"
+	"unicode/utf8"
 
 	"github.com/mpreg/mpreg/internal/rpcerr"
 )
@@ -28,6 +29,15 @@ const (
 	// MaxID limits request IDs, in bytes. A node retains these for the duration of a call.
 	MaxName = 256
 	MaxID   = 128
+
+	// MaxCallLocs limits the locs of a command, and those that it prefers.
+	MaxCallLocs = 256
+
+	// maxKey limits a routing key, in characters.
+	maxKey = 4096
+
+	// maxNameBytes is the size of a name of MaxName characters at most.
+	maxNameBytes = MaxName * utf8.UTFMax
 
 	// maxWindow limits a stream's flow control window and each increment to it, in items.
 	// maxWindowBytes does so in bytes.

@@ -123,6 +123,9 @@ type Request struct {
 	// those of the registration.
 	RequestedLocs []string `json:"-"`
 
+	// Nesting describes the calls that wait for this request. It is nil unless a function made it.
+	Nesting *Nesting `json:"-" validate:"-"`
+
 	// Chain marks commands that the receiver runs itself, in order, each using the result of the one before.
 	// The response reports how far it got; see [ChainProgress].
 	Chain bool `json:"-"`
