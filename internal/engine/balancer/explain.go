@@ -13,25 +13,14 @@ import (
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
-// Placement mirrors mpreg.Placement.
-type Placement struct {
-	Command  string   `json:"command"`
-	Function string   `json:"function"`
-	Locs     []string `json:"locs,omitempty"`
-	After    []string `json:"after,omitempty"`
-	Node     string   `json:"node,omitempty"`
-	Why      string   `json:"why"`
-	Others   []string `json:"others,omitempty"`
-}
-
 // Explain reports where each command of a request would run, and why.
 func (p *Picker) Explain(r *wire.Request) ([]Placement, error) {
 	planned, err := plan.New(r.Commands, plan.ModeOf(r), r.Return)
 	if err != nil {
 		return nil, rpcerr.From(err)
 	}
-	x := explainer{&job.Job{Env: p.env, Request: r, Plan: planned}, p}
-	list := make([]Placement, 0, len(r.Commands))
+	out := &placements{briefFrom: p.env.ReportLimit(), limit: p.env.Node.Config.MaxMessageBytes}
+	x := explainer{&job.Job{Env: p.env, Request: r, Plan: planned}, p, out}
 	for i := range r.Commands {
 		cmd, step := &r.Commands[i], &planned.Steps[i]
 		at := Placement{Command: cmd.Name, Function: cmd.Function, Locs: cmd.Locs}
@@ -39,57 +28,74 @@ func (p *Picker) Explain(r *wire.Request) ([]Placement, error) {
 			at.After = append(at.After, r.Commands[input].Name)
 		}
 		if cmd.FansOut() && step.List == nil {
-			list, err = x.shards(list, at, i)
+			err = x.shards(at, i)
 		} else {
-			err = x.command(&at, i, cmd)
-			if step.List != nil {
-				at.Why = fmt.Sprintf("one call per element of %q; %s", r.Commands[step.List.From].Name, at.Why)
-			}
-			list = append(list, at)
+			err = x.add(at, i, cmd)
 		}
 		if err != nil {
 			return nil, rpcerr.From(err).At(cmd.Name, cmd.Function, "")
 		}
 	}
-	return list, nil
+	return out.list, nil
 }
 
 // An explainer describes the routing of a request that does not run.
 type explainer struct {
 	*job.Job
 	picker *Picker
+	out    *placements
 }
 
-// shards appends the placement of each shard of a fan-out, followed by that of the command.
-func (x explainer) shards(list []Placement, at Placement, index int) ([]Placement, error) {
+// add adds the placement of cmd, which is the command with the given index or one of its shards.
+func (x explainer) add(at Placement, index int, cmd *wire.Command) error {
+	if err := x.command(&at, index, cmd); err != nil {
+		return err
+	}
+	if list := x.Plan.Steps[index].List; list != nil {
+		at.Why = fmt.Sprintf("one call per element of %q; %s", x.Request.Commands[list.From].Name, at.Why)
+	}
+	return x.out.add(at)
+}
+
+// shards adds the placement of each shard of a fan-out, followed by that of the command. If a shard's is brief, the
+// command's has the inputs and locs in its place.
+func (x explainer) shards(at Placement, index int) error {
 	cmd := &x.Request.Commands[index]
 	set := matchShards(x.Job, cmd)
 	if err := set.checkRequired(cmd); err != nil {
 		at.Why = err.Message
-		return append(list, at), nil //nolint:nilerr // like a command without a provider
+		return x.out.add(at) // like a command without a provider
 	}
 	if err := set.checkPatterns(cmd); err != nil {
-		return nil, err
+		return err
 	}
-	if len(list)+len(set.locs) > wire.MaxElements {
-		return nil, plan.TooManyElements()
+	if len(x.out.list)+len(set.locs) > wire.MaxElements {
+		return plan.TooManyElements()
 	}
 	elements := plan.Elements{Command: cmd, Shards: set.locs}
-	after := at.After
-	at.Locs = nil
-	at.After = nil
+	names := make([]string, len(set.locs))
+	brief := false
 	for i := range set.locs {
 		element := elements.At(i)
-		shard := Placement{Command: element.Name, Function: cmd.Function, Locs: element.Locs, After: after}
-		if err := x.command(&shard, index, element); err != nil {
-			return nil, err
+		names[i] = element.Name
+		shard := Placement{Command: element.Name, Function: cmd.Function, Locs: element.Locs, After: at.After}
+		brief = x.out.brief()
+		if brief {
+			shard.Locs = set.locs[i : i+1 : i+1]
+			shard.After = nil
 		}
-		list = append(list, shard)
-		at.After = append(at.After, element.Name)
+		if err := x.add(shard, index, element); err != nil {
+			return err
+		}
 	}
+	if !brief {
+		at.Locs = nil
+		at.After = nil
+	}
+	at.After = slices.Concat(at.After, names)
 	at.Node = x.Node.Name()
 	at.Why = "the coordinator collects the fan-out results" + set.describeLost()
-	return append(list, at), nil
+	return x.out.add(at)
 }
 
 // command fills in where a command would run.
