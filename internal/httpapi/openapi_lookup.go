@@ -138,7 +138,9 @@ func (c *httpCall) describe(ctx context.Context, l *lookup) *rpcerr.Error {
 	return nil
 }
 
-func overLimit(e *rpcerr.Error) bool { return e.Code == rpcerr.ResourceExhausted && !e.ExceedsFixedLimit() }
+func overLimit(e *rpcerr.Error) bool {
+	return e.Code == rpcerr.ResourceExhausted && !e.ExceedsFixedLimit()
+}
 
 // retry repeats step while it fails with a transient error, for at most lookupPatience.
 func retry(ctx context.Context, transient func(*rpcerr.Error) bool, step func() *rpcerr.Error) *rpcerr.Error {

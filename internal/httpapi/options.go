@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"strings"
 	"time"
+	"unicode/utf8"
 
 	"github.com/mpreg/mpreg/internal/logging"
 	"github.com/mpreg/mpreg/internal/rpcerr"
@@ -17,9 +18,8 @@ import (
 // headerPrefix marks the HTTP headers that become request headers.
 const headerPrefix = "Mpreg-Header-"
 
-// maxQueryLocs is the most locs that a command can have. Checking it early avoids copying a longer list into
-// every command of a graph.
-const maxQueryLocs = 256
+// locOverhead is the memory in bytes that a list needs for each loc, whose text it shares.
+const locOverhead = 16
 
 // parseQuery parses the query of r. Unlike URL.Query it does not drop malformed parameters, without which
 // a call could run with other data or other arguments.
@@ -122,19 +122,38 @@ func addLocs(request *wire.Request, name string, locs []string) *rpcerr.Error {
 	if slices.Contains(locs, "") {
 		return invalidRequest("empty query parameter %s: specify a loc, such as %[1]s=gpu", name)
 	}
-	if len(locs) > maxQueryLocs {
-		limit := "locs_entries"
-		if name == "prefer" {
-			limit = "prefer_entries"
-		}
-		return rpcerr.LimitError(limit, maxQueryLocs, rpcerr.ExecutedNo, "query parameter %s has more than %d values", name, maxQueryLocs)
+	if e := checkLocSizes(name, locs); e != nil {
+		return e
 	}
 	for i := range request.Commands {
 		list := &request.Commands[i].Locs
 		if name == "prefer" {
 			list = &optionsOf(&request.Commands[i]).Prefer
 		}
+		if len(*list) == 0 {
+			*list = slices.Clip(locs) // shared
+			continue
+		}
 		*list = slices.Concat(*list, locs)
+		request.Size += len(locs) * locOverhead
+	}
+	return nil
+}
+
+// checkLocSizes applies the limits of a command to the locs of the query parameter at or prefer, before every command
+// of a graph gets them.
+func checkLocSizes(name string, locs []string) *rpcerr.Error {
+	field := "locs"
+	if name == "prefer" {
+		field = name
+	}
+	if len(locs) > wire.MaxCallLocs {
+		return rpcerr.LimitError(field+"_entries", wire.MaxCallLocs, rpcerr.ExecutedNo,
+			"query parameter %s has more than %d values", name, wire.MaxCallLocs)
+	}
+	if slices.ContainsFunc(locs, func(loc string) bool { return utf8.RuneCountInString(loc) > wire.MaxName }) {
+		return rpcerr.LimitError(field+"_characters", wire.MaxName, rpcerr.ExecutedNo,
+			"query parameter %s has more than %d characters", name, wire.MaxName)
 	}
 	return nil
 }

@@ -56,7 +56,7 @@ const KeyPath = "/key"
 
 // triviallyValid is the validation fast path; see [Request.triviallyValid].
 func (o *CommandOptions) triviallyValid() bool {
-	return o == nil || areTrivialNames(o.Prefer) && len(o.Key) <= trivialSize && areTrivialNames(o.FanOut) &&
+	return o == nil || areTrivialNames(o.Prefer) && len(o.Key) <= maxKey && areTrivialNames(o.FanOut) &&
 		areTrivialNames(o.ForEach) && o.RequireShards >= 0 && o.RequireShards <= MaxElements &&
 		(o.Optional == nil || o.Optional.AfterMS >= 0)
 }

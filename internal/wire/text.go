@@ -7,7 +7,7 @@ import (
 )
 
 // CheckText returns an error if a name, loc, key or header of r is not valid UTF-8. Both protocols would
-// replace the invalid bytes, so the request would mean something else on another node.
+// replace the invalid bytes, so the request would mean something else on another node. It also rejects a key that is too long.
 func (r *Request) CheckText() *rpcerr.Error {
 	var c textChecker
 	c.check("node", r.Node)
@@ -22,12 +22,22 @@ func (r *Request) CheckText() *rpcerr.Error {
 	}
 	for i := range r.Commands {
 		c.command(&r.Commands[i])
+		if c.err != nil {
+			break
+		}
 	}
 	return c.err
 }
 
-// textChecker keeps the first error.
-type textChecker struct{ err *rpcerr.Error }
+// textChecker keeps the first error. The options of a whole request are copied to each command, so it skips a key or a
+// list that it has just seen.
+type textChecker struct {
+	err *rpcerr.Error
+
+	// Of the latest command.
+	key          string
+	locs, prefer []string
+}
 
 // isASCII is faster than [utf8.ValidString] for names, which are short, because it is inlined.
 func isASCII(text string) bool {
@@ -56,13 +66,35 @@ func (c *textChecker) checkAll(what string, texts []string) {
 	}
 }
 
+// checkLocs checks the locs that differ from those at the same position in latest, which it then replaces.
+func (c *textChecker) checkLocs(locs []string, latest *[]string) {
+	for i, loc := range locs {
+		if i >= len(*latest) || loc != (*latest)[i] {
+			c.check("loc", loc)
+		}
+	}
+	*latest = locs
+}
+
+// checkKey also rejects a key that no node accepts, before a client encodes it once per command.
+func (c *textChecker) checkKey(key string) {
+	if key == c.key {
+		return
+	}
+	c.key = key
+	c.check("key", key)
+	if c.err == nil && len(key) > maxKey && utf8.RuneCountInString(key) > maxKey {
+		c.err = rpcerr.LimitError("key_characters", maxKey, rpcerr.ExecutedNo, `field "key" has more than %d characters`, maxKey)
+	}
+}
+
 func (c *textChecker) command(cmd *Command) {
 	c.check("function name", cmd.Function)
 	c.check("command name", cmd.Name)
-	c.checkAll("loc", cmd.Locs)
+	c.checkLocs(cmd.Locs, &c.locs)
 	if o := cmd.Options; o != nil {
-		c.check("key", o.Key)
-		c.checkAll("loc", o.Prefer)
+		c.checkKey(o.Key)
+		c.checkLocs(o.Prefer, &c.prefer)
 		c.checkAll("loc", o.FanOut)
 	}
 	if cmd.Kwargs == nil && cmd.Refs == nil {

@@ -128,11 +128,11 @@ const trivialSize = 128
 func isTrivialName(s string) bool { return s != "" && len(s) <= trivialSize }
 
 func areTrivialNames(list []string) bool {
-	if len(list) > trivialSize {
+	if len(list) > MaxCallLocs { // the lowest limit of any list of names
 		return false
 	}
 	for _, s := range list {
-		if !isTrivialName(s) {
+		if s == "" || len(s) > MaxName {
 			return false
 		}
 	}
