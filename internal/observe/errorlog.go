@@ -93,11 +93,8 @@ func (l *errorLog) mostRedundant() int {
 
 // shorten returns at most limit bytes of text, as valid UTF-8.
 func shorten(text string, limit int) string {
-	const ellipsis = "…"
 	if len(text) <= limit {
-		if text = strings.ToValidUTF8(text, "\uFFFD"); len(text) <= limit {
-			return text
-		}
+		text = strings.ToValidUTF8(text, "\uFFFD") // which may make it longer
 	}
-	return strings.ToValidUTF8(text[:limit-len(ellipsis)], "") + ellipsis
+	return rpcerr.Shorten(text, limit)
 }

@@ -36,7 +36,7 @@ func (f *Frame) resultTLVs(r *Response, limit int64) error {
 	}
 	if len(r.LeftOut) > 0 {
 		var content Frame
-		if err := content.leftOut(r.LeftOut); err != nil {
+		if err := content.leftOut(r.LeftOut, limit); err != nil {
 			return err
 		}
 		f.uvarint(tagLeftOut)

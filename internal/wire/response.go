@@ -145,16 +145,22 @@ func (b *limitedWriter) leftOut(list []LeftOut) {
 			b.string(list[i].Loc)
 		}
 		b.literal(`,"error":`)
+		if b.err != nil {
+			return
+		}
 		b.buf = appendError(b.buf, list[i].Error)
 		b.literal("}")
 	}
 	b.literal("]")
 }
 
-// leftOut writes the content of a tagLeftOut TLV.
-func (f *Frame) leftOut(list []LeftOut) error {
+// leftOut writes the content of a tagLeftOut TLV. It stops once that exceeds limit bytes (0 means unlimited).
+func (f *Frame) leftOut(list []LeftOut, limit int64) error {
 	f.count(len(list))
 	for i := range list {
+		if limit > 0 && int64(f.Size()) > limit {
+			return responseTooLarge(limit)
+		}
 		f.str(list[i].Name)
 		f.str(list[i].Loc)
 		var failure Frame

@@ -20,12 +20,24 @@ import (
 // Fallbacks tracks the optional commands of a request, and what its response leaves out.
 type Fallbacks struct {
 	job      *job.Job
-	optional []bool          // by command index; nil if no command is optional
-	failures []*rpcerr.Error // by command index; written before the consumers start
+	optional []bool    // by command index; nil if no command is optional
+	failures []failure // by command index; written before the consumers start
 
-	leftOut    []wire.LeftOut // failed optional calls and missing shards, in order of failure
-	errorBytes int64          // size of their errors
+	leftOut []wire.LeftOut  // failed optional calls and missing shards, in order of failure
+	errors  job.ErrorBudget // for their errors
 }
+
+// A failure records that a command's result is a fallback or missing.
+type failure struct {
+	failed bool
+
+	// Both are nil unless the result is missing.
+	err  *rpcerr.Error // the error of the command's consumers
+	root *rpcerr.Error // that of the consumers of the command where the failure began
+}
+
+// maxInputMessage limits the message of a failed input that the errors of its consumers repeat, in bytes.
+const maxInputMessage = 1 << 10
 
 // Init sets up a zero Fallbacks, and reports whether the request has an optional command.
 func (f *Fallbacks) Init(j *job.Job) bool {
@@ -35,7 +47,7 @@ func (f *Fallbacks) Init(j *job.Job) bool {
 		return false
 	}
 	f.optional = make([]bool, len(commands))
-	f.failures = make([]*rpcerr.Error, len(commands))
+	f.failures = make([]failure, len(commands))
 	byLevel := make([][]int, p.Levels)
 	for i := range p.Steps {
 		byLevel[p.Steps[i].Level] = append(byLevel[p.Steps[i].Level], i)
@@ -56,18 +68,30 @@ func (f *Fallbacks) Init(j *job.Job) bool {
 func (f *Fallbacks) Optional(index int) bool { return len(f.optional) > 0 && f.optional[index] }
 
 // failed reports whether a command's result is a fallback or missing.
-func (f *Fallbacks) failed(index int) bool { return f.optional != nil && f.failures[index] != nil }
+func (f *Fallbacks) failed(index int) bool { return f.optional != nil && f.failures[index].failed }
 
 // LeftOut returns the failed optional calls and the missing shards.
 func (f *Fallbacks) LeftOut() []wire.LeftOut { return f.leftOut }
 
+// Size returns the approximate size in bytes of the errors in LeftOut.
+func (f *Fallbacks) Size() int64 { return f.errors.Used() }
+
 // AddMissing lists the shards that the fan-out command index could not call. If it is optional and calls none,
 // its empty list is a fallback.
 func (f *Fallbacks) AddMissing(index int, missing []wire.LeftOut, called int) {
-	f.leftOut = append(f.leftOut, missing...)
-	if called == 0 && len(missing) > 0 && f.job.Request.Commands[index].Optional() != nil {
-		f.failures[index] = missing[0].Error
+	for _, entry := range missing {
+		f.list(entry)
 	}
+	if called == 0 && len(missing) > 0 && f.job.Request.Commands[index].Optional() != nil {
+		f.failures[index].failed = true
+	}
+}
+
+// list adds an entry to LeftOut, and returns the error with which it did.
+func (f *Fallbacks) list(entry wire.LeftOut) *rpcerr.Error {
+	entry.Error = f.errors.Fit(f.job.Env, entry.Error)
+	f.leftOut = append(f.leftOut, entry)
+	return entry.Error
 }
 
 // Apply replaces the failure of an optional command or element with its fallback, unless the request's context is done.
@@ -80,12 +104,12 @@ func (f *Fallbacks) Apply(ctx context.Context, o *Outcome) {
 		return
 	}
 	cmd := &f.job.Request.Commands[r.Index]
-	f.leftOut = append(f.leftOut, wire.LeftOut{Name: cmd.Name, Loc: o.Label, Error: f.leftOutError(o.Err)})
+	listed := f.list(wire.LeftOut{Name: cmd.Name, Loc: o.Label, Error: o.Err})
 	f.job.Node.Counters.Add(observe.Fallbacks, 1)
 	if r.parent != nil {
 		r.parent.failed[r.position] = true
 	} else {
-		f.failures[r.Index] = o.Err
+		f.failures[r.Index] = f.newFailure(r.Index, listed)
 	}
 	o.Err = nil
 	o.Value = codec.Value{}
@@ -98,36 +122,46 @@ func (f *Fallbacks) Apply(ctx context.Context, o *Outcome) {
 	}
 }
 
-// leftOutError returns the error with which the response lists a failed optional call. A wide fan-out can
-// have so many failures that they would not fit, so the later ones lose their message and details.
-func (f *Fallbacks) leftOutError(err *rpcerr.Error) *rpcerr.Error {
-	const overhead = 256 // approximate size of an entry without its message and details
-	if f.errorBytes > max(f.job.Node.Config.MaxMessageBytes/8, 64<<10) {
-		err = rpcerr.New(err.Code, err.Executed, "message omitted: too many failures")
+// newFailure returns the record of a command that failed with err. The error of a consumer names its own input and the
+// command where the failure began, but none between them, or it would grow with the length of a chain.
+func (f *Fallbacks) newFailure(index int, err *rpcerr.Error) failure {
+	cmd := &f.job.Request.Commands[index]
+	if cmd.Optional() != nil {
+		return failure{failed: true}
 	}
-	f.errorBytes += int64(len(err.Message)+wire.DetailsSize(err.Details)) + overhead
-	return err
+	if root := f.missingInput(index).root; root != nil && root.Code == err.Code {
+		indirect := inputFailed(cmd.Name, root.Code, root.Message)
+		indirect.Details = root.Details
+		return failure{failed: true, err: indirect, root: root}
+	}
+	root := apperr.Carrying(inputFailed(cmd.Name, err.Code, rpcerr.Shorten(err.Message, maxInputMessage)), err)
+	return failure{failed: true, err: root, root: root}
+}
+
+func inputFailed(name string, code rpcerr.Code, message string) *rpcerr.Error {
+	return rpcerr.New(code, rpcerr.ExecutedNo, "input %q failed: %s", name, message)
 }
 
 // MissingInput returns an error if one of a command's inputs failed without a fallback.
-func (f *Fallbacks) MissingInput(index int) *rpcerr.Error {
+func (f *Fallbacks) MissingInput(index int) *rpcerr.Error { return f.missingInput(index).err }
+
+// missingInput returns the failure of a command's first input that has no result, or the zero value.
+func (f *Fallbacks) missingInput(index int) failure {
 	if f.optional == nil {
-		return nil
+		return failure{}
 	}
 	for _, input := range f.job.Plan.Steps[index].Inputs {
-		if err := f.inputError(input); err != nil {
-			return err
+		if f.failures[input].err != nil {
+			return f.failures[input]
 		}
 	}
-	return nil
+	return failure{}
 }
 
 // inputError returns the error for the consumers of a command that failed without a fallback, or nil.
 func (f *Fallbacks) inputError(input int) *rpcerr.Error {
-	cmd := &f.job.Request.Commands[input]
-	if !f.failed(input) || cmd.Optional() != nil {
+	if f.optional == nil {
 		return nil
 	}
-	err := f.failures[input]
-	return apperr.Carrying(rpcerr.New(err.Code, rpcerr.ExecutedNo, "input %q failed: %s", cmd.Name, err.Message), err)
+	return f.failures[input].err
 }
