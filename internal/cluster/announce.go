@@ -12,9 +12,6 @@ import (
 // once.
 const changeDelay = time.Millisecond
 
-// smallDelta is the size in bytes up to which a delta is sent even if the catalog is barely larger.
-const smallDelta = 1 << 10
-
 // withdrawalDelay is the time in which a change reaches all nodes, even if they must pull the whole catalog.
 const withdrawalDelay = 500 * time.Millisecond
 
@@ -27,44 +24,6 @@ func (c *Cluster) OffersChanged() {
 		c.dirty = true
 		c.schedule()
 	}
-}
-
-// prepareSnapshot encodes the local catalog if the next announcement needs it. Encoding thousands
-// of functions is slow, so it runs without the lock.
-func (c *Cluster) prepareSnapshot() {
-	c.mu.Lock()
-	due := c.dirty && c.snapshot == nil && c.machine != nil && c.machine.NeedsSnapshot("")
-	absences := c.lost.announced
-	version := c.announcedVersion()
-	c.mu.Unlock()
-	if !due {
-		return
-	}
-	metadata, err := c.encodeCatalog(absences)
-	if err != nil {
-		return // announce logs the error
-	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.announcedVersion() == version { // otherwise it may lack a change that no later delta repeats
-		c.snapshot = metadata
-	}
-}
-
-// announcedVersion returns the version of the last announcement. c.mu must be held.
-func (c *Cluster) announcedVersion() uint64 {
-	if c.machine == nil {
-		return 0
-	}
-	self, _ := c.machine.Member(c.node.ID)
-	return self.AnnouncedVersion
-}
-
-// encodeCatalog encodes the local offers with the given absences.
-func (c *Cluster) encodeCatalog(absences []wire.Absence) ([]byte, error) {
-	catalog := c.offers.Catalog()
-	catalog.Absences = absences
-	return wire.AppendCatalog(nil, catalog)
 }
 
 // AwaitWithdrawals returns once the offers that this node has withdrawn have had time to reach its peers. Call it
@@ -114,26 +73,25 @@ func (c *Cluster) announce(m *gossip.Machine, now time.Duration) {
 	if !change.SetsResources && !change.SetsAbsences && len(change.Removed)+len(change.Added) == 0 {
 		return
 	}
-	if c.snapshot != nil {
-		m.SetSnapshot(string(c.snapshot))
-		c.catalogBytes, c.snapshot = len(c.snapshot), nil
-	}
-	// A delta larger than half the catalog is not worth sending.
 	delta, err := wire.AppendDelta(nil, change)
-	if err != nil || c.catalogBytes < 0 || len(delta) > c.catalogBytes/2 && len(delta) > smallDelta {
-		delta = nil
+	if err != nil || c.needsSnapshot { // a delta exceeds the limits if it replaces most of a full catalog
+		c.announceSnapshot(m, now)
+		return
 	}
-	var metadata []byte
-	if delta == nil || m.NeedsSnapshot(string(delta)) {
-		if metadata, err = c.encodeCatalog(c.lost.announced); err != nil {
-			c.deferLog(func() {
-				c.node.Log.Error("cannot encode function catalog; peers will not see the change",
-					"err", err)
-			})
-			c.catalogBytes = -1
-			return
-		}
-		c.catalogBytes = len(metadata)
+	m.UpdateMetadata(now, string(delta))
+}
+
+// announceSnapshot passes the whole local catalog to the gossip machine. c.mu must be held.
+func (c *Cluster) announceSnapshot(m *gossip.Machine, now time.Duration) {
+	catalog := c.offers.Catalog()
+	catalog.Absences = c.lost.announced
+	snapshot, err := wire.AppendCatalog(nil, catalog)
+	c.needsSnapshot = err != nil
+	if err != nil {
+		c.deferLog(func() {
+			c.node.Log.Error("cannot encode function catalog; peers will not see the change", "err", err)
+		})
+		return
 	}
-	m.UpdateMetadata(now, string(metadata), string(delta))
+	m.ReplaceMetadata(now, string(snapshot))
 }

@@ -51,8 +51,12 @@ func (l *Link) Gossip(g *wire.Gossip, size int) {
 }
 
 // sendGossip sends g without blocking. A small message overtakes large ones and must fit in the
-// send queue immediately. A large one waits for space in a goroutine.
+// send queue immediately. A large one waits for space in a goroutine, and ticks tell the peer that it
+// is still coming.
 func (l *Link) sendGossip(g *wire.Gossip) {
+	if g.Tick != nil {
+		g.Sending = uint64(l.largeGossip.Load())
+	}
 	f := l.Peer.NewFrame()
 	if err := f.Gossip(g); err != nil {
 		l.cluster.node.Log.Error("cannot encode gossip", "err", err)
@@ -96,7 +100,6 @@ func (c *Cluster) onTimer() {
 	if tickDue { // do not delay updates that are only being forwarded
 		yield()
 	}
-	c.prepareSnapshot()
 	load := c.node.Local.InFlight()
 	c.step(func(m *gossip.Machine, now time.Duration) {
 		for _, peer := range c.members {

@@ -39,7 +39,7 @@ type Link struct {
 	lastUses  uint64    // uses at the last idle check
 	idleSince time.Time // when an idle check last saw activity
 
-	largeGossip atomic.Int64  // large gossip messages waiting to be queued
+	largeGossip atomic.Int64  // large gossip messages that have not been written yet
 	uses        atomic.Uint64 // requests in either direction
 }
 

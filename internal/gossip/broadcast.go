@@ -17,6 +17,10 @@ func (m *Machine) Receive(now time.Duration, from string, g *wire.Gossip) {
 		return
 	}
 	l.lastActive = m.now
+	l.lastMessage = m.now
+	if g.Sending > 0 {
+		l.backloggedAt = m.now
+	}
 	for i := range g.Records {
 		h := &g.Records[i]
 		if h.ID == "" || h.Stamp.IsZero() {
@@ -31,7 +35,10 @@ func (m *Machine) Receive(now time.Duration, from string, g *wire.Gossip) {
 		}
 	}
 	for i := range g.Metadata {
-		m.handleMetadata(&g.Metadata[i])
+		m.handleMetadata(&g.Metadata[i], l)
+	}
+	for i := range g.Changes {
+		m.handleChanges(&g.Changes[i], l)
 	}
 	for i := range g.Pulls {
 		m.handlePull(&g.Pulls[i], l)
@@ -188,34 +195,6 @@ func (m *Machine) markGone(r *record, changed bool, kind EventKind) {
 	r.linkLost, r.refused = false, false
 	m.timers.update(r)
 	m.scheduleReconcile()
-}
-
-// NeedsSnapshot reports whether [Machine.UpdateMetadata] needs a snapshot along with
-// delta, because delta is large or too many deltas have accumulated. An empty delta asks
-// about the next small one; an update without a delta always needs a snapshot.
-func (m *Machine) NeedsSnapshot(delta string) bool {
-	if delta == "" {
-		return len(m.self.meta.parts) > maxDeltas
-	}
-	return m.self.meta.needsSnapshot(delta)
-}
-
-// SetSnapshot compacts the local metadata into a snapshot to which the next delta
-// applies. The snapshot may already include part of that delta.
-func (m *Machine) SetSnapshot(snapshot string) { m.self.meta.parts = []string{snapshot} }
-
-// UpdateMetadata publishes new local metadata. If delta is empty, peers pull the
-// snapshot. Otherwise snapshot may be empty unless [Machine.NeedsSnapshot] is true for
-// delta.
-func (m *Machine) UpdateMetadata(now time.Duration, snapshot, delta string) {
-	m.setTime(now)
-	if m.self.stamp.State == wire.Left {
-		return
-	}
-	base := m.self.meta.version
-	m.self.meta.update(snapshot, delta)
-	m.announce(m.self.stamp, m.self.meta.version, wire.Alive)
-	m.broadcast(m.self, nil, base)
 }
 
 // Leave announces that the local node is leaving. This is final: rejoining takes a new

@@ -61,12 +61,17 @@
 // current state is sent every 5 ms. The receiver forwards an update on all its other
 // links. A header includes the latest metadata deltas if they are small.
 //
-// Full metadata is pulled. A node requests missing metadata once, from the sender of the
+// Other metadata is pulled. A node requests missing metadata once, from the sender of the
 // record, which may defer its response until it has the metadata itself. These request
 // chains end at the owner, so while a cluster forms, each node receives each node's
 // metadata once. If neither side wants the link to the sender, or the sender does not
 // deliver, the node asks a random neighbor. It does not pull from a seed while its ring
-// links are coming up, because the seed would have to serve every joining node.
+// links are coming up, because the seed would have to serve every joining node. A response
+// may take any time while the peer's ticks say that it is being sent.
+//
+// A request names the version that the node has, and the response holds only the deltas
+// since, unless the snapshot is smaller. Each node merges deltas into its snapshot by
+// itself, with Config.Merge, so no number of changes makes it pull that again.
 //
 // Repair (anti-entropy) recovers what push missed. Each tick carries a hash of the
 // sender's live records. If the receiver's hash differs and no update in the last 0.5 s
@@ -155,8 +160,9 @@
 //   - Addresses of departed and forgotten nodes are retained, and the cluster dials one
 //     about every 15 s. This heals partitions of any duration. For two minutes after a
 //     departure, the address is dialed as often as a dead node's, to find its successor.
-//   - A view holds at most 16,384 records, each with at most 64 reports and 32 deltas of
-//     4 KiB. Reports about up to 256 unknown IDs are kept for 30 s.
+//   - A view holds at most 16,384 records, each with at most 64 reports, and deltas of
+//     twice the size of its snapshot or 8 KiB. Reports about up to 256 unknown IDs are kept
+//     for 30 s.
 //
 // # References
 //

@@ -23,7 +23,7 @@ func (m *Machine) ExpectsMetadata(now time.Duration) bool {
 	}
 	stale := func(r *record) bool {
 		overdue := r.pull.state != pullNone && now-r.pull.since >= metadataTimeout
-		return r.live() && r.meta.version < r.announced && !overdue
+		return r.lacksMetadata() && !overdue
 	}
 	switch {
 	case m.eager() && slices.ContainsFunc(m.seeds, untried):

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/mpreg/mpreg/internal/gossip"
@@ -26,7 +27,7 @@ type fixture struct {
 func newFixture(id string, edit ...func(*gossip.Config)) *fixture {
 	cfg := gossip.Config{
 		ID: id, Name: id, URLs: []string{urlOf(id)}, Incarnation: epoch, Metadata: "body of " + id,
-		Rand: rand.New(rand.NewPCG(1, 2)),
+		Merge: concatenate, Rand: rand.New(rand.NewPCG(1, 2)),
 	}
 	for _, e := range edit {
 		e(&cfg)
@@ -35,6 +36,9 @@ func newFixture(id string, edit ...func(*gossip.Config)) *fixture {
 	l.collect()
 	return l
 }
+
+// concatenate merges metadata whose deltas append to it.
+func concatenate(parts []string) (string, error) { return strings.Join(parts, ""), nil }
 
 func urlOf(id string) string { return "ws://" + id }
 
@@ -151,6 +155,7 @@ func (l *fixture) sentTo(to string) *wire.Gossip {
 		all.Reports = append(all.Reports, g.Reports...)
 		all.Pulls = append(all.Pulls, g.Pulls...)
 		all.Metadata = append(all.Metadata, g.Metadata...)
+		all.Changes = append(all.Changes, g.Changes...)
 		all.Missing = append(all.Missing, g.Missing...)
 		all.Wanted = append(all.Wanted, g.Wanted...)
 		all.Confirmations = append(all.Confirmations, g.Confirmations...)

@@ -12,7 +12,11 @@ import (
 type link struct {
 	id         string
 	upSince    time.Duration
-	lastActive time.Duration
+	lastActive time.Duration // when any bytes last arrived
+
+	lastMessage  time.Duration // when a whole gossip message last arrived
+	backloggedAt time.Duration // the last sign that responses to pulls are on their way
+	pulling      bool          // a slow response was expected at the last reconcile
 
 	wantedLocally bool          // this node wants the link
 	wantedByPeer  bool          // the peer wants it, according to its last tick
@@ -25,6 +29,9 @@ type link struct {
 	due bool // the next TakeOutput drains the outbox
 	outbox
 }
+
+// needed reports whether this node asks for the link to stay open.
+func (l *link) needed() bool { return l.wantedLocally || l.pulling }
 
 // links holds the active links, one per peer.
 type links struct {

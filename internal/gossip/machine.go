@@ -16,6 +16,7 @@ import (
 // accumulate output, which the caller collects with [Machine.TakeOutput].
 type Machine struct {
 	rand         *rand.Rand
+	merge        func(parts []string) (string, error)
 	maxMembers   int
 	tombstoneTTL time.Duration
 
@@ -65,7 +66,7 @@ type counters struct {
 // range that the wire format supports.
 func New(now time.Duration, cfg Config) *Machine {
 	m := &Machine{
-		rand: cfg.Rand, maxMembers: maxMembers, tombstoneTTL: tombstoneTTL,
+		rand: cfg.Rand, merge: cfg.Merge, maxMembers: maxMembers, tombstoneTTL: tombstoneTTL,
 		now: now, view: newView(), links: links{byID: make(map[string]*link)},
 		earlyReports: make(map[string]*suspicion), confirmations: make(map[string]*confirmation),
 		flushAt: never, flushedAt: now - flushInterval, reconcileAt: never, seedDialAt: now,
@@ -78,7 +79,7 @@ func New(now time.Duration, cfg Config) *Machine {
 		Stamp: wire.Stamp{Incarnation: incarnation, Version: 1}, MetadataVersion: uint64(incarnation),
 	})
 	m.self.since = now
-	m.self.meta.replace(uint64(incarnation), []string{cfg.Metadata})
+	m.self.meta = newMetadata(uint64(incarnation), incarnation, []string{cfg.Metadata})
 	m.changedAt = now - settleTime
 	m.tickAt = now + time.Duration(m.rand.Int64N(int64(tickInterval)))
 	return m
@@ -133,7 +134,7 @@ func (m *Machine) fireTimer(r *record) {
 		}
 	}
 	if r.pull.state == pullAsked && r.pull.deadline <= m.now {
-		m.queuePull(r)
+		m.checkPull(r)
 	}
 	if r.suspicion != nil && r.suspicion.deadline <= m.now {
 		m.evaluate(r)
@@ -182,6 +183,7 @@ func (m *Machine) extendDeadlines(late time.Duration) {
 	for _, r := range m.view.sorted {
 		extend(&r.missingSince)
 		extend(&r.reconnectBy)
+		extend(&r.pull.askedAt)
 		extend(&r.pull.deadline)
 		if s := r.suspicion; s != nil {
 			s.since += late

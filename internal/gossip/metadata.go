@@ -8,77 +8,85 @@ import (
 )
 
 const (
-	// maxDeltas limits the deltas kept per node. Deltas are opaque and cannot be
-	// compacted here, so beyond the limit a receiver pulls the full metadata again.
-	maxDeltas = 32
+	// maxPushedDeltas and maxPushedBytes limit the deltas attached to one record. Records
+	// are pushed on every link, so larger changes are cheaper to pull once.
+	maxPushedDeltas = 32
+	maxPushedBytes  = 4 << 10
 
-	// maxDeltaBytes limits the deltas attached to one record. Records are pushed on every
-	// link, so larger changes are cheaper to pull once.
-	maxDeltaBytes = 4 << 10
+	// maxTrailingDeltas and maxTrailingBytes limit the deltas that are sent behind a
+	// snapshot. They keep a response within the limits of the wire format.
+	maxTrailingDeltas = 32
+	maxTrailingBytes  = 64 << 10
+
+	// deltaOverhead is the memory that a delta takes in addition to its text.
+	deltaOverhead = 32
 )
 
 // metadata is the local copy of a node's encoded offers. The zero value means none.
+//
+// Deltas are merged into the snapshot once they are as large as it is, so the cost of
+// merging is proportional to the size of the changes. As many bytes of them are kept
+// after that, for peers that missed them; a peer that is further behind is better served
+// with the snapshot.
+//
+// Elements of the slices are never overwritten, so callers may hold on to them.
 type metadata struct {
-	version uint64
-	parts   []string // a snapshot followed by deltas
-	recent  []string // the deltas leading to version, one per version, oldest first
+	version     uint64
+	incarnation int64    // the node's incarnation when the snapshot arrived
+	parts       []string // a snapshot followed by deltas
+	unmerged    int      // size of the deltas in parts, with their overhead
+	recent      []string // the deltas leading to version, one per version, oldest first
 }
 
+// newMetadata returns the metadata that consists of parts.
+func newMetadata(version uint64, incarnation int64, parts []string) metadata {
+	md := metadata{version: version - uint64(len(parts)-1), incarnation: incarnation, parts: []string{parts[0]}}
+	md.append(parts[1:]...)
+	return md
+}
+
+// append adds the deltas of the next versions.
+func (md *metadata) append(deltas ...string) {
+	md.version += uint64(len(deltas))
+	md.parts = append(md.parts, deltas...)
+	md.recent = append(md.recent, deltas...)
+	md.unmerged += totalLen(deltas) + deltaOverhead*len(deltas)
+}
+
+// budget returns the size up to which deltas are preferable to the snapshot.
+func (md *metadata) budget() int { return max(len(md.parts[0]), maxPushedBytes) }
+
 // deltasSince returns the deltas from version to the current version, or nil if some are
-// missing or they are too large to push.
-func (md *metadata) deltasSince(version uint64) []string {
+// missing or they exceed the limits.
+func (md *metadata) deltasSince(version uint64, maxCount, maxBytes int) []string {
 	n := md.version - version
-	if version > md.version || n > uint64(len(md.recent)) {
+	if version >= md.version || n > uint64(min(len(md.recent), maxCount)) {
 		return nil
 	}
-	deltas := md.recent[uint64(len(md.recent))-n:]
-	if totalLen(deltas) > maxDeltaBytes {
+	deltas := slices.Clip(md.recent[uint64(len(md.recent))-n:])
+	if totalLen(deltas) > maxBytes {
 		return nil
 	}
 	return deltas
 }
 
-// applyDeltas applies and returns the deltas in h that are new. It fails if there is a
-// version gap or a limit would be exceeded.
-func (md *metadata) applyDeltas(h *wire.Record) ([]string, bool) {
-	if md.version == 0 || h.MetadataVersion <= md.version || totalLen(h.Deltas) > maxDeltaBytes {
-		return nil, false
+// compact replaces the parts with their merged snapshot, and forgets the oldest deltas.
+func (md *metadata) compact(snapshot string) {
+	md.parts = []string{snapshot}
+	md.unmerged = 0
+	first, size := len(md.recent), 0
+	for ; first > 0; first-- {
+		size += len(md.recent[first-1]) + deltaOverhead
+		if size > md.budget() {
+			break
+		}
 	}
-	n := h.MetadataVersion - md.version
-	if n > uint64(len(h.Deltas)) || uint64(len(md.parts))+n > 1+maxDeltas {
-		return nil, false
-	}
-	deltas := h.Deltas[uint64(len(h.Deltas))-n:]
-	// Appending is invisible to callers that hold the shorter slice.
-	md.parts = append(md.parts, deltas...)
-	md.version, md.recent = h.MetadataVersion, md.parts[1:]
-	return deltas, true
+	md.recent = slices.Clone(md.recent[first:])
 }
 
-// replace discards the current contents in favor of parts.
-func (md *metadata) replace(version uint64, parts []string) {
-	*md = metadata{version: version, parts: parts, recent: parts[1:]}
-}
-
-// update records a change to the local node's metadata. snapshot may be empty unless
-// needsSnapshot(delta) is true.
-func (md *metadata) update(snapshot, delta string) {
-	md.version++
-	if snapshot == "" {
-		md.parts = append(md.parts, delta) // invisible to callers that hold the shorter slice
-	} else {
-		md.parts = []string{snapshot}
-	}
-	if delta == "" || len(delta) > maxDeltaBytes {
-		md.recent = nil
-		return
-	}
-	md.recent = slices.Concat(md.recent[max(0, len(md.recent)+1-maxDeltas):], []string{delta})
-}
-
-// needsSnapshot reports whether delta cannot be appended to the current parts.
-func (md *metadata) needsSnapshot(delta string) bool {
-	return delta == "" || len(delta) > maxDeltaBytes || len(md.parts) == 0 || len(md.parts) > maxDeltas
+// fitsResponse reports whether the parts can be sent without merging them.
+func (md *metadata) fitsResponse() bool {
+	return len(md.parts) <= 1+maxTrailingDeltas && totalLen(md.parts[1:]) <= maxTrailingBytes
 }
 
 func totalLen(texts []string) int {
@@ -89,22 +97,14 @@ func totalLen(texts []string) int {
 	return n
 }
 
-// pull tracks a request for missing metadata.
-type pull struct {
-	state    pullState
-	since    time.Duration // when the state was last pullNone
-	from     string        // the peer that was asked
-	deadline time.Duration // when to retry with another peer
-	waiters  []string      // peers waiting for this node to get the metadata
+// base returns the metadata version to which the node's deltas can be applied, or 0. The
+// versions of different incarnations are unrelated.
+func (r *record) base() uint64 {
+	if r.meta.incarnation != r.stamp.Incarnation {
+		return 0
+	}
+	return r.meta.version
 }
-
-type pullState uint8
-
-const (
-	pullNone   pullState = iota
-	pullQueued           // to be sent by the next reconcile
-	pullAsked
-)
 
 // syncMetadata updates the metadata of r to the version in h, by applying deltas or
 // starting a pull.
@@ -112,159 +112,70 @@ func (m *Machine) syncMetadata(r *record, h *wire.Record, from *link) {
 	if r.meta.version >= h.MetadataVersion {
 		return
 	}
-	if deltas, ok := r.meta.applyDeltas(h); ok {
-		m.emit(Event{Kind: Updated, ID: r.id, MetadataChanged: true, Deltas: deltas})
+	pushable := len(h.Deltas) <= maxPushedDeltas && totalLen(h.Deltas) <= maxPushedBytes
+	if pushable && m.applyDeltas(r, h.MetadataVersion, h.Deltas) {
 		m.finishPull(r)
 		return
 	}
-	if r.pull.state != pullNone {
+	m.startPull(r, from)
+}
+
+// applyDeltas applies those of the deltas leading to version that are new. It reports
+// false if none is, or if they leave a gap.
+func (m *Machine) applyDeltas(r *record, version uint64, deltas []string) bool {
+	base := r.base()
+	if base == 0 || version <= base || version-base > uint64(len(deltas)) {
+		return false
+	}
+	deltas = deltas[uint64(len(deltas))-(version-base):]
+	m.emit(Event{Kind: Updated, ID: r.id, MetadataChanged: true, Deltas: deltas})
+	m.appendDeltas(r, deltas...)
+	return true
+}
+
+// appendDeltas adds the deltas of the next versions of r's metadata.
+func (m *Machine) appendDeltas(r *record, deltas ...string) {
+	r.meta.append(deltas...)
+	if r.meta.unmerged > r.meta.budget() {
+		m.compact(r)
+	}
+}
+
+// compact merges the parts of r's metadata, and reports whether that was possible. If it
+// was not, another node's metadata is dropped, to be pulled from a node that can merge it.
+func (m *Machine) compact(r *record) bool {
+	snapshot, err := m.merge(r.meta.parts)
+	if err == nil {
+		r.meta.compact(snapshot)
+	} else if r != m.self {
+		r.meta = metadata{}
+	}
+	return err == nil
+}
+
+// UpdateMetadata publishes a change of the local metadata.
+func (m *Machine) UpdateMetadata(now time.Duration, delta string) {
+	m.setTime(now)
+	if m.leaving() {
 		return
 	}
-	// Do not pull from a peer that is only a seed: it would serve every joining node.
-	if from.wantedLocally || from.wantedByPeer || from.id == r.id {
-		m.sendPull(r, from, true)
+	m.appendDeltas(m.self, delta)
+	m.publishMetadata()
+}
+
+// ReplaceMetadata publishes new local metadata, which every node has to pull in full.
+func (m *Machine) ReplaceMetadata(now time.Duration, snapshot string) {
+	m.setTime(now)
+	if m.leaving() {
 		return
 	}
-	m.queuePull(r)
+	m.self.meta = newMetadata(m.self.meta.version+1, m.self.stamp.Incarnation, []string{snapshot})
+	m.publishMetadata()
 }
 
-// queuePull schedules a request for the metadata of r.
-func (m *Machine) queuePull(r *record) {
-	r.pull.begin(m.now)
-	r.pull.state, r.pull.from = pullQueued, ""
-	m.timers.update(r)
-	m.pullsQueued = true
-	m.scheduleReconcile()
-}
-
-// sendPull requests the metadata of r over l. With wait, the peer may defer its response
-// until it has the metadata: it announced the version, so the chain of waiters ends at
-// the owner.
-func (m *Machine) sendPull(r *record, l *link, wait bool) {
-	r.pull.begin(m.now)
-	r.pull.state, r.pull.from, r.pull.deadline = pullAsked, l.id, m.now+pullTimeout
-	m.timers.update(r)
-	l.pulls = append(l.pulls, wire.Pull{ID: r.id, Wait: wait})
-	m.counters.pulls++
-	m.scheduleFlush()
-}
-
-// requeuePulls reschedules the pulls that were in flight on the removed link l.
-func (m *Machine) requeuePulls(l *link) {
-	for _, r := range m.view.sorted {
-		if r.pull.state == pullAsked && r.pull.from == l.id {
-			m.queuePull(r)
-		}
-	}
-}
-
-// pullIfStale queues a pull if a live node's metadata is older than announced.
-func (m *Machine) pullIfStale(r *record) {
-	if r.pull.state == pullNone && r != m.self && r.live() && r.meta.version < r.announced {
-		m.queuePull(r)
-	}
-}
-
-// sendQueuedPulls sends the queued pulls to random neighbors. A joining node first waits
-// for a few wanted links, to keep the load off the seeds.
-func (m *Machine) sendQueuedPulls() {
-	if !m.pullsQueued {
-		return
-	}
-	var from []*link
-	for _, l := range m.links.sorted {
-		if l.wantedLocally || l.wantedByPeer {
-			from = append(from, l)
-		}
-	}
-	if len(from) < min(3, m.view.live-1) && m.now-m.changedAt < time.Second {
-		m.scheduleReconcile()
-		return
-	}
-	if len(from) == 0 {
-		from = m.links.sorted
-	}
-	if len(from) == 0 {
-		return
-	}
-	m.pullsQueued = false
-	for _, r := range m.view.sorted {
-		if r.pull.state != pullQueued {
-			continue
-		}
-		if !r.live() || r.meta.version >= r.announced {
-			m.finishPull(r)
-			continue
-		}
-		m.sendPull(r, from[m.rand.IntN(len(from))], false)
-	}
-}
-
-// handlePull serves a metadata request.
-func (m *Machine) handlePull(p *wire.Pull, from *link) {
-	r := m.view.byID[p.ID]
-	switch {
-	case r != nil && r.meta.version > 0 && r.meta.version >= r.announced:
-		from.addMetadata(p.ID)
-	case p.Wait && r != nil && r.pull.state != pullNone && r.pull.from != from.id:
-		r.pull.addWaiter(from.id)
-		return
-	default:
-		from.lacking = append(from.lacking, p.ID)
-	}
-	m.markDue(from)
-}
-
-// begin records the start of a pull, unless this is a retry.
-func (p *pull) begin(now time.Duration) {
-	if p.state == pullNone {
-		p.since = now
-	}
-}
-
-// addWaiter registers a peer for a deferred response.
-func (p *pull) addWaiter(id string) {
-	if slices.Contains(p.waiters, id) {
-		return
-	}
-	p.waiters = append(p.waiters, id)
-}
-
-// handleLacking retries a pull that the peer could not serve.
-func (m *Machine) handleLacking(id string, from *link) {
-	if r := m.view.byID[id]; r != nil && r.pull.state == pullAsked && r.pull.from == from.id {
-		m.queuePull(r)
-	}
-}
-
-// handleMetadata processes the response to a pull.
-func (m *Machine) handleMetadata(b *wire.Metadata) {
-	r := m.view.byID[b.ID]
-	if r == nil || r == m.self {
-		return
-	}
-	// A version above the announced one is from a previous incarnation or has overtaken
-	// its record. It would mask the announced version, so drop it and pull again later.
-	if r.live() && b.Version > r.meta.version && b.Version <= r.announced && len(b.Parts) > 0 {
-		r.meta.replace(b.Version, b.Parts)
-		m.emit(Event{Kind: Updated, ID: r.id, MetadataChanged: true})
-	}
-	m.finishPull(r) // if the metadata is still stale, the next tick pulls again
-}
-
-// finishPull ends the pull for r and responds to its waiters.
-func (m *Machine) finishPull(r *record) {
-	waiters := r.pull.waiters
-	r.pull = pull{}
-	m.timers.update(r)
-	m.checkConfirmation(r.id)
-	if r.meta.version == 0 {
-		return
-	}
-	for _, id := range waiters {
-		if l := m.links.get(id); l != nil {
-			l.addMetadata(r.id)
-			m.markDue(l)
-		}
-	}
+// publishMetadata announces the local metadata, whose version has just been incremented.
+func (m *Machine) publishMetadata() {
+	version := m.self.meta.version
+	m.announce(m.self.stamp, version, wire.Alive)
+	m.broadcast(m.self, nil, version-1)
 }

@@ -26,9 +26,10 @@ func TestMetadataPropagates(t *testing.T) {
 			delta := fmt.Sprintf("+%d", i)
 			text += delta
 			if rapid.IntRange(0, 9).Draw(t, "whole") == 0 {
-				delta = ""
+				a.m.ReplaceMetadata(a.now, text)
+			} else {
+				a.m.UpdateMetadata(a.now, delta)
 			}
-			a.m.UpdateMetadata(a.now, text, delta)
 			a.collect()
 			if rapid.Bool().Draw(t, "wait") {
 				exchange(20*millisecond, a, b, c)
@@ -37,7 +38,7 @@ func TestMetadataPropagates(t *testing.T) {
 		exchange(3*second, a, b, c)
 		for _, l := range []*fixture{a, b, c} {
 			m := l.member("a")
-			if got := strings.Join(m.Parts, ""); got != text || m.AnnouncedVersion != m.MetadataVersion || len(m.Parts) > 33 {
+			if got := strings.Join(m.Parts, ""); got != text || m.AnnouncedVersion != m.MetadataVersion {
 				t.Fatalf("%s has %q (version %d of %d, %d parts), want %q", l.id, got, m.MetadataVersion, m.AnnouncedVersion, len(m.Parts), text)
 			}
 		}
@@ -75,7 +76,7 @@ func TestDeltas(t *testing.T) {
 			l.advance(10 * millisecond)
 			pulls := l.sentTo("x").Pulls
 			if tt.want == nil {
-				if diff := cmp.Diff([]wire.Pull{{ID: "x", Wait: true}}, pulls); diff != "" {
+				if diff := cmp.Diff([]wire.Pull{{ID: "x", Wait: true, Base: epoch}}, pulls); diff != "" {
 					t.Error(diff)
 				}
 				return
@@ -128,7 +129,7 @@ func TestPull(t *testing.T) {
 // TestPullRetry checks that a failed pull is retried with another peer.
 func TestPullRetry(t *testing.T) {
 	for name, fail := range map[string]func(l *fixture){
-		"no response": func(l *fixture) { l.advance(2 * second) },
+		"no response": func(l *fixture) { l.tick("x", 2*second, 0) },
 		"lacking":     func(l *fixture) { l.deliver("x", &wire.Gossip{Missing: []string{"far"}}) },
 		"link lost":   func(l *fixture) { l.drop("x", gossip.Lost) },
 		"closed":      func(l *fixture) { l.drop("x", gossip.Closed) },

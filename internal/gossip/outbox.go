@@ -15,7 +15,7 @@ type outbox struct {
 	updates     map[string]uint64
 	reports     []wire.Report
 	pulls       []wire.Pull
-	metadata    map[string]bool
+	responses   map[string]uint64 // like updates, for the metadata that the peer has pulled
 	lacking     []string
 	sendBuckets bool
 	digestMask  uint64   // buckets to include in a digest
@@ -33,12 +33,12 @@ func (o *outbox) addRecord(id string, base uint64) {
 	}
 }
 
-// addMetadata queues a node's full metadata.
-func (o *outbox) addMetadata(id string) {
-	if o.metadata == nil {
-		o.metadata = make(map[string]bool)
+// addResponse queues a node's metadata for a peer that has version base of it.
+func (o *outbox) addResponse(id string, base uint64) {
+	if o.responses == nil {
+		o.responses = make(map[string]uint64)
 	}
-	o.metadata[id] = true
+	o.responses[id] = base
 }
 
 // markDue makes the next TakeOutput drain the outbox of l.
@@ -76,12 +76,12 @@ func (m *Machine) TakeOutput() Output {
 			continue
 		}
 		l.due = false
-		p := packer{to: l.id, sends: out.Sends}
+		p := packer{to: l.id, sends: bulk}
+		m.packResponses(&p, l) // first, because it adds to the control messages
+		bulk = p.finish()
+		p = packer{to: l.id, sends: out.Sends}
 		m.packControl(&p, l)
 		out.Sends = p.finish()
-		p = packer{to: l.id, sends: bulk}
-		m.packMetadata(&p, l)
-		bulk = p.finish()
 		l.outbox = outbox{updates: l.updates}
 		clear(l.updates)
 	}
@@ -89,7 +89,7 @@ func (m *Machine) TakeOutput() Output {
 	return out
 }
 
-// packControl packs everything except full metadata. Records precede the reports that may
+// packControl packs everything except pulled metadata. Records precede the reports that may
 // refer to them. The tick is last, because its hash covers the rest.
 func (m *Machine) packControl(p *packer, l *link) {
 	var buf [32]string
@@ -109,7 +109,7 @@ func (m *Machine) packControl(p *packer, l *link) {
 		g.Reports = append(g.Reports, r)
 	}
 	for _, x := range l.pulls {
-		g := p.reserve(3 + len(x.ID))
+		g := p.reserve(10 + len(x.ID))
 		g.Pulls = append(g.Pulls, x)
 	}
 	for _, id := range l.lacking {
@@ -131,20 +131,46 @@ func (m *Machine) packControl(p *packer, l *link) {
 		p.reserve(8 * wire.GossipBuckets).Buckets = slices.Clone(m.view.buckets[:])
 	}
 	if l.sendTick {
-		p.reserve(14).Tick = &wire.Tick{Root: m.view.root, Want: l.wantedLocally, Load: m.load}
+		p.reserve(14).Tick = &wire.Tick{Root: m.view.root, Want: l.needed(), Load: m.load}
 	}
 }
 
-// packMetadata packs the requested metadata that is available.
-func (m *Machine) packMetadata(p *packer, l *link) {
-	for _, id := range slices.Sorted(maps.Keys(l.metadata)) {
+// packResponses packs the metadata that the peer has pulled.
+func (m *Machine) packResponses(p *packer, l *link) {
+	for _, id := range slices.Sorted(maps.Keys(l.responses)) {
 		r := m.view.byID[id]
-		if r == nil || r.meta.version == 0 {
-			continue
+		if r == nil || !m.packResponse(p, l, r) {
+			l.lacking = append(l.lacking, id)
 		}
-		g := p.reserve(12 + len(id) + totalLen(r.meta.parts) + 2*len(r.meta.parts))
-		g.Metadata = append(g.Metadata, wire.Metadata{ID: id, Version: r.meta.version, Parts: slices.Clip(r.meta.parts)})
 	}
+}
+
+// packResponse packs the deltas that the peer has missed, or else all of r's metadata. It
+// reports false if there is nothing to send.
+func (m *Machine) packResponse(p *packer, l *link, r *record) bool {
+	md, base := &r.meta, l.responses[r.id]
+	if md.version <= base {
+		return false
+	}
+	texts := md.deltasSince(base, wire.MaxChanges, md.budget())
+	full := base == 0 || texts == nil
+	if full {
+		if !md.fitsResponse() && !m.compact(r) {
+			return false
+		}
+		texts = slices.Clip(md.parts)
+	}
+	size := 12 + len(r.id) + totalLen(texts) + 2*len(texts)
+	if size > maxPushedBytes {
+		l.addRecord(r.id, md.version) // a peer that has an older record would discard the response
+	}
+	g := p.reserve(size)
+	if full {
+		g.Metadata = append(g.Metadata, wire.Metadata{ID: r.id, Version: md.version, Parts: texts})
+	} else {
+		g.Changes = append(g.Changes, wire.Changes{ID: r.id, Version: md.version, Deltas: texts})
+	}
+	return true
 }
 
 // header returns the wire form of r for a peer that has metadata version base.
@@ -154,7 +180,7 @@ func (r *record) header(base uint64) wire.Record {
 		h.Stamp = s.rumor
 	}
 	if h.Stamp.Live() && r.meta.version == r.announced {
-		h.Deltas = r.meta.deltasSince(base)
+		h.Deltas = r.meta.deltasSince(base, maxPushedDeltas, maxPushedBytes)
 	}
 	return h
 }

@@ -10,6 +10,7 @@ func (m *Machine) scheduleReconcile() { m.reconcileAt = min(m.reconcileAt, m.now
 // still runs may need nodes that join later.
 func (m *Machine) reconcile() {
 	m.reconcileAt = never
+	m.markPullingLinks()
 	wanted := m.wantedPeers()
 	for _, l := range m.links.sorted {
 		r := m.view.byID[l.id]
@@ -88,7 +89,7 @@ const dialGracePeriod = time.Second
 // idleLinkTimeout. Only the node with the lower ID decides.
 func (m *Machine) checkUnusedLink(l *link) {
 	switch {
-	case l.wantedLocally || l.wantedByPeer:
+	case l.needed() || l.wantedByPeer:
 		l.idleSince = never
 	case l.idleSince == never:
 		l.idleSince = m.now

@@ -118,7 +118,7 @@ func TestLeave(t *testing.T) {
 	}
 	l.out = gossip.Output{}
 	l.deliver("n000", &wire.Gossip{Records: []wire.Record{recordOf("self", 9)}})
-	l.m.UpdateMetadata(l.now, "other", "")
+	l.m.ReplaceMetadata(l.now, "other")
 	for _, id := range ids(5) {
 		l.drop(id, gossip.Lost)
 	}

@@ -78,7 +78,7 @@ func (h *host) boot(passed int64, seeds []string) *process {
 	h.powerOn()
 	p.machine = gossip.New(p.clock(), gossip.Config{
 		ID: h.id, Name: fmt.Sprintf("n%d", h.index), URLs: h.urls, Incarnation: h.clock,
-		Metadata: p.metadata(), Rand: rand.New(rand.NewPCG(w.rng.Uint64(), w.rng.Uint64())),
+		Metadata: p.metadata(), Merge: w.mergeParts, Rand: rand.New(rand.NewPCG(w.rng.Uint64(), w.rng.Uint64())),
 	})
 	p.machine.SetSeeds(p.clock(), seeds)
 	if w.maxMembers > 0 {

@@ -13,17 +13,26 @@ import (
 // change changes what the process offers. With delta it also sends the change alone.
 func (p *process) change(delta bool) {
 	p.content++
-	text := ""
-	if delta {
-		text = fmt.Sprintf("delta %d %d ", p.serial, p.content) + strings.Repeat("d", 40)
+	if !delta {
+		p.step(func(now time.Duration) { p.machine.ReplaceMetadata(now, p.metadata()) })
+		return
 	}
-	p.step(func(now time.Duration) { p.machine.UpdateMetadata(now, p.metadata(), text) })
+	text := fmt.Sprintf("delta %d %d ", p.serial, p.content) + strings.Repeat("d", 40)
+	p.step(func(now time.Duration) { p.machine.UpdateMetadata(now, text) })
 }
 
-// metadata returns what the process offers. Only its first two numbers matter.
-func (p *process) metadata() string {
-	s := fmt.Sprintf("body %d %d ", p.serial, p.content)
-	return s + strings.Repeat("b", max(0, p.w.metadataBytes-len(s)))
+// metadata returns what the process offers.
+func (p *process) metadata() string { return p.w.snapshot(p.serial, p.content) }
+
+// snapshot returns a version of the metadata of a process. Only its first two numbers matter.
+func (w *world) snapshot(serial, content int) string {
+	s := fmt.Sprintf("body %d %d ", serial, content)
+	return s + strings.Repeat("b", max(0, w.metadataBytes-len(s)))
+}
+
+func (w *world) mergeParts(parts []string) (string, error) {
+	serial, content, err := contentOf(parts)
+	return w.snapshot(serial, content), err
 }
 
 // contentOf returns the process serial and the version of its content that the parts of metadata
@@ -63,6 +72,10 @@ func cloneGossip(g *wire.Gossip) *wire.Gossip {
 	c.Metadata = slices.Clone(g.Metadata)
 	for i := range c.Metadata {
 		c.Metadata[i].Parts = slices.Clone(c.Metadata[i].Parts)
+	}
+	c.Changes = slices.Clone(g.Changes)
+	for i := range c.Changes {
+		c.Changes[i].Deltas = slices.Clone(c.Changes[i].Deltas)
 	}
 	c.Reports, c.Pulls, c.Missing = slices.Clone(g.Reports), slices.Clone(g.Pulls), slices.Clone(g.Missing)
 	c.Buckets, c.Wanted = slices.Clone(g.Buckets), slices.Clone(g.Wanted)

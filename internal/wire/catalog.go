@@ -119,7 +119,11 @@ func AppendCatalog(dst []byte, c *Catalog) ([]byte, error) {
 // alias text. Offers with equal locs share one slice, which must not be modified. Errors
 // are of type *rpcerr.Error.
 func DecodeCatalog(text string) (*Catalog, error) {
-	d := tableReader{stringReader: stringReader{label: catalogLabel, rest: text}}
+	return new(tableReader).catalog(text)
+}
+
+func (d *tableReader) catalog(text string) (*Catalog, error) {
+	d.stringReader = stringReader{label: catalogLabel, rest: text}
 	d.tables()
 	c := &Catalog{Resources: d.set("resources"), Functions: d.offers("functions")}
 	c.Absences, _ = d.tags()
@@ -166,6 +170,7 @@ func (d *tableReader) offers(field string) []Offer {
 		o.Signature, o.Declared = strings.CutPrefix(o.Signature, declaredPrefix)
 		options := d.uvarint(field)
 		o.Idempotent, o.Fingerprint = options&offerIdempotent != 0, uint32(options>>offerFingerprintShift)
+		d.skipped = d.skipped || options&^knownOfferOptions != 0
 		if d.err != nil {
 			return nil
 		}

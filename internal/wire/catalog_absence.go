@@ -83,6 +83,7 @@ func (d *tableReader) absences(value string) (list []Absence) {
 		})
 	}
 	if d.err == nil {
+		d.skipped = d.skipped || d.rest != ""
 		d.rest = rest
 	}
 	return list

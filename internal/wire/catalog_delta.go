@@ -119,8 +119,8 @@ func appendKey(dst []byte, name string, locs []string) []byte {
 }
 
 // AppendDelta appends d in the catalog encoding. If d exceeds a catalog limit, it returns
-// dst unchanged and an *rpcerr.Error. A gossiped delta must also fit in maxDelta bytes.
-// AppendDelta is safe for concurrent use while d is not modified.
+// dst unchanged and an *rpcerr.Error. It is safe for concurrent use while d is not
+// modified.
 func AppendDelta(dst []byte, d *Delta) ([]byte, error) {
 	if err := d.validate(); err != nil {
 		return dst, catalogError(deltaLabel, err)
@@ -145,27 +145,31 @@ func AppendDelta(dst []byte, d *Delta) ([]byte, error) {
 // alias text. Offers with equal locs share one slice, which must not be modified. Errors
 // are of type *rpcerr.Error.
 func DecodeDelta(text string) (*Delta, error) {
-	in := tableReader{stringReader: stringReader{label: deltaLabel, rest: text}}
-	in.tables()
-	d := new(Delta)
-	options := in.uvarint("options")
+	return new(tableReader).delta(text)
+}
+
+func (d *tableReader) delta(text string) (*Delta, error) {
+	d.stringReader = stringReader{label: deltaLabel, rest: text}
+	d.tables()
+	options := d.uvarint("options")
 	if options > deltaResources {
-		in.fail("options", "has unknown value %d", options)
+		d.fail("options", "has unknown value %d", options)
 	}
-	resources := in.set("resources")
-	if d.SetsResources = options == deltaResources; d.SetsResources {
-		d.Resources = resources
+	delta := &Delta{SetsResources: options == deltaResources}
+	resources := d.set("resources")
+	if delta.SetsResources {
+		delta.Resources = resources
 	}
-	d.Removed = in.keys("removed")
-	d.Added = in.offers("added")
-	d.Absences, d.SetsAbsences = in.tags()
-	if err := in.end(); err != nil {
+	delta.Removed = d.keys("removed")
+	delta.Added = d.offers("added")
+	delta.Absences, delta.SetsAbsences = d.tags()
+	if err := d.end(); err != nil {
 		return nil, err
 	}
-	if err := d.validate(); err != nil {
+	if err := delta.validate(); err != nil {
 		return nil, catalogError(deltaLabel, err)
 	}
-	return d, nil
+	return delta, nil
 }
 
 func (t *tableWriter) keys(list []OfferKey) {

@@ -3,6 +3,7 @@ package wire
 import (
 	"encoding/binary"
 	"fmt"
+	"math"
 	"unicode/utf8"
 
 	"github.com/mpreg/mpreg/internal/rpcerr"
@@ -22,6 +23,8 @@ const (
 	deltaResources  = 1
 
 	offerFingerprintShift = 10 // released nodes ignore these bits
+
+	knownOfferOptions = offerIdempotent | math.MaxUint32<<offerFingerprintShift
 )
 
 // stringReader is like frameReader for string input. The strings that it returns alias the
@@ -113,6 +116,7 @@ type tableReader struct {
 	stringReader
 	strings []string // index 0 is the empty string
 	sets    [][]string
+	skipped bool // an option or a tag of a later version was ignored
 }
 
 // tables reads the leading version and tables.
@@ -187,15 +191,16 @@ func (d *tableReader) tags() (absences []Absence, found bool) {
 	for range d.count("tlvs", minSize) {
 		tag := d.uvarint("tlvs")
 		value := d.bytes("tlvs")
-		if tag == tagAbsences && d.err == nil {
+		switch {
+		case d.err != nil:
+			return nil, false
+		case tag == tagAbsences:
 			absences = d.absences(value)
 			found = true
-		}
-		if tag%2 == 0 && d.err == nil {
+		case tag%2 == 0:
 			d.fail("tlvs", "has unknown required tag %d", tag)
-		}
-		if d.err != nil {
-			break
+		default:
+			d.skipped = true
 		}
 	}
 	return absences, found

@@ -74,16 +74,25 @@ var confirmations = rapid.Custom(func(t *rapid.T) wire.Confirmation {
 })
 
 // gossips generates gossip, usually with several sections, that round-trips through a frame.
+var metadataChanges = rapid.Map(nodeMetadata, func(m wire.Metadata) wire.Changes {
+	return wire.Changes{ID: m.ID, Version: m.Version, Deltas: m.Parts}
+})
+
 var gossips = rapid.Custom(func(t *rapid.T) *wire.Gossip {
 	g := &wire.Gossip{
 		Records:  several(t, "records", records),
 		Reports:  several(t, "reports", reports),
 		Pulls:    several(t, "pulls", pulls),
 		Metadata: several(t, "bodies", nodeMetadata),
+		Changes:  several(t, "changes", metadataChanges),
+		Sending:  rapid.Uint64Max(2).Draw(t, "sending"),
 		Missing:  several(t, "lacking", nodeIDs),
 		Wanted:   several(t, "wanted", hashes),
 
 		Confirmations: several(t, "confirmations", confirmations),
+	}
+	for i := range g.Pulls {
+		g.Pulls[i].Base = rapid.Uint64Max(wire.MaxMetadataVersion).Draw(t, "base")
 	}
 	if rapid.Bool().Draw(t, "ticks") {
 		g.Tick = &wire.Tick{

@@ -13,12 +13,15 @@ const (
 	maxGossipList = 1 << 16
 
 	// maxDeltas limits the number of deltas per record, and maxDelta the size of each in
-	// bytes. Larger deltas are not sent; peers pull the metadata instead.
+	// bytes. Larger deltas are not sent; peers pull them instead.
 	maxDeltas = 64
 	maxDelta  = 64 << 10
 
 	// maxParts limits Metadata.Parts: one catalog and its subsequent deltas.
 	maxParts = 1 + maxDeltas
+
+	// MaxChanges limits Changes.Deltas.
+	MaxChanges = maxGossipList
 
 	// GossipBuckets is the number of hash buckets into which nodes partition their views
 	// of the cluster to compare them.
@@ -33,6 +36,11 @@ type Gossip struct {
 	Reports  []Report
 	Pulls    []Pull
 	Metadata []Metadata
+	Changes  []Changes
+
+	// Sending is the number of large responses to pulls that the sender has yet to finish
+	// writing. This frame has overtaken them.
+	Sending uint64
 
 	// Missing is the negative response to pulls without Wait. It lists the IDs of the
 	// nodes whose metadata the sender does not have.
@@ -92,6 +100,17 @@ type Report struct {
 type Pull struct {
 	ID   string
 	Wait bool // whether the receiver may defer its response until it has the metadata
+
+	// Base is the version of the metadata that the sender has, or 0. If it is set, the
+	// receiver may respond with [Changes].
+	Base uint64
+}
+
+// Changes is the response to a [Pull] whose sender lacks only the latest deltas.
+type Changes struct {
+	ID      string
+	Version uint64   // after applying the deltas, in [1, MaxMetadataVersion]
+	Deltas  []string // one encoded Delta per version, oldest first, of any size
 }
 
 // Metadata is a node's encoded [Catalog] and subsequent deltas. The protocol calls it a body.

@@ -22,11 +22,13 @@ func DecodeGossip(body []byte) (*Gossip, error) {
 var sectionNames = [...]string{
 	sectionTick: "tick", sectionRecords: "records", sectionReports: "reports", sectionPulls: "pulls",
 	sectionMetadata: "bodies", sectionMissing: "lacking", sectionBuckets: "buckets", sectionDigest: "digest",
-	sectionWanted: "wanted", sectionConfirm: "confirmations",
+	sectionWanted: "wanted", sectionConfirm: "confirmations", sectionBases: "bases", sectionChanges: "changes",
+	sectionSending: "sending",
 }
 
 func (d *frameReader) sections(g *Gossip) {
 	var seen uint64 // bitmask of sections
+	var bases []uint64
 	for len(d.rest) > 0 {
 		tag, content := d.uvarint("sections"), d.bytes("sections")
 		if tag >= uint64(len(sectionNames)) || sectionNames[tag] == "" {
@@ -39,11 +41,28 @@ func (d *frameReader) sections(g *Gossip) {
 		seen |= 1 << tag
 		rest := d.rest
 		d.rest = content
-		d.section(g, tag)
+		if tag == sectionBases {
+			bases = readSection(d, sectionNames[tag], 1, (*frameReader).base)
+		} else {
+			d.section(g, tag)
+		}
 		if d.end(); d.err != nil {
 			return
 		}
 		d.rest = rest
+	}
+	d.setBases(g.Pulls, bases)
+}
+
+// setBases completes the pulls with their bases. Those have a section of their own, because
+// released nodes reject a pull with another field.
+func (d *frameReader) setBases(pulls []Pull, bases []uint64) {
+	if len(bases) > 0 && len(bases) != len(pulls) {
+		d.fail("bases", "has %d entries, must have one for each of %d pulls", len(bases), len(pulls))
+		return
+	}
+	for i, base := range bases {
+		pulls[i].Base = base
 	}
 }
 
@@ -72,6 +91,10 @@ func (d *frameReader) section(g *Gossip, tag uint64) {
 		g.Wanted = readSection(d, field, 8, (*frameReader).wanted)
 	case sectionConfirm:
 		g.Confirmations = readSection(d, field, 4, (*frameReader).confirmation)
+	case sectionChanges:
+		g.Changes = readSection(d, field, 4, (*frameReader).changes)
+	case sectionSending:
+		g.Sending = d.uvarint(field)
 	}
 }
 
@@ -121,6 +144,14 @@ func (d *frameReader) confirmation(field string, c *Confirmation) {
 
 func (d *frameReader) metadata(field string, m *Metadata) {
 	m.ID, m.Version, m.Parts = d.rawString(field), d.uvarint(field), d.rawStrings(field)
+}
+
+func (d *frameReader) base(field string, version *uint64) { *version = d.uvarint(field) }
+
+func (d *frameReader) changes(field string, c *Changes) {
+	c.ID = d.rawString(field)
+	c.Version = d.uvarint(field)
+	c.Deltas = d.rawStrings(field)
 }
 
 func (d *frameReader) digestEntry(field string, e *DigestEntry) {

@@ -18,6 +18,7 @@ func (g *Gossip) validate() *rpcerr.Error {
 	checkAll(&b, "reports", g.Reports, (*fieldChecker).report)
 	checkAll(&b, "pulls", g.Pulls, (*fieldChecker).pull)
 	checkAll(&b, "bodies", g.Metadata, (*fieldChecker).metadata)
+	checkAll(&b, "changes", g.Changes, (*fieldChecker).changes)
 	checkAll(&b, "lacking", g.Missing, (*fieldChecker).missingID)
 	checkAll(&b, "confirmations", g.Confirmations, (*fieldChecker).confirmation)
 	if g.Digest != nil {
@@ -46,6 +47,9 @@ func (g *Gossip) entries() int {
 	for i := range g.Metadata {
 		n += len(g.Metadata[i].Parts)
 	}
+	for i := range g.Changes {
+		n += 1 + len(g.Changes[i].Deltas)
+	}
 	if g.Digest != nil {
 		n += len(g.Digest.Entries)
 	}
@@ -58,6 +62,7 @@ func (b *fieldChecker) lists(g *Gossip) {
 	b.atMost("reports", len(g.Reports), maxGossipList, "entries")
 	b.atMost("pulls", len(g.Pulls), maxGossipList, "entries")
 	b.atMost("bodies", len(g.Metadata), maxGossipList, "entries")
+	b.atMost("changes", len(g.Changes), maxGossipList, "entries")
 	b.atMost("lacking", len(g.Missing), maxGossipList, "entries")
 	b.atMost("wanted", len(g.Wanted), maxGossipList, "entries")
 	b.atMost("confirmations", len(g.Confirmations), maxGossipList, "entries")
@@ -93,7 +98,18 @@ func (b *fieldChecker) report(r *Report) {
 	b.id("by", r.By)
 }
 
-func (b *fieldChecker) pull(p *Pull) { b.id("id", p.ID) }
+func (b *fieldChecker) pull(p *Pull) {
+	b.id("id", p.ID)
+	if p.Base != 0 {
+		b.number("base", p.Base, MaxMetadataVersion)
+	}
+}
+
+func (b *fieldChecker) changes(c *Changes) {
+	b.id("id", c.ID)
+	b.number("version", c.Version, MaxMetadataVersion)
+	b.atMost("deltas", len(c.Deltas), MaxChanges, "entries")
+}
 
 func (b *fieldChecker) confirmation(c *Confirmation) {
 	b.id("id", c.ID)

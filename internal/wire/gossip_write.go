@@ -3,6 +3,7 @@ package wire
 import (
 	"encoding/binary"
 	"math"
+	"slices"
 )
 
 // Sections of a GOSSIP frame. Receivers skip unknown sections, whether odd or even.
@@ -17,6 +18,9 @@ const (
 	sectionDigest   = 8
 	sectionWanted   = 9
 	sectionConfirm  = 11
+	sectionBases    = 13
+	sectionChanges  = 14
+	sectionSending  = 15
 )
 
 // Option bits of reports, pulls and confirmations.
@@ -42,6 +46,11 @@ func (f *Frame) Gossip(g *Gossip) error {
 	f.digest(g.Digest)
 	writeSection(f, sectionWanted, g.Wanted, (*Frame).wanted)
 	writeSection(f, sectionConfirm, g.Confirmations, (*Frame).confirmation)
+	if slices.ContainsFunc(g.Pulls, func(p Pull) bool { return p.Base != 0 }) {
+		writeSection(f, sectionBases, g.Pulls, (*Frame).base)
+	}
+	writeSection(f, sectionChanges, g.Changes, (*Frame).changes)
+	f.sending(g.Sending)
 	return nil
 }
 
@@ -121,6 +130,23 @@ func (f *Frame) metadata(m *Metadata) {
 	f.str(m.ID)
 	f.uvarint(m.Version)
 	f.rawStrings(m.Parts)
+}
+
+func (f *Frame) base(p *Pull) { f.uvarint(p.Base) }
+
+func (f *Frame) changes(c *Changes) {
+	f.str(c.ID)
+	f.uvarint(c.Version)
+	f.rawStrings(c.Deltas)
+}
+
+func (f *Frame) sending(n uint64) {
+	if n == 0 {
+		return
+	}
+	start := f.beginSection(sectionSending)
+	f.uvarint(n)
+	f.endSection(start)
 }
 
 func (f *Frame) missingID(id *string) { f.str(*id) }
