@@ -21,7 +21,7 @@ var (
 type memberOffers struct {
 	catalog *wire.Catalog // immutable; excludes deltas; nil means empty
 	deltas  []*wire.Delta
-	size    int // number of deltas plus the offers in them
+	size    int // number of deltas plus the offers and absences in them
 }
 
 // base returns the catalog without the pending deltas. Its resources are current.
@@ -42,8 +42,8 @@ func (o *memberOffers) all() *wire.Catalog {
 
 func (o *memberOffers) apply(d *wire.Delta) {
 	o.deltas = append(o.deltas, d)
-	o.size += len(d.Added) + len(d.Removed) + 1
-	if d.SetsResources || o.size > len(o.base().Functions)/4 {
+	o.size += len(d.Added) + len(d.Removed) + len(d.Absences) + 1
+	if base := o.base(); d.SetsResources || o.size > (len(base.Functions)+len(base.Absences))/4 {
 		o.all()
 	}
 }

@@ -22,7 +22,7 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-func newTestCluster(t *testing.T) *Cluster {
+func newTestCluster(t testing.TB) *Cluster {
 	t.Helper()
 	cfg, err := config.Resolve(config.Config{}, new(config.ServerOptions))
 	if err != nil {

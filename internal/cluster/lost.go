@@ -1,9 +1,7 @@
 package cluster
 
 import (
-	"cmp"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -65,7 +63,8 @@ type shard struct{ function, loc string }
 // retired, so that a peer's outdated copy cannot bring them back.
 type lostCatalog struct {
 	Loss
-	hearsay bool // a third node reported it
+	key     lossKey // set by losses.add
+	hearsay bool    // a third node reported it
 
 	resources []string
 	offers    map[string]map[string][]string // loc sets by function and by setKey
@@ -110,26 +109,42 @@ func containsAll(locs, required []string) bool {
 	return !slices.ContainsFunc(required, func(loc string) bool { return !slices.Contains(locs, loc) })
 }
 
-// retire records that another provider has registered or withdrawn an offer, and reports whether that matters.
-func (l *lostCatalog) retire(function string, locs, resources []string) (changed bool) {
-	offers := l.offers[function]
+// A retirement is an offer that a live provider has registered or withdrawn.
+type retirement struct {
+	function string
+	key      string   // the setKey of its own locs
+	locs     []string // including the resources
+}
+
+func newRetirement(function string, locs, resources []string) retirement {
+	return retirement{function: function, key: setKey(locs), locs: slices.Concat(locs, resources)}
+}
+
+// retire applies r, and reports whether that has retired anything new.
+func (l *lostCatalog) retire(r retirement) (changed bool) {
+	offers := l.offers[r.function]
 	if offers == nil {
 		return false
 	}
-	all := slices.Concat(locs, resources)
-	for _, loc := range all {
-		if l.locs[loc] {
-			l.retired[shard{function, loc}] = all
+	for _, loc := range r.locs {
+		if s := (shard{r.function, loc}); l.locs[loc] && !l.covers(l.retired[s], r.locs) {
+			l.retired[s] = r.locs
 			changed = true
 		}
 	}
-	if containsAll(all, l.resources) { // the usual case after a restart, which leaves nothing to tell other nodes
-		delete(offers, setKey(locs))
+	if containsAll(r.locs, l.resources) { // the usual case after a restart, which leaves nothing to tell other nodes
+		delete(offers, r.key)
 	}
 	if len(offers) == 0 {
-		delete(l.offers, function)
+		delete(l.offers, r.function)
 	}
-	return changed
+	return changed || len(l.offers) == 0
+}
+
+// covers reports whether earlier has all of locs that occur in l. Comparing all of them would make each
+// registration change every loss with which it shares a loc.
+func (l *lostCatalog) covers(earlier, locs []string) bool {
+	return !slices.ContainsFunc(locs, func(loc string) bool { return l.locs[loc] && !slices.Contains(earlier, loc) })
 }
 
 // addLocs adds the locs of the offers that had all the required ones to found.
@@ -145,118 +160,6 @@ func (l *lostCatalog) addLocs(found map[string]Loss, function string, required [
 				found[loc] = l.Loss
 			}
 		}
-	}
-}
-
-// losses is the table of lost catalogs. The zero value is empty. It is guarded by Cluster.mu.
-type losses struct {
-	catalogs map[lossKey]*lostCatalog
-	changed  bool // since the last announcement
-
-	announced   []wire.Absence // immutable
-	relaying    bool           // announced covers other nodes too
-	lastSerial  uint64         // of the exits of this node's workers
-	withdrawnAt time.Time      // when this node last announced that it retires a shard
-}
-
-// add adds or replaces a loss.
-func (t *losses) add(key lossKey, lost *lostCatalog) {
-	if t.catalogs == nil {
-		t.catalogs = make(map[lossKey]*lostCatalog)
-	}
-	t.catalogs[key] = lost
-	t.changed = true
-	count, size := 0, 0
-	for _, key := range t.newestFirst() {
-		lost := t.catalogs[key]
-		if lost.Crashed {
-			continue
-		}
-		if count >= maxLosses || size >= maxLossSize {
-			delete(t.catalogs, key)
-		}
-		count++
-		size += lost.size
-	}
-}
-
-// newestFirst returns the keys in an order that does not change between calls.
-func (t *losses) newestFirst() []lossKey {
-	return slices.SortedFunc(maps.Keys(t.catalogs), func(a, b lossKey) int {
-		return cmp.Or(
-			t.catalogs[b].since.Compare(t.catalogs[a].since), strings.Compare(a.nodeID, b.nodeID), cmp.Compare(b.serial, a.serial))
-	})
-}
-
-// expire forgets the losses that are older than lossTTL.
-func (t *losses) expire() {
-	for key, lost := range t.catalogs {
-		if !lost.Crashed && time.Since(lost.since) >= lossTTL {
-			delete(t.catalogs, key)
-			t.changed = true
-		}
-	}
-}
-
-// demote records that a node is no longer a dead member. Its shards are still reported until they expire.
-func (t *losses) demote(nodeID string) {
-	for key, lost := range t.catalogs {
-		if key.nodeID == nodeID {
-			lost.Crashed = false
-		}
-	}
-}
-
-// An offerSet holds offers by name and setKey.
-type offerSet map[[2]string]bool
-
-func (s offerSet) add(offers []wire.OfferKey) {
-	for _, o := range offers {
-		s[[2]string{o.Name, setKey(o.Locs)}] = true
-	}
-}
-
-func (s offerSet) has(function string, locs []string) bool {
-	return len(s) > 0 && s[[2]string{function, setKey(locs)}]
-}
-
-// retire records that a live node has registered or withdrawn an offer, so its shards no longer count as lost with an
-// earlier provider. If that node goes away with the offer, its own catalog reports the loss.
-//
-// An offer in exited has gone with its worker. That retires only a crash, which the new loss replaces: two workers that
-// exit at once must not retire each other's shards.
-func (t *losses) retire(function string, locs, resources []string, exited offerSet) {
-	onlyCrashes := exited.has(function, locs)
-	for _, lost := range t.catalogs {
-		if onlyCrashes && !lost.Crashed {
-			continue
-		}
-		changed := lost.retire(function, locs, resources)
-		t.changed = t.changed || changed
-	}
-}
-
-// retireAll retires a catalog that is new or about to be replaced.
-func (t *losses) retireAll(catalog *wire.Catalog, exited offerSet) {
-	if len(t.catalogs) == 0 {
-		return
-	}
-	for i := range catalog.Functions {
-		t.retire(catalog.Functions[i].Name, catalog.Functions[i].Locs, catalog.Resources, exited)
-	}
-}
-
-// retireChanged retires the offers that d is about to remove from a catalog or add to it. If d sets the resources, the
-// catalog must be complete.
-func (t *losses) retireChanged(before *wire.Catalog, d *wire.Delta, exited offerSet) {
-	if d.SetsResources {
-		t.retireAll(before, exited)
-	}
-	for _, key := range d.Removed {
-		t.retire(key.Name, key.Locs, before.Resources, exited)
-	}
-	for i := range d.Added {
-		t.retire(d.Added[i].Name, d.Added[i].Locs, before.Resources, nil)
 	}
 }
 

@@ -2,9 +2,7 @@ package cluster
 
 import (
 	"cmp"
-	"maps"
 	"math"
-	"reflect"
 	"slices"
 	"strings"
 	"time"
@@ -17,14 +15,8 @@ import (
 // member's workers, which would otherwise look like withdrawals. And the catalogs of the oldest nodes list all losses,
 // for nodes that start later. A wildcard waits for all catalogs, so it sees those too.
 
-const (
-	// lossRelays is the number of nodes that list all losses. If every node did, each loss would change every catalog.
-	lossRelays = 3
-
-	// maxAbsenceBytes limits the absences in the catalog, which must fit in one message. Those beyond it are known
-	// only to the nodes that saw them happen.
-	maxAbsenceBytes = 256 << 10
-)
+// lossRelays is the number of nodes that list all losses. If every node did, each loss would change every catalog.
+const lossRelays = 3
 
 // recordLoss updates the losses after an event about m, before its catalog is dropped. A member that leaves retires
 // no shard of a dead one: a rolling restart must not hide that its replica has died. c.mu must be held.
@@ -36,16 +28,12 @@ func (c *Cluster) recordLoss(m *Member) {
 	}
 	switch {
 	case m.callable() && c.lost.catalogs[key] != nil: // it was only unreachable
-		delete(c.lost.catalogs, key)
-		c.lost.changed = true
+		c.lost.remove(key)
 	case !m.callable() && m.routed:
 		c.recordDeparture(m, key)
 	}
 	c.lost.expire()
-	if len(c.lost.catalogs) > 0 && c.lost.relaying != c.relaysLosses() {
-		c.lost.changed = true
-	}
-	c.dirty = c.dirty || c.lost.changed
+	c.dirty = c.dirty || len(c.lost.changes) > 0 || c.relayRoleChanged()
 }
 
 // recordDeparture keeps the catalog of a member that has died or left. c.mu must be held.
@@ -120,6 +108,9 @@ func exitedAt(nodeID string, absences []wire.Absence) offerSet {
 func (c *Cluster) learnAbsences(m *Member, absences []wire.Absence) {
 	for i := range absences {
 		a := &absences[i]
+		if len(a.Offers) == 0 { // an edit, of which this node has seen the cause
+			continue
+		}
 		key := lossKey{strings.Clone(a.Node), a.Serial}
 		hearsay := a.Node != m.ID
 		// A relay's copy can overtake the original, and the changes before that may have retired it by mistake.
@@ -137,7 +128,7 @@ func (c *Cluster) learnAbsences(m *Member, absences []wire.Absence) {
 		lost := newLostCatalog(Loss{node: strings.Clone(a.Name), cause: a.Cause, since: time.Now().Add(-age)}, a.Offers, a.Resources)
 		lost.hearsay = hearsay
 		for _, o := range a.Retired {
-			lost.retire(o.Name, o.Locs, nil)
+			lost.retire(newRetirement(o.Name, o.Locs, nil))
 		}
 		c.lost.add(key, lost)
 	}
@@ -171,77 +162,21 @@ func (c *Cluster) relaysLosses() bool {
 	return true
 }
 
-// takeAbsences returns the absences for this node's catalog, if they have changed since the last call. c.mu must be
-// held.
-func (c *Cluster) takeAbsences() (list []wire.Absence, changed bool) {
-	t := &c.lost
-	t.expire()
-	if !t.changed {
-		return nil, false
-	}
-	t.changed = false
-	t.relaying = c.relaysLosses()
-	var own, others []lossKey
-	for _, key := range t.newestFirst() {
-		if key.nodeID == c.node.ID {
-			own = append(own, key)
-		} else if t.relaying {
-			others = append(others, key)
-		}
-	}
-	budget := byteBudget(min(maxAbsenceBytes, c.node.Config.MaxMessageBytes/8))
-	for _, key := range slices.Concat(own, others) {
-		a := t.catalogs[key].absence(key, &budget)
-		if len(a.Offers) > 0 && len(list) < wire.MaxAbsences {
-			list = append(list, a)
-		}
-	}
-	if reflect.DeepEqual(list, t.announced) {
-		return nil, false
-	}
-	t.announced = list
-	return list, true
+// relayRoleChanged reports whether this node has to start or stop listing the losses of others. c.mu must be held.
+func (c *Cluster) relayRoleChanged() bool {
+	return len(c.lost.catalogs) > 0 && c.absences.relaying != c.relaysLosses()
 }
 
-// A byteBudget is what remains of a size limit.
-type byteBudget int64
-
-// spend subtracts an upper bound of the encoded size of a name with locs, and reports whether they fit.
-func (b *byteBudget) spend(name string, locs []string) bool {
-	const overhead = 8 // a length and the table indexes
-	*b -= byteBudget(overhead + len(name))
-	for _, loc := range locs {
-		*b -= byteBudget(overhead + len(loc))
-	}
-	return *b >= 0
-}
-
-// absence returns l in wire form, with as many offers as the budget allows.
-func (l *lostCatalog) absence(key lossKey, budget *byteBudget) (a wire.Absence) {
-	if len(l.offers) == 0 || !budget.spend(key.nodeID+l.node, l.resources) {
-		return a
-	}
-	a = wire.Absence{
-		Node: key.nodeID, Name: l.node, Serial: key.serial, Cause: l.cause, SinceMS: uint64(l.since.UnixMilli()), Resources: l.resources,
-	}
-	retired := make(map[string]wire.OfferKey)
-	for s, by := range l.retired {
-		if l.offers[s.function] != nil && len(by) <= wire.MaxLocs {
-			retired[s.function+"\x00"+setKey(by)] = wire.OfferKey{Name: s.function, Locs: by}
+// takeAbsences returns the change of the absences in this node's catalog, as in [wire.Delta]. c.mu must be held.
+func (c *Cluster) takeAbsences() (list []wire.Absence, whole bool) {
+	c.lost.expire()
+	changes := c.lost.takeChanges()
+	if !c.relayRoleChanged() {
+		if edits, ok := c.absences.edit(&c.lost, changes); ok {
+			return edits, false
 		}
 	}
-	for _, key := range slices.Sorted(maps.Keys(retired)) { // first, or a reader would report retired shards
-		budget.spend(retired[key].Name, retired[key].Locs)
-		a.Retired = append(a.Retired, retired[key])
-	}
-	for _, function := range slices.Sorted(maps.Keys(l.offers)) {
-		for _, key := range slices.Sorted(maps.Keys(l.offers[function])) {
-			locs := l.offers[function][key]
-			if !budget.spend(function, locs) {
-				return a
-			}
-			a.Offers = append(a.Offers, wire.OfferKey{Name: function, Locs: locs})
-		}
-	}
-	return a
+	listed := len(c.absences.sizes)
+	list = c.absences.rebuild(&c.lost, c.relaysLosses())
+	return list, listed+len(list) > 0
 }

@@ -110,7 +110,7 @@ func AppendCatalog(dst []byte, c *Catalog) ([]byte, error) {
 	t.set(c.Resources)
 	t.offers(c.Functions)
 	if len(c.Absences) > 0 {
-		t.absences(c.Absences)
+		t.absences(tagAbsences, c.Absences)
 	}
 	return t.appendTo(dst), nil
 }

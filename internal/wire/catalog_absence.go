@@ -2,6 +2,7 @@ package wire
 
 import (
 	"encoding/binary"
+	"slices"
 
 	"github.com/mpreg/mpreg/internal/rpcerr"
 )
@@ -30,8 +31,65 @@ const (
 // MaxAbsences limits the absences in a catalog.
 const MaxAbsences = 1 << 10
 
-// tagAbsences is the TLV of a catalog or delta that holds absences. It is odd, so older nodes skip it.
-const tagAbsences = 5
+// The TLVs of a catalog or delta that hold absences. They are odd, so older nodes skip them.
+const (
+	tagAbsences     = 5
+	tagAbsenceEdits = 7 // only in a delta
+)
+
+// editAbsences returns list with the edits applied in order, and modifies neither. An edit with offers adds or replaces the
+// absence with its Node and Serial. One with only retired offers appends them to that absence, and one with neither removes it.
+func editAbsences(list, edits []Absence) []Absence {
+	if len(edits) == 0 {
+		return list
+	}
+	type key struct {
+		node   string
+		serial uint64
+	}
+	var edited []Absence
+	index := make(map[key]int, len(list))
+	put := func(a Absence) {
+		a.Retired = slices.Clip(a.Retired)
+		index[key{a.Node, a.Serial}] = len(edited)
+		edited = append(edited, a)
+	}
+	for _, a := range list {
+		put(a)
+	}
+	for _, edit := range edits {
+		k := key{edit.Node, edit.Serial}
+		i, listed := index[k]
+		if listed && len(edit.Offers) == 0 && len(edit.Retired) > 0 {
+			edited[i].Retired = append(edited[i].Retired, edit.Retired...)
+			continue
+		}
+		if listed {
+			edited[i].Node = "" // deleted below
+			delete(index, k)
+		}
+		if len(edit.Offers) > 0 {
+			put(edit)
+		}
+	}
+	return slices.DeleteFunc(edited, func(a Absence) bool { return a.Node == "" })
+}
+
+// mergeAbsences returns the Absences and SetsAbsences of a delta that is equivalent to deltas.
+func mergeAbsences(deltas []*Delta) (list []Absence, whole bool) {
+	var edits []Absence
+	for _, d := range deltas {
+		if d.SetsAbsences {
+			list, edits, whole = d.Absences, nil, true
+		} else {
+			edits = append(edits, d.Absences...)
+		}
+	}
+	if !whole {
+		return edits, false
+	}
+	return editAbsences(list, edits), true
+}
 
 // validateAbsences applies the catalog limits to absences. Their locs are counted apart from those of the offers, so
 // that they cannot make a full catalog invalid.
@@ -49,8 +107,8 @@ func validateAbsences(list []Absence) *rpcerr.Error {
 	return b.err
 }
 
-// absences writes the TLV for list, which uses the same tables as the body.
-func (t *tableWriter) absences(list []Absence) {
+// absences writes a TLV for list, which uses the same tables as the body.
+func (t *tableWriter) absences(tag byte, list []Absence) {
 	start := len(t.body)
 	t.uvarint(len(list))
 	for i := range list {
@@ -65,12 +123,12 @@ func (t *tableWriter) absences(list []Absence) {
 		t.keys(a.Retired)
 	}
 	value := t.body[start:]
-	t.tlv = binary.AppendUvarint([]byte{tagAbsences}, uint64(len(value)))
+	t.tlv = binary.AppendUvarint([]byte{tag}, uint64(len(value)))
 	t.tlv = append(t.tlv, value...)
 	t.body = t.body[:start]
 }
 
-// absences decodes the value of the TLV. Bytes after the list are ignored, so that later versions can add to it.
+// absences decodes the value of a TLV. Bytes after the list are ignored, so that later versions can add to it.
 func (d *tableReader) absences(value string) (list []Absence) {
 	const field, minSize = "absences", 8
 	rest := d.rest

@@ -2,6 +2,7 @@ package wire_test
 
 import (
 	"reflect"
+	"slices"
 	"testing"
 
 	"github.com/mpreg/mpreg/internal/wire"
@@ -27,7 +28,7 @@ func TestAbsencesRoundTrip(t *testing.T) {
 			t.Errorf("accepted the first %d of %d bytes", n, len(text))
 		}
 	}
-	for _, delta := range []*wire.Delta{{}, {SetsAbsences: true}, {SetsAbsences: true, Absences: absences}} {
+	for _, delta := range []*wire.Delta{{}, {Absences: absences}, {SetsAbsences: true}, {SetsAbsences: true, Absences: absences}} {
 		if got, err := wire.DecodeDelta(deltaText(t, delta)); err != nil || !reflect.DeepEqual(got, delta) {
 			t.Errorf("got %+v, %v; want %+v", got, err, delta)
 		}
@@ -42,6 +43,22 @@ func TestOnlyDeltaWithAbsencesReplacesThem(t *testing.T) {
 	}
 	if got := catalog.Apply(&wire.Delta{SetsAbsences: true}).Absences; got != nil {
 		t.Errorf("after an empty list: %+v", got)
+	}
+}
+
+func TestAbsenceEdits(t *testing.T) {
+	f, g := []wire.OfferKey{{Name: "f"}}, []wire.OfferKey{{Name: "g"}}
+	deltas := []*wire.Delta{
+		{SetsAbsences: true, Absences: []wire.Absence{{Node: "a", Offers: f}, {Node: "a", Serial: 1, Offers: f}, {Node: "b", Offers: f}}},
+		{Absences: []wire.Absence{{Node: "a", Retired: f}, {Node: "a", Serial: 1}, {Node: "unknown", Retired: f}}},
+		{Absences: []wire.Absence{{Node: "a", Retired: g}, {Node: "b", Offers: g}, {Node: "c", Offers: f}, {Node: "unknown"}}},
+	}
+	want := []wire.Absence{{Node: "a", Offers: f, Retired: slices.Concat(f, g)}, {Node: "b", Offers: g}, {Node: "c", Offers: f}}
+	for split := range deltas {
+		catalog := new(wire.Catalog).Apply(wire.MergeDeltas(deltas[:split])).Apply(wire.MergeDeltas(deltas[split:]))
+		if !reflect.DeepEqual(catalog.Absences, want) {
+			t.Errorf("split at %d: got %+v", split, catalog.Absences)
+		}
 	}
 }
 

@@ -11,7 +11,7 @@ type Delta struct {
 	SetsResources bool
 	Removed       []OfferKey
 	Added         []Offer   // each replaces any existing offer with the same key
-	Absences      []Absence // replaces Catalog.Absences if SetsAbsences is true
+	Absences      []Absence // replaces Catalog.Absences if SetsAbsences is true; otherwise see editAbsences
 	SetsAbsences  bool
 }
 
@@ -41,9 +41,9 @@ func (c *Catalog) Apply(d *Delta) *Catalog {
 		changes[string(scratch)] = i
 	}
 	next := &Catalog{Resources: c.Resources, Functions: make([]Offer, 0, len(c.Functions)+len(d.Added))}
-	next.Absences = c.Absences
-	if d.SetsAbsences {
-		next.Absences = d.Absences
+	next.Absences = d.Absences
+	if !d.SetsAbsences {
+		next.Absences = editAbsences(c.Absences, d.Absences)
 	}
 	if d.SetsResources {
 		next.Resources = d.Resources
@@ -75,15 +75,12 @@ func MergeDeltas(deltas []*Delta) *Delta {
 		return deltas[0]
 	}
 	d := new(Delta)
+	d.Absences, d.SetsAbsences = mergeAbsences(deltas)
 	var scratch []byte
 	added := make(map[string]int) // index in d.Added, or -1 if removed
 	for _, c := range deltas {
 		if c.SetsResources {
 			d.Resources, d.SetsResources = c.Resources, true
-		}
-		if c.SetsAbsences {
-			d.Absences = c.Absences
-			d.SetsAbsences = true
 		}
 		for _, key := range c.Removed {
 			scratch = appendKey(scratch[:0], key.Name, key.Locs)
@@ -136,7 +133,9 @@ func AppendDelta(dst []byte, d *Delta) ([]byte, error) {
 	t.keys(d.Removed)
 	t.offers(d.Added)
 	if d.SetsAbsences {
-		t.absences(d.Absences)
+		t.absences(tagAbsences, d.Absences)
+	} else if len(d.Absences) > 0 {
+		t.absences(tagAbsenceEdits, d.Absences)
 	}
 	return t.appendTo(dst), nil
 }

@@ -185,8 +185,8 @@ func (d *tableReader) set(field string) []string {
 	return nil
 }
 
-// tags reads the final TLVs, and reports whether they include a list of absences.
-func (d *tableReader) tags() (absences []Absence, found bool) {
+// tags reads the final TLVs, and reports whether the absences in them are a whole list rather than edits.
+func (d *tableReader) tags() (absences []Absence, whole bool) {
 	const minSize = 2
 	for range d.count("tlvs", minSize) {
 		tag := d.uvarint("tlvs")
@@ -194,16 +194,16 @@ func (d *tableReader) tags() (absences []Absence, found bool) {
 		switch {
 		case d.err != nil:
 			return nil, false
-		case tag == tagAbsences:
+		case tag == tagAbsences, tag == tagAbsenceEdits && d.label == deltaLabel:
 			absences = d.absences(value)
-			found = true
+			whole = tag == tagAbsences
 		case tag%2 == 0:
 			d.fail("tlvs", "has unknown required tag %d", tag)
 		default:
 			d.skipped = true
 		}
 	}
-	return absences, found
+	return absences, whole
 }
 
 // end rejects trailing bytes, and returns the first error.

@@ -1,0 +1,38 @@
+package releasetest_test
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/mpreg/mpreg"
+	"github.com/mpreg/mpreg/internal/testkit"
+)
+
+// TestCatalogChanges checks that a node follows more changes of another version's catalog than fit into a body, and one
+// that is larger than a change in a body may be.
+func TestCatalogChanges(t *testing.T) {
+	eachRelease(t, func(t *testing.T, old, today *version) {
+		bothWays(t, old, today, func(t *testing.T, v, other *version) {
+			owner := serve(t, v, "owner", settings{})
+			peer := serve(t, other, "peer", settings{peers: []*node{owner}})
+			client := testkit.Connect(t, peer.url, mpreg.Timeout(patience))
+			worker := testkit.RegisterWorker(t, owner.url, `{"fun":"first"}`)
+			for i := range 70 {
+				name, doc := fmt.Sprint("f", i), ""
+				if i == 69 {
+					doc = strings.Repeat("d", 70_000)
+				}
+				worker.Register(fmt.Sprintf(`{"fun":%q,"doc":%q}`, name, doc))
+				testkit.Eventually(t, "the peer lists "+name, func() bool {
+					list, err := mpreg.Call[[]mpreg.FunctionInfo](t.Context(), client, "mpreg.functions")
+					testkit.Must(t, err)
+					return slices.ContainsFunc(list, func(f mpreg.FunctionInfo) bool { return f.Name == name })
+				})
+			}
+			worker.Close()
+			testkit.Must(t, client.Close())
+		})
+	})
+}
