@@ -1,11 +1,9 @@
 package worker
 
 import (
-	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
 	"unicode"
 	"unicode/utf8"
@@ -51,40 +49,70 @@ func (p *Pool) declare(w *Worker, offers []workerOffer) {
 
 // schemaBytes returns the size of the worker's schemas, without those that offers will replace.
 func (p *Pool) schemaBytes(w *Worker, offers []workerOffer) (size int) {
-	replaced := make(map[string]bool, len(offers))
-	for i := range offers {
-		replaced[offerID(offers[i].Function, offers[i].Locs)] = true
-	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	for g, n := range w.groups {
-		if n > 0 && !replaced[offerID(g.name, g.locs)] {
-			size += n
-		}
+	size = w.schemaBytes
+	for i := range offers {
+		size -= w.groups[p.groups[offerID(offers[i].Function, offers[i].Locs)]]
 	}
 	return size
+}
+
+// signatures holds the groups whose signatures are in the catalog. The zero value is empty.
+type signatures struct {
+	bySize map[int]map[*group]bool
+	bytes  int64
+}
+
+func signatureSize(fn *registry.Function) int {
+	if fn == nil || fn.Declared == nil {
+		return 0
+	}
+	return len(fn.Declared.Signature)
+}
+
+// replace records that the function of g changes from before to after, either of which may be nil.
+func (s *signatures) replace(g *group, before, after *registry.Function) {
+	from, to := signatureSize(before), signatureSize(after)
+	s.bytes += int64(to - from)
+	delete(s.bySize[from], g)
+	if len(s.bySize[from]) == 0 {
+		delete(s.bySize, from)
+	}
+	if to == 0 {
+		return
+	}
+	if s.bySize == nil {
+		s.bySize = make(map[int]map[*group]bool)
+	}
+	if s.bySize[to] == nil {
+		s.bySize[to] = make(map[*group]bool)
+	}
+	s.bySize[to][g] = true
+}
+
+// longest returns the groups with the longest signature.
+func (s *signatures) longest() map[*group]bool {
+	longest := 0
+	for size := range s.bySize {
+		longest = max(longest, size)
+	}
+	return s.bySize[longest]
 }
 
 // fitSignatures hides the longest signatures until the others fit into the capacity that the offers leave, so that
 // no signature prevents a registration. It returns the names of their functions. The caller holds p.mu.
 func (p *Pool) fitSignatures(tx *registry.Tx) (hidden []string) {
-	var signed []*registry.Function
-	size := func(fn *registry.Function) int64 { return int64(len(fn.Declared.Signature)) }
-	spare := p.capacity()
-	for fn, g := range p.groups {
-		if spare -= g.size; fn.Declared != nil && size(fn) > 0 {
-			signed, spare = append(signed, fn), spare-size(fn)
+	fit := func() bool { return p.signatures.bytes <= max(p.capacity()-p.offerBytes, 0) }
+	for !fit() {
+		for g := range p.signatures.longest() {
+			g.hidesSignature = true
+			p.publish(tx, g)
+			hidden = append(hidden, g.name)
+			if fit() {
+				break
+			}
 		}
-	}
-	if spare >= 0 {
-		return nil
-	}
-	slices.SortFunc(signed, func(a, b *registry.Function) int { return cmp.Compare(size(b), size(a)) })
-	for i := 0; i < len(signed) && spare < 0; i++ {
-		g := p.groups[signed[i]]
-		g.hidesSignature = true
-		p.publish(tx, g)
-		hidden, spare = append(hidden, g.name), spare+size(signed[i])
 	}
 	return hidden
 }

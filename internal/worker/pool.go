@@ -3,6 +3,8 @@ package worker
 import (
 	"cmp"
 	"errors"
+	"iter"
+	"maps"
 	"reflect"
 	"slices"
 	"sync"
@@ -33,16 +35,19 @@ type Pool struct {
 	// the registry's lock.
 	removing sync.RWMutex
 
-	mu      sync.Mutex                    // acquired after the registry's lock
-	groups  map[*registry.Function]*group // by the function that represents the group in the registry
-	workers map[int]*Worker               // by number
+	mu         sync.Mutex        // acquired after the registry's lock
+	groups     map[string]*group // by offerID; those with members
+	offerBytes int64             // the sum of their sizes
+	signatures signatures
+	workers    map[int]*Worker // by number
+	vacancies  []int           // the numbers of disconnected workers, highest first
 }
 
 // NewPool returns an empty pool. Retries on another worker are paid from the node's retry budget.
 func NewPool(node *nodestate.State, r *registry.Registry, retries *route.RetryBudget) *Pool {
 	return &Pool{
 		node: node, registry: r, retries: retries,
-		groups: make(map[*registry.Function]*group), workers: make(map[int]*Worker),
+		groups: make(map[string]*group), workers: make(map[int]*Worker),
 	}
 }
 
@@ -68,13 +73,17 @@ func (p *Pool) Register(w *Worker, hello *wire.WorkerNotice) *rpcerr.Error {
 		}
 		p.assignNumber(w)
 		for _, o := range list {
-			g := p.groups[tx.Get(o.Function, o.Locs)]
+			id := offerID(o.Function, o.Locs)
+			g := p.groups[id]
 			if g == nil {
 				g = &group{name: o.Function, locs: o.Locs, removing: &p.removing, retries: p.retries, counters: &p.node.Counters}
+				p.groups[id] = g
 			}
 			g.add(w, o)
-			g.size = max(g.size, offerSize(o))
-			w.groups[g] = o.schemaBytes
+			growth := max(offerSize(o)-g.size, 0)
+			g.size += growth
+			p.offerBytes += growth
+			w.join(g, o.schemaBytes)
 			p.publish(tx, g)
 		}
 	})
@@ -84,11 +93,27 @@ func (p *Pool) Register(w *Worker, hello *wire.WorkerNotice) *rpcerr.Error {
 // assignNumber gives a new worker the lowest free number. A replacement thus inherits the keys of its
 // predecessor and takes none from other workers. The caller holds p.mu.
 func (p *Pool) assignNumber(w *Worker) {
-	for n := 1; w.number == 0; n++ {
-		if p.workers[n] == nil {
-			w.number, p.workers[n] = n, w
-		}
+	if w.number != 0 {
+		return
 	}
+	w.number = len(p.workers) + 1
+	if last := len(p.vacancies) - 1; last >= 0 {
+		w.number = p.vacancies[last]
+		p.vacancies = p.vacancies[:last]
+	}
+	p.workers[w.number] = w
+}
+
+// releaseNumber makes the number of a disconnected worker available.
+func (p *Pool) releaseNumber(w *Worker) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.workers[w.number] != w {
+		return
+	}
+	delete(p.workers, w.number)
+	i, _ := slices.BinarySearchFunc(p.vacancies, w.number, func(a, b int) int { return cmp.Compare(b, a) })
+	p.vacancies = slices.Insert(p.vacancies, i, w.number)
 }
 
 // Goodbye removes the offers that a worker's GOODBYE names.
@@ -109,23 +134,9 @@ func (p *Pool) Unregister(w *Worker, offers []wire.WorkerOffer) (gone []wire.Off
 // remove implements Unregister. Only a worker that names its offers and is not exiting retires their shards:
 // every worker that shuts down cleanly removes all of them at once. The caller holds p.removing.
 func (p *Pool) remove(w *Worker, offers []wire.WorkerOffer, exiting bool) (gone []wire.OfferKey) {
-	sets := make(map[string][][]string) // by name
-	for _, o := range offers {
-		if len(o.Locs) > 0 {
-			o.Locs = slices.Concat(o.Locs, w.locs)
-		}
-		if set, err := registry.LocSet(o.Locs); err == nil { // invalid locs match nothing
-			sets[o.Function] = append(sets[o.Function], set)
-		}
-	}
 	p.update(func(tx *registry.Tx) {
-		for g := range w.groups {
-			if offers != nil && !slices.ContainsFunc(sets[g.name], func(set []string) bool {
-				return len(set) == 0 || slices.Equal(set, g.locs)
-			}) {
-				continue
-			}
-			delete(w.groups, g)
+		for g := range p.groupsOf(w, offers) {
+			w.leave(g)
 			g.remove(w)
 			p.publish(tx, g)
 			if tx.Get(g.name, g.locs) == nil {
@@ -137,6 +148,29 @@ func (p *Pool) remove(w *Worker, offers []wire.WorkerOffer, exiting bool) (gone 
 		}
 	})
 	return gone
+}
+
+// groupsOf returns the groups of w that offers match, as in [Pool.Unregister]. The caller holds p.mu.
+func (p *Pool) groupsOf(w *Worker, offers []wire.WorkerOffer) iter.Seq[*group] {
+	if offers == nil {
+		return maps.Keys(w.groups)
+	}
+	matches := make(map[*group]bool)
+	names := make(map[string]bool)
+	for _, o := range offers {
+		if len(o.Locs) == 0 {
+			names[o.Function] = true
+			continue
+		}
+		set, err := registry.LocSet(slices.Concat(o.Locs, w.locs))
+		if g := p.groups[offerID(o.Function, set)]; err == nil && w.groupsByName[o.Function][g] { // invalid locs match nothing
+			matches[g] = true
+		}
+	}
+	for name := range names {
+		maps.Copy(matches, w.groupsByName[name])
+	}
+	return maps.Keys(matches)
 }
 
 // Disconnect withdraws the functions of w, fails its calls, and returns how many there were.
@@ -153,11 +187,7 @@ func (p *Pool) Disconnect(w *Worker, cause error) int {
 	for _, c := range canceled {
 		c.end()
 	}
-	p.mu.Lock()
-	if p.workers[w.number] == w {
-		delete(p.workers, w.number)
-	}
-	p.mu.Unlock()
+	p.releaseNumber(w)
 	tooLarge := ""
 	if closed, ok := errors.AsType[*link.CloseError](cause); ok && closed.Remote && closed.Code == link.StatusTooBig {
 		tooLarge = largestCall(calls)
@@ -176,15 +206,13 @@ func (p *Pool) Disconnect(w *Worker, cause error) int {
 func (p *Pool) Count() int {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	offering := make(map[*Worker]struct{})
-	for _, g := range p.groups {
-		g.mu.Lock()
-		for _, m := range g.members {
-			offering[m.worker] = struct{}{}
+	n := 0
+	for _, w := range p.workers {
+		if len(w.groups) > 0 {
+			n++
 		}
-		g.mu.Unlock()
 	}
-	return len(offering)
+	return n
 }
 
 // update runs f with the registry and the pool locked.
@@ -207,20 +235,16 @@ func (p *Pool) capacity() int64 { return min(maxOfferBytes, p.node.Config.MaxMes
 
 // checkOffers checks offers for conflicts and against the limits. The caller holds p.mu.
 func (p *Pool) checkOffers(tx *registry.Tx, w *Worker, offers []workerOffer) *rpcerr.Error {
-	perWorker, newOffers, newLocs, size := len(w.groups), 0, 0, int64(0)
-	for _, g := range p.groups {
-		size += g.size
-	}
+	perWorker, newOffers, newLocs, size := len(w.groups), 0, 0, p.offerBytes
 	for _, o := range offers {
-		existing := tx.Get(o.Function, o.Locs)
-		if existing == nil {
+		if tx.Get(o.Function, o.Locs) == nil {
 			newOffers++
 			newLocs += len(o.Locs)
 			perWorker++
 			size += offerSize(o)
 			continue
 		}
-		g := p.groups[existing]
+		g := p.groups[offerID(o.Function, o.Locs)]
 		if g == nil {
 			return rpcerr.New(rpcerr.InvalidRequest, rpcerr.ExecutedNo,
 				"function %q %s is already registered by the node itself; use different locs", o.Function, registry.DescribeLocs(o.Locs))
@@ -252,12 +276,14 @@ func (p *Pool) publish(tx *registry.Tx, g *group) {
 	if before != nil && !empty && before.Doc == o.Doc && before.Idempotent == o.Idempotent && reflect.DeepEqual(before.Declared, o.Declared) {
 		return
 	}
-	delete(p.groups, before)
 	var fn *registry.Function
-	if !empty {
+	if empty {
+		delete(p.groups, offerID(g.name, g.locs))
+		p.offerBytes -= g.size
+	} else {
 		fn = g.function(o)
-		p.groups[fn] = g
 	}
+	p.signatures.replace(g, before, fn)
 	tx.Set(g.name, g.locs, fn)
 }
 
