@@ -203,10 +203,11 @@ func (l *typedLine) ask(ctx context.Context, command ...string) []suggestion {
 		return nil
 	}
 	var list []suggestion
+	known := make(map[string]bool)
 	for _, n := range named {
-		known := slices.ContainsFunc(list, func(s suggestion) bool { return s.word == n.Name })
-		if !known && quoted(n.Name) == n.Name && !strings.HasPrefix(n.Name, "-") && (&member{State: n.State}).offers() {
+		if !known[n.Name] && quoted(n.Name) == n.Name && !strings.HasPrefix(n.Name, "-") && (&member{State: n.State}).offers() {
 			list = append(list, suggestion{n.Name, printable(n.Signature)})
+			known[n.Name] = true
 		}
 	}
 	return list

@@ -83,17 +83,16 @@ func writeDescriptions(w io.Writer, list []description, offered []offering) erro
 }
 
 // nodesOf returns the nodes that have an offer, as far as the answering node
-// knows.
+// knows. offered is sorted, as by [offerings].
 func nodesOf(o offer, offered []offering) string {
 	if strings.HasPrefix(o.Name, "mpreg.") || slices.Contains(builtins, o.Name) {
 		return "every node" // no node lists these functions
 	}
-	for _, candidate := range offered {
-		if candidate.compare(o) == 0 {
-			return strings.Join(candidate.nodes, ",")
-		}
+	i, found := slices.BinarySearchFunc(offered, o, offering.compare)
+	if !found {
+		return ""
 	}
-	return ""
+	return strings.Join(offered[i].nodes, ",")
 }
 
 // write writes how the offer is called, its doc, and everything else that is
