@@ -68,7 +68,21 @@ export class ProblemList {
 export function concerns({ fun, shards, nodes }, scope) {
   return (scope.fun === undefined || fun === scope.fun)
     && (scope.node === undefined || nodes.includes(scope.node))
-    && (scope.locs === undefined || shards.length === 0 || shards.some(({ key }) => key === fragment({ fun, locs: scope.locs })));
+    && (scope.locs === undefined || shards.length === 0 || hasShard(shards, fragment({ fun, locs: scope.locs })));
+}
+
+/** @type {WeakMap<Problem["shards"], Set<string>>} */
+const shardKeys = new WeakMap();
+
+/**
+ * Reports whether a problem's shards include one. Each row of a table asks, and a problem may have thousands.
+ * @param {Problem["shards"]} shards
+ * @param {string} key
+ */
+export function hasShard(shards, key) {
+  const keys = shardKeys.get(shards) ?? new Set(shards.map((shard) => shard.key));
+  shardKeys.set(shards, keys);
+  return keys.has(key);
 }
 
 /**

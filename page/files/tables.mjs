@@ -6,7 +6,7 @@ import { describeLoss } from "./diagnose.mjs";
 import { bytes, count, el, time } from "./dom.mjs";
 import { abbreviate, clock, compareNames, percent, rate, whole } from "./format.mjs";
 import { codes } from "./mpreg.mjs";
-import { concerns } from "./problems.mjs";
+import { concerns, hasShard } from "./problems.mjs";
 import { callFragment, fragment } from "./scope.mjs";
 import { reachable } from "./watch.mjs";
 
@@ -162,7 +162,7 @@ function problemsFirst(rows) {
  * @param {Group} shard
  */
 function shardRow(context, shard) {
-  return groupRow(context, shard, context.problems.filter((p) => p.fun === shard.scope.fun && p.shards.some(({ key }) => key === shard.key)), "");
+  return groupRow(context, shard, context.problems.filter((p) => p.fun === shard.scope.fun && hasShard(p.shards, shard.key)), "");
 }
 
 /**
