@@ -3414,15 +3414,18 @@ class Registry {
   async #goodbye(session, worker, retire) {
     const others = [...session.announced];
     // What another worker provides too stays registered, or the node would fail the calls that it has queued.
-    const kept = new Set(others.flatMap(({ registrations }) => registrations.map(identity)));
-    const gone = worker.registrations.filter((registration) => !kept.has(identity(registration)));
-    // An entry without locs also matches the registrations of other workers, so these are repeated afterwards.
-    const names = new Set(worker.registrations.map(({ name }) => name));
+    const own = new Set(worker.registrations.map(({ identity }) => identity));
+    const replicas = others.flatMap(({ registrations }) => registrations.filter(({ identity }) => own.has(identity)));
+    const kept = new Set(replicas.map(({ identity }) => identity));
+    const gone = worker.registrations.filter(({ identity }) => !kept.has(identity));
+    // An entry without locs also matches the registrations of other workers. These are repeated afterwards, as are
+    // the replicas, whose options may differ.
+    const names = new Set(gone.filter(({ locs }) => locs.length === 0).map(({ name }) => name));
     // A GOODBYE that names functions retires their shards, unless it says that they are exiting.
     const offers = others.length > 0 || retire ? gone.map(({ name, locs }) => ({ fun: name, locs })) : undefined;
     const exiting = offers && !retire ? true : undefined;
     const confirmed = offers?.length === 0 ? undefined : notice(session.link, "GOODBYE", { offers, exiting });
-    const affected = others.filter((other) => other.registrations.some(({ name }) => names.has(name)));
+    const affected = others.filter((other) => other.registrations.some(({ name, identity }) => names.has(name) || kept.has(identity)));
     await Promise.all([confirmed, ...affected.map((other) => this.#hello(session, other))]);
   }
 
@@ -3435,10 +3438,6 @@ class Registry {
     else
       new Invocation(session, registration, call);
   }
-}
-
-function identity({ name, locs }) {
-  return JSON.stringify([name, ...[...locs].sort()]);
 }
 
 function notice(link, what, fields) {
@@ -3932,7 +3931,8 @@ class Worker {
     const limit = offer.maxConcurrent === Infinity ? 0 : (offer.maxConcurrent ?? (threads ? defaultThreads() : 0));
     const wire = { fun: name, locs, idempotent, max_concurrent: limit, doc, schema, signature, accept: codec === "cbor" ? codec : undefined };
     encodeMessage(wire); // throws here, and not in a later HELLO, if the schema cannot be sent
-    return { worker: this, name, locs, run, slots: new Slots(limit), threads, wire };
+    const identity = JSON.stringify([name, ...[...locs].sort()]);
+    return { worker: this, name, locs, identity, run, slots: new Slots(limit), threads, wire };
   }
 }
 

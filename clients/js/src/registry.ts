@@ -225,15 +225,18 @@ export class Registry implements WorkerListener {
   async #goodbye(session: Session, worker: Worker, retire: boolean): Promise<void> {
     const others = [...session.announced];
     // What another worker provides too stays registered, or the node would fail the calls that it has queued.
-    const kept = new Set(others.flatMap(({ registrations }) => registrations.map(identity)));
-    const gone = worker.registrations.filter((registration) => !kept.has(identity(registration)));
-    // An entry without locs also matches the registrations of other workers, so these are repeated afterwards.
-    const names = new Set(worker.registrations.map(({ name }) => name));
+    const own = new Set(worker.registrations.map(({ identity }) => identity));
+    const replicas = others.flatMap(({ registrations }) => registrations.filter(({ identity }) => own.has(identity)));
+    const kept = new Set(replicas.map(({ identity }) => identity));
+    const gone = worker.registrations.filter(({ identity }) => !kept.has(identity));
+    // An entry without locs also matches the registrations of other workers. These are repeated afterwards, as are
+    // the replicas, whose options may differ.
+    const names = new Set(gone.filter(({ locs }) => locs.length === 0).map(({ name }) => name));
     // A GOODBYE that names functions retires their shards, unless it says that they are exiting.
     const offers = others.length > 0 || retire ? gone.map(({ name, locs }) => ({ fun: name, locs })) : undefined;
     const exiting = offers && !retire ? true : undefined;
     const confirmed = offers?.length === 0 ? undefined : notice(session.link, "GOODBYE", { offers, exiting });
-    const affected = others.filter((other) => other.registrations.some(({ name }) => names.has(name)));
+    const affected = others.filter((other) => other.registrations.some(({ name, identity }) => names.has(name) || kept.has(identity)));
     await Promise.all([confirmed, ...affected.map((other) => this.#hello(session, other))]);
   }
 
@@ -243,10 +246,6 @@ export class Registry implements WorkerListener {
     else if (!registration) decline(session.link, call.u, codes.unavailable, `the worker no longer provides "${call.command}"`);
     else new Invocation(session, registration, call);
   }
-}
-
-function identity({ name, locs }: Registration): string {
-  return JSON.stringify([name, ...[...locs].sort()]);
 }
 
 function notice(link: Link, what: string, fields: Fields): Promise<Incoming> {

@@ -54,6 +54,8 @@ export interface Registration {
   worker: Worker;
   name: string;
   locs: string[];
+  /** Equal for registrations that a node does not tell apart. */
+  identity: string;
   run: WorkerFunction;
   slots: Slots;
   threads?: ThreadPool;
@@ -173,6 +175,7 @@ export class Worker {
     const limit = offer.maxConcurrent === Infinity ? 0 : (offer.maxConcurrent ?? (threads ? defaultThreads() : 0));
     const wire = { fun: name, locs, idempotent, max_concurrent: limit, doc, schema, signature, accept: codec === "cbor" ? codec : undefined };
     encodeMessage(wire); // throws here, and not in a later HELLO, if the schema cannot be sent
-    return { worker: this, name, locs, run, slots: new Slots(limit), threads, wire };
+    const identity = JSON.stringify([name, ...[...locs].sort()]);
+    return { worker: this, name, locs, identity, run, slots: new Slots(limit), threads, wire };
   }
 }

@@ -239,6 +239,18 @@ test("a worker names its functions to retire their shards", async (t) => {
   }
 });
 
+test("a worker that stops does not repeat the other shards of its function", async (t) => {
+  const { cluster, worker, peer } = await registered(t, { f: { locs: ["shard=0"], run() {} } });
+  const other = cluster.offer({ f: { locs: ["shard=1"], run: () => "other" } });
+  await peer.answer();
+  await other.ready;
+  const stop = worker.stop();
+  assert.equal((await peer.answer()).server.what, "GOODBYE");
+  peer.call("w1", "f", { offer_locs: ["shard=1"] });
+  assert.deepEqual(summary(await peer.next()), ["w1", "other"]);
+  await stop;
+});
+
 test("SIGTERM is left to a program that has its own handler", async (t) => {
   const node = await fakeNode(t);
   const child = script(t, `
