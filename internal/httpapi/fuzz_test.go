@@ -32,9 +32,8 @@ func newUpload(t *testing.T, body []byte, step uint16, limit int, gzipped bool) 
 	}
 	c := &httpCall{handler: h, w: httptest.NewRecorder(), r: r, quota: h.admission.NewQuota()}
 	t.Cleanup(func() {
-		h.node.Config.MaxInFlightBytes = 2
-		if err := h.admission.CheckMemory(c.quota); err != nil {
-			t.Errorf("memory is still charged: %v", err)
+		if spare := h.node.Config.MaxInFlightBytes / 4; !h.admission.TryAddSpare(c.quota, spare) {
+			t.Error("memory is still charged")
 		}
 	})
 	return c
