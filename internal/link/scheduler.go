@@ -20,7 +20,7 @@ const (
 //
 // While the socket keeps up, there is nothing to decide, and a message goes directly to the output. Otherwise it waits in
 // a transfer, where it can still be withdrawn. Every write has control messages, then the prompt transfers, which are
-// small and new, and then the bulk transfers, in rotation, with at least one turn for each of the three. So a small message
+// small and new, and then the bulk transfers, by caller, with at least one turn for each of the three. So a small message
 // waits for the writes that are in progress, however many transfers there are, and no transfer starves. This is how fq_codel
 // treats sparse flows (RFC 8290).
 type scheduler struct {
@@ -30,8 +30,8 @@ type scheduler struct {
 
 	control     transferList
 	prompt      transferList
-	bulk        transferList
-	needLane    transferList // their large frames wait for a lane
+	bulk        rotation
+	needLane    rotation // their large frames wait for a lane
 	lanes       lanes
 	fragmenting *transfer // has begun a large message, which nothing may interrupt on an unframed link
 
@@ -45,7 +45,7 @@ type scheduler struct {
 
 // backlogged reports whether any transfer waits for its turn.
 func (s *scheduler) backlogged() bool {
-	return s.control.first != nil || s.prompt.first != nil || s.bulk.first != nil || s.fragmenting != nil
+	return s.control.first != nil || s.prompt.first != nil || s.bulk.peek() != nil || s.fragmenting != nil
 }
 
 func (s *scheduler) empty() bool { return s.out.len() == 0 && !s.backlogged() }
@@ -88,6 +88,11 @@ func (s *scheduler) isShort(size int) bool {
 	return s.largeCount > 0 && size <= int(s.large)/s.largeCount/shortRatio
 }
 
+// isNewCaller reports whether a caller has no bulk transfer, while others have.
+func (s *scheduler) isNewCaller(caller uint32) bool {
+	return s.bulk.peek() != nil && !s.bulk.has(caller) && !s.needLane.has(caller)
+}
+
 // charge accounts for a small message.
 func (s *scheduler) charge(size int) {
 	s.copies += queueCost(size + overhead)
@@ -112,16 +117,20 @@ func (s *scheduler) take() output {
 		s.writeFragment()
 		return s.out.take()
 	}
-	s.serve(&s.control, promptBytes, chunkBytes-promptBytes)
-	s.serve(&s.prompt, promptBytes, chunkBytes-promptBytes)
-	s.serve(&s.bulk, chunkBytes, chunkBytes)
+	s.serve(s.control.pop, promptBytes, chunkBytes-promptBytes)
+	s.serve(s.prompt.pop, promptBytes, chunkBytes-promptBytes)
+	s.serve(s.bulk.pop, chunkBytes, chunkBytes)
 	return s.out.take()
 }
 
-// serve gives a list turns of about the given size: one, and more until the output has enough.
-func (s *scheduler) serve(list *transferList, turn, enough int) {
-	for list.first != nil && s.fragmenting == nil {
-		s.turn(list.first, turn)
+// serve gives the transfers from pop turns of about the given size: one, and more until the output has enough.
+func (s *scheduler) serve(pop func() *transfer, turn, enough int) {
+	for s.fragmenting == nil {
+		t := pop()
+		if t == nil {
+			return
+		}
+		s.turn(t, turn)
 		if s.out.len() >= enough {
 			return
 		}
@@ -140,7 +149,6 @@ func (s *scheduler) release(out *output) {
 
 // turn moves about limit bytes of a transfer to the output, or one message or piece if that is more.
 func (s *scheduler) turn(t *transfer, limit int) {
-	t.unlist()
 	switch {
 	case t.copies != nil:
 		s.writeCopies(t, limit)
@@ -195,9 +203,8 @@ func (s *scheduler) endLarge(t *transfer) {
 	s.lanes.close(t.large)
 	t.large = nil
 	t.wakeSender()
-	for next := s.needLane.first; next != nil && s.lanes.open(next.large); next = s.needLane.first {
-		next.unlist()
-		s.bulk.push(next)
+	for next := s.needLane.peek(); next != nil && s.lanes.open(next.large); next = s.needLane.peek() {
+		s.bulk.push(s.needLane.pop())
 	}
 }
 
@@ -208,7 +215,7 @@ func (s *scheduler) requeue(t *transfer) {
 		s.forget(t)
 	case t.copies != nil, !s.framed, t.large.lane != 0:
 		s.bulk.push(t)
-	case (s.needLane.first == nil || t.large.short) && s.lanes.open(t.large):
+	case (s.needLane.peek() == nil || t.large.short) && s.lanes.open(t.large):
 		s.bulk.push(t)
 	default:
 		s.needLane.push(t)
@@ -270,9 +277,9 @@ func (s *scheduler) withdrawLarge(t *transfer) {
 
 // drop drops all messages that the flusher has not taken.
 func (s *scheduler) drop() {
-	for _, list := range []*transferList{&s.needLane, &s.control, &s.prompt, &s.bulk} {
-		for list.first != nil {
-			s.withdraw(list.first)
+	for _, pop := range []func() *transfer{s.needLane.pop, s.control.pop, s.prompt.pop, s.bulk.pop} {
+		for t := pop(); t != nil; t = pop() {
+			s.withdraw(t)
 		}
 	}
 	if t := s.fragmenting; t != nil {

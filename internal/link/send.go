@@ -34,6 +34,9 @@ type SendOptions struct {
 	// and keep their order except for large frames.
 	Control bool
 
+	// Caller is the same for all messages on behalf of one client. On a congested link, callers take turns.
+	Caller uint32
+
 	// Stream, if not nil, puts the message behind the earlier ones of that stream.
 	Stream *Stream
 
@@ -127,6 +130,9 @@ func (l *Link) transferFor(o *SendOptions) *transfer {
 	} else {
 		t = &transfer{deadline: o.Deadline, setTimeout: o.SetTimeout}
 	}
+	if t.list == nil {
+		t.caller = o.Caller
+	}
 	if o.Call != (Call{}) {
 		l.queue.track(t, o.Call)
 	}
@@ -140,15 +146,15 @@ func (l *Link) transferFor(o *SendOptions) *transfer {
 	return t
 }
 
-// hasSpace reports whether a sender may queue a message; mu is held. Urgent and short ones have a reserve, or bulk
-// transfers would keep them out.
+// hasSpace reports whether a sender may queue a message; mu is held. Urgent and short ones have a reserve, and so have those
+// of another caller, or bulk transfers would keep them out.
 func (l *Link) hasSpace(size int, o *SendOptions) bool {
 	limit := l.cfg.QueueBytes
 	switch {
 	case size > LargeMessage:
-		return l.queue.admits(size, limit) || l.queue.isShort(size)
+		return l.queue.admits(size, limit) || l.queue.isShort(size) || l.queue.isNewCaller(o.Caller)
 	case o.Control:
-	case size <= promptBytes && (o.Stream == nil || o.Stream.transfer.empty()):
+	case size <= promptBytes && (o.Stream == nil || o.Stream.transfer.empty()), l.queue.isNewCaller(o.Caller):
 		limit -= limit / 16
 	default:
 		limit -= limit / 8

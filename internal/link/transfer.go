@@ -1,6 +1,9 @@
 package link
 
-import "time"
+import (
+	"container/list"
+	"time"
+)
 
 // A transfer is what one call has waiting for the socket: a message, or the next messages of a stream. Its messages
 // are written in order. It is guarded by the link's mutex.
@@ -13,7 +16,8 @@ type transfer struct {
 	from   int        // offset of the first record that has not had its turn
 	large  *largeSend // follows the copies; may be nil
 
-	call       Call // under which it can be withdrawn; may be zero
+	caller     uint32 // see [SendOptions]
+	call       Call   // under which it can be withdrawn; may be zero
 	deadline   time.Time
 	setTimeout func(message []byte, left time.Duration)
 	expiry     *time.Timer // withdraws it; may be nil
@@ -88,6 +92,18 @@ func (t *transfer) wakeSender() {
 type transferList struct {
 	first, last *transfer
 	bytes       int // sum of their listed
+
+	rotation *rotation     // to which it belongs, or nil
+	place    *list.Element // there
+}
+
+// pop removes and returns the first transfer, or nil.
+func (l *transferList) pop() *transfer {
+	t := l.first
+	if t != nil {
+		t.unlist()
+	}
+	return t
 }
 
 func (l *transferList) push(t *transfer) {
@@ -118,5 +134,8 @@ func (t *transfer) unlist() {
 		t.next.prev = t.prev
 	}
 	t.list.bytes -= t.listed
+	if t.list.first == nil && t.list.rotation != nil {
+		t.list.rotation.forget(t.caller)
+	}
 	t.list, t.prev, t.next = nil, nil, nil
 }

@@ -26,6 +26,7 @@ type WaitObserver interface {
 type inputSender struct {
 	peer    *Peer
 	input   *wire.Input
+	caller  uint32          // see [link.SendOptions]
 	ctx     context.Context // canceled by stop
 	cancel  context.CancelFunc
 	credit  *flow.Credit
@@ -38,8 +39,8 @@ type inputSender struct {
 	stopped  bool
 }
 
-func newInputSender(ctx context.Context, p *Peer, input *wire.Input) *inputSender {
-	s := &inputSender{peer: p, input: input, credit: flow.NewByteCredit()}
+func newInputSender(ctx context.Context, p *Peer, input *wire.Input, caller uint32) *inputSender {
+	s := &inputSender{peer: p, input: input, caller: caller, credit: flow.NewByteCredit()}
 	s.ctx, s.cancel = context.WithCancel(ctx)
 	return s
 }
@@ -131,7 +132,7 @@ func (s *inputSender) sendItem(id uint64, item codec.Value) error {
 }
 
 func (s *inputSender) write(f *wire.Frame) error {
-	if s.peer.WriteWith(s.ctx, f, link.SendOptions{Stream: &s.stream}, nil) != nil {
+	if s.peer.WriteWith(s.ctx, f, link.SendOptions{Caller: s.caller, Stream: &s.stream}, nil) != nil {
 		return errNotSent
 	}
 	return nil

@@ -22,6 +22,7 @@ func (r *pendingRequest) responseOptions(response *wire.Response, size int, read
 		o.Stream = &r.window.stream
 	}
 	if response.Error == nil && (size > minWithdrawnBytes || response.Streamed) {
+		o.Caller = r.decoded.CallerKey
 		o.Call = r.key.response()
 		o.Deadline = r.deadline
 		o.Expirer = r.session

@@ -65,6 +65,11 @@ func endlessBytes(size int) iter.Seq2[[]byte, error] {
 
 // onSlowPaths runs a test whose client reaches the functions over a slow connection: its own, or one between nodes.
 func onSlowPaths(t *testing.T, test func(t *testing.T, f *congestion, c *mpreg.Client)) {
+	connectOnSlowPaths(t, func(t *testing.T, f *congestion, connect func() *mpreg.Client) { test(t, f, connect()) })
+}
+
+// connectOnSlowPaths is like onSlowPaths for any number of clients.
+func connectOnSlowPaths(t *testing.T, test func(t *testing.T, f *congestion, connect func() *mpreg.Client)) {
 	for _, path := range []string{"direct", "relayed"} {
 		t.Run(path, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -83,7 +88,7 @@ func onSlowPaths(t *testing.T, test func(t *testing.T, f *congestion, c *mpreg.C
 					testkit.Acquainted(t, near, far)
 					url, dialer = "ws://near", mpreg.WithDialer(network.Dial)
 				}
-				test(t, f, testkit.Connect(t, url, dialer, mpreg.WithCodec(codec.CBOR{})))
+				test(t, f, func() *mpreg.Client { return testkit.Connect(t, url, dialer, mpreg.WithCodec(codec.CBOR{})) })
 			})
 		})
 	}
@@ -125,6 +130,31 @@ func TestSmallCallOvertakesTransfers(t *testing.T) {
 		stop()
 		transfers.Wait()
 	})
+}
+
+// TestCallersTakeTurns has one client queue 20 s of transfers in each direction, which is more than a write queue takes.
+func TestCallersTakeTurns(t *testing.T) {
+	for _, size := range []int{50_000, 100_000} { // with and without a lane
+		connectOnSlowPaths(t, func(t *testing.T, _ *congestion, connect func() *mpreg.Client) {
+			heavy, light := connect(), connect().With(mpreg.Timeout(3*time.Second))
+			ctx, stop := context.WithCancel(t.Context())
+			payload := make([]byte, size)
+			var transfers sync.WaitGroup
+			for range 20 * slowRate / size {
+				transfers.Go(func() { _, _ = heavy.Call(ctx, "get", size) })
+				transfers.Go(func() { _, _ = heavy.Call(ctx, "put", payload, time.Time{}) })
+			}
+			testkit.Pass(time.Second)
+			if _, err := light.Call(ctx, "get", size); err != nil {
+				t.Errorf("result of %d bytes: %v", size, err)
+			}
+			if _, err := light.Call(ctx, "put", payload, time.Time{}); err != nil {
+				t.Errorf("request of %d bytes: %v", size, err)
+			}
+			stop()
+			transfers.Wait()
+		})
+	}
 }
 
 // offerLoad makes calls at a fixed rate, and returns their errors.
