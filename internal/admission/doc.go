@@ -6,7 +6,8 @@
 //
 // On every transport, a request's memory is charged to an [Upload] while it arrives, to a [Ticket]
 // while it runs, and as unread until its response is written. A [Reservation] delays a call whose
-// expected result would exceed the memory limit.
+// expected result would exceed the memory limit. Each client has an account per function, whose forecast
+// says what to expect.
 //
 // All types are safe for concurrent use, except that an Upload and a Ticket belong to one goroutine, and a Queue
 // is guarded by its owner.

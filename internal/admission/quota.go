@@ -15,10 +15,24 @@ type Quota struct {
 	Key    CallerKey         // random, so that it is also distinct on other nodes
 
 	bytes      atomic.Int64 // of its requests' messages and results
-	results    int64        // reserved or unread; guarded by resultBudget.mu
+	unread     atomic.Int64 // of large results
 	maxResults int64
 	listing    *Semaphore
+
+	// Guarded by resultBudget.mu.
+	results  int64 // reserved or unread
+	accounts map[functionKey]*account
+
+	accountCounts [16]atomic.Int32 // see accountsLike
 }
+
+// accountsLike returns the number of accounts whose key resembles key. Zero rules one out without a lock.
+func (q *Quota) accountsLike(key functionKey) *atomic.Int32 {
+	return &q.accountCounts[key%functionKey(len(q.accountCounts))]
+}
+
+// Congested reports whether more results are unread than the calls of one client should cause.
+func (q *Quota) Congested() bool { return q.unread.Load() >= 2*q.maxResults }
 
 // NewQuota returns the quota of a new client.
 func (c *Controller) NewQuota() *Quota {

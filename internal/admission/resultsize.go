@@ -3,55 +3,80 @@ package admission
 import (
 	"hash/maphash"
 	"sync/atomic"
+	"time"
 )
 
-// resultSizes remembers which functions have been called, and the size of their latest result if it was
-// large. Its memory is fixed, so functions may be confused: one may evict another's size, or pass for
-// called. The zero value is empty. It is safe for concurrent use; a concurrent update may be lost.
-type resultSizes struct {
-	called [1024]atomic.Uint64 // a bit set, by the hash of the name
-	large  [512]struct {
-		function atomic.Uint64 // the hash of its name
-		bytes    atomic.Int64
-	}
+// Bounds of [Controller.LargeResult].
+const (
+	minLargeResult = 4 << 10
+	maxLargeResult = 64 << 10
+)
+
+// LargeResult returns the size from which a result counts against the memory limit. Smaller results
+// are limited by their number: a full link of them fits the client's budget.
+func (c *Controller) LargeResult() int64 {
+	cfg := &c.node.Config
+	size := cfg.MaxInFlightBytes / clientResultDivisor / int64(max(cfg.MaxInFlightPerLink, 1))
+	return min(max(size, minLargeResult), maxLargeResult)
 }
+
+// IsLargeResult reports whether size is at least LargeResult. It is cheap for small sizes.
+func (c *Controller) IsLargeResult(size int64) bool {
+	return size >= minLargeResult && size >= c.LargeResult()
+}
+
+// An estimate describes a function's large results. The size is 0 if its results are small.
+type estimate struct {
+	size    int64
+	elapsed time.Duration // until the result
+}
+
+func (e estimate) max(other estimate) estimate {
+	return estimate{max(e.size, other.size), max(e.elapsed, other.elapsed)}
+}
+
+// A functionKey is the hash of a function's name.
+type functionKey uint64
 
 var functionSeed = maphash.MakeSeed()
 
-// get returns the size of a function's latest result, or 0 if that was small or there was none.
-func (r *resultSizes) get(function string) (size int64, called bool) {
-	hash := maphash.String(functionSeed, function)
-	if slot := &r.large[hash%uint64(len(r.large))]; slot.function.Load() == hash {
-		return slot.bytes.Load(), true
-	}
-	word, bit := r.calledBit(hash)
-	return 0, word.Load()&bit != 0
+func keyOf(function string) functionKey { return functionKey(maphash.String(functionSeed, function)) }
+
+// resultSizes remembers which functions have been called by any client, and an estimate for those with large results.
+// Its memory is fixed, so functions may be confused: one may evict another's estimate, or pass for called.
+// The zero value is empty. get may be called concurrently with set.
+type resultSizes struct {
+	called [1024]atomic.Uint64 // a bit set
+	large  [512]struct{ function, size, elapsed atomic.Int64 }
 }
 
-// set records the size of a function's latest result, or 0 if it was small.
-func (r *resultSizes) set(function string, size int64) {
-	hash := maphash.String(functionSeed, function)
-	r.setCalled(hash)
-	switch slot := &r.large[hash%uint64(len(r.large))]; {
-	case size > 0:
-		slot.function.Store(hash)
-		slot.bytes.Store(size)
-	case slot.function.Load() == hash:
+func (r *resultSizes) get(key functionKey) (e estimate, called bool) {
+	if slot := &r.large[key%functionKey(len(r.large))]; slot.function.Load() == int64(key) {
+		return estimate{slot.size.Load(), time.Duration(slot.elapsed.Load())}, true
+	}
+	word, bit := r.calledBit(key)
+	return estimate{}, word.Load()&bit != 0
+}
+
+// isSmall reports whether a function has been called, and has no large results.
+func (r *resultSizes) isSmall(key functionKey) bool {
+	e, called := r.get(key)
+	return called && e.size == 0
+}
+
+func (r *resultSizes) set(key functionKey, e estimate) {
+	word, bit := r.calledBit(key)
+	word.Or(bit)
+	switch slot := &r.large[key%functionKey(len(r.large))]; {
+	case e.size > 0:
+		slot.size.Store(e.size)
+		slot.elapsed.Store(int64(e.elapsed))
+		slot.function.Store(int64(key))
+	case slot.function.Load() == int64(key):
 		slot.function.Store(0)
 	}
 }
 
-// markCalled records that a function was called, with or without a result.
-func (r *resultSizes) markCalled(function string) {
-	r.setCalled(maphash.String(functionSeed, function))
-}
-
-func (r *resultSizes) setCalled(hash uint64) {
-	if word, bit := r.calledBit(hash); word.Load()&bit == 0 {
-		word.Or(bit)
-	}
-}
-
-func (r *resultSizes) calledBit(hash uint64) (word *atomic.Uint64, bit uint64) {
-	return &r.called[hash>>6%uint64(len(r.called))], 1 << (hash % 64)
+func (r *resultSizes) calledBit(key functionKey) (word *atomic.Uint64, bit uint64) {
+	return &r.called[key>>6%functionKey(len(r.called))], 1 << (key % 64)
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 
 	"github.com/mpreg/mpreg/codec"
-	"github.com/mpreg/mpreg/internal/admission"
 	"github.com/mpreg/mpreg/internal/engine/balancer"
 	"github.com/mpreg/mpreg/internal/engine/job"
 	"github.com/mpreg/mpreg/internal/engine/report"
@@ -80,14 +79,13 @@ type Task struct {
 	backoffs  int      // how often it has waited for other requests to free capacity
 
 	// The current dispatch.
-	call        *call
-	siblings    int64                  // how many had finished when it began
-	reservation *admission.Reservation // for the result of a graph's command
-	waiter      *balancer.Waiter       // nil until the command waits for a route
-	history     history
-	attempt     attempt
-	flight      flight // while suspended, and until the response is handled
-	chain       chain
+	call     *call
+	siblings int64            // how many had finished when it began
+	waiter   *balancer.Waiter // nil until the command waits for a route
+	history  history
+	attempt  attempt
+	flight   flight // while suspended, and until the response is handled
+	chain    chain
 
 	firstCall call // memory for the first dispatch
 }
@@ -103,7 +101,7 @@ func (t *Task) Init(ctx context.Context, r *Request, spec *Spec) {
 		h := r.handovers.take(spec.Index)
 		t.inherited = h.attempt
 		t.previous = h.lost
-	case !r.job.Budget.TryHold():
+	case !r.job.Budget.TryReserve(spec.Command):
 		// A single command waits before it starts, so that it is known not to have run if the caller gives up.
 		t.step = t.waitFor(noQuota)
 	}

@@ -2,46 +2,56 @@ package invoke
 
 import (
 	"context"
+	"time"
 
 	"github.com/mpreg/mpreg/codec"
 	"github.com/mpreg/mpreg/internal/admission"
+	"github.com/mpreg/mpreg/internal/rpcerr"
 )
 
 // runIntermediate runs a command whose result only other commands need, within the client's budget. It is reserved
 // only here, because on another node the result would stay there.
-func (c *Call) runIntermediate(ctx context.Context) (v codec.Value, err error) {
-	budget, function := &c.job.Budget, c.cmd.Function
-	reservation, ok := budget.TryReserve(function)
-	if !ok {
-		c.scope.HandOff()
-		reservation, err = budget.Reserve(ctx, function)
-		if err != nil {
+func (c *Call) runIntermediate(ctx context.Context) (codec.Value, error) {
+	budget := &c.job.Budget
+	if !budget.TryReserve(c.cmd) {
+		if err := (*resultGate)(c).Wait(ctx); err != nil {
 			return codec.Value{}, err
 		}
 	}
-	defer func() { reservation.Finish(int64(len(v.Bytes()))) }()
-	v, err = c.runOffer(ctx)
+	defer budget.Release(c.cmd)
+	v, err := c.runOffer(ctx)
 	if err == nil {
-		budget.Record(function, v)
+		budget.Record(c.cmd, v, time.Duration(c.job.Node.Clock()-c.run.Start))
 	}
 	return v, err
 }
 
-// acquireSlot acquires the function's semaphore. During the wait, a single command's reservation may
-// expire, or its function may turn out to need one. If the client must first read other results, the
-// slot is released meanwhile, so that other clients do not wait for this one.
+// acquireSlot acquires the function's semaphore at a moment when the client has budget for the result. If the client
+// must first read other results, the slot is released meanwhile, so that other clients do not wait for this one.
 func (c *Call) acquireSlot(ctx context.Context, sem *admission.Semaphore) error {
+	gate := (*resultGate)(c)
 	for {
 		if err := sem.Acquire(ctx, c.job.CallerKey(), &c.job.Node.Counters); err != nil {
 			return err
 		}
-		if c.job.Budget.TryHold() {
+		if gate.TryStart() {
 			return nil
 		}
 		sem.Release()
-		c.scope.HandOff()
-		if err := c.job.Budget.Hold(ctx); err != nil {
+		if err := gate.Wait(ctx); err != nil {
 			return err
 		}
 	}
+}
+
+// resultGate adapts a call to [registry.ResultGate].
+type resultGate Call
+
+// TryStart implements registry.ResultGate.
+func (c *resultGate) TryStart() bool { return c.job.Budget.TryStart(c.cmd) }
+
+// Wait implements registry.ResultGate.
+func (c *resultGate) Wait(ctx context.Context) *rpcerr.Error {
+	c.scope.HandOff()
+	return c.job.Budget.Reserve(ctx, c.cmd)
 }

@@ -1,8 +1,11 @@
 package job
 
 import (
+	"cmp"
 	"context"
+	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/mpreg/mpreg/codec"
 	"github.com/mpreg/mpreg/internal/admission"
@@ -12,89 +15,126 @@ import (
 
 // A Budget charges a request's results to its client, so that one that reads slowly cannot fill the node's memory.
 //
-// A single command holds its reservation until the response; see TryHold. A command of a graph has one only while it
-// runs, and the graph accounts for the result afterwards: if it stayed reserved, the graph would wait for its own end.
+// A single command holds its reservation until the response. A command of a graph has one only while it runs, and the
+// graph accounts for the result afterwards: if it stayed reserved, the graph would wait for its own end.
 type Budget struct {
-	job  *Job
-	held atomic.Pointer[admission.Reservation] // of a single command
+	job   *Job
+	relay *admission.Quota // of the node that forwarded the request; may be nil
+
+	used atomic.Bool // held is not nil; it saves the lock for the many requests with small results
+	mu   sync.Mutex
+	held map[*wire.Command]*admission.Reservation
 
 	// Set by ChargeResponse.
 	response int64 // bytes charged to the client's quota
 	unread   bool  // they also count as unread results
 }
 
-// charged reports whether the results count against a client's budget. Nested requests are exempt, because they
-// belong to work already admitted.
-func (b *Budget) charged() bool { return b.job.Origin.Quota != nil && !b.job.Origin.nested }
+// SetRelay sets the quota of the node that forwarded the request. Call it before any command starts.
+func (b *Budget) SetRelay(quota *admission.Quota) { b.relay = quota }
 
-// reserves reports whether calls need a reservation. A stream does not, because it has flow control.
-func (b *Budget) reserves() bool { return b.charged() && !b.job.Request.Stream }
-
-// TryReserve reserves budget for a result of function, and reports false if the client has none left. The
-// reservation may be nil.
-func (b *Budget) TryReserve(function string) (*admission.Reservation, bool) {
-	if !b.reserves() {
-		return nil, true
+// quota returns the quota against which the results count, or nil. Nested requests are exempt, because they belong to
+// work already admitted.
+func (b *Budget) quota() *admission.Quota {
+	if b.job.Origin.nested {
+		return nil
 	}
-	return b.job.Admission.TryReserveResult(b.job.Origin.Quota, function)
+	return cmp.Or(b.job.Origin.Quota, b.relay)
 }
 
-// Reserve is like TryReserve, but waits. It fails only if ctx is done.
-func (b *Budget) Reserve(ctx context.Context, function string) (*admission.Reservation, error) {
-	if !b.reserves() {
-		return nil, nil
-	}
-	r := b.job.Admission.ReserveResult(b.job.Origin.Quota, function)
-	if r == nil {
-		return nil, nil
-	}
-	b.job.Waits.Wait(ctx, Until{Event: r.Granted()})
-	if ctx.Err() != nil {
-		r.Release()
-		return nil, rpcerr.FromContext(ctx, rpcerr.ExecutedNo)
-	}
-	return r, nil
+// reserves reports whether calls need a reservation. A stream does not, because it has flow control. A relay has reserved
+// for each of its clients, who must not delay each other here unless their shared connection is too slow.
+func (b *Budget) reserves() bool {
+	return b.quota() != nil && !b.job.Request.Stream && (b.relay == nil || b.relay.Congested())
 }
 
-// TryHold makes sure that a single command has budget for its result, and reports false if the client has none left.
-// A reservation expires, so a command that has waited asks again. For a graph TryHold does nothing.
-func (b *Budget) TryHold() bool {
-	if !b.reserves() || !b.job.IsSingle() || !b.held.Load().Empty() {
+// TryReserve reserves budget for the result of cmd, and reports false if the client has none left. It gives up any
+// earlier reservation of cmd.
+func (b *Budget) TryReserve(cmd *wire.Command) bool {
+	b.Release(cmd)
+	if !b.reserves() {
 		return true
 	}
-	r, ok := b.TryReserve(b.job.Request.Commands[0].Function)
-	if ok {
-		b.swap(r).Release()
-	}
+	r, ok := b.job.Admission.TryReserveResult(b.quota(), cmd.Function)
+	b.hold(cmd, r)
 	return ok
 }
 
-// Hold waits for the budget that TryHold could not get. It fails only if ctx is done.
-func (b *Budget) Hold(ctx context.Context) error {
-	r, err := b.Reserve(ctx, b.job.Request.Commands[0].Function)
-	if err != nil {
-		return err
+// Reserve waits for the budget that TryReserve or TryStart could not get. It fails only if ctx is done.
+func (b *Budget) Reserve(ctx context.Context, cmd *wire.Command) *rpcerr.Error {
+	b.Release(cmd)
+	r, ready := b.job.Admission.ReserveResult(b.quota(), cmd.Function)
+	if !ready {
+		b.job.Waits.Wait(ctx, Until{Event: r.Granted()})
 	}
-	b.swap(r).Release()
+	if ctx.Err() != nil {
+		r.Release()
+		return rpcerr.FromContext(ctx, rpcerr.ExecutedNo)
+	}
+	b.hold(cmd, r)
 	return nil
 }
 
-// swap replaces the held reservation. It saves the atomic write for the many calls that have none.
-func (b *Budget) swap(r *admission.Reservation) *admission.Reservation {
-	if r == nil && b.held.Load() == nil {
+// TryStart is like TryReserve for a command that may have waited for a concurrency limit since it reserved.
+func (b *Budget) TryStart(cmd *wire.Command) bool {
+	if b.reservation(cmd).TryStart() {
+		return true
+	}
+	if !b.TryReserve(cmd) {
+		return false
+	}
+	r := b.reservation(cmd)
+	return r == nil || r.TryStart()
+}
+
+// Release releases the reservation of cmd, if it has one.
+func (b *Budget) Release(cmd *wire.Command) {
+	if !b.used.Load() {
+		return
+	}
+	b.mu.Lock()
+	r := b.held[cmd]
+	delete(b.held, cmd)
+	b.mu.Unlock()
+	r.Release()
+}
+
+// hold stores the reservation of cmd, which may be nil.
+func (b *Budget) hold(cmd *wire.Command, r *admission.Reservation) {
+	if r == nil {
+		return
+	}
+	b.mu.Lock()
+	if b.held == nil {
+		b.held = make(map[*wire.Command]*admission.Reservation)
+		b.used.Store(true)
+	}
+	other := b.held[cmd] // of a hedged attempt
+	b.held[cmd] = r
+	b.mu.Unlock()
+	other.Release()
+}
+
+// reservation returns the reservation of cmd, or nil.
+func (b *Budget) reservation(cmd *wire.Command) *admission.Reservation {
+	if !b.used.Load() {
 		return nil
 	}
-	return b.held.Swap(r)
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.held[cmd]
 }
 
-// Record records the size of a function's result, if that is in this node's memory. Later reservations expect as much.
-func (b *Budget) Record(function string, v codec.Value) {
+// Record records the result of cmd, if that is in this node's memory. Later reservations expect a similar one.
+func (b *Budget) Record(cmd *wire.Command, v codec.Value, elapsed time.Duration) {
 	if !b.job.Request.Stream && wire.LeaseOf(v) == nil {
-		b.job.Admission.RecordResult(function, int64(len(v.Bytes())))
+		b.job.Admission.LearnResult(b.quota(), admission.Result{
+			Function: cmd.Function, Size: int64(len(v.Bytes())), Elapsed: elapsed, Reservation: b.reservation(cmd),
+		})
 	}
 }
 
-// ChargeResponse replaces the held reservation with a charge for a response, which lasts until ReleaseResponse. Its
+// ChargeResponse replaces the reservations with a charge for a response, which lasts until ReleaseResponse. Its
 // results have size bytes, of which a graph has already charged some. It returns the whole charge.
 func (b *Budget) ChargeResponse(size, charged int64) int64 {
 	j := b.job
@@ -102,12 +142,12 @@ func (b *Budget) ChargeResponse(size, charged int64) int64 {
 	if j.Admission.IsLargeResult(size) {
 		b.response = size + int64(j.Request.Size) // a large response keeps the request's message alive
 		j.Admission.AddBytes(j.Origin.Quota, b.response-charged)
-		b.unread = b.charged()
+		b.unread = b.quota() != nil
 	}
 	if b.unread {
-		j.Admission.AddUnread(j.Origin.Quota, b.response)
+		j.Admission.AddUnread(b.quota(), b.response)
 	}
-	b.swap(nil).Finish(size)
+	b.Close()
 	return b.response
 }
 
@@ -118,9 +158,19 @@ func (b *Budget) ReleaseResponse() {
 		j.Admission.AddBytes(j.Origin.Quota, -b.response)
 	}
 	if b.unread {
-		j.Admission.AddUnread(j.Origin.Quota, -b.response)
+		j.Admission.AddUnread(b.quota(), -b.response)
 	}
 }
 
-// Close releases what a canceled attempt has reserved since the response.
-func (b *Budget) Close() { b.swap(nil).Release() }
+// Close releases all reservations. A canceled attempt may make one even after the response.
+func (b *Budget) Close() {
+	if !b.used.Load() {
+		return
+	}
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	for _, r := range b.held {
+		r.Release()
+	}
+	clear(b.held)
+}

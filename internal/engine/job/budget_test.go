@@ -8,6 +8,7 @@ import (
 	"github.com/mpreg/mpreg/internal/engine/enginetest"
 	"github.com/mpreg/mpreg/internal/engine/job"
 	"github.com/mpreg/mpreg/internal/rpcerr"
+	"github.com/mpreg/mpreg/internal/wire"
 )
 
 // slowClient returns a call of f from a client that has not read an earlier result, which uses up its budget.
@@ -22,27 +23,29 @@ func slowClient(t *testing.T) (next, unread *job.Job) {
 	return enginetest.NewJobFrom(t, env, unread.Origin, enginetest.Request(enginetest.Command("a", "f"))), unread
 }
 
+func command(j *job.Job) *wire.Command { return &j.Request.Commands[0] }
+
 func TestCallWaitsUntilClientReads(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		next, unread := slowClient(t)
-		if next.Budget.TryHold() {
+		if next.Budget.TryReserve(command(next)) {
 			t.Fatal("the call has budget")
 		}
-		held := make(chan error, 1)
-		go func() { held <- next.Budget.Hold(t.Context()) }()
+		held := make(chan *rpcerr.Error, 1)
+		go func() { held <- next.Budget.Reserve(t.Context(), command(next)) }()
 		synctest.Wait()
 		if len(held) > 0 {
 			t.Fatal("the call did not wait")
 		}
 		unread.Budget.ReleaseResponse()
-		if err := <-held; err != nil || !next.Budget.TryHold() {
+		if err := <-held; err != nil || !next.Budget.TryStart(command(next)) {
 			t.Fatalf("the call has no budget: %v", err)
 		}
-		if _, ok := unread.Budget.TryReserve("f"); ok {
+		if unread.Budget.TryReserve(command(unread)) {
 			t.Error("the held reservation does not count")
 		}
 		next.Budget.Close()
-		if _, ok := unread.Budget.TryReserve("f"); !ok {
+		if !unread.Budget.TryReserve(command(unread)) {
 			t.Error("the reservation was not released")
 		}
 	})
@@ -53,12 +56,12 @@ func TestCanceledWaitReservesNothing(t *testing.T) {
 		next, unread := slowClient(t)
 		ctx, cancel := context.WithCancel(t.Context())
 		failed := make(chan error)
-		go func() { failed <- next.Budget.Hold(ctx) }()
+		go func() { failed <- next.Budget.Reserve(ctx, command(next)) }()
 		synctest.Wait()
 		cancel()
 		enginetest.WantError(t, <-failed, rpcerr.Canceled, rpcerr.ExecutedNo)
 		unread.Budget.ReleaseResponse()
-		if _, ok := unread.Budget.TryReserve("f"); !ok {
+		if !unread.Budget.TryReserve(command(unread)) {
 			t.Error("the canceled call has taken the budget")
 		}
 	})
@@ -71,10 +74,25 @@ func TestCallsThatNeedNoBudget(t *testing.T) {
 		var inherited job.Origin
 		inherited.Inherit(&unread.Origin)
 		nested := enginetest.NewJobFrom(t, unread.Env, inherited, unread.Request)
-		for name, j := range map[string]*job.Job{"stream": stream, "nested call": nested} {
-			if r, ok := j.Budget.TryReserve("f"); !ok || r != nil || !j.Budget.TryHold() {
-				t.Errorf("a %s has to wait", name)
+		relayed := enginetest.NewJobFrom(t, unread.Env, job.NodeOrigin("peer", "relay", unread.Request), unread.Request)
+		relayed.Budget.SetRelay(unread.Admission.NewQuota())
+		for name, j := range map[string]*job.Job{"stream": stream, "nested call": nested, "relayed call": relayed} {
+			for range 2 {
+				if cmd := new(*command(j)); !j.Budget.TryReserve(cmd) || !j.Budget.TryStart(cmd) {
+					t.Errorf("a %s has to wait", name)
+				}
 			}
+		}
+	})
+}
+
+func TestRelayedCallWaitsForCongestedRelay(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		_, unread := slowClient(t)
+		relayed := enginetest.NewJobFrom(t, unread.Env, job.NodeOrigin("peer", "relay", unread.Request), unread.Request)
+		relayed.Budget.SetRelay(unread.Origin.Quota)
+		if relayed.Budget.TryStart(command(relayed)) {
+			t.Error("the call may start")
 		}
 	})
 }
