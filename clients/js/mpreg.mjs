@@ -994,7 +994,9 @@ async function preloadWebSocket() {
 
 /** Removes the parts of a URL that may hold secrets. */
 function redact(url) {
-  return url.replace(/\/\/[^/]*@/, "//").replace(/[?#].*/, "");
+  // The second form is a password with an unescaped delimiter, which shows in a colon that no port follows.
+  const userInfo = /^([\w+]+:\/+)?(?:[^/?#]*|[^/?#:[]*:(?!\d*[/?#]).*)@/;
+  return url.replace(userInfo, "$1").replace(/[?#].*/, "");
 }
 
 function explain(error) {

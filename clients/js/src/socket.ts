@@ -70,7 +70,9 @@ export async function preloadWebSocket(): Promise<void> {
 
 /** Removes the parts of a URL that may hold secrets. */
 export function redact(url: string): string {
-  return url.replace(/\/\/[^/]*@/, "//").replace(/[?#].*/, "");
+  // The second form is a password with an unescaped delimiter, which shows in a colon that no port follows.
+  const userInfo = /^([\w+]+:\/+)?(?:[^/?#]*|[^/?#:[]*:(?!\d*[/?#]).*)@/;
+  return url.replace(userInfo, "$1").replace(/[?#].*/, "");
 }
 
 function explain(error: unknown): string {

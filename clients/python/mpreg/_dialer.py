@@ -20,6 +20,8 @@ from ._values import cbor_available
 
 REDIAL_DELAY = 0.5  # seconds until a URL that failed is dialed again, while another one has not responded
 _UNKNOWN_ISSUER = (18, 19, 20, 21)  # OpenSSL's verification errors
+# The second form is a password with an unescaped delimiter, which shows in a colon that no port follows.
+_USER_INFO = re.compile(r"^([\w+]+:/+)?(?:[^/?#]*|[^/?#:\[]*:(?!\d*[/?#]).*)@")
 
 
 class Dialer:
@@ -176,4 +178,4 @@ def _dial_error(url: str, failure: Exception) -> Error:
 
 def redact(url: str) -> str:
     """Returns a URL without the user information and the query, which may hold secrets."""
-    return re.sub(r"[^/]*@|[?].*", "", url)
+    return _USER_INFO.sub(r"\1", url).partition("?")[0]
