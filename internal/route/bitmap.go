@@ -85,13 +85,32 @@ func (c *cursor) read(page uint64) (bits, next uint64) {
 	return bits, c.words[c.at].page
 }
 
+// skipDisjoint advances both cursors while they are at the same page and share no slot, and returns the next page that
+// may have a shared one. Two common locs that never occur together, such as two regions, take this loop for every page.
+func (c *cursor) skipDisjoint(other *cursor) uint64 {
+	a, b := c.words[c.at:], other.words[other.at:]
+	n := 0
+	for n < len(a) && n < len(b) && a[n].page == b[n].page && a[n].bits&b[n].bits == 0 {
+		n++
+	}
+	c.at += n
+	other.at += n
+	if n == len(a) || n == len(b) {
+		return endOfPages
+	}
+	return max(a[n].page, b[n].page)
+}
+
 // intersect returns the slots of a page that are in all of the bitmaps, and the next page that may have any.
 func intersect(cursors []cursor, page uint64) (bits, next uint64) {
 	bits = math.MaxUint64
-	for i := 0; i < len(cursors) && bits != 0; i++ {
+	for i := range cursors {
 		found, following := cursors[i].read(page)
 		bits &= found
 		next = max(next, following)
+		if bits == 0 {
+			return 0, max(next, cursors[0].skipDisjoint(&cursors[i]))
+		}
 	}
 	return bits, next
 }
