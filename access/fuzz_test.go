@@ -106,7 +106,7 @@ func checkCaller(t *testing.T, p *policy, c *caller) {
 		t.Errorf("caller %q has no name of its own", c.Name)
 	}
 	for _, h := range c.tokens {
-		if p.holder(h) != c {
+		if p.byToken[h] != c {
 			t.Errorf("a token of %q identifies another caller", c.Name)
 		}
 	}
