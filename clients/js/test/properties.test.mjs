@@ -6,8 +6,8 @@ import { load, test } from "./support.mjs";
 
 // The bundle does not export its parsers, so this loads a copy that does.
 const source = `${readFileSync(new URL("../mpreg.mjs", import.meta.url), "utf8")}
-export { decodeMessage, encodeMessage, parseDotenv, parseJSON, splitURLs };`;
-const { decodeMessage, encodeMessage, parseDotenv, parseJSON, splitURLs } = await import(`data:text/javascript;base64,${Buffer.from(source).toString("base64")}`);
+export { decodeMessage, encodeMessage, parseDotenv, parseJSON, redact, splitURLs };`;
+const { decodeMessage, encodeMessage, parseDotenv, parseJSON, redact, splitURLs } = await import(`data:text/javascript;base64,${Buffer.from(source).toString("base64")}`);
 
 const seeds = Number(process.env.MPREG_TEST_SEEDS ?? 200);
 const words = ["a", "0", "~", "~1", "/", '"', "'", "\\", "$A", "#", " ", "\n", "=", "é", "😀", "__proto__", ":12345678901234567890"];
@@ -174,4 +174,12 @@ property("no .env text changes an earlier line", (random) => {
 property("a list of URLs splits into them", (random) => {
   const urls = random.list(3, (i) => `ws://h${i}${random.pick(["", ":1/p,q", "?k=a,b", "/?k=a,b,c@d"])}`);
   assert.deepEqual(splitURLs(urls.map((url) => url + random.pick([",", " , ", ",,"])).join("")), urls);
+});
+
+property("a redacted URL has no password and no query", (random) => {
+  const [scheme, address] = [random.pick(["ws://", "wss://"]), random.pick(["a", "a:1", "[::1]:1", "a/b", "a:1/b:c"])];
+  const secret = `s${random.text([..."s1:/?#@"])}`;
+  for (const url of [`${scheme}${address}?k=${secret}`, `${scheme}user:${secret.replaceAll("@", "")}@${address}`]) {
+    assert.equal(redact(url), scheme + address, url);
+  }
 });

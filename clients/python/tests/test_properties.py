@@ -13,7 +13,7 @@ from unittest import mock
 
 from websockets.frames import Frame, Opcode
 
-from mpreg import _arrays, _cbor, _dotenv, _frames, _settings, _values
+from mpreg import _arrays, _cbor, _dialer, _dotenv, _frames, _settings, _values
 
 SEEDS = int(os.environ.get("MPREG_TEST_SEEDS", "200"))
 WORDS = ["a", "0", "~", "~1", "/", '"', "'", "\\", "$A", "#", " ", "\n", "=", "é", "😀", "null", '"1":']
@@ -274,3 +274,10 @@ class SettingsTest(unittest.TestCase):
         urls = tuple(rng.choices(["ws://a", "wss://b:1/p", "ws://c?k=a,b", "ws://d/?k=a,b,c@d"], k=rng.randrange(1, 4)))
         listed = "".join(url + rng.choice([",", " , ", ",,"]) for url in urls)
         self.assertEqual(_settings.split_urls([listed]), urls)
+
+    @for_all
+    def test_a_redacted_url_has_no_password_and_no_query(self, rng):
+        scheme, address = rng.choice(["ws://", "wss://"]), rng.choice(["a", "a:1", "[::1]:1", "a/b", "a:1/b:c"])
+        secret = "s" + text(rng, ["s", "1", ":", "/", "?", "#", "@"])
+        for url in f"{scheme}{address}?k={secret}", f"{scheme}user:{secret.replace('@', '')}@{address}":
+            self.assertEqual(_dialer.redact(url), scheme + address, url)
