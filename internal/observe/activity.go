@@ -72,6 +72,15 @@ func (t *Target) key() string {
 	return t.Function + "\x00" + strings.Join(t.Locs, "\x00")
 }
 
+// keySize returns the length of the key without building it.
+func (t *Target) keySize() int {
+	size := len(t.Function)
+	for _, loc := range t.Locs {
+		size += 1 + len(loc)
+	}
+	return size
+}
+
 // valid reports whether the target has a name, and can be encoded and told apart by its key.
 func (t *Target) valid() bool {
 	invalid := func(name string) bool {

@@ -119,16 +119,17 @@ func (fs *Failures) function(f *Failure) (string, *failingFunction) {
 // countsOf returns the counters of the failure's target. Beyond a limit, it returns those of the registration, or
 // else those of the function with the given name.
 func (fs *Failures) countsOf(f *Failure, name string) *errorCounts {
+	if !f.Registered && (f.keySize() > maxUnknownBytes || !f.valid()) {
+		return fs.countsOfRest(name)
+	}
 	key := f.key()
 	t := cmp.Or(fs.known[key], fs.unknown[key])
 	switch {
-	case !f.Registered && !f.valid():
-		return fs.countsOfRest(name)
 	case f.Registered && name != "" && fs.known[key] == nil && (fs.size < maxTargets || t != nil):
 		delete(fs.unknown, key) // it has been registered since
 		t = fs.addKnown(key, cmp.Or(t, newFailingTarget(f.Target)))
 	case t != nil:
-	case !f.Registered && len(key) <= maxUnknownBytes && fs.admitsUnknown(f.Time):
+	case !f.Registered && fs.admitsUnknown(f.Time):
 		t = newFailingTarget(f.Target)
 		fs.unknown[key] = t
 	default:

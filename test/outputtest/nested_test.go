@@ -59,7 +59,7 @@ func deepError(wrap func(error) error) workload {
 
 func TestDeepErrorIsLinear(t *testing.T) {
 	for name, wrap := range wrappers {
-		t.Run(name, func(t *testing.T) { wantLinear(t, deepError(wrap), 100) })
+		t.Run(name, func(t *testing.T) { wantLinear(t, deepError(wrap), 80) })
 	}
 }
 

@@ -168,7 +168,7 @@ var queries = map[string]workload{
 
 func TestQueryIsLinear(t *testing.T) {
 	for name, w := range queries {
-		t.Run(name, func(t *testing.T) { wantLinear(t, w, 200) })
+		t.Run(name, func(t *testing.T) { wantLinear(t, w, 100) })
 	}
 }
 
