@@ -49,7 +49,7 @@ func (adapter) Decode(tree, dst any, mustMatch bool) *mismatch {
 			return wrong
 		}
 	}
-	if wrong := decodeMessage(m, tree); wrong != nil {
+	if wrong := new(decoder).message(m, tree); wrong != nil {
 		return wrong
 	}
 	if err := proto.CheckInitialized(m.Interface()); err != nil {
@@ -85,20 +85,26 @@ func checkSomeFieldMatches(d protoreflect.MessageDescriptor, tree any) *mismatch
 	return mismatchf("has no field %q: the fields are %s", first, logging.Truncate(strings.Join(names, ", ")))
 }
 
-func decodeMessage(m protoreflect.Message, tree any) *mismatch {
+// decoder fills a message from a tree.
+type decoder struct {
+	anys    int // the number of enclosing Any messages
+	handles handles
+}
+
+func (dec *decoder) message(m protoreflect.Message, tree any) *mismatch {
 	d := m.Descriptor()
 	object, isObject := tree.(map[string]any)
 	switch form := formOf(d); {
 	case form == formAny && object[typeKey] != nil:
-		return decodeAny(m, object)
+		return dec.any(m, object)
 	case form != formJSON && isObject: // also how a sender without this package writes well-known types
 		if form != formObject && len(object) > 0 && !slices.ContainsFunc(slices.Collect(maps.Keys(object)),
 			func(key string) bool { return findField(d, key) != nil }) {
 			return wrongType(tree, expectedMessage(d))
 		}
-		return decodeObject(m, object)
+		return dec.object(m, object)
 	case form == formWrapper:
-		return decodeField(m, d.Fields().Get(0), tree)
+		return dec.field(m, d.Fields().Get(0), tree)
 	case form == formText, form == formJSON:
 		data, err := codec.JSON{}.Append(nil, tree)
 		if err == nil && protojson.Unmarshal(data, m.Interface()) == nil {
@@ -126,7 +132,7 @@ func expectedMessage(d protoreflect.MessageDescriptor) string {
 	}[d.Name()]
 }
 
-func decodeObject(m protoreflect.Message, object map[string]any) *mismatch {
+func (dec *decoder) object(m protoreflect.Message, object map[string]any) *mismatch {
 	d := m.Descriptor()
 	for _, key := range slices.Sorted(maps.Keys(object)) { // for reproducible errors
 		f, tree := findField(d, key), object[key]
@@ -141,7 +147,7 @@ func decodeObject(m protoreflect.Message, object map[string]any) *mismatch {
 		case oneofOf(f) != nil && m.WhichOneof(oneofOf(f)) != nil:
 			wrong = mismatchf("conflicts with %s: both are members of the oneof %s", m.WhichOneof(oneofOf(f)).TextName(), oneofOf(f).Name())
 		default:
-			wrong = decodeField(m, f, tree)
+			wrong = dec.field(m, f, tree)
 		}
 		if wrong != nil {
 			return inStep(wrong, "."+logging.Truncate(key))
@@ -186,14 +192,14 @@ func isGeneratedField(d protoreflect.MessageDescriptor, key string) bool {
 	return key == "XXX_presence"
 }
 
-func decodeField(m protoreflect.Message, f protoreflect.FieldDescriptor, tree any) *mismatch {
+func (dec *decoder) field(m protoreflect.Message, f protoreflect.FieldDescriptor, tree any) *mismatch {
 	switch {
 	case f.IsList():
-		return decodeList(m.Mutable(f).List(), f, tree)
+		return dec.list(m.Mutable(f).List(), f, tree)
 	case f.IsMap():
-		return decodeMap(m.Mutable(f).Map(), f, tree)
+		return dec.mapping(m.Mutable(f).Map(), f, tree)
 	case f.Message() != nil:
-		return decodeMessage(m.Mutable(f).Message(), tree)
+		return dec.message(m.Mutable(f).Message(), tree)
 	}
 	v, wrong := decodeScalar(f, tree)
 	if wrong == nil {
@@ -202,13 +208,13 @@ func decodeField(m protoreflect.Message, f protoreflect.FieldDescriptor, tree an
 	return wrong
 }
 
-func decodeList(list protoreflect.List, f protoreflect.FieldDescriptor, tree any) *mismatch {
+func (dec *decoder) list(list protoreflect.List, f protoreflect.FieldDescriptor, tree any) *mismatch {
 	elements, ok := tree.([]any)
 	if !ok {
 		return wrongType(tree, "a list")
 	}
 	for i, element := range elements {
-		v, wrong := decodeElement(f, element, list.NewElement)
+		v, wrong := dec.element(f, element, list.NewElement)
 		if wrong != nil {
 			return inStep(wrong, "["+strconv.Itoa(i)+"]")
 		}
@@ -217,7 +223,7 @@ func decodeList(list protoreflect.List, f protoreflect.FieldDescriptor, tree any
 	return nil
 }
 
-func decodeMap(m protoreflect.Map, f protoreflect.FieldDescriptor, tree any) *mismatch {
+func (dec *decoder) mapping(m protoreflect.Map, f protoreflect.FieldDescriptor, tree any) *mismatch {
 	object, ok := tree.(map[string]any)
 	if mixed, isMixed := tree.(map[any]any); isMixed { // CBOR, from a Go map with other keys
 		object = make(map[string]any, len(mixed))
@@ -237,7 +243,7 @@ func decodeMap(m protoreflect.Map, f protoreflect.FieldDescriptor, tree any) *mi
 		if m.Has(key) {
 			return mismatchf("has the key %s twice", key)
 		}
-		v, wrong := decodeElement(f.MapValue(), element, m.NewValue)
+		v, wrong := dec.element(f.MapValue(), element, m.NewValue)
 		if wrong != nil {
 			return inStep(wrong, "."+logging.Truncate(text))
 		}
@@ -246,35 +252,53 @@ func decodeMap(m protoreflect.Map, f protoreflect.FieldDescriptor, tree any) *mi
 	return nil
 }
 
-// decodeElement decodes an element of a list or map. create returns an empty message for it.
-func decodeElement(f protoreflect.FieldDescriptor, tree any, create func() protoreflect.Value) (protoreflect.Value, *mismatch) {
+// element decodes an element of a list or map. create returns an empty message for it.
+func (dec *decoder) element(f protoreflect.FieldDescriptor, tree any, create func() protoreflect.Value) (protoreflect.Value, *mismatch) {
 	if f.Message() == nil {
 		return decodeScalar(f, tree)
 	}
 	v := create()
-	return v, decodeMessage(v.Message(), tree)
+	return v, dec.message(v.Message(), tree)
 }
 
-func decodeAny(m protoreflect.Message, object map[string]any) *mismatch {
+func (dec *decoder) any(m protoreflect.Message, object map[string]any) *mismatch {
 	url, _ := object[typeKey].(string)
 	t, err := protoregistry.GlobalTypes.FindMessageByURL(url)
 	if err != nil {
 		return inStep(wrongType(object[typeKey], "the URL of a message type that the receiver imports"), "."+typeKey)
 	}
-	inner := t.New()
-	if formOf(inner.Descriptor()) == formObject {
-		if wrong := decodeObject(inner, object); wrong != nil {
-			return wrong
-		}
-	} else if wrong := decodeMessage(inner, object["value"]); wrong != nil {
-		return inStep(wrong, ".value")
+	inner, known := t.New(), len(dec.handles)
+	if wrong := dec.content(inner, object); wrong != nil {
+		return wrong
 	}
 	data, err := proto.MarshalOptions{AllowPartial: true, Deterministic: true}.Marshal(inner.Interface())
 	if err != nil {
 		return mismatchf("is invalid: %v", err)
 	}
+	value := ropeOf(data)
+	if len(dec.handles) > known {
+		value = anyReplacer(dec.handles.resolve).message(inner.Descriptor(), data, maxWireDepth)
+	}
+	if dec.anys > 0 {
+		data = dec.handles.add(value)
+	} else {
+		data = value.flatten()
+	}
 	urlField, valueField := anyFields(m)
 	m.Set(urlField, protoreflect.ValueOfString(url))
 	m.Set(valueField, protoreflect.ValueOfBytes(data))
+	return nil
+}
+
+// content decodes the message within an Any.
+func (dec *decoder) content(m protoreflect.Message, object map[string]any) *mismatch {
+	dec.anys++
+	defer func() { dec.anys-- }()
+	if formOf(m.Descriptor()) == formObject {
+		return dec.object(m, object)
+	}
+	if wrong := dec.message(m, object["value"]); wrong != nil {
+		return inStep(wrong, ".value")
+	}
 	return nil
 }

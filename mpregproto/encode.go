@@ -24,8 +24,10 @@ func (adapter) Encode(message any, finite bool) (any, error) {
 // encoder converts a message to a tree. protojson cannot do that: it quotes 64-bit integers, so no Go
 // function could take such a field, and it writes null for an unset Value, which sets it.
 type encoder struct {
-	finite bool // NaN and the infinities become strings
-	depth  int
+	finite  bool // NaN and the infinities become strings
+	depth   int
+	anys    int // the number of enclosing Any messages
+	handles handles
 }
 
 func (e *encoder) message(m protoreflect.Message) (any, error) {
@@ -137,19 +139,31 @@ func enumTree(d protoreflect.EnumDescriptor, n protoreflect.EnumNumber) any {
 
 func (e *encoder) any(m protoreflect.Message) (any, error) {
 	urlField, valueField := anyFields(m)
-	url, value := m.Get(urlField).String(), m.Get(valueField).Bytes()
+	url := m.Get(urlField).String()
+	value := e.handles.resolve(m.Get(valueField).Bytes()).head
 	if url == "" && len(value) == 0 {
 		return map[string]any{}, nil
 	}
 	t, err := protoregistry.GlobalTypes.FindMessageByURL(url)
-	if err != nil {
-		return e.object(m) // the receiver may know the type
+	if err != nil { // the receiver may know the type
+		out, err := e.object(m)
+		if len(value) > 0 {
+			out[valueField.TextName()] = value
+		}
+		return out, err
 	}
 	inner := t.New()
+	if e.anys > 0 { // the usual Any has none within it
+		hide := anyReplacer(func(value []byte) rope { return ropeOf(e.handles.add(ropeOf(value))) })
+		hidden := hide.message(inner.Descriptor(), value, maxWireDepth)
+		value = hidden.flatten()
+	}
 	if err := (proto.UnmarshalOptions{AllowPartial: true}).Unmarshal(value, inner.Interface()); err != nil {
 		return nil, fmt.Errorf("invalid content of type %s: %w", url, err)
 	}
+	e.anys++
 	tree, err := e.message(inner)
+	e.anys--
 	out, isObject := tree.(map[string]any)
 	if !isObject || formOf(inner.Descriptor()) != formObject {
 		out = map[string]any{"value": tree}
