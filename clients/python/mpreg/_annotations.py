@@ -2,9 +2,12 @@
 
 from __future__ import annotations
 
+import contextlib
 import dataclasses
 import enum
+import functools
 import inspect
+import math
 import pathlib
 import sys
 import types
@@ -23,6 +26,8 @@ _COLLECTIONS: dict[Any, type] = {
 _STREAMS = (abc.Iterator, abc.Iterable, abc.Generator, abc.AsyncIterator, abc.AsyncIterable, abc.AsyncGenerator)
 _QUALIFIERS = ("Annotated", "Final", "Required", "NotRequired", "ReadOnly")
 
+_Translation = abc.Callable[["Translator"], Type]
+
 
 def _own_annotations(cls: type) -> dict[str, Any]:
     if sys.version_info >= (3, 14):
@@ -32,13 +37,32 @@ def _own_annotations(cls: type) -> dict[str, Any]:
     return inspect.get_annotations(cls)
 
 
+# The nested classes and the steps that each attempt to translate an annotation may take. Classes that share others
+# multiply at every level: ten that refer to each other would take ten million steps.
+_ATTEMPTS = ((32, 10_000), (3, 1_000), (2, 1_000))
+
+
+class _TooLarge(Exception):
+    """An attempt has run out of steps."""
+
+
+@dataclasses.dataclass
+class _Walk:
+    """The state of one attempt."""
+
+    max_depth: int = 1  # deeper classes and aliases are translated when a value first needs them
+    steps: float = math.inf
+    postponed: dict[tuple[Any, str], Type] = dataclasses.field(default_factory=dict)
+    # The classes and aliases that are being translated. Each list gets the finished type.
+    enclosing: dict[Any, list[Type]] = dataclasses.field(default_factory=dict)
+
+
 class Translator:
     """Translates the annotations that were written in one module."""
 
-    def __init__(self, namespace: dict[str, Any], enclosing: dict[Any, list[Type]] | None = None) -> None:
+    def __init__(self, namespace: dict[str, Any], walk: _Walk | None = None) -> None:
         self._namespace = namespace
-        # The classes and aliases that are being translated. Each list gets the finished type.
-        self._enclosing = {} if enclosing is None else enclosing
+        self._walk = walk or _Walk()
         self._evaluating: set[str] = set()
 
     def resolve(self, annotation: Any) -> Any:
@@ -59,6 +83,16 @@ class Translator:
         return self.translate(arguments[0]) if arguments and typing.get_origin(annotation) in _STREAMS else ANY
 
     def translate(self, annotation: Any) -> Type:
+        """Returns the type of an annotation. If its schema would be very large, it omits the deeper classes."""
+        for max_depth, steps in _ATTEMPTS:
+            with contextlib.suppress(_TooLarge):
+                return Translator(self._namespace, _Walk(max_depth, steps))._translate(annotation)
+        return Translator(self._namespace)._translate(annotation)
+
+    def _translate(self, annotation: Any) -> Type:
+        self._walk.steps -= 1
+        if self._walk.steps < 0:
+            raise _TooLarge
         text = getattr(annotation, "__forward_arg__", annotation)
         if not isinstance(text, str):
             return self._evaluated(annotation)
@@ -74,15 +108,15 @@ class Translator:
         if annotation is None:
             return _types.NONE
         if origin is typing.Annotated or (arguments and getattr(origin, "_name", "") in _QUALIFIERS):
-            return self.translate(arguments[0])
+            return self._translate(arguments[0])
         if origin is typing.Union or origin is types.UnionType:
-            return _types.union([self.translate(member) for member in arguments])
+            return _types.union([self._translate(member) for member in arguments])
         if origin is typing.Literal:
             return _types.choice("a literal", [(getattr(a, "value", a), a) for a in arguments])
         if isinstance(annotation, typing.NewType):
-            return self.translate(annotation.__supertype__)
+            return self._translate(annotation.__supertype__)
         if type(origin).__name__ == "TypeAliasType":
-            return self._guarded(origin, lambda inner: inner._alias(origin, arguments))
+            return self._guarded(origin, arguments, lambda inner: inner._alias(origin, arguments))
         if isinstance(origin, type):
             return self._class(origin, arguments)
         return ANY
@@ -92,20 +126,20 @@ class Translator:
             value = alias.__value__[arguments] if arguments else alias.__value__
         except (NameError, TypeError):
             return ANY
-        return self.translate(value)
+        return self._translate(value)
 
     def _class(self, cls: type, arguments: tuple[Any, ...]) -> Type:
         first, second = (*arguments, Any, Any)[:2]
         if cls in _types.SCALARS:
             return _types.SCALARS[cls]
         if cls in _COLLECTIONS:
-            return _types.collection(_COLLECTIONS[cls], self.translate(first))
+            return _types.collection(_COLLECTIONS[cls], self._translate(first))
         if cls is tuple and (not arguments or arguments[-1] is ...):
-            return _types.collection(tuple, self.translate(first))
+            return _types.collection(tuple, self._translate(first))
         if cls is tuple:
-            return _types.fixed_tuple("tuple", tuple, [self.translate(element) for element in arguments])
+            return _types.fixed_tuple("tuple", tuple, [self._translate(element) for element in arguments])
         if cls in (dict, abc.Mapping, abc.MutableMapping):
-            return _types.mapping(self.translate(first), self.translate(second))
+            return _types.mapping(self._translate(first), self._translate(second))
         if issubclass(cls, enum.Flag):
             return Type(cls.__name__, {"type": "integer"}, lambda value, _: cls(value))
         if issubclass(cls, enum.Enum):
@@ -114,31 +148,51 @@ class Translator:
             return _types.from_text(cls, cls)
         if (numpy := _arrays.imported_numpy()) and cls is numpy.ndarray:
             return _types.ndarray(numpy, _element_type(numpy, second))
-        return self._guarded(cls, lambda inner: inner._structure(cls))
+        return self._guarded(cls, (), lambda inner: inner._structure(cls))
 
-    def _guarded(self, definition: Any, translate: abc.Callable[[Translator], Type]) -> Type:
+    def _guarded(self, definition: Any, arguments: tuple[Any, ...], translate: _Translation) -> Type:
         """Translates a class or alias that may refer to itself. The schema of such a reference is empty."""
-        if (finished := self._enclosing.get(definition)) is not None:
+        if (finished := self._walk.enclosing.get(definition)) is not None:
 
             def convert(value: Any, strict: bool) -> Any:
                 return finished[0].convert(value, strict)
 
             return Type(definition.__name__, {}, convert, aliased=True)  # its fields are not known yet
-        self._enclosing[definition] = cell = []
+        if len(self._walk.enclosing) >= self._walk.max_depth:
+            return self._postponed(definition, arguments, translate)
+        self._walk.enclosing[definition] = cell = []
         cell.append(translate(self._within(definition)))
-        del self._enclosing[definition]
+        del self._walk.enclosing[definition]
         return cell[0]
+
+    def _postponed(self, definition: Any, arguments: tuple[Any, ...], translate: _Translation) -> Type:
+        """Is like _guarded, but translates on first use. The schema is empty."""
+        postponed = self._walk.postponed
+
+        @functools.cache
+        def translated() -> Type:
+            return Translator({}, _Walk(postponed=postponed))._guarded(definition, arguments, translate)
+
+        def convert(value: Any, strict: bool) -> Any:
+            return translated().convert(value, strict)
+
+        def gaps(value: Any) -> _types.Gaps:
+            measure = translated().gaps
+            return measure(value) if measure else None
+
+        key = (definition, repr(arguments))  # the arguments need not be hashable
+        return postponed.setdefault(key, Type(definition.__name__, {}, convert, aliased=True, gaps=gaps))
 
     def _within(self, definition: Any) -> Translator:
         module = getattr(sys.modules.get(definition.__module__), "__dict__", {})
-        return Translator(module | {definition.__name__: definition}, self._enclosing)
+        return Translator(module | {definition.__name__: definition}, self._walk)
 
     def _fields(self, cls: type, names: abc.Iterable[str]) -> dict[str, Type]:
         """Translates each field in the module of the class that declares it."""
         bases = reversed(cls.__mro__)
         declared = {name: (base, hint) for base in bases for name, hint in _own_annotations(base).items()}
         found = ((name, *declared.get(name, (cls, Any))) for name in names)
-        return {name: self._within(base).translate(hint) for name, base, hint in found}
+        return {name: self._within(base)._translate(hint) for name, base, hint in found}
 
     def _structure(self, cls: Any) -> Type:
         if _models.is_model(cls):
@@ -182,7 +236,7 @@ class Translator:
 
     def _model(self, cls: Any) -> Type:
         declared = _models.fields(cls)
-        fields = {name: _for_pydantic(self.translate(hint)) for name, (hint, _) in declared.items()}
+        fields = {name: _for_pydantic(self._translate(hint)) for name, (hint, _) in declared.items()}
         if _models.is_root_model(cls):
             (root,) = fields.values()
 
