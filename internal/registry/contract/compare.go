@@ -14,11 +14,36 @@ type comparison struct {
 	argument bool // the value is an argument, not a result
 	anyFloat bool // see signature.anyFloat, of the sender
 
-	enclosing   []*schema // the sender's schemas around the current one
+	enclosing   *scope // of the sender's current schema
 	differences []Difference
+
+	visited map[pair]bool // whose contents have been compared; a difference in a shared struct is reported once
+	repeats []visit       // postponed, so that such a difference gets its shortest path
+	matches map[pair]bool // the outcomes of trials, which share the map; see contentsMatch
+	isTrial bool
+}
+
+// A pair is a list or object of the sender, and its counterpart.
+type pair struct{ sent, taken *schema }
+
+// A visit is a pair whose contents are to be compared.
+type visit struct {
+	pair
+	path      string
+	enclosing *scope
+}
+
+// A scope lists the schemas around another one, from the innermost.
+type scope struct {
+	schema *schema
+	outer  *scope
 }
 
 func (c *comparison) reportf(path, format string, args ...any) {
+	if c.isTrial { // nobody reads the text
+		c.differences = append(c.differences, Difference{})
+		return
+	}
 	c.differences = append(c.differences, Difference{path, fmt.Sprintf(format, args...)})
 }
 
@@ -33,7 +58,15 @@ func (c *comparison) mismatch(path string, sent, taken any) {
 
 // compare checks the value at path. nullOK is set where the receiver accepts null for any type.
 func (c *comparison) compare(path string, sent, taken *schema, nullOK bool) {
-	if taken.opaque() {
+	c.compareValue(path, sent, taken, nullOK)
+	for ; len(c.repeats) > 0; c.repeats = c.repeats[1:] {
+		c.compareContents(c.repeats[0])
+	}
+}
+
+// compareValue is like compare, but leaves the contents of repeated structs in c.repeats.
+func (c *comparison) compareValue(path string, sent, taken *schema, nullOK bool) {
+	if taken.opaque() || c.isTrial && len(c.differences) > 0 {
 		return
 	}
 	if sent.opaque() {
@@ -57,15 +90,46 @@ func (c *comparison) compare(path string, sent, taken *schema, nullOK bool) {
 			}
 		}
 	}
-	c.enclosing = append(c.enclosing, sent)
-	if sent.is("array") {
-		c.compare(path+"[]", sent.Items, taken.Items, false)
+	if !sent.is("array") && !sent.is("object") {
+		return
 	}
-	if sent.is("object") {
-		c.compareObjects(path, sent, taken)
+	switch v := (visit{pair{sent.described(), taken.described()}, path, c.enclosing}); {
+	case c.isTrial:
+		if !c.contentsMatch(v) {
+			c.reportf(path, "the contents differ")
+		}
+	case sent.first != nil || taken.first != nil:
+		c.repeats = append(c.repeats, v)
+	default:
+		c.compareContents(v)
 	}
-	c.enclosing = c.enclosing[:len(c.enclosing)-1]
 }
+
+// compareContents compares the elements or fields of a pair, unless it has done so before.
+func (c *comparison) compareContents(v visit) {
+	if !c.isTrial {
+		if c.visited[v.pair] {
+			return
+		}
+		if c.visited == nil {
+			c.visited = make(map[pair]bool)
+		}
+		c.visited[v.pair] = true
+	}
+	before := c.enclosing
+	c.enclosing = &scope{v.sent, v.enclosing}
+	if v.sent.is("array") {
+		c.compareValue(v.path+"[]", v.sent.Items, v.taken.Items, false)
+	}
+	if v.sent.is("object") {
+		c.compareObjects(v.path, v.sent, v.taken)
+	}
+	c.enclosing = before
+}
+
+// maxRecursiveNesting is how many lists and maps a recursive type is taken to nest directly. Trying every level of a
+// deep list would take quadratic time.
+const maxRecursiveNesting = 8
 
 // recurs reports whether the opaque schema sent can stand for an enclosing type that taken accepts.
 // Nodes cut a recursive type where it repeats, and for compatible types that may be at different depths.
@@ -73,13 +137,44 @@ func (c *comparison) recurs(sent, taken *schema) bool {
 	if sent != nil && sent.isInterface {
 		return false
 	}
-	for i, outer := range c.enclosing {
-		trial := comparison{saved: c.saved, argument: c.argument, anyFloat: c.anyFloat, enclosing: slices.Clone(c.enclosing[:i])}
-		if trial.compare("", outer, taken, true); len(trial.differences) == 0 {
+	nested := 0 // lists and maps directly within each other
+	for s := c.enclosing; s != nil; s = s.outer {
+		nested++
+		if s.schema.Properties != nil {
+			nested = 0
+		}
+		if nested > maxRecursiveNesting {
+			continue
+		}
+		trial := c.trial(s.outer)
+		trial.compareValue("", s.schema, taken, true)
+		if len(trial.differences) == 0 {
 			return true
 		}
 	}
 	return false
+}
+
+// trial returns a comparison whose differences are not reported.
+func (c *comparison) trial(enclosing *scope) comparison {
+	if c.matches == nil {
+		c.matches = make(map[pair]bool)
+	}
+	return comparison{saved: c.saved, argument: c.argument, anyFloat: c.anyFloat, enclosing: enclosing, matches: c.matches, isTrial: true}
+}
+
+// contentsMatch reports whether compareContents finds no difference. It remembers the outcome, because trials start
+// further trials: for nested lists their number would double with each level.
+func (c *comparison) contentsMatch(v visit) bool {
+	if match, known := c.matches[v.pair]; known {
+		return match
+	}
+	c.matches[v.pair] = true // for a struct that contains itself
+	v.path = ""
+	trial := c.trial(nil)
+	trial.compareContents(v)
+	c.matches[v.pair] = len(trial.differences) == 0
+	return c.matches[v.pair]
 }
 
 // fits reports whether taken accepts those values of sent that have the JSON type kind, apart from
@@ -114,14 +209,14 @@ func narrows(sent, taken string) bool { return taken == "" || sent == taken }
 func (c *comparison) compareObjects(path string, sent, taken *schema) {
 	switch {
 	case sent.isMap() && taken.isMap():
-		c.compare(path+"[]", sent.Additional, taken.Additional, false)
+		c.compareValue(path+"[]", sent.Additional, taken.Additional, false)
 	case sent.isMap():
 		for _, key := range taken.keys() {
-			c.compare(path+"."+key, sent.Additional, taken.Properties[key], true)
+			c.compareValue(path+"."+key, sent.Additional, taken.Properties[key], true)
 		}
 	case taken.isMap():
 		for _, key := range sent.keys() {
-			c.compare(path+"."+key, sent.Properties[key], taken.Additional, false)
+			c.compareValue(path+"."+key, sent.Properties[key], taken.Additional, false)
 		}
 	default:
 		c.compareFields(path, sent, taken)
@@ -140,9 +235,9 @@ func (c *comparison) compareFields(path string, sent, taken *schema) {
 		own, ok := c.match(key, function)
 		switch {
 		case ok && c.argument:
-			c.compare(path+"."+key, sent.Properties[key], taken.Properties[own], true) // null counts as omitted
+			c.compareValue(path+"."+key, sent.Properties[key], taken.Properties[own], true) // null counts as omitted
 		case ok:
-			c.compare(path+"."+key, sent.Properties[own], taken.Properties[key], !c.saved)
+			c.compareValue(path+"."+key, sent.Properties[own], taken.Properties[key], !c.saved)
 		case !c.saved && !callers.requires(key):
 		case c.argument:
 			c.reportf(path+"."+key, "callers send this field, but the function does not have it")

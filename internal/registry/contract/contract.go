@@ -91,10 +91,11 @@ func parseSignature(d *Description) (signature, error) {
 	s.anyFloat = strings.Contains(d.Signature, "float32") && !slices.ContainsFunc(d.Params, hasFormat) && !hasFormat(d.Result)
 	goTypes := paramTypes(d.Signature)
 	for i, data := range d.Params {
-		p := param{schema: new(schema)}
-		if err := json.Unmarshal(data, p.schema); err != nil {
+		parsed, err := parseSchema(data)
+		if err != nil {
 			return s, fmt.Errorf("invalid schema for args[%d]: %w", i, err)
 		}
+		p := param{schema: parsed}
 		if i < len(goTypes) && !d.Worker {
 			p.reader = d.TakesReader(i)
 			p.stream = p.reader || strings.HasPrefix(goTypes[i], "iter.Seq2[")
@@ -114,7 +115,8 @@ func parseSignature(d *Description) (signature, error) {
 		}
 	}
 	if isSchema(d.Result) {
-		if err := json.Unmarshal(d.Result, &s.result); err != nil {
+		var err error
+		if s.result, err = parseSchema(d.Result); err != nil {
 			return s, fmt.Errorf("invalid schema for the result: %w", err)
 		}
 	}

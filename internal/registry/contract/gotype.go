@@ -23,8 +23,7 @@ func FromType(t, kwargs reflect.Type, encoded func(reflect.Type) (json.RawMessag
 		if err != nil {
 			return nil, err
 		}
-		s := new(schema)
-		err = json.Unmarshal(data, s)
+		s, err := parseSchema(data)
 		(&annotator{received, make(map[reflect.Type]*schema)}).annotate(s, t)
 		return s, err
 	}

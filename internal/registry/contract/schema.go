@@ -1,6 +1,7 @@
 package contract
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"slices"
@@ -9,22 +10,26 @@ import (
 
 // schema is the subset of JSON Schema that nodes use to describe Go types.
 type schema struct {
-	Type          typeNames          `json:"type"`
-	Title         string             `json:"title"`
-	Format        string             `json:"format"`
-	Encoding      string             `json:"contentEncoding"`
-	Pattern       string             `json:"pattern"`
-	Minimum       *float64           `json:"minimum"`
-	Maximum       *float64           `json:"maximum"`
-	Items         *schema            `json:"items"`
-	MaxItems      *int               `json:"maxItems"` // the length of a Go array
-	Properties    map[string]*schema `json:"properties"`
-	Required      []string           `json:"required"`
-	Additional    *schema            `json:"additionalProperties"`
-	PropertyNames *schema            `json:"propertyNames"`
-	Enum          []json.RawMessage  `json:"enum"`
-	AnyOf         []schema           `json:"anyOf"`
-	Default       json.RawMessage    `json:"default"`
+	Type          typeNames
+	Title         string
+	Format        string
+	Encoding      string // contentEncoding
+	Pattern       string
+	Minimum       *float64
+	Maximum       *float64
+	Items         *schema
+	MaxItems      *int // the length of a Go array
+	Properties    map[string]*schema
+	Required      []string
+	Additional    *schema // additionalProperties
+	PropertyNames *schema
+	Enum          []json.RawMessage
+	AnyOf         []*schema
+	Default       json.RawMessage
+
+	// A very large schema describes each struct once. Its repeats have the same ID and no properties.
+	structID int
+	first    *schema // of a repeat: the description
 
 	never       bool // the schema false
 	isInterface bool // known to describe a Go interface type
@@ -34,27 +39,6 @@ type schema struct {
 
 // formatFloat32 is the format of a number that is a float32.
 const formatFloat32 = "float"
-
-// UnmarshalJSON also accepts the schemas true and false.
-func (s *schema) UnmarshalJSON(data []byte) error {
-	switch text := string(data); {
-	case text == "true", text == "false":
-		s.never = text == "false"
-		return nil
-	case !strings.HasPrefix(text, "{"):
-		return fmt.Errorf("want an object, got %.20s", text)
-	}
-	type plain schema
-	if err := json.Unmarshal(data, (*plain)(s)); err != nil {
-		return err
-	}
-	for key, property := range s.Properties {
-		if property == nil {
-			return fmt.Errorf("property %q is null", key)
-		}
-	}
-	return nil
-}
 
 // typeNames is the keyword "type", which is a name or a list of names.
 type typeNames []string
@@ -81,8 +65,12 @@ func (s *schema) isBytes() bool { return s.is("string") && s.Encoding != "" }
 // accepts reports whether s allows values of a JSON type.
 func (s *schema) accepts(kind string) bool { return s.is(kind) || kind == "integer" && s.is("number") }
 
+// described returns the schema that has the fields of s.
+func (s *schema) described() *schema { return cmp.Or(s.first, s) }
+
 // isMap reports whether s, an object, has arbitrary keys instead of fields.
 func (s *schema) isMap() bool {
+	s = s.described()
 	if s.Additional == nil {
 		return s.Properties == nil
 	}

@@ -1,13 +1,10 @@
 package contract
 
-import (
-	"encoding/json"
-	"fmt"
-)
+import "fmt"
 
 // parseWorker adjusts s to the conventions of a worker's function: several parameters may be optional, and
 // keyword arguments are not tied to the last one.
-func (s *signature) parseWorker(d *Description) error {
+func (s *signature) parseWorker(d *Description) (err error) {
 	for s.minArgs > 0 && s.params[s.minArgs-1].Default != nil {
 		s.minArgs--
 	}
@@ -15,7 +12,7 @@ func (s *signature) parseWorker(d *Description) error {
 		return nil
 	}
 	s.keywords = false
-	if err := json.Unmarshal(d.Keywords, &s.named); err != nil {
+	if s.named, err = parseSchema(d.Keywords); err != nil {
 		return fmt.Errorf("invalid schema for the keyword arguments: %w", err)
 	}
 	return nil
