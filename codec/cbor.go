@@ -71,6 +71,9 @@ func (CBOR) decode(data []byte, v any, mode decodeMode) error {
 }
 
 func decodeCBOROnce(data []byte, v any, mode decodeMode) error {
+	if m, ok := v.(*cborext.Metered); ok {
+		return decodeMetered(data, m, mode)
+	}
 	done, err := decodeCBORFast(data, v)
 	if done || err != nil {
 		return err

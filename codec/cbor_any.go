@@ -34,9 +34,8 @@ func (p *cborParser) parse() (any, error) {
 
 // cborParser decodes any trees from well-formed data.
 type cborParser struct {
-	data    []byte
-	forJSON bool // keeps float32s and decimals, so that JSON gets 0.1 rather than 0.10000000149011612
-	err     error
+	data []byte
+	err  error
 }
 
 // fail records err and stops the walk.
@@ -77,9 +76,6 @@ func (p *cborParser) value(i int) (any, int) {
 		return p.mapping(next, n)
 	case cborTag:
 		return p.tagged(i, n, next)
-	}
-	if p.forJSON && major|low == cborFloat32 {
-		return math.Float32frombits(uint32(n)), next
 	}
 	return simple(major|low, n), next
 }
@@ -199,7 +195,7 @@ func (p *cborParser) tagged(i int, tag uint64, next int) (any, int) {
 	}
 	var tree any
 	if err == nil {
-		tree, err = p.extension(&x)
+		tree, err = x.tree()
 	}
 	if err != nil {
 		return p.fail(err)

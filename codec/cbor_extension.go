@@ -2,7 +2,6 @@ package codec
 
 import (
 	"encoding"
-	"encoding/json"
 	"reflect"
 
 	"github.com/mpreg/mpreg/internal/wire/cborext"
@@ -32,21 +31,65 @@ func readExtension(data []byte, i int) (x extension, err error) {
 	return x, err
 }
 
-// extension decodes x into the types of the package documentation.
-func (p *cborParser) extension(x *extension) (tree any, err error) {
-	switch {
-	case x.kind == cborext.KindUUID:
+// tree decodes x into the types of the package documentation.
+func (x *extension) tree() (any, error) {
+	switch x.kind {
+	case cborext.KindUUID:
 		return x.text, nil
-	case x.kind == cborext.KindDecimal && p.forJSON:
-		return json.Number(x.text), nil
-	case x.kind == cborext.KindDecimal:
+	case cborext.KindDecimal:
 		return parseNumber([]byte(x.text))
 	}
-	plain := cborParser{forJSON: p.forJSON}
-	if plain.data, err = x.array.AppendPlain(nil); err != nil {
+	if _, _, err := x.array.Expansion(); err != nil {
 		return nil, err
 	}
-	return plain.parse()
+	cursor := x.array.Cursor()
+	return arrayTree(&cursor, x.array.Shape())
+}
+
+// arrayTree decodes the next elements of an array into lists of the given shape.
+func arrayTree(cursor *cborext.Cursor, shape []uint64) (tree any, err error) {
+	if len(shape) == 0 {
+		p := cborParser{data: cursor.Next()}
+		return p.parse()
+	}
+	list := make([]any, shape[0])
+	for k := range list {
+		if list[k], err = arrayTree(cursor, shape[1:]); err != nil {
+			return nil, err
+		}
+	}
+	return list, nil
+}
+
+// decodeMetered is like decodeCBOR. m.Dst must be a pointer and not nil.
+func decodeMetered(data []byte, m *cborext.Metered, mode decodeMode) error {
+	if err := checkCBOR(data, MaxDepth); err != nil {
+		return err
+	}
+	d := decoder{data: data, inCBOR: true, mode: mode, reserve: m.Reserve}
+	dst := reflect.ValueOf(m.Dst).Elem()
+	_, err := d.value(cborTargets.of(dst.Type()), 0, dst)
+	return err
+}
+
+// reserveArrays announces that the arrays within the item at i are about to be expanded.
+func (d *decoder) reserveArrays(i int) error {
+	if d.reserve == nil {
+		return nil
+	}
+	return d.reserve(cborext.ExpandedSize(d.data[i:d.skip(i)]))
+}
+
+// holdsUntyped reports whether t decodes the rows or elements of an array with that many dimensions into an any, or
+// by way of JSON.
+func holdsUntyped(t *target, dimensions int) bool {
+	for range 2*dimensions + 1 { // a list and a pointer per dimension; the type may be recursive
+		if t == nil || t.form == formAny || t.form == formJSON {
+			return t != nil
+		}
+		t = t.elem
+	}
+	return false
 }
 
 // extension decodes x into v, which is not a pointer and has no unmarshal method besides UnmarshalText.
@@ -56,6 +99,11 @@ func (d *decoder) extension(t *target, x *extension, it *item, v reflect.Value) 
 	case x.kind == cborext.KindArray:
 		if x.array.CopyTo(v.Addr().Interface()) {
 			return nil
+		}
+		if holdsUntyped(t, len(x.array.Shape())) {
+			if err := d.reserveArrays(it.from); err != nil {
+				return err
+			}
 		}
 		if simple.data, err = x.array.AppendRows(nil); err != nil {
 			return &mismatchError{err: err}
@@ -131,6 +179,7 @@ func (p *arrayParts) get(n int, path []string) (Value, bool) {
 	if !known {
 		if x, err := readExtension(p.data, start); err == nil && x.kind == cborext.KindArray {
 			a = &x.array
+			a.Index()
 		}
 		if p.arrays == nil {
 			p.arrays = make(map[int]*cborext.Array)

@@ -102,7 +102,8 @@
 //
 // Decoding a little-endian typed array into a []float32, []float64 or []byte of its element type costs about
 // one copy. An array may expand to at most four lists per encoded byte, so the shape [1000, 0] is an error.
-// Arrays of 128-bit floats are not supported.
+// Decoding it into an any takes up to 24 bytes per element and 40 per list. Arrays of 128-bit floats are not
+// supported.
 //
 // # Protobuf messages
 //

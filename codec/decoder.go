@@ -22,6 +22,8 @@ type decoder struct {
 	mode     decodeMode
 	hops     int // pointers followed, to detect a cyclic destination
 	deferred int // values skipped because their error was deferred
+
+	reserve func(bytes int64) error // of a cborext.Metered; usually nil
 }
 
 // decodeMode selects which non-empty objects must match at least one field of the destination
@@ -131,6 +133,9 @@ func (d *decoder) any(t *target, i int, v reflect.Value) (int, error) {
 // tree decodes an item into the types of the package documentation.
 func (d *decoder) tree(i int) (x any, end int, err error) {
 	if d.inCBOR {
+		if err := d.reserveArrays(i); err != nil {
+			return nil, 0, err
+		}
 		p := cborParser{data: d.data}
 		x, end = p.value(i)
 		return x, end, p.err
@@ -177,6 +182,11 @@ func (d *decoder) pointer(t *target, i int, v reflect.Value) (int, error) {
 
 // unmarshal decodes an item with the type's unmarshal method or with the CBOR library.
 func (d *decoder) unmarshal(t *target, i int, v reflect.Value) (int, error) {
+	if t.form == formJSON {
+		if err := d.reserveArrays(i); err != nil {
+			return 0, err
+		}
+	}
 	end := d.skip(i)
 	if err := d.callUnmarshaler(t, d.data[i:end:end], v.Addr().Interface()); err != nil {
 		return 0, d.unmarshalError(t, i, err)

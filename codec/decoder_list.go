@@ -203,8 +203,7 @@ func (d *decoder) keyBytes(i int) (text []byte, end int) {
 		return d.data[next:end], end
 	}
 	end = skipCBOR(d.data, i, MaxDepth)
-	p := cborParser{data: d.data}
-	if x, _ := p.value(i); p.err == nil {
+	if x, _, err := parseCBORKey(d.data, i); err == nil {
 		if text, ok := textKey(x); ok {
 			return []byte(text), end
 		}

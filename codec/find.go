@@ -155,8 +155,7 @@ func (t *pathTree) cborMember(data []byte, i, end, n int) int {
 	major, _, _, next := readHead(data, i)
 	key := data[next:end]
 	if major != cborText {
-		p := cborParser{data: data}
-		x, _ := p.value(i) // nil if it does not decode
+		x, _, _ := parseCBORKey(data, i) // nil if it does not decode
 		text, ok := textKey(x)
 		if !ok {
 			return 0

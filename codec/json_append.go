@@ -9,6 +9,7 @@ import (
 
 	"github.com/mpreg/mpreg/internal/bulk"
 	"github.com/mpreg/mpreg/internal/jsontext"
+	"github.com/mpreg/mpreg/internal/wire/cborext"
 )
 
 // appendJSON appends v, which may nest at most left levels. It encodes any trees
@@ -46,6 +47,8 @@ func appendJSON(dst []byte, v any, left int) ([]byte, error) {
 			return append(dst, "null"...), nil
 		}
 		return appendBase64(dst, v), nil
+	case cborext.Limited:
+		return appendCBORAsJSON(dst, v, left)
 	case object:
 		return appendJSONMembers(dst, v, left)
 	case map[any]any:

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"math"
 	"strconv"
+
+	"github.com/mpreg/mpreg/internal/wire/cborext"
 )
 
 // errMapKey rejects keys that a Go map cannot store or look up: arrays, maps, bytes, big
@@ -41,6 +43,10 @@ func textKey(key any) (string, bool) {
 	return "", false
 }
 
+func keyError(key any) error {
+	return fmt.Errorf("map key %v of type %T cannot be encoded as JSON", key, key)
+}
+
 // textKeys returns m with its keys as text. It fails if a key has no JSON form or two keys
 // collide.
 func textKeys(m map[any]any) (map[string]any, error) {
@@ -51,7 +57,7 @@ func textKeys(m map[any]any) (map[string]any, error) {
 	for key, x := range m {
 		text, ok := textKey(key)
 		if !ok {
-			return nil, fmt.Errorf("map key %v of type %T cannot be encoded as JSON", key, key)
+			return nil, keyError(key)
 		}
 		if _, ok := texts[text]; ok {
 			return nil, fmt.Errorf("map keys %q and %v are the same in JSON", text, key)
@@ -72,4 +78,27 @@ func textMap(m map[any]any) any {
 		texts[text] = x
 	}
 	return texts
+}
+
+// parseCBORKey decodes the key at i of well-formed data, and also returns the index after it. It rejects a container
+// or an array without expanding it.
+func parseCBORKey(data []byte, i int) (key any, end int, err error) {
+	if kind, _ := cborext.KindOf(data[i:]); kind == cborext.KindArray || kind == cborext.Other && isCBORContainer(data, i) {
+		return nil, 0, errMapKey
+	}
+	p := cborParser{data: data}
+	key, end = p.value(i)
+	if p.err == nil && !isKeyKind(key) {
+		return nil, 0, errMapKey
+	}
+	return key, end, p.err
+}
+
+// isCBORContainer reports whether the item at i is a list or a map, apart from its tags.
+func isCBORContainer(data []byte, i int) bool {
+	major, _, _, next := readHead(data, i)
+	if major == cborTag {
+		return isCBORContainer(data, next)
+	}
+	return major == cborArray || major == cborMap
 }

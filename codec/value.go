@@ -4,11 +4,13 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"math"
 	"reflect"
 	"unicode/utf8"
 
 	"github.com/mpreg/mpreg/internal/bulk"
 	"github.com/mpreg/mpreg/internal/jsontext"
+	"github.com/mpreg/mpreg/internal/wire/cborext"
 )
 
 // A Value is an encoded value together with its codec. It is immutable and safe for concurrent
@@ -200,32 +202,34 @@ func (v Value) In(c Codec) (Value, error) {
 	if from.Name() == c.Name() {
 		return v, nil
 	}
-	x, err := v.tree(c)
-	if err != nil {
-		return Value{}, fmt.Errorf("transcode %s to %s: %w", from.Name(), c.Name(), err)
-	}
-	data, err := c.Append(nil, x)
+	data, err := v.transcode(c)
 	if err != nil {
 		return Value{}, fmt.Errorf("transcode %s to %s: %w", from.Name(), c.Name(), err)
 	}
 	return Value{c, data}, nil
 }
 
+func (v Value) transcode(to Codec) ([]byte, error) {
+	_, fromCBOR := v.codec.(CBOR)
+	if _, toJSON := to.(JSON); fromCBOR && toJSON {
+		return appendBuffered(nil, cborext.Limited{Data: v.data, MaxBytes: math.MaxInt}, appendJSON)
+	}
+	x, err := v.tree()
+	if err != nil {
+		return nil, err
+	}
+	return to.Append(nil, x)
+}
+
 // tree decodes v for transcoding, preserving numbers exactly.
-func (v Value) tree(to Codec) (any, error) {
-	switch v.Codec().(type) {
-	case JSON:
+func (v Value) tree() (any, error) {
+	if _, isJSON := v.Codec().(JSON); isJSON {
 		if broken := jsontext.InvalidUnicode(v.data); broken != "" {
 			return nil, errors.New("a string has " + broken)
 		}
 		p := jsonParser{data: v.Bytes(), exact: true}
 		if x, ok, err := p.parse(); ok || err != nil {
 			return x, err
-		}
-	case CBOR:
-		if _, ok := to.(JSON); ok && checkCBOR(v.Bytes(), MaxDepth) == nil {
-			p := cborParser{data: v.Bytes(), forJSON: true}
-			return p.parse()
 		}
 	}
 	return v.Any()

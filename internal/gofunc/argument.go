@@ -43,7 +43,7 @@ func (f *Func) decode(fr *frame, args []codec.Value, kwargs map[string]codec.Val
 		}
 		if i == len(f.params)-1 && f.keywords != nil && arg.IsNull() {
 			f.keywords.setNull(fr.params[i])
-		} else if err := arg.DecodeArgument(fr.ptrs[i]); err != nil {
+		} else if err := fr.arrays.decode(arg, fr.ptrs[i]); err != nil {
 			return argumentError(i, f.params[i], err)
 		}
 		if err := f.replaceNilRequest(fr.params[i]); err != nil {
@@ -65,7 +65,7 @@ func (f *Func) decodeKeywords(fr *frame, given int, kwargs map[string]codec.Valu
 	case given == takes && f.keywords != nil:
 		return invalidArgument("args[%d] passed both positionally and as keyword arguments; use one form", takes-1)
 	case given == takes-1 && f.keywords != nil:
-		return f.keywords.fill(fr.params[takes-1], kwargs)
+		return f.keywords.fill(fr.params[takes-1], kwargs, &fr.arrays)
 	default:
 		return f.arityError(given)
 	}
@@ -100,7 +100,7 @@ func (f *Func) decodeVariadic(fr *frame, args []codec.Value) error {
 	}
 	list.Set(reflect.MakeSlice(f.params[last], len(args), len(args)))
 	for i, arg := range args {
-		if err := arg.DecodeArgument(list.Index(i).Addr().Interface()); err != nil {
+		if err := fr.arrays.decode(arg, list.Index(i).Addr().Interface()); err != nil {
 			return argumentError(last+i, f.params[last].Elem(), err)
 		}
 	}

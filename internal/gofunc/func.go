@@ -34,6 +34,8 @@ type Func struct {
 	checks       []check       // by parameter; nil if there is nothing to validate
 	frames       sync.Pool     // of *frame
 
+	expandsArrays bool // see expandsArrays
+
 	typeErr     error           // why JSON and CBOR cannot carry its types; see checkType
 	ignoresTags bool            // validate tags have no effect
 	validator   func(any) error // the application's; may be nil
@@ -166,6 +168,7 @@ func (f *Func) compile(fn any) error {
 		f.resultSize = newSizer(f.result, maxSizeDepth)
 	}
 	f.private = !f.takesContext && !f.stream && f.input == nil && !slices.ContainsFunc(f.params, mayKeepInput)
+	f.expandsArrays = slices.ContainsFunc(f.params, expandsArrays)
 	f.frames.New = func() any { return f.newFrame() }
 	var err error
 	f.checks, err = f.newChecks()

@@ -75,6 +75,7 @@ func (f *Func) checkInputPosition(args []codec.Value) error {
 // An inputStream is the input of one call. The function may keep it, but it fails once the call has ended.
 type inputStream struct {
 	f       *Func
+	arrays  ArrayBudget // may be nil
 	ctx     context.Context
 	cancel  context.CancelCauseFunc
 	input   *wire.Input // nil if the argument is a list
@@ -93,7 +94,7 @@ var errCallEnded = errors.New("input stream used after its call ended")
 
 // openInput sets the function's input parameter from arg, which is an input stream or a list.
 func (f *Func) openInput(ctx context.Context, fr *frame, arg codec.Value) (*inputStream, error) {
-	s := &inputStream{f: f, input: wire.InputOf(arg), busy: newSemaphore()}
+	s := &inputStream{f: f, arrays: fr.arrays.budget, input: wire.InputOf(arg), busy: newSemaphore()}
 	switch {
 	case s.input.Claimed():
 		return nil, wire.ErrInputClaimed()
@@ -214,8 +215,16 @@ func (s *inputStream) receive() (codec.Value, error) {
 	return s.source.Next(s.ctx)
 }
 
+// A budgetError says that the node has no memory for an item, which may well be valid.
+type budgetError struct{ err *rpcerr.Error }
+
+func (e budgetError) Error() string { return e.err.Error() }
+
 // itemError reports an item that does not fit the parameter.
 func (s *inputStream) itemError(err error) error {
+	if e, ok := err.(budgetError); ok { //nolint:errorlint // never wrapped
+		return e.err.WithExecuted(rpcerr.ExecutedYes)
+	}
 	p := s.f.input
 	want, err := "want "+typeName(p.item), describeMismatch(err)
 	if p.typ == readerType {
@@ -281,12 +290,15 @@ func (s *inputStream) iterate(yield func(reflect.Value, error) bool) {
 	if s.ranged.Swap(true) {
 		err = s.fail(rpcerr.New(rpcerr.Internal, rpcerr.ExecutedYes, "the function ranged over its input stream twice"))
 	}
+	arrays := arrayMeter{budget: s.arrays}
+	defer arrays.release()
 	item := reflect.New(param.item)
 	for err == nil {
-		err = s.next(func(v codec.Value) error { return s.f.decodeItem(v, item) })
+		err = s.next(func(v codec.Value) error { return s.f.decodeItem(v, item, &arrays) })
 		if err == nil && !yield(item.Elem(), nil) {
 			return
 		}
+		arrays.release()
 		if param.exposed {
 			item = reflect.New(param.item)
 		} else {
@@ -299,8 +311,11 @@ func (s *inputStream) iterate(yield func(reflect.Value, error) bool) {
 }
 
 // decodeItem decodes and validates an item of the input stream into the variable that dst points to.
-func (f *Func) decodeItem(v codec.Value, dst reflect.Value) error {
-	if err := v.DecodeArgument(dst.Interface()); err != nil {
+func (f *Func) decodeItem(v codec.Value, dst reflect.Value, arrays *arrayMeter) error {
+	if err := arrays.decode(v, dst.Interface()); err != nil {
+		if arrays.err != nil {
+			return budgetError{rpcerr.From(arrays.err)}
+		}
 		return err
 	}
 	if err := f.replaceNilRequest(dst.Elem()); err != nil {

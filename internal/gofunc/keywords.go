@@ -75,23 +75,23 @@ func decodesItself(t reflect.Type) bool {
 
 // fill sets the parameter from kwargs. It is non-nil even without keywords, which saves the
 // function a nil check.
-func (k *keywordParam) fill(param reflect.Value, kwargs map[string]codec.Value) error {
+func (k *keywordParam) fill(param reflect.Value, kwargs map[string]codec.Value, arrays *arrayMeter) error {
 	if k.typ == nil {
-		return fillKwargs(param, kwargs)
+		return fillKwargs(param, kwargs, arrays)
 	}
 	if k.ptr {
 		param.Set(reflect.New(k.typ))
 		param = param.Elem()
 	}
 	if k.message {
-		return fillMessage(param, kwargs)
+		return fillMessage(param, kwargs, arrays)
 	}
 	for name, v := range kwargs {
 		f, ok := k.fields[name]
 		if !ok {
 			return k.unknownError(name)
 		}
-		if err := decodeField(&f, param, v); err != nil {
+		if err := decodeField(&f, param, v, arrays); err != nil {
 			return keywordError(name, f.Type, err)
 		}
 	}
@@ -134,7 +134,7 @@ func (k *keywordParam) unknownError(name string) error {
 }
 
 // decodeField decodes v into the field f of parent. Null counts as omitted.
-func decodeField(f *codec.Field, parent reflect.Value, v codec.Value) error {
+func decodeField(f *codec.Field, parent reflect.Value, v codec.Value, arrays *arrayMeter) error {
 	field := fieldByIndex(parent, f.Index).Addr().Interface()
 	if v.IsNull() {
 		return v.Decode(field)
@@ -146,14 +146,14 @@ func decodeField(f *codec.Field, parent reflect.Value, v codec.Value) error {
 			v = codec.Raw(codec.JSON{}, []byte(text))
 		}
 	}
-	return v.DecodeArgument(field)
+	return arrays.decode(v, field)
 }
 
-func fillKwargs(param reflect.Value, kwargs map[string]codec.Value) error {
+func fillKwargs(param reflect.Value, kwargs map[string]codec.Value, arrays *arrayMeter) error {
 	out := make(map[string]any, len(kwargs))
 	for name, v := range kwargs {
 		var decoded any
-		if err := v.DecodeArgument(&decoded); err != nil {
+		if err := arrays.decode(v, &decoded); err != nil {
 			return keywordError(name, reflect.TypeFor[any](), err)
 		}
 		out[name] = decoded

@@ -1,6 +1,9 @@
 package gofunc
 
 import (
+	"errors"
+	"math"
+
 	"github.com/mpreg/mpreg/codec"
 	"github.com/mpreg/mpreg/internal/rpcerr"
 	"github.com/mpreg/mpreg/internal/wire"
@@ -52,6 +55,22 @@ func (l *itemList) add(v codec.Value) error {
 	if l.size <= l.limit {
 		return nil
 	}
+	return l.tooLarge()
+}
+
+// convert returns an item in the codec of the list.
+func (l *itemList) convert(v codec.Value) (codec.Value, error) {
+	v, err := wire.Convert(v, l.codec, int(min(l.limit-l.size, math.MaxInt)))
+	switch {
+	case errors.Is(err, wire.ErrTooLarge):
+		return codec.Value{}, l.tooLarge()
+	case err != nil:
+		return codec.Value{}, resultError("cannot collect stream item into the result list: %w", err)
+	}
+	return v, nil
+}
+
+func (l *itemList) tooLarge() error {
 	e := rpcerr.LimitError("result_bytes", l.limit, rpcerr.ExecutedYes,
 		"collected stream items exceed the message size limit of %d bytes; call the function as a stream", l.limit)
 	return &ValueError{e}

@@ -65,7 +65,7 @@ func (f *Func) replaceNilRequest(v reflect.Value) error {
 
 // fillMessage decodes keyword arguments into a message as one object, so that they follow its rules
 // for names and oneofs.
-func fillMessage(message reflect.Value, kwargs map[string]codec.Value) error {
+func fillMessage(message reflect.Value, kwargs map[string]codec.Value, arrays *arrayMeter) error {
 	var c codec.Codec = codec.JSON{}
 	for _, v := range kwargs {
 		if _, isJSON := v.Codec().(codec.JSON); !isJSON {
@@ -77,7 +77,7 @@ func fillMessage(message reflect.Value, kwargs map[string]codec.Value) error {
 	}
 	object, err := codec.Encode(c, kwargs)
 	if err == nil {
-		err = object.DecodeArgument(message.Addr().Interface())
+		err = arrays.decode(object, message.Addr().Interface())
 	}
 	if err != nil {
 		return invalidArgument("cannot decode keyword arguments as %s: %w", typeName(message.Type()), describeMismatch(err))

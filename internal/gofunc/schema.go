@@ -57,7 +57,7 @@ func (f *Func) lastIsOptional() bool {
 	}
 	last := len(f.params) - 1
 	param := f.newFrame().params[last]
-	if f.keywords.fill(param, nil) != nil {
+	if f.keywords.fill(param, nil, new(arrayMeter)) != nil {
 		return false
 	}
 	if f.validator != nil && f.keywords.typ != nil { // describing a function runs no application code

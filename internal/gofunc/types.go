@@ -163,33 +163,47 @@ var (
 // ExposesAddress reports whether decoding into a variable of type t can give application code a
 // pointer into that variable, as the receiver of a method such as UnmarshalJSON.
 func ExposesAddress(t reflect.Type) bool {
-	switch {
-	case t == valueType:
-		return false
-	case reflect.PointerTo(t).NumMethod() > t.NumMethod():
-		return true
-	case t.Kind() == reflect.Array:
-		return ExposesAddress(t.Elem())
-	case t.Kind() == reflect.Struct:
-		for field := range t.Fields() {
-			if ExposesAddress(field.Type) {
-				return true
+	seen := make(map[reflect.Type]bool)
+	var exposes func(reflect.Type) bool
+	exposes = func(t reflect.Type) bool {
+		if t == valueType || seen[t] {
+			return false
+		}
+		seen[t] = true
+		switch {
+		case reflect.PointerTo(t).NumMethod() > t.NumMethod():
+			return true
+		case t.Kind() == reflect.Array:
+			return exposes(t.Elem())
+		case t.Kind() == reflect.Struct:
+			for field := range t.Fields() {
+				if exposes(field.Type) {
+					return true
+				}
 			}
 		}
+		return false
 	}
-	return false
+	return exposes(t)
 }
 
 // mayKeepInput reports whether decoding into t can show application code the encoded bytes: through a Value,
 // or through a method such as UnmarshalJSON. To be safe, any method counts.
 func mayKeepInput(t reflect.Type) bool {
+	hasMethods := func(t reflect.Type) bool { return reflect.PointerTo(t).NumMethod() > 0 }
+	return containsType(t, hasMethods, reflect.TypeFor[time.Time](), reflect.TypeFor[time.Duration]())
+}
+
+// containsType reports whether t, or any type that it is made of, matches. It skips the ignored types.
+func containsType(t reflect.Type, match func(reflect.Type) bool, ignored ...reflect.Type) bool {
 	seen := make(map[reflect.Type]bool)
 	var search func(reflect.Type) bool
 	search = func(t reflect.Type) bool {
-		if seen[t] || t == reflect.TypeFor[time.Time]() || t == reflect.TypeFor[time.Duration]() {
+		if seen[t] || slices.Contains(ignored, t) {
 			return false
 		}
-		if seen[t] = true; reflect.PointerTo(t).NumMethod() > 0 {
+		seen[t] = true
+		if match(t) {
 			return true
 		}
 		switch t.Kind() {

@@ -30,9 +30,9 @@ type Handler struct {
 	sessions  *session.Manager
 	loading   func() bool
 
-	routes http.ServeMux // added by the application
-	quotas hostQuotas
-	render func(*wire.Response) ([]byte, error)
+	routes     http.ServeMux // added by the application
+	quotas     hostQuotas
+	renderJSON func(*wire.Response) ([]byte, error)
 }
 
 // NewHandler returns the handler of a node. loading reports whether the node is waiting for its supervised
@@ -43,7 +43,7 @@ func NewHandler(
 ) *Handler {
 	return &Handler{
 		node: node, admission: admission, cluster: cluster, engine: engine, sessions: sessions,
-		loading: loading, render: render,
+		loading: loading, renderJSON: render,
 	}
 }
 

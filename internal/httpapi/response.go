@@ -77,9 +77,13 @@ func (a acceptType) codec() codec.Codec {
 func (c *httpCall) writeResult(v codec.Value) {
 	if c.accept == typeCBOR { // a worker's result is in JSON, or may have tags that the caller would drop
 		if converted, err := v.In(codec.CBOR{}); err == nil {
+			size := len(v.Bytes())
 			if v, err = wire.PlainValue(converted); err != nil {
 				c.fail(c.undelivered(rpcerr.From(err)))
 				return
+			}
+			if len(v.Bytes()) != size { // a copy
+				defer c.charge(v.Bytes())()
 			}
 		}
 	}
@@ -95,16 +99,56 @@ func (c *httpCall) writeResult(v codec.Value) {
 			return
 		}
 	}
-	v, err := v.In(codec.JSON{})
+	text, err := wire.ResultInJSON(v, "result", 0, c.handler.node.Config.MaxMessageBytes)
 	if err != nil {
-		c.fail(c.undelivered(rpcerr.New(rpcerr.Internal, rpcerr.ExecutedYes, "cannot encode result as JSON: %w", err)))
+		c.fail(c.undelivered(rpcerr.From(err)))
 		return
 	}
-	c.writeJSON(v.Bytes())
+	if v.Codec().Name() != text.Codec().Name() {
+		defer c.charge(text.Bytes())()
+	}
+	c.write(typeJSON, text.Bytes(), newline)
 }
 
-// writeJSON writes text and a final newline.
-func (c *httpCall) writeJSON(text []byte) { c.write(typeJSON, text, []byte{'\n'}) }
+var newline = []byte{'\n'}
+
+// writeJSON writes text that was built for this response, and a final newline.
+func (c *httpCall) writeJSON(text []byte) {
+	defer c.charge(text)()
+	c.write(typeJSON, text, newline)
+}
+
+// charge counts data as memory that the caller has yet to read, until release is called. The engine charges only the
+// results as the function returned them.
+func (c *httpCall) charge(data []byte) (release func()) {
+	controller, size := c.handler.admission, int64(cap(data))
+	if size <= writeChunkBytes {
+		return func() {}
+	}
+	controller.AddBytes(c.quota, size)
+	controller.AddUnread(c.quota, size)
+	return func() {
+		controller.AddUnread(c.quota, -size)
+		controller.AddBytes(c.quota, -size)
+	}
+}
+
+// render returns the default body for the response to POST /run.
+func (h *Handler) render(r *wire.Response) (_ []byte, err error) {
+	used := 0
+	inJSON := func(v codec.Value) codec.Value {
+		if err == nil {
+			v, err = wire.ResultInJSON(v, "result", used, h.node.Config.MaxMessageBytes)
+			used += len(v.Bytes())
+		}
+		return v
+	}
+	converted := r.MapValues(inJSON)
+	if err != nil {
+		return nil, err
+	}
+	return h.renderJSON(converted)
+}
 
 // writeChunkBytes is how much the caller must read within Config.WriteTimeout.
 const writeChunkBytes = 64 << 10

@@ -16,14 +16,18 @@ import (
 
 // Add implements [engine.Outbox].
 func (c *httpCall) Add(ctx context.Context, v codec.Value) error {
-	v, err := v.In(codec.JSON{})
+	limit := c.handler.node.Config.MaxMessageBytes
+	text, err := wire.ResultInJSON(v, "stream item", 0, limit)
 	if err != nil {
-		return itemError(err)
-	}
-	if err := wire.CheckResultSize(c.handler.node.Config.MaxMessageBytes, wire.Result{Value: v}); err != nil {
 		return err
 	}
-	line, err := compact(v.Bytes())
+	if v.Codec().Name() != text.Codec().Name() {
+		defer c.charge(text.Bytes())() // it may have to wait for the buffer
+	}
+	if err := wire.CheckResultSize(limit, wire.Result{Value: text}); err != nil {
+		return err
+	}
+	line, err := compact(text.Bytes())
 	if err != nil {
 		return itemError(err)
 	}

@@ -12,8 +12,13 @@ import (
 // escaping: invalid UTF-8 becomes U+FFFD, and U+2028 and U+2029 are escaped because older
 // JavaScript treats them as line terminators.
 func AppendQuoted(dst []byte, s string) []byte {
-	const hex = "0123456789abcdef"
 	dst = append(slices.Grow(dst, len(s)+len(`""`)), '"')
+	return append(AppendEscaped(dst, s), '"')
+}
+
+// AppendEscaped is like [AppendQuoted], without the quotes.
+func AppendEscaped(dst []byte, s string) []byte {
+	const hex = "0123456789abcdef"
 	start := 0 // s[start:] has not been appended yet
 	for i := 0; i < len(s); {
 		c := s[i]
@@ -53,7 +58,7 @@ func AppendQuoted(dst []byte, s string) []byte {
 		}
 		i += size
 	}
-	return append(append(dst, s[start:]...), '"')
+	return append(dst, s[start:]...)
 }
 
 // Unquote decodes a quoted JSON string that SkipString has accepted. Invalid UTF-8 and

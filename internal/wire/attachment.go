@@ -44,22 +44,32 @@ type attacher struct {
 	size    int // of all attachments
 }
 
-// place returns what stands for v in the JSON text: v in JSON, or null if v is attached. The pointer of v
-// is parent, followed by key or, if index is not negative, by index.
-func (a *attacher) place(v codec.Value, parent, key string, index int) (codec.Value, error) {
+// A position is the JSON Pointer of a value: parent, followed by key or, if index is not negative, by index.
+type position struct {
+	parent, key string
+	index       int
+}
+
+func (p position) pointer() string {
+	if p.index >= 0 {
+		return p.parent + "/" + strconv.Itoa(p.index)
+	}
+	return p.parent + "/" + pointerEscaper.Replace(p.key)
+}
+
+// appendValue appends what stands for v in the JSON text: v in JSON, or null if v is attached. room is as
+// for appendJSON.
+func (a *attacher) appendValue(dst []byte, v codec.Value, at position, room int) ([]byte, error) {
 	if !a.enabled || !isCBOR(v) {
-		return checkedJSON(v)
+		return appendCheckedJSON(dst, v, room)
 	}
 	if err := checkCBOR(v.Bytes()); err != nil { // values in frames arrive unchecked
-		return codec.Value{}, err
-	}
-	if index >= 0 {
-		key = strconv.Itoa(index)
+		return dst, err
 	}
 	size := cborext.UnmarkedSize(v.Bytes())
-	a.list = append(a.list, attachment{parent + "/" + pointerEscaper.Replace(key), v.Bytes(), size})
+	a.list = append(a.list, attachment{at.pointer(), v.Bytes(), size})
 	a.size += size
-	return codec.Value{}, nil
+	return append(dst, "null"...), nil
 }
 
 // finish adds the attachments, if any, to the JSON message dst[start:]. It reports false, before it copies

@@ -7,7 +7,6 @@ import (
 	"unicode/utf8"
 
 	"github.com/mpreg/mpreg/codec"
-	"github.com/mpreg/mpreg/internal/jsontext"
 	"github.com/mpreg/mpreg/internal/rpcerr"
 )
 
@@ -54,35 +53,6 @@ func appendHeaders(dst []byte, headers map[string]string) []byte {
 		dst = appendString(dst, headers[key])
 	}
 	return append(dst, '}')
-}
-
-func appendValue(dst []byte, v codec.Value) ([]byte, error) {
-	v, err := v.In(codec.JSON{})
-	if err != nil {
-		return dst, err
-	}
-	return append(dst, v.Bytes()...), nil
-}
-
-var errInvalidJSON = errors.New("value is labeled as JSON but is not valid JSON")
-
-// checkedJSON converts v to JSON, or validates it if it already is JSON. Malformed bytes
-// could inject fields into the enclosing message, and invalid UTF-8 in a text message
-// would close the WebSocket.
-func checkedJSON(v codec.Value) (codec.Value, error) {
-	in, err := v.In(codec.JSON{})
-	if err == nil && v.Codec().Name() == in.Codec().Name() && !isJSON(v.Bytes()) {
-		err = errInvalidJSON
-	}
-	if err != nil {
-		return codec.Value{}, err
-	}
-	return in, nil
-}
-
-func isJSON(data []byte) bool {
-	end := jsontext.SkipValue(data, jsontext.SkipSpace(data, 0), codec.MaxDepth)
-	return end >= 0 && jsontext.SkipSpace(data, end) == len(data) && utf8.Valid(data)
 }
 
 // sortedKeys returns the keys of m in order, which makes the encoding deterministic.
@@ -168,20 +138,22 @@ func (b *limitedWriter) encode(v any) {
 
 // member appends the i-th member of an object of results. to may attach the value.
 func (b *limitedWriter) member(i int, name string, v codec.Value, to *attacher) {
-	if b.err != nil {
-		return
-	}
-	v, err := to.place(v, "/r", name, -1)
-	if err != nil {
-		b.err = errorf(rpcerr.Internal, "cannot encode result as JSON: %v", err).WithCommand(name)
-		return
-	}
 	if i > 0 {
 		b.literal(",")
 	}
 	b.string(name)
 	b.literal(":")
-	b.bytes(v.Bytes())
+	if b.err != nil {
+		return
+	}
+	var err error
+	b.buf, err = to.appendValue(b.buf, v, position{"/r", name, -1}, roomLeft(len(b.buf)-b.start, b.limit))
+	switch {
+	case errors.Is(err, ErrTooLarge):
+		b.err = responseTooLarge(b.limit)
+	case err != nil:
+		b.err = errorf(rpcerr.Internal, "cannot encode result as JSON: %v", err).WithCommand(name)
+	}
 }
 
 // levels appends the intermediate results. It accumulates them in encoded form so that

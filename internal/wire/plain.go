@@ -46,17 +46,25 @@ func (r *Request) Plain() (*Request, error) {
 // Plain is like [Request.Plain].
 func (r *Response) Plain() (*Response, error) {
 	var p plainer
+	out := r.MapValues(p.value)
+	return out, p.failure(rpcerr.Internal, rpcerr.ExecutedYes)
+}
+
+// MapValues returns a copy of r in which convert has replaced each result, also the intermediate ones.
+func (r *Response) MapValues(convert func(codec.Value) codec.Value) *Response {
 	out := *r
 	out.Results, out.Intermediate = slices.Clone(r.Results), slices.Clone(r.Intermediate)
 	for i := range out.Results {
-		out.Results[i].Value = p.value(out.Results[i].Value)
+		out.Results[i].Value = convert(out.Results[i].Value)
 	}
 	for i := range out.Intermediate {
 		level := &out.Intermediate[i]
 		level.Results = maps.Clone(level.Results)
-		p.values(level.Results)
+		for name, v := range level.Results {
+			level.Results[name] = convert(v)
+		}
 	}
-	return &out, p.failure(rpcerr.Internal, rpcerr.ExecutedYes)
+	return &out
 }
 
 // A plainer converts values, and keeps the first error.

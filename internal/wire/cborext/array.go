@@ -44,8 +44,8 @@ type Array struct {
 	shape   []uint64 // empty for a single element
 	tag     uint64   // of the typed array; 0 if the elements are ordinary items
 	data    []byte   // the elements
-	width   int      // of each element in bytes, unless offsets is set
-	offsets []int    // of each element in data, and of their end; only for items of different sizes
+	width   int      // of each element in bytes; 0 for items of different sizes
+	offsets []int    // of each element in data, and of their end; set by Index if width is 0
 	size    int      // of the encoded item
 }
 
@@ -116,24 +116,33 @@ func (a *Array) readItems(data []byte, start int, n uint64) (end int, err error)
 		return 0, errMalformed
 	}
 	a.width, end = 1, start
-	for k := range int(n) {
+	for range n {
 		next := skipScalar(data, end)
 		if next < 0 {
 			return 0, errors.New("the elements of an array (tag 40) must be numbers, booleans, strings, times or null")
 		}
-		if a.offsets == nil && next != end+1 { // booleans need no offsets
-			a.offsets = make([]int, n+1)
-			for before := range k + 1 {
-				a.offsets[before] = before
-			}
+		if next != end+1 { // booleans need no offsets
+			a.width = 0
 		}
-		if end = next; a.offsets != nil {
-			a.offsets[k+1] = end - start
-		}
+		end = next
 	}
 	a.data = data[start:end]
 	return end, nil
 }
+
+// Index prepares a for repeated calls of At, each of which would otherwise scan elements of different sizes.
+func (a *Array) Index() {
+	if a.width > 0 || a.offsets != nil {
+		return
+	}
+	a.offsets = make([]int, product(a.shape)+1)
+	for k := 1; k < len(a.offsets); k++ {
+		a.offsets[k] = skipScalar(a.data, a.offsets[k-1])
+	}
+}
+
+// Shape returns the length of each dimension. The caller must not modify it.
+func (a Array) Shape() []uint64 { return a.shape }
 
 // skipScalar returns the index after the item at i, or -1 if it is malformed, a container or not plain.
 func skipScalar(data []byte, i int) int {
@@ -160,6 +169,7 @@ func (a Array) At(index int) (row Array, ok bool) {
 	if len(a.shape) == 0 || index < 0 || uint64(index) >= a.shape[0] {
 		return Array{}, false
 	}
+	a.Index()
 	row = a
 	row.shape = a.shape[1:]
 	count := int(product(row.shape)) // at most the number of elements, because the first length is not 0
@@ -182,7 +192,8 @@ func (a Array) elements() []byte {
 // Append appends a as an array of the same type, or as a plain item if it is a single element.
 func (a Array) Append(dst []byte) []byte {
 	if len(a.shape) == 0 {
-		return a.appendElements(dst)
+		cursor := a.Cursor()
+		return append(dst, cursor.Next()...)
 	}
 	if len(a.shape) > 1 || a.tag == 0 {
 		dst = appendHead(append(appendMarked(dst, tagShaped), majorArray|2), majorArray, uint64(len(a.shape)))
@@ -203,9 +214,10 @@ func (a Array) AppendRows(dst []byte) ([]byte, error) {
 	if len(a.shape) < 2 || product(a.shape) == 0 { // the rows of an empty array would be mostly shape
 		return a.AppendPlain(dst)
 	}
-	if err := a.checkExpansion(); err != nil {
+	if _, _, err := a.Expansion(); err != nil {
 		return nil, err
 	}
+	a.Index()
 	dst = appendHead(bulk.Grow(dst, a.size), majorArray, a.shape[0])
 	for k := range int(a.shape[0]) {
 		row, _ := a.At(k)
@@ -216,66 +228,40 @@ func (a Array) AppendRows(dst []byte) ([]byte, error) {
 
 // AppendPlain appends a as nested plain lists.
 func (a Array) AppendPlain(dst []byte) ([]byte, error) {
-	if err := a.checkExpansion(); err != nil {
+	if _, _, err := a.Expansion(); err != nil {
 		return nil, err
 	}
-	return a.appendLists(bulk.Grow(dst, a.size+int(product(a.shape)))), nil
+	cursor := a.Cursor()
+	return cursor.appendLists(bulk.Grow(dst, a.size+int(product(a.shape))), a.shape), nil
 }
 
-// checkExpansion returns an error if the plain form of a would be out of proportion to its size.
-func (a Array) checkExpansion() error {
-	budget := uint64(listsPerByte * a.size)
+// Expansion returns the number of lists and elements in the plain form of a. It fails if they are out of
+// proportion to the size of a.
+func (a Array) Expansion() (lists, elements uint64, err error) {
+	budget := listsPerByte * uint64(a.size)
 	for k, length := range a.shape {
-		lists := product(a.shape[:k])
-		if lists > budget || lists > 0 && length > maxLength {
-			return fmt.Errorf("an array of shape %v is too large to convert to lists", a.shape)
+		level := product(a.shape[:k])
+		if level > budget-lists || level > 0 && length > maxLength {
+			return 0, 0, fmt.Errorf("an array of shape %v is too large to convert to lists", a.shape)
 		}
-		budget -= lists
+		lists += level
 	}
-	return nil
+	return lists, product(a.shape), nil
 }
 
-func (a Array) appendLists(dst []byte) []byte {
-	if len(a.shape) > 0 {
-		dst = appendHead(dst, majorArray, a.shape[0])
+// ExpandedSize estimates the bytes of memory that a takes as nested []any. It is 0 if a cannot be expanded.
+func (a Array) ExpandedSize() int64 {
+	const (
+		slot      = 16 // an interface value in the enclosing list
+		sliceSize = 24
+		number    = 8
+	)
+	lists, elements, _ := a.Expansion()
+	size := lists*(slot+sliceSize) + elements*slot
+	if a.tag != tagUint8 && a.tag != tagClamped { // an interface holds 0 to 255 without an allocation
+		size += elements * number
 	}
-	if len(a.shape) < 2 {
-		return a.appendElements(dst)
-	}
-	for k := range int(a.shape[0]) {
-		row, _ := a.At(k)
-		dst = row.appendLists(dst)
-	}
-	return dst
-}
-
-// appendElements appends each element as a plain item. Floats keep their size.
-func (a Array) appendElements(dst []byte) []byte {
-	if a.tag == 0 {
-		return append(dst, a.elements()...)
-	}
-	unused := 64 - 8*a.width // bits
-	for rest := a.data; len(rest) > 0; rest = rest[a.width:] {
-		var n uint64
-		for _, b := range rest[:a.width] {
-			n = n<<8 | uint64(b)
-		}
-		if a.tag&typedLittle != 0 {
-			n = bits.ReverseBytes64(n) >> unused
-		}
-		switch {
-		case a.tag&typedFloat != 0:
-			dst = append(dst, majorSimple|(25+byte(a.tag&3)))
-			for shift := 8 * (a.width - 1); shift >= 0; shift -= 8 {
-				dst = append(dst, byte(n>>shift))
-			}
-		case a.tag&typedSigned != 0:
-			dst = appendInt(dst, int64(n<<unused)>>unused)
-		default:
-			dst = appendHead(dst, majorUint, n)
-		}
-	}
-	return dst
+	return int64(size)
 }
 
 // CopyTo sets the slice that dst points to, and reports true, if a has one dimension and elements that

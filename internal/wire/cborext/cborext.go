@@ -109,6 +109,22 @@ func Plain(data []byte) ([]byte, error) {
 	return append(out, data[copied:]...), nil
 }
 
+// ExpandedSize is the sum of [Array.ExpandedSize] over the marked arrays in data.
+func ExpandedSize(data []byte) (total int64) {
+	for start, tag, next := nextTag(data, 0); start >= 0; start, tag, next = nextTag(data, next) {
+		if kind, marked := kindAt(data, start, tag, next); kind != KindArray || !marked {
+			continue
+		}
+		a, size, err := ReadArray(data[start:])
+		if err != nil {
+			break
+		}
+		total += a.ExpandedSize()
+		next = start + size
+	}
+	return total
+}
+
 // appendPlain appends the plain form of the item at the start of data, and returns the item's size.
 func appendPlain(dst []byte, kind Kind, data []byte) (out []byte, size int, err error) {
 	switch kind {
