@@ -8,6 +8,7 @@ import (
 	"reflect"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/google/jsonschema-go/jsonschema"
@@ -33,7 +34,7 @@ func (f *Func) Schemas() Schemas {
 		if f.variadic && i == len(f.params)-1 {
 			p = p.Elem()
 		}
-		schema := f.schemaBuilder(toDecode).of(p)
+		schema := f.buildSchema(schemaRoot{typ: p, direction: toDecode})
 		if i == len(f.params)-1 && f.lastIsOptional() {
 			empty := json.RawMessage("{}")
 			schema.Default = empty
@@ -61,7 +62,7 @@ func (f *Func) lastIsOptional() bool {
 		return false
 	}
 	if f.validator != nil && f.keywords.typ != nil { // describing a function runs no application code
-		return len(f.schemaBuilder(toDecode).of(f.keywords.typ).Required) == 0
+		return len(f.buildSchema(schemaRoot{typ: f.keywords.typ, direction: toDecode}).Required) == 0
 	}
 	return last >= len(f.checks) || f.checks[last] == nil || f.checks[last](param) == nil
 }
@@ -71,7 +72,7 @@ func (f *Func) lastIsOptional() bool {
 // match a struct field. Recursive types and custom marshalers allow anything, because a loose
 // schema is better than a wrong one.
 func (f *Func) schemaOf(t reflect.Type, d direction) json.RawMessage {
-	return encodeSchema(f.schemaBuilder(d).of(t))
+	return encodeSchema(f.buildSchema(schemaRoot{typ: t, direction: d}))
 }
 
 // keywordSchema returns the schema of an object of all keywords that fill t.
@@ -84,7 +85,7 @@ func (f *Func) keywordSchema(t reflect.Type) json.RawMessage {
 	}
 	s := &jsonschema.Schema{Type: "object"}
 	if t != f.kwargs {
-		s = f.schemaBuilder(toDecode).object(t)
+		s = f.buildSchema(schemaRoot{typ: t, direction: toDecode, keywords: true})
 		s.AdditionalProperties = falseSchema() // unknown keywords are rejected
 	}
 	return encodeSchema(s)
@@ -108,14 +109,59 @@ type schemaBuilder struct {
 	kwargs    reflect.Type
 	stack     []reflect.Type // enclosing types, to detect recursion
 	validates bool           // the rule "required" has an effect
+
+	fields int            // listed so far
+	shared *sharedStructs // nil if a struct is described wherever it occurs
 }
 
-func (f *Func) schemaBuilder(d direction) *schemaBuilder {
-	return &schemaBuilder{direction: d, kwargs: f.kwargs, validates: !f.ignoresTags || f.validator != nil}
+// maxSchemaFields limits the fields of a schema that describes a struct wherever it occurs. Their number doubles with
+// each level of structs that share a type, and ten structs that refer to each other have ten million.
+const maxSchemaFields = 5000
+
+// A schemaRoot is what a schema describes.
+type schemaRoot struct {
+	typ       reflect.Type
+	direction direction
+	keywords  bool // the object of the keywords that fill typ, a struct
 }
+
+// oversized is the set of the schemaRoots that exceed maxSchemaFields. Finding that out takes megabytes.
+var oversized sync.Map
+
+// buildSchema returns the schema of root. If that would have too many fields, it describes each struct only once.
+func (f *Func) buildSchema(root schemaRoot) *jsonschema.Schema {
+	s := &schemaBuilder{direction: root.direction, kwargs: f.kwargs, validates: !f.ignoresTags || f.validator != nil}
+	build := s.of
+	if root.keywords {
+		build = s.object
+	}
+	if _, known := oversized.Load(root); !known {
+		if schema := build(root.typ); !s.exhausted() {
+			return schema
+		}
+		oversized.Store(root, nil)
+	}
+	s.shared = &sharedStructs{first: make(map[reflect.Type]*occurrence)}
+	schema := build(root.typ)
+	s.shared.describeAll(s.object)
+	return schema
+}
+
+// exhausted reports whether the schema is going to be discarded for its size.
+func (s *schemaBuilder) exhausted() bool { return s.shared == nil && s.fields > maxSchemaFields }
 
 func (s *schemaBuilder) of(t reflect.Type) *jsonschema.Schema {
+	if s.exhausted() {
+		return &jsonschema.Schema{}
+	}
+	if repeat := s.shared.repeat(t); repeat != nil {
+		return repeat
+	}
 	if custom := s.custom(t); custom != nil {
+		if custom.Properties != nil { // a protobuf message
+			s.fields += countFields(custom)
+			s.shared.add(t, custom)
+		}
 		return custom
 	}
 	if slices.Contains(s.stack, t) {
@@ -147,6 +193,9 @@ func (s *schemaBuilder) of(t reflect.Type) *jsonschema.Schema {
 			Type: "object", AdditionalProperties: s.of(t.Elem()), PropertyNames: keySchema(t.Key()),
 		})
 	case reflect.Struct:
+		if s.shared != nil {
+			return s.shared.add(t, &jsonschema.Schema{Type: "object"})
+		}
 		return s.object(t)
 	case reflect.Interface, reflect.Complex64, reflect.Complex128, reflect.Func, reflect.Chan, reflect.UnsafePointer:
 		return &jsonschema.Schema{} // all but the first need a custom codec
@@ -226,6 +275,7 @@ func (s *schemaBuilder) object(t reflect.Type) *jsonschema.Schema {
 		if f.ReadOnly && s.direction == toDecode {
 			continue
 		}
+		s.fields++
 		property := s.of(f.Type)
 		if f.Quoted {
 			property = s.quoted(f.Type, property)

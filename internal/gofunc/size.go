@@ -17,13 +17,32 @@ type sizer func(reflect.Value) int64
 const maxSizeDepth = 5
 
 // newSizer returns the sizer for t, or nil if its size is fixed or cannot be guessed.
-func newSizer(t reflect.Type, depth int) sizer {
+func newSizer(t reflect.Type, depth int) sizer { return make(sizers).of(t, depth) }
+
+// sizers holds those that have been built, so that types that refer to each other share them.
+type sizers map[sizerKey]sizer
+
+type sizerKey struct {
+	typ   reflect.Type
+	depth int
+}
+
+func (known sizers) of(t reflect.Type, depth int) sizer {
+	s, ok := known[sizerKey{t, depth}]
+	if !ok {
+		s = known.build(t, depth)
+		known[sizerKey{t, depth}] = s
+	}
+	return s
+}
+
+func (known sizers) build(t reflect.Type, depth int) sizer {
 	p := reflect.PointerTo(t)
 	switch {
 	case t == valueType, t.Kind() == reflect.Interface:
 		return dynamicSize
 	case depth > 0 && protohook.IsMessage(t):
-		return structSizer(t, depth-1)
+		return known.ofStruct(t, depth-1)
 	case depth == 0, marshalsItself(t, toEncode), p.Implements(reflect.TypeFor[cbor.Marshaler]()):
 		return nil
 	}
@@ -31,11 +50,11 @@ func newSizer(t reflect.Type, depth int) sizer {
 	case reflect.String, reflect.Map:
 		return length
 	case reflect.Slice:
-		return sliceSizer(newSizer(t.Elem(), depth-1))
+		return sliceSizer(known.of(t.Elem(), depth-1))
 	case reflect.Pointer:
-		return pointerSizer(newSizer(t.Elem(), depth-1))
+		return pointerSizer(known.of(t.Elem(), depth-1))
 	case reflect.Struct:
-		return structSizer(t, depth-1)
+		return known.ofStruct(t, depth-1)
 	}
 	return nil
 }
@@ -78,21 +97,21 @@ func pointerSizer(element sizer) sizer {
 	}
 }
 
-func structSizer(t reflect.Type, depth int) sizer {
+func (known sizers) ofStruct(t reflect.Type, depth int) sizer {
 	var indexes [][]int
-	var sizers []sizer
+	var fields []sizer
 	for _, field := range codec.Fields(t) {
-		if s := newSizer(field.Type, depth); s != nil && !field.ReadOnly {
-			indexes, sizers = append(indexes, field.Index), append(sizers, s)
+		if s := known.of(field.Type, depth); s != nil && !field.ReadOnly {
+			indexes, fields = append(indexes, field.Index), append(fields, s)
 		}
 	}
-	if sizers == nil {
+	if fields == nil {
 		return nil
 	}
 	return func(v reflect.Value) (size int64) {
 		for i, index := range indexes {
 			if field, err := v.FieldByIndexErr(index); err == nil { // an embedded pointer may be nil
-				size += sizers[i](field)
+				size += fields[i](field)
 			}
 		}
 		return size
