@@ -31,6 +31,9 @@ func (q *Quota) accountsLike(key functionKey) *atomic.Int32 {
 	return &q.accountCounts[key%functionKey(len(q.accountCounts))]
 }
 
+// Fits reports whether results of this many bytes fit the client's budget.
+func (q *Quota) Fits(size int64) bool { return size <= q.maxResults }
+
 // Congested reports whether more results are unread than the calls of one client should cause.
 func (q *Quota) Congested() bool { return q.unread.Load() >= 2*q.maxResults }
 

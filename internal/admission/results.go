@@ -79,6 +79,21 @@ func (c *Controller) reserve(quota *Quota, key functionKey, queue bool) (r *Rese
 	return r, false
 }
 
+// ClientResultSize returns the size of a client's own results of function, or 0 if they are small. known is false if
+// the client has had none, or no client has had large ones.
+func (c *Controller) ClientResultSize(quota *Quota, function string) (size int64, known bool) {
+	key := keyOf(function)
+	if quota.accountsLike(key).Load() == 0 {
+		return 0, false
+	}
+	c.results.mu.Lock()
+	defer c.results.mu.Unlock()
+	if a := quota.accounts[key]; a != nil && a.forecast.source == ownResults {
+		return a.forecast.size, true
+	}
+	return 0, false
+}
+
 // expectsSmall is the fast path for small results, which takes no lock. quota may be nil.
 func (c *Controller) expectsSmall(quota *Quota, key functionKey) bool {
 	return c.results.sizes.isSmall(key) && (quota == nil || quota.accountsLike(key).Load() == 0)

@@ -74,6 +74,7 @@ type Task struct {
 	batch   *Batch // if not nil, the carrier has other commands to start, which must not wait for application code
 
 	// A command is dispatched again after throttling, or after a lost input was recomputed.
+	resends   int      // how often a target has handed it back; see [wire.ResendError]
 	previous  error    // the failure of earlier dispatches
 	inherited *attempt // the failed attempt that was part of another command's chain, or nil
 	backoffs  int      // how often it has waited for other requests to free capacity

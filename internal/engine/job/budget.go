@@ -20,6 +20,7 @@ import (
 type Budget struct {
 	job   *Job
 	relay *admission.Quota // of the node that forwarded the request; may be nil
+	ahead int64            // the relay's earlier requests that were running, if this one may be handed back; see handBackSize
 
 	used atomic.Bool // held is not nil; it saves the lock for the many requests with small results
 	mu   sync.Mutex
@@ -30,8 +31,49 @@ type Budget struct {
 	unread   bool  // they also count as unread results
 }
 
-// SetRelay sets the quota of the node that forwarded the request. Call it before any command starts.
-func (b *Budget) SetRelay(quota *admission.Quota) { b.relay = quota }
+// A Relay is the node that forwarded a request.
+type Relay struct {
+	Quota    *admission.Quota // of its connection
+	InFlight int64            // its requests on this node, including this one
+	Resends  bool             // it supports [wire.FeatureResend]
+}
+
+// SetRelay must be called before any command of a forwarded request starts.
+func (b *Budget) SetRelay(relay Relay) {
+	j := b.job
+	b.relay = relay.Quota
+	if !relay.Resends || relay.InFlight < 2 || !b.mayHandBack() {
+		return
+	}
+	if _, known := j.Admission.ClientResultSize(b.relay, j.Request.Commands[0].Function); !known {
+		b.ahead = relay.InFlight - 1
+	}
+}
+
+// mayHandBack reports whether the request is a plain call whose result goes straight to its coordinator.
+func (b *Budget) mayHandBack() bool {
+	j := b.job
+	return j.Origin.Hops == 1 && j.IsSingle() && !j.Request.Stream && j.Request.LeaseThreshold == 0
+}
+
+// handBackSize returns the size of the function's results if they have turned out to be large since the call arrived, and
+// otherwise 0. The relay then has no reservation for it. Those of its calls that would fit one client's budget go ahead.
+func (b *Budget) handBackSize(cmd *wire.Command) int64 {
+	if b.ahead == 0 {
+		return 0
+	}
+	size, _ := b.job.Admission.ClientResultSize(b.relay, cmd.Function)
+	if b.relay.Fits(b.ahead*size) || b.job.Request.Input() != nil {
+		return 0
+	}
+	return size
+}
+
+// Expect makes later reservations for cmd expect a result of this size.
+func (b *Budget) Expect(cmd *wire.Command, size int64) {
+	size = min(size, b.job.Node.Config.MaxInFlightBytes) // it comes from another node
+	b.job.Admission.LearnResult(b.quota(), admission.Result{Function: cmd.Function, Size: size})
+}
 
 // quota returns the quota against which the results count, or nil. Nested requests are exempt, because they belong to
 // work already admitted.
@@ -60,9 +102,13 @@ func (b *Budget) TryReserve(cmd *wire.Command) bool {
 	return ok
 }
 
-// Reserve waits for the budget that TryReserve or TryStart could not get. It fails only if ctx is done.
+// Reserve waits for the budget that TryReserve or TryStart could not get. It fails if ctx is done, or if the call must wait
+// on its relay instead.
 func (b *Budget) Reserve(ctx context.Context, cmd *wire.Command) *rpcerr.Error {
 	b.Release(cmd)
+	if size := b.handBackSize(cmd); size > 0 {
+		return wire.ResendError(size)
+	}
 	r, ready := b.job.Admission.ReserveResult(b.quota(), cmd.Function)
 	if !ready {
 		b.job.Waits.Wait(ctx, Until{Event: r.Granted()})
@@ -77,6 +123,9 @@ func (b *Budget) Reserve(ctx context.Context, cmd *wire.Command) *rpcerr.Error {
 
 // TryStart is like TryReserve for a command that may have waited for a concurrency limit since it reserved.
 func (b *Budget) TryStart(cmd *wire.Command) bool {
+	if b.handBackSize(cmd) > 0 {
+		return false
+	}
 	if b.reservation(cmd).TryStart() {
 		return true
 	}

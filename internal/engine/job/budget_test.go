@@ -5,6 +5,7 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"github.com/mpreg/mpreg/internal/admission"
 	"github.com/mpreg/mpreg/internal/engine/enginetest"
 	"github.com/mpreg/mpreg/internal/engine/job"
 	"github.com/mpreg/mpreg/internal/rpcerr"
@@ -75,7 +76,7 @@ func TestCallsThatNeedNoBudget(t *testing.T) {
 		inherited.Inherit(&unread.Origin)
 		nested := enginetest.NewJobFrom(t, unread.Env, inherited, unread.Request)
 		relayed := enginetest.NewJobFrom(t, unread.Env, job.NodeOrigin("peer", "relay", unread.Request), unread.Request)
-		relayed.Budget.SetRelay(unread.Admission.NewQuota())
+		relayed.Budget.SetRelay(job.Relay{Quota: unread.Admission.NewQuota()})
 		for name, j := range map[string]*job.Job{"stream": stream, "nested call": nested, "relayed call": relayed} {
 			for range 2 {
 				if cmd := new(*command(j)); !j.Budget.TryReserve(cmd) || !j.Budget.TryStart(cmd) {
@@ -90,9 +91,41 @@ func TestRelayedCallWaitsForCongestedRelay(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		_, unread := slowClient(t)
 		relayed := enginetest.NewJobFrom(t, unread.Env, job.NodeOrigin("peer", "relay", unread.Request), unread.Request)
-		relayed.Budget.SetRelay(unread.Origin.Quota)
+		relayed.Budget.SetRelay(job.Relay{Quota: unread.Origin.Quota})
 		if relayed.Budget.TryStart(command(relayed)) {
 			t.Error("the call may start")
 		}
 	})
+}
+
+func TestRelayedCallIsHandedBack(t *testing.T) {
+	for name, tt := range map[string]struct {
+		relay           job.Relay
+		known, handBack bool
+	}{
+		"burst":              {relay: job.Relay{InFlight: 100, Resends: true}, handBack: true},
+		"few calls":          {relay: job.Relay{InFlight: 5, Resends: true}},
+		"older relay":        {relay: job.Relay{InFlight: 100}},
+		"relay has reserved": {relay: job.Relay{InFlight: 100, Resends: true}, known: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			env := enginetest.NewEnv(t)
+			result := admission.Result{Function: "f", Size: env.Node.Config.MaxInFlightBytes / 64}
+			r := enginetest.Request(enginetest.Command("a", "f"))
+			r.Hops = 1
+			j := enginetest.NewJobFrom(t, env, job.NodeOrigin("peer", "relay", r), r)
+			tt.relay.Quota = env.Admission.NewQuota()
+			if tt.known {
+				env.Admission.LearnResult(tt.relay.Quota, result)
+			}
+			j.Budget.SetRelay(tt.relay)
+			env.Admission.LearnResult(tt.relay.Quota, result)
+			if j.Budget.TryStart(command(j)) == tt.handBack {
+				t.Fatalf("the call may start: %t", tt.handBack)
+			}
+			if tt.handBack && wire.ResendSize(j.Budget.Reserve(t.Context(), command(j))) != result.Size {
+				t.Error("the error does not state the size")
+			}
+		})
+	}
 }
