@@ -69,6 +69,7 @@ type task struct {
 	Size      int // bytes of a value, for operations that have one
 	Items     int // in each stream; 0 for one stream that lasts for the span
 	Callers   int
+	Load      float64       // as a multiple of capacity, if calls start whether or not earlier ones have ended
 	Span      time.Duration // the operation is repeated for so long, and done once at least
 	Memory    bool          // the peak of memory is measured; this makes the task slower
 	Profile   bool          // it is measured where the CPU time goes
@@ -97,6 +98,9 @@ func (t task) beside(operation string, size int) task {
 
 func (t task) String() string {
 	s := fmt.Sprintf("%s, %d callers", t.Operation, t.Callers)
+	if t.Load > 0 {
+		s = fmt.Sprintf("%s, %v × capacity", t.Operation, t.Load)
+	}
 	if t.Size > 0 {
 		s += ", " + mebibytes(t.Size)
 	}

@@ -147,7 +147,7 @@ type sample struct {
 	ClientSpent, ServerSpent cpuBreakdown // nil if no profiles were made
 
 	Heap  uint64  // the largest heap of the node's process, in bytes
-	Share float64 // the share of the calls, 0 to 1, that went to one node
+	Share float64 // 0 to 1: of the calls, that went to one node; or of capacity, that served calls
 }
 
 // The figures of a sample, each per call or per second.

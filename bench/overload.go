@@ -2,201 +2,149 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
-	"runtime"
-	"sync/atomic"
-	"time"
-
-	"github.com/mpreg/mpreg"
+	"slices"
+	"sync"
 )
 
-// The rows of overloadSection: how many calls a node gets.
-const (
-	overloadFull = "saturated"
-	overloadOnce = "1 × capacity"
-	overloadTen  = "10 × capacity"
-)
-
-var overloadSection = section{
-	name: "overload", rows: []string{overloadFull, overloadOnce, overloadTen}, contenders: []contender{overloadNode}, run: runOverload, stretch: longRounds,
+// overloadRow is a task that the Go function, the worker and grpc-go all run.
+type overloadRow struct {
+	name       string
+	experiment string
+	load       float64
+	figures    []pooledFigure // each has a line of the table
 }
 
-// overloadNode is the node that is overloaded. Its callers are in the process
-// that prints the tables.
-var overloadNode = contender{name: "node", servers: []server{mpregNode(mpreg.Config{}, nil, registerOverload)}}
+// overloadGroup is a list of rows that take turns on the same processes.
+type overloadGroup struct {
+	contenders []contender // in the order of the columns; the last is the reference
+	rows       []overloadRow
+}
 
-// overloads are the rows in which calls come whether or not the node keeps up.
-// Their values are multiples of what it serves.
-var overloads = map[string]float64{overloadOnce: 1, overloadTen: 10}
+// pooledFigure is a quantity that is read from the samples of all rounds.
+type pooledFigure struct {
+	name string
+	of   func(series) float64
+}
 
-// The functions of a node that is overloaded.
-const (
-	spinFunction  = "spin"  // bytes → the length: costs CPU time
-	watchFunction = "watch" // starts to watch the heap
-	heapFunction  = "heap"  // → the most bytes that were on the heap since then
+var (
+	goodputFigure  = pooledFigure{"successful, % of capacity", func(s series) float64 { return 100 * s.median(share) }}
+	recoveryFigure = pooledFigure{"until normal latency, ms", func(s series) float64 {
+		return s.median(func(one sample) float64 { return micros(one.Elapsed) / 1000 })
+	}}
+
+	// One round has too few of the light caller's calls to resolve 1 %.
+	lostFigure = pooledFigure{"its calls lost, %", func(s series) float64 {
+		var served, lost int
+		for _, one := range s {
+			served += one.Calls
+			lost += one.Failed
+		}
+		return 100 * float64(lost) / float64(served+lost)
+	}}
 )
 
-const (
-	spinTime        = time.Millisecond // CPU time of one call
-	overloadQueue   = 16               // how many calls wait for each one that runs
-	overloadPayload = 1 << 10          // bytes of an argument
-	overloadClients = 4                // connections
+var (
+	directContenders = []contender{
+		overloadContender("Go function", dialMpregLimited, limitedNode),
+		overloadContender("worker", dialMpregLimited, emptyNode, startLimitedWorker),
+		overloadContender("grpc-go", dialGRPCLimited, limitedGRPC),
+	}
+	relayedContenders = []contender{
+		overloadContender("Go function, relayed", dialMpregLimited, limitedNode, relayNode),
+		overloadContender("worker, relayed", dialMpregLimited, emptyNode, startLimitedWorker, relayNode),
+		overloadContender("grpc-go, relayed", dialGRPCLimited, limitedGRPC, relayGRPC),
+	}
 )
 
-// overloadPlaces is how many calls run at a time: the node gets half of the
-// cores, and its callers the others.
-func overloadPlaces() int { return max(1, runtime.NumCPU()/2) }
+var overloadGroups = []overloadGroup{
+	{directContenders, []overloadRow{
+		{"1 × capacity", steadyExperiment, 1, []pooledFigure{goodputFigure}},
+		{"2 × capacity", steadyExperiment, 2, []pooledFigure{goodputFigure}},
+		{"10 × capacity", steadyExperiment, 10, []pooledFigure{goodputFigure}},
+		{"10 ×, then 0.5 ×", recoveryExperiment, 10, []pooledFigure{recoveryFigure}},
+	}},
+	{directContenders, []overloadRow{
+		{"light caller beside 10 ×", lightExperiment, 10, []pooledFigure{lostFigure, goodputFigure}},
+	}},
+	{relayedContenders, []overloadRow{
+		{"the same, relayed", lightExperiment, 10, []pooledFigure{lostFigure, goodputFigure}},
+	}},
+}
 
-// registerOverload registers the functions of the serving process.
-func registerOverload(s *mpreg.Server) error {
-	turns := spinTurns(spinTime)
-	places := overloadPlaces()
-	spinning := mpreg.Func(func(data []byte) int { spin(turns); return len(data) },
-		mpreg.MaxConcurrent(places), mpreg.MaxQueued(overloadQueue*places))
-	var heap heapWatch
-	for name, fn := range map[string]any{spinFunction: spinning, watchFunction: heap.begin, heapFunction: heap.end} {
-		if err := s.Register(name, fn); err != nil {
-			return err
+// overloadSection measures how much useful work a function with a concurrency limit does when calls have a deadline.
+var overloadSection = section{
+	name: "overload", rows: overloadRowNames(), contenders: slices.Concat(directContenders, relayedContenders),
+	run: runOverload, stretch: linkRounds,
+}
+
+func overloadRowNames() (names []string) {
+	for _, g := range overloadGroups {
+		for _, row := range g.rows {
+			names = append(names, row.name)
 		}
 	}
-	return nil
+	return names
 }
 
-// spin uses CPU time. Each turn takes the same time.
-func spin(turns int) {
-	x := uint64(turns)
-	for range turns {
-		x ^= x << 13
-		x ^= x >> 7
-		x ^= x << 17
+// runOverload runs all groups and contenders at once. They mostly wait for timers, and would take too long in turn.
+func runOverload(ctx context.Context, s settings, rows []string) ([]table, error) {
+	lines := make([][][]string, len(overloadGroups))
+	err := concurrently(len(overloadGroups), func(i int) (err error) {
+		g := overloadGroups[i]
+		g.rows = slices.DeleteFunc(slices.Clone(g.rows), func(row overloadRow) bool { return !slices.Contains(rows, row.name) })
+		lines[i], err = g.run(ctx, s)
+		return err
+	})
+	return []table{{
+		title: fmt.Sprintf("A function that waits for %v, with a concurrency limit of %d and the default queue. Calls arrive at random and have a deadline of %v:",
+			serviceTime(s.span), limitedSlots, callDeadline(s.span)),
+		columns: []string{"load", "figure", "Go function", "vs grpc-go", "worker", "vs grpc-go", "grpc-go"},
+		rows:    slices.Concat(lines...),
+	}}, err
+}
+
+// run returns the group's lines of the table.
+func (g overloadGroup) run(ctx context.Context, s settings) (lines [][]string, err error) {
+	if len(g.rows) == 0 {
+		return nil, nil
 	}
-	spun.Store(x)
-}
-
-// spun takes the result of spin, so that the compiler can't leave the
-// computation out.
-var spun atomic.Uint64
-
-// spinTurns returns how many turns take d, by the fastest of several tries: in
-// the others the core did something else as well.
-func spinTurns(d time.Duration) int {
-	const turns = 1 << 20
-	best := time.Duration(1<<63 - 1)
-	for range 10 {
-		start := time.Now()
-		spin(turns)
-		best = min(best, time.Since(start))
+	var tasks []task
+	for _, row := range g.rows {
+		tasks = append(tasks, task{Operation: row.experiment, Load: row.load, Span: s.span, WarmUp: builtIn})
 	}
-	return max(1, int(turns*float64(d)/float64(max(best, 1))))
-}
-
-// overloadResult is what was measured for a row.
-type overloadResult struct {
-	name string
-	series
-}
-
-// runOverload measures what a node still serves when it gets more calls than it
-// can serve. What it can serve is always measured, even if that row was not
-// chosen, because the other rows are multiples of it.
-func runOverload(ctx context.Context, s settings, rows []string) (tables []table, err error) {
-	var open closers
-	defer open.closeInto(&err)
-	node, err := startProcess(ctx, localhost, part{Section: "overload", Contender: overloadNode.name})
+	samples := make([][]series, len(g.contenders))
+	err = concurrently(len(g.contenders), func(i int) error {
+		results, err := runContenders(ctx, s, "overload", g.contenders[i:i+1], tasks)
+		if err == nil {
+			samples[i] = results[0].series
+		}
+		return err
+	})
 	if err != nil {
 		return nil, err
 	}
-	open = append(open, node)
-	var clients []*mpreg.Client
-	for range 1 + overloadClients {
-		c, err := connectNode(ctx, node.address, cbor)
-		if err != nil {
-			return nil, err
+	for i, row := range g.rows {
+		label := row.name
+		for _, f := range row.figures {
+			function, worker, reference := f.of(samples[0][i]), f.of(samples[1][i]), f.of(samples[2][i])
+			lines = append(lines, []string{
+				label, f.name, number(function), ratio(function, reference), number(worker), ratio(worker, reference), number(reference),
+			})
+			label = ""
 		}
-		open, clients = append(open, c), append(clients, c)
 	}
-	control, ops := clients[0], spinOn(clients[1:])
-	full := &overloadResult{name: overloadFull}
-	results := []*overloadResult{full}
-	probes := []probe{watched(&full.series, overloadFull, control, func(ctx context.Context) (*journal, time.Duration) {
-		return crowd(ctx, fullLoad(ops), after(s.span))
-	})}
-	if err := interleave(ctx, 1, probes); err != nil {
-		return nil, err
-	}
-	for _, row := range rows {
-		factor, ok := overloads[row]
-		if !ok {
-			continue
-		}
-		r := &overloadResult{name: row}
-		results = append(results, r)
-		probes = append(probes, watched(&r.series, row, control, func(ctx context.Context) (*journal, time.Duration) {
-			return offer(ctx, ops, factor*full.median(rate), s.span)
-		}))
-	}
-	if err := interleave(ctx, s.rounds, probes); err != nil {
-		return nil, err
-	}
-	return []table{overloadTable(results)}, nil
+	return lines, nil
 }
 
-// fullLoad returns enough callers to keep the node busy, but not so many that
-// any is refused: while some calls run, the same number waits, and the answers
-// of others are on their way.
-func fullLoad(ops []operation) []operation {
-	callers := make([]operation, 3*overloadPlaces())
-	for i := range callers {
-		callers[i] = ops[i%len(ops)]
+// concurrently calls f with 0 to n−1, and returns all errors.
+func concurrently(n int, f func(i int) error) error {
+	errs := make([]error, n)
+	var running sync.WaitGroup
+	for i := range n {
+		running.Go(func() { errs[i] = f(i) })
 	}
-	return callers
-}
-
-// spinOn returns an operation for each client that costs the node CPU time.
-func spinOn(clients []*mpreg.Client) (ops []operation) {
-	data := make([]byte, overloadPayload)
-	for _, c := range clients {
-		ops = append(ops, func(ctx context.Context) error {
-			n, err := mpreg.Call[int](ctx, c, spinFunction, data)
-			if err == nil && n != len(data) {
-				err = fmt.Errorf("sent %d bytes, but the node received %d", len(data), n)
-			}
-			return err
-		})
-	}
-	return ops
-}
-
-// watched returns a probe of a load during which the node watches its heap. It
-// fails if any call fails for another reason than a limit.
-func watched(samples *series, row string, node *mpreg.Client, load func(context.Context) (*journal, time.Duration)) probe {
-	return probe{"overload/" + row, samples, func(ctx context.Context) (sample, error) {
-		if _, err := node.Call(ctx, watchFunction); err != nil {
-			return sample{}, err
-		}
-		j, elapsed := load(ctx)
-		if j.why != nil {
-			return sample{}, j.why
-		}
-		s := j.sample(elapsed)
-		var err error
-		s.Heap, err = mpreg.Call[uint64](ctx, node, heapFunction)
-		return s, err
-	}}
-}
-
-func overloadTable(results []*overloadResult) table {
-	t := table{
-		title: fmt.Sprintf("A function that uses %v of CPU time, with a concurrency limit of %d and a queue of %d. Calls carry %d B over %d connections, and the node runs in its own process:",
-			spinTime, overloadPlaces(), overloadQueue*overloadPlaces(), overloadPayload, overloadClients),
-		columns: []string{
-			"load", "offered/s", "served/s", "vs " + overloadFull, "rejected/s", "p50, µs", "p99, µs", "vs " + overloadFull, "peak heap, MiB",
-		},
-	}
-	full := results[0]
-	for _, r := range results {
-		t.add(r.name, number(r.median(asked)), number(r.median(rate)), ratio(r.median(rate), full.median(rate)), number(r.median(refused)),
-			number(r.median(p50)), number(r.median(p99)), ratio(r.median(p99), full.median(p99)), number(r.median(heapMebibytes)))
-	}
-	return t
+	running.Wait()
+	return errors.Join(errs...)
 }

@@ -44,7 +44,7 @@ type settings struct {
 // The numbers of normal rounds that one longer round replaces.
 const (
 	longRounds = 3
-	linkRounds = 5 // on a slow or distant link
+	linkRounds = 5 // on a slow or distant link, or with a slow function
 )
 
 // of returns the settings for a section.
@@ -60,7 +60,7 @@ func (s settings) of(one section) settings {
 var sections = []section{
 	securedSection, graphSection, payloadSection, transportSection, uploadSection,
 	streamsSection, lanSection, wanSection, congestionSection, idleSection,
-	echoSection, timeSection, largeSection, optionSection, overloadSection, slowSection,
+	echoSection, timeSection, largeSection, optionSection, overloadSection, rejectionSection, slowSection,
 }
 
 // unavailable returns why the section cannot run on this machine, or nil.
