@@ -1,6 +1,7 @@
 package plan
 
 import (
+	"fmt"
 	"slices"
 
 	"github.com/mpreg/mpreg/codec"
@@ -14,12 +15,22 @@ import (
 // KeepCBOR turns on promotion.
 func (p *Plan) KeepCBOR() { p.keepCBOR = true }
 
-// EncodeList encodes the results of a fan-out as a list, in c unless it is promoted.
-func (p *Plan) EncodeList(c codec.Codec, values []codec.Value) (codec.Value, error) {
+// EncodeList encodes the results of a fan-out as a list, in c unless it is promoted. It may modify values. It
+// fails with [wire.ErrTooLarge] if converting them to JSON would exceed limit bytes.
+func (p *Plan) EncodeList(c codec.Codec, values []codec.Value, limit int) (codec.Value, error) {
 	if p.keepCBOR && isJSON(c) && slices.ContainsFunc(values, isCBOR) {
 		if v, err := codec.Encode(codec.CBOR{}, values); err == nil {
 			return v, nil
 		}
+	}
+	for i, v := range values {
+		if isJSON(c) && isCBOR(v) {
+			var err error
+			if values[i], err = wire.Convert(v, c, limit); err != nil {
+				return codec.Value{}, fmt.Errorf("element %d: %w", i, err)
+			}
+		}
+		limit -= len(values[i].Bytes())
 	}
 	return codec.Encode(c, values)
 }

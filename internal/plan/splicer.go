@@ -2,6 +2,7 @@ package plan
 
 import (
 	"cmp"
+	"errors"
 	"maps"
 	"slices"
 	"strconv"
@@ -162,7 +163,10 @@ func (s *splicer) convert(v codec.Value, bindings []Binding, parts []Part) (int,
 		if !parts[n].OK || s.leases && parts[n].leased() {
 			continue
 		}
-		c, err := parts[n].Value.In(v.Codec())
+		c, err := wire.Convert(parts[n].Value, v.Codec(), s.remaining-size)
+		if errors.Is(err, wire.ErrTooLarge) {
+			return 0, s.tooLargeError()
+		}
 		if err != nil {
 			return 0, s.conversionError(&bindings[n], v.Codec(), err)
 		}

@@ -48,7 +48,7 @@ const (
 func TestArrayResultsStopAtTheMessageLimit(t *testing.T) {
 	s := testkit.Serve(t, mpreg.Config{MaxMessageBytes: arrayMessageBytes})
 	worker := dialCBOR(t, s)
-	worker.Register(`{"fun":"f"}`)
+	worker.Register(`{"fun":"f","locs":["x","y"]}`)
 	const one, two = `{"name":"a","fun":"f"}`, `{"name":"a","fun":"f"},{"name":"b","fun":"f"}`
 	for _, c := range []struct {
 		path, body  string
@@ -59,6 +59,8 @@ func TestArrayResultsStopAtTheMessageLimit(t *testing.T) {
 		{"/call/f", "[]", 1, 2 * fittingRows, tooLarge},
 		{"/run", `{"cmds":[` + one + `]}`, 1, fittingRows, `200 OK {"a":[[200],[200],`},
 		{"/run", `{"cmds":[` + two + `]}`, 2, fittingRows, tooLarge},
+		{"/run", `{"refs":"strict","cmds":[{"name":"a","fun":"f","at_each":["x","y"]}]}`, 2, fittingRows, "fan-out exceed the limit"},
+		{"/run", `{"cmds":[` + one + `,{"name":"b","fun":"f","args":[["a"]]}]}`, 1, 8 * fittingRows, `"limit":"value_bytes"`},
 	} {
 		response := testkit.Later(func() (string, error) { return post(t.Context(), s, c.path, "application/json", c.body) })
 		for range c.calls {

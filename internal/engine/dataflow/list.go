@@ -1,6 +1,8 @@
 package dataflow
 
 import (
+	"errors"
+	"math"
 	"strconv"
 
 	"github.com/mpreg/mpreg/codec"
@@ -153,13 +155,31 @@ func (l *List) End(o *Outcome) {
 	for i := range values {
 		values[i] = l.at(i).result
 	}
-	j := l.table.job
-	v, err := j.Plan.EncodeList(j.Codec, values)
+	v, err := l.encode(values)
 	if err != nil {
-		o.Err = l.commandError(rpcerr.New(rpcerr.Internal, rpcerr.ExecutedYes, "cannot encode the results as a list: %w", err))
+		o.Err = l.commandError(err)
 		return
 	}
 	o.Value = v
+}
+
+// encode returns the list of values. The limits of checkSize apply again, because arrays grow in JSON.
+func (l *List) encode(values []codec.Value) (codec.Value, *rpcerr.Error) {
+	j := l.table.job
+	name, limit := "message_bytes", j.Node.Config.MaxMessageBytes
+	if !l.record.wanted {
+		name = "result_bytes"
+		limit *= job.MaxHeldFactor
+	}
+	v, err := j.Plan.EncodeList(j.Codec, values, int(min(limit, math.MaxInt)))
+	switch {
+	case errors.Is(err, wire.ErrTooLarge):
+		return v, rpcerr.LimitError(name, limit, rpcerr.ExecutedYes,
+			"the results of the fan-out exceed the limit of %d bytes in JSON; return less or split the request", limit)
+	case err != nil:
+		return v, rpcerr.New(rpcerr.Internal, rpcerr.ExecutedYes, "cannot encode the results as a list: %w", err)
+	}
+	return v, nil
 }
 
 // release releases the results and the memory of the elements.
