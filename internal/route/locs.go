@@ -12,6 +12,9 @@ import (
 // fewest are the candidates. Node resources are not counted: they apply to all of a
 // node's offers and would send every call to the node with the fewest.
 func ExtraLocs(offered, locs []string) int {
+	if min(len(offered), len(locs)) > maxLinear {
+		return countMissing(offered, distinct(nil, locs), nil)
+	}
 	n := 0
 	for _, loc := range offered {
 		if !slices.Contains(locs, loc) {
@@ -20,6 +23,9 @@ func ExtraLocs(offered, locs []string) int {
 	}
 	return n
 }
+
+// maxLinear is the length up to which a linear search beats a binary one, because equality is cheaper than order.
+const maxLinear = 8
 
 // distinct returns locs sorted and deduplicated: locs itself if it already is, otherwise
 // a copy in the empty buffer dst.
@@ -35,7 +41,7 @@ func distinct(dst, locs []string) []string {
 }
 
 func contains(sorted []string, loc string) bool {
-	if len(sorted) <= 8 { // equality is cheaper than order
+	if len(sorted) <= maxLinear {
 		return slices.Contains(sorted, loc)
 	}
 	_, ok := slices.BinarySearch(sorted, loc)

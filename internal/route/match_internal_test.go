@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/mpreg/mpreg/internal/wire"
@@ -45,6 +46,13 @@ func TestMatching(t *testing.T) {
 	r.Replace(nodes["c"], "c", catalogs["c"], nil)
 	check([]string{"a"}, "g")
 	check([]string{}, "f", "z")
+}
+
+func TestExtraLocsOfLongLists(t *testing.T) {
+	offered, wanted := strings.Split("abcdefghijkl", ""), strings.Split("zlkjihgfedd", "")
+	if got := ExtraLocs(offered, wanted); got != 3 {
+		t.Errorf("got %d, want 3", got)
+	}
 }
 
 // TestOfferOf: it is the offer that the node itself would choose.
