@@ -80,18 +80,12 @@ func (f *Fallbacks) Size() int64 { return f.errors.Used() }
 // its empty list is a fallback.
 func (f *Fallbacks) AddMissing(index int, missing []wire.LeftOut, called int) {
 	for _, entry := range missing {
-		f.list(entry)
+		entry.Error = f.errors.Fit(f.job.Env, entry.Error)
+		f.leftOut = append(f.leftOut, entry)
 	}
 	if called == 0 && len(missing) > 0 && f.job.Request.Commands[index].Optional() != nil {
 		f.failures[index].failed = true
 	}
-}
-
-// list adds an entry to LeftOut, and returns the error with which it did.
-func (f *Fallbacks) list(entry wire.LeftOut) *rpcerr.Error {
-	entry.Error = f.errors.Fit(f.job.Env, entry.Error)
-	f.leftOut = append(f.leftOut, entry)
-	return entry.Error
 }
 
 // Apply replaces the failure of an optional command or element with its fallback, unless the request's context is done.
@@ -104,7 +98,8 @@ func (f *Fallbacks) Apply(ctx context.Context, o *Outcome) {
 		return
 	}
 	cmd := &f.job.Request.Commands[r.Index]
-	listed := f.list(wire.LeftOut{Name: cmd.Name, Loc: o.Label, Error: o.Err})
+	listed := f.errors.Fit(f.job.Env, o.Err)
+	f.leftOut = append(f.leftOut, wire.LeftOut{Name: cmd.Name, Loc: o.Label, Error: listed})
 	f.job.Node.Counters.Add(observe.Fallbacks, 1)
 	if r.parent != nil {
 		r.parent.failed[r.position] = true
