@@ -49,7 +49,7 @@ func (s *sharedStructs) repeat(t reflect.Type) *jsonschema.Schema {
 
 // describeAll adds the fields that object lists to each first occurrence, including those that object adds.
 func (s *sharedStructs) describeAll(object func(reflect.Type) *jsonschema.Schema) {
-	for i := 0; i < len(s.queue); i++ {
+	for i := 0; i < len(s.queue); i++ { //nolint:intrange // the queue grows
 		first := s.queue[i].schema
 		if first.Properties != nil {
 			continue
