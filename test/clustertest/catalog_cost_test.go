@@ -53,7 +53,7 @@ func (d *downlink) carry(n int) {
 	wait := max(time.Until(d.freeAt), 0) + time.Duration(n)*d.perByte
 	d.freeAt = time.Now().Add(wait)
 	d.mu.Unlock()
-	time.Sleep(wait)
+	testkit.Pass(wait)
 }
 
 type slowConn struct {
@@ -128,7 +128,7 @@ func TestSlowJoinDownloadsEachCatalogOnce(t *testing.T) {
 						c.Node(i%tt.nodes).Server().MustRegister(fmt.Sprint("f", i), func() {})
 						functions++
 					}
-					time.Sleep(time.Second / 4)
+					testkit.Pass(time.Second / 4)
 				}
 				if got := s.Status().Members.Alive; got != tt.nodes+1 {
 					t.Errorf("%d nodes are alive, want %d", got, tt.nodes+1)
@@ -165,7 +165,7 @@ func TestCatalogChangesStaySmall(t *testing.T) {
 			c.Partition([]int{0}, []int{1})
 			for j := range 100 {
 				register(c, 0, 100*i+j)
-				time.Sleep(200 * time.Millisecond)
+				testkit.Pass(200 * time.Millisecond)
 			}
 			c.Heal()
 			c.WaitConverged()
@@ -173,7 +173,7 @@ func TestCatalogChangesStaySmall(t *testing.T) {
 		{"workers exit", 200, 1000, func(t *testing.T, c *mpregtest.Cluster, i int) {
 			w := testkit.DialWorker(t, c.Node(0).URL(), websocket.Dialer{NetDialContext: c.Dial})
 			w.Register(fmt.Sprintf(`{"fun":"shard","locs":["gpu","s=%d"]}`, i))
-			time.Sleep(10 * time.Millisecond)
+			testkit.Pass(10 * time.Millisecond)
 			sayGoodbye(w, "")
 		}},
 	} {
@@ -183,7 +183,7 @@ func TestCatalogChangesStaySmall(t *testing.T) {
 				before := c.Bytes(0, 1)
 				for i := range tt.changes {
 					tt.change(t, c, i)
-					time.Sleep(10 * time.Millisecond)
+					testkit.Pass(10 * time.Millisecond)
 				}
 				c.WaitConverged()
 				if each := int(c.Bytes(0, 1)-before) / tt.changes; each > tt.maxBytes {
@@ -211,10 +211,10 @@ func BenchmarkCatalogChange(b *testing.B) {
 			for i := 0; b.Loop(); i++ {
 				owner.Unregister("get", fmt.Sprint("s=", i))
 				owner.MustRegister("get", fn, fmt.Sprint("s=", n+i))
-				for found := []mpreg.Provider(nil); len(found) == 0; {
-					time.Sleep(time.Millisecond)
-					found, _ = mpreg.Call[[]mpreg.Provider](b.Context(), peer, "mpreg.providers", "get", fmt.Sprint("s=", n+i))
-				}
+				testkit.Eventually(b, "the peer has the change", func() bool {
+					found, _ := mpreg.Call[[]mpreg.Provider](b.Context(), peer, "mpreg.providers", "get", fmt.Sprint("s=", n+i))
+					return len(found) > 0
+				})
 			}
 			b.ReportMetric(float64(c.Bytes(0, 1)-before)/float64(b.N), "wire-B/op")
 		})
