@@ -19,18 +19,23 @@ func TestCatalogChanges(t *testing.T) {
 			peer := serve(t, other, "peer", settings{peers: []*node{owner}})
 			client := testkit.Connect(t, peer.url, mpreg.Timeout(patience))
 			worker := testkit.RegisterWorker(t, owner.url, `{"fun":"first"}`)
-			for i := range 70 {
-				name, doc := fmt.Sprint("f", i), ""
-				if i == 69 {
-					doc = strings.Repeat("d", 70_000)
-				}
-				worker.Register(fmt.Sprintf(`{"fun":%q,"doc":%q}`, name, doc))
+			awaitListed := func(name string) {
 				testkit.Eventually(t, "the peer lists "+name, func() bool {
 					list, err := mpreg.Call[[]mpreg.FunctionInfo](t.Context(), client, "mpreg.functions")
 					testkit.Must(t, err)
 					return slices.ContainsFunc(list, func(f mpreg.FunctionInfo) bool { return f.Name == name })
 				})
 			}
+			for i := range 70 {
+				worker.Register(fmt.Sprintf(`{"fun":"f%d"}`, i))
+				awaitListed(fmt.Sprint("f", i))
+			}
+			var large []string
+			for i := range 20 {
+				large = append(large, fmt.Sprintf(`{"fun":"g%d","doc":"%04000d"}`, i, i))
+			}
+			worker.Register(strings.Join(large, ","))
+			awaitListed("g19")
 			worker.Close()
 			testkit.Must(t, client.Close())
 		})
