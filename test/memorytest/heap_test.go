@@ -46,7 +46,7 @@ func testLiveHeap(t *testing.T, s scenario, connect transport) {
 
 	idle := liveHeap()
 	callAll()
-	testkit.Pass(3 * time.Second) // reservations expire
+	testkit.Pass(3 * time.Second) // calls that waited for a first result have started
 	held := liveHeap() - idle
 	t.Logf("%.1f times the limit", float64(held)/testLimit)
 	if runtime.KeepAlive(callAll); held < testLimit/16 || held > 3*testLimit {
