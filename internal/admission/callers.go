@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"container/heap"
 	"container/list"
+	"math"
 )
 
 // A CallerKey tells the callers of a function apart, so that a [Queue] can be fair to them. Two callers with the same key
@@ -14,17 +15,18 @@ type CallerKey uint32
 // through longer bursts, but a new heavy caller also takes more slots in a row before it has caught up.
 const usageHalfLife = 8
 
-// callers groups the waiting calls of a queue by caller, and remembers how many slots each caller has had lately. The zero
+// callers groups the waiting calls of a queue by caller, and remembers how much each caller has used the slots lately. The zero
 // value is empty.
 type callers struct {
 	byKey     map[CallerKey]*caller // those with usage or waiting calls
 	neediest  callerHeap[byNeed]    // those with waiting calls
 	greediest callerHeap[byShare]   // the same
 	untilAged int                   // slots until usage is halved
+	served    float64               // the typical usage of the callers that get the slots
 }
 
 type caller struct {
-	usage   int       // slots that it got from the queue, with exponential decay
+	usage   float64   // its time in slots, in mean durations, with exponential decay
 	waiting list.List // of *waiter, in arrival order
 
 	needIndex, shareIndex int // in the heaps
@@ -33,7 +35,7 @@ type caller struct {
 func (c *caller) oldest() *waiter { return waiterOf(c.waiting.Front()) }
 
 // share returns how much of the function the caller has had and is asking for.
-func (c *caller) share() int { return c.usage + c.waiting.Len() }
+func (c *caller) share() float64 { return c.usage + float64(c.waiting.Len()) }
 
 // next returns the oldest call of the caller with the least usage, or nil.
 func (cs *callers) next() *waiter {
@@ -51,7 +53,7 @@ func (cs *callers) excess(key CallerKey) *waiter {
 	}
 	greediest := cs.greediest[0]
 	c := cmp.Or(cs.byKey[key], new(caller))
-	if greediest.share() > c.share()+1 || greediest.waiting.Len() > 1 && c.waiting.Len() == 0 {
+	if greediest.share() >= c.share()+2 || greediest.waiting.Len() > 1 && c.waiting.Len() == 0 {
 		return waiterOf(greediest.waiting.Back())
 	}
 	return nil
@@ -83,9 +85,21 @@ func (cs *callers) remove(w *waiter) {
 	}
 }
 
-// charge records that a caller got a slot.
+// isLight reports whether a caller has used the slots clearly less than those that get them.
+func (cs *callers) isLight(c *caller) bool { return c.usage+2 < cs.served }
+
+// correct replaces the charge for a call that has ended with its duration, relative to the mean.
+func (cs *callers) correct(key CallerKey, duration float64) {
+	if c := cs.byKey[key]; c != nil {
+		c.usage = max(c.usage+duration-1, 0)
+		cs.reorder(c)
+	}
+}
+
+// charge records that a caller got a slot, for a call of the mean duration.
 func (cs *callers) charge(key CallerKey) {
 	c := cs.get(key)
+	cs.served += (c.usage - cs.served) / 4
 	c.usage++
 	cs.reorder(c)
 	cs.untilAged--
@@ -97,11 +111,12 @@ func (cs *callers) charge(key CallerKey) {
 // age halves all usage, and forgets the callers that have none left.
 func (cs *callers) age() {
 	for key, c := range cs.byKey {
-		c.usage /= 2
+		c.usage = math.Floor(c.usage / 2)
 		if c.share() == 0 {
 			delete(cs.byKey, key)
 		}
 	}
+	cs.served /= 2
 	heap.Init(&cs.neediest)
 	heap.Init(&cs.greediest)
 	cs.untilAged = usageHalfLife * min(max(len(cs.byKey), 1), maxKnownCallers)

@@ -21,7 +21,7 @@ const overloadMemory = 8
 // A Queue holds the calls that wait for a function's slots, and decides which one gets the next.
 //
 // Calls start in arrival order unless the queue is overloaded. In that order, one caller could keep all others out, and
-// every slot would go to a call that is about to time out. So under overload, the caller that has had the fewest slots goes
+// every slot would go to a call that is about to time out. So under overload, the caller that has used the slots least goes
 // first, and a call that is running out of time becomes late: it starts only if no other can, and is the first to make room.
 //
 // A call never waits while a slot that it could use is free. The zero value is an empty queue. Its owner guards it with the
@@ -32,11 +32,13 @@ type Queue struct {
 	callers callers   // of the timely calls
 	service serviceTime
 
-	slots    int       // as of the latest arrival
-	arrivals uint64    // so far
-	peak     int       // the greatest length since the queue was empty
-	started  int       // calls since the queue was empty
-	lastLoss time.Time // when a call was last rejected or timed out
+	slots      int       // as of the latest arrival
+	arrivals   uint64    // so far
+	peak       int       // the greatest length since the queue was empty
+	started    int       // calls since the queue was empty
+	untilProbe int       // calls that must start before the next probe
+	lastLoss   time.Time // when a call was last rejected or timed out
+	lastFull   time.Time // when a call last found the queue full
 }
 
 // A QueuedCall describes a call that has found no free slot.
@@ -108,8 +110,11 @@ func (q *Queue) Dispatch(n int) {
 	}
 }
 
-// Record tells the queue that the call with context ctx has held a slot for d.
-func (q *Queue) Record(ctx context.Context, d time.Duration) {
+// Record tells the queue that a call with context ctx has held a slot for d.
+func (q *Queue) Record(ctx context.Context, caller CallerKey, d time.Duration) {
+	if q.Len() > 0 && q.service.mean > 0 {
+		q.callers.correct(caller, float64(d)/float64(q.service.mean))
+	}
 	if ctx.Err() == nil {
 		q.service.add(d)
 		return
@@ -130,26 +135,42 @@ func (q *Queue) recordTimeout(ctx context.Context) {
 
 // overloaded reports whether calls have been lost lately, or a long queue has outlasted the burst that began it.
 func (q *Queue) overloaded(now time.Time) bool {
-	return now.Sub(q.lastLoss) <= overloadMemory*q.service.mean || q.started > q.peak && q.Len()/QueueFactor > q.slots
+	return q.recent(q.lastLoss, now) || q.started > q.peak && q.Len()/QueueFactor > q.slots
+}
+
+func (q *Queue) recent(event, now time.Time) bool {
+	return now.Sub(event) <= overloadMemory*q.service.mean
 }
 
 // startNext gives a slot to the best call that can use one, and reports whether there was one.
 func (q *Queue) startNext(now time.Time) bool {
 	for w := range q.candidates(now) {
 		if w.Claim() {
-			q.started++
-			q.callers.charge(w.Caller)
-			q.remove(w, nil)
+			q.start(w)
 			return true
 		}
 	}
 	return false
 }
 
+// start removes a call that has claimed a slot.
+func (q *Queue) start(w *waiter) {
+	q.started++
+	q.untilProbe--
+	if q.isProbe(w) {
+		q.untilProbe = probeInterval
+	}
+	q.callers.charge(w.Caller)
+	q.remove(w, nil)
+}
+
 // candidates returns the calls in the order in which they should start. On the way it finds out which are late or hopeless.
 func (q *Queue) candidates(now time.Time) iter.Seq[*waiter] {
 	return func(yield func(*waiter) bool) {
 		overloaded := q.overloaded(now)
+		if overloaded {
+			q.rejectHopeless(now)
+		}
 		if w := q.fairest(now, overloaded); w != nil && (overloaded || q.cannotAwaitTurn(w, now)) && !yield(w) {
 			return
 		}
@@ -160,8 +181,7 @@ func (q *Queue) candidates(now time.Time) iter.Seq[*waiter] {
 		}
 		for w := range waiters(q.late.Back(), (*list.Element).Prev) {
 			if overloaded && q.hopeless(w, now) {
-				q.lastLoss = now
-				q.remove(w, w.limitError("the call could no longer finish before its deadline; retry later"))
+				q.reject(w, now)
 			} else if !yield(w) {
 				return
 			}
@@ -169,36 +189,26 @@ func (q *Queue) candidates(now time.Time) iter.Seq[*waiter] {
 	}
 }
 
-// fairest returns the oldest timely call of the caller that has had the fewest slots, or nil.
+// rejectHopeless rejects the calls that became late first, so that their callers learn in time that they did not run.
+func (q *Queue) rejectHopeless(now time.Time) {
+	for w := waiterOf(q.late.Front()); w != nil && q.hopeless(w, now); w = waiterOf(q.late.Front()) {
+		q.reject(w, now)
+	}
+}
+
+// reject rejects a hopeless call.
+func (q *Queue) reject(w *waiter, now time.Time) {
+	q.lastLoss = now
+	q.remove(w, w.limitError("the call could no longer finish before its deadline; retry later"))
+}
+
+// fairest returns the oldest timely call of the caller with the least usage, or nil.
 func (q *Queue) fairest(now time.Time, overloaded bool) *waiter {
 	w := q.callers.next()
 	for w != nil && q.checkLate(w, now, overloaded) {
 		w = q.callers.next()
 	}
 	return w
-}
-
-// cannotAwaitTurn reports whether a timely call would probably become late behind the calls that arrived before it.
-func (q *Queue) cannotAwaitTurn(w *waiter, now time.Time) bool {
-	ahead := min(int(w.number-waiterOf(q.timely.Front()).number), q.timely.Len()-1)
-	rounds := (ahead + q.slots - 1) / q.slots
-	return q.runsOutOfTime(w, now.Add(time.Duration(rounds)*q.service.mean))
-}
-
-// runsOutOfTime reports whether a call that starts at the given time is in danger of missing its deadline. A quarter of its
-// slack is kept for what the node cannot measure, such as the way to the caller and back.
-func (q *Queue) runsOutOfTime(w *waiter, start time.Time) bool {
-	if w.deadline.IsZero() {
-		return false
-	}
-	timeout := w.deadline.Sub(w.arrived)
-	slack := max(timeout-q.service.long(), (timeout-q.service.shortest)/3) // service times may vary by more than the timeout
-	return start.Sub(w.arrived) > slack-slack/4
-}
-
-// hopeless reports whether a call has less time left than any recent call has needed.
-func (q *Queue) hopeless(w *waiter, now time.Time) bool {
-	return !w.deadline.IsZero() && w.deadline.Sub(now) <= q.service.shortest
 }
 
 // checkLate reports whether a timely call has become late, and then moves it. Without overload, only a hopeless one has.
@@ -214,6 +224,7 @@ func (q *Queue) checkLate(w *waiter, now time.Time, overloaded bool) bool {
 // makeRoom rejects a waiting call in favor of a new one from the given caller, and reports whether it did.
 func (q *Queue) makeRoom(key CallerKey, now time.Time) bool {
 	q.lastLoss = now
+	q.lastFull = now
 	if oldest := waiterOf(q.timely.Front()); oldest != nil {
 		q.checkLate(oldest, now, true)
 	}

@@ -1,6 +1,7 @@
 package admission
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"math/rand/v2"
@@ -38,7 +39,7 @@ func (f *function) call(caller CallerKey, d, timeout time.Duration) error {
 	if err := f.Acquire(ctx, caller, &f.counters); err != nil {
 		return err
 	}
-	defer f.Finish(ctx, time.Now())
+	defer f.Finish(ctx, caller, time.Now())
 	select {
 	case <-time.After(d):
 	case <-ctx.Done():
@@ -63,7 +64,8 @@ type load struct {
 	first   CallerKey // of its callers
 	callers int       // 0 means 1
 	timeout time.Duration
-	spread  float64 // the durations are uniform within this fraction of service
+	takes   time.Duration // 0 means service
+	spread  float64       // the durations are uniform within this fraction of it
 
 	made, succeeded atomic.Int64
 }
@@ -77,7 +79,7 @@ func (f *function) offer(d time.Duration, loads ...*load) {
 			for time.Now().Before(end) {
 				<-time.After(time.Duration(random.ExpFloat64() * float64(service) / l.factor / float64(f.limit)))
 				caller := l.first + CallerKey(random.IntN(max(l.callers, 1)))
-				takes := time.Duration((1 + l.spread*(2*random.Float64()-1)) * float64(service))
+				takes := time.Duration((1 + l.spread*(2*random.Float64()-1)) * float64(cmp.Or(l.takes, service)))
 				l.made.Add(1)
 				f.calls.Go(func() {
 					if f.call(caller, takes, l.timeout) == nil {
@@ -105,6 +107,7 @@ func TestGoodputUnderOverload(t *testing.T) {
 		"durations vary":       {4, 0, 0, &load{factor: 2, timeout: usual, spread: 0.9}},
 		"distant caller":       {4, 0, service / 3, &load{factor: 10, timeout: usual}},
 		"distant, long queue":  {2, 1000, 3 * service, &load{factor: 3, timeout: 20 * service}},
+		"far caller":           {4, 0, 4 * service / 10, &load{factor: 3, timeout: 17 * service / 10}},
 		"each caller once":     {4, 0, service / 3, &load{factor: 10, timeout: usual, callers: 1 << 20, spread: 0.3}},
 		"a few callers, often": {4, 0, service / 3, &load{factor: 10, timeout: usual, callers: 5, spread: 0.3}},
 	} {
@@ -158,6 +161,64 @@ func TestHeavyCallersGetEqualShares(t *testing.T) {
 		f.offer(100*service, a, b)
 		if a, b := a.succeeded.Load(), b.succeeded.Load(); min(a, b) < 180 {
 			t.Errorf("the callers got %d and %d of 400 slots", a, b)
+		}
+	})
+}
+
+func TestShortCallsBesideLongOnes(t *testing.T) {
+	for name, row := range map[string]struct {
+		short *load
+		want  int64 // percent
+	}{
+		"many":                     {&load{factor: 1}, 98},
+		"timeout below the others": {&load{factor: 0.2, timeout: 9 * service / 10}, 90},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				f := &function{Semaphore: NewSemaphore(4, 0)}
+				short := row.short
+				short.first = 1
+				short.takes = service / 100
+				f.offer(200*service, short, &load{factor: 3, timeout: 20 * service, spread: 0.1})
+				if got, made := short.succeeded.Load(), short.made.Load(); got < made*row.want/100 {
+					t.Errorf("%d of %d calls succeeded", got, made)
+				}
+			})
+		})
+	}
+}
+
+// A caller whose calls can never finish wastes few slots.
+func TestImpossibleTimeouts(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := &function{Semaphore: NewSemaphore(4, 0)}
+		patient := &load{factor: 2}
+		f.offer(100*service, patient, &load{factor: 5, first: 1, timeout: 9 * service / 10})
+		if got := patient.succeeded.Load(); got < 360 {
+			t.Errorf("%d calls succeeded, of a possible 400", got)
+		}
+	})
+}
+
+// Calls that all succeed in arrival order still do after a call was lost.
+func TestLossDoesNotPerpetuateItself(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := &function{Semaphore: NewSemaphore(4, 100)}
+		var failed atomic.Int64
+		for range 20 {
+			f.calls.Go(func() {
+				for range 30 {
+					if f.call(1, service/100, service/10) != nil {
+						failed.Add(1)
+					}
+				}
+			})
+		}
+		<-time.After(service / 5)
+		_ = f.call(1, service/100, service/1000)
+		f.calls.Wait()
+		if n := failed.Load(); n > 0 {
+			t.Errorf("%d calls failed", n)
 		}
 	})
 }

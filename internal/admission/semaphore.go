@@ -67,11 +67,11 @@ func (s *Semaphore) Release() {
 }
 
 // Finish is like Release, and tells the queue how long calls take. The one with context ctx has run since start.
-func (s *Semaphore) Finish(ctx context.Context, start time.Time) {
+func (s *Semaphore) Finish(ctx context.Context, caller CallerKey, start time.Time) {
 	d := time.Since(start)
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.waiting.Record(ctx, d)
+	s.waiting.Record(ctx, caller, d)
 	s.release()
 }
 

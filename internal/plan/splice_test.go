@@ -167,7 +167,7 @@ func TestSpliceErrors(t *testing.T) {
 		"not fetched":           {splices: list(splice), fetched: []plan.Part{}, code: rpcerr.Internal, details: bad, message: `"in"`},
 		"still a lease":         {splices: list(splice), fetched: []plan.Part{{Value: lease(0), OK: true}}, code: rpcerr.Internal, details: bad, message: "fetched"},
 		"no such part":          {splices: list(splice), fetched: []plan.Part{{}}, code: rpcerr.InvalidArgument, details: where, message: `the result of "in" has no value at "/x/0"`},
-		"can't be put there":    {splices: list(splice), fetched: []plan.Part{{Value: encode(t, codec.CBOR{}, math.Inf(1)), OK: true}}, code: rpcerr.InvalidArgument, details: where, message: "as json"},
+		"can't be put there":    {splices: list(splice), fetched: []plan.Part{{Value: encode(t, codec.CBOR{}, math.Inf(1)), OK: true}}, code: rpcerr.InvalidArgument, details: where, message: "to json"},
 		"more than may be made": {splices: list(splice, at(0, 3, 4), key("k", 1, 5)), limit: 16, code: rpcerr.ResourceExhausted, details: details{"command": "out", "limit": "value_bytes", "max": int64(16)}, message: "16 bytes"},
 	}
 	for name, tt := range tests {

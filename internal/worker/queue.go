@@ -78,11 +78,11 @@ func (g *group) await(ctx context.Context, req slotRequest, slots int) slot {
 }
 
 // recordDuration tells the queue that the call with context ctx has run since start.
-func (g *group) recordDuration(ctx context.Context, start time.Time) {
+func (g *group) recordDuration(ctx context.Context, caller admission.CallerKey, start time.Time) {
 	d := time.Since(start)
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	g.waiting.Record(ctx, d)
+	g.waiting.Record(ctx, caller, d)
 }
 
 // release returns a slot reserved by acquire.

@@ -63,7 +63,7 @@ func (c *Call) callFunction(ctx context.Context, inv *hook.Invocation) (codec.Va
 		if err := c.acquireSlot(ctx, f.Semaphore); err != nil {
 			return codec.Value{}, err
 		}
-		defer f.Semaphore.Finish(ctx, time.Now())
+		defer f.Semaphore.Finish(ctx, c.job.CallerKey(), time.Now())
 	}
 	if f.Lists {
 		done, err := c.job.Admission.BeginListing(ctx, c.job.Origin.Quota)

@@ -1,0 +1,63 @@
+package admission
+
+import "time"
+
+// maxTransit is the most that is kept of a call's time for its way to the node and back, which the node cannot measure.
+const maxTransit = 500 * time.Millisecond
+
+func (w *waiter) timeout() time.Duration { return w.deadline.Sub(w.arrived) }
+
+// probeInterval is how many calls start between two probes, which bounds the slots that those waste.
+const probeInterval = 32
+
+// isProbe reports whether a call never had as much time as any recent call has needed. It may be of a faster kind, which
+// only starting it can show.
+func (q *Queue) isProbe(w *waiter) bool {
+	return !w.deadline.IsZero() && w.timeout() <= q.service.shortest
+}
+
+// hopeless reports whether a call has less time left than any recent call has needed, and is not due as a probe.
+func (q *Queue) hopeless(w *waiter, now time.Time) bool {
+	if w.deadline.IsZero() || q.isProbe(w) && q.untilProbe <= 0 {
+		return false
+	}
+	return w.deadline.Sub(now) <= q.service.shortest
+}
+
+// slack returns how long a call with a deadline can wait.
+func (q *Queue) slack(w *waiter) time.Duration {
+	return max(w.timeout()-q.service.long(), (w.timeout()-q.service.shortest)/3) // durations may vary by more than the timeout
+}
+
+// tooLong reports whether waiting this long would put a call in danger of missing its deadline.
+func (q *Queue) tooLong(w *waiter, wait time.Duration) bool {
+	return !w.deadline.IsZero() && wait > q.slack(w)/4*3
+}
+
+// expectedWait returns how long a call waits behind n others.
+func (q *Queue) expectedWait(n int) time.Duration {
+	rounds := (n + q.slots - 1) / q.slots
+	return time.Duration(rounds) * q.service.mean
+}
+
+// cannotAwaitTurn reports whether a timely call would wait too long behind the calls that arrived before it.
+func (q *Queue) cannotAwaitTurn(w *waiter, now time.Time) bool {
+	ahead := min(int(w.number-waiterOf(q.timely.Front()).number), q.timely.Len()-1)
+	return q.tooLong(w, now.Sub(w.arrived)+q.expectedWait(ahead))
+}
+
+// runsOutOfTime reports whether a timely call in an overloaded queue should give way to newer ones. That of a light caller
+// never does: it would have no other to take its turn.
+func (q *Queue) runsOutOfTime(w *waiter, now time.Time) bool {
+	if w.deadline.IsZero() || q.callers.isLight(w.caller) {
+		return false
+	}
+	waited := now.Sub(w.arrived)
+	if q.tooLong(w, waited) {
+		return true
+	}
+	// If some calls fail in any order, a wide margin costs nothing.
+	surplus := q.recent(q.lastFull, now) || q.tooLong(w, q.expectedWait(q.Len()))
+	slack := q.slack(w)
+	return surplus && waited > max(slack/3, slack-maxTransit)
+}
