@@ -2,6 +2,7 @@ package clustertest_test
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"sync"
@@ -129,6 +130,80 @@ func mapInfer(t *testing.T, c *mpreg.Client, n int) error {
 	r.Add("infer", r.Add("echo", make([]int, n)).Each())
 	_, err := c.Do(t.Context(), r)
 	return err
+}
+
+// repeatInfer is mapInfer with separate commands.
+func repeatInfer(t *testing.T, c *mpreg.Client, n int) error {
+	t.Helper()
+	r := mpreg.NewRequest()
+	for i := range n {
+		r.Add("infer", i)
+	}
+	_, err := c.Do(t.Context(), r)
+	return err
+}
+
+func TestOverlappingFanOutsFinishInTurn(t *testing.T) {
+	for name, fanOut := range map[string]func(*testing.T, *mpreg.Client, int) error{"map": mapInfer, "commands": repeatInfer} {
+		t.Run(name, func(t *testing.T) {
+			eachInferCluster(t, func(t *testing.T, entry *mpregtest.Node) {
+				const seconds, calls, overload = 8, 10, 3
+				const possible = seconds * inferRate / calls
+				c := entry.Client().With(mpreg.Timeout(2 * time.Second))
+				var all sync.WaitGroup
+				var succeeded atomic.Int64
+				for range overload * possible {
+					testkit.Pass(seconds * time.Second / (overload * possible))
+					all.Go(func() {
+						if fanOut(t, c, calls) == nil {
+							succeeded.Add(1)
+						}
+					})
+				}
+				all.Wait()
+				if n := succeeded.Load(); n < possible*85/100 {
+					t.Errorf("%d fan-outs succeeded, of a possible %d", n, possible)
+				}
+			})
+		})
+	}
+}
+
+func TestLongFanOutLeavesRoomForShortOnes(t *testing.T) {
+	eachInferCluster(t, func(t *testing.T, entry *mpregtest.Node) {
+		bulk := entry.Client()
+		long := testkit.Later(func() (any, error) { return nil, mapInfer(t, bulk, 8*inferRate) })
+		testkit.Pass(4 * time.Second)
+		for _, c := range []*mpreg.Client{entry.Client(), bulk} {
+			testkit.Must(t, mapInfer(t, c.With(mpreg.Timeout(3*time.Second/2)), 4))
+		}
+		testkit.Must(t, (<-long).Err)
+	})
+}
+
+// Other calls hold all slots, and no call of a fan-out ends that could pass on its turn.
+func TestFanOutWaitsForOtherRequests(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const slots, busy = 16, 5 * time.Second
+		c := mpregtest.NewCluster(t, 1, mpregtest.Setup(func(_ int, s *mpreg.Server) error {
+			infer := func(extra time.Duration) { testkit.Pass(inferTime + extra) }
+			return s.Register("infer", mpreg.Func(infer, mpreg.MaxConcurrent(slots), mpreg.MaxQueued(-1)))
+		})).Client()
+		var others sync.WaitGroup
+		defer others.Wait()
+		for range slots {
+			others.Go(func() { _, _ = c.Call(t.Context(), "infer", busy) })
+		}
+		testkit.Pass(inferTime)
+		start := time.Now()
+		if err := mapInfer(t, c.With(mpreg.Timeout(time.Second)), 3); !errors.Is(err, mpreg.ResourceExhausted) {
+			t.Errorf("with a short deadline: %v", err)
+		}
+		testkit.Must(t, mapInfer(t, c, 20*slots))
+		if took := time.Since(start); took > busy+30*inferTime {
+			t.Errorf("the fan-out did not use the freed slots: it took %v", took)
+		}
+	})
 }
 
 func TestFanOutLeavesRoomForCallsOfItsClient(t *testing.T) {

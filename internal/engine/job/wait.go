@@ -7,8 +7,6 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
-
-	"github.com/jpillora/backoff"
 )
 
 // Waits is where the tasks of a request wait, and it keeps them from waiting for each other in a circle.
@@ -24,7 +22,6 @@ type Waits struct {
 	mu        sync.Mutex
 	running   int
 	throttled []chan struct{} // tasks that wait for capacity, in FIFO order
-	wide      bool            // at least wideRequest tasks have waited for capacity at once
 }
 
 // Until describes the end of a wait. A wait also ends when its context is done.
@@ -106,7 +103,6 @@ func (w *Waits) ForCapacity(ctx context.Context, before int64) bool {
 	wake := make(chan struct{})
 	w.running--
 	w.throttled = append(w.throttled, wake)
-	w.wide = w.wide || len(w.throttled) >= wideRequest
 	w.mu.Unlock()
 	polled := w.Wait(ctx, Until{Event: wake, Poll: capacityPoll/2 + rand.N(capacityPoll/2)})
 	if polled || ctx.Err() != nil {
@@ -118,20 +114,4 @@ func (w *Waits) ForCapacity(ctx context.Context, before int64) bool {
 		}
 	}
 	return true
-}
-
-// wideRequest is from how many throttled tasks on a request counts as a fan-out, however it was written.
-const wideRequest = 8
-
-// Wide reports whether many tasks have waited for capacity at once.
-func (w *Waits) Wide() bool {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	return w.wide
-}
-
-// BackOff is Wait for a task that has no sibling to wait for, after the given number of earlier calls of BackOff.
-func (w *Waits) BackOff(ctx context.Context, earlier int) {
-	delays := backoff.Backoff{Min: 10 * time.Millisecond, Max: capacityPoll, Jitter: true}
-	w.Wait(ctx, Until{Poll: delays.ForAttempt(float64(earlier))})
 }

@@ -1,0 +1,28 @@
+package job
+
+import "sync"
+
+// wideRequest is the number of commands of one function above which they count as a fan-out.
+const wideRequest = 8
+
+// widths counts a request's commands by function, once that is needed.
+type widths struct {
+	once       sync.Once
+	byFunction map[string]int
+}
+
+// IsWide reports whether the request has so many commands of a function that they amount to a fan-out.
+func (j *Job) IsWide(function string) bool {
+	commands := j.Request.Commands
+	if len(commands)-j.Plan.Levels < wideRequest { // too few can run at once
+		return false
+	}
+	w := &j.widths
+	w.once.Do(func() {
+		w.byFunction = make(map[string]int)
+		for i := range commands {
+			w.byFunction[commands[i].Function]++
+		}
+	})
+	return w.byFunction[function] > wideRequest
+}
