@@ -73,19 +73,13 @@ func (q *Queue) Len() int { return q.timely.Len() + q.late.Len() }
 // Wait queues a call until its Claim has succeeded, and counts it as [observe.Queued] meanwhile. mu is the owner's lock, which
 // must be held and is released. An error means that the call has no slot, and marks it as not executed.
 func (q *Queue) Wait(ctx context.Context, mu *sync.Mutex, call QueuedCall) *rpcerr.Error {
-	now := time.Now()
-	q.slots = call.Slots
-	if q.Len() == 0 && !q.overloaded(now) {
-		q.callers = callers{} // usage from an earlier overload no longer counts
-	}
-	if q.Len() >= call.Capacity && !q.makeRoom(call.Caller, now) {
-		mu.Unlock()
-		return call.limitError("retry later")
-	}
-	w := &waiter{QueuedCall: call, arrived: now, left: make(chan struct{})}
+	w := &waiter{QueuedCall: call, arrived: time.Now(), left: make(chan struct{})}
 	w.deadline, _ = ctx.Deadline()
-	q.add(w)
+	err := q.admit(w)
 	mu.Unlock()
+	if err != nil {
+		return err
+	}
 
 	call.Counters.Add(observe.Queued, 1)
 	defer call.Counters.Add(observe.Queued, -1)
@@ -101,6 +95,24 @@ func (q *Queue) Wait(ctx context.Context, mu *sync.Mutex, call QueuedCall) *rpce
 		q.remove(w, rpcerr.FromContext(ctx, rpcerr.ExecutedNo))
 	}
 	return w.err
+}
+
+// admit adds a call that has just arrived, or returns why not.
+func (q *Queue) admit(w *waiter) *rpcerr.Error {
+	now := w.arrived
+	q.slots = w.Slots
+	overloaded := q.overloaded(now)
+	if q.Len() == 0 && !overloaded {
+		q.callers = callers{} // usage from an earlier overload no longer counts
+	}
+	if overloaded && q.hopeless(w, now) {
+		return w.hopelessError()
+	}
+	if q.Len() >= w.Capacity && !q.makeRoom(w.Caller, now) {
+		return w.fullError()
+	}
+	q.add(w)
+	return nil
 }
 
 // Dispatch offers free slots to the waiting calls, until n of them have finished waiting or no other can.
@@ -199,7 +211,7 @@ func (q *Queue) rejectHopeless(now time.Time) {
 // reject rejects a hopeless call.
 func (q *Queue) reject(w *waiter, now time.Time) {
 	q.lastLoss = now
-	q.remove(w, w.limitError("the call could no longer finish before its deadline; retry later"))
+	q.remove(w, w.hopelessError())
 }
 
 // fairest returns the oldest timely call of the caller with the least usage, or nil.
@@ -233,7 +245,7 @@ func (q *Queue) makeRoom(key CallerKey, now time.Time) bool {
 		victim = q.callers.excess(key)
 	}
 	if victim != nil {
-		q.remove(victim, victim.limitError("retry later"))
+		q.remove(victim, victim.fullError())
 	}
 	return victim != nil
 }
@@ -265,6 +277,12 @@ func (q *Queue) unlist(w *waiter) {
 		q.callers.remove(w)
 	}
 	w.place = nil
+}
+
+func (c *QueuedCall) fullError() *rpcerr.Error { return c.limitError("retry later") }
+
+func (c *QueuedCall) hopelessError() *rpcerr.Error {
+	return c.limitError("the call cannot finish before its deadline; retry later")
 }
 
 func (c *QueuedCall) limitError(advice string) *rpcerr.Error {
