@@ -2,6 +2,7 @@ package codec
 
 import (
 	"encoding"
+	"fmt"
 	"reflect"
 
 	"github.com/mpreg/mpreg/internal/wire/cborext"
@@ -42,8 +43,24 @@ func (x *extension) tree() (any, error) {
 	if _, _, err := x.array.Expansion(); err != nil {
 		return nil, err
 	}
+	if err := x.checkLengths(); err != nil {
+		return nil, err
+	}
 	cursor := x.array.Cursor()
 	return arrayTree(&cursor, x.array.Shape())
+}
+
+// checkLengths returns an error if an array has longer lists than may be decoded.
+func (x *extension) checkLengths() error {
+	for _, length := range x.array.Shape() {
+		if length == 0 {
+			break // the later dimensions have no lists
+		}
+		if length > maxCBORElements {
+			return fmt.Errorf("an array of shape %v is too large to decode into lists", x.array.Shape())
+		}
+	}
+	return nil
 }
 
 // arrayTree decodes the next elements of an array into lists of the given shape.
@@ -99,6 +116,9 @@ func (d *decoder) extension(t *target, x *extension, it *item, v reflect.Value) 
 	case x.kind == cborext.KindArray:
 		if x.array.CopyTo(v.Addr().Interface()) {
 			return nil
+		}
+		if err := x.checkLengths(); err != nil {
+			return &mismatchError{err: err}
 		}
 		if holdsUntyped(t, len(x.array.Shape())) {
 			if err := d.reserveArrays(it.from); err != nil {

@@ -127,3 +127,16 @@ func BenchmarkJSONFromCBOR(b *testing.B) {
 		run(fmt.Sprintf("depth=%d", 90*scale), nestedMaps(90*scale, 10_000*scale))
 	}
 }
+
+// The limit on the length of a list protects decoders, which a conversion does not need.
+func TestArrayLongerThanAnyDecodedList(t *testing.T) {
+	data := byteArray(1<<24 + 1)
+	if _, err := (codec.JSON{}).Append(nil, cborext.Limited{Data: data, MaxBytes: 1000}); !errors.Is(err, cborext.ErrTooLarge) {
+		t.Errorf("conversion: %v", err)
+	}
+	for _, target := range []any{new(any), new([]int)} {
+		if err := codec.Raw(codec.CBOR{}, data).Decode(target); err == nil {
+			t.Errorf("decoded into %T", target)
+		}
+	}
+}

@@ -14,9 +14,6 @@ const (
 	// maxDimensions is the limit of NumPy.
 	maxDimensions = 64
 
-	// maxLength is the length of the longest list that package codec accepts.
-	maxLength = 1 << 24
-
 	// listsPerByte limits the lists that an array expands to, relative to its encoded size. The shape
 	// [16000000, 0] takes only ten bytes.
 	listsPerByte = 4
@@ -239,9 +236,9 @@ func (a Array) AppendPlain(dst []byte) ([]byte, error) {
 // proportion to the size of a.
 func (a Array) Expansion() (lists, elements uint64, err error) {
 	budget := listsPerByte * uint64(a.size)
-	for k, length := range a.shape {
+	for k := range a.shape {
 		level := product(a.shape[:k])
-		if level > budget-lists || level > 0 && length > maxLength {
+		if level > budget-lists {
 			return 0, 0, fmt.Errorf("an array of shape %v is too large to convert to lists", a.shape)
 		}
 		lists += level
