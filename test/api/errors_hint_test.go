@@ -191,3 +191,17 @@ func TestConfigWarningHints(t *testing.T) {
 		}
 	}
 }
+
+// An entry authorizer makes the coordinator look for the registration itself.
+func TestNotFoundOnNamedNodeWithEntryAuthorizer(t *testing.T) {
+	nodes := testkit.Trio(t, func(i int, s *mpreg.Server) {
+		if i == 2 {
+			testkit.Whereabouts(t, s, "where", "shard=1")
+		}
+	}, mpreg.WithEntryAuthorizer(func(context.Context, *mpreg.Invocation) error { return nil }))
+	_, err := testkit.Connect(t, nodes[0].URL()).With(mpreg.OnNode("node-1"), mpreg.At("shard=1")).Call(t.Context(), "where")
+	want := `node "node-1" does not provide function "where" with locs ["shard=1"]`
+	if e := testkit.AsError(t, err); e.Code != mpreg.NotFound || e.Message != want {
+		t.Errorf("got %v, want %q", err, want)
+	}
+}
