@@ -1,15 +1,11 @@
 package dispatch
 
-import (
-	"fmt"
+import "github.com/mpreg/mpreg/internal/rpcerr"
 
-	"github.com/mpreg/mpreg/internal/rpcerr"
-)
-
-// usesLine reports whether the task waits in its function's line if that is full; see [job.Lines]. The calls of a fan-out do,
+// usesQueue reports whether the task waits in its function's fan-out queue if that is full; see [job.FanOutQueues]. The calls of a fan-out do,
 // because failing would waste the others. A missing shard does not if the request can do without it, and a nested request never
 // does: it may hold the very slots that it needs.
-func (t *Task) usesLine() bool {
+func (t *Task) usesQueue() bool {
 	j := t.request.job
 	switch {
 	case j.Origin.Nested():
@@ -20,25 +16,25 @@ func (t *Task) usesLine() bool {
 	return j.IsWide(t.spec.Command.Function)
 }
 
-// mustAwaitTurn reports whether the dispatch of a graph's command would overtake calls that wait in line.
+// mustAwaitTurn reports whether the dispatch of a graph's command would overtake calls that wait in the fan-out queue.
 func (t *Task) mustAwaitTurn() bool {
-	lines := &t.request.job.Lines
-	return !t.hasTurn && lines.Any() && t.inherited == nil && t.usesLine() && lines.Has(t.spec.Command)
+	j := t.request.job
+	return !t.hasTurn && j.FanOutQueues.Any() && t.inherited == nil && t.usesQueue() && j.FanOutQueues.Has(j, t.spec.Command)
 }
 
-// joinsLine reports whether the task waits in line after its latest rejection. Separate commands do not wait for other
+// joinsQueue reports whether the task waits in the fan-out queue after its latest rejection. Separate commands do not wait for other
 // requests if their function has no queue.
-func (t *Task) joinsLine() bool {
+func (t *Task) joinsQueue() bool {
 	e := rpcerr.From(t.previous)
-	hasQueue := fmt.Sprint(e.Details["queued"]) != "0" // the number's type depends on the codec
-	return e.Limit() == rpcerr.LimitMaxConcurrent && t.usesLine() && (t.spec.Element || hasQueue)
+	hasQueue := e.Details["queued"] != int64(0)
+	return e.Limit() == rpcerr.LimitMaxConcurrent && t.usesQueue() && (t.spec.Element || hasQueue)
 }
 
-// awaitTurn waits in the function's line.
+// awaitTurn waits in the function's fan-out queue.
 func (t *Task) awaitTurn(rejected bool) step {
 	j := t.request.job
 	t.hasTurn = false
-	if err := j.Lines.Wait(t.ctx, j, t.spec.Command, rejected); err != nil {
+	if err := j.FanOutQueues.Wait(t.ctx, j, t.spec.Command, rejected); err != nil {
 		return t.fail(rpcerr.AfterAttempt(t.previous, err))
 	}
 	t.hasTurn = true
@@ -47,7 +43,7 @@ func (t *Task) awaitTurn(rejected bool) step {
 
 // passTurn lets another call take the place of a task that has ended.
 func (t *Task) passTurn() {
-	if j := t.request.job; t.hasTurn && j.Lines.Any() && t.usesLine() {
-		j.Lines.Done(j, t.spec.Command)
+	if j := t.request.job; t.hasTurn && j.FanOutQueues.Any() && t.usesQueue() {
+		j.FanOutQueues.Done(j, t.spec.Command)
 	}
 }

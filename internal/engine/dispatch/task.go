@@ -77,7 +77,7 @@ type Task struct {
 	resends   int      // how often a target has handed it back; see [wire.ResendError]
 	previous  error    // the failure of earlier dispatches
 	inherited *attempt // the failed attempt that was part of another command's chain, or nil
-	hasTurn   bool     // it need not wait in its function's line
+	hasTurn   bool     // it need not wait in its function's fan-out queue
 
 	// The current dispatch.
 	call     *call
