@@ -25,6 +25,7 @@ type Fallbacks struct {
 
 	leftOut []wire.LeftOut  // failed optional calls and missing shards, in order of failure
 	errors  job.ErrorBudget // for their errors
+	wanted  job.ErrorBudget // for those of the commands that the caller gets, which the others must not crowd out
 }
 
 // A failure records that a command's result is a fallback or missing.
@@ -55,13 +56,18 @@ func (f *Fallbacks) Init(j *job.Job) bool {
 	for _, level := range slices.Backward(byLevel) { // visit consumers before their inputs
 		for _, i := range level {
 			used := p.Steps[i].Consumers
-			_, wanted := slices.BinarySearch(p.Results, i)
 			f.optional[i] = commands[i].Optional() != nil ||
-				!wanted && !slices.ContainsFunc(used, func(by int) bool { return !f.optional[by] })
+				!f.isWanted(i) && !slices.ContainsFunc(used, func(by int) bool { return !f.optional[by] })
 		}
 	}
 	p.SetFallbacks(f.failed)
 	return true
+}
+
+// isWanted reports whether the caller gets a command's result.
+func (f *Fallbacks) isWanted(index int) bool {
+	_, found := slices.BinarySearch(f.job.Plan.Results, index)
+	return found
 }
 
 // Optional reports whether a command is optional.
@@ -74,7 +80,7 @@ func (f *Fallbacks) failed(index int) bool { return f.optional != nil && f.failu
 func (f *Fallbacks) LeftOut() []wire.LeftOut { return f.leftOut }
 
 // Size returns the approximate size in bytes of the errors in LeftOut.
-func (f *Fallbacks) Size() int64 { return f.errors.Used() }
+func (f *Fallbacks) Size() int64 { return f.errors.Used() + f.wanted.Used() }
 
 // AddMissing lists the shards that the fan-out command index could not call. If it is optional and calls none,
 // its empty list is a fallback.
@@ -98,7 +104,11 @@ func (f *Fallbacks) Apply(ctx context.Context, o *Outcome) {
 		return
 	}
 	cmd := &f.job.Request.Commands[r.Index]
-	listed := f.errors.Fit(f.job.Env, o.Err)
+	budget := &f.errors
+	if r.parent == nil && f.isWanted(r.Index) {
+		budget = &f.wanted
+	}
+	listed := budget.Fit(f.job.Env, o.Err)
 	f.leftOut = append(f.leftOut, wire.LeftOut{Name: cmd.Name, Loc: o.Label, Error: listed})
 	f.job.Node.Counters.Add(observe.Fallbacks, 1)
 	if r.parent != nil {
