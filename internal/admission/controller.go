@@ -53,8 +53,7 @@ const (
 	Fetch
 )
 
-// nestedFactor times MaxInFlight is the number of extra slots for nested requests. It keeps
-// unbounded recursion from exhausting memory.
+// nestedFactor times MaxInFlight is the number of extra slots for nested requests.
 const nestedFactor = 3
 
 // Admit reserves a slot for a request of size bytes, unless the node is full, draining or not yet
@@ -74,6 +73,9 @@ func (c *Controller) Admit(kind RequestKind, quota *Quota, size int) (Ticket, *r
 			"node is draining; retry on another node")
 	case kind == Fetch && running < 2*int64(config.MaxInFlight):
 	case kind == Nested && running < (1+nestedFactor)*int64(config.MaxInFlight):
+	case kind == Nested:
+		return Ticket{}, rpcerr.InFlightError("in_flight", (1+nestedFactor)*int64(config.MaxInFlight),
+			"requests running on this node, including nested calls")
 	case running >= int64(config.MaxInFlight):
 		return Ticket{}, rpcerr.InFlightError("in_flight", int64(config.MaxInFlight), "requests running on this node")
 	case !c.idle(0):

@@ -16,6 +16,9 @@ const (
 
 	// maxNestedMessage is the size in bytes beyond which the wrappers of a deep error no longer add to its message.
 	maxNestedMessage = 4 << 10
+
+	// outerOmitted stands for what those wrappers would have added.
+	outerOmitted = "(outer calls omitted) … "
 )
 
 // Propagate returns the error of a function that returned err, which is or wraps e. It keeps the
@@ -40,8 +43,9 @@ func Propagate(e *rpcerr.Error, err error) *rpcerr.Error {
 	}
 	if call := deepCall(err); call != nil {
 		out.Cause = &maskedError{err: err, deep: true} // Carrying describes what it hides
-		if len(out.Message) > maxNestedMessage && strings.Contains(out.Message, call.Message) {
-			out.Message = call.Message
+		wrapped := out.Message != call.Message && strings.Contains(out.Message, call.Message)
+		if wrapped && len(out.Message) > maxNestedMessage {
+			out.Message = outerOmitted + strings.TrimPrefix(call.Message, outerOmitted)
 		}
 	}
 	return Carrying(out, err)
@@ -52,7 +56,10 @@ func needsCallName(e *rpcerr.Error) bool {
 	if e.Code >= rpcerr.FirstApplicationCode || e.Code == rpcerr.Failed {
 		return false
 	}
-	return e.Limit() != rpcerr.LimitCallDepth && e.CauseCount() < maxNamedCalls
+	if limit := e.Limit(); limit == rpcerr.LimitCallDepth || limit == rpcerr.LimitNestedCalls {
+		return false // the message names the functions
+	}
+	return e.CauseCount() < maxNamedCalls
 }
 
 // withCallName returns the message of e, preceded by the call that it is about.

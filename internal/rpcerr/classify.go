@@ -11,8 +11,11 @@ const (
 	LimitMaxConcurrent = "max_concurrent" // on the concurrent calls of a function
 )
 
-// LimitCallDepth names the limit on the depth of nested calls.
-const LimitCallDepth = "call_depth"
+// Names of the limits on the nested calls below one outermost call.
+const (
+	LimitCallDepth   = "call_depth"   // on their depth
+	LimitNestedCalls = "nested_calls" // on their number on one node
+)
 
 // Retryable reports whether a failed call did not start and may succeed on another node.
 func Retryable(err error) bool {
@@ -47,7 +50,7 @@ func (e *Error) ExceedsFixedLimit() bool {
 	}
 	unit := limit[strings.LastIndex(limit, "_")+1:] // the name of a field may have underscores too
 	return slices.Contains([]string{"bytes", "characters", "entries"}, unit) ||
-		slices.Contains([]string{"depth", "elements", "references", LimitCallDepth}, limit)
+		slices.Contains([]string{"depth", "elements", "references", LimitCallDepth, LimitNestedCalls}, limit)
 }
 
 // IsLost reports whether a call may have run on a node that is no longer reachable.

@@ -149,6 +149,7 @@ func drawExecOptions(t *rapid.T, r *wire.Request) {
 	r.KeyHash = rapid.Uint64().Draw(t, "key_hash")
 	for range rapid.SampledFrom([]int{0, 0, 0, 1, 200, wire.MaxCallDepth + 1}).Draw(t, "depth") {
 		r.Nesting = r.Nesting.Enter("f")
+		r.Nesting.Tree = 7
 	}
 	r.Attachments = rapid.Bool().Draw(t, "attachments")
 	if rapid.Bool().Draw(t, "authorized") {

@@ -1,6 +1,7 @@
 package wire
 
 import (
+	"math"
 	"slices"
 	"strconv"
 	"strings"
@@ -12,14 +13,16 @@ import (
 // requests of one connection, so that a cycle through a client or worker does not pass for overload.
 const MaxCallDepth = 2000
 
-// maxCallers is the number of levels before MaxCallDepth that record their function. Other calls carry no names.
+// maxCallers limits the functions that a nesting names. The list starts anew that many levels before MaxCallDepth, so
+// that it has the functions of a cycle and not those that led to it.
 const maxCallers = 32
 
 // Nesting describes the running calls on whose behalf a function makes a request. It must not be modified. It is nil
 // for a request that no function made.
 type Nesting struct {
-	Calls   int      // at least 1
-	Callers []string // the innermost functions, outermost first; see maxCallers
+	Calls   int32    // at least 1
+	Tree    uint32   // the same for all requests below one outermost call; random, and not 0
+	Callers []string // the distinct functions of the calls but the outermost; see maxCallers
 }
 
 // Depth returns the number of calls.
@@ -27,16 +30,32 @@ func (n *Nesting) Depth() int {
 	if n == nil {
 		return 0
 	}
-	return n.Calls
+	return int(n.Calls)
 }
 
 // Enter returns the nesting of the requests that function makes while it serves a request with the nesting n.
+// If n is nil, the caller must set Tree.
 func (n *Nesting) Enter(function string) *Nesting {
-	inner := &Nesting{Calls: n.Depth() + 1}
-	if inner.Calls > MaxCallDepth+1-maxCallers {
-		inner.Callers = append(slices.Clip(n.Callers), function)
+	if n == nil {
+		return &Nesting{Calls: 1}
+	}
+	inner := &Nesting{Calls: n.Calls + 1, Tree: n.Tree, Callers: n.Callers}
+	if n.Calls == MaxCallDepth+1-maxCallers {
+		inner.Callers = nil
+	}
+	if len(inner.Callers) < maxCallers && !slices.Contains(inner.Callers, function) {
+		inner.Callers = append(slices.Clip(inner.Callers), function)
 	}
 	return inner
+}
+
+// Functions lists the callers for an error message.
+func (n *Nesting) Functions() string {
+	names := make([]string, len(n.Callers))
+	for i, function := range n.Callers {
+		names[i] = strconv.Quote(function)
+	}
+	return strings.Join(names, ", ")
 }
 
 // Check returns an error if a request with the nesting n is too deep.
@@ -44,20 +63,15 @@ func (n *Nesting) Check() *rpcerr.Error {
 	if n.Depth() <= MaxCallDepth {
 		return nil
 	}
-	var names []string
-	for _, function := range n.Callers {
-		if name := strconv.Quote(function); !slices.Contains(names, name) {
-			names = append(names, name)
-		}
-	}
 	return rpcerr.LimitError(rpcerr.LimitCallDepth, MaxCallDepth, rpcerr.ExecutedNo,
-		"nested calls of %s exceed the depth limit of %d; check for a cycle", strings.Join(names, ", "), MaxCallDepth)
+		"nested calls of %s exceed the depth limit of %d; check for a cycle", n.Functions(), MaxCallDepth)
 }
 
 // nestingTLV writes n, which must not be nil.
 func (f *Frame) nestingTLV(n *Nesting) {
 	var content Frame
-	content.count(n.Calls)
+	content.count(n.Depth())
+	content.uvarint(uint64(n.Tree))
 	content.strs(n.Callers)
 	f.uvarint(tagNesting)
 	f.nested(&content)
@@ -66,9 +80,13 @@ func (f *Frame) nestingTLV(n *Nesting) {
 // nesting reads the content of a tagNesting TLV.
 func (d *frameReader) nesting(field string) *Nesting {
 	const maxEncodedDepth = 1 << 30 // a later release may have another limit
-	n := &Nesting{Calls: int(d.uvarintMax(field, maxEncodedDepth))}
+	n := &Nesting{Calls: int32(d.uvarintMax(field, maxEncodedDepth))}
 	if n.Calls == 0 {
 		d.fail(field, "has a depth of 0, must be at least 1")
+	}
+	n.Tree = uint32(d.uvarintMax(field, math.MaxUint32))
+	if n.Tree == 0 {
+		d.fail(field, "has a tree of 0, must be at least 1")
 	}
 	callers := d.names(field)
 	for _, function := range callers[max(len(callers)-maxCallers, 0):] {
