@@ -48,8 +48,8 @@ type callTree struct {
 
 // add counts an inner call whose requests have the nesting n, and stops its tree if that is too large.
 func (t *callTrees) add(n *wire.Nesting, weight int64, cfg *config.Config) {
-	treeLimit := max(cfg.MaxInFlightBytes/callBytes*3/4, minTreeLimit)
-	nodeLimit := treeLimit / 3 * 4
+	treeLimit := max(cfg.MaxInFlightBytes/callBytes/2, minTreeLimit) // like a client, it may take half
+	nodeLimit := 2 * treeLimit
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.trees == nil {
