@@ -93,10 +93,11 @@ func (c *Client) check(ctx context.Context, fn string, want *contract.Contract) 
 	}
 	var found []incompatibility
 	var unchecked []error
+	var cache contract.Cache
 	nodes := make(map[incompatibility][]string)
 	for _, r := range reports {
 		for _, d := range r.Descriptions {
-			for _, diff := range want.Compare(&d) {
+			for _, diff := range cache.Compare(want, &d) {
 				key := incompatibility{Difference: diff}
 				if len(d.Locs) > 0 {
 					key.locs = fmt.Sprintf(" with locs %q", d.Locs)

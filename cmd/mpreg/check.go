@@ -63,15 +63,21 @@ func (c *checkCommand) Run(ctx context.Context, std stdio) error {
 	case err != nil:
 		return usageError{fmt.Errorf("reading the description: %w", err)}
 	}
-	saved, err := parseBaseline(data)
-	if err != nil {
+	saved, err := parseBaseline(ctx, data)
+	switch {
+	case ctx.Err() != nil:
+		return fmt.Errorf("reading the description: %w", context.Cause(ctx))
+	case err != nil:
 		return usageError{fmt.Errorf("%s: %w; create the file with mpreg check --save", c.File, err)}
 	}
 	reports, unchecked, err := c.describe(ctx, func(name string) bool { return saved[name] != nil })
 	if err != nil {
 		return err
 	}
-	breaking := saved.compare(reports)
+	breaking, err := saved.compare(ctx, reports)
+	if err != nil {
+		return err
+	}
 	summary := fmt.Sprintf("no breaking changes in %s on %s", counted(len(saved), "function"), counted(len(reports), "node"))
 	if err := c.write(std.out, breaking, unchecked, summary); err != nil {
 		return err
@@ -99,7 +105,7 @@ func (c *checkCommand) save(ctx context.Context, std stdio) error {
 	case len(reports) == 0:
 		return errors.New("nothing saved: no functions are registered")
 	}
-	data, err := formatBaseline(reports)
+	data, err := formatBaseline(ctx, reports)
 	if err != nil {
 		return err
 	}

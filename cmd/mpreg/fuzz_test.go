@@ -47,18 +47,20 @@ func FuzzBaseline(f *testing.F) {
 		[{"name":"f","params":[{"title":"x"}],"keywords":{"properties":{"x":{}}},"result":null,"worker":true,"stream":true}]`))
 	f.Add([]byte(`[{"name":"f"}] {}`))
 	f.Fuzz(func(t *testing.T, data []byte) {
-		b, err := parseBaseline(data)
+		b, err := parseBaseline(t.Context(), data)
 		if err != nil {
 			return
 		}
-		saved, err := formatBaseline(clusterOf(b))
+		saved, err := formatBaseline(t.Context(), clusterOf(b))
 		must(t, err)
-		reread, err := parseBaseline(saved)
+		reread, err := parseBaseline(t.Context(), saved)
 		must(t, err)
-		if problems := slices.Concat(b.compare(clusterOf(reread)), reread.compare(clusterOf(b))); len(problems) > 0 {
+		forward, _ := b.compare(t.Context(), clusterOf(reread))
+		backward, _ := reread.compare(t.Context(), clusterOf(b))
+		if problems := slices.Concat(forward, backward); len(problems) > 0 {
 			t.Fatalf("an unchanged cluster has problems: %v", problems)
 		}
-		if again, err := formatBaseline(clusterOf(reread)); err != nil || !bytes.Equal(again, saved) {
+		if again, err := formatBaseline(t.Context(), clusterOf(reread)); err != nil || !bytes.Equal(again, saved) {
 			t.Fatalf("saved as\n%s\nand then as\n%s, %v", saved, again, err)
 		}
 	})

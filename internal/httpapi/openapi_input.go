@@ -5,13 +5,13 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/mpreg/mpreg/internal/registry"
+	"github.com/mpreg/mpreg/internal/registry/contract"
 	"github.com/mpreg/mpreg/internal/route"
 )
 
 // uploadOperation returns the PUT operation of a function, which is like post but has the input stream in
 // the body. It returns nil if the function takes no input stream.
-func uploadOperation(post object, offers []registry.Description) object {
+func uploadOperation(post object, offers []description) object {
 	put, content := maps.Clone(post), object{}
 	var items, others []any
 	required, needsOthers := true, false
@@ -27,7 +27,7 @@ func uploadOperation(post object, offers []registry.Description) object {
 		if !param.Reader {
 			items = append(items, itemSchema(f.Params[param.Position]))
 		}
-		rest := registry.Description{
+		rest := contract.Description{
 			Params: slices.Concat(f.Params[:param.Position], f.Params[param.Position+1:]), Variadic: f.Variadic,
 		}
 		others = append(others, bodySchemas(&rest)[0])

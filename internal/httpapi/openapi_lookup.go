@@ -13,6 +13,7 @@ import (
 	"github.com/mpreg/mpreg/codec"
 	"github.com/mpreg/mpreg/internal/cluster"
 	"github.com/mpreg/mpreg/internal/registry"
+	"github.com/mpreg/mpreg/internal/registry/contract"
 	"github.com/mpreg/mpreg/internal/rpcerr"
 	"github.com/mpreg/mpreg/internal/wire"
 )
@@ -27,10 +28,19 @@ const (
 type lookup struct {
 	name   string
 	listed []listedOffer
-	offers []registry.Description // empty if the function was withdrawn or is hidden from the caller
+	offers []description // empty if the function was withdrawn or is hidden from the caller
 	err    *rpcerr.Error
 	done   bool
 }
+
+// A description is an entry in a result of mpreg.describe.
+type description struct {
+	contract.Description
+	Doc string `json:"doc"`
+}
+
+// An offerKey identifies an offer of one function.
+type offerKey struct{ signature, locs string }
 
 // A listedOffer is an entry in the catalog of a member.
 type listedOffer struct {
@@ -111,7 +121,7 @@ var errNoCatalogs = rpcerr.New(rpcerr.Unavailable, rpcerr.ExecutedNo,
 // it lacks is requested from its own node. After an error, another call continues where this one stopped.
 func (c *httpCall) describe(ctx context.Context, l *lookup) *rpcerr.Error {
 	if len(l.offers) == 0 {
-		offers, e := callBuiltin[[]registry.Description](ctx, c, "", "mpreg.describe", l.name)
+		offers, e := callBuiltin[[]description](ctx, c, "", "mpreg.describe", l.name)
 		switch {
 		case e == nil:
 			l.offers = offers
@@ -121,17 +131,25 @@ func (c *httpCall) describe(ctx context.Context, l *lookup) *rpcerr.Error {
 			return e
 		}
 	}
+	described := make(map[offerKey]bool, len(l.offers))
+	record := func(offers []description) {
+		for i := range offers {
+			described[offerKey{offers[i].Signature, contract.LocsKey(offers[i].Locs)}] = true
+		}
+	}
+	record(l.offers)
+	asked := make(map[string]bool) // a node describes all its offers at once
 	for ; len(l.listed) > 0; l.listed = l.listed[1:] {
 		want := &l.listed[0]
-		if slices.ContainsFunc(l.offers, func(d registry.Description) bool {
-			return d.Signature == want.Signature && slices.Equal(d.Locs, want.Locs)
-		}) {
+		if asked[want.node] || described[offerKey{want.Signature, contract.LocsKey(want.Locs)}] {
 			continue
 		}
-		offers, e := callBuiltin[[]registry.Description](ctx, c, want.node, "mpreg.describe", l.name)
+		offers, e := callBuiltin[[]description](ctx, c, want.node, "mpreg.describe", l.name)
 		if e != nil && e.Code != rpcerr.NotFound && e.Code != rpcerr.PermissionDenied {
 			return e
 		}
+		asked[want.node] = true
+		record(offers)
 		l.offers = append(l.offers, offers...)
 	}
 	l.done = true

@@ -41,6 +41,9 @@ func Matches(own, resources, locs []string) bool {
 	return !slices.ContainsFunc(locs, func(loc string) bool { return !slices.Contains(own, loc) && !slices.Contains(resources, loc) })
 }
 
+// LocsKey returns a map key that is equal for equal lists of locs.
+func LocsKey(locs []string) string { return fmt.Sprintf("%q", locs) }
+
 // A Report holds one node's descriptions of its own registrations.
 type Report struct {
 	*Member
@@ -85,22 +88,30 @@ var errAborted = errors.New("the call of mpreg.describe did not return")
 
 // collect stops at the first error, so that a node that hangs costs only one timeout.
 func (r *Report) collect(ctx context.Context, describe DescribeFunc) error {
-	described := make(map[string][]Description)
+	described := make(map[string]map[string]*Description) // by name and LocsKey
 	for _, f := range r.Functions {
-		list, ok := described[f.Name]
-		if !ok {
-			var err error
-			if list, err = describe(ctx, r.ID, f.Name); err != nil {
+		if described[f.Name] == nil {
+			list, err := describe(ctx, r.ID, f.Name)
+			if err != nil {
 				return err
 			}
-			described[f.Name] = list
+			described[f.Name] = firstByLocs(list)
 		}
-		// The node that the client is connected to adds the registrations of other nodes after its own.
-		i := slices.IndexFunc(list, func(d Description) bool { return slices.Equal(d.Locs, f.Locs) })
-		if i < 0 {
+		d := described[f.Name][LocsKey(f.Locs)]
+		if d == nil {
 			return fmt.Errorf("the node no longer provides %q with locs %q", f.Name, f.Locs)
 		}
-		r.Descriptions = append(r.Descriptions, list[i])
+		r.Descriptions = append(r.Descriptions, *d)
 	}
 	return nil
+}
+
+// firstByLocs indexes a node's own descriptions. The node that the client is connected to adds those of other
+// nodes after them.
+func firstByLocs(list []Description) map[string]*Description {
+	index := make(map[string]*Description, len(list))
+	for i := range slices.Backward(list) {
+		index[LocsKey(list[i].Locs)] = &list[i]
+	}
+	return index
 }
