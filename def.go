@@ -167,6 +167,7 @@ func (c *Client) describeProviders(ctx context.Context, fn string) ([]contract.R
 		return r.Name == fn && contract.Matches(r.Locs, m.Resources, c.call.locs)
 	}
 	ask.call.wait = false // a node that is gone does not come back with the same ID
+	ask = ask.With(sharedSchemas(c.call.headers.Map())...)
 	return contract.Describe(ctx, members, wanted, func(ctx context.Context, id, fn string) ([]contract.Description, error) {
 		return Call[[]contract.Description](ctx, ask.With(OnNode(id)), "mpreg.describe", fn)
 	}), nil

@@ -61,6 +61,8 @@ func (c *callCommand) lookUp(ctx context.Context) []contract.Description {
 		return nil
 	}
 	defer client.Close()
-	list, _ := mpreg.Call[[]contract.Description](ctx, client, "mpreg.describe", c.Fun) // the call reports what is wrong
+	ask := client.With(mpreg.Header(contract.SharedHeader, contract.SharedValue))
+	list, _ := mpreg.Call[[]contract.Description](ctx, ask, "mpreg.describe", c.Fun) // the call reports what is wrong
+	contract.Resolve(list, (*contract.Description).Schemas)
 	return list
 }

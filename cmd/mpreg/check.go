@@ -142,10 +142,11 @@ func (c *checkCommand) describe(ctx context.Context, wanted func(name string) bo
 			contract.AddBuiltin(members, name)
 		}
 	}
+	ask := client.With(mpreg.Header(contract.SharedHeader, contract.SharedValue))
 	reports := contract.Describe(ctx, members,
 		func(_ *contract.Member, r contract.Registration) bool { return wanted(r.Name) },
 		func(ctx context.Context, id, name string) ([]contract.Description, error) {
-			return mpreg.Call[[]contract.Description](ctx, client.With(mpreg.OnNode(id)), "mpreg.describe", name)
+			return mpreg.Call[[]contract.Description](ctx, ask.With(mpreg.OnNode(id)), "mpreg.describe", name)
 		})
 	return reports, uncheckedNodes(members, reports), ctx.Err()
 }

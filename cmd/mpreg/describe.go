@@ -14,6 +14,7 @@ import (
 	"strings"
 
 	"github.com/mpreg/mpreg"
+	"github.com/mpreg/mpreg/internal/registry/contract" //nolint:depguard // tells which shards have the same type
 )
 
 type describeCommand struct {
@@ -72,11 +73,19 @@ func (c *describeCommand) show(ctx context.Context, std stdio) error {
 
 func writeDescriptions(w io.Writer, list []description, offered []offering) error {
 	var text bytes.Buffer
+	var cache contract.Cache
+	values := make(map[contract.Type][]field)
 	for i, d := range list {
 		if i > 0 {
 			fmt.Fprintln(&text)
 		}
-		d.write(&text, nodesOf(d.offer, offered))
+		t := cache.TypeOf(&contract.Description{
+			Params: d.Params, Variadic: d.Variadic, Keywords: d.Keywords, Result: d.Result, Stream: d.Stream, Worker: d.Worker,
+		})
+		if values[t] == nil {
+			values[t] = d.values()
+		}
+		d.write(&text, nodesOf(d.offer, offered), values[t])
 	}
 	_, err := w.Write(text.Bytes())
 	return err
@@ -97,7 +106,7 @@ func nodesOf(o offer, offered []offering) string {
 
 // write writes how the offer is called, its doc, and everything else that is
 // known of it.
-func (d *description) write(w *bytes.Buffer, nodes string) {
+func (d *description) write(w *bytes.Buffer, nodes string, values []field) {
 	fmt.Fprintf(w, "%s%s\n", printable(d.Name), printable(d.Signature))
 	for line := range strings.Lines(d.Doc) {
 		fmt.Fprintln(w, strings.TrimRight("  "+printable(strings.TrimRight(line, "\r\n")), " "))
@@ -116,7 +125,7 @@ func (d *description) write(w *bytes.Buffer, nodes string) {
 	line(field{name: "locs", kind: strings.Join(d.Locs, ",")})
 	line(field{name: "nodes", kind: nodes})
 	line(field{name: "idempotent", kind: map[bool]string{true: "yes", false: "no"}[d.Idempotent]})
-	for _, f := range d.values() {
+	for _, f := range values {
 		line(f)
 	}
 	w.Write(aligned(lines))

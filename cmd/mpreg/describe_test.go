@@ -201,7 +201,7 @@ func TestDescribeWorker(t *testing.T) {
 			{"title": "k", "anyOf": [{"type": "integer"}, {"type": "null"}], "default": 5}],
 		"keywords": {"type": "object", "properties": {"image": {}, "k": {}, "mode": {"type": "string", "enum": ["fast", "exact"]}}}}`), &d))
 	var got bytes.Buffer
-	d.write(&got, "")
+	d.write(&got, "", d.values())
 	want := `classify(image: bytes, k: int = 5, *, mode)
   idempotent  no
   image       string (base64)

@@ -12,7 +12,9 @@ import (
 // Fingerprint returns a hash of the structure of the function's parameters, which is never 0.
 // Unlike [Func.String], it changes when a field of a named type does, at any depth. It cannot see
 // changes in code, such as a Validate method.
-func (f *Func) Fingerprint() uint32 {
+func (f *Func) Fingerprint() uint32 { return f.shared.fingerprint() }
+
+func (f *Func) hashParams() uint32 {
 	h := fnv.New32a()
 	w := typeWriter{out: h, seen: make(map[reflect.Type]int)}
 	for i, p := range f.params {

@@ -17,7 +17,20 @@ import (
 
 // Func is a Go function prepared for calls with encoded arguments.
 type Func struct {
-	fn           reflect.Value
+	fn        reflect.Value
+	signature // a copy, which saves calls an indirection
+	shared    *typeInfo
+	checks    []check   // by parameter; nil if there is nothing to validate
+	frames    sync.Pool // of *frame
+
+	ignoresTags bool            // validate tags have no effect
+	validator   func(any) error // the application's; may be nil
+
+	direct func(argument any) reflect.Value // optional fast path; takes a pointer to the argument
+}
+
+// A signature is what follows from the type of a function. It is read-only once compiled.
+type signature struct {
 	params       []reflect.Type // excluding the context; []T for a variadic T
 	result       reflect.Type   // the item type for a stream; nil if there is no result
 	lossless     bool           // the result type needs no check for data loss
@@ -31,35 +44,37 @@ type Func struct {
 	exposed      []int         // indexes of the parameters whose address application code may see
 	input        *inputParam   // nil if it takes no input stream
 	keywords     *keywordParam // nil if it takes no keywords
-	checks       []check       // by parameter; nil if there is nothing to validate
-	frames       sync.Pool     // of *frame
 
-	expandsArrays bool // see expandsArrays
-
-	typeErr     error           // why JSON and CBOR cannot carry its types; see checkType
-	ignoresTags bool            // validate tags have no effect
-	validator   func(any) error // the application's; may be nil
-
-	direct func(argument any) reflect.Value // optional fast path; takes a pointer to the argument
+	expandsArrays bool  // see expandsArrays
+	typeErr       error // why JSON and CBOR cannot carry its types; see checkType
 }
 
 // New prepares fn, a func([ctx,] A...) ([R,] [error]), or explains why it cannot be called
 // remotely. A final parameter of the map type kwargs receives all keyword arguments.
 func New(fn any, kwargs reflect.Type, opts ...Option) (*Func, error) {
-	prepare := func(typeErr error) (*Func, error) {
-		f := &Func{kwargs: kwargs, typeErr: typeErr}
-		for _, opt := range opts {
-			opt(f)
-		}
-		if err := f.compile(fn); err != nil {
+	f := &Func{fn: reflect.ValueOf(fn)}
+	if f.fn.Kind() != reflect.Func {
+		return nil, fmt.Errorf("want a function, got %T", fn)
+	}
+	if f.fn.IsNil() {
+		return nil, errors.New("function is nil")
+	}
+	for _, opt := range opts {
+		opt(f)
+	}
+	shared, err := typeInfoOf(typeKey{f.fn.Type(), kwargs, f.ignoresTags, f.validator != nil})
+	if err != nil {
+		return nil, err
+	}
+	f.shared = shared
+	f.signature = shared.signature
+	f.checks = shared.tagChecks
+	if f.validator != nil {
+		if f.checks, err = f.newChecks(); err != nil {
 			return nil, err
 		}
-		return f, nil
 	}
-	f, err := prepare(nil)
-	if err != nil {
-		return prepare(err) // a custom codec may carry the types
-	}
+	f.frames.New = func() any { return f.newFrame() }
 	return f, nil
 }
 
@@ -118,15 +133,8 @@ func (f *Func) String() string {
 	return b.String()
 }
 
-// compile checks the signature of fn and precomputes what calls need.
-func (f *Func) compile(fn any) error {
-	f.fn = reflect.ValueOf(fn)
-	if fn == nil || f.fn.Kind() != reflect.Func {
-		return fmt.Errorf("want a function, got %T", fn)
-	}
-	if f.fn.IsNil() {
-		return errors.New("function is nil")
-	}
+// compile checks the function's type and precomputes what calls need.
+func (f *Func) compile() error {
 	t := f.fn.Type()
 	f.variadic = t.IsVariadic()
 	for i := range t.NumIn() {
@@ -169,7 +177,6 @@ func (f *Func) compile(fn any) error {
 	}
 	f.private = !f.takesContext && !f.stream && f.input == nil && !slices.ContainsFunc(f.params, mayKeepInput)
 	f.expandsArrays = slices.ContainsFunc(f.params, expandsArrays)
-	f.frames.New = func() any { return f.newFrame() }
 	var err error
 	f.checks, err = f.newChecks()
 	return err

@@ -24,8 +24,10 @@ type Schemas struct {
 	Result   json.RawMessage // the item schema for a stream; null if there is no result
 }
 
-// Schemas builds the function's schemas. They are not cached.
-func (f *Func) Schemas() Schemas {
+// Schemas returns the function's schemas. Functions of one type share them, so they must not be modified.
+func (f *Func) Schemas() Schemas { return f.shared.schemas() }
+
+func (f *Func) buildSchemas() Schemas {
 	s := Schemas{
 		Params: make([]json.RawMessage, len(f.params)), Variadic: f.variadic,
 		Keywords: json.RawMessage("null"), Result: json.RawMessage("null"),

@@ -91,7 +91,7 @@ func (c *httpCall) listFunctions(ctx context.Context) ([]*lookup, *rpcerr.Error)
 		if !c.handler.node.Draining() && !c.handler.cluster.HasAllCatalogs() {
 			return errNoCatalogs
 		}
-		functions, e = callBuiltin[[]registry.FunctionInfo](ctx, c, "", "mpreg.functions")
+		functions, e = callBuiltin[[]registry.FunctionInfo](ctx, c, new(wire.Request), "mpreg.functions")
 		return e
 	}); e != nil {
 		return nil, e
@@ -121,7 +121,7 @@ var errNoCatalogs = rpcerr.New(rpcerr.Unavailable, rpcerr.ExecutedNo,
 // it lacks is requested from its own node. After an error, another call continues where this one stopped.
 func (c *httpCall) describe(ctx context.Context, l *lookup) *rpcerr.Error {
 	if len(l.offers) == 0 {
-		offers, e := callBuiltin[[]description](ctx, c, "", "mpreg.describe", l.name)
+		offers, e := c.callDescribe(ctx, "", l.name)
 		switch {
 		case e == nil:
 			l.offers = offers
@@ -144,7 +144,7 @@ func (c *httpCall) describe(ctx context.Context, l *lookup) *rpcerr.Error {
 		if asked[want.node] || described[offerKey{want.Signature, contract.LocsKey(want.Locs)}] {
 			continue
 		}
-		offers, e := callBuiltin[[]description](ctx, c, want.node, "mpreg.describe", l.name)
+		offers, e := c.callDescribe(ctx, want.node, l.name)
 		if e != nil && e.Code != rpcerr.NotFound && e.Code != rpcerr.PermissionDenied {
 			return e
 		}
@@ -154,6 +154,14 @@ func (c *httpCall) describe(ctx context.Context, l *lookup) *rpcerr.Error {
 	}
 	l.done = true
 	return nil
+}
+
+// callDescribe calls mpreg.describe on node, or on this node if that is empty.
+func (c *httpCall) callDescribe(ctx context.Context, node, name string) ([]description, *rpcerr.Error) {
+	request := &wire.Request{Node: node, Headers: wire.Headers{contract.SharedHeader: contract.SharedValue}}
+	list, e := callBuiltin[[]description](ctx, c, request, "mpreg.describe", name)
+	contract.Resolve(list, (*description).Schemas)
+	return list, e
 }
 
 func overLimit(e *rpcerr.Error) bool {
@@ -176,8 +184,8 @@ func retry(ctx context.Context, transient func(*rpcerr.Error) bool, step func() 
 	}
 }
 
-// callBuiltin calls a built-in function on node, or on this node if that is empty, and decodes its result.
-func callBuiltin[T any](ctx context.Context, c *httpCall, node, function string, args ...string) (result T, e *rpcerr.Error) {
+// callBuiltin sends request with one command, a built-in function, and decodes its result.
+func callBuiltin[T any](ctx context.Context, c *httpCall, request *wire.Request, function string, args ...string) (result T, e *rpcerr.Error) {
 	command := wire.Command{Name: function, Function: function}
 	for _, arg := range args {
 		v, err := codec.Encode(codec.JSON{}, arg)
@@ -189,7 +197,8 @@ func callBuiltin[T any](ctx context.Context, c *httpCall, node, function string,
 	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
 	defer cancel()
 	deadline, _ := ctx.Deadline()
-	response, err := c.caller().Do(ctx, &wire.Request{Node: node, Commands: []wire.Command{command}}, nil)
+	request.Commands = []wire.Command{command}
+	response, err := c.caller().Do(ctx, request, nil)
 	if err != nil && !time.Now().Before(deadline) { // an authorizer that runs out of time appears to deny the call
 		return result, rpcerr.New(rpcerr.DeadlineExceeded, rpcerr.ExecutedMaybe, "no response to %s: %w", function, context.DeadlineExceeded)
 	}

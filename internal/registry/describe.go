@@ -2,6 +2,7 @@ package registry
 
 import (
 	"encoding/json"
+	"iter"
 	"maps"
 	"slices"
 )
@@ -39,32 +40,43 @@ func (r *Registry) Functions() []FunctionInfo {
 	return list
 }
 
-// Describe returns each offer of a function with its JSON schemas.
+// Describe returns each offer of a function with its JSON schemas. The caller may modify the result.
 func (r *Registry) Describe(name string) []Description {
-	r.mu.RLock()
-	offers := r.named(name)
-	r.mu.RUnlock()
-	list := make([]Description, len(offers))
-	for i, o := range offers {
-		list[i] = describe(o.Fn, o.info())
+	list := []Description{}
+	for d := range r.Descriptions(name) {
+		for i := range d.Params {
+			d.Params[i] = slices.Clone(d.Params[i])
+		}
+		d.Keywords = slices.Clone(d.Keywords)
+		d.Result = slices.Clone(d.Result)
+		list = append(list, d)
 	}
 	return list
+}
+
+// Descriptions is like Describe, but the bytes of the schemas are shared and must not be modified.
+func (r *Registry) Descriptions(name string) iter.Seq[Description] {
+	return func(yield func(Description) bool) {
+		r.mu.RLock()
+		offers := r.named(name)
+		r.mu.RUnlock()
+		for _, o := range offers {
+			if !yield(describe(o.Fn, o.info())) {
+				return
+			}
+		}
+	}
 }
 
 func describe(f *Function, info FunctionInfo) Description {
 	s, stream := f.Typed.Schemas(), f.Typed.Streams()
 	if d := f.Declared; d != nil && d.Schemas != nil {
 		s, stream = *d.Schemas, d.Stream
-		s.Params = slices.Clone(s.Params)
-		for i := range s.Params { // the application may modify its description
-			s.Params[i] = slices.Clone(s.Params[i])
-		}
-		s.Keywords, s.Result = slices.Clone(s.Keywords), slices.Clone(s.Result)
 	} else if f.External != nil {
 		s.Keywords = json.RawMessage(`{"type":"object"}`)
 	}
 	return Description{
 		FunctionInfo: info, Idempotent: f.Idempotent, Stream: stream, Worker: f.External != nil,
-		Params: s.Params, Variadic: s.Variadic, Keywords: s.Keywords, Result: s.Result,
+		Params: slices.Clone(s.Params), Variadic: s.Variadic, Keywords: s.Keywords, Result: s.Result,
 	}
 }

@@ -1,6 +1,7 @@
 package balancer
 
 import (
+	"context"
 	"fmt"
 	"slices"
 	"strconv"
@@ -14,7 +15,7 @@ import (
 )
 
 // Explain reports where each command of a request would run, and why.
-func (p *Picker) Explain(r *wire.Request) ([]Placement, error) {
+func (p *Picker) Explain(ctx context.Context, r *wire.Request) ([]Placement, error) {
 	planned, err := plan.New(r.Commands, plan.ModeOf(r), r.Return)
 	if err != nil {
 		return nil, rpcerr.From(err)
@@ -22,6 +23,9 @@ func (p *Picker) Explain(r *wire.Request) ([]Placement, error) {
 	out := &placements{briefFrom: p.env.ReportLimit(), limit: p.env.Node.Config.MaxMessageBytes}
 	x := explainer{&job.Job{Env: p.env, Request: r, Plan: planned}, p, out}
 	for i := range r.Commands {
+		if err := ctx.Err(); err != nil {
+			return nil, err
+		}
 		cmd, step := &r.Commands[i], &planned.Steps[i]
 		at := Placement{Command: cmd.Name, Function: cmd.Function, Locs: cmd.Locs}
 		for _, input := range step.Inputs {

@@ -51,7 +51,7 @@ type Report struct {
 	Err          error         // why Descriptions is incomplete
 }
 
-// DescribeFunc calls mpreg.describe on the node with the given ID.
+// DescribeFunc calls mpreg.describe on the node with the given ID, preferably with [SharedHeader].
 type DescribeFunc func(ctx context.Context, nodeID, function string) ([]Description, error)
 
 // maxConcurrentNodes limits the nodes that Describe asks at once.
@@ -95,6 +95,7 @@ func (r *Report) collect(ctx context.Context, describe DescribeFunc) error {
 			if err != nil {
 				return err
 			}
+			Resolve(list, (*Description).Schemas)
 			described[f.Name] = firstByLocs(list)
 		}
 		d := described[f.Name][LocsKey(f.Locs)]
