@@ -25,7 +25,8 @@
 //     candidate still gets an occasional call, so that its recovery is detected.
 //
 // If every candidate was tried, is ejected or is suspect, the matching targets with the
-// next fewest extra locs become the candidates.
+// next fewest extra locs become the candidates. A target's [Capacity] tells the caller of
+// Choose whether to look for another.
 //
 // # Lookup
 //

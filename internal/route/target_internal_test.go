@@ -150,7 +150,7 @@ func TestEjectedReturns(t *testing.T) {
 func TestEjectionRacesWithBackoffReset(t *testing.T) {
 	var h Health
 	h.ejectedUntil.Store(int64(minEjection))
-	h.successes.Store(resetAfter)
+	h.troubled().successes.Store(resetAfter)
 	for range restoreAfter {
 		h.Record(1, ms, Success, true)
 	}

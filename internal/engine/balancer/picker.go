@@ -40,6 +40,9 @@ func (p *Picker) Pick(q *Query, tried []*route.Node) (Pick, error) {
 	if err != nil {
 		return Pick{}, err
 	}
+	if q.mayOverflow(choice) {
+		choice = p.overflow(choice, q, tried)
+	}
 	return p.newPick(q, choice), nil
 }
 
@@ -55,6 +58,7 @@ func (p *Picker) PickUnlisted(q *Query, m *cluster.Member, locs []string) Pick {
 func (p *Picker) newPick(q *Query, choice cluster.Choice) Pick {
 	choice.Target.Node.AddInFlight(1)
 	pick := Pick{Target: choice.Target, Locs: q.Locs, picker: p, probe: choice.Probe, sole: choice.Sole, prefers: len(q.prefer)+len(q.Holders) > 0}
+	pick.ahead = choice.Target.Capacity().Begin()
 	if choice.Preferred {
 		pick.Locs = q.preferredLocs()
 	}

@@ -16,6 +16,8 @@ type Query struct {
 
 	node   string   // id or name of the required node, if any; implies LocalOnly
 	prefer []string // preferred locs
+
+	presumedCapacity int64 // calls in flight per target; 0 until one has rejected the call as overloaded
 }
 
 // Init sets up a zero Query for cmd, which is the command of j with the given index or one of its elements.

@@ -116,14 +116,42 @@ func TestAttemptsAreLimitedAndKeepExecuted(t *testing.T) {
 	})
 }
 
+var errFull = rpcerr.InFlightError("in_flight", 1, "")
+
 func TestRetryBudget(t *testing.T) {
 	withNode(t, func(t *testing.T, n *node) {
-		n.connect("full", enginetest.Fails(rpcerr.InFlightError("in_flight", 1, "")), offer(false))
+		n.connect("full", enginetest.Fails(errFull), offer(false))
 		second := n.connect("second", enginetest.Returns("2"), offer(false, "x"))
-		for n.dispatcher.budgets.retries.Withdraw() {
+		for budget := n.dispatcher.budgets.overloadOf("f"); budget.MayBorrow(); {
+			budget.Charge()
 		}
 		enginetest.WantError(t, n.call(callOfF()).Err, rpcerr.ResourceExhausted, rpcerr.ExecutedNo)
 		wantRequests(t, second, 0)
+	})
+}
+
+func TestRetryOnIdleTargetNeedsNoBudget(t *testing.T) {
+	withNode(t, func(t *testing.T, n *node) {
+		n.connect("full", enginetest.Fails(errFull), offer(false))
+		n.connect("second", enginetest.Returns("2"), offer(false, "x"))
+		for n.dispatcher.budgets.overloadOf("f").Withdraw() {
+		}
+		wantValue(t, n.call(callOfF()), "2", "second")
+	})
+}
+
+func TestOverloadSpendsOnlyItsOwnBudget(t *testing.T) {
+	withNode(t, func(t *testing.T, n *node) {
+		n.connect("first", enginetest.Fails(errFull), offer(false))
+		n.connect("second", enginetest.Fails(errFull), offer(false))
+		for range 200 {
+			enginetest.WantError(t, n.call(callOfF()).Err, rpcerr.ResourceExhausted, rpcerr.ExecutedNo)
+		}
+		b := &n.dispatcher.budgets
+		own, other, shared := b.overloadOf("f").Remaining(), b.overloadOf("g").Remaining(), b.retries.Remaining()
+		if own != 0 || other != 100 || shared != 100 {
+			t.Errorf("retries left: %d for f, %d for g, %d for other failures", own, other, shared)
+		}
 	})
 }
 
