@@ -72,5 +72,6 @@ func newModel(key typeKey, typeErr error) (*Func, error) {
 	if key.hasValidator {
 		f.validator = func(any) error { return nil }
 	}
-	return f, f.compile()
+	err := f.compile()
+	return f, err
 }
