@@ -30,15 +30,20 @@ func (p *contextPrinter) see(recipient string, ctx context.Context) { //nolint:r
 	p.kept[recipient] = append(p.kept[recipient], ctx)
 }
 
-// check prints ctx, and contexts derived from it, in every form.
-func (p *contextPrinter) check(ctx context.Context, recipient string) {
-	type key struct{}
+// checkEnded is check for a call that has ended. Until then, its cancellation would race with printing a child.
+func (p *contextPrinter) checkEnded(ctx context.Context, recipient string) {
+	p.check(ctx, recipient)
 	canceled, cancel := context.WithCancel(ctx)
 	cancel()
+	testkit.NoSecret(p.t, "WithCancel of "+recipient, testkit.Marshaled(canceled))
+}
+
+// check prints ctx, and values that contain it, in every form.
+func (p *contextPrinter) check(ctx context.Context, recipient string) {
+	type key struct{}
 	for name, v := range map[string]any{
 		"the context": ctx,
 		"WithValue":   context.WithValue(ctx, key{}, 1),
-		"WithCancel":  canceled,
 		"a struct":    struct{ Context context.Context }{ctx},
 	} {
 		testkit.NoSecret(p.t, name+" of "+recipient, testkit.Marshaled(v))
@@ -79,9 +84,12 @@ func TestPrintedContextsHideSecrets(t *testing.T) {
 			s.Handle("GET /route", http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) { p.see("a route", r.Context()) }))
 			testkit.Must(t, s.Register(fmt.Sprint("f", min(i, 1)), mpreg.Func(func(ctx context.Context) {
 				p.check(ctx, "a function")
+				p.see("a function", ctx)
 				checkOpaque(t, ctx)
 				checkOpaque(t, context.WithoutCancel(ctx))
-				p.check(mpreg.ContextWithTrace(ctx, traceparent, "a="+testkit.Secret), "a trace")
+				traced := mpreg.ContextWithTrace(ctx, traceparent, "a="+testkit.Secret)
+				p.check(traced, "a trace")
+				p.see("a trace", traced)
 				checkPrinted(t, mpreg.InfoFromContext(ctx))
 				checkOpaque(t, mpreg.FromContext(ctx))
 			}, mpreg.Idempotent())))
@@ -115,12 +123,12 @@ func TestPrintedContextsHideSecrets(t *testing.T) {
 	})
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	for _, recipient := range []string{"an authenticator", "an authorizer", "an observer", "a tracer", "a route"} {
+	for _, recipient := range []string{"an authenticator", "an authorizer", "an observer", "a tracer", "a route", "a function", "a trace"} {
 		if len(p.kept[recipient]) == 0 {
 			t.Errorf("%s was never called", recipient)
 		}
 		for _, ctx := range p.kept[recipient] {
-			p.check(ctx, recipient)
+			p.checkEnded(ctx, recipient)
 		}
 	}
 }
