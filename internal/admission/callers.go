@@ -85,8 +85,11 @@ func (cs *callers) remove(w *waiter) {
 	}
 }
 
-// isLight reports whether a caller has used the slots clearly less than those that get them.
-func (cs *callers) isLight(c *caller) bool { return c.usage+2 < cs.served }
+// isLight reports whether a waiting caller has used the slots clearly less than those that get them. During a burst of its
+// own, it is the one that gets them, so it is also compared with the heaviest.
+func (cs *callers) isLight(c *caller) bool {
+	return c.usage+2 < max(cs.served, cs.greediest[0].usage/2)
+}
 
 // correct replaces the charge for a call that has ended with its duration, relative to the mean.
 func (cs *callers) correct(key CallerKey, duration float64) {

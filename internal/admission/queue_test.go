@@ -154,6 +154,22 @@ func TestLightCallerBesideHeavyOnes(t *testing.T) {
 	}
 }
 
+func TestCallerStaysLightDuringItsBurst(t *testing.T) {
+	var cs callers
+	heavy, light := &waiter{QueuedCall: QueuedCall{Caller: 1}}, &waiter{QueuedCall: QueuedCall{Caller: 2}}
+	cs.add(heavy)
+	cs.add(light)
+	for range 106 {
+		cs.charge(heavy.Caller)
+	}
+	for range 6 {
+		cs.charge(light.Caller)
+	}
+	if !cs.isLight(light.caller) || cs.isLight(heavy.caller) {
+		t.Errorf("the usage is %v and %v, and that of served callers %v", light.caller.usage, heavy.caller.usage, cs.served)
+	}
+}
+
 func TestHeavyCallersGetEqualShares(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := &function{Semaphore: NewSemaphore(4, 0)}
