@@ -1,6 +1,9 @@
 package admission
 
-import "time"
+import (
+	"context"
+	"time"
+)
 
 // maxTransit is the most that is kept of a call's time for its way to the node and back, which the node cannot measure.
 const maxTransit = 500 * time.Millisecond
@@ -38,6 +41,13 @@ func (q *Queue) tooLong(w *waiter, wait time.Duration) bool {
 func (q *Queue) expectedWait(n int) time.Duration {
 	rounds := (n + q.slots - 1) / q.slots
 	return time.Duration(rounds) * q.service.mean
+}
+
+// HasTime reports whether a call with context ctx can wait behind n others for one of the given slots.
+func (q *Queue) HasTime(ctx context.Context, n, slots int) bool {
+	w := waiter{arrived: time.Now()}
+	w.deadline, _ = ctx.Deadline()
+	return !q.tooLong(&w, time.Duration(n/slots+1)*q.service.mean)
 }
 
 // cannotAwaitTurn reports whether a timely call would wait too long behind the calls that arrived before it.

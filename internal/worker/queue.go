@@ -22,6 +22,8 @@ type slot struct {
 	ticket uint64      // from Worker.expectCall
 	kept   bool        // the worker releases it; see Worker.cancel
 	err    *rpcerr.Error
+
+	awaited *member // the busy worker of the call's key, if the call has to wait for that
 }
 
 // discard releases a slot whose call is not sent.
@@ -36,7 +38,7 @@ type slotRequest struct {
 	tried      []*Worker // excluded
 	mayHaveRun bool      // requires an idempotent offer
 	key        uint64    // affinity key; 0 if none
-	overflow   bool      // the queue is full, so a call with a key may pass over busy workers
+	overflow   bool      // the worker of its key has too long a queue, so the call may pass over busy workers
 }
 
 // acquire reserves a slot at the worker of the call's key, or else at the least loaded one. If the
@@ -45,15 +47,28 @@ type slotRequest struct {
 func (g *group) acquire(ctx context.Context, req slotRequest) slot {
 	g.mu.Lock()
 	found, busy := g.tryAcquire(req, false)
-	if req.key != 0 && busy > 0 && g.waiting.Len() >= admission.QueueFactor*busy {
+	full := g.waiting.Len() >= admission.QueueFactor*busy
+	if found.awaited != nil && (full || !g.canAwait(ctx, found.awaited)) {
 		req.overflow = true
 		found, busy = g.tryAcquire(req, false)
 	}
-	if busy > 0 {
-		return g.await(ctx, req, busy)
+	if busy == 0 {
+		g.mu.Unlock()
+		return found
 	}
-	g.mu.Unlock()
-	return found
+	if m := found.awaited; m != nil {
+		m.awaitedBy.Add(1)
+		defer m.awaitedBy.Add(-1)
+	}
+	return g.await(ctx, req, busy)
+}
+
+// canAwait reports whether a call should wait for m, the worker of its key. It should not if m's part of the queue is full, or
+// if it would risk its deadline. The caller holds g.mu.
+func (g *group) canAwait(ctx context.Context, m *member) bool {
+	slots := min(m.offer.MaxConcurrent, maxQueuedSlots)
+	ahead := int(m.awaitedBy.Load())
+	return ahead < admission.QueueFactor*slots && g.waiting.HasTime(ctx, ahead, slots)
 }
 
 // await queues a call for one of the given number of slots. It releases g.mu, which must be held.
@@ -127,7 +142,7 @@ func (g *group) tryAcquire(req slotRequest, waited bool) (found slot, busy int) 
 	}
 	switch {
 	case awaited != nil && req.prefers(awaited, best):
-		return slot{}, slots // calls with other keys share the queue
+		return slot{awaited: awaited}, slots // calls with other keys share the queue
 	case best != nil:
 		if req.key == 0 {
 			g.next++

@@ -95,7 +95,7 @@ func TestKeySticksToWorker(t *testing.T) {
 	})
 }
 
-// TestHotKeyOverflows checks that other workers take the calls of a key that do not fit in the queue.
+// TestHotKeyOverflows checks that other workers take the calls of a key that do not fit in its worker's part of the queue.
 func TestHotKeyOverflows(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := mpregtest.NewCluster(t, 2)
@@ -103,15 +103,30 @@ func TestHotKeyOverflows(t *testing.T) {
 		startWorker(t, c, "b", `{"fun":"f","max_concurrent":1}`)
 		client := c.Node(1).Client().With(mpreg.Key("k"))
 		var calls []<-chan testkit.Outcome[string]
-		for range 1 + 8 + 1 { // running, queued, and one more
+		for range 1 + 4 + 1 { // running, queued, and one more
 			calls = append(calls, testkit.Later(func() (string, error) { return mpreg.Call[string](t.Context(), client, "f") }))
 			synctest.Wait()
 		}
 		first := <-calls[0]
 		for i, call := range calls[1:] {
-			if got := <-call; got.Err != nil || (got.Value == first.Value) != (i < 8) {
+			if got := <-call; got.Err != nil || (got.Value == first.Value) != (i < 4) {
 				t.Errorf("call %d: got %v, after %v", i+1, got, first)
 			}
+		}
+	})
+}
+
+func TestHotKeyPassesOverWorkerToMeetDeadline(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := mpregtest.NewCluster(t, 2)
+		for _, name := range []string{"a", "b", "c"} {
+			startWorker(t, c, name, `{"fun":"f","max_concurrent":2}`)
+		}
+		client := c.Node(0).Client().With(mpreg.Key("k"), mpreg.Timeout(50*time.Millisecond))
+		_, err := client.Call(t.Context(), "f") // shows how long a call takes
+		testkit.Must(t, err)
+		if served, failed := callAtRate(t, client, 240, 1); failed > 0 { // each worker can run 100
+			t.Errorf("%d calls failed; served: %v", failed, served)
 		}
 	})
 }
