@@ -2,6 +2,8 @@ package route
 
 import (
 	"math"
+	"math/bits"
+	"sync/atomic"
 	"time"
 )
 
@@ -15,14 +17,27 @@ const (
 // overloadMemory is for how long after a rejection any timeout is blamed on the target's queue.
 const overloadMemory = int64(30 * time.Second)
 
-// Capacity is the part of a target's health that estimates how many of this node's calls it can take at once. There is no
-// limit until it rejects one. It is safe for concurrent use, but simultaneous updates may be lost.
+// NoTimeout is the timeout of a call without a deadline.
+const NoTimeout = time.Duration(math.MaxInt64)
+
+// Capacity is the part of a target's health that estimates how many of this node's calls may be in flight there before a
+// further one fails. There is no limit until it rejects one. It is safe for concurrent use, but simultaneous updates may be lost.
 //
 // Timestamps are from [Local.Clock].
-type Capacity struct{ health *Health }
+type Capacity struct {
+	health *Health
+	class  int // index in limits
+}
 
-// Capacity returns the target's capacity.
-func (t *Target[R]) Capacity() Capacity { return Capacity{&t.Health} }
+// Capacity returns the target's capacity for calls with about the given timeout.
+func (t *Target[R]) Capacity(timeout time.Duration) Capacity {
+	class := bits.Len64(uint64(max(timeout.Milliseconds(), 0)))
+	return Capacity{&t.Health, min(class, len(limits{})-1)}
+}
+
+// limits has a limit for each power of two of the timeout in milliseconds. How long a queue may be depends on the timeout, and
+// the failures of one client's short timeouts must not move the keys of another.
+type limits [20]atomic.Pointer[limit]
 
 // A limit is a number of calls in flight at which a target was full. It is immutable.
 type limit struct {
@@ -35,16 +50,23 @@ type limit struct {
 }
 
 // Begin counts a call as in flight, and returns the number of calls ahead of it.
-func (c Capacity) Begin() (ahead int64) { return int64(c.health.inFlight.Add(1)) - 1 }
+func (h *Health) Begin() (ahead int64) { return int64(h.inFlight.Add(1)) - 1 }
 
 // End undoes Begin.
-func (c Capacity) End() { c.health.inFlight.Add(-1) }
+func (h *Health) End() { h.inFlight.Add(-1) }
 
 // InFlight returns the number of calls between Begin and End.
-func (c Capacity) InFlight() int64 { return int64(c.health.inFlight.Load()) }
+func (h *Health) InFlight() int64 { return int64(h.inFlight.Load()) }
 
-// Limited reports whether the target may have a limit. It is a cheap test that needs no clock.
-func (c Capacity) Limited() bool { return c.latest() != nil }
+// HasRejected reports whether the target has ever rejected a call. Until then, its [Capacity] is unlimited.
+func (h *Health) HasRejected() bool { return h.limits() != nil }
+
+func (h *Health) limits() *limits {
+	if t := h.trouble.Load(); t != nil {
+		return t.limits.Load()
+	}
+	return nil
+}
 
 // Reject records that a target with the given slots has rejected a call after d. ahead is from Begin.
 func (c Capacity) Reject(now int64, d time.Duration, ahead, slots int64) {
@@ -52,7 +74,10 @@ func (c Capacity) Reject(now int64, d time.Duration, ahead, slots int64) {
 	if l, age := c.current(now); l != nil {
 		next.calls = min(ahead, l.grown(age))
 	}
-	c.health.troubled().limit.Store(&next)
+	if !c.health.HasRejected() {
+		c.health.troubled().limits.CompareAndSwap(nil, new(limits))
+	}
+	c.health.limits()[c.class].Store(&next)
 }
 
 // RecordLate records a call that used most of its time, d, or that missed its deadline. A queue accepts more calls than it
@@ -77,13 +102,13 @@ func (c Capacity) RecordLate(now int64, d time.Duration, ahead int64, missed boo
 	}
 	next.since = now
 	next.period = max(minLimitPeriod, d)
-	c.health.troubled().limit.Store(&next)
+	c.health.limits()[c.class].Store(&next)
 }
 
 // Full reports whether a call should go to another target if it can.
 func (c Capacity) Full(now int64) bool {
 	l, age := c.current(now)
-	return l != nil && c.InFlight() >= l.grown(age)
+	return l != nil && c.health.InFlight() >= l.grown(age)
 }
 
 // Fits reports whether there is no reason to expect the rejection of a call that has the given number ahead of it. A call
@@ -104,8 +129,8 @@ func (c Capacity) Estimate() int64 {
 
 // latest returns the limit, which may have expired, or nil.
 func (c Capacity) latest() *limit {
-	if t := c.health.trouble.Load(); t != nil {
-		return t.limit.Load()
+	if all := c.health.limits(); all != nil {
+		return all[c.class].Load()
 	}
 	return nil
 }
@@ -118,7 +143,7 @@ func (c Capacity) current(now int64) (_ *limit, age int64) {
 	}
 	age = max(now-l.since, 0) / int64(l.period)
 	if age >= limitPeriods {
-		c.health.troubled().limit.CompareAndSwap(l, nil)
+		c.health.limits()[c.class].CompareAndSwap(l, nil)
 		return nil, 0
 	}
 	return l, age

@@ -8,14 +8,14 @@ import (
 // callsUntilFull returns how many calls c takes at the given time, up to 1,000.
 func callsUntilFull(c Capacity, now time.Duration) (n int) {
 	for ; n < 1000 && !c.Full(int64(now)); n++ {
-		c.Begin()
-		defer c.End()
+		c.health.Begin()
+		defer c.health.End()
 	}
 	return n
 }
 
 func TestCapacityGrowsAndExpires(t *testing.T) {
-	c := new(Target[int]).Capacity()
+	c := new(Target[int]).Capacity(NoTimeout)
 	c.Reject(0, 0, 20, 4)
 	c.Reject(0, 0, 30, 4)
 	for age, want := range []int{20, 21, 23, 27, 35, 51, 83, 147, 1000} {
@@ -23,8 +23,18 @@ func TestCapacityGrowsAndExpires(t *testing.T) {
 			t.Errorf("%d calls after %d s, want %d", got, age, want)
 		}
 	}
-	if c.Limited() {
+	if c.latest() != nil {
 		t.Error("the limit was not forgotten")
+	}
+}
+
+func TestCapacityDependsOnTimeout(t *testing.T) {
+	target := new(Target[int])
+	target.Capacity(200*time.Millisecond).Reject(0, 0, 4, 4)
+	for timeout, want := range map[time.Duration]int{-time.Second: 1000, 240 * time.Millisecond: 4, time.Second: 1000, NoTimeout: 1000} {
+		if got := callsUntilFull(target.Capacity(timeout), 0); got != want {
+			t.Errorf("%d calls with a timeout of %v, want %d", got, timeout, want)
+		}
 	}
 }
 
@@ -40,7 +50,7 @@ func TestLateCalls(t *testing.T) {
 		"not queued and slow":      {true, false, 1, 1000},
 		"not queued but timed out": {true, true, 1, 1000},
 	} {
-		c := new(Target[int]).Capacity()
+		c := new(Target[int]).Capacity(NoTimeout)
 		if row.rejected {
 			c.Reject(0, 0, 20, 4)
 		}

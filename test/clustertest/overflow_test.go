@@ -103,3 +103,29 @@ func TestHotKeyOnOverloadedReplicasIsRarelyRetried(t *testing.T) {
 		}
 	})
 }
+
+func TestShortTimeoutsDoNotMoveKeysOfOthers(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		client := limitedReplicas(t, 3).Node(0).Server().Client().With(mpreg.Key("k"))
+		var impatient sync.WaitGroup
+		impatient.Go(func() { callAtRate(t, client.With(mpreg.Timeout(40*time.Millisecond)), 23, 20) })
+		if served, failed := callAtRate(t, client.With(mpreg.Timeout(10*time.Second)), 7, 20); len(served) != 1 || failed > 0 {
+			t.Errorf("%d calls failed; served: %v", failed, served)
+		}
+		impatient.Wait()
+	})
+}
+
+func TestHotKeyWithShortTimeoutRecoversFromSpike(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		client := limitedReplicas(t, 8).Node(0).Server().Client().With(mpreg.Key("hot"), mpreg.Timeout(490*time.Millisecond))
+		callAtRate(t, client, 240, 3)
+		if served, failed := callAtRate(t, client, 48, 20); failed > 48 { // one in 20
+			t.Errorf("%d calls failed; served: %v", failed, served)
+		}
+		callAtRate(t, client, 9, 10)
+		if served, _ := callAtRate(t, client, 9, 2); len(served) != 1 {
+			t.Errorf("the key did not return to one provider: %v", served)
+		}
+	})
+}

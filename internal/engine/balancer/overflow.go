@@ -21,26 +21,28 @@ const maxOrderedOverflow = 8
 // is no better choice. Otherwise each target in turn would fill its queue with calls that then miss their deadlines.
 func (p *Picker) overflow(first cluster.Choice, q *Query, tried []*route.Node) cluster.Choice {
 	now := p.env.Node.Clock()
+	timeout := timeoutSince(q.Deadline, 0)
 	presumed := q.presumedCapacity
 	if presumed == 0 {
-		if !first.Target.Capacity().Full(now) {
+		capacity := first.Target.Capacity(timeout)
+		if !capacity.Full(now) {
 			return first
 		}
-		presumed = first.Target.Capacity().Estimate()
+		presumed = capacity.Estimate()
 	}
 	var best cluster.Choice
 	rest := *q
 	tried = slices.Clip(tried)
 	next := first
 	for passed := 0; ; passed++ {
-		capacity := next.Target.Capacity()
+		inFlight := next.Target.Health.InFlight()
 		switch {
 		case next.Probe:
 			return next
-		case capacity.Full(now), passed > 0 && !next.Target.Healthy():
-		case capacity.InFlight() < presumed:
+		case next.Target.Capacity(timeout).Full(now), passed > 0 && !next.Target.Healthy():
+		case inFlight < presumed:
 			return next
-		case best.Target == nil || capacity.InFlight() < best.Target.Capacity().InFlight():
+		case best.Target == nil || inFlight < best.Target.Health.InFlight():
 			best = next
 		}
 		if passed == maxOrderedOverflow {
@@ -65,27 +67,41 @@ func (p *Picker) overflow(first cluster.Choice, q *Query, tried []*route.Node) c
 
 // mayOverflow reports whether the coordinator has a reason and the freedom to replace a choice for q.
 func (q *Query) mayOverflow(choice cluster.Choice) bool {
-	return (q.presumedCapacity > 0 || choice.Target.Capacity().Limited()) && q.Hops == 0 && !q.LocalOnly
+	return (q.presumedCapacity > 0 || choice.Target.Health.HasRejected()) && q.Hops == 0 && !q.LocalOnly
 }
 
-// RejectedBy tells later picks for q that the target of pick was full.
-func (q *Query) RejectedBy(pick *Pick) { q.presumedCapacity = pick.Target.Capacity().Estimate() }
+// RejectedBy tells later picks for q that the target of pick was full. The pick must have ended.
+func (q *Query) RejectedBy(pick *Pick) { q.presumedCapacity = pick.estimate }
 
 // Fits reports whether the target is expected to have capacity for the call. The pick must not have ended.
-func (p *Pick) Fits() bool { return p.Target.Capacity().Fits(p.picker.env.Node.Clock(), p.ahead) }
+func (p *Pick) Fits(q *Query) bool {
+	return p.Target.Capacity(timeoutSince(q.Deadline, 0)).Fits(p.picker.env.Node.Clock(), p.ahead)
+}
+
+// timeoutSince returns the time that was left until deadline, which may be zero, the given time ago.
+func timeoutSince(deadline time.Time, ago time.Duration) time.Duration {
+	if deadline.IsZero() {
+		return route.NoTimeout
+	}
+	return min(time.Until(deadline), route.NoTimeout-ago) + ago
+}
 
 // recordCapacity learns from a call that ended at now. ctx and err are the call's.
 func (p *Pick) recordCapacity(ctx context.Context, err error, now int64, elapsed time.Duration) {
-	capacity := p.Target.Capacity()
-	if err != nil && IsLoadRejection(err) {
+	rejected := err != nil && IsLoadRejection(err)
+	if !rejected && !p.Target.Health.HasRejected() {
+		return
+	}
+	deadline, _ := ctx.Deadline()
+	timeout := timeoutSince(deadline, elapsed)
+	capacity := p.Target.Capacity(timeout)
+	if rejected {
 		slots, _ := rpcerr.From(err).Details[rpcerr.DetailMax].(int64)
 		capacity.Reject(now, elapsed, p.ahead, slots)
+		p.estimate = capacity.Estimate()
 		return
 	}
-	if !capacity.Limited() {
-		return
-	}
-	if deadline, ok := ctx.Deadline(); ok && time.Until(deadline) < elapsed {
+	if elapsed > timeout/2 {
 		outcome := classify(err) // a client has the same deadline, and may cancel the call just before it
 		capacity.RecordLate(now, elapsed, p.ahead, outcome == route.TimedOut || outcome == route.Canceled)
 	}

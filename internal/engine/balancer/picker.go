@@ -58,7 +58,7 @@ func (p *Picker) PickUnlisted(q *Query, m *cluster.Member, locs []string) Pick {
 func (p *Picker) newPick(q *Query, choice cluster.Choice) Pick {
 	choice.Target.Node.AddInFlight(1)
 	pick := Pick{Target: choice.Target, Locs: q.Locs, picker: p, probe: choice.Probe, sole: choice.Sole, prefers: len(q.prefer)+len(q.Holders) > 0}
-	pick.ahead = choice.Target.Capacity().Begin()
+	pick.ahead = choice.Target.Health.Begin()
 	if choice.Preferred {
 		pick.Locs = q.preferredLocs()
 	}

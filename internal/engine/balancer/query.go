@@ -3,6 +3,7 @@ package balancer
 import (
 	"cmp"
 	"slices"
+	"time"
 
 	"github.com/mpreg/mpreg/internal/engine/job"
 	"github.com/mpreg/mpreg/internal/registry"
@@ -13,6 +14,8 @@ import (
 // A Query describes the target that a command needs.
 type Query struct {
 	route.Query
+
+	Deadline time.Time // the call's; zero if there is none
 
 	node   string   // id or name of the required node, if any; implies LocalOnly
 	prefer []string // preferred locs

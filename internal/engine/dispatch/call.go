@@ -50,6 +50,7 @@ func newCall(t *Task, in *job.Inputs) *call {
 	})
 	c.abandonable = !c.Streams() && spec.Command.Optional() != nil
 	c.query.Init(j, spec.Index, spec.Command, in)
+	c.query.Deadline, _ = c.Scope().Deadline()
 	if t.ranBefore() {
 		c.query.MayHaveRun = true
 	}
