@@ -27,7 +27,9 @@ type callers struct {
 
 type caller struct {
 	usage   float64   // its time in slots, in mean durations, with exponential decay
-	waiting list.List // of *waiter, in arrival order
+	waiting list.List // of *waiter, in arrival order unless one has overtaken others
+
+	abandoned int // grows when its calls are canceled in their slots, and falls when they finish
 
 	needIndex, shareIndex int // in the heaps
 }
@@ -59,10 +61,14 @@ func (cs *callers) excess(key CallerKey) *waiter {
 	return nil
 }
 
-func (cs *callers) add(w *waiter) {
+// add adds a call behind the others of its caller, or else before the given one of those.
+func (cs *callers) add(w, before *waiter) {
 	c := cs.get(w.Caller)
 	w.caller = c
 	w.ofCaller = c.waiting.PushBack(w)
+	if before != nil {
+		c.waiting.MoveBefore(w.ofCaller, before.ofCaller)
+	}
 	if c.waiting.Len() > 1 {
 		cs.reorder(c)
 		return
@@ -96,6 +102,27 @@ func (cs *callers) correct(key CallerKey, duration float64) {
 	if c := cs.byKey[key]; c != nil {
 		c.usage = max(c.usage+duration-1, 0)
 		cs.reorder(c)
+	}
+}
+
+// Each canceled call adds cancelWeight to caller.abandoned, and each finished one subtracts 1, until it reaches abandonLimit.
+const (
+	cancelWeight = 4
+	abandonLimit = 8 * cancelWeight
+)
+
+// givesUp reports whether the caller keeps canceling calls that have got a slot. It probably has a timeout that it does not send,
+// like most HTTP clients. That holds until usage is forgotten, because its calls finish once the queue takes it into account.
+func (c *caller) givesUp() bool { return c.abandoned >= abandonLimit }
+
+// recordEnd records whether a call has finished, or was canceled in its slot.
+func (cs *callers) recordEnd(key CallerKey, canceled bool) {
+	switch c := cs.byKey[key]; {
+	case c == nil, c.givesUp():
+	case canceled:
+		c.abandoned += cancelWeight
+	default:
+		c.abandoned = max(c.abandoned-1, 0)
 	}
 }
 

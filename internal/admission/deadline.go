@@ -1,6 +1,7 @@
 package admission
 
 import (
+	"container/list"
 	"context"
 	"time"
 )
@@ -56,10 +57,46 @@ func (q *Queue) cannotAwaitTurn(w *waiter, now time.Time) bool {
 	return q.tooLong(w, now.Sub(w.arrived)+q.expectedWait(ahead))
 }
 
-// runsOutOfTime reports whether a timely call in an overloaded queue should give way to newer ones. That of a light caller
-// never does: it would have no other to take its turn.
+// overtaken returns the call before which a new one is queued among those of its caller, or nil if it goes last. It moves ahead
+// if it could not wait for them, and they have time to spare.
+func (q *Queue) overtaken(w *waiter) *waiter {
+	c := q.callers.byKey[w.Caller]
+	if c == nil || !q.tooLong(w, q.expectedWait(c.waiting.Len()+1)) || q.isProbe(w) {
+		return nil
+	}
+	if last := waiterOf(c.waiting.Back()); last == nil || !q.canYield(last, w) {
+		return nil
+	}
+	for other := range waiters(c.waiting.Front(), (*list.Element).Next) {
+		if q.canYield(other, w) {
+			return other
+		}
+	}
+	return nil
+}
+
+// canYield reports whether w can let a call that has just arrived go first. It stops doing so after twice the time that a full
+// queue takes, so that it cannot starve.
+func (q *Queue) canYield(w, urgent *waiter) bool {
+	waited := urgent.arrived.Sub(w.arrived)
+	hasTime := w.deadline.IsZero() || w.deadline.Sub(urgent.arrived) > 2*urgent.timeout() && waited < q.slack(w)/2
+	return hasTime && waited < 2*q.expectedWait(w.Capacity)
+}
+
+// mayBeAbandoned reports whether a timely call should give way to newer ones, because its caller would probably cancel it.
+func (q *Queue) mayBeAbandoned(w *waiter, now time.Time) bool {
+	return w.caller.givesUp() && q.started > q.peak && now.Sub(w.arrived) > q.service.mean/2
+}
+
+// starves reports whether a call that was expected to be canceled has waited twice as long as it would have in arrival order.
+func (q *Queue) starves(w *waiter, now time.Time) bool {
+	return w.doubtful && now.Sub(w.arrived) > 2*q.expectedWait(q.peak)
+}
+
+// runsOutOfTime reports whether a timely call in an overloaded queue should give way to newer ones. An urgent call or one of
+// a light caller never does: it would have no other to take its turn.
 func (q *Queue) runsOutOfTime(w *waiter, now time.Time) bool {
-	if w.deadline.IsZero() || q.callers.isLight(w.caller) {
+	if w.deadline.IsZero() || w.urgent || q.callers.isLight(w.caller) {
 		return false
 	}
 	waited := now.Sub(w.arrived)

@@ -58,6 +58,8 @@ type waiter struct {
 	number   uint64 // in arrival order
 	arrived  time.Time
 	deadline time.Time // zero if there is none
+	urgent   bool      // it has overtaken calls of its caller
+	doubtful bool      // it is late because its caller would probably cancel it
 
 	place    *list.Element // in Queue.timely or Queue.late; nil once it has left
 	caller   *caller       // nil unless it is timely
@@ -126,6 +128,7 @@ func (q *Queue) Dispatch(n int) {
 func (q *Queue) Record(ctx context.Context, caller CallerKey, d time.Duration) {
 	if q.Len() > 0 && q.service.mean > 0 {
 		q.callers.correct(caller, float64(d)/float64(q.service.mean))
+		q.callers.recordEnd(caller, ctx.Err() != nil && !q.timedOut(ctx))
 	}
 	if ctx.Err() == nil {
 		q.service.add(d)
@@ -137,12 +140,18 @@ func (q *Queue) Record(ctx context.Context, caller CallerKey, d time.Duration) {
 	}
 }
 
-// recordTimeout counts a call whose context is done as lost, unless it was canceled long before its deadline. A client has the
-// same deadline, and may cancel the call just before the node's timer fires.
+// recordTimeout counts a call whose context is done as lost, unless it was canceled long before its deadline.
 func (q *Queue) recordTimeout(ctx context.Context) {
-	if deadline, ok := ctx.Deadline(); ok && time.Until(deadline) <= q.service.mean {
+	if q.timedOut(ctx) {
 		q.lastLoss = time.Now()
 	}
+}
+
+// timedOut reports whether a context is done because of its deadline. A client has the same deadline, and may cancel the call
+// just before the node's timer fires.
+func (q *Queue) timedOut(ctx context.Context) bool {
+	deadline, ok := ctx.Deadline()
+	return ok && time.Until(deadline) <= q.service.mean
 }
 
 // overloaded reports whether calls have been lost lately, or a long queue has outlasted the burst that began it.
@@ -182,6 +191,9 @@ func (q *Queue) candidates(now time.Time) iter.Seq[*waiter] {
 		overloaded := q.overloaded(now)
 		if overloaded {
 			q.rejectHopeless(now)
+		}
+		if w := waiterOf(q.late.Front()); w != nil && q.starves(w, now) && !yield(w) {
+			return
 		}
 		if w := q.fairest(now, overloaded); w != nil && (overloaded || q.cannotAwaitTurn(w, now)) && !yield(w) {
 			return
@@ -223,9 +235,10 @@ func (q *Queue) fairest(now time.Time, overloaded bool) *waiter {
 	return w
 }
 
-// checkLate reports whether a timely call has become late, and then moves it. Without overload, only a hopeless one has.
+// checkLate reports whether a timely call has become late, and then moves it. Without overload, its deadline counts only if it is hopeless.
 func (q *Queue) checkLate(w *waiter, now time.Time, overloaded bool) bool {
-	late := q.hopeless(w, now) || overloaded && q.runsOutOfTime(w, now)
+	w.doubtful = q.mayBeAbandoned(w, now)
+	late := w.doubtful || q.hopeless(w, now) || overloaded && q.runsOutOfTime(w, now)
 	if late {
 		q.unlist(w)
 		w.place = q.late.PushBack(w)
@@ -254,7 +267,9 @@ func (q *Queue) add(w *waiter) {
 	q.arrivals++
 	w.number = q.arrivals
 	w.place = q.timely.PushBack(w)
-	q.callers.add(w)
+	before := q.overtaken(w)
+	w.urgent = before != nil
+	q.callers.add(w, before)
 	q.peak = max(q.peak, q.Len())
 }
 
@@ -288,7 +303,7 @@ func (c *QueuedCall) hopelessError() *rpcerr.Error {
 func (c *QueuedCall) limitError(advice string) *rpcerr.Error {
 	e := rpcerr.LimitError(rpcerr.LimitMaxConcurrent, int64(c.Slots), rpcerr.ExecutedNo,
 		"concurrency limit reached (%d running, %d queued); %s", c.Slots, c.Capacity, advice)
-	return e.WithDetail("queued", int64(c.Capacity))
+	return e.WithDetail(rpcerr.DetailQueued, int64(c.Capacity))
 }
 
 // waiters iterates over a list from e on. The current element may be removed.

@@ -22,6 +22,7 @@ const service = time.Second
 // A function runs calls behind a semaphore, in fake time.
 type function struct {
 	*Semaphore
+	patience  time.Duration // after which callers cancel; 0 if they do not
 	roundTrip time.Duration // that the caller's timeout includes, unknown to the queue
 	counters  observe.Counters
 	calls     sync.WaitGroup
@@ -36,6 +37,12 @@ func (f *function) call(caller CallerKey, d, timeout time.Duration) error {
 		ctx, cancel = context.WithTimeout(ctx, timeout)
 		defer cancel()
 	}
+	if f.patience > 0 {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithCancel(ctx)
+		defer cancel()
+		defer time.AfterFunc(f.patience, cancel).Stop()
+	}
 	if err := f.Acquire(ctx, caller, &f.counters); err != nil {
 		return err
 	}
@@ -47,7 +54,7 @@ func (f *function) call(caller CallerKey, d, timeout time.Duration) error {
 	if timeout > 0 && time.Since(arrived)+f.roundTrip >= timeout {
 		return context.DeadlineExceeded
 	}
-	return nil
+	return ctx.Err()
 }
 
 // start makes a call in the background, and returns once it runs or waits.
@@ -157,8 +164,8 @@ func TestLightCallerBesideHeavyOnes(t *testing.T) {
 func TestCallerStaysLightDuringItsBurst(t *testing.T) {
 	var cs callers
 	heavy, light := &waiter{QueuedCall: QueuedCall{Caller: 1}}, &waiter{QueuedCall: QueuedCall{Caller: 2}}
-	cs.add(heavy)
-	cs.add(light)
+	cs.add(heavy, nil)
+	cs.add(light, nil)
 	for range 106 {
 		cs.charge(heavy.Caller)
 	}
@@ -167,6 +174,64 @@ func TestCallerStaysLightDuringItsBurst(t *testing.T) {
 	}
 	if !cs.isLight(light.caller) || cs.isLight(heavy.caller) {
 		t.Errorf("the usage is %v and %v, and that of served callers %v", light.caller.usage, heavy.caller.usage, cs.served)
+	}
+}
+
+func TestGoodputWithCallersThatCancel(t *testing.T) {
+	for _, factor := range []float64{1.2, 2, 5} {
+		synctest.Test(t, func(t *testing.T) {
+			f := &function{Semaphore: NewSemaphore(4, 0), patience: 7 * service / 2}
+			l := &load{factor: factor}
+			f.offer(200*service, l)
+			if n := l.succeeded.Load(); n < 680 {
+				t.Errorf("%d of 800 possible calls succeeded at %v times the capacity", n, factor)
+			}
+		})
+	}
+}
+
+// A caller may cancel running calls for other reasons, for example when it has read enough of a stream.
+func TestCancellationsStarveNoCall(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := &function{Semaphore: NewSemaphore(4, 0)}
+		end := time.Now().Add(100 * service)
+		for i := range 12 {
+			f.calls.Go(func() {
+				for time.Now().Before(end) {
+					ctx, cancel := context.WithCancel(t.Context())
+					arrived := time.Now()
+					err := f.Acquire(ctx, 0, &f.counters)
+					start := time.Now()
+					if err != nil || start.Sub(arrived) > 8*service {
+						t.Errorf("got %v after %v", err, start.Sub(arrived))
+					}
+					<-time.After(service + time.Duration(i)*service/100)
+					cancel()
+					f.Finish(ctx, 0, start)
+				}
+			})
+		}
+		f.calls.Wait()
+	})
+}
+
+func TestShortTimeoutOvertakesCallsOfItsCaller(t *testing.T) {
+	for name, timeout := range map[string]time.Duration{"long timeout": 100 * service, "no timeout": 0} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				f := &function{Semaphore: NewSemaphore(1, 8)}
+				<-f.start(0, service, 0)
+				var results []<-chan error
+				for range 6 {
+					results = append(results, f.start(0, service, timeout))
+				}
+				for _, result := range append(results, f.start(0, service, 3*service)) {
+					if err := <-result; err != nil {
+						t.Error(err)
+					}
+				}
+			})
+		})
 	}
 }
 

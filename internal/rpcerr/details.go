@@ -9,6 +9,7 @@ const (
 	DetailHop            = "hop"             // number of nodes that relayed the command
 	DetailLimit          = "limit"           // name of the exceeded limit
 	DetailMax            = "max"             // value of the exceeded limit
+	DetailQueued         = "queued"          // length of the queue behind a concurrency limit
 	DetailPartial        = "partial"         // true if another command of the request may have run
 	DetailDraining       = "draining"        // true if the coordinator drains, so that another may be able to run the command
 	DetailPlace          = "place"           // argument path of a reference
