@@ -1,6 +1,7 @@
 package rpcerr
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 )
@@ -39,6 +40,12 @@ func IsLoadLimit(limit string) bool {
 	return slices.Contains([]string{
 		"in_flight", "in_flight_per_link", "in_flight_bytes", LimitMaxConcurrent, "calls_per_link", LimitLargeFrames,
 	}, limit)
+}
+
+// NamesQueue reports whether an error's details name the concurrency limit of a function that has a queue. Without one, its
+// owner has asked for calls to fail instead of waiting.
+func NamesQueue(details map[string]any) bool {
+	return details[DetailLimit] == LimitMaxConcurrent && fmt.Sprint(details[DetailQueued]) != "0" // its type depends on the protocol
 }
 
 // ExceedsFixedLimit reports whether e is about a limit on the size of a request or of its outcome, which every

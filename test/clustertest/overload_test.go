@@ -237,3 +237,55 @@ func TestConcurrentFanOutsAllSucceed(t *testing.T) {
 		}
 	})
 }
+
+func TestConcurrentCallAllsSucceed(t *testing.T) {
+	eachInferCluster(t, func(t *testing.T, entry *mpregtest.Node) {
+		client := entry.Client()
+		var all sync.WaitGroup
+		for range 30 {
+			all.Go(func() {
+				for _, err := range client.CallAll(t.Context(), "infer", 0) {
+					if err != nil {
+						t.Error(err)
+					}
+				}
+			})
+		}
+		all.Wait()
+	})
+}
+
+func TestTimeoutOfCallAllCoversRetries(t *testing.T) {
+	eachInferCluster(t, func(t *testing.T, entry *mpregtest.Node) {
+		client := entry.Client().With(mpreg.Timeout(10 * inferTime))
+		start := time.Now()
+		var all sync.WaitGroup
+		for range 60 {
+			all.Go(func() {
+				for _, err := range client.CallAll(t.Context(), "infer", 0) {
+					if took := time.Since(start); took > 11*inferTime {
+						t.Errorf("got %v after %v", err, took)
+					}
+				}
+			})
+		}
+		all.Wait()
+	})
+}
+
+func TestNestedFanOutsAllSucceed(t *testing.T) {
+	eachInferCluster(t, func(t *testing.T, entry *mpregtest.Node) {
+		testkit.Must(t, entry.Server().Register("outer", func(ctx context.Context) error { return mapInfer(t, mpreg.FromContext(ctx), 30) }))
+		client := entry.Client()
+		var all sync.WaitGroup
+		for range 5 {
+			all.Go(func() {
+				if _, err := client.Call(t.Context(), "outer"); err != nil {
+					t.Error(err)
+				}
+			})
+			testkit.Pass(inferTime / 2)
+		}
+		all.Wait()
+	})
+}

@@ -3,12 +3,12 @@ package dispatch
 import "github.com/mpreg/mpreg/internal/rpcerr"
 
 // usesQueue reports whether the task waits in its function's fan-out queue if that is full; see [job.FanOutQueues]. The calls of a fan-out do,
-// because failing would waste the others. A missing shard does not if the request can do without it, and a nested request never
-// does: it may hold the very slots that it needs.
+// because failing would waste the others. A missing shard does not if the request can do without it, nor does a request that
+// may hold the very slots that it needs.
 func (t *Task) usesQueue() bool {
 	j := t.request.job
 	switch {
-	case j.Origin.Nested():
+	case j.Origin.MayHoldSlots():
 		return false
 	case t.spec.Element:
 		return j.Plan.Steps[t.spec.Index].List != nil || !t.spec.Optional
@@ -22,12 +22,14 @@ func (t *Task) mustAwaitTurn() bool {
 	return !t.hasTurn && j.FanOutQueues.Any() && t.inherited == nil && t.usesQueue() && j.FanOutQueues.Has(j, t.spec.Command)
 }
 
-// joinsQueue reports whether the task waits in the fan-out queue after its latest rejection. Separate commands do not wait for other
-// requests if their function has no queue.
+// joinsQueue reports whether the task waits in the fan-out queue after its latest rejection. Separate commands and nested
+// requests do not wait for other requests if their function has no queue.
 func (t *Task) joinsQueue() bool {
 	e := rpcerr.From(t.previous)
-	hasQueue := e.Details["queued"] != int64(0)
-	return e.Limit() == rpcerr.LimitMaxConcurrent && t.usesQueue() && (t.spec.Element || hasQueue)
+	if t.spec.Element && !t.request.job.Origin.Nested() {
+		return e.Limit() == rpcerr.LimitMaxConcurrent && t.usesQueue()
+	}
+	return rpcerr.NamesQueue(e.Details) && t.usesQueue()
 }
 
 // awaitTurn waits in the function's fan-out queue.
