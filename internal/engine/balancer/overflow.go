@@ -21,7 +21,7 @@ const maxOrderedOverflow = 8
 // is no better choice. Otherwise each target in turn would fill its queue with calls that then miss their deadlines.
 func (p *Picker) overflow(first cluster.Choice, q *Query, tried []*route.Node) cluster.Choice {
 	now := p.env.Node.Clock()
-	timeout := timeoutSince(q.Deadline, 0)
+	timeout := timeoutSince(q.deadline, 0)
 	presumed := q.presumedCapacity
 	if presumed == 0 {
 		capacity := first.Target.Capacity(timeout)
@@ -75,7 +75,7 @@ func (q *Query) RejectedBy(pick *Pick) { q.presumedCapacity = pick.estimate }
 
 // Fits reports whether the target is expected to have capacity for the call. The pick must not have ended.
 func (p *Pick) Fits(q *Query) bool {
-	return p.Target.Capacity(timeoutSince(q.Deadline, 0)).Fits(p.picker.env.Node.Clock(), p.ahead)
+	return p.Target.Capacity(timeoutSince(q.deadline, 0)).Fits(p.picker.env.Node.Clock(), p.ahead)
 }
 
 // timeoutSince returns the time that was left until deadline, which may be zero, the given time ago.

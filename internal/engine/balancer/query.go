@@ -2,6 +2,7 @@ package balancer
 
 import (
 	"cmp"
+	"context"
 	"slices"
 	"time"
 
@@ -15,12 +16,11 @@ import (
 type Query struct {
 	route.Query
 
-	Deadline time.Time // the call's; zero if there is none
-
 	node   string   // id or name of the required node, if any; implies LocalOnly
 	prefer []string // preferred locs
 
-	presumedCapacity int64 // calls in flight per target; 0 until one has rejected the call as overloaded
+	deadline         time.Time // zero if there is none
+	presumedCapacity int64     // calls in flight per target; 0 until one has rejected the call as overloaded
 }
 
 // Init sets up a zero Query for cmd, which is the command of j with the given index or one of its elements.
@@ -51,6 +51,9 @@ func (q *Query) Init(j *job.Job, index int, cmd *wire.Command, in *job.Inputs) {
 		q.Arguments = route.Arguments{List: in.Args, Keywords: len(in.Kwargs) > 0}
 	}
 }
+
+// SetDeadline takes the call's deadline from ctx.
+func (q *Query) SetDeadline(ctx context.Context) { q.deadline, _ = ctx.Deadline() }
 
 // holders returns the nodes that hold the large inputs of a call, by descending number of bytes.
 func holders(self string, in *job.Inputs) []route.Holder {

@@ -50,7 +50,7 @@ func newCall(t *Task, in *job.Inputs) *call {
 	})
 	c.abandonable = !c.Streams() && spec.Command.Optional() != nil
 	c.query.Init(j, spec.Index, spec.Command, in)
-	c.query.Deadline, _ = c.Scope().Deadline()
+	c.query.SetDeadline(c.Scope())
 	if t.ranBefore() {
 		c.query.MayHaveRun = true
 	}
