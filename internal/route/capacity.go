@@ -11,6 +11,7 @@ import (
 // that only a call would reveal. After limitPeriods it is forgotten.
 const (
 	minLimitPeriod = time.Second
+	maxLimitPeriod = 8 * time.Second // unless calls take longer
 	limitPeriods   = 8
 )
 
@@ -73,6 +74,9 @@ func (c Capacity) Reject(now int64, d time.Duration, ahead, slots int64) {
 	next := limit{calls: ahead, slots: slots, since: now, period: max(minLimitPeriod, d), overloadedAt: now}
 	if l, age := c.current(now); l != nil {
 		next.calls = min(ahead, l.grown(age))
+		if ahead < slots && d > c.timeout()/8 { // other coordinators fill the queue, and each attempt to return costs a call
+			next.period = max(next.period, min(2*l.period, maxLimitPeriod))
+		}
 	}
 	if !c.health.HasRejected() {
 		c.health.troubled().limits.CompareAndSwap(nil, new(limits))
@@ -101,7 +105,7 @@ func (c Capacity) RecordLate(now int64, d time.Duration, ahead int64, missed boo
 		next.calls = min(max(ahead, 1), l.grown(age))
 	}
 	next.since = now
-	next.period = max(minLimitPeriod, d)
+	next.period = max(min(l.period, maxLimitPeriod), d)
 	c.health.limits()[c.class].Store(&next)
 }
 
@@ -126,6 +130,9 @@ func (c Capacity) Estimate() int64 {
 	}
 	return max(min(l.calls, l.slots), 1)
 }
+
+// timeout returns the upper bound of the timeouts that c is for.
+func (c Capacity) timeout() time.Duration { return time.Millisecond << c.class }
 
 // latest returns the limit, which may have expired, or nil.
 func (c Capacity) latest() *limit {

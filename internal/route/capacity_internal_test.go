@@ -38,6 +38,26 @@ func TestCapacityDependsOnTimeout(t *testing.T) {
 	}
 }
 
+func TestCostlyRejectionsDelayGrowth(t *testing.T) {
+	for name, row := range map[string]struct {
+		waited time.Duration
+		ahead  int64
+		want   int // five seconds later
+	}{
+		"behind calls of others": {300 * time.Millisecond, 1, 1},
+		"behind its own calls":   {300 * time.Millisecond, 4, 35},
+		"at once":                {0, 1, 32},
+	} {
+		c := new(Target[int]).Capacity(400 * time.Millisecond)
+		for range 10 {
+			c.Reject(0, row.waited, row.ahead, 4)
+		}
+		if got := callsUntilFull(c, 5*time.Second); got != row.want {
+			t.Errorf("%s: %d calls, want %d", name, got, row.want)
+		}
+	}
+}
+
 func TestLateCalls(t *testing.T) {
 	for name, row := range map[string]struct {
 		rejected, missed bool
