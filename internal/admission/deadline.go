@@ -75,12 +75,14 @@ func (q *Queue) overtaken(w *waiter) *waiter {
 	return nil
 }
 
-// canYield reports whether w can let a call that has just arrived go first. It stops doing so after twice the time that a full
-// queue takes, so that it cannot starve.
+// maxDelay returns for how long a call with time to spare gives way to others: twice the longest wait in arrival order.
+func (q *Queue) maxDelay() time.Duration { return 2 * q.expectedWait(q.peak) }
+
+// canYield reports whether w can let a call that has just arrived go first.
 func (q *Queue) canYield(w, urgent *waiter) bool {
 	waited := urgent.arrived.Sub(w.arrived)
 	hasTime := w.deadline.IsZero() || w.deadline.Sub(urgent.arrived) > 2*urgent.timeout() && waited < q.slack(w)/2
-	return hasTime && waited < 2*q.expectedWait(w.Capacity)
+	return hasTime && waited < q.maxDelay()
 }
 
 // mayBeAbandoned reports whether a timely call should give way to newer ones, because its caller would probably cancel it.
@@ -88,9 +90,9 @@ func (q *Queue) mayBeAbandoned(w *waiter, now time.Time) bool {
 	return w.caller.givesUp() && q.started > q.peak && now.Sub(w.arrived) > q.service.mean/2
 }
 
-// starves reports whether a call that was expected to be canceled has waited twice as long as it would have in arrival order.
+// starves reports whether a call that was expected to be canceled has given way for long enough.
 func (q *Queue) starves(w *waiter, now time.Time) bool {
-	return w.doubtful && now.Sub(w.arrived) > 2*q.expectedWait(q.peak)
+	return w.doubtful && now.Sub(w.arrived) > q.maxDelay()
 }
 
 // runsOutOfTime reports whether a timely call in an overloaded queue should give way to newer ones. An urgent call or one of

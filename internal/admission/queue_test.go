@@ -235,6 +235,28 @@ func TestShortTimeoutOvertakesCallsOfItsCaller(t *testing.T) {
 	}
 }
 
+func TestCallIsNotOvertakenForLong(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := &function{Semaphore: NewSemaphore(2, 1000)}
+		end := time.Now().Add(100 * service)
+		for range 4 {
+			f.calls.Go(func() {
+				for time.Now().Before(end) {
+					if f.call(0, service, 5*service/2) != nil {
+						<-time.After(service / 10)
+					}
+				}
+			})
+		}
+		<-time.After(21 * service / 2)
+		start := time.Now()
+		if err := f.call(0, service, 0); err != nil || time.Since(start) > 8*service {
+			t.Errorf("got %v after %v", err, time.Since(start))
+		}
+		f.calls.Wait()
+	})
+}
+
 func TestHeavyCallersGetEqualShares(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := &function{Semaphore: NewSemaphore(4, 0)}
