@@ -289,3 +289,27 @@ func TestNestedFanOutsAllSucceed(t *testing.T) {
 		all.Wait()
 	})
 }
+
+func TestLargeFanOutDoesNotStarveBehindSmallerOnes(t *testing.T) {
+	eachInferCluster(t, func(t *testing.T, entry *mpregtest.Node) {
+		client := entry.Client()
+		end := time.Now().Add(40 * time.Second)
+		var finished atomic.Bool
+		var small sync.WaitGroup
+		for range 5 {
+			small.Go(func() {
+				for !finished.Load() && time.Now().Before(end) {
+					if err := mapInfer(t, client, 10); err != nil {
+						t.Error(err)
+					}
+				}
+			})
+		}
+		testkit.Pass(time.Second)
+		if err := mapInfer(t, client, 40); err != nil || !time.Now().Before(end) {
+			t.Errorf("got %v, %v before the others stopped", err, time.Until(end))
+		}
+		finished.Store(true)
+		small.Wait()
+	})
+}

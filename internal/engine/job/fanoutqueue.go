@@ -38,10 +38,11 @@ const (
 	minProbeDelay = 10 * time.Millisecond
 	maxProbeDelay = 250 * time.Millisecond
 
-	usageHalfLife = 256 // turns
-	longFanOut    = 64  // after this many turns, a fan-out no longer goes before those that have not begun
-	maxBacklog    = 32  // a longer one does not add to a fan-out's rank
-	endLength     = 32  // how many fan-outs at each end of a queue compete for a turn
+	usageHalfLife  = 256 // turns
+	longFanOut     = 64  // after this many turns, a fan-out no longer goes before those that have not begun
+	maxBacklog     = 32  // a longer one does not add to a fan-out's rank
+	turnsPerCredit = 4   // a fan-out counts as one call smaller for this many turns of others
+	endLength      = 32  // how many fan-outs at each end of a queue compete for a turn
 )
 
 // A fanOutQueue holds the fan-outs that wait for one function.
@@ -65,6 +66,8 @@ type fanOut struct {
 	arrived  time.Time
 	deadline time.Time // zero if there is none
 	calls    list.List // of chan struct{}, which is closed at the call's turn
+
+	creditFrom int // the queue's turns since this number have earned it credit
 }
 
 // Any reports whether any function has a queue.
@@ -153,7 +156,7 @@ func (qs *FanOutQueues) closeIfEmpty(q *fanOutQueue) {
 func (q *fanOutQueue) join(ctx context.Context, j *Job) *fanOut {
 	f := q.byJob[j]
 	if f == nil {
-		f = &fanOut{job: j, caller: j.CallerKey(), arrived: time.Now()}
+		f = &fanOut{job: j, caller: j.CallerKey(), arrived: time.Now(), creditFrom: q.turns}
 		f.deadline, _ = ctx.Deadline()
 		q.byJob[j] = f
 		q.fanOuts = append(q.fanOuts, f)
@@ -215,9 +218,12 @@ func (q *fanOutQueue) next(now time.Time) int {
 }
 
 // rank is the number of turns that f's caller will have had when f is done, so light callers and small fan-outs go first. It
-// counts half once f has begun, so that its work is not wasted, and grows as the time of one that has not runs out.
+// counts half once f has begun, so that its work is not wasted, and grows as the time of one that has not runs out. Credit for
+// waiting keeps a large fan-out from starving behind smaller ones of its caller.
 func (q *fanOutQueue) rank(f *fanOut, now time.Time) float64 {
-	rank := float64(q.usage[f.caller] + min(f.calls.Len(), maxBacklog))
+	credit := (q.turns - f.creditFrom) / turnsPerCredit
+	size := max(min(f.calls.Len(), maxBacklog)-credit, 1)
+	rank := float64(q.usage[f.caller] + size)
 	switch turns := f.job.turns.Load(); {
 	case turns >= longFanOut:
 		return rank
@@ -233,6 +239,7 @@ func (q *fanOutQueue) charge(f *fanOut) {
 	f.job.turns.Add(1)
 	q.usage[f.caller]++
 	q.turns++
+	f.creditFrom = min(f.creditFrom+1+turnsPerCredit, q.turns)
 	if q.turns%usageHalfLife != 0 {
 		return
 	}
