@@ -64,7 +64,7 @@ func (d *frameReader) chainProgress() *ChainProgress {
 	for i := range p.Runs {
 		p.Runs[i] = ChainRun{d.micros(field), int(d.uvarintMax(field, math.MaxInt)), int(d.uvarintMax(field, math.MaxInt))}
 	}
-	if len(d.rest) > 0 {
+	if d.left() > 0 {
 		p.Error = d.error()
 	}
 	return p

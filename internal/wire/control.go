@@ -51,7 +51,7 @@ func (f *Frame) Goaway(g *Goaway) {
 
 // DecodeGoaway decodes the body of a GOAWAY frame. Errors are of type *rpcerr.Error.
 func DecodeGoaway(body []byte) (*Goaway, error) {
-	d := frameReader{kind: KindGoaway, rest: body}
+	d := frameReader{kind: KindGoaway, data: body}
 	g := &Goaway{Reason: GoawayOther}
 	if n := d.uvarint("reason"); n >= uint64(GoawayDraining) && n <= uint64(GoawayUnused) {
 		g.Reason = GoawayReason(n)
@@ -77,7 +77,7 @@ func (f *Frame) Others(urls []string) {
 
 // DecodeOthers decodes the body of an OTHERS frame. Errors are of type *rpcerr.Error.
 func DecodeOthers(body []byte) ([]string, error) {
-	d := frameReader{kind: KindOthers, rest: body}
+	d := frameReader{kind: KindOthers, data: body}
 	urls := d.names("urls")
 	if len(urls) > maxOthers {
 		d.fail("urls", "has %d entries (limit %d)", len(urls), maxOthers)

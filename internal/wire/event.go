@@ -86,7 +86,7 @@ func (f *Frame) Event(id uint64, e *Event) error {
 // DecodeEvent decodes the body of an EVENT frame. Times have microsecond precision, and
 // unknown values of What are preserved. Errors are of type *rpcerr.Error.
 func DecodeEvent(body []byte) (*Event, error) {
-	d := frameReader{kind: KindEvent, rest: body}
+	d := frameReader{kind: KindEvent, data: body}
 	e := &Event{Name: d.name("name"), Function: d.name("fun"), What: d.name("what"), Node: d.str("node")}
 	e.AtMS, e.DurationMS = milliseconds(d.micros("t_us")), milliseconds(d.micros("duration_us"))
 	e.Bytes = int64(d.uvarintMax("bytes", math.MaxInt64))

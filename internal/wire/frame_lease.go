@@ -41,11 +41,11 @@ func (d *frameReader) node(field string) string {
 }
 
 func (d *frameReader) token(field string) (t Token) {
-	if len(d.rest) < len(t) {
+	if d.left() < len(t) {
 		d.fail(field, "is truncated: a token is %d bytes", len(t))
 		return t
 	}
-	d.rest = d.rest[copy(t[:], d.rest):]
+	d.pos += copy(t[:], d.rest())
 	return t
 }
 
@@ -135,7 +135,7 @@ func (f *Frame) Renew(t Token, d time.Duration) {
 
 // DecodeRenew decodes the body of a RENEW frame. Errors are of type *rpcerr.Error.
 func DecodeRenew(body []byte) (Token, time.Duration, error) {
-	d := frameReader{kind: KindRenew, rest: body}
+	d := frameReader{kind: KindRenew, data: body}
 	t, ttl := d.token("token"), d.micros("for_us")
 	if ttl == 0 {
 		d.fail("for_us", "must be at least 1")
@@ -155,7 +155,7 @@ func (f *Frame) Release(t Token) {
 
 // DecodeRelease decodes the body of a RELEASE frame. Errors are of type *rpcerr.Error.
 func DecodeRelease(body []byte) (Token, error) {
-	d := frameReader{kind: KindRelease, rest: body}
+	d := frameReader{kind: KindRelease, data: body}
 	t := d.token("token")
 	d.end()
 	if d.err != nil {

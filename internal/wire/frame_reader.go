@@ -1,7 +1,6 @@
 package wire
 
 import (
-	"encoding/binary"
 	"fmt"
 	"time"
 	"unicode/utf8"
@@ -13,7 +12,8 @@ import (
 // return zero values, so callers need to check err only in loops and at the end.
 type frameReader struct {
 	kind   FrameKind
-	rest   []byte
+	data   []byte
+	pos    int // of the next byte; advancing it is cheaper than slicing data
 	codecs CodecLookup
 	cache  *DecodeCache // set when decoding a request
 	arena  *arena       // set when decoding a REQUEST
@@ -24,12 +24,21 @@ type frameReader struct {
 	command     int    // one-based index of the current command, or 0
 }
 
+// left returns the number of unread bytes.
+func (d *frameReader) left() int { return len(d.data) - d.pos }
+
+// rest returns the unread bytes.
+func (d *frameReader) rest() []byte { return d.data[d.pos:] }
+
+// at reports whether the next byte is b.
+func (d *frameReader) at(b byte) bool { return d.pos < len(d.data) && d.data[d.pos] == b }
+
 // fail records an error in the given field.
 func (d *frameReader) fail(field, format string, args ...any) {
 	if d.err == nil {
 		d.err = errorf(rpcerr.InvalidRequest, "malformed %v frame: field %q %s", d.kind, d.path(field), fmt.Sprintf(format, args...))
 	}
-	d.rest = nil
+	d.pos = len(d.data)
 }
 
 // reject records err unchanged and stops decoding.
@@ -37,7 +46,7 @@ func (d *frameReader) reject(err *rpcerr.Error) {
 	if d.err == nil {
 		d.err = err
 	}
-	d.rest = nil
+	d.pos = len(d.data)
 }
 
 // path returns the field's path in the equivalent JSON message.
@@ -50,28 +59,27 @@ func (d *frameReader) path(field string) string {
 
 // end rejects trailing bytes. Later protocol versions may add TLVs but not fields.
 func (d *frameReader) end() {
-	if d.err == nil && len(d.rest) > 0 {
-		d.reject(errorf(rpcerr.InvalidRequest, "malformed %v frame: %d trailing bytes", d.kind, len(d.rest)))
+	if d.err == nil && d.left() > 0 {
+		d.reject(errorf(rpcerr.InvalidRequest, "malformed %v frame: %d trailing bytes", d.kind, d.left()))
 	}
 }
 
 func (d *frameReader) u8(field string) uint8 {
-	if len(d.rest) == 0 {
+	if d.pos >= len(d.data) {
 		d.fail(field, "is truncated")
 		return 0
 	}
-	b := d.rest[0]
-	d.rest = d.rest[1:]
+	b := d.data[d.pos]
+	d.pos++
 	return b
 }
 
 func (d *frameReader) uvarint(field string) uint64 {
-	if len(d.rest) > 0 && d.rest[0] < 0x80 {
-		b := d.rest[0]
-		d.rest = d.rest[1:]
-		return uint64(b)
+	if i := d.pos; i < len(d.data) && d.data[i] < 0x80 {
+		d.pos++
+		return uint64(d.data[i])
 	}
-	n, size := binary.Uvarint(d.rest)
+	n, size := wideUvarint(d.rest())
 	if size <= 0 {
 		if size < 0 {
 			d.fail(field, "overflows 64 bits")
@@ -80,34 +88,34 @@ func (d *frameReader) uvarint(field string) uint64 {
 		}
 		return 0
 	}
-	d.rest = d.rest[size:]
+	d.pos += size
 	return n
 }
 
 // skipZero consumes the next byte if it is 0, as most fields are. Unlike the methods that
 // can fail, it is small enough to be inlined.
 func (d *frameReader) skipZero() bool {
-	if len(d.rest) == 0 || d.rest[0] != 0 {
+	if !d.at(0) {
 		return false
 	}
-	d.rest = d.rest[1:]
+	d.pos++
 	return true
 }
 
 // bytes reads a length-prefixed byte string. The result aliases the frame.
 func (d *frameReader) bytes(field string) []byte {
-	if rest := d.rest; len(rest) > 0 && rest[0] < 0x80 && int(rest[0]) < len(rest) {
-		end := 1 + int(rest[0])
-		d.rest = rest[end:]
-		return rest[1:end:end]
+	if i := d.pos; i < len(d.data) && d.data[i] < 0x80 && int(d.data[i]) < d.left() {
+		end := i + 1 + int(d.data[i])
+		d.pos = end
+		return d.data[i+1 : end : end]
 	}
 	n := d.uvarint(field)
-	if n > uint64(len(d.rest)) {
-		d.fail(field, "is truncated: %d bytes declared, %d remaining", n, len(d.rest))
+	if n > uint64(d.left()) {
+		d.fail(field, "is truncated: %d bytes declared, %d remaining", n, d.left())
 		return nil
 	}
-	data := d.rest[:n:n]
-	d.rest = d.rest[n:]
+	data := d.rest()[:n:n]
+	d.pos += len(data)
 	return data
 }
 
@@ -120,7 +128,7 @@ func (d *frameReader) toString(field string, data []byte) string {
 		return ""
 	}
 	if d.arena != nil {
-		return d.arena.string(data, len(d.rest))
+		return d.arena.string(data, d.left())
 	}
 	return string(data)
 }
@@ -142,20 +150,27 @@ func (d *frameReader) micros(field string) time.Duration {
 
 // nested runs read on the content of a TLV. read must consume all of it.
 func (d *frameReader) nested(content []byte, read func()) {
-	rest := d.rest
-	d.rest = content
+	rest := d.rest()
+	d.reset(content)
 	read()
-	if d.end(); d.err == nil {
-		d.rest = rest
+	d.end()
+	if d.err == nil {
+		d.reset(rest)
 	}
+}
+
+// reset continues reading at the start of data.
+func (d *frameReader) reset(data []byte) {
+	d.data = data
+	d.pos = 0
 }
 
 // count reads the length of a list whose entries take at least minSize bytes each. It
 // fails if the remaining input is too short, so a bogus length causes no allocation.
 func (d *frameReader) count(field string, minSize int) int {
 	n := d.uvarint(field)
-	if remaining := uint64(len(d.rest)); n > remaining || n*uint64(minSize) > remaining {
-		d.fail(field, "is truncated: %d entries declared, %d bytes remaining", n, len(d.rest))
+	if remaining := uint64(d.left()); n > remaining || n*uint64(minSize) > remaining {
+		d.fail(field, "is truncated: %d entries declared, %d bytes remaining", n, d.left())
 		return 0
 	}
 	if d.entries += n; d.entries > MaxEntries {

@@ -54,7 +54,7 @@ func (buf *RequestBuffer) Decode(h FrameHeader, body []byte, codecs CodecLookup,
 	if h.ID == 0 {
 		return nil, errorf(rpcerr.InvalidRequest, "malformed %v frame: ID must not be 0", h.Kind)
 	}
-	d := frameReader{kind: h.Kind, rest: body, codecs: codecs, cache: cache}
+	d := frameReader{kind: h.Kind, data: body, codecs: codecs, cache: cache}
 	var r *Request
 	switch h.Kind {
 	case KindCall:
@@ -113,7 +113,7 @@ func (d *frameReader) call(buf *RequestBuffer) *Request {
 
 // locs reads the locs of a CALL, reusing the previous call's slice if they are equal.
 func (d *frameReader) locs() []string {
-	if n := len(d.cache.locs); n > 0 && len(d.rest) > 0 && int(d.rest[0]) == n {
+	if n := len(d.cache.locs); n > 0 && d.left() > 0 && int(d.data[d.pos]) == n {
 		lookahead := *d // leaves d untouched on a mismatch
 		if lookahead.count("locs", 1); lookahead.sameLocs(d.cache.locs) {
 			*d = lookahead
@@ -203,7 +203,7 @@ func (d *frameReader) args(c *Command, buf []codec.Value) {
 	}
 	for range n {
 		var v codec.Value
-		if len(d.rest) > 0 && d.rest[0] == valueInput {
+		if d.at(valueInput) {
 			v = d.input(buf)
 		} else {
 			v = d.value("args")
@@ -218,7 +218,8 @@ func (d *frameReader) args(c *Command, buf []codec.Value) {
 
 // input reads the placeholder of an input stream, which follows the given arguments.
 func (d *frameReader) input(earlier []codec.Value) codec.Value {
-	if d.rest = d.rest[1:]; d.kind != KindCall || InputOf(earlier...) != nil {
+	d.pos++
+	if d.kind != KindCall || InputOf(earlier...) != nil {
 		d.fail("args", "may have only one input stream, and only in a CALL")
 	}
 	return new(Input).Value()

@@ -256,7 +256,10 @@ var tagNames = [...]string{
 func (d *frameReader) requestTLVs(r *Request) {
 	var seen uint64 // bitmask of tags
 	for remaining := d.count("tlvs", 2); remaining > 0; remaining-- {
-		if remaining -= d.headers(r, remaining); remaining == 0 {
+		if d.at(tagHeader) {
+			remaining -= d.headers(r, remaining)
+		}
+		if remaining == 0 {
 			return
 		}
 		tag, data := d.uvarint("tlvs"), d.bytes("tlvs")
@@ -307,10 +310,15 @@ func (d *frameReader) requestTLV(r *Request, tag uint64, data []byte) {
 
 // accept reads the name of the codec requested for results.
 func (d *frameReader) accept(field string, data []byte) string {
-	text := d.cachedString(&d.cache.accept, field, data)
+	if d.cache.accept == string(data) { // it has passed the check
+		return d.cache.accept
+	}
+	text := d.toString(field, data)
 	if text != "" && !isCodecName(text) {
 		d.fail(field, "is %q: codec names must be 1 to %d characters from a-z, 0-9, '.', '+' and '-'", truncate(text), maxCodecName)
+		return ""
 	}
+	d.cache.accept = text
 	return text
 }
 

@@ -24,7 +24,7 @@ type ResponseBuffer struct {
 
 // Decode is like [DecodeFrameResponse], but the response is valid only until the next Decode.
 func (buf *ResponseBuffer) Decode(h FrameHeader, body []byte, codecs CodecLookup) (*Response, error) {
-	d := frameReader{kind: h.Kind, rest: body, codecs: codecs}
+	d := frameReader{kind: h.Kind, data: body, codecs: codecs}
 	var r *Response
 	switch h.Kind {
 	case KindResult:

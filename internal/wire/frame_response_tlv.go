@@ -215,7 +215,7 @@ func (form *frameLevel) level(d *frameReader) Level {
 
 func (form *frameLevel) value(d *frameReader, data []byte) codec.Value {
 	const field = "level_results"
-	in := frameReader{kind: d.kind, rest: data, codecs: d.codecs}
+	in := frameReader{kind: d.kind, data: data, codecs: d.codecs}
 	v := in.value(field)
 	if in.end(); in.err != nil {
 		d.reject(in.err)

@@ -6,7 +6,7 @@ import "encoding/binary"
 // body nor each other, because records are long-lived and must not pin the frame. Errors
 // are of type *rpcerr.Error.
 func DecodeGossip(body []byte) (*Gossip, error) {
-	d := frameReader{kind: KindGossip, rest: body}
+	d := frameReader{kind: KindGossip, data: body}
 	g := new(Gossip)
 	d.sections(g)
 	if d.err != nil {
@@ -29,7 +29,7 @@ var sectionNames = [...]string{
 func (d *frameReader) sections(g *Gossip) {
 	var seen uint64 // bitmask of sections
 	var bases []uint64
-	for len(d.rest) > 0 {
+	for d.left() > 0 {
 		tag, content := d.uvarint("sections"), d.bytes("sections")
 		if tag >= uint64(len(sectionNames)) || sectionNames[tag] == "" {
 			continue
@@ -39,8 +39,8 @@ func (d *frameReader) sections(g *Gossip) {
 			return
 		}
 		seen |= 1 << tag
-		rest := d.rest
-		d.rest = content
+		rest := d.rest()
+		d.reset(content)
 		if tag == sectionBases {
 			bases = readSection(d, sectionNames[tag], 1, (*frameReader).base)
 		} else {
@@ -49,7 +49,7 @@ func (d *frameReader) sections(g *Gossip) {
 		if d.end(); d.err != nil {
 			return
 		}
-		d.rest = rest
+		d.reset(rest)
 	}
 	d.setBases(g.Pulls, bases)
 }
@@ -66,7 +66,7 @@ func (d *frameReader) setBases(pulls []Pull, bases []uint64) {
 	}
 }
 
-// section reads one section. d.rest must hold exactly its content.
+// section reads one section. The unread bytes must be exactly its content.
 func (d *frameReader) section(g *Gossip, tag uint64) {
 	field := sectionNames[tag]
 	switch tag {
@@ -164,8 +164,8 @@ func (d *frameReader) wanted(field string, key *uint64) { *key = d.u64(field) }
 // buckets reads a hash for each of the GossipBuckets.
 func (d *frameReader) buckets(field string) []uint64 {
 	const size = 8
-	if len(d.rest) != GossipBuckets*size {
-		d.fail(field, "has %d bytes, must have %d", len(d.rest), GossipBuckets*size)
+	if d.left() != GossipBuckets*size {
+		d.fail(field, "has %d bytes, must have %d", d.left(), GossipBuckets*size)
 		return nil
 	}
 	hashes := make([]uint64, GossipBuckets)
@@ -210,11 +210,11 @@ func (d *frameReader) rawStrings(field string) []string {
 // u64 reads a fixed-width little-endian integer, such as a hash.
 func (d *frameReader) u64(field string) uint64 {
 	const size = 8
-	if len(d.rest) < size {
+	if d.left() < size {
 		d.fail(field, "is truncated")
 		return 0
 	}
-	n := binary.LittleEndian.Uint64(d.rest)
-	d.rest = d.rest[size:]
+	n := binary.LittleEndian.Uint64(d.rest())
+	d.pos += size
 	return n
 }

@@ -51,27 +51,27 @@ func (c *headerCache) store(encoded []byte, tlvCount int, headers Headers) {
 
 // headers reads up to remaining consecutive header TLVs and returns how many it read.
 func (d *frameReader) headers(r *Request, remaining int) int {
-	cached, start := &d.cache.headers, d.rest
+	cached, start := &d.cache.headers, d.rest()
 	if size := len(cached.encoded); r.Headers == nil && 0 < cached.tlvCount && cached.tlvCount <= remaining &&
 		size <= len(start) && string(start[:size]) == cached.encoded {
-		d.rest = start[size:]
+		d.pos += size
 		r.Headers = cached.headers
 		return cached.tlvCount
 	}
 	n, first := 0, r.Headers == nil
-	for ; n < remaining && len(d.rest) > 0 && d.rest[0] == tagHeader; n++ {
+	for ; n < remaining && d.at(tagHeader); n++ {
 		d.uvarint("tlvs")
 		d.header(r, d.bytes("tlvs"), n == 0)
 	}
 	if first && n > 0 && d.err == nil {
-		cached.store(start[:len(start)-len(d.rest)], n, r.Headers)
+		cached.store(start[:len(start)-d.left()], n, r.Headers)
 	}
 	return n
 }
 
 // header reads one header. If shared is set, r.Headers may be cached and is cloned first.
 func (d *frameReader) header(r *Request, data []byte, shared bool) {
-	in := frameReader{kind: d.kind, rest: data}
+	in := frameReader{kind: d.kind, data: data}
 	key, value := in.str("headers"), in.str("headers")
 	in.end()
 	if in.err != nil {

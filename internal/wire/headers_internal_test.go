@@ -73,19 +73,19 @@ func TestInterleavedHeaders(t *testing.T) {
 		"together": {a, b, node}, "apart": {a, node, b}, "long": {a, longB, node}, "long apart": {a, node, longB},
 	} {
 		for range 2 {
-			d := frameReader{kind: KindCall, rest: []byte{byte(len(parts))}, cache: &before}
+			d := frameReader{kind: KindCall, data: []byte{byte(len(parts))}, cache: &before}
 			for _, part := range parts {
-				d.rest = append(d.rest, part...)
+				d.data = append(d.data, part...)
 			}
 			var r Request
-			if d.requestTLVs(&r); d.err != nil || len(d.rest) > 0 {
-				t.Fatalf("%s: %v, and %d bytes are left", name, d.err, len(d.rest))
+			if d.requestTLVs(&r); d.err != nil || d.left() > 0 {
+				t.Fatalf("%s: %v, and %d bytes are left", name, d.err, d.left())
 			}
 			if !maps.Equal(r.Headers, want) || r.Node != "n" {
 				t.Errorf("%s: the headers are %v, want %v", name, r.Headers, want)
 			}
 		}
-		one := frameReader{kind: KindCall, rest: append([]byte{1}, a...), cache: &before}
+		one := frameReader{kind: KindCall, data: append([]byte{1}, a...), cache: &before}
 		var r Request
 		if one.requestTLVs(&r); one.err != nil || !maps.Equal(r.Headers, Headers{"a": "1"}) {
 			t.Errorf("after %s: the headers of a request with one are %v, %v", name, r.Headers, one.err)

@@ -135,7 +135,7 @@ func (f *Frame) End(id uint64, items int64) {
 func DecodeEnd(body []byte) (items int64, err error) { return decodeCount(KindEnd, "items", body) }
 
 func decodeCount(kind FrameKind, field string, body []byte) (int64, error) {
-	d := frameReader{kind: kind, rest: body}
+	d := frameReader{kind: kind, data: body}
 	n := d.uvarintMax(field, maxWindowBytes)
 	if d.end(); d.err != nil {
 		return 0, d.err
