@@ -162,7 +162,13 @@ func (f *Frame) abort(err error) error {
 	return err
 }
 
-func (f *Frame) uvarint(n uint64) { f.buf = binary.AppendUvarint(f.buf, n) }
+func (f *Frame) uvarint(n uint64) {
+	if n < 0x80 { // as most are; appending in place updates only the length of buf
+		f.buf = append(f.buf, byte(n))
+		return
+	}
+	f.buf = binary.AppendUvarint(f.buf, n)
+}
 
 func (f *Frame) count(n int) { f.uvarint(uint64(n)) }
 
@@ -170,7 +176,8 @@ func (f *Frame) str(s string) {
 	if !isASCII(s) {
 		s = toValidUTF8(s)
 	}
-	f.buf = append(binary.AppendUvarint(f.buf, uint64(len(s))), s...)
+	f.count(len(s))
+	f.buf = append(f.buf, s...)
 }
 
 func (f *Frame) strs(list []string) {
@@ -204,5 +211,5 @@ func (f *Frame) nested(in *Frame) {
 	f.buf = append(f.buf, in.buf[from:]...)
 }
 
-// uvarintSize returns the encoded size of n in bytes.
-func uvarintSize(n int) int { return (bits.Len64(uint64(n)|1) + 6) / 7 }
+// UvarintSize returns the encoded size of n in bytes.
+func UvarintSize(n int) int { return (bits.Len64(uint64(n)|1) + 6) / 7 }

@@ -2,7 +2,6 @@ package wire
 
 import (
 	"bytes"
-	"encoding/binary"
 	"math"
 	"strconv"
 
@@ -55,7 +54,7 @@ func (f *Frame) requestTLVs(id uint64, r *Request) error {
 	// The receiver defaults U to the frame ID.
 	hasU := r.U != "" && !isDecimal(r.U, id) || r.U == "" && r.ID != 0 && r.ID != id
 	execOptions := r.execOptionCount()
-	count := len(r.Headers) + execOptions + btoi(r.Caller != nil) +
+	count := len(r.Headers) + execOptions + btoi(r.Caller != nil) + btoi(r.CallerKey != 0) +
 		btoi(r.Traceparent != "") + btoi(r.Node != "") + btoi(r.ClusterID != "") + btoi(r.Accept != "") + btoi(hasU)
 	f.count(count)
 	if count == 0 {
@@ -83,10 +82,15 @@ func (f *Frame) requestTLVs(id uint64, r *Request) error {
 	if hasU {
 		f.keyTLV(r)
 	}
-	if execOptions == 0 {
-		return nil
+	if execOptions > 0 {
+		if err := f.execOptionTLVs(r); err != nil {
+			return err
+		}
 	}
-	return f.execOptionTLVs(r)
+	if r.CallerKey != 0 {
+		f.numbersTLV(tagCallerKey, uint64(r.CallerKey))
+	}
+	return nil
 }
 
 // keyTLV writes [Request.Key] without building the string.
@@ -95,10 +99,19 @@ func (f *Frame) keyTLV(r *Request) {
 		f.stringTLV(tagU, r.U)
 		return
 	}
-	start := len(f.buf) + 2
-	f.buf = strconv.AppendUint(append(f.buf, tagU, 0), r.ID, 10)
-	f.buf[start-1] = byte(len(f.buf) - start) // at most 20 digits, so the length takes one byte
+	start := f.beginShortTLV(tagU)
+	f.buf = strconv.AppendUint(f.buf, r.ID, 10)
+	f.endShortTLV(start)
 }
+
+// beginShortTLV begins a TLV of less than 128 bytes, whose length takes one byte. It returns the offset of its content.
+func (f *Frame) beginShortTLV(tag byte) (start int) {
+	f.buf = append(f.buf, tag, 0)
+	return len(f.buf)
+}
+
+// endShortTLV fills in the length of the TLV whose content begins at start.
+func (f *Frame) endShortTLV(start int) { f.buf[start-1] = byte(len(f.buf) - start) }
 
 // btoi returns 1 if b is true and 0 otherwise.
 func btoi(b bool) int {
@@ -112,8 +125,7 @@ func btoi(b bool) int {
 func (r *Request) execOptionCount() int {
 	return len(r.Splices) + btoi(r.Stream) + btoi(r.Events) + btoi(r.WaitForRoute) + btoi(r.Hedge) +
 		btoi(r.LeaseThreshold > 0) + btoi(r.MayHaveRun) + btoi(r.KeyHash != 0) + btoi(r.callOptions() != nil) + btoi(r.sharded()) +
-		btoi(r.Chain) + btoi(r.Attachments) + btoi(r.AuthorizedLocs != nil) + btoi(r.leaseUpdate() != nil) + btoi(r.CallerKey != 0) +
-		btoi(r.Nesting != nil)
+		btoi(r.Chain) + btoi(r.Attachments) + btoi(r.AuthorizedLocs != nil) + btoi(r.leaseUpdate() != nil) + btoi(r.Nesting != nil)
 }
 
 // sharded reports whether r is a CALL for one shard of a fan-out.
@@ -180,9 +192,6 @@ func (f *Frame) execOptionTLVs(r *Request) error {
 	if u := r.leaseUpdate(); u != nil {
 		f.leaseUpdateTLV(u)
 	}
-	if r.CallerKey != 0 {
-		f.numbersTLV(tagCallerKey, uint64(r.CallerKey))
-	}
 	return nil
 }
 
@@ -190,15 +199,12 @@ func (f *Frame) execOptionTLVs(r *Request) error {
 func clamp(n, limit int64) uint64 { return uint64(min(max(n, 0), limit)) }
 
 // numbersTLV writes a TLV of at most two uvarints.
-func (f *Frame) numbersTLV(tag uint64, numbers ...uint64) {
-	var content [2 * binary.MaxVarintLen64]byte
-	data := content[:0]
+func (f *Frame) numbersTLV(tag byte, numbers ...uint64) {
+	start := f.beginShortTLV(tag)
 	for _, n := range numbers {
-		data = binary.AppendUvarint(data, n)
+		f.uvarint(n)
 	}
-	f.uvarint(tag)
-	f.count(len(data))
-	f.buf = append(f.buf, data...)
+	f.endShortTLV(start)
 }
 
 // stringTLV writes s as a TLV unless it is empty.
@@ -213,9 +219,9 @@ func (f *Frame) stringTLV(tag byte, s string) {
 func (f *Frame) listsTLV(tag uint64, lists ...[]string) {
 	size := 0
 	for _, list := range lists {
-		size += uvarintSize(len(list))
+		size += UvarintSize(len(list))
 		for _, s := range list {
-			size += uvarintSize(len(s)) + len(s)
+			size += UvarintSize(len(s)) + len(s)
 		}
 	}
 	f.uvarint(tag)
@@ -234,7 +240,7 @@ func (f *Frame) headerTLVs(headers map[string]string) {
 		value := toValidUTF8(headers[key])
 		key = toValidUTF8(key)
 		f.uvarint(tagHeader)
-		f.count(uvarintSize(len(key)) + len(key) + uvarintSize(len(value)) + len(value))
+		f.count(UvarintSize(len(key)) + len(key) + UvarintSize(len(value)) + len(value))
 		f.str(key)
 		f.str(value)
 	}
@@ -347,7 +353,7 @@ func (d *frameReader) caller(field string, data []byte) *Caller {
 	return d.cache.caller
 }
 
-// execOption reads one TLV written by Frame.execOptionTLVs.
+// execOption reads the caller key, or one TLV written by Frame.execOptionTLVs.
 func (d *frameReader) execOption(r *Request, tag uint64, field string) {
 	switch tag {
 	case tagStream:

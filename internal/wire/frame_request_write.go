@@ -45,7 +45,8 @@ func (f *Frame) Request(id uint64, r *Request) error {
 
 func (f *Frame) beginRequest(kind FrameKind, id uint64, r *Request) {
 	f.begin(kind, id)
-	f.buf = binary.AppendUvarint(append(f.buf, r.Hops), microseconds(r.Timeout()))
+	f.buf = append(f.buf, r.Hops)
+	f.uvarint(microseconds(r.Timeout()))
 }
 
 // SetFrameTimeout shortens the timeout in the encoding of a request that has one. The number keeps its length, so that

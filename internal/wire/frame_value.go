@@ -75,10 +75,13 @@ func (f *Frame) value(v codec.Value) error {
 // args writes the positional arguments of c.
 func (f *Frame) args(c *Command) error {
 	f.count(len(c.Args))
-	for i, arg := range c.Args {
-		if InputOf(arg) != nil {
+	for i := range c.Args {
+		err := f.value(c.Args[i])
+		switch {
+		case err == nil:
+		case InputOf(c.Args[i]) != nil:
 			f.buf = append(f.buf, valueInput)
-		} else if err := f.value(arg); err != nil {
+		default:
 			return c.notExecuted(errorf(rpcerr.InvalidArgument, "cannot encode args[%d]: %v", i, err))
 		}
 	}

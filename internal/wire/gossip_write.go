@@ -79,7 +79,7 @@ func (f *Frame) beginSection(tag uint64) (start int) {
 // content if the length needs more than one byte.
 func (f *Frame) endSection(start int) {
 	n := len(f.buf) - start
-	if more := uvarintSize(n) - 1; more > 0 {
+	if more := UvarintSize(n) - 1; more > 0 {
 		f.buf = append(f.buf, make([]byte, more)...)
 		copy(f.buf[start+more:], f.buf[start:start+n])
 	}

@@ -90,9 +90,11 @@ func (r *Request) triviallyValid() bool {
 		max(len(r.Traceparent), len(r.ClusterID), len(r.Node), len(r.OnBehalfOf)) > trivialSize || len(r.Headers) > MaxHeaders {
 		return false
 	}
-	for key, value := range r.Headers {
-		if !isTrivialName(key) || len(value) > trivialSize {
-			return false
+	if r.Headers != nil { // even ranging over an empty map has a cost
+		for key, value := range r.Headers {
+			if !isTrivialName(key) || len(value) > trivialSize {
+				return false
+			}
 		}
 	}
 	for i := range r.Commands {
