@@ -95,6 +95,7 @@ linters:
             - github.com/mpreg/mpreg/internal/jsontext
             - github.com/mpreg/mpreg/internal/nearest
             - github.com/mpreg/mpreg/internal/poison
+            - github.com/mpreg/mpreg/internal/typemap
             - github.com/mpreg/mpreg/internal/wire/cborext
           deny:
             - pkg: github.com/mpreg/mpreg

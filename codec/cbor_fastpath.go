@@ -96,9 +96,11 @@ func float32Bits(v reflect.Value) uint32 {
 
 func (p *fastType) appendCBORFields(dst []byte, v reflect.Value) ([]byte, error) {
 	n := len(p.sorted)
-	for i := range p.sorted {
-		if f := &p.sorted[i]; p.omits && !f.written(f.of(v)) {
-			n--
+	if p.omits {
+		for i := range p.sorted {
+			if f := &p.sorted[i]; !f.written(f.of(v)) {
+				n--
+			}
 		}
 	}
 	dst = appendHead(dst, cborMap, uint64(n))

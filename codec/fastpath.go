@@ -5,8 +5,9 @@ import (
 	"reflect"
 	"slices"
 	"strings"
-	"sync"
 	"time"
+
+	"github.com/mpreg/mpreg/internal/typemap"
 )
 
 // fastType describes a type that is eligible for the fast path: a bool, number, string, bytes,
@@ -49,8 +50,8 @@ type fastField struct {
 
 // of returns the field of the struct v.
 func (f *fastField) of(v reflect.Value) reflect.Value {
-	for _, index := range f.within {
-		v = v.Field(index)
+	if f.within != nil {
+		v = v.FieldByIndex(f.within)
 	}
 	return v.Field(f.index)
 }
@@ -67,8 +68,8 @@ func (f *fastField) written(v reflect.Value) bool {
 	return !f.omitZero || !v.IsZero()
 }
 
-// fastTypes caches fastTypeOf: reflect.Type → *fastType.
-var fastTypes sync.Map
+// fastTypes caches fastTypeOf.
+var fastTypes typemap.Map[*fastType]
 
 // fastTypeOf returns nil if t is not eligible for the fast path.
 func fastTypeOf(t reflect.Type) *fastType { return nestedFastType(t, nil) }
@@ -79,9 +80,9 @@ func nestedFastType(t reflect.Type, outer []reflect.Type) *fastType {
 	cached, ok := fastTypes.Load(t)
 	if !ok {
 		cached = newFastType(t, outer)
-		fastTypes.Store(t, cached)
+		fastTypes.Add(t, cached)
 	}
-	return cached.(*fastType) //nolint:forcetypeassert // the map holds nothing else
+	return cached
 }
 
 // fastTarget returns the variable that v points to and its fastType, if it has one.

@@ -5,11 +5,11 @@ import (
 	"errors"
 	"reflect"
 	"strings"
-	"sync"
 
 	"github.com/fxamacker/cbor/v2"
 
 	"github.com/mpreg/mpreg/codec"
+	"github.com/mpreg/mpreg/internal/typemap"
 )
 
 // AppendArgument appends the encoding of arg to dst, and returns the extended buffer and a Value
@@ -91,17 +91,17 @@ func finishPart(v codec.Value, err error, x any) (codec.Value, error) {
 	return v, checkLoss(v, x)
 }
 
-// losslessTypes caches lossless: reflect.Type → bool.
-var losslessTypes sync.Map
+// losslessTypes caches lossless.
+var losslessTypes typemap.Map[bool]
 
 // lossless reports whether all values of t survive both codecs, apart from invalid UTF-8, and so
 // need no search. Most types do: basic types, and slices, maps and structs of them.
 func lossless(t reflect.Type) bool {
 	if known, ok := losslessTypes.Load(t); ok {
-		return known == true
+		return known
 	}
 	is := isLossless(t, make(map[reflect.Type]bool))
-	losslessTypes.Store(t, is)
+	losslessTypes.Add(t, is)
 	return is
 }
 
