@@ -36,7 +36,7 @@ func TestPlainCallAllocatesNothing(t *testing.T) {
 	const runs = 100
 	allocations := testing.AllocsPerRun(runs, func() {
 		*mem = Memory{}
-		e, err := eng.Prepare(job.OwnOrigin(), r, codec.JSON{}, mem)
+		e, err := eng.Prepare(new(job.OwnOrigin()), r, codec.JSON{}, mem)
 		if err != nil {
 			t.Fatal(err)
 		}

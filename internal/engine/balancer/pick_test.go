@@ -79,8 +79,8 @@ func lostResult() *rpcerr.Error {
 
 func mustPick(t *testing.T, picker *Picker, q *Query) Pick {
 	t.Helper()
-	pick, err := picker.Pick(q, nil)
-	if err != nil {
+	var pick Pick
+	if err := picker.Pick(&pick, q, nil); err != nil {
 		t.Fatal(err)
 	}
 	return pick
@@ -151,12 +151,14 @@ func TestPin(t *testing.T) {
 	catalog := &wire.Catalog{Functions: []wire.Offer{{Name: "g", Locs: []string{"eu", "v2"}}}, Resources: []string{"gpu"}}
 	picker.env.Cluster.Routes.Replace(&m.Node, nil, nil, catalog)
 	q := newQuery("g", "v2")
+	var unlisted Pick
+	picker.PickUnlisted(&unlisted, q, m, []string{"us", "v2"})
 	for _, row := range []struct {
 		pick           Pick
 		pinned, called []string
 	}{
 		{mustPick(t, picker, q), []string{"eu", "gpu", "v2"}, []string{"v2", "eu"}},
-		{picker.PickUnlisted(q, m, []string{"us", "v2"}), []string{"us", "v2"}, []string{"v2", "us"}},
+		{unlisted, []string{"us", "v2"}, []string{"v2", "us"}},
 	} {
 		pinned, err := row.pick.Pin(q)
 		if err != nil || !slices.Equal(pinned, row.pinned) || !slices.Equal(row.pick.Locs, row.called) {
@@ -179,7 +181,8 @@ func TestPreferredLocs(t *testing.T) {
 	if pick.Target.Node.ID != "b" || !slices.Equal(pick.Locs, q.prefer) {
 		t.Errorf("picked %s with %q, want b with the preferred loc", pick.Target.Node.ID, pick.Locs)
 	}
-	other, err := picker.Pick(q, []*route.Node{pick.Target.Node})
+	var other Pick
+	err := picker.Pick(&other, q, []*route.Node{pick.Target.Node})
 	if err != nil || other.Target.Node.ID != "a" || other.Locs != nil {
 		t.Errorf("the retry picked %+v, %v; want a without locs", other, err)
 	}

@@ -27,9 +27,9 @@ type Picker struct {
 // NewPicker returns the picker of a node.
 func NewPicker(env *job.Env) *Picker { return &Picker{env: env} }
 
-// Pick chooses a target for q on a node that is not in tried. The caller must end the pick with [Pick.Done], whether
-// or not it makes the call. The error says what is missing.
-func (p *Picker) Pick(q *Query, tried []*route.Node) (Pick, error) {
+// Pick sets up a zero pick with a target for q on a node that is not in tried. The caller must end it with [Pick.Done],
+// whether or not it makes the call. An error says what is missing, and leaves pick zero.
+func (p *Picker) Pick(pick *Pick, q *Query, tried []*route.Node) error {
 	choice, err := p.choose(q, tried)
 	if err != nil && len(q.Rejected) > 0 {
 		// Every signature has rejected the arguments, but some nodes' parameter types may differ nonetheless.
@@ -38,31 +38,35 @@ func (p *Picker) Pick(q *Query, tried []*route.Node) (Pick, error) {
 		choice, err = p.choose(&relaxed, tried)
 	}
 	if err != nil {
-		return Pick{}, err
+		return err
 	}
 	if q.mayOverflow(choice) {
 		choice = p.overflow(choice, q, tried)
 	}
-	return p.newPick(q, choice), nil
+	p.begin(pick, q, choice)
+	return nil
 }
 
 // PickUnlisted is like Pick for a registration that a node has reported, and that the routing table may not list yet.
 // locs include the node's resources, and are not nil.
-func (p *Picker) PickUnlisted(q *Query, m *cluster.Member, locs []string) Pick {
-	pick := p.newPick(q, m.Choice(p.env.Offers.IsBuiltin(q.Function))) // no other is known to be idempotent
+func (p *Picker) PickUnlisted(pick *Pick, q *Query, m *cluster.Member, locs []string) {
+	p.begin(pick, q, m.Choice(p.env.Offers.IsBuiltin(q.Function))) // no other is known to be idempotent
 	pick.unlisted = locs
-	return pick
 }
 
-// newPick counts the call as in flight at once. Otherwise the rest of a burst would be routed as if its target were idle.
-func (p *Picker) newPick(q *Query, choice cluster.Choice) Pick {
+// begin counts the call as in flight at once. Otherwise the rest of a burst would be routed as if its target were idle.
+func (p *Picker) begin(pick *Pick, q *Query, choice cluster.Choice) {
 	choice.Target.Node.AddInFlight(1)
-	pick := Pick{Target: choice.Target, Locs: q.Locs, picker: p, probe: choice.Probe, sole: choice.Sole, prefers: len(q.prefer)+len(q.Holders) > 0}
+	pick.Target = choice.Target
+	pick.Locs = q.Locs
+	pick.picker = p
+	pick.probe = choice.Probe
+	pick.sole = choice.Sole
+	pick.prefers = len(q.prefer)+len(q.Holders) > 0
 	pick.ahead = choice.Target.Health.Begin()
 	if choice.Preferred {
 		pick.Locs = q.preferredLocs()
 	}
-	return pick
 }
 
 // choose returns a target on the node that the request names, or else one from the routing table.

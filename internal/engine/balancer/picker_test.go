@@ -127,7 +127,8 @@ func TestChoosingAllocatesNothing(t *testing.T) {
 		q := newQuery("f", locs...)
 		for _, tried := range [][]*route.Node{nil, {&picker.env.Node.Local}} {
 			if allocs := testing.AllocsPerRun(100, func() {
-				pick, _ := picker.Pick(q, tried)
+				var pick Pick
+				_ = picker.Pick(&pick, q, tried)
 				pick.Start(true)
 				pick.Done(t.Context(), nil, 0)
 			}); allocs != 0 {

@@ -44,7 +44,7 @@ const maxInputMessage = 1 << 10
 func (f *Fallbacks) Init(j *job.Job) bool {
 	p, commands := j.Plan, j.Request.Commands
 	f.job = j
-	if !slices.ContainsFunc(commands, func(c wire.Command) bool { return c.Optional() != nil }) {
+	if !hasOptional(commands) {
 		return false
 	}
 	f.optional = make([]bool, len(commands))
@@ -62,6 +62,15 @@ func (f *Fallbacks) Init(j *job.Job) bool {
 	}
 	p.SetFallbacks(f.failed)
 	return true
+}
+
+func hasOptional(commands []wire.Command) bool {
+	for i := range commands {
+		if commands[i].Optional() != nil {
+			return true
+		}
+	}
+	return false
 }
 
 // isWanted reports whether the caller gets a command's result.

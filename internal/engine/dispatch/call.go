@@ -45,9 +45,9 @@ func newCall(t *Task, in *job.Inputs) *call {
 	c.report = &t.Report
 	c.intermediate = spec.Intermediate
 	c.Init(t.ctx, r.dispatcher.runner, scope, &invoke.Spec{
-		Job: j, Request: r.report, Report: c.report, Command: spec.Command, Inputs: *in,
+		Job: j, Request: r.report, Report: c.report, Command: spec.Command,
 		Stream: j.Request.Stream && spec.Index == j.Plan.Results[0], Intermediate: spec.Intermediate,
-	})
+	}, in)
 	c.abandonable = !c.Streams() && spec.Command.Optional() != nil
 	c.query.Init(j, spec.Index, spec.Command, in)
 	c.query.SetDeadline(c.Scope())

@@ -95,7 +95,7 @@ func NewJobFrom(t testing.TB, env *job.Env, origin job.Origin, r *wire.Request) 
 	p, err := plan.New(r.Commands, plan.ModeOf(r), r.Return)
 	must(t, err)
 	j := new(job.Job)
-	j.Init(env, origin, r, p, codec.JSON{})
+	j.Init(env, &origin, r, p, codec.JSON{})
 	return j
 }
 

@@ -18,7 +18,7 @@ func newCall(ctx context.Context, j *job.Job) *Call {
 		j.Request = new(wire.Request)
 	}
 	j.Request.Commands = make([]wire.Command, 1)
-	j.Init(j.Env, j.Origin, j.Request, nil, j.Codec)
+	j.Init(j.Env, &j.Origin, j.Request, nil, j.Codec)
 	call := &Call{job: j, cmd: &j.Request.Commands[0]}
 	new(Scope).bind(ctx, call)
 	return call

@@ -11,6 +11,7 @@ import (
 
 	"github.com/mpreg/mpreg/codec"
 	"github.com/mpreg/mpreg/internal/engine/enginetest"
+	"github.com/mpreg/mpreg/internal/engine/job"
 	"github.com/mpreg/mpreg/internal/engine/report"
 	"github.com/mpreg/mpreg/internal/hook"
 	"github.com/mpreg/mpreg/internal/rpcerr"
@@ -24,7 +25,7 @@ func run(t *testing.T, r *Runner, cmd wire.Command, locs ...string) (v codec.Val
 	spec.Request.Init(j)
 	spec.Report.Init(spec.Request, 0, &cmd, false)
 	var c Call
-	c.Init(t.Context(), r, new(Scope), spec)
+	c.Init(t.Context(), r, new(Scope), spec, new(job.Inputs))
 	offer, _ := r.env.Offers.Match(cmd.Function, cmd.Locs)
 	calls := 0
 	var running sync.WaitGroup

@@ -1,7 +1,6 @@
 package job
 
 import (
-	"cmp"
 	"context"
 	"sync"
 	"sync/atomic"
@@ -78,10 +77,13 @@ func (b *Budget) Expect(cmd *wire.Command, size int64) {
 // quota returns the quota against which the results count, or nil. Nested requests are exempt, because they belong to
 // work already admitted.
 func (b *Budget) quota() *admission.Quota {
-	if b.job.Origin.nested {
+	switch origin := &b.job.Origin; {
+	case origin.nested:
 		return nil
+	case origin.Quota != nil:
+		return origin.Quota
 	}
-	return cmp.Or(b.job.Origin.Quota, b.relay)
+	return b.relay
 }
 
 // reserves reports whether calls need a reservation. A stream does not, because it has flow control. A relay has reserved
