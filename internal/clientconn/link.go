@@ -1,7 +1,6 @@
 package clientconn
 
 import (
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -15,18 +14,22 @@ import (
 type clientLink struct {
 	*rpc.Peer
 	target
-	conn      *Conn
-	dialedAt  time.Time
-	leaving   chan struct{} // closed by leave
-	leaveOnce sync.Once
-	activity  activity
-	missed    atomic.Bool   // a call was canceled or timed out since data last arrived
-	ended     chan struct{} // closed when the read loop has returned
-	err       error         // why the link ended; set before ended is closed
+	conn     *Conn
+	dialedAt time.Time
+	leaving  chan struct{} // closed by leave
+	left     atomic.Bool   // the same, but cheap enough to test for each call
+	activity activity
+	missed   atomic.Bool   // a call was canceled or timed out since data last arrived
+	ended    chan struct{} // closed when the read loop has returned
+	err      error         // why the link ended; set before ended is closed
 }
 
 // leave moves new requests to another link. Pending requests still get their responses.
-func (cl *clientLink) leave() { cl.leaveOnce.Do(func() { close(cl.leaving) }) }
+func (cl *clientLink) leave() {
+	if cl.left.CompareAndSwap(false, true) {
+		close(cl.leaving)
+	}
+}
 
 // abandon is like leave, but also closes the link after the last response, because a node that has
 // not sent GOAWAY will not.
@@ -37,7 +40,7 @@ func (cl *clientLink) abandon() {
 	cl.Idle()
 }
 
-func (cl *clientLink) isLeaving() bool { return isClosed(cl.leaving) }
+func (cl *clientLink) isLeaving() bool { return cl.left.Load() }
 
 // Hello completes the handshake.
 func (cl *clientLink) Hello(*wire.Hello) { cl.Accept() }

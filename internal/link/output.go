@@ -8,6 +8,7 @@ import (
 	"sync"
 
 	"github.com/mpreg/mpreg/internal/poison"
+	"github.com/mpreg/mpreg/internal/wire"
 )
 
 // Parts of the header of a websocket frame. See RFC 6455, section 5.2.
@@ -84,23 +85,24 @@ func (o *output) frame(first byte, size int, head []byte, parts [][]byte) {
 // pack appends a frame of package wire. Consecutive ones share a websocket message, up to a size that the peer reads
 // without allocating.
 func (o *output) pack(size int, parts [][]byte) {
-	var scratch [binary.MaxVarintLen32]byte
-	prefix := binary.AppendUvarint(scratch[:0], uint64(size))
-	size += len(prefix)
-	if size > math.MaxUint16 {
-		o.frame(finBinary, size, prefix, parts)
+	total := wire.UvarintSize(size) + size
+	if total > math.MaxUint16 {
+		var prefix [binary.MaxVarintLen32]byte
+		o.frame(finBinary, total, binary.AppendUvarint(prefix[:0], uint64(size)), parts)
 		return
 	}
-	if o.packing && o.packed()+size > math.MaxUint16 {
-		o.endPack()
+	if !o.packing || o.packed()+total > math.MaxUint16 {
+		o.beginPack()
 	}
-	buf := o.borrow()
-	if !o.packing {
-		o.packing = true
-		o.packAt = len(buf)
-		buf = append(buf, make([]byte, o.packHeader())...)
-	}
-	o.buf = appendParts(append(buf, prefix...), parts)
+	o.buf = appendParts(binary.AppendUvarint(o.buf, uint64(size)), parts)
+}
+
+// beginPack begins a packed message.
+func (o *output) beginPack() {
+	o.endPack()
+	o.packing = true
+	o.packAt = o.len()
+	o.buf = append(o.borrow(), make([]byte, o.packHeader())...)
 }
 
 // packHeader returns the space left for the header of a packed message, whose length is not known yet.

@@ -6,6 +6,8 @@ import (
 	"context"
 	"fmt"
 	"time"
+
+	"github.com/mpreg/mpreg/internal/wire"
 )
 
 // A Call identifies the request or the response of a call among the messages of a link.
@@ -73,19 +75,29 @@ func (l *Link) Send(ctx context.Context, kind Kind, data []byte, queued func()) 
 // queued, if not nil, is called once the message is in the queue and before the peer can receive any of it, so that a
 // caller can count blocked sends. It must not block or call the link.
 func (l *Link) SendParts(ctx context.Context, parts [][]byte, o SendOptions, queued func()) error {
-	size := sizeOf(parts)
+	return l.send(ctx, parts, sizeOf(parts), &o, queued)
+}
+
+// SendFrame is [Link.SendParts] for the parts of f.
+func (l *Link) SendFrame(ctx context.Context, f *wire.Frame, o *SendOptions, queued func()) error {
+	var scratch [4][]byte
+	return l.send(ctx, f.Parts(scratch[:0]), f.Size(), o, queued)
+}
+
+// send implements SendParts for a message of size bytes.
+func (l *Link) send(ctx context.Context, parts [][]byte, size int, o *SendOptions, queued func()) error {
 	if size > LargeMessage {
 		o.Reader.HandOffRead()
 	}
 	l.mu.Lock()
-	if l.isOpen() && l.queue.keepsUp(size) && l.hasSpace(size, &o) {
+	if l.isOpen() && l.queue.keepsUp(size) && l.hasSpace(size, o) {
 		l.queue.addDirect(o.Kind, size, parts)
 		notify(queued)
-		l.flushFor(&o)
+		l.flushFor(o)
 		return nil
 	}
-	t := l.transferFor(&o)
-	if err := l.awaitSpace(ctx, t, size, &o); err != nil {
+	t := l.transferFor(o)
+	if err := l.awaitSpace(ctx, t, size, o); err != nil {
 		l.queue.forget(t)
 		l.mu.Unlock()
 		return err
@@ -93,7 +105,7 @@ func (l *Link) SendParts(ctx context.Context, parts [][]byte, o SendOptions, que
 	l.queue.add(t, o.Kind, size, parts, o.Control)
 	notify(queued)
 	if size <= LargeMessage && !o.Wait {
-		l.flushFor(&o)
+		l.flushFor(o)
 		return nil
 	}
 	defer l.mu.Unlock()
@@ -228,17 +240,17 @@ func (l *Link) wait(ctx context.Context, t *transfer, freed <-chan struct{}, rea
 
 // Queue queues a small message without blocking, and the caller must call [Link.FlushFrom] afterwards. If the message
 // is large or the queue is full, the error matches [ErrQueueFull].
-func (l *Link) Queue(parts [][]byte, o SendOptions) error {
+func (l *Link) Queue(parts [][]byte, o *SendOptions) error {
 	size := sizeOf(parts)
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if err := l.checkOpen(); err != nil {
 		return err
 	}
-	if size > LargeMessage || !l.hasSpace(size, &o) {
+	if size > LargeMessage || !l.hasSpace(size, o) {
 		return l.queueFull(size)
 	}
-	l.add(parts, size, &o)
+	l.add(parts, size, o)
 	return nil
 }
 

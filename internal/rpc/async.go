@@ -35,7 +35,8 @@ func (p *Peer) Start(ctx context.Context, x *Pending, r *wire.Request, handler R
 	if err != nil {
 		return 0, err
 	}
-	options := applyDeadline(ctx, id, r)
+	options := requestOptions(id, r)
+	applyDeadline(ctx, r, options)
 	f := p.NewFrame()
 	err = p.encodeRequest(f, id, r)
 	if limit := p.remoteHello.Limits.MessageBytes; limit > 0 && int64(f.Size()) > limit {

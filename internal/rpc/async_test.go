@@ -26,7 +26,7 @@ func TestStartedRequestIsFlushedByAnotherReader(t *testing.T) {
 				must(t, err)
 				f := front.peer.NewFrame()
 				must(t, f.Response(clientID, response, 0))
-				must(t, front.peer.WriteWith(t.Context(), f, link.SendOptions{Reader: back.peer.Link}, nil))
+				must(t, front.peer.WriteWith(t.Context(), f, &link.SendOptions{Reader: back.peer.Link}, nil))
 			}))
 			must(t, err)
 			back.peer.Link.FlushFrom(front.peer.Link)

@@ -132,7 +132,7 @@ func (s *inputSender) sendItem(id uint64, item codec.Value) error {
 }
 
 func (s *inputSender) write(f *wire.Frame) error {
-	if s.peer.WriteWith(s.ctx, f, link.SendOptions{Caller: s.caller, Stream: &s.stream}, nil) != nil {
+	if s.peer.WriteWith(s.ctx, f, &link.SendOptions{Caller: s.caller, Stream: &s.stream}, nil) != nil {
 		return errNotSent
 	}
 	return nil

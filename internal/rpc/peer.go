@@ -70,7 +70,9 @@ type Peer struct {
 
 	remoteHello   *wire.Hello                  // set before accepted is closed
 	accepted      chan struct{}                // closed when the handshake completes
+	isAccepted    atomic.Bool                  // the same, but cheap enough to test for each frame
 	helloTimer    *time.Timer                  // of ExpectHello; may be nil
+	resends       bool                         // the peer supports wire.FeatureResend; set with remoteHello
 	plain         bool                         // the peer lacks wire.FeatureTags; set with remoteHello
 	helloReceived bool                         // owned by the read goroutine
 	rejection     atomic.Pointer[rpcerr.Error] // why either end rejected the other
@@ -108,6 +110,9 @@ func (p *Peer) RemoteHello() *wire.Hello { return p.remoteHello }
 // AdaptsWindows reports whether the windows of result streams may change; see [wire.FeatureWindow].
 func (p *Peer) AdaptsWindows() bool { return p.remoteHello.Supports(wire.FeatureWindow) }
 
+// Resends reports whether the peer sends a call again that is handed back; see [wire.FeatureResend].
+func (p *Peer) Resends() bool { return p.resends }
+
 // Codecs returns the locally supported codecs.
 func (p *Peer) Codecs() wire.CodecLookup { return p.codecs }
 
@@ -141,19 +146,14 @@ func (p *Peer) Recycle(f *wire.Frame) {
 
 // Write sends and recycles a control frame. It blocks while the link's queue is full.
 func (p *Peer) Write(ctx context.Context, f *wire.Frame) error {
-	return p.WriteWith(ctx, f, link.SendOptions{Control: true}, nil)
+	return p.WriteWith(ctx, f, &link.SendOptions{Control: true}, nil)
 }
 
 // WriteWith is like Write for any frame; see [link.Link.SendParts].
-func (p *Peer) WriteWith(ctx context.Context, f *wire.Frame, o link.SendOptions, queued func()) error {
-	err := p.write(ctx, f, o, queued)
+func (p *Peer) WriteWith(ctx context.Context, f *wire.Frame, o *link.SendOptions, queued func()) error {
+	err := p.Link.SendFrame(ctx, f, o, queued)
 	p.Recycle(f)
 	return err
-}
-
-func (p *Peer) write(ctx context.Context, f *wire.Frame, o link.SendOptions, queued func()) error {
-	var scratch [4][]byte
-	return p.Link.SendParts(ctx, f.Parts(scratch[:0]), o, queued)
 }
 
 // TrySend sends the frame that fill builds, without blocking. It aborts the link if the
@@ -236,12 +236,14 @@ func (p *Peer) onHello(body []byte) {
 		return
 	}
 	p.remoteHello, p.plain = h, !h.Supports(wire.FeatureTags)
+	p.resends = h.Supports(wire.FeatureResend)
 	p.Link.SetPeerLimit(h.Limits.MessageBytes)
 	p.owner.Hello(h)
 }
 
 // Accept completes the handshake. It must be called at most once.
 func (p *Peer) Accept() {
+	p.isAccepted.Store(true)
 	close(p.accepted)
 	if p.helloTimer != nil {
 		p.helloTimer.Stop()
@@ -256,14 +258,7 @@ func (p *Peer) Reject(e *rpcerr.Error) {
 }
 
 // Accepted reports whether the handshake has completed.
-func (p *Peer) Accepted() bool {
-	select {
-	case <-p.accepted:
-		return true
-	default:
-		return false
-	}
-}
+func (p *Peer) Accepted() bool { return p.isAccepted.Load() }
 
 // AwaitHandshake waits until both ends have accepted each other, or returns why they did not.
 func (p *Peer) AwaitHandshake(ctx context.Context) error {

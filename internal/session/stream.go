@@ -119,7 +119,7 @@ func (r *pendingRequest) streamFrame(ctx context.Context, f *wire.Frame) error {
 		return err
 	}
 	defer r.window.unlock()
-	return r.session.peer.WriteWith(ctx, f, link.SendOptions{Caller: r.decoded.CallerKey, Stream: &r.window.stream}, nil)
+	return r.session.peer.WriteWith(ctx, f, &link.SendOptions{Caller: r.decoded.CallerKey, Stream: &r.window.stream}, nil)
 }
 
 // streamJSON sends a message that precedes the response.

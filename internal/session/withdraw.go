@@ -15,9 +15,8 @@ import (
 // larger, so none is lost.
 const minWithdrawnBytes = 1 << 10
 
-// responseOptions returns how to send a response of size bytes. reader is as in [pendingRequest.sendResponse].
-func (r *pendingRequest) responseOptions(response *wire.Response, size int, reader *link.Link) link.SendOptions {
-	o := link.SendOptions{Reader: reader}
+// setResponseOptions adds to o how to send a response of size bytes.
+func (r *pendingRequest) setResponseOptions(o *link.SendOptions, response *wire.Response, size int) {
 	if r.window != nil {
 		o.Stream = &r.window.stream
 	}
@@ -27,7 +26,6 @@ func (r *pendingRequest) responseOptions(response *wire.Response, size int, read
 		o.Deadline = r.deadline
 		o.Expirer = r.session
 	}
-	return o
 }
 
 // closeWindow ends the items and events of a request. It drops those that are still queued if the caller has given up.
