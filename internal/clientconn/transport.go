@@ -11,7 +11,7 @@ import (
 // Transport executes requests on a remote node or on the node in this process.
 type Transport interface {
 	// Exchange sends a request and returns its response, which may be stored in rt.Buffer. The
-	// values in it stay valid.
+	// values in it stay valid, unless the caller lets rt.Buffer reuse them.
 	Exchange(ctx context.Context, rt *RoundTrip) (*wire.Response, error)
 	Codec() codec.Codec // preferred for arguments
 	HasCodec() bool     // the application chose the codec

@@ -12,6 +12,7 @@ import (
 
 	"github.com/mpreg/mpreg/codec"
 	"github.com/mpreg/mpreg/internal/hook/protohook"
+	"github.com/mpreg/mpreg/internal/typemap"
 )
 
 // direction says whether values of a type are received or sent.
@@ -185,6 +186,26 @@ func ExposesAddress(t reflect.Type) bool {
 		return false
 	}
 	return exposes(t)
+}
+
+// privateTargets caches the types for DecodesPrivately.
+var privateTargets typemap.Map[bool]
+
+// DecodesPrivately reports whether decoding v into the zero variable that dst points to shows application code none of
+// its bytes, so that they may be overwritten afterwards.
+func DecodesPrivately(v codec.Value, dst any) bool {
+	switch v.Codec().(type) {
+	case codec.JSON, codec.CBOR:
+	default:
+		return false
+	}
+	t := reflect.TypeOf(dst)
+	private, ok := privateTargets.Load(t)
+	if !ok {
+		private = !mayKeepInput(t)
+		privateTargets.Add(t, private)
+	}
+	return private
 }
 
 // mayKeepInput reports whether decoding into t can show application code the encoded bytes: through a Value,
