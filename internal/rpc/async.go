@@ -28,8 +28,8 @@ var errTooLarge = errors.New("request is too large to send without blocking")
 
 // Start queues a request with the deadline of ctx, without blocking, and returns its ID. The caller must flush
 // the link; see [link.Link.FlushFrom]. handler is called once, possibly before Start returns. On error nothing
-// was sent, and unless the error is ErrLostUnsent, handler is not called.
-func (p *Peer) Start(ctx context.Context, x *Pending, r *wire.Request, handler ResponseHandler) (uint64, error) {
+// was sent, and unless the error is ErrLostUnsent, handler is not called. f is scratch memory, and is empty afterwards.
+func (p *Peer) Start(ctx context.Context, x *Pending, r *wire.Request, f *wire.Frame, handler ResponseHandler) (uint64, error) {
 	x.reply = reply{handler: handler, repeatable: r.Repeatable}
 	id, err := p.slots.put(&x.reply)
 	if err != nil {
@@ -37,7 +37,6 @@ func (p *Peer) Start(ctx context.Context, x *Pending, r *wire.Request, handler R
 	}
 	options := requestOptions(id, r)
 	applyDeadline(ctx, r, options)
-	f := p.NewFrame()
 	err = p.encodeRequest(f, id, r)
 	if limit := p.remoteHello.Limits.MessageBytes; limit > 0 && int64(f.Size()) > limit {
 		err = errTooLarge
@@ -46,7 +45,7 @@ func (p *Peer) Start(ctx context.Context, x *Pending, r *wire.Request, handler R
 		var scratch [4][]byte
 		err = p.Link.Queue(f.Parts(scratch[:0]), options)
 	}
-	p.Recycle(f)
+	f.Reset()
 	if err != nil {
 		if _, ok := p.take(id); !ok {
 			return id, ErrLostUnsent

@@ -20,7 +20,7 @@ func TestStartedRequestIsFlushedByAnotherReader(t *testing.T) {
 		client, front := connect(t)
 		back, server := connect(t)
 		front.onRequest = func(clientID uint64) {
-			_, err := back.peer.Start(t.Context(), new(rpc.Pending), request(), handlerFunc(func(frame []byte, err error) {
+			_, err := back.peer.Start(t.Context(), new(rpc.Pending), request(), new(wire.Frame), handlerFunc(func(frame []byte, err error) {
 				must(t, err)
 				response, err := back.peer.DecodeResponse(new(wire.ResponseBuffer), frame)
 				must(t, err)
@@ -45,7 +45,7 @@ func TestCanceledRequestIsHandledOnce(t *testing.T) {
 		client, server := connect(t)
 		synctest.Wait() // for the write of HELLO, behind which the request could be withdrawn
 		var errs []error
-		id, err := client.peer.Start(t.Context(), new(rpc.Pending), request(), handlerFunc(func(_ []byte, err error) { errs = append(errs, err) }))
+		id, err := client.peer.Start(t.Context(), new(rpc.Pending), request(), new(wire.Frame), handlerFunc(func(_ []byte, err error) { errs = append(errs, err) }))
 		must(t, err)
 		failure := rpcerr.New(rpcerr.Canceled, rpcerr.ExecutedMaybe, "canceled")
 		client.peer.Cancel(id, failure, true)

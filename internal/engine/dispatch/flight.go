@@ -40,6 +40,7 @@ type flight struct {
 // the flight, so that a burst of calls shares one, which stays in the CPU cache.
 type messageBuffers struct {
 	request  outgoing
+	frame    wire.Frame // the encoding of request
 	response wire.ResponseBuffer
 }
 
@@ -96,7 +97,7 @@ func (f *flight) start(t *Task) bool {
 	r := t.call.forwardRequest(&b.request, a)
 	t.chain.extend(t, r, via.Peer)
 	var err error
-	f.id, err = via.Peer.Start(a.ctx, &f.pending, r, f)
+	f.id, err = via.Peer.Start(a.ctx, &f.pending, r, &b.frame, f)
 	b.request = outgoing{}
 	poison.Put(&d.buffers, b)
 	if err != nil {
@@ -202,13 +203,13 @@ func (s *flights) remove(f *flight) {
 		f.stopWatch()
 	}
 	s.mu.Lock()
-	defer s.mu.Unlock()
 	n := len(s.list) - 1
 	last := s.list[n]
 	last.index = f.index
 	s.list[f.index] = last
 	s.list[n] = nil
 	s.list = s.list[:n]
+	s.mu.Unlock()
 }
 
 // cancel cancels the flights whose context is done.
