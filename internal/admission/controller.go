@@ -169,11 +169,16 @@ func (t *Ticket) Active() bool { return t.active }
 func (t *Ticket) ReleaseSlot() {
 	if t.active {
 		t.active = false
-		t.controller.mu.Lock()
-		defer t.controller.mu.Unlock()
-		t.controller.AddBytes(t.quota, -int64(t.size))
-		t.controller.running.Add(-1)
+		t.controller.release(t.quota, t.size)
 	}
+}
+
+// release frees a slot and its bytes.
+func (c *Controller) release(quota *Quota, size int) {
+	c.mu.Lock()
+	c.AddBytes(quota, -int64(size))
+	c.running.Add(-1)
+	c.mu.Unlock()
 }
 
 // Finish releases the slot and marks the request as answered. Call it exactly once.

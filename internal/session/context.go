@@ -63,8 +63,9 @@ func (c *requestContext) Err() error {
 		return nil
 	}
 	c.mu.Lock()
-	defer c.mu.Unlock()
-	return c.err
+	err := c.err
+	c.mu.Unlock()
+	return err
 }
 
 // Value implements context.Context.
@@ -167,12 +168,12 @@ func (c *requestContext) reset() bool {
 // setInterrupter arranges for i to be called once c is done, which may be immediately.
 func (c *requestContext) setInterrupter(i interrupter) {
 	c.mu.Lock()
-	defer c.mu.Unlock()
 	c.interrupter = i
 	if c.err != nil {
 		c.interrupting.Add(1)
 		go c.runInterrupter(i)
 	}
+	c.mu.Unlock()
 }
 
 // clearInterrupter undoes setInterrupter and waits for a running interrupt.
