@@ -62,7 +62,8 @@ func (d *frameReader) result(buf *ResponseBuffer) *Response {
 		return r
 	}
 	if n == 1 && d.skipZero() { // the result of a CALL has no name
-		r.Results, buf.results[0].Value = buf.results[:], d.value("r")
+		buf.results[0].Value = d.value("r")
+		r.Results = buf.results[:]
 		return r
 	}
 	var names map[string]bool

@@ -90,7 +90,9 @@ func (c *textChecker) checkKey(key string) {
 
 func (c *textChecker) command(cmd *Command) {
 	c.check("function name", cmd.Function)
-	c.check("command name", cmd.Name)
+	if cmd.Name != cmd.Function {
+		c.check("command name", cmd.Name)
+	}
 	c.checkLocs(cmd.Locs, &c.locs)
 	if o := cmd.Options; o != nil {
 		c.checkKey(o.Key)
