@@ -17,14 +17,14 @@ var buffers = sync.Pool{New: func() any { return new([]byte) }}
 // maxPooledBuffer is the largest capacity that is returned to the pool.
 const maxPooledBuffer = 64 << 10
 
-// appendBuffered appends v to dst with write, through a scratch buffer if dst has no capacity.
-func appendBuffered(dst []byte, v any, write func(dst []byte, v any, left int) ([]byte, error)) ([]byte, error) {
+// appendBuffered appends v to dst, through a scratch buffer if dst has no capacity.
+func (e encoder) appendBuffered(dst []byte, v any) ([]byte, error) {
 	if cap(dst) > 0 || allocatesOnce(v) {
-		return write(dst, v, MaxDepth)
+		return e.append(dst, v, MaxDepth)
 	}
 	buf := buffers.Get().(*[]byte) //nolint:forcetypeassert // the pool holds nothing else
 	defer buffers.Put(buf)
-	out, err := write((*buf)[:0], v, MaxDepth)
+	out, err := e.append((*buf)[:0], v, MaxDepth)
 	if err != nil {
 		return dst, err
 	}

@@ -1,169 +1,273 @@
 package codec
 
 import (
-	"encoding/binary"
-	"errors"
+	"bytes"
 	"math"
 	"reflect"
-	"slices"
 	"time"
+
+	"github.com/mpreg/mpreg/internal/bulk"
 )
 
-// appendCBORFast appends v, which may nest at most left levels. If done is false, the caller must
-// fall back to the general path.
-func appendCBORFast(dst []byte, v reflect.Value, left int) (out []byte, done bool, err error) {
-	if !v.IsValid() {
-		return dst, false, nil
-	}
-	switch p := fastTypeOf(v.Type()); {
-	case p == nil, p.partial && p.depth+depthMargin > left:
-		return dst, false, nil
-	case p.partial:
-		out, err = p.appendCBOR(dst, v)
-		if err == nil && len(out)-len(dst) > maxCBORElements { // only then can a list or map be too long
-			err = checkCBOR(out[len(dst):], left)
+// fastCBORDecoder is the fast path for CBOR.
+type fastCBORDecoder fastDecoder
+
+// value sets v to the item at i, which may nest at most left levels.
+func (d *fastCBORDecoder) value(t *target, i, left int, v reflect.Value) int {
+	switch t.fast {
+	case formNone:
+		return (*fastDecoder)(d).general(t, i, left, v)
+	case formAny:
+		return d.tree(i, left, v)
+	case formFloat:
+		return d.float(t, i, v)
+	case formPointer, formSlice, formMap:
+		if i < len(d.data) && isCBORNull(d.data[i]) {
+			if t.inMessage {
+				return cborMalformed
+			}
+			v.SetZero()
+			return i + 1
 		}
-		return out, err == nil, nil
-	case p.depth > left && (p.kind != reflect.Slice || !v.IsNil()):
-		return dst, true, errCyclic
-	default:
-		out, err = p.appendCBOR(dst, v)
-		return out, true, err
+		if t.fast == formPointer {
+			if v.IsNil() {
+				v.Set(reflect.New(t.elem.typ))
+			}
+			return d.value(t.elem, i, left, v.Elem())
+		}
 	}
+	major, low, n, i := readHead(d.data, i)
+	if i < 0 {
+		return i
+	}
+	switch major {
+	case cborUint, cborNegInt:
+		if (t.fast == formInt || t.fast == formUint || t.fast == formEnum) && setInteger(v, n, major == cborNegInt) {
+			return i
+		}
+	case cborBytes, cborText:
+		if n <= uint64(len(d.data)-i) && d.setString(t, major, d.data[i:i+int(n)], v) {
+			return i + int(n)
+		}
+	case cborArray:
+		return d.elements(t, i, n, left, v)
+	case cborMap:
+		return d.object(t, i, n, left, v)
+	case cborTag:
+		return d.time(t, i, n, v)
+	case cborSimple:
+		if first := major | low; t.fast == formBool && (first == cborTrue || first == cborFalse) {
+			v.SetBool(first == cborTrue)
+			return i
+		}
+	}
+	return cborMalformed
 }
 
-// errNotPlain stops the fast path at an any that does not hold a plain tree. Callers never see it.
-var errNotPlain = errors.New("not a plain tree")
-
-// appendCBOR appends v, which has type p. The caller must have checked the depth.
-func (p *fastType) appendCBOR(dst []byte, v reflect.Value) ([]byte, error) {
-	if p.time {
-		at, _ := reflect.TypeAssert[time.Time](v)
-		return appendCBORTime(dst, at)
+// tree sets the any v to the item at i.
+func (d *fastCBORDecoder) tree(i, left int, v reflect.Value) int {
+	if skipCBOR(d.data, i, left) < 0 { // the parser does not validate
+		return cborMalformed
 	}
-	switch p.kind {
-	case reflect.Bool:
-		return appendCBORBool(dst, v.Bool()), nil
-	case reflect.String:
-		return appendCBORString(dst, v.String())
-	case reflect.Float32:
-		return binary.BigEndian.AppendUint32(append(dst, cborFloat32), float32Bits(v)), nil
-	case reflect.Float64:
-		return appendCBORFloat(dst, v.Float()), nil
-	case reflect.Struct:
-		return p.appendCBORFields(dst, v)
-	case reflect.Array:
-		return p.appendCBORList(dst, v)
-	case reflect.Slice, reflect.Map, reflect.Pointer, reflect.Interface:
-		return p.appendCBORNullable(dst, v)
+	general := d.decoder
+	x, end, err := general.tree(i)
+	if err != nil {
+		return cborMalformed
 	}
-	return appendCBORInteger(dst, v), nil
+	setAny(v, x)
+	return end
 }
 
-func (p *fastType) appendCBORNullable(dst []byte, v reflect.Value) ([]byte, error) {
+func (d *fastCBORDecoder) float(t *target, i int, v reflect.Value) int {
+	bits := t.floatBits()
+	f, end := readCBORFloat(d.data, i, bits)
+	if end < 0 || t.inMessage && bits == 32 && float64(float32(f)) != f && !math.IsNaN(f) { // mpregproto rounds the digits
+		return cborMalformed
+	}
+	v.SetFloat(f)
+	return end
+}
+
+// time sets v to the time whose text begins at i, after a tag.
+func (d *fastCBORDecoder) time(t *target, i int, tag uint64, v reflect.Value) int {
+	major, _, n, i := readHead(d.data, i)
+	if t.fast != formTime || tag != tagTimeText || i < 0 || major != cborText || n > uint64(len(d.data)-i) {
+		return cborMalformed
+	}
+	end := i + int(n)
+	if v.Addr().Interface().(*time.Time).UnmarshalText(d.data[i:end]) != nil { //nolint:forcetypeassert // guaranteed by formTime
+		return cborMalformed // the general path reports the error
+	}
+	return end
+}
+
+// setString sets v to a text or byte string and reports whether the type matches.
+func (d *fastCBORDecoder) setString(t *target, major byte, content []byte, v reflect.Value) bool {
 	switch {
-	case v.IsNil():
-		return append(dst, cborNull), nil
-	case p.kind == reflect.Slice:
-		return p.appendCBORList(dst, v)
-	case p.kind == reflect.Map:
-		return p.appendCBOREntries(dst, v)
-	case p.kind == reflect.Pointer:
-		return p.elem.appendCBOR(dst, v.Elem())
+	case t.fast == formString && major == cborText && validText(content):
+		v.SetString(d.strings.text(content))
+	case t.fast == formEnum && major == cborText:
+		return t.setEnum(v, content)
+	case !t.bytes || major != cborBytes:
+		return false
+	case t.fast == formSlice:
+		v.SetBytes(bulk.Clone(content))
+	case len(content) == v.Len():
+		copy(v.Bytes(), content)
+	default:
+		return false
 	}
-	if x := v.Interface(); isPlainTree(x, maxPlainDepth) {
-		return appendCBOR(dst, x, maxPlainDepth)
-	}
-	return dst, errNotPlain
+	return true
 }
 
-func appendCBORInteger(dst []byte, v reflect.Value) []byte {
-	if v.CanInt() {
-		return appendCBORInt(dst, v.Int())
+// readCBORFloat reads the integer or float at i, for a float of the given size. Other languages
+// choose the form by the value. end is negative if there is no such number or it is too large.
+func readCBORFloat(data []byte, i, bits int) (f float64, end int) {
+	major, low, n, end := readHead(data, i)
+	switch first := major | low; {
+	case end < 0:
+		return 0, end
+	case first == cborFloat64:
+		f = math.Float64frombits(n)
+		if bits == 32 && math.Abs(f) > math.MaxFloat32 && !math.IsInf(f, 0) {
+			return 0, cborMalformed
+		}
+		return f, end
+	case first == cborFloat32:
+		return float64(math.Float32frombits(uint32(n))), end
+	case first == cborFloat16:
+		return halfFloat(uint16(n)), end
+	case major == cborUint, major == cborNegInt:
+		return integerToFloat(n, major == cborNegInt), end
 	}
-	return appendHead(dst, cborUint, v.Uint())
+	return 0, cborMalformed
 }
 
-// float32Bits returns the bits of v. Like the library, it preserves a signaling NaN, which would
-// not survive the conversion to float64.
-func float32Bits(v reflect.Value) uint32 {
-	if f := v.Float(); !math.IsNaN(f) {
-		return math.Float32bits(float32(f))
+// object decodes the n pairs at i.
+func (d *fastCBORDecoder) object(t *target, i int, n uint64, left int, v reflect.Value) int {
+	switch {
+	case left == 0 || n > uint64(len(d.data)-i)/2 || n > maxCBORPairs:
+	case t.fast == formStruct:
+		return d.fields(t, i, int(n), left-1, v)
+	case t.fast == formMessage:
+		v.SetZero()
+		return d.fields(t.message, i, int(n), left-1, v)
+	case t.fast == formMap && v.IsNil(): // the general path adds to other maps
+		return d.entries(t, i, int(n), left-1, v)
 	}
-	f, _ := reflect.TypeAssert[float32](v.Convert(reflect.TypeFor[float32]()))
-	return math.Float32bits(f)
+	return cborMalformed
 }
 
-func (p *fastType) appendCBORFields(dst []byte, v reflect.Value) ([]byte, error) {
-	n := len(p.sorted)
-	if p.omits {
-		for i := range p.sorted {
-			if f := &p.sorted[i]; !f.written(f.of(v)) {
-				n--
+func (d *fastCBORDecoder) fields(t *target, i, n, left int, v reflect.Value) int {
+	var seen fieldSet
+	var ignored []byte // the last key that has no field
+	next := 0
+	for range n {
+		var f *targetField
+		key := i
+		if next < len(t.order) && hasPrefixAt(d.data, i, t.order[next].encodedKey) { // keys are usually in order
+			f = t.order[next]
+			i += len(f.encodedKey)
+		} else if f, i = d.key(t, next, i); i < 0 {
+			return cborMalformed
+		}
+		end := cborMalformed
+		switch {
+		case f == nil:
+			if bytes.Compare(ignored, d.data[key:i]) < 0 { // which rules out duplicates
+				ignored = d.data[key:i]
+				end = skipCBOR(d.data, i, left)
+			}
+		case seen.add(f.number):
+			next = f.position + 1
+			if f.direct {
+				end = d.value(f.target, i, left, f.of(v))
+			}
+			if end < 0 {
+				end = (*fastDecoder)(d).otherField(f, i, left, v)
 			}
 		}
-	}
-	dst = appendHead(dst, cborMap, uint64(n))
-	for i := range p.sorted {
-		f := &p.sorted[i]
-		part := f.of(v)
-		if p.omits && !f.written(part) {
-			continue
-		}
-		var err error
-		if dst, err = f.appendCBOR(append(dst, f.inCBOR...), part); err != nil {
-			return dst, atKey(err, f.name)
+		if i = end; i < 0 {
+			return i
 		}
 	}
-	return dst, nil
+	if next == 0 && n > 0 {
+		return cborMalformed // the general path decides whether an object may match no field
+	}
+	return i
 }
 
-// appendCBORList appends an array or a slice that is not nil.
-func (p *fastType) appendCBORList(dst []byte, v reflect.Value) ([]byte, error) {
-	n := v.Len()
+// key consumes the key at i, and returns its field. That is nil for a key that may be ignored. The fields before
+// next are unlikely.
+func (d *fastCBORDecoder) key(t *target, next, i int) (f *targetField, end int) {
+	const maxOmitted = 4 // skipping more fields is slower than a lookup
+	major, _, n, start := readHead(d.data, i)
+	for k, f := range t.order[next:] {
+		if hasPrefixAt(d.data, i, f.encodedKey) {
+			return f, i + len(f.encodedKey)
+		}
+		if k == maxOmitted && major == cborText {
+			break
+		}
+	}
+	if start < 0 || major != cborText || n > uint64(len(d.data)-start) || start-i != headSize(int(n)) {
+		return nil, cborMalformed
+	}
+	if end = start + int(n); !validText(d.data[start:end]) {
+		return nil, cborMalformed
+	}
+	return t.fastField(d.data[start:end], end)
+}
+
+// elements decodes the n items at i into an array or a nil slice. Other slices take the general
+// path, which decodes into existing elements.
+func (d *fastCBORDecoder) elements(t *target, i int, n uint64, left int, v reflect.Value) int {
 	switch {
-	case p.elem == nil && p.kind == reflect.Slice:
-		return appendCBORContent(dst, cborBytes, v.Bytes()), nil
-	case p.elem == nil: // Bytes would need an addressable array
-		dst = appendHead(dst, cborBytes, uint64(n))
-		start := len(dst)
-		dst = slices.Grow(dst, n)[:start+n]
-		reflect.Copy(reflect.ValueOf(dst[start:]), v)
-		return dst, nil
+	case left == 0 || t.bytes || n > uint64(len(d.data)-i) || n > maxCBORElements:
+		return cborMalformed
+	case t.fast == formArray && int(n) == v.Len():
+	case t.fast != formSlice || !v.IsNil():
+		return cborMalformed
+	default:
+		t.makeSlice(v, int(n))
 	}
-	dst = appendHead(dst, cborArray, uint64(n))
-	if p.numbers != nil {
-		return p.numbers.appendCBOR(dst, v), nil
+	if t.numbers != nil && (!t.inMessage || t.elem.typ.Kind() != reflect.Float32) {
+		return t.numbers.decodeCBOR(d.data, i, v)
 	}
-	start := len(dst)
-	for i := range n {
-		var err error
-		if dst, err = p.elem.appendCBOR(reserve(dst, start, i, n), v.Index(i)); err != nil {
-			return dst, atIndex(err, i)
+	for k := range int(n) {
+		if i = d.value(t.elem, i, left-1, v.Index(k)); i < 0 {
+			return i
 		}
 	}
-	return dst, nil
+	return i
 }
 
-// appendCBOREntries appends a map that is not nil.
-func (p *fastType) appendCBOREntries(dst []byte, v reflect.Value) ([]byte, error) {
-	if m, ok := reflect.TypeAssert[map[string]string](v); ok { // the most common map needs no copy
-		return appendCBORMap(dst, m, 1, appendCBORText)
+func (d *fastCBORDecoder) entries(t *target, i, n, left int, v reflect.Value) int {
+	if n == 0 {
+		v.Set(reflect.MakeMap(t.typ))
+		return i
 	}
-	var scratch [16]mapEntry // avoids an allocation for most maps
-	entries, values := p.sortedEntries(scratch[:0], v, true)
-	dst = appendHead(dst, cborMap, uint64(len(entries)))
-	start := len(dst)
-	for i, e := range entries {
-		var err error
-		if dst = reserve(dst, start, i, len(entries)); p.key.isInteger() {
-			dst = append(dst, e.key...)
-		} else if dst, err = appendCBORString(dst, e.key); err != nil {
-			return dst, err
+	b := newMapBuilder(t.typ, n)
+	for range n {
+		if i = d.mapKey(t.key, i, b.key); i < 0 {
+			return i
 		}
-		if dst, err = p.elem.appendCBOR(dst, values.Index(e.index)); err != nil {
-			return dst, err
+		if i = d.value(t.elem, i, left, b.elem); i < 0 || !b.add() {
+			return cborMalformed
 		}
 	}
-	return dst, nil
+	v.Set(b.result)
+	return i
+}
+
+// mapKey sets v to the key at i. Messages, and values that were JSON, have text for every key.
+func (d *fastCBORDecoder) mapKey(t *target, i int, v reflect.Value) int {
+	if end := d.value(t, i, 0, v); end >= 0 || t.fast == formString {
+		return end
+	}
+	major, _, n, i := readHead(d.data, i)
+	if i < 0 || major != cborText || n > uint64(len(d.data)-i) || !t.setKey(v, d.data[i:i+int(n)]) {
+		return cborMalformed
+	}
+	return i + int(n)
 }

@@ -91,11 +91,11 @@ func (w *jsonWriter) scalar(data []byte) (size int, err error) {
 	case major == cborText:
 		return size + int(n), w.text(data[size:][:n])
 	case major|low == cborFloat16:
-		w.out, err = appendFloat(w.out, halfFloat(uint16(n)), 64)
+		w.out, err = appendFloat(w.out, halfFloat(uint16(n)), 64, true)
 	case major|low == cborFloat32: // 0.1 rather than 0.10000000149011612
-		w.out, err = appendFloat(w.out, float64(math.Float32frombits(uint32(n))), 32)
+		w.out, err = appendFloat(w.out, float64(math.Float32frombits(uint32(n))), 32, true)
 	case major|low == cborFloat64:
-		w.out, err = appendFloat(w.out, math.Float64frombits(n), 64)
+		w.out, err = appendFloat(w.out, math.Float64frombits(n), 64, true)
 	case major == cborTag && n > tagNegBignum: // on an element of an array
 		content, err := w.scalar(data[size:])
 		return size + content, err
@@ -112,7 +112,7 @@ func (w *jsonWriter) decoded(data []byte) (size int, err error) {
 	if p.err != nil {
 		return 0, p.err
 	}
-	w.out, err = appendJSON(w.out, x, MaxDepth)
+	w.out, err = jsonEncoder.append(w.out, x, MaxDepth)
 	return size, err
 }
 

@@ -3,152 +3,242 @@ package codec
 import (
 	"encoding/base64"
 	"reflect"
-	"slices"
-	"strconv"
 	"time"
 
-	"github.com/mpreg/mpreg/internal/bulk"
 	"github.com/mpreg/mpreg/internal/jsontext"
 )
 
-// appendJSON appends v, which has type p, as encoding/json encodes a struct field. If keepKind is
-// set, integral floats get a fraction. It reports false for values that need the general path,
-// such as NaN.
-func (p *fastType) appendJSON(dst []byte, v reflect.Value, keepKind bool) (out []byte, ok bool) {
-	if p.time {
-		at, _ := reflect.TypeAssert[time.Time](v)
-		out, err := at.AppendText(append(dst, '"'))
-		return append(out, '"'), err == nil
-	}
-	switch p.kind {
-	case reflect.Bool:
-		return strconv.AppendBool(dst, v.Bool()), true
-	case reflect.String:
-		return jsontext.AppendQuoted(dst, v.String()), true
-	case reflect.Float32, reflect.Float64:
-		return appendFinite(dst, v.Float(), p.floatBits(), keepKind)
-	case reflect.Struct:
-		return p.appendJSONFields(dst, v)
-	case reflect.Array:
-		return p.appendJSONList(dst, v, keepKind)
-	case reflect.Slice, reflect.Map, reflect.Pointer, reflect.Interface:
-		return p.appendJSONNullable(dst, v, keepKind)
-	}
-	if v.CanInt() {
-		return strconv.AppendInt(dst, v.Int(), 10), true
-	}
-	return strconv.AppendUint(dst, v.Uint(), 10), true
+// fastJSONDecoder is the fast path for JSON.
+type fastJSONDecoder fastDecoder
+
+// validEnd reports whether a value that ends at i may be set.
+func (d *fastJSONDecoder) validEnd(i int) bool {
+	return i >= 0 && (!d.scalar || jsontext.SkipSpace(d.data, i) == len(d.data))
 }
 
-func (p *fastType) appendJSONNullable(dst []byte, v reflect.Value, keepKind bool) (out []byte, ok bool) {
+// value sets v to the value at i, which may nest at most left levels.
+func (d *fastJSONDecoder) value(t *target, i, left int, v reflect.Value) int {
+	if i >= len(d.data) {
+		return -1
+	}
+	switch t.fast {
+	case formInt, formUint:
+		return d.integer(i, v)
+	case formString:
+		return d.text(i, v)
+	case formBool:
+		return d.bool(i, v)
+	case formFloat:
+		return d.float(t, i, v)
+	case formStruct:
+		return d.fields(t, i, left, v)
+	case formMessage:
+		if d.data[i] != '{' {
+			return -1
+		}
+		v.SetZero()
+		return d.fields(t.message, i, left, v)
+	case formPointer, formSlice, formMap:
+		return d.nullable(t, i, left, v)
+	case formArray:
+		return d.array(t, i, left, v)
+	case formAny:
+		return d.tree(i, left, v)
+	case formTime:
+		return d.time(i, v)
+	case formEnum:
+		if name, end := d.content(i); end >= 0 && t.setEnum(v, name) {
+			return end
+		}
+		return d.integer(i, v)
+	}
+	return (*fastDecoder)(d).general(t, i, left, v)
+}
+
+func (d *fastJSONDecoder) nullable(t *target, i, left int, v reflect.Value) int {
 	switch {
+	case d.data[i] == 'n':
+		if t.inMessage {
+			return -1
+		}
+		v.SetZero()
+		return jsontext.SkipWord(d.data, i, "null")
+	case t.form == formMap:
+		return d.entries(t, i, left, v)
+	case t.bytes:
+		return d.base64(i, v)
+	case t.form == formSlice:
+		return d.elements(t, i, left, v)
 	case v.IsNil():
-		return append(dst, "null"...), true
-	case p.kind == reflect.Slice:
-		return p.appendJSONList(dst, v, keepKind)
-	case p.kind == reflect.Map:
-		return p.appendJSONEntries(dst, v, keepKind)
-	case p.kind == reflect.Pointer:
-		return p.elem.appendJSON(dst, v.Elem(), keepKind)
+		v.Set(reflect.New(t.elem.typ))
 	}
-	x := v.Interface()
-	if !isPlainTree(x, maxPlainDepth) {
-		return dst, false
-	}
-	out, err := appendJSON(dst, x, maxPlainDepth)
-	return out, err == nil
+	return d.value(t.elem, i, left, v.Elem())
 }
 
-func (p *fastType) appendJSONFields(dst []byte, v reflect.Value) (out []byte, ok bool) {
-	dst = append(dst, '{')
-	for i := range p.fields {
-		f := &p.fields[i]
-		part := f.of(v)
-		if p.omits && !f.written(part) {
-			continue
-		}
-		if dst[len(dst)-1] != '{' {
-			dst = append(dst, ',')
-		}
-		if dst, ok = f.appendJSON(append(dst, f.inJSON...), part, false); !ok {
-			return dst, false
-		}
+// tree decodes into a nil any. Others take the general path, which follows a pointer in them.
+func (d *fastJSONDecoder) tree(i, left int, v reflect.Value) int {
+	if !v.IsNil() {
+		return -1
 	}
-	return append(dst, '}'), true
+	p := jsonParser{data: d.data}
+	x, end := p.value(i, left)
+	if !d.validEnd(end) || jsontext.InvalidUnicode(d.data[i:end]) != "" {
+		return -1
+	}
+	setAny(v, x)
+	return end
 }
 
-// appendJSONList appends an array or a slice that is not nil.
-func (p *fastType) appendJSONList(dst []byte, v reflect.Value, keepKind bool) (out []byte, ok bool) {
+func (d *fastJSONDecoder) bool(i int, v reflect.Value) int {
+	end := jsontext.SkipWord(d.data, i, "true")
+	isTrue := end >= 0
+	if !isTrue {
+		end = jsontext.SkipWord(d.data, i, "false")
+	}
+	if !d.validEnd(end) {
+		return -1
+	}
+	v.SetBool(isTrue)
+	return end
+}
+
+func (d *fastJSONDecoder) text(i int, v reflect.Value) int {
+	end, simple := jsontext.ScanString(d.data, i)
 	switch {
-	case p.elem == nil && p.kind == reflect.Slice:
-		return appendBase64(dst, v.Bytes()), true
-	case p.elem == nil:
-		return appendByteNumbers(dst, v), true
-	case p.numbers != nil:
-		dst, ok = p.numbers.appendJSON(append(dst, '['), v, keepKind)
-		return append(dst, ']'), ok
+	case !d.validEnd(end) || d.data[i] != '"':
+		return -1
+	case simple:
+		v.SetString(d.strings.text(d.data[i+1 : end-1]))
+	case jsontext.InvalidUnicode(d.data[i:end]) != "":
+		return -1 // which some callers reject
+	default:
+		v.SetString(jsontext.Unquote(d.data[i:end]))
 	}
-	dst = append(dst, '[')
-	start, n := len(dst), v.Len()
-	for i := range n {
-		if i > 0 {
-			dst = append(reserve(dst, start, i, n), ',')
-		}
-		if dst, ok = p.elem.appendJSON(dst, v.Index(i), keepKind); !ok {
-			return dst, false
-		}
-	}
-	return append(dst, ']'), true
+	return end
 }
 
-// appendJSONEntries appends a map that is not nil.
-func (p *fastType) appendJSONEntries(dst []byte, v reflect.Value, keepKind bool) (out []byte, ok bool) {
-	if m, ok := reflect.TypeAssert[map[string]string](v); ok { // the most common map needs no copy
-		out, err := appendJSONObject(dst, m, 1, appendJSONString)
-		return out, err == nil
+// content returns the raw bytes of the string at i. It fails if the string has escapes.
+func (d *fastJSONDecoder) content(i int) (content []byte, end int) {
+	end, simple := jsontext.ScanString(d.data, i)
+	if !d.validEnd(end) || !simple || d.data[i] != '"' {
+		return nil, -1
 	}
-	var scratch [16]mapEntry // avoids an allocation for most maps
-	entries, values := p.sortedEntries(scratch[:0], v, false)
-	dst = append(dst, '{')
-	start := len(dst)
-	for i, e := range entries {
-		if i > 0 {
-			dst = append(reserve(dst, start, i, len(entries)), ',')
-		}
-		dst = append(jsontext.AppendQuoted(dst, e.key), ':')
-		if dst, ok = p.elem.appendJSON(dst, values.Index(e.index), keepKind); !ok {
-			return dst, false
-		}
-	}
-	return append(dst, '}'), true
+	return d.data[i+1 : end-1], end
 }
 
-func appendBase64(dst, data []byte) []byte {
-	dst = append(bulk.Grow(dst, base64.StdEncoding.EncodedLen(len(data))+len(`""`)), '"')
-	return append(base64.StdEncoding.AppendEncode(dst, data), '"')
+func (d *fastJSONDecoder) base64(i int, v reflect.Value) int {
+	text, end := d.content(i)
+	if end < 0 {
+		return -1
+	}
+	content := make([]byte, base64.StdEncoding.DecodedLen(len(text)))
+	n, err := base64.StdEncoding.Decode(content, text)
+	if err != nil {
+		return -1
+	}
+	v.SetBytes(content[:n])
+	return end
 }
 
-// appendByteNumbers appends a byte array as a JSON array of numbers.
-func appendByteNumbers(dst []byte, v reflect.Value) []byte {
-	const maxWidth = len("255,")
-	n := v.Len()
-	dst = append(slices.Grow(dst, maxWidth*n+len("[]")), '[')
-	// Stage the bytes at the end of the worst-case output, so that each is read before it is
-	// overwritten.
-	start := len(dst) + (maxWidth-1)*n
-	data := dst[start : start+n]
-	reflect.Copy(reflect.ValueOf(data), v)
-	for i, c := range data {
-		if i > 0 {
-			dst = append(dst, ',')
-		}
-		if c >= 100 {
-			dst = append(dst, '0'+c/100)
-		}
-		if c >= 10 {
-			dst = append(dst, '0'+c/10%10)
-		}
-		dst = append(dst, '0'+c%10)
+func (d *fastJSONDecoder) time(i int, v reflect.Value) int {
+	text, end := d.content(i)
+	if end < 0 || v.Addr().Interface().(*time.Time).UnmarshalText(text) != nil { //nolint:forcetypeassert // guaranteed by formTime
+		return -1
 	}
-	return append(dst, ']')
+	return end
+}
+
+func (d *fastJSONDecoder) float(t *target, i int, v reflect.Value) int {
+	f, end := readJSONFloat(d.data, i, t.floatBits())
+	if !d.validEnd(end) {
+		return -1
+	}
+	v.SetFloat(f)
+	return end
+}
+
+func (d *fastJSONDecoder) integer(i int, v reflect.Value) int {
+	n, neg, end := readJSONInteger(d.data, i)
+	if !d.validEnd(end) || !setInteger(v, n, neg) {
+		return -1
+	}
+	return end
+}
+
+// skipPast skips the separator c at i, and the space around it. It returns -1 if i is negative or
+// something else is there.
+func skipPast(data []byte, i int, c byte) int {
+	if i = skipTo(data, i, c); i < 0 {
+		return -1
+	}
+	return jsontext.SkipSpace(data, i)
+}
+
+// skipTo is like skipPast, but stops right after c.
+func skipTo(data []byte, i int, c byte) int {
+	if i < 0 {
+		return -1
+	}
+	if i = jsontext.SkipSpace(data, i); i == len(data) || data[i] != c {
+		return -1
+	}
+	return i + 1
+}
+
+// next skips the comma or closing bracket after the value that ends at i. more is true after a
+// comma.
+func (d *fastJSONDecoder) next(i int, bracket byte) (end int, more bool) {
+	if end = skipPast(d.data, i, ','); end >= 0 {
+		return end, true
+	}
+	return skipTo(d.data, i, bracket), false
+}
+
+// fields reads an object into a struct.
+func (d *fastJSONDecoder) fields(t *target, i, left int, v reflect.Value) int {
+	if i = skipPast(d.data, i, '{'); i < 0 || left == 0 {
+		return -1
+	}
+	if end := skipTo(d.data, i, '}'); end >= 0 {
+		return end
+	}
+	var seen fieldSet
+	next := 0
+	for more := true; more; {
+		var f *targetField
+		if next < len(t.order) && hasPrefixAt(d.data, i, t.order[next].encodedKey) { // keys are usually in order
+			f = t.order[next]
+			i = jsontext.SkipSpace(d.data, i+len(f.encodedKey))
+		} else if f, i = d.key(t, i); i < 0 {
+			return -1
+		}
+		end := -1
+		switch {
+		case f == nil:
+			end = (*fastDecoder)(d).validate(i, left-1)
+		case !seen.add(f.number):
+		default:
+			next = f.position + 1
+			if f.direct {
+				end = d.value(f.target, i, left-1, f.of(v))
+			}
+			if end < 0 {
+				end = (*fastDecoder)(d).otherField(f, i, left-1, v)
+			}
+		}
+		i, more = d.next(end, '}')
+	}
+	if next == 0 {
+		return -1 // the general path decides whether an object may match no field
+	}
+	return i
+}
+
+// key consumes the key at i and its colon, and returns its field. That is nil for a key that may be ignored.
+func (d *fastJSONDecoder) key(t *target, i int) (f *targetField, end int) {
+	text, i := d.content(i)
+	if i = skipPast(d.data, i, ':'); i < 0 {
+		return nil, -1
+	}
+	return t.fastField(text, i)
 }

@@ -7,9 +7,11 @@ import (
 )
 
 // array decodes a list of exactly the length of the array v.
-func (d *fastJSONDecoder) array(p *fastType, i, left int, v reflect.Value) int {
-	i = skipPast(d.data, i, '[')
-	if p.elem == nil {
+func (d *fastJSONDecoder) array(t *target, i, left int, v reflect.Value) int {
+	if i = skipPast(d.data, i, '['); i < 0 || left == 0 {
+		return -1
+	}
+	if t.bytes {
 		return skipTo(d.data, d.bytes(i, v.Bytes()), ']')
 	}
 	for k := range v.Len() {
@@ -19,7 +21,7 @@ func (d *fastJSONDecoder) array(p *fastType, i, left int, v reflect.Value) int {
 		if i < 0 {
 			return -1
 		}
-		i = d.value(p.elem, i, left-1, v.Index(k))
+		i = d.value(t.elem, i, left-1, v.Index(k))
 	}
 	return skipTo(d.data, i, ']')
 }
@@ -44,25 +46,25 @@ func (d *fastJSONDecoder) bytes(i int, out []byte) int {
 
 // elements decodes a list into an empty slice. Other slices take the general path, which
 // decodes into existing elements.
-func (d *fastJSONDecoder) elements(p *fastType, i, left int, v reflect.Value) int {
-	if i = skipPast(d.data, i, '['); i < 0 || v.Len() > 0 {
+func (d *fastJSONDecoder) elements(t *target, i, left int, v reflect.Value) int {
+	if i = skipPast(d.data, i, '['); i < 0 || left == 0 || v.Len() > 0 {
 		return -1
 	}
 	if end := skipTo(d.data, i, ']'); end >= 0 {
-		makeSlice(v, 0)
+		t.makeSlice(v, 0)
 		return end
 	}
-	if p.numbers != nil {
-		return decodeJSONNumbers(p.numbers, d.data, i, v)
+	if t.numbers != nil {
+		return decodeJSONNumbers(t.numbers, d.data, i, v)
 	}
 	v.SetZero() // the backing array may be shared
-	v.Grow(d.initialCap(p.elem, i, v.Type().Elem().Size()))
+	v.Grow(d.initialCap(t.elem, i, v.Type().Elem().Size()))
 	for n, more := 0, true; more; n++ {
 		if n == v.Cap() {
 			v.Grow(max(n, 1)) // double it; a quarter at a time would copy a long list five times over
 		}
 		v.SetLen(n + 1)
-		i, more = d.next(d.value(p.elem, i, left-1, v.Index(n)), ']')
+		i, more = d.next(d.value(t.elem, i, left-1, v.Index(n)), ']')
 	}
 	if i < 0 {
 		v.SetZero()
@@ -82,8 +84,8 @@ func decodeJSONNumbers(loops numberLoops, data []byte, i int, v reflect.Value) i
 
 // initialCap estimates the capacity for a list whose first element is at i. Elements that may
 // contain commas get one cache line.
-func (d *fastJSONDecoder) initialCap(elem *fastType, i int, size uintptr) int {
-	if elem.kind == reflect.Bool || elem.isInteger() || elem.isFloat() {
+func (d *fastJSONDecoder) initialCap(elem *target, i int, size uintptr) int {
+	if elem.form == formBool || elem.form == formInt || elem.form == formUint || elem.form == formFloat {
 		return countScalars(d.data, i)
 	}
 	const line = 64
@@ -99,8 +101,8 @@ func countScalars(data []byte, i int) int {
 var comma = []byte{','}
 
 // entries decodes an object into a nil map. Other maps take the general path, which adds to them.
-func (d *fastJSONDecoder) entries(p *fastType, i, left int, v reflect.Value) int {
-	if i = skipPast(d.data, i, '{'); i < 0 || !v.IsNil() {
+func (d *fastJSONDecoder) entries(t *target, i, left int, v reflect.Value) int {
+	if i = skipPast(d.data, i, '{'); i < 0 || left == 0 || !v.IsNil() {
 		return -1
 	}
 	if end := skipTo(d.data, i, '}'); end >= 0 {
@@ -109,26 +111,27 @@ func (d *fastJSONDecoder) entries(p *fastType, i, left int, v reflect.Value) int
 	}
 	b := newMapBuilder(v.Type(), 0)
 	for more := true; more; {
-		if i = skipPast(d.data, d.mapKey(p.key, i, b.key), ':'); i < 0 {
+		if i == len(d.data) {
 			return -1
 		}
-		if i, more = d.next(d.value(p.elem, i, left-1, b.elem), '}'); i < 0 {
+		if i = skipPast(d.data, d.mapKey(t.key, i, b.key), ':'); i < 0 {
 			return -1
 		}
-		b.add()
+		if i, more = d.next(d.value(t.elem, i, left-1, b.elem), '}'); i < 0 || !b.add() {
+			return -1
+		}
 	}
 	v.Set(b.result)
 	return i
 }
 
-// mapKey sets v to the key at i. An integer key is in quotes.
-func (d *fastJSONDecoder) mapKey(p *fastType, i int, v reflect.Value) int {
-	if p.kind == reflect.String {
+// mapKey sets v to the key at i. Other keys than strings are in quotes too.
+func (d *fastJSONDecoder) mapKey(t *target, i int, v reflect.Value) int {
+	if t.form == formString {
 		return d.text(i, v)
 	}
 	text, end := d.content(i)
-	n, neg, size := readJSONInteger(text, 0)
-	if size != len(text) || !setInteger(v, n, neg) {
+	if end < 0 || !t.setKey(v, text) {
 		return -1
 	}
 	return end

@@ -37,47 +37,12 @@ func textKey(key any) (string, bool) {
 		return strconv.FormatUint(key, 10), true
 	case bool:
 		return strconv.FormatBool(key), true
-	case int:
-		return strconv.Itoa(key), true
 	}
 	return "", false
 }
 
 func keyError(key any) error {
 	return fmt.Errorf("map key %v of type %T cannot be encoded as JSON", key, key)
-}
-
-// textKeys returns m with its keys as text. It fails if a key has no JSON form or two keys
-// collide.
-func textKeys(m map[any]any) (map[string]any, error) {
-	if m == nil {
-		return nil, nil //nolint:nilnil // a nil map is a value: null
-	}
-	texts := make(map[string]any, len(m))
-	for key, x := range m {
-		text, ok := textKey(key)
-		if !ok {
-			return nil, keyError(key)
-		}
-		if _, ok := texts[text]; ok {
-			return nil, fmt.Errorf("map keys %q and %v are the same in JSON", text, key)
-		}
-		texts[text] = x
-	}
-	return texts, nil
-}
-
-// textMap returns m as a map[string]any if all its keys are strings, else m.
-func textMap(m map[any]any) any {
-	texts := make(map[string]any, len(m))
-	for key, x := range m {
-		text, ok := key.(string)
-		if !ok {
-			return m
-		}
-		texts[text] = x
-	}
-	return texts
 }
 
 // parseCBORKey decodes the key at i of well-formed data, and also returns the index after it. It rejects a container

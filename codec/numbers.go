@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math"
 	"math/big"
+	"reflect"
 	"slices"
 	"strconv"
 
@@ -111,18 +112,29 @@ func narrow(n *big.Int) any {
 
 func isFinite(f float64) bool { return !math.IsNaN(f) && !math.IsInf(f, 0) }
 
-// appendFloat appends f as encoding/json does, and adds ".0" if the text would be
+// appendFloat appends f as encoding/json does. If keepKind is set, it adds ".0" to text that would be
 // read as an integer. bits is the size of the float that f came from.
-func appendFloat(dst []byte, f float64, bits int) ([]byte, error) {
-	dst, ok := appendFinite(dst, f, bits, true)
+func appendFloat(dst []byte, f float64, bits int, keepKind bool) ([]byte, error) {
+	dst, ok := appendFinite(dst, f, bits, keepKind)
 	if !ok {
-		return dst, fmt.Errorf("JSON cannot represent %v: use null or a string, or encode as CBOR", f)
+		return dst, notFiniteError(f)
 	}
 	return dst, nil
 }
 
-// appendFinite is like appendFloat, but adds ".0" only if keepKind is set. It reports whether f
-// is finite.
+// notFiniteError rejects NaN or an infinity in JSON.
+type notFiniteError float64
+
+func (e notFiniteError) Error() string {
+	return fmt.Sprintf("JSON cannot represent %v: use null or a string, or encode as CBOR", float64(e))
+}
+
+// Unwrap returns the error of encoding/json.
+func (e notFiniteError) Unwrap() error {
+	return &json.UnsupportedValueError{Value: reflect.ValueOf(float64(e)), Str: fmt.Sprint(float64(e))}
+}
+
+// appendFinite is like appendFloat, but only reports whether f is finite.
 func appendFinite(dst []byte, f float64, bits int, keepKind bool) (out []byte, ok bool) {
 	if !isFinite(f) {
 		return dst, false

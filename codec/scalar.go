@@ -109,7 +109,7 @@ func expected(t *target) string {
 			return "an object"
 		}
 		return "a string in base64"
-	case formJSON, formCBOR:
+	case formJSON, formCBOR, formTag:
 		return "a " + t.typ.String()
 	}
 	return ""

@@ -13,10 +13,10 @@ type stringCache [64]string
 
 var stringCaches = sync.Pool{New: func() any { return new(stringCache) }}
 
-// newStringCache returns a cache for decoding a p, or nil if it would not pay. The caller must
+// newStringCache returns a cache for decoding a t, or nil if it would not pay. The caller must
 // release it.
-func newStringCache(p *fastType) *stringCache {
-	if !p.rows {
+func newStringCache(t *target) *stringCache {
+	if !t.rows {
 		return nil
 	}
 	return stringCaches.Get().(*stringCache) //nolint:forcetypeassert // the pool holds nothing else

@@ -7,13 +7,15 @@ import (
 	"reflect"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/fxamacker/cbor/v2"
+
+	"github.com/mpreg/mpreg/internal/hook/protohook"
+	"github.com/mpreg/mpreg/internal/typemap"
 )
 
-// form selects how a Go type is decoded.
+// form selects how a Go type is encoded or decoded.
 type form uint8
 
 const (
@@ -35,11 +37,13 @@ const (
 	formArray                 //
 	formMap                   //
 	formStruct                //
-	formJSON                  // the type has UnmarshalJSON
-	formCBOR                  // the type has UnmarshalCBOR; CBOR only
-	formText                  // the type has UnmarshalText
+	formJSON                  // the type has MarshalJSON or UnmarshalJSON
+	formCBOR                  // the same for CBOR; CBOR only
+	formText                  // the same for text
 	formCustom                // see HasOwnForm
-	formLibrary               // decoded by the CBOR library
+	formTag                   // cbor.Tag; CBOR only
+	formMessage               // a protobuf message with a layout; fast path only
+	formEnum                  // an enum within such a message
 )
 
 // target describes a Go type for decoding. It is built once per type and codec.
@@ -59,29 +63,34 @@ type target struct {
 	fields []targetField
 	byKey  map[string]int // the index in fields
 	list   []targetField  // the elements of a "toarray" struct
+
+	partial *target // of a [protohook.Partial] message: its struct
+
+	fastPlan
 }
 
 type targetField struct {
 	Field
 	*target
+	fastField
 }
 
 // targets caches the targets of one codec. It is safe for concurrent use.
 type targets struct {
 	inCBOR bool
-	cache  sync.Map // reflect.Type → *target
+	cache  typemap.Map[*target]
 }
 
 var jsonTargets, cborTargets = targets{}, targets{inCBOR: true}
 
 func (s *targets) of(t reflect.Type) *target {
 	if cached, ok := s.cache.Load(t); ok {
-		return cached.(*target) //nolint:forcetypeassert // the map holds nothing else
+		return cached
 	}
 	b := targetBuilder{targets: s, made: make(map[reflect.Type]*target)}
 	out := b.of(t)
 	for t, made := range b.made { // publish last: recursive types are incomplete until now
-		s.cache.Store(t, made)
+		s.cache.Add(t, made)
 	}
 	return out
 }
@@ -94,7 +103,7 @@ type targetBuilder struct {
 
 func (b *targetBuilder) of(typ reflect.Type) *target {
 	if cached, ok := b.cache.Load(typ); ok {
-		return cached.(*target) //nolint:forcetypeassert // the map holds nothing else
+		return cached
 	}
 	if made, ok := b.made[typ]; ok {
 		return made
@@ -105,22 +114,23 @@ func (b *targetBuilder) of(typ reflect.Type) *target {
 	if t.form == formNone {
 		t.form = kindForm(typ)
 	}
+	t.fast, t.methods, t.rows = t.form, true, true // as a type that contains itself sees it
 	switch t.form {
-	case formPointer, formSlice, formArray:
-		t.elem = b.of(typ.Elem())
-		if t.form == formSlice {
-			t.numbers = loopsByElem[typ.Elem()]
-		}
-		if t.form != formPointer && typ.Elem().Kind() == reflect.Uint8 {
-			t.bytes, t.raw = t.elem.form == formUint, t.elem.form != formUint && b.inCBOR
-		}
-	case formMap:
-		t.key, t.elem = b.keyOf(typ.Key()), b.of(typ.Elem())
+	case formPointer, formSlice, formArray, formMap:
+		b.setParts(t, b.of(typ.Elem()))
 	case formStruct:
 		b.addFields(t)
 	}
+	b.planFast(t)
+	switch protohook.KindOf(typ) {
+	case protohook.Adapted:
+		b.planMessage(t)
+	case protohook.Partial:
+		t.partial = &target{typ: typ, form: formStruct}
+		b.addFields(t.partial)
+	}
 	switch t.form {
-	case formPointer, formSlice, formMap, formAny, formInterface, formValue, formCBOR, formLibrary:
+	case formPointer, formSlice, formMap, formAny, formInterface, formValue, formCBOR, formTag:
 		t.null = true
 	case formJSON:
 		t.null = !t.embedsTime()
@@ -130,6 +140,19 @@ func (b *targetBuilder) of(typ reflect.Type) *target {
 	return t
 }
 
+// setParts completes a pointer, a slice, an array or a map.
+func (b *targetBuilder) setParts(t, elem *target) {
+	t.elem = elem
+	switch {
+	case t.form == formMap:
+		t.key = b.keyOf(t.typ.Key())
+	case t.form != formPointer && elem.typ.Kind() == reflect.Uint8:
+		t.bytes, t.raw = elem.form == formUint, elem.form != formUint && b.inCBOR
+	case t.form == formSlice:
+		t.numbers = loopsByElem[elem.typ]
+	}
+}
+
 // keyOf returns the target of the keys of a map. Keys are text in JSON, so UnmarshalText
 // reads them, whatever other methods their type has.
 func (b *targetBuilder) keyOf(t reflect.Type) *target {
@@ -137,7 +160,7 @@ func (b *targetBuilder) keyOf(t reflect.Type) *target {
 	case t.Kind() != reflect.Interface && reflect.PointerTo(t).Implements(textUnmarshaler):
 		return &target{typ: t, form: formText}
 	case t.Kind() == reflect.String:
-		return &target{typ: t, form: formString}
+		return &target{typ: t, form: formString, fastPlan: fastPlan{fast: formString}}
 	}
 	return b.of(t)
 }
@@ -163,7 +186,7 @@ func (s *targets) specialForm(t reflect.Type) form {
 		return formNumber
 	case reflect.TypeFor[cbor.Tag]():
 		if s.inCBOR {
-			return formLibrary
+			return formTag
 		}
 	}
 	if t.Kind() == reflect.Pointer || t.Kind() == reflect.Interface {
@@ -227,12 +250,12 @@ func (b *targetBuilder) addFields(t *target) {
 	t.byKey = make(map[string]int)
 	if writtenAsArray(t.typ) {
 		for _, f := range fieldsOf(t.typ, true) {
-			t.list = append(t.list, targetField{f, b.of(f.Type)})
+			t.list = append(t.list, targetField{Field: f, target: b.of(f.Type)})
 		}
 	}
 	for _, f := range fieldsOf(t.typ, b.inCBOR) {
 		t.byKey[f.Key] = len(t.fields)
-		t.fields = append(t.fields, targetField{f, b.of(f.Type)})
+		t.fields = append(t.fields, targetField{Field: f, target: b.of(f.Type)})
 	}
 	for _, f := range fieldsOf(t.typ, !b.inCBOR) {
 		_, taken := t.byKey[f.Key]

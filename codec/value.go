@@ -212,7 +212,7 @@ func (v Value) In(c Codec) (Value, error) {
 func (v Value) transcode(to Codec) ([]byte, error) {
 	_, fromCBOR := v.codec.(CBOR)
 	if _, toJSON := to.(JSON); fromCBOR && toJSON {
-		return appendBuffered(nil, cborext.Limited{Data: v.data, MaxBytes: math.MaxInt}, appendJSON)
+		return jsonEncoder.appendBuffered(nil, cborext.Limited{Data: v.data, MaxBytes: math.MaxInt})
 	}
 	x, err := v.tree()
 	if err != nil {

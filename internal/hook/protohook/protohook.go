@@ -20,6 +20,8 @@ import (
 type Adapter interface {
 	// Handles reports whether t, a struct or int32 type, is a message or an enum.
 	Handles(t reflect.Type) bool
+	// Layout returns the fields of the message type t. ok is false if only Encode and Decode can handle it.
+	Layout(t reflect.Type) (fields []Field, ok bool)
 	// Encode returns the tree of a message. If finite is set, it has no NaN or infinity.
 	Encode(message any, finite bool) (any, error)
 	// Decode replaces the content of dst. If mustMatch is set, a non-empty object must name a field.

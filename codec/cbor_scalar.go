@@ -1,0 +1,78 @@
+package codec
+
+import (
+	"encoding/binary"
+	"fmt"
+	"math"
+	"math/big"
+	"reflect"
+	"slices"
+	"time"
+
+	"github.com/mpreg/mpreg/internal/bulk"
+)
+
+// appendCBORContent appends a text or byte string.
+func appendCBORContent[S string | []byte](dst []byte, major byte, content S) []byte {
+	// Growing first saves the allocation for the head, but zeroes the memory, which append does not.
+	const maxZeroed = 4 << 10
+	if len(content) > maxZeroed {
+		return bulk.Append(appendHead(dst, major, uint64(len(content))), content)
+	}
+	if cap(dst)-len(dst) < maxHead+len(content) {
+		dst = bulk.Grow(dst, headSize(len(content))+len(content))
+	}
+	return append(appendHead(dst, major, uint64(len(content))), content...)
+}
+
+func appendCBORFloat(dst []byte, f float64) []byte {
+	return binary.BigEndian.AppendUint64(append(slices.Grow(dst, cborFloat64Size), cborFloat64), math.Float64bits(f))
+}
+
+// appendCBORFloat32 appends the float32 v. It preserves a signaling NaN, which would not survive the conversion
+// to float64.
+func appendCBORFloat32(dst []byte, v reflect.Value) []byte {
+	f := float32(v.Float())
+	if math.IsNaN(float64(f)) {
+		f, _ = reflect.TypeAssert[float32](v.Convert(reflect.TypeFor[float32]()))
+	}
+	return binary.BigEndian.AppendUint32(append(dst, cborFloat32), math.Float32bits(f))
+}
+
+func appendCBORInt(dst []byte, n int64) []byte {
+	if n < 0 {
+		return appendHead(dst, cborNegInt, uint64(-1-n))
+	}
+	return appendHead(dst, cborUint, uint64(n))
+}
+
+// appendCBORBig appends n as an integer if it fits, and otherwise as a bignum (RFC
+// 8949, section 3.4.3). Both forms write a negative n as -1-n.
+func appendCBORBig(dst []byte, n *big.Int) []byte {
+	major, tag, abs := cborUint, uint64(tagPosBignum), n
+	if n.Sign() < 0 {
+		major, tag, abs = cborNegInt, tagNegBignum, new(big.Int).Not(n)
+	}
+	if abs.IsUint64() {
+		return appendHead(dst, major, abs.Uint64())
+	}
+	return appendCBORContent(appendHead(dst, cborTag, tag), cborBytes, abs.Bytes())
+}
+
+func appendCBORString(dst []byte, s string) ([]byte, error) {
+	out := appendCBORContent(dst, cborText, s)
+	if !validText(out[len(out)-len(s):]) {
+		return dst, errUTF8
+	}
+	return out, nil
+}
+
+// appendCBORTime appends t with tag 0. Years of more than four digits are rejected because RFC 3339
+// cannot represent them.
+func appendCBORTime(dst []byte, t time.Time) ([]byte, error) {
+	if year := t.Year(); year < 0 || year > 9999 {
+		return dst, fmt.Errorf("year %d is out of range: RFC 3339 allows 0 to 9999", year)
+	}
+	var text [len(time.RFC3339Nano)]byte
+	return appendCBORContent(appendHead(dst, cborTag, tagTimeText), cborText, t.AppendFormat(text[:0], time.RFC3339Nano)), nil
+}

@@ -1,0 +1,226 @@
+package codec
+
+import (
+	"encoding"
+	"encoding/base64"
+	"fmt"
+	"reflect"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/mpreg/mpreg/internal/bulk"
+)
+
+// list appends a slice or an array.
+func (e encoder) list(dst []byte, s *source, v reflect.Value, left int, keepKind bool) (_ []byte, err error) {
+	switch isSlice := s.form == formSlice; {
+	case isSlice && v.IsNil() && !s.nilIsEmpty:
+		return e.null(dst), nil
+	case s.bytes && isSlice:
+		return e.bytes(dst, v.Bytes()), nil
+	case s.bytes && e.inCBOR:
+		dst = appendHead(dst, cborBytes, uint64(v.Len()))
+		dst = slices.Grow(dst, v.Len())[:len(dst)+v.Len()]
+		copyByteArray(dst[len(dst)-v.Len():], v)
+		return dst, nil
+	case left == 0:
+		return dst, errCyclic
+	case s.bytes:
+		return appendByteNumbers(dst, v), nil
+	}
+	n := v.Len()
+	dst = e.open(dst, cborArray, '[', n)
+	if s.numbers != nil {
+		if e.inCBOR {
+			return s.numbers.appendCBOR(dst, v), nil
+		}
+		if out, ok := s.numbers.appendJSON(dst, v, keepKind); ok { // or else the loop below finds the element
+			return append(out, ']'), nil
+		}
+	}
+	start := len(dst)
+	for i := range n {
+		if dst, err = e.value(e.next(dst, start, i, n), s.elem, v.Index(i), left-1, keepKind); err != nil {
+			return dst, atIndex(err, i)
+		}
+	}
+	return e.punctuate(dst, ']'), nil
+}
+
+// copyByteArray copies the array v to dst. It allocates only for an array of named bytes that is not addressable.
+func copyByteArray(dst []byte, v reflect.Value) {
+	if v.Type().Elem() == byteType {
+		reflect.Copy(reflect.ValueOf(dst), v)
+	} else {
+		copy(dst, pointerTo(v).Elem().Bytes())
+	}
+}
+
+func appendBase64(dst, data []byte) []byte {
+	dst = append(bulk.Grow(dst, base64.StdEncoding.EncodedLen(len(data))+len(`""`)), '"')
+	return append(base64.StdEncoding.AppendEncode(dst, data), '"')
+}
+
+// appendByteNumbers appends a byte array as a JSON array of numbers.
+func appendByteNumbers(dst []byte, v reflect.Value) []byte {
+	const maxWidth = len("255,")
+	n := v.Len()
+	dst = append(slices.Grow(dst, maxWidth*n+len("[]")), '[')
+	// Stage the bytes at the end of the worst-case output, so that each is read before it is
+	// overwritten.
+	start := len(dst) + (maxWidth-1)*n
+	data := dst[start : start+n]
+	copyByteArray(data, v)
+	for i, c := range data {
+		if i > 0 {
+			dst = append(dst, ',')
+		}
+		if c >= 100 {
+			dst = append(dst, '0'+c/100)
+		}
+		if c >= 10 {
+			dst = append(dst, '0'+c/10%10)
+		}
+		dst = append(dst, '0'+c%10)
+	}
+	return append(dst, ']')
+}
+
+// mapEntry is a key of a map and the index of its value. The key is text, or else encoded in CBOR.
+type mapEntry struct {
+	key   string
+	index int
+}
+
+// mapping appends a map.
+func (e encoder) mapping(dst []byte, s *source, v reflect.Value, left int, keepKind bool) (_ []byte, err error) {
+	switch {
+	case v.IsNil() && !s.nilIsEmpty:
+		return e.null(dst), nil
+	case left == 0:
+		return dst, errCyclic
+	case v.Len() == 0:
+		return e.punctuate(e.open(dst, cborMap, '{', 0), '}'), nil
+	case s.plainMap != nil: // the most common maps need no copy
+		if s.plainMap != s.typ {
+			v = v.Convert(s.plainMap)
+		}
+		return e.append(dst, v.Interface(), left)
+	}
+	var scratch [16]mapEntry // avoids an allocation for most maps
+	entries, values, err := e.sortedEntries(scratch[:0], s, v, left-1)
+	if err != nil {
+		return dst, err
+	}
+	keepKind = keepKind && (s.inMessage || s.typ.Key().Kind() == reflect.String)
+	dst = e.open(dst, cborMap, '{', len(entries))
+	start := len(dst)
+	for i, entry := range entries {
+		if dst = e.next(dst, start, i, len(entries)); s.textKeys {
+			dst, err = e.text(dst, entry.key)
+		} else {
+			dst = append(dst, entry.key...)
+		}
+		if err == nil {
+			dst, err = e.value(e.punctuate(dst, ':'), s.elem, values.Index(entry.index), left-1, keepKind)
+		}
+		if err != nil {
+			return dst, atKey(err, s.keyText(entry.key))
+		}
+	}
+	return e.punctuate(dst, '}'), nil
+}
+
+// keyText returns the key of a mapEntry for an error message.
+func (s *source) keyText(key string) string {
+	if s.textKeys {
+		return key
+	}
+	d := decoder{data: []byte(key), inCBOR: true}
+	text, _ := d.keyBytes(0)
+	return string(text)
+}
+
+// sortedEntries appends the entries of the map v to entries, in the order in which they are written. It copies the
+// values into one slice, because reflect would allocate for each.
+func (e encoder) sortedEntries(entries []mapEntry, s *source, v reflect.Value, left int) (_ []mapEntry, values reflect.Value, err error) {
+	n := v.Len()
+	entries = slices.Grow(entries, n)
+	values = reflect.MakeSlice(s.values, n, n)
+	key := reflect.New(s.key.typ).Elem()
+	for iter := v.MapRange(); iter.Next(); {
+		key.SetIterKey(iter)
+		values.Index(len(entries)).SetIterValue(iter)
+		text, err := e.entryKey(s, key, left)
+		if err != nil {
+			return nil, values, atKey(err, fmt.Sprint(key))
+		}
+		entries = append(entries, mapEntry{text, len(entries)})
+	}
+	compare := strings.Compare
+	if e.inCBOR && s.textKeys {
+		compare = compareCBORText
+	}
+	slices.SortFunc(entries, func(a, b mapEntry) int { return compare(a.key, b.key) })
+	for i := 1; i < n && s.textKeys && s.key.form == formAny; i++ {
+		if key := entries[i].key; key == entries[i-1].key {
+			return nil, values, fmt.Errorf("map keys %q and %s are the same in JSON", key, key)
+		}
+	}
+	return entries, values, nil
+}
+
+// entryKey returns a key of a map of type s as a mapEntry holds it.
+func (e encoder) entryKey(s *source, key reflect.Value, left int) (string, error) {
+	if !s.textKeys {
+		var scratch [maxHead]byte
+		if s.key.form == formInt {
+			return string(appendCBORInt(scratch[:0], key.Int())), nil
+		}
+		encoded, err := e.value(nil, s.key, key, left, false)
+		return string(encoded), err
+	}
+	form := s.key.form
+	if key.Kind() == reflect.Interface {
+		if key.IsNil() {
+			return "", keyError(nil)
+		}
+		key = key.Elem()
+		form = textKeyForm(key.Type())
+	}
+	switch form {
+	case formString:
+		return key.String(), nil
+	case formInt:
+		return strconv.FormatInt(key.Int(), 10), nil
+	case formUint:
+		return strconv.FormatUint(key.Uint(), 10), nil
+	case formBool:
+		return strconv.FormatBool(key.Bool()), nil
+	case formText:
+		if key.Kind() == reflect.Pointer {
+			if key.IsNil() {
+				return "", nil
+			}
+			key = key.Elem()
+		}
+		return marshalText(key)
+	}
+	return "", keyError(key.Interface())
+}
+
+// textKeyForm returns how a map key of type t becomes text in JSON, or formNone.
+func textKeyForm(t reflect.Type) form {
+	switch form := kindForm(t); {
+	case form == formString:
+		return form
+	case t.Implements(textMarshaler), reflect.PointerTo(t).Implements(textMarshaler):
+		return formText
+	case form == formInt, form == formUint, form == formBool, form == formAny:
+		return form
+	}
+	return formNone
+}
+
+var textMarshaler = reflect.TypeFor[encoding.TextMarshaler]()

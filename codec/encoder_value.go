@@ -1,0 +1,230 @@
+package codec
+
+import (
+	"bytes"
+	"encoding"
+	"encoding/json"
+	"fmt"
+	"math"
+	"math/big"
+	"reflect"
+	"time"
+
+	"github.com/fxamacker/cbor/v2"
+
+	"github.com/mpreg/mpreg/internal/bulk"
+)
+
+// reflected appends a value of any type.
+func (e encoder) reflected(dst []byte, x any, left int) ([]byte, error) {
+	v := reflect.ValueOf(x)
+	s := sourceOf(v.Type(), e.inCBOR)
+	if s.fieldlessError && (s.form != formPointer || !v.IsNil()) {
+		return e.text(dst, x.(error).Error()) //nolint:forcetypeassert // guaranteed by s.fieldlessError
+	}
+	return e.value(dst, s, v, left, true)
+}
+
+// value appends v, which has the type of s. If keepKind is set, an integral float gets a fraction in JSON.
+func (e encoder) value(dst []byte, s *source, v reflect.Value, left int, keepKind bool) ([]byte, error) {
+	switch s.form {
+	case formBool:
+		return e.bool(dst, v.Bool()), nil
+	case formInt:
+		return e.int(dst, v.Int()), nil
+	case formUint:
+		return e.uint(dst, v.Uint()), nil
+	case formString:
+		return e.text(dst, v.String())
+	case formFloat:
+		return e.float(dst, s, v, keepKind)
+	case formEnum:
+		if name, ok := s.enum.Names[int32(v.Int())]; ok {
+			return e.text(dst, name)
+		}
+		return e.int(dst, v.Int()), nil
+	case formAny, formInterface:
+		return e.append(dst, v.Interface(), left)
+	case formPointer:
+		return e.pointer(dst, s, v, left, keepKind)
+	case formSlice, formArray:
+		return e.list(dst, s, v, left, keepKind)
+	case formMap:
+		return e.mapping(dst, s, v, left, keepKind)
+	case formStruct:
+		return e.fields(dst, s, v, left)
+	case formTime:
+		at, _ := reflect.TypeAssert[time.Time](v)
+		return e.time(dst, at)
+	}
+	return e.special(dst, s, v, left)
+}
+
+func (e encoder) float(dst []byte, s *source, v reflect.Value, keepKind bool) ([]byte, error) {
+	f, bits := v.Float(), 64
+	if v.Kind() == reflect.Float32 {
+		bits = 32
+	}
+	switch {
+	case e.inCBOR && bits == 32:
+		return appendCBORFloat32(dst, v), nil
+	case e.inCBOR:
+		return appendCBORFloat(dst, f), nil
+	case !s.inMessage || isFinite(f):
+		return appendFloat(dst, f, bits, keepKind)
+	case math.IsNaN(f):
+		return append(dst, `"NaN"`...), nil
+	case f > 0:
+		return append(dst, `"Infinity"`...), nil
+	}
+	return append(dst, `"-Infinity"`...), nil
+}
+
+func (e encoder) time(dst []byte, at time.Time) ([]byte, error) {
+	if e.inCBOR {
+		return appendCBORTime(dst, at)
+	}
+	out, err := at.AppendText(append(dst, '"'))
+	if err != nil {
+		return dst, err
+	}
+	return append(out, '"'), nil
+}
+
+func (e encoder) pointer(dst []byte, s *source, v reflect.Value, left int, keepKind bool) ([]byte, error) {
+	if v.IsNil() {
+		if !s.nilIsEmpty {
+			return e.null(dst), nil
+		}
+		v = reflect.New(s.elem.typ)
+	}
+	if form := s.elem.form; form == formPointer || form == formAny { // a cycle need not include a list or an object
+		if left == 0 {
+			return dst, errCyclic
+		}
+		left--
+	}
+	return e.value(dst, s.elem, v.Elem(), left, keepKind)
+}
+
+// special appends a value that is not encoded by its kind.
+func (e encoder) special(dst []byte, s *source, v reflect.Value, left int) ([]byte, error) {
+	if s.check != nil {
+		if err := s.check(v); err != nil {
+			return dst, err
+		}
+	}
+	switch s.form {
+	case formCustom:
+		x, err := s.replace(v)
+		if err != nil {
+			return dst, err
+		}
+		return e.append(dst, x, left)
+	case formNumber:
+		if !e.inCBOR {
+			return e.number(dst, json.Number(v.String()))
+		}
+		text, err := validNumber(json.Number(v.String()))
+		return appendCBORContent(dst, cborText, text), err // the first release accepts only text here
+	case formBig:
+		n, _ := reflect.TypeAssert[*big.Int](pointerTo(v))
+		return e.big(dst, n)
+	case formTag:
+		tag, _ := reflect.TypeAssert[cbor.Tag](v)
+		return e.tag(dst, tag, left)
+	case formValue:
+		x, _ := reflect.TypeAssert[Value](v)
+		out, err := e.encoded(dst, x, left)
+		if err != nil {
+			return dst, err
+		}
+		return out, checkCBOR(out[len(dst):], left)
+	case formCBOR:
+		return appendMarshaledCBOR(dst, v, left)
+	case formJSON:
+		return e.marshaledJSON(dst, v, left)
+	case formText:
+		text, err := marshalText(v)
+		if err != nil {
+			return dst, err
+		}
+		return e.text(dst, text)
+	}
+	return dst, e.unsupported(s.typ)
+}
+
+func (e encoder) unsupported(t reflect.Type) error {
+	if e.inCBOR {
+		return &cbor.UnsupportedTypeError{Type: t}
+	}
+	return &json.UnsupportedTypeError{Type: t}
+}
+
+func (e encoder) tag(dst []byte, tag cbor.Tag, left int) ([]byte, error) {
+	switch {
+	case tag.Number == 0 && tag.Content == nil:
+		return e.null(dst), nil
+	case left == 0:
+		return dst, errCyclic
+	}
+	return e.append(appendHead(dst, cborTag, tag.Number), tag.Content, left-1)
+}
+
+func appendMarshaledCBOR(dst []byte, v reflect.Value, left int) ([]byte, error) {
+	data, err := receiver[cbor.Marshaler](v).MarshalCBOR()
+	if err != nil {
+		return dst, err
+	}
+	if err := checkCBOR(data, left); err != nil {
+		return dst, fmt.Errorf("invalid result of MarshalCBOR for type %s: %w", v.Type(), err)
+	}
+	return bulk.Append(dst, data), nil
+}
+
+func (e encoder) marshaledJSON(dst []byte, v reflect.Value, left int) ([]byte, error) {
+	text, err := receiver[json.Marshaler](v).MarshalJSON()
+	out := bytes.NewBuffer(dst)
+	if err == nil && !e.inCBOR {
+		err = json.Compact(out, text) // which also validates it
+	}
+	if err != nil {
+		return dst, &json.MarshalerError{Type: v.Type(), Err: err}
+	}
+	if !e.inCBOR {
+		return out.Bytes(), nil
+	}
+	if dst, err = e.encoded(dst, Raw(JSON{}, text), left); err != nil {
+		return dst, err
+	}
+	return dst, checkCBOR(dst[out.Len():], left)
+}
+
+func marshalText(v reflect.Value) (string, error) {
+	text, err := receiver[encoding.TextMarshaler](v).MarshalText()
+	if err != nil {
+		return "", fmt.Errorf("error calling MarshalText for type %s: %w", v.Type(), err)
+	}
+	return string(text), nil
+}
+
+// receiver returns v as the interface I, which a pointer to v implements.
+func receiver[I any](v reflect.Value) I {
+	if !v.CanAddr() {
+		if x, ok := reflect.TypeAssert[I](v); ok {
+			return x
+		}
+	}
+	x, _ := reflect.TypeAssert[I](pointerTo(v))
+	return x
+}
+
+// pointerTo returns a pointer to v, or to a copy.
+func pointerTo(v reflect.Value) reflect.Value {
+	if v.CanAddr() {
+		return v.Addr()
+	}
+	p := reflect.New(v.Type())
+	p.Elem().Set(v)
+	return p
+}
