@@ -11,6 +11,7 @@ import (
 	"github.com/mpreg/mpreg/codec"
 	"github.com/mpreg/mpreg/internal/registry"
 	"github.com/mpreg/mpreg/internal/registry/contract"
+	"github.com/mpreg/mpreg/internal/wire"
 )
 
 // A Def defines a remote function: its value is the function's name, and F is its type. Declare it
@@ -41,7 +42,7 @@ func (d Def[F]) Register(r interface {
 // Bind returns a function that calls d through c with opts. It does not contact the cluster and is
 // cheap enough to use for each call, for example with a [Key]. It panics if F has an unsupported form.
 //
-// Unless c has a codec from [WithCodec], the calls use [codec.CBOR] if all types in F are concrete:
+// Unless [WithCodec] or [UseCodec] has chosen a codec, the calls use [codec.CBOR] if all types in F are concrete:
 // booleans, numbers, strings, and pointers, slices, arrays, maps and structs of them. They use JSON
 // if the codecs could disagree on any part: an interface, a type with a marshal or unmarshal method
 // (such as [time.Time]), an error, a protobuf message, a byte array, a [json.Number], or a field
@@ -52,7 +53,7 @@ func (d Def[F]) Bind(c *Client, opts ...CallOption) F {
 	if err := Bind(view, string(d), &stub); err != nil {
 		panic(err)
 	}
-	if !c.core.transport.HasCodec() && contract.Concrete(reflect.TypeFor[F]()) {
+	if view.call.codec == nil && !c.core.transport.HasCodec() && contract.Concrete(reflect.TypeFor[F]()) {
 		view.call.codec = codec.CBOR{}
 	}
 	return stub
@@ -184,8 +185,7 @@ func (c *Client) encodedSchema(t reflect.Type) (json.RawMessage, error) {
 	if err := r.Register("schema", fn.Interface()); err == nil {
 		return r.Describe("schema")[0].Result, nil
 	}
-	switch c.codec().(type) {
-	case codec.JSON, codec.CBOR:
+	if wire.IsBuiltin(c.codec()) {
 		return nil, fmt.Errorf("type %s cannot be encoded", t)
 	}
 	return json.RawMessage(anyValue), nil // a custom codec has its own rules

@@ -62,7 +62,7 @@ func WithToken(token string) Option { return commonOption(config.WithToken(token
 
 // WithCodec sets the codec for a client's arguments and results. On a node it applies to the
 // node's own client; see [Server.Client]. The default is [codec.JSON], except in calls through
-// a [Def]; see [Def.Bind].
+// a [Def]; see [Def.Bind]. [UseCodec] overrides it for some calls.
 //
 // [codec.CBOR] is faster than JSON and supports byte strings and NaN. A custom codec must be
 // set on every client and node that decodes its values, but not on nodes that only relay them.
@@ -248,6 +248,15 @@ func Header(key, value string) CallOption {
 	})
 }
 
+// UseCodec sets the codec for the arguments and results of calls, in place of the client's; nil restores that.
+//
+// The node that runs a call must have the codec: JSON and CBOR are always there, mpregproto.Binary comes with the import
+// of its package, and any other needs [WithCodec]. A node that lacks it rejects the arguments with [InvalidArgument] and
+// [ExecutedNo], and the call goes to another provider if there is one.
+func UseCodec(c codec.Codec) CallOption {
+	return callOption(func(o *callOptions) { o.codec = c })
+}
+
 // WaitForRoute makes calls wait until the client is connected and a node provides the function
 // with their locs, instead of failing immediately with [Unavailable] or [NotFound]. Only the
 // context limits the wait, so set a deadline.
@@ -334,7 +343,7 @@ type callOptions struct {
 	headers   redact.Hidden
 	clusterID *string // may be nil; a string would move every view into a larger size class
 
-	codec codec.Codec // overrides the transport's codec in single calls; may be nil
+	codec codec.Codec // overrides the transport's codec; may be nil
 
 	command    *wire.CommandOptions // of each command; nil if there is none
 	allLocs    bool                 // CallAll calls every registration

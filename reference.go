@@ -18,6 +18,7 @@ import (
 	"github.com/mpreg/mpreg/internal/hook/protohook"
 	"github.com/mpreg/mpreg/internal/plan"
 	"github.com/mpreg/mpreg/internal/wire"
+	"github.com/mpreg/mpreg/internal/wire/cborext"
 )
 
 // A Ref refers to part of a command's result; see [Command.Field] and [Command.Each].
@@ -157,11 +158,14 @@ func (e *argumentEncoder) addRef(place string, ref Ref) {
 	}
 }
 
-// nullIn returns the null that replaces a reference: in JSON for JSON, and in CBOR
+// nullIn returns the null that replaces a reference: in c if that is built in, and in CBOR
 // otherwise.
 func nullIn(c codec.Codec) Value {
 	if _, ok := c.(codec.JSON); ok {
 		return jsonNull
+	}
+	if protohook.IsBinary(c) {
+		return codec.Raw(c, cborNull.Bytes())
 	}
 	return cborNull
 }
@@ -175,21 +179,20 @@ func hasPlaceholder(arg Value) bool { return bytes.Contains(arg.Bytes(), []byte(
 // refersToCommand reports whether the arguments of a single call contain a Command or Ref.
 // marked is whether any placeholder was written while they were encoded.
 func refersToCommand(c codec.Codec, args []any, inv *Invocation, marked bool) bool {
-	switch c.(type) {
-	case codec.JSON, codec.CBOR:
+	if wire.IsBuiltin(c) {
 		return marked && (slices.ContainsFunc(inv.Args, hasPlaceholder) ||
 			slices.ContainsFunc(slices.Collect(maps.Values(inv.Kwargs)), hasPlaceholder))
-	default: // a custom codec may not write placeholders
-		own := slices.Clone(args) // keeps args from escaping on the common path
-		return (&referenceSearch{}).in(reflect.ValueOf(own))
 	}
+	// A custom codec may not write placeholders.
+	own := slices.Clone(args) // keeps args from escaping on the common path
+	return (&referenceSearch{}).in(reflect.ValueOf(own))
 }
 
-// references records the references in a JSON or CBOR argument and replaces their
+// references records the references in an argument in a built-in codec and replaces their
 // placeholders, which mean nothing to other processes, with null.
 func (e *argumentEncoder) references(place string, arg Value) (Value, error) {
 	var tree any
-	if err := arg.Decode(&tree); err != nil {
+	if err := withoutMessages(arg).Decode(&tree); err != nil {
 		return Value{}, err
 	}
 	var paths [][]string
@@ -206,12 +209,7 @@ func (e *argumentEncoder) references(place string, arg Value) (Value, error) {
 		return arg, err
 	}
 	data, null := arg.Bytes(), nullIn(arg.Codec()).Bytes()
-	var spans []codec.Span
-	if _, ok := arg.Codec().(codec.CBOR); ok {
-		spans = codec.CBOR{}.FindAll(data, paths)
-	} else {
-		spans = codec.JSON{}.FindAll(data, paths)
-	}
+	spans := plan.Locate(arg, paths)
 	if slices.Contains(spans, codec.Span{}) {
 		return Value{}, errors.New("a Command or Ref is at a position that a reference cannot address")
 	}
@@ -223,6 +221,15 @@ func (e *argumentEncoder) references(place string, arg Value) (Value, error) {
 		from = span.End
 	}
 	return codec.Raw(arg.Codec(), append(out, data[from:]...)), nil
+}
+
+// withoutMessages returns v with each binary message as the pair of its name and bytes. A message holds no reference, and
+// its type may not be registered.
+func withoutMessages(v Value) Value {
+	if !protohook.IsBinary(v.Codec()) {
+		return v
+	}
+	return codec.Raw(codec.CBOR{}, cborext.StripMessageTags(v.Bytes()))
 }
 
 // referenceSearch searches a Go value for commands and parts of their results.

@@ -186,6 +186,9 @@ func (p *cborParser) tagged(i int, tag uint64, next int) (any, int) {
 		}
 		return narrow(abs), end
 	}
+	if messageKind(p.data, i) != cborext.NoMessage {
+		return p.message(i)
+	}
 	if next < len(p.data) && p.data[next]&0xe0 == cborTag { // only the innermost tag can be an extension
 		return p.value(next)
 	}

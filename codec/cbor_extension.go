@@ -165,13 +165,15 @@ func arrayPart(a cborext.Array, path []string) (Value, bool) {
 	return Value{CBOR{}, a.Append(nil)}, true
 }
 
-// arrayParts looks up the paths that lead into the arrays of well-formed data, after a walk has found
-// the arrays themselves.
-type arrayParts struct {
+// taggedParts looks up the paths that lead into the arrays and messages of well-formed data, after a walk has found
+// those items themselves.
+type taggedParts struct {
 	tree   *pathTree
 	data   []byte
 	arrays map[int]*cborext.Array // by node; nil if the node is not an array
 	copied int                    // bytes of the parts so far, without their heads
+
+	messages messageParts
 }
 
 // Parts of arrays are copies. Those at one depth do not overlap, but paths at all depths of an array with a shape
@@ -182,7 +184,7 @@ const (
 )
 
 // get returns the value of node n, which path leads to.
-func (p *arrayParts) get(n int, path []string) (Value, bool) {
+func (p *taggedParts) get(n int, path []string) (Value, bool) {
 	outer := len(path)
 	for steps, at := len(path), n; at != 0; steps-- { // find the outermost node that is missing
 		parent := p.tree.parent(at)
@@ -194,6 +196,9 @@ func (p *arrayParts) get(n int, path []string) (Value, bool) {
 	start := p.tree.spans[n].Start
 	if p.data[start]&0xe0 != cborTag {
 		return Value{}, false
+	}
+	if kind := messageKind(p.data, start); kind == cborext.Message || kind == cborext.OpenMessage {
+		return p.messages.get(p.data, p.tree.spans[n], path[outer:])
 	}
 	a, known := p.arrays[n]
 	if !known {

@@ -149,6 +149,9 @@ func (w *jsonWriter) tagged(i int, tag uint64, next, left int) (end int, err err
 		size, err := w.scalar(w.data[i:])
 		return i + size, err
 	}
+	if messageKind(w.data, i) != cborext.NoMessage {
+		return w.message(i)
+	}
 	if w.data[next]&0xe0 == cborTag { // only the innermost tag can be an extension
 		return w.value(next, left)
 	}

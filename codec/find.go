@@ -119,6 +119,9 @@ func (t *pathTree) cborInside(data []byte, i, left, n int) int {
 		if kind, _ := cborext.KindOf(data[i:]); kind != cborext.Other {
 			return skipCBOR(data, i, left)
 		}
+		if kind := messageKind(data, i); kind == cborext.Message || kind == cborext.EnumValue {
+			return skipCBOR(data, i, left)
+		}
 		return walkTagged(data, count, next, left, func(i, left int) int { return t.cborInside(data, i, left, n) })
 	case major == cborArray:
 		below := t.elements(n)

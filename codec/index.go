@@ -30,7 +30,7 @@ func (x *Index) Get(path ...string) (Value, bool) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	c := x.value.Codec()
-	_, cbor := c.(CBOR)
+	cbor := isCBORBased(c)
 	if _, json := c.(JSON); !x.used || len(path) == 0 || !json && !cbor {
 		x.used = true
 		return x.value.Get(path...)

@@ -1,6 +1,7 @@
 package codec
 
 import (
+	"bytes"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -9,6 +10,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/mpreg/mpreg/internal/bulk"
+	"github.com/mpreg/mpreg/internal/hook/protohook"
 	"github.com/mpreg/mpreg/internal/jsontext"
 	"github.com/mpreg/mpreg/internal/wire/cborext"
 )
@@ -51,7 +53,7 @@ func Encode(c Codec, v any) (Value, error) {
 // that works by reflection would silently write each Value as an empty object. If an element cannot be
 // decoded into an any, the codec gets the Values, which it may support.
 func listFor(c Codec, list []Value) any {
-	if name := c.Name(); list == nil || name == (JSON{}).Name() || name == (CBOR{}).Name() {
+	if name := c.Name(); list == nil || name == (JSON{}).Name() || name == (CBOR{}).Name() || protohook.IsBinary(c) {
 		return list
 	}
 	decoded := make([]any, len(list))
@@ -100,11 +102,18 @@ func (v Value) IsNull() bool {
 		i := jsontext.SkipSpace(v.data, 0)
 		end := jsontext.SkipWord(v.data, i, "null")
 		return end >= 0 && jsontext.SkipSpace(v.data, end) == len(v.data)
-	case CBOR:
+	}
+	if isCBORBased(v.codec) {
 		return len(v.data) == 1 && isCBORNull(v.data[0])
 	}
 	x, err := v.Any()
 	return err == nil && x == nil
+}
+
+// isCBORBased reports whether c is CBOR or the binary codec.
+func isCBORBased(c Codec) bool {
+	_, isCBOR := c.(CBOR)
+	return isCBOR || protohook.IsBinary(c)
 }
 
 // Decode decodes v with its codec into the variable that dst points to. If dst is a
@@ -114,7 +123,13 @@ func (v Value) Decode(dst any) error {
 		*p = v
 		return nil
 	}
-	return v.Codec().Decode(v.Bytes(), dst)
+	if !protohook.IsBinary(v.codec) {
+		return v.Codec().Decode(v.Bytes(), dst)
+	}
+	if err := decodeBinary(v.data, dst, modeLenient); err != nil {
+		return decodeError(v.codec, dst, err)
+	}
+	return nil
 }
 
 // DecodeArgument is like [Value.Decode], for a function argument. It also rejects input that
@@ -126,12 +141,44 @@ func (v Value) DecodeArgument(dst any) error {
 		*p = v
 		return nil
 	}
+	if _, isJSON := v.Codec().(JSON); !isJSON && !isCBORBased(v.codec) {
+		return v.decodeCustomArgument(dst)
+	}
 	if v.IsNull() {
 		if err := checkNullable(v, dst); err != nil {
 			return err
 		}
 	}
 	return v.decode(dst, modeArgument)
+}
+
+// decodeCustomArgument is DecodeArgument for a custom codec. There IsNull decodes all of v, so it is the last resort.
+func (v Value) decodeCustomArgument(dst any) error {
+	err := v.codec.Decode(v.data, dst)
+	if err == nil && !pointsToZero(dst) {
+		return nil
+	}
+	rejection := checkNullable(v, dst)
+	if rejection != nil && (err != nil || v.mayBeNull()) && v.IsNull() {
+		return rejection
+	}
+	return err
+}
+
+func pointsToZero(dst any) bool {
+	p := reflect.ValueOf(dst)
+	return p.Kind() == reflect.Pointer && !p.IsNil() && p.Elem().IsZero()
+}
+
+// mayBeNull reports whether v could be what its custom codec writes for nil.
+func (v Value) mayBeNull() (may bool) {
+	defer func() { may = may || recover() != nil }() // a codec for one kind of type may not expect nil
+	null, err := v.codec.Append(nil, nil)
+	if err != nil || bytes.Equal(null, v.data) {
+		return true
+	}
+	again, _ := v.codec.Append(nil, nil)
+	return !bytes.Equal(null, again) // as with encryption
 }
 
 // DecodeResult is like [Value.Decode], for a function result. It also rejects an object whose
@@ -151,9 +198,11 @@ func (v Value) decode(dst any, mode decodeMode) error {
 		return c.decode(v.Bytes(), dst, mode)
 	case CBOR:
 		return c.decode(v.Bytes(), dst, mode)
-	default:
-		return c.Decode(v.Bytes(), dst)
 	}
+	if protohook.IsBinary(v.codec) {
+		return decodeBinary(v.data, dst, mode)
+	}
+	return v.codec.Decode(v.data, dst)
 }
 
 // checkUnicode returns an error if decoding would alter a string in the JSON data. A
@@ -175,8 +224,7 @@ func checkNullable(v Value, dst any) error {
 	if p.Kind() != reflect.Pointer || p.IsNil() {
 		return nil // decoding reports the invalid destination
 	}
-	_, isCBOR := v.Codec().(CBOR)
-	if t := targetsOf(isCBOR).of(p.Type().Elem()); !t.null {
+	if t := targetsOf(isCBORBased(v.codec)).of(p.Type().Elem()); !t.null {
 		return &mismatchError{typ: t.typ, kind: "null", got: "null", want: expected(t)}
 	}
 	return nil
@@ -210,9 +258,14 @@ func (v Value) In(c Codec) (Value, error) {
 }
 
 func (v Value) transcode(to Codec) ([]byte, error) {
-	_, fromCBOR := v.codec.(CBOR)
-	if _, toJSON := to.(JSON); fromCBOR && toJSON {
+	switch _, toJSON := to.(JSON); {
+	case !isCBORBased(v.codec):
+	case toJSON:
 		return jsonEncoder.appendBuffered(nil, cborext.Limited{Data: v.data, MaxBytes: math.MaxInt})
+	case protohook.IsBinary(to):
+		return v.data, nil
+	case isCBORBased(to):
+		return plainCBOR(v.data)
 	}
 	x, err := v.tree()
 	if err != nil {
@@ -237,9 +290,13 @@ func (v Value) tree() (any, error) {
 
 // Get returns the value at path, which shares the bytes of v; see [Walker.Find] for the
 // path syntax. It returns false if there is no such value or v is malformed. If v's codec
-// is not a [Walker], Get transcodes v and the result is in CBOR. A part of a typed array is a copy.
+// is not a [Walker], Get transcodes v and the result is in CBOR. A part of a typed array or of a binary
+// protobuf message is a copy.
 func (v Value) Get(path ...string) (Value, bool) {
 	w, ok := v.Codec().(Walker)
+	if protohook.IsBinary(v.codec) {
+		w, ok = CBOR{}, true
+	}
 	if !ok {
 		if len(path) == 0 {
 			return v, true
@@ -258,7 +315,7 @@ func (v Value) Get(path ...string) (Value, bool) {
 	if _, isCBOR := w.(CBOR); !isCBOR || len(path) == 0 {
 		return Value{}, false
 	}
-	parts, found := v.GetAll([][]string{path}) // the path may lead into a typed array
+	parts, found := v.GetAll([][]string{path}) // the path may lead into a typed array or a message
 	return parts[0], found[0]
 }
 
@@ -266,7 +323,7 @@ func (v Value) Get(path ...string) (Value, bool) {
 func (v Value) GetAll(paths [][]string) (parts []Value, found []bool) {
 	parts, found = make([]Value, len(paths)), make([]bool, len(paths))
 	t, ends := newPathTree(paths)
-	data, isCBOR := v.Bytes(), v.Codec().Name() == CBOR{}.Name()
+	data, isCBOR := v.Bytes(), v.Codec().Name() == CBOR{}.Name() || protohook.IsBinary(v.codec)
 	if !isCBOR && v.Codec().Name() != (JSON{}).Name() {
 		for k, path := range paths {
 			parts[k], found[k] = v.Get(path...)
@@ -276,7 +333,7 @@ func (v Value) GetAll(paths [][]string) (parts []Value, found []bool) {
 	if isCBOR && !t.findCBOR(data) || !isCBOR && !t.findJSON(data) {
 		return parts, found
 	}
-	arrays, first := arrayParts{tree: &t, data: data}, make(map[int]int)
+	tagged, first := taggedParts{tree: &t, data: data, messages: messageParts{}}, make(map[int]int)
 	for k, path := range paths {
 		n := ends[k]
 		if start, end, ok := t.found(n); ok {
@@ -284,7 +341,7 @@ func (v Value) GetAll(paths [][]string) (parts []Value, found []bool) {
 		} else if same, ok := first[n]; ok { // equal paths share one copy
 			parts[k], found[k] = parts[same], found[same]
 		} else if isCBOR {
-			parts[k], found[k] = arrays.get(n, path)
+			parts[k], found[k] = tagged.get(n, path)
 			first[n] = k
 		}
 	}

@@ -40,7 +40,10 @@ import (
 	"github.com/mpreg/mpreg/internal/hook/protohook"
 )
 
-func init() { protohook.Install(adapter{}) } //nolint:gochecknoinits // the purpose of importing this package
+func init() { //nolint:gochecknoinits // the purpose of importing this package
+	protohook.Install(adapter{})
+	protohook.InstallBinary(Binary{}, binaryAdapter{})
+}
 
 // adapter implements [protohook.Adapter].
 type adapter struct{}

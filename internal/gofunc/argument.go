@@ -41,9 +41,7 @@ func (f *Func) decode(fr *frame, args []codec.Value, kwargs map[string]codec.Val
 		if f.takesInputAt(i) {
 			continue // see openInput
 		}
-		if i == len(f.params)-1 && f.keywords != nil && arg.IsNull() {
-			f.keywords.setNull(fr.params[i])
-		} else if err := fr.arrays.decode(arg, fr.ptrs[i]); err != nil {
+		if err := f.decodeArgument(fr, i, arg); err != nil {
 			return argumentError(i, f.params[i], err)
 		}
 		if err := f.replaceNilRequest(fr.params[i]); err != nil {
@@ -51,6 +49,22 @@ func (f *Func) decode(fr *frame, args []codec.Value, kwargs map[string]codec.Val
 		}
 	}
 	return f.validate(fr, len(args))
+}
+
+// decodeArgument decodes arg into parameter i. The parameter that takes keywords also accepts null.
+func (f *Func) decodeArgument(fr *frame, i int, arg codec.Value) error {
+	err := fr.arrays.decode(arg, fr.ptrs[i])
+	if i != len(f.params)-1 || f.keywords == nil {
+		return err
+	}
+	param := fr.params[i]
+	if err != nil && !arg.IsNull() { // only after a failure, because a custom codec decodes the argument again
+		return err
+	}
+	if param.Kind() == reflect.Map && param.IsNil() {
+		f.keywords.setNull(param)
+	}
+	return nil
 }
 
 // decodeKeywords checks the argument count of a non-variadic function and fills its keyword

@@ -9,6 +9,7 @@ import (
 	"github.com/fxamacker/cbor/v2"
 
 	"github.com/mpreg/mpreg/codec"
+	"github.com/mpreg/mpreg/internal/hook/protohook"
 	"github.com/mpreg/mpreg/internal/typemap"
 )
 
@@ -110,6 +111,9 @@ func isLossless(t reflect.Type, seen map[reflect.Type]bool) bool {
 		return true
 	}
 	seen[t] = true
+	if protohook.KindOf(t) == protohook.Adapted {
+		return true
+	}
 	if t == numberType || t == valueType || codec.HasOwnForm(t) ||
 		marshalsItself(t, toEncode) || marshalsItself(reflect.PointerTo(t), toEncode) ||
 		reflect.PointerTo(t).Implements(reflect.TypeFor[cbor.Marshaler]()) {

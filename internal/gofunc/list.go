@@ -9,14 +9,14 @@ import (
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
-// itemList collects stream items. JSON and CBOR lists are encoded incrementally, because a Value
+// itemList collects stream items. Lists in a built-in codec are encoded incrementally, because a Value
 // per small item would use many times the list's byte limit.
 type itemList struct {
 	codec codec.Codec // of the list and of all items
 	limit int64       // in bytes
 
 	count  uint64
-	data   []byte        // the encoding so far, for JSON and CBOR
+	data   []byte        // the encoding so far, for a built-in codec
 	values []codec.Value // the items, for other codecs
 	size   int64         // bytes counted against limit
 }
@@ -30,23 +30,23 @@ const (
 	valueSize = 64
 )
 
-// add appends an item, copying its bytes for JSON and CBOR. It fails if the list exceeds its limit.
+// add appends an item, copying its bytes for a built-in codec. It fails if the list exceeds its limit.
 func (l *itemList) add(v codec.Value) error {
 	data := v.Bytes()
-	switch l.codec.(type) {
-	case nil, codec.JSON:
+	switch {
+	case wire.IsCBORBased(l.codec):
+		if l.count == 0 {
+			l.data = make([]byte, maxCBORHead)
+		}
+		l.data = append(l.data, data...)
+		l.size = int64(len(l.data) - maxCBORHead)
+	case l.codec == nil || wire.IsBuiltin(l.codec):
 		separator := byte(',')
 		if l.count == 0 {
 			separator = '['
 		}
 		l.data = append(append(l.data, separator), data...)
 		l.size = int64(len(l.data))
-	case codec.CBOR:
-		if l.count == 0 {
-			l.data = make([]byte, maxCBORHead)
-		}
-		l.data = append(l.data, data...)
-		l.size = int64(len(l.data) - maxCBORHead)
 	default:
 		l.values = append(l.values, Retain(v))
 		l.size += int64(len(data)) + valueSize
@@ -81,11 +81,11 @@ func (l *itemList) value() (codec.Value, error) {
 	if l.data == nil {
 		return codec.Encode(l.codec, append([]codec.Value{}, l.values...)) // never nil
 	}
-	if _, isCBOR := l.codec.(codec.CBOR); isCBOR {
+	if wire.IsCBORBased(l.codec) {
 		head := wire.ArrayHead(l.count)
 		start := maxCBORHead - len(head)
 		copy(l.data[start:], head)
-		return codec.Raw(codec.CBOR{}, l.data[start:]), nil
+		return codec.Raw(l.codec, l.data[start:]), nil
 	}
 	return codec.Raw(codec.JSON{}, append(l.data, ']')), nil
 }

@@ -14,16 +14,16 @@ import (
 
 	"github.com/mpreg/mpreg/codec"
 	"github.com/mpreg/mpreg/internal/hook/protohook"
+	"github.com/mpreg/mpreg/internal/wire"
 )
 
 // checkLoss returns an error if arg, encoded as v, contains a struct that holds data but has no
 // encodable field, and so would arrive empty.
 func checkLoss(v codec.Value, arg any) error {
-	_, inCBOR := v.Codec().(codec.CBOR)
 	if !mayHaveEmptyObject(v) {
 		return nil
 	}
-	s := lossSearch{inCBOR: inCBOR}
+	s := lossSearch{inCBOR: wire.IsCBORBased(v.Codec())}
 	if lost := s.search(reflect.ValueOf(arg), false); lost != nil {
 		return lost
 	}
@@ -34,13 +34,10 @@ func checkLoss(v codec.Value, arg any) error {
 // codec, which may well encode unexported fields.
 func mayHaveEmptyObject(v codec.Value) bool {
 	const emptyMap = 5 << 5
-	switch v.Codec().(type) {
-	case codec.JSON:
-		return bytes.Contains(v.Bytes(), []byte("{}"))
-	case codec.CBOR:
+	if wire.IsCBORBased(v.Codec()) {
 		return bytes.IndexByte(v.Bytes(), emptyMap) >= 0
 	}
-	return false
+	return wire.IsBuiltin(v.Codec()) && bytes.Contains(v.Bytes(), []byte("{}"))
 }
 
 // lossError reports a struct that would arrive empty.

@@ -1,6 +1,7 @@
 package gofunc
 
 import (
+	"maps"
 	"reflect"
 
 	"github.com/google/jsonschema-go/jsonschema"
@@ -39,6 +40,22 @@ func messageSchema(t reflect.Type, d direction) *jsonschema.Schema {
 	return protohook.Installed().Schema(reflect.New(t).Interface(), d == toDecode)
 }
 
+// withoutWireKeywords returns a copy of a message's schema as releases wrote it, so that they agree on fingerprints.
+func withoutWireKeywords(s *jsonschema.Schema) *jsonschema.Schema {
+	if s == nil {
+		return nil
+	}
+	out := *s
+	out.Extra = nil
+	out.Items = withoutWireKeywords(s.Items)
+	out.AdditionalProperties = withoutWireKeywords(s.AdditionalProperties)
+	out.Properties = maps.Clone(s.Properties)
+	for key, property := range s.Properties {
+		out.Properties[key] = withoutWireKeywords(property)
+	}
+	return &out
+}
+
 // isObjectMessage reports whether package mpregproto decodes t from an object.
 func isObjectMessage(t reflect.Type) bool {
 	s := messageSchema(t, toDecode)
@@ -68,6 +85,10 @@ func (f *Func) replaceNilRequest(v reflect.Value) error {
 func fillMessage(message reflect.Value, kwargs map[string]codec.Value, arrays *arrayMeter) error {
 	var c codec.Codec = codec.JSON{}
 	for _, v := range kwargs {
+		if protohook.IsBinary(v.Codec()) {
+			c = v.Codec()
+			break
+		}
 		if _, isJSON := v.Codec().(codec.JSON); !isJSON {
 			c = codec.CBOR{} // JSON lacks NaN
 		}

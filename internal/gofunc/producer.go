@@ -10,6 +10,7 @@ import (
 	"github.com/mpreg/mpreg/codec"
 	"github.com/mpreg/mpreg/internal/poison"
 	"github.com/mpreg/mpreg/internal/rpcerr"
+	"github.com/mpreg/mpreg/internal/wire"
 	"github.com/mpreg/mpreg/internal/wire/chunk"
 )
 
@@ -193,8 +194,7 @@ func (p *Producer) yield(item any, err error) bool {
 // So do strings, so that an io.Reader can tell them from the base64 of a JSON caller.
 func (p *Producer) encode(item any) (_ chunk.Item, err error) {
 	c := p.codec
-	switch c.(type) {
-	case codec.JSON, codec.CBOR:
+	if wire.IsBuiltin(c) {
 		if data, isBytes := item.([]byte); isBytes && data != nil {
 			return p.encodeBytes(data), nil
 		}

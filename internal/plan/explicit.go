@@ -156,7 +156,7 @@ func (c *collector) bind(i int, refs []parsedRef) error {
 		paths[n] = refs[n].inner
 	}
 	first := len(c.bindings)
-	for n, span := range locate(v, paths) {
+	for n, span := range Locate(v, paths) {
 		b := refs[n].Binding
 		if span == (codec.Span{}) {
 			return invalidRequest(c.cmds[i].Name, "command %q, reference at %q: path does not exist in the argument; add a null placeholder there",

@@ -6,6 +6,7 @@ import (
 
 	"github.com/mpreg/mpreg/codec"
 	"github.com/mpreg/mpreg/internal/wire"
+	"github.com/mpreg/mpreg/internal/wire/cborext"
 )
 
 // collectFanOut validates the fan-out options of command i and records the list that it maps over.
@@ -135,13 +136,13 @@ func (s *splicer) encodeList(b *Binding, c codec.Codec, elements []Override) (
 	if s.max > 0 && s.listBytes > s.max || s.holes > maxReferences {
 		return nil, nil, nil, s.tooLargeError()
 	}
-	return list, leased, locate(codec.Raw(c, list), paths), nil
+	return list, leased, Locate(codec.Raw(c, list), paths), nil
 }
 
 // Split returns the elements of a list, or none for null. It reports false if v is neither. If there are
 // more than limit elements it returns tooMany instead, without allocating for them.
 func Split(v codec.Value, limit int) (elements []codec.Value, tooMany, ok bool) {
-	if !walkable(v) {
+	if !walkable(v) || cborext.MessageKindOf(v.Bytes()) != cborext.NoMessage { // a ListValue is a message and a list
 		var err error
 		if v, err = v.In(codec.CBOR{}); err != nil {
 			return nil, false, false
@@ -156,5 +157,5 @@ func Split(v codec.Value, limit int) (elements []codec.Value, tooMany, ok bool) 
 
 // CanSplice reports whether a part of a value in codec c can be replaced without re-encoding the rest.
 func CanSplice(c codec.Codec) bool {
-	return c.Name() == codec.JSON{}.Name() || c.Name() == codec.CBOR{}.Name()
+	return c.Name() == codec.JSON{}.Name() || c.Name() == codec.CBOR{}.Name() || wire.IsBuiltin(c)
 }

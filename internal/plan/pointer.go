@@ -85,11 +85,11 @@ func parseIndex(token string) (int, bool) {
 // walkable reports whether the encoding of v can be traversed and spliced.
 func walkable(v codec.Value) bool { return CanSplice(v.Codec()) }
 
-// locate returns the span of each path in v, or a zero span if the path does not exist. v
+// Locate returns the span of each path in v, or a zero span if the path does not exist. v
 // must be walkable.
-func locate(v codec.Value, paths [][]string) []codec.Span {
-	if v.Codec().Name() == (codec.CBOR{}).Name() {
-		return codec.CBOR{}.FindAll(v.Bytes(), paths)
+func Locate(v codec.Value, paths [][]string) []codec.Span {
+	if isJSON(v.Codec()) {
+		return codec.JSON{}.FindAll(v.Bytes(), paths)
 	}
-	return codec.JSON{}.FindAll(v.Bytes(), paths)
+	return codec.CBOR{}.FindAll(v.Bytes(), paths)
 }

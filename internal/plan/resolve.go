@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/mpreg/mpreg/codec"
+	"github.com/mpreg/mpreg/internal/hook/protohook"
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
@@ -15,10 +16,11 @@ type Part struct {
 	OK    bool // false if the path does not exist in the result
 }
 
-// Err returns why the result that p is taken from cannot be searched, such as a codec that this node
-// lacks. It is nil if the result is readable, even if the path does not exist.
+// Err returns why the result that p is taken from cannot be searched, such as a codec or a protobuf type that this
+// node lacks. It is nil if the result is readable, even if the path does not exist.
 func (p Part) Err() (err error) {
-	if !walkable(p.Value) && wire.LeaseOf(p.Value) == nil {
+	mayLackType := !p.OK && protohook.IsBinary(p.Value.Codec())
+	if mayLackType || !walkable(p.Value) && wire.LeaseOf(p.Value) == nil {
 		_, err = p.Value.In(codec.CBOR{})
 	}
 	return err
@@ -155,6 +157,9 @@ func Extract(v codec.Value, paths [][]string) []Part {
 	values, found := v.GetAll(paths)
 	for k := range parts {
 		parts[k] = Part{values[k], found[k]}
+		if !found[k] && protohook.IsBinary(v.Codec()) {
+			parts[k].Value = v // for Err
+		}
 	}
 	return parts
 }

@@ -16,6 +16,7 @@ import (
 
 	"github.com/mpreg/mpreg/codec"
 	"github.com/mpreg/mpreg/internal/flow"
+	"github.com/mpreg/mpreg/internal/hook/protohook"
 	"github.com/mpreg/mpreg/internal/link"
 	"github.com/mpreg/mpreg/internal/rpcerr"
 	"github.com/mpreg/mpreg/internal/wire"
@@ -173,7 +174,7 @@ func (p *Peer) TrySendFrame(f *wire.Frame) {
 	}
 }
 
-// KnownCodecs returns a lookup by name for JSON, CBOR and custom, which may be nil.
+// KnownCodecs returns a lookup by name for the built-in codecs and custom, which may be nil.
 func KnownCodecs(custom codec.Codec) wire.CodecLookup {
 	return func(name string) codec.Codec {
 		switch {
@@ -183,6 +184,8 @@ func KnownCodecs(custom codec.Codec) wire.CodecLookup {
 			return codec.CBOR{}
 		case name == codec.JSON{}.Name():
 			return codec.JSON{}
+		case name == protohook.BinaryName:
+			return protohook.BinaryCodec()
 		}
 		return nil
 	}
@@ -192,7 +195,7 @@ func KnownCodecs(custom codec.Codec) wire.CodecLookup {
 const protocolVersion = 1
 
 // NewHello returns a HELLO with the fields common to clients and nodes. custom is a codec
-// besides JSON and CBOR, or nil. maxMessage is the local message limit in bytes: 0 selects
+// besides the built-in ones, or nil. maxMessage is the local message limit in bytes: 0 selects
 // the default, and a negative value disables it.
 func NewHello(custom codec.Codec, maxMessage int64) *wire.Hello {
 	if maxMessage == 0 {
@@ -203,6 +206,9 @@ func NewHello(custom codec.Codec, maxMessage int64) *wire.Hello {
 		Features: []string{wire.FeatureTags, wire.FeatureWindow},
 		Codecs:   []string{codec.JSON{}.Name(), codec.CBOR{}.Name()},
 		Limits:   wire.Limits{MessageBytes: max(maxMessage, 0)},
+	}
+	if protohook.BinaryCodec() != nil {
+		h.Codecs = append(h.Codecs, protohook.BinaryName)
 	}
 	if custom != nil && !slices.Contains(h.Codecs, custom.Name()) {
 		h.Codecs = append(h.Codecs, custom.Name())

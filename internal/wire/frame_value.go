@@ -6,6 +6,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/mpreg/mpreg/codec"
+	"github.com/mpreg/mpreg/internal/hook/protohook"
 	"github.com/mpreg/mpreg/internal/rpcerr"
 )
 
@@ -38,9 +39,7 @@ func (o UnknownCodec) Append(dst []byte, _ any) ([]byte, error) { return dst, o.
 // Decode always returns an error that names the missing codec.
 func (o UnknownCodec) Decode([]byte, any) error { return o.missing() }
 
-func (o UnknownCodec) missing() error {
-	return fmt.Errorf("unknown codec %q: pass it to WithCodec on this side too", o.name)
-}
+func (o UnknownCodec) missing() error { return MissingCodec(o.name) }
 
 // value writes v in its own codec. It rejects leases, because the receiver of an argument
 // or stream item cannot fetch them.
@@ -135,7 +134,10 @@ func (d *frameReader) encoded(field string) []byte {
 
 // codec reads a codec name and looks it up.
 func (d *frameReader) codec(field string) codec.Codec {
-	name := string(d.bytes(field))
+	name := protohook.BinaryName // saves an allocation
+	if text := d.bytes(field); string(text) != name {
+		name = string(text)
+	}
 	switch {
 	case name == "json":
 		return codec.JSON{}

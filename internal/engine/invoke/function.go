@@ -59,6 +59,9 @@ func (c *Call) callFunction(ctx context.Context, inv *hook.Invocation) (codec.Va
 	if f.External != nil {
 		return c.callExternal(ctx, f.External, inv)
 	}
+	if err := c.checkCodec(); err != nil {
+		return codec.Value{}, err
+	}
 	if f.Semaphore != nil && !c.hasSlot { // before decoding: a rejection must cost less than a call
 		if err := c.acquireSlot(ctx, f.Semaphore); err != nil {
 			return codec.Value{}, err
@@ -100,6 +103,9 @@ func (c *Call) callExternal(ctx context.Context, run registry.ExternalFunc, inv 
 			return func() { c.invoked.Store(before) }
 		},
 		Linger: func() (end func()) { return c.runner.running.linger(c) },
+	}
+	if err := convertForWorker(&external.Invocation); err != nil {
+		return codec.Value{}, err
 	}
 	if c.sendItem != nil {
 		external.Budget, external.Downstream = c.job.RelayWindow()

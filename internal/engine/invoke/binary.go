@@ -1,0 +1,53 @@
+package invoke
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/mpreg/mpreg/codec"
+	"github.com/mpreg/mpreg/internal/hook"
+	"github.com/mpreg/mpreg/internal/hook/protohook"
+	"github.com/mpreg/mpreg/internal/rpcerr"
+	"github.com/mpreg/mpreg/internal/wire"
+)
+
+// checkCodec rejects a call in the binary protobuf codec if this node lacks it. Decoding the arguments would not always
+// tell: the function would fail at the first item of an input stream, or return a message without protobuf's rules.
+func (c *Call) checkCodec() error {
+	j := c.job
+	if j.Request.Accept != protohook.BinaryName || j.Codec.Name() == protohook.BinaryName || j.Offers.IsBuiltin(c.cmd.Function) {
+		return nil
+	}
+	return rpcerr.New(rpcerr.InvalidArgument, rpcerr.ExecutedNo, "%v", wire.MissingCodec(protohook.BinaryName))
+}
+
+// convertForWorker replaces the arguments in the binary protobuf codec, which no worker has, with CBOR.
+func convertForWorker(inv *hook.Invocation) error {
+	isBinary := func(v codec.Value) bool { return v.Codec().Name() == protohook.BinaryName }
+	if slices.ContainsFunc(inv.Args, isBinary) {
+		inv.Args = slices.Clone(inv.Args)
+	}
+	var err error
+	for i, v := range inv.Args {
+		if !isBinary(v) {
+			continue
+		}
+		if inv.Args[i], err = v.In(codec.CBOR{}); err != nil {
+			return rpcerr.New(rpcerr.InvalidArgument, rpcerr.ExecutedNo, "cannot convert args[%d] for a worker: %v", i, err)
+		}
+	}
+	cloned := false
+	for key, v := range inv.Kwargs {
+		if !isBinary(v) {
+			continue
+		}
+		if !cloned {
+			inv.Kwargs = maps.Clone(inv.Kwargs)
+			cloned = true
+		}
+		if inv.Kwargs[key], err = v.In(codec.CBOR{}); err != nil {
+			return rpcerr.New(rpcerr.InvalidArgument, rpcerr.ExecutedNo, "cannot convert keyword %q for a worker: %v", key, err)
+		}
+	}
+	return nil
+}

@@ -1,0 +1,78 @@
+package protohook
+
+import (
+	"errors"
+	"reflect"
+	"sync"
+)
+
+// BinaryName is the name of the binary codec on the wire.
+const BinaryName = "cbor+protobuf"
+
+// Codec is codec.Codec, whose package imports this one.
+type Codec interface {
+	Name() string
+	Append(dst []byte, v any) ([]byte, error)
+	Decode(data []byte, v any) error
+}
+
+// A BinaryAdapter converts messages to and from the items of the binary codec, which package cborext describes. Its
+// methods take and return pointers to messages, and are safe for concurrent use.
+type BinaryAdapter interface {
+	// Append appends the item of a message.
+	Append(dst []byte, message any) ([]byte, error)
+	// Decode replaces the content of a message. item is a message of any type name, or a map that contains messages.
+	// If mustMatch is set, such a map must name a field.
+	Decode(item []byte, message any, mustMatch bool) *Mismatch
+	// Resolve decodes a message into the type that it names. The error may wrap [ErrUnknownType].
+	Resolve(item []byte) (message any, err error)
+	// Get returns the encoded part of a message at path, and reports whether there is one.
+	Get(message any, path []string) (item []byte, ok bool)
+	// CheckField returns an error if path leads to a message within message, and ends in a field that it lacks.
+	CheckField(message any, path []string) error
+	// Open returns item, the encoding of message, in a form in which a CBOR walk finds a value at path.
+	Open(item []byte, message any, path []string) ([]byte, error)
+}
+
+// ErrUnknownType reports a message whose type is not linked into the program.
+var ErrUnknownType = errors.New("unknown protobuf message type")
+
+// Binary asks codec.CBOR's Append to encode Value with the binary codec.
+type Binary struct{ Value any }
+
+var (
+	binaryCodec   Codec
+	binaryAdapter BinaryAdapter
+)
+
+// InstallBinary sets the binary codec. It must be called during initialization.
+func InstallBinary(c Codec, a BinaryAdapter) {
+	binaryCodec = c
+	binaryAdapter = a
+}
+
+// BinaryCodec returns the binary codec, or nil if the program lacks it.
+func BinaryCodec() Codec { return binaryCodec }
+
+// Messages returns the adapter of the binary codec, or nil if the program lacks it.
+func Messages() BinaryAdapter { return binaryAdapter }
+
+// IsBinary reports whether c is the binary codec.
+func IsBinary(c Codec) bool { return c != nil && c == binaryCodec }
+
+// binaryMessages caches IsBinaryMessage: reflect.Type → bool.
+var binaryMessages sync.Map
+
+// IsBinaryMessage reports whether the binary codec, which must be installed, writes the struct type t as a message.
+// Unlike JSON and CBOR, it ignores any marshal methods.
+func IsBinaryMessage(t reflect.Type) bool {
+	if t.Kind() != reflect.Struct {
+		return false
+	}
+	is, ok := binaryMessages.Load(t)
+	if !ok {
+		is = IsMessage(t) && Installed().Handles(t)
+		binaryMessages.Store(t, is)
+	}
+	return is == true
+}

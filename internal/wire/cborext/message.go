@@ -1,0 +1,133 @@
+package cborext
+
+import (
+	"bytes"
+	"errors"
+)
+
+// The binary protobuf codec is CBOR with three more tags, whose numbers spell "mpb" and a digit:
+//
+//	message         [full type name, protobuf wire format]
+//	enum value      [name, number]
+//	open message    {"": [message, {field name: field number}], field name: value, ...}
+//
+// An open message has some fields outside its wire format, where a node can replace them without knowing its type.
+
+// A MessageKind is one of these tags.
+type MessageKind byte
+
+// The tags, by their last byte.
+const (
+	NoMessage   MessageKind = 0
+	Message     MessageKind = '1'
+	EnumValue   MessageKind = '2'
+	OpenMessage MessageKind = '3'
+)
+
+const (
+	messagePrefix  = "\xdampb" // the head of each tag, without its last byte
+	messageTagSize = len(messagePrefix) + 1
+)
+
+// MessageKindOf returns the tag at the start of data.
+func MessageKindOf(data []byte) MessageKind {
+	if len(data) <= messageTagSize || string(data[:len(messagePrefix)]) != messagePrefix {
+		return NoMessage
+	}
+	if kind := MessageKind(data[len(messagePrefix)]); kind >= Message && kind <= OpenMessage {
+		return kind
+	}
+	return NoMessage
+}
+
+// NextMessage returns the index of the first of these tags from the head at i on, or -1.
+func NextMessage(data []byte, i int) int {
+	for i >= 0 && i < len(data) {
+		if MessageKindOf(data[i:]) != NoMessage {
+			return i
+		}
+		major, n, next := head(data, i)
+		if next >= 0 && (major == majorBytes || major == majorText) {
+			next += int(min(n, uint64(len(data)-next)))
+		}
+		i = next
+	}
+	return -1
+}
+
+// HasMessages reports whether data has any of these tags.
+func HasMessages(data []byte) bool {
+	return MessageKindOf(data) != NoMessage || bytes.Contains(data, []byte(messagePrefix)) && NextMessage(data, 0) >= 0
+}
+
+// StripMessageTags returns a copy of data without these tags.
+func StripMessageTags(data []byte) []byte {
+	var out []byte
+	copied := 0
+	for i := NextMessage(data, 0); i >= 0; i = NextMessage(data, copied) {
+		out = append(out, data[copied:i]...)
+		copied = i + messageTagSize
+	}
+	return append(out, data[copied:]...)
+}
+
+// AppendTag appends the head of the tag.
+func (k MessageKind) AppendTag(dst []byte) []byte {
+	return append(append(dst, messagePrefix...), byte(k))
+}
+
+// MaxMessageHead is the most that AppendMessageHead appends besides the name.
+const MaxMessageHead = messageTagSize + 1 + 2*9
+
+// AppendMessageHead appends a message up to its wire format, which has size bytes.
+func AppendMessageHead(dst []byte, name string, size int) []byte {
+	dst = append(Message.AppendTag(dst), majorArray|2)
+	return appendHead(appendText(dst, name), majorBytes, uint64(size))
+}
+
+// AppendEnumValue appends an enum value.
+func AppendEnumValue(dst []byte, name string, number int32) []byte {
+	dst = append(EnumValue.AppendTag(dst), majorArray|2)
+	return appendInt(appendText(dst, name), int64(number))
+}
+
+// ErrMessage reports that the content of one of these tags has the wrong form.
+var ErrMessage = errors.New("malformed protobuf item")
+
+// ReadMessage returns the parts of the message at the start of data.
+func ReadMessage(data []byte) (name, wire []byte, err error) {
+	name, next := readName(data, Message)
+	wire, next = byteString(data, next)
+	if next < 0 {
+		return nil, nil, ErrMessage
+	}
+	return name, wire, nil
+}
+
+// MessageName returns the type name of the message at the start of data, and reports whether there is one.
+func MessageName(data []byte) ([]byte, bool) {
+	name, next := readName(data, Message)
+	return name, next >= 0
+}
+
+// ReadEnumValue returns the two CBOR items in the enum value that is data.
+func ReadEnumValue(data []byte) (name, number []byte, err error) {
+	_, next := readName(data, EnumValue)
+	if major, _, end := head(data, next); end != len(data) || major > majorNegInt {
+		return nil, nil, ErrMessage
+	}
+	return data[messageTagSize+1 : next], data[next:], nil
+}
+
+// readName reads a tag of the given kind up to the second element of its pair. next is as for head.
+func readName(data []byte, kind MessageKind) (name []byte, next int) {
+	if MessageKindOf(data) != kind || data[messageTagSize] != majorArray|2 {
+		return nil, -1
+	}
+	major, n, start := head(data, messageTagSize+1)
+	if start < 0 || major != majorText || n > uint64(len(data)-start) {
+		return nil, -1
+	}
+	next = start + int(n)
+	return data[start:next], next
+}

@@ -1,0 +1,50 @@
+package wire
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/mpreg/mpreg/codec"
+	"github.com/mpreg/mpreg/internal/hook/protohook"
+	"github.com/mpreg/mpreg/internal/rpcerr"
+)
+
+// IsBuiltin reports whether c is JSON, CBOR or the binary protobuf codec. These keep no memory that they are given, call
+// the marshal methods of types, and write values whose parts can be found and replaced.
+func IsBuiltin(c codec.Codec) bool {
+	_, isJSON := c.(codec.JSON)
+	return isJSON || IsCBORBased(c)
+}
+
+// IsCBORBased reports whether c is a built-in codec that writes CBOR, possibly with the tags of protobuf messages.
+func IsCBORBased(c codec.Codec) bool {
+	_, isCBOR := c.(codec.CBOR)
+	return isCBOR || protohook.IsBinary(c)
+}
+
+// AcceptName returns the name by which a request asks for results in a codec. JSON is the
+// default, and has an empty name.
+func AcceptName(c codec.Codec) string {
+	if _, ok := c.(codec.JSON); ok {
+		return ""
+	}
+	return c.Name()
+}
+
+// unknownCodec starts the text of MissingCodec in every release.
+const unknownCodec = `unknown codec "`
+
+// MissingCodec returns the error of a process that lacks the codec with the given name.
+func MissingCodec(name string) error {
+	remedy := "pass it to WithCodec"
+	if name == protohook.BinaryName {
+		remedy = "import package mpregproto"
+	}
+	return fmt.Errorf(`%s%s": %s on this side too`, unknownCodec, name, remedy)
+}
+
+// LacksDecoder reports whether e says that a node lacks the codec or the protobuf type of a value. It reads the
+// message, because released nodes have no detail for that.
+func LacksDecoder(e *rpcerr.Error) bool {
+	return strings.Contains(e.Message, unknownCodec) || strings.Contains(e.Message, protohook.ErrUnknownType.Error())
+}
