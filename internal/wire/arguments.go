@@ -5,11 +5,13 @@ import (
 
 	"github.com/mpreg/mpreg/codec"
 	"github.com/mpreg/mpreg/internal/jsontext"
+	"github.com/mpreg/mpreg/internal/wire/cborext"
 )
 
 // CBOR major types.
 const (
 	majorBytes = 2
+	majorText  = 3
 	majorArray = 4
 	majorMap   = 5
 	majorTag   = 6
@@ -21,6 +23,13 @@ const (
 func (c *Command) SetArguments(body codec.Value) error {
 	data := body.Bytes()
 	inCBOR := isCBOR(body)
+	if inCBOR {
+		var err error
+		if data, err = Definite(data); err != nil {
+			return err
+		}
+		body = codec.Raw(codec.CBOR{}, data)
+	}
 	length, container := cborLength(data)
 	if inCBOR && length > MaxEntries || !inCBOR && tooManyCommas(data, 1, MaxEntries-1) {
 		return entriesLimitError()
@@ -88,9 +97,5 @@ func ByteStringHead(size int) []byte { return cborHead(majorBytes, uint64(size))
 // ArrayHead returns the head of a CBOR array of n elements, in the shortest form.
 func ArrayHead(n uint64) []byte { return cborHead(majorArray, n) }
 
-// cborHead returns the head of an item. It differs from the unsigned integer n only in its major type.
-func cborHead(major byte, n uint64) []byte {
-	head, _ := codec.CBOR{}.Append(nil, n) // cannot fail
-	head[0] |= major << 5
-	return head
-}
+// cborHead returns the head of an item.
+func cborHead(major byte, n uint64) []byte { return cborext.AppendHead(nil, major<<5, n) }

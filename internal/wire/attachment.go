@@ -100,9 +100,15 @@ func (a *attacher) finish(dst []byte, start int, limit int64) (_ []byte, fits bo
 	return dst, true
 }
 
+// isValidCBOR is checkCBOR without the reason.
+func isValidCBOR(data []byte) bool {
+	_, _, ok := codec.CBOR{}.Find(data)
+	return ok
+}
+
 // checkCBOR returns an error unless data is one well-formed item within the limits of package codec.
 func checkCBOR(data []byte) error {
-	if _, _, ok := (codec.CBOR{}).Find(data); ok {
+	if isValidCBOR(data) {
 		return nil
 	}
 	return codec.CBOR{}.Decode(data, new(codec.Value)) // for the reason; on success it would copy data

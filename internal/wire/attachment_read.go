@@ -191,10 +191,9 @@ func (m *attachedMessage) attach(put func(pointer string, v codec.Value) bool) (
 			return end
 		case size > len(rest):
 			err = attachmentError("%q has %d bytes, but only %d are left in the message", truncate(pointer), size, len(rest))
-		case !put(pointer, codec.Raw(codec.CBOR{}, cborext.Mark(rest[:size:size]))):
-			err = attachmentError("%q does not point to the null of an argument, fallback, answer or item, or is listed twice", truncate(pointer))
 		default:
-			err, rest = checkAttachment(pointer, rest[:size]), rest[size:]
+			err = putAttachment(pointer, rest[:size:size], put)
+			rest = rest[size:]
 		}
 		if err != nil {
 			return -1
@@ -227,15 +226,31 @@ func (d *fastReader) attachmentEntry(i int) (pointer string, size, end int) {
 	return pointer, size, end
 }
 
-func checkAttachment(pointer string, data []byte) error {
-	switch err := checkCBOR(data); {
-	case err == nil:
-		return nil
+// putAttachment validates one attachment and passes it to put.
+func putAttachment(pointer string, data []byte, put func(pointer string, v codec.Value) bool) error {
+	data, err := validDefinite(data)
+	switch {
 	case errors.Is(err, codec.ErrDepth):
 		return malformed(err, "")
-	default:
+	case err != nil:
 		return attachmentError("%q is not one valid CBOR item: %v", truncate(pointer), cmp.Or(errors.Unwrap(err), err))
 	}
+	if !put(pointer, codec.Raw(codec.CBOR{}, cborext.Mark(data))) {
+		return attachmentError("%q does not point to the null of an argument, fallback, answer or item, or is listed twice", truncate(pointer))
+	}
+	return nil
+}
+
+// validDefinite is [Definite] followed by checkCBOR, with a single pass over data that has definite lengths.
+func validDefinite(data []byte) ([]byte, error) {
+	if isValidCBOR(data) {
+		return data, nil
+	}
+	data, err := Definite(data)
+	if err != nil {
+		return nil, err
+	}
+	return data, checkCBOR(data)
 }
 
 func attachmentError(format string, args ...any) *rpcerr.Error {

@@ -1,0 +1,174 @@
+package wire
+
+import (
+	"bytes"
+	"errors"
+	"math"
+	"unicode/utf8"
+
+	"github.com/mpreg/mpreg/codec"
+	"github.com/mpreg/mpreg/internal/bulk"
+	"github.com/mpreg/mpreg/internal/wire/cborext"
+)
+
+// Parts of the first byte of a CBOR item.
+const (
+	indefiniteLength = 31   // in the lower five bits
+	cborBreak        = 0xff // ends an item of indefinite length
+)
+
+var (
+	errIncompleteCBOR = errors.New("malformed or incomplete CBOR item")
+	errBadChunk       = errors.New("a CBOR string of indefinite length must consist of strings of its type with definite lengths")
+	errSplitCharacter = errors.New("a chunk of a CBOR text string begins within a UTF-8 character")
+	errKeyAlone       = errors.New("a CBOR map of indefinite length ends after a key")
+)
+
+// Definite returns the CBOR item at the start of data with definite lengths, followed by any remaining bytes.
+// Streaming encoders write indefinite ones, which package codec and released nodes do not read. Data without
+// them is returned as it is, even if it is malformed. The result still has to be validated.
+//
+// A head precedes the items that it counts, so one pass finds the lengths and a second one copies.
+func Definite(data []byte) ([]byte, error) {
+	if bytes.IndexByte(data, cborBreak) < 0 && (len(data) == 0 || !isIndefinite(data[0])) {
+		return data, nil
+	}
+	m := measurer{data: data}
+	end, err := m.item(0, codec.MaxDepth)
+	switch {
+	case len(m.lengths) == 0:
+		return data, nil
+	case err != nil:
+		return nil, err
+	}
+	// A head exceeds the two bytes that it replaces only for a length of 256 or more.
+	out := bulk.Grow(nil, len(data)+m.long*3)
+	out = appendDefinite(out, data[:end], m.lengths)
+	return append(out, data[end:]...), nil
+}
+
+// A measurer finds the lengths that the heads of a CBOR item leave out.
+type measurer struct {
+	data    []byte
+	lengths []uint32 // in the order of their heads
+	long    int      // how many need more than a byte
+}
+
+// item returns the index after the item at i, which may nest depth levels.
+func (m *measurer) item(i, depth int) (end int, err error) {
+	for i >= 0 && i < len(m.data) && m.data[i]>>5 == majorTag {
+		_, _, i = cborext.Head(m.data, i)
+	}
+	if i < 0 || i >= len(m.data) {
+		return 0, errIncompleteCBOR
+	}
+	major := m.data[i] >> 5
+	if depth == 0 && (major == majorArray || major == majorMap) {
+		return 0, codec.ErrDepth
+	}
+	if isIndefinite(m.data[i]) {
+		return m.indefinite(major, i+1, depth)
+	}
+	_, n, i := cborext.Head(m.data, i)
+	switch {
+	case i < 0:
+		return 0, errIncompleteCBOR
+	case major < majorBytes || major > majorMap:
+		return i, nil
+	case n > uint64(len(m.data)-i):
+		return 0, errIncompleteCBOR
+	case major == majorBytes || major == majorText:
+		return i + int(n), nil
+	case major == majorMap:
+		n *= 2
+	}
+	for ; n > 0 && err == nil; n-- {
+		i, err = m.item(i, depth-1)
+	}
+	return i, err
+}
+
+// indefinite records the length of the item whose content starts at i, and returns the index after its break.
+func (m *measurer) indefinite(major byte, i, depth int) (end int, err error) {
+	slot := len(m.lengths)
+	m.lengths = append(m.lengths, 0)
+	length := 0
+	for i >= len(m.data) || m.data[i] != cborBreak {
+		size := 1
+		if major == majorArray || major == majorMap {
+			i, err = m.item(i, depth-1)
+		} else {
+			size, i, err = m.chunk(major, i)
+		}
+		if err != nil {
+			return 0, err
+		}
+		length += size
+	}
+	if major == majorMap {
+		if length%2 != 0 {
+			return 0, errKeyAlone
+		}
+		length /= 2
+	}
+	if uint64(length) > math.MaxUint32 {
+		return 0, ErrTooLarge
+	}
+	if length > math.MaxUint8 {
+		m.long++
+	}
+	m.lengths[slot] = uint32(length)
+	return i + 1, nil
+}
+
+// chunk returns the size of the part of a string at i, and the index after it.
+func (m *measurer) chunk(major byte, i int) (size, end int, err error) {
+	if i < len(m.data) && (m.data[i]>>5 != major || isIndefinite(m.data[i])) {
+		return 0, 0, errBadChunk
+	}
+	_, n, start := cborext.Head(m.data, i)
+	switch {
+	case start < 0 || n > uint64(len(m.data)-start):
+		return 0, 0, errIncompleteCBOR
+	case major == majorText && n > 0 && !utf8.RuneStart(m.data[start]):
+		return 0, 0, errSplitCharacter
+	}
+	return int(n), start + int(n), nil
+}
+
+// isIndefinite reports whether first starts a string, array or map of indefinite length.
+func isIndefinite(first byte) bool {
+	return first&31 == indefiniteLength && majorBytes <= first>>5 && first>>5 <= majorMap
+}
+
+// appendDefinite appends the well-formed item in data with lengths in its heads, and without breaks and the heads
+// of chunks.
+func appendDefinite(dst, data []byte, lengths []uint32) []byte {
+	copied := 0
+	inString := false
+	for i := 0; i < len(data); {
+		first := data[i]
+		major := first >> 5
+		if first != cborBreak && !isIndefinite(first) {
+			_, n, next := cborext.Head(data, i)
+			if inString {
+				dst = bulk.Append(dst, data[copied:i])
+				copied = next
+			}
+			i = next
+			if major == majorBytes || major == majorText {
+				i += int(n)
+			}
+			continue
+		}
+		dst = bulk.Append(dst, data[copied:i])
+		if first != cborBreak {
+			dst = cborext.AppendHead(dst, major<<5, uint64(lengths[0]))
+			lengths = lengths[1:]
+		}
+		inString = major == majorBytes || major == majorText
+		i++
+		copied = i
+	}
+	return bulk.Append(dst, data[copied:])
+}
