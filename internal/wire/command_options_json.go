@@ -61,6 +61,35 @@ type jsonOptions struct {
 	Shards   *int            `json:"require_shards"`
 }
 
+// apply sets the options of c, which is command i of its request. It reports whether any is present.
+func (in *jsonOptions) apply(c *Command, i int) (present bool, err *rpcerr.Error) {
+	opts := CommandOptions{Prefer: in.Prefer, FanOut: in.Each, Optional: in.Optional, ForEach: in.ForEach}
+	if in.Shards != nil {
+		opts.RequireShards = *in.Shards
+		if opts.RequireShards < 1 {
+			return true, errorf(rpcerr.InvalidRequest, `field "cmds[%d].require_shards" is %d; it must be at least 1`, i, *in.Shards)
+		}
+	}
+	if in.ForEach != nil && len(in.ForEach) == 0 {
+		return true, errorf(rpcerr.InvalidRequest, `field "cmds[%d].for_each" is empty; list a key of the command's "refs"`, i)
+	}
+	if len(in.Key) > 0 && string(in.Key) != "null" {
+		key, ok := KeyOf(codec.Raw(codec.JSON{}, in.Key))
+		if !ok {
+			return true, errorf(rpcerr.InvalidRequest, `field "cmds[%d].key" must be a non-empty string or a number`, i)
+		}
+		opts.Key = key
+	}
+	if in.Each != nil && len(in.Each) == 0 {
+		return true, errorf(rpcerr.InvalidRequest, `field "cmds[%d].at_each" is empty: list at least one loc or omit the command`, i)
+	}
+	if opts.isZero() {
+		return opts.Prefer != nil, nil // "prefer" may be empty
+	}
+	c.Options = &opts
+	return true, nil
+}
+
 // wellTypedOptions returns the options of each command in data, without the fields that have the wrong type. A
 // client that predates the options may use their names for something else.
 func wellTypedOptions(data []byte) ([]jsonOptions, error) {
@@ -100,36 +129,16 @@ func (r *Request) readCommandOptions(data []byte) error {
 		return err
 	}
 	for i := range m.Commands {
-		in, c := &m.Commands[i], &r.Commands[i]
-		opts := CommandOptions{Prefer: in.Prefer, FanOut: in.Each, Optional: in.Optional, ForEach: in.ForEach}
-		if in.Shards != nil {
-			if opts.RequireShards = *in.Shards; *in.Shards < 1 {
-				return c.notExecuted(errorf(rpcerr.InvalidRequest, `field "cmds[%d].require_shards" is %d; it must be at least 1`, i, *in.Shards))
-			}
+		c := &r.Commands[i]
+		present, err := m.Commands[i].apply(c, i)
+		if err != nil {
+			return c.notExecuted(err)
 		}
-		if in.ForEach != nil && len(in.ForEach) == 0 {
-			return c.notExecuted(errorf(rpcerr.InvalidRequest, `field "cmds[%d].for_each" is empty; list a key of the command's "refs"`, i))
-		}
-		if len(in.Key) > 0 && string(in.Key) != "null" {
-			var ok bool
-			if opts.Key, ok = KeyOf(codec.Raw(codec.JSON{}, in.Key)); !ok {
-				return c.notExecuted(errorf(rpcerr.InvalidRequest, `field "cmds[%d].key" must be a non-empty string or a number`, i))
-			}
-		}
-		if in.Each != nil && len(in.Each) == 0 {
-			return c.notExecuted(errorf(rpcerr.InvalidRequest, `field "cmds[%d].at_each" is empty: list at least one loc or omit the command`, i))
-		}
-		if opts.Prefer == nil && opts.Key == "" && !opts.HasFanOutOptions() && opts.Optional == nil {
-			continue
-		}
-		if !strict {
+		if present && !strict {
 			return c.notExecuted(errorf(rpcerr.InvalidRequest,
 				`"prefer", "key", "at_each", "for_each", "require_shards" and "optional" need "refs":"strict" in the request; `+
 					`strict mode passes command names as literal strings, so also replace each reference by name `+
 					`with null and list it in its command, as in "args":[null],"refs":{"/args/0":["NAME"]}`))
-		}
-		if !opts.isZero() { // "prefer" may be empty
-			c.Options = &opts
 		}
 	}
 	if !strict {

@@ -1,6 +1,7 @@
 package wire
 
 import (
+	"bytes"
 	"strings"
 	"unicode/utf8"
 
@@ -66,11 +67,26 @@ func readRequestFast(data []byte, u string, buf *RequestBuffer, cache *DecodeCac
 			return seen.once(13, d.decode(i, &r.Events))
 		case `"window_bytes"`:
 			return seen.once(14, d.decode(i, &r.WindowBytes))
+		case `"hedge"`:
+			return seen.once(15, d.decode(i, &r.Hedge))
+		case `"hedge_ms"`:
+			return seen.once(16, d.decode(i, &r.HedgeMS))
+		case `"cluster_id"`:
+			return seen.once(17, d.str(i, &r.ClusterID))
+		case `"return_intermediate_results"`:
+			return seen.once(18, d.decode(i, &r.ReturnIntermediate))
+		case `"include_execution_summary"`:
+			return seen.once(19, d.decode(i, &r.IncludeSummary))
 		}
 		return -1
 	})
 	r.dropUnusedWindowBytes()
-	return r, ok && len(r.Commands) > 0 && r.Refs != refsStrict && utf8.Valid(data)
+	if r.Refs == refsStrict { // the fast path knows every field that it has read
+		r.Refs = RefsExplicit
+	} else if d.sawOption {
+		return r, false
+	}
+	return r, ok && len(r.Commands) > 0 && utf8.Valid(data)
 }
 
 // commands reads the commands of r, using buf for the arguments of the first.
@@ -88,7 +104,8 @@ func (d *fastReader) commands(i int, r *Request, buf []codec.Value) int {
 
 func (d *fastReader) command(i int, c *Command, buf []codec.Value) int {
 	var seen fieldSet
-	return d.object(i, func(key []byte, i int) int {
+	var options *jsonOptions
+	end := d.object(i, func(key []byte, i int) int {
 		switch string(key) {
 		case `"name"`:
 			return seen.once(0, d.cachedString(i, &d.cache.name, &c.Name))
@@ -109,6 +126,54 @@ func (d *fastReader) command(i int, c *Command, buf []codec.Value) int {
 			return seen.once(4, d.strs(i, &c.Locs))
 		case `"refs"`:
 			return seen.once(5, d.refs(i, &c.Refs))
+		}
+		if options == nil {
+			options = new(jsonOptions)
+		}
+		return d.option(key, i, options, &seen)
+	})
+	if end < 0 || options == nil {
+		return end
+	}
+	d.sawOption = true
+	if _, err := options.apply(c, 0); err != nil {
+		return -1
+	}
+	return end
+}
+
+// option reads a field of a command that is one of its options.
+func (d *fastReader) option(key []byte, i int, o *jsonOptions, seen *fieldSet) int {
+	switch string(key) {
+	case `"prefer"`:
+		return seen.once(6, d.strs(i, &o.Prefer))
+	case `"key"`:
+		v, end := d.value(i, commandFieldDepth)
+		o.Key = v.Bytes()
+		return seen.once(7, end)
+	case `"at_each"`:
+		return seen.once(8, d.strs(i, &o.Each))
+	case `"for_each"`:
+		return seen.once(9, d.strs(i, &o.ForEach))
+	case `"require_shards"`:
+		return seen.once(10, d.decode(i, &o.Shards))
+	case `"optional"`:
+		o.Optional = new(Optional)
+		return seen.once(11, d.optional(i, o.Optional))
+	}
+	return -1
+}
+
+func (d *fastReader) optional(i int, o *Optional) int {
+	var seen fieldSet
+	return d.object(i, func(key []byte, i int) int {
+		switch string(key) {
+		case `"after_ms"`:
+			return seen.once(0, d.decode(i, &o.AfterMS))
+		case `"fallback"`:
+			v, end := d.value(i, argumentDepth)
+			o.Fallback = codec.Raw(codec.JSON{}, bytes.Clone(v.Bytes())) // as a result, it may outlive a pooled message
+			return seen.once(1, end)
 		}
 		return -1
 	})
@@ -156,6 +221,8 @@ func (d *fastReader) step(i int) (step string, end int) {
 type fastReader struct {
 	data  []byte
 	cache *DecodeCache // set when decoding a request
+
+	sawOption bool // a command has an option, which needs strict mode
 }
 
 // fieldSet is a bitmask of the object fields seen so far.
@@ -250,7 +317,7 @@ func (d *fastReader) values(i int, dst *map[string]codec.Value) int {
 	})
 }
 
-// decode decodes the top-level field value at i into dst.
+// decode decodes the scalar at i into dst.
 func (d *fastReader) decode(i int, dst any) int {
 	v, end := d.value(i, 1)
 	if end < 0 || v.Decode(dst) != nil {

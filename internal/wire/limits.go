@@ -56,6 +56,9 @@ const (
 // argument list.
 const argumentDepth = 4
 
+// commandFieldDepth is the nesting depth of the value of a command's field.
+const commandFieldDepth = argumentDepth - 1
+
 var comma = []byte{','}
 
 // tooManyEntries reports whether a JSON request exceeds MaxEntries. It counts commas, so

@@ -264,11 +264,7 @@ func readRequestSlow(data []byte) (*Request, error) {
 		return nil, err
 	}
 	if m.Commands != nil || m.Legacy == nil || string(m.Legacy) == "null" {
-		m.dropUnusedWindowBytes()
-		if err := m.readCommandOptions(data); err != nil {
-			return nil, err
-		}
-		return &m.Request, m.applyConstraints(data)
+		return &m.Request, m.complete(data)
 	}
 	legacy := new(Request)
 	if tooManyEntries(m.Legacy) {
@@ -277,15 +273,48 @@ func readRequestSlow(data []byte) (*Request, error) {
 	if err := decode(m.Legacy, legacy); err != nil {
 		return nil, err
 	}
-	if err := legacy.readCommandOptions(m.Legacy); err != nil {
-		return nil, err
-	}
-	if err := legacy.applyConstraints(m.Legacy); err != nil {
-		return nil, err
-	}
 	legacy.U = cmp.Or(m.U, legacy.U)
-	legacy.dropUnusedWindowBytes()
-	return legacy, nil
+	return legacy, legacy.complete(m.Legacy)
+}
+
+// complete applies the fields of data, from which r was decoded, that Request does not declare.
+func (r *Request) complete(data []byte) error {
+	r.dropUnusedWindowBytes()
+	if r.Refs != refsStrict && !mayHaveKey(data, commandOptionKeys) && !mayHaveKey(data, constraintKeys) {
+		return nil
+	}
+	outline := withoutArguments(data)
+	if err := r.readCommandOptions(outline); err != nil {
+		return err
+	}
+	return r.applyConstraints(outline)
+}
+
+// withoutArguments returns a copy of a valid request with null for the arguments of each command, so that its
+// other fields are cheap to decode again.
+func withoutArguments(data []byte) []byte {
+	d := fastReader{data: data}
+	var outline []byte
+	copied := 0
+	commandField := func(key []byte, i int) int {
+		_, end := d.value(i, commandFieldDepth)
+		if name := string(key); name == `"args"` || name == `"kwargs"` {
+			outline = append(append(outline, data[copied:i]...), "null"...)
+			copied = max(end, i)
+		}
+		return end
+	}
+	ok := d.message(func(key []byte, i int) int {
+		if string(key) == `"cmds"` {
+			return d.list(i, func(_, i int) int { return d.object(i, commandField) })
+		}
+		_, end := d.value(i, 1)
+		return end
+	})
+	if !ok { // such as null for a command
+		return data
+	}
+	return append(outline, data[copied:]...)
 }
 
 // dropUnusedWindowBytes ignores "window_bytes" in a request without a stream, as released nodes do.

@@ -1,0 +1,48 @@
+package wire
+
+import (
+	"runtime"
+	"strings"
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+)
+
+func TestOptionsTakeTheFastPath(t *testing.T) {
+	for _, option := range []string{
+		`"key":"k"`, `"key":1.0`, `"key":null`, `"prefer":["a"]`, `"prefer":[]`, `"at_each":["s=*"],"require_shards":2`,
+		`"refs":{"/args/0":["b"]},"for_each":["/args/0"]`, `"optional":{}`, `"optional":{"fallback":null}`,
+		`"optional":{"after_ms":2.5,"fallback":[1, {"a":2}]}`,
+	} {
+		data := []byte(`{"cmds":[{"name":"a","fun":"f","args":[null],` + option + `}],"refs":"strict","hedge":true,"hedge_ms":3,` +
+			`"cluster_id":"c","return_intermediate_results":true,"include_execution_summary":true}`)
+		fast, ok := readRequestFast(data, "", new(RequestBuffer), new(DecodeCache))
+		slow, err := readRequestSlow(data)
+		if !ok || err != nil {
+			t.Errorf("%s: fast path %v, slow path %v", option, ok, err)
+		} else if diff := cmp.Diff(slow, fast, sameBytes); diff != "" {
+			t.Errorf("%s (-slow +fast):\n%s", option, diff)
+		}
+	}
+}
+
+// Unusual requests take the slow path, where options must not make the arguments be copied again.
+func TestSlowPathDecodesArgumentsOnce(t *testing.T) {
+	large := `"` + strings.Repeat("x", 1<<20) + `"`
+	command := `{"name":"a","fun":"f","locs":null,"args":[` + large + `],"kwargs":{"k":` + large + `}`
+	allocated := func(message string) uint64 {
+		data := []byte(message)
+		var before, after runtime.MemStats
+		runtime.ReadMemStats(&before)
+		if _, err := ParseRequest(data); err != nil {
+			t.Fatal(err)
+		}
+		runtime.ReadMemStats(&after)
+		return after.TotalAlloc - before.TotalAlloc
+	}
+	plain := allocated(`{"cmds":[` + command + `}]}`)
+	keyed := allocated(`{"refs":"strict","cmds":[` + command + `,"key":"k","target_cluster":"c"}]}`)
+	if keyed > plain+uint64(len(large)) {
+		t.Errorf("allocated %d bytes with options, and %d without", keyed, plain)
+	}
+}
