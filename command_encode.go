@@ -106,6 +106,9 @@ func newArgumentEncoder(r *Request, c codec.Codec) argumentEncoder {
 // encode encodes the argument at the JSON pointer place. With a custom codec, an argument
 // that contains references is encoded as CBOR so that they can be located.
 func (e *argumentEncoder) encode(place string, arg any) (Value, error) {
+	if err := rejectOption(arg); err != nil {
+		return Value{}, err
+	}
 	switch arg := arg.(type) { // most references need no search
 	case *Command:
 		if e.owns(arg) {
@@ -218,12 +221,15 @@ func (e *argumentEncoder) encodeFallback(out *wire.Command) error {
 	if f == nil {
 		return nil
 	}
+	if err := rejectOption(f.value); err != nil {
+		return unencodable("the fallback", err)
+	}
 	v, err := gofunc.EncodePart(e.codec, f.value)
 	if err == nil && hasPlaceholder(v) {
 		err = errors.New("a fallback cannot refer to a command's result")
 	}
 	if err != nil {
-		return unencodable("the fallback", err)
+		return unencodable("the fallback", explainArgument(f.value, err))
 	}
 	ownOptions(out).Optional = &wire.Optional{AfterMS: float64(f.after) / float64(time.Millisecond), Fallback: v}
 	return nil

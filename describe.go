@@ -55,7 +55,7 @@ func (s *Server) describeCluster(ctx context.Context, name string) ([]Descriptio
 	if asksOthers {
 		var remote []Description
 		remote, failure = s.describeRemote(ctx, name)
-		list = append(list, remote...)
+		list = append(list, namedFirst(remote)...)
 	}
 	if len(list) == 0 {
 		if failure == nil {
@@ -69,6 +69,20 @@ func (s *Server) describeCluster(ctx context.Context, name string) ([]Descriptio
 	return slices.CompactFunc(list, func(a, b Description) bool {
 		return slices.Equal(a.Locs, b.Locs) && a.Signature == b.Signature
 	}), nil
+}
+
+// namedFirst moves descriptions with parameter names to the front. Calls with those keywords reach the providers that
+// have them, so theirs is the description to keep of a function that only some providers name.
+func namedFirst(list []Description) []Description {
+	var named, others []Description
+	for _, d := range list {
+		if slices.ContainsFunc(d.Params, contract.MayHaveKeyword) {
+			named = append(named, d)
+		} else {
+			others = append(others, d)
+		}
+	}
+	return append(named, others...)
 }
 
 // describeLocal describes this node's registrations. Only this step counts as a listing, because the other

@@ -37,6 +37,24 @@ func ExampleInfoFromContext() {
 	// Output: "whoami on node-1, for acme" <nil>
 }
 
+func ExampleParams() {
+	server, stop := startNode(nil)
+	defer stop()
+	transfer := func(from, to string, cents int) string {
+		return fmt.Sprintf("%d cents from %s to %s", cents, from, to)
+	}
+	err := server.Register("transfer", mpreg.Func(transfer, mpreg.Params("from", "to", "cents")))
+	if err != nil {
+		fmt.Println(err)
+		return
+	}
+
+	ctx, client := context.Background(), server.Client()
+	v, err := client.Call(ctx, "transfer", "alice", mpreg.Kwargs{"to": "bob", "cents": 500})
+	fmt.Println(v, err)
+	// Output: "500 cents from alice to bob" <nil>
+}
+
 // A function can call other functions on behalf of its own caller: headers, identity, trace and
 // deadline propagate.
 func ExampleFromContext() {

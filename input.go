@@ -89,10 +89,10 @@ var (
 
 // explainArgument replaces the encoding error of an argument that is a common mistake.
 func explainArgument(arg any, err error) error {
-	switch arg.(type) {
-	case CallOption:
-		return errors.New("it is a call option, not an argument; pass it to Client.With")
-	case io.Reader:
+	if misplaced := findOption(arg); misplaced != nil {
+		return misplaced
+	}
+	if _, ok := arg.(io.Reader); ok {
 		return errors.New("it is an io.Reader; to stream its contents, wrap it in mpreg.Input")
 	}
 	if gofunc.IsIterator(arg) {

@@ -395,6 +395,9 @@ function busyTime() {
 
 const maxDepth = 1000; // the node's limit, which also stops at a cycle
 
+/** @internal Identifies a Cluster, whose toJSON is meant for logs. */
+const clientMark = Symbol("mpreg client");
+
 /** Returns the name of a built-in type such as "Map". Unlike instanceof, it works across realms. */
 function typeName(value) {
   return Object.prototype.toString.call(value).slice(8, -1);
@@ -495,6 +498,9 @@ function applyToJSON(value, path) {
   const toJSON = value?.toJSON;
   if (typeof toJSON !== "function" || isBuffer(value))
     return value;
+  if (value[clientMark]) {
+    throw unsendable("a client", path, "; to apply its options, make the call on the result of with()");
+  }
   const converted = toJSON.call(value, String(path.at(-1) ?? ""));
   if (typeName(value) !== "Date")
     return converted;
@@ -2257,7 +2263,13 @@ class Command {
 
 /** Copies an argument, so that the program can change it while the request waits for a link or is retried. */
 function snapshot(value, field, onReference) {
-  const isReference = (part, path) => part instanceof Command && (onReference(part, path), true);
+  const isReference = (part, path) => {
+    if (part instanceof Request)
+      throw unsendable("a request", path, "; pass one of its commands");
+    if (part instanceof Command)
+      onReference(part, path);
+    return part instanceof Command;
+  };
   try {
     return normalize(value, [field], { copyBuffers: true, isReference });
   }
@@ -3479,6 +3491,7 @@ function bestMatch(candidates, { offer_locs, locs }) {
 // The build puts the code of that file and of printing.ts here. Without it, postMessage would ignore toJSON and reject methods.
 const valuesProgram = `
 const maxDepth = 1000;
+const clientMark = Symbol("mpreg client");
 function typeName(value) {
   return Object.prototype.toString.call(value).slice(8, -1);
 }
@@ -3563,6 +3576,9 @@ function applyToJSON(value, path) {
   const toJSON = value?.toJSON;
   if (typeof toJSON !== "function" || isBuffer(value))
     return value;
+  if (value[clientMark]) {
+    throw unsendable("a client", path, "; to apply its options, make the call on the result of with()");
+  }
   const converted = toJSON.call(value, String(path.at(-1) ?? ""));
   if (typeName(value) !== "Date")
     return converted;
@@ -3953,6 +3969,11 @@ class Cluster {
   connection;
   /** The options of this view's calls. */
   settings = {};
+
+  /** @internal */
+  get [clientMark]() {
+    return true;
+  }
 
   /**
    * Takes the URLs of one or more nodes, as a list or separated by commas. Without URLs, it reads MPREG_URL and the

@@ -138,7 +138,7 @@ func (d *description) values() []field {
 		if d.Worker && s.Default != nil {
 			note += ", default " + string(s.Default)
 		}
-		list = append(list, field{0, name, of + s.String() + note, s.Description})
+		list = append(list, field{0, name, of + s.String() + s.rules() + note, s.Description})
 		list = append(list, s.fields(1)...)
 	}
 	keywords := new(schema)
@@ -146,17 +146,18 @@ func (d *description) values() []field {
 		keywords = parseSchema(d.Keywords)
 	}
 	for i, p := range d.Params {
+		s := parseSchema(p)
+		name := "args[" + strconv.Itoa(i) + "]"
+		if s.Title != "" && (d.Worker || s.Keyword != nil) {
+			name = s.Title
+			delete(keywords.Properties, name)
+		}
 		last, note := i == len(d.Params)-1, ""
 		switch {
 		case last && d.Variadic:
 			note = ", variadic"
 		case last && given(d.Keywords) && !d.Worker:
-			p, note = d.Keywords, ", or keyword arguments" // no keyword argument is required
-		}
-		s, name := parseSchema(p), "args["+strconv.Itoa(i)+"]"
-		if d.Worker && s.Title != "" {
-			name = s.Title
-			delete(keywords.Properties, name)
+			s, note = parseSchema(d.Keywords), ", or keyword arguments" // no keyword argument is required
 		}
 		add(name, "", s, note)
 	}
@@ -186,6 +187,9 @@ type schema struct {
 	Items       *schema            `json:"items"`
 	Properties  map[string]*schema `json:"properties"`
 	Additional  *schema            `json:"additionalProperties"`
+	AllOf       []*schema          `json:"allOf"`
+	Keyword     *bool              `json:"x-keyword"` // not nil if Title is the name of a Go parameter
+	limits
 }
 
 // UnmarshalJSON also takes true and false, which are schemas too.
@@ -259,7 +263,7 @@ func (s *schema) fields(depth int) []field {
 		if p == nil {
 			p = new(schema)
 		}
-		list = append(list, field{depth, name, p.String(), p.Description})
+		list = append(list, field{depth, name, p.String() + p.rules(), p.Description})
 		list = append(list, p.fields(depth+1)...)
 	}
 	for _, element := range append([]*schema{s.Items, s.Additional}, s.AnyOf...) {

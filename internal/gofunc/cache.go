@@ -3,6 +3,7 @@ package gofunc
 import (
 	"reflect"
 	"runtime"
+	"strings"
 	"sync"
 	"weak"
 )
@@ -12,6 +13,8 @@ type typeKey struct {
 	fn, kwargs   reflect.Type
 	ignoresTags  bool
 	hasValidator bool
+	hasNames     bool
+	names        string // joined by nameSeparator
 }
 
 // A typeInfo is what the functions with one typeKey share. For types that link many structs, it takes
@@ -69,6 +72,9 @@ func newModel(key typeKey, typeErr error) (*Func, error) {
 	f := &Func{fn: reflect.Zero(key.fn), ignoresTags: key.ignoresTags}
 	f.kwargs = key.kwargs
 	f.typeErr = typeErr
+	if key.hasNames {
+		f.names = strings.FieldsFunc(key.names, func(r rune) bool { return string(r) == nameSeparator })
+	}
 	if key.hasValidator {
 		f.validator = func(any) error { return nil }
 	}

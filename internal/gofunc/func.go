@@ -29,7 +29,7 @@ type Func struct {
 	direct func(argument any) reflect.Value // optional fast path; takes a pointer to the argument
 }
 
-// A signature is what follows from the type of a function. It is read-only once compiled.
+// A signature is what follows from the type of a function and the names of its parameters. It is read-only once compiled.
 type signature struct {
 	params       []reflect.Type // excluding the context; []T for a variadic T
 	result       reflect.Type   // the item type for a stream; nil if there is no result
@@ -43,7 +43,9 @@ type signature struct {
 	variadic     bool
 	exposed      []int         // indexes of the parameters whose address application code may see
 	input        *inputParam   // nil if it takes no input stream
-	keywords     *keywordParam // nil if it takes no keywords
+	keywords     *keywordParam // nil if the last parameter takes no keywords
+	names        []string      // of the parameters, except perhaps the last; nil if they have none
+	byKeyword    []string      // the first names, which are also keywords
 
 	expandsArrays bool  // see expandsArrays
 	typeErr       error // why JSON and CBOR cannot carry its types; see checkType
@@ -62,7 +64,13 @@ func New(fn any, kwargs reflect.Type, opts ...Option) (*Func, error) {
 	for _, opt := range opts {
 		opt(f)
 	}
-	shared, err := typeInfoOf(typeKey{f.fn.Type(), kwargs, f.ignoresTags, f.validator != nil})
+	if err := checkNames(f.names); err != nil {
+		return nil, err
+	}
+	shared, err := typeInfoOf(typeKey{
+		fn: f.fn.Type(), kwargs: kwargs, ignoresTags: f.ignoresTags, hasValidator: f.validator != nil,
+		hasNames: f.names != nil, names: strings.Join(f.names, nameSeparator),
+	})
 	if err != nil {
 		return nil, err
 	}
@@ -170,6 +178,9 @@ func (f *Func) compile() error {
 	}
 	if n := len(f.params); n > 0 && !f.variadic {
 		f.keywords = newKeywordParam(f.params[n-1], f.kwargs)
+	}
+	if err := f.compileNames(); err != nil {
+		return err
 	}
 	f.lossless = f.result != nil && lossless(f.result)
 	if f.result != nil && !f.stream {

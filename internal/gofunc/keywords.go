@@ -13,6 +13,7 @@ import (
 
 	"github.com/mpreg/mpreg/codec"
 	"github.com/mpreg/mpreg/internal/nearest"
+	"github.com/mpreg/mpreg/internal/rpcerr"
 )
 
 // keywordParam is a final parameter that receives keyword arguments: a struct, a pointer to a
@@ -89,7 +90,7 @@ func (k *keywordParam) fill(param reflect.Value, kwargs map[string]codec.Value, 
 	for name, v := range kwargs {
 		f, ok := k.fields[name]
 		if !ok {
-			return k.unknownError(name)
+			return unknownKeyword(name, k.keys())
 		}
 		if err := decodeField(&f, param, v, arrays); err != nil {
 			return keywordError(name, f.Type, err)
@@ -117,8 +118,27 @@ func (k *keywordParam) setNull(param reflect.Value) {
 	}
 }
 
-func (k *keywordParam) unknownError(name string) error {
-	keys := slices.Sorted(maps.Keys(k.fields))
+// hasField reports whether name is the keyword of a field.
+func (k *keywordParam) hasField(name string) bool {
+	_, ok := k.fields[name]
+	return ok || k.message && messageSchema(k.typ, toDecode).Properties[name] != nil
+}
+
+// mayTake reports whether name is not known to be invalid. k may be nil.
+func (k *keywordParam) mayTake(name string) bool {
+	return k != nil && (k.typ == nil || k.message || k.hasField(name))
+}
+
+// keys returns the sorted keywords of the fields. k may be nil.
+func (k *keywordParam) keys() []string {
+	if k == nil {
+		return nil
+	}
+	return slices.Sorted(maps.Keys(k.fields))
+}
+
+// unknownKeyword reports that name is not one of keys.
+func unknownKeyword(name string, keys []string) error {
 	msg := fmt.Sprintf("unknown keyword %q: ", name)
 	if near := nearest.Name(name, keys); near != "" {
 		msg += fmt.Sprintf("did you mean %q? ", near)
@@ -128,7 +148,12 @@ func (k *keywordParam) unknownError(name string) error {
 	} else {
 		msg += "valid keywords are " + strings.Join(keys, ", ")
 	}
-	e := invalidArgument("%s", msg)
+	return keywordMisuse(name, "%s", msg)
+}
+
+// keywordMisuse reports that the function was not called because of the keyword name.
+func keywordMisuse(name, format string, args ...any) *rpcerr.Error {
+	e := invalidArgument(format, args...)
 	e.Details["keyword"] = name
 	return e
 }
@@ -163,9 +188,7 @@ func fillKwargs(param reflect.Value, kwargs map[string]codec.Value, arrays *arra
 }
 
 func keywordError(name string, want reflect.Type, err error) error {
-	e := invalidArgument("cannot decode keyword %q as %s: %w", name, typeName(want), describeMismatch(err))
-	e.Details["keyword"] = name
-	return e
+	return keywordMisuse(name, "cannot decode keyword %q as %s: %w", name, typeName(want), describeMismatch(err))
 }
 
 // fieldByIndex is like reflect.Value.FieldByIndex, but allocates nil embedded pointers.

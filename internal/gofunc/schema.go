@@ -3,6 +3,7 @@ package gofunc
 import (
 	"encoding"
 	"encoding/json"
+	"maps"
 	"math"
 	"math/big"
 	"reflect"
@@ -42,6 +43,7 @@ func (f *Func) buildSchemas() Schemas {
 			schema.Default = empty
 			schema.Description = strings.TrimPrefix(schema.Description+"; optional", "; ")
 		}
+		f.nameSchema(schema, i)
 		s.Params[i] = encodeSchema(schema)
 	}
 	if f.keywords != nil {
@@ -51,6 +53,21 @@ func (f *Func) buildSchemas() Schemas {
 		s.Result = f.schemaOf(f.result, toEncode)
 	}
 	return s
+}
+
+// KeywordMark is in the schema of a parameter whose title is its name, and says whether that is a keyword too.
+// Within the schema, a name passes through released nodes, which drop the unknown fields of a description.
+const KeywordMark = "x-keyword"
+
+// nameSchema adds the name of parameter i, if it has one, to its schema.
+func (f *Func) nameSchema(schema *jsonschema.Schema, i int) {
+	if i >= len(f.names) {
+		return
+	}
+	extra := map[string]any{KeywordMark: i < len(f.byKeyword)}
+	maps.Copy(extra, schema.Extra) // which repeats of a struct share
+	schema.Extra = extra
+	schema.Title = f.names[i]
 }
 
 // lastIsOptional reports whether the last parameter takes keywords and is valid without any.
@@ -111,6 +128,7 @@ type schemaBuilder struct {
 	kwargs    reflect.Type
 	stack     []reflect.Type // enclosing types, to detect recursion
 	validates bool           // the rule "required" has an effect
+	checked   bool           // the node's validator applies the tags of the current struct
 
 	fields int            // listed so far
 	shared *sharedStructs // nil if a struct is described wherever it occurs
@@ -133,9 +151,13 @@ var oversized sync.Map
 // buildSchema returns the schema of root. If that would have too many fields, it describes each struct only once.
 func (f *Func) buildSchema(root schemaRoot) *jsonschema.Schema {
 	s := &schemaBuilder{direction: root.direction, kwargs: f.kwargs, validates: !f.ignoresTags || f.validator != nil}
-	build := s.of
-	if root.keywords {
-		build = s.object
+	build := func(t reflect.Type) *jsonschema.Schema {
+		_, levels := structOf(t)
+		s.checked = root.direction == toDecode && !f.ignoresTags
+		if root.keywords {
+			return s.object(t)
+		}
+		return s.withRules(t, slices.Repeat([]string{"omitempty", "dive"}, levels)) // as in tagCheck
 	}
 	if _, known := oversized.Load(root); !known {
 		if schema := build(root.typ); !s.exhausted() {
@@ -145,6 +167,7 @@ func (f *Func) buildSchema(root schemaRoot) *jsonschema.Schema {
 	}
 	s.shared = &sharedStructs{first: make(map[reflect.Type]*occurrence)}
 	schema := build(root.typ)
+	s.checked = false // the one description of a struct also stands for places that are not validated
 	s.shared.describeAll(s.object)
 	return schema
 }
@@ -152,7 +175,56 @@ func (f *Func) buildSchema(root schemaRoot) *jsonschema.Schema {
 // exhausted reports whether the schema is going to be discarded for its size.
 func (s *schemaBuilder) exhausted() bool { return s.shared == nil && s.fields > maxSchemaFields }
 
-func (s *schemaBuilder) of(t reflect.Type) *jsonschema.Schema {
+// withRules returns the schema of a value of type t that the parts of a validate tag apply to.
+func (s *schemaBuilder) withRules(t reflect.Type, tag []string) *jsonschema.Schema {
+	if !s.checked {
+		return s.of(t, ruleSet{})
+	}
+	rules := parseRules(tag)
+	value := t
+	for value.Kind() == reflect.Pointer && !isPointerCycle(value) {
+		value = value.Elem()
+	}
+	if isValuer(value) || value != durationType && s.custom(value) != nil { // the rules are not about its encoded form
+		return s.unchecked(t)
+	}
+	isComposite := value.Kind() == reflect.Struct || value.Kind() == reflect.Array
+	if isComposite && (rules.stops || rules.maySkipZero(t)) {
+		return s.unchecked(t)
+	}
+	schema := s.of(t, rules)
+	if !isComposite && (schema.Type != "" || schema.Types != nil) {
+		rules.apply(schema, t)
+	}
+	return schema
+}
+
+// unchecked returns the schema of t without any rules.
+func (s *schemaBuilder) unchecked(t reflect.Type) *jsonschema.Schema {
+	before := s.checked
+	s.checked = false
+	defer func() { s.checked = before }()
+	return s.of(t, ruleSet{})
+}
+
+// element returns the schema of the elements of t, a list or map with the given rules.
+func (s *schemaBuilder) element(t reflect.Type, rules ruleSet) *jsonschema.Schema {
+	if !rules.dives {
+		return s.unchecked(t.Elem())
+	}
+	return s.withRules(t.Elem(), rules.elements)
+}
+
+// key returns the schema of the keys of t, a map with the given rules, or nil if any string is allowed.
+func (s *schemaBuilder) key(t reflect.Type, rules ruleSet) *jsonschema.Schema {
+	if rules.keys != nil && t.Key().Kind() == reflect.String {
+		return s.withRules(t.Key(), rules.keys)
+	}
+	return keySchema(t.Key())
+}
+
+// of returns the schema of t, with those of its rules that concern its elements and keys.
+func (s *schemaBuilder) of(t reflect.Type, rules ruleSet) *jsonschema.Schema {
 	if s.exhausted() {
 		return &jsonschema.Schema{}
 	}
@@ -173,7 +245,7 @@ func (s *schemaBuilder) of(t reflect.Type) *jsonschema.Schema {
 	defer func() { s.stack = s.stack[:len(s.stack)-1] }()
 	switch t.Kind() {
 	case reflect.Pointer:
-		return nullable(s.of(t.Elem()))
+		return nullable(s.of(t.Elem(), rules))
 	case reflect.Bool:
 		return &jsonschema.Schema{Type: "boolean"}
 	case reflect.String:
@@ -186,13 +258,13 @@ func (s *schemaBuilder) of(t reflect.Type) *jsonschema.Schema {
 		if s.isBytes(t) {
 			return nullable(&jsonschema.Schema{Type: "string", ContentEncoding: "base64"})
 		}
-		return nullable(&jsonschema.Schema{Type: "array", Items: s.of(t.Elem())})
+		return nullable(&jsonschema.Schema{Type: "array", Items: s.element(t, rules)})
 	case reflect.Array:
 		n := t.Len()
-		return &jsonschema.Schema{Type: "array", Items: s.of(t.Elem()), MinItems: &n, MaxItems: &n}
+		return &jsonschema.Schema{Type: "array", Items: s.element(t, rules), MinItems: &n, MaxItems: &n}
 	case reflect.Map:
 		return nullable(&jsonschema.Schema{
-			Type: "object", AdditionalProperties: s.of(t.Elem()), PropertyNames: keySchema(t.Key()),
+			Type: "object", AdditionalProperties: s.element(t, rules), PropertyNames: s.key(t, rules),
 		})
 	case reflect.Struct:
 		if s.shared != nil {
@@ -217,7 +289,7 @@ func (s *schemaBuilder) custom(t reflect.Type) *jsonschema.Schema {
 		return &jsonschema.Schema{Type: "integer"}
 	case reflect.TypeFor[time.Time]():
 		return &jsonschema.Schema{Type: "string", Format: "date-time"}
-	case reflect.TypeFor[time.Duration]():
+	case durationType:
 		return s.duration()
 	}
 	if t.Kind() == reflect.Pointer || t.Kind() == reflect.Interface {
@@ -278,10 +350,7 @@ func (s *schemaBuilder) object(t reflect.Type) *jsonschema.Schema {
 			continue
 		}
 		s.fields++
-		property := s.of(f.Type)
-		if f.Quoted {
-			property = s.quoted(f.Type, property)
-		}
+		property := s.field(t, &f)
 		if description := f.Tag.Get("jsonschema"); description != "" {
 			property.Description = description
 		}
@@ -292,6 +361,17 @@ func (s *schemaBuilder) object(t reflect.Type) *jsonschema.Schema {
 		}
 	}
 	return out
+}
+
+// field returns the schema of a field of the struct t.
+func (s *schemaBuilder) field(t reflect.Type, f *codec.Field) *jsonschema.Schema {
+	if f.Quoted {
+		return s.quoted(f.Type, s.unchecked(f.Type))
+	}
+	if tag, ok := fieldRules(t, f.Index); ok {
+		return s.withRules(f.Type, tag)
+	}
+	return s.unchecked(f.Type)
 }
 
 // quoted returns the schema of a field with the ",string" option. Decoding also accepts the

@@ -147,13 +147,21 @@ func tagCheck(t reflect.Type, levels int) check {
 
 // validate validates the decoded arguments, of which given were positional.
 func (f *Func) validate(fr *frame, given int) error {
-	for i, check := range f.checks {
-		if check == nil || f.takesInputAt(i) {
-			continue
+	for i := range f.checks {
+		if err := f.validateParam(fr, i, f.keywords != nil && i == given); err != nil {
+			return err
 		}
-		if err := check(fr.params[i]); err != nil {
-			return f.validationError(i, f.keywords != nil && i == given, err)
-		}
+	}
+	return nil
+}
+
+// validateParam validates parameter i. keywords is set if keyword arguments filled its fields.
+func (f *Func) validateParam(fr *frame, i int, keywords bool) error {
+	if i >= len(f.checks) || f.checks[i] == nil || f.takesInputAt(i) {
+		return nil
+	}
+	if err := f.checks[i](fr.params[i]); err != nil {
+		return f.validationError(i, keywords, err)
 	}
 	return nil
 }

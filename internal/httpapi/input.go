@@ -82,7 +82,7 @@ func (c *httpCall) bodyIsStream(function, mediaType string) bool {
 	case offers.others:
 		return false
 	case offers.streams:
-		return typed || offers.param.Reader && offers.param.Only
+		return typed || offers.param.Reader && (offers.param.Only || hasQueryKeyword(query))
 	default:
 		// The call is about to fail, so spare the caller the upload. With an entry authorizer, that would
 		// reveal which functions exist.
@@ -102,7 +102,11 @@ func (c *httpCall) inputCall(function, mediaType string) (*wire.Request, *rpcerr
 	if e != nil {
 		return nil, e
 	}
-	args, e := c.queryArguments()
+	query, e := parseQuery(c.r)
+	if e != nil {
+		return nil, e
+	}
+	args, e := c.queryArguments(query)
 	if e != nil {
 		return nil, e
 	}
@@ -113,26 +117,27 @@ func (c *httpCall) inputCall(function, mediaType string) (*wire.Request, *rpcerr
 	}, nil
 }
 
-// queryArguments returns the arguments in the query. Each is JSON or else a string. For a string parameter,
-// no other JSON than a string counts, so that a name such as 2024 needs no quotes.
-func (c *httpCall) queryArguments() ([]codec.Value, *rpcerr.Error) {
-	query, e := parseQuery(c.r)
-	if e != nil {
-		return nil, e
-	}
+// queryArguments returns the positional arguments in the query.
+func (c *httpCall) queryArguments(query url.Values) ([]codec.Value, *rpcerr.Error) {
 	args := make([]codec.Value, len(query[queryArgument]))
 	for i, text := range query[queryArgument] {
 		var err error
-		if data := []byte(text); json.Valid(data) && (data[0] == '"' || !c.offered.wantsString(i)) {
-			err = codec.JSON{}.Decode(data, &args[i])
-		} else {
-			_, args[i], err = gofunc.AppendArgument(nil, codec.JSON{}, text)
-		}
-		if err != nil {
+		if args[i], err = queryValue(text, c.offered.wantsString(i)); err != nil {
 			return nil, invalidRequest("invalid query parameter arg number %d: %w", i+1, err)
 		}
 	}
 	return args, nil
+}
+
+// queryValue returns text as JSON, or else as a string. For a string parameter, no other JSON than a string
+// counts, so that a name such as 2024 needs no quotes.
+func queryValue(text string, wantsString bool) (v codec.Value, err error) {
+	if data := []byte(text); json.Valid(data) && (data[0] == '"' || !wantsString) {
+		err = codec.JSON{}.Decode(data, &v)
+		return v, err
+	}
+	_, v, err = gofunc.AppendArgument(nil, codec.JSON{}, text)
+	return v, err
 }
 
 // failInputCall is [httpCall.fail] for a call whose body is an input stream.

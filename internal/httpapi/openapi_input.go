@@ -30,7 +30,7 @@ func uploadOperation(post object, offers []description) object {
 		rest := contract.Description{
 			Params: slices.Concat(f.Params[:param.Position], f.Params[param.Position+1:]), Variadic: f.Variadic,
 		}
-		others = append(others, bodySchemas(&rest)[0])
+		others = append(others, listSchema(&rest))
 		required, needsOthers = required && minArguments(&rest) > 0, needsOthers || len(rest.Params) > 0
 	}
 	if len(others) == 0 {

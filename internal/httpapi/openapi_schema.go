@@ -3,7 +3,11 @@ package httpapi
 import (
 	"bytes"
 	"encoding/json"
+	"maps"
 	"slices"
+	"strings"
+
+	"github.com/mpreg/mpreg/internal/gofunc"
 )
 
 // portable rewrites a JSON Schema into an equivalent one that client generators read correctly.
@@ -22,6 +26,8 @@ func portableTree(tree any) any {
 	if !ok {
 		return tree // true or false
 	}
+	delete(s, gofunc.KeywordMark)
+	flattenRules(s)
 	for _, key := range []string{"items", "additionalProperties"} {
 		if child, ok := s[key]; ok {
 			s[key] = portableTree(child)
@@ -44,6 +50,71 @@ func portableTree(tree any) any {
 		s["format"] = "double" // or else it has 32 bits
 	}
 	return s
+}
+
+// flattenRules removes the allOf with which a Go function's schema states validation rules, because generators take
+// it for a composition of types. Limits move into s, and alternatives into a condition that always holds, which only
+// validators read.
+func flattenRules(s map[string]any) {
+	rules, _ := s["allOf"].([]any)
+	if len(rules) == 0 || s["if"] != nil || !onlyRules(rules) {
+		return
+	}
+	delete(s, "allOf")
+	var rest []any
+	for _, rule := range rules {
+		limits, _ := rule.(map[string]any)
+		for _, key := range slices.Sorted(maps.Keys(limits)) {
+			limit := limits[key]
+			if key == "anyOf" || !tightens(key, limit, s[key]) {
+				rest = append(rest, object{key: limit})
+			} else {
+				s[key] = limit
+			}
+		}
+	}
+	if rest != nil {
+		s["if"] = object{}
+		s["then"] = object{"allOf": rest}
+	}
+}
+
+// ruleKeywords are the keywords that state validation rules.
+var ruleKeywords = []string{"enum", "minimum", "maximum", "minLength", "maxLength", "minItems", "maxItems", "minProperties", "maxProperties"}
+
+// onlyRules reports whether schemas restrict values without describing their type.
+func onlyRules(schemas []any) bool {
+	for _, schema := range schemas {
+		keywords, ok := schema.(map[string]any)
+		if !ok && schema != true {
+			return false
+		}
+		for key, value := range keywords {
+			alternatives, _ := value.([]any)
+			if !slices.Contains(ruleKeywords, key) && (key != "anyOf" || !onlyRules(alternatives)) {
+				return false
+			}
+		}
+	}
+	return true
+}
+
+// tightens reports whether limit can replace present, which may be nil, as the value of a keyword.
+func tightens(keyword string, limit, present any) bool {
+	if present == nil {
+		return true
+	}
+	a, _ := limit.(json.Number)
+	b, _ := present.(json.Number)
+	x, errLimit := a.Float64()
+	y, errPresent := b.Float64()
+	if errLimit != nil || errPresent != nil {
+		return false
+	}
+	if strings.HasPrefix(keyword, "min") {
+		return x >= y
+	}
+	return x <= y
 }
 
 // hasType reports whether the keyword type of a schema includes name.

@@ -59,6 +59,9 @@ func (c *httpCall) applyOptions(request *wire.Request) *rpcerr.Error {
 
 // applyParameter applies all values of one query parameter.
 func (c *httpCall) applyParameter(request *wire.Request, name string, values []string) *rpcerr.Error {
+	if strings.HasPrefix(name, queryKeywordPrefix) {
+		return c.addKeyword(request, name, values)
+	}
 	switch name {
 	case "at", "prefer":
 		return addLocs(request, name, values)
@@ -80,7 +83,7 @@ func (c *httpCall) applyParameter(request *wire.Request, name string, values []s
 		}
 	default:
 		return invalidRequest("unknown query parameter %q: valid parameters are at, prefer, key, header, timeout, node, wait and, "+
-			"for /run, envelope or, for /call, arg", logging.Truncate(name))
+			"for /run, envelope or, for /call, arg and arg.NAME", logging.Truncate(name))
 	}
 	return nil
 }

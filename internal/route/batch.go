@@ -34,7 +34,7 @@ func (b *batch[R]) shapeOf(o *wire.Offer) Shape {
 		s = ShapeOf(o.Signature, o.Fingerprint)
 		b.shapes[key] = s
 	}
-	return s
+	return s.WithNames(o.Names)
 }
 
 // set returns a set that retains neither key nor offered.

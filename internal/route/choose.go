@@ -207,8 +207,21 @@ func (t *Table[R]) chooseUnmeasured(target, local *Target[R], c *candidates[R], 
 	return Choice[R]{Target: target}
 }
 
-// SignaturesDiffer reports whether the candidates for q have different shapes.
+// SignaturesDiffer reports whether the candidates for q have different shapes. The names of parameters
+// count only if the call has keywords.
 func (t *Table[R]) SignaturesDiffer(q *Query) bool {
+	if !t.mixed(q) {
+		return false
+	}
+	if q.Arguments.Keywords {
+		return true
+	}
+	shapes := slices.Collect(t.Shapes(q.Function, q.Locs, ""))
+	return slices.ContainsFunc(shapes, func(s Shape) bool { return !s.sameTypes(shapes[0]) })
+}
+
+// mixed reports whether the shapes of the candidates for q differ in any way.
+func (t *Table[R]) mixed(q *Query) bool {
 	if route, _ := t.cache.find(q); route != nil {
 		return route.local.mixed
 	}

@@ -9,12 +9,14 @@ func (t *Table[R]) Has(function string) bool {
 	return t.functions[function] != nil
 }
 
-// Providers returns the IDs of nodes that offer a function, one per group of targets.
+// Providers returns the IDs of nodes that offer a function, one per group of targets. It prefers a target whose
+// parameters have names, which describes the function best.
 func (t *Table[R]) Providers(function string) []string {
 	var ids []string
 	seen := make(map[string]bool)
 	t.lookUp(function, lookup{every: true}, func(g *group[R], _ int) int {
-		if id := g.targets[0].Node.ID; !seen[id] {
+		named := slices.IndexFunc(g.targets, func(target *Target[R]) bool { return target.Shape.named() })
+		if id := g.targets[max(named, 0)].Node.ID; !seen[id] {
 			seen[id] = true
 			ids = append(ids, id)
 		}

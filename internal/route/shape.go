@@ -14,7 +14,7 @@ import (
 type Shape struct {
 	form     uint8               // the flags below, and the number of parameters
 	kinds    [maxKinds / 2]uint8 // four bits for each of the first parameters
-	checksum [3]uint8            // of the text and the fingerprint, since different signatures may have the same kinds
+	checksum [3]uint8            // of the text and the fingerprint, since different signatures may have the same kinds; see WithNames
 }
 
 // Bits of Shape.form.
@@ -28,6 +28,30 @@ const (
 // Exact reports whether functions of this shape all have the same parameter types. That is
 // unknown for workers, and for nodes that send no fingerprint.
 func (s Shape) Exact() bool { return s.form&formExact != 0 }
+
+// checksumNamed is the bit of Shape.checksum[0] that says that the parameters have names.
+const checksumNamed = 1
+
+// WithNames returns s for a function with the given [wire.Offer.Names]. The hash replaces the last byte of the
+// checksum, because a Target has no room for another.
+func (s Shape) WithNames(hash uint8) Shape {
+	if hash != 0 {
+		s.checksum[0] |= checksumNamed
+		s.checksum[2] = hash
+	}
+	return s
+}
+
+func (s Shape) named() bool { return s.checksum[0]&checksumNamed != 0 }
+
+// sameTypes reports whether two shapes differ at most in the names of their parameters.
+func (s Shape) sameTypes(other Shape) bool {
+	if s.named() || other.named() {
+		const anyHash = 1
+		return s.WithNames(anyHash) == other.WithNames(anyHash)
+	}
+	return s == other
+}
 
 // workerSignature is what nodes announce for a worker's function. Unlike a Go function with
 // this signature, it takes keyword arguments.
@@ -59,7 +83,7 @@ func ShapeOf(signature string, fingerprint uint32) Shape {
 		return Shape{}
 	}
 	sum := mix(hashOf(signature) ^ uint64(fingerprint))
-	s := Shape{checksum: [3]uint8{uint8(sum), uint8(sum >> 8), uint8(sum >> 16)}}
+	s := Shape{checksum: [3]uint8{uint8(sum) &^ checksumNamed, uint8(sum >> 8), uint8(sum >> 16)}}
 	if fingerprint != 0 {
 		s.form = formExact
 	}
@@ -159,6 +183,13 @@ func (s Shape) accepts(a *Arguments) bool {
 	switch {
 	case s.form&formKnown == 0:
 		return true
+	case a.Keywords && s.named():
+		if given > params && !variadic {
+			return false
+		}
+		if given > 0 && kindOfValue(a.List[given-1]) == kindInput { // it may skip parameters
+			given--
+		}
 	case variadic && (a.Keywords || given < params-1):
 		return false
 	case variadic:
@@ -167,7 +198,7 @@ func (s Shape) accepts(a *Arguments) bool {
 	default:
 		return false
 	}
-	for i := range a.List {
+	for i := range given {
 		want := s.kind(min(i, params-1))
 		if want == kindUnknown || want == kindAny || want >= kindInput {
 			continue

@@ -28,6 +28,9 @@ type Offer struct {
 	// Fingerprint is a hash of the structure of the parameters, which tells apart versions of a
 	// function that have the same Signature. It is 0 if the node does not know or send it.
 	Fingerprint uint32
+
+	// Names is a hash of the names by which callers can pass the parameters, or 0 if they have none.
+	Names uint8
 }
 
 // declaredPrefix marks a declared signature in a catalog. Released nodes would ignore an option bit and route
@@ -149,7 +152,7 @@ func (t *tableWriter) offers(list []Offer) {
 			t.str(o.Signature)
 		}
 		t.str(o.Doc)
-		options := uint64(o.Fingerprint) << offerFingerprintShift
+		options := uint64(o.Fingerprint)<<offerFingerprintShift | uint64(o.Names)<<offerNamesShift
 		if o.Idempotent {
 			options |= offerIdempotent
 		}
@@ -170,6 +173,7 @@ func (d *tableReader) offers(field string) []Offer {
 		o.Signature, o.Declared = strings.CutPrefix(o.Signature, declaredPrefix)
 		options := d.uvarint(field)
 		o.Idempotent, o.Fingerprint = options&offerIdempotent != 0, uint32(options>>offerFingerprintShift)
+		o.Names = uint8(options >> offerNamesShift)
 		d.skipped = d.skipped || options&^knownOfferOptions != 0
 		if d.err != nil {
 			return nil

@@ -23,8 +23,9 @@ const (
 	deltaResources  = 1
 
 	offerFingerprintShift = 10 // released nodes ignore these bits
+	offerNamesShift       = 42 // and these
 
-	knownOfferOptions = offerIdempotent | math.MaxUint32<<offerFingerprintShift
+	knownOfferOptions = offerIdempotent | math.MaxUint32<<offerFingerprintShift | math.MaxUint8<<offerNamesShift
 )
 
 // stringReader is like frameReader for string input. The strings that it returns alias the

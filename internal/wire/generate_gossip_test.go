@@ -132,6 +132,7 @@ var offers = rapid.Custom(func(t *rapid.T) wire.Offer {
 		Declared: rapid.Bool().Draw(t, "declared"),
 		Doc:      rapid.String().Draw(t, "doc"), Idempotent: rapid.Bool().Draw(t, "idempotent"),
 		Fingerprint: rapid.Uint32().Draw(t, "fingerprint"),
+		Names:       rapid.Uint8().Draw(t, "names"),
 	}
 })
 

@@ -18,9 +18,10 @@ export function argumentForm({ params, variadic, keywords, signature, worker }, 
   const positional = (keywords && !worker ? params.slice(0, variadic ? undefined : -1) : params).slice(0, variadic ? -1 : undefined);
   const offered = Object.entries(keywords?.properties ?? {}).filter(([name]) => !worker || !positional.some((p) => p?.title === name));
   positional.forEach((schema, i) => {
-    fields.push(argument((worker && schema?.title) || `args[${i}]`, withDefault(types.length === params.length ? types[i] : "", schema), schema, schema?.default === undefined));
+    fields.push(argument(((worker || schema?.["x-keyword"]) && schema?.title) || `args[${i}]`, withDefault(types.length === params.length ? types[i] : "", schema), schema, schema?.default === undefined));
   });
-  if (variadic) fields.push(jsonField(positional.length > 0 ? "More arguments" : "Arguments", "a JSON array", "[]"));
+  const restName = !worker && params.at(-1)?.["x-keyword"] && params.at(-1).title;
+  if (variadic) fields.push(jsonField(restName || (positional.length > 0 ? "More arguments" : "Arguments"), "a JSON array", "[]"));
   const appended = variadic ? earlier.map(appendedResult) : [];
   const named = offered.map(([name, schema]) => [name, argument(name, withDefault(typeOf(schema).join(" or "), schema), schema, Boolean(worker && keywords.required?.includes(name)))]);
   const open = keywords && (worker ? keywords.additionalProperties !== false : offered.length === 0) ? jsonField("Keyword arguments", "a JSON object", "{}") : undefined;

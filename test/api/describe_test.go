@@ -159,8 +159,8 @@ func TestDescribeRequired(t *testing.T) {
 	testkit.Must(t, r.Register("free", func(free) {}))
 	testkit.Must(t, r.Register("strict", func(strict) {}))
 	for name, want := range map[string]string{
-		"free":   `{"default":{},"description":"optional","properties":{"rate":{"type":"number"}},"type":"object"}`,
-		"strict": `{"properties":{"rate":{"type":"number"}},"required":["rate"],"type":"object"}`,
+		"free":   `{"default":{},"description":"optional","properties":{"rate":{"allOf":[{"maximum":1}],"type":"number"}},"type":"object"}`,
+		"strict": `{"properties":{"rate":{"allOf":[{"maximum":1}],"type":"number"}},"required":["rate"],"type":"object"}`,
 	} {
 		var schema any
 		testkit.Must(t, json.Unmarshal(r.Describe(name)[0].Params[0], &schema))

@@ -42,6 +42,7 @@ type function struct {
 	idempotent    bool
 	maxConcurrent int
 	locs          []string
+	params        []string // the names in the Python worker
 }
 
 // shards are the locs of the sharded functions.
@@ -58,7 +59,7 @@ const (
 func functions(h goHost, p *probes) map[string]function {
 	s := service{h, p}
 	return map[string]function{
-		"add":      {fn: s.add},
+		"add":      {fn: s.add, params: []string{"a", "b"}},
 		"identity": {fn: s.identity},
 		"reverse":  {fn: s.reverse},
 		"halve":    {fn: s.halve},

@@ -32,6 +32,9 @@ func (n *node) register(t *testing.T, probes *probes) {
 		if f.idempotent {
 			opts = append(opts, mpreg.Idempotent())
 		}
+		if f.params != nil {
+			opts = append(opts, mpreg.Params(f.params...))
+		}
 		testkit.Must(t, n.Register(name, mpreg.Func(f.fn, opts...), f.locs...))
 	}
 }

@@ -58,6 +58,7 @@ var scenarios = []scenario{
 	{"values/binary-results", binaryResults, "Bytes and arrays return with their types."},
 	{"values/signature", signature, "`mpreg.describe` has the types of a function's parameters."},
 	{"values/keywords", keywords, "Keyword arguments arrive, alone or after positional ones."},
+	{"values/named", namedParameters, "Named parameters take keywords, also after positional arguments."},
 	{"values/stored", storedValue, "A `Value` that a function stores survives later requests."},
 
 	{"context/headers", headers, "Headers reach the function and its nested calls."},
@@ -163,6 +164,10 @@ var exclusions = []exclusion{
 	{
 		[]string{"executed/bad-arguments"},
 		[]string{worker, javascriptWorker}, "The worker does not check arguments.",
+	},
+	{
+		[]string{"values/named"},
+		[]string{worker, javascriptWorker}, "The worker's parameters have no names.",
 	},
 	{
 		[]string{"values/signature"},

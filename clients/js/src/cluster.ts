@@ -4,6 +4,7 @@ import { Exchange, parentLink } from "./exchange.js";
 import { callOptionTypes, checkCodec, checkOptions } from "./options.js";
 import { customInspect, maskValues } from "./printing.js";
 import { Request, withRouting } from "./request.js";
+import { clientMark } from "./values.js";
 import { Worker } from "./worker.js";
 import type { URLs } from "./config.js";
 import type { Settings } from "./exchange.js";
@@ -24,6 +25,11 @@ export class Cluster {
   readonly connection: Connection;
   /** The options of this view's calls. */
   settings: CallOptions = {};
+
+  /** @internal */
+  get [clientMark](): true {
+    return true;
+  }
 
   /**
    * Takes the URLs of one or more nodes, as a list or separated by commas. Without URLs, it reads MPREG_URL and the

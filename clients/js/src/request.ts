@@ -2,7 +2,7 @@ import { codes, fromWire, messageOf, notExecuted } from "./errors.js";
 import { Exchange } from "./exchange.js";
 import { checkOptions } from "./options.js";
 import { streamItems } from "./stream.js";
-import { normalize, pointerTo, setOwn } from "./values.js";
+import { normalize, pointerTo, setOwn, unsendable } from "./values.js";
 import type { Cluster } from "./cluster.js";
 import type { CallOptions, LeftOut } from "./options.js";
 import type { Fields, Incoming, Untyped, WireCommand, WireRequest } from "./protocol.js";
@@ -127,7 +127,11 @@ export class Command {
 
 /** Copies an argument, so that the program can change it while the request waits for a link or is retried. */
 function snapshot(value: unknown, field: string, onReference: (source: Command, path: Path) => void): unknown {
-  const isReference = (part: object, path: Path) => part instanceof Command && (onReference(part, path), true);
+  const isReference = (part: object, path: Path) => {
+    if (part instanceof Request) throw unsendable("a request", path, "; pass one of its commands");
+    if (part instanceof Command) onReference(part, path);
+    return part instanceof Command;
+  };
   try {
     return normalize(value, [field], { copyBuffers: true, isReference });
   } catch (error) {

@@ -9,6 +9,9 @@ export type TypedArray = ArrayBufferView & ArrayLike<number | bigint> & Iterable
 
 const maxDepth = 1000; // the node's limit, which also stops at a cycle
 
+/** @internal Identifies a Cluster, whose toJSON is meant for logs. */
+export const clientMark = Symbol("mpreg client");
+
 /** Returns the name of a built-in type such as "Map". Unlike instanceof, it works across realms. */
 export function typeName(value: unknown): string {
   return Object.prototype.toString.call(value).slice(8, -1);
@@ -93,6 +96,9 @@ function applyToJSON(value: unknown, path: Path): unknown {
   if (typeof value !== "object" && typeof value !== "bigint") return value;
   const toJSON = (value as { toJSON?: unknown } | null)?.toJSON;
   if (typeof toJSON !== "function" || isBuffer(value)) return value;
+  if ((value as { [clientMark]?: true })[clientMark]) {
+    throw unsendable("a client", path, "; to apply its options, make the call on the result of with()");
+  }
   const converted: unknown = toJSON.call(value, String(path.at(-1) ?? ""));
   if (typeName(value) !== "Date") return converted;
   const standard = Number.isNaN(Number(value)) ? null : Date.prototype.toISOString.call(value);

@@ -39,6 +39,12 @@ test("references are found at any depth, in explicit mode", () => {
   assert.throws(() => offline.request().add("g", a), /belongs to another request/);
 });
 
+test("a view with options, or a request, is no argument", () => {
+  const view = offline.with({ timeout: 5 });
+  assert.throws(() => offline.request().add("f", 1, view), /cannot send a client at \/args\/1; .*with\(\)/);
+  assert.throws(() => offline.request().add("f", { of: offline.request() }), /cannot send a request at \/args\/0\/of/);
+});
+
 test("command options use strict mode, and override those of the view", () => {
   const request = offline.with({ key: 7, prefer: "zone=a" }).request();
   const list = request.add("list").atEach("a", ["b"]).requireShards(2).optional({ timeout: 50, fallback: [] });

@@ -1,0 +1,32 @@
+package contract
+
+import (
+	"bytes"
+	"encoding/json"
+
+	"github.com/mpreg/mpreg/internal/gofunc"
+)
+
+// MayHaveKeyword reports, without parsing it, whether schema may be that of a parameter with a keyword.
+func MayHaveKeyword(schema json.RawMessage) bool {
+	return bytes.Contains(schema, []byte(`"`+gofunc.KeywordMark+`"`))
+}
+
+// ParamKeywords returns, for each parameter of a Go function, the keyword that passes it or else "". It returns nil
+// if no parameter has one.
+func (d *Description) ParamKeywords() (names []string) {
+	for i, schema := range d.Params {
+		if d.Worker || !MayHaveKeyword(schema) {
+			continue
+		}
+		var root map[string]json.RawMessage
+		if json.Unmarshal(schema, &root) != nil || string(root[gofunc.KeywordMark]) != "true" {
+			continue
+		}
+		if names == nil {
+			names = make([]string, len(d.Params))
+		}
+		_ = json.Unmarshal(root["title"], &names[i]) // without a title it has no keyword
+	}
+	return names
+}

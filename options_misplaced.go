@@ -1,0 +1,83 @@
+package mpreg
+
+import (
+	"errors"
+	"fmt"
+	"reflect"
+)
+
+// rejectOption returns an error if arg is an option or a list of options. The compiler accepts one as an argument,
+// and a codec might send it as an empty value.
+func rejectOption(arg any) error {
+	if what := describeOption(arg); what != "" {
+		return errors.New("it is " + what)
+	}
+	return nil
+}
+
+// describeOption says which kind of option x is and where it belongs. It returns "" for any other value.
+func describeOption(x any) string {
+	switch x.(type) {
+	case CallOption:
+		return "a call option, not an argument; pass it to Client.With"
+	case []CallOption:
+		return "a list of call options, not an argument; pass them to Client.With"
+	case Option, []Option:
+		return "an option of a client or node, not an argument; pass it to NewClient or NewServer"
+	case ClientOption, []ClientOption:
+		return "a client option, not an argument; pass it to NewClient"
+	case ServerOption, []ServerOption:
+		return "a server option, not an argument; pass it to NewServer"
+	case FuncOption, []FuncOption:
+		return "a function option, not an argument; pass it to Func"
+	}
+	return ""
+}
+
+// findOption is like rejectOption, but also looks inside arg. It is for an argument that could not be encoded.
+func findOption(arg any) error {
+	if err := rejectOption(arg); err != nil {
+		return err
+	}
+	search := optionSearch{left: maxOptionSearch}
+	if what := search.in(reflect.ValueOf(arg)); what != "" {
+		return fmt.Errorf("it contains %s", what)
+	}
+	return nil
+}
+
+// maxOptionSearch limits the values that a search visits, because an argument may be large or cyclic.
+const maxOptionSearch = 10_000
+
+// An optionSearch looks for an option in the parts of a value that codecs encode.
+type optionSearch struct{ left int }
+
+// in is [describeOption] for the first option in v.
+func (s *optionSearch) in(v reflect.Value) (what string) {
+	s.left--
+	if s.left < 0 || !v.IsValid() || !v.CanInterface() || v.IsZero() {
+		return ""
+	}
+	what = describeOption(v.Interface())
+	if what != "" {
+		return what
+	}
+	switch v.Kind() {
+	case reflect.Pointer, reflect.Interface:
+		return s.in(v.Elem())
+	case reflect.Slice, reflect.Array, reflect.Map:
+		for _, element := range v.Seq2() {
+			what = s.in(element)
+			if what != "" || s.left < 0 {
+				return what
+			}
+		}
+	case reflect.Struct:
+		for field, value := range v.Fields() {
+			if what == "" && field.Tag.Get("json") != "-" {
+				what = s.in(value)
+			}
+		}
+	}
+	return what
+}
