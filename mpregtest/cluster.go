@@ -193,6 +193,10 @@ func (c *Cluster) client(nodes []*Node, opts []mpreg.ClientOption) *mpreg.Client
 // clearFaults removes all network faults, so that shutdown at the end of a test does not wait for
 // responses that never arrive.
 func (c *Cluster) clearFaults() {
+	// This runs once per client, and each change visits every connection.
+	if !c.network.hasFaults() {
+		return
+	}
 	c.Heal()
 	for _, node := range c.nodes {
 		node.Thaw()

@@ -102,6 +102,18 @@ func (n *network) cut(routes map[route]struct{}) {
 	n.change(func() { n.cuts = routes })
 }
 
+// hasFaults reports whether a route is blocked or a host is frozen.
+func (n *network) hasFaults() bool {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	for _, h := range n.hosts {
+		if h.frozen {
+			return true
+		}
+	}
+	return len(n.cuts) > 0
+}
+
 // passes reports whether one host's bytes reach the other; mu is held.
 func (n *network) passes(from, to *host) bool {
 	_, cut := n.cuts[route{from.name, to.name}]
