@@ -6,7 +6,6 @@ import (
 	"reflect"
 	"slices"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/mpreg/mpreg/codec"
@@ -44,7 +43,7 @@ func (e *argumentEncoder) encodeCommand(out *wire.Command, c *Command) error {
 			return argumentError(fmt.Sprintf("keyword %q", key), explainArgument(arg, err))
 		}
 	}
-	if err := e.encodePuts(out, args); err != nil {
+	if err := e.addPuts(out, args, kwargs); err != nil {
 		return err
 	}
 	if err := e.encodeKey(out); err != nil {
@@ -128,18 +127,16 @@ func (e *argumentEncoder) encode(place string, arg any) (Value, error) {
 			return codec.Encode(nullIn(e.codec).Codec(), make([]any, len(arg)))
 		}
 	}
-	switch e.codec.(type) {
-	case codec.JSON, codec.CBOR:
+	if wire.IsBuiltin(e.codec) {
 		before := placeholderCount.Load()
 		v, err := e.encodeInBuffer(arg)
 		if err != nil || placeholderCount.Load() == before || !hasPlaceholder(v) {
 			return v, err
 		}
 		return e.references(place, v)
-	default:
-		if !(&referenceSearch{}).in(reflect.ValueOf(arg)) {
-			return gofunc.EncodePart(e.codec, arg)
-		}
+	}
+	if !(&referenceSearch{}).in(reflect.ValueOf(arg)) {
+		return gofunc.EncodePart(e.codec, arg)
 	}
 	v, err := gofunc.EncodePart(codec.CBOR{}, arg)
 	if err != nil {
@@ -160,36 +157,6 @@ func (e *argumentEncoder) encodeInBuffer(arg any) (Value, error) {
 	buf, v, err := gofunc.AppendPart(e.buf, e.codec, arg)
 	e.buf = buf[len(buf):]
 	return v, err
-}
-
-// encodePuts adds the references from [Command.Put] to out. given are the positional
-// arguments before encoding.
-func (e *argumentEncoder) encodePuts(out *wire.Command, given []any) error {
-	for _, p := range e.command.puts {
-		from, ok := Ref{}, false
-		if p.from != nil {
-			from, ok = p.from.ref()
-		}
-		if !ok || from.command.request != e.command.request {
-			return errOtherRequest
-		}
-		place := p.place
-		switch n := len(given); {
-		case strings.HasPrefix(place, "/"):
-		case n == 0 || out.Kwargs != nil:
-			place = plan.FormatPointer("kwargs", place)
-		default:
-			place = plan.FormatPointer("args", strconv.Itoa(n-1), place)
-		}
-		if err := e.ensurePath(out, given, place); err != nil {
-			return newError(InvalidArgument, ExecutedNo, "Put(%q): %w", p.place, err)
-		}
-		if e.refs.Has(place) {
-			return newError(InvalidArgument, ExecutedNo, "Put(%q): path already holds a reference", p.place)
-		}
-		e.addRef(place, from)
-	}
-	return nil
 }
 
 // encodeKey adds the routing key to out.
@@ -244,90 +211,4 @@ func ownOptions(c *wire.Command) *wire.CommandOptions {
 	}
 	c.Options = options
 	return options
-}
-
-// ensurePath makes sure that there is a value to replace at the JSON pointer place.
-func (e *argumentEncoder) ensurePath(out *wire.Command, given []any, place string) error {
-	steps, err := plan.ParsePointer(place)
-	if err != nil {
-		return err
-	}
-	if len(steps) < 2 {
-		return errors.New(`want the name of a field, or a pointer such as "/args/0/image"`)
-	}
-	key, inner := steps[1], steps[2:]
-	switch steps[0] {
-	case "kwargs":
-		v, there := out.Kwargs[key]
-		if len(inner) > 0 && !there {
-			return fmt.Errorf("keyword argument %q does not exist", key)
-		}
-		if out.Kwargs == nil {
-			out.Kwargs = make(map[string]Value)
-		}
-		if len(inner) > 0 {
-			v, err = withPath(v, nil, inner)
-		}
-		out.Kwargs[key] = v
-		return err
-	case "args":
-		i, err := strconv.Atoi(key)
-		if err != nil || i < 0 || i >= len(out.Args) {
-			return fmt.Errorf("argument %q does not exist (indexes start at 0)", key)
-		}
-		if len(inner) == 0 {
-			return nil
-		}
-		switch out.Args[i].Codec().(type) {
-		case codec.JSON, codec.CBOR:
-		default: // a custom codec cannot be searched
-			if out.Args[i], err = gofunc.EncodePart(codec.CBOR{}, given[i]); err != nil {
-				return fmt.Errorf("an argument that contains a reference is encoded as CBOR: %w", err)
-			}
-		}
-		out.Args[i], err = withPath(out.Args[i], given[i], inner)
-		return err
-	}
-	return errors.New("pointer must begin with /args/INDEX or /kwargs/KEY")
-}
-
-// withPath returns v with null added at path if it is missing. If v was encoded from the
-// struct x, its type must declare the field.
-func withPath(v Value, x any, path []string) (Value, error) {
-	if _, there := v.Get(path...); there {
-		return v, nil
-	}
-	around, last := path[:len(path)-1], path[len(path)-1]
-	if len(around) == 0 && !gofunc.HasField(x, last) {
-		return v, fmt.Errorf("%s has no field with the JSON name %q", strings.TrimLeft(reflect.TypeOf(x).String(), "*"), last)
-	}
-	object := v
-	if len(around) > 0 {
-		object, _ = v.Get(around...)
-	}
-	members := make(map[string]Value)
-	if object.Decode(&members) != nil || len(object.Bytes()) == 0 {
-		if len(around) == 0 {
-			return v, errors.New("argument is not an object")
-		}
-		return v, fmt.Errorf("no object at %q", plan.FormatPointer(around...))
-	}
-	if members == nil || object.IsNull() {
-		what := "argument"
-		if len(around) > 0 {
-			what = fmt.Sprintf("value at %q", plan.FormatPointer(around...))
-		}
-		return v, fmt.Errorf("%s is nil; pass a non-nil map or pointer, or a slice that has the element", what)
-	}
-	members[last] = Value{}
-	data, err := v.Codec().Append(nil, members)
-	if err != nil || len(around) == 0 {
-		return codec.Raw(v.Codec(), data), err
-	}
-	at := codec.JSON{}.FindAll
-	if _, ok := v.Codec().(codec.CBOR); ok {
-		at = codec.CBOR{}.FindAll
-	}
-	span := at(v.Bytes(), [][]string{around})[0]
-	return codec.Raw(v.Codec(), slices.Concat(v.Bytes()[:span.Start], data, v.Bytes()[span.End:])), nil
 }

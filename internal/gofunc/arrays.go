@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/mpreg/mpreg/codec"
+	"github.com/mpreg/mpreg/internal/wire"
 	"github.com/mpreg/mpreg/internal/wire/cborext"
 )
 
@@ -45,7 +46,7 @@ func (m *arrayMeter) decode(v codec.Value, dst any) error {
 	if m.budget == nil {
 		return v.DecodeArgument(dst)
 	}
-	_, isCBOR := v.Codec().(codec.CBOR)
+	isCBOR := wire.IsCBORBased(v.Codec())
 	_, staysEncoded := dst.(*codec.Value)
 	if isCBOR && !staysEncoded && cborext.ExpandedSize(v.Bytes()) > 0 {
 		dst = &cborext.Metered{Dst: dst, Reserve: m.reserve}

@@ -40,7 +40,7 @@ func (w *typeWriter) write(t reflect.Type) {
 	w.seen[t] = len(w.seen)
 	w.printf("%s %s %t(", t.Kind(), t.Name(), decodesItself(t))
 	if s := messageSchema(t, toDecode); s != nil { // a message may hide its fields
-		w.printf("%s);", encodeSchema(s))
+		w.printf("%s);", encodeSchema(withoutWireKeywords(s)))
 		return
 	}
 	switch t.Kind() {

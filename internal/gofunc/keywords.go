@@ -14,6 +14,7 @@ import (
 	"github.com/mpreg/mpreg/codec"
 	"github.com/mpreg/mpreg/internal/nearest"
 	"github.com/mpreg/mpreg/internal/rpcerr"
+	"github.com/mpreg/mpreg/internal/wire"
 )
 
 // keywordParam is a final parameter that receives keyword arguments: a struct, a pointer to a
@@ -161,17 +162,21 @@ func keywordMisuse(name, format string, args ...any) *rpcerr.Error {
 // decodeField decodes v into the field f of parent. Null counts as omitted.
 func decodeField(f *codec.Field, parent reflect.Value, v codec.Value, arrays *arrayMeter) error {
 	field := fieldByIndex(parent, f.Index).Addr().Interface()
-	if v.IsNull() {
-		return v.Decode(field)
-	}
-	if f.Quoted { // strings are quoted twice in JSON, but not in CBOR
+	if f.Quoted && !v.IsNull() { // strings are quoted twice in JSON, but not in CBOR
 		var text string
 		isString := f.Type.Kind() == reflect.String || f.Type.Kind() == reflect.Pointer && f.Type.Elem().Kind() == reflect.String
 		if v.Decode(&text) == nil && json.Valid([]byte(text)) && strings.HasPrefix(text, `"`) == isString {
 			v = codec.Raw(codec.JSON{}, []byte(text))
 		}
 	}
-	return arrays.decode(v, field)
+	if wire.IsBuiltin(v.Codec()) && v.IsNull() {
+		return v.Decode(field)
+	}
+	err := arrays.decode(v, field)
+	if err != nil && v.IsNull() { // asking a custom codec first would decode every value twice
+		return v.Decode(field)
+	}
+	return err
 }
 
 func fillKwargs(param reflect.Value, kwargs map[string]codec.Value, arrays *arrayMeter) error {

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/mpreg/mpreg/codec"
+	"github.com/mpreg/mpreg/internal/wire"
 )
 
 // fallBackToJSON encodes x as JSON if another codec failed with err because it would round a
@@ -27,7 +28,7 @@ func fallBackToJSON(x any, err error) (codec.Value, error) {
 // preserveNumbers re-encodes x as JSON if its encoding v has turned a json.Number into a string.
 // CBOR does that in fields and lists, because the first release decodes nothing else there.
 func preserveNumbers(v codec.Value, x any) codec.Value {
-	if _, inCBOR := v.Codec().(codec.CBOR); x == nil || !inCBOR || !hasNumbers(reflect.TypeOf(x)) {
+	if x == nil || !wire.IsCBORBased(v.Codec()) || !hasNumbers(reflect.TypeOf(x)) {
 		return v
 	}
 	if in, err := codec.Encode(codec.JSON{}, x); err == nil {

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/mpreg/mpreg/codec"
+	"github.com/mpreg/mpreg/internal/wire"
 	"github.com/mpreg/mpreg/internal/wire/chunk"
 )
 
@@ -66,7 +67,7 @@ var errText = errors.New("item is text")
 // [Producer]), which must not be decoded as base64.
 func isCBORText(v codec.Value) bool {
 	const majorText = 3
-	_, inCBOR := v.Codec().(codec.CBOR)
+	inCBOR := wire.IsCBORBased(v.Codec())
 	return inCBOR && len(v.Bytes()) > 0 && v.Bytes()[0]>>5 == majorText
 }
 
@@ -75,7 +76,7 @@ func isCBORText(v codec.Value) bool {
 func ByteString(v codec.Value) (content []byte, ok bool) {
 	const size8, size32 = 0x58, 0x5a // heads of byte strings, by the width of their size
 	data := v.Bytes()
-	if _, inCBOR := v.Codec().(codec.CBOR); !inCBOR || len(data) < 24 || data[0] < size8 || data[0] > size32 {
+	if !wire.IsCBORBased(v.Codec()) || len(data) < 24 || data[0] < size8 || data[0] > size32 {
 		return nil, false
 	}
 	head, size := 1+1<<(data[0]-size8), uint64(0)

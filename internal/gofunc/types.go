@@ -13,6 +13,7 @@ import (
 	"github.com/mpreg/mpreg/codec"
 	"github.com/mpreg/mpreg/internal/hook/protohook"
 	"github.com/mpreg/mpreg/internal/typemap"
+	"github.com/mpreg/mpreg/internal/wire"
 )
 
 // direction says whether values of a type are received or sent.
@@ -194,9 +195,7 @@ var privateTargets typemap.Map[bool]
 // DecodesPrivately reports whether decoding v into the zero variable that dst points to shows application code none of
 // its bytes, so that they may be overwritten afterwards.
 func DecodesPrivately(v codec.Value, dst any) bool {
-	switch v.Codec().(type) {
-	case codec.JSON, codec.CBOR:
-	default:
+	if !wire.IsBuiltin(v.Codec()) {
 		return false
 	}
 	t := reflect.TypeOf(dst)

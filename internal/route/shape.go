@@ -226,10 +226,9 @@ func kindOfValue(v codec.Value) uint8 {
 		return kindOfJSON(data)
 	case *wire.Input:
 		return kindInput
-	case codec.CBOR:
-		if len(data) > 0 {
-			return kindOfCBOR(data[0])
-		}
+	}
+	if len(data) > 0 && wire.IsCBORBased(v.Codec()) {
+		return kindOfCBOR(data[0])
 	}
 	return kindUnknown
 }

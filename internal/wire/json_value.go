@@ -17,7 +17,7 @@ func appendValue(dst []byte, v codec.Value) ([]byte, error) { return appendJSON(
 // appendJSON appends v in JSON. It fails with [ErrTooLarge] if that takes more than room bytes, and stops a conversion
 // from CBOR as soon as it does.
 func appendJSON(dst []byte, v codec.Value, room int) ([]byte, error) {
-	if isCBOR(v) {
+	if IsCBORBased(v.Codec()) {
 		out, err := codec.JSON{}.Append(dst, cborext.Limited{Data: v.Bytes(), MaxBytes: room})
 		return out, errors.Unwrap(err) // the outer error names the Go type
 	}
@@ -34,7 +34,7 @@ func appendJSON(dst []byte, v codec.Value, room int) ([]byte, error) {
 // Convert is like [codec.Value.In], but a conversion from CBOR to JSON, which can make a value twenty times as large,
 // stops with [ErrTooLarge] once it exceeds room bytes.
 func Convert(v codec.Value, to codec.Codec, room int) (codec.Value, error) {
-	if _, toJSON := to.(codec.JSON); !toJSON || !isCBOR(v) {
+	if _, toJSON := to.(codec.JSON); !toJSON || !IsCBORBased(v.Codec()) {
 		return v.In(to)
 	}
 	text, err := appendJSON(nil, v, room)
