@@ -9,6 +9,7 @@ import (
 	"slices"
 
 	"github.com/mpreg/mpreg/codec"
+	"github.com/mpreg/mpreg/internal/hook/protohook"
 	"github.com/mpreg/mpreg/internal/registry"
 	"github.com/mpreg/mpreg/internal/registry/contract"
 	"github.com/mpreg/mpreg/internal/wire"
@@ -65,7 +66,8 @@ func (d Def[F]) Bind(c *Client, opts ...CallOption) F {
 //
 // A provider is compatible if it accepts every argument that F can send, and F accepts every result
 // that it can return. Either side may have additional optional fields. What a node cannot describe
-// passes: a worker's function, and the output of a custom marshaler.
+// passes: a worker's function, and the output of a custom marshaler. Protobuf messages are compared
+// as the codec of c carries them: by field numbers and wire types with mpregproto.Binary, and otherwise by names.
 //
 // The error joins one *[Error] for each problem. A difference has the code [InvalidArgument] and a
 // path such as "args[1].number" in the detail "field". The detail "nodes" is a []string of the
@@ -79,6 +81,9 @@ func (d Def[F]) Check(ctx context.Context, c *Client) error {
 	want, err := contract.FromType(t, reflect.TypeFor[Kwargs](), c.encodedSchema)
 	if err != nil {
 		return fmt.Errorf("mpreg: checking %q: %w", name, err)
+	}
+	if protohook.IsBinary(c.codec()) {
+		want.UseBinary()
 	}
 	return c.check(ctx, name, want)
 }

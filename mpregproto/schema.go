@@ -6,6 +6,8 @@ import (
 
 	"github.com/google/jsonschema-go/jsonschema"
 	"google.golang.org/protobuf/reflect/protoreflect"
+
+	"github.com/mpreg/mpreg/internal/hook/protohook"
 )
 
 // maxSchemaFields limits the fields that one schema lists before it stops expanding nested messages.
@@ -35,7 +37,25 @@ type schemaBuilder struct {
 	fields int                     // listed so far
 }
 
+// withKeyword sets a keyword of s that describes the wire format, and returns s.
+func withKeyword(s *jsonschema.Schema, keyword string, value any) *jsonschema.Schema {
+	if s.Extra == nil {
+		s.Extra = make(map[string]any)
+	}
+	s.Extra[keyword] = value
+	return s
+}
+
 func (b *schemaBuilder) message(d protoreflect.MessageDescriptor) *jsonschema.Schema {
+	kind := "message"
+	if formOf(d) != formObject { // its schema lists no fields
+		kind = string(d.FullName())
+	}
+	return withKeyword(b.content(d), protohook.KindKeyword, kind)
+}
+
+// content returns the schema of a message without its wire format.
+func (b *schemaBuilder) content(d protoreflect.MessageDescriptor) *jsonschema.Schema {
 	switch formOf(d) {
 	case formWrapper:
 		return b.single(d.Fields().Get(0))
@@ -53,7 +73,7 @@ func (b *schemaBuilder) message(d protoreflect.MessageDescriptor) *jsonschema.Sc
 	s.Properties = make(map[string]*jsonschema.Schema, fields.Len())
 	for i := range fields.Len() {
 		f := fields.Get(i)
-		s.Properties[f.TextName()] = b.field(f)
+		s.Properties[f.TextName()] = withKeyword(b.field(f), protohook.NumberKeyword, int(f.Number()))
 		s.PropertyOrder = append(s.PropertyOrder, f.TextName())
 		if f.Cardinality() == protoreflect.Required {
 			s.Required = append(s.Required, f.TextName())
@@ -89,9 +109,10 @@ func wellKnownSchema(name protoreflect.Name) *jsonschema.Schema {
 func (b *schemaBuilder) field(f protoreflect.FieldDescriptor) *jsonschema.Schema {
 	switch {
 	case f.IsList():
-		return &jsonschema.Schema{Type: "array", Items: b.single(f)}
+		return withKeyword(&jsonschema.Schema{Type: "array", Items: b.single(f)}, protohook.KindKeyword, "repeated")
 	case f.IsMap():
-		return &jsonschema.Schema{Type: "object", AdditionalProperties: b.single(f.MapValue()), PropertyNames: keySchema(f.MapKey())}
+		s := &jsonschema.Schema{Type: "object", AdditionalProperties: b.single(f.MapValue()), PropertyNames: keySchema(f.MapKey())}
+		return withKeyword(s, protohook.KindKeyword, "map of "+f.MapKey().Kind().String())
 	}
 	s := b.single(f)
 	if oneof := oneofOf(f); oneof != nil {
@@ -99,6 +120,7 @@ func (b *schemaBuilder) field(f protoreflect.FieldDescriptor) *jsonschema.Schema
 			s.Description += "; "
 		}
 		s.Description += "member of the oneof " + string(oneof.Name())
+		s.Extra[protohook.OneofKeyword] = string(oneof.Name())
 	} else if f.HasPresence() && !nullIsValue(f) && (!b.input || f.Cardinality() != protoreflect.Required) {
 		if s.Type != "" {
 			s.Type, s.Types = "", []string{s.Type}
@@ -113,9 +135,14 @@ func (b *schemaBuilder) field(f protoreflect.FieldDescriptor) *jsonschema.Schema
 
 // single returns the schema of one value of the field f.
 func (b *schemaBuilder) single(f protoreflect.FieldDescriptor) *jsonschema.Schema {
-	switch f.Kind() {
-	case protoreflect.MessageKind, protoreflect.GroupKind:
+	if f.Message() != nil {
 		return b.message(f.Message())
+	}
+	return withKeyword(scalarSchema(f), protohook.KindKeyword, f.Kind().String())
+}
+
+func scalarSchema(f protoreflect.FieldDescriptor) *jsonschema.Schema {
+	switch f.Kind() {
 	case protoreflect.EnumKind:
 		return enumSchema(f.Enum())
 	case protoreflect.BoolKind:

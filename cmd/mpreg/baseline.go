@@ -120,3 +120,12 @@ func parseBaseline(ctx context.Context, data []byte) (baseline, error) {
 	}
 	return b, nil
 }
+
+// useBinary makes b stand for callers that use the binary protobuf codec.
+func (b baseline) useBinary() {
+	for _, entries := range b {
+		for _, e := range entries {
+			e.contract.UseBinary()
+		}
+	}
+}

@@ -18,6 +18,8 @@ type checkCommand struct {
 	target
 	File string `arg:"" placeholder:"FILE" help:"Saved description of the functions, or - for standard input (with --save, standard output)."`
 	Save bool   `help:"Write the description of the cluster's functions to FILE instead of checking it."`
+
+	Binary bool `help:"Compare protobuf messages by field numbers and wire types, for callers that use the binary codec."`
 }
 
 // Help shows an example.
@@ -69,6 +71,9 @@ func (c *checkCommand) Run(ctx context.Context, std stdio) error {
 		return fmt.Errorf("reading the description: %w", context.Cause(ctx))
 	case err != nil:
 		return usageError{fmt.Errorf("%s: %w; create the file with mpreg check --save", c.File, err)}
+	}
+	if c.Binary {
+		saved.useBinary()
 	}
 	reports, unchecked, err := c.describe(ctx, func(name string) bool { return saved[name] != nil })
 	if err != nil {

@@ -9,6 +9,13 @@ import (
 // BinaryName is the name of the binary codec on the wire.
 const BinaryName = "cbor+protobuf"
 
+// The keywords with which the schema of a message describes its wire format, for package contract.
+const (
+	KindKeyword   = "x-protobuf-type"
+	NumberKeyword = "x-protobuf-number"
+	OneofKeyword  = "x-protobuf-oneof"
+)
+
 // Codec is codec.Codec, whose package imports this one.
 type Codec interface {
 	Name() string

@@ -11,6 +11,7 @@ import (
 // arguments and receive results.
 type comparison struct {
 	saved    bool // see Contract.saved
+	binary   bool // see Contract.binary
 	argument bool // the value is an argument, not a result
 	anyFloat bool // see signature.anyFloat, of the sender
 
@@ -66,6 +67,10 @@ func (c *comparison) compare(path string, sent, taken *schema, nullOK bool) {
 
 // compareValue is like compare, but leaves the contents of repeated structs in c.repeats.
 func (c *comparison) compareValue(path string, sent, taken *schema, nullOK bool) {
+	if c.inWireFormat(sent, taken) {
+		c.compareWire(path, sent, taken)
+		return
+	}
 	if taken.opaque() || c.isTrial && len(c.differences) > 0 {
 		return
 	}
@@ -83,13 +88,7 @@ func (c *comparison) compareValue(path string, sent, taken *schema, nullOK bool)
 	if sent.is("null") && !taken.is("null") && !nullOK {
 		c.mismatch(path, "null", taken)
 	}
-	if known := taken.enumNames(); c.argument && len(known) > 0 { // a new value in a result is an addition
-		for _, name := range sent.enumNames() {
-			if !slices.Contains(known, name) {
-				c.reportf(path, "callers may send the value %s, but the function does not have it", name)
-			}
-		}
-	}
+	c.compareEnums(path, sent, taken)
 	if !sent.is("array") && !sent.is("object") {
 		return
 	}
@@ -102,6 +101,20 @@ func (c *comparison) compareValue(path string, sent, taken *schema, nullOK bool)
 		c.repeats = append(c.repeats, v)
 	default:
 		c.compareContents(v)
+	}
+}
+
+// compareEnums reports the names of a protobuf enum that the receiver would reject.
+func (c *comparison) compareEnums(path string, sent, taken *schema) {
+	known := taken.enumNames()
+	for _, name := range sent.enumNames() {
+		switch {
+		case len(known) == 0 || slices.Contains(known, name):
+		case c.argument:
+			c.reportf(path, "callers may send the value %s, but the function does not have it", name)
+		default:
+			c.reportf(path, "the function may return the value %s, but callers do not have it", name)
+		}
 	}
 }
 
@@ -160,7 +173,7 @@ func (c *comparison) trial(enclosing *scope) comparison {
 	if c.matches == nil {
 		c.matches = make(map[pair]bool)
 	}
-	return comparison{saved: c.saved, argument: c.argument, anyFloat: c.anyFloat, enclosing: enclosing, matches: c.matches, isTrial: true}
+	return comparison{saved: c.saved, binary: c.binary, argument: c.argument, anyFloat: c.anyFloat, enclosing: enclosing, matches: c.matches, isTrial: true}
 }
 
 // contentsMatch reports whether compareContents finds no difference. It remembers the outcome, because trials start
@@ -232,12 +245,13 @@ func (c *comparison) compareFields(path string, sent, taken *schema) {
 	before := len(c.differences)
 	shared := make(map[string]string) // the callers' keys, by the function's
 	for _, key := range callers.keys() {
-		own, ok := c.match(key, function)
+		own, ok := c.match(key, callers, function)
 		switch {
 		case ok && c.argument:
 			c.compareValue(path+"."+key, sent.Properties[key], taken.Properties[own], true) // null counts as omitted
 		case ok:
 			c.compareValue(path+"."+key, sent.Properties[own], taken.Properties[key], !c.saved)
+		case c.reportMoved(path, key, callers, function):
 		case !c.saved && !callers.requires(key):
 		case c.argument:
 			c.reportf(path+"."+key, "callers send this field, but the function does not have it")
@@ -249,6 +263,7 @@ func (c *comparison) compareFields(path string, sent, taken *schema) {
 		}
 	}
 	c.compareRequired(path, callers, function, shared)
+	c.compareOneofs(path, sent, taken)
 	if len(shared) == 0 && len(sent.Properties) > 0 && len(taken.Properties) > 0 && len(c.differences) == before {
 		c.reportf(path, "no field in common: callers have %s, but the function has %s",
 			strings.Join(callers.keys(), ", "), strings.Join(function.keys(), ", "))
@@ -272,9 +287,12 @@ func (c *comparison) compareRequired(path string, callers, function *schema, sha
 	}
 }
 
-// match returns the field of s that corresponds to key. Go's decoders ignore case, but keyword
+// match returns the field of s that corresponds to the callers' key. Go's decoders ignore case, but keyword
 // arguments and programs in other languages do not.
-func (c *comparison) match(key string, s *schema) (string, bool) {
+func (c *comparison) match(key string, callers, s *schema) (string, bool) {
+	if c.inWireFormat(callers, s) {
+		return s.keyOf(callers.Properties[key].wire.number)
+	}
 	if _, ok := s.Properties[key]; ok || c.saved {
 		return key, ok
 	}

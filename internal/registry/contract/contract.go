@@ -54,6 +54,8 @@ type Contract struct {
 	// saved is set if the callers are unknown. They may be written in any language, and rely on
 	// everything that the description promised. Otherwise they use one Go type.
 	saved bool
+
+	binary bool // the callers use the binary protobuf codec
 }
 
 // signature is a parsed Description.
@@ -166,7 +168,7 @@ func (c *Contract) compareParams(p *signature) []Difference {
 	if c.minArgs < p.minArgs && !lastRequired || !p.variadic && (c.variadic || len(c.params) > len(p.params)) {
 		return []Difference{{Problem: fmt.Sprintf("callers send %s, but the function takes %s", c.arity(), p.arity())}}
 	}
-	cmp := comparison{saved: c.saved, argument: true, anyFloat: c.anyFloat}
+	cmp := comparison{saved: c.saved, binary: c.binary, argument: true, anyFloat: c.anyFloat}
 	if c.keywords && (!p.keywords || len(c.params) != len(p.params)) {
 		cmp.reportf(argPath(len(c.params)-1), "callers may send keyword arguments, but the function does not take them here")
 	}
@@ -219,7 +221,7 @@ func (s *signature) arity() string {
 
 func (c *Contract) compareResult(p *signature) []Difference {
 	const path = "result"
-	cmp := comparison{saved: c.saved, anyFloat: p.anyFloat}
+	cmp := comparison{saved: c.saved, binary: c.binary, anyFloat: p.anyFloat}
 	switch {
 	case c.stream && !p.stream:
 		cmp.reportf(path, "callers expect a stream, but the function does not return one")

@@ -5,6 +5,8 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+
+	"github.com/mpreg/mpreg/internal/hook/protohook"
 )
 
 // parseSchema reads a schema from valid JSON.
@@ -105,6 +107,12 @@ func (s *schema) field(keyword string) any {
 		return &s.Enum
 	case "default":
 		return &s.Default
+	case protohook.KindKeyword:
+		return &s.wire.kind
+	case protohook.NumberKeyword:
+		return &s.wire.number
+	case protohook.OneofKeyword:
+		return &s.wire.oneof
 	case "x-struct-id":
 		return &s.structID
 	}

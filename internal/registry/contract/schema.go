@@ -27,6 +27,8 @@ type schema struct {
 	AnyOf         []*schema
 	Default       json.RawMessage
 
+	wire wireForm
+
 	// A very large schema describes each struct once. Its repeats have the same ID and no properties.
 	structID int
 	first    *schema // of a repeat: the description
