@@ -69,7 +69,7 @@ func newShop(t *testing.T) *mpregtest.Cluster {
 func eachClient(t *testing.T, test func(*testing.T, *mpreg.Client)) {
 	c := newShop(t)
 	t.Run("in process", func(t *testing.T) { test(t, c.Node(0).Server().Client()) })
-	for _, cdc := range codecs {
+	for _, cdc := range allCodecs {
 		t.Run("direct "+cdc.Name(), func(t *testing.T) { test(t, c.Node(0).Client(mpreg.WithCodec(cdc))) })
 		t.Run("relayed "+cdc.Name(), func(t *testing.T) { test(t, c.Node(1).Client(mpreg.WithCodec(cdc))) })
 	}
@@ -147,7 +147,7 @@ func TestHTTP(t *testing.T) {
 			t.Errorf("%s %s: got %s, want %s", row[0], row[1], got, row[2])
 		}
 	}
-	if got := do(http.MethodGet, "/openapi.json", ""); !strings.Contains(got, `"currency_code":{"type":["null","string"]}`) {
+	if got := do(http.MethodGet, "/openapi.json", ""); !strings.Contains(got, `"currency_code":{"type":["null","string"],"x-protobuf-number":2,"x-protobuf-type":"string"}`) {
 		t.Errorf("OpenAPI lacks the fields of Payment: %s", got)
 	}
 }

@@ -1,4 +1,4 @@
-// Package mpregproto lets the JSON and CBOR codecs carry messages of google.golang.org/protobuf, so
+// Package mpregproto lets calls carry messages of google.golang.org/protobuf, so
 // that a unary gRPC handler can be registered unchanged:
 //
 //	import _ "github.com/mpreg/mpreg/mpregproto"
@@ -7,6 +7,9 @@
 //
 // Import it in every program that encodes or decodes messages. Nodes that only relay them do not need
 // it. A package that uses messages while it is being initialized must import it itself.
+//
+// The codec [Binary] is the fastest, and has the compatibility rules of gRPC. The rest of this page is about
+// messages in the JSON and CBOR codecs.
 //
 // # Encoding
 //

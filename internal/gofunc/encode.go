@@ -11,6 +11,7 @@ import (
 	"github.com/mpreg/mpreg/codec"
 	"github.com/mpreg/mpreg/internal/hook/protohook"
 	"github.com/mpreg/mpreg/internal/typemap"
+	"github.com/mpreg/mpreg/internal/wire"
 )
 
 // AppendArgument appends the encoding of arg to dst, and returns the extended buffer and a Value
@@ -42,8 +43,11 @@ func appendValue(
 ) ([]byte, codec.Value, error) {
 	if arg, ok := arg.(codec.Value); ok {
 		switch arg.Codec().(type) {
-		case codec.JSON, codec.CBOR:
+		case codec.JSON:
 			return dst, arg, nil
+		case codec.CBOR: // it may come from outside
+			data, err := wire.Definite(arg.Bytes())
+			return dst, codec.Raw(codec.CBOR{}, data), err
 		}
 		v, err := codec.Encode(c, arg)
 		v, err = finishPart(v, err, arg)

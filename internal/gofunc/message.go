@@ -105,28 +105,3 @@ func fillMessage(message reflect.Value, kwargs map[string]codec.Value, arrays *a
 	}
 	return nil
 }
-
-// HasField reports whether name is the key of a field in the encoding of x. It is true if x is not a
-// struct or a pointer to one, and so may have any key.
-func HasField(x any, name string) bool {
-	v := reflect.ValueOf(x)
-	for v.Kind() == reflect.Pointer {
-		v = v.Elem()
-	}
-	if v.Kind() != reflect.Struct {
-		return true
-	}
-	if protohook.KindOf(v.Type()) == protohook.Adapted {
-		message := reflect.New(v.Type())
-		if v.CanAddr() {
-			message = v.Addr() // a dynamic message has its own descriptor
-		}
-		return protohook.Installed().HasField(message.Interface(), name)
-	}
-	for _, f := range codec.Fields(v.Type()) {
-		if f.Key == name {
-			return true
-		}
-	}
-	return false
-}

@@ -210,6 +210,15 @@ func DecodesPrivately(v codec.Value, dst any) bool {
 // mayKeepInput reports whether decoding into t can show application code the encoded bytes: through a Value,
 // or through a method such as UnmarshalJSON. To be safe, any method counts.
 func mayKeepInput(t reflect.Type) bool {
+	message := t
+	for range 2 { // a parameter, or a pointer to a result
+		if message.Kind() == reflect.Pointer {
+			message = message.Elem()
+		}
+	}
+	if protohook.KindOf(message) == protohook.Adapted { // decoding copies, and calls no JSON or text methods
+		return false
+	}
 	hasMethods := func(t reflect.Type) bool { return reflect.PointerTo(t).NumMethod() > 0 }
 	return containsType(t, hasMethods, reflect.TypeFor[time.Time](), reflect.TypeFor[time.Duration]())
 }

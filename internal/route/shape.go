@@ -1,11 +1,13 @@
 package route
 
 import (
+	"bytes"
 	"slices"
 	"strings"
 
 	"github.com/mpreg/mpreg/codec"
 	"github.com/mpreg/mpreg/internal/wire"
+	"github.com/mpreg/mpreg/internal/wire/cborext"
 )
 
 // Shape is a compact summary of a signature. It distinguishes signatures and detects most
@@ -226,6 +228,9 @@ func kindOfValue(v codec.Value) uint8 {
 		return kindOfJSON(data)
 	case *wire.Input:
 		return kindInput
+	}
+	if name, ok := cborext.MessageName(data); ok && !bytes.HasPrefix(name, []byte("google.protobuf.")) {
+		return kindObject // only well-known types have other forms
 	}
 	if len(data) > 0 && wire.IsCBORBased(v.Codec()) {
 		return kindOfCBOR(data[0])

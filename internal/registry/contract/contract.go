@@ -66,7 +66,8 @@ type signature struct {
 	keywords bool    // the last parameter can be passed as keyword arguments
 	result   *schema // nil if there is none
 	stream   bool
-	untyped  bool // a worker's function, whose types are unknown
+	names    []string // of the parameters that take a keyword
+	untyped  bool     // a worker's function, whose types are unknown
 	worker   bool
 	named    *schema // of a worker's function: its keyword arguments, or nil
 
@@ -89,6 +90,7 @@ func parseSignature(d *Description) (signature, error) {
 	s := signature{variadic: d.Variadic, keywords: isSchema(d.Keywords), stream: d.Stream, minArgs: len(d.Params)}
 	s.untyped = s.variadic && s.keywords && (!d.Worker || len(d.Params) == 1) // no Go function is both
 	s.worker = d.Worker
+	s.names = d.ParamKeywords()
 	hasFormat := func(data json.RawMessage) bool { return bytes.Contains(data, []byte(`"`+formatFloat32+`"`)) }
 	s.anyFloat = strings.Contains(d.Signature, "float32") && !slices.ContainsFunc(d.Params, hasFormat) && !hasFormat(d.Result)
 	goTypes := paramTypes(d.Signature)
@@ -159,7 +161,7 @@ func (c *Contract) Compare(provider *Description) []Difference {
 	case p.untyped || c.untyped || p.worker && !c.worker:
 		return nil
 	}
-	return slices.Concat(c.compareParams(&p), c.compareNamed(&p), c.compareResult(&p))
+	return slices.Concat(c.compareParams(&p), c.compareNamed(&p), c.compareNames(&p), c.compareResult(&p))
 }
 
 func (c *Contract) compareParams(p *signature) []Difference {
@@ -234,4 +236,14 @@ func (c *Contract) compareResult(p *signature) []Difference {
 		cmp.compare(path, p.result, c.result, !c.saved) // in Go, null leaves the zero value
 	}
 	return cmp.differences
+}
+
+// compareNames reports the parameters of a Go function that callers can no longer pass by the same keyword.
+func (c *Contract) compareNames(p *signature) (list []Difference) {
+	for i, name := range c.names {
+		if name != "" && !p.worker && (i >= len(p.names) || p.names[i] != name) {
+			list = append(list, Difference{argPath(i), fmt.Sprintf("callers may pass this argument as the keyword %q, but the function does not take it so", name)})
+		}
+	}
+	return list
 }

@@ -228,7 +228,7 @@ func TestEnums(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for names, want := range map[string]string{`"A","B","C"`: "", `"A"`: "a"} {
+	for names, want := range map[string]string{`"B","A"`: "", `"A","B","C"`: "r", `"A"`: "a"} {
 		if got := saved.Compare(enum(names)); fields(got) != want {
 			t.Errorf("%s: got %q, want %q", names, got, want)
 		}
