@@ -1,7 +1,6 @@
 package mpregproto
 
 import (
-	"encoding/binary"
 	"reflect"
 	"unicode/utf8"
 
@@ -68,20 +67,24 @@ func (s *scanner) accepts(data []byte, left int) bool {
 	if left == 0 {
 		return false
 	}
-	for i := 0; i < len(data); {
-		var tag, n uint64
-		if tag, i = readVarint(data, i); tag>>3 > uint64(protowire.MaxValidNumber) {
-			return false
-		}
+	i := 0
+	for i < len(data) {
+		var tag uint64
+		tag, i = readVarint(data, i)
 		switch protowire.Type(tag & 7) {
 		case protowire.VarintType:
-			_, i = readVarint(data, i)
+			for i < len(data) && data[i] >= 0x80 { // the generated code rejects a number that is too long
+				i++
+			}
+			i++
 		case protowire.Fixed32Type:
 			i += 4
 		case protowire.Fixed64Type:
 			i += 8
 		case protowire.BytesType:
-			if n, i = readVarint(data, i); i > len(data) || n > uint64(len(data)-i) {
+			var n uint64
+			n, i = readVarint(data, i)
+			if i > len(data) || n > uint64(len(data)-i) || tag>>3 > uint64(protowire.MaxValidNumber) {
 				return false
 			}
 			content := data[i : i+int(n)]
@@ -93,11 +96,8 @@ func (s *scanner) accepts(data []byte, left int) bool {
 		default:
 			return false
 		}
-		if i > len(data) {
-			return false
-		}
 	}
-	return true
+	return i == len(data)
 }
 
 func (s *scanner) field(n protowire.Number) scannedField {
@@ -109,16 +109,12 @@ func (s *scanner) field(n protowire.Number) scannedField {
 
 // readVarint returns the number at i and the index after it, which exceeds len(data) if there is none.
 func readVarint(data []byte, i int) (n uint64, next int) {
-	if i < len(data) && data[i] < 0x80 {
-		return uint64(data[i]), i + 1
+	for shift := uint(0); i < len(data) && shift < 64; shift += 7 { // unlike those of the libraries, this is inlined
+		n |= uint64(data[i]&0x7f) << (shift & 63)
+		i++
+		if data[i-1] < 0x80 {
+			return n, i
+		}
 	}
-	return readLongVarint(data, i)
-}
-
-func readLongVarint(data []byte, i int) (n uint64, next int) {
-	n, size := binary.Uvarint(data[min(i, len(data)):])
-	if size <= 0 {
-		return 0, len(data) + 1
-	}
-	return n, i + size
+	return 0, len(data) + 1
 }

@@ -3,13 +3,14 @@ package contract
 import (
 	"bytes"
 	"encoding/json"
-
-	"github.com/mpreg/mpreg/internal/gofunc"
 )
+
+// keywordMark is gofunc.KeywordMark, whose package this one may not import.
+const keywordMark = "x-keyword"
 
 // MayHaveKeyword reports, without parsing it, whether schema may be that of a parameter with a keyword.
 func MayHaveKeyword(schema json.RawMessage) bool {
-	return bytes.Contains(schema, []byte(`"`+gofunc.KeywordMark+`"`))
+	return bytes.Contains(schema, []byte(`"`+keywordMark+`"`))
 }
 
 // ParamKeywords returns, for each parameter of a Go function, the keyword that passes it or else "". It returns nil
@@ -20,7 +21,7 @@ func (d *Description) ParamKeywords() (names []string) {
 			continue
 		}
 		var root map[string]json.RawMessage
-		if json.Unmarshal(schema, &root) != nil || string(root[gofunc.KeywordMark]) != "true" {
+		if json.Unmarshal(schema, &root) != nil || string(root[keywordMark]) != "true" {
 			continue
 		}
 		if names == nil {
