@@ -13,6 +13,7 @@ import (
 	"github.com/fxamacker/cbor/v2"
 
 	"github.com/mpreg/mpreg/internal/bulk"
+	"github.com/mpreg/mpreg/internal/hook/protohook"
 )
 
 // reflected appends a value of any type.
@@ -27,6 +28,9 @@ func (e encoder) reflected(dst []byte, x any, left int) ([]byte, error) {
 
 // value appends v, which has the type of s. If keepKind is set, an integral float gets a fraction in JSON.
 func (e encoder) value(dst []byte, s *source, v reflect.Value, left int, keepKind bool) ([]byte, error) {
+	if e.binary && protohook.IsBinaryMessage(s.typ) {
+		return appendBinaryMessage(dst, pointerTo(v).Interface())
+	}
 	switch s.form {
 	case formBool:
 		return e.bool(dst, v.Bool()), nil

@@ -43,27 +43,8 @@ func (b Binary) Append(dst []byte, v any) ([]byte, error) {
 			}
 			return out, nil
 		}
-	case []codec.Value:
-		list := make([]codec.Value, len(v))
-		for i := range v {
-			list[i] = asCBOR(v[i])
-		}
-		return codec.CBOR{}.Append(dst, list)
-	case map[string]codec.Value:
-		members := make(map[string]codec.Value, len(v))
-		for key := range v {
-			members[key] = asCBOR(v[key])
-		}
-		return codec.CBOR{}.Append(dst, members)
 	}
-	return codec.CBOR{}.Append(dst, v)
-}
-
-func asCBOR(v codec.Value) codec.Value {
-	if protohook.IsBinary(v.Codec()) {
-		return codec.Raw(codec.CBOR{}, v.Bytes())
-	}
-	return v
+	return codec.CBOR{}.Append(dst, protohook.Binary{Value: v})
 }
 
 // Decode decodes data into the variable that v points to, by the rules of [codec.CBOR.Decode] outside messages.

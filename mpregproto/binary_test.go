@@ -41,6 +41,23 @@ func TestBinaryRoundTrip(t *testing.T) {
 	}
 }
 
+func TestBinaryKeepsNestedMessages(t *testing.T) {
+	type batch struct {
+		List  []*shoppb.Item
+		ByKey map[string]*shoppb.Item
+		Nil   *shoppb.Item
+		Any   any
+	}
+	v := must(codec.Encode(mpregproto.Binary{}, batch{
+		List: []*shoppb.Item{newerItem("a")}, ByKey: map[string]*shoppb.Item{"k": newerItem("b")}, Any: newerItem("c"),
+	}))
+	var got batch
+	must(0, v.Decode(&got))
+	same(t, newerItem("a"), got.List[0])
+	same(t, newerItem("b"), got.ByKey["k"])
+	same(t, map[string]any{"sku": "c", "unit_count": int64(0)}, got.Any)
+}
+
 func TestBinaryGraphKeepsUnknownFields(t *testing.T) {
 	for _, keepBytes := range []int64{0, 1} { // with 1, results are leased
 		c := mpregtest.NewCluster(t, 2, mpregtest.Config(func(_ int, c *mpreg.Config) { c.KeepBytes = keepBytes }),

@@ -58,11 +58,6 @@ func (adapter) Handles(t reflect.Type) bool {
 	return reflect.PointerTo(t).Implements(reflect.TypeFor[proto.Message]())
 }
 
-func (adapter) HasField(message any, name string) bool {
-	d := reflectMessage(message).Descriptor()
-	return d == nil || formOf(d) != formObject || d.Fields().ByTextName(name) != nil
-}
-
 func reflectMessage(x any) protoreflect.Message {
 	return x.(proto.Message).ProtoReflect() //nolint:forcetypeassert // checked by Handles
 }

@@ -28,8 +28,6 @@ type Adapter interface {
 	Decode(tree, dst any, mustMatch bool) *Mismatch
 	// Schema describes the values that Decode accepts if input is set, and otherwise those of Encode.
 	Schema(x any, input bool) *jsonschema.Schema
-	// HasField reports whether Encode uses the key name for a field of the message.
-	HasField(message any, name string) bool
 }
 
 // A Mismatch says why a tree does not fit a message.
