@@ -8,6 +8,7 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/structpb"
+	"google.golang.org/protobuf/types/known/timestamppb"
 	"google.golang.org/protobuf/types/known/typepb"
 
 	"github.com/mpreg/mpreg"
@@ -82,6 +83,22 @@ func TestBinaryGraphKeepsUnknownFields(t *testing.T) {
 		}, must(mpreg.Get[*shoppb.Order](response, put)))
 		same(t, &shoppb.Order{Items: both}, must(mpreg.Get[*shoppb.Order](response, keywords)))
 	}
+}
+
+// TestBinaryPutOfPlainValues fills message fields with results that are not in the wire format, as a worker's are.
+func TestBinaryPutOfPlainValues(t *testing.T) {
+	c := mpregtest.NewCluster(t, 1)
+	c.Node(0).Server().MustRegister("order", mirror[*shoppb.Order])
+	r := mpreg.NewRequest()
+	item := r.Add("echo", map[string]any{"sku": "a"})
+	put := r.Add("order", &shoppb.Order{Gifts: map[int64]*shoppb.Item{1: {}}}).
+		Put("items", r.Add("echos", item, item)).Put("/args/0/gifts/1", item).
+		Put("placed_at", r.Add("echo", "1970-01-01T00:00:05Z")).Put("note", r.Add("echo", true))
+	response := must(c.Client().With(mpreg.UseCodec(mpregproto.Binary{})).Do(t.Context(), r))
+	same(t, &shoppb.Order{
+		Items: []*shoppb.Item{{Sku: "a"}, {Sku: "a"}}, Gifts: map[int64]*shoppb.Item{1: {Sku: "a"}},
+		PlacedAt: &timestamppb.Timestamp{Seconds: 5}, Note: structpb.NewBoolValue(true),
+	}, must(mpreg.Get[*shoppb.Order](response, put)))
 }
 
 func TestPutChecksNestedFields(t *testing.T) {

@@ -191,8 +191,9 @@ func (dec *itemDecoder) mapping(m protoreflect.Map, f protoreflect.FieldDescript
 // single decodes one value of the field f. create returns an empty message for it.
 func (dec *itemDecoder) single(f protoreflect.FieldDescriptor, v codec.Value, create func() protoreflect.Value) (protoreflect.Value, *mismatch) {
 	if f.Message() != nil {
-		x := create()
-		return x, dec.message(v.Bytes(), x.Message().Interface())
+		message := create().Message().Interface()
+		wrong := dec.message(v.Bytes(), message)
+		return protoreflect.ValueOfMessage(message.ProtoReflect()), wrong // decoding may zero the struct, and with it an earlier view
 	}
 	if _, number, err := cborext.ReadEnumValue(v.Bytes()); err == nil && f.Kind() != protoreflect.StringKind {
 		v = codec.Raw(codec.CBOR{}, number)
