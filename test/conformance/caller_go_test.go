@@ -25,6 +25,10 @@ func connectInProcess(_ *testing.T, e endpoint) sendFunc {
 }
 
 func connectGo(t *testing.T, e endpoint, c codec.Codec) sendFunc {
+	return goCaller{newGoClient(t, e, c), c}.send
+}
+
+func newGoClient(t *testing.T, e endpoint, c codec.Codec) *mpreg.Client {
 	opts := []mpreg.ClientOption{mpreg.WithCodec(c), mpreg.WithoutDiscovery()}
 	if e.interceptors != nil {
 		opts = append(opts, mpreg.WithInterceptors(e.interceptors...))
@@ -32,7 +36,7 @@ func connectGo(t *testing.T, e endpoint, c codec.Codec) sendFunc {
 	if e.tls != nil {
 		opts = append(opts, mpreg.WithTLS(e.tls), mpreg.WithToken(e.token))
 	}
-	return goCaller{testkit.Connect(t, strings.Join(e.urls, ","), opts...), c}.send
+	return testkit.Connect(t, strings.Join(e.urls, ","), opts...)
 }
 
 // A goCaller calls through an mpreg.Client.

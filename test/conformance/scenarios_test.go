@@ -59,6 +59,7 @@ var scenarios = []scenario{
 	{"values/signature", signature, "`mpreg.describe` has the types of a function's parameters."},
 	{"values/keywords", keywords, "Keyword arguments arrive, alone or after positional ones."},
 	{"values/named", namedParameters, "Named parameters take keywords, also after positional arguments."},
+	{"values/protobuf", binaryMessages, "Messages in the binary codec arrive, and `Field`, `Each` and `Put` work on them."},
 	{"values/stored", storedValue, "A `Value` that a function stores survives later requests."},
 
 	{"context/headers", headers, "Headers reach the function and its nested calls."},
@@ -168,6 +169,10 @@ var exclusions = []exclusion{
 	{
 		[]string{"values/named"},
 		[]string{worker, javascriptWorker}, "The worker's parameters have no names.",
+	},
+	{
+		[]string{"values/protobuf"},
+		[]string{"websocket", "http", "cli", "python", "python-blocking", "javascript"}, "Only Go has the binary codec.",
 	},
 	{
 		[]string{"values/signature"},
