@@ -111,7 +111,7 @@ func (d *fastCBORDecoder) setString(t *target, major byte, content []byte, v ref
 	case !t.bytes || major != cborBytes:
 		return false
 	case t.fast == formSlice:
-		v.SetBytes(bulk.Clone(content))
+		t.setBytes(v, bulk.Clone(content))
 	case len(content) == v.Len():
 		copy(v.Bytes(), content)
 	default:

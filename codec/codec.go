@@ -68,6 +68,7 @@
 //	json.Number            the number               the number; in a field   int64, float64, …
 //	                                                or a list of its type:
 //	                                                text
+//	cbor.Tag               {"Number", "Content"}    the tag                  its content
 //	Value                  its bytes, or transcoded its bytes, or transcoded
 //	map, string keys       object, keys sorted      map, keys sorted         map[string]any
 //	map, other keys        integers and bools as    map                      map[any]any
@@ -82,6 +83,8 @@
 // promoted from an embedded field, any other non-zero field is an error. Both codecs name
 // struct fields by their json tags, but CBOR prefers a cbor tag. CBOR ignores the json option
 // "string" when encoding; both codecs decode such a field with or without quotes.
+//
+// An encoding error gives the path of the part that cannot be encoded, such as /hits/417/excerpt.
 //
 // # Values from other languages
 //

@@ -66,7 +66,7 @@ func (d *fastJSONDecoder) nullable(t *target, i, left int, v reflect.Value) int 
 	case t.form == formMap:
 		return d.entries(t, i, left, v)
 	case t.bytes:
-		return d.base64(i, v)
+		return d.base64(t, i, v)
 	case t.form == formSlice:
 		return d.elements(t, i, left, v)
 	case v.IsNil():
@@ -126,7 +126,7 @@ func (d *fastJSONDecoder) content(i int) (content []byte, end int) {
 	return d.data[i+1 : end-1], end
 }
 
-func (d *fastJSONDecoder) base64(i int, v reflect.Value) int {
+func (d *fastJSONDecoder) base64(t *target, i int, v reflect.Value) int {
 	text, end := d.content(i)
 	if end < 0 {
 		return -1
@@ -136,7 +136,7 @@ func (d *fastJSONDecoder) base64(i int, v reflect.Value) int {
 	if err != nil {
 		return -1
 	}
-	v.SetBytes(content[:n])
+	t.setBytes(v, content[:n])
 	return end
 }
 

@@ -16,8 +16,9 @@ type fastPlan struct {
 	order   []*targetField // the fields of a struct, in the order in which they are written
 	message *target        // of a protobuf message with a layout: its struct
 
-	inMessage bool // it is part of a protobuf message, and follows the rules of package mpregproto
-	enum      *protohook.Enum
+	inMessage  bool // it is part of a protobuf message, and follows the rules of package mpregproto
+	emptyIsNil bool // an empty slice stays nil, as in a field of a message that has no presence
+	enum       *protohook.Enum
 }
 
 // fastField is the part of a targetField that only the fast path uses.
@@ -113,6 +114,7 @@ func (b *targetBuilder) planMessage(t *target) {
 	for n, f := range layout {
 		field := targetField{Field: Field{Key: f.Name}, target: b.messagePart(f.Type, f.Enum)}
 		field.Index, field.wrapper, field.nullIsValue = []int{f.Index}, f.Wrapper, f.NullIsValue
+		field.emptyIsNil = f.Wrapper == nil && !f.Nullable
 		t.message.fields = append(t.message.fields, field)
 		t.message.byKey[f.Name] = n
 	}

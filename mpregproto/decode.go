@@ -106,6 +106,9 @@ func (dec *decoder) message(m protoreflect.Message, tree any) *mismatch {
 	case form == formWrapper:
 		return dec.field(m, d.Fields().Get(0), tree)
 	case form == formText, form == formJSON:
+		if parseTimestamp(m, tree) {
+			return nil
+		}
 		data, err := codec.JSON{}.Append(nil, tree)
 		if err == nil && protojson.Unmarshal(data, m.Interface()) == nil {
 			return nil

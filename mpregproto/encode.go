@@ -43,6 +43,9 @@ func (e *encoder) message(m protoreflect.Message) (any, error) {
 	case formAny:
 		return e.any(m)
 	case formText, formJSON:
+		if text, ok := formatTimestamp(m); ok {
+			return text, nil
+		}
 		data, err := protojson.Marshal(m.Interface())
 		if err == nil {
 			return codec.Raw(codec.JSON{}, data).Any()

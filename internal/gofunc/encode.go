@@ -143,21 +143,21 @@ func isLossless(t reflect.Type, seen map[reflect.Type]bool) bool {
 	}
 }
 
-// checkUTF8 returns an error if encoding x as v replaced invalid UTF-8.
+// checkUTF8 returns an error, with the path of the string, if encoding x as v replaced invalid UTF-8.
 func checkUTF8(v codec.Value, x any) error {
-	if replacedInvalidUTF8(v, x) {
-		return errors.New("string is not valid UTF-8; use []byte for binary data")
+	if _, isJSON := v.Codec().(codec.JSON); !isJSON || !hasEscapedReplacement(v.Bytes()) {
+		return nil // CBOR rejects invalid UTF-8
+	}
+	// The escape may come from a pre-encoded value. CBOR checks the original strings.
+	if _, err := codec.Encode(codec.CBOR{}, x); err != nil && strings.Contains(err.Error(), "UTF-8") {
+		return errors.Unwrap(err) // without the name of the codec
 	}
 	return nil
 }
 
-// replacedInvalidUTF8 looks for U+FFFD in escaped form. The JSON encoder escapes the replacement
+// hasEscapedReplacement looks for U+FFFD in escaped form. The JSON encoder escapes the replacement
 // characters that it inserts, but not those in its input.
-func replacedInvalidUTF8(v codec.Value, x any) bool {
-	if _, isJSON := v.Codec().(codec.JSON); !isJSON {
-		return false // CBOR rejects invalid UTF-8
-	}
-	data := v.Bytes()
+func hasEscapedReplacement(data []byte) bool {
 	if bytes.IndexByte(data, '\\') < 0 { // several times as fast as Index for a short value
 		return false
 	}
@@ -173,9 +173,7 @@ func replacedInvalidUTF8(v codec.Value, x any) bool {
 			slashes++
 		}
 		if slashes%2 == 0 {
-			// The escape may come from a pre-encoded value. CBOR checks the original strings.
-			_, err := codec.Encode(codec.CBOR{}, x)
-			return err != nil && strings.Contains(err.Error(), "UTF-8")
+			return true
 		}
 		i += len(escape)
 	}

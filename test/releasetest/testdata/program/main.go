@@ -43,6 +43,8 @@ func main() {
 		err = traffic(ctx, args)
 	case "config":
 		err = printConfig()
+	case "encodings":
+		err = printEncodings()
 	default:
 		err = fmt.Errorf("no role is called %q", role)
 	}
