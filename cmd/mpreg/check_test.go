@@ -65,6 +65,8 @@ func TestCheckChanges(t *testing.T) {
 	type wider struct{ Cents, Tax int }
 	type inexact struct{ Cents float64 }
 	get, text := func(int) (o order) { return }, func(string) {}
+	named := func(name string) any { return mpreg.Func(get, mpreg.Params(name)) }
+	const lostKeyword = `get on node a: args[0]: callers may pass this argument as the keyword "id", but the function does not take it so` + "\n"
 	for _, test := range []struct {
 		name          string
 		before, after registrations
@@ -85,6 +87,9 @@ func TestCheckChanges(t *testing.T) {
 			want: "get[big,eu] on node a: result.Cents: the function may return a float, but callers expect an integer\n"},
 		{name: "arity", before: registrations{"get": get}, after: registrations{"get": func(_, _ int) (o order) { return }},
 			want: "get on node a: callers send 1 argument, but the function takes 2 arguments\n"},
+		{name: "parameter named", before: registrations{"get": get}, after: registrations{"get": named("id")}},
+		{name: "parameter renamed", before: registrations{"get": named("id")}, after: registrations{"get": named("key")}, want: lostKeyword},
+		{name: "parameter unnamed", before: registrations{"get": named("id")}, after: registrations{"get": get}, want: lostKeyword},
 		{name: "reader to bytes", before: registrations{"get": func(io.Reader) {}}, after: registrations{"get": func([]byte) {}},
 			want: "get on node a: args[0]: callers may send a stream of bytes, but the function takes bytes, not a stream\n"},
 		{name: "stream", before: registrations{"get": get}, after: registrations{"get": func(int) iter.Seq2[order, error] { return nil }},
