@@ -104,7 +104,7 @@ func withNull(v Value, path []string) (Value, error) {
 	members := make(map[string]Value)
 	if object.Decode(&members) != nil {
 		if len(around) == 0 {
-			return v, errors.New("argument is not an object")
+			return v, errors.New("argument is not an object; to set a keyword, end the arguments with mpreg.Kwargs{}")
 		}
 		return v, fmt.Errorf("no object at %q", plan.FormatPointer(around...))
 	}

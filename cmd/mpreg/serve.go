@@ -14,6 +14,7 @@ import (
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/access"
+	_ "github.com/mpreg/mpreg/mpregproto" // so that the node serves callers with the binary codec
 	"github.com/mpreg/mpreg/page"
 )
 

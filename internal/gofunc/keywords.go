@@ -125,9 +125,10 @@ func (k *keywordParam) hasField(name string) bool {
 	return ok || k.message && messageSchema(k.typ, toDecode).Properties[name] != nil
 }
 
-// mayTake reports whether name is not known to be invalid. k may be nil.
-func (k *keywordParam) mayTake(name string) bool {
-	return k != nil && (k.typ == nil || k.message || k.hasField(name))
+// mayTake reports whether name is not known to be invalid. k may be nil. A message ignores unknown fields, which a
+// newer caller may send, so only a name that resembles one of the parameters counts as a mistake.
+func (k *keywordParam) mayTake(name string, params []string) bool {
+	return k != nil && (k.typ == nil || k.hasField(name) || k.message && nearest.Name(name, params) == "")
 }
 
 // keys returns the sorted keywords of the fields. k may be nil.

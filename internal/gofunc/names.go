@@ -150,7 +150,7 @@ func (b *binding) addKeywords(kwargs map[string]codec.Value) error {
 		delete(b.rest, name)
 	}
 	for name := range b.rest {
-		if !b.f.keywords.mayTake(name) {
+		if !b.f.keywords.mayTake(name, names) {
 			return unknownKeyword(name, slices.Concat(names, b.f.keywords.keys()))
 		}
 	}
