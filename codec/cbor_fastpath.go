@@ -36,8 +36,14 @@ func (d *fastCBORDecoder) value(t *target, i, left int, v reflect.Value) int {
 			return d.value(t.elem, i, left, v.Elem())
 		}
 	}
-	major, low, n, i := readHead(d.data, i)
-	if i < 0 {
+	if i >= len(d.data) {
+		return cborMalformed
+	}
+	first := d.data[i]
+	major, n := first&0xe0, uint64(first&0x1f)
+	if n < 24 { // most heads are one byte, and need no call
+		i++
+	} else if _, _, n, i = readHead(d.data, i); i < 0 {
 		return i
 	}
 	switch major {
@@ -56,7 +62,7 @@ func (d *fastCBORDecoder) value(t *target, i, left int, v reflect.Value) int {
 	case cborTag:
 		return d.time(t, i, n, v)
 	case cborSimple:
-		if first := major | low; t.fast == formBool && (first == cborTrue || first == cborFalse) {
+		if t.fast == formBool && (first == cborTrue || first == cborFalse) {
 			v.SetBool(first == cborTrue)
 			return i
 		}
@@ -181,7 +187,7 @@ func (d *fastCBORDecoder) fields(t *target, i, n, left int, v reflect.Value) int
 		case seen.add(f.number):
 			next = f.position + 1
 			if f.direct {
-				end = d.value(f.target, i, left, f.of(v))
+				end = d.value(f.target, i, left, f.of(v.Field(f.Index[0])))
 			}
 			if end < 0 {
 				end = (*fastDecoder)(d).otherField(f, i, left, v)

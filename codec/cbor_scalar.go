@@ -59,14 +59,6 @@ func appendCBORBig(dst []byte, n *big.Int) []byte {
 	return appendCBORContent(appendHead(dst, cborTag, tag), cborBytes, abs.Bytes())
 }
 
-func appendCBORString(dst []byte, s string) ([]byte, error) {
-	out := appendCBORContent(dst, cborText, s)
-	if !validText(out[len(out)-len(s):]) {
-		return dst, errUTF8
-	}
-	return out, nil
-}
-
 // appendCBORTime appends t with tag 0. Years of more than four digits are rejected because RFC 3339
 // cannot represent them.
 func appendCBORTime(dst []byte, t time.Time) ([]byte, error) {

@@ -19,6 +19,8 @@ func (e encoder) list(dst []byte, s *source, v reflect.Value, left int, keepKind
 		return e.null(dst), nil
 	case s.bytes && isSlice:
 		return e.bytes(dst, v.Bytes()), nil
+	case s.bytes && e.inCBOR && v.CanAddr():
+		return e.bytes(dst, v.Bytes()), nil
 	case s.bytes && e.inCBOR:
 		dst = appendHead(dst, cborBytes, uint64(v.Len()))
 		dst = slices.Grow(dst, v.Len())[:len(dst)+v.Len()]
@@ -41,7 +43,10 @@ func (e encoder) list(dst []byte, s *source, v reflect.Value, left int, keepKind
 	}
 	start := len(dst)
 	for i := range n {
-		if dst, err = e.value(e.next(dst, start, i, n), s.elem, v.Index(i), left-1, keepKind); err != nil {
+		if i > 0 {
+			dst = e.punctuate(reserve(dst, start, i, n), ',')
+		}
+		if dst, err = e.value(dst, s.elem, v.Index(i), left-1, keepKind); err != nil {
 			return dst, atIndex(err, i)
 		}
 	}
@@ -117,7 +122,10 @@ func (e encoder) mapping(dst []byte, s *source, v reflect.Value, left int, keepK
 	dst = e.open(dst, cborMap, '{', len(entries))
 	start := len(dst)
 	for i, entry := range entries {
-		if dst = e.next(dst, start, i, len(entries)); s.textKeys {
+		if i > 0 {
+			dst = e.punctuate(reserve(dst, start, i, len(entries)), ',')
+		}
+		if s.textKeys {
 			dst, err = e.text(dst, entry.key)
 		} else {
 			dst = append(dst, entry.key...)

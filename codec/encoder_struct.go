@@ -2,6 +2,8 @@ package codec
 
 import (
 	"reflect"
+	"slices"
+	"time"
 
 	"github.com/mpreg/mpreg/internal/jsontext"
 )
@@ -19,35 +21,39 @@ func (e encoder) fields(dst []byte, s *source, v reflect.Value, left int) (_ []b
 	if s.asList {
 		return e.fieldList(dst, s, v, left)
 	}
-	n := len(s.fields)
-	if e.inCBOR {
-		for _, f := range s.optional {
-			if _, written := f.of(v); !written {
-				n--
-			}
-		}
-	}
-	dst = e.open(dst, cborMap, '{', n)
-	start := len(dst)
+	head, n := len(dst), 0
+	dst = e.open(dst, cborMap, '{', len(s.fields))
 	for i := range s.fields {
 		f := &s.fields[i]
-		part, written := reflect.Value{}, true
-		if f.direct {
-			part = v.Field(f.index[0])
-		} else if part, written = f.of(v); !written {
-			continue
+		part, written := v.Field(f.index[0]), true
+		if !f.direct {
+			if part, written = f.resolve(part); !written {
+				continue
+			}
 		}
-		if len(dst) > start {
+		if n++; n > 1 {
 			dst = e.punctuate(dst, ',')
 		}
 		dst = append(dst, f.encodedKey...)
 		value := len(dst)
-		if dst, err = e.value(dst, f.source, part, left-1, s.keepKind); err != nil {
+		switch f.form { // most fields have one of the first two forms, and the call of e.value would double their cost
+		case formInt:
+			dst = e.int(dst, part.Int())
+		case formString:
+			dst, err = e.text(dst, part.String())
+		default:
+			dst, err = e.value(dst, f.source, part, left-1, s.keepKind)
+		}
+		if err != nil {
 			return dst, atKey(err, f.key)
 		}
 		if f.quoted && string(dst[value:]) != "null" {
 			dst = jsontext.AppendQuoted(dst[:value], string(dst[value:]))
 		}
+	}
+	if e.inCBOR && n < len(s.fields) {
+		var scratch [maxHead]byte
+		dst = slices.Replace(dst, head, head+headSize(len(s.fields)), appendHead(scratch[:0], cborMap, uint64(n))...)
 	}
 	return e.punctuate(dst, '}'), nil
 }
@@ -57,7 +63,7 @@ func (e encoder) fieldList(dst []byte, s *source, v reflect.Value, left int) (_ 
 	dst = appendHead(dst, cborArray, uint64(len(s.fields)))
 	for i := range s.fields {
 		f := &s.fields[i]
-		if part, ok := fieldAt(v, f.index); !ok {
+		if part, ok := fieldAt(v.Field(f.index[0]), f.index[1:]); !ok {
 			dst = e.null(dst)
 		} else if dst, err = e.value(dst, f.source, part, left-1, false); err != nil {
 			return dst, atKey(err, f.key)
@@ -66,12 +72,14 @@ func (e encoder) fieldList(dst []byte, s *source, v reflect.Value, left int) (_ 
 	return dst, nil
 }
 
-// of returns the field of the struct v, and reports whether it is written.
-func (f *sourceField) of(v reflect.Value) (part reflect.Value, written bool) {
-	part, ok := fieldAt(v, f.index)
+// resolve returns the value of f, given the struct's field that is or contains it, and reports whether it is written.
+func (f *sourceField) resolve(part reflect.Value) (_ reflect.Value, written bool) {
+	if len(f.index) > 1 {
+		if part, written = fieldAt(part, f.index[1:]); !written {
+			return part, false
+		}
+	}
 	switch {
-	case !ok:
-		return part, false
 	case f.wrapper != nil:
 		if part = part.Elem(); !part.IsValid() || part.Type() != f.wrapper || part.IsNil() {
 			return part, false
@@ -83,10 +91,9 @@ func (f *sourceField) of(v reflect.Value) (part reflect.Value, written bool) {
 	return part, f.isZero == nil || !f.isZero(part)
 }
 
-// fieldAt returns a field of struct v, or false if an embedded pointer on its path is nil.
+// fieldAt returns a field of the embedded struct v, or false if a pointer on its path is nil.
 func fieldAt(v reflect.Value, index []int) (reflect.Value, bool) {
-	v = v.Field(index[0])
-	for _, i := range index[1:] {
+	for _, i := range index {
 		if v.Kind() == reflect.Pointer {
 			if v.IsNil() {
 				return v, false
@@ -118,6 +125,11 @@ type zeroer interface{ IsZero() bool }
 // zeroTest returns the "omitzero" rule for type t.
 func zeroTest(t reflect.Type) func(reflect.Value) bool {
 	switch zeroerType := reflect.TypeFor[zeroer](); {
+	case t == timeType: // the usual case needs no interface
+		return func(v reflect.Value) bool {
+			at, _ := reflect.TypeAssert[time.Time](v)
+			return at.IsZero()
+		}
 	case t.Implements(zeroerType):
 		return func(v reflect.Value) bool {
 			if v.Kind() == reflect.Interface {
@@ -125,9 +137,6 @@ func zeroTest(t reflect.Type) func(reflect.Value) bool {
 			}
 			if !v.IsValid() || v.Kind() == reflect.Pointer && v.IsNil() {
 				return true
-			}
-			if v.Kind() == reflect.Struct && v.CanAddr() {
-				v = v.Addr() // saves a copy
 			}
 			z, _ := reflect.TypeAssert[zeroer](v)
 			return z.IsZero()

@@ -11,6 +11,16 @@ import (
 // fastJSONDecoder is the fast path for JSON.
 type fastJSONDecoder fastDecoder
 
+// whole sets v to the first value of the data, and returns the index after the white space that follows it.
+func (d *fastJSONDecoder) whole(t *target, v reflect.Value) int {
+	d.scalar = !t.isContainer()
+	end := d.value(t, jsontext.SkipSpace(d.data, 0), MaxDepth, v)
+	if end < 0 {
+		return end
+	}
+	return jsontext.SkipSpace(d.data, end)
+}
+
 // validEnd reports whether a value that ends at i may be set.
 func (d *fastJSONDecoder) validEnd(i int) bool {
 	return i >= 0 && (!d.scalar || jsontext.SkipSpace(d.data, i) == len(d.data))
@@ -220,7 +230,7 @@ func (d *fastJSONDecoder) fields(t *target, i, left int, v reflect.Value) int {
 		default:
 			next = f.position + 1
 			if f.direct {
-				end = d.value(f.target, i, left-1, f.of(v))
+				end = d.value(f.target, i, left-1, f.of(v.Field(f.Index[0])))
 			}
 			if end < 0 {
 				end = (*fastDecoder)(d).otherField(f, i, left-1, v)

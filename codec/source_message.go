@@ -51,7 +51,7 @@ func (b *sourceBuilder) addMessageFields(s *source) {
 			omitEmpty: f.NullIsValue && f.Nullable, wrapper: f.Wrapper,
 		})
 	}
-	s.markOptional()
+	s.markDirect()
 }
 
 // messagePart returns the source of a field of a message, or of a part of one.

@@ -31,12 +31,12 @@ type fastField struct {
 	nullIsValue bool
 }
 
-// of returns the direct field f of the struct v.
+// of returns the direct field f, given the struct's field that is or embeds it.
 func (f *targetField) of(v reflect.Value) reflect.Value {
-	if len(f.Index) > 1 {
-		return v.FieldByIndex(f.Index)
+	if len(f.Index) == 1 {
+		return v
 	}
-	return v.Field(f.Index[0])
+	return v.FieldByIndex(f.Index[1:])
 }
 
 func (t *target) isContainer() bool {
