@@ -31,8 +31,10 @@ func AcceptName(c codec.Codec) string {
 	return c.Name()
 }
 
-// unknownCodec starts the text of MissingCodec in every release.
-const unknownCodec = `unknown codec "`
+const (
+	unknownCodec      = `unknown codec "`                           // starts the text of MissingCodec
+	earlyUnknownCodec = `" is not known here: pass it to WithCodec` // follows the codec's name in the first two releases
+)
 
 // MissingCodec returns the error of a process that lacks the codec with the given name.
 func MissingCodec(name string) error {
@@ -46,5 +48,7 @@ func MissingCodec(name string) error {
 // LacksDecoder reports whether e says that a node lacks the codec or the protobuf type of a value. It reads the
 // message, because released nodes have no detail for that.
 func LacksDecoder(e *rpcerr.Error) bool {
-	return strings.Contains(e.Message, unknownCodec) || strings.Contains(e.Message, protohook.ErrUnknownType.Error())
+	return strings.Contains(e.Message, unknownCodec) ||
+		strings.Contains(e.Message, earlyUnknownCodec) ||
+		strings.Contains(e.Message, protohook.ErrUnknownType.Error())
 }

@@ -27,6 +27,13 @@ type messages struct {
 	Nil      *typepb.Option
 }
 
+// payment has the rules that later versions state in schemas. As an alias, it is the same type in any package.
+type payment = struct {
+	Currency string   `json:"currency" validate:"len=3,oneof=EUR USD"`
+	Cents    int32    `json:"cents" validate:"gte=1,lte=1000"`
+	Tags     []string `json:"tags" validate:"max=2,dive,min=1"`
+}
+
 // registerRecent registers the functions that need the third release.
 func registerRecent(r *mpreg.Registry) error {
 	return errors.Join(
@@ -34,6 +41,8 @@ func registerRecent(r *mpreg.Registry) error {
 		r.Register("size", func(body io.Reader) (int64, error) { return io.Copy(io.Discard, body) }),
 		r.Register("messages", func(m messages) messages { return m }),
 		r.Register("field_name", (*typepb.Field).GetJsonName),
+		r.Register("count_fields", countFields),
+		r.Register("transfer", func(string, payment) {}),
 	)
 }
 
@@ -46,4 +55,15 @@ func total(factor int, numbers iter.Seq2[int, error]) (int, error) {
 		sum += factor * n
 	}
 	return sum, nil
+}
+
+func countFields(fields iter.Seq2[*typepb.Field, error]) (int, error) {
+	n := 0
+	for _, err := range fields {
+		if err != nil {
+			return 0, err
+		}
+		n++
+	}
+	return n, nil
 }
