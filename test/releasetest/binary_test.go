@@ -123,7 +123,7 @@ func TestBinaryInputStream(t *testing.T) {
 }
 
 // TestCheckBinary checks that "mpreg check" compares messages by name, and with --binary by number, whichever version
-// of the CLI saved their description. The CLI itself does not import mpregproto.
+// of the CLI saved their description.
 func TestCheckBinary(t *testing.T) {
 	eachRecentRelease(t, func(t *testing.T, old, today *version) {
 		before := testkit.Serve(t, mpreg.Config{Name: "node"})
