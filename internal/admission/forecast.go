@@ -65,7 +65,7 @@ func (f *forecast) observe(result estimate, large bool) {
 
 // wasQuick reports whether the round had only small results, which came much sooner than large ones do.
 func (f *forecast) wasQuick() bool {
-	return f.hasResult && f.largest.size == 0 && f.longest < f.elapsed/quickRound
+	return f.hasResult && f.largest.size == 0 && f.isQuick(f.longest)
 }
 
 // endRound revises the forecast.
@@ -73,7 +73,7 @@ func (f *forecast) endRound(timedOut bool) {
 	from := ownResults
 	switch {
 	case !timedOut && f.wasQuick():
-		f.size = fade(f.size)
+		f.estimate = f.afterQuick()
 		from = f.source
 	case f.source != ownResults && (f.hasResult || timedOut):
 		f.estimate = estimate{}

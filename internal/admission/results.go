@@ -166,12 +166,17 @@ func (c *Controller) LearnResult(quota *Quota, result Result) {
 		// Waits that the budget caused must not count, or they would grow with each round.
 		result.Elapsed = min(result.Elapsed, time.Since(r.since), time.Since(r.account.relieved))
 	}
-	e := estimate{result.Size, result.Elapsed}
+	e := estimate{size: result.Size, elapsed: result.Elapsed}
 	shared, _ := c.results.sizes.get(key)
-	shared.size = fade(shared.size)
-	if large {
+	switch {
+	case large:
+		shared.size = fade(shared.size)
 		shared.elapsed = fade(shared.elapsed)
 		shared = shared.max(e)
+	case shared.isQuick(e.elapsed):
+		shared = shared.afterQuick()
+	default:
+		shared.size = fade(shared.size)
 	}
 	c.results.sizes.set(key, c.ifLarge(shared))
 	if quota != nil {

@@ -170,6 +170,32 @@ func TestQuickRoundsKeepForecast(t *testing.T) {
 	})
 }
 
+func TestBurstOfQuickResultsKeepsForecast(t *testing.T) {
+	withController(t, func(t *testing.T, c *admission.Controller) {
+		heavy := newCaller(c).learn(budget/4, time.Minute)
+		light := newCaller(c)
+		for range 100 {
+			heavy.call(1).finishRound(10)
+			light.call(1).finishRound(10)
+		}
+		for _, client := range []*caller{heavy, light, newCaller(c)} {
+			client.call(100).wantRunning(t, 5)
+		}
+	})
+}
+
+func TestLastingQuickResultsEndForecast(t *testing.T) {
+	withController(t, func(t *testing.T, c *admission.Controller) {
+		client := newCaller(c).learn(budget, time.Minute)
+		for range 50 {
+			client.call(1).finishRound(10)
+			pass(time.Millisecond)
+		}
+		client.call(1000).wantRunning(t, 1000)
+		newCaller(c).call(1000).wantRunning(t, 1000)
+	})
+}
+
 func TestSmallResultsRaiseConcurrency(t *testing.T) {
 	withController(t, func(t *testing.T, c *admission.Controller) {
 		client := newCaller(c).learn(budget, 0).call(1000)

@@ -29,10 +29,29 @@ func (c *Controller) IsLargeResult(size int64) bool {
 type estimate struct {
 	size    int64
 	elapsed time.Duration // until the result
+	faded   int64         // the number of the fadePeriod in which quick results last lowered the size
+}
+
+// fadePeriod is the time in which all quick small results count as one. A burst of calls returns any number of them
+// before its first slow call arrives, which then still needs the estimate.
+const fadePeriod = time.Millisecond
+
+// isQuick reports whether a result came much sooner than the large ones do.
+func (e estimate) isQuick(elapsed time.Duration) bool { return elapsed < e.elapsed/quickRound }
+
+// afterQuick returns the estimate after a quick small result.
+func (e estimate) afterQuick() estimate {
+	if period := time.Now().UnixNano() / int64(fadePeriod); period != e.faded {
+		e.size = fade(e.size)
+		e.faded = period
+	}
+	return e
 }
 
 func (e estimate) max(other estimate) estimate {
-	return estimate{max(e.size, other.size), max(e.elapsed, other.elapsed)}
+	e.size = max(e.size, other.size)
+	e.elapsed = max(e.elapsed, other.elapsed)
+	return e
 }
 
 // A functionKey is the hash of a function's name.
@@ -47,12 +66,12 @@ func keyOf(function string) functionKey { return functionKey(maphash.String(func
 // The zero value is empty. get may be called concurrently with set.
 type resultSizes struct {
 	called [1024]atomic.Uint64 // a bit set
-	large  [512]struct{ function, size, elapsed atomic.Int64 }
+	large  [512]struct{ function, size, elapsed, faded atomic.Int64 }
 }
 
 func (r *resultSizes) get(key functionKey) (e estimate, called bool) {
 	if slot := &r.large[key%functionKey(len(r.large))]; slot.function.Load() == int64(key) {
-		return estimate{slot.size.Load(), time.Duration(slot.elapsed.Load())}, true
+		return estimate{slot.size.Load(), time.Duration(slot.elapsed.Load()), slot.faded.Load()}, true
 	}
 	word, bit := r.calledBit(key)
 	return estimate{}, word.Load()&bit != 0
@@ -71,6 +90,7 @@ func (r *resultSizes) set(key functionKey, e estimate) {
 	case e.size > 0:
 		slot.size.Store(e.size)
 		slot.elapsed.Store(int64(e.elapsed))
+		slot.faded.Store(e.faded)
 		slot.function.Store(int64(key))
 	case slot.function.Load() == int64(key):
 		slot.function.Store(0)
