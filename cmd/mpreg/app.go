@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"reflect"
 	"slices"
 	"strconv"
 	"strings"
@@ -91,7 +92,9 @@ func parse(ctx context.Context, args []string, std stdio) (*kong.Context, error)
 	// looked at the rest of the line.
 	helped := false
 	environment := new(variables)
+	args = commandFor(args)
 	parser, err := kong.New(&app{}, append(flagMappers(),
+		kong.IgnoreFields(unusedCommands(args)...),
 		kong.Name("mpreg"),
 		kong.Description("Run mpreg nodes, call functions and inspect a cluster."),
 		kong.Writers(std.out, std.err),
@@ -105,7 +108,7 @@ func parse(ctx context.Context, args []string, std stdio) (*kong.Context, error)
 	if err != nil {
 		return nil, err
 	}
-	line, err := parser.Parse(shieldArguments(commandFor(args)))
+	line, err := parser.Parse(shieldArguments(args))
 	switch {
 	case helped:
 		return nil, nil
@@ -113,6 +116,25 @@ func parse(ctx context.Context, args []string, std stdio) (*kong.Context, error)
 		return nil, usageError{err}
 	}
 	return line, nil
+}
+
+// unusedCommands returns a pattern for the fields of app that a command line does not need. Kong takes far longer to
+// build all commands than to parse a line. Completion needs them all, as does a line that names none.
+func unusedCommands(args []string) []string {
+	if len(args) == 0 || args[0] == "complete" {
+		return nil
+	}
+	commands := reflect.TypeFor[app]()
+	var others []string
+	for field := range commands.Fields() {
+		if strings.ToLower(field.Name) != args[0] {
+			others = append(others, field.Name)
+		}
+	}
+	if len(others) == commands.NumField() {
+		return nil
+	}
+	return []string{`^app\.(` + strings.Join(others, "|") + `)$`}
 }
 
 // commandFor accepts what people try first: --version for the command version,

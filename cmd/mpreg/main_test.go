@@ -189,7 +189,7 @@ func eventually(t *testing.T, what string, ok func() bool) {
 // can have JSON.
 func TestEveryCommand(t *testing.T) {
 	std := stdio{out: io.Discard, err: io.Discard}
-	line, err := parse(t.Context(), []string{"version"}, std)
+	line, err := parse(t.Context(), []string{"complete"}, std)
 	if err != nil {
 		t.Fatal(err)
 	}

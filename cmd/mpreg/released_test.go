@@ -17,7 +17,7 @@ import (
 // the facts that are new; the next release appends them.
 func TestReleased(t *testing.T) {
 	var out bytes.Buffer
-	line, err := parse(t.Context(), []string{"version"}, stdio{out: &out, err: &out})
+	line, err := parse(t.Context(), []string{"complete"}, stdio{out: &out, err: &out})
 	if err != nil {
 		t.Fatal(err)
 	}
