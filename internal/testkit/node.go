@@ -133,16 +133,27 @@ func Trio(t testing.TB, setup func(i int, s *mpreg.Server), opts ...mpreg.Server
 // Acquainted waits until each node knows all others and what they offer.
 func Acquainted(t testing.TB, nodes ...*mpreg.Server) {
 	t.Helper()
+	offered := make([][]mpreg.FunctionInfo, len(nodes)) // kept, because listing is slow
+	for i, s := range nodes {
+		offered[i] = s.Functions()
+	}
 	for _, s := range nodes {
 		Eventually(t, s.Name()+" knows all nodes", func() bool {
 			members := s.Members()
+			if len(members) != len(nodes) {
+				return false
+			}
 			for _, m := range members {
 				i := slices.IndexFunc(nodes, func(n *mpreg.Server) bool { return n.ID() == m.ID })
-				if i < 0 || !reflect.DeepEqual(m.Functions, nodes[i].Functions()) {
+				if i < 0 {
+					return false
+				}
+				if !reflect.DeepEqual(m.Functions, offered[i]) {
+					offered[i] = nodes[i].Functions() // they may have changed
 					return false
 				}
 			}
-			return len(members) == len(nodes)
+			return true
 		})
 	}
 }
