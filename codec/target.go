@@ -207,7 +207,7 @@ func (s *targets) specialForm(t reflect.Type) form {
 	return formNone
 }
 
-// writtenAsArray reports whether the library writes the struct t as an array.
+// writtenAsArray reports whether CBOR writes the struct t as an array.
 func writtenAsArray(t reflect.Type) bool {
 	f, ok := t.FieldByName("_")
 	return ok && strings.Contains(f.Tag.Get("cbor"), "toarray")
