@@ -127,7 +127,8 @@ func unusedCommands(args []string) []string {
 	commands := reflect.TypeFor[app]()
 	var others []string
 	for field := range commands.Fields() {
-		if strings.ToLower(field.Name) != args[0] {
+		command := strings.ToLower(field.Name)
+		if command != args[0] {
 			others = append(others, field.Name)
 		}
 	}
