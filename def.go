@@ -9,10 +9,10 @@ import (
 	"slices"
 
 	"github.com/mpreg/mpreg/codec"
-	"github.com/mpreg/mpreg/internal/hook/protohook"
 	"github.com/mpreg/mpreg/internal/registry"
 	"github.com/mpreg/mpreg/internal/registry/contract"
 	"github.com/mpreg/mpreg/internal/wire"
+	"github.com/mpreg/mpreg/internal/wire/cborext"
 )
 
 // A Def defines a remote function: its value is the function's name, and F is its type. Declare it
@@ -82,7 +82,7 @@ func (d Def[F]) Check(ctx context.Context, c *Client) error {
 	if err != nil {
 		return fmt.Errorf("mpreg: checking %q: %w", name, err)
 	}
-	if protohook.IsBinary(c.codec()) {
+	if cborext.IsBinary(c.codec()) {
 		want.UseBinary()
 	}
 	return c.check(ctx, name, want)

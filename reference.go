@@ -164,7 +164,7 @@ func nullIn(c codec.Codec) Value {
 	if _, ok := c.(codec.JSON); ok {
 		return jsonNull
 	}
-	if protohook.IsBinary(c) {
+	if cborext.IsBinary(c) {
 		return codec.Raw(c, cborNull.Bytes())
 	}
 	return cborNull
@@ -226,7 +226,7 @@ func (e *argumentEncoder) references(place string, arg Value) (Value, error) {
 // withoutMessages returns v with each binary message as the pair of its name and bytes. A message holds no reference, and
 // its type may not be registered.
 func withoutMessages(v Value) Value {
-	if !protohook.IsBinary(v.Codec()) {
+	if !cborext.IsBinary(v.Codec()) {
 		return v
 	}
 	return codec.Raw(codec.CBOR{}, cborext.StripMessageTags(v.Bytes()))

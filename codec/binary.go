@@ -161,5 +161,5 @@ func (known messageParts) get(data []byte, at Span, path []string) (Value, bool)
 	if !ok {
 		return Value{}, false
 	}
-	return Value{protohook.BinaryCodec(), part}, true
+	return Value{cborext.BinaryCodec(), part}, true
 }

@@ -25,8 +25,9 @@ func (e encoder) fields(dst []byte, s *source, v reflect.Value, left int) (_ []b
 	dst = e.open(dst, cborMap, '{', len(s.fields))
 	for i := range s.fields {
 		f := &s.fields[i]
-		part, written := v.Field(f.index[0]), true
+		part := v.Field(f.index[0])
 		if !f.direct {
+			var written bool
 			if part, written = f.resolve(part); !written {
 				continue
 			}

@@ -1,6 +1,7 @@
 package codec_test
 
 import (
+	"bytes"
 	"encoding/hex"
 	"encoding/json"
 	"errors"
@@ -45,7 +46,7 @@ func TestFieldIsEncodedRegardlessOfOthers(t *testing.T) {
 			}
 			for _, other := range []any{nil, 2.0, 2.5, errors.New("failed"), json.Number("1")} {
 				got, _ := encode(t, c, struct{ A, B any }{x, other}).Get("A")
-				if string(got.Bytes()) != string(alone.Bytes()) {
+				if !bytes.Equal(got.Bytes(), alone.Bytes()) {
 					t.Errorf("%s: %#v is %s beside %#v, and %s alone", c.Name(), x, got, other, alone)
 				}
 			}

@@ -10,7 +10,6 @@ import (
 	"unicode/utf8"
 
 	"github.com/mpreg/mpreg/internal/bulk"
-	"github.com/mpreg/mpreg/internal/hook/protohook"
 	"github.com/mpreg/mpreg/internal/jsontext"
 	"github.com/mpreg/mpreg/internal/wire/cborext"
 )
@@ -53,7 +52,7 @@ func Encode(c Codec, v any) (Value, error) {
 // that works by reflection would silently write each Value as an empty object. If an element cannot be
 // decoded into an any, the codec gets the Values, which it may support.
 func listFor(c Codec, list []Value) any {
-	if name := c.Name(); list == nil || name == (JSON{}).Name() || name == (CBOR{}).Name() || protohook.IsBinary(c) {
+	if name := c.Name(); list == nil || name == (JSON{}).Name() || name == (CBOR{}).Name() || cborext.IsBinary(c) {
 		return list
 	}
 	decoded := make([]any, len(list))
@@ -113,7 +112,7 @@ func (v Value) IsNull() bool {
 // isCBORBased reports whether c is CBOR or the binary codec.
 func isCBORBased(c Codec) bool {
 	_, isCBOR := c.(CBOR)
-	return isCBOR || protohook.IsBinary(c)
+	return isCBOR || cborext.IsBinary(c)
 }
 
 // Decode decodes v with its codec into the variable that dst points to. If dst is a
@@ -123,7 +122,7 @@ func (v Value) Decode(dst any) error {
 		*p = v
 		return nil
 	}
-	if !protohook.IsBinary(v.codec) {
+	if !cborext.IsBinary(v.codec) {
 		return v.Codec().Decode(v.Bytes(), dst)
 	}
 	if err := decodeBinary(v.data, dst, modeLenient); err != nil {
@@ -199,7 +198,7 @@ func (v Value) decode(dst any, mode decodeMode) error {
 	case CBOR:
 		return c.decode(v.Bytes(), dst, mode)
 	}
-	if protohook.IsBinary(v.codec) {
+	if cborext.IsBinary(v.codec) {
 		return decodeBinary(v.data, dst, mode)
 	}
 	return v.codec.Decode(v.data, dst)
@@ -262,7 +261,7 @@ func (v Value) transcode(to Codec) ([]byte, error) {
 	case !isCBORBased(v.codec):
 	case toJSON:
 		return jsonEncoder.appendBuffered(nil, cborext.Limited{Data: v.data, MaxBytes: math.MaxInt})
-	case protohook.IsBinary(to):
+	case cborext.IsBinary(to):
 		return v.data, nil
 	case isCBORBased(to):
 		return plainCBOR(v.data)
@@ -294,7 +293,7 @@ func (v Value) tree() (any, error) {
 // protobuf message is a copy.
 func (v Value) Get(path ...string) (Value, bool) {
 	w, ok := v.Codec().(Walker)
-	if protohook.IsBinary(v.codec) {
+	if cborext.IsBinary(v.codec) {
 		w, ok = CBOR{}, true
 	}
 	if !ok {
@@ -323,7 +322,7 @@ func (v Value) Get(path ...string) (Value, bool) {
 func (v Value) GetAll(paths [][]string) (parts []Value, found []bool) {
 	parts, found = make([]Value, len(paths)), make([]bool, len(paths))
 	t, ends := newPathTree(paths)
-	data, isCBOR := v.Bytes(), v.Codec().Name() == CBOR{}.Name() || protohook.IsBinary(v.codec)
+	data, isCBOR := v.Bytes(), v.Codec().Name() == CBOR{}.Name() || cborext.IsBinary(v.codec)
 	if !isCBOR && v.Codec().Name() != (JSON{}).Name() {
 		for k, path := range paths {
 			parts[k], found[k] = v.Get(path...)

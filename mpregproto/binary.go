@@ -28,7 +28,7 @@ import (
 type Binary struct{}
 
 // Name returns "cbor+protobuf".
-func (Binary) Name() string { return protohook.BinaryName }
+func (Binary) Name() string { return cborext.BinaryName }
 
 // Append appends the encoding of v to dst. It fails where [codec.CBOR.Append] does.
 func (b Binary) Append(dst []byte, v any) ([]byte, error) {
@@ -91,7 +91,7 @@ func (binaryAdapter) Resolve(item []byte) (any, error) {
 	}
 	t, err := protoregistry.GlobalTypes.FindMessageByName(protoreflect.FullName(name))
 	if err != nil {
-		return nil, fmt.Errorf("%w %q: import its Go package on this side too", protohook.ErrUnknownType, logging.Truncate(string(name)))
+		return nil, fmt.Errorf("%w %q: import its Go package on this side too", cborext.ErrUnknownType, logging.Truncate(string(name)))
 	}
 	message := t.New().Interface()
 	if wrong := new(itemDecoder).message(item, message); wrong != nil {

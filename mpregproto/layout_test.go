@@ -1,6 +1,7 @@
 package mpregproto_test
 
 import (
+	"bytes"
 	"math"
 	"testing"
 	"time"
@@ -28,7 +29,7 @@ func TestGeneratedAgreesWithDynamic(t *testing.T) {
 		testkit.Must(t, proto.Unmarshal(must(proto.Marshal(m)), dynamic))
 		for _, c := range codecs {
 			got, want := must(codec.Encode(c, m)), must(codec.Encode(c, dynamic))
-			if string(got.Bytes()) != string(want.Bytes()) {
+			if !bytes.Equal(got.Bytes(), want.Bytes()) {
 				t.Errorf("%T in %s:\n got %s\nwant %s", m, c.Name(), got, want)
 			}
 		}

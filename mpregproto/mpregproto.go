@@ -41,11 +41,13 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 
 	"github.com/mpreg/mpreg/internal/hook/protohook"
+	"github.com/mpreg/mpreg/internal/wire/cborext"
 )
 
 func init() { //nolint:gochecknoinits // the purpose of importing this package
 	protohook.Install(adapter{})
-	protohook.InstallBinary(Binary{}, binaryAdapter{})
+	protohook.InstallBinary(binaryAdapter{})
+	cborext.SetBinaryCodec(Binary{})
 }
 
 // adapter implements [protohook.Adapter].

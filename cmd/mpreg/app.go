@@ -127,8 +127,7 @@ func unusedCommands(args []string) []string {
 	commands := reflect.TypeFor[app]()
 	var others []string
 	for field := range commands.Fields() {
-		command := strings.ToLower(field.Name)
-		if command != args[0] {
+		if !strings.EqualFold(field.Name, args[0]) {
 			others = append(others, field.Name)
 		}
 	}

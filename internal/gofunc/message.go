@@ -8,6 +8,7 @@ import (
 
 	"github.com/mpreg/mpreg/codec"
 	"github.com/mpreg/mpreg/internal/hook/protohook"
+	"github.com/mpreg/mpreg/internal/wire/cborext"
 )
 
 // hasOwnForm reports whether the codecs encode t as something other than its exported fields.
@@ -85,7 +86,7 @@ func (f *Func) replaceNilRequest(v reflect.Value) error {
 func fillMessage(message reflect.Value, kwargs map[string]codec.Value, arrays *arrayMeter) error {
 	var c codec.Codec = codec.JSON{}
 	for _, v := range kwargs {
-		if protohook.IsBinary(v.Codec()) {
+		if cborext.IsBinary(v.Codec()) {
 			c = v.Codec()
 			break
 		}

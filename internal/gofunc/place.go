@@ -35,7 +35,7 @@ func CheckField(x any, path []string) error {
 // OpenMessages returns v, the encoding of x, with the binary protobuf messages along path opened, so that a node can
 // replace the value there.
 func OpenMessages(v codec.Value, x any, path []string) (_ codec.Value, err error) {
-	if !protohook.IsBinary(v.Codec()) {
+	if !cborext.IsBinary(v.Codec()) {
 		return v, nil
 	}
 	data := v.Bytes()

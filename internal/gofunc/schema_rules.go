@@ -191,7 +191,7 @@ func withZero(alternatives []limits, t reflect.Type) []limits {
 	for i, l := range alternatives {
 		if l.values != nil {
 			if !slices.Contains(l.values, zero) {
-				alternatives[i].values = append(l.values, zero)
+				alternatives[i].values = append(alternatives[i].values, zero)
 			}
 			return alternatives
 		}

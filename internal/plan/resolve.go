@@ -6,8 +6,8 @@ import (
 	"slices"
 
 	"github.com/mpreg/mpreg/codec"
-	"github.com/mpreg/mpreg/internal/hook/protohook"
 	"github.com/mpreg/mpreg/internal/wire"
+	"github.com/mpreg/mpreg/internal/wire/cborext"
 )
 
 // Part is a result, or part of one, to substitute into an argument.
@@ -19,7 +19,7 @@ type Part struct {
 // Err returns why the result that p is taken from cannot be searched, such as a codec or a protobuf type that this
 // node lacks. It is nil if the result is readable, even if the path does not exist.
 func (p Part) Err() (err error) {
-	mayLackType := !p.OK && protohook.IsBinary(p.Value.Codec())
+	mayLackType := !p.OK && cborext.IsBinary(p.Value.Codec())
 	if mayLackType || !walkable(p.Value) && wire.LeaseOf(p.Value) == nil {
 		_, err = p.Value.In(codec.CBOR{})
 	}
@@ -157,7 +157,7 @@ func Extract(v codec.Value, paths [][]string) []Part {
 	values, found := v.GetAll(paths)
 	for k := range parts {
 		parts[k] = Part{values[k], found[k]}
-		if !found[k] && protohook.IsBinary(v.Codec()) {
+		if !found[k] && cborext.IsBinary(v.Codec()) {
 			parts[k].Value = v // for Err
 		}
 	}

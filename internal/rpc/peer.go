@@ -16,10 +16,10 @@ import (
 
 	"github.com/mpreg/mpreg/codec"
 	"github.com/mpreg/mpreg/internal/flow"
-	"github.com/mpreg/mpreg/internal/hook/protohook"
 	"github.com/mpreg/mpreg/internal/link"
 	"github.com/mpreg/mpreg/internal/rpcerr"
 	"github.com/mpreg/mpreg/internal/wire"
+	"github.com/mpreg/mpreg/internal/wire/cborext"
 )
 
 // maxCallsPerLink limits the pending calls in each direction of a link.
@@ -184,8 +184,8 @@ func KnownCodecs(custom codec.Codec) wire.CodecLookup {
 			return codec.CBOR{}
 		case name == codec.JSON{}.Name():
 			return codec.JSON{}
-		case name == protohook.BinaryName:
-			return protohook.BinaryCodec()
+		case name == cborext.BinaryName:
+			return cborext.BinaryCodec()
 		}
 		return nil
 	}
@@ -207,8 +207,8 @@ func NewHello(custom codec.Codec, maxMessage int64) *wire.Hello {
 		Codecs:   []string{codec.JSON{}.Name(), codec.CBOR{}.Name()},
 		Limits:   wire.Limits{MessageBytes: max(maxMessage, 0)},
 	}
-	if protohook.BinaryCodec() != nil {
-		h.Codecs = append(h.Codecs, protohook.BinaryName)
+	if cborext.BinaryCodec() != nil {
+		h.Codecs = append(h.Codecs, cborext.BinaryName)
 	}
 	if custom != nil && !slices.Contains(h.Codecs, custom.Name()) {
 		h.Codecs = append(h.Codecs, custom.Name())

@@ -5,15 +5,15 @@ import (
 	"strings"
 
 	"github.com/mpreg/mpreg/codec"
-	"github.com/mpreg/mpreg/internal/hook/protohook"
 	"github.com/mpreg/mpreg/internal/rpcerr"
 	"github.com/mpreg/mpreg/internal/wire"
+	"github.com/mpreg/mpreg/internal/wire/cborext"
 )
 
 // The following methods write a frame with values that the peer can decode; see [wire.FeatureTags].
 
 func (p *Peer) encodeRequest(f *wire.Frame, id uint64, r *wire.Request) (err error) {
-	if r.Accept == protohook.BinaryName && p.node == "" {
+	if r.Accept == cborext.BinaryName && p.node == "" {
 		if err := p.checkCoordinator(r); err != nil {
 			return err
 		}
@@ -29,7 +29,7 @@ func (p *Peer) encodeRequest(f *wire.Frame, id uint64, r *wire.Request) (err err
 // checkCoordinator rejects a call graph in the binary protobuf codec if the peer would have to look into its results,
 // and lacks that codec. The peer itself would notice only after some commands have run.
 func (p *Peer) checkCoordinator(r *wire.Request) error {
-	if slices.Contains(p.remoteHello.Codecs, protohook.BinaryName) {
+	if slices.Contains(p.remoteHello.Codecs, cborext.BinaryName) {
 		return nil
 	}
 	for i := range r.Commands {

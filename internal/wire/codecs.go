@@ -5,8 +5,8 @@ import (
 	"strings"
 
 	"github.com/mpreg/mpreg/codec"
-	"github.com/mpreg/mpreg/internal/hook/protohook"
 	"github.com/mpreg/mpreg/internal/rpcerr"
+	"github.com/mpreg/mpreg/internal/wire/cborext"
 )
 
 // IsBuiltin reports whether c is JSON, CBOR or the binary protobuf codec. These keep no memory that they are given, call
@@ -19,7 +19,7 @@ func IsBuiltin(c codec.Codec) bool {
 // IsCBORBased reports whether c is a built-in codec that writes CBOR, possibly with the tags of protobuf messages.
 func IsCBORBased(c codec.Codec) bool {
 	_, isCBOR := c.(codec.CBOR)
-	return isCBOR || protohook.IsBinary(c)
+	return isCBOR || cborext.IsBinary(c)
 }
 
 // AcceptName returns the name by which a request asks for results in a codec. JSON is the
@@ -39,7 +39,7 @@ const (
 // MissingCodec returns the error of a process that lacks the codec with the given name.
 func MissingCodec(name string) error {
 	remedy := "pass it to WithCodec"
-	if name == protohook.BinaryName {
+	if name == cborext.BinaryName {
 		remedy = "import package mpregproto"
 	}
 	return fmt.Errorf(`%s%s": %s on this side too`, unknownCodec, name, remedy)
@@ -50,5 +50,5 @@ func MissingCodec(name string) error {
 func LacksDecoder(e *rpcerr.Error) bool {
 	return strings.Contains(e.Message, unknownCodec) ||
 		strings.Contains(e.Message, earlyUnknownCodec) ||
-		strings.Contains(e.Message, protohook.ErrUnknownType.Error())
+		strings.Contains(e.Message, cborext.ErrUnknownType.Error())
 }

@@ -6,8 +6,8 @@ import (
 	"unicode/utf8"
 
 	"github.com/mpreg/mpreg/codec"
-	"github.com/mpreg/mpreg/internal/hook/protohook"
 	"github.com/mpreg/mpreg/internal/rpcerr"
+	"github.com/mpreg/mpreg/internal/wire/cborext"
 )
 
 // The first byte of an encoded value identifies its codec.
@@ -134,7 +134,7 @@ func (d *frameReader) encoded(field string) []byte {
 
 // codec reads a codec name and looks it up.
 func (d *frameReader) codec(field string) codec.Codec {
-	name := protohook.BinaryName // saves an allocation
+	name := cborext.BinaryName // saves an allocation
 	if text := d.bytes(field); string(text) != name {
 		name = string(text)
 	}

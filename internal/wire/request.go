@@ -274,7 +274,8 @@ func readRequestSlow(data []byte) (*Request, error) {
 		return nil, err
 	}
 	legacy.U = cmp.Or(m.U, legacy.U)
-	return legacy, legacy.complete(m.Legacy)
+	err := legacy.complete(m.Legacy)
+	return legacy, err
 }
 
 // complete applies the fields of data, from which r was decoded, that Request does not declare.

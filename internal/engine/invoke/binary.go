@@ -6,24 +6,24 @@ import (
 
 	"github.com/mpreg/mpreg/codec"
 	"github.com/mpreg/mpreg/internal/hook"
-	"github.com/mpreg/mpreg/internal/hook/protohook"
 	"github.com/mpreg/mpreg/internal/rpcerr"
 	"github.com/mpreg/mpreg/internal/wire"
+	"github.com/mpreg/mpreg/internal/wire/cborext"
 )
 
 // checkCodec rejects a call in the binary protobuf codec if this node lacks it. Decoding the arguments would not always
 // tell: the function would fail at the first item of an input stream, or return a message without protobuf's rules.
 func (c *Call) checkCodec() error {
 	j := c.job
-	if j.Request.Accept != protohook.BinaryName || j.Codec.Name() == protohook.BinaryName || j.Offers.IsBuiltin(c.cmd.Function) {
+	if j.Request.Accept != cborext.BinaryName || j.Codec.Name() == cborext.BinaryName || j.Offers.IsBuiltin(c.cmd.Function) {
 		return nil
 	}
-	return rpcerr.New(rpcerr.InvalidArgument, rpcerr.ExecutedNo, "%v", wire.MissingCodec(protohook.BinaryName))
+	return rpcerr.New(rpcerr.InvalidArgument, rpcerr.ExecutedNo, "%v", wire.MissingCodec(cborext.BinaryName))
 }
 
 // convertForWorker replaces the arguments in the binary protobuf codec, which no worker has, with CBOR.
 func convertForWorker(inv *hook.Invocation) error {
-	isBinary := func(v codec.Value) bool { return v.Codec().Name() == protohook.BinaryName }
+	isBinary := func(v codec.Value) bool { return v.Codec().Name() == cborext.BinaryName }
 	if slices.ContainsFunc(inv.Args, isBinary) {
 		inv.Args = slices.Clone(inv.Args)
 	}

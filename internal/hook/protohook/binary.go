@@ -1,13 +1,9 @@
 package protohook
 
 import (
-	"errors"
 	"reflect"
 	"sync"
 )
-
-// BinaryName is the name of the binary codec on the wire.
-const BinaryName = "cbor+protobuf"
 
 // The keywords with which the schema of a message describes its wire format, for package contract.
 const (
@@ -15,13 +11,6 @@ const (
 	NumberKeyword = "x-protobuf-number"
 	OneofKeyword  = "x-protobuf-oneof"
 )
-
-// Codec is codec.Codec, whose package imports this one.
-type Codec interface {
-	Name() string
-	Append(dst []byte, v any) ([]byte, error)
-	Decode(data []byte, v any) error
-}
 
 // A BinaryAdapter converts messages to and from the items of the binary codec, which package cborext describes. Its
 // methods take and return pointers to messages, and are safe for concurrent use.
@@ -31,7 +20,7 @@ type BinaryAdapter interface {
 	// Decode replaces the content of a message. item is a message of any type name, or a map that contains messages.
 	// If mustMatch is set, such a map must name a field.
 	Decode(item []byte, message any, mustMatch bool) *Mismatch
-	// Resolve decodes a message into the type that it names. The error may wrap [ErrUnknownType].
+	// Resolve decodes a message into the type that it names. The error may wrap cborext.ErrUnknownType.
 	Resolve(item []byte) (message any, err error)
 	// Get returns the encoded part of a message at path, and reports whether there is one.
 	Get(message any, path []string) (item []byte, ok bool)
@@ -41,31 +30,16 @@ type BinaryAdapter interface {
 	Open(item []byte, message any, path []string) ([]byte, error)
 }
 
-// ErrUnknownType reports a message whose type is not linked into the program.
-var ErrUnknownType = errors.New("unknown protobuf message type")
-
 // Binary asks codec.CBOR's Append to encode Value with the binary codec.
 type Binary struct{ Value any }
 
-var (
-	binaryCodec   Codec
-	binaryAdapter BinaryAdapter
-)
+var binaryAdapter BinaryAdapter
 
-// InstallBinary sets the binary codec. It must be called during initialization.
-func InstallBinary(c Codec, a BinaryAdapter) {
-	binaryCodec = c
-	binaryAdapter = a
-}
-
-// BinaryCodec returns the binary codec, or nil if the program lacks it.
-func BinaryCodec() Codec { return binaryCodec }
+// InstallBinary sets the adapter of the binary codec. It must be called during initialization.
+func InstallBinary(a BinaryAdapter) { binaryAdapter = a }
 
 // Messages returns the adapter of the binary codec, or nil if the program lacks it.
 func Messages() BinaryAdapter { return binaryAdapter }
-
-// IsBinary reports whether c is the binary codec.
-func IsBinary(c Codec) bool { return c != nil && c == binaryCodec }
 
 // binaryMessages caches IsBinaryMessage: reflect.Type → bool.
 var binaryMessages sync.Map
