@@ -3,6 +3,7 @@ package mpregproto_test
 import (
 	"bytes"
 	"math"
+	"strings"
 	"testing"
 	"time"
 
@@ -15,6 +16,7 @@ import (
 	"github.com/mpreg/mpreg/codec"
 	"github.com/mpreg/mpreg/internal/testkit"
 	"github.com/mpreg/mpreg/internal/testkit/shoppb"
+	"github.com/mpreg/mpreg/mpregproto"
 )
 
 // The codecs read and write the fields of a generated struct directly, and those of a dynamic message through the
@@ -78,6 +80,15 @@ func TestMessagesAllocateLikeProtobuf(t *testing.T) {
 		got := testing.AllocsPerRun(10, func() { testkit.Must(t, must(codec.Encode(c, m)).Decode(new(typepb.Type))) })
 		if got > limit {
 			t.Errorf("a round trip in %s takes %.0f allocations, want at most %.0f", c.Name(), got, limit)
+		}
+	}
+}
+
+func TestInvalidTextIsLocated(t *testing.T) {
+	orders := []*shoppb.Order{{Items: []*shoppb.Item{{}, {Sku: "\xff"}}}}
+	for _, c := range []codec.Codec{codec.CBOR{}, mpregproto.Binary{}} {
+		if _, err := codec.Encode(c, orders); err == nil || !strings.Contains(err.Error(), "at /0/items/1/sku: ") {
+			t.Errorf("%s: %v", c.Name(), err)
 		}
 	}
 }

@@ -1,9 +1,13 @@
 package mpregproto
 
 import (
+	"errors"
+	"strings"
+
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
 
+	"github.com/mpreg/mpreg/codec"
 	"github.com/mpreg/mpreg/internal/bulk"
 	"github.com/mpreg/mpreg/internal/wire/cborext"
 )
@@ -33,7 +37,19 @@ func appendMessage(dst []byte, m proto.Message, d protoreflect.MessageDescriptor
 	options := proto.MarshalOptions{AllowPartial: true}
 	out := appendHead(dst, d, options.Size(m))
 	options.UseCachedSize = true
-	return options.MarshalAppend(out, m)
+	out, err := options.MarshalAppend(out, m)
+	if err != nil {
+		return dst, locateInvalidText(m, err)
+	}
+	return out, nil
+}
+
+// locateInvalidText replaces the library's error for invalid UTF-8 in m, which has no path, with that of CBOR.
+func locateInvalidText(m proto.Message, err error) error {
+	if _, located := (codec.CBOR{}).Append(nil, m); located != nil && strings.Contains(located.Error(), "UTF-8") {
+		return errors.Unwrap(located) // without the name of the codec
+	}
+	return err
 }
 
 // appendHead appends the head of a message's item, and makes room for the size bytes of its wire format.

@@ -126,15 +126,18 @@ func (k *keywordParam) hasField(name string) bool {
 }
 
 // mayTake reports whether name is not known to be invalid. k may be nil. A message ignores unknown fields, which a
-// newer caller may send, so only a name that resembles one of the parameters counts as a mistake.
+// newer caller may send, so only a typo in the name of a parameter counts as a mistake.
 func (k *keywordParam) mayTake(name string, params []string) bool {
-	return k != nil && (k.typ == nil || k.hasField(name) || k.message && nearest.Name(name, params) == "")
+	return k != nil && (k.typ == nil || k.hasField(name) || k.message && !nearest.IsTypo(name, params))
 }
 
 // keys returns the sorted keywords of the fields. k may be nil.
 func (k *keywordParam) keys() []string {
 	if k == nil {
 		return nil
+	}
+	if k.message {
+		return slices.Sorted(maps.Keys(messageSchema(k.typ, toDecode).Properties))
 	}
 	return slices.Sorted(maps.Keys(k.fields))
 }

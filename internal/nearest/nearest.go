@@ -40,6 +40,17 @@ func Name(name string, names []string) string {
 	return best
 }
 
+// IsTypo reports whether name differs from one of names by one letter, or by two swapped ones. That is stricter than
+// [Name], for callers that reject name because of it.
+func IsTypo(name string, names []string) bool {
+	near, name := normalize(Name(name, names)), normalize(name)
+	if near == "" {
+		return false
+	}
+	distance := levenshtein.ComputeDistance(name, near)
+	return distance <= 1 || distance == 2 && isAnagram(name, near)
+}
+
 // isAnagram reports whether a and b contain the same letters in any order.
 func isAnagram(a, b string) bool {
 	x, y := []rune(a), []rune(b)
