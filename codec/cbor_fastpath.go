@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/mpreg/mpreg/internal/bulk"
+	"github.com/mpreg/mpreg/internal/wire/cborext"
 )
 
 // fastCBORDecoder is the fast path for CBOR.
@@ -110,7 +111,7 @@ func (d *fastCBORDecoder) time(t *target, i int, tag uint64, v reflect.Value) in
 // setString sets v to a text or byte string and reports whether the type matches.
 func (d *fastCBORDecoder) setString(t *target, major byte, content []byte, v reflect.Value) bool {
 	switch {
-	case t.fast == formString && major == cborText && validText(content):
+	case t.fast == formString && major == cborText && cborext.ValidText(content):
 		v.SetString(d.strings.text(content))
 	case t.fast == formEnum && major == cborText:
 		return t.setEnum(v, content)
@@ -219,7 +220,7 @@ func (d *fastCBORDecoder) key(t *target, next, i int) (f *targetField, end int) 
 	if start < 0 || major != cborText || n > uint64(len(d.data)-start) || start-i != headSize(int(n)) {
 		return nil, cborMalformed
 	}
-	if end = start + int(n); !validText(d.data[start:end]) {
+	if end = start + int(n); !cborext.ValidText(d.data[start:end]) {
 		return nil, cborMalformed
 	}
 	return t.fastField(d.data[start:end], end)

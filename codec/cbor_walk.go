@@ -4,7 +4,8 @@ import (
 	"encoding/binary"
 	"fmt"
 	"math"
-	"unicode/utf8"
+
+	"github.com/mpreg/mpreg/internal/wire/cborext"
 )
 
 // Major types (RFC 8949, section 3.1), in the upper three bits of an item's
@@ -130,7 +131,7 @@ func skipCBOR(data []byte, i, left int) int {
 			return cborMalformed
 		}
 		end := i + int(n)
-		if major == cborText && !validText(data[i:end]) {
+		if major == cborText && !cborext.ValidText(data[i:end]) {
 			return cborBadText
 		}
 		return end
@@ -140,26 +141,6 @@ func skipCBOR(data []byte, i, left int) int {
 		return walkTagged(data, n, i, left, func(i, left int) int { return skipCBOR(data, i, left) })
 	}
 	return i
-}
-
-// validText is [utf8.Valid], but faster for short ASCII text, which most strings are.
-func validText(b []byte) bool {
-	const highBits = 0x8080808080808080
-	var seen uint64
-	switch n := len(b); {
-	case n > 64:
-		return utf8.Valid(b)
-	case n >= 8:
-		for i := 0; i < n-8; i += 8 {
-			seen |= binary.LittleEndian.Uint64(b[i:])
-		}
-		seen |= binary.LittleEndian.Uint64(b[n-8:])
-	case n >= 4:
-		seen = uint64(binary.LittleEndian.Uint32(b) | binary.LittleEndian.Uint32(b[n-4:]))
-	case n > 0:
-		seen = uint64(b[0] | b[n/2] | b[n-1])
-	}
-	return seen&highBits == 0 || utf8.Valid(b)
 }
 
 // maxBignum is the size of the byte string, with its head, of an integer of MaxIntBits.

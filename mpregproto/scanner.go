@@ -2,13 +2,13 @@ package mpregproto
 
 import (
 	"reflect"
-	"unicode/utf8"
 
 	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
 
 	"github.com/mpreg/mpreg/internal/typemap"
+	"github.com/mpreg/mpreg/internal/wire/cborext"
 )
 
 // A scanner checks the wire format. It lists the fields of a message type that hold strings and messages, by number.
@@ -89,7 +89,7 @@ func (s *scanner) accepts(data []byte, left int) bool {
 			}
 			content := data[i : i+int(n)]
 			f := s.field(protowire.Number(tag >> 3))
-			if f.isString && !utf8.Valid(content) || f.message != nil && !f.message.accepts(content, left-1) {
+			if f.isString && !cborext.ValidText(content) || f.message != nil && !f.message.accepts(content, left-1) {
 				return false
 			}
 			i += int(n)
