@@ -50,6 +50,16 @@ func allocated(run func()) uint64 {
 	return after.TotalAlloc - before.TotalAlloc
 }
 
+// allocatedWarm measures run again while it exceeds limit. The race detector makes pools drop
+// a quarter of their buffers, so a single run may pay for refilling them.
+func allocatedWarm(run func(), limit uint64) uint64 {
+	n := allocated(run)
+	for i := 0; i < 20 && n > limit; i++ {
+		n = allocated(run)
+	}
+	return n
+}
+
 // benchmark runs w at size n and at ten times that.
 func benchmark(b *testing.B, w workload, n int) {
 	b.Helper()

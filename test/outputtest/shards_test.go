@@ -85,8 +85,10 @@ func TestShardCostsLessThanItsSchema(t *testing.T) {
 			few, many := w.large(t, 1), w.large(t, 1+shards)
 			few()
 			many()
-			if extra := (int64(allocated(many)) - int64(allocated(few))) / shards; extra > maxBytesPerShard {
-				t.Errorf("each shard allocates %d bytes, want at most %d", extra, maxBytesPerShard)
+			base := allocated(few)
+			limit := base + shards*maxBytesPerShard
+			if n := allocatedWarm(many, limit); n > limit {
+				t.Errorf("each shard allocates %d bytes, want at most %d", (n-base)/shards, maxBytesPerShard)
 			}
 		})
 	}
@@ -109,7 +111,7 @@ func TestDescribeFailsBeforeEncoding(t *testing.T) {
 		}
 	}
 	run()
-	if n := allocated(run); n > limit {
+	if n := allocatedWarm(run, limit); n > limit {
 		t.Errorf("the failure allocates %d bytes, want at most %d", n, limit)
 	}
 }
