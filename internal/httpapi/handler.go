@@ -11,6 +11,7 @@ import (
 	"github.com/mpreg/mpreg/internal/engine"
 	"github.com/mpreg/mpreg/internal/logging"
 	"github.com/mpreg/mpreg/internal/nodestate"
+	"github.com/mpreg/mpreg/internal/redact"
 	"github.com/mpreg/mpreg/internal/session"
 	"github.com/mpreg/mpreg/internal/wire"
 )
@@ -139,12 +140,13 @@ func (h *Handler) Handle(pattern string, next http.Handler) {
 			http.Error(w, withBearerHint(rejection).Message, status)
 			return
 		}
-		defer caller.Done()
-		if rejection := h.engine.AuthorizeHTTP(r, caller.Identity); rejection != nil {
+		if rejection := h.engine.AuthorizeHTTP(r, caller.Identity()); rejection != nil {
 			http.Error(w, rejection.Message, http.StatusForbidden)
 			return
 		}
-		next.ServeHTTP(w, caller.Request)
+		ctx, stop := caller.CancelOnExpiry(r.Context())
+		defer stop()
+		next.ServeHTTP(w, r.WithContext(redact.WithValue(ctx, callerKey{h}, caller)))
 	}))
 }
 

@@ -2,16 +2,16 @@ package httpapi
 
 import (
 	"context"
+	"net/http"
 
 	"github.com/mpreg/mpreg/internal/nodestate"
 	"github.com/mpreg/mpreg/internal/tracing"
 )
 
-// tracedContext returns the request's context, with the trace that its calls belong to.
-func (c *httpCall) tracedContext() context.Context {
-	node, header := c.handler.node, c.r.Header
-	if !node.Reached(nodestate.Serving) {
-		return c.r.Context() // the node has no context yet, and rejects the call
+// tracedContext returns ctx with the trace that the calls of a request with this header belong to.
+func (h *Handler) tracedContext(ctx context.Context, header http.Header) context.Context {
+	if !h.node.Reached(nodestate.Serving) {
+		return ctx // the node has no context yet, and rejects the call
 	}
-	return tracing.ContextWithHTTP(c.r.Context(), node.Context(), header.Get("Traceparent"), header.Values("Tracestate")...)
+	return tracing.ContextWithHTTP(ctx, h.node.Context(), header.Get("Traceparent"), header.Values("Tracestate")...)
 }

@@ -16,21 +16,24 @@ import (
 var errExpired = rpcerr.New(rpcerr.Unauthenticated, rpcerr.ExecutedMaybe,
 	"caller's credentials expired or were revoked during the call")
 
+// reached reports whether the time t has come. The zero time never does.
+func reached(t time.Time) bool { return !t.IsZero() && !time.Now().Before(t) }
+
 // nextCheck returns the time until p must be renewed. ok is false if it is valid forever.
 func (p *principal) nextCheck() (d time.Duration, ok bool) {
-	expires, recheck := p.identity.Expires, p.identity.Recheck
-	if expires.IsZero() {
-		return recheck, recheck > 0
+	next := p.identity.Expires
+	if next.IsZero() || !p.recheckAt.IsZero() && p.recheckAt.Before(next) {
+		next = p.recheckAt
 	}
-	if d = time.Until(expires); recheck > 0 {
-		d = min(d, recheck)
+	if next.IsZero() {
+		return 0, false
 	}
-	return d, true
+	return time.Until(next), true
 }
 
 // renew returns the current principal for the credentials of p, or nil if they are no longer valid.
 func (m *Manager) renew(ctx context.Context, p *principal) *principal {
-	if expires := p.identity.Expires; !expires.IsZero() && !time.Now().Before(expires) {
+	if reached(p.identity.Expires) {
 		return nil
 	}
 	renewed := m.tryVerify(ctx, p.credentials)
@@ -38,40 +41,6 @@ func (m *Manager) renew(ctx context.Context, p *principal) *principal {
 		return nil
 	}
 	return renewed
-}
-
-// cancelOnExpiry returns the context for an HTTP request of p. The caller must call stop.
-func (m *Manager) cancelOnExpiry(ctx context.Context, p *principal) (_ context.Context, stop func()) {
-	if _, expires := p.nextCheck(); !expires {
-		return ctx, func() {}
-	}
-	ctx, cancel := context.WithCancelCause(ctx)
-	done := make(chan struct{})
-	go func() {
-		defer close(done)
-		for ; p != nil; p = m.renew(ctx, p) {
-			if d, expires := p.nextCheck(); !expires || !sleep(ctx, d) {
-				return
-			}
-		}
-		if sleep(ctx, m.node.Config.DrainTimeout) {
-			cancel(errExpired.AsCause())
-		}
-	}()
-	return ctx, func() {
-		cancel(nil)
-		<-done
-	}
-}
-
-// sleep waits for d, and reports false if ctx is done first.
-func sleep(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-time.After(d):
-		return true
-	case <-ctx.Done():
-		return false
-	}
 }
 
 // scheduleExpiry sets the timer for the next check of the session's principal.

@@ -12,7 +12,6 @@ import (
 
 	"github.com/gorilla/websocket"
 
-	"github.com/mpreg/mpreg/internal/config"
 	"github.com/mpreg/mpreg/internal/gofunc"
 	"github.com/mpreg/mpreg/internal/hook"
 	"github.com/mpreg/mpreg/internal/logging"
@@ -25,6 +24,7 @@ type principal struct {
 	identity     hook.Identity
 	caller       *wire.Caller     // identity for other nodes; may be nil
 	credentials  hook.Credentials // kept to recheck the identity
+	recheckAt    time.Time        // zero without Identity.Recheck
 	node         bool             // may join as a node and forward its callers' identities
 	mayOffer     bool             // may offer functions
 	mayDelegate  bool             // may call on behalf of the callers of those functions
@@ -50,41 +50,6 @@ func (lookup TokenLookup) authenticate(token string) (*principal, *rpcerr.Error)
 	}
 	return nil, rpcerr.New(rpcerr.Unauthenticated, rpcerr.ExecutedNo,
 		"this port is reserved for supervised workers, and the token does not belong to a running one")
-}
-
-// An HTTPCaller is the authenticated sender of an HTTP request.
-type HTTPCaller struct {
-	Identity *hook.Identity
-	Request  *http.Request // its context is canceled if it outlasts the caller's credentials
-	Done     func()        // must be called when the request has been served
-}
-
-// Authenticate checks the origin, credentials and host of an HTTP request. It returns the caller, or a
-// rejection and its HTTP status.
-func (m *Manager) Authenticate(r *http.Request) (caller *HTTPCaller, status int, rejection *rpcerr.Error) {
-	if !m.node.Configured() {
-		return nil, http.StatusServiceUnavailable, rpcerr.ErrNotServing
-	}
-	if e := m.CheckOrigin(r); e != nil {
-		return nil, http.StatusForbidden, e
-	}
-	p, rejection := m.identify(r)
-	switch {
-	case rejection != nil:
-		return nil, authStatus(rejection), rejection
-	case p == nil:
-		status, rejection = http.StatusUnauthorized, rpcerr.New(rpcerr.Unauthenticated, rpcerr.ExecutedNo,
-			"authentication required: send a token in the Authorization header")
-	case m.node.Options.Authenticate == nil && !m.node.Config.AllowsHost(r.Host, m.localURLs()):
-		status, rejection = http.StatusMisdirectedRequest, rpcerr.New(rpcerr.PermissionDenied, rpcerr.ExecutedNo,
-			"unrecognized host %s: add its URL to %s or %s, or connect by IP address",
-			logging.Truncate(r.Host), config.EnvVar("AdvertisedURLs"), config.EnvVar("AllowedOrigins"))
-	default:
-		ctx, stop := m.cancelOnExpiry(r.Context(), p)
-		return &HTTPCaller{&p.identity, r.WithContext(ctx), stop}, http.StatusOK, nil
-	}
-	m.node.ReportRejection(r.Context(), hook.Event{Peer: r.RemoteAddr}, "", rejection)
-	return nil, status, rejection
 }
 
 // authStatus returns the HTTP status for an error of identify.
@@ -189,17 +154,21 @@ func (m *Manager) callAuthenticator(ctx context.Context, c hook.Credentials) (*p
 	if err != nil {
 		return nil, err
 	}
-	if !identity.Expires.IsZero() && !time.Now().Before(identity.Expires) {
+	if reached(identity.Expires) {
 		return nil, rpcerr.ErrTokenExpired
 	}
 	if err := checkIdentityText(&identity); err != nil {
 		return nil, err
 	}
 	offers := identity.Node || identity.Worker
-	return &principal{
+	p := &principal{
 		identity: identity, caller: wire.NewCaller(identity.Name, identity.Claims),
 		credentials: c, node: identity.Node, mayOffer: offers, mayDelegate: offers,
-	}, nil
+	}
+	if identity.Recheck > 0 {
+		p.recheckAt = time.Now().Add(identity.Recheck)
+	}
+	return p, nil
 }
 
 // checkIdentityText rejects text that would change on its way to another node, where two callers could

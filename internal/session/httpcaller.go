@@ -1,0 +1,135 @@
+package session
+
+import (
+	"context"
+	"maps"
+	"net/http"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/mpreg/mpreg/internal/config"
+	"github.com/mpreg/mpreg/internal/hook"
+	"github.com/mpreg/mpreg/internal/logging"
+	"github.com/mpreg/mpreg/internal/rpcerr"
+)
+
+// An HTTPCaller is the authenticated sender of an HTTP request. It holds no resources, and is safe for concurrent use.
+type HTTPCaller struct {
+	manager   *Manager
+	principal atomic.Pointer[principal] // the latest that was valid; never nil
+}
+
+// Authenticate checks the origin, credentials and host of an HTTP request. It returns the caller, or a
+// rejection and its HTTP status.
+func (m *Manager) Authenticate(r *http.Request) (caller *HTTPCaller, status int, rejection *rpcerr.Error) {
+	if !m.node.Configured() {
+		return nil, http.StatusServiceUnavailable, rpcerr.ErrNotServing
+	}
+	if e := m.CheckOrigin(r); e != nil {
+		return nil, http.StatusForbidden, e
+	}
+	p, rejection := m.identify(r)
+	switch {
+	case rejection != nil:
+		return nil, authStatus(rejection), rejection
+	case p == nil:
+		status, rejection = http.StatusUnauthorized, rpcerr.New(rpcerr.Unauthenticated, rpcerr.ExecutedNo,
+			"authentication required: send a token in the Authorization header")
+	case m.node.Options.Authenticate == nil && !m.node.Config.AllowsHost(r.Host, m.localURLs()):
+		status, rejection = http.StatusMisdirectedRequest, rpcerr.New(rpcerr.PermissionDenied, rpcerr.ExecutedNo,
+			"unrecognized host %s: add its URL to %s or %s, or connect by IP address",
+			logging.Truncate(r.Host), config.EnvVar("AdvertisedURLs"), config.EnvVar("AllowedOrigins"))
+	default:
+		caller = &HTTPCaller{manager: m}
+		caller.principal.Store(p)
+		return caller, http.StatusOK, nil
+	}
+	m.node.ReportRejection(r.Context(), hook.Event{Peer: r.RemoteAddr}, "", rejection)
+	return nil, status, rejection
+}
+
+// Identity returns the identity from the latest successful check of the caller's credentials.
+func (c *HTTPCaller) Identity() *hook.Identity { return &c.principal.Load().identity }
+
+// Sent reports whether r has the credentials with which the caller was authenticated. It is false on a node
+// without an authenticator, which keeps none.
+func (c *HTTPCaller) Sent(r *http.Request) bool {
+	a, b := c.principal.Load().credentials, credentialsOf(r)
+	if a.Headers == nil {
+		return false
+	}
+	sameConnection := a.RemoteAddr == b.RemoteAddr && a.TLS == b.TLS
+	return sameConnection && a.Token == b.Token && maps.EqualFunc(*a.Headers, *b.Headers, slices.Equal)
+}
+
+// Check returns a rejection if the caller may no longer start a request. It calls the authenticator only if
+// Identity.Recheck has passed.
+func (c *HTTPCaller) Check(ctx context.Context) *rpcerr.Error {
+	p := c.principal.Load()
+	switch {
+	case reached(p.identity.Expires):
+		rejection := rpcerr.New(rpcerr.Unauthenticated, rpcerr.ExecutedNo, "caller's credentials have expired")
+		c.manager.node.ReportRejection(ctx, hook.Event{Peer: p.credentials.RemoteAddr}, "", rejection)
+		return rejection
+	case reached(p.recheckAt):
+		renewed, rejection := c.manager.verify(ctx, p.credentials)
+		if rejection != nil {
+			return rejection
+		}
+		c.principal.Store(renewed)
+	}
+	return nil
+}
+
+// CancelOnExpiry returns a context that is canceled if it outlasts the caller's credentials by DrainTimeout.
+// Call stop exactly once.
+func (c *HTTPCaller) CancelOnExpiry(ctx context.Context) (_ context.Context, stop func()) {
+	d, expires := c.principal.Load().nextCheck()
+	if !expires {
+		return ctx, func() {}
+	}
+	ctx, cancel := context.WithCancelCause(ctx)
+	done := make(chan struct{})
+	timer := time.AfterFunc(d, func() { // most requests end sooner, and need no goroutine
+		defer close(done)
+		if c.awaitExpiry(ctx) && sleep(ctx, c.manager.node.Config.DrainTimeout) {
+			cancel(errExpired.AsCause())
+		}
+	})
+	return ctx, func() {
+		cancel(nil)
+		if !timer.Stop() {
+			<-done
+		}
+	}
+}
+
+// awaitExpiry renews the caller's credentials until that fails. It reports false if ctx is done first, or if
+// they become valid forever.
+func (c *HTTPCaller) awaitExpiry(ctx context.Context) bool {
+	for {
+		p := c.principal.Load()
+		if d, expires := p.nextCheck(); !expires || !sleep(ctx, d) {
+			return false
+		}
+		if c.principal.Load() != p {
+			continue // another request of the caller has renewed them
+		}
+		renewed := c.manager.renew(ctx, p)
+		if renewed == nil {
+			return true
+		}
+		c.principal.Store(renewed)
+	}
+}
+
+// sleep waits for d, and reports false if ctx is done first.
+func sleep(ctx context.Context, d time.Duration) bool {
+	select {
+	case <-time.After(d):
+		return true
+	case <-ctx.Done():
+		return false
+	}
+}
