@@ -54,8 +54,9 @@ type Result struct {
 	Start int64  // by the node's clock
 
 	// Only after a success.
-	Idempotent bool // the command may run again
-	Private    bool // no application code has seen its context or its request
+	Idempotent     bool // the command may run again
+	PrivateMessage bool // no application code has seen the bytes of its request
+	Private        bool // none has seen its context either
 }
 
 // A Task runs one command, or one element of a fan-out. It has no goroutine of its own.
@@ -176,6 +177,7 @@ func (t *Task) moveToPool() {
 func (t *Task) abortAfterGoexit() {
 	t.result.Err = t.request.job.GoexitError(t.spec.Index)
 	t.result.Idempotent = false
+	t.result.PrivateMessage = false
 	t.result.Private = false
 	t.attempt.pick.Done(t.ctx, t.result.Err, 0)
 	t.endDispatch()
