@@ -25,6 +25,7 @@ func (e experiment) run(ctx context.Context, t task) (sample, error) {
 const (
 	downloadExperiment     = "download"        // streams of a task's Items, or one stream for its Span
 	uploadExperiment       = "upload"          // the same in the other direction
+	duplexExperiment       = "duplex"          // the same in both directions at once
 	pingPongExperiment     = "ping-pong"       // one item each way on an open stream
 	resultExperiment       = "result"          // values of a task's Size
 	intermediateExperiment = "intermediate"    // the same between two servers
@@ -39,6 +40,7 @@ func serviceExperiments(s service) map[string]experiment {
 			return countItems(f.Bytes, s.download(ctx, f))
 		}),
 		uploadExperiment: streaming(s.upload),
+		duplexExperiment: streaming(s.echoFeed),
 		pingPongExperiment: func(ctx context.Context, t task) (sample, error) {
 			echo, stop, err := s.echoStream(ctx)
 			if err != nil {

@@ -12,6 +12,7 @@ func TestExperiments(t *testing.T) {
 		{Operation: downloadExperiment, Size: bulkItem},
 		{Operation: uploadExperiment, Size: smallItem, Items: 100},
 		{Operation: uploadExperiment, Size: bulkItem},
+		{Operation: duplexExperiment, Size: smallItem, Items: 100},
 		{Operation: pingPongExperiment, Size: smallItem},
 		{Operation: resultExperiment, Size: 1 << 17},
 		{Operation: besideExperiment, Size: smallItem, Callers: 2},

@@ -33,12 +33,17 @@ var grpcService = grpc.ServiceDesc{
 }
 
 func serveGRPC(ctx context.Context, _ []string) (string, io.Closer, error) {
+	s := grpc.NewServer()
+	s.RegisterService(&grpcService, nil)
+	return startGRPC(ctx, s)
+}
+
+// startGRPC runs s on a free port.
+func startGRPC(ctx context.Context, s *grpc.Server) (address string, running io.Closer, err error) {
 	l, err := listen(ctx)
 	if err != nil {
 		return "", nil, err
 	}
-	s := grpc.NewServer()
-	s.RegisterService(&grpcService, nil)
 	return l.Addr().String(), inBackground(func() error { return s.Serve(l) }, s.Stop, grpc.ErrServerStopped), nil
 }
 

@@ -87,16 +87,23 @@ func relayGRPC(ctx context.Context, before []string) (string, io.Closer, error) 
 }
 
 func serveWait(ctx context.Context, wait func(context.Context, time.Duration) error) (string, io.Closer, error) {
-	l, err := listen(ctx)
-	if err != nil {
-		return "", nil, err
-	}
 	method := unaryMethod(limitedFunction, func(ctx context.Context, m *echopb.Message) (*echopb.Message, error) {
 		return new(echopb.Message), wait(ctx, time.Duration(m.GetN()))
 	})
 	s := grpc.NewServer()
 	s.RegisterService(&grpc.ServiceDesc{ServiceName: limitedServiceName, HandlerType: (*any)(nil), Methods: []grpc.MethodDesc{method}}, nil)
-	return l.Addr().String(), inBackground(func() error { return s.Serve(l) }, s.Stop, grpc.ErrServerStopped), nil
+	return startGRPC(ctx, s)
+}
+
+func unaryMethod(name string, f func(context.Context, *echopb.Message) (*echopb.Message, error)) grpc.MethodDesc {
+	handler := func(_ any, ctx context.Context, decode func(any) error, _ grpc.UnaryServerInterceptor) (any, error) {
+		m := new(echopb.Message)
+		if err := decode(m); err != nil {
+			return nil, err
+		}
+		return f(ctx, m)
+	}
+	return grpc.MethodDesc{MethodName: name, Handler: handler}
 }
 
 type grpcLimited struct{ *grpc.ClientConn }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io"
 	"net"
+	"net/http"
 	"slices"
 	"sync"
 )
@@ -38,6 +39,16 @@ func inBackground(serve func() error, stop func(), ended error) *background {
 func (b *background) Close() error {
 	b.stop()
 	return <-b.ended
+}
+
+// startHTTP serves h on a free port.
+func startHTTP(ctx context.Context, h http.Handler) (address string, running io.Closer, err error) {
+	l, err := listen(ctx)
+	if err != nil {
+		return "", nil, err
+	}
+	s := &http.Server{Handler: h} //nolint:gosec // timeouts would slow it down
+	return l.Addr().String(), inBackground(func() error { return s.Serve(l) }, func() { _ = s.Close() }, http.ErrServerClosed), nil
 }
 
 // acceptor is a TCP server.

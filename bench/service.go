@@ -26,12 +26,15 @@ type service interface {
 
 	// echoStream opens a stream that returns each item. echo is for one caller, who must call stop.
 	echoStream(ctx context.Context) (echo func(context.Context, Message) (Message, error), stop func(), err error)
+
+	// echoFeed sends a feed on such a stream without waiting for each echo, and returns the number of items that came back.
+	echoFeed(ctx context.Context, f feed) (int, error)
 }
 
 // dialService connects to the server at an address.
 type dialService func(ctx context.Context, address string) (service, error)
 
-// serviceContender returns a contender whose client runs the experiments.
+// serviceContender returns a contender whose client echoes messages and runs the experiments.
 func serviceContender(name string, dial dialService, servers ...server) contender {
 	connect := func(ctx context.Context, address string) (client, error) {
 		s, err := dial(ctx, address)
@@ -39,9 +42,10 @@ func serviceContender(name string, dial dialService, servers ...server) contende
 			return client{}, err
 		}
 		idle := &idleConnections{dial: func(ctx context.Context) (service, error) { return dial(ctx, address) }}
-		experiments := serviceExperiments(s)
-		experiments[idleExperiment] = idle.open
-		return client{Closer: closers{s, idle}, experiments: experiments}, nil
+		c := echoing(closers{s, idle}, s.echo)
+		c.experiments = serviceExperiments(s)
+		c.experiments[idleExperiment] = idle.open
+		return c, nil
 	}
 	return contender{name: name, servers: servers, connect: connect}
 }

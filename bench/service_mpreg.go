@@ -91,3 +91,7 @@ func (s mpregService) echoStream(ctx context.Context) (func(context.Context, Mes
 	}
 	return echo, stop, nil
 }
+
+func (s mpregService) echoFeed(ctx context.Context, f feed) (int, error) {
+	return countItems(f.Bytes, mpreg.Stream[Message](ctx, s.Client, "echoStream", f.items()))
+}

@@ -60,10 +60,6 @@ func connectHTTP(_ context.Context, address string) (client, error) {
 
 // serveAdd serves "add" with a minimal net/http handler.
 func serveAdd(ctx context.Context, _ []string) (string, io.Closer, error) {
-	l, err := listen(ctx)
-	if err != nil {
-		return "", nil, err
-	}
 	mux := http.NewServeMux()
 	mux.HandleFunc("POST /call/add", func(w http.ResponseWriter, r *http.Request) {
 		var args [2]int
@@ -74,6 +70,5 @@ func serveAdd(ctx context.Context, _ []string) (string, io.Closer, error) {
 		w.Header().Set("Content-Type", "application/json")
 		_ = json.NewEncoder(w).Encode(args[0] + args[1]) // the client reports a missing response
 	})
-	s := &http.Server{Handler: mux} //nolint:gosec // the reference has no timeouts, which would slow it down
-	return l.Addr().String(), inBackground(func() error { return s.Serve(l) }, func() { _ = s.Close() }, http.ErrServerClosed), nil
+	return startHTTP(ctx, mux)
 }

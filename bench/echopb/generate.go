@@ -1,7 +1,7 @@
 // Package echopb has the message of the benchmark for the contenders that use
-// Protocol Buffers. Package main writes out the few lines that generators of
-// services would add.
+// Protocol Buffers, and the gRPC stubs of the network sections.
 package echopb
 
-// This needs protoc, and google.golang.org/protobuf/cmd/protoc-gen-go.
+// This needs protoc, protoc-gen-go and protoc-gen-go-grpc.
 //go:generate protoc --go_out=. --go_opt=paths=source_relative message.proto
+//go:generate protoc --go-grpc_out=. --go-grpc_opt=paths=source_relative network.proto
