@@ -6,6 +6,8 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"net/http"
+	"net/http/httptest"
 	"slices"
 	"strings"
 	"testing"
@@ -22,6 +24,26 @@ func connectGoCBOR(t *testing.T, e endpoint) sendFunc { return connectGo(t, e, c
 
 func connectInProcess(_ *testing.T, e endpoint) sendFunc {
 	return goCaller{e.node.Client(), codec.JSON{}}.send
+}
+
+// connectClientFor makes each request as an HTTP handler would for its sender.
+func connectClientFor(_ *testing.T, e endpoint) sendFunc {
+	return func(ctx context.Context, r request) response {
+		client, err := clientFor(ctx, e)
+		if err != nil {
+			return response{Err: failureOf(err)}
+		}
+		// Only the context of the HTTP request ends the call.
+		return goCaller{client, codec.JSON{}}.send(context.WithoutCancel(ctx), r)
+	}
+}
+
+func clientFor(ctx context.Context, e endpoint) (*mpreg.Client, error) {
+	r := httptest.NewRequestWithContext(ctx, http.MethodPost, "http://localhost/", http.NoBody)
+	if e.token != "" {
+		r.Header.Set("Authorization", "Bearer "+e.token)
+	}
+	return e.node.ClientFor(r)
 }
 
 func connectGo(t *testing.T, e endpoint, c codec.Codec) sendFunc {

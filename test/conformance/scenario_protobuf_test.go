@@ -45,6 +45,10 @@ func binaryMessages(c *cell) {
 func (c *cell) binaryClient() *mpreg.Client {
 	client := c.entry.Client()
 	switch c.caller.name {
+	case "client-for":
+		var err error
+		client, err = clientFor(c.ctx, c.endpoint(callerToken))
+		testkit.Must(c, err)
 	case "go-json":
 		client = newGoClient(c.T, c.endpoint(callerToken), codec.JSON{})
 	case "go-cbor":

@@ -156,7 +156,7 @@ var exclusions = []exclusion{
 	},
 	{
 		[]string{"executed/lost-coordinator", "cancel/disconnect", "drain/failover", "deadline/frozen-node", "input-stream/disconnect", "input-stream/lost-coordinator"},
-		[]string{"in-process"}, "The caller is part of the coordinator.",
+		[]string{"in-process", "client-for"}, "The caller is part of the coordinator.",
 	},
 	{
 		[]string{"drain/failover", "deadline/frozen-node"},
@@ -188,7 +188,7 @@ var exclusions = []exclusion{
 	},
 	{
 		[]string{"limits/arguments"},
-		[]string{"go-cbor", "cli", "python", "python-blocking", "javascript", remote, worker, pythonWorker, javascriptWorker, secured},
+		[]string{"go-cbor", "client-for", "cli", "python", "python-blocking", "javascript", remote, worker, pythonWorker, javascriptWorker, secured},
 		"The request is expensive, so it runs once per decoder: frames, JSON and HTTP.",
 	},
 	{
@@ -225,7 +225,7 @@ var exclusions = []exclusion{
 	},
 	{
 		[]string{"input-stream/client-interceptor"},
-		[]string{"in-process"}, "`Server.Client` takes no interceptors.",
+		[]string{"in-process", "client-for"}, "An in-process client takes no interceptors.",
 	},
 	{
 		[]string{"cancel/call", "cancel/nested", "graph/chain-cancel"},
@@ -241,11 +241,11 @@ var exclusions = []exclusion{
 	},
 	{
 		[]string{"values/binary-results"},
-		[]string{"go-json", "go-cbor", "in-process", "websocket", "http", "cli"}, "A Go caller chooses the type of a result, and the others read JSON.",
+		[]string{"go-json", "go-cbor", "in-process", "client-for", "websocket", "http", "cli"}, "A Go caller chooses the type of a result, and the others read JSON.",
 	},
 	{
 		[]string{"credentials/renewed"},
-		[]string{"go-json", "go-cbor", "websocket", "http", "cli"}, "Only the SDKs have a token callback.",
+		[]string{"go-json", "go-cbor", "client-for", "websocket", "http", "cli"}, "Only the SDKs have a token callback.",
 	},
 	{
 		[]string{"context/printed"},
@@ -254,5 +254,9 @@ var exclusions = []exclusion{
 	{
 		[]string{"access/replaced"},
 		[]string{local, worker, pythonWorker, javascriptWorker}, "The entry node authorizes its own registrations as it calls them.",
+	},
+	{
+		[]string{"input-stream/memory"},
+		[]string{"client-for"}, "The application's server reads the items.",
 	},
 }
