@@ -20,17 +20,28 @@ const (
 )
 
 // api implements the service's HTTP routes. They call the same functions as
-// WebSocket clients do, but through the node's in-process client, which needs
-// no connection and can reach any node in the cluster.
+// WebSocket clients do, but through an in-process client, which needs no
+// connection and can reach any node in the cluster.
 type api struct {
-	client *mpreg.Client
-	log    *slog.Logger
+	node *mpreg.Server
+	log  *slog.Logger
+}
+
+// call calls a function on behalf of the sender of r. With Server.Client, the
+// routes would bypass any authentication and access rules of the node.
+func (a *api) call(r *http.Request, function string, args ...any) (mpreg.Value, error) {
+	client, err := a.node.ClientFor(r)
+	if err != nil {
+		return mpreg.Value{}, err
+	}
+	return client.With(mpreg.Timeout(callTimeout)).Call(r.Context(), function, args...)
 }
 
 // health is the load balancer's health check. It returns 503 as soon as the
-// node starts draining.
+// node starts draining. It needs no credentials, so it calls as the node.
 func (a *api) health(w http.ResponseWriter, r *http.Request) {
-	status, err := mpreg.Call[mpreg.Status](r.Context(), a.client, "mpreg.status")
+	client := a.node.Client().With(mpreg.Timeout(callTimeout))
+	status, err := mpreg.Call[mpreg.Status](r.Context(), client, "mpreg.status")
 	if err != nil {
 		a.fail(w, r, err)
 		return
@@ -46,7 +57,7 @@ func (a *api) placeOrder(w http.ResponseWriter, r *http.Request) {
 		a.fail(w, r, err)
 		return
 	}
-	receipt, err := a.client.Call(r.Context(), "orders.place", json.RawMessage(order))
+	receipt, err := a.call(r, "orders.place", json.RawMessage(order))
 	if err != nil {
 		a.fail(w, r, err)
 		return
@@ -55,7 +66,7 @@ func (a *api) placeOrder(w http.ResponseWriter, r *http.Request) {
 }
 
 func (a *api) listOrders(w http.ResponseWriter, r *http.Request) {
-	receipts, err := a.client.Call(r.Context(), "orders.list")
+	receipts, err := a.call(r, "orders.list")
 	if err != nil {
 		a.fail(w, r, err)
 		return
@@ -84,7 +95,10 @@ func (a *api) fail(w http.ResponseWriter, r *http.Request, err error) {
 	} else if e, ok := errors.AsType[*mpreg.Error](err); ok {
 		message = e.Message
 	}
-	if status == http.StatusServiceUnavailable {
+	switch status {
+	case http.StatusUnauthorized:
+		w.Header().Set("WWW-Authenticate", "Bearer")
+	case http.StatusServiceUnavailable:
 		w.Header().Set("Retry-After", "1")
 	}
 	a.answer(w, r, status, map[string]string{"error": message})
@@ -99,6 +113,10 @@ func httpStatus(err error) int {
 		return http.StatusNotFound
 	case errors.Is(err, mpreg.InvalidArgument):
 		return http.StatusBadRequest
+	case errors.Is(err, mpreg.Unauthenticated):
+		return http.StatusUnauthorized
+	case errors.Is(err, mpreg.PermissionDenied):
+		return http.StatusForbidden
 	case errors.Is(err, mpreg.ResourceExhausted), errors.Is(err, mpreg.Unavailable):
 		return http.StatusServiceUnavailable
 	case errors.Is(err, mpreg.DeadlineExceeded):

@@ -40,7 +40,7 @@ func newService(l net.Listener, log *slog.Logger) (*service, error) {
 		return nil, err
 	}
 
-	api := &api{client: node.Client().With(mpreg.Timeout(callTimeout)), log: log.With("part", "http")}
+	api := &api{node: node, log: log.With("part", "http")}
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET /health", api.health)
 	mux.HandleFunc("GET /orders", api.listOrders)

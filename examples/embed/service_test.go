@@ -136,6 +136,8 @@ func TestHTTPStatus(t *testing.T) {
 	}{
 		{mpreg.Errorf(unknownProduct, "none"), 404},
 		{mpreg.Errorf(mpreg.InvalidArgument, "no"), 400},
+		{mpreg.Errorf(mpreg.Unauthenticated, "who"), 401},
+		{mpreg.Errorf(mpreg.PermissionDenied, "not you"), 403},
 		{mpreg.Errorf(mpreg.ResourceExhausted, "full"), 503},
 		{mpreg.Errorf(mpreg.Unavailable, "gone"), 503},
 		{mpreg.Errorf(mpreg.DeadlineExceeded, "late"), 504},
