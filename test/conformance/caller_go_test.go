@@ -61,6 +61,23 @@ func newGoClient(t *testing.T, e endpoint, c codec.Codec) *mpreg.Client {
 	return testkit.Connect(t, strings.Join(e.urls, ","), opts...)
 }
 
+// goClient returns a client like that of the cell's caller, for what a request cannot express.
+func (c *cell) goClient() *mpreg.Client {
+	e := c.endpoint(callerToken)
+	client := e.node.Client()
+	switch c.caller.name {
+	case "go-json":
+		client = newGoClient(c.T, e, codec.JSON{})
+	case "go-cbor":
+		client = newGoClient(c.T, e, codec.CBOR{})
+	case "client-for":
+		var err error
+		client, err = clientFor(c.ctx, e)
+		testkit.Must(c, err)
+	}
+	return client.With(mpreg.Timeout(testkit.Patience))
+}
+
 // A goCaller calls through an mpreg.Client.
 type goCaller struct {
 	client *mpreg.Client

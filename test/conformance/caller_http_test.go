@@ -23,10 +23,12 @@ type httpCaller struct {
 	token  string
 }
 
-func connectHTTP(t *testing.T, e endpoint) sendFunc {
+func connectHTTP(t *testing.T, e endpoint) sendFunc { return newHTTPCaller(t, e).send }
+
+func newHTTPCaller(t *testing.T, e endpoint) httpCaller {
 	client := &http.Client{Transport: &http.Transport{TLSClientConfig: e.tls, ExpectContinueTimeout: testkit.Patience}}
 	t.Cleanup(client.CloseIdleConnections)
-	return httpCaller{client, "http" + strings.TrimPrefix(e.urls[0], "ws"), e.token}.send
+	return httpCaller{client, "http" + strings.TrimPrefix(e.urls[0], "ws"), e.token}
 }
 
 func (h httpCaller) send(ctx context.Context, r request) response {
@@ -106,11 +108,16 @@ func (h httpCaller) post(ctx context.Context, route string, body any, r request)
 		req.Header.Set("Content-Type", "application/x-ndjson")
 		req.Header.Set("Expect", "100-continue")
 	}
-	if h.token != "" {
-		req.Header.Set("Authorization", "Bearer "+h.token)
-	}
 	if r.onItem != nil {
 		req.Header.Set("Accept", "application/x-ndjson")
+	}
+	return h.do(req)
+}
+
+// do sends req with the caller's token.
+func (h httpCaller) do(req *http.Request) (*http.Response, error) {
+	if h.token != "" {
+		req.Header.Set("Authorization", "Bearer "+h.token)
 	}
 	return h.client.Do(req)
 }

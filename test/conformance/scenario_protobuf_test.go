@@ -5,14 +5,13 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/mpreg/mpreg"
-	"github.com/mpreg/mpreg/codec"
 	"github.com/mpreg/mpreg/internal/testkit"
 	"github.com/mpreg/mpreg/internal/testkit/shoppb"
 	"github.com/mpreg/mpreg/mpregproto"
 )
 
 func binaryMessages(c *cell) {
-	client := c.binaryClient()
+	client := c.goClient().With(mpreg.UseCodec(mpregproto.Binary{}))
 	item := &shoppb.Item{Sku: "a", UnitCount: 2}
 	if _, onNode := c.host.(*node); onNode { // a worker gets the fields by name, so only the known ones
 		item.ProtoReflect().SetUnknown(protowire.AppendVarint(protowire.AppendTag(nil, 99, protowire.VarintType), 7))
@@ -39,22 +38,6 @@ func binaryMessages(c *cell) {
 	testkit.Must(c, err)
 	order.OrderId = 42
 	c.wantMessage(got, order)
-}
-
-// binaryClient returns a client like that of the cell's Go caller, whose calls use the binary codec.
-func (c *cell) binaryClient() *mpreg.Client {
-	client := c.entry.Client()
-	switch c.caller.name {
-	case "client-for":
-		var err error
-		client, err = clientFor(c.ctx, c.endpoint(callerToken))
-		testkit.Must(c, err)
-	case "go-json":
-		client = newGoClient(c.T, c.endpoint(callerToken), codec.JSON{})
-	case "go-cbor":
-		client = newGoClient(c.T, c.endpoint(callerToken), codec.CBOR{})
-	}
-	return client.With(mpreg.UseCodec(mpregproto.Binary{}), mpreg.Timeout(testkit.Patience))
 }
 
 func (c *cell) wantMessage(got, want proto.Message) {

@@ -60,6 +60,8 @@ var scenarios = []scenario{
 	{"values/keywords", keywords, "Keyword arguments arrive, alone or after positional ones."},
 	{"values/named", namedParameters, "Named parameters take keywords, also after positional arguments."},
 	{"values/protobuf", binaryMessages, "Messages in the binary codec arrive, and `Field`, `Each` and `Put` work on them."},
+	{"values/indefinite", indefiniteLengths, "CBOR with indefinite lengths arrives like any other."},
+	{"values/misplaced-option", misplacedOption, "A call option among the arguments is `invalid_argument`, not executed."},
 	{"values/stored", storedValue, "A `Value` that a function stores survives later requests."},
 
 	{"context/headers", headers, "Headers reach the function and its nested calls."},
@@ -67,6 +69,7 @@ var scenarios = []scenario{
 	{"context/kept", keptContext, "A context that a function keeps still describes its own call."},
 
 	{"graph/references", graphReferences, "Commands use whole results and parts of results."},
+	{"graph/misspelled-put", misspelledPut, "A `Put` into a nested field that does not exist is `invalid_argument`, not executed."},
 	{"graph/large-result", graphLargeResult, "A result above `KeepBytes` reaches the command that uses it."},
 	{"graph/fail-fast", graphFailFast, "The first failure cancels running commands and starts no others."},
 	{"graph/chain-failure", chainFailure, "A failure within a chain names its command, and repeats or starts no other."},
@@ -258,5 +261,14 @@ var exclusions = []exclusion{
 	{
 		[]string{"input-stream/memory"},
 		[]string{"client-for"}, "The application's server reads the items.",
+	},
+	{
+		[]string{"values/indefinite"},
+		[]string{"go-json", "go-cbor", "in-process", "client-for", "cli", "python", "python-blocking", "javascript"},
+		"The caller writes only definite lengths.",
+	},
+	{
+		[]string{"values/misplaced-option", "graph/misspelled-put"},
+		[]string{"websocket", "http", "cli", "python", "python-blocking", "javascript"}, "Only a Go program can make the mistake.",
 	},
 }
