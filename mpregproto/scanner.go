@@ -67,54 +67,71 @@ func (s *scanner) accepts(data []byte, left int) bool {
 	if left == 0 {
 		return false
 	}
-	i := 0
-	for i < len(data) {
-		var tag uint64
-		tag, i = readVarint(data, i)
-		switch protowire.Type(tag & 7) {
+	size := uint(len(data)) // unsigned indexes need no other bounds checks
+	i := uint(0)
+	for i < size {
+		switch protowire.Type(data[i] & 7) {
 		case protowire.VarintType:
-			for i < len(data) && data[i] >= 0x80 { // the generated code rejects a number that is too long
-				i++
-			}
-			i++
+			i = skipVarint(data, skipVarint(data, i))
 		case protowire.Fixed32Type:
-			i += 4
+			i = skipVarint(data, i) + 4
 		case protowire.Fixed64Type:
-			i += 8
+			i = skipVarint(data, i) + 8
 		case protowire.BytesType:
-			var n uint64
-			n, i = readVarint(data, i)
-			if i > len(data) || n > uint64(len(data)-i) || tag>>3 > uint64(protowire.MaxValidNumber) {
+			var number protowire.Number
+			var start uint
+			if i+1 < size && data[i]|data[i+1] < 0x80 { // the tag and the length of most fields
+				number = protowire.Number(data[i] >> 3)
+				start = i + 2
+				i = start + uint(data[i+1])
+			} else {
+				number, start, i = locateContent(data, i)
+			}
+			if i > size {
 				return false
 			}
-			content := data[i : i+int(n)]
-			f := s.field(protowire.Number(tag >> 3))
-			if f.isString && !cborext.ValidText(content) || f.message != nil && !f.message.accepts(content, left-1) {
+			switch f := s.field(number); {
+			case f.isString && !cborext.ValidText(data[start:i:size]):
+				return false
+			case f.message != nil && !f.message.accepts(data[start:i:size], left-1):
 				return false
 			}
-			i += int(n)
 		default:
 			return false
 		}
 	}
-	return i == len(data)
+	return i == size
 }
 
 func (s *scanner) field(n protowire.Number) scannedField {
-	if int(n) < len(s.dense) {
+	if uint(n) < uint(len(s.dense)) {
 		return s.dense[n]
 	}
 	return s.sparse[n]
 }
 
-// readVarint returns the number at i and the index after it, which exceeds len(data) if there is none.
-func readVarint(data []byte, i int) (n uint64, next int) {
-	for shift := uint(0); i < len(data) && shift < 64; shift += 7 { // unlike those of the libraries, this is inlined
-		n |= uint64(data[i]&0x7f) << (shift & 63)
+// skipVarint returns the index after the number at i, which exceeds len(data) if there is none. The generated code rejects
+// a number that is too long.
+func skipVarint(data []byte, i uint) uint {
+	for i < uint(len(data)) && data[i] >= 0x80 {
 		i++
-		if data[i-1] < 0x80 {
-			return n, i
-		}
 	}
-	return 0, len(data) + 1
+	return i + 1
+}
+
+// locateContent returns the number of the length-delimited field at i, whose content is data[start:end]. If the field is
+// malformed, end exceeds len(data).
+func locateContent(data []byte, i uint) (number protowire.Number, start, end uint) {
+	malformed := uint(len(data)) + 1
+	tag, tagSize := protowire.ConsumeVarint(data[i:])
+	if tagSize < 0 || tag>>3 > uint64(protowire.MaxValidNumber) {
+		return 0, 0, malformed
+	}
+	i += uint(tagSize)
+	content, size := protowire.ConsumeBytes(data[i:])
+	if size < 0 {
+		return 0, 0, malformed
+	}
+	end = i + uint(size)
+	return protowire.Number(tag >> 3), end - uint(len(content)), end
 }
