@@ -57,7 +57,10 @@ func (d *decoder) binaryItem(t *target, i int, v reflect.Value) (end int, err er
 	if kind == cborext.NoMessage && (!toMessage || d.data[i]&0xe0 != cborMap) {
 		return 0, nil
 	}
-	end = d.skip(i)
+	end = len(d.data) // which is one item
+	if i > 0 {
+		end = d.skip(i)
+	}
 	item := d.data[i:end]
 	switch {
 	case kind == cborext.NoMessage && !cborext.HasMessages(item):

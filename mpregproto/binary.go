@@ -12,6 +12,7 @@ import (
 	"github.com/mpreg/mpreg/codec"
 	"github.com/mpreg/mpreg/internal/hook/protohook"
 	"github.com/mpreg/mpreg/internal/logging"
+	"github.com/mpreg/mpreg/internal/typemap"
 	"github.com/mpreg/mpreg/internal/wire/cborext"
 )
 
@@ -60,12 +61,25 @@ func (b Binary) Decode(data []byte, v any) error {
 // binaryAdapter implements [protohook.BinaryAdapter].
 type binaryAdapter struct{}
 
+// binaryMessages caches binaryAdapter.IsMessage.
+var binaryMessages typemap.Map[bool]
+
+func (binaryAdapter) IsMessage(t reflect.Type) bool {
+	is, ok := binaryMessages.Load(t)
+	if !ok {
+		is = protohook.IsMessage(t) && adapter{}.Handles(t)
+		binaryMessages.Add(t, is)
+	}
+	return is
+}
+
 func (binaryAdapter) Append(dst []byte, message any) ([]byte, error) {
-	m := reflectMessage(message)
-	if m.Descriptor() == nil {
+	m := message.(proto.Message) //nolint:forcetypeassert // as in reflectMessage
+	d := m.ProtoReflect().Descriptor()
+	if d == nil {
 		return dst, errors.New("dynamic message has no descriptor")
 	}
-	return appendMessage(dst, message.(proto.Message), m.Descriptor()) //nolint:forcetypeassert // as in reflectMessage
+	return appendMessage(dst, m, d)
 }
 
 func (binaryAdapter) Decode(item []byte, message any, mustMatch bool) *mismatch {

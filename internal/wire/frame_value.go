@@ -54,6 +54,9 @@ func (f *Frame) value(v codec.Value) error {
 		f.buf = append(f.buf, valueJSON)
 	case "cbor":
 		f.buf = append(f.buf, valueCBOR)
+	case cborext.BinaryName:
+		f.buf = append(f.buf, valueNamed, byte(len(cborext.BinaryName)))
+		f.buf = append(f.buf, cborext.BinaryName...)
 	default:
 		if LeaseOf(v) != nil {
 			return errLease
@@ -134,19 +137,25 @@ func (d *frameReader) encoded(field string) []byte {
 
 // codec reads a codec name and looks it up.
 func (d *frameReader) codec(field string) codec.Codec {
-	name := cborext.BinaryName // saves an allocation
-	if text := d.bytes(field); string(text) != name {
-		name = string(text)
-	}
-	switch {
-	case name == "json":
+	text := d.bytes(field)
+	switch string(text) {
+	case "json":
 		return codec.JSON{}
-	case name == "cbor":
+	case "cbor":
 		return codec.CBOR{}
-	case !isCodecName(name):
+	case cborext.BinaryName: // saves an allocation
+		return d.lookUp(cborext.BinaryName)
+	}
+	name := string(text)
+	if !isCodecName(name) {
 		d.fail(field, "has invalid codec name %q: codec names must be 1 to %d characters from a-z, 0-9, '.', '+' and '-'", truncate(name), maxCodecName)
 		return codec.JSON{}
 	}
+	return d.lookUp(name)
+}
+
+// lookUp returns the codec with a valid name.
+func (d *frameReader) lookUp(name string) codec.Codec {
 	if d.codecs != nil {
 		if c := d.codecs(name); c != nil {
 			return c

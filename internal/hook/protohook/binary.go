@@ -1,9 +1,6 @@
 package protohook
 
-import (
-	"reflect"
-	"sync"
-)
+import "reflect"
 
 // The keywords with which the schema of a message describes its wire format, for package contract.
 const (
@@ -15,6 +12,8 @@ const (
 // A BinaryAdapter converts messages to and from the items of the binary codec, which package cborext describes. Its
 // methods take and return pointers to messages, and are safe for concurrent use.
 type BinaryAdapter interface {
+	// IsMessage implements [IsBinaryMessage].
+	IsMessage(t reflect.Type) bool
 	// Append appends the item of a message.
 	Append(dst []byte, message any) ([]byte, error)
 	// Decode replaces the content of a message. item is a message of any type name, or a map that contains messages.
@@ -41,19 +40,8 @@ func InstallBinary(a BinaryAdapter) { binaryAdapter = a }
 // Messages returns the adapter of the binary codec, or nil if the program lacks it.
 func Messages() BinaryAdapter { return binaryAdapter }
 
-// binaryMessages caches IsBinaryMessage: reflect.Type → bool.
-var binaryMessages sync.Map
-
 // IsBinaryMessage reports whether the binary codec, which must be installed, writes the struct type t as a message.
 // Unlike JSON and CBOR, it ignores any marshal methods.
 func IsBinaryMessage(t reflect.Type) bool {
-	if t.Kind() != reflect.Struct {
-		return false
-	}
-	is, ok := binaryMessages.Load(t)
-	if !ok {
-		is = IsMessage(t) && Installed().Handles(t)
-		binaryMessages.Store(t, is)
-	}
-	return is == true
+	return t.Kind() == reflect.Struct && binaryAdapter.IsMessage(t)
 }
