@@ -7,6 +7,7 @@
 package gofunc
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"reflect"
@@ -26,7 +27,8 @@ type Func struct {
 	ignoresTags bool            // validate tags have no effect
 	validator   func(any) error // the application's; may be nil
 
-	direct func(argument any) reflect.Value // optional fast path; takes a pointer to the argument
+	direct  func(argument any) reflect.Value                          // optional fast path; takes a pointer to the argument
+	dynamic func(context.Context, []any, func(any) bool) (any, error) // runs in place of fn; see Dynamic
 }
 
 // A signature is what follows from the type of a function and the names of its parameters. It is read-only once compiled.
@@ -51,15 +53,12 @@ type signature struct {
 	typeErr       error // why JSON and CBOR cannot carry its types; see checkType
 }
 
-// New prepares fn, a func([ctx,] A...) ([R,] [error]), or explains why it cannot be called
+// New prepares fn, a func([ctx,] A...) ([R,] [error]) or a [Dynamic], or explains why it cannot be called
 // remotely. A final parameter of the map type kwargs receives all keyword arguments.
 func New(fn any, kwargs reflect.Type, opts ...Option) (*Func, error) {
-	f := &Func{fn: reflect.ValueOf(fn)}
-	if f.fn.Kind() != reflect.Func {
-		return nil, fmt.Errorf("want a function, got %T", fn)
-	}
-	if f.fn.IsNil() {
-		return nil, errors.New("function is nil")
+	f := new(Func)
+	if err := f.setFunction(fn); err != nil {
+		return nil, err
 	}
 	for _, opt := range opts {
 		opt(f)
@@ -76,6 +75,10 @@ func New(fn any, kwargs reflect.Type, opts ...Option) (*Func, error) {
 	}
 	f.shared = shared
 	f.signature = shared.signature
+	if f.dynamic != nil { // it sees the context, and may return any type
+		f.private = false
+		f.lossless = false
+	}
 	f.checks = shared.tagChecks
 	if f.validator != nil {
 		if f.checks, err = f.newChecks(); err != nil {
@@ -84,6 +87,20 @@ func New(fn any, kwargs reflect.Type, opts ...Option) (*Func, error) {
 	}
 	f.frames.New = func() any { return f.newFrame() }
 	return f, nil
+}
+
+func (f *Func) setFunction(fn any) error {
+	if d, ok := fn.(Dynamic); ok {
+		return d.prepare(f)
+	}
+	f.fn = reflect.ValueOf(fn)
+	if f.fn.Kind() != reflect.Func {
+		return fmt.Errorf("want a function, got %T", fn)
+	}
+	if f.fn.IsNil() {
+		return errors.New("function is nil")
+	}
+	return nil
 }
 
 // An Option configures a [Func].

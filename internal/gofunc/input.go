@@ -106,12 +106,23 @@ func (f *Func) openInput(ctx context.Context, fr *frame, arg codec.Value) (*inpu
 		s.source = &items
 	}
 	s.ctx, s.cancel = context.WithCancelCause(ctx)
-	if param := fr.params[f.input.index]; f.input.typ == readerType {
+	switch param := fr.params[f.input.index]; param.Type() {
+	case readerType:
 		param.Set(reflect.ValueOf((*inputReader)(s)))
-	} else {
+	case pullType:
+		param.Set(reflect.ValueOf(s.pull()))
+	default:
 		param.Set(newIterator(f.input.typ, s.iterate))
 	}
 	return s, nil
+}
+
+// inputType returns the type in which the function gets its input stream.
+func (f *Func) inputType() reflect.Type {
+	if f.dynamic != nil && f.input.typ != readerType {
+		return pullType
+	}
+	return f.input.typ
 }
 
 // readerHint replaces the decoding error of a value that is not bytes, which would speak of lists and base64.
@@ -304,28 +315,48 @@ func (s *inputStream) outcome(err error) error {
 
 // iterate yields the decoded items. Each is valid until yield returns.
 func (s *inputStream) iterate(yield func(reflect.Value, error) bool) {
-	param := s.f.input
 	var err error
 	if s.ranged.Swap(true) {
 		err = s.fail(rpcerr.New(rpcerr.Internal, rpcerr.ExecutedYes, "the function ranged over its input stream twice"))
 	}
-	arrays := arrayMeter{budget: s.arrays}
-	defer arrays.release()
-	item := reflect.New(param.item)
+	items := s.newDecoder()
+	defer items.release()
 	for err == nil {
-		err = s.next(func(v codec.Value) error { return s.f.decodeItem(v, item, &arrays) })
-		if err == nil && !yield(item.Elem(), nil) {
+		var item reflect.Value
+		if item, err = items.next(); err == nil && !yield(item, nil) {
 			return
 		}
-		arrays.release()
-		if param.exposed {
-			item = reflect.New(param.item)
-		} else {
-			item.Elem().SetZero() // so that decoding shares no memory with the previous item
-		}
+		items.release()
 	}
 	if err != io.EOF { //nolint:errorlint // next returns it unwrapped
-		yield(reflect.Zero(param.item), err)
+		yield(reflect.Zero(s.f.input.item), err)
+	}
+}
+
+// An itemDecoder decodes the items of an input stream, one at a time.
+type itemDecoder struct {
+	stream *inputStream
+	item   reflect.Value // points to the current item
+	arrays arrayMeter
+}
+
+func (s *inputStream) newDecoder() *itemDecoder {
+	return &itemDecoder{stream: s, item: reflect.New(s.f.input.item), arrays: arrayMeter{budget: s.arrays}}
+}
+
+// next returns the next item, which is valid until release.
+func (d *itemDecoder) next() (reflect.Value, error) {
+	err := d.stream.next(func(v codec.Value) error { return d.stream.f.decodeItem(v, d.item, &d.arrays) })
+	return d.item.Elem(), err
+}
+
+// release drops the current item, so that decoding the next one shares no memory with it.
+func (d *itemDecoder) release() {
+	d.arrays.release()
+	if param := d.stream.f.input; param.exposed {
+		d.item = reflect.New(param.item)
+	} else {
+		d.item.Elem().SetZero()
 	}
 }
 

@@ -1,0 +1,93 @@
+package gofunc
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"reflect"
+
+	"github.com/mpreg/mpreg/codec"
+)
+
+// Dynamic is a function whose type is known only at run time. [New] accepts it in place of a Go function.
+type Dynamic struct {
+	Type reflect.Type
+	Run  func(ctx context.Context, args []any, yield func(any) bool) (any, error)
+}
+
+// prepare makes f stand for d.
+func (d Dynamic) prepare(f *Func) error {
+	if d.Type == nil || d.Type.Kind() != reflect.Func {
+		return fmt.Errorf("want the type of a function, got %v", d.Type)
+	}
+	if d.Run == nil {
+		return errors.New("function is nil")
+	}
+	f.fn = reflect.Zero(d.Type)
+	f.dynamic = d.Run
+	return nil
+}
+
+// runDynamic is like run, for a [Dynamic] function.
+func (f *Func) runDynamic(ctx context.Context, fr *frame, caller Caller) (codec.Value, error) {
+	args := make([]any, len(fr.params))
+	for i, param := range fr.params {
+		args[i] = param.Interface()
+	}
+	var result any
+	var err error
+	if f.stream || caller.TakesItems() {
+		var items codec.Value
+		items, err = f.iterate(ctx, caller, func(yield func(any, error) bool) {
+			var failure error
+			result, failure = f.dynamic(ctx, args, func(item any) bool { return yield(item, nil) })
+			if failure != nil {
+				yield(nil, failure)
+			}
+		})
+		if f.stream {
+			return items, err
+		}
+	} else {
+		result, err = f.callDynamic(ctx, args)
+	}
+	if err != nil || f.result == nil {
+		return codec.Value{}, err
+	}
+	if f.resultSize != nil && reflect.TypeOf(result) == f.result {
+		caller.Returned(f.resultSize(reflect.ValueOf(result)))
+	}
+	return f.encodeResult(result, caller)
+}
+
+// callDynamic runs the function for a caller that takes only its result. The error is a *[Failure].
+func (f *Func) callDynamic(ctx context.Context, args []any) (result any, err error) {
+	defer func() {
+		if err != nil {
+			err = &Failure{err}
+		}
+	}()
+	returned := false
+	defer recoverPanic(&returned, &err)
+	result, err = f.dynamic(ctx, args, discardItem)
+	returned = true
+	return result, err
+}
+
+func discardItem(any) bool { return true }
+
+// pullType is the type in which a dynamic function gets an input stream of items.
+var pullType = reflect.TypeFor[func() (any, error)]()
+
+// pull returns a function that returns the next item of s, or io.EOF at its end.
+func (s *inputStream) pull() func() (any, error) {
+	items := s.newDecoder()
+	return func() (any, error) {
+		defer items.release()
+		item, err := items.next()
+		if err != nil {
+			return nil, err
+		}
+		return item.Interface(), nil
+	}
+}
