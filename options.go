@@ -237,6 +237,7 @@ func Timeout(d time.Duration) CallOption {
 // Header adds a header to calls. Every function that runs for them sees it in
 // [Info.Headers]. Keys are case-sensitive, except for "traceparent" and "tracestate", which
 // have the effect of [ContextWithTrace].
+// Keys that begin with "mpreg.call." are reserved, and nested calls do not inherit them.
 func Header(key, value string) CallOption {
 	return callOption(func(o *callOptions) {
 		headers := maps.Clone(o.headers.Map())
