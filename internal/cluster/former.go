@@ -220,6 +220,13 @@ func (c *Cluster) Identify(f *observe.Failure, locs []string, sharded bool) {
 	}
 }
 
+// HadProvider reports whether some node is known to have provided the function.
+func (c *Cluster) HadProvider(function string) bool {
+	c.former.mu.RLock()
+	defer c.former.mu.RUnlock()
+	return c.former.byFunction[function] != nil
+}
+
 // eachMatch is like [route.Table.EachMatch], and reports whether the function has any former offer.
 func (f *formerOffers) eachMatch(function string, locs []string, visit func(offered, resources []string) bool) bool {
 	f.mu.RLock()

@@ -16,6 +16,7 @@ const (
 	DetailIdempotent     = "idempotent"      // false if this worker, unlike others, did not declare the function idempotent
 	DetailCluster        = "cluster"         // cluster ID of the node that rejects a link
 	DetailReason         = "reason"          // why a link or request was rejected
+	DetailLost           = "lost"            // true if a function that was not found used to have a provider
 	DetailLostResult     = "lost_result"     // name of a command whose result no node holds any more
 	DetailRequiredShards = "required_shards" // how many shards the caller of a fan-out required
 	DetailMissingShards  = "missing_shards"  // the shards whose last provider has died

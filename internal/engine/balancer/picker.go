@@ -85,19 +85,30 @@ func (p *Picker) choose(q *Query, tried []*route.Node) (cluster.Choice, error) {
 		return p.leaveBadHolder(choice, q, tried), nil
 	case route.BuiltinUnavailable:
 		return p.env.Cluster.ChooseBuiltin(&q.Query, tried)
+	}
+	e := p.missError(miss, q)
+	if p.env.Cluster.HadProvider(q.Function) || len(tried) > 0 {
+		e = e.WithDetail(rpcerr.DetailLost, true)
+	}
+	return cluster.Choice{}, e
+}
+
+// missError says why the routing table has no target for q.
+func (p *Picker) missError(miss route.Reason, q *Query) *rpcerr.Error {
+	switch miss {
 	case route.Exhausted:
-		return cluster.Choice{}, rpcerr.New(rpcerr.NotFound, rpcerr.ExecutedNo,
+		return rpcerr.New(rpcerr.NotFound, rpcerr.ExecutedNo,
 			"function %q %s was just unregistered by its only provider; retry the call",
 			q.Function, registry.DescribeLocs(q.Locs))
 	case route.NotIdempotent:
-		return cluster.Choice{}, rpcerr.New(rpcerr.NotFound, rpcerr.ExecutedNo,
+		return rpcerr.New(rpcerr.NotFound, rpcerr.ExecutedNo,
 			"cannot retry: the call may already have run, and no remaining node provides function %q %s as idempotent",
 			q.Function, registry.DescribeLocs(q.Locs))
 	case route.TooManyHops:
-		return cluster.Choice{}, rpcerr.New(rpcerr.NotFound, rpcerr.ExecutedNo,
+		return rpcerr.New(rpcerr.NotFound, rpcerr.ExecutedNo,
 			"call was forwarded %d times without reaching a node that still provides the function; retry the call", q.Hops)
 	default:
-		return cluster.Choice{}, p.notFound(q)
+		return p.notFound(q)
 	}
 }
 
