@@ -271,6 +271,9 @@ linters:
       # No program imports these modules, so their replace breaks none.
       - path: ^(bench|test/integrations)/go\.mod$
         linters: [gomoddirectives]
+      # Programs that import this module ignore its replace, and use the commit that it requires.
+      - path: ^mpreggrpc/go\.mod$
+        linters: [gomoddirectives]
       # main ends the process.
       - path: ^(cmd|examples|bench)/
         linters: [revive]

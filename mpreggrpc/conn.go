@@ -1,0 +1,77 @@
+package mpreggrpc
+
+import (
+	"context"
+	"slices"
+
+	"google.golang.org/grpc"
+
+	"github.com/mpreg/mpreg"
+)
+
+// A Conn makes the calls of generated stubs through an mpreg client. Pass it to a function such as NewShopClient.
+// Messages travel in the codec [github.com/mpreg/mpreg/mpregproto.Binary], whatever the client's is.
+//
+// The error of a call is a gRPC status. It also wraps an *[mpreg.Error], which [errors.As] finds, and which says
+// where the call failed and whether it ran.
+//
+// These call options of gRPC have their usual effect: [grpc.Header], [grpc.Trailer], [grpc.WaitForReady],
+// [grpc.OnFinish] and [grpc.PerRPCCredentials]. Those for compression, codecs and sizes have none.
+type Conn struct {
+	// Client makes the calls, with its own options such as [mpreg.At]. If it is nil, a call must be made with the
+	// context of a handler, and acts for that handler's caller; see [mpreg.FromContext].
+	Client *mpreg.Client
+
+	// The interceptors wrap the calls, and the first is the outermost. Their *grpc.ClientConn is nil.
+	UnaryInterceptors  []grpc.UnaryClientInterceptor
+	StreamInterceptors []grpc.StreamClientInterceptor
+}
+
+var _ grpc.ClientConnInterface = Conn{}
+
+// With applies mpreg options, such as [mpreg.Key] or [mpreg.At], to one call of a stub.
+// A [grpc.ClientConn] ignores them.
+func With(opts ...mpreg.CallOption) grpc.CallOption { return mpregOptions{opts: opts} }
+
+type mpregOptions struct {
+	grpc.EmptyCallOption
+	opts []mpreg.CallOption
+}
+
+// Invoke implements [grpc.ClientConnInterface].
+func (c Conn) Invoke(ctx context.Context, path string, request, response any, opts ...grpc.CallOption) error {
+	if len(c.UnaryInterceptors) == 0 {
+		return invoke(ctx, c.Client, path, request, response, opts)
+	}
+	invoker := func(ctx context.Context, path string, request, response any, _ *grpc.ClientConn, opts ...grpc.CallOption) error {
+		return invoke(ctx, c.Client, path, request, response, opts)
+	}
+	for _, interceptor := range slices.Backward(c.UnaryInterceptors) {
+		next := invoker
+		invoker = func(ctx context.Context, path string, request, response any, cc *grpc.ClientConn, opts ...grpc.CallOption) error {
+			return interceptor(ctx, path, request, response, cc, next, opts...)
+		}
+	}
+	return invoker(ctx, path, request, response, nil, opts...)
+}
+
+// NewStream implements [grpc.ClientConnInterface]. As in gRPC, the stream holds resources until ctx is done or
+// receiving from it has returned an error.
+func (c Conn) NewStream(ctx context.Context, desc *grpc.StreamDesc, path string, opts ...grpc.CallOption) (grpc.ClientStream, error) {
+	streamer := func(ctx context.Context, desc *grpc.StreamDesc, _ *grpc.ClientConn, path string, opts ...grpc.CallOption) (grpc.ClientStream, error) {
+		return newClientStream(ctx, c.Client, desc, path, opts)
+	}
+	for _, interceptor := range slices.Backward(c.StreamInterceptors) {
+		next := streamer
+		streamer = func(ctx context.Context, desc *grpc.StreamDesc, cc *grpc.ClientConn, path string, opts ...grpc.CallOption) (grpc.ClientStream, error) {
+			return interceptor(ctx, desc, cc, path, next, opts...)
+		}
+	}
+	return streamer(ctx, desc, nil, path, opts...)
+}
+
+// invoke makes a unary call.
+func invoke(ctx context.Context, client *mpreg.Client, path string, request, response any, opts []grpc.CallOption) error {
+	call := clientCall{path: path, opts: opts}
+	return call.finish(call.unary(ctx, client, request, response))
+}

@@ -1,0 +1,89 @@
+package mpreggrpc
+
+import (
+	"net/url"
+	"strconv"
+	"strings"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/metadata"
+	"google.golang.org/grpc/status"
+
+	"github.com/mpreg/mpreg"
+)
+
+// Metadata travels as a URL query, which keeps repeated keys and binary values. See docs/protocol/grpc.md.
+
+const (
+	// metadataHeader holds the metadata of a request, and tells that the caller understands a metadataItem.
+	// Its prefix keeps it out of nested calls.
+	metadataHeader = "mpreg.call.grpc"
+
+	// maxHeaderValue is the protocol's limit. Longer metadata continues in further headers.
+	maxHeaderValue = 8192
+)
+
+func encodeMetadata(md metadata.MD) string { return url.Values(md).Encode() }
+
+func decodeMetadata(text string) (metadata.MD, error) {
+	values, err := url.ParseQuery(text)
+	if err != nil {
+		return nil, status.Errorf(codes.Internal, "mpreggrpc: invalid metadata: %v", err)
+	}
+	return metadata.MD(values), nil
+}
+
+// metadataHeaderAt returns the name of the header that holds part i of the metadata.
+func metadataHeaderAt(i int) string {
+	if i == 0 {
+		return metadataHeader
+	}
+	return metadataHeader + "." + strconv.Itoa(i)
+}
+
+// appendMetadata appends the options that send md, which may be empty, with a request.
+func appendMetadata(opts []mpreg.CallOption, md metadata.MD) []mpreg.CallOption {
+	text := encodeMetadata(md)
+	for i := 0; i == 0 || text != ""; i++ {
+		n := min(len(text), maxHeaderValue)
+		opts = append(opts, mpreg.Header(metadataHeaderAt(i), text[:n]))
+		text = text[n:]
+	}
+	return opts
+}
+
+// incomingMetadata returns the metadata of a request. It includes the ordinary headers, so that any caller can
+// pass some, unless a stub has sent the same key.
+func incomingMetadata(headers map[string]string) (metadata.MD, error) {
+	var text string
+	for i := 0; headers[metadataHeaderAt(i)] != ""; i++ {
+		text += headers[metadataHeaderAt(i)]
+	}
+	md, err := decodeMetadata(text)
+	if err != nil {
+		return nil, err
+	}
+	for name, value := range headers {
+		if key := strings.ToLower(name); md[key] == nil && !strings.HasPrefix(key, metadataHeader) {
+			md[key] = []string{value}
+		}
+	}
+	return md, nil
+}
+
+// A metadataItem carries response metadata among the items of a stream.
+type metadataItem struct {
+	Header  *string `json:"grpc-header,omitempty"`
+	Trailer *string `json:"grpc-trailer,omitempty"`
+}
+
+// asMetadataItem reports whether v is a metadataItem rather than a message.
+func asMetadataItem(v mpreg.Value) (metadataItem, bool) {
+	const cborMap = 5 // the major type; that of a binary message is a tag
+	if data := v.Bytes(); len(data) == 0 || data[0]>>5 != cborMap {
+		return metadataItem{}, false
+	}
+	var item metadataItem
+	err := v.Decode(&item)
+	return item, err == nil && item != metadataItem{}
+}

@@ -1,0 +1,137 @@
+package mpreggrpc
+
+import (
+	"context"
+	"fmt"
+	"reflect"
+	"slices"
+
+	"google.golang.org/grpc"
+
+	"github.com/mpreg/mpreg"
+)
+
+// A Registrar registers gRPC services on a node. Pass it to a generated function such as RegisterShopServer.
+//
+// Each method becomes a function named "package.Service/Method". It is [mpreg.Idempotent] if the method's
+// idempotency_level is IDEMPOTENT or NO_SIDE_EFFECTS.
+//
+// Handlers use metadata, status errors and [google.golang.org/grpc/peer.FromContext] as on a [grpc.Server].
+// The incoming metadata includes the call's [mpreg.Header] values, and [mpreg.InfoFromContext] has the
+// caller's identity.
+type Registrar struct {
+	// Server is the node. If it is nil, that is [mpreg.Default].
+	Server *mpreg.Server
+
+	// Locs are the labels of the data that the service runs against. To serve several shards, register
+	// the service once for each.
+	Locs []string
+
+	// Options apply to each method separately, so that each has its own [mpreg.MaxConcurrent].
+	Options []mpreg.FuncOption
+
+	// The interceptors wrap the handlers, and the first is the outermost. They run for every caller.
+	UnaryInterceptors  []grpc.UnaryServerInterceptor
+	StreamInterceptors []grpc.StreamServerInterceptor
+}
+
+var _ grpc.ServiceRegistrar = Registrar{}
+
+// RegisterService implements [grpc.ServiceRegistrar]. It panics if a method cannot be registered, for example
+// because the node already has it with the same locs.
+func (r Registrar) RegisterService(desc *grpc.ServiceDesc, impl any) {
+	if want := reflect.TypeOf(desc.HandlerType); impl != nil && want != nil && !reflect.TypeOf(impl).Implements(want.Elem()) {
+		panic(fmt.Sprintf("mpreggrpc: %T does not implement %s", impl, want.Elem()))
+	}
+	unary := chainUnaryServer(r.UnaryInterceptors)
+	for _, d := range desc.Methods {
+		r.register(mustFindMethod(desc, d.MethodName), func(s *serverStream) error {
+			response, err := d.Handler(impl, s.ctx, s.RecvMsg, unary)
+			if err != nil {
+				return err
+			}
+			s.response, err = asMessage(response)
+			return err
+		})
+	}
+	for _, d := range desc.Streams {
+		m := mustFindMethod(desc, d.StreamName)
+		info := &grpc.StreamServerInfo{FullMethod: m.path, IsClientStream: m.clientStreams, IsServerStream: m.serverStreams}
+		handler := chainStreamServer(r.StreamInterceptors, info, d.Handler)
+		r.register(m, func(s *serverStream) error { return handler(impl, s) })
+	}
+}
+
+func mustFindMethod(service *grpc.ServiceDesc, name string) *method {
+	m := linkedMethod("/" + service.ServiceName + "/" + name)
+	if m == nil {
+		panic(fmt.Sprintf("mpreggrpc: no descriptor for %s/%s: generate the service's messages with protoc-gen-go",
+			service.ServiceName, name))
+	}
+	return m
+}
+
+// register registers the function for m.
+func (r Registrar) register(m *method, handle func(*serverStream) error) {
+	opts := r.Options
+	if m.idempotent {
+		opts = append(slices.Clip(opts), mpreg.Idempotent())
+	}
+	fn := func(ctx context.Context, args []any, yield func(any) bool) (any, error) {
+		ctx, cancel := context.WithCancel(ctx) // goroutines of a handler may rely on that
+		defer cancel()
+		s, err := newServerStream(ctx, m, args[0], yield)
+		if err != nil {
+			return nil, fromHandler(err)
+		}
+		return s.finish(handle(s))
+	}
+	server := r.Server
+	if server == nil {
+		server = mpreg.Default()
+	}
+	server.MustRegister(functionName(m.path), mpreg.Dynamic(functionType(m), fn, opts...), r.Locs...)
+}
+
+// functionType returns the type that a handwritten function for m would have.
+func functionType(m *method) reflect.Type {
+	errorType := reflect.TypeFor[error]()
+	streamOf := func(item reflect.Type) reflect.Type { // like iter.Seq2[item, error]
+		yield := reflect.FuncOf([]reflect.Type{item, errorType}, []reflect.Type{reflect.TypeFor[bool]()}, false)
+		return reflect.FuncOf([]reflect.Type{yield}, nil, false)
+	}
+	request := reflect.TypeOf(m.request.Zero().Interface())
+	if m.clientStreams {
+		request = streamOf(request)
+	}
+	response := reflect.TypeOf(m.response.Zero().Interface())
+	if m.serverStreams {
+		response = streamOf(response)
+	}
+	return reflect.FuncOf([]reflect.Type{reflect.TypeFor[context.Context](), request}, []reflect.Type{response, errorType}, false)
+}
+
+// chainUnaryServer returns one interceptor that runs them all, or nil if there are none.
+func chainUnaryServer(interceptors []grpc.UnaryServerInterceptor) grpc.UnaryServerInterceptor {
+	if len(interceptors) == 0 {
+		return nil
+	}
+	outer, inner := interceptors[0], chainUnaryServer(interceptors[1:])
+	if inner == nil {
+		return outer
+	}
+	return func(ctx context.Context, request any, info *grpc.UnaryServerInfo, handler grpc.UnaryHandler) (any, error) {
+		return outer(ctx, request, info, func(ctx context.Context, request any) (any, error) {
+			return inner(ctx, request, info, handler)
+		})
+	}
+}
+
+// chainStreamServer wraps handler in the interceptors.
+func chainStreamServer(interceptors []grpc.StreamServerInterceptor, info *grpc.StreamServerInfo, handler grpc.StreamHandler) grpc.StreamHandler {
+	for _, interceptor := range slices.Backward(interceptors) {
+		next := handler
+		handler = func(impl any, s grpc.ServerStream) error { return interceptor(impl, s, info, next) }
+	}
+	return handler
+}
