@@ -13,21 +13,37 @@ import (
 // JavaScript treats them as line terminators.
 func AppendQuoted(dst []byte, s string) []byte {
 	dst = append(slices.Grow(dst, len(s)+len(`""`)), '"')
-	return append(AppendEscaped(dst, s), '"')
+	if plain := skipPlain(s, 0); plain < len(s) {
+		return append(AppendEscaped(append(dst, s[:plain]...), s[plain:]), '"')
+	}
+	return append(append(dst, s...), '"')
+}
+
+// isPlain marks the bytes that stand for themselves in a string: ASCII that needs no escape.
+var isPlain = func() (table [256]bool) {
+	for c := ' '; c < utf8.RuneSelf; c++ {
+		table[c] = c != '"' && c != '\\'
+	}
+	return table
+}()
+
+// skipPlain returns the index of the first byte from i on that is not plain, or len(s).
+func skipPlain(s string, i int) int {
+	for uint(i) < uint(len(s)) && isPlain[s[i]] {
+		i++
+	}
+	return i
 }
 
 // AppendEscaped is like [AppendQuoted], without the quotes.
 func AppendEscaped(dst []byte, s string) []byte {
 	const hex = "0123456789abcdef"
 	start := 0 // s[start:] has not been appended yet
-	for i := 0; i < len(s); {
+	for i := skipPlain(s, 0); i < len(s); i = skipPlain(s, i) {
 		c := s[i]
 		if c < utf8.RuneSelf {
+			dst = append(dst, s[start:i]...)
 			i++
-			if c >= ' ' && c != '"' && c != '\\' {
-				continue
-			}
-			dst = append(dst, s[start:i-1]...)
 			start = i
 			switch c {
 			case '"', '\\':
