@@ -11,16 +11,6 @@ import (
 // fastJSONDecoder is the fast path for JSON.
 type fastJSONDecoder fastDecoder
 
-// whole sets v to the first value of the data, and returns the index after the white space that follows it.
-func (d *fastJSONDecoder) whole(t *target, v reflect.Value) int {
-	d.scalar = !t.isContainer()
-	end := d.value(t, jsontext.SkipSpace(d.data, 0), MaxDepth, v)
-	if end < 0 {
-		return end
-	}
-	return jsontext.SkipSpace(d.data, end)
-}
-
 // validEnd reports whether a value that ends at i may be set.
 func (d *fastJSONDecoder) validEnd(i int) bool {
 	return i >= 0 && (!d.scalar || jsontext.SkipSpace(d.data, i) == len(d.data))

@@ -12,8 +12,12 @@ const maxUintDigits = 19
 
 // readDigits appends the digits at i to the decimal number n, ignoring overflow.
 func readDigits(data []byte, i int, n uint64) (sum uint64, end int) {
-	for ; i < len(data) && jsontext.IsDigit(data[i]); i++ {
-		n = n*10 + uint64(data[i]-'0')
+	for ; uint(i) < uint(len(data)); i++ { // unsigned, to save the bounds check
+		digit := uint64(data[i]) - '0'
+		if digit > 9 {
+			break
+		}
+		n = n*10 + digit
 	}
 	return n, i
 }

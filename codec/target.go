@@ -90,6 +90,7 @@ func (s *targets) of(t reflect.Type) *target {
 	b := targetBuilder{targets: s, made: make(map[reflect.Type]*target)}
 	out := b.of(t)
 	for t, made := range b.made { // publish last: recursive types are incomplete until now
+		made.container = made.isContainer()
 		s.cache.Add(t, made)
 	}
 	return out

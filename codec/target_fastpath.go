@@ -10,11 +10,12 @@ import (
 
 // fastPlan is the part of a target that only the fast path uses.
 type fastPlan struct {
-	fast    form           // how the fast path decodes the type; formNone if it leaves it to the general path
-	methods bool           // decoding may call an unmarshal method
-	rows    bool           // it contains a list or a map of structs or of further containers
-	order   []*targetField // the fields of a struct, in the order in which they are written
-	message *target        // of a protobuf message with a layout: its struct
+	fast      form           // how the fast path decodes the type; formNone if it leaves it to the general path
+	methods   bool           // decoding may call an unmarshal method
+	rows      bool           // it contains a list or a map of structs or of further containers
+	container bool           // isContainer, once the target is complete
+	order     []*targetField // the fields of a struct, in the order in which they are written
+	message   *target        // of a protobuf message with a layout: its struct
 
 	inMessage  bool // it is part of a protobuf message, and follows the rules of package mpregproto
 	emptyIsNil bool // an empty slice stays nil, as in a field of a message that has no presence
