@@ -40,7 +40,7 @@ type signature struct {
 	kwargs       reflect.Type   // the map type that takes all keywords
 	stream       bool           // the result is an iterator
 	takesContext bool
-	private      bool // see Private
+	private      bool // see PrivateArguments
 	returnsError bool
 	variadic     bool
 	exposed      []int         // indexes of the parameters whose address application code may see
@@ -75,10 +75,7 @@ func New(fn any, kwargs reflect.Type, opts ...Option) (*Func, error) {
 	}
 	f.shared = shared
 	f.signature = shared.signature
-	if f.dynamic != nil { // it sees the context, and may return any type
-		f.private = false
-		f.lossless = false
-	}
+	f.lossless = f.lossless && f.dynamic == nil // a dynamic function may return any type
 	f.checks = shared.tagChecks
 	if f.validator != nil {
 		if f.checks, err = f.newChecks(); err != nil {
@@ -122,9 +119,11 @@ func Direct[A, R any](f *Func, fn func(A) R) {
 	}
 }
 
-// Private reports whether a call in a built-in codec shows application code neither its context nor the bytes
-// of its arguments.
-func (f *Func) Private() bool { return f.private }
+// PrivateArguments reports whether a call in a built-in codec shows application code none of the bytes of its arguments.
+func (f *Func) PrivateArguments() bool { return f.private }
+
+// Private reports whether it does not show its context either.
+func (f *Func) Private() bool { return f.private && !f.takesContext && f.dynamic == nil }
 
 // Streams reports whether the function returns a stream.
 func (f *Func) Streams() bool { return f.stream }
@@ -203,7 +202,7 @@ func (f *Func) compile() error {
 	if f.result != nil && !f.stream {
 		f.resultSize = newSizer(f.result, maxSizeDepth)
 	}
-	f.private = !f.takesContext && !f.stream && f.input == nil && !slices.ContainsFunc(f.params, mayKeepInput)
+	f.private = !f.stream && f.input == nil && !slices.ContainsFunc(f.params, mayKeepInput)
 	f.expandsArrays = slices.ContainsFunc(f.params, expandsArrays)
 	var err error
 	f.checks, err = f.newChecks()
