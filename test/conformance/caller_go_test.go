@@ -84,17 +84,22 @@ type goCaller struct {
 	codec  codec.Codec
 }
 
-func (g goCaller) send(ctx context.Context, r request) response {
-	client := g.client.With(mpreg.Timeout(r.timeout))
+// options returns the call options of r, except its timeout.
+func (r request) options() (opts []mpreg.CallOption) {
 	for key, value := range r.headers {
-		client = client.With(mpreg.Header(key, value))
+		opts = append(opts, mpreg.Header(key, value))
 	}
 	if r.idempotent {
-		client = client.With(mpreg.Idempotent())
+		opts = append(opts, mpreg.Idempotent())
 	}
 	if r.hedge > 0 {
-		client = client.With(mpreg.Hedge(r.hedge))
+		opts = append(opts, mpreg.Hedge(r.hedge))
 	}
+	return opts
+}
+
+func (g goCaller) send(ctx context.Context, r request) response {
+	client := g.client.With(mpreg.Timeout(r.timeout)).With(r.options()...)
 	cmd, plain := r.plainCall()
 	args := g.arguments(cmd)
 	switch r.binary {

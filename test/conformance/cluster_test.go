@@ -51,7 +51,7 @@ func startCluster(t *testing.T, p path, s settings) *cluster {
 	if p.profile == secured {
 		c.ca = testkit.NewCA(t)
 		c.cert, c.key = c.ca.Issue("node")
-		c.accessFile = writeAccessFile(t)
+		c.accessFile = writeAccessFile(t, p)
 	}
 	c.entry = c.addNode(s, p.executor == local)
 	if p.profile == secured {
@@ -98,6 +98,9 @@ func (c *cluster) startNode(s settings, withFunctions bool) *node {
 	if withFunctions {
 		n.register(c.owner, &c.probes)
 	}
+	if withFunctions && c.caller.name == stubsCaller {
+		n.registerMethods(&c.probes)
+	}
 	n.serve(c.owner)
 	c.nodes = append(c.nodes, n)
 	return n
@@ -131,10 +134,13 @@ func (c *cluster) endpoint(token string) endpoint {
 
 // writeAccessFile allows the caller every function except "forbidden", one that does not exist,
 // and mpreg.describe.
-func writeAccessFile(t *testing.T) *access.File {
+func writeAccessFile(t *testing.T, p path) *access.File {
 	allowed := functions(nil, nil)
 	delete(allowed, "forbidden")
 	allowed["missing"], allowed["mpreg.describe"] = function{}, function{}
+	for _, name := range slices.Collect(maps.Keys(allowed)) {
+		allowed[p.nameOf(name)] = function{}
+	}
 	var text []byte
 	for token, rights := range map[string]string{
 		callerToken: "call = " + string(encode(slices.Collect(maps.Keys(allowed)))),

@@ -28,6 +28,7 @@ var (
 		{"go-cbor", connectGoCBOR, nil, []string{worker, pythonWorker, javascriptWorker}},
 		{"in-process", connectInProcess, nil, []string{worker}},
 		{"client-for", connectClientFor, nil, nil},
+		{stubsCaller, connectStubs, nil, nil},
 		{"websocket", connectWebsocket, nil, []string{worker}},
 		{"http", connectHTTP, nil, []string{worker}},
 		{"cli", connectCLI, nil, []string{worker}},
@@ -115,6 +116,9 @@ func TestConformance(t *testing.T) {
 func testPath(t *testing.T, p path) {
 	if testing.Short() && !slices.Contains(shortPaths, p.String()) {
 		t.Skip("-short runs only shortPaths")
+	}
+	if p.caller.name == stubsCaller && grpcStubs == nil {
+		t.Skip("TestStubsConform in test/integrations runs this path")
 	}
 	if l := p.caller.language; l != nil {
 		p.callerScript = startScript(t, l(t, p.profile), "caller", p.caller.name)

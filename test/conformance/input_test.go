@@ -145,12 +145,12 @@ func retryOnce(next mpreg.Invoker) mpreg.Invoker {
 	}
 }
 
-// rejectFirst returns an interceptor that rejects the first call of "consume".
-func rejectFirst() mpreg.Interceptor {
+// rejectFirst returns an interceptor that rejects the first call of a function.
+func rejectFirst(function string) mpreg.Interceptor {
 	var rejected atomic.Bool
 	return func(next mpreg.Invoker) mpreg.Invoker {
 		return func(ctx context.Context, inv *mpreg.Invocation) (mpreg.Value, error) {
-			if inv.Function == "consume" && !rejected.Swap(true) {
+			if inv.Function == function && !rejected.Swap(true) {
 				other := *inv
 				other.Args = inv.Args[1:] // so that the attempt gets as far as the function's arguments
 				return next(ctx, &other)

@@ -164,13 +164,13 @@ func inputNotHedged(c *cell) {
 
 func inputClientInterceptor(c *cell) {
 	e := c.endpoint(callerToken)
-	e.interceptors = []mpreg.Interceptor{retryOnce, rejectFirst()}
+	e.interceptors = []mpreg.Interceptor{retryOnce, rejectFirst(c.nameOf("consume"))}
 	c.connect(e)
 	wantRetryUntilRead(c)
 }
 
 func inputNodeInterceptor(c *cell) {
-	interceptors := mpreg.WithInterceptors(retryOnce, rejectFirst())
+	interceptors := mpreg.WithInterceptors(retryOnce, rejectFirst(c.nameOf("consume")))
 	if c.executor == local {
 		c.ownCluster(mpreg.Config{}, interceptors)
 	} else {

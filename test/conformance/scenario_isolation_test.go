@@ -5,9 +5,17 @@ import (
 	"github.com/mpreg/mpreg/internal/testkit"
 )
 
+// otherCaller connects a Go client that reaches the same functions as the cell's caller.
+func (c *cell) otherCaller() sendFunc {
+	if c.caller.name == stubsCaller {
+		return connectStubs(c.T, c.endpoint(callerToken))
+	}
+	return connectGoJSON(c.T, c.endpoint(callerToken))
+}
+
 func blockedFunction(c *cell) {
 	// A node may run a function on its read loop once enough calls have been fast.
-	warmUp := connectGoJSON(c.T, c.endpoint(callerToken))
+	warmUp := c.otherCaller()
 	for range 40 {
 		p := c.newProbe()
 		p.release()
@@ -22,7 +30,7 @@ func blockedFunction(c *cell) {
 
 func queueFilledByOthers(c *cell) {
 	const admitted = 5
-	heavy, theirs := connectGoJSON(c.T, c.endpoint(callerToken)), c.newProbe()
+	heavy, theirs := c.otherCaller(), c.newProbe()
 	responses := make(chan response, admitted+1)
 	for range admitted + 1 {
 		c.requests.Go(func() { responses <- heavy(c.ctx, call("block-serially", theirs.key)) })
@@ -44,7 +52,7 @@ func queueFilledByOthers(c *cell) {
 func largeResultOfOthers(c *cell) {
 	const size = 72 << 10 // more than one client's share of unread results
 	c.ownCluster(mpreg.Config{MaxInFlightBytes: 512 << 10})
-	other, p := connectGoJSON(c.T, c.endpoint(callerToken)), c.newProbe()
+	other, p := c.otherCaller(), c.newProbe()
 	p.release()
 	c.wantJSON(other(c.ctx, call("block-then-fill", p.key, size)).Err, nil)
 

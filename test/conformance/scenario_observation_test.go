@@ -43,8 +43,8 @@ func metricsCountCalls(c *cell) {
 	if c.executor == remote {
 		role = "forwarded"
 	}
-	c.wantCount("mpreg_calls_total", map[string]string{"function": "add", "role": role, "outcome": "ok"}, 1)
-	c.wantCount("mpreg_calls_total", map[string]string{"function": "fail", "role": role, "outcome": "failed"}, 1)
+	c.wantCount("mpreg_calls_total", map[string]string{"function": c.nameOf("add"), "role": role, "outcome": "ok"}, 1)
+	c.wantCount("mpreg_calls_total", map[string]string{"function": c.nameOf("fail"), "role": role, "outcome": "failed"}, 1)
 }
 
 func metricsCountRejections(c *cell) {

@@ -17,7 +17,7 @@ func (c *cell) activity(function string) (list []mpreg.Activity) {
 	for _, n := range c.nodes {
 		list = append(list, n.Activity()...)
 	}
-	return slices.DeleteFunc(list, func(a mpreg.Activity) bool { return a.Name != function })
+	return slices.DeleteFunc(list, func(a mpreg.Activity) bool { return a.Name != function && a.Name != c.nameOf(function) })
 }
 
 func (c *cell) errorCounts(function string) (sum errorCounts) {

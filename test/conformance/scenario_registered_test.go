@@ -80,7 +80,7 @@ func (c *cell) wantRegistered(got response, name string) {
 	want := registeredFailures[name]
 	c.wantError(got, want.code, yes)
 	c.wantDetails(got, want.details)
-	if slices.Contains([]string{"go-json", "go-cbor", "in-process", "client-for"}, c.caller.name) {
+	if slices.Contains([]string{"go-json", "go-cbor", "in-process", "client-for", stubsCaller}, c.caller.name) {
 		c.wantDetails(got, details{detailMatches: want.matches})
 	}
 }

@@ -191,7 +191,7 @@ var exclusions = []exclusion{
 	},
 	{
 		[]string{"limits/arguments"},
-		[]string{"go-cbor", "client-for", "cli", "python", "python-blocking", "javascript", remote, worker, pythonWorker, javascriptWorker, secured},
+		[]string{"go-cbor", "client-for", stubsCaller, "cli", "python", "python-blocking", "javascript", remote, worker, pythonWorker, javascriptWorker, secured},
 		"The request is expensive, so it runs once per decoder: frames, JSON and HTTP.",
 	},
 	{
@@ -248,7 +248,7 @@ var exclusions = []exclusion{
 	},
 	{
 		[]string{"credentials/renewed"},
-		[]string{"go-json", "go-cbor", "client-for", "websocket", "http", "cli"}, "Only the SDKs have a token callback.",
+		[]string{"go-json", "go-cbor", "client-for", stubsCaller, "websocket", "http", "cli"}, "Only the SDKs have a token callback.",
 	},
 	{
 		[]string{"context/printed"},
@@ -270,5 +270,19 @@ var exclusions = []exclusion{
 	{
 		[]string{"values/misplaced-option", "graph/misspelled-put"},
 		[]string{"websocket", "http", "cli", "python", "python-blocking", "javascript"}, "Only a Go program can make the mistake.",
+	},
+	{
+		[]string{
+			"graph/*", "fan-out/*", "partial/*", "executed/wide-retry", "executed/idempotent-client", "errors/application",
+			"availability/chain", "availability/handover",
+		},
+		[]string{stubsCaller}, "The scenario sends only call graphs, and a stub makes single calls.",
+	},
+	{
+		[]string{
+			"values/*", "executed/bad-arguments", "stream/large-item", "stream/conversions", "input/*", "input-stream/bad-item",
+			"input-stream/rejected", "access/replaced",
+		},
+		[]string{stubsCaller}, "Generated code fixes the methods, their kinds and their types.",
 	},
 }

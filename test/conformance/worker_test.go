@@ -162,8 +162,8 @@ func (w *jsonWorker) run(ctx context.Context, call *workerCall) (answer message)
 	return message{Answer: encode(list)}
 }
 
-// invoke decodes the arguments and calls fn. Keyword arguments fill the last parameter.
-func invoke(ctx context.Context, fn any, call message) (any, error) {
+// invoke decodes the arguments and calls fn. Keyword arguments fill the next parameter, and more the remaining ones.
+func invoke(ctx context.Context, fn any, call message, more ...any) (any, error) {
 	f, args := reflect.ValueOf(fn), call.Args
 	if len(call.Kwargs) > 0 {
 		args = append(args, encode(call.Kwargs))
@@ -175,6 +175,9 @@ func invoke(ctx context.Context, fn any, call message) (any, error) {
 			return nil, err
 		}
 		in = append(in, param.Elem())
+	}
+	for _, arg := range more {
+		in = append(in, reflect.ValueOf(arg))
 	}
 	out := f.Call(in)
 	err, _ := reflect.TypeAssert[error](out[1])
