@@ -165,18 +165,18 @@ var File_alerts_proto protoreflect.FileDescriptor
 
 const file_alerts_proto_rawDesc = "" +
 	"\n" +
-	"\falerts.proto\x12\x13mpreg.bench.transit\"2\n" +
+	"\falerts.proto\x12\atransit\"2\n" +
 	"\x11ListAlertsRequest\x12\x1d\n" +
 	"\n" +
-	"station_id\x18\x01 \x01(\x05R\tstationId\"H\n" +
-	"\x12ListAlertsResponse\x122\n" +
-	"\x06alerts\x18\x01 \x03(\v2\x1a.mpreg.bench.transit.AlertR\x06alerts\"+\n" +
+	"station_id\x18\x01 \x01(\x05R\tstationId\"<\n" +
+	"\x12ListAlertsResponse\x12&\n" +
+	"\x06alerts\x18\x01 \x03(\v2\x0e.transit.AlertR\x06alerts\"+\n" +
 	"\x05Alert\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x05R\x02id\x12\x12\n" +
-	"\x04text\x18\x02 \x01(\tR\x04text2g\n" +
-	"\x06Alerts\x12]\n" +
+	"\x04text\x18\x02 \x01(\tR\x04text2O\n" +
+	"\x06Alerts\x12E\n" +
 	"\n" +
-	"ListAlerts\x12&.mpreg.bench.transit.ListAlertsRequest\x1a'.mpreg.bench.transit.ListAlertsResponseB0Z.github.com/mpreg/mpreg/bench/transit/transitpbb\x06proto3"
+	"ListAlerts\x12\x1a.transit.ListAlertsRequest\x1a\x1b.transit.ListAlertsResponseB0Z.github.com/mpreg/mpreg/bench/transit/transitpbb\x06proto3"
 
 var (
 	file_alerts_proto_rawDescOnce sync.Once
@@ -192,14 +192,14 @@ func file_alerts_proto_rawDescGZIP() []byte {
 
 var file_alerts_proto_msgTypes = make([]protoimpl.MessageInfo, 3)
 var file_alerts_proto_goTypes = []any{
-	(*ListAlertsRequest)(nil),  // 0: mpreg.bench.transit.ListAlertsRequest
-	(*ListAlertsResponse)(nil), // 1: mpreg.bench.transit.ListAlertsResponse
-	(*Alert)(nil),              // 2: mpreg.bench.transit.Alert
+	(*ListAlertsRequest)(nil),  // 0: transit.ListAlertsRequest
+	(*ListAlertsResponse)(nil), // 1: transit.ListAlertsResponse
+	(*Alert)(nil),              // 2: transit.Alert
 }
 var file_alerts_proto_depIdxs = []int32{
-	2, // 0: mpreg.bench.transit.ListAlertsResponse.alerts:type_name -> mpreg.bench.transit.Alert
-	0, // 1: mpreg.bench.transit.Alerts.ListAlerts:input_type -> mpreg.bench.transit.ListAlertsRequest
-	1, // 2: mpreg.bench.transit.Alerts.ListAlerts:output_type -> mpreg.bench.transit.ListAlertsResponse
+	2, // 0: transit.ListAlertsResponse.alerts:type_name -> transit.Alert
+	0, // 1: transit.Alerts.ListAlerts:input_type -> transit.ListAlertsRequest
+	1, // 2: transit.Alerts.ListAlerts:output_type -> transit.ListAlertsResponse
 	2, // [2:3] is the sub-list for method output_type
 	1, // [1:2] is the sub-list for method input_type
 	1, // [1:1] is the sub-list for extension type_name

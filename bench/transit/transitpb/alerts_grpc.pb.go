@@ -19,7 +19,7 @@ import (
 const _ = grpc.SupportPackageIsVersion9
 
 const (
-	Alerts_ListAlerts_FullMethodName = "/mpreg.bench.transit.Alerts/ListAlerts"
+	Alerts_ListAlerts_FullMethodName = "/transit.Alerts/ListAlerts"
 )
 
 // AlertsClient is the client API for Alerts service.
@@ -108,7 +108,7 @@ func _Alerts_ListAlerts_Handler(srv interface{}, ctx context.Context, dec func(i
 // It's only intended for direct use with grpc.RegisterService,
 // and not to be introspected or modified (even as a copy)
 var Alerts_ServiceDesc = grpc.ServiceDesc{
-	ServiceName: "mpreg.bench.transit.Alerts",
+	ServiceName: "transit.Alerts",
 	HandlerType: (*AlertsServer)(nil),
 	Methods: []grpc.MethodDesc{
 		{

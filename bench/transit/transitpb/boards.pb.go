@@ -126,7 +126,7 @@ type Row struct {
 	Platform      int32                  `protobuf:"varint,4,opt,name=platform,proto3" json:"platform,omitempty"`
 	Expected      *timestamppb.Timestamp `protobuf:"bytes,5,opt,name=expected,proto3" json:"expected,omitempty"`
 	Position      *Position              `protobuf:"bytes,6,opt,name=position,proto3" json:"position,omitempty"`
-	Occupancy     Occupancy              `protobuf:"varint,7,opt,name=occupancy,proto3,enum=mpreg.bench.transit.Occupancy" json:"occupancy,omitempty"`
+	Occupancy     Occupancy              `protobuf:"varint,7,opt,name=occupancy,proto3,enum=transit.Occupancy" json:"occupancy,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -214,23 +214,23 @@ var File_boards_proto protoreflect.FileDescriptor
 
 const file_boards_proto_rawDesc = "" +
 	"\n" +
-	"\fboards.proto\x12\x13mpreg.bench.transit\x1a\falerts.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x0ftimetable.proto\x1a\x0evehicles.proto\"0\n" +
+	"\fboards.proto\x12\atransit\x1a\falerts.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x0ftimetable.proto\x1a\x0evehicles.proto\"0\n" +
 	"\x0fGetBoardRequest\x12\x1d\n" +
 	"\n" +
-	"station_id\x18\x01 \x01(\x05R\tstationId\"i\n" +
-	"\x05Board\x12,\n" +
-	"\x04rows\x18\x01 \x03(\v2\x18.mpreg.bench.transit.RowR\x04rows\x122\n" +
-	"\x06alerts\x18\x02 \x03(\v2\x1a.mpreg.bench.transit.AlertR\x06alerts\"\xd3\x02\n" +
-	"\x03Row\x12-\n" +
-	"\x04line\x18\x01 \x01(\v2\x19.mpreg.bench.transit.LineR\x04line\x12>\n" +
-	"\vdestination\x18\x02 \x01(\v2\x1c.mpreg.bench.transit.StationR\vdestination\x12\x10\n" +
+	"station_id\x18\x01 \x01(\x05R\tstationId\"Q\n" +
+	"\x05Board\x12 \n" +
+	"\x04rows\x18\x01 \x03(\v2\f.transit.RowR\x04rows\x12&\n" +
+	"\x06alerts\x18\x02 \x03(\v2\x0e.transit.AlertR\x06alerts\"\xa3\x02\n" +
+	"\x03Row\x12!\n" +
+	"\x04line\x18\x01 \x01(\v2\r.transit.LineR\x04line\x122\n" +
+	"\vdestination\x18\x02 \x01(\v2\x10.transit.StationR\vdestination\x12\x10\n" +
 	"\x03via\x18\x03 \x01(\tR\x03via\x12\x1a\n" +
 	"\bplatform\x18\x04 \x01(\x05R\bplatform\x126\n" +
-	"\bexpected\x18\x05 \x01(\v2\x1a.google.protobuf.TimestampR\bexpected\x129\n" +
-	"\bposition\x18\x06 \x01(\v2\x1d.mpreg.bench.transit.PositionR\bposition\x12<\n" +
-	"\toccupancy\x18\a \x01(\x0e2\x1e.mpreg.bench.transit.OccupancyR\toccupancy2V\n" +
-	"\x06Boards\x12L\n" +
-	"\bGetBoard\x12$.mpreg.bench.transit.GetBoardRequest\x1a\x1a.mpreg.bench.transit.BoardB0Z.github.com/mpreg/mpreg/bench/transit/transitpbb\x06proto3"
+	"\bexpected\x18\x05 \x01(\v2\x1a.google.protobuf.TimestampR\bexpected\x12-\n" +
+	"\bposition\x18\x06 \x01(\v2\x11.transit.PositionR\bposition\x120\n" +
+	"\toccupancy\x18\a \x01(\x0e2\x12.transit.OccupancyR\toccupancy2>\n" +
+	"\x06Boards\x124\n" +
+	"\bGetBoard\x12\x18.transit.GetBoardRequest\x1a\x0e.transit.BoardB0Z.github.com/mpreg/mpreg/bench/transit/transitpbb\x06proto3"
 
 var (
 	file_boards_proto_rawDescOnce sync.Once
@@ -246,26 +246,26 @@ func file_boards_proto_rawDescGZIP() []byte {
 
 var file_boards_proto_msgTypes = make([]protoimpl.MessageInfo, 3)
 var file_boards_proto_goTypes = []any{
-	(*GetBoardRequest)(nil),       // 0: mpreg.bench.transit.GetBoardRequest
-	(*Board)(nil),                 // 1: mpreg.bench.transit.Board
-	(*Row)(nil),                   // 2: mpreg.bench.transit.Row
-	(*Alert)(nil),                 // 3: mpreg.bench.transit.Alert
-	(*Line)(nil),                  // 4: mpreg.bench.transit.Line
-	(*Station)(nil),               // 5: mpreg.bench.transit.Station
+	(*GetBoardRequest)(nil),       // 0: transit.GetBoardRequest
+	(*Board)(nil),                 // 1: transit.Board
+	(*Row)(nil),                   // 2: transit.Row
+	(*Alert)(nil),                 // 3: transit.Alert
+	(*Line)(nil),                  // 4: transit.Line
+	(*Station)(nil),               // 5: transit.Station
 	(*timestamppb.Timestamp)(nil), // 6: google.protobuf.Timestamp
-	(*Position)(nil),              // 7: mpreg.bench.transit.Position
-	(Occupancy)(0),                // 8: mpreg.bench.transit.Occupancy
+	(*Position)(nil),              // 7: transit.Position
+	(Occupancy)(0),                // 8: transit.Occupancy
 }
 var file_boards_proto_depIdxs = []int32{
-	2, // 0: mpreg.bench.transit.Board.rows:type_name -> mpreg.bench.transit.Row
-	3, // 1: mpreg.bench.transit.Board.alerts:type_name -> mpreg.bench.transit.Alert
-	4, // 2: mpreg.bench.transit.Row.line:type_name -> mpreg.bench.transit.Line
-	5, // 3: mpreg.bench.transit.Row.destination:type_name -> mpreg.bench.transit.Station
-	6, // 4: mpreg.bench.transit.Row.expected:type_name -> google.protobuf.Timestamp
-	7, // 5: mpreg.bench.transit.Row.position:type_name -> mpreg.bench.transit.Position
-	8, // 6: mpreg.bench.transit.Row.occupancy:type_name -> mpreg.bench.transit.Occupancy
-	0, // 7: mpreg.bench.transit.Boards.GetBoard:input_type -> mpreg.bench.transit.GetBoardRequest
-	1, // 8: mpreg.bench.transit.Boards.GetBoard:output_type -> mpreg.bench.transit.Board
+	2, // 0: transit.Board.rows:type_name -> transit.Row
+	3, // 1: transit.Board.alerts:type_name -> transit.Alert
+	4, // 2: transit.Row.line:type_name -> transit.Line
+	5, // 3: transit.Row.destination:type_name -> transit.Station
+	6, // 4: transit.Row.expected:type_name -> google.protobuf.Timestamp
+	7, // 5: transit.Row.position:type_name -> transit.Position
+	8, // 6: transit.Row.occupancy:type_name -> transit.Occupancy
+	0, // 7: transit.Boards.GetBoard:input_type -> transit.GetBoardRequest
+	1, // 8: transit.Boards.GetBoard:output_type -> transit.Board
 	8, // [8:9] is the sub-list for method output_type
 	7, // [7:8] is the sub-list for method input_type
 	7, // [7:7] is the sub-list for extension type_name

@@ -19,7 +19,7 @@ import (
 const _ = grpc.SupportPackageIsVersion9
 
 const (
-	Boards_GetBoard_FullMethodName = "/mpreg.bench.transit.Boards/GetBoard"
+	Boards_GetBoard_FullMethodName = "/transit.Boards/GetBoard"
 )
 
 // BoardsClient is the client API for Boards service.
@@ -108,7 +108,7 @@ func _Boards_GetBoard_Handler(srv interface{}, ctx context.Context, dec func(int
 // It's only intended for direct use with grpc.RegisterService,
 // and not to be introspected or modified (even as a copy)
 var Boards_ServiceDesc = grpc.ServiceDesc{
-	ServiceName: "mpreg.bench.transit.Boards",
+	ServiceName: "transit.Boards",
 	HandlerType: (*BoardsServer)(nil),
 	Methods: []grpc.MethodDesc{
 		{

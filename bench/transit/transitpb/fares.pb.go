@@ -130,7 +130,7 @@ var File_fares_proto protoreflect.FileDescriptor
 
 const file_fares_proto_rawDesc = "" +
 	"\n" +
-	"\vfares.proto\x12\x13mpreg.bench.transit\"J\n" +
+	"\vfares.proto\x12\atransit\"J\n" +
 	"\x0eGetFareRequest\x12\x19\n" +
 	"\brider_id\x18\x01 \x01(\x03R\ariderId\x12\x1d\n" +
 	"\n" +
@@ -138,9 +138,9 @@ const file_fares_proto_rawDesc = "" +
 	"\x04Fare\x12\x1d\n" +
 	"\n" +
 	"rider_name\x18\x01 \x01(\tR\triderName\x12\x14\n" +
-	"\x05cents\x18\x02 \x01(\x05R\x05cents2R\n" +
-	"\x05Fares\x12I\n" +
-	"\aGetFare\x12#.mpreg.bench.transit.GetFareRequest\x1a\x19.mpreg.bench.transit.FareB0Z.github.com/mpreg/mpreg/bench/transit/transitpbb\x06proto3"
+	"\x05cents\x18\x02 \x01(\x05R\x05cents2:\n" +
+	"\x05Fares\x121\n" +
+	"\aGetFare\x12\x17.transit.GetFareRequest\x1a\r.transit.FareB0Z.github.com/mpreg/mpreg/bench/transit/transitpbb\x06proto3"
 
 var (
 	file_fares_proto_rawDescOnce sync.Once
@@ -156,12 +156,12 @@ func file_fares_proto_rawDescGZIP() []byte {
 
 var file_fares_proto_msgTypes = make([]protoimpl.MessageInfo, 2)
 var file_fares_proto_goTypes = []any{
-	(*GetFareRequest)(nil), // 0: mpreg.bench.transit.GetFareRequest
-	(*Fare)(nil),           // 1: mpreg.bench.transit.Fare
+	(*GetFareRequest)(nil), // 0: transit.GetFareRequest
+	(*Fare)(nil),           // 1: transit.Fare
 }
 var file_fares_proto_depIdxs = []int32{
-	0, // 0: mpreg.bench.transit.Fares.GetFare:input_type -> mpreg.bench.transit.GetFareRequest
-	1, // 1: mpreg.bench.transit.Fares.GetFare:output_type -> mpreg.bench.transit.Fare
+	0, // 0: transit.Fares.GetFare:input_type -> transit.GetFareRequest
+	1, // 1: transit.Fares.GetFare:output_type -> transit.Fare
 	1, // [1:2] is the sub-list for method output_type
 	0, // [0:1] is the sub-list for method input_type
 	0, // [0:0] is the sub-list for extension type_name

@@ -19,7 +19,7 @@ import (
 const _ = grpc.SupportPackageIsVersion9
 
 const (
-	Fares_GetFare_FullMethodName = "/mpreg.bench.transit.Fares/GetFare"
+	Fares_GetFare_FullMethodName = "/transit.Fares/GetFare"
 )
 
 // FaresClient is the client API for Fares service.
@@ -108,7 +108,7 @@ func _Fares_GetFare_Handler(srv interface{}, ctx context.Context, dec func(inter
 // It's only intended for direct use with grpc.RegisterService,
 // and not to be introspected or modified (even as a copy)
 var Fares_ServiceDesc = grpc.ServiceDesc{
-	ServiceName: "mpreg.bench.transit.Fares",
+	ServiceName: "transit.Fares",
 	HandlerType: (*FaresServer)(nil),
 	Methods: []grpc.MethodDesc{
 		{

@@ -129,15 +129,15 @@ var File_riders_proto protoreflect.FileDescriptor
 
 const file_riders_proto_rawDesc = "" +
 	"\n" +
-	"\friders.proto\x12\x13mpreg.bench.transit\",\n" +
+	"\friders.proto\x12\atransit\",\n" +
 	"\x0fGetRiderRequest\x12\x19\n" +
 	"\brider_id\x18\x01 \x01(\x03R\ariderId\"c\n" +
 	"\x05Rider\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1b\n" +
 	"\thome_zone\x18\x02 \x01(\x05R\bhomeZone\x12)\n" +
-	"\x10discount_percent\x18\x03 \x01(\x05R\x0fdiscountPercent2V\n" +
-	"\x06Riders\x12L\n" +
-	"\bGetRider\x12$.mpreg.bench.transit.GetRiderRequest\x1a\x1a.mpreg.bench.transit.RiderB0Z.github.com/mpreg/mpreg/bench/transit/transitpbb\x06proto3"
+	"\x10discount_percent\x18\x03 \x01(\x05R\x0fdiscountPercent2>\n" +
+	"\x06Riders\x124\n" +
+	"\bGetRider\x12\x18.transit.GetRiderRequest\x1a\x0e.transit.RiderB0Z.github.com/mpreg/mpreg/bench/transit/transitpbb\x06proto3"
 
 var (
 	file_riders_proto_rawDescOnce sync.Once
@@ -153,12 +153,12 @@ func file_riders_proto_rawDescGZIP() []byte {
 
 var file_riders_proto_msgTypes = make([]protoimpl.MessageInfo, 2)
 var file_riders_proto_goTypes = []any{
-	(*GetRiderRequest)(nil), // 0: mpreg.bench.transit.GetRiderRequest
-	(*Rider)(nil),           // 1: mpreg.bench.transit.Rider
+	(*GetRiderRequest)(nil), // 0: transit.GetRiderRequest
+	(*Rider)(nil),           // 1: transit.Rider
 }
 var file_riders_proto_depIdxs = []int32{
-	0, // 0: mpreg.bench.transit.Riders.GetRider:input_type -> mpreg.bench.transit.GetRiderRequest
-	1, // 1: mpreg.bench.transit.Riders.GetRider:output_type -> mpreg.bench.transit.Rider
+	0, // 0: transit.Riders.GetRider:input_type -> transit.GetRiderRequest
+	1, // 1: transit.Riders.GetRider:output_type -> transit.Rider
 	1, // [1:2] is the sub-list for method output_type
 	0, // [0:1] is the sub-list for method input_type
 	0, // [0:0] is the sub-list for extension type_name

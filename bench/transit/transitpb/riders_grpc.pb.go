@@ -19,7 +19,7 @@ import (
 const _ = grpc.SupportPackageIsVersion9
 
 const (
-	Riders_GetRider_FullMethodName = "/mpreg.bench.transit.Riders/GetRider"
+	Riders_GetRider_FullMethodName = "/transit.Riders/GetRider"
 )
 
 // RidersClient is the client API for Riders service.
@@ -108,7 +108,7 @@ func _Riders_GetRider_Handler(srv interface{}, ctx context.Context, dec func(int
 // It's only intended for direct use with grpc.RegisterService,
 // and not to be introspected or modified (even as a copy)
 var Riders_ServiceDesc = grpc.ServiceDesc{
-	ServiceName: "mpreg.bench.transit.Riders",
+	ServiceName: "transit.Riders",
 	HandlerType: (*RidersServer)(nil),
 	Methods: []grpc.MethodDesc{
 		{

@@ -302,29 +302,29 @@ var File_timetable_proto protoreflect.FileDescriptor
 
 const file_timetable_proto_rawDesc = "" +
 	"\n" +
-	"\x0ftimetable.proto\x12\x13mpreg.bench.transit\x1a\x1fgoogle/protobuf/timestamp.proto\"6\n" +
+	"\x0ftimetable.proto\x12\atransit\x1a\x1fgoogle/protobuf/timestamp.proto\"6\n" +
 	"\x15ListDeparturesRequest\x12\x1d\n" +
 	"\n" +
-	"station_id\x18\x01 \x01(\x05R\tstationId\"X\n" +
-	"\x16ListDeparturesResponse\x12>\n" +
+	"station_id\x18\x01 \x01(\x05R\tstationId\"L\n" +
+	"\x16ListDeparturesResponse\x122\n" +
 	"\n" +
-	"departures\x18\x01 \x03(\v2\x1e.mpreg.bench.transit.DepartureR\n" +
-	"departures\"\x99\x02\n" +
+	"departures\x18\x01 \x03(\v2\x12.transit.DepartureR\n" +
+	"departures\"\xf5\x01\n" +
 	"\tDeparture\x12\x17\n" +
-	"\atrip_id\x18\x01 \x01(\x03R\x06tripId\x12-\n" +
-	"\x04line\x18\x02 \x01(\v2\x19.mpreg.bench.transit.LineR\x04line\x128\n" +
-	"\tscheduled\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\tscheduled\x12.\n" +
-	"\x03via\x18\x04 \x01(\v2\x1c.mpreg.bench.transit.StationR\x03via\x12>\n" +
-	"\vdestination\x18\x05 \x01(\v2\x1c.mpreg.bench.transit.StationR\vdestination\x12\x1a\n" +
+	"\atrip_id\x18\x01 \x01(\x03R\x06tripId\x12!\n" +
+	"\x04line\x18\x02 \x01(\v2\r.transit.LineR\x04line\x128\n" +
+	"\tscheduled\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\tscheduled\x12\"\n" +
+	"\x03via\x18\x04 \x01(\v2\x10.transit.StationR\x03via\x122\n" +
+	"\vdestination\x18\x05 \x01(\v2\x10.transit.StationR\vdestination\x12\x1a\n" +
 	"\bplatform\x18\x06 \x01(\x05R\bplatform\"0\n" +
 	"\x04Line\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05color\x18\x02 \x01(\rR\x05color\"-\n" +
 	"\aStation\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x05R\x02id\x12\x12\n" +
-	"\x04name\x18\x02 \x01(\tR\x04name2v\n" +
-	"\tTimetable\x12i\n" +
-	"\x0eListDepartures\x12*.mpreg.bench.transit.ListDeparturesRequest\x1a+.mpreg.bench.transit.ListDeparturesResponseB0Z.github.com/mpreg/mpreg/bench/transit/transitpbb\x06proto3"
+	"\x04name\x18\x02 \x01(\tR\x04name2^\n" +
+	"\tTimetable\x12Q\n" +
+	"\x0eListDepartures\x12\x1e.transit.ListDeparturesRequest\x1a\x1f.transit.ListDeparturesResponseB0Z.github.com/mpreg/mpreg/bench/transit/transitpbb\x06proto3"
 
 var (
 	file_timetable_proto_rawDescOnce sync.Once
@@ -340,21 +340,21 @@ func file_timetable_proto_rawDescGZIP() []byte {
 
 var file_timetable_proto_msgTypes = make([]protoimpl.MessageInfo, 5)
 var file_timetable_proto_goTypes = []any{
-	(*ListDeparturesRequest)(nil),  // 0: mpreg.bench.transit.ListDeparturesRequest
-	(*ListDeparturesResponse)(nil), // 1: mpreg.bench.transit.ListDeparturesResponse
-	(*Departure)(nil),              // 2: mpreg.bench.transit.Departure
-	(*Line)(nil),                   // 3: mpreg.bench.transit.Line
-	(*Station)(nil),                // 4: mpreg.bench.transit.Station
+	(*ListDeparturesRequest)(nil),  // 0: transit.ListDeparturesRequest
+	(*ListDeparturesResponse)(nil), // 1: transit.ListDeparturesResponse
+	(*Departure)(nil),              // 2: transit.Departure
+	(*Line)(nil),                   // 3: transit.Line
+	(*Station)(nil),                // 4: transit.Station
 	(*timestamppb.Timestamp)(nil),  // 5: google.protobuf.Timestamp
 }
 var file_timetable_proto_depIdxs = []int32{
-	2, // 0: mpreg.bench.transit.ListDeparturesResponse.departures:type_name -> mpreg.bench.transit.Departure
-	3, // 1: mpreg.bench.transit.Departure.line:type_name -> mpreg.bench.transit.Line
-	5, // 2: mpreg.bench.transit.Departure.scheduled:type_name -> google.protobuf.Timestamp
-	4, // 3: mpreg.bench.transit.Departure.via:type_name -> mpreg.bench.transit.Station
-	4, // 4: mpreg.bench.transit.Departure.destination:type_name -> mpreg.bench.transit.Station
-	0, // 5: mpreg.bench.transit.Timetable.ListDepartures:input_type -> mpreg.bench.transit.ListDeparturesRequest
-	1, // 6: mpreg.bench.transit.Timetable.ListDepartures:output_type -> mpreg.bench.transit.ListDeparturesResponse
+	2, // 0: transit.ListDeparturesResponse.departures:type_name -> transit.Departure
+	3, // 1: transit.Departure.line:type_name -> transit.Line
+	5, // 2: transit.Departure.scheduled:type_name -> google.protobuf.Timestamp
+	4, // 3: transit.Departure.via:type_name -> transit.Station
+	4, // 4: transit.Departure.destination:type_name -> transit.Station
+	0, // 5: transit.Timetable.ListDepartures:input_type -> transit.ListDeparturesRequest
+	1, // 6: transit.Timetable.ListDepartures:output_type -> transit.ListDeparturesResponse
 	6, // [6:7] is the sub-list for method output_type
 	5, // [5:6] is the sub-list for method input_type
 	5, // [5:5] is the sub-list for extension type_name

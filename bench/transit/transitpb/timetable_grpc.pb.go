@@ -19,7 +19,7 @@ import (
 const _ = grpc.SupportPackageIsVersion9
 
 const (
-	Timetable_ListDepartures_FullMethodName = "/mpreg.bench.transit.Timetable/ListDepartures"
+	Timetable_ListDepartures_FullMethodName = "/transit.Timetable/ListDepartures"
 )
 
 // TimetableClient is the client API for Timetable service.
@@ -108,7 +108,7 @@ func _Timetable_ListDepartures_Handler(srv interface{}, ctx context.Context, dec
 // It's only intended for direct use with grpc.RegisterService,
 // and not to be introspected or modified (even as a copy)
 var Timetable_ServiceDesc = grpc.ServiceDesc{
-	ServiceName: "mpreg.bench.transit.Timetable",
+	ServiceName: "transit.Timetable",
 	HandlerType: (*TimetableServer)(nil),
 	Methods: []grpc.MethodDesc{
 		{

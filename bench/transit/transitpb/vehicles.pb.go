@@ -167,7 +167,7 @@ type Vehicle struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Delay         *durationpb.Duration   `protobuf:"bytes,1,opt,name=delay,proto3" json:"delay,omitempty"`
 	Position      *Position              `protobuf:"bytes,2,opt,name=position,proto3" json:"position,omitempty"`
-	Occupancy     Occupancy              `protobuf:"varint,3,opt,name=occupancy,proto3,enum=mpreg.bench.transit.Occupancy" json:"occupancy,omitempty"`
+	Occupancy     Occupancy              `protobuf:"varint,3,opt,name=occupancy,proto3,enum=transit.Occupancy" json:"occupancy,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -279,15 +279,15 @@ var File_vehicles_proto protoreflect.FileDescriptor
 
 const file_vehicles_proto_rawDesc = "" +
 	"\n" +
-	"\x0evehicles.proto\x12\x13mpreg.bench.transit\x1a\x1egoogle/protobuf/duration.proto\"*\n" +
+	"\x0evehicles.proto\x12\atransit\x1a\x1egoogle/protobuf/duration.proto\"*\n" +
 	"\rLocateRequest\x12\x19\n" +
-	"\btrip_ids\x18\x01 \x03(\x03R\atripIds\"J\n" +
-	"\x0eLocateResponse\x128\n" +
-	"\bvehicles\x18\x01 \x03(\v2\x1c.mpreg.bench.transit.VehicleR\bvehicles\"\xb3\x01\n" +
+	"\btrip_ids\x18\x01 \x03(\x03R\atripIds\">\n" +
+	"\x0eLocateResponse\x12,\n" +
+	"\bvehicles\x18\x01 \x03(\v2\x10.transit.VehicleR\bvehicles\"\x9b\x01\n" +
 	"\aVehicle\x12/\n" +
-	"\x05delay\x18\x01 \x01(\v2\x19.google.protobuf.DurationR\x05delay\x129\n" +
-	"\bposition\x18\x02 \x01(\v2\x1d.mpreg.bench.transit.PositionR\bposition\x12<\n" +
-	"\toccupancy\x18\x03 \x01(\x0e2\x1e.mpreg.bench.transit.OccupancyR\toccupancy\"D\n" +
+	"\x05delay\x18\x01 \x01(\v2\x19.google.protobuf.DurationR\x05delay\x12-\n" +
+	"\bposition\x18\x02 \x01(\v2\x11.transit.PositionR\bposition\x120\n" +
+	"\toccupancy\x18\x03 \x01(\x0e2\x12.transit.OccupancyR\toccupancy\"D\n" +
 	"\bPosition\x12\x1a\n" +
 	"\blatitude\x18\x01 \x01(\x01R\blatitude\x12\x1c\n" +
 	"\tlongitude\x18\x02 \x01(\x01R\tlongitude*c\n" +
@@ -295,9 +295,9 @@ const file_vehicles_proto_rawDesc = "" +
 	"\x15OCCUPANCY_UNSPECIFIED\x10\x00\x12\x11\n" +
 	"\rOCCUPANCY_LOW\x10\x01\x12\x14\n" +
 	"\x10OCCUPANCY_MEDIUM\x10\x02\x12\x12\n" +
-	"\x0eOCCUPANCY_HIGH\x10\x032]\n" +
-	"\bVehicles\x12Q\n" +
-	"\x06Locate\x12\".mpreg.bench.transit.LocateRequest\x1a#.mpreg.bench.transit.LocateResponseB0Z.github.com/mpreg/mpreg/bench/transit/transitpbb\x06proto3"
+	"\x0eOCCUPANCY_HIGH\x10\x032E\n" +
+	"\bVehicles\x129\n" +
+	"\x06Locate\x12\x16.transit.LocateRequest\x1a\x17.transit.LocateResponseB0Z.github.com/mpreg/mpreg/bench/transit/transitpbb\x06proto3"
 
 var (
 	file_vehicles_proto_rawDescOnce sync.Once
@@ -314,20 +314,20 @@ func file_vehicles_proto_rawDescGZIP() []byte {
 var file_vehicles_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
 var file_vehicles_proto_msgTypes = make([]protoimpl.MessageInfo, 4)
 var file_vehicles_proto_goTypes = []any{
-	(Occupancy)(0),              // 0: mpreg.bench.transit.Occupancy
-	(*LocateRequest)(nil),       // 1: mpreg.bench.transit.LocateRequest
-	(*LocateResponse)(nil),      // 2: mpreg.bench.transit.LocateResponse
-	(*Vehicle)(nil),             // 3: mpreg.bench.transit.Vehicle
-	(*Position)(nil),            // 4: mpreg.bench.transit.Position
+	(Occupancy)(0),              // 0: transit.Occupancy
+	(*LocateRequest)(nil),       // 1: transit.LocateRequest
+	(*LocateResponse)(nil),      // 2: transit.LocateResponse
+	(*Vehicle)(nil),             // 3: transit.Vehicle
+	(*Position)(nil),            // 4: transit.Position
 	(*durationpb.Duration)(nil), // 5: google.protobuf.Duration
 }
 var file_vehicles_proto_depIdxs = []int32{
-	3, // 0: mpreg.bench.transit.LocateResponse.vehicles:type_name -> mpreg.bench.transit.Vehicle
-	5, // 1: mpreg.bench.transit.Vehicle.delay:type_name -> google.protobuf.Duration
-	4, // 2: mpreg.bench.transit.Vehicle.position:type_name -> mpreg.bench.transit.Position
-	0, // 3: mpreg.bench.transit.Vehicle.occupancy:type_name -> mpreg.bench.transit.Occupancy
-	1, // 4: mpreg.bench.transit.Vehicles.Locate:input_type -> mpreg.bench.transit.LocateRequest
-	2, // 5: mpreg.bench.transit.Vehicles.Locate:output_type -> mpreg.bench.transit.LocateResponse
+	3, // 0: transit.LocateResponse.vehicles:type_name -> transit.Vehicle
+	5, // 1: transit.Vehicle.delay:type_name -> google.protobuf.Duration
+	4, // 2: transit.Vehicle.position:type_name -> transit.Position
+	0, // 3: transit.Vehicle.occupancy:type_name -> transit.Occupancy
+	1, // 4: transit.Vehicles.Locate:input_type -> transit.LocateRequest
+	2, // 5: transit.Vehicles.Locate:output_type -> transit.LocateResponse
 	5, // [5:6] is the sub-list for method output_type
 	4, // [4:5] is the sub-list for method input_type
 	4, // [4:4] is the sub-list for extension type_name

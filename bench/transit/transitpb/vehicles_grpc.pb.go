@@ -19,7 +19,7 @@ import (
 const _ = grpc.SupportPackageIsVersion9
 
 const (
-	Vehicles_Locate_FullMethodName = "/mpreg.bench.transit.Vehicles/Locate"
+	Vehicles_Locate_FullMethodName = "/transit.Vehicles/Locate"
 )
 
 // VehiclesClient is the client API for Vehicles service.
@@ -108,7 +108,7 @@ func _Vehicles_Locate_Handler(srv interface{}, ctx context.Context, dec func(int
 // It's only intended for direct use with grpc.RegisterService,
 // and not to be introspected or modified (even as a copy)
 var Vehicles_ServiceDesc = grpc.ServiceDesc{
-	ServiceName: "mpreg.bench.transit.Vehicles",
+	ServiceName: "transit.Vehicles",
 	HandlerType: (*VehiclesServer)(nil),
 	Methods: []grpc.MethodDesc{
 		{
