@@ -19,8 +19,11 @@ func TestExperiments(t *testing.T) {
 		{Operation: burstExperiment, Size: 1000},
 		{Operation: idleExperiment, Size: idleEcho, Callers: 2},
 	}
-	for _, c := range []contender{mpregCBORService, mpregJSONService, grpcDefaultService, grpcTunedService} {
+	for _, c := range []contender{mpregCBORService, mpregJSONService, grpcDefaultService, grpcTunedService, mpregStubs, gatewayStubs} {
 		t.Run(c.name, func(t *testing.T) { testExperiments(t, c, tasks...) })
+	}
+	for _, c := range []contender{mpregTransit, grpcTransit} {
+		t.Run("application on "+c.name, func(t *testing.T) { testExperiments(t, c, task{Operation: pageExperiment, Callers: 8}) })
 	}
 	for _, c := range []contender{mpregTwoNodes, grpcTwoServers} {
 		t.Run(c.name, func(t *testing.T) { testExperiments(t, c, task{Operation: intermediateExperiment, Size: 1 << 17}) })

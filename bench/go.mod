@@ -2,7 +2,10 @@ module github.com/mpreg/mpreg/bench
 
 go 1.26.0
 
-replace github.com/mpreg/mpreg => ../
+replace (
+	github.com/mpreg/mpreg => ../
+	github.com/mpreg/mpreg/mpreggrpc => ../mpreggrpc
+)
 
 require (
 	connectrpc.com/connect v1.21.1
@@ -11,6 +14,7 @@ require (
 	github.com/gorilla/websocket v1.5.3
 	github.com/hashicorp/memberlist v0.7.0
 	github.com/mpreg/mpreg v0.0.0
+	github.com/mpreg/mpreg/mpreggrpc v0.0.0
 	github.com/nats-io/nats-server/v2 v2.15.2
 	github.com/nats-io/nats.go v1.55.0
 	github.com/prometheus/client_golang v1.25.0

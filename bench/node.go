@@ -5,6 +5,8 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"net/http"
+	"net/http/httptest"
 	"os"
 	"time"
 
@@ -60,20 +62,55 @@ func (n *node) Close() error {
 	return <-n.ended
 }
 
+// joinCluster starts a node with default settings, and returns when its readiness probe passes. It
+// then knows the functions of the other nodes, and they know its own.
+func joinCluster(ctx context.Context, peers []string, setup ...func(*mpreg.Server) error) (*node, error) {
+	n, err := startNode(ctx, mpreg.Config{Peers: peers}, nil, setup...)
+	if err != nil {
+		return nil, err
+	}
+	if err := await(ctx, n.probeReadiness); err != nil {
+		return nil, closedBecause(err, n)
+	}
+	return n, nil
+}
+
+func (n *node) probeReadiness() error {
+	response := httptest.NewRecorder()
+	n.ServeReady(response, &http.Request{Method: http.MethodGet})
+	if response.Code != http.StatusOK {
+		return fmt.Errorf("node %s is not ready: %s", n.Name(), bytes.TrimSpace(response.Body.Bytes()))
+	}
+	return nil
+}
+
 // awaitMembers waits until the node knows of so many nodes, itself included.
 func (n *node) awaitMembers(ctx context.Context, nodes int) error {
+	return await(ctx, func() error {
+		if known := len(n.Members()); known < nodes {
+			return fmt.Errorf("node %s knows %d of %d nodes", n.Name(), known, nodes)
+		}
+		return nil
+	})
+}
+
+// await repeats check until it succeeds, for at most 30 s.
+func await(ctx context.Context, check func() error) error {
 	ctx, cancel := context.WithTimeout(ctx, 30*time.Second)
 	defer cancel()
 	tick := time.NewTicker(time.Millisecond)
 	defer tick.Stop()
-	for len(n.Members()) < nodes {
+	for {
+		err := check()
+		if err == nil {
+			return nil
+		}
 		select {
 		case <-tick.C:
 		case <-ctx.Done():
-			return fmt.Errorf("node %s knows %d of %d nodes: %w", n.Name(), len(n.Members()), nodes, ctx.Err())
+			return fmt.Errorf("%w: %w", err, ctx.Err())
 		}
 	}
-	return nil
 }
 
 // connectNode returns a client that is connected to the node at a URL.

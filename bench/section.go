@@ -58,6 +58,7 @@ func (s settings) of(one section) settings {
 
 // sections lists the sections in the order in which they run.
 var sections = []section{
+	applicationSection, stubsSection,
 	securedSection, graphSection, payloadSection, transportSection, uploadSection,
 	streamsSection, lanSection, wanSection, congestionSection, idleSection,
 	echoSection, timeSection, largeSection, optionSection, overloadSection, rejectionSection, slowSection,

@@ -3,5 +3,4 @@
 package echopb
 
 // This needs protoc, protoc-gen-go and protoc-gen-go-grpc.
-//go:generate protoc --go_out=. --go_opt=paths=source_relative message.proto
-//go:generate protoc --go-grpc_out=. --go-grpc_opt=paths=source_relative network.proto
+//go:generate protoc --go_out=. --go_opt=paths=source_relative --go-grpc_out=. --go-grpc_opt=paths=source_relative message.proto network.proto
