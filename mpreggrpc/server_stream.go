@@ -46,6 +46,9 @@ func newServerStream(ctx context.Context, m *method, arg any, yield func(any) bo
 	} else {
 		s.request = arg
 	}
+	if _, inherited := metadata.FromOutgoingContext(ctx); inherited { // from a caller in this process
+		ctx = metadata.NewOutgoingContext(ctx, nil)
+	}
 	ctx = metadata.NewIncomingContext(ctx, md)
 	ctx = peer.NewContext(ctx, &peer.Peer{Addr: peerAddr(info.Peer), LocalAddr: nodeAddr(info.Node)})
 	s.ctx = grpc.NewContextWithServerTransportStream(ctx, &s.metadata)

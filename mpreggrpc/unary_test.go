@@ -137,12 +137,13 @@ func TestHandlerContext(t *testing.T) {
 		}})
 		var finished []error
 		var server peer.Peer
-		_, err := stub.UnaryCall(t.Context(), nil, grpc.Peer(&server), grpc.OnFinish(func(err error) { finished = append(finished, err) }))
+		ctx := metadata.AppendToOutgoingContext(t.Context(), "authorization", "secret")
+		_, err := stub.UnaryCall(ctx, nil, grpc.Peer(&server), grpc.OnFinish(func(err error) { finished = append(finished, err) }))
 		must(t, err)
 		if len(finished) != 1 || finished[0] != nil || server.Addr == nil {
 			t.Errorf("OnFinish got %v, and the peer is %v", finished, server.Addr)
 		}
-		ctx := <-contexts
+		ctx = <-contexts
 		<-ctx.Done()
 		if name, _ := grpc.Method(ctx); name != "/"+unaryName {
 			t.Errorf("the method is %q", name)
@@ -150,8 +151,8 @@ func TestHandlerContext(t *testing.T) {
 		if p, ok := peer.FromContext(ctx); !ok || p.Addr.String() == "" {
 			t.Errorf("the peer is %v", p)
 		}
-		if _, ok := metadata.FromIncomingContext(ctx); !ok {
-			t.Error("there is no metadata")
+		if md, _ := metadata.FromOutgoingContext(ctx); len(md) > 0 {
+			t.Errorf("the handler's own calls would send %v", md)
 		}
 	})
 }
