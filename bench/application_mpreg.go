@@ -21,7 +21,8 @@ func transitNode(service transit.Service) server {
 		if err != nil {
 			return "", nil, err
 		}
-		return n.URL(), n, nil
+		address := n.URL()
+		return address, n, nil
 	}
 }
 
