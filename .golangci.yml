@@ -171,7 +171,7 @@ linters:
               desc: "plan, gossip and route do no I/O"
         users:
           list-mode: lax
-          files: ["${config-path}/cmd/**", "${config-path}/examples/**"]
+          files: ["${config-path}/cmd/**", "${config-path}/examples/**", "${config-path}/mpreggrpc/example/**"]
           deny:
             - pkg: github.com/mpreg/mpreg/internal
               desc: "other programs need the same as the command line and the examples: export it"
@@ -261,11 +261,11 @@ linters:
     warn-unused: false # nested modules share this file and use fewer of the rules
     rules:
       # These programs write to standard output.
-      - path: ^(cmd|examples|bench)/
+      - path: ^(cmd|examples|bench|mpreggrpc/example)/
         linters: [forbidigo]
         text: fmt\.Print
       # A program that cannot print cannot report that either.
-      - path: ^(cmd|examples|bench)/
+      - path: ^(cmd|examples|bench|mpreggrpc/example)/
         linters: [errcheck]
         text: fmt\.Fprint
       # No program imports these modules, so their replace breaks none.
@@ -275,7 +275,7 @@ linters:
       - path: ^mpreggrpc/go\.mod$
         linters: [gomoddirectives]
       # main ends the process.
-      - path: ^(cmd|examples|bench)/
+      - path: ^(cmd|examples|bench|mpreggrpc/example)/
         linters: [revive]
         text: deep-exit
       # Tests: a table is as long as its rows, a failed assertion is a failed
