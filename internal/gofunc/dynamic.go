@@ -77,17 +77,18 @@ func (f *Func) callDynamic(ctx context.Context, args []any) (result any, err err
 func discardItem(any) bool { return true }
 
 // pullType is the type in which a dynamic function gets an input stream of items.
-var pullType = reflect.TypeFor[func() (any, error)]()
+var pullType = reflect.TypeFor[func(into any) (any, error)]()
 
-// pull returns a function that returns the next item of s, or io.EOF at its end.
-func (s *inputStream) pull() func() (any, error) {
-	items := s.newDecoder()
-	return func() (any, error) {
-		defer items.release()
-		item, err := items.next()
-		if err != nil {
-			return nil, err
-		}
-		return item.Interface(), nil
+// pull returns the next item, or io.EOF at the end of the stream. If the items are pointers, and into is
+// one, it decodes into that.
+func (d *itemDecoder) pull(into any) (any, error) {
+	defer d.release()
+	if p := reflect.ValueOf(into); p.Kind() == reflect.Pointer && p.Type() == d.stream.f.input.item && !p.IsNil() {
+		d.item.Elem().Set(p)
 	}
+	item, err := d.next()
+	if err != nil {
+		return nil, err
+	}
+	return item.Interface(), nil
 }

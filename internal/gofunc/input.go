@@ -110,7 +110,7 @@ func (f *Func) openInput(ctx context.Context, fr *frame, arg codec.Value) (*inpu
 	case readerType:
 		param.Set(reflect.ValueOf((*inputReader)(s)))
 	case pullType:
-		param.Set(reflect.ValueOf(s.pull()))
+		param.Set(reflect.ValueOf(s.newDecoder().pull))
 	default:
 		param.Set(newIterator(f.input.typ, s.iterate))
 	}
@@ -362,7 +362,15 @@ func (d *itemDecoder) release() {
 
 // decodeItem decodes and validates an item of the input stream into the variable that dst points to.
 func (f *Func) decodeItem(v codec.Value, dst reflect.Value, arrays *arrayMeter) error {
-	if err := arrays.decode(v, dst.Interface()); err != nil {
+	target := dst
+	if item := dst.Elem(); item.Kind() == reflect.Pointer && !item.IsNil() { // supplied by a dynamic function
+		if v.IsNull() {
+			item.SetZero()
+		} else {
+			target = item
+		}
+	}
+	if err := arrays.decode(v, target.Interface()); err != nil {
 		if arrays.err != nil {
 			return budgetError{rpcerr.From(arrays.err)}
 		}

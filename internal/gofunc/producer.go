@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 
 	"github.com/mpreg/mpreg/codec"
+	"github.com/mpreg/mpreg/internal/bulk"
 	"github.com/mpreg/mpreg/internal/poison"
 	"github.com/mpreg/mpreg/internal/rpcerr"
 	"github.com/mpreg/mpreg/internal/wire"
@@ -207,6 +208,9 @@ func (p *Producer) encode(item any) (_ chunk.Item, err error) {
 	buf, v, err := AppendArgument(p.buf[:0], c, item)
 	returned = true
 	p.keep(buf)
+	if _, encoded := item.(codec.Value); encoded && !p.reuse { // the iterator may reuse its bytes
+		v = codec.Raw(v.Codec(), bulk.Clone(v.Bytes()))
+	}
 	return chunk.Item{Value: v}, err
 }
 

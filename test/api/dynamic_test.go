@@ -18,9 +18,9 @@ import (
 
 // runningSums yields the sum after each item of its input, and returns the total.
 func runningSums(_ context.Context, args []any, yield func(any) bool) (any, error) {
-	sum, next := args[0].(int), args[1].(func() (any, error))
+	sum, next := args[0].(int), args[1].(func(any) (any, error))
 	for {
-		item, err := next()
+		item, err := next(nil)
 		switch {
 		case err == io.EOF:
 			return sum, nil
