@@ -2,6 +2,7 @@ package mpreggrpc
 
 import (
 	"context"
+	"errors"
 	"slices"
 
 	"google.golang.org/grpc"
@@ -77,7 +78,7 @@ func (c *clientCall) unary(ctx context.Context, client *mpreg.Client, request, r
 	if err := c.prepare(ctx, client, streams); err != nil {
 		return err
 	}
-	arg, err := encode(request)
+	arg, err := asMessage(request)
 	if err != nil {
 		return localCause(err, mpreg.ExecutedNo)
 	}
@@ -86,6 +87,11 @@ func (c *clientCall) unary(ctx context.Context, client *mpreg.Client, request, r
 		v, err = c.receiveOne(ctx, arg, nil)
 	} else {
 		v, err = c.client.Call(ctx, functionName(c.path), arg)
+	}
+	if errors.Is(err, mpreg.InvalidArgument) {
+		if _, _, invalid := appendMessage(nil, arg); invalid != nil { // gRPC blames the program, not its input
+			return localCause(invalid, mpreg.ExecutedNo)
+		}
 	}
 	if err != nil {
 		return err

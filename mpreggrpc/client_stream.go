@@ -122,11 +122,14 @@ func (s *clientStream) SendMsg(m any) error {
 	if s.sendClosed {
 		return s.abort(localError(codes.Internal, mpreg.ExecutedMaybe, "SendMsg called after CloseSend"))
 	}
-	request, err := encode(m)
+	request, err := asMessage(m)
 	if err != nil {
 		return s.abort(err)
 	}
-	sent := s.requests.push(request)
+	sent, err := s.requests.pushMessage(request)
+	if err != nil {
+		return s.abort(err)
+	}
 	if !s.desc.ClientStreams {
 		return s.CloseSend() // generated code would not return the stream after io.EOF
 	}

@@ -93,6 +93,7 @@ func TestMissingService(t *testing.T) {
 		_, err := pb.NewUnimplementedServiceClient(mpreggrpc.Conn{Client: client}).UnimplementedCall(t.Context(), nil)
 		wantCode(t, err, codes.Unimplemented)
 		wantExecuted(t, err, mpreg.ExecutedNo)
+		wantCode(t, mpreggrpc.Conn{Client: client}.Invoke(t.Context(), "/a.B/C", nil, nil), codes.Unimplemented)
 		_, err = stubOf(client).EmptyCall(t.Context(), nil)
 		wantCode(t, err, codes.Unimplemented)
 		wantExecuted(t, err, mpreg.ExecutedYes)

@@ -7,16 +7,19 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/protoadapt"
+	"google.golang.org/protobuf/types/known/emptypb"
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/codec"
 	"github.com/mpreg/mpreg/mpregproto"
 )
 
-// asMessage accepts what gRPC's codec does. As there, a nil pointer stands for an empty message.
+// asMessage accepts what gRPC's codec does. As there, nil stands for an empty message.
 func asMessage(x any) (proto.Message, error) {
 	var m proto.Message
 	switch x := x.(type) {
+	case nil:
+		return new(emptypb.Empty), nil
 	case proto.Message:
 		m = x
 	case protoadapt.MessageV1:
@@ -30,17 +33,13 @@ func asMessage(x any) (proto.Message, error) {
 	return m, nil
 }
 
-// encode returns the binary form of the message x, which the caller may then change.
-func encode(x any) (mpreg.Value, error) {
-	m, err := asMessage(x)
+// appendMessage appends the binary form of m to dst, and also returns it as a value.
+func appendMessage(dst []byte, m proto.Message) ([]byte, mpreg.Value, error) {
+	data, err := mpregproto.Binary{}.Append(dst, m)
 	if err != nil {
-		return mpreg.Value{}, err
+		return dst, mpreg.Value{}, status.Errorf(codes.Internal, "mpreggrpc: %v", err)
 	}
-	data, err := mpregproto.Binary{}.Append(nil, m)
-	if err != nil {
-		return mpreg.Value{}, status.Errorf(codes.Internal, "mpreggrpc: %v", err)
-	}
-	return codec.Raw(mpregproto.Binary{}, data), nil
+	return data, codec.Raw(mpregproto.Binary{}, data[len(dst):]), nil
 }
 
 // decodeResponse replaces the content of the message dst.
@@ -58,21 +57,21 @@ func decodeResponse(v mpreg.Value, dst any) error {
 
 // move replaces the content of the message dst with that of src, which must not be used afterwards.
 // Generated handlers allocate their own request, but the node has already decoded and validated one.
-func move(dst, src any) error {
-	if to, from := reflect.ValueOf(dst), reflect.ValueOf(src); to.IsValid() && to.Type() == from.Type() && !from.IsNil() {
+func move(dst proto.Message, src any) error {
+	m, err := asMessage(src)
+	if err != nil || m == dst {
+		return err
+	}
+	if to, from := reflect.ValueOf(dst), reflect.ValueOf(m); to.Type() == from.Type() {
 		to.Elem().Set(from.Elem())
 		return nil
 	}
-	v, err := encode(src)
-	if err != nil {
-		return err
+	data, err := proto.Marshal(m)
+	if err == nil {
+		err = proto.Unmarshal(data, dst)
 	}
-	m, err := asMessage(dst)
 	if err != nil {
-		return err
-	}
-	if err := v.Decode(m); err != nil {
-		return status.Errorf(codes.Internal, "mpreggrpc: cannot decode the request: %v", err)
+		return status.Errorf(codes.Internal, "mpreggrpc: cannot decode the request as %T: %v", dst, err)
 	}
 	return nil
 }

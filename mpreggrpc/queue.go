@@ -3,68 +3,90 @@ package mpreggrpc
 import (
 	"sync"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/mpreg/mpreg"
 )
 
-// maxQueuedBytes is a little more than gRPC buffers by default. Programs rely on that: they may send
+// maxQueuedBytes is about what gRPC buffers by default. Programs rely on that: they may send
 // many messages before the other side receives any.
-const maxQueuedBytes = 256 << 10
+const maxQueuedBytes = 128 << 10
 
-// A queue passes messages from one goroutine to another. Unlike a channel it is bounded in bytes,
+// A queue passes encoded messages from one goroutine to another. Unlike a channel it is bounded in bytes,
 // and its reader takes all waiting messages at once.
 type queue struct {
 	mu      sync.Mutex
 	changed sync.Cond
-	waiting []mpreg.Value
-	size    int // of waiting
+	waiting *batch // nil if there are no messages
 	closed  bool
 
 	// Used only by the reader.
-	taken []mpreg.Value
+	taken *batch
 	next  int // index in taken
 }
 
 func (q *queue) init() { q.changed.L = &q.mu }
 
-// push waits until the queue has room. It reports false if the queue is closed.
+// push adds an encoded message. It reports false if the queue is closed.
 func (q *queue) push(v mpreg.Value) bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	for q.size >= maxQueuedBytes && !q.closed {
-		q.changed.Wait()
-	}
-	if q.closed {
+	if !q.awaitRoom() {
 		return false
 	}
-	q.waiting = append(q.waiting, v)
-	q.size += len(v.Bytes())
-	q.changed.Signal()
+	q.waiting.add(v)
 	return true
 }
 
-// pop waits for the next message. It reports false if the queue is closed and empty.
-func (q *queue) pop() (mpreg.Value, bool) {
-	if q.next == len(q.taken) && !q.take() {
-		return mpreg.Value{}, false
+// pushMessage is like push, but encodes m into the queue's own memory.
+func (q *queue) pushMessage(m proto.Message) (ok bool, err error) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if !q.awaitRoom() {
+		return false, nil
 	}
-	v := q.taken[q.next]
-	q.taken[q.next] = mpreg.Value{}
+	return true, q.waiting.addMessage(m)
+}
+
+// awaitRoom waits until q.waiting can take a message, and wakes the reader. q.mu must be held.
+func (q *queue) awaitRoom() bool {
+	for q.waiting != nil && q.waiting.size >= maxQueuedBytes && !q.closed {
+		q.changed.Wait()
+	}
+	if q.waiting == nil && !q.closed {
+		q.waiting = newBatch()
+		q.changed.Signal()
+	}
+	return !q.closed
+}
+
+// pop waits for the next message, which is valid until the next call. It reports false if the queue is closed and empty.
+func (q *queue) pop() (mpreg.Value, bool) {
+	for q.taken == nil || q.next == len(q.taken.values) {
+		q.taken.release()
+		q.taken = q.take()
+		q.next = 0
+		if q.taken == nil {
+			return mpreg.Value{}, false
+		}
+	}
+	v := q.taken.values[q.next]
+	q.taken.values[q.next] = mpreg.Value{}
 	q.next++
 	return v, true
 }
 
-// take waits for messages, and moves them to q.taken.
-func (q *queue) take() bool {
+// take waits for messages, and removes them all. It returns nil if the queue is closed and empty.
+func (q *queue) take() *batch {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	for len(q.waiting) == 0 && !q.closed {
+	for q.waiting == nil && !q.closed {
 		q.changed.Wait()
 	}
-	q.taken, q.waiting = q.waiting, q.taken[:0]
-	q.next = 0
-	q.size = 0
+	b := q.waiting
+	q.waiting = nil
 	q.changed.Signal()
-	return len(q.taken) > 0
+	return b
 }
 
 // close rejects further messages.
@@ -73,4 +95,39 @@ func (q *queue) close() {
 	defer q.mu.Unlock()
 	q.closed = true
 	q.changed.Broadcast()
+}
+
+// A batch is a list of encoded messages. Batches are pooled, so that an idle stream holds no memory for them.
+type batch struct {
+	values []mpreg.Value
+	size   int    // of values, in bytes
+	data   []byte // what addMessage has encoded
+}
+
+var batches = sync.Pool{New: func() any { return new(batch) }}
+
+func newBatch() *batch {
+	b, _ := batches.Get().(*batch)
+	return b
+}
+
+func (b *batch) add(v mpreg.Value) {
+	b.values = append(b.values, v)
+	b.size += len(v.Bytes())
+}
+
+func (b *batch) addMessage(m proto.Message) (err error) {
+	var v mpreg.Value
+	if b.data, v, err = appendMessage(b.data, m); err == nil {
+		b.add(v)
+	}
+	return err
+}
+
+// release returns b, which may be nil, to the pool. Its values must have been cleared.
+func (b *batch) release() {
+	if b != nil && cap(b.data) <= 8*maxQueuedBytes {
+		*b = batch{values: b.values[:0], data: b.data[:0]}
+		batches.Put(b)
+	}
 }

@@ -78,8 +78,6 @@ func (r Registrar) register(m *method, handle func(*serverStream) error) {
 		opts = append(slices.Clip(opts), mpreg.Idempotent())
 	}
 	fn := func(ctx context.Context, args []any, yield func(any) bool) (any, error) {
-		ctx, cancel := context.WithCancel(ctx) // goroutines of a handler may rely on that
-		defer cancel()
 		s, err := newServerStream(ctx, m, args[0], yield)
 		if err != nil {
 			return nil, fromHandler(err)

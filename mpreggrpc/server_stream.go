@@ -24,9 +24,9 @@ type serverStream struct {
 	yield    func(any) bool
 	metadata responseMetadata
 
-	request     any                 // the only one, until it is received
-	nextRequest func() (any, error) // nil unless the client streams
-	response    proto.Message       // the only one, unless the server streams
+	request     any                    // the only one, until it is received
+	nextRequest func(any) (any, error) // nil unless the client streams
+	response    proto.Message          // the only one, unless the server streams
 }
 
 // newServerStream returns the stream for a call with the argument arg.
@@ -41,7 +41,7 @@ func newServerStream(ctx context.Context, m *method, arg any, yield func(any) bo
 	if _, isStub := info.Headers[metadataHeader]; isStub {
 		s.metadata.yield = yield
 	}
-	if next, ok := arg.(func() (any, error)); ok {
+	if next, ok := arg.(func(any) (any, error)); ok {
 		s.nextRequest = next
 	} else {
 		s.request = arg
@@ -68,7 +68,11 @@ func (s *serverStream) SendHeader(md metadata.MD) error { return s.metadata.Send
 func (s *serverStream) SetTrailer(md metadata.MD) { _ = s.metadata.SetTrailer(md) }
 
 // RecvMsg implements [grpc.ServerStream].
-func (s *serverStream) RecvMsg(m any) error {
+func (s *serverStream) RecvMsg(x any) error {
+	m, err := asMessage(x)
+	if err != nil {
+		return err
+	}
 	if s.nextRequest == nil {
 		request := s.request
 		if request == nil {
@@ -77,7 +81,7 @@ func (s *serverStream) RecvMsg(m any) error {
 		s.request = nil
 		return move(m, request)
 	}
-	request, err := s.nextRequest()
+	request, err := s.nextRequest(m)
 	switch {
 	case err == nil:
 		return move(m, request)

@@ -2,7 +2,9 @@ package mpreggrpc_test
 
 import (
 	"context"
+	"errors"
 	"io"
+	"slices"
 	"strconv"
 	"strings"
 	"sync/atomic"
@@ -14,6 +16,10 @@ import (
 	pb "google.golang.org/grpc/interop/grpc_testing"
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
+
+	"github.com/mpreg/mpreg"
+	"github.com/mpreg/mpreg/codec"
+	"github.com/mpreg/mpreg/mpregproto"
 )
 
 func echo(stream bidiStream) error {
@@ -222,6 +228,27 @@ func TestUnreadStreamsAreBounded(t *testing.T) {
 		for range 2 {
 			if <-ended == nil {
 				t.Error("Send succeeds after the cancellation")
+			}
+		}
+	})
+}
+
+func TestHandlerReusesRequest(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 2, service{up: func(s upStream) error {
+			var r pb.StreamingInputCallRequest
+			var bodies []string
+			for s.RecvMsg(&r) == nil {
+				bodies = append(bodies, string(r.GetPayload().GetBody()))
+			}
+			return status.Error(codes.Aborted, strings.Join(append(bodies, string(r.GetPayload().GetBody())), ","))
+		}})
+		a, b := &pb.StreamingInputCallRequest{Payload: payload("a")}, &pb.StreamingInputCallRequest{Payload: payload("b")}
+		for _, format := range []codec.Codec{codec.JSON{}, codec.CBOR{}, mpregproto.Binary{}} {
+			items := slices.Values([]any{a, map[string]any{}, a, nil, b})
+			_, err := c.Client(mpreg.UseCodec(format)).Call(t.Context(), "grpc.testing.TestService/StreamingInputCall", items)
+			if e, ok := errors.AsType[*mpreg.Error](err); !ok || e.Message != "a,,a,,b,b" {
+				t.Errorf("%s: got %v", format.Name(), err)
 			}
 		}
 	})
