@@ -16,6 +16,9 @@ import (
 func registerMethods[I any](server *mpreg.Server, prefix string, impl I) error {
 	v := reflect.ValueOf(&impl).Elem()
 	for m := range v.Type().Methods() {
+		if !m.IsExported() { // generated interfaces have one, such as mustEmbedUnimplemented
+			continue
+		}
 		if err := server.Register(prefix+m.Name, v.Method(m.Index).Interface()); err != nil {
 			return err
 		}
@@ -168,6 +171,7 @@ func Example_recipeBatching() {
 type Cart interface {
 	Add(item string)
 	Items() []string
+	mustEmbedUnimplementedCart()
 }
 
 type memoryCart struct {
@@ -186,6 +190,8 @@ func (c *memoryCart) Items() []string {
 	defer c.mu.Unlock()
 	return c.items
 }
+
+func (*memoryCart) mustEmbedUnimplementedCart() {}
 
 func (*memoryCart) Close() error { return nil }
 

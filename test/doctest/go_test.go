@@ -12,7 +12,7 @@ import (
 // in this package, the root package, its sibling packages or test/integrations. Only white space may differ.
 func TestGo(t *testing.T) {
 	var files []string
-	for _, pattern := range []string{"example_*_test.go", root + "/example_*_test.go", root + "/*/example_test.go", "../integrations/example_test.go"} {
+	for _, pattern := range []string{"example_*_test.go", root + "/example_*_test.go", root + "/*/example*_test.go", "../integrations/example_test.go"} {
 		found, err := filepath.Glob(pattern)
 		if err != nil || len(found) == 0 {
 			t.Fatalf("no examples are called %s: %v", pattern, err)

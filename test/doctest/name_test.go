@@ -70,11 +70,11 @@ func declared(declaration ast.Decl, names map[string]string) {
 	}
 }
 
-// TestNames: each mpreg.X and mpregtest.X in the documents exists. A page with Python code may also
+// TestNames: each mpreg.X, mpregtest.X and mpreggrpc.X in the documents exists. A page with Python code may also
 // name what the Python package exports.
 func TestNames(t *testing.T) {
-	name := regexp.MustCompile(`\b(mpreg|mpregtest)\.([A-Z]\w*)`)
-	packages := map[string]map[string]string{"mpreg": exported(t, "."), "mpregtest": exported(t, "mpregtest")}
+	name := regexp.MustCompile(`\b(mpreg|mpregtest|mpreggrpc)\.([A-Z]\w*)`)
+	packages := map[string]map[string]string{"mpreg": exported(t, "."), "mpregtest": exported(t, "mpregtest"), "mpreggrpc": exported(t, "mpreggrpc")}
 	_, pythonNames, _ := strings.Cut(read(t, "clients/python/mpreg/__init__.py").text, "__all__")
 	found := 0
 	for _, d := range documents(t) {
