@@ -44,7 +44,7 @@ func TestMetadataStaysOutOfNestedCalls(t *testing.T) {
 				return nested.UnaryCall(ctx, &pb.SimpleRequest{FillUsername: true})
 			}
 			md, _ := metadata.FromIncomingContext(ctx)
-			return &pb.SimpleResponse{Username: fmt.Sprint(md, mpreg.InfoFromContext(ctx).Headers)}, nil
+			return &pb.SimpleResponse{Username: fmt.Sprint(map[string][]string(md), mpreg.InfoFromContext(ctx).Headers)}, nil
 		}})
 		ctx := metadata.AppendToOutgoingContext(t.Context(), "authorization", strings.Repeat("secret", 3000))
 		got, err := stubOf(c.Client()).UnaryCall(ctx, nil, mpreggrpc.With(mpreg.Header("Tenant", "acme")))
@@ -191,6 +191,18 @@ func TestRollingRestart(t *testing.T) {
 		}
 		stop.Store(true)
 		callers.Wait()
+	})
+}
+
+func TestDrainTimeoutIsUnavailable(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 2, service{unary: func(ctx context.Context, _ *pb.SimpleRequest) (*pb.SimpleResponse, error) {
+			<-ctx.Done()
+			return nil, status.FromContextError(ctx.Err()).Err()
+		}})
+		time.AfterFunc(time.Second, func() { c.Node(1).Stop() })
+		_, err := stubOf(c.Node(0).Client()).UnaryCall(t.Context(), nil)
+		wantCode(t, err, codes.Unavailable)
 	})
 }
 

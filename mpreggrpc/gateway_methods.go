@@ -7,12 +7,11 @@ import (
 	"strings"
 	"sync"
 
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/reflect/protodesc"
 	"google.golang.org/protobuf/reflect/protoreflect"
 	"google.golang.org/protobuf/types/descriptorpb"
 	"google.golang.org/protobuf/types/dynamicpb"
+	"google.golang.org/protobuf/types/known/emptypb"
 
 	"github.com/mpreg/mpreg"
 )
@@ -39,7 +38,9 @@ func (d *describedMethods) find(ctx context.Context, client *mpreg.Client, path 
 			return m, nil
 		}
 	}
-	return nil, status.Errorf(codes.Unimplemented, "no node provides the method %s", path)
+	// Let the call itself fail, so that the caller learns no more than its access rules allow.
+	empty := new(emptypb.Empty).ProtoReflect().Type()
+	return &method{path: path, request: empty, response: empty, clientStreams: true, serverStreams: true}, nil
 }
 
 // A schema is the part of a JSON Schema that identifies a message, or a stream of them.

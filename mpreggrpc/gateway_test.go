@@ -55,9 +55,8 @@ func TestGatewayWithoutGeneratedCode(t *testing.T) {
 		if err := stream.RecvMsg(new(pb.Payload)); err != io.EOF {
 			t.Errorf("got %v, want io.EOF", err)
 		}
-		for _, path := range []string{"/a.B/Plain", "/a.B/Missing"} {
-			wantCode(t, conn.Invoke(t.Context(), path, payload(""), &text), codes.Unimplemented)
-		}
+		wantCode(t, conn.Invoke(t.Context(), "/a.B/Missing", payload(""), &text), codes.Unimplemented)
+		wantCode(t, conn.Invoke(t.Context(), "/a.B/Plain", payload(""), &text), codes.InvalidArgument)
 	})
 }
 

@@ -80,7 +80,7 @@ func (r Registrar) register(m *method, handle func(*serverStream) error) {
 	fn := func(ctx context.Context, args []any, yield func(any) bool) (any, error) {
 		s, err := newServerStream(ctx, m, args[0], yield)
 		if err != nil {
-			return nil, fromHandler(err)
+			return nil, fromHandler(ctx, err)
 		}
 		return s.finish(handle(s))
 	}

@@ -129,7 +129,7 @@ func (s *serverStream) finish(err error) (any, error) {
 		err = status.Error(codes.Internal, "mpreggrpc: the handler returned without a response")
 	}
 	if err != nil {
-		return nil, fromHandler(err)
+		return nil, fromHandler(s.ctx, err)
 	}
 	return s.response, nil
 }

@@ -1,6 +1,7 @@
 package mpreggrpc
 
 import (
+	"context"
 	"encoding/base64"
 	"errors"
 	"fmt"
@@ -33,13 +34,21 @@ var mpregCodes = map[codes.Code]mpreg.Code{
 	codes.Unavailable:       mpreg.Unavailable,
 }
 
-// fromHandler converts the non-nil error of a handler to that of its function.
-func fromHandler(err error) error {
-	s, ok := status.FromError(err)
-	if !ok {
-		s = status.FromContextError(err)
+// statusOf returns the status that a gRPC server would send for err, and reports whether err has one of its own.
+func statusOf(err error) (*status.Status, bool) {
+	if s, ok := status.FromError(err); ok {
+		return s, true
 	}
-	if !ok && s.Code() == codes.Unknown {
+	return status.FromContextError(err), false
+}
+
+// fromHandler converts the non-nil error of a handler to that of its function.
+func fromHandler(ctx context.Context, err error) error {
+	s, isStatus := statusOf(err)
+	switch {
+	case ctx.Err() != nil && s.Code() == status.FromContextError(ctx.Err()).Code():
+		return ctx.Err() // the node knows why, such as a drain, after which another node may run the call
+	case !isStatus && s.Code() == codes.Unknown:
 		return err // it may have an mpreg code, or be registered
 	}
 	p := s.Proto()
@@ -136,10 +145,7 @@ func localCause(err error, executed mpreg.Executed) error {
 	if converted, ok := err.(*statusError); ok { //nolint:errorlint // a wrapper has its own message
 		return converted
 	}
-	s, ok := status.FromError(err)
-	if !ok {
-		s = status.FromContextError(err)
-	}
+	s, _ := statusOf(err)
 	e := mpreg.Errorf(mpreg.Internal, "%w", err)
 	if shared, ok := mpregCodes[s.Code()]; ok {
 		e.Code = shared
