@@ -1,6 +1,8 @@
 package engine
 
 import (
+	"context"
+	"strings"
 	"testing"
 
 	"github.com/mpreg/mpreg/codec"
@@ -44,5 +46,24 @@ func TestPlainCallAllocatesNothing(t *testing.T) {
 	})
 	if allocations != 0 || responder.succeeded != 1+runs {
 		t.Errorf("%v allocations per call, and %d successes", allocations, responder.succeeded)
+	}
+}
+
+func TestReusableMemory(t *testing.T) {
+	eng := newEngine(t)
+	result := strings.Repeat("a", 98) // 100 bytes in JSON
+	enginetest.Register(t, eng.env, "plain", func() string { return result })
+	enginetest.Register(t, eng.env, "context", func(context.Context) string { return result })
+	enginetest.Register(t, eng.env, "values", func(...codec.Value) string { return result })
+	for function, want := range map[string][2]bool{"plain": {true, true}, "context": {true, false}, "values": {false, false}} {
+		r := enginetest.Request(enginetest.Command("a", function))
+		e, err := eng.Prepare(new(job.OwnOrigin()), r, codec.JSON{}, new(Memory))
+		if err != nil {
+			t.Fatal(err)
+		}
+		e.Start(t.Context(), new(counter), StartOptions{Scratch: make([]byte, 64)})
+		if got := [2]bool{e.PrivateMessage(), e.Private()}; got != want || e.ScratchWanted() != 200 {
+			t.Errorf("%s: private message and context %v, want %v; wants %d bytes of scratch", function, got, want, e.ScratchWanted())
+		}
 	}
 }

@@ -26,14 +26,22 @@ type requestContext struct {
 	canceled atomic.Bool // err is set
 
 	mu       sync.Mutex
-	deadline time.Time     // constant once the request has started
-	timer    *time.Timer   // for the deadline; may be nil
-	done     chan struct{} // created lazily by Done
-	err      error         // context.Canceled or context.DeadlineExceeded
-	cause    error         // why mpreg canceled the context; may be nil
+	deadline time.Time      // constant once the request has started
+	timer    *deadlineTimer // may be nil
+	done     chan struct{}  // created lazily by Done
+	err      error          // context.Canceled or context.DeadlineExceeded
+	cause    error          // why mpreg canceled the context; may be nil
 	after    []*afterFunc
 	watched  bool // AfterFunc was called, or the timer has fired
 }
+
+// A deadlineTimer cancels a context at its deadline. As long as it has never fired, it can serve one context after another.
+type deadlineTimer struct {
+	*time.Timer
+	target *requestContext // changes only while the timer is stopped
+}
+
+func (t *deadlineTimer) expire() { t.target.cancel(context.DeadlineExceeded, nil) }
 
 // interrupter responds to a request that is canceled while it runs.
 type interrupter interface{ interrupt() }
@@ -116,7 +124,8 @@ func (c *requestContext) setTimeout(d time.Duration) {
 	switch {
 	case c.err != nil:
 	case c.timer == nil:
-		c.timer = time.AfterFunc(d, func() { c.cancel(context.DeadlineExceeded, nil) })
+		c.timer = &deadlineTimer{target: c}
+		c.timer.Timer = time.AfterFunc(d, c.timer.expire)
 	default:
 		c.timer.Reset(d)
 	}
@@ -136,6 +145,7 @@ func (c *requestContext) cancel(err, cause error) {
 	}
 	if !c.deadline.IsZero() && !c.timer.Stop() {
 		c.watched = true
+		c.timer = nil // its callback may still be running
 	}
 	after := c.after
 	c.after = nil
@@ -163,6 +173,17 @@ func (c *requestContext) reset() bool {
 	c.values, c.trace, c.deadline, c.err, c.cause = nil, nil, time.Time{}, nil, nil
 	c.canceled.Store(false)
 	return true
+}
+
+// passTimer gives the timer of c, which is canceled, to the unused context next.
+func (c *requestContext) passTimer(next *requestContext) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.timer != nil {
+		next.timer = c.timer
+		next.timer.target = next
+		c.timer = nil
+	}
 }
 
 // setInterrupter arranges for i to be called once c is done, which may be immediately.

@@ -43,6 +43,29 @@ func TestContextTimeout(t *testing.T) {
 	})
 }
 
+func TestContextPassesTimer(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var first, second, third requestContext
+		first.setTimeout(time.Second)
+		timer := first.timer
+		first.cancel(context.Canceled, nil)
+		first.passTimer(&second)
+		want := time.Now().Add(time.Minute)
+		second.setTimeout(time.Minute)
+		if second.timer != timer {
+			t.Error("a stopped timer was not reused")
+		}
+		<-second.Done()
+		if !time.Now().Equal(want) || !errors.Is(second.Err(), context.DeadlineExceeded) || !errors.Is(first.Err(), context.Canceled) {
+			t.Errorf("%v and %v at %v, want a cancellation and a timeout at %v", first.Err(), second.Err(), time.Now(), want)
+		}
+		second.passTimer(&third)
+		if third.timer != nil {
+			t.Error("a timer that has fired was reused")
+		}
+	})
+}
+
 type interruptFunc func()
 
 func (f interruptFunc) interrupt() { f() }

@@ -55,10 +55,13 @@ func (o *Output) Items() int64 { return o.items.Load() }
 // ScratchSize returns the capacity of the unused scratch memory.
 func (o *Output) ScratchSize() int { return cap(o.scratch) }
 
+// ScratchFactor is how much larger than an expected result the scratch memory must be, because the estimate is rough.
+const ScratchFactor = 2
+
 // Expect announces a result that will take about size bytes. For a large one, the codec's own buffer saves growing
 // the scratch memory.
 func (o *Output) Expect(size int64) {
-	if o.scratch != nil && size > int64(cap(o.scratch)/2) {
+	if o.scratch != nil && size > int64(cap(o.scratch)/ScratchFactor) {
 		o.scratch = nil
 	}
 }
