@@ -27,6 +27,19 @@ func (buf *RequestBuffer) reset() {
 	buf.used = true
 }
 
+// Copy returns a copy of r in buf. If r is a single command, it shares only the memory of values, maps and options with r.
+func (buf *RequestBuffer) Copy(r *Request) *Request {
+	buf.reset()
+	buf.request = *r
+	if len(r.Commands) == 1 {
+		cmd := &buf.commands[0]
+		*cmd = r.Commands[0]
+		cmd.Args = slices.Clip(append(buf.args[:0], cmd.Args...))
+		buf.request.Commands = buf.commands[:]
+	}
+	return &buf.request
+}
+
 // DecodeCache holds the strings of the most recently decoded call. Consecutive calls
 // usually repeat them and can then share them. The zero value is ready to use. A
 // DecodeCache is not safe for concurrent use.

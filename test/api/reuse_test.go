@@ -6,7 +6,10 @@ import (
 	"fmt"
 	"log/slog"
 	"strconv"
+	"strings"
+	"sync"
 	"testing"
+	"time"
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/codec"
@@ -36,6 +39,7 @@ func TestStoredValuesAreStable(t *testing.T) {
 		arg  func(doc string) any
 	}{
 		{"positional", func(v mpreg.Value) { stored <- v }, bare},
+		{"with a context", func(_ context.Context, v mpreg.Value) { stored <- v }, bare},
 		{"variadic", func(v ...mpreg.Value) { stored <- v[0] }, bare},
 		{"pointer", func(v *mpreg.Value) { stored <- *v }, bare},
 		{"field", func(e Entry) { stored <- e.Doc }, object},
@@ -226,4 +230,58 @@ func TestInterceptorCallsNextLate(t *testing.T) {
 			t.Errorf("refresh %d = %v, %v", i, v, err)
 		}
 	}
+}
+
+// TestAbandonedLocalCallKeepsRequest checks that a call in the node's own process can outlive its caller, whose client
+// goes on to make others.
+func TestAbandonedLocalCallKeepsRequest(t *testing.T) {
+	const calls = 20
+	started := make(chan struct{})
+	proceed := make(chan struct{})
+	seen := make(chan string, calls)
+	s := testkit.Serve(t, mpreg.Config{}, mpreg.WithInterceptors(func(mpreg.Invoker) mpreg.Invoker {
+		return func(_ context.Context, inv *mpreg.Invocation) (mpreg.Value, error) {
+			started <- struct{}{}
+			<-proceed
+			seen <- fmt.Sprint(inv.Function, " ", inv.Args)
+			return mpreg.Value{}, nil
+		}
+	}))
+	c := s.Client()
+	want := make(map[string]bool)
+	for i := range calls {
+		ctx, cancel := context.WithCancel(t.Context())
+		call := testkit.Later(func() (mpreg.Value, error) { return c.Call(ctx, "echo", i) })
+		<-started
+		cancel()
+		testkit.Within(t, "the canceled call", call)
+		want[fmt.Sprintf("echo [%d]", i)] = true
+	}
+	close(proceed)
+	for range calls {
+		got := testkit.Within(t, "an abandoned call", seen)
+		if !want[got] {
+			t.Errorf("an abandoned call is now %q", got)
+		}
+		delete(want, got)
+	}
+}
+
+// TestBuffersFitEverySize makes calls whose messages and results are around the sizes up to which a node reuses memory.
+func TestBuffersFitEverySize(t *testing.T) {
+	s := testkit.Serve(t, mpreg.Config{})
+	s.MustRegister("upper", func(_ context.Context, text string) string { return strings.ToUpper(text) })
+	c := testkit.Connect(t, s.URL()).With(mpreg.Timeout(time.Hour))
+	var callers sync.WaitGroup
+	for _, letter := range []string{"a", "b", "c", "d"} {
+		callers.Go(func() {
+			for i := range 60 {
+				text := strings.Repeat(letter, i*i*7%9000)
+				if got, err := mpreg.Call[string](t.Context(), c, "upper", text); err != nil || got != strings.ToUpper(text) {
+					t.Errorf("%d bytes became %.20q (%d bytes), %v", len(text), got, len(got), err)
+				}
+			}
+		})
+	}
+	callers.Wait()
 }

@@ -66,9 +66,15 @@ func (s sent) cancel(ctx context.Context) {
 
 // A Batch collects the links on which one goroutine has queued requests, so that they can share a write. The zero
 // value is empty.
-type Batch struct{ links []*link.Link }
+type Batch struct {
+	links []*link.Link
+	one   [1]*link.Link // backs links at first
+}
 
 func (b *Batch) add(l *link.Link) {
+	if b.links == nil {
+		b.links = b.one[:0]
+	}
 	if !slices.Contains(b.links, l) {
 		b.links = append(b.links, l)
 	}

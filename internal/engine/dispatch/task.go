@@ -72,7 +72,7 @@ type Task struct {
 	step    step
 	awaited obstacle // in stepWait
 	carrier job.Carrier
-	batch   *Batch // if not nil, the carrier has other commands to start, which must not wait for application code
+	batch   *Batch // if not nil, the carrier has other work, such as commands to start, which must not wait for application code
 
 	// A command is dispatched again after throttling, or after a lost input was recomputed.
 	resends   int      // how often a target has handed it back; see [wire.ResendError]
