@@ -83,7 +83,11 @@ func lostRetry(c *cell) {
 	p := c.newProbe()
 	req, _ := c.startRunning(call("block-idempotent", p.key), p)
 	c.host.crash()
-	c.wantError(c.await(req), mpreg.Unavailable, maybe)
+	got, code := c.await(req), mpreg.Unavailable
+	if c.caller.name == stubsCaller && got.Err != nil && got.Err.Code == mpreg.NotFound && got.Err.Details["lost"] != nil {
+		code = mpreg.NotFound // a stub repeats an idempotent method too, and may find that the provider has left
+	}
+	c.wantError(got, code, maybe)
 	c.wantRuns(p, 1)
 }
 

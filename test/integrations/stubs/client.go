@@ -63,6 +63,8 @@ func checkStatus(err error) error {
 		want = codes.Unknown
 	case e.Code == mpreg.NotFound && e.Executed == mpreg.ExecutedYes: // the handler's own error
 		want = codes.NotFound
+	case e.Code == mpreg.NotFound && e.Details["lost"] != nil: // the service is down
+		want = codes.Unavailable
 	}
 	if s, ok := status.FromError(err); !ok || s.Code() != want {
 		return fmt.Errorf("the error %q has the status %v, want %v", e.Error(), s.Code(), want)
