@@ -33,7 +33,7 @@ func (h *Handler) SenderOf(r *http.Request) (*Sender, *rpcerr.Error) {
 	caller, ok := r.Context().Value(callerKey{h}).(*session.HTTPCaller)
 	if !ok || !caller.Sent(r) {
 		var rejection *rpcerr.Error
-		caller, _, rejection = h.sessions.Authenticate(r)
+		caller, _, rejection = h.sessions.Authenticate(r, session.IfVerified)
 		if rejection != nil {
 			return nil, withBearerHint(rejection)
 		}

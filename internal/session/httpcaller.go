@@ -22,14 +22,14 @@ type HTTPCaller struct {
 
 // Authenticate checks the origin, credentials and host of an HTTP request. It returns the caller, or a
 // rejection and its HTTP status.
-func (m *Manager) Authenticate(r *http.Request) (caller *HTTPCaller, status int, rejection *rpcerr.Error) {
+func (m *Manager) Authenticate(r *http.Request, rule CertificateRule) (caller *HTTPCaller, status int, rejection *rpcerr.Error) {
 	if !m.node.Configured() {
 		return nil, http.StatusServiceUnavailable, rpcerr.ErrNotServing
 	}
 	if e := m.CheckOrigin(r); e != nil {
 		return nil, http.StatusForbidden, e
 	}
-	p, rejection := m.identify(r)
+	p, rejection := m.identify(r, rule)
 	switch {
 	case rejection != nil:
 		return nil, authStatus(rejection), rejection

@@ -63,10 +63,22 @@ func authStatus(rejection *rpcerr.Error) int {
 	return http.StatusUnauthorized
 }
 
+// A CertificateRule says when a verified client certificate can identify a caller that sends no token.
+type CertificateRule uint8
+
+const (
+	// IfRequired accepts it only if the node requires certificates. On the node's own routes, authenticators
+	// rely on that to get no empty token.
+	IfRequired CertificateRule = iota
+	// IfVerified also accepts one that the application's server has verified.
+	IfVerified
+)
+
 // identify authenticates an HTTP request. Both results are nil if a required token is missing; a
 // websocket peer may still send it in a message.
-func (m *Manager) identify(r *http.Request) (p *principal, rejection *rpcerr.Error) {
-	if m.node.Options.RequireClientCert && (r.TLS == nil || len(r.TLS.VerifiedChains) == 0) {
+func (m *Manager) identify(r *http.Request, rule CertificateRule) (p *principal, rejection *rpcerr.Error) {
+	verified := r.TLS != nil && len(r.TLS.VerifiedChains) > 0
+	if m.node.Options.RequireClientCert && !verified {
 		rejection = rpcerr.New(rpcerr.Unauthenticated, rpcerr.ExecutedNo,
 			"a client certificate signed by a trusted CA is required")
 		m.node.ReportRejection(r.Context(), hook.Event{Peer: r.RemoteAddr}, "", rejection)
@@ -77,7 +89,7 @@ func (m *Manager) identify(r *http.Request) (p *principal, rejection *rpcerr.Err
 		return m.defaultPrincipal(c.Token), nil
 	}
 	if c.Token == "" {
-		if m.node.Options.RequireClientCert { // the certificate may suffice
+		if m.node.Options.RequireClientCert || verified && rule == IfVerified { // the certificate may suffice
 			p = m.tryVerify(r.Context(), c)
 		}
 		return p, nil

@@ -105,22 +105,32 @@ func TestClientForRejects(t *testing.T) {
 func TestClientForCertificate(t *testing.T) {
 	ca := testkit.NewCA(t)
 	cert, key := ca.Issue("node")
-	s := testkit.Serve(t, mpreg.Config{TLSCert: cert, TLSKey: key, TLSClientCA: ca.File},
-		mpreg.WithAuthenticator(func(_ context.Context, c mpreg.Credentials) (mpreg.Identity, error) {
-			return mpreg.Identity{Name: c.TLS.VerifiedChains[0][0].DNSNames[0]}, nil
-		}))
-	s.MustRegister("caller", func(ctx context.Context) string { return mpreg.InfoFromContext(ctx).Identity.Name })
 	chain := []*x509.Certificate{{DNSNames: []string{"ann"}}}
-	for _, state := range []*tls.ConnectionState{nil, {PeerCertificates: chain}} {
-		r := sentBy(t.Context(), "token")
-		r.TLS = state
-		_, err := s.ClientFor(r)
-		wantOutcome(t, err, mpreg.Unauthenticated, mpreg.ExecutedNo)
-	}
-	r := sentBy(t.Context(), "")
-	r.TLS = &tls.ConnectionState{VerifiedChains: [][]*x509.Certificate{chain}}
-	if name, err := mpreg.Call[string](t.Context(), clientFor(t, s, r), "caller"); name != "ann" {
-		t.Errorf("the caller is %q, %v", name, err)
+	for name, cfg := range map[string]mpreg.Config{
+		"required by the node":        {TLSCert: cert, TLSKey: key, TLSClientCA: ca.File},
+		"verified by the application": {},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := testkit.Serve(t, cfg, mpreg.WithAuthenticator(func(_ context.Context, c mpreg.Credentials) (mpreg.Identity, error) {
+				if c.Token != "" {
+					return mpreg.Identity{Name: c.Token}, nil
+				}
+				return mpreg.Identity{Name: c.TLS.PeerCertificates[0].DNSNames[0]}, nil
+			}))
+			s.MustRegister("caller", func(ctx context.Context) string { return mpreg.InfoFromContext(ctx).Identity.Name })
+			r := sentBy(t.Context(), "")
+			for _, r.TLS = range []*tls.ConnectionState{nil, {PeerCertificates: chain}} {
+				_, err := s.ClientFor(r)
+				wantOutcome(t, err, mpreg.Unauthenticated, mpreg.ExecutedNo)
+			}
+			r.TLS.VerifiedChains = [][]*x509.Certificate{chain}
+			if name, err := mpreg.Call[string](t.Context(), clientFor(t, s, r), "caller"); name != "ann" {
+				t.Errorf("the caller is %q, %v", name, err)
+			}
+			if _, err := s.ClientFor(sentBy(t.Context(), "bob")); (err != nil) != (cfg.TLSClientCA != "") {
+				t.Errorf("with only a token: got %v", err)
+			}
+		})
 	}
 }
 
