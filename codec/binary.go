@@ -39,8 +39,10 @@ func decodeBinary(data []byte, v any, mode decodeMode) error {
 	if dst.Kind() != reflect.Pointer || dst.IsNil() {
 		return CBOR{}.decode(data, v, mode) // reports the invalid destination
 	}
-	if err := checkCBOR(data, MaxDepth); err != nil {
-		return err
+	if !cborext.IsOneMessage(data) {
+		if err := checkCBOR(data, MaxDepth); err != nil {
+			return err
+		}
 	}
 	_, err := d.value(cborTargets.of(dst.Type().Elem()), 0, dst.Elem())
 	return err

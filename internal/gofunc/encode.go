@@ -41,12 +41,12 @@ func AppendPart(dst []byte, c codec.Codec, arg any) ([]byte, codec.Value, error)
 func appendValue(
 	dst []byte, c codec.Codec, arg any, check func(codec.Value, error, any) (codec.Value, error),
 ) ([]byte, codec.Value, error) {
-	if arg, ok := arg.(codec.Value); ok {
-		switch arg.Codec().(type) {
+	if encoded, ok := arg.(codec.Value); ok {
+		switch encoded.Codec().(type) {
 		case codec.JSON:
-			return dst, arg, nil
+			return dst, encoded, nil
 		case codec.CBOR: // it may come from outside
-			data, err := wire.Definite(arg.Bytes())
+			data, err := wire.Definite(encoded.Bytes())
 			return dst, codec.Raw(codec.CBOR{}, data), err
 		}
 		v, err := codec.Encode(c, arg)

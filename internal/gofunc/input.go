@@ -12,6 +12,7 @@ import (
 	"github.com/mpreg/mpreg/codec"
 	"github.com/mpreg/mpreg/internal/rpcerr"
 	"github.com/mpreg/mpreg/internal/wire"
+	"github.com/mpreg/mpreg/internal/wire/chunk"
 )
 
 var (
@@ -346,8 +347,16 @@ func (s *inputStream) newDecoder() *itemDecoder {
 
 // next returns the next item, which is valid until release.
 func (d *itemDecoder) next() (reflect.Value, error) {
-	err := d.stream.next(func(v codec.Value) error { return d.stream.f.decodeItem(v, d.item, &d.arrays) })
+	err := d.stream.next(d.decode)
 	return d.item.Elem(), err
+}
+
+func (d *itemDecoder) decode(v codec.Value) error {
+	err := d.stream.f.decodeItem(v, d.item, &d.arrays)
+	if err == nil && len(v.Bytes()) > chunk.MinPooled && DecodesPrivately(v, d.item.Interface()) {
+		chunk.Recycle(d.stream.source)
+	}
+	return err
 }
 
 // release drops the current item, so that decoding the next one shares no memory with it.

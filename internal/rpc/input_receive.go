@@ -178,10 +178,10 @@ func (p *Peer) onInput(head wire.FrameHeader, body []byte, owned bool) {
 		}
 		return
 	}
-	var segment []byte
+	var segment *chunk.Segment
 	if !owned {
-		segment = chunk.Segment(len(body))
-		body = append(segment, body...)
+		segment = chunk.NewSegment(len(body))
+		body = append(segment.Buffer(), body...)
 	}
 	if item, err := wire.DecodeInputItem(body, p.codecs); err != nil {
 		r.fail(frameError(err))

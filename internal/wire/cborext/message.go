@@ -104,6 +104,13 @@ func ReadMessage(data []byte) (name, wire []byte, err error) {
 	return name, wire, nil
 }
 
+// IsOneMessage reports whether data is a well-formed message and nothing else.
+func IsOneMessage(data []byte) bool {
+	name, next := readName(data, Message)
+	_, next = byteString(data, next)
+	return next == len(data) && ValidText(name)
+}
+
 // MessageName returns the type name of the message at the start of data, and reports whether there is one.
 func MessageName(data []byte) ([]byte, bool) {
 	name, next := readName(data, Message)

@@ -29,30 +29,19 @@ func SizeWithin(limit int64) int64 {
 // would cost an upload as much as the network does.
 type Item struct {
 	Value   codec.Value
-	Segment []byte // holds Value; nil if that is not pooled
-}
-
-// Segment returns an empty pooled buffer for size bytes, or nil if they would not nearly fill it. Limits
-// count an item's size, so it must not hold much more.
-func Segment(size int) []byte {
-	if size < bulk.SegmentSize*3/4 || size > bulk.SegmentSize {
-		return nil
-	}
-	return bulk.NewSegment()[:0]
+	Segment *Segment // holds Value; nil if that is not pooled
 }
 
 // Copy returns a copy of data as a CBOR byte string.
 func Copy(data []byte) Item {
 	head := wire.ByteStringHead(len(data))
-	segment := Segment(len(head) + len(data))
-	return Item{codec.Raw(codec.CBOR{}, bulk.Append(append(segment, head...), data)), segment}
+	segment := NewSegment(len(head) + len(data))
+	return Item{codec.Raw(codec.CBOR{}, bulk.Append(append(segment.Buffer(), head...), data)), segment}
 }
 
 // Free empties c and recycles its memory. Calling it is optional.
 func (c *Item) Free() {
-	if c.Segment != nil {
-		bulk.FreeSegment(c.Segment[:bulk.SegmentSize])
-	}
+	c.Segment.free()
 	*c = Item{}
 }
 
