@@ -11,6 +11,7 @@ import (
 	"github.com/mpreg/mpreg/codec"
 	"github.com/mpreg/mpreg/internal/gofunc"
 	"github.com/mpreg/mpreg/internal/plan"
+	"github.com/mpreg/mpreg/internal/put"
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
@@ -60,6 +61,28 @@ func (e *argumentEncoder) encodeCommand(out *wire.Command, c *Command) error {
 	}
 	if e.elements != nil {
 		ownOptions(out).ForEach = slices.Sorted(slices.Values(e.elements))
+	}
+	return nil
+}
+
+// addPuts adds the references from [Command.Put] to out. args and kwargs are the arguments before encoding.
+func (e *argumentEncoder) addPuts(out *wire.Command, args []any, kwargs Kwargs) error {
+	for _, p := range e.command.puts {
+		from, ok := Ref{}, false
+		if p.from != nil {
+			from, ok = p.from.ref()
+		}
+		if !ok || from.command.request != e.command.request {
+			return errOtherRequest
+		}
+		place := put.Pointer(out, p.place)
+		if err := put.Reserve(out, args, kwargs, place); err != nil {
+			return newError(InvalidArgument, ExecutedNo, "Put(%q): %w", p.place, err)
+		}
+		if e.refs.Has(place) {
+			return newError(InvalidArgument, ExecutedNo, "Put(%q): path already holds a reference", p.place)
+		}
+		e.addRef(place, from)
 	}
 	return nil
 }

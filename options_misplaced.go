@@ -3,7 +3,8 @@ package mpreg
 import (
 	"errors"
 	"fmt"
-	"reflect"
+
+	"github.com/mpreg/mpreg/internal/gofunc"
 )
 
 // rejectOption returns an error if arg is an option or a list of options. The compiler accepts one as an argument,
@@ -39,45 +40,8 @@ func findOption(arg any) error {
 	if err := rejectOption(arg); err != nil {
 		return err
 	}
-	search := optionSearch{left: maxOptionSearch}
-	if what := search.in(reflect.ValueOf(arg)); what != "" {
+	if what := gofunc.FindPart(arg, describeOption); what != "" {
 		return fmt.Errorf("it contains %s", what)
 	}
 	return nil
-}
-
-// maxOptionSearch limits the values that a search visits, because an argument may be large or cyclic.
-const maxOptionSearch = 10_000
-
-// An optionSearch looks for an option in the parts of a value that codecs encode.
-type optionSearch struct{ left int }
-
-// in is [describeOption] for the first option in v.
-func (s *optionSearch) in(v reflect.Value) (what string) {
-	s.left--
-	if s.left < 0 || !v.IsValid() || !v.CanInterface() || v.IsZero() {
-		return ""
-	}
-	what = describeOption(v.Interface())
-	if what != "" {
-		return what
-	}
-	switch v.Kind() {
-	case reflect.Pointer, reflect.Interface:
-		return s.in(v.Elem())
-	case reflect.Slice, reflect.Array, reflect.Map:
-		for _, element := range v.Seq2() {
-			what = s.in(element)
-			if what != "" || s.left < 0 {
-				return what
-			}
-		}
-	case reflect.Struct:
-		for field, value := range v.Fields() {
-			if what == "" && field.Tag.Get("json") != "-" {
-				what = s.in(value)
-			}
-		}
-	}
-	return what
 }

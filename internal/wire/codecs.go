@@ -31,6 +31,23 @@ func AcceptName(c codec.Codec) string {
 	return c.Name()
 }
 
+// Recognize returns v in the codec c if it arrived in an [UnknownCodec] of that name. A connection knows only the codecs that
+// its client or node was created with, but a call may have another. c may be nil.
+func Recognize(v codec.Value, c codec.Codec) codec.Value {
+	if unknown, ok := v.Codec().(UnknownCodec); ok && c != nil && unknown.Name() == c.Name() {
+		return codec.Raw(c, v.Bytes())
+	}
+	return v
+}
+
+// Recognize applies the function [Recognize] to the results of r, which it does not modify.
+func (r *Response) Recognize(c codec.Codec) *Response {
+	if c == nil || IsBuiltin(c) {
+		return r
+	}
+	return r.MapValues(func(v codec.Value) codec.Value { return Recognize(v, c) })
+}
+
 const (
 	unknownCodec      = `unknown codec "`                           // starts the text of MissingCodec
 	earlyUnknownCodec = `" is not known here: pass it to WithCodec` // follows the codec's name in the first two releases

@@ -1,4 +1,6 @@
-package mpreg
+// Package put prepares the encoded arguments of a command for a reference that the caller adds by its path, as Command.Put
+// does. A node can only replace a value, so one must be there.
+package put
 
 import (
 	"errors"
@@ -13,37 +15,21 @@ import (
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
-// addPuts adds the references from [Command.Put] to out. args and kwargs are the arguments before encoding.
-func (e *argumentEncoder) addPuts(out *wire.Command, args []any, kwargs Kwargs) error {
-	for _, p := range e.command.puts {
-		from, ok := Ref{}, false
-		if p.from != nil {
-			from, ok = p.from.ref()
-		}
-		if !ok || from.command.request != e.command.request {
-			return errOtherRequest
-		}
-		place := p.place
-		switch n := len(args); {
-		case strings.HasPrefix(place, "/"):
-		case n == 0 || out.Kwargs != nil:
-			place = plan.FormatPointer("kwargs", place)
-		default:
-			place = plan.FormatPointer("args", strconv.Itoa(n-1), place)
-		}
-		if err := reservePlace(out, args, kwargs, place); err != nil {
-			return newError(InvalidArgument, ExecutedNo, "Put(%q): %w", p.place, err)
-		}
-		if e.refs.Has(place) {
-			return newError(InvalidArgument, ExecutedNo, "Put(%q): path already holds a reference", p.place)
-		}
-		e.addRef(place, from)
+// Pointer returns the JSON pointer for a place in cmd. A place is a pointer already, or the name of a keyword or of a field
+// of the last argument.
+func Pointer(cmd *wire.Command, place string) string {
+	switch {
+	case strings.HasPrefix(place, "/"):
+		return place
+	case len(cmd.Args) == 0 || cmd.Kwargs != nil:
+		return plan.FormatPointer("kwargs", place)
 	}
-	return nil
+	return plan.FormatPointer("args", strconv.Itoa(len(cmd.Args)-1), place)
 }
 
-// reservePlace makes sure that out has a value to replace at the JSON pointer place.
-func reservePlace(out *wire.Command, args []any, kwargs Kwargs, place string) error {
+// Reserve makes sure that out has a value to replace at the JSON pointer place. args and kwargs are its arguments
+// before encoding.
+func Reserve(out *wire.Command, args []any, kwargs map[string]any, place string) error {
 	steps, err := plan.ParsePointer(place)
 	if err != nil {
 		return err
@@ -59,7 +45,7 @@ func reservePlace(out *wire.Command, args []any, kwargs Kwargs, place string) er
 			return fmt.Errorf("keyword argument %q does not exist", key)
 		}
 		if out.Kwargs == nil {
-			out.Kwargs = make(map[string]Value)
+			out.Kwargs = make(map[string]codec.Value)
 		}
 		out.Kwargs[key], err = withPlace(v, kwargs[key], inner)
 		return err
@@ -75,7 +61,7 @@ func reservePlace(out *wire.Command, args []any, kwargs Kwargs, place string) er
 }
 
 // withPlace returns v, the encoding of x, in a form in which a node can replace the value at path.
-func withPlace(v Value, x any, path []string) (_ Value, err error) {
+func withPlace(v codec.Value, x any, path []string) (_ codec.Value, err error) {
 	if len(path) == 0 {
 		return v, nil
 	}
@@ -97,11 +83,11 @@ func withPlace(v Value, x any, path []string) (_ Value, err error) {
 }
 
 // withNull returns v with null added at path, which must end in an object.
-func withNull(v Value, path []string) (Value, error) {
+func withNull(v codec.Value, path []string) (codec.Value, error) {
 	around, last := path[:len(path)-1], path[len(path)-1]
 	span := plan.Locate(v, [][]string{around})[0]
 	object := codec.Raw(v.Codec(), v.Bytes()[span.Start:span.End])
-	members := make(map[string]Value)
+	members := make(map[string]codec.Value)
 	if object.Decode(&members) != nil {
 		if len(around) == 0 {
 			return v, errors.New("argument is not an object; to set a keyword, end the arguments with mpreg.Kwargs{}")
@@ -115,7 +101,7 @@ func withNull(v Value, path []string) (Value, error) {
 		}
 		return v, fmt.Errorf("%s is nil; pass a non-nil map or pointer, or a slice that has the element", what)
 	}
-	members[last] = Value{}
+	members[last] = codec.Value{}
 	data, err := v.Codec().Append(nil, members)
 	if err != nil {
 		return v, err
