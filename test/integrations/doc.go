@@ -6,5 +6,7 @@
 // needs, becomes a minimum version for programs that import mpreg. The OTLP exporter, for example,
 // requires gRPC. To move to newer versions, run in this directory:
 //
-//	go get -t -u . && go mod tidy
+//	go get -t -u ./... && go mod tidy
+//
+// Keep bench on the same version of gRPC, so that CI compiles it once.
 package integrations
