@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"log"
 	"net"
 
 	"google.golang.org/grpc"
@@ -34,13 +33,13 @@ func (p priceList) Quote(_ context.Context, request *shoppb.QuoteRequest) (*shop
 func serveNode() (node *mpreg.Server, stop func()) {
 	node, err := mpreg.NewServer(mpreg.Config{})
 	if err != nil {
-		log.Fatal(err)
+		panic(err)
 	}
 	ctx, cancel := context.WithCancel(context.Background())
 	served := make(chan error, 1)
 	go func() { served <- node.Serve(ctx) }()
 	if err := node.Ready(ctx); err != nil {
-		log.Fatal(err)
+		panic(err)
 	}
 	return node, func() {
 		cancel()
