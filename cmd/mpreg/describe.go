@@ -243,10 +243,15 @@ func (s *schema) String() string {
 		text += " (" + s.Format + s.Encoding + ")"
 	}
 	if len(names) < len(s.Type) {
-		text += ", or null"
+		if prefix, items, _ := strings.Cut(text, " of "); strings.HasSuffix(items, orNull) {
+			text = prefix + " of (" + items + ")"
+		}
+		text += orNull
 	}
 	return text
 }
+
+const orNull = ", or null"
 
 // field is a line that describes a value within another one.
 type field struct {
