@@ -90,6 +90,9 @@ func (p *Picker) choose(q *Query, tried []*route.Node) (cluster.Choice, error) {
 	if p.env.Cluster.HadProvider(q.Function) || len(tried) > 0 {
 		e = e.WithDetail(rpcerr.DetailLost, true)
 	}
+	if p.env.Cluster.NeverLinked() {
+		e = e.WithDetail(rpcerr.DetailJoining, true)
+	}
 	return cluster.Choice{}, e
 }
 
