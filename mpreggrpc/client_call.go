@@ -17,6 +17,7 @@ import (
 // A clientCall is one call of a stub or of the gateway.
 type clientCall struct {
 	path    string
+	method  *method // nil if its generated code is not linked
 	opts    []grpc.CallOption
 	client  *mpreg.Client // with the options of this call
 	header  metadata.MD   // nil until it arrives
@@ -26,10 +27,10 @@ type clientCall struct {
 var useBinary = mpreg.UseCodec(mpregproto.Binary{})
 
 // prepare sets c.client. streams says whether the call will take items, and so response metadata.
-func (c *clientCall) prepare(ctx context.Context, client *mpreg.Client, streams bool) error {
+func (c *clientCall) prepare(ctx context.Context, client *mpreg.Client, streams bool) (err error) {
 	md, _ := metadata.FromOutgoingContext(ctx)
 	opts := make([]mpreg.CallOption, 0, 4)
-	if m := linkedMethod(c.path); m != nil && m.idempotent {
+	if c.method != nil && c.method.idempotent {
 		opts = append(opts, mpreg.Idempotent())
 	}
 	waits := false
@@ -51,9 +52,15 @@ func (c *clientCall) prepare(ctx context.Context, client *mpreg.Client, streams 
 		opts = append(opts, mpreg.WaitForRoute())
 	}
 	if streams || len(md) > 0 {
-		opts = appendMetadata(opts, md)
+		if opts, err = appendMetadata(opts, md); err != nil {
+			return err
+		}
 	}
 	if client == nil {
+		if mpreg.InfoFromContext(ctx).NodeID == "" {
+			return localError(codes.Internal, mpreg.ExecutedNo,
+				"a Conn without a Client needs the context of a call that arrived through a node, not through a grpc.Server")
+		}
 		client = mpreg.FromContext(ctx)
 	}
 	c.client = client.With(append(opts, useBinary)...)
@@ -74,7 +81,7 @@ func credentialsMetadata(ctx context.Context, creds credentials.PerRPCCredential
 
 // unary makes a call with one request and one response.
 func (c *clientCall) unary(ctx context.Context, client *mpreg.Client, request, response any) error {
-	streams := slices.ContainsFunc(c.opts, takesMetadata)
+	streams := slices.ContainsFunc(c.opts, takesMetadata) || c.method != nil && c.method.serverStreams
 	if err := c.prepare(ctx, client, streams); err != nil {
 		return err
 	}
@@ -84,9 +91,9 @@ func (c *clientCall) unary(ctx context.Context, client *mpreg.Client, request, r
 	}
 	var v mpreg.Value
 	if streams {
-		v, err = c.receiveOne(ctx, arg, nil)
+		v, err = c.receiveOne(ctx, c.soleRequest(arg), nil)
 	} else {
-		v, err = c.client.Call(ctx, functionName(c.path), arg)
+		v, err = c.client.Call(ctx, functionName(c.path), c.soleRequest(arg))
 	}
 	if errors.Is(err, mpreg.InvalidArgument) {
 		if _, _, invalid := appendMessage(nil, arg); invalid != nil { // gRPC blames the program, not its input
@@ -97,6 +104,14 @@ func (c *clientCall) unary(ctx context.Context, client *mpreg.Client, request, r
 		return err
 	}
 	return decodeResponse(v, response)
+}
+
+// soleRequest returns the argument of a call with one request. gRPC lets a caller use any kind of call for any method.
+func (c *clientCall) soleRequest(request any) any {
+	if c.method != nil && c.method.clientStreams {
+		return []any{request}
+	}
+	return request
 }
 
 func takesMetadata(opt grpc.CallOption) bool {
@@ -172,7 +187,7 @@ func (c *clientCall) finish(err error) error {
 		case grpc.TrailerCallOption:
 			*opt.TrailerAddr = c.trailer
 		case grpc.PeerCallOption:
-			opt.PeerAddr.Addr = nodeAddr("cluster")
+			opt.PeerAddr.Addr = unknownAddr()
 		case grpc.OnFinishCallOption:
 			opt.OnFinish(err)
 		}

@@ -33,7 +33,7 @@ type clientStream struct {
 func newClientStream(ctx context.Context, client *mpreg.Client, desc *grpc.StreamDesc, path string, opts []grpc.CallOption) (grpc.ClientStream, error) {
 	s := &clientStream{
 		desc:       desc,
-		call:       clientCall{path: path, opts: opts},
+		call:       clientCall{path: path, method: linkedMethod(path), opts: opts},
 		headerDone: make(chan struct{}),
 		done:       make(chan struct{}),
 	}
@@ -70,7 +70,7 @@ func (s *clientStream) run() {
 
 func (s *clientStream) exchange(onHeader func()) error {
 	var arg any = iter.Seq2[mpreg.Value, error](s.eachRequest)
-	if !s.desc.ClientStreams {
+	if m := s.call.method; !s.desc.ClientStreams || m != nil && !m.clientStreams {
 		request, ok := s.requests.pop()
 		switch {
 		case s.ctx.Err() != nil:
@@ -78,7 +78,7 @@ func (s *clientStream) exchange(onHeader func()) error {
 		case !ok:
 			return localError(codes.Internal, mpreg.ExecutedNo, "the stream was closed without a request")
 		}
-		arg = request
+		arg = s.call.soleRequest(request)
 	}
 	if s.desc.ServerStreams {
 		return s.call.receive(s.ctx, arg, onHeader, s.deliver)

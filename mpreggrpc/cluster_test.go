@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net/http"
 	"net/http/httptest"
 	"slices"
 	"strings"
@@ -22,6 +23,7 @@ import (
 	"google.golang.org/protobuf/reflect/protodesc"
 	"google.golang.org/protobuf/reflect/protoregistry"
 	"google.golang.org/protobuf/types/descriptorpb"
+	"google.golang.org/protobuf/types/known/structpb"
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/mpreggrpc"
@@ -33,6 +35,9 @@ func stubOf(client *mpreg.Client) pb.TestServiceClient {
 }
 
 func whereAmI(ctx context.Context, _ *pb.SimpleRequest) (*pb.SimpleResponse, error) {
+	if md, _ := metadata.FromIncomingContext(ctx); md["mpreg-at"] != nil || md["mpreg-key"] != nil {
+		return nil, errors.New("the handler got metadata for routing")
+	}
 	return &pb.SimpleResponse{Hostname: mpreg.InfoFromContext(ctx).Node}, nil
 }
 
@@ -52,7 +57,10 @@ func TestMetadataStaysOutOfNestedCalls(t *testing.T) {
 			t.Errorf("the nested call sees %.200s, %v; want %s", got.GetUsername(), err, want)
 		}
 		_, err = nested.UnaryCall(t.Context(), nil)
-		wantCode(t, err, codes.Unavailable)
+		wantCode(t, err, codes.Internal)
+		_, err = stubOf(c.Client()).UnaryCall(metadata.AppendToOutgoingContext(ctx, "a-bin", strings.Repeat("\x00", 200<<10)), nil)
+		wantCode(t, err, codes.ResourceExhausted)
+		wantExecuted(t, err, mpreg.ExecutedNo)
 	})
 }
 
@@ -67,9 +75,11 @@ func TestRouting(t *testing.T) {
 		both := func(option mpreg.CallOption, key, value string) string {
 			direct, err := stub.UnaryCall(t.Context(), nil, mpreggrpc.With(option))
 			must(t, err)
-			relayed, err := gateway.UnaryCall(metadata.AppendToOutgoingContext(t.Context(), key, value), nil)
-			if relayed.GetHostname() != direct.GetHostname() {
-				t.Errorf("%s: the gateway reaches %v, %v; and the stub %v", value, relayed, err, direct)
+			for _, caller := range []pb.TestServiceClient{stub, gateway} {
+				got, err := caller.UnaryCall(metadata.AppendToOutgoingContext(t.Context(), key, value), nil)
+				if got.GetHostname() != direct.GetHostname() {
+					t.Errorf("%s: the metadata reaches %v, %v; and the option %v", value, got, err, direct)
+				}
 			}
 			return direct.GetHostname()
 		}
@@ -113,12 +123,24 @@ func TestMissingService(t *testing.T) {
 	})
 }
 
+func TestUnavailableUntilJoined(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 3, service{unary: whereAmI})
+		c.Node(0).Kill()
+		c.Partition([]int{0}, []int{1, 2})
+		c.Node(0).Restart()
+		_, err := stubOf(c.Node(0).Server().Client()).UnaryCall(t.Context(), nil)
+		wantCode(t, err, codes.Unavailable)
+	})
+}
+
 // registerLookup links the descriptor of a service whose method Get has no side effects, unlike Put.
 var registerLookup = sync.OnceValue(func() error {
 	request, response := new(".grpc.testing.SimpleRequest"), new(".grpc.testing.SimpleResponse")
 	file, err := protodesc.NewFile(&descriptorpb.FileDescriptorProto{
-		Name: new("lookup.proto"), Dependency: []string{pb.File_grpc_testing_messages_proto.Path()},
+		Name: new("lookup.proto"), Dependency: []string{pb.File_grpc_testing_messages_proto.Path(), structpb.File_google_protobuf_struct_proto.Path()},
 		Service: []*descriptorpb.ServiceDescriptorProto{{Name: new("Lookup"), Method: []*descriptorpb.MethodDescriptorProto{
+			{Name: new("Any"), InputType: new(".google.protobuf.Value"), OutputType: new(".google.protobuf.Value")},
 			{Name: new("Put"), InputType: request, OutputType: response},
 			{Name: new("Get"), InputType: request, OutputType: response, Options: &descriptorpb.MethodOptions{
 				IdempotencyLevel: descriptorpb.MethodOptions_NO_SIDE_EFFECTS.Enum(),
@@ -127,6 +149,23 @@ var registerLookup = sync.OnceValue(func() error {
 	}, protoregistry.GlobalFiles)
 	return errors.Join(err, protoregistry.GlobalFiles.RegisterFile(file))
 })
+
+func TestNullIsAValue(t *testing.T) {
+	must(t, registerLookup())
+	synctest.Test(t, func(t *testing.T) {
+		c := mpregtest.NewCluster(t, 1)
+		mpreggrpc.Registrar{Server: c.Node(0).Server()}.RegisterService(&grpc.ServiceDesc{ServiceName: "Lookup", Methods: []grpc.MethodDesc{{
+			MethodName: "Any",
+			Handler: func(_ any, _ context.Context, decode func(any) error, _ grpc.UnaryServerInterceptor) (any, error) {
+				v := new(structpb.Value)
+				return v, decode(v)
+			},
+		}}}, nil)
+		if v, err := c.Client().Call(t.Context(), "Lookup/Any", nil); err != nil || !v.IsNull() {
+			t.Errorf("got %v, %v", v, err)
+		}
+	})
+}
 
 func TestIdempotentMethodSurvivesCrash(t *testing.T) {
 	must(t, registerLookup())
@@ -308,7 +347,7 @@ func TestOtherCallers(t *testing.T) {
 			{unaryName, `{"response_size": -1}`, `"grpc_code":"NOT_FOUND"`},
 			{bidiName, `[[{"payload": {"body": "YQ=="}}]]`, `[{"payload":{"body":"YQ=="`},
 		} {
-			r := httptest.NewRequest("POST", "http://localhost/call/"+call.name, strings.NewReader(call.body))
+			r := httptest.NewRequest(http.MethodPost, "http://localhost/call/"+call.name, strings.NewReader(call.body))
 			r.Header.Set("Content-Type", "application/json")
 			w := httptest.NewRecorder()
 			c.Node(0).Server().HTTP().ServeHTTP(w, r)
@@ -324,6 +363,12 @@ func TestOtherCallers(t *testing.T) {
 		must(t, err)
 		if got, err := mpreg.Get[[]*pb.StreamingOutputCallResponse](response, last); len(got) != 1 || string(got[0].GetPayload().GetBody()) != "xx" {
 			t.Errorf("got %v, %v", got, err)
+		}
+		r = mpreg.NewRequest()
+		r.Add(unaryName, &pb.SimpleRequest{ResponseSize: -1})
+		_, err = c.Client().Do(t.Context(), r)
+		if s := mpreggrpc.Status(fmt.Errorf("wrapped: %w", err)); s.Code() != codes.NotFound || s.Message() != "no such size" || mpreggrpc.Status(nil).Err() != nil {
+			t.Errorf("got the status %v", s)
 		}
 		const def mpreg.Def[func(context.Context, *pb.SimpleRequest) (*pb.SimpleResponse, error)] = unaryName
 		must(t, def.Check(t.Context(), c.Client()))

@@ -15,11 +15,13 @@ import (
 // The error of a call is a gRPC status. It also wraps an *[mpreg.Error], which [errors.As] finds, and which says
 // where the call failed and whether it ran.
 //
+// The metadata "mpreg-key" and "mpreg-at" route a call as [mpreg.Key] and [mpreg.At] do. Handlers do not get them.
+//
 // These call options of gRPC have their usual effect: [grpc.Header], [grpc.Trailer], [grpc.WaitForReady],
 // [grpc.OnFinish] and [grpc.PerRPCCredentials]. Those for compression, codecs and sizes have none.
 type Conn struct {
 	// Client makes the calls, with its own options such as [mpreg.At]. If it is nil, a call must be made with the
-	// context of a handler, and acts for that handler's caller; see [mpreg.FromContext].
+	// context of a handler that a node runs, and acts for that handler's caller; see [mpreg.FromContext].
 	Client *mpreg.Client
 
 	// The interceptors wrap the calls, and the first is the outermost. Their *grpc.ClientConn is nil.
@@ -72,6 +74,6 @@ func (c Conn) NewStream(ctx context.Context, desc *grpc.StreamDesc, path string,
 
 // invoke makes a unary call.
 func invoke(ctx context.Context, client *mpreg.Client, path string, request, response any, opts []grpc.CallOption) error {
-	call := clientCall{path: path, opts: opts}
+	call := clientCall{path: path, method: linkedMethod(path), opts: opts}
 	return call.finish(call.unary(ctx, client, request, response))
 }

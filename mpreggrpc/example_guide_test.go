@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"log"
 	"log/slog"
 	"net"
 
@@ -35,7 +34,7 @@ func authenticate(ctx context.Context, request any, _ *grpc.UnaryServerInfo, nex
 
 func check(err error) {
 	if err != nil {
-		log.Panic(err)
+		panic(err)
 	}
 }
 

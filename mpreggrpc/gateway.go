@@ -21,8 +21,7 @@ import (
 // interceptors see these calls, and its unary interceptors do not.
 //
 // The gateway acts for each caller as [mpreg.Server.ClientFor] does. The metadata "authorization: Bearer TOKEN" or a client
-// certificate identifies the caller, and the node's access rules apply. The metadata "mpreg-key" and "mpreg-at"
-// route a call as [mpreg.Key] and [mpreg.At] do.
+// certificate identifies the caller, and the node's access rules apply. Metadata can route a call, as with a [Conn].
 //
 // Unless the gRPC server has its own reflection service, the gateway provides one. It lists the cluster's services whose
 // generated code is part of this program. Calls do not need that code.
@@ -53,17 +52,19 @@ func (g *gateway) serve(stream grpc.ServerStream) error {
 			return err
 		}
 	}
-	opts := append(routingOptions(md), useBinary)
-	call := &clientCall{path: path, client: client.With(appendMetadata(opts, md)...)}
-	return relay(stream, m, call)
+	opts, err := appendMetadata([]mpreg.CallOption{useBinary}, md)
+	if err != nil {
+		return err
+	}
+	return relay(stream, m, &clientCall{path: path, client: client.With(opts...)})
 }
 
 // httpRequest returns the HTTP/2 request that an RPC is, as far as authentication needs it. It omits the
-// host, which a node checks against DNS rebinding: that needs a browser, and gRPC callers may use any name.
+// host and the origin, which a node checks to keep out web pages: those cannot speak gRPC.
 func httpRequest(ctx context.Context, path string, md metadata.MD) *http.Request {
 	r := http.Request{Method: http.MethodPost, Host: "localhost", URL: &url.URL{Path: path}, Header: make(http.Header, len(md))}
 	for key, values := range md {
-		if !strings.HasPrefix(key, ":") {
+		if key != "origin" && !strings.HasPrefix(key, ":") {
 			r.Header[http.CanonicalHeaderKey(key)] = values
 		}
 	}
@@ -74,17 +75,6 @@ func httpRequest(ctx context.Context, path string, md metadata.MD) *http.Request
 		}
 	}
 	return r.WithContext(ctx)
-}
-
-// routingOptions returns the options that a caller has passed as metadata.
-func routingOptions(md metadata.MD) (opts []mpreg.CallOption) {
-	if locs := md["mpreg-at"]; len(locs) > 0 {
-		opts = append(opts, mpreg.At(locs...))
-	}
-	for _, key := range md["mpreg-key"] {
-		opts = append(opts, mpreg.Key(key))
-	}
-	return opts
 }
 
 // relay makes a call with the requests of stream, and sends its responses there.

@@ -8,6 +8,7 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/protoadapt"
 	"google.golang.org/protobuf/types/known/emptypb"
+	"google.golang.org/protobuf/types/known/structpb"
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/codec"
@@ -58,6 +59,9 @@ func decodeResponse(v mpreg.Value, dst any) error {
 // move replaces the content of the message dst with that of src, which must not be used afterwards.
 // Generated handlers allocate their own request, but the node has already decoded and validated one.
 func move(dst proto.Message, src any) error {
+	if v, ok := src.(*structpb.Value); ok && v == nil { // from JSON
+		src = structpb.NewNullValue()
+	}
 	m, err := asMessage(src)
 	if err != nil || m == dst {
 		return err

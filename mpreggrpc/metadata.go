@@ -21,6 +21,13 @@ const (
 
 	// maxHeaderValue is the protocol's limit. Longer metadata continues in further headers.
 	maxHeaderValue = 8192
+
+	// maxMetadataBytes leaves 8 of the protocol's 64 headers for other uses.
+	maxMetadataBytes = 56 * maxHeaderValue
+
+	// These keys route a call. Handlers do not get them, because many pass their metadata on to other services.
+	atKey       = "mpreg-at"
+	affinityKey = "mpreg-key"
 )
 
 func encodeMetadata(md metadata.MD) string { return url.Values(md).Encode() }
@@ -41,25 +48,37 @@ func metadataHeaderAt(i int) string {
 	return metadataHeader + "." + strconv.Itoa(i)
 }
 
-// appendMetadata appends the options that send md, which may be empty, with a request.
-func appendMetadata(opts []mpreg.CallOption, md metadata.MD) []mpreg.CallOption {
+// appendMetadata appends the options for a request with the metadata md, which may be empty. It modifies md.
+func appendMetadata(opts []mpreg.CallOption, md metadata.MD) ([]mpreg.CallOption, error) {
+	if locs, ok := md[atKey]; ok {
+		opts = append(opts, mpreg.At(locs...))
+		delete(md, atKey)
+	}
+	for _, key := range md[affinityKey] {
+		opts = append(opts, mpreg.Key(key))
+		delete(md, affinityKey)
+	}
 	text := encodeMetadata(md)
+	if len(text) > maxMetadataBytes {
+		return nil, localError(codes.ResourceExhausted, mpreg.ExecutedNo,
+			"the metadata takes %d bytes when URL-encoded, and the limit is %d", len(text), maxMetadataBytes)
+	}
 	for i := 0; i == 0 || text != ""; i++ {
 		n := min(len(text), maxHeaderValue)
 		opts = append(opts, mpreg.Header(metadataHeaderAt(i), text[:n]))
 		text = text[n:]
 	}
-	return opts
+	return opts, nil
 }
 
 // incomingMetadata returns the metadata of a request. It includes the ordinary headers, so that any caller can
 // pass some, unless a stub has sent the same key.
 func incomingMetadata(headers map[string]string) (metadata.MD, error) {
-	var text string
-	for i := 0; headers[metadataHeaderAt(i)] != ""; i++ {
-		text += headers[metadataHeaderAt(i)]
+	parts := make([]string, 0, 1)
+	for headers[metadataHeaderAt(len(parts))] != "" {
+		parts = append(parts, headers[metadataHeaderAt(len(parts))])
 	}
-	md, err := decodeMetadata(text)
+	md, err := decodeMetadata(strings.Join(parts, ""))
 	if err != nil {
 		return nil, err
 	}

@@ -50,7 +50,7 @@ func newServerStream(ctx context.Context, m *method, arg any, yield func(any) bo
 		ctx = metadata.NewOutgoingContext(ctx, nil)
 	}
 	ctx = metadata.NewIncomingContext(ctx, md)
-	ctx = peer.NewContext(ctx, &peer.Peer{Addr: peerAddr(info.Peer), LocalAddr: nodeAddr(info.Node)})
+	ctx = peer.NewContext(ctx, &peer.Peer{Addr: peerAddr(info.Peer), LocalAddr: unknownAddr()})
 	s.ctx = grpc.NewContextWithServerTransportStream(ctx, &s.metadata)
 	return s, nil
 }
@@ -134,19 +134,15 @@ func (s *serverStream) finish(err error) (any, error) {
 	return s.response, nil
 }
 
-// peerAddr returns the address of a caller.
-func peerAddr(address string) net.Addr {
-	if address == "" {
-		return nodeAddr("in-process")
+// peerAddr returns the address of a caller. Handlers often assume that it is a *net.TCPAddr.
+func peerAddr(address string) *net.TCPAddr {
+	if address != "" {
+		if parsed, err := netip.ParseAddrPort(address); err == nil {
+			return net.TCPAddrFromAddrPort(parsed)
+		}
 	}
-	if parsed, err := netip.ParseAddrPort(address); err == nil {
-		return net.TCPAddrFromAddrPort(parsed)
-	}
-	return nodeAddr(address)
+	return unknownAddr()
 }
 
-// A nodeAddr is a [net.Addr] for what has no IP address.
-type nodeAddr string
-
-func (nodeAddr) Network() string  { return "mpreg" }
-func (a nodeAddr) String() string { return string(a) }
+// unknownAddr returns 0.0.0.0:0. Unlike a loopback address, that earns no trust.
+func unknownAddr() *net.TCPAddr { return &net.TCPAddr{IP: net.IPv4zero} }

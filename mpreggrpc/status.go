@@ -78,6 +78,17 @@ func (e *statusError) Unwrap() error              { return e.cause }
 // Is matches an equal status, as gRPC's own errors do.
 func (e *statusError) Is(target error) bool { return errors.Is(e.status.Err(), target) }
 
+// Status returns the gRPC status for the error of a call that was made without a stub, as in a call graph.
+// That is the handler's own status, with its details, if it has returned one.
+func Status(err error) *status.Status {
+	if _, ok := status.FromError(err); !ok {
+		if e, ok := errors.AsType[*mpreg.Error](err); ok {
+			err = e
+		}
+	}
+	return status.Convert(toStatus(err))
+}
+
 // toStatus converts the error of a call, which may be nil, to that of a stub.
 func toStatus(err error) error {
 	if err == nil {
@@ -128,7 +139,7 @@ func notFoundCode(e *mpreg.Error) codes.Code {
 	switch {
 	case e.Executed == mpreg.ExecutedYes: // the function's own error
 		return codes.NotFound
-	case e.Details["lost"] != nil, e.Details["missing_locs"] != nil:
+	case e.Details["lost"] != nil, e.Details["joining"] != nil, e.Details["missing_locs"] != nil:
 		return codes.Unavailable
 	default:
 		return codes.Unimplemented

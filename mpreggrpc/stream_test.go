@@ -12,6 +12,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	pb "google.golang.org/grpc/interop/grpc_testing"
 	"google.golang.org/grpc/metadata"
@@ -206,7 +207,8 @@ func TestUnreadStreamsAreBounded(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		stream, err := connect(service{bidi: func(s bidiStream) error {
 			_, err := s.Recv()
-			for ; err == nil && down.Add(size) <= limit; err = s.Send(&pb.StreamingOutputCallResponse{Payload: large}) {
+			for err == nil && down.Add(size) <= limit {
+				err = s.Send(&pb.StreamingOutputCallResponse{Payload: large})
 			}
 			ended <- err
 			return err
@@ -252,4 +254,31 @@ func TestHandlerReusesRequest(t *testing.T) {
 			}
 		}
 	})
+}
+
+// TestAnyKindOfCall uses calls of another kind than their methods, as generic proxies do.
+func TestAnyKindOfCall(t *testing.T) {
+	impl := service{bidi: echo, unary: func(_ context.Context, r *pb.SimpleRequest) (*pb.SimpleResponse, error) {
+		return &pb.SimpleResponse{Payload: r.GetPayload()}, nil
+	}}
+	for _, path := range paths {
+		synctest.Test(t, func(t *testing.T) {
+			conn := path.connect(t, impl)
+			request := &pb.SimpleRequest{Payload: payload("a")} // the payloads of both methods have the same numbers
+			for _, method := range []string{"/" + unaryName, pb.TestService_FullDuplexCall_FullMethodName} {
+				var response pb.SimpleResponse
+				if err := conn.Invoke(t.Context(), method, request, &response); response.GetPayload() == nil {
+					t.Errorf("%s: a unary call of %s: %v", path.name, method, err)
+				}
+				for _, desc := range []*grpc.StreamDesc{{ServerStreams: true}, {ClientStreams: true}, {ClientStreams: true, ServerStreams: true}} {
+					stream, err := conn.NewStream(t.Context(), desc, method)
+					must(t, err)
+					must(t, errors.Join(stream.SendMsg(request), stream.CloseSend()))
+					if err := stream.RecvMsg(&response); err != nil || response.GetPayload() == nil {
+						t.Errorf("%s: %s as %+v: %v", path.name, method, desc, err)
+					}
+				}
+			}
+		})
+	}
 }

@@ -137,7 +137,7 @@ func TestHandlerContext(t *testing.T) {
 		}})
 		var finished []error
 		var server peer.Peer
-		ctx := metadata.AppendToOutgoingContext(t.Context(), "authorization", "secret")
+		ctx := metadata.AppendToOutgoingContext(t.Context(), "authorization", "secret", "origin", "https://app.example")
 		_, err := stub.UnaryCall(ctx, nil, grpc.Peer(&server), grpc.OnFinish(func(err error) { finished = append(finished, err) }))
 		must(t, err)
 		if len(finished) != 1 || finished[0] != nil || server.Addr == nil {
