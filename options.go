@@ -265,6 +265,13 @@ func WaitForRoute() CallOption {
 	return callOption(func(o *callOptions) { o.wait = true })
 }
 
+// ReuseItems lets [Client.Stream] reuse the memory of its items, which is faster for those of several kilobytes.
+// A [Value] of up to 64 KiB is then valid only until the loop continues. The generic function [Stream] does
+// this by itself whenever it is safe.
+func ReuseItems() CallOption {
+	return callOption(func(o *callOptions) { o.reuseItems = true })
+}
+
 // Hedge starts a second attempt on another node if a command is still running after the
 // given delay. The first success wins, and the other attempt is canceled. Streams and
 // functions that are not registered as [Idempotent] are never hedged.
@@ -351,6 +358,7 @@ type callOptions struct {
 	anyNode    bool                 // set for the node lookup of CallAll
 	idempotent bool                 // calls are safe to retry
 	wait       bool                 // wait for a connection and for a node that can run the call
+	reuseItems bool                 // the caller keeps no stream item
 	hedge      bool                 // make a second attempt if the first takes long
 	hedgeAfter time.Duration        // 0 means the 95th percentile latency
 	onEvent    func(Event)

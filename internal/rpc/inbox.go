@@ -1,14 +1,13 @@
 package rpc
 
 import (
-	"bytes"
 	"slices"
 	"sync/atomic"
 
-	"github.com/mpreg/mpreg/codec"
 	"github.com/mpreg/mpreg/internal/flow"
 	"github.com/mpreg/mpreg/internal/rpcerr"
 	"github.com/mpreg/mpreg/internal/wire"
+	"github.com/mpreg/mpreg/internal/wire/chunk"
 )
 
 // eventsPerCommand limits a call's buffered events. A command emits two per attempt.
@@ -22,12 +21,13 @@ type inbox struct {
 	started   atomic.Bool        // an item has arrived
 	events    atomic.Int64       // in queue
 	maxEvents int64
+	pooled    bool // the Receiver borrows its items
 }
 
 // entry is an item or, if event is not nil, an event.
 type entry struct {
 	event *wire.Event
-	item  codec.Value
+	item  chunk.Item
 }
 
 // openInbox returns the inbox for r, and stores its window in r. The caller must close its queue.
@@ -37,6 +37,9 @@ func (p *Peer) openInbox(r *wire.Request, receiver Receiver) *inbox {
 		cfg.Budget, cfg.Downstream = relay.Window()
 	}
 	in := &inbox{queue: flow.NewQueue[entry](cfg)}
+	if borrower, ok := receiver.(Borrower); ok {
+		in.pooled = borrower.Borrows()
+	}
 	if r.Stream {
 		window := in.queue.Open(p.resultWindows.Take(lastFunction(r)))
 		r.Window, r.WindowBytes = int(window.Items), window.Bytes
@@ -51,11 +54,11 @@ func (p *Peer) openInbox(r *wire.Request, receiver Receiver) *inbox {
 }
 
 // addItem adds an item, or returns false if it exceeds the window.
-func (in *inbox) addItem(v codec.Value) bool {
+func (in *inbox) addItem(item chunk.Item) bool {
 	if !in.started.Load() {
 		in.started.Store(true)
 	}
-	return in.queue.Push(entry{item: v}, int64(len(v.Bytes())))
+	return in.queue.Push(entry{item: item}, int64(len(item.Value.Bytes())))
 }
 
 // addEvent adds an event, unless too many are buffered.
@@ -73,14 +76,18 @@ func (p *Peer) onItem(head wire.FrameHeader, body []byte, owned bool) {
 	if !ok {
 		return // the call has finished
 	}
+	var segment *chunk.Segment
 	if !owned {
-		body = bytes.Clone(body)
+		if r.inbox != nil && r.inbox.pooled {
+			segment = chunk.NewSegment(len(body))
+		}
+		body = append(segment.Buffer(), body...)
 	}
 	v, err := wire.DecodeItem(body, p.codecs)
 	switch {
 	case err != nil:
 		p.failCall(head.ID, p.decodeError("stream item", rpcerr.ExecutedYes, err))
-	case r.inbox == nil || !r.inbox.addItem(v):
+	case r.inbox == nil || !r.inbox.addItem(chunk.Item{Value: v, Segment: segment}):
 		p.failCall(head.ID, rpcerr.New(rpcerr.Internal, rpcerr.ExecutedYes, "%s exceeded the stream's flow control window", p.Link.RemoteAddr()))
 	}
 }

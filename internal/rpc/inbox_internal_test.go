@@ -3,8 +3,8 @@ package rpc
 import (
 	"testing"
 
-	"github.com/mpreg/mpreg/codec"
 	"github.com/mpreg/mpreg/internal/wire"
+	"github.com/mpreg/mpreg/internal/wire/chunk"
 )
 
 // TestInboxBoundsEvents checks that events are lost when too many wait, and that items
@@ -23,7 +23,7 @@ func TestInboxBoundsEvents(t *testing.T) {
 			t.Errorf("%d events were kept, want %d: %v", events.n, 2*eventsPerCommand, err)
 		}
 	}
-	if in.addItem(codec.Raw(codec.JSON{}, nil)) {
+	if in.addItem(chunk.Item{}) {
 		t.Error("an item was added although the call did not ask for a stream")
 	}
 }

@@ -52,9 +52,19 @@ func TestItemsSurviveReusedBuffers(t *testing.T) {
 					testkit.Must(t, err)
 					kept = append(kept, v)
 				}
-				for i := range sizes {
+				var decoded [][]byte
+				for item, err := range mpreg.Stream[[]byte](t.Context(), client.With(mpreg.UseCodec(codec.CBOR{})), fn, items) {
+					testkit.Must(t, err)
+					decoded = append(decoded, item)
+				}
+				for v, err := range mpreg.Stream[mpreg.Value](t.Context(), client.With(mpreg.ReuseItems()), fn, items) {
+					testkit.Must(t, err)
+					kept = append(kept, v)
+				}
+				for i, v := range kept {
+					i %= len(sizes)
 					var got []byte
-					if err := kept[i].Decode(&got); err != nil || !bytes.Equal(got, content(i)) {
+					if err := v.Decode(&got); err != nil || !bytes.Equal(got, content(i)) || !bytes.Equal(decoded[i], got) {
 						t.Errorf("%s: item %d has changed: %v", fn, i, err)
 					}
 				}

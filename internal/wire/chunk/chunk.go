@@ -1,4 +1,4 @@
-// Package chunk keeps the large items of input streams in pooled memory.
+// Package chunk keeps the large items of streams in pooled memory.
 package chunk
 
 import (
@@ -25,7 +25,7 @@ func SizeWithin(limit int64) int64 {
 	return min(Size, max(limit-headers, 1))
 }
 
-// An Item is an item of an input stream that may be in pooled memory. Without pooling, the garbage collector
+// An Item is an item of a stream that may be in pooled memory. Without pooling, the garbage collector
 // would cost an upload as much as the network does.
 type Item struct {
 	Value   codec.Value
