@@ -1,6 +1,7 @@
 package mpreggrpc
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"slices"
@@ -11,6 +12,7 @@ import (
 	"google.golang.org/grpc/metadata"
 
 	"github.com/mpreg/mpreg"
+	"github.com/mpreg/mpreg/codec"
 	"github.com/mpreg/mpreg/mpregproto"
 )
 
@@ -24,12 +26,15 @@ type clientCall struct {
 	trailer metadata.MD
 }
 
-var useBinary = mpreg.UseCodec(mpregproto.Binary{})
+var (
+	useBinary  = mpreg.UseCodec(mpregproto.Binary{})
+	reuseItems = mpreg.ReuseItems()
+)
 
 // prepare sets c.client. streams says whether the call will take items, and so response metadata.
 func (c *clientCall) prepare(ctx context.Context, client *mpreg.Client, streams bool) (err error) {
 	md, _ := metadata.FromOutgoingContext(ctx)
-	opts := make([]mpreg.CallOption, 0, 4)
+	opts := make([]mpreg.CallOption, 0, 6)
 	if c.method != nil && c.method.idempotent {
 		opts = append(opts, mpreg.Idempotent())
 	}
@@ -63,7 +68,7 @@ func (c *clientCall) prepare(ctx context.Context, client *mpreg.Client, streams 
 		}
 		client = mpreg.FromContext(ctx)
 	}
-	c.client = client.With(append(opts, useBinary)...)
+	c.client = client.With(append(opts, useBinary, reuseItems)...)
 	return nil
 }
 
@@ -123,7 +128,7 @@ func takesMetadata(opt grpc.CallOption) bool {
 	}
 }
 
-// receive makes the call with arg, a message or an iterator of them, and passes each response to onMessage.
+// receive makes the call with arg, a message or an iterator of them, and lends each response to onMessage.
 // Before the first, it sets c.header and calls onHeader, which may be nil.
 func (c *clientCall) receive(ctx context.Context, arg any, onHeader func(), onMessage func(mpreg.Value) error) error {
 	for v, err := range c.client.Stream(ctx, functionName(c.path), arg) {
@@ -167,7 +172,7 @@ func (c *clientCall) receiveOne(ctx context.Context, arg any, onHeader func()) (
 		if received {
 			return localError(codes.Internal, mpreg.ExecutedYes, "want one response, got a stream")
 		}
-		response = v
+		response = codec.Raw(v.Codec(), bytes.Clone(v.Bytes()))
 		received = true
 		return nil
 	})

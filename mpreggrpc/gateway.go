@@ -52,7 +52,7 @@ func (g *gateway) serve(stream grpc.ServerStream) error {
 			return err
 		}
 	}
-	opts, err := appendMetadata([]mpreg.CallOption{useBinary}, md)
+	opts, err := appendMetadata([]mpreg.CallOption{useBinary, reuseItems}, md)
 	if err != nil {
 		return err
 	}

@@ -6,6 +6,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/mpreg/mpreg"
+	"github.com/mpreg/mpreg/codec"
 )
 
 // maxQueuedBytes is about what gRPC buffers by default. Programs rely on that: they may send
@@ -27,14 +28,14 @@ type queue struct {
 
 func (q *queue) init() { q.changed.L = &q.mu }
 
-// push adds an encoded message. It reports false if the queue is closed.
+// push adds an encoded message, and copies it if the client would reuse its memory. It reports false if the queue is closed.
 func (q *queue) push(v mpreg.Value) bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if !q.awaitRoom() {
 		return false
 	}
-	q.waiting.add(v)
+	q.waiting.addBorrowed(v)
 	return true
 }
 
@@ -101,7 +102,7 @@ func (q *queue) close() {
 type batch struct {
 	values []mpreg.Value
 	size   int    // of values, in bytes
-	data   []byte // what addMessage has encoded
+	data   []byte // holds the values, except for the largest
 }
 
 var batches = sync.Pool{New: func() any { return new(batch) }}
@@ -114,6 +115,15 @@ func newBatch() *batch {
 func (b *batch) add(v mpreg.Value) {
 	b.values = append(b.values, v)
 	b.size += len(v.Bytes())
+}
+
+func (b *batch) addBorrowed(v mpreg.Value) {
+	const maxReused = 64 << 10 // see [mpreg.ReuseItems]
+	if data := v.Bytes(); len(data) <= maxReused {
+		b.data = append(b.data, data...)
+		v = codec.Raw(v.Codec(), b.data[len(b.data)-len(data):])
+	}
+	b.add(v)
 }
 
 func (b *batch) addMessage(m proto.Message) (err error) {

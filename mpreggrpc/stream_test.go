@@ -282,3 +282,29 @@ func TestAnyKindOfCall(t *testing.T) {
 		})
 	}
 }
+
+func TestMessagesOfAllSizes(t *testing.T) {
+	sizes := []int{10, 5000, 5000, 33_000, 33_000, 65_500, 65_600, 600_000, 2 << 20, 10}
+	content := func(i int) string { return strings.Repeat(strconv.Itoa(i), sizes[i]) }
+	onEachPath(t, func(t *testing.T, connect func(service) pb.TestServiceClient) {
+		stream, err := connect(service{bidi: echo}).FullDuplexCall(t.Context())
+		must(t, err)
+		go func() {
+			for i := range sizes {
+				stream.Send(&pb.StreamingOutputCallRequest{Payload: payload(content(i))})
+			}
+		}()
+		<-time.After(time.Second) // so that messages wait in every queue
+		var got []*pb.Payload
+		for range sizes {
+			response, err := stream.Recv()
+			must(t, err)
+			got = append(got, response.GetPayload())
+		}
+		for i, p := range got {
+			if string(p.GetBody()) != content(i) {
+				t.Errorf("message %d has changed", i)
+			}
+		}
+	})
+}
