@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"math"
 	"net/http"
 	"reflect"
 	"strings"
@@ -228,6 +229,10 @@ func TestAttachmentsAndOtherCallers(t *testing.T) {
 				t.Errorf("%s: got %v", function, got)
 			}
 		}
+
+		infinite := testkit.Later(func() (mpreg.Value, error) { return client.Call(t.Context(), "f", math.Inf(1)) })
+		worker.answer(worker.expect(`"args":[null]`, "/args/0", "fb7ff0000000000000"), cborMatrix)
+		testkit.Must(t, testkit.Within(t, "the result", infinite).Err)
 
 		plain := testkit.Dial(t, entry.URL(), websocket.Dialer{Subprotocols: []string{"mpreg"}})
 		plain.Send(`{"role":"rpc","u":"7","accept":"cbor","cmds":[{"name":"a","fun":"f"}]}`)
