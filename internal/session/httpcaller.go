@@ -33,6 +33,9 @@ func (m *Manager) Authenticate(r *http.Request, rule CertificateRule) (caller *H
 	switch {
 	case rejection != nil:
 		return nil, authStatus(rejection), rejection
+	case p == nil && rule == IfVerified && r.TLS != nil && len(r.TLS.VerifiedChains) > 0:
+		status, rejection = http.StatusUnauthorized, rpcerr.New(rpcerr.Unauthenticated, rpcerr.ExecutedNo,
+			"authentication required: the client certificate identifies no known caller, and there is no token")
 	case p == nil:
 		status, rejection = http.StatusUnauthorized, rpcerr.New(rpcerr.Unauthenticated, rpcerr.ExecutedNo,
 			"authentication required: send a token in the Authorization header")
