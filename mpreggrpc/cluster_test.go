@@ -389,6 +389,25 @@ func TestStubCallsOrdinaryFunction(t *testing.T) {
 	})
 }
 
+func TestOrdinaryFunctionReturnsStatus(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		want := status.Error(codes.AlreadyExists, "taken")
+		c := newCluster(t, 2, service{unary: func(context.Context, *pb.SimpleRequest) (*pb.SimpleResponse, error) { return nil, want }})
+		c.Node(1).Server().MustRegister("a.B/PassOn", func(ctx context.Context, _ *pb.Empty) (*pb.SimpleResponse, error) {
+			return stubOf(nil).UnaryCall(ctx, nil)
+		})
+		c.Node(1).Server().MustRegister("a.B/Name", func(*pb.Empty) error {
+			return &mpreg.Error{Code: mpreg.Failed, Message: "taken", Details: map[string]any{"grpc_code": "ALREADY_EXISTS"}}
+		})
+		c.WaitConverged()
+		for _, method := range []string{"/a.B/PassOn", "/a.B/Name"} {
+			if err := (mpreggrpc.Conn{Client: c.Node(0).Client()}).Invoke(t.Context(), method, nil, nil); !errors.Is(err, want) {
+				t.Errorf("%s: got %v, want %v", method, err, want)
+			}
+		}
+	})
+}
+
 func TestInvalidRegistrations(t *testing.T) {
 	server, err := mpreg.NewServer(mpreg.Config{})
 	must(t, err)

@@ -14,6 +14,7 @@ import (
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/mpreggrpc"
 	"github.com/mpreg/mpreg/mpreggrpc/example/shoppb"
+	"github.com/mpreg/mpreg/mpregproto"
 )
 
 // This file has the code of docs/guides/grpc.md.
@@ -71,7 +72,7 @@ func Example_migration() {
 	r := mpreg.NewRequest()
 	all := r.Add("shop.Shop/List", &shoppb.ListRequest{})
 	quote := r.Add("shop.Shop/Quote", &shoppb.QuoteRequest{}).Put("product", all.Field(0, "product"))
-	response, err := client.Do(ctx, r)
+	response, err := client.With(mpreg.UseCodec(mpregproto.Binary{})).Do(ctx, r)
 	check(err)
 	price, err = mpreg.Get[*shoppb.Price](response, quote)
 	fmt.Println(price.GetProduct(), err)

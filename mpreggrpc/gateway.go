@@ -2,6 +2,7 @@ package mpreggrpc
 
 import (
 	"context"
+	"errors"
 	"io"
 	"iter"
 	"net/http"
@@ -9,9 +10,11 @@ import (
 	"strings"
 
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/credentials"
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/peer"
+	"google.golang.org/grpc/status"
 
 	"github.com/mpreg/mpreg"
 )
@@ -21,7 +24,8 @@ import (
 // interceptors see these calls, and its unary interceptors do not.
 //
 // The gateway acts for each caller as [mpreg.Server.ClientFor] does. The metadata "authorization: Bearer TOKEN" or a client
-// certificate identifies the caller, and the node's access rules apply. Metadata can route a call, as with a [Conn].
+// certificate identifies the caller, and the node's access rules apply. They do not cover the gRPC server's own
+// services. Metadata can route a call, as with a [Conn].
 //
 // Unless the gRPC server has its own reflection service, the gateway provides one. It lists the cluster's services whose
 // generated code is part of this program. Calls do not need that code.
@@ -56,7 +60,12 @@ func (g *gateway) serve(stream grpc.ServerStream) error {
 	if err != nil {
 		return err
 	}
-	return relay(stream, m, &clientCall{path: path, client: client.With(opts...)})
+	err = relay(stream, m, &clientCall{path: path, client: client.With(opts...)})
+	if m.unknown && errors.Is(err, mpreg.InvalidArgument) {
+		return status.Errorf(codes.Unimplemented,
+			"the gateway lacks the generated code of %s, and no Go service describes it: import its package in the gateway", path)
+	}
+	return err
 }
 
 // httpRequest returns the HTTP/2 request that an RPC is, as far as authentication needs it. It omits the

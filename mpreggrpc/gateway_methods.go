@@ -40,7 +40,7 @@ func (d *describedMethods) find(ctx context.Context, client *mpreg.Client, path 
 	}
 	// Let the call itself fail, so that the caller learns no more than its access rules allow.
 	empty := new(emptypb.Empty).ProtoReflect().Type()
-	return &method{path: path, request: empty, response: empty, clientStreams: true, serverStreams: true}, nil
+	return &method{path: path, request: empty, response: empty, clientStreams: true, serverStreams: true, unknown: true}, nil
 }
 
 // A schema is the part of a JSON Schema that identifies a message, or a stream of them.

@@ -56,7 +56,7 @@ func TestGatewayWithoutGeneratedCode(t *testing.T) {
 			t.Errorf("got %v, want io.EOF", err)
 		}
 		wantCode(t, conn.Invoke(t.Context(), "/a.B/Missing", payload(""), &text), codes.Unimplemented)
-		wantCode(t, conn.Invoke(t.Context(), "/a.B/Plain", payload(""), &text), codes.InvalidArgument)
+		wantCode(t, conn.Invoke(t.Context(), "/a.B/Plain", payload(""), &text), codes.Unimplemented)
 	})
 }
 

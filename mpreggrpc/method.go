@@ -17,6 +17,7 @@ type method struct {
 	clientStreams bool
 	serverStreams bool
 	idempotent    bool
+	unknown       bool // nothing declares it, so the other fields are guesses
 }
 
 // functionName returns the name of the function for a method's path.

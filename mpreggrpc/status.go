@@ -105,15 +105,31 @@ func toStatus(err error) error {
 	return &statusError{s, e}
 }
 
-// handlerStatus returns the status that a handler has returned, or nil.
+// handlerStatus returns the status that a handler has returned, or nil. Other functions may have passed it on.
 func handlerStatus(e *mpreg.Error) *status.Status {
-	text, _ := e.Details[statusDetail].(string)
+	for details := e.Details; details != nil; {
+		if s := statusIn(details, e.Message); s != nil {
+			return s
+		}
+		cause, _ := details["cause"].(map[string]any)
+		details, _ = cause["details"].(map[string]any)
+	}
+	return nil
+}
+
+// statusIn returns the status in the details of an error, or nil. A worker may name only the code.
+func statusIn(details map[string]any, message string) *status.Status {
+	text, _ := details[statusDetail].(string)
 	data, err := base64.StdEncoding.DecodeString(text)
 	var p spb.Status
-	if err != nil || proto.Unmarshal(data, &p) != nil || p.GetCode() == int32(codes.OK) {
-		return nil
+	if err == nil && proto.Unmarshal(data, &p) == nil && p.GetCode() != int32(codes.OK) {
+		return status.FromProto(&p)
 	}
-	return status.FromProto(&p)
+	name, _ := details[codeDetail].(string)
+	if c := codes.Code(code.Code_value[name]); c != codes.OK {
+		return status.New(c, message)
+	}
+	return nil
 }
 
 // grpcCode returns the code for an error that has no status.
