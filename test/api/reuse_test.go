@@ -277,7 +277,8 @@ func TestBuffersFitEverySize(t *testing.T) {
 		callers.Go(func() {
 			for i := range 60 {
 				text := strings.Repeat(letter, i*i*7%9000)
-				if got, err := mpreg.Call[string](t.Context(), c, "upper", text); err != nil || got != strings.ToUpper(text) {
+				want := strings.ToUpper(text)
+				if got, err := mpreg.Call[string](t.Context(), c, "upper", text); err != nil || got != want {
 					t.Errorf("%d bytes became %.20q (%d bytes), %v", len(text), got, len(got), err)
 				}
 			}
