@@ -139,7 +139,10 @@ func WithAuthorizer(a Authorizer) ServerOption {
 // An argument that comes from a large result on another node is still a placeholder here. Check
 // such arguments with [WithAuthorizer], on the node that runs the function.
 func WithEntryAuthorizer(a Authorizer) ServerOption {
-	return serverOption(func(o *serverSettings) { o.node.AuthorizeEntry = importAuthorizer(a) })
+	return serverOption(func(o *serverSettings) {
+		o.node.AuthorizeEntry = importAuthorizer(a)
+		o.node.EntryPolicy = nil // that of an earlier access file
+	})
 }
 
 // WithDrainAuthorizer sets the function that decides who may stop this node by calling

@@ -7,8 +7,6 @@ import (
 	"sync"
 	"time"
 
-	limits "golang.org/x/time/rate"
-
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/internal/logging"
 )
@@ -22,7 +20,7 @@ const (
 // audit decides which records go into the audit log, and what they say.
 type audit struct {
 	queue    *auditQueue
-	refusals sync.Map // account name → *limits.Limiter
+	refusals sync.Map // account name → *limiter
 }
 
 func newAudit(log *slog.Logger) *audit { return &audit{queue: newAuditQueue(log.Handler())} }
@@ -36,10 +34,10 @@ func (a *audit) allowed(ctx context.Context, info *mpreg.Info, inv *mpreg.Invoca
 func (a *audit) refused(ctx context.Context, caller string, info *mpreg.Info, inv *mpreg.Invocation, why string) {
 	stored, ok := a.refusals.Load(caller)
 	if !ok {
-		stored, _ = a.refusals.LoadOrStore(caller, limits.NewLimiter(refusalsPerSecond, refusalBurst))
+		stored, _ = a.refusals.LoadOrStore(caller, newLimiter(refusalsPerSecond, refusalBurst))
 	}
 	from := account{caller: caller, refused: true}
-	if limiter, _ := stored.(*limits.Limiter); !limiter.Allow() {
+	if l, _ := stored.(*limiter); !l.allow() {
 		a.queue.drop(from)
 		return
 	}

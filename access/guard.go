@@ -9,8 +9,6 @@ import (
 	"sync"
 	"time"
 
-	limits "golang.org/x/time/rate"
-
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/internal/hook"
 )
@@ -24,14 +22,7 @@ type guard struct {
 	audit *audit
 	log   *slog.Logger
 
-	rates sync.Map // caller name → *rate
-}
-
-// rate is a caller's rate limiter. It survives reloads that do not change its settings.
-type rate struct {
-	*limits.Limiter
-	perSecond float64
-	burst     int
+	rates sync.Map // caller name → *limiter, which survives reloads that do not change its settings
 }
 
 // authenticate is the node's [mpreg.Authenticator].
@@ -51,56 +42,84 @@ func (g *guard) authenticate(ctx context.Context, c mpreg.Credentials) (mpreg.Id
 	return identity, nil
 }
 
-// authorize is the node's entry authorizer.
+// authorize is the entry authorizer of a node that does not see Decide, because the program has wrapped its option.
 func (g *guard) authorize(ctx context.Context, inv *mpreg.Invocation) error {
-	info := mpreg.InfoFromContext(ctx)
-	name, p := info.Identity.Name, g.file.source.Latest(g.log)
-	locs := inv.OfferLocs
-	if locs == nil {
-		locs = inv.Locs
+	finish := g.Decide(hook.EntryCall{
+		Caller: mpreg.InfoFromContext(ctx).Identity.Name, Function: inv.Function,
+		Locs: inv.Locs, OfferLocs: inv.OfferLocs, Args: inv.Args,
+	})
+	if finish == nil {
+		return nil
 	}
-	v := p.decide(name, inv.Function, locs)
-	c := p.byName[name]
-	if v.allowed && inv.Function == "mpreg.describe" {
+	return finish(ctx, inv)
+}
+
+// Decide is the node's [hook.Policy].
+func (g *guard) Decide(call hook.EntryCall) (finish mpreg.Authorizer) {
+	p := g.file.source.Latest(g.log)
+	locs := call.OfferLocs
+	if locs == nil {
+		locs = call.Locs
+	}
+	v := p.decide(call.Caller, call.Function, locs)
+	c := p.byName[call.Caller]
+	if v.allowed && call.Function == "mpreg.describe" {
 		var err error
-		if v, err = p.mayDescribe(c, inv.Args); err != nil {
-			return err
+		if v, err = p.mayDescribe(c, call.Args); err != nil {
+			return failWith(err)
 		}
 	}
 	if !v.allowed {
-		return g.refuse(ctx, &info, inv, mpreg.PermissionDenied, v.why)
+		return g.refusal(mpreg.PermissionDenied, v.why)
 	}
-	audited := p.audit.first(inv.Function) != ""
+	audited := p.audit.first(call.Function) != ""
 	if !g.withinRate(c) {
-		why := fmt.Sprintf("rate limit exceeded for %q (%v calls per second)", name, c.Rate)
+		why := fmt.Sprintf("rate limit exceeded for %q (%v calls per second)", call.Caller, c.Rate)
 		if audited {
-			return g.refuse(ctx, &info, inv, mpreg.ResourceExhausted, why)
+			return g.refusal(mpreg.ResourceExhausted, why)
 		}
-		return mpreg.Errorf(mpreg.ResourceExhausted, "%s", why)
+		return failWith(mpreg.Errorf(mpreg.ResourceExhausted, "%s", why))
 	}
 	if audited {
-		g.audit.allowed(ctx, &info, inv, v.reason())
+		return g.approval(v.reason())
 	}
 	return nil
 }
 
-// refuse records a refusal in the audit log and returns its error.
-func (g *guard) refuse(ctx context.Context, info *mpreg.Info, inv *mpreg.Invocation, code mpreg.Code, why string) error {
-	account := info.Identity.Name
-	if g.file.source.Latest(g.log).byName[account] == nil {
-		account = "" // other nodes may forward any number of names
+// failWith returns an authorizer that rejects a call without a record in the audit log.
+func failWith(err error) mpreg.Authorizer {
+	return func(context.Context, *mpreg.Invocation) error { return err }
+}
+
+// approval returns an authorizer that allows a call and records that in the audit log.
+func (g *guard) approval(why string) mpreg.Authorizer {
+	return func(ctx context.Context, inv *mpreg.Invocation) error {
+		info := mpreg.InfoFromContext(ctx)
+		g.audit.allowed(ctx, &info, inv, why)
+		return nil
 	}
-	g.audit.refused(ctx, account, info, inv, why)
-	return mpreg.Errorf(code, "%s", why)
+}
+
+// refusal returns an authorizer that rejects a call and records that in the audit log.
+func (g *guard) refusal(code mpreg.Code, why string) mpreg.Authorizer {
+	return func(ctx context.Context, inv *mpreg.Invocation) error {
+		info := mpreg.InfoFromContext(ctx)
+		account := info.Identity.Name
+		if g.file.source.Latest(g.log).byName[account] == nil {
+			account = "" // other nodes may forward any number of names
+		}
+		g.audit.refused(ctx, account, &info, inv, why)
+		return mpreg.Errorf(code, "%s", why)
+	}
 }
 
 // mayDrain is the node's drain authorizer. The call may have entered the cluster through a node
 // with a different access file, or none.
 func (g *guard) mayDrain(ctx context.Context, inv *mpreg.Invocation) error {
-	info := mpreg.InfoFromContext(ctx)
-	v := g.file.source.Latest(g.log).decide(info.Identity.Name, inv.Function, inv.OfferLocs)
+	name := mpreg.InfoFromContext(ctx).Identity.Name
+	v := g.file.source.Latest(g.log).decide(name, inv.Function, inv.OfferLocs)
 	if !v.allowed {
-		return g.refuse(ctx, &info, inv, mpreg.PermissionDenied, v.why)
+		return g.refusal(mpreg.PermissionDenied, v.why)(ctx, inv)
 	}
 	return nil
 }
@@ -112,17 +131,17 @@ func (g *guard) withinRate(c *caller) bool {
 	}
 	burst := cmp.Or(c.Burst, max(int(c.Rate), 1))
 	stored, _ := g.rates.Load(c.Name)
-	r, _ := stored.(*rate)
+	r, _ := stored.(*limiter)
 	if r == nil || r.perSecond != c.Rate || r.burst != burst {
-		fresh := &rate{limits.NewLimiter(limits.Limit(c.Rate), burst), c.Rate, burst}
+		fresh := newLimiter(c.Rate, burst)
 		g.rates.CompareAndDelete(c.Name, stored)
 		stored, _ = g.rates.LoadOrStore(c.Name, fresh) // concurrent first calls share one limiter
-		r, _ = stored.(*rate)
+		r, _ = stored.(*limiter)
 	}
-	return r.Allow()
+	return r.allow()
 }
 
-// serverOption is a server option through which a node also finds the guard's [hook.ListFilter] and
+// serverOption is a server option through which a node also finds the guard's [hook.Policy], [hook.ListFilter] and
 // [hook.AuditLog].
 type serverOption struct {
 	mpreg.ServerOption

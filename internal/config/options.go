@@ -38,9 +38,15 @@ type ServerOptions struct {
 	Authenticate   hook.Authenticator
 	Authorize      hook.Authorizer // for commands that run here
 	AuthorizeEntry hook.Authorizer // for commands that clients send here
+	EntryPolicy    hook.Policy     // if not nil, it is used in place of AuthorizeEntry, with which it agrees
 	ListFilter     hook.ListFilter
 	Tracer         hook.Tracer
 	Invoker        hook.Invoker // the interceptor chain; nil if there are no interceptors
+}
+
+// HasCustomAuthorizer reports whether application code authorizes calls.
+func (o *ServerOptions) HasCustomAuthorizer() bool {
+	return o.Authorize != nil || o.AuthorizeEntry != nil && o.EntryPolicy == nil
 }
 
 // validate rejects options that would otherwise fail later with an obscure error.

@@ -9,6 +9,7 @@ import (
 	"github.com/mpreg/mpreg/internal/engine/enginetest"
 	"github.com/mpreg/mpreg/internal/engine/invoke"
 	"github.com/mpreg/mpreg/internal/engine/job"
+	"github.com/mpreg/mpreg/internal/hook"
 	"github.com/mpreg/mpreg/internal/rpcerr"
 	"github.com/mpreg/mpreg/internal/wire"
 )
@@ -64,6 +65,34 @@ func TestReusableMemory(t *testing.T) {
 		e.Start(t.Context(), new(counter), StartOptions{Scratch: make([]byte, 64)})
 		if got := [2]bool{e.PrivateMessage(), e.Private()}; got != want || e.ScratchWanted() != 200 {
 			t.Errorf("%s: private message and context %v, want %v; wants %d bytes of scratch", function, got, want, e.ScratchWanted())
+		}
+	}
+}
+
+// TestAuthorizersAndReusableMemory: a request is reused unless an authorizer has seen it, whatever a policy has seen.
+func TestAuthorizersAndReusableMemory(t *testing.T) {
+	allow := func(context.Context, *hook.Invocation) error { return nil }
+	for name, test := range map[string]struct {
+		policy  hook.Policy
+		private bool
+	}{
+		"authorizer":       {nil, false},
+		"policy":           {func(hook.EntryCall) hook.Authorizer { return nil }, true},
+		"policy that logs": {func(hook.EntryCall) hook.Authorizer { return allow }, false},
+	} {
+		eng := newEngine(t)
+		eng.env.Node.Options.AuthorizeEntry = allow
+		eng.env.Node.Options.EntryPolicy = test.policy
+		enginetest.Register(t, eng.env, "f", func() {})
+		r := enginetest.Request(enginetest.Command("a", "f"))
+		e, err := eng.Prepare(new(job.ClientOrigin("peer", nil, nil)), r, codec.JSON{}, new(Memory))
+		if err != nil {
+			t.Fatal(err)
+		}
+		responder := new(counter)
+		e.Start(t.Context(), responder, StartOptions{})
+		if responder.succeeded != 1 || e.PrivateMessage() != test.private || e.Private() != test.private {
+			t.Errorf("%s: %d successes, private message %t and context %t", name, responder.succeeded, e.PrivateMessage(), e.Private())
 		}
 	}
 }

@@ -48,6 +48,22 @@ type Authenticator func(context.Context, Credentials) (Identity, error)
 // Authorizer mirrors mpreg.Authorizer.
 type Authorizer func(context.Context, *Invocation) error
 
+// An EntryCall is what a [Policy] decides on. Its fields are as in an [Invocation].
+type EntryCall struct {
+	Caller    string // the name of its identity
+	Function  string
+	Locs      []string
+	OfferLocs []string
+	Args      []codec.Value
+}
+
+// A Policy is an entry authorizer that is not application code; the options of package access have one. It neither
+// changes nor retains the call, so the request's memory can be reused.
+//
+// It returns nil to allow the call. To reject or to log it, it returns an authorizer, which is treated like any other
+// but must not change the headers.
+type Policy func(EntryCall) (finish Authorizer)
+
 // EventKind mirrors mpreg.EventKind.
 type EventKind string
 

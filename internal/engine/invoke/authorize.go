@@ -23,8 +23,7 @@ func (r *Runner) AuthorizeName(ctx context.Context, j *job.Job, cmd *wire.Comman
 // AuthorizeHTTP asks the entry authorizer about an HTTP endpoint, which it presents as a function with
 // a name such as "GET /metrics".
 func (r *Runner) AuthorizeHTTP(request *http.Request, caller *hook.Identity) *rpcerr.Error {
-	authorizer := r.env.Node.Options.AuthorizeEntry
-	if authorizer == nil {
+	if r.env.Node.Options.AuthorizeEntry == nil {
 		return nil
 	}
 	method := request.Method
@@ -35,7 +34,7 @@ func (r *Runner) AuthorizeHTTP(request *http.Request, caller *hook.Identity) *rp
 	commands := []wire.Command{{Name: name, Function: name}}
 	j := &job.Job{Env: r.env, Origin: job.ClientOrigin(request.RemoteAddr, caller, nil), Request: &wire.Request{Commands: commands}}
 	c := r.newInquiry(request.Context(), j, &commands[0])
-	return c.authorize(c.scope, authorizer)
+	return c.checkEntry(c.scope)
 }
 
 // newInquiry returns a call that is only authorized.
@@ -59,11 +58,26 @@ func (c *Call) AuthorizeEntry(locs []string) (err error) {
 		}
 	}()
 	c.invocation.OfferLocs = locs
-	if e := c.authorize(c.scope, c.job.Node.Options.AuthorizeEntry); e != nil {
+	if e := c.checkEntry(c.scope); e != nil {
 		return e.At("", "", c.job.Node.Name())
 	}
 	return nil
 }
+
+// checkEntry returns the entry authorizer's rejection of the call, if any.
+func (c *Call) checkEntry(ctx context.Context) *rpcerr.Error {
+	options := &c.job.Node.Options
+	if options.EntryPolicy == nil {
+		return c.authorize(ctx, options.AuthorizeEntry)
+	}
+	inv := &c.invocation
+	return c.authorize(ctx, options.EntryPolicy(hook.EntryCall{
+		Caller: c.job.Origin.Identity.Name, Function: inv.Function, Locs: inv.Locs, OfferLocs: inv.OfferLocs, Args: inv.Args,
+	}))
+}
+
+// Exposed reports whether an authorizer has seen the call's context and arguments, which it may have kept.
+func (c *Call) Exposed() bool { return c.exposed }
 
 // authorize returns the authorizer's rejection of the call, if any. A nil authorizer allows everything;
 // that case is kept small enough to inline.
@@ -75,6 +89,7 @@ func (c *Call) authorize(ctx context.Context, authorizer hook.Authorizer) *rpcer
 }
 
 func (c *Call) runAuthorizer(ctx context.Context, authorizer hook.Authorizer) *rpcerr.Error {
+	c.exposed = true
 	err := authorizer(ctx, &c.invocation)
 	if err == nil {
 		return nil

@@ -1,0 +1,53 @@
+package access_test
+
+import (
+	"context"
+	"errors"
+	"path/filepath"
+	"testing"
+
+	"github.com/mpreg/mpreg"
+	"github.com/mpreg/mpreg/access"
+	"github.com/mpreg/mpreg/internal/testkit"
+)
+
+// openFile returns an access file that lets the token "a" call echo twice.
+func openFile(t *testing.T) *access.File {
+	t.Helper()
+	name := filepath.Join(t.TempDir(), "access.toml")
+	write(t, name, entry("app", "a", "call = ['echo']\nrate = 0.001\nburst = 2"))
+	file, err := access.Open(name)
+	testkit.Must(t, err)
+	return file
+}
+
+// TestWrappedOptions: the rules hold even if a program hides the options in a type of its own.
+func TestWrappedOptions(t *testing.T) {
+	type wrapper struct{ mpreg.ServerOption }
+	for _, wrap := range []bool{false, true} {
+		options := openFile(t).Options(new(testkit.Journal).Logger())
+		for i := range options {
+			if wrap {
+				options[i] = wrapper{options[i]}
+			}
+		}
+		client := testkit.Connect(t, testkit.Serve(t, mpreg.Config{}, options...).URL(), mpreg.WithToken("a"))
+		for i, call := range []struct {
+			function string
+			want     error
+		}{{"mpreg.status", mpreg.PermissionDenied}, {"echo", nil}, {"echo", nil}, {"echo", mpreg.ResourceExhausted}} {
+			if _, err := client.Call(t.Context(), call.function, 1); !errors.Is(err, call.want) {
+				t.Errorf("wrapped %t, call %d: got %v, want %v", wrap, i, err, call.want)
+			}
+		}
+	}
+}
+
+func TestLaterEntryAuthorizerReplacesFile(t *testing.T) {
+	deny := mpreg.WithEntryAuthorizer(func(context.Context, *mpreg.Invocation) error { return errors.New("closed") })
+	s := testkit.Serve(t, mpreg.Config{}, append(openFile(t).Options(nil), deny)...)
+	_, err := testkit.Connect(t, s.URL(), mpreg.WithToken("a")).Call(t.Context(), "echo", 1)
+	if !errors.Is(err, mpreg.PermissionDenied) {
+		t.Errorf("got %v, want the later authorizer's refusal", err)
+	}
+}
