@@ -12,8 +12,8 @@ import (
 const maxShards = 1024
 
 // Runs counts the finished calls of a registration by shard and duration. Every call updates it, so an update is
-// one atomic addition to memory that no other registration shares. The zero value is ready, and safe for
-// concurrent use.
+// one atomic addition to memory that no other registration shares, nor, under load, another processor. The zero value
+// is ready, and safe for concurrent use.
 type Runs struct {
 	rest   Histogram                             // calls without a shard, or beyond maxShards
 	shards atomic.Pointer[map[string]*Histogram] // copied on write
@@ -25,12 +25,20 @@ type Histogram struct {
 	canceled atomic.Int64 // among the failed calls
 	late     atomic.Int64 // among the others: their caller had stopped waiting
 
-	buckets [34]atomic.Int64 // bucket i counts durations of i significant bits, in microseconds
+	buckets Striped[buckets]
 }
+
+// In buckets, element i counts durations of i significant bits, in microseconds.
+type buckets [34]atomic.Int64
 
 // Add counts a finished call.
 func (h *Histogram) Add(d time.Duration) {
-	h.buckets[min(bits.Len64(uint64(max(d.Microseconds(), 0))), len(h.buckets)-1)].Add(1)
+	b := h.buckets.Local()
+	count := &b[min(bits.Len64(uint64(max(d.Microseconds(), 0))), len(b)-1)]
+	before := count.Load()
+	if count.Add(1) != before+1 {
+		h.buckets.Spread()
+	}
 }
 
 // MarkFailed notes that a call that was just added has failed.
@@ -84,11 +92,14 @@ func (h *Histogram) addTo(report *Report, t Target) {
 	// Subsets are counted last and read first, so that none exceeds its whole.
 	late, canceled := h.late.Load(), h.canceled.Load()
 	failed := h.failed.Load()
-	var took [len(h.buckets)]int64
+	var took [len(buckets{})]int64
 	used := 0
-	for i := range took {
-		if took[i] = h.buckets[i].Load(); took[i] > 0 {
-			used = i + 1
+	for b := range h.buckets.All() {
+		for i := range took {
+			took[i] += b[i].Load()
+			if took[i] > 0 {
+				used = max(used, i+1)
+			}
 		}
 	}
 	if used == 0 {

@@ -17,6 +17,11 @@ const (
 	// a read loop handles at least 100,000 calls per second.
 	maxInlineMedian = 10 * time.Microsecond
 
+	// Beyond these bounds the median would change no decision. It stays at them, so that the calls of a clearly fast
+	// or slow function write nothing that other processors read.
+	minMedian = maxInlineMedian / 2
+	maxMedian = 2 * handoffCost
+
 	// A function becomes inlinable after minInlineScore fast calls, and stops being so if more than
 	// one call in that many is slow. A slow inlined call blocks its link for up to two
 	// milliseconds.
@@ -32,18 +37,20 @@ type Latency struct {
 
 // Add records a duration.
 func (l *Latency) Add(d time.Duration) {
-	median, score := l.median.Load(), l.score.Load()
-	switch step := median/16 + 1; {
+	median := l.median.Load()
+	sample := int64(min(max(d, minMedian), maxMedian))
+	switch step := median / 16; {
 	case median == 0:
-		l.median.Store(max(int64(d), 1))
-	case int64(d) > median:
-		l.median.Store(median + step)
-	default:
-		l.median.Store(max(median-step, 1))
+		l.median.Store(sample)
+	case sample > median:
+		l.median.Store(min(median+step, sample))
+	case sample < median:
+		l.median.Store(max(median-step, sample))
 	}
-	if d > slowCall {
+	switch score := l.score.Load(); {
+	case d > slowCall && score > 0:
 		l.score.Store(max(score-minInlineScore, 0))
-	} else if score < maxScore {
+	case d <= slowCall && score < maxScore:
 		l.score.Store(score + 1)
 	}
 }

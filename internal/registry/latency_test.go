@@ -63,3 +63,20 @@ func TestInlinableInterrupted(t *testing.T) {
 		}
 	}
 }
+
+// TestLatencySettles checks that the calls of a clearly fast or slow function stop changing the shared estimate.
+func TestLatencySettles(t *testing.T) {
+	for _, typical := range []time.Duration{time.Microsecond, time.Millisecond} {
+		var l Latency
+		for range maxScore {
+			l.Add(typical)
+		}
+		median, score := l.median.Load(), l.score.Load()
+		for _, d := range []time.Duration{typical / 2, 3 * typical} {
+			l.Add(d)
+			if l.median.Load() != median || l.score.Load() != score {
+				t.Errorf("a call of %v changed the estimate of calls of %v", d, typical)
+			}
+		}
+	}
+}
