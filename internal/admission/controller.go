@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 
 	"github.com/mpreg/mpreg/internal/nodestate"
+	"github.com/mpreg/mpreg/internal/observe"
 	"github.com/mpreg/mpreg/internal/rpcerr"
 )
 
@@ -16,13 +17,17 @@ type Controller struct {
 	node     *nodestate.State
 	pool     pool
 	listings *Semaphore
+	reserves []reserve // by stripe
 	results  resultBudget
 
-	pending  sync.WaitGroup // unanswered requests and held results: what a drain waits for
-	running  atomic.Int64   // requests that hold a slot
-	bytes    atomic.Int64   // of their messages, inputs and results, and of buffered
-	buffered atomic.Int64   // bytes of uploads and write queues
-	streams  Quota          // shared by the streams that have no client; see WindowBudget
+	// These include the surplus of the reserves.
+	running  atomic.Int64 // requests that hold a slot
+	bytes    atomic.Int64 // of their messages, inputs and results, and of buffered
+	buffered atomic.Int64 // bytes of uploads and write queues
+
+	anyOpen atomic.Bool    // some reserve is open; changes under mu
+	pending sync.WaitGroup // unanswered requests that no reserve counts, and held results
+	streams Quota          // shared by the streams that have no client; see WindowBudget
 
 	mu   sync.Mutex
 	held int // results held for other nodes
@@ -30,7 +35,12 @@ type Controller struct {
 
 // New returns the admission controller of a node.
 func New(node *nodestate.State) *Controller {
-	return &Controller{node: node, listings: NewSemaphore(max(runtime.GOMAXPROCS(0)/2, 1), maxListings)}
+	return &Controller{
+		node:     node,
+		pool:     pool{idle: make([]idleList, observe.Stripes())},
+		listings: NewSemaphore(max(runtime.GOMAXPROCS(0)/2, 1), maxListings),
+		reserves: make([]reserve, observe.Stripes()),
+	}
 }
 
 // RequestKind selects the admission rules for a request.
@@ -59,41 +69,96 @@ const nestedFactor = 3
 // Admit reserves a slot for a request of size bytes, unless the node is full, draining or not yet
 // serving. quota is the sender's, or nil. On success the caller must call [Ticket.Finish].
 func (c *Controller) Admit(kind RequestKind, quota *Quota, size int) (Ticket, *rpcerr.Error) {
+	t := Ticket{controller: c, quota: quota, size: size, active: true}
+	r := c.localReserve()
+	if c.hasRoom(int64(size)) && r.admit(int64(size)) {
+		t.reserve = r
+		c.chargeReserved(quota, int64(size))
+		return t, nil
+	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	running, config := c.running.Load(), &c.node.Config
+	if c.hasRoom(int64(size)) {
+		t.reserve = r
+		r.reopen()
+		c.anyOpen.Store(true)
+	} else if e := c.checkLimits(kind, quota, int64(size)); e != nil {
+		return Ticket{}, e
+	}
+	c.running.Add(1)
+	c.bytes.Add(c.chargeQuota(quota, int64(size)))
+	t.pending().Add(1)
+	return t, nil
+}
+
+// hasRoom reports whether the node is serving, has a free slot, and would use at most a quarter of its memory with
+// size more bytes. No check can fail then, not even that of a client's share, so the counts need not be exact.
+func (c *Controller) hasRoom(size int64) bool {
+	node := c.node
+	serving := node.Reached(nodestate.Serving) && !node.Draining()
+	return serving && c.running.Load() < int64(node.Config.MaxInFlight) && c.isSpare(size)
+}
+
+func (c *Controller) localReserve() *reserve { return &c.reserves[observe.Stripe()] }
+
+// closeReserves makes the counts exact. The caller holds mu.
+func (c *Controller) closeReserves() {
+	if !c.anyOpen.Load() {
+		return
+	}
+	for i := range c.reserves {
+		surplus := c.reserves[i].close()
+		c.running.Add(-surplus.running)
+		c.bytes.Add(-surplus.bytes)
+		c.buffered.Add(-surplus.buffered)
+	}
+	c.anyOpen.Store(false)
+}
+
+// settleCounts is closeReserves for a caller that does not hold mu.
+func (c *Controller) settleCounts() {
+	if c.anyOpen.Load() {
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		c.closeReserves()
+	}
+}
+
+// checkLimits returns why a request cannot be admitted, or nil. The caller holds mu.
+func (c *Controller) checkLimits(kind RequestKind, quota *Quota, size int64) *rpcerr.Error {
+	c.closeReserves()
+	running := c.running.Load()
+	slots := int64(c.node.Config.MaxInFlight)
 	if kind == Dependent && c.node.Draining() {
 		kind = Nested
 	}
 	switch {
 	case !c.node.Reached(nodestate.Serving):
-		return Ticket{}, rpcerr.ErrNotServing
+		return rpcerr.ErrNotServing
 	case c.node.Draining() && (kind == External || running == 0 && c.held == 0 || c.node.Context().Err() != nil):
-		return Ticket{}, rpcerr.New(rpcerr.Unavailable, rpcerr.ExecutedNo,
-			"node is draining; retry on another node")
-	case kind == Fetch && running < 2*int64(config.MaxInFlight):
-	case kind == Nested && running < (1+nestedFactor)*int64(config.MaxInFlight):
+		return rpcerr.New(rpcerr.Unavailable, rpcerr.ExecutedNo, "node is draining; retry on another node")
+	case kind == Fetch && running < 2*slots:
+	case kind == Nested && running < (1+nestedFactor)*slots:
 	case kind == Nested:
-		return Ticket{}, rpcerr.InFlightError("in_flight", (1+nestedFactor)*int64(config.MaxInFlight),
-			"requests running on this node, including nested calls")
-	case running >= int64(config.MaxInFlight):
-		return Ticket{}, rpcerr.InFlightError("in_flight", int64(config.MaxInFlight), "requests running on this node")
+		return rpcerr.InFlightError("in_flight", (1+nestedFactor)*slots, "requests running on this node, including nested calls")
+	case running >= slots:
+		return rpcerr.InFlightError("in_flight", slots, "requests running on this node")
 	case !c.idle(0):
-		if e := c.checkCapacity(quota, 0, int64(size)); e != nil {
-			return Ticket{}, e
-		}
+		return c.checkCapacity(quota, 0, size)
 	}
-	c.running.Add(1)
-	c.AddBytes(quota, int64(size))
-	c.pending.Add(1)
-	return Ticket{controller: c, quota: quota, size: size, active: true}, nil
+	return nil
 }
 
 // Go runs an admitted request on a pooled goroutine. It never blocks.
 func (c *Controller) Go(t Task) { c.pool.submit(t) }
 
-// Running returns the number of requests that hold a slot.
-func (c *Controller) Running() int64 { return c.running.Load() }
+// Running returns the number of requests that hold a slot. It is too slow for every call.
+func (c *Controller) Running() int64 {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.closeReserves()
+	return c.running.Load()
+}
 
 // HoldResult registers a result held for other nodes, which delays shutdown until ReleaseResult.
 // Only a running request may call it, so that the pending count never rises from zero during Wait.
@@ -124,6 +189,7 @@ func (c *Controller) HeldResults() int {
 func (c *Controller) Drain() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	c.closeReserves()
 	c.node.Enter(nodestate.Draining)
 }
 
@@ -133,6 +199,9 @@ func (c *Controller) Drain() {
 func (c *Controller) Wait(ctx context.Context) bool {
 	done := make(chan struct{})
 	go func() {
+		for i := range c.reserves { // first, because their requests may still add to c.pending
+			c.reserves[i].pending.Wait()
+		}
 		c.pending.Wait()
 		close(done)
 	}()
@@ -155,6 +224,7 @@ func (c *Controller) Close(wait bool) {
 // Ticket is an admitted request's slot. It is not safe for concurrent use.
 type Ticket struct {
 	controller *Controller
+	reserve    *reserve // nil if the node had no room
 	quota      *Quota
 	size       int
 	active     bool
@@ -167,22 +237,30 @@ func (t *Ticket) Active() bool { return t.active }
 // stopped running and the link's queue has space for the response, but before the response can
 // reach the caller, who may send the next request immediately.
 func (t *Ticket) ReleaseSlot() {
-	if t.active {
-		t.active = false
-		t.controller.release(t.quota, t.size)
+	if !t.active {
+		return
 	}
-}
-
-// release frees a slot and its bytes.
-func (c *Controller) release(quota *Quota, size int) {
-	c.mu.Lock()
-	c.AddBytes(quota, -int64(size))
-	c.running.Add(-1)
-	c.mu.Unlock()
+	t.active = false
+	c := t.controller
+	bytes := c.chargeQuota(t.quota, -int64(t.size))
+	if t.reserve == nil || !t.reserve.apply(counts{running: -1, bytes: bytes}) {
+		c.mu.Lock()
+		c.bytes.Add(bytes)
+		c.running.Add(-1)
+		c.mu.Unlock()
+	}
 }
 
 // Finish releases the slot and marks the request as answered. Call it exactly once.
 func (t *Ticket) Finish() {
 	t.ReleaseSlot()
-	t.controller.pending.Done()
+	t.pending().Done()
+}
+
+// pending returns the group in which a drain waits for the request.
+func (t *Ticket) pending() *sync.WaitGroup {
+	if t.reserve == nil {
+		return &t.controller.pending
+	}
+	return &t.reserve.pending
 }

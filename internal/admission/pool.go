@@ -2,72 +2,129 @@ package admission
 
 import (
 	"sync"
+	"sync/atomic"
+
+	"github.com/mpreg/mpreg/internal/observe"
 )
 
 // maxIdle limits the idle goroutines of a pool.
 const maxIdle = 256
 
 // pool reuses goroutines, because growing a new stack for each request costs more than a handoff.
-// It does not limit the running tasks. The zero value is ready to use.
+// It does not limit the running tasks.
+//
+// Each stripe has a share of the idle goroutines. A processor turns to the next stripes if its own is empty or full.
 type pool struct {
+	idle    []idleList // by stripe
 	running sync.WaitGroup
-
-	mu     sync.Mutex
-	idle   []chan Task // LIFO: the most recently used stack is still in the CPU cache
-	closed bool
 }
 
 // Task is a unit of work for [Controller.Go].
 type Task interface{ Work() }
 
+// A worker is a goroutine of a pool.
+type worker struct {
+	tasks  chan Task // capacity 1
+	stripe int       // on which its latest task was submitted
+}
+
 // submit runs t on an idle or new goroutine. It never blocks.
 func (p *pool) submit(t Task) {
-	p.mu.Lock()
-	n := len(p.idle)
-	if n == 0 {
-		p.mu.Unlock()
-		p.running.Go(func() { p.work(t) })
-		return
-	}
-	tasks := p.idle[n-1]
-	p.idle = p.idle[:n-1]
-	p.mu.Unlock()
-	tasks <- t // cannot block: an idle goroutine's buffer is empty
-}
-
-// work runs t and the tasks that follow. A task may call runtime.Goexit, because the goroutine is
-// not on the idle list while it runs.
-func (p *pool) work(t Task) {
-	tasks := make(chan Task, 1)
-	for t != nil {
-		t.Work()
-		if !p.park(tasks) {
+	stripe := observe.Stripe()
+	for i := range p.idle {
+		if w := p.list(stripe + i).pop(); w != nil {
+			w.stripe = stripe
+			w.tasks <- t // cannot block: an idle goroutine's buffer is empty
 			return
 		}
-		t = <-tasks
+	}
+	p.running.Go(func() { p.work(t, stripe) })
+}
+
+func (p *pool) list(stripe int) *idleList { return &p.idle[stripe&(len(p.idle)-1)] }
+
+// work runs t and the tasks that follow. A task may call runtime.Goexit, because the goroutine is
+// not on an idle list while it runs.
+func (p *pool) work(t Task, stripe int) {
+	w := &worker{tasks: make(chan Task, 1), stripe: stripe}
+	for t != nil {
+		t.Work()
+		if !p.park(w) {
+			return
+		}
+		t = <-w.tasks
 	}
 }
 
-// park puts a goroutine on the idle list. It reports false if the list is full or the pool is
-// closed.
-func (p *pool) park(tasks chan Task) bool {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if p.closed || len(p.idle) >= maxIdle {
-		return false
+// park puts a goroutine on an idle list. It reports false if they are all full or the pool is closed.
+func (p *pool) park(w *worker) bool {
+	for i := range p.idle {
+		if p.list(w.stripe + i).push(w) {
+			return true
+		}
 	}
-	p.idle = append(p.idle, tasks)
-	return true
+	return false
 }
 
 // close stops the idle goroutines; the others exit after their task. No task may be submitted
 // afterwards.
 func (p *pool) close() {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.closed = true
-	for _, tasks := range p.idle {
-		close(tasks)
+	for i := range p.idle {
+		p.idle[i].close()
 	}
-	p.idle = nil
+}
+
+// An idleList holds the idle goroutines of one stripe. The zero value is empty.
+type idleList struct {
+	size atomic.Int32 // of workers, so that an empty or full list can be skipped without the lock
+
+	mu      sync.Mutex
+	closed  bool
+	workers []*worker // LIFO: the most recently used stack is still in the CPU cache
+
+	_ [88]byte // processors fetch cache lines in pairs
+}
+
+// idleShare is the capacity of an idleList.
+var idleShare = maxIdle / observe.Stripes()
+
+// pop removes a worker, or returns nil.
+func (l *idleList) pop() (w *worker) {
+	if l.size.Load() == 0 {
+		return nil
+	}
+	l.mu.Lock()
+	if last := len(l.workers) - 1; last >= 0 {
+		w = l.workers[last]
+		l.workers = l.workers[:last]
+		l.size.Add(-1)
+	}
+	l.mu.Unlock()
+	return w
+}
+
+// push adds a worker. It reports false if the list is full or closed.
+func (l *idleList) push(w *worker) bool {
+	if int(l.size.Load()) == idleShare {
+		return false
+	}
+	l.mu.Lock()
+	ok := !l.closed && len(l.workers) < idleShare
+	if ok {
+		l.workers = append(l.workers, w)
+		l.size.Add(1)
+	}
+	l.mu.Unlock()
+	return ok
+}
+
+func (l *idleList) close() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.closed = true
+	for _, w := range l.workers {
+		close(w.tasks)
+	}
+	l.workers = nil
+	l.size.Store(0)
 }
