@@ -40,7 +40,7 @@ type calls struct {
 	unknown   *function
 	codes     first[mpreg.Code, string] // application codes
 
-	ended *prometheus.CounterVec
+	failed *prometheus.CounterVec
 }
 
 // function caches the metrics of one function, because a lookup by label is slower than an
@@ -52,7 +52,6 @@ type function struct {
 
 // series are the metrics of a function in a role.
 type series struct {
-	succeeded  prometheus.Counter
 	histograms [histogramKinds]*histogram
 }
 
@@ -76,6 +75,17 @@ var (
 	}
 )
 
+// Successful calls have no counter of their own, which all processors would write: each has a result.
+const (
+	endedName = "mpreg_calls_total"
+	endedHelp = "Completed calls, by outcome: ok or the error code."
+)
+
+var (
+	endedLabels = []string{"function", "role", "outcome"}
+	endedDesc   = prometheus.NewDesc(endedName, endedHelp, endedLabels, nil)
+)
+
 func callDesc(name, help string) *prometheus.Desc {
 	return prometheus.NewDesc(name, help, []string{"function", "role"}, nil)
 }
@@ -86,27 +96,28 @@ func newCalls(node string, most int) *calls {
 		functions: first[string, *function]{most: most, other: &function{name: other}},
 		unknown:   &function{name: unknown},
 		codes:     first[mpreg.Code, string]{most: maxCodes, other: other},
-		ended: prometheus.NewCounterVec(prometheus.CounterOpts{
-			Name: "mpreg_calls_total", Help: "Completed calls, by outcome: ok or the error code.",
-		}, []string{"function", "role", "outcome"}),
+		failed:    prometheus.NewCounterVec(prometheus.CounterOpts{Name: endedName, Help: endedHelp}, endedLabels),
 	}
 }
 
 func (c *calls) describe(to chan<- *prometheus.Desc) {
-	c.ended.Describe(to)
+	to <- endedDesc
 	for _, desc := range histogramDescs {
 		to <- desc
 	}
 }
 
 func (c *calls) collect(to chan<- prometheus.Metric) {
-	c.ended.Collect(to)
+	c.failed.Collect(to)
 	for _, f := range append(c.functions.all(), c.functions.other, c.unknown) {
 		for r := range roles {
 			s := f.roles[r].Load()
 			if s == nil {
 				continue
 			}
+			ok := s.histograms[results]
+			to <- prometheus.MustNewConstMetricWithCreatedTimestamp(endedDesc, prometheus.CounterValue, float64(ok.count()), ok.since,
+				f.name, r.String(), "ok")
 			for i, h := range s.histograms {
 				to <- &histogramMetric{h, histogramDescs[i], prometheus.MakeLabelPairs(histogramDescs[i], []string{f.name, r.String()})}
 			}
@@ -119,7 +130,7 @@ func (c *calls) series(f *function, r role) *series {
 	if s := f.roles[r].Load(); s != nil {
 		return s
 	}
-	s := &series{succeeded: c.ended.WithLabelValues(f.name, r.String(), "ok")}
+	s := new(series)
 	for i, cells := range histogramCells {
 		s.histograms[i] = cells.newHistogram()
 	}
@@ -134,11 +145,10 @@ func (c *calls) observe(_ context.Context, e mpreg.Event) {
 	s.histograms[duration].observe(e.Duration.Seconds())
 	s.histograms[arguments].observe(float64(e.ArgumentBytes))
 	if e.Err != nil {
-		c.ended.WithLabelValues(f.name, r.String(), c.outcome(e.Err)).Inc()
+		c.failed.WithLabelValues(f.name, r.String(), c.outcome(e.Err)).Inc()
 		return
 	}
 	s.histograms[results].observe(float64(e.Bytes))
-	s.succeeded.Inc()
 }
 
 func (c *calls) role(e *mpreg.Event) role {

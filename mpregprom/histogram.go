@@ -9,6 +9,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	dto "github.com/prometheus/client_model/go"
 	"google.golang.org/protobuf/types/known/timestamppb"
+
+	"github.com/mpreg/mpreg/internal/observe"
 )
 
 // schema is the resolution of native histograms: 2^schema buckets per power of two.
@@ -71,37 +73,66 @@ func (c *cells) find(v float64) int {
 
 // histogram counts non-negative values. It is safe for concurrent use.
 type histogram struct {
-	cells  *cells
-	since  time.Time
-	counts []atomic.Uint64 // by cell
-	sum    atomic.Uint64   // the bits of a float64
+	cells *cells
+	since time.Time
+	parts observe.Striped[tally]
 }
 
-func (c *cells) newHistogram() *histogram {
-	return &histogram{cells: c, since: time.Now(), counts: make([]atomic.Uint64, len(c.native))}
+// A tally is a part of a histogram.
+type tally struct {
+	sum    atomic.Uint64           // the bits of a float64
+	counts [maxCells]atomic.Uint64 // by cell
 }
+
+// maxCells is enough for durations, and makes a tally fill whole cache lines.
+const maxCells = 335
+
+func (c *cells) newHistogram() *histogram { return &histogram{cells: c, since: time.Now()} }
 
 func (h *histogram) observe(v float64) {
-	h.counts[h.cells.find(v)].Add(1)
+	part := h.parts.Local()
+	part.counts[h.cells.find(v)].Add(1)
 	for {
-		before := h.sum.Load()
-		if h.sum.CompareAndSwap(before, math.Float64bits(math.Float64frombits(before)+v)) {
+		before := part.sum.Load()
+		if part.sum.CompareAndSwap(before, math.Float64bits(math.Float64frombits(before)+v)) {
 			return
 		}
+		h.parts.Spread()
 	}
+}
+
+// totals returns the counts by cell, and the sum of the values.
+func (h *histogram) totals() (counts []uint64, sum float64) {
+	counts = make([]uint64, len(h.cells.native))
+	for part := range h.parts.All() {
+		sum += math.Float64frombits(part.sum.Load())
+		for cell := range counts {
+			counts[cell] += part.counts[cell].Load()
+		}
+	}
+	return counts, sum
+}
+
+// count returns the number of values.
+func (h *histogram) count() (total uint64) {
+	counts, _ := h.totals()
+	for _, n := range counts {
+		total += n
+	}
+	return total
 }
 
 // read returns a snapshot in the Prometheus data model.
 func (h *histogram) read() *dto.Histogram {
 	c := h.cells
+	counts, sum := h.totals()
 	out := &dto.Histogram{
-		CreatedTimestamp: timestamppb.New(h.since), SampleSum: new(math.Float64frombits(h.sum.Load())),
+		CreatedTimestamp: timestamppb.New(h.since), SampleSum: new(sum),
 		Schema: new(int32(schema)), ZeroThreshold: new(c.bounds[0]),
 	}
 	var total uint64
 	var native buckets
-	for cell := range h.counts {
-		n := h.counts[cell].Load()
+	for cell, n := range counts {
 		total += n
 		if cell == 0 {
 			out.ZeroCount = new(n)

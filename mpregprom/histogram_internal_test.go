@@ -78,3 +78,11 @@ func BenchmarkObserve(b *testing.B) {
 		})
 	}
 }
+
+func TestCellsFitTally(t *testing.T) {
+	for _, c := range histogramCells {
+		if len(c.native) > maxCells {
+			t.Errorf("%d cells, but a tally has %d", len(c.native), maxCells)
+		}
+	}
+}
