@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/mpreg/mpreg/internal/hook"
+	"github.com/mpreg/mpreg/internal/observe"
 	"github.com/mpreg/mpreg/internal/rpcerr"
 )
 
@@ -52,6 +53,11 @@ func (s *State) Start(ctx context.Context) bool {
 		return false
 	}
 	s.base, s.abort = context.WithCancelCause(context.WithoutCancel(ctx))
+	for range observe.Stripes() {
+		child, cancel := context.WithCancel(s.base)
+		_ = cancel // Stop cancels the parent
+		s.striped = append(s.striped, child)
+	}
 	if alive, ok := ctx.Value(killKey{}).(context.Context); ok {
 		context.AfterFunc(alive, func() { s.Abort(errKilled) })
 	}
@@ -84,6 +90,15 @@ func (s *State) LameDuckEnd() <-chan struct{} {
 
 // Context returns the parent of all request contexts.
 func (s *State) Context() context.Context { return s.base }
+
+// StripedContext returns a child of Context that the calling processor shares with few others. To wait for a context
+// takes its locks, so requests wait for this one.
+func (s *State) StripedContext() context.Context {
+	if s.striped == nil {
+		return s.base
+	}
+	return s.striped[observe.Stripe()]
+}
 
 // WithBackground returns a context in which [hook.Go] starts goroutines that end when the node stops.
 func (s *State) WithBackground(ctx context.Context) context.Context {

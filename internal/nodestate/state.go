@@ -39,6 +39,7 @@ type State struct {
 	phase   atomic.Uint32
 	entered [Stopped + 1]chan struct{}
 	base    context.Context
+	striped []context.Context // children of base; nil before Start
 	abort   context.CancelCauseFunc
 	result  error // of Serve; set before the phase Stopped
 
