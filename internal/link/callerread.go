@@ -10,16 +10,14 @@ import (
 // machine they dominate the latency of a call. So while calls are sequential, the read
 // loop parks and each caller reads its own response. A function that responds to each item
 // of its input stream does the same.
-const (
-	// parkAfter is the number of consecutive messages without another pending call after
-	// which the read loop parks.
-	parkAfter = 8
+//
+// If no caller reads, the watchdog resumes the loop. Input, including a disconnect, goes
+// unnoticed meanwhile, which is no worse than that much network delay. That includes
+// records that TLS has buffered but not yet returned.
 
-	// parkTimeout is how long the read loop stays parked when no caller reads. Input,
-	// including a disconnect, goes unnoticed meanwhile, which is no worse than that much
-	// network delay. That includes records that TLS has buffered but not yet returned.
-	parkTimeout = time.Millisecond
-)
+// parkAfter is the number of consecutive messages without another pending call after
+// which the read loop parks.
+const parkAfter = 8
 
 // Owners of a link's read side.
 const (
@@ -36,9 +34,8 @@ type callerReads struct {
 	streak  int           // consecutive messages that left no call pending; owned by the read loop
 
 	uses     atomic.Uint64 // acquisitions by callers
-	armed    atomic.Bool   // timer is running
-	timer    *time.Timer   // calls check
-	lastUses uint64        // uses at the last check; guarded by armed
+	watchdog *watchdog     // calls check
+	lastUses atomic.Uint64 // uses at the last check
 
 	interrupt   func()        // interrupts a caller's read; bound once to save an allocation per call
 	interrupted chan struct{} // signaled when interrupt has finished
@@ -51,13 +48,14 @@ func newCallerReads(c *conn, cfg *Config) *callerReads {
 	if cfg.MayPark == nil || bareSocket(c.raw) == nil {
 		return nil
 	}
-	cr := &callerReads{mayPark: cfg.MayPark, unpark: make(chan struct{}, 1), interrupted: make(chan struct{}, 1)}
+	cr := &callerReads{
+		mayPark: cfg.MayPark, watchdog: &c.watchdog,
+		unpark: make(chan struct{}, 1), interrupted: make(chan struct{}, 1),
+	}
 	cr.interrupt = func() {
 		_ = c.Conn.SetReadDeadline(time.Unix(1, 0)) // fails if the connection is closed, which ends the read too
 		cr.interrupted <- struct{}{}
 	}
-	cr.timer = time.AfterFunc(time.Hour, cr.check)
-	cr.timer.Stop()
 	return cr
 }
 
@@ -90,9 +88,9 @@ func (cr *callerReads) release() {
 		cr.reclaim()
 		return
 	}
-	if cr.armed.CompareAndSwap(false, true) {
-		cr.lastUses = cr.uses.Load()
-		cr.timer.Reset(parkTimeout)
+	if !cr.watchdog.running() {
+		cr.lastUses.Store(cr.uses.Load())
+		cr.watchdog.start()
 	}
 }
 
@@ -105,12 +103,10 @@ func (cr *callerReads) reclaim() {
 
 // check reclaims the read side if no caller has used it since the last check.
 func (cr *callerReads) check() {
-	if uses := cr.uses.Load(); uses != cr.lastUses {
-		cr.lastUses = uses
-		cr.timer.Reset(parkTimeout)
+	if uses := cr.uses.Load(); cr.lastUses.Swap(uses) != uses {
+		cr.watchdog.start()
 		return
 	}
-	cr.armed.Store(false)
 	cr.reclaim()
 }
 

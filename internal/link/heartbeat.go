@@ -42,7 +42,9 @@ func (h *heartbeat) due(input time.Duration) bool {
 
 // inputDrained is called when the reader has handled all buffered input.
 func (l *Link) inputDrained() {
-	if l.conn.heartbeat.due(l.conn.lastReceived()) {
+	lastInput := l.conn.lastReceived()
+	l.conn.watchdog.readerWaits(lastInput)
+	if l.conn.heartbeat.due(lastInput) {
 		l.queueHeartbeat()
 	}
 	l.beforeRead()

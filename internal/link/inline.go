@@ -3,16 +3,10 @@ package link
 import (
 	"errors"
 	"sync/atomic"
-	"time"
 )
 
 // Task is work that a Handler runs on the read goroutine; see [Link.RunInline].
 type Task interface{ Work() }
-
-// watchdogInterval is how often a link checks whether a task blocks its read loop. The
-// loop is handed off when two consecutive checks see the same task, so later messages wait
-// for at most two intervals.
-const watchdogInterval = time.Millisecond
 
 // errHandedOff means that another goroutine now owns the read loop.
 var errHandedOff = errors.New("read loop handed off")
@@ -28,14 +22,11 @@ var errHandedOff = errors.New("read loop handed off")
 func (l *Link) RunInline(t Task) { l.reader.inline.task = t }
 
 // Watch makes another goroutine take over the read loop and its buffered input if the running [Task] takes more
-// than about a millisecond. The watchdog's timer costs a tenth of a busy relay's throughput, so it does not run
+// than about a millisecond. The watchdog costs a tenth of a busy relay's throughput, so it does not run
 // unless a task asks for it. l may be nil.
 func (l *Link) Watch() {
-	if l == nil {
-		return
-	}
-	if a := &l.reader.inline; !a.armed.Load() && a.armed.CompareAndSwap(false, true) {
-		a.arm(a.epoch.Load())
+	if l != nil {
+		l.reader.inline.watch()
 	}
 }
 
@@ -63,9 +54,9 @@ type inlineRunner struct {
 	// a task occupies the reader. The goroutine that makes it even owns the read loop.
 	epoch     atomic.Uint64
 	detached  atomic.Int32  // running tasks that have lost the read loop
-	armed     atomic.Bool   // timer is running
-	timer     *time.Timer   // calls check
+	watchdog  *watchdog     // calls check
 	lastEpoch atomic.Uint64 // epoch at the last check
+	watched   atomic.Bool   // a task has found the watchdog running since the last check
 }
 
 // runPending runs the pending task, if any. If it returns false, the caller no longer owns
@@ -99,28 +90,29 @@ func (a *inlineRunner) handOff() {
 	}
 }
 
-// arm schedules the next check. The caller has set armed.
-func (a *inlineRunner) arm(epoch uint64) {
-	a.lastEpoch.Store(epoch)
-	a.timer.Reset(watchdogInterval)
+// watch implements [Link.Watch].
+func (a *inlineRunner) watch() {
+	switch {
+	case !a.watchdog.running():
+		a.lastEpoch.Store(a.epoch.Load())
+		a.watchdog.start()
+	case !a.watched.Load():
+		a.watched.Store(true)
+	}
 }
 
-// check is the watchdog. It takes over the read loop if the task seen by the last check is
-// still running, and rearms itself if a different one is.
+// check takes over the read loop if the task seen by the last check is still running. It asks for another check if a
+// different one is, or if more are likely to follow.
 func (a *inlineRunner) check() {
 	epoch := a.epoch.Load()
+	unchanged := a.lastEpoch.Swap(epoch) == epoch
+	occupied := epoch%2 == 1
+	watched := a.watched.Swap(false)
 	switch {
-	case epoch%2 == 0:
-		a.armed.Store(false)
-		// A task that just started may have found armed still set.
-		if epoch = a.epoch.Load(); epoch%2 == 1 && a.armed.CompareAndSwap(false, true) {
-			a.arm(epoch)
-		}
-	case epoch != a.lastEpoch.Load() || !a.epoch.CompareAndSwap(epoch, epoch+1):
-		a.arm(epoch)
-	default:
+	case occupied && unchanged && a.epoch.CompareAndSwap(epoch, epoch+1):
 		a.detached.Add(1)
-		a.armed.Store(false)
 		a.resumeRead()
+	case occupied, watched:
+		a.watchdog.start()
 	}
 }

@@ -130,7 +130,8 @@ type Link struct {
 }
 
 func newLink(ws *websocket.Conn, c *conn, cfg Config) *Link {
-	c.handshake, c.traffic = false, cfg.Traffic
+	c.handshake = false
+	c.traffic.in.Store(0) // the handshake does not count
 	l := &Link{
 		cfg: cfg, ws: ws, conn: c,
 		peer:        c.RemoteAddr().String(),
@@ -148,9 +149,11 @@ func newLink(ws *websocket.Conn, c *conn, cfg Config) *Link {
 	l.queue.out = output{masked: !c.in.masked, records: cfg.Compression}
 	l.queue.backlog.meter = cfg.Meter
 	l.keepalive = keepalive{interval: cfg.PingInterval, timeout: cfg.PingTimeout}
+	l.reader.inline.watchdog = &c.watchdog
+	c.watchdog.init(l.checkReader)
 	c.beforeRead = l.inputDrained
 	if c.tls != nil {
-		c.tls.attach(c.idle, c.markReceived, l.Abort)
+		c.tls.attach(c.receiveRecords, l.Abort)
 	}
 	c.processing.Store(false) // the reader starts with Serve
 	configureSocket(c.raw, cfg.SendBuffer, l.framed)

@@ -17,14 +17,14 @@ type nonblocking struct {
 }
 
 // newNonblocking returns nil unless c is a bare socket.
-func newNonblocking(c net.Conn) *nonblocking {
+func newNonblocking(c net.Conn, watchdog *watchdog) *nonblocking {
 	raw := bareSocket(c)
 	if raw == nil {
 		return nil
 	}
 	w := &nonblocking{raw: raw}
 	w.attempt = func(fd uintptr) bool {
-		n, err := syscall.Write(int(fd), w.data)
+		n, err := writeSocket(fd, w.data, watchdog)
 		if err == nil {
 			w.n = n
 		}

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"io"
 	"sync"
-	"time"
 
 	"github.com/gorilla/websocket"
 
@@ -59,6 +58,10 @@ func (w passthrough) Resume() bool { return w.inline.runPending() }
 // Serve runs the read loop, passing input to h. When the link has ended and its goroutines
 // have exited, it returns Err. It must be called exactly once.
 func (l *Link) Serve(h Handler) error {
+	if t := l.cfg.Traffic; t != nil {
+		t.add(&l.conn.traffic)
+		defer t.remove(&l.conn.traffic)
+	}
 	r := &l.reader
 	r.in = passthrough{h, &r.inline}
 	if l.framed {
@@ -71,17 +74,12 @@ func (l *Link) Serve(h Handler) error {
 	if err := l.read(); errors.Is(err, errHandedOff) {
 		// Only links that run inline tasks pay for a second goroutine.
 		r.inline.pinned, r.ended = false, make(chan struct{})
-		r.inline.timer = time.AfterFunc(time.Hour, r.inline.check)
-		r.inline.timer.Stop()
 		go l.resumeRead()
 		<-r.ended
-		r.inline.timer.Stop()
 	} else {
 		l.readEnded(err)
 	}
-	if l.callerReads != nil {
-		l.callerReads.timer.Stop()
-	}
+	l.conn.watchdog.stop()
 	<-l.done
 	r.allocators.Wait()
 	l.flushers.Wait()

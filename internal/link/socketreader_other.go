@@ -10,6 +10,8 @@ import (
 // socketReader is not available on this system: a link waits for input in a small buffer.
 type socketReader struct{}
 
-func newSocketReader(net.Conn, *inputBuffer) *socketReader { return nil }
+func newSocketReader(net.Conn, *watchdog) *socketReader { return nil }
 
-func (*socketReader) read() (int, error) { return 0, errors.ErrUnsupported }
+func (*socketReader) read([]byte) (int, error) { return 0, errors.ErrUnsupported }
+
+func (*socketReader) readPooled(*inputBuffer) (int, error) { return 0, errors.ErrUnsupported }

@@ -10,32 +10,46 @@ import (
 	"syscall"
 )
 
-// socketReader waits for input without holding a buffer. It makes the same system calls as net.Conn.Read, but
-// releases the buffer whenever the socket turns out to be empty.
+// socketReader reads from a socket like net.Conn.Read, but with [readSocket], and can wait for input without holding a buffer.
 type socketReader struct {
-	conn    net.Conn
-	raw     syscall.RawConn
-	into    *inputBuffer
-	attempt func(fd uintptr) bool // tryRead, bound once so that a read allocates nothing
+	conn     net.Conn
+	raw      syscall.RawConn
+	watchdog *watchdog
+	attempt  func(fd uintptr) bool // tryRead, bound once so that a read allocates nothing
+
+	space  []byte       // receives the current read, unless pooled does
+	pooled *inputBuffer // may be nil
 
 	n   int // the result of the last attempt
 	err error
 }
 
 // newSocketReader returns nil unless c is a bare socket.
-func newSocketReader(c net.Conn, into *inputBuffer) *socketReader {
+func newSocketReader(c net.Conn, w *watchdog) *socketReader {
 	raw := bareSocket(c)
 	if raw == nil {
 		return nil
 	}
-	r := &socketReader{conn: c, raw: raw, into: into}
+	r := &socketReader{conn: c, raw: raw, watchdog: w}
 	r.attempt = r.tryRead
 	return r
 }
 
-// read is like net.Conn.Read into the free space of the buffer, which must be empty.
-func (r *socketReader) read() (int, error) {
+// read reads into p, which must not be empty.
+func (r *socketReader) read(p []byte) (int, error) {
+	r.space, r.pooled = p, nil
+	return r.await()
+}
+
+// readPooled reads into the free space of b, which must be empty. It releases b's memory while it waits.
+func (r *socketReader) readPooled(b *inputBuffer) (int, error) {
+	r.pooled = b
+	return r.await()
+}
+
+func (r *socketReader) await() (int, error) {
 	err := r.raw.Read(r.attempt)
+	r.space = nil
 	switch {
 	case err != nil:
 		return 0, r.readError(errors.Unwrap(err)) // in place of a "raw-read" error
@@ -49,10 +63,16 @@ func (r *socketReader) read() (int, error) {
 
 // tryRead reports false if there is nothing to read yet.
 func (r *socketReader) tryRead(fd uintptr) bool {
+	space := r.space
+	if r.pooled != nil {
+		space = r.pooled.reserve(1)
+	}
 	for {
-		r.n, r.err = syscall.Read(int(fd), r.into.reserve(1))
+		r.n, r.err = readSocket(fd, space, r.watchdog)
 		if errors.Is(r.err, syscall.EAGAIN) {
-			r.into.release()
+			if r.pooled != nil {
+				r.pooled.release()
+			}
 			return false
 		}
 		if !errors.Is(r.err, syscall.EINTR) {

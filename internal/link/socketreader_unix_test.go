@@ -36,9 +36,9 @@ func TestSocketReaderErrors(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		r := newSocketReader(near, new(inputBuffer))
+		r := newSocketReader(near, new(watchdog))
 		cause(near.(*net.TCPConn), far.(*net.TCPConn))
-		n, err := r.read()
+		n, err := r.readPooled(new(inputBuffer))
 		op, wrapped := errors.AsType[*net.OpError](err)
 		if n != 0 || !errors.Is(err, want) || wrapped == errors.Is(want, io.EOF) || wrapped && op.Op != "read" {
 			t.Errorf("got %d bytes and %v, want %v", n, err, want)
