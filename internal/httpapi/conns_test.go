@@ -3,27 +3,71 @@ package httpapi
 import (
 	"net"
 	"net/http"
+	"slices"
+	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
+	"time"
 )
 
 func TestConnTrackerEvictsOldest(t *testing.T) {
-	tracker := newConnTracker()
-	conns := make([]net.TCPConn, maxIdleConns+2)
-	track := func(i int, state http.ConnState, want net.Conn) {
-		t.Helper()
-		if got := tracker.track(&conns[i], state); got != want {
-			t.Fatalf("connection %d became %v: evicted %p, want %p", i, state, got, want)
+	synctest.Test(t, func(t *testing.T) {
+		tracker := newConnTracker()
+		conns := make([]net.TCPConn, maxIdleConns+4)
+		track := func(i int, state http.ConnState, want net.Conn) {
+			t.Helper()
+			time.Sleep(time.Millisecond)
+			if got := tracker.track(&conns[i], state); got != want {
+				t.Fatalf("connection %d became %v: evicted %p, want %p", i, state, got, want)
+			}
 		}
+		for i := range maxIdleConns {
+			track(i, http.StateIdle, nil)
+		}
+		track(0, http.StateActive, nil)
+		track(0, http.StateIdle, nil)
+		track(maxIdleConns, http.StateIdle, &conns[1])
+		track(1, http.StateClosed, nil)
+		track(maxIdleConns+1, http.StateIdle, &conns[2])
+
+		// Connections 3 to 5 were next in line when the first was evicted.
+		track(3, http.StateActive, nil)
+		track(maxIdleConns+2, http.StateIdle, nil) // an active connection does not count
+		track(4, http.StateActive, nil)
+		track(4, http.StateIdle, nil)
+		track(5, http.StateClosed, nil)
+		track(3, http.StateIdle, nil)
+		track(maxIdleConns+3, http.StateIdle, &conns[6])
+	})
+}
+
+func TestConnTrackerConcurrentEvictions(t *testing.T) {
+	const workers, excess = 4, 400
+	tracker := newConnTracker()
+	conns := make([]net.TCPConn, maxIdleConns+excess)
+	var evicted atomic.Int64
+	var running sync.WaitGroup
+	for part := range slices.Chunk(conns, len(conns)/workers) {
+		running.Go(func() {
+			for i := range part {
+				tracker.track(&part[i], http.StateActive)
+				if tracker.track(&part[i], http.StateIdle) != nil {
+					evicted.Add(1)
+				}
+			}
+		})
 	}
-	for i := range maxIdleConns {
-		track(i, http.StateIdle, nil)
+	running.Wait()
+	if got := evicted.Load(); got != excess {
+		t.Errorf("evicted %d connections, want %d", got, excess)
 	}
-	track(0, http.StateActive, nil)
-	track(0, http.StateIdle, nil)
-	track(maxIdleConns, http.StateIdle, &conns[1])
-	track(1, http.StateClosed, nil)
-	track(maxIdleConns+1, http.StateIdle, &conns[2])
+	for i := range conns {
+		tracker.track(&conns[i], http.StateClosed)
+	}
+	if n := len(slices.Collect(tracker.all)); n != 0 || tracker.open.Load() != 0 {
+		t.Errorf("%d records and a count of %d after all connections have closed", n, tracker.open.Load())
+	}
 }
 
 func TestConnTrackerWait(t *testing.T) {
