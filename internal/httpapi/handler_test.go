@@ -5,7 +5,6 @@ import (
 	"log/slog"
 	"net/http"
 	"net/http/httptest"
-	"slices"
 	"strings"
 	"testing"
 
@@ -125,24 +124,6 @@ func TestNoRetryAfterOnceAFunctionMayHaveRun(t *testing.T) {
 				t.Errorf("%v: got status %d, Retry-After %q", e, w.Code, got)
 			}
 		}
-	}
-}
-
-func TestHostQuotas(t *testing.T) {
-	h := newTestHandler()
-	a1, releaseA1 := h.quotas.acquire("a", h.admission)
-	a2, releaseA2 := h.quotas.acquire("a", h.admission)
-	b, releaseB := h.quotas.acquire("b", h.admission)
-	if a1 != a2 || a1 == b {
-		t.Errorf("quotas %p, %p, %p; want one per host", a1, a2, b)
-	}
-	var hosts []int
-	for _, release := range []func(){releaseA1, releaseA2, releaseB} {
-		release()
-		hosts = append(hosts, len(h.quotas.hosts))
-	}
-	if want := []int{2, 1, 0}; !slices.Equal(hosts, want) {
-		t.Errorf("hosts after each release: %v, want %v", hosts, want)
 	}
 }
 

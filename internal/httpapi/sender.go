@@ -103,12 +103,8 @@ func (s *Sender) origin(quota *admission.Quota) job.Origin {
 func (h *Handler) enter(
 	ctx context.Context, caller *session.HTTPCaller, peer string,
 ) (_ context.Context, _ *admission.Quota, leave func()) {
-	ctx, stop := caller.CancelOnExpiry(ctx)
-	quota, release := h.quotas.acquire(logging.HostOf(peer), h.admission)
-	return ctx, quota, func() {
-		release()
-		stop()
-	}
+	ctx, leave = caller.CancelOnExpiry(ctx)
+	return ctx, h.quotas.get(logging.HostOf(peer), h.admission), leave
 }
 
 // within returns a context with the values of ctx that also has the deadline and the cancellation of outer.
