@@ -31,7 +31,7 @@ type Handler struct {
 	sessions  *session.Manager
 	loading   func() bool
 
-	routes     http.ServeMux // added by the application
+	routes     addedRoutes
 	quotas     hostQuotas
 	renderJSON func(*wire.Response) ([]byte, error)
 }
@@ -75,12 +75,12 @@ func (h *Handler) dispatch(w http.ResponseWriter, r *http.Request) bool {
 	if !strings.HasPrefix(r.URL.Path, "/") { // the slash was removed with the prefix
 		r = withPath(r, "/"+r.URL.EscapedPath())
 	}
-	handler, pattern := h.routes.Handler(r)
+	handler, pattern := h.routes.find(r)
 	_, added := handler.(addedRoute)
 	switch path := r.URL.Path; {
 	case added:
 		if !atMountPoint || !redirectToDirectory(w, r) {
-			h.routes.ServeHTTP(w, r)
+			h.routes.mux.ServeHTTP(w, r)
 		}
 	case pattern != "":
 		redirectToCanonical(w, r)
@@ -152,8 +152,5 @@ func (h *Handler) Handle(pattern string, next http.Handler) {
 
 // HandlePublic adds a route without access checks.
 func (h *Handler) HandlePublic(pattern string, next http.Handler) {
-	h.routes.Handle(pattern, addedRoute{next})
+	h.routes.add(pattern, next)
 }
-
-// addedRoute distinguishes the application's handlers from the redirects that [http.ServeMux] makes itself.
-type addedRoute struct{ http.Handler }
