@@ -39,8 +39,11 @@ func parseOriginHeader(text string) (o origin, plain string, ok bool) {
 // isIPOrLocalhost reports whether host is immune to DNS rebinding. The owner of any other name can
 // point it at this node.
 func isIPOrLocalhost(host string) bool {
+	if host == "localhost" {
+		return true
+	}
 	_, err := netip.ParseAddr(host)
-	return err == nil || host == "localhost"
+	return err == nil
 }
 
 // originOf returns the origin of u, treating ws as http and wss as https.
@@ -158,6 +161,12 @@ func (c *Config) AllowsHost(hostHeader string, ownURLs []string) bool {
 	}
 	return slices.ContainsFunc(ownURLs, known) ||
 		slices.ContainsFunc(c.AllowedOrigins, known)
+}
+
+// IsLiteralHost reports whether a Host header is an IP address or localhost, which [Config.AllowsHost] allows on
+// every node.
+func IsLiteralHost(hostHeader string) bool {
+	return isIPOrLocalhost((&url.URL{Host: hostHeader}).Hostname())
 }
 
 // OriginHint names the setting that would allow a rejected origin.

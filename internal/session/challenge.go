@@ -9,7 +9,7 @@ func Challenge(w http.ResponseWriter, r *http.Request, status int) {
 		return
 	}
 	challenge := `Bearer realm="mpreg"`
-	if credentialsOf(r).Token != "" {
+	if tokenOf(r) != "" {
 		challenge += `, error="invalid_token"`
 	}
 	w.Header().Set("WWW-Authenticate", challenge)

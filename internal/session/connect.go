@@ -69,7 +69,7 @@ func (m *Manager) upgrade(w http.ResponseWriter, r *http.Request, lookup TokenLo
 		http.Error(w, rejection.Message, status)
 		return nil
 	}
-	s.principal = p
+	s.principal = p.forLink()
 	if e := m.CheckOrigin(r); e != nil {
 		http.Error(w, e.Message, http.StatusForbidden)
 		return nil
@@ -165,7 +165,7 @@ func (m *Manager) CheckOrigin(r *http.Request) *rpcerr.Error {
 		return rpcerr.ErrNotServing // the allowed origins are not known yet
 	}
 	text := r.Header.Get("Origin")
-	if m.node.Config.AllowsOrigin(text, r.Host, m.localURLs()) {
+	if text == "" || m.node.Config.AllowsOrigin(text, r.Host, m.localURLs()) {
 		return nil
 	}
 	level := slog.LevelDebug
@@ -188,6 +188,11 @@ func (m *Manager) shouldWarnOrigin(text, addr string) bool {
 		return false
 	}
 	return m.node.LogThrottle.AllowUntrustedN("origin of "+logging.HostOf(addr), maxOriginWarnings)
+}
+
+// allowsHost reports whether a Host header is known to belong to this node.
+func (m *Manager) allowsHost(header string) bool {
+	return config.IsLiteralHost(header) || m.node.Config.AllowsHost(header, m.localURLs())
 }
 
 func (m *Manager) localURLs() []string {

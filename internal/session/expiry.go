@@ -79,7 +79,7 @@ func (s *session) checkPrincipal(p *principal) {
 	case s.principal != p:
 		s.mu.Unlock()
 	case renewed != nil:
-		s.principal = renewed
+		s.principal = renewed.forLink()
 		s.mu.Unlock()
 		s.scheduleExpiry()
 		s.revokeForbiddenOffers()

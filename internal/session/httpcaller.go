@@ -39,7 +39,7 @@ func (m *Manager) Authenticate(r *http.Request, rule CertificateRule) (caller *H
 	case p == nil:
 		status, rejection = http.StatusUnauthorized, rpcerr.New(rpcerr.Unauthenticated, rpcerr.ExecutedNo,
 			"authentication required: send a token in the Authorization header")
-	case m.node.Options.Authenticate == nil && !m.node.Config.AllowsHost(r.Host, m.localURLs()):
+	case m.node.Options.Authenticate == nil && !m.allowsHost(r.Host):
 		status, rejection = http.StatusMisdirectedRequest, rpcerr.New(rpcerr.PermissionDenied, rpcerr.ExecutedNo,
 			"unrecognized host %s: add its URL to %s or %s, or connect by IP address",
 			logging.Truncate(r.Host), config.EnvVar("AdvertisedURLs"), config.EnvVar("AllowedOrigins"))

@@ -36,6 +36,23 @@ type principal struct {
 // came from the configuration or from a trusted node.
 var dialedNode = &principal{node: true}
 
+// The principals on a node without an authenticator; see [Manager.defaultPrincipal].
+var (
+	tokenHolder = &principal{node: true, mayOffer: true, mayDelegate: true}
+	stranger    = &principal{mayOffer: true}
+)
+
+// forLink returns a copy of p with the identity encoded, so that the requests of a link need not each do that
+// to be forwarded. p may be nil.
+func (p *principal) forLink() *principal {
+	if p == nil {
+		return nil
+	}
+	linked := *p
+	linked.caller = wire.NewCaller(p.identity.Name, p.identity.Claims)
+	return &linked
+}
+
 // TokenLookup checks a token that the node issued to a supervised worker, and returns the locs that the
 // worker's functions get in addition to their own.
 type TokenLookup func(token string) (locs []string, ok bool)
@@ -84,10 +101,10 @@ func (m *Manager) identify(r *http.Request, rule CertificateRule) (p *principal,
 		m.node.ReportRejection(r.Context(), hook.Event{Peer: r.RemoteAddr}, "", rejection)
 		return nil, rejection
 	}
-	c := credentialsOf(r)
 	if m.node.Options.Authenticate == nil {
-		return m.defaultPrincipal(c.Token), nil
+		return m.defaultPrincipal(tokenOf(r)), nil
 	}
+	c := credentialsOf(r)
 	if c.Token == "" {
 		if m.node.Options.RequireClientCert || verified && rule == IfVerified { // the certificate may suffice
 			p = m.tryVerify(r.Context(), c)
@@ -100,23 +117,32 @@ func (m *Manager) identify(r *http.Request, rule CertificateRule) (p *principal,
 // credentialsOf extracts the credentials of an HTTP request.
 func credentialsOf(r *http.Request) hook.Credentials {
 	headers := r.Header // &r.Header would keep all of r alive
-	c := hook.Credentials{RemoteAddr: r.RemoteAddr, TLS: r.TLS, Headers: &headers}
-	if scheme, token, _ := strings.Cut(r.Header.Get("Authorization"), " "); strings.EqualFold(scheme, "Bearer") {
-		c.Token = token
+	return hook.Credentials{Token: tokenOf(r), RemoteAddr: r.RemoteAddr, TLS: r.TLS, Headers: &headers}
+}
+
+// tokenOf returns the token of an HTTP request, or "".
+func tokenOf(r *http.Request) string {
+	scheme, token, _ := strings.Cut(r.Header.Get("Authorization"), " ")
+	if token != "" && strings.EqualFold(scheme, "Bearer") {
+		return token
 	}
 	for _, name := range websocket.Subprotocols(r) {
-		if text, ok := strings.CutPrefix(name, wire.LoginSubprotocol); ok && c.Token == "" {
-			c.Token, _ = url.PathUnescape(text)
+		if text, ok := strings.CutPrefix(name, wire.LoginSubprotocol); ok {
+			if token, _ := url.PathUnescape(text); token != "" {
+				return token
+			}
 		}
 	}
-	return c
+	return ""
 }
 
 // defaultPrincipal returns the principal on a node without an authenticator. If the node has a
 // token, only its holders may join or delegate. Clients and workers do not need it.
 func (m *Manager) defaultPrincipal(token string) *principal {
-	holder := m.node.Options.SharesToken(token)
-	return &principal{node: holder, mayOffer: true, mayDelegate: holder}
+	if m.node.Options.SharesToken(token) {
+		return tokenHolder
+	}
+	return stranger
 }
 
 // verify calls the authenticator. The rejection is sent to the peer, so only the log has the
@@ -173,10 +199,7 @@ func (m *Manager) callAuthenticator(ctx context.Context, c hook.Credentials) (*p
 		return nil, err
 	}
 	offers := identity.Node || identity.Worker
-	p := &principal{
-		identity: identity, caller: wire.NewCaller(identity.Name, identity.Claims),
-		credentials: c, node: identity.Node, mayOffer: offers, mayDelegate: offers,
-	}
+	p := &principal{identity: identity, credentials: c, node: identity.Node, mayOffer: offers, mayDelegate: offers}
 	if identity.Recheck > 0 {
 		p.recheckAt = time.Now().Add(identity.Recheck)
 	}
