@@ -27,7 +27,7 @@ func (c *httpCall) readBody(prefix func(size int) []byte) ([]byte, *rpcerr.Error
 	var body bulk.Buffer
 	defer body.Release()
 	progress := c.newProgressReader()
-	reader := http.MaxBytesReader(c.w, io.NopCloser(progress), limit)
+	reader := http.MaxBytesReader(c.w, progress, limit)
 	err := c.decodeBody(&body, reader, upload)
 	if err != nil {
 		body.Release()
@@ -101,7 +101,7 @@ func (c *httpCall) readRequest() (*wire.Request, *rpcerr.Error) {
 
 // readCall returns the request that calls function. It reads the body, unless that is an input stream.
 func (c *httpCall) readCall(function string) (*wire.Request, *rpcerr.Error) {
-	mediaType, _, _ := mime.ParseMediaType(c.r.Header.Get("Content-Type"))
+	mediaType := mediaTypeOf(c.r.Header)
 	if c.bodyIsStream(function, mediaType) {
 		return c.inputCall(function, mediaType)
 	}
@@ -130,6 +130,17 @@ func (c *httpCall) readCall(function string) (*wire.Request, *rpcerr.Error) {
 		return nil, withStreamHint(invalidArguments(err), body)
 	}
 	return &wire.Request{Commands: []wire.Command{command}, Stream: c.accept.streams(), Size: len(body)}, nil
+}
+
+// mediaTypeOf returns the media type of a body, without parameters, or "" if it is missing or malformed.
+func mediaTypeOf(h http.Header) string {
+	switch text := h.Get("Content-Type"); text {
+	case "", typeJSON, typeCBOR, typeBytes: // parsing allocates
+		return text
+	default:
+		mediaType, _, _ := mime.ParseMediaType(text)
+		return mediaType
+	}
 }
 
 // invalidArguments converts an error of SetArguments into a rejection.

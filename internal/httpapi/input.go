@@ -69,7 +69,7 @@ func lastValue(query url.Values, key string) string {
 // bodyIsStream reports whether the body is an input stream rather than the call's arguments. A plain POST
 // could mean either, so the function's signature decides.
 func (c *httpCall) bodyIsStream(function, mediaType string) bool {
-	query := c.r.URL.Query() // a malformed query is rejected later, in the way that suits the body
+	query, _ := parseQuery(c.r) // a malformed query is rejected later, in the way that suits the body
 	explicit := c.r.Method == http.MethodPut || query.Has(queryArgument)
 	typed := mediaType == typeBytes || mediaType == typeNDJSON
 	if !explicit && !typed && mediaType != "" && mediaType != typeForm {

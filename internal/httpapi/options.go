@@ -22,11 +22,15 @@ const headerPrefix = "Mpreg-Header-"
 const locOverhead = 16
 
 // parseQuery parses the query of r. Unlike URL.Query it does not drop malformed parameters, without which
-// a call could run with other data or other arguments.
+// a call could run with other data or other arguments: it returns an error along with the others. The result is nil
+// without a query.
 func parseQuery(r *http.Request) (url.Values, *rpcerr.Error) {
+	if r.URL.RawQuery == "" {
+		return nil, nil
+	}
 	query, err := url.ParseQuery(r.URL.RawQuery)
 	if err != nil {
-		return nil, invalidRequest("malformed query: %w; separate parameters with & and percent-encode their values", err)
+		return query, invalidRequest("malformed query: %w; separate parameters with & and percent-encode their values", err)
 	}
 	return query, nil
 }

@@ -42,7 +42,7 @@ func (p *pace) add(n int) error {
 // server's, which limits the total time.
 type progressReader struct {
 	body    io.Reader
-	control *http.ResponseController
+	control http.ResponseController
 	timeout time.Duration
 	pace    pace
 	scratch []byte // see readWithTimer
@@ -51,7 +51,7 @@ type progressReader struct {
 
 func (c *httpCall) newProgressReader() *progressReader {
 	timeout := c.handler.node.Config.HandshakeTimeout
-	r := &progressReader{body: c.r.Body, control: http.NewResponseController(c.w), timeout: timeout, pace: startPace(timeout)}
+	r := &progressReader{body: c.r.Body, control: *http.NewResponseController(c.w), timeout: timeout, pace: startPace(timeout)}
 	if c.r.Body == http.NoBody {
 		r.err = io.EOF
 	}
@@ -97,6 +97,9 @@ func (r *progressReader) readWithTimer(p []byte) (int, error) {
 		return 0, r.stalled()
 	}
 }
+
+// Close does nothing: the server closes the body.
+func (r *progressReader) Close() error { return nil }
 
 func (r *progressReader) stalled() error { return fmt.Errorf("no data for %v", r.timeout) }
 

@@ -94,8 +94,9 @@ func (c *httpCall) writeResult(v codec.Value) {
 		c.write(typeCBOR, data)
 		return
 	case isCBOR && c.accept == typeBytes && len(data) > 0 && data[0]>>5 == 2: // CBOR major type 2: byte string
-		if v.Decode(&data) == nil {
-			c.write(typeBytes, data)
+		var content []byte
+		if v.Decode(&content) == nil {
+			c.write(typeBytes, content)
 			return
 		}
 	}
