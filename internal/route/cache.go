@@ -158,6 +158,7 @@ type locsRoute[R any] struct {
 type cachedRoute[R any] struct {
 	candidates candidates[R]
 	local      localCandidate[R]
+	offers     sync.Map // *Node → *nodeOffer, for nodes with a match
 }
 
 const (

@@ -87,6 +87,26 @@ func TestOfferOf(t *testing.T) {
 	}
 }
 
+// TestCachedOfferOf: the answer for a cached route needs no lock, and follows the table.
+func TestCachedOfferOf(t *testing.T) {
+	r := newTable()
+	n := &Node{ID: "a"}
+	var before *wire.Catalog
+	for _, names := range [][2]string{{"x", "cpu"}, {"y", "cpu"}, {"y", "gpu"}} {
+		after := catalogOf(names[1:], wire.Offer{Name: "f", Locs: names[:1]})
+		r.Replace(n, "a", before, after)
+		before = after
+		r.Choose(&Query{Function: "f"}, nil)
+		r.OfferOf(n, "f", nil)
+		r.mu.Lock()
+		own, resources := r.OfferOf(n, "f", nil)
+		r.mu.Unlock()
+		if got := slices.Concat(own, resources); !slices.Equal(got, names[:]) {
+			t.Errorf("got %q, want %q", got, names)
+		}
+	}
+}
+
 // TestMatchesMayBeReadLater: a result of match does not change when the table does.
 func TestMatchesMayBeReadLater(t *testing.T) {
 	r := newTable()

@@ -45,15 +45,32 @@ func (t *Table[R]) EachMatch(function string, locs []string, node string, visit 
 	})
 }
 
+// A nodeOffer is the result of [Table.OfferOf].
+type nodeOffer struct{ locs, resources []string }
+
 // OfferOf returns the locs of the offer that n would use for a call, which is its match
 // with the fewest extra locs, and the resources of n. It returns nil if there is no
-// match.
+// match. The slices must not be modified.
+//
+// A node with an entry authorizer asks for every call that it forwards, so the answer is
+// cached with the call's route.
 func (t *Table[R]) OfferOf(n *Node, function string, locs []string) (offered, resources []string) {
+	route, _ := t.cache.find(&Query{Function: function, Locs: locs}) // first, so that a concurrent update drops the answer
+	if route != nil {
+		cached, _ := route.offers.Load(n)
+		if o, ok := cached.(*nodeOffer); ok {
+			return o.locs, o.resources
+		}
+	}
 	g := t.offerOf(n, function, locs)
 	if g.set == nil {
 		return nil, nil
 	}
-	return append([]string{}, g.set.locs...), g.resources.locs
+	offered = append([]string{}, g.set.locs...)
+	if route != nil {
+		route.offers.Store(n, &nodeOffer{offered, g.resources.locs})
+	}
+	return offered, g.resources.locs
 }
 
 // Idempotent reports whether the offer that n would use for a call is idempotent.

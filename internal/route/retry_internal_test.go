@@ -92,7 +92,7 @@ func TestLatencies(t *testing.T) {
 	for i := range 2 * maxTrackedFunctions {
 		d.P95(string(rune('a' + i)))
 	}
-	if n := len(d.byFunction); n != maxTrackedFunctions {
+	if n := len(d.tracked()); n != maxTrackedFunctions {
 		t.Errorf("%d functions are kept", n)
 	}
 	if allocs := testing.AllocsPerRun(100, func() { d.Record("f", time.Millisecond); d.P95("f") }); allocs != 0 {
