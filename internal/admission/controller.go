@@ -69,8 +69,13 @@ const nestedFactor = 3
 // Admit reserves a slot for a request of size bytes, unless the node is full, draining or not yet
 // serving. quota is the sender's, or nil. On success the caller must call [Ticket.Finish].
 func (c *Controller) Admit(kind RequestKind, quota *Quota, size int) (Ticket, *rpcerr.Error) {
+	return c.AdmitOn(observe.Stripe(), kind, quota, size)
+}
+
+// AdmitOn is like Admit for a caller that knows its stripe.
+func (c *Controller) AdmitOn(stripe int, kind RequestKind, quota *Quota, size int) (Ticket, *rpcerr.Error) {
 	t := Ticket{controller: c, quota: quota, size: size, active: true}
-	r := c.localReserve()
+	r := &c.reserves[stripe]
 	if c.hasRoom(int64(size)) && r.admit(int64(size)) {
 		t.reserve = r
 		c.chargeReserved(quota, int64(size))

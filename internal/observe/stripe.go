@@ -34,6 +34,19 @@ func Stripe() int {
 	return i
 }
 
+// A StripeHint saves most calls of [Stripe] for a pooled object, which tends to stay with one processor. The zero value
+// is ready. It is not safe for concurrent use.
+type StripeHint struct{ stripe, uses uint8 }
+
+// Stripe is like the function, but looks again only now and then.
+func (h *StripeHint) Stripe() int {
+	if h.uses%16 == 0 {
+		h.stripe = uint8(Stripe())
+	}
+	h.uses++
+	return int(h.stripe)
+}
+
 // A Striped holds the parts of a statistic. Most statistics are never contended, so it has only one until Spread. T must
 // be safe for concurrent use, and valid when zero. The zero value is ready, and safe for concurrent use.
 type Striped[T any] struct {
