@@ -96,3 +96,17 @@ func TestAuthorizersAndReusableMemory(t *testing.T) {
 		}
 	}
 }
+
+func TestObserverSeesOnlyContext(t *testing.T) {
+	eng := newEngine(t)
+	eng.env.Node.Observers.Add(func(context.Context, hook.Event) {})
+	enginetest.Register(t, eng.env, "f", func() {})
+	e, err := eng.Prepare(new(job.OwnOrigin()), enginetest.Request(enginetest.Command("a", "f")), codec.JSON{}, new(Memory))
+	if err != nil {
+		t.Fatal(err)
+	}
+	e.Start(t.Context(), new(counter), StartOptions{})
+	if !e.PrivateMessage() || e.Private() {
+		t.Errorf("private message %t and context %t, want only the message", e.PrivateMessage(), e.Private())
+	}
+}

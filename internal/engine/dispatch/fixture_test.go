@@ -65,7 +65,7 @@ func (n *node) request(ctx context.Context, j *job.Job) *Request {
 	reporter.Begin(ctx)
 	j.Output.Open(discard{}, nil)
 	r := new(Request)
-	r.Init(n.dispatcher, j, reporter, false)
+	r.Init(n.dispatcher, j, reporter, false, false)
 	r.Begin(ctx, job.Carrier{}, Hints{})
 	return r
 }
