@@ -33,6 +33,7 @@ type deployment struct{ tls, access, metrics bool }
 
 var (
 	plainCluster   = deployment{}
+	accessCluster  = deployment{access: true}
 	securedCluster = deployment{tls: true, access: true, metrics: true}
 )
 
@@ -53,7 +54,7 @@ func (d deployment) servers() (servers []server) {
 	for _, name := range clusterNodes {
 		servers = append(servers, func(ctx context.Context, before []string) (string, io.Closer, error) {
 			seed := before[:min(len(before), 1)]
-			n, running, err := d.start(ctx, mpreg.Config{Name: name, Peers: seed})
+			n, running, err := d.start(ctx, mpreg.Config{Name: name, Peers: seed}, registerWorkloads)
 			if err != nil {
 				return "", nil, err
 			}
@@ -70,7 +71,7 @@ func (d deployment) servers() (servers []server) {
 }
 
 // start starts one node. running also removes the node's files.
-func (d deployment) start(ctx context.Context, cfg mpreg.Config) (n *node, running closers, err error) {
+func (d deployment) start(ctx context.Context, cfg mpreg.Config, register func(*mpreg.Server) error) (n *node, running closers, err error) {
 	var opts []mpreg.ServerOption
 	if d.access {
 		var file io.Closer
@@ -86,7 +87,7 @@ func (d deployment) start(ctx context.Context, cfg mpreg.Config) (n *node, runni
 		}
 		opts = append(opts, mpreg.WithTLS(config))
 	}
-	setup := []func(*mpreg.Server) error{registerWorkloads}
+	setup := []func(*mpreg.Server) error{register}
 	if d.metrics {
 		setup = append(setup, withMetrics)
 	}
@@ -96,8 +97,8 @@ func (d deployment) start(ctx context.Context, cfg mpreg.Config) (n *node, runni
 	return n, append(running, n), nil
 }
 
-// connect returns a client once it can reach every node.
-func (d deployment) connect(ctx context.Context, address string, opts ...mpreg.ClientOption) (*mpreg.Client, error) {
+// dial connects a client to one node.
+func (d deployment) dial(ctx context.Context, address string, opts ...mpreg.ClientOption) (*mpreg.Client, error) {
 	opts = slices.Clip(opts)
 	if d.access {
 		opts = append(opts, mpreg.WithToken(clientToken))
@@ -109,7 +110,12 @@ func (d deployment) connect(ctx context.Context, address string, opts ...mpreg.C
 		}
 		opts = append(opts, mpreg.WithTLS(config))
 	}
-	c, err := connectNode(ctx, address, opts...)
+	return connectNode(ctx, address, opts...)
+}
+
+// connect returns a client once it can reach every node.
+func (d deployment) connect(ctx context.Context, address string, opts ...mpreg.ClientOption) (*mpreg.Client, error) {
+	c, err := d.dial(ctx, address, opts...)
 	if err != nil {
 		return nil, err
 	}
@@ -129,7 +135,6 @@ func registerWorkloads(s *mpreg.Server) error {
 		return errors.Join(append(errs,
 			s.Register("Floats", func(v []float32) []float32 { return v }),
 			s.Register("Order", func(o Order) Order { return o }),
-			s.Register("add", func(a, b int) int { return a + b }),
 			s.Register("sum", func(v []int) (sum int) {
 				for _, x := range v {
 					sum += x

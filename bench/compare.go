@@ -18,13 +18,9 @@ type scenario struct {
 
 const scenarioOperation = "scenario"
 
-// scenarioClient returns the client of one side of a scenario. Its calls cannot be canceled,
-// like those of net/rpc, the most common reference.
+// scenarioClient returns the client of one side of a scenario.
 func scenarioClient(connection io.Closer, of sized) client {
-	return client{Closer: connection, operations: map[string]sized{scenarioOperation: func(size int) operation {
-		op := of(size)
-		return func(context.Context) error { return op(context.Background()) }
-	}}}
+	return client{Closer: connection, operations: map[string]sized{scenarioOperation: of}}
 }
 
 // compare returns a section with one table, and a row for each scenario.
@@ -56,9 +52,9 @@ func compare(name, title string, scenarios []scenario) section {
 
 // tasks returns the task under load first, and the task with one caller last. They may be the same.
 func (s scenario) tasks(set settings) []task {
-	tasks := []task{{Operation: scenarioOperation, Size: s.size, Callers: s.callers, Span: set.span}}
+	tasks := []task{{Operation: scenarioOperation, Size: s.size, Callers: s.callers, Span: set.span, Uncancelable: true}}
 	if s.callers > 1 {
-		tasks = append(tasks, task{Operation: scenarioOperation, Size: s.size, Callers: 1, Span: set.span / 3})
+		tasks = append(tasks, task{Operation: scenarioOperation, Size: s.size, Callers: 1, Span: set.span / 3, Uncancelable: true})
 	}
 	return tasks
 }

@@ -49,7 +49,7 @@ func callBesideStreams(ctx context.Context, s service, t task) (sample, error) {
 	}
 	<-after(t.Span / 2)
 	before := received.Load()
-	result, err := measure(ctx, 1, after(t.Span), small)
+	result, err := measure(ctx, after(t.Span), small)
 	result.Payload = received.Load() - before
 	stop()
 	running.Wait()

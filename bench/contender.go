@@ -3,9 +3,7 @@ package main
 import (
 	"bytes"
 	"context"
-	"fmt"
 	"io"
-	"sync/atomic"
 
 	"github.com/mpreg/mpreg"
 )
@@ -24,6 +22,12 @@ type contender struct {
 
 	// link lies between the first server and all other processes.
 	link link
+
+	// unshared is set if a connection carries one call at a time, so that each caller needs its own.
+	unshared bool
+
+	// program is the build of this program that runs the processes. It is empty for this one.
+	program string
 }
 
 // server starts a server. It gets the addresses of the servers that started
@@ -39,8 +43,8 @@ type client struct {
 	experiments map[string]experiment
 }
 
-// sized returns an operation with a value of some bytes. Operations whose value
-// is always the same ignore the size.
+// sized returns one caller's operation, with a value of some bytes. Operations whose
+// value is always the same ignore the size.
 type sized func(size int) operation
 
 // baseline is the contender that all others are compared with first, because
@@ -54,13 +58,15 @@ var contenders = []contender{
 	mpregText,
 	mpregOptions,
 	mpregRelay,
-	netRPC,
+	netRPC.contender(messageMethod),
 	jsonRPC,
 	natsMicro,
-	grpcGo,
+	grpcGo.contender(messageMethod),
+	grpcTuned.contender(messageMethod),
 	connectGo,
-	ttRPC,
-	bareWebsocket,
+	ttRPC.contender(messageMethod),
+	dRPC.contender(messageMethod),
+	limit.contender(messageMethod),
 }
 
 // Message is the message that all contenders echo. It and its fields are
@@ -89,24 +95,25 @@ func (m Message) equal(other Message) bool {
 // echoOperation is what a client of an echo offers.
 const echoOperation = "echo"
 
-// echoing returns a client that sends messages with echo.
-func echoing(connection io.Closer, echo func(context.Context, Message) (Message, error)) client {
-	return client{Closer: connection, operations: map[string]sized{echoOperation: func(size int) operation { return echoed(size, echo) }}}
+// echoClientOf returns a client whose only operation is an echo.
+func echoClientOf(connection io.Closer, echo sized) client {
+	return client{Closer: connection, operations: map[string]sized{echoOperation: echo}}
 }
 
-// echoed returns an operation that sends a message and checks the echo. Each
-// call has a number of its own: a contender that loses or mixes up answers must
-// not count as fast.
+// echoing returns a client that sends messages with echo.
+func echoing(connection io.Closer, echo func(context.Context, Message) (Message, error)) client {
+	return echoClientOf(connection, func(size int) operation { return echoed(size, echo) })
+}
+
+// echoed returns one caller's operation, which sends a message and checks the echo.
 func echoed(size int, echo func(context.Context, Message) (Message, error)) operation {
-	var last atomic.Uint32
-	message := newMessage(size)
-	return func(ctx context.Context) error {
-		want := message
-		want.N = int(last.Add(1) % 1e6)
-		got, err := echo(ctx, want)
-		if err == nil && !got.equal(want) {
-			err = fmt.Errorf("echo mismatch: sent %q, %d; got %q, %d, or different data", want.Name, want.N, got.Name, got.N)
+	m := newMessage(size)
+	return numbered(func(ctx context.Context, n int64) (int64, error) {
+		m.N = int(n)
+		got, err := echo(ctx, m)
+		if err == nil && !got.equal(m) {
+			err = errDifferentEcho
 		}
-		return err
-	}
+		return int64(got.N), err
+	})
 }

@@ -29,7 +29,7 @@ func (c contender) open(ctx context.Context, section, profiles string) (*contend
 	m := &contenderRun{closers: closers{network}, name: section + "/" + c.name}
 	var addresses []string
 	for i := range len(c.servers) + 1 {
-		p := part{Section: section, Contender: c.name, Server: i, Addresses: addresses}
+		p := part{Section: section, Contender: c.name, Server: i, Addresses: addresses, program: c.program}
 		if i == len(c.servers) {
 			p.Server = clientPart
 		}
@@ -65,15 +65,20 @@ func (c contender) open(ctx context.Context, section, profiles string) (*contend
 
 // task is what a client does for one sample.
 type task struct {
-	Operation string
-	Size      int // bytes of a value, for operations that have one
-	Items     int // in each stream; 0 for one stream that lasts for the span
-	Callers   int
-	Load      float64       // as a multiple of capacity, if calls start whether or not earlier ones have ended
-	Span      time.Duration // the operation is repeated for so long, and done once at least
-	Memory    bool          // the peak of memory is measured; this makes the task slower
-	Profile   bool          // it is measured where the CPU time goes
-	WarmUp    warmUp
+	Operation   string
+	Size        int // bytes of a value, for operations that have one
+	Items       int // in each stream; 0 for one stream that lasts for the span
+	Callers     int
+	Connections int           // among which the callers are divided; 0 means 1
+	Rate        float64       // calls per second, if they start whether or not earlier ones have ended
+	Load        float64       // the same as a multiple of capacity, for experiments
+	Span        time.Duration // the operation is repeated for so long, and done once at least
+	Memory      bool          // the peak of memory is measured; this makes the task slower
+	Profile     bool          // it is measured where the CPU time goes
+	WarmUp      warmUp
+
+	Timeout      time.Duration // of each call, if positive
+	Uncancelable bool          // only the timeout ends a call's context, because net/rpc, a common reference, ignores it
 
 	// Beside is an operation with a value of BesideSize bytes that is done once
 	// meanwhile. Its end is the end of the task, in place of the span.
@@ -110,32 +115,8 @@ func (t task) String() string {
 	return s
 }
 
-// run carries out a task, which names an experiment or an operation.
-func (c client) run(ctx context.Context, t task) (sample, error) {
-	if e, ok := c.experiments[t.Operation]; ok {
-		return e.run(ctx, t)
-	}
-	return t.run(ctx, c.operations)
-}
-
-func (t task) run(ctx context.Context, operations map[string]sized) (sample, error) {
-	of, ok := operations[t.Operation]
-	if !ok {
-		return sample{}, fmt.Errorf("unknown operation %q", t.Operation)
-	}
-	op := of(t.Size)
-	if t.Beside == "" {
-		return measure(ctx, t.Callers, after(t.Span), op)
-	}
-	beside, ok := operations[t.Beside]
-	if !ok {
-		return sample{}, fmt.Errorf("unknown operation %q", t.Beside)
-	}
-	return during(ctx, t.Callers, op, beside(t.BesideSize))
-}
-
 // during has callers repeat a small operation while a large one lasts.
-func during(ctx context.Context, callers int, small, large operation) (sample, error) {
+func during(ctx context.Context, small []operation, large operation) (sample, error) {
 	var took time.Duration
 	var failed error
 	end := make(chan struct{})
@@ -145,7 +126,7 @@ func during(ctx context.Context, callers int, small, large operation) (sample, e
 		failed = large(ctx)
 		took = time.Since(start)
 	}()
-	s, err := measure(ctx, callers, end, small)
+	s, err := measure(ctx, end, small...)
 	<-end // if a small operation failed, the large one still runs
 	s.Transfer = took
 	return s, errors.Join(err, failed)
@@ -160,8 +141,11 @@ func (m *contenderRun) probe(samples *series, t task) probe {
 // meanwhile.
 func (m *contenderRun) measure(t task) (sample, error) {
 	settle := collected
-	if t.Memory {
+	switch {
+	case t.Memory:
 		settle = emptied
+	case t.Connections > 1:
+		settle = unsettled // the heap is so large that no other collection would fall within the span
 	}
 	if _, err := m.askServers(order{Settle: settle}); err != nil {
 		return sample{}, err

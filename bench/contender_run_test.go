@@ -21,7 +21,7 @@ func TestSmallCallsDuringLargeCall(t *testing.T) {
 			}
 			return nil
 		}
-		s, err := during(t.Context(), 1, small, func(context.Context) error { <-enough; return failure })
+		s, err := during(t.Context(), []operation{small}, func(context.Context) error { <-enough; return failure })
 		if !errors.Is(err, failure) {
 			t.Errorf("got %v, want %v", err, failure)
 		}
@@ -33,8 +33,9 @@ func TestSmallCallsDuringLargeCall(t *testing.T) {
 
 func TestTaskUnknownOperation(t *testing.T) {
 	small := map[string]sized{"small": func(int) operation { return nil }}
+	c := connections{open: []client{{operations: small}}}
 	for _, row := range []task{{Operation: "other"}, {Operation: "small", Beside: "other"}} {
-		if _, err := row.run(t.Context(), small); err == nil || !strings.Contains(err.Error(), `"other"`) {
+		if _, err := c.run(t.Context(), row); err == nil || !strings.Contains(err.Error(), `"other"`) {
 			t.Errorf("%v: got %v", row, err)
 		}
 	}

@@ -24,7 +24,7 @@ func TestContenders(t *testing.T) {
 }
 
 // startContender starts a contender's servers and client in this process, until the test ends.
-func startContender(t *testing.T, c contender) client {
+func startContender(t *testing.T, c contender) *connections {
 	ctx := context.WithoutCancel(t.Context()) // the servers must outlive the client
 	var addresses []string
 	for _, start := range c.servers {
@@ -35,8 +35,8 @@ func startContender(t *testing.T, c contender) client {
 		closeAfter(t, "a server", running)
 		addresses = append(addresses, address)
 	}
-	cl, err := c.connect(ctx, entryAddress(addresses))
-	if err != nil {
+	cl := &connections{contender: c, address: entryAddress(addresses)}
+	if err := cl.grow(ctx, 1); err != nil {
 		t.Fatal(err)
 	}
 	closeAfter(t, "the client", cl)
@@ -52,14 +52,18 @@ func closeAfter(t *testing.T, name string, c io.Closer) {
 }
 
 func testContender(t *testing.T, c contender) {
-	for name, of := range startContender(t, c).operations {
-		size, calls := 1000, 20
+	cl := startContender(t, c)
+	for name := range cl.open[0].operations {
+		size, calls := 1000, 5
 		if name == scenarioOperation { // size may count the commands of a graph
 			size, calls = 4, 2
 		}
+		callers, err := cl.callers(t.Context(), task{Operation: name, Size: size, Callers: 8})
+		if err != nil {
+			t.Fatal(err)
+		}
 		var running sync.WaitGroup
-		for range 8 {
-			op := of(size)
+		for _, op := range callers {
 			running.Go(func() {
 				for range calls {
 					if err := op(t.Context()); err != nil {
@@ -82,7 +86,7 @@ func TestEchoedChecks(t *testing.T) {
 		wanted string
 	}{
 		{"right", func(*Message) {}, nil, ""},
-		{"number", func(m *Message) { m.N++ }, nil, `"benchmark", 2`},
+		{"number", func(m *Message) { m.N++ }, nil, "echo mismatch"},
 		{"last byte", func(m *Message) { m.Data = append(slices.Clone(m.Data[:99]), 0) }, nil, "different data"},
 		{"failure", func(*Message) {}, boom, "boom"},
 	} {

@@ -34,7 +34,7 @@ var deepPurposes = []purpose{
 
 // Purposes of the innermost function that is in one of these packages.
 var purposes = []purpose{
-	{"value encoding and decoding", []string{"github.com/mpreg/mpreg/codec.", "encoding/", "github.com/fxamacker/cbor"}},
+	{"value encoding and decoding", []string{"github.com/mpreg/mpreg/codec.", "encoding/", "github.com/fxamacker/cbor", "github.com/mpreg/mpreg/bench/echopb."}},
 	{"websocket", []string{"github.com/gorilla/websocket."}},
 	{"framing", []string{"github.com/mpreg/mpreg/internal/link.", "github.com/mpreg/mpreg/internal/rpc.", "github.com/mpreg/mpreg/internal/wire."}},
 	{"function invocation", []string{"github.com/mpreg/mpreg/internal/gofunc.", "reflect.Value.Call", "reflect.Value.call"}},

@@ -3,7 +3,7 @@ package main
 import "fmt"
 
 // timeSection shows where the CPU time of an echo goes.
-var timeSection = contenderSection("time", []contender{mpregEcho("mpreg cbor", echoMessage, cbor), netRPC}, func(s settings) []task {
+var timeSection = contenderSection("time", []contender{mpregEcho("mpreg cbor", echoMessage, cbor), netRPC.contender(messageMethod)}, func(s settings) []task {
 	// A profile has a sample of each 10 ms: it takes longer to get enough of them.
 	return []task{{Operation: echoOperation, Size: s.echo, Callers: manyCallers, Span: 4 * s.span, Profile: true}}
 }, timeTables).inLongRounds()

@@ -7,13 +7,10 @@ import (
 	"strings"
 )
 
-// echoCallers are the numbers of callers that share a connection.
-var echoCallers = []int{1, 8, manyCallers, 512}
+var echoSection = contenderSection("echo", contenders, echoTasks(1, manyCallers), echoTables)
 
-// echoMany is the index of manyCallers in echoCallers.
-const echoMany = 2
-
-var echoSection = contenderSection("echo", contenders, echoTasks(echoCallers...), echoTables)
+// echoMany is the index of the task with manyCallers.
+const echoMany = 1
 
 // echoTasks returns the tasks of sections whose clients echo messages.
 func echoTasks(callers ...int) func(settings) []task {
@@ -31,22 +28,16 @@ var rivals = []string{netRPC.name, jsonRPC.name, natsMicro.name, grpcGo.name}
 
 func echoTables(s settings, results []*result) []table {
 	t := table{
-		title:   fmt.Sprintf("Echo of a %d B payload over one connection. CPU time, allocations and allocated bytes are per call, with %d callers:", s.echo, manyCallers),
-		columns: []string{"echo", "1 caller: p50, µs", "vs " + baseline},
-	}
-	for _, callers := range echoCallers[1:] {
-		t.columns = append(t.columns, strconv.Itoa(callers)+" callers: calls/s")
+		title:   fmt.Sprintf("Echo of a %d B payload over one connection, except that drpc needs one for each caller. CPU time, allocations and allocated bytes are per call, with %d callers:", s.echo, manyCallers),
+		columns: []string{"echo", "1 caller: p50, µs", "vs " + baseline, strconv.Itoa(manyCallers) + " callers: calls/s"},
 	}
 	for _, rival := range rivals {
-		t.columns = append(t.columns, strconv.Itoa(manyCallers)+" callers vs "+rival)
+		t.columns = append(t.columns, "vs "+rival)
 	}
 	t.columns = append(t.columns, "CPU, µs", "vs "+baseline, "allocations, client + server", "bytes, client + server")
 	for _, r := range results {
 		one, many := r.series[0], r.series[echoMany]
-		row := []string{r.name, number(one.median(p50)), one.to(seriesOf(results, baseline, 0), p50)}
-		for _, s := range r.series[1:] {
-			row = append(row, number(s.median(rate)))
-		}
+		row := []string{r.name, number(one.median(p50)), one.to(seriesOf(results, baseline, 0), p50), number(many.median(rate))}
 		for _, rival := range rivals {
 			row = append(row, many.to(seriesOf(results, rival, echoMany), rate))
 		}
@@ -67,8 +58,8 @@ func versions() string {
 	}
 	var all []string
 	for _, library := range []string{
-		"google.golang.org/grpc", "connectrpc.com/connect", "github.com/containerd/ttrpc", "github.com/nats-io/nats.go",
-		"github.com/nats-io/nats-server/v2", "github.com/gorilla/websocket",
+		"google.golang.org/grpc", "connectrpc.com/connect", "github.com/containerd/ttrpc", "storj.io/drpc",
+		"github.com/nats-io/nats.go", "github.com/nats-io/nats-server/v2",
 	} {
 		for _, module := range info.Deps {
 			if module.Path == library {

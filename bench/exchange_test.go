@@ -17,12 +17,12 @@ func TestExchangeLost(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	e, err := openExchange(t.Context(), address, websocket.BinaryMessage, readPlain)
+	e, err := openExchange(t.Context(), address, websocket.BinaryMessage, readBare)
 	if err != nil {
 		t.Fatal(err)
 	}
 	call := func() error {
-		_, err := e.call(func(number uint64) ([]byte, error) { return appendPlain(nil, number, newMessage(100)), nil })
+		_, err := e.call(func(uint64) ([]byte, error) { return make([]byte, bareHeader), nil })
 		return err
 	}
 	ended := make(chan error, 1)
@@ -40,17 +40,5 @@ func TestExchangeLost(t *testing.T) {
 	close(release)
 	if err := running.Close(); err != nil {
 		t.Error(err)
-	}
-}
-
-func TestPlainMessageRoundTrip(t *testing.T) {
-	message := appendPlain(nil, 7, newMessage(100))
-	if number, m, err := readPlain(message); number != 7 || !m.equal(newMessage(100)) || err != nil {
-		t.Errorf("got %d, %v, %v", number, m, err)
-	}
-	for _, size := range []int{0, 16, 17, 25} {
-		if _, _, err := readPlain(message[:size]); err == nil {
-			t.Errorf("%d bytes are a message", size)
-		}
 	}
 }

@@ -47,7 +47,7 @@ func serviceExperiments(s service) map[string]experiment {
 				return sample{}, err
 			}
 			defer stop()
-			return measure(ctx, 1, after(t.Span), echoed(t.Size, echo))
+			return measure(ctx, after(t.Span), echoed(t.Size, echo))
 		},
 		resultExperiment: func(ctx context.Context, t task) (sample, error) {
 			return transferValues(ctx, t, fetching(s, t.Size))
@@ -72,7 +72,7 @@ func streaming(transfer func(context.Context, feed) (items int, err error)) expe
 			f.Span = t.Span
 		}
 		items := 0
-		s, err := measure(ctx, 1, after(t.Span), func(ctx context.Context) error {
+		s, err := measure(ctx, after(t.Span), func(ctx context.Context) error {
 			n, err := transfer(ctx, f)
 			items += n
 			return err
@@ -85,7 +85,7 @@ func streaming(transfer func(context.Context, feed) (items int, err error)) expe
 
 // transferValues repeats an operation that transfers a value of the task's size.
 func transferValues(ctx context.Context, t task, op operation) (sample, error) {
-	s, err := measure(ctx, 1, after(t.Span), op)
+	s, err := measure(ctx, after(t.Span), op)
 	s.Payload = int64(s.Calls) * int64(t.Size)
 	return s, err
 }

@@ -5,36 +5,39 @@ import (
 	"io"
 
 	"google.golang.org/grpc"
-	"google.golang.org/grpc/credentials/insecure"
 
 	"github.com/mpreg/mpreg/bench/echopb"
 )
 
-var grpcGo = contender{name: "grpc-go", servers: []server{serveGRPC}, connect: connectGRPC}
+var (
+	grpcGo    = grpcOptions{}.peer("grpc-go")
+	grpcTuned = grpcTuning.peer("tuned grpc-go")
+)
 
-// The names of the service by gRPC, Connect and ttrpc.
+// The names of the service by gRPC, Connect, drpc and ttrpc.
 const (
 	echoService   = "mpreg.bench.Echo"
 	echoMethod    = "Echo"
 	echoProcedure = "/" + echoService + "/" + echoMethod
 )
 
-// grpcService is what protoc-gen-go-grpc would generate for a server.
-var grpcService = grpc.ServiceDesc{
-	ServiceName: echoService,
-	HandlerType: (*any)(nil),
-	Methods: []grpc.MethodDesc{{
-		MethodName: echoMethod,
-		Handler: func(_ any, _ context.Context, decode func(any) error, _ grpc.UnaryServerInterceptor) (any, error) {
-			m := new(echopb.Message)
-			return m, decode(m)
-		},
-	}},
+func (o grpcOptions) peer(name string) peer {
+	return peer{name: name, serve: o.serveMethod, dial: o.dialMethod}
 }
 
-func serveGRPC(ctx context.Context, _ []string) (string, io.Closer, error) {
-	s := grpc.NewServer()
-	s.RegisterService(&grpcService, nil)
+// serveMethod registers what protoc-gen-go-grpc would generate.
+func (o grpcOptions) serveMethod(ctx context.Context, m method) (string, io.Closer, error) {
+	s := grpc.NewServer(o.server...)
+	s.RegisterService(&grpc.ServiceDesc{
+		ServiceName: echoService,
+		HandlerType: (*any)(nil),
+		Methods: []grpc.MethodDesc{{
+			MethodName: echoMethod,
+			Handler: func(_ any, ctx context.Context, decode func(any) error, _ grpc.UnaryServerInterceptor) (any, error) {
+				return m.serve(ctx, decode)
+			},
+		}},
+	}, nil)
 	return startGRPC(ctx, s)
 }
 
@@ -47,16 +50,15 @@ func startGRPC(ctx context.Context, s *grpc.Server) (address string, running io.
 	return l.Addr().String(), inBackground(func() error { return s.Serve(l) }, s.Stop, grpc.ErrServerStopped), nil
 }
 
-func connectGRPC(_ context.Context, address string) (client, error) {
-	conn, err := grpc.NewClient(address, grpc.WithTransportCredentials(insecure.NewCredentials()))
+func (o grpcOptions) dialMethod(_ context.Context, address string, m method) (invoker, io.Closer, error) {
+	conn, err := o.newClient(address)
 	if err != nil {
-		return client{}, err
+		return nil, nil, err
 	}
-	return echoing(conn, func(ctx context.Context, m Message) (Message, error) {
-		reply := new(echopb.Message)
-		err := conn.Invoke(ctx, echoProcedure, toProto(m), reply, grpc.StaticMethod())
-		return fromProto(reply), err
-	}), nil
+	return func(ctx context.Context, in echopb.Payload) (echopb.Payload, error) {
+		out := m.empty()
+		return out, conn.Invoke(ctx, echoProcedure, in, out)
+	}, conn, nil
 }
 
 func toProto(m Message) *echopb.Message {

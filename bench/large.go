@@ -22,10 +22,13 @@ const (
 // maxMessage is the message size limit of contenders that transfer large values.
 const maxMessage = 101 << 20
 
+// bareWebsocket transfers bytes without names, errors, deadlines or limits.
+const bareWebsocket = "bare gorilla/websocket"
+
 var transfers = []contender{
 	{name: "mpreg cbor", servers: []server{transferNode}, connect: transferClient},
 	{name: "mpreg cbor, relayed", servers: []server{transferNode, mpregNode(large, nil)}, connect: transferClient},
-	{name: bareWebsocket.name, servers: []server{serveWebsocket(answerTransfer)}, connect: connectBare},
+	{name: bareWebsocket, servers: []server{serveWebsocket(answerTransfer)}, connect: connectBare},
 }
 
 // largeValue touches every page of the value. Untouched pages would all map to one
@@ -99,13 +102,15 @@ func answerTransfer(request []byte) []byte {
 	return answer
 }
 
+func readBare(answer []byte) (number uint64, _ []byte, _ error) {
+	if len(answer) < bareHeader {
+		return 0, nil, errors.New("the message is too short")
+	}
+	return binary.LittleEndian.Uint64(answer), answer, nil
+}
+
 func connectBare(ctx context.Context, address string) (client, error) {
-	e, err := openExchange(ctx, address, websocket.BinaryMessage, func(answer []byte) (uint64, []byte, error) {
-		if len(answer) < bareHeader {
-			return 0, nil, errors.New("the message is too short")
-		}
-		return binary.LittleEndian.Uint64(answer), answer, nil
-	})
+	e, err := openExchange(ctx, address, websocket.BinaryMessage, readBare)
 	if err != nil {
 		return client{}, err
 	}

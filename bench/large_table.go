@@ -29,12 +29,11 @@ var largeSection = contenderSection("large", transfers, func(s settings) []task 
 
 // transferTable has the figures of transfers alone.
 func transferTable(size int, results []*result) table {
-	bare := bareWebsocket.name
 	t := table{
 		title: "Sequential transfers of " + mebibytes(size) + ". Memory is the peak use of the client and of the servers, as a multiple of the value's size:",
 		columns: []string{
-			"transfer", "upload: MB/s", "vs " + bare, "client memory", "server memory",
-			"download: MB/s", "vs " + bare, "client memory", "server memory",
+			"transfer", "upload: MB/s", "vs " + bareWebsocket, "client memory", "server memory",
+			"download: MB/s", "vs " + bareWebsocket, "client memory", "server memory",
 		},
 	}
 	speed := func(s sample) float64 { return float64(size) / 1e6 / s.P50.Seconds() }
@@ -42,7 +41,7 @@ func transferTable(size int, results []*result) table {
 		row := []string{r.name}
 		for _, tasks := range [][2]int{{largeSent, largeSentMemory}, {largeFetched, largeFetchedMemory}} {
 			alone, memory := r.series[tasks[0]], r.series[tasks[1]]
-			row = append(row, number(alone.median(speed)), alone.to(seriesOf(results, bare, tasks[0]), speed),
+			row = append(row, number(alone.median(speed)), alone.to(seriesOf(results, bareWebsocket, tasks[0]), speed),
 				ratio(memory.median(clientPeak), float64(size)), ratio(memory.median(serverPeak), float64(size)))
 		}
 		t.add(row...)

@@ -9,9 +9,8 @@ import (
 	"github.com/mpreg/mpreg"
 )
 
-// maxOffered bounds the calls of offer that have not ended. Without it, a
-// server that answers nothing would fill the memory of its caller.
-const maxOffered = 10_000
+// offerInterval is the resolution at which offer starts calls.
+const offerInterval = 200 * time.Microsecond
 
 // journal records how calls ended that were made under load, where some of them
 // fail.
@@ -75,29 +74,60 @@ func crowd(ctx context.Context, ops []operation, end <-chan struct{}) (*journal,
 }
 
 // offer starts calls at a rate per second for some time, whether or not earlier
-// calls have ended, as callers do that know nothing of each other. The calls
-// use the ops in turn. offer waits until all calls have ended.
-func offer(ctx context.Context, ops []operation, rate float64, span time.Duration) (j *journal, elapsed time.Duration) {
-	j = &journal{}
-	tick := time.NewTicker(200 * time.Microsecond)
-	defer tick.Stop()
+// calls have ended, as callers do that know nothing of each other. There is a
+// caller for each op, and a call waits only if all are busy. offer returns when
+// all calls have ended.
+func offer(ctx context.Context, ops []operation, rate float64, span time.Duration) (*journal, time.Duration) {
+	j := &journal{}
+	calls := make(chan struct{})
 	var running sync.WaitGroup
-	places := make(chan struct{}, maxOffered)
+	for _, op := range ops {
+		running.Go(func() {
+			for range calls {
+				j.call(ctx, op)
+			}
+		})
+	}
 	start := time.Now()
-	for begun := 0; ctx.Err() == nil; <-tick.C {
+	err := pace(ctx, calls, rate, span)
+	close(calls)
+	running.Wait()
+	j.why = errors.Join(j.why, err)
+	return j, time.Since(start)
+}
+
+// pace sends to calls at a rate per second, at least once.
+func pace(ctx context.Context, calls chan<- struct{}, rate float64, span time.Duration) error {
+	start := time.Now()
+	tick, err := newTicker(offerInterval)
+	if err != nil {
+		return err
+	}
+	defer tick.Close()
+	for begun := 0; ctx.Err() == nil; {
 		since := min(time.Since(start), span)
 		for due := max(1, int(rate*since.Seconds())); begun < due; begun++ {
-			op := ops[begun%len(ops)]
-			places <- struct{}{}
-			running.Go(func() {
-				defer func() { <-places }()
-				j.call(ctx, op)
-			})
+			calls <- struct{}{}
 		}
 		if since == span {
-			break
+			return nil
+		}
+		if err := tick.wait(); err != nil {
+			return err
 		}
 	}
-	running.Wait()
-	return j, time.Since(start)
+	return ctx.Err()
+}
+
+// measureAtRate is measure for calls that are offered at a rate per second.
+func measureAtRate(ctx context.Context, ops []operation, rate float64, span time.Duration) (sample, error) {
+	before := used()
+	j, elapsed := offer(ctx, ops, rate, span)
+	spent := used().since(before)
+	s := j.sample(elapsed)
+	s.Client = spent
+	if s.Refused > 0 {
+		return s, errors.New("calls were refused")
+	}
+	return s, j.why
 }

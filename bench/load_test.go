@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"errors"
+	"slices"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -58,7 +59,7 @@ func TestOpenLoopLoad(t *testing.T) {
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
-	j, elapsed := offer(ctx, []operation{operationOf(0), operationOf(1)}, calls*100, 10*time.Millisecond)
+	j, elapsed := offer(ctx, slices.Repeat([]operation{operationOf(0), operationOf(1)}, calls/2), calls*100, 10*time.Millisecond)
 	if s := j.sample(elapsed); s.Calls != calls || s.Failed != 0 {
 		t.Errorf("%d calls were served, %d failed, %v; want %d", s.Calls, s.Failed, j.why, calls)
 	}

@@ -44,7 +44,8 @@ func run(ctx context.Context, args []string, out, usage io.Writer) error {
 	flags.IntVar(&s.rounds, "rounds", 15, "report the median of `N` rounds")
 	flags.DurationVar(&s.span, "for", 200*time.Millisecond, "duration of each measurement in a round")
 	flags.IntVar(&s.echo, "bytes", echoBytes, "size of the echo payload in bytes")
-	flags.StringVar(&s.profiles, "profile", "", "write each process's CPU and allocation profiles to `DIR` (slows down calls)")
+	flags.StringVar(&s.profiles, "profile", "", "write each process's CPU, allocation and mutex profiles to `DIR` (slows down calls)")
+	flags.StringVar(&s.otherBuild, "with", "", "in the peers section, also measure mpreg in another build of this `PROGRAM`")
 	flags.StringVar((*string)(&s.page), "write", "", "also update the tables and the plot of the Markdown file `PAGE`, such as ../docs/PERFORMANCE.md")
 	if err := flags.Parse(args); err != nil {
 		return err
@@ -105,6 +106,9 @@ func (s settings) flags(of section) string {
 		pattern = "^" + of.name + "/"
 	}
 	flags := fmt.Sprintf("-run '%s' -rounds %d -for %v", pattern, s.rounds, s.span)
+	if s.otherBuild != "" {
+		flags += " -with " + s.otherBuild
+	}
 	if s.echo != echoBytes {
 		flags += fmt.Sprintf(" -bytes %d", s.echo)
 	}

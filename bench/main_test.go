@@ -30,6 +30,7 @@ func TestTables(t *testing.T) {
 		`^secured/secured relayed vs net|^graph/chain of 3$|^payload/2 kB struct, CBOR|^transport/in process|` +
 		`^upload/(mpreg|grpc-go, 32 KiB)$|` +
 		`^streams/down, CBOR|^lan/up|^wan/16 MiB between nodes, 30 ms|^congestion/burst|^idle/|` +
+		`^peers/5,000 calls/s: (mpreg cbor|net/rpc)$|` +
 		`^(echo|time)/(mpreg cbor|net/rpc)$|^large/bare|^options/(no options|metrics)$|^overload/1 ×|^rejection/|^slow/`)
 	if err != nil {
 		t.Fatal(err)
@@ -48,6 +49,7 @@ func TestTables(t *testing.T) {
 			continue
 		}
 		for _, row := range s.rows {
+			row, _, _ = strings.Cut(row, ": ") // a race has one line for all its entrants
 			if !strings.Contains(out.String(), "\n| "+row+" ") {
 				t.Errorf("%s has no row %q", s.name, row)
 			}
@@ -80,11 +82,11 @@ func TestUnavailableSectionKeepsItsTables(t *testing.T) {
 
 func TestRunOneRow(t *testing.T) {
 	var out, usage strings.Builder
-	args := []string{"-run", "^echo/bare", "-rounds", "2", "-for", "1ms", "-profile", t.TempDir()}
+	args := []string{"-run", "^echo/limit", "-rounds", "2", "-for", "1ms", "-profile", t.TempDir()}
 	if err := run(t.Context(), args, &out, &usage); err != nil {
 		t.Fatal(err)
 	}
-	if got := strings.Count(out.String(), "\n| bare gorilla/websocket "); got != 1 {
+	if got := strings.Count(out.String(), "\n| limit "); got != 1 {
 		t.Errorf("the selected row appears %d times", got)
 	}
 	if strings.Contains(out.String(), "\n| "+baseline) {

@@ -20,18 +20,18 @@ const manyCallers = 64
 // clock would take a few percent of the time of fast calls.
 const timedCalls = 16
 
-// measure has callers repeat op until end is closed or one of them fails. Each
-// makes at least one call.
-func measure(ctx context.Context, callers int, end <-chan struct{}, op operation) (sample, error) {
+// measure has a caller repeat each op until end is closed or one of them fails.
+// Each makes at least one call.
+func measure(ctx context.Context, end <-chan struct{}, ops ...operation) (sample, error) {
 	every := timedCalls
-	if callers == 1 {
+	if len(ops) == 1 {
 		every = 1
 	}
 	var running sync.WaitGroup
 	var failed atomic.Pointer[error]
-	all := make([]caller, callers)
+	all := make([]caller, len(ops))
 	before, start := used(), time.Now()
-	for i := range all {
+	for i, op := range ops {
 		running.Go(func() {
 			var c caller // on the stack, where no other caller counts beside it
 			if err := c.repeat(ctx, end, op, every, &failed); err != nil {
@@ -164,6 +164,11 @@ func clientAllocated(s sample) float64 { return float64(s.Client.Bytes) / float6
 func serverAllocated(s sample) float64 { return float64(s.Server.Bytes) / float64(s.Calls) }
 
 func allocs(s sample) float64 { return clientAllocs(s) + serverAllocs(s) }
+
+// syscalls returns the reads and writes of a call, at all ends together.
+func syscalls(s sample) float64 {
+	return float64(s.Client.Syscalls+s.Server.Syscalls) / float64(s.Calls)
+}
 
 func clientPeak(s sample) float64 { return float64(s.Client.Peak) }
 func serverPeak(s sample) float64 { return float64(s.Server.Peak) }

@@ -15,7 +15,8 @@ func TestMeasureCallsAtLeastOnce(t *testing.T) {
 	close(end)
 	for _, callers := range []int{1, 3} {
 		var calls atomic.Int64
-		s, err := measure(t.Context(), callers, end, func(context.Context) error { calls.Add(1); return nil })
+		count := func(context.Context) error { calls.Add(1); return nil }
+		s, err := measure(t.Context(), end, slices.Repeat([]operation{count}, callers)...)
 		if err != nil || s.Calls != callers || calls.Load() != int64(callers) {
 			t.Errorf("%d callers made %d calls, counted as %d, %v", callers, calls.Load(), s.Calls, err)
 		}
@@ -28,7 +29,7 @@ func TestMeasureCallsAtLeastOnce(t *testing.T) {
 func TestMeasureUntilEnd(t *testing.T) {
 	end := make(chan struct{})
 	n := 0
-	s, err := measure(t.Context(), 1, end, func(context.Context) error {
+	s, err := measure(t.Context(), end, func(context.Context) error {
 		if n++; n == 10 {
 			close(end)
 		}
@@ -47,12 +48,13 @@ func TestMeasureUntilEnd(t *testing.T) {
 func TestMeasureFails(t *testing.T) {
 	boom := errors.New("boom")
 	var calls atomic.Int64
-	_, err := measure(t.Context(), 4, nil, func(context.Context) error {
+	op := func(context.Context) error {
 		if calls.Add(1) == 100 {
 			return boom
 		}
 		return nil
-	})
+	}
+	_, err := measure(t.Context(), nil, op, op, op, op)
 	if !errors.Is(err, boom) {
 		t.Errorf("got %v, want %v", err, boom)
 	}
@@ -62,7 +64,7 @@ func TestMeasureCountsAllocations(t *testing.T) {
 	end := make(chan struct{})
 	n := 0
 	var kept []byte
-	s, err := measure(t.Context(), 1, end, func(context.Context) error {
+	s, err := measure(t.Context(), end, func(context.Context) error {
 		kept = make([]byte, 1<<20)
 		if n++; n == 8 {
 			close(end)

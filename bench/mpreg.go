@@ -80,8 +80,6 @@ func echoClient(opts ...mpreg.ClientOption) func(context.Context, string) (clien
 		if err != nil {
 			return client{}, err
 		}
-		return echoing(c, func(ctx context.Context, m Message) (Message, error) {
-			return mpreg.Call[Message](ctx, c, echoFunction, m)
-		}), nil
+		return echoClientOf(c, func(size int) operation { return messageCalls(c, size) }), nil
 	}
 }

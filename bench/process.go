@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -31,6 +32,8 @@ type part struct {
 	Server             int      // which server of the contender; clientPart for its client
 	Addresses          []string // of the servers that run already
 	Profile            string   // the start of the names of profiles; empty if none are asked for
+
+	program string // see contender
 }
 
 // clientPart is the number of the part that is no server.
@@ -67,7 +70,7 @@ func startProcess(ctx context.Context, where host, p part) (*process, error) {
 	if err != nil {
 		return nil, err
 	}
-	cmd := exec.CommandContext(ctx, program) //nolint:gosec // it is this program
+	cmd := exec.CommandContext(ctx, cmp.Or(p.program, program)) //nolint:gosec // it is a build of this program
 	cmd.Env = append(os.Environ(), processVariable+"=1", hostVariable+"="+where.ip)
 	cmd.Stderr = os.Stderr
 	in, err := cmd.StdinPipe()

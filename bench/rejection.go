@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"runtime"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -41,6 +42,7 @@ const (
 	rejectionQueue   = 16               // how many calls wait for each one that runs
 	rejectionPayload = 1 << 10          // bytes of an argument
 	rejectionClients = 4                // connections
+	rejectionCallers = 64               // on each connection, for each call that runs; far more than the node accepts
 )
 
 // rejectionPlaces is how many calls run at a time: the node gets half of the
@@ -132,7 +134,7 @@ func runRejection(ctx context.Context, s settings, rows []string) (tables []tabl
 		r := &rejectionResult{name: row}
 		results = append(results, r)
 		probes = append(probes, watched(&r.series, row, control, func(ctx context.Context) (*journal, time.Duration) {
-			return offer(ctx, ops, factor*full.median(rate), s.span)
+			return offer(ctx, slices.Repeat(ops, rejectionCallers*rejectionPlaces()), factor*full.median(rate), s.span)
 		}))
 	}
 	if err := interleave(ctx, s.rounds, probes); err != nil {

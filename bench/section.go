@@ -39,6 +39,8 @@ type settings struct {
 	pattern  string // selects the rows to measure
 	page     page   // also receives the tables
 	profiles string // directory for profiles; empty for none
+
+	otherBuild string // a build of this program that takes turns with this one; empty for none
 }
 
 // The numbers of normal rounds that one longer round replaces.
@@ -61,7 +63,7 @@ var sections = []section{
 	applicationSection, stubsSection,
 	securedSection, graphSection, payloadSection, transportSection, uploadSection,
 	streamsSection, lanSection, wanSection, congestionSection, idleSection,
-	echoSection, timeSection, largeSection, optionSection, overloadSection, rejectionSection, slowSection,
+	peersSection, echoSection, timeSection, largeSection, optionSection, overloadSection, rejectionSection, slowSection,
 }
 
 // unavailable returns why the section cannot run on this machine, or nil.

@@ -33,7 +33,7 @@ var securedSection = compare("secured",
 		overhead("secured direct", securedCluster, directCall),
 		overhead("secured relayed", securedCluster, relayedCall),
 		overhead("TLS", deployment{tls: true}, directCall),
-		overhead("access file", deployment{access: true}, directCall),
+		overhead("access file", accessCluster, directCall),
 	})
 
 // overhead compares a deployment with a plain cluster.
@@ -45,7 +45,7 @@ const clientToken, nodeToken = "app", "node"
 
 // accessFile has a rate limit that is checked on every call, but never reached.
 const accessFile = `caller = [
-  {name = "app", token = "sha256:%x", call = ["invoice.*", "stage.*"], rate = 1e9},
+  {name = "app", token = "sha256:%x", call = ["invoice.*", "stage.*", "message*"], rate = 1e9},
   {name = "nodes", token = "sha256:%x", node = true},
 ]`
 

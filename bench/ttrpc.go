@@ -9,36 +9,31 @@ import (
 	"github.com/mpreg/mpreg/bench/echopb"
 )
 
-var ttRPC = contender{name: "ttrpc", servers: []server{serveTTRPC}, connect: connectTTRPC}
+var ttRPC = peer{name: "ttrpc", serve: serveTTRPC, dial: dialTTRPC}
 
-func serveTTRPC(ctx context.Context, _ []string) (string, io.Closer, error) {
+func serveTTRPC(ctx context.Context, m method) (string, io.Closer, error) {
 	s, err := ttrpc.NewServer()
 	if err != nil {
 		return "", nil, err
 	}
-	s.Register(echoService, map[string]ttrpc.Method{
-		echoMethod: func(_ context.Context, decode func(any) error) (any, error) {
-			m := new(echopb.Message)
-			return m, decode(m)
-		},
-	})
+	s.Register(echoService, map[string]ttrpc.Method{echoMethod: m.serve})
 	l, err := listen(ctx)
 	if err != nil {
 		return "", nil, err
 	}
-	stop := func() { _ = s.Close() } // the listener's error: Serve returns it too
-	return l.Addr().String(), inBackground(func() error { return s.Serve(ctx, l) }, stop, ttrpc.ErrServerClosed), nil
+	stop := func() { _ = s.Close() }                                        // the listener's error: Serve returns it too
+	serve := func() error { return s.Serve(context.WithoutCancel(ctx), l) } // or each call would register with ctx
+	return l.Addr().String(), inBackground(serve, stop, ttrpc.ErrServerClosed), nil
 }
 
-func connectTTRPC(ctx context.Context, address string) (client, error) {
+func dialTTRPC(ctx context.Context, address string, m method) (invoker, io.Closer, error) {
 	conn, err := dial(ctx, address)
 	if err != nil {
-		return client{}, err
+		return nil, nil, err
 	}
 	c := ttrpc.NewClient(conn)
-	return echoing(c, func(ctx context.Context, m Message) (Message, error) {
-		reply := new(echopb.Message)
-		err := c.Call(ctx, echoService, echoMethod, toProto(m), reply)
-		return fromProto(reply), err
-	}), nil
+	return func(ctx context.Context, in echopb.Payload) (echopb.Payload, error) {
+		out := m.empty()
+		return out, c.Call(ctx, echoService, echoMethod, in, out)
+	}, c, nil
 }

@@ -95,6 +95,7 @@ func (s settling) do() {
 type usage struct {
 	Mallocs, Bytes uint64
 	CPU            time.Duration
+	Syscalls       uint64 // reads and writes; 0 if unknown
 	Peak           uint64 // peak resident bytes since the last reset; 0 if unknown
 }
 
@@ -104,28 +105,37 @@ func used() usage {
 	var m runtime.MemStats
 	runtime.ReadMemStats(&m)
 	status, _ := os.ReadFile("/proc/self/status")
-	return usage{m.Mallocs, m.TotalAlloc, cpuTime(), peakOf(string(status))}
+	calls, _ := os.ReadFile("/proc/self/io")
+	return usage{
+		Mallocs:  m.Mallocs,
+		Bytes:    m.TotalAlloc,
+		CPU:      cpuTime(),
+		Syscalls: procNumber(string(calls), "syscr:") + procNumber(string(calls), "syscw:"),
+		Peak:     peakOf(string(status)),
+	}
 }
 
 // peakOf returns the peak resident size, given the text of /proc/self/status.
-func peakOf(status string) uint64 {
-	for line := range strings.Lines(status) {
+func peakOf(status string) uint64 { return procNumber(status, "VmHWM:") << 10 }
+
+// procNumber returns the number that follows a label in the text of a /proc file, or 0.
+func procNumber(text, label string) (n uint64) {
+	for line := range strings.Lines(text) {
 		// Scanning every line would add hundreds of allocations to a measurement.
-		if size, ok := strings.CutPrefix(line, "VmHWM:"); ok {
-			var kibibytes uint64
-			_, _ = fmt.Sscan(size, &kibibytes) // 0 if malformed
-			return kibibytes << 10
+		if rest, ok := strings.CutPrefix(line, label); ok {
+			_, _ = fmt.Sscan(rest, &n) // 0 if malformed
+			break
 		}
 	}
-	return 0
+	return n
 }
 
 // since returns what was used since before. It keeps the peak.
 func (u usage) since(before usage) usage {
-	return usage{u.Mallocs - before.Mallocs, u.Bytes - before.Bytes, u.CPU - before.CPU, u.Peak}
+	return usage{u.Mallocs - before.Mallocs, u.Bytes - before.Bytes, u.CPU - before.CPU, u.Syscalls - before.Syscalls, u.Peak}
 }
 
 // plus returns the combined usage of two processes.
 func (u usage) plus(other usage) usage {
-	return usage{u.Mallocs + other.Mallocs, u.Bytes + other.Bytes, u.CPU + other.CPU, u.Peak + other.Peak}
+	return usage{u.Mallocs + other.Mallocs, u.Bytes + other.Bytes, u.CPU + other.CPU, u.Syscalls + other.Syscalls, u.Peak + other.Peak}
 }

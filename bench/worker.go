@@ -12,8 +12,9 @@ import (
 
 // worker is the state of a child process: a server, or a client with operations.
 type worker struct {
-	client  // a server has only the Closer
-	address string
+	io.Closer
+	address string       // of a server
+	client  connections  // a server has none
 	profile bytes.Buffer // the CPU profile in progress
 }
 
@@ -51,10 +52,11 @@ func (p part) begin(ctx context.Context) (*worker, error) {
 	}
 	if p.Server != clientPart {
 		address, running, err := c.servers[p.Server](ctx, p.Addresses)
-		return &worker{client: client{Closer: running}, address: address}, err
+		return &worker{Closer: running, address: address}, err
 	}
-	cl, err := c.connect(ctx, entryAddress(p.Addresses))
-	return &worker{client: cl}, err
+	w := &worker{client: connections{contender: c, address: entryAddress(p.Addresses)}}
+	w.Closer = &w.client
+	return w, w.client.grow(ctx, 1)
 }
 
 // entryAddress returns the address to which a client connects, or "" if there are no servers.
@@ -82,7 +84,7 @@ func (w *worker) execute(ctx context.Context, o order) (r report, err error) {
 		}
 	}
 	if o.Task != nil {
-		r.Sample, err = w.run(ctx, *o.Task)
+		r.Sample, err = w.client.run(ctx, *o.Task)
 	}
 	r.Usage = used()
 	if o.StopProfile {
