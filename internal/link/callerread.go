@@ -26,7 +26,7 @@ const (
 	ownerCaller
 )
 
-// callerReads transfers a link's read side between the read loop and callers.
+// callerReads transfers a link's read side between the read loop and callers. With the zero value, only the loop reads.
 type callerReads struct {
 	mayPark func() bool
 	owner   atomic.Int32
@@ -41,29 +41,28 @@ type callerReads struct {
 	interrupted chan struct{} // signaled when interrupt has finished
 }
 
-// newCallerReads returns nil if caller-driven reads are disabled or unsupported. A
+// init enables caller-driven reads, if they are configured and supported. A
 // deadline must be able to interrupt a read without losing data. TLS allows that, since it
 // keeps a partial record, except during a renegotiation; see tlsClient.
-func newCallerReads(c *conn, cfg *Config) *callerReads {
+func (cr *callerReads) init(c *conn, cfg *Config) {
 	if cfg.MayPark == nil || bareSocket(c.raw) == nil {
-		return nil
+		return
 	}
-	cr := &callerReads{
-		mayPark: cfg.MayPark, watchdog: &c.watchdog,
-		unpark: make(chan struct{}, 1), interrupted: make(chan struct{}, 1),
-	}
+	cr.mayPark = cfg.MayPark
+	cr.watchdog = &c.watchdog
+	cr.unpark = make(chan struct{}, 1)
+	cr.interrupted = make(chan struct{}, 1)
 	cr.interrupt = func() {
 		_ = c.Conn.SetReadDeadline(time.Unix(1, 0)) // fails if the connection is closed, which ends the read too
 		cr.interrupted <- struct{}{}
 	}
-	return cr
 }
 
 // maybePark parks the read loop if calls are sequential, and returns once the loop owns
 // the read side again. Like a consumer, it returns false if the loop must be handed off.
 func (l *Link) maybePark() (ownsLoop bool) {
-	cr := l.callerReads
-	if cr == nil || !l.conn.in.drained() {
+	cr := &l.callerReads
+	if cr.mayPark == nil || !l.conn.in.drained() {
 		return true
 	}
 	if !cr.mayPark() {
@@ -115,8 +114,8 @@ func (cr *callerReads) check() {
 // earlier, in which case another goroutine reads, so the caller must always wait on done
 // afterwards.
 func (l *Link) ReadUntil(ctx context.Context, done <-chan struct{}) {
-	cr := l.callerReads
-	if cr == nil || cr.owner.Load() != ownerNone || !cr.owner.CompareAndSwap(ownerNone, ownerCaller) {
+	cr := &l.callerReads
+	if cr.owner.Load() != ownerNone || !cr.owner.CompareAndSwap(ownerNone, ownerCaller) {
 		return
 	}
 	cr.uses.Add(1)
@@ -142,7 +141,7 @@ func (l *Link) ReadUntil(ctx context.Context, done <-chan struct{}) {
 // endCallerRead releases the read side to the next caller, or to the read loop if another
 // call is pending or there is work that only the loop can do.
 func (l *Link) endCallerRead(done <-chan struct{}) {
-	cr := l.callerReads
+	cr := &l.callerReads
 	l.reader.inline.borrowed = false
 	l.conn.idle()
 	if len(done) > 0 && l.conn.in.drained() && l.reader.inline.task == nil {

@@ -138,7 +138,7 @@ func TestTryFlush(t *testing.T) {
 
 	c := newConn(here, time.Hour)
 	c.handshake = false
-	if c.nonblocking == nil {
+	if !c.nonblocking.available() {
 		t.Skip("no non-blocking writes on this system")
 	}
 	var want []byte

@@ -30,7 +30,7 @@ func (l *Link) ReadByCallers() uint64 { return l.callerReads.uses.Load() }
 
 // FastPaths reports whether senders write inline, and whether callers may read.
 func (l *Link) FastPaths() (inlineWrites, callerReads bool) {
-	return l.conn.nonblocking != nil, l.callerReads != nil
+	return l.conn.nonblocking.available(), l.callerReads.mayPark != nil
 }
 
 // Flushing reports whether the link has a flusher.

@@ -127,7 +127,7 @@ func (l *Link) inlinable() bool {
 	if l.cfg.Compression && l.queue.out.len() > frameBuffer/2 { // the websocket library would write part of it itself
 		return false
 	}
-	return l.conn.nonblocking != nil && !l.queue.backlogged() && !l.queue.hasControl()
+	return l.conn.nonblocking.available() && !l.queue.backlogged() && !l.queue.hasControl()
 }
 
 // startWrite takes the next output, and reports whether the socket accepted all of it at once. If not, the flusher must

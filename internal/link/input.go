@@ -17,10 +17,10 @@ const libraryReadBuffer = 256
 // frame boundaries, so the library never buffers the start of the next frame.
 type input struct {
 	inputBuffer
-	socket *socketReader // nil unless conn.raw is a socket
-	frame  int64         // bytes of the current frame that the library has not read yet
-	masked bool          // the peer is a client, and masks its frames
-	err    error         // sticky network error
+	socket socketReader // of conn.raw
+	frame  int64        // bytes of the current frame that the library has not read yet
+	masked bool         // the peer is a client, and masks its frames
+	err    error        // sticky network error
 }
 
 // drained reports whether the reader is between messages with nothing buffered.
@@ -51,7 +51,7 @@ func (c *conn) receiveMore(n int) (int, error) {
 	switch {
 	case !in.empty(), in.frame > 0:
 		return c.receive(in.reserve(n))
-	case in.socket == nil, c.tls != nil:
+	case !in.socket.available(), c.tls != nil:
 		return c.receive(in.reserveForWait())
 	}
 	c.idle()

@@ -104,7 +104,7 @@ type Link struct {
 	done        chan struct{}
 	flushers    sync.WaitGroup // Add only under mu while err is nil
 	reader      readState      // owned by the read goroutine
-	callerReads *callerReads   // nil if only the read loop reads
+	callerReads callerReads
 
 	limit      atomic.Int64 // current maximum message size
 	discarding atomic.Bool  // closing is set: incoming messages are dropped
@@ -157,7 +157,7 @@ func newLink(ws *websocket.Conn, c *conn, cfg Config) *Link {
 	}
 	c.processing.Store(false) // the reader starts with Serve
 	configureSocket(c.raw, cfg.SendBuffer, l.framed)
-	l.callerReads = newCallerReads(c, &l.cfg)
+	l.callerReads.init(c, &l.cfg)
 	l.prepareRead()
 	return l
 }
@@ -266,9 +266,7 @@ func (l *Link) end(err error) {
 	close(l.done)
 	l.mu.Unlock()
 	_ = l.conn.Close() // buffered bytes no longer matter
-	if l.callerReads != nil {
-		l.callerReads.reclaim()
-	}
+	l.callerReads.reclaim()
 	l.cfg.Logger.Debug("connection ended", slog.String("peer", l.peer), slog.Any("err", err))
 }
 

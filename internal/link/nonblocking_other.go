@@ -2,11 +2,13 @@
 
 package link
 
-import "net"
+import "syscall"
 
 // nonblocking is not available on this system: the flusher's goroutine does all writes.
 type nonblocking struct{}
 
-func newNonblocking(net.Conn, *watchdog) *nonblocking { return nil }
+func (*nonblocking) init(syscall.RawConn, *watchdog) {}
+
+func (*nonblocking) available() bool { return false }
 
 func (*nonblocking) write([]byte) int { return 0 }

@@ -2,36 +2,26 @@
 
 package link
 
-import (
-	"net"
-	"syscall"
-)
+import "syscall"
 
 // nonblocking writes as many bytes as fit in the socket buffer. It lets a sender write
 // inline, saving a goroutine switch, without being blocked by a peer that does not read.
 type nonblocking struct {
-	raw     syscall.RawConn
-	data    []byte
-	n       int
-	attempt func(fd uintptr) bool // bound once, so that a write allocates nothing
+	raw      syscall.RawConn
+	watchdog *watchdog
+	data     []byte
+	n        int
+	attempt  func(fd uintptr) bool // tryWrite, bound once so that a write allocates nothing
 }
 
-// newNonblocking returns nil unless c is a bare socket.
-func newNonblocking(c net.Conn, watchdog *watchdog) *nonblocking {
-	raw := bareSocket(c)
-	if raw == nil {
-		return nil
-	}
-	w := &nonblocking{raw: raw}
-	w.attempt = func(fd uintptr) bool {
-		n, err := writeSocket(fd, w.data, watchdog)
-		if err == nil {
-			w.n = n
-		}
-		return true // never wait: the background flusher writes the rest
-	}
-	return w
+// init binds w to a socket. raw may be nil.
+func (w *nonblocking) init(raw syscall.RawConn, watchdog *watchdog) {
+	w.raw, w.watchdog = raw, watchdog
+	w.attempt = w.tryWrite
 }
+
+// available reports whether there is a socket to write to.
+func (w *nonblocking) available() bool { return w.raw != nil }
 
 // write returns the number of bytes written, or 0 on error.
 func (w *nonblocking) write(data []byte) int {
@@ -39,4 +29,12 @@ func (w *nonblocking) write(data []byte) int {
 	_ = w.raw.Write(w.attempt) // the next write reports the error
 	w.data = nil
 	return w.n
+}
+
+func (w *nonblocking) tryWrite(fd uintptr) bool {
+	n, err := writeSocket(fd, w.data, w.watchdog)
+	if err == nil {
+		w.n = n
+	}
+	return true // never wait: the background flusher writes the rest
 }

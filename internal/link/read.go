@@ -291,7 +291,7 @@ func (l *Link) readEnded(err error) {
 // why, it is sent first, unless that would mean waiting.
 func (l *Link) endAfterAlert(cause error) {
 	l.mu.Lock()
-	flusher := l.conn.tls != nil && l.conn.nonblocking != nil && l.startFlusher()
+	flusher := l.conn.tls != nil && l.conn.nonblocking.available() && l.startFlusher()
 	l.mu.Unlock()
 	if !flusher {
 		l.end(cause)

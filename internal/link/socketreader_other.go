@@ -5,12 +5,15 @@ package link
 import (
 	"errors"
 	"net"
+	"syscall"
 )
 
 // socketReader is not available on this system: a link waits for input in a small buffer.
 type socketReader struct{}
 
-func newSocketReader(net.Conn, *watchdog) *socketReader { return nil }
+func (*socketReader) init(net.Conn, syscall.RawConn, *watchdog) {}
+
+func (*socketReader) available() bool { return false }
 
 func (*socketReader) read([]byte) (int, error) { return 0, errors.ErrUnsupported }
 

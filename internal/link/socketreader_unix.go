@@ -24,16 +24,14 @@ type socketReader struct {
 	err error
 }
 
-// newSocketReader returns nil unless c is a bare socket.
-func newSocketReader(c net.Conn, w *watchdog) *socketReader {
-	raw := bareSocket(c)
-	if raw == nil {
-		return nil
-	}
-	r := &socketReader{conn: c, raw: raw, watchdog: w}
+// init binds r to raw, the socket of c. raw may be nil.
+func (r *socketReader) init(c net.Conn, raw syscall.RawConn, w *watchdog) {
+	r.conn, r.raw, r.watchdog = c, raw, w
 	r.attempt = r.tryRead
-	return r
 }
+
+// available reports whether there is a socket to read from.
+func (r *socketReader) available() bool { return r.raw != nil }
 
 // read reads into p, which must not be empty.
 func (r *socketReader) read(p []byte) (int, error) {

@@ -36,7 +36,8 @@ func TestSocketReaderErrors(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		r := newSocketReader(near, new(watchdog))
+		var r socketReader
+		r.init(near, bareSocket(near), new(watchdog))
 		cause(near.(*net.TCPConn), far.(*net.TCPConn))
 		n, err := r.readPooled(new(inputBuffer))
 		op, wrapped := errors.AsType[*net.OpError](err)

@@ -61,8 +61,6 @@ func (w *watchdog) readerWaits(lastInput time.Duration) {
 
 // checkReader resumes the read loop if it is parked and no caller reads, or if a task blocks it.
 func (l *Link) checkReader() {
-	if l.callerReads != nil {
-		l.callerReads.check()
-	}
+	l.callerReads.check()
 	l.reader.inline.check() // last, because it may become the read loop
 }

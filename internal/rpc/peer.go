@@ -67,7 +67,7 @@ type Peer struct {
 	codecs wire.CodecLookup
 	node   string                        // local node name; empty for a client
 	warn   func(msg string, args ...any) // logs the peer's protocol errors
-	slots  *slotTable[*reply]            // pending calls
+	slots  slotTable[*reply]             // pending calls
 
 	remoteHello   *wire.Hello                  // set before accepted is closed
 	accepted      chan struct{}                // closed when the handshake completes

@@ -21,24 +21,24 @@ type slotTable[T any] struct {
 
 	mu     sync.Mutex
 	slots  []slot[T]
-	free   []uint32 // LIFO, for cache locality
+	free   uint32 // index of the last slot that was freed; valid while used < len(slots)
+	used   int
 	closed bool
 }
 
 type slot[T any] struct {
 	generation uint32
+	nextFree   uint32 // unless taken
 	taken      bool
 	value      T
 }
 
 // newSlotTable returns a table for at most limit values, or 2^32 − 1 if limit is not positive.
-func newSlotTable[T any](limit int) *slotTable[T] {
-	s := &slotTable[T]{limit: int64(limit)}
+func newSlotTable[T any](limit int) slotTable[T] {
 	if limit <= 0 {
-		s.limit = math.MaxUint32
+		return slotTable[T]{limit: math.MaxUint32}
 	}
-	s.limit = min(s.limit, math.MaxUint32)
-	return s
+	return slotTable[T]{limit: min(int64(limit), math.MaxUint32)}
 }
 
 // put stores v and returns its ID. It fails with errSlotsFull, or with [link.ErrClosed]
@@ -49,16 +49,17 @@ func (s *slotTable[T]) put(v T) (id uint64, err error) {
 	if s.closed {
 		return 0, link.ErrClosed
 	}
-	if len(s.free) == 0 {
+	if s.used == len(s.slots) {
 		if int64(len(s.slots)) >= s.limit {
 			return 0, fmt.Errorf("%w (limit %d)", errSlotsFull, s.limit)
 		}
-		s.free = append(s.free, uint32(len(s.slots)))
+		s.free = uint32(len(s.slots))
 		s.slots = append(s.slots, slot[T]{})
 	}
-	i := s.free[len(s.free)-1]
-	s.free = s.free[:len(s.free)-1]
+	i := s.free
 	e := &s.slots[i]
+	s.free = e.nextFree
+	s.used++
 	if e.generation++; e.generation == 0 {
 		e.generation = 1 // so that no id is 0
 	}
@@ -89,7 +90,8 @@ func (s *slotTable[T]) take(id uint64) (T, bool) {
 	}
 	v := e.value
 	e.taken, e.value = false, zero
-	s.free = append(s.free, uint32(id))
+	e.nextFree, s.free = s.free, uint32(id)
+	s.used--
 	return v, true
 }
 
@@ -121,7 +123,7 @@ func (s *slotTable[T]) ids(match func(T) bool) (ids []uint64) {
 func (s *slotTable[T]) len() int {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return len(s.slots) - len(s.free)
+	return s.used
 }
 
 // close removes and returns all values, in no particular order. put fails afterwards, so
@@ -136,7 +138,7 @@ func (s *slotTable[T]) close() []T {
 			left = append(left, s.slots[i].value)
 		}
 	}
-	s.slots, s.free = nil, nil
+	s.slots, s.used = nil, 0
 	return left
 }
 
