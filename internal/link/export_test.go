@@ -63,3 +63,6 @@ func (l *Link) ReadWithin(d time.Duration) bool {
 
 // SkipHeartbeat makes the link act as if it had just written.
 func (l *Link) SkipHeartbeat() { l.conn.heartbeat.sent.Store(true) }
+
+// WatchdogRuns reports whether the watchdog's timer is set.
+func (l *Link) WatchdogRuns() bool { return l.conn.watchdog.running() }
