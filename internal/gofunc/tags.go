@@ -103,8 +103,10 @@ func checkTag(parent reflect.Type, f reflect.StructField, tag string) error {
 func splitRules(part string) (rules []string) {
 	for rule := range strings.SplitSeq(part, "|") {
 		name, param, _ := strings.Cut(rule, "=")
-		if name == "validateFn" { // application code
-			continue
+		if name == "validateFn" {
+			// No method has this name, so no application code runs. The validator still rejects
+			// the rule if it was built with the tag validator_novalidatefn.
+			rule = "validateFn=-"
 		}
 		rules = append(rules, rule)
 		if (strings.HasSuffix(name, "_if") || strings.HasSuffix(name, "_unless")) && !strings.Contains(param, "'") {

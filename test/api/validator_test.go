@@ -151,6 +151,30 @@ func TestRegisterChecksEveryRule(t *testing.T) {
 	}
 }
 
+// evenNumber has a method for the rule validateFn.
+type evenNumber int
+
+func (n evenNumber) Validate() bool {
+	if n == 0 {
+		panic("Register has called the method on a sample")
+	}
+	return n%2 == 0
+}
+
+func TestValidateFn(t *testing.T) {
+	c := mpregtest.NewCluster(t, 1)
+	c.Node(0).Server().MustRegister("f", func(struct {
+		N evenNumber `validate:"omitempty,validateFn"`
+	}) {
+	})
+	if _, err := c.Client().Call(t.Context(), "f", mpreg.Kwargs{"N": 2}); err != nil {
+		t.Error(err)
+	}
+	if _, err := c.Client().Call(t.Context(), "f", mpreg.Kwargs{"N": 3}); !errors.Is(err, mpreg.InvalidArgument) {
+		t.Errorf("got %v, want InvalidArgument", err)
+	}
+}
+
 func TestValueThatDoesNotFitItsRule(t *testing.T) {
 	c := mpregtest.NewCluster(t, 1)
 	c.Node(0).Server().MustRegister("f", func(struct {
