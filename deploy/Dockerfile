@@ -1,6 +1,6 @@
 # An image that contains only a static binary. Build it from the repository root:
 #
-#   CGO_ENABLED=0 go build -trimpath -ldflags=-s -o deploy/mpreg ./cmd/mpreg
+#   CGO_ENABLED=0 go build -tags validator_novalidatefn -trimpath -ldflags=-s -o deploy/mpreg ./cmd/mpreg
 #   docker build -t mpreg deploy
 #
 # "mpreg cert" and "mpreg token" write files that only their owner can read, so give the image's group a copy:

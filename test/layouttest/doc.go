@@ -1,3 +1,4 @@
 // Package layouttest checks the rules of docs/ARCHITECTURE.md that the compiler cannot: the direction
-// of imports, encapsulation, and that public types match their internal mirrors.
+// of imports, encapsulation, and that public types match their internal mirrors. It also checks that the
+// library does not keep the linker from removing a program's unused methods.
 package layouttest
