@@ -1,0 +1,22 @@
+// Mpreg is the server of the README.
+package main
+
+import (
+	"context"
+	"log" //nolint:depguard // as in the README
+	"os"
+	"os/signal"
+
+	"github.com/mpreg/mpreg"
+)
+
+func main() {
+	if err := mpreg.Register("add", func(a, b int) int { return a + b }); err != nil {
+		log.Fatal(err)
+	}
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
+	defer stop()
+	if err := mpreg.Serve(ctx); err != nil {
+		log.Fatal(err)
+	}
+}
