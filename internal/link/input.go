@@ -17,7 +17,7 @@ const libraryReadBuffer = 256
 // frame boundaries, so the library never buffers the start of the next frame.
 type input struct {
 	inputBuffer
-	socket socketReader // of conn.raw
+	socket socketReader // not available with TLS
 	frame  int64        // bytes of the current frame that the library has not read yet
 	masked bool         // the peer is a client, and masks its frames
 	err    error        // sticky network error
@@ -51,11 +51,11 @@ func (c *conn) receiveMore(n int) (int, error) {
 	switch {
 	case !in.empty(), in.frame > 0:
 		return c.receive(in.reserve(n))
-	case !in.socket.available(), c.tls != nil:
+	case !in.socket.available():
 		return c.receive(in.reserveForWait())
 	}
 	c.idle()
-	return c.received(in.socket.readPooled(&in.inputBuffer))
+	return c.received(in.socket.read(&in.inputBuffer))
 }
 
 // First header bytes of the fast path's websocket frames: unfragmented and uncompressed.

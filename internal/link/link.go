@@ -153,7 +153,7 @@ func newLink(ws *websocket.Conn, c *conn, cfg Config) *Link {
 	c.watchdog.init(l.checkReader)
 	c.beforeRead = l.inputDrained
 	if c.tls != nil {
-		c.tls.attach(c.receiveRecords, l.Abort)
+		c.tls.attach(c.idle, c.markReceived, l.Abort)
 	}
 	c.processing.Store(false) // the reader starts with Serve
 	configureSocket(c.raw, cfg.SendBuffer, l.framed)

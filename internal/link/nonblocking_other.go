@@ -7,7 +7,7 @@ import "syscall"
 // nonblocking is not available on this system: the flusher's goroutine does all writes.
 type nonblocking struct{}
 
-func (*nonblocking) init(syscall.RawConn, *watchdog) {}
+func (*nonblocking) init(syscall.RawConn) {}
 
 func (*nonblocking) available() bool { return false }
 

@@ -7,16 +7,15 @@ import "syscall"
 // nonblocking writes as many bytes as fit in the socket buffer. It lets a sender write
 // inline, saving a goroutine switch, without being blocked by a peer that does not read.
 type nonblocking struct {
-	raw      syscall.RawConn
-	watchdog *watchdog
-	data     []byte
-	n        int
-	attempt  func(fd uintptr) bool // tryWrite, bound once so that a write allocates nothing
+	raw     syscall.RawConn
+	data    []byte
+	n       int
+	attempt func(fd uintptr) bool // tryWrite, bound once so that a write allocates nothing
 }
 
 // init binds w to a socket. raw may be nil.
-func (w *nonblocking) init(raw syscall.RawConn, watchdog *watchdog) {
-	w.raw, w.watchdog = raw, watchdog
+func (w *nonblocking) init(raw syscall.RawConn) {
+	w.raw = raw
 	w.attempt = w.tryWrite
 }
 
@@ -32,7 +31,7 @@ func (w *nonblocking) write(data []byte) int {
 }
 
 func (w *nonblocking) tryWrite(fd uintptr) bool {
-	n, err := writeSocket(fd, w.data, w.watchdog)
+	n, err := syscall.Write(int(fd), w.data)
 	if err == nil {
 		w.n = n
 	}

@@ -10,44 +10,31 @@ import (
 	"syscall"
 )
 
-// socketReader reads from a socket like net.Conn.Read, but with [readSocket], and can wait for input without holding a buffer.
+// socketReader waits for input without holding a buffer. It makes the same system calls as net.Conn.Read, but
+// releases the buffer whenever the socket turns out to be empty.
 type socketReader struct {
-	conn     net.Conn
-	raw      syscall.RawConn
-	watchdog *watchdog
-	attempt  func(fd uintptr) bool // tryRead, bound once so that a read allocates nothing
-
-	space  []byte       // receives the current read, unless pooled does
-	pooled *inputBuffer // may be nil
+	conn    net.Conn
+	raw     syscall.RawConn
+	into    *inputBuffer
+	attempt func(fd uintptr) bool // tryRead, bound once so that a read allocates nothing
 
 	n   int // the result of the last attempt
 	err error
 }
 
 // init binds r to raw, the socket of c. raw may be nil.
-func (r *socketReader) init(c net.Conn, raw syscall.RawConn, w *watchdog) {
-	r.conn, r.raw, r.watchdog = c, raw, w
+func (r *socketReader) init(c net.Conn, raw syscall.RawConn) {
+	r.conn, r.raw = c, raw
 	r.attempt = r.tryRead
 }
 
 // available reports whether there is a socket to read from.
 func (r *socketReader) available() bool { return r.raw != nil }
 
-// read reads into p, which must not be empty.
-func (r *socketReader) read(p []byte) (int, error) {
-	r.space, r.pooled = p, nil
-	return r.await()
-}
-
-// readPooled reads into the free space of b, which must be empty. It releases b's memory while it waits.
-func (r *socketReader) readPooled(b *inputBuffer) (int, error) {
-	r.pooled = b
-	return r.await()
-}
-
-func (r *socketReader) await() (int, error) {
+// read is like net.Conn.Read into the free space of b, which must be empty.
+func (r *socketReader) read(b *inputBuffer) (int, error) {
+	r.into = b
 	err := r.raw.Read(r.attempt)
-	r.space = nil
 	switch {
 	case err != nil:
 		return 0, r.readError(errors.Unwrap(err)) // in place of a "raw-read" error
@@ -61,16 +48,10 @@ func (r *socketReader) await() (int, error) {
 
 // tryRead reports false if there is nothing to read yet.
 func (r *socketReader) tryRead(fd uintptr) bool {
-	space := r.space
-	if r.pooled != nil {
-		space = r.pooled.reserve(1)
-	}
 	for {
-		r.n, r.err = readSocket(fd, space, r.watchdog)
+		r.n, r.err = syscall.Read(int(fd), r.into.reserve(1))
 		if errors.Is(r.err, syscall.EAGAIN) {
-			if r.pooled != nil {
-				r.pooled.release()
-			}
+			r.into.release()
 			return false
 		}
 		if !errors.Is(r.err, syscall.EINTR) {

@@ -37,9 +37,9 @@ func TestSocketReaderErrors(t *testing.T) {
 			t.Fatal(err)
 		}
 		var r socketReader
-		r.init(near, bareSocket(near), new(watchdog))
+		r.init(near, bareSocket(near))
 		cause(near.(*net.TCPConn), far.(*net.TCPConn))
-		n, err := r.readPooled(new(inputBuffer))
+		n, err := r.read(new(inputBuffer))
 		op, wrapped := errors.AsType[*net.OpError](err)
 		if n != 0 || !errors.Is(err, want) || wrapped == errors.Is(want, io.EOF) || wrapped && op.Op != "read" {
 			t.Errorf("got %d bytes and %v, want %v", n, err, want)

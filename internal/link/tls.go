@@ -32,8 +32,9 @@ type tlsSocket struct {
 	net.Conn
 
 	// Set by attach. Until then, reads and writes pass through.
-	read  func([]byte) (int, error)
-	abort func(error)
+	beforeRead func()
+	received   func() // on a slow network, a whole record can take seconds
+	abort      func(error)
 
 	mu      sync.Mutex    // held for a copy, never for I/O
 	records *bytes.Buffer // not yet taken by the flusher; nil if there are none
@@ -66,8 +67,9 @@ func tlsClient(c net.Conn, cfg *tls.Config) *tls.Conn {
 }
 
 // attach starts collecting records. It is called before the connection is shared.
-func (s *tlsSocket) attach(read func([]byte) (int, error), abort func(error)) {
-	s.read = read
+func (s *tlsSocket) attach(beforeRead, received func(), abort func(error)) {
+	s.beforeRead = beforeRead
+	s.received = received
 	s.abort = abort
 }
 
@@ -77,10 +79,15 @@ func (s *tlsSocket) NetConn() net.Conn { return s.Conn }
 // Read is called when TLS has no complete record left. Only then has the link run out of
 // input: tls.Conn.Read returns one record at a time.
 func (s *tlsSocket) Read(p []byte) (int, error) {
-	if s.read == nil {
+	if s.beforeRead == nil {
 		return s.Conn.Read(p)
 	}
-	return s.read(p)
+	s.beforeRead()
+	n, err := s.Conn.Read(p)
+	if n > 0 {
+		s.received()
+	}
+	return n, err
 }
 
 // Write collects a record. After attach it neither blocks nor fails.

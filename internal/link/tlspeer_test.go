@@ -61,13 +61,6 @@ func newTLSPeer(t *testing.T, h *host) (server *link.Link, p *tlsPeer) {
 	return server, p
 }
 
-func check(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
-
 // derive is HKDF-Expand-Label of the current secret. RFC 8446, section 7.1.
 func (p *tlsPeer) derive(label string, size int) []byte {
 	label = "tls13 " + label

@@ -63,7 +63,7 @@ func TestSpinningTaskLosesTheReadLoop(t *testing.T) {
 	serveInline(t, server, func(message string) {
 		switch message {
 		case "spin":
-			for spinning.Load() { //nolint:revive // the point is not to yield
+			for spinning.Load() { // never yields
 			}
 		case "stop":
 			spinning.Store(false)
