@@ -60,7 +60,8 @@ func (c *cluster) register(t *testing.T, i int, s *mpreg.Server) {
 		add("print", mpreg.Func(func() { testkit.Pass(10 * time.Millisecond) }, mpreg.MaxConcurrent(1), mpreg.MaxQueued(1)))
 	}
 	if i == 0 {
-		add("stubborn", func() { testkit.Pass(2 * time.Second) })
+		// Overdue calls must overlap. Calls and scrapes both come once a second, so a scrape could hit a gap every time.
+		add("stubborn", func() { testkit.Pass(3 * time.Second) })
 		add("retired", func() {})
 	}
 }
