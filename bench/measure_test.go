@@ -54,7 +54,7 @@ func TestMeasureFails(t *testing.T) {
 		}
 		return nil
 	}
-	_, err := measure(t.Context(), nil, op, op, op, op)
+	_, err := measure(t.Context(), nil, slices.Repeat([]operation{op}, 4)...)
 	if !errors.Is(err, boom) {
 		t.Errorf("got %v, want %v", err, boom)
 	}

@@ -80,6 +80,8 @@ func (x *Record) AppendWire(b []byte) []byte {
 }
 
 // ParseWire implements Payload.
+//
+//nolint:gosec // the switch bounds each index
 func (x *Record) ParseWire(b []byte) error {
 	texts, int32s, int64s, bools := x.strings(), x.int32s(), x.int64s(), x.bools()
 	r := reader{data: b}

@@ -17,7 +17,7 @@ func TestConnTrackerEvictsOldest(t *testing.T) {
 		conns := make([]net.TCPConn, maxIdleConns+4)
 		track := func(i int, state http.ConnState, want net.Conn) {
 			t.Helper()
-			time.Sleep(time.Millisecond)
+			<-time.After(time.Millisecond)
 			if got := tracker.track(&conns[i], state); got != want {
 				t.Fatalf("connection %d became %v: evicted %p, want %p", i, state, got, want)
 			}

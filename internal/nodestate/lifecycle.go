@@ -54,8 +54,8 @@ func (s *State) Start(ctx context.Context) bool {
 	}
 	s.base, s.abort = context.WithCancelCause(context.WithoutCancel(ctx))
 	for range observe.Stripes() {
-		child, cancel := context.WithCancel(s.base)
-		_ = cancel // Stop cancels the parent
+		child, cancel := context.WithCancel(s.base) //nolint:gosec // Stop cancels the parent
+		_ = cancel
 		s.striped = append(s.striped, child)
 	}
 	if alive, ok := ctx.Value(killKey{}).(context.Context); ok {

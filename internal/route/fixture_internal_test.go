@@ -16,7 +16,11 @@ type table = Table[string]
 
 // newTable returns the table of a node that offers nothing.
 func newTable() *table {
-	return New(Local[string]{Node: new(Node), Offer: func(string, []string) (none LocalOffer[string]) { return none }})
+	return New(Local[string]{
+		Node:  new(Node),
+		Offer: func(string, []string) (none LocalOffer[string]) { return none },
+		Clock: func() int64 { return 1 },
+	})
 }
 
 // fixture is a local node with its table and offers.

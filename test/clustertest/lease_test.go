@@ -39,18 +39,14 @@ func newLargeCluster(t *testing.T, n int, places map[int][]string, opts ...mpreg
 	}
 	turn := func(ctx context.Context, data []byte) []byte {
 		c.turns.Add(1)
-		out := make([]byte, len(data))
-		for i, b := range data {
-			out[i] = b + 1
-		}
+		out := bytes.Clone(data)
+		increment(out)
 		return out
 	}
 	sum := func(ctx context.Context, data ...[]byte) int {
 		total := 0
 		for _, d := range data {
-			for _, b := range d {
-				total += int(b)
-			}
+			total += sumBytes(bytes.Clone(d))
 		}
 		return total
 	}
@@ -73,6 +69,26 @@ func newLargeCluster(t *testing.T, n int, places map[int][]string, opts ...mpreg
 		}),
 		mpregtest.Config(func(_ int, cfg *mpreg.Config) { cfg.MaxMessageBytes = 256 << 20 }))
 	return c
+}
+
+// increment adds 1 to each byte. The race detector would check every access, which takes seconds. So pass
+// a copy: the detector checks the read of the original all at once.
+//
+//go:norace
+func increment(data []byte) {
+	for i := range data {
+		data[i]++
+	}
+}
+
+// sumBytes adds up the bytes. Like increment, it takes a copy.
+//
+//go:norace
+func sumBytes(data []byte) (total int) {
+	for _, b := range data {
+		total += int(b)
+	}
+	return total
 }
 
 // TestLargeIntermediates: in a chain of three nodes each large result moves
