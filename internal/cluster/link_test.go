@@ -100,3 +100,25 @@ func TestCheckHello(t *testing.T) {
 		t.Errorf("CheckHello after Close = %v, want Unavailable", err)
 	}
 }
+
+// TestBestLinkStaysVisible: calls read the best link without the lock, so choosing it again must not hide it.
+func TestBestLinkStaysVisible(t *testing.T) {
+	c := newTestCluster(t)
+	addLink(t, c, "a", 1, true)
+	m := c.ByID("a")
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		for range 20_000 {
+			c.mu.Lock()
+			m.chooseBest(c.node.ID)
+			c.mu.Unlock()
+		}
+	}()
+	defer func() { <-done }()
+	for range 200_000 {
+		if m.Link() == nil {
+			t.Fatal("the member had no link for a moment")
+		}
+	}
+}

@@ -20,6 +20,9 @@ import (
 // too, and then asks a node that should have one.
 const MaxRelays = 2
 
+// maxConnects limits how often one call waits for a link to the same node.
+const maxConnects = 3
+
 // ErrNoLink reports that a call was not sent because there is no link to its target.
 var ErrNoLink = rpcerr.New(rpcerr.Unavailable, rpcerr.ExecutedNo, "connection to node lost")
 
@@ -37,13 +40,12 @@ func (c *Cluster) Send(
 		m.awaitRemoval(ctx)
 	}
 	relays := c.relays(m, q, r.Fetch != nil)
-	err := c.connect(ctx, m, len(relays) > 0 && relays[0].best.Load() != nil)
-	if err == nil {
-		return m.Do(ctx, r, receiver)
+	response, linked, err := c.sendDirect(ctx, m, r, receiver, len(relays) > 0 && relays[0].best.Load() != nil)
+	if linked {
+		return response, err
 	}
 	originalNode := r.Node
 	r.Node = m.ID
-	var response *wire.Response
 	for _, relay := range relays {
 		if ctx.Err() != nil {
 			return nil, err
@@ -52,11 +54,8 @@ func (c *Cluster) Send(
 			break
 		}
 		stopped := response != nil && c.StateOf(m.ID) == gossip.Left // probably, so a dial is not worth its timeout
-		if c.connect(ctx, relay, stopped) != nil {
-			continue
-		}
-		relayed, relayErr := relay.Do(ctx, r, receiver)
-		if errors.Is(relayErr, ErrNoLink) {
+		relayed, linked, relayErr := c.sendDirect(ctx, relay, r, receiver, stopped)
+		if !linked {
 			continue
 		}
 		response, err = relayed, relayErr
@@ -69,11 +68,29 @@ func (c *Cluster) Send(
 	if !errors.Is(err, errSlowDial) {
 		return response, err
 	}
-	if err := c.connect(ctx, m, false); err != nil { // no relay was available
-		return nil, err
+	r.Node = originalNode // no relay was available
+	response, _, err = c.sendDirect(ctx, m, r, receiver, false)
+	return response, err
+}
+
+// sendDirect connects to m if necessary, and sends a request. linked is false if it got no link, and so sent nothing.
+//
+// A new link may be gone before the request is sent. If two nodes dial each other at once, one of them learns that its
+// link is the duplicate before the other link is confirmed.
+func (c *Cluster) sendDirect(
+	ctx context.Context, m *Member, r *wire.Request, receiver rpc.Receiver, canRelay bool,
+) (_ *wire.Response, linked bool, _ error) {
+	for range maxConnects {
+		if err := c.connect(ctx, m, canRelay); err != nil {
+			return nil, false, err
+		}
+		response, err := m.Do(ctx, r, receiver)
+		if !errors.Is(err, ErrNoLink) {
+			return response, true, err
+		}
+		m.awaitRemoval(ctx)
 	}
-	r.Node = originalNode
-	return m.Do(ctx, r, receiver)
+	return nil, false, ErrNoLink
 }
 
 // awaitRemoval waits briefly until m's best link, which has just refused a request, is removed. It would otherwise keep
