@@ -19,9 +19,9 @@ const (
 	// senders' messages to a background goroutine.
 	maxInlineBatches = 4
 
-	// maxDeferredFrames is how many frames wait for the reader of another link. The next node then works on the
-	// first part of a long burst while this one reads the rest.
-	maxDeferredFrames = 32
+	// batchFrames is how many frames are worth a write, even if more may follow. The peer then works on the first
+	// part of a burst while this end produces the rest.
+	batchFrames = 20
 
 	// yieldThreshold is the number of pending calls at which a sender yields before writing.
 	yieldThreshold = 3
@@ -64,10 +64,11 @@ func (l *Link) flushFrom(reader *Link) {
 	switch {
 	case reader == nil || l.queue.out.len() >= flushBytes || l.queue.backlogged() || !reader.conn.processing.Load():
 		l.flushInline()
+	case l.queue.out.count >= max(batchFrames, l.burstFrames): // doubles, so that a long burst takes few writes
+		l.burstFrames += l.queue.out.count
+		l.flushFromReader()
 	case reader == l:
 		l.mu.Unlock()
-	case l.queue.out.count >= maxDeferredFrames:
-		l.flushFromReader()
 	default:
 		l.mu.Unlock()
 		if !reader.deferFlush(l) {
@@ -185,7 +186,7 @@ func (l *Link) yield() {
 		l.mu.Unlock()
 		runtime.Gosched()
 		l.mu.Lock()
-		if l.queue.out.count == before || l.queue.out.count >= maxDeferredFrames {
+		if l.queue.out.count == before || l.queue.out.count >= batchFrames {
 			return
 		}
 	}

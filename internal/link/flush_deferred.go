@@ -36,7 +36,7 @@ func (l *Link) flushDeferred() {
 	for i, other := range links {
 		links[i] = nil
 		other.mu.Lock()
-		other.flushFromReader()
+		other.endBurst()
 	}
 }
 
@@ -44,6 +44,12 @@ func (l *Link) flushDeferred() {
 func (l *Link) beforeRead() {
 	l.flushDeferred()
 	l.mu.Lock()
+	l.endBurst()
+}
+
+// endBurst flushes what a reader has left in the queue. It releases mu, which must be held.
+func (l *Link) endBurst() {
+	l.burstFrames = 0
 	if l.queue.empty() {
 		l.mu.Unlock()
 		return

@@ -206,29 +206,39 @@ func TestRunInlineAfterTheEnd(t *testing.T) {
 }
 
 // TestResponsesAreBatched checks that requests packed in one message get their responses in
-// one message.
+// one message, or in a few of growing size if they are many.
 func TestResponsesAreBatched(t *testing.T) {
-	synctest.Test(t, testResponsesTogether) // in real time a slow task could trigger a handoff
+	for _, batches := range [][]int{{3}, {20, 20, 40, 80, 5}} {
+		synctest.Test(t, func(t *testing.T) { testResponseBatches(t, batches) }) // in real time a slow task could trigger a handoff
+	}
 }
 
-func testResponsesTogether(t *testing.T) {
+func testResponseBatches(t *testing.T, batches []int) {
 	server, peer := framedPeer(t, newHost(t, link.Config{Framed: framed}, true))
 	serve(t, server, handler(func(_ link.Kind, data []byte) {
 		server.RunInline(task(func() {
 			server.Watch()
+			<-time.After(time.Nanosecond) // a pipe is written by a goroutine, which must not fall behind
 			if err := server.SendParts(t.Context(), [][]byte{data[:1], data[1:]}, link.SendOptions{Reader: server}, nil); err != nil {
 				t.Error(err)
 			}
 		}))
 	}))
-	want := []string{frameOf(1, 100), frameOf(2, 100), frameOf(3, 100)}
+	want := make([][]string, len(batches))
+	for i, n := range batches {
+		for id := range n {
+			want[i] = append(want[i], frameOf(id+1, 10))
+		}
+	}
 	for range 3 {
 		synctest.Wait() // a flusher left from the last round would write the first response alone
-		if err := peer.WriteMessage(websocket.BinaryMessage, packOf(want...)); err != nil {
+		if err := peer.WriteMessage(websocket.BinaryMessage, packOf(slices.Concat(want...)...)); err != nil {
 			t.Fatal(err)
 		}
-		if got := readFrames(t, peer); !slices.Equal(got, want) {
-			t.Errorf("the first responses are %.20q, want %.20q", got, want)
+		for i, batch := range want {
+			if got := readFrames(t, peer); !slices.Equal(got, batch) {
+				t.Fatalf("message %d has %d responses, want %d in order", i, len(got), len(batch))
+			}
 		}
 	}
 }

@@ -119,6 +119,7 @@ type Link struct {
 	queue         queue
 	flushing      bool          // a flusher runs
 	contended     bool          // the last batch had several messages or frames
+	burstFrames   int           // frames that a busy reader has flushed since its last read
 	spaceFreed    chan struct{} // closed when the queue has shrunk; nil if no sender waits
 	keepalive     keepalive
 	timer         *time.Timer // keepalive, then the wait for the peer's close frame
