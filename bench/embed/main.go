@@ -34,7 +34,7 @@ func run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	defer os.RemoveAll(dir)
+	defer func() { _ = os.RemoveAll(dir) }()
 	program := filepath.Join(dir, "server.exe") // Windows needs the extension
 
 	fmt.Println("| Server | Size | Stripped | Allocated before `main` |")
@@ -60,7 +60,7 @@ func run(ctx context.Context) error {
 // build writes the program to a file and returns its size.
 func (s server) build(ctx context.Context, program, ldflags string) (int64, error) {
 	const parent = "github.com/mpreg/mpreg/bench/embed/"
-	cmd := exec.CommandContext(ctx, "go", "build", "-tags="+s.tags, "-ldflags="+ldflags, "-o", program, parent+s.dir)
+	cmd := exec.CommandContext(ctx, "go", "build", "-tags="+s.tags, "-ldflags="+ldflags, "-o", program, parent+s.dir) //nolint:gosec // it runs go build and the programs that it built
 	if out, err := cmd.CombinedOutput(); err != nil {
 		return 0, fmt.Errorf("%v: %w\n%s", cmd, err, out)
 	}

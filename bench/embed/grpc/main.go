@@ -12,7 +12,7 @@ import (
 )
 
 func main() {
-	l, err := net.Listen("tcp", "127.0.0.1:"+os.Getenv("MPREG_PORT"))
+	l, err := net.Listen("tcp", "127.0.0.1:"+os.Getenv("MPREG_PORT")) //nolint:noctx // as a first program would
 	if err != nil {
 		log.Fatal(err)
 	}

@@ -17,6 +17,6 @@ func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
 	defer stop()
 	if err := mpreg.Serve(ctx); err != nil {
-		log.Fatal(err)
+		log.Fatal(err) //nolint:gocritic // as in the README
 	}
 }

@@ -17,5 +17,5 @@ func main() {
 		}
 		_ = json.NewEncoder(w).Encode(args[0] + args[1])
 	})
-	log.Fatal(http.ListenAndServe("127.0.0.1:"+os.Getenv("MPREG_PORT"), nil))
+	log.Fatal(http.ListenAndServe("127.0.0.1:"+os.Getenv("MPREG_PORT"), nil)) //nolint:gosec // as a first program would
 }

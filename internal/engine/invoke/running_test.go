@@ -13,7 +13,7 @@ func TestRunningCalls(t *testing.T) {
 	want := make(map[*Call]int)
 	random := rand.New(rand.NewPCG(1, 2))
 	for range 20 {
-		for range len(calls) {
+		for range calls {
 			if c := &calls[random.IntN(len(calls))]; want[c] == 0 {
 				running.add(c)
 				want[c] = 1
