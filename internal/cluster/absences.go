@@ -87,7 +87,7 @@ func (l *absenceList) edit(t *losses, changes map[lossKey]lossChange) (edits []w
 		}
 		edits = append(edits, edit)
 	}
-	overflows := l.size > limit || max(len(l.sizes), len(edits)) > wire.MaxAbsences
+	overflows := l.size > limit || max(len(l.sizes), len(edits)) >= wire.MaxAbsences // a restart takes one more
 	hasRoom := l.truncated && l.size < before && l.size < l.limit/2 && len(l.sizes) < wire.MaxAbsences/2
 	return edits, !overflows && !hasRoom
 }

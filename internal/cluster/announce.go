@@ -70,6 +70,7 @@ func (c *Cluster) announce(m *gossip.Machine, now time.Duration) {
 	c.former.restore(change.Added, c.resources)
 	c.recordLocalChange(before, change, vacated)
 	change.Absences, change.SetsAbsences = c.takeAbsences()
+	change.Absences = c.appendRestart(change.Absences, change.SetsAbsences, change.SetsResources)
 	if !change.SetsResources && !change.SetsAbsences && len(change.Removed)+len(change.Added)+len(change.Absences) == 0 {
 		return
 	}
@@ -84,7 +85,7 @@ func (c *Cluster) announce(m *gossip.Machine, now time.Duration) {
 // announceSnapshot passes the whole local catalog to the gossip machine. c.mu must be held.
 func (c *Cluster) announceSnapshot(m *gossip.Machine, now time.Duration) {
 	catalog := c.offers.Catalog()
-	catalog.Absences = c.absences.rebuild(&c.lost, c.relaysLosses())
+	catalog.Absences = c.appendRestart(c.absences.rebuild(&c.lost, c.relaysLosses()), true, false)
 	snapshot, err := wire.AppendCatalog(nil, catalog)
 	c.needsSnapshot = err != nil
 	if err != nil {

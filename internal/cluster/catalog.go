@@ -78,6 +78,7 @@ func (c *Cluster) updateCatalog(m *Member, parts, deltas []string) {
 			if d.SetsResources {
 				before = m.offers.all()
 			}
+			c.restarts.learn(m, d.Absences, d.SetsAbsences)
 			if m.routed {
 				c.Routes.Apply(&m.Node, nil, before, d)
 			}
@@ -94,6 +95,7 @@ func (c *Cluster) updateCatalog(m *Member, parts, deltas []string) {
 	if len(changes) > 0 {
 		next = next.Apply(wire.MergeDeltas(changes))
 	}
+	c.restarts.learn(m, next.Absences, true)
 	if m.routed {
 		c.Routes.Replace(&m.Node, nil, m.offers.all(), next)
 	}

@@ -38,9 +38,19 @@ func (l Loss) String() string {
 		return fmt.Sprintf("its last provider, node %q, has died", l.node)
 	case wire.WorkerExited:
 		return fmt.Sprintf("its last provider, a worker of node %q, has exited", l.node)
+	case wire.WorkerRestarting:
+		return fmt.Sprintf("a worker of node %q that provided it has exited, and is restarting", l.node)
 	default:
 		return fmt.Sprintf("its last provider, node %q, has stopped", l.node)
 	}
+}
+
+// RestartingSince returns when the shard's worker exited if it is being started again, and otherwise the zero time.
+func (l Loss) RestartingSince() time.Time {
+	if l.cause != wire.WorkerRestarting {
+		return time.Time{}
+	}
+	return l.since
 }
 
 // explains reports whether l is a better reason for a missing shard than other.
@@ -180,5 +190,6 @@ func (c *Cluster) LostLocs(function, node string, required []string) map[string]
 	if len(unannounced) > 0 && (node == "" || node == c.node.ID) {
 		c.lostWorkers(unannounced).addLocs(found, function, required)
 	}
+	c.addRestartingLocs(found, function, node, required)
 	return found
 }

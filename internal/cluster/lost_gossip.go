@@ -97,7 +97,7 @@ func exitedAt(nodeID string, absences []wire.Absence) offerSet {
 	}
 	exited := make(offerSet)
 	for i := range absences {
-		if absences[i].Node == nodeID {
+		if absences[i].Node == nodeID && absences[i].Cause != wire.WorkerRestarting {
 			exited.add(absences[i].Offers)
 		}
 	}
@@ -111,6 +111,9 @@ func (c *Cluster) learnAbsences(m *Member, absences []wire.Absence) {
 		if len(a.Offers) == 0 { // an edit, of which this node has seen the cause
 			continue
 		}
+		if a.Cause == wire.WorkerRestarting { // see restarts.go
+			continue
+		}
 		key := lossKey{strings.Clone(a.Node), a.Serial}
 		hearsay := a.Node != m.ID
 		// A relay's copy can overtake the original, and the changes before that may have retired it by mistake.
@@ -118,10 +121,7 @@ func (c *Cluster) learnAbsences(m *Member, absences []wire.Absence) {
 		if known != nil && (hearsay || !known.hearsay) || c.willWitness(a) {
 			continue
 		}
-		age := max(time.Since(time.UnixMilli(int64(min(a.SinceMS, math.MaxInt64)))), 0)
-		if !hearsay && m.routed {
-			age = 0 // it has just happened, whatever m's clock says
-		}
+		age := absenceAge(a, !hearsay && m.routed)
 		if age >= lossTTL {
 			continue
 		}
@@ -132,6 +132,15 @@ func (c *Cluster) learnAbsences(m *Member, absences []wire.Absence) {
 		}
 		c.lost.add(key, lost)
 	}
+}
+
+// absenceAge returns how long ago a provider went away. If this node follows the catalog of the one on which that
+// happened, it has just happened, whatever the other's clock says.
+func absenceAge(a *wire.Absence, followed bool) time.Duration {
+	if followed {
+		return 0
+	}
+	return max(time.Since(time.UnixMilli(int64(min(a.SinceMS, math.MaxInt64)))), 0)
 }
 
 // willWitness reports whether a is the loss of a node that this node still routes to. If it is true, this node

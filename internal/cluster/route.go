@@ -66,6 +66,7 @@ func (c *Cluster) syncRoutes(m *Member) {
 	m.SetSuspect(m.state == gossip.Suspect)
 	if m.state != gossip.Alive && m.state != gossip.Suspect {
 		c.removeRoutes(m)
+		c.restarts.remove(m.ID)
 		m.offers = memberOffers{}
 		return
 	}

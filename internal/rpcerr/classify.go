@@ -66,6 +66,12 @@ func IsLost(err error) bool {
 	return e.Code == Unavailable && e.Executed == ExecutedMaybe
 }
 
+// IsRestarting reports whether a call failed for lack of a worker that is being started again.
+func IsRestarting(err error) bool {
+	e := From(err)
+	return e.Code == Unavailable && e.Executed != ExecutedYes && e.Details[DetailRestarting] == true
+}
+
 // MayHaveRun reports whether a function may have run in an attempt that ended with err, which is nil if there was none.
 func MayHaveRun(err error) bool { return err != nil && From(err).Executed != ExecutedNo }
 

@@ -18,6 +18,7 @@ const (
 	DetailReason         = "reason"          // why a link or request was rejected
 	DetailLost           = "lost"            // true if a function that was not found used to have a provider
 	DetailJoining        = "joining"         // true if a function was not found by a node that has not reached its peers yet
+	DetailRestarting     = "restarting"      // true if a supervised worker that provided the function is being started again
 	DetailLostResult     = "lost_result"     // name of a command whose result no node holds any more
 	DetailRequiredShards = "required_shards" // how many shards the caller of a fan-out required
 	DetailMissingShards  = "missing_shards"  // the shards whose last provider has died

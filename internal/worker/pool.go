@@ -41,6 +41,9 @@ type Pool struct {
 	signatures signatures
 	workers    map[int]*Worker // by number
 	vacancies  []int           // the numbers of disconnected workers, highest first
+
+	successions map[*Worker]*Succession // of the supervised workers
+	restarting  map[*Succession]bool    // those that expect offers back
 }
 
 // NewPool returns an empty pool. Retries on another worker are paid from the node's retry budget.
@@ -48,6 +51,7 @@ func NewPool(node *nodestate.State, r *registry.Registry, retries *route.RetryBu
 	return &Pool{
 		node: node, registry: r, retries: retries,
 		groups: make(map[string]*group), workers: make(map[int]*Worker),
+		successions: make(map[*Worker]*Succession), restarting: make(map[*Succession]bool),
 	}
 }
 
@@ -134,7 +138,11 @@ func (p *Pool) Unregister(w *Worker, offers []wire.WorkerOffer) (gone []wire.Off
 // remove implements Unregister. Only a worker that names its offers and is not exiting retires their shards:
 // every worker that shuts down cleanly removes all of them at once. The caller holds p.removing.
 func (p *Pool) remove(w *Worker, offers []wire.WorkerOffer, exiting bool) (gone []wire.OfferKey) {
+	exits := exiting || offers == nil
 	p.update(func(tx *registry.Tx) {
+		if s := p.successions[w]; s != nil && exits {
+			s.exit(tx, w)
+		}
 		for g := range p.groupsOf(w, offers) {
 			w.leave(g)
 			g.remove(w)
@@ -143,7 +151,7 @@ func (p *Pool) remove(w *Worker, offers []wire.WorkerOffer, exiting bool) (gone 
 				gone = append(gone, wire.OfferKey{Name: g.name, Locs: g.locs})
 			}
 		}
-		if exiting || offers == nil {
+		if exits {
 			tx.MarkVacated(gone)
 		}
 	})

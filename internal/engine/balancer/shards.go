@@ -74,7 +74,7 @@ func VanishedShard(j *job.Job, cmd *wire.Command, shard string, err *rpcerr.Erro
 		return wire.LeftOut{}, false
 	}
 	unavailable := err.Code == rpcerr.Unavailable && err.Details[rpcerr.DetailLostResult] == nil
-	withdrawn := err.Code == rpcerr.NotFound // the routing table may not show that yet
+	withdrawn := err.Code == rpcerr.NotFound || rpcerr.IsRestarting(err) // the routing table may not show that yet
 	if !withdrawn && (!unavailable || isReachable(j, cmd.Function, append(slices.Clip(cmd.Locs), shard))) {
 		return wire.LeftOut{}, false
 	}
@@ -89,8 +89,8 @@ func isReachable(j *job.Job, function string, locs []string) bool {
 	return miss == route.Found && j.Cluster.StateOf(choice.Target.Node.ID) == gossip.Alive
 }
 
-// awaitShards matches the shards of a fan-out. It waits for missing catalogs and, if the request waits for
-// routes, for missing shards. If a deadline or cancellation ended the wait, gaveUp is the done context.
+// awaitShards matches the shards of a fan-out. It waits for missing catalogs, for restarting workers without which it
+// would fail and, if the request waits for routes, for missing shards. If a deadline or cancellation ended the wait, gaveUp is the done context.
 func awaitShards(ctx context.Context, j *job.Job, cmd *wire.Command) (set shardSet, gaveUp context.Context) {
 	watch := newWatch(ctx, j, cmd.Function, false)
 	defer watch.close()
@@ -100,12 +100,17 @@ func awaitShards(ctx context.Context, j *job.Job, cmd *wire.Command) (set shardS
 		awaitsRoute := j.Request.WaitForRoute && incomplete
 		poll, timedOut := cluster.CatalogPoll(time.Since(start))
 		awaitsCatalog := set.unsynced && !timedOut
-		if !awaitsRoute && !awaitsCatalog {
+		awaitsRestart := incomplete && cmd.Optional() == nil && restartTimeLeft(start, set.restartingSince("*")) > 0
+		if !awaitsRoute && !awaitsCatalog && !awaitsRestart {
 			return set, nil
 		}
 		watch.wait(poll, nil)
-		if watch.ctx.Err() != nil {
+		switch {
+		case watch.ctx.Err() == nil:
+		case awaitsRoute || awaitsCatalog || ctx.Err() != nil:
 			return set, watch.ctx
+		default: // as in Waiter.WaitForRestart
+			return set, nil
 		}
 	}
 }
@@ -170,6 +175,17 @@ func withPrefix(sorted []string, prefix string) []string {
 
 func (s *shardSet) lostLocs() []string { return slices.Sorted(maps.Keys(s.lost)) }
 
+// restartingSince returns the latest exit of a restarting worker whose lost shard matches a pattern, or the zero time.
+func (s *shardSet) restartingSince(pattern string) (since time.Time) {
+	prefix := strings.TrimSuffix(pattern, "*")
+	for loc, loss := range s.lost {
+		if strings.HasPrefix(loc, prefix) && loss.RestartingSince().After(since) {
+			since = loss.RestartingSince()
+		}
+	}
+	return since
+}
+
 // crashedLocs returns the lost shards whose provider this node saw die. The others may have been retired by stopping
 // their provider, so only their number decides whether a set is complete.
 func (s *shardSet) crashedLocs() []string {
@@ -181,6 +197,9 @@ func (s *shardSet) checkPattern(cmd *wire.Command, pattern string) *rpcerr.Error
 	if s.unsynced {
 		return rpcerr.New(rpcerr.Unavailable, rpcerr.ExecutedNo,
 			"cannot expand %q: this node has not yet received the function lists of all members; retry later", pattern)
+	}
+	if !s.restartingSince(pattern).IsZero() {
+		return registry.RestartingError(cmd.Function, append(slices.Clip(cmd.Locs), pattern))
 	}
 	also := ""
 	if len(cmd.Locs) > 0 {

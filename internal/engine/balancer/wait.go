@@ -53,6 +53,11 @@ func (w *Waiter) Wait(missing *rpcerr.Error) error {
 	if polled {
 		w.backoff = min(2*w.backoff, maxBackoff)
 	}
+	return w.checkDraining()
+}
+
+// checkDraining returns an error if the call should wait on another node instead.
+func (w *Waiter) checkDraining() error {
 	if w.draining != nil && w.watch.job.Node.Reached(nodestate.DrainAnnounced) {
 		return rpcerr.New(rpcerr.Unavailable, rpcerr.ExecutedNo,
 			"node started draining while the call was waiting for a provider; retry on another node")
