@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
+import asyncio
+import collections
 import enum
+import functools
 import inspect
 import os
-import queue
 import sys
 from collections.abc import Generator
 from typing import TYPE_CHECKING, Any
@@ -15,7 +17,8 @@ from ._connection import Message
 from ._errors import UNAVAILABLE, Error, log, not_executed
 from ._exchange import Exchange
 from ._graph import Graph, Results
-from ._loops import post, running_loop
+from ._loops import post, runs_here
+from ._wakeup import Wakeup
 from ._window import Window
 
 if TYPE_CHECKING:
@@ -29,6 +32,32 @@ class _Kind(enum.Enum):
     ITEM = enum.auto()
     EVENT = enum.auto()
     END = enum.auto()
+
+
+class _Inbox:
+    """What the loop passes to the caller. The stream's window bounds the items, and each command has two events."""
+
+    def __init__(self) -> None:
+        self._entries: collections.deque[tuple[_Kind, Any]] = collections.deque()
+        self._wakeup = Wakeup()
+        self._pid = os.getpid()
+
+    @property
+    def forked(self) -> bool:
+        return os.getpid() != self._pid
+
+    def put(self, kind: _Kind, value: Any) -> None:
+        self._entries.append((kind, value))
+        self._wakeup.notify()
+
+    def get(self, loop: asyncio.AbstractEventLoop) -> tuple[_Kind, Any]:
+        """Returns the next entry, which is an END without a response if the loop has closed."""
+        while not self.forked:
+            if self._wakeup.wait(self._entries.__len__, _POLL_INTERVAL):
+                return self._entries.popleft()
+            if loop.is_closed() and not self._entries:
+                return _Kind.END, None
+        raise Error(UNAVAILABLE, "a stream cannot continue in a forked process", {"executed": "maybe"})
 
 
 class BlockingCluster(View):
@@ -86,28 +115,19 @@ class BlockingRequest(Graph):
             raise not_executed(UNAVAILABLE, "the interpreter is shutting down")
         if inspect.iscoroutinefunction(self._options.on_event):
             raise TypeError("the on_event of a blocking client must not be async")
-        loop, pid = self._client.loop_for(None), os.getpid()
-        if loop is running_loop():
+        loop = self._client.loop_for(None)
+        if runs_here(loop):
             raise RuntimeError("a blocking call would block its own connection; await the async client here")
-        # The stream's window bounds the items, and each command has two events.
-        inbox: queue.SimpleQueue[tuple[_Kind, Any]] = queue.SimpleQueue()
+        inbox = _Inbox()
         window = Window() if stream else None
         exchange = Exchange(self._message(), self._options, window)
-        exchange.on_event = lambda event: inbox.put((_Kind.EVENT, event))
+        exchange.on_event = functools.partial(inbox.put, _Kind.EVENT)
         if stream:
-            exchange.on_item = lambda item: inbox.put((_Kind.ITEM, item))
-        future = self._client.submit(exchange, loop)
+            exchange.on_item = functools.partial(inbox.put, _Kind.ITEM)
+        cancel = self._client.submit(exchange, loop, functools.partial(inbox.put, _Kind.END))
         try:
-            future.add_done_callback(lambda _: inbox.put((_Kind.END, None)))
             while True:
-                if os.getpid() != pid:
-                    raise Error(UNAVAILABLE, "a stream cannot continue in a forked process", {"executed": "maybe"})
-                try:
-                    kind, value = inbox.get(timeout=_POLL_INTERVAL)
-                except queue.Empty:
-                    if loop.is_closed() and inbox.empty():
-                        break
-                    continue
+                kind, value = inbox.get(loop)
                 if kind is _Kind.END:
                     break
                 if kind is _Kind.EVENT:
@@ -118,10 +138,10 @@ class BlockingRequest(Graph):
                     yield item
                     if grant := window.consume(size):
                         post(loop, exchange.acknowledge, grant)
-            response = outcome(future)
+            response = outcome(value)
         finally:
-            if os.getpid() == pid:
-                future.cancel()
+            if not inbox.forked:
+                cancel()
         if not stream:
             yield response
 

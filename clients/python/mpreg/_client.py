@@ -4,12 +4,11 @@ from __future__ import annotations
 
 import abc
 import asyncio
-import concurrent.futures
 import os
 import weakref
-from collections.abc import Coroutine
+from collections.abc import Callable, Coroutine
 from ssl import SSLContext
-from typing import TYPE_CHECKING, Any, TypeVar
+from typing import TYPE_CHECKING, Any
 
 from ._connection import Connection, Message
 from ._dialer import Dialer
@@ -23,7 +22,7 @@ from ._settings import LARGEST, Settings, TokenSource, split_urls
 if TYPE_CHECKING:
     from typing_extensions import Self, Unpack
 
-T = TypeVar("T")
+OnDone = Callable[[asyncio.Future[Message]], None]
 
 
 class Client(abc.ABC):
@@ -45,23 +44,42 @@ class Client(abc.ABC):
     def close(self) -> Pool | None:
         """Starts to close the client, and returns the running loop's pool for the caller to wait for."""
 
-    def submit(self, exchange: Exchange, loop: asyncio.AbstractEventLoop) -> concurrent.futures.Future[Message]:
-        """Starts a request in the loop of another thread."""
+    def submit(self, exchange: Exchange, loop: asyncio.AbstractEventLoop, on_done: OnDone) -> Callable[[], None]:
+        """Starts a request in the loop of another thread, and returns a function that cancels it.
+
+        on_done runs in that loop. A concurrent future would need locks, which gevent may have replaced.
+        """
+        task: asyncio.Task[Message] | None = None
 
         async def execute() -> Message:
             return await self.execute(exchange)
 
-        coroutine = execute()
+        def start() -> None:
+            nonlocal task
+            task = loop.create_task(execute())
+            task.add_done_callback(abandon)  # the caller may be gone
+            task.add_done_callback(on_done)
+
+        def cancel() -> None:
+            if task is None or not task.done():
+                post(loop, lambda: task and task.cancel())
+
         try:
-            return asyncio.run_coroutine_threadsafe(coroutine, loop)
+            loop.call_soon_threadsafe(start)
         except RuntimeError:
-            coroutine.close()
             raise not_executed(UNAVAILABLE, "the connection's event loop has ended") from None
+        return cancel
 
 
-def outcome(future: concurrent.futures.Future[T] | asyncio.Future[T]) -> T:
+def abandon(response: asyncio.Future[Message]) -> None:
+    """Cancels a request, or marks its error as seen so that asyncio does not log it."""
+    if not response.cancel() and not response.cancelled():
+        response.exception()
+
+
+def outcome(future: asyncio.Future[Message] | None) -> Message:
     """Returns the result of a request that its caller has not canceled, or raises its error."""
-    if future.cancelled() or not future.done():
+    if future is None or future.cancelled():
         raise Error(UNAVAILABLE, "the connection's event loop has ended", {"executed": "maybe"})
     return future.result()
 

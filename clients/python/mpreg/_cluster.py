@@ -9,7 +9,7 @@ from collections.abc import AsyncGenerator, Awaitable
 from typing import TYPE_CHECKING, Any
 
 from ._blocking import BlockingCluster
-from ._client import PinnedClient, View, outcome
+from ._client import PinnedClient, View, abandon, outcome
 from ._connection import Connection, Message
 from ._errors import log
 from ._exchange import Exchange
@@ -98,7 +98,7 @@ class Request(Graph):
                     await asyncio.sleep(0)
             outcome(response)
         finally:
-            _abandon(response)
+            abandon(response)
 
     async def _execute(self) -> Message:
         exchange = Exchange(self._message(), self._options)
@@ -111,7 +111,7 @@ class Request(Graph):
             await asyncio.wait([response])
             return outcome(response)
         finally:
-            _abandon(response)
+            abandon(response)
 
     def _start(self, exchange: Exchange, loop: asyncio.AbstractEventLoop) -> asyncio.Future[Message]:
         """Starts a request in loop, and has its events handled in the running one."""
@@ -121,13 +121,19 @@ class Request(Graph):
             exchange.on_event = handle if loop is here else functools.partial(post, here, handle)
         if loop is here:
             return here.create_task(self._client.execute(exchange))
-        return asyncio.wrap_future(self._client.submit(exchange, loop))
+        response: asyncio.Future[Message] = here.create_future()
+        cancel = self._client.submit(exchange, loop, functools.partial(post, here, _copy_outcome, response))
+        response.add_done_callback(lambda _: cancel())
+        return response
 
 
-def _abandon(response: asyncio.Future[Message]) -> None:
-    """Cancels a request, or marks its error as seen so that asyncio does not log it."""
-    if not response.cancel() and not response.cancelled():
-        response.exception()
+def _copy_outcome(response: asyncio.Future[Message], finished: asyncio.Future[Message]) -> None:
+    if response.done():
+        return
+    try:
+        response.set_result(outcome(finished))
+    except Exception as error:
+        response.set_exception(error)
 
 
 _event_tasks: set[asyncio.Task[None]] = set()  # asyncio keeps only weak references to tasks

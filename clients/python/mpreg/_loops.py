@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import asyncio
-import concurrent.futures
 import contextlib
 import contextvars
 import functools
@@ -14,6 +13,8 @@ import time
 from collections.abc import Callable
 from typing import Any, TypeVar
 
+from . import _gevent
+
 T = TypeVar("T")
 
 
@@ -23,6 +24,14 @@ def running_loop() -> asyncio.AbstractEventLoop | None:
         return asyncio.get_running_loop()
     except RuntimeError:
         return None
+
+
+def runs_here(loop: asyncio.AbstractEventLoop) -> bool:
+    """Reports whether the caller is a task or callback of the loop, which blocking would stop."""
+    if loop is not running_loop():
+        return False
+    # Greenlets share their thread's running loop, but a patched get_ident tells them apart.
+    return getattr(loop, "_thread_id", None) in (None, threading.get_ident())
 
 
 def post(loop: asyncio.AbstractEventLoop, callback: Callable[..., object], *args: object) -> None:
@@ -55,32 +64,50 @@ class TimeSlice:
         return self._end is None
 
 
+def start_thread(run: Callable[[], None], name: str) -> None:
+    """Starts a daemon thread for the program's own code."""
+    loop = running_loop()
+    if not isinstance(loop, _BackgroundLoop):
+        threading.Thread(target=run, name=name, daemon=True).start()
+    elif loop.spawn_greenlet:
+        loop.spawn_greenlet(run)
+    else:
+        _gevent.start_real_thread(run, name)
+
+
 async def in_daemon_thread(function: Callable[[], T]) -> T:
     """Like asyncio.to_thread, but never delays the program's exit, and works after the main thread has ended."""
-    future: concurrent.futures.Future[T] = concurrent.futures.Future()
+    loop = asyncio.get_running_loop()
+    future: asyncio.Future[T] = loop.create_future()
     context = contextvars.copy_context()
 
-    def run() -> None:
-        if future.set_running_or_notify_cancel():
-            try:
-                future.set_result(context.run(function))
-            except StopIteration:  # which an asyncio future cannot hold
-                future.set_exception(RuntimeError("the function raised StopIteration"))
-            except Exception as failure:
-                future.set_exception(failure)
+    def fail(failure: Exception) -> None:
+        if not future.done():
+            future.set_exception(failure)
 
-    threading.Thread(target=run, name="mpreg-task", daemon=True).start()
-    return await asyncio.wrap_future(future)
+    def run() -> None:
+        try:
+            post(loop, resolve, future, context.run(function))
+        except StopIteration:  # which an asyncio future cannot hold
+            post(loop, fail, RuntimeError("the function raised StopIteration"))
+        except Exception as failure:
+            post(loop, fail, failure)
+
+    start_thread(run, "mpreg-task")
+    return await future
 
 
 class _BackgroundLoop(asyncio.SelectorEventLoop):
+    # Set under gevent, whose sockets work only in the thread that has created them.
+    spawn_greenlet: Callable[[Callable[[], None]], object] | None = None
+
     async def getaddrinfo(self, *args: Any, **kwargs: Any) -> Any:
         return await in_daemon_thread(functools.partial(socket.getaddrinfo, *args, **kwargs))
 
 
 # By process ID: a forked child inherits the parent's loop but not its thread. The child must keep the loop
 # from being collected, because closing it would change the selector that both processes share.
-_background: dict[int, asyncio.AbstractEventLoop] = {}
+_background: dict[int, _BackgroundLoop] = {}
 
 
 def background_loop() -> asyncio.AbstractEventLoop:
@@ -88,11 +115,13 @@ def background_loop() -> asyncio.AbstractEventLoop:
     pid = os.getpid()
     if pid not in _background:
         # Racing threads may each start a loop. A lock would prevent that, but a fork could copy it while held.
-        loop = _BackgroundLoop()
-        threading.Thread(target=_run, args=(loop,), name="mpreg", daemon=True).start()
+        loop = _BackgroundLoop(_gevent.real_selector())
+        _gevent.start_real_thread(functools.partial(_run, loop), "mpreg")
         if _background.setdefault(pid, loop) is not loop:
             post(loop, loop.stop)
-    return _background[pid]
+    loop = _background[pid]
+    loop.spawn_greenlet = loop.spawn_greenlet or _gevent.main_spawner()
+    return loop
 
 
 def _run(loop: asyncio.AbstractEventLoop) -> None:

@@ -4,12 +4,13 @@ from __future__ import annotations
 
 import asyncio
 import math
-import threading
 import time
 
 from ._connection import Connection
+from ._gevent import real_lock
 from ._loops import TimeSlice, post
 from ._values import Encoded
+from ._wakeup import Wakeup
 
 _TURN_BYTES = 64 << 10  # at which an outbox is full
 
@@ -30,9 +31,8 @@ class Outbox:
     def __init__(self, connection: Connection, window: int, window_bytes: int | None) -> None:
         self._connection = connection
         self._loop = asyncio.get_running_loop()
-        self._lock = threading.Lock()
-        self._changed = threading.Condition(self._lock)
-        self._changed_async = asyncio.Event()
+        self._lock = real_lock()
+        self._wakeup = Wakeup()
         self._item_credit = window
         self._byte_credit = window_bytes or math.inf  # negative after an item that cost more than was left
         self._items: list[Encoded] = []  # unless it is empty, a turn has been requested
@@ -45,9 +45,7 @@ class Outbox:
 
     def wait(self) -> None:
         """Blocks until an item may be put."""
-        if not self._ready():
-            with self._lock:
-                self._changed.wait_for(self._ready)
+        self._wakeup.wait(self._ready)
 
     def put(self, data: Encoded) -> None:
         """Adds an item. Those that follow before the event loop reacts share its wake-up and its write."""
@@ -57,9 +55,8 @@ class Outbox:
     async def wait_async(self) -> None:
         if self._slice.used_up():
             await asyncio.sleep(0)
-        while not self._ready():
-            self._changed_async.clear()
-            await self._changed_async.wait()
+        if not self._ready():
+            await self._wakeup.wait_async(self._ready)
 
     def put_async(self, data: Encoded) -> None:
         now = time.monotonic()
@@ -76,7 +73,7 @@ class Outbox:
         with self._lock:
             self._item_credit += items
             self._byte_credit += size
-            self._notify()
+        self._notify()
 
     def take(self) -> list[Encoded]:
         """Removes the items, which the caller must send."""
@@ -84,7 +81,7 @@ class Outbox:
             items = self._items
             self._items = []
             self._size = 0
-            self._notify()
+        self._notify()
         return items
 
     def close(self) -> None:
@@ -113,5 +110,4 @@ class Outbox:
 
     def _notify(self) -> None:
         if self._ready():
-            self._changed.notify()
-            self._changed_async.set()
+            self._wakeup.notify()

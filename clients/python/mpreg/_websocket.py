@@ -25,6 +25,7 @@ from websockets.uri import WebSocketURI
 
 from ._errors import describe
 from ._frames import ControlFrame, Reader, data_frame
+from ._gevent import real_selector
 from ._loops import resolve
 from ._values import Encoded
 
@@ -132,7 +133,7 @@ class WebSocket(asyncio.BufferedProtocol):
     def has_unread_input(self) -> bool:
         """Reports whether the socket may hold something that the event loop has not seen, such as its end."""
         try:
-            with selectors.DefaultSelector() as selector:
+            with real_selector() as selector:
                 selector.register(self._transport.get_extra_info("socket"), selectors.EVENT_READ)
                 return bool(selector.select(0))
         except (OSError, ValueError):
