@@ -35,6 +35,7 @@ from ._errors import (
 )
 from ._function import function
 from ._graph import Command, LeftOut, Results
+from ._input import Input, InputFile
 from ._serve import serve
 from ._settings import LARGEST
 from ._window import WINDOW
@@ -63,6 +64,8 @@ __all__ = [
     "Cluster",
     "Command",
     "Error",
+    "Input",
+    "InputFile",
     "LeftOut",
     "Request",
     "Results",

@@ -18,6 +18,7 @@ from ._errors import UNAVAILABLE, Error, log, not_executed
 from ._exchange import Exchange
 from ._graph import Graph, Results
 from ._loops import post, runs_here
+from ._streams import Interrupt, Stream
 from ._wakeup import Wakeup
 from ._window import Window
 
@@ -67,15 +68,18 @@ class BlockingCluster(View):
     """
 
     def call(self, function: str, /, *args: Any, **kwargs: Any) -> Any:
-        """Calls a function and returns its result, or raises Error. KeyboardInterrupt cancels the call."""
+        """Calls a function and returns its result, or raises Error. KeyboardInterrupt cancels the call.
+
+        One positional argument can be an input stream: an iterator, an async iterable or a binary file.
+        """
         request = BlockingRequest(self)
-        request._add((), function, args, kwargs)
+        request._add_only(function, args, kwargs)
         return request.run()[function]
 
     def stream(self, function: str, /, *args: Any, **kwargs: Any) -> Generator[Any, None, None]:
         """Calls a function and yields its items as they arrive. Closing the generator cancels the call."""
         request = BlockingRequest(self)
-        request._add((), function, args, kwargs)
+        request._add_only(function, args, kwargs)
         return request.stream()
 
     def request(self) -> BlockingRequest:
@@ -102,15 +106,16 @@ class BlockingRequest(Graph):
 
     def run(self) -> Results:
         """Executes the commands and returns their results, or raises the first Error."""
-        (response,) = self._execute(stream=False)
+        (response,) = self._execute(None)
         return Results._of(response)
 
     def stream(self) -> Generator[Any, None, None]:
         """Executes the commands, and yields the items of the one whose result no other command uses."""
-        return self._execute(stream=True)
+        interrupt = Interrupt()
+        return Stream(self._execute(interrupt), interrupt)
 
-    def _execute(self, stream: bool) -> Generator[Any, None, None]:
-        """Yields the items of a stream, or else the response. Events are handled in the caller's thread."""
+    def _execute(self, interrupt: Interrupt | None) -> Generator[Any, None, None]:
+        """Yields the items of a stream, which has an interrupt, or else the response. It handles the events too."""
         if sys.is_finalizing():  # daemon threads no longer run
             raise not_executed(UNAVAILABLE, "the interpreter is shutting down")
         if inspect.iscoroutinefunction(self._options.on_event):
@@ -119,13 +124,15 @@ class BlockingRequest(Graph):
         if runs_here(loop):
             raise RuntimeError("a blocking call would block its own connection; await the async client here")
         inbox = _Inbox()
-        window = Window() if stream else None
-        exchange = Exchange(self._message(), self._options, window)
+        window = Window() if interrupt else None
+        exchange = Exchange(self._message(), self._options, window, self._upload(None))
         exchange.on_event = functools.partial(inbox.put, _Kind.EVENT)
-        if stream:
+        if window:
             exchange.on_item = functools.partial(inbox.put, _Kind.ITEM)
         cancel = self._client.submit(exchange, loop, functools.partial(inbox.put, _Kind.END))
         try:
+            if interrupt:
+                interrupt.on_request(cancel)
             while True:
                 kind, value = inbox.get(loop)
                 if kind is _Kind.END:
@@ -138,11 +145,13 @@ class BlockingRequest(Graph):
                     yield item
                     if grant := window.consume(size):
                         post(loop, exchange.acknowledge, grant)
+            if interrupt:
+                interrupt.check()
             response = outcome(value)
         finally:
             if not inbox.forked:
                 cancel()
-        if not stream:
+        if not window:
             yield response
 
     def _handle_event(self, event: Message) -> None:

@@ -16,6 +16,7 @@ from ._exchange import Exchange
 from ._graph import Graph, Results
 from ._loops import TimeSlice, post
 from ._options import EventHandler, Options
+from ._streams import AsyncStream, Interrupt
 from ._window import Window
 
 if TYPE_CHECKING:
@@ -29,15 +30,18 @@ class Cluster(View):
     """
 
     async def call(self, function: str, /, *args: Any, **kwargs: Any) -> Any:
-        """Calls a function and returns its result, or raises Error. Canceling the task cancels the call."""
+        """Calls a function and returns its result, or raises Error. Canceling the task cancels the call.
+
+        One positional argument can be an input stream: an iterator, an async iterable or a binary file.
+        """
         request = Request(self)
-        request._add((), function, args, kwargs)
+        request._add_only(function, args, kwargs)
         return (await request._execute())["r"][function]
 
     def stream(self, function: str, /, *args: Any, **kwargs: Any) -> AsyncGenerator[Any, None]:
         """Calls a function and yields its items as they arrive. Closing the generator cancels the call."""
         request = Request(self)
-        request._add((), function, args, kwargs)
+        request._add_only(function, args, kwargs)
         return request.stream()
 
     def request(self) -> Request:
@@ -75,17 +79,22 @@ class Request(Graph):
         """Executes the commands and returns their results, or raises the first Error."""
         return Results._of(await self._execute())
 
-    async def stream(self) -> AsyncGenerator[Any, None]:
+    def stream(self) -> AsyncGenerator[Any, None]:
         """Executes the commands, and yields the items of the one whose result no other command uses."""
+        interrupt = Interrupt()
+        return AsyncStream(self._stream(interrupt), interrupt)
+
+    async def _stream(self, interrupt: Interrupt) -> AsyncGenerator[Any, None]:
         window = Window()
-        exchange = Exchange(self._message(), self._options, window)
         here = asyncio.get_running_loop()
+        exchange = Exchange(self._message(), self._options, window, self._upload(here))
         loop = self._client.loop_for(here)
         items: asyncio.Queue[Any] = asyncio.Queue()  # bounded by the stream's window
         exchange.on_item = items.put_nowait if loop is here else functools.partial(post, here, items.put_nowait)
         acknowledge = exchange.acknowledge if loop is here else functools.partial(post, loop, exchange.acknowledge)
         response = self._start(exchange, loop)
         response.add_done_callback(items.put_nowait)
+        interrupt.on_request(functools.partial(post, here, response.cancel))
         try:
             time_slice = TimeSlice()
             while (entry := await items.get()) is not response:
@@ -96,13 +105,14 @@ class Request(Graph):
                     acknowledge(grant)
                 if not items.empty() and time_slice.used_up():
                     await asyncio.sleep(0)
+            interrupt.check()
             outcome(response)
         finally:
             abandon(response)
 
     async def _execute(self) -> Message:
-        exchange = Exchange(self._message(), self._options)
         here = asyncio.get_running_loop()
+        exchange = Exchange(self._message(), self._options, upload=self._upload(here))
         loop = self._client.loop_for(here)
         if loop is here and self._options.on_event is None:
             return await self._client.execute(exchange)

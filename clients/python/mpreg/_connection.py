@@ -22,7 +22,7 @@ if TYPE_CHECKING:
 
 T = TypeVar("T")
 Message = dict[str, Any]
-MessageHandler = Callable[["Connection", Message | DecodeError], None]
+MessageHandler = Callable[["Connection", Message | DecodeError, int], None]  # gets the size in bytes too
 
 CBOR_SUBPROTOCOL = "mpreg.cbor"
 
@@ -51,6 +51,8 @@ class Listener(Protocol):
     def item_received(self, message: Message, size: int) -> None: ...
 
     def event_received(self, event: Message) -> None: ...
+
+    def pull_received(self, credit: int) -> None: ...
 
 
 class Pending:
@@ -216,15 +218,17 @@ class Connection:
             self._undecodable(failure)
             return
         role = message.get("role")
-        if role not in ("rpc-response", "rpc-item", "rpc-event"):
+        if role not in ("rpc-response", "rpc-item", "rpc-event", "pull"):
             if self._on_message is not None:
-                self._on_message(self, message)
+                self._on_message(self, message, size)
         elif (pending := self._pending.get(message.get("u", ""))) is None:
             pass  # the request has ended locally
         elif role == "rpc-response":
             self._finish(pending, message)
         elif pending.listener is not None and role == "rpc-item":
             pending.listener.item_received(message, size)
+        elif pending.listener is not None and role == "pull":
+            pending.listener.pull_received(message.get("bytes", 0))
         elif pending.listener is not None:
             pending.listener.event_received(message)
 
@@ -235,7 +239,7 @@ class Connection:
             if pending := self._pending.get(failure.u):
                 self.fail(pending, INTERNAL, f"cannot decode the result: {failure}", "yes")
         elif failure.role != "rpc-event" and self._on_message is not None:
-            self._on_message(self, failure)
+            self._on_message(self, failure, 0)
 
     def _check_for_stall(self) -> None:
         """Holds messages back after a stall. Written to a dead socket, a request could not be safely retried."""

@@ -6,6 +6,7 @@ import asyncio
 import enum
 import math
 import random
+import re
 import time
 from collections.abc import Callable
 from typing import Any
@@ -15,6 +16,7 @@ from ._errors import (
     CANCELED,
     DEADLINE_EXCEEDED,
     INTERNAL,
+    INVALID_REQUEST,
     RESOURCE_EXHAUSTED,
     UNAUTHENTICATED,
     UNAVAILABLE,
@@ -22,8 +24,10 @@ from ._errors import (
     from_wire,
     not_executed,
 )
+from ._failure import describe
 from ._options import Options
 from ._pool import Pinned, Pool
+from ._upload import Upload
 from ._values import Encoded, encode, encode_request
 from ._window import WINDOW, WINDOW_BYTES, Amount, Window
 
@@ -33,6 +37,8 @@ MIN_CONNECTION_AGE = 1.0  # seconds with an overloaded node; if all are overload
 DEADLINE_GRACE = 0.05
 
 _STREAM_FIELDS: Message = {"stream": True, "window": WINDOW, "window_bytes": WINDOW_BYTES}
+# How released nodes reject a request with an input stream: they know either no such field, or no strict mode.
+_UNKNOWN_INPUT = re.compile(r'unknown field|"strict"')
 
 Item = tuple[Any, int]  # a stream item and the size of its message
 
@@ -73,11 +79,15 @@ class _Retry(enum.Enum):
 class Exchange:
     """A request from its first attempt to its outcome. Any thread may create it, and one event loop runs it."""
 
-    def __init__(self, fields: Message, options: Options, window: Window | None = None) -> None:
+    def __init__(
+        self, fields: Message, options: Options, window: Window | None = None, upload: Upload | None = None
+    ) -> None:
         self.on_item: Callable[[Item], None] | None = None
         self.on_event: Callable[[Message], None] | None = None
         self._fields = fields | _STREAM_FIELDS if window else fields
         self._window = window  # of a stream
+        self._upload = upload
+        self._input_failure: BaseException | None = None
         self._options = options
         self._deadline = math.inf if options.timeout is None else time.monotonic() + options.timeout
         self._attempt: tuple[Connection, Pending] | None = None
@@ -100,8 +110,8 @@ class Exchange:
             response = await self._send(connection)
             if not response.get("error"):
                 return response
-            failure = from_wire(response["error"])
-            if may_renew and failure.code == UNAUTHENTICATED and self._rejected(failure):
+            failure = self._failure_of(response)
+            if may_renew and failure.code == UNAUTHENTICATED and self._rejected(failure) and not self._under_way:
                 may_renew = False
                 retry = await self._renew_token(connection, renewals)
             else:
@@ -140,6 +150,37 @@ class Exchange:
         if self.on_event is not None:
             self.on_event(event)
 
+    def pull_received(self, credit: int) -> None:
+        """Lets the input stream send more."""
+        if self._upload is None or self._attempt is None:
+            return
+        if not self._upload.started:
+            connection, pending = self._attempt
+            self._upload.start(connection, pending.u, self._attaches(connection), self._input_failed)
+        self._upload.grant(credit)
+
+    def _input_failed(self, failure: BaseException) -> None:
+        if self._attempt is not None and not self._attempt[1].response.done():
+            connection, pending = self._attempt
+            self._input_failure = failure
+            connection.fail(pending, CANCELED, f"the input stream failed: {describe(failure)}")
+
+    @property
+    def _under_way(self) -> bool:
+        """Whether a stream in either direction has begun, which proves that the function runs and cannot be redone."""
+        return self._received > 0 or (self._upload is not None and self._upload.started)
+
+    def _failure_of(self, response: Message) -> Error:
+        failure = from_wire(response["error"])
+        if self._input_failure is not None:
+            failure.__cause__ = self._input_failure
+        elif self._upload and failure.code == INVALID_REQUEST and _UNKNOWN_INPUT.search(failure.message):
+            return Error(failure.code, f"the node is too old for input streams: {failure.message}", failure.details)
+        return failure
+
+    def _attaches(self, connection: Connection) -> bool:
+        return connection.attach and self._options.codec != "json"
+
     async def _send(self, connection: Connection) -> Message:
         """Makes one attempt, and returns its response."""
         u = connection.next_id()
@@ -159,6 +200,8 @@ class Exchange:
             self._attempt = None
             if timer is not None:
                 timer.cancel()
+            if self._upload is not None:
+                self._upload.stop()
 
     def _encode(self, u: str, connection: Connection) -> Encoded:
         """Runs when the request leaves the send queue, so that its timeout excludes the wait there."""
@@ -169,10 +212,9 @@ class Exchange:
                 self._annotate(error)
                 raise error
             message["timeout_ms"] = left * 1e3
-        attach = connection.attach and self._options.codec != "json"
         if connection.attach and self._options.codec:
             message["accept"] = self._options.codec
-        return encode_request(message, attach)
+        return encode_request(message, self._attaches(connection))
 
     async def _renew_token(self, connection: Connection, renewals: int) -> bool:
         """Reports whether the connection has a newer token than the one that the node rejected."""
@@ -185,7 +227,7 @@ class Exchange:
 
     def _may_retry(self, connection: Connection, failure: Error, policy: RetryPolicy) -> bool:
         retry = self._classify(connection, failure, policy)
-        if retry is _Retry.NEVER or self._received or time.monotonic() >= self._deadline:
+        if retry is _Retry.NEVER or self._under_way or time.monotonic() >= self._deadline:
             return False
         if retry is _Retry.FREE:  # a restart may outlast a few attempts of a request that waits
             return self._options.wait or self._attempts < policy.max_attempts
@@ -240,7 +282,7 @@ class Exchange:
         if self._attempts > 1:
             error.details["attempts"] = self._attempts
         command = error.details.get("command")
-        if self._received or any(failure.executed == "yes" for failure in self._started):
+        if self._under_way or any(failure.executed == "yes" for failure in self._started):
             error.details["executed"] = "yes"
         elif self._started and error.executed == "no":
             if all(failure.executed == "no" and failure.details.get("command") == command for failure in self._started):

@@ -7,6 +7,7 @@ import concurrent.futures
 import contextlib
 import contextvars
 import inspect
+import math
 import os
 from collections.abc import AsyncGenerator, Callable, Generator
 from typing import Any, TypeVar
@@ -18,7 +19,9 @@ from ._exits import end_forked_child
 from ._failure import Declined, describe, encode_failure
 from ._function import Registration
 from ._outbox import Outbox
+from ._receiver import Receiver
 from ._signature import ArgumentError
+from ._streams import Stream
 from ._values import Encoded, Snapshot, encode_answer, snapshot, snapshot_list
 
 T = TypeVar("T")
@@ -48,11 +51,15 @@ class Execution:
         self._loop = asyncio.get_running_loop()
         self._outbox: Outbox | None = None
         if message.get("stream"):
-            self._outbox = Outbox(connection, message["window"], message.get("window_bytes"))
+            self._outbox = Outbox(connection, message["window"], message.get("window_bytes") or math.inf)
+        self.receiver: Receiver | None = None
+        if "input" in message and registration.signature.input is not None:
+            self.receiver = Receiver(connection, message["u"], registration.signature.input.item)
         self._sent_items = 0
         self._items: list[Snapshot] = []  # for a caller that wants a stream as one list; bounded by limit
         self._items_size = 0
         self._started = self._in_thread = self._yielded = False
+        self._interrupt: Callable[[], None] | None = None
         self._pid = os.getpid()
         self._task: asyncio.Task[None]
 
@@ -74,6 +81,10 @@ class Execution:
             self._call._cancel()
             if self._outbox:
                 self._outbox.close()
+            if self.receiver:
+                self.receiver.abort("the call was canceled")
+            if self._interrupt:
+                self._interrupt()
             if self._started and not self._in_thread:
                 self._task.cancel()
 
@@ -87,10 +98,14 @@ class Execution:
             else:
                 async with self._registration.slots:
                     response = await self._run()
+            if self.receiver and self.receiver.failure:  # which the function has ignored
+                raise self.receiver.failure
         except BaseException as error:  # including SystemExit: a library's sys.exit() fails only its own call
             end_forked_child(self._pid, error)
             response = self._fail(error.error if isinstance(error, _Thrown) else error)
         end_forked_child(self._pid)
+        if self.receiver:
+            self.receiver.abort("the call has ended")
         last_items = self._outbox.take() if self._outbox else ()
         self._connection.send(*last_items, response)
         on_done()
@@ -99,7 +114,8 @@ class Execution:
         interrupted = self._call.canceled and isinstance(error, asyncio.CancelledError)
         if not interrupted and not isinstance(error, Error):
             log.error("mpreg: function %r failed", self._registration.name, exc_info=error)
-        return encode_failure(self._message["u"], error, self._yielded, self._limit)
+        began = self._yielded or (self.receiver is not None and self.receiver.pulled)
+        return encode_failure(self._message["u"], error, began, self._limit)
 
     def _check_canceled(self) -> None:
         if self._call.canceled:
@@ -127,9 +143,11 @@ class Execution:
 
     def _invoke(self) -> Any:
         self._check_canceled()
+        signature = self._registration.signature
         try:
             # Popping frees the arguments in their unconverted form.
-            args, kwargs = self._registration.signature.bind(self._message.pop("args"), self._message.pop("kwargs"))
+            args, kwargs = signature.bind(self._message.pop("args"), self._message.pop("kwargs"))
+            signature.open_input(args, kwargs, self.receiver, self._loop)
         except ArgumentError as error:
             raise Declined(INVALID_ARGUMENT, str(error), error.details) from None
         return self._registration.run(*args, **kwargs)
@@ -176,6 +194,9 @@ class Execution:
 
     def _drain(self, items: Generator[Any, Any, Any]) -> Encoded:
         with contextlib.closing(items):
+            if isinstance(items, Stream):  # the result of a nested call, which can be interrupted while it is idle
+                self._interrupt = items.interrupt
+            self._check_canceled()
             for item in items:
                 if self._outbox:
                     self._outbox.wait()
@@ -186,6 +207,7 @@ class Execution:
 
     async def _drain_async(self, items: AsyncGenerator[Any, Any]) -> Encoded:
         async with contextlib.aclosing(items):
+            self._check_canceled()  # while a wrapper ran in a thread
             async for item in items:
                 if self._outbox:
                     await self._outbox.wait_async()

@@ -21,11 +21,11 @@ def describe(error: BaseException) -> str:
         return type(error).__name__
 
 
-def encode_failure(u: str, error: BaseException, yielded: bool, limit: int) -> str:
-    """Returns the response for an exception, in at most limit bytes."""
+def encode_failure(u: str, error: BaseException, began: bool, limit: int) -> str:
+    """Returns the response for an exception, in at most limit bytes. began says that a stream has begun."""
     code, message, details = _fields(error)
     head: dict[str, Any] = {"role": "internal-answer", "u": u}
-    if isinstance(error, Busy | Declined) and not yielded:
+    if isinstance(error, Busy | Declined) and not began:
         head["executed"] = "no"
     text = f'{encode(head)[:-1]},"error":{encode({"code": code, "message": message})[:-1]},"details":{details}}}}}'
     if len(text) <= limit:

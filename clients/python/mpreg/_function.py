@@ -99,6 +99,8 @@ class Registration:
         }
         if len(encode(schema := self.signature.schema())) <= _MAX_SCHEMA:
             self.offer["schema"] = schema
+        if (parameter := self.signature.input) is not None:
+            self.offer["input"] = {"position": parameter.position, "bytes": parameter.is_file}
         if self.signature.binary:
             self.offer["accept"] = "cbor"
 

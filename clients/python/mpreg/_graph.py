@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import dataclasses
 import math
 import operator
@@ -10,11 +11,12 @@ from typing import Any, NoReturn, SupportsIndex, cast
 
 from ._errors import Error, from_wire
 from ._options import Options, to_key, to_locs, to_seconds
-from ._values import Arguments, Reference
+from ._upload import Upload
+from ._values import Arguments, Reference, Source
 
 _NAME_PREFIX = 200  # characters of a function's name; a command's name may have 256
 # Nodes that predate strict mode reject it, so only requests with one of these fields ask for it.
-_STRICT_FIELDS = frozenset(("prefer", "key", "at_each", "for_each", "optional"))
+_STRICT_FIELDS = frozenset(("prefer", "key", "at_each", "for_each", "optional", "input"))
 
 
 class Command(Reference):
@@ -137,14 +139,15 @@ class Graph:
         self._identity = object()  # instead of self, so that a command does not keep all arguments alive
         self._commands: dict[str, dict[str, Any]] = {}
         self._returned: dict[str, None] = {}
+        self._source: Source | None = None
 
     def add(self, function: str, /, *args: Any, **kwargs: Any) -> Command:
         """Adds a call of a function. Commands in the arguments stand for their results."""
-        return self._add((), function, args, kwargs)
+        return self._add((), function, Arguments(args, kwargs))
 
     def add_at(self, locs: str | Iterable[str], function: str, /, *args: Any, **kwargs: Any) -> Command:
         """Like add, but runs the command where its function has these locs."""
-        return self._add(to_locs(locs), function, args, kwargs)
+        return self._add(to_locs(locs), function, Arguments(args, kwargs))
 
     def returns(self, *commands: Command) -> None:
         """Asks for the results of these commands too. Results that no command uses are always returned."""
@@ -152,13 +155,21 @@ class Graph:
             _check_owner(command, self._identity)
             self._returned[command.name] = None
 
-    def _add(self, locs: tuple[str, ...], function: str, args: Sequence[Any], kwargs: Mapping[str, Any]) -> Command:
+    def _add_only(self, function: str, args: Sequence[Any], kwargs: Mapping[str, Any]) -> None:
+        """Adds the only command of a request that runs once, which may therefore have an input stream."""
+        arguments = Arguments(args, kwargs, allow_input=True)
+        command = self._add((), function, arguments)
+        if arguments.source is not None:
+            self._source = arguments.source
+            command._own_fields()["input"] = arguments.source.position
+
+    def _add(self, locs: tuple[str, ...], function: str, arguments: Arguments) -> Command:
         if not isinstance(function, str):
             raise TypeError(f"the function must be given by its name, not as {type(function).__name__}")
         name, number = function, len(self._commands)
         while name in self._commands:
             name, number = f"{function[:_NAME_PREFIX]} {number}", number + 1
-        options, arguments = self._options, Arguments(args, kwargs)
+        options = self._options
         fields = {"name": name, "fun": function, "locs": options.at + locs, "arguments": arguments}
         if options.prefer:
             fields["prefer"] = options.prefer
@@ -170,6 +181,9 @@ class Graph:
         command = Command(name)
         command._owner, command._fields = self._identity, fields
         return command
+
+    def _upload(self, caller: asyncio.AbstractEventLoop | None) -> Upload | None:
+        return None if self._source is None else Upload(self._source.value, caller)
 
     def _message(self) -> dict[str, Any]:
         """Returns the fields of the request."""

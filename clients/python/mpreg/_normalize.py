@@ -14,13 +14,14 @@ import json
 import pathlib
 import uuid
 from collections import deque
-from collections.abc import Collection, Mapping
+from collections.abc import AsyncIterable, Collection, Iterator, Mapping
 from typing import Any
 
 from . import _arrays, _models
 
 _SCALARS = frozenset({type(None), bool, int, float, str})
 _KEYS = (type(None), int, float, str, bytes, datetime.date, decimal.Decimal, uuid.UUID)
+_INPUT_HINT = " here; only one positional argument of call or stream can be an input stream"
 
 
 class Reference:
@@ -134,7 +135,10 @@ class Normalizer:
             fields = self._value(_models.dump(value))
             self._model = outer
             return fields
-        unsupported = TypeError(f"cannot send {self._position()}: the type {type(value).__name__} is not supported")
+        hint = _INPUT_HINT if is_source(value) else ""
+        unsupported = TypeError(
+            f"cannot send {self._position()}: the type {type(value).__name__} is not supported{hint}"
+        )
         if self._model is None:
             raise unsupported
         try:
@@ -150,6 +154,13 @@ class Normalizer:
         if offset % datetime.timedelta(minutes=1):  # RFC 3339 has no seconds in an offset
             return value.astimezone(datetime.timezone.utc)
         return value
+
+
+def is_source(value: Any) -> bool:
+    """Reports whether a value can be read as an input stream."""
+    if isinstance(value, type):
+        return False
+    return isinstance(value, Iterator | AsyncIterable) or callable(getattr(value, "read", None))
 
 
 def escape(step: str) -> str:

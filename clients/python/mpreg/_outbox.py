@@ -28,16 +28,18 @@ class Outbox:
     task, which calls their async forms. The other methods belong to the event loop.
     """
 
-    def __init__(self, connection: Connection, window: int, window_bytes: int | None) -> None:
+    def __init__(self, connection: Connection, items: float, size: float, overhead: int = 0) -> None:
+        """Starts with credit for that many items and bytes. Each item costs overhead bytes more than its size."""
         self._connection = connection
         self._loop = asyncio.get_running_loop()
         self._lock = real_lock()
         self._wakeup = Wakeup()
-        self._item_credit = window
-        self._byte_credit = window_bytes or math.inf  # negative after an item that cost more than was left
+        self._item_credit = items
+        self._byte_credit = size  # negative after an item that cost more than was left
         self._items: list[Encoded] = []  # unless it is empty, a turn has been requested
         self._size = 0
-        self._closed = False
+        self._overhead = overhead
+        self.closed = False
 
         self._slice = TimeSlice()
         self._burst = 0
@@ -86,21 +88,21 @@ class Outbox:
 
     def close(self) -> None:
         """Drops the items, also later ones, and ends the producer's wait."""
-        self._closed = True
+        self.closed = True
         self.take()
 
     def _ready(self) -> bool:
         has_credit = self._item_credit > 0 and self._byte_credit > 0
-        return self._closed or (has_credit and self._size < _TURN_BYTES)
+        return self.closed or (has_credit and self._size < _TURN_BYTES)
 
     def _add(self, data: Encoded) -> bool:
         """Reports whether the item needs a new turn."""
         size = len(data)  # in bytes, because the text is ASCII
         with self._lock:
-            if self._closed:
+            if self.closed:
                 return False
             self._item_credit -= 1
-            self._byte_credit -= size
+            self._byte_credit -= size + self._overhead
             self._size += size
             self._items.append(data)
             return len(self._items) == 1

@@ -14,6 +14,7 @@ from ._errors import INVALID_ARGUMENT, NOT_FOUND, RESOURCE_EXHAUSTED, Error, log
 from ._execution import Execution
 from ._failure import Declined, encode_failure
 from ._function import Registration
+from ._receiver import Receiver
 from ._values import DecodeError, encode
 
 _HELLO_BYTES = 512 << 10  # of the registrations in one HELLO, which the node limits to 1 MiB
@@ -89,10 +90,12 @@ class Session:
         pending.response.add_done_callback(lambda _: self._notices.pop(u))
         return (await asyncio.shield(pending.response)).get("error")
 
-    def _receive(self, connection: Connection, message: dict[str, Any] | DecodeError) -> None:
+    def _receive(self, connection: Connection, message: dict[str, Any] | DecodeError, size: int) -> None:
         if isinstance(message, DecodeError):
             if message.role == "internal-rpc":
                 self._decline(message.u, INVALID_ARGUMENT, str(message))
+            elif message.role == "input" and (receiver := self._receiver(message.u)):
+                receiver.undecodable(str(message))
             return
         u = message.get("u", "")
         match message["role"]:
@@ -103,6 +106,8 @@ class Session:
                 self._calls_changed.set()
             case "ack" if u in self._calls:
                 self._calls[u].acknowledge(message.get("n", 0), message.get("bytes", 0))
+            case "input" | "input-end" if receiver := self._receiver(u):
+                receiver.receive(message, size)
             case "server-response" if u in self._notices and not self._notices[u].response.done():
                 if limit := message.get("message_bytes"):  # here, because a call may be the next message
                     self._limit, self._older_node = limit, False
@@ -119,15 +124,21 @@ class Session:
         if len(named) > 1:
             wanted = set(message.get("offer_locs", message["locs"]))  # older nodes do not send offer_locs
             registration = next((r for r in named if wanted <= r.locs), registration)
+        if "input" in message and not registration.signature.takes_input_at(message["input"]):
+            self._decline(u, INVALID_ARGUMENT, f"args[{message['input']}]: the parameter takes no input stream")
+            return
         call, threads = Call(message, self._nested), self._threads[registration.name]
         execution = self._calls[u] = Execution(message, call, registration, self.connection, threads, self._limit)
         execution.start(lambda: self._forget(u))
+
+    def _receiver(self, u: str) -> Receiver | None:
+        return self._calls[u].receiver if u in self._calls else None
 
     def _nested(self, u: str) -> Cluster:
         return self._cluster._pinned(self.connection, on_behalf_of=u)
 
     def _decline(self, u: str, code: int, message: str) -> None:
-        self.connection.send(encode_failure(u, Declined(code, message), yielded=False, limit=self._limit))
+        self.connection.send(encode_failure(u, Declined(code, message), began=False, limit=self._limit))
 
     def _forget(self, u: str) -> None:
         del self._calls[u]

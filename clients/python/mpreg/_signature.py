@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import functools
 import inspect
 import json
@@ -11,6 +12,8 @@ from inspect import Parameter
 from typing import Any
 
 from ._annotations import Translator
+from ._input import Items
+from ._input_parameter import InputParameter
 from ._types import ANY, NONE, Mismatch, Schema, Type
 from ._values import json_form
 
@@ -74,6 +77,9 @@ class Signature:
 
         self._parameters = parameters = list(self._declared.parameters.values())
         self._types = {p.name: self._type(p) for p in parameters}
+        self.input = self._find_input()
+        if self.input is not None:
+            self._types[parameters[self.input.position].name] = self.input.plain_type()
         self._positional = [p for p in parameters if p.kind in _POSITIONAL]
         self._named = {p.name: p for p in parameters if p.kind in _NAMED}
         self._more_args = next((p for p in parameters if p.kind is Parameter.VAR_POSITIONAL), None)
@@ -89,8 +95,36 @@ class Signature:
     def _type(self, parameter: Parameter) -> Type:
         return ANY if parameter.annotation is parameter.empty else self._translator.translate(parameter.annotation)
 
+    def _find_input(self) -> InputParameter | None:
+        found = None
+        for position, parameter in enumerate(self._parameters):
+            if (declared := InputParameter.of(position, parameter.annotation, self._translator)) is None:
+                continue
+            if found is not None or parameter.kind not in _POSITIONAL:
+                raise TypeError(f"parameter {parameter.name!r}: only one positional parameter can take an input stream")
+            found = declared
+        return found
+
+    def takes_input_at(self, position: int) -> bool:
+        return self.input is not None and self.input.position == position
+
+    def open_input(
+        self, args: list[Any], kwargs: dict[str, Any], streamed: Items | None, loop: asyncio.AbstractEventLoop
+    ) -> None:
+        """Replaces the input's placeholder or plain value in bound arguments, or raises ArgumentError."""
+        if self.input is None:
+            return
+        position = self.input.position
+        parameter = self._parameters[position]
+        if position < len(args):
+            items = streamed or self._apply(parameter, args[position], True, "argument", position)
+            args[position] = self.input.open(items, loop)
+        elif parameter.name in kwargs and parameter.name in self._named:
+            items = self._apply(parameter, kwargs[parameter.name], True, "keyword", parameter.name)
+            kwargs[parameter.name] = self.input.open(items, loop)
+
     def bind(self, args: list[Any], kwargs: dict[str, Any]) -> tuple[list[Any], dict[str, Any]]:
-        """Returns the converted arguments, or raises ArgumentError."""
+        """Returns the converted arguments, except for the input, or raises ArgumentError."""
         if kwargs or self._required_keywords or len(args) not in self._counts:
             try:
                 self._declared.bind(*args, **kwargs)
@@ -119,8 +153,13 @@ class Signature:
     def _convert(self, parameter: Parameter | None, value: Any, detail: str, position: int | str) -> Any:
         if parameter is None or (value is None and parameter.default is None):
             return value
+        if self.input is not None and parameter is self._parameters[self.input.position]:
+            return value
+        return self._apply(parameter, value, self._strict, detail, position)
+
+    def _apply(self, parameter: Parameter, value: Any, strict: bool, detail: str, position: int | str) -> Any:
         try:
-            return self._types[parameter.name].apply(value, self._strict)
+            return self._types[parameter.name].apply(value, strict)
         except Mismatch as mismatch:
             place = f"args[{position}]" if isinstance(position, int) else f"kwargs.{position}"
             raise ArgumentError(f"{place}{mismatch.path}: {mismatch.reason}", **{detail: position}) from None

@@ -12,11 +12,11 @@ from typing import Any
 from . import _cbor, _json
 from ._arrays import RowBudget
 from ._cbor import cbor_available
-from ._normalize import Normalizer, Reference, escape
+from ._normalize import Normalizer, Reference, escape, is_source
 
 __all__ = [
-    "Arguments", "DecodeError", "Encoded", "Pieces", "Reference", "Snapshot", "cbor_available", "decode",
-    "encode", "encode_answer", "encode_request", "json_form", "snapshot", "snapshot_list",
+    "Arguments", "DecodeError", "Encoded", "Pieces", "Reference", "Snapshot", "Source", "cbor_available", "decode",
+    "encode", "encode_answer", "encode_input", "encode_request", "json_form", "snapshot", "snapshot_list",
 ]  # fmt: skip
 
 _HEAD = re.compile(r'\{"role":"([\w-]+)","u":"([^"\\]*)"')
@@ -112,15 +112,33 @@ class _Writer:
         return Pieces(pieces)
 
 
+@dataclasses.dataclass(frozen=True)
+class Source:
+    """The argument that a call sends as its input stream: an iterator, an async iterable or a file."""
+
+    position: int
+    value: Any
+
+
 class Arguments:
     """A copy of a command's arguments. refs has the references that were found in them, by JSON Pointer."""
 
-    def __init__(self, args: Sequence[Any], kwargs: Mapping[str, Any]) -> None:
+    def __init__(self, args: Sequence[Any], kwargs: Mapping[str, Any], allow_input: bool = False) -> None:
         self.refs: dict[str, Reference] = {}
+        self.source: Source | None = None
         self._text = _json.plain({"args": args, "kwargs": kwargs})
         if self._text is None:
-            self._args = [snapshot(value, f"/args/{i}", self.refs) for i, value in enumerate(args)]
+            self._args = [self._positional(i, value, allow_input) for i, value in enumerate(args)]
             self._kwargs = {key: snapshot(value, f"/kwargs/{escape(key)}", self.refs) for key, value in kwargs.items()}
+
+    def _positional(self, position: int, value: Any, allow_input: bool) -> Snapshot:
+        try:
+            return snapshot(value, f"/args/{position}", self.refs)
+        except TypeError:  # tried first, because a record may be an iterator too
+            if not allow_input or self.source is not None or not is_source(value):
+                raise
+        self.source = Source(position, value)
+        return "null"
 
     def write(self, writer: _Writer, command: str) -> str:
         """Returns the members args and kwargs of the command at the given pointer."""
@@ -160,9 +178,18 @@ def _command(writer: _Writer, pointer: str, fields: dict[str, Any]) -> str:
 
 def encode_answer(u: str, field: str, value: Snapshot, attach: bool) -> Encoded:
     """Encodes a worker's message with a value in the given field."""
+    return _encode_value("internal-answer", u, field, value, attach)
+
+
+def encode_input(u: str, item: Snapshot, attach: bool) -> Encoded:
+    """Encodes an item of a caller's input stream."""
+    return _encode_value("input", u, "item", item, attach)
+
+
+def _encode_value(role: str, u: str, field: str, value: Snapshot, attach: bool) -> Encoded:
     writer = _Writer(attach)
     text = writer.value(value, f"/{field}")
-    return writer.finish(f'{{"role":"internal-answer","u":{_json.dumps(u)},"{field}":{text}')
+    return writer.finish(f'{{"role":"{role}","u":{_json.dumps(u)},"{field}":{text}')
 
 
 class DecodeError(ValueError):

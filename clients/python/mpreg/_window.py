@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import dataclasses
+import sys
 import time
 from typing import NamedTuple
 
@@ -138,6 +139,19 @@ class Window:
         self._bytes = _Account(WINDOW_BYTES)
         self._round_trip = _RoundTrip()
         self._began: float | None = None  # when the reader got the first item after the last refill
+
+    @classmethod
+    def of_bytes(cls) -> Window:
+        """Returns the window of an input stream, which does not limit the number of items."""
+        window = cls()
+        window.adaptive = True
+        window._items = _Account(sys.maxsize)
+        return window
+
+    def extend(self) -> int:
+        """Returns the least credit that can be sent out of turn."""
+        self._bytes.granted += 1
+        return 1
 
     def arrive(self, size: int) -> bool:
         """Counts an item of size bytes, and reports whether the sender had credit for it."""

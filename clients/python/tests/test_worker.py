@@ -24,7 +24,8 @@ class Node:
 
     def __init__(self, on_message):
         self.on_message, self.messages = on_message, asyncio.Queue()
-        self.closed = asyncio.get_running_loop().create_future()
+        self.loop = asyncio.get_running_loop()
+        self.closed = self.loop.create_future()
         self.pending = []
 
     def next_id(self):
@@ -59,7 +60,8 @@ class Node:
         self.abort("closed")
 
     def tell(self, role, **fields):
-        self.on_message(self, {"role": role, **fields})
+        message = {"role": role, **fields}
+        self.on_message(self, message, len(json.dumps(message, default=repr)))
 
     def call(self, u, function, *args, **fields):
         self.tell(
@@ -105,7 +107,7 @@ def ping():
     return "pong"
 
 
-class WorkerTest(unittest.IsolatedAsyncioTestCase):
+class WorkerCase(unittest.IsolatedAsyncioTestCase):
     def setUp(self):
         for patch in mock.patch.object(_function, "_declared", []), mock.patch.dict("os.environ", clear=True):
             patch.start()
@@ -143,6 +145,8 @@ class WorkerTest(unittest.IsolatedAsyncioTestCase):
         node.call("last", "ping")
         self.assertEqual(await node.next(), {"role": "internal-answer", "u": "last", "answer": "pong"})
 
+
+class WorkerTest(WorkerCase):
     async def test_a_call_runs_the_registration_that_the_node_selected(self):
         public = mpreg.function(name="report")(lambda: "public")
         salaries = mpreg.function("eu", "salaries", name="report")(lambda: "salaries")
@@ -227,7 +231,7 @@ class WorkerTest(unittest.IsolatedAsyncioTestCase):
     async def test_rejected_calls_are_not_executed(self):
         node = await self.start(ping)
         node.call("1", "nope")
-        node.on_message(node, _values.DecodeError("bad", "internal-rpc", "2"))
+        node.on_message(node, _values.DecodeError("bad", "internal-rpc", "2"), 0)
         node.call("3", "ping", "extra")
         responses = [await node.next() for _ in range(3)]
         got = [(r["u"], r["error"]["code"], r["executed"]) for r in responses]

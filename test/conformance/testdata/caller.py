@@ -19,15 +19,41 @@ FROM_JSON = {"": lambda value: value, "bytes": base64.b64decode, "float32": lamb
 
 def view(cluster, request):
     timeout = request["timeout_ms"] / 1000 or None
-    return cluster.options(timeout=timeout, headers=request["headers"] or {}, idempotent=request["idempotent"])
+    cluster = cluster.options(timeout=timeout, headers=request["headers"] or {}, idempotent=request["idempotent"])
+    return cluster.options(hedge=request["hedge_ms"] / 1000) if request.get("hedge_ms") else cluster
 
 
-def invoke(method, request):
+def is_item(step):
+    """Reports whether the test's reply to "next" continues an input stream."""
+    if "error" in step:
+        raise RuntimeError(step["error"])
+    return "item" in step
+
+
+async def async_input(request):
+    try:
+        while is_item(step := await suite.ask(request["id"], "next", None)):
+            yield step["item"]
+    finally:
+        suite.invoke(request["id"], "closed", None)
+
+
+def blocking_input(request):
+    try:
+        while is_item(step := suite.invoke(request["id"], "next", None).result()):
+            yield step["item"]
+    finally:
+        suite.invoke(request["id"], "closed", None)
+
+
+def invoke(method, request, source):
     """Passes the only command of a request to call or stream."""
     command = request["commands"][0]
     args = command.get("args", [])
     if args:
         args[0] = FROM_JSON[request["binary"]](args[0])
+    if request.get("input"):
+        args.append(source(request))
     return method(command["fun"], *args, **command.get("kwargs", {}))
 
 
@@ -125,13 +151,13 @@ class AsyncCaller:
 
     async def perform(self, cluster, request):
         if request["stream"]:
-            async with contextlib.aclosing(invoke(cluster.stream, request)) as items:
+            async with contextlib.aclosing(invoke(cluster.stream, request, async_input)) as items:
                 async for item in items:
                     if not await suite.ask(request["id"], "item", item):
                         return CANCELED
             return {}
         if request["plain"]:
-            return plain_response(request, await invoke(cluster.call, request))
+            return plain_response(request, await invoke(cluster.call, request, async_input))
         graph = Graph(cluster, request)
         with graph.translating_errors():
             return graph.response(await graph.request.run())
@@ -157,12 +183,12 @@ class BlockingCaller(AsyncCaller):
 
     def block(self, cluster, request):
         if request["stream"]:
-            for item in invoke(cluster.stream, request):
+            for item in invoke(cluster.stream, request, blocking_input):
                 if not suite.invoke(request["id"], "item", item).result():
                     return CANCELED
             return {}
         if request["plain"]:
-            return plain_response(request, invoke(cluster.call, request))
+            return plain_response(request, invoke(cluster.call, request, blocking_input))
         graph = Graph(cluster, request)
         with graph.translating_errors():
             return graph.response(graph.request.run())

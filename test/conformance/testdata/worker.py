@@ -1,6 +1,7 @@
 """Provides the functions of functions_test.go. Some are async and some run in threads, to cover both."""
 
 import asyncio
+import dataclasses
 import itertools
 
 import suite
@@ -147,12 +148,60 @@ def probed_functions(worker):
         yield mpreg.function(name=name, **options)(function)
 
 
+@dataclasses.dataclass
+class Part:
+    n: int
+    padding: str = ""
+
+
+def input_functions(worker):
+    def consume(key: str, pause_at: int, parts: mpreg.Input[Part]) -> int:
+        run = Run(worker, key)
+        run.entered.result()
+        n, error = 0, None
+
+        def pause():
+            if n == pause_at:
+                released = run.report("wait")
+                while not released.done() and not run.call.wait_canceled(0.005):
+                    pass
+
+        try:
+            pause()
+            for part in parts:
+                if part.n != n:
+                    raise mpreg.Error(OUT_OF_PAPER, "out of order")
+                n += 1
+                run.report("consumed").result()
+                pause()
+        except mpreg.Error as failure:  # the call must fail even though the input's error is ignored
+            error = str(failure)
+            if failure.code == OUT_OF_PAPER:
+                raise
+        finally:
+            run.report("input-ended", error=error)
+        return n
+
+    async def consume_one(key: str, parts: mpreg.Input[Part]):
+        await asyncio.wrap_future(Run(worker, key).entered)
+        await anext(parts)
+        raise mpreg.Error(OUT_OF_PAPER, "out of paper")
+
+    async def mirror(parts: mpreg.Input[Part]):
+        async for part in parts:
+            yield part.n
+
+    yield mpreg.function(idempotent=True, strict=True)(consume)
+    yield mpreg.function(name="consume-one", idempotent=True)(consume_one)
+    yield mpreg.function(mirror)
+
+
 class Workers:
     def __init__(self):
         self.workers, self.tasks = {}, {}
 
     async def serve(self, worker, marker, urls, token, ca):
-        functions = [*pure_functions(), *failing_functions(worker), *probed_functions(worker)]
+        functions = [*pure_functions(), *failing_functions(worker), *probed_functions(worker), *input_functions(worker)]
         functions.append(mpreg.function(name=marker)(lambda: None))
         self.workers[worker] = mpreg.Worker(*urls, functions=functions, **suite.connection_options(token, ca))
         self.tasks[worker] = [asyncio.create_task(self.workers[worker].serve())]

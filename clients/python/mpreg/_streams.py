@@ -1,0 +1,82 @@
+"""The generators that `stream` returns. Unlike Python's own, they can be closed while their reader is waiting."""
+
+from __future__ import annotations
+
+from collections.abc import AsyncGenerator, Callable, Coroutine, Generator
+from typing import Any
+
+from ._errors import CANCELED, Error
+
+
+class Interrupt:
+    """Connects a stream with the request that its generator starts. Any thread may use it."""
+
+    def __init__(self) -> None:
+        self._requested = False
+        self._cancel: Callable[[], object] | None = None
+
+    def request(self) -> None:
+        self._requested = True
+        if self._cancel is not None:
+            self._cancel()
+
+    def on_request(self, cancel: Callable[[], object]) -> None:
+        self._cancel = cancel
+        if self._requested:
+            cancel()
+
+    def check(self) -> None:
+        """Raises Error after a request, because the reader must not take the items so far for all of them."""
+        if self._requested:
+            raise Error(CANCELED, "the stream was closed", {"executed": "maybe"})
+
+
+class _Proxy:
+    """Passes for the generator that it wraps, because frameworks test for one with inspect.isgenerator."""
+
+    def __init__(self, items: Any, interrupt: Interrupt) -> None:
+        self._items = items
+        self.interrupt = interrupt.request
+
+    @property  # type: ignore[misc]
+    def __class__(self) -> type:
+        return type(self._items)
+
+    def __getattr__(self, name: str) -> Any:
+        return getattr(object.__getattribute__(self, "_items"), name)
+
+
+class Stream(_Proxy, Generator[Any, None, None]):
+    def __next__(self) -> Any:
+        return next(self._items)
+
+    def send(self, value: None) -> Any:
+        return self._items.send(value)
+
+    def throw(self, *exception: Any) -> Any:
+        return self._items.throw(*exception)
+
+    def close(self) -> None:
+        try:
+            self._items.close()
+        except ValueError:  # it is running in another thread
+            self.interrupt()
+
+
+class AsyncStream(_Proxy, AsyncGenerator[Any, None]):
+    def __anext__(self) -> Coroutine[Any, Any, Any]:
+        return self.asend(None)
+
+    def asend(self, value: None) -> Coroutine[Any, Any, Any]:
+        step: Coroutine[Any, Any, Any] = self._items.asend(value)
+        return step
+
+    def athrow(self, *exception: Any) -> Coroutine[Any, Any, Any]:
+        step: Coroutine[Any, Any, Any] = self._items.athrow(*exception)
+        return step
+
+    async def aclose(self) -> None:
+        if self._items.ag_running:
+            self.interrupt()
+        else:
+            await self._items.aclose()
