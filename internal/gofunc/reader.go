@@ -52,7 +52,7 @@ func (r *inputReader) fill() (err error) {
 			if r.unread, ok = ByteString(v); ok {
 				return nil
 			}
-			if r.input != nil && isCBORText(v) {
+			if r.input != nil && wire.IsCBORText(v) {
 				return errText
 			}
 			return v.DecodeArgument(&r.unread)
@@ -62,14 +62,6 @@ func (r *inputReader) fill() (err error) {
 }
 
 var errText = errors.New("item is text")
-
-// isCBORText reports whether v is a CBOR text string. In an input stream that is a string of a Go caller (see
-// [Producer]), which must not be decoded as base64.
-func isCBORText(v codec.Value) bool {
-	const majorText = 3
-	inCBOR := wire.IsCBORBased(v.Codec())
-	return inCBOR && len(v.Bytes()) > 0 && v.Bytes()[0]>>5 == majorText
-}
 
 // ByteString returns the content of a CBOR byte string of at least 24 bytes without copying it. It reports
 // false for any other value.

@@ -17,8 +17,8 @@ func uploadOperation(post object, offers []description) object {
 	required, needsOthers := true, false
 	for i := range offers {
 		f := &offers[i]
-		param, ok := route.ShapeOf(f.Signature, 0).Input()
-		if !ok || f.Worker || param.Position >= len(f.Params) {
+		param, ok := inputParamOf(f)
+		if !ok || param.Position >= len(f.Params) {
 			continue
 		}
 		if param.Bytes {
@@ -47,6 +47,14 @@ func uploadOperation(post object, offers []description) object {
 		})
 	}
 	return put
+}
+
+// inputParamOf returns the parameter of f that takes an input stream, if it has one.
+func inputParamOf(f *description) (route.InputParam, bool) {
+	if f.Worker { // its signature is not Go's
+		return route.Shape{}.WithInput(route.DeclaredInput(f.Params, f.Variadic)).Input()
+	}
+	return route.ShapeOf(f.Signature, 0).Input()
 }
 
 // itemSchema returns the schema of the items of a list.

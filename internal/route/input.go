@@ -1,9 +1,72 @@
 package route
 
 import (
+	"bytes"
+	"encoding/json"
 	"iter"
 	"slices"
+
+	"github.com/mpreg/mpreg/internal/wire"
 )
+
+// InputMark is the keyword that marks the schema of a worker's parameter for an input stream. Its value is InputBytes or
+// InputItems. Within the schema, it passes through released nodes, which drop the unknown fields of a description.
+const (
+	InputMark  = "x-input"
+	InputBytes = "bytes"
+	InputItems = "items"
+)
+
+// DeclaredInput summarizes the schemas of a worker's parameters, if one of the first six has [InputMark].
+func DeclaredInput(params []json.RawMessage, variadic bool) wire.OfferInput {
+	first := params[:min(len(params), maxKinds)]
+	if !slices.ContainsFunc(first, func(schema json.RawMessage) bool { return bytes.Contains(schema, []byte(InputMark)) }) {
+		return 0
+	}
+	var in wire.OfferInput
+	for i, schema := range first {
+		var keywords map[string]any
+		_ = json.Unmarshal(schema, &keywords) // a boolean has none
+		switch {
+		case keywords[InputMark] == InputBytes:
+			in |= wire.OfferInput(i+1) | wire.OfferInputBytes
+		case keywords[InputMark] == InputItems:
+			in |= wire.OfferInput(i + 1)
+		case keywords["type"] == "string":
+			in |= wire.OfferInputString << i
+		}
+	}
+	if in&wire.OfferInputPosition == 0 {
+		return 0
+	}
+	if len(params) == 1 && !variadic {
+		in |= wire.OfferInputOnly
+	}
+	return in
+}
+
+// WithInput returns s for a function with the given [wire.Offer.Input]. The shape stays unknown, so it still accepts
+// any arguments.
+func (s Shape) WithInput(in wire.OfferInput) Shape {
+	position := int(in&wire.OfferInputPosition) - 1
+	if position < 0 || s != (Shape{}) {
+		return s
+	}
+	if in&wire.OfferInputOnly != 0 {
+		s.form = 1
+	}
+	for i := range maxKinds {
+		switch {
+		case i == position && in&wire.OfferInputBytes != 0:
+			s.setKind(i, kindReader)
+		case i == position:
+			s.setKind(i, kindInput)
+		case in&(wire.OfferInputString<<i) != 0:
+			s.setKind(i, kindString)
+		}
+	}
+	return s
+}
 
 // InputParam describes a function's parameter for an input stream.
 type InputParam struct {

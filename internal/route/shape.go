@@ -99,7 +99,7 @@ func ShapeOf(signature string, fingerprint uint32) Shape {
 			s.form |= formVariadic
 		}
 		if i < maxKinds {
-			s.kinds[i/2] |= kindOf(param) << (i % 2 * 4)
+			s.setKind(i, kindOf(param))
 		}
 	}
 	return s
@@ -219,6 +219,9 @@ func (s Shape) kind(i int) uint8 {
 	}
 	return s.kinds[i/2] >> (i % 2 * 4) & 15
 }
+
+// setKind records the kind of parameter i, which has none yet.
+func (s *Shape) setKind(i int, kind uint8) { s.kinds[i/2] |= kind << (i % 2 * 4) }
 
 // kindOfValue infers an argument's kind from its first byte.
 func kindOfValue(v codec.Value) uint8 {

@@ -50,5 +50,5 @@ func (p *Peer) AbandonRepeatable(e *rpcerr.Error) {
 
 // mayRepeat reports whether the call is repeatable, and no stream item has passed in either direction.
 func (r *reply) mayRepeat() bool {
-	return r.repeatable && (r.inbox == nil || !r.inbox.started.Load()) && (r.input == nil || !r.input.pulled.Load())
+	return r.repeatable && (r.inbox == nil || !r.inbox.started.Load()) && !r.input.Pulled()
 }

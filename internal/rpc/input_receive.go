@@ -16,63 +16,86 @@ import (
 // inputWindow is the window with which an input stream starts. It is small because the node reserves memory for all of it.
 var inputWindow = flow.Amount{Bytes: 16 << 10}
 
-// inputWaitNotice is how long a function waits for an item before the sender is told so, by a PULL without
-// credit. The next PULL follows as soon as the function has an item. See [WaitObserver].
+// inputWaitNotice is how long a function waits for an item before the sender is told so, by a pull without
+// credit. The next pull follows as soon as the function has an item. See [WaitObserver].
 const inputWaitNotice = time.Second
 
-// InputReceiver is the [wire.Source] of an incoming call's input stream. The read loop fills it. It grants
-// no credit until the first item is requested.
+// InputConfig connects an [InputReceiver] to its protocol.
+type InputConfig struct {
+	Budget   flow.Budget
+	Windows  *flow.History // of the link's earlier input streams
+	Function string        // names the stream in Windows
+
+	// Pull sends credit. It may ignore an error, because a lost link cancels ctx.
+	Pull func(ctx context.Context, credit int64)
+	// Decode returns the item in a message that was passed to [InputReceiver.AddMessage], and may alias it. It is nil
+	// on a framed link, whose items are cheap enough for the read loop to decode.
+	Decode func(message []byte) (codec.Value, error)
+}
+
+// InputReceiver is the [wire.Source] of an incoming call's input stream, in either protocol. The read loop fills it.
+// It grants no credit until the first item is requested.
 type InputReceiver struct {
-	peer     *Peer
-	id       uint64
-	function string
+	cfg      InputConfig
+	peer     *Peer // nil on a JSON link
 	queue    *flow.Queue[inputEntry]
+	pulled   atomic.Bool // the first credit was granted
 	ended    atomic.Bool // the last entry is queued
 	closed   atomic.Bool
 	lockstep atomic.Bool
-	count    int64 // items received; owned by the read loop
+	busy     atomic.Bool // the items are relayed to a function that is not waiting for one
+	count    int64       // items received; owned by the read loop
 
 	// Used only by the goroutine that reads the stream.
-	opened  bool        // the first credit was granted
 	taken   int         // items since the last wait
 	last    chunk.Item  // returned by Next
 	notice  *time.Timer // of inputWaitNotice
-	noticed bool        // the latest PULL had no credit
+	noticed bool        // the latest pull had no credit
 }
 
 // inputEntry is an item or, if err is not nil, the end of the stream.
 type inputEntry struct {
 	item chunk.Item
-	err  error // io.EOF after END
+	err  error // io.EOF after End
 }
 
-// NewInputReceiver returns the receiver for the input stream of the peer's request r with the given id. The [Owner] must
-// return it from Input, and close it when the request ends.
-func (p *Peer) NewInputReceiver(id uint64, r *wire.Request, budget flow.Budget) *InputReceiver {
-	queue := flow.NewQueue[inputEntry](flow.Config{Initial: inputWindow, Budget: budget})
-	return &InputReceiver{peer: p, id: id, function: lastFunction(r), queue: queue}
+// NewInputReceiver returns the receiver of an input stream. The caller must close it when the request ends.
+func NewInputReceiver(cfg InputConfig) *InputReceiver {
+	return &InputReceiver{cfg: cfg, queue: flow.NewQueue[inputEntry](flow.Config{Initial: inputWindow, Budget: cfg.Budget})}
 }
 
 // Next implements [wire.Source].
 func (r *InputReceiver) Next(ctx context.Context) (codec.Value, error) {
-	if !r.opened && !r.ended.Load() {
-		r.opened = true
-		r.pull(ctx, r.queue.Open(r.peer.inputWindows.Take(r.function)).Bytes)
+	if !r.pulled.Load() && !r.ended.Load() {
+		r.pulled.Store(true)
+		r.pull(ctx, r.queue.Open(r.cfg.Windows.Take(r.cfg.Function)).Bytes)
 	}
 	for {
 		e, ok := r.take(ctx)
 		r.last = e.item
-		if e.err == io.EOF { //nolint:errorlint // only END has this value
-			r.peer.inputWindows.Put(r.function, r.queue.Close())
+		if e.err == io.EOF { //nolint:errorlint // only End has this value
+			r.cfg.Windows.Put(r.cfg.Function, r.queue.Close())
 		}
 		if ok {
 			r.taken++
-			return e.item.Value, e.err
+			return r.decode(e)
 		}
 		if err := r.wait(ctx); err != nil {
 			return codec.Value{}, err
 		}
 	}
+}
+
+// decode returns the item of an entry, or its error.
+func (r *InputReceiver) decode(e inputEntry) (codec.Value, error) {
+	if e.err != nil || r.cfg.Decode == nil {
+		return e.item.Value, e.err
+	}
+	item, err := r.cfg.Decode(e.item.Value.Bytes())
+	if err != nil {
+		return codec.Value{}, frameError(err).WithExecuted(rpcerr.ExecutedYes)
+	}
+	return item, nil
 }
 
 // take removes the oldest entry, if there is one, and grants the credit that is due.
@@ -93,7 +116,7 @@ func (r *InputReceiver) wait(ctx context.Context) error {
 	if r.closed.Load() {
 		return rpcerr.New(rpcerr.Canceled, rpcerr.ExecutedYes, "the call has ended")
 	}
-	if r.readInLockstep(ctx) {
+	if r.peer != nil && r.readInLockstep(ctx) {
 		return nil
 	}
 	if r.notice == nil {
@@ -104,7 +127,9 @@ func (r *InputReceiver) wait(ctx context.Context) error {
 	select {
 	case <-r.queue.Arrived():
 	case <-r.notice.C:
-		r.pull(ctx, 0)
+		if !r.busy.Load() {
+			r.pull(ctx, 0)
+		}
 	case <-ctx.Done():
 		return rpcerr.FromContext(ctx, rpcerr.ExecutedYes)
 	}
@@ -114,12 +139,30 @@ func (r *InputReceiver) wait(ctx context.Context) error {
 // Recycle implements [chunk.Recycler].
 func (r *InputReceiver) Recycle() { r.last.Free() }
 
-// pull sends a PULL.
+// Pulled reports whether an item was requested, which proves that the function runs. r may be nil.
+func (r *InputReceiver) Pulled() bool { return r != nil && r.pulled.Load() }
+
+// SetWaiting implements [WaitObserver].
+func (r *InputReceiver) SetWaiting(waiting bool) { r.busy.Store(!waiting) }
+
 func (r *InputReceiver) pull(ctx context.Context, credit int64) {
 	r.noticed = credit == 0
-	f := r.peer.NewFrame()
-	f.Pull(r.id, credit)
-	_ = r.peer.Write(ctx, f) // a lost link cancels ctx
+	r.cfg.Pull(ctx, credit)
+}
+
+// AddMessage queues the message of an item, for [InputConfig.Decode]. message may be retained only if owned.
+func (r *InputReceiver) AddMessage(message []byte, owned bool) {
+	message, segment := retain(message, owned)
+	r.add(chunk.Item{Value: codec.Raw(codec.JSON{}, message), Segment: segment})
+}
+
+// retain returns data in memory that the read loop does not reuse, and its segment if that memory is pooled.
+func retain(data []byte, owned bool) ([]byte, *chunk.Segment) {
+	if owned {
+		return data, nil
+	}
+	segment := chunk.NewSegment(len(data))
+	return append(segment.Buffer(), data...), segment
 }
 
 // add queues an item. Exceeding the window fails the stream; otherwise the peer could use unbounded memory.
@@ -127,24 +170,25 @@ func (r *InputReceiver) add(item chunk.Item) {
 	r.noteItem()
 	switch {
 	case r.ended.Load():
-	case r.queue.Push(inputEntry{item: item}, wire.InputCost(item.Value)):
+	case r.queue.Push(inputEntry{item: item}, wire.InputCost(len(item.Value.Bytes()))):
 		r.count++
 	default:
-		r.fail(rpcerr.New(rpcerr.InvalidRequest, rpcerr.ExecutedYes, "the caller exceeded the input stream's flow control window"))
+		r.Fail(rpcerr.New(rpcerr.InvalidRequest, rpcerr.ExecutedYes, "the caller exceeded the input stream's flow control window"))
 	}
 }
 
-// end completes the stream if all of the given number of items have arrived.
-func (r *InputReceiver) end(items int64) {
+// End completes the stream if all of the given number of items have arrived.
+func (r *InputReceiver) End(items int64) {
 	if items == r.count {
 		r.finish(io.EOF)
 		return
 	}
-	r.fail(rpcerr.New(rpcerr.InvalidRequest, rpcerr.ExecutedYes, "incomplete input stream: the caller reported %d items, received %d", items, r.count))
+	r.Fail(rpcerr.New(rpcerr.InvalidRequest, rpcerr.ExecutedYes, "incomplete input stream: the caller reported %d items, received %d", items, r.count))
 }
 
-// fail ends the stream with e.
-func (r *InputReceiver) fail(e *rpcerr.Error) { r.finish(e.WithExecuted(rpcerr.ExecutedYes)) }
+// Fail ends the stream with e. It must be called if a message of the stream is discarded, or the function would miss
+// an item without noticing.
+func (r *InputReceiver) Fail(e *rpcerr.Error) { r.finish(e.WithExecuted(rpcerr.ExecutedYes)) }
 
 // finish ends the stream with err after the queued items, unless it has already ended.
 func (r *InputReceiver) finish(err error) {
@@ -161,39 +205,7 @@ func (r *InputReceiver) Close() {
 	r.ended.Store(true)
 	r.closed.Store(true)
 	r.queue.Close()
-	r.leaveLockstep()
-}
-
-// onInput handles an INPUT or END. body may be retained only if owned.
-func (p *Peer) onInput(head wire.FrameHeader, body []byte, owned bool) {
-	r := p.owner.Input(head.ID)
-	if r == nil {
-		return // the call has finished
-	}
-	if head.Kind == wire.KindEnd {
-		if items, err := wire.DecodeEnd(body); err != nil {
-			r.fail(frameError(err))
-		} else {
-			r.end(items)
-		}
-		return
-	}
-	var segment *chunk.Segment
-	if !owned {
-		segment = chunk.NewSegment(len(body))
-		body = append(segment.Buffer(), body...)
-	}
-	if item, err := wire.DecodeInputItem(body, p.codecs); err != nil {
-		r.fail(frameError(err))
-	} else {
-		r.add(chunk.Item{Value: item, Segment: segment})
-	}
-}
-
-// FailInput fails the input stream of the peer's request id, one of whose frames was discarded. Otherwise
-// the function would miss an item without noticing.
-func (p *Peer) FailInput(id uint64, e *rpcerr.Error) {
-	if r := p.owner.Input(id); r != nil {
-		r.fail(e)
+	if r.peer != nil {
+		r.leaveLockstep()
 	}
 }

@@ -8,7 +8,6 @@ import (
 
 	"github.com/mpreg/mpreg/codec"
 	"github.com/mpreg/mpreg/internal/flow"
-	"github.com/mpreg/mpreg/internal/link"
 	"github.com/mpreg/mpreg/internal/rpcerr"
 	"github.com/mpreg/mpreg/internal/wire"
 	"github.com/mpreg/mpreg/internal/wire/chunk"
@@ -21,47 +20,49 @@ type WaitObserver interface {
 	SetWaiting(waiting bool)
 }
 
-// inputSender sends the input stream of an outgoing call. It claims the stream when the first credit
-// arrives, so a call that is rejected or lost before then can be retried.
-type inputSender struct {
-	peer    *Peer
+// ErrNotSent means that the call has ended, or that it will because the link is lost.
+var ErrNotSent = errors.New("the call has ended")
+
+// An InputWriter connects an [InputSender] to its protocol, which identifies a call by an ID. Its methods are called
+// one at a time.
+type InputWriter[ID any] interface {
+	// WriteItem sends item n, and returns the credit that this used. Its error is [ErrNotSent], or says what is wrong
+	// with the item.
+	WriteItem(ctx context.Context, id ID, n int64, item codec.Value) (cost int64, err error)
+	// WriteEnd completes the stream.
+	WriteEnd(ctx context.Context, id ID, items int64)
+	// Abort fails the call with e and cancels it, which the function cannot mistake for the end of its input.
+	Abort(id ID, e *rpcerr.Error)
+	// Discard drops the messages that are still queued.
+	Discard()
+}
+
+// InputSender sends the input stream of an outgoing call, in either protocol. It claims the stream when the first
+// credit arrives, so a call that is rejected or lost before then can be retried. It is safe for concurrent use.
+type InputSender[ID any] struct {
+	writer  InputWriter[ID]
 	input   *wire.Input
-	caller  uint32          // see [link.SendOptions]
-	ctx     context.Context // canceled by stop
+	ctx     context.Context // canceled by Stop
 	cancel  context.CancelFunc
 	credit  *flow.Credit
-	stream  link.Stream
 	running sync.WaitGroup
-	pulled  atomic.Bool // the peer has pulled, so the function runs; set under mu
+	pulled  atomic.Bool // set under mu
 
 	mu       sync.Mutex
 	observer WaitObserver // the claimed source, if it is one
 	stopped  bool
 }
 
-func newInputSender(ctx context.Context, p *Peer, input *wire.Input, caller uint32) *inputSender {
-	s := &inputSender{peer: p, input: input, caller: caller, credit: flow.NewByteCredit()}
+// NewInputSender returns the sender for one attempt of a call. The caller must stop it when that has ended.
+func NewInputSender[ID any](ctx context.Context, input *wire.Input, w InputWriter[ID]) *InputSender[ID] {
+	s := &InputSender[ID]{writer: w, input: input, credit: flow.NewByteCredit()}
 	s.ctx, s.cancel = context.WithCancel(ctx)
 	return s
 }
 
-// onPull handles a PULL.
-func (p *Peer) onPull(head wire.FrameHeader, body []byte) {
-	r, ok := p.slots.get(head.ID)
-	if !ok || r.input == nil {
-		return
-	}
-	credit, err := wire.DecodePull(body)
-	if err != nil {
-		p.failCall(head.ID, p.decodeError("credit", rpcerr.ExecutedMaybe, err))
-		return
-	}
-	r.input.grant(head.ID, credit)
-}
-
-// grant adds credit for call id, and starts sending on the first call. A credit of 0 reports that the
+// Grant adds credit for call id, and starts sending on the first call. A credit of 0 reports that the
 // function is waiting. It does not block.
-func (s *inputSender) grant(id uint64, credit int64) {
+func (s *InputSender[ID]) Grant(id ID, credit int64) {
 	s.credit.Add(flow.Amount{Bytes: credit})
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -82,72 +83,60 @@ func (s *inputSender) grant(id uint64, credit int64) {
 	}
 	s.running.Go(func() {
 		if err := s.send(id, source); err != nil && s.ctx.Err() == nil {
-			s.peer.failCall(id, err)
+			s.writer.Abort(id, err)
 		}
 	})
 }
 
-// send sends the items of source, which may be nil, and then END. After an error the call must be
-// canceled, which the function cannot mistake for the end of its input.
-func (s *inputSender) send(id uint64, source wire.Source) *rpcerr.Error {
+// send sends the items of source, which may be nil, and then the end.
+func (s *InputSender[ID]) send(id ID, source wire.Source) *rpcerr.Error {
 	if source == nil {
 		return wire.ErrInputClaimed()
+	}
+	if !s.credit.Wait(s.ctx) {
+		return nil
 	}
 	var count int64
 	err := chunk.Push(s.ctx, source, func(item codec.Value) error {
 		count++
-		return s.sendItem(id, item)
+		return s.sendItem(id, count-1, item)
 	})
 	switch {
-	case errors.Is(err, errNotSent):
+	case errors.Is(err, ErrNotSent):
 	case err != nil:
 		return frameError(err).WithExecuted(rpcerr.ExecutedYes)
 	default:
-		f := s.peer.NewFrame()
-		f.End(id, count)
-		_ = s.write(f)
+		s.writer.WriteEnd(s.ctx, id, count)
 	}
 	return nil
 }
 
-// errNotSent means that the call has ended, or that it will because the link is lost.
-var errNotSent = errors.New("the call has ended")
-
-func (s *inputSender) sendItem(id uint64, item codec.Value) error {
-	item, err := s.peer.Readable(item)
+// sendItem sends an item, for which there is credit, and waits until there is credit for the next. The source should
+// not run ahead without it.
+func (s *InputSender[ID]) sendItem(id ID, n int64, item codec.Value) error {
+	cost, err := s.writer.WriteItem(s.ctx, id, n, item)
 	if err != nil {
 		return err
 	}
-	f := s.peer.NewFrame()
-	if err := f.InputItem(id, item, s.peer.remoteHello.Limits.MessageBytes); err != nil {
-		return err
-	}
-	if !s.credit.Spend(s.ctx, wire.InputCost(item)) {
-		return errNotSent
-	}
-	if err := s.write(f); err != nil || !s.credit.Wait(s.ctx) { // the source should not run ahead without credit
-		return errNotSent
+	s.credit.Spend(s.ctx, cost) // does not wait
+	if !s.credit.Wait(s.ctx) {
+		return ErrNotSent
 	}
 	return nil
 }
 
-func (s *inputSender) write(f *wire.Frame) error {
-	if s.peer.WriteWith(s.ctx, f, &link.SendOptions{Caller: s.caller, Stream: &s.stream}, nil) != nil {
-		return errNotSent
-	}
-	return nil
-}
+// Pulled reports whether the receiver has granted credit, which proves that the function runs. s may be nil.
+func (s *InputSender[ID]) Pulled() bool { return s != nil && s.pulled.Load() }
 
-// stop ends the sending and drops the queued items. It reports whether the peer had pulled. s may be nil.
-func (s *inputSender) stop() (started bool) {
+// Stop ends the sending and drops the queued items. Pulled no longer changes afterwards. s may be nil.
+func (s *InputSender[ID]) Stop() {
 	if s == nil {
-		return false
+		return
 	}
 	s.mu.Lock()
-	s.stopped, started = true, s.pulled.Load()
+	s.stopped = true
 	s.mu.Unlock()
 	s.cancel()
 	s.running.Wait()
-	s.peer.Link.Discard(&s.stream)
-	return started
+	s.writer.Discard()
 }

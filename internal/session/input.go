@@ -1,7 +1,12 @@
 package session
 
 import (
+	"context"
+
+	"github.com/mpreg/mpreg/internal/flow"
+	"github.com/mpreg/mpreg/internal/link"
 	"github.com/mpreg/mpreg/internal/rpc"
+	"github.com/mpreg/mpreg/internal/rpcerr"
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
@@ -9,21 +14,97 @@ import (
 func (r *pendingRequest) openInput(request *wire.Request, input *wire.Input) {
 	s := r.session
 	budget := s.manager.admission.WindowBudget(s.clientQuota())
-	receiver := s.peer.NewInputReceiver(r.key.id, request, budget)
+	var receiver *rpc.InputReceiver
+	if s.peer != nil {
+		receiver = s.peer.NewInputReceiver(r.key.id, request, budget)
+	} else {
+		receiver = r.newJSONInput(request, budget)
+	}
 	input.Attach(receiver)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	r.input = receiver
 }
 
+// newJSONInput returns the receiver for the input stream of a JSON request.
+func (r *pendingRequest) newJSONInput(request *wire.Request, budget flow.Budget) *rpc.InputReceiver {
+	if r.window == nil {
+		r.openWindow(request) // no pull may follow the response, after which the caller can reuse its ID
+	}
+	s := r.session
+	sender := pullSender{link: s.link, kind: r.kind, u: r.key.u, window: r.window}
+	cfg := rpc.InputConfig{
+		Budget: budget, Windows: &s.inputWindows, Function: request.Commands[0].Function,
+		Pull: sender.pull, Decode: wire.DecodeInputMessage,
+	}
+	if s.attachments {
+		cfg.Decode = wire.DecodeAttachedInputMessage
+	}
+	return rpc.NewInputReceiver(cfg)
+}
+
+// A pullSender grants credit to a JSON caller. It does not refer to the request, which is pooled.
+type pullSender struct {
+	link   *link.Link
+	kind   link.Kind
+	u      string
+	window *sendWindow
+}
+
+func (p pullSender) pull(ctx context.Context, credit int64) {
+	if p.window.lock(ctx) != nil {
+		return
+	}
+	defer p.window.unlock()
+	_ = p.link.Send(ctx, p.kind, wire.AppendInputPull(nil, wire.InputPull{U: p.u, Bytes: credit}), nil) // a lost link cancels ctx
+}
+
 // Input implements [rpc.Owner].
-func (s *session) Input(id uint64) *rpc.InputReceiver {
+func (s *session) Input(id uint64) *rpc.InputReceiver { return s.inputOf(requestKey{id: id}) }
+
+// inputOf returns the receiver for the input stream of a pending request, or nil.
+func (s *session) inputOf(key requestKey) *rpc.InputReceiver {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if r := s.pending.get(requestKey{id: id}); r != nil {
+	if r := s.pending.get(key); r != nil {
 		return r.input
 	}
 	return nil
+}
+
+// handleInput handles an "input" or "input-end" message. Its request may have finished.
+func (s *session) handleInput(kind link.Kind, head wire.Envelope, data []byte) {
+	key := requestKey{u: head.U}
+	if err := checkRequestID(head.U); err != nil {
+		s.reject(kind, key, err)
+		return
+	}
+	input := s.inputOf(key)
+	if input == nil {
+		return
+	}
+	if head.Role == wire.RoleInput {
+		input.AddMessage(data, len(data) > link.LargeMessage)
+		return
+	}
+	end, err := wire.DecodeInputEnd(data)
+	if err != nil {
+		input.Fail(rpcerr.From(err))
+		return
+	}
+	input.End(end.Items)
+}
+
+// failInput fails the input stream that a discarded JSON message belongs to, and reports whether the message names
+// one. The request then gets its response in the usual way, so the message must not be rejected too.
+func (s *session) failInput(h wire.Envelope, e *rpcerr.Error) bool {
+	if h.Role != wire.RoleInput && h.Role != wire.RoleInputEnd || h.U == "" {
+		return false
+	}
+	if input := s.inputOf(requestKey{u: h.U}); input != nil {
+		input.Fail(e)
+	}
+	return true
 }
 
 // isInput reports whether a frame is part of an input stream, which must fail if the frame is discarded.

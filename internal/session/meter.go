@@ -28,7 +28,11 @@ func (s *session) BeginUpload(head []byte) link.Upload {
 func (s *session) Rejected(kind link.Kind, head []byte, cause error) {
 	var key requestKey
 	if s.peer == nil {
-		key.u = wire.Sniff(head).U
+		h := wire.Sniff(head)
+		if s.failInput(h, rpcerr.From(cause)) {
+			return
+		}
+		key.u = h.U
 	} else if h, _, err := wire.DecodeFrameHeader(head); err == nil && isRequest(h) {
 		key.id = h.ID
 	} else if err == nil && isInput(h) {

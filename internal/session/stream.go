@@ -10,7 +10,7 @@ import (
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
-// openWindow sets up flow control for a request that asks for items or events.
+// openWindow sets up flow control for the messages that precede the response.
 func (r *pendingRequest) openWindow(request *wire.Request) {
 	s := r.session
 	newCredit := flow.NewCredit

@@ -31,7 +31,24 @@ type Offer struct {
 
 	// Names is a hash of the names by which callers can pass the parameters, or 0 if they have none.
 	Names uint8
+
+	// Input describes the parameter for an input stream of a worker's function. That of a Go function is in Signature.
+	Input OfferInput
 }
+
+// OfferInput is what a node needs to know of a worker's function to pass it an HTTP body or a fan-out's results as an
+// input stream. The zero value is a function that takes none.
+type OfferInput uint16
+
+// Bits of an [OfferInput].
+const (
+	OfferInputPosition OfferInput = 7      // the parameter's position plus 1
+	OfferInputBytes    OfferInput = 1 << 3 // it reads bytes
+	OfferInputOnly     OfferInput = 1 << 4 // the function has no other parameter
+	OfferInputString   OfferInput = 1 << 5 // shifted left by i: parameter i, of the first six, takes a string
+
+	offerInputBits = OfferInputString<<6 - 1
+)
 
 // declaredPrefix marks a declared signature in a catalog. Released nodes would ignore an option bit and route
 // by the text as if it were Go, but they ignore a signature that does not start with "(".
@@ -152,7 +169,7 @@ func (t *tableWriter) offers(list []Offer) {
 			t.str(o.Signature)
 		}
 		t.str(o.Doc)
-		options := uint64(o.Fingerprint)<<offerFingerprintShift | uint64(o.Names)<<offerNamesShift
+		options := uint64(o.Fingerprint)<<offerFingerprintShift | uint64(o.Names)<<offerNamesShift | uint64(o.Input)<<offerInputShift
 		if o.Idempotent {
 			options |= offerIdempotent
 		}
@@ -174,6 +191,7 @@ func (d *tableReader) offers(field string) []Offer {
 		options := d.uvarint(field)
 		o.Idempotent, o.Fingerprint = options&offerIdempotent != 0, uint32(options>>offerFingerprintShift)
 		o.Names = uint8(options >> offerNamesShift)
+		o.Input = OfferInput(options>>offerInputShift) & offerInputBits
 		d.skipped = d.skipped || options&^knownOfferOptions != 0
 		if d.err != nil {
 			return nil

@@ -24,8 +24,10 @@ const (
 
 	offerFingerprintShift = 10 // released nodes ignore these bits
 	offerNamesShift       = 42 // and these
+	offerInputShift       = 50 // and these
 
-	knownOfferOptions = offerIdempotent | math.MaxUint32<<offerFingerprintShift | math.MaxUint8<<offerNamesShift
+	knownOfferOptions = offerIdempotent | math.MaxUint32<<offerFingerprintShift | math.MaxUint8<<offerNamesShift |
+		uint64(offerInputBits)<<offerInputShift
 )
 
 // stringReader is like frameReader for string input. The strings that it returns alias the

@@ -19,9 +19,10 @@ import (
 // that must not be ignored.
 const refsStrict = "strict"
 
-// commandOptionKeys are the JSON keys of CommandOptions.
+// commandOptionKeys are the JSON keys of jsonOptions.
 var commandOptionKeys = [][]byte{
 	[]byte(`"prefer"`), []byte(`"key"`), []byte(`"at_each"`), []byte(`"optional"`), []byte(`"for_each"`), []byte(`"require_shards"`),
+	[]byte(`"input"`),
 }
 
 // escapedLetters are the prefixes of the escapes for a lowercase letter or an underscore.
@@ -47,6 +48,7 @@ var knownFields = sync.OnceValue(func() (known struct{ request, command []string
 		}
 	}
 	known.request = append(known.request, "role")
+	known.command = append(known.command, "input")
 	known.command = append(known.command, "target_cluster", "version_constraint", "function_id") // see applyConstraints
 	return known
 })
@@ -59,6 +61,7 @@ type jsonOptions struct {
 	Optional *Optional       `json:"optional"`
 	ForEach  []string        `json:"for_each"`
 	Shards   *int            `json:"require_shards"`
+	Input    *int            `json:"input"` // see Request.placeInput
 }
 
 // apply sets the options of c, which is command i of its request. It reports whether any is present.
@@ -131,6 +134,9 @@ func (r *Request) readCommandOptions(data []byte) error {
 	for i := range m.Commands {
 		c := &r.Commands[i]
 		present, err := m.Commands[i].apply(c, i)
+		if position := m.Commands[i].Input; err == nil && position != nil {
+			err = r.placeInput(i, *position)
+		}
 		if err != nil {
 			return c.notExecuted(err)
 		}

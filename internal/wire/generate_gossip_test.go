@@ -133,6 +133,7 @@ var offers = rapid.Custom(func(t *rapid.T) wire.Offer {
 		Doc:      rapid.String().Draw(t, "doc"), Idempotent: rapid.Bool().Draw(t, "idempotent"),
 		Fingerprint: rapid.Uint32().Draw(t, "fingerprint"),
 		Names:       rapid.Uint8().Draw(t, "names"),
+		Input:       wire.OfferInput(rapid.Uint16Max(1<<11-1).Draw(t, "input")),
 	}
 })
 

@@ -86,6 +86,11 @@ func InputOf(args ...codec.Value) *Input {
 	return nil
 }
 
+// InputPosition returns the index of the input stream among args, or -1.
+func InputPosition(args []codec.Value) int {
+	return slices.IndexFunc(args, func(arg codec.Value) bool { return InputOf(arg) != nil })
+}
+
 // Input returns the input stream of r, or nil. Only a single call can have one.
 func (r *Request) Input() *Input {
 	if len(r.Commands) != 1 {
@@ -101,8 +106,9 @@ func (h *Hello) Supports(feature string) bool { return slices.Contains(h.Feature
 // limits both the size and the number of items.
 const inputItemOverhead = 64
 
-// InputCost returns the credit that an item of an input stream uses.
-func InputCost(item codec.Value) int64 { return int64(len(item.Bytes())) + inputItemOverhead }
+// InputCost returns the credit that an item of an input stream uses. size is that of the value in a frame, and that of
+// the whole message in JSON.
+func InputCost(size int) int64 { return int64(size) + inputItemOverhead }
 
 // Pull writes a PULL frame, which grants credit for the input stream of request id.
 func (f *Frame) Pull(id uint64, credit int64) {

@@ -77,11 +77,11 @@ func TestInputCostSurvivesEncoding(t *testing.T) {
 		}
 		h, body, _ := wire.DecodeFrameHeader(frameBytes(&f))
 		got, err := decodeInputFrame(h, body)
-		if err != nil || wire.InputCost(got.Item) != wire.InputCost(item) {
-			t.Fatalf("the cost was %d and is %d, %v", wire.InputCost(item), wire.InputCost(got.Item), err)
+		if err != nil || cost(got.Item) != cost(item) {
+			t.Fatalf("the cost was %d and is %d, %v", cost(item), cost(got.Item), err)
 		}
 	})
-	if null, digit := wire.InputCost(codec.Value{}), wire.InputCost(raw("7")); null != 68 || digit != 65 {
+	if null, digit := cost(codec.Value{}), cost(raw("7")); null != 68 || digit != 65 {
 		t.Errorf("null costs %d and a digit %d, want 68 and 65", null, digit)
 	}
 }
@@ -136,3 +136,5 @@ func TestInputIsClaimedOnce(t *testing.T) {
 		t.Errorf("%d attempts got the source; claimed: %v", winners.Load(), input.Claimed())
 	}
 }
+
+func cost(item codec.Value) int64 { return wire.InputCost(len(item.Bytes())) }

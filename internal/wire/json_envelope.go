@@ -140,7 +140,7 @@ func stringEnd(data []byte, start int) int {
 // unquoteRole is like unquote but does not allocate for known roles.
 func unquoteRole(quoted []byte) string {
 	text := quoted[1 : len(quoted)-1]
-	for _, role := range [...]string{RoleRequest, roleResponse, RoleCancel, RoleAck, roleItem, roleEvent, RoleAuth, RoleInternalAnswer} {
+	for _, role := range [...]string{RoleRequest, roleResponse, RoleCancel, RoleAck, roleItem, roleEvent, RoleAuth, RoleInternalAnswer, RoleInput, RolePull} {
 		if string(text) == role {
 			return role
 		}

@@ -229,6 +229,9 @@ func ParseRequest(data []byte) (*Request, error) {
 	if err != nil {
 		return nil, err
 	}
+	if r.Input() != nil {
+		return nil, errorf(rpcerr.InvalidRequest, `field "cmds[0].input" is only for a request on a WebSocket, which can carry the items`)
+	}
 	r.U = "-" // validation requires an ID
 	if err := r.validateSlow(); err != nil {
 		return nil, err

@@ -19,8 +19,8 @@ const (
 	maxWorkerSchemas = 8 << 20  // bytes per worker
 )
 
-// declare sets the declarations of a worker's offers. They only document a function, so it is registered
-// without one that is invalid or too large.
+// declare sets the declarations of a worker's offers. A function is registered without one that is invalid or too
+// large, as it is by a node that predates the field.
 func (p *Pool) declare(w *Worker, offers []workerOffer) {
 	budget := maxWorkerSchemas - p.schemaBytes(w, offers)
 	for i := range offers {
@@ -38,10 +38,18 @@ func (p *Pool) declare(w *Worker, offers []workerOffer) {
 			o.schemaBytes = before - c.budget
 			budget -= o.schemaBytes // also after an error, to limit the work for one HELLO
 		}
-		if err := errors.Join(signatureErr, schemaErr); err != nil {
+		input, inputErr := parseInput(o.Input)
+		if input != nil {
+			o.input = input
+			schemas = describeInput(schemas, input)
+		}
+		if err := errors.Join(signatureErr, schemaErr, inputErr); err != nil {
 			w.node.WarnThrottled(w.node.Log, w.link.RemoteAddr(), "ignoring the types of a worker's function", "function", o.Function, "err", err)
 		}
-		if o.Signature, o.Schema = nil, nil; signature != "" || schemas != nil {
+		o.Signature = nil
+		o.Schema = nil
+		o.Input = nil
+		if signature != "" || schemas != nil {
 			o.declaration = &registry.Declaration{Signature: signature, Schemas: schemas, Stream: stream}
 		}
 	}

@@ -23,13 +23,12 @@ func (c *Call) checkCodec() error {
 
 // convertForWorker replaces the arguments in the binary protobuf codec, which no worker has, with CBOR.
 func convertForWorker(inv *hook.Invocation) error {
-	isBinary := func(v codec.Value) bool { return v.Codec().Name() == cborext.BinaryName }
-	if slices.ContainsFunc(inv.Args, isBinary) {
+	if slices.ContainsFunc(inv.Args, wire.IsForGoOnly) {
 		inv.Args = slices.Clone(inv.Args)
 	}
 	var err error
 	for i, v := range inv.Args {
-		if !isBinary(v) {
+		if !wire.IsForGoOnly(v) {
 			continue
 		}
 		if inv.Args[i], err = v.In(codec.CBOR{}); err != nil {
@@ -38,7 +37,7 @@ func convertForWorker(inv *hook.Invocation) error {
 	}
 	cloned := false
 	for key, v := range inv.Kwargs {
-		if !isBinary(v) {
+		if !wire.IsForGoOnly(v) {
 			continue
 		}
 		if !cloned {

@@ -11,7 +11,6 @@ import (
 	"github.com/mpreg/mpreg/internal/hook"
 	"github.com/mpreg/mpreg/internal/registry"
 	"github.com/mpreg/mpreg/internal/rpcerr"
-	"github.com/mpreg/mpreg/internal/wire"
 )
 
 // callKey is the context key under which interceptors pass the *Call to Function.
@@ -91,8 +90,10 @@ func (c *Call) callFunction(ctx context.Context, inv *hook.Invocation) (codec.Va
 
 // callExternal runs a worker's function.
 func (c *Call) callExternal(ctx context.Context, run registry.ExternalFunc, inv *hook.Invocation) (codec.Value, error) {
-	if wire.InputOf(inv.Args...) != nil {
-		return codec.Value{}, rpcerr.New(rpcerr.InvalidArgument, rpcerr.ExecutedNo, "a worker's function cannot take an input stream; pass a list")
+	if c.input != nil { // its items are converted like the arguments, but only once the function runs
+		if err := c.checkCodec(); err != nil {
+			return codec.Value{}, err
+		}
 	}
 	external := &registry.ExternalCall{
 		Invocation: *inv, Caller: c.job.Origin.Identity, Forwarded: c.job.Origin.Hops > 0, MayHaveRun: c.run.MayHaveRun,

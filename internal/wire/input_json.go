@@ -1,0 +1,170 @@
+package wire
+
+import (
+	"errors"
+	"strconv"
+	"unicode/utf8"
+
+	"github.com/mpreg/mpreg/codec"
+	"github.com/mpreg/mpreg/internal/rpcerr"
+)
+
+// Roles of the messages of an input stream. They are the same between a caller and its node, and between a node and
+// its worker.
+const (
+	RolePull     = "pull"      // an [InputPull]
+	RoleInput    = "input"     // an item
+	RoleInputEnd = "input-end" // an [InputEnd]
+)
+
+// placeInput replaces the null at position in the arguments of command i with an input stream.
+func (r *Request) placeInput(i, position int) *rpcerr.Error {
+	switch c := &r.Commands[i]; {
+	case r.Refs != refsStrict:
+		return errorf(rpcerr.InvalidRequest, `field "cmds[%d].input" needs "refs":"strict" in the request`, i)
+	case len(r.Commands) > 1:
+		return errorf(rpcerr.InvalidRequest, "a request with an input stream must have exactly one command; in a call graph, pass a list")
+	case position < 0 || position >= len(c.Args) || !replaceNull(&c.Args[position], new(Input).Value()):
+		return errorf(rpcerr.InvalidRequest, `field "cmds[%d].input" is %d; it must be the index of a null in "args"`, i, position)
+	}
+	return nil
+}
+
+// appendInputPosition appends the field "input" if there is an input stream among args.
+func appendInputPosition(dst []byte, args []codec.Value) []byte {
+	position := InputPosition(args)
+	if position < 0 {
+		return dst
+	}
+	return strconv.AppendInt(append(dst, `,"input":`...), int64(position), 10)
+}
+
+// InputPull grants the input stream of call U more credit. 0 says that the function is waiting.
+type InputPull struct {
+	U     string `json:"u" validate:"required,maxbytes=128"`
+	Bytes int64  `json:"bytes" validate:"gte=0,lte=1125899906842624"`
+}
+
+// triviallyValid is the validation fast path; see [Request.triviallyValid].
+func (p *InputPull) triviallyValid() bool { return isTrivialName(p.U) && isWindowBytes(p.Bytes) }
+
+// DecodeInputPull decodes and validates a "pull" message. Errors are of type *rpcerr.Error.
+func DecodeInputPull(data []byte) (*InputPull, error) { return decodeAndValidate[InputPull](data) }
+
+// AppendInputPull appends p as a "pull" message.
+func AppendInputPull(dst []byte, p InputPull) []byte {
+	dst = appendString(append(dst, `{"role":"pull","u":`...), p.U)
+	return append(strconv.AppendInt(append(dst, `,"bytes":`...), p.Bytes, 10), '}')
+}
+
+// InputEnd completes the input stream of call U.
+type InputEnd struct {
+	U     string `json:"u"`
+	Items int64  `json:"items"`
+}
+
+// DecodeInputEnd decodes and validates an "input-end" message. Errors are of type *rpcerr.Error.
+func DecodeInputEnd(data []byte) (*InputEnd, error) {
+	end := &InputEnd{Items: -1}
+	if err := decode(data, end); err != nil {
+		return nil, err
+	}
+	if err := checkID(end.U); err != nil {
+		return nil, err
+	}
+	if end.Items < 0 {
+		return nil, errorf(rpcerr.InvalidRequest, `field "items" must be the number of items in the stream`)
+	}
+	return end, nil
+}
+
+// AppendInputEnd appends end as an "input-end" message.
+func AppendInputEnd(dst []byte, end InputEnd) []byte {
+	dst = appendString(append(dst, `{"role":"input-end","u":`...), end.U)
+	return append(strconv.AppendInt(append(dst, `,"items":`...), end.Items, 10), '}')
+}
+
+// DecodeInputMessage returns the item of an "input" message. It may alias data, which must not be modified
+// afterwards. Errors are of type *rpcerr.Error.
+func DecodeInputMessage(data []byte) (codec.Value, error) {
+	if item, ok := readInputFast(data); ok {
+		return item, nil
+	}
+	var in struct {
+		Item optionalValue `json:"item"`
+	}
+	if err := decode(data, &in); err != nil {
+		return codec.Value{}, err
+	}
+	if !in.Item.present { // not null: a sender that omits undefined fields has lost a value
+		return codec.Value{}, errorf(rpcerr.InvalidRequest, "field %q is missing", "item")
+	}
+	return in.Item.Value, nil
+}
+
+// readInputFast decodes the common form of an "input" message, and reports false for any other.
+func readInputFast(data []byte) (item codec.Value, ok bool) {
+	d := fastReader{data: data}
+	var seen fieldSet
+	ok = d.message(func(key []byte, i int) (end int) {
+		switch string(key) {
+		case `"role"`, `"u"`:
+			return d.str(i, nil)
+		case `"item"`:
+			item, end = d.value(i, 1)
+			return seen.once(0, end)
+		}
+		return -1
+	})
+	return item, ok && seen != 0 && utf8.Valid(data)
+}
+
+// DecodeAttachedInputMessage is like [DecodeInputMessage] for a link with [AttachmentSubprotocol].
+func DecodeAttachedInputMessage(data []byte) (codec.Value, error) {
+	m, err := splitMessage(data)
+	if err != nil {
+		return codec.Value{}, err
+	}
+	item, err := DecodeInputMessage(m.text)
+	if err == nil {
+		err = m.attach(func(pointer string, v codec.Value) bool { return pointer == "/item" && replaceNull(&item, v) })
+	}
+	if err != nil {
+		return codec.Value{}, err
+	}
+	return item, nil
+}
+
+// InputMessage is an item of the input stream of call U.
+type InputMessage struct {
+	U        string
+	Item     codec.Value
+	MaxBytes int64 // maximum message size; 0 means unlimited
+	Attach   bool  // attach an item that is in CBOR, instead of converting it
+}
+
+// AppendInputMessage appends m as an "input" message. If the item cannot be converted to JSON or the message exceeds
+// m.MaxBytes, it returns an *rpcerr.Error and a slice that is only good for reuse as a buffer.
+func AppendInputMessage(dst []byte, m *InputMessage) ([]byte, error) {
+	start := len(dst)
+	dst = appendString(append(dst, `{"role":"input","u":`...), m.U)
+	dst, err := finishWithItem(dst, start, m.Item, m.Attach, m.MaxBytes)
+	switch {
+	case errors.Is(err, ErrTooLarge):
+		return dst, itemTooLarge(m.MaxBytes)
+	case err != nil:
+		return dst, errorf(rpcerr.InvalidArgument, "cannot encode it as JSON for a worker: %v", err)
+	}
+	return dst, nil
+}
+
+// IsByteString reports whether v is a CBOR byte string.
+func IsByteString(v codec.Value) bool { return hasMajorType(v, majorBytes) }
+
+// IsCBORText reports whether v is a CBOR text string. In a stream of bytes that is a mistake, such as a Go caller's
+// iterator of strings, and must not be decoded as base64.
+func IsCBORText(v codec.Value) bool { return hasMajorType(v, majorText) }
+
+func hasMajorType(v codec.Value, major byte) bool {
+	return IsCBORBased(v.Codec()) && len(v.Bytes()) > 0 && v.Bytes()[0]>>5 == major
+}
