@@ -74,3 +74,54 @@ func feedProcess(process *exec.Cmd, items iter.Seq2[json.RawMessage, error]) err
 	}()
 	return nil
 }
+
+// A scriptInput feeds the generator that a script passes to its SDK. The producer starts when that asks for its first
+// item, and is stopped when it is closed.
+type scriptInput struct {
+	open    context.Context
+	close   context.CancelFunc
+	start   func()
+	demand  chan struct{}
+	replies chan scriptItem
+}
+
+// A scriptItem is the reply to the operation "next". The zero value is the end of the stream.
+type scriptItem struct {
+	Item  json.RawMessage `json:"item,omitempty"`
+	Error string          `json:"error,omitempty"`
+}
+
+func newScriptInput(ctx context.Context, items iter.Seq2[json.RawMessage, error]) *scriptInput {
+	in := &scriptInput{demand: make(chan struct{}, 1), replies: make(chan scriptItem, 1)}
+	in.open, in.close = context.WithCancel(ctx)
+	in.start = sync.OnceFunc(func() { go in.produce(items) })
+	return in
+}
+
+func (in *scriptInput) next() scriptItem {
+	in.start()
+	in.demand <- struct{}{}
+	select {
+	case reply := <-in.replies:
+		return reply
+	case <-in.open.Done():
+		return scriptItem{Error: "the input is closed"}
+	}
+}
+
+func (in *scriptInput) produce(items iter.Seq2[json.RawMessage, error]) {
+	<-in.demand
+	for item, err := range items {
+		if err != nil {
+			in.replies <- scriptItem{Error: err.Error()}
+			return
+		}
+		in.replies <- scriptItem{Item: item}
+		select {
+		case <-in.demand:
+		case <-in.open.Done():
+			return
+		}
+	}
+	in.replies <- scriptItem{}
+}

@@ -14,15 +14,24 @@ func connectSDK(t *testing.T, e endpoint) sendFunc {
 	t.Cleanup(func() { s.do(t, "close", map[string]any{"client": client}) })
 
 	return func(ctx context.Context, r request) response {
-		// The script passes each item of a stream, and is told whether to read on.
-		id := s.add(func(_ string, item json.RawMessage) any {
-			r.onItem(item)
-			return ctx.Err() == nil
+		input := newScriptInput(t.Context(), r.input)
+		id := s.add(func(op string, item json.RawMessage) any {
+			switch op {
+			case "next":
+				return input.next()
+			case "closed":
+				input.close()
+				return nil
+			default: // an item of the result; the script is told whether to read on
+				r.onItem(item)
+				return ctx.Err() == nil
+			}
 		})
 		_, plain := r.plainCall()
 		wait := s.start("send", map[string]any{"client": client, "request": map[string]any{
-			"id": id, "commands": r.commands, "plain": plain, "stream": r.onItem != nil,
+			"id": id, "commands": r.commands, "plain": plain, "stream": r.onItem != nil, "input": r.input != nil,
 			"timeout_ms": r.timeout.Milliseconds(), "headers": r.headers, "binary": r.binary, "idempotent": r.idempotent,
+			"hedge_ms": r.hedge.Milliseconds(),
 		}})
 		defer context.AfterFunc(ctx, func() { s.start("cancel", map[string]any{"request": id}) })()
 		var resp response

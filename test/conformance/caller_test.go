@@ -72,6 +72,7 @@ type command struct {
 	Kwargs   map[string]json.RawMessage `json:"kwargs,omitempty"`
 	Refs     map[string][]string        `json:"refs,omitempty"`
 	Optional *optional                  `json:"optional,omitempty"`
+	Input    *int                       `json:"input,omitempty"` // set by the websocket caller
 
 	AtEach        []string `json:"at_each,omitempty"`
 	ForEach       []string `json:"for_each,omitempty"`

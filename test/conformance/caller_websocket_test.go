@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"net"
+	"slices"
 	"strconv"
 	"sync"
 	"sync/atomic"
@@ -25,6 +26,7 @@ type socket struct {
 	closed  chan struct{}
 	lastID  atomic.Int64
 	pending sync.Map // request ID -> chan message
+	uploads sync.Map // request ID -> *upload
 	writing sync.Mutex
 
 	countsBytes bool // its streams have credit in bytes as well as in items
@@ -45,6 +47,8 @@ type message struct {
 	OnBehalfOf  string            `json:"on_behalf_of,omitempty"`
 	TimeoutMS   float64           `json:"timeout_ms,omitempty"`
 	Headers     map[string]string `json:"headers,omitempty"`
+	Hedge       bool              `json:"hedge,omitempty"`
+	HedgeMS     int64             `json:"hedge_ms,omitempty"`
 	Stream      bool              `json:"stream,omitempty"`
 	Window      int               `json:"window,omitempty"`
 	WindowBytes int               `json:"window_bytes,omitempty"`
@@ -52,21 +56,23 @@ type message struct {
 	// Calls to a worker.
 	Command string                     `json:"command,omitempty"`
 	Args    []json.RawMessage          `json:"args,omitempty"`
+	Input   *int                       `json:"input,omitempty"`
 	Kwargs  map[string]json.RawMessage `json:"kwargs,omitempty"`
 	Locs    []string                   `json:"locs,omitempty"`
 	Shard   string                     `json:"shard,omitempty"`
 	Caller  struct{ Name string }      `json:"caller,omitzero"`
 
 	// Responses and streams.
-	R       json.RawMessage     `json:"r,omitempty"`
-	LeftOut []leftOut           `json:"left_out,omitempty"`
-	Shards  map[string][]string `json:"shards,omitempty"`
-	Answer  json.RawMessage     `json:"answer,omitempty"`
-	Err     *failure            `json:"error,omitempty"`
-	Item    json.RawMessage     `json:"item,omitempty"`
-	Items   *int                `json:"items,omitempty"`
-	N       int                 `json:"n,omitempty"`
-	Bytes   int                 `json:"bytes,omitempty"`
+	R        json.RawMessage     `json:"r,omitempty"`
+	LeftOut  []leftOut           `json:"left_out,omitempty"`
+	Shards   map[string][]string `json:"shards,omitempty"`
+	Answer   json.RawMessage     `json:"answer,omitempty"`
+	Err      *failure            `json:"error,omitempty"`
+	Executed string              `json:"executed,omitempty"`
+	Item     json.RawMessage     `json:"item,omitempty"`
+	Items    *int                `json:"items,omitempty"`
+	N        int                 `json:"n,omitempty"`
+	Bytes    int                 `json:"bytes,omitempty"`
 
 	size int // of a received message
 }
@@ -88,7 +94,7 @@ func dialSocket(t *testing.T, e endpoint, handle func(message)) *socket {
 	go s.read(handle)
 	t.Cleanup(s.close)
 	if e.token != "" { // if the node rejects it, requests fail
-		_, err = s.roundTrip(t.Context(), message{Role: "auth", Token: e.token}, nil)
+		_, err = s.roundTrip(t.Context(), message{Role: "auth", Token: e.token}, request{})
 		testkit.Must(t, err)
 	}
 	return s
@@ -107,7 +113,9 @@ func (s *socket) read(handle func(message)) {
 		if err != nil || json.Unmarshal(data, &m) != nil {
 			return
 		}
-		if inbox, ok := s.pending.Load(m.U); ok {
+		if u, ok := s.uploads.Load(m.U); ok && m.Role == "pull" {
+			u.(*upload).grant(m.Bytes)
+		} else if inbox, ok := s.pending.Load(m.U); ok {
 			inbox.(chan message) <- m
 		} else {
 			handle(m)
@@ -129,6 +137,13 @@ func (s *socket) send(ctx context.Context, r request, onBehalfOf string) respons
 	m := message{
 		Role: "rpc", Refs: "strict", Cmds: r.commands, OnBehalfOf: onBehalfOf,
 		TimeoutMS: float64(r.timeout.Milliseconds()), Headers: r.headers,
+		Hedge: r.hedge > 0, HedgeMS: r.hedge.Milliseconds(),
+	}
+	if r.input != nil {
+		cmd := r.commands[0]
+		cmd.Input = new(len(cmd.Args))
+		cmd.Args = append(slices.Clip(cmd.Args), encode(nil))
+		m.Cmds = []command{cmd}
 	}
 	if r.onItem != nil {
 		m.Stream, m.Window = true, window
@@ -136,7 +151,7 @@ func (s *socket) send(ctx context.Context, r request, onBehalfOf string) respons
 			m.WindowBytes = windowBytes
 		}
 	}
-	m, err := s.roundTrip(ctx, m, r.onItem)
+	m, err := s.roundTrip(ctx, m, r)
 	switch {
 	case err != nil:
 		return disconnected(ctx, err)
@@ -148,12 +163,20 @@ func (s *socket) send(ctx context.Context, r request, onBehalfOf string) respons
 	return resp
 }
 
-// roundTrip sends m under a new ID and returns the response.
-func (s *socket) roundTrip(ctx context.Context, m message, onItem func(json.RawMessage)) (message, error) {
+// roundTrip sends m under a new ID and returns the response. It serves the streams of r meanwhile.
+func (s *socket) roundTrip(ctx context.Context, m message, r request) (message, error) {
 	id := "request-" + strconv.FormatInt(s.lastID.Add(1), 10)
 	inbox := make(chan message, window+1)
 	s.pending.Store(id, inbox)
 	defer s.pending.Delete(id)
+	if r.input != nil {
+		u := &upload{pulled: make(chan struct{}, 1)}
+		s.uploads.Store(id, u)
+		defer s.uploads.Delete(id)
+		sending, stop := context.WithCancel(ctx)
+		defer stop()
+		go u.send(sending, s, id, r.input) // ends with the producer
+	}
 	m.U = id
 	s.write(m)
 	defer context.AfterFunc(ctx, func() { s.write(message{Role: "cancel", U: id}) })()
@@ -169,7 +192,7 @@ func (s *socket) roundTrip(ctx context.Context, m message, onItem func(json.RawM
 		if m.Role != "rpc-item" {
 			return m, nil
 		}
-		onItem(m.Item)
+		r.onItem(m.Item)
 		ack := message{Role: "ack", U: id, N: 1}
 		if s.countsBytes {
 			ack.Bytes = m.size

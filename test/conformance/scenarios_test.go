@@ -100,11 +100,12 @@ var scenarios = []scenario{
 	{"stream/lost-executor", streamLostExecutor, "A stream that has delivered an item is never retried."},
 
 	{"input/list", inputList, "A list, or the result of a command, fits a parameter for an input stream."},
-	{"input/unsupported", inputUnsupported, "A worker, or a function without such a parameter, rejects a stream unread."},
+	{"input/unsupported", inputUnsupported, "A function without such a parameter rejects a stream unread."},
 	{"input/denied", inputDenied, "Nothing is read for a caller that may not make the call."},
 	{"input-stream/order", inputOrder, "Items reach the function in order, once each, and then a clean end."},
 	{"input-stream/bidirectional", inputBidirectional, "The caller can wait for a reply to each item before it sends the next."},
 	{"input-stream/rejected", inputRejected, "Nothing is read for a call that is not executed."},
+	{"input-stream/bad-arguments", inputBadArguments, "Nor for one whose other arguments do not fit."},
 	{"input-stream/bad-item", inputBadItem, "An item that does not fit is `invalid_argument`, executed."},
 	{"input-stream/early-return", inputEarlyReturn, "The producer stops when the function returns."},
 	{"input-stream/producer-fails", inputProducerFails, "A failed producer is an error for the function, never a clean end."},
@@ -166,8 +167,8 @@ var exclusions = []exclusion{
 		[]string{"websocket", "http"}, "Failover and local timeouts are features of client libraries.",
 	},
 	{
-		[]string{"executed/bad-arguments"},
-		[]string{worker, javascriptWorker}, "The worker does not check arguments.",
+		[]string{"executed/bad-arguments", "input-stream/bad-arguments"},
+		[]string{javascriptWorker}, "The worker does not check arguments.",
 	},
 	{
 		[]string{"values/named"},
@@ -212,19 +213,27 @@ var exclusions = []exclusion{
 	},
 	{
 		[]string{"input/unsupported", "input/denied", "input-stream/*"},
-		[]string{"websocket", "python", "python-blocking", "javascript"}, "The JSON protocol has no input streams, so the caller passes a list.",
+		[]string{"python", "python-blocking", "javascript"}, "Gap: the SDK cannot send an input stream yet.",
 	},
 	{
-		[]string{"input/unsupported", "input/denied", "input-stream/rejected"},
+		[]string{"input/unsupported", "input/denied", "input-stream/rejected", "input-stream/bad-arguments"},
 		[]string{"cli"}, "A pipe accepts input before the process reads it.",
 	},
 	{
-		[]string{"input-stream/hedge", "input-stream/client-interceptor"},
-		[]string{"http", "cli"}, "Only the Go client has the option.",
+		[]string{"input-stream/hedge"},
+		[]string{"http", "cli", "python", "python-blocking", "javascript"}, "The caller has no option for hedging.",
+	},
+	{
+		[]string{"input-stream/hedge"},
+		[]string{worker, pythonWorker, javascriptWorker}, "A hedge goes to another node, and the workers share one.",
+	},
+	{
+		[]string{"input-stream/client-interceptor"},
+		[]string{"websocket", "http", "cli", "python", "python-blocking", "javascript"}, "Only the Go client has interceptors.",
 	},
 	{
 		[]string{"input/list", "input-stream/*"},
-		[]string{worker, pythonWorker, javascriptWorker}, "A worker's function has no parameter for an input stream.",
+		[]string{pythonWorker, javascriptWorker}, "Gap: the SDK cannot receive an input stream yet.",
 	},
 	{
 		[]string{"input-stream/client-interceptor"},
@@ -281,7 +290,7 @@ var exclusions = []exclusion{
 	{
 		[]string{
 			"values/*", "executed/bad-arguments", "stream/large-item", "stream/conversions", "input/*", "input-stream/bad-item",
-			"input-stream/rejected", "access/replaced",
+			"input-stream/rejected", "input-stream/bad-arguments", "access/replaced",
 		},
 		[]string{stubsCaller}, "Generated code fixes the methods, their kinds and their types.",
 	},

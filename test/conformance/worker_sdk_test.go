@@ -3,6 +3,7 @@ package conformance_test
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"slices"
 	"sync"
@@ -59,6 +60,7 @@ func (w *sdkWorker) handle(op string, value json.RawMessage) any {
 		Run       int64
 		Info      callInfo
 		Printed   string
+		Error     *string
 		TimeoutMS float64 `json:"timeout_ms"`
 	}
 	if err := json.Unmarshal(value, &args); err != nil {
@@ -82,6 +84,14 @@ func (w *sdkWorker) handle(op string, value json.RawMessage) any {
 		w.probes.get(args.Key).release()
 	case "yielded":
 		w.probes.get(args.Key).yielded.Add(1)
+	case "consumed":
+		w.probes.get(args.Key).consumed.Add(1)
+	case "input-ended":
+		var end error
+		if args.Error != nil {
+			end = errors.New(*args.Error)
+		}
+		w.probes.get(args.Key).inputEnded <- end
 	case "failure":
 		f := registeredFailures[args.Key]
 		return failure{f.code, f.err.Error(), f.details}

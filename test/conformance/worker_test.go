@@ -27,6 +27,7 @@ type workerCall struct {
 	message
 	cancel context.CancelFunc
 	acked  chan struct{} // signaled when the credit has grown
+	input  *download     // nil unless an argument is an input stream
 
 	itemCredit, byteCredit atomic.Int64
 }
@@ -74,6 +75,9 @@ func startWorker(t *testing.T, e endpoint, probes *probes) *jsonWorker {
 		if f.locs != nil {
 			offer["locs"] = f.locs
 		}
+		if position := inputPosition(f.fn); position >= 0 {
+			offer["input"] = map[string]any{"position": position}
+		}
 		offers = append(offers, offer)
 	}
 	w.announce(t, map[string]any{"what": "HELLO", "offers": offers, "adaptive_window": w.socket.countsBytes})
@@ -81,7 +85,7 @@ func startWorker(t *testing.T, e endpoint, probes *probes) *jsonWorker {
 }
 
 func (w *jsonWorker) announce(t *testing.T, notice map[string]any) {
-	m, err := w.socket.roundTrip(t.Context(), message{Role: "server", Server: notice}, nil)
+	m, err := w.socket.roundTrip(t.Context(), message{Role: "server", Server: notice}, request{})
 	testkit.Must(t, err)
 	if m.Err != nil {
 		t.Fatalf("%s was rejected: %s", notice["what"], m.Err.Message)
@@ -100,12 +104,17 @@ func (w *jsonWorker) handle(m message) {
 		call.(*workerCall).cancel()
 	case ok && m.Role == "ack":
 		call.(*workerCall).addCredit(m.N, m.Bytes)
+	case ok && (m.Role == "input" || m.Role == "input-end"):
+		call.(*workerCall).input.messages <- m
 	}
 }
 
 func (w *jsonWorker) start(m message) {
 	call := &workerCall{message: m, acked: make(chan struct{}, 1)}
 	call.addCredit(m.Window, m.WindowBytes)
+	if m.Input != nil {
+		call.input = newDownload(w.socket, m)
+	}
 	ctx := context.WithValue(context.Background(), workerCallKey{}, call)
 	if m.TimeoutMS > 0 {
 		ctx, call.cancel = context.WithTimeout(ctx, time.Duration(m.TimeoutMS*float64(time.Millisecond)))
@@ -117,6 +126,9 @@ func (w *jsonWorker) start(m message) {
 		defer w.calls.Delete(m.U)
 		defer call.cancel()
 		answer := w.run(ctx, call)
+		if call.input != nil && call.input.failure != nil { // even if the function ignored it
+			answer = errorAnswer(call.input.failure)
+		}
 		if ctx.Err() == nil { // otherwise the node responds to the caller by itself
 			answer.Role, answer.U = "internal-answer", m.U
 			w.socket.write(answer)
@@ -132,6 +144,9 @@ func (w *jsonWorker) run(ctx context.Context, call *workerCall) (answer message)
 		}
 	}()
 	result, err := invoke(ctx, w.functions[call.Command].fn, call.message)
+	if errors.Is(err, errArguments) {
+		return message{Executed: "no", Err: &failure{Code: mpreg.InvalidArgument, Message: err.Error()}}
+	}
 	if err != nil {
 		return errorAnswer(err)
 	}
@@ -162,19 +177,24 @@ func (w *jsonWorker) run(ctx context.Context, call *workerCall) (answer message)
 	return message{Answer: encode(list)}
 }
 
+var errArguments = errors.New("the arguments do not fit")
+
 // invoke decodes the arguments and calls fn. Keyword arguments fill the next parameter, and more the remaining ones.
 func invoke(ctx context.Context, fn any, call message, more ...any) (any, error) {
 	f, args := reflect.ValueOf(fn), call.Args
 	if len(call.Kwargs) > 0 {
 		args = append(args, encode(call.Kwargs))
 	}
+	if f.Type().NumIn() != 1+len(args)+len(more) {
+		return nil, errArguments
+	}
 	in := []reflect.Value{reflect.ValueOf(ctx)}
 	for i, arg := range args {
-		param := reflect.New(f.Type().In(i + 1))
-		if err := json.Unmarshal(arg, param.Interface()); err != nil {
-			return nil, err
+		param, err := decodeArgument(ctx, arg, f.Type().In(i+1))
+		if err != nil {
+			return nil, errors.Join(errArguments, err)
 		}
-		in = append(in, param.Elem())
+		in = append(in, param)
 	}
 	for _, arg := range more {
 		in = append(in, reflect.ValueOf(arg))
@@ -182,6 +202,19 @@ func invoke(ctx context.Context, fn any, call message, more ...any) (any, error)
 	out := f.Call(in)
 	err, _ := reflect.TypeAssert[error](out[1])
 	return out[0].Interface(), err
+}
+
+// decodeArgument returns the value for a parameter of type t.
+func decodeArgument(ctx context.Context, arg json.RawMessage, t reflect.Type) (reflect.Value, error) {
+	if t != reflect.TypeFor[parts]() {
+		param := reflect.New(t)
+		return param.Elem(), json.Unmarshal(arg, param.Interface())
+	}
+	if call := ctx.Value(workerCallKey{}).(*workerCall); call.input != nil {
+		return reflect.ValueOf(call.input.parts(ctx)), nil
+	}
+	list, err := listedParts(arg)
+	return reflect.ValueOf(list), err
 }
 
 func errorAnswer(err error) message {
